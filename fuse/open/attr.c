@@ -1,11 +1,10 @@
 #include "fuse/open/attr.h"
 
 #include "fuse/open/handle.h"
+#include "fuse/open/mode.h"
 #include "fuse/open/orphan.h"
 #include "fuse/open/version.h"
 
-#define LINK_IS_PIPE S_ISGID   /* in the mode of a symbolic link; people's have 0777 */
-#define LINK_IS_SOCKET S_ISUID
 #define BLOCK_BYTES (1u << 20) /* what copying programs take as their unit: one Put */
 
 struct timespec timespec_of_ns(int64_t ns)
@@ -22,28 +21,12 @@ int64_t ns_of_timespec(struct timespec t)
     return ns;
 }
 
-mode_t attr_type(const struct kv_attr *a)
-{
-    switch (a->type) {
-    case KV_FILE: return S_IFREG;
-    case KV_DIR: return S_IFDIR;
-    case KV_LINK: return a->mode & LINK_IS_PIPE ? S_IFIFO : a->mode & LINK_IS_SOCKET ? S_IFSOCK : S_IFLNK;
-    }
-    return S_IFREG;
-}
-
-static bool is_special(const struct kv_attr *a) { return attr_type(a) == S_IFIFO || attr_type(a) == S_IFSOCK; }
-
-uint32_t attr_special(mode_t mode) { return (mode & 01777) | (S_ISFIFO(mode) ? LINK_IS_PIPE : LINK_IS_SOCKET); }
-
-uint32_t attr_new_mode(const struct kv_attr *a, mode_t mode) { return is_special(a) ? attr_special(attr_type(a) | (mode & 01777)) : mode & 07777; }
-
 void attr_stat(const struct kv_attr *a, const struct inode *n, struct stat *ret_st)
 {
-    uint64_t size = is_special(a) ? 0 : a->size;
+    uint64_t size = mode_is_special(a) ? 0 : a->size;
     *ret_st = (struct stat){
         .st_ino = n ? n->st_ino : a->ino,
-        .st_mode = attr_type(a) | (a->mode & (is_special(a) ? 01777 : 07777)),
+        .st_mode = mode_shown(a),
         .st_nlink = MAX(a->links, 1), /* of a directory 1: "unknown", so that no program counts subdirectories by it */
         .st_uid = a->uid,
         .st_gid = a->gid,

@@ -5,11 +5,6 @@
 #include "fuse/mount.h"
 
 /* n may be NULL (an entry of a listing that has no node). */
-/* Pipes and sockets connect the programs of one machine: the store only has to say what they are. They are symbolic links with a bit in the mode, so that
- * every release can store them, and an older mount shows a link. */
-mode_t attr_type(const struct kv_attr *a);                    /* S_IFREG … S_IFSOCK */
-uint32_t attr_special(mode_t mode);                           /* what to store for a pipe or a socket */
-uint32_t attr_new_mode(const struct kv_attr *a, mode_t mode); /* what to store for chmod(2) */
 void attr_stat(const struct kv_attr *a, const struct inode *n, struct stat *ret_st);
 /* Notes what was seen of the node; an answer to a retried command knows only version, size and ino. */
 void attr_seen(struct inode *n, const struct kv_attr *a);

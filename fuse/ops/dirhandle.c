@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "fuse/open/attr.h"
+#include "fuse/open/mode.h"
 
 #define PARTS_ASKED_MAX 64u /* at once */
 #define ROOT_ROUND_ENTRIES 65536u /* about what one round over all shards may hold */
@@ -145,7 +145,7 @@ static void add(struct dirhandle *d, const struct kv_dirent *e)
         d->cap = d->cap ? d->cap * 2 : 64;
         d->entries = mem_realloc(d->entries, d->cap * sizeof *d->entries);
     }
-    d->entries[d->n++] = (struct dir_entry){.name_at = d->names.len, .ino = e->attr.ino, .type = attr_type(&e->attr)};
+    d->entries[d->n++] = (struct dir_entry){.name_at = d->names.len, .ino = e->attr.ino, .type = mode_shown(&e->attr) & S_IFMT};
     buf_put(&d->names, e->name);
     buf_put_u8(&d->names, 0);
 }

@@ -1,6 +1,7 @@
 #include <stdlib.h>
 
 #include "fuse/open/attr.h"
+#include "fuse/open/mode.h"
 #include "fuse/open/commit.h"
 #include "fuse/control/control.h"
 #include "fuse/open/handle.h"
@@ -240,7 +241,7 @@ static void special_linked(struct call *call, const struct client_effect *e)
     else
         call_ask(call,
                  &(struct kv_request){.op = KV_SETATTR, .flags = KV_IF_INO, .of_ino = e->reply->attr.ino, .key = key_bytes_of(&k), .set = KV_SET_MODE,
-                                      .mode = attr_special(c->mode)},
+                                      .mode = mode_of_special(c->mode)},
                  made_done);
 }
 

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "fuse/open/attr.h"
+#include "fuse/open/mode.h"
 #include "fuse/open/commit.h"
 #include "fuse/control/control.h"
 #include "fuse/open/handle.h"
@@ -50,7 +51,7 @@ static void understand(struct setattr_call *c, const struct stat *attr, int to_s
     c->size = (uint64_t)attr->st_size;
     c->set = (to_set & FUSE_SET_ATTR_MODE ? KV_SET_MODE : 0) | (to_set & FUSE_SET_ATTR_UID ? KV_SET_UID : 0) |
              (to_set & FUSE_SET_ATTR_GID ? KV_SET_GID : 0);
-    c->mode = attr_new_mode(&c->call.node->last, attr->st_mode);
+    c->mode = mode_changed(&c->call.node->last, attr->st_mode);
     c->uid = attr->st_uid;
     c->gid = attr->st_gid;
     set_time(c, to_set, FUSE_SET_ATTR_ATIME, FUSE_SET_ATTR_ATIME_NOW, KV_SET_ATIME, &c->atime_ns, attr->st_atim);

@@ -1,0 +1,17 @@
+/* A file's type and permissions: as the store keeps them, and as st_mode shows them.
+ *
+ * Pipes and sockets connect the programs of one machine, so the store only has to say what they are. It keeps them as symbolic links with a bit in
+ * the mode: every release can store that, and an older mount shows a link. They cannot have setuid or setgid. */
+#ifndef RGKV_FUSE_MODE_H
+#define RGKV_FUSE_MODE_H
+
+#include <sys/stat.h>
+
+#include "kv/kv.h"
+
+mode_t mode_shown(const struct kv_attr *a);
+bool mode_is_special(const struct kv_attr *a);               /* a pipe or a socket */
+uint32_t mode_of_special(mode_t mode);                       /* what to store for mknod(2) of one */
+uint32_t mode_changed(const struct kv_attr *a, mode_t mode); /* what to store for chmod(2) of any file */
+
+#endif
