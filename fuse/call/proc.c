@@ -235,14 +235,8 @@ bool task_in_group(int tid, uint32_t gid)
     return in;
 }
 
-/* Nearly everybody is a process's first thread, and only such a one has a pidfd: that costs a tenth of reading /proc. */
-static bool is_process(int tid)
-{
-    int fd = (int)syscall(SYS_pidfd_open, tid, 0);
-    if (fd >= 0)
-        close(fd);
-    return fd >= 0;
-}
+/* Signal 0 sends nothing, and costs a fiftieth of reading /proc. */
+static bool is_thread_of(int process, int tid) { return process > 0 && (tgkill(process, tid, 0) == 0 || errno == EPERM); }
 
 /* `field` as it stands behind a line's end: "\nTgid:". */
 static long status_number(int tid, const char *field)
@@ -256,9 +250,13 @@ static long status_number(int tid, const char *field)
 
 long task_process(int tid)
 {
+    static int guesses[CALLS_KEPT];
+    int *process = &guesses[(unsigned)tid % CALLS_KEPT];
     if (tid <= 0)
         return 0;
-    return is_process(tid) ? tid : status_number(tid, "\nTgid:");
+    if (!is_thread_of(*process, tid))
+        *process = is_thread_of(tid, tid) ? tid : (int)status_number(tid, "\nTgid:");
+    return *process;
 }
 
 long process_parent(long process) { return status_number((int)process, "\nPPid:"); }

@@ -346,6 +346,8 @@ static void a_thread_is_seen_to_go_on_to_its_next_call(void **state)
         usleep(1000);
     wait_for_call(o.tid, first, "");
     assert_true(task_in_call(o.tid, first));
+    for (int i = 0; i < 2; i++) /* from /proc, then remembered */
+        assert_int_equal(task_process(o.tid), getpid());
     close(open(o.fifos[0], O_WRONLY | O_CLOEXEC));
     wait_for_call(o.tid, second, first);
     assert_true(task_in_call(o.tid, second));
