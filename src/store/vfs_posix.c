@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #define WRITE_BYTES_MAX (1u << 30) /* of one system call; Linux itself stops at 2 GiB */
+#define CACHED_BYTES (1u << 20)    /* of the end of a log */
 
 struct vfs_posix {
     struct vfs vfs;
@@ -148,6 +149,13 @@ static enum rgkv_err write_zeros(struct vfs_file *f, uint64_t from, uint64_t to)
     return err;
 }
 
+/* Only logs grow this way, and they are rarely read. Their next bytes reuse the pages: a virtual machine is slow to touch new ones. */
+static void uncache_old(struct vfs_file *f)
+{
+    if (f->size > CACHED_BYTES)
+        (void)posix_fadvise(f->fd, 0, (off_t)(f->size - CACHED_BYTES), POSIX_FADV_DONTNEED);
+}
+
 static enum rgkv_err posix_preallocate(struct vfs_file *f, uint64_t len)
 {
     if (len <= f->size)
@@ -163,6 +171,7 @@ static enum rgkv_err posix_preallocate(struct vfs_file *f, uint64_t len)
         /* what was allocated until the disk was full is given back */
         return ftruncate(f->fd, (off_t)f->size) == 0 ? err : failed("truncate", f->path);
     }
+    uncache_old(f);
     return write_zeros(f, f->size, len);
 }
 

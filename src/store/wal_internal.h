@@ -9,6 +9,7 @@
 #define WAL_RESERVE_BYTES (16u << 10)          /* kept for hard state when the disk is full: some 256 votes */
 #define WAL_ENCODED_KEEP_BYTES (256u << 10)    /* more is given back after the batch that needed it: there are many logs */
 #define WAL_PREALLOCATE_BYTES (256u << 10)     /* a segment grows in steps: a sync within a step is cheaper, one that begins a step writes all of it */
+#define WAL_LARGE_STEP_BYTES (1u << 20)        /* once a segment has this size, and if there is space: a busy log would begin a step with every other sync */
 
 struct wal_segment {
     uint64_t number, base_index;

@@ -39,15 +39,21 @@ static uint64_t reserve_step(const struct wal *w)
     return MAX(MIN(w->segment_bytes, WAL_PREALLOCATE_BYTES), WAL_RESERVE_BYTES);
 }
 
-enum rgkv_err wal_reserve(struct wal *w, uint64_t to)
+static enum rgkv_err reserve_rounded(struct wal *w, uint64_t to, uint64_t step)
 {
-    if (to <= w->reserved)
-        return RGKV_OK;
-    uint64_t step = reserve_step(w), rounded = (to + step - 1) / step * step;
+    uint64_t rounded = (to + step - 1) / step * step;
     enum rgkv_err err = w->vfs->ops->preallocate(w->file, rounded);
     if (!err)
         w->reserved = rounded;
     return err;
+}
+
+enum rgkv_err wal_reserve(struct wal *w, uint64_t to)
+{
+    if (to <= w->reserved)
+        return RGKV_OK;
+    enum rgkv_err err = to > WAL_LARGE_STEP_BYTES ? reserve_rounded(w, to, WAL_LARGE_STEP_BYTES) : RGKV_NO_SPACE;
+    return err == RGKV_NO_SPACE ? reserve_rounded(w, to, reserve_step(w)) : err;
 }
 
 void wal_reserve_if_possible(struct wal *w)
