@@ -3,7 +3,7 @@
 
 AM_CPPFLAGS = -I$(top_srcdir)/src -I$(top_srcdir) -D_GNU_SOURCE
 AM_CFLAGS = -std=gnu17 -O2 -g -Wall -Wextra -Wshadow -Wstrict-prototypes -Wmissing-prototypes -Wvla \
-	-Werror=implicit-function-declaration -Wno-unused-parameter -Wno-missing-field-initializers $(SANITIZER_CFLAGS)
+	-Werror=implicit-function-declaration -Wno-unused-parameter -Wno-missing-field-initializers $(COPY_CFLAGS) $(SANITIZER_CFLAGS)
 AM_LDFLAGS = $(SANITIZER_CFLAGS)
 
 noinst_LIBRARIES =

@@ -10,6 +10,8 @@
 #ifndef RGKV_BASE_BYTES_H
 #define RGKV_BASE_BYTES_H
 
+#include <endian.h>
+
 #include "base/base.h"
 
 struct bytes {
@@ -42,7 +44,7 @@ static inline struct bytes bytes_first(struct bytes b, size_t len)
 }
 
 int bytes_cmp(struct bytes a, struct bytes b); /* memcmp order, a prefix sorts first */
-bool bytes_eq(struct bytes a, struct bytes b);
+static inline bool bytes_eq(struct bytes a, struct bytes b) { return a.len == b.len && (a.len == 0 || memcmp(a.data, b.data, a.len) == 0); }
 bool bytes_starts(struct bytes b, struct bytes prefix);
 
 struct blob {
@@ -66,16 +68,32 @@ struct buf {
 };
 
 void buf_release(struct buf *b);
-void buf_clear(struct buf *b);                 /* keeps the memory */
-void *buf_grow(struct buf *b, size_t len);     /* len more bytes, uninitialised; returns their start */
-void buf_put(struct buf *b, struct bytes content);
-void buf_put_u8(struct buf *b, uint8_t v);
-void buf_put_le16(struct buf *b, uint16_t v);
-void buf_put_le32(struct buf *b, uint32_t v);
-void buf_put_le64(struct buf *b, uint64_t v);
-void buf_put_be16(struct buf *b, uint16_t v);
-void buf_put_be32(struct buf *b, uint32_t v);
-void buf_put_be64(struct buf *b, uint64_t v);
+void buf_make_room(struct buf *b, size_t len); /* for buf_grow */
+static inline void buf_clear(struct buf *b) { b->len = 0; } /* keeps the memory */
+
+/* len more bytes, uninitialised; returns their start */
+static inline void *buf_grow(struct buf *b, size_t len)
+{
+    if (len > b->cap - b->len)
+        buf_make_room(b, len);
+    void *start = b->len ? b->data + b->len : b->data; /* NULL + 0 is undefined */
+    b->len += len;
+    return start;
+}
+
+static inline void buf_put(struct buf *b, struct bytes content)
+{
+    if (content.len)
+        memcpy(buf_grow(b, content.len), content.data, content.len);
+}
+
+static inline void buf_put_u8(struct buf *b, uint8_t v) { buf_put(b, bytes_of(&v, 1)); }
+static inline void buf_put_le16(struct buf *b, uint16_t v) { buf_put(b, bytes_of(&(uint16_t){htole16(v)}, 2)); }
+static inline void buf_put_le32(struct buf *b, uint32_t v) { buf_put(b, bytes_of(&(uint32_t){htole32(v)}, 4)); }
+static inline void buf_put_le64(struct buf *b, uint64_t v) { buf_put(b, bytes_of(&(uint64_t){htole64(v)}, 8)); }
+static inline void buf_put_be16(struct buf *b, uint16_t v) { buf_put(b, bytes_of(&(uint16_t){htobe16(v)}, 2)); }
+static inline void buf_put_be32(struct buf *b, uint32_t v) { buf_put(b, bytes_of(&(uint32_t){htobe32(v)}, 4)); }
+static inline void buf_put_be64(struct buf *b, uint64_t v) { buf_put(b, bytes_of(&(uint64_t){htobe64(v)}, 8)); }
 void buf_printf(struct buf *b, const char *format, ...) PRINTF(2, 3); /* text, no NUL counted */
 static inline struct bytes buf_bytes(const struct buf *b)
 {
@@ -90,14 +108,35 @@ struct reader {
 };
 
 static inline struct reader reader_of(struct bytes b) { return (struct reader){b, true}; }
-uint8_t read_u8(struct reader *r);
-uint16_t read_le16(struct reader *r);
-uint32_t read_le32(struct reader *r);
-uint64_t read_le64(struct reader *r);
-uint16_t read_be16(struct reader *r);
-uint32_t read_be32(struct reader *r);
-uint64_t read_be64(struct reader *r);
-struct bytes read_bytes(struct reader *r, size_t len);
+
+static inline struct bytes read_bytes(struct reader *r, size_t len)
+{
+    if (!r->ok || len > r->rest.len) {
+        r->ok = false;
+        return BYTES_EMPTY;
+    }
+    struct bytes taken = bytes_first(r->rest, len);
+    r->rest = bytes_from(r->rest, len);
+    return taken;
+}
+
+/* Up to 8 bytes, the lowest first. */
+static inline uint64_t read_le(struct reader *r, size_t len)
+{
+    uint64_t v = 0;
+    struct bytes b = read_bytes(r, len);
+    if (b.len)
+        memcpy(&v, b.data, len);
+    return le64toh(v);
+}
+
+static inline uint8_t read_u8(struct reader *r) { return (uint8_t)read_le(r, 1); }
+static inline uint16_t read_le16(struct reader *r) { return (uint16_t)read_le(r, 2); }
+static inline uint32_t read_le32(struct reader *r) { return (uint32_t)read_le(r, 4); }
+static inline uint64_t read_le64(struct reader *r) { return read_le(r, 8); }
+static inline uint16_t read_be16(struct reader *r) { return __builtin_bswap16(read_le16(r)); }
+static inline uint32_t read_be32(struct reader *r) { return __builtin_bswap32(read_le32(r)); }
+static inline uint64_t read_be64(struct reader *r) { return __builtin_bswap64(read_le64(r)); }
 
 uint64_t hash64(struct bytes b);               /* XXH3 */
 uint64_t hash64_seeded(struct bytes b, uint64_t seed);

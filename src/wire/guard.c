@@ -24,7 +24,7 @@ static uint8_t heads[ARRAY_LEN(formats)][FORMAT_AT + FORMAT_BYTES_MAX];
 static size_t format_bytes(const struct shape *s)
 {
     ASSERT(s->n_tables < ARRAY_LEN(formats));
-    return strlen(formats[s->n_tables]) + 1;
+    return sizeof("U#") + s->n_tables * strlen("A(U#)");
 }
 
 /* tpl_map takes one address and one count per '#'; those that the format does not name are not looked at. */
