@@ -230,16 +230,21 @@ static unsigned group_place(const struct client *c, const struct group *g, const
     return g->n;
 }
 
-/* The next member after `at` whose link is not known to fail, or NULL. */
+static bool is_usable(const struct client *c, const struct link *l) { return l->state != LINK_FAILED && c->now_us >= l->suspect_until_us; }
+
+/* The next member after `at` whose link is not known to fail, or NULL. A suspect only if there is no other. */
 static struct link *group_next(struct client *c, struct group *g, unsigned at)
 {
+    struct link *suspect = NULL;
     for (unsigned i = 1; i <= g->n; i++) {
         struct link *l = link_of(c, g->addrs[(at + i) % g->n]);
-        if (l->state != LINK_FAILED)
+        if (is_usable(c, l))
             return l;
+        if (!suspect && l->state != LINK_FAILED)
+            suspect = l;
         link_use(c, l);
     }
-    return NULL;
+    return suspect;
 }
 
 /* Nobody is known to lead: clients should not all begin with the same member. */
@@ -325,7 +330,7 @@ static struct link *hinted_link(struct client *c, const char *addr)
     struct link *l = link_find(c, addr);
     if (!l && HASH_COUNT(c->links) < CLIENT_LINKS_MAX)
         l = link_of(c, addr);
-    return l && l->state != LINK_FAILED ? l : NULL;
+    return l && is_usable(c, l) ? l : NULL;
 }
 
 bool group_hint(struct client *c, struct group *g, const struct link *from, const char *addr)

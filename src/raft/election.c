@@ -75,12 +75,20 @@ static void replace_soon(struct raft *r)
     r->election_deadline_us = MIN(r->election_deadline_us, r->now_us + turn * ENDED_TURN_US);
 }
 
+/* The followers of a silent leader ask in turns: random times would keep writers waiting for longer, and sometimes split the vote. The first one waits
+ * an eighth more than the timeout, so that the others have given the leader up. All later rounds begin at random times. */
+static uint64_t patience_us(const struct raft *r)
+{
+    uint64_t us = r->options.election_us;
+    return us + us / 8 + turn_after(r, r->leader) * us / (r->n_peers + 2);
+}
+
 void raft_follow(struct raft *r, uint64_t leader)
 {
     if (r->role != RAFT_FOLLOWER || r->leader != leader)
         raft_become_follower(r, r->hard.term, leader);
     r->leader_contact_us = r->now_us;
-    raft_election_timer_reset(r);
+    r->election_deadline_us = r->now_us + patience_us(r);
     if (leader == r->ended && r->now_us < r->ended_us + ENDED_MAIL_US)
         replace_soon(r);
     else
@@ -230,6 +238,8 @@ void raft_receive_pre_vote(struct raft *r, const struct raft_message *m)
     if (!reply.rejected)
         reply.term = m->term;
     raft_send(r, &reply);
+    if (r->role == RAFT_FOLLOWER && r->ended && log_is_behind(r, m))
+        r->election_deadline_us = r->now_us; /* the member before it may not win: its own turn has come */
 }
 
 /* A learner votes when it is asked: only voters are, and its own log may not yet say that it is one. */

@@ -1,5 +1,5 @@
 #!/bin/bash
-# How long writes wait when a leader goes (P21, B42): killed, told to end, stopped for five seconds. Under load; each time the
+# How long writes wait when a leader goes (P21, B42): killed, told to end, or stopped: that is as silent as a machine without power. Under load; each time the
 # longest interval between two acknowledged writes around the moment is taken, and the distribution is printed.
 #
 #     failover.sh [ROUNDS [SIGNAL…]]     RGKVFS_FULL=1: 50 rounds, and the bounds that an idle machine keeps
@@ -8,11 +8,11 @@ limit "$([ -n "$full" ] && echo 2400 || echo 150)"
 rounds=${1:-${full:+50}}
 rounds=${rounds:-4}
 signals=("${@:2}")
-[ ${#signals[@]} -gt 0 ] || signals=(KILL TERM)
+[ ${#signals[@]} -gt 0 ] || signals=(KILL TERM STOP)
 # Milliseconds, median and largest. A busy machine that runs all tests has its own delays.
 # The outage begins within this many milliseconds of the signal.
-declare -A window=([KILL]=100 [TERM]=100)
-declare -A median=([KILL]=150 [TERM]=20) largest=([KILL]=500 [TERM]=150)
+declare -A window=([KILL]=100 [TERM]=100 [STOP]=100)
+declare -A median=([KILL]=20 [TERM]=20 [STOP]=350) largest=([KILL]=150 [TERM]=150 [STOP]=400)
 slack=$([ -n "$full" ] && echo 1 || echo 8)
 
 # signal_now SIGNAL PID: prints the moment, in microseconds of the monotonic clock.
@@ -50,6 +50,10 @@ for signal in "${signals[@]}"; do
         ledger_progress "$name" 1000 || break
         i=$(leader_number 101) || { fail "nobody leads"; break; }
         signal_now "$signal" "${node_pid[$i]}" >>"$work/moments"
+        if [ "$signal" = STOP ]; then
+            ledger_progress "$name" 1000 || break
+            node_kill "$i"
+        fi
         wait_until 20 node_gone "$i" || fail "node $i does not end on $signal"
         ledger_progress "$name" 1000 || break
         node_again "$i"

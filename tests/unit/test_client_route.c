@@ -132,12 +132,15 @@ static void a_slow_leader_that_answers_others_is_asked_again(void **state)
     struct fake *f = fake_connected();
     fake_know_shard(f, 0);
     fake_get(f, 0, 0);
-    fake_get(f, 0, 0);
-    fake_to(f, f->now + 100000);
-    fake_reply(f, &f->sent[1], RGKV_OK, NULL);
-    fake_to(f, f->now + FAKE_SECOND * 6 / 10);
-    assert_int_equal(f->n_sent, 3);
-    assert_string_equal(f->sent[0].addr, f->sent[2].addr);
+    for (unsigned i = 0; i < 4; i++) {
+        fake_to(f, f->now + 120000);
+        fake_get(f, 0, 0);
+        fake_reply(f, fake_last(f), RGKV_OK, NULL);
+    }
+    assert_int_equal(f->n_sent, 5);
+    fake_to(f, f->now + 150000);
+    assert_int_equal(f->n_sent, 6);
+    assert_string_equal(f->sent[0].addr, f->sent[5].addr);
     fake_free(f);
 }
 
@@ -773,6 +776,23 @@ static void between_the_steps_of_a_rename_there_are_pauses(void **state)
     fake_free(f);
 }
 
+static void a_leader_that_falls_silent_is_left_although_its_followers_still_name_it(void **state)
+{
+    struct fake *f = fake_connected();
+    fake_know_shard(f, 0);
+    uint64_t id = fake_append(f, 0, "x", 0);
+    fake_to(f, f->now + 210000);
+    for (unsigned i = 2; i < 10; i++) {
+        assert_int_equal(f->n_sent, i);
+        assert_string_not_equal(fake_last(f)->addr, f->sent[0].addr);
+        fake_reply(f, fake_last(f), RGKV_NOT_LEADER, f->sent[0].addr);
+        fake_to(f, f->now + 15000);
+    }
+    fake_reply(f, &f->sent[0], RGKV_OK, NULL); /* it was only slow */
+    assert_int_equal(fake_outcome(f, id)->err, RGKV_OK);
+    fake_free(f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -823,6 +843,7 @@ int main(void)
         cmocka_unit_test(a_replys_data_is_the_callers_until_the_next_call),
         cmocka_unit_test(a_change_is_sent_on_to_the_shard_of_the_directory_under_a_number_of_its_own_there),
         cmocka_unit_test(between_the_steps_of_a_rename_there_are_pauses),
+        cmocka_unit_test(a_leader_that_falls_silent_is_left_although_its_followers_still_name_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -161,6 +161,29 @@ TEST(one_follower_of_a_leader_that_has_ended_asks_at_once_and_the_other_a_moment
     assert_in_range(at_once, 10, 30);
 }
 
+TEST(both_followers_of_a_silent_leader_ask_within_one_and_a_third_timeouts)
+{
+    for (uint64_t term = 1; term <= 40; term++) {
+        struct one o = one_new(3, 0);
+        one_heartbeat(&o, 2, term, 0, 0);
+        assert_in_range(raft_deadline_us(o.r) - o.now_us, ELECTION_US * 9 / 8, ELECTION_US * 4 / 3);
+        raft_free(o.r);
+    }
+}
+
+TEST(a_follower_does_not_wait_for_its_turn_behind_one_with_a_shorter_log)
+{
+    for (uint64_t term = 1; term <= 40; term++) {
+        struct one o = one_new(3, 0);
+        one_append(&o, 2, term, 0, 0, TERMS(term), 0);
+        one_step(&o, (struct raft_input){.kind = RAFT_PEER_ENDED, .peer = 2});
+        one_hear(&o, (struct raft_message){.kind = RAFT_PRE_VOTE, .from = 3, .term = term + 1});
+        one_tick(&o, 1);
+        assert_int_equal(one_status(&o).role, RAFT_PRE_CANDIDATE);
+        raft_free(o.r);
+    }
+}
+
 TEST(a_hint_that_another_member_has_ended_says_nothing_about_the_leader)
 {
     struct one o = one_new(3, 0);
@@ -506,6 +529,8 @@ int main(void)
         T(who_has_an_older_log_gets_no_vote),
         T(B36_who_hears_a_leader_refuses_others_and_keeps_its_term),
         T(one_follower_of_a_leader_that_has_ended_asks_at_once_and_the_other_a_moment_later),
+        T(both_followers_of_a_silent_leader_ask_within_one_and_a_third_timeouts),
+        T(a_follower_does_not_wait_for_its_turn_behind_one_with_a_shorter_log),
         T(a_hint_that_another_member_has_ended_says_nothing_about_the_leader),
         T(who_knows_that_its_leader_has_ended_grants_a_pre_vote_until_it_hears_of_it),
         T(a_removed_member_with_a_high_term_does_not_disturb_a_leader),
