@@ -41,15 +41,20 @@ static uint64_t worth_it_beyond(const struct shard *s)
     return s->trim_bytes > LITTER_BYTES + live ? 0 : TRIM_SLACK_BYTES + 2 * live;
 }
 
+/* A group holds few of the thousands of shards: one look at the disk is enough for all that lie between. */
+static bool joins_neighbour(const struct shard *s) { return s->trims && s->state == KV_NONE; }
+
 bool kv_trim_next(struct kv *k, struct kv_trim *ret_t)
 {
     while (k->trim_at < k->nshards && !k->shards[k->trim_at].trims)
         k->trim_at++;
     if (k->trim_at == k->nshards)
         return false;
-    uint32_t shard = k->trim_at++;
-    struct rowkey from = row_shard_range(shard), to = rowkey_end(from);
-    *ret_t = (struct kv_trim){.shard = shard, .more_than = worth_it_beyond(&k->shards[shard])};
+    uint32_t first = k->trim_at++;
+    *ret_t = (struct kv_trim){.shard = first, .more_than = worth_it_beyond(&k->shards[first])};
+    for (; k->trim_at < k->nshards && joins_neighbour(&k->shards[first]) && joins_neighbour(&k->shards[k->trim_at]); k->trim_at++)
+        ret_t->more_than = MIN(ret_t->more_than, worth_it_beyond(&k->shards[k->trim_at]));
+    struct rowkey from = row_shard_range(first), to = rowkey_end(row_shard_range(k->trim_at - 1));
     buf_put(&ret_t->from, rowkey_bytes(&from));
     buf_put(&ret_t->to, rowkey_bytes(&to));
     return true;
@@ -57,9 +62,10 @@ bool kv_trim_next(struct kv *k, struct kv_trim *ret_t)
 
 void kv_trimmed(struct kv *k, uint32_t shard, bool took_more, bool done)
 {
-    struct shard *s = &k->shards[shard];
-    s->trims = false;
-    s->littered |= took_more || !done;
-    if (!done)
-        s->litter_bytes += s->trim_bytes;
+    for (struct shard *s = &k->shards[shard]; s < &k->shards[k->trim_at]; s++) {
+        s->trims = false;
+        s->littered |= took_more || !done;
+        if (!done)
+            s->litter_bytes += s->trim_bytes;
+    }
 }

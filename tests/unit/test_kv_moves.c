@@ -414,6 +414,28 @@ static void pinned_readers_go_on_at_the_new_group(void **state)
     rig_free(b);
 }
 
+static void neighbouring_shards_that_are_not_held_are_trimmed_as_one_range(void **state)
+{
+    struct rig *r = rig_new_blank(64);
+    struct kv_trim t;
+    const uint8_t bounds[] = {0, 10, 11, 64};
+    rig_serve(r, 10);
+    for (int took_more = 1; took_more >= 0; took_more--) {
+        assert_true(kv_trim_begin(r->kv));
+        for (unsigned i = 0; i < 3; i++) {
+            assert_true(kv_trim_next(r->kv, &t));
+            assert_true(bytes_eq(buf_bytes(&t.from), bytes_of((uint8_t[]){0, bounds[i]}, 2)));
+            assert_true(bytes_eq(buf_bytes(&t.to), bytes_of((uint8_t[]){0, bounds[i + 1]}, 2)));
+            kv_trimmed(r->kv, t.shard, took_more, true);
+            buf_release(&t.from);
+            buf_release(&t.to);
+        }
+        assert_false(kv_trim_next(r->kv, &t));
+    }
+    assert_false(kv_trim_begin(r->kv));
+    rig_free(r);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -438,6 +460,7 @@ int main(void)
         cmocka_unit_test(P13_a_shard_that_was_given_up_begins_above_its_old_revisions),
         cmocka_unit_test(P19_a_retry_from_before_a_shard_was_given_up_is_not_executed_again),
         cmocka_unit_test(pinned_readers_go_on_at_the_new_group),
+        cmocka_unit_test(neighbouring_shards_that_are_not_held_are_trimmed_as_one_range),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
