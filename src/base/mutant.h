@@ -71,6 +71,7 @@
     X(applied_aliases,       "applied state shares its bytes with the log's entry")                              \
     X(apply_reads_table,     "apply does not see what the unfinished batch holds")                               \
     X(saving_unread,         "what is being saved is not seen until it is")                                      \
+    X(deletion_unsaved,      "a deleted row stays in the table")                                                 \
     X(gone_rows_stay,        "rows in memory outlive the range that took them")                                  \
     X(saved_early,           "the log forgets entries whose rows are still being saved")                         \
     X(dedup_off,             "B10: a request that was executed is executed again")                               \

@@ -191,8 +191,7 @@ bool op_dir_empty(struct op *o, struct bytes place, const struct meta *dir)
 {
     struct rowkey from = row_children(o->q->shard, place_home(dir, place, &o->k->rooms[0])), to = rowkey_end(from);
     struct scan s;
-    scan_open(&s, o->rows, rowkey_bytes(&from), rowkey_bytes(&to));
-    bool some = scan_next(&s);
+    bool some = scan_names(&s, o->rows, rowkey_bytes(&from), rowkey_bytes(&from), rowkey_bytes(&to));
     scan_close(&s);
     return !some;
 }

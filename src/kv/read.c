@@ -111,12 +111,9 @@ static bool list_page(struct op *o, struct bytes home, struct buf *out)
     struct rowkey prefix = row_children(o->q->shard, home), from = list_start(o, home), to = rowkey_end(prefix);
     uint64_t max = o->q->length && o->q->length < LIST_ENTRIES_MAX ? o->q->length : LIST_ENTRIES_MAX, n = 0;
     struct scan s;
-    bool more = false;
-    scan_open(&s, o->rows, rowkey_bytes(&from), rowkey_bytes(&to));
-    while (!more && scan_next(&s)) {
-        more = n == max || !list_add(o, &s, prefix.len, out);
-        n++;
-    }
+    bool more = scan_names(&s, o->rows, rowkey_bytes(&prefix), rowkey_bytes(&from), rowkey_bytes(&to));
+    while (more && n++ < max && list_add(o, &s, prefix.len, out))
+        more = scan_next(&s);
     scan_close(&s);
     return more;
 }

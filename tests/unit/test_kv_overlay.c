@@ -9,6 +9,7 @@
 #include "store/table_mem.h"
 
 enum { KEYS = 64, DATA = 32 }; /* the first ones are of a kind that is not kept when it is saved */
+enum { DIR_BYTES = 4 };        /* the others are the names of one directory, whose key is so long */
 
 /* One row a key; the first byte of a value tells them apart. */
 struct model {
@@ -24,8 +25,8 @@ struct model {
 
 static struct bytes key_of(unsigned i, char text[16])
 {
-    snprintf(text, 16, "00%c%02u", i < DATA ? ROW_DATA : ROW_META, i);
-    return bytes_str(text);
+    snprintf(text, 16, "00%c%c%02u", i < DATA ? ROW_DATA : ROW_META, 0, i);
+    return bytes_of(text, DIR_BYTES + 2);
 }
 
 static void begin(struct model *m, uint64_t seed, size_t memory)
@@ -93,6 +94,19 @@ static void check_scan(struct model *m, unsigned from, unsigned to)
     scan_close(&s);
 }
 
+static void check_first_name(struct model *m, unsigned from)
+{
+    char a[16], b[16];
+    struct scan s;
+    struct bytes key = key_of(from, a), dir = bytes_first(key, DIR_BYTES);
+    bool some = scan_names(&s, &m->overlay, dir, from == DATA ? dir : key, key_of(KEYS, b));
+    while (from < KEYS && m->rows[from] < 0)
+        from++;
+    assert_int_equal(some, from < KEYS);
+    assert_true(!some || bytes_eq(s.key, key_of(from, a)));
+    scan_close(&s);
+}
+
 /* Begun in one step and ended in a later one. */
 static void save_step(struct model *m)
 {
@@ -125,6 +139,7 @@ static void step(struct model *m)
         break;
     case 7:
         check_scan(m, i, j);
+        check_first_name(m, MAX(i, DATA));
         break;
     default:
         check_row(m, i);
@@ -209,12 +224,34 @@ static void unused_rows_go_first_whoever_has_them(void **state)
     end(&m);
 }
 
+static void a_row_that_came_and_went_between_two_saves_leaves_nothing_to_save(void **state)
+{
+    for (int copied = 0; copied <= 1; copied++) {
+        struct model m;
+        begin(&m, 1, 1 << 20);
+        m.overlay.lists_all = copied;
+        for (unsigned i = DATA; i < KEYS; i++) {
+            check_row(&m, i);
+            put(&m, i, 10);
+            if (i == DATA + 10)
+                check_scan(&m, 0, KEYS); /* sorts those that are there by now */
+        }
+        for (unsigned i = 0; i < KEYS - DATA; i++)
+            erase(&m, DATA + i * 7 % (KEYS - DATA));
+        assert_int_equal(m.overlay.top.n_rows, copied ? KEYS - DATA : 0);
+        assert_int_equal(m.overlay.top.bytes != 0, copied);
+        check_scan(&m, 0, KEYS);
+        end(&m);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(what_is_read_is_what_was_changed_last),
         cmocka_unit_test(a_write_without_space_changes_nothing),
         cmocka_unit_test(unused_rows_go_first_whoever_has_them),
+        cmocka_unit_test(a_row_that_came_and_went_between_two_saves_leaves_nothing_to_save),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
