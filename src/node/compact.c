@@ -8,10 +8,25 @@
 #define LET_GO_GAP_US 1000000u
 #define LONG_JOBS_WITH_A_FLUSH_MAX 4u /* at once in a node: each takes a thread of the outside's, and the logs' syncs need some */
 
+/* How much one log may keep in memory. While all together have too much, that is half of an equal share: so idle groups leave room for a busy one.
+ * This bounds the write buffers of the tables, too, for the flush that shortens a log empties them. */
+static uint64_t log_bound(const struct node *n)
+{
+    uint64_t one = (uint64_t)n->options.snapshot_bytes, all = n->options.logs_bytes;
+    return all && n->logs_bytes > all ? MIN(one, all / 2 / n->n_replicas) : one;
+}
+
+void compact_count(struct node *n, struct replica *r, uint64_t log_bytes)
+{
+    n->logs_bytes += log_bytes - r->log_bytes;
+    r->log_bytes = log_bytes;
+}
+
+/* A follower that lacks entries keeps them in its leader's memory: that leader does not flush again at once. */
 static bool flush_due(const struct node *n, const struct replica *r, const struct raft_status *s)
 {
-    uint64_t bytes = (uint64_t)n->options.snapshot_bytes;
-    return s->log_bytes > (s->role == RAFT_LEADER ? MAX(bytes, r->flush_at_bytes) : bytes) && n->now_us >= r->flush_not_before_us;
+    uint64_t bytes = log_bound(n);
+    return s->log_bytes > (s->role == RAFT_LEADER ? MAX(bytes, r->log_bytes_left + bytes / 4) : bytes) && n->now_us >= r->flush_not_before_us;
 }
 
 /* The last entry, up to `index`, that every live follower has. Who gets a table needs what comes after that, and who lacks what is
@@ -33,7 +48,7 @@ static uint64_t needed_after(const struct replica *r, const struct raft_status *
 static uint64_t eviction_index(const struct node *n, const struct replica *r, const struct raft_status *s)
 {
     uint64_t index = MUTANT(flush_noted_after) ? MIN(r->applied, s->persisted) : r->flush_index;
-    if (s->role != RAFT_LEADER || s->log_bytes > 4 * (uint64_t)n->options.snapshot_bytes)
+    if (s->role != RAFT_LEADER || s->log_bytes > 4 * log_bound(n))
         return index;
     return needed_after(r, s, index);
 }
@@ -64,14 +79,6 @@ static uint64_t compaction_index(const struct node *n, const struct replica *r, 
     if (s->role != RAFT_LEADER || log_is_too_long(n, r))
         return evicted;
     return MIN(needed_after(r, s, evicted), transfer_index(r));
-}
-
-/* A follower that lacks entries keeps them here: not a flush after each other until it has them. */
-static void flush_later(const struct node *n, struct replica *r)
-{
-    struct raft_status s;
-    raft_status(r->raft, &s);
-    r->flush_at_bytes = s.log_bytes + (uint64_t)n->options.snapshot_bytes / 4;
 }
 
 static void evict(struct node *n, struct replica *r)
@@ -109,6 +116,7 @@ void compact_tick(struct node *n, struct replica *r)
     if (n->options.snapshot_bytes < 0 || r->state != REPLICA_RUNNING)
         return;
     raft_status(r->raft, &s);
+    compact_count(n, r, s.log_bytes);
     if ((r->compact_again || s.kept_index + 1 < s.first_index) && n->now_us >= r->let_go_next_us)
         let_go(n, r); /* on a full disk, too: it makes room */
     if (r->flushing || r->table_full || node_long_jobs(n) >= LONG_JOBS_WITH_A_FLUSH_MAX)
@@ -147,5 +155,7 @@ void replica_flushed(struct node *n, struct replica *r, enum rgkv_err err)
         return;
     evict(n, r);
     let_go(n, r);
-    flush_later(n, r);
+    struct raft_status s;
+    raft_status(r->raft, &s);
+    r->log_bytes_left = s.log_bytes;
 }

@@ -197,7 +197,8 @@ static struct server_options server_options(struct daemon *d)
         .beyond_loopback = o->insecure, .table_budget_bytes = o->memory_bytes / 2, .compaction_nice = compaction_nice(o), .conns_max = conns_max(),
         .conns_bytes = o->memory_bytes / 4, /* of each direction; both are full at once only when somebody means it */
         .events = {on_line, on_stopped, on_failed, on_trouble, on_renewed, on_again}, .arg = d,
-        .node = {.n_controllers = o->n_controllers, .nshards = o->nshards, .snapshot_bytes = snapshot_bytes(o), .rows_bytes = o->memory_bytes / 8,
+        .node = {.n_controllers = o->n_controllers, .nshards = o->nshards, .snapshot_bytes = snapshot_bytes(o),
+                 .logs_bytes = o->memory_bytes / 6, .rows_bytes = o->memory_bytes / 8,
                  .election_us = o->election_us, .heartbeat_us = o->heartbeat_us, .manifest = &d->manifest},
     };
     memcpy(s.node.controllers, o->controllers, sizeof(o->controllers));

@@ -1,6 +1,6 @@
 /* The table on disk: RocksDB with its own log off (durability is the raft log's until a flush has ended).
  *
- * One database per replica; all of one process share a block cache and a write-buffer budget.
+ * One database per replica; all of one process share a block cache. Each has write buffers of its own, which a flush empties.
  *
  * Reads, snapshots, iterators and flushes may run on any threads; table_write on one at a time. A full disk makes writes
  * and flushes fail with NO_SPACE, without waiting, and they succeed again by themselves a few seconds after there is
@@ -11,7 +11,7 @@
 #include "kv/table.h"
 #include "store/patience.h"
 
-struct table_rocks_shared;  /* cache, write buffer manager, background threads */
+struct table_rocks_shared;  /* cache, background threads */
 
 /* The threads that compact have the caller's nice value and `compaction_nice` more (of the first call: a process has them once). */
 struct table_rocks_shared *table_rocks_shared_new(uint64_t budget_bytes, int compaction_nice);

@@ -368,6 +368,7 @@ void machine_boot(struct sim *s, struct sim_machine *m)
     m->format = newest_format(s, m, &manifest);
     struct node_options o = {.seed = prng_next(&s->prng), .now_us = machine_clock_us(s, m), .boot = prng_next(&s->prng), .version = "sim", .format = m->format,
                              .n_controllers = s->n_controllers, .nshards = s->nshards, .snapshot_bytes = s->snapshot_bytes,
+                             .logs_bytes = 2 * (uint64_t)MAX(s->snapshot_bytes, 0),
                              .chunk_bytes = s->chunk_bytes, .save_bytes = save_bytes(s, m), .append_entries_max = s->append_entries_max, .manifest = &manifest};
     memcpy(o.addr, m->addr, sizeof(o.addr));
     for (unsigned i = 0; i < s->n_controllers; i++)
