@@ -8,7 +8,7 @@
 #include "fuse/control/control.h"
 #include "fuse/control/events.h"
 
-#define SETTLED_LOOK_MS 100u
+#define SETTLED_LOOK_MS_MAX 100u /* each pause is 1 ms longer than the last: a small shard moves in a few */
 #define NAMES_US 1000000u   /* as long as a command waits for its nodes to say their names */
 #define NAMES_LOOK_MS 10u
 #define METRICS_US 1000000u /* then this mount's part comes alone: who collects them must not wait */
@@ -33,6 +33,7 @@ struct file_call {
     size_t size;
     uint64_t off;
     size_t written;                /* write: what to answer */
+    uint64_t looks;                /* settled: how often it was not */
     uv_timer_t *again;             /* settled, and a command that waits for nodes' names: looks again; or NULL */
     struct control_written *command; /* it; or NULL */
 };
@@ -217,7 +218,8 @@ static void text_done(struct call *call, const struct client_effect *e)
     struct file_call *c = (struct file_call *)call;
     struct control_file *f = c->file;
     if (e->err == RGKV_MOVING && kind_of(f) == CONTROL_SETTLED) {
-        look_later(c, look_again, SETTLED_LOOK_MS);
+        c->looks++;
+        look_later(c, look_again, MIN(c->looks, SETTLED_LOOK_MS_MAX));
         return;
     }
     if (e->err) {
