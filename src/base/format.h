@@ -36,7 +36,8 @@
     X(POINTERS, "renames of top-level directories")                                                                                                  \
     X(CLONES, "copies of large files without their bytes; quicker changes within files")                                                             \
     X(WAYS, "looking up whole paths at once")                                                                                                        \
-    X(OWNERS, "a chown that clears setuid in the same step")
+    X(OWNERS, "a chown that clears setuid in the same step")                                                                                         \
+    X(BRIEF, "fewer and shorter messages in clusters with many shards")
 
 enum format {
     FORMAT_NONE, /* not known yet */

@@ -82,9 +82,7 @@ static void session_contact_unneeded(struct client *c, struct session *s, const 
     bool last = s->contact_wait == leaving && leaving->next == NULL;
     if (!s->contact || !last || leaving->list != &s->contact_wait)
         return;
-    struct request *contact = s->contact;
-    s->contact = NULL;
-    request_drop(c, contact);
+    session_contact_ended(c, s->contact);
 }
 
 void session_leave(struct client *c, struct request *r)
@@ -112,6 +110,8 @@ static void session_ask_time(struct client *c, struct session *s)
     if (s->contact)
         return;
     struct kv_request q = {.op = KV_TIME, .shard = s->shard, .client = c->client};
+    if (c->contacts++ == 0 && c->view.format >= FORMAT_BRIEF) /* one at a time: the answer may have 48 kB */
+        q.flags = KV_ALL_SHARDS;
     struct client_request wrapped = {.kind = CLIENT_KV, .kv = &q};
     s->contact = request_new(c, &wrapped);
     s->contact->purpose = PURPOSE_CONTACT;
@@ -155,9 +155,20 @@ void session_heard(struct client *c, struct session *s, uint64_t time_us)
     request_ready_all(c, &s->contact_wait);
 }
 
+void sessions_heard(struct client *c, struct bytes times)
+{
+    for (struct reader r = reader_of(times); r.ok && r.rest.len;) {
+        uint32_t shard = read_le32(&r);
+        uint64_t time_us = read_le64(&r);
+        if (r.ok && shard < c->view.nshards)
+            session_heard(c, session_of(c, shard), time_us);
+    }
+}
+
 void session_contact_ended(struct client *c, struct request *contact)
 {
     contact->session->contact = NULL;
+    c->contacts--;
     request_drop(c, contact);
 }
 

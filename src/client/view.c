@@ -101,17 +101,19 @@ static bool view_makes_sense(const struct client *c, const struct ctrl_view *v)
     return v->cluster && v->nshards && v->nshards <= NSHARDS_MAX && same_size;
 }
 
-static void view_replace(struct client *c, const struct ctrl_view *v)
+static enum rgkv_err view_replace(struct client *c, const struct ctrl_view *v, const struct view_changes *changes)
 {
-    if (c->has_view)
-        ctrl_view_release(&c->view);
-    else
-        c->sessions = mem_zalloc(v->nshards * sizeof(c->sessions[0]));
-    ctrl_view_copy(v, &c->view);
+    bool fits = view_adopt(&c->view, v, changes);
+    c->takes_brief = fits && c->view.format >= FORMAT_BRIEF;
+    if (!fits)
+        return RGKV_BUSY;
+    if (!c->has_view)
+        c->sessions = mem_zalloc(c->view.nshards * sizeof(c->sessions[0]));
     c->has_view = true;
     c->cluster = v->cluster;
     groups_update(c);
     view_wake(c);
+    return RGKV_OK;
 }
 
 enum rgkv_err view_take(struct client *c, const struct msg *m)
@@ -122,9 +124,9 @@ enum rgkv_err view_take(struct client *c, const struct msg *m)
         return !c->has_view ? RGKV_BUSY : m->cluster == c->cluster ? RGKV_OK : RGKV_WRONG_CLUSTER;
     if (c->cluster && v->cluster != c->cluster)
         return RGKV_WRONG_CLUSTER;
-    if (!view_makes_sense(c, v))
+    if (!m->view.changes.digest && !view_makes_sense(c, v))
         return RGKV_PROTOCOL;
     if (!c->has_view || v->version > c->view.version)
-        view_replace(c, v);
+        return view_replace(c, v, &m->view.changes);
     return RGKV_OK;
 }

@@ -251,6 +251,16 @@ static enum rgkv_err read_stat(struct op *o, struct kv_reply *r)
     return RGKV_OK;
 }
 
+static void read_times(const struct kv *k, struct buf *out)
+{
+    for (uint32_t s = 0; s < k->nshards; s++) {
+        if (kv_serving(&k->shards[s]))
+            continue;
+        buf_put_le32(out, s);
+        buf_put_le64(out, kv_shard_time(k, &k->shards[s]));
+    }
+}
+
 /* ---- */
 
 static enum rgkv_err read_execute(struct op *o, struct buf *out, struct kv_reply *r)
@@ -263,6 +273,8 @@ static enum rgkv_err read_execute(struct op *o, struct buf *out, struct kv_reply
     case KV_LIST:
         return read_list(o, out, r);
     case KV_TIME:
+        if (o->q->flags & KV_ALL_SHARDS)
+            read_times(o->k, out);
         return RGKV_OK;
     case KV_XATTR_GET:
     case KV_XATTR_LIST:

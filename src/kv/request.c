@@ -47,7 +47,7 @@ static enum rgkv_err shape_check(const struct kv_request *q, uint32_t nshards)
         return RGKV_INVALID;
     if (q->flags & (KV_STAGED | KV_CLONE | KV_IF_EMPTY) && q->op != KV_PUT)
         return RGKV_INVALID;
-    if (q->flags & KV_ALL_SHARDS && (q->op != KV_LIST || q->key.len))
+    if (q->flags & KV_ALL_SHARDS && ((q->op != KV_LIST && q->op != KV_TIME) || q->key.len))
         return RGKV_INVALID;
     if (q->flags & KV_WAY && q->op != KV_LIST)
         return RGKV_INVALID;
@@ -209,7 +209,7 @@ uint32_t kv_request_format(const struct kv_request *q)
     if (q->flags & KV_WAY)
         return FORMAT_WAYS;
     if (q->flags & KV_ALL_SHARDS)
-        return FORMAT_ROOT;
+        return q->op == KV_TIME ? FORMAT_BRIEF : FORMAT_ROOT;
     if (q->op == KV_RELEASE || (q->op == KV_LAND && q->n_ranges && q->offset == KV_DIR))
         return FORMAT_POINTERS;
     if (q->op == KV_HARD_LINK || q->op == KV_NUMBERS || q->flags & (KV_AS_INO | KV_PARENT))

@@ -62,7 +62,7 @@ static void poll_encode(const struct msg *m, struct body_out *o)
     const struct ctrl_report *r = report_of(m);
     put_number(o, m->poll.version);
     put_number(o, m->poll.hold_us);
-    put_number(o, m->poll.has_report);
+    put_pair(o, m->poll.has_report, m->poll.brief);
     put_number(o, r->node);
     put_text(o, r->addr);
     put_text(o, r->version);
@@ -168,7 +168,9 @@ static void poll_decode(struct body_in *in, struct msg *m)
 {
     m->poll.version = take_number(in);
     m->poll.hold_us = take_number(in);
-    m->poll.has_report = in_bool(in, take_number(in));
+    uint64_t flags = take_number(in);
+    m->poll.has_report = in_bool(in, (uint32_t)flags);
+    m->poll.brief = in_bool(in, flags >> 32);
     take_report(in, &m->poll.report);
     in_refuse(in, !m->poll.has_report && !report_empty(&m->poll.report));
 }
@@ -234,9 +236,9 @@ static void put_group(struct body_out *o, const struct ctrl_group *g)
         put_member(o, &g->members[i]);
 }
 
-static void put_shard(struct body_out *o, const struct ctrl_shard *s)
+static void put_shard(struct body_out *o, const struct ctrl_shard *s, uint32_t number)
 {
-    put_row(o, TABLE_SHARDS, (uint64_t[]){s->holder, s->epoch, s->target, s->active, s->wanted});
+    put_row(o, TABLE_SHARDS, (uint64_t[]){s->holder, s->epoch, s->target, pair_of(s->active, number), s->wanted});
 }
 
 static void put_tombstone(struct body_out *o, const struct ctrl_tombstone *t)
@@ -244,14 +246,14 @@ static void put_tombstone(struct body_out *o, const struct ctrl_tombstone *t)
     put_row(o, TABLE_TOMBSTONES, (uint64_t[]){t->gid, t->incarnation, t->member, t->node});
 }
 
-static void put_view(struct body_out *o, const struct ctrl_view *v)
+static void put_view(struct body_out *o, const struct ctrl_view *v, const struct view_changes *changes)
 {
     put_number(o, v->cluster);
     put_number(o, v->version);
     put_number(o, v->config_num);
     put_number(o, v->n_controllers);
     for (unsigned i = 0; i < v->nshards; i++)
-        put_shard(o, &v->shards[i]);
+        put_shard(o, &v->shards[i], changes->digest ? changes->numbers[i] : 0);
     for (unsigned i = 0; i < v->n_controllers; i++)
         put_member(o, &v->controllers[i]);
     for (unsigned i = 0; i < v->n_groups; i++)
@@ -267,8 +269,8 @@ static void view_encode(const struct msg *m, struct body_out *o)
     put_number(o, m->view.err);
     put_text(o, m->view.leader_addr);
     put_number(o, m->view.time_us);
-    put_number(o, m->view.changed);
-    put_view(o, view_of(m));
+    put_number(o, m->view.changes.digest ? m->view.changes.digest : m->view.changed);
+    put_view(o, view_of(m), &m->view.changes);
 }
 
 static void take_member(struct body_in *in, struct ctrl_member *m)
@@ -295,14 +297,16 @@ static void take_group(struct body_in *in, struct ctrl_group *g)
         take_member(in, &g->members[i]);
 }
 
-static void take_shard(struct body_in *in, struct ctrl_shard *s)
+/* Returns its number in a brief view. */
+static uint32_t take_shard(struct body_in *in, struct ctrl_shard *s)
 {
     const uint64_t *row = take_row(in, TABLE_SHARDS);
     s->holder = row[0];
     s->epoch = row[1];
     s->target = row[2];
-    s->active = in_bool(in, row[3]);
+    s->active = in_bool(in, (uint32_t)row[3]);
     s->wanted = row[4];
+    return (uint32_t)(row[3] >> 32);
 }
 
 static void take_tombstone(struct body_in *in, struct ctrl_tombstone *t)
@@ -311,13 +315,14 @@ static void take_tombstone(struct body_in *in, struct ctrl_tombstone *t)
     *t = (struct ctrl_tombstone){.gid = row[0], .incarnation = row[1], .member = row[2], .node = row[3]};
 }
 
-static void take_shards(struct body_in *in, struct ctrl_view *v)
+static void take_shards(struct body_in *in, struct ctrl_view *v, struct view_changes *changes)
 {
     unsigned n = in->rows[TABLE_SHARDS];
     v->shards = take_array(in, n, sizeof(*v->shards));
     v->nshards = v->shards ? n : 0;
+    changes->numbers = take_array(in, v->nshards, sizeof(*changes->numbers));
     for (unsigned i = 0; i < v->nshards; i++)
-        take_shard(in, &v->shards[i]);
+        changes->numbers[i] = (uint32_t)in_range(in, take_shard(in, &v->shards[i]), 0, changes->digest ? NSHARDS_MAX - 1 : 0);
 }
 
 /* Readers search groups by gid: sorted is part of the format. */
@@ -346,13 +351,13 @@ static void take_tombstones(struct body_in *in, struct ctrl_view *v)
     v->n_tombstones--;
 }
 
-static void take_view(struct body_in *in, struct ctrl_view *v)
+static void take_view(struct body_in *in, struct ctrl_view *v, struct view_changes *changes)
 {
     v->cluster = take_number(in);
     v->version = take_number(in);
     v->config_num = take_number(in);
     v->n_controllers = (unsigned)in_range(in, take_number(in), 0, MEMBERS_MAX);
-    take_shards(in, v);
+    take_shards(in, v, changes);
     for (unsigned i = 0; i < v->n_controllers && in->ok; i++)
         take_member(in, &v->controllers[i]);
     take_groups(in, v);
@@ -369,9 +374,11 @@ static void view_decode(struct body_in *in, struct msg *m)
     m->view.err = take_err(in);
     take_text(in, m->view.leader_addr, sizeof(m->view.leader_addr));
     m->view.time_us = take_number(in);
-    m->view.changed = in_bool(in, take_number(in));
+    uint64_t changed = take_number(in);
+    m->view.changed = changed;
+    m->view.changes.digest = changed > 1 ? changed : 0;
     m->view.view.format = m->view.changed ? FORMAT_FIRST : FORMAT_NONE; /* unless a newer one is told */
-    take_view(in, &m->view.view);
+    take_view(in, &m->view.view, &m->view.changes);
     in_refuse(in, !m->view.changed && !view_empty(&m->view.view));
 }
 

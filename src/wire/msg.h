@@ -19,6 +19,7 @@
 #define RGKV_WIRE_MSG_H
 
 #include "ctrl/plan.h"
+#include "ctrl/view_changes.h"
 #include "kv/kv.h"
 #include "raft/raft.h"
 
@@ -129,6 +130,7 @@ struct msg_ctrl_text {
 struct msg_poll {
     uint64_t version;             /* of the view I have; 0: none. Answered at once if there is a newer one, else within hold_us */
     uint64_t hold_us;             /* at most 5 s (P30); 0: answer at once */
+    bool brief;                   /* the view may be a brief one. Since FORMAT_BRIEF */
     bool has_report;
     struct ctrl_report report;
 };
@@ -137,6 +139,7 @@ struct msg_view {
     char leader_addr[ADDR_BYTES_MAX];
     uint64_t time_us;             /* group 0's logged time: what an administrator's command is born with */
     bool changed;                 /* false: the held version is still the newest, `view` is empty */
+    struct view_changes changes;  /* of a brief one */
     struct ctrl_view view;        /* arrays from the arena */
 };
 

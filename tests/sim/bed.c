@@ -364,6 +364,8 @@ void bed_lie(struct sim *s, unsigned from, unsigned to, struct msg *msg)
     if (lie == LIE_CLUSTER || msg->kind != MSG_VIEW || !msg->view.changed)
         return;
     struct ctrl_view *v = &msg->view.view;
+    if (msg->view.changes.digest)
+        msg->view.changes.digest ^= 1; /* its receiver asks for a whole view, and is lied to then */
     for (uint32_t i = 0; i < v->nshards; i++) {
         bool other = v->shards[i].holder != s->bed->lied[i].holder;
         uint64_t epoch = v->shards[i].epoch + 10;

@@ -793,6 +793,26 @@ static void a_leader_that_falls_silent_is_left_although_its_followers_still_name
     fake_free(f);
 }
 
+static void a_brief_view_that_does_not_fit_is_asked_for_again_as_a_whole(void **state)
+{
+    struct fake *f = fake_connected();
+    f->answers_polls = false;
+    fake_to(f, f->now + 50000);
+    assert_false(f->poll.m.poll.brief); /* older nodes would refuse it */
+    f->view.format = FORMAT_BRIEF;
+    fake_view_newer(f);
+    fake_to(f, f->now + 50000);
+    assert_true(f->poll.m.poll.brief);
+    struct msg m = {.kind = MSG_VIEW, .id = f->poll.m.id, .cluster = f->view.cluster, .view = {.changed = true, .changes.digest = 2, .view = f->view}};
+    m.view.view.version++;
+    m.view.view.nshards = 0;
+    fake_receive(f, f->poll.addr, &m);
+    fake_to(f, f->now + 50000);
+    assert_false(f->poll.m.poll.brief);
+    assert_int_equal(f->poll.m.poll.version, f->view.version);
+    fake_free(f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -844,6 +864,7 @@ int main(void)
         cmocka_unit_test(a_change_is_sent_on_to_the_shard_of_the_directory_under_a_number_of_its_own_there),
         cmocka_unit_test(between_the_steps_of_a_rename_there_are_pauses),
         cmocka_unit_test(a_leader_that_falls_silent_is_left_although_its_followers_still_name_it),
+        cmocka_unit_test(a_brief_view_that_does_not_fit_is_asked_for_again_as_a_whole),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -326,6 +326,22 @@ static void admin_commands_go_one_by_one_and_keep_their_number(void **state)
     fake_free(f);
 }
 
+static void one_question_brings_the_times_of_all_shards_of_a_group(void **state)
+{
+    struct fake *f = fake_connected();
+    const uint8_t times[] = {3, 0, 0, 0, 77, 0, 0, 0, 0, 0, 0, 0, /* no such shard: */ 99, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0};
+    f->view.format = FORMAT_BRIEF;
+    fake_view_newer(f);
+    fake_append(f, 0, "x", 0);
+    assert_int_equal(request(f, 0)->flags, KV_ALL_SHARDS);
+    fake_receive(f, f->sent[0].addr, &(struct msg){.kind = MSG_KV_REPLY, .id = f->sent[0].m.id, .cluster = f->view.cluster,
+                                                   .kv_reply = {.shard_time_us = 5, .data = bytes_of(times, sizeof(times))}});
+    fake_append(f, 3, "y", 0);
+    assert_int_equal(fake_count(f, KV_TIME), 1);
+    assert_int_equal(request(f, 2)->born_us, 77);
+    fake_free(f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -349,6 +365,7 @@ int main(void)
         cmocka_unit_test(a_request_cancelled_before_it_was_sent_is_never_sent),
         cmocka_unit_test(a_time_that_is_old_is_fetched_anew_before_the_next_birth),
         cmocka_unit_test(admin_commands_go_one_by_one_and_keep_their_number),
+        cmocka_unit_test(one_question_brings_the_times_of_all_shards_of_a_group),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,6 +1,7 @@
 /* The phases of a move, groups from founding to burial, and the machine as rows of its table. */
 #include "tests/unit/unit.h"
 
+#include "ctrl/view_changes.h"
 #include "tests/unit/ctrl_world.h"
 
 #include <stdio.h>
@@ -599,6 +600,31 @@ static void views_and_configs_are_copied_whole(void **state)
     world_release(&w);
 }
 
+static void a_brief_view_has_the_changed_shards_and_fits_no_other_history(void **state)
+{
+    struct ctrl_shard shards[] = {{.holder = 1}, {.holder = 1}, {.holder = 2}};
+    struct ctrl_view newest = {.version = 5, .nshards = 3, .shards = shards}, brief = newest, own = {0}, none = {0};
+    struct view_history h = {0};
+    view_make_brief(&h, &brief, 4);
+    assert_int_equal(brief.nshards, 3); /* a new leader does not know what version 4 had */
+    assert_true(view_adopt(&own, &newest, &(struct view_changes){0}));
+
+    shards[1].target = 2;
+    newest.version++;
+    brief = newest;
+    struct view_changes changes = view_make_brief(&h, &brief, 5);
+    assert_int_equal(brief.nshards, 1);
+    assert_false(view_adopt(&none, &brief, &changes));
+    own.shards[2].epoch++;
+    assert_false(view_adopt(&own, &brief, &changes));
+    assert_true(own.version == 5 && own.shards[1].target == 0);
+    own.shards[2].epoch--;
+    assert_true(view_adopt(&own, &brief, &changes));
+    assert_true(own.version == 6 && own.nshards == 3 && own.shards[1].target == 2 && own.shards[2].holder == 2);
+    ctrl_view_release(&own);
+    view_history_release(&h);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -626,6 +652,7 @@ int main(void)
         cmocka_unit_test(a_damaged_row_is_damage_and_never_a_crash),
         cmocka_unit_test(a_row_whose_key_is_longer_than_its_kind_is_damage),
         cmocka_unit_test(views_and_configs_are_copied_whole),
+        cmocka_unit_test(a_brief_view_has_the_changed_shards_and_fits_no_other_history),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

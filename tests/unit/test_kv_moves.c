@@ -436,6 +436,24 @@ static void neighbouring_shards_that_are_not_held_are_trimmed_as_one_range(void 
     rig_free(r);
 }
 
+static void a_group_tells_the_times_of_the_shards_that_it_serves(void **state)
+{
+    struct rig *r = rig_new_blank(4);
+    struct kv_shard_status status;
+    rig_serve(r, 1);
+    clock_to(r, 9 * SECOND);
+    rig_serve(r, 3);
+    assert_int_equal(rig_read(r, (struct kv_request){.op = KV_TIME, .shard = 3, .flags = KV_ALL_SHARDS}), RGKV_OK);
+    struct reader times = reader_of(r->reply.data);
+    for (uint32_t shard = 1; shard <= 3; shard += 2) {
+        kv_shard_status(r->kv, shard, &status);
+        assert_int_equal(read_le32(&times), shard);
+        assert_int_equal(read_le64(&times), status.time_us);
+    }
+    assert_true(times.ok && !times.rest.len);
+    rig_free(r);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -461,6 +479,7 @@ int main(void)
         cmocka_unit_test(P19_a_retry_from_before_a_shard_was_given_up_is_not_executed_again),
         cmocka_unit_test(pinned_readers_go_on_at_the_new_group),
         cmocka_unit_test(neighbouring_shards_that_are_not_held_are_trimmed_as_one_range),
+        cmocka_unit_test(a_group_tells_the_times_of_the_shards_that_it_serves),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -210,7 +210,7 @@ static void booleans_are_0_or_1(void **state)
     } rows[] = {
         {{.kind = MSG_SNAPSHOT_CHUNK, .snapshot_chunk.header.kind = RAFT_SNAPSHOT}, 17},
         {{.kind = MSG_SNAPSHOT_ACK}, 7}, {{.kind = MSG_SNAPSHOT_ACK}, 8}, {{.kind = MSG_KV_REPLY}, 11},
-        {{.kind = MSG_ADMIN_REPLY}, 3}, {{.kind = MSG_POLL}, 2}, {{.kind = MSG_VIEW}, 3}, {{.kind = MSG_PULL_REPLY}, 5},
+        {{.kind = MSG_ADMIN_REPLY}, 3}, {{.kind = MSG_POLL}, 2}, {{.kind = MSG_PULL_REPLY}, 5},
         {{.kind = MSG_PULL_REPLY}, 6},
         {{.kind = MSG_FOUND_ACK}, 1},
     };
@@ -422,7 +422,7 @@ static void what_is_said_to_be_absent_has_no_content(void **state)
 {
     const struct msg poll = {.kind = MSG_POLL}, view = {.kind = MSG_VIEW};
     assert_int_equal(with_number(&poll, 3, 7), RGKV_PROTOCOL);
-    assert_int_equal(with_number(&view, 3, 7), RGKV_PROTOCOL);
+    assert_int_equal(with_number(&view, 4, 7), RGKV_PROTOCOL);
 }
 
 /* ---- limits of what we send ourselves ---- */

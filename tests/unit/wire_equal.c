@@ -131,7 +131,7 @@ static bool report_eq(const struct ctrl_report *a, const struct ctrl_report *b)
 
 static bool poll_eq(const struct msg_poll *a, const struct msg_poll *b)
 {
-    return EQ(version) && EQ(hold_us) && EQ(has_report) && report_eq(&a->report, &b->report);
+    return EQ(version) && EQ(hold_us) && EQ(brief) && EQ(has_report) && report_eq(&a->report, &b->report);
 }
 
 static bool members_eq(const struct ctrl_member *as, const struct ctrl_member *bs, unsigned n)
@@ -174,7 +174,8 @@ static bool view_eq(const struct ctrl_view *a, const struct ctrl_view *b)
 
 static bool msg_view_eq(const struct msg_view *a, const struct msg_view *b)
 {
-    return EQ(err) && EQ_TEXT(leader_addr) && EQ(time_us) && EQ(changed) && view_eq(&a->view, &b->view);
+    return EQ(err) && EQ_TEXT(leader_addr) && EQ(time_us) && EQ(changed) && view_eq(&a->view, &b->view) && EQ(changes.digest) &&
+           (!a->changes.digest || bytes_eq(bytes_of(a->changes.numbers, a->view.nshards * 4), bytes_of(b->changes.numbers, b->view.nshards * 4)));
 }
 
 static bool raft_members_eq(const struct raft_member *as, const struct raft_member *bs, unsigned n)

@@ -311,6 +311,7 @@ static void random_poll(struct prng *p, struct arena *a, struct msg_poll *q)
 {
     q->version = random_number(p);
     q->hold_us = random_number(p);
+    q->brief = random_bool(p);
     q->has_report = random_bool(p);
     if (q->has_report)
         random_report(p, a, &q->report);
@@ -361,6 +362,11 @@ static void random_msg_view(struct prng *p, struct arena *a, struct msg_view *v)
     v->changed = random_bool(p);
     if (v->changed)
         random_view(p, a, &v->view);
+    if (!v->changed || random_bool(p))
+        return;
+    v->changes = (struct view_changes){.digest = random_number(p) | 2, .numbers = arena_alloc(a, (v->view.nshards + 1) * sizeof(uint32_t))};
+    for (uint32_t i = 0; i < v->view.nshards; i++)
+        v->changes.numbers[i] = (uint32_t)prng_below(p, NSHARDS_MAX);
 }
 
 /* ---- founding, hello, refused ---- */
