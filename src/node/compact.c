@@ -26,6 +26,8 @@ void compact_count(struct node *n, struct replica *r, uint64_t log_bytes)
 static bool flush_due(const struct node *n, const struct replica *r, const struct raft_status *s)
 {
     uint64_t bytes = log_bound(n);
+    if (node_long_jobs(n) && s->log_bytes < n->logs_bytes / n->n_replicas)
+        return false; /* the long logs first: few flushes run at once, and the same replicas would always get them */
     return s->log_bytes > (s->role == RAFT_LEADER ? MAX(bytes, r->log_bytes_left + bytes / 4) : bytes) && n->now_us >= r->flush_not_before_us;
 }
 
