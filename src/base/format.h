@@ -37,7 +37,8 @@
     X(CLONES, "copies of large files without their bytes; quicker changes within files")                                                             \
     X(WAYS, "looking up whole paths at once")                                                                                                        \
     X(OWNERS, "a chown that clears setuid in the same step")                                                                                         \
-    X(BRIEF, "fewer and shorter messages in clusters with many shards")
+    X(BRIEF, "fewer and shorter messages in clusters with many shards")                                                                              \
+    X(UNREAD, "deleting overwritten data without reading it")
 
 enum format {
     FORMAT_NONE, /* not known yet */

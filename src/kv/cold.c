@@ -63,12 +63,17 @@ void kv_warm(struct table *t, struct bytes cold)
 
 static void look(struct kv *k, struct rowkey row) { overlay_get(&k->rows, rowkey_bytes(&row), &k->row); }
 
+static bool may_replace_chunk(const struct kv_range *r, uint64_t size)
+{
+    return r->len >= VALUE_CHUNK_BYTES || (r->offset % VALUE_CHUNK_BYTES == 0 && r->offset + r->len >= size);
+}
+
 /* A patch reads on only for a chunk that it writes anew. */
-static bool is_enough(const struct scan *s)
+static bool is_enough(const struct scan *s, bool replaces)
 {
     struct reader r = reader_of(s->value);
     uint32_t head = read_le32(&r), behind = data_behind(head);
-    return data_is_whole(head) || (behind && behind + 1 < CHUNK_ROWS_MAX);
+    return data_is_whole(head) || (!replaces && behind && behind + 1 < CHUNK_ROWS_MAX);
 }
 
 /* What is older nobody reads: on to the next chunk. False: there is none. */
@@ -84,18 +89,19 @@ static bool look_behind(uint32_t shard, uint64_t generation, struct scan *s, str
 }
 
 /* A range is written into chunks that may have rows already. */
-static void look_ranges(struct kv *k, const struct kv_request *q, uint64_t generation, uint32_t high)
+static void look_ranges(struct kv *k, const struct kv_request *q, uint64_t size, uint64_t generation, uint32_t high)
 {
     for (unsigned i = 0; i < q->n_ranges; i++) {
         uint64_t chunk = q->ranges[i].offset / VALUE_CHUNK_BYTES, end = (q->ranges[i].offset + MAX(q->ranges[i].len, 1) - 1) / VALUE_CHUNK_BYTES + 1;
         struct rowkey from = row_data(q->shard, generation, chunk, UINT64_MAX);
         struct rowkey to = row_data(q->shard, generation, MIN(end, (uint64_t)high), UINT64_MAX);
         struct scan s;
-        uint32_t noted = end == chunk + 1 ? value_rows_noted(k, q->shard, generation, (uint32_t)chunk) : 0;
+        bool replaces = may_replace_chunk(&q->ranges[i], size);
+        uint32_t noted = end == chunk + 1 && !replaces ? value_rows_noted(k, q->shard, generation, (uint32_t)chunk) : 0;
         if (chunk >= high || k->rows.missed || (noted && noted < CHUNK_ROWS_MAX))
             continue;
         scan_open(&s, &k->rows, rowkey_bytes(&from), rowkey_bytes(&to));
-        while (scan_next(&s) && (!is_enough(&s) || look_behind(q->shard, generation, &s, rowkey_bytes(&to))))
+        while (scan_next(&s) && (!is_enough(&s, replaces) || look_behind(q->shard, generation, &s, rowkey_bytes(&to))))
             ;
         scan_close(&s);
     }
@@ -106,9 +112,9 @@ static void look_value(struct kv *k, const struct kv_request *q, struct bytes pl
     struct rowkey row = row_meta(q->shard, place);
     struct meta *m = &k->import_scratch;
     if (overlay_get(&k->rows, rowkey_bytes(&row), &k->row) && meta_decode(buf_bytes(&k->row), m)) {
-        look_ranges(k, q, m->generation, m->high);
+        look_ranges(k, q, m->attr.size, m->generation, m->high);
         for (uint32_t i = 0; i < m->n_shared; i++)
-            look_ranges(k, q, m->shared[i].generation, m->shared[i].high);
+            look_ranges(k, q, m->attr.size, m->shared[i].generation, m->shared[i].high);
     }
 }
 

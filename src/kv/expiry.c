@@ -8,16 +8,20 @@
 #define BUDGET_BYTES 1024u         /* of a row cost as much as another row */
 #define GENERATION_ROWS_SINGLY 64u /* more, as far as is known before they are read or when they are, are deleted as one range: a range costs every later read of its neighbours a little */
 
-static void queue_add(struct kv *k, uint32_t shard, const struct queue_item *i)
+static void queue_put(struct kv *k, uint32_t shard, const struct queue_item *i, struct bytes value)
 {
     struct shard *s = &k->shards[shard];
     struct rowkey key = row_queue(shard, i);
-    overlay_put(&k->rows, rowkey_bytes(&key), 0);
+    uint8_t *to = overlay_put(&k->rows, rowkey_bytes(&key), value.len);
+    if (value.len)
+        memcpy(to, value.data, value.len);
     if (i->due_us >= s->due_us)
         return;
     s->due_us = i->due_us;
     k->quiet_until_us = 0;
 }
+
+static void queue_add(struct kv *k, uint32_t shard, const struct queue_item *i) { queue_put(k, shard, i, BYTES_EMPTY); }
 
 static uint64_t old_version_due(const struct kv *k, uint32_t shard)
 {
@@ -40,10 +44,33 @@ void expiry_value(struct kv *k, uint32_t shard, const struct meta *m)
                                                  .generation = m->generation, .chunk = m->high});
 }
 
+/* The revisions of the rows that a whole row replaces. Now they are the first of their chunk, and mostly in memory; in a minute they are on the disk,
+ * among the deletions of all earlier ones. The list ends at the previous whole row, for an earlier queue row takes what is behind that. Empty: too many. */
+static void list_replaced(struct kv *k, uint32_t shard, const struct queue_item *i, struct buf *list)
+{
+    struct rowkey from = row_data(shard, i->generation, i->chunk, i->revision - 1), to = row_data(shard, i->generation, (uint64_t)i->chunk + 1, UINT64_MAX);
+    struct scan s;
+    struct data_id id;
+    bool whole = false;
+    scan_open(&s, &k->rows, rowkey_bytes(&from), rowkey_bytes(&to));
+    while (!whole && list->len <= QUEUE_LIST_BYTES_MAX && scan_next(&s) && row_data_id(s.key, &id)) {
+        struct reader value = reader_of(s.value);
+        whole = data_is_whole(read_le32(&value));
+        buf_put_le64(list, id.revision);
+    }
+    scan_close(&s);
+    if (list->len > QUEUE_LIST_BYTES_MAX)
+        buf_clear(list);
+}
+
 void expiry_chunk(struct kv *k, uint32_t shard, uint64_t generation, uint32_t chunk, uint64_t revision)
 {
-    queue_add(k, shard, &(struct queue_item){.due_us = old_version_due(k, shard), .kind = QUEUE_CHUNK,
-                                             .generation = generation, .chunk = chunk, .revision = revision});
+    struct queue_item i = {.due_us = old_version_due(k, shard), .kind = QUEUE_CHUNK, .generation = generation, .chunk = chunk, .revision = revision};
+    struct buf list = {0};
+    if (k->format >= FORMAT_UNREAD)
+        list_replaced(k, shard, &i, &list);
+    queue_put(k, shard, &i, buf_bytes(&list));
+    buf_release(&list);
 }
 
 void expiry_cut(struct kv *k, uint32_t shard, uint64_t generation, uint32_t chunk, uint64_t revision)
@@ -156,6 +183,15 @@ static void collect_value(struct collector *c, const struct queue_item *i)
 {
     for (uint32_t chunk = 0; chunk < i->chunk; chunk++) {
         struct rowkey key = row_data(c->shard, i->generation, chunk, i->generation);
+        overlay_delete(&c->k->rows, rowkey_bytes(&key));
+        spend(c, BYTES_EMPTY);
+    }
+}
+
+static void collect_listed(struct collector *c, const struct queue_item *i, struct bytes revisions)
+{
+    for (struct reader r = reader_of(revisions); r.rest.len >= sizeof(uint64_t);) {
+        struct rowkey key = row_data(c->shard, i->generation, i->chunk, read_le64(&r));
         overlay_delete(&c->k->rows, rowkey_bytes(&key));
         spend(c, BYTES_EMPTY);
     }
@@ -287,8 +323,12 @@ static void collect_shard(struct collector *c)
             break;
         }
         spend(c, s.value);
-        overlay_delete(&c->k->rows, s.key);
-        collect(c, &i);
+        bool listed = s.value.len;
+        if (listed)
+            collect_listed(c, &i, s.value);
+        overlay_delete(&c->k->rows, s.key); /* before collect(), which may queue the same again */
+        if (!listed)
+            collect(c, &i);
     }
     find_due_from(c->k, c->shard, from_us, &s);
     scan_close(&s);
@@ -314,7 +354,7 @@ static void look_rows(struct kv *k, uint32_t shard, const struct queue_item *i)
 {
     struct rowkey from = row_generation(shard, i->generation), to = rowkey_end(from);
     if (i->kind == QUEUE_CHUNK || i->kind == QUEUE_CUT)
-        from = row_data(shard, i->generation, i->chunk, UINT64_MAX);
+        from = row_data(shard, i->generation, i->chunk, i->revision - 1);
     if (i->kind == QUEUE_CHUNK)
         to = row_data(shard, i->generation, (uint64_t)i->chunk + 1, UINT64_MAX);
     k->rows.missed = true;
@@ -364,7 +404,7 @@ static void look_shard(struct kv *k, uint32_t shard, uint64_t now_us, unsigned *
     scan_open(&s, &k->rows, rowkey_bytes(&from), rowkey_bytes(&to));
     while (due && *budget && scan_next(&s) && row_queue_item(s.key, &i)) {
         due = i.due_us <= now_us;
-        if (due)
+        if (due && !s.value.len)
             look_item(k, shard, &i, values);
         --*budget;
     }

@@ -47,8 +47,10 @@ static bool history_row_valid(uint32_t format, uint32_t shard, uint32_t nshards,
 static bool queue_row_valid(uint32_t format, uint32_t shard, uint32_t nshards, struct bytes key, struct bytes value)
 {
     struct queue_item i;
-    if (value.len || !row_queue_item(key, &i))
+    if (!row_queue_item(key, &i))
         return false;
+    if (value.len)
+        return format >= FORMAT_UNREAD && i.kind == QUEUE_CHUNK && value.len % 8 == 0 && value.len <= QUEUE_LIST_BYTES_MAX;
     if (i.kind == QUEUE_SHARED)
         return format >= FORMAT_CLONES;
     if (i.kind == QUEUE_MOVED)

@@ -20,7 +20,8 @@
  *   be16 shard 'q' be64 due kind …                      queue: what to collect when the shard's time reaches `due`, in this
  *                                                       order: a history row goes before the data it speaks of
  *        'a' be64 version key                             a history row
- *        'c' be64 generation be32 chunk be64 rev          rows of this chunk that are older than rev
+ *        'c' be64 generation be32 chunk be64 rev          rows of this chunk that are older than rev. Since FORMAT_UNREAD the value may name
+ *                                                         them: le64 rev of each. Other queue rows have no value
  *        'g' be64 generation be32 high                    all rows of a generation; high: as of its value, 0: not known
  *        'm' be64 ino                                     the place of a file that went to another shard
  *        'p' 0 place                                      nothing: the meta rows after this place get their place rows (place.c)
@@ -122,6 +123,7 @@ bool row_meta_key(struct bytes rowkey, struct buf *out);
 bool place_is_shared(struct bytes place);
 bool place_is_moved(struct bytes place);
 
+#define QUEUE_LIST_BYTES_MAX 512u /* of the value of a queue row */
 struct queue_item {
     uint64_t due_us;
     uint8_t kind;

@@ -14,7 +14,7 @@
  *   bloom filters            in files and in write buffers: most reads are of one key, many of keys that are not there
  *                            (sessions, new files)
  *   deletions go soon        a scan walks over each of them: the empty directory of a queue would take as long as all names that it ever had. A
- *                            write buffer with many is flushed (table_rocks_shared.c), a file with many is compacted, however small they are
+ *                            write buffer with many is flushed, a file with many is compacted, however small they are
  *   it logs no errors        on a full disk the second line that could not be written ended the process (7.8 has an assertion there). What went wrong
  *                            its calls return
  *   XXH3 for blocks          Debian's build computes CRC32C without the processor's help: a tenth of the speed
@@ -31,7 +31,7 @@
 #define BLOOM_BITS_PER_KEY 10
 #define BLOCK_BYTES 8192u
 #define DELETIONS_MAX 16384u   /* in a write buffer, if they are a third of it */
-#define DELETIONS_WINDOW 2048u /* a file has many when half of so many neighbours are deletions */
+#define DELETIONS_DENSE 12288u /* of as many neighbours in a file. Writes in place leave fewer: each of their flushes would rewrite level 1 */
 #define CHECKSUM_XXH3 4 /* ChecksumType::kXXH3 of rocksdb/table.h; the C API has no name for it */
 
 /* ---- errors ---- */
@@ -95,7 +95,7 @@ static rocksdb_options_t *options_new(const struct table_rocks_shared *s)
     rocksdb_options_set_max_bytes_for_level_base(o, LEVEL_BYTES);
     rocksdb_options_set_target_file_size_base(o, FILE_BYTES);
     rocksdb_options_set_target_file_size_multiplier(o, 2);
-    rocksdb_options_add_compact_on_deletion_collector_factory(o, DELETIONS_WINDOW, DELETIONS_WINDOW / 2);
+    rocksdb_options_add_compact_on_deletion_collector_factory(o, DELETIONS_MAX, DELETIONS_DENSE);
     rocksdb_options_set_avoid_unnecessary_blocking_io(o, 1);
     rocksdb_options_set_max_background_jobs(o, BACKGROUND_JOBS);
     rocksdb_options_set_compression(o, rocksdb_lz4_compression);

@@ -1,5 +1,6 @@
 /* The rows of values: how many there are, how they are read, what only a disk has, and what is collected when nobody may read
  * an old one any more. */
+#include "base/prng.h"
 #include "kv/cold.h"
 #include "kv/rows.h"
 #include "tests/unit/kv_help.h"
@@ -206,9 +207,18 @@ static void of_what_is_collected_only_a_value_that_was_changed_is_named(void **s
     rig_free(r);
 }
 
+/* Of the last format that looks for overwritten rows when it collects them. */
+static struct rig *rig_that_scans(void)
+{
+    struct rig *r = rig_new_first(1);
+    assert_int_equal(rig_apply(r, &(struct kv_command){.kind = KV_FORMAT, .epoch = FORMAT_UNREAD - 1}), RGKV_OK);
+    rig_serve_all(r);
+    return r;
+}
+
 static void a_chunk_far_behind_is_named_like_the_first(void **state)
 {
-    struct rig *r = rig_new(1);
+    struct rig *r = rig_that_scans();
     struct buf cold = {0};
     put(r, "f", "");
     for (unsigned i = 0; i < 2; i++)
@@ -303,6 +313,45 @@ static void what_only_a_disk_has_is_named_and_nothing_is_changed(void **state)
     rig_free(r);
 }
 
+static void overwritten_rows_are_collected_unread(void **state)
+{
+    struct rig *r = rig_new(1);
+    struct buf cold = {0};
+    put_chunk(r, "f");
+    for (unsigned i = 0; i < 64; i++)
+        assert_int_equal(patch(r, "f", 100 + i, bytes_str("x")), RGKV_OK);
+    assert_int_equal(rows_of_table(r, "\0\0d", 3), 65);
+    r->time_us += OLD_VERSION_TTL_US + SECOND;
+    assert_true(clock_at_hand(r, 0, &cold));
+    clock_to(r, r->time_us);
+    assert_int_equal(rows_of_table(r, "\0\0d", 3), 1);
+    rig_free(r);
+}
+
+/* Frees the rig. */
+static uint64_t rows_left_by_random_changes(struct rig *r, uint64_t seed)
+{
+    static const uint8_t data[2 * VALUE_CHUNK_BYTES];
+    struct prng p;
+    prng_init(&p, seed);
+    put(r, "f", "");
+    for (unsigned i = 0; i < 400; i++) {
+        uint64_t kind = prng_below(&p, 60), at = prng_between(&p, 1, 12) * VALUE_CHUNK_BYTES / 4;
+        struct bytes some = bytes_of(data, prng_between(&p, 1, kind < 3 ? sizeof data : 100));
+        assert_int_equal(kind == 0 ? truncate_to(r, "f", at) : kind == 1 ? append(r, "f", some) : patch(r, "f", at, some), RGKV_OK);
+    }
+    clock_to(r, r->time_us + OLD_VERSION_TTL_US + SECOND);
+    uint64_t rows = rows_of_table(r, "\0\0d", 3);
+    rig_free(r);
+    return rows;
+}
+
+static void lists_of_overwritten_rows_leave_as_many_as_scans_do(void **state)
+{
+    for (uint64_t seed = 1; seed <= 40; seed++)
+        assert_int_equal(rows_left_by_random_changes(rig_new(1), seed), rows_left_by_random_changes(rig_that_scans(), seed));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -317,6 +366,8 @@ int main(void)
         cmocka_unit_test(an_older_queue_row_is_collected),
         cmocka_unit_test(an_error_is_not_forgotten_by_a_scan_that_goes_on_elsewhere),
         cmocka_unit_test(what_only_a_disk_has_is_named_and_nothing_is_changed),
+        cmocka_unit_test(overwritten_rows_are_collected_unread),
+        cmocka_unit_test(lists_of_overwritten_rows_leave_as_many_as_scans_do),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
