@@ -1,17 +1,18 @@
 #!/bin/bash
-# How many puts and gets a second this machine does with etcd, with Redis and with rgkvfs: prints a table for people, and is no part of `make check`.
+# How many puts and gets a second this machine does with etcd, ZooKeeper, Redis and rgkvfs: prints a table for people, and is no part of `make check`.
 #
-#     compare.sh [ROUNDS [SECONDS]]     default: 3 rounds of 5 s for each figure, which takes 6 minutes; a figure is the median
+#     compare.sh [ROUNDS [SECONDS]]     default: 3 rounds of 5 s for each figure, which takes 8 minutes; a figure is the median
 #
-# etcd and rgkvfs have three members on one disk and answer reads linearizably. Redis is one process that syncs its log before it answers. Each client waits
+# All but Redis have three members on one disk, and are asked for current values. Redis is one process that syncs its log before it answers. Each client waits
 # for an answer before it asks again; values have 256 bytes. One system works at a time, in turns. h2load asks etcd's leader for one key again and again, which
-# is no slower than many keys; the others get 10,000 keys. A program that is missing leaves its column out:
+# is no slower than many keys; ZooKeeper gets a key for each client, the others 10,000 keys.
+# A program that is missing leaves its column out:
 #
-#     apt-get install etcd-server nghttp2-client redis-server redis-tools
+#     apt-get install etcd-server nghttp2-client zookeeper redis-server redis-tools
 . "${top_srcdir:-.}/tests/cluster/fault-lib.sh" || exit 1
 rounds=${1:-3}
 seconds=${2:-5}
-limit $((rounds * (seconds + 8) * 18 + 120))
+limit $((rounds * (seconds + 8) * 24 + 240))
 clients=(1 64 256)
 value_bytes=256
 
@@ -72,6 +73,25 @@ etcd_load() {
     echo "$rate"
 }
 
+zookeeper_leads() { (exec 3<>"/dev/tcp/127.0.0.1/$1" && echo srvr >&3 && cat <&3) >"$work/zookeeper.srvr" && grep -q "Mode: leader" "$work/zookeeper.srvr"; }
+zookeeper_leader_is_known() { for zookeeper_leader in "$@"; do zookeeper_leads "$zookeeper_leader" && return; done; }
+zookeeper_start() {
+    local ports i k dir jar=/usr/share/java/zookeeper.jar
+    [ -e $jar ] || { not_tried "ZooKeeper: no $jar"; return 1; }
+    read -ra ports < <(free_ports 9)
+    for i in 0 1 2; do
+        dir=$work/zookeeper$i
+        mkdir "$dir" && echo "$i" >"$dir/myid"
+        printf '%s\n' "dataDir=$dir" clientPortAddress=127.0.0.1 "clientPort=${ports[i]}" maxClientCnxns=0 admin.enableServer=false \
+            tickTime=2000 initLimit=10 syncLimit=5 >"$dir/zoo.cfg"
+        for k in 0 1 2; do echo "server.$k=127.0.0.1:${ports[k + 3]}:${ports[k + 6]}"; done >>"$dir/zoo.cfg"
+        spawn zookeeper java -cp $jar org.apache.zookeeper.server.quorum.QuorumPeerMain "$dir/zoo.cfg"
+    done
+    wait_until 60 zookeeper_leader_is_known "${ports[@]:0:3}" || die "ZooKeeper has no leader: $(tail -n 5 "$work/zookeeper.log")"
+    seconds=15 zookeeper_load put 64 >/dev/null # until Java has compiled it
+}
+zookeeper_load() { python3 "$top_srcdir/tests/bench/zookeeper.py" "$zookeeper_leader" "$1" "$2" "$value_bytes" "$seconds"; }
+
 redis_answers() { redis-cli -p "$redis_port" ping; }
 redis_start() {
     wants Redis redis-server redis-benchmark || return 1
@@ -120,6 +140,7 @@ systems=()
 declare -a etcd_addrs
 declare -A title
 etcd_start && systems+=(etcd) && title[etcd]="etcd $(etcd --version | sed -n 's/etcd Version: //p')"
+zookeeper_start && systems+=(zookeeper) && title[zookeeper]="ZooKeeper $(sed -n 's/^Zookeeper version: \([0-9.]*\).*/\1/p' "$work/zookeeper.srvr")"
 redis_start && systems+=(redis) && title[redis]="Redis $(redis-server --version | sed 's/.* v=\([^ ]*\).*/\1/'), AOF always, no quorum"
 rgkvfs_start
 systems+=(rgkvfs)

@@ -1,11 +1,12 @@
 /* rgkv-bench: a closed loop of N logical clients over one client engine.
  *
- *     rgkv-bench --controllers A,B,C [--join "GID H:P H:P H:P"] [--op put|get|append] [--clients N] [--value-bytes N]
- *                [--seconds S] [--warmup S] [--keys N] [--timeout S]
+ *     rgkv-bench --controllers A,B,C [--join "GID H:P H:P H:P"] [--op put|get|append|delete] [--clients N] [--value-bytes N]
+ *                [--seconds S] [--warmup S] [--keys N] [--prefix TEXT] [--timeout S]
  *
  * Each logical client sends its next request when its last one was answered. Keys are bench-0 … at the top level,
  * drawn at random, so they spread over all shards. It warms up first: every key is written once, then the load runs for --warmup seconds that
  * do not count. Each write sends another value, which cannot be compressed. With --join and --seconds 0 it only joins.
+ * --prefix replaces "bench-"; it may name a directory. --op delete removes every key once, in order, and then ends.
  * Prints one line; exit status 1 if any request failed. */
 #include <getopt.h>
 #include <stdio.h>
@@ -24,7 +25,7 @@
 
 struct options {
     struct net_client_options client;
-    const char *join, *op_name;
+    const char *join, *op_name, *prefix;
     enum kv_op op;
     unsigned clients, keys;
     size_t value_bytes;
@@ -41,6 +42,7 @@ struct bench {
     struct worker *workers;
     unsigned n_workers;            /* those beyond o.clients only fill */
     unsigned filled, filling;      /* keys whose first write was begun; workers that still write them */
+    unsigned deleted;              /* keys whose deletion was begun */
     unsigned running;              /* workers that are not done yet */
     uint64_t now_us;               /* of the last answer */
     uint64_t measure_us, end_us, last_us;
@@ -86,12 +88,12 @@ static void on_answer(void *arg, const struct client_effect *e)
 static void submit(struct worker *w, enum kv_op op, unsigned key)
 {
     struct bench *b = w->bench;
-    char name[32];
-    snprintf(name, sizeof(name), "bench-%u", key);
+    char name[KEY_BYTES_MAX];
+    snprintf(name, sizeof(name), "%s%u", b->o.prefix, key);
     struct kv_request q = {.op = op, .key = bytes_str(name), .mode = 0644};
     if (op == KV_GET)
         q.length = DATA_BYTES_MAX;
-    else
+    else if (op != KV_DELETE)
         q.data = bytes_of(b->pool + prng_below(&b->prng, POOL_BYTES), b->o.value_bytes);
     w->sent_us = b->now_us;
     net_client_submit(b->client, &(struct client_request){.kind = CLIENT_KV, .kv = &q}, b->o.timeout_us, on_answer, w);
@@ -136,8 +138,10 @@ static void next(struct worker *w)
     struct bench *b = w->bench;
     if (w->filling)
         fill_next(w);
-    else if (b->now_us >= b->end_us)
+    else if (b->now_us >= b->end_us || b->deleted == b->o.keys)
         worker_done(b);
+    else if (b->o.op == KV_DELETE)
+        submit(w, KV_DELETE, b->deleted++);
     else
         submit(w, b->o.op, (unsigned)prng_below(&b->prng, b->o.keys));
 }
@@ -185,8 +189,8 @@ static void join(struct bench *b)
 
 _Noreturn static void usage(const char *what)
 {
-    fprintf(stderr, "rgkv-bench: %s\nrgkv-bench --controllers A,B,C [--join \"GID H:P ...\"] [--op put|get|append] [--clients N]"
-                    " [--value-bytes N] [--seconds S] [--warmup S] [--keys N] [--timeout S]\n", what);
+    fprintf(stderr, "rgkv-bench: %s\nrgkv-bench --controllers A,B,C [--join \"GID H:P ...\"] [--op put|get|append|delete] [--clients N]"
+                    " [--value-bytes N] [--seconds S] [--warmup S] [--keys N] [--prefix TEXT] [--timeout S]\n", what);
     exit(2);
 }
 
@@ -205,8 +209,10 @@ static enum kv_op op_of(const char *name)
         return KV_PUT;
     if (strcmp(name, "get") == 0)
         return KV_GET;
+    if (strcmp(name, "delete") == 0)
+        return KV_DELETE;
     if (strcmp(name, "append") != 0)
-        usage("--op is put, get or append");
+        usage("--op is put, get, append or delete");
     return KV_APPEND;
 }
 
@@ -231,6 +237,7 @@ static void take(struct options *o, int letter)
     case 's': o->seconds = positive(optarg); break;
     case 'w': o->warmup = positive(optarg); break;
     case 'k': o->keys = (unsigned)positive(optarg); break;
+    case 'p': o->prefix = optarg; break;
     case 't': o->timeout_us = (uint64_t)(positive(optarg) * 1e6); break;
     default: usage("unknown option");
     }
@@ -241,8 +248,8 @@ static void parse(int argc, char **argv, struct options *o)
     static const struct option words[] = {
         {"controllers", 1, NULL, 'c'}, {"join", 1, NULL, 'j'}, {"op", 1, NULL, 'o'}, {"clients", 1, NULL, 'n'},
         {"value-bytes", 1, NULL, 'v'}, {"seconds", 1, NULL, 's'}, {"warmup", 1, NULL, 'w'}, {"keys", 1, NULL, 'k'},
-        {"timeout", 1, NULL, 't'}, {0}};
-    *o = (struct options){.op = KV_PUT, .op_name = "put", .clients = 64, .keys = 10000, .value_bytes = 256,
+        {"prefix", 1, NULL, 'p'}, {"timeout", 1, NULL, 't'}, {0}};
+    *o = (struct options){.op = KV_PUT, .op_name = "put", .prefix = "bench-", .clients = 64, .keys = 10000, .value_bytes = 256,
                           .seconds = 5, .warmup = 1, .timeout_us = 30000000};
     for (int letter; (letter = getopt_long(argc, argv, "", words, NULL)) != -1;)
         take(o, letter);

@@ -1,0 +1,47 @@
+"""The loads of cliffs.sh.
+
+cliffs.py create|list DIR     prints the median time of one call, in microseconds
+cliffs.py patch DIR MINUTES   writes 4 KiB at random places of a large file, each with fsync; prints how many in each minute
+"""
+import os
+import random
+import statistics
+import sys
+import time
+
+BLOCK = 4096
+BLOCKS = 16384
+
+
+def median_us(call):
+    times = []
+    for _ in range(200):
+        begun = time.monotonic_ns()
+        call()
+        times.append(time.monotonic_ns() - begun)
+    return round(statistics.median(times) / 1000)
+
+
+def patch(directory, minutes):
+    with open(f"{directory}/large", "wb") as file:
+        file.write(os.urandom(BLOCK * BLOCKS))
+    fd = os.open(file.name, os.O_RDWR)
+    for minute in range(1, minutes + 1):
+        count, end = 0, time.monotonic() + 60
+        while time.monotonic() < end:
+            os.pwrite(fd, os.urandom(BLOCK), BLOCK * random.randrange(BLOCKS))
+            os.fsync(fd)
+            count += 1
+        print(f"writes in minute {minute}: {count}", flush=True)
+
+
+def main(load, path, *rest):
+    if load == "create":
+        print(median_us(lambda: open(f"{path}/{time.monotonic_ns()}", "x").close()))
+    elif load == "list":
+        print(median_us(lambda: os.listdir(path)))
+    else:
+        patch(path, int(rest[0]))
+
+
+main(*sys.argv[1:])
