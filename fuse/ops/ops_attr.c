@@ -98,7 +98,7 @@ static bool may_begin_in(const struct recent_slot *lookup, const struct inode *d
         return true;
     snprintf(file, sizeof file, "/proc/%d/cwd", lookup->tid);
     ssize_t n = readlink(file, cwd, sizeof cwd);
-    return n < len || !memcmp(cwd + n - len, name, (size_t)len);
+    return n < 0 || (n > len && cwd[n - len - 1] == '/' && !memcmp(cwd + n - len, name, (size_t)len));
 }
 
 /* With allow_other the kernel asks for the attributes of each directory that a path goes through, to check permissions: the path goes on behind that. Of

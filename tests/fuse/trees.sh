@@ -48,7 +48,8 @@ costs() {
 # With allow_other the kernel asks for permissions on the way, too.
 others_start() { [ -n "${mounted[others]:-}" ] || mount_start others allow_other; }
 
-stat_each() { python3 -c 'import os, sys; [os.stat(sys.argv[1] + "/" + name.strip()) for name in open(sys.argv[2])]' "$@"; } # by whole paths
+# By whole paths, from a working directory whose name only ends like one on the way.
+stat_each() { env -C /usr/lib python3 -c 'import os, sys; [os.stat(sys.argv[1] + "/" + name.strip()) for name in open(sys.argv[2])]' "$@"; }
 
 make_tree
 tar -C "$work" -cf "$work/tree.tar" tree
