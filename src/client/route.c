@@ -54,7 +54,7 @@ static void link_use(struct client *c, struct link *l)
         timer_set(&c->timers, &l->idle, c->now_us + CLIENT_LINK_IDLE_US);
 }
 
-static bool group_has(const struct group *g, const char *addr)
+bool group_has(const struct group *g, const char *addr)
 {
     for (unsigned i = 0; i < g->n; i++)
         if (!strcmp(g->addrs[i], addr))
@@ -102,6 +102,7 @@ void link_up(struct client *c, const char *addr)
     if (!l)
         return;
     l->state = LINK_UP;
+    l->suspect_until_us = 0;
     for (struct group *g = c->groups; g; g = g->hh.next) {
         bool stuck = g->parked && (!g->target || g->target->state == LINK_FAILED);
         if (stuck && group_has(g, addr))

@@ -813,6 +813,22 @@ static void a_brief_view_that_does_not_fit_is_asked_for_again_as_a_whole(void **
     fake_free(f);
 }
 
+static void a_leader_that_answers_late_gets_all_requests_again_and_more_time(void **state)
+{
+    struct fake *f = fake_connected();
+    fake_know_shard(f, 0);
+    fake_append(f, 0, "x", 0);
+    fake_to(f, f->now + 300000);
+    fake_reply(f, &f->sent[0], RGKV_OK, NULL);
+    assert_int_equal(f->n_sent, 2);
+    for (unsigned i = 0; i < 16; i++)
+        fake_append(f, 0, "y", 0);
+    fake_to(f, f->now + 400000);
+    assert_int_equal(f->n_sent, 2 + 16);
+    assert_string_equal(fake_last(f)->addr, f->sent[0].addr);
+    fake_free(f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -865,6 +881,7 @@ int main(void)
         cmocka_unit_test(between_the_steps_of_a_rename_there_are_pauses),
         cmocka_unit_test(a_leader_that_falls_silent_is_left_although_its_followers_still_name_it),
         cmocka_unit_test(a_brief_view_that_does_not_fit_is_asked_for_again_as_a_whole),
+        cmocka_unit_test(a_leader_that_answers_late_gets_all_requests_again_and_more_time),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
