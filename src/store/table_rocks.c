@@ -260,6 +260,7 @@ enum rgkv_err table_rocks_open(const char *dir, struct table_rocks_shared *share
             buf_printf(why, "the table in %s cannot be opened: ", dir);
         return table_rocks_failed(text, why);
     }
+    table_rocks_remove_leftovers(t);
     table_rocks_shared_add(t);
     *ret_t = &t->table;
     return RGKV_OK;

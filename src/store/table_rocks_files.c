@@ -65,7 +65,7 @@ static void write_file(struct table_rocks *t, const char *path, const struct tab
 {
     rocksdb_envoptions_t *env = rocksdb_envoptions_create();
     rocksdb_sstfilewriter_t *w = rocksdb_sstfilewriter_create(env, t->options);
-    (void)remove(path); /* left by a crash; maybe another name of a file that the table has, so it must not be written over */
+    (void)remove(path); /* if it is still there, it may be another name of a file that the table has, so it must not be written over */
     rocksdb_sstfilewriter_open(w, path, text);
     for (const struct table_change *c = changes; !*text && c < changes + n; c++)
         if (c->kind == TABLE_PUT)
@@ -86,17 +86,33 @@ static void take_files(struct table_rocks *t, const char *const *paths, size_t n
     rocksdb_ingestexternalfileoptions_destroy(o);
 }
 
+static char *path_new(const struct table_rocks *t, size_t part)
+{
+    size_t room = strlen(t->dir) + FILE_NAME_BYTES;
+    char *path = mem_alloc(room);
+    snprintf(path, room, "%s/batch-%zu", t->dir, part);
+    return path;
+}
+
+void table_rocks_remove_leftovers(const struct table_rocks *t)
+{
+    for (size_t i = 0; i < FILES_MAX; i++) {
+        char *path = path_new(t, i);
+        (void)remove(path);
+        mem_free(path);
+    }
+}
+
 bool table_rocks_write_files(struct table_rocks *t, const struct table_change *changes, size_t n, char **text)
 {
     struct part parts[FILES_MAX];
     char *paths[FILES_MAX];
     uint64_t stopped = 0;
-    size_t n_parts = may_be_files(changes, n) ? parts_of(changes, n, parts) : 0, room = strlen(t->dir) + FILE_NAME_BYTES;
+    size_t n_parts = may_be_files(changes, n) ? parts_of(changes, n, parts) : 0;
     if (!n_parts || rocksdb_property_int(t->db, "rocksdb.is-write-stopped", &stopped) || stopped)
         return false;
     for (size_t i = 0; i < n_parts; i++) {
-        paths[i] = mem_alloc(room);
-        snprintf(paths[i], room, "%s/batch-%zu", t->dir, i);
+        paths[i] = path_new(t, i);
         if (!*text)
             write_file(t, paths[i], changes + parts[i].first, parts[i].n, text);
     }

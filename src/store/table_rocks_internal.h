@@ -61,6 +61,7 @@ void table_rocks_iter_free(struct table_iter *i);
 
 /* False: the batch is to be written as others are; nothing has happened. True: all of it was taken, or nothing, and *text says why. */
 bool table_rocks_write_files(struct table_rocks *t, const struct table_change *changes, size_t n, char **text);
+void table_rocks_remove_leftovers(const struct table_rocks *t); /* of a crash during that */
 
 /* ---- table_rocks_shared.c ---- */
 

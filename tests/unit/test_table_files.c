@@ -202,6 +202,7 @@ static void what_a_crash_left_behind_is_not_written_over(void **state)
         table_free(rocks);
         link_a_file_of_the_table(in_store_dir("left"), "batch-0");
         rocks = table_at(in_store_dir("left"));
+        assert_int_equal(access(in_store_dir("left/batch-0"), F_OK), -1);
         assert_same(mem, NULL, rocks, NULL);
     }
     table_free(rocks);
