@@ -22,15 +22,6 @@ void compact_count(struct node *n, struct replica *r, uint64_t log_bytes)
     r->log_bytes = log_bytes;
 }
 
-/* A follower that lacks entries keeps them in its leader's memory: that leader does not flush again at once. */
-static bool flush_due(const struct node *n, const struct replica *r, const struct raft_status *s)
-{
-    uint64_t bytes = log_bound(n);
-    if (node_long_jobs(n) && s->log_bytes < n->logs_bytes / n->n_replicas)
-        return false; /* the long logs first: few flushes run at once, and the same replicas would always get them */
-    return s->log_bytes > (s->role == RAFT_LEADER ? MAX(bytes, r->log_bytes_left + bytes / 4) : bytes) && n->now_us >= r->flush_not_before_us;
-}
-
 /* The last entry, up to `index`, that every live follower has. Who gets a table needs what comes after that, and who lacks what is
  * gone already will get one. */
 static uint64_t needed_after(const struct replica *r, const struct raft_status *s, uint64_t index)
@@ -44,6 +35,24 @@ static uint64_t needed_after(const struct replica *r, const struct raft_status *
             index = MIN(index, peer.match);
     }
     return index;
+}
+
+/* A follower that lacks entries keeps them in its leader's memory. That leader flushes again when the log has grown, or the follower has them. */
+static bool flush_would_free(const struct replica *r, const struct raft_status *s, uint64_t bound)
+{
+    if (s->role != RAFT_LEADER || s->log_bytes > r->log_bytes_left + bound / 4)
+        return true;
+    return s->first_index <= r->flush_index && needed_after(r, s, r->flush_index) == r->flush_index;
+}
+
+static bool flush_due(const struct node *n, const struct replica *r, const struct raft_status *s)
+{
+    uint64_t bound = log_bound(n);
+    if (s->log_bytes <= bound || n->now_us < r->flush_not_before_us)
+        return false;
+    if (node_long_jobs(n) && s->log_bytes < n->logs_bytes / n->n_replicas)
+        return false; /* the long logs first: few flushes run at once, and the same replicas would always get them */
+    return flush_would_free(r, s, bound);
 }
 
 /* Entries that a live follower still lacks stay in memory, within four times the bound. */

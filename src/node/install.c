@@ -72,7 +72,7 @@ void install_opened(struct node *n, struct replica *r, const struct node_input *
     if (!in || superseded)
         return;
     if (i->err) {
-        refuse(n, r, "no place for a snapshot", i->err);
+        refuse(n, r, "cannot store a snapshot", i->err);
         return;
     }
     in->table = i->table;

@@ -12,7 +12,7 @@
 #define CHUNK_TIMEOUT_US 500000u
 #define GIVE_UP_US TRANSFER_GIVE_UP_US
 #define FAST_RETRY_US 20000u
-#define REFUSED_US 2000000u /* who has no place for a snapshot (a full disk) is not sent another one before */
+#define REFUSED_US 2000000u /* a member that cannot store a snapshot (a full disk) waits so long for the next */
 
 struct outgoing {
     struct outgoing *next;

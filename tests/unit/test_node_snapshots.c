@@ -400,7 +400,7 @@ static void who_needs_entries_that_cannot_be_read_gets_a_table(void **state)
     stop(&w);
 }
 
-/* Its disk is full, say: it has no place for a snapshot today. Each try costs the leader a snapshot of its table and a line of
+/* Its disk is full, say: it has cannot store a snapshot today. Each try costs the leader a snapshot of its table and a line of
  * its log, and the other one a table that is made and thrown away. */
 static void who_has_no_place_for_a_snapshot_is_not_asked_all_the_time(void **state)
 {
@@ -652,6 +652,29 @@ static void a_replica_whose_table_is_read_is_deleted_when_that_ends(void **state
     stop(&w);
 }
 
+static void an_idle_leader_frees_its_log_when_a_late_follower_has_it(void **state)
+{
+    struct outside w = member_of_three();
+    uint64_t last = 1;
+    start(&w);
+    w.n->options.snapshot_bytes = 1 << 20;
+    other_says(&w, (struct raft_message){.kind = RAFT_APPEND, .term = 1});
+    lead_after(&w, 1);
+    propose(&w, 0);
+    other_says(&w, (struct raft_message){.kind = RAFT_APPEND_REPLY, .term = 2, .log_index = ++last, .log_term = 2});
+    w.n->options.logs_bytes = w.n->logs_bytes - 1;
+    for (unsigned flushes = 1; flushes <= 2; flushes++) {
+        assert_int_not_equal(w.n->logs_bytes, 0);
+        third_lives(&w);
+        two_of_three_commit(&w, &last, 0);
+        third_lives(&w);
+        assert_int_equal(w.asked[NODE_FLUSH], flushes);
+        member_says(&w, 3, (struct raft_message){.kind = RAFT_APPEND_REPLY, .term = 2, .log_index = last, .log_term = 2});
+    }
+    assert_int_equal(w.n->logs_bytes, 0);
+    stop(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -681,6 +704,7 @@ int main(void)
         cmocka_unit_test(B41_a_full_table_lets_the_log_go),
         cmocka_unit_test(B41_a_compaction_without_space_is_tried_again),
         cmocka_unit_test(who_has_no_place_for_a_snapshot_is_not_asked_all_the_time),
+        cmocka_unit_test(an_idle_leader_frees_its_log_when_a_late_follower_has_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
