@@ -313,7 +313,7 @@ static void flush_release(struct call *call)
 static void flushed(struct call *c, enum rgkv_err err, const char *why)
 {
     if (err == RGKV_CANCELLED)
-        call_reply_err(c, RGKV_UNKNOWN, "interrupted; what was written is still on its way");
+        call_reply_err(c, RGKV_UNKNOWN, "interrupted; the mount is still sending the written data");
     else
         call_reply_err(c, err, why);
 }

@@ -95,7 +95,7 @@ static void bind_check(const struct ctrl *c, const struct ctrl_command *k, const
     else if (ctrl_members_have_node(all, k->node) && !takes_its_place(c, all, m, k->node))
         ctrl_refuse(r, RGKV_CONFLICT, "node %016lx is a member of group %lu already", k->node, k->gid);
     else if (node_to_bury(c, k))
-        ctrl_refuse(r, RGKV_BUSY, "node %016lx has not deleted yet what it held as an earlier member of group %lu", k->node, k->gid);
+        ctrl_refuse(r, RGKV_BUSY, "node %016lx has not yet deleted its old copy of group %lu", k->node, k->gid);
     else if (m->state == CTRL_MEMBER_LEAVING)
         ctrl_refuse(r, RGKV_STALE, "member %lu is leaving", m->id);
     else if (c->view.format > FORMAT_FIRST && k->epoch < c->view.format)

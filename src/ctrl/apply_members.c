@@ -173,7 +173,7 @@ static void add_check(struct ctrl *c, const struct ctrl_members *all, const stru
     else if (there && there->id != k->member)
         ctrl_refuse(r, RGKV_EXISTS, "%s is member %lu of %s already", k->addr, there->id, name_of(all->gid, name));
     else if (*all->n == MEMBERS_MAX)
-        ctrl_refuse(r, RGKV_RANGE, "%s has %u members, and there may be no more: remove one first", name_of(all->gid, name), MEMBERS_MAX);
+        ctrl_refuse(r, RGKV_RANGE, "%s has %u members, which is the limit: remove one first", name_of(all->gid, name), MEMBERS_MAX);
 }
 
 static void slot_add(struct ctrl *c, const struct ctrl_members *all, const char *addr, uint64_t replaces)

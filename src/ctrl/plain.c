@@ -68,7 +68,7 @@ static bool is_plain(uint32_t c) { return within(c, ' ', '~') || c == '\n' || c 
 static void refuse(uint32_t c, struct bytes at, struct buf *why)
 {
     if (c == NO_CHARACTER)
-        buf_printf(why, "the byte 0x%02X is no character: write plain text", at.data[0]);
+        buf_printf(why, "the byte 0x%02X is not a valid character: write plain text", at.data[0]);
     else if (c < ' ' || c == 0x7f)
         buf_printf(why, "it has a control character (0x%02X): write plain text", c);
     else

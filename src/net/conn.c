@@ -562,7 +562,7 @@ static void sweep_one(struct conn *c, uint64_t now_us)
         return;
     }
     if (!c->greeted && now_us - c->born_us > CONN_HELLO_US) {
-        conn_refuse(c, &c->set->counters.strangers, "it did not say who it is");
+        conn_refuse(c, &c->set->counters.strangers, "it did not identify itself");
         return;
     }
     if (!frame_in_started(&c->in)) {

@@ -66,14 +66,14 @@ static void is_stranger(struct conn *c)
     s->n_strangers++;
     DL_APPEND(s->strangers, c);
     if (s->n_strangers > CONN_STRANGERS_MAX)
-        conn_refuse(s->strangers, &s->counters.strangers, "too many others have not said who they are, and it is the oldest of them");
+        conn_refuse(s->strangers, &s->counters.strangers, "too many connections are not authenticated yet, and this is the oldest");
 }
 
 bool door_hears(struct conn *c, size_t n)
 {
     if (!c->stranger || (c->stranger_bytes += n) <= CONN_STRANGER_BYTES)
         return true;
-    conn_refuse(c, &c->set->counters.strangers, "it sent too much before it said who it is");
+    conn_refuse(c, &c->set->counters.strangers, "it sent too much data before authenticating");
     return false;
 }
 
@@ -155,7 +155,7 @@ static void lost(struct conn *c, enum rgkv_err err)
     if (err == RGKV_NOT_PERMITTED)
         trouble(c, CONN_OTHER_KEY);
     const char *why = err == RGKV_NOT_PERMITTED ? "it has another cluster's key"
-                      : c->connected            ? "what it sent was changed on the way"
+                      : c->connected            ? "its data was changed on the way"
                                                 : "it ended the handshake: its key may be of another cluster";
     conn_refuse(c, err == RGKV_PROTOCOL && c->connected ? &c->set->counters.bad_frames : &c->set->counters.unproven,
                 c->own && err == RGKV_NOT_PERMITTED ? NULL : why);
@@ -321,7 +321,7 @@ bool door_admits(struct conn *c, const struct msg *m)
     else if (m->kind == MSG_HELLO && c->vouched && !m->hello.node)
         wants_key(c);
     else if (m->kind == MSG_HELLO && c->tls && m->hello.node && m->hello.node != tls_peer_id(c->tls))
-        conn_refuse(c, &c->set->counters.unproven, "it says that it is another node than its key proves");
+        conn_refuse(c, &c->set->counters.unproven, "its node id does not match its key");
     else
         return true;
     return false;

@@ -244,7 +244,7 @@ void keys_explain(struct keys *k, const char *addr, enum conn_trouble what, bool
     else if (k->follows)
         buf_printf(out, "%s has no key yet: this node speaks with it in clear text", addr);
     else if (blank)
-        buf_printf(out, "%s speaks in clear text: a cluster without keys is joined with --insecure", addr);
+        buf_printf(out, "%s does not use encryption: to join a cluster without keys, add --insecure", addr);
     else
         buf_printf(out, "%s speaks in clear text and is refused: start it with --key FILE and without --insecure", addr);
 }

@@ -127,7 +127,7 @@ enum rgkv_err lost_note(struct vfs *v, const struct options *o, struct buf *out,
 {
     struct stat st;
     if (stat(o->data, &st) != 0) {
-        buf_printf(why, "there is no directory %s: name that of the node with --data", o->data);
+        buf_printf(why, "there is no directory %s: give the node's data directory with --data", o->data);
         return RGKV_NOT_FOUND;
     }
     struct manifest *m = mem_zalloc(sizeof(*m));

@@ -210,7 +210,7 @@ static struct server_options server_options(struct daemon *d)
 static void look_at_controllers(struct daemon *d)
 {
     if (!d->manifest.cluster && d->options.n_controllers && d->options.n_controllers % 2 == 0)
-        log_line(d->log, "an even number of controllers survives no more failures than one less: name 1, 3 or 5 in --controllers");
+        log_line(d->log, "an even number of controllers adds no fault tolerance: name 1, 3 or 5 in --controllers");
 }
 
 /* A node that has a name among the controllers, or had this one before, keeps it. */

@@ -207,7 +207,7 @@ TEST(there_are_never_more_than_nine)
         assert_int_equal(bind_at(&w, 101, last(&w, 101).id, 0xb0 + i, addr).err, RGKV_OK);
         assert_int_equal(say(&w, CTRL_PROMOTED, 101, last(&w, 101).id).err, RGKV_OK);
     }
-    refused(add(&w, 101, 0, "x:99"), RGKV_RANGE, "may be no more");
+    refused(add(&w, 101, 0, "x:99"), RGKV_RANGE, "which is the limit");
     refused(add(&w, 101, group(&w, 101).members[0].id, "x:99"), RGKV_RANGE, "remove one first");
     over(&w);
 }
@@ -224,7 +224,7 @@ TEST(P1_a_node_is_a_member_once_and_comes_back_only_when_its_old_replica_is_gone
     say(&w, CTRL_REMOVED, 101, e);
     add(&w, 101, 0, "e:1");
     id = last(&w, 101).id;
-    refused(bind_at(&w, 101, id, 0x51, "e:1"), RGKV_BUSY, "has not deleted yet");
+    refused(bind_at(&w, 101, id, 0x51, "e:1"), RGKV_BUSY, "has not yet deleted");
     assert_int_equal(say(&w, CTRL_BURIED, 101, e).err, RGKV_OK);
     assert_int_equal(bind_at(&w, 101, id, 0x51, "e:1").err, RGKV_OK);
     assert_int_not_equal(id, e);

@@ -231,8 +231,8 @@ static void what_is_no_text_is_refused_by_name(void **state)
     NOT_PLAIN("1 k\xc3\xa4:1", "U+00E4");
     NOT_PLAIN("1 a\x01", "0x01");
     NOT_PLAIN("1 a:1\0", "0x00");
-    NOT_PLAIN("1 \xe4:1", "0xE4 is no character");
-    NOT_PLAIN("1 \xe2\x80", "0xE2 is no character");
+    NOT_PLAIN("1 \xe4:1", "0xE4 is not a valid character");
+    NOT_PLAIN("1 \xe2\x80", "0xE2 is not a valid character");
     NOT_PLAIN("\xff\xfe\x3d\xd8\x00\xde", "U+D83D");
 }
 
