@@ -1,7 +1,7 @@
 /* fs-bench: what a mounted file system does per second, and how long one operation takes.
  *
  * fs-bench DIR [SECONDS [BYTES]]: for 1 and 16 threads, each in turn for SECONDS (2): create, overwrite, read, stat and append of small files of BYTES
- * (100). One line each:
+ * (100). create has O_EXCL, as cp and tar do; create-plain has not, as shells and fopen do. One line each:
  *
  *     op=create threads=1 ops_per_s=1234 p50_us=700 p99_us=1500 p999_us=9000 errors=0
  *
@@ -50,9 +50,20 @@ static bool prepared(const char *dir, size_t bytes)
 
 static void report(const struct load *l, const struct load_result *r)
 {
-    printf("op=%s threads=%u ops_per_s=%.0f p50_us=%.0f p99_us=%.0f p999_us=%.0f errors=%lu\n", load_op_name(l->op), l->threads,
-           (double)r->ns.n / r->seconds, us(r, 0.5), us(r, 0.99), us(r, 0.999), r->errors);
+    printf("op=%s%s threads=%u ops_per_s=%.0f p50_us=%.0f p99_us=%.0f p999_us=%.0f errors=%lu\n", load_op_name(l->op), l->plain ? "-plain" : "",
+           l->threads, (double)r->ns.n / r->seconds, us(r, 0.5), us(r, 0.99), us(r, 0.999), r->errors);
     fflush(stdout);
+}
+
+/* Returns how many calls failed. */
+static uint64_t measure(const char *dir, struct load l)
+{
+    static struct load_result r;
+    r = (struct load_result){0};
+    l.run = load_now_ns();
+    fs_load_run(dir, &l, &r);
+    report(&l, &r);
+    return r.errors;
 }
 
 static int small(const char *dir, double seconds, size_t bytes)
@@ -60,15 +71,12 @@ static int small(const char *dir, double seconds, size_t bytes)
     uint64_t errors = 0;
     if (!prepared(dir, bytes))
         return 1;
-    for (size_t c = 0; c < ARRAY_LEN(thread_counts); c++)
-        for (unsigned op = 0; op < LOAD_OPS; op++) {
-            static struct load_result r;
-            struct load l = {.op = (enum load_op)op, .threads = thread_counts[c], .seconds = seconds, .bytes = bytes, .run = load_now_ns()};
-            r = (struct load_result){0};
-            fs_load_run(dir, &l, &r);
-            report(&l, &r);
-            errors += r.errors;
-        }
+    for (size_t c = 0; c < ARRAY_LEN(thread_counts); c++) {
+        struct load l = {.op = LOAD_CREATE, .plain = true, .threads = thread_counts[c], .seconds = seconds, .bytes = bytes};
+        errors += measure(dir, l);
+        for (l.plain = false; l.op < LOAD_OPS; l.op++)
+            errors += measure(dir, l);
+    }
     return errors != 0;
 }
 

@@ -63,7 +63,7 @@ static bool run_once(const struct worker *w, uint64_t i)
     load_name(w->load, w->number, i, name);
     snprintf(path, sizeof path, "%s/%s", w->dir, name);
     switch (w->load->op) {
-    case LOAD_CREATE: return write_file(w, path, O_EXCL);
+    case LOAD_CREATE: return write_file(w, path, w->load->plain ? O_TRUNC : O_EXCL);
     case LOAD_OVERWRITE: return write_file(w, path, O_TRUNC);
     case LOAD_READ: return read_file(w, path);
     case LOAD_STAT: return !stat(path, &st);

@@ -27,7 +27,7 @@ at_least() { check "$1 is at least $2" awk -v n="$1=" -v b="$2" '{ for (i = 1; i
 
 for part in $parts; do
     case $part in
-    small) table small 10 "$bench" "$work/a" "$([ -n "$full" ] && echo 2 || echo 0.1)" ;;
+    small) table small 12 "$bench" "$work/a" "$([ -n "$full" ] && echo 2 || echo 0.1)" ;;
     added)
         mkdir -p "$work/scratch"
         table added 10 "$bench" --added "$work/a" "$work/scratch" "$controllers" "$([ -n "$full" ] && echo 3 || echo 0.1)"
