@@ -107,8 +107,7 @@ static enum rgkv_err read_begin(struct bytes *rest, struct access_line *l, struc
         return refuse(why, "write a short name first, of plain letters and digits: NAME read|write|admin [PATH]");
     if (!read_right(next_word(rest), &l->right))
         return refuse(why, "after the name comes read, write or admin");
-    return read_path(next_word(rest), l->path) ? RGKV_OK
-                                               : refuse(why, "the path is not valid: write it as projects/web, without spaces");
+    return read_path(next_word(rest), l->path) ? RGKV_OK : refuse(why, "the path is not valid: write it as projects/web, without spaces");
 }
 
 /* Of `NAME=NUMBER` what is behind the number; NULL: it is none. */
