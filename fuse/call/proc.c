@@ -235,7 +235,7 @@ bool task_in_group(int tid, uint32_t gid)
     return in;
 }
 
-/* Signal 0 sends nothing, and costs a fiftieth of reading /proc. */
+/* Signal 0 sends nothing. It is one system call, and reading /proc takes four. */
 static bool is_thread_of(int process, int tid) { return process > 0 && (tgkill(process, tid, 0) == 0 || errno == EPERM); }
 
 /* `field` as it stands behind a line's end: "\nTgid:". */

@@ -1,6 +1,6 @@
 #!/bin/bash
 # Small files with 16 threads in one directory: a mount of rgkvfs beside one of GlusterFS, each with three copies on this machine's disk. Prints a table
-# for people, and is no part of `make check`. GlusterFS has its default settings: it does not sync a file that is closed, and rgkvfs does.
+# for people, and is no part of `make check`. GlusterFS has its default settings.
 #
 #     gluster.sh [ROUNDS]     default 3; a figure is the median. It needs: apt-get install glusterfs-server
 . "${top_srcdir:-.}/tests/cluster/own-net.sh"
