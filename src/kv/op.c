@@ -189,10 +189,11 @@ void op_drop(struct op *o, struct bytes place, struct meta *m)
 
 bool op_dir_empty(struct op *o, struct bytes place, const struct meta *dir)
 {
-    struct rowkey from = row_children(o->q->shard, place_home(dir, place, &o->k->rooms[0])), to = rowkey_end(from);
-    struct scan s;
-    bool some = scan_names(&s, o->rows, rowkey_bytes(&from), rowkey_bytes(&from), rowkey_bytes(&to));
-    scan_close(&s);
+    struct rowkey children = row_children(o->q->shard, place_home(dir, place, &o->k->rooms[0]));
+    struct listing l;
+    listing_open(&l, o->rows, &children, rowkey_bytes(&children));
+    bool some = listing_next(&l);
+    listing_close(&l);
     return !some;
 }
 

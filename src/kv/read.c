@@ -89,12 +89,12 @@ static void attr_of_alias(struct op *o, struct kv_attr *a)
 }
 
 /* False: the page is full. */
-static bool list_add(struct op *o, const struct scan *s, size_t name_at, struct buf *out)
+static bool list_add(struct op *o, const struct listing *l, struct buf *out)
 {
-    struct kv_dirent d = {.name = bytes_from(s->key, name_at)};
+    struct kv_dirent d = {.name = l->name};
     if (out->len + DIRENT_HEAD_BYTES + d.name.len > LIST_BYTES_MAX)
         return false;
-    if (!attr_decode(s->value, &d.attr))
+    if (!attr_decode(l->value, &d.attr))
         o->rows->err = RGKV_DAMAGED;
     if (d.attr.alias)
         attr_of_alias(o, &d.attr);
@@ -108,13 +108,14 @@ static bool list_add(struct op *o, const struct scan *s, size_t name_at, struct 
 /* True: there are more. */
 static bool list_page(struct op *o, struct bytes home, struct buf *out)
 {
-    struct rowkey prefix = row_children(o->q->shard, home), from = list_start(o, home), to = rowkey_end(prefix);
+    struct rowkey prefix = row_children(o->q->shard, home), from = list_start(o, home);
     uint64_t max = o->q->length && o->q->length < LIST_ENTRIES_MAX ? o->q->length : LIST_ENTRIES_MAX, n = 0;
-    struct scan s;
-    bool more = scan_names(&s, o->rows, rowkey_bytes(&prefix), rowkey_bytes(&from), rowkey_bytes(&to));
-    while (more && n++ < max && list_add(o, &s, prefix.len, out))
-        more = scan_next(&s);
-    scan_close(&s);
+    struct listing l;
+    listing_open(&l, o->rows, &prefix, rowkey_bytes(&from));
+    bool more = listing_next(&l);
+    while (more && n++ < max && list_add(o, &l, out))
+        more = listing_next(&l);
+    listing_close(&l);
     return more;
 }
 

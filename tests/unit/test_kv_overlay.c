@@ -4,8 +4,7 @@
 #include <stdio.h>
 
 #include "base/prng.h"
-#include "kv/overlay.h"
-#include "kv/rows.h"
+#include "kv/scan.h"
 #include "store/table_mem.h"
 
 enum { KEYS = 64, DATA = 32 }; /* the first ones are of a kind that is not kept when it is saved */
@@ -94,17 +93,38 @@ static void check_scan(struct model *m, unsigned from, unsigned to)
     scan_close(&s);
 }
 
-static void check_first_name(struct model *m, unsigned from)
+static const struct rowkey dir = {DIR_BYTES, {'0', '0', ROW_META, 0}};
+
+/* Stops before `to`, as a full page does. */
+static void check_names(struct model *m, unsigned from, unsigned to)
 {
     char a[16], b[16];
-    struct scan s;
-    struct bytes key = key_of(from, a), dir = bytes_first(key, DIR_BYTES);
-    bool some = scan_names(&s, &m->overlay, dir, from == DATA ? dir : key, key_of(KEYS, b));
-    while (from < KEYS && m->rows[from] < 0)
-        from++;
-    assert_int_equal(some, from < KEYS);
-    assert_true(!some || bytes_eq(s.key, key_of(from, a)));
-    scan_close(&s);
+    struct listing l;
+    listing_open(&l, &m->overlay, &dir, from == DATA ? rowkey_bytes(&dir) : key_of(from, a));
+    for (unsigned i = from; i < to; i++) {
+        if (m->rows[i] < 0)
+            continue;
+        assert_true(listing_next(&l));
+        assert_true(bytes_eq(l.name, bytes_from(key_of(i, b), DIR_BYTES)));
+        assert_int_equal(l.value.data[0], m->rows[i]);
+    }
+    assert_false(to == KEYS && listing_next(&l));
+    listing_close(&l);
+}
+
+/* Lists all names while every so many reads of the table would have to wait. True: one did. */
+static bool listing_waits(struct model *m, unsigned every)
+{
+    struct listing l;
+    table_mem_cold(m->table, every);
+    m->overlay.cold = &m->out;
+    m->overlay.missed = false;
+    listing_open(&l, &m->overlay, &dir, rowkey_bytes(&dir));
+    while (listing_next(&l))
+        ;
+    listing_close(&l);
+    m->overlay.cold = NULL;
+    return m->overlay.missed;
 }
 
 /* Begun in one step and ended in a later one. */
@@ -139,7 +159,10 @@ static void step(struct model *m)
         break;
     case 7:
         check_scan(m, i, j);
-        check_first_name(m, MAX(i, DATA));
+        check_names(m, MAX(i, DATA), j & 1 ? KEYS : j);
+        break;
+    case 8:
+        listing_waits(m, 1 + j % 8);
         break;
     default:
         check_row(m, i);
@@ -245,6 +268,40 @@ static void a_row_that_came_and_went_between_two_saves_leaves_nothing_to_save(vo
     }
 }
 
+static void a_queue_is_listed_without_a_scan_also_between_names_that_stay(void **state)
+{
+    struct model m;
+    begin(&m, 1, 1 << 20);
+    put(&m, DATA, 10);
+    put(&m, KEYS - 1, 10);
+    assert_true(listing_waits(&m, 1));
+    check_names(&m, DATA, KEYS);
+    for (unsigned i = 0; i < 100; i++) {
+        unsigned job = DATA + 1 + i * 7 % (KEYS - DATA - 2);
+        put(&m, job, 10);
+        assert_int_equal(write_all(&m.overlay), RGKV_OK);
+        assert_false(listing_waits(&m, 1));
+        check_names(&m, DATA, KEYS);
+        erase(&m, job);
+    }
+    end(&m);
+}
+
+static void a_directory_that_outgrows_its_note_is_listed_whole(void **state)
+{
+    struct model m;
+    static_assert(KEYS - DATA > FIRST_NAMES_MAX, "it must outgrow it");
+    begin(&m, 1, 1 << 20);
+    for (unsigned i = 0; i < 2 * (KEYS - DATA); i++) {
+        if (i < KEYS - DATA)
+            put(&m, DATA + i * 7 % (KEYS - DATA), 10);
+        else
+            erase(&m, DATA + i * 5 % (KEYS - DATA));
+        check_names(&m, DATA, KEYS);
+    }
+    end(&m);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -252,6 +309,8 @@ int main(void)
         cmocka_unit_test(a_write_without_space_changes_nothing),
         cmocka_unit_test(unused_rows_go_first_whoever_has_them),
         cmocka_unit_test(a_row_that_came_and_went_between_two_saves_leaves_nothing_to_save),
+        cmocka_unit_test(a_queue_is_listed_without_a_scan_also_between_names_that_stay),
+        cmocka_unit_test(a_directory_that_outgrows_its_note_is_listed_whole),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
