@@ -23,15 +23,15 @@
 #include "store/table_rocks_internal.h"
 
 #define WRITE_BUFFERS_WAITING 3   /* to be flushed: then no write is taken. More than three, and RocksDB slows writers down before */
-#define FIRST_FILES_TOGETHER 8    /* so many are compacted at once */
+#define FIRST_FILES_TOGETHER 12   /* so many are compacted at once, or fewer if they have LEVEL_BYTES */
 #define FIRST_FILES_WAITING 40    /* to be compacted: then no write is taken */
-#define LEVEL_BYTES (128u << 20)  /* of level 1; each further one is ten times as large … */
+#define LEVEL_BYTES (256u << 20)  /* of level 1; each further one is ten times as large … */
 #define FILE_BYTES (16u << 20)    /* … and has files of twice the size */
 #define WRITE_BUFFER_BLOOM 0.05 /* of the buffer's size */
 #define BLOOM_BITS_PER_KEY 10
 #define BLOCK_BYTES 8192u
 #define DELETIONS_MAX 16384u   /* in a write buffer, if they are a third of it */
-#define DELETIONS_DENSE 12288u /* of as many neighbours in a file. Writes in place leave fewer: each of their flushes would rewrite level 1 */
+#define DELETIONS_DENSE 15360u /* of as many neighbours in a file. Writes in place reach three quarters, and must not rewrite level 1 at each flush */
 #define CHECKSUM_XXH3 4 /* ChecksumType::kXXH3 of rocksdb/table.h; the C API has no name for it */
 
 /* ---- errors ---- */

@@ -665,6 +665,31 @@ static void a_range_whose_rows_are_gone_is_scanned_quickly(void **state)
     table_free(t);
 }
 
+/* Writes in place leave some three deletions for each row that stays. Level 1 must not be rewritten for each flush of them. */
+static void deletions_between_rows_that_stay_start_no_compaction(void **state)
+{
+    enum { ROWS = 20000 };
+    static char keys[ROWS][16];
+    static struct table_change changes[ROWS];
+    struct table *t = rocks_new();
+    rocksdb_t *db = table_rocks_of(t)->db;
+    char *err = NULL;
+    uint64_t pending = 1;
+    put(t, "name0", "on a lower level");
+    assert_int_equal(table_rocks_trim(t, bytes_str("a"), bytes_str("z")), RGKV_OK);
+    rocksdb_set_options(db, 1, (const char *[]){"disable_auto_compactions"}, (const char *[]){"true"}, &err);
+    assert_null(err);
+    for (unsigned i = 0; i < ROWS; i++) {
+        snprintf(keys[i], sizeof(keys[i]), "name%07u", i);
+        changes[i] = (struct table_change){.kind = i % 5 ? TABLE_DELETE : TABLE_PUT, .key = bytes_str(keys[i])};
+    }
+    write_all(t, changes, ROWS);
+    assert_int_equal(table_rocks_flush(t), RGKV_OK);
+    rocksdb_property_int(db, "rocksdb.compaction-pending", &pending);
+    assert_int_equal(pending, 0);
+    table_free(t);
+}
+
 static void *trim_b(void *arg)
 {
     assert_int_equal(table_rocks_trim(arg, bytes_str("b"), bytes_str("c")), RGKV_OK);
@@ -733,6 +758,7 @@ int main(int argc, char **argv)
         BOTH(a_snapshot_stays_while_the_table_goes_on),
         BOTH(an_iterator_does_not_see_what_is_written_while_it_goes),
         cmocka_unit_test(a_trimmed_range_gives_its_space_back_and_its_neighbours_stay),
+        cmocka_unit_test(deletions_between_rows_that_stay_start_no_compaction),
         cmocka_unit_test(a_range_whose_rows_are_gone_is_scanned_quickly),
         cmocka_unit_test(no_trim_begins_or_goes_on_when_they_are_to_end),
         cmocka_unit_test(both_tables_agree_after_every_batch_and_in_every_snapshot),
