@@ -189,6 +189,7 @@ static enum rgkv_err apply_command(struct node *n, struct replica *r, const stru
 
 static enum rgkv_err apply_entry(struct node *n, struct replica *r, const struct raft_entry *e, unsigned behind, struct answer *a, bool *ret_long)
 {
+    ASSERT(e->index == r->applied + 1);
     switch (e->kind) {
     case RAFT_NOOP: break;
     case RAFT_COMMAND: {

@@ -32,7 +32,7 @@ for name in $names; do
     status=0
     run 1500 --mutant "$name" --seeds "$seeds" --seconds "$seconds" --first || status=$?
     # Groups are given up, and administrators not answered, in scenarios only.
-    [ $status != 0 ] || run 600 --mutant "$name" --scenario all --seeds 1..10 || status=$?
+    [ $status != 0 ] || run 600 --mutant "$name" --scenario all --seeds 1..30 || status=$?
     # Some wait for what is rare: a disk that is full just when a snapshot is complete.
     [ $status != 0 ] || run 1500 --mutant "$name" --seeds "$seeds" --seconds $((seconds * 2)) --first || status=$?
     how=$(sed -n -e 's/^FAILED: \(.*\), seed \([0-9]*\) at [0-9.]* s: \(.*\)/\2 of \1: \3/p' \

@@ -4,6 +4,8 @@
 
 #include <limits.h>
 
+#include "store/table_mem.h"
+
 #define ALL_SHARDS 0x3ffu
 #define FIRST_HALF 0x01fu
 #define SECOND_HALF 0x3e0u
@@ -119,6 +121,81 @@ static void B30(struct sim *s)
     check(s, is_prepared(s), "the destination has not heard of that");
     memset(s->network.cut, 0, sizeof(s->network.cut));
     settled(s);
+    keys_check_append(s);
+}
+
+/* Of a machine with one replica. The table of a snapshot that it gets does not stall. */
+static void table_stalls(struct sim *s, unsigned machine, bool stalls)
+{
+    if (!s->failed)
+        table_mem_hold(s->machines[machine].stored[0].table, stalls);
+}
+static bool tables_are_open(struct sim *s)
+{
+    bool open = true;
+    for (unsigned m = 3; m < 9; m++)
+        open &= s->machines[m].stored[0].wal != NULL;
+    return open;
+}
+static void two_groups_that_save_often(struct sim *s)
+{
+    copied_in_small_pieces(s); /* the size of a save follows that of a piece */
+    join(s, GIDS(100, 101));
+    settled(s);
+    within(s, 20000, tables_are_open, "each member has a table");
+    keys_choose(s, 3);
+}
+
+/* The destination's tables stall during a copy. Its leader asks for a piece again that is in its log already, and logs it twice. */
+static bool each_shard_counts_three_keys(struct sim *s)
+{
+    struct node_replica_info r;
+    struct kv_shard_status status;
+    unsigned leader = leader_machine(s, 101);
+    bool each = leader < s->n_machines && node_replica_info(s->machines[leader].node, 0, &r) && r.kv;
+    for (uint32_t i = 0; each && i < s->nshards; i++) {
+        kv_shard_status(r.kv, i, &status);
+        each = status.keys == 3;
+    }
+    return each;
+}
+static void P17(struct sim *s)
+{
+    two_groups_that_save_often(s);
+    keys_put(s, 4000);
+    for (unsigned m = 6; m < 9; m++)
+        table_stalls(s, m, true);
+    leave(s, GIDS(100));
+    pass(s, 2000 + draw(s, 2000));
+    for (unsigned m = 6; m < 9; m++)
+        table_stalls(s, m, false);
+    settled(s);
+    within(s, 5000, each_shard_counts_three_keys, "no row is counted twice");
+    keys_check_append(s);
+}
+
+/* A follower's table stalls, so committed entries wait to be applied. Then it gets a snapshot that is newer than they are. */
+static void cut_off(struct sim *s, unsigned machine, bool cut)
+{
+    for (unsigned m = 0; m < s->n_machines; m++)
+        s->network.cut[m][machine] = s->network.cut[machine][m] = cut;
+}
+static void B27(struct sim *s)
+{
+    two_groups_that_save_often(s);
+    unsigned follower = leader_machine(s, 100) == 3 ? 4 : 3;
+    table_stalls(s, follower, true);
+    keys_put(s, 6000);
+    cut_off(s, follower, true);
+    pass(s, 2000);
+    keys_put(s, 6000);
+    pass(s, 2000);
+    uint64_t installs = s->counts.installs;
+    cut_off(s, follower, false);
+    pass(s, 3000);
+    table_stalls(s, follower, false);
+    pass(s, 3000);
+    check(s, s->counts.installs > installs, "it has installed a snapshot");
     keys_check_append(s);
 }
 
@@ -351,6 +428,8 @@ const struct scenario scenarios_rule[] = {
     {"P3", "A group that comes back before it is gone", 9, 4000, P3},
     {"P16", "A destination that dies for ever", 12, 4000, P16},
     {"B30", "A destination that is prepared for an earlier move", 12, 4000, B30},
+    {"P17", "A piece of a shard is logged twice", 12, 4000, P17},
+    {"B27", "A snapshot overtakes entries that wait to be applied", 12, 4000, B27},
     {"P19", "A group that is given up", 9, 4000, P19},
     {"P21", "The last group leaves", 9, 4000, P21},
     {"P30", "A controller that is alone", 9, 4000, P30},
