@@ -30,27 +30,13 @@ bool cold_next(struct reader *r, struct bytes *ret_from, struct bytes *ret_to)
     return r->ok;
 }
 
-/* A whole row hides the older rows of its chunk, which may be thousands. */
-static bool hides_rest(struct bytes key, struct bytes value, struct bytes to)
-{
-    struct reader r = reader_of(value);
-    struct data_id id, end;
-    return row_data_id(key, &id) && row_data_id(to, &end) && end.chunk == id.chunk + 1 && data_is_whole(read_le32(&r));
-}
-
-/* A reader of an old version needs hidden rows. It asks again, from the row that hides them. */
 static void range_read(struct table *t, struct bytes from, struct bytes to)
 {
     struct table_iter *i = table_iter(t, NULL, from, to);
     size_t rows = 0, bytes = 0;
-    bool again = false;
-    while (rows++ < RANGE_ROWS_MAX && bytes < RANGE_BYTES_MAX && t->ops->iter_next(i)) {
-        struct bytes key = t->ops->iter_key(i), value = t->ops->iter_value(i);
-        bool hides = hides_rest(key, value, to);
-        again |= hides && bytes_eq(key, from);
-        if (hides && !again)
-            break;
-        bytes += value.len;
+    while (rows < RANGE_ROWS_MAX && bytes < RANGE_BYTES_MAX && t->ops->iter_next(i)) {
+        rows++;
+        bytes += t->ops->iter_value(i).len;
     }
     t->ops->iter_free(i);
 }

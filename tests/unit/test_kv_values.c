@@ -117,21 +117,6 @@ static unsigned rows_passed_to_patch(struct rig *r)
     return rows_passed;
 }
 
-/* By the thread that reads from the disk what a get has missed. */
-static unsigned rows_passed_to_prefetch(struct rig *r)
-{
-    struct buf cold = {0};
-    struct kv_request q = ask(KV_GET, "f");
-    q.length = 1;
-    table_mem_cold(r->table, 1);
-    assert_int_equal(kv_read_now(r->kv, &q, &r->out, &r->reply, &cold), RGKV_PENDING);
-    table_mem_cold(r->table, 0);
-    rows_passed = 0;
-    kv_warm(r->table, buf_bytes(&cold));
-    buf_release(&cold);
-    return rows_passed;
-}
-
 /* A database writes its first page again and again; for a minute all of that is there. */
 static void what_is_behind_a_whole_chunk_is_not_walked_over(void **state)
 {
@@ -145,7 +130,6 @@ static void what_is_behind_a_whole_chunk_is_not_walked_over(void **state)
     count_rows_passed(r);
     assert_true(rows_passed_to_get(r, bytes_of(page, sizeof(page))) <= 16);
     assert_true(rows_passed_to_patch(r) <= 16);
-    assert_int_equal(rows_passed_to_prefetch(r), 1);
     r->table->ops = ops_below;
     assert_true(rows_of_table(r, "\0\0d", 3) >= 1000);
     rig_free(r);
