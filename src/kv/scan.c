@@ -142,21 +142,26 @@ void listing_open(struct listing *l, struct overlay *o, const struct rowkey *dir
     *l = (struct listing){.overlay = o, .dir = dir, .from = from, .note = first_names_of(&o->first_names, rowkey_bytes(dir))};
 }
 
+static bool reads_were_sure(const struct overlay *o) { return !o->err && !(o->cold && o->missed); }
+
+/* A name that went with a deleted range leaves the note here, or it would take the room of a new one. */
 static bool next_noted(struct listing *l)
 {
-    while (l->noted < l->note->names.len) {
-        struct bytes name = dir_note_name(l->note, l->noted);
-        l->noted += name.len + 1;
+    bool found = false;
+    while (!found && l->noted < l->note->names.len) {
+        l->name = dir_note_name(l->note, l->noted);
         buf_clear(&l->key);
         buf_put(&l->key, rowkey_bytes(l->dir));
-        buf_put(&l->key, name);
-        if (bytes_cmp(buf_bytes(&l->key), l->from) >= 0 && overlay_get(l->overlay, buf_bytes(&l->key), &l->row)) {
-            l->name = name;
-            l->value = buf_bytes(&l->row);
-            return true;
-        }
+        buf_put(&l->key, l->name);
+        bool wanted = bytes_cmp(buf_bytes(&l->key), l->from) >= 0;
+        found = wanted && overlay_get(l->overlay, buf_bytes(&l->key), &l->row);
+        if (wanted && !found && reads_were_sure(l->overlay))
+            first_names_change(&l->overlay->first_names, buf_bytes(&l->key), false);
+        else
+            l->noted += l->name.len + 1;
     }
-    return false;
+    l->value = buf_bytes(&l->row);
+    return found;
 }
 
 /* False: the note has the whole directory. */

@@ -302,6 +302,19 @@ static void a_directory_that_outgrows_its_note_is_listed_whole(void **state)
     end(&m);
 }
 
+static void names_of_a_deleted_range_leave_the_note(void **state)
+{
+    struct model m;
+    begin(&m, 1, 1 << 20);
+    for (unsigned i = DATA; i < KEYS; i++)
+        put(&m, i, 10);
+    check_names(&m, DATA, KEYS);
+    delete_range(&m, DATA, KEYS - 1);
+    check_names(&m, DATA, KEYS);
+    assert_false(listing_waits(&m, 1));
+    end(&m);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -311,6 +324,7 @@ int main(void)
         cmocka_unit_test(a_row_that_came_and_went_between_two_saves_leaves_nothing_to_save),
         cmocka_unit_test(a_queue_is_listed_without_a_scan_also_between_names_that_stay),
         cmocka_unit_test(a_directory_that_outgrows_its_note_is_listed_whole),
+        cmocka_unit_test(names_of_a_deleted_range_leave_the_note),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
