@@ -1,6 +1,7 @@
 """The loads of cliffs.sh.
 
 cliffs.py create|list DIR     prints the median time of one call, in microseconds
+cliffs.py fill FILE           writes 1 GiB that cannot be compressed; prints the milliseconds
 cliffs.py patch DIR MINUTES   writes 4 KiB at random places of a large file, each with fsync; prints how many in each minute
 """
 import os
@@ -22,6 +23,13 @@ def median_us(call):
     return round(statistics.median(times) / 1000)
 
 
+def fill(path):
+    piece, begun = os.urandom(1 << 20), time.monotonic()
+    with open(path, "wb") as file:
+        file.writelines([piece] * 1024)
+    return round((time.monotonic() - begun) * 1000)
+
+
 def patch(directory, minutes):
     with open(f"{directory}/large", "wb") as file:
         file.write(os.urandom(BLOCK * BLOCKS))
@@ -40,6 +48,8 @@ def main(load, path, *rest):
         print(median_us(lambda: open(f"{path}/{time.monotonic_ns()}", "x").close()))
     elif load == "list":
         print(median_us(lambda: os.listdir(path)))
+    elif load == "fill":
+        print(fill(path))
     else:
         patch(path, int(rest[0]))
 

@@ -1,17 +1,20 @@
 #!/bin/bash
 # No cliffs: each part measures one cost on three nodes, lets something grow, and measures again.
 #
-#     cliffs.sh [PART…]     queue shards memory; RGKVFS_FULL=1: larger, and patches, which takes RGKVFS_MINUTES (60)
+#     cliffs.sh [PART…]     queue shards sessions memory; RGKVFS_FULL=1: larger, and patches, which takes RGKVFS_MINUTES (60)
+#     cliffs.sh table       only by name, for it writes RGKVFS_GIB (64) to the disk
 . "${top_srcdir:-.}/tests/cluster/own-net.sh"
 . "${top_srcdir:-.}/tests/cluster/fault-lib.sh" || exit 1
 ip link set lo up
 minutes=${RGKVFS_MINUTES:-60}
-limit $((full ? minutes * 60 + 900 : 200))
+gib=${RGKVFS_GIB:-64}
+limit $((full || $# ? minutes * 60 + gib * 60 : 200))
 m=$work/a
 
 load() { python3 "$top_srcdir/tests/bench/cliffs.py" "$@"; }
 bench() { "$builddir/tests/bench/rgkv-bench" --controllers "$controllers" --warmup 0 "$@" >/dev/null || fail "rgkv-bench $*"; }
 bytes_sent() { awk '$1 == "lo:" { print $2 }' /proc/net/dev; }
+sum() { printf "%s\n" "$@" | awk '{ sum += $1 } END { print sum }'; }
 elections() { cat "$work"/node?.log | grep -c "leads in term"; }
 
 # grows_at_most TIMES WHAT BEFORE AFTER
@@ -27,7 +30,8 @@ join_groups() { # FIRST LAST
 
 cluster_begin() { # SHARDS [OPTION…]
     node_options=("${@:2}")
-    nodes_start 3 3 "$1"
+    node_addr=()
+    nodes_start "${nodes:-3}" "" "$1"
     mount_start a 2>/dev/null || exit 1
     join_groups 101 101
     mkdir "$m/dir"
@@ -35,18 +39,21 @@ cluster_begin() { # SHARDS [OPTION…]
 
 cluster_end() {
     mount_stop a
-    for i in 1 2 3; do node_kill "$i"; done
+    for i in "${!node_addr[@]}"; do node_kill "$i"; done
     rm -r "$work"/node?
 }
 
+# Names that go before a save never reach the table: so the first files are large, and memory is small.
 part_queue() {
     local before names
-    cluster_begin 16
+    cluster_begin 16 --memory-bytes $((128 << 20))
+    touch "$m/dir/.lock" "$m/dir/state" # the names of the queue sort between these
     before=$(load list "$m/dir")
-    for names in 15000 ${full:+100000 1000000}; do
-        bench --op delete --prefix dir/ --keys "$names" --clients 256 --value-bytes 10 --seconds 600
-        grows_at_most 5 "us to list an empty directory: new, and after $names names" "$before" "$(load list "$m/dir")"
+    for names in 8000 ${full:+100000 1000000}; do
+        bench --op delete --prefix dir/ --keys "$names" --clients 256 --value-bytes $((names < 100000 ? 4000 : 10)) --seconds 600
+        grows_at_most 5 "us to list an empty queue: new, and after $names names" "$before" "$(load list "$m/dir")"
     done
+    rm "$m/dir/.lock" "$m/dir/state"
     check "the directory is empty" rmdir "$m/dir"
     cluster_end
 }
@@ -57,6 +64,17 @@ rebalance() {
     before=$(bytes_sent)
     join_groups 102 102
     echo $((($(bytes_sent) - before) * 2 / shards))
+}
+
+probes() { awk '$1 == "health_probes" { print $2 }' "$m/.ctrl/mount/stats"; }
+
+idle_mount() { # GROUPS
+    local before rate
+    before=$(probes)
+    sleep 20
+    rate=$((($(probes) - before) / 20))
+    echo "questions a second of an idle mount with $1 groups: $rate"
+    check "it asks, but at most 25 times" test "$rate" -gt 0 -a "$rate" -le 25
 }
 
 part_shards() {
@@ -70,6 +88,28 @@ part_shards() {
     join_groups 103 $((100 + groups))
     grows_at_most 5 "us for a create: 64 shards in one group, and 4096 in $groups" "$create" "$(load create "$m/dir")"
     echo "us to list the root: $(load list "$m")"
+    [ -z "$full" ] || idle_mount "$groups"
+    cluster_end
+}
+
+part_sessions() {
+    local before clients=$((full ? 70000 : 1000))
+    cluster_begin 16
+    before=$(load create "$m/dir")
+    check "$clients clients write to one shard" "$builddir/tests/bench/many-clients" "$controllers" "$clients" dir/visits
+    check_same "each one's byte is there" "$(stat -c %s "$m/dir/visits")" "$clients"
+    grows_at_most 5 "us for a create: with one session, and with $clients" "$before" "$(load create "$m/dir")"
+    cluster_end
+}
+
+# One node: three would measure their common disk.
+part_table() {
+    local i times
+    [ "$(df --output=avail -BG "$work" | tr -dc 0-9)" -gt $((gib + 8)) ] || skip "$work has no room for $gib GiB"
+    nodes=1 cluster_begin 16
+    for ((i = 0; i < gib; i++)); do times[i]=$(load fill "$m/file$i") || die "GiB $i"; done
+    echo "ms for each GiB: ${times[*]}"
+    grows_at_most 2 "ms for the first and the last quarter" "$(sum "${times[@]:0:gib/4}")" "$(sum "${times[@]: -gib/4}")"
     cluster_end
 }
 
@@ -92,11 +132,12 @@ part_patches() {
     load patch "$m/dir" "$minutes" | tee "$work/patches"
     check_same "every minute was measured" "$(wc -l <"$work/patches")" "$minutes"
     check "each minute has 60 % of the first one's writes" awk 'NR == 1 { first = $NF } $NF < 0.6 * first { exit 1 }' "$work/patches"
+    awk '{ sum += $NF } NR % 10 == 0 { printf "writes a second in minutes %d to %d: %d\n", NR - 9, NR, sum / 600; sum = 0 }' "$work/patches"
     check_same "elections" "$(elections)" "$before"
     cluster_end
 }
 
-[ $# != 0 ] || set -- queue shards memory ${full:+patches}
+[ $# != 0 ] || set -- queue shards sessions memory ${full:+patches}
 for part in "$@"; do
     declare -F "part_$part" >/dev/null || die "no such part: $part"
     "part_$part"

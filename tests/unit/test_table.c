@@ -665,7 +665,7 @@ static void a_range_whose_rows_are_gone_is_scanned_quickly(void **state)
     table_free(t);
 }
 
-/* Writes in place leave some three deletions for each row that stays. Level 1 must not be rewritten for each flush of them. */
+/* Writes in place leave about three deletions for each row that stays. Level 1 must not be rewritten for each flush of them. */
 static void deletions_between_rows_that_stay_start_no_compaction(void **state)
 {
     enum { ROWS = 20000 };
