@@ -53,17 +53,20 @@ void raft_become_follower(struct raft *r, uint64_t term, uint64_t leader)
         raft_election_timer_reset(r);
 }
 
+static uint64_t rank_of(const struct raft *r, uint64_t member)
+{
+    const uint64_t of[] = {member, r->hard.term};
+    return hash64(bytes_of(of, sizeof(of)));
+}
+
 /* How many other followers ask before this one. Ids and term mix the order: the groups that one process has led get different leaders, and a
  * member that cannot win is not the first again. */
 static unsigned turn_after(const struct raft *r, uint64_t leader)
 {
-    const uint64_t own[] = {r->options.id, r->hard.term};
-    uint64_t mine = hash64(bytes_of(own, sizeof(own)));
+    uint64_t mine = rank_of(r, r->options.id);
     unsigned turn = 0;
-    for (unsigned i = 0; i < r->n_peers; i++) {
-        const uint64_t other[] = {r->peers[i].id, r->hard.term};
-        turn += r->peers[i].voter && r->peers[i].id != leader && hash64(bytes_of(other, sizeof(other))) < mine;
-    }
+    for (unsigned i = 0; i < r->n_peers; i++)
+        turn += r->peers[i].voter && r->peers[i].id != leader && rank_of(r, r->peers[i].id) < mine;
     return turn;
 }
 
@@ -231,10 +234,19 @@ static bool log_is_behind(const struct raft *r, const struct raft_message *m)
     return m->log_term < term || (m->log_term == term && m->log_index < raft_log_last(&r->log));
 }
 
+/* Two followers of a leader that has ended may ask at the same moment. If each granted the other, they would split the vote and wait for a whole
+ * timeout. So the one with the earlier turn refuses. It does so for one timeout only: it may be unable to win. */
+static bool goes_before(const struct raft *r, const struct raft_message *m)
+{
+    bool asks = r->role == RAFT_PRE_CANDIDATE && r->ended && r->now_us < r->ended_us + r->options.election_us;
+    bool equal = m->term == r->hard.term + 1 && m->log_term == raft_log_last_term(&r->log) && m->log_index == raft_log_last(&r->log);
+    return asks && equal && rank_of(r, r->options.id) < rank_of(r, m->from);
+}
+
 void raft_receive_pre_vote(struct raft *r, const struct raft_message *m)
 {
     struct raft_message reply = raft_message_new(r, RAFT_PRE_VOTE_REPLY, m->from);
-    reply.rejected = m->term <= r->hard.term || raft_is_sticky(r) || log_is_behind(r, m);
+    reply.rejected = m->term <= r->hard.term || raft_is_sticky(r) || log_is_behind(r, m) || goes_before(r, m);
     if (!reply.rejected)
         reply.term = m->term;
     raft_send(r, &reply);

@@ -7,6 +7,7 @@ set -eu
 sim=${top_builddir:-.}/rgkv-sim-mutants
 seeds=${MUTANT_SEEDS:-1..2000}
 seconds=${MUTANT_SECONDS:-15}
+scenarios="--scenario all --seeds 1..12"
 out=$(mktemp)
 trap 'rm -f "$out"' EXIT
 survived=0
@@ -24,7 +25,7 @@ run() {
 }
 
 # Without any bug nothing is caught.
-for what in "--seeds 1..20 --seconds $seconds" "--scenario all --seeds 1..1"; do
+for what in "--seeds 1..20 --seconds $seconds" "$scenarios"; do
     run 600 --mutant none $what || { cat "$out"; echo "without a mutant $what fails"; exit 2; }
 done
 for name in $names; do
@@ -32,7 +33,7 @@ for name in $names; do
     status=0
     run 1500 --mutant "$name" --seeds "$seeds" --seconds "$seconds" --first || status=$?
     # Groups are given up, and administrators not answered, in scenarios only.
-    [ $status != 0 ] || run 600 --mutant "$name" --scenario all --seeds 1..30 || status=$?
+    [ $status != 0 ] || run 600 --mutant "$name" $scenarios || status=$?
     # Some wait for what is rare: a disk that is full just when a snapshot is complete.
     [ $status != 0 ] || run 1500 --mutant "$name" --seeds "$seeds" --seconds $((seconds * 2)) --first || status=$?
     how=$(sed -n -e 's/^FAILED: \(.*\), seed \([0-9]*\) at [0-9.]* s: \(.*\)/\2 of \1: \3/p' \

@@ -12,6 +12,7 @@ stride=7 scenarios=1..3
 for seed in 1 2 3; do
     "$sim" --seeds $seed --moves $stride
 done
-grep -v '^#' "$failed_once" | while read -r seed seconds _; do
-    "$sim" --seeds "$seed" --seconds "$seconds" >/dev/null || { echo "seed $seed fails again"; exit 1; }
+grep -v '^#' "$failed_once" | while read -r seed run _; do
+    case $run in [0-9]*) kind=--seconds ;; *) kind=--scenario ;; esac
+    "$sim" --seeds "$seed" $kind "$run" >/dev/null || { echo "seed $seed fails again"; exit 1; }
 done

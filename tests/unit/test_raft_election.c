@@ -184,6 +184,25 @@ TEST(a_follower_does_not_wait_for_its_turn_behind_one_with_a_shorter_log)
     }
 }
 
+TEST(of_two_followers_that_ask_at_once_the_first_in_turn_refuses_the_other_for_one_timeout)
+{
+    for (uint64_t term = 1; term <= 40; term++) {
+        struct one o = one_new(3, 0);
+        struct raft_message ask = {.kind = RAFT_PRE_VOTE, .from = 3, .term = term + 1};
+        one_heartbeat(&o, 2, term, 0, 0);
+        one_step(&o, (struct raft_input){.kind = RAFT_PEER_ENDED, .peer = 2});
+        bool first = one_status(&o).role == RAFT_PRE_CANDIDATE;
+        one_tick(&o, 20000);
+        assert_int_equal(one_status(&o).role, RAFT_PRE_CANDIDATE);
+        one_hear(&o, ask);
+        assert_int_equal(one_said(&o, RAFT_PRE_VOTE_REPLY, 3)->rejected, first);
+        one_tick(&o, ELECTION_US);
+        one_hear(&o, ask);
+        assert_false(one_said(&o, RAFT_PRE_VOTE_REPLY, 3)->rejected);
+        raft_free(o.r);
+    }
+}
+
 TEST(a_hint_that_another_member_has_ended_says_nothing_about_the_leader)
 {
     struct one o = one_new(3, 0);
@@ -531,6 +550,7 @@ int main(void)
         T(one_follower_of_a_leader_that_has_ended_asks_at_once_and_the_other_a_moment_later),
         T(both_followers_of_a_silent_leader_ask_within_one_and_a_third_timeouts),
         T(a_follower_does_not_wait_for_its_turn_behind_one_with_a_shorter_log),
+        T(of_two_followers_that_ask_at_once_the_first_in_turn_refuses_the_other_for_one_timeout),
         T(a_hint_that_another_member_has_ended_says_nothing_about_the_leader),
         T(who_knows_that_its_leader_has_ended_grants_a_pre_vote_until_it_hears_of_it),
         T(a_removed_member_with_a_high_term_does_not_disturb_a_leader),
