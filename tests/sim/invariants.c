@@ -125,6 +125,16 @@ static void check_completeness(struct sim *s, const struct group_truth *g, const
     }
 }
 
+static void check_followed(struct sim *s, const struct node_replica_info *i, const struct raft_status *st)
+{
+    struct term_key key = {i->gid, i->incarnation, st->term};
+    struct term_truth *term;
+    HASH_FIND(hh, s->truth->terms, &key, sizeof(key), term);
+    if (term && st->leader && st->leader != term->leader)
+        sim_fail(s, "group %llu: member %llu follows %llu, but %llu leads in its term %llu", (unsigned long long)i->gid, (unsigned long long)st->id,
+                 (unsigned long long)st->leader, (unsigned long long)term->leader, (unsigned long long)st->term);
+}
+
 static void check_leader(struct sim *s, struct sim_machine *m, const struct node_replica_info *i, const struct raft_status *st)
 {
     struct sim_truth *t = s->truth;
@@ -290,7 +300,7 @@ void truth_given_up(struct sim *s, uint64_t gid)
 /* Nothing that the checks below look at is as it was. */
 static bool moved_on(struct sim_seen *seen, const struct node_replica_info *i, const struct raft_status *st)
 {
-    struct sim_seen now = {st->term, st->vote, st->role, st->first_index, st->last_index, st->commit, st->applied, raft_config_index(i->raft)};
+    struct sim_seen now = {st->term, st->vote, st->leader, st->role, st->first_index, st->last_index, st->commit, st->applied, raft_config_index(i->raft)};
     bool same = memcmp(seen, &now, sizeof(now)) == 0;
     *seen = now;
     return !same;
@@ -328,6 +338,7 @@ static void check_replica(struct sim *s, struct sim_machine *m, const struct nod
         bool applied = st.applied != stored->applied_seen;
         members_check(s, i, &st);
         check_leader(s, m, i, &st);
+        check_followed(s, i, &st);
         check_commit(s, stored, i, &st);
         if (i->kv)
             check_serving(s, m, i, &st);

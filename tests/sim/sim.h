@@ -95,7 +95,7 @@ struct sim_read {              /* a chunk of a snapshot */
     struct sim_read *next;
 };
 struct sim_seen {              /* what the invariants of a replica are about */
-    uint64_t term, vote, role, first, last, commit, applied, config_index;
+    uint64_t term, vote, leader, role, first, last, commit, applied, config_index;
 };
 struct sim_stored {            /* the files of one replica on one machine: outlive the process */
     uint64_t gid, incarnation, member;
