@@ -12,6 +12,7 @@
 #include <uthash.h>
 
 #define DISK_BUSY_US 5000u
+#define BRIEF_ENTRIES_MAX 8u
 
 struct replica_stores {
     struct replica_stores_options options;
@@ -245,12 +246,18 @@ static void wait_no_more(struct store *s)
     disk_lane_release(&s->lane);
 }
 
+/* A long batch means many clients. Then the loop has more requests coming, and no time for the disk. */
+static bool is_brief(const struct job *j)
+{
+    return j->row->effect == NODE_COMMIT && j->batch.n_entries <= BRIEF_ENTRIES_MAX;
+}
+
 static struct job *job_new(struct store *s, struct job with)
 {
     struct job *j = mem_alloc(sizeof(*j));
     *j = with;
     j->store = s;
-    j->disk = (struct disk_job){.kind = with.row->lane, .urgent = with.row->effect == NODE_COMPACT, .work = on_work, .done = on_done};
+    j->disk = (struct disk_job){.kind = with.row->lane, .urgent = with.row->effect == NODE_COMPACT, .brief = is_brief(j), .work = on_work, .done = on_done};
     s->set->n_jobs++;
     return j;
 }

@@ -305,7 +305,7 @@ static int daemon_run(struct daemon *d)
     set_priority(d);
     printf("rgkvd: ready on %s\n", server_addr(d->server));
     fflush(stdout);
-    uv_run(&d->loop, UV_RUN_DEFAULT);
+    server_run(d->server);
     server_free(d->server);
     uv_loop_close(&d->loop);
     vfs_posix_free(d->vfs);
