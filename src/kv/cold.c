@@ -7,52 +7,48 @@
 
 /* ---- lists ---- */
 
-#define RANGE_ROWS_MAX 1024u      /* of one range, and bytes; who wants more asks again from there */
-#define RANGE_BYTES_MAX (1u << 20)
+#define RANGE_BYTES_MAX (1u << 20) /* a reader that wants more asks again from there */
 
-void cold_add(struct buf *list, struct bytes from, struct bytes to)
+void cold_add(struct buf *list, const struct cold_range *c)
 {
-    ASSERT(from.len <= UINT16_MAX && to.len <= UINT16_MAX);
-    if (list->len + 4 + from.len + to.len > COLD_LIST_BYTES_MAX)
+    ASSERT(c->from.len <= UINT16_MAX && c->to.len <= UINT16_MAX && c->rows <= UINT16_MAX);
+    if (list->len + 6 + c->from.len + c->to.len > COLD_LIST_BYTES_MAX)
         return;
-    buf_put_le16(list, (uint16_t)from.len);
-    buf_put(list, from);
-    buf_put_le16(list, (uint16_t)to.len);
-    buf_put(list, to);
+    buf_put_le16(list, (uint16_t)c->from.len);
+    buf_put(list, c->from);
+    buf_put_le16(list, (uint16_t)c->to.len);
+    buf_put(list, c->to);
+    buf_put_le16(list, (uint16_t)c->rows);
 }
 
-bool cold_next(struct reader *r, struct bytes *ret_from, struct bytes *ret_to)
+bool cold_next(struct reader *r, struct cold_range *ret_c)
 {
     if (!r->ok || r->rest.len == 0)
         return false;
-    *ret_from = read_bytes(r, read_le16(r));
-    *ret_to = read_bytes(r, read_le16(r));
+    ret_c->from = read_bytes(r, read_le16(r));
+    ret_c->to = read_bytes(r, read_le16(r));
+    ret_c->rows = read_le16(r);
     return r->ok;
 }
 
-static void range_read(struct table *t, struct bytes from, struct bytes to)
+static void range_read(struct table *t, const struct cold_range *c)
 {
-    struct table_iter *i = table_iter(t, NULL, from, to);
-    size_t rows = 0, bytes = 0;
-    while (rows < RANGE_ROWS_MAX && bytes < RANGE_BYTES_MAX && t->ops->iter_next(i)) {
-        rows++;
+    struct table_iter *i = table_iter(t, NULL, c->from, c->to);
+    for (size_t rows = 0, bytes = 0; rows < c->rows && bytes < RANGE_BYTES_MAX && t->ops->iter_next(i); rows++)
         bytes += t->ops->iter_value(i).len;
-    }
     t->ops->iter_free(i);
 }
 
-/* An error is for who wants the row: it will find the same. */
+/* Errors are ignored: the reader of the row meets them again. */
 void kv_warm(struct table *t, struct bytes cold)
 {
     struct reader r = reader_of(cold);
-    struct bytes from, to;
     struct buf row = {0};
-    while (cold_next(&r, &from, &to)) {
-        buf_clear(&row);
-        if (to.len) {
-            range_read(t, from, to);
+    for (struct cold_range c; cold_next(&r, &c); buf_clear(&row)) {
+        if (c.to.len) {
+            range_read(t, &c);
         } else {
-            enum rgkv_err err = table_get(t, NULL, from, &row);
+            enum rgkv_err err = table_get(t, NULL, c.from, &row);
             (void)err;
         }
     }
@@ -101,6 +97,8 @@ static void look_ranges(struct kv *k, const struct kv_request *q, uint64_t size,
         if (chunk >= high || k->rows.missed || (noted && noted < CHUNK_ROWS_MAX))
             continue;
         scan_open(&s, &k->rows, rowkey_bytes(&from), rowkey_bytes(&to));
+        if (end == chunk + 1) /* behind them are the old versions of a whole minute */
+            s.wanted = CHUNK_ROWS_MAX + 1;
         while (scan_next(&s) && (!is_enough(&s, replaces) || look_behind(q->shard, generation, &s, rowkey_bytes(&to))))
             ;
         scan_close(&s);
@@ -173,11 +171,10 @@ static void look_request(struct kv *k, const struct kv_request *q)
 }
 
 /* Between these nothing waits for a disk. */
-static void look_begin(struct kv *k, enum table_wait wait, struct buf *cold)
+static void look_begin(struct kv *k, struct buf *cold)
 {
     k->rows.cold = cold;
-    k->rows.wait = wait;
-    k->rows.missed = false;
+    k->rows.missed = k->rows.scanned = false;
 }
 
 /* True: nothing was missed. */
@@ -187,12 +184,11 @@ static bool look_end(struct kv *k)
     return !k->rows.missed;
 }
 
-/* For a command nothing is waited for: they come in a row, whose rows are read together, and most of what they want is in memory. An
- * error that a look met is met again by whoever reads for good. */
+/* If the look meets an error, applying the command meets it again. */
 bool kv_at_hand(struct kv *k, const struct kv_command *c, unsigned asked, struct buf *cold)
 {
     enum rgkv_err before = k->rows.err;
-    look_begin(k, TABLE_WAIT_NEVER, cold);
+    look_begin(k, cold);
     if (c->kind == KV_REQUEST)
         look_request(k, &c->request);
     else if (c->kind == KV_CLOCK)
@@ -201,13 +197,15 @@ bool kv_at_hand(struct kv *k, const struct kv_command *c, unsigned asked, struct
     return look_end(k);
 }
 
+/* A read is its own look. If it scanned, that showed only that its rows are in memory: it runs once more. */
 enum rgkv_err kv_read_now(struct kv *k, const struct kv_request *q, struct buf *out, struct kv_reply *ret_r, struct buf *cold)
 {
     size_t before = out->len;
-    look_begin(k, TABLE_WAIT_SHORT, cold);
+    look_begin(k, cold);
     enum rgkv_err err = kv_read(k, q, out, ret_r);
-    if (look_end(k) || MUTANT(read_what_is_at_hand))
+    bool at_hand = look_end(k);
+    if (at_hand ? !k->rows.scanned : MUTANT(read_what_is_at_hand))
         return err;
     out->len = before;
-    return RGKV_PENDING;
+    return at_hand ? kv_read(k, q, out, ret_r) : RGKV_PENDING;
 }

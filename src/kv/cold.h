@@ -1,7 +1,6 @@
-/* Rows that only a disk has, as somebody wanted them: named where nothing may wait (overlay.h, `cold`), read where that does no
- * harm (kv_warm), so that they are in the table's cache when they are wanted again.
+/* Lists of rows that only a disk has. The loop names them (overlay.h, `cold`), and kv_warm reads them into the table's cache.
  *
- * Format of a list: per range le16 length and its first key, le16 length and the key where it ends; no end: that one row. */
+ * Format, per range: le16 length and its first key; le16 length and the key where it ends; le16 number of rows. */
 #ifndef RGKV_KV_COLD_H
 #define RGKV_KV_COLD_H
 
@@ -9,7 +8,14 @@
 
 #define COLD_LIST_BYTES_MAX 32768u /* what does not fit is named when it is wanted again */
 
-void cold_add(struct buf *list, struct bytes from, struct bytes to);
-bool cold_next(struct reader *r, struct bytes *ret_from, struct bytes *ret_to); /* false: at the end */
+#define COLD_ROWS_MAX 1024u        /* of a range, if its reader cannot tell how many it wants; the same holds for the rest */
+
+struct cold_range {
+    struct bytes from, to;         /* no end: the one row `from` */
+    unsigned rows;                 /* so many are wanted at most */
+};
+
+void cold_add(struct buf *list, const struct cold_range *c);
+bool cold_next(struct reader *r, struct cold_range *ret_c); /* false: at the end */
 
 #endif

@@ -358,7 +358,7 @@ static void look_rows(struct kv *k, uint32_t shard, const struct queue_item *i)
     if (i->kind == QUEUE_CHUNK)
         to = row_data(shard, i->generation, (uint64_t)i->chunk + 1, UINT64_MAX);
     k->rows.missed = true;
-    cold_add(k->rows.cold, rowkey_bytes(&from), rowkey_bytes(&to));
+    cold_add(k->rows.cold, &(struct cold_range){rowkey_bytes(&from), rowkey_bytes(&to), COLD_ROWS_MAX});
 }
 
 static void look_shared(struct kv *k, uint32_t shard, uint64_t generation)
@@ -402,6 +402,7 @@ static void look_shard(struct kv *k, uint32_t shard, uint64_t now_us, unsigned *
     struct queue_item i;
     bool due = true;
     scan_open(&s, &k->rows, rowkey_bytes(&from), rowkey_bytes(&to));
+    s.wanted = BUDGET;
     while (due && *budget && scan_next(&s) && row_queue_item(s.key, &i)) {
         due = i.due_us <= now_us;
         if (due && !s.value.len)

@@ -191,7 +191,7 @@ bool op_dir_empty(struct op *o, struct bytes place, const struct meta *dir)
 {
     struct rowkey children = row_children(o->q->shard, place_home(dir, place, &o->k->rooms[0]));
     struct listing l;
-    listing_open(&l, o->rows, &children, rowkey_bytes(&children));
+    listing_open(&l, o->rows, &children, rowkey_bytes(&children), 1);
     bool some = listing_next(&l);
     listing_close(&l);
     return !some;

@@ -11,17 +11,19 @@ static void scan_place(struct scan *s, struct bytes from)
 
 void scan_open(struct scan *s, struct overlay *o, struct bytes from, struct bytes to)
 {
-    *s = (struct scan){.overlay = o, .changes = o->changes};
+    *s = (struct scan){.overlay = o, .changes = o->changes, .wanted = COLD_ROWS_MAX};
+    o->scanned = true;
     scan_place(s, from);
     buf_put(&s->to, to);
     buf_put(&s->last, from);
-    s->iter = o->cold ? o->table->ops->iter_now(o->table, from, buf_bytes(&s->to), o->wait) : table_iter(o->table, NULL, from, buf_bytes(&s->to));
+    s->iter = o->cold ? o->table->ops->iter_now(o->table, from, buf_bytes(&s->to)) : table_iter(o->table, NULL, from, buf_bytes(&s->to));
     s->iter_has = o->table->ops->iter_next(s->iter);
 }
 
 static void scan_note_error(struct scan *s)
 {
-    overlay_read_ended(s->overlay, s->overlay->table->ops->iter_error(s->iter), buf_bytes(&s->last), buf_bytes(&s->to));
+    struct cold_range rest = {buf_bytes(&s->last), buf_bytes(&s->to), s->wanted};
+    overlay_read_ended(s->overlay, s->overlay->table->ops->iter_error(s->iter), &rest);
 }
 
 /* An iterator forgets its error when it is moved. */
@@ -137,9 +139,9 @@ void scan_close(struct scan *s)
 
 /* ---- a directory ---- */
 
-void listing_open(struct listing *l, struct overlay *o, const struct rowkey *dir, struct bytes from)
+void listing_open(struct listing *l, struct overlay *o, const struct rowkey *dir, struct bytes from, unsigned wanted)
 {
-    *l = (struct listing){.overlay = o, .dir = dir, .from = from, .note = first_names_of(&o->first_names, rowkey_bytes(dir))};
+    *l = (struct listing){.overlay = o, .dir = dir, .from = from, .wanted = wanted, .note = first_names_of(&o->first_names, rowkey_bytes(dir))};
 }
 
 static bool reads_were_sure(const struct overlay *o) { return !o->err && !(o->cold && o->missed); }
@@ -173,6 +175,7 @@ static bool scan_rest(struct listing *l)
         return false;
     l->extends = bytes_cmp(l->from, rest) <= 0;
     scan_open(&l->scan, l->overlay, l->extends ? rest : l->from, rowkey_bytes(&end));
+    l->scan.wanted = l->wanted;
     return true;
 }
 

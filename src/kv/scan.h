@@ -12,6 +12,7 @@ struct scan {
     bool iter_has; /* it stands on a row that was not given out yet */
     bool started;
     unsigned next, next_under; /* in the rows of each layer */
+    unsigned wanted;           /* the caller may set it: how many rows kv_warm reads if this scan misses some */
     uint64_t changes;
     struct buf to, last;     /* end of the range; key of the last row */
     struct bytes key, value; /* the row: until the next call */
@@ -27,6 +28,7 @@ struct listing {
     struct overlay *overlay;
     const struct rowkey *dir;
     struct bytes from;
+    unsigned wanted;
     struct dir_note *note;
     size_t noted; /* offset of the next one among its names */
     struct buf key, row;
@@ -34,7 +36,8 @@ struct listing {
     bool extends;             /* what the scan finds goes into the note */
     struct bytes name, value; /* until the next call; value: of the meta row */
 };
-void listing_open(struct listing *l, struct overlay *o, const struct rowkey *dir, struct bytes from); /* borrows both keys; dir: of row_children() */
+/* Borrows both keys. dir: of row_children(); wanted: as of a scan. */
+void listing_open(struct listing *l, struct overlay *o, const struct rowkey *dir, struct bytes from, unsigned wanted);
 bool listing_next(struct listing *l);
 void listing_close(struct listing *l);
 

@@ -7,8 +7,7 @@
  * crash the table is exactly as after some earlier batch, no older than the last flush that ended. Every batch
  * carries the row `applied`, so table and log position always agree (P23).
  *
- * Reads (get, iter) may come from any thread, also while another writes. What comes with _now from one thread only; writes from any,
- * but one after the other.
+ * Reads (get, iter) may come from any thread, also while another writes. Writes may, too, but one after the other.
  *
  * Errors: IO or DAMAGED from the disk; NO_SPACE when it is full. A failed read or write changes nothing. */
 #ifndef RGKV_KV_TABLE_H
@@ -31,8 +30,6 @@ struct table_change {
     struct bytes end;     /* TABLE_DELETE_RANGE: [key, end) */
 };
 
-enum table_wait { TABLE_WAIT_NEVER, TABLE_WAIT_SHORT };
-
 struct table_ops {
     void (*free)(struct table *t);
     /* snapshot NULL = newest. Appends the value to `out` (which is not cleared). NOT_FOUND. */
@@ -49,11 +46,10 @@ struct table_ops {
     struct bytes (*iter_value)(const struct table_iter *i);
     enum rgkv_err (*iter_error)(const struct table_iter *i);
     void (*iter_free)(struct table_iter *i);
-    /* As get and iter of what is newest, but who asks must not wait for a disk, or not for long: PENDING (the iterator ends, with that error)
-     * where that could be so. Rows are those of get and iter; but of an iterator with TABLE_WAIT_NEVER, which is for who
-     * wants to know what there is to read, some are among them that a range deletion took. */
-    enum rgkv_err (*get_now)(struct table *t, struct bytes key, enum table_wait wait, struct buf *out);
-    struct table_iter *(*iter_now)(struct table *t, struct bytes from, struct bytes to, enum table_wait wait);
+    /* As get and iter of what is newest, from memory alone. PENDING: only the disk has the row (the iterator ends with that error).
+     * The iterator tells only whether a scan would wait: it may give rows that a range deletion took. */
+    enum rgkv_err (*get_now)(struct table *t, struct bytes key, struct buf *out);
+    struct table_iter *(*iter_now)(struct table *t, struct bytes from, struct bytes to);
     uint64_t (*range_bytes)(struct table *t, struct bytes from, struct bytes to); /* about what [from, to) takes on disk, gone rows too */
 };
 

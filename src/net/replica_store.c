@@ -11,7 +11,6 @@
 #define uthash_free(p, bytes) mem_free(p)
 #include <uthash.h>
 
-#define DISK_BUSY_US 5000u
 #define BRIEF_ENTRIES_MAX 8u
 
 struct replica_stores {
@@ -52,7 +51,6 @@ struct job {
     bool took_more;
     struct buf names;             /* of files that are not needed any more */
     bool told_full;
-    uint64_t took_us;
     enum rgkv_err err;
     struct buf why;
     struct wal_recovered recovered;
@@ -194,17 +192,7 @@ static const struct row *row_of(enum node_effect_kind kind)
 static void on_work(struct disk_job *d)
 {
     struct job *j = (struct job *)d;
-    uint64_t begun_us = clock_now_us();
     j->err = j->row->lane == DISK_ORDERED && j->store->ended ? RGKV_NO_SPACE : j->row->work(j);
-    j->took_us = clock_now_us() - begun_us;
-}
-
-/* A commit that takes long says that the disk is busy, and so does a list of rows: then the loop had better not read by itself. */
-static void note_disk(const struct job *j)
-{
-    bool short_one = j->row->effect == NODE_COMMIT || j->row->effect == NODE_WARM;
-    if (short_one && j->took_us >= DISK_BUSY_US)
-        patience_spend(table_rocks_patience(j->store->set->shared), j->took_us);
 }
 
 static void tell(struct job *j)
@@ -249,7 +237,7 @@ static void wait_no_more(struct store *s)
 /* A long batch means many clients. Then the loop has more requests coming, and no time for the disk. */
 static bool is_brief(const struct job *j)
 {
-    return j->row->effect == NODE_COMMIT && j->batch.n_entries <= BRIEF_ENTRIES_MAX;
+    return j->row->effect == NODE_WARM || (j->row->effect == NODE_COMMIT && j->batch.n_entries <= BRIEF_ENTRIES_MAX);
 }
 
 static struct job *job_new(struct store *s, struct job with)
@@ -307,7 +295,6 @@ static void on_done(struct disk_job *d)
 {
     struct job *j = (struct job *)d;
     struct store *s = j->store;
-    note_disk(j);
     if (wait_for_space(j))
         return;
     if (j->row->lane == DISK_ORDERED) /* none of these runs now, to look at it */

@@ -332,12 +332,12 @@ static void mem_iter_free(struct table_iter *i)
     mem_free(i);
 }
 
-static enum rgkv_err mem_get_now(struct table *t, struct bytes key, enum table_wait wait, struct buf *out)
+static enum rgkv_err mem_get_now(struct table *t, struct bytes key, struct buf *out)
 {
     return is_cold(of(t)) ? RGKV_PENDING : mem_get(t, NULL, key, out);
 }
 
-static struct table_iter *mem_iter_now(struct table *t, struct bytes from, struct bytes to, enum table_wait wait)
+static struct table_iter *mem_iter_now(struct table *t, struct bytes from, struct bytes to)
 {
     struct table_iter *i = mem_iter(t, NULL, from, to);
     i->now = of(t);

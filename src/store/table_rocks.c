@@ -163,7 +163,7 @@ static enum rgkv_err rocks_write(struct table *table, const struct table_change 
 {
     struct table_rocks *t = table_rocks_of(table);
     char *text = NULL;
-    rocksdb_set_perf_level(rocksdb_disable);
+    table_rocks_count_nothing();
     if (table_rocks_write_files(t, changes, n, &text))
         return table_rocks_failed(text, NULL);
     rocksdb_writebatch_clear(t->batch);

@@ -15,7 +15,6 @@ struct table_rocks_shared {
     rocksdb_env_t *env;
     int compaction_nice;
     uint64_t write_buffer_bytes;
-    struct patience patience;    /* of the one thread that asks for what it can have now; the disk is the same for all */
     pthread_mutex_t lock;        /* tables are opened and closed on any threads */
     struct table_rocks *tables;  /* open ones */
     bool trims_end;              /* the lock's, as the tables are */
@@ -41,15 +40,18 @@ struct table_snapshot {
 
 static inline struct table_rocks *table_rocks_of(struct table *t) { return (struct table_rocks *)t; }
 
+/* Unless each thread turns that off, RocksDB counts every comparison of keys: a sixth of a busy node's time. */
+static inline void table_rocks_count_nothing(void) { rocksdb_set_perf_level(rocksdb_disable); }
+
 /* What RocksDB said as an error; OK when it said nothing. Takes the text, and appends it to `why`, which may be NULL. */
 enum rgkv_err table_rocks_failed(char *text, struct buf *why);
 
 /* ---- table_rocks_read.c: of table_ops ---- */
 
 enum rgkv_err table_rocks_get(struct table *t, const struct table_snapshot *s, struct bytes key, struct buf *out);
-enum rgkv_err table_rocks_get_now(struct table *t, struct bytes key, enum table_wait wait, struct buf *out);
+enum rgkv_err table_rocks_get_now(struct table *t, struct bytes key, struct buf *out);
 struct table_iter *table_rocks_iter(struct table *t, const struct table_snapshot *s, struct bytes from, struct bytes to);
-struct table_iter *table_rocks_iter_now(struct table *t, struct bytes from, struct bytes to, enum table_wait wait);
+struct table_iter *table_rocks_iter_now(struct table *t, struct bytes from, struct bytes to);
 bool table_rocks_iter_next(struct table_iter *i);
 void table_rocks_iter_seek(struct table_iter *i, struct bytes from);
 struct bytes table_rocks_iter_key(const struct table_iter *i);

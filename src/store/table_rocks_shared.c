@@ -31,15 +31,11 @@ static void start_threads(struct table_rocks_shared *s)
     rocksdb_env_set_high_priority_background_threads(s->env, 1);
 }
 
-/* RocksDB counts every comparison of keys in a variable of the thread unless told not to: a sixth of a busy node's time
- * (a put of 256 bytes on three nodes: 39 us of processor instead of 48). The level is this thread's: the one that will
- * read the tables; whoever writes them says it then. */
 struct table_rocks_shared *table_rocks_shared_new(uint64_t budget_bytes, int compaction_nice)
 {
     struct table_rocks_shared *s = mem_zalloc(sizeof(*s));
     s->compaction_nice = compaction_nice;
     pthread_mutex_init(&s->lock, NULL);
-    rocksdb_set_perf_level(rocksdb_disable);
     s->cache = rocksdb_cache_create_lru(MAX(budget_bytes / 2, 1u << 20));
     s->env = rocksdb_create_default_env();
     start_threads(s);
@@ -57,8 +53,6 @@ void table_rocks_shared_free(struct table_rocks_shared *s)
     rocksdb_env_destroy(s->env);
     mem_free(s);
 }
-
-struct patience *table_rocks_patience(struct table_rocks_shared *s) { return &s->patience; }
 
 /* ---- the tables ---- */
 

@@ -100,7 +100,7 @@ static void check_names(struct model *m, unsigned from, unsigned to)
 {
     char a[16], b[16];
     struct listing l;
-    listing_open(&l, &m->overlay, &dir, from == DATA ? rowkey_bytes(&dir) : key_of(from, a));
+    listing_open(&l, &m->overlay, &dir, from == DATA ? rowkey_bytes(&dir) : key_of(from, a), KEYS);
     for (unsigned i = from; i < to; i++) {
         if (m->rows[i] < 0)
             continue;
@@ -119,7 +119,7 @@ static bool listing_waits(struct model *m, unsigned every)
     table_mem_cold(m->table, every);
     m->overlay.cold = &m->out;
     m->overlay.missed = false;
-    listing_open(&l, &m->overlay, &dir, rowkey_bytes(&dir));
+    listing_open(&l, &m->overlay, &dir, rowkey_bytes(&dir), KEYS);
     while (listing_next(&l))
         ;
     listing_close(&l);

@@ -197,9 +197,9 @@ static void of_what_is_collected_only_a_value_that_was_changed_is_named(void **s
     r->time_us += OLD_VERSION_TTL_US + SECOND;
     assert_false(clock_at_hand(r, 0, &cold));
     struct reader in = reader_of(buf_bytes(&cold));
-    struct bytes from, to;
-    assert_true(cold_next(&in, &from, &to) && from.data[2] == 'd' && to.len);
-    assert_false(cold_next(&in, &from, &to));
+    struct cold_range c;
+    assert_true(cold_next(&in, &c) && c.from.data[2] == 'd' && c.to.len);
+    assert_false(cold_next(&in, &c));
     assert_true(clock_at_hand(r, 1, &cold)); /* and who had that read is not told again */
     clock_to(r, r->time_us);
     assert_int_equal(rows_of_table(r, "\0\0d", 3), 1);

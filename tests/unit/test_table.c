@@ -225,14 +225,14 @@ static void an_iterator_does_not_see_what_is_written_while_it_goes(void **state)
 static enum rgkv_err get_now(struct table *t, const char *key)
 {
     struct buf b = {0};
-    enum rgkv_err err = t->ops->get_now(t, bytes_str(key), TABLE_WAIT_SHORT, &b);
+    enum rgkv_err err = t->ops->get_now(t, bytes_str(key), &b);
     buf_release(&b);
     return err;
 }
 
-static unsigned rows_given(struct table *t, enum table_wait wait, const char *from, const char *to, enum rgkv_err *ret_err)
+static unsigned rows_now(struct table *t, const char *from, const char *to, enum rgkv_err *ret_err)
 {
-    struct table_iter *i = t->ops->iter_now(t, bytes_str(from), bytes_str(to), wait);
+    struct table_iter *i = t->ops->iter_now(t, bytes_str(from), bytes_str(to));
     unsigned n = 0;
     while (t->ops->iter_next(i))
         n++;
@@ -241,17 +241,11 @@ static unsigned rows_given(struct table *t, enum table_wait wait, const char *fr
     return n;
 }
 
-static unsigned rows_now(struct table *t, const char *from, const char *to, enum rgkv_err *ret_err)
-{
-    return rows_given(t, TABLE_WAIT_SHORT, from, to, ret_err);
-}
-
-static void who_has_no_patience_is_given_what_is_in_memory_and_told_of_the_rest(void **state)
+static void a_read_from_memory_names_what_only_the_disk_has(void **state)
 {
     struct table_rocks_shared *own = table_rocks_shared_new(8u << 20, 0);
-    struct patience *p = table_rocks_patience(own);
     struct table *t = NULL;
-    const char *dir = in_store_dir("patience");
+    const char *dir = in_store_dir("from-memory");
     enum rgkv_err err;
     for (unsigned run = 0; run < 2; run++) {
         assert_int_equal(table_rocks_open(dir, own, &t, NULL), RGKV_OK);
@@ -263,7 +257,6 @@ static void who_has_no_patience_is_given_what_is_in_memory_and_told_of_the_rest(
         }
     }
     put(t, "m", "3");
-    *p = (struct patience){.waited_us = UINT64_MAX}; /* for ever */
     assert_int_equal(get_now(t, "m"), RGKV_OK);
     assert_int_equal(get_now(t, "a"), RGKV_PENDING);
     assert_int_equal(rows_now(t, "a", "c", &err), 0);
@@ -317,7 +310,7 @@ static void a_file_that_is_not_open_yet_is_not_taken_for_an_empty_value(void **s
         char key[16];
         struct buf now = {0}, then = {0};
         key_of(i, key);
-        enum rgkv_err err = t->ops->get_now(t, bytes_str(key), TABLE_WAIT_NEVER, &now);
+        enum rgkv_err err = t->ops->get_now(t, bytes_str(key), &now);
         assert_true(err == RGKV_PENDING || (err == RGKV_OK && now.len == 2000)); /* a neighbour's block may hold it */
         pending += err == RGKV_PENDING;
         assert_int_equal(table_get(t, NULL, bytes_str(key), &then), RGKV_OK);
@@ -339,7 +332,6 @@ static void a_scan_of_the_cache_does_not_leave_out_a_file_that_is_not_there(void
     enum rgkv_err err;
     make_many_files(dir, 200);
     assert_int_equal(table_rocks_open(dir, own, &t, NULL), RGKV_OK);
-    *table_rocks_patience(own) = (struct patience){.waited_us = UINT64_MAX}; /* for ever */
     for (unsigned n = 1; n < 100; n += 7) { /* some end where a file does */
         char to[16];
         key_of(n, to);
@@ -347,38 +339,13 @@ static void a_scan_of_the_cache_does_not_leave_out_a_file_that_is_not_there(void
         buf_release(&some);
         assert_in_range(rows_now(t, "0000", "9999", &err), n, n + 20);
         assert_int_equal(err, RGKV_PENDING);
-        assert_in_range(rows_given(t, TABLE_WAIT_NEVER, "0000", "9999", &err), n, n + 20);
-        assert_int_equal(err, RGKV_PENDING);
     }
     struct buf all = dump(t, NULL, bytes_str("0000"), bytes_str("9999")); /* reads it into the cache */
     buf_release(&all);
     assert_int_equal(rows_now(t, "0000", "9999", &err), 200);
     assert_int_equal(err, RGKV_OK);
-    delete_range(t, "0050", "0150");
-    put(t, "0070", "new");
-    assert_int_equal(rows_now(t, "0000", "9999", &err), 101);
-    assert_int_equal(err, RGKV_OK);
     table_free(t);
     table_rocks_shared_free(own);
-}
-
-static void patience_ends_with_slow_reads_and_comes_back_with_time(void **state)
-{
-    struct patience p = {0};
-    for (unsigned i = 0; i < 1000; i++)
-        patience_spend(&p, PATIENCE_FREE_US);
-    assert_true(patience_left(&p, 1000000));
-    patience_spend(&p, PATIENCE_US);
-    assert_false(patience_left(&p, 1000000));
-    assert_true(patience_left(&p, 1000000 + PATIENCE_REGAIN));
-    for (unsigned i = 0; i < 1000; i++)
-        patience_spend(&p, 1000000);
-    assert_false(patience_left(&p, 1500000));
-    assert_true(patience_left(&p, 2500000)); /* a disk that hung is tried again */
-    patience_spend(&p, PATIENCE_US);
-    for (uint64_t now_us = 2500000; now_us < 2500000 + 2 * PATIENCE_US * PATIENCE_REGAIN; now_us += PATIENCE_REGAIN / 2)
-        patience_left(&p, now_us); /* however often it is asked */
-    assert_true(p.waited_us < PATIENCE_US / 2);
 }
 
 /* Both tables, the same random changes */
@@ -766,10 +733,9 @@ int main(int argc, char **argv)
         cmocka_unit_test(what_was_flushed_survives_a_kill_of_the_process),
         cmocka_unit_test(a_clean_end_keeps_everything),
         cmocka_unit_test(a_table_in_use_is_a_conflict),
-        cmocka_unit_test(who_has_no_patience_is_given_what_is_in_memory_and_told_of_the_rest),
+        cmocka_unit_test(a_read_from_memory_names_what_only_the_disk_has),
         cmocka_unit_test(a_file_that_is_not_open_yet_is_not_taken_for_an_empty_value),
         cmocka_unit_test(a_scan_of_the_cache_does_not_leave_out_a_file_that_is_not_there),
-        cmocka_unit_test(patience_ends_with_slow_reads_and_comes_back_with_time),
         cmocka_unit_test(damage_of_a_table_is_reported),
         cmocka_unit_test(compactions_yield_to_the_loop_and_keep_their_share_beside_others_work),
         cmocka_unit_test(a_write_is_refused_when_too_much_waits_for_the_disk_and_taken_later), /* the last one: it begins new threads */

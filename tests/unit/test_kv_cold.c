@@ -1,0 +1,117 @@
+/* Reads that must not wait for a disk: what they believe, and how much they have read for them. */
+#include "tests/unit/kv_help.h"
+
+#include "kv/machine.h"
+
+static struct table_ops ops;
+static const struct table_ops *plain_ops;
+
+/* The test may replace functions of its table in `ops`. */
+static struct rig *with_names(unsigned n)
+{
+    struct rig *r = rig_new(1);
+    for (unsigned i = 0; i < n; i++) {
+        char name[16];
+        snprintf(name, sizeof name, "%04u", i);
+        assert_int_equal(put(r, name, "value"), RGKV_OK);
+    }
+    rig_save(r);
+    plain_ops = r->table->ops;
+    ops = *plain_ops;
+    r->table->ops = &ops;
+    return r;
+}
+
+/* Of the root, in r->reply. */
+static enum rgkv_err list_now(struct rig *r, unsigned most, struct buf *cold)
+{
+    struct kv_request q = {.op = KV_LIST, .length = most};
+    buf_clear(&r->out);
+    return kv_read_now(r->kv, &q, &r->out, &r->reply, cold);
+}
+
+static const struct table_snapshot *before_deletion;
+static struct table_iter *iter_with_deleted_rows(struct table *t, struct bytes from, struct bytes to)
+{
+    return table_iter(t, before_deletion, from, to);
+}
+
+static void a_listing_has_no_name_that_a_range_deletion_took(void **state)
+{
+    struct rig *r = with_names(2);
+    struct table_snapshot *snapshot = table_snapshot(r->table);
+    struct rowkey from = row_meta(0, bytes_str("0000")), to = row_meta(0, bytes_str("0001"));
+    struct buf cold = {0};
+    assert_int_equal(table_write(r->table, &(struct table_change){TABLE_DELETE_RANGE, rowkey_bytes(&from), .end = rowkey_bytes(&to)}, 1), RGKV_OK);
+    rig_reopen(r);
+    before_deletion = snapshot;
+    ops.iter_now = iter_with_deleted_rows;
+    for (unsigned i = 0; i < 2; i++) { /* the second one comes from the directory's note */
+        struct kv_dirent d;
+        assert_int_equal(list_now(r, 0, &cold), RGKV_OK);
+        struct reader names = reader_of(r->reply.data);
+        assert_true(kv_dirent_next(&names, &d) && bytes_eq(d.name, bytes_str("0001")));
+        assert_false(kv_dirent_next(&names, &d));
+    }
+    table_snapshot_free(r->table, snapshot);
+    rig_free(r);
+}
+
+static unsigned rows_read;
+static bool counting_next(struct table_iter *i)
+{
+    bool there = plain_ops->iter_next(i);
+    rows_read += there;
+    return there;
+}
+
+static unsigned rows_warmed(struct rig *r, struct buf *cold)
+{
+    ops.iter_next = counting_next;
+    rows_read = 0;
+    kv_warm(r->table, buf_bytes(cold));
+    buf_release(cold);
+    return rows_read;
+}
+
+static void a_few_names_of_a_large_directory_read_a_few_rows(void **state)
+{
+    struct rig *r = with_names(200);
+    struct buf cold = {0};
+    table_mem_cold(r->table, 1);
+    assert_int_equal(list_now(r, 8, &cold), RGKV_PENDING);
+    assert_in_range(rows_warmed(r, &cold), 9, 12);
+    rig_free(r);
+}
+
+static enum rgkv_err get_from_disk(struct table *t, struct bytes key, struct buf *out) { return table_get(t, NULL, key, out); }
+
+static void a_write_in_place_does_not_read_the_old_versions_of_its_chunk(void **state)
+{
+    static const uint8_t chunk[VALUE_CHUNK_BYTES];
+    struct rig *r = with_names(1);
+    struct buf cold = {0};
+    assert_int_equal(append(r, "0000", bytes_of(chunk, sizeof chunk)), RGKV_OK);
+    for (unsigned i = 0; i < 5 * CHUNK_ROWS_MAX; i++)
+        assert_int_equal(patch(r, "0000", i, bytes_str("x")), RGKV_OK);
+    rig_save(r);
+    value_notes_forget(r->kv);
+    table_mem_cold(r->table, 1);
+    ops.get_now = get_from_disk; /* only the scan misses rows */
+    struct kv_command c = {.kind = KV_REQUEST, .request = ask(KV_PATCH, "0000")};
+    c.request.ranges = &(struct kv_range){.offset = 1, .len = 1};
+    c.request.n_ranges = 1;
+    assert_false(kv_at_hand(r->kv, &c, 0, &cold));
+    assert_in_range(rows_warmed(r, &cold), CHUNK_ROWS_MAX, CHUNK_ROWS_MAX + 2);
+    rig_free(r);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_listing_has_no_name_that_a_range_deletion_took),
+        cmocka_unit_test(a_few_names_of_a_large_directory_read_a_few_rows),
+        cmocka_unit_test(a_write_in_place_does_not_read_the_old_versions_of_its_chunk),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
