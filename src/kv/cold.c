@@ -96,9 +96,8 @@ static void look_ranges(struct kv *k, const struct kv_request *q, uint64_t size,
         uint32_t noted = end == chunk + 1 && !replaces ? value_rows_noted(k, q->shard, generation, (uint32_t)chunk) : 0;
         if (chunk >= high || k->rows.missed || (noted && noted < CHUNK_ROWS_MAX))
             continue;
-        scan_open(&s, &k->rows, rowkey_bytes(&from), rowkey_bytes(&to));
-        if (end == chunk + 1) /* behind them are the old versions of a whole minute */
-            s.wanted = CHUNK_ROWS_MAX + 1;
+        /* The range of a chunk also has its old versions, and a patch needs none of them. */
+        scan_open_for(&s, &k->rows, rowkey_bytes(&from), rowkey_bytes(&to), end == chunk + 1 ? CHUNK_ROWS_MAX + 1 : COLD_ROWS_MAX);
         while (scan_next(&s) && (!is_enough(&s, replaces) || look_behind(q->shard, generation, &s, rowkey_bytes(&to))))
             ;
         scan_close(&s);
@@ -181,6 +180,7 @@ static void look_begin(struct kv *k, struct buf *cold)
 static bool look_end(struct kv *k)
 {
     k->rows.cold = NULL;
+    k->rows.scans_at_hand = false;
     return !k->rows.missed;
 }
 
@@ -197,15 +197,20 @@ bool kv_at_hand(struct kv *k, const struct kv_command *c, unsigned asked, struct
     return look_end(k);
 }
 
-/* A read is its own look. If it scanned, that showed only that its rows are in memory: it runs once more. */
+/* A read is its own look. But the scans of a look may give deleted rows: so a read that scanned runs again, with exact scans over what the first run found
+ * in memory. */
 enum rgkv_err kv_read_now(struct kv *k, const struct kv_request *q, struct buf *out, struct kv_reply *ret_r, struct buf *cold)
 {
     size_t before = out->len;
     look_begin(k, cold);
     enum rgkv_err err = kv_read(k, q, out, ret_r);
-    bool at_hand = look_end(k);
-    if (at_hand ? !k->rows.scanned : MUTANT(read_what_is_at_hand))
+    if (k->rows.scanned && !k->rows.missed) {
+        out->len = before;
+        k->rows.scans_at_hand = true;
+        err = kv_read(k, q, out, ret_r);
+    }
+    if (look_end(k) || MUTANT(read_what_is_at_hand))
         return err;
     out->len = before;
-    return at_hand ? kv_read(k, q, out, ret_r) : RGKV_PENDING;
+    return RGKV_PENDING;
 }

@@ -8,7 +8,7 @@
 
 #define COLD_LIST_BYTES_MAX 32768u /* what does not fit is named when it is wanted again */
 
-#define COLD_ROWS_MAX 1024u        /* of a range, if its reader cannot tell how many it wants; the same holds for the rest */
+#define COLD_ROWS_MAX 1024u        /* of a range whose reader cannot tell how many it wants */
 
 struct cold_range {
     struct bytes from, to;         /* no end: the one row `from` */

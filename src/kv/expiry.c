@@ -401,8 +401,7 @@ static void look_shard(struct kv *k, uint32_t shard, uint64_t now_us, unsigned *
     struct scan s;
     struct queue_item i;
     bool due = true;
-    scan_open(&s, &k->rows, rowkey_bytes(&from), rowkey_bytes(&to));
-    s.wanted = BUDGET;
+    scan_open_for(&s, &k->rows, rowkey_bytes(&from), rowkey_bytes(&to), BUDGET);
     while (due && *budget && scan_next(&s) && row_queue_item(s.key, &i)) {
         due = i.due_us <= now_us;
         if (due && !s.value.len)

@@ -111,7 +111,7 @@ static bool list_page(struct op *o, struct bytes home, struct buf *out)
     struct rowkey prefix = row_children(o->q->shard, home), from = list_start(o, home);
     uint64_t max = o->q->length && o->q->length < LIST_ENTRIES_MAX ? o->q->length : LIST_ENTRIES_MAX, n = 0;
     struct listing l;
-    listing_open(&l, o->rows, &prefix, rowkey_bytes(&from), (unsigned)max + 2); /* the name that it begins behind, and one that tells of more */
+    listing_open(&l, o->rows, &prefix, rowkey_bytes(&from), (unsigned)max + 2); /* the page, and one name on each side of it */
     bool more = listing_next(&l);
     while (more && n++ < max && list_add(o, &l, out))
         more = listing_next(&l);

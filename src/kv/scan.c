@@ -9,28 +9,28 @@ static void scan_place(struct scan *s, struct bytes from)
     s->next_under = s->overlay->frozen ? overlay_place(&s->overlay->under, from) : 0;
 }
 
-void scan_open(struct scan *s, struct overlay *o, struct bytes from, struct bytes to)
+/* An error is noted at once: `last` goes on over rows in memory, and an iterator forgets its error when it is moved. */
+static void scan_step(struct scan *s)
 {
-    *s = (struct scan){.overlay = o, .changes = o->changes, .wanted = COLD_ROWS_MAX};
-    o->scanned = true;
+    const struct table_ops *ops = s->overlay->table->ops;
+    s->iter_has = ops->iter_next(s->iter);
+    if (!s->iter_has)
+        overlay_read_ended(s->overlay, ops->iter_error(s->iter), &(struct cold_range){buf_bytes(&s->last), buf_bytes(&s->to), s->wanted});
+}
+
+void scan_open_for(struct scan *s, struct overlay *o, struct bytes from, struct bytes to, unsigned wanted)
+{
+    *s = (struct scan){.overlay = o, .changes = o->changes, .wanted = wanted};
     scan_place(s, from);
     buf_put(&s->to, to);
     buf_put(&s->last, from);
-    s->iter = o->cold ? o->table->ops->iter_now(o->table, from, buf_bytes(&s->to)) : table_iter(o->table, NULL, from, buf_bytes(&s->to));
-    s->iter_has = o->table->ops->iter_next(s->iter);
+    o->scanned = true;
+    s->iter = o->cold && !o->scans_at_hand ? o->table->ops->iter_now(o->table, from, to) : table_iter(o->table, NULL, from, to);
+    scan_step(s);
 }
 
-static void scan_note_error(struct scan *s)
-{
-    struct cold_range rest = {buf_bytes(&s->last), buf_bytes(&s->to), s->wanted};
-    overlay_read_ended(s->overlay, s->overlay->table->ops->iter_error(s->iter), &rest);
-}
-
-/* An iterator forgets its error when it is moved. */
 void scan_seek(struct scan *s, struct bytes from, struct bytes to)
 {
-    const struct table_ops *ops = s->overlay->table->ops;
-    scan_note_error(s);
     buf_clear(&s->to);
     buf_put(&s->to, to);
     buf_clear(&s->last);
@@ -38,8 +38,8 @@ void scan_seek(struct scan *s, struct bytes from, struct bytes to)
     s->changes = s->overlay->changes;
     scan_place(s, from);
     s->started = false;
-    ops->iter_seek(s->iter, from);
-    s->iter_has = ops->iter_next(s->iter);
+    s->overlay->table->ops->iter_seek(s->iter, from);
+    scan_step(s);
 }
 
 /* Rows came or went: behind the last row given out is somewhere else now. */
@@ -96,7 +96,7 @@ static struct bytes scan_table_key(struct scan *s)
             return BYTES_EMPTY; /* the iterator has the bounds of the first range */
         if (!was_given(s, key) && !overlay_hides(o, key))
             return key;
-        s->iter_has = ops->iter_next(s->iter);
+        scan_step(s);
     }
     return BYTES_EMPTY;
 }
@@ -131,7 +131,6 @@ bool scan_next(struct scan *s)
 
 void scan_close(struct scan *s)
 {
-    scan_note_error(s);
     s->overlay->table->ops->iter_free(s->iter);
     buf_release(&s->to);
     buf_release(&s->last);
@@ -174,8 +173,7 @@ static bool scan_rest(struct listing *l)
     if (bytes_eq(rest, rowkey_bytes(&end)))
         return false;
     l->extends = bytes_cmp(l->from, rest) <= 0;
-    scan_open(&l->scan, l->overlay, l->extends ? rest : l->from, rowkey_bytes(&end));
-    l->scan.wanted = l->wanted;
+    scan_open_for(&l->scan, l->overlay, l->extends ? rest : l->from, rowkey_bytes(&end), l->wanted);
     return true;
 }
 

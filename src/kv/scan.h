@@ -1,4 +1,4 @@
-/* Rows of an overlay and its table, in order. Errors are kept in the overlay (overlay.h) when the scan or listing is closed. */
+/* Rows of an overlay and its table, in order. Errors are kept in the overlay (overlay.h). */
 #ifndef RGKV_KV_SCAN_H
 #define RGKV_KV_SCAN_H
 
@@ -12,12 +12,14 @@ struct scan {
     bool iter_has; /* it stands on a row that was not given out yet */
     bool started;
     unsigned next, next_under; /* in the rows of each layer */
-    unsigned wanted;           /* the caller may set it: how many rows kv_warm reads if this scan misses some */
+    unsigned wanted;
     uint64_t changes;
     struct buf to, last;     /* end of the range; key of the last row */
     struct bytes key, value; /* the row: until the next call */
 };
-void scan_open(struct scan *s, struct overlay *o, struct bytes from, struct bytes to);
+/* wanted: how many rows kv_warm reads if the scan misses some. */
+void scan_open_for(struct scan *s, struct overlay *o, struct bytes from, struct bytes to, unsigned wanted);
+static inline void scan_open(struct scan *s, struct overlay *o, struct bytes from, struct bytes to) { scan_open_for(s, o, from, to, COLD_ROWS_MAX); }
 /* Another range, within the first one: costs less than another scan. */
 void scan_seek(struct scan *s, struct bytes from, struct bytes to);
 bool scan_next(struct scan *s);
@@ -36,7 +38,7 @@ struct listing {
     bool extends;             /* what the scan finds goes into the note */
     struct bytes name, value; /* until the next call; value: of the meta row */
 };
-/* Borrows both keys. dir: of row_children(); wanted: as of a scan. */
+/* Borrows both keys. dir: of row_children(); wanted: see scan_open_for. */
 void listing_open(struct listing *l, struct overlay *o, const struct rowkey *dir, struct bytes from, unsigned wanted);
 bool listing_next(struct listing *l);
 void listing_close(struct listing *l);

@@ -2,7 +2,7 @@
  *
  * Jobs begin in the order given, each on the first thread that is free; `work` runs there, `done` on the loop.
  *
- * Under pool_serve the loop's own thread does a job that is `brief`, if the loop has nothing else to do (standby.h).
+ * Under pool_serve the loop's own thread does a job that is `brief`, if the loop has nothing else to do (standby.h). Later jobs may begin before it.
  *
  * Why not uv_queue_work: in libuv 1.44 the loop that a pool thread wakes waits, with sched_yield(), until that thread has left uv_async_send
  * (uv__async_spin). The kernel likes to run the one who wakes up before the one who woke it, so on a busy processor the loop gives
@@ -26,9 +26,9 @@ struct pool_job {
 
 /* IO when the system gives no more threads or descriptors, with a sentence; nothing is left on the loop then. */
 MUST_USE enum rgkv_err pool_new(uv_loop_t *loop, unsigned threads, struct pool **ret_p, struct buf *why);
-/* On the loop. uv_run does not return before it is done. */
+/* On the loop. The job keeps the loop alive until it is done. */
 void pool_run(struct pool *p, struct pool_job *j);
-/* Runs the loop until it has no handles. `run` calls uv_run with the mode and returns what that did; it may be called on another thread, too. */
+/* Runs the loop for as long as it is alive. `run` calls uv_run with the mode and returns uv_loop_alive; it may be called on another thread, too. */
 void pool_serve(struct pool *p, bool (*run)(void *arg, uv_run_mode mode), void *arg);
 /* What was given is still done, and what is given from a `done`; uv_run returns then. */
 void pool_close(struct pool *p);

@@ -2,7 +2,7 @@
  *
  * Giving a job to another thread takes two wake-ups, one there and one back. On an idle processor each costs 10 to 30 us, which is as much as a read
  * from the page cache, and a third of a quick fdatasync. So the loop's thread does such a job itself. The standby sleeps meanwhile, and wakes only if
- * the loop has an event or a timer: a disk that hangs still delays no heartbeat, no vote and no read.
+ * the loop has an event or a timer. So a job that hangs delays only the requests that need it.
  *
  *     loop's thread   uv_run ──▶ standby_cover: work() ─────────────────────▶ uv_run
  *     standby                                  event ─▶ turn()   timer ─▶ turn()

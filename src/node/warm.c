@@ -5,15 +5,16 @@
  *                                                        ├─ lists of rows ─▶ NODE_WARM, numbered ─┤
  *     reads that could be answered                      ─┘                                       └─▶ these reads are tried again
  *
- * One row tells of others (a meta row of data rows), so the same one may ask again; more than ASKED_MAX times, and it reads what is
- * missing itself: the cache does not keep it for so long. */
+ * One row tells of others (a directory of its child, a meta row of data rows), so a request may ask again. The loop reads the rows itself, and may wait for the
+ * disk, if the cache does not keep them: the request names the same rows twice, or has asked ASKED_MAX times. It also does when too many entries wait
+ * (apply_must_go_on), and for the few rows that a command does not name (kv/cold.c). */
 #include "node/internal.h"
 
 #define WARM_JOBS_MAX 4u   /* of a node: with the long ones no more than most of the pool, for the logs need it */
 #define WARM_JOBS_KIND_MAX 3u /* so that entries that never stop do not keep all reads waiting, nor the other way round */
 #define JOB_BYTES 4096u    /* of a list, some 100 rows: what comes then is the next job's */
 #define AHEAD_MAX 64u      /* entries behind the one that waits */
-#define ASKED_MAX 3u
+#define ASKED_MAX 32u
 
 static const unsigned jobs_max[WARM_KINDS] = {[WARM_ENTRIES] = 1, [WARM_READS] = 2};
 
@@ -25,6 +26,18 @@ static uint64_t number_of(struct node *n, struct warming *w)
 }
 
 static bool is_full(const struct warming *w) { return w->rows.len >= JOB_BYTES; }
+
+/* The request has added its rows to the list from `before` on. False: asking does not help, and they are taken off again. */
+static bool asks(struct asking *a, struct warming *w, size_t before)
+{
+    uint64_t named = hash64(bytes_from(buf_bytes(&w->rows), before));
+    if (a->times == ASKED_MAX || (a->times && named == a->named)) {
+        w->rows.len = before;
+        return false;
+    }
+    *a = (struct asking){.times = a->times + 1, .named = named};
+    return true;
+}
 
 /* ---- entries ---- */
 
@@ -43,11 +56,12 @@ static void look_ahead(struct node *n, struct replica *r, const struct raft_entr
 bool warm_entry(struct node *n, struct replica *r, const struct kv_command *c, const struct raft_entry *e, unsigned behind)
 {
     struct warming *w = &r->warm[WARM_ENTRIES];
-    unsigned asked = e->index == r->asked_index ? r->asked : 0;
-    if (asked == ASKED_MAX || kv_at_hand(r->kv, c, asked, &w->rows))
-        return false;
+    size_t before = w->rows.len;
+    if (e->index != r->asked_index)
+        r->asked = (struct asking){0};
     r->asked_index = e->index;
-    r->asked = asked + 1;
+    if (kv_at_hand(r->kv, c, r->asked.times, &w->rows) || !asks(&r->asked, w, before))
+        return false;
     r->entry_waits = number_of(n, w);
     look_ahead(n, r, e + 1, behind);
     return true;
@@ -59,8 +73,7 @@ enum rgkv_err warm_read(struct node *n, struct replica *r, struct read_wait *q, 
 {
     struct warming *w = &r->warm[WARM_READS];
     const struct kv_request *request = &q->request->kv_request.request;
-    if (q->asked == ASKED_MAX)
-        return kv_read(r->kv, request, &n->scratch, ret_reply);
+    size_t before = w->rows.len;
     if (is_full(w)) {
         q->waits = WARM_ANY;
         return RGKV_PENDING;
@@ -68,7 +81,8 @@ enum rgkv_err warm_read(struct node *n, struct replica *r, struct read_wait *q, 
     enum rgkv_err err = kv_read_now(r->kv, request, &n->scratch, ret_reply, &w->rows);
     if (err != RGKV_PENDING)
         return err;
-    q->asked++;
+    if (!asks(&q->asked, w, before))
+        return kv_read(r->kv, request, &n->scratch, ret_reply);
     q->waits = number_of(n, w);
     return err;
 }

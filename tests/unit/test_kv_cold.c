@@ -84,6 +84,33 @@ static void a_few_names_of_a_large_directory_read_a_few_rows(void **state)
     rig_free(r);
 }
 
+static void a_name_in_memory_does_not_hide_missed_names_before_it(void **state)
+{
+    struct rig *r = with_names(3);
+    struct buf cold = {0};
+    r->alone = true;
+    assert_int_equal(put(r, "last", "unsaved"), RGKV_OK);
+    table_mem_cold(r->table, 1);
+    assert_int_equal(list_now(r, 0, &cold), RGKV_PENDING);
+    assert_int_equal(rows_warmed(r, &cold), 3);
+    rig_free(r);
+}
+
+static enum rgkv_err get_nothing(struct table *t, struct bytes key, struct buf *out) { return RGKV_PENDING; }
+
+/* The first run scans and notes the names. The second looks each one up, and that needs other blocks of the table. */
+static void the_second_run_of_a_listing_does_not_wait_for_a_row(void **state)
+{
+    struct rig *r = with_names(3);
+    struct buf cold = {0};
+    rig_reopen(r);
+    ops.get_now = get_nothing;
+    assert_int_equal(list_now(r, 0, &cold), RGKV_PENDING);
+    assert_true(cold.len > 0 && r->out.len == 0);
+    buf_release(&cold);
+    rig_free(r);
+}
+
 static enum rgkv_err get_from_disk(struct table *t, struct bytes key, struct buf *out) { return table_get(t, NULL, key, out); }
 
 static void a_write_in_place_does_not_read_the_old_versions_of_its_chunk(void **state)
@@ -111,6 +138,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_listing_has_no_name_that_a_range_deletion_took),
         cmocka_unit_test(a_few_names_of_a_large_directory_read_a_few_rows),
+        cmocka_unit_test(a_name_in_memory_does_not_hide_missed_names_before_it),
+        cmocka_unit_test(the_second_run_of_a_listing_does_not_wait_for_a_row),
         cmocka_unit_test(a_write_in_place_does_not_read_the_old_versions_of_its_chunk),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

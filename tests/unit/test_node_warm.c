@@ -64,6 +64,31 @@ static void rows_that_no_cache_keeps_are_read_all_the_same(void **state)
     stop(&w);
 }
 
+static unsigned rows_until_miss;
+static enum rgkv_err miss_one_row(struct table *t, struct bytes key, struct buf *out)
+{
+    return rows_until_miss-- == 0 ? RGKV_PENDING : table_get(t, NULL, key, out);
+}
+
+/* As on a long path, where each directory tells where the next one is. */
+static void a_read_that_misses_another_row_each_time_goes_on_asking(void **state)
+{
+    struct outside w = with_cold_value();
+    struct table_ops ops = *w.tables[0]->ops;
+    ops.get_now = miss_one_row;
+    w.tables[0]->ops = &ops;
+    rows_until_miss = 0;
+    ask(&w, KV_GET, 3, "k", 0);
+    for (unsigned round = 1; round < 10; round++) {
+        rows_until_miss = round;
+        rows_are_there(&w);
+        assert_int_equal(w.n_answers[3], 0);
+    }
+    rows_are_there(&w);
+    assert_true(w.n_answers[3] == 1 && w.answers[3] == RGKV_OK);
+    stop(&w);
+}
+
 static void an_entry_waits_for_its_rows_and_those_behind_it_for_the_entry(void **state)
 {
     struct outside w = with_cold_value();
@@ -174,6 +199,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_read_of_cold_rows_waits_for_them_and_others_do_not),
         cmocka_unit_test(rows_that_no_cache_keeps_are_read_all_the_same),
+        cmocka_unit_test(a_read_that_misses_another_row_each_time_goes_on_asking),
         cmocka_unit_test(an_entry_waits_for_its_rows_and_those_behind_it_for_the_entry),
         cmocka_unit_test(too_much_that_waits_is_applied_whatever_the_disk_does),
         cmocka_unit_test(entries_of_many_groups_leave_room_for_reads),
