@@ -5,6 +5,7 @@
 #include <unistd.h>
 #include <utlist.h>
 
+#define CACHE_PARTS_BITS 2
 #define WRITE_BUFFER_BYTES_MIN (2u << 20)
 #define WRITE_BUFFER_BYTES_MAX (32u << 20)
 
@@ -31,12 +32,24 @@ static void start_threads(struct table_rocks_shared *s)
     rocksdb_env_set_high_priority_background_threads(s->env, 1);
 }
 
+/* RocksDB would divide the cache into 64 parts, and a block must fit into one. The filter of a file with a million small rows does not: it would be read
+ * again for each look-up. Few threads use the cache at once, so few parts are enough. */
+static rocksdb_cache_t *cache_new(uint64_t bytes)
+{
+    rocksdb_lru_cache_options_t *o = rocksdb_lru_cache_options_create();
+    rocksdb_lru_cache_options_set_capacity(o, bytes);
+    rocksdb_lru_cache_options_set_num_shard_bits(o, CACHE_PARTS_BITS);
+    rocksdb_cache_t *cache = rocksdb_cache_create_lru_opts(o);
+    rocksdb_lru_cache_options_destroy(o);
+    return cache;
+}
+
 struct table_rocks_shared *table_rocks_shared_new(uint64_t budget_bytes, int compaction_nice)
 {
     struct table_rocks_shared *s = mem_zalloc(sizeof(*s));
     s->compaction_nice = compaction_nice;
     pthread_mutex_init(&s->lock, NULL);
-    s->cache = rocksdb_cache_create_lru(MAX(budget_bytes / 2, 1u << 20));
+    s->cache = cache_new(MAX(budget_bytes / 2, 1u << 20));
     s->env = rocksdb_create_default_env();
     start_threads(s);
     s->write_buffer_bytes = MIN(MAX(budget_bytes / 16, WRITE_BUFFER_BYTES_MIN), WRITE_BUFFER_BYTES_MAX);

@@ -270,6 +270,31 @@ static void a_read_from_memory_names_what_only_the_disk_has(void **state)
     table_rocks_shared_free(own);
 }
 
+/* A filter that does not stay in the cache is read again for each key that is looked up: 750 kB here. */
+static void the_filter_of_a_file_with_many_small_rows_stays_in_the_cache(void **state)
+{
+    enum { KEYS = 600000, KEY_BYTES = 8 };
+    struct table_rocks_shared *own = table_rocks_shared_new(32u << 20, 0);
+    struct table_change *changes = mem_zalloc(KEYS * sizeof(*changes));
+    char *keys = mem_alloc(KEYS * KEY_BYTES);
+    struct table *t = NULL;
+    struct buf row = {0};
+    for (unsigned i = 0; i < KEYS; i++) {
+        snprintf(keys + i * KEY_BYTES, KEY_BYTES, "%06u", i);
+        changes[i] = (struct table_change){TABLE_PUT, bytes_str(keys + i * KEY_BYTES), bytes_str("v")};
+    }
+    assert_int_equal(table_rocks_open(in_store_dir("large-filter"), own, &t, NULL), RGKV_OK);
+    assert_int_equal(table_write(t, changes, KEYS), RGKV_OK);
+    assert_int_equal(table_rocks_trim(t, bytes_str("0"), bytes_str("9")), RGKV_OK); /* filters of level 0 are pinned */
+    assert_int_equal(table_get(t, NULL, bytes_str("000001"), &row), RGKV_OK);
+    assert_int_equal(get_now(t, "300000-absent"), RGKV_NOT_FOUND);
+    buf_release(&row);
+    mem_free(keys);
+    mem_free(changes);
+    table_free(t);
+    table_rocks_shared_free(own);
+}
+
 static void key_of(unsigned i, char key[16]) { snprintf(key, 16, "%04u", i); }
 
 /* A table of a hundred files: small ones, so that it takes no gigabytes. */
@@ -733,6 +758,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(what_was_flushed_survives_a_kill_of_the_process),
         cmocka_unit_test(a_clean_end_keeps_everything),
         cmocka_unit_test(a_table_in_use_is_a_conflict),
+        cmocka_unit_test(the_filter_of_a_file_with_many_small_rows_stays_in_the_cache),
         cmocka_unit_test(a_read_from_memory_names_what_only_the_disk_has),
         cmocka_unit_test(a_file_that_is_not_open_yet_is_not_taken_for_an_empty_value),
         cmocka_unit_test(a_scan_of_the_cache_does_not_leave_out_a_file_that_is_not_there),
