@@ -2,7 +2,8 @@
 
 cliffs.py create|list DIR     prints the median time of one call, in microseconds
 cliffs.py fill FILE           writes 1 GiB that cannot be compressed; prints the milliseconds
-cliffs.py patch DIR MINUTES   writes 4 KiB at random places of a large file, each with fsync; prints how many in each minute
+cliffs.py patch DIR MINUTES   writes 4 KiB at random places of a large file, each with fsync; prints how many in each minute,
+                              and how much processor time the host of a virtual machine took away
 """
 import os
 import random
@@ -30,17 +31,22 @@ def fill(path):
     return round((time.monotonic() - begun) * 1000)
 
 
+def stolen_seconds():
+    with open("/proc/stat") as stat:
+        return int(stat.readline().split()[8]) / os.sysconf("SC_CLK_TCK") / os.cpu_count()
+
+
 def patch(directory, minutes):
     with open(f"{directory}/large", "wb") as file:
         file.write(os.urandom(BLOCK * BLOCKS))
     fd = os.open(file.name, os.O_RDWR)
     for minute in range(1, minutes + 1):
-        count, end = 0, time.monotonic() + 60
+        count, end, stolen = 0, time.monotonic() + 60, stolen_seconds()
         while time.monotonic() < end:
             os.pwrite(fd, os.urandom(BLOCK), BLOCK * random.randrange(BLOCKS))
             os.fsync(fd)
             count += 1
-        print(f"writes in minute {minute}: {count}", flush=True)
+        print(f"minute {minute}: {(stolen_seconds() - stolen) / 60 * 100:.1f} % stolen, writes: {count}", flush=True)
 
 
 def main(load, path, *rest):

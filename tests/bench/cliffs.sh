@@ -125,13 +125,16 @@ part_memory() {
 }
 
 # Old versions are collected after a minute, so the first minute is the cheapest. Later the compactions of three tables share the disk with the logs.
+# A minute is quiet if the host stole less than 1 % of the processors. The others measure the host: a fifth stolen halves the writes.
 part_patches() {
     local before
     cluster_begin 16
     before=$(elections)
     load patch "$m/dir" "$minutes" | tee "$work/patches"
     check_same "every minute was measured" "$(wc -l <"$work/patches")" "$minutes"
-    check "each minute has 60 % of the first one's writes" awk 'NR == 1 { first = $NF } $NF < 0.6 * first { exit 1 }' "$work/patches"
+    awk 'NR == 1 { first = $NF } NR > 1 && $3 < 1 { print int($NF * 100 / first) }' "$work/patches" | sort -n >"$work/quiet"
+    echo "quiet minutes, in % of the first one's writes: $(xargs <"$work/quiet")"
+    check "there were quiet minutes, and each has 70 %" test "$(head -n 1 "$work/quiet" | grep . || echo 0)" -ge 70
     awk '{ sum += $NF } NR % 10 == 0 { printf "writes a second in minutes %d to %d: %d\n", NR - 9, NR, sum / 600; sum = 0 }' "$work/patches"
     check_same "elections" "$(elections)" "$before"
     cluster_end
