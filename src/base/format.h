@@ -38,7 +38,8 @@
     X(WAYS, "looking up whole paths at once")                                                                                                        \
     X(OWNERS, "a chown that clears setuid in the same step")                                                                                         \
     X(BRIEF, "fewer and shorter messages in clusters with many shards")                                                                              \
-    X(UNREAD, "deleting overwritten data without reading it")
+    X(UNREAD, "deleting overwritten data without reading it")                                                                                        \
+    X(INODES, "small inode numbers; files addressed by number; attributes of the root")
 
 enum format {
     FORMAT_NONE, /* not known yet */
