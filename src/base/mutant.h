@@ -86,6 +86,7 @@
     X(change_unrecorded,     "what changes while a shard is copied is not copied again")                         \
     X(deletion_unrecorded,   "B34: a row that is deleted while its shard is copied stays at the destination")    \
     X(last_difference_skipped, "what changed between the last round of a copy and the freeze is left out")       \
+    X(foreign_number_refused, "the row check refuses rows of a file that has its number from another shard")     \
     X(thaw_stale,            "a shard is thawed at an old epoch")                                                \
     X(drop_stale,            "B35: a shard is dropped because an old view says so")                              \
     X(revision_not_moved,    "versions begin anew when a shard has moved")                                       \
