@@ -13,6 +13,7 @@ enum ctrl_metric_label {
     CTRL_LABEL_REPLY,              /* ctrl_reply_label: the kind of message and the error in it */
     CTRL_LABEL_REASON,             /* an enum ctrl_reason */
     CTRL_LABEL_MEMORY,             /* an enum ctrl_memory */
+    CTRL_LABEL_SHARD,              /* a shard's number */
 };
 
 /*    id               type     of a     name, help */
@@ -35,7 +36,8 @@ enum ctrl_metric_label {
     X(KEY,             gauge,   NONE,    "rgkv_node_cluster_key", "Number of the cluster's key that the node has; odd while that is renewed.") \
     X(KEYS_AGE,        gauge,   NONE,    "rgkv_node_keys_age_seconds", "Since the list of mounts' keys was read, if such a mount is connected.") \
     X(START,           gauge,   NONE,    "rgkv_node_start", "Number of the node's newest start, as the others know it. Renewed now and then.")    \
-    X(OLD,             gauge,   NONE,    "rgkv_replica_old_copy", "1: the member's disk was set back to an older copy of its data. It takes no part.")
+    X(OLD,             gauge,   NONE,    "rgkv_replica_old_copy", "1: the member's disk was set back to an older copy of its data. It takes no part.") \
+    X(IMPORT_REFUSED,  gauge,   SHARD,   "rgkv_shard_import_refused", "The group refuses a moving shard. 1: invalid rows, 2: wrong checksum, 3: disk full.")
 
 enum ctrl_metric {
     CTRL_METRIC_NONE,
@@ -49,6 +51,8 @@ enum ctrl_reason {
     CTRL_REASON_COUNT
 };
 enum ctrl_memory { CTRL_MEMORY_BUFFERS, CTRL_MEMORY_CACHE, CTRL_MEMORY_INDEXES, CTRL_MEMORY_COUNT };
+/* The values of CTRL_METRIC_IMPORT_REFUSED. The controller aborts such a move at once. */
+enum ctrl_refusal { CTRL_REFUSAL_NONE, CTRL_REFUSAL_ROWS, CTRL_REFUSAL_CHECKSUM, CTRL_REFUSAL_DISK_FULL, CTRL_REFUSAL_COUNT };
 enum ctrl_reply { CTRL_REPLY_KV, CTRL_REPLY_ADMIN, CTRL_REPLY_TEXT, CTRL_REPLY_VIEW, CTRL_REPLY_COUNT };
 #define CTRL_KEY_RENEWS 1ull           /* in CTRL_METRIC_KEY: the node knows the key before as well */
 #define CTRL_KEY_MASK 0xffffffffffffull /* what Prometheus can tell apart */

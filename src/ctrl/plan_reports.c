@@ -218,6 +218,21 @@ const struct ctrl_report_shard *plan_shard(const struct plan_leader *l, uint32_t
     return bsearch(&wanted, l->replica->shards, l->replica->n_shards, sizeof(wanted), by_shard);
 }
 
+enum ctrl_refusal plan_refusal(const struct plan_leader *l, uint32_t shard, uint64_t epoch)
+{
+    const struct ctrl_report_shard *import = plan_shard(l, shard);
+    if (!import || import->state != KV_IMPORTING || import->epoch != epoch)
+        return CTRL_REFUSAL_NONE;
+    const struct ctrl_report *r = &l->node->report;
+    uint32_t scope = (uint32_t)(l->replica - r->replicas) + 1;
+    for (unsigned i = 0; i < r->n_metrics; i++) {
+        const struct ctrl_report_metric *m = &r->metrics[i];
+        if (m->id == CTRL_METRIC_IMPORT_REFUSED && m->scope == scope && m->label == shard && m->value < CTRL_REFUSAL_COUNT)
+            return (enum ctrl_refusal)m->value;
+    }
+    return CTRL_REFUSAL_NONE;
+}
+
 bool ctrl_plan_settled_in(const struct ctrl_plan *p, uint64_t now_us) { return now_us - p->began_us > REPORT_FRESH_US; }
 
 bool ctrl_plan_led(const struct ctrl_plan *p, const struct ctrl *c, uint64_t gid, uint64_t now_us)

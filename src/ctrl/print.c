@@ -2,6 +2,8 @@
 #include "ctrl/plan_state.h"
 #include "ctrl/text.h"
 
+#define ABORT_LINES_MAX 5u /* `status` is one page, and thousands of moves may fail for one reason. */
+
 void ctrl_print_config(const struct ctrl_config *c, struct buf *out)
 {
     buf_printf(out, "num %lu\n", c->num);
@@ -80,8 +82,8 @@ static void say_waiting(const struct ctrl_view *v, const struct ctrl_plan *p, ui
         buf_printf(why, "group %lu does not answer: its shards wait", s->holder);
     else if (s->holder && plan_disk_full(&leader))
         buf_printf(why, "the disk of group %lu's leader is full", s->wanted);
-    else if (t && t->retry_us > now_us)
-        buf_printf(why, "aborted %u times: the next try is in %lu s", t->aborts, (t->retry_us - now_us + 999999) / 1000000);
+    else if (t && t->aborts.retry_us > now_us)
+        buf_printf(why, "aborted %u times: the next try is in %lu s", t->aborts.count, (t->aborts.retry_us - now_us + 999999) / 1000000);
     else
         buf_printf(why, "group %lu copies %u shards at a time: this one waits for its turn", s->wanted, MOVES_PER_GROUP_MAX);
 }
@@ -118,6 +120,48 @@ static void say_activating(const struct ctrl_view *v, const struct ctrl_plan *p,
         buf_printf(why, "waiting until group %lu reports that it serves the shard", s->holder);
 }
 
+static const char *const abort_words[] = {
+    [PLAN_ABORT_NONE] = "none", [PLAN_ABORT_ROWS] = "invalid_rows", [PLAN_ABORT_CHECKSUM] = "wrong_checksum", [PLAN_ABORT_DISK_FULL] = "disk_full",
+    [PLAN_ABORT_TARGET_SILENT] = "destination_silent", [PLAN_ABORT_SOURCE_SILENT] = "source_silent", [PLAN_ABORT_STALLED] = "no_progress",
+};
+
+static void say_abort_reason(const struct plan_track *t, struct buf *out)
+{
+    uint64_t to = t->aborts.target;
+    switch (t->aborts.reason) {
+    case PLAN_ABORT_ROWS: buf_printf(out, "group %lu refused rows of the shard as invalid", to); break;
+    case PLAN_ABORT_CHECKSUM: buf_printf(out, "the copy in group %lu had a wrong checksum", to); break;
+    case PLAN_ABORT_DISK_FULL: buf_printf(out, "the disk of group %lu's leader was full", to); break;
+    case PLAN_ABORT_TARGET_SILENT: buf_printf(out, "group %lu did not answer", to); break;
+    case PLAN_ABORT_SOURCE_SILENT: buf_printf(out, "group %lu did not answer", t->holder); break;
+    case PLAN_ABORT_STALLED: buf_printf(out, "the copy made no progress for %u s", MOVE_STALLED_US / 1000000); break;
+    case PLAN_ABORT_NONE: break;
+    }
+}
+
+/* The planner forgets the aborts of a move that has ended only in its next round. */
+static unsigned aborts_of(const struct ctrl_view *v, const struct ctrl_plan *p, uint32_t shard)
+{
+    const struct plan_track *t = p && shard < p->n_tracks ? &p->tracks[shard] : NULL;
+    return t && t->holder == v->shards[shard].holder && t->aborts.target == v->shards[shard].wanted ? t->aborts.count : 0;
+}
+
+void ctrl_print_abort_alarms(const struct ctrl_view *v, const struct ctrl_plan *p, struct buf *out)
+{
+    unsigned failing = 0;
+    for (uint32_t s = 0; s < v->nshards; s++) {
+        unsigned aborts = aborts_of(v, p, s);
+        if (aborts < ABORTS_ALARM || ++failing > ABORT_LINES_MAX)
+            continue;
+        buf_printf(out, "- shard %u: its move from group %lu to group %lu was aborted %u times, the last time because ", s, v->shards[s].holder,
+                   v->shards[s].wanted, aborts);
+        say_abort_reason(&p->tracks[s], out);
+        buf_printf(out, "\n");
+    }
+    if (failing > ABORT_LINES_MAX)
+        buf_printf(out, "- %u moves in all were aborted repeatedly (see .ctrl/moves)\n", failing);
+}
+
 static void print_move(const struct ctrl_view *v, const struct ctrl_plan *p, uint32_t shard, uint64_t now_us, struct buf *out)
 {
     const struct ctrl_shard *s = &v->shards[shard];
@@ -133,9 +177,13 @@ static void print_move(const struct ctrl_view *v, const struct ctrl_plan *p, uin
         say_waiting(v, p, shard, now_us, &why);
     }
     bool tracked = t && t->epoch == s->epoch && t->target == s->target;
-    buf_printf(out, "%u from=%lu to=%lu state=%s bytes=%lu age_us=%lu why=\"%.*s\"\n", shard, s->holder,
+    buf_printf(out, "%u from=%lu to=%lu state=%s bytes=%lu age_us=%lu why=\"%.*s\"", shard, s->holder,
                s->target ? s->target : s->wanted, state, tracked ? t->bytes : 0,
                tracked ? now_us - MIN(now_us, t->since_us) : 0, (int)why.len, (const char *)why.data);
+    unsigned aborts = aborts_of(v, p, shard);
+    if (aborts)
+        buf_printf(out, " aborts=%u reason=%s", aborts, abort_words[p->tracks[shard].aborts.reason]);
+    buf_printf(out, "\n");
     buf_release(&why);
 }
 

@@ -65,6 +65,7 @@ static bool label_text(enum ctrl_metric_label of, uint64_t label, char text[LABE
     case CTRL_LABEL_REPLY: return reply_label(label, text);
     case CTRL_LABEL_REASON: return one_of("reason", reasons, CTRL_REASON_COUNT, label, text);
     case CTRL_LABEL_MEMORY: return one_of("use", memories, CTRL_MEMORY_COUNT, label, text);
+    case CTRL_LABEL_SHARD: return snprintf(text, LABEL_BYTES, ",shard=\"%lu\"", label) > 0;
     }
     return false;
 }

@@ -300,8 +300,10 @@ static void print_alarms(const struct ctrl_view *v, const struct ctrl_plan *p, u
         ctrl_print_first_join(v, "", &alarms);
         buf_printf(&alarms, "\n");
     }
-    if (p)
+    if (p) {
         alarm_nodes(p, now_us, &alarms);
+        ctrl_print_abort_alarms(v, p, &alarms);
+    }
     if (p && ctrl_plan_settled_in(p, now_us))
         alarm_format(v, p, now_us, &alarms);
     if (p)

@@ -178,7 +178,11 @@ static enum rgkv_err apply_command(struct node *n, struct replica *r, const stru
         if (!err && moves_ends_phase(&c) && replica_is_leader(r))
             poll_changed(n); /* the controller waits to hear of it */
         r->moves_idle &= !err && (c.kind == KV_REQUEST || c.kind == KV_CLOCK);
-        return err ? err : kv_apply(r->kv, &c, &a->kv);
+        if (!err)
+            err = kv_apply(r->kv, &c, &a->kv);
+        if (!err && a->kv.err)
+            moves_refused(n, r, &c, a->kv.err);
+        return err;
     }
     struct ctrl_command c;
     err = ctrl_command_decode(blob_bytes(e->payload), &n->arena, &c);

@@ -73,6 +73,9 @@ static void put_replica(const struct replica *r, uint32_t scope, struct rows *to
     put(to, scope, CTRL_METRIC_SNAPSHOT, 0, s.first_index ? s.first_index - 1 : 0);
     put(to, scope, CTRL_METRIC_PERSISTED, 0, s.persisted);
     put(to, scope, CTRL_METRIC_ELECTIONS, 0, r->elections);
+    for (unsigned i = 0; i < r->n_pulls; i++)
+        if (r->pulls[i].refusal)
+            put(to, scope, CTRL_METRIC_IMPORT_REFUSED, r->pulls[i].shard, r->pulls[i].refusal);
 }
 
 void metrics_report(const struct node *n, struct replica *const *replicas, unsigned n_replicas, struct arena *a, struct ctrl_report *to)

@@ -417,6 +417,88 @@ static void p16_a_copy_without_progress_is_aborted_after_10_s_and_tried_later(vo
     stage_release(&st);
 }
 
+/* Group 2 reports an import of shard 0 at this epoch, and that it refuses `shard`. */
+static void heard_refusal(struct stage *st, uint64_t epoch, uint32_t shard, enum ctrl_refusal why)
+{
+    const struct ctrl_group *g = group(st, 2);
+    struct ctrl_report_shard import = {.shard = 0, .state = KV_IMPORTING, .epoch = epoch};
+    struct ctrl_report_metric refusal = {.scope = 1, .id = CTRL_METRIC_IMPORT_REFUSED, .label = shard, .value = why};
+    struct ctrl_report_replica replica = {.gid = 2, .incarnation = g->incarnation, .member = g->members[0].id,
+                                          .leader = true, .term = 1, .n_shards = 1, .shards = &import};
+    struct ctrl_report r = {.node = g->members[0].node, .n_replicas = 1, .replicas = &replica, .n_metrics = 1, .metrics = &refusal};
+    memcpy(r.addr, g->members[0].addr, sizeof(r.addr));
+    ctrl_plan_report(st->p, &r, st->now_us);
+}
+
+static bool text_says(const struct stage *st, void (*print)(const struct ctrl_view *, const struct ctrl_plan *, uint64_t, struct buf *),
+                      const char *words)
+{
+    struct buf text = {0};
+    print(ctrl_view(st->w.c), st->p, st->now_us, &text);
+    buf_put_u8(&text, 0);
+    bool says = strstr((const char *)text.data, words) != NULL;
+    buf_release(&text);
+    return says;
+}
+
+/* The attempt at this epoch is refused and aborted, and group 1 serves the shard again. */
+static void attempt_is_refused(struct stage *st, uint64_t epoch, enum ctrl_refusal why)
+{
+    heard_refusal(st, epoch, 0, why);
+    stage_next(st);
+    assert_int_equal(stage_count(st, CTRL_ABORT), 1);
+    stage_do_all(st);
+    heard_shard(st, 1, 0, KV_SERVING, epoch + 1);
+    stage_next(st);
+    stage_do_all(st);
+}
+
+static void p16_only_a_refusal_of_this_shard_and_epoch_aborts_a_move_at_once(void **state)
+{
+    struct stage st;
+    stage_moving(&st);
+    heard_refusal(&st, 1, 0, CTRL_REFUSAL_ROWS);
+    assert_int_equal(stage_next(&st), 0);
+    heard_refusal(&st, 2, 1, CTRL_REFUSAL_ROWS);
+    assert_int_equal(stage_next(&st), 0);
+    heard_refusal(&st, 2, 0, CTRL_REFUSAL_COUNT);
+    assert_int_equal(stage_next(&st), 0);
+    attempt_is_refused(&st, 2, CTRL_REFUSAL_ROWS);
+    stage_release(&st);
+}
+
+static void status_shows_a_move_from_its_second_abort_until_it_is_called_off(void **state)
+{
+    struct stage st;
+    stage_moving(&st);
+    attempt_is_refused(&st, 2, CTRL_REFUSAL_ROWS);
+    assert_false(text_says(&st, ctrl_print_status, "aborted"));
+    assert_true(text_says(&st, ctrl_print_moves, "why=\"aborted 1 times: the next try is in 2 s\" aborts=1 reason=invalid_rows\n"));
+    st.now_us += 2 * S;
+    heard_shard(&st, 1, 0, KV_SERVING, 3);
+    stage_next(&st);
+    assert_int_equal(stage_count(&st, CTRL_PREPARE), 1);
+    stage_do_all(&st);
+    attempt_is_refused(&st, 4, CTRL_REFUSAL_DISK_FULL);
+    assert_true(text_says(&st, ctrl_print_status, "- shard 0: its move from group 1 to group 2 was aborted 2 times, the last time because the disk"));
+    world_move(&st.w, 0, 1);
+    assert_false(text_says(&st, ctrl_print_status, "aborted"));
+    stage_release(&st);
+}
+
+static void aborted_moves_do_not_delay_a_move_to_another_group(void **state)
+{
+    struct stage st;
+    stage_moving(&st);
+    attempt_is_refused(&st, 2, CTRL_REFUSAL_DISK_FULL);
+    group_up(&st, 3, "c:1");
+    world_move(&st.w, 0, 3);
+    heard_leader(&st, 3, 0, NULL);
+    stage_next(&st);
+    assert_int_equal(stage_count(&st, CTRL_PREPARE), 1);
+    stage_release(&st);
+}
+
 static void nothing_is_prepared_from_a_holder_that_does_not_answer(void **state)
 {
     struct stage st;
@@ -799,6 +881,9 @@ int main(void)
         cmocka_unit_test(p17_an_unwanted_target_is_aborted_though_it_is_prepared),
         cmocka_unit_test(p16_a_move_is_aborted_after_3_s_without_its_destination),
         cmocka_unit_test(a_new_controller_leader_waits_3_s_before_it_aborts),
+        cmocka_unit_test(p16_only_a_refusal_of_this_shard_and_epoch_aborts_a_move_at_once),
+        cmocka_unit_test(status_shows_a_move_from_its_second_abort_until_it_is_called_off),
+        cmocka_unit_test(aborted_moves_do_not_delay_a_move_to_another_group),
         cmocka_unit_test(p16_a_copy_without_progress_is_aborted_after_10_s_and_tried_later),
         cmocka_unit_test(nothing_is_prepared_from_a_holder_that_does_not_answer),
         cmocka_unit_test(p21_a_parked_shard_is_not_moved_and_one_on_the_way_is_called_back),
