@@ -23,8 +23,9 @@ static void queue_put(struct kv *k, uint32_t shard, const struct queue_item *i, 
 
 static void queue_add(struct kv *k, uint32_t shard, const struct queue_item *i) { queue_put(k, shard, i, BYTES_EMPTY); }
 
-static uint64_t old_version_due(const struct kv *k, uint32_t shard)
+static uint64_t old_version_due(struct kv *k, uint32_t shard)
 {
+    k->replaced_us = k->time_us;
     return kv_shard_time(k, &k->shards[shard]) + OLD_VERSION_TTL_US;
 }
 
@@ -307,9 +308,16 @@ static void find_due_from(struct kv *k, uint32_t shard, uint64_t from_us, struct
         k->shards[shard].due_us = i.due_us;
 }
 
-static void collect_shard(struct collector *c)
+static bool is_old_version(const struct queue_item *i)
 {
-    uint64_t now_us = kv_shard_time(c->k, &c->k->shards[c->shard]);
+    return i->kind == QUEUE_HISTORY || i->kind == QUEUE_CHUNK || i->kind == QUEUE_CUT || i->kind == QUEUE_GENERATION || i->kind == QUEUE_VALUE ||
+           i->kind == QUEUE_SHARED;
+}
+
+/* Old versions go `early_us` before they are due. They keep their order, so a version leaves the history before its rows go. */
+static void collect_shard(struct collector *c, uint64_t early_us)
+{
+    uint64_t now_us = kv_shard_time(c->k, &c->k->shards[c->shard]) + early_us;
     /* Not from the beginning: what was collected before lies there as deletions, and a table walks over them one by one. */
     uint64_t from_us = c->k->shards[c->shard].due_us;
     struct rowkey from = row_queue_at(c->shard, from_us), to = row_queue_at(c->shard, now_us + 1), end = row_queue_at(c->shard, UINT64_MAX);
@@ -322,6 +330,8 @@ static void collect_shard(struct collector *c)
             c->k->rows.err = RGKV_DAMAGED;
             break;
         }
+        if (early_us && !is_old_version(&i))
+            continue;
         spend(c, s.value);
         bool listed = s.value.len;
         if (listed)
@@ -432,6 +442,36 @@ void expiry_run(struct kv *k)
     for (c.shard = 0; c.shard < k->nshards && c.budget; c.shard++) {
         const struct shard *s = &k->shards[c.shard];
         if (s->state == KV_SERVING && !s->copying.epoch && kv_shard_time(k, s) >= s->due_us)
-            collect_shard(&c);
+            collect_shard(&c, 0);
     }
+}
+
+/* ---- on full disks ---- */
+
+#define RECLAIM_GAP_US 1000000u /* between two commands, unless the first one ran out of budget */
+
+void expiry_reclaim(struct kv *k)
+{
+    const uint64_t early_us = OLD_VERSION_TTL_US - OLD_VERSION_FULL_TTL_US;
+    struct collector c = {.k = k, .budget = BUDGET};
+    if (k->format < FORMAT_INODES)
+        return;
+    for (c.shard = 0; c.shard < k->nshards && c.budget; c.shard++) {
+        struct shard *s = &k->shards[c.shard];
+        unsigned before = c.budget;
+        if (s->state == KV_SERVING && !s->copying.epoch && kv_shard_time(k, s) + early_us >= s->due_us)
+            collect_shard(&c, early_us);
+        s->reclaimed |= c.budget < before;
+    }
+    if (!c.budget)
+        return;
+    k->reclaimed_us = k->time_us - MIN(k->time_us, OLD_VERSION_FULL_TTL_US);
+    /* Versions that went at their usual time may still take space in the table's files. */
+    for (uint32_t i = 0; i < k->nshards && k->reclaimed_us > k->replaced_us; i++)
+        k->shards[i].reclaimed |= k->shards[i].state == KV_SERVING;
+}
+
+bool kv_reclaim_due(const struct kv *k, uint64_t time_us)
+{
+    return k->format >= FORMAT_INODES && k->reclaimed_us <= k->replaced_us && time_us >= k->reclaimed_us + OLD_VERSION_FULL_TTL_US + RECLAIM_GAP_US;
 }

@@ -23,22 +23,24 @@ bool kv_trim_begin(struct kv *k)
     k->trim_at = 0;
     for (uint32_t i = 0; i < k->nshards; i++) {
         struct shard *s = &k->shards[i];
-        s->trims = s->littered && may_be_trimmed(s);
+        s->trims = (s->littered || s->reclaimed) && may_be_trimmed(s);
         if (!s->trims)
             continue;
         s->trim_bytes = s->litter_bytes;
         s->litter_bytes = 0;
-        s->littered = false;
+        s->trims_tightly = s->reclaimed;
+        s->littered = s->reclaimed = false;
         any = true;
     }
     return any;
 }
 
-/* As much garbage as rows: then writing the rows once more is worth it. What the disk has of it is asked there. */
+/* As much garbage as rows: then writing the rows once more is worth it. What the disk has of it is asked there.
+ * On full disks an eighth is enough. */
 static uint64_t worth_it_beyond(const struct shard *s)
 {
     uint64_t live = s->state == KV_NONE ? 0 : s->bytes;
-    return s->trim_bytes > LITTER_BYTES + live ? 0 : TRIM_SLACK_BYTES + 2 * live;
+    return s->trim_bytes > LITTER_BYTES + live ? 0 : TRIM_SLACK_BYTES + live + (s->trims_tightly ? live / 8 : live);
 }
 
 /* A group holds few of the thousands of shards: one look at the disk is enough for all that lie between. */
@@ -65,6 +67,7 @@ void kv_trimmed(struct kv *k, uint32_t shard, bool took_more, bool done)
     for (struct shard *s = &k->shards[shard]; s < &k->shards[k->trim_at]; s++) {
         s->trims = false;
         s->littered |= took_more || !done;
+        s->reclaimed |= s->trims_tightly && !done;
         if (!done)
             s->litter_bytes += s->trim_bytes;
     }

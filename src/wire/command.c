@@ -68,7 +68,7 @@ static void put_kv_shard(struct body_out *o, const struct kv_command *c)
     put_number(o, c->epoch);
     put_number(o, c->from);
     put_number(o, c->round);
-    put_number(o, c->done);
+    put_number(o, c->kind == KV_CLOCK ? c->reclaim : c->done); /* each kind has at most one flag */
     put_number(o, c->count);
     put_number(o, c->hash);
     put_number(o, c->revision);
@@ -85,7 +85,7 @@ static void take_kv_shard(struct body_in *in, struct kv_command *c)
     c->epoch = take_number(in);
     c->from = take_number(in);
     c->round = take_number(in);
-    c->done = in_bool(in, take_number(in));
+    *(c->kind == KV_CLOCK ? &c->reclaim : &c->done) = in_bool(in, take_number(in));
     c->count = take_number(in);
     c->hash = take_number(in);
     c->revision = take_number(in);

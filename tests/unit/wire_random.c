@@ -187,7 +187,7 @@ void random_kv_command(struct prng *p, struct arena *a, struct kv_command *ret_c
         c.epoch = random_number(p);
         c.from = random_number(p);
         c.round = random_number(p);
-        c.done = random_bool(p);
+        *(c.kind == KV_CLOCK ? &c.reclaim : &c.done) = random_bool(p);
         c.after = random_bytes(p, a, KEY_BYTES_MAX);
         c.rows = random_bytes(p, a, PULL_CHUNK_BYTES);
         c.count = random_number(p);
