@@ -76,6 +76,7 @@ void request_free(struct request *r)
     if (!r)
         return;
     mem_free(r->why);
+    mem_free(r->refusal_why);
     mem_free(r->data);
     mem_free(r);
 }

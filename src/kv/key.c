@@ -14,7 +14,7 @@ static enum rgkv_err component_check(struct bytes c)
 
 static struct bytes component_first(struct bytes key)
 {
-    const uint8_t *slash = memchr(key.data, '/', key.len);
+    const uint8_t *slash = key.len ? memchr(key.data, '/', key.len) : NULL;
     return bytes_first(key, slash ? (size_t)(slash - key.data) : key.len);
 }
 
@@ -78,7 +78,7 @@ struct bytes key_top(struct bytes key) { return component_first(key); }
 
 struct bytes key_parent(struct bytes key)
 {
-    const uint8_t *slash = memrchr(key.data, '/', key.len);
+    const uint8_t *slash = key.len ? memrchr(key.data, '/', key.len) : NULL;
     return bytes_first(key, slash ? (size_t)(slash - key.data) : 0);
 }
 

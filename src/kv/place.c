@@ -38,7 +38,8 @@ static size_t home_write(const struct meta *dir, struct bytes place, uint8_t *to
     if (dir->high == HOME_IS_NUMBER)
         return number_write(dir->attr.ino, to);
     struct bytes home = dir->tail_len ? meta_tail(dir) : place;
-    memmove(to, home.data, home.len);
+    if (home.len)
+        memmove(to, home.data, home.len);
     return home.len;
 }
 
@@ -187,7 +188,8 @@ void place_find_parent(struct op *o, struct place *p, struct place_room *room)
 bool place_below(struct op *o, struct bytes place, struct bytes dir)
 {
     uint8_t at[KEY_BYTES_MAX];
-    memcpy(at, place.data, place.len);
+    if (place.len)
+        memcpy(at, place.data, place.len);
     for (size_t len = place.len; len; len = dir_of_home(o, home_of_place(bytes_of(at, len)), at))
         if (bytes_eq(bytes_of(at, len), dir))
             return true;
@@ -198,9 +200,11 @@ size_t place_top(struct op *o, struct bytes place, uint8_t to[KEY_BYTES_MAX])
 {
     uint8_t above[KEY_BYTES_MAX];
     size_t len = place.len;
+    if (!len)
+        return 0;
     memcpy(to, place.data, len);
     for (;;) {
-        size_t up = len ? dir_of_home(o, home_of_place(bytes_of(to, len)), above) : 0;
+        size_t up = dir_of_home(o, home_of_place(bytes_of(to, len)), above);
         if (!up)
             return len;
         memcpy(to, above, up);

@@ -61,8 +61,9 @@ static enum rgkv_err list_home(struct op *o, struct bytes *ret_home)
     if (!op_find(o, o->at.key, &m))
         return op_missing(&o->at);
     struct bytes name;
+    const struct kv_attr attr = link_attr(o, &m);
     if (key_last(o->q->key, 1, &name))
-        op_tell(o, name, &m.attr);
+        op_tell(o, name, &attr);
     *ret_home = place_home(&m, o->at.key, &o->k->rooms[0]);
     return m.attr.type == KV_DIR ? RGKV_OK : RGKV_NOT_DIR;
 }

@@ -1,4 +1,5 @@
 /* Rows that another group sent: what a shard may hold. */
+#include "base/mutant.h"
 #include "kv/rows.h"
 
 bool place_is_moved(struct bytes place) { return place.len == PLACE_MOVED_BYTES && place.data[0] == 0; }
@@ -10,10 +11,23 @@ static bool key_of_shard(uint32_t shard, uint32_t nshards, struct bytes key)
 
 static bool is_top(struct bytes key) { return kv_key_check(key) == RGKV_OK && !memchr(key.data, '/', key.len); }
 
+/* A file keeps its number in every shard, and its shared place and its history are named by that number. A group of an older format refuses such rows,
+ * because all replicas must decide alike about a logged piece. */
+static bool names_file_by_number(uint32_t format, struct bytes key)
+{
+    bool number = kv_key_check(key) == RGKV_OK && key.data[0] == '/' && !memchr(key.data + 1, '/', key.len - 1);
+    return format >= FORMAT_INODES && (number || place_is_shared(key)) && !MUTANT(foreign_number_refused);
+}
+
+static bool history_key_valid(uint32_t format, uint32_t shard, uint32_t nshards, struct bytes key)
+{
+    return key_of_shard(shard, nshards, key) || names_file_by_number(format, key);
+}
+
 /* What has a top-level name may be in another shard than that. */
 static bool place_of_shard(uint32_t format, uint32_t shard, uint32_t nshards, struct bytes place)
 {
-    return key_of_shard(shard, nshards, place) || (format >= FORMAT_POINTERS && is_top(place));
+    return key_of_shard(shard, nshards, place) || (format >= FORMAT_POINTERS && is_top(place)) || names_file_by_number(format, place);
 }
 
 static bool shared_fits(uint32_t format, const struct meta *m) { return format >= FORMAT_CLONES || !m->n_shared; }
@@ -41,7 +55,7 @@ static bool history_row_valid(uint32_t format, uint32_t shard, uint32_t nshards,
     if (key.len < 3 + 1 + 9)
         return false;
     struct bytes path = bytes_first(bytes_from(key, 3), key.len - 3 - 9);
-    return key.data[3 + path.len] == 0 && key_of_shard(shard, nshards, path) && meta_decode(value, scratch) && shared_fits(format, scratch);
+    return key.data[3 + path.len] == 0 && history_key_valid(format, shard, nshards, path) && meta_decode(value, scratch) && shared_fits(format, scratch);
 }
 
 static bool queue_row_valid(uint32_t format, uint32_t shard, uint32_t nshards, struct bytes key, struct bytes value)
@@ -57,7 +71,7 @@ static bool queue_row_valid(uint32_t format, uint32_t shard, uint32_t nshards, s
         return format >= FORMAT_POINTERS;
     if (i.kind == QUEUE_PLACES)
         return format >= FORMAT_HOMES && (i.key.len == 0 || place_of_shard(format, shard, nshards, i.key));
-    return i.kind != QUEUE_HISTORY || key_of_shard(shard, nshards, i.key);
+    return i.kind != QUEUE_HISTORY || history_key_valid(format, shard, nshards, i.key);
 }
 
 bool row_valid(uint32_t format, uint32_t shard, uint32_t nshards, struct bytes key, struct bytes value, struct meta *scratch)

@@ -78,7 +78,7 @@ struct rowkey row_descendants(uint32_t shard, struct bytes dir)
 
 struct rowkey row_meta(uint32_t shard, struct bytes key)
 {
-    const uint8_t *slash = memrchr(key.data, '/', key.len);
+    const uint8_t *slash = key.len ? memrchr(key.data, '/', key.len) : NULL;
     size_t dir = slash ? (size_t)(slash - key.data) : 0;
     struct rowkey k;
     key_start(&k, shard, ROW_META);
