@@ -64,11 +64,13 @@ uint64_t names_told(const struct client *c, struct bytes key)
     return n ? (uint64_t)n->shard + 1 : 0;
 }
 
-void names_learn(struct client *c, const struct kv_request *q, uint32_t shard)
+void names_learn(struct client *c, struct kv_request *q, uint32_t shard)
 {
     char room[24];
     struct bytes number = number_of(q, room), top = number.len ? number : top_of(q->key);
     struct name *n = name_find(c, top);
+    if (c->view.format >= FORMAT_INODES && kv_by_number(q))
+        q->flags |= KV_REDIRECTED;
     if (n)
         name_forget(c, n);
     if (!top.len || (!number.len && shard == kv_key_shard(q->key, c->view.nshards)))
@@ -79,6 +81,27 @@ void names_learn(struct client *c, const struct kv_request *q, uint32_t shard)
     n->shard = shard;
     memcpy(n->text, top.data, top.len);
     HASH_ADD_KEYPTR(hh, c->names, n->text, top.len, n);
+}
+
+/* The cache may have led past the shard that knows the file, or that has its old version. And a path leads nowhere once its top-level directory has
+ * another name. So the shard of the key is tried, and then the shard in which the file was made. */
+bool names_search(const struct client *c, struct request *r, enum rgkv_err err, uint32_t *ret_shard)
+{
+    const struct kv_request *q = &r->kv;
+    bool old_version = q->op == KV_GET && q->flags & KV_IF_VERSION;
+    if (c->view.format < FORMAT_INODES || !kv_by_number(q) || (err != RGKV_NOT_FOUND && !(err == RGKV_STALE && old_version)))
+        return false;
+    uint32_t of_key = kv_key_shard(q->key, c->view.nshards), of_number = kv_ino_shard(kv_ino_meant(q), c->view.nshards);
+    bool is_path = q->key.data[0] != '/' && top_of(q->key).len < q->key.len;
+    if (!r->sent_on && q->shard != of_key) {
+        *ret_shard = of_key;
+        return true;
+    }
+    if (r->tried_first_shard || of_number == q->shard || of_number == of_key || !(is_path || old_version))
+        return false;
+    r->tried_first_shard = true;
+    *ret_shard = of_number;
+    return true;
 }
 
 void names_free(struct client *c)

@@ -143,10 +143,14 @@ static void look_request(struct kv *k, const struct kv_request *q)
     enum rgkv_err elsewhere = pointer_check(&o, q->key);
     (void)elsewhere;
     op_find_places(&o);
+    if (q->flags & KV_IF_INO || q->op == KV_HARD_LINK)
+        op_find_meant(&o, &k->import_scratch);
     look(k, row_meta(q->shard, o.at.key));
+    numbers_prefetch(&o);
     switch (q->op) {
     case KV_RENAME:
     case KV_EXCHANGE:
+    case KV_HARD_LINK:
         look(k, row_meta(q->shard, o.at2.key));
         break;
     case KV_PATCH:

@@ -164,12 +164,26 @@ bool intent_is(const struct kv *k, const struct kv_request *q)
     return false;
 }
 
-bool intent_locks_out(const struct op *o)
+bool intent_locks_out(struct op *o)
 {
-    for (unsigned n = 0; n < o->k->n_intents && !beside_files(o->q->op); n++)
+    if (beside_files(o->q->op) || MUTANT(intent_unlocked))
+        return false;
+    for (unsigned n = 0; n < o->k->n_intents; n++)
         if (o->k->intents[n].head.shard == o->q->shard && locks_out(&o->k->intents[n].head, o))
-            return !MUTANT(intent_unlocked);
-    return false;
+            return true;
+    return o->q->flags & KV_IF_INO && intent_locks_file(o, kv_ino_meant(o->q));
+}
+
+/* intent_open gives every locked file a place row. */
+bool intent_locks_file(struct op *o, uint64_t ino)
+{
+    uint8_t room[KEY_BYTES_MAX];
+    if (o->k->format < FORMAT_INODES || !o->k->n_intents)
+        return false;
+    uint32_t moved = o->moved;
+    struct bytes place = place_of_number(o, ino, room);
+    o->moved = moved; /* the intents of other shards must not change an outcome */
+    return intent_locks(o->k, o->q->shard, place);
 }
 
 bool intent_locks(const struct kv *k, uint32_t shard, struct bytes key)
@@ -201,10 +215,12 @@ static unsigned intents_of(const struct kv *k, uint32_t shard)
 }
 
 /* A directory stays where it is, and only a top-level name can be in another shard. */
-static bool may_cross(const struct op *o, const struct meta *m)
+static bool may_cross(struct op *o, const struct meta *m)
 {
     bool top = !memchr(o->q->key2.data, '/', o->q->key2.len);
-    return m->attr.type != KV_DIR ? !m->attr.alias : (top && o->k->format >= FORMAT_POINTERS && o->q->flags & KV_FOLLOWS);
+    if (m->attr.type == KV_DIR)
+        return top && o->k->format >= FORMAT_POINTERS && o->q->flags & KV_FOLLOWS;
+    return !m->attr.alias || (o->k->format >= FORMAT_INODES && link_attr(o, m).links <= 1);
 }
 
 static void intent_begin(struct op *o, uint32_t target)
@@ -225,7 +241,7 @@ static enum rgkv_err intent_open(struct op *o, uint32_t target)
 {
     struct meta m;
     bool found = op_find(o, o->at.key, &m);
-    enum rgkv_err err = op_conditions(o, found, &m);
+    enum rgkv_err err = o->k->format >= FORMAT_INODES ? op_name_conditions(o, found, &m) : op_conditions(o, found, &m);
     if (err)
         return err;
     if (!found)
@@ -234,6 +250,11 @@ static enum rgkv_err intent_open(struct op *o, uint32_t target)
         return RGKV_CROSS_SHARD;
     if (intents_of(o->k, o->q->shard) >= INTENTS_PER_SHARD_MAX)
         return RGKV_BUSY;
+    link_unshare(o, o->at.key, &m);
+    if (o->k->format >= FORMAT_INODES && !m.attr.placed) {
+        place_write(o, o->at.key, &m);
+        op_store(o, o->at.key, &m);
+    }
     intent_begin(o, target);
     return RGKV_PENDING;
 }
@@ -281,6 +302,7 @@ static void source_goes(struct op *o, const struct kv_intent *i, struct meta *m)
         o->at2 = (struct place){.key = i->key2};
         op_move(o, m);
         pointer_arrive(o, i->key2, i->number);
+        root_name_changed(o);
     } else {
         uint64_t ino = m->attr.ino;
         op_drop(o, i->key, m);
@@ -392,6 +414,10 @@ enum rgkv_err kv_land_request(struct kv *k, const struct kv_intent *i, uint64_t 
     if (m.attr.type == KV_DIR) { /* all that it has stays here */
         *ret_q = q;
         return RGKV_OK;
+    }
+    if (k->format >= FORMAT_INODES) {
+        q.file_version = m.attr.version;
+        q.file_base = m.attr.base;
     }
     value_read(&k->rows, i->shard, &m, m.attr.version, offset, ret_range->len, out);
     if (offset + ret_range->len == m.attr.size && m.attr.xattrs) {

@@ -148,12 +148,16 @@ static void land_xattrs(struct op *o, struct meta *m)
         memcpy(overlay_put(o->rows, rowkey_bytes(&key), all.len), all.data, all.len);
 }
 
+/* The shard's revision rises above the file's version, so that the file's versions go on growing. But it must stay below the revision with which the shard
+ * would begin if it were given up (shard.c); only the versions of a shard that was given up itself can be that high. */
+static bool keeps_versions(const struct op *o) { return o->q->file_version && o->q->file_version >> LIFE_SHIFT < o->shard->epoch; }
+
 static void land_attrs(struct op *o, struct meta *m)
 {
     const struct kv_request *q = o->q;
     m->attr = (struct kv_attr){
         .type = (enum kv_type)q->offset, .mode = q->mode, .uid = q->uid, .gid = q->gid, .size = m->attr.size,
-        .version = o->revision, .base = o->revision, .ino = q->version,
+        .version = o->revision, .base = keeps_versions(o) ? q->file_base : o->revision, .ino = q->version,
         .atime_ns = q->atime_ns, .mtime_ns = q->mtime_ns, .ctime_ns = q->now_ns,
     };
 }
@@ -179,6 +183,7 @@ static void land_name(struct op *o, struct meta *old, bool found)
     if (found)
         op_drop(o, o->at.key, old);
     pointer_make(o);
+    root_name_changed(o);
 }
 
 static enum rgkv_err land_over(struct landing *l, enum rgkv_err err)
@@ -245,6 +250,10 @@ enum rgkv_err land(struct kv *k, const struct kv_request *q, struct kv_result *r
         return RGKV_STALE;
     if (outcome_find(&l, &err) && !MUTANT(land_twice))
         return err;
+    if (q->n_ranges && q->offset != KV_DIR && intent_locks_file(&l.op, q->version))
+        return RGKV_MOVING; /* the file comes back before its rename away from here is settled, which would take its rows along */
+    if (keeps_versions(&l.op))
+        l.op.revision = MAX(l.op.revision, q->file_version + 1);
     floor_raise(&l);
     op_find_places(&l.op);
     err = q->n_ranges ? land_piece(&l, r) : land_cancelled(&l);

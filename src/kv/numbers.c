@@ -24,3 +24,146 @@ uint64_t kv_ino_shown(uint64_t ino, uint32_t nshards)
         return index <= INO_SERIAL ? SHOWN_LATER_LIVES + life * INO_MARKER + index : ino;
     return index < SHOWN_LATER_LIVES - KV_INO_SHOWN_MIN ? KV_INO_SHOWN_MIN + index : ino;
 }
+
+/* ---- giving them out ---- */
+
+static uint64_t next_of(const struct shard *s)
+{
+    return s->totals.next_number ? s->totals.next_number : (s->revision & INO_REVISION) >> LIFE_SHIFT << LIFE_SHIFT | INO_MARKER;
+}
+
+/* Revisions have 51 bits until a shard was given up 2,048 times: the files that had such numbers then are gone. */
+static uint64_t next_number(const struct op *o)
+{
+    uint64_t shard = ((uint64_t)o->q->shard + 1) << INO_SHARD_BIT;
+    if (o->k->format >= FORMAT_INODES)
+        return shard | next_of(o->shard);
+    return shard ^ (o->k->format >= FORMAT_HOMES ? o->revision & INO_REVISION : o->revision);
+}
+
+bool number_was_never_given(const struct op *o)
+{
+    uint64_t low = o->q->of_ino & INO_REVISION;
+    if (!(o->q->flags & KV_AS_INO) || o->q->within || kv_ino_shard(o->q->of_ino, o->k->nshards) != o->q->shard)
+        return false;
+    return o->k->format >= FORMAT_INODES && low & INO_MARKER ? low >= next_of(o->shard) : low > (o->shard->revision & INO_REVISION);
+}
+
+/* ---- grants: the numbers that confined clients may still use ----
+ *
+ * A confined client must not take the number of another file, not even of one that it made itself and that was moved out of its directory since. So each
+ * KV_NUMBERS leaves a row with one bit for each number that is still unused. */
+
+#define GRANTS_MAX 256u /* of one directory; then the oldest goes */
+
+static void grants_keep_newest(struct op *o, uint64_t dir, unsigned keep)
+{
+    struct rowkey from = row_grant(o->q->shard, dir, 0), to = row_grant(o->q->shard, dir, UINT64_MAX);
+    struct scan s;
+    unsigned n = 0;
+    scan_open(&s, o->rows, rowkey_bytes(&from), rowkey_bytes(&to));
+    while (scan_next(&s))
+        n++;
+    scan_close(&s);
+    if (n <= keep)
+        return;
+    scan_open(&s, o->rows, rowkey_bytes(&from), rowkey_bytes(&to));
+    for (; n > keep && scan_next(&s); n--)
+        overlay_delete(o->rows, s.key);
+    scan_close(&s);
+}
+
+void numbers_forget_grants(struct op *o, uint64_t dir)
+{
+    if (o->shard->totals.has_grants)
+        grants_keep_newest(o, dir, 0);
+}
+
+static void grant_add(struct op *o, uint64_t first, uint64_t count)
+{
+    struct rowkey key = row_grant(o->q->shard, o->q->within, first + count - 1);
+    size_t len = (count + 7) / 8;
+    grants_keep_newest(o, o->q->within, GRANTS_MAX - 1);
+    uint8_t *unused = memset(overlay_put(o->rows, rowkey_bytes(&key), len), 0xff, len);
+    unused[len - 1] >>= len * 8 - count;
+    o->shard->totals.has_grants = true;
+}
+
+static bool all_zero(struct bytes b)
+{
+    for (size_t i = 0; i < b.len; i++)
+        if (b.data[i])
+            return false;
+    return true;
+}
+
+/* True: the request's number is granted and unused. Then k->row is the grant's value without that number. */
+static bool grant_find(struct op *o, struct rowkey *ret_key)
+{
+    const struct kv_request *q = o->q;
+    struct rowkey from = row_grant(q->shard, q->within, q->of_ino), to = row_grant(q->shard, q->within, UINT64_MAX);
+    struct buf *unused = &o->k->row;
+    struct scan s;
+    uint64_t last = 0;
+    if (q->of_ino == UINT64_MAX)
+        return false;
+    scan_open_for(&s, o->rows, rowkey_bytes(&from), rowkey_bytes(&to), 1);
+    bool found = scan_next(&s);
+    if (found) {
+        struct reader key = reader_of(bytes_from(s.key, 3 + 8));
+        last = read_be64(&key);
+        buf_clear(unused);
+        buf_put(unused, s.value);
+    }
+    scan_close(&s);
+    uint64_t bit = last - q->of_ino;
+    if (!found || bit / 8 >= unused->len || !(unused->data[bit / 8] & 1u << bit % 8))
+        return false;
+    unused->data[bit / 8] &= (uint8_t) ~(1u << bit % 8);
+    *ret_key = row_grant(q->shard, q->within, last);
+    return true;
+}
+
+static bool grant_use(struct op *o)
+{
+    struct rowkey key;
+    const struct buf *unused = &o->k->row;
+    if (!grant_find(o, &key))
+        return false;
+    if (all_zero(buf_bytes(unused)))
+        overlay_delete(o->rows, rowkey_bytes(&key));
+    else
+        memcpy(overlay_put(o->rows, rowkey_bytes(&key), unused->len), unused->data, unused->len);
+    return true;
+}
+
+void numbers_prefetch(struct op *o)
+{
+    struct rowkey key;
+    if (o->q->within && o->q->flags & KV_AS_INO)
+        grant_find(o, &key);
+}
+
+/* ---- requests ---- */
+
+static uint64_t numbers_take(struct op *o, uint64_t count)
+{
+    uint64_t first = next_number(o);
+    if (o->k->format >= FORMAT_INODES)
+        o->shard->totals.next_number = next_of(o->shard) + count;
+    else
+        o->revision += count - 1;
+    return first;
+}
+
+/* A grant may have gone because it was old. The file is made all the same, since a refusal would lose its data. */
+uint64_t number_take(struct op *o) { return o->q->flags & KV_AS_INO && (!o->q->within || grant_use(o)) ? o->q->of_ino : numbers_take(o, 1); }
+
+enum rgkv_err op_numbers(struct op *o)
+{
+    o->attr = (struct kv_attr){.type = KV_FILE, .version = o->revision};
+    o->attr.ino = numbers_take(o, o->q->length);
+    if (o->q->within)
+        grant_add(o, o->attr.ino, o->q->length);
+    return RGKV_OK;
+}

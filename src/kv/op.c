@@ -15,9 +15,17 @@ void op_find_places(struct op *o)
 {
     const struct kv_request *q = o->q;
     place_find(o, q->key, &o->k->rooms[0], &o->at);
-    if (q->op == KV_RENAME || q->op == KV_EXCHANGE || q->op == KV_HARD_LINK || q->flags & KV_CLONE)
+    confine_place(o, &o->at);
+    if (q->op == KV_RENAME || q->op == KV_EXCHANGE || q->op == KV_HARD_LINK || q->flags & KV_CLONE) {
+        uint32_t moved = o->moved;
         place_find(o, q->key2, &o->k->rooms[1], &o->at2);
+        confine_place(o, &o->at2);
+        if (o->k->format >= FORMAT_INODES)
+            o->moved = moved; /* the request does not follow its second key */
+    }
 }
+
+bool op_by_number(const struct op *o) { return o->k->format >= FORMAT_INODES && kv_by_number(o->q); }
 
 bool op_find(struct op *o, struct bytes place, struct meta *ret_m)
 {
@@ -39,9 +47,10 @@ bool op_find_meant(struct op *o, struct meta *ret_m)
         return found;
     if (place_follow(o, kv_ino_meant(o->q), &o->k->rooms[0], &o->at))
         return op_find(o, o->at.key, ret_m);
-    if (o->moved)
-        o->at.err = RGKV_NOT_FOUND; /* here: op_sent_on */
-    return found && !o->moved;
+    if (!o->moved && !op_by_number(o))
+        return found;
+    o->at.err = RGKV_NOT_FOUND; /* here: op_sent_on */
+    return false;
 }
 
 void op_store(struct op *o, struct bytes place, const struct meta *m)
@@ -56,12 +65,17 @@ void op_remove(struct op *o, struct bytes place)
     overlay_delete(o->rows, rowkey_bytes(&row));
 }
 
+enum rgkv_err op_elsewhere(struct op *o, uint32_t shard)
+{
+    o->attr = (struct kv_attr){.version = 1, .size = shard};
+    return RGKV_ELSEWHERE;
+}
+
 enum rgkv_err op_sent_on(struct op *o, enum rgkv_err err)
 {
     if (err != RGKV_NOT_FOUND || !o->moved || !(o->q->flags & KV_FOLLOWS))
         return err;
-    o->attr = (struct kv_attr){.version = 1, .size = o->moved - 1};
-    return RGKV_ELSEWHERE;
+    return op_elsewhere(o, o->moved - 1);
 }
 
 enum rgkv_err op_missing(const struct place *p) { return p->err ? p->err : RGKV_NOT_FOUND; }
@@ -69,6 +83,8 @@ enum rgkv_err op_missing(const struct place *p) { return p->err ? p->err : RGKV_
 void op_touch_parent(struct op *o, const struct place *p)
 {
     struct meta m;
+    if (!p->parent.len)
+        root_name_changed(o);
     if (!op_find(o, p->parent, &m))
         return;
     m.attr.mtime_ns = m.attr.ctime_ns = o->q->now_ns;
@@ -87,6 +103,8 @@ bool op_means_another(const struct kv_request *q, const struct meta *m)
 enum rgkv_err op_conditions(const struct op *o, bool found, const struct meta *m)
 {
     const struct kv_request *q = o->q;
+    if (!found && op_by_number(o))
+        return RGKV_NOT_FOUND;
     if (found && q->flags & KV_CREATE_ONLY && q->op != KV_RENAME)
         return RGKV_EXISTS;
     if (q->flags & KV_IF_EMPTY && found && m->attr.size)
@@ -142,7 +160,6 @@ static void attr_new(struct op *o, enum kv_type type, struct kv_attr *ret_a)
     const struct kv_request *q = o->q;
     *ret_a = (struct kv_attr){
         .type = type, .mode = q->mode, .uid = q->uid, .gid = q->gid, .version = o->revision, .base = o->revision,
-        .ino = q->flags & KV_AS_INO ? q->of_ino : place_ino(o->k, q->shard, o->revision),
         .atime_ns = q->now_ns, .mtime_ns = q->now_ns, .ctime_ns = q->now_ns,
     };
 }
@@ -163,6 +180,8 @@ static void count(struct op *o, uint64_t size_before, uint64_t size_after)
 /* A file at the root has no place row until it is renamed: most keys of a plain store never are. */
 static void op_created(struct op *o, struct meta *m)
 {
+    m->attr.ino = number_take(o);
+    o->shard->totals.names_indexed = o->k->format >= FORMAT_INODES; /* places_begin passes over an empty shard */
     if (o->at.parent.len || m->attr.type == KV_DIR)
         place_write(o, o->at.key, m);
     op_store(o, o->at.key, m);
@@ -181,6 +200,8 @@ void op_drop(struct op *o, struct bytes place, struct meta *m)
     struct value v = op_value(o, m);
     value_keep_old(&v, place, true);
     xattrs_drop(o, m);
+    if (m->attr.type == KV_DIR)
+        numbers_forget_grants(o, m->attr.ino);
     place_forget(o, place, m);
     op_remove(o, place);
     o->shard->keys--;
@@ -224,9 +245,8 @@ static enum rgkv_err file_for_write(struct op *o, struct meta *ret_m, bool *ret_
         return file_only(ret_m);
     if (o->q->flags & KV_MUST_EXIST || o->q->op == KV_PATCH)
         return op_missing(&o->at);
-    bool ours = o->q->flags & KV_AS_INO && kv_ino_shard(o->q->of_ino, o->k->nshards) == o->q->shard;
-    if (ours && (o->q->of_ino & INO_REVISION) > (o->shard->revision & INO_REVISION))
-        return RGKV_INVALID; /* it was never given to anybody */
+    if (number_was_never_given(o))
+        return RGKV_INVALID;
     if (!o->at.err)
         meta_new(o, KV_FILE, ret_m);
     return o->at.err;
@@ -280,6 +300,8 @@ static enum rgkv_err op_write(struct op *o)
     if (err)
         return err;
     uint64_t size_before = m.attr.size;
+    if (found && o->q->flags & KV_BASE_BEFORE)
+        o->base_before = m.attr.base;
     value_change(o, &m, found, in_pieces ? &staged : NULL, cloned ? &source : NULL);
     if (found)
         file_written(o, &m, size_before);
@@ -380,13 +402,6 @@ static enum rgkv_err op_rmdir(struct op *o)
     return RGKV_OK;
 }
 
-static enum rgkv_err op_numbers(struct op *o)
-{
-    o->attr = (struct kv_attr){.type = KV_FILE, .version = o->revision, .ino = place_ino(o->k, o->q->shard, o->revision)};
-    o->revision += o->q->length - 1;
-    return RGKV_OK;
-}
-
 enum rgkv_err op_execute(struct op *o)
 {
     switch (o->q->op) {
@@ -397,7 +412,7 @@ enum rgkv_err op_execute(struct op *o)
     case KV_DELETE:
         return op_delete(o);
     case KV_SETATTR:
-        return op_setattr(o);
+        return o->q->key.len ? op_setattr(o) : root_setattr(o);
     case KV_MKDIR:
         return op_mkdir(o);
     case KV_RMDIR:

@@ -24,12 +24,6 @@ static size_t number_write(uint64_t ino, uint8_t to[KEY_NUMBER_BYTES])
     return KEY_NUMBER_BYTES;
 }
 
-/* The shard, then the revision. Revisions have 51 bits until a shard was given up 2,048 times: what had such numbers then is gone. */
-uint64_t place_ino(const struct kv *k, uint32_t shard, uint64_t revision)
-{
-    return ((uint64_t)shard + 1) << INO_SHARD_BIT ^ (k->format >= FORMAT_HOMES ? revision & INO_REVISION : revision);
-}
-
 struct bytes place_number(uint64_t ino, uint8_t to[KEY_NUMBER_BYTES]) { return bytes_of(to, number_write(ino, to)); }
 
 /* `to` may be where the place is. */
@@ -87,13 +81,20 @@ void place_forget(struct op *o, struct bytes place, const struct meta *m)
     }
 }
 
+/* One pass over the meta rows fills in both place rows and the alias index. */
 void places_begin(struct kv *k, uint32_t shard, bool empty)
 {
+    struct shard *s = &k->shards[shard];
     struct rowkey begun = row_home(shard, BYTES_EMPTY);
-    if (k->format < FORMAT_HOMES || overlay_get(&k->rows, rowkey_bytes(&begun), &k->row))
-        return;
-    memset(overlay_put(&k->rows, rowkey_bytes(&begun), 8), 0, 8);
-    if (!empty)
+    bool places = k->format >= FORMAT_HOMES && !overlay_get(&k->rows, rowkey_bytes(&begun), &k->row);
+    bool index = k->format >= FORMAT_INODES && !s->totals.names_indexed && s->keys;
+    if (places)
+        memset(overlay_put(&k->rows, rowkey_bytes(&begun), 8), 0, 8);
+    if (index) {
+        s->totals.names_indexed = true;
+        kv_shard_changed(k, shard);
+    }
+    if ((places && !empty) || index)
         expiry_places(k, shard, BYTES_EMPTY);
 }
 
@@ -105,7 +106,9 @@ void places_add(struct kv *k, uint32_t shard, struct bytes place, struct bytes m
         return;
     }
     struct rowkey row = row_place(shard, a.ino);
-    if (has_row(place, a.type) && !a.alias)
+    if (a.alias)
+        link_index_add(k, shard, a.ino, place);
+    else if (has_row(place, a.type) && !(a.placed && k->format >= FORMAT_INODES))
         memcpy(overlay_put(&k->rows, rowkey_bytes(&row), place.len), place.data, place.len);
 }
 
@@ -122,12 +125,14 @@ static size_t place_read(struct op *o, uint64_t ino, uint8_t to[KEY_BYTES_MAX])
     }
     if (place_is_moved(buf_bytes(found))) {
         struct reader r = reader_of(bytes_from(buf_bytes(found), 1));
-        o->moved = read_le32(&r) + 1;
+        o->moved = o->q->within ? 0 : read_le32(&r) + 1;
         return 0;
     }
     memcpy(to, found->data, found->len);
     return found->len;
 }
+
+struct bytes place_of_number(struct op *o, uint64_t ino, uint8_t room[KEY_BYTES_MAX]) { return bytes_of(room, place_read(o, ino, room)); }
 
 bool place_is_here(struct op *o, uint64_t ino)
 {
@@ -242,6 +247,8 @@ static enum rgkv_err walk_into(struct walk *w, struct bytes name)
         return RGKV_NOT_FOUND;
     if (m.attr.type != KV_DIR)
         return RGKV_NOT_DIR;
+    if (op_tells(w->o, name) && !confine_allows(w->o, place))
+        return RGKV_NOT_FOUND;
     op_tell(w->o, name, &m.attr);
     memcpy(w->room->parent, place.data, place.len);
     w->parent = place.len;
@@ -293,7 +300,7 @@ void place_find(struct op *o, struct bytes path, struct place_room *room, struct
 
 bool place_follow(struct op *o, uint64_t ino, struct place_room *room, struct place *p)
 {
-    size_t len = o->k->format >= FORMAT_HOMES ? place_read(o, ino, room->key) : 0;
+    size_t len = o->k->format >= FORMAT_HOMES && confine_allows_number(o, ino) ? place_read(o, ino, room->key) : 0;
     if (!len)
         return false;
     *p = (struct place){.key = bytes_of(room->key, len)};

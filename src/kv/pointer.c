@@ -71,12 +71,14 @@ enum rgkv_err pointer_check(struct op *o, struct bytes key)
 {
     struct pointer p = {.number = 1};
     bool plain = !o->k->shards[o->q->shard].pointers && !(o->q->flags & KV_SENT_ON); /* most are: no row is read, no name hashed */
+    if (o->q->within)
+        return confine_route(o);
     if (plain || !is_path(key) || (o->q->flags & KV_IF_INO && place_is_here(o, kv_ino_meant(o->q))))
         return RGKV_OK;
-    if (o->moved)
-        return op_sent_on(o, RGKV_NOT_FOUND);
+    if (o->moved) /* by number: its history is still here */
+        return op_by_number(o) ? RGKV_OK : op_sent_on(o, RGKV_NOT_FOUND);
     if (!pointer_read(o, key_top(key), &p))
-        p.shard = kv_key_shard(key, o->k->nshards);
+        p.shard = o->q->flags & KV_REDIRECTED ? o->q->shard : kv_key_shard(key, o->k->nshards);
     if (p.shard == o->q->shard)
         return RGKV_OK;
     if (!(o->q->flags & KV_FOLLOWS))
@@ -142,7 +144,7 @@ void pointer_left(struct op *o, struct bytes place)
 
 /* A shard that was given up for ever (P19) begins empty, at revisions that others never reach. Pointers to it stay, and block their names: each is
  * removed when a request follows it. While an intent is about the name, its pointer may be on its way. */
-#define GIVEN_UP (1ull << 40)
+#define GIVEN_UP (1ull << LIFE_SHIFT)
 
 bool kv_leads_nowhere(const struct kv *k, const struct kv_request *q)
 {
@@ -159,6 +161,9 @@ static void release_older(struct op *o)
 
 void pointer_refused(struct op *o)
 {
+    struct pointer p;
+    if (o->k->format >= FORMAT_INODES && (o->q->within || o->moved || pointer_read(o, key_top(o->q->key), &p)))
+        return; /* no pointer is to blame */
     if (kv_leads_nowhere(o->k, o->q))
         release_older(o);
 }

@@ -46,9 +46,11 @@ bool kv_part_next(struct reader *r, struct kv_part *ret_p)
     return r->ok;
 }
 
+bool op_tells(const struct op *o, struct bytes name) { return name.len && o->way.len && name.data >= o->way.data; }
+
 void op_tell(struct op *o, struct bytes name, const struct kv_attr *dir)
 {
-    if (name.len && o->way.len && name.data >= o->way.data)
+    if (op_tells(o, name))
         kv_dirent_append(o->told, &(struct kv_dirent){.name = name, .attr = *dir});
 }
 
@@ -178,7 +180,7 @@ static bool is_version(const struct meta *m, const struct kv_request *q)
 
 /* The history row that held at `version`: the first that ended at or after it, if it had begun by then. Another file that had the name
  * before this one came by a rename may have ended later than that. */
-static bool find_in_history(struct op *o, struct bytes key, struct meta *ret_m)
+static bool find_in_history(struct op *o, struct bytes key, struct meta *ret_m, uint64_t *ret_dir)
 {
     struct rowkey from = row_history(o->q->shard, key, o->q->version);
     struct rowkey to = row_history(o->q->shard, key, UINT64_MAX);
@@ -187,7 +189,7 @@ static bool find_in_history(struct op *o, struct bytes key, struct meta *ret_m)
     bool found, sound = true;
     do {
         found = scan_next(&s);
-        sound = !found || meta_decode(s.value, ret_m);
+        sound = !found || history_decode(s.value, ret_m, ret_dir);
     } while (found && sound && op_means_another(o->q, ret_m));
     if (!sound)
         o->rows->err = RGKV_DAMAGED;
@@ -197,7 +199,7 @@ static bool find_in_history(struct op *o, struct bytes key, struct meta *ret_m)
 }
 
 /* Old versions of the file that is meant: of its number, or, without one, of the file that is there. What was replaced before FORMAT_HOMES
- * is still to be found by the path. */
+ * is still to be found by the path. A confined request gets them if the file is inside, or if that version ended in a directory that is. */
 static bool find_old(struct op *o, bool found, struct meta *ret_m)
 {
     uint8_t number[KEY_NUMBER_BYTES];
@@ -205,9 +207,11 @@ static bool find_old(struct op *o, bool found, struct meta *ret_m)
     uint64_t ino = by_ino ? o->q->ino : found ? ret_m->attr.ino : 0;
     if (o->q->flags & KV_HERE && (!found || ino != ret_m->attr.ino))
         return false;
-    if (o->k->format >= FORMAT_HOMES && ino && find_in_history(o, place_number(ino, number), ret_m))
-        return true;
-    return find_in_history(o, o->q->key, ret_m);
+    bool reached = found && ino == ret_m->attr.ino;
+    uint64_t dir;
+    if (o->k->format >= FORMAT_HOMES && ino && find_in_history(o, place_number(ino, number), ret_m, &dir))
+        return reached || confine_allows_number(o, dir);
+    return !o->q->within && find_in_history(o, o->q->key, ret_m, &dir);
 }
 
 static enum rgkv_err find_version(struct op *o, struct meta *ret_m)
@@ -269,7 +273,10 @@ static enum rgkv_err read_execute(struct op *o, struct buf *out, struct kv_reply
 {
     switch (o->q->op) {
     case KV_STAT:
-        return read_stat(o, r);
+        if (o->q->key.len)
+            return read_stat(o, r);
+        root_read(o->k, out);
+        return RGKV_OK;
     case KV_GET:
         return read_get(o, out, r);
     case KV_LIST:
@@ -328,7 +335,9 @@ static enum rgkv_err read_request(struct kv *k, const struct kv_request *q, stru
         return err;
     }
     op_find_places(&o);
-    err = op_sent_on(&o, read_execute(&o, out, r));
+    err = confine_check(&o);
+    if (!err)
+        err = op_sent_on(&o, read_execute(&o, out, r));
     if (err == RGKV_ELSEWHERE) {
         r->attr = o.attr;
         r->has_attr = true;

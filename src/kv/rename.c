@@ -5,6 +5,8 @@ static void name_leaves(struct op *o, struct bytes place, struct meta *m)
 {
     place_leave(o, place, m);
     op_remove(o, place);
+    if (m->attr.alias)
+        link_index_remove(o, m->attr.ino, place);
 }
 
 static void name_comes(struct op *o, struct bytes place, struct meta *m)
@@ -13,6 +15,8 @@ static void name_comes(struct op *o, struct bytes place, struct meta *m)
     m->attr.ctime_ns = o->q->now_ns;
     place_write(o, place, m);
     op_store(o, place, m);
+    if (m->attr.alias)
+        link_index_add(o->k, o->q->shard, m->attr.ino, place);
 }
 
 /* ---- rename ---- */

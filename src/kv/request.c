@@ -32,22 +32,43 @@ const char *kv_op_name(uint32_t op)
 
 static bool is_xattr(enum kv_op op) { return op == KV_XATTR_SET || op == KV_XATTR_REMOVE || op == KV_XATTR_GET || op == KV_XATTR_LIST; }
 
+static bool names_ino_since_inodes(enum kv_op op)
+{
+    return op == KV_PUT || op == KV_HARD_LINK || op == KV_STAGE_OPEN || op == KV_STAGE_WRITE || op == KV_STAGE_DROP;
+}
+
+static bool is_of_root(const struct kv_request *q)
+{
+    return !q->key.len && (q->op == KV_SETATTR ? q->shard == KV_ROOT_SHARD : q->op == KV_STAT && q->flags & KV_ALL_SHARDS);
+}
+
+static bool inodes_fields_fit(const struct kv_request *q)
+{
+    bool writes = q->op == KV_PUT || q->op == KV_PATCH || q->op == KV_APPEND;
+    bool between_groups = q->op == KV_LAND || q->op == KV_SETTLE || q->op == KV_RELEASE;
+    if ((q->flags & KV_BASE_BEFORE && !writes) || (q->flags & KV_REDIRECTED && !kv_by_number(q)) || (q->within && between_groups))
+        return false;
+    return q->file_base <= q->file_version && (!q->file_version || q->op == KV_LAND) && (!q->root_changes || is_of_root(q));
+}
+
 static bool may_name_ino(const struct kv_request *q)
 {
     if (q->op == KV_PATCH || q->op == KV_APPEND)
         return !(q->set & KV_SET_ATIME); /* ino lies where atime_ns does */
-    return q->op == KV_GET || q->op == KV_STAT || q->op == KV_SETATTR || is_xattr(q->op);
+    if (names_ino_since_inodes(q->op))
+        return kv_by_number(q);
+    return q->op == KV_GET || q->op == KV_STAT || (q->op == KV_SETATTR && q->key.len) || is_xattr(q->op);
 }
 
 static enum rgkv_err shape_check(const struct kv_request *q, uint32_t nshards)
 {
     if (!kv_op_known(q->op) || q->flags & ~(uint32_t)KV_FLAGS_ALL || q->set & ~(uint32_t)KV_SET_ALL || q->mode > 07777)
         return RGKV_INVALID;
-    if (q->shard >= nshards)
+    if (q->shard >= nshards || !inodes_fields_fit(q))
         return RGKV_INVALID;
     if (q->flags & (KV_STAGED | KV_CLONE | KV_IF_EMPTY) && q->op != KV_PUT)
         return RGKV_INVALID;
-    if (q->flags & KV_ALL_SHARDS && ((q->op != KV_LIST && q->op != KV_TIME) || q->key.len))
+    if (q->flags & KV_ALL_SHARDS && ((q->op != KV_LIST && q->op != KV_TIME && q->op != KV_STAT) || q->key.len))
         return RGKV_INVALID;
     if (q->flags & KV_WAY && q->op != KV_LIST)
         return RGKV_INVALID;
@@ -69,7 +90,7 @@ static enum rgkv_err shape_check(const struct kv_request *q, uint32_t nshards)
 
 static bool needs_no_key(const struct kv_request *q)
 {
-    return q->op == KV_TIME || (q->op == KV_LIST && q->key.len == 0);
+    return q->op == KV_TIME || (q->op == KV_LIST && q->key.len == 0) || is_of_root(q);
 }
 
 static bool by_number(struct bytes key) { return key.len && key.data[0] == '/'; }
@@ -90,7 +111,7 @@ static enum rgkv_err key_check(const struct kv_request *q, uint32_t nshards)
 static enum rgkv_err key2_check(const struct kv_request *q, uint32_t nshards)
 {
     enum rgkv_err err = kv_key_check(q->key2);
-    if (err || q->op == KV_RENAME)
+    if (err || q->op == KV_RENAME || kv_by_number(q))
         return err;
     return kv_key_shard(q->key2, nshards) == q->shard || may_be_here(KV_FOLLOWS, q, q->key2) ? RGKV_OK : RGKV_CROSS_SHARD;
 }
@@ -202,6 +223,9 @@ enum rgkv_err kv_request_check(const struct kv_request *q, uint32_t nshards)
 
 uint32_t kv_request_format(const struct kv_request *q)
 {
+    bool new_by_number = q->flags & KV_IF_INO && names_ino_since_inodes(q->op);
+    if (q->within || q->file_version || q->flags & (KV_BASE_BEFORE | KV_REDIRECTED) || new_by_number || is_of_root(q))
+        return FORMAT_INODES;
     if (q->flags & KV_CHOWN)
         return FORMAT_OWNERS;
     if (q->flags & KV_CLONE)

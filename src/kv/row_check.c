@@ -55,7 +55,17 @@ static bool history_row_valid(uint32_t format, uint32_t shard, uint32_t nshards,
     if (key.len < 3 + 1 + 9)
         return false;
     struct bytes path = bytes_first(bytes_from(key, 3), key.len - 3 - 9);
-    return key.data[3 + path.len] == 0 && history_key_valid(format, shard, nshards, path) && meta_decode(value, scratch) && shared_fits(format, scratch);
+    uint64_t dir;
+    bool decoded = format >= FORMAT_INODES ? history_decode(value, scratch, &dir) : meta_decode(value, scratch);
+    return key.data[3 + path.len] == 0 && history_key_valid(format, shard, nshards, path) && decoded && shared_fits(format, scratch);
+}
+
+static bool totals_row_valid(struct bytes value)
+{
+    struct reader r = reader_of(value);
+    struct shard_totals totals;
+    totals_decode(&r, &totals);
+    return r.ok && !r.rest.len;
 }
 
 static bool queue_row_valid(uint32_t format, uint32_t shard, uint32_t nshards, struct bytes key, struct bytes value)
@@ -89,7 +99,7 @@ bool row_valid(uint32_t format, uint32_t shard, uint32_t nshards, struct bytes k
     case ROW_QUEUE:
         return queue_row_valid(format, shard, nshards, key, value);
     case ROW_SESSION:
-        return key.len == 3 + 8 && session_row_shaped(value);
+        return key.len == 3 + 8 && session_row_shaped(format, value);
     case ROW_STAGE:
         return key.len == 3 + 8 && value.len == STAGE_BYTES && meta_decode(bytes_from(value, 32), scratch) && !scratch->n_shared;
     case ROW_INTENT:
@@ -107,6 +117,12 @@ bool row_valid(uint32_t format, uint32_t shard, uint32_t nshards, struct bytes k
     case ROW_PLACE:
         return format >= FORMAT_HOMES && key.len == 3 + 8 &&
                (place_of_shard(format, shard, nshards, value) || (format >= FORMAT_POINTERS && place_is_moved(value)));
+    case ROW_ALIAS:
+        return format >= FORMAT_INODES && key.len > 3 + 8 && place_of_shard(format, shard, nshards, bytes_from(key, 3 + 8)) && !value.len;
+    case ROW_GRANT:
+        return format >= FORMAT_INODES && key.len == 3 + 16 && value.len && value.len <= KV_NUMBERS_MAX / 8;
+    case ROW_TOTALS:
+        return format >= FORMAT_INODES && key.len == 3 && totals_row_valid(value);
     case ROW_HOME:
         return format >= FORMAT_HOMES && (key.len == 3 || key_of_shard(shard, nshards, bytes_from(key, 3))) && value.len == 8;
     }

@@ -15,9 +15,10 @@
 #define SHARED_BYTES 12u
 #define SESSION_HEAD_BYTES 24u
 #define SESSION_RESULT_BYTES 33u
+#define RESULT_HAS_BASE 0x80u /* in the byte of the error */
 
-static_assert(SESSION_HEAD_BYTES + SESSION_WINDOW * SESSION_RESULT_BYTES < VALUE_CHUNK_BYTES, "a session row is no larger than a chunk");
-static_assert(RGKV_ERR_COUNT <= 256, "an error fits into a byte");
+static_assert(SESSION_HEAD_BYTES + SESSION_WINDOW * (SESSION_RESULT_BYTES + 8) < VALUE_CHUNK_BYTES, "a session row is no larger than a chunk");
+static_assert(RGKV_ERR_COUNT <= RESULT_HAS_BASE, "an error leaves a bit of its byte free");
 static_assert(SYMLINK_BYTES_MAX <= VALUE_INLINE_BYTES, "a link's target lives in its meta row");
 static_assert(VALUE_BYTES_MAX / VALUE_CHUNK_BYTES <= HIGH_MAX, "a chunk's number leaves the upper bits of `high` free");
 static_assert(META_HEAD_BYTES == ATTR_BYTES + 8 + 8 + 4, "generation, base and high follow the attributes");
@@ -164,6 +165,14 @@ bool meta_decode(struct bytes in, struct meta *ret_m)
     return ret_m->attr.size <= VALUE_BYTES_MAX && (ret_m->tail_len <= ret_m->attr.size || ret_m->attr.type == KV_DIR);
 }
 
+bool history_decode(struct bytes in, struct meta *ret_m, uint64_t *ret_dir)
+{
+    struct reader r = reader_of(in);
+    bool has_dir = read_u8(&r) == 0; /* no meta row begins so */
+    *ret_dir = has_dir ? read_le64(&r) : 0;
+    return r.ok && meta_decode(has_dir ? r.rest : in, ret_m);
+}
+
 /* ---- staged values ---- */
 
 void stage_row_encode(const struct stage_row *s, uint8_t *to)
@@ -190,7 +199,13 @@ bool stage_row_decode(struct bytes in, struct stage_row *ret_s)
 
 /* ---- sessions ---- */
 
-size_t session_row_size(const struct session_row *s) { return SESSION_HEAD_BYTES + (size_t)s->n * SESSION_RESULT_BYTES; }
+size_t session_row_size(const struct session_row *s)
+{
+    size_t size = SESSION_HEAD_BYTES;
+    for (uint32_t i = 0; i < s->n; i++)
+        size += SESSION_RESULT_BYTES + (s->results[i].base_before ? 8 : 0);
+    return size;
+}
 
 void session_row_encode(const struct session_row *s, uint8_t *to)
 {
@@ -200,50 +215,56 @@ void session_row_encode(const struct session_row *s, uint8_t *to)
     for (uint32_t i = 0; i < s->n; i++) {
         const struct session_result *r = &s->results[i];
         to = put64(to, r->seq);
-        to = put8(to, (uint8_t)r->err);
+        to = put8(to, (uint8_t)(r->err | (r->base_before ? RESULT_HAS_BASE : 0)));
         to = put64(to, r->version);
         to = put64(to, r->size);
         to = put64(to, r->ino);
+        if (r->base_before)
+            to = put64(to, r->base_before);
     }
 }
 
 /* The head is there and the results are whole, sorted, at or above the floor, within the window. */
-bool session_row_shaped(struct bytes in)
+bool session_row_shaped(uint32_t format, struct bytes in)
 {
-    if (in.len < SESSION_HEAD_BYTES || (in.len - SESSION_HEAD_BYTES) % SESSION_RESULT_BYTES)
+    if (in.len < SESSION_HEAD_BYTES)
         return false;
-    size_t n = (in.len - SESSION_HEAD_BYTES) / SESSION_RESULT_BYTES;
-    const uint8_t *from = in.data + 16;
-    uint64_t floor = get64(&from), least = floor;
-    for (size_t i = 0; i < n; i++, from += SESSION_RESULT_BYTES - 9) {
+    uint64_t floor = session_row_floor(in), least = floor;
+    size_t at = SESSION_HEAD_BYTES;
+    while (at + SESSION_RESULT_BYTES <= in.len) {
+        const uint8_t *from = in.data + at;
         uint64_t seq = get64(&from);
-        if (seq < least || seq - floor >= SESSION_WINDOW || *from++ >= RGKV_ERR_COUNT)
+        bool has_base = format >= FORMAT_INODES && *from & RESULT_HAS_BASE;
+        if (seq < least || seq - floor >= SESSION_WINDOW || *from - (has_base ? RESULT_HAS_BASE : 0) >= RGKV_ERR_COUNT)
             return false;
         least = seq + 1;
+        at += SESSION_RESULT_BYTES + (has_base ? 8 : 0);
     }
-    return true;
+    return at == in.len;
 }
 
 bool session_row_decode(struct bytes in, struct session_row *ret_s)
 {
-    if (!session_row_shaped(in))
+    if (!session_row_shaped(FORMAT_NEWEST, in))
         return false;
     const uint8_t *from = in.data;
+    uint32_t most = (uint32_t)((in.len - SESSION_HEAD_BYTES) / SESSION_RESULT_BYTES);
     ret_s->since_us = get64(&from);
     ret_s->last_us = get64(&from);
     ret_s->floor = get64(&from);
-    ret_s->n = (uint32_t)((in.len - SESSION_HEAD_BYTES) / SESSION_RESULT_BYTES);
-    if (ret_s->n > ret_s->cap) {
-        ret_s->cap = ret_s->n;
+    if (most > ret_s->cap) {
+        ret_s->cap = most;
         ret_s->results = mem_realloc(ret_s->results, ret_s->cap * sizeof(*ret_s->results));
     }
-    for (uint32_t i = 0; i < ret_s->n; i++) {
-        struct session_result *r = &ret_s->results[i];
+    for (ret_s->n = 0; from < in.data + in.len; ret_s->n++) {
+        struct session_result *r = &ret_s->results[ret_s->n];
         r->seq = get64(&from);
-        r->err = (enum rgkv_err) * from++;
+        uint8_t err = *from++;
+        r->err = (enum rgkv_err)(err & ~RESULT_HAS_BASE);
         r->version = get64(&from);
         r->size = get64(&from);
         r->ino = get64(&from);
+        r->base_before = err & RESULT_HAS_BASE ? get64(&from) : 0;
     }
     return true;
 }

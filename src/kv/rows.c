@@ -124,6 +124,27 @@ struct rowkey row_shared(uint32_t shard, uint64_t generation) { return row_numbe
 struct rowkey row_xattr(uint32_t shard, uint64_t ino) { return row_number(shard, ROW_XATTR, ino); }
 struct rowkey row_place(uint32_t shard, uint64_t ino) { return row_number(shard, ROW_PLACE, ino); }
 
+struct rowkey row_alias(uint32_t shard, uint64_t ino, struct bytes place)
+{
+    struct rowkey k = row_number(shard, ROW_ALIAS, ino);
+    key_bytes(&k, place);
+    return k;
+}
+
+struct rowkey row_grant(uint32_t shard, uint64_t dir, uint64_t last)
+{
+    struct rowkey k = row_number(shard, ROW_GRANT, dir);
+    key64(&k, last);
+    return k;
+}
+
+struct rowkey row_totals(uint32_t shard)
+{
+    struct rowkey k;
+    key_start(&k, shard, ROW_TOTALS);
+    return k;
+}
+
 struct rowkey row_home(uint32_t shard, struct bytes home)
 {
     struct rowkey k;

@@ -7,9 +7,11 @@
  *                                                       deeper descendants ("directory/" …)
  *                                                       Since FORMAT_HOMES `directory` is its home: see place.c. Without a name: a file with
  *                                                       several names, each of which has a row that tells its number (links.c)
+ *   be16 shard 'a' be64 ino place                       alias index: a name of a file with several names (links.c); no value
  *   be16 shard 'b' home                                 home: the number of the directory that has it, which was renamed (place.c). Without a home: all
  *                                                       that was made before FORMAT_HOMES gets place rows, or has them
  *   be16 shard 'd' be64 generation be32 chunk be64 ~rev data: bytes of one chunk as changed by revision rev
+ *   be16 shard 'g' be64 directory be64 last             grant: inode numbers for clients that are confined to the directory (numbers.c)
  *   be16 shard 'h' key 00 be64 version                  history: the meta row that a file had up to `version`. `key` is its number, a slash and 16
  *                                                       hexadecimal digits; before FORMAT_HOMES its path
  *   be16 shard 'i' be64 number                          intent: a rename to another shard that is open (intent.c)
@@ -34,6 +36,7 @@
  *   be16 shard 't' be64 generation                      stage: a value that is being put piece by piece (staged.c)
  *   be16 shard 'w' be64 generation                      shared: how many values share the rows of that generation (clone.c)
  *   be16 shard 'x' be64 ino                             extended attributes of a file (xattr.c); only if its meta row says so
+ *   be16 shard 'z'                                      totals: only while the shard moves (totals.c)
  *   TABLE_APPLIED_KEY                                   applied: bytes of the owner of the log
  *   ffff 'k'                                            machine: nshards, logged time of the group
  *   ffff 'c' be16 shard be64 round rowkey               changed: this row of the shard was, while it is being copied (copy.c)
@@ -46,6 +49,9 @@
  *                  of shared rows follow; of each le64 generation, le32 high | HIGH_IS_ONE_PUT),
  *                  then the tail: the last bytes of the value (all of it if it is small), at most VALUE_INLINE_BYTES
  *                  Of a directory `high` is 1 if its home is its number, and the tail is its home if that is another place than its own
+ *                  Since FORMAT_INODES a history row may begin with a zero and le64: the number of the directory that the file was in
+ *   grant          bit n (of byte n / 8): the number `last` - n is unused
+ *   totals         u8 flags, le64 next number, changes of the root's names, time of the newest, the root's attributes as in root.h
  *   data           le32 from, then bytes: the chunk now is its content before [0, from), then these bytes, then zeros.
  *                  With DATA_KEEPS_REST set in `from`: what was behind these bytes stays. Since FORMAT_CLONES bits 16 to 23 of `from` may
  *                  tell how many older rows of the chunk still count; 0: not told
@@ -56,11 +62,11 @@
  *   pointer        le32 shard of the directory, le64 number of the intent that made it
  *   place          the place; or a zero and le32 shard. home: le64 number
  *   landing        as meta. outcome: u8 error; without a number le64 floor
- *   session        le64 since, last, floor, then per result: le64 seq, u8 err, le64 version, size, ino
+ *   session        le64 since, last, floor, then per result: le64 seq, u8 err, le64 version, size, ino; if err has 0x80, le64 base before
  *   machine        le32 nshards, le64 time; then le32 format, if it is newer than the first
  *   changed        empty
  *   shard          u8 state, le64 epoch, from, clock, offset, revision, keys, bytes, sessions, import round, rows, hash,
- *                  copy epoch, round, summed, count, hash, then the cursor
+ *                  copy epoch, round, summed, count, hash, then the totals if state has 0x80, then the cursor
  *
  * A value's bytes are its chunk rows followed by its tail. `generation` names its rows: the revision that began them,
  * never used again in the shard. `base` is the version since which the value only grew (Append) or changed nothing
@@ -68,10 +74,11 @@
 #ifndef RGKV_KV_ROWS_H
 #define RGKV_KV_ROWS_H
 
-#include "kv/kv.h"
+#include "kv/root.h"
 
 enum { ROW_DATA = 'd', ROW_HISTORY = 'h', ROW_META = 'm', ROW_QUEUE = 'q', ROW_SESSION = 's', ROW_STAGE = 't', ROW_XATTR = 'x',
        ROW_INTENT = 'i', ROW_LANDING = 'l', ROW_OUTCOME = 'o', ROW_PLACE = 'n', ROW_HOME = 'b', ROW_CHANGED = 'c', ROW_POINTER = 'p', ROW_SHARED = 'w' };
+enum { ROW_ALIAS = 'a', ROW_GRANT = 'g', ROW_TOTALS = 'z' };
 enum { QUEUE_CHUNK = 'c', QUEUE_GENERATION = 'g', QUEUE_HISTORY = 'a', QUEUE_SESSION = 's', QUEUE_STAGE = 't', QUEUE_VALUE = 'v', QUEUE_CUT = 'x',
        QUEUE_PLACES = 'p', QUEUE_MOVED = 'm', QUEUE_SHARED = 'w' };
 #define PLACE_MOVED_BYTES 5u
@@ -105,6 +112,9 @@ struct rowkey row_stage(uint32_t shard, uint64_t generation);
 struct rowkey row_shared(uint32_t shard, uint64_t generation);
 struct rowkey row_xattr(uint32_t shard, uint64_t ino);
 struct rowkey row_place(uint32_t shard, uint64_t ino);
+struct rowkey row_alias(uint32_t shard, uint64_t ino, struct bytes place); /* empty: what those of the file begin with */
+struct rowkey row_grant(uint32_t shard, uint64_t dir, uint64_t last);
+struct rowkey row_totals(uint32_t shard);                        /* behind all other rows of the shard */
 struct rowkey row_home(uint32_t shard, struct bytes home);
 struct rowkey row_pointer(uint32_t shard, struct bytes name);    /* empty: what they begin with */
 struct rowkey row_intent(uint32_t shard, uint64_t number);
@@ -168,6 +178,21 @@ size_t meta_size(const struct meta *m);
 void meta_encode(const struct meta *m, uint8_t *to);             /* meta_size bytes */
 bool meta_decode(struct bytes in, struct meta *ret_m);           /* false: malformed */
 
+#define HISTORY_DIR_BYTES 9u
+bool history_decode(struct bytes in, struct meta *ret_m, uint64_t *ret_dir); /* *ret_dir is 0 if the row names none */
+
+struct shard_totals {
+    uint64_t next_number;      /* bits 0 to 50 of the next inode number; 0: none was given out yet */
+    uint64_t root_changes;     /* how often a name of the root was made or removed in this shard */
+    int64_t root_changed_ns;   /* the latest time of those changes */
+    struct kv_root_attrs root; /* in KV_ROOT_SHARD */
+    bool names_indexed;        /* the alias index is complete, or its filling is queued */
+    bool has_grants;           /* there may be grant rows */
+};
+bool totals_are_empty(const struct shard_totals *t);
+void totals_encode(const struct shard_totals *t, struct buf *out);
+void totals_decode(struct reader *r, struct shard_totals *ret_t); /* r->ok is false if bytes are missing */
+
 #define ATTR_BYTES 59u
 void attr_encode(const struct kv_attr *a, uint8_t *to);
 bool attr_decode(struct bytes in, struct kv_attr *ret_a);
@@ -194,6 +219,7 @@ struct session_result {
     uint64_t seq;
     enum rgkv_err err;
     uint64_t version, size, ino;
+    uint64_t base_before;
 };
 struct session_row {
     uint64_t since_us, last_us, floor;
@@ -201,7 +227,7 @@ struct session_row {
     struct session_result *results;
 };
 size_t session_row_size(const struct session_row *s);
-bool session_row_shaped(struct bytes in);
+bool session_row_shaped(uint32_t format, struct bytes in);
 void session_row_encode(const struct session_row *s, uint8_t *to);
 /* Takes the place of what is in ret_s (its memory is used again). False: malformed, ret_s is unchanged. */
 bool session_row_decode(struct bytes in, struct session_row *ret_s);

@@ -44,6 +44,7 @@ static void shard_clear(struct kv *k, uint32_t shard)
     copy_end(k, shard);
     intents_forget_shard(k, shard);
     s->pointers = false;
+    s->totals = (struct shard_totals){0};
     s->from = s->clock_us = s->offset_us = s->revision = s->keys = s->bytes = s->sessions = 0;
     s->import_round = s->import_rows = s->import_hash = s->import_bytes = 0;
     s->due_us = UINT64_MAX;
@@ -59,7 +60,7 @@ static void shard_enter(struct kv *k, uint32_t shard, enum kv_shard_state state,
 }
 
 /* A shard that begins empty once more was given up with its data (P19): its revisions begin above any old one. */
-static uint64_t first_revision(uint64_t epoch) { return MUTANT(revision_reused) ? 0 : (epoch - 1) << 40; }
+static uint64_t first_revision(uint64_t epoch) { return MUTANT(revision_reused) ? 0 : (epoch - 1) << LIFE_SHIFT; }
 /* … and so does its time, by more than four years an epoch: a request that was born before is old and no newcomer's (P5). */
 static uint64_t first_time_us(uint64_t epoch) { return (epoch - 1) << 47; }
 
@@ -73,6 +74,7 @@ static enum rgkv_err shard_import(struct kv *k, const struct kv_command *c)
     if (c->from == 0) {
         s->revision = first_revision(c->epoch);
         s->clock_us = first_time_us(c->epoch);
+        s->totals.root_changes = k->format >= FORMAT_INODES ? s->revision : 0; /* its names are gone, and the count must not go back */
         places_begin(k, c->shard, true);
     }
     shard_enter(k, c->shard, c->from ? KV_IMPORTING : KV_PREPARED, c->epoch);
@@ -190,6 +192,16 @@ static bool totals_equal(const struct shard *s, const struct kv_command *c)
     return (c->count == s->import_rows && c->hash == s->import_hash) || unchecked;
 }
 
+static void totals_import(struct kv *k, uint32_t shard)
+{
+    struct rowkey key = row_totals(shard);
+    if (k->format < FORMAT_INODES || !overlay_get(&k->rows, rowkey_bytes(&key), &k->row))
+        return;
+    struct reader r = reader_of(buf_bytes(&k->row));
+    totals_decode(&r, &k->shards[shard].totals);
+    overlay_delete(&k->rows, rowkey_bytes(&key));
+}
+
 static enum rgkv_err shard_import_end(struct kv *k, const struct kv_command *c)
 {
     struct shard *s = &k->shards[c->shard];
@@ -199,6 +211,7 @@ static enum rgkv_err shard_import_end(struct kv *k, const struct kv_command *c)
         return RGKV_DAMAGED;
     s->revision = MUTANT(revision_not_moved) ? 0 : c->revision;
     s->clock_us = c->clock_us;
+    totals_import(k, c->shard);
     shard_enter(k, c->shard, KV_PREPARED, c->epoch);
     return RGKV_OK;
 }

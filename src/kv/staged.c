@@ -121,9 +121,10 @@ static enum rgkv_err stage_drop(struct op *o)
 
 enum rgkv_err op_stage(struct op *o)
 {
+    struct meta file;
     switch (o->q->op) {
     case KV_STAGE_OPEN:
-        return stage_open(o);
+        return op_by_number(o) && !op_find_meant(o, &file) ? RGKV_NOT_FOUND : stage_open(o);
     case KV_STAGE_WRITE:
         return stage_write(o);
     default:

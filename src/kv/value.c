@@ -533,9 +533,18 @@ void value_keep_old(struct value *v, struct bytes key, bool gone)
     if (meta_rows_end(m) == 0)
         return;
     uint8_t number[KEY_NUMBER_BYTES];
+    uint64_t dir;
+    struct bytes below;
+    bool has_dir = v->k->format >= FORMAT_INODES && key_number(key_parent(key), &dir, &below) && !place_is_shared(key);
     if (v->k->format >= FORMAT_HOMES)
         key = place_number(m->attr.ino, number);
     struct rowkey row = row_history(v->shard, key, m->attr.version);
-    meta_encode(m, overlay_put(&v->k->rows, rowkey_bytes(&row), meta_size(m)));
+    size_t head_bytes = has_dir ? HISTORY_DIR_BYTES : 0;
+    struct buf head = {.data = overlay_put(&v->k->rows, rowkey_bytes(&row), head_bytes + meta_size(m)), .cap = head_bytes};
+    if (has_dir) { /* a confined reader may go on when the file is gone */
+        buf_put_u8(&head, 0);
+        buf_put_le64(&head, dir);
+    }
+    meta_encode(m, head.data + head_bytes);
     expiry_history(v->k, v->shard, key, m->attr.version);
 }

@@ -73,6 +73,7 @@ static void kv_reply_encode(const struct msg *m, struct body_out *o)
     put_number(o, r->err ? r->leader_member : r->attr.links | (uint64_t)r->attr.placed << 32); /* release 0.1.0 reads it of NOT_LEADER alone */
     put_bytes(o, r->data);
     put_text(o, r->leader_addr);
+    put_tail(o, &r->base_before, 1);
 }
 
 static void kv_reply_decode(struct body_in *in, struct msg *m)
@@ -91,13 +92,14 @@ static void kv_reply_decode(struct body_in *in, struct msg *m)
     r->attr.placed = !r->err && in_bool(in, number >> 32);
     r->data = take_bytes(in, DATA_BYTES_MAX);
     take_text(in, r->leader_addr, sizeof(r->leader_addr));
+    take_tail(in, &r->base_before, 1);
 }
 
 const struct codec codec_kv_reply = {
     .name = "KV_REPLY",
     .struct_bytes = sizeof(struct kv_reply),
     .shape = {.numbers = 15},
-    .bulk_max = DATA_BYTES_MAX + ADDR_BYTES_MAX,
+    .bulk_max = DATA_BYTES_MAX + ADDR_BYTES_MAX + sizeof(uint64_t),
     .encode = kv_reply_encode,
     .decode = kv_reply_decode,
 };

@@ -107,7 +107,7 @@ static void kv_request_payload(struct payload_out *p, const struct kv_command *c
     const struct kv_request *q = &c->request;
     const unsigned rows[SHAPE_TABLES_MAX] = {[TABLE_RANGES] = q->n_ranges};
     ASSERT(!kv_op_reads(q->op));
-    payload_begin(p, FAMILY_KV_REQUEST, &shape_kv_request, rows, q->key.len + q->key2.len + q->data.len);
+    payload_begin(p, FAMILY_KV_REQUEST, &shape_kv_request, rows, kv_request_bulk_bytes(q));
     put_number(&p->body, c->time_us);
     put_kv_request(&p->body, q, TABLE_RANGES);
 }

@@ -14,8 +14,13 @@ static inline enum rgkv_err take_err(struct body_in *in)
 
 /* ---- struct kv_request ---- */
 #define KV_REQUEST_NUMBERS 15
-#define KV_REQUEST_BULK_MAX (2 * KEY_BYTES_MAX + DATA_BYTES_MAX)
+#define KV_REQUEST_TAIL_BYTES 32u
+#define KV_REQUEST_BULK_MAX (2 * KEY_BYTES_MAX + DATA_BYTES_MAX + KV_REQUEST_TAIL_BYTES)
 #define KV_RANGES_TABLE {.columns = 2, .rows_max = PATCH_RANGES_MAX}
+size_t kv_request_bulk_bytes(const struct kv_request *q);
+/* Numbers that a newer format added: they end the bulk, and are left out if all are 0, so that older releases read the rest as before. */
+void put_tail(struct body_out *o, const uint64_t *numbers, unsigned n);
+void take_tail(struct body_in *in, uint64_t *ret_numbers, unsigned n);
 void put_kv_request(struct body_out *o, const struct kv_request *q, unsigned table);
 void take_kv_request(struct body_in *in, struct kv_request *q, unsigned table);
 

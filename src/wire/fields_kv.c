@@ -2,6 +2,40 @@
  * there is most of. */
 #include "wire/fields.h"
 
+#include <endian.h>
+
+static bool any_set(const uint64_t *numbers, unsigned n)
+{
+    uint64_t bits = 0;
+    for (unsigned i = 0; i < n; i++)
+        bits |= numbers[i];
+    return bits != 0;
+}
+
+void put_tail(struct body_out *o, const uint64_t *numbers, unsigned n)
+{
+    if (!any_set(numbers, n))
+        return;
+    for (unsigned i = 0; i < n; i++) {
+        uint64_t le = htole64(numbers[i]);
+        put_bulk(o, bytes_of(&le, sizeof(le)));
+    }
+}
+
+void take_tail(struct body_in *in, uint64_t *ret_numbers, unsigned n)
+{
+    bool present = in->ok && in->bulk.rest.len;
+    for (unsigned i = 0; i < n; i++)
+        ret_numbers[i] = present ? read_le64(&in->bulk) : 0;
+    in_refuse(in, present && (!in->bulk.ok || !any_set(ret_numbers, n)));
+}
+
+size_t kv_request_bulk_bytes(const struct kv_request *q)
+{
+    bool has_tail = q->within || q->file_version || q->file_base || q->root_changes;
+    return q->key.len + q->key2.len + q->data.len + (has_tail ? KV_REQUEST_TAIL_BYTES : 0);
+}
+
 static void put_ranges(struct body_out *o, const struct kv_request *q, unsigned table)
 {
     for (unsigned i = 0; i < q->n_ranges; i++)
@@ -29,6 +63,7 @@ void put_kv_request(struct body_out *o, const struct kv_request *q, unsigned tab
     put_bulk(o, q->key);
     put_bulk(o, q->key2);
     put_bulk(o, q->data);
+    put_tail(o, (uint64_t[]){q->within, q->file_version, q->file_base, q->root_changes}, KV_REQUEST_TAIL_BYTES / 8);
     put_ranges(o, q, table);
 }
 
@@ -73,5 +108,11 @@ void take_kv_request(struct body_in *in, struct kv_request *q, unsigned table)
     q->key = take_bulk(in, key_len, KEY_BYTES_MAX);
     q->key2 = take_bulk(in, key2_len, KEY_BYTES_MAX);
     q->data = take_bulk(in, data_len, DATA_BYTES_MAX);
+    uint64_t tail[KV_REQUEST_TAIL_BYTES / 8];
+    take_tail(in, tail, ARRAY_LEN(tail));
+    q->within = tail[0];
+    q->file_version = tail[1];
+    q->file_base = tail[2];
+    q->root_changes = tail[3];
     take_ranges(in, q, table);
 }

@@ -46,7 +46,8 @@ static bool request_eq(const struct kv_request *a, const struct kv_request *b)
 {
     bool eq = EQ(client) && EQ(seq) && EQ(floor) && EQ(born_us) && EQ(shard) && EQ(op) && EQ(flags) && EQ(set) &&
               EQ_BYTES(key) && EQ_BYTES(key2) && EQ_BYTES(data) && EQ(version) && EQ(offset) && EQ(length) && EQ(mode) &&
-              EQ(uid) && EQ(gid) && EQ(atime_ns) && EQ(mtime_ns) && EQ(now_ns) && EQ(n_ranges);
+              EQ(uid) && EQ(gid) && EQ(atime_ns) && EQ(mtime_ns) && EQ(now_ns) && EQ(n_ranges) && EQ(within) && EQ(file_version) &&
+              EQ(file_base) && EQ(root_changes);
     for (unsigned i = 0; eq && i < a->n_ranges; i++)
         eq = EQ(ranges[i].offset) && EQ(ranges[i].len);
     return eq;
@@ -61,7 +62,7 @@ static bool attr_eq(const struct kv_attr *a, const struct kv_attr *b)
 static bool kv_reply_eq(const struct kv_reply *a, const struct kv_reply *b)
 {
     return EQ(err) && EQ(shard_time_us) && attr_eq(&a->attr, &b->attr) && EQ(has_attr) && EQ(more) && EQ_BYTES(data) &&
-           EQ(leader_member) && EQ_TEXT(leader_addr);
+           EQ(leader_member) && EQ_TEXT(leader_addr) && EQ(base_before);
 }
 
 static bool pull_eq(const struct msg_pull *a, const struct msg_pull *b)

@@ -1,0 +1,63 @@
+/* Confinement: a request with `within` sees only that directory and what is below it.
+ *
+ * A directory and everything below it are in the shard of its number. A place is inside if the walk up from it meets the directory; a file with several
+ * names is inside if one of them is. A place outside is replaced by "nowhere" before the operation looks at it, so no operation needs rules of its own.
+ * The other ways to a file ask here: its number (place_follow), its history, and the directories of KV_WAY. */
+#include "kv/machine.h"
+
+bool confine_allows(struct op *o, struct bytes place)
+{
+    uint8_t room[KEY_BYTES_MAX];
+    uint64_t ino;
+    struct bytes below;
+    if (!o->q->within)
+        return true;
+    struct bytes dir = place_of_number(o, o->q->within, room);
+    if (!dir.len || !place.len)
+        return false;
+    if (place_is_shared(place) && key_number(place, &ino, &below))
+        return link_has_name_below(o, ino, dir);
+    return place_below(o, place, dir);
+}
+
+bool confine_allows_number(struct op *o, uint64_t ino)
+{
+    uint8_t room[KEY_BYTES_MAX];
+    return !o->q->within || confine_allows(o, place_of_number(o, ino, room));
+}
+
+/* The reason why a walk failed is only given if it failed inside. */
+void confine_place(struct op *o, struct place *p)
+{
+    if (!confine_allows(o, p->err ? p->parent : p->key))
+        *p = (struct place){.err = RGKV_NOT_FOUND};
+}
+
+/* The answer of another shard depends on nothing that is stored, so it gives nothing away. */
+enum rgkv_err confine_route(struct op *o)
+{
+    const struct kv_request *q = o->q;
+    uint32_t shard = kv_ino_shard(q->within, o->k->nshards);
+    if (!q->key.len)
+        return q->op == KV_TIME ? RGKV_OK : RGKV_NOT_FOUND;
+    if (shard == q->shard)
+        return RGKV_OK;
+    return q->flags & KV_FOLLOWS ? op_elsewhere(o, shard) : RGKV_NOT_FOUND;
+}
+
+enum rgkv_err confine_check(struct op *o)
+{
+    uint8_t room[KEY_BYTES_MAX];
+    const struct kv_request *q = o->q;
+    if (!q->within)
+        return RGKV_OK;
+    struct bytes dir = place_of_number(o, q->within, room);
+    bool two_names = q->op == KV_RENAME || q->op == KV_EXCHANGE;
+    if (!dir.len)
+        return q->op == KV_TIME ? RGKV_OK : RGKV_NOT_FOUND;
+    if (q->flags & KV_PARENT && bytes_eq(o->at.key, dir))
+        return RGKV_NOT_FOUND;
+    if ((two_names || q->op == KV_RMDIR) && (bytes_eq(o->at.key, dir) || bytes_eq(o->at2.key, dir)))
+        return RGKV_NOT_PERMITTED;
+    return RGKV_OK;
+}
