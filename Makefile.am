@@ -49,12 +49,15 @@ include tests/bench/module.am
 # They hold the version.
 src/rgkvd/rgkvd-main.$(OBJEXT) fuse/rgkvfs-main.$(OBJEXT) fuse/control/rgkvfs-control_text.$(OBJEXT): $(srcdir)/configure.ac
 
-# These build an older release, or install programs for their time.
-LONG_TESTS = tests/cluster/upgrade.sh tests/fuse/programs.sh
+# These build an older release, install programs for their time, or boot other kernels.
+LONG_TESTS = tests/cluster/upgrade.sh tests/fuse/programs.sh tests/vm.sh
 EXTRA_DIST += $(LONG_TESTS)
 check-long:
 	RGKVFS_FULL=1 $(MAKE) check TESTS='$(TESTS) $(LONG_TESTS)'
 .PHONY: check-long
+# The kernels that tests/vm.sh has unpacked.
+distclean-local:
+	rm -rf vm
 
 help:
 	@echo 'make                             rgkvd, rgkvfs and the tools'
@@ -62,7 +65,7 @@ help:
 	@echo 'make lint                        layout, shell scripts, manual pages, protocol rules: seconds'
 	@echo 'make check                       every test; as root also daemons and mounts: 20 minutes'
 	@echo 'make check TESTS=test_kv_ops     one of them; its output is in test_kv_ops.log'
-	@echo 'make check-long                  every test in its long form: hours, with a network'
+	@echo 'make check-long                  every test in its long form, and on Linux 6.1 and 6.12: hours, with a network'
 	@echo 'make check-sim SEEDS=1..9        the simulator with these seeds'
 	@echo 'make check-mutants               does the simulator catch every known bug?'
 	@echo 'make check-fuzz TIME=60          every parser, 60 s each, with clang'

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Installs what building and testing needs (Debian, Ubuntu; as root); does nothing if all of it is there. Elsewhere it says what is needed.
 #
-#   tests/packages.sh [--build-only | --unit]      only for building, or for the unit tests as well
+#   tests/packages.sh [--build-only | --unit | --vm]      only for building; for the unit tests as well; only for tests/vm.sh
 set -eu
 packages="gcc make autoconf automake pkg-config libc6-dev libfuse3-dev fuse3 libuv1-dev libtpl-dev librocksdb-dev
  uthash-dev libxxhash-dev libssl-dev"
@@ -11,6 +11,7 @@ test_packages="python3 procps man-db xz-utils iproute2 git rsync vim sqlite3 pat
 case ${1:-} in
 --build-only) want=$packages ;;
 --unit) want="$packages $unit_packages" ;;
+--vm) want="qemu-system-x86 busybox-static cpio kmod xz-utils" ;;
 *) want="$packages $unit_packages $test_packages" ;;
 esac
 if ! command -v apt-get >/dev/null; then

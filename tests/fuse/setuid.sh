@@ -10,10 +10,11 @@ mount_start b allow_other || exit 1
 mount_start cached allow_other,cache=5 || exit 1
 
 cat >"$work/setuid.py" <<'PY'
-"""setuid.py DIR OTHER: prints what each call leaves of the mode of a file in DIR, and says if that is another one in OTHER, the same directory."""
+"""setuid.py DIR OTHER MAPS: prints what each call leaves of the mode of a file in DIR, and says if that is another one in OTHER, the same directory.
+MAPS is "yes" if shared mappings are among the calls."""
 import mmap, os, sys
 
-top, other = sys.argv[1:]
+top, other, maps = sys.argv[1:]
 ROOT, OWNER, ANYBODY = 0, 1000, 2000
 GROUPS = {ROOT: [], OWNER: [1001], ANYBODY: []}
 path, seen = "", ""
@@ -60,6 +61,7 @@ BY_ALL = {
     "mmap": through(os.O_RDWR, mapped),
     "open": through(W, lambda fd: None),
 }
+if maps != "yes": del BY_ALL["mmap"]
 BY_OWNER = {
     "chown of nothing": lambda: os.chown(path, -1, -1),
     "chown of the group": lambda: os.chown(path, -1, 1001),
@@ -139,10 +141,15 @@ for mode in 0o4777, 0o6777, 0o2777, 0o2767, 0o777:
 PY
 chmod 755 "$work" # else other users do not get there
 mkdir "$work/local" "$work/a/a" "$work/a/cached"
-python3 "$work/setuid.py" "$work/local" "$work/local" >"$work/wanted" || fail "the calls on a local file system"
-check "many calls were tried" [ "$(wc -l <"$work/wanted")" -gt 300 ]
 for m in a cached; do
-    python3 "$work/setuid.py" "$work/$m/$m" "$work/b/$m" >"$work/is" || fail "the calls on mount $m"
-    check "each leaves the same bits on mount $m" diff "$work/wanted" "$work/is"
+    maps=yes
+    if [ $m = a ] && ! printf '%s\n' 6.6 "$(uname -r)" | sort -C -V; then
+        maps=no
+        not_tried "shared mappings without -o cache: they need Linux 6.6"
+    fi
+    [ -e "$work/wanted.$maps" ] || python3 "$work/setuid.py" "$work/local" "$work/local" $maps >"$work/wanted.$maps" || fail "the calls on a local file system"
+    check "many calls were tried" [ "$(wc -l <"$work/wanted.$maps")" -gt 300 ]
+    python3 "$work/setuid.py" "$work/$m/$m" "$work/b/$m" $maps >"$work/is" || fail "the calls on mount $m"
+    check "each leaves the same bits on mount $m" diff "$work/wanted.$maps" "$work/is"
 done
 done_testing
