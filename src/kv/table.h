@@ -8,6 +8,8 @@
  * carries the row `applied`, so table and log position always agree (P23).
  *
  * Reads (get, iter) may come from any thread, also while another writes. Writes may, too, but one after the other.
+ * An iterator without a snapshot is freed soon, by the thread that made it. One with a snapshot is freed before the snapshot.
+ * Reads of a snapshot may fail with IO after the disk was full; a new snapshot works.
  *
  * Errors: IO or DAMAGED from the disk; NO_SPACE when it is full. A failed read or write changes nothing. */
 #ifndef RGKV_KV_TABLE_H

@@ -3,7 +3,6 @@
  *     main.c      puts the parts together and ends the process (this file decides nothing)
  *     options.c   the command line
  *     process.c   what it asks of the system
- *     quota.c     a quota that is used up is a full disk
  *     self.c      which of the controllers' addresses is this machine's
  *     datadir.c   the data directory: lock, manifest, whose it is
  *     keys.c      its key and its cluster's

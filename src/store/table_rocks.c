@@ -120,6 +120,8 @@ static rocksdb_writeoptions_t *write_options_new(void)
 
 /* ---- writing ---- */
 
+static bool is_empty_range(const struct table_change *c) { return c->kind == TABLE_DELETE_RANGE && bytes_cmp(c->key, c->end) >= 0; }
+
 static void batch_add(rocksdb_writebatch_t *b, const struct table_change *c)
 {
     const char *key = (const char *)c->key.data, *value = (const char *)c->value.data, *end = (const char *)c->end.data;
@@ -131,13 +133,12 @@ static void batch_add(rocksdb_writebatch_t *b, const struct table_change *c)
         rocksdb_writebatch_delete(b, key, c->key.len);
         break;
     case TABLE_DELETE_RANGE:
-        if (bytes_cmp(c->key, c->end) < 0)
-            rocksdb_writebatch_delete_range(b, key, c->key.len, end, c->end.len);
+        rocksdb_writebatch_delete_range(b, key, c->key.len, end, c->end.len);
         break;
     }
 }
 
-static uint64_t property(struct table_rocks *t, const char *name)
+uint64_t table_rocks_property(struct table_rocks *t, const char *name)
 {
     uint64_t value = 0;
     rocksdb_property_int(t->db, name, &value);
@@ -147,60 +148,62 @@ static uint64_t property(struct table_rocks *t, const char *name)
 /* A scan of a range steps over all rows that were deleted there since the last flush. */
 static void flush_deletions(struct table_rocks *t)
 {
-    uint64_t deletions = property(t, "rocksdb.num-deletes-active-mem-table");
+    uint64_t deletions = table_rocks_property(t, "rocksdb.num-deletes-active-mem-table");
     t->deletions = (unsigned)deletions;
-    if (deletions < DELETIONS_MAX || deletions * 3 < property(t, "rocksdb.num-entries-active-mem-table"))
+    if (deletions < DELETIONS_MAX || deletions * 3 < table_rocks_property(t, "rocksdb.num-entries-active-mem-table"))
         return;
     char *text = NULL;
     rocksdb_flushoptions_t *o = rocksdb_flushoptions_create();
     rocksdb_flushoptions_set_wait(o, 0);
     rocksdb_flush(t->db, o, &text);
     rocksdb_flushoptions_destroy(o);
-    rocksdb_free(text); /* writers hear of a full disk by themselves */
+    table_rocks_note(t, table_rocks_failed(text, NULL));
+}
+
+enum rgkv_err table_rocks_write_buffered(struct table_rocks *t, const struct table_change *changes, size_t n)
+{
+    char *text = NULL;
+    rocksdb_writebatch_clear(t->batch);
+    for (size_t i = 0; i < n; i++)
+        if (!is_empty_range(&changes[i]))
+            batch_add(t->batch, &changes[i]);
+    rocksdb_write(t->db, t->write, t->batch, &text);
+    if (text)
+        return table_rocks_failed(text, NULL);
+    for (size_t i = 0; i < n; i++) {
+        if (!is_empty_range(&changes[i]))
+            table_rocks_unflushed_add(t, &changes[i]);
+        t->deletions += changes[i].kind == TABLE_DELETE;
+    }
+    return RGKV_OK;
+}
+
+static enum rgkv_err write_batch(struct table_rocks *t, const struct table_change *changes, size_t n)
+{
+    enum rgkv_err err;
+    if (table_rocks_write_files(t, changes, n, &err))
+        return err;
+    err = table_rocks_write_buffered(t, changes, n);
+    if (err == RGKV_PENDING) { /* The flush or compaction that it waits for may have failed. */
+        enum rgkv_err cause = table_rocks_check(t);
+        return cause ? cause : err;
+    }
+    if (!err && t->deletions >= DELETIONS_MAX)
+        flush_deletions(t);
+    table_rocks_unflushed_bound(t);
+    return err;
 }
 
 static enum rgkv_err rocks_write(struct table *table, const struct table_change *changes, size_t n)
 {
     struct table_rocks *t = table_rocks_of(table);
-    char *text = NULL;
     table_rocks_count_nothing();
-    if (table_rocks_write_files(t, changes, n, &text))
-        return table_rocks_failed(text, NULL);
-    rocksdb_writebatch_clear(t->batch);
-    for (size_t i = 0; i < n; i++) {
-        batch_add(t->batch, &changes[i]);
-        t->deletions += changes[i].kind == TABLE_DELETE;
-    }
-    rocksdb_write(t->db, t->write, t->batch, &text);
-    if (!text && t->deletions >= DELETIONS_MAX)
-        flush_deletions(t);
-    return table_rocks_failed(text, NULL);
-}
-
-static struct table_snapshot *rocks_snapshot(struct table *t)
-{
-    struct table_snapshot *s = mem_alloc(sizeof(*s));
-    s->snapshot = rocksdb_create_snapshot(table_rocks_of(t)->db);
-    s->read = rocksdb_readoptions_create();
-    rocksdb_readoptions_set_snapshot(s->read, s->snapshot);
-    return s;
-}
-
-static void rocks_snapshot_free(struct table *t, struct table_snapshot *s)
-{
-    if (!s)
-        return;
-    rocksdb_readoptions_destroy(s->read);
-    rocksdb_release_snapshot(table_rocks_of(t)->db, s->snapshot);
-    mem_free(s);
-}
-
-static uint64_t rocks_range_bytes(struct table *t, struct bytes from, struct bytes to)
-{
-    uint64_t bytes = 0;
-    char *text = NULL;
-    rocksdb_approximate_sizes(table_rocks_of(t)->db, 1, (const char *const *)&from.data, &from.len, (const char *const *)&to.data, &to.len, &bytes, &text);
-    return table_rocks_failed(text, NULL) ? 0 : bytes;
+    pthread_mutex_lock(&t->writing);
+    enum rgkv_err err = table_rocks_recover(t);
+    if (!err)
+        err = table_rocks_note(t, write_batch(t, changes, n));
+    pthread_mutex_unlock(&t->writing);
+    return err;
 }
 
 /* ---- opening and closing ---- */
@@ -208,6 +211,8 @@ static uint64_t rocks_range_bytes(struct table *t, struct bytes from, struct byt
 static void rocks_free(struct table *table)
 {
     struct table_rocks *t = table_rocks_of(table);
+    if (t->db && t->full)
+        (void)!table_rocks_recover(t); /* Only a working database flushes when it is closed. */
     if (t->db) {
         table_rocks_shared_remove(t);
         rocksdb_close(t->db);
@@ -217,6 +222,10 @@ static void rocks_free(struct table *table)
     rocksdb_readoptions_destroy(t->read);
     rocksdb_readoptions_destroy(t->read_now);
     rocksdb_options_destroy(t->options);
+    buf_release(&t->unflushed.records);
+    pthread_rwlock_destroy(&t->in_use);
+    pthread_mutex_destroy(&t->snapshots_lock);
+    pthread_mutex_destroy(&t->writing);
     mem_free(t->dir);
     mem_free(t);
 }
@@ -225,8 +234,8 @@ static const struct table_ops rocks_ops = {
     .free = rocks_free,
     .get = table_rocks_get,
     .write = rocks_write,
-    .snapshot = rocks_snapshot,
-    .snapshot_free = rocks_snapshot_free,
+    .snapshot = table_rocks_snapshot,
+    .snapshot_free = table_rocks_snapshot_free,
     .iter = table_rocks_iter,
     .iter_next = table_rocks_iter_next,
     .iter_seek = table_rocks_iter_seek,
@@ -236,13 +245,16 @@ static const struct table_ops rocks_ops = {
     .iter_free = table_rocks_iter_free,
     .get_now = table_rocks_get_now,
     .iter_now = table_rocks_iter_now,
-    .range_bytes = rocks_range_bytes,
+    .range_bytes = table_rocks_range_bytes,
 };
 
 enum rgkv_err table_rocks_open(const char *dir, struct table_rocks_shared *shared, struct table **ret_t, struct buf *why)
 {
     struct table_rocks *t = mem_zalloc(sizeof(*t));
-    char *text = NULL;
+    struct buf words = {0};
+    pthread_rwlock_init(&t->in_use, NULL);
+    pthread_mutex_init(&t->snapshots_lock, NULL);
+    pthread_mutex_init(&t->writing, NULL);
     t->table.ops = &rocks_ops;
     t->shared = shared;
     t->options = options_new(shared);
@@ -252,41 +264,91 @@ enum rgkv_err table_rocks_open(const char *dir, struct table_rocks_shared *share
     t->write = write_options_new();
     t->batch = rocksdb_writebatch_create();
     t->dir = mem_strdup(dir);
-    t->db = rocksdb_open(t->options, dir, &text);
-    if (text) {
-        t->db = NULL;
-        rocks_free(&t->table);
-        if (why)
-            buf_printf(why, "the table in %s cannot be opened: ", dir);
-        return table_rocks_failed(text, why);
+    enum rgkv_err err = table_rocks_open_database(t, "", &words);
+    if (err && why) {
+        buf_printf(why, "the table in %s cannot be opened: ", dir);
+        buf_printf(why, "%.*s", (int)words.len, (const char *)words.data);
     }
-    table_rocks_remove_leftovers(t);
+    buf_release(&words);
+    if (err) {
+        rocks_free(&t->table);
+        return err;
+    }
     table_rocks_shared_add(t);
     *ret_t = &t->table;
     return RGKV_OK;
 }
 
-enum rgkv_err table_rocks_flush(struct table *t)
+/* ---- flushes and trims ---- */
+
+/* Work that runs beside the writes. */
+struct long_job {
+    uint64_t reopens, written; /* The table's, when the job began. */
+};
+
+/* After OK the database stays open until job_end. */
+static enum rgkv_err job_begin(struct table_rocks *t, struct long_job *ret_j)
 {
+    pthread_mutex_lock(&t->writing);
+    enum rgkv_err err = t->db ? table_rocks_check(t) : RGKV_IO;
+    if (err == RGKV_NO_SPACE)
+        err = table_rocks_recover(t);
+    *ret_j = (struct long_job){.reopens = t->reopens, .written = t->unflushed.written};
+    if (!err)
+        pthread_rwlock_rdlock(&t->in_use);
+    pthread_mutex_unlock(&t->writing);
+    return err;
+}
+
+/* Takes RocksDB's `text`. Returns OK only if the first `durable` changes are in files. */
+static enum rgkv_err job_end(struct table_rocks *t, const struct long_job *j, char *text, uint64_t durable)
+{
+    enum rgkv_err err = table_rocks_failed(text, NULL);
+    pthread_rwlock_unlock(&t->in_use);
+    pthread_mutex_lock(&t->writing);
+    if (t->reopens != j->reopens || t->full) {
+        err = RGKV_NO_SPACE;
+    } else if (!table_rocks_note(t, err)) {
+        err = table_rocks_check(t);
+        table_rocks_unflushed_prune(t);
+        if (t->unflushed.durable < durable) /* A buffer that filled up during the first count was counted twice. */
+            table_rocks_unflushed_prune(t);
+        if (!err && t->unflushed.durable < durable)
+            err = table_rocks_note(t, RGKV_NO_SPACE);
+    }
+    pthread_mutex_unlock(&t->writing);
+    return err;
+}
+
+enum rgkv_err table_rocks_flush(struct table *table)
+{
+    struct table_rocks *t = table_rocks_of(table);
+    struct long_job j;
     char *text = NULL;
+    enum rgkv_err err = job_begin(t, &j);
+    if (err)
+        return err;
     rocksdb_flushoptions_t *o = rocksdb_flushoptions_create();
     rocksdb_flushoptions_set_wait(o, 1);
-    rocksdb_flush(table_rocks_of(t)->db, o, &text);
+    rocksdb_flush(t->db, o, &text);
     rocksdb_flushoptions_destroy(o);
-    return table_rocks_failed(text, NULL);
+    return job_end(t, &j, text, j.written);
 }
 
 /* Files wholly inside the range are not simply deleted: one of them may hold what hides older rows in a file that stays. */
-enum rgkv_err table_rocks_trim(struct table *t, struct bytes from, struct bytes to)
+enum rgkv_err table_rocks_trim(struct table *table, struct bytes from, struct bytes to)
 {
-    enum rgkv_err err = table_rocks_flush(t);
+    struct table_rocks *t = table_rocks_of(table);
+    struct long_job j;
+    enum rgkv_err err = table_rocks_flush(table);
+    if (!err)
+        err = job_begin(t, &j);
     if (err)
         return err;
     rocksdb_compactoptions_t *o = rocksdb_compactoptions_create();
     rocksdb_compactoptions_set_exclusive_manual_compaction(o, 0);
     rocksdb_compactoptions_set_bottommost_level_compaction(o, 3 /* what this run has not written itself */);
-    rocksdb_compact_range_opt(table_rocks_of(t)->db, o, (const char *)from.data, from.len, (const char *)to.data, to.len);
+    rocksdb_compact_range_opt(t->db, o, (const char *)from.data, from.len, (const char *)to.data, to.len);
     rocksdb_compactoptions_destroy(o);
-    return RGKV_OK;
+    return job_end(t, &j, NULL, 0);
 }
-

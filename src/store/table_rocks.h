@@ -3,8 +3,9 @@
  * One database per replica; all of one process share a block cache. Each has write buffers of its own, which a flush empties.
  *
  * Reads, snapshots, iterators and flushes may run on any threads; table_write on one at a time. A full disk makes writes
- * and flushes fail with NO_SPACE, without waiting, and they succeed again by themselves a few seconds after there is
- * space (RocksDB looks again every five). Freeing keeps everything that was written, if the disk lets it. */
+ * and flushes fail with NO_SPACE, without waiting, and reads go on. The first write or flush that finds space opens the
+ * database again: no row is lost, readers wait meanwhile, and older snapshots fail with IO from then on. If the space is gone again
+ * before the database is open, and stays so for 15 seconds, every call fails with IO. Freeing keeps everything that was written, if the disk lets it. */
 #ifndef RGKV_STORE_TABLE_ROCKS_H
 #define RGKV_STORE_TABLE_ROCKS_H
 
@@ -17,7 +18,8 @@ struct table_rocks_shared *table_rocks_shared_new(uint64_t budget_bytes, int com
 void table_rocks_shared_free(struct table_rocks_shared *s);
 /* Opens or creates; whoever names `dir` syncs the directory that it is in. `why` gets RocksDB's own words on failure (DAMAGED, IO, CONFLICT, NO_SPACE). */
 MUST_USE enum rgkv_err table_rocks_open(const char *dir, struct table_rocks_shared *shared, struct table **ret_t, struct buf *why);
-/* Makes everything written before the call durable. Blocks; may run on a pool thread while the loop reads and writes. */
+/* Makes everything written before the call durable; OK only if the write buffers are seen to hold none of it.
+ * Blocks; may run on a pool thread while the loop reads and writes. */
 MUST_USE enum rgkv_err table_rocks_flush(struct table *t);
 /* Flushes, and writes what lives in [from, to) once more, so that the disk has back what does not. Blocks for as long as reading the
  * range takes; may run on a pool thread as a flush may. */

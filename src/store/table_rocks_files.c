@@ -11,13 +11,17 @@
  * crash never leaves a batch without those before it. */
 #include "store/table_rocks_internal.h"
 
+#include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
+#include <unistd.h>
 
 #define LARGE_ROW_BYTES (16u << 10)
 #define LARGE_BYTES (8u << 20) /* in large rows: below that two more syncs and a file on level 0 cost more than they save */
 #define SMALL_ROWS_BETWEEN 8u  /* of large ones: the ends of values. They stay with them */
 #define FILES_MAX 8u           /* a file on level 0 makes reading slower, however small it is */
 #define FILE_NAME_BYTES 32u
+#define INGESTING "ingesting" /* This empty file marks an ingestion until it has succeeded. RocksDB syncs the directory before its MANIFEST. */
 
 struct part {
     size_t first, n; /* changes */
@@ -78,20 +82,45 @@ static void write_file(struct table_rocks *t, const char *path, const struct tab
     rocksdb_envoptions_destroy(env);
 }
 
-static void take_files(struct table_rocks *t, const char *const *paths, size_t n, char **text)
+static char *named_path_new(const struct table_rocks *t, const char *name)
 {
-    rocksdb_ingestexternalfileoptions_t *o = rocksdb_ingestexternalfileoptions_create();
-    rocksdb_ingestexternalfileoptions_set_move_files(o, 1);
-    rocksdb_ingest_external_file(t->db, paths, n, o, text);
-    rocksdb_ingestexternalfileoptions_destroy(o);
+    size_t room = strlen(t->dir) + FILE_NAME_BYTES;
+    char *path = mem_alloc(room);
+    snprintf(path, room, "%s/%s", t->dir, name);
+    return path;
 }
 
 static char *path_new(const struct table_rocks *t, size_t part)
 {
-    size_t room = strlen(t->dir) + FILE_NAME_BYTES;
-    char *path = mem_alloc(room);
-    snprintf(path, room, "%s/batch-%zu", t->dir, part);
-    return path;
+    char name[FILE_NAME_BYTES];
+    snprintf(name, sizeof(name), "batch-%zu", part);
+    return named_path_new(t, name);
+}
+
+enum rgkv_err table_rocks_file_make(const struct table_rocks *t, const char *name, uint64_t bytes)
+{
+    char *path = named_path_new(t, name);
+    int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+    int error = fd < 0 ? errno : bytes ? posix_fallocate(fd, 0, (off_t)bytes) : 0;
+    if (fd >= 0)
+        close(fd);
+    mem_free(path);
+    return !error ? RGKV_OK : error == ENOSPC || error == EDQUOT ? RGKV_NO_SPACE : RGKV_IO;
+}
+
+void table_rocks_file_remove(const struct table_rocks *t, const char *name)
+{
+    char *path = named_path_new(t, name);
+    (void)remove(path);
+    mem_free(path);
+}
+
+bool table_rocks_was_ingesting(const struct table_rocks *t)
+{
+    char *path = named_path_new(t, INGESTING);
+    bool marked = access(path, F_OK) == 0;
+    mem_free(path);
+    return marked;
 }
 
 void table_rocks_remove_leftovers(const struct table_rocks *t)
@@ -101,23 +130,42 @@ void table_rocks_remove_leftovers(const struct table_rocks *t)
         (void)remove(path);
         mem_free(path);
     }
+    table_rocks_file_remove(t, INGESTING);
+    table_rocks_file_remove(t, TABLE_ROCKS_RESERVE);
 }
 
-bool table_rocks_write_files(struct table_rocks *t, const struct table_change *changes, size_t n, char **text)
+static enum rgkv_err take_files(struct table_rocks *t, const char *const *paths, size_t n)
+{
+    char *text = NULL;
+    enum rgkv_err err = table_rocks_file_make(t, INGESTING, 0);
+    if (!err)
+        err = table_rocks_check(t);
+    if (err)
+        return err;
+    rocksdb_ingestexternalfileoptions_t *o = rocksdb_ingestexternalfileoptions_create();
+    rocksdb_ingestexternalfileoptions_set_move_files(o, 1);
+    rocksdb_ingest_external_file(t->db, paths, n, o, &text);
+    rocksdb_ingestexternalfileoptions_destroy(o);
+    if (!text)
+        table_rocks_file_remove(t, INGESTING);
+    table_rocks_unflushed_prune(t); /* A deleted range that is older than these files must not be replayed over them. */
+    return table_rocks_failed(text, NULL);
+}
+
+bool table_rocks_write_files(struct table_rocks *t, const struct table_change *changes, size_t n, enum rgkv_err *ret_err)
 {
     struct part parts[FILES_MAX];
-    char *paths[FILES_MAX];
+    char *paths[FILES_MAX], *text = NULL;
     uint64_t stopped = 0;
     size_t n_parts = may_be_files(changes, n) ? parts_of(changes, n, parts) : 0;
     if (!n_parts || rocksdb_property_int(t->db, "rocksdb.is-write-stopped", &stopped) || stopped)
         return false;
     for (size_t i = 0; i < n_parts; i++) {
         paths[i] = path_new(t, i);
-        if (!*text)
-            write_file(t, paths[i], changes + parts[i].first, parts[i].n, text);
+        if (!text)
+            write_file(t, paths[i], changes + parts[i].first, parts[i].n, &text);
     }
-    if (!*text)
-        take_files(t, (const char *const *)paths, n_parts, text);
+    *ret_err = text ? table_rocks_failed(text, NULL) : take_files(t, (const char *const *)paths, n_parts);
     for (size_t i = 0; i < n_parts; i++) {
         (void)remove(paths[i]);
         mem_free(paths[i]);

@@ -1,4 +1,4 @@
-/* What table_rocks.c (opening and writing), table_rocks_files.c, table_rocks_read.c and table_rocks_shared.c share. */
+/* What table_rocks.c (opening and writing) and the other files table_rocks_*.c share. */
 #ifndef RGKV_STORE_TABLE_ROCKS_INTERNAL_H
 #define RGKV_STORE_TABLE_ROCKS_INTERNAL_H
 
@@ -20,11 +20,26 @@ struct table_rocks_shared {
     bool trims_end;              /* the lock's, as the tables are */
 };
 
+/* The changes that are not in files yet, without their values. */
+struct unflushed {
+    struct buf records;
+    uint64_t written, durable;   /* Changes since the database was opened; the records are those in between. */
+    size_t pruned_bytes;         /* Length of the records after the last pruning. */
+};
+
+/* `db` is replaced under both `writing` and `in_use`, which are taken in this order. A thread that holds either may use it. */
 struct table_rocks {
     struct table table;
     struct table_rocks_shared *shared;
     struct table_rocks *prev, *next;
-    rocksdb_t *db;
+    rocksdb_t *db;               /* NULL: it could not be opened again, and every call fails with IO. */
+    pthread_rwlock_t in_use;     /* Shared by readers. A thread may take it repeatedly, so a waiting writer must not have priority. */
+    pthread_mutex_t snapshots_lock;
+    struct table_snapshot *snapshots;
+    pthread_mutex_t writing;     /* Protects `full`, `reopens`, `unflushed`, `batch` and `deletions`. */
+    bool full;                   /* The database has met a full disk and must be opened again. */
+    uint64_t reopens;
+    struct unflushed unflushed;
     char *dir;
     rocksdb_options_t *options;
     rocksdb_readoptions_t *read, *read_now;
@@ -34,8 +49,10 @@ struct table_rocks {
 };
 
 struct table_snapshot {
-    const rocksdb_snapshot_t *snapshot;
+    const rocksdb_snapshot_t *snapshot; /* NULL: its database was closed. */
     rocksdb_readoptions_t *read;
+    struct table_iter *iters;
+    struct table_snapshot *prev, *next;
 };
 
 static inline struct table_rocks *table_rocks_of(struct table *t) { return (struct table_rocks *)t; }
@@ -46,8 +63,39 @@ static inline void table_rocks_count_nothing(void) { rocksdb_set_perf_level(rock
 /* What RocksDB said as an error; OK when it said nothing. Takes the text, and appends it to `why`, which may be NULL. */
 enum rgkv_err table_rocks_failed(char *text, struct buf *why);
 
+uint64_t table_rocks_property(struct table_rocks *t, const char *name); /* 0 if it is unknown */
+/* Writes one batch into the write buffers. The caller holds `writing`. */
+enum rgkv_err table_rocks_write_buffered(struct table_rocks *t, const struct table_change *changes, size_t n);
+
+/* ---- table_rocks_unflushed.c: the caller holds `writing` ---- */
+
+/* One batch that takes the files to the present state. Its keys are borrowed from the records. */
+struct replay {
+    struct table_change *changes;
+    size_t n;
+    struct buf values;
+};
+
+void table_rocks_unflushed_add(struct table_rocks *t, const struct table_change *c);
+void table_rocks_unflushed_prune(struct table_rocks *t); /* Advances `durable`. */
+void table_rocks_unflushed_bound(struct table_rocks *t); /* Prunes if the records have grown. */
+MUST_USE enum rgkv_err table_rocks_unflushed_read(struct table_rocks *t, struct replay *ret_r);
+void table_rocks_replay_release(struct replay *r);
+
+/* ---- table_rocks_reopen.c: the caller holds `writing` ---- */
+
+/* Sets t->db. `settings` changes t->options, in RocksDB's syntax; `why` may be NULL. */
+MUST_USE enum rgkv_err table_rocks_open_database(struct table_rocks *t, const char *settings, struct buf *why);
+enum rgkv_err table_rocks_note(struct table_rocks *t, enum rgkv_err err); /* Returns err. NO_SPACE makes the table full. */
+MUST_USE enum rgkv_err table_rocks_check(struct table_rocks *t);          /* Also finds errors of background threads. */
+MUST_USE enum rgkv_err table_rocks_recover(struct table_rocks *t);        /* Opens a full table again; NO_SPACE: not yet. */
+
 /* ---- table_rocks_read.c: of table_ops ---- */
 
+struct table_snapshot *table_rocks_snapshot(struct table *t);
+void table_rocks_snapshot_free(struct table *t, struct table_snapshot *s);
+void table_rocks_snapshots_end(struct table_rocks *t); /* Before the database is closed; the caller holds `in_use` alone. */
+uint64_t table_rocks_range_bytes(struct table *t, struct bytes from, struct bytes to);
 enum rgkv_err table_rocks_get(struct table *t, const struct table_snapshot *s, struct bytes key, struct buf *out);
 enum rgkv_err table_rocks_get_now(struct table *t, struct bytes key, struct buf *out);
 struct table_iter *table_rocks_iter(struct table *t, const struct table_snapshot *s, struct bytes from, struct bytes to);
@@ -61,9 +109,15 @@ void table_rocks_iter_free(struct table_iter *i);
 
 /* ---- table_rocks_files.c ---- */
 
-/* False: the batch is to be written as others are; nothing has happened. True: all of it was taken, or nothing, and *text says why. */
-bool table_rocks_write_files(struct table_rocks *t, const struct table_change *changes, size_t n, char **text);
+#define TABLE_ROCKS_RESERVE "reserve" /* The file that holds the space for opening the database again. */
+
+/* False: the batch is to be written as others are; nothing has happened. True: all of it was taken, or nothing, and *ret_err says why. */
+bool table_rocks_write_files(struct table_rocks *t, const struct table_change *changes, size_t n, enum rgkv_err *ret_err);
+bool table_rocks_was_ingesting(const struct table_rocks *t);    /* True after an ingestion that failed or was interrupted. */
 void table_rocks_remove_leftovers(const struct table_rocks *t); /* of a crash during that */
+/* A file of our own in the table's directory, with so many bytes allocated. NO_SPACE, IO. */
+MUST_USE enum rgkv_err table_rocks_file_make(const struct table_rocks *t, const char *name, uint64_t bytes);
+void table_rocks_file_remove(const struct table_rocks *t, const char *name);
 
 /* ---- table_rocks_shared.c ---- */
 

@@ -1,20 +1,98 @@
-/* Reading a table of RocksDB: with the disk, or from its cache alone. */
+/* Reading a table of RocksDB: with the disk, or from its cache alone.
+ *
+ * The database may be opened again at any time (table_rocks_reopen.c). An iterator without a snapshot is short-lived and delays that until it is
+ * freed. Snapshots may live for hours, so they and their iterators end instead; such an iterator copies its row, which must outlive the database. */
 #include "store/table_rocks_internal.h"
+
+#include <utlist.h>
 
 #define READ_ONCE_BYTES (1u << 20)
 
 struct table_iter {
-    rocksdb_iterator_t *iter;
+    struct table_rocks *table;
+    struct table_snapshot *snapshot; /* or NULL */
+    struct table_iter *prev, *next;  /* Iterators of the same snapshot. */
+    rocksdb_iterator_t *iter;        /* NULL: its database was closed. */
     rocksdb_readoptions_t *read;
     struct buf from, to;       /* RocksDB keeps pointers to the bounds */
+    struct buf key, value;     /* The current row, with a snapshot. */
     bool started;
 };
 
-static enum rgkv_err get(struct table *t, const rocksdb_readoptions_t *read, struct bytes key, struct buf *out)
+/* ---- snapshots ---- */
+
+struct table_snapshot *table_rocks_snapshot(struct table *table)
+{
+    struct table_rocks *t = table_rocks_of(table);
+    struct table_snapshot *s = mem_zalloc(sizeof(*s));
+    pthread_rwlock_rdlock(&t->in_use);
+    s->snapshot = t->db ? rocksdb_create_snapshot(t->db) : NULL;
+    s->read = rocksdb_readoptions_create();
+    rocksdb_readoptions_set_snapshot(s->read, s->snapshot);
+    pthread_mutex_lock(&t->snapshots_lock);
+    DL_APPEND(t->snapshots, s);
+    pthread_mutex_unlock(&t->snapshots_lock);
+    pthread_rwlock_unlock(&t->in_use);
+    return s;
+}
+
+static void snapshot_end(struct table_rocks *t, struct table_snapshot *s)
+{
+    struct table_iter *i;
+    DL_FOREACH(s->iters, i) {
+        if (i->iter)
+            rocksdb_iter_destroy(i->iter);
+        i->iter = NULL;
+    }
+    if (s->snapshot)
+        rocksdb_release_snapshot(t->db, s->snapshot);
+    s->snapshot = NULL;
+}
+
+void table_rocks_snapshots_end(struct table_rocks *t)
+{
+    struct table_snapshot *s;
+    DL_FOREACH(t->snapshots, s)
+        snapshot_end(t, s);
+}
+
+void table_rocks_snapshot_free(struct table *table, struct table_snapshot *s)
+{
+    struct table_rocks *t = table_rocks_of(table);
+    if (!s)
+        return;
+    pthread_rwlock_rdlock(&t->in_use);
+    pthread_mutex_lock(&t->snapshots_lock);
+    ASSERT(!s->iters);
+    DL_DELETE(t->snapshots, s);
+    pthread_mutex_unlock(&t->snapshots_lock);
+    snapshot_end(t, s);
+    pthread_rwlock_unlock(&t->in_use);
+    rocksdb_readoptions_destroy(s->read);
+    mem_free(s);
+}
+
+static bool is_readable(const struct table_rocks *t, const struct table_snapshot *s) { return t->db && (!s || s->snapshot); }
+
+/* ---- rows ---- */
+
+uint64_t table_rocks_range_bytes(struct table *table, struct bytes from, struct bytes to)
+{
+    struct table_rocks *t = table_rocks_of(table);
+    uint64_t bytes = 0;
+    char *text = NULL;
+    pthread_rwlock_rdlock(&t->in_use);
+    if (t->db)
+        rocksdb_approximate_sizes(t->db, 1, (const char *const *)&from.data, &from.len, (const char *const *)&to.data, &to.len, &bytes, &text);
+    pthread_rwlock_unlock(&t->in_use);
+    return table_rocks_failed(text, NULL) ? 0 : bytes;
+}
+
+static enum rgkv_err get_pinned(rocksdb_t *db, const rocksdb_readoptions_t *read, struct bytes key, struct buf *out)
 {
     char *text = NULL;
     table_rocks_count_nothing();
-    rocksdb_pinnableslice_t *slice = rocksdb_get_pinned(table_rocks_of(t)->db, read, (const char *)key.data, key.len, &text);
+    rocksdb_pinnableslice_t *slice = rocksdb_get_pinned(db, read, (const char *)key.data, key.len, &text);
     if (text)
         return table_rocks_failed(text, NULL);
     if (!slice)
@@ -26,9 +104,18 @@ static enum rgkv_err get(struct table *t, const rocksdb_readoptions_t *read, str
     return RGKV_OK;
 }
 
+static enum rgkv_err get(struct table *table, const struct table_snapshot *s, const rocksdb_readoptions_t *read, struct bytes key, struct buf *out)
+{
+    struct table_rocks *t = table_rocks_of(table);
+    pthread_rwlock_rdlock(&t->in_use);
+    enum rgkv_err err = is_readable(t, s) ? get_pinned(t->db, read, key, out) : RGKV_IO;
+    pthread_rwlock_unlock(&t->in_use);
+    return err;
+}
+
 enum rgkv_err table_rocks_get(struct table *t, const struct table_snapshot *s, struct bytes key, struct buf *out)
 {
-    return get(t, s ? s->read : table_rocks_of(t)->read, key, out);
+    return get(t, s, s ? s->read : table_rocks_of(t)->read, key, out);
 }
 
 /* A file that is not open yet counts as one that has the key, with an empty value (RocksDB 7.8, TableCache::Get: MarkKeyMayExist; a row that is
@@ -36,7 +123,7 @@ enum rgkv_err table_rocks_get(struct table *t, const struct table_snapshot *s, s
 enum rgkv_err table_rocks_get_now(struct table *t, struct bytes key, struct buf *out)
 {
     size_t before = out->len;
-    enum rgkv_err err = get(t, table_rocks_of(t)->read_now, key, out);
+    enum rgkv_err err = get(t, NULL, table_rocks_of(t)->read_now, key, out);
     return !err && out->len == before ? RGKV_PENDING : err;
 }
 
@@ -47,8 +134,9 @@ static void read_once(rocksdb_readoptions_t *read)
     rocksdb_readoptions_set_readahead_size(read, READ_ONCE_BYTES);
 }
 
-static struct table_iter *iter_new(struct table *t, rocksdb_readoptions_t *read, struct bytes from, struct bytes to)
+static struct table_iter *iter_new(struct table *table, const struct table_snapshot *s, rocksdb_readoptions_t *read, struct bytes from, struct bytes to)
 {
+    struct table_rocks *t = table_rocks_of(table);
     struct table_iter *i = mem_zalloc(sizeof(*i));
     buf_put(&i->from, from);
     buf_put(&i->to, to);
@@ -56,18 +144,26 @@ static struct table_iter *iter_new(struct table *t, rocksdb_readoptions_t *read,
         rocksdb_readoptions_set_iterate_upper_bound(read, (const char *)i->to.data, i->to.len);
     table_rocks_count_nothing();
     i->read = read;
-    i->iter = rocksdb_create_iterator(table_rocks_of(t)->db, read);
+    i->table = t;
+    i->snapshot = (struct table_snapshot *)s;
+    pthread_rwlock_rdlock(&t->in_use);
+    rocksdb_readoptions_set_snapshot(read, s ? s->snapshot : NULL);
+    i->iter = is_readable(t, s) ? rocksdb_create_iterator(t->db, read) : NULL;
+    if (!s)
+        return i;
+    pthread_mutex_lock(&t->snapshots_lock);
+    DL_APPEND(i->snapshot->iters, i);
+    pthread_mutex_unlock(&t->snapshots_lock);
+    pthread_rwlock_unlock(&t->in_use);
     return i;
 }
 
 struct table_iter *table_rocks_iter(struct table *t, const struct table_snapshot *s, struct bytes from, struct bytes to)
 {
     rocksdb_readoptions_t *read = rocksdb_readoptions_create();
-    if (s)
-        rocksdb_readoptions_set_snapshot(read, s->snapshot);
     if (!from.len && !to.len)
         read_once(read);
-    return iter_new(t, read, from, to);
+    return iter_new(t, s, read, from, to);
 }
 
 /* In RocksDB 7.8 an iterator over the cache skips the rest of a level at a file that it would have to read, and reports no error (mended in 8.5.2).
@@ -77,18 +173,43 @@ struct table_iter *table_rocks_iter_now(struct table *t, struct bytes from, stru
     rocksdb_readoptions_t *read = rocksdb_readoptions_create();
     rocksdb_readoptions_set_read_tier(read, TABLE_ROCKS_FROM_CACHE);
     rocksdb_readoptions_set_ignore_range_deletions(read, 1);
-    return iter_new(t, read, from, to);
+    return iter_new(t, NULL, read, from, to);
 }
 
 /* Seeking is left to the first step, so that making an iterator reads nothing. */
-bool table_rocks_iter_next(struct table_iter *i)
+static bool step(struct table_iter *i)
 {
+    if (!i->iter)
+        return false;
     if (!i->started)
         rocksdb_iter_seek(i->iter, (const char *)i->from.data, i->from.len);
     else if (rocksdb_iter_valid(i->iter))
         rocksdb_iter_next(i->iter);
     i->started = true;
     return rocksdb_iter_valid(i->iter);
+}
+
+static struct bytes field(const struct table_iter *i, const char *(*of)(const rocksdb_iterator_t *, size_t *))
+{
+    size_t len;
+    const char *data = of(i->iter, &len);
+    return bytes_of(data, len);
+}
+
+bool table_rocks_iter_next(struct table_iter *i)
+{
+    if (!i->snapshot)
+        return step(i);
+    buf_clear(&i->key);
+    buf_clear(&i->value);
+    pthread_rwlock_rdlock(&i->table->in_use);
+    bool found = step(i);
+    if (found) {
+        buf_put(&i->key, field(i, rocksdb_iter_key));
+        buf_put(&i->value, field(i, rocksdb_iter_value));
+    }
+    pthread_rwlock_unlock(&i->table->in_use);
+    return found;
 }
 
 void table_rocks_iter_seek(struct table_iter *i, struct bytes from)
@@ -98,34 +219,38 @@ void table_rocks_iter_seek(struct table_iter *i, struct bytes from)
     i->started = false;
 }
 
-struct bytes table_rocks_iter_key(const struct table_iter *i)
-{
-    size_t len;
-    const char *key = rocksdb_iter_key(i->iter, &len);
-    return bytes_of(key, len);
-}
-
-struct bytes table_rocks_iter_value(const struct table_iter *i)
-{
-    size_t len;
-    const char *value = rocksdb_iter_value(i->iter, &len);
-    return bytes_of(value, len);
-}
+struct bytes table_rocks_iter_key(const struct table_iter *i) { return i->snapshot ? buf_bytes(&i->key) : field(i, rocksdb_iter_key); }
+struct bytes table_rocks_iter_value(const struct table_iter *i) { return i->snapshot ? buf_bytes(&i->value) : field(i, rocksdb_iter_value); }
 
 enum rgkv_err table_rocks_iter_error(const struct table_iter *i)
 {
     char *text = NULL;
-    rocksdb_iter_get_error(i->iter, &text);
-    return table_rocks_failed(text, NULL);
+    pthread_rwlock_rdlock(&i->table->in_use);
+    bool ended = !i->iter;
+    if (!ended)
+        rocksdb_iter_get_error(i->iter, &text);
+    pthread_rwlock_unlock(&i->table->in_use);
+    return ended ? RGKV_IO : table_rocks_failed(text, NULL);
 }
 
 void table_rocks_iter_free(struct table_iter *i)
 {
     if (!i)
         return;
-    rocksdb_iter_destroy(i->iter);
+    struct table_rocks *t = i->table;
+    if (i->snapshot) {
+        pthread_rwlock_rdlock(&t->in_use);
+        pthread_mutex_lock(&t->snapshots_lock);
+        DL_DELETE(i->snapshot->iters, i);
+        pthread_mutex_unlock(&t->snapshots_lock);
+    }
+    if (i->iter)
+        rocksdb_iter_destroy(i->iter);
+    pthread_rwlock_unlock(&t->in_use);
     rocksdb_readoptions_destroy(i->read);
     buf_release(&i->from);
     buf_release(&i->to);
+    buf_release(&i->key);
+    buf_release(&i->value);
     mem_free(i);
 }

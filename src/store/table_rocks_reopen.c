@@ -1,0 +1,177 @@
+/* A database that has met a full disk is closed and opened again.
+ *
+ * RocksDB's own recovery is not to be trusted. After EDQUOT it has none. After ENOSPC, releases before 8.11 keep an internal "stopped" flag: a flush
+ * then returns OK without waiting, and an ingestion aborts the process.
+ *
+ *     working ──ENOSPC, EDQUOT──▶ full: reads work, writes and flushes fail
+ *        ▲                          │ the next write or flush finds space
+ *        └── write the unflushed ◀──┴── read the unflushed rows, wait for the readers, close, open
+ *            rows again
+ *
+ * Opening needs space too, and a closed database answers no reads. So the old one is closed only when that space is reserved. */
+#include "store/table_rocks_internal.h"
+
+#include <sys/statvfs.h>
+#include <time.h>
+#include <unistd.h>
+
+#define OPEN_BYTES (2u << 20)       /* A new MANIFEST and the small files. */
+#define FLUSH_BYTES_MAX (32u << 20) /* Larger buffers may compress to less, so their flush is tried. */
+#define READERS_WAIT_S 1
+#define OPEN_TRIES 150 /* Another writer may take the reserved space just before the open. */
+#define OPEN_GAP_US 100000
+
+/* ---- noticing ---- */
+
+enum rgkv_err table_rocks_note(struct table_rocks *t, enum rgkv_err err)
+{
+    t->full |= err == RGKV_NO_SPACE;
+    return err;
+}
+
+/* RocksDB may recover before any call has returned the error, but its count stays. An empty write returns an error that lasts. */
+enum rgkv_err table_rocks_check(struct table_rocks *t)
+{
+    char *text = NULL;
+    if (!t->full && table_rocks_property(t, "rocksdb.background-errors")) {
+        rocksdb_writebatch_clear(t->batch);
+        rocksdb_write(t->db, t->write, t->batch, &text);
+        enum rgkv_err err = table_rocks_failed(text, NULL);
+        if (err && err != RGKV_NO_SPACE && err != RGKV_PENDING)
+            return err;
+        t->full = true;
+    }
+    return t->full ? RGKV_NO_SPACE : RGKV_OK;
+}
+
+/* ---- opening ---- */
+
+static enum rgkv_err open_with(struct table_rocks *t, const char *settings, struct buf *why)
+{
+    char *text = NULL;
+    rocksdb_options_t *o = rocksdb_options_create();
+    rocksdb_get_options_from_string(t->options, settings, o, &text);
+    t->db = text ? NULL : rocksdb_open(o, t->dir, &text);
+    rocksdb_options_destroy(o);
+    return table_rocks_failed(text, why);
+}
+
+static void close_database(struct table_rocks *t)
+{
+    rocksdb_close(t->db);
+    t->db = NULL;
+}
+
+static bool says(const struct buf *why, const char *words) { return why->len && memmem(why->data, why->len, words, strlen(words)); }
+
+/* RocksDB also tries the name that LevelDB gave a file, and reports the last one. */
+static bool lacks_a_file(const struct buf *why) { return says(why, "No such file") && (says(why, ".sst") || says(why, ".ldb")); }
+
+/* RocksDB deletes the files of an ingestion whose MANIFEST record failed, although the record may be on the disk. No record follows that one, so
+ * the last state that has all its files is the state before the batch. Without the mark of an ingestion a missing file is damage. */
+enum rgkv_err table_rocks_open_database(struct table_rocks *t, const char *settings, struct buf *why)
+{
+    struct buf words = {0};
+    enum rgkv_err err = open_with(t, settings, &words);
+    if (err && lacks_a_file(&words) && table_rocks_was_ingesting(t)) {
+        buf_clear(&words);
+        err = open_with(t, "best_efforts_recovery=true;disable_auto_compactions=true", &words);
+        if (!err) {
+            close_database(t);
+            err = open_with(t, settings, &words);
+        }
+    }
+    if (!err)
+        table_rocks_remove_leftovers(t);
+    else if (why)
+        buf_put(why, buf_bytes(&words));
+    buf_release(&words);
+    return err;
+}
+
+/* ---- opening again ---- */
+
+/* Only an allocation notices a quota. One that cannot succeed is not tried, for it would take the last space from the log for a moment. */
+static enum rgkv_err reserve(struct table_rocks *t)
+{
+    struct statvfs s;
+    uint64_t bytes = OPEN_BYTES + MIN(table_rocks_property(t, "rocksdb.cur-size-all-mem-tables"), FLUSH_BYTES_MAX);
+    if (statvfs(t->dir, &s) == 0 && s.f_blocks && (uint64_t)s.f_bavail * s.f_frsize < bytes)
+        return RGKV_NO_SPACE;
+    return table_rocks_file_make(t, TABLE_ROCKS_RESERVE, bytes);
+}
+
+/* Compactions begin after the write: RocksDB would refuse it while many files wait for one, or after one has failed. */
+static enum rgkv_err open_and_replay(struct table_rocks *t, const struct replay *r)
+{
+    char *text = NULL;
+    enum rgkv_err err = table_rocks_open_database(t, "disable_auto_compactions=true", NULL);
+    if (err)
+        return err;
+    buf_release(&t->unflushed.records);
+    t->unflushed = (struct unflushed){0};
+    err = table_rocks_write_buffered(t, r->changes, r->n);
+    if (err) {
+        close_database(t);
+        return err;
+    }
+    rocksdb_set_options(t->db, 1, (const char *[]){"disable_auto_compactions"}, (const char *[]){"false"}, &text);
+    t->full = text != NULL;
+    rocksdb_free(text);
+    return RGKV_OK;
+}
+
+/* The caller has excluded all readers. */
+static enum rgkv_err replace_database(struct table_rocks *t, const struct replay *r)
+{
+    struct buf keys = t->unflushed.records; /* the replay borrows them */
+    t->unflushed.records = (struct buf){0};
+    table_rocks_snapshots_end(t);
+    table_rocks_shared_remove(t);
+    close_database(t);
+    table_rocks_file_remove(t, TABLE_ROCKS_RESERVE);
+    t->reopens++;
+    enum rgkv_err err = open_and_replay(t, r);
+    for (unsigned i = 1; err == RGKV_NO_SPACE && i < OPEN_TRIES; i++) {
+        usleep(OPEN_GAP_US);
+        err = open_and_replay(t, r);
+    }
+    buf_release(&keys);
+    if (err)
+        return RGKV_IO;
+    table_rocks_shared_add(t);
+    return t->full ? RGKV_NO_SPACE : RGKV_OK;
+}
+
+static enum rgkv_err reopen(struct table_rocks *t)
+{
+    struct replay r;
+    struct timespec until;
+    rocksdb_cancel_all_background_work(t->db, 1); /* This also ends a trim or flush on another thread. Reads go on. */
+    table_rocks_unflushed_prune(t);
+    enum rgkv_err err = table_rocks_unflushed_read(t, &r);
+    if (err)
+        return err;
+    clock_gettime(CLOCK_REALTIME, &until);
+    until.tv_sec += READERS_WAIT_S;
+    err = RGKV_NO_SPACE;
+    if (pthread_rwlock_timedwrlock(&t->in_use, &until) == 0) {
+        err = replace_database(t, &r);
+        pthread_rwlock_unlock(&t->in_use);
+    }
+    table_rocks_replay_release(&r);
+    return err;
+}
+
+enum rgkv_err table_rocks_recover(struct table_rocks *t)
+{
+    if (!t->db)
+        return RGKV_IO;
+    if (!t->full)
+        return RGKV_OK;
+    enum rgkv_err err = reserve(t);
+    if (!err)
+        err = reopen(t);
+    table_rocks_file_remove(t, TABLE_ROCKS_RESERVE);
+    return err;
+}
