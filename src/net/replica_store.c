@@ -12,6 +12,7 @@
 #include <uthash.h>
 
 #define BRIEF_ENTRIES_MAX 8u
+#define SPACE_CHECK_BYTES (1u << 20) /* A fast writer would pass the low-water mark between two of the periodic checks. */
 
 struct replica_stores {
     struct replica_stores_options options;
@@ -30,6 +31,7 @@ struct store {
     struct replica_stores *set;
     struct disk_lane lane;
     struct replica_files files;   /* the lane's jobs', never the loop's while one runs */
+    uint64_t unchecked_bytes;     /* The growth of the log since a commit last measured the free space. */
     bool dying, deleted;
     bool ended;                   /* dying, and something could not be done: what was to come after that is not done either */
     uint64_t retry_us;            /* the lane is held until then; 0: it is not */
@@ -57,6 +59,7 @@ struct job {
     struct table *table;          /* what the node is told of */
     struct kv *kv;                /* its machine, the node's when it is told */
     uint64_t disk_bytes;
+    uint64_t disk_free, disk_total; /* disk_total 0: not measured */
 };
 
 /* ---- the work, on a pool thread ---- */
@@ -92,7 +95,17 @@ static enum rgkv_err logged(struct job *j, enum rgkv_err err)
 
 static enum rgkv_err commit_work(struct job *j)
 {
-    return logged(j, wal_commit(j->store->files.wal, &j->batch));
+    struct store *s = j->store;
+    struct vfs *v = s->files.vfs;
+    uint64_t before = wal_bytes(s->files.wal);
+    enum rgkv_err err = logged(j, wal_commit(s->files.wal, &j->batch));
+    s->unchecked_bytes += j->disk_bytes - MIN(j->disk_bytes, before);
+    if (err || s->unchecked_bytes < SPACE_CHECK_BYTES)
+        return err;
+    s->unchecked_bytes = 0;
+    if (v->ops->free_space(v, s->files.dir, &j->disk_free, &j->disk_total))
+        j->disk_total = 0;
+    return RGKV_OK;
 }
 static enum rgkv_err compact_work(struct job *j)
 {
@@ -200,6 +213,8 @@ static void tell(struct job *j)
     struct replica_stores *s = j->store->set;
     if (j->row->outcome == 0 || s->closing)
         return;
+    if (j->disk_total)
+        s->options.step(s->options.arg, &(struct node_input){.kind = NODE_DISK_SPACE, .disk_free = j->disk_free, .disk_total = j->disk_total});
     buf_put_u8(&j->why, 0);
     struct node_input in = {.kind = j->row->outcome, .replica = j->store->replica, .err = j->err,
                             .why = j->why.len > 1 ? (const char *)j->why.data : rgkv_err_sentence(j->err),

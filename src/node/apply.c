@@ -334,6 +334,7 @@ void replica_apply(struct node *n, struct replica *r)
     if (r->ctrl)
         admin_view_changed(n, r);
     else {
+        trim_reclaim(n, r);
         moves_tick(n, r);
         intents_tick(n, r);
     }

@@ -5,15 +5,25 @@
 #include "node/internal.h"
 
 #define FLUSH_RETRY_US 1000000u
+#define LOGS_ON_FULL_DISK_BYTES (4u << 20)
 #define LET_GO_GAP_US 1000000u
 #define LONG_JOBS_WITH_A_FLUSH_MAX 4u /* at once in a node: each takes a thread of the outside's, and the logs' syncs need some */
+
+/* The rows of a log need space in the table before the log can give its own back. So logs get shorter as the disk fills up. */
+static uint64_t space_bound(const struct node *n)
+{
+    if (!n->disk_total)
+        return UINT64_MAX;
+    uint64_t spare = n->disk_free - MIN(n->disk_free, DISK_LOW_WATER_BYTES);
+    return MAX(spare / 2, LOGS_ON_FULL_DISK_BYTES);
+}
 
 /* How much one log may keep in memory. While all together have too much, that is half of an equal share: so idle groups leave room for a busy one.
  * This bounds the write buffers of the tables, too, for the flush that shortens a log empties them. */
 static uint64_t log_bound(const struct node *n)
 {
-    uint64_t one = (uint64_t)n->options.snapshot_bytes, all = n->options.logs_bytes;
-    return all && n->logs_bytes > all ? MIN(one, all / 2 / n->n_replicas) : one;
+    uint64_t one = (uint64_t)n->options.snapshot_bytes, all = MIN(n->options.logs_bytes ? n->options.logs_bytes : UINT64_MAX, space_bound(n));
+    return n->logs_bytes > all ? MIN(one, all / 2 / n->n_replicas) : one;
 }
 
 void compact_count(struct node *n, struct replica *r, uint64_t log_bytes)

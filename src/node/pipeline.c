@@ -183,6 +183,13 @@ static uint64_t heir(const struct replica *r, unsigned *ret_n)
     return best;
 }
 
+bool pipeline_majority_is_full(const struct node *n, const struct replica *r)
+{
+    unsigned others;
+    heir(r, &others);
+    return (others + !serve_disk_full(n, r)) * 2 <= raft_config_voters(raft_config(r->raft));
+}
+
 /* While a majority has space, no client notices a full disk. Otherwise writes that need space are refused, so that what is left of the disks is there
  * for deletions. */
 enum rgkv_err pipeline_room(struct node *n, struct replica *r)
@@ -192,7 +199,7 @@ enum rgkv_err pipeline_room(struct node *n, struct replica *r)
     uint64_t to = told ? heir(r, &others) : 0;
     if (!told)
         return full ? RGKV_NO_SPACE : RGKV_OK;
-    if ((others + !full) * 2 <= raft_config_voters(raft_config(r->raft)))
+    if (pipeline_majority_is_full(n, r))
         return RGKV_NO_SPACE;
     if (!full)
         return RGKV_OK;

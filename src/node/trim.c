@@ -26,9 +26,36 @@ static bool round_begins(struct node *n, struct replica *r)
     return save_reaches(n, r, &r->trim_wants);
 }
 
+/* Logs and compactions take space and give it back, so a filled disk is below the low-water mark only now and then. */
+static bool space_is_short(const struct node *n, const struct replica *r)
+{
+    return (n->disk_total && n->disk_free < 2 * DISK_LOW_WATER_BYTES) || pipeline_majority_is_full(n, r);
+}
+
+/* The first bit of free space does not end this: files that were deleted meanwhile would keep theirs, and the next write would fill the disks. */
+void trim_reclaim(struct node *n, struct replica *r)
+{
+    struct raft_status s;
+    if (r->state != REPLICA_RUNNING || !r->kv || !replica_is_leader(r) || n->stopping)
+        return;
+    if (space_is_short(n, r))
+        r->reclaim_until_us = n->now_us + OLD_VERSION_TTL_US;
+    if (n->now_us >= r->reclaim_until_us || !kv_reclaim_due(r->kv, replica_time_us(n, r)))
+        return;
+    raft_status(r->raft, &s);
+    if (r->clock_term == s.term && r->clock_index > r->applied)
+        return;
+    struct kv_command c = {.kind = KV_CLOCK, .time_us = replica_time_us(n, r), .reclaim = true};
+    if (replica_propose(n, r, kv_command_encode(&c), 0, 0))
+        return;
+    r->clock_index = s.last_index + 1;
+    r->clock_term = s.term;
+}
+
 void trim_tick(struct node *n, struct replica *r)
 {
     struct kv_trim t;
+    trim_reclaim(n, r);
     if (!may_begin(n, r))
         return;
     r->trim_round = r->trim_round || round_begins(n, r);

@@ -22,11 +22,17 @@
  * RocksDB reports errors as text: the first words are its status code. */
 #include "store/table_rocks_internal.h"
 
+#include <libgen.h>
+#include <sys/statvfs.h>
+
 #define WRITE_BUFFERS_WAITING 3   /* to be flushed: then no write is taken. More than three, and RocksDB slows writers down before */
 #define FIRST_FILES_TOGETHER 12   /* so many are compacted at once, or fewer if they have LEVEL_BYTES */
-#define FIRST_FILES_WAITING 40    /* to be compacted: then no write is taken */
 #define LEVEL_BYTES (256u << 20)  /* of level 1; each further one is ten times as large … */
 #define FILE_BYTES (16u << 20)    /* … and has files of twice the size */
+#define SMALL_DISK_BYTES (1ull << 30)
+#define SMALL_LEVEL_BYTES (8u << 20)
+#define SMALL_FILE_BYTES (2u << 20)
+#define SMALL_COMPACTION_BYTES (24u << 20)
 #define WRITE_BUFFER_BLOOM 0.05 /* of the buffer's size */
 #define BLOOM_BITS_PER_KEY 10
 #define BLOCK_BYTES 8192u
@@ -78,7 +84,21 @@ static void set_blocks(rocksdb_options_t *o, const struct table_rocks_shared *s)
     rocksdb_block_based_options_destroy(b);
 }
 
-static rocksdb_options_t *options_new(const struct table_rocks_shared *s)
+/* A compaction writes its output before it deletes its input, and that must fit into what a full disk has left. So small disks get small levels. */
+static void set_levels(rocksdb_options_t *o, const char *dir)
+{
+    struct statvfs s;
+    char *parent = mem_strdup(dir);
+    bool small = statvfs(dirname(parent), &s) == 0 && s.f_blocks && (uint64_t)s.f_blocks * s.f_frsize < SMALL_DISK_BYTES;
+    mem_free(parent);
+    rocksdb_options_set_max_bytes_for_level_base(o, small ? SMALL_LEVEL_BYTES : LEVEL_BYTES);
+    rocksdb_options_set_target_file_size_base(o, small ? SMALL_FILE_BYTES : FILE_BYTES);
+    rocksdb_options_set_target_file_size_multiplier(o, small ? 1 : 2);
+    if (small)
+        rocksdb_options_set_max_compaction_bytes(o, SMALL_COMPACTION_BYTES);
+}
+
+static rocksdb_options_t *options_new(const struct table_rocks_shared *s, const char *dir)
 {
     rocksdb_options_t *o = rocksdb_options_create();
     rocksdb_options_set_create_if_missing(o, 1);
@@ -92,9 +112,7 @@ static rocksdb_options_t *options_new(const struct table_rocks_shared *s)
     rocksdb_options_set_level0_file_num_compaction_trigger(o, FIRST_FILES_TOGETHER);
     rocksdb_options_set_soft_pending_compaction_bytes_limit(o, 0);
     rocksdb_options_set_hard_pending_compaction_bytes_limit(o, 0);
-    rocksdb_options_set_max_bytes_for_level_base(o, LEVEL_BYTES);
-    rocksdb_options_set_target_file_size_base(o, FILE_BYTES);
-    rocksdb_options_set_target_file_size_multiplier(o, 2);
+    set_levels(o, dir);
     rocksdb_options_add_compact_on_deletion_collector_factory(o, DELETIONS_MAX, DELETIONS_DENSE);
     rocksdb_options_set_avoid_unnecessary_blocking_io(o, 1);
     rocksdb_options_set_max_background_jobs(o, BACKGROUND_JOBS);
@@ -257,7 +275,7 @@ enum rgkv_err table_rocks_open(const char *dir, struct table_rocks_shared *share
     pthread_mutex_init(&t->writing, NULL);
     t->table.ops = &rocks_ops;
     t->shared = shared;
-    t->options = options_new(shared);
+    t->options = options_new(shared, dir);
     t->read = rocksdb_readoptions_create();
     t->read_now = rocksdb_readoptions_create();
     rocksdb_readoptions_set_read_tier(t->read_now, TABLE_ROCKS_FROM_CACHE);

@@ -8,6 +8,7 @@
 #include <rocksdb/c.h>
 
 #define BACKGROUND_JOBS 2
+#define FIRST_FILES_WAITING 40 /* on level 0, to be compacted: then no write is taken */
 #define TABLE_ROCKS_FROM_CACHE 1 /* ReadTier::kBlockCacheTier of rocksdb/options.h; the C API has no name for it */
 
 struct table_rocks_shared {

@@ -11,6 +11,8 @@
  * Opening needs space too, and a closed database answers no reads. So the old one is closed only when that space is reserved. */
 #include "store/table_rocks_internal.h"
 
+#include <stdio.h>
+#include <stdlib.h>
 #include <sys/statvfs.h>
 #include <time.h>
 #include <unistd.h>
@@ -101,10 +103,20 @@ static enum rgkv_err reserve(struct table_rocks *t)
     return table_rocks_file_make(t, TABLE_ROCKS_RESERVE, bytes);
 }
 
+/* A compaction may lack space until rows are deleted, so the files that wait for it already must not stop the writes that delete them. */
+static enum rgkv_err start_compactions(struct table_rocks *t)
+{
+    char *text = NULL, *waiting = rocksdb_property_value(t->db, "rocksdb.num-files-at-level0"), limit[32];
+    snprintf(limit, sizeof(limit), "%lu", (waiting ? strtoul(waiting, NULL, 10) : 0) + FIRST_FILES_WAITING);
+    rocksdb_free(waiting);
+    const char *names[] = {"disable_auto_compactions", "level0_slowdown_writes_trigger", "level0_stop_writes_trigger"};
+    rocksdb_set_options(t->db, ARRAY_LEN(names), names, (const char *[]){"false", limit, limit}, &text);
+    return table_rocks_failed(text, NULL);
+}
+
 /* Compactions begin after the write: RocksDB would refuse it while many files wait for one, or after one has failed. */
 static enum rgkv_err open_and_replay(struct table_rocks *t, const struct replay *r)
 {
-    char *text = NULL;
     enum rgkv_err err = table_rocks_open_database(t, "disable_auto_compactions=true", NULL);
     if (err)
         return err;
@@ -115,9 +127,7 @@ static enum rgkv_err open_and_replay(struct table_rocks *t, const struct replay 
         close_database(t);
         return err;
     }
-    rocksdb_set_options(t->db, 1, (const char *[]){"disable_auto_compactions"}, (const char *[]){"false"}, &text);
-    t->full = text != NULL;
-    rocksdb_free(text);
+    t->full = start_compactions(t) != RGKV_OK;
     return RGKV_OK;
 }
 
