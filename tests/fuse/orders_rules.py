@@ -1,0 +1,319 @@
+"""The rules of rgkvfs(8), "THE EXACT RULES" and ERRORS, for the calls of orders.py. Nothing here touches a file.
+
+The manual leaves room in places, so a call has a list of outcomes: each is a result and the state that follows from it.
+Contents are strings with one letter per unit. Each process has at most one descriptor, and writes its own digit."""
+import collections, copy
+
+Call = collections.namedtuple("Call", "process mount verb args")
+# One state of a file's contents. `in_place` is false if the change replaced the contents as a whole.
+Value = collections.namedtuple("Value", "data mount in_place")
+
+START = {"a": "oooooooo", "b": "bbbbbbbbbb"}
+FAR_NAME = "x"  # This name is in a top-level directory of another shard. All others share one directory.
+READ_UNITS = {"some": 3, "all": 64, "again": 64}  # "again" reads at offset 0.
+WRITE_UNITS = {"append": 2, "write": 5, "update": 5, "trunc": 12, "create": 12}
+READING, TRUNCATING = ("read", "update"), ("trunc", "create")
+
+
+def overlay(data, offset, new):
+    return data[:offset].ljust(offset, "\0") + new + data[offset + len(new):]
+
+
+class File:
+    def __init__(self, data):
+        self.values = (Value(data, None, False),)
+        self.removed_by = None  # The mount that removed the last name.
+        self.last_stored = None  # Index of the last value before that. Later ones are in that mount's memory.
+
+    def is_stale(self, mount):
+        return self.removed_by not in (None, mount)
+
+    def newest(self, mount):
+        return self.last_stored if self.is_stale(mount) else len(self.values) - 1
+
+    def change(self, data, mount, in_place):
+        self.values += (Value(data, mount, in_place),)
+
+    def grew(self, index):
+        return self.values[index].data.startswith(self.values[index - 1].data)
+
+    def same_version(self, index, mount):
+        """The values that a reader of value `index` may show. It must see its own mount's changes in place, and may see growth."""
+        first = last = index
+        while last < self.newest(mount):
+            value = self.values[last + 1]
+            if value.in_place and value.mount == mount:
+                first = last + 1
+            elif not self.grew(last + 1):
+                break
+            last += 1
+        return range(first, last + 1)
+
+
+class Descriptor:
+    def __init__(self, mount, mode, file, index):
+        self.mount, self.mode, self.file = mount, mode, file
+        self.offset = 0
+        self.index = index  # The value that it reads.
+        self.has_read = False
+        self.wants_newest = False  # True after a read that found the end, and after its own write.
+        self.truncated = index if mode in TRUNCATING else None  # The value that an unsent O_TRUNC removes.
+        self.buffer = ()  # Unsent writes: (offset, data).
+        self.hidden_name = None  # The name of a new file that is not stored yet.
+        self.at_close = ("ok",)  # The results that close may give.
+
+    def has_unsent(self):
+        return self.truncated is not None or bool(self.buffer)
+
+
+class State:
+    def __init__(self, short_writes):
+        self.short_writes = short_writes
+        self.files = [File(data) for data in START.values()]
+        self.names = {name: number for number, name in enumerate(START)}
+        self.open = {}  # Descriptors by process.
+
+    def clone(self):
+        new = copy.copy(self)
+        new.files = [copy.copy(file) for file in self.files]
+        new.names = dict(self.names)
+        new.open = {process: copy.copy(fd) for process, fd in self.open.items()}
+        return new
+
+    def key(self):
+        return (tuple(tuple(vars(file).values()) for file in self.files), tuple(sorted(self.names.items())),
+                tuple((process, *vars(fd).values()) for process, fd in sorted(self.open.items())))
+
+    def links(self, number):
+        return list(self.names.values()).count(number)
+
+    def drop_name(self, name, mount):
+        number = self.names.pop(name)
+        if not self.links(number):
+            file = self.files[number]
+            file.removed_by, file.last_stored = mount, len(file.values) - 1
+
+
+# ---- sending what a descriptor has buffered ----
+
+def publish(state, process):
+    """The states after a new file got its name. The manual does not say which file wins if the name was taken meanwhile."""
+    state = state.clone()
+    fd = state.open[process]
+    name, fd.hidden_name = fd.hidden_name, None
+    if name is None:
+        return [state]
+    if name not in state.names:
+        state.names[name] = fd.file
+        return [state]
+    joins, loses = state, state.clone()
+    fd.file, fd.truncated = joins.names[name], 0
+    loses.files[loses.open[process].file].removed_by = "another"
+    loses.files[loses.open[process].file].last_stored = 0
+    return [joins, loses]
+
+
+def contents_after(file, fd):
+    """The contents that the file may have once the descriptor's changes are stored."""
+    def written(data):
+        for offset, new in fd.buffer:
+            data = overlay(data, offset, new)
+        return data
+
+    now = file.values[-1].data
+    if fd.truncated is None:
+        return {written(now)}
+    if all(file.grew(i) for i in range(fd.truncated + 1, len(file.values))):
+        appended = now[len(file.values[fd.truncated].data):]  # "Data that others append meanwhile stays."
+        return {written(appended), written("") + appended}
+    # "The last one to finish wins", but a bare truncation may count from the time of its open.
+    return {written("")} if fd.buffer else {"", now}
+
+
+def send(state, process):
+    """The outcomes of sending the unsent changes of a descriptor."""
+    if not state.open[process].has_unsent():
+        return [("ok", state.clone())]
+    outcomes = []
+    for named in publish(state, process):
+        fd = named.open[process]
+        file = named.files[fd.file]
+        stale = file.is_stale(fd.mount)
+        for data in [None] if stale else contents_after(file, fd):
+            new = named.clone()
+            sent = new.open[process]
+            if not stale:
+                new.files[fd.file].change(data, fd.mount, fd.truncated is None)
+            sent.truncated, sent.buffer = None, ()
+            outcomes.append(("ESTALE" if stale else "ok", new))
+            if stale and not fd.buffer:
+                outcomes.append(("ok", new.clone()))  # No data is lost.
+    return outcomes
+
+
+def send_early(state, process):
+    """The states after another process's call made the mount send. An error is kept for close."""
+    outcomes = send(state, process)
+    for result, new in outcomes:
+        if result != "ok":
+            new.open[process].at_close = (result,)
+    return [new for _, new in outcomes]
+
+
+def before(state, call):
+    """The states in which the call may begin: it can make its mount send the changes of other processes."""
+    states = [state]
+    by_name = call.verb in ("open", "stat")
+    own = state.open.get(call.process)
+    number = state.names.get(call.args[0]) if by_name else own and own.file
+    only_looks = call.verb in ("read", "stat") or call.verb == "open" and call.args[1] == "read"
+    for process, fd in state.open.items():
+        if process == call.process or fd.mount != call.mount or not fd.has_unsent():
+            continue
+        if fd.truncated is not None and only_looks:
+            continue  # The file "stays hidden from other processes".
+        must = fd.truncated is None and fd.file == number and (by_name or call.verb == "read")
+        states = [new for old in states for new in send_early(old, process)] + ([] if must else states)
+    return states
+
+
+# ---- the calls: each gets a state of its own ----
+
+def do_open(state, call, name, mode):
+    if name in state.names:
+        number = state.names[name]
+        state.open[call.process] = Descriptor(call.mount, mode, number, state.files[number].newest(call.mount))
+    elif mode == "create":
+        state.files.append(File(""))
+        state.open[call.process] = Descriptor(call.mount, mode, len(state.files) - 1, 0)
+        state.open[call.process].hidden_name = name
+    else:
+        return [("ENOENT", state)]
+    return [("ok", state)]
+
+
+def read_value(state, process, index, amount):
+    state = state.clone()
+    fd = state.open[process]
+    offset = 0 if amount == "again" else fd.offset
+    data = state.files[fd.file].values[index].data[offset:offset + READ_UNITS[amount]]
+    fd.offset, fd.index, fd.has_read, fd.wants_newest = offset + len(data), index, True, not data
+    return repr(data), state
+
+
+def do_read(state, call, amount):
+    outcomes = []
+    for sent in send_early(state, call.process):
+        fd = sent.open[call.process]
+        file = sent.files[fd.file]
+        newest = file.newest(fd.mount)
+        indexes = file.same_version(fd.index, fd.mount)
+        moves = fd.wants_newest or fd.has_read and (amount == "again" or fd.offset == 0)
+        if file.is_stale(fd.mount):
+            # The version that is being read stays. A read that needs the cluster's newest one may fail.
+            if moves or not fd.has_read or fd.offset >= len(file.values[fd.index].data):
+                failed = sent.clone()
+                if amount == "again":
+                    failed.open[call.process].offset = 0
+                outcomes.append(("ESTALE", failed))
+            if moves or not fd.has_read:
+                indexes = range(indexes[0], newest + 1)
+        elif moves:
+            indexes = [newest]
+        elif not fd.has_read:
+            indexes = range(indexes[0], newest + 1)
+        outcomes += [read_value(sent, call.process, index, amount) for index in indexes]
+    return outcomes
+
+
+def do_write(state, call):
+    fd = state.open[call.process]
+    file = state.files[fd.file]
+    data = str(call.process) * WRITE_UNITS[fd.mode]
+    if fd.mode == "append":
+        if file.is_stale(fd.mount):
+            fd.at_close = ("ok", "ESTALE")
+            return [("ESTALE", state)]
+        file.change(file.values[-1].data + data, fd.mount, True)
+        return [("ok", state)]
+    fd.buffer += ((fd.offset, data),)
+    fd.offset += len(data)
+    fd.wants_newest = True
+    outcomes = send(state, call.process)
+    for result, new in outcomes:
+        if result != "ok":
+            new.open[call.process].offset -= len(data)
+            new.open[call.process].at_close = ("ok", "ESTALE")
+    shared = any(other is not fd and (other.mount, other.file) == (fd.mount, fd.file) and other.mode != "read"
+                 for other in state.open.values())
+    if state.short_writes or shared or file.removed_by == fd.mount and fd.truncated is None:
+        return outcomes
+    return [("ok", state)] + (outcomes if file.removed_by else [])
+
+
+def do_close(state, call):
+    outcomes = []
+    for result, new in send(state, call.process):
+        fd = new.open.pop(call.process)
+        outcomes += [(allowed, new) for allowed in (fd.at_close if result == "ok" else [result])]
+    return outcomes
+
+
+def do_stat(state, call, name):
+    if name not in state.names:
+        return [("ENOENT", state)]
+    number = state.names[name]
+    return [(f"size {len(state.files[number].values[-1].data)}, {state.links(number)} links", state)]
+
+
+def do_cat(state, call, name):
+    if name not in state.names:
+        return [("ENOENT", state)]
+    number = state.names[name]
+    return [(f"{state.files[number].values[-1].data!r}, {state.links(number)} links", state)]
+
+
+def do_unlink(state, call, name):
+    if name not in state.names:
+        return [("ENOENT", state)]
+    state.drop_name(name, call.mount)
+    return [("ok", state)]
+
+
+def do_link(state, call, name, new_name):
+    if name not in state.names:
+        return [("ENOENT", state)]
+    if new_name in state.names:
+        return [("EEXIST", state)]
+    if FAR_NAME in (name, new_name):
+        return [("EXDEV", state)]
+    state.names[new_name] = state.names[name]
+    return [("ok", state)]
+
+
+def do_rename(state, call, name, new_name):
+    if name not in state.names:
+        return [("ENOENT", state)]
+    number = state.names[name]
+    if state.names.get(new_name) == number:
+        return [("ok", state)]
+    if FAR_NAME in (name, new_name) and state.links(number) > 1:
+        return [("EXDEV", state)]
+    if new_name in state.names:
+        state.drop_name(new_name, call.mount)
+    state.names[new_name] = state.names.pop(name)
+    return [("ok", state)]
+
+
+VERBS = {"open": do_open, "read": do_read, "write": do_write, "close": do_close, "stat": do_stat, "cat": do_cat,
+         "unlink": do_unlink, "link": do_link, "rename": do_rename}
+
+
+def allowed(states, call):
+    """Maps each result that the call may give in one of the states to the states that follow."""
+    results = {}
+    for state in states:
+        for start in before(state, call):
+            for result, new in VERBS[call.verb](start.clone(), call, *call.args):
+                results.setdefault(result, {})[new.key()] = new
+    return {result: list(by_key.values()) for result, by_key in results.items()}
