@@ -1,438 +1,37 @@
-"""A model of the file system in memory, and a driver that does the same random operations to it and to two mounts.
+"""Does the same random operations to two mounts and to a model of the file system (model_tree.py).
 
-    model.py MOUNT_A MOUNT_B KEY_SHARD NSHARDS SEED N [ONLY]
+    model.py DIRECTORY_A DIRECTORY_B KEY_SHARD NSHARDS SEED N [ONLY]
 
-Results and errnos must be equal; the first difference ends it with the last operations and the seed, which replays the same
-ones. ONLY stops before the N operations are done, to look at what is there.
+The two directories are one empty directory of the cluster, seen through two mounts. NSHARDS is 0 if it is not the cluster's root.
+Results and errnos must be equal. The first difference ends the run and prints the last operations; the seed repeats them.
+ONLY stops after that many operations and leaves the tree as it is.
 
-The model says what programs may rely on (rgkvfs(8)): one tree for both mounts, each operation at one moment; what a file handle has
-written is staged until a short write, a read, flush or fsync, and is seen until then by its own process only, in the size. What is written in
-place is committed before another open or a truncation through that mount. A handle reads one version
-from beginning to end, with what its own mount changes in place; one that may write, or has read nothing yet, sees all that its own mount has
-changed since. What it leaves to the mount it does not do: the other mount removes or
-renames nothing that is open here."""
+Files, directories and the working directory stay open while the other mount renames and links them. No two calls run at once,
+so the model never allows ESTALE. The other mount never removes the last name of an open file: orders.py tests that.
+The exit status is 75 if a difference may come from the mount's timer, which sends a buffer after a second on a slow machine."""
 import ctypes, errno, os, random, re, stat, subprocess, sys, time
 
-COMPONENT_MAX, PATH_MAX, VALUE_MAX = 255, 1024, 4 << 30
-NOREPLACE, EXCHANGE = 1, 2
+sys.dont_write_bytecode = True
+from model_tree import EXCHANGE, NOREPLACE, VALUE_MAX, Fails, Handle, Model
+
 AT_FDCWD = -100
+PATH_BYTES_MAX = 3000                            # Renames can make longer paths, which the kernel may refuse.
+WRITE_BACK_S, TOO_SLOW = 1, 75
+FOREIGN = ("box", ".rgkvfs-keys")                # model.sh keeps these names in the cluster's root.
 libc = ctypes.CDLL(None, use_errno=True)
-
-class Fails(Exception):
-    def __init__(self, name): self.name = name
-
-class Inode:
-    number = None                                # what the first answer said
-
-class Node:
-    """A file ("f"), directory ("d") or symbolic link ("l")."""
-    def __init__(self, kind, mode, uid=0, gid=0):
-        self.kind, self.mode, self.uid, self.gid = kind, mode, uid, gid
-        self.data, self.children, self.target, self.xattrs, self.mtime = b"", {}, "", {}, None
-        self.version = self.base = 0             # base: the last change that was no append
-        self.same = [(0, 0), (0, 0)]             # by each mount: between these versions it only changed the file in place
-        self.names, self.shared = 1, False       # shared: it had more than one name
-        self.handles = set()
-        self.changes = [0, 0]                    # by each mount
-        self.inode = Inode()
-
-    def changed(self, mount, append=False, in_place=True):
-        Model.clock += 1
-        self.changes[mount] += 1
-        first, last = self.same[mount]
-        if not first < self.base <= last: first = self.base
-        self.version = Model.clock
-        if not append: self.base = self.version
-        self.mtime = None
-        if not in_place: return
-        self.same[mount] = first, self.version
-        for h in self.handles:                   # who only reads goes on in what is there now
-            if h.mount == mount and not h.writes() and h.pin is not None and h.pin_version >= first:
-                h.take()
-                h.fresh = False
-
-class Handle:
-    """An open file: what is staged on it, and the version that it reads."""
-    def __init__(self, node, mount, flags):
-        self.node, self.mount, self.flags = node, mount, flags
-        self.whole, self.ranges = False, []
-        self.pin, self.pin_version, self.next, self.fresh = None, 0, 0, False
-        self.truncates()
-        self.ended = False                       # the last read was told the end
-        self.served, self.pin_changes = False, node.changes[mount]
-        self.orphan = False
-        self.touched()
-        self.opened, self.opened_at = self.wrote, self.wrote_at
-
-    def truncates(self): self.old_version, self.old_size = self.node.version, len(self.node.data) # only that goes
-    def touched(self): self.wrote, self.wrote_at = time.monotonic(), Model.operations
-
-    def staged(self): return self.whole or bool(self.ranges)
-    def writes(self): return self.flags & os.O_ACCMODE != os.O_RDONLY
-    def reads(self): return self.flags & os.O_ACCMODE != os.O_WRONLY
-
-    def updates(self): return self.reads() and self.writes()
-    def outdated(self, at):
-        beside = at != self.next and any(h.mount == self.mount and h.updates() for h in self.node.handles)
-        return self.pin_changes != self.node.changes[self.mount] and (self.updates() or not self.served or beside)
-
-    def shown(self):
-        """What the value is once it is committed. A file that was only emptied keeps what others appended since."""
-        appended = self.node.data[self.old_size:] if not self.ranges and self.node.base <= self.old_version else b""
-        value = bytearray(appended if self.whole else self.node.data)
-        for at, data in self.ranges:
-            value.extend(bytes(max(0, at - len(value))))
-            value[at:at + len(data)] = data
-        return bytes(value)
-
-    def commit(self):
-        if not self.staged(): return
-        if self.whole and not self.ranges and self.node.base > self.old_version: # a newer value came after the truncation
-            self.whole, self.pin = False, None
-            return
-        self.node.data = self.shown()
-        self.node.changed(self.mount, in_place=not self.whole or not self.flags & os.O_TRUNC)
-        self.whole, self.ranges, self.pin = False, [], None
-
-    def take(self):
-        self.pin, self.pin_version, self.pin_changes, self.served = self.node.data, self.node.version, self.node.changes[self.mount], False
-        self.ended = False
-
-class Model:
-    clock = operations = 0
-
-    def __init__(self, shard_of):
-        self.root, self.shard_of = Node("d", 0o755), shard_of
-        self.cross = False                       # files are renamed across shards
-
-    def home(self, path):
-        """The shard that has what is there: a top-level directory that is renamed stays in its own."""
-        top = path.split("/")[0]
-        return self.root.children[top].home if top in self.root.children else self.shard_of(top)
-
-    # ---- names ----
-
-    def walk(self, path, leaf=True):
-        """The directory that holds the last component, and its name."""
-        parts, node = path.split("/"), self.root
-        for part in parts[:-1]: node = self.step(node, part)
-        if node.kind != "d": raise Fails("ENOENT" if node.kind == "l" else "ENOTDIR")
-        if leaf and len(parts[-1]) > COMPONENT_MAX: raise Fails("ENAMETOOLONG")
-        return node, parts[-1]
-
-    def step(self, node, part):
-        if node.kind == "l": raise Fails("ENOENT")        # all links dangle
-        if node.kind != "d": raise Fails("ENOTDIR")
-        if len(part) > COMPONENT_MAX: raise Fails("ENAMETOOLONG")
-        if part not in node.children: raise Fails("ENOENT")
-        return node.children[part]
-
-    def find(self, path, follow=True):
-        if not path: return self.root
-        parent, name = self.walk(path)
-        node = self.step(parent, name)
-        if follow and node.kind == "l": raise Fails("ENOENT")
-        return node
-
-    def maybe(self, path):
-        try: return self.find(path, follow=False)
-        except Fails: return None
-
-    def add(self, path, node):
-        parent, name = self.walk(path)
-        if name in parent.children: raise Fails("EEXIST")
-        node.home = self.home(path)
-        parent.children[name] = node
-        parent.mtime = None
-        if parent.mode & stat.S_ISGID:
-            node.gid = parent.gid
-            if node.kind == "d": node.mode |= stat.S_ISGID
-        return node
-
-    def file(self, path):
-        node = self.find(path)
-        if node.kind == "d": raise Fails("EISDIR")
-        return node
-
-    # ---- operations on names ----
-
-    def mkdir(self, mount, path, mode): self.add(path, Node("d", mode))
-    def symlink(self, mount, path, target): self.add(path, Node("l", 0o777)).target = target
-    def mkfifo(self, mount, path): # made, seen and removed: to open it would wait
-        self.add(path, Node("l", 0o640))
-        self.unlink(mount, path)
-        return True, 0o640
-    def link(self, mount, path, path2):
-        node = self.find(path, follow=False)
-        parent, name = self.walk(path2)
-        if name in parent.children: raise Fails("EEXIST")
-        if node.kind == "d": raise Fails("EPERM")
-        if parent is self.root or path.split("/")[0] != path2.split("/")[0]: raise Fails("EXDEV")
-        parent.children[name] = node
-        parent.mtime = None
-        node.names += 1
-        node.shared = True
-    def readlink(self, mount, path):
-        node = self.find(path, follow=False)
-        if node.kind != "l": raise Fails("EINVAL")
-        return node.target
-
-    def gone(self, node):
-        """A name of it is."""
-        node.names -= 1
-        if node.names: return
-        for h in node.handles:                   # only this mount's: they go on with a copy
-            copy = Node("f", node.mode)
-            copy.data, copy.inode = node.data, node.inode
-            if h.staged(): copy.data = h.shown()
-            h.node, h.orphan, h.whole, h.ranges = copy, True, False, []
-        node.handles = set()
-
-    def unlink(self, mount, path):
-        node = self.find(path, follow=False)
-        if node.kind == "d": raise Fails("EISDIR")
-        parent, name = self.walk(path)
-        del parent.children[name]
-        parent.mtime = None
-        self.gone(node)
-
-    def rmdir(self, mount, path):
-        node = self.find(path, follow=False)
-        if node.kind != "d": raise Fails("ENOTDIR")
-        if node.children: raise Fails("ENOTEMPTY")
-        parent, name = self.walk(path)
-        del parent.children[name]
-        parent.mtime = None
-
-    def rename(self, mount, path, path2, flags):
-        parent, name = self.walk(path, leaf=False)
-        parent2, name2 = self.walk(path2, leaf=False)
-        node = self.step(parent, name)
-        self.walk(path2)
-        other = parent2.children.get(name2)
-        if other and flags & NOREPLACE: raise Fails("EEXIST")
-        if not other and flags & EXCHANGE: raise Fails("ENOENT")
-        if path2.startswith(path + "/"): raise Fails("EINVAL" if node.kind == "d" else "ENOTDIR")
-        if path.startswith(path2 + "/"): raise Fails("EINVAL" if flags & EXCHANGE else "ENOTEMPTY")
-        if node is other: return
-        if other and not flags & EXCHANGE and (node.kind == "d") != (other.kind == "d"):
-            raise Fails("ENOTDIR" if node.kind == "d" else "EISDIR")
-        home = self.home(path2)
-        crosses = self.home(path) != home
-        if crosses:
-            if flags & EXCHANGE: raise Fails("EINVAL")
-            for h in node.handles:               # the file is emptied where it was
-                if h.whole and not h.ranges: h.commit()
-            if "/" in path2 if node.kind == "d" else node.shared or not self.cross: raise Fails("EXDEV")
-            if node.kind == "d" and other and home != self.shard_of(path2): raise Fails("ENOTEMPTY")
-        if not flags & EXCHANGE and other and other.children: raise Fails("ENOTEMPTY")
-        self.fits(node, path2)
-        if flags & EXCHANGE: self.fits(other, path)
-        if flags & EXCHANGE: parent.children[name], parent2.children[name2] = other, node
-        else:
-            del parent.children[name]
-            parent2.children[name2] = node
-            if other: self.gone(other)
-        parent.mtime = parent2.mtime = None
-        for n in (node, other):
-            if not n: continue
-            Model.clock += 1
-            n.version = Model.clock
-            if not crosses: continue
-            n.base = n.version
-            for h in n.handles: h.pin, h.served, h.ended = None, False, False # readers go on with the newest version
-        if crosses and node.kind != "d": node.home = home
-
-    def fits(self, node, path):
-        """What is below a directory goes with it, and cannot be reached where its path is too long."""
-        if len(os.fsencode(path)) > PATH_MAX: raise Fails("ENAMETOOLONG")
-
-    def listdir(self, mount, path):
-        node = self.find(path)
-        if node.kind != "d": raise Fails("ENOTDIR")
-        return sorted((name, n.kind, n) for name, n in node.children.items())
-
-    # ---- attributes ----
-
-    def stat(self, mount, path):
-        node = self.find(path, follow=False)
-        size = {"f": len(node.data), "d": 0, "l": len(node.target)}[node.kind]
-        mtime = node.mtime
-        for h in node.handles:
-            if h.mount == mount and h.staged(): size, mtime = len(h.shown()), None
-        return node.kind, node.mode, node.uid, node.gid, size, mtime, node
-
-    def chmod(self, mount, path, mode):
-        self.find(path).mode = mode
-
-    def chown(self, mount, path, uid, gid):
-        node = self.find(path, follow=False)
-        if uid >= 0: node.uid = uid
-        if gid >= 0: node.gid = gid
-        if node.kind == "f":                     # the kernel takes them away
-            node.mode &= ~stat.S_ISUID
-            if node.mode & stat.S_IXGRP: node.mode &= ~stat.S_ISGID
-
-    def utime(self, mount, path, ns):
-        node = self.find(path)
-        for h in node.handles:
-            if h.mount == mount: h.commit()
-        node.mtime = ns
-
-    def setxattr(self, mount, path, name, value, flags):
-        node = self.find(path)
-        if len(value) > 65536: raise Fails("E2BIG")
-        if node is self.root or not name.startswith("user."): raise Fails("ENOTSUP")
-        if name.startswith("user.rgkv."): raise Fails("EPERM")
-        if name in node.xattrs and flags & os.XATTR_CREATE: raise Fails("EEXIST")
-        if name not in node.xattrs and flags & os.XATTR_REPLACE: raise Fails("ENODATA")
-        node.xattrs[name] = value
-    def getxattr(self, mount, path, name):
-        node = self.find(path)
-        if name not in node.xattrs: raise Fails("ENODATA")
-        return node.xattrs[name]
-    def listxattr(self, mount, path):
-        node = self.find(path)
-        return sorted(node.xattrs)
-    def removexattr(self, mount, path, name):
-        node = self.find(path)
-        if name.startswith("user.rgkv."): raise Fails("EPERM")
-        if name not in node.xattrs: raise Fails("ENODATA")
-        del node.xattrs[name]
-
-    # ---- whole files ----
-
-    def get(self, mount, path):
-        node = self.file(path)
-        self.publish(mount, node)
-        return node.data
-
-    def publish(self, mount, node):
-        """What this process has done to the file there comes before what comes now."""
-        for h in node.handles:
-            if h.mount == mount and h.writes(): h.commit()
-
-    def put(self, mount, path, data, mode, excl):
-        parent, name = self.walk(path)
-        node = parent.children.get(name)
-        if node and excl: raise Fails("EEXIST")
-        if node is None: node = self.add(path, Node("f", mode))
-        elif node.kind == "l": raise Fails("ENOENT")
-        elif node.kind == "d": raise Fails("EISDIR")
-        self.publish(mount, node)
-        node.data = data
-        node.changed(mount, in_place=False)
-
-    def copy(self, mount, path, path2, mode): self.put(mount, path2, self.get(mount, path), mode, False)
-
-    def append(self, mount, path, data):
-        parent, name = self.walk(path)
-        node = parent.children.get(name) or self.add(path, Node("f", 0o644))
-        if node.kind == "l": raise Fails("ENOENT")
-        if node.kind == "d": raise Fails("EISDIR")
-        self.publish(mount, node)
-        if not data: return                      # nothing is written
-        node.data += data
-        node.changed(mount, append=True)
-
-    def patch(self, mount, path, at, data):
-        node = self.file(path)
-        self.publish(mount, node)
-        if at + len(data) > VALUE_MAX: raise Fails("EFBIG")
-        node.data = node.data[:at].ljust(at, b"\0") + data + node.data[at + len(data):]
-        node.changed(mount)
-
-    def truncate(self, mount, path, size):
-        node = self.file(path)
-        if size > VALUE_MAX: raise Fails("EFBIG")
-        self.publish(mount, node)
-        node.data = node.data[:size].ljust(size, b"\0")
-        node.changed(mount, in_place=size > 0)
-
-    # ---- open files ----
-
-    def open(self, mount, path, flags):
-        node = self.file(path)
-        h = Handle(node, mount, flags)
-        node.handles.add(h)
-        if h.reads() and not flags & os.O_TRUNC: h.pin, h.pin_version, h.fresh = node.data, node.version, True
-        if h.writes() and flags & os.O_TRUNC: h.whole = True
-        return h
-
-    def close(self, h):
-        if not h.orphan:
-            h.commit()
-            h.node.handles.discard(h)
-
-    def write(self, h, data, at):
-        if h.orphan:
-            if h.flags & os.O_APPEND: at = len(h.node.data)
-            h.node.data = h.node.data[:at].ljust(at, b"\0") + data + h.node.data[at + len(data):]
-        elif h.flags & os.O_APPEND and h.whole:  # one value with the truncation before it
-            h.ranges.append((0, data))
-            h.commit()
-        elif h.flags & os.O_APPEND:
-            h.commit()
-            h.node.data += data
-            h.node.changed(h.mount, append=True)
-            h.pin = None
-        else:
-            h.ranges.append((at, data))
-            if len(data) < 4096 and (at + len(data)) % 4096: h.commit()
-        h.touched()
-        return len(data)
-
-    def read(self, h, at, n):
-        """All answers that are right."""
-        node = h.node
-        if h.orphan:
-            older = at and h.pin is not None and h.served and not h.writes() and h.pin_version != node.version
-            if older: return [h.pin[at:at + n]]
-            h.pin = None
-            return [node.data[at:at + n]]
-        h.commit()
-        moves_on = at == 0 or (h.writes() and at != h.next)
-        follows = h.ended and at == h.next and h.pin is not None and at >= len(h.pin)
-        if h.pin is None or (moves_on and not h.fresh) or follows or h.outdated(at): h.take()
-        elif h.fresh and h.pin_version != node.version:
-            h.fresh = False
-            return self.either(h, at, n)
-        elif len(h.pin) <= at < len(node.data) and h.pin_version != node.version:
-            if node.base <= h.pin_version:
-                served = h.served
-                h.take()
-                h.served = served
-        h.fresh = False
-        return [h.pin[at:at + n]]
-
-    def either(self, h, at, n):
-        """The first read may be given what came with the open, or what is there now: by that one knows what the handle reads."""
-        return [h.pin[at:at + n], h.node.data[at:at + n]]
-
-    def ftruncate(self, h, size):
-        if size > VALUE_MAX: raise Fails("EFBIG")
-        if h.orphan: h.node.data = h.node.data[:size].ljust(size, b"\0")
-        elif size == 0:
-            if not h.whole:                      # what was written in place is sent first
-                h.commit()
-                h.truncates()
-            h.whole, h.ranges = True, []
-        else:
-            data = h.shown()
-            h.truncates()
-            h.whole, h.ranges = True, [(0, data[:size].ljust(size, b"\0"))]
-            h.commit()
-        h.touched()
-
-# ---- the driver: the same to the mounts ----
 
 KINDS = {stat.S_IFREG: "f", stat.S_IFDIR: "d", stat.S_IFLNK: "l"}
 def cut(text): return text if len(text) < 60 else f"{text[:40]}…({len(text)})"
 
 class Real:
     """The operations of Model, on the mounts."""
-    def __init__(self, mounts): self.mounts = mounts
-    def path(self, mount, path): return f"{self.mounts[mount]}/{path}"
+    def __init__(self, mounts):
+        self.mounts = mounts
+        self.base = None                         # The open directory where paths start: (its path in the model, its prefix).
+    def path(self, mount, path):
+        if not self.base: return f"{self.mounts[mount]}/{path}"
+        directory, prefix = self.base
+        return prefix + (path[len(directory) + 1:] or ".")
     def with_file(self, mount, path, flags, mode, todo):
         fd = os.open(self.path(mount, path), flags, mode)
         try: result = todo(fd)
@@ -447,7 +46,7 @@ class Real:
     def symlink(self, m, path, target): os.symlink(target, self.path(m, path))
     def mkfifo(self, m, path):
         os.mkfifo(self.path(m, path), 0o640)
-        mode = os.lstat(self.path(1 - m, path)).st_mode
+        mode = os.lstat(f"{self.mounts[1 - m]}/{path}").st_mode
         os.unlink(self.path(m, path))
         return stat.S_ISFIFO(mode), stat.S_IMODE(mode)
     def link(self, m, path, path2): os.link(self.path(m, path), self.path(m, path2), follow_symlinks=False)
@@ -459,10 +58,11 @@ class Real:
         if libc.renameat2(AT_FDCWD, a, AT_FDCWD, b, flags): raise OSError(ctypes.get_errno(), "renameat2")
     def listdir(self, m, path):
         with os.scandir(self.path(m, path)) as entries:
-            return sorted((e.name, "l" if e.is_symlink() else "d" if e.is_dir(follow_symlinks=False) else "f", e.inode()) for e in entries)
+            return sorted((e.name, "l" if e.is_symlink() else "d" if e.is_dir(follow_symlinks=False) else "f", e.inode())
+                          for e in entries if e.name not in FOREIGN)
     def stat(self, m, path):
         s = os.lstat(self.path(m, path))
-        return KINDS[stat.S_IFMT(s.st_mode)], stat.S_IMODE(s.st_mode), s.st_uid, s.st_gid, s.st_size, s.st_mtime_ns, s.st_ino
+        return KINDS[stat.S_IFMT(s.st_mode)], stat.S_IMODE(s.st_mode), s.st_uid, s.st_gid, s.st_size, s.st_mtime_ns, s.st_nlink, s.st_ino
     def chmod(self, m, path, mode): os.chmod(self.path(m, path), mode)
     def chown(self, m, path, uid, gid): os.lchown(self.path(m, path), uid, gid)
     def utime(self, m, path, ns): os.utime(self.path(m, path), ns=(ns, ns))
@@ -497,7 +97,10 @@ class Driver:
         self.real, self.model = Real(mounts), model
         self.blob = self.random.randbytes(4 << 20)
         self.open = []                           # (fd, handle, path when it was opened)
+        self.directories = []                    # Open directories: (mount, node, fd). The working directory has no fd.
         self.trace, self.done, self.counts, self.errors = [], 0, {}, {}
+        self.buffered_since = []                 # The times of the last writes that were unsent when this operation began.
+        self.timer_may_have_run = False
         self.numbered = {}                       # number: the inode that was first seen with it
 
     # ---- choosing ----
@@ -507,14 +110,28 @@ class Driver:
         """Any name, or one in a directory that is there: else most of them would be below files."""
         if self.random.random() < 0.6:
             node, path = self.model.root, ""
+            if self.directories and self.random.random() < 0.3:
+                node = self.random.choice(self.directories)[1]
+                path = self.model.path_of(node)
+                if self.random.random() < 0.2: return path
             while True:
                 name = self.random.choice(sorted(node.children)) if node.children and self.random.random() < 0.6 else self.name(path.count("/") + bool(path))
                 path = f"{path}/{name}".lstrip("/")
                 node = node.children.get(name)
-                if not node or node.kind != "d" or path.count("/") == 3 or self.random.random() < 0.2: return path
+                if not node or node.kind != "d" or path.count("/") >= 3 or self.random.random() < 0.2: return path
         depth = self.random.choices((1, 2, 3, 4), (30, 50, 15, 5))[0]
         if self.random.random() < 0.01: return "/".join(self.name(i) for i in range(depth - 1)) + ("/" if depth > 1 else "") + self.random.choice(ODD)
         return "/".join(self.name(i) for i in range(depth))
+    def busy_path(self):
+        """Often the path of something that is open, or of a directory above it."""
+        nodes = [h.node for _, h, _ in self.open] + [node for _, node, _ in self.directories]
+        path = nodes and self.random.random() < 0.5 and self.model.path_of(self.random.choice(nodes))
+        if not path or len(os.fsencode(path)) > PATH_BYTES_MAX: return self.path()
+        return path if self.random.random() < 0.7 else os.path.dirname(path) or path
+    def path_near(self, path):
+        """Often a name in the same directory: most other links are refused."""
+        if self.random.random() < 0.4: return self.path()
+        return os.path.join(os.path.dirname(path), self.name(path.count("/")))
     def size(self):
         return self.random.choice((0, 1, 5, 100, 511, 4095, 4096, 4097, 8192, 5000, 65535, 65536, 65537, 100000)
                                   if self.random.random() < 0.98 else ((1 << 20) - 1, 1 << 20, (1 << 20) + 1, 3 << 20))
@@ -530,21 +147,37 @@ class Driver:
     def fail(self, what):
         names = set(re.findall("'[^'…]+['…]", self.trace[-1])) # and what was done to the same names before; long ones are cut
         print(*(t for t in self.trace[-3000:-25] if any(n in t for n in names)), "…", *self.trace[-25:], sep="\n")
-        sys.exit(f"{what}\nafter {self.done} operations")
+        print(f"{what}\nafter {self.done} operations")
+        sys.exit(TOO_SLOW if self.timer_may_have_run else 1)
 
     def errno_of(self, todo):
         try: return todo(), "ok"
         except OSError as e: return None, errno.errorcode.get(e.errno, str(e.errno))
         except Fails as e: return None, e.name
 
-    def both(self, op, *args):
-        mount = self.random.randrange(2)
-        self.trace.append(f"{self.done} {'ab'[mount]} {op} " + " ".join(cut(repr(a)) for a in args))
+    def start_in_open_directory(self, mount, op, paths):
+        """Mostly makes the paths relative, if they lie in a directory that is open on the mount. Returns words for the trace."""
+        for on, node, fd in self.random.sample(self.directories, len(self.directories)):
+            directory = self.model.path_of(node)
+            inside = all(path.startswith(directory + "/") or path == directory and op in ON_DOT for path in paths)
+            if on == mount and inside and self.random.random() < 0.8:
+                self.real.base = directory, "./" if fd is None else f"/proc/self/fd/{fd}/"
+                self.counts["relative"] = self.counts.get("relative", 0) + 1
+                return f" (from {'the working directory' if fd is None else f'fd {fd}'}, {cut(repr(directory))})"
+        return ""
+
+    def both(self, op, *args, mount=None):
+        if mount is None: mount = self.random.randrange(2)
+        start = self.start_in_open_directory(mount, op, args[:2 if op in ("copy", "link", "rename") else 1])
+        words = (f"{len(a)} bytes" if isinstance(a, bytes) else cut(repr(a)) for a in args)
         wanted, wanted_errno = self.errno_of(lambda: getattr(self.model, op)(mount, *args))
         got, got_errno = self.errno_of(lambda: getattr(self.real, op)(mount, *args))
+        self.real.base = None
+        self.trace.append(f"{self.done} {'ab'[mount]} {op} {' '.join(words)}{start}: {got_errno}")
         self.compare(op, wanted, wanted_errno, got, got_errno)
 
     def compare(self, op, wanted, wanted_errno, got, got_errno):
+        self.timer_may_have_run |= any(time.monotonic() - since > WRITE_BACK_S for since in self.buffered_since)
         self.counts[op] = self.counts.get(op, 0) + 1
         self.errors[wanted_errno] = self.errors.get(wanted_errno, 0) + 1
         if wanted_errno != got_errno: self.fail(f"{op}: {got_errno}, the model says {wanted_errno}")
@@ -555,16 +188,15 @@ class Driver:
         if op == "stat" and wanted and got:
             self.same_inode(wanted[-1], got[-1])
             wanted, got = wanted[:-1], got[:-1]
-            if wanted[0] == "d": got = got[:4] + (0, got[5])
-            if wanted[5] is None: got = got[:5] + (None,)
+            if wanted[0] == "d": got = got[:4] + (0,) + got[5:]
+            if wanted[5] is None: got = got[:5] + (None,) + got[6:]
         if wanted != got: self.fail(f"{op}: {cut(repr(got))}, the model says {cut(repr(wanted))}{self.where(wanted, got)}")
 
     def same_inode(self, node, number):
         """A node has one number on both mounts, whatever its name, and no other node ever has it."""
-        inode = node.inode
-        if inode.number is None: inode.number = number
-        if inode.number != number: self.fail(f"inode {number}; it was {inode.number}")
-        if self.numbered.setdefault(number, inode) is not inode: self.fail(f"inode {number} was another file's")
+        if node.number is None: node.number = number
+        if node.number != number: self.fail(f"inode {number}; it was {node.number}")
+        if self.numbered.setdefault(number, node) is not node: self.fail(f"inode {number} was another file's")
 
     def where(self, wanted, got):
         if not isinstance(wanted, bytes) or not isinstance(got, bytes): return ""
@@ -573,21 +205,17 @@ class Driver:
 
     # ---- one operation ----
 
-    def held(self, path, mount):
-        """Open here, or something below it: the other mount is to leave it alone."""
-        node = self.model.maybe(path)
-        def below(n):
-            yield n
-            for c in n.children.values(): yield from below(c)
-        return node is not None and any(h.mount != mount for n in below(node) for h in n.handles)
-
     def step(self):
         Model.operations = self.done = self.done + 1
         now = time.monotonic()
+        self.buffered_since = [h.wrote for _, h, _ in self.open if h.staged()]
         for entry in list(self.open):            # before the mount does so by itself, and before its version is forgotten
             fd, h, path = entry
             if h.staged() and (self.done - h.wrote_at > 20 or now - h.wrote > 0.4): self.fsync(entry)
             if self.done - h.opened_at > 1000 or now - h.opened > 20: self.close(entry)
+        for entry in list(self.directories):
+            path = self.model.path_of(entry[1])
+            if not path or len(os.fsencode(path)) > PATH_BYTES_MAX: self.leave(entry)
         op = self.random.choices(OPS, WEIGHTS)[0]
         getattr(self, "do_" + op)()
 
@@ -604,7 +232,9 @@ class Driver:
     def do_symlink(self): self.both("symlink", self.path(), "nowhere/" + "x" * self.random.choice((1, 50, 200)))
     def do_readlink(self): self.both("readlink", self.path())
     def do_mkfifo(self): self.both("mkfifo", self.path())
-    def do_link(self): self.both("link", self.path(), self.path())
+    def do_link(self):
+        path = self.busy_path()
+        self.both("link", path, self.path_near(path))
     def do_listdir(self): self.both("listdir", self.path() if self.random.random() < 0.9 else "")
     def do_chmod(self): self.both("chmod", self.path(), self.mode())
     def do_chown(self): self.both("chown", self.path(), self.random.choice((-1, 0, 1000)), self.random.choice((-1, 0, 1000)))
@@ -617,19 +247,41 @@ class Driver:
     def do_listxattr(self): self.both("listxattr", self.path())
     def do_removexattr(self): self.both("removexattr", self.path(), self.xattr())
 
-    def by_one_mount(self, op, *args):
-        """Names go, or get another content, by a mount to which no other's open file is in the way."""
-        paths = [a for a in args if isinstance(a, str)]
-        may = [m for m in (0, 1) if not any(self.held(p, m) for p in paths)]
-        if not may: return
-        mount = self.random.choice(may)
-        self.trace.append(f"{self.done} {'ab'[mount]} {op} {' '.join(map(cut, map(repr, args)))}")
-        wanted, wanted_errno = self.errno_of(lambda: getattr(self.model, op)(mount, *args))
-        got, got_errno = self.errno_of(lambda: getattr(self.real, op)(mount, *args))
-        self.compare(op, wanted, wanted_errno, got, got_errno)
-    def do_unlink(self): self.by_one_mount("unlink", self.path())
-    def do_rmdir(self): self.by_one_mount("rmdir", self.path())
-    def do_rename(self): self.by_one_mount("rename", self.path(), self.path(), self.random.choice((0, 0, 0, NOREPLACE, EXCHANGE)))
+    def remover(self, path):
+        """The mount that may remove a name: the last name of an open file is left to the mount that has it open."""
+        node = self.model.maybe(path)
+        return next((h.mount for h in node.handles), None) if node and node.names == 1 else None
+    def do_unlink(self):
+        path = self.path()
+        self.both("unlink", path, mount=self.remover(path))
+    def do_rmdir(self): self.both("rmdir", self.path())
+    def do_rename(self):
+        path = self.busy_path()
+        path2, flags = self.path_near(path) if self.random.random() < 0.4 else self.path(), self.random.choice((0, 0, 0, NOREPLACE, EXCHANGE))
+        node = self.model.maybe(path)
+        for entry in self.open:                  # The manual does not say whether a move to another shard sends the buffer.
+            if entry[1].node is node and entry[1].staged() and self.model.home(path) != self.model.home(path2): self.fsync(entry)
+        self.both("rename", path, path2, flags, mount=None if flags else self.remover(path2))
+
+    # ---- open directories ----
+
+    def do_enter(self):
+        path, mount, how = self.path(), self.random.randrange(2), self.random.choice(("chdir", "opendir", "O_PATH"))
+        node = self.model.maybe(path)
+        if not node or node.kind != "d": return
+        for entry in list(self.directories):
+            if entry[2] is None and how == "chdir": self.leave(entry)
+        if len(self.directories) >= 5: self.leave(self.directories[0])
+        real = self.real.path(mount, path)
+        fd, got = self.errno_of(lambda: os.chdir(real) if how == "chdir" else os.open(real, os.O_PATH if how == "O_PATH" else os.O_DIRECTORY))
+        self.trace.append(f"{self.done} {'ab'[mount]} {how} {cut(repr(path))}: {got if fd is None else f'fd {fd}'}")
+        self.compare("enter", None, "ok", None, got)
+        self.directories.append((mount, node, fd))
+
+    def leave(self, entry):
+        self.directories.remove(entry)
+        if entry[2] is None: os.chdir("/")
+        else: os.close(entry[2])
 
     # ---- open files: at most one for each file ----
 
@@ -640,17 +292,21 @@ class Driver:
         if node and node.handles: return
         flags = self.random.choice((os.O_RDONLY, os.O_WRONLY, os.O_RDWR, os.O_RDWR)) | self.random.choice((0, 0, os.O_APPEND, os.O_TRUNC))
         if flags & os.O_ACCMODE == os.O_RDONLY: flags &= ~(os.O_TRUNC | os.O_APPEND)
-        self.trace.append(f"{self.done} {'ab'[mount]} open {cut(repr(path))} {flags:o}")
         if node and node.kind == "d" and flags & os.O_ACCMODE == os.O_RDONLY: return
+        start = self.start_in_open_directory(mount, "open", [path])
         h, wanted = self.errno_of(lambda: self.model.open(mount, path, flags))
         fd, got = self.errno_of(lambda: os.open(self.real.path(mount, path), flags))
+        self.real.base = None
+        self.trace.append(f"{self.done} {'ab'[mount]} open {cut(repr(path))} {flags:o}{start}: {got if fd is None else f'fd {fd}'}")
         self.compare("open", None, wanted, None, got)
         if h: self.open.append((fd, h, path))
 
     def pick(self, want):
         fits = [e for e in self.open if want(e[1])]
         return self.random.choice(fits) if fits else None
-    def note(self, entry, text): self.trace.append(f"{self.done} fd {entry[0]} ({cut(repr(entry[2]))}) {text}")
+    def note(self, entry, text):
+        fd, h, path = entry
+        self.trace.append(f"{self.done} {'ab'[h.mount]} fd {fd} ({cut(repr(path))}, now {cut(repr(self.model.path_of(h.node)))}) {text}")
 
     def do_write(self):
         entry = self.pick(Handle.writes)
@@ -666,17 +322,13 @@ class Driver:
         entry = self.pick(Handle.reads)
         if not entry: return
         fd, h, _ = entry
-        at = self.random.choice((h.next, h.next, 0, self.offset()))
+        at = self.random.choice((h.next or 0, h.next or 0, 0, self.offset()))
         n = self.random.choice((1, 100, 4096, 65536, 200000))
         self.note(entry, f"pread {n} at {at}")
         answers = self.model.read(h, at, n)
         got, got_errno = self.errno_of(lambda: os.pread(fd, n, at))
-        self.compare("read", answers[0] if got not in answers else got, "ok", got, got_errno)
-        h.next = at + len(got)
-        if len(answers) > 1 and answers[0] == answers[1]: self.close(entry)      # nobody knows which it reads
-        elif len(answers) > 1 and got == answers[1]: h.take()
-        h.served = h.served or len(got) > 0
-        h.ended = not got
+        self.compare("read", got if got in answers else next(iter(answers)), "ok", got, got_errno)
+        h.has_read(at, got, answers[got])
 
     def do_ftruncate(self):
         entry = self.pick(Handle.writes)
@@ -693,10 +345,10 @@ class Driver:
         if not entry: return
         fd, h, _ = entry
         self.note(entry, "fstat")
-        status = os.fstat(fd)
+        status, got_errno = self.errno_of(lambda: os.fstat(fd))
+        got, sizes = status and (status.st_size, status.st_nlink), self.model.sizes(h)
+        self.compare("fstat", (got[0] if got and got[0] in sizes else min(sizes), h.node.names), "ok", got, got_errno)
         self.same_inode(h.node, status.st_ino)
-        got, reads = status.st_size, not h.writes() and h.pin is not None # then it is told the version that it reads
-        self.compare("fstat", len(h.pin) if reads and got == len(h.pin) else len(h.shown()), "ok", got, "ok")
 
     def fsync(self, entry):
         self.note(entry, "fsync")
@@ -719,7 +371,7 @@ class Driver:
 
     def compare_all(self):
         def visit(path, node):
-            if len(os.fsencode(path)) > PATH_MAX: return
+            if len(os.fsencode(path)) > PATH_BYTES_MAX: return
             for mount in (0, 1):
                 self.trace = [f"at the end, mount {'ab'[mount]}: {path}"]
                 for op in ["stat"] * bool(path) + {"f": ["get", "listxattr"], "d": ["listdir"], "l": ["readlink"]}[node.kind]:
@@ -728,38 +380,25 @@ class Driver:
                     self.compare(op, wanted, wanted_errno, got, got_errno)
             for name, child in node.children.items(): visit(f"{path}/{name}".lstrip("/"), child)
         for entry in list(self.open): self.close(entry)
+        self.buffered_since = []
         visit("", self.model.root)
 
 NAMES = ["a", "b", "dir", "L" * 255, "e f", "ü", "x7", "top8"]
 ODD = ["M" * 256, "n" * 255, "-", "new\nline"]
+ON_DOT = ("stat", "listdir", "chmod", "chown", "utime", "setxattr", "getxattr", "listxattr", "removexattr")
 OPS, WEIGHTS = zip(*{
-    "put": 8, "copy": 4, "append": 8, "patch": 6, "truncate": 4, "get": 8, "stat": 8, "mkdir": 10, "symlink": 2, "readlink": 2, "mkfifo": 1, "link": 1,
+    "put": 8, "copy": 4, "append": 8, "patch": 6, "truncate": 4, "get": 8, "stat": 8, "mkdir": 10, "symlink": 2, "readlink": 2, "mkfifo": 1, "link": 6,
     "listdir": 4, "chmod": 3, "chown": 3, "utime": 3, "setxattr": 4, "getxattr": 3, "listxattr": 2, "removexattr": 2, "unlink": 5,
-    "rmdir": 3, "rename": 8, "open": 8, "write": 12, "read": 14, "ftruncate": 3, "fstat": 5, "fsync": 3, "close": 4}.items())
+    "rmdir": 3, "rename": 12, "enter": 4, "open": 8, "write": 12, "read": 14, "ftruncate": 3, "fstat": 5, "fsync": 3, "close": 4}.items())
 
 def shards(program, count):
     names = NAMES + ODD
     return {name: int(subprocess.run([program, count, name], check=True, stdout=subprocess.PIPE).stdout.split()[0]) for name in names}
 
-def renames_across(driver):
-    """Whether this mount renames files across shards."""
-    of = driver.model.shard_of
-    pair = next((a, b) for a in NAMES for b in NAMES if of(a) != of(b))
-    driver.real.put(0, pair[0], b"x", 0o644, False)
-    try: driver.real.rename(0, *pair, 0)
-    except OSError as e:
-        if e.errno != errno.EXDEV: raise
-        driver.real.unlink(0, pair[0])
-        return False
-    driver.real.unlink(0, pair[1])
-    return True
-
 def main():
     a, b, program, count, seed, n = sys.argv[1:7]
     os.umask(0)
-    table = shards(program, count)
-    driver = Driver((a, b), Model(lambda path: table[path.split("/")[0]]), int(seed))
-    driver.model.cross = renames_across(driver)
+    driver = Driver((a, b), Model(shards(program, count).get if int(count) else None), int(seed))
     stop = int(sys.argv[7]) if len(sys.argv) > 7 else int(n)
     while driver.done < stop: driver.step()
     if stop == int(n): driver.compare_all()
