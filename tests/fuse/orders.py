@@ -42,7 +42,7 @@ BY_NAME = {
     "rotate-replace": "rename.a.c rename.b.a",
     "stat": "stat.a",
 }
-PROGRAMS = WITH_DESCRIPTOR | BY_NAME
+PROGRAMS = WITH_DESCRIPTOR | BY_NAME | {"patch-far": "open.x.write write", "patch-link": "open.c.write write"}
 # The programs of processes 1 and 2 on mount A, and of process 3 on mount B.
 SHORT_TRIPLES = [
     ("read", "append", "overwrite"),
@@ -55,6 +55,8 @@ SHORT_TRIPLES = [
     ("patch", "stat", "rotate-replace"),
     ("append", "replace", "rotate"),
     ("read-part", "remove", "append"),
+    ("read-part", "move-far", "patch-far"),
+    ("read-part", "link", "patch-link"),
 ]
 
 
