@@ -4,10 +4,12 @@
 #include <stdio.h>
 
 #include "fuse/control/control.h"
-#include "net/access.h"
+#include "net/key_dir.h"
 #include "net/renewal.h"
 
 #define AGAIN_MAX 10u
+#define POLL_MS 200u
+#define REVOKE_POLLS_MAX 75u /* A node reads the list, and reports, once a second. */
 
 enum change { INVITE, REMOVE, RENEWED };
 
@@ -21,10 +23,20 @@ struct keys_call {
     uint8_t renewed[ED25519_BYTES];
     struct key_secret secret; /* of the invited mount */
     uint64_t now_s;           /* of the list's shard */
-    unsigned again;
+    unsigned again, polls;
+    struct key_dir dir; /* of the invited key */
+    uv_timer_t *pause;  /* between two polls; NULL: there was none */
 };
 
-static void forget(struct call *call) { key_forget(&((struct keys_call *)call)->secret); }
+static void timer_closed(uv_handle_t *timer) { mem_free(timer); }
+
+static void forget(struct call *call)
+{
+    struct keys_call *c = (struct keys_call *)call;
+    key_forget(&c->secret);
+    if (c->pause)
+        uv_close((uv_handle_t *)c->pause, timer_closed);
+}
 
 static struct keys_call *begin(struct mount *m, fuse_req_t req, const char *op, uint64_t id)
 {
@@ -97,27 +109,60 @@ static bool make_file(struct keys_call *c, struct key_text *t, struct buf *why)
     return net_client_pin(c->call.m->client, t->pin, why) == RGKV_OK;
 }
 
+/* The list has changed by now, so an error of a later step does not fail the write. */
+static void reply_written(struct call *call, const struct client_effect *e) { call_reply_write(call, ((struct keys_call *)call)->written); }
+
+static void dir_replied(struct call *call, const struct client_effect *e);
+
+/* The directory may be renamed as soon as the invite is written. If this fails, the nodes search it within seconds. */
+static void find_dir(struct keys_call *c)
+{
+    struct kv_request q;
+    if (key_dir_next(&c->dir, &q))
+        call_ask(&c->call, &q, dir_replied);
+    else
+        reply_written(&c->call, NULL);
+}
+
+static void dir_replied(struct call *call, const struct client_effect *e)
+{
+    struct keys_call *c = (struct keys_call *)call;
+    key_dir_replied(&c->dir, e->err, e->reply);
+    find_dir(c);
+}
+
+static void invite_written(struct keys_call *c)
+{
+    struct mount *m = c->call.m;
+    struct key_text t;
+    struct buf why = {0};
+    if (make_file(c, &t, &why)) {
+        buf_clear(&m->invite);
+        key_text_print(&t, &m->invite);
+    }
+    buf_release(&why);
+    c->dir.step = KEY_DIR_DONE;
+    if (c->invited.path[0] && client_view(net_client_engine(m->client))->format >= FORMAT_INODES)
+        key_dir_init(&c->dir, &c->invited, NULL);
+    find_dir(c);
+}
+
+static void await_revocation(struct keys_call *c);
+
 static void list_written(struct call *call, const struct client_effect *e)
 {
     struct keys_call *c = (struct keys_call *)call;
-    struct key_text t;
-    struct buf why = {0};
-    if (e->err == RGKV_VERSION && c->again++ < AGAIN_MAX) {
+    struct kv_request forget_dir = key_dir_forget(c->removed);
+    if (e->err == RGKV_VERSION && c->again++ < AGAIN_MAX)
         touch(c);
-        return;
-    }
-    if (e->err) {
+    else if (e->err)
         refuse(c, e->err, e->why);
-        return;
-    }
-    if (c->what == INVITE && make_file(c, &t, &why)) {
-        buf_clear(&call->m->invite);
-        key_text_print(&t, &call->m->invite);
-    }
-    if (c->what == RENEWED && renewal_end(key_file_of(c), &why))
-        call_record(call, EIO, (const char *)why.data); /* the cluster has done it: the file can be copied here from a node */
-    buf_release(&why);
-    call_reply_write(call, c->written);
+    else if (c->what == INVITE)
+        invite_written(c);
+    else if (c->what == REMOVE)
+        call_ask(call, &forget_dir, reply_written);
+    else
+        await_revocation(c);
 }
 
 static const char *remove_line(struct keys_call *c, struct access_list *l)
@@ -169,7 +214,7 @@ static void list_known(struct call *call, const struct client_effect *e)
         return;
     }
     uint64_t version = e->reply->attr.version;
-    const char *why = access_parse(e->reply->data, &l, &text) ? "the list of keys is damaged: see the file " ACCESS_FILE : change(c, &l);
+    const char *why = access_parse(e->reply->data, &l, &text) ? "the list of keys is damaged: the file keys shows it" : change(c, &l);
     if (why) {
         refuse(c, RGKV_INVALID, why);
     } else {
@@ -201,39 +246,69 @@ static void touch(struct keys_call *c)
 
 /* ---- the cluster's own key ---- */
 
-/* `nodes` has a line for each: the first that answers and has only the old key. */
-static bool find_left(struct bytes nodes, char ret_addr[ADDR_BYTES_MAX])
+static void ask_metrics(struct keys_call *c, call_done *done)
 {
-    while (nodes.len) {
-        const uint8_t *end = memchr(nodes.data, '\n', nodes.len);
-        struct bytes line = bytes_first(nodes, end ? (size_t)(end - nodes.data) : nodes.len);
-        const uint8_t *space = memchr(line.data, ' ', line.len);
-        nodes = bytes_from(nodes, MIN(line.len + 1, nodes.len));
-        if (!space || !memmem(line.data, line.len, " state=up ", 10) || !memmem(line.data, line.len, " key=old", 8))
-            continue;
-        snprintf(ret_addr, ADDR_BYTES_MAX, "%.*s", (int)(space - line.data), (const char *)line.data);
-        return true;
-    }
-    return false;
+    call_ask_any(&c->call, &(struct client_request){.kind = CLIENT_READ, .read = CTRL_READ_METRICS}, done);
 }
+
+static void refuse_for_node(struct keys_call *c, const char *addr, const char *trouble)
+{
+    char why[ADDR_BYTES_MAX + 160];
+    snprintf(why, sizeof why, "%s %s", addr, trouble);
+    refuse(c, RGKV_BUSY, *addr ? why : "no node has reported its key yet: try again");
+}
+
+static void revoked(struct keys_call *c)
+{
+    struct buf why = {0};
+    if (renewal_end(key_file_of(c), &why))
+        call_record(&c->call, EIO, (const char *)why.data); /* the cluster has done it: the file can be copied here from a node */
+    buf_release(&why);
+    reply_written(&c->call, NULL);
+}
+
+static void pause_cancelled(struct call *call) { refuse((struct keys_call *)call, RGKV_UNKNOWN, "interrupted; nodes may still accept the old key"); }
+
+static void pause_over(uv_timer_t *timer) { await_revocation(timer->data); }
+
+static void poll_later(struct keys_call *c)
+{
+    if (!c->pause) {
+        c->pause = mem_zalloc(sizeof *c->pause);
+        uv_timer_init(c->call.m->loop, c->pause);
+        c->pause->data = c;
+    }
+    c->call.cancel = pause_cancelled;
+    uv_timer_start(c->pause, pause_over, POLL_MS, 0);
+}
+
+static void revocation_polled(struct call *call, const struct client_effect *e)
+{
+    struct keys_call *c = (struct keys_call *)call;
+    char addr[ADDR_BYTES_MAX];
+    if (e->err)
+        refuse(c, e->err, e->why);
+    else if (renewal_slowest(e->text, c->renewed, addr) == RENEWAL_NEW_KEY)
+        revoked(c);
+    else if (c->polls++ < REVOKE_POLLS_MAX)
+        poll_later(c);
+    else
+        refuse_for_node(c, addr, "still accepts the old key: see its log");
+}
+
+/* The write succeeds only when every node that answers has dropped the old key. */
+static void await_revocation(struct keys_call *c) { ask_metrics(c, revocation_polled); }
 
 static void nodes_known(struct call *call, const struct client_effect *e)
 {
     struct keys_call *c = (struct keys_call *)call;
-    char addr[ADDR_BYTES_MAX], why[256];
-    if (e->err) {
+    char addr[ADDR_BYTES_MAX];
+    if (e->err)
         refuse(c, e->err, e->why);
-    } else if (find_left(e->text, addr)) {
-        snprintf(why, sizeof why, "%s has only the old key: copy the new key file there first", addr);
-        refuse(c, RGKV_BUSY, why);
-    } else {
+    else if (renewal_slowest(e->text, c->renewed, addr) == RENEWAL_OLD_KEY)
+        refuse_for_node(c, addr, "has only the old key: copy the new key file there first (if rgkvd is a service there, restart it)");
+    else
         touch(c);
-    }
-}
-
-static void renew_end(struct keys_call *c)
-{
-    call_ask_any(&c->call, &(struct client_request){.kind = CLIENT_READ, .read = CTRL_READ_NODES}, nodes_known);
 }
 
 /* ---- what was written ---- */
@@ -268,7 +343,7 @@ static void write_keys(struct keys_call *c, struct bytes text)
     else if (word == WORD_RENEW)
         call_reply_write(&c->call, c->written);
     else if (word == WORD_RENEW_END)
-        renew_end(c);
+        ask_metrics(c, nodes_known);
     else
         touch(c);
     buf_release(&why);

@@ -1,8 +1,13 @@
 #include "net/access.h"
 
 #include <ctype.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>
+
+#include "client/no_change.h"
+
+#define NEW_INVITE "an administrator gives a new one: echo \"NAME write\" > .ctrl/invite"
 
 /* ---- the list ---- */
 
@@ -40,6 +45,18 @@ void access_remove(struct access_list *l, struct access_line *line)
     ASSERT(at < l->n);
     memmove(line, line + 1, (l->n - at - 1) * sizeof(*line));
     l->n--;
+}
+
+const char *access_exchange(struct access_list *l, const uint8_t invite[ED25519_BYTES], const uint8_t successor[ED25519_BYTES], uint64_t now_s)
+{
+    struct access_line *line = access_by_key(l, invite);
+    if (!line || !line->once)
+        return "the invite was used already: " NEW_INVITE;
+    if (line->until_s < now_s)
+        return "the invite is over an hour old: " NEW_INVITE;
+    line->once = false;
+    memcpy(line->key, successor, ED25519_BYTES);
+    return NULL;
 }
 
 /* ---- text ---- */
@@ -244,7 +261,7 @@ void access_print(const struct access_list *l, struct buf *out)
 
 /* ---- the file ---- */
 
-static struct kv_request request_of(enum kv_op op) { return (struct kv_request){.op = op, .key = bytes_str(ACCESS_FILE), .mode = 0600}; }
+static struct kv_request request_of(enum kv_op op) { return (struct kv_request){.op = op, .key = bytes_str(ACCESS_FILE), .mode = KEY_LIST_MODE}; }
 struct kv_request access_touch(void) { return request_of(KV_APPEND); }
 
 struct kv_request access_get(void)
@@ -268,34 +285,65 @@ struct kv_request access_put(struct bytes text, uint64_t version)
 static bool is_list(struct bytes key) { return bytes_eq(key, bytes_str(ACCESS_FILE)); }
 static bool is_number(struct bytes key) { return key.len && key.data[0] == '/'; } /* kv.h */
 
-/* Below the directory, or it itself. */
+struct bytes access_number_key(uint64_t ino, char room[static ACCESS_NUMBER_BYTES])
+{
+    return bytes_of(room, (size_t)snprintf(room, ACCESS_NUMBER_BYTES, "/%016llx", (unsigned long long)ino));
+}
+
+static bool has_two_keys(const struct kv_request *q)
+{
+    return q->op == KV_RENAME || q->op == KV_EXCHANGE || q->op == KV_HARD_LINK || q->flags & KV_CLONE;
+}
+
+bool access_by_number(const struct kv_request *q)
+{
+    if (q->op == KV_TIME)
+        return false;
+    return is_number(q->key) || (has_two_keys(q) && is_number(q->key2)) || q->op == KV_NUMBERS ||
+           q->flags & (KV_AS_INO | KV_PARENT | KV_CLONE | KV_WAY);
+}
+
+static bool names_list(const struct access_scope *s, const struct kv_request *q)
+{
+    char room[ACCESS_NUMBER_BYTES];
+    struct bytes number = access_number_key(s->list, room);
+    return list_guard_is_for_list(q) || bytes_starts(q->key, number) || (has_two_keys(q) && bytes_starts(q->key2, number)) ||
+           (q->flags & KV_IF_INO && kv_ino_meant(q) == s->list) || (q->flags & KV_AS_INO && q->of_ino == s->list);
+}
+
+/* Below the directory, or it itself. Only the state machine can tell that of a number. */
 static bool within(const struct access_line *l, struct bytes key)
 {
     struct bytes dir = bytes_str(l->path);
-    if (is_list(key) || is_number(key)) /* a number may be anything's */
-        return false;
-    return !dir.len || (bytes_starts(key, dir) && (key.len == dir.len || key.data[dir.len] == '/'));
+    return !dir.len || is_number(key) || (bytes_starts(key, dir) && (key.len == dir.len || key.data[dir.len] == '/'));
 }
 
 /* To remove or replace a name is a change of the directory that it is in. */
-static bool below(const struct access_line *l, struct bytes key) { return within(l, key) && key.len > strlen(l->path); }
-
-static bool allows_kv(const struct access_line *l, uint64_t client, const struct kv_request *q)
+static bool below(const struct access_line *l, const struct access_scope *s, struct bytes key)
 {
-    bool writes = l->right == ACCESS_WRITE && q->client == client;
-    if (q->flags & (KV_AS_INO | KV_PARENT | KV_CLONE | KV_WAY))
+    char room[ACCESS_NUMBER_BYTES];
+    return is_number(key) ? !bytes_eq(key, access_number_key(s->dir, room)) : within(l, key) && key.len > strlen(l->path);
+}
+
+static bool allows_kv(const struct access_line *l, const struct access_scope *s, const struct kv_request *q)
+{
+    bool own = q->client == s->client, writes = own && l->right == ACCESS_WRITE;
+    if (names_list(s, q) || (access_by_number(q) && !s->numbers))
         return false;
+    if (client_is_no_change(q)) /* A client settles a refused request with it, so a key that only reads needs it, too. */
+        return own && within(l, q->key);
     switch (q->op) {
     case KV_TIME:
         return true;
     case KV_LIST:
-        return q->key.len ? within(l, q->key) : !l->path[0];
-    case KV_STAT:
     case KV_GET:
     case KV_XATTR_GET:
     case KV_XATTR_LIST:
         return within(l, q->key);
+    case KV_STAT:
+        return q->flags & KV_PARENT ? below(l, s, q->key) : within(l, q->key);
     case KV_PUT:
+        return writes && within(l, q->key) && (!(q->flags & KV_CLONE) || within(l, q->key2));
     case KV_APPEND:
     case KV_PATCH:
     case KV_SETATTR:
@@ -304,17 +352,17 @@ static bool allows_kv(const struct access_line *l, uint64_t client, const struct
     case KV_STAGE_OPEN:
     case KV_STAGE_WRITE:
     case KV_STAGE_DROP:
+    case KV_NUMBERS:
         return writes && within(l, q->key);
     case KV_DELETE:
     case KV_MKDIR:
     case KV_RMDIR:
     case KV_SYMLINK:
-        return writes && below(l, q->key);
+        return writes && below(l, s, q->key);
     case KV_RENAME:
     case KV_EXCHANGE:
     case KV_HARD_LINK:
-        return writes && below(l, q->key) && below(l, q->key2);
-    case KV_NUMBERS: /* a mount that chooses the number of a new file could choose another file's */
+        return writes && below(l, s, q->key) && below(l, s, q->key2);
     case KV_LAND:
     case KV_SETTLE:
     case KV_RELEASE:
@@ -327,7 +375,7 @@ static bool allows_read(const struct access_line *l, enum ctrl_read what) { retu
 
 static bool is_of_groups(enum kv_op op) { return op == KV_LAND || op == KV_SETTLE || op == KV_RELEASE; }
 
-bool access_allows(const struct access_line *l, uint64_t client, const struct msg *m)
+bool access_allows(const struct access_line *l, const struct access_scope *s, const struct msg *m)
 {
     bool admin = l->right == ACCESS_ADMIN;
     if (l->once) /* what it takes to ask for the exchange */
@@ -341,7 +389,7 @@ bool access_allows(const struct access_line *l, uint64_t client, const struct ms
     case MSG_CTRL_READ:
         return admin || allows_read(l, m->ctrl_read.what);
     case MSG_KV_REQUEST:
-        return admin ? !is_of_groups(m->kv_request.request.op) : allows_kv(l, client, &m->kv_request.request);
+        return admin ? !is_of_groups(m->kv_request.request.op) : allows_kv(l, s, &m->kv_request.request);
     case MSG_ADMIN_REQUEST:
         return admin;
     case MSG_RAFT:
@@ -366,17 +414,27 @@ bool access_allows(const struct access_line *l, uint64_t client, const struct ms
     return false;
 }
 
-void access_narrow(const struct access_line *l, struct msg *m)
+static void rebase(const struct access_line *l, uint64_t dir, struct bytes *key, struct buf *room)
 {
-    if (l->right != ACCESS_ADMIN && m->kind == MSG_KV_REQUEST && m->kv_request.request.flags & KV_IF_INO)
-        m->kv_request.request.flags |= KV_HERE;
+    char number[ACCESS_NUMBER_BYTES];
+    if (is_number(*key))
+        return;
+    buf_clear(room);
+    buf_put(room, access_number_key(dir, number));
+    buf_put(room, bytes_from(*key, strlen(l->path)));
+    *key = buf_bytes(room);
 }
 
-bool access_by_number(const struct msg *m)
+void access_narrow(const struct access_line *l, const struct access_scope *s, struct kv_request *q, struct buf room[static 2])
 {
-    const struct kv_request *q = &m->kv_request.request;
-    bool two = q->op == KV_RENAME || q->op == KV_EXCHANGE;
-    return m->kind == MSG_KV_REQUEST && (is_number(q->key) || (two && is_number(q->key2)));
+    if (!s->numbers && q->flags & KV_IF_INO)
+        q->flags |= KV_HERE;
+    q->within = s->dir;
+    if (!s->dir || q->op == KV_TIME)
+        return;
+    rebase(l, s->dir, &q->key, &room[0]);
+    if (has_two_keys(q))
+        rebase(l, s->dir, &q->key2, &room[1]);
 }
 
 bool access_redeems(const struct access_line *l, const struct msg *m)

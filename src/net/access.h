@@ -1,6 +1,6 @@
 /* What each mount's own key may do: the list of these keys, and the check that each message of such a mount has to pass.
  *
- * The list is a file of the cluster, ACCESS_FILE, one key a line:
+ * The list is a file of the cluster, ACCESS_FILE, which programs on a mount do not see (node/list_guard.h). It has one key a line:
  *
  *     [cluster=HEX]
  *     NAME read|write|admin PATH key=HEX [max=BYTES] [once until=SECONDS]
@@ -12,10 +12,11 @@
 #ifndef RGKV_NET_ACCESS_H
 #define RGKV_NET_ACCESS_H
 
+#include "node/list_guard.h"
 #include "tls/key.h"
 #include "wire/msg.h"
 
-#define ACCESS_FILE ".rgkvfs-keys"
+#define ACCESS_FILE KEY_LIST_FILE
 #define ACCESS_NAME_BYTES_MAX 64u
 #define ACCESS_LINES_MAX 500u
 #define ACCESS_INVITE_S 3600u
@@ -58,12 +59,27 @@ struct kv_request access_touch(void);
 struct kv_request access_get(void);
 struct kv_request access_put(struct bytes text, uint64_t version);
 
-/* May a mount with this line send this message, as the client `client` (of its HELLO)? All that is not allowed by name is refused. */
-bool access_allows(const struct access_line *l, uint64_t client, const struct msg *m);
-/* A request by number follows a renamed file; a mount that may see one directory must not leave it that way. */
-void access_narrow(const struct access_line *l, struct msg *m);
-/* Does it name a file by a number in place of a path? The file may be outside the mount's directory, so the answer is that it does not exist. */
-bool access_by_number(const struct msg *m);
+/* Replaces the key of an invite by its successor. Returns NULL, or the sentence that says why not. */
+const char *access_exchange(struct access_list *l, const uint8_t invite[ED25519_BYTES], const uint8_t successor[ED25519_BYTES], uint64_t now_s);
+
+/* A key that is a number (kv/kv.h). */
+#define ACCESS_NUMBER_BYTES 18u
+struct bytes access_number_key(uint64_t ino, char room[static ACCESS_NUMBER_BYTES]);
+
+/* What a node knows about a mount besides its line. */
+struct access_scope {
+    uint64_t client; /* From its HELLO. */
+    bool numbers;    /* The state machine confines requests to `dir`, so they may name files by number. */
+    uint64_t dir;    /* Number of the key's directory (key_dir.h). 0: the key is for all, or only its path is known. */
+    uint64_t list;   /* Number of ACCESS_FILE. */
+};
+/* May a mount with this line send this message? All that is not allowed by name is refused. */
+bool access_allows(const struct access_line *l, const struct access_scope *s, const struct msg *m);
+/* Confines an allowed request to the key's directory. A path below the line's path becomes one below the directory's number, and borrows from
+ * `room`, which the caller releases. */
+void access_narrow(const struct access_line *l, const struct access_scope *s, struct kv_request *q, struct buf room[static 2]);
+/* Does the request need access_scope.numbers? */
+bool access_by_number(const struct kv_request *q);
 /* Does an invite ask for its exchange? */
 bool access_redeems(const struct access_line *l, const struct msg *m);
 

@@ -4,23 +4,24 @@
 
 #include "net/access.h"
 #include "net/clock.h"
-#include "net/quotas.h"
+#include "net/key_dir.h"
+#include "net/key_gate.h"
 
-#define NEW_INVITE "an administrator gives a new one: echo \"NAME write\" > .ctrl/invite"
 #define ASK_US 3000000u /* then it is asked again, if anybody still waits */
 
 struct key_list {
     struct key_list_options options;
     struct net_client *client; /* from the first question on */
     struct access_list list;
-    struct quotas *quotas;
+    uint64_t version;       /* of that list */
+    uint64_t bound_version; /* The directories of all keys in this version were searched. */
+    struct key_gate gate;
     bool asking, again; /* again: a mount connected while it was read */
     bool renews;        /* the cluster's key, to this one */
     uint8_t renewed[ED25519_BYTES];
     bool watched;      /* a mount with a key of its own is connected */
     uint64_t heard_us; /* when the list was read last, or no such mount was connected */
     bool closing;
-    struct msg narrowed;
 };
 
 /* An invite that is exchanged: access.h says in which steps. */
@@ -29,6 +30,9 @@ struct exchange {
     uint8_t old_key[ED25519_BYTES], new_key[ED25519_BYTES];
     uint64_t conn, request, cluster;
     uint64_t now_s;
+    struct buf text;  /* The new list. */
+    uint64_t version; /* Version of the list that it replaces. */
+    struct key_dir dir;
 };
 
 static void submit(void *arg, const struct kv_request *q, net_client_done *done, void *done_arg)
@@ -40,7 +44,7 @@ static void submit(void *arg, const struct kv_request *q, net_client_done *done,
 struct key_list *key_list_new(const struct key_list_options *o)
 {
     struct key_list *k = mem_zalloc(sizeof(*k));
-    k->quotas = quotas_new(submit, k);
+    key_gate_init(&k->gate, submit, k);
     k->options = *o;
     k->options.client.key = o->client.key ? mem_strdup(o->client.key) : NULL;
     return k;
@@ -59,7 +63,7 @@ void key_list_free(struct key_list *k)
     if (!k)
         return;
     access_release(&k->list);
-    quotas_free(k->quotas);
+    key_gate_release(&k->gate);
     mem_free((char *)(uintptr_t)k->options.client.key);
     mem_free(k);
 }
@@ -93,6 +97,14 @@ void key_list_renews(struct key_list *k, const uint8_t *half)
         memcpy(k->renewed, half, ED25519_BYTES);
 }
 
+static void note_version(struct key_list *k, const struct kv_attr *list)
+{
+    if (list->version != k->version)
+        key_dirs_list_changed(k->gate.dirs, &k->list);
+    k->version = list->version;
+    k->gate.list = list->ino;
+}
+
 static void ask(struct key_list *k);
 
 static void on_list(void *arg, const struct client_effect *e)
@@ -108,6 +120,7 @@ static void on_list(void *arg, const struct client_effect *e)
     if (known && !access_parse(text, &list, &why)) {
         access_release(&k->list);
         k->list = list;
+        note_version(k, e->err ? &(struct kv_attr){0} : &e->reply->attr);
         k->heard_us = clock_now_us();
         conns_each(k->options.conns, judge, k);
         look_at_renewal(k);
@@ -131,13 +144,30 @@ void key_list_ask(struct key_list *k, struct conn *c) { ask(k); }
 
 static void look(void *arg, struct conn *c) { *(bool *)arg |= conn_key(c) != NULL; }
 
-void key_list_sweep(struct key_list *k)
+/* Keys from before FORMAT_INODES, and invites of older mounts, get the number of their directory without waiting for their first use. The leader of
+ * the list's group does that. Returns true if it must read the list first. */
+static bool bind_keys(struct key_list *k, struct node *n)
 {
+    uint64_t version = peek_key_list(n, FORMAT_INODES);
+    if (!version || version == k->bound_version)
+        return false;
+    if (version != k->version)
+        return true;
+    for (unsigned i = 0; i < k->list.n; i++)
+        if (k->list.lines[i].path[0])
+            (void)key_dirs_number(k->gate.dirs, &k->list.lines[i]);
+    k->bound_version = version;
+    return false;
+}
+
+void key_list_sweep(struct key_list *k, struct node *n)
+{
+    bool unbound = bind_keys(k, n);
     k->watched = false;
     conns_each(k->options.conns, look, &k->watched);
     if (!k->watched)
         k->heard_us = clock_now_us();
-    if ((k->watched || k->renews) && !k->asking)
+    if ((k->watched || k->renews || unbound) && !k->asking)
         ask(k);
 }
 
@@ -155,6 +185,7 @@ static void exchange_end(struct exchange *x, enum rgkv_err err, const char *why)
     }
     if (c)
         conn_send_msg(c, &m);
+    buf_release(&x->text);
     mem_free(x);
 }
 
@@ -169,40 +200,45 @@ static void on_put(void *arg, const struct client_effect *e)
         exchange_end(x, e->err, e->why);
 }
 
-/* NULL: its key is the new one now. */
-static const char *exchanged(struct exchange *x, struct access_list *list)
+static void on_dir(void *arg, const struct client_effect *e);
+
+/* The new key inherits the invite's directory first. Writing that changes the list's version, so the exchange takes a second round. */
+static void exchange_write(struct exchange *x)
 {
-    struct access_line *l = access_by_key(list, x->old_key);
-    if (!l || !l->once)
-        return "the invite was used already: " NEW_INVITE;
-    if (l->until_s < x->now_s)
-        return "the invite is over an hour old: " NEW_INVITE;
-    l->once = false;
-    memcpy(l->key, x->new_key, ED25519_BYTES);
-    return NULL;
+    struct kv_request q = access_put(buf_bytes(&x->text), x->version);
+    if (x->dir.err)
+        exchange_end(x, x->dir.err, "the directory of the key cannot be looked up");
+    else
+        submit(x->k, &q, key_dir_next(&x->dir, &q) ? on_dir : on_put, x);
+}
+
+static void on_dir(void *arg, const struct client_effect *e)
+{
+    struct exchange *x = arg;
+    key_dir_replied(&x->dir, e->err, e->reply);
+    exchange_write(x);
 }
 
 static void on_get(void *arg, const struct client_effect *e)
 {
     struct exchange *x = arg;
     struct access_list list = {0};
-    struct buf text = {0};
-    if (e->err || !e->reply || access_parse(e->reply->data, &list, &text)) {
+    if (e->err || !e->reply || access_parse(e->reply->data, &list, &x->text)) {
         exchange_end(x, e->err ? e->err : RGKV_INVALID, "the list of keys cannot be read");
-        buf_release(&text);
         return;
     }
-    uint64_t version = e->reply->attr.version;
-    const char *why = exchanged(x, &list);
-    if (why) {
-        exchange_end(x, RGKV_NOT_PERMITTED, why);
-    } else {
-        access_print(&list, &text);
-        struct kv_request q = access_put(buf_bytes(&text), version);
-        submit(x->k, &q, on_put, x);
-    }
+    const struct access_line *l = access_by_key(&list, x->old_key);
+    x->version = e->reply->attr.version;
+    x->dir = (struct key_dir){.step = KEY_DIR_DONE};
+    if (l && l->path[0] && client_view(net_client_engine(x->k->client))->format >= FORMAT_INODES)
+        key_dir_init(&x->dir, l, x->new_key);
+    const char *why = access_exchange(&list, x->old_key, x->new_key, x->now_s);
+    access_print(&list, &x->text);
     access_release(&list);
-    buf_release(&text);
+    if (why)
+        exchange_end(x, RGKV_NOT_PERMITTED, why);
+    else
+        exchange_write(x);
 }
 
 static void on_touched(void *arg, const struct client_effect *e)
@@ -234,82 +270,17 @@ static void redeem(struct key_list *k, struct conn *c, const struct msg *m, uint
 
 /* ---- the gate ---- */
 
-static void refuse(struct conn *c, const struct access_line *l, const struct msg *m, uint64_t cluster)
-{
-    struct msg no = {.kind = MSG_REFUSED, .id = m->id, .cluster = cluster, .refused.err = RGKV_NOT_PERMITTED};
-    snprintf(no.refused.why, sizeof(no.refused.why), "the key %s may not do that: its right is %s, below /%.40s", l->name,
-             l->right == ACCESS_WRITE ? "write" : "read", l->path);
-    if (access_by_number(m))
-        no = (struct msg){.kind = MSG_KV_REPLY, .id = m->id, .cluster = cluster, .kv_reply.err = RGKV_NOT_FOUND};
-    conn_send_msg(c, &no);
-}
-
-static const struct msg *narrowed(struct key_list *k, const struct access_line *l, const struct msg *m)
-{
-    if (l->right == ACCESS_ADMIN || m->kind != MSG_KV_REQUEST)
-        return m;
-    k->narrowed = *m;
-    access_narrow(l, &k->narrowed);
-    return &k->narrowed;
-}
-
-/* ---- how much it may store ---- */
-
-static void say_quota(struct conn *c, const struct access_line *l, const struct msg *m, uint64_t cluster)
-{
-    struct msg no = {.kind = MSG_REFUSED, .id = m->id, .cluster = cluster, .refused.err = RGKV_QUOTA};
-    snprintf(no.refused.why, sizeof(no.refused.why), "the key %s may fill /%.40s up to %llu bytes, and that is full", l->name, l->path,
-             (unsigned long long)l->max_bytes);
-    conn_send_msg(c, &no);
-}
-
-static void tell_quota(struct key_list *k, struct conn *c, const struct access_line *l, const struct msg *m, uint64_t cluster)
-{
-    uint64_t used;
-    struct buf told = {0};
-    enum rgkv_err err = quotas_used(k->quotas, l, &used);
-    buf_put_le64(&told, l->max_bytes);
-    buf_put_le64(&told, used);
-    struct msg answer = {.kind = MSG_KV_REPLY,
-                         .id = m->id,
-                         .cluster = cluster,
-                         .kv_reply = {.err = err, .data = err ? BYTES_EMPTY : buf_bytes(&told)}};
-    conn_send_msg(c, &answer);
-    buf_release(&told);
-}
-
-/* Only the leader keeps an account: the others will say who that is. */
-static bool stores(struct key_list *k, struct conn *c, const struct access_line *l, const struct msg *m, const struct node *n)
-{
-    const struct kv_request *q = &m->kv_request.request;
-    uint64_t cluster = node_cluster(n);
-    if (!l->max_bytes || m->kind != MSG_KV_REQUEST || !node_leads(n, m->kv_request.gid))
-        return true;
-    if (q->op == KV_XATTR_GET && bytes_eq(q->key2, bytes_str(ACCESS_QUOTA))) {
-        tell_quota(k, c, l, m, cluster);
-        return false;
-    }
-    enum rgkv_err err = kv_op_reads(q->op) ? RGKV_OK : quotas_ask(k->quotas, l, q);
-    if (err == RGKV_QUOTA)
-        say_quota(c, l, m, cluster);
-    else if (err)
-        conn_send_msg(c, &(struct msg){.kind = MSG_KV_REPLY, .id = m->id, .cluster = cluster, .kv_reply.err = err});
-    return !err;
-}
-
-const struct msg *key_list_admits(struct key_list *k, struct conn *c, const struct msg *m, const struct node *n)
+const struct msg *key_list_admits(struct key_list *k, struct conn *c, const struct msg *m, struct node *n)
 {
     const uint8_t *key = conn_key(c);
     const struct access_line *l = key ? access_by_key(&k->list, key) : NULL;
     if (!key)
         return m;
-    if (!l || (m->kind == MSG_HELLO && !access_allows(l, conn_client(c), m)))
+    if (!l || (m->kind == MSG_HELLO && !access_allows(l, &(struct access_scope){0}, m)))
         conn_close(c, "its key was removed");
-    else if (access_allows(l, conn_client(c), m))
-        return stores(k, c, l, m, n) ? narrowed(k, l, m) : NULL;
     else if (access_redeems(l, m))
         redeem(k, c, m, node_cluster(n));
     else
-        refuse(c, l, m, node_cluster(n));
+        return key_gate_admit(&k->gate, c, l, m, n);
     return NULL;
 }

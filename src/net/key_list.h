@@ -27,8 +27,8 @@ void key_list_free(struct key_list *k); /* after uv_run has returned */
 
 void key_list_ask(struct key_list *k, struct conn *c); /* conns_door.ask */
 /* What the node may get of the message: all, or less (valid until the next call). NULL: nothing, and it was answered. */
-MUST_USE const struct msg *key_list_admits(struct key_list *k, struct conn *c, const struct msg *m, const struct node *n);
-void key_list_sweep(struct key_list *k); /* about once a second */
+MUST_USE const struct msg *key_list_admits(struct key_list *k, struct conn *c, const struct msg *m, struct node *n);
+void key_list_sweep(struct key_list *k, struct node *n); /* about once a second */
 /* The public half of the cluster's new key, or NULL: until the list says that it counts alone, it is read again and again. */
 void key_list_renews(struct key_list *k, const uint8_t *half);
 /* For how long the list could not be read, while mounts are connected whose keys may have been removed. */

@@ -27,6 +27,9 @@ void net_client_close(struct net_client *c, void (*closed)(void *arg), void *arg
  * first, then ask the next question. */
 typedef void net_client_done(void *arg, const struct client_effect *e);
 
+/* Submits a request on behalf of a module that has no client of its own. */
+typedef void net_client_sender(void *arg, const struct kv_request *q, net_client_done *done, void *done_arg);
+
 /* timeout_us 0: wait for ever. q->tag and q->deadline_us are ignored. Copies what it keeps. Returns an id for cancel. */
 uint64_t net_client_submit(struct net_client *c, const struct client_request *q, uint64_t timeout_us, net_client_done *done, void *arg);
 void net_client_cancel(struct net_client *c, uint64_t id);

@@ -1,8 +1,8 @@
 #include "net/quota.h"
 
-#define SIZE_US (10u * 1000000u)   /* others may have changed the file since */
-#define COUNTED_US (1u * 1000000u) /* so old a count still refuses: not every refusal is worth another one */
-#define REST 4u                    /* a pause after each count, in multiples of the time that it took */
+#define STALE_US 10000000u  /* Other mounts may have changed the directory after this time. */
+#define CURRENT_US 1000000u /* A count of this age still refuses: not every refusal is worth another count. */
+#define REST 4u             /* Pause after each count, in multiples of its duration. */
 #define STAGES_MAX 4096u
 
 void quota_release(struct quota *q)
@@ -15,195 +15,240 @@ uint64_t quota_used(const struct quota *q) { return q->used + q->added; }
 
 /* ---- counts ---- */
 
-void quota_begin(struct quota *q, uint64_t now_us)
+void quota_begin(struct quota *q, bool urgent, uint64_t now_us)
 {
-    q->counting = true;
+    q->count.runs = true;
+    q->count.urgent = urgent;
+    q->count.disturbed = false;
+    q->count.added = 0;
     q->freed = false;
-    q->added_now = 0;
     q->began_us = now_us;
 }
 
 static void end(struct quota *q, uint64_t now_us)
 {
-    q->counting = false;
+    q->count.runs = false;
     q->counted_us = now_us;
     q->took_us = now_us - q->began_us;
-}
-
-void quota_counted(struct quota *q, uint64_t bytes, uint64_t now_us)
-{
-    end(q, now_us);
-    q->known = true;
-    q->used = bytes;
-    q->added = q->added_now;
 }
 
 void quota_failed(struct quota *q, uint64_t now_us)
 {
     end(q, now_us);
-    q->freed = true; /* what it would have found is not known */
+    q->freed = true; /* The old result must not refuse anything. */
 }
 
-static bool rests(const struct quota *q, uint64_t now_us) { return q->counting || now_us - q->counted_us < REST * q->took_us; }
+void quota_counted(struct quota *q, uint64_t bytes, uint64_t now_us)
+{
+    if (q->count.disturbed && bytes + q->count.added < quota_used(q)) {
+        quota_failed(q, now_us);
+        return;
+    }
+    end(q, now_us);
+    q->known = true;
+    q->freed |= q->count.disturbed;
+    q->used = bytes;
+    q->added = q->count.added;
+}
+
+void quota_forget(struct quota *q)
+{
+    ASSERT(!q->count.runs);
+    q->known = false;
+    q->unsettled_index = q->took_us = 0;
+}
+
+static bool rests(const struct quota *q, uint64_t now_us) { return q->count.runs || now_us - q->counted_us < REST * q->took_us; }
 
 bool quota_stale(const struct quota *q, uint64_t now_us)
 {
-    return !rests(q, now_us) && (!q->known || q->freed || q->added || now_us - q->counted_us > SIZE_US);
+    return !rests(q, now_us) && (!q->known || q->freed || q->added || now_us - q->counted_us > STALE_US);
 }
 
-/* Is the last count recent enough to refuse a request by it? */
-static bool speaks(const struct quota *q, uint64_t now_us)
+static bool may_refuse(const struct quota *q, uint64_t now_us)
 {
-    return q->known && !q->counting && !q->freed && now_us - q->counted_us <= MAX(COUNTED_US, (REST + 1) * q->took_us);
+    return !q->count.runs && !q->freed && now_us - q->counted_us <= MAX(CURRENT_US, (REST + 1) * q->took_us);
 }
 
-/* ---- files ---- */
-
-static uint64_t name_of(struct bytes key) { return hash64(key) | 1; }
-
-static struct quota_size *size_of(struct quota *q, struct bytes key, uint64_t now_us)
-{
-    struct quota_size *s = &q->sizes[name_of(key) / 2 % QUOTA_SIZES];
-    return s->file == name_of(key) && now_us - s->at_us < SIZE_US ? s : NULL;
-}
-
-void quota_size(struct quota *q, struct bytes key, const struct kv_attr *a, uint64_t now_us)
-{
-    uint64_t file = name_of(key);
-    q->sizes[file / 2 % QUOTA_SIZES] = (struct quota_size){.file = file, .bytes = a ? a->size : 0, .at_us = now_us, .there = a != NULL};
-}
-
-static uint64_t size_after(const struct kv_request *r, uint64_t size)
-{
-    struct kv_staged staged;
-    if (r->op == KV_PUT)
-        return !(r->flags & KV_STAGED) ? r->data.len : kv_staged_decode(r->data, &staged) ? staged.length : 0;
-    if (r->op == KV_APPEND)
-        return size + r->data.len;
-    uint64_t end = r->flags & KV_TRUNCATE ? r->length : size;
-    for (unsigned i = 0; i < r->n_ranges; i++)
-        end = MAX(end, r->ranges[i].offset + r->ranges[i].len);
-    return end;
-}
-
-static bool writes_file(enum kv_op op) { return op == KV_PUT || op == KV_APPEND || op == KV_PATCH; }
-
-/* `size` NULL: at most so much. */
-static uint64_t grows(const struct kv_request *r, const struct quota_size *size)
-{
-    uint64_t before = size ? size->bytes : 0, after;
-    switch (r->op) {
-    case KV_PUT:
-    case KV_APPEND:
-    case KV_PATCH:
-        after = size_after(r, before);
-        return (after > before ? after - before : 0) + (size && size->there ? 0 : QUOTA_NAME_BYTES);
-    case KV_MKDIR:
-    case KV_SYMLINK:
-    case KV_STAGE_WRITE:
-        return r->data.len + QUOTA_NAME_BYTES;
-    default:
-        return 0;
-    }
-}
+static enum quota_word count_soon(const struct quota *q, uint64_t now_us) { return rests(q, now_us) ? QUOTA_WAIT : QUOTA_COUNT; }
 
 /* ---- stages ---- */
 
-/* The stage that a request adds to, commits or drops; 0: none. */
-static uint64_t stage_in(const struct kv_request *r)
-{
-    struct kv_staged staged;
-    if (r->op == KV_STAGE_WRITE || r->op == KV_STAGE_DROP)
-        return r->version;
-    return r->op == KV_PUT && r->flags & KV_STAGED && kv_staged_decode(r->data, &staged) ? staged.id : 0;
-}
-
+/* The stage that a request extends, commits or drops. NULL: none. */
 static struct quota_stage *stage_of(const struct quota *q, const struct kv_request *r)
 {
-    uint64_t id = stage_in(r);
-    for (unsigned i = 0; id && i < q->n_stages; i++)
-        if (q->stages[i].id == id && q->stages[i].client == r->client)
+    struct kv_staged staged = {.id = r->version};
+    bool commits = r->flags & KV_STAGED && kv_staged_decode(r->data, &staged);
+    if (!commits && r->op != KV_STAGE_WRITE && r->op != KV_STAGE_DROP)
+        return NULL;
+    for (unsigned i = 0; i < q->n_stages; i++)
+        if (q->stages[i].id == staged.id && q->stages[i].client == r->client)
             return &q->stages[i];
     return NULL;
 }
 
-/* Of all stages; the one that the request commits is not counted twice. Stages that got nothing for long are gone. */
-static uint64_t staged_bytes(struct quota *q, const struct kv_request *r, uint64_t now_us)
+/* Forgets the stages that the state machine has collected, and returns the bytes of the others. */
+static uint64_t stages_expire(struct quota *q, uint64_t now_us)
 {
     uint64_t sum = 0;
     unsigned kept = 0;
-    for (unsigned i = 0; i < q->n_stages; i++)
-        if (now_us - q->stages[i].at_us < STAGE_TTL_US)
-            q->stages[kept++] = q->stages[i];
-    q->n_stages = kept;
-    for (unsigned i = 0; i < q->n_stages; i++)
+    for (unsigned i = 0; i < q->n_stages; i++) {
+        if (now_us - q->stages[i].at_us >= STAGE_TTL_US)
+            continue;
         sum += q->stages[i].bytes;
-    const struct quota_stage *own = r->op == KV_PUT ? stage_of(q, r) : NULL;
-    return own ? sum - own->bytes : sum;
+        q->stages[kept++] = q->stages[i];
+    }
+    q->n_stages = kept;
+    return sum;
 }
 
-static void stage_add(struct quota *q, const struct kv_request *r, uint64_t bytes, uint64_t now_us)
+static uint64_t ranges_end(const struct kv_request *r)
+{
+    uint64_t last = r->flags & KV_TRUNCATE ? r->length : 0;
+    for (unsigned i = 0; i < r->n_ranges; i++)
+        last = MAX(last, r->ranges[i].offset + r->ranges[i].len);
+    return last;
+}
+
+/* The size of the stage after this piece. A second copy of a piece adds nothing. */
+static uint64_t stage_size(const struct quota *q, const struct kv_request *piece)
+{
+    const struct quota_stage *s = stage_of(q, piece);
+    return MAX(s ? s->bytes : 0, ranges_end(piece));
+}
+
+static bool stages_take(struct quota *q, uint64_t max, const struct kv_request *piece, uint64_t now_us)
+{
+    uint64_t all = stages_expire(q, now_us);
+    const struct quota_stage *s = stage_of(q, piece);
+    return (s || q->n_stages < STAGES_MAX) && all - (s ? s->bytes : 0) + stage_size(q, piece) <= max;
+}
+
+static void stages_note(struct quota *q, const struct kv_request *r, uint64_t now_us)
 {
     struct quota_stage *s = stage_of(q, r);
+    if (r->op != KV_STAGE_WRITE) {
+        if (s)
+            *s = q->stages[--q->n_stages];
+        return;
+    }
+    uint64_t bytes = stage_size(q, r);
     if (!s) {
         q->stages = mem_realloc(q->stages, (q->n_stages + 1) * sizeof(*q->stages));
         s = &q->stages[q->n_stages++];
-        *s = (struct quota_stage){.client = r->client, .id = r->version};
     }
-    s->bytes += bytes;
-    s->at_us = now_us;
+    *s = (struct quota_stage){.client = r->client, .id = r->version, .bytes = bytes, .at_us = now_us};
 }
 
-static void stage_end(struct quota *q, const struct kv_request *r)
+/* ---- the cost of a request ---- */
+
+struct cost {
+    uint64_t most;  /* Growth if the file is missing when the request is applied. */
+    uint64_t least; /* Growth if the file is as it is now. */
+    bool frees;     /* The request may shrink a file or take its name away. */
+    bool by_number; /* The request can only change the file that was found, whatever happens to its name. */
+};
+
+static bool moves_files(enum kv_op op) { return op == KV_RENAME || op == KV_EXCHANGE || op == KV_HARD_LINK; }
+
+static bool stat_key(const struct quota_world *w, const struct kv_request *r, struct bytes key, struct kv_attr *ret_a)
 {
-    struct quota_stage *s = stage_of(q, r);
-    if (s)
-        *s = q->stages[--q->n_stages];
+    struct kv_request q = {.op = KV_STAT, .shard = r->shard, .key = key, .flags = r->flags & (KV_IF_INO | KV_HERE | KV_FOLLOWS | KV_SENT_ON)};
+    q.within = r->within;
+    q.ino = r->flags & KV_IF_INO ? kv_ino_meant(r) : 0;
+    return w->stat(w->arg, &q, ret_a) && ret_a->type == KV_FILE && (!q.ino || q.ino == ret_a->ino);
 }
 
-/* ---- what is asked ---- */
-
-static bool frees(const struct kv_request *r, const struct quota_size *size)
+static bool clone_size(const struct quota_world *w, const struct kv_request *r, uint64_t *ret_bytes)
 {
-    if (writes_file(r->op))
-        return size ? size_after(r, size->bytes) < size->bytes : r->op == KV_PUT;
-    return r->op == KV_DELETE || r->op == KV_RMDIR || r->op == KV_RENAME || r->op == KV_EXCHANGE;
+    const struct kv_request by_name = {.shard = r->shard, .within = r->within, .flags = r->flags & (KV_FOLLOWS | KV_SENT_ON)};
+    struct kv_clone source;
+    struct kv_attr a;
+    if (!kv_clone_decode(r->data, &source) || !stat_key(w, &by_name, r->key2, &a) || a.ino != source.ino || a.version != source.version)
+        return false;
+    *ret_bytes = a.size;
+    return true;
 }
 
-static enum quota_word let_through(struct quota *q, const struct kv_request *r, struct quota_size *size, uint64_t bytes, uint64_t now_us)
+/* The length that the request gives the file, or adds to it. False: unknown. */
+static bool length_of(const struct quota *q, const struct kv_request *r, const struct quota_world *w, uint64_t *ret_bytes)
 {
-    q->freed |= frees(r, size);
-    if (r->op == KV_STAGE_WRITE) {
-        stage_add(q, r, bytes, now_us);
+    struct kv_staged staged;
+    if (r->flags & KV_CLONE)
+        return clone_size(w, r, ret_bytes);
+    if (r->op == KV_PATCH || r->op == KV_STAGE_WRITE)
+        *ret_bytes = r->op == KV_PATCH ? ranges_end(r) : stage_size(q, r);
+    else
+        *ret_bytes = r->flags & KV_STAGED && kv_staged_decode(r->data, &staged) ? staged.length : r->data.len;
+    return true;
+}
+
+static struct cost cost_at_most(const struct kv_request *r, uint64_t length)
+{
+    struct cost c = {0};
+    if (r->op == KV_PUT || r->op == KV_APPEND || r->op == KV_MKDIR || r->op == KV_SYMLINK || r->op == KV_HARD_LINK)
+        c.most = length + QUOTA_NAME_BYTES;
+    else if (r->op == KV_PATCH || r->op == KV_STAGE_WRITE)
+        c.most = length;
+    c.least = c.most;
+    c.frees = r->op == KV_PUT || r->op == KV_DELETE || r->op == KV_RMDIR || r->op == KV_RENAME || r->op == KV_EXCHANGE ||
+              (r->op == KV_PATCH && r->flags & KV_TRUNCATE);
+    return c;
+}
+
+static void cost_refine(struct cost *c, const struct kv_request *r, uint64_t length, const struct quota_world *w)
+{
+    struct kv_attr a;
+    if (r->op != KV_PUT && r->op != KV_APPEND && r->op != KV_PATCH && r->op != KV_STAGE_WRITE)
+        return;
+    if (!stat_key(w, r, r->key, &a))
+        return;
+    c->least = r->op == KV_APPEND ? length : length - MIN(length, a.size);
+    c->by_number = r->op != KV_APPEND && r->flags & KV_IF_INO;
+}
+
+/* An entry that is not applied yet may replace the file at the name. If it only shrinks the file, the account still includes the old size, unless a
+ * count sees the new one. */
+static uint64_t cost_now(const struct quota *q, const struct cost *c, const struct kv_request *r, const struct quota_world *w)
+{
+    bool settled = w->applied >= q->unsettled_index;
+    return settled || r->op == KV_STAGE_WRITE || (c->by_number && !q->count.runs) ? c->least : c->most;
+}
+
+/* ---- the decision ---- */
+
+static enum quota_word admit(struct quota *q, const struct kv_request *r, const struct cost *c, uint64_t bytes, const struct quota_world *w)
+{
+    stages_note(q, r, w->now_us);
+    if (r->op == KV_STAGE_WRITE)
         return QUOTA_FITS;
-    }
-    stage_end(q, r);
     q->added += bytes;
-    q->added_now += bytes;
-    if (size && writes_file(r->op)) {
-        size->bytes = size_after(r, size->bytes);
-        size->there = true;
-    } else if (size) {
-        size->file = 0;
-    }
+    q->count.added += bytes;
+    q->count.disturbed |= moves_files(r->op);
+    q->freed |= c->frees;
+    if (c->frees)
+        q->unsettled_index = w->last_index + 1;
     return QUOTA_FITS;
 }
 
-enum quota_word quota_ask(struct quota *q, uint64_t max, const struct kv_request *r, uint64_t now_us)
+enum quota_word quota_ask(struct quota *q, uint64_t max, const struct kv_request *r, const struct quota_world *w)
 {
-    struct quota_size *size = size_of(q, r->key, now_us);
-    uint64_t more = grows(r, size), staged = staged_bytes(q, r, now_us);
-    if (!more)
-        return let_through(q, r, size, 0, now_us);
-    if (!q->known)
-        return rests(q, now_us) ? QUOTA_WAIT : QUOTA_COUNT;
-    if (r->op == KV_PATCH && !size)
-        return QUOTA_SIZE; /* it may write anywhere in a large file */
-    if (q->used + q->added + staged + more <= max && q->n_stages < STAGES_MAX)
-        return let_through(q, r, size, more, now_us);
-    if (writes_file(r->op) && !size)
-        return QUOTA_SIZE;
-    if (speaks(q, now_us) && q->used + staged + more > max)
+    uint64_t length;
+    if (moves_files(r->op) && q->count.runs && q->count.urgent)
+        return QUOTA_WAIT;
+    if (!length_of(q, r, w, &length))
+        return QUOTA_STALE;
+    struct cost c = cost_at_most(r, length);
+    if (c.most && !q->known)
+        return count_soon(q, w->now_us);
+    if (r->op == KV_STAGE_WRITE && !stages_take(q, max, r, w->now_us))
         return QUOTA_OVER;
-    return rests(q, now_us) ? QUOTA_WAIT : QUOTA_COUNT;
+    if (r->op == KV_PATCH || quota_used(q) + c.most > max / 2) /* Far from the limit a rough bound saves the lookup. */
+        cost_refine(&c, r, length, w);
+    uint64_t bytes = cost_now(q, &c, r, w);
+    if (!bytes || quota_used(q) + bytes <= max)
+        return admit(q, r, &c, bytes, w);
+    if (!c.least || quota_used(q) + c.least <= max)
+        return QUOTA_WAIT; /* The request fits when the log is applied. */
+    return may_refuse(q, w->now_us) && q->used + c.least > max ? QUOTA_OVER : count_soon(q, w->now_us);
 }

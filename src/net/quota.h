@@ -1,53 +1,64 @@
-/* How much a key may still store in its directory (access.h: max=). Pure: it says what it needs to know, and the caller finds out.
+/* The account of a directory in which a key may store a limited number of bytes (access.h: max=). Pure.
  *
- * The leader of the directory's group keeps an account in memory: the result of the last count, and what it has let through since. Only when a
- * request may exceed the limit does it look closer, while the mount asks again: at the present size of the file, then by a new count. So a key that
- * is far from its limit costs nothing, nothing is stored beside the files, and an account that is wrong, because others write there, corrects itself.
+ * The leader of the directory's group keeps it in memory: the result of the last count, plus an upper bound of the growth of every request that was
+ * admitted since. Nothing is ever subtracted. When the sum reaches the limit, the directory is counted again while the mount retries. So a key that
+ * is far from its limit costs nothing, and the account remembers no names that a rename could make wrong.
  *
- * Each name counts as QUOTA_NAME_BYTES, holes as if they were full; extended attributes do not count. */
+ * A file counts once with its size, holes included, and each name counts QUOTA_NAME_BYTES. Extended attributes do not count. A staged value is
+ * charged when it is committed. Until then it must fit in place of the file that it names, and all staged values together must fit the limit. */
 #ifndef RGKV_NET_QUOTA_H
 #define RGKV_NET_QUOTA_H
 
 #include "kv/kv.h"
 
 #define QUOTA_NAME_BYTES 1024u
-#define QUOTA_SIZES 1024u
 
-struct quota_size { /* of a file, as it was told, or as it is after what was let through */
-    uint64_t file;  /* hash of its key; 0: none */
-    uint64_t bytes, at_us;
-    bool there;
-};
-struct quota_stage { /* a value that is sent in pieces: not visible yet, but stored */
-    uint64_t client, id, bytes, at_us;
+struct quota_stage {
+    uint64_t client, id;
+    uint64_t bytes, at_us; /* End of the furthest piece, and time of the last one. */
 };
 struct quota {
-    bool known; /* it was counted */
-    bool counting;
-    bool freed;         /* something was deleted since the last count began */
-    uint64_t used;      /* as counted */
-    uint64_t added;     /* let through since that count began */
-    uint64_t added_now; /* … since the one under way began */
+    bool known; /* A count has ended. */
+    bool freed; /* A request may have freed space since the last count began. */
+    uint64_t used, added;
+    uint64_t unsettled_index; /* Log index of the last request that may shrink a file or take its name away. */
     uint64_t began_us, counted_us, took_us;
-    struct quota_size sizes[QUOTA_SIZES];
+    struct {
+        bool runs;
+        bool urgent;    /* A request waits for the result, so renames wait, too. */
+        bool disturbed; /* A rename may have hidden files from it. */
+        uint64_t added; /* Growth admitted since it began. */
+    } count;
     struct quota_stage *stages;
     unsigned n_stages;
 };
 void quota_release(struct quota *q);
 
-enum quota_word {
-    QUOTA_FITS, /* and it is in the account */
-    QUOTA_OVER,
-    QUOTA_WAIT,  /* ask again soon */
-    QUOTA_SIZE,  /* … and tell the file's size (quota_size) */
-    QUOTA_COUNT, /* … and count (quota_begin, then quota_counted or quota_failed) */
+/* The leader's state when a request arrives. */
+struct quota_world {
+    uint64_t now_us;
+    uint64_t last_index, applied;
+    /* Executes a KV_STAT on the applied state. False: there is no such file. */
+    bool (*stat)(void *arg, const struct kv_request *q, struct kv_attr *ret_a);
+    void *arg;
 };
-enum quota_word quota_ask(struct quota *q, uint64_t max, const struct kv_request *r, uint64_t now_us);
-void quota_size(struct quota *q, struct bytes key, const struct kv_attr *a, uint64_t now_us); /* NULL: there is no such file */
-void quota_begin(struct quota *q, uint64_t now_us);
+
+enum quota_word {
+    QUOTA_FITS, /* The request is charged. The caller proposes it at once. */
+    QUOTA_OVER,
+    QUOTA_STALE, /* The source of a clone is not as the request says, so its size is unknown. */
+    QUOTA_WAIT,  /* The client should retry. */
+    QUOTA_COUNT, /* The same, and the caller begins an urgent count. */
+};
+enum quota_word quota_ask(struct quota *q, uint64_t max, const struct kv_request *r, const struct quota_world *w);
+
+/* A count must see every request that was admitted before quota_begin. It ends with quota_counted or quota_failed. */
+void quota_begin(struct quota *q, bool urgent, uint64_t now_us);
 void quota_counted(struct quota *q, uint64_t bytes, uint64_t now_us);
 void quota_failed(struct quota *q, uint64_t now_us);
-bool quota_stale(const struct quota *q, uint64_t now_us); /* a count would tell something new, and the last one is some time ago */
+/* Requests may have gone through another leader, so the account needs a new count. No count may be running. */
+void quota_forget(struct quota *q);
+bool quota_stale(const struct quota *q, uint64_t now_us); /* A count could give a new result, and the pause after the last one is over. */
 uint64_t quota_used(const struct quota *q);
 
 #endif

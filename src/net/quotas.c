@@ -1,29 +1,33 @@
 #include "net/quotas.h"
 
+#include <uthash.h>
 #include <utlist.h>
 
+#include "client/no_change.h"
+#include "net/access.h"
 #include "net/clock.h"
 #include "net/quota.h"
 
 #define PAGE_NAMES 1000u
 
 struct quotas {
-    quotas_submit *submit;
+    net_client_sender *send;
     void *arg;
     struct directory *directories;
 };
 
 struct directory {
     struct quotas *set;
-    char path[KEY_BYTES_MAX + 1];
+    struct buf key;
+    uint64_t gid, term, epoch; /* The account is valid for this leadership and this placement of the shard. */
     struct quota quota;
     struct directory *next;
 };
 
-struct quotas *quotas_new(quotas_submit *submit, void *arg)
+struct quotas *quotas_new(net_client_sender *send, void *arg)
 {
     struct quotas *s = mem_zalloc(sizeof(*s));
-    s->submit = submit;
+    s->send = send;
     s->arg = arg;
     return s;
 }
@@ -31,164 +35,201 @@ struct quotas *quotas_new(quotas_submit *submit, void *arg)
 void quotas_free(struct quotas *s)
 {
     struct directory *d, *next;
-    if (!s)
-        return;
     LL_FOREACH_SAFE(s->directories, d, next) {
         quota_release(&d->quota);
+        buf_release(&d->key);
         mem_free(d);
     }
     mem_free(s);
 }
 
-static struct directory *directory_of(struct quotas *s, const char *path)
+/* NULL: a count of an earlier leadership has not ended yet. */
+static struct directory *directory_of(struct quotas *s, const struct quotas_place *p)
 {
     struct directory *d = s->directories;
-    while (d && strcmp(d->path, path) != 0)
+    while (d && !bytes_eq(buf_bytes(&d->key), p->dir))
         d = d->next;
-    if (d)
+    if (!d) {
+        d = mem_zalloc(sizeof(*d));
+        d->set = s;
+        buf_put(&d->key, p->dir);
+        LL_PREPEND(s->directories, d);
+    }
+    if (d->gid == p->gid && d->term == p->group.term && d->epoch == p->group.epoch)
         return d;
-    d = mem_zalloc(sizeof(*d));
-    d->set = s;
-    memcpy(d->path, path, strlen(path) + 1);
-    LL_PREPEND(s->directories, d);
+    if (d->quota.count.runs)
+        return NULL;
+    quota_forget(&d->quota);
+    d->gid = p->gid;
+    d->term = p->group.term;
+    d->epoch = p->group.epoch;
     return d;
 }
 
-/* ---- a count: all that is below, directory after directory ---- */
+/* ---- a count lists one directory after the other ---- */
+
+struct seen {
+    UT_hash_handle hh;
+    uint64_t ino;
+};
+
+struct pending {
+    struct buf key;
+    struct pending *next;
+};
 
 struct count {
     struct directory *of;
-    struct buf left;  /* paths with their NUL: directories that were not looked at yet. The last one is being looked at */
-    struct buf after; /* the last name that was seen in it */
+    bool by_number;       /* Directories are listed by number, so their depth does not matter. */
+    struct buf listed;    /* Key of the directory that is being listed. */
+    struct buf after;     /* Last name of its previous page. */
+    struct pending *left; /* Directories that are not listed yet. */
+    struct seen *seen;    /* Directories, and files with several names. */
     uint64_t bytes;
 };
 
-static void count_end(struct count *c, bool whole)
+static bool take_pending(struct count *c)
 {
-    if (whole)
+    struct pending *p = c->left;
+    buf_release(&c->listed);
+    buf_release(&c->after);
+    if (!p)
+        return false;
+    c->listed = p->key;
+    c->left = p->next;
+    mem_free(p);
+    return true;
+}
+
+static void count_end(struct count *c, bool complete)
+{
+    struct seen *s = c->seen;
+    if (complete)
         quota_counted(&c->of->quota, c->bytes, clock_now_us());
     else
         quota_failed(&c->of->quota, clock_now_us());
-    buf_release(&c->left);
-    buf_release(&c->after);
+    while (take_pending(c))
+        continue;
+    HASH_CLEAR(hh, c->seen);
+    for (struct seen *next; s; s = next) {
+        next = s->hh.next;
+        mem_free(s);
+    }
     mem_free(c);
 }
 
-static size_t last_path(const struct buf *left)
+static bool first_sight(struct count *c, uint64_t ino)
 {
-    size_t at = left->len - 1;
-    while (at && left->data[at - 1])
-        at--;
-    return at;
+    struct seen *s;
+    HASH_FIND(hh, c->seen, &ino, sizeof(ino), s);
+    if (s)
+        return false;
+    s = mem_zalloc(sizeof(*s));
+    s->ino = ino;
+    HASH_ADD(hh, c->seen, ino, sizeof(ino), s);
+    return true;
 }
 
-static void count_add(struct count *c, struct bytes dir, const struct kv_dirent *d)
+static void add_pending(struct count *c, const struct kv_dirent *d)
 {
-    c->bytes += QUOTA_NAME_BYTES + (d->attr.type == KV_DIR ? 0 : d->attr.size);
+    char number[ACCESS_NUMBER_BYTES];
+    struct pending *p = mem_zalloc(sizeof(*p));
+    if (c->by_number) {
+        buf_put(&p->key, access_number_key(d->attr.ino, number));
+    } else {
+        buf_put(&p->key, buf_bytes(&c->listed));
+        buf_put_u8(&p->key, '/');
+        buf_put(&p->key, d->name);
+    }
+    LL_PREPEND(c->left, p);
+}
+
+static void count_add(struct count *c, const struct kv_dirent *d)
+{
+    bool is_dir = d->attr.type == KV_DIR;
+    c->bytes += QUOTA_NAME_BYTES;
     buf_clear(&c->after);
     buf_put(&c->after, d->name);
-    if (d->attr.type != KV_DIR)
+    if ((is_dir || d->attr.links > 1) && !first_sight(c, d->attr.ino))
         return;
-    buf_put(&c->left, dir);
-    buf_put_u8(&c->left, '/');
-    buf_put(&c->left, d->name);
-    buf_put_u8(&c->left, 0);
+    if (is_dir)
+        add_pending(c, d);
+    else
+        c->bytes += d->attr.size;
 }
 
-static void count_next(struct count *c);
+static void ask_page(struct count *c);
 
-/* Those found in it come behind it, so it is taken out of the middle when it is done. */
 static void on_page(void *arg, const struct client_effect *e)
 {
     struct count *c = arg;
-    size_t at = last_path(&c->left), len = c->left.len - at;
     bool gone = e->err == RGKV_NOT_FOUND || e->err == RGKV_NOT_DIR;
+    struct reader r = reader_of(e->err ? BYTES_EMPTY : e->reply->data);
     struct kv_dirent d;
-    if (e->err && !gone) {
-        count_end(c, false);
-        return;
-    }
-    uint8_t dir[KEY_BYTES_MAX + 1];
-    memcpy(dir, c->left.data + at, len);
-    bool more = !gone && e->reply->more;
-    if (!more)
-        c->left.len = at;
-    size_t found = c->left.len;
-    struct reader r = reader_of(gone ? BYTES_EMPTY : e->reply->data);
     while (kv_dirent_next(&r, &d))
-        count_add(c, bytes_of(dir, len - 1), &d);
-    if (more) { /* it stays the last one */
-        memmove(c->left.data + at, c->left.data + found, c->left.len - found);
-        memcpy(c->left.data + c->left.len - len, dir, len);
-    } else {
-        buf_clear(&c->after);
-    }
-    count_next(c);
-}
-
-static void count_next(struct count *c)
-{
-    if (!c->left.len) {
+        count_add(c, &d);
+    if (e->err && !gone)
+        count_end(c, false);
+    else if ((!gone && e->reply->more) || take_pending(c))
+        ask_page(c);
+    else
         count_end(c, true);
-        return;
-    }
-    struct quotas *s = c->of->set;
-    struct kv_request q = {.op = KV_LIST,
-                           .key = bytes_str((const char *)c->left.data + last_path(&c->left)),
-                           .key2 = buf_bytes(&c->after),
-                           .length = PAGE_NAMES};
-    s->submit(s->arg, &q, on_page, c);
 }
 
-static void count_begin(struct directory *d)
+static void ask_page(struct count *c)
+{
+    struct quotas *s = c->of->set;
+    struct kv_request q = {.op = KV_LIST, .key = buf_bytes(&c->listed), .key2 = buf_bytes(&c->after), .length = PAGE_NAMES};
+    s->send(s->arg, &q, on_page, c);
+}
+
+static void on_barrier(void *arg, const struct client_effect *e)
+{
+    struct count *c = arg;
+    if (e->reply)
+        ask_page(c);
+    else
+        count_end(c, false);
+}
+
+/* A read does not wait for entries that are not committed yet. A change does, so the count begins with one that has no effect. */
+static void count_begin(struct directory *d, const struct quotas_place *p, bool urgent)
 {
     struct count *c = mem_zalloc(sizeof(*c));
+    struct kv_request barrier = client_no_change(p->dir);
     c->of = d;
-    buf_put(&c->left, bytes_of(d->path, strlen(d->path) + 1));
-    quota_begin(&d->quota, clock_now_us());
-    count_next(c);
+    c->by_number = p->group.format >= FORMAT_HOMES;
+    buf_put(&c->listed, p->dir);
+    quota_begin(&d->quota, urgent, clock_now_us());
+    if (p->group.applied < p->group.last_index)
+        d->set->send(d->set->arg, &barrier, on_barrier, c);
+    else
+        ask_page(c);
 }
 
-/* ---- the size of a file ---- */
+/* ---- requests ---- */
 
-struct look {
-    struct directory *of;
-    struct buf key;
-};
-
-static void on_size(void *arg, const struct client_effect *e)
+static bool stat_applied(void *arg, const struct kv_request *q, struct kv_attr *ret_a)
 {
-    struct look *l = arg;
-    if (!e->err || e->err == RGKV_NOT_FOUND)
-        quota_size(&l->of->quota, buf_bytes(&l->key), e->err ? NULL : &e->reply->attr, clock_now_us());
-    buf_release(&l->key);
-    mem_free(l);
+    const struct quotas_place *p = arg;
+    return peek_stat(p->node, p->gid, q, ret_a) == RGKV_OK;
 }
 
-static void look_at(struct directory *d, struct bytes key)
+enum rgkv_err quotas_ask(struct quotas *s, const struct quotas_place *p, const struct kv_request *r)
 {
-    struct look *l = mem_zalloc(sizeof(*l));
-    l->of = d;
-    buf_put(&l->key, key);
-    struct kv_request q = {.op = KV_STAT, .key = buf_bytes(&l->key)};
-    d->set->submit(d->set->arg, &q, on_size, l);
-}
-
-/* ---- what is asked ---- */
-
-enum rgkv_err quotas_ask(struct quotas *s, const struct access_line *l, const struct kv_request *r)
-{
-    struct directory *d = directory_of(s, l->path);
-    switch (quota_ask(&d->quota, l->max_bytes, r, clock_now_us())) {
+    struct quotas_place place = *p;
+    struct directory *d = directory_of(s, p);
+    struct quota_world w = {
+        .now_us = clock_now_us(), .last_index = p->group.last_index, .applied = p->group.applied, .stat = stat_applied, .arg = &place};
+    switch (d ? quota_ask(&d->quota, p->max_bytes, r, &w) : QUOTA_WAIT) {
     case QUOTA_FITS:
         return RGKV_OK;
     case QUOTA_OVER:
         return RGKV_QUOTA;
-    case QUOTA_SIZE:
-        look_at(d, r->key);
-        break;
+    case QUOTA_STALE:
+        return RGKV_STALE;
     case QUOTA_COUNT:
-        count_begin(d);
+        count_begin(d, p, true);
         break;
     case QUOTA_WAIT:
         break;
@@ -196,11 +237,13 @@ enum rgkv_err quotas_ask(struct quotas *s, const struct access_line *l, const st
     return RGKV_BUSY;
 }
 
-enum rgkv_err quotas_used(struct quotas *s, const struct access_line *l, uint64_t *ret_bytes)
+enum rgkv_err quotas_used(struct quotas *s, const struct quotas_place *p, uint64_t *ret_bytes)
 {
-    struct directory *d = directory_of(s, l->path);
-    if (quota_stale(&d->quota, clock_now_us()))
-        count_begin(d);
+    struct directory *d = directory_of(s, p);
+    if (d && quota_stale(&d->quota, clock_now_us()))
+        count_begin(d, p, !d->quota.known);
+    if (!d || !d->quota.known)
+        return RGKV_BUSY;
     *ret_bytes = quota_used(&d->quota);
-    return d->quota.known ? RGKV_OK : RGKV_BUSY;
+    return RGKV_OK;
 }

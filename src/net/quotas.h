@@ -1,20 +1,26 @@
-/* The directories whose keys have a size limit: their accounts (quota.h), and the counts and file sizes that these ask the cluster for. */
+/* The accounts (quota.h) of all directories whose keys have a size limit, and the counts that they need. */
 #ifndef RGKV_NET_QUOTAS_H
 #define RGKV_NET_QUOTAS_H
 
-#include "net/access.h"
 #include "net/net_client.h"
+#include "node/peek.h"
 
 struct quotas;
 
-/* How it asks; `done` as net_client_submit has it. */
-typedef void quotas_submit(void *arg, const struct kv_request *q, net_client_done *done, void *done_arg);
-struct quotas *quotas_new(quotas_submit *submit, void *arg);
-void quotas_free(struct quotas *s); /* when nothing that it asked is still open */
+struct quotas *quotas_new(net_client_sender *send, void *arg);
+void quotas_free(struct quotas *s); /* No request of it may be in flight. */
 
-/* OK; QUOTA: it is too much; BUSY: not known yet, ask again. `l` has a bound. */
-MUST_USE enum rgkv_err quotas_ask(struct quotas *s, const struct access_line *l, const struct kv_request *r);
+/* A directory with a limit, at the leader of its group. */
+struct quotas_place {
+    struct bytes dir; /* Its key: a number, or a path before FORMAT_INODES. */
+    uint64_t max_bytes;
+    struct node *node;
+    uint64_t gid;
+    struct peek_group group;
+};
+/* OK: charged. QUOTA. STALE: as for KV_CLONE. BUSY: not known yet, retry. The request has passed kv_request_check. */
+MUST_USE enum rgkv_err quotas_ask(struct quotas *s, const struct quotas_place *p, const struct kv_request *r);
 /* BUSY: not known yet. */
-MUST_USE enum rgkv_err quotas_used(struct quotas *s, const struct access_line *l, uint64_t *ret_bytes);
+MUST_USE enum rgkv_err quotas_used(struct quotas *s, const struct quotas_place *p, uint64_t *ret_bytes);
 
 #endif

@@ -75,12 +75,6 @@ check "who is removed is out within two seconds" wait_until 2 bash -c "! timeout
 check_fails "for good" timeout 3 cat "$work/w/sub/page"
 check_same "the others are not" "$(cat "$work/r/mail/letter")" other
 
-echo "late read projects" >"$c/invite"
-(umask 77; cat "$c/invite" >"$work/late.key")
-sed -i 's/until=.*/until=1/' "$work/a/.rgkvfs-keys"
-out=$(invited "$work/late.key" s)
-check "an invite is good for an hour ($out)" grep -q "over an hour old" <<<"$out"
-
 for text in "web" "web own" "web read /../x" "ann admin" "bob admin projects" "bob write projects/web two"; do
     check_fails "no invite: $text" bash -c "echo '$text' >'$c/invite'"
 done

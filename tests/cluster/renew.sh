@@ -38,6 +38,14 @@ appends_start "$work/w/log" 1000000 web
 
 check_fails "nothing is ended that was not begun" bash -c "echo 'renew end' >'$c/keys'"
 check_fails "who has a key of his own cannot renew the cluster's" bash -c "echo renew >'$work/w/.ctrl/keys'"
+# No node reads the key file of this mount, as if no service was restarted.
+install -m 600 "$RGKVFS_KEY" "$work/unread.key"
+mkdir "$work/u"
+"$rgkvfs" "$controllers" "$work/u" -o "key=$work/unread.key,timeout=5" && mounted[u]=1
+echo renew >"$work/u/.ctrl/keys"
+check_fails "a renewal that no node knows cannot be ended" bash -c "echo 'renew end' >'$work/u/.ctrl/keys'"
+check "the key file keeps the old key" grep -q before= "$work/unread.key"
+mount_stop u
 node_kill 3 TERM
 check "node 3 is off" wait_until 10 grep -q "${node_addr[3]} .*state=silent" "$c/nodes"
 echo renew >"$c/keys" || cat "$c/error"
@@ -49,7 +57,7 @@ copy_to 2
 check "with the file there it has both" wait_until 10 status_says 'echo "renew end" >'
 check "the thief still reads" test -d "$work/t/web"
 echo "renew end" >"$c/keys" || cat "$c/error"
-check "now he does not" wait_until 5 bash -c "! timeout 1 ls '$work/t/web'"
+check_fails "the old key is refused as soon as that returns" timeout 1 ls "$work/t/web"
 check "the old key is forgotten" wait_until 5 bash -c "! grep -q before= '$RGKVFS_KEY' '$work/machine2/key' '$work/node1/key' '$work/node2/key'"
 check "status says nothing more of it" wait_until 5 bash -c "! grep -q 'key of the cluster' '$c/status'"
 progress 20; progress 20 web

@@ -1,9 +1,16 @@
 /* Who may do what, row by row: every operation × every right × a name inside, equal to, outside of, and almost like the key's directory. */
 #include "tests/unit/unit.h"
 
+#include "client/no_change.h"
 #include "net/access.h"
 
 #define CLIENT 7u
+#define DIR "/0008000000000001"
+#define LIST "/0008000000000002"
+
+static const struct access_scope by_path = {.client = CLIENT, .list = 0x8000000000002};
+static const struct access_scope by_number = {.client = CLIENT, .numbers = true, .dir = 0x8000000000001, .list = 0x8000000000002};
+static const struct access_scope whole = {.client = CLIENT, .numbers = true, .list = 0x8000000000002};
 
 enum where { INSIDE, EQUAL, OUTSIDE, ALMOST, THE_LIST, A_NUMBER, WHERE_COUNT };
 static const char *const names[] = {"projects/web/a", "projects/web", "projects/mail/a", "projects/webx", ACCESS_FILE, "/0008000000000001/a"};
@@ -33,7 +40,7 @@ static struct access_line line_of(const char *text)
 static bool asks(const struct access_line *l, enum kv_op op, const char *key, const char *key2, uint64_t client)
 {
     struct msg m = {.kind = MSG_KV_REQUEST, .kv_request.request = {.op = op, .client = client, .key = bytes_str(key), .key2 = bytes_str(key2)}};
-    return access_allows(l, CLIENT, &m);
+    return access_allows(l, &by_path, &m);
 }
 
 static void each_operation_is_allowed_where_the_table_says(void **state)
@@ -54,16 +61,83 @@ static void each_operation_is_allowed_where_the_table_says(void **state)
     assert_int_equal(seen, ((KV_WRITE_LAST - KV_PUT + 1) + (KV_READ_LAST - KV_STAT + 1)) * WHERE_COUNT); /* no operation is missing */
 }
 
-/* Where that is, nobody knows here. */
-static void no_file_is_reached_by_its_number(void **state)
+static bool passes(const char *line, const struct access_scope *s, struct kv_request q)
 {
-    struct access_line all = line_of("web write /"), admin = line_of("ann admin");
-    struct msg m = {.kind = MSG_KV_REQUEST, .kv_request.request = {.op = KV_PATCH, .flags = KV_IF_INO, .key = bytes_str("a")}};
-    assert_false(asks(&all, KV_PUT, "/0008000000000001", "", CLIENT));
-    access_narrow(&admin, &m);
-    assert_int_equal(m.kv_request.request.flags, KV_IF_INO);
-    access_narrow(&all, &m);
-    assert_int_equal(m.kv_request.request.flags, KV_IF_INO | KV_HERE);
+    struct access_line l = line_of(line);
+    q.client = CLIENT;
+    return access_allows(&l, s, &(struct msg){.kind = MSG_KV_REQUEST, .kv_request.request = q});
+}
+
+static void numbers_need_a_state_machine_that_confines_them(void **state)
+{
+    const struct kv_request requests[] = {
+        {.op = KV_PUT, .key = bytes_str(DIR "/a")},
+        {.op = KV_NUMBERS, .key = bytes_str("web")},
+        {.op = KV_PUT, .flags = KV_AS_INO, .key = bytes_str("web/a")},
+        {.op = KV_PUT, .flags = KV_CLONE, .key = bytes_str("web/a"), .key2 = bytes_str("web/b")},
+        {.op = KV_STAT, .flags = KV_PARENT, .key = bytes_str("web/a")},
+        {.op = KV_HARD_LINK, .key = bytes_str("web/a"), .key2 = bytes_str(DIR "/b")},
+    };
+    for (unsigned i = 0; i < ARRAY_LEN(requests); i++) {
+        assert_false(passes("web write web", &by_path, requests[i]));
+        assert_true(passes("web write web", &by_number, requests[i]));
+    }
+    assert_false(passes("web write web", &by_number, (struct kv_request){.op = KV_RMDIR, .key = bytes_str(DIR)}));
+    assert_false(passes("web write web", &by_number, (struct kv_request){.op = KV_SETATTR}));
+    assert_false(
+        passes("web write web", &by_number, (struct kv_request){.op = KV_PUT, .flags = KV_CLONE, .key = bytes_str("web/a"), .key2 = bytes_str("b")}));
+}
+
+static void the_gate_decides_the_confinement(void **state)
+{
+    struct access_line l = line_of("web write projects/web");
+    struct buf room[2] = {0};
+    struct kv_request q = {.op = KV_RENAME, .within = 5, .key = bytes_str("projects/web/a/b"), .key2 = bytes_str("/0008000000000009/c")};
+    access_narrow(&l, &by_number, &q, room);
+    assert_int_equal(q.within, by_number.dir);
+    assert_true(bytes_eq(q.key, bytes_str(DIR "/a/b")));
+    assert_true(bytes_eq(q.key2, bytes_str("/0008000000000009/c")));
+    q = (struct kv_request){.op = KV_PATCH, .flags = KV_IF_INO, .within = 5, .key = bytes_str("projects/web/a")};
+    access_narrow(&l, &by_path, &q, room);
+    assert_int_equal(q.within, 0);
+    assert_int_equal(q.flags, KV_IF_INO | KV_HERE);
+    buf_release(&room[0]);
+}
+
+static void a_key_for_all_files_does_not_reach_the_list(void **state)
+{
+    const struct kv_request requests[] = {
+        access_get(),
+        access_put(bytes_str("x"), 1),
+        {.op = KV_PUT, .key = bytes_str(LIST)},
+        {.op = KV_PATCH, .flags = KV_IF_INO, .ino = whole.list, .key = bytes_str("a")},
+        {.op = KV_PUT, .flags = KV_IF_INO, .of_ino = whole.list, .key = bytes_str("a")},
+        {.op = KV_PUT, .flags = KV_AS_INO, .of_ino = whole.list, .key = bytes_str("a")},
+        {.op = KV_PUT, .flags = KV_CLONE, .key = bytes_str("a"), .key2 = bytes_str(LIST)},
+        {.op = KV_RENAME, .key = bytes_str("a"), .key2 = bytes_str(LIST)},
+    };
+    for (unsigned i = 0; i < ARRAY_LEN(requests); i++)
+        assert_false(passes("all write /", &whole, requests[i]));
+    assert_true(passes("all write /", &whole, (struct kv_request){.op = KV_PUT, .key = bytes_str(DIR)}));
+}
+
+static void a_key_that_reads_can_settle_a_refused_change(void **state)
+{
+    assert_true(passes("web read web", &by_path, client_no_change(bytes_str("web/a"))));
+    assert_false(passes("web read web", &by_path, client_no_change(bytes_str("mail/a"))));
+    assert_false(passes("all read /", &whole, client_no_change(BYTES_EMPTY)));
+}
+
+static void an_invite_is_exchanged_once_and_in_time(void **state)
+{
+    const uint8_t invite[ED25519_BYTES] = {1}, successor[ED25519_BYTES] = {2};
+    struct access_list l = {0};
+    access_add(&l, &(struct access_line){.key = {1}, .once = true, .until_s = 100});
+    assert_non_null(strstr(access_exchange(&l, invite, successor, 101), "over an hour old"));
+    assert_null(access_exchange(&l, invite, successor, 100));
+    assert_false(access_by_key(&l, successor)->once);
+    assert_non_null(strstr(access_exchange(&l, invite, successor, 100), "used already"));
+    access_release(&l);
 }
 
 static void nobody_speaks_in_the_session_of_another(void **state)
@@ -79,7 +153,7 @@ static void the_root_is_for_keys_without_a_path(void **state)
     assert_false(asks(&part, KV_LIST, "", "", CLIENT));
     assert_true(asks(&all, KV_LIST, "", "", CLIENT));
     assert_true(asks(&all, KV_GET, "anything", "", CLIENT));
-    assert_false(asks(&all, KV_GET, ACCESS_FILE, "", CLIENT));
+    assert_false(passes("backup read", &by_path, access_get()));
     assert_true(asks(&admin, KV_PUT, ACCESS_FILE, "", CLIENT));
     assert_false(asks(&admin, KV_LAND, "anything", "", CLIENT));
 }
@@ -99,12 +173,12 @@ static void messages_of_nodes_are_for_nodes(void **state)
         if (kind == MSG_KV_REQUEST)
             continue; /* the other table */
         assert_int_not_equal(allowed[kind], 0);
-        assert_int_equal(access_allows(&part, CLIENT, &m), allowed[kind] == 'r');
-        assert_int_equal(access_allows(&all, CLIENT, &m), allowed[kind] == 'r' || allowed[kind] == 'a');
-        assert_int_equal(access_allows(&admin, CLIENT, &m), allowed[kind] != '.');
+        assert_int_equal(access_allows(&part, &by_path, &m), allowed[kind] == 'r');
+        assert_int_equal(access_allows(&all, &by_path, &m), allowed[kind] == 'r' || allowed[kind] == 'a');
+        assert_int_equal(access_allows(&admin, &by_path, &m), allowed[kind] != '.');
     }
-    assert_false(access_allows(&admin, CLIENT, &(struct msg){.kind = MSG_HELLO, .hello.node = 5}));
-    assert_false(access_allows(&admin, CLIENT, &(struct msg){.kind = MSG_POLL, .poll.has_report = true}));
+    assert_false(access_allows(&admin, &by_path, &(struct msg){.kind = MSG_HELLO, .hello.node = 5}));
+    assert_false(access_allows(&admin, &by_path, &(struct msg){.kind = MSG_POLL, .poll.has_report = true}));
 }
 
 static void an_invite_can_only_be_exchanged(void **state)
@@ -117,9 +191,9 @@ static void an_invite_can_only_be_exchanged(void **state)
     assert_false(access_redeems(&l, &m));
     l.once = true;
     assert_true(access_redeems(&l, &m));
-    assert_false(access_allows(&l, CLIENT, &m));
+    assert_false(access_allows(&l, &by_path, &m));
     assert_false(asks(&l, KV_GET, "a", "", CLIENT));
-    assert_true(access_allows(&l, CLIENT, &(struct msg){.kind = MSG_POLL}));
+    assert_true(access_allows(&l, &by_path, &(struct msg){.kind = MSG_POLL}));
     m.kv_request.request.data.len--;
     assert_false(access_redeems(&l, &m));
 }
@@ -194,7 +268,11 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_operation_is_allowed_where_the_table_says),
-        cmocka_unit_test(no_file_is_reached_by_its_number),
+        cmocka_unit_test(numbers_need_a_state_machine_that_confines_them),
+        cmocka_unit_test(the_gate_decides_the_confinement),
+        cmocka_unit_test(a_key_for_all_files_does_not_reach_the_list),
+        cmocka_unit_test(a_key_that_reads_can_settle_a_refused_change),
+        cmocka_unit_test(an_invite_is_exchanged_once_and_in_time),
         cmocka_unit_test(nobody_speaks_in_the_session_of_another),
         cmocka_unit_test(the_root_is_for_keys_without_a_path),
         cmocka_unit_test(messages_of_nodes_are_for_nodes),

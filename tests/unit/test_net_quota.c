@@ -1,20 +1,37 @@
-/* The account of a directory in which a key may store so much: what is let through, what is asked first, what is too much. */
+/* The account of a directory with a limit: what is admitted, what waits, and what is refused. */
 #include "tests/unit/unit.h"
 
 #include "net/quota.h"
 
-#define BOUND 1000000u
-#define S 1000000ull
+#define LIMIT 1000000U
+#define SECOND 1000000ULL
 
+/* The directory has one file, "old". */
 struct world {
-    struct quota q;
-    uint64_t now_us;
+    struct quota quota;
+    struct quota_world leader;
+    struct kv_attr old;
 };
+
+static bool stat_old(void *arg, const struct kv_request *q, struct kv_attr *ret_a)
+{
+    const struct world *w = arg;
+    *ret_a = w->old;
+    return bytes_eq(q->key, bytes_str("old"));
+}
+
+static void count(struct world *w, uint64_t bytes)
+{
+    quota_begin(&w->quota, true, w->leader.now_us);
+    quota_counted(&w->quota, bytes, w->leader.now_us);
+}
 
 static int setup(void **state)
 {
     struct world *w = mem_zalloc(sizeof(*w));
-    w->now_us = 100 * S;
+    w->leader = (struct quota_world){.now_us = 100 * SECOND, .stat = stat_old, .arg = w};
+    w->old = (struct kv_attr){.type = KV_FILE, .ino = 7, .version = 3, .size = 600000};
+    count(w, 900000);
     *state = w;
     return 0;
 }
@@ -22,139 +39,199 @@ static int setup(void **state)
 static int teardown(void **state)
 {
     struct world *w = *state;
-    quota_release(&w->q);
+    quota_release(&w->quota);
     mem_free(w);
     return 0;
 }
 
-static uint8_t zeros[2 * BOUND];
+static uint8_t zeros[2 * LIMIT];
 
-static struct kv_request request(enum kv_op op, const char *key, size_t len)
+/* An admitted request stays in the log until apply(). */
+static enum quota_word send(struct world *w, const struct kv_request *q)
 {
-    return (struct kv_request){.op = op, .client = 1, .key = bytes_str(key), .data = bytes_of(zeros, len)};
+    enum quota_word word = quota_ask(&w->quota, LIMIT, q, &w->leader);
+    w->leader.last_index += word == QUOTA_FITS;
+    return word;
 }
+
+static void apply(struct world *w) { w->leader.applied = w->leader.last_index; }
 
 static enum quota_word ask(struct world *w, enum kv_op op, const char *key, size_t len)
 {
-    struct kv_request q = request(op, key, len);
-    return quota_ask(&w->q, BOUND, &q, w->now_us);
+    return send(w, &(struct kv_request){.op = op, .key = bytes_str(key), .data = bytes_of(zeros, len)});
 }
 
-static enum quota_word patch(struct world *w, const char *key, uint64_t at, uint32_t len)
+/* Writes the last byte before `end`. The id is that of a stage or of a file. */
+static enum quota_word write_to(struct world *w, enum kv_op op, const char *key, uint64_t id, uint64_t end)
 {
-    struct kv_request q = request(KV_PATCH, key, len);
-    struct kv_range range = {at, len};
-    q.ranges = &range;
-    q.n_ranges = 1;
-    return quota_ask(&w->q, BOUND, &q, w->now_us);
+    struct kv_range range = {end - 1, 1};
+    struct kv_request q = {.op = op, .key = bytes_str(key), .version = id, .data = bytes_of(zeros, 1), .n_ranges = 1, .ranges = &range};
+    q.flags = op == KV_PATCH ? KV_IF_INO : 0;
+    q.ino = id;
+    return send(w, &q);
 }
 
-static void count(struct world *w, uint64_t bytes)
+static enum quota_word commit(struct world *w, const char *key, uint64_t id, uint64_t length)
 {
-    quota_begin(&w->q, w->now_us);
-    w->now_us += 1000;
-    quota_counted(&w->q, bytes, w->now_us);
-    w->now_us += 5000; /* longer than it rests */
+    uint8_t data[KV_STAGED_BYTES];
+    kv_staged_encode(&(struct kv_staged){.id = id, .length = length}, data);
+    return send(w, &(struct kv_request){.op = KV_PUT, .flags = KV_STAGED, .key = bytes_str(key), .data = bytes_of(data, sizeof(data))});
 }
 
-static void tell_size(struct world *w, const char *key, uint64_t bytes)
+static enum quota_word clone_old(struct world *w, uint64_t version)
 {
-    quota_size(&w->q, bytes_str(key), &(struct kv_attr){.size = bytes}, w->now_us);
+    uint8_t data[KV_CLONE_BYTES];
+    kv_clone_encode(&(struct kv_clone){.ino = 7, .version = version}, data);
+    return send(w, &(struct kv_request){
+                       .op = KV_PUT, .flags = KV_CLONE, .key = bytes_str("copy"), .key2 = bytes_str("old"), .data = bytes_of(data, sizeof(data))});
 }
 
-static void nothing_is_let_through_before_it_was_counted(void **state)
-{
-    struct world *w = *state;
-    assert_int_equal(ask(w, KV_PUT, "d/a", 10), QUOTA_COUNT);
-    quota_begin(&w->q, w->now_us);
-    assert_int_equal(ask(w, KV_PUT, "d/a", 10), QUOTA_WAIT);
-    assert_int_equal(ask(w, KV_DELETE, "d/a", 0), QUOTA_FITS); /* what frees always is */
-    quota_counted(&w->q, 0, w->now_us);
-    assert_int_equal(ask(w, KV_PUT, "d/a", 10), QUOTA_FITS);
-}
-
-static void what_was_let_through_counts_until_the_next_count(void **state)
+static void a_new_leader_counts_before_anything_grows(void **state)
 {
     struct world *w = *state;
+    quota_forget(&w->quota);
+    assert_int_equal(ask(w, KV_DELETE, "old", 0), QUOTA_FITS);
+    assert_int_equal(ask(w, KV_PUT, "new", 1), QUOTA_COUNT);
+    quota_begin(&w->quota, true, w->leader.now_us);
+    assert_int_equal(ask(w, KV_PUT, "new", 1), QUOTA_WAIT);
+    quota_counted(&w->quota, 0, w->leader.now_us);
+    assert_int_equal(ask(w, KV_PUT, "new", 1), QUOTA_FITS);
+}
+
+static void the_last_byte_fits_and_the_next_does_not(void **state)
+{
+    assert_int_equal(ask(*state, KV_PUT, "new", 100001 - QUOTA_NAME_BYTES), QUOTA_OVER);
+    assert_int_equal(ask(*state, KV_PUT, "new", 100000 - QUOTA_NAME_BYTES), QUOTA_FITS);
+    assert_int_equal(ask(*state, KV_APPEND, "old", 1), QUOTA_COUNT);
+}
+
+static void every_new_name_is_charged(void **state)
+{
+    static const enum kv_op ops[] = {KV_PUT, KV_APPEND, KV_MKDIR, KV_SYMLINK, KV_HARD_LINK};
+    count(*state, LIMIT - QUOTA_NAME_BYTES + 1);
+    for (unsigned i = 0; i < ARRAY_LEN(ops); i++)
+        assert_int_equal(ask(*state, ops[i], "new", 0), QUOTA_OVER);
+}
+
+static void a_refusal_after_a_deletion_or_a_pause_needs_a_new_count(void **state)
+{
+    struct world *w = *state;
+    w->leader.now_us += 2 * SECOND;
+    assert_int_equal(ask(w, KV_PUT, "new", 200000), QUOTA_COUNT);
+    count(w, 900000);
+    assert_int_equal(ask(w, KV_PUT, "new", 200000), QUOTA_OVER);
+    assert_int_equal(ask(w, KV_DELETE, "old", 0), QUOTA_FITS);
+    assert_int_equal(ask(w, KV_PUT, "new", 200000), QUOTA_COUNT);
+}
+
+static void a_file_that_does_not_grow_can_be_written_above_the_limit(void **state)
+{
+    struct world *w = *state;
+    count(w, LIMIT + 1);
+    assert_int_equal(write_to(w, KV_PATCH, "old", 7, 600001), QUOTA_OVER);
+    assert_int_equal(write_to(w, KV_PATCH, "old", 7, 600000), QUOTA_FITS);
+    assert_int_equal(ask(w, KV_PUT, "old", 500000), QUOTA_FITS);
+}
+
+static void a_patch_by_number_gets_no_credit_for_the_file_at_its_key(void **state)
+{
+    assert_int_equal(write_to(*state, KV_PATCH, "old", 8, 600000), QUOTA_OVER);
+}
+
+static void a_name_gives_no_credit_while_a_rename_is_in_the_log(void **state)
+{
+    struct world *w = *state;
+    assert_int_equal(ask(w, KV_RENAME, "old", 0), QUOTA_FITS);
+    assert_int_equal(ask(w, KV_PUT, "old", 600000), QUOTA_WAIT);
+    assert_int_equal(write_to(w, KV_PATCH, "old", 7, 600000), QUOTA_FITS);
+    apply(w);
+    assert_int_equal(ask(w, KV_PUT, "old", 600000), QUOTA_FITS);
+}
+
+static void a_staged_value_must_fit_in_place_of_its_file(void **state)
+{
+    struct world *w = *state;
+    assert_int_equal(write_to(w, KV_STAGE_WRITE, "new", 1, 100001), QUOTA_OVER);
+    assert_int_equal(write_to(w, KV_STAGE_WRITE, "old", 2, 700001), QUOTA_OVER);
+    assert_int_equal(write_to(w, KV_STAGE_WRITE, "old", 2, 700000), QUOTA_FITS);
+    assert_int_equal(commit(w, "new", 2, 700000), QUOTA_OVER);
+    assert_int_equal(commit(w, "old", 2, 700000), QUOTA_FITS);
+    assert_int_equal(quota_used(&w->quota), LIMIT);
+}
+
+static void all_stages_together_stay_within_the_limit(void **state)
+{
+    struct world *w = *state;
+    assert_int_equal(write_to(w, KV_STAGE_WRITE, "old", 1, 600000), QUOTA_FITS);
+    assert_int_equal(write_to(w, KV_STAGE_WRITE, "old", 1, 600000), QUOTA_FITS); /* a second copy */
+    assert_int_equal(write_to(w, KV_STAGE_WRITE, "old", 2, 600000), QUOTA_OVER);
+    assert_int_equal(send(w, &(struct kv_request){.op = KV_STAGE_DROP, .version = 1}), QUOTA_FITS);
+    assert_int_equal(write_to(w, KV_STAGE_WRITE, "old", 2, 600000), QUOTA_FITS);
+    w->leader.now_us += STAGE_TTL_US;
+    assert_int_equal(write_to(w, KV_STAGE_WRITE, "old", 3, 600000), QUOTA_FITS);
+}
+
+static void a_clone_costs_the_size_of_its_source(void **state)
+{
+    struct world *w = *state;
+    assert_int_equal(clone_old(w, 3), QUOTA_OVER);
     count(w, 0);
-    assert_int_equal(ask(w, KV_APPEND, "d/a", BOUND / 2), QUOTA_FITS);
-    assert_int_equal(ask(w, KV_APPEND, "d/b", BOUND / 2), QUOTA_SIZE);
-    quota_size(&w->q, bytes_str("d/b"), NULL, w->now_us);
-    assert_int_equal(ask(w, KV_APPEND, "d/b", BOUND / 2), QUOTA_COUNT); /* others may have deleted */
-    count(w, BOUND / 2 + QUOTA_NAME_BYTES);
-    assert_int_equal(ask(w, KV_APPEND, "d/b", BOUND / 2), QUOTA_OVER);
-    assert_int_equal(ask(w, KV_APPEND, "d/b", BOUND / 4), QUOTA_FITS);
-    assert_true(quota_used(&w->q) <= BOUND);
+    assert_int_equal(clone_old(w, 4), QUOTA_STALE);
+    assert_int_equal(clone_old(w, 3), QUOTA_FITS);
+    assert_int_equal(quota_used(&w->quota), 600000 + QUOTA_NAME_BYTES);
 }
 
-/* Written while the count goes on: it may have been seen or not. */
-static void what_comes_during_a_count_is_added_to_it(void **state)
+static void writes_during_a_count_are_added_to_its_result(void **state)
 {
     struct world *w = *state;
-    count(w, 0);
-    quota_begin(&w->q, w->now_us);
-    assert_int_equal(ask(w, KV_PUT, "d/a", 1000), QUOTA_FITS);
-    quota_counted(&w->q, 500, w->now_us);
-    assert_int_equal(quota_used(&w->q), 500 + 1000 + QUOTA_NAME_BYTES);
+    quota_begin(&w->quota, false, w->leader.now_us);
+    assert_int_equal(ask(w, KV_APPEND, "old", 5), QUOTA_FITS);
+    quota_counted(&w->quota, 100, w->leader.now_us);
+    assert_int_equal(quota_used(&w->quota), 105);
 }
 
-static void a_full_directory_can_still_be_written_in_place(void **state)
+static void a_rename_cannot_hide_files_from_a_count(void **state)
 {
     struct world *w = *state;
-    count(w, BOUND);
-    assert_int_equal(patch(w, "d/db", 0, 4096), QUOTA_SIZE);
-    tell_size(w, "d/db", BOUND / 2);
-    assert_int_equal(patch(w, "d/db", BOUND / 2 - 4096, 4096), QUOTA_FITS);
-    assert_int_equal(patch(w, "d/db", BOUND / 2 - 1, 4096), QUOTA_OVER);
-    assert_int_equal(ask(w, KV_PUT, "d/db", BOUND / 2), QUOTA_FITS);
+    quota_begin(&w->quota, false, w->leader.now_us);
+    assert_int_equal(ask(w, KV_RENAME, "old", 0), QUOTA_FITS);
+    quota_counted(&w->quota, 300000, w->leader.now_us);
+    assert_int_equal(quota_used(&w->quota), 900000);
+    quota_begin(&w->quota, true, w->leader.now_us);
+    assert_int_equal(ask(w, KV_RENAME, "old", 0), QUOTA_WAIT);
 }
 
-static void whoever_deletes_can_write_again_at_once(void **state)
+static void a_slow_count_is_followed_by_a_pause(void **state)
 {
     struct world *w = *state;
-    count(w, BOUND);
-    quota_size(&w->q, bytes_str("d/new"), NULL, w->now_us);
-    assert_int_equal(ask(w, KV_PUT, "d/new", 10), QUOTA_OVER);
-    assert_int_equal(ask(w, KV_DELETE, "d/old", 0), QUOTA_FITS);
-    assert_int_equal(ask(w, KV_PUT, "d/new", 10), QUOTA_COUNT);
-    count(w, 0);
-    assert_int_equal(ask(w, KV_PUT, "d/new", 10), QUOTA_FITS);
+    quota_begin(&w->quota, true, w->leader.now_us);
+    w->leader.now_us += SECOND;
+    quota_failed(&w->quota, w->leader.now_us);
+    assert_false(quota_stale(&w->quota, w->leader.now_us));
+    assert_int_equal(ask(w, KV_PUT, "new", 200000), QUOTA_WAIT);
+    w->leader.now_us += 4 * SECOND;
+    assert_true(quota_stale(&w->quota, w->leader.now_us));
+    assert_int_equal(ask(w, KV_PUT, "new", 200000), QUOTA_COUNT);
 }
 
-static enum quota_word stage(struct world *w, enum kv_op op, uint64_t id, size_t len)
-{
-    struct kv_request q = request(op, "d/large", len);
-    q.version = id;
-    return quota_ask(&w->q, BOUND, &q, w->now_us);
-}
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
-static void values_in_pieces_count_before_anybody_sees_them(void **state)
-{
-    struct world *w = *state;
-    struct kv_staged staged = {.id = 7, .length = BOUND / 2};
-    uint8_t bytes[KV_STAGED_BYTES];
-    struct kv_request commit = request(KV_PUT, "d/large", 0);
-    count(w, 0);
-    for (unsigned i = 0; i < 2; i++)
-        assert_int_equal(stage(w, KV_STAGE_WRITE, 7 + i, BOUND / 2 - 2 * QUOTA_NAME_BYTES), QUOTA_FITS);
-    assert_int_equal(stage(w, KV_STAGE_WRITE, 9, BOUND / 4), QUOTA_OVER);
-    kv_staged_encode(&staged, bytes);
-    commit.flags = KV_STAGED;
-    commit.data = bytes_of(bytes, sizeof(bytes));
-    assert_int_equal(quota_ask(&w->q, BOUND, &commit, w->now_us), QUOTA_FITS); /* it is not there twice */
-    assert_int_equal(stage(w, KV_STAGE_DROP, 8, 0), QUOTA_FITS);
-    assert_int_equal(stage(w, KV_STAGE_WRITE, 9, BOUND / 4), QUOTA_FITS);
-    w->now_us += STAGE_TTL_US;
-    assert_int_equal(stage(w, KV_STAGE_WRITE, 10, BOUND / 4), QUOTA_FITS); /* the one before is given up */
-}
-
-#define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(nothing_is_let_through_before_it_was_counted), TEST(what_was_let_through_counts_until_the_next_count),
-        TEST(what_comes_during_a_count_is_added_to_it),     TEST(a_full_directory_can_still_be_written_in_place),
-        TEST(whoever_deletes_can_write_again_at_once),      TEST(values_in_pieces_count_before_anybody_sees_them),
+        TEST(a_new_leader_counts_before_anything_grows),
+        TEST(the_last_byte_fits_and_the_next_does_not),
+        TEST(every_new_name_is_charged),
+        TEST(a_refusal_after_a_deletion_or_a_pause_needs_a_new_count),
+        TEST(a_file_that_does_not_grow_can_be_written_above_the_limit),
+        TEST(a_patch_by_number_gets_no_credit_for_the_file_at_its_key),
+        TEST(a_name_gives_no_credit_while_a_rename_is_in_the_log),
+        TEST(a_staged_value_must_fit_in_place_of_its_file),
+        TEST(all_stages_together_stay_within_the_limit),
+        TEST(a_clone_costs_the_size_of_its_source),
+        TEST(writes_during_a_count_are_added_to_its_result),
+        TEST(a_rename_cannot_hide_files_from_a_count),
+        TEST(a_slow_count_is_followed_by_a_pause),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,25 @@
+/* What the leader of a group has applied so far, for decisions that precede the log (net/key_list.h). No quorum confirms these answers, and entries
+ * that are logged but not applied are missing from them. */
+#ifndef RGKV_NODE_PEEK_H
+#define RGKV_NODE_PEEK_H
+
+#include "node/node.h"
+
+struct peek_group {
+    uint32_t format, nshards;
+    uint32_t cluster_format; /* The group switches to it soon. */
+    uint64_t term;
+    uint64_t last_index, applied; /* The next proposal gets last_index + 1. */
+    bool serves;                  /* The group serves the shard. If not, the node refuses changes of it. */
+    uint64_t epoch;               /* Epoch of the shard. A move raises it. */
+};
+/* False: the node refuses every request for this group with NOT_LEADER. */
+bool peek_group(struct node *n, uint64_t gid, uint32_t shard, struct peek_group *ret_g);
+
+/* Executes a KV_STAT and returns its error, or NOT_LEADER. It may wait for the disk. */
+MUST_USE enum rgkv_err peek_stat(struct node *n, uint64_t gid, const struct kv_request *q, struct kv_attr *ret_a);
+
+/* The version of the list of keys. 0: there is no list, this node does not lead its group, or that group is older than `format`. */
+uint64_t peek_key_list(struct node *n, uint32_t format);
+
+#endif
