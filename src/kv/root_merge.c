@@ -91,9 +91,9 @@ struct kv_attr kv_root_attr(const struct kv_root *root, const struct kv_attr *de
     a.atime_ns = s->set & KV_SET_ATIME ? s->atime_ns : a.atime_ns;
     if (s->set & KV_SET_MTIME && root->changes <= s->changes)
         a.mtime_ns = s->mtime_ns;
-    else if (root->changes)
+    else if (root->changed_ns)
         a.mtime_ns = stamp(root->changed_ns, root->changes);
-    if (a.version)
+    if (root->changed_ns || s->version)
         a.ctime_ns = stamp(MAX(root->changed_ns, s->ctime_ns), root->changes);
     return a;
 }

@@ -18,9 +18,11 @@ static inline enum rgkv_err take_err(struct body_in *in)
 #define KV_REQUEST_BULK_MAX (2 * KEY_BYTES_MAX + DATA_BYTES_MAX + KV_REQUEST_TAIL_BYTES)
 #define KV_RANGES_TABLE {.columns = 2, .rows_max = PATCH_RANGES_MAX}
 size_t kv_request_bulk_bytes(const struct kv_request *q);
-/* Numbers that a newer format added: they end the bulk, and are left out if all are 0, so that older releases read the rest as before. */
+/* Numbers that a newer format added: they end the bulk, and are left out if all are 0, so that older releases read the rest as before.
+ * HAS_TAIL in a field of the image announces them. */
+#define HAS_TAIL 0x80000000u
 void put_tail(struct body_out *o, const uint64_t *numbers, unsigned n);
-void take_tail(struct body_in *in, uint64_t *ret_numbers, unsigned n);
+void take_tail(struct body_in *in, bool announced, uint64_t *ret_numbers, unsigned n);
 void put_kv_request(struct body_out *o, const struct kv_request *q, unsigned table);
 void take_kv_request(struct body_in *in, struct kv_request *q, unsigned table);
 

@@ -22,18 +22,19 @@ void put_tail(struct body_out *o, const uint64_t *numbers, unsigned n)
     }
 }
 
-void take_tail(struct body_in *in, uint64_t *ret_numbers, unsigned n)
+void take_tail(struct body_in *in, bool announced, uint64_t *ret_numbers, unsigned n)
 {
-    bool present = in->ok && in->bulk.rest.len;
+    bool present = in->ok && announced;
     for (unsigned i = 0; i < n; i++)
         ret_numbers[i] = present ? read_le64(&in->bulk) : 0;
     in_refuse(in, present && (!in->bulk.ok || !any_set(ret_numbers, n)));
 }
 
+static bool has_tail(const struct kv_request *q) { return q->within || q->file_version || q->file_base || q->root_changes; }
+
 size_t kv_request_bulk_bytes(const struct kv_request *q)
 {
-    bool has_tail = q->within || q->file_version || q->file_base || q->root_changes;
-    return q->key.len + q->key2.len + q->data.len + (has_tail ? KV_REQUEST_TAIL_BYTES : 0);
+    return q->key.len + q->key2.len + q->data.len + (has_tail(q) ? KV_REQUEST_TAIL_BYTES : 0);
 }
 
 static void put_ranges(struct body_out *o, const struct kv_request *q, unsigned table)
@@ -49,7 +50,7 @@ void put_kv_request(struct body_out *o, const struct kv_request *q, unsigned tab
     put_number(o, q->seq);
     put_number(o, q->floor);
     put_number(o, q->born_us);
-    put_pair(o, q->shard, q->op);
+    put_pair(o, q->shard, q->op | (has_tail(q) ? HAS_TAIL : 0));
     put_pair(o, q->flags, q->set);
     put_pair(o, (uint32_t)q->key.len, (uint32_t)q->key2.len);
     put_pair(o, (uint32_t)q->data.len, q->mode);
@@ -94,7 +95,7 @@ void take_kv_request(struct body_in *in, struct kv_request *q, unsigned table)
     q->floor = take_number(in);
     q->born_us = take_number(in);
     take_pair(in, &q->shard, &op);
-    q->op = in_op(in, op);
+    q->op = in_op(in, op & ~HAS_TAIL);
     take_pair(in, &q->flags, &q->set);
     take_pair(in, &key_len, &key2_len);
     take_pair(in, &data_len, &q->mode);
@@ -109,7 +110,7 @@ void take_kv_request(struct body_in *in, struct kv_request *q, unsigned table)
     q->key2 = take_bulk(in, key2_len, KEY_BYTES_MAX);
     q->data = take_bulk(in, data_len, DATA_BYTES_MAX);
     uint64_t tail[KV_REQUEST_TAIL_BYTES / 8];
-    take_tail(in, tail, ARRAY_LEN(tail));
+    take_tail(in, op & HAS_TAIL, tail, ARRAY_LEN(tail));
     q->within = tail[0];
     q->file_version = tail[1];
     q->file_base = tail[2];

@@ -105,6 +105,44 @@ static void a_linked_file_crosses_with_its_last_name_and_is_locked_by_number(voi
     rig_free(r);
 }
 
+static void a_file_comes_back_only_when_its_rename_away_is_settled(void **state)
+{
+    struct rig *r = rig_with_names();
+    struct buf out = {0};
+    struct kv_range range;
+    struct kv_request landing;
+    go(r, KV_MKDIR, A);
+    uint64_t ino = put_large(r, path(A, "f")).ino;
+    assert_int_equal(begin_rename(r, path(A, "f"), B, 0), RGKV_PENDING);
+    assert_int_equal(kv_land_request(r->kv, kv_intent_at(r->kv, 0), 0, sizeof(large), &out, &range, &landing), RGKV_OK);
+    assert_int_equal(between(r, landing), RGKV_OK);
+    assert_int_equal(begin_rename(r, B, path(A, "g"), 0), RGKV_PENDING);
+    assert_int_equal(kv_land_request(r->kv, kv_intent_at(r->kv, 1), 0, sizeof(large), &out, &range, &landing), RGKV_OK);
+    assert_int_equal(between(r, landing), RGKV_MOVING);
+    carry_out(r);
+    assert_int_equal(follow(r, by_number(KV_PUT, B, ino)), RGKV_OK);
+    assert_holds(r, path(A, "g"), "new");
+    buf_release(&out);
+    rig_free(r);
+}
+
+static void a_path_lookup_reports_the_file_behind_a_link(void **state)
+{
+    struct rig *r = rig_with_names();
+    struct kv_dirent d;
+    go(r, KV_MKDIR, A);
+    put_large(r, path(A, "f"));
+    assert_int_equal(link_to(r, path(A, "f"), path(A, "g")), RGKV_OK);
+    struct kv_request q = ask(KV_LIST, path(A, "g"));
+    q.flags = KV_WAY;
+    q.offset = 1;
+    assert_int_equal(follow(r, q), RGKV_NOT_DIR);
+    struct reader way = reader_of(r->reply.data);
+    assert_true(kv_dirent_next(&way, &d));
+    assert_int_equal(d.attr.size, sizeof(large));
+    rig_free(r);
+}
+
 static void versions_grow_across_shards_and_a_reader_goes_on(void **state)
 {
     struct rig *r = rig_with_names();
@@ -312,6 +350,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_write_by_number_follows_its_file_over_shards_and_touches_no_other),
         cmocka_unit_test(a_linked_file_crosses_with_its_last_name_and_is_locked_by_number),
+        cmocka_unit_test(a_file_comes_back_only_when_its_rename_away_is_settled),
+        cmocka_unit_test(a_path_lookup_reports_the_file_behind_a_link),
         cmocka_unit_test(versions_grow_across_shards_and_a_reader_goes_on),
         cmocka_unit_test(a_retry_learns_the_base_before_the_change),
         cmocka_unit_test(shown_numbers_are_dense_and_never_come_again),

@@ -134,6 +134,12 @@ static struct kv_request random_kv_request(struct prng *p, struct arena *a, bool
         .n_ranges = random_count(p, PATCH_RANGES_MAX),
     };
     q.ranges = random_ranges(p, a, q.n_ranges);
+    if (q.flags & 1) {
+        q.within = q.version;
+        q.file_version = q.offset;
+        q.file_base = q.length;
+        q.root_changes = q.seq;
+    }
     return q;
 }
 
@@ -158,6 +164,7 @@ static void random_kv_reply(struct prng *p, struct arena *a, struct kv_reply *r)
         r->leader_member = 0;
     }
     RANDOM_TEXT(p, r->leader_addr);
+    r->base_before = r->more ? r->shard_time_us : 0;
 }
 
 static void random_pull(struct prng *p, struct arena *a, struct msg_pull *u)
