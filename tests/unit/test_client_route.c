@@ -759,6 +759,28 @@ static void a_change_is_sent_on_to_the_shard_of_the_directory_under_a_number_of_
     fake_free(f);
 }
 
+static void a_file_that_the_cached_shard_does_not_know_is_sought_at_its_key_once(void **state)
+{
+    struct fake *f = fake_of_pointers();
+    f->view.format = FORMAT_INODES;
+    fake_to(f, f->now + 100000);
+    fake_view_newer(f);
+    const struct kv_request q = {.op = KV_STAT, .flags = KV_IF_INO | KV_MUST_EXIST, .key = bytes_str(fake_key(0, 0)), .ino = 1ull << 51 | 5};
+    fake_kv(f, &q, 0);
+    sent_on(f, fake_last(f), 6);
+    assert_true(fake_last(f)->m.kv_request.request.flags & KV_REDIRECTED);
+    fake_reply(f, fake_last(f), RGKV_OK, NULL);
+    uint64_t id = fake_kv(f, &q, 0);
+    assert_int_equal(fake_last(f)->m.kv_request.request.shard, 6);
+    fake_reply(f, fake_last(f), RGKV_NOT_FOUND, NULL);
+    assert_false(fake_is_done(f, id));
+    assert_int_equal(fake_last(f)->m.kv_request.request.shard, 0);
+    sent_on(f, fake_last(f), 6);
+    fake_reply(f, fake_last(f), RGKV_NOT_FOUND, NULL);
+    assert_int_equal(fake_outcome(f, id)->err, RGKV_NOT_FOUND);
+    fake_free(f);
+}
+
 static void between_the_steps_of_a_rename_there_are_pauses(void **state)
 {
     struct fake *f = fake_of_pointers();
@@ -878,6 +900,7 @@ int main(void)
         cmocka_unit_test(the_next_request_looks_for_the_leader_if_the_shard_of_the_one_that_did_moves_away),
         cmocka_unit_test(a_replys_data_is_the_callers_until_the_next_call),
         cmocka_unit_test(a_change_is_sent_on_to_the_shard_of_the_directory_under_a_number_of_its_own_there),
+        cmocka_unit_test(a_file_that_the_cached_shard_does_not_know_is_sought_at_its_key_once),
         cmocka_unit_test(between_the_steps_of_a_rename_there_are_pauses),
         cmocka_unit_test(a_leader_that_falls_silent_is_left_although_its_followers_still_name_it),
         cmocka_unit_test(a_brief_view_that_does_not_fit_is_asked_for_again_as_a_whole),
