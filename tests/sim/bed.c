@@ -351,10 +351,22 @@ void lie_to_group(struct sim *s, uint64_t gid, enum bed_lie lie)
         s->bed->lies[3 + 3 * (gid - BED_FIRST_GROUP) + i] = lie;
 }
 
+static void lie_about_piece(enum bed_lie lie, struct msg_pull_reply *piece)
+{
+    if (lie == LIE_ROWS && piece->rows.len)
+        piece->rows.len--;
+    if (lie == LIE_CHECKSUM)
+        piece->pulled.hash++;
+    if (lie == LIE_NO_PIECES && !piece->err)
+        piece->epoch++;
+}
+
 void bed_lie(struct sim *s, unsigned from, unsigned to, struct msg *msg)
 {
     enum bed_lie lie = s->bed->lies[to];
-    if (lie == LIE_NONE || from >= s->n_controllers)
+    if (msg->kind == MSG_PULL_REPLY)
+        lie_about_piece(lie, &msg->pull_reply);
+    if (lie == LIE_NONE || lie >= LIE_ROWS || from >= s->n_controllers)
         return;
     if (lie == LIE_CLUSTER) {
         msg->cluster ^= OTHER_CLUSTER;
@@ -448,7 +460,7 @@ static unsigned run_seeds(const struct scenario *what, uint64_t first, uint64_t 
 
 unsigned scenarios_run(const char *which, uint64_t first, uint64_t last, bool verbose)
 {
-    const struct scenario *tables[] = {scenarios_ctrl, scenarios_shard, scenarios_rule, scenarios_time};
+    const struct scenario *tables[] = {scenarios_ctrl, scenarios_shard, scenarios_rule, scenarios_time, scenarios_refusal};
     unsigned failed = 0, found = 0;
     for (unsigned t = 0; t < ARRAY_LEN(tables); t++)
         for (const struct scenario *one = tables[t]; one->number; one++)

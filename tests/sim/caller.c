@@ -1,5 +1,5 @@
 /* One client engine with a few logical clients, whose work is work.c's; one of the callers is the administrator. */
-#include "tests/sim/sim.h"
+#include "tests/sim/files.h"
 
 #include <limits.h>
 #include <stdio.h>
@@ -39,6 +39,14 @@ void caller_init(struct sim *s, unsigned index, bool admin)
         tops_init(s, c);
     for (unsigned i = 0; i < c->parallel && !admin; i++)
         sim_at(s, prng_below(&s->prng, 2000000), (struct sim_event){.kind = SIM_CALLER_OP, .who = entity(c), .replica = i});
+}
+
+struct sim_caller *caller_add_for_files(struct sim *s)
+{
+    ASSERT(s->n_callers < SIM_CALLERS_MAX);
+    struct sim_caller *c = &s->callers[s->n_callers];
+    *c = (struct sim_caller){.index = s->n_callers++, .of_files = true, .client = engine_new(s)};
+    return c;
 }
 
 void caller_release(struct sim_caller *c) { client_free(c->client); }
@@ -97,6 +105,10 @@ static void op_done(struct sim *s, struct sim_caller *c, struct sim_op *o, const
     o->busy = false;
     c->done++;
     s->counts.ops++;
+    if (c->of_files) {
+        files_done(s, o, e);
+        return;
+    }
     if (o->of_tops) {
         tops_done(s, c, o, e);
         return;
@@ -323,7 +335,9 @@ void caller_event(struct sim *s, const struct sim_event *e)
         }
         break;
     case SIM_CALLER_OP:
-        if (tops_event(e)) {
+        if (c->of_files) {
+            files_step(s);
+        } else if (tops_event(e)) {
             tops_step(s, c, e);
             caller_drain(s, c);
         } else if (c->admin)

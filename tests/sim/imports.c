@@ -46,7 +46,7 @@ void imports_applied(struct sim *s, struct sim_imports *im, const struct node_re
         }
         im->ends[k] = im->ends[--im->n];
         kv_shard_status(i->kv, end.shard, &now);
-        if (now.state == KV_IMPORTING && now.epoch == end.epoch)
+        if (now.state == KV_IMPORTING && now.epoch == end.epoch && !s->pieces_damaged)
             sim_fail(s, "group %llu, shard %u at epoch %llu: %s", (unsigned long long)i->gid, end.shard, (unsigned long long)end.epoch,
                      now.import_round == end.round ? "the rows that were imported are not the source's"
                                                    : "the import's end is not behind its last rows");

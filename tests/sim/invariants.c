@@ -340,6 +340,8 @@ static void check_replica(struct sim *s, struct sim_machine *m, const struct nod
         check_leader(s, m, i, &st);
         check_followed(s, i, &st);
         check_commit(s, stored, i, &st);
+        if (i->kv && applied)
+            row_check_written(s, stored, i->kv);
         if (i->kv)
             check_serving(s, m, i, &st);
         else if (applied) /* small, and it changes seldom */

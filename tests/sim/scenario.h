@@ -23,7 +23,7 @@ struct scenario {
     void (*run)(struct sim *s);
     bool as_daemons;           /* they save and send as much at once as daemons do */
 };
-extern const struct scenario scenarios_ctrl[], scenarios_shard[], scenarios_rule[], scenarios_time[]; /* ended by a row without number */
+extern const struct scenario scenarios_ctrl[], scenarios_shard[], scenarios_rule[], scenarios_time[], scenarios_refusal[]; /* ended by a row without number */
 
 /* ---- the administrator ---- */
 
@@ -106,8 +106,9 @@ void within(struct sim *s, uint64_t ms, bool (*over)(struct sim *s), const char 
 void check(struct sim *s, bool fine, const char *what);
 unsigned draw(struct sim *s, unsigned below);
 /* A controller that lies: whoever is led to it hears that the placement is what it is now, whatever becomes of it; with `higher`, at
- * epochs of its own. Or, of another cluster, that the cluster's id is another. */
-enum bed_lie { LIE_NONE, LIE_PLACEMENT, LIE_HIGHER, LIE_CLUSTER };
+ * epochs of its own. Or, of another cluster, that the cluster's id is another. From LIE_ROWS on the source of a move lies: the
+ * pieces of a shard arrive with a row cut short, with a wrong checksum, or never. */
+enum bed_lie { LIE_NONE, LIE_PLACEMENT, LIE_HIGHER, LIE_CLUSTER, LIE_ROWS, LIE_CHECKSUM, LIE_NO_PIECES };
 unsigned caller_new(struct sim *s, enum bed_lie lie); /* a client that has heard nothing else yet; its number */
 void lie_to_group(struct sim *s, uint64_t gid, enum bed_lie lie);
 void lie_about_now(struct sim *s);

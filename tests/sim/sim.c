@@ -1,5 +1,5 @@
 /* One run: found a cluster, join a group, let faults and clients loose, heal, and see that all is right and goes on. */
-#include "tests/sim/sim.h"
+#include "tests/sim/files.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -102,6 +102,8 @@ struct sim *sim_new(uint64_t seed, bool verbose)
     setup_draw(s);
     s->upgrading = hash64_seeded(bytes_of(&seed, sizeof(seed)), 4) % 3 == 0;
     machines_and_callers(s);
+    if (hash64_seeded(bytes_of(&seed, sizeof(seed)), 6) % 2 == 0) /* The other seeds replay as they did without it. */
+        s->files = files_new(s);
     return s;
 }
 
@@ -152,6 +154,7 @@ void sim_free(struct sim *s)
     history_release(&s->history);
     truth_free(s->truth);
     bed_free(s->bed);
+    files_free(s->files);
     mem_free(s);
 }
 
@@ -211,7 +214,7 @@ static bool all_quiet(struct sim *s)
     for (unsigned i = 0; i < SIM_KEYS; i++)
         if (s->last_reads[i].busy)
             return false;
-    return caller_settled(s) && members_settled(s);
+    return (!s->files || files_quiet(s->files)) && caller_settled(s) && members_settled(s);
 }
 
 bool sim_found(struct sim *s)
@@ -346,5 +349,7 @@ bool sim_run(struct sim *s, uint64_t fault_us)
         faults_begin(s);
         sim_until(s, s->now_us + fault_us, NULL);
     }
+    if (!s->failed && calm_down(s))
+        last_moves_run(s);
     return sim_end(s);
 }

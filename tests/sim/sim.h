@@ -7,8 +7,9 @@
  *   events.c      the heap                      machine.c   one machine: process, node engine, its clock; disk.c its disk work
  *   network.c     frames between them, faults   caller.c    one client engine and its workload
  *   work.c        what clients do               tops.c      … with top-level directories that they rename
+ *   files.c       … with files that travel between shards
  *   promises.c    nothing before it is durable  rot.c       bits that turn over
- *   imports.c     a shard's copy is whole
+ *   imports.c     a shard's copy is whole       row_check.c every row could be moved; last_moves.c every shard is moved
  *   invariants.c  raft's, at every step         history.c   what clients saw: linearizability
  *   members.c     members come and go, machines lose their disks
  *   faults.c      what goes wrong, when         directed.c  what goes wrong at the worst moment
@@ -113,6 +114,7 @@ struct sim_stored {            /* the files of one replica on one machine: outli
     uint64_t commit_seen, applied_seen, led_term; /* invariants: never back within one boot */
     struct sim_seen seen;
     uint64_t state_checked, states_skipped;
+    uint64_t row_checked;      /* Number of the newest row in memory that row_check.c has seen. */
 };
 struct sim_rot {               /* a bit that has turned over */
     bool there;
@@ -273,10 +275,12 @@ struct sim_caller {
     struct sim_values values;
     struct sim_tops tops;
     bool admin, idle;          /* admin: the administrator; idle: starts nothing new */
+    bool of_files;             /* It works for files.c alone. */
     unsigned done, element, patches;
     bool patching;             /* its place in the slots is being written, or may still be */
 };
 void caller_init(struct sim *s, unsigned index, bool admin);
+struct sim_caller *caller_add_for_files(struct sim *s);
 void caller_restart(struct sim *s, struct sim_caller *c);  /* nothing is under way: it begins anew, with the controllers' addresses of now */
 void caller_release(struct sim_caller *c);
 void caller_event(struct sim *s, const struct sim_event *e);
@@ -337,6 +341,11 @@ struct sim_imports *imports_new(void);
 void imports_free(struct sim_imports *im);
 void imports_committed(struct sim_imports *im, const struct node_replica_info *i, const struct raft_entry *e); /* for the first time */
 void imports_applied(struct sim *s, struct sim_imports *im, const struct node_replica_info *i, uint64_t applied);
+
+/* ---- row_check.c, last_moves.c ---- */
+
+void row_check_written(struct sim *s, struct sim_stored *stored, const struct kv *k); /* Called after the replica has applied entries. */
+void last_moves_run(struct sim *s);                                                   /* The placement is settled, and all callers are idle. */
 
 /* ---- watch.c, moves.c ---- */
 
@@ -451,6 +460,7 @@ void members_check_delete(struct sim *s, uint64_t gid, uint64_t incarnation, uin
 struct sim_counts {
     uint64_t elections, crashes, kills, stops, pauses, partitions, stalls, directed, ghosts, shortened, lies, disk_faults, rots, rots_found, jumps, resets, saves, flushes, warmed, chunks, installs, log_reads, moves, frames, ops, unknown, refused, renames, staged, clones, member_changes, wipes;
     uint64_t tops;             /* renames of top-level directories */
+    uint64_t rows_checked, last_moves, file_changes;
     uint64_t virtual_us;
 };
 struct sim {
@@ -474,12 +484,14 @@ struct sim {
     struct sim_watch watch;
     struct sim_members members;
     struct bed *bed;           /* NULL: no scenario */
+    struct sim_files *files;   /* NULL: this run does not have that workload. */
     struct sim_counts counts;
     uint32_t nshards, chunk_bytes, big_bytes; /* big: of some values of registers; 0: none */
     unsigned append_entries_max;
     int64_t snapshot_bytes;
     bool faults_on, disk_faults, jumps, verbose;
     bool as_daemons;           /* scenario.h */
+    bool pieces_damaged;       /* A scenario damages the pieces of moving shards, so their imports must fail. */
     bool upgrading;            /* some machines still run the first release */
     uint64_t hash;             /* of everything that happened */
     char ring[SIM_RING][192];  /* the last lines of the trace */

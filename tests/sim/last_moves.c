@@ -1,0 +1,48 @@
+/* At the end of a run, when the faults have stopped, every shard is moved once more, with whatever rows the run has left in it. Each of these
+ * moves must succeed at its first attempt. */
+#include "tests/sim/sim.h"
+
+#define MOVES_US 120000000u
+
+static bool admin_idle(struct sim *s) { return caller_quiet(&s->callers[0]); }
+static bool moves_ended(struct sim *s) { return admin_idle(s) && caller_settled(s); }
+
+/* Returns a group of the newest config other than `gid`, or 0. */
+static uint64_t other_group(const struct ctrl_view *v, uint64_t gid)
+{
+    for (unsigned i = 0; i < v->n_groups; i++)
+        if (v->groups[i].in_config && v->groups[i].founded && v->groups[i].gid != gid)
+            return v->groups[i].gid;
+    return 0;
+}
+
+static void wait_for_moves(struct sim *s)
+{
+    char why[160];
+    if (sim_until(s, s->now_us + MOVES_US, moves_ended) || s->failed)
+        return;
+    caller_unsettled(s, why, sizeof(why));
+    sim_fail(s, "%u s after a move was ordered without any fault the placement is %s", MOVES_US / 1000000, why);
+}
+
+void last_moves_run(struct sim *s)
+{
+    uint64_t epochs[SIM_NSHARDS_MAX] = {0}; /* Before the move; 0: the shard has no other group to go to. */
+    for (uint32_t shard = 0; shard < s->nshards && !s->failed; shard++) {
+        const struct ctrl_view *v = caller_newest_view(s);
+        uint64_t to = other_group(v, v->shards[shard].holder);
+        if (!to || !v->shards[shard].holder)
+            continue;
+        epochs[shard] = v->shards[shard].epoch;
+        if (!caller_admin_move(s, shard, to) || !sim_until(s, s->now_us + MOVES_US, admin_idle))
+            sim_fail(s, "the order to move shard %u was not answered", shard);
+    }
+    wait_for_moves(s);
+    for (uint32_t shard = 0; shard < s->nshards && !s->failed; shard++) {
+        uint64_t epoch = caller_newest_view(s)->shards[shard].epoch;
+        if (epochs[shard] && epoch != epochs[shard] + 1)
+            sim_fail(s, "shard %u did not move at the first attempt, without any fault: its epoch went from %llu to %llu", shard,
+                     (unsigned long long)epochs[shard], (unsigned long long)epoch);
+        s->counts.last_moves += epochs[shard] != 0;
+    }
+}
