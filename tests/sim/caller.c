@@ -336,7 +336,7 @@ void caller_event(struct sim *s, const struct sim_event *e)
         break;
     case SIM_CALLER_OP:
         if (c->of_files) {
-            files_step(s);
+            files_step(s, e);
         } else if (tops_event(e)) {
             tops_step(s, c, e);
             caller_drain(s, c);

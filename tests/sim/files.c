@@ -4,46 +4,18 @@
  * Nobody else uses these directories, so the model is exact: after each change the names concerned are read and compared with it. A change with an
  * unknown outcome ends the model, and the work begins anew in new directories.
  *
- *     mkdir, three times ──▶ change ──▶ read the first name ──▶ read the second name
- *       ▲                    │  ▲                                 │
- *       └── unknown outcome ─┘  └─────────────────────────────────┘ */
-#include "tests/sim/files.h"
+ *     mkdir, three times ──▶ change ──▶ read the first name ──▶ read the second name ──▶ read the open file (files_open.c)
+ *       ▲                    │  ▲                                                          │
+ *       └── unknown outcome ─┘  └──────────────────────────────────────────────────────────┘
+ *
+ * Some changes are confined to one of the directories. They must fail if one of their names is in another. */
+#include "tests/sim/files_model.h"
 
 #include <stdio.h>
 
-#define DIRS 3u
-#define NAMES_PER_DIR 2u
-#define NAMES (DIRS * NAMES_PER_DIR)
-#define PATH_BYTES 32u
 #define LARGE_BYTES (VALUE_INLINE_BYTES + 100u) /* Such a value has data rows. */
 #define LARGE_CHUNK_BYTES_MIN 1000u             /* With smaller pieces a shard of large values takes minutes to move. */
 #define PAUSE_US 8000u
-
-enum step { STEP_MKDIR, STEP_CHANGE, STEP_READ_FIRST, STEP_READ_SECOND };
-enum change { CHANGE_PUT, CHANGE_APPEND, CHANGE_PATCH, CHANGE_XATTR, CHANGE_CLONE, CHANGE_LINK, CHANGE_RENAME, CHANGE_DELETE };
-
-struct file {
-    unsigned n_names;      /* 0: this entry is free. */
-    uint64_t ino, version; /* As read last; 0: the file has not been read yet. */
-    struct buf content;
-};
-
-struct sim_files {
-    struct sim_caller *changer;
-    struct sim_op op;
-    enum step step;
-    unsigned generation, n_dirs; /* The directories' names hold the generation. */
-    struct file files[NAMES];
-    struct file *names[NAMES]; /* NULL: the name does not exist. */
-
-    enum change change;     /* The change that is in flight or being verified. */
-    unsigned first, second; /* Its names. */
-    struct buf data;        /* The bytes that it writes. */
-    unsigned serial;        /* Makes each write's bytes unique. */
-
-    uint64_t *inos; /* Numbers of all files that were ever read. */
-    unsigned n_inos;
-};
 
 static unsigned draw_below(struct sim *s, unsigned n) { return (unsigned)prng_below(&s->prng, n); }
 
@@ -56,6 +28,8 @@ struct sim_files *files_new(struct sim *s)
 {
     struct sim_files *f = mem_zalloc(sizeof(*f));
     f->changer = caller_add_for_files(s);
+    f->open.caller = caller_add_for_files(s);
+    f->root = root_attrs_new(s, f->open.caller);
     step_later(s, f->changer, 2000000);
     return f;
 }
@@ -67,11 +41,13 @@ void files_free(struct sim_files *f)
     for (unsigned i = 0; i < NAMES; i++)
         buf_release(&f->files[i].content);
     buf_release(&f->data);
+    buf_release(&f->open.data);
+    root_attrs_free(f->root);
     mem_free(f->inos);
     mem_free(f);
 }
 
-bool files_quiet(const struct sim_files *f) { return !f->op.busy && f->step <= STEP_CHANGE; }
+bool files_quiet(const struct sim_files *f) { return !f->op.busy && !f->open.op.busy && f->step <= STEP_CHANGE && root_attrs_quiet(f->root); }
 
 /* ---- the model ---- */
 
@@ -94,6 +70,7 @@ static struct file *file_at_or_new(struct sim_files *f, unsigned name)
     for (struct file *file = f->files; !f->names[name]; file++)
         if (!file->n_names) {
             file->ino = file->version = 0;
+            file->small_number = f->all_have_inodes;
             buf_clear(&file->content);
             name_give(f, name, file);
         }
@@ -108,6 +85,10 @@ static void content_set(struct file *file, struct bytes content)
 
 static void model_apply(struct sim_files *f)
 {
+    if (f->change == CHANGE_RENAME_DIR) {
+        f->dirs[f->first / NAMES_PER_DIR].renames++;
+        return;
+    }
     struct file *file = file_at_or_new(f, f->first);
     switch (f->change) {
     case CHANGE_PUT:
@@ -120,6 +101,7 @@ static void model_apply(struct sim_files *f)
         memcpy(file->content.data, f->data.data, f->data.len);
         break;
     case CHANGE_XATTR:
+    case CHANGE_RENAME_DIR:
         break;
     case CHANGE_CLONE:
         content_set(file_at_or_new(f, f->second), buf_bytes(&file->content));
@@ -143,35 +125,58 @@ static void model_restart(struct sim_files *f)
         name_remove(f, name);
     f->generation++;
     f->n_dirs = 0;
+    memset(f->dirs, 0, sizeof(f->dirs));
+    f->open.ino = 0;
     f->step = STEP_MKDIR;
 }
 
 /* ---- requests ---- */
 
-static struct bytes dir_path(const struct sim_files *f, unsigned dir, char to[PATH_BYTES])
+static struct bytes dir_path(const struct sim_files *f, unsigned dir, unsigned renames, char to[PATH_BYTES])
 {
-    snprintf(to, PATH_BYTES, "f%u.%u", f->generation, dir);
+    snprintf(to, PATH_BYTES, "f%u.%u.%u", f->generation, dir, renames);
     return bytes_str(to);
 }
 
-static struct bytes name_path(const struct sim_files *f, unsigned name, char to[PATH_BYTES])
+struct bytes files_path(const struct sim_files *f, unsigned name, char to[PATH_BYTES])
 {
-    snprintf(to, PATH_BYTES, "f%u.%u/%u", f->generation, name / NAMES_PER_DIR, name % NAMES_PER_DIR);
+    unsigned dir = name / NAMES_PER_DIR;
+    size_t len = dir_path(f, dir, f->dirs[dir].renames, to).len;
+    snprintf(to + len, PATH_BYTES - len, "/%u", name % NAMES_PER_DIR);
     return bytes_str(to);
 }
 
-static bool has_format(const struct sim_caller *c, enum format format)
+bool files_has_format(const struct sim_caller *c, enum format format)
 {
     const struct ctrl_view *v = client_view(c->client);
     return v && v->format >= format;
 }
 
-static void submit(struct sim *s, struct sim_caller *c, struct sim_op *o, struct kv_request *q)
+/* The groups log a format one by one, after the controller. */
+static bool all_groups_have_inodes(const struct sim *s)
+{
+    struct node_replica_info r;
+    for (unsigned m = 0; m < s->n_machines; m++) {
+        if (!s->machines[m].node)
+            return false;
+        for (unsigned i = 0; node_replica_info(s->machines[m].node, i, &r); i++)
+            if (r.gid && (!r.kv || kv_format(r.kv) < FORMAT_INODES))
+                return false;
+    }
+    return true;
+}
+
+void files_submit(struct sim *s, struct sim_caller *c, struct sim_op *o, const struct kv_request *q)
 {
     o->busy = true;
-    q->mode = 0755;
     o->id = client_submit(c->client, &(struct client_request){.kind = CLIENT_KV, .tag = o, .kv = q}, s->now_us);
     caller_drain(s, c);
+}
+
+unsigned files_draw_confinement(struct sim *s, const struct sim_caller *c)
+{
+    unsigned dir = draw_below(s, 3 * DIRS);
+    return dir < DIRS && s->files->dirs[dir].ino && files_has_format(c, FORMAT_INODES) ? dir : UNCONFINED;
 }
 
 static bool change_is_possible(const struct sim_files *f)
@@ -186,11 +191,13 @@ static bool change_is_possible(const struct sim_files *f)
     case CHANGE_DELETE:
         return file != NULL;
     case CHANGE_CLONE:
-        return file && file != other && has_format(f->changer, FORMAT_CLONES);
+        return file && file != other && files_has_format(f->changer, FORMAT_CLONES);
     case CHANGE_LINK:
-        return file && !other && has_format(f->changer, FORMAT_HOMES);
+        return file && !other && files_has_format(f->changer, FORMAT_HOMES);
     case CHANGE_RENAME:
         return file && file != other;
+    case CHANGE_RENAME_DIR:
+        return true;
     }
     return false;
 }
@@ -198,8 +205,8 @@ static bool change_is_possible(const struct sim_files *f)
 /* Half of the changes continue with the file that was changed last, so that one file goes through long sequences. */
 static void change_draw(struct sim *s, struct sim_files *f)
 {
-    static const enum change changes[] = {CHANGE_PUT,  CHANGE_APPEND, CHANGE_PATCH,  CHANGE_XATTR,  CHANGE_CLONE,  CHANGE_LINK,
-                                          CHANGE_LINK, CHANGE_RENAME, CHANGE_RENAME, CHANGE_RENAME, CHANGE_DELETE, CHANGE_DELETE};
+    static const enum change changes[] = {CHANGE_PUT,    CHANGE_APPEND, CHANGE_PATCH,  CHANGE_XATTR,  CHANGE_CLONE,  CHANGE_LINK,      CHANGE_LINK,
+                                          CHANGE_RENAME, CHANGE_RENAME, CHANGE_RENAME, CHANGE_DELETE, CHANGE_DELETE, CHANGE_RENAME_DIR};
     unsigned last = f->names[f->first] ? f->first : f->second;
     do {
         f->change = changes[draw_below(s, ARRAY_LEN(changes))];
@@ -207,6 +214,7 @@ static void change_draw(struct sim *s, struct sim_files *f)
         f->second = f->change == CHANGE_RENAME ? draw_below(s, NAMES) : f->first ^ 1; /* Links and clones stay in their directory. */
     } while (!change_is_possible(f));
 
+    f->within = f->change == CHANGE_RENAME_DIR ? UNCONFINED : files_draw_confinement(s, f->changer);
     buf_clear(&f->data);
     buf_printf(&f->data, "%07u,", ++f->serial);
     if (f->change == CHANGE_PUT && (!s->chunk_bytes || s->chunk_bytes >= LARGE_CHUNK_BYTES_MIN) && draw_below(s, 3) == 0)
@@ -215,14 +223,16 @@ static void change_draw(struct sim *s, struct sim_files *f)
 
 static void change_submit(struct sim *s, struct sim_files *f)
 {
-    static const enum kv_op ops[] = {
-        [CHANGE_PUT] = KV_PUT,   [CHANGE_APPEND] = KV_APPEND,  [CHANGE_PATCH] = KV_PATCH,   [CHANGE_XATTR] = KV_XATTR_SET,
-        [CHANGE_CLONE] = KV_PUT, [CHANGE_LINK] = KV_HARD_LINK, [CHANGE_RENAME] = KV_RENAME, [CHANGE_DELETE] = KV_DELETE};
+    static const enum kv_op ops[] = {[CHANGE_PUT] = KV_PUT,         [CHANGE_APPEND] = KV_APPEND, [CHANGE_PATCH] = KV_PATCH,
+                                     [CHANGE_XATTR] = KV_XATTR_SET, [CHANGE_CLONE] = KV_PUT,     [CHANGE_LINK] = KV_HARD_LINK,
+                                     [CHANGE_RENAME] = KV_RENAME,   [CHANGE_DELETE] = KV_DELETE, [CHANGE_RENAME_DIR] = KV_RENAME};
     const struct file *file = f->names[f->first];
     char first[PATH_BYTES], second[PATH_BYTES];
     uint8_t clone[KV_CLONE_BYTES];
     struct kv_range range = {0, (uint32_t)f->data.len};
-    struct kv_request q = {.op = ops[f->change], .key = name_path(f, f->first, first)};
+    struct kv_request q = {.op = ops[f->change], .key = files_path(f, f->first, first), .mode = 0644};
+    unsigned dir = f->first / NAMES_PER_DIR;
+    q.within = f->within == UNCONFINED ? 0 : f->dirs[f->within].ino;
     switch (f->change) {
     case CHANGE_PUT:
     case CHANGE_APPEND:
@@ -241,77 +251,110 @@ static void change_submit(struct sim *s, struct sim_files *f)
         kv_clone_encode(&(struct kv_clone){file->ino, file->version}, clone);
         q.flags = KV_CLONE;
         q.key2 = q.key;
-        q.key = name_path(f, f->second, second);
+        q.key = files_path(f, f->second, second);
         q.data = bytes_of(clone, sizeof(clone));
         break;
     case CHANGE_LINK:
     case CHANGE_RENAME:
-        q.key2 = name_path(f, f->second, second);
+        q.key2 = files_path(f, f->second, second);
+        break;
+    case CHANGE_RENAME_DIR:
+        q.key = dir_path(f, dir, f->dirs[dir].renames, first);
+        q.key2 = dir_path(f, dir, f->dirs[dir].renames + 1, second);
         break;
     case CHANGE_DELETE:
         break;
     }
-    submit(s, f->changer, &f->op, &q);
+    files_submit(s, f->changer, &f->op, &q);
 }
 
 static unsigned name_to_read(const struct sim_files *f) { return f->step == STEP_READ_FIRST ? f->first : f->second; }
 
-void files_step(struct sim *s)
+void files_step(struct sim *s, const struct sim_event *e)
 {
     struct sim_files *f = s->files;
     char path[PATH_BYTES];
+    if (e->replica == EVENT_ROOT) {
+        root_attrs_step(s, f->root);
+        return;
+    }
+    if (e->replica == EVENT_OPEN_WRITE) {
+        files_open_write(s, f);
+        return;
+    }
     if (f->changer->idle && f->step <= STEP_CHANGE)
         return;
     switch (f->step) {
     case STEP_MKDIR:
-        submit(s, f->changer, &f->op, &(struct kv_request){.op = KV_MKDIR, .key = dir_path(f, f->n_dirs, path)});
+        files_submit(s, f->changer, &f->op, &(struct kv_request){.op = KV_MKDIR, .key = dir_path(f, f->n_dirs, 0, path), .mode = 0755});
         break;
     case STEP_CHANGE:
+        f->all_have_inodes |= files_has_format(f->changer, FORMAT_INODES) && all_groups_have_inodes(s);
         change_draw(s, f);
+        files_open_begin(s, f);
         change_submit(s, f);
         break;
     case STEP_READ_FIRST:
     case STEP_READ_SECOND:
-        submit(s, f->changer, &f->op, &(struct kv_request){.op = KV_GET, .key = name_path(f, name_to_read(f), path), .length = DATA_BYTES_MAX});
+        files_submit(s, f->changer, &f->op,
+                     &(struct kv_request){.op = KV_GET, .key = files_path(f, name_to_read(f), path), .length = DATA_BYTES_MAX});
+        break;
+    case STEP_READ_OPEN:
+        files_open_read(s, f);
         break;
     }
 }
 
 /* ---- replies ---- */
 
-static bool outcome_is_unknown(enum rgkv_err err) { return err == RGKV_UNKNOWN || err == RGKV_SESSION_EXPIRED || err == RGKV_SESSION_OLD; }
-static bool is_outage(enum rgkv_err err) { return err == RGKV_NO_SPACE || err == RGKV_NO_GROUP || err == RGKV_UNREACHABLE; }
+bool files_is_unknown(enum rgkv_err err) { return err == RGKV_UNKNOWN || err == RGKV_SESSION_EXPIRED || err == RGKV_SESSION_OLD; }
+bool files_is_outage(enum rgkv_err err) { return err == RGKV_NO_SPACE || err == RGKV_NO_GROUP || err == RGKV_UNREACHABLE; }
 
 static bool refusal_is_allowed(const struct sim_files *f, enum rgkv_err err)
 {
     if (f->change == CHANGE_CLONE) /* The file shares too many generations, or has a newer version through another name. */
         return err == RGKV_STALE;
-    return f->change == CHANGE_RENAME && err == RGKV_CROSS_SHARD;
+    if (f->change == CHANGE_RENAME_DIR)
+        return err == RGKV_CROSS_SHARD && !f->all_have_inodes;
+    return f->change == CHANGE_RENAME && err == RGKV_CROSS_SHARD && (!f->all_have_inodes || f->names[f->first]->n_names > 1);
 }
 
-static void change_ended(struct sim *s, struct sim_files *f, enum rgkv_err err)
+static bool change_is_outside(const struct sim_files *f)
 {
-    f->step = STEP_READ_FIRST;
-    if (err == RGKV_OK) {
-        model_apply(f);
-        s->counts.file_changes++;
-    } else if (outcome_is_unknown(err)) {
+    return f->within != UNCONFINED && (f->first / NAMES_PER_DIR != f->within || f->second / NAMES_PER_DIR != f->within);
+}
+
+/* The change and the write to the open file beside it have both ended. */
+static void change_ended(struct sim *s, struct sim_files *f)
+{
+    enum rgkv_err err = f->change_err;
+    bool outside = change_is_outside(f);
+    if (files_is_unknown(err) || files_is_unknown(f->open.err)) {
         model_restart(f);
-    } else if (!is_outage(err) && !refusal_is_allowed(f, err)) {
-        sim_fail(s, "files: change %u of the names %u and %u was answered %s", f->change, f->first, f->second, rgkv_err_name(err));
+        return;
     }
+    bool expected = outside ? err == RGKV_NOT_FOUND || err == RGKV_CROSS_SHARD : err == RGKV_OK || refusal_is_allowed(f, err);
+    if (!expected && !files_is_outage(err))
+        sim_fail(s, "files: change %u of the names %u and %u, confined to %u, was answered %s", f->change, f->first, f->second, f->within,
+                 rgkv_err_name(err));
+    if (err == RGKV_OK)
+        model_apply(f);
+    files_open_written(s, f);
+    s->counts.file_changes += err == RGKV_OK;
+    s->counts.confined += outside;
+    f->step = STEP_READ_FIRST;
 }
 
 static void ino_is_new(struct sim *s, struct sim_files *f, uint64_t ino)
 {
     for (unsigned i = 0; i < f->n_inos; i++)
-        if (f->inos[i] == ino)
+        if (kv_ino_shown(f->inos[i], s->nshards) == kv_ino_shown(ino, s->nshards))
             sim_fail(s, "files: a new file has the number %llx, which an earlier file had", (unsigned long long)ino);
     f->inos = mem_realloc(f->inos, (f->n_inos + 1) * sizeof(*f->inos));
     f->inos[f->n_inos++] = ino;
 }
 
-static void file_compare(struct sim *s, struct sim_files *f, const char *path, struct file *file, const struct kv_reply *r)
+void files_compare(struct sim *s, struct sim_files *f, const char *path, struct file *file, const struct kv_reply *r)
 {
     if (!bytes_eq(r->data, buf_bytes(&file->content)))
         sim_fail(s, "files: %s holds %zu bytes, %.*s, and not %zu, %.*s", path, r->data.len, (int)MIN(r->data.len, 80), (const char *)r->data.data,
@@ -322,6 +365,11 @@ static void file_compare(struct sim *s, struct sim_files *f, const char *path, s
         ino_is_new(s, f, r->attr.ino);
     else if (r->attr.ino != file->ino)
         sim_fail(s, "files: the number of %s changed from %llx to %llx", path, (unsigned long long)file->ino, (unsigned long long)r->attr.ino);
+    if (file->small_number && kv_ino_shown(r->attr.ino, s->nshards) > UINT32_MAX)
+        sim_fail(s, "files: the new file %s has the number %llx, which does not fit into 32 bits", path, (unsigned long long)r->attr.ino);
+    if (f->all_have_inodes && r->attr.version < file->version)
+        sim_fail(s, "files: the version of %s went back from %llu to %llu", path, (unsigned long long)file->version,
+                 (unsigned long long)r->attr.version);
     file->ino = r->attr.ino;
     file->version = r->attr.version;
 }
@@ -330,31 +378,50 @@ static void read_ended(struct sim *s, struct sim_files *f, const struct client_e
 {
     struct file *file = f->names[name_to_read(f)];
     char path[PATH_BYTES];
-    name_path(f, name_to_read(f), path);
-    if (is_outage(e->err))
+    files_path(f, name_to_read(f), path);
+    if (files_is_outage(e->err))
         return;
     if (e->err != (file ? RGKV_OK : RGKV_NOT_FOUND))
         sim_fail(s, "files: %s %s, and its read was answered %s", path, file ? "exists" : "does not exist", rgkv_err_name(e->err));
     else if (file)
-        file_compare(s, f, path, file, e->reply);
-    f->step = f->step == STEP_READ_FIRST ? STEP_READ_SECOND : STEP_CHANGE;
+        files_compare(s, f, path, file, e->reply);
+    f->step = f->step == STEP_READ_FIRST ? STEP_READ_SECOND : f->open.ino ? STEP_READ_OPEN : STEP_CHANGE;
+}
+
+static void dir_made(struct sim_files *f, const struct client_effect *e)
+{
+    if (e->err == RGKV_OK)
+        f->dirs[f->n_dirs].ino = e->reply->attr.ino;
+    f->n_dirs += e->err == RGKV_OK || e->err == RGKV_EXISTS;
+    f->step = f->n_dirs == DIRS ? STEP_CHANGE : STEP_MKDIR;
 }
 
 void files_done(struct sim *s, struct sim_op *o, const struct client_effect *e)
 {
     struct sim_files *f = s->files;
-    sim_trace(s, "files: step %u, change %u of the names %u and %u: %s", f->step, f->change, f->first, f->second, rgkv_err_name(e->err));
+    if (o != &f->op && o != &f->open.op) {
+        root_attrs_done(s, f->root, e);
+        return;
+    }
+    sim_trace(s, "files: step %u, change %u of the names %u and %u, confined to %u: %s%s", f->step, f->change, f->first, f->second, f->within,
+              o == &f->op ? "" : "open file: ", rgkv_err_name(e->err));
     switch (f->step) {
     case STEP_MKDIR:
-        f->n_dirs += e->err == RGKV_OK || e->err == RGKV_EXISTS;
-        f->step = f->n_dirs == DIRS ? STEP_CHANGE : STEP_MKDIR;
+        dir_made(f, e);
         break;
     case STEP_CHANGE:
-        change_ended(s, f, e->err);
+        *(o == &f->op ? &f->change_err : &f->open.err) = e->err;
+        if (f->op.busy || f->open.op.busy)
+            return;
+        change_ended(s, f);
         break;
     case STEP_READ_FIRST:
     case STEP_READ_SECOND:
         read_ended(s, f, e);
+        break;
+    case STEP_READ_OPEN:
+        files_open_read_ended(s, f, e);
+        f->step = STEP_CHANGE;
         break;
     }
     step_later(s, f->changer, PAUSE_US);

@@ -6,8 +6,8 @@
 
 /* Adds its callers to the run. The result is released with files_free. */
 struct sim_files *files_new(struct sim *s);
-void files_free(struct sim_files *f); /* NULL is allowed. */
-void files_step(struct sim *s);       /* Handles a SIM_CALLER_OP event of one of its callers. */
+void files_free(struct sim_files *f);                      /* NULL is allowed. */
+void files_step(struct sim *s, const struct sim_event *e); /* Handles a SIM_CALLER_OP event of one of its callers. */
 void files_done(struct sim *s, struct sim_op *o, const struct client_effect *e);
 bool files_quiet(const struct sim_files *f); /* No request is in flight, and the last change has been verified. */
 

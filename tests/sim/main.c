@@ -107,6 +107,7 @@ static const char *print_summary(const struct sim_counts *c, uint64_t seeds, uin
         {"installs", c->installs}, {"log_reads", c->log_reads}, {"moves", c->moves}, {"member_changes", c->member_changes}, {"disks_lost", c->wipes},
         {"operations", c->ops}, {"renames", c->renames}, {"tops", c->tops}, {"staged", c->staged}, {"clones", c->clones}, {"refused", c->refused}, {"unknown", c->unknown},
         {"rows_checked", c->rows_checked}, {"last_moves", c->last_moves}, {"file_changes", c->file_changes},
+        {"by_number", c->by_number}, {"confined", c->confined}, {"root_changes", c->root_changes},
         {"frames", c->frames},
     };
     printf("%llu seeds, %llu failed: %.0f simulated seconds", (unsigned long long)seeds, (unsigned long long)failed, (double)c->virtual_us / 1e6);

@@ -460,7 +460,7 @@ void members_check_delete(struct sim *s, uint64_t gid, uint64_t incarnation, uin
 struct sim_counts {
     uint64_t elections, crashes, kills, stops, pauses, partitions, stalls, directed, ghosts, shortened, lies, disk_faults, rots, rots_found, jumps, resets, saves, flushes, warmed, chunks, installs, log_reads, moves, frames, ops, unknown, refused, renames, staged, clones, member_changes, wipes;
     uint64_t tops;             /* renames of top-level directories */
-    uint64_t rows_checked, last_moves, file_changes;
+    uint64_t rows_checked, last_moves, file_changes, by_number, confined, root_changes;
     uint64_t virtual_us;
 };
 struct sim {
