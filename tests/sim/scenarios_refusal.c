@@ -27,7 +27,7 @@ static bool aborted_once(struct sim *s)
     return shard->epoch > FIRST_ATTEMPT_EPOCH && shard->active;
 }
 
-static void refused(struct sim *s, enum bed_lie lie, const char *word, const char *reason)
+static void move_begin(struct sim *s, enum bed_lie lie)
 {
     s->network.delay_max_us = 300;
     join(s, GIDS(100, 101));
@@ -38,6 +38,11 @@ static void refused(struct sim *s, enum bed_lie lie, const char *word, const cha
     lie_to_group(s, 101, lie);
     s->pieces_damaged = true;
     move(s, SHARD, 101);
+}
+
+static void refused(struct sim *s, enum bed_lie lie, const char *word, const char *reason)
+{
+    move_begin(s, lie);
     if (lie == LIE_NO_PIECES) /* The destination has nothing to report, so the first attempt lasts until its time-out. */
         within(s, 15000, aborted_once, "the first attempt is aborted");
     read_meanwhile(s);
@@ -54,9 +59,33 @@ static void R1(struct sim *s) { refused(s, LIE_ROWS, "reason=invalid_rows", "gro
 static void R2(struct sim *s) { refused(s, LIE_CHECKSUM, "reason=wrong_checksum", "the copy in group 101 had a wrong checksum"); }
 static void R3(struct sim *s) { refused(s, LIE_NO_PIECES, "reason=no_progress", "the copy made no progress for 10 s"); }
 
+static void destination_has_room(struct sim *s, bool room)
+{
+    for (unsigned m = 6; m < 9; m++)
+        vfs_mem_set_capacity(s->machines[m].disk, room ? 0 : DISK_LOW_WATER_BYTES);
+}
+
+/* The pieces are withheld until the nodes have noticed their full disks, which they check every second. They ask again every second, too. */
+static void R4(struct sim *s)
+{
+    move_begin(s, LIE_NO_PIECES);
+    pass(s, 100);
+    destination_has_room(s, false);
+    pass(s, 1500);
+    lie_to_group(s, 101, LIE_NONE);
+    within(s, 1500, aborted_once, "the frozen shard is served again");
+    check(s, text_has(s, CTRL_READ_MOVES, "reason=disk_full"), "moves gives the reason");
+    read_meanwhile(s);
+    destination_has_room(s, true);
+    pass(s, 1500);
+    settled(s);
+    keys_check_append(s);
+}
+
 const struct scenario scenarios_refusal[] = {
     {"R1", "A destination that refuses the rows", 9, -1, R1, true},
     {"R2", "A destination that finds a wrong checksum", 9, -1, R2, true},
     {"R3", "A destination that gets no pieces", 9, -1, R3, true},
+    {"R4", "A destination whose disks fill while the shard is frozen", 9, -1, R4, true},
     {0},
 };
