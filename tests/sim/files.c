@@ -146,9 +146,9 @@ struct bytes files_path(const struct sim_files *f, unsigned name, char to[PATH_B
     return bytes_str(to);
 }
 
-bool files_has_format(const struct sim_caller *c, enum format format)
+bool files_has_format(const struct sim_files *f, enum format format)
 {
-    const struct ctrl_view *v = client_view(c->client);
+    const struct ctrl_view *v = client_view(f->changer->client);
     return v && v->format >= format;
 }
 
@@ -173,10 +173,10 @@ void files_submit(struct sim *s, struct sim_caller *c, struct sim_op *o, const s
     caller_drain(s, c);
 }
 
-unsigned files_draw_confinement(struct sim *s, const struct sim_caller *c)
+unsigned files_draw_confinement(struct sim *s)
 {
     unsigned dir = draw_below(s, 3 * DIRS);
-    return dir < DIRS && s->files->dirs[dir].ino && files_has_format(c, FORMAT_INODES) ? dir : UNCONFINED;
+    return dir < DIRS && s->files->dirs[dir].ino && files_has_format(s->files, FORMAT_INODES) ? dir : UNCONFINED;
 }
 
 static bool change_is_possible(const struct sim_files *f)
@@ -191,9 +191,9 @@ static bool change_is_possible(const struct sim_files *f)
     case CHANGE_DELETE:
         return file != NULL;
     case CHANGE_CLONE:
-        return file && file != other && files_has_format(f->changer, FORMAT_CLONES);
+        return file && file != other && files_has_format(f, FORMAT_CLONES);
     case CHANGE_LINK:
-        return file && !other && files_has_format(f->changer, FORMAT_HOMES);
+        return file && !other && files_has_format(f, FORMAT_HOMES);
     case CHANGE_RENAME:
         return file && file != other;
     case CHANGE_RENAME_DIR:
@@ -214,7 +214,7 @@ static void change_draw(struct sim *s, struct sim_files *f)
         f->second = f->change == CHANGE_RENAME ? draw_below(s, NAMES) : f->first ^ 1; /* Links and clones stay in their directory. */
     } while (!change_is_possible(f));
 
-    f->within = f->change == CHANGE_RENAME_DIR ? UNCONFINED : files_draw_confinement(s, f->changer);
+    f->within = f->change == CHANGE_RENAME_DIR ? UNCONFINED : files_draw_confinement(s);
     buf_clear(&f->data);
     buf_printf(&f->data, "%07u,", ++f->serial);
     if (f->change == CHANGE_PUT && (!s->chunk_bytes || s->chunk_bytes >= LARGE_CHUNK_BYTES_MIN) && draw_below(s, 3) == 0)
@@ -289,7 +289,7 @@ void files_step(struct sim *s, const struct sim_event *e)
         files_submit(s, f->changer, &f->op, &(struct kv_request){.op = KV_MKDIR, .key = dir_path(f, f->n_dirs, 0, path), .mode = 0755});
         break;
     case STEP_CHANGE:
-        f->all_have_inodes |= files_has_format(f->changer, FORMAT_INODES) && all_groups_have_inodes(s);
+        f->all_have_inodes |= files_has_format(f, FORMAT_INODES) && all_groups_have_inodes(s);
         change_draw(s, f);
         files_open_begin(s, f);
         change_submit(s, f);

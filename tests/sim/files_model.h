@@ -64,11 +64,11 @@ struct sim_files {
 /* ---- files.c ---- */
 
 struct bytes files_path(const struct sim_files *f, unsigned name, char to[PATH_BYTES]);
-bool files_has_format(const struct sim_caller *c, enum format format);
+bool files_has_format(const struct sim_files *f, enum format format);
 void files_submit(struct sim *s, struct sim_caller *c, struct sim_op *o, const struct kv_request *q);
-unsigned files_draw_confinement(struct sim *s, const struct sim_caller *c); /* Returns a directory, or UNCONFINED. */
-bool files_is_unknown(enum rgkv_err err);                                   /* The change may or may not have been applied. */
-bool files_is_outage(enum rgkv_err err);                                    /* The change was not applied, because of a fault. */
+unsigned files_draw_confinement(struct sim *s); /* Returns a directory, or UNCONFINED. */
+bool files_is_unknown(enum rgkv_err err);       /* The change may or may not have been applied. */
+bool files_is_outage(enum rgkv_err err);        /* The change was not applied, because of a fault. */
 /* Fails the run unless the reply of a KV_GET matches the model. */
 void files_compare(struct sim *s, struct sim_files *f, const char *path, struct file *file, const struct kv_reply *r);
 

@@ -28,7 +28,7 @@ static bool has_name(const struct sim_files *f, bool inside)
 static void request_begin(struct sim *s, struct sim_files *f)
 {
     struct open_file *o = &f->open;
-    o->within = files_draw_confinement(s, o->caller);
+    o->within = files_draw_confinement(s);
     o->was_in = has_name(f, true);
     o->was_out = has_name(f, false);
 }
@@ -62,7 +62,7 @@ void files_open_begin(struct sim *s, struct sim_files *f)
 {
     struct open_file *o = &f->open;
     unsigned name = prng_chance(&s->prng, 1, 4) ? f->second : f->first;
-    if (f->names[name] && files_has_format(o->caller, FORMAT_INODES) && prng_chance(&s->prng, 1, file_of_number(f, o->ino) ? 4 : 2)) {
+    if (f->names[name] && files_has_format(f, FORMAT_INODES) && prng_chance(&s->prng, 1, file_of_number(f, o->ino) ? 4 : 2)) {
         o->ino = f->names[name]->ino;
         files_path(f, name, o->path);
     }

@@ -69,7 +69,7 @@ void root_attrs_step(struct sim *s, struct root_attrs *r)
 {
     if (!r->reading && r->caller->idle)
         return;
-    if (!files_has_format(r->caller, FORMAT_INODES) || !s->files->all_have_inodes) {
+    if (!s->files->all_have_inodes) {
         step_later(s, r, PAUSE_US);
         return;
     }
