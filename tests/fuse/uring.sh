@@ -1,0 +1,129 @@
+#!/bin/bash
+# Reads and writes through io_uring give the right data. Those at the file position fail with EOPNOTSUPP on kernels that would not advance it.
+. "${top_srcdir:-.}/tests/fuse/cases-lib.sh" || exit 1
+limit 120
+[ "$(cat /proc/sys/kernel/io_uring_disabled 2>/dev/null)" != 2 ] || skip "io_uring is switched off here"
+python3 -c 'import ctypes, sys; sys.exit(ctypes.CDLL(None).syscall(425, 1, ctypes.create_string_buffer(120)) < 0)' || skip "there is no io_uring here"
+one_group
+mount_start b || exit 1
+mount_start cached cache=5 || exit 1
+
+cat >"$work/uring.py" <<'PY'
+import mmap, struct
+SETUP, ENTER, READ, WRITE, IOSQE_ASYNC, POSITION = 425, 426, 22, 23, 16, -1
+REFUSED, sees_callers = "EOPNOTSUPP", sys.argv[4] == "seen"
+position_works = sys.argv[3] == "works"
+
+class Ring:
+    ENTRIES = 8
+
+    def __init__(self):
+        parameters = ctypes.create_string_buffer(120)
+        self.fd = checked(libc.syscall(SETUP, self.ENTRIES, parameters))
+        self.sq, self.cq = struct.unpack_from("7I", parameters, 40), struct.unpack_from("6I", parameters, 80)
+        self.rings, self.entries = mmap.mmap(self.fd, 4096), mmap.mmap(self.fd, 4096, offset=0x10000000)
+        self.count = 0
+
+    def call(self, op, fd, buffer, offset, flags):
+        """Submits one entry and waits for its result: a count, or the name of an errno."""
+        slot = self.count % self.ENTRIES
+        struct.pack_into("BBHiqQI36x", self.entries, 64 * slot, op, flags, 0, fd, offset, ctypes.addressof(buffer), len(buffer))
+        struct.pack_into("I", self.rings, self.sq[6] + 4 * slot, slot)
+        struct.pack_into("I", self.rings, self.sq[1], self.count + 1)
+        checked(libc.syscall(ENTER, self.fd, 1, 1, 1, None, ctypes.c_size_t(0)))
+        result, = struct.unpack_from("i", self.rings, self.cq[5] + 16 * (self.count % (2 * self.ENTRIES)) + 8)
+        self.count += 1
+        struct.pack_into("I", self.rings, self.cq[0], self.count)
+        return result if result >= 0 else REFUSED if -result == errno.EOPNOTSUPP else errno.errorcode[-result]
+
+    def write(self, fd, data, offset, flags=0):
+        return self.call(WRITE, fd, ctypes.create_string_buffer(data, len(data)), offset, flags)
+
+    def read(self, fd, count, offset, flags=0):
+        buffer = ctypes.create_string_buffer(count)
+        result = self.call(READ, fd, buffer, offset, flags)
+        return result if isinstance(result, str) else buffer.raw[:result]
+
+def opened(a, b, value, flags):
+    put(f"{b}/f", value)
+    return Ring(), os.open(f"{a}/f", flags)
+
+@case
+def writes_at_the_position_follow_each_other_or_fail(a, b):
+    for flags in 0, IOSQE_ASYNC:
+        ring, fd = opened(a, b, b"", os.O_WRONLY | os.O_TRUNC)
+        results = [ring.write(fd, word, POSITION, flags) for word in (b"one", b"two", b"six")]
+        os.close(fd)
+        if position_works: wanted = [3, 3, 3], b"onetwosix"
+        elif sees_callers: wanted = [REFUSED] * 3, b""
+        else: wanted = [3, REFUSED, REFUSED], b"one"
+        equal((results, read(f"{b}/f")), wanted)
+
+@case
+def reads_at_the_position_follow_each_other_or_fail(a, b):
+    ring, fd = opened(a, b, b"abcdefghij", os.O_RDONLY)
+    results = [ring.read(fd, 4, POSITION) for _ in range(4)]
+    equal(results, [b"abcd", b"efgh", b"ij", b""] if position_works else [REFUSED if sees_callers else b"abcd"] + [REFUSED] * 3)
+
+@case
+def with_o_direct_no_kernel_advances_the_position(a, b):
+    ring, fd = opened(a, b, b"abcdefghij", os.O_RDWR | os.O_DIRECT)
+    equal(ring.read(fd, 99, 2), b"cdefghij")
+    equal([ring.read(fd, 4, POSITION) for _ in range(2)][1], REFUSED)
+    equal([ring.write(fd, b"one", POSITION) for _ in range(2)][1], REFUSED)
+
+@case
+def a_program_can_fall_back_to_ordinary_calls(a, b):
+    if not sees_callers: return
+    ring, fd = opened(a, b, b"", os.O_RDWR)
+    for word in b"one", b"two", b"six":
+        if ring.write(fd, word, POSITION) == REFUSED: os.write(fd, word)
+    os.lseek(fd, 0, os.SEEK_SET)
+    equal([os.read(fd, 3) if (got := ring.read(fd, 3, POSITION)) == REFUSED else got for _ in range(3)], [b"one", b"two", b"six"])
+
+@case
+def appends_work_at_the_position(a, b):
+    ring, fd = opened(a, b, b"0", os.O_WRONLY | os.O_APPEND)
+    large = os.urandom(3 << 20)
+    equal([ring.write(fd, word, POSITION) for word in (b"one", b"two", large)], [3, 3, len(large)])
+    equal(read(f"{b}/f"), b"0onetwo" + large)
+
+@case
+def a_read_that_meets_the_end_is_short(a, b):
+    for size in 10, 3000000:
+        value = os.urandom(size)
+        put(f"{b}/{size}", value)
+        equal(Ring().read(os.open(f"{a}/{size}", os.O_RDONLY), 2 * size + 12, 0), value)
+
+@case
+def explicit_offsets_work(a, b):
+    ring, fd = opened(a, b, b"......", os.O_RDWR)
+    equal([ring.write(fd, b"ab", 4), ring.write(fd, b"cd", 0), ring.write(fd, b"ef", 6), ring.read(fd, 4, 4), ring.read(fd, 3, 0)], [2, 2, 2, b"abef", b"cd."])
+    os.close(fd)
+    equal(read(f"{b}/f"), b"cd..abef")
+
+@case
+def an_explicit_offset_can_be_repeated_beside_a_pipe_that_is_read_at_its_position(a, b):
+    if not sees_callers: return
+    ring, fd = opened(a, b, b"...", os.O_RDWR)
+    out, into = os.pipe()
+    for word in b"one", b"two", b"six":
+        equal([ring.write(into, word, POSITION), ring.read(out, 3, POSITION), ring.write(fd, word, 0), ring.read(fd, 3, 0)], [3, word, 3, word])
+
+@case
+def a_large_read_from_the_beginning_gets_one_version(a, b):
+    size = 3 << 20
+    ring, fd = opened(a, b, b"0" * size, os.O_RDONLY)
+    for letter in b"123":
+        ring.read(fd, 1, size - 1)
+        put(f"{b}/f", bytes([letter]) * size)
+        got = ring.read(fd, size, 0)
+        equal((len(got), len(set(got))), (size, 1))
+PY
+position=works
+! kernel_is_at_least 6.13 || position=refused
+check "without a cache" cases "$m" "$work/b" $position seen <"$work/uring.py"
+ONLY='*_at_the_position*' check "with -o cache" cases "$work/cached" "$work/cached" works seen <"$work/uring.py"
+mount_by blind timeout=10 setpriv --bounding-set -sys_ptrace
+check "on a mount that may not read the program's memory" cases "$work/blind" "$work/b" $position unseen <"$work/uring.py"
+done_testing
