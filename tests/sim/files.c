@@ -13,8 +13,11 @@
 
 #include <stdio.h>
 
+#include "kv/machine.h"
+
 #define LARGE_BYTES (VALUE_INLINE_BYTES + 100u) /* Such a value has data rows. */
 #define LARGE_CHUNK_BYTES_MIN 1000u             /* With smaller pieces a shard of large values takes minutes to move. */
+#define IDLE_US 300000u                         /* The work goes on during the last moves of a run. */
 #define PAUSE_US 8000u
 
 static unsigned draw_below(struct sim *s, unsigned n) { return (unsigned)prng_below(&s->prng, n); }
@@ -152,18 +155,31 @@ bool files_has_format(const struct sim_files *f, enum format format)
     return v && v->format >= format;
 }
 
+/* After the switch of the format a shard indexes its older files in the background (places_begin). */
+static bool is_indexing(struct kv *k, uint32_t shard)
+{
+    struct rowkey from = row_queue_at(shard, 0), to = row_queue_at(shard, UINT64_MAX);
+    struct queue_item item;
+    struct scan scan;
+    bool found = false;
+    scan_open(&scan, &k->rows, rowkey_bytes(&from), rowkey_bytes(&to));
+    while (!found && scan_next(&scan))
+        found = row_queue_item(scan.key, &item) && item.kind == QUEUE_PLACES;
+    scan_close(&scan);
+    return found;
+}
+
 /* The groups log a format one by one, after the controller. */
-static bool all_groups_have_inodes(const struct sim *s)
+static bool all_shards_have_inodes(const struct sim *s)
 {
     struct node_replica_info r;
-    for (unsigned m = 0; m < s->n_machines; m++) {
-        if (!s->machines[m].node)
-            return false;
-        for (unsigned i = 0; node_replica_info(s->machines[m].node, i, &r); i++)
-            if (r.gid && (!r.kv || kv_format(r.kv) < FORMAT_INODES))
-                return false;
-    }
-    return true;
+    unsigned ready = 0;
+    for (unsigned m = 0; m < s->n_machines; m++)
+        for (unsigned i = 0; s->machines[m].node && node_replica_info(s->machines[m].node, i, &r); i++)
+            for (uint32_t shard = 0; r.kv && kv_format(r.kv) >= FORMAT_INODES && shard < s->nshards; shard++)
+                if (r.kv->shards[shard].state == KV_SERVING && !is_indexing(r.kv, shard))
+                    ready |= 1u << shard;
+    return ready == (1u << s->nshards) - 1;
 }
 
 void files_submit(struct sim *s, struct sim_caller *c, struct sim_op *o, const struct kv_request *q)
@@ -282,14 +298,16 @@ void files_step(struct sim *s, const struct sim_event *e)
         files_open_write(s, f);
         return;
     }
-    if (f->changer->idle && f->step <= STEP_CHANGE)
+    if (f->changer->idle && f->step <= STEP_CHANGE) {
+        step_later(s, f->changer, IDLE_US);
         return;
+    }
     switch (f->step) {
     case STEP_MKDIR:
         files_submit(s, f->changer, &f->op, &(struct kv_request){.op = KV_MKDIR, .key = dir_path(f, f->n_dirs, 0, path), .mode = 0755});
         break;
     case STEP_CHANGE:
-        f->all_have_inodes |= files_has_format(f, FORMAT_INODES) && all_groups_have_inodes(s);
+        f->all_have_inodes = f->all_have_inodes || (files_has_format(f, FORMAT_INODES) && all_shards_have_inodes(s));
         change_draw(s, f);
         files_open_begin(s, f);
         change_submit(s, f);
@@ -308,10 +326,12 @@ void files_step(struct sim *s, const struct sim_event *e)
 /* ---- replies ---- */
 
 bool files_is_unknown(enum rgkv_err err) { return err == RGKV_UNKNOWN || err == RGKV_SESSION_EXPIRED || err == RGKV_SESSION_OLD; }
-bool files_is_outage(enum rgkv_err err) { return err == RGKV_NO_SPACE || err == RGKV_NO_GROUP || err == RGKV_UNREACHABLE; }
+bool files_is_outage(enum rgkv_err err) { return err == RGKV_NO_SPACE || err == RGKV_FULL || err == RGKV_NO_GROUP || err == RGKV_UNREACHABLE; }
 
 static bool refusal_is_allowed(const struct sim_files *f, enum rgkv_err err)
 {
+    if (err == RGKV_NOT_FOUND) /* Confinement refuses what is not indexed yet. */
+        return f->within != UNCONFINED && !f->all_have_inodes;
     if (f->change == CHANGE_CLONE) /* The file shares too many generations, or has a newer version through another name. */
         return err == RGKV_STALE;
     if (f->change == CHANGE_RENAME_DIR)

@@ -39,7 +39,7 @@ struct sim_files {
     struct sim_caller *changer;
     struct sim_op op;
     enum step step;
-    bool all_have_inodes;        /* All groups had FORMAT_INODES when the current change began. */
+    bool all_have_inodes;        /* All shards had FORMAT_INODES, and their indexes, when the current change began. */
     unsigned generation, n_dirs; /* The directories' names hold the generation. */
     struct {
         uint64_t ino; /* 0: not known. */

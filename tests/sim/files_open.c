@@ -44,12 +44,23 @@ static void request_submit(struct sim *s, struct sim_files *f, struct kv_request
     files_submit(s, o->caller, &o->op, q);
 }
 
-/* The request was executed before the change or after it. A file with names on both sides of the confinement may be refused. */
+static bool path_is_current(const struct sim_files *f)
+{
+    char path[PATH_BYTES];
+    for (unsigned name = 0; name < NAMES; name++)
+        if (f->names[name] && f->names[name]->ino == f->open.ino && bytes_eq(files_path(f, name, path), bytes_str(f->open.path)))
+            return true;
+    return false;
+}
+
+/* The request was executed before the change or after it. A file with names on both sides of the confinement may be refused. Until the shards have
+ * indexed their older files, only the path surely leads to one. */
 static void check_result(struct sim *s, const struct sim_files *f, enum rgkv_err err)
 {
     const struct open_file *o = &f->open;
     bool is_in = has_name(f, true), is_out = has_name(f, false);
     bool may_reach = o->was_in || is_in, must_reach = o->was_in && is_in && !o->was_out && !is_out;
+    must_reach &= f->all_have_inodes || (o->within == UNCONFINED && path_is_current(f));
     bool allowed = err == RGKV_OK ? may_reach : err == RGKV_NOT_FOUND ? !must_reach : files_is_outage(err);
     if (!allowed)
         sim_fail(s, "files: a request for the number %llx, opened as %s and confined to %u, was answered %s", (unsigned long long)o->ino, o->path,

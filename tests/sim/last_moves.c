@@ -1,8 +1,9 @@
 /* At the end of a run, when the faults have stopped, every shard is moved once more, with whatever rows the run has left in it. Each of these
- * moves must succeed at its first attempt. */
+ * moves must succeed at its first attempt. The workload of files.c runs meanwhile, because faults leave it little time. */
 #include "tests/sim/sim.h"
 
 #define MOVES_US 120000000u
+#define FILES_US 1500000u
 
 static bool admin_idle(struct sim *s) { return caller_quiet(&s->callers[0]); }
 static bool moves_ended(struct sim *s) { return admin_idle(s) && caller_settled(s); }
@@ -25,9 +26,18 @@ static void wait_for_moves(struct sim *s)
     sim_fail(s, "%u s after a move was ordered without any fault the placement is %s", MOVES_US / 1000000, why);
 }
 
+static void files_resume(struct sim *s)
+{
+    for (unsigned i = 0; i < s->n_callers; i++)
+        s->callers[i].idle = !s->callers[i].of_files;
+    sim_until(s, s->now_us + FILES_US, NULL);
+}
+
 void last_moves_run(struct sim *s)
 {
     uint64_t epochs[SIM_NSHARDS_MAX] = {0}; /* Before the move; 0: the shard has no other group to go to. */
+    if (s->files)
+        files_resume(s);
     for (uint32_t shard = 0; shard < s->nshards && !s->failed; shard++) {
         const struct ctrl_view *v = caller_newest_view(s);
         uint64_t to = other_group(v, v->shards[shard].holder);
