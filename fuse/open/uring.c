@@ -16,13 +16,13 @@
 #define OP_READV_FIXED 60u              /* older kernel headers lack these two names */
 #define OP_WRITEV_FIXED 61u
 
-bool uring_loses_position(int open_flags)
+bool uring_loses_position(void)
 {
     static int loses = -1;
     struct utsname system;
     if (loses < 0 && !uname(&system))
         loses = strverscmp(system.release, "6.13") >= 0;
-    return loses != 0 || open_flags & O_DIRECT;
+    return loses != 0;
 }
 
 bool uring_is_poll(uint32_t events, bool *ret_write)

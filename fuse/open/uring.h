@@ -1,9 +1,9 @@
 /* Refuses reads and writes through io_uring at the file position (offset -1), on kernels that would not advance that position.
  *
- * After Linux 6.12 the kernel sends such a call on a direct_io file by its path for asynchronous I/O (earlier kernels only with O_DIRECT),
- * which leaves the position where it was. A
- * stream of writes would overwrite itself, and a stream of reads would never end. No reply can move the position, and the request is the same as one
- * with an explicit offset. Only the program's submission queue shows the difference.
+ * After Linux 6.12 the kernel sends such a call on a direct_io file by its path for asynchronous I/O, which leaves the position where it
+ * was. A stream of writes would overwrite itself, and a stream of reads would never end. No reply can move the position, and the request is
+ * the same as one with an explicit offset. Only the program's submission queue shows the difference. (With O_DIRECT the position stays on
+ * earlier kernels, too, as it does on ext4.)
  *
  * Before it starts a call, io_uring polls the file for exactly POLLIN or POLLOUT; poll(2), select(2) and epoll always add other events. The mount
  * searches the submission queues while that poll waits. Other calls cost one comparison. */
@@ -32,16 +32,17 @@ struct uring_stream {
 };
 
 struct uring_file {
-    bool loses_position; /* The result of uring_loses_position. Without it nothing else here is used. */
+    bool loses_position; /* The file has direct_io, on such a kernel. */
     struct uring_stream reads, writes;
     bool polled;                  /* io_uring has announced a read: from then on reads take turns (fuse/ops/ops_uring.c). */
     unsigned reads_in_flight;     /* Reads that have begun and not ended, without those of pages. */
     struct waiting_read *waiting; /* Reads that wait for their turn, the oldest first. */
+    uint64_t read_end;            /* The end of the range of the latest read. */
     bool resuming;                /* Waiting reads are being started. */
 };
 
-/* Would the running kernel leave the position where it was, for a file that is opened with direct_io and these flags? */
-bool uring_loses_position(int open_flags);
+/* Would the running kernel leave the position where it was, for a file with direct_io? */
+bool uring_loses_position(void);
 
 /* Is a poll for these events that of io_uring? *ret_write: it announces a write. */
 bool uring_is_poll(uint32_t events, bool *ret_write);

@@ -99,7 +99,10 @@ void ops_uring_read(fuse_req_t req, size_t size, off_t offset, struct fuse_file_
     }
     if (refuses(req, h, offset, false))
         return;
-    if (u->polled && u->reads_in_flight) {
+    /* Linux 6.1 does not poll first, and reads asynchronously only with O_DIRECT. */
+    bool may_be_a_part = u->polled || (fi->flags & O_DIRECT && (uint64_t)offset == u->read_end);
+    u->read_end = (uint64_t)offset + size;
+    if (u->reads_in_flight && (may_be_a_part || u->waiting)) {
         struct waiting_read *w = mem_zalloc(sizeof *w);
         *w = (struct waiting_read){req, size, offset, *fi, begin};
         DL_APPEND(u->waiting, w);

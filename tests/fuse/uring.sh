@@ -66,13 +66,6 @@ def reads_at_the_position_follow_each_other_or_fail(a, b):
     equal(results, [b"abcd", b"efgh", b"ij", b""] if position_works else [REFUSED if sees_callers else b"abcd"] + [REFUSED] * 3)
 
 @case
-def with_o_direct_no_kernel_advances_the_position(a, b):
-    ring, fd = opened(a, b, b"abcdefghij", os.O_RDWR | os.O_DIRECT)
-    equal(ring.read(fd, 99, 2), b"cdefghij")
-    equal([ring.read(fd, 4, POSITION) for _ in range(2)][1], REFUSED)
-    equal([ring.write(fd, b"one", POSITION) for _ in range(2)][1], REFUSED)
-
-@case
 def a_program_can_fall_back_to_ordinary_calls(a, b):
     if not sees_callers: return
     ring, fd = opened(a, b, b"", os.O_RDWR)
@@ -93,7 +86,7 @@ def a_read_that_meets_the_end_is_short(a, b):
     for size in 10, 3000000:
         value = os.urandom(size)
         put(f"{b}/{size}", value)
-        equal(Ring().read(os.open(f"{a}/{size}", os.O_RDONLY), 2 * size + 12, 0), value)
+        for flags in 0, os.O_DIRECT: equal(Ring().read(os.open(f"{a}/{size}", flags), 2 * size + 12, 0), value)
 
 @case
 def explicit_offsets_work(a, b):
@@ -113,10 +106,10 @@ def an_explicit_offset_can_be_repeated_beside_a_pipe_that_is_read_at_its_positio
 @case
 def a_large_read_from_the_beginning_gets_one_version(a, b):
     size = 3 << 20
-    ring, fd = opened(a, b, b"0" * size, os.O_RDONLY)
-    for letter in b"123":
+    for flags in 0, os.O_DIRECT:
+        ring, fd = opened(a, b, b"0" * size, flags)
         ring.read(fd, 1, size - 1)
-        put(f"{b}/f", bytes([letter]) * size)
+        put(f"{b}/f", b"1" * size)
         got = ring.read(fd, size, 0)
         equal((len(got), len(set(got))), (size, 1))
 PY
