@@ -96,6 +96,10 @@
     X(stage_unchecked,       "a staged value is committed whatever pieces of it have come")                      \
     X(intent_unlogged,       "a rename to another shard is remembered by the leader only")                       \
     X(intent_unlocked,       "a file that is being renamed to another shard can be changed meanwhile")           \
+    X(number_unlocked,       "a write by number changes a file that is being renamed to another shard")          \
+    X(number_unconfined,     "a confined request follows a number out of its directory")                         \
+    X(versions_restart,      "a file's versions begin anew in another shard")                                    \
+    X(counters_not_moved,    "the counters of inode numbers and of the root stay behind in a move")              \
     X(land_twice,            "a file that landed lands again when it is asked again")                            \
     X(source_first,          "a rename to another shard removes the source before the target is there")          \
     X(pointer_any,           "a pointer to a renamed directory goes because of an older rename")                 \

@@ -3,6 +3,7 @@
  * A directory and everything below it are in the shard of its number. A place is inside if the walk up from it meets the directory; a file with several
  * names is inside if one of them is. A place outside is replaced by "nowhere" before the operation looks at it, so no operation needs rules of its own.
  * The other ways to a file ask here: its number (place_follow), its history, and the directories of KV_WAY. */
+#include "base/mutant.h"
 #include "kv/machine.h"
 
 bool confine_allows(struct op *o, struct bytes place)
@@ -23,7 +24,7 @@ bool confine_allows(struct op *o, struct bytes place)
 bool confine_allows_number(struct op *o, uint64_t ino)
 {
     uint8_t room[KEY_BYTES_MAX];
-    return !o->q->within || confine_allows(o, place_of_number(o, ino, room));
+    return !o->q->within || MUTANT(number_unconfined) || confine_allows(o, place_of_number(o, ino, room));
 }
 
 /* The reason why a walk failed is only given if it failed inside. */

@@ -171,7 +171,7 @@ bool intent_locks_out(struct op *o)
     for (unsigned n = 0; n < o->k->n_intents; n++)
         if (o->k->intents[n].head.shard == o->q->shard && locks_out(&o->k->intents[n].head, o))
             return true;
-    return o->q->flags & KV_IF_INO && intent_locks_file(o, kv_ino_meant(o->q));
+    return o->q->flags & KV_IF_INO && !MUTANT(number_unlocked) && intent_locks_file(o, kv_ino_meant(o->q));
 }
 
 /* intent_open gives every locked file a place row. */

@@ -252,7 +252,7 @@ enum rgkv_err land(struct kv *k, const struct kv_request *q, struct kv_result *r
         return err;
     if (q->n_ranges && q->offset != KV_DIR && intent_locks_file(&l.op, q->version))
         return RGKV_MOVING; /* the file comes back before its rename away from here is settled, which would take its rows along */
-    if (keeps_versions(&l.op))
+    if (keeps_versions(&l.op) && !MUTANT(versions_restart))
         l.op.revision = MAX(l.op.revision, q->file_version + 1);
     floor_raise(&l);
     op_find_places(&l.op);

@@ -198,7 +198,8 @@ static void totals_import(struct kv *k, uint32_t shard)
     if (k->format < FORMAT_INODES || !overlay_get(&k->rows, rowkey_bytes(&key), &k->row))
         return;
     struct reader r = reader_of(buf_bytes(&k->row));
-    totals_decode(&r, &k->shards[shard].totals);
+    if (!MUTANT(counters_not_moved))
+        totals_decode(&r, &k->shards[shard].totals);
     overlay_delete(&k->rows, rowkey_bytes(&key));
 }
 
