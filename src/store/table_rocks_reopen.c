@@ -8,7 +8,8 @@
  *        └── write the unflushed ◀──┴── read the unflushed rows, wait for the readers, close, open
  *            rows again
  *
- * Opening needs space too, and a closed database answers no reads. So the old one is closed only when that space is reserved. */
+ * Opening needs space too, and a closed database answers no reads. So the old one is closed only when that space is reserved, and
+ * an empty database could be opened beside it. */
 #include "store/table_rocks_internal.h"
 
 #include <stdio.h>
@@ -103,6 +104,22 @@ static enum rgkv_err reserve(struct table_rocks *t)
     return table_rocks_file_make(t, TABLE_ROCKS_RESERVE, bytes);
 }
 
+/* Free bytes do not prove that an open succeeds: it also needs new inodes, and some file systems report a full disk only in a sync. */
+static enum rgkv_err try_empty_database(struct table_rocks *t)
+{
+    struct buf path = {0};
+    char *text = NULL, *ignored = NULL;
+    buf_printf(&path, "%s/trial", t->dir);
+    buf_put_u8(&path, 0);
+    rocksdb_t *db = rocksdb_open(t->options, (const char *)path.data, &text);
+    if (db)
+        rocksdb_close(db);
+    rocksdb_destroy_db(t->options, (const char *)path.data, &ignored); /* The next trial reuses what is left. */
+    rocksdb_free(ignored);
+    buf_release(&path);
+    return table_rocks_failed(text, NULL) == RGKV_NO_SPACE ? RGKV_NO_SPACE : RGKV_OK;
+}
+
 /* A compaction may lack space until rows are deleted, so the files that wait for it already must not stop the writes that delete them. */
 static enum rgkv_err start_compactions(struct table_rocks *t)
 {
@@ -180,6 +197,8 @@ enum rgkv_err table_rocks_recover(struct table_rocks *t)
     if (!t->full)
         return RGKV_OK;
     enum rgkv_err err = reserve(t);
+    if (!err)
+        err = try_empty_database(t);
     if (!err)
         err = reopen(t);
     table_rocks_file_remove(t, TABLE_ROCKS_RESERVE);

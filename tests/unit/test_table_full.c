@@ -208,6 +208,21 @@ static void an_ingestion_whose_manifest_met_a_quota_is_taken_later(void **state)
     table_free(t);
 }
 
+static void reads_go_on_while_no_database_could_be_opened(void **state)
+{
+    struct table *t = table_at("unopenable");
+    change(t, TABLE_PUT, "a", "1");
+    flush_fails(t, ENOSPC);
+    manifest_spared = 0;
+    manifest_error = ENOSPC;
+    enum rgkv_err err = table_rocks_flush(t);
+    manifest_error = 0;
+    assert_int_equal(err, RGKV_NO_SPACE);
+    assert_rows(t, "a=1 ", 0);
+    flush_at_last(t);
+    table_free(t);
+}
+
 static void an_older_snapshot_fails_and_keeps_its_current_row(void **state)
 {
     struct table *t = table_at("snapshot");
@@ -275,6 +290,7 @@ int main(void)
         cmocka_unit_test(a_large_batch_is_taken_after_a_full_disk),
         cmocka_unit_test(a_failed_manifest_sync_of_an_ingestion_leaves_a_table_that_opens),
         cmocka_unit_test(an_ingestion_whose_manifest_met_a_quota_is_taken_later),
+        cmocka_unit_test(reads_go_on_while_no_database_could_be_opened),
         cmocka_unit_test(an_older_snapshot_fails_and_keeps_its_current_row),
         cmocka_unit_test(readers_on_other_threads_miss_no_row),
     };
