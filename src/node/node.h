@@ -178,7 +178,6 @@ struct node_replica_info {
 bool node_replica_info(const struct node *n, unsigned i, struct node_replica_info *ret_i); /* false: no more */
 uint64_t node_cluster(const struct node *n);
 uint64_t node_id(const struct node *n);
-bool node_leads(const struct node *n, uint64_t gid);
 uint64_t node_of_member(const struct node *n, uint64_t gid, uint64_t member); /* the node that has this member's place; 0: not known here */
 
 #endif
