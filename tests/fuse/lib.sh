@@ -18,6 +18,7 @@ export top_srcdir=${top_srcdir:-.}
 builddir=${top_builddir:-.}
 rgkvd=${RGKVD:-$builddir/rgkvd}
 rgkvfs=${RGKVFS:-$builddir/rgkvfs}
+time_factor=${RGKVFS_TIME_FACTOR:-1} # for slow machines: it multiplies the times of limit and wait_until
 failures=0
 checks=0
 n_nodes=0
@@ -82,7 +83,7 @@ over_limit() {
 # limit SECONDS: the test ends as failed when it takes longer, whatever its commands are doing.
 limit() {
     local test=$$
-    ( sleep "$1" & nap=$!; trap 'kill $nap 2>/dev/null; exit' TERM; wait "$nap"; trap - TERM; over_limit "$test" "$1" ) &
+    ( sleep $(($1 * time_factor)) & nap=$!; trap 'kill $nap 2>/dev/null; exit' TERM; wait "$nap"; trap - TERM; over_limit "$test" "$1" ) &
     watchdog=$!
     disown "$watchdog"
 }
@@ -100,7 +101,7 @@ has() {
 
 # wait_until SECONDS COMMAND…: asks again until it succeeds. Fails when the time is over.
 wait_until() {
-    local end=$((SECONDS + $1))
+    local end=$((SECONDS + $1 * time_factor))
     shift
     until "$@" >/dev/null 2>&1; do
         [ "$SECONDS" -lt "$end" ] || return 1
