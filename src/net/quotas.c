@@ -1,6 +1,6 @@
 #include "net/quotas.h"
 
-#include <uthash.h>
+#include <search.h>
 #include <utlist.h>
 
 #include "client/no_change.h"
@@ -68,11 +68,6 @@ static struct directory *directory_of(struct quotas *s, const struct quotas_plac
 
 /* ---- a count lists one directory after the other ---- */
 
-struct seen {
-    UT_hash_handle hh;
-    uint64_t ino;
-};
-
 struct pending {
     struct buf key;
     struct pending *next;
@@ -84,7 +79,7 @@ struct count {
     struct buf listed;    /* Key of the directory that is being listed. */
     struct buf after;     /* Last name of its previous page. */
     struct pending *left; /* Directories that are not listed yet. */
-    struct seen *seen;    /* Directories, and files with several names. */
+    void *seen;           /* Tree (tsearch) of the numbers of directories, and of files with several names. */
     uint64_t bytes;
 };
 
@@ -103,30 +98,30 @@ static bool take_pending(struct count *c)
 
 static void count_end(struct count *c, bool complete)
 {
-    struct seen *s = c->seen;
     if (complete)
         quota_counted(&c->of->quota, c->bytes, clock_now_us());
     else
         quota_failed(&c->of->quota, clock_now_us());
     while (take_pending(c))
         continue;
-    HASH_CLEAR(hh, c->seen);
-    for (struct seen *next; s; s = next) {
-        next = s->hh.next;
-        mem_free(s);
-    }
+    tdestroy(c->seen, mem_free);
     mem_free(c);
+}
+
+static int compare_numbers(const void *a, const void *b)
+{
+    uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
+    return (x > y) - (x < y);
 }
 
 static bool first_sight(struct count *c, uint64_t ino)
 {
-    struct seen *s;
-    HASH_FIND(hh, c->seen, &ino, sizeof(ino), s);
-    if (s)
+    if (tfind(&ino, &c->seen, compare_numbers))
         return false;
-    s = mem_zalloc(sizeof(*s));
-    s->ino = ino;
-    HASH_ADD(hh, c->seen, ino, sizeof(ino), s);
+    uint64_t *copy = mem_alloc(sizeof(*copy));
+    *copy = ino;
+    const void *added = tsearch(copy, &c->seen, compare_numbers);
+    ASSERT(added); /* like mem_alloc */
     return true;
 }
 

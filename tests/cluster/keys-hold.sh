@@ -17,8 +17,8 @@ a=$work/a
 c=$a/.ctrl
 
 invite() { echo "$*" >"$c/invite" && (umask 077; cat "$c/invite" >"$work/$1.key"); }
-# The mount has the name of its key. RGKVFS_OLD_MOUNT may name the program of an older release.
-enter() { mkdir -p "$work/$1" && "${RGKVFS_OLD_MOUNT:-$rgkvfs}" "$controllers" "$work/$1" -o "key=$work/$1.key,timeout=20" && mounted[$1]=1; }
+# The mount has the name of its key.
+enter() { mkdir -p "$work/$1" && "$rgkvfs" "$controllers" "$work/$1" -o "key=$work/$1.key,timeout=20" && mounted[$1]=1; }
 fill() { dd if=/dev/zero of="$1" bs="$2" count=1 status=none; }
 stored() { find "$1" -type f -printf '%i %s\n' | sort -u | awk '{ n += $2 } END { print n + 0 }'; }
 
@@ -33,12 +33,17 @@ echo "remove gone" >"$c/keys"
 invite kept write kept
 before=$(cat "$c/keys")
 check "an old backup is restored" tar -C "$a" --xattrs -xf "$work/old.tar"
-check "and restored over itself" tar -C "$a" --xattrs -xf "$work/old.tar"
+check_fails "the removed key does not mount" enter gone
+invite all read /
+check "a key for all files mounts" enter all
+check "and makes a backup" tar -C "$work/all" --xattrs -cf "$work/new.tar" .
+check_fails "that contains no valid key" grep -qa "kept write" "$work/new.tar"
+echo "remove all" >"$c/keys"
+check "the backup is restored over itself" tar -C "$a" --xattrs -xf "$work/old.tar"
 check "its list is an ordinary file" cmp "$work/backup/.rgkvfs-keys" "$a/.rgkvfs-keys"
 check "that can be replaced by a rename" sed -i s/write/read/ "$a/.rgkvfs-keys"
 check "and removed" rm "$a/.rgkvfs-keys"
 check_same "the keys are as before" "$(cat "$c/keys")" "$before"
-check_fails "the removed key does not mount" enter gone
 
 # ---- a key follows its directory ----
 
@@ -55,6 +60,18 @@ mount_stop kept
 rm -r "$a/moved again"
 check "a key whose directory is gone mounts the one at its path" wait_until 5 enter kept
 check_same "and shows it" "$(cat "$work/kept/file")" other
+
+mkdir -p "$a/top/inner"
+echo inner >"$a/top/inner/file"
+for i in 1 2 3 4; do # Some of these names belong to another shard than the contents.
+    mv "$a"/top* "$a/top$i"
+    invite "inner$i" read "top$i/inner"
+done
+mv "$a/top4/inner" "$a/outer"
+for i in 1 2 3 4; do
+    enter "inner$i"
+    check_same "a key follows a directory that left its parent ($i)" "$(cat "$work/inner$i/file")" inner
+done
 
 # ---- the limit ----
 
@@ -77,6 +94,7 @@ check "parallel writers stay within the limit" test "$(stored "$a/box")" -le 419
 rm -r "${q:?}"/*
 
 fill "$q/one" 1900000 && ln "$q/one" "$q/two" && ln "$q/one" "$q/three"
+check_fails "a file beyond the limit is refused, after a count" fill "$q/other" 3000000
 check "a file with three names counts once" fill "$q/other" 1900000
 check_fails "a copy counts" cp "$q/other" "$q/copy"
 rm -f "$q/copy"
