@@ -1,14 +1,12 @@
 #include "net/key_dirs.h"
 
-#include <uthash.h>
-
 #include "net/clock.h"
 #include "net/key_dir.h"
 
 #define CURRENT_US 1000000u /* Longer than a client's pause between two copies of a request, so a retry finds the result. */
 
 struct entry {
-    UT_hash_handle hh;
+    struct entry *next;
     uint8_t key[ED25519_BYTES];
     struct key_dirs *set;
     uint64_t number;
@@ -33,10 +31,8 @@ struct key_dirs *key_dirs_new(net_client_sender *send, void *arg)
 
 void key_dirs_free(struct key_dirs *s)
 {
-    struct entry *e = s->entries;
-    HASH_CLEAR(hh, s->entries);
-    for (struct entry *next; e; e = next) {
-        next = e->hh.next;
+    for (struct entry *e = s->entries, *next; e; e = next) {
+        next = e->next;
         mem_free(e);
     }
     mem_free(s);
@@ -76,15 +72,17 @@ static void search(struct entry *e, const struct access_line *l)
 
 static struct entry *entry_of(struct key_dirs *s, const struct access_line *l)
 {
-    struct entry *e;
-    HASH_FIND(hh, s->entries, l->key, ED25519_BYTES, e);
+    struct entry *e = s->entries;
+    while (e && memcmp(e->key, l->key, ED25519_BYTES) != 0)
+        e = e->next;
     if (e)
         return e;
     e = mem_zalloc(sizeof(*e));
     e->set = s;
     e->outdated = true;
     memcpy(e->key, l->key, ED25519_BYTES);
-    HASH_ADD(hh, s->entries, key, ED25519_BYTES, e);
+    e->next = s->entries;
+    s->entries = e;
     return e;
 }
 
@@ -107,12 +105,14 @@ bool key_dirs_search(struct key_dirs *s, const struct access_line *l)
 
 void key_dirs_list_changed(struct key_dirs *s, const struct access_list *list)
 {
-    struct entry *e, *next;
-    HASH_ITER(hh, s->entries, e, next) {
+    for (struct entry **at = &s->entries; *at;) {
+        struct entry *e = *at;
         e->outdated = true;
-        if (e->searching || access_by_key(list, e->key))
-            continue;
-        HASH_DELETE(hh, s->entries, e);
-        mem_free(e);
+        if (e->searching || access_by_key(list, e->key)) {
+            at = &e->next;
+        } else {
+            *at = e->next;
+            mem_free(e);
+        }
     }
 }

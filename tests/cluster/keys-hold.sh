@@ -28,7 +28,7 @@ mkdir "$a/gone" "$a/kept" "$work/backup"
 invite gone write gone
 cat "$c/keys" >"$work/backup/.rgkvfs-keys" # as in a backup of release 0.4.1
 tar -C "$work/backup" -cf "$work/old.tar" .rgkvfs-keys
-check_same "the root does not show the list" "$(ls -A "$a" | grep -c keys)" 0
+check_same "the root does not show the list" "$(find "$a" -maxdepth 1 -name "*keys*")" ""
 echo "remove gone" >"$c/keys"
 invite kept write kept
 before=$(cat "$c/keys")
