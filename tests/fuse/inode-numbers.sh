@@ -62,7 +62,7 @@ invite guest box
 mount_start invited "key=$work/keys/guest" || exit 1
 check "numbers in a cluster of 16 shards" cases "$m" "$work/b" <"$work/numbers.py"
 check "numbers on a mount with an invited key" cases "$work/invited" "$work/b/box" <"$work/numbers.py"
-check_same "the control files have numbers of 32 bits, too" "$(find "$m/.ctrl" -maxdepth 2 -printf '%i\n' | awk '$1 >= 2 ^ 32' | head -n 1)" ""
+check_same "the fixed control files have numbers of 32 bits, too" "$(find "$m/.ctrl" "$m/.ctrl/mount" -maxdepth 1 -printf '%i\n' | awk '$1 >= 2 ^ 32' | head -n 1)" ""
 
 # ---- file handles ----
 

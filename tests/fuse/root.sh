@@ -82,12 +82,13 @@ done
 
 mount_start plain timeout=1 || exit 1
 round_trips() { awk '$1 == "round_trips" { print $2 }' "$work/plain/.ctrl/mount/stats"; }
-for what in "new files" "overwrites"; do
+# A lookup and a put, and for a file that exists an open between them: the mtime of the root adds none.
+for each in 2 3; do
     before=$(round_trips) from=$SECONDS
     for i in {1..100}; do echo "$i" >"$work/plain/put$i"; done
     spent=$(($(round_trips) - before))
     # Each shard is asked once for new inode numbers, and each of the two groups twice in a second for the root's attributes.
-    check "100 $what in the root take 2 round trips each ($spent)" [ "$spent" -le $((200 + shards + 4 * (SECONDS - from + 1))) ]
+    check "100 puts in the root take $each round trips each ($spent)" [ "$spent" -le $((100 * each + shards + 4 * (SECONDS - from + 1))) ]
 done
 
 # ---- a dead group, then a dead cluster ----
@@ -97,6 +98,7 @@ for i in {1..100}; do
     file_of[$(python3 -c 'import os, sys; print(int(os.getxattr(sys.argv[1], "user.rgkv.group")))' "$a/put$i")]=put$i
     [ ${#file_of[@]} != 2 ] || break
 done
+check_same "a mount without allow_other shows the root's owner" "$(stat -c %u "$work/plain")" 33
 # Each group is dead once: either may hold the root's attributes.
 for dead in 2 3; do
     file=${file_of[$((dead == 2 ? 102 : 101))]}
@@ -104,7 +106,7 @@ for dead in 2 3; do
     for name in plain b; do
         check "$name: without node $dead the other group's file is written" timeout -s KILL 5 bash -c 'echo "$1" >"$0"' "$work/$name/$file" $dead
         check_same "$name: … and read" "$(timeout -s KILL 5 cat "$work/$name/$file")" $dead
-        check_same "$name: … and the root has its attributes" "$(timeout -s KILL 5 stat -c %u "$work/$name")" 33
+        check_same "$name: … and the root has its last known attributes" "$(timeout -s KILL 5 stat -c %u "$work/$name")" 33
     done
     node_continue $dead
 done
