@@ -11,7 +11,8 @@ MUST_USE enum rgkv_err contact(uv_loop_t *loop, struct net_client *client, struc
                                struct buf *why);
 
 /* Is there such a directory? NOT_FOUND, NOT_DIR and all that a request can end with; a sentence. */
-MUST_USE enum rgkv_err contact_directory(uv_loop_t *loop, struct net_client *client, const char *key, uint64_t timeout_us, struct buf *why);
+MUST_USE enum rgkv_err contact_directory(uv_loop_t *loop, struct net_client *client, const char *key, uint64_t timeout_us, struct kv_attr *ret_a,
+                                         struct buf *why);
 
 /* An invite is exchanged for the key with this public half; the connections of the client are worth nothing then. A sentence. */
 MUST_USE enum rgkv_err contact_exchange(uv_loop_t *loop, struct net_client *client, const uint8_t public_half[ED25519_BYTES], uint64_t timeout_us,

@@ -21,7 +21,10 @@
 #include "fuse/invited.h"
 #include "fuse/mount.h"
 #include "fuse/mountpoint.h"
+#include "fuse/call/root.h"
+#include "fuse/open/keep.h"
 #include "fuse/open/orphan.h"
+#include "fuse/open/replaced.h"
 #include "fuse/remount.h"
 #include "fuse/session.h"
 
@@ -183,9 +186,13 @@ static void check_prefix(struct program *p)
     struct buf why = {0}, sentence = {0};
     const char *prefix = p->options.prefix;
     uint64_t timeout_us = p->options.timeout_us ? p->options.timeout_us : TIMEOUT_S_DEFAULT * 1000000u;
-    inodes_prefix(&p->mount.inodes, prefix);
-    if (!*prefix || !contact_directory(&p->loop, p->mount.client, prefix, timeout_us, &why))
+    struct kv_attr dir;
+    if (!*prefix)
         return;
+    if (!contact_directory(&p->loop, p->mount.client, prefix, timeout_us, &dir, &why)) {
+        inodes_prefix(&p->mount.inodes, prefix, &dir);
+        return;
+    }
     buf_printf(&sentence, "prefix=%s: %.*s", prefix, (int)why.len, (const char *)why.data);
     fail(p, EXIT_MOUNT, &sentence);
 }
@@ -256,7 +263,8 @@ static void release(struct program *p)
     errlog_clear(&p->mount.errors);
     locks_free(&p->mount.locks);
     inodes_release(&p->mount.inodes);
-    walks_release(p->mount.walks);
+    root_free(p->mount.root);
+    replaced_free(p->mount.replaced);
     numbers_release(&p->mount.numbers);
     int busy = uv_loop_close(&p->loop);
     ASSERT(!busy);
@@ -285,6 +293,11 @@ static void init_mount(struct program *p)
     m->loop = &p->loop;
     m->options = &p->options;
     m->started_us = mount_now_us(m);
+    m->started_ns = mount_wall_ns();
+    m->uid = getuid();
+    m->gid = getgid();
+    m->generation = (uint32_t)hash64(bytes_of(&m->started_ns, sizeof m->started_ns)) | 2; /* 0 and 1 are taken */
+    m->keep_dir = keep_open_dir();
     inodes_init(&m->inodes);
     m->inodes.gone = orphan_free;
     uv_timer_init(&p->loop, &p->idle);
@@ -333,6 +346,8 @@ int main(int argc, char **argv)
     init_mount(p);
     connect_cluster(p);
     check_prefix(p);
+    p->mount.inodes.nshards = p->mount.nshards;
+    p->mount.root = root_new(&p->mount);
     numbers_init(&p->mount.numbers, p->mount.nshards);
     begin_watching(p);
     mount_session(p);

@@ -13,9 +13,8 @@
 #include "fuse/control/opstats.h"
 #include "fuse/open/locks.h"
 #include "fuse/options.h"
-#include "fuse/call/recent.h"
+#include "fuse/call/lookup_failures.h"
 #include "fuse/call/vain.h"
-#include "fuse/call/walk.h"
 #include "fuse/ops/space.h"
 #include "net/net_client.h"
 
@@ -26,6 +25,8 @@ struct handle;
 struct health;
 struct interrupts;
 struct parked;
+struct replaced;
+struct root;
 struct session;
 
 struct mount_stats {
@@ -46,6 +47,7 @@ struct mount {
     struct options *options;       /* main.c's */
     struct net_client *client;
     struct session *session;
+    struct fuse_session *fuse;     /* the session's, for notifications */
     struct inodes inodes;
     struct numbers numbers;        /* for new files */
     struct errlog errors;
@@ -53,17 +55,21 @@ struct mount {
     struct opstats opstats;
     struct events *events;
     struct health *health;
-    struct recent recent;
-    struct walk walks[WALK_SLOTS]; /* by thread */
+    struct lookup_failures lookup_failures;
     struct vain vain;
     struct aside aside[ASIDE_SLOTS]; /* another one with the same slot simply wins */
     struct moved moved[MOVED_SLOTS];
     struct space space;
     uint32_t nshards;              /* of the cluster, known before anything is mounted */
     uint64_t started_us;
+    int64_t started_ns;            /* wall clock */
     uid_t uid;                     /* who mounted it: administers the cluster, whoever owns the root */
     gid_t gid;
-    struct stat root;              /* the root's attributes are this mount's own */
+    dev_t device;                  /* that stat shows for this mount */
+    uint32_t generation;           /* random: of the ids that are valid during this mount only (call/inode.h) */
+    bool request_clears_suid;      /* the kernel asks that the request being dispatched clear setuid and setgid */
+    struct root *root;             /* the attributes of the root (call/root.h) */
+    struct replaced *replaced;     /* open/replaced.h; NULL until it is needed */
     struct call *calls;            /* under way; a list by call.h */
     struct buf invite;             /* the newest one's key file: /.ctrl/invite */
     struct control_file *control_files; /* open ones; a list by control_file.c */
@@ -76,6 +82,7 @@ struct mount {
     uv_timer_t *idle;              /* runs while `staged` is not empty */
     struct handle *watched;        /* readers whose version may have to be kept; a list by open/keep.h */
     uv_timer_t *keep;              /* runs while `watched` is not empty */
+    int keep_dir;                  /* the directory for kept versions; -1: none */
     uint64_t ahead_bytes;          /* that reading ahead may hold (ahead.h) */
     uint64_t orphan_bytes;         /* in unlinked files that are open (orphan.h) */
     uint64_t spilled_bytes;        /* in pieces of values that are being sent (spill.h) */

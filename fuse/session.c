@@ -5,6 +5,7 @@
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/sysmacros.h>
 #include <sys/uio.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -239,6 +240,18 @@ static void forget_old(struct session *s)
 
 /* ---- requests ---- */
 
+/* With idmapping the kernel names the caller only when a file is made. Flags then say when setuid must go, and libfuse does not pass them on. */
+static bool clears_suid(const struct fuse_buf *request)
+{
+    const struct fuse_in_header *head = request->mem;
+    const void *body = head + 1;
+    if (head->opcode == FUSE_WRITE)
+        return ((const struct fuse_write_in *)body)->write_flags & FUSE_WRITE_KILL_SUIDGID;
+    if (head->opcode == FUSE_OPEN)
+        return ((const struct fuse_open_in *)body)->open_flags & FUSE_OPEN_KILL_SUIDGID;
+    return head->opcode == FUSE_SETATTR && ((const struct fuse_setattr_in *)body)->valid & FATTR_KILL_SUIDGID;
+}
+
 static void readable(uv_poll_t *poll, int status, int events)
 {
     struct session *s = poll->data;
@@ -252,6 +265,7 @@ static void readable(uv_poll_t *poll, int status, int events)
             drain(s);
             break;
         }
+        s->m->request_clears_suid = clears_suid(&s->request);
         fuse_session_process_buf(s->fuse, &s->request);
         if (s->state == SESSION_OPENING) {
             s->state = SESSION_OPEN;
@@ -274,10 +288,16 @@ static void readable(uv_poll_t *poll, int status, int events)
  * direct: the pages are thrown away at each mmap, and written back before who asks for their bytes is answered.
  *
  * By FUSE_HANDLE_KILLPRIV_V2, which libfuse has since 3.17, a kernel since 5.11 leaves setuid and setgid to us: else it asks for the mode before each
- * chown, and clears them in a step of its own. Kernels take what they know. */
+ * chown, and clears them in a step of its own.
+ *
+ * FUSE_ALLOW_IDMAP allows idmapped bind mounts since 6.12, if the kernel checks the modes. Kernels take what they know. */
 
 #define INIT_EXT (1u << 30)                       /* there are flags2 */
 #define INIT2_DIRECT_IO_ALLOW_MMAP (1u << (36 - 32)) /* in flags2; kernel headers before 6.6 lack its name */
+#define INIT2_ALLOW_IDMAP (1u << (40 - 32))
+
+/* On root's own mount the checks would all pass, and each costs a request. */
+static bool kernel_checks_modes(const struct mount *m) { return m->options->allow_other || m->uid != 0; }
 
 static bool is_init_reply(const struct mount *m, const struct iovec *iov, int count)
 {
@@ -285,20 +305,20 @@ static bool is_init_reply(const struct mount *m, const struct iovec *iov, int co
     return opening && count == 2 && iov[1].iov_len >= offsetof(struct fuse_init_out, max_background); /* a refusal has one part */
 }
 
-static void init_says_more(struct fuse_init_out *o, size_t bytes)
+static void init_says_more(const struct mount *m, struct fuse_init_out *o, size_t bytes)
 {
     o->flags |= FUSE_PARALLEL_DIROPS; /* kernels since 4.7 offer it: always */
     o->flags |= FUSE_HANDLE_KILLPRIV_V2;
     if (bytes < offsetof(struct fuse_init_out, unused))
         return;
     o->flags |= INIT_EXT;
-    o->flags2 |= INIT2_DIRECT_IO_ALLOW_MMAP;
+    o->flags2 |= INIT2_DIRECT_IO_ALLOW_MMAP | (m->options->allow_other ? INIT2_ALLOW_IDMAP : 0);
 }
 
 static ssize_t kernel_writev(int fd, struct iovec *iov, int count, void *userdata)
 {
     if (is_init_reply(userdata, iov, count))
-        init_says_more(iov[1].iov_base, iov[1].iov_len);
+        init_says_more(userdata, iov[1].iov_base, iov[1].iov_len);
     return writev(fd, iov, count);
 }
 
@@ -322,8 +342,8 @@ static struct fuse_session *fuse_new(struct mount *m)
             buf_put_u8(&list, '\\');
         buf_put_u8(&list, (uint8_t)*at);
     }
-    buf_printf(&list, "%s%s%s%s", o->read_only ? ",ro" : "",
-               o->allow_other ? ",allow_other,default_permissions" : "", o->debug ? ",debug" : "", o->kernel);
+    buf_printf(&list, "%s%s%s%s%s", o->read_only ? ",ro" : "", o->allow_other ? ",allow_other" : "",
+               kernel_checks_modes(m) ? ",default_permissions" : "", o->debug ? ",debug" : "", o->kernel);
     buf_put_u8(&list, 0);
     struct fuse_args args = FUSE_ARGS_INIT(0, NULL);
     struct fuse_session *fuse = NULL;
@@ -334,16 +354,10 @@ static struct fuse_session *fuse_new(struct mount *m)
     return fuse;
 }
 
-static void root_attributes(struct mount *m)
+static dev_t device_of(const struct mounted *mounted)
 {
-    struct timespec now;
-    clock_gettime(CLOCK_REALTIME, &now);
-    m->uid = getuid();
-    m->gid = getgid();
-    m->root = (struct stat){
-        .st_ino = INODE_ROOT, .st_mode = S_IFDIR | 0755, .st_nlink = 1, .st_uid = m->uid, .st_gid = m->gid, .st_blksize = 4096,
-        .st_atim = now, .st_mtim = now, .st_ctim = now,
-    };
+    unsigned major, minor;
+    return sscanf(mounted->device, "%u:%u", &major, &minor) == 2 ? makedev(major, minor) : 0;
 }
 
 static void watch(struct session *s)
@@ -377,7 +391,8 @@ enum rgkv_err kernel_mount(struct mount *m, void (*ready)(struct mount *), void 
     s->ready = ready;
     s->ended = ended;
     (void)mountpoint_look(m->options->mountpoint, &s->mounted); /* without /proc it is nobody: better a dead mount left than another one gone */
-    root_attributes(m);
+    m->device = device_of(&s->mounted);
+    m->fuse = fuse;
     watch(s);
     *ret_s = s;
     return RGKV_OK;

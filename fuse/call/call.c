@@ -3,19 +3,15 @@
 #include <utlist.h>
 
 #include "fuse/call/interrupt.h"
+#include "fuse/call/later.h"
 #include "fuse/call/proc.h"
+#include "fuse/call/root.h"
 
 static void interrupted_callback(fuse_req_t req, void *arg)
 {
     struct call *c = arg;
     c->interrupted = true;
     interrupt_watch(c->m->interrupts); /* only noted: an answer from here would deadlock in libfuse */
-}
-
-void call_moves_on(struct mount *m, fuse_req_t req)
-{
-    recent_forget(&m->recent, fuse_req_ctx(req)->pid);
-    walk_stop(m->walks, fuse_req_ctx(req)->pid);
 }
 
 void *call_begin(struct mount *m, fuse_req_t req, const char *op, size_t bytes)
@@ -30,7 +26,8 @@ void *call_begin(struct mount *m, fuse_req_t req, const char *op, size_t bytes)
     DL_APPEND(m->calls, c);
     m->stats.requests++;
     if (req) {
-        call_moves_on(m, req);
+        uid_t uid = fuse_req_ctx(req)->uid; /* -1 on mounts that allow idmapping */
+        c->clears_suid = uid == (uid_t)-1 ? m->request_clears_suid : uid != 0;
         fuse_req_interrupt_func(req, interrupted_callback, c);
     }
     return c;
@@ -45,10 +42,19 @@ void call_path(struct call *c, struct bytes key)
     c->path[key.len + 1] = '\0';
 }
 
+/* The directory of a prefix is addressed by its number as soon as the cluster's format allows it. */
+static void number_root(const struct call *c)
+{
+    struct inode *root = c->m->inodes.root;
+    if (!root->numbered && !inode_is_top(root))
+        root->numbered = root->last.placed && call_numbers(c);
+}
+
 void call_node(struct call *c, struct inode *n)
 {
     ASSERT(!c->node);
     c->node = inode_ref(n);
+    number_root(c);
     if (c->req)
         moved_used(c->m->moved, call_thread(c), n);
     c->behind = c->req && vain_behind(&c->m->vain, n->id, c->started_us);
@@ -68,11 +74,24 @@ void call_node2(struct call *c, struct inode *n)
 int call_thread(const struct call *c) { return fuse_req_ctx(c->req)->pid; }
 int call_user(const struct call *c) { return proc_user(call_thread(c), c->asked); }
 
+/* Before FORMAT_INODES a read of a file that is gone reaches whatever has its name now. */
+static bool found_another(const struct call *c, const struct client_effect *e)
+{
+    if (!c->about)
+        return false;
+    return e->err ? e->err == RGKV_NOT_DIR || e->err == RGKV_IS_DIR : c->reads && e->reply->has_attr && e->reply->attr.ino != c->about;
+}
+
+static const struct client_effect file_gone = {.kind = CLIENT_DONE, .err = RGKV_NOT_FOUND, .why = ""};
+
 static void answered(void *arg, const struct client_effect *e)
 {
     struct call *c = arg;
     c->ticket = 0;
-    c->done(c, e);
+    if (c->root_changed_ns && !e->err)
+        root_names_changed(c->m->root, c->root_changed_ns);
+    c->root_changed_ns = 0;
+    c->done(c, found_another(c, e) ? &file_gone : e);
 }
 
 static uint64_t time_left_us(const struct call *c)
@@ -102,6 +121,16 @@ void call_ask_within(struct call *c, const struct client_request *q, uint64_t wi
     c->ticket = net_client_submit(c->m->client, q, left ? MIN(left, within_us) : within_us, answered, c);
 }
 
+static bool in_root(struct bytes key) { return key.len && !memchr(key.data, '/', key.len); }
+
+static bool changes_root(const struct kv_request *q)
+{
+    bool creates = (q->op == KV_PUT || q->op == KV_APPEND) && !(q->flags & KV_MUST_EXIST);
+    bool two_names = q->op == KV_RENAME || q->op == KV_EXCHANGE;
+    bool one_name = creates || q->op == KV_DELETE || q->op == KV_MKDIR || q->op == KV_RMDIR || q->op == KV_SYMLINK;
+    return ((one_name || two_names) && in_root(q->key)) || (two_names && in_root(q->key2));
+}
+
 void call_ask(struct call *c, const struct kv_request *q, call_done *done)
 {
     struct kv_request copy = *q;
@@ -109,19 +138,34 @@ void call_ask(struct call *c, const struct kv_request *q, call_done *done)
         copy.now_ns = mount_wall_ns();
     if (!c->path)
         call_path(c, q->key);
+    c->about = 0;
+    c->root_changed_ns = changes_root(q) ? copy.now_ns : 0;
     call_ask_any(c, &(struct client_request){.kind = CLIENT_KV, .kv = &copy}, done);
 }
 
-bool call_homes(const struct call *c)
+static void not_addressed(struct call *c) { c->done(c, &file_gone); }
+
+void call_ask_node(struct call *c, const struct inode *n, const struct kv_request *q, call_done *done)
 {
-    const struct ctrl_view *v = client_view(net_client_engine(c->m->client));
-    return v && v->format >= FORMAT_HOMES;
+    struct kv_request copy = *q;
+    struct key room;
+    if (tree_address(n, call_numbers(c) ? call_format(c) : FORMAT_FIRST, &room, &copy)) {
+        c->done = done;
+        later(c, 0, not_addressed);
+    } else
+        call_ask(c, &copy, done);
+    c->about = n->ino;
+    c->reads = kv_op_reads(q->op);
 }
 
-/* The rights of a mount with a key of its own are about paths. */
-bool call_numbers(const struct call *c) { return call_homes(c) && !net_client_has_own_key(c->m->client); }
+uint32_t call_format(const struct call *c)
+{
+    const struct ctrl_view *v = client_view(net_client_engine(c->m->client));
+    return v ? v->format : FORMAT_FIRST;
+}
 
-bool call_ways(const struct call *c) { return call_numbers(c) && client_view(net_client_engine(c->m->client))->format >= FORMAT_WAYS; }
+/* Before FORMAT_INODES the rights of an invited key are about paths. */
+bool call_numbers(const struct call *c) { return call_format(c) >= (net_client_has_own_key(c->m->client) ? FORMAT_INODES : FORMAT_HOMES); }
 
 /* The group that holds the shard of its name. 0: none does, the shard is moving, or it is not about one name. */
 static uint64_t asked_group(const struct call *c)
@@ -250,6 +294,10 @@ static void note_timeout(const struct call *c, enum rgkv_err err)
 
 void call_reply_err(struct call *c, enum rgkv_err err, const char *why)
 {
+    if (err == RGKV_NOT_FOUND && c->about) { /* if the call came by a path, the kernel looks that up again */
+        call_reply_errno(c, ESTALE);
+        return;
+    }
     if (c->given_up && err == RGKV_CANCELLED) {
         err = RGKV_UNREACHABLE;
         why = "a call before this one timed out, and the cluster still does not answer; nothing was applied";
@@ -263,6 +311,7 @@ void call_reply_err(struct call *c, enum rgkv_err err, const char *why)
 
 void call_reply_attr(struct call *c, const struct stat *st)
 {
+    *inode_kernel_size(c->node, c->asked) = (uint64_t)st->st_size;
     fuse_reply_attr(c->req, st, c->m->options->cache_s);
     call_end(c);
 }
@@ -279,11 +328,14 @@ void call_reply_data(struct call *c, struct bytes data)
     call_end(c);
 }
 
-/* Timeouts are 0 unless the mount may cache: never from a cache. What the store does not have yet is asked for again in any case. */
-static struct fuse_entry_param entry_of(const struct call *c, const struct inode *n, uint64_t number, const struct stat *st)
+/* Timeouts are 0 unless the mount may cache; a file that the store does not have yet is never cached. An id that was made here means another file after a
+ * remount, so the generation keeps old file handles from matching it. */
+static struct fuse_entry_param entry_of(const struct call *c, struct inode *n, uint64_t number, const struct stat *st)
 {
     double keep_s = n->ino ? c->m->options->cache_s : 0;
-    return (struct fuse_entry_param){.ino = number, .generation = 1, .attr = *st, .attr_timeout = keep_s, .entry_timeout = keep_s};
+    uint64_t generation = number == INODE_ROOT ? 0 : number >= INODE_STORED_MIN ? 1 : c->m->generation;
+    *inode_kernel_size(n, number) = (uint64_t)st->st_size;
+    return (struct fuse_entry_param){.ino = number, .generation = generation, .attr = *st, .attr_timeout = keep_s, .entry_timeout = keep_s};
 }
 
 /* ENOENT: the caller is gone and the kernel threw the answer away, and the lookup that it counted with it. */

@@ -28,6 +28,10 @@ struct call {
     uint64_t patience_us;          /* 0: the mount's timeout */
     struct inode *node, *node2;    /* references, dropped when the call ends */
     uint64_t asked;                /* the number by which the kernel names `node`; 0: it named none */
+    uint64_t about;                /* the store's number of the file that the last request was for (call_ask_node); 0: it was for a name */
+    bool reads;                    /* that request was a read */
+    int64_t root_changed_ns;       /* the last request changes a name in the cluster's root at this time; 0: it does not */
+    bool clears_suid;              /* a write by this caller clears setuid and setgid */
     call_done *done;
     uint64_t ticket;               /* of net_client; 0: nothing is asked */
     void (*cancel)(struct call *c); /* ends a wait that is not a ticket, by answering EINTR; or NULL */
@@ -46,17 +50,16 @@ struct call {
 
 /* Zeroed, `bytes` large. op is a literal. req may be NULL. */
 void *call_begin(struct mount *m, fuse_req_t req, const char *op, size_t bytes);
-/* For a request that is answered without a call: the thread asks something else now, and what it was told before does not count any more. */
-void call_moves_on(struct mount *m, fuse_req_t req);
 void call_node(struct call *c, struct inode *n);   /* takes a reference and notes the path */
 void call_node2(struct call *c, struct inode *n);
 void call_path(struct call *c, struct bytes key);
 
 /* Asks the cluster. `done` is called from the loop, never from inside. Client and timeout are filled in, and the time if it is 0. */
 void call_ask(struct call *c, const struct kv_request *q, call_done *done);
-bool call_homes(const struct call *c);             /* is the cluster's format FORMAT_HOMES? */
-bool call_numbers(const struct call *c);           /* … and may this mount ask for files by their numbers? */
-bool call_ways(const struct call *c);              /* … and for whole paths (KV_WAY)? */
+/* The same for the file or directory `n` itself, wherever it is now (tree_address). NOT_FOUND: it is gone, and call_reply_err answers that as ESTALE. */
+void call_ask_node(struct call *c, const struct inode *n, const struct kv_request *q, call_done *done);
+uint32_t call_format(const struct call *c);        /* of the cluster (base/format.h) */
+bool call_numbers(const struct call *c);           /* may this mount address files by their numbers? */
 /* The same, but given up after so long, if that is before the timeout of the mount. */
 void call_ask_within(struct call *c, const struct client_request *q, uint64_t within_us, call_done *done);
 void call_ask_any(struct call *c, const struct client_request *q, call_done *done); /* admin, texts, views */
@@ -93,5 +96,9 @@ struct call *call_find(const struct mount *m, uint64_t id);
 int call_thread(const struct call *c);
 /* The process that uses the open file which the call names, as fstat(2) does (proc_user). */
 int call_user(const struct call *c);
+
+/* Both do nothing, and go with their last caller. */
+static inline void call_moves_on(struct mount *m, fuse_req_t req) {}
+static inline void walk_opened(struct inode *dir) {}
 
 #endif

@@ -9,61 +9,79 @@
 #define uthash_malloc(bytes) mem_alloc(bytes)
 #define uthash_free(p, bytes) mem_free(p)
 
-/* ---- the tables: by number, and by place. A node has one pointer for each, where uthash would take seven ---- */
+/* ---- the tables. An item has one pointer for each, where uthash would take seven ---- */
 
-enum { BY_ID, BY_NAME };
+enum table_kind { BY_ID, BY_INO, BY_NAME };
 #define SLOTS_AT_FIRST 256u
 
-static struct inode_table *table_of(struct inodes *t, int by) { return by == BY_ID ? &t->by_id : &t->by_name; }
+static struct inode_table *table_of(struct inodes *t, enum table_kind by) { return by == BY_ID ? &t->by_id : by == BY_INO ? &t->by_ino : &t->by_name; }
 
-static uint32_t hash_of(const struct inode *parent, const char *name) { return (uint32_t)hash64_seeded(bytes_str(name), parent->id); }
-
-static struct inode **slot_of(const struct inode_table *table, uint64_t hash) { return &table->slots[hash & (table->size - 1)]; }
+static uint32_t hash_of_name(const struct inode *parent, const char *name) { return (uint32_t)hash64_seeded(bytes_str(name), parent->id); }
 
 /* Numbers of the store are equal in their lower bits, from shard to shard. */
-static uint64_t hash_of_id(uint64_t id) { return id ^ id >> 51; }
+static uint64_t hash_of_number(uint64_t number) { return number ^ number >> 51; }
 
-static struct inode **slot_of_node(const struct inode_table *table, int by, const struct inode *n)
+static uint64_t hash_of(enum table_kind by, const void *item)
 {
-    return slot_of(table, by == BY_ID ? hash_of_id(n->id) : n->hash);
+    const struct inode *n = item;
+    return by == BY_NAME ? ((const struct name *)item)->hash : hash_of_number(by == BY_ID ? n->id : n->ino);
 }
 
-static void link_in(struct inode_table *table, int by, struct inode *n)
+static void *next_of(enum table_kind by, const void *item)
 {
-    struct inode **slot = slot_of_node(table, by, n);
-    n->next[by] = *slot;
-    *slot = n;
+    return by == BY_NAME ? (void *)((const struct name *)item)->chain : (void *)((const struct inode *)item)->chain[by];
 }
 
-static void table_resize(struct inode_table *table, int by, size_t size)
+static void set_next(enum table_kind by, void *item, void *next)
+{
+    if (by == BY_NAME)
+        ((struct name *)item)->chain = next;
+    else
+        ((struct inode *)item)->chain[by] = next;
+}
+
+static void **slot_of(const struct inode_table *table, uint64_t hash) { return &table->slots[hash & (table->size - 1)]; }
+static void *first_of(const struct inode_table *table, uint64_t hash) { return table->size ? *slot_of(table, hash) : NULL; }
+
+static void link_in(struct inode_table *table, enum table_kind by, void *item)
+{
+    void **slot = slot_of(table, hash_of(by, item));
+    set_next(by, item, *slot);
+    *slot = item;
+}
+
+static void table_resize(struct inode_table *table, enum table_kind by, size_t size)
 {
     struct inode_table old = *table;
     table->size = size;
-    table->slots = mem_zalloc(table->size * sizeof(struct inode *));
+    table->slots = mem_zalloc(table->size * sizeof(void *));
     for (size_t i = 0; i < old.size; i++)
-        for (struct inode *n = old.slots[i], *next; n; n = next) {
-            next = n->next[by];
-            link_in(table, by, n);
+        for (void *item = old.slots[i], *next; item; item = next) {
+            next = next_of(by, item);
+            link_in(table, by, item);
         }
     mem_free(old.slots);
 }
 
-static void table_add(struct inodes *t, int by, struct inode *n)
+static void table_add(struct inodes *t, enum table_kind by, void *item)
 {
     struct inode_table *table = table_of(t, by);
     if (table->count == table->size)
         table_resize(table, by, table->size ? table->size * 2 : SLOTS_AT_FIRST);
-    link_in(table, by, n);
+    link_in(table, by, item);
     table->count++;
 }
 
-static void table_remove(struct inodes *t, int by, struct inode *n)
+static void table_remove(struct inodes *t, enum table_kind by, void *item)
 {
     struct inode_table *table = table_of(t, by);
-    struct inode **at = slot_of_node(table, by, n);
-    while (*at != n)
-        at = &(*at)->next[by];
-    *at = n->next[by];
+    void **slot = slot_of(table, hash_of(by, item)), *before = NULL;
+    for (void *at = *slot; at != item; at = next_of(by, at))
+        before = at;
+    if (before)
+        set_next(by, before, next_of(by, item));
+    else
+        *slot = next_of(by, item);
     table->count--;
     if (table->size > SLOTS_AT_FIRST && table->count < table->size / 8) {
         table_resize(table, by, table->size / 2);
@@ -72,96 +90,152 @@ static void table_remove(struct inodes *t, int by, struct inode *n)
     }
 }
 
-/* ---- nodes ---- */
-
-static uint64_t number_new(struct inodes *t)
-{
-    ASSERT(t->made < INODE_MADE_MAX);
-    return ++t->made;
-}
-
 static struct inode *node_by_id(const struct inodes *t, uint64_t id)
 {
-    struct inode *n = t->by_id.size ? *slot_of(&t->by_id, hash_of_id(id)) : NULL;
+    struct inode *n = first_of(&t->by_id, hash_of_number(id));
     while (n && n->id != id)
-        n = n->next[BY_ID];
+        n = n->chain[BY_ID];
     return n;
 }
 
-/* Is it the store's number for a file? One that has the highest bit is left to the control tree, and to files whose number is not known yet. */
-static bool is_stored(uint64_t ino) { return ino >= INODE_MADE_MAX && !(ino >> 63); }
+struct inode *inode_of_file(const struct inodes *t, uint64_t ino)
+{
+    struct inode *n = node_by_id(t, ino);
+    if (n && n->ino == ino && n != t->root)
+        return n;
+    for (n = first_of(&t->by_ino, hash_of_number(ino)); n && n->ino != ino;)
+        n = n->chain[BY_INO];
+    return n;
+}
 
-static struct inode *node_new(struct inodes *t, uint64_t ino)
+static struct name *name_find(const struct inodes *t, const struct inode *parent, const char *text)
+{
+    uint32_t hash = hash_of_name(parent, text);
+    struct name *name = first_of(&t->by_name, hash);
+    while (name && !(name->hash == hash && name->parent == parent && !strcmp(name->text, text)))
+        name = name->chain;
+    return name;
+}
+
+/* ---- the life of a node ---- */
+
+static uint64_t id_new(struct inodes *t)
+{
+    ASSERT(t->made + 1 < INODE_MADE_END);
+    return ++t->made;
+}
+
+/* Without a number of the store a node shows one of its own, from the top of the range that the store's small numbers fill from the bottom. */
+static struct inode *node_new(struct inodes *t, uint64_t number, enum kv_type type)
 {
     struct inode *n = mem_zalloc(sizeof *n);
-    bool taken = !is_stored(ino) || node_by_id(t, ino);
-    uint64_t made = number_new(t);
-    n->id = taken ? made : ino;
+    uint64_t made = id_new(t);
+    n->id = number >= INODE_STORED_MIN && !node_by_id(t, number) ? number : made;
+    n->st_ino = number ? kv_ino_shown(number, t->nshards) : INODE_STORED_MIN - made;
+    n->type = type;
     table_add(t, BY_ID, n);
     return n;
 }
 
-static void node_attach(struct inodes *t, struct inode *n, struct inode *parent, const char *name)
+/* The caller takes over the reference to the parent. */
+static struct inode *name_free(struct inodes *t, struct name *name)
 {
-    n->parent = inode_ref(parent);
-    n->lost_way = false;
-    n->name = mem_strdup(name);
-    n->hash = hash_of(parent, name);
-    table_add(t, BY_NAME, n);
-}
-
-/* The parent's reference is the caller's then. */
-static struct inode *leave_parent(struct inodes *t, struct inode *n)
-{
-    struct inode *parent = n->parent;
-    if (!parent)
-        return NULL;
-    table_remove(t, BY_NAME, n);
-    mem_free(n->name);
-    n->name = NULL;
-    n->parent = NULL;
+    struct inode *parent = name->parent;
+    if (!name->stale)
+        table_remove(t, BY_NAME, name);
+    LL_DELETE(name->node->names, name);
+    mem_free(name);
     return parent;
 }
-
-void inode_detach(struct inodes *t, struct inode *n) { inode_unref(t, leave_parent(t, n)); }
 
 static void node_free(struct inodes *t, struct inode *n)
 {
     if (t->gone)
         t->gone(n);
-    mem_free(n->name);
+    while (n->names) {
+        struct name *next = n->names->next;
+        mem_free(n->names);
+        n->names = next;
+    }
     mem_free(n);
 }
 
-/* Up the tree in a loop, not by recursion: paths may be hundreds deep. */
+/* A loop goes up the tree, because paths may be hundreds deep. Only a file has further names, so the recursion is one level deep. */
 static void node_collect(struct inodes *t, struct inode *n)
 {
     while (n && n != t->root && !n->lookups && !n->refs) {
-        struct inode *parent = leave_parent(t, n);
+        while (n->names && n->names->next)
+            inode_unref(t, name_free(t, n->names));
+        struct inode *parent = n->names ? name_free(t, n->names) : NULL;
         if (parent)
             parent->refs--;
         table_remove(t, BY_ID, n);
+        if (n->ino && n->ino != n->id)
+            table_remove(t, BY_INO, n);
         node_free(t, n);
         n = parent;
     }
 }
 
+struct inode *inode_ref(struct inode *n)
+{
+    n->refs++;
+    return n;
+}
+
+void inode_unref(struct inodes *t, struct inode *n)
+{
+    if (!n)
+        return;
+    ASSERT(n->refs > 0);
+    n->refs--;
+    node_collect(t, n);
+}
+
 void inodes_init(struct inodes *t)
 {
-    memset(t, 0, sizeof *t);
-    t->root = node_new(t, 0);
-    t->root->type = KV_DIR;
-    t->root->ino = t->root->st_ino = INODE_ROOT;
-    ASSERT(t->root->id == INODE_ROOT);
+    *t = (struct inodes){.made = INODE_MADE_MIN, .nshards = 1, .root = mem_zalloc(sizeof *t->root)};
+    *t->root = (struct inode){.id = INODE_ROOT, .ino = INODE_ROOT, .st_ino = INODE_ROOT, .type = KV_DIR};
+    table_add(t, BY_ID, t->root);
 }
 
-void inodes_prefix(struct inodes *t, const char *prefix)
+static struct name *name_new(struct inode *n, struct inode *parent, const char *text)
 {
-    if (*prefix)
-        t->root->name = mem_strdup(prefix);
+    size_t bytes = strlen(text) + 1;
+    struct name *name = mem_zalloc(sizeof *name + bytes);
+    name->node = n;
+    name->parent = parent;
+    memcpy(name->text, text, bytes);
+    LL_PREPEND(n->names, name);
+    return name;
 }
 
-bool inode_is_top(const struct inode *n) { return n->id == INODE_ROOT && !n->name; }
+void inodes_prefix(struct inodes *t, const char *prefix, const struct kv_attr *dir)
+{
+    name_new(t->root, NULL, prefix);
+    t->root->ino = dir->ino;
+    t->root->last = *dir;
+}
+
+void inodes_release(struct inodes *t)
+{
+    struct side *s, *next_side;
+    HASH_ITER(hh, t->sides, s, next_side) {
+        HASH_DELETE(hh, t->sides, s);
+        mem_free(s);
+    }
+    for (size_t i = 0; i < t->by_id.size; i++)
+        for (struct inode *n = t->by_id.slots[i], *next; n; n = next) {
+            next = n->chain[BY_ID];
+            node_free(t, n);
+        }
+    mem_free(t->by_id.slots);
+    mem_free(t->by_ino.slots);
+    mem_free(t->by_name.slots);
+    memset(t, 0, sizeof *t);
+}
+
+/* ---- second ids ---- */
 
 static struct side *side_find(const struct inodes *t, uint64_t id)
 {
@@ -173,7 +247,7 @@ static struct side *side_find(const struct inodes *t, uint64_t id)
 uint64_t inode_side(struct inodes *t, struct inode *n)
 {
     struct side *s = mem_zalloc(sizeof *s);
-    *s = (struct side){.id = number_new(t), .n = inode_ref(n), .next = n->sides};
+    *s = (struct side){.id = id_new(t), .n = inode_ref(n), .next = n->sides};
     HASH_ADD(hh, t->sides, id, sizeof s->id, s);
     n->sides = s;
     return s->id;
@@ -199,21 +273,12 @@ void inode_answer_side(struct inodes *t, struct inode *n, uint64_t side)
     s->lookups++;
 }
 
-void inodes_release(struct inodes *t)
+uint64_t *inode_kernel_size(struct inode *n, uint64_t id)
 {
-    struct side *s, *next_side;
-    HASH_ITER(hh, t->sides, s, next_side) {
-        HASH_DELETE(hh, t->sides, s);
-        mem_free(s);
-    }
-    for (size_t i = 0; i < t->by_id.size; i++)
-        for (struct inode *n = t->by_id.slots[i], *next; n; n = next) {
-            next = n->next[BY_ID];
-            node_free(t, n);
-        }
-    mem_free(t->by_id.slots);
-    mem_free(t->by_name.slots);
-    memset(t, 0, sizeof *t);
+    struct side *s = id == n->id ? NULL : n->sides;
+    while (s && s->id != id)
+        s = s->next;
+    return s ? &s->kernel_size : &n->kernel_size;
 }
 
 struct inode *inode_find(struct inodes *t, uint64_t id)
@@ -223,103 +288,10 @@ struct inode *inode_find(struct inodes *t, uint64_t id)
     return s ? s->n : n;
 }
 
-struct inode *inode_child(struct inodes *t, const struct inode *parent, const char *name)
-{
-    uint32_t hash = hash_of(parent, name);
-    struct inode *n = t->by_name.size ? *slot_of(&t->by_name, hash) : NULL;
-    while (n && !(n->hash == hash && n->parent == parent && !strcmp(n->name, name)))
-        n = n->next[BY_NAME];
-    return n;
-}
-
-/* A creation that is still staged has no number of the store yet; its own stays shown, so that fstat does not change under a program. */
-static uint64_t shown_ino(const struct inode *n) { return n->ino ? n->ino : (1ull << 63 | n->id); }
-
-/* It has another name, or had one until somebody else renamed it. */
-static struct inode *node_of_file(const struct inodes *t, uint64_t ino, enum kv_type type)
-{
-    struct inode *n = ino ? node_by_id(t, ino) : NULL;
-    return n && n->ino == ino && n->type == type && n != t->root ? n : NULL;
-}
-
-/* Somebody else has moved `parent` out of n before n came into it, and where it is has not been looked up yet. */
-static void leave_way(struct inodes *t, const struct inode *n, struct inode *parent)
-{
-    struct inode *at = parent;
-    while (at && at->parent != n)
-        at = at->parent;
-    if (!at)
-        return;
-    at->lost_way = true;
-    inode_detach(t, at);
-}
-
-struct inode *inode_lookup(struct inodes *t, struct inode *parent, const char *name, uint64_t ino, enum kv_type type)
-{
-    struct inode *n = inode_child(t, parent, name);
-    if (n && ((ino && n->ino && n->ino != ino) || n->type != type)) {
-        inode_detach(t, n);
-        n = NULL;
-    }
-    if (!n && (n = node_of_file(t, ino, type))) {
-        leave_way(t, n, parent);
-        inode_move(t, n, parent, name);
-    }
-    if (!n) {
-        n = node_new(t, ino);
-        n->type = type;
-        n->ino = ino;
-        n->st_ino = shown_ino(n);
-        node_attach(t, n, parent, name);
-    }
-    inode_is(n, ino);
-    n->lookups++;
-    return n;
-}
-
-struct inode *inode_by_number(struct inodes *t, uint64_t ino, enum kv_type type)
-{
-    struct inode *n = node_of_file(t, ino, type);
-    if (!n) {
-        n = node_new(t, ino);
-        n->type = type;
-        n->ino = n->st_ino = ino;
-        n->numbered = true;
-    }
-    n->lookups++;
-    return n;
-}
-
-struct inode *inode_create(struct inodes *t, struct inode *parent, const char *name, uint64_t number)
-{
-    struct inode *n = inode_child(t, parent, name);
-    if (n && n->ino) /* the kernel has just learned that it is gone: removed elsewhere, and open here */
-        inode_detach(t, n);
-    if (!n || n->ino) {
-        n = node_new(t, number);
-        n->type = KV_FILE;
-        n->st_ino = number ? number : shown_ino(n);
-        node_attach(t, n, parent, name);
-    }
-    n->lookups++;
-    return n;
-}
-
-uint64_t inode_reserved(const struct inode *n) { return !n->ino && is_stored(n->st_ino) ? n->st_ino : 0; }
-
-void inode_is(struct inode *n, uint64_t ino)
-{
-    if (n->ino || !ino)
-        return;
-    if (is_stored(n->st_ino))
-        n->st_ino = ino; /* another file was there first, and goes on with what was written here */
-    n->ino = ino;
-}
-
 void inode_forget(struct inodes *t, uint64_t id, uint64_t lookups)
 {
     struct side *s = side_find(t, id);
-    struct inode *n = s ? NULL : inode_find(t, id);
+    struct inode *n = s ? NULL : node_by_id(t, id);
     if (s)
         side_forget(t, s, lookups);
     if (!n)
@@ -328,57 +300,139 @@ void inode_forget(struct inodes *t, uint64_t id, uint64_t lookups)
     node_collect(t, n);
 }
 
-struct inode *inode_ref(struct inode *n)
-{
-    n->refs++;
-    return n;
-}
+/* ---- names ---- */
 
-void inode_unref(struct inodes *t, struct inode *n)
-{
-    if (!n)
-        return;
-    ASSERT(n->refs > 0);
-    n->refs--;
-    node_collect(t, n);
-}
-
-void inode_move(struct inodes *t, struct inode *n, struct inode *parent, const char *name)
-{
-    struct inode *there = inode_child(t, parent, name);
-    if (there == n)
-        return;
-    if (there)
-        inode_detach(t, there);
-    inode_ref(n);
-    inode_detach(t, n);
-    node_attach(t, n, parent, name);
-    inode_unref(t, n);
-}
-
-void inode_lose_name(struct inodes *t, struct inode *n, const struct inode *parent, const char *name)
-{
-    if (inode_child(t, parent, name) != n)
-        return;
-    n->numbered = true;
-    inode_detach(t, n);
-}
-
-const char *inode_name(const struct inode *n) { return n->name ? n->name : ""; }
+struct inode *inode_parent(const struct inode *n) { return n->names ? n->names->parent : NULL; }
+const char *inode_name(const struct inode *n) { return n->names ? n->names->text : ""; }
+bool inode_is_top(const struct inode *n) { return n->id == INODE_ROOT && !n->names; }
 
 bool inode_below(const struct inode *n, const struct inode *top)
 {
     while (n && n != top)
-        n = n->parent;
+        n = inode_parent(n);
     return n != NULL;
 }
 
-bool inode_attached(const struct inode *n)
+struct inode *inode_child(struct inodes *t, const struct inode *parent, const char *name)
 {
-    while (n->parent && !n->numbered)
-        n = n->parent;
-    return n->id == INODE_ROOT || n->numbered;
+    const struct name *found = name_find(t, parent, name);
+    return found ? found->node : NULL;
 }
+
+/* A directory needs no stale name: it never leaves the shard that its number names. */
+static void name_lose(struct inodes *t, struct name *name)
+{
+    if (name->node->type == KV_DIR || name->node->names->next) {
+        inode_unref(t, name_free(t, name));
+        return;
+    }
+    table_remove(t, BY_NAME, name);
+    name->stale = true;
+}
+
+void inode_name_remove(struct inodes *t, const struct inode *parent, const char *name)
+{
+    struct name *found = name_find(t, parent, name);
+    if (found)
+        name_lose(t, found);
+}
+
+/* Another mount has moved `parent` out of n, and then n into it. The old way from n down to `parent` must go, or it would be a circle. */
+static void leave_way(struct inodes *t, const struct inode *n, struct inode *parent)
+{
+    struct inode *at = parent;
+    while (at && inode_parent(at) != n)
+        at = inode_parent(at);
+    if (!at)
+        return;
+    at->lost_way = true;
+    name_lose(t, at->names);
+}
+
+/* The store says how many names a file has, so the older ones are gone. Without this a file that others keep renaming would collect names. */
+static void names_trim(struct inodes *t, struct inode *n)
+{
+    struct name *old = n->names->next;
+    while (old && (n->type == KV_DIR || old->stale || n->last.links < 2)) {
+        inode_unref(t, name_free(t, old));
+        old = n->names->next;
+    }
+}
+
+void inode_name_add(struct inodes *t, struct inode *n, struct inode *parent, const char *name)
+{
+    struct name *there = name_find(t, parent, name);
+    if (there && there->node == n) {
+        LL_DELETE(n->names, there);
+        LL_PREPEND(n->names, there);
+        return;
+    }
+    inode_ref(n);
+    inode_ref(parent);
+    if (there)
+        name_lose(t, there);
+    if (n->type == KV_DIR)
+        leave_way(t, n, parent);
+    there = name_new(n, parent, name);
+    there->hash = hash_of_name(parent, name);
+    table_add(t, BY_NAME, there);
+    n->lost_way = false;
+    names_trim(t, n);
+    inode_unref(t, n);
+}
+
+/* ---- lookups ---- */
+
+void inode_is(struct inodes *t, struct inode *n, uint64_t ino)
+{
+    if (n->ino || !ino)
+        return;
+    if (inode_reserved(n))
+        n->st_ino = kv_ino_shown(ino, t->nshards); /* another file may have been there first */
+    n->ino = ino;
+    if (n->id != ino)
+        table_add(t, BY_INO, n);
+}
+
+static struct inode *node_of(struct inodes *t, uint64_t ino, enum kv_type type)
+{
+    struct inode *n = ino ? inode_of_file(t, ino) : NULL;
+    return n && n->type == type ? n : node_new(t, ino, type);
+}
+
+struct inode *inode_lookup(struct inodes *t, struct inode *parent, const char *name, uint64_t ino, enum kv_type type)
+{
+    struct inode *n = inode_child(t, parent, name);
+    if (!n || n->type != type || (n->ino && n->ino != ino))
+        n = node_of(t, ino, type);
+    n->lookups++;
+    inode_is(t, n, ino);
+    inode_name_add(t, n, parent, name);
+    return n;
+}
+
+struct inode *inode_by_number(struct inodes *t, uint64_t ino, enum kv_type type)
+{
+    struct inode *n = node_of(t, ino, type);
+    n->lookups++;
+    n->numbered = true;
+    inode_is(t, n, ino);
+    return n;
+}
+
+struct inode *inode_create(struct inodes *t, struct inode *parent, const char *name, uint64_t number)
+{
+    struct inode *n = inode_child(t, parent, name);
+    if (!n || n->ino)
+        n = node_new(t, number, KV_FILE);
+    n->lookups++;
+    inode_name_add(t, n, parent, name);
+    return n;
+}
+
+uint64_t inode_reserved(const struct inode *n) { return !n->ino && n->id >= INODE_STORED_MIN ? n->id : 0; }
+
+/* ---- nodes that the kernel should forget ---- */
 
 #define OLD_STEPS 4096u /* of one call: most may be in use */
 
@@ -398,7 +452,7 @@ unsigned inodes_old(struct inodes *t, uint64_t *ret_ids, unsigned max)
     unsigned n = 0, count = (unsigned)t->by_id.count, wanted = MIN(max, count - MIN(count, INODES_KEPT));
     for (unsigned steps = 0; n < wanted && steps < OLD_STEPS && round_goes_on(t); steps++) {
         const struct inode *old = t->by_id.slots[t->old_at++];
-        for (; old && n < max; old = old->next[BY_ID])
+        for (; old && n < max; old = old->chain[BY_ID])
             if (old != t->root && old->lookups && !old->refs)
                 ret_ids[n++] = old->id;
     }

@@ -1,9 +1,8 @@
-/* What the kernel calls nodes: numbers that stand for names, held as a tree, so that a rename moves one node and
- * all below it follow.
+/* The files and directories that the kernel knows. A node is one inode of the store, with any number of names. Names serve lookups and messages;
+ * requests address a node by its number (tree.h).
  *
- * A node is one file, at the path where it was seen last: it may have others. When another file (another `ino` of the store) turns up at that path, the old
- * node is detached: it has no path any more. Its number is that of the file in the store, if that is known when the node is made, so that a handle (open_by_handle_at)
- * names the same file for ever. A node lives as long as the kernel counts lookups on it, or a reference (open file, request under way, child) is held. Pure. */
+ * The kernel's id of a node is the store's inode number whenever that is known, so that a file handle names the same file after a remount. A node
+ * lives while the kernel counts lookups on it, or while a reference is held: by an open file, a call, or a name in it. Pure. */
 #ifndef RGKV_FUSE_INODE_H
 #define RGKV_FUSE_INODE_H
 
@@ -11,53 +10,69 @@
 
 #include "kv/kv.h"
 
+/* The kernel's ids: the root; the control tree (control_tree.h) has those up to INODE_MADE_MIN and from INODE_MADE_END on; the store's numbers. */
 #define INODE_ROOT 1u
-#define INODE_MADE_MAX (1ull << 51) /* numbers below are made here, those above are the store's */
+#define INODE_MADE_MIN 64u
+#define INODE_MADE_END (1ull << 48)
+#define INODE_STORED_MIN (1ull << 51)
 
 struct handle;
 struct orphan;
 
-/* One more number of the kernel's for a file, while those who have it open see different values (open/version.h); or for a directory (moved.h). */
+/* A second id for a node: for a file whose readers see different versions (open/version.h), or for a directory that was moved (moved.h). */
 struct side {
     uint64_t id;
     struct inode *n;           /* a reference */
     uint64_t lookups;
-    bool left;                 /* of a directory: the kernel was told it under a name that the directory has no more (moved.h) */
+    uint64_t kernel_size;      /* the size in the last reply for this id */
+    bool left;                 /* a directory: the kernel has this id under a name that the directory has lost */
     struct side *next;         /* of the same file */
     UT_hash_handle hh;
 };
 
+/* A name under which a node was seen. A file that loses its last name keeps it as `stale`: the name still leads to the file's shard. */
+struct name {
+    struct inode *node;
+    struct inode *parent;      /* a reference */
+    struct name *next;         /* of the same node; the name seen last comes first */
+    struct name *chain;        /* in the same slot of by_name */
+    uint32_t hash;
+    bool stale;                /* not in by_name */
+    char text[];
+};
+
+/* Versions from `from` to `to` differ only by appends and by changes that this mount made in place (open/lineage.h). */
+struct lineage {
+    uint64_t from, to;
+    uint64_t replaced;         /* the version in which this mount last replaced the whole value; 0: none */
+};
+
 struct inode {                 /* small: the kernel may know millions */
-    uint64_t id;               /* the kernel's number */
-    struct inode *parent;      /* NULL: the root, or detached */
-    char *name;                /* NULL like parent; of the root: its prefix */
-    uint64_t ino;              /* of the store; 0: not known yet (a creation that is still staged) */
-    uint64_t st_ino;           /* what stat shows, for as long as the node lives */
-    uint64_t lookups;          /* the kernel's */
+    uint64_t id;               /* the kernel's */
+    uint64_t ino;              /* the store's; 0: the creation is still staged */
+    uint64_t st_ino;           /* the number that stat shows */
+    uint64_t lookups;          /* counted by the kernel */
+    uint64_t kernel_size;      /* the size in the last reply for `id` */
+    uint64_t kernel_parent;    /* a directory: the id of the parent under which the kernel saw it last (moved.h) */
+    struct name *names;        /* a directory has at most one; NULL: the root, or no name is known */
     enum kv_type type;
-    bool scattered;            /* a directory: names in it are looked up in another order than its size suggests (walk.h) */
-    bool finished;             /* a directory: the last name in it was looked up last, after another one (walk.h) */
-    uint8_t ended;             /* a directory: so many paths ended at directories in it, since one went through one (walk.h) */
-    bool lost_way;             /* a directory: something above it was found below it (inode_lookup), so its place is not known */
-    bool astray;               /* a directory: the kernel may have the entry of `id` elsewhere, and a further number here (moved.h) */
-    bool numbered;             /* the store finds it by `ino` (tree.h): a directory, or what has no path here */
-    uint32_t refs;             /* ours */
-    uint32_t hash;             /* of parent and name */
-    unsigned leaving;          /* removals and renames of its name under way (handles_leave) */
-    struct kv_attr last;       /* as last seen: what fstat of a detached node shows. type 0: never */
-    struct side *sides;        /* further numbers, the newest first */
-    struct handle *handles;    /* open files, those that may write first (handle.h) */
-    struct handle *staged;     /* those of them with something staged or on its way */
-    uint64_t passed;           /* a directory: the node in it that a path went to last; 0: none did */
-    uint64_t opened;           /* no reader was opened in an older version; 0: nobody reads it */
-    uint64_t changes;          /* of its content, by this mount, acknowledged */
-    uint64_t same_from, same_to; /* the versions between them differ by changes that this mount made in place (version.h) */
-    struct orphan *orphan;     /* content of an unlinked file that is still open here; or NULL (orphan.h) */
-    struct inode *next[2];     /* in the same slot of t->by_id, t->by_name */
+    bool lost_way;             /* a directory: a former ancestor was found below it, so its place is not known */
+    bool astray;               /* a directory: the kernel may have the entry of `id` elsewhere, and a second id here (moved.h) */
+    bool numbered;             /* the store finds it by `ino` alone */
+    uint32_t refs;
+    unsigned leaving;          /* removals and renames of its names under way (open/leave.h) */
+    struct kv_attr last;       /* as last seen; type 0: never */
+    struct side *sides;        /* the newest first */
+    struct handle *handles;    /* open files, those that may write first (open/handle.h) */
+    struct handle *staged;     /* those of them with data that is staged or in flight */
+    uint64_t opened;           /* no reader was opened in an older version; 0: there is no reader */
+    struct lineage lineage;
+    struct orphan *orphan;     /* the contents of a file that this mount removed while it is open (open/orphan.h); or NULL */
+    struct inode *chain[2];    /* in the same slot of by_id, by_ino */
 };
 
 struct inode_table {
-    struct inode **slots;
+    void **slots;
     size_t size, count;        /* size: a power of two */
 };
 
@@ -65,45 +80,47 @@ struct inode_table {
 
 struct inodes {
     struct inode_table by_id, by_name;
-    struct side *sides;        /* by id */
+    struct inode_table by_ino;     /* only the nodes whose id is not their `ino` */
+    struct side *sides;            /* by id */
     struct inode *root;
-    uint64_t made;                 /* nodes, and further numbers */
-    size_t old_at;                 /* of inodes_old: the slot of by_id that it looks at next, */
-    uint64_t old_until;            /* and how many are to be made before another round is worth it */
+    uint32_t nshards;              /* of the cluster; set before the first lookup */
+    uint64_t made;                 /* the last id that was made here */
+    size_t old_at;                 /* inodes_old: the next slot of by_id */
+    uint64_t old_until;            /* inodes_old: the next round begins when `made` reaches this */
     void (*gone)(struct inode *n); /* may be NULL: called before a node is freed */
 };
 
 void inodes_init(struct inodes *t);
-/* The root stands for this key ("": for the whole cluster). Before anything is looked up. */
-void inodes_prefix(struct inodes *t, const char *prefix);
-void inodes_release(struct inodes *t); /* every node, whatever its counts */
+/* The root stands for the directory `dir` at this path. Before the first lookup. */
+void inodes_prefix(struct inodes *t, const char *prefix, const struct kv_attr *dir);
+void inodes_release(struct inodes *t); /* frees every node, whatever its counts */
 
-struct inode *inode_find(struct inodes *t, uint64_t id);                              /* by any of its numbers; or NULL */
+struct inode *inode_find(struct inodes *t, uint64_t id);                                   /* by any of its ids; or NULL */
+struct inode *inode_of_file(const struct inodes *t, uint64_t ino);                         /* by the store's number; or NULL */
 struct inode *inode_child(struct inodes *t, const struct inode *parent, const char *name); /* or NULL */
-/* The node of the file `ino`, from here on at (parent, name), made if needed, one lookup more. A node of another file
- * there is detached first; one whose ino is 0 takes this one. ino 0: whatever is there. */
+/* Counts a lookup of the file `ino` under this name, and makes the node if needed. Another file loses the name; a staged creation becomes this file. */
 struct inode *inode_lookup(struct inodes *t, struct inode *parent, const char *name, uint64_t ino, enum kv_type type);
-struct inode *inode_by_number(struct inodes *t, uint64_t ino, enum kv_type type);     /* the same wherever the file is; without a path, if it is not known yet */
-/* The node of a file that is made here, and stored later as `number` (0: a number that the store will choose). One lookup more. */
+struct inode *inode_by_number(struct inodes *t, uint64_t ino, enum kv_type type);          /* the same without a name */
+/* Counts a lookup of a file that is made here and stored later as `number` (0: the store chooses). */
 struct inode *inode_create(struct inodes *t, struct inode *parent, const char *name, uint64_t number);
-uint64_t inode_reserved(const struct inode *n);                                       /* that number, until the file is stored; 0: none */
-void inode_is(struct inode *n, uint64_t ino);                                         /* the store has told its number */
-uint64_t inode_side(struct inodes *t, struct inode *n);                               /* a new number for it */
-void inode_answer_side(struct inodes *t, struct inode *n, uint64_t side);             /* the last lookup of n is answered with that number instead */
-void inode_forget(struct inodes *t, uint64_t id, uint64_t lookups);                   /* unknown ids are ignored */
-/* Nodes that the kernel may forget: it keeps every name that was ever looked up until memory is short. None that is in use here,
- * and as many as there are too many. Each is named once in a round through all. Returns how many. */
+uint64_t inode_reserved(const struct inode *n);                       /* that number, until the file is stored; 0: none */
+void inode_is(struct inodes *t, struct inode *n, uint64_t ino);       /* a staged creation was stored as `ino` */
+uint64_t inode_side(struct inodes *t, struct inode *n);               /* makes a second id */
+void inode_answer_side(struct inodes *t, struct inode *n, uint64_t side); /* the last lookup of n counts for that id instead */
+uint64_t *inode_kernel_size(struct inode *n, uint64_t id);            /* `id` is one of n's */
+void inode_forget(struct inodes *t, uint64_t id, uint64_t lookups);   /* unknown ids are ignored */
+/* Unused nodes that the kernel should forget, as many as exceed INODES_KEPT. A round through all names each one once. Returns the count. */
 unsigned inodes_old(struct inodes *t, uint64_t *ret_ids, unsigned max);
 struct inode *inode_ref(struct inode *n);
-void inode_unref(struct inodes *t, struct inode *n);                                  /* NULL is fine */
-void inode_detach(struct inodes *t, struct inode *n);
-/* The file has other names, in the store. */
-void inode_lose_name(struct inodes *t, struct inode *n, const struct inode *parent, const char *name);
-/* n is now at (parent, name); what was there is detached. */
-void inode_move(struct inodes *t, struct inode *n, struct inode *parent, const char *name);
-const char *inode_name(const struct inode *n);                                        /* "" for detached; of the root: its prefix */
-bool inode_is_top(const struct inode *n);                                             /* the root of the whole cluster: it is in all shards */
-bool inode_below(const struct inode *n, const struct inode *top);                     /* n is top, or in it */
-bool inode_attached(const struct inode *n);                                           /* it and all above it have a path */
+void inode_unref(struct inodes *t, struct inode *n);                  /* NULL is fine */
+
+/* n has this name now, and another node loses it. A directory also loses its former name. */
+void inode_name_add(struct inodes *t, struct inode *n, struct inode *parent, const char *name);
+void inode_name_remove(struct inodes *t, const struct inode *parent, const char *name); /* an unknown name is ignored */
+/* Both are of the name seen last, which may be stale. */
+struct inode *inode_parent(const struct inode *n);                    /* NULL: no name is known */
+const char *inode_name(const struct inode *n);                        /* "": none is known; of the root: its prefix */
+bool inode_is_top(const struct inode *n);                             /* the root of the whole cluster, which is in all shards */
+bool inode_below(const struct inode *n, const struct inode *top);     /* n is top, or was last seen below it */
 
 #endif

@@ -14,8 +14,8 @@ void moved_used(struct moved *all, int tid, const struct inode *n)
 /* For the kernel n may still be above the place where it was found. */
 static bool may_be_circle(const struct inode *n)
 {
-    while (n->parent)
-        n = n->parent;
+    while (inode_parent(n))
+        n = inode_parent(n);
     return n->lost_way;
 }
 

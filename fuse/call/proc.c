@@ -2,14 +2,18 @@
 
 #include <dirent.h>
 #include <fcntl.h>
+#include <sched.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <sys/syscall.h>
+#include <sys/sysmacros.h>
 #include <unistd.h>
 
-#define DESCRIPTORS_LOOKED_AT 256u
-#define CALLS_KEPT 64u
+#define DESCRIPTORS_LOOKED_AT 1024u
+#define PROCESSES_KEPT 64u
+#define RUNNING_TRIES 20u
 
 static uint64_t mask_of(const char *status, const char *field)
 {
@@ -47,45 +51,17 @@ enum proc_closing proc_closing(const char *status)
     return is_zero(status, "\nVmExe:") ? PROC_EXECUTES : PROC_CLOSES;
 }
 
-bool proc_asks_at_end(const char *syscall)
+bool syscall_copies(long number)
 {
-    long number;
-    unsigned long args[4];
-    if (sscanf(syscall, "%ld %lx %lx %lx %lx", &number, &args[0], &args[1], &args[2], &args[3]) != 5)
-        return false;
-    switch (number) {
-#ifdef SYS_open
-    case SYS_open:
-        return !(args[1] & O_PATH);
-    case SYS_stat: case SYS_lstat: case SYS_access: case SYS_readlink: case SYS_unlink: case SYS_mkdir: case SYS_rename:
-#endif
-    case SYS_newfstatat: case SYS_faccessat: case SYS_faccessat2: case SYS_readlinkat: case SYS_unlinkat: case SYS_mkdirat: case SYS_utimensat: case SYS_fchmodat: case SYS_fchownat:
+#ifdef SYS_sendfile64
+    if (number == SYS_sendfile64)
         return true;
-    case SYS_openat:
-        return !(args[2] & O_PATH);
-    case SYS_statx:
-        return !(args[2] & AT_STATX_DONT_SYNC);
-    }
-    return false;
+#endif
+    return number == SYS_sendfile || number == SYS_splice || number == SYS_copy_file_range;
 }
 
-bool proc_looks(const char *syscall)
+bool syscall_renames(long number)
 {
-    switch (strtol(syscall, NULL, 10)) {
-#ifdef SYS_open
-    case SYS_stat: case SYS_lstat: case SYS_access:
-#endif
-    case SYS_newfstatat: case SYS_statx: case SYS_faccessat: case SYS_faccessat2:
-        return true;
-    }
-    return false;
-}
-
-bool proc_renames(const char *syscall)
-{
-    long number;
-    if (sscanf(syscall, "%ld ", &number) != 1)
-        return false;
 #ifdef SYS_rename
     if (number == SYS_rename)
         return true;
@@ -130,48 +106,22 @@ enum proc_closing task_closing(int tid)
     return why;
 }
 
-bool task_renames(int tid)
+/* The file says "running" until the thread has gone to sleep, and this process may have taken its processor. */
+long task_syscall(int tid)
 {
     struct buf text = {0};
-    bool renames = tid > 0 && proc_read(tid, "syscall", &text) && proc_renames((const char *)text.data);
+    long number = -1;
+    for (unsigned i = 0; tid > 0 && i < RUNNING_TRIES && proc_read(tid, "syscall", &text); i++) {
+        if (sscanf((const char *)text.data, "%ld ", &number) == 1)
+            break;
+        buf_clear(&text);
+        sched_yield();
+    }
     buf_release(&text);
-    return renames;
+    return number;
 }
 
-/* Three times for each stat(2): opening it anew would take a third of this process's time. */
-static struct kept_call {
-    int tid; /* 0: none */
-    int fd;  /* of its /proc/TID/syscall */
-} kept_calls[CALLS_KEPT];
-
-static bool keep_call(struct kept_call *k, int tid)
-{
-    char path[32];
-    if (k->tid)
-        close(k->fd);
-    snprintf(path, sizeof path, "/proc/%d/syscall", tid);
-    k->fd = open(path, O_RDONLY | O_CLOEXEC);
-    k->tid = k->fd < 0 ? 0 : tid;
-    return k->tid;
-}
-
-static bool read_call(int tid, char ret_call[PROC_CALL_BYTES])
-{
-    struct kept_call *k = &kept_calls[(unsigned)tid % CALLS_KEPT];
-    ssize_t n = tid > 0 && k->tid == tid ? pread(k->fd, ret_call, PROC_CALL_BYTES - 1, 0) : -1;
-    if (n < 0 && tid > 0 && keep_call(k, tid)) /* also if the thread has ended, and a new one has its number */
-        n = pread(k->fd, ret_call, PROC_CALL_BYTES - 1, 0);
-    ret_call[MAX(n, 0)] = '\0';
-    return n > 0 && n < (ssize_t)PROC_CALL_BYTES - 1;
-}
-
-bool task_path_call(int tid, char ret_call[PROC_CALL_BYTES]) { return read_call(tid, ret_call) && proc_asks_at_end(ret_call); }
-
-bool task_in_call(int tid, const char *call)
-{
-    char now[PROC_CALL_BYTES];
-    return read_call(tid, now) && !strcmp(now, call);
-}
+bool task_renames(int tid) { return syscall_renames(task_syscall(tid)); }
 
 enum proc_signal task_signal(int tid)
 {
@@ -187,52 +137,45 @@ bool proc_opened(const char *fdinfo, uint64_t st_ino, int access)
     return flags && ino && strtoull(ino + 5, NULL, 10) == st_ino && (int)(strtoul(flags + 7, NULL, 8) & O_ACCMODE) == access;
 }
 
-/* Of the descriptor itself: the file is not asked, for it may be ours. */
-static bool is_descriptor_of(long process, const char *name, uint64_t st_ino, int access)
+/* Small inode numbers occur on other file systems, too. AT_STATX_DONT_SYNC keeps the kernel from asking this very process. */
+static enum proc_open is_on_device(long process, const char *name, dev_t device)
+{
+    char path[64];
+    struct statx st;
+    snprintf(path, sizeof path, "/proc/%ld/fd/%.20s", process, name);
+    if (!device || statx(AT_FDCWD, path, AT_STATX_DONT_SYNC, 0, &st))
+        return PROC_OPEN_UNKNOWN;
+    return makedev(st.stx_dev_major, st.stx_dev_minor) == device ? PROC_OPEN_YES : PROC_OPEN_NO;
+}
+
+static enum proc_open is_descriptor_of(long process, const char *name, dev_t device, uint64_t st_ino, int access)
 {
     char file[32];
     struct buf text = {0};
+    enum proc_open is = PROC_OPEN_NO;
     snprintf(file, sizeof file, "fdinfo/%.20s", name);
-    bool is = proc_read((int)process, file, &text) && proc_opened((const char *)text.data, st_ino, access);
+    if (!proc_read((int)process, file, &text))
+        is = errno == ENOENT ? PROC_OPEN_NO : PROC_OPEN_UNKNOWN; /* ENOENT: another thread has closed it */
+    else if (proc_opened((const char *)text.data, st_ino, access))
+        is = is_on_device(process, name, device);
     buf_release(&text);
     return is;
 }
 
-bool process_has_open(long process, uint64_t st_ino, int access)
+enum proc_open process_has_open(long process, dev_t device, uint64_t st_ino, int access)
 {
     char path[64];
     snprintf(path, sizeof path, "/proc/%ld/fdinfo", process);
     DIR *all = opendir(path);
+    if (!all)
+        return PROC_OPEN_UNKNOWN;
     const struct dirent *d;
-    bool found = false;
-    for (unsigned n = 0; all && !found && n < DESCRIPTORS_LOOKED_AT && (d = readdir(all)); n++)
-        found = d->d_name[0] != '.' && is_descriptor_of(process, d->d_name, st_ino, access);
-    if (all)
-        closedir(all);
+    enum proc_open found = PROC_OPEN_NO;
+    for (unsigned n = 0; found == PROC_OPEN_NO && (d = readdir(all)); n++)
+        if (d->d_name[0] != '.')
+            found = n < DESCRIPTORS_LOOKED_AT ? is_descriptor_of(process, d->d_name, device, st_ino, access) : PROC_OPEN_UNKNOWN;
+    closedir(all);
     return found;
-}
-
-bool proc_in_group(const char *status, uint32_t gid)
-{
-    const char *at = strstr(status, "\nGroups:");
-    char *end;
-    for (at = at ? at + strlen("\nGroups:") : ""; *at && *at != '\n'; at = end) {
-        unsigned long long group = strtoull(at, &end, 10);
-        if (end == at)
-            return false;
-        if (group == gid)
-            return true;
-        end += strspn(end, " \t");
-    }
-    return false;
-}
-
-bool task_in_group(int tid, uint32_t gid)
-{
-    struct buf text = {0};
-    bool in = proc_read(tid > 0 ? tid : getpid(), "status", &text) && proc_in_group((const char *)text.data, gid);
-    buf_release(&text);
-    return in;
 }
 
 /* Signal 0 sends nothing. It is one system call, and reading /proc takes four. */
@@ -250,8 +193,8 @@ static long status_number(int tid, const char *field)
 
 long task_process(int tid)
 {
-    static int guesses[CALLS_KEPT];
-    int *process = &guesses[(unsigned)tid % CALLS_KEPT];
+    static int guesses[PROCESSES_KEPT];
+    int *process = &guesses[(unsigned)tid % PROCESSES_KEPT];
     if (tid <= 0)
         return 0;
     if (!is_thread_of(*process, tid))

@@ -2,6 +2,8 @@
 #ifndef RGKV_FUSE_PROC_H
 #define RGKV_FUSE_PROC_H
 
+#include <sys/types.h>
+
 #include "base/bytes.h"
 
 #define PROC_BYTES_MAX (1u << 20) /* of a status: a process may be in 65,536 groups, and they come before its signals */
@@ -29,26 +31,16 @@ enum proc_closing {
 enum proc_closing proc_closing(const char *status);
 /* Reads nothing but `status`: most other files of a thread in execve(2) are locked until that is over, and it waits for our answer. */
 enum proc_closing task_closing(int tid);
-/* Pure: does the call of this /proc/TID/syscall, if it succeeds, ask the file system about what it finds at the end of a path? Not O_PATH. */
-bool proc_asks_at_end(const char *syscall);
-/* Pure: is it a stat(2) or access(2)? Those may end with a look at attributes; for others that is a check of permissions on the way. */
-bool proc_looks(const char *syscall);
-/* Pure: is it a rename(2)? False also for one that is not known. */
-bool proc_renames(const char *syscall);
-bool task_renames(int tid);
-/* The system call of a waiting thread, as text that differs from that of its next one; false: it is none of those, or cannot be seen. */
-#define PROC_CALL_BYTES 168u
-bool task_path_call(int tid, char ret_call[PROC_CALL_BYTES]);
-/* Is the thread still in the call of this text? */
-bool task_in_call(int tid, const char *call);
+/* The number of the system call in which a thread waits; -1: it cannot be seen. */
+long task_syscall(int tid);
+bool syscall_renames(long number);
+bool syscall_copies(long number);  /* sendfile, splice, copy_file_range */
+bool task_renames(int tid);        /* false also if it cannot be seen */
 /* Pure: is a /proc/PID/fdinfo/N of the file with this st_ino, opened to read, write or both (O_ACCMODE)? */
 bool proc_opened(const char *fdinfo, uint64_t st_ino, int access);
-/* Not of a thread in execve(2). Does the process have such a descriptor? Looks at the first few hundred; false also if it cannot be seen. */
-bool process_has_open(long process, uint64_t st_ino, int access);
-/* Pure: does a /proc/TID/status name this group among the supplementary ones? */
-bool proc_in_group(const char *status, uint32_t gid);
-/* A thread that cannot be seen is taken for one of the user who mounted: the kernel checks what other users may do. */
-bool task_in_group(int tid, uint32_t gid);
+/* Does the process have such a descriptor of a file on `device`? Not for a thread in execve(2). */
+enum proc_open { PROC_OPEN_UNKNOWN, PROC_OPEN_NO, PROC_OPEN_YES };
+enum proc_open process_has_open(long process, dev_t device, uint64_t st_ino, int access);
 /* The process of a thread; 0: it cannot be seen (any more). */
 long task_process(int tid);
 long process_parent(long process);

@@ -25,10 +25,10 @@ static bool put_number(struct key *k, size_t *at, uint64_t ino)
 
 static enum rgkv_err fill(const struct inode *n, bool by_number, struct key *k, size_t *at)
 {
-    for (; n->parent && !(by_number && n->numbered); n = n->parent)
+    for (; inode_parent(n) && !(by_number && n->numbered && n->type == KV_DIR); n = inode_parent(n))
         if (!put_front(k, at, inode_name(n)))
             return RGKV_NAME_TOO_LONG;
-    if (n->numbered)
+    if (n->numbered && (by_number || n->id != INODE_ROOT))
         return put_number(k, at, n->ino) ? RGKV_OK : RGKV_NAME_TOO_LONG;
     if (n->id != INODE_ROOT)
         return RGKV_STALE;
@@ -55,12 +55,38 @@ static enum rgkv_err key_of(const struct inode *n, bool by_number, struct key *r
 enum rgkv_err tree_path(const struct inode *n, struct key *ret_k) { return key_of(n, false, ret_k); }
 enum rgkv_err tree_key(const struct inode *n, struct key *ret_k) { return key_of(n, true, ret_k); }
 
-enum rgkv_err tree_open_key(const struct inode *n, bool by_number, struct key *ret_k)
+static void key_of_number(uint64_t ino, struct key *ret_k)
 {
-    enum rgkv_err err = tree_key(n, ret_k);
-    if (err != RGKV_STALE || !by_number || !n->ino)
-        return err;
-    ret_k->len = (size_t)snprintf(ret_k->text, sizeof ret_k->text, "/%016llx", (unsigned long long)n->ino);
+    ret_k->len = (size_t)snprintf(ret_k->text, sizeof ret_k->text, "/%016llx", (unsigned long long)ino);
+}
+
+/* The format that lets this request carry KV_IF_INO. */
+static uint32_t format_for_number(const struct kv_request *q)
+{
+    if (q->op == KV_PUT || q->op == KV_HARD_LINK || q->op == KV_STAGE_OPEN || q->op == KV_STAGE_WRITE || q->op == KV_STAGE_DROP)
+        return FORMAT_INODES;
+    return q->op == KV_STAT || q->op == KV_APPEND ? FORMAT_HOMES : FORMAT_FIRST;
+}
+
+enum rgkv_err tree_address(const struct inode *n, uint32_t format, struct key *room, struct kv_request *q)
+{
+    enum rgkv_err err = tree_key(n, room);
+    bool by_flag = n->ino && format >= format_for_number(q), stale = err == RGKV_STALE || (n->names && n->names->stale);
+    bool by_key = n->ino && format >= FORMAT_HOMES && (err == RGKV_STALE || (!by_flag && (stale || n->last.placed)));
+    if (by_key)
+        key_of_number(n->ino, room);
+    else if (err || (stale && !by_flag))
+        return err ? err : RGKV_STALE;
+    q->key = key_bytes_of(room);
+    if (n->ino && (q->op == KV_PUT || q->op == KV_APPEND || q->op == KV_GET || q->op == KV_STAT))
+        q->flags |= KV_MUST_EXIST;
+    if (by_flag) {
+        q->flags |= KV_IF_INO;
+        *(q->op == KV_SETATTR || q->op == KV_PUT ? &q->of_ino : &q->ino) = n->ino;
+    } else if (inode_reserved(n) && (q->op == KV_PUT || q->op == KV_APPEND)) {
+        q->flags |= KV_AS_INO;
+        q->of_ino = inode_reserved(n);
+    }
     return RGKV_OK;
 }
 
@@ -78,21 +104,6 @@ static enum rgkv_err child_key(const struct inode *dir, const char *name, bool b
 
 enum rgkv_err tree_child_path(const struct inode *dir, const char *name, struct key *ret_k) { return child_key(dir, name, false, ret_k); }
 enum rgkv_err tree_child_key(const struct inode *dir, const char *name, struct key *ret_k) { return child_key(dir, name, true, ret_k); }
-
-enum rgkv_err tree_way_key(const struct inode *dir, const struct inode *below, struct key *ret_k, unsigned *ret_names)
-{
-    size_t at = KEY_BYTES_MAX;
-    enum rgkv_err err = RGKV_OK;
-    *ret_names = 0;
-    for (; !err && below != dir; below = below->parent, ++*ret_names)
-        err = put_front(ret_k, &at, inode_name(below)) ? RGKV_OK : RGKV_NAME_TOO_LONG;
-    if (!err)
-        err = fill(dir, true, ret_k, &at);
-    if (err)
-        at = KEY_BYTES_MAX;
-    settle(ret_k, at);
-    return err;
-}
 
 bool tree_is_ctrl(const struct inode *dir, const char *name)
 {

@@ -1,4 +1,10 @@
-/* Paths and keys: a key is the path below the mount point without the leading slash, behind the prefix of the mount. Pure. */
+/* How requests address nodes. Pure.
+ *
+ *     a directory    by its number: "/<number>"
+ *     a name         by the directory and the name: "/<number>/name", or "name" in the cluster's root
+ *     a file         by its number (KV_IF_INO). The key is the name seen last, and only leads the request to the file's shard
+ *
+ * Paths remain for directories of format 1, which have no number that the store could find. */
 #ifndef RGKV_FUSE_TREE_H
 #define RGKV_FUSE_TREE_H
 
@@ -12,17 +18,16 @@ struct key {
 };
 static inline struct bytes key_bytes_of(const struct key *k) { return bytes_of(k->text, k->len); }
 
-/* The path of a node, for people, and the key that it is asked for by: that begins at the nearest directory that is known by its number, so that it holds
- * whatever somebody else renames. STALE: it, or a directory above it, has no path any more. NAME_TOO_LONG. The root's is the prefix. */
-MUST_USE enum rgkv_err tree_path(const struct inode *n, struct key *ret_k);
+/* The key of a node; the root's is the prefix. STALE: a directory of format 1 on the way has lost its name. NAME_TOO_LONG. */
 MUST_USE enum rgkv_err tree_key(const struct inode *n, struct key *ret_k);
-/* The same for what is open. Without a path it is asked for by its number, if the cluster knows those (FORMAT_HOMES): somebody else may have renamed it. */
-MUST_USE enum rgkv_err tree_open_key(const struct inode *n, bool by_number, struct key *ret_k);
-MUST_USE enum rgkv_err tree_child_path(const struct inode *dir, const char *name, struct key *ret_k);
-/* The key of a name in a directory. INVALID, NAME_TOO_LONG by the rules of names; STALE as above (the directory was removed). */
+/* The key of a name in a directory. INVALID by the rules of names, and the errors above. */
 MUST_USE enum rgkv_err tree_child_key(const struct inode *dir, const char *name, struct key *ret_k);
-/* The key of a node somewhere below `dir`, by the names of all directories between, and how many names that are. */
-MUST_USE enum rgkv_err tree_way_key(const struct inode *dir, const struct inode *below, struct key *ret_k, unsigned *ret_names);
+/* The same two as paths, for people. */
+MUST_USE enum rgkv_err tree_path(const struct inode *n, struct key *ret_k);
+MUST_USE enum rgkv_err tree_child_path(const struct inode *dir, const char *name, struct key *ret_k);
+/* Makes `q` a request for the node itself, as far as `format` allows: sets its key, which borrows from `room`, flags and number. A file that is not
+ * stored yet is addressed by its name. The errors of tree_key; STALE also if only the name could address the file, and the file has lost it. */
+MUST_USE enum rgkv_err tree_address(const struct inode *n, uint32_t format, struct key *room, struct kv_request *q);
 /* CONTROL_DIR at the root? */
 bool tree_is_ctrl(const struct inode *dir, const char *name);
 

@@ -96,7 +96,8 @@ static const char *refusal(const struct control_row *r, const struct mount *m, u
     if (!permitted(r, flags))
         return r->mode & 0200 ? "this file can only be written" : "this file can only be read";
     *ret_number = EACCES;
-    bool allowed = ((flags & O_ACCMODE) == O_RDONLY && r->mode & 0004) || uid == 0 || uid == m->uid;
+    bool kernel_checked = uid == (uid_t)-1; /* on a mount that allows idmapping the kernel checks the modes, and names no user */
+    bool allowed = kernel_checked || ((flags & O_ACCMODE) == O_RDONLY && r->mode & 0004) || uid == 0 || uid == m->uid;
     return allowed ? NULL : "only root and the user who mounted may do that";
 }
 

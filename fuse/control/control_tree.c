@@ -3,7 +3,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define CONTROL_BIT (1ull << 62)
+#include "fuse/call/inode.h"
+
 #define KIND_SHIFT 48
 
 static const struct control_row rows[] = {
@@ -44,17 +45,30 @@ static const struct control_row rows[] = {
     {CONTROL_MOUNT_ABORT,    CONTROL_MOUNT,   "abort",    false, 0200, true},
 };
 
-bool control_is(uint64_t id) { return (id & CONTROL_BIT) != 0; }
+static const enum control_kind numbered[] = {CONTROL_CONFIG_N,     CONTROL_GROUP,      CONTROL_GROUP_MEMBERS, CONTROL_GROUP_LEADER,
+                                             CONTROL_GROUP_SHARDS, CONTROL_GROUP_KEYS, CONTROL_GROUP_BYTES};
+static_assert(INODE_ROOT + CONTROL_KIND_COUNT <= INODE_MADE_MIN, "fixed files have the ids after the root's");
+static_assert(INODE_MADE_END == 1ull << KIND_SHIFT && (ARRAY_LEN(numbered) + 1ull) << KIND_SHIFT <= INODE_STORED_MIN, "numbered ids have their own range");
+
+bool control_is(uint64_t id) { return (id > INODE_ROOT && id < INODE_MADE_MIN) || (id >= INODE_MADE_END && id < INODE_STORED_MIN); }
 
 uint64_t control_id(enum control_kind kind, uint64_t number)
 {
     ASSERT(number <= CONTROL_NUMBER_MAX);
-    return CONTROL_BIT | (uint64_t)kind << KIND_SHIFT | number;
+    for (uint64_t i = 0; i < ARRAY_LEN(numbered); i++)
+        if (numbered[i] == kind)
+            return (i + 1) << KIND_SHIFT | number;
+    return INODE_ROOT + kind;
 }
 
-uint64_t control_number(uint64_t id) { return id & CONTROL_NUMBER_MAX; }
+uint64_t control_number(uint64_t id) { return id >= INODE_MADE_END ? id & CONTROL_NUMBER_MAX : 0; }
 
-static enum control_kind kind_of(uint64_t id) { return (enum control_kind)((id & ~CONTROL_BIT) >> KIND_SHIFT); }
+static enum control_kind kind_of(uint64_t id)
+{
+    if (!control_is(id))
+        return 0;
+    return id >= INODE_MADE_END ? numbered[(id >> KIND_SHIFT) - 1] : (enum control_kind)(id - INODE_ROOT);
+}
 
 const struct control_row *control_row(uint64_t id)
 {

@@ -19,9 +19,7 @@ struct ahead_waiter {
 };
 
 struct ahead {
-    uint64_t ino;                  /* of the file that is read */
     uint64_t version, generation;  /* answers of another generation are not for these blocks */
-    struct buf name;               /* the key that the version is of */
     struct block blocks[AHEAD_BLOCKS];
     struct ahead_waiter *waiters;
     struct buf joined;             /* of two blocks */
@@ -155,10 +153,8 @@ static void block_ask(struct handle *h, struct block *b, uint64_t number)
     c->generation = a->generation;
     c->number = number;
     call_node(&c->call, h->node);
-    call_ask(&c->call,
-             &(struct kv_request){.op = KV_GET, .flags = KV_IF_VERSION | KV_IF_INO, .key = buf_bytes(&a->name), .version = a->version,
-                                  .ino = a->ino, .offset = number * AHEAD_BLOCK_BYTES, .length = AHEAD_BLOCK_BYTES},
-             block_done);
+    struct kv_request q = {.op = KV_GET, .flags = KV_IF_VERSION, .version = a->version, .offset = number * AHEAD_BLOCK_BYTES, .length = AHEAD_BLOCK_BYTES};
+    call_ask_node(&c->call, h->node, &q, block_done);
 }
 
 /* Free, or behind the reader; one that is still on its way is not taken. */
@@ -187,13 +183,10 @@ static void ask_from(struct handle *h, uint64_t offset)
 static void turn_to_version(struct handle *h)
 {
     struct ahead *a = h->ahead;
-    if (a->version == h->pin.version && bytes_eq(buf_bytes(&a->name), buf_bytes(&h->pinned_as)))
+    if (a->version == h->pin.version)
         return;
     a->generation++;
     a->version = h->pin.version;
-    a->ino = h->pin.ino;
-    buf_clear(&a->name);
-    buf_put(&a->name, buf_bytes(&h->pinned_as));
     set_room(h, MIN(h->pin.size, AHEAD_BLOCKS * AHEAD_BLOCK_BYTES));
     for (unsigned i = 0; i < AHEAD_BLOCKS; i++)
         block_clear(&a->blocks[i]);
@@ -227,7 +220,6 @@ void ahead_release(struct handle *h)
     ASSERT(!a->waiters); /* they hold the handle */
     for (unsigned i = 0; i < AHEAD_BLOCKS; i++)
         buf_release(&a->blocks[i].data);
-    buf_release(&a->name);
     buf_release(&a->joined);
     set_room(h, 0);
     mem_free(a);

@@ -3,7 +3,7 @@
 #include "fuse/open/handle.h"
 #include "fuse/open/mode.h"
 #include "fuse/open/orphan.h"
-#include "fuse/open/version.h"
+#include "fuse/open/lineage.h"
 
 #define BLOCK_BYTES (1u << 20) /* what copying programs take as their unit: one Put */
 
@@ -25,7 +25,7 @@ void attr_stat(const struct kv_attr *a, const struct inode *n, struct stat *ret_
 {
     uint64_t size = mode_is_special(a) ? 0 : a->size;
     *ret_st = (struct stat){
-        .st_ino = n ? n->st_ino : a->ino,
+        .st_ino = n->st_ino,
         .st_mode = mode_shown(a),
         .st_nlink = MAX(a->links, 1), /* of a directory 1: "unknown", so that no program counts subdirectories by it */
         .st_uid = a->uid,
@@ -41,27 +41,33 @@ void attr_stat(const struct kv_attr *a, const struct inode *n, struct stat *ret_
 
 bool attr_whole(const struct kv_attr *a) { return a->type != 0 && (a->mode || a->ctime_ns); }
 
-void attr_seen(struct inode *n, const struct kv_attr *a)
+void attr_seen(struct mount *m, struct inode *n, const struct kv_attr *a)
 {
     if (n->ino && a->ino && a->ino != n->ino)
-        return; /* of a file that took the name elsewhere */
+        return; /* format 1: a put reached another file under this name */
     if (attr_whole(a)) {
         n->last = *a;
     } else if (a->version) {
-        n->last.version = a->version;
+        n->last.version = n->last.base = a->version;
         n->last.size = a->size;
     }
-    inode_is(n, a->ino);
+    inode_is(&m->inodes, n, a->ino);
 }
 
-void attr_changed(struct inode *n, const struct kv_attr *a, bool in_place)
+uint32_t attr_in_place_flag(const struct call *c) { return call_format(c) >= FORMAT_INODES ? KV_BASE_BEFORE : 0; }
+
+/* An older cluster does not report the base, so the last one that this mount saw has to do until it is upgraded. */
+void attr_changed(struct mount *m, struct inode *n, const struct kv_reply *r, enum attr_change how)
 {
-    uint64_t base = version_base(n, &n->last);
-    n->changes++;
-    if (a)
-        attr_seen(n, a);
-    if (a && in_place)
-        version_moves(n, base);
+    if (!r || !r->has_attr)
+        return;
+    if (how == ATTR_REPLACED)
+        n->lineage.replaced = MAX(n->lineage.replaced, r->attr.version);
+    else if (how == ATTR_IN_PLACE)
+        lineage_add(&n->lineage, r->base_before ? r->base_before : n->last.base, r->attr.version);
+    else if (attr_whole(&r->attr)) /* an append keeps the base */
+        lineage_add(&n->lineage, r->attr.base, r->attr.version);
+    attr_seen(m, n, &r->attr);
 }
 
 static const struct handle *creator_of(const struct inode *n)
@@ -106,19 +112,9 @@ bool attr_seen_by(struct inode *n, const struct kv_attr *a, int tid, struct stat
     return true;
 }
 
-static bool is_mounts_root(const struct inode *n) { return n->id == INODE_ROOT; }
+bool attr_hands_down(const struct inode *dir) { return dir->last.mode & S_ISGID; }
 
-bool attr_hands_down(const struct mount *m, const struct inode *dir)
-{
-    return (is_mounts_root(dir) ? m->root.st_mode : dir->last.mode) & S_ISGID;
-}
-
-uint32_t attr_new_gid(const struct mount *m, const struct inode *dir, const struct fuse_ctx *who)
-{
-    if (!attr_hands_down(m, dir))
-        return who->gid;
-    return is_mounts_root(dir) ? m->root.st_gid : dir->last.gid;
-}
+uint32_t attr_new_gid(const struct inode *dir, const struct fuse_ctx *who) { return attr_hands_down(dir) ? dir->last.gid : who->gid; }
 
 bool attr_detached(const struct inode *n, struct stat *ret_st)
 {

@@ -75,44 +75,34 @@ void commit_end_queued(struct handle *h, enum rgkv_err err) { wait_end_all(h, fa
 
 /* ---- committing ---- */
 
-static void commit_request(struct handle *h, const struct key *k, struct kv_request *ret_q, uint8_t said[KV_STAGED_BYTES])
+static bool flies_in_place(const struct handle *h) { return (!h->flying.whole && !h->flying_spill) || handle_updates(h); }
+
+static void commit_request(struct handle *h, struct kv_request *ret_q, uint8_t said[KV_STAGED_BYTES])
 {
-    *ret_q = (struct kv_request){.key = key_bytes_of(k), .mode = h->mode, .uid = h->uid, .gid = h->gid, .now_ns = h->staged_ns};
+    *ret_q = (struct kv_request){.mode = h->mode, .uid = h->uid, .gid = h->gid, .now_ns = h->staged_ns};
     if (h->clear_suid)
         ret_q->flags |= KV_CLEAR_SUID;
-    if (h->known)
-        ret_q->flags |= KV_MUST_EXIST;
+    if (flies_in_place(h))
+        ret_q->flags |= attr_in_place_flag(h->commit);
     if (h->flying_spill) {
         spill_request(h->flying_spill, ret_q, said);
         stage_condition(&h->flying, ret_q);
     } else
         stage_request(&h->flying, ret_q);
-    if (ret_q->op == KV_PUT && inode_reserved(h->node)) {
-        ret_q->flags |= KV_AS_INO;
-        ret_q->of_ino = inode_reserved(h->node);
-    }
-    /* Ranges belong to the file that was opened, not to one that took its name elsewhere. A whole value and an append go to the name: a file is a key. */
-    if (ret_q->op == KV_PATCH && h->ino) {
-        ret_q->flags |= KV_IF_INO;
-        ret_q->ino = h->ino;
-    }
 }
 
-static void commit_succeeded(struct handle *h, const struct kv_attr *a)
+/* `r` is NULL if nothing had to be sent. */
+static void commit_succeeded(struct handle *h, const struct kv_reply *r)
 {
-    bool in_place = (!h->flying.whole && !h->flying_spill) || handle_updates(h);
+    attr_changed(h->m, h->node, r, flies_in_place(h) ? ATTR_IN_PLACE : ATTR_REPLACED);
     stage_release(&h->flying);
     if (h->flying_spill)
         spill_free(h->flying_spill);
     h->flying_spill = NULL;
-    h->empty = a && !a->size; /* made by the way: its value is still to begin */
+    h->empty = r && r->has_attr && !r->attr.size; /* made by the way: its value is still to begin */
     h->created = false;
     if ((h->flags & O_ACCMODE) == O_RDWR)
         h->flags &= ~O_TRUNC; /* its value has begun: from now on it is changed */
-    h->known = true;
-    if (a)
-        h->ino = a->ino;
-    attr_changed(h->node, a, in_place);
     pin_drop(&h->pin); /* it reads its own writes */
 }
 
@@ -181,10 +171,10 @@ static bool commit_again(struct handle *h, enum rgkv_err err)
     return true;
 }
 
-static void commit_ended(struct handle *h, enum rgkv_err err, const char *why, const struct kv_attr *a)
+static void commit_ended(struct handle *h, enum rgkv_err err, const char *why, const struct kv_reply *r)
 {
     if (!err)
-        commit_succeeded(h, a);
+        commit_succeeded(h, r);
     else
         commit_failed(h, err);
     commit_over(h, err, why);
@@ -199,7 +189,7 @@ static void met(struct call *c, const struct client_effect *e)
 {
     struct handle *h = ((struct commit_call *)c)->h;
     bool done = false;
-    if (e->err == RGKV_NOT_FOUND && !h->known) { /* made and removed elsewhere meanwhile */
+    if (e->err == RGKV_NOT_FOUND && !h->node->ino) { /* made and removed elsewhere meanwhile */
         h->flying.truncated.met = 0;
         commit_ask(c, RGKV_OK, "");
         return;
@@ -217,12 +207,7 @@ static void met(struct call *c, const struct client_effect *e)
 static void commit_meet(struct call *c)
 {
     struct handle *h = ((struct commit_call *)c)->h;
-    struct key k;
-    enum rgkv_err err = tree_key(h->node, &k);
-    if (err)
-        commit_not_sent(h, err, rgkv_err_sentence(err));
-    else
-        call_ask(c, &(struct kv_request){.op = KV_GET, .key = key_bytes_of(&k), .offset = h->flying.truncated.size, .length = DATA_BYTES_MAX}, met);
+    call_ask_node(c, h->node, &(struct kv_request){.op = KV_GET, .offset = h->flying.truncated.size, .length = DATA_BYTES_MAX}, met);
 }
 
 static void commit_done(struct call *c, const struct client_effect *e)
@@ -233,11 +218,11 @@ static void commit_done(struct call *c, const struct client_effect *e)
         return;
     }
     bool again = commit_again(h, e->err);
-    bool gone = e->err == RGKV_NOT_FOUND && (h->known || !h->flying.whole); /* a change of a file that was removed elsewhere */
+    bool gone = e->err == RGKV_NOT_FOUND && (h->node->ino || !h->flying.whole); /* a change of a file that was removed elsewhere */
     bool beaten = e->err == RGKV_VERSION; /* the value that it was to begin has been begun by another mount */
     enum rgkv_err err = gone || beaten ? RGKV_STALE : e->err;
     if (err && !again && told_nobody(h))
-        call_record(c, rgkv_err_errno(err), e->why);
+        call_record(c, rgkv_err_errno(err), gone ? "the file was removed or replaced elsewhere" : e->why);
     h->commit = NULL;
     if (again && !stage_empty(&h->flying)) {
         call_end(c);
@@ -245,8 +230,8 @@ static void commit_done(struct call *c, const struct client_effect *e)
         return;
     }
     h->m->background -= 1;
-    char *why = mem_strdup(e->why); /* the first who is told may ask something, and then the effect is gone */
-    commit_ended(h, again ? RGKV_OK : err, why, e->reply && e->reply->has_attr && !again ? &e->reply->attr : NULL);
+    char *why = mem_strdup(gone ? "the file was removed or replaced elsewhere" : e->why); /* the first who is told may ask something, and then the effect is gone */
+    commit_ended(h, again ? RGKV_OK : err, why, again ? NULL : e->reply);
     mem_free(why);
     call_end(c);
 }
@@ -274,10 +259,10 @@ static void commit_not_sent(struct handle *h, enum rgkv_err err, const char *why
 static void commit_kept(struct call *c, const struct kv_attr *a)
 {
     struct handle *h = ((struct commit_call *)c)->h;
-    struct kv_attr now = *a; /* the effect is gone with the next request */
+    attr_seen(h->m, h->node, a);
     h->commit = NULL;
     h->m->background -= 1;
-    commit_ended(h, RGKV_OK, "", &now);
+    commit_ended(h, RGKV_OK, "", NULL);
     call_end(c);
 }
 
@@ -285,21 +270,15 @@ static void commit_kept(struct call *c, const struct kv_attr *a)
 static void commit_ask(struct call *c, enum rgkv_err err, const char *why)
 {
     struct handle *h = ((struct commit_call *)c)->h;
-    struct key k;
     struct kv_request q;
     uint8_t said[KV_STAGED_BYTES];
     if (err) {
         commit_not_sent(h, err, why);
         return;
     }
-    err = tree_key(h->node, &k);
-    if (err) { /* replaced or removed elsewhere: there is nothing to write to */
-        commit_not_sent(h, err, rgkv_err_sentence(err));
-        return;
-    }
-    commit_request(h, &k, &q, said);
+    commit_request(h, &q, said);
     c->since_us = mount_now_us(h->m); /* what was sent ahead had a timeout of its own */
-    call_ask(c, &q, commit_done);
+    call_ask_node(c, h->node, &q, commit_done);
 }
 
 static void commit_send(struct handle *h)
@@ -365,14 +344,13 @@ void handle_await(struct handle *h, struct call *c, call_then *then) { commit_fo
 
 static void spill_now(struct handle *h, struct call *c, call_then *then)
 {
-    struct key k;
-    enum rgkv_err err = h->spill ? spill_failed(h->spill) : tree_key(h->node, &k);
+    enum rgkv_err err = h->spill ? spill_failed(h->spill) : RGKV_OK;
     if (err) {
         then(c, err, rgkv_err_sentence(err));
         return;
     }
     if (!h->spill)
-        h->spill = spill_new(h->m, h->node, &k);
+        h->spill = spill_new(h->m, h->node);
     spill_add(h->spill, &h->stage);
     handle_list(h);
     then(c, RGKV_OK, "");

@@ -9,7 +9,6 @@
 #include "fuse/open/leave.h"
 #include "fuse/call/proc.h"
 #include "fuse/open/spill.h"
-#include "fuse/open/version.h"
 
 #define IDLE_LOOK_MS 200u
 
@@ -79,53 +78,13 @@ static void handle_collect(struct handle *h)
     pin_release(&h->pin);
     keep_release(h);
     pin_release(&h->opened);
-    buf_release(&h->opened_as);
     ahead_release(h);
-    buf_release(&h->pinned_as);
     mem_free(h);
-}
-
-void handle_pinned(struct handle *h, const struct key *k, uint64_t changes)
-{
-    buf_clear(&h->pinned_as);
-    buf_put(&h->pinned_as, key_bytes_of(k));
-    h->pinned_at = changes;
-    if (!h->pin.roams && version_behind(h->node, &h->pin))
-        pin_renew(&h->pin);
 }
 
 static bool updates(const struct handle *h) { return (h->flags & O_ACCMODE) == O_RDWR; }
 
 bool handle_updates(const struct handle *h) { return updates(h) && !h->created && !(h->flags & O_TRUNC); }
-
-static bool is_updated(const struct inode *n)
-{
-    const struct handle *h;
-    for (h = n->handles; h && h->pin.roams && !updates(h); h = h->node_next)
-        ;
-    return h && h->pin.roams;
-}
-
-/* Who may write as well, or begins to read a file, sees what was changed here. Others keep the version that they are reading, whoever
- * puts another one, as long as they go on from where they are; elsewhere they see the work of those who have the file open to update it
- * in place. Pages that the kernel keeps are everybody's: of the newest version that this mount knows. */
-static bool outdated(const struct handle *h, uint64_t offset, bool of_map)
-{
-    const struct inode *n = h->node;
-    if (h->m->options->cache_s > 0)
-        return h->pin.version != n->last.version;
-    if (h->pinned_at == n->changes)
-        return false;
-    return !h->pin.served || updates(h) || of_map || (offset != h->pin.next && is_updated(n));
-}
-
-void handle_repin(struct handle *h, uint64_t offset, bool of_map)
-{
-    if (!h->pin.set || h->pin.renew || !outdated(h, offset, of_map))
-        return;
-    version_keep(h);
-    pin_drop(&h->pin);
-}
 
 struct handle *handle_hold(struct handle *h)
 {
@@ -160,18 +119,19 @@ uint64_t handle_size(const struct handle *h, uint64_t base)
     return stage_size(&h->stage, h->spill ? spill_size(h->spill) : base);
 }
 
-uint32_t handle_mode(const struct handle *h, const struct fuse_ctx *who) { return who->uid ? kv_mode_cleared(h->mode) : h->mode; }
+uint32_t handle_mode(const struct handle *h, const struct call *c) { return c->clears_suid ? kv_mode_cleared(h->mode) : h->mode; }
 
-void handle_touch(struct handle *h, const struct fuse_ctx *who)
+void handle_touch(struct handle *h, const struct call *c)
 {
+    const struct fuse_ctx *who = fuse_req_ctx(c->req);
     if (h->writer != who->pid || !h->writer_process)
         h->writer_process = task_process(who->pid);
     h->writer = who->pid;
     h->staged_ns = mount_wall_ns();
     h->touched_us = mount_now_us(h->m);
     h->staged_us = h->staged_us ? h->staged_us : h->touched_us;
-    h->clear_suid |= who->uid != 0;
-    h->mode = handle_mode(h, who);
+    h->clear_suid |= c->clears_suid;
+    h->mode = handle_mode(h, c);
     h->failed = RGKV_OK;
     handle_list(h);
 }
@@ -180,7 +140,7 @@ void handle_touch(struct handle *h, const struct fuse_ctx *who)
 static bool has_inherited(const struct handle *h, long process, long from)
 {
     return process_parent(process) == from && task_closing((int)process) == PROC_CLOSES && /* not in execve(2) */
-           process_has_open(process, h->node->st_ino, h->flags & O_ACCMODE);
+           process_has_open(process, h->m->device, h->node->st_ino, h->flags & O_ACCMODE) == PROC_OPEN_YES;
 }
 
 bool handle_staged_by(const struct handle *h, int user)
@@ -239,7 +199,6 @@ bool handle_only_creates(const struct handle *h)
 static void changed_in_store(struct handle *h)
 {
     h->empty = h->created = false;
-    h->known = true;
     h->failed = RGKV_OK;
     pin_drop(&h->pin);
     handle_list(h);

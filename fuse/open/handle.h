@@ -24,8 +24,6 @@ struct handle {
     int flags;                     /* of open(2) */
     uint32_t mode, uid, gid;       /* of the creation */
     bool created;                  /* a creation that is staged: the store does not have the file yet */
-    bool known;                    /* the store had the file: an Append must find it */
-    uint64_t ino;                  /* the store's number of that file; 0: not told */
     bool clear_suid;               /* written by somebody but root */
     int opener;                    /* the thread that opened it; 0: it cannot be seen */
     int writer;                    /* the thread that staged last */
@@ -51,15 +49,12 @@ struct handle {
     unsigned held;                 /* calls and functions that still need it */
     struct pin pin;
     struct pin opened;             /* the version that its number has, once the pin has moved on from it (version.h) */
-    struct buf opened_as;          /* as pinned_as */
     bool paged;                    /* the kernel has asked for pages */
     struct kept *kept;             /* the version that it reads, if that was replaced (keep.h); or NULL */
     bool watched, looking;         /* in m->watched; it is being looked at, or copied */
     struct handle *watched_prev, *watched_next;
     struct ahead *ahead;           /* or NULL (ahead.h) */
     uint64_t ahead_first, ahead_next; /* reads in a row: where they began, where the last one ended */
-    struct buf pinned_as;          /* the key that the pin's version was read by: after a rename it is kept under that one */
-    uint64_t pinned_at;            /* node->changes when it was asked for */
     bool listed;                   /* in m->staged */
     struct handle *prev, *next;    /* m->staged */
     struct handle *node_prev, *node_next; /* node->handles */
@@ -74,11 +69,6 @@ void handle_released(struct handle *h);
 struct handle *handle_hold(struct handle *h);
 void handle_let_go(struct handle *h);
 
-/* The pin moved to what this key held when the node's `changes` were these. */
-void handle_pinned(struct handle *h, const struct key *k, uint64_t changes);
-/* Before a read: a pin that this mount has outdated itself is dropped, for those who are to see that. `of_map`: a page of a map is read. */
-void handle_repin(struct handle *h, uint64_t offset, bool of_map);
-
 /* ---- staging ---- */
 
 /* Opened to read and change what is there: whoever empties it by ftruncate changes it in place, and begins no value that others see when it is whole. */
@@ -89,9 +79,9 @@ bool handle_held_back(const struct handle *h);     /* … and stays here, for it
 uint64_t handle_size(const struct handle *h, uint64_t base);
 void handle_list(struct handle *h);                /* keeps m->staged, and the timer that looks at it, as they should be */
 /* Notes who staged something, after it was done. */
-void handle_touch(struct handle *h, const struct fuse_ctx *who);
-/* The mode of a file that comes into being by a write of `who`: that clears setuid and setgid. */
-uint32_t handle_mode(const struct handle *h, const struct fuse_ctx *who);
+void handle_touch(struct handle *h, const struct call *c);
+/* The mode of a file that comes into being by a write of this call, which may clear setuid and setgid. */
+uint32_t handle_mode(const struct handle *h, const struct call *c);
 /* Did this user (proc_user), or another thread of its process, stage last? 0: no. */
 bool handle_staged_by(const struct handle *h, int user);
 /* Or open the file (and hand it on to the process that writes)? */

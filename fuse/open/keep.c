@@ -5,13 +5,13 @@
 #include <unistd.h>
 #include <utlist.h>
 
+#include "fuse/open/orphan.h"
 #include "fuse/open/version.h"
 
 /* A copy of one version, for one open file: two programs that read the same old version have two. */
 struct kept {
     int fd; /* -1: it could not be had */
-    uint64_t version, ino, size, have;
-    struct buf key; /* by which the store knows it */
+    uint64_t version, size, have;
 };
 
 struct keep_call {
@@ -20,7 +20,6 @@ struct keep_call {
 };
 
 static const struct pin *read_version(const struct handle *h) { return h->opened.set ? &h->opened : &h->pin; }
-static struct bytes read_name(const struct handle *h) { return buf_bytes(h->opened.set ? &h->opened_as : &h->pinned_as); }
 
 void keep_watch(struct handle *h)
 {
@@ -40,10 +39,21 @@ static void done(struct keep_call *c)
     handle_let_go(h);
 }
 
-static int open_nameless(void)
+static int open_nameless(int dir) { return openat(dir, ".", O_TMPFILE | O_RDWR | O_CLOEXEC, 0600); }
+
+int keep_open_dir(void)
 {
-    const char *dir = getenv("TMPDIR");
-    return open(dir && *dir ? dir : "/var/tmp", O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
+    const char *paths[] = {getenv("TMPDIR"), "/var/tmp", "/tmp"};
+    for (size_t i = 0; i < ARRAY_LEN(paths); i++) {
+        int dir = paths[i] ? open(paths[i], O_PATH | O_DIRECTORY | O_CLOEXEC) : -1, file = dir >= 0 ? open_nameless(dir) : -1;
+        if (file >= 0) {
+            close(file);
+            return dir;
+        }
+        if (dir >= 0)
+            close(dir);
+    }
+    return -1;
 }
 
 static void give_up(struct kept *k)
@@ -78,15 +88,9 @@ static void next_piece(struct keep_call *c)
         done(c);
         return;
     }
-    call_ask(&c->call,
-             &(struct kv_request){.op = KV_GET,
-                                  .flags = KV_IF_VERSION | KV_IF_INO,
-                                  .key = buf_bytes(&k->key),
-                                  .version = k->version,
-                                  .ino = k->ino,
-                                  .offset = k->have,
-                                  .length = MIN(k->size - k->have, DATA_BYTES_MAX)},
-             piece_done);
+    struct kv_request q = {
+        .op = KV_GET, .flags = KV_IF_VERSION, .version = k->version, .offset = k->have, .length = MIN(k->size - k->have, DATA_BYTES_MAX)};
+    call_ask_node(&c->call, c->h->node, &q, piece_done);
 }
 
 static void keep(struct keep_call *c)
@@ -94,8 +98,7 @@ static void keep(struct keep_call *c)
     struct handle *h = c->h;
     const struct pin *p = read_version(h);
     struct kept *k = h->kept = mem_zalloc(sizeof *k);
-    *k = (struct kept){.fd = open_nameless(), .version = p->version, .ino = p->ino, .size = p->size};
-    buf_put(&k->key, read_name(h));
+    *k = (struct kept){.fd = open_nameless(h->m->keep_dir), .version = p->version, .size = p->size};
     next_piece(c);
 }
 
@@ -104,7 +107,7 @@ static void looked(struct call *call, const struct client_effect *e)
     struct keep_call *c = (struct keep_call *)call;
     const struct pin *p = read_version(c->h);
     bool gone = e->err == RGKV_NOT_FOUND || (!e->err && version_replaced(c->h->node, p, &e->reply->attr));
-    if (gone && p->set && !c->h->released && !c->h->node->orphan)
+    if (gone && p->set && !c->h->released && (!c->h->node->orphan || version_replaced(c->h->node, p, orphan_attr(c->h->node))))
         keep(c);
     else
         done(c);
@@ -116,7 +119,7 @@ static void look(struct handle *h)
     c->h = handle_hold(h);
     h->looking = true;
     call_node(&c->call, h->node);
-    call_ask(&c->call, &(struct kv_request){.op = KV_STAT, .key = read_name(h)}, looked);
+    call_ask_node(&c->call, h->node, &(struct kv_request){.op = KV_STAT}, looked);
 }
 
 void keep_look(uv_timer_t *timer)
@@ -150,7 +153,6 @@ void keep_release(struct handle *h)
     if (!h->kept)
         return;
     give_up(h->kept);
-    buf_release(&h->kept->key);
     mem_free(h->kept);
     h->kept = NULL;
 }

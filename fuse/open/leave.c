@@ -14,7 +14,7 @@ void handles_leave(struct mount *m, struct inode *n)
 bool handles_leaving(const struct inode *n)
 {
     while (n && !n->leaving)
-        n = n->parent;
+        n = inode_parent(n);
     return n != NULL;
 }
 

@@ -5,7 +5,7 @@
 struct orphan {
     struct mount *m;
     struct buf content;
-    uint64_t version;
+    struct kv_attr attr;
 };
 
 static enum rgkv_err fits(const struct orphan *o, uint64_t bytes)
@@ -51,11 +51,10 @@ static void piece_done(struct call *call, const struct client_effect *e)
         give_up(c);
         return;
     }
-    c->fetch.version = e->reply->attr.version;
-    c->fetch.size = e->reply->attr.size;
+    c->fetch.attr = e->reply->attr;
     buf_put(&o->content, e->reply->data);
     o->m->orphan_bytes += e->reply->data.len;
-    if (o->content.len < c->fetch.size && e->reply->data.len)
+    if (o->content.len < c->fetch.attr.size && e->reply->data.len)
         next_piece(c);
     else
         c->fetch.then(call);
@@ -63,18 +62,12 @@ static void piece_done(struct call *call, const struct client_effect *e)
 
 static void next_piece(struct orphan_call *c)
 {
-    struct key k;
-    if (tree_key(c->fetch.node, &k)) {
-        give_up(c);
-        return;
-    }
-    struct kv_request q = {.op = KV_GET, .key = key_bytes_of(&k), .offset = c->fetch.orphan->content.len, .length = DATA_BYTES_MAX};
+    struct kv_request q = {.op = KV_GET, .offset = c->fetch.orphan->content.len, .length = DATA_BYTES_MAX};
     if (q.offset) {
-        q.flags = KV_IF_VERSION | KV_IF_INO;
-        q.version = c->fetch.version;
-        q.ino = c->fetch.node->ino;
+        q.flags = KV_IF_VERSION;
+        q.version = c->fetch.attr.version;
     }
-    call_ask(&c->call, &q, piece_done);
+    call_ask_node(&c->call, c->fetch.node, &q, piece_done);
 }
 
 void orphan_fetch(struct orphan_call *c, struct inode *n, orphan_then *then)
@@ -97,7 +90,7 @@ void orphan_begin(struct orphan_call *c)
     if (!c->fetch.orphan || n->orphan || (n->type == KV_FILE && !n->handles)) /* the last one may have been closed meanwhile */
         return;
     n->orphan = c->fetch.orphan;
-    n->orphan->version = c->fetch.version;
+    n->orphan->attr = c->fetch.attr;
     c->fetch.orphan = NULL;
     for (struct handle *h = n->handles; h; h = h->node_next)
         if (!h->commit && !stage_empty(&h->stage)) {
@@ -161,7 +154,7 @@ struct bytes orphan_read(const struct inode *n, uint64_t offset, size_t size)
     return bytes_first(bytes_from(content, offset), MIN(size, content.len - offset));
 }
 
-uint64_t orphan_version(const struct inode *n) { return n->orphan->version; }
+const struct kv_attr *orphan_attr(const struct inode *n) { return &n->orphan->attr; }
 uint64_t orphan_size(const struct inode *n) { return n->orphan->content.len; }
 
 void orphan_free(struct inode *n)

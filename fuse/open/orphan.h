@@ -18,7 +18,7 @@ typedef void orphan_then(struct call *c);
 struct orphan_fetch {
     struct inode *node;            /* referenced by the call */
     struct orphan *orphan;         /* what was fetched, or NULL */
-    uint64_t version, size;
+    struct kv_attr attr;           /* of the version that is fetched */
     orphan_then *then;
 };
 struct orphan_call {
@@ -36,7 +36,7 @@ MUST_USE enum rgkv_err orphan_write(struct inode *n, uint64_t offset, struct byt
 MUST_USE enum rgkv_err orphan_resize(struct inode *n, uint64_t length);
 struct bytes orphan_read(const struct inode *n, uint64_t offset, size_t size);
 uint64_t orphan_size(const struct inode *n);
-uint64_t orphan_version(const struct inode *n);    /* that was fetched */
+const struct kv_attr *orphan_attr(const struct inode *n); /* of the version that was fetched */
 void orphan_free(struct inode *n);
 
 #endif

@@ -113,7 +113,7 @@ static bool lists(const struct handle *h, const struct call *c)
 struct handle *handle_unlisted(const struct mount *m, const struct inode *dir, const struct call *c)
 {
     for (struct handle *h = m->staged; h; h = h->next)
-        if (h->node->parent == dir && older(h, c) && (closing(h) || lists(h, c)))
+        if (inode_parent(h->node) == dir && older(h, c) && (closing(h) || lists(h, c)))
             return h;
     return NULL;
 }
@@ -121,7 +121,7 @@ struct handle *handle_unlisted(const struct mount *m, const struct inode *dir, c
 struct handle *handle_uncreated(const struct mount *m, const struct inode *dir, const struct call *c)
 {
     for (struct handle *h = m->staged; h; h = h->next)
-        if (h->node->parent == dir && older(h, c) && (closing(h) || (h->created && !h->failed)))
+        if (inode_parent(h->node) == dir && older(h, c) && (closing(h) || (h->created && !h->failed)))
             return h;
     return NULL;
 }
@@ -152,8 +152,6 @@ struct handle *handle_of_shard(const struct inode *n)
         ;
     return h;
 }
-
-uint64_t handles_ino(const struct inode *n) { return n->handles ? n->ino : 0; }
 
 bool handles_unsettled(const struct inode *n) { return first_unsettled(n) != NULL; }
 

@@ -26,8 +26,7 @@ struct spill_waiter {
 
 struct spill {
     struct mount *m;
-    struct inode *node;            /* a reference: for paths in messages */
-    struct key key;
+    struct inode *node;            /* a reference */
     struct kv_staged staged;       /* id 0: not open yet */
     uint64_t size;
     struct piece *queue, *flying;
@@ -127,6 +126,8 @@ static void forget_queue(struct spill *s)
 /* What was not committed was not done, whatever became of a piece. */
 static void fail(struct spill *s, enum rgkv_err err, const char *why)
 {
+    if (err == RGKV_NOT_FOUND && s->node->ino)
+        err = RGKV_STALE;
     if (!s->err) {
         s->err = err == RGKV_UNKNOWN || err == RGKV_CANCELLED ? RGKV_UNREACHABLE : err; /* who comes later was not interrupted */
         snprintf(s->why, sizeof s->why, "a piece of the value could not be stored, so the value is as it was: %s", why);
@@ -158,8 +159,7 @@ static void pump(struct spill *s)
         DL_APPEND(s->flying, p);
         s->asked++;
         p->q.version = s->staged.id;
-        p->q.key = key_bytes_of(&s->key);
-        call_ask(&p->call, &p->q, piece_done);
+        call_ask_node(&p->call, s->node, &p->q, piece_done);
         buf_release(&p->data); /* the client has its copy */
     }
 }
@@ -248,14 +248,14 @@ static void opened(struct call *c, const struct client_effect *e)
         collect(s);
 }
 
-struct spill *spill_new(struct mount *m, struct inode *n, const struct key *k)
+struct spill *spill_new(struct mount *m, struct inode *n)
 {
     struct spill *s = mem_zalloc(sizeof *s);
-    *s = (struct spill){.m = m, .node = inode_ref(n), .key = *k, .asked = 1};
+    *s = (struct spill){.m = m, .node = inode_ref(n), .asked = 1};
     struct piece *opening = call_begin(m, NULL, "piece", sizeof *opening);
     opening->s = s;
     call_node(&opening->call, n);
-    call_ask(&opening->call, &(struct kv_request){.op = KV_STAGE_OPEN, .key = key_bytes_of(&s->key)}, opened);
+    call_ask_node(&opening->call, n, &(struct kv_request){.op = KV_STAGE_OPEN}, opened);
     return s;
 }
 
@@ -289,7 +289,7 @@ static void drop(struct spill *s)
     c->s = s;
     call_node(&c->call, s->node);
     s->asked++;
-    call_ask(&c->call, &(struct kv_request){.op = KV_STAGE_DROP, .key = key_bytes_of(&s->key), .version = s->staged.id}, drop_done);
+    call_ask_node(&c->call, s->node, &(struct kv_request){.op = KV_STAGE_DROP, .version = s->staged.id}, drop_done);
 }
 
 void spill_abandon(struct spill *s)

@@ -16,8 +16,8 @@
 
 struct spill;
 
-/* For a value that will be committed at a key of the same shard. Opens the stage. */
-struct spill *spill_new(struct mount *m, struct inode *n, const struct key *k);
+/* Opens the stage in the shard of the file. */
+struct spill *spill_new(struct mount *m, struct inode *n);
 /* What is staged in memory becomes the next piece (none if there is nothing). */
 void spill_add(struct spill *s, struct stage *pending);
 bool spill_has_room(const struct spill *s);

@@ -4,40 +4,17 @@
 
 #include "fuse/call/proc.h"
 #include "fuse/open/attr.h"
+#include "fuse/open/lineage.h"
 
 #define ASIDE_US 1000000u /* between an ESTALE and the lookup and the open that follow it */
 
 /* ---- what is seen through an open file ---- */
 
-static uint64_t base_of(const struct inode *n, uint64_t base) { return base > n->same_from && base <= n->same_to ? n->same_from : base; }
-
-uint64_t version_base(const struct inode *n, const struct kv_attr *a) { return base_of(n, a->base); }
-
 bool version_replaced(const struct inode *n, const struct pin *p, const struct kv_attr *a)
 {
-    if (a->ino != p->ino)
-        return true;
-    return a->version >= p->version ? a->version != p->version && base_of(n, a->base) > p->version : base_of(n, p->base) > a->version;
-}
-
-bool version_behind(const struct inode *n, const struct pin *p) { return p->set && p->version >= n->same_from && p->version < n->same_to; }
-
-void version_moves(struct inode *n, uint64_t base)
-{
-    n->same_from = base;
-    if (n->last.version <= n->same_to)
-        return; /* a later one was answered first */
-    n->same_to = n->last.version;
-    for (struct handle *h = n->handles; h; h = h->node_next) {
-        if (h->pin.roams)
-            continue;
-        if (version_behind(n, &h->opened))
-            pin_move(&h->opened, &n->last);
-        if (version_behind(n, &h->pin)) {
-            pin_move(&h->pin, &n->last);
-            h->pinned_at = n->changes;
-        }
-    }
+    if (a->version == p->version)
+        return false;
+    return a->version > p->version ? lineage_base(&n->lineage, a->base) > p->version : lineage_base(&n->lineage, p->base) > a->version;
 }
 
 static const struct pin *opened(const struct handle *h) { return h->opened.set ? &h->opened : &h->pin; }
@@ -57,7 +34,7 @@ static bool reads_old(const struct handle *h, const struct kv_attr *a)
 /* Cheap, for a file may be open many times. */
 static bool has_old_readers(const struct inode *n, const struct kv_attr *a)
 {
-    return n->opened && (version_base(n, a) > n->opened || a->version < n->opened);
+    return n->opened && (lineage_base(&n->lineage, a->base) > n->opened || a->version < n->opened);
 }
 
 void version_opened(struct inode *n, const struct kv_attr *a) { n->opened = n->opened ? MIN(n->opened, a->version) : a->version; }
@@ -79,10 +56,11 @@ static const struct handle *live_one(const struct inode *n)
     return h && h->pin.roams ? h : NULL;
 }
 
+/* Only a writer that may also read uses the kernel's pages. */
 static bool is_live(const struct inode *n, uint64_t number)
 {
     const struct handle *h;
-    for (h = n->handles; h && h->pin.roams && !(is_open(h, number) && changes_in_place(h)); h = h->node_next)
+    for (h = n->handles; h && h->pin.roams && !(is_open(h, number) && changes_in_place(h) && (h->flags & O_ACCMODE) == O_RDWR); h = h->node_next)
         ;
     return h && h->pin.roams;
 }
@@ -138,7 +116,7 @@ static bool is_own_number(const struct call *c)
     return !h && c->asked != c->node->id;
 }
 
-bool version_is_aside(const struct call *c) { return looks_aside(c, c->node) && (call_thread(c) || is_own_number(c)); }
+static bool is_aside(const struct call *c) { return looks_aside(c, c->node) && (call_thread(c) || is_own_number(c)); }
 
 static uint64_t choose(struct call *c, struct inode *n, const struct kv_attr *a)
 {
@@ -167,19 +145,30 @@ uint64_t version_number(struct call *c, struct inode *n, const struct kv_attr *a
     return number;
 }
 
-static bool fits(const struct call *c, int flags, const struct kv_attr *a, uint64_t told)
+static bool fits(const struct call *c, int flags, const struct kv_attr *a)
 {
     if (flags & O_TRUNC)
         return !reader_through(c->node, c->asked);
     return suits(c->node, c->asked, a, call_thread(c)) &&
-           (a->size == told || told == UINT64_MAX || (flags & O_ACCMODE) != O_RDONLY || live_one(c->node));
+           (a->size == *inode_kernel_size(c->node, c->asked) || (flags & O_ACCMODE) != O_RDONLY || live_one(c->node));
 }
 
-bool version_fits(const struct call *c, int flags, const struct kv_attr *a, uint64_t told)
+/* The kernel ends a copy at the size that it has. An empty store into its cache raises that size, and a short page lowers it. */
+static void raise_kernel_size(const struct call *c, uint64_t size)
+{
+    struct fuse_bufvec nothing = FUSE_BUFVEC_INIT(0);
+    uint64_t *kernel_size = inode_kernel_size(c->node, c->asked);
+    if (size > *kernel_size && !fuse_lowlevel_notify_store(c->m->fuse, c->asked, (off_t)size, &nothing, 0))
+        *kernel_size = size;
+}
+
+bool version_fits(const struct call *c, int flags, const struct kv_attr *a)
 {
     if (c->m->options->cache_s > 0 || c->node->orphan)
         return true;
-    bool ok = version_is_aside(c) || fits(c, flags, a, told);
+    bool again = is_aside(c), ok = again || fits(c, flags, a);
+    if (again && !(flags & O_TRUNC))
+        raise_kernel_size(c, a->size);
     if (!ok)
         *aside_of(c, c->node) = (struct aside){.user = aside_user(c, c->node), .at_us = mount_now_us(c->m)};
     else if (call_thread(c))
@@ -193,9 +182,8 @@ void version_renew(struct handle *h)
 {
     if (h->paged)
         return;
-    pin_renew(&h->pin);
+    h->pin.renew = true;
     pin_release(&h->opened);
-    buf_clear(&h->opened_as);
 }
 
 /* It has pages of its version, or is in the middle of reading it. */
@@ -227,12 +215,20 @@ static const struct handle *old_reader(const struct inode *n, uint64_t number, c
 
 static bool has_pages(const struct handle *h) { return h->paged; }
 
-bool version_paged(const struct handle *self, const struct kv_attr *a)
+bool version_has_foreign_pages(const struct handle *self)
 {
     const struct handle *h;
-    for (h = self->node->handles; h && !(h != self && is_open(h, self->number) && h->paged && reads_old(h, a)); h = h->node_next)
+    for (h = self->node->handles; h && !(h != self && is_open(h, self->number) && h->paged); h = h->node_next)
         ;
     return h;
+}
+
+bool version_caller_writes(const struct call *c)
+{
+    const struct handle *h;
+    for (h = c->node->handles; h && h->pin.roams && !(is_open(h, c->asked) && handle_written_by(h, call_user(c))); h = h->node_next)
+        ;
+    return h && h->pin.roams;
 }
 
 void version_shown(const struct call *c, const struct kv_attr *a, struct stat *st)
@@ -260,8 +256,6 @@ void version_keep(struct handle *h)
     pin_release(&h->opened);
     h->opened = h->pin;
     h->pin = (struct pin){.next = h->pin.next};
-    buf_clear(&h->opened_as);
-    buf_put(&h->opened_as, buf_bytes(&h->pinned_as));
 }
 
 static void go_back(struct handle *h)
@@ -271,8 +265,6 @@ static void go_back(struct handle *h)
     h->pin = h->opened;
     h->pin.next = next;
     h->opened = (struct pin){0};
-    buf_clear(&h->pinned_as);
-    buf_put(&h->pinned_as, buf_bytes(&h->opened_as));
 }
 
 bool version_stays(struct handle *h, bool of_map)

@@ -32,19 +32,15 @@ void *ops_begin_name(fuse_req_t req, fuse_ino_t parent, const char *name, const 
     (void)!tree_child_path(dir, name, &path);
     call_path(c, key_bytes_of(&path));
     call_node(c, dir);
+    c->asked = parent;
     return c;
 }
 
-void *ops_begin_node(fuse_req_t req, fuse_ino_t ino, const char *op, size_t bytes, struct key *ret_k)
+void *ops_begin_node(fuse_req_t req, fuse_ino_t ino, const char *op, size_t bytes)
 {
     struct inode *n = ops_node(req, ino);
     if (!n)
         return NULL;
-    enum rgkv_err err = tree_key(n, ret_k);
-    if (err == RGKV_NAME_TOO_LONG) {
-        fuse_reply_err(req, ENAMETOOLONG);
-        return NULL;
-    }
     struct call *c = call_begin(mount_of(req), req, op, bytes);
     call_node(c, n);
     c->asked = ino;

@@ -5,7 +5,8 @@
  *   ops_attr.c   what is asked about nodes: getattr, access, statfs
  *   ops_xattr.c  extended attributes
  *   ops_file.c   open, create, flush, fsync, release
- *   ops_io.c     read, write
+ *   ops_read.c   read
+ *   ops_write.c  write
  *   ops_copy.c   copies of whole files
  *   ops_lock.c   fcntl and flock locks
  *   ops_dir.c    directories (dirhandle.h)
@@ -23,13 +24,14 @@ static inline struct mount *mount_of(fuse_req_t req) { return fuse_req_userdata(
 struct inode *ops_node(fuse_req_t req, fuse_ino_t ino);
 /* Begins a call on a name in a directory; NULL: it was answered (no such directory, a forbidden name). The node of the call is the directory. */
 void *ops_begin_name(fuse_req_t req, fuse_ino_t parent, const char *name, const char *op, size_t bytes, struct key *ret_k);
-/* Begins a call on a node; NULL: it was answered. The key is "" for a node without a path: see inode_attached. */
-void *ops_begin_node(fuse_req_t req, fuse_ino_t ino, const char *op, size_t bytes, struct key *ret_k);
+/* Begins a call on a node; NULL: it was answered. */
+void *ops_begin_node(fuse_req_t req, fuse_ino_t ino, const char *op, size_t bytes);
 /* How a finished call without data is answered. */
 void ops_done_plain(struct call *c, const struct client_effect *e);
 
 /* Answers with the attributes of the call's node, asked for afresh. */
 void ops_reply_getattr(struct call *c);
+void ops_reply_root(struct call *c); /* with the root's attributes as they are known */
 
 /* ops_name.c */
 void fs_lookup(fuse_req_t req, fuse_ino_t parent, const char *name);
@@ -56,8 +58,6 @@ void fs_listxattr(fuse_req_t req, fuse_ino_t ino, size_t size);
 void fs_removexattr(fuse_req_t req, fuse_ino_t ino, const char *name);
 /* ops_attr.c */
 void fs_lseek(fuse_req_t req, fuse_ino_t ino, off_t off, int whence, struct fuse_file_info *fi);
-/* May `who` do this (R_OK | W_OK | X_OK) to a file of these attributes? What default_permissions would say. */
-bool attr_permits(const struct kv_attr *a, const struct fuse_ctx *who, int mask);
 /* ops_setattr.c */
 void fs_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *attr, int to_set, struct fuse_file_info *fi);
 /* ops_file.c */
@@ -66,7 +66,7 @@ void fs_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode,
 void fs_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi);
 void fs_fsync(fuse_req_t req, fuse_ino_t ino, int datasync, struct fuse_file_info *fi);
 void fs_release(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi);
-/* ops_io.c */
+/* ops_read.c, ops_write.c */
 void fs_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse_file_info *fi);
 void fs_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t size, off_t off, struct fuse_file_info *fi);
 /* ops_copy.c */

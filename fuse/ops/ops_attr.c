@@ -1,6 +1,3 @@
-#include <limits.h>
-#include <stdio.h>
-#include <stdlib.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
 
@@ -8,38 +5,26 @@
 #include "fuse/open/commit.h"
 #include "fuse/control/control.h"
 #include "fuse/open/handle.h"
-#include "fuse/call/proc.h"
+#include "fuse/call/root.h"
 #include "fuse/ops/ops.h"
+#include "fuse/open/orphan.h"
 #include "fuse/open/siblings.h"
 #include "fuse/open/version.h"
 #include "net/access.h"
 
-#define DESCRIPTORS_MAX (1u << 30) /* Linux gives no larger ones; AT_FDCWD and pointers are larger */
-
 /* ---- getattr ---- */
 
-/* The node's own file is gone from its path; who has it open still gets an answer. */
-static void reply_detached(struct call *c)
+/* A file that is gone keeps its last attributes, with no links, as on a local disk. */
+static void reply_absent(struct call *c)
 {
     struct stat st;
-    if (attr_detached(c->node, &st))
+    if (attr_seen_by(c->node, NULL, call_user(c), &st) || attr_detached(c->node, &st))
         call_reply_attr(c, &st);
     else
         call_reply_errno(c, ESTALE);
 }
 
-static void reply_absent(struct call *c)
-{
-    struct stat st;
-    if (attr_seen_by(c->node, NULL, call_user(c), &st))
-        call_reply_attr(c, &st);
-    else if (c->node->handles || c->node->orphan)
-        reply_detached(c);
-    else
-        call_reply_errno(c, ENOENT);
-}
-
-static void getattr_done(struct call *c, const struct client_effect *e)
+static void reply_attributes(struct call *c, const struct client_effect *e, bool newest)
 {
     struct inode *n = c->node;
     struct stat st;
@@ -47,25 +32,33 @@ static void getattr_done(struct call *c, const struct client_effect *e)
         reply_absent(c);
     else if (e->err)
         call_reply_err(c, e->err, e->why);
-    else if (n->ino && n->ino != e->reply->attr.ino)
-        reply_detached(c);
     else {
-        attr_seen(n, &e->reply->attr);
+        attr_seen(c->m, n, &e->reply->attr);
         attr_seen_by(n, &e->reply->attr, call_user(c), &st);
-        version_shown(c, &e->reply->attr, &st);
+        if (!newest)
+            version_shown(c, &e->reply->attr, &st);
         call_reply_attr(c, &st);
     }
 }
 
+static void getattr_done(struct call *c, const struct client_effect *e) { reply_attributes(c, e, false); }
+static void writer_getattr_done(struct call *c, const struct client_effect *e) { reply_attributes(c, e, true); }
+
+void ops_reply_root(struct call *c)
+{
+    struct stat st;
+    attr_stat(&c->node->last, c->node, &st);
+    call_reply_attr(c, &st);
+}
+
 void ops_reply_getattr(struct call *c)
 {
-    struct key k;
-    bool by_number = c->node->ino && call_numbers(c);
-    if (tree_open_key(c->node, by_number, &k))
-        reply_detached(c);
+    if (c->node->id == INODE_ROOT)
+        root_refresh(c, ops_reply_root);
+    else if (c->node->orphan)
+        reply_absent(c);
     else
-        call_ask(c, &(struct kv_request){.op = KV_STAT, .flags = by_number ? KV_IF_INO : 0, .ino = c->node->ino, .key = key_bytes_of(&k)},
-                 getattr_done);
+        call_ask_node(c, c->node, &(struct kv_request){.op = KV_STAT}, getattr_done);
 }
 
 static void getattr_closed(struct call *c, enum rgkv_err err, const char *why)
@@ -75,120 +68,51 @@ static void getattr_closed(struct call *c, enum rgkv_err err, const char *why)
         call_reply_err(c, err, why);
     else if (h)
         handle_await(h, c, getattr_closed);
+    else if (!c->node->orphan && version_caller_writes(c))
+        call_ask_node(c, c->node, &(struct kv_request){.op = KV_STAT}, writer_getattr_done);
     else
         ops_reply_getattr(c);
 }
 
-/* stat(2) is a LOOKUP and a GETATTR: the second is answered from the first. Not for an open file: the kernel would take the old size for that of
- * the file, and a program that writes at its end would write over what was acknowledged since. */
-static bool told_by_lookup(struct mount *m, const struct inode *n, int tid)
-{
-    return !n->handles && attr_whole(&n->last) && recent_same_call(&m->recent, tid, n->id, mount_now_us(m));
-}
-
-/* Could the thread's next call look like this one, and begin in that directory? It could if the thread works there, or if the path began at a descriptor,
- * whose number may soon be that of this directory. walk.h names the two ways that are not seen here. */
-static bool may_begin_in(const struct recent_slot *lookup, const struct inode *dir)
-{
-    char file[32], cwd[PATH_MAX], *args;
-    const char *name = inode_name(dir);
-    ssize_t len = (ssize_t)strlen(name);
-    strtol(lookup->call, &args, 10);
-    if (strtoull(args, NULL, 16) < DESCRIPTORS_MAX)
-        return true;
-    snprintf(file, sizeof file, "/proc/%d/cwd", lookup->tid);
-    ssize_t n = readlink(file, cwd, sizeof cwd);
-    return n < 0 || (n > len && cwd[n - len - 1] == '/' && !memcmp(cwd + n - len, name, (size_t)len));
-}
-
-/* With allow_other the kernel asks for the attributes of each directory that a path goes through, to check permissions: the path goes on behind that. Of
- * stat(2) and access(2) it may be the last question, and then the next call must not be taken for this one. */
-static void told(struct mount *m, const struct recent_slot *lookup, const struct inode *n)
-{
-    if (proc_looks(lookup->call) && (n->type != KV_DIR || may_begin_in(lookup, n))) {
-        walk_ended(n);
-        return;
-    }
-    recent_again(&m->recent, lookup);
-    walk_go_on(m->walks, lookup->tid, n);
-}
-
+/* The attributes of the LOOKUP before are never used: nothing proves that both belong to one system call. */
 void fs_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
     if (control_is(ino)) {
         control_getattr(req, ino);
         return;
     }
-    if (ino == INODE_ROOT) { /* never waits for the cluster: else no control file is reachable when it is dead */
-        fuse_reply_attr(req, &mount_of(req)->root, 0);
-        return;
-    }
-    struct key k;
-    struct inode *n = inode_find(&mount_of(req)->inodes, ino);
-    bool known = n && told_by_lookup(mount_of(req), n, fuse_req_ctx(req)->pid);
-    struct recent_slot lookup = known ? *recent_lookup(&mount_of(req)->recent, fuse_req_ctx(req)->pid, ino) : (struct recent_slot){0};
-    struct call *c = ops_begin_node(req, ino, "getattr", sizeof *c, &k);
-    struct stat st;
+    struct call *c = ops_begin_node(req, ino, "getattr", sizeof *c);
     if (!c)
         return;
-    if (known)
-        told(c->m, &lookup, n);
-    struct handle *h = fi ? handle_of(fi) : NULL; /* lseek to the end, also of somebody whose parent or child writes through the same one */
+    /* lseek to the end, also of somebody whose parent or child writes through the same descriptor */
+    struct handle *h = fi && c->node->type == KV_FILE ? handle_of(fi) : NULL;
     if (h && handle_staged(h) && !h->failed && !handle_written_by(h, call_user(c)))
         handle_await(h, c, getattr_closed);
-    else if (known && attr_seen_by(c->node, &c->node->last, call_user(c), &st))
-        call_reply_attr(c, &st);
     else
         getattr_closed(c, RGKV_OK, "");
 }
 
-/* ---- access ---- */
+/* ---- access: only root's own mount gets it (session.c), and root may do all but run a file that has no execute bit ---- */
 
-bool attr_permits(const struct kv_attr *a, const struct fuse_ctx *who, int mask)
+static void access_done(struct call *c, const struct client_effect *e)
 {
-    if (who->uid == 0)
-        return !(mask & X_OK) || a->type == KV_DIR || (a->mode & 0111);
-    unsigned shift = who->uid == a->uid ? 6 : who->gid == a->gid || task_in_group(who->pid, a->gid) ? 3 : 0;
-    return ((a->mode >> shift) & (unsigned)mask) == (unsigned)mask;
-}
-
-struct access_call {
-    struct call call;
-    int mask;
-};
-
-static void access_done(struct call *call, const struct client_effect *e)
-{
-    struct access_call *c = (struct access_call *)call;
-    const struct fuse_ctx *who = fuse_req_ctx(call->req);
-    if (e->err == RGKV_NOT_FOUND && handles_unsettled(call->node))
-        call_reply_errno(call, 0);
+    if (e->err == RGKV_NOT_FOUND && (handles_unsettled(c->node) || c->node->orphan))
+        call_reply_errno(c, 0);
     else if (e->err)
-        call_reply_err(call, e->err, e->why);
+        call_reply_err(c, e->err, e->why);
     else
-        call_reply_errno(call, attr_permits(&e->reply->attr, who, c->mask) ? 0 : EACCES);
+        call_reply_errno(c, e->reply->attr.mode & 0111 ? 0 : EACCES);
 }
 
 void fs_access(fuse_req_t req, fuse_ino_t ino, int mask)
 {
-    if (ino == INODE_ROOT || control_is(ino) || !mask) {
-        call_moves_on(mount_of(req), req);
+    const struct inode *n = inode_find(&mount_of(req)->inodes, ino);
+    if (!n || n->type == KV_DIR || !(mask & X_OK)) {
         fuse_reply_err(req, 0);
         return;
     }
-    struct key k;
-    struct inode *n = inode_find(&mount_of(req)->inodes, ino);
-    bool known = n && told_by_lookup(mount_of(req), n, fuse_req_ctx(req)->pid);
-    struct access_call *c = ops_begin_node(req, ino, "access", sizeof *c, &k);
-    if (!c)
-        return;
-    c->mask = mask;
-    if (!inode_attached(n))
-        call_reply_errno(&c->call, 0);
-    else if (known)
-        call_reply_errno(&c->call, attr_permits(&n->last, fuse_req_ctx(req), mask) ? 0 : EACCES);
-    else
-        call_ask(&c->call, &(struct kv_request){.op = KV_STAT, .key = key_bytes_of(&k)}, access_done);
+    struct call *c = ops_begin_node(req, ino, "access", sizeof *c);
+    call_ask_node(c, n, &(struct kv_request){.op = KV_STAT}, access_done);
 }
 
 /* ---- statfs ---- */
@@ -234,11 +158,11 @@ static void quota_done(struct call *c, const struct client_effect *e)
 /* A mount with a key for one directory may have a size limit there. */
 static void space_done(struct call *c, const struct client_effect *e)
 {
-    const char *dir = c->m->options->prefix;
+    struct key dir;
     if (!e->err && space_parse(e->text, copies_of(c->m), &c->m->space))
         c->m->space.heard_us = mount_now_us(c->m);
-    if (*dir)
-        call_ask(c, &(struct kv_request){.op = KV_XATTR_GET, .key = bytes_str(dir), .key2 = bytes_str(ACCESS_QUOTA)}, quota_done);
+    if (!tree_key(c->m->inodes.root, &dir) && dir.len)
+        call_ask(c, &(struct kv_request){.op = KV_XATTR_GET, .key = key_bytes_of(&dir), .key2 = bytes_str(ACCESS_QUOTA)}, quota_done);
     else
         reply_space(c);
 }
@@ -275,24 +199,24 @@ static void lseek_reply(struct lseek_call *c, off_t size)
 
 static void lseek_done(struct call *call, const struct client_effect *e)
 {
-    if (e->err)
+    struct stat st;
+    if (e->err == RGKV_NOT_FOUND && attr_detached(call->node, &st))
+        lseek_reply((struct lseek_call *)call, st.st_size);
+    else if (e->err)
         call_reply_err(call, e->err, e->why);
-    else
-        lseek_reply((struct lseek_call *)call, (off_t)e->reply->attr.size);
+    else {
+        attr_stat(&e->reply->attr, call->node, &st);
+        version_shown(call, &e->reply->attr, &st);
+        lseek_reply((struct lseek_call *)call, st.st_size);
+    }
 }
 
 static void lseek_settled(struct call *call, enum rgkv_err err, const char *why)
 {
-    struct key k;
-    struct stat st;
     if (err)
         call_reply_err(call, err, why);
-    else if (!tree_key(call->node, &k))
-        call_ask(call, &(struct kv_request){.op = KV_STAT, .key = key_bytes_of(&k)}, lseek_done);
-    else if (attr_detached(call->node, &st))
-        lseek_reply((struct lseek_call *)call, st.st_size);
     else
-        call_reply_errno(call, ESTALE);
+        call_ask_node(call, call->node, &(struct kv_request){.op = KV_STAT}, lseek_done);
 }
 
 void fs_lseek(fuse_req_t req, fuse_ino_t ino, off_t off, int whence, struct fuse_file_info *fi)
@@ -301,8 +225,7 @@ void fs_lseek(fuse_req_t req, fuse_ino_t ino, off_t off, int whence, struct fuse
         fuse_reply_err(req, EINVAL);
         return;
     }
-    struct key k;
-    struct lseek_call *c = ops_begin_node(req, ino, "lseek", sizeof *c, &k);
+    struct lseek_call *c = ops_begin_node(req, ino, "lseek", sizeof *c);
     if (!c)
         return;
     c->off = off;

@@ -52,38 +52,31 @@ static void copied(struct call *call, const struct client_effect *e)
         call_reply_err(call, e->err, e->why);
     } else {
         handle_stored(c->to);
-        if (e->reply->has_attr)
-            c->to->ino = e->reply->attr.ino;
-        attr_changed(c->to->node, e->reply->has_attr ? &e->reply->attr : NULL, false);
+        attr_changed(m, c->to->node, e->reply, ATTR_REPLACED);
         call_reply_write(call, c->size);
     }
     park_look(m); /* a removal may wait for it */
 }
 
-static void copy_ask(struct copy_call *c, const struct handle *from, const struct key *k)
+static void copy_ask(struct copy_call *c, const struct handle *from, const struct key *source)
 {
     const struct handle *to = c->to;
     uint8_t which[KV_CLONE_BYTES];
-    kv_clone_encode(&(struct kv_clone){from->pin.ino, from->pin.version}, which);
+    kv_clone_encode(&(struct kv_clone){from->node->ino, from->pin.version}, which);
     struct kv_request q = {.op = KV_PUT,
-                           .key = key_bytes_of(k),
-                           .key2 = buf_bytes(&from->pinned_as),
+                           .key2 = key_bytes_of(source),
                            .data = bytes_of(which, sizeof which),
-                           .mode = handle_mode(to, fuse_req_ctx(c->call.req)),
+                           .mode = handle_mode(to, &c->call),
                            .uid = to->uid,
                            .gid = to->gid,
-                           .flags = KV_CLONE | (to->known ? KV_MUST_EXIST : 0)};
+                           .flags = KV_CLONE};
     if (to->stage.fresh || !to->stage.whole)
         q.flags |= KV_IF_EMPTY;
-    if (fuse_req_ctx(c->call.req)->uid)
+    if (c->call.clears_suid)
         q.flags |= KV_CLEAR_SUID;
-    if (inode_reserved(to->node)) {
-        q.flags |= KV_AS_INO;
-        q.of_ino = inode_reserved(to->node);
-    }
     c->size = from->pin.size;
     c->call.appends = true;
-    call_ask(&c->call, &q, copied);
+    call_ask_node(&c->call, to->node, &q, copied);
 }
 
 void fs_copy_file_range(fuse_req_t req, fuse_ino_t in, off_t off_in, struct fuse_file_info *fi_in, fuse_ino_t out, off_t off_out,
@@ -91,7 +84,7 @@ void fs_copy_file_range(fuse_req_t req, fuse_ino_t in, off_t off_in, struct fuse
 {
     struct key k;
     struct handle *from = control_is(in) ? NULL : handle_of(fi_in), *to = control_is(out) ? NULL : handle_of(fi_out);
-    if (!from || !to || off_in || off_out || !can_clone(from, to) || len < from->pin.size || tree_key(to->node, &k)) {
+    if (!from || !to || off_in || off_out || !can_clone(from, to) || len < from->pin.size || tree_key(from->node, &k)) {
         fuse_reply_err(req, EOPNOTSUPP);
         return;
     }

@@ -1,5 +1,4 @@
 #include <fcntl.h>
-#include <unistd.h>
 
 #include "fuse/open/attr.h"
 #include "fuse/open/commit.h"
@@ -10,22 +9,17 @@
 #include "fuse/open/orphan.h"
 #include "fuse/call/later.h"
 #include "fuse/call/proc.h"
+#include "fuse/open/replaced.h"
 #include "fuse/open/siblings.h"
 #include "fuse/open/version.h"
 
 static bool opens_for_read(int flags) { return (flags & O_ACCMODE) != O_WRONLY; }
-static bool opens_for_write(int flags) { return (flags & O_ACCMODE) != O_RDONLY; }
-
-static int wanted(int flags) { return (opens_for_read(flags) ? R_OK : 0) | (opens_for_write(flags) ? W_OK : 0); }
 
 /* ---- open ---- */
 
 struct open_call {
     struct call call;              /* node: the file; of create: the directory */
     struct fuse_file_info fi;
-    uint64_t changes;              /* open: of the node, when it was asked */
-    uint64_t told, told_version;   /* open: size and version that the lookup before told; UINT64_MAX, 0: not known */
-    bool exact;                    /* open: that version is asked for */
     uint32_t mode, shard;          /* create */
     char name[KEY_COMPONENT_BYTES_MAX + 1]; /* create */
 };
@@ -51,20 +45,16 @@ static bool opens_for_content(int flags) { return opens_for_read(flags) && !(fla
 static void open_reply(struct open_call *c, const struct kv_attr *a, struct bytes head)
 {
     struct handle *h = open_handle(c, c->call.node);
-    struct key k;
     h->number = c->call.asked;
-    h->known = true;
-    h->ino = a->ino;
-    if (opens_for_content(c->fi.flags) && tree_key(c->call.node, &k) == RGKV_OK) {
+    if (opens_for_content(c->fi.flags)) {
         pin_take(&h->pin, a, 0, head, mount_now_us(h->m));
-        handle_pinned(h, &k, c->changes);
         version_opened(h->node, a);
         keep_watch(h);
     }
     h->empty = a->size == 0;
     if (c->fi.flags & O_TRUNC) { /* Linux truncates with O_RDONLY, too */
         stage_truncate(&h->stage, &(struct stage_truncated){.told = true, .version = a->version, .ino = a->ino, .size = a->size});
-        handle_touch(h, fuse_req_ctx(c->call.req));
+        handle_touch(h, &c->call);
     }
     if (!call_reply_open(&c->call, &c->fi))
         forget_handle(h);
@@ -72,63 +62,53 @@ static void open_reply(struct open_call *c, const struct kv_attr *a, struct byte
 
 static void open_judge(struct open_call *c, const struct kv_attr *a, struct bytes head)
 {
-    struct call *call = &c->call;
-    const struct fuse_ctx *who = fuse_req_ctx(call->req);
-    if (a->type != KV_FILE)
-        call_reply_errno(call, a->type == KV_DIR ? EISDIR : ELOOP);
-    else if (!call->m->options->allow_other && !attr_permits(a, who, wanted(c->fi.flags)))
-        call_reply_errno(call, EACCES);
-    else if (!version_fits(call, c->fi.flags, a, c->told))
-        call_reply_errno(call, ESTALE); /* the kernel looks again, and is given another number */
-    else
+    if (version_fits(&c->call, c->fi.flags, a))
         open_reply(c, a, head);
+    else
+        call_reply_errno(&c->call, ESTALE); /* the kernel looks again, and is given another number */
 }
 
-static void open_send(struct call *call);
+/* ESTALE makes the kernel look the name up again, and create the file if that was asked. */
+static void open_gone(struct open_call *c)
+{
+    struct call *call = &c->call;
+    struct kv_attr a;
+    struct bytes head;
+    replaced_missed(call->m, call->node);
+    if ((c->fi.flags & (O_ACCMODE | O_TRUNC)) == O_RDONLY && replaced_find(call->m, call->node->ino, &a, &head))
+        open_judge(c, &a, head);
+    else
+        call_reply_errno(call, ESTALE);
+}
 
 static void open_done(struct call *call, const struct client_effect *e)
 {
     struct open_call *c = (struct open_call *)call;
-    if (c->exact && (e->err == RGKV_STALE || e->err == RGKV_VERSION || e->err == RGKV_NOT_FOUND)) {
-        c->exact = false; /* a small value leaves nothing behind */
-        open_send(call);
-        return;
-    }
     if (e->err == RGKV_NOT_FOUND) {
-        call_reply_errno(call, ESTALE); /* removed since the lookup: the kernel looks again, and creates it if that was asked */
-        return;
-    }
-    if (e->err) {
+        open_gone(c);
+    } else if (e->err) {
         call_reply_err(call, e->err, e->why);
-        return;
+    } else {
+        attr_seen(call->m, call->node, &e->reply->attr);
+        open_judge(c, &e->reply->attr, e->reply->data);
     }
-    const struct kv_attr *a = &e->reply->attr;
-    if (call->node->ino && call->node->ino != a->ino) {
-        call_reply_errno(call, ESTALE); /* replaced since the lookup: the kernel looks again by itself */
-        return;
-    }
-    attr_seen(call->node, a);
-    open_judge(c, a, e->reply->data);
+}
+
+/* An appender needs nothing of the file, and each write goes to the store. With `cache` no lookup has shown that the file still exists. */
+static bool needs_no_attributes(const struct open_call *c)
+{
+    bool appends = (c->fi.flags & (O_ACCMODE | O_TRUNC | O_APPEND)) == (O_WRONLY | O_APPEND);
+    return appends && c->call.m->options->cache_s == 0 && attr_whole(&c->call.node->last);
 }
 
 static void open_send(struct call *call)
 {
     struct open_call *c = (struct open_call *)call;
-    struct key k;
-    enum rgkv_err err = tree_key(call->node, &k);
-    if (err) {
-        call_reply_err(call, err, rgkv_err_sentence(err));
-        return;
-    }
-    c->changes = call->node->changes;
-    struct kv_request get = {.op = KV_GET, .key = key_bytes_of(&k), .length = PIN_HEAD_BYTES_MAX};
-    struct kv_request stat = {.op = KV_STAT, .key = key_bytes_of(&k)};
-    if (c->exact) {
-        get.flags = KV_IF_VERSION | KV_IF_INO;
-        get.version = c->told_version;
-        get.ino = call->node->ino;
-    }
-    call_ask(call, opens_for_content(c->fi.flags) ? &get : &stat, open_done);
+    struct kv_request get = {.op = KV_GET, .length = PIN_HEAD_BYTES_MAX}, stat = {.op = KV_STAT};
+    if (needs_no_attributes(c))
+        open_judge(c, &call->node->last, BYTES_EMPTY);
+    else
+        call_ask_node(call, call->node, opens_for_content(c->fi.flags) ? &get : &stat, open_done);
 }
 
 static bool opens_to_change(int flags) { return (flags & O_ACCMODE) != O_RDONLY && !(flags & (O_TRUNC | O_APPEND)); }
@@ -158,35 +138,22 @@ static void open_orphan(struct open_call *c)
     enum rgkv_err err = c->fi.flags & O_TRUNC ? orphan_resize(c->call.node, 0) : RGKV_OK;
     ASSERT(err == RGKV_OK); /* less always fits */
     struct handle *h = open_handle(c, c->call.node);
-    h->known = true;
     if (!call_reply_open(&c->call, &c->fi))
         forget_handle(h);
 }
 
 void fs_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
-    struct key k;
     if (control_is(ino)) {
         control_open(req, ino, fi);
         return;
     }
-    struct mount *m = mount_of(req);
-    int user = proc_user(fuse_req_ctx(req)->pid, ino);
-    const struct recent_slot *lookup = recent_lookup(&m->recent, user, ino);
-    uint64_t told = lookup ? lookup->size : UINT64_MAX, told_version = lookup ? lookup->version : 0;
-    bool known = !opens_for_content(fi->flags) && recent_same_call(&m->recent, user, ino, mount_now_us(m));
-    struct open_call *c = ops_begin_node(req, ino, "open", sizeof *c, &k);
+    struct open_call *c = ops_begin_node(req, ino, "open", sizeof *c);
     if (!c)
         return;
-    struct inode *n = c->call.node;
     c->fi = *fi;
-    c->told = told;
-    c->told_version = told_version;
-    c->exact = told_version && opens_for_content(fi->flags) && version_is_aside(&c->call);
-    if (n->orphan)
+    if (c->call.node->orphan)
         open_orphan(c);
-    else if (known && attr_whole(&n->last) && !open_after(c))
-        open_judge(c, &n->last, BYTES_EMPTY); /* the lookup of this very call has told all that a writer must know */
     else
         open_begin(&c->call, RGKV_OK, "");
 }
@@ -196,7 +163,6 @@ void fs_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 static void create_reply(struct open_call *c, struct inode *n, struct handle *h)
 {
     struct stat st;
-    walk_passed(c->call.node, n);
     if (!attr_seen_by(n, h->created ? NULL : &n->last, fuse_req_ctx(c->call.req)->pid, &st)) {
         forget_handle(h); /* cannot be: the handle that was just made creates it */
         inode_forget(&c->call.m->inodes, n->id, 1);
@@ -211,7 +177,7 @@ static struct handle *create_handle(struct open_call *c, struct inode *n)
 {
     struct handle *h = open_handle(c, n);
     h->mode = c->mode & 07777;
-    h->gid = attr_new_gid(h->m, c->call.node, fuse_req_ctx(c->call.req));
+    h->gid = attr_new_gid(c->call.node, fuse_req_ctx(c->call.req));
     return h;
 }
 
@@ -228,14 +194,13 @@ static void create_excl_done(struct call *call, const struct client_effect *e)
         a.type = KV_FILE;
         a.mode = c->mode & 07777;
         a.uid = who->uid;
-        a.gid = attr_new_gid(call->m, call->node, who);
+        a.gid = attr_new_gid(call->node, who);
         a.atime_ns = a.mtime_ns = a.ctime_ns = mount_wall_ns();
     }
     struct inode *n = inode_lookup(&call->m->inodes, call->node, c->name, a.ino, KV_FILE);
-    attr_seen(n, &a);
+    attr_seen(call->m, n, &a);
     struct handle *h = create_handle(c, n);
-    h->known = h->empty = true;
-    h->ino = a.ino;
+    h->empty = true;
     create_reply(c, n, h);
 }
 
@@ -246,7 +211,7 @@ static void create_staged(struct open_call *c, uint64_t number)
     h->created = true;
     stage_create(&h->stage, c->fi.flags & O_TRUNC);
     h->stage.truncated.told = c->fi.flags & O_TRUNC; /* of no file */
-    handle_touch(h, fuse_req_ctx(c->call.req));
+    handle_touch(h, &c->call);
     h->clear_suid = false; /* the creator may set it */
     h->mode = c->mode & 07777;
     create_reply(c, n, h);
@@ -288,7 +253,7 @@ void fs_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode,
     if (fi->flags & O_EXCL)
         call_ask(&c->call,
                  &(struct kv_request){.op = KV_PUT, .flags = KV_CREATE_ONLY, .key = key_bytes_of(&k), .mode = mode & 07777, .uid = who->uid,
-                                      .gid = attr_new_gid(c->call.m, c->call.node, who)},
+                                      .gid = attr_new_gid(c->call.node, who)},
                  create_excl_done);
     else
         create_numbered(c, &k);
@@ -376,17 +341,32 @@ static void flush_done(fuse_req_t req, struct handle *h, const struct fuse_file_
     fuse_reply_err(req, 0);
 }
 
-/* A descriptor is closed, and the file may still be open by others: a shell flushes between opening a file and writing to it, and a child closes
- * what it inherited. Then a value that is being made goes on being made, and others see the old one. */
-static bool still_open(const struct handle *h, int tid, enum proc_closing why)
+/* The mount cannot tell the close of a process that it does not see from its exit. So the wait ends once the group has been silent for long. */
+static void unseen_waits(struct call *c)
 {
-    if (why == PROC_EXECUTES || !handle_written_by(h, tid))
-        return true;
-    return why == PROC_CLOSES && !h->commit && !h->stage.written && process_has_open(task_process(tid), h->node->st_ino, h->flags & O_ACCMODE);
+    struct exit_call *e = (struct exit_call *)c;
+    e->limit = call_cluster_answers(c) ? later(c, EXIT_WAIT_MS, unseen_waits) : NULL;
+    if (!e->limit)
+        call_cancel(c); /* the commit goes on */
 }
 
-/* The same of a process that cannot be seen: it is known by its table of descriptors. A shell closes one of two before anything is written, so
- * the second close is the end then; or the release, if there is only one. */
+static void unseen_flushed(struct call *c, enum rgkv_err err, const char *why)
+{
+    struct exit_call *e = (struct exit_call *)c;
+    if (e->limit)
+        later_forget(e->limit);
+    flushed(c, err, why);
+}
+
+static void flush_unseen(fuse_req_t req, struct handle *h, uint64_t closer)
+{
+    struct exit_call *c = begin_flush(req, "flush", h, closer, sizeof *c);
+    c->limit = later(&c->flush.call, EXIT_WAIT_MS, unseen_waits);
+    handle_commit(h, &c->flush.call, unseen_flushed);
+}
+
+/* Without /proc a process is known by its table of descriptors. A shell closes one of two before anything is written, so the second close is the
+ * end then; or the release, if there is only one. */
 static bool still_open_unseen(struct handle *h, uint64_t files)
 {
     if (h->commit || h->stage.written)
@@ -395,6 +375,20 @@ static bool still_open_unseen(struct handle *h, uint64_t files)
         return false;
     h->closed_by = h->closed_by ? h->closed_by : files;
     return true;
+}
+
+/* A descriptor is closed, and the file may still be open by others: a shell flushes between opening a file and writing to it, and a child closes
+ * what it inherited. Then a value that is being made goes on being made, and others see the old one. */
+static bool still_open(struct handle *h, int tid, enum proc_closing why, uint64_t files)
+{
+    if (!tid)
+        return still_open_unseen(h, files);
+    if (why == PROC_EXECUTES || !handle_written_by(h, tid))
+        return true;
+    if (why == PROC_EXITS || h->commit || h->stage.written)
+        return false;
+    /* If /proc does not say, the release stores the empty file: late, but never while the command still runs. */
+    return process_has_open(task_process(tid), h->m->device, h->node->st_ino, h->flags & O_ACCMODE) != PROC_OPEN_NO;
 }
 
 void fs_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
@@ -410,10 +404,12 @@ void fs_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
         lock_closed(h, fi->lock_owner);
         h->reported |= why != PROC_EXITS; /* a child that ends hears nothing: its parent has the file open still */
         fuse_reply_err(req, flush_errno(h));
-    } else if (tid ? still_open(h, tid, why) : still_open_unseen(h, fi->lock_owner))
+    } else if (still_open(h, tid, why, fi->lock_owner))
         flush_done(req, h, fi);
     else if (why == PROC_EXITS)
         flush_exiting(req, h, fi->lock_owner);
+    else if (!tid)
+        flush_unseen(req, h, fi->lock_owner);
     else
         handle_commit(h, begin_flush(req, "flush", h, fi->lock_owner, sizeof(struct flush_call)), flushed);
 }

@@ -17,7 +17,7 @@ static void release(struct call *call) { buf_release(&((struct handle_call *)cal
 static void reply(struct call *call, struct inode *n, const struct kv_attr *a)
 {
     struct stat st;
-    attr_seen(n, a);
+    attr_seen(call->m, n, a);
     attr_stat(a, n, &st);
     call_reply_entry(call, n, n->id, &st);
 }
@@ -73,8 +73,10 @@ static void above_found(struct call *call, const struct client_effect *e)
 {
     struct inode *root = call->m->inodes.root;
     if (e->err == RGKV_IS_DIR || (!e->err && e->reply->attr.ino == root->ino)) {
+        struct stat st;
+        attr_stat(&root->last, root, &st);
         root->lookups++;
-        call_reply_entry(call, root, INODE_ROOT, &call->m->root);
+        call_reply_entry(call, root, INODE_ROOT, &st);
     } else if (e->err)
         call_reply_err(call, e->err == RGKV_NOT_FOUND ? RGKV_STALE : e->err, e->why);
     else
@@ -88,7 +90,7 @@ void fs_lookup_handle(fuse_req_t req, fuse_ino_t ino, bool above)
     char number[24];
     c->call.release = release;
     c->ino = n ? n->ino : ino;
-    if (!call_numbers(&c->call) || c->ino < INODE_MADE_MAX) {
+    if (!call_numbers(&c->call) || c->ino < INODE_STORED_MIN) {
         call_reply_errno(&c->call, ESTALE);
         return;
     }

@@ -21,7 +21,7 @@ static void granted(struct handle *h)
         version_renew(h);
 }
 
-/* A control file's number is above all addresses. */
+/* No control file's id is an address. */
 static uint64_t file_of(fuse_ino_t ino, const struct fuse_file_info *fi) { return control_is(ino) ? ino : (uintptr_t)handle_of(fi)->node; }
 
 static enum lock_type type_of(int type) { return type == F_WRLCK ? LOCK_EXCLUSIVE : type == F_RDLCK ? LOCK_SHARED : LOCK_NONE; }
@@ -98,7 +98,6 @@ static bool hides(const struct handle *h) { return handle_staged(h) && !h->faile
 static void set(fuse_req_t req, fuse_ino_t ino, const struct fuse_file_info *fi, const struct lock *want, bool waits)
 {
     struct mount *m = mount_of(req);
-    recent_forget(&m->recent, fuse_req_ctx(req)->pid); /* a program that takes a lock wants the present state */
     if (want->type == LOCK_NONE && !control_is(ino) && hides(handle_of(fi))) {
         publish(req, handle_of(fi), want);
         return;

@@ -5,8 +5,8 @@
 #include "fuse/open/commit.h"
 #include "fuse/control/control.h"
 #include "fuse/open/handle.h"
-#include "fuse/call/proc.h"
 #include "fuse/ops/ops.h"
+#include "fuse/open/replaced.h"
 #include "fuse/open/siblings.h"
 #include "fuse/open/version.h"
 
@@ -14,8 +14,6 @@
 struct name_call {
     struct call call;
     char name[KEY_COMPONENT_BYTES_MAX + 1];
-    bool passes;                   /* lookup: the path came to the directory just before */
-    struct walk_span span;         /* lookup: what was asked for with it */
     mode_t mode;                   /* mknod */
 };
 
@@ -33,50 +31,44 @@ static bool found_by_number(const struct name_call *c, const struct kv_attr *a)
     return a->type == KV_DIR && a->placed && call_numbers(&c->call);
 }
 
-static uint64_t dir_number(struct call *c, struct inode *n, bool elsewhere, bool replaces)
-{
-    return moved_number(c->m->moved, &c->m->inodes, call_thread(c), n, elsewhere, replaces, mount_now_us(c->m));
-}
-
 /* The one answer of everything that makes or finds a name. */
 static void reply_entry(struct name_call *c, const struct kv_attr *a)
 {
-    const struct inode *known = a->type == KV_DIR ? inode_find(&c->call.m->inodes, a->ino) : NULL;
-    const struct inode *there = inode_child(&c->call.m->inodes, c->call.node, c->name);
-    bool elsewhere = known && known != there, replaces = elsewhere && there && there->lookups;
-    struct inode *n = inode_lookup(&c->call.m->inodes, c->call.node, c->name, a->ino, a->type);
-    n->numbered = found_by_number(c, a);
+    struct call *call = &c->call;
+    struct mount *m = call->m;
+    struct inode *known = inode_of_file(&m->inodes, a->ino);
+    const struct inode *there = inode_child(&m->inodes, call->node, c->name);
+    /* For the kernel a second id of the parent is another directory. */
+    bool elsewhere = known && (known != there || known->kernel_parent != call->asked);
+    bool replaces = known && there && known != there && there->lookups;
+    if (known)
+        attr_seen(m, known, a); /* the count of links decides which names stay */
+    struct inode *n = inode_lookup(&m->inodes, call->node, c->name, a->ino, a->type);
     struct stat st;
-    attr_seen(n, a);
-    attr_seen_by(n, a, call_thread(&c->call), &st);
-    uint64_t number = n->type == KV_DIR ? dir_number(&c->call, n, elsewhere, replaces) : version_number(&c->call, n, a);
-    int user = proc_user(call_thread(&c->call), number);
-    recent_found(&c->call.m->recent, user, number, mount_now_us(c->call.m));
-    recent_told(&c->call.m->recent, user, (uint64_t)st.st_size, a->version);
-    if (c->passes)
-        walk_passed(c->call.node, n);
-    walk_go_on(c->call.m->walks, call_thread(&c->call), n);
-    call_reply_entry(&c->call, n, number, &st);
+    n->numbered = found_by_number(c, a);
+    n->kernel_parent = call->asked;
+    attr_seen(m, n, a);
+    attr_seen_by(n, a, call_thread(call), &st);
+    if (n->type == KV_DIR)
+        call_reply_entry(call, n, moved_number(m->moved, &m->inodes, call_thread(call), n, elsewhere, replaces, mount_now_us(m)), &st);
+    else
+        call_reply_entry(call, n, version_number(call, n, a), &st);
 }
 
-static void reply_absent(struct name_call *c)
-{
-    if (c->passes)
-        walk_passed(c->call.node, NULL);
-    call_reply_errno(&c->call, ENOENT);
-}
-
-/* The store does not have it, but a creation may be staged here. */
+/* The store does not have the name, but a creation may be staged here. */
 static void reply_staged_entry(struct name_call *c)
 {
-    struct inode *n = inode_child(&c->call.m->inodes, c->call.node, c->name);
+    struct inodes *t = &c->call.m->inodes;
+    struct inode *n = inode_child(t, c->call.node, c->name);
     struct stat st;
-    if (!n || !attr_seen_by(n, NULL, call_thread(&c->call), &st)) {
-        reply_absent(c);
+    if (n && attr_seen_by(n, NULL, call_thread(&c->call), &st)) {
+        n->lookups++;
+        call_reply_entry(&c->call, n, n->id, &st);
         return;
     }
-    n->lookups++;
-    call_reply_entry(&c->call, n, n->id, &st);
+    if (n && n->ino) /* a creation that failed keeps its name: its next write tries again */
+        inode_name_remove(t, c->call.node, c->name);
+    call_reply_errno(&c->call, ENOENT);
 }
 
 /* The kernel asks a second time, unless the errno is EINTR. */
@@ -93,47 +85,29 @@ static void lookup_done(struct call *call, const struct client_effect *e)
         reply_staged_entry(c);
     else if (e->err) {
         if (asked_again(call, e->err))
-            recent_failed(&call->m->recent, call_thread(call), call->node->id, c->name, e->err, mount_now_us(call->m));
+            lookup_failures_add(&call->m->lookup_failures, call_thread(call), call->node->id, c->name, e->err, mount_now_us(call->m));
         call_reply_err(call, e->err, e->why);
     } else
         reply_entry(c, &e->reply->attr);
 }
 
-static void lookup_name(struct name_call *c)
+static void lookup_ask(struct name_call *c, enum kv_op op, call_done *done)
 {
     struct key k;
     if (tree_child_key(c->call.node, c->name, &k))
         call_reply_errno(&c->call, ENOENT);
     else
-        call_ask(&c->call, &(struct kv_request){.op = KV_STAT, .key = key_bytes_of(&k)}, lookup_done);
+        call_ask(&c->call, &(struct kv_request){.op = op, .key = key_bytes_of(&k), .length = op == KV_GET ? PIN_HEAD_BYTES_MAX : 0}, done);
 }
 
-static void lookup_walked(struct call *call, const struct client_effect *e)
+static void lookup_fetched(struct call *call, const struct client_effect *e)
 {
-    struct name_call *c = (struct name_call *)call;
-    struct mount *m = call->m;
-    struct kv_attr a;
-    bool name_alone = c->span.dirs == 1; /* what is missing, or no directory, is the name itself */
-    if (e->err && (name_alone || e->err != RGKV_NOT_FOUND) && e->err != RGKV_NOT_DIR)
+    if (!e->err)
+        replaced_remember(call->m, &e->reply->attr, e->reply->data);
+    if (e->err == RGKV_IS_DIR)
+        lookup_ask((struct name_call *)call, KV_STAT, lookup_done);
+    else
         lookup_done(call, e);
-    else if (e->err && name_alone && walk_is_file(&m->inodes, call->node, c->name, e->reply->data, &a))
-        reply_entry(c, &a);
-    else if (!e->err && walk_begin(m->walks, call_thread(call), &c->span, e->reply->data, e->reply->more, mount_now_us(m), &a))
-        reply_entry(c, &a);
-    else
-        lookup_name(c); /* something below it is gone */
-}
-
-static void lookup_path(struct name_call *c)
-{
-    struct key k;
-    if (call_thread(&c->call) && call_ways(&c->call) && walk_guess(&c->call.m->inodes, c->call.node, c->name, &c->span, &k))
-        call_ask(&c->call,
-                 &(struct kv_request){.op = KV_LIST, .flags = KV_WAY, .key = key_bytes_of(&k), .key2 = bytes_str(c->span.from),
-                                      .offset = c->span.dirs, .length = c->span.names},
-                 lookup_walked);
-    else
-        lookup_name(c);
 }
 
 /* What the commit of a closed handle came to is its own business; a signal is ours. */
@@ -146,8 +120,10 @@ static void lookup_closed(struct call *call, enum rgkv_err err, const char *why)
         call_reply_err(call, err, why);
     else if (h)
         handle_await(h, call, lookup_closed);
+    else if (replaced_expected(call->m, call->node))
+        lookup_ask(c, KV_GET, lookup_fetched);
     else
-        lookup_path(c);
+        lookup_ask(c, KV_STAT, lookup_done);
 }
 
 void fs_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
@@ -163,25 +139,14 @@ void fs_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
         return;
     }
     int tid = fuse_req_ctx(req)->pid;
-    bool passes = tid && recent_lookup(&m->recent, tid, parent);
-    enum rgkv_err again = recent_take_failed(&m->recent, tid, parent, name, mount_now_us(m));
+    enum rgkv_err again = lookup_failures_take(&m->lookup_failures, tid, parent, name, mount_now_us(m));
     if (again) {
         fuse_reply_err(req, again == RGKV_CANCELLED ? ECANCELED : rgkv_err_errno(again));
         return;
     }
     struct key k;
-    struct kv_attr a;
-    struct inode *dir = inode_find(&m->inodes, parent);
-    enum walk_says says = dir ? walk_next(m->walks, tid, &m->inodes, dir, name, mount_now_us(m), &a) : WALK_UNKNOWN;
     struct name_call *c = begin(req, parent, name, "lookup", &k);
-    if (!c)
-        return;
-    c->passes = passes;
-    if (says == WALK_THERE)
-        reply_entry(c, &a);
-    else if (says == WALK_ABSENT)
-        reply_absent(c);
-    else
+    if (c)
         lookup_closed(&c->call, RGKV_OK, "");
 }
 
@@ -208,24 +173,21 @@ void fs_forget_multi(fuse_req_t req, size_t count, struct fuse_forget_data *forg
 static void made_done(struct call *call, const struct client_effect *e)
 {
     struct name_call *c = (struct name_call *)call;
-    struct key k;
     if (e->err)
         call_reply_err(call, e->err, e->why);
     else if (e->reply->has_attr && attr_whole(&e->reply->attr))
         reply_entry(c, &e->reply->attr);
-    else if (tree_child_key(call->node, c->name, &k))
-        call_reply_errno(call, ENOENT);
     else
-        call_ask(call, &(struct kv_request){.op = KV_STAT, .key = key_bytes_of(&k)}, lookup_done);
+        lookup_ask(c, KV_STAT, lookup_done);
 }
 
 static void ask_made(struct name_call *c, const struct key *k, struct kv_request *q, mode_t mode, call_done *done)
 {
     const struct fuse_ctx *who = fuse_req_ctx(c->call.req);
     q->key = key_bytes_of(k);
-    q->mode = (mode & 07777) | (q->op == KV_MKDIR && attr_hands_down(c->call.m, c->call.node) ? S_ISGID : 0);
+    q->mode = (mode & 07777) | (q->op == KV_MKDIR && attr_hands_down(c->call.node) ? S_ISGID : 0);
     q->uid = who->uid;
-    q->gid = attr_new_gid(c->call.m, c->call.node, who);
+    q->gid = attr_new_gid(c->call.node, who);
     call_ask(&c->call, q, done);
 }
 
@@ -285,18 +247,25 @@ void fs_symlink(fuse_req_t req, const char *target, fuse_ino_t parent, const cha
 
 /* ---- link ---- */
 
+/* link(2) says ENOENT both for a file without a name and for a missing directory. */
+static void linked(struct call *call, const struct client_effect *e)
+{
+    if (e->err == RGKV_NOT_FOUND)
+        call_reply_errno(call, ENOENT);
+    else
+        made_done(call, e);
+}
+
 static void link_send(struct call *call, enum rgkv_err err, const char *why)
 {
     struct name_call *c = (struct name_call *)call;
-    struct key from, to;
-    if (!err)
-        err = tree_key(call->node2, &from);
+    struct key to;
     if (!err)
         err = tree_child_key(call->node, c->name, &to);
     if (err)
         call_reply_err(call, err, why);
     else
-        call_ask(call, &(struct kv_request){.op = KV_HARD_LINK, .key = key_bytes_of(&from), .key2 = key_bytes_of(&to)}, made_done);
+        call_ask_node(call, call->node2, &(struct kv_request){.op = KV_HARD_LINK, .key2 = key_bytes_of(&to)}, linked);
 }
 
 void fs_link(fuse_req_t req, fuse_ino_t ino, fuse_ino_t parent, const char *name)
@@ -311,7 +280,7 @@ void fs_link(fuse_req_t req, fuse_ino_t ino, fuse_ino_t parent, const char *name
     if (!c)
         return;
     call_node2(&c->call, n);
-    if (call_homes(&c->call))
+    if (call_format(&c->call) >= FORMAT_HOMES)
         handles_settle(n, &c->call, link_send);
     else
         call_reply_errno(&c->call, EPERM);
@@ -319,13 +288,17 @@ void fs_link(fuse_req_t req, fuse_ino_t ino, fuse_ino_t parent, const char *name
 
 static void readlink_done(struct call *c, const struct client_effect *e)
 {
-    if (e->err || e->reply->attr.type != KV_LINK) {
-        call_reply_err(c, e->err ? e->err : RGKV_INVALID, e->why);
+    struct kv_attr a;
+    struct bytes text = e->err ? BYTES_EMPTY : e->reply->data;
+    if (e->err == RGKV_NOT_FOUND)
+        replaced_missed(c->m, c->node);
+    if (e->err && !(e->err == RGKV_NOT_FOUND && replaced_find(c->m, c->node->ino, &a, &text))) {
+        call_reply_err(c, e->err, e->why);
         return;
     }
     char target[SYMLINK_BYTES_MAX + 1];
-    size_t len = MIN(e->reply->data.len, SYMLINK_BYTES_MAX);
-    memcpy(target, len ? (const char *)e->reply->data.data : "", len);
+    size_t len = MIN(text.len, SYMLINK_BYTES_MAX);
+    memcpy(target, len ? (const char *)text.data : "", len);
     target[len] = '\0';
     fuse_reply_readlink(c->req, target);
     call_end(c);
@@ -333,12 +306,7 @@ static void readlink_done(struct call *c, const struct client_effect *e)
 
 void fs_readlink(fuse_req_t req, fuse_ino_t ino)
 {
-    struct key k;
-    struct call *c = ops_begin_node(req, ino, "readlink", sizeof *c, &k);
-    if (!c)
-        return;
-    if (!inode_attached(c->node))
-        call_reply_errno(c, ESTALE);
-    else
-        call_ask(c, &(struct kv_request){.op = KV_GET, .key = key_bytes_of(&k), .length = SYMLINK_BYTES_MAX}, readlink_done);
+    struct call *c = ops_begin_node(req, ino, "readlink", sizeof *c);
+    if (c)
+        call_ask_node(c, c->node, &(struct kv_request){.op = KV_GET, .length = SYMLINK_BYTES_MAX}, readlink_done);
 }

@@ -43,6 +43,26 @@ static void flown(struct inode *n, struct call *c, call_then *then)
         then(c, RGKV_OK, "");
 }
 
+/* The name is gone from the store. The node that had it here need not be the file that lost it: another mount may have renamed that, or it has
+ * further names. So an open file becomes an orphan only if the store no longer finds it by its number. */
+static void victim_checked(struct call *call, const struct client_effect *e)
+{
+    if (e->err == RGKV_NOT_FOUND)
+        orphan_begin((struct orphan_call *)call);
+    call_reply_errno(call, 0);
+}
+
+static void reply_removed(struct orphan_call *c)
+{
+    struct inode *n = c->fetch.node;
+    if (c->fetch.orphan && n->ino) {
+        call_ask_node(&c->call, n, &(struct kv_request){.op = KV_STAT}, victim_checked);
+        return;
+    }
+    orphan_begin(c);
+    call_reply_errno(&c->call, 0);
+}
+
 /* ---- unlink, rmdir ---- */
 
 static void remove_release(struct call *c)
@@ -51,8 +71,6 @@ static void remove_release(struct call *c)
     stay(c, c->node2);
     inode_unref(&c->m->inodes, ((struct remove_call *)c)->file);
 }
-
-static struct mount *m_of(struct remove_call *c) { return c->orphan.call.m; }
 
 /* A creation that never reached the store is removed here only. */
 static bool never_sent(const struct inode *n)
@@ -63,27 +81,15 @@ static bool never_sent(const struct inode *n)
     return false;
 }
 
-/* `a`: the file lives on under other names; or NULL. */
-static void removed(struct remove_call *c, const struct kv_attr *a)
-{
-    struct inode *n = c->orphan.call.node2;
-    if (n && a) {
-        attr_seen(n, a);
-        inode_lose_name(&m_of(c)->inodes, n, c->orphan.call.node, c->name);
-    } else if (n) {
-        orphan_begin(&c->orphan);
-        inode_detach(&m_of(c)->inodes, n);
-    }
-    call_reply_errno(&c->orphan.call, 0);
-}
-
 static void remove_done(struct call *call, const struct client_effect *e)
 {
     struct remove_call *c = (struct remove_call *)call;
-    if (!e->err || (e->err == RGKV_NOT_FOUND && never_sent(call->node2)))
-        removed(c, !e->err && e->reply->has_attr ? &e->reply->attr : NULL);
-    else
+    if (e->err && !(e->err == RGKV_NOT_FOUND && never_sent(call->node2))) {
         call_reply_err(call, e->err, e->why);
+        return;
+    }
+    inode_name_remove(&call->m->inodes, call->node, c->name);
+    reply_removed(&c->orphan);
 }
 
 static void remove_send(struct call *call)
@@ -149,6 +155,7 @@ struct rename_call {
     bool left;                     /* source and target were told that they leave */
     char name[KEY_COMPONENT_BYTES_MAX + 1], newname[KEY_COMPONENT_BYTES_MAX + 1];
     unsigned flags;
+    uint64_t dir_id, newdir_id;    /* the kernel's */
 };
 
 static void rename_release(struct call *call)
@@ -166,45 +173,30 @@ static void rename_release(struct call *call)
     inode_unref(t, c->target);
 }
 
-static void swap_names(struct rename_call *c, struct inodes *t, struct inode *source)
+static void arrives(struct inodes *t, struct inode *n, struct inode *dir, uint64_t dir_id, const char *name)
 {
-    struct inode *target = c->target;
-    inode_detach(t, target);
-    inode_move(t, source, c->newdir, c->newname);
-    inode_move(t, target, c->dir, c->name);
+    if (!n)
+        return;
+    inode_name_add(t, n, dir, name);
+    n->kernel_parent = dir_id;
 }
 
-/* The node of what was renamed: the source, also if a lookup beside the rename has found another file under the old name by now; unless the
- * answer says that it was that one. */
-static struct inode *renamed(const struct rename_call *c, struct inode *there, const struct kv_attr *a)
-{
-    bool other = there && a && a->ino && there->ino == a->ino;
-    return other || !c->source ? there : c->source;
-}
-
+/* `a`: the file that the store renamed, if the reply says. A lookup beside the rename may have found another one under the old name. */
 static void moved(struct rename_call *c, const struct kv_attr *a)
 {
     struct inodes *t = &c->orphan.call.m->inodes;
-    struct inode *there = inode_child(t, c->dir, c->name), *source;
-    if (c->flags & RENAME_EXCHANGE) {
-        if (there && c->target && c->target->parent)
-            swap_names(c, t, there);
-        return;
-    }
-    source = renamed(c, there, a);
-    if (c->target && c->target->last.links > 1) {
-        inode_lose_name(t, c->target, c->newdir, c->newname);
-    } else if (c->target) {
-        orphan_begin(&c->orphan);
-        inode_detach(t, c->target);
-    }
-    if (source)
-        inode_move(t, source, c->newdir, c->newname);
+    bool exchange = c->flags & RENAME_EXCHANGE;
+    bool other = !exchange && a && a->ino && c->source && c->source->ino != a->ino;
+    inode_name_remove(t, c->dir, c->name);
+    inode_name_remove(t, c->newdir, c->newname);
+    arrives(t, other ? inode_of_file(t, a->ino) : c->source, c->newdir, c->newdir_id, c->newname);
+    if (exchange)
+        arrives(t, c->target, c->dir, c->dir_id, c->name);
 }
 
 static void rename_send(struct call *call);
 
-/* Under another shard's name the versions are others: who reads the file goes on with the newest. */
+/* Before FORMAT_INODES a file gets unrelated versions in another shard, so its readers go on with the newest. */
 static void forget_pins(struct inode *n)
 {
     for (struct handle *h = n ? n->handles : NULL; h; h = h->node_next)
@@ -231,11 +223,14 @@ static void rename_done(struct call *call, const struct client_effect *e)
         call->waits = later(call, AGAIN_MIN_MS + (unsigned)random() % AGAIN_MIN_MS, again);
         return;
     }
-    if (!e->err && c->crosses)
+    if (e->err) {
+        call_reply_err(call, e->err, e->why);
+        return;
+    }
+    if (c->crosses && call_format(call) < FORMAT_INODES)
         forget_pins(c->source);
-    if (!e->err)
-        moved(c, e->reply && e->reply->has_attr ? &e->reply->attr : NULL);
-    call_reply_err(call, e->err, e->why);
+    moved(c, e->reply && e->reply->has_attr ? &e->reply->attr : NULL);
+    reply_removed(&c->orphan);
 }
 
 static void rename_send(struct call *call)
@@ -305,14 +300,17 @@ static enum rgkv_err rename_check(const struct mount *m, const struct key *from,
     return flags & RENAME_EXCHANGE && crosses(m, from, to) ? RGKV_INVALID : RGKV_OK;
 }
 
-static void rename_begin(fuse_req_t req, struct inode *dir, const char *name, struct inode *newdir, const char *newname, unsigned flags, bool across)
+static void rename_begin(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_ino_t newparent, const char *newname, unsigned flags, bool across)
 {
     struct inodes *t = &mount_of(req)->inodes;
+    struct inode *dir = inode_find(t, parent), *newdir = inode_find(t, newparent);
     struct rename_call *c = call_begin(mount_of(req), req, "rename", sizeof *c);
     struct call *call = &c->orphan.call;
     call->release = rename_release;
     c->dir = inode_ref(dir);
     c->newdir = inode_ref(newdir);
+    c->dir_id = parent;
+    c->newdir_id = newparent;
     c->flags = flags;
     c->crosses = across;
     memcpy(c->name, name, strlen(name) + 1);
@@ -344,5 +342,5 @@ void fs_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_ino_t n
     if (err)
         fuse_reply_err(req, rgkv_err_errno(err));
     else
-        rename_begin(req, dir, name, newdir, newname, flags, crosses(mount_of(req), &from, &to));
+        rename_begin(req, parent, name, newparent, newname, flags, crosses(mount_of(req), &from, &to));
 }

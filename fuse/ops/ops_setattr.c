@@ -1,6 +1,7 @@
 #include <fcntl.h>
 #include <stdlib.h>
 
+#include "fuse/call/root.h"
 #include "fuse/open/attr.h"
 #include "fuse/open/mode.h"
 #include "fuse/open/commit.h"
@@ -63,13 +64,17 @@ static void understand(struct setattr_call *c, const struct stat *attr, int to_s
 
 /* ---- the last step: mode, owner, times ---- */
 
+static void set_detached(struct setattr_call *c);
+
 static void set_done(struct call *c, const struct client_effect *e)
 {
     struct stat st;
-    if (e->err)
-        call_reply_err(c, e->err == RGKV_NOT_FOUND && handles_ino(c->node) ? RGKV_STALE : e->err, e->why);
+    if (e->err == RGKV_NOT_FOUND && c->node->type == KV_LINK && mode_is_special(&c->node->last))
+        set_detached((struct setattr_call *)c); /* the kernel sets the times of a pipe that is used, also after its removal */
+    else if (e->err)
+        call_reply_err(c, e->err, e->why);
     else if (e->reply->has_attr && attr_whole(&e->reply->attr)) {
-        attr_seen(c->node, &e->reply->attr);
+        attr_seen(c->m, c->node, &e->reply->attr);
         attr_seen_by(c->node, &e->reply->attr, call_user(c), &st);
         call_reply_attr(c, &st);
     } else
@@ -94,15 +99,22 @@ static void set_detached(struct setattr_call *c)
     ops_reply_getattr(&c->call);
 }
 
-/* Whether it came by a descriptor (fchmod) is not told: who came by the name is asked by the kernel to look again after ESTALE. */
-static void set_ask(struct setattr_call *c, const struct key *k)
+static void root_was_set(struct call *c, enum rgkv_err err, const char *why)
 {
-    uint64_t ino = handles_ino(c->call.node);
-    uint32_t flags = (ino ? KV_IF_INO : 0) | (c->clears ? KV_CHOWN : 0);
-    call_ask(&c->call,
-             &(struct kv_request){.op = KV_SETATTR, .flags = flags, .of_ino = ino, .key = key_bytes_of(k), .set = c->set,
-                                  .mode = c->mode, .uid = c->uid, .gid = c->gid, .atime_ns = c->atime_ns, .mtime_ns = c->mtime_ns},
-             set_done);
+    if (err)
+        call_reply_err(c, err, why);
+    else
+        ops_reply_root(c);
+}
+
+static void set_ask(struct setattr_call *c)
+{
+    struct kv_request q = {.op = KV_SETATTR, .flags = c->clears ? KV_CHOWN : 0, .set = c->set, .mode = c->mode, .uid = c->uid, .gid = c->gid,
+                           .atime_ns = c->atime_ns, .mtime_ns = c->mtime_ns};
+    if (inode_is_top(c->call.node))
+        root_set(&c->call, &q, root_was_set);
+    else
+        call_ask_node(&c->call, c->call.node, &q, set_done);
 }
 
 static void set_send(struct call *call, enum rgkv_err err, const char *why);
@@ -119,26 +131,19 @@ static void mode_told(struct call *call, const struct client_effect *e)
     set_send(call, e->err, e->why);
 }
 
-static bool knows_chown(const struct call *c)
-{
-    const struct ctrl_view *v = client_view(net_client_engine(c->m->client));
-    return v && v->format >= FORMAT_OWNERS;
-}
-
 static void set_send(struct call *call, enum rgkv_err err, const char *why)
 {
     struct setattr_call *c = (struct setattr_call *)call;
-    struct key k;
     if (err)
         call_reply_err(call, err, why);
     else if (!c->set && !c->clears)
         ops_reply_getattr(call);
-    else if (call->node->orphan || tree_key(call->node, &k))
+    else if (call->node->orphan)
         set_detached(c);
-    else if (c->clears && !knows_chown(call)) /* as the kernel would do it: in two steps */
-        call_ask(call, &(struct kv_request){.op = KV_STAT, .key = key_bytes_of(&k)}, mode_told);
+    else if (c->clears && call_format(call) < FORMAT_OWNERS) /* as the kernel would do it: in two steps */
+        call_ask_node(call, call->node, &(struct kv_request){.op = KV_STAT}, mode_told);
     else
-        set_ask(c, &k);
+        set_ask(c);
 }
 
 /* ---- the middle: what is staged ---- */
@@ -205,7 +210,7 @@ static void resized(struct call *call, enum rgkv_err err, const char *why)
 static void resize_done(struct call *call, const struct client_effect *e)
 {
     if (!e->err)
-        attr_changed(call->node, e->reply->has_attr ? &e->reply->attr : NULL, ((struct setattr_call *)call)->size > 0);
+        attr_changed(call->m, call->node, e->reply, ((struct setattr_call *)call)->size ? ATTR_IN_PLACE : ATTR_REPLACED);
     resized(call, e->err, e->why);
 }
 
@@ -238,13 +243,10 @@ static void truncated_told(struct call *call, const struct client_effect *e)
 /* Only what is there now goes: others may append until it is committed. */
 static void truncated_ask(struct call *call, enum rgkv_err err, const char *why)
 {
-    struct setattr_call *c = (struct setattr_call *)call;
-    struct key k;
-    c->told = tree_key(call->node, &k) != RGKV_OK;
-    if (err || c->told)
+    if (err)
         resize_handle(call, err, why);
     else
-        call_ask(call, &(struct kv_request){.op = KV_STAT, .key = key_bytes_of(&k)}, truncated_told);
+        call_ask_node(call, call->node, &(struct kv_request){.op = KV_STAT}, truncated_told);
 }
 
 /* One that began on an empty file does not know what others have appended to that since. */
@@ -279,7 +281,7 @@ static void resize_handle(struct call *call, enum rgkv_err err, const char *why)
     }
     if (!c->size)
         handle_cleared(h);
-    handle_touch(h, fuse_req_ctx(c->call.req));
+    handle_touch(h, &c->call);
     h->stage_marked = false;
     if (c->size || c->call.m->options->commit_write || handle_contends(h))
         handle_commit(h, &c->call, resized);
@@ -290,17 +292,14 @@ static void resize_handle(struct call *call, enum rgkv_err err, const char *why)
 static void resize_path_send(struct call *call, enum rgkv_err err, const char *why)
 {
     struct setattr_call *c = (struct setattr_call *)call;
-    struct key k;
-    if (!err)
-        err = tree_key(call->node, &k);
     if (err) {
         call_reply_err(call, err, why);
         return;
     }
     uint32_t clears = c->clears ? KV_CLEAR_SUID : 0;
-    struct kv_request put = {.op = KV_PUT, .flags = KV_MUST_EXIST | clears, .key = key_bytes_of(&k)};
-    struct kv_request cut = {.op = KV_PATCH, .flags = KV_TRUNCATE | clears, .key = key_bytes_of(&k), .length = c->size};
-    call_ask(call, c->size ? &cut : &put, resize_done);
+    struct kv_request put = {.op = KV_PUT, .flags = KV_MUST_EXIST | clears};
+    struct kv_request cut = {.op = KV_PATCH, .flags = KV_TRUNCATE | clears | attr_in_place_flag(call), .length = c->size};
+    call_ask_node(call, call->node, c->size ? &cut : &put, resize_done);
 }
 
 /* What was written before comes before. */
@@ -322,55 +321,23 @@ static void resize(struct setattr_call *c)
         resized(&c->call, orphan_resize(n, c->size), NULL);
     else if (c->h)
         resize_handle(&c->call, RGKV_OK, "");
-    else if (!version_fits(&c->call, O_TRUNC, &n->last, n->last.size))
+    else if (!version_fits(&c->call, O_TRUNC, &n->last))
         call_reply_errno(&c->call, ESTALE); /* others read the file: the kernel looks again, and is given another number */
     else
         resize_path(&c->call, RGKV_OK, "");
 }
 
-/* The root has no key; this mount keeps its attributes while it lasts. */
-static void set_root(fuse_req_t req, const struct stat *attr, int to_set)
-{
-    struct stat *root = &mount_of(req)->root;
-    if (to_set & FUSE_SET_ATTR_MODE)
-        root->st_mode = S_IFDIR | (attr->st_mode & 07777);
-    if (to_set & FUSE_SET_ATTR_UID)
-        root->st_uid = attr->st_uid;
-    if (to_set & FUSE_SET_ATTR_GID)
-        root->st_gid = attr->st_gid;
-    if (to_set & FUSE_SET_ATTR_MTIME)
-        root->st_mtim = attr->st_mtim;
-    if (to_set & FUSE_SET_ATTR_MTIME_NOW)
-        root->st_mtim = timespec_of_ns(mount_wall_ns());
-    fuse_reply_attr(req, root, 0);
-}
-
-/* Without default_permissions the kernel lets the mounting user give files away. */
-static bool gives_away(const struct fuse_ctx *who, const struct stat *attr, int to_set)
-{
-    return who->uid != 0 && (to_set & FUSE_SET_ATTR_UID) && attr->st_uid != who->uid;
-}
-
 void fs_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *attr, int to_set, struct fuse_file_info *fi)
 {
-    struct key k;
     if (control_is(ino)) {
         control_setattr(req, ino, attr, to_set);
         return;
     }
-    if (gives_away(fuse_req_ctx(req), attr, to_set)) {
-        fuse_reply_err(req, EPERM);
-        return;
-    }
-    if (ino == INODE_ROOT) {
-        set_root(req, attr, to_set);
-        return;
-    }
-    struct setattr_call *c = ops_begin_node(req, ino, "setattr", sizeof *c, &k);
+    struct setattr_call *c = ops_begin_node(req, ino, "setattr", sizeof *c);
     if (!c)
         return;
     c->call.release = setattr_release;
-    c->h = fi && fi->fh ? handle_hold(handle_of(fi)) : NULL;
+    c->h = fi && fi->fh && c->call.node->type == KV_FILE ? handle_hold(handle_of(fi)) : NULL;
     understand(c, attr, to_set);
     if (c->resize)
         resize(c);

@@ -59,65 +59,73 @@ static void own_done(struct call *call, const struct client_effect *e)
         reply_number((struct xattr_call *)call, e->reply->attr.version);
 }
 
-static void get_own(struct xattr_call *c, const struct key *k)
+static void get_own(struct xattr_call *c)
 {
     const char *what = c->name + strlen(OWN);
-    uint32_t shard = client_key_shard(net_client_engine(c->call.m->client), key_bytes_of(k));
+    struct key k;
+    if (tree_key(c->call.node, &k)) {
+        call_reply_errno(&c->call, ENODATA);
+        return;
+    }
+    uint32_t shard = client_key_shard(net_client_engine(c->call.m->client), key_bytes_of(&k));
     if (!strcmp(what, "shard"))
         reply_number(c, shard);
     else if (!strcmp(what, "group"))
         reply_number(c, group_of_shard(c->call.m, shard));
     else if (!strcmp(what, "version"))
-        call_ask(&c->call, &(struct kv_request){.op = KV_STAT, .key = key_bytes_of(k)}, own_done);
+        call_ask_node(&c->call, c->call.node, &(struct kv_request){.op = KV_STAT}, own_done);
     else
         call_reply_errno(&c->call, ENODATA);
 }
 
 /* ---- what users set ---- */
 
+static void reply_none(struct xattr_call *c)
+{
+    if (c->op == KV_XATTR_LIST)
+        reply_value(c, BYTES_EMPTY);
+    else
+        call_reply_errno(&c->call, ENODATA);
+}
+
 static void asked(struct call *call, const struct client_effect *e)
 {
     struct xattr_call *c = (struct xattr_call *)call;
-    if (e->err || !kv_op_reads(c->op))
-        call_reply_err(call, e->err == RGKV_NOT_FOUND && handles_ino(call->node) ? RGKV_STALE : e->err, e->why);
+    if (e->err == RGKV_NOT_FOUND && kv_op_reads(c->op)) /* the attributes went with the file */
+        reply_none(c);
+    else if (e->err || !kv_op_reads(c->op))
+        call_reply_err(call, e->err, e->why);
     else
         reply_value(c, e->reply->data);
 }
 
-static void ask(struct xattr_call *c, const struct key *k)
+static void ask(struct xattr_call *c)
 {
-    uint64_t ino = handles_ino(c->call.node);
-    call_ask(&c->call,
-             &(struct kv_request){.op = c->op, .flags = c->flags | (ino ? KV_IF_INO : 0), .ino = ino, .key = key_bytes_of(k),
-                                  .key2 = bytes_str(c->name), .data = buf_bytes(&c->value)},
-             asked);
+    struct kv_request q = {.op = c->op, .flags = c->flags, .key2 = bytes_str(c->name), .data = buf_bytes(&c->value)};
+    call_ask_node(&c->call, c->call.node, &q, asked);
 }
 
 /* A file that is still staged here becomes real first. */
 static void settled(struct call *call, enum rgkv_err err, const char *why)
 {
     struct xattr_call *c = (struct xattr_call *)call;
-    struct key k;
     bool matters = err == RGKV_CANCELLED || !call->node->ino; /* else it is the writer's own trouble */
     if (err && matters)
         call_reply_err(call, err, why);
-    else if (tree_key(call->node, &k))
-        call_reply_errno(call, kv_op_reads(c->op) ? ENODATA : ESTALE);
     else if (starts(c->name, OWN))
-        get_own(c, &k);
+        get_own(c);
     else
-        ask(c, &k);
+        ask(c);
 }
 
 /* NULL: it was answered. */
 static struct xattr_call *begin(fuse_req_t req, fuse_ino_t ino, const char *op, enum kv_op kv, const char *name)
 {
-    struct key k;
     if (strlen(name) > KEY_COMPONENT_BYTES_MAX) {
         fuse_reply_err(req, ERANGE);
         return NULL;
     }
-    struct xattr_call *c = ops_begin_node(req, ino, op, sizeof *c, &k);
+    struct xattr_call *c = ops_begin_node(req, ino, op, sizeof *c);
     if (!c)
         return NULL;
     c->call.release = xattr_release;
@@ -126,7 +134,7 @@ static struct xattr_call *begin(fuse_req_t req, fuse_ino_t ino, const char *op, 
     return c;
 }
 
-static bool no_store(fuse_ino_t ino) { return ino == INODE_ROOT || control_is(ino); }
+static bool no_store(fuse_req_t req, fuse_ino_t ino) { return control_is(ino) || (ino == INODE_ROOT && inode_is_top(mount_of(req)->inodes.root)); }
 
 static bool is_of_no_file(const char *name) { return starts(name, "system.") || !strcmp(name, "security.selinux"); }
 
@@ -136,7 +144,7 @@ void fs_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name, size_t size)
         fuse_reply_err(req, EOPNOTSUPP);
         return;
     }
-    if (no_store(ino) || !starts(name, "user.")) {
+    if (no_store(req, ino) || !starts(name, "user.")) {
         fuse_reply_err(req, ENODATA);
         return;
     }
@@ -149,7 +157,7 @@ void fs_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name, size_t size)
 
 void fs_listxattr(fuse_req_t req, fuse_ino_t ino, size_t size)
 {
-    if (no_store(ino)) {
+    if (no_store(req, ino)) {
         if (size)
             fuse_reply_buf(req, NULL, 0);
         else
@@ -164,16 +172,16 @@ void fs_listxattr(fuse_req_t req, fuse_ino_t ino, size_t size)
 }
 
 /* 0: a user may change it. */
-static int may_change(fuse_ino_t ino, const char *name)
+static int may_change(fuse_req_t req, fuse_ino_t ino, const char *name)
 {
-    if (no_store(ino) || !starts(name, "user."))
+    if (no_store(req, ino) || !starts(name, "user."))
         return EOPNOTSUPP;
     return starts(name, OWN) ? EPERM : 0;
 }
 
 void fs_setxattr(fuse_req_t req, fuse_ino_t ino, const char *name, const char *value, size_t size, int flags)
 {
-    int no = may_change(ino, name);
+    int no = may_change(req, ino, name);
     if (no) {
         fuse_reply_err(req, no);
         return;
@@ -188,7 +196,7 @@ void fs_setxattr(fuse_req_t req, fuse_ino_t ino, const char *name, const char *v
 
 void fs_removexattr(fuse_req_t req, fuse_ino_t ino, const char *name)
 {
-    int no = may_change(ino, name);
+    int no = may_change(req, ino, name);
     if (no) {
         fuse_reply_err(req, no == EOPNOTSUPP ? ENODATA : no);
         return;

@@ -8,7 +8,7 @@ static bool in_rename; /* what /proc would say of every thread */
 bool task_renames(int tid) { return in_rename; }
 
 #define THREAD 7
-#define STORED(i) (INODE_MADE_MAX + (i))
+#define STORED(i) (INODE_STORED_MIN + (i))
 static struct inodes t;
 static struct moved moved[MOVED_SLOTS];
 static struct inode *a;

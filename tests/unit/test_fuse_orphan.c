@@ -4,7 +4,7 @@
 #include "fuse/open/handle.h"
 #include "fuse/open/orphan.h"
 
-void call_ask(struct call *c, const struct kv_request *q, call_done *done) { fail_msg("the store is asked"); }
+void call_ask_node(struct call *c, const struct inode *n, const struct kv_request *q, call_done *done) { fail_msg("the store is asked"); }
 void call_reply_err(struct call *c, enum rgkv_err err, const char *why) { fail_msg("the call is answered"); }
 void handle_cleared(struct handle *h) {}
 

@@ -1,4 +1,4 @@
-/* The small pure parts of the mount: the error ring, the read pin, signals, the control tree's table. */
+/* The small pure parts of the mount: the error ring, signals, the control tree's table. */
 #include "tests/unit/unit.h"
 
 #include <fcntl.h>
@@ -12,7 +12,7 @@
 #include "fuse/json.h"
 #include "fuse/control/control_tree.h"
 #include "fuse/control/errlog.h"
-#include "fuse/open/pin.h"
+#include "fuse/call/inode.h"
 #include "fuse/call/proc.h"
 #include "fuse/control/opstats.h"
 #include "fuse/call/vain.h"
@@ -58,151 +58,6 @@ static void the_ring_keeps_the_newest_failures_in_order(void **state)
     errlog_print(&l, &out);
     assert_int_equal(out.len, 0);
     buf_release(&out);
-}
-
-/* ---- pin ---- */
-
-static struct kv_attr version(uint64_t v, uint64_t size) { return (struct kv_attr){.type = KV_FILE, .version = v, .size = size}; }
-
-static void take(struct pin *p, uint64_t v, const char *value, uint64_t since)
-{
-    struct kv_attr a = version(v, strlen(value));
-    pin_take(p, &a, 0, bytes_str(value), since);
-}
-
-static void the_first_read_takes_what_came_with_the_open(void **state)
-{
-    struct pin p = {0};
-    take(&p, 5, "hello", 1000);
-    assert_int_equal(pin_read(&p, 0, 4096, 2000).ask, PIN_SERVE);
-    assert_true(bytes_eq(pin_cached(&p, 0, 4096), bytes_str("hello")));
-    assert_int_equal(pin_read(&p, 0, 4096, 2000).ask, PIN_NEWEST); /* but only the first */
-    pin_release(&p);
-}
-
-static void what_came_with_the_open_is_not_given_out_late(void **state)
-{
-    struct pin p = {0};
-    take(&p, 5, "hello", 1000);
-    assert_int_equal(pin_read(&p, 0, 4096, 1001 + PIN_FRESH_US).ask, PIN_NEWEST);
-    pin_release(&p);
-}
-
-static void the_middle_is_read_from_the_pinned_version_only(void **state)
-{
-    struct pin p = {0};
-    struct kv_attr a = version(7, 1000000);
-    pin_take(&p, &a, 0, bytes_str("beginning"), 0);
-    struct pin_plan plan = pin_read(&p, 500000, 4096, 0);
-    assert_int_equal(plan.ask, PIN_SAME);
-    assert_int_equal(plan.length, 4096);
-    plan = pin_read(&p, 999999, 4096, 0);
-    assert_int_equal(plan.length, 1);
-    assert_int_equal(pin_read(&p, 2, 3, 0).ask, PIN_SERVE);
-    pin_release(&p);
-}
-
-static void a_value_that_only_grew_goes_on(void **state)
-{
-    struct pin p = {0};
-    take(&p, 7, "line1\n", 0);
-    pin_gave(&p, 0, bytes_str("line1\n"));
-    struct pin_plan plan = pin_read(&p, 6, 4096, 0);
-    assert_int_equal(plan.ask, PIN_GROWN);
-    assert_int_equal(plan.offset, 6);
-    struct kv_attr a = version(8, 12);
-    a.base = 7;
-    struct bytes got = pin_grown(&p, &a, 6, bytes_str("line2\n"));
-    assert_true(bytes_eq(got, bytes_str("line2\n")));
-    assert_int_equal(p.version, 8);
-    pin_release(&p);
-}
-
-static void a_small_value_that_grew_is_still_read_as_one_when_it_is_gone_from_the_store(void **state)
-{
-    struct pin p = {0};
-    take(&p, 7, "line1\n", 0);
-    pin_gave(&p, 0, bytes_str("line1\n"));
-    struct pin_plan plan = pin_read(&p, 6, 3, 0);
-    assert_true(plan.ask == PIN_GROWN && plan.offset == 6 && plan.length >= VALUE_INLINE_BYTES);
-    struct kv_attr a = version(8, 12);
-    a.base = 7;
-    pin_grown(&p, &a, 6, bytes_str("line2\n"));
-    pin_gave(&p, 6, bytes_str("lin"));
-    assert_int_equal(pin_read(&p, 9, 100, 0).ask, PIN_SERVE);
-    assert_true(bytes_eq(pin_cached(&p, 9, 100), bytes_str("e2\n")));
-    assert_int_equal(pin_read(&p, 2, 100, 0).ask, PIN_SERVE);
-    assert_true(bytes_eq(pin_cached(&p, 2, 100), bytes_str("ne1\nline2\n")));
-    pin_release(&p);
-}
-
-static void another_longer_value_is_not_read_on_in_even_if_it_has_the_same_bytes(void **state)
-{
-    struct pin p = {0};
-    take(&p, 7, "zeros and more", 0);
-    pin_gave(&p, 0, bytes_str("zeros and more"));
-    struct pin_plan plan = pin_read(&p, 14, 4096, 0);
-    assert_int_equal(plan.ask, PIN_GROWN);
-    struct kv_attr a = version(8, 20);
-    a.base = 8;
-    assert_int_equal(pin_grown(&p, &a, 14, bytes_str(" zeros")).len, 0);
-    assert_int_equal(p.version, 7);
-    pin_release(&p);
-}
-
-static void the_end_of_an_unchanged_value_is_the_end(void **state)
-{
-    struct pin p = {0};
-    take(&p, 7, "abc", 0);
-    pin_gave(&p, 0, bytes_str("abc"));
-    struct kv_attr a = version(7, 3);
-    assert_int_equal(pin_read(&p, 3, 4096, 0).ask, PIN_GROWN);
-    assert_int_equal(pin_grown(&p, &a, 3, BYTES_EMPTY).len, 0);
-    pin_release(&p);
-}
-
-static void a_small_value_that_is_read_in_pieces_is_taken_whole(void **state)
-{
-    struct pin p = {0};
-    struct pin_plan plan = pin_read(&p, 0, 1, 1000);
-    assert_int_equal(plan.ask, PIN_NEWEST);
-    assert_true(plan.offset == 0 && plan.length >= VALUE_INLINE_BYTES);
-    take(&p, 7, "in pieces", 0);
-    pin_gave(&p, 0, bytes_str("i"));
-    assert_int_equal(pin_read(&p, 1, 1, 1001).ask, PIN_SERVE);
-    pin_drop(&p);
-    plan = pin_read(&p, 1, 1, 1002);
-    assert_true(plan.ask == PIN_NEWEST && plan.offset == 0);
-    pin_release(&p);
-}
-
-static void a_handle_that_may_write_reads_the_newest_wherever_it_does_not_go_on(void **state)
-{
-    struct pin p = {.roams = true};
-    struct kv_attr a = version(7, 1000000);
-    pin_take(&p, &a, 0, bytes_str("beginning"), 1000);
-    assert_int_equal(pin_read(&p, 24, 16, 1001).ask, PIN_SAME); /* just opened */
-    pin_gave(&p, 24, bytes_str("sixteen bytes is"));
-    assert_int_equal(pin_read(&p, 40, 16, 1002).ask, PIN_SAME); /* goes on */
-    pin_gave(&p, 40, bytes_str("sixteen bytes is"));
-    assert_int_equal(pin_read(&p, 24, 16, 1003).ask, PIN_NEWEST);
-    assert_int_equal(pin_read(&p, 999999, 16, 1004).ask, PIN_NEWEST);
-    pin_release(&p);
-}
-
-static void a_program_that_takes_a_lock_reads_the_newest_version_wherever_it_is(void **state)
-{
-    (void)state;
-    struct pin p = {0};
-    struct kv_attr a = {.version = 7, .size = 1000000};
-    pin_take(&p, &a, 0, bytes_str("beginning"), 1000);
-    pin_gave(&p, 0, bytes_str("beginning"));
-    assert_int_equal(pin_read(&p, 5000, 16, 1001).ask, PIN_SAME);
-    pin_renew(&p);
-    assert_int_equal(pin_read(&p, 5000, 16, 1002).ask, PIN_NEWEST);
-    pin_take(&p, &a, 5000, bytes_str("sixteen bytes is"), 0);
-    assert_int_equal(pin_read(&p, 9000, 16, 1003).ask, PIN_SAME); /* and stays with that */
-    pin_release(&p);
 }
 
 /* ---- signals ---- */
@@ -256,46 +111,25 @@ static void the_status_tells_why_a_thread_closes_files(void **state)
     assert_int_equal(proc_closing(""), PROC_CLOSES);
 }
 
-static void a_call_that_leaves_no_question_behind_is_told_from_others(void **state)
+static void renames_and_copies_are_told_from_other_calls(void **state)
 {
-    char text[128];
-    snprintf(text, sizeof text, "%d 0x5 0x7ffd18 0x%x 0x0 0x0 0x1f 0x7ffd00 0x7f1200\n", SYS_openat, O_DIRECTORY);
-    assert_true(proc_asks_at_end(text));
-    snprintf(text, sizeof text, "%d 0x5 0x7ffd18 0x%x 0x0 0x0 0x1f 0x7ffd00 0x7f1200\n", SYS_openat, O_DIRECTORY | O_PATH);
-    assert_false(proc_asks_at_end(text));
-    snprintf(text, sizeof text, "%d 0x5 0x7ffd18 0x7ffd20 0x0 0x0 0x1f 0x7ffd00 0x7f1200\n", SYS_newfstatat);
-    assert_true(proc_asks_at_end(text));
-    snprintf(text, sizeof text, "%d 0x5 0x7ffd18 0x0 0x0 0x0 0x1f 0x7ffd00 0x7f1200\n", SYS_name_to_handle_at);
-    assert_false(proc_asks_at_end(text));
-    assert_false(proc_asks_at_end("running\n"));
+    assert_true(syscall_renames(SYS_renameat2));
+    assert_false(syscall_renames(SYS_linkat) || syscall_renames(-1));
+    assert_true(syscall_copies(SYS_sendfile) && syscall_copies(SYS_splice) && syscall_copies(SYS_copy_file_range));
+    assert_false(syscall_copies(SYS_read) || syscall_copies(-1));
 }
 
-static void a_look_at_attributes_is_told_from_other_calls(void **state)
+static void a_descriptor_with_the_same_number_on_another_device_does_not_count(void **state)
 {
-    char text[128];
-    snprintf(text, sizeof text, "%d 0x5 0x7ffd18 0x7ffd20 0x0 0x0 0x1f 0x7ffd00 0x7f1200\n", SYS_newfstatat);
-    assert_true(proc_looks(text));
-    snprintf(text, sizeof text, "%d 0x5 0x7ffd18 0x0 0x0 0x0 0x1f 0x7ffd00 0x7f1200\n", SYS_openat);
-    assert_false(proc_looks(text));
-}
-
-static void a_rename_is_told_from_other_calls(void **state)
-{
-    char text[128];
-    snprintf(text, sizeof text, "%d 0xffffff9c 0x7ffd18 0xffffff9c 0x7ffd20 0x2 0x1f 0x7ffd00 0x7f1200\n", SYS_renameat2);
-    assert_true(proc_renames(text));
-    snprintf(text, sizeof text, "%d 0xffffff9c 0x7ffd18 0xffffff9c 0x7ffd20 0x0 0x1f 0x7ffd00 0x7f1200\n", SYS_linkat);
-    assert_false(proc_renames(text));
-    assert_false(proc_renames("running\n") || proc_renames("-1 0x7ffd00 0x7f1200\n") || proc_renames(""));
-}
-
-static void supplementary_groups_are_found_in_the_status(void **state)
-{
-    const char *status = "Name:\tx\nGid:\t5\t5\t5\t5\nGroups:\t4 27 1000 4000000000 \nNStgid:\t77\n";
-    assert_true(proc_in_group(status, 4) && proc_in_group(status, 27) && proc_in_group(status, 4000000000));
-    assert_false(proc_in_group(status, 5) || proc_in_group(status, 100) || proc_in_group(status, 77) || proc_in_group(status, 0));
-    assert_false(proc_in_group("Name:\tx\nGroups:\t \nNStgid:\t77\n", 77));
-    assert_false(proc_in_group("", 0));
+    int fds[2];
+    struct stat st;
+    assert_int_equal(pipe(fds), 0);
+    assert_int_equal(fstat(fds[1], &st), 0);
+    assert_int_equal(process_has_open(getpid(), st.st_dev, st.st_ino, O_WRONLY), PROC_OPEN_YES);
+    assert_int_equal(process_has_open(getpid(), st.st_dev + 1, st.st_ino, O_WRONLY), PROC_OPEN_NO);
+    assert_int_equal(process_has_open(0, st.st_dev, st.st_ino, O_WRONLY), PROC_OPEN_UNKNOWN);
+    close(fds[0]);
+    close(fds[1]);
 }
 
 static void another_descriptor_counts_if_it_was_opened_alike(void **state)
@@ -315,49 +149,32 @@ static void who_cannot_be_seen_is_known_by_the_open_file(void **state)
 }
 
 struct opener {
-    char fifos[2][64];
+    const char *fifo;
     _Atomic int tid;
 };
 
-static void *opens_both(void *arg)
+static void *opens_fifo(void *arg)
 {
     struct opener *o = arg;
     o->tid = (int)syscall(SYS_gettid);
-    for (int i = 0; i < 2; i++)
-        close(open(o->fifos[i], O_RDONLY | O_CLOEXEC)); /* waits for a writer */
+    close(open(o->fifo, O_RDONLY | O_CLOEXEC)); /* waits for a writer */
     return NULL;
 }
 
-static void wait_for_call(int tid, char ret_call[PROC_CALL_BYTES], const char *other_than)
+static void a_waiting_thread_shows_its_call_and_its_process(void **state)
 {
-    while (!task_path_call(tid, ret_call) || !strcmp(ret_call, other_than))
-        usleep(1000);
-}
-
-static void a_thread_is_seen_to_go_on_to_its_next_call(void **state)
-{
-    struct opener o = {.fifos = {"parts-fifo-1", "parts-fifo-2"}};
-    char first[PROC_CALL_BYTES], second[PROC_CALL_BYTES];
+    struct opener o = {.fifo = "parts-fifo"};
     pthread_t thread;
-    for (int i = 0; i < 2; i++)
-        assert_int_equal(mkfifo(o.fifos[i], 0600), 0);
-    assert_int_equal(pthread_create(&thread, NULL, opens_both, &o), 0);
-    while (!o.tid)
+    assert_int_equal(mkfifo(o.fifo, 0600), 0);
+    assert_int_equal(pthread_create(&thread, NULL, opens_fifo, &o), 0);
+    while (task_syscall(o.tid) != SYS_openat)
         usleep(1000);
-    wait_for_call(o.tid, first, "");
-    assert_true(task_in_call(o.tid, first));
     for (int i = 0; i < 2; i++) /* from /proc, then remembered */
         assert_int_equal(task_process(o.tid), getpid());
-    close(open(o.fifos[0], O_WRONLY | O_CLOEXEC));
-    wait_for_call(o.tid, second, first);
-    assert_true(task_in_call(o.tid, second));
-    assert_false(task_in_call(o.tid, first));
-    close(open(o.fifos[1], O_WRONLY | O_CLOEXEC));
+    close(open(o.fifo, O_WRONLY | O_CLOEXEC));
     assert_int_equal(pthread_join(thread, NULL), 0);
-    assert_false(task_in_call(o.tid, second) || task_path_call(o.tid, first));
-    assert_false(task_path_call(0, first) || task_path_call(-5, first) || task_in_call(0, ""));
-    for (int i = 0; i < 2; i++)
-        unlink(o.fifos[i]);
+    assert_true(task_syscall(0) < 0 && task_syscall(-5) < 0);
+    unlink(o.fifo);
 }
 
 /* ---- vain ---- */
@@ -434,6 +251,14 @@ static void every_control_file_is_found_by_the_name_that_it_shows(void **state)
     }
     assert_true(n >= 16);
     assert_int_equal(control_child(top, "nothing"), 0);
+}
+
+static void no_number_of_the_store_is_a_control_file(void **state)
+{
+    for (uint64_t shard = 0; shard < NSHARDS_MAX; shard++)
+        assert_false(control_is((shard + 1) * INODE_STORED_MIN + 7));
+    assert_false(control_is(INODE_ROOT) || control_is(INODE_MADE_MIN));
+    assert_true(control_is(control_id(CONTROL_GROUP_BYTES, CONTROL_NUMBER_MAX)));
 }
 
 static void a_control_file_has_a_path_for_people(void **state)
@@ -517,27 +342,13 @@ int main(void)
         cmocka_unit_test(room_is_that_of_the_nodes_that_hold_data_by_the_number_of_copies),
         cmocka_unit_test(a_failure_is_one_line_with_its_errno_by_name),
         cmocka_unit_test(the_ring_keeps_the_newest_failures_in_order),
-        cmocka_unit_test(the_first_read_takes_what_came_with_the_open),
-        cmocka_unit_test(what_came_with_the_open_is_not_given_out_late),
-        cmocka_unit_test(the_middle_is_read_from_the_pinned_version_only),
-        cmocka_unit_test(a_value_that_only_grew_goes_on),
-        cmocka_unit_test(a_small_value_that_grew_is_still_read_as_one_when_it_is_gone_from_the_store),
-        cmocka_unit_test(another_longer_value_is_not_read_on_in_even_if_it_has_the_same_bytes),
-        cmocka_unit_test(the_end_of_an_unchanged_value_is_the_end),
-        cmocka_unit_test(a_small_value_that_is_read_in_pieces_is_taken_whole),
-        cmocka_unit_test(a_handle_that_may_write_reads_the_newest_wherever_it_does_not_go_on),
         cmocka_unit_test(a_signal_kills_if_it_has_no_handler_and_means_to),
         cmocka_unit_test(a_caught_signal_asks_a_program_to_end_or_is_its_own_business),
         cmocka_unit_test(a_signal_that_is_blocked_or_ignored_does_nothing),
         cmocka_unit_test(a_status_without_its_signals_is_believed_to_ask_for_an_end),
         cmocka_unit_test(the_status_tells_why_a_thread_closes_files),
-        cmocka_unit_test(a_call_that_leaves_no_question_behind_is_told_from_others),
-        cmocka_unit_test(a_look_at_attributes_is_told_from_other_calls),
-        cmocka_unit_test(a_rename_is_told_from_other_calls),
-        cmocka_unit_test(supplementary_groups_are_found_in_the_status),
         cmocka_unit_test(another_descriptor_counts_if_it_was_opened_alike),
         cmocka_unit_test(who_cannot_be_seen_is_known_by_the_open_file),
-        cmocka_unit_test(a_thread_is_seen_to_go_on_to_its_next_call),
         cmocka_unit_test(who_comes_from_behind_a_timeout_asks_and_is_given_up_soon),
         cmocka_unit_test(who_comes_later_waits_its_own_time),
         cmocka_unit_test(an_answer_is_counted_in_every_bucket_that_it_is_within),
@@ -545,8 +356,11 @@ int main(void)
         cmocka_unit_test(every_control_file_is_found_by_the_name_that_it_shows),
         cmocka_unit_test(texts_of_control_files_become_json),
         cmocka_unit_test(numbers_are_names_only_in_their_one_form),
-        cmocka_unit_test(a_program_that_takes_a_lock_reads_the_newest_version_wherever_it_is),
         cmocka_unit_test(a_control_file_has_a_path_for_people),
+        cmocka_unit_test(renames_and_copies_are_told_from_other_calls),
+        cmocka_unit_test(a_descriptor_with_the_same_number_on_another_device_does_not_count),
+        cmocka_unit_test(a_waiting_thread_shows_its_call_and_its_process),
+        cmocka_unit_test(no_number_of_the_store_is_a_control_file),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -18,6 +18,13 @@ static void assert_key(const struct inode *n, const char *wanted)
     assert_int_equal(k.len, strlen(wanted));
 }
 
+static enum rgkv_err address(const struct inode *n, uint32_t format, struct kv_request *q, enum kv_op op)
+{
+    static struct key room;
+    *q = (struct kv_request){.op = op};
+    return tree_address(n, format, &room, q);
+}
+
 static void a_key_is_the_path_without_the_leading_slash(void **state)
 {
     struct inodes t;
@@ -39,21 +46,21 @@ static void below_a_prefix_every_key_begins_with_it(void **state)
     struct key k;
     char long_prefix[1020];
     inodes_init(&t);
-    inodes_prefix(&t, "p/q");
+    inodes_prefix(&t, "p/q", &(struct kv_attr){.ino = 9});
     struct inode *a = node(&t, t.root, "a", 10, KV_DIR);
     assert_false(inode_is_top(t.root));
     assert_key(t.root, "p/q");
     assert_key(a, "p/q/a");
     assert_int_equal(tree_child_key(t.root, "x", &k), RGKV_OK);
     assert_string_equal(k.text, "p/q/x");
-    inode_detach(&t, a);
+    inode_name_remove(&t, t.root, "a");
     assert_int_equal(tree_key(a, &k), RGKV_STALE);
     inodes_release(&t);
     inodes_init(&t);
     memset(long_prefix, 'd', sizeof long_prefix);
     long_prefix[255] = long_prefix[511] = long_prefix[767] = '/';
     long_prefix[1019] = '\0';
-    inodes_prefix(&t, long_prefix);
+    inodes_prefix(&t, long_prefix, &(struct kv_attr){.ino = 9});
     assert_int_equal(tree_child_key(t.root, "abcd", &k), RGKV_OK); /* 1019 + 1 + 4 */
     assert_int_equal(tree_child_key(t.root, "abcde", &k), RGKV_NAME_TOO_LONG);
     inodes_release(&t);
@@ -85,7 +92,7 @@ static void all_below_a_renamed_directory_follow_it(void **state)
     struct inodes t;
     inodes_init(&t);
     struct inode *a = node(&t, t.root, "a", 10, KV_DIR), *b = node(&t, a, "b", 11, KV_DIR), *f = node(&t, b, "f", 12, KV_FILE);
-    inode_move(&t, a, t.root, "z");
+    inode_name_add(&t, a, t.root, "z");
     assert_key(f, "z/b/f");
     assert_null(inode_child(&t, t.root, "a"));
     assert_ptr_equal(inode_child(&t, t.root, "z"), a);
@@ -95,13 +102,13 @@ static void all_below_a_renamed_directory_follow_it(void **state)
 static void a_rename_detaches_what_it_replaces(void **state)
 {
     struct inodes t;
-    struct key k;
+    struct kv_request q;
     inodes_init(&t);
     struct inode *a = node(&t, t.root, "a", 10, KV_FILE), *b = node(&t, t.root, "b", 11, KV_FILE);
-    inode_move(&t, a, t.root, "b");
+    inode_name_add(&t, a, t.root, "b");
     assert_key(a, "b");
-    assert_false(inode_attached(b));
-    assert_int_equal(tree_key(b, &k), RGKV_STALE);
+    assert_ptr_equal(inode_child(&t, t.root, "b"), a);
+    assert_int_equal(address(b, FORMAT_FIRST, &q, KV_PUT), RGKV_STALE);
     assert_ptr_equal(inode_find(&t, b->id), b);
     inodes_release(&t);
 }
@@ -114,7 +121,7 @@ static void another_file_under_the_same_name_is_another_node(void **state)
     struct inode *new = node(&t, t.root, "f", 11, KV_FILE);
     assert_ptr_not_equal(old, new);
     assert_true(old->id != new->id);
-    assert_false(inode_attached(old));
+    assert_true(old->names->stale);
     assert_ptr_equal(node(&t, t.root, "f", 11, KV_FILE), new);
     assert_int_equal(new->lookups, 2);
     inodes_release(&t);
@@ -169,7 +176,7 @@ static void below_a_removed_directory_nothing_has_a_path(void **state)
     struct key k;
     inodes_init(&t);
     struct inode *a = node(&t, t.root, "a", 10, KV_DIR), *f = node(&t, a, "f", 11, KV_FILE);
-    inode_detach(&t, a);
+    inode_name_remove(&t, t.root, "a");
     assert_int_equal(tree_key(f, &k), RGKV_STALE);
     assert_int_equal(tree_child_key(a, "x", &k), RGKV_STALE);
     inodes_release(&t);
@@ -233,15 +240,68 @@ static void a_file_of_the_store_has_one_number_wherever_it_is(void **state)
     inodes_release(&t);
 }
 
+static void a_file_has_all_the_names_of_its_links_and_no_others(void **state)
+{
+    struct inodes t;
+    inodes_init(&t);
+    struct inode *d = node(&t, t.root, "d", STORE_INO(1), KV_DIR), *f = node(&t, d, "a", STORE_INO(2), KV_FILE);
+    f->last.links = 2;
+    assert_ptr_equal(node(&t, d, "b", STORE_INO(2), KV_FILE), f);
+    assert_ptr_equal(inode_child(&t, d, "a"), f);
+    node(&t, d, "b", STORE_INO(3), KV_FILE);
+    assert_string_equal(inode_name(f), "a");
+    f->last.links = 1;
+    node(&t, d, "c", STORE_INO(2), KV_FILE);
+    assert_null(inode_child(&t, d, "a"));
+    inode_forget(&t, STORE_INO(2), UINT64_MAX);
+    inode_forget(&t, STORE_INO(3), UINT64_MAX);
+    assert_int_equal(d->refs, 0);
+    inodes_release(&t);
+}
+
+static void every_request_for_a_file_is_by_its_number_also_when_another_has_its_name(void **state)
+{
+    const enum kv_op ops[] = {KV_PUT, KV_APPEND, KV_PATCH, KV_SETATTR, KV_GET, KV_STAT, KV_XATTR_SET, KV_HARD_LINK, KV_STAGE_OPEN};
+    struct inodes t;
+    struct kv_request q;
+    inodes_init(&t);
+    struct inode *d = node(&t, t.root, "d", STORE_INO(1), KV_DIR), *f = node(&t, d, "f", STORE_INO(2), KV_FILE);
+    d->numbered = true;
+    node(&t, d, "f", STORE_INO(3), KV_FILE);
+    for (size_t i = 0; i < ARRAY_LEN(ops); i++) {
+        assert_int_equal(address(f, FORMAT_INODES, &q, ops[i]), RGKV_OK);
+        assert_true(kv_by_number(&q) && kv_ino_meant(&q) == STORE_INO(2));
+        assert_true(bytes_eq(q.key, bytes_str("/0018000000000001/f")));
+    }
+    assert_int_equal(address(f, FORMAT_INODES - 1, &q, KV_PUT), RGKV_OK);
+    assert_true(q.flags == KV_MUST_EXIST && bytes_eq(q.key, bytes_str("/0018000000000002")));
+    inodes_release(&t);
+}
+
+static void a_creation_that_met_another_file_is_found_by_that_number(void **state)
+{
+    struct inodes t;
+    struct kv_request q;
+    inodes_init(&t);
+    struct inode *f = inode_create(&t, t.root, "f", STORE_INO(1));
+    assert_int_equal(address(f, FORMAT_INODES, &q, KV_PUT), RGKV_OK);
+    assert_true(q.flags == KV_AS_INO && q.of_ino == STORE_INO(1));
+    inode_is(&t, f, STORE_INO(2));
+    assert_ptr_equal(node(&t, t.root, "g", STORE_INO(2), KV_FILE), f);
+    inode_forget(&t, STORE_INO(1), UINT64_MAX);
+    assert_null(inode_of_file(&t, STORE_INO(2)));
+    inodes_release(&t);
+}
+
 static void directories_that_others_turned_inside_out_are_no_circle(void **state)
 {
     struct inodes t;
     inodes_init(&t);
     struct inode *a = node(&t, t.root, "a", STORE_INO(1), KV_DIR), *b = node(&t, a, "b", STORE_INO(2), KV_DIR), *c = node(&t, b, "c", STORE_INO(3), KV_DIR);
     assert_ptr_equal(node(&t, c, "a", STORE_INO(1), KV_DIR), a);
-    assert_false(inode_attached(a)); /* where b is now is not known */
+    assert_false(inode_below(a, t.root)); /* where b is now is not known */
     assert_ptr_equal(node(&t, t.root, "b", STORE_INO(2), KV_DIR), b);
-    assert_true(inode_attached(a));
+    assert_true(inode_below(a, t.root));
     inodes_release(&t);
 }
 
@@ -262,6 +322,9 @@ int main(void)
         cmocka_unit_test(a_file_of_the_store_has_one_number_wherever_it_is),
         cmocka_unit_test(directories_that_others_turned_inside_out_are_no_circle),
         cmocka_unit_test(only_the_roots_ctrl_is_the_control_tree),
+        cmocka_unit_test(a_file_has_all_the_names_of_its_links_and_no_others),
+        cmocka_unit_test(every_request_for_a_file_is_by_its_number_also_when_another_has_its_name),
+        cmocka_unit_test(a_creation_that_met_another_file_is_found_by_that_number),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

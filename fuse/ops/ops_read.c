@@ -1,0 +1,228 @@
+/* read: gathers the facts, lets read_rule.h choose the version, and fetches its bytes. */
+#include "fuse/call/proc.h"
+#include "fuse/control/control.h"
+#include "fuse/open/ahead.h"
+#include "fuse/open/attr.h"
+#include "fuse/open/commit.h"
+#include "fuse/open/keep.h"
+#include "fuse/open/lineage.h"
+#include "fuse/open/orphan.h"
+#include "fuse/open/read_rule.h"
+#include "fuse/open/siblings.h"
+#include "fuse/open/version.h"
+#include "fuse/ops/ops.h"
+
+struct read_call {
+    struct call call; /* node: the file */
+    struct handle *h;
+    uint64_t offset;
+    uint32_t size;
+    bool of_page;    /* the kernel reads for its page cache */
+    bool sequential; /* prefetching is worthwhile */
+    enum read_choice choice;
+    struct buf kept; /* bytes from keep.h */
+};
+
+static void read_release(struct call *call)
+{
+    struct read_call *c = (struct read_call *)call;
+    buf_release(&c->kept);
+    handle_let_go(c->h);
+}
+
+static enum pin_caller caller_of(const struct read_call *c)
+{
+    if (c->of_page)
+        return PIN_CALLER_COPIES;
+    long syscall = task_syscall(call_thread(&c->call));
+    return syscall < 0 ? PIN_CALLER_UNKNOWN : syscall_copies(syscall) ? PIN_CALLER_COPIES : PIN_CALLER_READS;
+}
+
+static void reply(struct read_call *c, struct bytes data)
+{
+    struct pin *p = &c->h->pin;
+    data.len = MIN(data.len, c->size);
+    pin_gave(p, c->offset, data.len, data.len || !c->offset ? PIN_CALLER_UNKNOWN : caller_of(c));
+    p->used_us = mount_now_us(c->call.m);
+    c->call.m->stats.read_bytes += data.len;
+    call_reply_data(&c->call, data);
+}
+
+/* ---- the pinned version ---- */
+
+static void read_newest(struct read_call *c);
+
+static void pinned_came(struct call *call, const struct client_effect *e)
+{
+    struct read_call *c = (struct read_call *)call;
+    struct pin *p = &c->h->pin;
+    if (!e->err) {
+        reply(c, e->reply->data);
+    } else if (e->err == RGKV_STALE && !p->served) { /* the version has expired, and the program has seen nothing of it */
+        pin_drop(p);
+        c->choice = READ_NEWEST;
+        read_newest(c);
+    } else {
+        call_reply_err(call, e->err, e->why);
+    }
+}
+
+static uint32_t pinned_length(const struct read_call *c) { return (uint32_t)MIN(c->size, c->h->pin.size - MIN(c->offset, c->h->pin.size)); }
+
+static void ask_pinned(struct read_call *c)
+{
+    struct kv_request q = {.op = KV_GET, .flags = KV_IF_VERSION, .version = c->h->pin.version, .offset = c->offset, .length = pinned_length(c)};
+    call_ask_node(&c->call, c->h->node, &q, pinned_came);
+}
+
+static void prefetched(struct call *call, enum rgkv_err err, struct bytes data)
+{
+    struct read_call *c = (struct read_call *)call;
+    if (err == RGKV_CANCELLED)
+        call_reply_err(call, err, rgkv_err_sentence(err));
+    else if (err)
+        ask_pinned(c);
+    else
+        reply(c, data);
+}
+
+static void read_pinned(struct read_call *c)
+{
+    struct bytes data;
+    if (pin_cached(&c->h->pin, c->offset, c->size, &data))
+        reply(c, data);
+    else if (keep_read(c->h, c->offset, pinned_length(c), &c->kept))
+        reply(c, buf_bytes(&c->kept));
+    else if (c->sequential)
+        ahead_read(c->h, &c->call, c->offset, pinned_length(c), prefetched);
+    else
+        ask_pinned(c);
+}
+
+/* ---- the newest version ---- */
+
+/* `data` begins at `from`. */
+static void newest_is(struct read_call *c, const struct kv_attr *a, uint64_t from, struct bytes data)
+{
+    struct pin *p = &c->h->pin;
+    if (p->set && !version_replaced(c->h->node, p, a)) {
+        pin_continue(p, a, from, data);
+    } else if (p->set && c->choice == READ_GROWN) {
+        p->renew = false;
+        read_pinned(c);
+        return;
+    } else {
+        if (!p->renew)
+            version_keep(c->h);
+        pin_take(p, a, from, data, 0);
+    }
+    reply(c, bytes_from(data, MIN(data.len, c->offset - from)));
+}
+
+static void newest_came(struct call *call, const struct client_effect *e)
+{
+    struct read_call *c = (struct read_call *)call;
+    if (e->err == RGKV_NOT_FOUND && c->h->pin.set) { /* the file is gone: its reader keeps the version that it has */
+        read_pinned(c);
+    } else if (e->err) {
+        call_reply_err(call, e->err, e->why);
+    } else {
+        attr_seen(call->m, c->h->node, &e->reply->attr);
+        newest_is(c, &e->reply->attr, pin_range(c->offset, c->size).offset, e->reply->data);
+    }
+}
+
+/* An orphan is the newest version, and this mount changes it only in place. */
+static void read_orphan(struct read_call *c)
+{
+    const struct inode *n = c->h->node;
+    struct pin *p = &c->h->pin;
+    if (p->set && c->choice != READ_NEWEST && version_replaced(n, p, orphan_attr(n))) {
+        read_pinned(c);
+        return;
+    }
+    pin_drop(p);
+    reply(c, orphan_read(n, c->offset, c->size));
+}
+
+static void read_newest(struct read_call *c)
+{
+    struct kv_range range = pin_range(c->offset, c->size);
+    if (c->h->node->orphan)
+        read_orphan(c);
+    else
+        call_ask_node(&c->call, c->h->node, &(struct kv_request){.op = KV_GET, .offset = range.offset, .length = range.len}, newest_came);
+}
+
+/* ---- the choice ---- */
+
+static unsigned facts_of(struct read_call *c)
+{
+    struct handle *h = c->h;
+    const struct inode *n = h->node;
+    const struct pin *p = &h->pin;
+    bool paged = version_stays(h, c->of_page);
+    unsigned facts = pin_facts(p, c->offset, mount_now_us(h->m));
+    if (!p->set)
+        return facts;
+    if (paged)
+        facts |= READ_PAGED;
+    if (c->offset + c->size > p->size && n->last.size > p->size && !version_replaced(n, p, &n->last))
+        facts |= READ_PAST_PAGES;
+    if (p->renew && version_has_foreign_pages(h))
+        facts |= READ_FOREIGN_PAGES;
+    if (lineage_outdates(&n->lineage, p->version))
+        facts |= READ_CHANGED_HERE;
+    if (n->lineage.replaced > p->version)
+        facts |= READ_REPLACED_HERE;
+    if (c->of_page && !paged && p->version != n->last.version)
+        facts |= READ_SHARED_PAGES_OUTDATED;
+    if (facts & READ_END_SEEN && caller_of(c) == PIN_CALLER_COPIES)
+        facts &= ~(unsigned)READ_END_SEEN;
+    return facts;
+}
+
+static void read_settled(struct call *call, enum rgkv_err err, const char *why)
+{
+    struct read_call *c = (struct read_call *)call;
+    if (err) {
+        call_reply_err(call, err, why);
+        return;
+    }
+    c->choice = read_rule(facts_of(c));
+    c->sequential = ahead_serves(c->h, c->offset, c->size);
+    if (c->choice == READ_PINNED && !c->h->node->orphan)
+        read_pinned(c);
+    else
+        read_newest(c);
+}
+
+/* Writes that the reader must see are committed first: those of other descriptors, then its own. */
+static void read_begin(struct call *call, enum rgkv_err err, const char *why)
+{
+    struct read_call *c = (struct read_call *)call;
+    struct handle *other = handle_shared(c->h, call);
+    if (err == RGKV_CANCELLED)
+        call_reply_err(call, err, why);
+    else if (other)
+        handle_await(other, call, read_begin);
+    else
+        handle_commit(c->h, call, read_settled);
+}
+
+void fs_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse_file_info *fi)
+{
+    if (control_is(ino)) {
+        control_read(req, size, off, fi);
+        return;
+    }
+    struct read_call *c = call_begin(mount_of(req), req, "read", sizeof *c);
+    c->h = handle_hold(handle_of(fi));
+    c->call.release = read_release;
+    c->offset = (uint64_t)off;
+    c->size = (uint32_t)MIN(size, DATA_BYTES_MAX);
+    c->of_page = !fi->lock_owner; /* the kernel names an owner for each read(2), and none for a page */
+    c->call.m->stats.reads++;
+    call_node(&c->call, c->h->node);
+    read_begin(&c->call, RGKV_OK, "");
+}

@@ -1,0 +1,200 @@
+#include <fcntl.h>
+
+#include "fuse/open/attr.h"
+#include "fuse/open/commit.h"
+#include "fuse/control/control.h"
+#include "fuse/open/handle.h"
+#include "fuse/open/leave.h"
+#include "fuse/ops/ops.h"
+#include "fuse/open/orphan.h"
+#include "fuse/call/park.h"
+#include "fuse/open/siblings.h"
+
+struct write_call {
+    struct call call;              /* node: the file */
+    struct handle *h;
+    uint64_t offset;
+    struct buf data;               /* a copy, since the write may have to wait */
+    bool of_map;                   /* the kernel's pages of a map, whatever the file was opened with */
+    bool at_end;                   /* O_APPEND as it is by now, for fcntl(2) sets and clears it */
+    bool synchronous;              /* O_SYNC, O_DSYNC, RWF_SYNC, RWF_DSYNC or a mount with -o sync */
+};
+
+static void write_release(struct call *call)
+{
+    struct write_call *c = (struct write_call *)call;
+    buf_release(&c->data);
+    handle_let_go(c->h);
+}
+
+static struct write_call *write_new(fuse_req_t req, struct fuse_file_info *fi, off_t off)
+{
+    struct handle *h = handle_of(fi);
+    struct write_call *c = call_begin(h->m, req, "write", sizeof *c);
+    c->h = handle_hold(h);
+    c->call.release = write_release;
+    c->offset = (uint64_t)off;
+    call_node(&c->call, h->node);
+    return c;
+}
+
+static bool appends(const struct write_call *c) { return c->at_end && !c->of_map; }
+
+static struct bytes data_of(const struct write_call *c) { return buf_bytes(&c->data); }
+
+static void write_reply(struct write_call *c)
+{
+    c->call.m->stats.write_bytes += c->data.len;
+    call_reply_write(&c->call, c->data.len);
+}
+
+static void write_committed(struct call *call, enum rgkv_err err, const char *why)
+{
+    if (err) {
+        handle_take_back(((struct write_call *)call)->h, call);
+        call_reply_err(call, err, why);
+    } else
+        write_reply((struct write_call *)call);
+}
+
+static void append_answer(struct write_call *c, const struct client_effect *e)
+{
+    struct call *call = &c->call;
+    if (e->err) {
+        bool removed = e->err == RGKV_NOT_FOUND && call->about;
+        c->h->failed = removed ? RGKV_STALE : e->err; /* a staged creation must not be sent by the close then */
+        c->h->reported = true;
+        call_reply_err(call, removed ? RGKV_STALE : e->err, removed ? "the file was removed or replaced elsewhere" : e->why);
+        return;
+    }
+    handle_appended(c->h);
+    attr_changed(call->m, c->h->node, e->reply, ATTR_APPENDED);
+    write_reply(c);
+}
+
+static void write_append_done(struct call *call, const struct client_effect *e)
+{
+    struct write_call *c = (struct write_call *)call;
+    struct mount *m = call->m;
+    call->appends = false;
+    append_answer(c, e);
+    park_look(m); /* a removal may wait for it */
+}
+
+static void write_orphan(struct write_call *c);
+
+static bool stays(const struct mount *m, const struct inode *n) { return !handles_leaving(n); }
+
+/* One write, one Append: exactly once, never staged, the offset is the store's. Beside a removal or a rename it waits, and goes to the
+ * orphan or to the new name. */
+static void write_append(struct call *call, enum rgkv_err err, const char *why)
+{
+    struct write_call *c = (struct write_call *)call;
+    if (!err && handles_leaving(c->h->node)) {
+        park(call, c->h->node, stays, write_append);
+        return;
+    }
+    if (!err && c->h->node->orphan) {
+        write_orphan(c);
+        return;
+    }
+    if (err) {
+        call_reply_err(call, err, why);
+        return;
+    }
+    struct kv_request q = {.op = KV_APPEND, .flags = call->clears_suid ? KV_CLEAR_SUID : 0, .data = data_of(c), .mode = handle_mode(c->h, call),
+                           .uid = c->h->uid, .gid = c->h->gid};
+    call->appends = true;
+    call_ask_node(call, c->h->node, &q, write_append_done);
+}
+
+static void write_stage(struct call *call, enum rgkv_err err, const char *why);
+
+/* Pages of a map come through whichever file the kernel likes: who syncs the map, or reads the file, may have another one. */
+static bool commits_at_once(const struct write_call *c, uint64_t offset)
+{
+    return c->synchronous || c->call.m->options->commit_write || appends(c) || c->of_map || handle_contends(c->h) || stage_commits(offset, c->data.len);
+}
+
+static void write_staged(struct write_call *c, uint64_t offset)
+{
+    struct handle *h = c->h;
+    bool commits = commits_at_once(c, offset);
+    h->stage_marked = commits; /* only a write that is answered by the outcome can be taken back */
+    handle_touch(h, &c->call);
+    if (commits)
+        handle_commit(h, &c->call, write_committed);
+    else
+        write_reply(c);
+}
+
+/* O_APPEND behind a truncation that is staged: both are one Put. */
+static uint64_t stage_offset(const struct write_call *c)
+{
+    return appends(c) ? handle_size(c->h, 0) : c->offset;
+}
+
+static void write_stage(struct call *call, enum rgkv_err err, const char *why)
+{
+    struct write_call *c = (struct write_call *)call;
+    struct handle *h = c->h;
+    if (err) {
+        call_reply_err(call, err, why);
+        return;
+    }
+    handle_begin_value(h);
+    uint64_t offset = stage_offset(c);
+    handle_mark(h, call);
+    err = stage_write(&h->stage, offset, data_of(c));
+    if (err == RGKV_BUSY && (h->stage.whole || h->stage.spilled))
+        handle_spill(h, call, write_stage);
+    else if (err == RGKV_BUSY)
+        handle_commit(h, call, write_stage); /* the Patch is full: it goes first */
+    else if (err) {
+        h->failed = stage_empty(&h->stage) ? RGKV_OK : err; /* a value that is not whole must not be published by the close */
+        h->reported = true;
+        call_reply_err(call, err, "a file holds at most 4 GiB");
+    } else
+        write_staged(c, offset);
+}
+
+static void write_orphan(struct write_call *c)
+{
+    enum rgkv_err err = orphan_write(c->h->node, c->offset, data_of(c), appends(c));
+    if (err)
+        call_reply_err(&c->call, err, "a deleted file that is still open can grow to 64 MiB, all of them together to 128 MiB");
+    else
+        write_reply(c);
+}
+
+static void write_begin(struct write_call *c)
+{
+    struct handle *h = c->h;
+    enum rgkv_err err = handle_take_failure(h);
+    if (err)
+        call_reply_errno(&c->call, rgkv_err_errno(err)); /* of a commit that ran when nobody waited: recorded then */
+    else if (h->node->orphan)
+        write_orphan(c);
+    else if (!appends(c) || ((h->stage.whole || h->stage.spilled) && !h->stage.fresh))
+        write_stage(&c->call, RGKV_OK, "");
+    else if (handle_staged(h) && !handle_only_creates(h))
+        handle_commit(h, &c->call, write_append);
+    else
+        write_append(&c->call, RGKV_OK, "");
+}
+
+void fs_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t size, off_t off, struct fuse_file_info *fi)
+{
+    if (control_is(ino)) {
+        control_write(req, ino, bytes_of(buf, size), fi);
+        return;
+    }
+    struct write_call *c = write_new(req, fi, off);
+    buf_put(&c->data, bytes_of(buf, size));
+    c->of_map = fi->writepage;
+    c->at_end = fi->flags & O_APPEND;
+    c->synchronous = fi->flags & O_DSYNC; /* O_SYNC has this bit, too */
+    c->call.m->stats.writes++;
+    c->h->writer_files = fi->lock_owner;
+    write_begin(c);
+}
