@@ -395,6 +395,9 @@ struct root *root_new(struct mount *m)
         show_top(r);
     else
         source_want(r, 0, 0);
+    follow_view(r);
+    if (is_top(r))
+        read_older(r, 0); /* otherwise a group that dies before the first use leaves only the defaults */
     return r;
 }
 

@@ -24,8 +24,6 @@ void fs_opendir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
     struct inode *n = ops_node(req, ino);
     if (!n)
         return;
-    call_moves_on(mount_of(req), req); /* an fstat(2) that follows is another call */
-    walk_opened(n);
     struct dirhandle *d = dirhandle_new(mount_of(req), n);
     fi->fh = (uint64_t)(uintptr_t)d;
     if (fuse_reply_open(req, fi) == -ENOENT)
