@@ -11,6 +11,7 @@
 #include "fuse/call/call.h"
 #include "fuse/open/pin.h"
 #include "fuse/open/stage.h"
+#include "fuse/open/uring.h"
 
 struct ahead;
 struct handle_wait;
@@ -47,6 +48,7 @@ struct handle {
     bool reported;                 /* its writer was told */
     bool released;                 /* the kernel has let go: free when nothing is under way */
     unsigned held;                 /* calls and functions that still need it */
+    struct uring_file uring;
     struct pin pin;
     struct pin opened;             /* the version that its number has, once the pin has moved on from it (version.h) */
     bool paged;                    /* the kernel has asked for pages */

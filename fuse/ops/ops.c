@@ -3,6 +3,7 @@
 #include <poll.h>
 
 #include "fuse/control/control.h"
+#include "fuse/ops/ops_uring.h"
 
 struct inode *ops_node(fuse_req_t req, fuse_ino_t ino)
 {
@@ -53,6 +54,8 @@ static void fs_init(void *userdata, struct fuse_conn_info *conn)
 {
     conn->want &= ~(unsigned)(FUSE_CAP_SPLICE_READ | FUSE_CAP_SPLICE_WRITE | FUSE_CAP_SPLICE_MOVE | FUSE_CAP_ASYNC_DIO);
     conn->want |= conn->capable & (FUSE_CAP_ATOMIC_O_TRUNC | FUSE_CAP_PARALLEL_DIROPS | FUSE_CAP_EXPORT_SUPPORT);
+    if (((struct mount *)userdata)->options->cache_s == 0) /* short reads through io_uring need it (ops_uring.c) */
+        conn->want |= conn->capable & FUSE_CAP_ASYNC_DIO;
     conn->max_write = DATA_BYTES_MAX;
     conn->max_background = 4096;
     conn->congestion_threshold = 4096;
@@ -76,6 +79,8 @@ static void fs_poll(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, s
         control_poll(req, ino, fi, ph);
         return;
     }
+    if (!ph && ops_uring_polls(req, fi))
+        return;
     if (ph)
         fuse_pollhandle_destroy(ph);
     fuse_reply_poll(req, POLLIN | POLLOUT | POLLRDNORM | POLLWRNORM);

@@ -36,6 +36,7 @@ static struct handle *open_handle(struct open_call *c, struct inode *n)
     struct handle *h = handle_new(c->call.m, n, &c->fi, fuse_req_ctx(c->call.req));
     c->fi.fh = (uint64_t)(uintptr_t)h;
     c->fi.direct_io = c->call.m->options->cache_s == 0; /* else through the kernel's pages, which shared maps need */
+    h->uring.loses_position = c->fi.direct_io && uring_loses_position();
     return h;
 }
 

@@ -11,6 +11,7 @@
 #include "fuse/open/siblings.h"
 #include "fuse/open/version.h"
 #include "fuse/ops/ops.h"
+#include "fuse/ops/ops_uring.h"
 
 struct read_call {
     struct call call; /* node: the file */
@@ -27,6 +28,8 @@ static void read_release(struct call *call)
 {
     struct read_call *c = (struct read_call *)call;
     buf_release(&c->kept);
+    if (!c->of_page)
+        ops_uring_read_ended(c->h);
     handle_let_go(c->h);
 }
 
@@ -210,12 +213,8 @@ static void read_begin(struct call *call, enum rgkv_err err, const char *why)
         handle_commit(c->h, call, read_settled);
 }
 
-void fs_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse_file_info *fi)
+static void read_in_turn(fuse_req_t req, size_t size, off_t off, struct fuse_file_info *fi)
 {
-    if (control_is(ino)) {
-        control_read(req, size, off, fi);
-        return;
-    }
     struct read_call *c = call_begin(mount_of(req), req, "read", sizeof *c);
     c->h = handle_hold(handle_of(fi));
     c->call.release = read_release;
@@ -225,4 +224,12 @@ void fs_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse
     c->call.m->stats.reads++;
     call_node(&c->call, c->h->node);
     read_begin(&c->call, RGKV_OK, "");
+}
+
+void fs_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse_file_info *fi)
+{
+    if (control_is(ino))
+        control_read(req, size, off, fi);
+    else
+        ops_uring_read(req, size, off, fi, read_in_turn);
 }

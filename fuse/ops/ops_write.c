@@ -6,6 +6,7 @@
 #include "fuse/open/handle.h"
 #include "fuse/open/leave.h"
 #include "fuse/ops/ops.h"
+#include "fuse/ops/ops_uring.h"
 #include "fuse/open/orphan.h"
 #include "fuse/call/park.h"
 #include "fuse/open/siblings.h"
@@ -189,6 +190,8 @@ void fs_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t size, off_
         control_write(req, ino, bytes_of(buf, size), fi);
         return;
     }
+    if (ops_uring_refuses_write(req, fi, off))
+        return;
     struct write_call *c = write_new(req, fi, off);
     buf_put(&c->data, bytes_of(buf, size));
     c->of_map = fi->writepage;
