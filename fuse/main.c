@@ -264,6 +264,7 @@ static void release(struct program *p)
     locks_free(&p->mount.locks);
     inodes_release(&p->mount.inodes);
     root_free(p->mount.root);
+    dir_offsets_release(&p->mount.dir_offsets);
     replaced_free(p->mount.replaced);
     numbers_release(&p->mount.numbers);
     int busy = uv_loop_close(&p->loop);
@@ -297,6 +298,7 @@ static void init_mount(struct program *p)
     m->uid = getuid();
     m->gid = getgid();
     m->generation = (uint32_t)hash64(bytes_of(&m->started_ns, sizeof m->started_ns)) | 2; /* 0 and 1 are taken */
+    dir_offsets_init(&m->dir_offsets, m->generation);
     m->keep_dir = keep_open_dir();
     inodes_init(&m->inodes);
     m->inodes.gone = orphan_free;

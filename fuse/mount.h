@@ -15,6 +15,7 @@
 #include "fuse/options.h"
 #include "fuse/call/lookup_failures.h"
 #include "fuse/call/vain.h"
+#include "fuse/ops/dir_offsets.h"
 #include "fuse/ops/space.h"
 #include "net/net_client.h"
 
@@ -60,6 +61,7 @@ struct mount {
     struct aside aside[ASIDE_SLOTS]; /* another one with the same slot simply wins */
     struct moved moved[MOVED_SLOTS];
     struct space space;
+    struct dir_offsets dir_offsets;
     uint32_t nshards;              /* of the cluster, known before anything is mounted */
     uint64_t started_us;
     int64_t started_ns;            /* wall clock */

@@ -5,24 +5,27 @@
 
 #include "fuse/open/mode.h"
 
-#define PARTS_ASKED_MAX 64u /* at once */
+#define PARTS_ASKED_MAX 64u       /* at once */
 #define ROOT_ROUND_ENTRIES 65536u /* about what one round over all shards may hold */
 #define ROOT_PAGE_MIN 16u
+#define PATH_LOST "the directory was renamed or removed on another mount"
 
-enum part_state { PART_FRESH, PART_MORE, PART_DONE };
+enum part_state { PART_FRESH, PART_MORE, PART_DONE }; /* only a fresh part is listed together with others of its group */
 struct dir_part {
     enum part_state state;
-    char *after;                   /* the last name that it told, in rounds that are over; owned */
-    enum part_state told_state;    /* in the round under way; FRESH: nothing yet */
-    char *told;
-    uint32_t asked_with;           /* the part + 1 of the question under way that is for this one, too; 0: none is */
+    uint32_t asked_with; /* the part + 1 of the request in flight that is for this one, too; 0: none is */
+    bool answered;       /* in this round; the following fields describe the answer */
+    bool more;
+    bool has_names;
+    size_t last_at; /* its last name, in `names` */
 };
 
 struct part_call {
-    struct call call;              /* nobody's: a part of the waiter's work */
+    struct call call; /* nobody's: a part of the waiter's work */
     struct dirhandle *d;
     uint32_t part;
-    bool all;                      /* … and others that its group holds */
+    bool all;       /* … and others that its group holds */
+    bool by_number; /* the request names the directory by its number */
     unsigned generation;
 };
 
@@ -33,6 +36,7 @@ struct dirhandle *dirhandle_new(struct mount *m, struct inode *n)
     struct dirhandle *d = mem_zalloc(sizeof *d);
     d->m = m;
     d->node = inode_ref(n);
+    d->after_offset = DIR_OFFSET_START;
     d->n_parts = is_root(d) ? m->nshards : 1;
     d->parts = mem_zalloc(d->n_parts * sizeof *d->parts);
     return d;
@@ -40,53 +44,15 @@ struct dirhandle *dirhandle_new(struct mount *m, struct inode *n)
 
 struct dirhandle *dirhandle_of(const struct fuse_file_info *fi) { return (struct dirhandle *)(uintptr_t)fi->fh; }
 
-static void parts_reset(struct dirhandle *d)
-{
-    for (uint32_t i = 0; i < d->n_parts; i++) {
-        mem_free(d->parts[i].after);
-        mem_free(d->parts[i].told);
-        d->parts[i] = (struct dir_part){0};
-    }
-}
+static bool part_is_due(const struct dir_part *p) { return p->state != PART_DONE && !p->answered && !p->asked_with; }
 
-static bool part_is_due(const struct dir_part *p) { return p->state != PART_DONE && !p->told_state && !p->asked_with; }
-
-static void part_keep(struct dir_part *p)
-{
-    if (p->told) {
-        mem_free(p->after);
-        p->after = p->told;
-    }
-    p->state = p->told_state ? p->told_state : p->state;
-    p->told = NULL;
-    p->told_state = PART_FRESH;
-    p->asked_with = 0;
-}
-
-static void part_undo(struct dir_part *p)
-{
-    mem_free(p->told);
-    p->told = NULL;
-    p->told_state = PART_FRESH;
-    p->asked_with = 0;
-}
-
-static void round_keep(struct dirhandle *d)
-{
-    for (uint32_t i = 0; i < d->n_parts; i++)
-        part_keep(&d->parts[i]);
-}
-
-/* As if it had not been begun: whoever asks again goes on where it began, for he was given all names before and none of it. Listing anew up
- * to there would not do, for the parts of the root come in any order. */
-static void round_undo(struct dirhandle *d)
+static void round_clear(struct dirhandle *d)
 {
     d->generation++;
+    d->n = d->next = 0;
+    buf_clear(&d->names);
     for (uint32_t i = 0; i < d->n_parts; i++)
-        part_undo(&d->parts[i]);
-    if (d->round_at < d->n)
-        d->names.len = d->entries[d->round_at].name_at;
-    d->n = d->round_at;
+        d->parts[i] = (struct dir_part){.state = d->parts[i].state};
 }
 
 static void collect(struct dirhandle *d)
@@ -94,8 +60,8 @@ static void collect(struct dirhandle *d)
     if (!d->released || d->asked || d->waiter)
         return;
     inode_unref(&d->m->inodes, d->node);
-    parts_reset(d);
     mem_free(d->parts);
+    buf_release(&d->after);
     buf_release(&d->names);
     mem_free(d->entries);
     mem_free(d);
@@ -107,36 +73,44 @@ void dirhandle_released(struct dirhandle *d)
     collect(d);
 }
 
-void dirhandle_rewind(struct dirhandle *d)
+static const char *name_at(const struct dirhandle *d, size_t at) { return (const char *)d->names.data + at; }
+
+const char *dirhandle_name(const struct dirhandle *d, unsigned i) { return name_at(d, d->entries[i].name_at); }
+
+uint32_t dirhandle_offset(struct dirhandle *d, unsigned i)
 {
-    d->generation++;
-    d->base = 0;
-    d->n = d->round_at = 0;
-    buf_clear(&d->names);
-    parts_reset(d);
-    d->complete = false;
-    d->failed = RGKV_OK;
+    if (!d->entries[i].offset)
+        d->entries[i].offset = dir_offsets_add(&d->m->dir_offsets, d->node->ino, dirhandle_name(d, i));
+    return d->entries[i].offset;
 }
 
-const char *dirhandle_name(const struct dirhandle *d, unsigned i) { return (const char *)d->names.data + d->entries[i].name_at; }
-
-/* Rounds before the last one go: a reader who comes back to them has them listed again. (Not for the sake of a round that was undone.) */
-static void forget_old_rounds(struct dirhandle *d)
+/* A stream that is read in order finds its offsets here, even if the mount has forgotten them. The search begins where the last one ended. */
+static bool seek_in_round(struct dirhandle *d, uint64_t offset)
 {
-    if (d->round_at == d->n)
-        return;
-    unsigned gone = d->round_at;
-    size_t bytes = gone < d->n ? d->entries[gone].name_at : d->names.len;
-    if (gone) {
-        memmove(d->entries, d->entries + gone, (d->n - gone) * sizeof *d->entries);
-        memmove(d->names.data, d->names.data + bytes, d->names.len - bytes);
-        d->names.len -= bytes;
-        d->n -= gone;
-        d->base += gone;
-        for (unsigned i = 0; i < d->n; i++)
-            d->entries[i].name_at -= bytes;
+    if (offset == d->after_offset) {
+        d->next = 0;
+        return true;
     }
-    d->round_at = d->n;
+    for (unsigned tried = 0; tried < d->n; tried++) {
+        unsigned i = (d->next + tried) % d->n;
+        if (d->entries[i].offset == offset) {
+            d->next = i + 1;
+            return true;
+        }
+    }
+    return false;
+}
+
+void dirhandle_seek(struct dirhandle *d, uint64_t offset)
+{
+    if (offset && seek_in_round(d, MAX(offset, DIR_OFFSET_START)))
+        return;
+    buf_clear(&d->after);
+    bool known = offset > DIR_OFFSET_START && dir_offsets_find(&d->m->dir_offsets, d->node->ino, offset, &d->after);
+    d->after_offset = known ? offset : DIR_OFFSET_START;
+    d->complete = false;
+    memset(d->parts, 0, d->n_parts * sizeof *d->parts);
+    round_clear(d);
 }
 
 static void add(struct dirhandle *d, const struct kv_dirent *e)
@@ -150,20 +124,23 @@ static void add(struct dirhandle *d, const struct kv_dirent *e)
     buf_put_u8(&d->names, 0);
 }
 
-/* A page's entries; the last name is where the next page begins. PROTOCOL: it makes no sense. */
+/* A group lists all shards but the one that was asked from their beginning. If such a page ends too early, its shard is asked by itself.
+ * PROTOCOL: the page makes no sense. */
 MUST_USE static enum rgkv_err add_page(struct dirhandle *d, struct dir_part *p, struct bytes names, bool more)
 {
     struct reader page = reader_of(names);
     struct kv_dirent e;
     unsigned before = d->n;
     while (kv_dirent_next(&page, &e))
-        add(d, &e);
-    if (!page.ok || (more && d->n == before))
-        return RGKV_PROTOCOL;
-    if (d->n > before)
-        p->told = mem_strdup(dirhandle_name(d, d->n - 1));
-    p->told_state = more ? PART_MORE : PART_DONE;
-    return RGKV_OK;
+        if (bytes_cmp(e.name, buf_bytes(&d->after)) > 0)
+            add(d, &e);
+    p->has_names = d->n > before;
+    p->last_at = p->has_names ? d->entries[d->n - 1].name_at : 0;
+    p->more = more;
+    p->answered = p->has_names || !more;
+    if (!p->answered)
+        p->state = PART_MORE;
+    return page.ok ? RGKV_OK : RGKV_PROTOCOL;
 }
 
 /* What a group has said of its shards. */
@@ -173,11 +150,9 @@ MUST_USE static enum rgkv_err add_parts(struct dirhandle *d, uint32_t asked, str
     struct kv_part p;
     enum rgkv_err err = RGKV_OK;
     while (!err && kv_part_next(&all, &p))
-        if (p.shard < d->n_parts && d->parts[p.shard].asked_with == asked + 1 && !d->parts[p.shard].told_state)
+        if (p.shard < d->n_parts && d->parts[p.shard].asked_with == asked + 1 && !d->parts[p.shard].answered)
             err = add_page(d, &d->parts[p.shard], p.names, p.more);
-    if (!err && !(all.ok && d->parts[asked].told_state))
-        err = RGKV_PROTOCOL;
-    return err;
+    return err || all.ok ? err : RGKV_PROTOCOL;
 }
 
 /* Those that the group did not serve any more, or that the answer had no room for, are asked for again. */
@@ -188,7 +163,7 @@ static void question_over(struct dirhandle *d, uint32_t asked)
         if (p->asked_with != asked + 1)
             continue;
         p->asked_with = 0;
-        if (!p->told_state)
+        if (!p->answered)
             d->next_part = MIN(d->next_part, i);
     }
 }
@@ -212,18 +187,32 @@ static void part_failed(struct dirhandle *d, enum rgkv_err err, const char *why)
     snprintf(d->why, sizeof d->why, "%s", why);
 }
 
+/* Programs take ENOENT from a listing for its end. That is right only for a directory that is surely removed; one with a path may have been renamed. */
+static enum rgkv_err listing_error(const struct part_call *c, enum rgkv_err err)
+{
+    return !c->by_number && (err == RGKV_NOT_FOUND || err == RGKV_NOT_DIR) ? RGKV_STALE : err;
+}
+
+static void take_answer(struct dirhandle *d, const struct part_call *c, const struct client_effect *e)
+{
+    if (e->err) {
+        enum rgkv_err err = listing_error(c, e->err);
+        part_failed(d, err, err == e->err ? e->why : PATH_LOST);
+        return;
+    }
+    enum rgkv_err err = c->all ? add_parts(d, c->part, e->reply->data) : add_page(d, &d->parts[c->part], e->reply->data, e->reply->more);
+    if (err || !d->parts[c->part].answered)
+        part_failed(d, RGKV_PROTOCOL, "the list of names from the cluster is malformed");
+}
+
 static void page_done(struct call *call, const struct client_effect *e)
 {
     struct part_call *c = (struct part_call *)call;
     struct dirhandle *d = c->d;
     d->asked--;
     if (c->generation == d->generation) {
-        enum rgkv_err err = e->err   ? e->err
-                            : c->all ? add_parts(d, c->part, e->reply->data)
-                                     : add_page(d, &d->parts[c->part], e->reply->data, e->reply->more);
+        take_answer(d, c, e);
         question_over(d, c->part);
-        if (err)
-            part_failed(d, err, e->err ? e->why : "the list of names from the cluster is malformed");
     }
     call_end(call);
     ask_parts(d);
@@ -258,31 +247,46 @@ static void ask_part(struct dirhandle *d, uint32_t part)
     c->generation = d->generation;
     d->parts[part].asked_with = part + 1;
     call_node(&c->call, d->node);
+    c->by_number = d->node->numbered;
     struct kv_request q = {.op = KV_LIST, .flags = c->all ? KV_ALL_SHARDS : 0, .shard = part, .length = page_entries(d)};
     enum rgkv_err err = tree_key(d->node, &k);
     ASSERT(!err); /* dirhandle_more: without a path the key would be the root's */
     q.key = key_bytes_of(&k);
-    q.key2 = bytes_str(d->parts[part].after ? d->parts[part].after : "");
+    q.key2 = buf_bytes(&d->after);
     d->asked++;
     call_ask(&c->call, &q, page_done);
 }
 
-static bool all_done(const struct dirhandle *d)
+static int by_name(const void *a, const void *b, void *d)
 {
-    for (uint32_t i = 0; i < d->n_parts; i++)
-        if (d->parts[i].state != PART_DONE)
-            return false;
-    return true;
+    return strcmp(name_at(d, ((const struct dir_entry *)a)->name_at), name_at(d, ((const struct dir_entry *)b)->name_at));
 }
 
+/* The name up to which every part is listed; NULL: all are listed to their ends. */
+static const char *round_limit(const struct dirhandle *d)
+{
+    const char *limit = NULL;
+    for (const struct dir_part *p = d->parts; p < d->parts + d->n_parts; p++)
+        if (p->more && (!limit || strcmp(name_at(d, p->last_at), limit) < 0))
+            limit = name_at(d, p->last_at);
+    return limit;
+}
+
+/* Names beyond the limit are dropped, and the next round lists them again. */
 static void round_end(struct dirhandle *d)
 {
     if (d->failed) {
-        round_undo(d);
+        round_clear(d);
         return;
     }
-    round_keep(d);
-    d->complete = all_done(d);
+    const char *limit = round_limit(d);
+    if (d->n && d->n_parts > 1)
+        qsort_r(d->entries, d->n, sizeof *d->entries, by_name, d);
+    while (limit && d->n && strcmp(dirhandle_name(d, d->n - 1), limit) > 0)
+        d->n--;
+    for (struct dir_part *p = d->parts; p < d->parts + d->n_parts; p++)
+        p->state = p->more || (limit && p->has_names && strcmp(name_at(d, p->last_at), limit) > 0) ? PART_MORE : PART_DONE;
+    d->complete = !limit;
 }
 
 /* Keeps many parts asked until the round is over, then tells; after a failure it only waits for the rest. */
@@ -305,19 +309,24 @@ static void ask_parts(struct dirhandle *d)
 static void more_cancelled(struct call *c)
 {
     struct dirhandle *d = ((struct dir_call *)c)->d;
-    round_undo(d);
+    round_clear(d);
     tell(d, RGKV_CANCELLED, rgkv_err_sentence(RGKV_CANCELLED));
 }
 
-void dirhandle_more(struct dirhandle *d, struct dir_call *c, void (*then)(struct call *c, enum rgkv_err err, const char *why))
+void dirhandle_more(struct dirhandle *d, struct dir_call *c, call_then *then)
 {
     struct key k;
-    enum rgkv_err gone = tree_key(d->node, &k);
-    if (gone) {
-        then(&c->call, RGKV_NOT_FOUND, "the directory was removed or replaced elsewhere");
+    enum rgkv_err err = tree_key(d->node, &k);
+    if (err) {
+        then(&c->call, err, err == RGKV_STALE ? PATH_LOST : "");
         return;
     }
-    forget_old_rounds(d);
+    if (d->n) {
+        d->after_offset = dirhandle_offset(d, d->n - 1);
+        buf_clear(&d->after);
+        buf_put(&d->after, bytes_str(dirhandle_name(d, d->n - 1)));
+    }
+    round_clear(d);
     d->failed = RGKV_OK;
     d->next_part = 0;
     d->waiter = &c->call;

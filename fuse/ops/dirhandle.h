@@ -1,42 +1,44 @@
-/* An open directory, listed in rounds as it is read. Below the root a round is one page of names; the root is spread over all shards, and
- * a round is a small page of each that has more. The first round asks all of them, many at once, before the first entry is given
- * out; if one cannot be reached the listing fails: never a silently short list. Each group is asked once for all of its shards that are listed from
- * their beginning, once the cluster's format allows it.
+/* An open directory, listed in rounds as it is read. Names come in byte order, and each round continues after the last name of the round before. So a
+ * name that stays is listed once, whatever others create or remove. Memory holds one round.
  *
- * A cookie is an ordinal in the order in which names came. Pages go on behind the last name of the one before, so whatever others create or
- * remove meanwhile, a name that stays is listed once. Memory holds the last two rounds; who seeks back behind them has the directory listed
- * again up to there (as if it were opened anew), and going back to 0 lists afresh. */
+ * Below the root a round is one page of names. The root is spread over all shards: a round merges a small page of each, and ends with the first page
+ * that has more. If a shard cannot be reached the round fails, so a listing is never silently short. In the first round each group is asked once for
+ * all of its shards, if the cluster's format allows it. */
 #ifndef RGKV_FUSE_DIRHANDLE_H
 #define RGKV_FUSE_DIRHANDLE_H
 
 #include "fuse/call/call.h"
+#include "fuse/ops/dir_offsets.h"
 
 struct dir_entry {
-    size_t name_at;                /* in `names`, ends with a NUL */
+    size_t name_at; /* in `names`, ends with a NUL */
     uint64_t ino;
-    mode_t type;                   /* S_IFREG … */
+    mode_t type;     /* S_IFREG … */
+    uint32_t offset; /* of the place after it; 0: it has none yet */
 };
 struct dir_part;
 struct dirhandle {
     struct mount *m;
-    struct inode *node;            /* a reference */
-    uint64_t base;                 /* ordinal of entries[0] */
-    unsigned n, cap, round_at;     /* round_at: where the last round begins; n, if it was undone */
+    struct inode *node;    /* a reference */
+    struct buf after;      /* the round follows this name; empty: it is the first */
+    uint64_t after_offset; /* the offset of that place */
     struct dir_entry *entries;
+    unsigned n, cap;
+    unsigned next; /* the entry at the offset of the last dirhandle_seek; n: it is in the next round */
     struct buf names;
-    bool complete;                 /* nothing more to list */
+    bool complete; /* no round follows */
     bool released;
-    unsigned generation;           /* answers to a listing that was given up are not for this one */
-    uint32_t n_parts, next_part;   /* shards of the root; else one */
+    unsigned generation;         /* answers to a round that was given up are not for this one */
+    uint32_t n_parts, next_part; /* shards of the root; else one */
     struct dir_part *parts;
-    unsigned asked;                /* parts that were asked and have not answered */
+    unsigned asked; /* requests in flight */
     enum rgkv_err failed;
     char why[160];
-    struct call *waiter;           /* the call that waits for more */
-    void (*then)(struct call *c, enum rgkv_err err, const char *why);
+    struct call *waiter; /* the call that waits for the round */
+    call_then *then;
 };
 
-struct dir_call {                  /* the head of calls that wait for a listing */
+struct dir_call { /* the head of calls that wait for a listing */
     struct call call;
     struct dirhandle *d;
 };
@@ -44,10 +46,12 @@ struct dir_call {                  /* the head of calls that wait for a listing 
 struct dirhandle *dirhandle_new(struct mount *m, struct inode *n);
 struct dirhandle *dirhandle_of(const struct fuse_file_info *fi);
 void dirhandle_released(struct dirhandle *d);
-void dirhandle_rewind(struct dirhandle *d);
+/* Sets `next`. Offset 0 lists the directory anew, and so does an offset that the mount does not know: names may repeat then, but none is skipped. */
+void dirhandle_seek(struct dirhandle *d, uint64_t offset);
 const char *dirhandle_name(const struct dirhandle *d, unsigned i);
-/* Lists one round more: afterwards there are more entries or it is complete, or an error. `then` is called from the loop, or at once if the
- * directory has no path any more (NOT_FOUND). */
-void dirhandle_more(struct dirhandle *d, struct dir_call *c, void (*then)(struct call *c, enum rgkv_err err, const char *why));
+uint32_t dirhandle_offset(struct dirhandle *d, unsigned i); /* of the place after entry i */
+/* Replaces the entries by the next round, which is empty only if the listing is complete. `then` is called from the loop, or at once if the directory
+ * cannot be addressed. NOT_FOUND: the directory was removed. STALE: it is addressed by a path that no longer leads to it. */
+void dirhandle_more(struct dirhandle *d, struct dir_call *c, call_then *then);
 
 #endif

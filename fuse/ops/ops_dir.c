@@ -7,12 +7,10 @@
 #include "fuse/ops/ops.h"
 #include "fuse/open/siblings.h"
 
-#define DOTS 2u /* "." and ".." come before the entries */
-
 struct readdir_call {
     struct dir_call dir;
     size_t size;
-    uint64_t off;                  /* ordinal of the first entry that is wanted */
+    uint64_t off;
 };
 
 void fs_opendir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
@@ -30,43 +28,49 @@ void fs_opendir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
         dirhandle_released(d);
 }
 
-/* One entry by its ordinal; its size in the buffer, or 0 at the end. */
-static size_t put_entry(struct readdir_call *c, uint64_t i, char *at, size_t room)
+struct page {
+    char *data;
+    size_t used;
+};
+
+/* False: the page is full. */
+static bool put(const struct readdir_call *c, struct page *page, const char *name, const struct stat *st, uint32_t offset)
+{
+    size_t room = c->size - page->used;
+    size_t bytes = fuse_add_direntry(c->dir.call.req, page->data + page->used, room, name, st, offset);
+    if (bytes > room)
+        return false;
+    page->used += bytes;
+    return true;
+}
+
+static bool put_dots(const struct readdir_call *c, struct page *page)
+{
+    const struct inode *n = c->dir.d->node, *parent = inode_parent(n);
+    struct stat self = {.st_mode = S_IFDIR, .st_ino = n->st_ino}, above = {.st_mode = S_IFDIR, .st_ino = (parent ? parent : n)->st_ino};
+    return (c->off > 0 || put(c, page, ".", &self, 1)) && (c->off > 1 || put(c, page, "..", &above, DIR_OFFSET_START));
+}
+
+static bool put_entry(const struct readdir_call *c, struct page *page, unsigned i)
 {
     struct dirhandle *d = c->dir.d;
-    struct stat st = {.st_mode = S_IFDIR, .st_ino = d->node->st_ino};
-    const char *name = i == 0 ? "." : "..";
-    if (i >= DOTS) {
-        unsigned place = (unsigned)(i - DOTS - d->base);
-        const struct dir_entry *e = &d->entries[place];
-        name = dirhandle_name(d, place);
-        struct inode *n = inode_child(&d->m->inodes, d->node, name);
-        st.st_mode = e->type;
-        st.st_ino = n && n->ino == e->ino ? n->st_ino : e->ino;
-    }
-    return fuse_add_direntry(c->dir.call.req, at, room, name, &st, (off_t)(i + 1));
+    const struct dir_entry *e = &d->entries[i];
+    const struct inode *n = inode_of_file(&d->m->inodes, e->ino);
+    struct stat st = {.st_mode = e->type, .st_ino = n ? n->st_ino : kv_ino_shown(e->ino, d->m->nshards)};
+    return put(c, page, dirhandle_name(d, i), &st, dirhandle_offset(d, i));
 }
 
 static void reply_entries(struct readdir_call *c)
 {
-    struct dirhandle *d = c->dir.d;
-    char *page = mem_alloc(c->size);
-    size_t used = 0;
-    for (uint64_t i = c->off; i < d->base + d->n + DOTS; i++) {
-        size_t bytes = put_entry(c, i, page + used, c->size - used);
-        if (bytes > c->size - used)
-            break;
-        used += bytes;
-    }
-    call_reply_data(&c->dir.call, bytes_of(page, used));
-    mem_free(page);
+    struct page page = {.data = mem_alloc(c->size)};
+    bool room = put_dots(c, &page);
+    for (unsigned i = c->dir.d->next; room && i < c->dir.d->n; i++)
+        room = put_entry(c, &page, i);
+    call_reply_data(&c->dir.call, bytes_of(page.data, page.used));
+    mem_free(page.data);
 }
 
-static bool covered(const struct readdir_call *c)
-{
-    const struct dirhandle *d = c->dir.d;
-    return d->complete || ((d->n || d->base) && c->off < d->base + d->n + DOTS);
-}
+static bool covered(const struct readdir_call *c) { return c->dir.d->complete || c->dir.d->next < c->dir.d->n; }
 
 static void serve(struct call *call, enum rgkv_err err, const char *why)
 {
@@ -106,9 +110,7 @@ void fs_readdir(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct f
     call_node(&c->dir.call, d->node);
     c->size = size;
     c->off = (uint64_t)off;
-    bool again = !off && (d->n || d->complete), forgotten = d->base && c->off < d->base + DOTS;
-    if (again || forgotten)
-        dirhandle_rewind(d);
+    dirhandle_seek(d, c->off);
     if (covered(c))
         serve(&c->dir.call, RGKV_OK, "");
     else

@@ -57,31 +57,39 @@ static struct question take(uint32_t part)
     return (struct question){0};
 }
 
-static void answer(uint32_t part, const char *after, const char *name, bool more)
+/* `names` are separated by spaces. */
+static void put_names(struct buf *page, const char *names)
+{
+    for (const char *at = names; *at; at += strspn(at, " ")) {
+        struct bytes name = bytes_of(at, strcspn(at, " "));
+        kv_dirent_append(page, &(struct kv_dirent){.name = name, .attr = {.type = KV_FILE, .ino = 5}});
+        at += name.len;
+    }
+}
+
+static void answer(uint32_t part, const char *after, const char *names, bool more)
 {
     struct question q = take(part);
     struct buf page = {0};
     assert_string_equal(q.after, after);
-    if (name)
-        kv_dirent_append(&page, &(struct kv_dirent){.name = bytes_str(name), .attr = {.type = KV_FILE, .ino = 5}});
+    put_names(&page, names);
     struct kv_reply reply = {.data = buf_bytes(&page), .more = more};
     q.done(q.call, &(struct client_effect){.kind = CLIENT_DONE, .reply = &reply, .why = ""});
     buf_release(&page);
 }
 
-/* To a question for all shards: one name of each that is in the mask, which has others if it is in `more`. */
-static void answer_all(uint32_t asked, unsigned parts, unsigned more)
+/* To a request for all shards: the names of each, or NULL for a shard that is left out. Those in the mask `more` have others. */
+static void answer_all(uint32_t asked, const char *first, const char *second, unsigned more)
 {
     struct question q = take(asked);
     struct buf all = {0}, names = {0};
     assert_int_equal(q.flags, KV_ALL_SHARDS);
     for (uint32_t i = 0; i < PARTS; i++) {
-        if (!(parts >> i & 1))
+        const char *text = i ? second : first;
+        if (!text)
             continue;
-        char name[8];
-        snprintf(name, sizeof name, "%c1", 'a' + (int)i);
         buf_clear(&names);
-        kv_dirent_append(&names, &(struct kv_dirent){.name = bytes_str(name), .attr = {.type = KV_FILE, .ino = 5}});
+        put_names(&names, text);
         buf_put_le32(&all, i);
         buf_put_u8(&all, more >> i & 1);
         buf_put_le32(&all, (uint32_t)names.len);
@@ -93,10 +101,10 @@ static void answer_all(uint32_t asked, unsigned parts, unsigned more)
     buf_release(&names);
 }
 
-static void refuse(uint32_t part)
+static void refuse(uint32_t part, enum rgkv_err err)
 {
     struct question q = take(part);
-    q.done(q.call, &(struct client_effect){.kind = CLIENT_DONE, .err = RGKV_UNREACHABLE, .why = "far away"});
+    q.done(q.call, &(struct client_effect){.kind = CLIENT_DONE, .err = err, .why = "refused"});
 }
 
 /* ---- the reader ---- */
@@ -121,6 +129,7 @@ static struct reader_rig *rig_new(void)
     struct reader_rig *r = told_rig = mem_zalloc(sizeof *r);
     n_questions = 0;
     inodes_init(&r->m.inodes);
+    dir_offsets_init(&r->m.dir_offsets, 0);
     r->m.nshards = PARTS;
     r->d = dirhandle_new(&r->m, r->m.inodes.root);
     r->call.d = r->d;
@@ -133,6 +142,8 @@ static void rig_free(struct reader_rig *r)
     assert_int_equal(n_questions, 0);
     dirhandle_released(r->d);
     inodes_release(&r->m.inodes);
+    dir_offsets_release(&r->m.dir_offsets);
+    view.format = FORMAT_FIRST;
     mem_free(r);
 }
 
@@ -143,70 +154,93 @@ static void more(struct reader_rig *r)
     assert_int_equal(r->told, 0);
 }
 
-static void assert_entry(const struct reader_rig *r, uint64_t ordinal, const char *name)
+static void assert_names(const struct reader_rig *r, const char *names, bool complete)
 {
-    assert_true(ordinal >= r->d->base && ordinal < r->d->base + r->d->n);
-    assert_string_equal(dirhandle_name(r->d, (unsigned)(ordinal - r->d->base)), name);
+    struct buf listed = {0};
+    for (unsigned i = r->d->next; i < r->d->n; i++)
+        buf_printf(&listed, "%s%s", listed.len ? " " : "", dirhandle_name(r->d, i));
+    buf_put_u8(&listed, 0);
+    assert_true(r->told == 1 && r->err == RGKV_OK);
+    assert_string_equal((const char *)listed.data, names);
+    assert_int_equal(r->d->complete, complete);
+    buf_release(&listed);
 }
 
-/* The parts answer the first round from the back, so the order of names is not the order of parts. */
+static void reopen(struct reader_rig *r, struct inode *n)
+{
+    dirhandle_released(r->d);
+    r->d = r->call.d = dirhandle_new(&r->m, n);
+}
+
 static struct reader_rig *rig_with_a_round(void)
 {
     struct reader_rig *r = rig_new();
     more(r);
-    answer(1, "", "b1", true);
-    answer(0, "", "a1", true);
-    assert_true(r->told == 1 && r->err == RGKV_OK);
-    assert_entry(r, 0, "b1");
-    assert_entry(r, 1, "a1");
+    answer(1, "", "b e", true);
+    answer(0, "", "a c", true);
+    assert_names(r, "a b c", false);
     return r;
 }
 
-static void finish(struct reader_rig *r)
+static void second_round(struct reader_rig *r)
 {
     more(r);
-    answer(0, "a1", "a2", false);
-    answer(1, "b1", "b2", false);
-    assert_true(r->told == 1 && r->err == RGKV_OK && r->d->complete);
-    assert_entry(r, 2, "a2");
-    assert_entry(r, 3, "b2");
-    assert_int_equal(r->d->base + r->d->n, 4);
+    answer(0, "c", "d", false);
+    answer(1, "c", "e f", false);
+    assert_names(r, "d e f", true);
+}
+
+static void the_root_is_listed_in_the_order_of_names(void **state)
+{
+    struct reader_rig *r = rig_with_a_round();
+    second_round(r);
     rig_free(r);
 }
 
-static void every_part_is_asked_for_what_comes_behind_its_last_name(void **state)
+static void a_shard_is_asked_until_all_of_its_names_are_listed(void **state)
 {
-    finish(rig_with_a_round());
+    struct reader_rig *r = rig_new();
+    more(r);
+    answer(0, "", "a", true);
+    answer(1, "", "b", false);
+    assert_names(r, "a", false);
+    more(r);
+    answer(0, "a", "c", true);
+    answer(1, "a", "b", false);
+    assert_names(r, "b c", false);
+    more(r);
+    answer(0, "c", "", false);
+    assert_names(r, "", true);
+    rig_free(r);
 }
 
 static void a_round_that_was_interrupted_is_asked_for_again_from_where_it_began(void **state)
 {
     struct reader_rig *r = rig_with_a_round();
+    uint32_t offset = dirhandle_offset(r->d, 2);
     more(r);
-    answer(0, "a1", "a2", false);
+    answer(0, "c", "d", false);
     r->call.call.cancel(&r->call.call);
     assert_true(r->told == 1 && r->err == RGKV_CANCELLED && !r->d->complete);
-    assert_int_equal(r->d->base + r->d->n, 2);
-    answer(1, "b1", "b2", false); /* late: for nobody */
-    assert_int_equal(r->d->base + r->d->n, 2);
-    finish(r);
+    answer(1, "c", "e f", false); /* late */
+    assert_int_equal(r->d->n, 0);
+    dirhandle_seek(r->d, offset);
+    second_round(r);
+    rig_free(r);
 }
 
 static void what_comes_late_of_an_interrupted_round_is_not_taken_for_the_next_one(void **state)
 {
     struct reader_rig *r = rig_with_a_round();
     more(r);
-    answer(0, "a1", "a2", false);
+    answer(0, "c", "d", false);
     r->call.call.cancel(&r->call.call);
     more(r);
-    struct question late = questions[0].after[0] == 'b' ? questions[0] : questions[1];
-    assert_int_equal(late.part, 1);
-    answer(1, "b1", "b2", false); /* to the first question or to the second */
-    answer(0, "a1", "a2", false);
+    answer(1, "c", "e late", false);
+    answer(0, "c", "d", false);
     assert_int_equal(r->told, 0);
-    answer(1, "b1", "b2", false);
-    assert_true(r->told == 1 && r->err == RGKV_OK && r->d->complete);
-    assert_int_equal(r->d->base + r->d->n, 4);
+    answer(1, "c", "e f", false);
+    assert_names(r, "d e f", true);
     rig_free(r);
 }
 
@@ -214,23 +248,36 @@ static void a_round_that_failed_gives_no_name_and_is_asked_for_again(void **stat
 {
     struct reader_rig *r = rig_with_a_round();
     more(r);
-    answer(0, "a1", "a2", false);
-    refuse(1);
+    answer(0, "c", "d", false);
+    refuse(1, RGKV_UNREACHABLE);
     assert_true(r->told == 1 && r->err == RGKV_UNREACHABLE && !r->d->complete);
-    assert_int_equal(r->d->base + r->d->n, 2);
-    finish(r);
+    assert_int_equal(r->d->n, 0);
+    second_round(r);
+    rig_free(r);
 }
 
 static void a_directory_that_was_replaced_elsewhere_is_not_listed_as_the_root(void **state)
 {
     struct reader_rig *r = rig_new();
-    struct inode *n = inode_lookup(&r->m.inodes, r->m.inodes.root, "dir", 7, KV_DIR);
-    struct dirhandle *d = dirhandle_new(&r->m, n);
+    reopen(r, inode_lookup(&r->m.inodes, r->m.inodes.root, "dir", 7, KV_DIR));
     inode_lookup(&r->m.inodes, r->m.inodes.root, "dir", 8, KV_DIR); /* another one has its name */
-    dirhandle_more(d, &r->call, told);
+    dirhandle_more(r->d, &r->call, told);
     assert_int_equal(n_questions, 0);
-    assert_true(r->told == 1 && r->err == RGKV_NOT_FOUND);
-    dirhandle_released(d);
+    assert_true(r->told == 1 && r->err == RGKV_STALE);
+    rig_free(r);
+}
+
+static void only_a_directory_with_a_number_is_known_to_be_removed(void **state)
+{
+    struct reader_rig *r = rig_new();
+    reopen(r, inode_lookup(&r->m.inodes, r->m.inodes.root, "dir", 7, KV_DIR));
+    more(r);
+    refuse(0, RGKV_NOT_FOUND);
+    assert_int_equal(r->err, RGKV_STALE);
+    r->d->node->numbered = true;
+    more(r);
+    refuse(0, RGKV_NOT_FOUND);
+    assert_int_equal(r->err, RGKV_NOT_FOUND);
     rig_free(r);
 }
 
@@ -240,15 +287,13 @@ static void a_group_is_asked_once_for_all_of_its_shards(void **state)
     struct reader_rig *r = rig_new();
     more(r);
     assert_int_equal(n_questions, 1);
-    answer_all(0, 3, 2);
-    assert_true(r->told == 1 && r->err == RGKV_OK && !r->d->complete);
-    more(r); /* one has others: from behind its last name, as ever */
+    answer_all(0, "a", "b", 2);
+    assert_names(r, "a b", false);
+    more(r);
     assert_int_equal(n_questions, 1);
-    answer(1, "b1", "b2", false);
-    assert_true(r->told == 1 && r->err == RGKV_OK && r->d->complete);
-    assert_int_equal(r->d->base + r->d->n, 3);
+    answer(1, "b", "c", false);
+    assert_names(r, "c", true);
     rig_free(r);
-    view.format = FORMAT_FIRST;
 }
 
 static void a_shard_that_a_group_leaves_out_is_asked_for_by_itself(void **state)
@@ -256,26 +301,125 @@ static void a_shard_that_a_group_leaves_out_is_asked_for_by_itself(void **state)
     view.format = FORMAT_ROOT;
     struct reader_rig *r = rig_new();
     more(r);
-    answer_all(0, 1, 0);
+    answer_all(0, "a", NULL, 0);
     assert_int_equal(r->told, 0);
-    assert_int_equal(n_questions, 1);
-    answer_all(1, 2, 0);
-    assert_true(r->told == 1 && r->err == RGKV_OK && r->d->complete);
-    assert_int_equal(r->d->base + r->d->n, 2);
+    answer_all(1, NULL, "b", 0);
+    assert_names(r, "a b", true);
     rig_free(r);
-    view.format = FORMAT_FIRST;
+}
+
+static void an_offset_of_an_earlier_round_continues_after_its_name(void **state)
+{
+    struct reader_rig *r = rig_with_a_round();
+    uint32_t offset = dirhandle_offset(r->d, 1);
+    second_round(r);
+    dirhandle_seek(r->d, offset);
+    more(r);
+    answer(0, "b", "c d", false);
+    answer(1, "b", "e f", false);
+    assert_names(r, "c d e f", true);
+    rig_free(r);
+}
+
+static void an_offset_holds_in_a_new_stream_although_a_group_lists_from_the_beginning(void **state)
+{
+    struct reader_rig *r = rig_with_a_round();
+    uint32_t offset = dirhandle_offset(r->d, 2);
+    view.format = FORMAT_ROOT;
+    reopen(r, r->m.inodes.root);
+    dirhandle_seek(r->d, offset);
+    more(r);
+    assert_string_equal(questions[0].after, "c");
+    answer_all(0, "d", "b", 2);
+    answer(1, "c", "e f", false);
+    assert_names(r, "d e f", true);
+    rig_free(r);
+}
+
+static void a_stream_keeps_the_offsets_of_its_round_when_the_mount_forgets_them(void **state)
+{
+    struct reader_rig *r = rig_with_a_round();
+    uint32_t offset = dirhandle_offset(r->d, 0);
+    dir_offsets_release(&r->m.dir_offsets);
+    dirhandle_seek(r->d, offset);
+    assert_names(r, "b c", false);
+    rig_free(r);
+}
+
+static void an_offset_of_another_directory_lists_from_the_beginning(void **state)
+{
+    struct reader_rig *r = rig_with_a_round();
+    uint32_t offset = dirhandle_offset(r->d, 1);
+    reopen(r, inode_lookup(&r->m.inodes, r->m.inodes.root, "dir", 7, KV_DIR));
+    dirhandle_seek(r->d, offset);
+    more(r);
+    answer(0, "", "a z", false);
+    assert_names(r, "a z", true);
+    rig_free(r);
+}
+
+/* ---- the table of offsets ---- */
+
+static bool stands_for(const struct dir_offsets *t, uint64_t dir, uint32_t offset, const char *name)
+{
+    struct buf found = {0};
+    bool same = dir_offsets_find(t, dir, offset, &found) && !bytes_cmp(buf_bytes(&found), bytes_str(name));
+    buf_release(&found);
+    return same;
+}
+
+static void offsets_wrap_within_31_bits_and_keep_their_names(void **state)
+{
+    static const char *const names[] = {"abc", "abcd", "ab", "ab", "b", "\xff\xfe", "\xff"};
+    uint32_t offsets[ARRAY_LEN(names)];
+    struct dir_offsets t;
+    dir_offsets_init(&t, DIR_OFFSET_MAX - 4);
+    for (size_t i = 0; i < ARRAY_LEN(names); i++)
+        offsets[i] = dir_offsets_add(&t, 7, names[i]);
+    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
+        assert_in_range(offsets[i], DIR_OFFSET_START + 1, INT32_MAX);
+        assert_true(stands_for(&t, 7, offsets[i], names[i]));
+    }
+    dir_offsets_release(&t);
+}
+
+static void a_million_similar_names_fit_and_then_the_oldest_are_forgotten(void **state)
+{
+    struct dir_offsets t;
+    char name[32];
+    dir_offsets_init(&t, 0);
+    uint32_t first = dir_offsets_add(&t, 7, "first"), last = first;
+    for (unsigned i = 0; i < 1000000; i++) {
+        snprintf(name, sizeof name, "name-%07u", i);
+        dir_offsets_add(&t, 7, name);
+    }
+    assert_true(stands_for(&t, 7, first, "first"));
+    for (uint64_t dir = 8; dir < 200000; dir++)
+        last = dir_offsets_add(&t, dir % 2, "last");
+    assert_false(stands_for(&t, 7, first, "first"));
+    assert_true(stands_for(&t, 1, last, "last"));
+    assert_true(t.bytes < DIR_OFFSETS_BYTES_MAX + 4096);
+    dir_offsets_release(&t);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(every_part_is_asked_for_what_comes_behind_its_last_name),
+        cmocka_unit_test(the_root_is_listed_in_the_order_of_names),
+        cmocka_unit_test(a_shard_is_asked_until_all_of_its_names_are_listed),
         cmocka_unit_test(a_round_that_was_interrupted_is_asked_for_again_from_where_it_began),
         cmocka_unit_test(what_comes_late_of_an_interrupted_round_is_not_taken_for_the_next_one),
         cmocka_unit_test(a_round_that_failed_gives_no_name_and_is_asked_for_again),
         cmocka_unit_test(a_directory_that_was_replaced_elsewhere_is_not_listed_as_the_root),
+        cmocka_unit_test(only_a_directory_with_a_number_is_known_to_be_removed),
         cmocka_unit_test(a_group_is_asked_once_for_all_of_its_shards),
         cmocka_unit_test(a_shard_that_a_group_leaves_out_is_asked_for_by_itself),
+        cmocka_unit_test(an_offset_of_an_earlier_round_continues_after_its_name),
+        cmocka_unit_test(an_offset_holds_in_a_new_stream_although_a_group_lists_from_the_beginning),
+        cmocka_unit_test(a_stream_keeps_the_offsets_of_its_round_when_the_mount_forgets_them),
+        cmocka_unit_test(an_offset_of_another_directory_lists_from_the_beginning),
+        cmocka_unit_test(offsets_wrap_within_31_bits_and_keep_their_names),
+        cmocka_unit_test(a_million_similar_names_fit_and_then_the_oldest_are_forgotten),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
