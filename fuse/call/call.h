@@ -97,8 +97,4 @@ int call_thread(const struct call *c);
 /* The process that uses the open file which the call names, as fstat(2) does (proc_user). */
 int call_user(const struct call *c);
 
-/* Both do nothing, and go with their last caller. */
-static inline void call_moves_on(struct mount *m, fuse_req_t req) {}
-static inline void walk_opened(struct inode *dir) {}
-
 #endif

@@ -16,7 +16,8 @@ static const struct read_case {
     {READ_PAGED | READ_PAST_PAGES, READ_GROWN},
     {READ_PAGED | READ_CHANGED_HERE, READ_GROWN},
     {READ_PAGED, READ_PINNED},
-    /* The mount's own new value shows to a reader that has not begun, and to one that works on the file. */
+    /* The mount's own change shows to a reader that has not begun, and its new value to one that works on the file. */
+    {READ_CHANGED_HERE | READ_NOTHING_READ, READ_NEWEST},
     {READ_REPLACED_HERE | READ_NOTHING_READ, READ_NEWEST},
     {READ_REPLACED_HERE | READ_MAY_WRITE, READ_NEWEST},
     /* The open has just brought the newest version. */

@@ -27,7 +27,7 @@ static void no_other_event_than_those_of_the_manual_leaves_a_version(void **stat
     for (unsigned facts = 0; facts < ALL_FACTS; facts++) {
         bool follows = facts & READ_AT_END && facts & READ_END_SEEN;
         bool updates = facts & READ_MAY_WRITE && facts & (READ_SEEKS | READ_REPLACED_HERE);
-        bool begins = facts & READ_NOTHING_READ && facts & READ_REPLACED_HERE;
+        bool begins = facts & READ_NOTHING_READ && facts & (READ_REPLACED_HERE | READ_CHANGED_HERE);
         if (!(facts & events) && !follows && !updates && !begins)
             assert_int_not_equal(read_rule(facts), READ_NEWEST);
     }
