@@ -91,6 +91,8 @@ static void answered(void *arg, const struct client_effect *e)
     if (c->root_changed_ns && !e->err)
         root_names_changed(c->m->root, c->root_changed_ns);
     c->root_changed_ns = 0;
+    if (e->err == RGKV_NOT_FOUND && c->node == c->m->inodes.root && c->node->numbered)
+        root_name_missed(c->m->root);
     c->done(c, found_another(c, e) ? &file_gone : e);
 }
 

@@ -241,12 +241,16 @@ static void read_done(struct call *call, const struct client_effect *e)
     bool unanswered = e->err == RGKV_UNREACHABLE || e->err == RGKV_UNKNOWN;
     s->reading = false;
     s->silent = unanswered && !call->aborted && mount_now_us(r->m) - call->started_us >= REPEAT_MIN_US;
-    if (!s->silent)
-        s->read_us = call->started_us;
     if (!e->err)
         take_reply(r, e->reply);
+    struct inode *n = r->m->inodes.root;
+    bool removed = e->err == RGKV_NOT_FOUND && n->numbered; /* the path of the prefix finds the next directory */
+    if (removed)
+        n->numbered = n->last.placed = false;
+    else if (!s->silent)
+        s->read_us = call->started_us;
     call_end(call);
-    if (s->silent && s->wanted && !r->m->stopping)
+    if ((s->silent || removed) && s->wanted && !r->m->stopping)
         read_source(r, s);
     if (is_top(r)) {
         if (up_to_date(r, r->own.newest_us))
@@ -310,6 +314,12 @@ static uint64_t ago(const struct root *r, uint64_t age_us)
 {
     uint64_t now = mount_now_us(r->m);
     return now - MIN(now, age_us);
+}
+
+void root_name_missed(struct root *r)
+{
+    if (!is_top(r))
+        read_older(r, ago(r, REFRESH_AGE_US));
 }
 
 static void refresh_over(struct waiter *w)

@@ -18,5 +18,7 @@ void root_refresh(struct call *c, void (*then)(struct call *c));
 void root_set(struct call *c, const struct kv_request *setattr, call_then *then);
 /* This mount has changed a name in the cluster's root by a request with this time. The times change at once, without a request. */
 void root_names_changed(struct root *r, int64_t now_ns);
+/* A request in the root found nothing. A prefix may have been removed, and a background read finds that out. */
+void root_name_missed(struct root *r);
 
 #endif

@@ -201,6 +201,8 @@ static void forget_pins(struct inode *n)
 {
     for (struct handle *h = n ? n->handles : NULL; h; h = h->node_next)
         pin_drop(&h->pin);
+    if (n)
+        n->lineage = (struct lineage){0};
 }
 
 static void again(struct call *c)

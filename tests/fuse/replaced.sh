@@ -1,0 +1,45 @@
+#!/bin/bash
+# Names that another mount gives to something new: a file or link that is replaced again and again, and the directory of a prefix.
+. "${top_srcdir:-.}/tests/fuse/lib.sh" || exit 1
+limit 120
+one_group
+mkdir "$m/d" "$m/site"
+mount_start b || exit 1
+mount_start shared allow_other || exit 1
+
+for reader in b shared; do
+    check "$reader: a reader always gets a whole file and a link while renames replace both" python3 - "$m/d" "$work/$reader/d" <<'PY'
+import os, sys
+a, b = sys.argv[1:]
+def replace(i):
+    with open(a + "/new", "w") as f: f.write(f"{i} " * 10)
+    os.rename(a + "/new", a + "/file")
+    os.symlink(f"target{i}", a + "/new")
+    os.rename(a + "/new", a + "/link")
+replace(0)
+writer = os.fork()
+if not writer:
+    for i in range(300): replace(i)
+    os._exit(0)
+errors, status = [], None
+while status is None:
+    try:
+        with open(b + "/file") as f: words = f.read().split()
+        assert len(words) == 10 and len(set(words)) == 1, words
+        assert os.stat(b + "/file").st_size >= 20 and os.readlink(b + "/link").startswith("target")
+    except OSError as e: errors.append(str(e))
+    ended, code = os.waitpid(writer, os.WNOHANG)
+    status = code if ended else None
+if errors or status: sys.exit(f"writer: {status}; {len(errors)} errors: {set(errors)}")
+PY
+done
+
+mount_start site prefix=site || exit 1
+echo old >"$work/site/page"
+rm -r "$m/site"
+mkdir "$m/site"
+echo new >"$m/site/page"
+check "a prefix that was removed and made again is found again" wait_until 10 grep -qx new "$work/site/page"
+check "… also by chmod" chmod 750 "$work/site"
+check_same "… which changes the new directory" "$(stat -c %a "$m/site")" 750
+done_testing
