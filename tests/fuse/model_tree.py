@@ -65,8 +65,10 @@ class Handle:
     def readable(self, at):
         """The indexes of the values that a read at this offset may show."""
         newest = len(self.values) - 1
+        replaced_here = [i for i in range(min(self.reading) + 1, newest + 1) if self.values[i][1:] == (self.mount, REPLACE)]
         if self.next is None and not self.wants_newest: return set(range(self.same_version(0)[0], newest + 1))
         if at == 0 or at != self.next and self.writes() or at == self.next and self.wants_newest: return {newest}
+        if self.writes() and replaced_here: return set(range(replaced_here[-1], newest + 1))
         indexes = {i for index in self.reading for i in self.same_version(index)}
         return indexes | {newest} if self.wants_newest else indexes
 

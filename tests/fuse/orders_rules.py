@@ -208,6 +208,9 @@ def do_read(state, call, amount):
         file = sent.files[fd.file]
         newest = file.newest(fd.mount)
         indexes = file.same_version(fd.index, fd.mount)
+        replaced_here = [i for i in range(fd.index + 1, newest + 1) if file.values[i].mount == fd.mount and not file.values[i].in_place]
+        if fd.mode == "update" and replaced_here:
+            indexes = range(replaced_here[-1], newest + 1)
         moves = fd.wants_newest or fd.has_read and (amount == "again" or fd.offset == 0)
         if file.is_stale(fd.mount):
             # The version that is being read stays. A read that needs the cluster's newest one may fail.
