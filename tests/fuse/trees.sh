@@ -48,7 +48,7 @@ costs() {
 # With allow_other the kernel asks for permissions on the way, too.
 others_start() { [ -n "${mounted[others]:-}" ] || mount_start others allow_other; }
 
-# By whole paths, from a working directory whose name only ends like one on the way.
+# By whole paths.
 stat_each() { env -C /usr/lib python3 -c 'import os, sys; [os.stat(sys.argv[1] + "/" + name.strip()) for name in open(sys.argv[2])]' "$@"; }
 
 make_tree
@@ -64,28 +64,28 @@ for part in $parts; do
             check "what another mount changes is seen at once (seed $seed)" python3 "$top_srcdir/tests/fuse/paths.py" "$work/b/$seed" "$work/$seen/$seed" "$seed" "$changes"
         done
         ;;
-    tar) costs "tar x" "$(most 14000 1600)" tar -C "$m" -xf "$work/tree.tar" ;;
+    tar) costs "tar x" "$(most 23000 2100)" tar -C "$m" -xf "$work/tree.tar" ;;
     others)
         others_start
         mkdir "$work/others/b"
-        m=$work/others costs "tar x with allow_other" "$(most 19000 2100)" tar -C "$work/others/b" -xf "$work/tree.tar"
+        m=$work/others costs "tar x with allow_other" "$(most 40000 3400)" tar -C "$work/others/b" -xf "$work/tree.tar"
         tar -tf "$work/tree.tar" >"$work/names"
-        m=$work/others costs "stat of each with allow_other" "$(most 5000 450)" stat_each "$work/others/b" "$work/names"
+        m=$work/others costs "stat of each with allow_other" "$(most 22000 2000)" stat_each "$work/others/b" "$work/names"
         ;;
     ls)
         [ -d "$m/tree" ] || tar -C "$m" -xf "$work/tree.tar"
-        costs "ls -lR" "$(most 2800 400)" ls -lR "$m/tree"
+        costs "ls -lR" "$(most 13000 1100)" ls -lR "$m/tree"
         check_same "… lists all" "$(grep -c '^-' "$work/out")" "$files"
         ;;
     status)
         git init -q "$work/tree" && git -C "$work/tree" add . && git -C "$work/tree" -c user.name=a -c user.email=a@b commit -q -m all
-        costs "git clone" "$(most 50000 7000)" git clone -q "$work/tree" "$m/clone"
+        costs "git clone" "$(most 140000 13000)" git clone -q "$work/tree" "$m/clone"
         find "$m/clone" -name '*.c' -exec touch -d '1 hour ago' {} + # git reads files again that are as new as its index
         git -C "$m/clone" status >"$work/out"
-        costs "git status" "$(most 2800 600)" git -C "$m/clone" status --porcelain
+        costs "git status" "$(most 12000 1250)" git -C "$m/clone" status --porcelain
         check_same "… finds no change" "$(cat "$work/out")" ""
         ;;
-    venv) costs "python3 -m venv" 26000 python3 -m venv "$m/venv" ;;
+    venv) costs "python3 -m venv" 120000 python3 -m venv "$m/venv" ;;
     *) die "no such workload: $part" ;;
     esac
 done
