@@ -1,5 +1,6 @@
 #include <stdlib.h>
 
+#include "fuse/call/proc.h"
 #include "fuse/open/attr.h"
 #include "fuse/open/mode.h"
 #include "fuse/open/commit.h"
@@ -31,6 +32,28 @@ static bool found_by_number(const struct name_call *c, const struct kv_attr *a)
     return a->type == KV_DIR && a->placed && call_numbers(&c->call);
 }
 
+/* A file on its way to another shard has both names for a moment. If both gave one id, the kernel would take a rename between them for one between
+ * hard links, and report success without asking. */
+static bool needs_own_id(const struct name_call *c, const struct inode *known, const struct kv_attr *a)
+{
+    const struct client *client = net_client_engine(c->call.m->client);
+    struct key before, now;
+    if (a->type == KV_DIR || a->links > 1 || !known->names || known->names->stale)
+        return false;
+    if (tree_key(known, &before) || tree_child_key(c->call.node, c->name, &now) ||
+        client_key_shard(client, key_bytes_of(&before)) == client_key_shard(client, key_bytes_of(&now)))
+        return false;
+    long syscall = task_syscall(call_thread(&c->call));
+    return syscall < 0 || syscall_renames(syscall);
+}
+
+static uint64_t own_id(struct inodes *t, struct inode *n)
+{
+    uint64_t id = inode_side(t, n);
+    inode_answer_side(t, n, id);
+    return id;
+}
+
 /* The one answer of everything that makes or finds a name. */
 static void reply_entry(struct name_call *c, const struct kv_attr *a)
 {
@@ -41,6 +64,7 @@ static void reply_entry(struct name_call *c, const struct kv_attr *a)
     /* For the kernel a second id of the parent is another directory. */
     bool elsewhere = known && (known != there || known->kernel_parent != call->asked);
     bool replaces = known && there && known != there && there->lookups;
+    bool crossing = known && known != there && needs_own_id(c, known, a);
     if (known)
         attr_seen(m, known, a); /* the count of links decides which names stay */
     struct inode *n = inode_lookup(&m->inodes, call->node, c->name, a->ino, a->type);
@@ -52,7 +76,7 @@ static void reply_entry(struct name_call *c, const struct kv_attr *a)
     if (n->type == KV_DIR)
         call_reply_entry(call, n, moved_number(m->moved, &m->inodes, call_thread(call), n, elsewhere, replaces, mount_now_us(m)), &st);
     else
-        call_reply_entry(call, n, version_number(call, n, a), &st);
+        call_reply_entry(call, n, crossing ? own_id(&m->inodes, n) : version_number(call, n, a), &st);
 }
 
 /* The store does not have the name, but a creation may be staged here. */

@@ -1,5 +1,5 @@
 #!/bin/bash
-# Names that another mount gives to something new: a file or link that is replaced again and again, and the directory of a prefix.
+# Names that another mount gives to something new: a file or link that is replaced again and again, a file between two shards, and the directory of a prefix.
 . "${top_srcdir:-.}/tests/fuse/lib.sh" || exit 1
 limit 120
 one_group
@@ -33,6 +33,29 @@ while status is None:
 if errors or status: sys.exit(f"writer: {status}; {len(errors)} errors: {set(errors)}")
 PY
 done
+
+check "a rename back, while the file still has both names, is not lost" python3 - "$m" "$work/b" <<'PY'
+import os, sys
+a, b = sys.argv[1:]
+for i in range(20): os.mkdir(f"{a}/top{i}")
+shard = lambda top: os.getxattr(f"{a}/{top}", "user.rgkv.shard")
+other = next(f"top{i}" for i in range(20) if shard(f"top{i}") != shard("d"))
+lost = 0
+for i in range(100):
+    here, there = f"d/travels{i}", f"{other}/travels{i}"
+    with open(f"{a}/{here}", "w") as f: f.write("x")
+    mover = os.fork()
+    if not mover:
+        os.rename(f"{a}/{here}", f"{a}/{there}")
+        os._exit(0)
+    while True:
+        try: os.rename(f"{b}/{there}", f"{b}/{here}")
+        except FileNotFoundError: continue
+        break
+    assert os.waitpid(mover, 0)[1] == 0
+    lost += not os.path.exists(f"{a}/{here}") or os.path.exists(f"{a}/{there}")
+if lost: sys.exit(f"{lost} of 100 renames did nothing")
+PY
 
 mount_start site prefix=site || exit 1
 echo old >"$work/site/page"
