@@ -18,7 +18,7 @@ struct source {
     uint32_t shard;   /* leads a request to the group */
     bool wanted;      /* the group holds a shard */
     bool reading;     /* a read is in flight */
-    bool silent;      /* a call has waited for that read in vain */
+    bool silent;      /* a call has timed out waiting for that read */
     uint64_t read_us; /* when the last completed read began; 0: there was none */
     struct source *next;
 };

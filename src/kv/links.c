@@ -150,7 +150,7 @@ void link_drop(struct op *o, struct bytes name, struct meta *m)
     uint8_t room[KEY_BYTES_MAX];
     struct bytes place;
     if (o->k->format >= FORMAT_INODES)
-        link_unshare(o, name, m); /* so that its history tells the directory */
+        link_unshare(o, name, m); /* so that its history names the directory */
     if (!m->attr.alias) {
         op_drop(o, name, m);
         return;
