@@ -51,8 +51,9 @@ class Handle:
     def reads(self): return self.flags & os.O_ACCMODE != os.O_WRONLY
 
     def same_version(self, index):
-        """The values that a reader of one value may show. It must see its own mount's changes in place, and may see growth."""
-        first, certain = index, True
+        """The values that a reader of one value may show. It may see growth. It must see its own mount's changes in place,
+        unless another mount has made a new version since."""
+        first, certain = index, all(mount == self.mount or kind == APPEND for _, mount, kind in self.values[index + 1:])
         for later in range(index + 1, len(self.values)):
             data, mount, kind = self.values[later]
             own = mount == self.mount
