@@ -52,15 +52,14 @@ class Handle:
 
     def same_version(self, index):
         """The values that a reader of one value may show. It may see growth. It must see its own mount's changes in place,
-        unless another mount has made a new version since."""
-        first, certain = index, all(mount == self.mount or kind == APPEND for _, mount, kind in self.values[index + 1:])
+        unless the file got a new version since."""
+        first, certain = index, all(kind == APPEND or (mount, kind) == (self.mount, IN_PLACE) for _, mount, kind in self.values[index + 1:])
         for later in range(index + 1, len(self.values)):
             data, mount, kind = self.values[later]
             own = mount == self.mount
             if kind == APPEND or own and kind == IN_PLACE:
                 if own and certain: first = later
-            elif own and kind == EMPTY or data.startswith(self.values[later - 1][0]): certain = False
-            else: return range(first, later)
+            elif not (own and kind == EMPTY or data.startswith(self.values[later - 1][0])): return range(first, later)
         return range(first, len(self.values))
 
     def readable(self, at):
@@ -367,10 +366,11 @@ class Model:
         return results
 
     def sizes(self, h):
-        """The sizes that fstat may show: a reader is shown the version that it reads."""
+        """The sizes that fstat may show: a reader is shown the version that it reads, until it has read all of it."""
         if h.staged() or not h.reads(): return {len(h.shown())}
         indexes = {i for index in h.reading for i in h.same_version(index)}
-        if h.next is None or h.wants_newest or h.writes(): indexes.add(len(h.values) - 1)
+        at_end = h.next is None or any(h.next >= len(h.values[index][0]) for index in h.reading)
+        if at_end or h.wants_newest or h.writes(): indexes.add(len(h.values) - 1)
         return {len(h.values[index][0]) for index in indexes}
 
     def ftruncate(self, h, size):
@@ -381,7 +381,7 @@ class Model:
                 h.truncates()
             h.whole, h.ranges = True, []
         else:
-            data = h.shown()
+            data = b"" if h.whole and not h.ranges else h.shown()
             h.truncates()
             h.whole, h.ranges = True, [(0, data[:size].ljust(size, b"\0"))]
             h.commit()

@@ -5,8 +5,8 @@ Contents are strings with one letter per unit. Each process has at most one desc
 import collections, copy
 
 Call = collections.namedtuple("Call", "process mount verb args")
-# One state of a file's contents. `in_place` is false if the change replaced the contents as a whole. Only an append makes no `new_version`.
-Value = collections.namedtuple("Value", "data mount in_place new_version")
+# One state of a file's contents. `in_place` is false if the change replaced the contents as a whole.
+Value = collections.namedtuple("Value", "data mount in_place")
 
 START = {"a": "oooooooo", "b": "bbbbbbbbbb"}
 FAR_NAME = "x"  # This name is in a top-level directory of another shard. All others share one directory.
@@ -21,7 +21,7 @@ def overlay(data, offset, new):
 
 class File:
     def __init__(self, data):
-        self.values = (Value(data, None, False, True),)
+        self.values = (Value(data, None, False),)
         self.removed_by = None  # The mount that removed the last name.
         self.last_stored = None  # Index of the last value before that. Later ones are in that mount's memory.
 
@@ -31,15 +31,15 @@ class File:
     def newest(self, mount):
         return self.last_stored if self.is_stale(mount) else len(self.values) - 1
 
-    def change(self, data, mount, in_place, new_version=True):
-        self.values += (Value(data, mount, in_place, new_version),)
+    def change(self, data, mount, in_place):
+        self.values += (Value(data, mount, in_place),)
 
     def grew(self, index):
         return self.values[index].data.startswith(self.values[index - 1].data)
 
     def same_version(self, index, mount):
         """The values that a reader of value `index` may show. It may see growth. It must see its own mount's changes in place,
-        unless another mount has made a new version since."""
+        unless the file got a new version since."""
         first = last = index
         while last < self.newest(mount):
             value = self.values[last + 1]
@@ -48,7 +48,7 @@ class File:
             elif not self.grew(last + 1):
                 break
             last += 1
-        superseded = any(value.mount != mount for value in self.values[last + 1:self.newest(mount) + 1] if value.new_version)
+        superseded = last < self.newest(mount)
         return range(index if superseded else first, last + 1)
 
 
@@ -239,7 +239,7 @@ def do_write(state, call):
         if file.is_stale(fd.mount):
             fd.at_close = ("ok", "ESTALE")
             return [("ESTALE", state)]
-        file.change(file.values[-1].data + data, fd.mount, True, new_version=False)
+        file.change(file.values[-1].data + data, fd.mount, True)
         return [("ok", state)]
     fd.buffer += ((fd.offset, data),)
     fd.offset += len(data)
