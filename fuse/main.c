@@ -169,8 +169,10 @@ static void connect_cluster(struct program *p)
     struct buf why = {0};
     invited_begin(&p->invited, &p->options, &p->embedded);
     enum rgkv_err err = reach_as_invited(p, &why);
-    if (!err && p->mount.nshards)
+    if (!err && p->mount.nshards) {
+        buf_release(&why);
         return;
+    }
     struct buf sentence = {0};
     buf_printf(&sentence, "%.*s", (int)why.len, why.len ? (const char *)why.data : "");
     if (!why.len)
