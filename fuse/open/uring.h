@@ -31,9 +31,19 @@ struct uring_stream {
     uint64_t last;                /* The offset of the previous call, plus 1. */
 };
 
+/* The latest write to a file that io_uring has polled for writing. A large one arrives in parts. */
+struct uring_write {
+    int tid;
+    uint64_t end; /* The end of its latest part. */
+    bool refused; /* A part was refused. */
+    bool failed;  /* A part was refused, or has failed otherwise. */
+};
+
 struct uring_file {
     bool loses_position; /* The file has direct_io, on such a kernel. */
     struct uring_stream reads, writes;
+    bool written; /* io_uring has announced a write. */
+    struct uring_write latest;
     bool polled;                  /* io_uring has announced a read: from then on reads take turns (fuse/ops/ops_uring.c). */
     unsigned reads_in_flight;     /* Reads that have begun and not ended, without those of pages. */
     struct waiting_read *waiting; /* Reads that wait for their turn, the oldest first. */

@@ -8,6 +8,7 @@
 #include "fuse/control/control.h"
 #include "fuse/open/handle.h"
 #include "fuse/ops/ops.h"
+#include "fuse/ops/ops_uring.h"
 #include "fuse/open/orphan.h"
 #include "fuse/open/siblings.h"
 #include "fuse/open/version.h"
@@ -333,6 +334,8 @@ void fs_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *attr, int to_set, s
         control_setattr(req, ino, attr, to_set);
         return;
     }
+    if (fi && fi->fh && to_set & FUSE_SET_ATTR_SIZE && ops_uring_refuses_truncate(req, attr->st_size, fi))
+        return;
     struct setattr_call *c = ops_begin_node(req, ino, "setattr", sizeof *c);
     if (!c)
         return;

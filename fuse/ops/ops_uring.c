@@ -42,6 +42,7 @@ bool ops_uring_polls(fuse_req_t req, struct fuse_file_info *fi)
     if (!h->uring.loses_position || !uring_is_poll(fi->poll_events, &write))
         return false;
     h->uring.polled |= !write;
+    h->uring.written |= write;
     /* The kernel polls 128 times for one write before it hands the write to a worker. */
     if (write && h->uring.writes.announced && h->uring.writes.announcer == fuse_req_ctx(req)->pid)
         return false;
@@ -56,23 +57,49 @@ bool ops_uring_polls(fuse_req_t req, struct fuse_file_info *fi)
     return true;
 }
 
-static bool refuses(fuse_req_t req, struct handle *h, off_t offset, bool write)
+static void refuse(fuse_req_t req, struct handle *h, bool write)
 {
-    if (!uring_refuses(stream_of(h, write), fuse_req_ctx(req)->pid, (uint64_t)offset))
-        return false;
     struct call *c = call_begin(h->m, req, write ? "write" : "read", sizeof *c);
     call_node(c, h->node);
     call_record(c, EOPNOTSUPP, "io_uring would not advance the file position on this kernel: give explicit offsets, or mount with -o cache");
     call_reply_errno(c, EOPNOTSUPP);
-    return true;
 }
 
 /* The kernel names a lock owner for each call of a program, and none for a page. */
 static bool is_of_pages(const struct fuse_file_info *fi) { return !fi->lock_owner; }
 
-bool ops_uring_refuses_write(fuse_req_t req, struct fuse_file_info *fi, off_t offset)
+/* ---- writes ---- */
+
+bool ops_uring_refuses_write(fuse_req_t req, size_t size, off_t offset, struct fuse_file_info *fi)
 {
-    return !is_of_pages(fi) && !(fi->flags & O_APPEND) && refuses(req, handle_of(fi), offset, true);
+    struct handle *h = handle_of(fi);
+    struct uring_file *u = &h->uring;
+    if (!u->written || is_of_pages(fi))
+        return false;
+    int tid = fuse_req_ctx(req)->pid;
+    bool next_part = !u->writes.announced && u->latest.tid == tid && u->latest.end == (uint64_t)offset;
+    if (!next_part)
+        u->latest = (struct uring_write){.tid = tid};
+    u->latest.end = (uint64_t)offset + size;
+    u->latest.refused |= uring_refuses(&u->writes, tid, (uint64_t)offset) && !(fi->flags & O_APPEND);
+    if (!u->latest.refused)
+        return false;
+    ops_uring_write_failed(h);
+    refuse(req, h, true);
+    return true;
+}
+
+void ops_uring_write_failed(struct handle *h) { h->uring.latest.failed = h->uring.written; }
+
+/* The kernel ignores the answer. A program's ftruncate could look the same, so the answer is an error, not a success without effect. */
+bool ops_uring_refuses_truncate(fuse_req_t req, off_t size, struct fuse_file_info *fi)
+{
+    struct uring_write *w = &handle_of(fi)->uring.latest;
+    if (!w->failed || w->tid != fuse_req_ctx(req)->pid || (uint64_t)size >= w->end)
+        return false;
+    *w = (struct uring_write){0};
+    fuse_reply_err(req, EBUSY);
+    return true;
 }
 
 /* ---- reads in turn ----
@@ -97,8 +124,10 @@ void ops_uring_read(fuse_req_t req, size_t size, off_t offset, struct fuse_file_
         begin(req, size, offset, fi);
         return;
     }
-    if (refuses(req, h, offset, false))
+    if (uring_refuses(&u->reads, fuse_req_ctx(req)->pid, (uint64_t)offset)) {
+        refuse(req, h, false);
         return;
+    }
     /* Linux 6.1 does not poll first, and reads asynchronously only with O_DIRECT. */
     bool may_be_a_part = u->polled || (fi->flags & O_DIRECT && (uint64_t)offset == u->read_end);
     u->read_end = (uint64_t)offset + size;

@@ -25,6 +25,8 @@ static void write_release(struct call *call)
 {
     struct write_call *c = (struct write_call *)call;
     buf_release(&c->data);
+    if (call->number)
+        ops_uring_write_failed(c->h);
     handle_let_go(c->h);
 }
 
@@ -190,7 +192,7 @@ void fs_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t size, off_
         control_write(req, ino, bytes_of(buf, size), fi);
         return;
     }
-    if (ops_uring_refuses_write(req, fi, off))
+    if (ops_uring_refuses_write(req, size, off, fi))
         return;
     struct write_call *c = write_new(req, fi, off);
     buf_put(&c->data, bytes_of(buf, size));

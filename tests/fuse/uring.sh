@@ -9,7 +9,7 @@ mount_start b || exit 1
 mount_start cached cache=5 || exit 1
 
 cat >"$work/uring.py" <<'PY'
-import mmap, struct
+import mmap, signal, struct
 SETUP, ENTER, READ, WRITE, IOSQE_ASYNC, POSITION = 425, 426, 22, 23, 16, -1
 REFUSED, sees_callers = "EOPNOTSUPP", sys.argv[4] == "seen"
 position_works = sys.argv[3] == "works"
@@ -66,6 +66,33 @@ def reads_at_the_position_follow_each_other_or_fail(a, b):
     equal(results, [b"abcd", b"efgh", b"ij", b""] if position_works else [REFUSED if sees_callers else b"abcd"] + [REFUSED] * 3)
 
 @case
+def a_refused_write_changes_nothing(a, b):
+    if position_works or not sees_callers: return
+    for size in 3, 3 << 20:
+        ring, fd = opened(a, b, b"0", os.O_WRONLY)
+        with open(f"{b}/f", "ab") as f: f.write(b", and more")
+        equal(ring.write(fd, b"w" * size, POSITION), REFUSED)
+        os.close(fd)
+        equal(read(f"{b}/f"), b"0, and more")
+
+@case
+def a_failed_append_keeps_what_another_mount_appended(a, b):
+    ring, fd = opened(a, b, b"0", os.O_WRONLY | os.O_APPEND)
+    with open(f"{b}/f", "ab") as f: f.write(b", and more")
+    node, mount = int(sys.argv[5]), f"{top_a}/.ctrl/mount"
+    def abort():
+        yield
+        wait_until(10, lambda: b"write" in read(f"{mount}/inflight"), "the append is in flight")
+        put(f"{mount}/abort", b"all\n")
+        os.kill(node, signal.SIGCONT)
+    aborter = Process(abort)
+    os.kill(node, signal.SIGSTOP)
+    os.write(aborter.go, b".")
+    equal(ring.write(fd, b"!", POSITION), "ECANCELED")
+    outcome(os.close, fd)
+    equal(read(f"{b}/f").rstrip(b"!"), b"0, and more")
+
+@case
 def a_program_can_fall_back_to_ordinary_calls(a, b):
     if not sees_callers: return
     ring, fd = opened(a, b, b"", os.O_RDWR)
@@ -115,8 +142,8 @@ def a_large_read_from_the_beginning_gets_one_version(a, b):
 PY
 position=works
 ! kernel_is_at_least 6.13 || position=refused
-check "without a cache" cases "$m" "$work/b" $position seen <"$work/uring.py"
-ONLY='*_at_the_position*' check "with -o cache" cases "$work/cached" "$work/cached" works seen <"$work/uring.py"
+check "without a cache" cases "$m" "$work/b" $position seen "${node_pid[1]}" <"$work/uring.py"
+ONLY='*_at_the_position*' check "with -o cache" cases "$work/cached" "$work/cached" works seen "${node_pid[1]}" <"$work/uring.py"
 mount_by blind timeout=10 setpriv --bounding-set -sys_ptrace
-check "on a mount that may not read the program's memory" cases "$work/blind" "$work/b" $position unseen <"$work/uring.py"
+check "on a mount that may not read the program's memory" cases "$work/blind" "$work/b" $position unseen "${node_pid[1]}" <"$work/uring.py"
 done_testing
