@@ -2,7 +2,6 @@
 
 #include <dirent.h>
 #include <fcntl.h>
-#include <sched.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -115,7 +114,7 @@ long task_syscall(int tid)
         if (sscanf((const char *)text.data, "%ld ", &number) == 1)
             break;
         buf_clear(&text);
-        sched_yield();
+        usleep(20); /* sched_yield would not let a thread of another session run */
     }
     buf_release(&text);
     return number;
