@@ -187,7 +187,14 @@ void version_renew(struct handle *h)
 }
 
 /* It has pages of its version, or is in the middle of reading it. */
-static bool holds(const struct handle *h) { return h->paged || (!h->opened.set && !h->pin.ended && !h->pin.renew); }
+static bool holds(const struct handle *h) { return h->paged || (!h->pin.ended && !h->pin.renew); }
+
+static const struct pin *being_read(const struct handle *h) { return h->paged ? opened(h) : &h->pin; }
+
+static bool shows_old(const struct handle *h, const struct kv_attr *a)
+{
+    return !h->pin.roams && being_read(h)->set && version_replaced(h->node, being_read(h), a);
+}
 
 /* Does the calling thread's program have an open file that leaves the old version? The kernel does not say which file fstat(2) was called on. A
  * file of which nothing was read yet moves to the newest version here; one that was read to its end is told the end first. */
@@ -200,7 +207,7 @@ static bool is_beyond(const struct call *c, const struct kv_attr *a)
         bool rests = pin_rests(&h->pin, mount_now_us(c->m));
         if (rests && !h->pin.served)
             version_renew(h);
-        any |= rests || !holds(h) || !reads_old(h, a);
+        any |= rests || !holds(h) || !shows_old(h, a);
     }
     return any;
 }
@@ -208,7 +215,7 @@ static bool is_beyond(const struct call *c, const struct kv_attr *a)
 static const struct handle *old_reader(const struct inode *n, uint64_t number, const struct kv_attr *a, bool (*counts)(const struct handle *))
 {
     const struct handle *h;
-    for (h = n->handles; h && !(is_open(h, number) && counts(h) && reads_old(h, a)); h = h->node_next)
+    for (h = n->handles; h && !(is_open(h, number) && counts(h) && shows_old(h, a)); h = h->node_next)
         ;
     return h;
 }
@@ -241,10 +248,10 @@ void version_shown(const struct call *c, const struct kv_attr *a, struct stat *s
         h = old_reader(n, c->asked, a, holds);
     if (!h)
         return;
-    st->st_size = (off_t)opened(h)->size;
-    st->st_blocks = (blkcnt_t)((opened(h)->size + 511) / 512);
-    st->st_mtim = timespec_of_ns(opened(h)->mtime_ns);
-    st->st_ctim = timespec_of_ns(opened(h)->ctime_ns);
+    st->st_size = (off_t)being_read(h)->size;
+    st->st_blocks = (blkcnt_t)((being_read(h)->size + 511) / 512);
+    st->st_mtim = timespec_of_ns(being_read(h)->mtime_ns);
+    st->st_ctim = timespec_of_ns(being_read(h)->ctime_ns);
 }
 
 /* ---- reads ---- */

@@ -72,6 +72,16 @@ def a_reader_of_the_replacement_changes_nothing(a, b):
     stays_in_its_version(a, b, os.O_RDONLY, lambda fd, path: read(path))
 
 @case
+def fstat_describes_the_version_that_a_reader_has_followed_to(a, b):
+    put(f"{b}/f", b"o" * 10)
+    fd = os.open(f"{a}/f", os.O_RDONLY)
+    os.pread(fd, 99, 0)
+    put(f"{b}/f", b"p" * 20)
+    equal(os.pread(fd, 1, 0), b"p")
+    put(f"{b}/f", b"n" * 30)
+    equal(os.fstat(fd).st_size, 20)
+
+@case
 def copy_file_range_copies_one_version(a, b):
     old = b"o" * 10000
     put(f"{b}/f", old)
