@@ -172,9 +172,13 @@ static void piece_done(struct call *c, const struct client_effect *e)
         fail(s, e->err, e->why);
     piece_gone(s, &s->flying, p);
     pump(s);
+    bool drop_waits = s->dropped;
     tell_waiters(s);
     s->asked--;
-    collect(s);
+    if (drop_waits)
+        spill_abandon(s);
+    else
+        collect(s);
 }
 
 static void span(struct piece *p)
@@ -300,6 +304,8 @@ void spill_abandon(struct spill *s)
     while (s->waiters)
         waiter_end(s->waiters, RGKV_OK, ""); /* who waits for room looks again at what is staged now */
     s->over = s->dropped = true;
+    if (s->flying) /* a piece behind the drop would count against a key's limit again: piece_done comes back here */
+        return;
     if (s->staged.id && !s->m->stopping) /* a mount that ends asks for nothing new: what is left goes by time */
         drop(s);
     else

@@ -93,22 +93,23 @@ wait "${writers[@]}"
 check "parallel writers stay within the limit" test "$(stored "$a/box")" -le 4194304
 rm -r "${q:?}"/*
 
-fill "$q/one" 1900000 && ln "$q/one" "$q/two" && ln "$q/one" "$q/three"
+wait_until 20 fill "$q/one" 1900000 && ln "$q/one" "$q/two" && ln "$q/one" "$q/three"
 check_fails "a file beyond the limit is refused, after a count" fill "$q/other" 3000000
-check "a file with three names counts once" fill "$q/other" 1900000
+# The mount drops a refused upload in the background, and it counts until then.
+check "a file with three names counts once" wait_until 20 fill "$q/other" 1900000
 check_fails "a copy counts" cp "$q/other" "$q/copy"
 rm -f "$q/copy"
-check "a smaller file replaces a larger one near the limit" fill "$q/other" 1800000
+check "a smaller file replaces a larger one near the limit" wait_until 20 fill "$q/other" 1800000
 check_fails "a hole counts" truncate -s 3M "$q/other"
 rm -r "${q:?}"/*
 
 long=$(printf '%0250d' 0)
 mkdir -p "$q/x/$long/$long/$long" "$q/y/$long/$long/$long"
-fill "$q/y/$long/$long/$long/f" 3000000
+wait_until 20 fill "$q/y/$long/$long/$long/f" 3000000
 mv "$q/y" "$q/x/$long/$long/$long/"
 out=$(fill "$q/f" 2000000 2>&1)
 check "a file at any depth counts ($out)" grep -q "quota exceeded" <<<"$out"
-check "and the rest of the space can be used" fill "$q/f" 1000000
+check "and the rest of the space can be used" wait_until 20 fill "$q/f" 1000000
 
 # ---- a refusal after the leader died ----
 
