@@ -64,17 +64,17 @@ for part in $parts; do
             check "what another mount changes is seen at once (seed $seed)" python3 "$top_srcdir/tests/fuse/paths.py" "$work/b/$seed" "$work/$seen/$seed" "$seed" "$changes"
         done
         ;;
-    tar) costs "tar x" "$(most 23000 2100)" tar -C "$m" -xf "$work/tree.tar" ;;
+    tar) costs "tar x" "$(most 21000 2100)" tar -C "$m" -xf "$work/tree.tar" ;;
     others)
         others_start
         mkdir "$work/others/b"
-        m=$work/others costs "tar x with allow_other" "$(most 40000 3400)" tar -C "$work/others/b" -xf "$work/tree.tar"
+        m=$work/others costs "tar x with allow_other" "$(most 35000 3400)" tar -C "$work/others/b" -xf "$work/tree.tar"
         tar -tf "$work/tree.tar" >"$work/names"
         m=$work/others costs "stat of each with allow_other" "$(most 22000 2000)" stat_each "$work/others/b" "$work/names"
         ;;
     ls)
         [ -d "$m/tree" ] || tar -C "$m" -xf "$work/tree.tar"
-        costs "ls -lR" "$(most 13000 1100)" ls -lR "$m/tree"
+        costs "ls -lR" "$(most 11600 1100)" ls -lR "$m/tree"
         check_same "… lists all" "$(grep -c '^-' "$work/out")" "$files"
         ;;
     status)
