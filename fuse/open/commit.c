@@ -230,7 +230,7 @@ static void commit_done(struct call *c, const struct client_effect *e)
         return;
     }
     h->m->background -= 1;
-    char *why = mem_strdup(gone ? "the file was removed or replaced elsewhere" : e->why); /* the first who is told may ask something, and then the effect is gone */
+    char *why = mem_strdup(gone ? "the file was removed or replaced elsewhere" : e->why); /* a waiter may send a request, which frees the effect */
     commit_ended(h, again ? RGKV_OK : err, why, again ? NULL : e->reply);
     mem_free(why);
     call_end(c);
