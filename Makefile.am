@@ -1,5 +1,5 @@
 # Each folder has a module.am that lists its own sources; this file only puts them together.
-# Layers, bottom up: base | raft kv ctrl tls | wire store | node client | net | rgkvd fuse (tests/check-layers.sh).
+# src/README.md draws the layers, and tests/check-layers.sh keeps them.
 
 AM_CPPFLAGS = -I$(top_srcdir)/src -I$(top_srcdir) -D_GNU_SOURCE
 AM_CFLAGS = -std=gnu17 -O2 -g -Wall -Wextra -Wshadow -Wstrict-prototypes -Wmissing-prototypes -Wvla \
@@ -28,6 +28,7 @@ AM_TESTS_ENVIRONMENT = top_srcdir='$(top_srcdir)'; top_builddir='$(top_builddir)
 include src/base/module.am
 include src/raft/module.am
 include src/kv/module.am
+include src/rows/module.am
 include src/ctrl/module.am
 include src/wire/module.am
 include src/store/module.am
@@ -35,6 +36,9 @@ include src/node/module.am
 include src/client/module.am
 include src/tls/module.am
 include src/net/module.am
+include src/loop/module.am
+include src/auth/module.am
+include src/server/module.am
 include src/rgkvd/module.am
 include fuse/module.am
 include man/module.am

@@ -2,7 +2,7 @@
 
 #include <stdio.h>
 
-#include "net/access.h"
+#include "auth/access.h"
 
 #define LOOK_MS 50u
 #define KEY_WAIT_US 1000000u /* another controller may be reached meanwhile */

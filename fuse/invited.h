@@ -3,7 +3,7 @@
 #define RGKV_FUSE_INVITED_H
 
 #include "fuse/embedded.h"
-#include "net/key_file.h"
+#include "auth/key_file.h"
 
 struct invited {
     char path[KEY_PATH_BYTES + 80];

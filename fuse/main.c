@@ -10,7 +10,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "ctrl/text.h"
+#include "ctrl/text/text.h"
 #include "fuse/command.h"
 #include "fuse/contact.h"
 #include "fuse/control/control.h"

@@ -7,13 +7,13 @@
 #include <uv.h>
 
 #include "fuse/control/errlog.h"
-#include "fuse/call/inode.h"
-#include "fuse/call/moved.h"
-#include "fuse/call/numbers.h"
+#include "fuse/inode/inode.h"
+#include "fuse/inode/moved.h"
+#include "fuse/inode/numbers.h"
 #include "fuse/control/opstats.h"
 #include "fuse/open/locks.h"
 #include "fuse/options.h"
-#include "fuse/call/lookup_failures.h"
+#include "fuse/inode/lookup_failures.h"
 #include "fuse/call/vain.h"
 #include "fuse/ops/dir_offsets.h"
 #include "fuse/ops/space.h"
@@ -68,7 +68,7 @@ struct mount {
     uid_t uid;                     /* who mounted it: administers the cluster, whoever owns the root */
     gid_t gid;
     dev_t device;                  /* that stat shows for this mount */
-    uint32_t generation;           /* random: of the ids that are valid during this mount only (call/inode.h) */
+    uint32_t generation;           /* random: of the ids that are valid during this mount only (inode/inode.h) */
     bool request_clears_suid;      /* the kernel asks that the request being dispatched clear setuid and setgid */
     struct root *root;             /* the attributes of the root (call/root.h) */
     struct replaced *replaced;     /* open/replaced.h; NULL until it is needed */

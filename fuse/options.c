@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "ctrl/text.h"
+#include "ctrl/text/text.h"
 #include "kv/kv.h"
 
 const char options_usage[] =

@@ -15,20 +15,31 @@ while read -r folder allowed; do
 done <<TABLE
 src/base base
 src/raft base raft
-src/kv base kv
-src/ctrl base kv ctrl
-src/wire base raft kv ctrl wire
-src/store base raft kv store
-src/node base raft kv ctrl wire store node
-src/client base raft kv ctrl wire client
+src/rows base rows kv/machine.h kv/root.h
+src/kv base rows kv
+src/kv/fs base rows kv
+src/kv/cross base rows kv
+src/kv/move base rows kv
+src/ctrl base rows/table.h ctrl
+src/ctrl/plan base kv/kv.h ctrl ctrl/plan
+src/ctrl/text base ctrl ctrl/plan ctrl/text
+src/wire base raft kv ctrl ctrl/plan wire
+src/store base raft rows store
+src/node base raft rows kv ctrl ctrl/plan ctrl/text wire store node
+src/client base kv ctrl wire client
 src/tls base tls
-src/net base raft kv ctrl wire store node client tls net
-src/rgkvd base raft kv ctrl wire store node tls net rgkvd
-fuse/call base kv ctrl wire client net fuse/mount.h fuse/call
-fuse/open base kv ctrl wire client net fuse/mount.h fuse/call fuse/open
-fuse/control base kv ctrl wire client net fuse/mount.h fuse/call fuse/control
-fuse/ops base kv ctrl wire client net fuse/mount.h fuse/call fuse/open fuse/control fuse/ops
-fuse base raft kv ctrl wire client net store fuse fuse/call fuse/open fuse/control fuse/ops
+src/loop base loop
+src/auth base kv ctrl wire node/list_guard.h client/no_change.h tls auth
+src/net base ctrl wire client tls loop auth net
+src/server base raft kv ctrl wire store node client loop auth net server
+src/rgkvd base ctrl ctrl/text wire store node tls loop auth net server rgkvd
+fuse/caller base fuse/caller
+fuse/inode base kv fuse/caller fuse/inode
+fuse/call base kv fuse/mount.h fuse/caller fuse/inode fuse/call
+fuse/open base kv fuse/mount.h fuse/caller fuse/inode fuse/call fuse/open
+fuse/control base kv ctrl ctrl/text auth fuse/mount.h fuse/caller fuse/inode fuse/call fuse/control
+fuse/ops base kv auth fuse/mount.h fuse/caller fuse/inode fuse/call fuse/open fuse/control fuse/ops
+fuse base kv ctrl/text loop auth net fuse fuse/caller fuse/inode fuse/call fuse/open fuse/control fuse/ops
 TABLE
 
 only() { # header, folders
@@ -41,12 +52,12 @@ only 'rocksdb/c\.h' "$src/src/store/*"
 only 'openssl/.*\.h' "$src/src/tls/*"
 
 for f in $(grep -lrE '# *include *<uv\.h>' "$src/src" --include='*.[ch]'); do
-    case "$f" in "$src"/src/net/*|"$src"/src/rgkvd/*) ;; *) complain "$f includes uv.h: that is not its place" ;; esac
+    case "$f" in "$src"/src/loop/*|"$src"/src/net/*|"$src"/src/server/*|"$src"/src/rgkvd/*) ;; *) complain "$f includes uv.h: that is not its place" ;; esac
 done
 
 # Pure layers: no clock, no randomness, no files, no sockets, no printing.
-impure=$(grep -nE '\b(clock_gettime|gettimeofday|time|rand|random|getrandom|open|socket|printf|fprintf|fopen|usleep|nanosleep|pthread_[a-z]+) *\(' \
-    "$src"/src/raft/*.c "$src"/src/kv/*.c "$src"/src/ctrl/*.c "$src"/src/node/*.c "$src"/src/client/*.c |
+impure=$(grep -rnE '\b(clock_gettime|gettimeofday|time|rand|random|getrandom|open|socket|printf|fprintf|fopen|usleep|nanosleep|pthread_[a-z]+) *\(' \
+    --include='*.c' "$src"/src/raft "$src"/src/rows "$src"/src/kv "$src"/src/ctrl "$src"/src/node "$src"/src/client |
     grep -vE '^[^:]*:[0-9]+: *(/?\*|//)|buf_printf' || true)
 [ -z "$impure" ] || complain "a pure layer reaches outside: $impure"
 

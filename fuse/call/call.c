@@ -4,7 +4,7 @@
 
 #include "fuse/call/interrupt.h"
 #include "fuse/call/later.h"
-#include "fuse/call/proc.h"
+#include "fuse/caller/proc.h"
 #include "fuse/call/root.h"
 
 static void interrupted_callback(fuse_req_t req, void *arg)

@@ -12,7 +12,7 @@
 #define RGKV_FUSE_CALL_H
 
 #include "fuse/mount.h"
-#include "fuse/call/tree.h"
+#include "fuse/inode/tree.h"
 
 struct call;
 typedef void call_done(struct call *c, const struct client_effect *e);

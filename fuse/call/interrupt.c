@@ -1,7 +1,7 @@
 #include "fuse/call/interrupt.h"
 
 #include "fuse/call/call.h"
-#include "fuse/call/proc.h"
+#include "fuse/caller/proc.h"
 
 #define LOOK_MS 10u         /* a call that is answered at once need not be looked at */
 #define LOOK_AGAIN_MS 50u

@@ -1,11 +1,11 @@
-/* /.ctrl/keys: the list of the mounts' keys, `remove NAME`, and `renew` for the cluster's own key (net/renewal.h). /.ctrl/invite: writing a name adds
- * a key to the list; reading gives the key file for it. The list is a file of the cluster (net/access.h). It is changed in three steps, which begin
+/* /.ctrl/keys: the list of the mounts' keys, `remove NAME`, and `renew` for the cluster's own key (auth/renewal.h). /.ctrl/invite: writing a name adds
+ * a key to the list; reading gives the key file for it. The list is a file of the cluster (auth/access.h). It is changed in three steps, which begin
  * again if another mount has changed it meanwhile. */
 #include <stdio.h>
 
 #include "fuse/control/control.h"
-#include "net/key_dir.h"
-#include "net/renewal.h"
+#include "auth/key_dir.h"
+#include "auth/renewal.h"
 
 #define AGAIN_MAX 10u
 #define POLL_MS 200u

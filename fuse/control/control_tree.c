@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "fuse/call/inode.h"
+#include "fuse/inode/inode.h"
 
 #define KIND_SHIFT 48
 

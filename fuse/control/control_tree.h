@@ -1,7 +1,7 @@
 /* The control tree `/.ctrl` as a table: which files there are, what may be done with them, and their node numbers. Pure.
  *
  * A node's id says everything, so nothing is remembered for the kernel. A fixed file has a small id. For configs/N and groups/G, three bits for the
- * kind stand above the 48 of the number: these ids end where the store's inode numbers begin (call/inode.h). */
+ * kind stand above the 48 of the number: these ids end where the store's inode numbers begin (inode/inode.h). */
 #ifndef RGKV_FUSE_CONTROL_TREE_H
 #define RGKV_FUSE_CONTROL_TREE_H
 

@@ -1,7 +1,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "ctrl/text.h"
+#include "ctrl/text/text.h"
 #include "fuse/control/control.h"
 
 #define JOIN_GROUPS_MAX 64u

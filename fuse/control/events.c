@@ -2,7 +2,7 @@
 
 #include <utlist.h>
 
-#include "ctrl/text.h"
+#include "ctrl/text/text.h"
 #include "fuse/control/health.h"
 
 struct events {

@@ -2,7 +2,7 @@
 
 #include <stdio.h>
 
-#include "ctrl/text.h"
+#include "ctrl/text/text.h"
 #include "fuse/control/losses.h"
 
 #define LOOK_MS 500u

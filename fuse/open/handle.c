@@ -7,7 +7,7 @@
 #include "fuse/open/commit.h"
 #include "fuse/open/keep.h"
 #include "fuse/open/leave.h"
-#include "fuse/call/proc.h"
+#include "fuse/caller/proc.h"
 #include "fuse/open/spill.h"
 
 #define IDLE_LOOK_MS 200u

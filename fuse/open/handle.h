@@ -11,7 +11,7 @@
 #include "fuse/call/call.h"
 #include "fuse/open/pin.h"
 #include "fuse/open/stage.h"
-#include "fuse/open/uring.h"
+#include "fuse/caller/uring.h"
 
 struct ahead;
 struct handle_wait;

@@ -3,7 +3,7 @@
 #ifndef RGKV_FUSE_LINEAGE_H
 #define RGKV_FUSE_LINEAGE_H
 
-#include "fuse/call/inode.h"
+#include "fuse/inode/inode.h"
 
 /* This mount changed the value in place. It had the base `base_before`, and has `version` now. Replies may come in any order. */
 void lineage_add(struct lineage *l, uint64_t base_before, uint64_t version);

@@ -2,7 +2,7 @@
 
 #include <fcntl.h>
 
-#include "fuse/call/proc.h"
+#include "fuse/caller/proc.h"
 #include "fuse/open/attr.h"
 #include "fuse/open/lineage.h"
 

@@ -10,7 +10,7 @@
 #include "fuse/open/orphan.h"
 #include "fuse/open/siblings.h"
 #include "fuse/open/version.h"
-#include "net/access.h"
+#include "auth/access.h"
 
 /* ---- getattr ---- */
 

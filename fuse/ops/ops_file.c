@@ -8,7 +8,7 @@
 #include "fuse/open/keep.h"
 #include "fuse/open/orphan.h"
 #include "fuse/call/later.h"
-#include "fuse/call/proc.h"
+#include "fuse/caller/proc.h"
 #include "fuse/open/replaced.h"
 #include "fuse/open/siblings.h"
 #include "fuse/open/version.h"

@@ -1,6 +1,6 @@
 #include <stdlib.h>
 
-#include "fuse/call/proc.h"
+#include "fuse/caller/proc.h"
 #include "fuse/open/attr.h"
 #include "fuse/open/mode.h"
 #include "fuse/open/commit.h"

@@ -1,5 +1,5 @@
 /* read: gathers the facts, lets read_rule.h choose the version, and fetches its bytes. */
-#include "fuse/call/proc.h"
+#include "fuse/caller/proc.h"
 #include "fuse/control/control.h"
 #include "fuse/open/ahead.h"
 #include "fuse/open/attr.h"

@@ -1,4 +1,4 @@
-/* Connects POLL, READ and WRITE with fuse/open/uring.h. */
+/* Connects POLL, READ and WRITE with fuse/caller/uring.h. */
 #include "fuse/ops/ops_uring.h"
 
 #include <errno.h>

@@ -1,4 +1,4 @@
-/* The requests that io_uring causes on an open regular file (fuse/open/uring.h). */
+/* The requests that io_uring causes on an open regular file (fuse/caller/uring.h). */
 #ifndef RGKV_FUSE_OPS_URING_H
 #define RGKV_FUSE_OPS_URING_H
 

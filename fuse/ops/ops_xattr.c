@@ -1,4 +1,4 @@
-/* Extended attributes: user.* are the store's (kv/xattr.c); user.rgkv.* are what the cluster knows of a file, only to be read and never
+/* Extended attributes: user.* are the store's (kv/fs/xattr.c); user.rgkv.* are what the cluster knows of a file, only to be read and never
  * listed, so that copying programs do not try to set them. security.* and system.* are asked before every write and by every ls:
  * answered here, without the cluster. EOPNOTSUPP for lists of rights and labels tells ls(1) that no file here has any: it asks no further one. */
 #include <stdlib.h>

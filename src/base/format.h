@@ -17,7 +17,7 @@
  *      decides may follow from that and from nothing else: not from the release, nor from an option.
  *   3. Give a new operation or flag of a request its format in kv_request_format (src/kv/request.c): a group that does not have it yet lets such
  *      a request wait. A client asks for it only if its newest view has the format.
- *   4. Take a new row of a shard that is moving here only if the group has its format (src/kv/row_check.c): the other group may have switched
+ *   4. Take a new row of a shard that is moving here only if the group has its format (src/kv/move/row_check.c): the other group may have switched
  *      before ours. The piece comes again then.
  *   5. Send a new message, or a new field, to a node only if the view has the format; to a client only in answer to something that is new itself.
  *      Clients of 0.1.0 go on working for ever, so the messages that they know keep their shape.

@@ -21,7 +21,7 @@
 
 #include "base/bytes.h"
 #include "base/format.h"
-#include "kv/table.h"
+#include "rows/table.h"
 
 /* ---- config: numbered, immutable ---- */
 

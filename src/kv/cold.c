@@ -1,6 +1,6 @@
 /* What a command or a read will want, and where that is: nothing is decided here, and nothing changed. Whoever asks first and has the
  * rows read meanwhile goes on with other things; whoever does not ask waits for the disk. */
-#include "kv/cold.h"
+#include "rows/cold.h"
 
 #include "base/mutant.h"
 #include "kv/machine.h"

@@ -1,7 +1,7 @@
 /* What goes by logged time: rows of values that were replaced, once nobody may be pinned to them, and sessions that
  * nobody used. What is due is collected by KV_CLOCK, a bounded amount per command; a queue row stays until its work
  * is done, so nothing is forgotten by a crash or a move. */
-#include "kv/cold.h"
+#include "rows/cold.h"
 #include "kv/machine.h"
 
 #define BUDGET 256u                /* of one command, some milliseconds if its rows come from a disk; what is left is the next one's */

@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "ctrl/metric.h"
-#include "net/renewal.h"
+#include "auth/renewal.h"
 
 void client_key_init(struct client_key *k, const char *path)
 {

@@ -7,7 +7,7 @@
 #define RGKV_NET_CLIENT_KEY_H
 
 #include "net/conn.h"
-#include "net/key_file.h"
+#include "auth/key_file.h"
 
 struct client_key {
     char path[KEY_PATH_BYTES];

@@ -4,7 +4,7 @@
 #include <netinet/tcp.h>
 
 #include "net/addr.h"
-#include "net/clock.h"
+#include "loop/clock.h"
 
 #define OUT_KEEP_BYTES (1u << 20)      /* memory that an empty queue may keep while its connection is busy */
 #define SMALL_BYTES (32u << 10)        /* a queue of CONN_FAIR_BYTES is not the reason for a full house, nor one this short for one twice as full */

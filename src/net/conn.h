@@ -15,7 +15,7 @@
 
 #include <uv.h>
 
-#include "net/line_limit.h"
+#include "loop/line_limit.h"
 #include "tls/tls.h"
 #include "wire/msg.h"
 

@@ -2,7 +2,7 @@
 
 #include "base/prng.h"
 #include "net/addr.h"
-#include "net/clock.h"
+#include "loop/clock.h"
 
 #define uthash_malloc(bytes) mem_alloc(bytes)
 #define uthash_free(p, bytes) mem_free(p)

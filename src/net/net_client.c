@@ -3,7 +3,7 @@
 #include <utlist.h>
 
 #include "net/client_key.h"
-#include "net/clock.h"
+#include "loop/clock.h"
 #include "net/link.h"
 
 #define SWEEP_MS 1000u

@@ -14,7 +14,7 @@ struct net_client;
 struct net_client_options {
     unsigned n_controllers;
     char controllers[MEMBERS_MAX][ADDR_BYTES_MAX];
-    const char *key;              /* the cluster's key file; NULL: where key files are (net/key_file.h). Copied. It need not be there: it is read when a
+    const char *key;              /* the cluster's key file; NULL: where key files are (auth/key_file.h). Copied. It need not be there: it is read when a
                                    * node of another user or machine is called */
 };
 /* The client id is drawn from the system's randomness. */

@@ -3,7 +3,7 @@
 #ifndef RGKV_NODE_CHUNK_H
 #define RGKV_NODE_CHUNK_H
 
-#include "kv/table.h"
+#include "rows/table.h"
 
 /* A table as it is now, chunk after chunk. Whoever opened it reads, changes and closes it only while nobody is in chunk_read. */
 struct chunk_source {

@@ -1,4 +1,4 @@
-/* Keeps the list of the mounts' keys (net/access.h) out of the file system, so that no backup contains it and no restore replaces it.
+/* Keeps the list of the mounts' keys (auth/access.h) out of the file system, so that no backup contains it and no restore replaces it.
  *
  * Mounts of every release store the list in the file KEY_LIST_FILE, with requests that no system call produces. Only these requests reach it. For
  * all other requests the name stands for an ordinary file without any meaning, which is stored under a substitute name in the same shard. The node

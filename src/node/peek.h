@@ -1,4 +1,4 @@
-/* What the leader of a group has applied so far, for decisions that precede the log (net/key_list.h). No quorum confirms these answers, and entries
+/* What the leader of a group has applied so far, for decisions that precede the log (server/key_list.h). No quorum confirms these answers, and entries
  * that are logged but not applied are missing from them. */
 #ifndef RGKV_NODE_PEEK_H
 #define RGKV_NODE_PEEK_H

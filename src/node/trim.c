@@ -1,4 +1,4 @@
-/* Disk space of rows that went as a range: one range of one replica at a time is given back (kv/trim.c says which). */
+/* Disk space of rows that went as a range: one range of one replica at a time is given back (kv/move/trim.c says which). */
 #include "node/internal.h"
 
 #define LONG_JOBS_WITH_A_TRIM_MAX 2u /* of these and flushes; those may be more, for the logs wait for them */

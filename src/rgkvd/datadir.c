@@ -4,7 +4,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "net/server.h"
+#include "server/server.h"
 
 #define PATH_BYTES 4096u
 

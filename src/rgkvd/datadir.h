@@ -2,7 +2,7 @@
  *
  *     lock        held as long as a daemon runs
  *     manifest    who this node is and which replicas it has (a small file)
- *     replicas/   one directory each (net/replica_files.h)
+ *     replicas/   one directory each (server/replica_files.h)
  *     key         its keys; none: the node is open (rgkvd/keys.h)
  *
  * It is made if missing (mode 0700), never adopted: a directory that holds something else, or replicas without their manifest, is refused. */

@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "net/renewal.h"
+#include "auth/renewal.h"
 
 #define TOLD_AGAIN_US (60u * 1000000u)
 

@@ -2,15 +2,15 @@
  *
  *     DATA/key      its own, and its cluster's. A node whose data directory has none is open: it belongs to a cluster of before there were keys, or
  *                   was started with --insecure. With --key it gets one; with --insecure, too, it accepts peers with and without keys meanwhile
- *     the shared    one file for all nodes and mounts of a cluster (net/key_file.h). The first node that finds none makes it. A blank node follows
+ *     the shared    one file for all nodes and mounts of a cluster (auth/key_file.h). The first node that finds none makes it. A blank node follows
  *                   it, whoever replaces it; a node that belongs to a cluster takes from there only what renews its own cluster's key
  *
- * While the key is renewed a node has both; it forgets the one before when the cluster's list says so (net/access.h). */
+ * While the key is renewed a node has both; it forgets the one before when the cluster's list says so (auth/access.h). */
 #ifndef RGKV_RGKVD_KEYS_H
 #define RGKV_RGKVD_KEYS_H
 
 #include "net/conn.h"
-#include "net/key_file.h"
+#include "auth/key_file.h"
 #include "rgkvd/options.h"
 
 struct keys {

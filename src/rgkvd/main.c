@@ -16,8 +16,8 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
-#include "net/clock.h"
-#include "net/server.h"
+#include "loop/clock.h"
+#include "server/server.h"
 #include "rgkvd/datadir.h"
 #include "rgkvd/keys.h"
 #include "rgkvd/log.h"

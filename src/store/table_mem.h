@@ -3,7 +3,7 @@
 #ifndef RGKV_STORE_TABLE_MEM_H
 #define RGKV_STORE_TABLE_MEM_H
 
-#include "kv/table.h"
+#include "rows/table.h"
 
 struct table *table_mem_new(void);
 struct table *table_mem_copy(const struct table *t); /* another one with what is durable in this one */

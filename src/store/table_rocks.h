@@ -9,7 +9,7 @@
 #ifndef RGKV_STORE_TABLE_ROCKS_H
 #define RGKV_STORE_TABLE_ROCKS_H
 
-#include "kv/table.h"
+#include "rows/table.h"
 
 struct table_rocks_shared;  /* cache, background threads */
 

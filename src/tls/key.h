@@ -7,7 +7,7 @@
  * before   the secret half of the key that it replaces: during the renewal both are valid
  * replaces the public half of the replaced key, after the renewal: by it a node that was away accepts the new one
  * pin      its public half, for mounts that have a key of their own
- * key      the secret half of such a mount's key. The cluster's list (net/access.h) says what it may do
+ * key      the secret half of such a mount's key. The cluster's list (auth/access.h) says what it may do
  * once     an invite: the key is good for one thing, to be exchanged for a new one
  * path     the directory that the mount shows
  * node     the secret half of one node's own key: only in that node's data directory

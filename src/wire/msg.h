@@ -18,7 +18,7 @@
 #ifndef RGKV_WIRE_MSG_H
 #define RGKV_WIRE_MSG_H
 
-#include "ctrl/plan.h"
+#include "ctrl/plan/plan.h"
 #include "ctrl/view_changes.h"
 #include "kv/kv.h"
 #include "raft/raft.h"

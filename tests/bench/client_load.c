@@ -1,7 +1,7 @@
 #include "tests/bench/client_load.h"
 
-#include "ctrl/text.h"
-#include "net/clock.h"
+#include "ctrl/text/text.h"
+#include "loop/clock.h"
 
 #define STEPS_MAX 3u
 

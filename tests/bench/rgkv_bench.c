@@ -13,8 +13,8 @@
 #include <stdlib.h>
 
 #include "base/prng.h"
-#include "ctrl/text.h"
-#include "net/clock.h"
+#include "ctrl/text/text.h"
+#include "loop/clock.h"
 #include "net/net_client.h"
 #include "tests/bench/hist.h"
 

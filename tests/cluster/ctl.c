@@ -11,8 +11,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "ctrl/text.h"
-#include "net/clock.h"
+#include "ctrl/text/text.h"
+#include "loop/clock.h"
 #include "net/net_client.h"
 
 #define TIMEOUT_US 20000000u

@@ -15,8 +15,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "ctrl/text.h"
-#include "net/clock.h"
+#include "ctrl/text/text.h"
+#include "loop/clock.h"
 #include "net/net_client.h"
 
 #define WORKERS_MAX 256u

@@ -1,7 +1,7 @@
 /* A load through one client engine: as many requests in flight as there are clients, all in one session per shard. */
 #include <stdlib.h>
 
-#include "ctrl/text.h"
+#include "ctrl/text/text.h"
 #include "net/net_client.h"
 #include "tests/cluster/history_load.h"
 

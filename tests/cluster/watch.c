@@ -10,8 +10,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "ctrl/text.h"
-#include "net/clock.h"
+#include "ctrl/text/text.h"
+#include "loop/clock.h"
 #include "net/net_client.h"
 
 #define READS 4u

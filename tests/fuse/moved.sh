@@ -1,6 +1,6 @@
 #!/bin/bash
 # Directories that another mount moved: whatever names them first here finds them, whether nobody, the caller itself or another thread holds the kernel's
-# locks for renames. For the kernel knows a directory by one name, and says ESTALE if it cannot move that (fuse/call/moved.h).
+# locks for renames. For the kernel knows a directory by one name, and says ESTALE if it cannot move that (fuse/inode/moved.h).
 . "${top_srcdir:-.}/tests/fuse/lib.sh" || exit 1
 limit 180
 cluster_start 1

@@ -15,12 +15,12 @@ sources_of() {
     frame | command | manifest) echo "$srcdir/tests/unit/wire_random.c $srcdir/tests/unit/wire_frame.c $wire" ;;
     image) echo "$srcdir/tests/unit/wire_frame.c $wire" ;;
     wal) echo "$srcdir/tests/unit/wire_frame.c $srcdir/tests/sim/vfs_mem.c $src/store/wal*.c $src/store/vfs.c $src/raft/*.c $wire" ;;
-    rows) echo "-DROW_CACHE_PLACES=64u -DOVERLAY_BLOCK_BYTES=1024u $srcdir/tests/unit/wire_frame.c $src/store/table_mem.c $src/ctrl/*.c $src/kv/*.c $src/raft/*.c $wire" ;;
-    text) echo "$srcdir/tests/unit/wire_frame.c $src/ctrl/*.c $src/kv/*.c $wire" ;;
+    rows) echo "-DROW_CACHE_PLACES=64u -DOVERLAY_BLOCK_BYTES=1024u $srcdir/tests/unit/wire_frame.c $src/store/table_mem.c $src/ctrl/*.c $src/ctrl/*/*.c $src/kv/*.c $src/kv/*/*.c $src/rows/*.c $src/raft/*.c $wire" ;;
+    text) echo "$srcdir/tests/unit/wire_frame.c $src/ctrl/*.c $src/ctrl/*/*.c $src/kv/*.c $src/kv/*/*.c $src/rows/*.c $wire" ;;
     stream) echo "$src/net/frame_in.c $wire" ;;
-    options) echo "$src/rgkvd/options.c $src/net/addr.c $src/ctrl/*.c $src/kv/*.c $src/base/*.c" ;;
-    key) echo "$src/net/access.c $src/tls/*.c $src/ctrl/*.c $src/kv/*.c $wire" ;;
-    mount_options) echo "-DFUZZ_MOUNT $srcdir/fuse/options.c $src/ctrl/*.c $src/kv/*.c $src/base/*.c" ;;
+    options) echo "$src/rgkvd/options.c $src/net/addr.c $src/ctrl/*.c $src/ctrl/*/*.c $src/kv/*.c $src/kv/*/*.c $src/rows/*.c $src/base/*.c" ;;
+    key) echo "$src/auth/access.c $src/tls/*.c $src/ctrl/*.c $src/ctrl/*/*.c $src/kv/*.c $src/kv/*/*.c $src/rows/*.c $wire" ;;
+    mount_options) echo "-DFUZZ_MOUNT $srcdir/fuse/options.c $src/ctrl/*.c $src/ctrl/*/*.c $src/kv/*.c $src/kv/*/*.c $src/rows/*.c $src/base/*.c" ;;
     esac
 }
 

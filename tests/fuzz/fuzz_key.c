@@ -1,6 +1,6 @@
 /* Input: u8 {0: a key file, 1: what a stranger says to a node, 2: what a node says to a mount, 3: the list of keys, 4: an invite}, then that. A text that
  * is let in is the same when it is written and read again; a stranger is never let in, in however many pieces he speaks. */
-#include "net/access.h"
+#include "auth/access.h"
 #include "tests/fuzz/fuzz.h"
 #include "tls/tls.h"
 

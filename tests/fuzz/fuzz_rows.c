@@ -4,7 +4,7 @@
  *   1  the same for the controller's machine
  *   2  rows of a moving shard are imported
  *   3  a raft configuration */
-#include "ctrl/text.h"
+#include "ctrl/text/text.h"
 #include "kv/kv.h"
 #include "raft/raft.h"
 #include "store/table_mem.h"

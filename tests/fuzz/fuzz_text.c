@@ -1,6 +1,6 @@
 /* Input: u8 {which parser}, then what somebody wrote to a control file or gave as --controllers. What is let in is within its
  * bounds, and whoever is refused hears why. */
-#include "ctrl/text.h"
+#include "ctrl/text/text.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/unit/wire_frame.h"
 

@@ -3,7 +3,7 @@
 
 #include "ctrl/ctrl.h"
 #include "kv/kv.h"
-#include "kv/rows.h"
+#include "rows/rows.h"
 #include "store/table_mem.h"
 #include "store/wal_format.h"
 #include "tests/fuzz/seeds.h"

@@ -4,7 +4,7 @@
  * shard (invariants.c), every replica of the source has thrown its rows away, and the destination's hold what is alive and little more. */
 #include <stdio.h>
 
-#include "kv/rows.h"
+#include "rows/rows.h"
 #include "tests/sim/sim.h"
 #include "tests/unit/kv_save.h"
 

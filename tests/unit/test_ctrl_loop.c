@@ -3,8 +3,8 @@
  * write; once that stops, everything settles and what is over is forgotten. */
 #include "tests/unit/unit.h"
 
-#include "ctrl/plan.h"
-#include "ctrl/text.h"
+#include "ctrl/plan/plan.h"
+#include "ctrl/text/text.h"
 #include "tests/unit/ctrl_world.h"
 
 #include <stdio.h>

@@ -1,7 +1,7 @@
 /* Members of a group, and of the controller, come and go (P1, P8, P20). */
 #include "tests/unit/unit.h"
 
-#include "ctrl/plan.h"
+#include "ctrl/plan/plan.h"
 #include "tests/unit/ctrl_world.h"
 
 #include <stdio.h>

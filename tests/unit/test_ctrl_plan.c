@@ -1,8 +1,8 @@
 /* What the controller's leader proposes, from reports that the tests make up. */
 #include "tests/unit/unit.h"
 
-#include "ctrl/plan.h"
-#include "ctrl/text.h"
+#include "ctrl/plan/plan.h"
+#include "ctrl/text/text.h"
 #include "tests/unit/ctrl_world.h"
 
 #define S 1000000u

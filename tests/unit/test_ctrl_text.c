@@ -1,7 +1,7 @@
 /* Control-file texts: what is taken, what is refused with a sentence, what is printed. */
 #include "tests/unit/unit.h"
 
-#include "ctrl/text.h"
+#include "ctrl/text/text.h"
 #include "tests/unit/ctrl_world.h"
 
 #include <stdio.h>

@@ -1,7 +1,7 @@
 /* What is printed for those who watch: events from two placements, metrics from reports, what a group holds. */
 #include "tests/unit/unit.h"
 
-#include "ctrl/text.h"
+#include "ctrl/text/text.h"
 #include "tests/unit/ctrl_world.h"
 
 static struct buf out;

@@ -1,6 +1,6 @@
 /* Directories that others moved: which LOOKUP is answered with a further number. */
-#include "fuse/call/moved.h"
-#include "fuse/call/proc.h"
+#include "fuse/inode/moved.h"
+#include "fuse/caller/proc.h"
 #include "tests/unit/unit.h"
 
 static bool in_rename; /* what /proc would say of every thread */

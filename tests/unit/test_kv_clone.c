@@ -1,5 +1,5 @@
 /* Copies that share the rows of a value (clone.c). KV_SEED chooses another random run. */
-#include "kv/rows.h"
+#include "rows/rows.h"
 #include "tests/unit/kv_move_help.h"
 
 #define FILES 6u

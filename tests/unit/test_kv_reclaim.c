@@ -1,5 +1,5 @@
 /* On full disks old versions are collected early, and nothing else is. */
-#include "kv/rows.h"
+#include "rows/rows.h"
 #include "tests/unit/kv_help.h"
 
 static void reclaim_after(struct rig *r, uint64_t us)

@@ -1,8 +1,8 @@
 /* The rows of values: how many there are, how they are read, what only a disk has, and what is collected when nobody may read
  * an old one any more. */
 #include "base/prng.h"
-#include "kv/cold.h"
-#include "kv/rows.h"
+#include "rows/cold.h"
+#include "rows/rows.h"
 #include "tests/unit/kv_help.h"
 
 static const struct table_ops *ops_below;

@@ -2,7 +2,7 @@
  * that can be spared (B27), and one that comes to nothing is not held or tried for ever. */
 #include "tests/unit/node_outside.h"
 
-#include "kv/rows.h"
+#include "rows/rows.h"
 #include "wire/snapshot_rows.h"
 
 /* ---- what arrives ---- */

@@ -6,7 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "net/renewal.h"
+#include "auth/renewal.h"
 #include "rgkvd/keys.h"
 
 #define OLD_ID 77u /* odd: from before there were keys */

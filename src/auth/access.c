@@ -1,0 +1,445 @@
+#include "auth/access.h"
+
+#include <ctype.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <strings.h>
+
+#include "client/no_change.h"
+
+#define NEW_INVITE "an administrator gives a new one: echo \"NAME write\" > .ctrl/invite"
+
+/* ---- the list ---- */
+
+void access_release(struct access_list *l)
+{
+    mem_free(l->lines);
+    *l = (struct access_list){0};
+}
+
+struct access_line *access_by_key(const struct access_list *l, const uint8_t key[ED25519_BYTES])
+{
+    for (unsigned i = 0; i < l->n; i++)
+        if (memcmp(l->lines[i].key, key, ED25519_BYTES) == 0)
+            return &l->lines[i];
+    return NULL;
+}
+
+struct access_line *access_by_name(const struct access_list *l, const char *name)
+{
+    for (unsigned i = 0; i < l->n; i++)
+        if (strcmp(l->lines[i].name, name) == 0)
+            return &l->lines[i];
+    return NULL;
+}
+
+void access_add(struct access_list *l, const struct access_line *line)
+{
+    l->lines = mem_realloc(l->lines, (l->n + 1) * sizeof(*l->lines));
+    l->lines[l->n++] = *line;
+}
+
+void access_remove(struct access_list *l, struct access_line *line)
+{
+    unsigned at = (unsigned)(line - l->lines);
+    ASSERT(at < l->n);
+    memmove(line, line + 1, (l->n - at - 1) * sizeof(*line));
+    l->n--;
+}
+
+const char *access_exchange(struct access_list *l, const uint8_t invite[ED25519_BYTES], const uint8_t successor[ED25519_BYTES], uint64_t now_s)
+{
+    struct access_line *line = access_by_key(l, invite);
+    if (!line || !line->once)
+        return "the invite was used already: " NEW_INVITE;
+    if (line->until_s < now_s)
+        return "the invite is over an hour old: " NEW_INVITE;
+    line->once = false;
+    memcpy(line->key, successor, ED25519_BYTES);
+    return NULL;
+}
+
+/* ---- text ---- */
+
+static const char *const rights[] = {[ACCESS_READ] = "read", [ACCESS_WRITE] = "write", [ACCESS_ADMIN] = "admin"};
+
+static struct bytes next_word(struct bytes *rest)
+{
+    while (rest->len && isspace(rest->data[0]))
+        *rest = bytes_from(*rest, 1);
+    size_t len = 0;
+    while (len < rest->len && !isspace(rest->data[len]))
+        len++;
+    struct bytes w = bytes_first(*rest, len);
+    *rest = bytes_from(*rest, len);
+    return w;
+}
+
+static bool read_name(struct bytes w, char to[ACCESS_NAME_BYTES_MAX + 1])
+{
+    bool fits = w.len && w.len <= ACCESS_NAME_BYTES_MAX && w.data[0] != '#';
+    for (size_t i = 0; i < w.len; i++)
+        fits &= isgraph(w.data[i]) && w.data[i] != '=';
+    if (!fits)
+        return false;
+    memcpy(to, w.data, w.len);
+    to[w.len] = 0;
+    return true;
+}
+
+static bool read_right(struct bytes w, enum access_right *ret_r)
+{
+    for (unsigned i = ACCESS_READ; i < ARRAY_LEN(rights); i++)
+        if (bytes_eq(w, bytes_str(rights[i]))) {
+            *ret_r = i;
+            return true;
+        }
+    return false;
+}
+
+/* "/a/b/" as well as "a/b"; "/" and nothing: all. */
+static bool read_path(struct bytes w, char to[KEY_BYTES_MAX + 1])
+{
+    while (w.len && w.data[0] == '/')
+        w = bytes_from(w, 1);
+    while (w.len && w.data[w.len - 1] == '/')
+        w.len--;
+    if (bytes_starts(w, bytes_str("max=")) || (w.len && kv_key_check(w)))
+        return false;
+    if (w.len)
+        memcpy(to, w.data, w.len);
+    to[w.len] = 0;
+    return true;
+}
+
+static enum rgkv_err refuse(struct buf *why, const char *sentence)
+{
+    buf_printf(why, "%s", sentence);
+    return RGKV_INVALID;
+}
+
+static enum rgkv_err read_begin(struct bytes *rest, struct access_line *l, struct buf *why)
+{
+    if (!read_name(next_word(rest), l->name))
+        return refuse(why, "write a short name first, of plain letters and digits: NAME read|write|admin [PATH]");
+    if (!read_right(next_word(rest), &l->right))
+        return refuse(why, "after the name comes read, write or admin");
+    return read_path(next_word(rest), l->path) ? RGKV_OK : refuse(why, "the path is not valid: write it as projects/web, without spaces");
+}
+
+/* Of `NAME=NUMBER` what is behind the number; NULL: it is none. */
+static const char *read_number(struct bytes w, const char *name, char text[32], uint64_t *ret_n)
+{
+    char *end;
+    size_t skip = strlen(name);
+    if (!bytes_starts(w, bytes_str(name)) || w.len - skip >= 32 || w.len == skip || !isdigit(w.data[skip]))
+        return NULL;
+    memcpy(text, w.data + skip, w.len - skip);
+    text[w.len - skip] = 0;
+    errno = 0;
+    *ret_n = strtoull(text, &end, 10);
+    return errno ? NULL : end;
+}
+
+/* "max=10G": units of 1024, in any of their spellings. */
+static bool read_max(struct bytes w, uint64_t *ret_bytes)
+{
+    static const char units[] = "KMGT";
+    char text[32];
+    const char *unit = read_number(w, "max=", text, ret_bytes);
+    const char *at = unit && *unit ? strchr(units, toupper(*unit)) : NULL;
+    if (!unit || !*unit || !at)
+        return unit && !*unit && *ret_bytes;
+    unsigned shift = 10 * ((unsigned)(at - units) + 1);
+    bool fits = *ret_bytes && *ret_bytes <= UINT64_MAX >> shift;
+    *ret_bytes <<= shift;
+    return fits && (!unit[1] || strcasecmp(unit + 1, "B") == 0 || strcasecmp(unit + 1, "iB") == 0);
+}
+
+static enum rgkv_err check_max(const struct access_line *l, struct buf *why)
+{
+    bool fits = !l->max_bytes || (l->right == ACCESS_WRITE && l->path[0]);
+    return fits ? RGKV_OK : refuse(why, "max= is for a key that may write in one directory: NAME write PATH max=10G");
+}
+
+enum rgkv_err access_parse_invite(struct bytes text, struct access_line *ret_l, struct buf *why)
+{
+    struct access_line l = {0};
+    enum rgkv_err err = read_begin(&text, &l, why);
+    struct bytes max = next_word(&text);
+    if (!err && ((max.len && !read_max(max, &l.max_bytes)) || next_word(&text).len))
+        err = refuse(why, "the end is not understood: write NAME read|write|admin [PATH] [max=10G]");
+    if (!err && l.right == ACCESS_ADMIN && l.path[0])
+        err = refuse(why, "admin is for the whole cluster: leave the path out");
+    if (!err)
+        err = check_max(&l, why);
+    if (!err)
+        *ret_l = l;
+    return err;
+}
+
+static bool read_end(struct bytes line, struct access_line *l)
+{
+    char text[32];
+    const char *rest;
+    bool known = true, until = false;
+    for (struct bytes w = next_word(&line); w.len && known; w = next_word(&line)) {
+        if (bytes_eq(w, bytes_str("once")))
+            l->once = true;
+        else if (bytes_starts(w, bytes_str("max=")))
+            known = read_max(w, &l->max_bytes);
+        else
+            known = until = (rest = read_number(w, "until=", text, &l->until_s)) && !*rest;
+    }
+    return known && until == l->once;
+}
+
+static enum rgkv_err read_line(struct bytes line, struct access_line *l, struct buf *why)
+{
+    enum rgkv_err err = read_begin(&line, l, why);
+    struct bytes key = next_word(&line);
+    if (err)
+        return err;
+    if (!bytes_starts(key, bytes_str("key=")) || !key_hex_read(bytes_from(key, 4), l->key))
+        return refuse(why, "after the path comes key= and 64 hexadecimal digits");
+    return read_end(line, l) ? check_max(l, why) : refuse(why, "its last word is not understood");
+}
+
+static enum rgkv_err take_line(struct bytes line, struct bytes first, struct access_list *list, struct buf *why)
+{
+    struct access_line l = {0};
+    if (bytes_starts(first, bytes_str("cluster="))) {
+        list->has_cluster = key_hex_read(bytes_from(first, 8), list->cluster);
+        return list->has_cluster ? RGKV_OK : refuse(why, "after cluster= come 64 hexadecimal digits");
+    }
+    enum rgkv_err err = list->n < ACCESS_LINES_MAX ? read_line(line, &l, why) : refuse(why, "there are too many keys");
+    if (!err)
+        access_add(list, &l);
+    return err;
+}
+
+enum rgkv_err access_parse(struct bytes text, struct access_list *ret_l, struct buf *why)
+{
+    struct access_list list = {0};
+    enum rgkv_err err = RGKV_OK;
+    for (unsigned number = 1; text.len && !err; number++) {
+        const uint8_t *end = memchr(text.data, '\n', text.len);
+        struct bytes line = bytes_first(text, end ? (size_t)(end - text.data) : text.len), look = line;
+        text = bytes_from(text, MIN(line.len + 1, text.len));
+        struct bytes first = next_word(&look);
+        if (!first.len || first.data[0] == '#')
+            continue;
+        buf_clear(why);
+        buf_printf(why, "line %u: ", number);
+        err = take_line(line, first, &list, why);
+    }
+    if (err)
+        access_release(&list);
+    else
+        buf_clear(why);
+    *ret_l = list;
+    return err;
+}
+
+void access_print(const struct access_list *l, struct buf *out)
+{
+    char hex[KEY_HEX_BYTES];
+    key_hex_print(l->cluster, hex);
+    if (l->has_cluster)
+        buf_printf(out, "cluster=%s\n", hex);
+    for (unsigned i = 0; i < l->n; i++) {
+        const struct access_line *k = &l->lines[i];
+        key_hex_print(k->key, hex);
+        buf_printf(out, "%s %s /%s key=%s", k->name, rights[k->right], k->path, hex);
+        if (k->max_bytes)
+            buf_printf(out, " max=%llu", (unsigned long long)k->max_bytes);
+        if (k->once)
+            buf_printf(out, " once until=%llu", (unsigned long long)k->until_s);
+        buf_printf(out, "\n");
+    }
+}
+
+/* ---- the file ---- */
+
+static struct kv_request request_of(enum kv_op op) { return (struct kv_request){.op = op, .key = bytes_str(ACCESS_FILE), .mode = KEY_LIST_MODE}; }
+struct kv_request access_touch(void) { return request_of(KV_APPEND); }
+
+struct kv_request access_get(void)
+{
+    struct kv_request q = request_of(KV_GET);
+    q.length = DATA_BYTES_MAX;
+    return q;
+}
+
+struct kv_request access_put(struct bytes text, uint64_t version)
+{
+    struct kv_request q = request_of(KV_PUT);
+    q.flags = KV_IF_VERSION;
+    q.version = version;
+    q.data = text;
+    return q;
+}
+
+/* ---- the gate ---- */
+
+static bool is_list(struct bytes key) { return bytes_eq(key, bytes_str(ACCESS_FILE)); }
+static bool is_number(struct bytes key) { return key.len && key.data[0] == '/'; } /* kv.h */
+
+struct bytes access_number_key(uint64_t ino, char room[static ACCESS_NUMBER_BYTES])
+{
+    return bytes_of(room, (size_t)snprintf(room, ACCESS_NUMBER_BYTES, "/%016llx", (unsigned long long)ino));
+}
+
+static bool has_two_keys(const struct kv_request *q)
+{
+    return q->op == KV_RENAME || q->op == KV_EXCHANGE || q->op == KV_HARD_LINK || q->flags & KV_CLONE;
+}
+
+bool access_by_number(const struct kv_request *q)
+{
+    if (q->op == KV_TIME)
+        return false;
+    return is_number(q->key) || (has_two_keys(q) && is_number(q->key2)) || q->op == KV_NUMBERS ||
+           q->flags & (KV_AS_INO | KV_PARENT | KV_CLONE | KV_WAY);
+}
+
+static bool names_list(const struct access_scope *s, const struct kv_request *q)
+{
+    char room[ACCESS_NUMBER_BYTES];
+    struct bytes number = access_number_key(s->list, room);
+    return list_guard_is_for_list(q) || bytes_starts(q->key, number) || (has_two_keys(q) && bytes_starts(q->key2, number)) ||
+           (q->flags & KV_IF_INO && kv_ino_meant(q) == s->list) || (q->flags & KV_AS_INO && q->of_ino == s->list);
+}
+
+/* Below the directory, or it itself. Only the state machine can tell that of a number. */
+static bool within(const struct access_line *l, struct bytes key)
+{
+    struct bytes dir = bytes_str(l->path);
+    return !dir.len || is_number(key) || (bytes_starts(key, dir) && (key.len == dir.len || key.data[dir.len] == '/'));
+}
+
+/* To remove or replace a name is a change of the directory that it is in. */
+static bool below(const struct access_line *l, const struct access_scope *s, struct bytes key)
+{
+    char room[ACCESS_NUMBER_BYTES];
+    return is_number(key) ? !bytes_eq(key, access_number_key(s->dir, room)) : within(l, key) && key.len > strlen(l->path);
+}
+
+static bool allows_kv(const struct access_line *l, const struct access_scope *s, const struct kv_request *q)
+{
+    bool own = q->client == s->client, writes = own && l->right == ACCESS_WRITE;
+    if (names_list(s, q) || (access_by_number(q) && !s->numbers))
+        return false;
+    if (client_is_no_change(q)) /* A client settles a refused request with it, so a key that only reads needs it, too. */
+        return own && within(l, q->key);
+    switch (q->op) {
+    case KV_TIME:
+        return true;
+    case KV_LIST:
+    case KV_GET:
+    case KV_XATTR_GET:
+    case KV_XATTR_LIST:
+        return within(l, q->key);
+    case KV_STAT:
+        return q->flags & KV_PARENT ? below(l, s, q->key) : within(l, q->key);
+    case KV_PUT:
+        return writes && within(l, q->key) && (!(q->flags & KV_CLONE) || within(l, q->key2));
+    case KV_APPEND:
+    case KV_PATCH:
+    case KV_SETATTR:
+    case KV_XATTR_SET:
+    case KV_XATTR_REMOVE:
+    case KV_STAGE_OPEN:
+    case KV_STAGE_WRITE:
+    case KV_STAGE_DROP:
+    case KV_NUMBERS:
+        return writes && within(l, q->key);
+    case KV_DELETE:
+    case KV_MKDIR:
+    case KV_RMDIR:
+    case KV_SYMLINK:
+        return writes && below(l, s, q->key);
+    case KV_RENAME:
+    case KV_EXCHANGE:
+    case KV_HARD_LINK:
+        return writes && below(l, s, q->key) && below(l, s, q->key2);
+    case KV_LAND:
+    case KV_SETTLE:
+    case KV_RELEASE:
+        return false;
+    }
+    return false;
+}
+
+static bool allows_read(const struct access_line *l, enum ctrl_read what) { return !l->path[0] || what == CTRL_READ_NODES; /* for df */ }
+
+static bool is_of_groups(enum kv_op op) { return op == KV_LAND || op == KV_SETTLE || op == KV_RELEASE; }
+
+bool access_allows(const struct access_line *l, const struct access_scope *s, const struct msg *m)
+{
+    bool admin = l->right == ACCESS_ADMIN;
+    if (l->once) /* what it takes to ask for the exchange */
+        return (m->kind == MSG_HELLO && m->hello.node == 0) || (m->kind == MSG_POLL && !m->poll.has_report) ||
+               (m->kind == MSG_KV_REQUEST && m->kv_request.request.op == KV_TIME);
+    switch (m->kind) {
+    case MSG_HELLO:
+        return m->hello.node == 0;
+    case MSG_POLL:
+        return !m->poll.has_report;
+    case MSG_CTRL_READ:
+        return admin || allows_read(l, m->ctrl_read.what);
+    case MSG_KV_REQUEST:
+        return admin ? !is_of_groups(m->kv_request.request.op) : allows_kv(l, s, &m->kv_request.request);
+    case MSG_ADMIN_REQUEST:
+        return admin;
+    case MSG_RAFT:
+    case MSG_SNAPSHOT_CHUNK:
+    case MSG_SNAPSHOT_ACK:
+    case MSG_KV_REPLY:
+    case MSG_ADMIN_REPLY:
+    case MSG_CTRL_TEXT:
+    case MSG_VIEW:
+    case MSG_PULL:
+    case MSG_PULL_REPLY:
+    case MSG_FOUND_ASK:
+    case MSG_FOUND_STATE:
+    case MSG_FOUND:
+    case MSG_FOUND_ACK:
+    case MSG_REFUSED:
+    case MSG_TRANSFER:
+    case MSG_STARTS:
+    case MSG_KIND_COUNT:
+        return false;
+    }
+    return false;
+}
+
+static void rebase(const struct access_line *l, uint64_t dir, struct bytes *key, struct buf *room)
+{
+    char number[ACCESS_NUMBER_BYTES];
+    if (is_number(*key))
+        return;
+    buf_clear(room);
+    buf_put(room, access_number_key(dir, number));
+    buf_put(room, bytes_from(*key, strlen(l->path)));
+    *key = buf_bytes(room);
+}
+
+void access_narrow(const struct access_line *l, const struct access_scope *s, struct kv_request *q, struct buf room[static 2])
+{
+    if (!s->numbers && q->flags & KV_IF_INO)
+        q->flags |= KV_HERE;
+    q->within = s->dir;
+    if (!s->dir || q->op == KV_TIME)
+        return;
+    rebase(l, s->dir, &q->key, &room[0]);
+    if (has_two_keys(q))
+        rebase(l, s->dir, &q->key2, &room[1]);
+}
+
+bool access_redeems(const struct access_line *l, const struct msg *m)
+{
+    const struct kv_request *q = &m->kv_request.request;
+    return l->once && m->kind == MSG_KV_REQUEST && q->op == KV_XATTR_SET && is_list(q->key) && bytes_eq(q->key2, bytes_str(ACCESS_REDEEM)) &&
+           q->data.len == ED25519_BYTES;
+}

@@ -1,0 +1,187 @@
+#include "auth/key_file.h"
+
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define CREDENTIAL "rgkvfs.key" /* its name for systemd's LoadCredential= */
+
+/* ---- where ---- */
+
+static const char *environment(const char *name)
+{
+    const char *value = getenv(name);
+    return value && value[0] == '/' ? value : NULL;
+}
+
+static void print_path(char path[static KEY_PATH_BYTES], const char *dir, const char *name)
+{
+    int len = snprintf(path, KEY_PATH_BYTES, "%s/%s", dir, name);
+    if (len < 0 || (unsigned)len >= KEY_PATH_BYTES)
+        path[0] = 0; /* no file has such a name */
+}
+
+void key_file_default(char ret_path[static KEY_PATH_BYTES])
+{
+    const char *named = environment("RGKVFS_KEY"), *credentials = environment("CREDENTIALS_DIRECTORY");
+    const char *config = environment("XDG_CONFIG_HOME"), *home = environment("HOME");
+    if (named) {
+        snprintf(ret_path, KEY_PATH_BYTES, "%s", named);
+        return;
+    }
+    print_path(ret_path, credentials ? credentials : "", CREDENTIAL);
+    if (credentials && access(ret_path, F_OK) == 0)
+        return;
+    bool service = !home || !home[1]; /* systemd's own users live in / */
+    if (geteuid() == 0 || (service && !config))
+        snprintf(ret_path, KEY_PATH_BYTES, "/etc/rgkvfs/key");
+    else if (config)
+        print_path(ret_path, config, "rgkvfs/key");
+    else
+        print_path(ret_path, home, ".config/rgkvfs/key");
+}
+
+/* ---- reading ---- */
+
+/* systemd lets the service in by an access list, which the mode shows as a group's permission. */
+static mode_t too_open(const char *path)
+{
+    const char *credentials = environment("CREDENTIALS_DIRECTORY");
+    return credentials && strncmp(path, credentials, strlen(credentials)) == 0 ? 0007 : 0077;
+}
+
+static enum rgkv_err check_access(const char *path, int fd, struct buf *why)
+{
+    struct stat st;
+    if (fstat(fd, &st) != 0 || !S_ISREG(st.st_mode))
+        buf_printf(why, "%s is not a file", path);
+    else if (geteuid() != 0 && st.st_uid != geteuid() && st.st_uid != 0)
+        buf_printf(why, "%s belongs to another user (%u), who could change it: chown it", path, (unsigned)st.st_uid);
+    else if (st.st_mode & too_open(path))
+        buf_printf(why, "%s is open to other users: chmod 600 %s", path, path);
+    else
+        return RGKV_OK;
+    return RGKV_NOT_PERMITTED;
+}
+
+static enum rgkv_err read_text(const char *path, int fd, struct key_text *ret_t, struct buf *why)
+{
+    uint8_t text[KEY_TEXT_BYTES_MAX + 1];
+    struct buf detail = {0};
+    ssize_t n = read(fd, text, sizeof(text));
+    bool whole = n >= 0 && n <= (ssize_t)KEY_TEXT_BYTES_MAX; /* a part of a line would mean something else */
+    enum rgkv_err err = n < 0 ? RGKV_IO : whole ? key_text_parse(bytes_of(text, (size_t)n), ret_t, &detail) : RGKV_INVALID;
+    if (n < 0)
+        buf_printf(why, "%s cannot be read: %s", path, strerror(errno));
+    else if (!whole)
+        buf_printf(why, "%s has more than %u bytes: is it a key file?", path, KEY_TEXT_BYTES_MAX);
+    else if (err)
+        buf_printf(why, "%s: %.*s", path, (int)detail.len, (const char *)detail.data);
+    buf_release(&detail);
+    explicit_bzero(text, sizeof(text));
+    return err;
+}
+
+enum rgkv_err key_file_read(const char *path, struct key_text *ret_t, struct buf *why)
+{
+    int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    if (fd < 0) {
+        buf_printf(why, "%s cannot be read: %s", path, strerror(errno));
+        return errno == ENOENT || errno == ENOTDIR || errno == EACCES ? RGKV_NOT_FOUND : RGKV_IO;
+    }
+    enum rgkv_err err = check_access(path, fd, why);
+    if (!err)
+        err = read_text(path, fd, ret_t, why);
+    close(fd);
+    return err;
+}
+
+/* ---- writing ---- */
+
+static bool make_parents(const char *path)
+{
+    char dir[KEY_PATH_BYTES];
+    snprintf(dir, sizeof(dir), "%s", path);
+    for (char *at = strchr(dir + 1, '/'); at; at = strchr(at + 1, '/')) {
+        *at = 0;
+        if (mkdir(dir, 0700) != 0 && errno != EEXIST)
+            return false;
+        *at = '/';
+    }
+    return true;
+}
+
+static bool write_whole(int fd, const struct key_text *t)
+{
+    struct buf text = {0};
+    key_text_print(t, &text);
+    bool whole = write(fd, text.data, text.len) == (ssize_t)text.len && fsync(fd) == 0;
+    explicit_bzero(text.data, text.len);
+    buf_release(&text);
+    return whole;
+}
+
+static void parent_of(const char *path, char ret_dir[static KEY_PATH_BYTES])
+{
+    snprintf(ret_dir, KEY_PATH_BYTES, "%s", path);
+    char *slash = strrchr(ret_dir, '/');
+    if (slash)
+        slash[slash == ret_dir] = 0;
+    else
+        snprintf(ret_dir, KEY_PATH_BYTES, ".");
+}
+
+static void sync_parent(const char *path)
+{
+    char dir[KEY_PATH_BYTES];
+    parent_of(path, dir);
+    int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (fd >= 0) {
+        (void)fsync(fd);
+        close(fd);
+    }
+}
+
+/* A file that root writes into another user's directory gets that user as its owner: a service's start step makes its user's file. */
+static bool give_away(const char *path, int fd)
+{
+    char dir[KEY_PATH_BYTES];
+    struct stat st;
+    parent_of(path, dir);
+    return geteuid() != 0 || (stat(dir, &st) == 0 && fchown(fd, st.st_uid, st.st_gid) == 0);
+}
+
+/* Written beside it under a name of this process's own. 0, or an errno. */
+static int put(const char *path, const struct key_text *t, int (*in_place)(const char *from, const char *to))
+{
+    char beside[KEY_PATH_BYTES + 16];
+    snprintf(beside, sizeof(beside), "%s.%ld", path, (long)getpid());
+    unlink(beside);
+    int fd = open(beside, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    if (fd < 0)
+        return errno;
+    int error = write_whole(fd, t) && give_away(path, fd) ? 0 : errno ? errno : EIO;
+    close(fd);
+    if (!error && in_place(beside, path) != 0)
+        error = errno;
+    unlink(beside);
+    if (!error)
+        sync_parent(path);
+    return error;
+}
+
+static enum rgkv_err explain(const char *path, int error, struct buf *why)
+{
+    if (error)
+        buf_printf(why, "%s cannot be written: %s", path, strerror(error));
+    return error == 0 ? RGKV_OK : error == EEXIST ? RGKV_EXISTS : RGKV_IO;
+}
+
+enum rgkv_err key_file_make(const char *path, const struct key_text *t, struct buf *why)
+{
+    return explain(path, make_parents(path) ? put(path, t, link) : errno, why);
+}
+
+enum rgkv_err key_file_replace(const char *path, const struct key_text *t, struct buf *why) { return explain(path, put(path, t, rename), why); }

@@ -1,0 +1,254 @@
+#include "auth/quota.h"
+
+#define STALE_US 10000000u  /* Other mounts may have changed the directory after this time. */
+#define CURRENT_US 1000000u /* A count of this age still refuses: not every refusal is worth another count. */
+#define REST 4u             /* Pause after each count, in multiples of its duration. */
+#define STAGES_MAX 4096u
+
+void quota_release(struct quota *q)
+{
+    mem_free(q->stages);
+    *q = (struct quota){0};
+}
+
+uint64_t quota_used(const struct quota *q) { return q->used + q->added; }
+
+/* ---- counts ---- */
+
+void quota_begin(struct quota *q, bool urgent, uint64_t now_us)
+{
+    q->count.runs = true;
+    q->count.urgent = urgent;
+    q->count.disturbed = false;
+    q->count.added = 0;
+    q->freed = false;
+    q->began_us = now_us;
+}
+
+static void end(struct quota *q, uint64_t now_us)
+{
+    q->count.runs = false;
+    q->counted_us = now_us;
+    q->took_us = now_us - q->began_us;
+}
+
+void quota_failed(struct quota *q, uint64_t now_us)
+{
+    end(q, now_us);
+    q->freed = true; /* The old result must not refuse anything. */
+}
+
+void quota_counted(struct quota *q, uint64_t bytes, uint64_t now_us)
+{
+    if (q->count.disturbed && bytes + q->count.added < quota_used(q)) {
+        quota_failed(q, now_us);
+        return;
+    }
+    end(q, now_us);
+    q->known = true;
+    q->freed |= q->count.disturbed;
+    q->used = bytes;
+    q->added = q->count.added;
+}
+
+void quota_forget(struct quota *q)
+{
+    ASSERT(!q->count.runs);
+    q->known = false;
+    q->unsettled_index = q->took_us = 0;
+}
+
+static bool rests(const struct quota *q, uint64_t now_us) { return q->count.runs || now_us - q->counted_us < REST * q->took_us; }
+
+bool quota_stale(const struct quota *q, uint64_t now_us)
+{
+    return !rests(q, now_us) && (!q->known || q->freed || q->added || now_us - q->counted_us > STALE_US);
+}
+
+static bool may_refuse(const struct quota *q, uint64_t now_us)
+{
+    return !q->count.runs && !q->freed && now_us - q->counted_us <= MAX(CURRENT_US, (REST + 1) * q->took_us);
+}
+
+static enum quota_word count_soon(const struct quota *q, uint64_t now_us) { return rests(q, now_us) ? QUOTA_WAIT : QUOTA_COUNT; }
+
+/* ---- stages ---- */
+
+/* The stage that a request extends, commits or drops. NULL: none. */
+static struct quota_stage *stage_of(const struct quota *q, const struct kv_request *r)
+{
+    struct kv_staged staged = {.id = r->version};
+    bool commits = r->flags & KV_STAGED && kv_staged_decode(r->data, &staged);
+    if (!commits && r->op != KV_STAGE_WRITE && r->op != KV_STAGE_DROP)
+        return NULL;
+    for (unsigned i = 0; i < q->n_stages; i++)
+        if (q->stages[i].id == staged.id && q->stages[i].client == r->client)
+            return &q->stages[i];
+    return NULL;
+}
+
+/* Forgets the stages that the state machine has collected, and returns the bytes of the others. */
+static uint64_t stages_expire(struct quota *q, uint64_t now_us)
+{
+    uint64_t sum = 0;
+    unsigned kept = 0;
+    for (unsigned i = 0; i < q->n_stages; i++) {
+        if (now_us - q->stages[i].at_us >= STAGE_TTL_US)
+            continue;
+        sum += q->stages[i].bytes;
+        q->stages[kept++] = q->stages[i];
+    }
+    q->n_stages = kept;
+    return sum;
+}
+
+static uint64_t ranges_end(const struct kv_request *r)
+{
+    uint64_t last = r->flags & KV_TRUNCATE ? r->length : 0;
+    for (unsigned i = 0; i < r->n_ranges; i++)
+        last = MAX(last, r->ranges[i].offset + r->ranges[i].len);
+    return last;
+}
+
+/* The size of the stage after this piece. A second copy of a piece adds nothing. */
+static uint64_t stage_size(const struct quota *q, const struct kv_request *piece)
+{
+    const struct quota_stage *s = stage_of(q, piece);
+    return MAX(s ? s->bytes : 0, ranges_end(piece));
+}
+
+static bool stages_take(struct quota *q, uint64_t max, const struct kv_request *piece, uint64_t now_us)
+{
+    uint64_t all = stages_expire(q, now_us);
+    const struct quota_stage *s = stage_of(q, piece);
+    return (s || q->n_stages < STAGES_MAX) && all - (s ? s->bytes : 0) + stage_size(q, piece) <= max;
+}
+
+static void stages_note(struct quota *q, const struct kv_request *r, uint64_t now_us)
+{
+    struct quota_stage *s = stage_of(q, r);
+    if (r->op != KV_STAGE_WRITE) {
+        if (s)
+            *s = q->stages[--q->n_stages];
+        return;
+    }
+    uint64_t bytes = stage_size(q, r);
+    if (!s) {
+        q->stages = mem_realloc(q->stages, (q->n_stages + 1) * sizeof(*q->stages));
+        s = &q->stages[q->n_stages++];
+    }
+    *s = (struct quota_stage){.client = r->client, .id = r->version, .bytes = bytes, .at_us = now_us};
+}
+
+/* ---- the cost of a request ---- */
+
+struct cost {
+    uint64_t most;  /* Growth if the file is missing when the request is applied. */
+    uint64_t least; /* Growth if the file is as it is now. */
+    bool frees;     /* The request may shrink a file or take its name away. */
+    bool by_number; /* The request can only change the file that was found, whatever happens to its name. */
+};
+
+static bool moves_files(enum kv_op op) { return op == KV_RENAME || op == KV_EXCHANGE || op == KV_HARD_LINK; }
+
+static bool stat_key(const struct quota_world *w, const struct kv_request *r, struct bytes key, struct kv_attr *ret_a)
+{
+    struct kv_request q = {.op = KV_STAT, .shard = r->shard, .key = key, .flags = r->flags & (KV_IF_INO | KV_HERE | KV_FOLLOWS | KV_SENT_ON)};
+    q.within = r->within;
+    q.ino = r->flags & KV_IF_INO ? kv_ino_meant(r) : 0;
+    return w->stat(w->arg, &q, ret_a) && ret_a->type == KV_FILE && (!q.ino || q.ino == ret_a->ino);
+}
+
+static bool clone_size(const struct quota_world *w, const struct kv_request *r, uint64_t *ret_bytes)
+{
+    const struct kv_request by_name = {.shard = r->shard, .within = r->within, .flags = r->flags & (KV_FOLLOWS | KV_SENT_ON)};
+    struct kv_clone source;
+    struct kv_attr a;
+    if (!kv_clone_decode(r->data, &source) || !stat_key(w, &by_name, r->key2, &a) || a.ino != source.ino || a.version != source.version)
+        return false;
+    *ret_bytes = a.size;
+    return true;
+}
+
+/* The length that the request gives the file, or adds to it. False: unknown. */
+static bool length_of(const struct quota *q, const struct kv_request *r, const struct quota_world *w, uint64_t *ret_bytes)
+{
+    struct kv_staged staged;
+    if (r->flags & KV_CLONE)
+        return clone_size(w, r, ret_bytes);
+    if (r->op == KV_PATCH || r->op == KV_STAGE_WRITE)
+        *ret_bytes = r->op == KV_PATCH ? ranges_end(r) : stage_size(q, r);
+    else
+        *ret_bytes = r->flags & KV_STAGED && kv_staged_decode(r->data, &staged) ? staged.length : r->data.len;
+    return true;
+}
+
+static struct cost cost_at_most(const struct kv_request *r, uint64_t length)
+{
+    struct cost c = {0};
+    if (r->op == KV_PUT || r->op == KV_APPEND || r->op == KV_MKDIR || r->op == KV_SYMLINK || r->op == KV_HARD_LINK)
+        c.most = length + QUOTA_NAME_BYTES;
+    else if (r->op == KV_PATCH || r->op == KV_STAGE_WRITE)
+        c.most = length;
+    c.least = c.most;
+    c.frees = r->op == KV_PUT || r->op == KV_DELETE || r->op == KV_RMDIR || r->op == KV_RENAME || r->op == KV_EXCHANGE ||
+              (r->op == KV_PATCH && r->flags & KV_TRUNCATE);
+    return c;
+}
+
+static void cost_refine(struct cost *c, const struct kv_request *r, uint64_t length, const struct quota_world *w)
+{
+    struct kv_attr a;
+    if (r->op != KV_PUT && r->op != KV_APPEND && r->op != KV_PATCH && r->op != KV_STAGE_WRITE)
+        return;
+    if (!stat_key(w, r, r->key, &a))
+        return;
+    c->least = r->op == KV_APPEND ? length : length - MIN(length, a.size);
+    c->by_number = r->op != KV_APPEND && r->flags & KV_IF_INO;
+}
+
+/* An entry that is not applied yet may replace the file at the name. If it only shrinks the file, the account still includes the old size, unless a
+ * count sees the new one. */
+static uint64_t cost_now(const struct quota *q, const struct cost *c, const struct kv_request *r, const struct quota_world *w)
+{
+    bool settled = w->applied >= q->unsettled_index;
+    return settled || r->op == KV_STAGE_WRITE || (c->by_number && !q->count.runs) ? c->least : c->most;
+}
+
+/* ---- the decision ---- */
+
+static enum quota_word admit(struct quota *q, const struct kv_request *r, const struct cost *c, uint64_t bytes, const struct quota_world *w)
+{
+    stages_note(q, r, w->now_us);
+    if (r->op == KV_STAGE_WRITE)
+        return QUOTA_FITS;
+    q->added += bytes;
+    q->count.added += bytes;
+    q->count.disturbed |= moves_files(r->op);
+    q->freed |= c->frees;
+    if (c->frees)
+        q->unsettled_index = w->last_index + 1;
+    return QUOTA_FITS;
+}
+
+enum quota_word quota_ask(struct quota *q, uint64_t max, const struct kv_request *r, const struct quota_world *w)
+{
+    uint64_t length;
+    if (moves_files(r->op) && q->count.runs && q->count.urgent)
+        return QUOTA_WAIT;
+    if (!length_of(q, r, w, &length))
+        return QUOTA_STALE;
+    struct cost c = cost_at_most(r, length);
+    if (c.most && !q->known)
+        return count_soon(q, w->now_us);
+    if (r->op == KV_STAGE_WRITE && !stages_take(q, max, r, w->now_us))
+        return QUOTA_OVER;
+    if (r->op == KV_PATCH || quota_used(q) + c.most > max / 2) /* Far from the limit a rough bound saves the lookup. */
+        cost_refine(&c, r, length, w);
+    uint64_t bytes = cost_now(q, &c, r, w);
+    if (!bytes || quota_used(q) + bytes <= max)
+        return admit(q, r, &c, bytes, w);
+    if (!c.least || quota_used(q) + c.least <= max)
+        return QUOTA_WAIT; /* The request fits when the log is applied. */
+    return may_refuse(q, w->now_us) && q->used + c.least > max ? QUOTA_OVER : count_soon(q, w->now_us);
+}

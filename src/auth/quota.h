@@ -1,0 +1,64 @@
+/* The account of a directory in which a key may store a limited number of bytes (access.h: max=). Pure.
+ *
+ * The leader of the directory's group keeps it in memory: the result of the last count, plus an upper bound of the growth of every request that was
+ * admitted since. Nothing is ever subtracted. When the sum reaches the limit, the directory is counted again while the mount retries. So a key that
+ * is far from its limit costs nothing, and the account remembers no names that a rename could make wrong.
+ *
+ * A file counts once with its size, holes included, and each name counts QUOTA_NAME_BYTES. Extended attributes do not count. A staged value is
+ * charged when it is committed. Until then it must fit in place of the file that it names, and all staged values together must fit the limit. */
+#ifndef RGKV_AUTH_QUOTA_H
+#define RGKV_AUTH_QUOTA_H
+
+#include "kv/kv.h"
+
+#define QUOTA_NAME_BYTES 1024u
+
+struct quota_stage {
+    uint64_t client, id;
+    uint64_t bytes, at_us; /* End of the furthest piece, and time of the last one. */
+};
+struct quota {
+    bool known; /* A count has ended. */
+    bool freed; /* A request may have freed space since the last count began. */
+    uint64_t used, added;
+    uint64_t unsettled_index; /* Log index of the last request that may shrink a file or take its name away. */
+    uint64_t began_us, counted_us, took_us;
+    struct {
+        bool runs;
+        bool urgent;    /* A request waits for the result, so renames wait, too. */
+        bool disturbed; /* A rename may have hidden files from it. */
+        uint64_t added; /* Growth admitted since it began. */
+    } count;
+    struct quota_stage *stages;
+    unsigned n_stages;
+};
+void quota_release(struct quota *q);
+
+/* The leader's state when a request arrives. */
+struct quota_world {
+    uint64_t now_us;
+    uint64_t last_index, applied;
+    /* Executes a KV_STAT on the applied state. False: there is no such file. */
+    bool (*stat)(void *arg, const struct kv_request *q, struct kv_attr *ret_a);
+    void *arg;
+};
+
+enum quota_word {
+    QUOTA_FITS, /* The request is charged. The caller proposes it at once. */
+    QUOTA_OVER,
+    QUOTA_STALE, /* The source of a clone is not as the request says, so its size is unknown. */
+    QUOTA_WAIT,  /* The client should retry. */
+    QUOTA_COUNT, /* The same, and the caller begins an urgent count. */
+};
+enum quota_word quota_ask(struct quota *q, uint64_t max, const struct kv_request *r, const struct quota_world *w);
+
+/* A count must see every request that was admitted before quota_begin. It ends with quota_counted or quota_failed. */
+void quota_begin(struct quota *q, bool urgent, uint64_t now_us);
+void quota_counted(struct quota *q, uint64_t bytes, uint64_t now_us);
+void quota_failed(struct quota *q, uint64_t now_us);
+/* Requests may have gone through another leader, so the account needs a new count. No count may be running. */
+void quota_forget(struct quota *q);
+bool quota_stale(const struct quota *q, uint64_t now_us); /* A count could give a new result, and the pause after the last one is over. */
+uint64_t quota_used(const struct quota *q);
+
+#endif

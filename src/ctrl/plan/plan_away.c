@@ -1,0 +1,73 @@
+/* Silent nodes. The controller logs when a node becomes silent and when it is back, so that every later leader knows since when. */
+#include "ctrl/array.h"
+#include "ctrl/plan/plan_state.h"
+
+void ctrl_plan_time(struct ctrl_plan *p, uint64_t time_us, uint64_t now_us) { p->time_ahead_us = time_us - now_us; }
+
+static const struct ctrl_away *away_of(const struct ctrl_plan *p, uint64_t node)
+{
+    for (unsigned i = 0; i < p->n_away; i++)
+        if (p->away[i].node == node)
+            return &p->away[i];
+    return NULL;
+}
+
+uint64_t plan_silent_us(const struct ctrl_plan *p, uint64_t node, uint64_t now_us)
+{
+    const struct plan_node *n = plan_node(p, node);
+    const struct ctrl_away *a = away_of(p, node);
+    if (!node || (n && plan_fresh(n, now_us)) || !ctrl_plan_settled_in(p, now_us))
+        return 0;
+    uint64_t here_us = now_us - (n ? n->received_us : p->began_us);
+    return a ? MAX(here_us, now_us + p->time_ahead_us - a->since_us) : here_us;
+}
+
+/* ---- what is logged ---- */
+
+static void ask(struct plan_round *r, uint64_t node, bool away) { plan_ask(r, &(struct ctrl_command){.op = CTRL_AWAY, .node = node, .epoch = away}); }
+
+static bool has_members(const struct ctrl_view *v, uint64_t node)
+{
+    struct ctrl_group ctl;
+    ctrl_view_controllers(v, &ctl);
+    bool has = ctrl_group_has_node(&ctl, node);
+    for (unsigned i = 0; !has && i < v->n_groups; i++)
+        has = ctrl_group_has_node(&v->groups[i], node);
+    return has;
+}
+
+static void look_at(struct plan_round *r, const struct ctrl_group *g)
+{
+    for (unsigned i = 0; i < g->n; i++)
+        if (plan_silent_us(r->p, g->members[i].node, r->now_us) >= AWAY_US && !away_of(r->p, g->members[i].node))
+            ask(r, g->members[i].node, true);
+}
+
+/* Called with the controller's list as it is now. */
+void plan_away(struct plan_round *r)
+{
+    struct ctrl_group ctl;
+    if (r->v->format < FORMAT_STARTS)
+        return;
+    ctrl_view_controllers(r->v, &ctl);
+    look_at(r, &ctl);
+    for (unsigned i = 0; i < r->v->n_groups; i++)
+        look_at(r, &r->v->groups[i]);
+    for (unsigned i = 0; i < r->p->n_away; i++)
+        if (plan_node_fresh(r->p, r->p->away[i].node, r->now_us) || !has_members(r->v, r->p->away[i].node))
+            ask(r, r->p->away[i].node, false);
+}
+
+/* ---- what a group can bear ---- */
+
+struct plan_strength plan_strength(const struct plan_leader *l)
+{
+    struct plan_strength s = {.led = l->replica != NULL};
+    for (unsigned i = 0; s.led && i < l->replica->n_members; i++) {
+        s.voters += l->replica->members[i].voter;
+        s.up += l->replica->members[i].voter && l->replica->members[i].recent;
+    }
+    unsigned needed = s.voters / 2 + 1;
+    s.spare = s.up > needed ? s.up - needed : 0;
+    return s;
+}

@@ -1,0 +1,39 @@
+/* The cluster's format follows the nodes (base/format.h): what all of them know is logged. A member that is silent may run an older release. */
+#include "ctrl/plan/plan_state.h"
+
+static bool all_answer(const struct plan_round *r, const struct ctrl_group *g)
+{
+    for (unsigned i = 0; i < g->n; i++)
+        if (g->members[i].node && !plan_node_fresh(r->p, g->members[i].node, r->now_us))
+            return false;
+    return true;
+}
+
+static bool all_members_answer(const struct plan_round *r)
+{
+    struct ctrl_group ctl;
+    ctrl_view_controllers(r->v, &ctl);
+    bool all = all_answer(r, &ctl);
+    for (unsigned i = 0; all && i < r->v->n_groups; i++)
+        all = all_answer(r, &r->v->groups[i]);
+    return all;
+}
+
+void plan_format(struct plan_round *r)
+{
+    uint32_t known = UINT32_MAX;
+    for (unsigned i = 0; i < r->p->n_nodes; i++)
+        if (plan_fresh(&r->p->nodes[i], r->now_us))
+            known = MIN(known, r->p->nodes[i].format);
+    if (known != UINT32_MAX && known > r->v->format && all_members_answer(r))
+        plan_ask(r, &(struct ctrl_command){.op = CTRL_FORMAT, .epoch = known});
+}
+
+uint32_t plan_newest_format(const struct ctrl_plan *p, const struct ctrl_view *v, uint64_t now_us)
+{
+    uint32_t newest = v->format;
+    for (unsigned i = 0; i < p->n_nodes; i++)
+        if (plan_fresh(&p->nodes[i], now_us))
+            newest = MAX(newest, p->nodes[i].format);
+    return newest;
+}

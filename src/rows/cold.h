@@ -1,0 +1,21 @@
+/* Lists of rows that only a disk has. The loop names them (overlay.h, `cold`), and kv_warm reads them into the table's cache.
+ *
+ * Format, per range: le16 length and its first key; le16 length and the key where it ends; le16 number of rows. */
+#ifndef RGKV_ROWS_COLD_H
+#define RGKV_ROWS_COLD_H
+
+#include "base/bytes.h"
+
+#define COLD_LIST_BYTES_MAX 32768u /* what does not fit is named when it is wanted again */
+
+#define COLD_ROWS_MAX 1024u        /* of a range whose reader cannot tell how many it wants */
+
+struct cold_range {
+    struct bytes from, to;         /* no end: the one row `from` */
+    unsigned rows;                 /* so many are wanted at most */
+};
+
+void cold_add(struct buf *list, const struct cold_range *c);
+bool cold_next(struct reader *r, struct cold_range *ret_c); /* false: at the end */
+
+#endif

@@ -1,0 +1,312 @@
+/* Values of rows as bytes, and back. */
+#include "rows/rows.h"
+
+#include <endian.h>
+
+#define ATTR_HAS_XATTRS 0x80u
+#define ATTR_IS_PLACED 0x40u
+#define ATTR_IS_ALIAS 0x20u
+#define ATTR_FLAGS (ATTR_HAS_XATTRS | ATTR_IS_PLACED | ATTR_IS_ALIAS)
+#define MODE_HAS_LINKS 0x1000u /* above the permissions */
+#define LINKS_BYTES 4u
+#define HIGH_SHARED_SHIFT 24u
+#define HIGH_MAX ((1u << HIGH_SHARED_SHIFT) - 1)
+#define HIGH_IS_ONE_PUT 0x80000000u
+#define SHARED_BYTES 12u
+#define SESSION_HEAD_BYTES 24u
+#define SESSION_RESULT_BYTES 33u
+#define RESULT_HAS_BASE 0x80u /* in the byte of the error */
+
+static_assert(SESSION_HEAD_BYTES + SESSION_WINDOW * (SESSION_RESULT_BYTES + 8) < VALUE_CHUNK_BYTES, "a session row is no larger than a chunk");
+static_assert(RGKV_ERR_COUNT <= RESULT_HAS_BASE, "an error leaves a bit of its byte free");
+static_assert(SYMLINK_BYTES_MAX <= VALUE_INLINE_BYTES, "a link's target lives in its meta row");
+static_assert(VALUE_BYTES_MAX / VALUE_CHUNK_BYTES <= HIGH_MAX, "a chunk's number leaves the upper bits of `high` free");
+static_assert(META_HEAD_BYTES == ATTR_BYTES + 8 + 8 + 4, "generation, base and high follow the attributes");
+
+/* ---- writing and reading at a place whose size was checked ---- */
+
+static uint8_t *put8(uint8_t *to, uint8_t v)
+{
+    *to = v;
+    return to + 1;
+}
+
+static uint8_t *put16(uint8_t *to, uint16_t v)
+{
+    v = htole16(v);
+    return (uint8_t *)memcpy(to, &v, 2) + 2;
+}
+
+static uint8_t *put32(uint8_t *to, uint32_t v)
+{
+    v = htole32(v);
+    return (uint8_t *)memcpy(to, &v, 4) + 4;
+}
+
+static uint8_t *put64(uint8_t *to, uint64_t v)
+{
+    v = htole64(v);
+    return (uint8_t *)memcpy(to, &v, 8) + 8;
+}
+
+static uint64_t get64(const uint8_t **from)
+{
+    uint64_t v;
+    memcpy(&v, *from, 8);
+    *from += 8;
+    return le64toh(v);
+}
+
+static uint32_t get32(const uint8_t **from)
+{
+    uint32_t v;
+    memcpy(&v, *from, 4);
+    *from += 4;
+    return le32toh(v);
+}
+
+static uint16_t get16(const uint8_t **from)
+{
+    uint16_t v;
+    memcpy(&v, *from, 2);
+    *from += 2;
+    return le16toh(v);
+}
+
+/* ---- attributes and meta rows ---- */
+
+void attr_encode(const struct kv_attr *a, uint8_t *to)
+{
+    to = put8(to, (uint8_t)(a->type | (a->xattrs ? ATTR_HAS_XATTRS : 0) | (a->placed ? ATTR_IS_PLACED : 0) | (a->alias ? ATTR_IS_ALIAS : 0)));
+    to = put16(to, (uint16_t)(a->mode | (a->links > 1 ? MODE_HAS_LINKS : 0)));
+    to = put32(to, a->uid);
+    to = put32(to, a->gid);
+    to = put64(to, a->size);
+    to = put64(to, a->version);
+    to = put64(to, a->ino);
+    to = put64(to, (uint64_t)a->atime_ns);
+    to = put64(to, (uint64_t)a->mtime_ns);
+    put64(to, (uint64_t)a->ctime_ns);
+}
+
+bool attr_decode(struct bytes in, struct kv_attr *ret_a)
+{
+    if (in.len < ATTR_BYTES)
+        return false;
+    uint8_t type = in.data[0] & ~ATTR_FLAGS;
+    if (type < KV_FILE || type > KV_LINK)
+        return false;
+    const uint8_t *from = in.data + 1;
+    ret_a->type = type;
+    ret_a->xattrs = in.data[0] & ATTR_HAS_XATTRS;
+    ret_a->placed = in.data[0] & ATTR_IS_PLACED;
+    ret_a->alias = in.data[0] & ATTR_IS_ALIAS;
+    ret_a->mode = get16(&from);
+    ret_a->links = ret_a->mode & MODE_HAS_LINKS ? KV_LINKS_SOME : 0;
+    ret_a->mode &= ~MODE_HAS_LINKS;
+    ret_a->uid = get32(&from);
+    ret_a->gid = get32(&from);
+    ret_a->size = get64(&from);
+    ret_a->version = get64(&from);
+    ret_a->ino = get64(&from);
+    ret_a->atime_ns = (int64_t)get64(&from);
+    ret_a->mtime_ns = (int64_t)get64(&from);
+    ret_a->ctime_ns = (int64_t)get64(&from);
+    return true;
+}
+
+static size_t head_bytes(const struct meta *m) { return META_HEAD_BYTES + m->n_shared * SHARED_BYTES + (m->attr.links > 1 ? LINKS_BYTES : 0); }
+size_t meta_size(const struct meta *m) { return head_bytes(m) + m->tail_len; }
+
+void meta_encode(const struct meta *m, uint8_t *to)
+{
+    attr_encode(&m->attr, to);
+    to = put64(to + ATTR_BYTES, m->generation);
+    to = put64(to, m->attr.base);
+    to = put32(to, m->high | m->n_shared << HIGH_SHARED_SHIFT);
+    for (uint32_t i = 0; i < m->n_shared; i++)
+        to = put32(put64(to, m->shared[i].generation), m->shared[i].high | (m->shared[i].one_put ? HIGH_IS_ONE_PUT : 0));
+    if (m->attr.links > 1)
+        to = put32(to, m->attr.links);
+    if (m->tail_len)
+        memcpy(to, m->tail, m->tail_len);
+}
+
+/* False: there is no room for it, or it is none. */
+static bool shared_decode(const uint8_t **from, const uint8_t *end, struct meta *m)
+{
+    m->n_shared = m->high >> HIGH_SHARED_SHIFT;
+    m->high &= HIGH_MAX;
+    if (m->n_shared > SHARED_MAX || (size_t)(end - *from) < (size_t)m->n_shared * SHARED_BYTES)
+        return false;
+    for (uint32_t i = 0; i < m->n_shared; i++) {
+        uint64_t generation = get64(from);
+        uint32_t high = get32(from);
+        m->shared[i] = (struct shared){generation, high & ~HIGH_IS_ONE_PUT, high & HIGH_IS_ONE_PUT};
+    }
+    return true;
+}
+
+bool meta_decode(struct bytes in, struct meta *ret_m)
+{
+    if (in.len < META_HEAD_BYTES || !attr_decode(in, &ret_m->attr))
+        return false;
+    const uint8_t *from = in.data + ATTR_BYTES;
+    ret_m->generation = get64(&from);
+    ret_m->attr.base = get64(&from);
+    ret_m->high = get32(&from);
+    if (!shared_decode(&from, in.data + in.len, ret_m) || in.len < head_bytes(ret_m) || in.len - head_bytes(ret_m) > VALUE_INLINE_BYTES)
+        return false;
+    ret_m->tail_len = (uint32_t)(in.len - head_bytes(ret_m));
+    if (ret_m->attr.links > 1)
+        ret_m->attr.links = get32(&from);
+    if (ret_m->tail_len)
+        memcpy(ret_m->tail, from, ret_m->tail_len);
+    return ret_m->attr.size <= VALUE_BYTES_MAX && (ret_m->tail_len <= ret_m->attr.size || ret_m->attr.type == KV_DIR);
+}
+
+bool history_decode(struct bytes in, struct meta *ret_m, uint64_t *ret_dir)
+{
+    struct reader r = reader_of(in);
+    bool has_dir = read_u8(&r) == 0; /* no meta row begins so */
+    *ret_dir = has_dir ? read_le64(&r) : 0;
+    return r.ok && meta_decode(has_dir ? r.rest : in, ret_m);
+}
+
+/* ---- staged values ---- */
+
+void stage_row_encode(const struct stage_row *s, uint8_t *to)
+{
+    ASSERT(!s->meta.tail_len);
+    to = put64(to, s->client);
+    to = put64(to, s->last_us);
+    to = put64(to, s->pieces);
+    to = put64(to, s->hash);
+    meta_encode(&s->meta, to);
+}
+
+bool stage_row_decode(struct bytes in, struct stage_row *ret_s)
+{
+    if (in.len != STAGE_BYTES || !meta_decode(bytes_from(in, 32), &ret_s->meta))
+        return false;
+    const uint8_t *from = in.data;
+    ret_s->client = get64(&from);
+    ret_s->last_us = get64(&from);
+    ret_s->pieces = get64(&from);
+    ret_s->hash = get64(&from);
+    return true;
+}
+
+/* ---- sessions ---- */
+
+size_t session_row_size(const struct session_row *s)
+{
+    size_t size = SESSION_HEAD_BYTES;
+    for (uint32_t i = 0; i < s->n; i++)
+        size += SESSION_RESULT_BYTES + (s->results[i].base_before ? 8 : 0);
+    return size;
+}
+
+void session_row_encode(const struct session_row *s, uint8_t *to)
+{
+    to = put64(to, s->since_us);
+    to = put64(to, s->last_us);
+    to = put64(to, s->floor);
+    for (uint32_t i = 0; i < s->n; i++) {
+        const struct session_result *r = &s->results[i];
+        to = put64(to, r->seq);
+        to = put8(to, (uint8_t)(r->err | (r->base_before ? RESULT_HAS_BASE : 0)));
+        to = put64(to, r->version);
+        to = put64(to, r->size);
+        to = put64(to, r->ino);
+        if (r->base_before)
+            to = put64(to, r->base_before);
+    }
+}
+
+/* The head is there and the results are whole, sorted, at or above the floor, within the window. */
+bool session_row_shaped(uint32_t format, struct bytes in)
+{
+    if (in.len < SESSION_HEAD_BYTES)
+        return false;
+    uint64_t floor = session_row_floor(in), least = floor;
+    size_t at = SESSION_HEAD_BYTES;
+    while (at + SESSION_RESULT_BYTES <= in.len) {
+        const uint8_t *from = in.data + at;
+        uint64_t seq = get64(&from);
+        bool has_base = format >= FORMAT_INODES && *from & RESULT_HAS_BASE;
+        if (seq < least || seq - floor >= SESSION_WINDOW || *from - (has_base ? RESULT_HAS_BASE : 0) >= RGKV_ERR_COUNT)
+            return false;
+        least = seq + 1;
+        at += SESSION_RESULT_BYTES + (has_base ? 8 : 0);
+    }
+    return at == in.len;
+}
+
+bool session_row_decode(struct bytes in, struct session_row *ret_s)
+{
+    if (!session_row_shaped(FORMAT_NEWEST, in))
+        return false;
+    const uint8_t *from = in.data;
+    uint32_t most = (uint32_t)((in.len - SESSION_HEAD_BYTES) / SESSION_RESULT_BYTES);
+    ret_s->since_us = get64(&from);
+    ret_s->last_us = get64(&from);
+    ret_s->floor = get64(&from);
+    if (most > ret_s->cap) {
+        ret_s->cap = most;
+        ret_s->results = mem_realloc(ret_s->results, ret_s->cap * sizeof(*ret_s->results));
+    }
+    for (ret_s->n = 0; from < in.data + in.len; ret_s->n++) {
+        struct session_result *r = &ret_s->results[ret_s->n];
+        r->seq = get64(&from);
+        uint8_t err = *from++;
+        r->err = (enum rgkv_err)(err & ~RESULT_HAS_BASE);
+        r->version = get64(&from);
+        r->size = get64(&from);
+        r->ino = get64(&from);
+        r->base_before = err & RESULT_HAS_BASE ? get64(&from) : 0;
+    }
+    return true;
+}
+
+uint64_t session_row_floor(struct bytes in)
+{
+    const uint8_t *from = in.data + 16;
+    return in.len >= SESSION_HEAD_BYTES ? get64(&from) : 0;
+}
+
+/* ---- extended attributes ---- */
+
+bool xattr_next(struct reader *r, struct xattr *ret_x)
+{
+    if (!r->ok || !r->rest.len)
+        return false;
+    uint8_t name = read_u8(r);
+    uint32_t value = read_le32(r);
+    ret_x->name = read_bytes(r, name);
+    ret_x->value = read_bytes(r, value);
+    r->ok = r->ok && name;
+    return r->ok;
+}
+
+void xattr_append(struct buf *out, const struct xattr *x)
+{
+    ASSERT(x->name.len && x->name.len <= KEY_COMPONENT_BYTES_MAX && x->value.len <= XATTR_BYTES_MAX);
+    buf_put_u8(out, (uint8_t)x->name.len);
+    buf_put_le32(out, (uint32_t)x->value.len);
+    buf_put(out, x->name);
+    buf_put(out, x->value);
+}
+
+bool xattr_row_shaped(struct bytes in)
+{
+    struct reader r = reader_of(in);
+    struct xattr x;
+    struct bytes last = BYTES_EMPTY;
+    while (xattr_next(&r, &x)) {
+        if (bytes_cmp(x.name, last) <= 0)
+            return false;
+        last = x.name;
+    }
+    return r.ok && in.len > 0 && in.len <= XATTR_ROW_BYTES_MAX;
+}

@@ -1,0 +1,146 @@
+#include "server/key_gate.h"
+
+#include <stdio.h>
+
+/* One message on its way through the gate. */
+struct passage {
+    struct key_gate *gate;
+    struct conn *conn;
+    const struct access_line *line;
+    const struct msg *message;
+    struct access_scope scope;
+    struct quotas_place place;
+};
+
+void key_gate_init(struct key_gate *g, net_client_sender *send, void *arg)
+{
+    *g = (struct key_gate){.dirs = key_dirs_new(send, arg), .quotas = quotas_new(send, arg)};
+}
+
+void key_gate_release(struct key_gate *g)
+{
+    key_dirs_free(g->dirs);
+    quotas_free(g->quotas);
+    buf_release(&g->keys[0]);
+    buf_release(&g->keys[1]);
+}
+
+/* ---- answers: each returns false, because the message goes no further ---- */
+
+static bool answer(const struct passage *p, const struct kv_reply *reply)
+{
+    conn_send_msg(p->conn, &(struct msg){.kind = MSG_KV_REPLY, .id = p->message->id, .cluster = node_cluster(p->place.node), .kv_reply = *reply});
+    return false;
+}
+
+static bool retry_later(const struct passage *p, enum rgkv_err err) { return answer(p, &(struct kv_reply){.err = err}); }
+
+/* A refusal speaks for this copy only. A reply would say that no copy of the request was applied. */
+static bool refuse(const struct passage *p, enum rgkv_err err)
+{
+    const struct access_line *l = p->line;
+    struct msg no = {.kind = MSG_REFUSED, .id = p->message->id, .cluster = node_cluster(p->place.node), .refused.err = err};
+    if (err == RGKV_QUOTA)
+        snprintf(no.refused.why, sizeof(no.refused.why), "the key %s may fill /%.40s up to %llu bytes, and that is full", l->name, l->path,
+                 (unsigned long long)l->max_bytes);
+    else if (err == RGKV_NOT_PERMITTED)
+        snprintf(no.refused.why, sizeof(no.refused.why), "the key %s may not do that: its right is %s, below /%.40s", l->name,
+                 l->right == ACCESS_WRITE ? "write" : "read", l->path);
+    conn_send_msg(p->conn, &no);
+    return false;
+}
+
+/* ---- the key's directory ---- */
+
+static bool dir_is_gone(const struct passage *p)
+{
+    char room[ACCESS_NUMBER_BYTES];
+    struct kv_request q = {.op = KV_STAT, .key = access_number_key(p->scope.dir, room)};
+    struct kv_attr a;
+    q.shard = kv_key_shard(q.key, p->place.group.nshards);
+    return peek_stat(p->place.node, p->place.gid, &q, &a) == RGKV_NOT_FOUND;
+}
+
+/* A request by path looks for a new directory if the old one was removed. A request by number means the old one. */
+static bool find_scope(struct passage *p, const struct kv_request *q)
+{
+    bool by_number = access_by_number(q);
+    if (p->place.group.format < FORMAT_INODES)
+        return !by_number || p->place.group.cluster_format < FORMAT_INODES || retry_later(p, RGKV_MOVING);
+    if (!p->line->path[0] || q->op == KV_TIME) {
+        p->scope.numbers = true;
+        return true;
+    }
+    p->scope.dir = key_dirs_number(p->gate->dirs, p->line);
+    p->scope.numbers = p->scope.dir != 0;
+    if (p->scope.dir && (by_number || !dir_is_gone(p)))
+        return true;
+    return !(key_dirs_search(p->gate->dirs, p->line) || by_number) || retry_later(p, RGKV_BUSY);
+}
+
+/* All files of a directory are in its shard. No copy of the request passes the gate of another shard, so this answer needs no record. */
+static bool is_in_shard(const struct passage *p, const struct kv_request *q)
+{
+    char room[ACCESS_NUMBER_BYTES];
+    uint32_t shard = p->scope.dir ? kv_key_shard(access_number_key(p->scope.dir, room), p->place.group.nshards) : q->shard;
+    if (shard == q->shard)
+        return true;
+    if (!(q->flags & KV_FOLLOWS))
+        return refuse(p, RGKV_NOT_FOUND);
+    return answer(p, &(struct kv_reply){.err = RGKV_ELSEWHERE, .has_attr = true, .attr = {.version = 1, .size = shard}});
+}
+
+/* ---- the key's limit ---- */
+
+static bool answer_quota(const struct passage *p)
+{
+    uint64_t used = 0;
+    struct buf data = {0};
+    enum rgkv_err err = quotas_used(p->gate->quotas, &p->place, &used);
+    buf_put_le64(&data, p->line->max_bytes);
+    buf_put_le64(&data, used);
+    answer(p, &(struct kv_reply){.err = err, .data = err ? BYTES_EMPTY : buf_bytes(&data)});
+    buf_release(&data);
+    return false;
+}
+
+static bool fits_quota(struct passage *p, const struct kv_request *q, char room[static ACCESS_NUMBER_BYTES])
+{
+    const struct peek_group *g = &p->place.group;
+    if (!p->line->max_bytes || !g->serves || kv_request_check(q, g->nshards))
+        return true; /* In the last two cases the node refuses the request. */
+    p->place.dir = p->scope.dir ? access_number_key(p->scope.dir, room) : bytes_str(p->line->path);
+    p->place.max_bytes = p->line->max_bytes;
+    if (q->op == KV_XATTR_GET && bytes_eq(q->key2, bytes_str(ACCESS_QUOTA)))
+        return answer_quota(p);
+    enum rgkv_err err = kv_op_reads(q->op) ? RGKV_OK : quotas_ask(p->gate->quotas, &p->place, q);
+    return !err || (err == RGKV_BUSY ? retry_later(p, err) : refuse(p, err));
+}
+
+/* ---- the gate ---- */
+
+static bool is_allowed(const struct passage *p)
+{
+    const struct msg *m = p->message;
+    if (access_allows(p->line, &p->scope, m))
+        return true;
+    bool unknown_number = m->kind == MSG_KV_REQUEST && !p->scope.numbers && bytes_starts(m->kv_request.request.key, bytes_str("/"));
+    return refuse(p, unknown_number ? RGKV_NOT_FOUND : RGKV_NOT_PERMITTED);
+}
+
+const struct msg *key_gate_admit(struct key_gate *g, struct conn *c, const struct access_line *l, const struct msg *m, struct node *n)
+{
+    struct passage p = {.gate = g, .conn = c, .line = l, .message = m, .scope = {.client = conn_client(c), .list = g->list}, .place.node = n};
+    struct kv_request *q = &g->admitted.kv_request.request;
+    char dir[ACCESS_NUMBER_BYTES];
+    if (m->kind != MSG_KV_REQUEST || l->once || l->right == ACCESS_ADMIN)
+        return is_allowed(&p) ? m : NULL;
+    memcpy(&g->admitted, m, msg_bytes(m));
+    p.place.gid = m->kv_request.gid;
+    if (!peek_group(n, p.place.gid, q->shard, &p.place.group))
+        return m; /* The node only answers with the address of the leader. */
+    if (!find_scope(&p, q) || !is_allowed(&p) || !is_in_shard(&p, q))
+        return NULL;
+    access_narrow(l, &p.scope, q, g->keys);
+    return fits_quota(&p, q, dir) ? &g->admitted : NULL;
+}

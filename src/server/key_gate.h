@@ -1,0 +1,22 @@
+/* The gate between a mount with a key of its own and the node: rights (access.h), the key's directory (key_dirs.h), and its limit (quotas.h). */
+#ifndef RGKV_SERVER_KEY_GATE_H
+#define RGKV_SERVER_KEY_GATE_H
+
+#include "net/conn.h"
+#include "server/key_dirs.h"
+#include "server/quotas.h"
+
+struct key_gate {
+    struct key_dirs *dirs;
+    struct quotas *quotas;
+    uint64_t list;       /* Number of the list of keys. */
+    struct msg admitted; /* The last message, as the node gets it. */
+    struct buf keys[2];  /* Its keys, if they were rewritten. */
+};
+void key_gate_init(struct key_gate *g, net_client_sender *send, void *arg);
+void key_gate_release(struct key_gate *g);
+
+/* Returns the message for the node, which is valid until the next call and must be given to the node at once. NULL: the gate has answered. */
+MUST_USE const struct msg *key_gate_admit(struct key_gate *g, struct conn *c, const struct access_line *l, const struct msg *m, struct node *n);
+
+#endif

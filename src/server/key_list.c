@@ -1,0 +1,286 @@
+#include "server/key_list.h"
+
+#include <stdio.h>
+
+#include "auth/access.h"
+#include "loop/clock.h"
+#include "auth/key_dir.h"
+#include "server/key_gate.h"
+
+#define ASK_US 3000000u /* then it is asked again, if anybody still waits */
+
+struct key_list {
+    struct key_list_options options;
+    struct net_client *client; /* from the first question on */
+    struct access_list list;
+    uint64_t version;       /* of that list */
+    uint64_t bound_version; /* The directories of all keys in this version were searched. */
+    struct key_gate gate;
+    bool asking, again; /* again: a mount connected while it was read */
+    bool renews;        /* the cluster's key, to this one */
+    uint8_t renewed[ED25519_BYTES];
+    bool watched;      /* a mount with a key of its own is connected */
+    uint64_t heard_us; /* when the list was read last, or no such mount was connected */
+    bool closing;
+};
+
+/* An invite that is exchanged: access.h says in which steps. */
+struct exchange {
+    struct key_list *k;
+    uint8_t old_key[ED25519_BYTES], new_key[ED25519_BYTES];
+    uint64_t conn, request, cluster;
+    uint64_t now_s;
+    struct buf text;  /* The new list. */
+    uint64_t version; /* Version of the list that it replaces. */
+    struct key_dir dir;
+};
+
+static void submit(void *arg, const struct kv_request *q, net_client_done *done, void *done_arg)
+{
+    struct key_list *k = arg;
+    net_client_submit(k->client, &(struct client_request){.kind = CLIENT_KV, .kv = q}, ASK_US, done, done_arg);
+}
+
+struct key_list *key_list_new(const struct key_list_options *o)
+{
+    struct key_list *k = mem_zalloc(sizeof(*k));
+    key_gate_init(&k->gate, submit, k);
+    k->options = *o;
+    k->options.client.key = o->client.key ? mem_strdup(o->client.key) : NULL;
+    return k;
+}
+
+void key_list_close(struct key_list *k)
+{
+    k->closing = true;
+    if (k->client)
+        net_client_close(k->client, NULL, NULL);
+    k->client = NULL;
+}
+
+void key_list_free(struct key_list *k)
+{
+    if (!k)
+        return;
+    access_release(&k->list);
+    key_gate_release(&k->gate);
+    mem_free((char *)(uintptr_t)k->options.client.key);
+    mem_free(k);
+}
+
+/* ---- reading ---- */
+
+static void judge(void *arg, struct conn *c)
+{
+    struct key_list *k = arg;
+    const uint8_t *key = conn_key(c);
+    if (!key)
+        return;
+    bool listed = access_by_key(&k->list, key) != NULL;
+    if (conn_pending(c) && (listed || !k->again))
+        conn_admit(c, listed);
+    else if (!conn_pending(c) && !listed)
+        conn_close(c, "its key was removed");
+}
+
+static void look_at_renewal(struct key_list *k)
+{
+    if (!k->renews || !k->list.has_cluster || memcmp(k->list.cluster, k->renewed, ED25519_BYTES) != 0)
+        return;
+    k->options.renewed(k->options.arg);
+}
+
+void key_list_renews(struct key_list *k, const uint8_t *half)
+{
+    k->renews = half != NULL;
+    if (half)
+        memcpy(k->renewed, half, ED25519_BYTES);
+}
+
+static void note_version(struct key_list *k, const struct kv_attr *list)
+{
+    if (list->version != k->version)
+        key_dirs_list_changed(k->gate.dirs, &k->list);
+    k->version = list->version;
+    k->gate.list = list->ino;
+}
+
+static void ask(struct key_list *k);
+
+static void on_list(void *arg, const struct client_effect *e)
+{
+    struct key_list *k = arg;
+    struct access_list list;
+    struct buf why = {0};
+    bool known = e->err == RGKV_NOT_FOUND || (e->reply && !e->err);
+    struct bytes text = e->reply && !e->err ? e->reply->data : BYTES_EMPTY;
+    k->asking = false;
+    if (k->closing)
+        return;
+    if (known && !access_parse(text, &list, &why)) {
+        access_release(&k->list);
+        k->list = list;
+        note_version(k, e->err ? &(struct kv_attr){0} : &e->reply->attr);
+        k->heard_us = clock_now_us();
+        conns_each(k->options.conns, judge, k);
+        look_at_renewal(k);
+    }
+    buf_release(&why);
+    if (k->again)
+        ask(k);
+}
+
+static void ask(struct key_list *k)
+{
+    struct kv_request q = access_get();
+    k->again = k->asking;
+    if (k->asking || (!k->client && net_client_new(k->options.loop, &k->options.client, &k->client)))
+        return;
+    k->asking = true;
+    submit(k, &q, on_list, k);
+}
+
+void key_list_ask(struct key_list *k, struct conn *c) { ask(k); }
+
+static void look(void *arg, struct conn *c) { *(bool *)arg |= conn_key(c) != NULL; }
+
+/* Keys from before FORMAT_INODES, and invites of older mounts, get the number of their directory without waiting for their first use. The leader of
+ * the list's group does that. Returns true if it must read the list first. */
+static bool bind_keys(struct key_list *k, struct node *n)
+{
+    uint64_t version = peek_key_list(n, FORMAT_INODES);
+    if (!version || version == k->bound_version)
+        return false;
+    if (version != k->version)
+        return true;
+    for (unsigned i = 0; i < k->list.n; i++)
+        if (k->list.lines[i].path[0])
+            (void)key_dirs_number(k->gate.dirs, &k->list.lines[i]);
+    k->bound_version = version;
+    return false;
+}
+
+void key_list_sweep(struct key_list *k, struct node *n)
+{
+    bool unbound = bind_keys(k, n);
+    k->watched = false;
+    conns_each(k->options.conns, look, &k->watched);
+    if (!k->watched)
+        k->heard_us = clock_now_us();
+    if ((k->watched || k->renews || unbound) && !k->asking)
+        ask(k);
+}
+
+uint64_t key_list_age_us(const struct key_list *k) { return k->watched ? clock_now_us() - k->heard_us : 0; }
+
+/* ---- the exchange ---- */
+
+static void exchange_end(struct exchange *x, enum rgkv_err err, const char *why)
+{
+    struct conn *c = x->k->closing ? NULL : conns_find(x->k->options.conns, x->conn);
+    struct msg m = {.kind = err ? MSG_REFUSED : MSG_KV_REPLY, .id = x->request, .cluster = x->cluster};
+    if (err) {
+        m.refused.err = err;
+        snprintf(m.refused.why, sizeof(m.refused.why), "%s", why);
+    }
+    if (c)
+        conn_send_msg(c, &m);
+    buf_release(&x->text);
+    mem_free(x);
+}
+
+static void exchange_begin(struct exchange *x);
+
+static void on_put(void *arg, const struct client_effect *e)
+{
+    struct exchange *x = arg;
+    if (e->err == RGKV_VERSION)
+        exchange_begin(x);
+    else
+        exchange_end(x, e->err, e->why);
+}
+
+static void on_dir(void *arg, const struct client_effect *e);
+
+/* The new key inherits the invite's directory first. Writing that changes the list's version, so the exchange takes a second round. */
+static void exchange_write(struct exchange *x)
+{
+    struct kv_request q = access_put(buf_bytes(&x->text), x->version);
+    if (x->dir.err)
+        exchange_end(x, x->dir.err, "the directory of the key cannot be looked up");
+    else
+        submit(x->k, &q, key_dir_next(&x->dir, &q) ? on_dir : on_put, x);
+}
+
+static void on_dir(void *arg, const struct client_effect *e)
+{
+    struct exchange *x = arg;
+    key_dir_replied(&x->dir, e->err, e->reply);
+    exchange_write(x);
+}
+
+static void on_get(void *arg, const struct client_effect *e)
+{
+    struct exchange *x = arg;
+    struct access_list list = {0};
+    if (e->err || !e->reply || access_parse(e->reply->data, &list, &x->text)) {
+        exchange_end(x, e->err ? e->err : RGKV_INVALID, "the list of keys cannot be read");
+        return;
+    }
+    const struct access_line *l = access_by_key(&list, x->old_key);
+    x->version = e->reply->attr.version;
+    x->dir = (struct key_dir){.step = KEY_DIR_DONE};
+    if (l && l->path[0] && client_view(net_client_engine(x->k->client))->format >= FORMAT_INODES)
+        key_dir_init(&x->dir, l, x->new_key);
+    const char *why = access_exchange(&list, x->old_key, x->new_key, x->now_s);
+    access_print(&list, &x->text);
+    access_release(&list);
+    if (why)
+        exchange_end(x, RGKV_NOT_PERMITTED, why);
+    else
+        exchange_write(x);
+}
+
+static void on_touched(void *arg, const struct client_effect *e)
+{
+    struct exchange *x = arg;
+    struct kv_request q = access_get();
+    if (e->err || !e->reply) {
+        exchange_end(x, e->err, e->why);
+        return;
+    }
+    x->now_s = e->reply->shard_time_us / 1000000;
+    submit(x->k, &q, on_get, x);
+}
+
+static void exchange_begin(struct exchange *x)
+{
+    struct kv_request q = access_touch();
+    submit(x->k, &q, on_touched, x);
+}
+
+static void redeem(struct key_list *k, struct conn *c, const struct msg *m, uint64_t cluster)
+{
+    struct exchange *x = mem_zalloc(sizeof(*x));
+    *x = (struct exchange){.k = k, .conn = conn_id(c), .request = m->id, .cluster = cluster};
+    memcpy(x->old_key, conn_key(c), ED25519_BYTES);
+    memcpy(x->new_key, m->kv_request.request.data.data, ED25519_BYTES);
+    exchange_begin(x);
+}
+
+/* ---- the gate ---- */
+
+const struct msg *key_list_admits(struct key_list *k, struct conn *c, const struct msg *m, struct node *n)
+{
+    const uint8_t *key = conn_key(c);
+    const struct access_line *l = key ? access_by_key(&k->list, key) : NULL;
+    if (!key)
+        return m;
+    if (!l || (m->kind == MSG_HELLO && !access_allows(l, &(struct access_scope){0}, m)))
+        conn_close(c, "its key was removed");
+    else if (access_redeems(l, m))
+        redeem(k, c, m, node_cluster(n));
+    else
+        return key_gate_admit(&k->gate, c, l, m, n);
+    return NULL;
+}

@@ -1,0 +1,244 @@
+#include "server/quotas.h"
+
+#include <search.h>
+#include <utlist.h>
+
+#include "client/no_change.h"
+#include "auth/access.h"
+#include "loop/clock.h"
+#include "auth/quota.h"
+
+#define PAGE_NAMES 1000u
+
+struct quotas {
+    net_client_sender *send;
+    void *arg;
+    struct directory *directories;
+};
+
+struct directory {
+    struct quotas *set;
+    struct buf key;
+    uint64_t gid, term, epoch; /* The account is valid for this leadership and this placement of the shard. */
+    struct quota quota;
+    struct directory *next;
+};
+
+struct quotas *quotas_new(net_client_sender *send, void *arg)
+{
+    struct quotas *s = mem_zalloc(sizeof(*s));
+    s->send = send;
+    s->arg = arg;
+    return s;
+}
+
+void quotas_free(struct quotas *s)
+{
+    struct directory *d, *next;
+    LL_FOREACH_SAFE(s->directories, d, next) {
+        quota_release(&d->quota);
+        buf_release(&d->key);
+        mem_free(d);
+    }
+    mem_free(s);
+}
+
+/* NULL: a count of an earlier leadership has not ended yet. */
+static struct directory *directory_of(struct quotas *s, const struct quotas_place *p)
+{
+    struct directory *d = s->directories;
+    while (d && !bytes_eq(buf_bytes(&d->key), p->dir))
+        d = d->next;
+    if (!d) {
+        d = mem_zalloc(sizeof(*d));
+        d->set = s;
+        buf_put(&d->key, p->dir);
+        LL_PREPEND(s->directories, d);
+    }
+    if (d->gid == p->gid && d->term == p->group.term && d->epoch == p->group.epoch)
+        return d;
+    if (d->quota.count.runs)
+        return NULL;
+    quota_forget(&d->quota);
+    d->gid = p->gid;
+    d->term = p->group.term;
+    d->epoch = p->group.epoch;
+    return d;
+}
+
+/* ---- a count lists one directory after the other ---- */
+
+struct pending {
+    struct buf key;
+    struct pending *next;
+};
+
+struct count {
+    struct directory *of;
+    bool by_number;       /* Directories are listed by number, so their depth does not matter. */
+    struct buf listed;    /* Key of the directory that is being listed. */
+    struct buf after;     /* Last name of its previous page. */
+    struct pending *left; /* Directories that are not listed yet. */
+    void *seen;           /* Tree (tsearch) of the numbers of directories, and of files with several names. */
+    uint64_t bytes;
+};
+
+static bool take_pending(struct count *c)
+{
+    struct pending *p = c->left;
+    buf_release(&c->listed);
+    buf_release(&c->after);
+    if (!p)
+        return false;
+    c->listed = p->key;
+    c->left = p->next;
+    mem_free(p);
+    return true;
+}
+
+static void count_end(struct count *c, bool complete)
+{
+    if (complete)
+        quota_counted(&c->of->quota, c->bytes, clock_now_us());
+    else
+        quota_failed(&c->of->quota, clock_now_us());
+    while (take_pending(c))
+        continue;
+    tdestroy(c->seen, mem_free);
+    mem_free(c);
+}
+
+static int compare_numbers(const void *a, const void *b)
+{
+    uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
+    return (x > y) - (x < y);
+}
+
+static bool first_sight(struct count *c, uint64_t ino)
+{
+    if (tfind(&ino, &c->seen, compare_numbers))
+        return false;
+    uint64_t *copy = mem_alloc(sizeof(*copy));
+    *copy = ino;
+    const void *added = tsearch(copy, &c->seen, compare_numbers);
+    ASSERT(added); /* like mem_alloc */
+    return true;
+}
+
+static void add_pending(struct count *c, const struct kv_dirent *d)
+{
+    char number[ACCESS_NUMBER_BYTES];
+    struct pending *p = mem_zalloc(sizeof(*p));
+    if (c->by_number) {
+        buf_put(&p->key, access_number_key(d->attr.ino, number));
+    } else {
+        buf_put(&p->key, buf_bytes(&c->listed));
+        buf_put_u8(&p->key, '/');
+        buf_put(&p->key, d->name);
+    }
+    LL_PREPEND(c->left, p);
+}
+
+static void count_add(struct count *c, const struct kv_dirent *d)
+{
+    bool is_dir = d->attr.type == KV_DIR;
+    c->bytes += QUOTA_NAME_BYTES;
+    buf_clear(&c->after);
+    buf_put(&c->after, d->name);
+    if ((is_dir || d->attr.links > 1) && !first_sight(c, d->attr.ino))
+        return;
+    if (is_dir)
+        add_pending(c, d);
+    else
+        c->bytes += d->attr.size;
+}
+
+static void ask_page(struct count *c);
+
+static void on_page(void *arg, const struct client_effect *e)
+{
+    struct count *c = arg;
+    bool gone = e->err == RGKV_NOT_FOUND || e->err == RGKV_NOT_DIR;
+    struct reader r = reader_of(e->err ? BYTES_EMPTY : e->reply->data);
+    struct kv_dirent d;
+    while (kv_dirent_next(&r, &d))
+        count_add(c, &d);
+    if (e->err && !gone)
+        count_end(c, false);
+    else if ((!gone && e->reply->more) || take_pending(c))
+        ask_page(c);
+    else
+        count_end(c, true);
+}
+
+static void ask_page(struct count *c)
+{
+    struct quotas *s = c->of->set;
+    struct kv_request q = {.op = KV_LIST, .key = buf_bytes(&c->listed), .key2 = buf_bytes(&c->after), .length = PAGE_NAMES};
+    s->send(s->arg, &q, on_page, c);
+}
+
+static void on_barrier(void *arg, const struct client_effect *e)
+{
+    struct count *c = arg;
+    if (e->reply)
+        ask_page(c);
+    else
+        count_end(c, false);
+}
+
+/* A read does not wait for entries that are not committed yet. A change does, so the count begins with one that has no effect. */
+static void count_begin(struct directory *d, const struct quotas_place *p, bool urgent)
+{
+    struct count *c = mem_zalloc(sizeof(*c));
+    struct kv_request barrier = client_no_change(p->dir);
+    c->of = d;
+    c->by_number = p->group.format >= FORMAT_HOMES;
+    buf_put(&c->listed, p->dir);
+    quota_begin(&d->quota, urgent, clock_now_us());
+    if (p->group.applied < p->group.last_index)
+        d->set->send(d->set->arg, &barrier, on_barrier, c);
+    else
+        ask_page(c);
+}
+
+/* ---- requests ---- */
+
+static bool stat_applied(void *arg, const struct kv_request *q, struct kv_attr *ret_a)
+{
+    const struct quotas_place *p = arg;
+    return peek_stat(p->node, p->gid, q, ret_a) == RGKV_OK;
+}
+
+enum rgkv_err quotas_ask(struct quotas *s, const struct quotas_place *p, const struct kv_request *r)
+{
+    struct quotas_place place = *p;
+    struct directory *d = directory_of(s, p);
+    struct quota_world w = {
+        .now_us = clock_now_us(), .last_index = p->group.last_index, .applied = p->group.applied, .stat = stat_applied, .arg = &place};
+    switch (d ? quota_ask(&d->quota, p->max_bytes, r, &w) : QUOTA_WAIT) {
+    case QUOTA_FITS:
+        return RGKV_OK;
+    case QUOTA_OVER:
+        return RGKV_QUOTA;
+    case QUOTA_STALE:
+        return RGKV_STALE;
+    case QUOTA_COUNT:
+        count_begin(d, p, true);
+        break;
+    case QUOTA_WAIT:
+        break;
+    }
+    return RGKV_BUSY;
+}
+
+enum rgkv_err quotas_used(struct quotas *s, const struct quotas_place *p, uint64_t *ret_bytes)
+{
+    struct directory *d = directory_of(s, p);
+    if (d && quota_stale(&d->quota, clock_now_us()))
+        count_begin(d, p, !d->quota.known);
+    if (!d || !d->quota.known)
+        return RGKV_BUSY;
+    *ret_bytes = quota_used(&d->quota);
+    return RGKV_OK;
+}

@@ -1,0 +1,26 @@
+/* The accounts (quota.h) of all directories whose keys have a size limit, and the counts that they need. */
+#ifndef RGKV_SERVER_QUOTAS_H
+#define RGKV_SERVER_QUOTAS_H
+
+#include "net/net_client.h"
+#include "node/peek.h"
+
+struct quotas;
+
+struct quotas *quotas_new(net_client_sender *send, void *arg);
+void quotas_free(struct quotas *s); /* No request of it may be in flight. */
+
+/* A directory with a limit, at the leader of its group. */
+struct quotas_place {
+    struct bytes dir; /* Its key: a number, or a path before FORMAT_INODES. */
+    uint64_t max_bytes;
+    struct node *node;
+    uint64_t gid;
+    struct peek_group group;
+};
+/* OK: charged. QUOTA. STALE: as for KV_CLONE. BUSY: not known yet, retry. The request has passed kv_request_check. */
+MUST_USE enum rgkv_err quotas_ask(struct quotas *s, const struct quotas_place *p, const struct kv_request *r);
+/* BUSY: not known yet. */
+MUST_USE enum rgkv_err quotas_used(struct quotas *s, const struct quotas_place *p, uint64_t *ret_bytes);
+
+#endif

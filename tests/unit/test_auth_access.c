@@ -1,0 +1,285 @@
+/* Who may do what, row by row: every operation × every right × a name inside, equal to, outside of, and almost like the key's directory. */
+#include "tests/unit/unit.h"
+
+#include "client/no_change.h"
+#include "auth/access.h"
+
+#define CLIENT 7u
+#define DIR "/0008000000000001"
+#define LIST "/0008000000000002"
+
+static const struct access_scope by_path = {.client = CLIENT, .list = 0x8000000000002};
+static const struct access_scope by_number = {.client = CLIENT, .numbers = true, .dir = 0x8000000000001, .list = 0x8000000000002};
+static const struct access_scope whole = {.client = CLIENT, .numbers = true, .list = 0x8000000000002};
+
+enum where { INSIDE, EQUAL, OUTSIDE, ALMOST, THE_LIST, A_NUMBER, WHERE_COUNT };
+static const char *const names[] = {"projects/web/a", "projects/web", "projects/mail/a", "projects/webx", ACCESS_FILE, "/0008000000000001/a"};
+
+/* What is allowed, in the order of `names`: r reading, w writing; a dot: nobody. Of two names the second is inside. */
+static const struct row {
+    enum kv_op op;
+    const char *allowed;
+} rows[] = {
+    {KV_PUT, "ww...."},        {KV_APPEND, "ww...."},      {KV_PATCH, "ww...."},      {KV_DELETE, "w....."},    {KV_SETATTR, "ww...."},
+    {KV_MKDIR, "w....."},      {KV_RMDIR, "w....."},       {KV_SYMLINK, "w....."},    {KV_RENAME, "w....."},    {KV_EXCHANGE, "w....."},
+    {KV_STAGE_OPEN, "ww...."}, {KV_STAGE_WRITE, "ww...."}, {KV_STAGE_DROP, "ww...."}, {KV_XATTR_SET, "ww...."}, {KV_XATTR_REMOVE, "ww...."},
+    {KV_HARD_LINK, "w....."},  {KV_NUMBERS, "......"},     {KV_LAND, "......"},       {KV_SETTLE, "......"},    {KV_RELEASE, "......"},
+    {KV_STAT, "rr...."},       {KV_GET, "rr...."},         {KV_LIST, "rr...."},       {KV_TIME, "rrrrrr"},      {KV_XATTR_GET, "rr...."},
+    {KV_XATTR_LIST, "rr...."},
+};
+
+static struct access_line line_of(const char *text)
+{
+    struct access_line l;
+    struct buf why = {0};
+    assert_int_equal(access_parse_invite(bytes_str(text), &l, &why), RGKV_OK);
+    buf_release(&why);
+    return l;
+}
+
+static bool asks(const struct access_line *l, enum kv_op op, const char *key, const char *key2, uint64_t client)
+{
+    struct msg m = {.kind = MSG_KV_REQUEST, .kv_request.request = {.op = op, .client = client, .key = bytes_str(key), .key2 = bytes_str(key2)}};
+    return access_allows(l, &by_path, &m);
+}
+
+static void each_operation_is_allowed_where_the_table_says(void **state)
+{
+    struct access_line reads = line_of("web read projects/web"), writes = line_of("web write /projects/web/\n");
+    unsigned seen = 0;
+    for (unsigned i = 0; i < ARRAY_LEN(rows); i++)
+        for (unsigned w = 0; w < WHERE_COUNT; w++) {
+            char allowed = rows[i].allowed[w];
+            bool two = rows[i].op == KV_RENAME || rows[i].op == KV_EXCHANGE || rows[i].op == KV_HARD_LINK;
+            const char *second = two ? "projects/web/b" : "";
+            assert_int_equal(asks(&reads, rows[i].op, names[w], second, CLIENT), allowed == 'r');
+            assert_int_equal(asks(&writes, rows[i].op, names[w], second, CLIENT), allowed != '.');
+            if (two) /* the other name counts as much */
+                assert_int_equal(asks(&writes, rows[i].op, "projects/web/b", names[w], CLIENT), allowed != '.');
+            seen++;
+        }
+    assert_int_equal(seen, ((KV_WRITE_LAST - KV_PUT + 1) + (KV_READ_LAST - KV_STAT + 1)) * WHERE_COUNT); /* no operation is missing */
+}
+
+static bool passes(const char *line, const struct access_scope *s, struct kv_request q)
+{
+    struct access_line l = line_of(line);
+    q.client = CLIENT;
+    return access_allows(&l, s, &(struct msg){.kind = MSG_KV_REQUEST, .kv_request.request = q});
+}
+
+static void numbers_need_a_state_machine_that_confines_them(void **state)
+{
+    const struct kv_request requests[] = {
+        {.op = KV_PUT, .key = bytes_str(DIR "/a")},
+        {.op = KV_NUMBERS, .key = bytes_str("web")},
+        {.op = KV_PUT, .flags = KV_AS_INO, .key = bytes_str("web/a")},
+        {.op = KV_PUT, .flags = KV_CLONE, .key = bytes_str("web/a"), .key2 = bytes_str("web/b")},
+        {.op = KV_STAT, .flags = KV_PARENT, .key = bytes_str("web/a")},
+        {.op = KV_HARD_LINK, .key = bytes_str("web/a"), .key2 = bytes_str(DIR "/b")},
+    };
+    for (unsigned i = 0; i < ARRAY_LEN(requests); i++) {
+        assert_false(passes("web write web", &by_path, requests[i]));
+        assert_true(passes("web write web", &by_number, requests[i]));
+    }
+    assert_false(passes("web write web", &by_number, (struct kv_request){.op = KV_RMDIR, .key = bytes_str(DIR)}));
+    assert_false(passes("web write web", &by_number, (struct kv_request){.op = KV_SETATTR}));
+    assert_false(
+        passes("web write web", &by_number, (struct kv_request){.op = KV_PUT, .flags = KV_CLONE, .key = bytes_str("web/a"), .key2 = bytes_str("b")}));
+}
+
+static void the_gate_decides_the_confinement(void **state)
+{
+    struct access_line l = line_of("web write projects/web");
+    struct buf room[2] = {0};
+    struct kv_request q = {.op = KV_RENAME, .within = 5, .key = bytes_str("projects/web/a/b"), .key2 = bytes_str("/0008000000000009/c")};
+    access_narrow(&l, &by_number, &q, room);
+    assert_int_equal(q.within, by_number.dir);
+    assert_true(bytes_eq(q.key, bytes_str(DIR "/a/b")));
+    assert_true(bytes_eq(q.key2, bytes_str("/0008000000000009/c")));
+    q = (struct kv_request){.op = KV_PATCH, .flags = KV_IF_INO, .within = 5, .key = bytes_str("projects/web/a")};
+    access_narrow(&l, &by_path, &q, room);
+    assert_int_equal(q.within, 0);
+    assert_int_equal(q.flags, KV_IF_INO | KV_HERE);
+    buf_release(&room[0]);
+}
+
+static void a_key_for_all_files_does_not_reach_the_list(void **state)
+{
+    const struct kv_request requests[] = {
+        access_get(),
+        access_put(bytes_str("x"), 1),
+        {.op = KV_PUT, .key = bytes_str(LIST)},
+        {.op = KV_PATCH, .flags = KV_IF_INO, .ino = whole.list, .key = bytes_str("a")},
+        {.op = KV_PUT, .flags = KV_IF_INO, .of_ino = whole.list, .key = bytes_str("a")},
+        {.op = KV_PUT, .flags = KV_AS_INO, .of_ino = whole.list, .key = bytes_str("a")},
+        {.op = KV_PUT, .flags = KV_CLONE, .key = bytes_str("a"), .key2 = bytes_str(LIST)},
+        {.op = KV_RENAME, .key = bytes_str("a"), .key2 = bytes_str(LIST)},
+    };
+    for (unsigned i = 0; i < ARRAY_LEN(requests); i++)
+        assert_false(passes("all write /", &whole, requests[i]));
+    assert_true(passes("all write /", &whole, (struct kv_request){.op = KV_PUT, .key = bytes_str(DIR)}));
+}
+
+static void a_key_that_reads_can_settle_a_refused_change(void **state)
+{
+    assert_true(passes("web read web", &by_path, client_no_change(bytes_str("web/a"))));
+    assert_false(passes("web read web", &by_path, client_no_change(bytes_str("mail/a"))));
+    assert_false(passes("all read /", &whole, client_no_change(BYTES_EMPTY)));
+}
+
+static void an_invite_is_exchanged_once_and_in_time(void **state)
+{
+    const uint8_t invite[ED25519_BYTES] = {1}, successor[ED25519_BYTES] = {2};
+    struct access_list l = {0};
+    access_add(&l, &(struct access_line){.key = {1}, .once = true, .until_s = 100});
+    assert_non_null(strstr(access_exchange(&l, invite, successor, 101), "over an hour old"));
+    assert_null(access_exchange(&l, invite, successor, 100));
+    assert_false(access_by_key(&l, successor)->once);
+    assert_non_null(strstr(access_exchange(&l, invite, successor, 100), "used already"));
+    access_release(&l);
+}
+
+static void nobody_speaks_in_the_session_of_another(void **state)
+{
+    struct access_line writes = line_of("web write projects/web");
+    assert_true(asks(&writes, KV_PUT, "projects/web/a", "", CLIENT));
+    assert_false(asks(&writes, KV_PUT, "projects/web/a", "", CLIENT + 1));
+}
+
+static void the_root_is_for_keys_without_a_path(void **state)
+{
+    struct access_line part = line_of("web read projects"), all = line_of("backup read"), admin = line_of("ann admin");
+    assert_false(asks(&part, KV_LIST, "", "", CLIENT));
+    assert_true(asks(&all, KV_LIST, "", "", CLIENT));
+    assert_true(asks(&all, KV_GET, "anything", "", CLIENT));
+    assert_false(passes("backup read", &by_path, access_get()));
+    assert_true(asks(&admin, KV_PUT, ACCESS_FILE, "", CLIENT));
+    assert_false(asks(&admin, KV_LAND, "anything", "", CLIENT));
+}
+
+/* r: whoever reads a part; a: all of it; A: administrators; a dot: no mount at all. */
+static void messages_of_nodes_are_for_nodes(void **state)
+{
+    static const char allowed[MSG_KIND_COUNT] = {
+        [MSG_HELLO] = 'r',          [MSG_POLL] = 'r',         [MSG_CTRL_READ] = 'a',  [MSG_ADMIN_REQUEST] = 'A', [MSG_RAFT] = '.',
+        [MSG_SNAPSHOT_CHUNK] = '.', [MSG_SNAPSHOT_ACK] = '.', [MSG_KV_REPLY] = '.',   [MSG_ADMIN_REPLY] = '.',   [MSG_CTRL_TEXT] = '.',
+        [MSG_VIEW] = '.',           [MSG_PULL] = '.',         [MSG_PULL_REPLY] = '.', [MSG_FOUND_ASK] = '.',     [MSG_FOUND_STATE] = '.',
+        [MSG_FOUND] = '.',          [MSG_FOUND_ACK] = '.',    [MSG_REFUSED] = '.',    [MSG_TRANSFER] = '.',      [MSG_STARTS] = '.',
+    };
+    struct access_line part = line_of("web write projects"), all = line_of("backup write /"), admin = line_of("ann admin");
+    for (unsigned kind = MSG_HELLO; kind < MSG_KIND_COUNT; kind++) {
+        struct msg m = {.kind = kind};
+        if (kind == MSG_KV_REQUEST)
+            continue; /* the other table */
+        assert_int_not_equal(allowed[kind], 0);
+        assert_int_equal(access_allows(&part, &by_path, &m), allowed[kind] == 'r');
+        assert_int_equal(access_allows(&all, &by_path, &m), allowed[kind] == 'r' || allowed[kind] == 'a');
+        assert_int_equal(access_allows(&admin, &by_path, &m), allowed[kind] != '.');
+    }
+    assert_false(access_allows(&admin, &by_path, &(struct msg){.kind = MSG_HELLO, .hello.node = 5}));
+    assert_false(access_allows(&admin, &by_path, &(struct msg){.kind = MSG_POLL, .poll.has_report = true}));
+}
+
+static void an_invite_can_only_be_exchanged(void **state)
+{
+    struct access_line l = line_of("ann admin");
+    uint8_t key[ED25519_BYTES] = {1};
+    struct msg m = {.kind = MSG_KV_REQUEST,
+                    .kv_request.request = {
+                        .op = KV_XATTR_SET, .key = bytes_str(ACCESS_FILE), .key2 = bytes_str(ACCESS_REDEEM), .data = bytes_of(key, sizeof(key))}};
+    assert_false(access_redeems(&l, &m));
+    l.once = true;
+    assert_true(access_redeems(&l, &m));
+    assert_false(access_allows(&l, &by_path, &m));
+    assert_false(asks(&l, KV_GET, "a", "", CLIENT));
+    assert_true(access_allows(&l, &by_path, &(struct msg){.kind = MSG_POLL}));
+    m.kv_request.request.data.len--;
+    assert_false(access_redeems(&l, &m));
+}
+
+/* ---- the text ---- */
+
+#define HEX "00112233445566778899aabbccddeeff00112233445566778899aabbccddeeff"
+
+static void a_bound_is_for_who_writes_in_one_directory(void **state)
+{
+    static const struct {
+        const char *text;
+        uint64_t bytes;
+    } good[] = {{"a write d max=10G", 10ull << 30}, {"a write d max=512k\n", 512 << 10}, {"a write d max=7", 7}, {"a write d max=2TiB", 2ull << 40}};
+    static const char *const wrong[] = {"a write max=10G",  "a read d max=10G", "a admin max=1G",     "a write d max=",          "a write d max=0",
+                                        "a write d max=1X", "a write d max=-1", "a write d max=1G 2", "a write d max=99999999T", "a write d min=1"};
+    struct access_line l;
+    struct buf why = {0};
+    for (unsigned i = 0; i < ARRAY_LEN(good); i++)
+        assert_int_equal(line_of(good[i].text).max_bytes, good[i].bytes);
+    for (unsigned i = 0; i < ARRAY_LEN(wrong); i++) {
+        assert_int_equal(access_parse_invite(bytes_str(wrong[i]), &l, &why), RGKV_INVALID);
+        assert_true(why.len > 0);
+    }
+    buf_release(&why);
+}
+
+static void the_list_is_read_as_it_was_written(void **state)
+{
+    static const char text[] =
+        "cluster=" HEX "\nweb write /projects/web key=" HEX "\nbox write /box key=" HEX " max=10737418240\nann admin / key=" HEX " once until=3600\n";
+    struct access_list l;
+    struct buf why = {0}, out = {0};
+    assert_int_equal(access_parse(bytes_str(text), &l, &why), RGKV_OK);
+    access_print(&l, &out);
+    assert_true(bytes_eq(buf_bytes(&out), bytes_str(text)));
+    access_remove(&l, access_by_name(&l, "web"));
+    assert_null(access_by_name(&l, "web"));
+    assert_non_null(access_by_name(&l, "ann"));
+    access_release(&l);
+    buf_release(&out);
+    buf_release(&why);
+}
+
+static void what_is_no_line_is_refused_by_its_number(void **state)
+{
+    static const char *const wrong[] = {"web",
+                                        "web own /",
+                                        "cluster=12",
+                                        "web read / key=12",
+                                        "web read /../x key=" HEX,
+                                        "web read / key=" HEX " twice",
+                                        "web write /web key=" HEX " max=0",
+                                        "web write / key=" HEX " max=5",
+                                        "web read / key=" HEX " once",
+                                        "web read / key=" HEX " once until=soon",
+                                        "a=b read / key=" HEX};
+    struct access_list l;
+    struct buf why = {0}, text = {0};
+    for (unsigned i = 0; i < ARRAY_LEN(wrong); i++) {
+        buf_clear(&text);
+        buf_printf(&text, "# keys\n%s\n", wrong[i]);
+        assert_int_equal(access_parse(buf_bytes(&text), &l, &why), RGKV_INVALID);
+        assert_non_null(memmem(why.data, why.len, "line 2: ", 8));
+        assert_int_equal(l.n, 0);
+    }
+    buf_release(&text);
+    buf_release(&why);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(each_operation_is_allowed_where_the_table_says),
+        cmocka_unit_test(numbers_need_a_state_machine_that_confines_them),
+        cmocka_unit_test(the_gate_decides_the_confinement),
+        cmocka_unit_test(a_key_for_all_files_does_not_reach_the_list),
+        cmocka_unit_test(a_key_that_reads_can_settle_a_refused_change),
+        cmocka_unit_test(an_invite_is_exchanged_once_and_in_time),
+        cmocka_unit_test(nobody_speaks_in_the_session_of_another),
+        cmocka_unit_test(the_root_is_for_keys_without_a_path),
+        cmocka_unit_test(messages_of_nodes_are_for_nodes),
+        cmocka_unit_test(an_invite_can_only_be_exchanged),
+        cmocka_unit_test(a_bound_is_for_who_writes_in_one_directory),
+        cmocka_unit_test(the_list_is_read_as_it_was_written),
+        cmocka_unit_test(what_is_no_line_is_refused_by_its_number),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
