@@ -167,7 +167,7 @@ uint32_t call_format(const struct call *c)
 }
 
 /* Before FORMAT_INODES the rights of an invited key are about paths. */
-bool call_numbers(const struct call *c) { return call_format(c) >= (net_client_has_own_key(c->m->client) ? FORMAT_INODES : FORMAT_HOMES); }
+bool call_numbers(const struct call *c) { return call_format(c) >= (net_client_has_own_key(c->m->client) ? FORMAT_INODES : FORMAT_DIR_PREFIXES); }
 
 /* The group that holds the shard of its name. 0: none does, the shard is moving, or it is not about one name. */
 static uint64_t asked_group(const struct call *c)

@@ -112,7 +112,7 @@ void losses_look(struct losses *l)
 {
     const struct ctrl_view *v = client_view(net_client_engine(l->m->client));
     uint64_t now = mount_now_us(l->m);
-    if (!v || v->format < FORMAT_STARTS || l->asks || l->refused || now < l->next_us)
+    if (!v || v->format < FORMAT_BOOT_EPOCHS || l->asks || l->refused || now < l->next_us)
         return;
     l->next_us = now + ASK_US;
     l->asks = true;

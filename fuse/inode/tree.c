@@ -63,16 +63,16 @@ static void key_of_number(uint64_t ino, struct key *ret_k)
 /* The format that lets this request carry KV_IF_INO. */
 static uint32_t format_for_number(const struct kv_request *q)
 {
-    if (q->op == KV_PUT || q->op == KV_HARD_LINK || q->op == KV_STAGE_OPEN || q->op == KV_STAGE_WRITE || q->op == KV_STAGE_DROP)
+    if (q->op == KV_PUT || q->op == KV_HARD_LINK || q->op == KV_UPLOAD_OPEN || q->op == KV_UPLOAD_WRITE || q->op == KV_UPLOAD_DROP)
         return FORMAT_INODES;
-    return q->op == KV_STAT || q->op == KV_APPEND ? FORMAT_HOMES : FORMAT_FIRST;
+    return q->op == KV_STAT || q->op == KV_APPEND ? FORMAT_DIR_PREFIXES : FORMAT_FIRST;
 }
 
 enum rgkv_err tree_address(const struct inode *n, uint32_t format, struct key *room, struct kv_request *q)
 {
     enum rgkv_err err = tree_key(n, room);
     bool by_flag = n->ino && format >= format_for_number(q), stale = err == RGKV_STALE || (n->names && n->names->stale);
-    bool by_key = n->ino && format >= FORMAT_HOMES && (err == RGKV_STALE || (!by_flag && (stale || n->last.placed)));
+    bool by_key = n->ino && format >= FORMAT_DIR_PREFIXES && (err == RGKV_STALE || (!by_flag && (stale || n->last.placed)));
     if (by_key)
         key_of_number(n->ino, room);
     else if (err || (stale && !by_flag))

@@ -77,7 +77,7 @@ void commit_end_queued(struct handle *h, enum rgkv_err err) { wait_end_all(h, fa
 
 static bool flies_in_place(const struct handle *h) { return (!h->flying.whole && !h->flying_spill) || handle_updates(h); }
 
-static void commit_request(struct handle *h, struct kv_request *ret_q, uint8_t said[KV_STAGED_BYTES])
+static void commit_request(struct handle *h, struct kv_request *ret_q, uint8_t said[KV_UPLOAD_BYTES])
 {
     *ret_q = (struct kv_request){.mode = h->mode, .uid = h->uid, .gid = h->gid, .now_ns = h->staged_ns};
     if (h->clear_suid)
@@ -271,7 +271,7 @@ static void commit_ask(struct call *c, enum rgkv_err err, const char *why)
 {
     struct handle *h = ((struct commit_call *)c)->h;
     struct kv_request q;
-    uint8_t said[KV_STAGED_BYTES];
+    uint8_t said[KV_UPLOAD_BYTES];
     if (err) {
         commit_not_sent(h, err, why);
         return;

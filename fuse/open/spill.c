@@ -27,7 +27,7 @@ struct spill_waiter {
 struct spill {
     struct mount *m;
     struct inode *node;            /* a reference */
-    struct kv_staged staged;       /* id 0: not open yet */
+    struct kv_upload staged;       /* id 0: not open yet */
     uint64_t size;
     struct piece *queue, *flying;
     unsigned n;                    /* of both */
@@ -197,7 +197,7 @@ static struct piece *piece_new(struct spill *s, struct stage *pending)
     p->call.release = piece_release;
     call_node(&p->call, s->node);
     stage_take(pending, &p->q, &p->ranges, &p->data);
-    p->q.op = KV_STAGE_WRITE;
+    p->q.op = KV_UPLOAD_WRITE;
     p->bytes = p->data.len;
     span(p);
     return p;
@@ -259,18 +259,18 @@ struct spill *spill_new(struct mount *m, struct inode *n)
     struct piece *opening = call_begin(m, NULL, "piece", sizeof *opening);
     opening->s = s;
     call_node(&opening->call, n);
-    call_ask_node(&opening->call, n, &(struct kv_request){.op = KV_STAGE_OPEN}, opened);
+    call_ask_node(&opening->call, n, &(struct kv_request){.op = KV_UPLOAD_OPEN}, opened);
     return s;
 }
 
-void spill_request(const struct spill *s, struct kv_request *q, uint8_t said[KV_STAGED_BYTES])
+void spill_request(const struct spill *s, struct kv_request *q, uint8_t said[KV_UPLOAD_BYTES])
 {
-    struct kv_staged staged = s->staged;
+    struct kv_upload staged = s->staged;
     staged.length = s->size;
-    kv_staged_encode(&staged, said);
+    kv_upload_encode(&staged, said);
     q->op = KV_PUT;
-    q->flags |= KV_STAGED;
-    q->data = bytes_of(said, KV_STAGED_BYTES);
+    q->flags |= KV_UPLOADED;
+    q->data = bytes_of(said, KV_UPLOAD_BYTES);
 }
 
 void spill_free(struct spill *s)
@@ -293,7 +293,7 @@ static void drop(struct spill *s)
     c->s = s;
     call_node(&c->call, s->node);
     s->asked++;
-    call_ask_node(&c->call, s->node, &(struct kv_request){.op = KV_STAGE_DROP, .version = s->staged.id}, drop_done);
+    call_ask_node(&c->call, s->node, &(struct kv_request){.op = KV_UPLOAD_DROP, .version = s->staged.id}, drop_done);
 }
 
 void spill_abandon(struct spill *s)

@@ -304,7 +304,7 @@ void fs_link(fuse_req_t req, fuse_ino_t ino, fuse_ino_t parent, const char *name
     if (!c)
         return;
     call_node2(&c->call, n);
-    if (call_format(&c->call) >= FORMAT_HOMES)
+    if (call_format(&c->call) >= FORMAT_DIR_PREFIXES)
         handles_settle(n, &c->call, link_send);
     else
         call_reply_errno(&c->call, EPERM);

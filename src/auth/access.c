@@ -300,7 +300,7 @@ bool access_by_number(const struct kv_request *q)
     if (q->op == KV_TIME)
         return false;
     return is_number(q->key) || (has_two_keys(q) && is_number(q->key2)) || q->op == KV_NUMBERS ||
-           q->flags & (KV_AS_INO | KV_PARENT | KV_CLONE | KV_WAY);
+           q->flags & (KV_AS_INO | KV_PARENT | KV_CLONE | KV_PATH_LOOKUP);
 }
 
 static bool names_list(const struct access_scope *s, const struct kv_request *q)
@@ -349,9 +349,9 @@ static bool allows_kv(const struct access_line *l, const struct access_scope *s,
     case KV_SETATTR:
     case KV_XATTR_SET:
     case KV_XATTR_REMOVE:
-    case KV_STAGE_OPEN:
-    case KV_STAGE_WRITE:
-    case KV_STAGE_DROP:
+    case KV_UPLOAD_OPEN:
+    case KV_UPLOAD_WRITE:
+    case KV_UPLOAD_DROP:
     case KV_NUMBERS:
         return writes && within(l, q->key);
     case KV_DELETE:
@@ -363,7 +363,7 @@ static bool allows_kv(const struct access_line *l, const struct access_scope *s,
     case KV_EXCHANGE:
     case KV_HARD_LINK:
         return writes && below(l, s, q->key) && below(l, s, q->key2);
-    case KV_LAND:
+    case KV_RENAME_TARGET:
     case KV_SETTLE:
     case KV_RELEASE:
         return false;
@@ -373,7 +373,7 @@ static bool allows_kv(const struct access_line *l, const struct access_scope *s,
 
 static bool allows_read(const struct access_line *l, enum ctrl_read what) { return !l->path[0] || what == CTRL_READ_NODES; /* for df */ }
 
-static bool is_of_groups(enum kv_op op) { return op == KV_LAND || op == KV_SETTLE || op == KV_RELEASE; }
+static bool is_of_groups(enum kv_op op) { return op == KV_RENAME_TARGET || op == KV_SETTLE || op == KV_RELEASE; }
 
 bool access_allows(const struct access_line *l, const struct access_scope *s, const struct msg *m)
 {
@@ -407,7 +407,7 @@ bool access_allows(const struct access_line *l, const struct access_scope *s, co
     case MSG_FOUND_ACK:
     case MSG_REFUSED:
     case MSG_TRANSFER:
-    case MSG_STARTS:
+    case MSG_BOOT_EPOCHS:
     case MSG_KIND_COUNT:
         return false;
     }

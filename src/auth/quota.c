@@ -77,9 +77,9 @@ static enum quota_word count_soon(const struct quota *q, uint64_t now_us) { retu
 /* The stage that a request extends, commits or drops. NULL: none. */
 static struct quota_stage *stage_of(const struct quota *q, const struct kv_request *r)
 {
-    struct kv_staged staged = {.id = r->version};
-    bool commits = r->flags & KV_STAGED && kv_staged_decode(r->data, &staged);
-    if (!commits && r->op != KV_STAGE_WRITE && r->op != KV_STAGE_DROP)
+    struct kv_upload staged = {.id = r->version};
+    bool commits = r->flags & KV_UPLOADED && kv_upload_decode(r->data, &staged);
+    if (!commits && r->op != KV_UPLOAD_WRITE && r->op != KV_UPLOAD_DROP)
         return NULL;
     for (unsigned i = 0; i < q->n_stages; i++)
         if (q->stages[i].id == staged.id && q->stages[i].client == r->client)
@@ -93,7 +93,7 @@ static uint64_t stages_expire(struct quota *q, uint64_t now_us)
     uint64_t sum = 0;
     unsigned kept = 0;
     for (unsigned i = 0; i < q->n_stages; i++) {
-        if (now_us - q->stages[i].at_us >= STAGE_TTL_US)
+        if (now_us - q->stages[i].at_us >= UPLOAD_TTL_US)
             continue;
         sum += q->stages[i].bytes;
         q->stages[kept++] = q->stages[i];
@@ -127,7 +127,7 @@ static bool stages_take(struct quota *q, uint64_t max, const struct kv_request *
 static void stages_note(struct quota *q, const struct kv_request *r, uint64_t now_us)
 {
     struct quota_stage *s = stage_of(q, r);
-    if (r->op != KV_STAGE_WRITE) {
+    if (r->op != KV_UPLOAD_WRITE) {
         if (s)
             *s = q->stages[--q->n_stages];
         return;
@@ -153,7 +153,7 @@ static bool moves_files(enum kv_op op) { return op == KV_RENAME || op == KV_EXCH
 
 static bool stat_key(const struct quota_world *w, const struct kv_request *r, struct bytes key, struct kv_attr *ret_a)
 {
-    struct kv_request q = {.op = KV_STAT, .shard = r->shard, .key = key, .flags = r->flags & (KV_IF_INO | KV_HERE | KV_FOLLOWS | KV_SENT_ON)};
+    struct kv_request q = {.op = KV_STAT, .shard = r->shard, .key = key, .flags = r->flags & (KV_IF_INO | KV_HERE | KV_FOLLOWS_REDIRECTS | KV_NAME_REDIRECTED)};
     q.within = r->within;
     q.ino = r->flags & KV_IF_INO ? kv_ino_meant(r) : 0;
     return w->stat(w->arg, &q, ret_a) && ret_a->type == KV_FILE && (!q.ino || q.ino == ret_a->ino);
@@ -161,7 +161,7 @@ static bool stat_key(const struct quota_world *w, const struct kv_request *r, st
 
 static bool clone_size(const struct quota_world *w, const struct kv_request *r, uint64_t *ret_bytes)
 {
-    const struct kv_request by_name = {.shard = r->shard, .within = r->within, .flags = r->flags & (KV_FOLLOWS | KV_SENT_ON)};
+    const struct kv_request by_name = {.shard = r->shard, .within = r->within, .flags = r->flags & (KV_FOLLOWS_REDIRECTS | KV_NAME_REDIRECTED)};
     struct kv_clone source;
     struct kv_attr a;
     if (!kv_clone_decode(r->data, &source) || !stat_key(w, &by_name, r->key2, &a) || a.ino != source.ino || a.version != source.version)
@@ -173,13 +173,13 @@ static bool clone_size(const struct quota_world *w, const struct kv_request *r, 
 /* The length that the request gives the file, or adds to it. False: unknown. */
 static bool length_of(const struct quota *q, const struct kv_request *r, const struct quota_world *w, uint64_t *ret_bytes)
 {
-    struct kv_staged staged;
+    struct kv_upload staged;
     if (r->flags & KV_CLONE)
         return clone_size(w, r, ret_bytes);
-    if (r->op == KV_PATCH || r->op == KV_STAGE_WRITE)
+    if (r->op == KV_PATCH || r->op == KV_UPLOAD_WRITE)
         *ret_bytes = r->op == KV_PATCH ? ranges_end(r) : stage_size(q, r);
     else
-        *ret_bytes = r->flags & KV_STAGED && kv_staged_decode(r->data, &staged) ? staged.length : r->data.len;
+        *ret_bytes = r->flags & KV_UPLOADED && kv_upload_decode(r->data, &staged) ? staged.length : r->data.len;
     return true;
 }
 
@@ -188,7 +188,7 @@ static struct cost cost_at_most(const struct kv_request *r, uint64_t length)
     struct cost c = {0};
     if (r->op == KV_PUT || r->op == KV_APPEND || r->op == KV_MKDIR || r->op == KV_SYMLINK || r->op == KV_HARD_LINK)
         c.most = length + QUOTA_NAME_BYTES;
-    else if (r->op == KV_PATCH || r->op == KV_STAGE_WRITE)
+    else if (r->op == KV_PATCH || r->op == KV_UPLOAD_WRITE)
         c.most = length;
     c.least = c.most;
     c.frees = r->op == KV_PUT || r->op == KV_DELETE || r->op == KV_RMDIR || r->op == KV_RENAME || r->op == KV_EXCHANGE ||
@@ -199,7 +199,7 @@ static struct cost cost_at_most(const struct kv_request *r, uint64_t length)
 static void cost_refine(struct cost *c, const struct kv_request *r, uint64_t length, const struct quota_world *w)
 {
     struct kv_attr a;
-    if (r->op != KV_PUT && r->op != KV_APPEND && r->op != KV_PATCH && r->op != KV_STAGE_WRITE)
+    if (r->op != KV_PUT && r->op != KV_APPEND && r->op != KV_PATCH && r->op != KV_UPLOAD_WRITE)
         return;
     if (!stat_key(w, r, r->key, &a))
         return;
@@ -212,7 +212,7 @@ static void cost_refine(struct cost *c, const struct kv_request *r, uint64_t len
 static uint64_t cost_now(const struct quota *q, const struct cost *c, const struct kv_request *r, const struct quota_world *w)
 {
     bool settled = w->applied >= q->unsettled_index;
-    return settled || r->op == KV_STAGE_WRITE || (c->by_number && !q->count.runs) ? c->least : c->most;
+    return settled || r->op == KV_UPLOAD_WRITE || (c->by_number && !q->count.runs) ? c->least : c->most;
 }
 
 /* ---- the decision ---- */
@@ -220,7 +220,7 @@ static uint64_t cost_now(const struct quota *q, const struct cost *c, const stru
 static enum quota_word admit(struct quota *q, const struct kv_request *r, const struct cost *c, uint64_t bytes, const struct quota_world *w)
 {
     stages_note(q, r, w->now_us);
-    if (r->op == KV_STAGE_WRITE)
+    if (r->op == KV_UPLOAD_WRITE)
         return QUOTA_FITS;
     q->added += bytes;
     q->count.added += bytes;
@@ -241,7 +241,7 @@ enum quota_word quota_ask(struct quota *q, uint64_t max, const struct kv_request
     struct cost c = cost_at_most(r, length);
     if (c.most && !q->known)
         return count_soon(q, w->now_us);
-    if (r->op == KV_STAGE_WRITE && !stages_take(q, max, r, w->now_us))
+    if (r->op == KV_UPLOAD_WRITE && !stages_take(q, max, r, w->now_us))
         return QUOTA_OVER;
     if (r->op == KV_PATCH || quota_used(q) + c.most > max / 2) /* Far from the limit a rough bound saves the lookup. */
         cost_refine(&c, r, length, w);

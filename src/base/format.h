@@ -29,15 +29,15 @@
 #define FORMATS(X)                                                                                                                                   \
     X(FIRST, "")                                                                                                                                     \
     X(GATE, "data formats that change while the cluster runs")                                                                                       \
-    X(HOMES, "renames of directories of any size; open files that follow renames")                                                                   \
+    X(DIR_PREFIXES, "renames of directories of any size; open files that follow renames")                                                                   \
     X(LIMITS, "any number of clients; a full node refuses to join more groups")                                                                      \
     X(ROOT, "listing the root group by group")                                                                                                       \
-    X(STARTS, "recognising a disk that was set back to an older copy")                                                                               \
-    X(POINTERS, "renames of top-level directories")                                                                                                  \
+    X(BOOT_EPOCHS, "recognising a disk that was set back to an older copy")                                                                               \
+    X(REDIRECTS, "renames of top-level directories")                                                                                                  \
     X(CLONES, "copies of large files without their bytes; quicker changes within files")                                                             \
-    X(WAYS, "looking up whole paths at once")                                                                                                        \
+    X(PATH_LOOKUP, "looking up whole paths at once")                                                                                                        \
     X(OWNERS, "a chown that clears setuid in the same step")                                                                                         \
-    X(BRIEF, "fewer and shorter messages in clusters with many shards")                                                                              \
+    X(DELTAS, "fewer and shorter messages in clusters with many shards")                                                                              \
     X(UNREAD, "deleting overwritten data without reading it")                                                                                        \
     X(INODES, "small inode numbers; files addressed by number; attributes of the root")
 

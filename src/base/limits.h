@@ -48,7 +48,7 @@
 #define SESSION_WINDOW 1024u       /* requests of one client in flight in one shard */
 #define SESSIONS_PER_SHARD_MAX 65536u               /* in a cluster of 0.1.0; later only the disk bounds them */
 #define SESSION_TTL_US (3600ull * 1000000u)         /* logged time */
-#define STAGE_TTL_US (300ull * 1000000u)            /* logged time: a staged value that nobody added to is given up */
+#define UPLOAD_TTL_US (300ull * 1000000u)            /* logged time: a staged value that nobody added to is given up */
 #define XATTR_BYTES_MAX 65536u                      /* extended attributes of one file, names and values together */
 #define OLD_VERSION_FULL_TTL_US (10ull * 1000000u)  /* replaces the next limit while a group's disks are full */
 #define OLD_VERSION_TTL_US (60ull * 1000000u)       /* logged time */

@@ -70,7 +70,7 @@ void names_learn(struct client *c, struct kv_request *q, uint32_t shard)
     struct bytes number = number_of(q, room), top = number.len ? number : top_of(q->key);
     struct name *n = name_find(c, top);
     if (c->view.format >= FORMAT_INODES && kv_by_number(q))
-        q->flags |= KV_REDIRECTED;
+        q->flags |= KV_NUMBER_REDIRECTED;
     if (n)
         name_forget(c, n);
     if (!top.len || (!number.len && shard == kv_key_shard(q->key, c->view.nshards)))

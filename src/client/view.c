@@ -104,7 +104,7 @@ static bool view_makes_sense(const struct client *c, const struct ctrl_view *v)
 static enum rgkv_err view_replace(struct client *c, const struct ctrl_view *v, const struct view_changes *changes)
 {
     bool fits = view_adopt(&c->view, v, changes);
-    c->takes_brief = fits && c->view.format >= FORMAT_BRIEF;
+    c->takes_delta = fits && c->view.format >= FORMAT_DELTAS;
     if (!fits)
         return RGKV_BUSY;
     if (!c->has_view)

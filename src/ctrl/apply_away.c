@@ -11,13 +11,13 @@ static unsigned place_of(const struct ctrl *c, uint64_t node)
     return at;
 }
 
-const struct ctrl_away *ctrl_away(const struct ctrl *c, unsigned *ret_n)
+const struct ctrl_unreachable *ctrl_unreachable(const struct ctrl *c, unsigned *ret_n)
 {
     *ret_n = c->n_away;
     return c->away;
 }
 
-void ctrl_away_restore(struct ctrl *c, const struct ctrl_away *a)
+void ctrl_away_restore(struct ctrl *c, const struct ctrl_unreachable *a)
 {
     unsigned at = place_of(c, a->node);
     c->away = array_insert(c->away, &c->n_away, sizeof(*c->away), at);
@@ -33,7 +33,7 @@ void ctrl_apply_away(struct ctrl *c, const struct ctrl_command *k, struct ctrl_r
         return;
     }
     if (away) {
-        ctrl_away_restore(c, &(struct ctrl_away){k->node, c->time_us - MIN(c->time_us, AWAY_US)});
+        ctrl_away_restore(c, &(struct ctrl_unreachable){k->node, c->time_us - MIN(c->time_us, AWAY_US)});
         ctrl_rows_put_away(c, &c->away[at]);
     } else {
         array_remove(c->away, &c->n_away, sizeof(*c->away), at);

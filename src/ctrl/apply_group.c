@@ -82,7 +82,7 @@ static bool node_to_bury(const struct ctrl *c, const struct ctrl_command *k)
 static bool takes_its_place(const struct ctrl *c, const struct ctrl_members *all, const struct ctrl_member *m, uint64_t node)
 {
     const struct ctrl_member *old = m->replaces ? ctrl_members_find(all, m->replaces) : NULL;
-    return c->view.format >= FORMAT_STARTS && old && old->node == node;
+    return c->view.format >= FORMAT_BOOT_EPOCHS && old && old->node == node;
 }
 
 static void bind_check(const struct ctrl *c, const struct ctrl_command *k, const struct ctrl_members *all, const struct ctrl_member *m,

@@ -156,7 +156,7 @@ static enum rgkv_err check_op(const struct ctrl_command *c, struct buf *why)
     case CTRL_BURIED:
     case CTRL_FORMAT:
     case CTRL_RENEW:
-    case CTRL_AWAY: return RGKV_OK;
+    case CTRL_UNREACHABLE: return RGKV_OK;
     }
     SAY(why, "there is no such command");
     return RGKV_INVALID;

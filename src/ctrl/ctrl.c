@@ -95,7 +95,7 @@ static void apply_known(struct ctrl *c, const struct ctrl_command *k, struct ctr
     case CTRL_BURIED: ctrl_apply_buried(c, k, r); break;
     case CTRL_FORMAT: apply_format(c, k, r); break;
     case CTRL_RENEW: ctrl_apply_renew(c, k, r); break;
-    case CTRL_AWAY: ctrl_apply_away(c, k, r); break;
+    case CTRL_UNREACHABLE: ctrl_apply_away(c, k, r); break;
     }
 }
 

@@ -122,9 +122,9 @@ enum ctrl_op {
     CTRL_ABANDON,    /* admin: gid is gone for ever: its shards begin empty (P19) */
     CTRL_FORMAT,     /* epoch: the format that all nodes know (base/format.h). Never one that this release does not know */
     CTRL_RENEW,      /* gid, incarnation, member: its node has an older copy of its data (node/starts.c): a new member there takes its place.
-                        Since FORMAT_STARTS */
-    CTRL_AWAY,       /* node: it has been silent for AWAY_US (epoch 1), or is there again (0). Since FORMAT_STARTS */
-    CTRL_OP_LAST = CTRL_AWAY
+                        Since FORMAT_BOOT_EPOCHS */
+    CTRL_UNREACHABLE,       /* node: it has been silent for AWAY_US (epoch 1), or is there again (0). Since FORMAT_BOOT_EPOCHS */
+    CTRL_OP_LAST = CTRL_UNREACHABLE
 };
 bool ctrl_op_admin(enum ctrl_op op); /* JOIN, LEAVE, MOVE, ABANDON and those of members: logged, exactly once */
 
@@ -179,10 +179,10 @@ struct ctrl_drop {
 };
 /* Nodes that are silent, and since when: so that a new leader of the controller knows it, too. Sorted by node. */
 #define AWAY_US 10000000u          /* so long a node is silent before that is logged: a restart takes less */
-struct ctrl_away {
+struct ctrl_unreachable {
     uint64_t node, since_us;       /* logged time */
 };
-const struct ctrl_away *ctrl_away(const struct ctrl *c, unsigned *ret_n);
+const struct ctrl_unreachable *ctrl_unreachable(const struct ctrl *c, unsigned *ret_n);
 const struct ctrl_drop *ctrl_drops(const struct ctrl *c, unsigned *ret_n);
 
 #endif

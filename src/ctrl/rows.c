@@ -336,7 +336,7 @@ static void load_drop(struct ctrl *c, struct reader *key, struct reader *value)
 
 /* ---- silent nodes ---- */
 
-void ctrl_rows_put_away(struct ctrl *c, const struct ctrl_away *a)
+void ctrl_rows_put_away(struct ctrl *c, const struct ctrl_unreachable *a)
 {
     struct buf b = {0};
     buf_put_le64(&b, a->since_us);
@@ -347,7 +347,7 @@ void ctrl_rows_delete_away(struct ctrl *c, uint64_t node) { row_delete(c, key_on
 
 static void load_away(struct ctrl *c, struct reader *key, struct reader *value)
 {
-    struct ctrl_away a = {.node = read_be64(key)};
+    struct ctrl_unreachable a = {.node = read_be64(key)};
     a.since_us = read_le64(value);
     if (c->n_away == NODES_MAX)
         key->ok = false;

@@ -52,7 +52,7 @@ struct ctrl {
     struct ctrl_view view;
     struct ctrl_drop *drops;   /* sorted by gid, shard: at most one each, the newest epoch */
     unsigned n_drops;
-    struct ctrl_away *away;
+    struct ctrl_unreachable *away;
     unsigned n_away;
     struct results results;
     struct batch batch;
@@ -73,7 +73,7 @@ void ctrl_apply_promoted(struct ctrl *c, const struct ctrl_command *k, struct ct
 void ctrl_apply_removed(struct ctrl *c, const struct ctrl_command *k, struct ctrl_result *r);
 void ctrl_apply_renew(struct ctrl *c, const struct ctrl_command *k, struct ctrl_result *r);
 void ctrl_apply_away(struct ctrl *c, const struct ctrl_command *k, struct ctrl_result *r);
-void ctrl_away_restore(struct ctrl *c, const struct ctrl_away *a);
+void ctrl_away_restore(struct ctrl *c, const struct ctrl_unreachable *a);
 void ctrl_apply_retire(struct ctrl *c, const struct ctrl_command *k, struct ctrl_result *r);
 void ctrl_apply_buried(struct ctrl *c, const struct ctrl_command *k, struct ctrl_result *r);
 void ctrl_apply_prepare(struct ctrl *c, const struct ctrl_command *k, struct ctrl_result *r);
@@ -157,7 +157,7 @@ void ctrl_rows_put_drop(struct ctrl *c, const struct ctrl_drop *d);
 void ctrl_rows_delete_drop(struct ctrl *c, uint64_t gid, uint32_t shard);
 void ctrl_rows_put_result(struct ctrl *c, uint64_t ordinal, const struct outcome *o);
 void ctrl_rows_delete_result(struct ctrl *c, uint64_t ordinal);
-void ctrl_rows_put_away(struct ctrl *c, const struct ctrl_away *a);
+void ctrl_rows_put_away(struct ctrl *c, const struct ctrl_unreachable *a);
 void ctrl_rows_delete_away(struct ctrl *c, uint64_t node);
 void ctrl_rows_put_meta(struct ctrl *c);
 MUST_USE enum rgkv_err ctrl_rows_load(struct ctrl *c); /* a blank table: the machine before CTRL_INIT */

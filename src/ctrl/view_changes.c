@@ -48,7 +48,7 @@ static void history_add(struct view_history *h, const struct ctrl_view *v)
     h->digest = digest_of(v);
 }
 
-struct view_changes view_make_brief(struct view_history *h, struct ctrl_view *v, uint64_t since)
+struct view_changes view_make_delta(struct view_history *h, struct ctrl_view *v, uint64_t since)
 {
     uint32_t n = 0;
     if (!h->shards)

@@ -1,4 +1,4 @@
-/* Brief views: only the shards that changed since the view that the receiver has (since FORMAT_BRIEF). A whole view of 4,096 shards has 160 kB, and
+/* Brief views: only the shards that changed since the view that the receiver has (since FORMAT_DELTAS). A whole view of 4,096 shards has 160 kB, and
  * each step of a move sends one to every node and mount.
  *
  * A brief view is a struct ctrl_view whose `shards` and `nshards` are the changed ones, with a struct view_changes. A digest of all shards proves
@@ -25,7 +25,7 @@ struct view_history {
 void view_history_release(struct view_history *h);
 
 /* Makes *v, a shallow copy of the newest view, brief for a receiver that has version `since`. It borrows from `h` until the next call. */
-struct view_changes view_make_brief(struct view_history *h, struct ctrl_view *v, uint64_t since);
+struct view_changes view_make_delta(struct view_history *h, struct ctrl_view *v, uint64_t since);
 /* Replaces *own ({0}: none) by a copy of a view that came, brief or whole. False: the changes do not fit, and *own is as before. */
 MUST_USE bool view_adopt(struct ctrl_view *own, const struct ctrl_view *told, const struct view_changes *changes);
 

@@ -40,7 +40,7 @@ static void range_read(struct table *t, const struct cold_range *c)
 }
 
 /* Errors are ignored: the reader of the row meets them again. */
-void kv_warm(struct table *t, struct bytes cold)
+void kv_prefetch(struct table *t, struct bytes cold)
 {
     struct reader r = reader_of(cold);
     struct buf row = {0};
@@ -135,8 +135,8 @@ static void look_clone(struct kv *k, const struct kv_request *q, struct bytes pl
 /* Not all of it: what is below a directory that gets another name, or of a hole that is closed, is not worth the walk. */
 static void look_request(struct kv *k, const struct kv_request *q)
 {
-    struct kv_staged staged;
-    if (q->shard >= k->nshards || kv_serving(&k->shards[q->shard]) || q->op == KV_LAND || q->op == KV_SETTLE || q->op == KV_RELEASE)
+    struct kv_upload staged;
+    if (q->shard >= k->nshards || kv_serving(&k->shards[q->shard]) || q->op == KV_RENAME_TARGET || q->op == KV_SETTLE || q->op == KV_RELEASE)
         return;
     dedup_look(k, q);
     struct op o = {.k = k, .rows = &k->rows, .q = q};
@@ -156,8 +156,8 @@ static void look_request(struct kv *k, const struct kv_request *q)
     case KV_PATCH:
         look_value(k, q, o.at.key);
         break;
-    case KV_STAGE_WRITE:
-    case KV_STAGE_DROP:
+    case KV_UPLOAD_WRITE:
+    case KV_UPLOAD_DROP:
         look(k, row_stage(q->shard, q->version));
         break;
     case KV_XATTR_SET:
@@ -165,7 +165,7 @@ static void look_request(struct kv *k, const struct kv_request *q)
         look_xattrs(k, q, o.at.key);
         break;
     default:
-        if (q->flags & KV_STAGED && kv_staged_decode(q->data, &staged))
+        if (q->flags & KV_UPLOADED && kv_upload_decode(q->data, &staged))
             look(k, row_stage(q->shard, staged.id));
         if (q->flags & KV_CLONE && o.at2.key.len)
             look_clone(k, q, o.at2.key);
@@ -189,7 +189,7 @@ static bool look_end(struct kv *k)
 }
 
 /* If the look meets an error, applying the command meets it again. */
-bool kv_at_hand(struct kv *k, const struct kv_command *c, unsigned asked, struct buf *cold)
+bool kv_is_cached(struct kv *k, const struct kv_command *c, unsigned asked, struct buf *cold)
 {
     enum rgkv_err before = k->rows.err;
     look_begin(k, cold);

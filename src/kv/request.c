@@ -15,9 +15,9 @@ const char *kv_op_name(uint32_t op)
         [KV_EXCHANGE] = "exchange",
         [KV_HARD_LINK] = "hard_link",
         [KV_NUMBERS] = "numbers",
-        [KV_STAGE_OPEN] = "stage_open",
-        [KV_STAGE_WRITE] = "stage_write",
-        [KV_STAGE_DROP] = "stage_drop",
+        [KV_UPLOAD_OPEN] = "stage_open",
+        [KV_UPLOAD_WRITE] = "stage_write",
+        [KV_UPLOAD_DROP] = "stage_drop",
         [KV_XATTR_SET] = "xattr_set",
         [KV_XATTR_REMOVE] = "xattr_remove",
         [KV_STAT] = "stat",
@@ -34,7 +34,7 @@ static bool is_xattr(enum kv_op op) { return op == KV_XATTR_SET || op == KV_XATT
 
 static bool names_ino_since_inodes(enum kv_op op)
 {
-    return op == KV_PUT || op == KV_HARD_LINK || op == KV_STAGE_OPEN || op == KV_STAGE_WRITE || op == KV_STAGE_DROP;
+    return op == KV_PUT || op == KV_HARD_LINK || op == KV_UPLOAD_OPEN || op == KV_UPLOAD_WRITE || op == KV_UPLOAD_DROP;
 }
 
 static bool is_of_root(const struct kv_request *q)
@@ -45,10 +45,10 @@ static bool is_of_root(const struct kv_request *q)
 static bool inodes_fields_fit(const struct kv_request *q)
 {
     bool writes = q->op == KV_PUT || q->op == KV_PATCH || q->op == KV_APPEND;
-    bool between_groups = q->op == KV_LAND || q->op == KV_SETTLE || q->op == KV_RELEASE;
-    if ((q->flags & KV_BASE_BEFORE && !writes) || (q->flags & KV_REDIRECTED && !kv_by_number(q)) || (q->within && between_groups))
+    bool between_groups = q->op == KV_RENAME_TARGET || q->op == KV_SETTLE || q->op == KV_RELEASE;
+    if ((q->flags & KV_BASE_BEFORE && !writes) || (q->flags & KV_NUMBER_REDIRECTED && !kv_by_number(q)) || (q->within && between_groups))
         return false;
-    return q->file_base <= q->file_version && (!q->file_version || q->op == KV_LAND) && (!q->root_changes || is_of_root(q));
+    return q->file_base <= q->file_version && (!q->file_version || q->op == KV_RENAME_TARGET) && (!q->root_changes || is_of_root(q));
 }
 
 static bool may_name_ino(const struct kv_request *q)
@@ -66,11 +66,11 @@ static enum rgkv_err shape_check(const struct kv_request *q, uint32_t nshards)
         return RGKV_INVALID;
     if (q->shard >= nshards || !inodes_fields_fit(q))
         return RGKV_INVALID;
-    if (q->flags & (KV_STAGED | KV_CLONE | KV_IF_EMPTY) && q->op != KV_PUT)
+    if (q->flags & (KV_UPLOADED | KV_CLONE | KV_IF_EMPTY) && q->op != KV_PUT)
         return RGKV_INVALID;
     if (q->flags & KV_ALL_SHARDS && ((q->op != KV_LIST && q->op != KV_TIME && q->op != KV_STAT) || q->key.len))
         return RGKV_INVALID;
-    if (q->flags & KV_WAY && q->op != KV_LIST)
+    if (q->flags & KV_PATH_LOOKUP && q->op != KV_LIST)
         return RGKV_INVALID;
     if (q->flags & KV_CHOWN && q->op != KV_SETATTR)
         return RGKV_INVALID;
@@ -78,7 +78,7 @@ static enum rgkv_err shape_check(const struct kv_request *q, uint32_t nshards)
         return RGKV_INVALID;
     if (q->flags & KV_PARENT && q->op != KV_STAT)
         return RGKV_INVALID;
-    bool number_fits = kv_ino_shard(q->of_ino, nshards) == q->shard || q->flags & KV_FOLLOWS; /* it was sent on since it got the number */
+    bool number_fits = kv_ino_shard(q->of_ino, nshards) == q->shard || q->flags & KV_FOLLOWS_REDIRECTS; /* it was sent on since it got the number */
     if (q->flags & KV_AS_INO && ((q->op != KV_PUT && q->op != KV_APPEND) || !number_fits))
         return RGKV_INVALID;
     if (q->op == KV_NUMBERS && (q->length == 0 || q->length > KV_NUMBERS_MAX))
@@ -96,7 +96,7 @@ static bool needs_no_key(const struct kv_request *q)
 static bool by_number(struct bytes key) { return key.len && key.data[0] == '/'; }
 
 /* The machine knows (pointer.c). */
-static bool may_be_here(uint32_t flag, const struct kv_request *q, struct bytes key) { return q->flags & flag && (flag == KV_SENT_ON || !by_number(key)); }
+static bool may_be_here(uint32_t flag, const struct kv_request *q, struct bytes key) { return q->flags & flag && (flag == KV_NAME_REDIRECTED || !by_number(key)); }
 
 static enum rgkv_err key_check(const struct kv_request *q, uint32_t nshards)
 {
@@ -105,7 +105,7 @@ static enum rgkv_err key_check(const struct kv_request *q, uint32_t nshards)
     enum rgkv_err err = kv_key_check(q->key);
     if (err)
         return err;
-    return kv_key_shard(q->key, nshards) == q->shard || may_be_here(KV_SENT_ON, q, q->key) ? RGKV_OK : RGKV_INVALID;
+    return kv_key_shard(q->key, nshards) == q->shard || may_be_here(KV_NAME_REDIRECTED, q, q->key) ? RGKV_OK : RGKV_INVALID;
 }
 
 static enum rgkv_err key2_check(const struct kv_request *q, uint32_t nshards)
@@ -113,7 +113,7 @@ static enum rgkv_err key2_check(const struct kv_request *q, uint32_t nshards)
     enum rgkv_err err = kv_key_check(q->key2);
     if (err || q->op == KV_RENAME || kv_by_number(q))
         return err;
-    return kv_key_shard(q->key2, nshards) == q->shard || may_be_here(KV_FOLLOWS, q, q->key2) ? RGKV_OK : RGKV_CROSS_SHARD;
+    return kv_key_shard(q->key2, nshards) == q->shard || may_be_here(KV_FOLLOWS_REDIRECTS, q, q->key2) ? RGKV_OK : RGKV_CROSS_SHARD;
 }
 
 static enum rgkv_err ranges_check(const struct kv_request *q)
@@ -140,13 +140,13 @@ static enum rgkv_err target_check(struct bytes target)
 
 static enum rgkv_err put_check(const struct kv_request *q, uint32_t nshards)
 {
-    struct kv_staged s;
+    struct kv_upload s;
     struct kv_clone c;
     if (q->flags & KV_CLONE)
-        return q->flags & KV_STAGED || !kv_clone_decode(q->data, &c) ? RGKV_INVALID : key2_check(q, nshards);
-    if (!(q->flags & KV_STAGED))
+        return q->flags & KV_UPLOADED || !kv_clone_decode(q->data, &c) ? RGKV_INVALID : key2_check(q, nshards);
+    if (!(q->flags & KV_UPLOADED))
         return RGKV_OK;
-    if (!kv_staged_decode(q->data, &s))
+    if (!kv_upload_decode(q->data, &s))
         return RGKV_INVALID;
     return s.length > VALUE_BYTES_MAX ? RGKV_TOO_LARGE : RGKV_OK;
 }
@@ -169,7 +169,7 @@ static enum rgkv_err after_check(struct bytes dir, struct bytes name)
 static enum rgkv_err list_check(const struct kv_request *q)
 {
     struct bytes way;
-    return q->flags & KV_WAY && !key_last(q->key, q->offset, &way) ? RGKV_INVALID : after_check(q->key, q->key2);
+    return q->flags & KV_PATH_LOOKUP && !key_last(q->key, q->offset, &way) ? RGKV_INVALID : after_check(q->key, q->key2);
 }
 
 static enum rgkv_err op_check(const struct kv_request *q, uint32_t nshards)
@@ -180,11 +180,11 @@ static enum rgkv_err op_check(const struct kv_request *q, uint32_t nshards)
     case KV_HARD_LINK:
         return key2_check(q, nshards);
     case KV_PATCH:
-    case KV_STAGE_WRITE:
+    case KV_UPLOAD_WRITE:
         return ranges_check(q);
     case KV_PUT:
         return put_check(q, nshards);
-    case KV_LAND:
+    case KV_RENAME_TARGET:
         return land_check(q, nshards);
     case KV_XATTR_SET:
     case KV_XATTR_REMOVE:
@@ -196,8 +196,8 @@ static enum rgkv_err op_check(const struct kv_request *q, uint32_t nshards)
         return list_check(q);
     case KV_APPEND:
     case KV_NUMBERS:
-    case KV_STAGE_OPEN:
-    case KV_STAGE_DROP:
+    case KV_UPLOAD_OPEN:
+    case KV_UPLOAD_DROP:
     case KV_SETTLE:
     case KV_RELEASE:
     case KV_XATTR_LIST:
@@ -224,21 +224,21 @@ enum rgkv_err kv_request_check(const struct kv_request *q, uint32_t nshards)
 uint32_t kv_request_format(const struct kv_request *q)
 {
     bool new_by_number = q->flags & KV_IF_INO && names_ino_since_inodes(q->op);
-    if (q->within || q->file_version || q->flags & (KV_BASE_BEFORE | KV_REDIRECTED) || new_by_number || is_of_root(q))
+    if (q->within || q->file_version || q->flags & (KV_BASE_BEFORE | KV_NUMBER_REDIRECTED) || new_by_number || is_of_root(q))
         return FORMAT_INODES;
     if (q->flags & KV_CHOWN)
         return FORMAT_OWNERS;
     if (q->flags & KV_CLONE)
         return FORMAT_CLONES;
-    if (q->flags & KV_WAY)
-        return FORMAT_WAYS;
+    if (q->flags & KV_PATH_LOOKUP)
+        return FORMAT_PATH_LOOKUP;
     if (q->flags & KV_ALL_SHARDS)
-        return q->op == KV_TIME ? FORMAT_BRIEF : FORMAT_ROOT;
-    if (q->op == KV_RELEASE || (q->op == KV_LAND && q->n_ranges && q->offset == KV_DIR))
-        return FORMAT_POINTERS;
+        return q->op == KV_TIME ? FORMAT_DELTAS : FORMAT_ROOT;
+    if (q->op == KV_RELEASE || (q->op == KV_RENAME_TARGET && q->n_ranges && q->offset == KV_DIR))
+        return FORMAT_REDIRECTS;
     if (q->op == KV_HARD_LINK || q->op == KV_NUMBERS || q->flags & (KV_AS_INO | KV_PARENT))
-        return FORMAT_HOMES;
+        return FORMAT_DIR_PREFIXES;
     bool two_keys = q->op == KV_RENAME || q->op == KV_EXCHANGE;
     bool follows = q->flags & KV_IF_INO && (q->op == KV_APPEND || q->op == KV_STAT);
-    return follows || by_number(q->key) || (two_keys && by_number(q->key2)) ? FORMAT_HOMES : FORMAT_FIRST;
+    return follows || by_number(q->key) || (two_keys && by_number(q->key2)) ? FORMAT_DIR_PREFIXES : FORMAT_FIRST;
 }

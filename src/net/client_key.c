@@ -79,7 +79,7 @@ static bool identity(void *arg, struct tls_identity **ret_i)
     return true;
 }
 
-const struct conns_door client_key_door = {identity};
+const struct conns_handshake client_key_handshake = {identity};
 
 /* ---- theirs ---- */
 

@@ -26,6 +26,6 @@ MUST_USE enum rgkv_err client_key_pin(const struct client_key *k, uint8_t ret_pi
 void client_key_heard(struct client_key *k, const struct conn *c, const struct msg *m);
 /* True: it may be a cluster without keys, and is spoken with in clear text. */
 bool client_key_trouble(struct client_key *k, const char *addr, enum conn_trouble what);
-extern const struct conns_door client_key_door; /* its argument is the struct */
+extern const struct conns_handshake client_key_handshake; /* its argument is the struct */
 
 #endif

@@ -52,7 +52,7 @@ struct conn_events {
 };
 
 /* Our identity for peers that do not run as our user. */
-struct conns_door {
+struct conns_handshake {
     /* Borrowed; NULL: we have no key, and speak in clear text where we connect. False: we have one and it cannot be used: the connection is
      * closed. An accepting set always has one. */
     bool (*identity)(void *arg, struct tls_identity **ret_i);
@@ -76,7 +76,7 @@ void conns_log(struct conns *s, void (*line)(void *arg, const char *text), void 
  * whose hello names a node, and for those that have not said theirs yet. */
 void conns_limit(struct conns *s, unsigned max, size_t bytes);
 /* From then on, for new connections. The door is the caller's for as long as the set is there. */
-void conns_guard(struct conns *s, const struct conns_door *door, void *arg);
+void conns_guard(struct conns *s, const struct conns_handshake *door, void *arg);
 /* The door has another identity now. Closes connections to peers whose cluster key it does not know, and, while the cluster's key is renewed, those
  * of mounts with a key of their own. */
 void conns_rekeyed(struct conns *s, const struct tls_identity *i);

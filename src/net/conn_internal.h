@@ -30,7 +30,7 @@ struct conns {
     struct arena arena; /* of the message being handled */
     struct frame_scratch scratch;
 
-    const struct conns_door *door; /* NULL: an open set, in clear text */
+    const struct conns_handshake *door; /* NULL: an open set, in clear text */
     void *door_arg;
     struct owners owners;
     struct conn *strangers; /* utlist: accepted and not identified yet; the oldest first */

@@ -18,7 +18,7 @@
 #define SEALED_BYTES FRAME_SCRATCH_BYTES
 #define STEPS_MAX 4u
 
-void conns_guard(struct conns *s, const struct conns_door *door, void *arg)
+void conns_guard(struct conns *s, const struct conns_handshake *door, void *arg)
 {
     s->door = door;
     s->door_arg = arg;

@@ -1,6 +1,6 @@
 /* Renames to other shards, carried out by the leader of the source's group (P6; kv/cross/intent.c says what they are).
  *
- *   each open intent   ──KV_LAND, piece by piece──▶ leader of the target's group      (the pieces so far are told by each answer)
+ *   each open intent   ──KV_RENAME_TARGET, piece by piece──▶ leader of the target's group      (the pieces so far are told by each answer)
  *                      ◀──────── outcome ────────── recorded there. ELSEWHERE: another shard is to be asked (kv/cross/pointer.c), which is logged, too
  *                      ──KV_SETTLE──▶ own log
  *
@@ -103,7 +103,7 @@ static void land_send(struct node *n, struct replica *r, struct crossing *c, con
     struct msg m = {.kind = MSG_KV_REQUEST, .id = n->next_request++};
     const char *addr = target_addr(n, c, &m.kv_request.gid);
     c->deadline_us = n->now_us + LAND_TIMEOUT_US;
-    if (!addr || kv_land_request(r->kv, i, c->offset, LAND_BYTES, &n->scratch, &range, &m.kv_request.request))
+    if (!addr || kv_rename_target_request(r->kv, i, c->offset, LAND_BYTES, &n->scratch, &range, &m.kv_request.request))
         return;
     if (c->give_up) {
         m.kv_request.request.n_ranges = 0;
@@ -120,7 +120,7 @@ static void settle(struct node *n, struct replica *r, struct crossing *c, const 
     if (n->now_us < c->nudge_us)
         return;
     struct kv_command command = {.kind = KV_REQUEST, .time_us = replica_time_us(n, r),
-                                 .request = {.op = KV_SETTLE, .shard = i->shard, .flags = KV_SENT_ON, .key = i->key, .seq = i->number,
+                                 .request = {.op = KV_SETTLE, .shard = i->shard, .flags = KV_NAME_REDIRECTED, .key = i->key, .seq = i->number,
                                              .version = c->outcome, .offset = c->elsewhere}};
     enum rgkv_err err = replica_propose(n, r, kv_command_encode(&command), 0, 0);
     c->nudge_us = c->deadline_us = n->now_us + (err ? TICK_US : SETTLE_AGAIN_US);

@@ -8,7 +8,7 @@
  * The node decides; the outside owns files, tables, sockets and time. For each replica (a small number, never used twice
  * in one run) the outside keeps a write-ahead log and a table; the node works on the table directly (it is memory or a local
  * database) and says by effects when log and table must be written, flushed, replaced. Disk effects of one replica are done in the
- * order they were given, except NODE_SAVE, NODE_FLUSH, NODE_TRIM, NODE_WARM and NODE_SNAPSHOT_READ, which may run beside the others.
+ * order they were given, except NODE_SAVE, NODE_FLUSH, NODE_TRIM, NODE_PREFETCH and NODE_SNAPSHOT_READ, which may run beside the others.
  *
  * Frames: NODE_SEND and NODE_REPLY carry whole encoded frames, one after the other. Sending is best effort: a frame to an
  * address that cannot be reached is dropped by the outside (which reconnects with back-off). Replies to NODE_SEND's
@@ -114,7 +114,7 @@ enum node_effect_kind {
     NODE_FLUSH,               /* replica: make the table durable */
     NODE_TRIM,                /* replica, from, to (taken), number: give the space of rows back that are gone from this range of the table, if it
                                  takes more than so many bytes */
-    NODE_WARM,                /* replica, number, from (taken): kv_warm of this list. That it takes long holds up only who waits for it */
+    NODE_PREFETCH,                /* replica, number, from (taken): kv_prefetch of this list. That it takes long holds up only who waits for it */
     NODE_COMPACT,             /* replica, index: wal_compact */
     NODE_READ_LOG,            /* replica, fetch: wal_read */
     NODE_RESET_LOG,           /* replica, index, term: wal_reset; answered by NODE_COMPACTED (P23, at start) */

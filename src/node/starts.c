@@ -6,7 +6,7 @@
  * its raft messages.
  *
  *     raft's messages have a mark of their sender's start
- *         ──▶ a receiver that does not know the mark sends the starts that it knows (MSG_STARTS)
+ *         ──▶ a receiver that does not know the mark sends the starts that it knows (MSG_BOOT_EPOCHS)
  *             ──▶ the sender answers with its own, which is newer; or finds a newer one of its own among them
  *                 ──▶ then it notes that its replicas take no part any more, and starts again. The controller puts new members in their places
  *
@@ -57,7 +57,7 @@ static void next(struct node *n, uint64_t above)
 
 void starts_begin(struct node *n)
 {
-    if (n->manifest.format < FORMAT_STARTS)
+    if (n->manifest.format < FORMAT_BOOT_EPOCHS)
         return;
     for (unsigned i = 0; i < n->manifest.n_starts; i++) {
         n->starts.of[i].node = n->manifest.starts[i].node;
@@ -70,7 +70,7 @@ void starts_begin(struct node *n)
 
 static struct msg message(const struct node *n)
 {
-    return (struct msg){.kind = MSG_STARTS, .starts = {.node = n->manifest.node, .n = n->manifest.n_starts, .starts = n->manifest.starts}};
+    return (struct msg){.kind = MSG_BOOT_EPOCHS, .starts = {.node = n->manifest.node, .n = n->manifest.n_starts, .starts = n->manifest.starts}};
 }
 
 static bool may_tell(const struct node *n) { return n->starts.mark && !n->starts.saving; }
@@ -170,12 +170,12 @@ static bool shares_group(const struct node *n, uint64_t node)
 static unsigned room_for(struct node *n)
 {
     struct manifest *m = &n->manifest;
-    if (m->n_starts < STARTS_MAX)
+    if (m->n_starts < BOOT_EPOCHS_MAX)
         return m->n_starts++;
     for (unsigned i = 1; i < m->n_starts; i++)
         if (!shares_group(n, m->starts[i].node))
             return i;
-    return STARTS_MAX;
+    return BOOT_EPOCHS_MAX;
 }
 
 static void learn(struct node *n, const struct start *s, bool itself)
@@ -184,7 +184,7 @@ static void learn(struct node *n, const struct start *s, bool itself)
     bool known = at < n->manifest.n_starts;
     if (!known && !itself && !shares_group(n, s->node))
         return;
-    if (!known && (at = room_for(n)) == STARTS_MAX)
+    if (!known && (at = room_for(n)) == BOOT_EPOCHS_MAX)
         return;
     struct start *k = &n->manifest.starts[at];
     if (!known || s->number > k->number) {
@@ -215,7 +215,7 @@ static void set_back(struct node *n, const struct start *told)
                        : "an administrator gave this node up as lost for ever: its replicas take no part any more");
     for (unsigned i = 0; i < m->n_replicas; i++)
         m->replicas[i].old = true;
-    m->format = MAX(m->format, (uint32_t)FORMAT_STARTS);
+    m->format = MAX(m->format, (uint32_t)FORMAT_BOOT_EPOCHS);
     n->starts.set_back = m->n_replicas > 0;
     next(n, told->number);
 }
@@ -230,7 +230,7 @@ static bool is_newer(const struct start *s, const struct start *mine)
 
 void starts_receive(struct node *n, uint64_t conn, const struct msg *msg)
 {
-    const struct msg_starts *m = &msg->starts;
+    const struct msg_boot_epochs *m = &msg->starts;
     const struct start *mine = own(n);
     bool known = false;
     if (goes_on_alone(n)) /* first it is decided which nodes are lost */

@@ -2,7 +2,7 @@
  * heartbeat, no vote and no other group. It decides nothing: what was read is found in the table's cache later, or read again.
  *
  *     the next entry to be applied, and those behind it ─┐                                       ┌─▶ apply goes on
- *                                                        ├─ lists of rows ─▶ NODE_WARM, numbered ─┤
+ *                                                        ├─ lists of rows ─▶ NODE_PREFETCH, numbered ─┤
  *     reads that could be answered                      ─┘                                       └─▶ these reads are tried again
  *
  * One row tells of others (a directory of its child, a meta row of data rows), so a request may ask again. The loop reads the rows itself, and may wait for the
@@ -49,7 +49,7 @@ static void look_ahead(struct node *n, struct replica *r, const struct raft_entr
         struct kv_command c;
         arena_reset(&n->arena);
         if (entries[i].kind == RAFT_COMMAND && !kv_command_decode(blob_bytes(entries[i].payload), &n->arena, &c))
-            kv_at_hand(r->kv, &c, 0, &w->rows);
+            kv_is_cached(r->kv, &c, 0, &w->rows);
     }
 }
 
@@ -60,7 +60,7 @@ bool warm_entry(struct node *n, struct replica *r, const struct kv_command *c, c
     if (e->index != r->asked_index)
         r->asked = (struct asking){0};
     r->asked_index = e->index;
-    if (kv_at_hand(r->kv, c, r->asked.times, &w->rows) || !asks(&r->asked, w, before))
+    if (kv_is_cached(r->kv, c, r->asked.times, &w->rows) || !asks(&r->asked, w, before))
         return false;
     r->entry_waits = number_of(n, w);
     look_ahead(n, r, e + 1, behind);
@@ -118,7 +118,7 @@ static bool may_start(const struct node *n, const struct replica *r, enum warm_k
 static void start(struct node *n, struct replica *r, enum warm_kind kind)
 {
     struct warming *w = &r->warm[kind];
-    out_effect(&n->out, &(struct node_effect){.kind = NODE_WARM, .replica = r->id, .number = w->number, .from = w->rows});
+    out_effect(&n->out, &(struct node_effect){.kind = NODE_PREFETCH, .replica = r->id, .number = w->number, .from = w->rows});
     w->rows = (struct buf){0};
     w->number = 0;
     w->under_way++;

@@ -1,4 +1,4 @@
-/* Lists of rows that only a disk has. The loop names them (overlay.h, `cold`), and kv_warm reads them into the table's cache.
+/* Lists of rows that only a disk has. The loop names them (overlay.h, `cold`), and kv_prefetch reads them into the table's cache.
  *
  * Format, per range: le16 length and its first key; le16 length and the key where it ends; le16 number of rows. */
 #ifndef RGKV_ROWS_COLD_H

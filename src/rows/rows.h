@@ -5,15 +5,15 @@
  *
  *   be16 shard 'm' directory 00 name                    meta: one key. A directory's children are one range, and so are its
  *                                                       deeper descendants ("directory/" …)
- *                                                       Since FORMAT_HOMES `directory` is its home: see place.c. Without a name: a file with
+ *                                                       Since FORMAT_DIR_PREFIXES `directory` is its home: see place.c. Without a name: a file with
  *                                                       several names, each of which has a row that tells its number (links.c)
  *   be16 shard 'a' be64 ino place                       alias index: a name of a file with several names (links.c); no value
  *   be16 shard 'b' home                                 home: the number of the directory that has it, which was renamed (place.c). Without a home: all
- *                                                       that was made before FORMAT_HOMES gets place rows, or has them
+ *                                                       that was made before FORMAT_DIR_PREFIXES gets place rows, or has them
  *   be16 shard 'd' be64 generation be32 chunk be64 ~rev data: bytes of one chunk as changed by revision rev
  *   be16 shard 'g' be64 directory be64 last             grant: inode numbers for clients that are confined to the directory (numbers.c)
  *   be16 shard 'h' key 00 be64 version                  history: the meta row that a file had up to `version`. `key` is its number, a slash and 16
- *                                                       hexadecimal digits; before FORMAT_HOMES its path
+ *                                                       hexadecimal digits; before FORMAT_DIR_PREFIXES its path
  *   be16 shard 'i' be64 number                          intent: a rename to another shard that is open (intent.c)
  *   be16 shard 'l' be16 source be64 number              landing: what has come of a file that is renamed to here (land.c)
  *   be16 shard 'n' be64 ino                             place: where the file or directory of that number is, or to which shard it went (place.c)

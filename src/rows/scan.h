@@ -17,7 +17,7 @@ struct scan {
     struct buf to, last;     /* end of the range; key of the last row */
     struct bytes key, value; /* the row: until the next call */
 };
-/* wanted: how many rows kv_warm reads if the scan misses some. */
+/* wanted: how many rows kv_prefetch reads if the scan misses some. */
 void scan_open_for(struct scan *s, struct overlay *o, struct bytes from, struct bytes to, unsigned wanted);
 static inline void scan_open(struct scan *s, struct overlay *o, struct bytes from, struct bytes to) { scan_open_for(s, o, from, to, COLD_ROWS_MAX); }
 /* Another range, within the first one: costs less than another scan. */

@@ -85,7 +85,7 @@ static bool is_in_shard(const struct passage *p, const struct kv_request *q)
     uint32_t shard = p->scope.dir ? kv_key_shard(access_number_key(p->scope.dir, room), p->place.group.nshards) : q->shard;
     if (shard == q->shard)
         return true;
-    if (!(q->flags & KV_FOLLOWS))
+    if (!(q->flags & KV_FOLLOWS_REDIRECTS))
         return refuse(p, RGKV_NOT_FOUND);
     return answer(p, &(struct kv_reply){.err = RGKV_ELSEWHERE, .has_attr = true, .attr = {.version = 1, .size = shard}});
 }

@@ -25,7 +25,7 @@ struct key_list *key_list_new(const struct key_list_options *o);
 void key_list_close(struct key_list *k);
 void key_list_free(struct key_list *k); /* after uv_run has returned */
 
-void key_list_ask(struct key_list *k, struct conn *c); /* conns_door.ask */
+void key_list_ask(struct key_list *k, struct conn *c); /* conns_handshake.ask */
 /* What the node may get of the message: all, or less (valid until the next call). NULL: nothing, and it was answered. */
 MUST_USE const struct msg *key_list_admits(struct key_list *k, struct conn *c, const struct msg *m, struct node *n);
 void key_list_sweep(struct key_list *k, struct node *n); /* about once a second */

@@ -193,7 +193,7 @@ static void count_begin(struct directory *d, const struct quotas_place *p, bool 
     struct count *c = mem_zalloc(sizeof(*c));
     struct kv_request barrier = client_no_change(p->dir);
     c->of = d;
-    c->by_number = p->group.format >= FORMAT_HOMES;
+    c->by_number = p->group.format >= FORMAT_DIR_PREFIXES;
     buf_put(&c->listed, p->dir);
     quota_begin(&d->quota, urgent, clock_now_us());
     if (p->group.applied < p->group.last_index)

@@ -127,7 +127,7 @@ static enum rgkv_err trim_work(struct job *j)
 
 static enum rgkv_err warm_work(struct job *j)
 {
-    kv_warm(j->store->files.table, buf_bytes(&j->from));
+    kv_prefetch(j->store->files.table, buf_bytes(&j->from));
     return RGKV_OK;
 }
 
@@ -180,7 +180,7 @@ static const struct row {
     {NODE_SAVE, DISK_BESIDE, NODE_SAVED, save_work},
     {NODE_FLUSH, DISK_BESIDE, NODE_FLUSHED, flush_work},
     {NODE_TRIM, DISK_BESIDE, NODE_TRIMMED, trim_work},
-    {NODE_WARM, DISK_BESIDE, NODE_WARMED, warm_work},
+    {NODE_PREFETCH, DISK_BESIDE, NODE_WARMED, warm_work},
     {NODE_COMPACT, DISK_ORDERED, NODE_COMPACTED, compact_work},
     {NODE_READ_LOG, DISK_ORDERED, NODE_LOG_READ, read_work},
     {NODE_RESET_LOG, DISK_ORDERED, NODE_COMPACTED, reset_work},
@@ -252,7 +252,7 @@ static void wait_no_more(struct store *s)
 /* A long batch means many clients. Then the loop has more requests coming, and no time for the disk. */
 static bool is_brief(const struct job *j)
 {
-    return j->row->effect == NODE_WARM || (j->row->effect == NODE_COMMIT && j->batch.n_entries <= BRIEF_ENTRIES_MAX);
+    return j->row->effect == NODE_PREFETCH || (j->row->effect == NODE_COMMIT && j->batch.n_entries <= BRIEF_ENTRIES_MAX);
 }
 
 static struct job *job_new(struct store *s, struct job with)

@@ -161,7 +161,7 @@ static void on_renewed(void *arg)
         s->events.renewed(s->arg);
 }
 static void ask_key(void *arg, struct conn *c) { key_list_ask(((struct server *)arg)->keys, c); }
-static const struct conns_door door = {own_identity, ask_key}, open_door = {own_identity, ask_key, .open = true};
+static const struct conns_handshake door = {own_identity, ask_key}, open_door = {own_identity, ask_key, .open = true};
 
 void server_rekey(struct server *s, struct tls_identity *identity)
 {
@@ -310,7 +310,7 @@ static void carry_out(struct server *s, struct node_effect *e)
     case NODE_FAILED: fail(s, e->why); break;
     case NODE_STOPPED: s->events.stopped(s->arg); break;
     case NODE_AGAIN: again(s); break;
-    case NODE_OPEN_REPLICA: case NODE_COMMIT: case NODE_SAVE: case NODE_FLUSH: case NODE_TRIM: case NODE_WARM: case NODE_COMPACT: case NODE_READ_LOG: case NODE_RESET_LOG:
+    case NODE_OPEN_REPLICA: case NODE_COMMIT: case NODE_SAVE: case NODE_FLUSH: case NODE_TRIM: case NODE_PREFETCH: case NODE_COMPACT: case NODE_READ_LOG: case NODE_RESET_LOG:
     case NODE_SNAPSHOT_READ: case NODE_SNAPSHOT_OPEN: case NODE_SNAPSHOT_WRITE: case NODE_SNAPSHOT_INSTALL: case NODE_SNAPSHOT_DISCARD: case NODE_DELETE_REPLICA: {
         bool ours = replica_stores_effect(s->stores, e);
         ASSERT(ours);

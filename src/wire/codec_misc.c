@@ -92,9 +92,9 @@ static void starts_decode(struct body_in *in, struct msg *m)
 
 const struct codec codec_starts = {
     .name = "STARTS",
-    .struct_bytes = sizeof(struct msg_starts),
-    .shape = {.numbers = 1, .n_tables = 1, .tables = {{.columns = START_COLUMNS, .rows_max = STARTS_MAX}}},
-    .bulk_max = STARTS_MAX * ADDR_BYTES_MAX,
+    .struct_bytes = sizeof(struct msg_boot_epochs),
+    .shape = {.numbers = 1, .n_tables = 1, .tables = {{.columns = START_COLUMNS, .rows_max = BOOT_EPOCHS_MAX}}},
+    .bulk_max = BOOT_EPOCHS_MAX * ADDR_BYTES_MAX,
     .rows = starts_rows,
     .encode = starts_encode,
     .decode = starts_decode,

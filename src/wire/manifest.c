@@ -4,7 +4,7 @@
  *    16  u64 XXH3 of bytes 0..15, seeding XXH3 of the rest   24  tpl image, then bulk
  *
  * A newer format than 1 stands where release 0.1.0 wants a 0: it says that the manifest is of another release (base/format.h). Since
- * FORMAT_STARTS there is a table of starts, and a replica has more flags.
+ * FORMAT_BOOT_EPOCHS there is a table of starts, and a replica has more flags.
  * One table has all members: first the controller's founding ones, then each replica's in order. */
 #include "wire/fields.h"
 
@@ -23,9 +23,9 @@ enum { FLAG_BLANK = 1, FLAG_OLD = 2, FLAG_ALONE = 4, FLAGS_ALL = 7 };
     [TABLE_REPLICAS] = {.columns = 5, .rows_max = REPLICAS_MAX}
 static const struct shape shape_first = {.numbers = 4 + FOUNDING_NUMBERS, .n_tables = 3, .tables = {TABLES}};
 static const struct shape shape_with_starts = {
-    .numbers = 4 + FOUNDING_NUMBERS, .n_tables = 4, .tables = {TABLES, [TABLE_STARTS] = {.columns = START_COLUMNS, .rows_max = STARTS_MAX}}};
+    .numbers = 4 + FOUNDING_NUMBERS, .n_tables = 4, .tables = {TABLES, [TABLE_STARTS] = {.columns = START_COLUMNS, .rows_max = BOOT_EPOCHS_MAX}}};
 
-static const struct shape *shape_of(uint32_t format) { return format >= FORMAT_STARTS ? &shape_with_starts : &shape_first; }
+static const struct shape *shape_of(uint32_t format) { return format >= FORMAT_BOOT_EPOCHS ? &shape_with_starts : &shape_first; }
 
 static uint64_t manifest_checksum(struct bytes file)
 {
@@ -49,7 +49,7 @@ static void manifest_rows(const struct manifest *m, unsigned ret_rows[SHAPE_TABL
         ret_rows[TABLE_MEMBERS] += m->replicas[i].founding.n;
     ret_rows[TABLE_CONTROLLERS] = m->n_controllers;
     ret_rows[TABLE_REPLICAS] = m->n_replicas;
-    ret_rows[TABLE_STARTS] = m->format >= FORMAT_STARTS ? m->n_starts : 0;
+    ret_rows[TABLE_STARTS] = m->format >= FORMAT_BOOT_EPOCHS ? m->n_starts : 0;
 }
 
 static void put_replica(struct body_out *o, const struct manifest_replica *r)
@@ -72,7 +72,7 @@ static void put_manifest(struct body_out *o, const struct manifest *m)
         put_row(o, TABLE_CONTROLLERS, (uint64_t[]){put_row_text(o, m->controllers[i])});
     for (unsigned i = 0; i < m->n_replicas; i++)
         put_replica(o, &m->replicas[i]);
-    for (unsigned i = 0; m->format >= FORMAT_STARTS && i < m->n_starts; i++)
+    for (unsigned i = 0; m->format >= FORMAT_BOOT_EPOCHS && i < m->n_starts; i++)
         put_start(o, TABLE_STARTS, &m->starts[i]);
 }
 
@@ -105,7 +105,7 @@ static void take_replica(struct body_in *in, uint32_t format, struct manifest_re
     r->incarnation = row[1];
     r->member = row[2];
     r->nshards = (uint32_t)row[3];
-    uint64_t flags = in_range(in, row[3] >> 32, 0, format >= FORMAT_STARTS ? FLAGS_ALL : FLAG_BLANK);
+    uint64_t flags = in_range(in, row[3] >> 32, 0, format >= FORMAT_BOOT_EPOCHS ? FLAGS_ALL : FLAG_BLANK);
     r->blank = flags & FLAG_BLANK;
     r->old = flags & FLAG_OLD;
     r->alone = flags & FLAG_ALONE;
@@ -127,7 +127,7 @@ static void take_manifest(struct body_in *in, struct manifest *m)
     m->n_replicas = in->rows[TABLE_REPLICAS];
     for (unsigned i = 0; i < m->n_replicas && in->ok; i++)
         take_replica(in, m->format, &m->replicas[i]);
-    m->n_starts = m->format >= FORMAT_STARTS ? in->rows[TABLE_STARTS] : 0;
+    m->n_starts = m->format >= FORMAT_BOOT_EPOCHS ? in->rows[TABLE_STARTS] : 0;
     for (unsigned i = 0; i < m->n_starts && in->ok; i++)
         take_start(in, TABLE_STARTS, &m->starts[i]);
 }

@@ -29,7 +29,7 @@
 /* Bounds of what travels that limits.h does not know. */
 #define VIEW_TOMBSTONES_MAX 2047u           /* a view carries the first so many: the others come when those are buried */
 #define START_MARK_MAX ((1u << 29) - 1)
-#define STARTS_MAX 256u                     /* of the nodes that one node has groups with */
+#define BOOT_EPOCHS_MAX 256u                     /* of the nodes that one node has groups with */
 #define REPORT_SHARDS_MAX (3 * NSHARDS_MAX) /* of all replicas of a report; see codec_view.c for what happens beyond */
 
 enum msg_kind {
@@ -53,7 +53,7 @@ enum msg_kind {
     MSG_FOUND_ACK,
     MSG_REFUSED,        /* any request: why it was not even looked at */
     MSG_TRANSFER,       /* controller's leader -> node of a group's leader: hand leadership over; no answer, the next report tells */
-    MSG_STARTS,         /* node -> node, since FORMAT_STARTS: the newest starts that it knows of; answered if its receiver's newest is not among them */
+    MSG_BOOT_EPOCHS,         /* node -> node, since FORMAT_BOOT_EPOCHS: the newest starts that it knows of; answered if its receiver's newest is not among them */
     MSG_KIND_COUNT
 };
 
@@ -70,8 +70,8 @@ struct msg_envelope {             /* P1, P3: all compared, a mismatch is dropped
 
 struct msg_raft {
     struct msg_envelope envelope;
-    uint32_t start;               /* the mark of the sender's start, START_MARK_MAX at most; 0: before FORMAT_STARTS */
-    bool full;                    /* the sender's disk: it should not lead. Since FORMAT_STARTS */
+    uint32_t start;               /* the mark of the sender's start, START_MARK_MAX at most; 0: before FORMAT_BOOT_EPOCHS */
+    bool full;                    /* the sender's disk: it should not lead. Since FORMAT_BOOT_EPOCHS */
     struct raft_message message;
 };
 
@@ -114,7 +114,7 @@ enum ctrl_read {
     CTRL_READ_LEADER,             /* number = gid */
     CTRL_READ_GROUP_SHARDS, CTRL_READ_GROUP_KEYS, CTRL_READ_GROUP_BYTES, /* number = gid */
     CTRL_READ_METRICS,            /* Prometheus text of all nodes */
-    CTRL_READ_LOSSES,             /* the last lines of `health`. Since FORMAT_STARTS */
+    CTRL_READ_LOSSES,             /* the last lines of `health`. Since FORMAT_BOOT_EPOCHS */
     CTRL_READ_COUNT
 };
 struct msg_ctrl_read {
@@ -130,7 +130,7 @@ struct msg_ctrl_text {
 struct msg_poll {
     uint64_t version;             /* of the view I have; 0: none. Answered at once if there is a newer one, else within hold_us */
     uint64_t hold_us;             /* at most 5 s (P30); 0: answer at once */
-    bool brief;                   /* the view may be a brief one. Since FORMAT_BRIEF */
+    bool brief;                   /* the view may be a brief one. Since FORMAT_DELTAS */
     bool has_report;
     struct ctrl_report report;
 };
@@ -200,7 +200,7 @@ struct start {
     uint64_t boot;                /* of its process; 0: the node is lost for ever, an administrator said so */
     char addr[ADDR_BYTES_MAX];    /* where it listens */
 };
-struct msg_starts {
+struct msg_boot_epochs {
     uint64_t node;                /* the sender */
     unsigned n;
     const struct start *starts;
@@ -230,7 +230,7 @@ struct msg {
         struct msg_found_ack found_ack;
         struct msg_refused refused;
         struct msg_transfer transfer;
-        struct msg_starts starts;
+        struct msg_boot_epochs starts;
     };
 };
 const char *msg_kind_name(enum msg_kind kind);
@@ -274,8 +274,8 @@ struct manifest_replica {
     uint64_t gid, incarnation, member;
     uint32_t nshards;
     bool blank;                   /* created, its first sync not yet done: may be made anew */
-    bool old;                     /* since FORMAT_STARTS: of a disk that was set back to an older copy: it takes no part any more */
-    bool alone;                   /* since FORMAT_STARTS: at the next start it goes on without the members that are lost for ever */
+    bool old;                     /* since FORMAT_BOOT_EPOCHS: of a disk that was set back to an older copy: it takes no part any more */
+    bool alone;                   /* since FORMAT_BOOT_EPOCHS: at the next start it goes on without the members that are lost for ever */
     struct raft_config founding;  /* n = 0: an empty learner */
 };
 struct manifest {
@@ -290,8 +290,8 @@ struct manifest {
                                      might still give us that member (P4) */
     unsigned n_replicas;
     struct manifest_replica replicas[REPLICAS_MAX];
-    unsigned n_starts;            /* since FORMAT_STARTS: the newest that were heard of, and the own */
-    struct start starts[STARTS_MAX];
+    unsigned n_starts;            /* since FORMAT_BOOT_EPOCHS: the newest that were heard of, and the own */
+    struct start starts[BOOT_EPOCHS_MAX];
 };
 void manifest_encode(const struct manifest *m, struct buf *out);
 /* DAMAGED. RANGE: only a newer release knows its format. */

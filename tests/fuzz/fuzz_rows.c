@@ -56,7 +56,7 @@ static void kv_collect(struct kv *k)
     struct kv_command c = {.kind = KV_CLOCK, .time_us = UINT64_MAX / 4};
     for (unsigned i = 0; i < 4; i++) {
         buf_clear(&cold);
-        bool at_hand = kv_at_hand(k, &c, i, &cold);
+        bool at_hand = kv_is_cached(k, &c, i, &cold);
         ASSERT(at_hand || cold.len > 0);
         if (kv_apply(k, &c, &r) != RGKV_OK || kv_finish(k, bytes_str("applied")) != RGKV_OK)
             break;

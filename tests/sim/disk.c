@@ -273,7 +273,7 @@ static void trim(struct sim *s, struct sim_machine *m, const struct node_effect 
 static void warm(struct sim *s, struct sim_machine *m, const struct node_effect *e)
 {
     struct buf list = e->from;
-    kv_warm(disk_stored(m, e->replica)->table, buf_bytes(&list));
+    kv_prefetch(disk_stored(m, e->replica)->table, buf_bytes(&list));
     buf_release(&list);
     s->counts.warmed++;
     sim_at(s, beside_time(s, m), (struct sim_event){.kind = SIM_WARMED, .who = m->index, .boot = m->boot, .replica = e->replica,
@@ -336,7 +336,7 @@ bool disk_effect(struct sim *s, struct sim_machine *m, const struct node_effect 
     case NODE_SAVE: save_begin(s, m, disk_stored(m, e->replica), e); return true;
     case NODE_FLUSH: flush_begin(s, m, disk_stored(m, e->replica)); return true;
     case NODE_TRIM: trim(s, m, e); return true;
-    case NODE_WARM: warm(s, m, e); return true;
+    case NODE_PREFETCH: warm(s, m, e); return true;
     case NODE_SNAPSHOT_READ: read_begin(s, m, e); return true;
     case NODE_RESET_LOG: /* the table went ahead of its log: what it holds is durable without the log */
         durable_reset(&disk_stored(m, e->replica)->durable, e->index);

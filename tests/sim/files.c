@@ -209,7 +209,7 @@ static bool change_is_possible(const struct sim_files *f)
     case CHANGE_CLONE:
         return file && file != other && files_has_format(f, FORMAT_CLONES);
     case CHANGE_LINK:
-        return file && !other && files_has_format(f, FORMAT_HOMES);
+        return file && !other && files_has_format(f, FORMAT_DIR_PREFIXES);
     case CHANGE_RENAME:
         return file && file != other;
     case CHANGE_RENAME_DIR:

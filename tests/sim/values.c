@@ -95,7 +95,7 @@ static struct kv_request piece(const struct sim_values *v, unsigned i, char text
 {
     piece_text(text, v->number, i);
     *range = (struct kv_range){i * PIECE_BYTES, PIECE_BYTES};
-    return (struct kv_request){.op = KV_STAGE_WRITE, .version = v->stage, .data = bytes_str(text), .n_ranges = 1, .ranges = range};
+    return (struct kv_request){.op = KV_UPLOAD_WRITE, .version = v->stage, .data = bytes_str(text), .n_ranges = 1, .ranges = range};
 }
 
 static void ask_pieces(struct sim *s, struct sim_caller *c)
@@ -111,8 +111,8 @@ static void ask_pieces(struct sim *s, struct sim_caller *c)
 static void ask_commit(struct sim *s, struct sim_caller *c)
 {
     struct sim_values *v = &c->values;
-    struct kv_staged staged = {.id = v->stage, .pieces = pieces_of(v->number)};
-    uint8_t said[KV_STAGED_BYTES];
+    struct kv_upload staged = {.id = v->stage, .pieces = pieces_of(v->number)};
+    uint8_t said[KV_UPLOAD_BYTES];
     for (unsigned i = 0; i < staged.pieces; i++) {
         char text[PIECE_BYTES + 1];
         struct kv_range range;
@@ -120,8 +120,8 @@ static void ask_commit(struct sim *s, struct sim_caller *c)
         staged.hash += kv_piece_hash(&q);
     }
     staged.length = staged.pieces * PIECE_BYTES;
-    kv_staged_encode(&staged, said);
-    ask(s, c, &(struct kv_request){.op = KV_PUT, .flags = KV_STAGED, .data = bytes_of(said, sizeof said)}, 'v', some_deadline(s));
+    kv_upload_encode(&staged, said);
+    ask(s, c, &(struct kv_request){.op = KV_PUT, .flags = KV_UPLOADED, .data = bytes_of(said, sizeof said)}, 'v', some_deadline(s));
 }
 
 static bool is_whole(struct bytes data, unsigned number)
@@ -381,7 +381,7 @@ void values_step(struct sim *s, struct sim_caller *c)
     case STEP_LOOK_TARGET:
     case STEP_LOOK_LAST: ask(s, c, &(struct kv_request){.op = KV_GET}, 't', 0); break;
     case STEP_TARGET: put_number(s, c, 't'); break;
-    case STEP_OPEN: ask(s, c, &(struct kv_request){.op = KV_STAGE_OPEN}, 'v', 0); break;
+    case STEP_OPEN: ask(s, c, &(struct kv_request){.op = KV_UPLOAD_OPEN}, 'v', 0); break;
     case STEP_PIECES: pieces_begin(s, c); break;
     case STEP_COMMIT: ask_commit(s, c); break;
     case STEP_FENCE: ask(s, c, &(struct kv_request){.op = KV_SETATTR, .set = KV_SET_MODE}, 'v', 0); break;

@@ -38,7 +38,7 @@ static inline enum rgkv_err change_at(struct rig *r, struct kv_request q, uint32
     q.client = r->client;
     q.seq = q.floor = ++r->seq;
     q.shard = shard;
-    q.flags |= KV_FOLLOWS | (q.key.len && shard != kv_key_shard(q.key, SHARDS) ? KV_SENT_ON : 0);
+    q.flags |= KV_FOLLOWS_REDIRECTS | (q.key.len && shard != kv_key_shard(q.key, SHARDS) ? KV_NAME_REDIRECTED : 0);
     struct kv_shard_status s;
     kv_shard_status(r->kv, shard, &s);
     q.born_us = MAX(s.time_us, r->time_us);
@@ -49,7 +49,7 @@ static inline enum rgkv_err change_at(struct rig *r, struct kv_request q, uint32
 static inline enum rgkv_err read_at(struct rig *r, struct kv_request q, uint32_t shard)
 {
     q.shard = shard;
-    q.flags |= KV_FOLLOWS | (q.key.len && shard != kv_key_shard(q.key, SHARDS) ? KV_SENT_ON : 0);
+    q.flags |= KV_FOLLOWS_REDIRECTS | (q.key.len && shard != kv_key_shard(q.key, SHARDS) ? KV_NAME_REDIRECTED : 0);
     if (r->in_batch)
         rig_finish(r);
     buf_clear(&r->out);
@@ -69,7 +69,7 @@ static inline enum rgkv_err follow(struct rig *r, struct kv_request q)
             return err;
         assert_true(reply->has_attr && reply->attr.size < SHARDS && reply->attr.size != shard);
         shard = (uint32_t)reply->attr.size;
-        q.flags |= kv_by_number(&q) && kv_format(r->kv) >= FORMAT_INODES ? KV_REDIRECTED : 0;
+        q.flags |= kv_by_number(&q) && kv_format(r->kv) >= FORMAT_INODES ? KV_NUMBER_REDIRECTED : 0;
     }
     return err;
 }
@@ -116,12 +116,12 @@ static inline void step(struct rig *r, unsigned i)
     if (r->in_batch)
         rig_finish(r);
     const struct kv_intent *open = kv_intent_at(r->kv, i);
-    assert_int_equal(kv_land_request(r->kv, open, 0, 1 << 16, &out, &range, &q), RGKV_OK);
+    assert_int_equal(kv_rename_target_request(r->kv, open, 0, 1 << 16, &out, &range, &q), RGKV_OK);
     enum rgkv_err err = between(r, q);
     const struct kv_reply *said = &r->last.reply;
     between(r, (struct kv_request){.op = KV_SETTLE,
                                    .shard = open->shard,
-                                   .flags = KV_SENT_ON,
+                                   .flags = KV_NAME_REDIRECTED,
                                    .key = open->key,
                                    .seq = open->number,
                                    .version = err,

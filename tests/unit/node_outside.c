@@ -31,7 +31,7 @@ static void heard(struct outside *w, struct bytes frames)
             w->append.after = m.raft.message.log_index;
             w->append.n = m.raft.message.n_entries;
         }
-        if (m.kind == MSG_KV_REQUEST && m.kv_request.request.op == KV_LAND && m.kv_request.gid < ARRAY_LEN(w->lands))
+        if (m.kind == MSG_KV_REQUEST && m.kv_request.request.op == KV_RENAME_TARGET && m.kv_request.gid < ARRAY_LEN(w->lands))
             w->lands[m.kv_request.gid]++;
         if (m.kind == MSG_FOUND_STATE)
             w->founded = m.found_state.record.cluster;
@@ -134,8 +134,8 @@ static void carry_out(struct outside *w, struct node_effect *e)
         buf_release(&e->from);
         buf_release(&e->to);
         break;
-    case NODE_WARM:
-        kv_warm(w->tables[e->replica - 1], buf_bytes(&e->from));
+    case NODE_PREFETCH:
+        kv_prefetch(w->tables[e->replica - 1], buf_bytes(&e->from));
         buf_release(&e->from);
         w->warm = e->number;
         if (!w->reads_hang)

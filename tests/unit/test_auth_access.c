@@ -22,8 +22,8 @@ static const struct row {
 } rows[] = {
     {KV_PUT, "ww...."},        {KV_APPEND, "ww...."},      {KV_PATCH, "ww...."},      {KV_DELETE, "w....."},    {KV_SETATTR, "ww...."},
     {KV_MKDIR, "w....."},      {KV_RMDIR, "w....."},       {KV_SYMLINK, "w....."},    {KV_RENAME, "w....."},    {KV_EXCHANGE, "w....."},
-    {KV_STAGE_OPEN, "ww...."}, {KV_STAGE_WRITE, "ww...."}, {KV_STAGE_DROP, "ww...."}, {KV_XATTR_SET, "ww...."}, {KV_XATTR_REMOVE, "ww...."},
-    {KV_HARD_LINK, "w....."},  {KV_NUMBERS, "......"},     {KV_LAND, "......"},       {KV_SETTLE, "......"},    {KV_RELEASE, "......"},
+    {KV_UPLOAD_OPEN, "ww...."}, {KV_UPLOAD_WRITE, "ww...."}, {KV_UPLOAD_DROP, "ww...."}, {KV_XATTR_SET, "ww...."}, {KV_XATTR_REMOVE, "ww...."},
+    {KV_HARD_LINK, "w....."},  {KV_NUMBERS, "......"},     {KV_RENAME_TARGET, "......"},       {KV_SETTLE, "......"},    {KV_RELEASE, "......"},
     {KV_STAT, "rr...."},       {KV_GET, "rr...."},         {KV_LIST, "rr...."},       {KV_TIME, "rrrrrr"},      {KV_XATTR_GET, "rr...."},
     {KV_XATTR_LIST, "rr...."},
 };
@@ -155,7 +155,7 @@ static void the_root_is_for_keys_without_a_path(void **state)
     assert_true(asks(&all, KV_GET, "anything", "", CLIENT));
     assert_false(passes("backup read", &by_path, access_get()));
     assert_true(asks(&admin, KV_PUT, ACCESS_FILE, "", CLIENT));
-    assert_false(asks(&admin, KV_LAND, "anything", "", CLIENT));
+    assert_false(asks(&admin, KV_RENAME_TARGET, "anything", "", CLIENT));
 }
 
 /* r: whoever reads a part; a: all of it; A: administrators; a dot: no mount at all. */
@@ -165,7 +165,7 @@ static void messages_of_nodes_are_for_nodes(void **state)
         [MSG_HELLO] = 'r',          [MSG_POLL] = 'r',         [MSG_CTRL_READ] = 'a',  [MSG_ADMIN_REQUEST] = 'A', [MSG_RAFT] = '.',
         [MSG_SNAPSHOT_CHUNK] = '.', [MSG_SNAPSHOT_ACK] = '.', [MSG_KV_REPLY] = '.',   [MSG_ADMIN_REPLY] = '.',   [MSG_CTRL_TEXT] = '.',
         [MSG_VIEW] = '.',           [MSG_PULL] = '.',         [MSG_PULL_REPLY] = '.', [MSG_FOUND_ASK] = '.',     [MSG_FOUND_STATE] = '.',
-        [MSG_FOUND] = '.',          [MSG_FOUND_ACK] = '.',    [MSG_REFUSED] = '.',    [MSG_TRANSFER] = '.',      [MSG_STARTS] = '.',
+        [MSG_FOUND] = '.',          [MSG_FOUND_ACK] = '.',    [MSG_REFUSED] = '.',    [MSG_TRANSFER] = '.',      [MSG_BOOT_EPOCHS] = '.',
     };
     struct access_line part = line_of("web write projects"), all = line_of("backup write /"), admin = line_of("ann admin");
     for (unsigned kind = MSG_HELLO; kind < MSG_KIND_COUNT; kind++) {

@@ -73,9 +73,9 @@ static enum quota_word write_to(struct world *w, enum kv_op op, const char *key,
 
 static enum quota_word commit(struct world *w, const char *key, uint64_t id, uint64_t length)
 {
-    uint8_t data[KV_STAGED_BYTES];
-    kv_staged_encode(&(struct kv_staged){.id = id, .length = length}, data);
-    return send(w, &(struct kv_request){.op = KV_PUT, .flags = KV_STAGED, .key = bytes_str(key), .data = bytes_of(data, sizeof(data))});
+    uint8_t data[KV_UPLOAD_BYTES];
+    kv_upload_encode(&(struct kv_upload){.id = id, .length = length}, data);
+    return send(w, &(struct kv_request){.op = KV_PUT, .flags = KV_UPLOADED, .key = bytes_str(key), .data = bytes_of(data, sizeof(data))});
 }
 
 static enum quota_word clone_old(struct world *w, uint64_t version)
@@ -151,9 +151,9 @@ static void a_name_gives_no_credit_while_a_rename_is_in_the_log(void **state)
 static void a_staged_value_must_fit_in_place_of_its_file(void **state)
 {
     struct world *w = *state;
-    assert_int_equal(write_to(w, KV_STAGE_WRITE, "new", 1, 100001), QUOTA_OVER);
-    assert_int_equal(write_to(w, KV_STAGE_WRITE, "old", 2, 700001), QUOTA_OVER);
-    assert_int_equal(write_to(w, KV_STAGE_WRITE, "old", 2, 700000), QUOTA_FITS);
+    assert_int_equal(write_to(w, KV_UPLOAD_WRITE, "new", 1, 100001), QUOTA_OVER);
+    assert_int_equal(write_to(w, KV_UPLOAD_WRITE, "old", 2, 700001), QUOTA_OVER);
+    assert_int_equal(write_to(w, KV_UPLOAD_WRITE, "old", 2, 700000), QUOTA_FITS);
     assert_int_equal(commit(w, "new", 2, 700000), QUOTA_OVER);
     assert_int_equal(commit(w, "old", 2, 700000), QUOTA_FITS);
     assert_int_equal(quota_used(&w->quota), LIMIT);
@@ -162,13 +162,13 @@ static void a_staged_value_must_fit_in_place_of_its_file(void **state)
 static void all_stages_together_stay_within_the_limit(void **state)
 {
     struct world *w = *state;
-    assert_int_equal(write_to(w, KV_STAGE_WRITE, "old", 1, 600000), QUOTA_FITS);
-    assert_int_equal(write_to(w, KV_STAGE_WRITE, "old", 1, 600000), QUOTA_FITS); /* a second copy */
-    assert_int_equal(write_to(w, KV_STAGE_WRITE, "old", 2, 600000), QUOTA_OVER);
-    assert_int_equal(send(w, &(struct kv_request){.op = KV_STAGE_DROP, .version = 1}), QUOTA_FITS);
-    assert_int_equal(write_to(w, KV_STAGE_WRITE, "old", 2, 600000), QUOTA_FITS);
-    w->leader.now_us += STAGE_TTL_US;
-    assert_int_equal(write_to(w, KV_STAGE_WRITE, "old", 3, 600000), QUOTA_FITS);
+    assert_int_equal(write_to(w, KV_UPLOAD_WRITE, "old", 1, 600000), QUOTA_FITS);
+    assert_int_equal(write_to(w, KV_UPLOAD_WRITE, "old", 1, 600000), QUOTA_FITS); /* a second copy */
+    assert_int_equal(write_to(w, KV_UPLOAD_WRITE, "old", 2, 600000), QUOTA_OVER);
+    assert_int_equal(send(w, &(struct kv_request){.op = KV_UPLOAD_DROP, .version = 1}), QUOTA_FITS);
+    assert_int_equal(write_to(w, KV_UPLOAD_WRITE, "old", 2, 600000), QUOTA_FITS);
+    w->leader.now_us += UPLOAD_TTL_US;
+    assert_int_equal(write_to(w, KV_UPLOAD_WRITE, "old", 3, 600000), QUOTA_FITS);
 }
 
 static void a_clone_costs_the_size_of_its_source(void **state)

@@ -718,7 +718,7 @@ static void the_next_request_looks_for_the_leader_if_the_shard_of_the_one_that_d
 static struct fake *fake_of_pointers(void)
 {
     struct fake *f = fake_connected();
-    f->view.format = FORMAT_POINTERS;
+    f->view.format = FORMAT_REDIRECTS;
     fake_view_newer(f);
     return f;
 }
@@ -739,7 +739,7 @@ static void a_change_is_sent_on_to_the_shard_of_the_directory_under_a_number_of_
     fake_append(f, 0, "x", 0);
     uint64_t id = fake_append(f, 0, "x", 0);
     struct fake_sent first = *fake_last(f);
-    assert_true(first.m.kv_request.request.flags & KV_FOLLOWS);
+    assert_true(first.m.kv_request.request.flags & KV_FOLLOWS_REDIRECTS);
     sent_on(f, &first, 6);
     struct fake_sent second = *fake_last(f);
     assert_int_equal(second.m.kv_request.gid, 102);
@@ -768,7 +768,7 @@ static void a_file_that_the_cached_shard_does_not_know_is_sought_at_its_key_once
     const struct kv_request q = {.op = KV_STAT, .flags = KV_IF_INO | KV_MUST_EXIST, .key = bytes_str(fake_key(0, 0)), .ino = 1ull << 51 | 5};
     fake_kv(f, &q, 0);
     sent_on(f, fake_last(f), 6);
-    assert_true(fake_last(f)->m.kv_request.request.flags & KV_REDIRECTED);
+    assert_true(fake_last(f)->m.kv_request.request.flags & KV_NUMBER_REDIRECTED);
     fake_reply(f, fake_last(f), RGKV_OK, NULL);
     uint64_t id = fake_kv(f, &q, 0);
     assert_int_equal(fake_last(f)->m.kv_request.request.shard, 6);
@@ -821,7 +821,7 @@ static void a_brief_view_that_does_not_fit_is_asked_for_again_as_a_whole(void **
     f->answers_polls = false;
     fake_to(f, f->now + 50000);
     assert_false(f->poll.m.poll.brief); /* older nodes would refuse it */
-    f->view.format = FORMAT_BRIEF;
+    f->view.format = FORMAT_DELTAS;
     fake_view_newer(f);
     fake_to(f, f->now + 50000);
     assert_true(f->poll.m.poll.brief);

@@ -701,11 +701,11 @@ static void the_next_leader_knows_since_when_a_node_is_silent(void **state)
     st.now_us += 9 * S;
     heard_format(&st, 70, "a:1", FORMAT_NEWEST);
     stage_next(&st);
-    assert_int_equal(stage_count(&st, CTRL_AWAY), 0); /* it may only have been restarted */
+    assert_int_equal(stage_count(&st, CTRL_UNREACHABLE), 0); /* it may only have been restarted */
     st.now_us += 2 * S;
     heard_format(&st, 70, "a:1", FORMAT_NEWEST);
     stage_next(&st);
-    assert_int_equal(stage_count(&st, CTRL_AWAY), 1);
+    assert_int_equal(stage_count(&st, CTRL_UNREACHABLE), 1);
     stage_do_all(&st);
     world_restart(&st.w);
     ctrl_plan_free(st.p);
@@ -719,7 +719,7 @@ static void the_next_leader_knows_since_when_a_node_is_silent(void **state)
     heard_format(&st, 71, "b:1", FORMAT_NEWEST);
     stage_next(&st);
     stage_do_all(&st);
-    ctrl_away(st.w.c, &n);
+    ctrl_unreachable(st.w.c, &n);
     assert_int_equal(n, 0);
     assert_status_has(&st, "has been silent", false);
     stage_release(&st);

@@ -605,14 +605,14 @@ static void a_brief_view_has_the_changed_shards_and_fits_no_other_history(void *
     struct ctrl_shard shards[] = {{.holder = 1}, {.holder = 1}, {.holder = 2}};
     struct ctrl_view newest = {.version = 5, .nshards = 3, .shards = shards}, brief = newest, own = {0}, none = {0};
     struct view_history h = {0};
-    view_make_brief(&h, &brief, 4);
+    view_make_delta(&h, &brief, 4);
     assert_int_equal(brief.nshards, 3); /* a new leader does not know what version 4 had */
     assert_true(view_adopt(&own, &newest, &(struct view_changes){0}));
 
     shards[1].target = 2;
     newest.version++;
     brief = newest;
-    struct view_changes changes = view_make_brief(&h, &brief, 5);
+    struct view_changes changes = view_make_delta(&h, &brief, 5);
     assert_int_equal(brief.nshards, 1);
     assert_false(view_adopt(&none, &brief, &changes));
     own.shards[2].epoch++;

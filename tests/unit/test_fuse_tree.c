@@ -261,7 +261,7 @@ static void a_file_has_all_the_names_of_its_links_and_no_others(void **state)
 
 static void every_request_for_a_file_is_by_its_number_also_when_another_has_its_name(void **state)
 {
-    const enum kv_op ops[] = {KV_PUT, KV_APPEND, KV_PATCH, KV_SETATTR, KV_GET, KV_STAT, KV_XATTR_SET, KV_HARD_LINK, KV_STAGE_OPEN};
+    const enum kv_op ops[] = {KV_PUT, KV_APPEND, KV_PATCH, KV_SETATTR, KV_GET, KV_STAT, KV_XATTR_SET, KV_HARD_LINK, KV_UPLOAD_OPEN};
     struct inodes t;
     struct kv_request q;
     inodes_init(&t);

@@ -69,7 +69,7 @@ static unsigned rows_warmed(struct rig *r, struct buf *cold)
 {
     ops.iter_next = counting_next;
     rows_read = 0;
-    kv_warm(r->table, buf_bytes(cold));
+    kv_prefetch(r->table, buf_bytes(cold));
     buf_release(cold);
     return rows_read;
 }
@@ -128,7 +128,7 @@ static void a_write_in_place_does_not_read_the_old_versions_of_its_chunk(void **
     struct kv_command c = {.kind = KV_REQUEST, .request = ask(KV_PATCH, "0000")};
     c.request.ranges = &(struct kv_range){.offset = 1, .len = 1};
     c.request.n_ranges = 1;
-    assert_false(kv_at_hand(r->kv, &c, 0, &cold));
+    assert_false(kv_is_cached(r->kv, &c, 0, &cold));
     assert_in_range(rows_warmed(r, &cold), CHUNK_ROWS_MAX, CHUNK_ROWS_MAX + 2);
     rig_free(r);
 }

@@ -74,7 +74,7 @@ static void random_request(struct world *w, struct rig *r)
 {
     static const enum kv_op ops[] = {KV_PUT,    KV_PUT,      KV_APPEND,     KV_APPEND,      KV_PATCH,      KV_DELETE,    KV_SETATTR,
                                      KV_MKDIR,  KV_MKDIR,    KV_MKDIR,      KV_RMDIR,       KV_SYMLINK,    KV_RENAME,    KV_RENAME,
-                                     KV_RENAME, KV_EXCHANGE, KV_STAGE_OPEN, KV_STAGE_WRITE, KV_STAGE_DROP, KV_XATTR_SET, KV_XATTR_REMOVE};
+                                     KV_RENAME, KV_EXCHANGE, KV_UPLOAD_OPEN, KV_UPLOAD_WRITE, KV_UPLOAD_DROP, KV_XATTR_SET, KV_XATTR_REMOVE};
     char key[64], key2[64];
     random_key(w, key);
     random_key(w, key2);
@@ -87,12 +87,12 @@ static void random_request(struct world *w, struct rig *r)
     bool named = q.op == KV_RENAME || q.op == KV_EXCHANGE;
     q.flags = random_flags(w);
     q.key2 = named ? bytes_str(key2) : q.op == KV_XATTR_SET || q.op == KV_XATTR_REMOVE ? bytes_str("user.a") : BYTES_EMPTY;
-    if (!named && q.op != KV_DELETE && q.op != KV_MKDIR && q.op != KV_RMDIR && q.op != KV_STAGE_OPEN && q.op != KV_SETATTR)
+    if (!named && q.op != KV_DELETE && q.op != KV_MKDIR && q.op != KV_RMDIR && q.op != KV_UPLOAD_OPEN && q.op != KV_SETATTR)
         q.data = bytes_of(noise + prng_below(&w->prng, 100), range.len % (q.op == KV_SYMLINK ? 100 : sizeof(noise)));
     q.set = q.op == KV_SETATTR ? (uint32_t)prng_below(&w->prng, KV_SET_ALL + 1) : 0;
     q.mode = (uint32_t)prng_below(&w->prng, 07777);
     range.len = (uint32_t)q.data.len;
-    q.n_ranges = q.op == KV_PATCH || q.op == KV_STAGE_WRITE;
+    q.n_ranges = q.op == KV_PATCH || q.op == KV_UPLOAD_WRITE;
     q.ranges = &range;
     q.version = known(w, r, key, false);
     q.length = q.flags & KV_TRUNCATE ? prng_below(&w->prng, most) : 0;
@@ -109,12 +109,12 @@ static void staged_value(struct world *w, struct rig *r)
 {
     char key[64];
     random_key(w, key);
-    rig_do(r, ask(KV_STAGE_OPEN, key));
+    rig_do(r, ask(KV_UPLOAD_OPEN, key));
     note(w, r);
-    struct kv_staged s = {.id = r->last.reply.attr.version, .pieces = prng_below(&w->prng, 4)};
+    struct kv_upload s = {.id = r->last.reply.attr.version, .pieces = prng_below(&w->prng, 4)};
     for (unsigned i = 0; i < s.pieces; i++) {
         struct kv_range range = {i * 1000, (uint32_t)prng_below(&w->prng, 90000)};
-        struct kv_request q = ask(KV_STAGE_WRITE, key);
+        struct kv_request q = ask(KV_UPLOAD_WRITE, key);
         q.version = s.id;
         q.data = bytes_of(noise, range.len);
         q.n_ranges = 1;
@@ -124,11 +124,11 @@ static void staged_value(struct world *w, struct rig *r)
         rig_do(r, q);
         note(w, r);
     }
-    uint8_t what[KV_STAGED_BYTES];
+    uint8_t what[KV_UPLOAD_BYTES];
     s.length += prng_chance(&w->prng, 1, 6);
-    kv_staged_encode(&s, what);
+    kv_upload_encode(&s, what);
     struct kv_request q = ask(KV_PUT, key);
-    q.flags = KV_STAGED;
+    q.flags = KV_UPLOADED;
     q.data = bytes_of(what, sizeof(what));
     rig_do(r, q);
     note(w, r);
@@ -158,7 +158,7 @@ static void settle(struct world *w, struct rig *r)
             rig_finish(r);
         i = kv_intent_at(r->kv, 0);
         buf_clear(&out);
-        assert_int_equal(kv_land_request(r->kv, i, offset, 50000, &out, &range, &landing), RGKV_OK);
+        assert_int_equal(kv_rename_target_request(r->kv, i, offset, 50000, &out, &range, &landing), RGKV_OK);
         struct kv_command c = {.kind = KV_REQUEST, .request = landing};
         rig_apply(to, &c);
         note(w, to);

@@ -114,10 +114,10 @@ static void a_file_comes_back_only_when_its_rename_away_is_settled(void **state)
     go(r, KV_MKDIR, A);
     uint64_t ino = put_large(r, path(A, "f")).ino;
     assert_int_equal(begin_rename(r, path(A, "f"), B, 0), RGKV_PENDING);
-    assert_int_equal(kv_land_request(r->kv, kv_intent_at(r->kv, 0), 0, sizeof(large), &out, &range, &landing), RGKV_OK);
+    assert_int_equal(kv_rename_target_request(r->kv, kv_intent_at(r->kv, 0), 0, sizeof(large), &out, &range, &landing), RGKV_OK);
     assert_int_equal(between(r, landing), RGKV_OK);
     assert_int_equal(begin_rename(r, B, path(A, "g"), 0), RGKV_PENDING);
-    assert_int_equal(kv_land_request(r->kv, kv_intent_at(r->kv, 1), 0, sizeof(large), &out, &range, &landing), RGKV_OK);
+    assert_int_equal(kv_rename_target_request(r->kv, kv_intent_at(r->kv, 1), 0, sizeof(large), &out, &range, &landing), RGKV_OK);
     assert_int_equal(between(r, landing), RGKV_MOVING);
     carry_out(r);
     assert_int_equal(follow(r, by_number(KV_PUT, B, ino)), RGKV_OK);
@@ -134,7 +134,7 @@ static void a_path_lookup_reports_the_file_behind_a_link(void **state)
     put_large(r, path(A, "f"));
     assert_int_equal(link_to(r, path(A, "f"), path(A, "g")), RGKV_OK);
     struct kv_request q = ask(KV_LIST, path(A, "g"));
-    q.flags = KV_WAY;
+    q.flags = KV_PATH_LOOKUP;
     q.offset = 1;
     assert_int_equal(follow(r, q), RGKV_NOT_DIR);
     struct reader way = reader_of(r->reply.data);
@@ -226,7 +226,7 @@ static void a_confined_request_finds_nothing_outside(void **state)
     struct kv_request parent = ask(KV_STAT, at(dir, "")), way = ask(KV_LIST, path(A, "in"));
     parent.flags = KV_PARENT;
     assert_int_equal(inside(r, dir, parent), RGKV_NOT_FOUND);
-    way.flags = KV_WAY;
+    way.flags = KV_PATH_LOOKUP;
     way.offset = 2;
     assert_int_equal(inside(r, dir, way), RGKV_NOT_FOUND);
     assert_int_equal(r->reply.data.len, 0);

@@ -38,7 +38,7 @@ static enum rgkv_err land_piece(struct rig *r, const struct kv_intent *i, uint64
     struct kv_request q;
     if (r->in_batch)
         rig_finish(r);
-    assert_int_equal(kv_land_request(r->kv, i, offset, bytes, &out, &range, &q), RGKV_OK);
+    assert_int_equal(kv_rename_target_request(r->kv, i, offset, bytes, &out, &range, &q), RGKV_OK);
     enum rgkv_err err = between(r, q);
     buf_release(&out);
     return err;
@@ -137,7 +137,7 @@ static void who_has_the_file_open_is_sent_to_where_it_went(void **state)
     put(r, A, "value");
     stat_of(r, A);
     struct kv_request more = ask(KV_APPEND, A), look = ask(KV_STAT, A);
-    more.flags = look.flags = KV_IF_INO | KV_FOLLOWS;
+    more.flags = look.flags = KV_IF_INO | KV_FOLLOWS_REDIRECTS;
     more.ino = look.ino = r->reply.attr.ino;
     more.data = bytes_str("+");
     assert_int_equal(renamed(r, A, B, 0), RGKV_OK);
@@ -241,7 +241,7 @@ static void who_comes_late_or_twice_changes_nothing(void **state)
     put(r, A, "first");
     rename_to(r, KV_RENAME, A, B, 0);
     const struct kv_intent *i = open_intent(r);
-    assert_int_equal(kv_land_request(r->kv, i, 0, 1000, &late, &range, &q), RGKV_OK);
+    assert_int_equal(kv_rename_target_request(r->kv, i, 0, 1000, &late, &range, &q), RGKV_OK);
     char key[32];
     strcpy(key, B);
     q.key = bytes_str(key);
@@ -291,7 +291,7 @@ static void a_rename_that_is_given_up_at_the_target_stays_so(void **state)
     rename_to(r, KV_RENAME, A, B, 0);
     const struct kv_intent *i = open_intent(r);
     assert_int_equal(land_piece(r, i, 0, 70000), RGKV_OK);
-    struct kv_request no = {.op = KV_LAND, .client = (uint64_t)i->shard + 1, .seq = i->number, .shard = i->target, .key = i->key2,
+    struct kv_request no = {.op = KV_RENAME_TARGET, .client = (uint64_t)i->shard + 1, .seq = i->number, .shard = i->target, .key = i->key2,
                             .version = RGKV_FULL};
     assert_int_equal(between(r, no), RGKV_FULL);
     carry_out(r);
@@ -313,7 +313,7 @@ static void half_a_file_whose_source_was_given_up_goes_with_the_next_rename_from
     assert_true(rows_of_table(r, landing, 3) == 1 && rows_of_table(r, data, 3) > 0);
 
     struct kv_range range = {0, 4};
-    struct kv_request next = {.op = KV_LAND, .client = (uint64_t)open_intent(r)->shard + 1, .seq = 1ull << 41, .floor = 1ull << 41, .shard = target,
+    struct kv_request next = {.op = KV_RENAME_TARGET, .client = (uint64_t)open_intent(r)->shard + 1, .seq = 1ull << 41, .floor = 1ull << 41, .shard = target,
                               .key = bytes_str(B), .data = bytes_str("next"), .offset = KV_FILE, .length = 4, .n_ranges = 1, .ranges = &range};
     assert_int_equal(between(r, next), RGKV_OK);
     assert_value(r, B, "next");
@@ -361,7 +361,7 @@ static void an_intent_survives_a_restart_and_the_lock_with_it(void **state)
 static void malformed_pieces_are_refused(void **state)
 {
     struct kv_range range = {0, 5};
-    struct kv_request q = {.op = KV_LAND, .client = 1, .seq = 3, .floor = 3, .shard = 0, .key = bytes_str("a"), .n_ranges = 1, .ranges = &range,
+    struct kv_request q = {.op = KV_RENAME_TARGET, .client = 1, .seq = 3, .floor = 3, .shard = 0, .key = bytes_str("a"), .n_ranges = 1, .ranges = &range,
                            .data = bytes_str("hello"), .length = 5, .offset = KV_FILE};
     assert_int_equal(kv_request_check(&q, 1), RGKV_OK);
     q.client = 2;
@@ -386,7 +386,7 @@ static void what_has_the_number_of_an_open_rename_waits_for_it(void **state)
     put(r, A, "value");
     assert_int_equal(rename_to(r, KV_RENAME, A, B, 0), RGKV_PENDING);
     r->seq--;
-    struct kv_request drop = ask(KV_STAGE_DROP, A);
+    struct kv_request drop = ask(KV_UPLOAD_DROP, A);
     drop.version = 77;
     assert_int_equal(rig_do(r, drop), RGKV_PENDING);
     carry_out(r);

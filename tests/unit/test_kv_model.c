@@ -319,7 +319,7 @@ static void one_exchange(struct model *m)
 static void check_number(struct model *m, const struct kv_attr *a)
 {
     char key[32];
-    if (kv_format(m->rig->kv) < FORMAT_HOMES)
+    if (kv_format(m->rig->kv) < FORMAT_DIR_PREFIXES)
         return;
     snprintf(key, sizeof(key), "/%016lx", a->ino);
     if (stat_of(m->rig, key) == RGKV_NOT_FOUND)

@@ -564,7 +564,7 @@ static void a_listing_tells_of_the_directories_on_the_way(void **state)
     char number[64];
     rig_serve_all(r);
     struct kv_request q = ask(KV_LIST, "a/b/c");
-    q.flags = KV_WAY;
+    q.flags = KV_PATH_LOOKUP;
     q.key2 = bytes_str("m");
     q.length = 2;
     q.offset = 2;

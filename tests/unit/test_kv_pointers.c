@@ -246,10 +246,10 @@ static void the_names_of_directories_that_were_given_up_can_be_used_again(void *
     q.client = 2;
     q.seq = 1;
     q.shard = 1;
-    q.flags = KV_SENT_ON;
-    assert_true(kv_leads_nowhere(r->kv, &q));
+    q.flags = KV_NAME_REDIRECTED;
+    assert_true(kv_redirect_dangles(r->kv, &q));
     between(r, q); /* what the leader does then */
-    assert_false(kv_leads_nowhere(r->kv, &q));
+    assert_false(kv_redirect_dangles(r->kv, &q));
     carry_out(r);
     assert_int_equal(go(r, KV_STAT, B), RGKV_NOT_FOUND);
     assert_int_equal(go(r, KV_MKDIR, C), RGKV_ELSEWHERE);
@@ -280,7 +280,7 @@ static void write_letter(struct rig *r, struct post *p, unsigned i)
     struct buf out = {0};
     if (r->in_batch)
         rig_finish(r);
-    assert_int_equal(kv_land_request(r->kv, kv_intent_at(r->kv, i), 0, 1000, &out, &l->range, &l->q), RGKV_OK);
+    assert_int_equal(kv_rename_target_request(r->kv, kv_intent_at(r->kv, i), 0, 1000, &out, &l->range, &l->q), RGKV_OK);
     memcpy(l->key, l->q.key.data, l->q.key.len);
     l->q.key = bytes_of(l->key, l->q.key.len);
     assert_true(l->q.data.len <= sizeof l->data);
@@ -300,7 +300,7 @@ static void deliver(struct rig *r, const struct letter *l, bool heard)
         if (i->shard + 1 == l->q.client && i->number == l->q.seq) {
             between(r,
                     (struct kv_request){
-                        .op = KV_SETTLE, .shard = i->shard, .flags = KV_SENT_ON, .key = i->key, .seq = i->number, .version = err, .offset = where});
+                        .op = KV_SETTLE, .shard = i->shard, .flags = KV_NAME_REDIRECTED, .key = i->key, .seq = i->number, .version = err, .offset = where});
             return;
         }
 }

@@ -4,7 +4,7 @@
 static struct kv_request piece(uint64_t id, uint64_t offset, struct bytes data, struct kv_range *range)
 {
     *range = (struct kv_range){offset, (uint32_t)data.len};
-    struct kv_request q = ask(KV_STAGE_WRITE, "f");
+    struct kv_request q = ask(KV_UPLOAD_WRITE, "f");
     q.version = id;
     q.data = data;
     q.n_ranges = 1;
@@ -14,11 +14,11 @@ static struct kv_request piece(uint64_t id, uint64_t offset, struct bytes data, 
 
 static uint64_t stage_begin(struct rig *r)
 {
-    assert_int_equal(on(r, KV_STAGE_OPEN, "f"), RGKV_OK);
+    assert_int_equal(on(r, KV_UPLOAD_OPEN, "f"), RGKV_OK);
     return r->last.reply.attr.version;
 }
 
-static enum rgkv_err stage_add(struct rig *r, struct kv_staged *s, uint64_t offset, struct bytes data)
+static enum rgkv_err stage_add(struct rig *r, struct kv_upload *s, uint64_t offset, struct bytes data)
 {
     struct kv_range range;
     struct kv_request q = piece(s->id, offset, data, &range);
@@ -28,12 +28,12 @@ static enum rgkv_err stage_add(struct rig *r, struct kv_staged *s, uint64_t offs
     return rig_do(r, q);
 }
 
-static enum rgkv_err commit(struct rig *r, const char *key, const struct kv_staged *s, uint32_t flags)
+static enum rgkv_err commit(struct rig *r, const char *key, const struct kv_upload *s, uint32_t flags)
 {
-    uint8_t said[KV_STAGED_BYTES];
+    uint8_t said[KV_UPLOAD_BYTES];
     struct kv_request q = ask(KV_PUT, key);
-    kv_staged_encode(s, said);
-    q.flags = KV_STAGED | flags;
+    kv_upload_encode(s, said);
+    q.flags = KV_UPLOADED | flags;
     q.data = bytes_of(said, sizeof said);
     return rig_do(r, q);
 }
@@ -62,10 +62,10 @@ static void assert_content(struct rig *r, const char *key, const uint8_t *want, 
     }
 }
 
-static void stage_noise(struct rig *r, struct kv_staged *s, size_t len)
+static void stage_noise(struct rig *r, struct kv_upload *s, size_t len)
 {
     fill_noise(noise, BIG);
-    *s = (struct kv_staged){.id = stage_begin(r)};
+    *s = (struct kv_upload){.id = stage_begin(r)};
     for (size_t at = 0; at < len; at += DATA_BYTES_MAX)
         assert_int_equal(stage_add(r, s, at, bytes_of(noise + at, MIN(DATA_BYTES_MAX, len - at))), RGKV_OK);
 }
@@ -73,7 +73,7 @@ static void stage_noise(struct rig *r, struct kv_staged *s, size_t len)
 static void pieces_are_seen_by_nobody_before_their_commit(void **state)
 {
     struct rig *r = rig_new(1);
-    struct kv_staged s;
+    struct kv_upload s;
     put(r, "f", "old");
     stage_noise(r, &s, BIG);
     assert_value(r, "f", "old");
@@ -86,7 +86,7 @@ static void pieces_are_seen_by_nobody_before_their_commit(void **state)
 static void pieces_may_come_in_any_order_and_leave_holes(void **state)
 {
     struct rig *r = rig_new(1);
-    struct kv_staged s = {.id = stage_begin(r)};
+    struct kv_upload s = {.id = stage_begin(r)};
     fill_noise(noise, BIG);
     assert_int_equal(stage_add(r, &s, 2u << 20, bytes_of(noise + (2u << 20), 1u << 20)), RGKV_OK);
     assert_int_equal(stage_add(r, &s, 0, bytes_of(noise, 700000)), RGKV_OK);
@@ -99,7 +99,7 @@ static void pieces_may_come_in_any_order_and_leave_holes(void **state)
 static void a_commit_that_means_other_pieces_changes_nothing(void **state)
 {
     struct rig *r = rig_new(1);
-    struct kv_staged s, lie;
+    struct kv_upload s, lie;
     put(r, "f", "old");
     stage_noise(r, &s, BIG);
     lie = s;
@@ -126,7 +126,7 @@ static void a_commit_that_means_other_pieces_changes_nothing(void **state)
 static void a_commit_that_is_refused_leaves_the_stage_open(void **state)
 {
     struct rig *r = rig_new(1);
-    struct kv_staged s;
+    struct kv_upload s;
     put(r, "f", "old");
     stage_noise(r, &s, BIG);
     assert_int_equal(commit(r, "f", &s, KV_IF_EMPTY), RGKV_VERSION);
@@ -141,10 +141,10 @@ static void a_commit_that_is_refused_leaves_the_stage_open(void **state)
 static void a_piece_without_its_stage_is_refused(void **state)
 {
     struct rig *r = rig_new(1);
-    struct kv_staged s = {.id = 99};
+    struct kv_upload s = {.id = 99};
     assert_int_equal(stage_add(r, &s, 0, bytes_str("x")), RGKV_STALE);
     s.id = stage_begin(r);
-    struct kv_request drop = ask(KV_STAGE_DROP, "f");
+    struct kv_request drop = ask(KV_UPLOAD_DROP, "f");
     drop.version = s.id;
     assert_int_equal(rig_do(r, drop), RGKV_OK);
     assert_int_equal(stage_add(r, &s, 0, bytes_str("x")), RGKV_STALE);
@@ -155,7 +155,7 @@ static void a_piece_without_its_stage_is_refused(void **state)
 static void a_retried_piece_counts_once(void **state)
 {
     struct rig *r = rig_new(1);
-    struct kv_staged s = {.id = stage_begin(r)};
+    struct kv_upload s = {.id = stage_begin(r)};
     assert_int_equal(stage_add(r, &s, 0, bytes_str("abc")), RGKV_OK);
     r->seq--;
     struct kv_range range;
@@ -169,14 +169,14 @@ static void a_retried_piece_counts_once(void **state)
 static void an_abandoned_stage_is_collected_with_its_rows_and_a_busy_one_is_not(void **state)
 {
     struct rig *r = rig_new(1);
-    struct kv_staged s;
+    struct kv_upload s;
     stage_noise(r, &s, BIG);
     assert_true(rows_of_table(r, "\0\0d", 3) >= BIG / VALUE_CHUNK_BYTES);
-    clock_to(r, r->time_us + STAGE_TTL_US / 2);
+    clock_to(r, r->time_us + UPLOAD_TTL_US / 2);
     assert_int_equal(stage_add(r, &s, 0, bytes_str("x")), RGKV_OK);
-    clock_to(r, r->time_us + STAGE_TTL_US / 2 + SECOND);
+    clock_to(r, r->time_us + UPLOAD_TTL_US / 2 + SECOND);
     assert_int_equal(stage_rows(r), 1);
-    clock_to(r, r->time_us + STAGE_TTL_US);
+    clock_to(r, r->time_us + UPLOAD_TTL_US);
     assert_int_equal(stage_rows(r), 0);
     assert_int_equal(rows_of_table(r, "\0\0d", 3), 0);
     assert_int_equal(commit(r, "f", &s, 0), RGKV_STALE);
@@ -186,10 +186,10 @@ static void an_abandoned_stage_is_collected_with_its_rows_and_a_busy_one_is_not(
 static void a_committed_value_is_not_collected_as_an_abandoned_stage(void **state)
 {
     struct rig *r = rig_new(1);
-    struct kv_staged s;
+    struct kv_upload s;
     stage_noise(r, &s, BIG);
     assert_int_equal(commit(r, "f", &s, 0), RGKV_OK);
-    clock_to(r, r->time_us + 2 * STAGE_TTL_US);
+    clock_to(r, r->time_us + 2 * UPLOAD_TTL_US);
     assert_content(r, "f", noise, BIG);
     assert_int_equal(stage_rows(r), 0);
     on(r, KV_DELETE, "f");
@@ -201,12 +201,12 @@ static void a_committed_value_is_not_collected_as_an_abandoned_stage(void **stat
 static void a_dropped_stage_leaves_no_rows(void **state)
 {
     struct rig *r = rig_new(1);
-    struct kv_staged s;
+    struct kv_upload s;
     stage_noise(r, &s, BIG);
-    struct kv_request drop = ask(KV_STAGE_DROP, "f");
+    struct kv_request drop = ask(KV_UPLOAD_DROP, "f");
     drop.version = s.id;
     assert_int_equal(rig_do(r, drop), RGKV_OK);
-    clock_to(r, r->time_us + STAGE_TTL_US + OLD_VERSION_TTL_US);
+    clock_to(r, r->time_us + UPLOAD_TTL_US + OLD_VERSION_TTL_US);
     assert_int_equal(rows_of_table(r, "\0\0d", 3), 0);
     assert_int_equal(rows_of_table(r, "\0\0t", 3), 0);
     rig_free(r);
@@ -215,7 +215,7 @@ static void a_dropped_stage_leaves_no_rows(void **state)
 static void a_reader_keeps_the_version_that_a_staged_put_replaced(void **state)
 {
     struct rig *r = rig_new(1);
-    struct kv_staged s;
+    struct kv_upload s;
     fill_noise(noise, BIG);
     append(r, "f", bytes_of(noise, 500000));
     uint64_t version = version_of(r, "f");
@@ -229,9 +229,9 @@ static void a_reader_keeps_the_version_that_a_staged_put_replaced(void **state)
 static void a_staged_value_may_be_cut_and_made_longer(void **state)
 {
     struct rig *r = rig_new(1);
-    struct kv_staged s;
+    struct kv_upload s;
     stage_noise(r, &s, 200000);
-    struct kv_request cut = ask(KV_STAGE_WRITE, "f");
+    struct kv_request cut = ask(KV_UPLOAD_WRITE, "f");
     cut.version = s.id;
     cut.flags = KV_TRUNCATE;
     cut.length = 70000;
@@ -251,11 +251,11 @@ static void a_staged_value_may_be_cut_and_made_longer(void **state)
 static void a_value_that_is_all_hole_has_its_length(void **state)
 {
     struct rig *r = rig_new(1);
-    struct kv_staged s = {.id = stage_begin(r), .length = VALUE_BYTES_MAX};
+    struct kv_upload s = {.id = stage_begin(r), .length = VALUE_BYTES_MAX};
     assert_int_equal(commit(r, "f", &s, 0), RGKV_OK);
     stat_of(r, "f");
     assert_true(r->reply.attr.size == VALUE_BYTES_MAX);
-    s = (struct kv_staged){.id = stage_begin(r), .length = VALUE_BYTES_MAX + 1};
+    s = (struct kv_upload){.id = stage_begin(r), .length = VALUE_BYTES_MAX + 1};
     assert_int_equal(commit(r, "f", &s, 0), RGKV_TOO_LARGE);
     rig_free(r);
 }
@@ -350,7 +350,7 @@ static void attributes_together_are_bounded(void **state)
 static void stages_and_attributes_survive_a_restart(void **state)
 {
     struct rig *r = rig_new(1);
-    struct kv_staged s;
+    struct kv_upload s;
     stage_noise(r, &s, BIG);
     put(r, "g", "v");
     set(r, "g", "user.a", bytes_str("1"), 0);
@@ -371,7 +371,7 @@ static void copy_shard(struct rig *from, struct rig *to)
 static void stages_and_attributes_move_with_their_shard(void **state)
 {
     struct rig *from = rig_new(1), *to = rig_new_blank(1);
-    struct kv_staged s;
+    struct kv_upload s;
     stage_noise(from, &s, 2u << 20);
     put(from, "g", "v");
     set(from, "g", "user.a", bytes_str("1"), 0);

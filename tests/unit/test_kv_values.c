@@ -112,7 +112,7 @@ static unsigned rows_passed_to_patch(struct rig *r)
     c.request.n_ranges = 1;
     c.request.ranges = &range;
     rows_passed = 0;
-    assert_true(kv_at_hand(r->kv, &c, 0, &cold));
+    assert_true(kv_is_cached(r->kv, &c, 0, &cold));
     buf_release(&cold);
     return rows_passed;
 }
@@ -180,7 +180,7 @@ static void a_value_that_one_put_made_is_read_by_the_keys_of_its_rows(void **sta
 
 static bool clock_at_hand(struct rig *r, unsigned asked, struct buf *cold)
 {
-    return kv_at_hand(r->kv, &(struct kv_command){.kind = KV_CLOCK, .time_us = r->time_us}, asked, cold);
+    return kv_is_cached(r->kv, &(struct kv_command){.kind = KV_CLOCK, .time_us = r->time_us}, asked, cold);
 }
 
 static void of_what_is_collected_only_a_value_that_was_changed_is_named(void **state)
@@ -300,11 +300,11 @@ static void what_only_a_disk_has_is_named_and_nothing_is_changed(void **state)
     assert_true(cold.len && out.len == 0);
     buf_clear(&cold);
     struct kv_command c = {.kind = KV_REQUEST, .request = ask(KV_PUT, "f")};
-    assert_false(kv_at_hand(r->kv, &c, 0, &cold));
+    assert_false(kv_is_cached(r->kv, &c, 0, &cold));
     assert_true(cold.len);
-    kv_warm(r->table, buf_bytes(&cold));
+    kv_prefetch(r->table, buf_bytes(&cold));
     table_mem_cold(r->table, 0);
-    assert_true(kv_at_hand(r->kv, &c, 1, &cold));
+    assert_true(kv_is_cached(r->kv, &c, 1, &cold));
     assert_int_equal(kv_read_now(r->kv, &get, &out, &reply, &cold), RGKV_OK);
     assert_true(bytes_eq(reply.data, bytes_str("value")));
     assert_true(before == checksum(r));

@@ -52,7 +52,7 @@ static bool identity(void *arg, struct tls_identity **ret_i)
     *ret_i = ((struct end *)arg)->identity;
     return true;
 }
-static const struct conns_door strict = {identity, .strict = true}, lenient = {identity};
+static const struct conns_handshake strict = {identity, .strict = true}, lenient = {identity};
 
 static void on_connection(uv_stream_t *listener, int status)
 {

@@ -6,7 +6,7 @@
 static struct outside with_starts(void)
 {
     struct outside w = member();
-    w.manifest.format = FORMAT_STARTS;
+    w.manifest.format = FORMAT_BOOT_EPOCHS;
     w.manifest.n_starts = 2;
     w.manifest.starts[0] = (struct start){.node = NODE, .number = 3, .boot = 8, .addr = ME};
     w.manifest.starts[1] = (struct start){.node = OTHER_NODE, .number = 5, .boot = 9, .addr = OTHER};
@@ -15,7 +15,7 @@ static struct outside with_starts(void)
 
 static void starts_come(struct outside *w, uint64_t id, const struct start *starts, unsigned n)
 {
-    const struct msg m = {.kind = MSG_STARTS, .id = id, .cluster = CLUSTER, .starts = {.node = OTHER_NODE, .n = n, .starts = starts}};
+    const struct msg m = {.kind = MSG_BOOT_EPOCHS, .id = id, .cluster = CLUSTER, .starts = {.node = OTHER_NODE, .n = n, .starts = starts}};
     receive(w, &m);
 }
 

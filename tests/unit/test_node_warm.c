@@ -41,7 +41,7 @@ static void a_read_of_cold_rows_waits_for_them_and_others_do_not(void **state)
     struct outside w = with_cold_value();
     ask(&w, KV_GET, 3, "k", 0);
     assert_int_equal(w.n_answers[3], 0);
-    assert_int_equal(w.asked[NODE_WARM], 1);
+    assert_int_equal(w.asked[NODE_PREFETCH], 1);
     ask(&w, KV_STAT, 4, "k", 0); /* the row is in the machine's own cache */
     assert_int_equal(w.n_answers[4], 1);
     assert_int_equal(w.n_answers[3], 0);
@@ -96,7 +96,7 @@ static void an_entry_waits_for_its_rows_and_those_behind_it_for_the_entry(void *
     ask(&w, KV_PUT, 3, "new", 1);
     ask(&w, KV_SETATTR, 4, "k", 2); /* its row is at hand */
     assert_int_equal(w.n->replicas[0]->applied, applied);
-    assert_int_equal(w.asked[NODE_WARM], 1);
+    assert_int_equal(w.asked[NODE_PREFETCH], 1);
     ask(&w, KV_STAT, 5, "k", 0); /* it must see what is committed */
     assert_true(w.n_answers[3] == 0 && w.n_answers[4] == 0 && w.n_answers[5] == 0);
     table_mem_cold(w.tables[0], 0);
@@ -171,10 +171,10 @@ static void entries_of_many_groups_leave_room_for_reads(void **state)
         assert_int_equal(kv_save(w.n->replicas[i]->kv), RGKV_OK);
         table_mem_cold(w.tables[i], 1);
     }
-    unsigned before = w.asked[NODE_WARM];
+    unsigned before = w.asked[NODE_PREFETCH];
     for (uint32_t i = 0; i < GROUPS; i++)
         ask_group(&w, i, KV_PUT, 1 + i, 1);
-    assert_int_equal(w.asked[NODE_WARM], before + GROUPS - 1);
+    assert_int_equal(w.asked[NODE_PREFETCH], before + GROUPS - 1);
     ask_group(&w, 0, KV_GET, 6, 0);
     for (uint32_t i = 0; i < GROUPS; i++)
         table_mem_cold(w.tables[i], 0);
@@ -190,7 +190,7 @@ static void who_is_gone_is_not_waited_for(void **state)
     step(&w, (struct node_input){.kind = NODE_CONN_CLOSED, .conn = 9});
     rows_are_there(&w);
     assert_int_equal(w.n->replicas[0]->n_reads, 0);
-    assert_int_equal(w.asked[NODE_WARM], 1);
+    assert_int_equal(w.asked[NODE_PREFETCH], 1);
     stop(&w);
 }
 

@@ -530,7 +530,7 @@ static void enums_that_travel_keep_their_numbers(void **state)
     assert_int_equal(RAFT_CONFIG, 3);
     assert_int_equal(KV_EXCHANGE, 10);
     assert_int_equal(KV_TIME, 35);
-    assert_int_equal(KV_STAGE_OPEN, 11);
+    assert_int_equal(KV_UPLOAD_OPEN, 11);
     assert_int_equal(KV_XATTR_REMOVE, 15);
     assert_int_equal(KV_XATTR_LIST, 37);
     assert_int_equal(RGKV_NO_DATA, 33);
@@ -543,7 +543,7 @@ static void enums_that_travel_keep_their_numbers(void **state)
     assert_int_equal(CTRL_BURIED, 13);
     assert_int_equal(CTRL_TRANSFER, 18);
     assert_int_equal(MSG_TRANSFER, 20);
-    assert_int_equal(MSG_STARTS, 21);
+    assert_int_equal(MSG_BOOT_EPOCHS, 21);
     assert_int_equal(CTRL_READ_LEADER, 8);
 }
 

@@ -240,7 +240,7 @@ bool msg_eq(const struct msg *a, const struct msg *b)
     case MSG_FOUND: return founding_eq(&a->found.record, &b->found.record);
     case MSG_FOUND_ACK: return EQ(found_ack.node) && EQ(found_ack.accepted);
     case MSG_TRANSFER: return EQ(transfer.gid) && EQ(transfer.incarnation) && EQ(transfer.member);
-    case MSG_STARTS: return EQ(starts.node) && EQ(starts.n) && starts_eq(a->starts.starts, b->starts.starts, a->starts.n);
+    case MSG_BOOT_EPOCHS: return EQ(starts.node) && EQ(starts.n) && starts_eq(a->starts.starts, b->starts.starts, a->starts.n);
     case MSG_REFUSED: return EQ(refused.err) && EQ_TEXT(refused.why);
     case MSG_KIND_COUNT: break;
     }

@@ -426,9 +426,9 @@ static void random_starts(struct prng *p, unsigned n, struct start *starts)
     }
 }
 
-static void random_msg_starts(struct prng *p, struct arena *a, struct msg_starts *s)
+static void random_msg_starts(struct prng *p, struct arena *a, struct msg_boot_epochs *s)
 {
-    *s = (struct msg_starts){.node = random_number(p), .n = random_count(p, STARTS_MAX)};
+    *s = (struct msg_boot_epochs){.node = random_number(p), .n = random_count(p, BOOT_EPOCHS_MAX)};
     struct start *starts = s->n ? arena_alloc(a, s->n * sizeof(*starts)) : NULL;
     random_starts(p, s->n, starts);
     s->starts = starts;
@@ -453,10 +453,10 @@ void random_manifest(struct prng *p, struct manifest *ret_m)
                                        .member = random_number(p), .nshards = random_u32(p), .blank = random_bool(p)};
         r->founding.n = random_count(p, MEMBERS_MAX);
         random_raft_members(p, r->founding.n, r->founding.members);
-        r->old = ret_m->format >= FORMAT_STARTS && random_bool(p);
-        r->alone = ret_m->format >= FORMAT_STARTS && random_bool(p);
+        r->old = ret_m->format >= FORMAT_BOOT_EPOCHS && random_bool(p);
+        r->alone = ret_m->format >= FORMAT_BOOT_EPOCHS && random_bool(p);
     }
-    ret_m->n_starts = ret_m->format >= FORMAT_STARTS ? random_count(p, STARTS_MAX) : 0;
+    ret_m->n_starts = ret_m->format >= FORMAT_BOOT_EPOCHS ? random_count(p, BOOT_EPOCHS_MAX) : 0;
     random_starts(p, ret_m->n_starts, ret_m->starts);
 }
 
@@ -491,7 +491,7 @@ void random_msg(struct prng *p, enum msg_kind kind, struct arena *a, struct msg 
     case MSG_FOUND_ACK: m->found_ack = (struct msg_found_ack){random_number(p), random_bool(p)}; break;
     case MSG_REFUSED: random_refused(p, &m->refused); break;
     case MSG_TRANSFER: m->transfer = (struct msg_transfer){random_number(p), random_number(p), random_number(p)}; break;
-    case MSG_STARTS: random_msg_starts(p, a, &m->starts); break;
+    case MSG_BOOT_EPOCHS: random_msg_starts(p, a, &m->starts); break;
     case MSG_KIND_COUNT: ASSERT(false);
     }
 }

@@ -27,7 +27,7 @@ static const struct plan_node *node_listening_at(const struct plan_round *r, con
 /* A node whose replica is lost or older has a new one made beside it. */
 static const struct plan_node *node_replaced(const struct plan_round *r, const struct ctrl_group *g, const struct ctrl_member *m)
 {
-    for (unsigned i = 0; m->replaces && r->v->format >= FORMAT_STARTS && i < g->n; i++) {
+    for (unsigned i = 0; m->replaces && r->v->format >= FORMAT_BOOT_EPOCHS && i < g->n; i++) {
         const struct plan_node *n = g->members[i].id == m->replaces ? plan_node_fresh(r->p, g->members[i].node, r->now_us) : NULL;
         const struct ctrl_report_replica *told = n ? plan_replica(n, g->gid, g->incarnation, m->replaces) : NULL;
         if (told && told->lost && strcmp(n->report.addr, m->addr) == 0)
@@ -141,7 +141,7 @@ bool plan_source_answers(const struct plan_round *r, uint64_t holder)
 
 static void away_copy(struct ctrl_plan *p, const struct ctrl *c)
 {
-    const struct ctrl_away *away = ctrl_away(c, &p->n_away);
+    const struct ctrl_unreachable *away = ctrl_unreachable(c, &p->n_away);
     mem_free(p->away);
     p->away = array_copy(away, p->n_away, sizeof(*away));
 }

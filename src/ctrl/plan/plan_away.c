@@ -4,7 +4,7 @@
 
 void ctrl_plan_time(struct ctrl_plan *p, uint64_t time_us, uint64_t now_us) { p->time_ahead_us = time_us - now_us; }
 
-static const struct ctrl_away *away_of(const struct ctrl_plan *p, uint64_t node)
+static const struct ctrl_unreachable *away_of(const struct ctrl_plan *p, uint64_t node)
 {
     for (unsigned i = 0; i < p->n_away; i++)
         if (p->away[i].node == node)
@@ -15,7 +15,7 @@ static const struct ctrl_away *away_of(const struct ctrl_plan *p, uint64_t node)
 uint64_t plan_silent_us(const struct ctrl_plan *p, uint64_t node, uint64_t now_us)
 {
     const struct plan_node *n = plan_node(p, node);
-    const struct ctrl_away *a = away_of(p, node);
+    const struct ctrl_unreachable *a = away_of(p, node);
     if (!node || (n && plan_fresh(n, now_us)) || !ctrl_plan_settled_in(p, now_us))
         return 0;
     uint64_t here_us = now_us - (n ? n->received_us : p->began_us);
@@ -24,7 +24,7 @@ uint64_t plan_silent_us(const struct ctrl_plan *p, uint64_t node, uint64_t now_u
 
 /* ---- what is logged ---- */
 
-static void ask(struct plan_round *r, uint64_t node, bool away) { plan_ask(r, &(struct ctrl_command){.op = CTRL_AWAY, .node = node, .epoch = away}); }
+static void ask(struct plan_round *r, uint64_t node, bool away) { plan_ask(r, &(struct ctrl_command){.op = CTRL_UNREACHABLE, .node = node, .epoch = away}); }
 
 static bool has_members(const struct ctrl_view *v, uint64_t node)
 {
@@ -47,7 +47,7 @@ static void look_at(struct plan_round *r, const struct ctrl_group *g)
 void plan_away(struct plan_round *r)
 {
     struct ctrl_group ctl;
-    if (r->v->format < FORMAT_STARTS)
+    if (r->v->format < FORMAT_BOOT_EPOCHS)
         return;
     ctrl_view_controllers(r->v, &ctl);
     look_at(r, &ctl);

@@ -39,7 +39,7 @@ static bool is_replaced(const struct ctrl_group *g, uint64_t id)
 /* Somebody must lead the group, or the new member would wait for it and be in the way. */
 static void renew_group(struct plan_round *r, const struct ctrl_group *g, const struct plan_leader *l)
 {
-    for (unsigned i = 0; l->replica && r->v->format >= FORMAT_STARTS && i < g->n; i++) {
+    for (unsigned i = 0; l->replica && r->v->format >= FORMAT_BOOT_EPOCHS && i < g->n; i++) {
         const struct ctrl_member *m = &g->members[i];
         if (m->state != CTRL_MEMBER_LEAVING && plan_is_old(plan_node_fresh(r->p, m->node, r->now_us), g, m->id) && !is_replaced(g, m->id))
             plan_ask(r, &(struct ctrl_command){.op = CTRL_RENEW, .gid = g->gid, .incarnation = g->incarnation, .member = m->id});

@@ -87,7 +87,7 @@ struct ctrl_plan {
     uint64_t round;
     uint64_t began_us;                /* before, nobody reported to this leader */
     uint64_t time_ahead_us;           /* logged time is so much ahead of this leader's clock, modulo 2^64 */
-    struct ctrl_away *away;           /* as ctrl_away has them */
+    struct ctrl_unreachable *away;           /* as ctrl_unreachable has them */
     unsigned n_away;
 };
 

@@ -137,7 +137,7 @@ void intents_find(struct kv *k, uint32_t shard, struct scan *s)
 
 static bool changes_path(enum kv_op op) { return op == KV_RENAME || op == KV_EXCHANGE || op == KV_HARD_LINK; }
 
-/* Its key is a place: a rename above does not change it. Before FORMAT_HOMES it does. */
+/* Its key is a place: a rename above does not change it. Before FORMAT_DIR_PREFIXES it does. */
 static bool locks_out(const struct kv_intent *i, const struct op *o)
 {
     struct bytes key = o->at.key, key2 = o->at2.key;
@@ -147,11 +147,11 @@ static bool locks_out(const struct kv_intent *i, const struct op *o)
         return true;
     if (!changes_path(o->q->op) && !(o->q->flags & KV_CLONE))
         return false;
-    return bytes_eq(i->key, key2) || (o->k->format < FORMAT_HOMES && (key_below(i->key, key) || key_below(i->key, key2)));
+    return bytes_eq(i->key, key2) || (o->k->format < FORMAT_DIR_PREFIXES && (key_below(i->key, key) || key_below(i->key, key2)));
 }
 
-static bool sessionless(enum kv_op op) { return op == KV_LAND || op == KV_SETTLE || op == KV_RELEASE; }
-static bool beside_files(enum kv_op op) { return op == KV_STAGE_OPEN || op == KV_STAGE_WRITE || op == KV_STAGE_DROP || op == KV_NUMBERS || sessionless(op); }
+static bool sessionless(enum kv_op op) { return op == KV_RENAME_TARGET || op == KV_SETTLE || op == KV_RELEASE; }
+static bool beside_files(enum kv_op op) { return op == KV_UPLOAD_OPEN || op == KV_UPLOAD_WRITE || op == KV_UPLOAD_DROP || op == KV_NUMBERS || sessionless(op); }
 
 /* Whatever it asks for: its outcome is recorded once. */
 bool intent_is(const struct kv *k, const struct kv_request *q)
@@ -219,7 +219,7 @@ static bool may_cross(struct op *o, const struct meta *m)
 {
     bool top = !memchr(o->q->key2.data, '/', o->q->key2.len);
     if (m->attr.type == KV_DIR)
-        return top && o->k->format >= FORMAT_POINTERS && o->q->flags & KV_FOLLOWS;
+        return top && o->k->format >= FORMAT_REDIRECTS && o->q->flags & KV_FOLLOWS_REDIRECTS;
     return !m->attr.alias || (o->k->format >= FORMAT_INODES && link_attr(o, m).links <= 1);
 }
 
@@ -233,7 +233,7 @@ static void intent_begin(struct op *o, uint32_t target)
     i->head.seq = q->seq;
     i->head.floor = dedup_floor(k, q); /* the session may be gone when the outcome is recorded: its number must fit the window then, too */
     i->head.now_ns = q->now_ns;
-    i->head.flags = q->flags & (KV_CREATE_ONLY | KV_FOLLOWS);
+    i->head.flags = q->flags & (KV_CREATE_ONLY | KV_FOLLOWS_REDIRECTS);
     intent_store(k, &i->head);
 }
 
@@ -390,11 +390,11 @@ static void land_attrs(const struct kv_attr *a, struct kv_request *q)
     q->length = a->size;
 }
 
-enum rgkv_err kv_land_request(struct kv *k, const struct kv_intent *i, uint64_t offset, uint32_t bytes_max, struct buf *out,
+enum rgkv_err kv_rename_target_request(struct kv *k, const struct kv_intent *i, uint64_t offset, uint32_t bytes_max, struct buf *out,
                               struct kv_range *ret_range, struct kv_request *ret_q)
 {
-    struct kv_request q = {.op = KV_LAND, .client = (uint64_t)i->shard + 1, .seq = i->number, .shard = i->target, .key = i->key2,
-                           .flags = i->flags | (k->format >= FORMAT_POINTERS ? KV_FOLLOWS | KV_SENT_ON : 0), .now_ns = i->now_ns, .n_ranges = 1, .ranges = ret_range};
+    struct kv_request q = {.op = KV_RENAME_TARGET, .client = (uint64_t)i->shard + 1, .seq = i->number, .shard = i->target, .key = i->key2,
+                           .flags = i->flags | (k->format >= FORMAT_REDIRECTS ? KV_FOLLOWS_REDIRECTS | KV_NAME_REDIRECTED : 0), .now_ns = i->now_ns, .n_ranges = 1, .ranges = ret_range};
     const struct kv_request at = {.shard = i->shard, .key = i->key};
     struct op o = {.k = k, .rows = &k->rows, .q = &at};
     struct meta m;

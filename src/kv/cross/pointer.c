@@ -70,7 +70,7 @@ static bool is_path(struct bytes key) { return key.len && key.data[0] != '/'; }
 enum rgkv_err pointer_check(struct op *o, struct bytes key)
 {
     struct pointer p = {.number = 1};
-    bool plain = !o->k->shards[o->q->shard].pointers && !(o->q->flags & KV_SENT_ON); /* most are: no row is read, no name hashed */
+    bool plain = !o->k->shards[o->q->shard].pointers && !(o->q->flags & KV_NAME_REDIRECTED); /* most are: no row is read, no name hashed */
     if (o->q->within)
         return confine_route(o);
     if (plain || !is_path(key) || (o->q->flags & KV_IF_INO && place_is_here(o, kv_ino_meant(o->q))))
@@ -78,10 +78,10 @@ enum rgkv_err pointer_check(struct op *o, struct bytes key)
     if (o->moved) /* by number: its history is still here */
         return op_by_number(o) ? RGKV_OK : op_sent_on(o, RGKV_NOT_FOUND);
     if (!pointer_read(o, key_top(key), &p))
-        p.shard = o->q->flags & KV_REDIRECTED ? o->q->shard : kv_key_shard(key, o->k->nshards);
+        p.shard = o->q->flags & KV_NUMBER_REDIRECTED ? o->q->shard : kv_key_shard(key, o->k->nshards);
     if (p.shard == o->q->shard)
         return RGKV_OK;
-    if (!(o->q->flags & KV_FOLLOWS))
+    if (!(o->q->flags & KV_FOLLOWS_REDIRECTS))
         return RGKV_NOT_PERMITTED;
     o->attr = (struct kv_attr){.version = p.number, .size = p.shard};
     return RGKV_ELSEWHERE;
@@ -92,7 +92,7 @@ static bool told_shard(const struct op *o, uint32_t *ret_shard)
 {
     const struct kv_request *q = o->q;
     *ret_shard = (uint32_t)(q->offset - 1);
-    return q->op == KV_RENAME && q->flags & KV_FOLLOWS && q->offset && q->offset <= o->k->nshards && *ret_shard != q->shard;
+    return q->op == KV_RENAME && q->flags & KV_FOLLOWS_REDIRECTS && q->offset && q->offset <= o->k->nshards && *ret_shard != q->shard;
 }
 
 uint32_t pointer_shard(struct op *o, struct bytes key)
@@ -146,7 +146,7 @@ void pointer_left(struct op *o, struct bytes place)
  * removed when a request follows it. While an intent is about the name, its pointer may be on its way. */
 #define GIVEN_UP (1ull << LIFE_SHIFT)
 
-bool kv_leads_nowhere(const struct kv *k, const struct kv_request *q)
+bool kv_redirect_dangles(const struct kv *k, const struct kv_request *q)
 {
     return k->shards[q->shard].revision >= GIVEN_UP && is_path(q->key) && kv_key_shard(q->key, k->nshards) != q->shard &&
            !intent_is_about(k, q->shard, key_top(q->key));
@@ -164,7 +164,7 @@ void pointer_refused(struct op *o)
     struct pointer p;
     if (o->k->format >= FORMAT_INODES && (o->q->within || o->moved || pointer_read(o, key_top(o->q->key), &p)))
         return; /* no pointer is to blame */
-    if (kv_leads_nowhere(o->k, o->q))
+    if (kv_redirect_dangles(o->k, o->q))
         release_older(o);
 }
 
@@ -179,7 +179,7 @@ void pointer_release(struct kv *k, const struct kv_request *q)
     struct op o = {.k = k, .rows = &k->rows, .shard = s, .q = q, .revision = s->revision + 1};
     struct pointer p;
     bool found = pointer_read(&o, key_top(q->key), &p);
-    if (!found && kv_leads_nowhere(k, q))
+    if (!found && kv_redirect_dangles(k, q))
         release_older(&o);
     else if (found && p.shard != q->shard && (is_meant(&p, q) || MUTANT(pointer_any)))
         pointer_delete(&o, key_top(q->key));

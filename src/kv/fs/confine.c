@@ -2,7 +2,7 @@
  *
  * A directory and everything below it are in the shard of its number. A place is inside if the walk up from it meets the directory; a file with several
  * names is inside if one of them is. A place outside is replaced by "nowhere" before the operation looks at it, so no operation needs rules of its own.
- * The other ways to a file ask here: its number (place_follow), its history, and the directories of KV_WAY. */
+ * The other ways to a file ask here: its number (place_follow), its history, and the directories of KV_PATH_LOOKUP. */
 #include "base/mutant.h"
 #include "kv/machine.h"
 
@@ -43,7 +43,7 @@ enum rgkv_err confine_route(struct op *o)
         return q->op == KV_TIME ? RGKV_OK : RGKV_NOT_FOUND;
     if (shard == q->shard)
         return RGKV_OK;
-    return q->flags & KV_FOLLOWS ? op_elsewhere(o, shard) : RGKV_NOT_FOUND;
+    return q->flags & KV_FOLLOWS_REDIRECTS ? op_elsewhere(o, shard) : RGKV_NOT_FOUND;
 }
 
 enum rgkv_err confine_check(struct op *o)

@@ -1,4 +1,4 @@
-/* Renames before FORMAT_HOMES, exactly as release 0.1.0 did them: every place is a path, so the rows of all that is below a directory move along.
+/* Renames before FORMAT_DIR_PREFIXES, exactly as release 0.1.0 did them: every place is a path, so the rows of all that is below a directory move along.
  * Bounded: a directory with more below it is answered CROSS_SHARD, and mv copies it. */
 #include "kv/machine.h"
 

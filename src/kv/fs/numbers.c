@@ -38,7 +38,7 @@ static uint64_t next_number(const struct op *o)
     uint64_t shard = ((uint64_t)o->q->shard + 1) << INO_SHARD_BIT;
     if (o->k->format >= FORMAT_INODES)
         return shard | next_of(o->shard);
-    return shard ^ (o->k->format >= FORMAT_HOMES ? o->revision & INO_REVISION : o->revision);
+    return shard ^ (o->k->format >= FORMAT_DIR_PREFIXES ? o->revision & INO_REVISION : o->revision);
 }
 
 bool number_was_never_given(const struct op *o)

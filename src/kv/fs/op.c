@@ -73,7 +73,7 @@ enum rgkv_err op_elsewhere(struct op *o, uint32_t shard)
 
 enum rgkv_err op_sent_on(struct op *o, enum rgkv_err err)
 {
-    if (err != RGKV_NOT_FOUND || !o->moved || !(o->q->flags & KV_FOLLOWS))
+    if (err != RGKV_NOT_FOUND || !o->moved || !(o->q->flags & KV_FOLLOWS_REDIRECTS))
         return err;
     return op_elsewhere(o, o->moved - 1);
 }
@@ -295,7 +295,7 @@ static enum rgkv_err op_write(struct op *o)
         return RGKV_TOO_LARGE;
     struct stage_row staged;
     struct meta source;
-    bool in_pieces = o->q->flags & KV_STAGED, cloned = o->q->flags & KV_CLONE;
+    bool in_pieces = o->q->flags & KV_UPLOADED, cloned = o->q->flags & KV_CLONE;
     err = in_pieces ? staged_find(o, &staged) : cloned ? clone_find(o, found ? &m : NULL, &source) : RGKV_OK;
     if (err)
         return err;
@@ -427,14 +427,14 @@ enum rgkv_err op_execute(struct op *o)
         return op_link(o);
     case KV_NUMBERS:
         return op_numbers(o);
-    case KV_STAGE_OPEN:
-    case KV_STAGE_WRITE:
-    case KV_STAGE_DROP:
+    case KV_UPLOAD_OPEN:
+    case KV_UPLOAD_WRITE:
+    case KV_UPLOAD_DROP:
         return op_stage(o);
     case KV_XATTR_SET:
     case KV_XATTR_REMOVE:
         return op_xattr(o);
-    case KV_LAND:
+    case KV_RENAME_TARGET:
     case KV_SETTLE:
     case KV_RELEASE:
     case KV_STAT:

@@ -3,13 +3,13 @@
  * A directory has a home: a string that its children's rows are named by, and that stays the same however often the directory is renamed. So a
  * rename moves one row, whatever is below. A name's place is its directory's home, a slash and the name; at the root it is the name alone.
  *
- *     a directory made since FORMAT_HOMES    home: a slash and its number, 16 hexadecimal digits
+ *     a directory made since FORMAT_DIR_PREFIXES    home: a slash and its number, 16 hexadecimal digits
  *     one made before                        home: the place that it had then. Its meta row says so in words once the directory was renamed
  *
- * Before FORMAT_HOMES every home is a path, and so is every place: what was stored then is where it belongs.
+ * Before FORMAT_DIR_PREFIXES every home is a path, and so is every place: what was stored then is where it belongs.
  *
  * A place row says where the file or directory of a number is. There is one for each directory, for what is below one, and for a file at the
- * root that was renamed: its meta row tells that (`placed`). What was made before FORMAT_HOMES gets them after the switch, some at a time. A home row
+ * root that was renamed: its meta row tells that (`placed`). What was made before FORMAT_DIR_PREFIXES gets them after the switch, some at a time. A home row
  * says which directory has a home that is a path, and was renamed. */
 #include "kv/machine.h"
 
@@ -42,14 +42,14 @@ struct bytes place_home(const struct meta *dir, struct bytes place, struct place
     return bytes_of(room->home, home_write(dir, place, room->home));
 }
 
-void place_dir_new(const struct kv *k, struct meta *dir) { dir->high = k->format >= FORMAT_HOMES ? HOME_IS_NUMBER : 0; }
+void place_dir_new(const struct kv *k, struct meta *dir) { dir->high = k->format >= FORMAT_DIR_PREFIXES ? HOME_IS_NUMBER : 0; }
 
 /* ---- the rows ---- */
 
 void place_write(struct op *o, struct bytes place, struct meta *m)
 {
     struct rowkey row = row_place(o->q->shard, m->attr.ino);
-    if (o->k->format < FORMAT_HOMES || m->attr.alias)
+    if (o->k->format < FORMAT_DIR_PREFIXES || m->attr.alias)
         return;
     memcpy(overlay_put(o->rows, rowkey_bytes(&row), place.len), place.data, place.len);
     m->attr.placed = true;
@@ -71,7 +71,7 @@ void place_leave(struct op *o, struct bytes place, struct meta *m)
 
 void place_forget(struct op *o, struct bytes place, const struct meta *m)
 {
-    if (o->k->format >= FORMAT_HOMES && (m->attr.placed || has_row(place, m->attr.type))) {
+    if (o->k->format >= FORMAT_DIR_PREFIXES && (m->attr.placed || has_row(place, m->attr.type))) {
         struct rowkey row = row_place(o->q->shard, m->attr.ino);
         overlay_delete(o->rows, rowkey_bytes(&row));
     }
@@ -86,7 +86,7 @@ void places_begin(struct kv *k, uint32_t shard, bool empty)
 {
     struct shard *s = &k->shards[shard];
     struct rowkey begun = row_home(shard, BYTES_EMPTY);
-    bool places = k->format >= FORMAT_HOMES && !overlay_get(&k->rows, rowkey_bytes(&begun), &k->row);
+    bool places = k->format >= FORMAT_DIR_PREFIXES && !overlay_get(&k->rows, rowkey_bytes(&begun), &k->row);
     bool index = k->format >= FORMAT_INODES && !s->totals.names_indexed && s->keys;
     if (places)
         memset(overlay_put(&k->rows, rowkey_bytes(&begun), 8), 0, 8);
@@ -143,7 +143,7 @@ bool place_is_here(struct op *o, uint64_t ino)
 void place_moved(struct op *o, uint64_t ino, uint32_t shard)
 {
     struct rowkey row = row_place(o->q->shard, ino);
-    if (o->k->format < FORMAT_POINTERS)
+    if (o->k->format < FORMAT_REDIRECTS)
         return;
     struct buf b = {.data = overlay_put(o->rows, rowkey_bytes(&row), PLACE_MOVED_BYTES), .cap = PLACE_MOVED_BYTES};
     buf_put_u8(&b, 0);
@@ -300,7 +300,7 @@ void place_find(struct op *o, struct bytes path, struct place_room *room, struct
 
 bool place_follow(struct op *o, uint64_t ino, struct place_room *room, struct place *p)
 {
-    size_t len = o->k->format >= FORMAT_HOMES && confine_allows_number(o, ino) ? place_read(o, ino, room->key) : 0;
+    size_t len = o->k->format >= FORMAT_DIR_PREFIXES && confine_allows_number(o, ino) ? place_read(o, ino, room->key) : 0;
     if (!len)
         return false;
     *p = (struct place){.key = bytes_of(room->key, len)};

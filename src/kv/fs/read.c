@@ -70,7 +70,7 @@ static enum rgkv_err list_home(struct op *o, struct bytes *ret_home)
     return m.attr.type == KV_DIR ? RGKV_OK : RGKV_NOT_DIR;
 }
 
-/* The first key behind the name: names hold no NUL. With KV_WAY the name itself. */
+/* The first key behind the name: names hold no NUL. With KV_PATH_LOOKUP the name itself. */
 static struct rowkey list_start(const struct op *o, struct bytes home)
 {
     struct rowkey from = row_children(o->q->shard, home);
@@ -79,7 +79,7 @@ static struct rowkey list_start(const struct op *o, struct bytes home)
         return from;
     memcpy(from.data + from.len, after.data, after.len);
     from.len += after.len;
-    if (!(o->q->flags & KV_WAY))
+    if (!(o->q->flags & KV_PATH_LOOKUP))
         from.data[from.len++] = 0;
     return from;
 }
@@ -101,7 +101,7 @@ static bool list_add(struct op *o, const struct listing *l, struct buf *out)
         o->rows->err = RGKV_DAMAGED;
     if (d.attr.alias)
         attr_of_alias(o, &d.attr);
-    if (!(o->q->flags & KV_WAY))
+    if (!(o->q->flags & KV_PATH_LOOKUP))
         d.attr.placed = false; /* clients of release 0.1.0 would not know such an entry */
     if (!o->rows->err)
         kv_dirent_append(out, &d);
@@ -198,7 +198,7 @@ static bool find_in_history(struct op *o, struct bytes key, struct meta *ret_m, 
     return found && is_version(ret_m, o->q);
 }
 
-/* Old versions of the file that is meant: of its number, or, without one, of the file that is there. What was replaced before FORMAT_HOMES
+/* Old versions of the file that is meant: of its number, or, without one, of the file that is there. What was replaced before FORMAT_DIR_PREFIXES
  * is still to be found by the path. A confined request gets them if the file is inside, or if that version ended in a directory that is. */
 static bool find_old(struct op *o, bool found, struct meta *ret_m)
 {
@@ -209,7 +209,7 @@ static bool find_old(struct op *o, bool found, struct meta *ret_m)
         return false;
     bool reached = found && ino == ret_m->attr.ino;
     uint64_t dir;
-    if (o->k->format >= FORMAT_HOMES && ino && find_in_history(o, place_number(ino, number), ret_m, &dir))
+    if (o->k->format >= FORMAT_DIR_PREFIXES && ino && find_in_history(o, place_number(ino, number), ret_m, &dir))
         return reached || confine_allows_number(o, dir);
     return !o->q->within && find_in_history(o, o->q->key, ret_m, &dir);
 }
@@ -288,12 +288,12 @@ static enum rgkv_err read_execute(struct op *o, struct buf *out, struct kv_reply
     case KV_XATTR_GET:
     case KV_XATTR_LIST:
         return read_xattr(o, out);
-    case KV_STAGE_OPEN:
-    case KV_STAGE_WRITE:
-    case KV_STAGE_DROP:
+    case KV_UPLOAD_OPEN:
+    case KV_UPLOAD_WRITE:
+    case KV_UPLOAD_DROP:
     case KV_XATTR_SET:
     case KV_XATTR_REMOVE:
-    case KV_LAND:
+    case KV_RENAME_TARGET:
     case KV_SETTLE:
     case KV_RELEASE:
     case KV_PUT:
@@ -326,7 +326,7 @@ static enum rgkv_err read_request(struct kv *k, const struct kv_request *q, stru
     if (kv_request_format(q) > k->format)
         return RGKV_MOVING;
     struct op o = {.k = k, .rows = &k->rows, .q = q, .told = out};
-    if (q->flags & KV_WAY && !key_last(q->key, q->offset, &o.way))
+    if (q->flags & KV_PATH_LOOKUP && !key_last(q->key, q->offset, &o.way))
         return RGKV_INVALID;
     err = pointer_check(&o, q->key);
     if (err) {

@@ -73,7 +73,7 @@ enum rgkv_err op_rename(struct op *o)
     if (err)
         return err;
     if (!bytes_eq(o->at.key, o->at2.key) && !(replaces && same_file(&from, &to))) {
-        if (o->k->format < FORMAT_HOMES)
+        if (o->k->format < FORMAT_DIR_PREFIXES)
             err = format1_rename(o, &from, &to, replaces);
         else
             rename_do(o, &from, &to, replaces);
@@ -121,7 +121,7 @@ enum rgkv_err op_exchange(struct op *o)
         return err;
     bool same = bytes_eq(o->at.key, o->at2.key);
     if (!same) {
-        if (o->k->format < FORMAT_HOMES)
+        if (o->k->format < FORMAT_DIR_PREFIXES)
             err = format1_exchange(o, &a, &b);
         else
             exchange_do(o, &a, &b);

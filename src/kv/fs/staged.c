@@ -1,13 +1,13 @@
 /* A value that is larger than one log entry comes in pieces (P27).
  *
- *     KV_STAGE_OPEN ──▶ stage row, and a generation that no file has yet
- *     KV_STAGE_WRITE ─▶ data rows of that generation, as a patch writes them; the row counts the pieces
+ *     KV_UPLOAD_OPEN ──▶ stage row, and a generation that no file has yet
+ *     KV_UPLOAD_WRITE ─▶ data rows of that generation, as a patch writes them; the row counts the pieces
  *     KV_PUT, STAGED ─▶ the file's meta row takes the generation over, and the stage row goes: one entry, whatever the size
  *
  * So nothing is copied by the commit, and nobody can see a piece before it. The id of a stage is the revision of the command that
  * opened it, which is its generation too: unique in the shard for ever. Pieces are requests of a session like all others, so each counts
  * once; the commit names their number, the sum of their hashes and the length, and fails if it means another value than the one
- * that is there. A stage that nobody adds to for STAGE_TTL_US is collected (expiry.c). Its rows are the shard's, and move with it.
+ * that is there. A stage that nobody adds to for UPLOAD_TTL_US is collected (expiry.c). Its rows are the shard's, and move with it.
  *
  * Stage row: le64 client, last used (shard's time), pieces, sum of hashes, then a meta row's format without a tail. */
 #include "base/mutant.h"
@@ -15,19 +15,19 @@
 
 /* ---- what both sides compute ---- */
 
-void kv_staged_encode(const struct kv_staged *s, uint8_t to[KV_STAGED_BYTES])
+void kv_upload_encode(const struct kv_upload *s, uint8_t to[KV_UPLOAD_BYTES])
 {
-    struct buf b = {.data = to, .cap = KV_STAGED_BYTES}; /* never grows */
+    struct buf b = {.data = to, .cap = KV_UPLOAD_BYTES}; /* never grows */
     buf_put_le64(&b, s->id);
     buf_put_le64(&b, s->pieces);
     buf_put_le64(&b, s->length);
     buf_put_le64(&b, s->hash);
 }
 
-bool kv_staged_decode(struct bytes in, struct kv_staged *ret_s)
+bool kv_upload_decode(struct bytes in, struct kv_upload *ret_s)
 {
     struct reader r = reader_of(in);
-    struct kv_staged s;
+    struct kv_upload s;
     s.id = read_le64(&r);
     s.pieces = read_le64(&r);
     s.length = read_le64(&r);
@@ -87,7 +87,7 @@ static enum rgkv_err stage_open(struct op *o)
     struct stage_row s = {.client = o->q->client, .last_us = now_us, .meta.generation = o->revision};
     s.meta.attr = (struct kv_attr){.type = KV_FILE, .version = o->revision, .base = o->revision};
     stage_store(o, o->revision, &s);
-    expiry_stage(o->k, o->q->shard, now_us + STAGE_TTL_US, o->revision);
+    expiry_stage(o->k, o->q->shard, now_us + UPLOAD_TTL_US, o->revision);
     o->attr = s.meta.attr;
     return RGKV_OK;
 }
@@ -123,9 +123,9 @@ enum rgkv_err op_stage(struct op *o)
 {
     struct meta file;
     switch (o->q->op) {
-    case KV_STAGE_OPEN:
+    case KV_UPLOAD_OPEN:
         return op_by_number(o) && !op_find_meant(o, &file) ? RGKV_NOT_FOUND : stage_open(o);
-    case KV_STAGE_WRITE:
+    case KV_UPLOAD_WRITE:
         return stage_write(o);
     default:
         return stage_drop(o);
@@ -134,8 +134,8 @@ enum rgkv_err op_stage(struct op *o)
 
 enum rgkv_err staged_find(struct op *o, struct stage_row *ret_s)
 {
-    struct kv_staged want;
-    if (!kv_staged_decode(o->q->data, &want) || !stage_of_client(o, want.id, ret_s))
+    struct kv_upload want;
+    if (!kv_upload_decode(o->q->data, &want) || !stage_of_client(o, want.id, ret_s))
         return RGKV_STALE;
     bool same = ret_s->pieces == want.pieces && ret_s->hash == want.hash && ret_s->meta.attr.size <= want.length;
     return same || MUTANT(stage_unchecked) ? RGKV_OK : RGKV_STALE;
@@ -143,8 +143,8 @@ enum rgkv_err staged_find(struct op *o, struct stage_row *ret_s)
 
 void staged_become(struct op *o, const struct stage_row *s, struct meta *m)
 {
-    struct kv_staged want;
-    bool sound = kv_staged_decode(o->q->data, &want);
+    struct kv_upload want;
+    bool sound = kv_upload_decode(o->q->data, &want);
     ASSERT(sound); /* staged_find */
     m->generation = s->meta.generation;
     m->high = s->meta.high;
@@ -169,8 +169,8 @@ bool stage_expired(struct kv *k, uint32_t shard, uint64_t id, uint64_t *ret_due_
         k->rows.err = RGKV_DAMAGED;
         return false;
     }
-    if (s.last_us + STAGE_TTL_US > kv_shard_time(k, &k->shards[shard])) {
-        *ret_due_us = s.last_us + STAGE_TTL_US;
+    if (s.last_us + UPLOAD_TTL_US > kv_shard_time(k, &k->shards[shard])) {
+        *ret_due_us = s.last_us + UPLOAD_TTL_US;
         return false;
     }
     overlay_delete(&k->rows, rowkey_bytes(&key));

@@ -536,7 +536,7 @@ void value_keep_old(struct value *v, struct bytes key, bool gone)
     uint64_t dir;
     struct bytes below;
     bool has_dir = v->k->format >= FORMAT_INODES && key_number(key_parent(key), &dir, &below) && !place_is_shared(key);
-    if (v->k->format >= FORMAT_HOMES)
+    if (v->k->format >= FORMAT_DIR_PREFIXES)
         key = place_number(m->attr.ino, number);
     struct rowkey row = row_history(v->shard, key, m->attr.version);
     size_t head_bytes = has_dir ? HISTORY_DIR_BYTES : 0;

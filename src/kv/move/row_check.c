@@ -27,7 +27,7 @@ static bool history_key_valid(uint32_t format, uint32_t shard, uint32_t nshards,
 /* What has a top-level name may be in another shard than that. */
 static bool place_of_shard(uint32_t format, uint32_t shard, uint32_t nshards, struct bytes place)
 {
-    return key_of_shard(shard, nshards, place) || (format >= FORMAT_POINTERS && is_top(place)) || names_file_by_number(format, place);
+    return key_of_shard(shard, nshards, place) || (format >= FORMAT_REDIRECTS && is_top(place)) || names_file_by_number(format, place);
 }
 
 static bool shared_fits(uint32_t format, const struct meta *m) { return format >= FORMAT_CLONES || !m->n_shared; }
@@ -36,7 +36,7 @@ static bool meta_row_valid(uint32_t format, uint32_t shard, uint32_t nshards, st
 {
     struct buf path = {0};
     bool valid = row_meta_key(key, &path) && place_of_shard(format, shard, nshards, buf_bytes(&path)) && meta_decode(value, scratch) &&
-                 (format >= FORMAT_HOMES || (!scratch->attr.alias && scratch->attr.links < 2)) && shared_fits(format, scratch);
+                 (format >= FORMAT_DIR_PREFIXES || (!scratch->attr.alias && scratch->attr.links < 2)) && shared_fits(format, scratch);
     buf_release(&path);
     return valid;
 }
@@ -78,9 +78,9 @@ static bool queue_row_valid(uint32_t format, uint32_t shard, uint32_t nshards, s
     if (i.kind == QUEUE_SHARED)
         return format >= FORMAT_CLONES;
     if (i.kind == QUEUE_MOVED)
-        return format >= FORMAT_POINTERS;
+        return format >= FORMAT_REDIRECTS;
     if (i.kind == QUEUE_PLACES)
-        return format >= FORMAT_HOMES && (i.key.len == 0 || place_of_shard(format, shard, nshards, i.key));
+        return format >= FORMAT_DIR_PREFIXES && (i.key.len == 0 || place_of_shard(format, shard, nshards, i.key));
     return i.kind != QUEUE_HISTORY || history_key_valid(format, shard, nshards, i.key);
 }
 
@@ -105,7 +105,7 @@ bool row_valid(uint32_t format, uint32_t shard, uint32_t nshards, struct bytes k
     case ROW_INTENT:
         return key.len == 3 + 8 && intent_row_shaped(shard, nshards, value);
     case ROW_POINTER:
-        return format >= FORMAT_POINTERS && is_top(bytes_from(key, 3)) && value.len == POINTER_BYTES;
+        return format >= FORMAT_REDIRECTS && is_top(bytes_from(key, 3)) && value.len == POINTER_BYTES;
     case ROW_LANDING:
         return key.len == 3 + 10 && meta_decode(value, scratch) && !scratch->n_shared;
     case ROW_OUTCOME:
@@ -115,8 +115,8 @@ bool row_valid(uint32_t format, uint32_t shard, uint32_t nshards, struct bytes k
     case ROW_XATTR:
         return key.len == 3 + 8 && xattr_row_shaped(value);
     case ROW_PLACE:
-        return format >= FORMAT_HOMES && key.len == 3 + 8 &&
-               (place_of_shard(format, shard, nshards, value) || (format >= FORMAT_POINTERS && place_is_moved(value)));
+        return format >= FORMAT_DIR_PREFIXES && key.len == 3 + 8 &&
+               (place_of_shard(format, shard, nshards, value) || (format >= FORMAT_REDIRECTS && place_is_moved(value)));
     case ROW_ALIAS:
         return format >= FORMAT_INODES && key.len > 3 + 8 && place_of_shard(format, shard, nshards, bytes_from(key, 3 + 8)) && !value.len;
     case ROW_GRANT:
@@ -124,7 +124,7 @@ bool row_valid(uint32_t format, uint32_t shard, uint32_t nshards, struct bytes k
     case ROW_TOTALS:
         return format >= FORMAT_INODES && key.len == 3 && totals_row_valid(value);
     case ROW_HOME:
-        return format >= FORMAT_HOMES && (key.len == 3 || key_of_shard(shard, nshards, bytes_from(key, 3))) && value.len == 8;
+        return format >= FORMAT_DIR_PREFIXES && (key.len == 3 || key_of_shard(shard, nshards, bytes_from(key, 3))) && value.len == 8;
     }
     return false;
 }
