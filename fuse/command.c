@@ -8,12 +8,13 @@
 
 #include "fuse/json.h"
 
-const char command_usage[] = "\nCommands for a mounted cluster; without MOUNTPOINT for the only mount:\n\n"
-                             "  rgkvfs status | health | nodes | shards | moves | settled | help  [--json] [MOUNTPOINT]\n"
-                             "  rgkvfs join | leave | move  WORD... [MOUNTPOINT]\n"
-                             "  rgkvfs umount [MOUNTPOINT]\n\n"
-                             "They read or write the files of MOUNTPOINT/.ctrl. Exit status: 0 success, 1 refused or degraded,\n"
-                             "2 the cluster does not answer, 3 wrong usage or no mount.\n";
+const char command_usage[] =
+    "\nCommands for a mounted cluster; without MOUNTPOINT for the only mount:\n\n"
+    "  rgkvfs status | health | nodes | shards | moves | settled | help  [--json] [MOUNTPOINT]\n"
+    "  rgkvfs join | leave | move  WORD... [MOUNTPOINT]\n"
+    "  rgkvfs umount [MOUNTPOINT]\n\n"
+    "They read or write the files of MOUNTPOINT/.ctrl. Exit status: 0 success, 1 refused or degraded,\n"
+    "2 the cluster does not answer, 3 wrong usage or no mount.\n";
 
 static const struct verb {
     const char *name;
@@ -119,7 +120,8 @@ static bool read_file(const char *mount, const char *name, struct buf *out)
     while (fd >= 0 && (n = read(fd, buf_grow(out, 65536), 65536)) > 0)
         out->len -= 65536 - (size_t)n;
     if (fd < 0 || n < 0)
-        fprintf(stderr, "rgkvfs: %s: %s%s\n", path, strerror(errno), errno == EHOSTDOWN ? ". This says why: rgkvfs health" : "");
+        fprintf(stderr, "rgkvfs: %s: %s%s\n", path, strerror(errno),
+                errno == EHOSTDOWN ? ". This says why: rgkvfs health" : "");
     if (fd >= 0) {
         out->len -= 65536;
         close(fd);
@@ -167,7 +169,9 @@ static int write_words(const char *mount, const char *name, char *const *words, 
 static int code_of_health(const struct buf *text)
 {
     struct bytes t = buf_bytes(text);
-    return bytes_starts(t, bytes_str("ok\n")) ? COMMAND_OK : bytes_starts(t, bytes_str("degraded\n")) ? COMMAND_REFUSED : COMMAND_DOWN;
+    return bytes_starts(t, bytes_str("ok\n"))         ? COMMAND_OK
+           : bytes_starts(t, bytes_str("degraded\n")) ? COMMAND_REFUSED
+                                                      : COMMAND_DOWN;
 }
 
 static int show(const char *mount, const struct verb *v, bool json)
@@ -214,7 +218,9 @@ int command_run(int argc, char *const *argv)
     bool named = n && is_mount(argv[argc - 1]);
     n -= named;
     if ((json && !v->json) || (v->writes ? !n : n)) {
-        fprintf(stderr, v->writes ? "rgkvfs %s: its arguments are missing; rgkvfs help has an example\n" : "rgkvfs %s: %s is not an rgkvfs mount\n",
+        fprintf(stderr,
+                v->writes ? "rgkvfs %s: its arguments are missing; rgkvfs help has an example\n"
+                          : "rgkvfs %s: %s is not an rgkvfs mount\n",
                 v->name, n ? argv[first] : "--json");
         return COMMAND_WRONG;
     }

@@ -41,7 +41,8 @@ static enum rgkv_err tell_mount(const struct options *o, const struct buf *chang
     int fd = open(path, O_WRONLY | O_CLOEXEC);
     bool done = fd >= 0 && write(fd, changes->data, changes->len) == (ssize_t)changes->len;
     if (!done)
-        buf_printf(why, "%s refused %.*s: %s", o->mountpoint, (int)changes->len, (const char *)changes->data, strerror(errno));
+        buf_printf(why, "%s refused %.*s: %s", o->mountpoint, (int)changes->len, (const char *)changes->data,
+                   strerror(errno));
     if (fd >= 0)
         close(fd);
     return done ? RGKV_OK : RGKV_IO;

@@ -153,7 +153,8 @@ static void follow_view(struct root *r)
     r->view_version = v->version;
     for (struct source *s = r->sources; s; s = s->next)
         s->wanted = false;
-    for (uint32_t i = 0; i < v->nshards; i++) /* a shard that stays leads to its group more surely than one that moves */
+    for (uint32_t i = 0; i < v->nshards;
+         i++) /* a shard that stays leads to its group more surely than one that moves */
         if (v->shards[i].holder && !v->shards[i].target)
             source_want(r, v->shards[i].holder, i);
     for (uint32_t i = 0; i < v->nshards; i++)
@@ -162,7 +163,10 @@ static void follow_view(struct root *r)
     drop_unwanted(r);
 }
 
-static bool older(const struct source *s, uint64_t since_us) { return s->wanted && (!s->read_us || s->read_us < since_us); }
+static bool older(const struct source *s, uint64_t since_us)
+{
+    return s->wanted && (!s->read_us || s->read_us < since_us);
+}
 
 static bool up_to_date(const struct root *r, uint64_t since_us)
 {
@@ -398,8 +402,14 @@ struct root *root_new(struct mount *m)
     struct root *r = mem_zalloc(sizeof *r);
     int64_t now = mount_wall_ns();
     r->m = m;
-    r->defaults = (struct kv_attr){
-        .type = KV_DIR, .ino = INODE_ROOT, .mode = 0755, .uid = m->uid, .gid = m->gid, .atime_ns = now, .mtime_ns = now, .ctime_ns = now};
+    r->defaults = (struct kv_attr){.type = KV_DIR,
+                                   .ino = INODE_ROOT,
+                                   .mode = 0755,
+                                   .uid = m->uid,
+                                   .gid = m->gid,
+                                   .atime_ns = now,
+                                   .mtime_ns = now,
+                                   .ctime_ns = now};
     kv_root_init(&r->stored, m->nshards);
     if (is_top(r))
         show_top(r);

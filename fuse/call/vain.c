@@ -2,7 +2,10 @@
 
 static struct vain_slot *slot_of(struct vain *v, uint64_t node) { return &v->slots[node % VAIN_SLOTS]; }
 
-void vain_timed_out(struct vain *v, uint64_t node, uint64_t now_us) { *slot_of(v, node) = (struct vain_slot){.node = node, .timed_out_us = now_us}; }
+void vain_timed_out(struct vain *v, uint64_t node, uint64_t now_us)
+{
+    *slot_of(v, node) = (struct vain_slot){.node = node, .timed_out_us = now_us};
+}
 
 bool vain_behind(const struct vain *v, uint64_t node, uint64_t now_us)
 {

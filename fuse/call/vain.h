@@ -14,15 +14,16 @@
 #define VAIN_ASKED_US 100000u
 
 struct vain_slot {
-    uint64_t node;             /* of the file, or of the directory of the name; 0: none */
+    uint64_t node; /* of the file, or of the directory of the name; 0: none */
     uint64_t timed_out_us;
-    uint64_t asked_us;         /* when the last one behind was given up; 0: none yet */
+    uint64_t asked_us; /* when the last one behind was given up; 0: none yet */
 };
 struct vain {
     struct vain_slot slots[VAIN_SLOTS]; /* by node; another one with the same slot simply wins */
 };
 void vain_timed_out(struct vain *v, uint64_t node, uint64_t now_us);
-bool vain_behind(const struct vain *v, uint64_t node, uint64_t now_us); /* does a call that begins now come from behind one that timed out? */
+bool vain_behind(const struct vain *v, uint64_t node,
+                 uint64_t now_us); /* does a call that begins now come from behind one that timed out? */
 /* Such a call has had no answer since it began. Is it given up now? */
 bool vain_gives_up(struct vain *v, uint64_t node, uint64_t began_us, uint64_t now_us);
 

@@ -11,12 +11,14 @@ static const struct help {
     {CONTROL_STATUS, NULL, "the cluster, for people, and what needs to be done"},
     {CONTROL_HEALTH, NULL, "ok, degraded or down, and why. Answers at once"},
     {CONTROL_ERROR, NULL, "why the last commands failed, the newest last"},
-    {CONTROL_JOINS, "101 HOST:PORT HOST:PORT HOST:PORT", "adds a group of nodes, with a number of your choice: it takes its share of the data"},
+    {CONTROL_JOINS, "101 HOST:PORT HOST:PORT HOST:PORT",
+     "adds a group of nodes, with a number of your choice: it takes its share of the data"},
     {CONTROL_LEAVES, "101", "removes a group: its data moves to the others"},
     {CONTROL_MOVE_TO, "7 101", "moves shard 7 to group 101"},
     {CONTROL_SETTLED, NULL, "waits until every shard is where it should be"},
     {CONTROL_MOVES, NULL, "shards that are moving, and what they wait for"},
-    {CONTROL_GROUP_MEMBERS, "replace 1002 HOST:PORT", "replaces a dead node; also `add HOST:PORT`, `remove ID`, `keep ID`"},
+    {CONTROL_GROUP_MEMBERS, "replace 1002 HOST:PORT",
+     "replaces a dead node; also `add HOST:PORT`, `remove ID`, `keep ID`"},
     {CONTROL_GROUP_LEADER, "1002", "makes this member the leader"},
     {CONTROL_GROUP_SHARDS, NULL, "the shards of a group"},
     {CONTROL_GROUP_KEYS, NULL, "how many keys a group has"},
@@ -28,7 +30,8 @@ static const struct help {
     {CONTROL_QUERY, "-1", "a config by its number, read through the same descriptor"},
     {CONTROL_ABANDONS, "101 101", "gives up a group whose machines never come back: all its files are lost"},
     {CONTROL_INVITE, "web write projects/web",
-     "lets another machine mount that directory: then read the key file here, and copy it to /etc/rgkvfs/key there. Also `read`, `admin`"},
+     "lets another machine mount that directory: then read the key file here, and copy it to /etc/rgkvfs/key there. "
+     "Also `read`, `admin`"},
     {CONTROL_KEYS, "remove web", "removes the key with that name; `renew` replaces the key of the cluster"},
     {CONTROL_EVENTS, NULL, "changes from now on, a line each"},
     {CONTROL_METRICS, NULL, "metrics for Prometheus"},
@@ -54,7 +57,9 @@ void control_print_help(const struct mount *m, struct buf *out)
         buf_printf(out, "# %s\n", helps[i].says);
         print_example(m, &helps[i], out);
     }
-    buf_printf(out, "# A command ends with \"Invalid argument\"? The reason is the last line here:\ncat %s/.ctrl/error\n# More: man rgkvfs-ctrl\n",
+    buf_printf(out,
+               "# A command ends with \"Invalid argument\"? The reason is the last line here:\ncat %s/.ctrl/error\n# "
+               "More: man rgkvfs-ctrl\n",
                m->options->mountpoint);
 }
 
@@ -65,7 +70,8 @@ bool control_print_syntax(const struct mount *m, enum control_kind kind, struct 
         if (helps[i].kind == kind && helps[i].write && r->parent == CONTROL_TOP && kind != CONTROL_QUERY) {
             buf_printf(out, "# %s:\n", helps[i].says);
             print_example(m, &helps[i], out);
-            buf_printf(out, "# If that is refused, the last line of %s/.ctrl/error says why.\n", m->options->mountpoint);
+            buf_printf(out, "# If that is refused, the last line of %s/.ctrl/error says why.\n",
+                       m->options->mountpoint);
             return true;
         }
     return false;

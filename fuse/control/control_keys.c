@@ -110,7 +110,10 @@ static bool make_file(struct keys_call *c, struct key_text *t, struct buf *why)
 }
 
 /* The list has changed by now, so an error of a later step does not fail the write. */
-static void reply_written(struct call *call, const struct client_effect *e) { call_reply_write(call, ((struct keys_call *)call)->written); }
+static void reply_written(struct call *call, const struct client_effect *e)
+{
+    call_reply_write(call, ((struct keys_call *)call)->written);
+}
 
 static void dir_replied(struct call *call, const struct client_effect *e);
 
@@ -214,7 +217,8 @@ static void list_known(struct call *call, const struct client_effect *e)
         return;
     }
     uint64_t version = e->reply->attr.version;
-    const char *why = access_parse(e->reply->data, &l, &text) ? "the list of keys is damaged: the file keys shows it" : change(c, &l);
+    const char *why =
+        access_parse(e->reply->data, &l, &text) ? "the list of keys is damaged: the file keys shows it" : change(c, &l);
     if (why) {
         refuse(c, RGKV_INVALID, why);
     } else {
@@ -262,12 +266,16 @@ static void revoked(struct keys_call *c)
 {
     struct buf why = {0};
     if (renewal_end(key_file_of(c), &why))
-        call_record(&c->call, EIO, (const char *)why.data); /* the cluster has done it: the file can be copied here from a node */
+        call_record(&c->call, EIO,
+                    (const char *)why.data); /* the cluster has done it: the file can be copied here from a node */
     buf_release(&why);
     reply_written(&c->call, NULL);
 }
 
-static void pause_cancelled(struct call *call) { refuse((struct keys_call *)call, RGKV_UNKNOWN, "interrupted; nodes may still accept the old key"); }
+static void pause_cancelled(struct call *call)
+{
+    refuse((struct keys_call *)call, RGKV_UNKNOWN, "interrupted; nodes may still accept the old key");
+}
 
 static void pause_over(uv_timer_t *timer) { await_revocation(timer->data); }
 
@@ -306,7 +314,9 @@ static void nodes_known(struct call *call, const struct client_effect *e)
     if (e->err)
         refuse(c, e->err, e->why);
     else if (renewal_slowest(e->text, c->renewed, addr) == RENEWAL_OLD_KEY)
-        refuse_for_node(c, addr, "has only the old key: copy the new key file there first (if rgkvd is a service there, restart it)");
+        refuse_for_node(
+            c, addr,
+            "has only the old key: copy the new key file there first (if rgkvd is a service there, restart it)");
     else
         touch(c);
 }
@@ -337,7 +347,8 @@ static void write_keys(struct keys_call *c, struct bytes text)
     buf_put_u8(&why, 0);
     c->what = word == WORD_REMOVE ? REMOVE : RENEWED;
     if (word == WORD_UNKNOWN)
-        refuse(c, RGKV_INVALID, "write remove NAME, renew, or renew end. To make a key for another machine, write to the file invite");
+        refuse(c, RGKV_INVALID,
+               "write remove NAME, renew, or renew end. To make a key for another machine, write to the file invite");
     else if (err)
         refuse(c, err, (const char *)why.data);
     else if (word == WORD_RENEW)
@@ -354,7 +365,8 @@ static enum rgkv_err understand_invite(struct keys_call *c, struct bytes text, s
     struct key_text t;
     enum rgkv_err err = access_parse_invite(text, &c->invited, why);
     if (!err && !make_file(c, &t, why))
-        err = RGKV_NOT_PERMITTED; /* a key file names the public half of the cluster's key: without a key, this mount does not know it */
+        err =
+            RGKV_NOT_PERMITTED; /* a key file names the public half of the cluster's key: without a key, this mount does not know it */
     if (!err) {
         key_new(&c->secret);
         key_public(&c->secret, c->invited.key);

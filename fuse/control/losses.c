@@ -25,7 +25,10 @@ static struct bytes line_of(struct bytes *text)
     return line;
 }
 
-static bool begins(struct bytes line, const char *word) { return line.len >= strlen(word) && memcmp(line.data, word, strlen(word)) == 0; }
+static bool begins(struct bytes line, const char *word)
+{
+    return line.len >= strlen(word) && memcmp(line.data, word, strlen(word)) == 0;
+}
 
 /* The second word, and all before it: "lost ADDR". */
 static struct bytes head_of(struct bytes line, const char *word)
@@ -116,7 +119,8 @@ void losses_look(struct losses *l)
         return;
     l->next_us = now + ASK_US;
     l->asks = true;
-    net_client_submit(l->m->client, &(struct client_request){.kind = CLIENT_READ, .read = CTRL_READ_LOSSES}, ASK_US, answered, l);
+    net_client_submit(l->m->client, &(struct client_request){.kind = CLIENT_READ, .read = CTRL_READ_LOSSES}, ASK_US,
+                      answered, l);
 }
 
 /* ---- the lines ---- */

@@ -1,13 +1,19 @@
 #include "fuse/inode/lookup_failures.h"
 
-static struct lookup_failure *slot_of(struct lookup_failures *f, int tid) { return &f->slots[(unsigned)tid % LOOKUP_FAILURE_SLOTS]; }
-
-void lookup_failures_add(struct lookup_failures *f, int tid, uint64_t parent, const char *name, enum rgkv_err err, uint64_t now_us)
+static struct lookup_failure *slot_of(struct lookup_failures *f, int tid)
 {
-    *slot_of(f, tid) = (struct lookup_failure){.tid = tid, .parent = parent, .name_hash = hash64(bytes_str(name)), .err = err, .at_us = now_us};
+    return &f->slots[(unsigned)tid % LOOKUP_FAILURE_SLOTS];
 }
 
-enum rgkv_err lookup_failures_take(struct lookup_failures *f, int tid, uint64_t parent, const char *name, uint64_t now_us)
+void lookup_failures_add(struct lookup_failures *f, int tid, uint64_t parent, const char *name, enum rgkv_err err,
+                         uint64_t now_us)
+{
+    *slot_of(f, tid) = (struct lookup_failure){
+        .tid = tid, .parent = parent, .name_hash = hash64(bytes_str(name)), .err = err, .at_us = now_us};
+}
+
+enum rgkv_err lookup_failures_take(struct lookup_failures *f, int tid, uint64_t parent, const char *name,
+                                   uint64_t now_us)
 {
     struct lookup_failure *s = slot_of(f, tid);
     if (s->tid != tid || s->parent != parent || s->name_hash != hash64(bytes_str(name)))

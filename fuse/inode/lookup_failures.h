@@ -17,8 +17,10 @@ struct lookup_failure {
 struct lookup_failures {
     struct lookup_failure slots[LOOKUP_FAILURE_SLOTS]; /* by thread; the newer one wins a slot */
 };
-void lookup_failures_add(struct lookup_failures *f, int tid, uint64_t parent, const char *name, enum rgkv_err err, uint64_t now_us);
+void lookup_failures_add(struct lookup_failures *f, int tid, uint64_t parent, const char *name, enum rgkv_err err,
+                         uint64_t now_us);
 /* The failure of the thread's last LOOKUP, once, if that was of this name. OK: there is none. */
-enum rgkv_err lookup_failures_take(struct lookup_failures *f, int tid, uint64_t parent, const char *name, uint64_t now_us);
+enum rgkv_err lookup_failures_take(struct lookup_failures *f, int tid, uint64_t parent, const char *name,
+                                   uint64_t now_us);
 
 #endif

@@ -28,8 +28,11 @@ static bool needs_side(struct moved *all, int tid, struct inode *n, bool elsewhe
     bool failed = recent && (s->failed || (told && !s->replaces));
     replaces = (replaces || (n->astray && !elsewhere)) && !told;
     n->astray = failed || may_be_circle(n) || task_renames(tid);
-    *s = (struct moved){
-        .tid = tid, .dir = n->astray ? 0 : n->id, .replaces = replaces, .failed = failed, .at_us = failed && s->failed ? s->at_us : now_us};
+    *s = (struct moved){.tid = tid,
+                        .dir = n->astray ? 0 : n->id,
+                        .replaces = replaces,
+                        .failed = failed,
+                        .at_us = failed && s->failed ? s->at_us : now_us};
     return n->astray;
 }
 
@@ -42,7 +45,8 @@ static uint64_t side_here(struct inodes *t, struct inode *n)
     return s ? s->id : inode_side(t, n);
 }
 
-uint64_t moved_number(struct moved *all, struct inodes *t, int tid, struct inode *n, bool elsewhere, bool replaces, uint64_t now_us)
+uint64_t moved_number(struct moved *all, struct inodes *t, int tid, struct inode *n, bool elsewhere, bool replaces,
+                      uint64_t now_us)
 {
     for (struct side *s = elsewhere ? n->sides : NULL; s; s = s->next)
         s->left = true;

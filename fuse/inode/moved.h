@@ -15,7 +15,8 @@
 /* What a thread was told last. Another thread with the same slot simply wins. */
 struct moved {
     int tid;
-    uint64_t dir;  /* the node of a directory that was elsewhere before, and of which the thread has asked nothing since; 0: none */
+    uint64_t
+        dir; /* the node of a directory that was elsewhere before, and of which the thread has asked nothing since; 0: none */
     bool replaces; /* the kernel had another entry there. It looks a second time when that is gone */
     bool failed;   /* the thread is at its second attempt */
     uint64_t at_us;
@@ -23,7 +24,8 @@ struct moved {
 
 /* The number that the answer to a LOOKUP of the directory `n` names; the lookup that was counted is of that number. `elsewhere`: n had another name until now;
  * `replaces`: as above. */
-uint64_t moved_number(struct moved *all, struct inodes *t, int tid, struct inode *n, bool elsewhere, bool replaces, uint64_t now_us);
+uint64_t moved_number(struct moved *all, struct inodes *t, int tid, struct inode *n, bool elsewhere, bool replaces,
+                      uint64_t now_us);
 /* The thread asks something of that node: so the kernel has its entry. */
 void moved_used(struct moved *all, int tid, const struct inode *n);
 

@@ -45,7 +45,8 @@ int keep_open_dir(void)
 {
     const char *paths[] = {getenv("TMPDIR"), "/var/tmp", "/tmp"};
     for (size_t i = 0; i < ARRAY_LEN(paths); i++) {
-        int dir = paths[i] ? open(paths[i], O_PATH | O_DIRECTORY | O_CLOEXEC) : -1, file = dir >= 0 ? open_nameless(dir) : -1;
+        int dir = paths[i] ? open(paths[i], O_PATH | O_DIRECTORY | O_CLOEXEC) : -1,
+            file = dir >= 0 ? open_nameless(dir) : -1;
         if (file >= 0) {
             close(file);
             return dir;
@@ -88,8 +89,11 @@ static void next_piece(struct keep_call *c)
         done(c);
         return;
     }
-    struct kv_request q = {
-        .op = KV_GET, .flags = KV_IF_VERSION, .version = k->version, .offset = k->have, .length = MIN(k->size - k->have, DATA_BYTES_MAX)};
+    struct kv_request q = {.op = KV_GET,
+                           .flags = KV_IF_VERSION,
+                           .version = k->version,
+                           .offset = k->have,
+                           .length = MIN(k->size - k->have, DATA_BYTES_MAX)};
     call_ask_node(&c->call, c->h->node, &q, piece_done);
 }
 
@@ -107,7 +111,8 @@ static void looked(struct call *call, const struct client_effect *e)
     struct keep_call *c = (struct keep_call *)call;
     const struct pin *p = read_version(c->h);
     bool gone = e->err == RGKV_NOT_FOUND || (!e->err && version_replaced(c->h->node, p, &e->reply->attr));
-    if (gone && p->set && !c->h->released && (!c->h->node->orphan || version_replaced(c->h->node, p, orphan_attr(c->h->node))))
+    if (gone && p->set && !c->h->released &&
+        (!c->h->node->orphan || version_replaced(c->h->node, p, orphan_attr(c->h->node))))
         keep(c);
     else
         done(c);

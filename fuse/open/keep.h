@@ -14,8 +14,8 @@ struct kept;
 
 /* Opens $TMPDIR, or else /var/tmp or /tmp; -1: none takes unnamed files. Before the mount: a path below it would make the mount wait for itself. */
 int keep_open_dir(void);
-void keep_watch(struct handle *h);     /* it was opened to read a value that it does not hold */
-void keep_look(uv_timer_t *timer);     /* of m->keep */
+void keep_watch(struct handle *h); /* it was opened to read a value that it does not hold */
+void keep_look(uv_timer_t *timer); /* of m->keep */
 /* Appends the bytes of the pinned version to `out` if they are kept. */
 MUST_USE bool keep_read(const struct handle *h, uint64_t offset, uint64_t length, struct buf *out);
 void keep_release(struct handle *h);

@@ -1,6 +1,9 @@
 #include "fuse/open/lineage.h"
 
-uint64_t lineage_base(const struct lineage *l, uint64_t base) { return base > l->from && base <= l->to ? l->from : base; }
+uint64_t lineage_base(const struct lineage *l, uint64_t base)
+{
+    return base > l->from && base <= l->to ? l->from : base;
+}
 
 bool lineage_outdates(const struct lineage *l, uint64_t version) { return version >= l->from && version < l->to; }
 

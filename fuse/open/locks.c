@@ -13,9 +13,10 @@ struct file_key {
 
 struct locked_file {
     struct file_key key;
-    struct held *held;             /* those of one owner stand together, in the order of their bytes. NULL: only inside of a function */
-    struct lock_wait *waiting;     /* the longest waiting first */
-    bool let_go;                   /* something, since those that wait were looked at */
+    struct held
+        *held; /* those of one owner stand together, in the order of their bytes. NULL: only inside of a function */
+    struct lock_wait *waiting; /* the longest waiting first */
+    bool let_go;               /* something, since those that wait were looked at */
     UT_hash_handle hh;
 };
 
@@ -54,7 +55,10 @@ static void drop(struct locks *t, struct locked_file *f, struct held *h)
 
 static bool overlap(const struct lock *a, const struct lock *b) { return a->first <= b->last && b->first <= a->last; }
 
-static bool touch(const struct lock *a, const struct lock *b) { return a->first - 1 <= b->last && b->first - 1 <= a->last; }
+static bool touch(const struct lock *a, const struct lock *b)
+{
+    return a->first - 1 <= b->last && b->first - 1 <= a->last;
+}
 
 static bool conflict(const struct lock *want, const struct lock *held)
 {
@@ -253,7 +257,8 @@ const struct lock *locks_test(const struct locks *t, const struct lock *want)
 static bool is_owned(const struct lock *l, uint64_t owner) { return l->owner == owner; }
 static bool is_through(const struct lock *l, uint64_t through) { return l->through == through; }
 
-static void let_go(struct locks *t, uint64_t file, enum lock_kind kind, bool (*is)(const struct lock *l, uint64_t whose), uint64_t whose)
+static void let_go(struct locks *t, uint64_t file, enum lock_kind kind,
+                   bool (*is)(const struct lock *l, uint64_t whose), uint64_t whose)
 {
     struct locked_file *f = file_find(t, file, kind);
     if (!f)

@@ -21,27 +21,27 @@ enum lock_kind { LOCK_RANGES, LOCK_FILES };
 enum lock_type { LOCK_NONE, LOCK_SHARED, LOCK_EXCLUSIVE };
 
 struct lock {
-    uint64_t file;                 /* any number that stands for it */
+    uint64_t file; /* any number that stands for it */
     enum lock_kind kind;
-    enum lock_type type;           /* NONE: unlock */
-    int64_t first, last;           /* bytes, both included; of LOCK_FILES: 0 and LOCK_END */
+    enum lock_type type; /* NONE: unlock */
+    int64_t first, last; /* bytes, both included; of LOCK_FILES: 0 and LOCK_END */
     uint64_t owner;
-    uint64_t through;              /* the open file that it was taken through */
-    int pid;                       /* for LOCK_RANGES: the process that locks_test names */
+    uint64_t through; /* the open file that it was taken through */
+    int pid;          /* for LOCK_RANGES: the process that locks_test names */
 };
 
 struct locked_file;
-struct lock_wait {                 /* the caller's memory, until it ends */
+struct lock_wait { /* the caller's memory, until it ends */
     struct lock want;
-    int err;                       /* when it has ended: 0, EDEADLK, ENOLCK */
+    int err; /* when it has ended: 0, EDEADLK, ENOLCK */
     struct locked_file *at;
     struct lock_wait *prev, *next;
     UT_hash_handle by_owner;
 };
 
-struct locks {                     /* zeroed at first */
-    struct locked_file *files;     /* something of them is locked */
-    struct lock_wait *waiting;     /* for ranges, by owner */
+struct locks {                 /* zeroed at first */
+    struct locked_file *files; /* something of them is locked */
+    struct lock_wait *waiting; /* for ranges, by owner */
     struct lock_wait *ended;
     unsigned held;
 };
@@ -58,6 +58,6 @@ void locks_cancel(struct locks *t, struct lock_wait *w); /* it has not ended */
 void locks_closed(struct locks *t, uint64_t file, uint64_t owner);
 /* An open file is gone: all that was taken through it is let go, of both kinds. */
 void locks_released(struct locks *t, uint64_t file, uint64_t through);
-void locks_free(struct locks *t);  /* nobody waits any more */
+void locks_free(struct locks *t); /* nobody waits any more */
 
 #endif

@@ -3,21 +3,22 @@
 #define RGKV_FUSE_READ_RULE_H
 
 enum read_fact {
-    READ_UNPINNED = 1 << 0,              /* the descriptor has no version: it has just written */
-    READ_RENEWED = 1 << 1,               /* the program took a lock, or asked for the size before it read anything */
-    READ_FOREIGN_PAGES = 1 << 2,         /* the kernel has pages of the pinned version through another descriptor */
-    READ_PAGED = 1 << 3,                 /* the kernel has or wants pages of the pinned version: a mapping, sendfile, splice */
-    READ_PAST_PAGES = 1 << 4,            /* the read goes beyond the pinned version, which this mount has seen grow */
-    READ_SHARED_PAGES_OUTDATED = 1 << 5, /* pages are for all versions (-o cache, or a writer in place), and this mount has seen another one */
-    READ_JUST_OPENED = 1 << 6,           /* the first read, right after the open that brought the version */
-    READ_AT_START = 1 << 7,              /* offset 0 */
-    READ_SEEKS = 1 << 8,                 /* the read does not go on where the last one ended */
-    READ_AT_END = 1 << 9,                /* at or beyond the end of the pinned version */
-    READ_END_SEEN = 1 << 10,             /* read(2) has returned the end at this offset before */
-    READ_CHANGED_HERE = 1 << 11,         /* this mount has changed the pinned version in place */
-    READ_REPLACED_HERE = 1 << 12,        /* this mount has replaced the whole value since */
-    READ_NOTHING_READ = 1 << 13,         /* the program has no byte of the pinned version yet */
-    READ_MAY_WRITE = 1 << 14,            /* O_RDWR */
+    READ_UNPINNED = 1 << 0,      /* the descriptor has no version: it has just written */
+    READ_RENEWED = 1 << 1,       /* the program took a lock, or asked for the size before it read anything */
+    READ_FOREIGN_PAGES = 1 << 2, /* the kernel has pages of the pinned version through another descriptor */
+    READ_PAGED = 1 << 3,         /* the kernel has or wants pages of the pinned version: a mapping, sendfile, splice */
+    READ_PAST_PAGES = 1 << 4,    /* the read goes beyond the pinned version, which this mount has seen grow */
+    READ_SHARED_PAGES_OUTDATED =
+        1 << 5, /* pages are for all versions (-o cache, or a writer in place), and this mount has seen another one */
+    READ_JUST_OPENED = 1 << 6,    /* the first read, right after the open that brought the version */
+    READ_AT_START = 1 << 7,       /* offset 0 */
+    READ_SEEKS = 1 << 8,          /* the read does not go on where the last one ended */
+    READ_AT_END = 1 << 9,         /* at or beyond the end of the pinned version */
+    READ_END_SEEN = 1 << 10,      /* read(2) has returned the end at this offset before */
+    READ_CHANGED_HERE = 1 << 11,  /* this mount has changed the pinned version in place */
+    READ_REPLACED_HERE = 1 << 12, /* this mount has replaced the whole value since */
+    READ_NOTHING_READ = 1 << 13,  /* the program has no byte of the pinned version yet */
+    READ_MAY_WRITE = 1 << 14,     /* O_RDWR */
 };
 
 enum read_choice {

@@ -14,7 +14,8 @@ bool version_replaced(const struct inode *n, const struct pin *p, const struct k
 {
     if (a->version == p->version)
         return false;
-    return a->version > p->version ? lineage_base(&n->lineage, a->base) > p->version : lineage_base(&n->lineage, p->base) > a->version;
+    return a->version > p->version ? lineage_base(&n->lineage, a->base) > p->version
+                                   : lineage_base(&n->lineage, p->base) > a->version;
 }
 
 static const struct pin *opened(const struct handle *h) { return h->opened.set ? &h->opened : &h->pin; }
@@ -23,7 +24,8 @@ static const struct pin *opened(const struct handle *h) { return h->opened.set ?
 static bool makes_value(const struct handle *h)
 {
     const struct stage *s = h->commit ? &h->flying : &h->stage;
-    return !h->failed && (s->whole || s->spilled) && !handle_updates(h) && !(s->fresh && (h->flags & O_ACCMODE) == O_RDWR);
+    return !h->failed && (s->whole || s->spilled) && !handle_updates(h) &&
+           !(s->fresh && (h->flags & O_ACCMODE) == O_RDWR);
 }
 
 static bool reads_old(const struct handle *h, const struct kv_attr *a)
@@ -37,7 +39,10 @@ static bool has_old_readers(const struct inode *n, const struct kv_attr *a)
     return n->opened && (lineage_base(&n->lineage, a->base) > n->opened || a->version < n->opened);
 }
 
-void version_opened(struct inode *n, const struct kv_attr *a) { n->opened = n->opened ? MIN(n->opened, a->version) : a->version; }
+void version_opened(struct inode *n, const struct kv_attr *a)
+{
+    n->opened = n->opened ? MIN(n->opened, a->version) : a->version;
+}
 
 static bool changes_in_place(const struct handle *h)
 {
@@ -60,7 +65,9 @@ static const struct handle *live_one(const struct inode *n)
 static bool is_live(const struct inode *n, uint64_t number)
 {
     const struct handle *h;
-    for (h = n->handles; h && h->pin.roams && !(is_open(h, number) && changes_in_place(h) && (h->flags & O_ACCMODE) == O_RDWR); h = h->node_next)
+    for (h = n->handles;
+         h && h->pin.roams && !(is_open(h, number) && changes_in_place(h) && (h->flags & O_ACCMODE) == O_RDWR);
+         h = h->node_next)
         ;
     return h && h->pin.roams;
 }
@@ -100,7 +107,10 @@ static const struct handle *own_value(const struct inode *n, int tid)
 
 static int aside_user(const struct call *c, const struct inode *n) { return proc_user(call_thread(c), n->id); }
 
-static struct aside *aside_of(const struct call *c, const struct inode *n) { return &c->m->aside[(unsigned)aside_user(c, n) % ASIDE_SLOTS]; }
+static struct aside *aside_of(const struct call *c, const struct inode *n)
+{
+    return &c->m->aside[(unsigned)aside_user(c, n) % ASIDE_SLOTS];
+}
 
 static bool looks_aside(const struct call *c, const struct inode *n)
 {
@@ -212,7 +222,8 @@ static bool is_beyond(const struct call *c, const struct kv_attr *a)
     return any;
 }
 
-static const struct handle *old_reader(const struct inode *n, uint64_t number, const struct kv_attr *a, bool (*counts)(const struct handle *))
+static const struct handle *old_reader(const struct inode *n, uint64_t number, const struct kv_attr *a,
+                                       bool (*counts)(const struct handle *))
 {
     const struct handle *h;
     for (h = n->handles; h && !(is_open(h, number) && counts(h) && shows_old(h, a)); h = h->node_next)
@@ -233,7 +244,8 @@ bool version_has_foreign_pages(const struct handle *self)
 bool version_caller_writes(const struct call *c)
 {
     const struct handle *h;
-    for (h = c->node->handles; h && h->pin.roams && !(is_open(h, c->asked) && handle_written_by(h, call_user(c))); h = h->node_next)
+    for (h = c->node->handles; h && h->pin.roams && !(is_open(h, c->asked) && handle_written_by(h, call_user(c)));
+         h = h->node_next)
         ;
     return h && h->pin.roams;
 }

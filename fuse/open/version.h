@@ -22,7 +22,7 @@ bool version_fits(const struct call *c, int flags, const struct kv_attr *a);
 void version_opened(struct inode *n, const struct kv_attr *a); /* by a reader */
 /* What fstat tells of a file that others replaced while it is read through this number: the version that is read. */
 void version_shown(const struct call *c, const struct kv_attr *a, struct stat *st);
-bool version_caller_writes(const struct call *c);  /* through this number: it needs the size of the newest version */
+bool version_caller_writes(const struct call *c); /* through this number: it needs the size of the newest version */
 
 /* The program took a lock, or asks for the size before it reads: the next read, or page, is of the newest version. Where the kernel has pages
  * already, nothing changes. */

@@ -12,7 +12,10 @@ struct dir_run {
     struct dir_run *prev, *next;
 };
 
-void dir_offsets_init(struct dir_offsets *t, uint32_t seed) { *t = (struct dir_offsets){.last = seed % DIR_OFFSET_MAX}; }
+void dir_offsets_init(struct dir_offsets *t, uint32_t seed)
+{
+    *t = (struct dir_offsets){.last = seed % DIR_OFFSET_MAX};
+}
 
 static void drop_oldest(struct dir_offsets *t)
 {

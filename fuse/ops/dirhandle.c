@@ -10,7 +10,11 @@
 #define ROOT_PAGE_MIN 16u
 #define PATH_LOST "the directory was renamed or removed on another mount"
 
-enum part_state { PART_FRESH, PART_MORE, PART_DONE }; /* only a fresh part is listed together with others of its group */
+enum part_state {
+    PART_FRESH,
+    PART_MORE,
+    PART_DONE
+}; /* only a fresh part is listed together with others of its group */
 struct dir_part {
     enum part_state state;
     uint32_t asked_with; /* the part + 1 of the request in flight that is for this one, too; 0: none is */
@@ -119,7 +123,8 @@ static void add(struct dirhandle *d, const struct kv_dirent *e)
         d->cap = d->cap ? d->cap * 2 : 64;
         d->entries = mem_realloc(d->entries, d->cap * sizeof *d->entries);
     }
-    d->entries[d->n++] = (struct dir_entry){.name_at = d->names.len, .ino = e->attr.ino, .type = mode_shown(&e->attr) & S_IFMT};
+    d->entries[d->n++] =
+        (struct dir_entry){.name_at = d->names.len, .ino = e->attr.ino, .type = mode_shown(&e->attr) & S_IFMT};
     buf_put(&d->names, e->name);
     buf_put_u8(&d->names, 0);
 }
@@ -200,7 +205,8 @@ static void take_answer(struct dirhandle *d, const struct part_call *c, const st
         part_failed(d, err, err == e->err ? e->why : PATH_LOST);
         return;
     }
-    enum rgkv_err err = c->all ? add_parts(d, c->part, e->reply->data) : add_page(d, &d->parts[c->part], e->reply->data, e->reply->more);
+    enum rgkv_err err = c->all ? add_parts(d, c->part, e->reply->data)
+                               : add_page(d, &d->parts[c->part], e->reply->data, e->reply->more);
     if (err || !d->parts[c->part].answered)
         part_failed(d, RGKV_PROTOCOL, "the list of names from the cluster is malformed");
 }
@@ -248,7 +254,10 @@ static void ask_part(struct dirhandle *d, uint32_t part)
     d->parts[part].asked_with = part + 1;
     call_node(&c->call, d->node);
     c->by_number = d->node->numbered;
-    struct kv_request q = {.op = KV_LIST, .flags = c->all ? KV_ALL_SHARDS : 0, .shard = part, .length = page_entries(d)};
+    struct kv_request q = {.op = KV_LIST,
+                           .flags = c->all ? KV_ALL_SHARDS : 0,
+                           .shard = part,
+                           .length = page_entries(d)};
     enum rgkv_err err = tree_key(d->node, &k);
     ASSERT(!err); /* dirhandle_more: without a path the key would be the root's */
     q.key = key_bytes_of(&k);
@@ -259,7 +268,8 @@ static void ask_part(struct dirhandle *d, uint32_t part)
 
 static int by_name(const void *a, const void *b, void *d)
 {
-    return strcmp(name_at(d, ((const struct dir_entry *)a)->name_at), name_at(d, ((const struct dir_entry *)b)->name_at));
+    return strcmp(name_at(d, ((const struct dir_entry *)a)->name_at),
+                  name_at(d, ((const struct dir_entry *)b)->name_at));
 }
 
 /* The name up to which every part is listed; NULL: all are listed to their ends. */
@@ -285,7 +295,8 @@ static void round_end(struct dirhandle *d)
     while (limit && d->n && strcmp(dirhandle_name(d, d->n - 1), limit) > 0)
         d->n--;
     for (struct dir_part *p = d->parts; p < d->parts + d->n_parts; p++)
-        p->state = p->more || (limit && p->has_names && strcmp(name_at(d, p->last_at), limit) > 0) ? PART_MORE : PART_DONE;
+        p->state =
+            p->more || (limit && p->has_names && strcmp(name_at(d, p->last_at), limit) > 0) ? PART_MORE : PART_DONE;
     d->complete = !limit;
 }
 

@@ -22,7 +22,8 @@ static void copy_release(struct call *call) { handle_let_go(((struct copy_call *
 static bool is_blank(const struct handle *h)
 {
     const struct stage *s = &h->stage;
-    return !h->commit && !h->spill && !h->failed && !s->n && !s->length && !s->resized && (s->whole || (h->empty && stage_empty(s)));
+    return !h->commit && !h->spill && !h->failed && !s->n && !s->length && !s->resized &&
+           (s->whole || (h->empty && stage_empty(s)));
 }
 
 static bool has_its_name(const struct inode *n) { return !n->orphan && !handles_leaving(n); }
@@ -30,15 +31,16 @@ static bool has_its_name(const struct inode *n) { return !n->orphan && !handles_
 static bool can_clone(const struct handle *from, const struct handle *to)
 {
     const struct ctrl_view *v = client_view(net_client_engine(to->m->client));
-    return v && v->format >= FORMAT_CLONES && from->node != to->node && has_its_name(from->node) && has_its_name(to->node) && !from->node->staged &&
-           from->pin.set && !from->pin.renew && from->pin.size >= CLONE_BYTES_MIN && is_blank(to);
+    return v && v->format >= FORMAT_CLONES && from->node != to->node && has_its_name(from->node) &&
+           has_its_name(to->node) && !from->node->staged && from->pin.set && !from->pin.renew &&
+           from->pin.size >= CLONE_BYTES_MIN && is_blank(to);
 }
 
 /* Each says that nothing was changed. */
 static bool is_refused(enum rgkv_err err)
 {
-    return err == RGKV_STALE || err == RGKV_CROSS_SHARD || err == RGKV_VERSION || err == RGKV_INVALID || err == RGKV_NOT_PERMITTED ||
-           err == RGKV_NOT_FOUND;
+    return err == RGKV_STALE || err == RGKV_CROSS_SHARD || err == RGKV_VERSION || err == RGKV_INVALID ||
+           err == RGKV_NOT_PERMITTED || err == RGKV_NOT_FOUND;
 }
 
 static void copied(struct call *call, const struct client_effect *e)
@@ -79,8 +81,8 @@ static void copy_ask(struct copy_call *c, const struct handle *from, const struc
     call_ask_node(&c->call, to->node, &q, copied);
 }
 
-void fs_copy_file_range(fuse_req_t req, fuse_ino_t in, off_t off_in, struct fuse_file_info *fi_in, fuse_ino_t out, off_t off_out,
-                        struct fuse_file_info *fi_out, size_t len, int flags)
+void fs_copy_file_range(fuse_req_t req, fuse_ino_t in, off_t off_in, struct fuse_file_info *fi_in, fuse_ino_t out,
+                        off_t off_out, struct fuse_file_info *fi_out, size_t len, int flags)
 {
     struct key k;
     struct handle *from = control_is(in) ? NULL : handle_of(fi_in), *to = control_is(out) ? NULL : handle_of(fi_out);

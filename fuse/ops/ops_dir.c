@@ -34,7 +34,8 @@ struct page {
 };
 
 /* False: the page is full. */
-static bool put(const struct readdir_call *c, struct page *page, const char *name, const struct stat *st, uint32_t offset)
+static bool put(const struct readdir_call *c, struct page *page, const char *name, const struct stat *st,
+                uint32_t offset)
 {
     size_t room = c->size - page->used;
     size_t bytes = fuse_add_direntry(c->dir.call.req, page->data + page->used, room, name, st, offset);
@@ -47,7 +48,8 @@ static bool put(const struct readdir_call *c, struct page *page, const char *nam
 static bool put_dots(const struct readdir_call *c, struct page *page)
 {
     const struct inode *n = c->dir.d->node, *parent = inode_parent(n);
-    struct stat self = {.st_mode = S_IFDIR, .st_ino = n->st_ino}, above = {.st_mode = S_IFDIR, .st_ino = (parent ? parent : n)->st_ino};
+    struct stat self = {.st_mode = S_IFDIR, .st_ino = n->st_ino},
+                above = {.st_mode = S_IFDIR, .st_ino = (parent ? parent : n)->st_ino};
     return (c->off > 0 || put(c, page, ".", &self, 1)) && (c->off > 1 || put(c, page, "..", &above, DIR_OFFSET_START));
 }
 

@@ -22,7 +22,10 @@ static void reply(struct call *call, struct inode *n, const struct kv_attr *a)
     call_reply_entry(call, n, n->id, &st);
 }
 
-static void found(struct call *call, const struct kv_attr *a) { reply(call, inode_by_number(&call->m->inodes, a->ino, a->type), a); }
+static void found(struct call *call, const struct kv_attr *a)
+{
+    reply(call, inode_by_number(&call->m->inodes, a->ino, a->type), a);
+}
 
 /* ---- at the root ---- */
 
@@ -54,7 +57,11 @@ static void listed(struct call *call, const struct client_effect *e)
 
 static void look_in_list(struct handle_call *c)
 {
-    call_ask(&c->call, &(struct kv_request){.op = KV_LIST, .shard = kv_ino_shard(c->ino, c->call.m->nshards), .key2 = buf_bytes(&c->after)}, listed);
+    call_ask(&c->call,
+             &(struct kv_request){.op = KV_LIST,
+                                  .shard = kv_ino_shard(c->ino, c->call.m->nshards),
+                                  .key2 = buf_bytes(&c->after)},
+             listed);
 }
 
 /* ---- "." and ".." ---- */
@@ -94,7 +101,9 @@ void fs_lookup_handle(fuse_req_t req, fuse_ino_t ino, bool above)
         call_reply_errno(&c->call, ESTALE);
         return;
     }
-    struct bytes key = bytes_of(number, (size_t)snprintf(number, sizeof number, "/%016llx", (unsigned long long)c->ino));
+    struct bytes key =
+        bytes_of(number, (size_t)snprintf(number, sizeof number, "/%016llx", (unsigned long long)c->ino));
     call_path(&c->call, key);
-    call_ask(&c->call, &(struct kv_request){.op = KV_STAT, .flags = above ? KV_PARENT : 0, .key = key}, above ? above_found : self_found);
+    call_ask(&c->call, &(struct kv_request){.op = KV_STAT, .flags = above ? KV_PARENT : 0, .key = key},
+             above ? above_found : self_found);
 }

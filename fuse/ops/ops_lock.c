@@ -22,9 +22,15 @@ static void granted(struct handle *h)
 }
 
 /* No control file's id is an address. */
-static uint64_t file_of(fuse_ino_t ino, const struct fuse_file_info *fi) { return control_is(ino) ? ino : (uintptr_t)handle_of(fi)->node; }
+static uint64_t file_of(fuse_ino_t ino, const struct fuse_file_info *fi)
+{
+    return control_is(ino) ? ino : (uintptr_t)handle_of(fi)->node;
+}
 
-static enum lock_type type_of(int type) { return type == F_WRLCK ? LOCK_EXCLUSIVE : type == F_RDLCK ? LOCK_SHARED : LOCK_NONE; }
+static enum lock_type type_of(int type)
+{
+    return type == F_WRLCK ? LOCK_EXCLUSIVE : type == F_RDLCK ? LOCK_SHARED : LOCK_NONE;
+}
 
 static struct lock lock_of(fuse_ino_t ino, const struct fuse_file_info *fi, const struct flock *l)
 {
@@ -121,7 +127,8 @@ void fs_setlk(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, struct 
 
 void fs_flock(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, int op)
 {
-    struct lock want = {.file = file_of(ino, fi), .kind = LOCK_FILES, .last = LOCK_END, .owner = fi->lock_owner, .through = fi->fh};
+    struct lock want = {
+        .file = file_of(ino, fi), .kind = LOCK_FILES, .last = LOCK_END, .owner = fi->lock_owner, .through = fi->fh};
     want.type = op & LOCK_EX ? LOCK_EXCLUSIVE : op & LOCK_SH ? LOCK_SHARED : LOCK_NONE;
     set(req, ino, fi, &want, !(op & LOCK_NB));
 }

@@ -61,7 +61,8 @@ static void pinned_came(struct call *call, const struct client_effect *e)
     struct pin *p = &c->h->pin;
     if (!e->err) {
         reply(c, e->reply->data);
-    } else if (e->err == RGKV_STALE && !p->served) { /* the version has expired, and the program has seen nothing of it */
+    } else if (e->err == RGKV_STALE &&
+               !p->served) { /* the version has expired, and the program has seen nothing of it */
         pin_drop(p);
         c->choice = READ_NEWEST;
         read_newest(c);
@@ -70,11 +71,18 @@ static void pinned_came(struct call *call, const struct client_effect *e)
     }
 }
 
-static uint32_t pinned_length(const struct read_call *c) { return (uint32_t)MIN(c->size, c->h->pin.size - MIN(c->offset, c->h->pin.size)); }
+static uint32_t pinned_length(const struct read_call *c)
+{
+    return (uint32_t)MIN(c->size, c->h->pin.size - MIN(c->offset, c->h->pin.size));
+}
 
 static void ask_pinned(struct read_call *c)
 {
-    struct kv_request q = {.op = KV_GET, .flags = KV_IF_VERSION, .version = c->h->pin.version, .offset = c->offset, .length = pinned_length(c)};
+    struct kv_request q = {.op = KV_GET,
+                           .flags = KV_IF_VERSION,
+                           .version = c->h->pin.version,
+                           .offset = c->offset,
+                           .length = pinned_length(c)};
     call_ask_node(&c->call, c->h->node, &q, pinned_came);
 }
 
@@ -154,7 +162,8 @@ static void read_newest(struct read_call *c)
     if (c->h->node->orphan)
         read_orphan(c);
     else
-        call_ask_node(&c->call, c->h->node, &(struct kv_request){.op = KV_GET, .offset = range.offset, .length = range.len}, newest_came);
+        call_ask_node(&c->call, c->h->node,
+                      &(struct kv_request){.op = KV_GET, .offset = range.offset, .length = range.len}, newest_came);
 }
 
 /* ---- the choice ---- */

@@ -17,7 +17,10 @@ struct search_call {
     struct uring_finding finding;
 };
 
-static struct uring_stream *stream_of(struct handle *h, bool write) { return write ? &h->uring.writes : &h->uring.reads; }
+static struct uring_stream *stream_of(struct handle *h, bool write)
+{
+    return write ? &h->uring.writes : &h->uring.reads;
+}
 
 static void search(uv_work_t *work)
 {
@@ -61,7 +64,9 @@ static void refuse(fuse_req_t req, struct handle *h, bool write)
 {
     struct call *c = call_begin(h->m, req, write ? "write" : "read", sizeof *c);
     call_node(c, h->node);
-    call_record(c, EOPNOTSUPP, "io_uring would not advance the file position on this kernel: give explicit offsets, or mount with -o cache");
+    call_record(
+        c, EOPNOTSUPP,
+        "io_uring would not advance the file position on this kernel: give explicit offsets, or mount with -o cache");
     call_reply_errno(c, EOPNOTSUPP);
 }
 

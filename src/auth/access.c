@@ -47,7 +47,8 @@ void access_remove(struct access_list *l, struct access_line *line)
     l->n--;
 }
 
-const char *access_exchange(struct access_list *l, const uint8_t invite[ED25519_BYTES], const uint8_t successor[ED25519_BYTES], uint64_t now_s)
+const char *access_exchange(struct access_list *l, const uint8_t invite[ED25519_BYTES],
+                            const uint8_t successor[ED25519_BYTES], uint64_t now_s)
 {
     struct access_line *line = access_by_key(l, invite);
     if (!line || !line->once)
@@ -124,7 +125,9 @@ static enum rgkv_err read_begin(struct bytes *rest, struct access_line *l, struc
         return refuse(why, "write a short name first, of plain letters and digits: NAME read|write|admin [PATH]");
     if (!read_right(next_word(rest), &l->right))
         return refuse(why, "after the name comes read, write or admin");
-    return read_path(next_word(rest), l->path) ? RGKV_OK : refuse(why, "the path is not valid: write it as projects/web, without spaces");
+    return read_path(next_word(rest), l->path)
+               ? RGKV_OK
+               : refuse(why, "the path is not valid: write it as projects/web, without spaces");
 }
 
 /* Of `NAME=NUMBER` what is behind the number; NULL: it is none. */
@@ -261,7 +264,10 @@ void access_print(const struct access_list *l, struct buf *out)
 
 /* ---- the file ---- */
 
-static struct kv_request request_of(enum kv_op op) { return (struct kv_request){.op = op, .key = bytes_str(ACCESS_FILE), .mode = KEY_LIST_MODE}; }
+static struct kv_request request_of(enum kv_op op)
+{
+    return (struct kv_request){.op = op, .key = bytes_str(ACCESS_FILE), .mode = KEY_LIST_MODE};
+}
 struct kv_request access_touch(void) { return request_of(KV_APPEND); }
 
 struct kv_request access_get(void)
@@ -307,8 +313,9 @@ static bool names_list(const struct access_scope *s, const struct kv_request *q)
 {
     char room[ACCESS_NUMBER_BYTES];
     struct bytes number = access_number_key(s->list, room);
-    return list_guard_is_for_list(q) || bytes_starts(q->key, number) || (has_two_keys(q) && bytes_starts(q->key2, number)) ||
-           (q->flags & KV_IF_INO && kv_ino_meant(q) == s->list) || (q->flags & KV_AS_INO && q->of_ino == s->list);
+    return list_guard_is_for_list(q) || bytes_starts(q->key, number) ||
+           (has_two_keys(q) && bytes_starts(q->key2, number)) || (q->flags & KV_IF_INO && kv_ino_meant(q) == s->list) ||
+           (q->flags & KV_AS_INO && q->of_ino == s->list);
 }
 
 /* Below the directory, or it itself. Only the state machine can tell that of a number. */
@@ -322,7 +329,8 @@ static bool within(const struct access_line *l, struct bytes key)
 static bool below(const struct access_line *l, const struct access_scope *s, struct bytes key)
 {
     char room[ACCESS_NUMBER_BYTES];
-    return is_number(key) ? !bytes_eq(key, access_number_key(s->dir, room)) : within(l, key) && key.len > strlen(l->path);
+    return is_number(key) ? !bytes_eq(key, access_number_key(s->dir, room))
+                          : within(l, key) && key.len > strlen(l->path);
 }
 
 static bool allows_kv(const struct access_line *l, const struct access_scope *s, const struct kv_request *q)
@@ -330,7 +338,8 @@ static bool allows_kv(const struct access_line *l, const struct access_scope *s,
     bool own = q->client == s->client, writes = own && l->right == ACCESS_WRITE;
     if (names_list(s, q) || (access_by_number(q) && !s->numbers))
         return false;
-    if (client_is_no_change(q)) /* A client settles a refused request with it, so a key that only reads needs it, too. */
+    if (client_is_no_change(
+            q)) /* A client settles a refused request with it, so a key that only reads needs it, too. */
         return own && within(l, q->key);
     switch (q->op) {
     case KV_TIME:
@@ -371,7 +380,10 @@ static bool allows_kv(const struct access_line *l, const struct access_scope *s,
     return false;
 }
 
-static bool allows_read(const struct access_line *l, enum ctrl_read what) { return !l->path[0] || what == CTRL_READ_NODES; /* for df */ }
+static bool allows_read(const struct access_line *l, enum ctrl_read what)
+{
+    return !l->path[0] || what == CTRL_READ_NODES; /* for df */
+}
 
 static bool is_of_groups(enum kv_op op) { return op == KV_RENAME_TARGET || op == KV_SETTLE || op == KV_RELEASE; }
 
@@ -425,7 +437,8 @@ static void rebase(const struct access_line *l, uint64_t dir, struct bytes *key,
     *key = buf_bytes(room);
 }
 
-void access_narrow(const struct access_line *l, const struct access_scope *s, struct kv_request *q, struct buf room[static 2])
+void access_narrow(const struct access_line *l, const struct access_scope *s, struct kv_request *q,
+                   struct buf room[static 2])
 {
     if (!s->numbers && q->flags & KV_IF_INO)
         q->flags |= KV_HERE;
@@ -440,6 +453,6 @@ void access_narrow(const struct access_line *l, const struct access_scope *s, st
 bool access_redeems(const struct access_line *l, const struct msg *m)
 {
     const struct kv_request *q = &m->kv_request.request;
-    return l->once && m->kind == MSG_KV_REQUEST && q->op == KV_XATTR_SET && is_list(q->key) && bytes_eq(q->key2, bytes_str(ACCESS_REDEEM)) &&
-           q->data.len == ED25519_BYTES;
+    return l->once && m->kind == MSG_KV_REQUEST && q->op == KV_XATTR_SET && is_list(q->key) &&
+           bytes_eq(q->key2, bytes_str(ACCESS_REDEEM)) && q->data.len == ED25519_BYTES;
 }

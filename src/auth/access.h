@@ -20,9 +20,10 @@
 #define ACCESS_NAME_BYTES_MAX 64u
 #define ACCESS_LINES_MAX 500u
 #define ACCESS_INVITE_S 3600u
-#define ACCESS_REDEEM "rgkvfs.redeem" /* the attribute of ACCESS_FILE that an invite may set: to the public half of the new key */
+#define ACCESS_REDEEM                                                                                                  \
+    "rgkvfs.redeem" /* the attribute of ACCESS_FILE that an invite may set: to the public half of the new key */
 
-#define ACCESS_QUOTA                                                                                                                                 \
+#define ACCESS_QUOTA                                                                                                   \
     "rgkvfs.quota" /* the attribute of its directory by which a mount learns of its bound: le64 max, le64 used. NO_DATA: it has none */
 
 enum access_right { ACCESS_READ = 1, ACCESS_WRITE, ACCESS_ADMIN };
@@ -48,7 +49,8 @@ MUST_USE enum rgkv_err access_parse(struct bytes text, struct access_list *ret_l
 MUST_USE enum rgkv_err access_parse_invite(struct bytes text, struct access_line *ret_l, struct buf *why);
 void access_print(const struct access_list *l, struct buf *out);
 
-struct access_line *access_by_key(const struct access_list *l, const uint8_t key[ED25519_BYTES]); /* NULL: it is not there */
+struct access_line *access_by_key(const struct access_list *l,
+                                  const uint8_t key[ED25519_BYTES]); /* NULL: it is not there */
 struct access_line *access_by_name(const struct access_list *l, const char *name);
 void access_add(struct access_list *l, const struct access_line *line);
 void access_remove(struct access_list *l, struct access_line *line);
@@ -60,7 +62,8 @@ struct kv_request access_get(void);
 struct kv_request access_put(struct bytes text, uint64_t version);
 
 /* Replaces the key of an invite by its successor. Returns NULL, or the sentence that says why not. */
-const char *access_exchange(struct access_list *l, const uint8_t invite[ED25519_BYTES], const uint8_t successor[ED25519_BYTES], uint64_t now_s);
+const char *access_exchange(struct access_list *l, const uint8_t invite[ED25519_BYTES],
+                            const uint8_t successor[ED25519_BYTES], uint64_t now_s);
 
 /* A key that is a number (kv/kv.h). */
 #define ACCESS_NUMBER_BYTES 18u
@@ -77,7 +80,8 @@ struct access_scope {
 bool access_allows(const struct access_line *l, const struct access_scope *s, const struct msg *m);
 /* Confines an allowed request to the key's directory. A path below the line's path becomes one below the directory's number, and borrows from
  * `room`, which the caller releases. */
-void access_narrow(const struct access_line *l, const struct access_scope *s, struct kv_request *q, struct buf room[static 2]);
+void access_narrow(const struct access_line *l, const struct access_scope *s, struct kv_request *q,
+                   struct buf room[static 2]);
 /* Does the request need access_scope.numbers? */
 bool access_by_number(const struct kv_request *q);
 /* Does an invite ask for its exchange? */

@@ -19,7 +19,8 @@ enum key_dir_step { KEY_DIR_READ, KEY_DIR_STAT_NUMBER, KEY_DIR_STAT_PATH, KEY_DI
 struct key_dir {
     enum key_dir_step step;
     enum rgkv_err err; /* Outcome at KEY_DIR_DONE. A missing directory is no error. */
-    uint64_t number;   /* Outcome. 0: the directory never existed. A removed one keeps its number until the path leads to a new one. */
+    uint64_t
+        number; /* Outcome. 0: the directory never existed. A removed one keeps its number until the path leads to a new one. */
     struct access_line line;
     uint64_t successor; /* Id of the key that replaces an invite, or the key's own id. */
     bool has_successor; /* The stored attribute is valid for the successor. */

@@ -72,7 +72,9 @@ static enum rgkv_err read_text(const char *path, int fd, struct key_text *ret_t,
     struct buf detail = {0};
     ssize_t n = read(fd, text, sizeof(text));
     bool whole = n >= 0 && n <= (ssize_t)KEY_TEXT_BYTES_MAX; /* a part of a line would mean something else */
-    enum rgkv_err err = n < 0 ? RGKV_IO : whole ? key_text_parse(bytes_of(text, (size_t)n), ret_t, &detail) : RGKV_INVALID;
+    enum rgkv_err err = n < 0   ? RGKV_IO
+                        : whole ? key_text_parse(bytes_of(text, (size_t)n), ret_t, &detail)
+                                : RGKV_INVALID;
     if (n < 0)
         buf_printf(why, "%s cannot be read: %s", path, strerror(errno));
     else if (!whole)
@@ -184,4 +186,7 @@ enum rgkv_err key_file_make(const char *path, const struct key_text *t, struct b
     return explain(path, make_parents(path) ? put(path, t, link) : errno, why);
 }
 
-enum rgkv_err key_file_replace(const char *path, const struct key_text *t, struct buf *why) { return explain(path, put(path, t, rename), why); }
+enum rgkv_err key_file_replace(const char *path, const struct key_text *t, struct buf *why)
+{
+    return explain(path, put(path, t, rename), why);
+}

@@ -58,7 +58,10 @@ void quota_forget(struct quota *q)
     q->unsettled_index = q->took_us = 0;
 }
 
-static bool rests(const struct quota *q, uint64_t now_us) { return q->count.runs || now_us - q->counted_us < REST * q->took_us; }
+static bool rests(const struct quota *q, uint64_t now_us)
+{
+    return q->count.runs || now_us - q->counted_us < REST * q->took_us;
+}
 
 bool quota_stale(const struct quota *q, uint64_t now_us)
 {
@@ -70,7 +73,10 @@ static bool may_refuse(const struct quota *q, uint64_t now_us)
     return !q->count.runs && !q->freed && now_us - q->counted_us <= MAX(CURRENT_US, (REST + 1) * q->took_us);
 }
 
-static enum quota_word count_soon(const struct quota *q, uint64_t now_us) { return rests(q, now_us) ? QUOTA_WAIT : QUOTA_COUNT; }
+static enum quota_word count_soon(const struct quota *q, uint64_t now_us)
+{
+    return rests(q, now_us) ? QUOTA_WAIT : QUOTA_COUNT;
+}
 
 /* ---- stages ---- */
 
@@ -153,7 +159,10 @@ static bool moves_files(enum kv_op op) { return op == KV_RENAME || op == KV_EXCH
 
 static bool stat_key(const struct quota_world *w, const struct kv_request *r, struct bytes key, struct kv_attr *ret_a)
 {
-    struct kv_request q = {.op = KV_STAT, .shard = r->shard, .key = key, .flags = r->flags & (KV_IF_INO | KV_HERE | KV_FOLLOWS_REDIRECTS | KV_NAME_REDIRECTED)};
+    struct kv_request q = {.op = KV_STAT,
+                           .shard = r->shard,
+                           .key = key,
+                           .flags = r->flags & (KV_IF_INO | KV_HERE | KV_FOLLOWS_REDIRECTS | KV_NAME_REDIRECTED)};
     q.within = r->within;
     q.ino = r->flags & KV_IF_INO ? kv_ino_meant(r) : 0;
     return w->stat(w->arg, &q, ret_a) && ret_a->type == KV_FILE && (!q.ino || q.ino == ret_a->ino);
@@ -161,17 +170,21 @@ static bool stat_key(const struct quota_world *w, const struct kv_request *r, st
 
 static bool clone_size(const struct quota_world *w, const struct kv_request *r, uint64_t *ret_bytes)
 {
-    const struct kv_request by_name = {.shard = r->shard, .within = r->within, .flags = r->flags & (KV_FOLLOWS_REDIRECTS | KV_NAME_REDIRECTED)};
+    const struct kv_request by_name = {.shard = r->shard,
+                                       .within = r->within,
+                                       .flags = r->flags & (KV_FOLLOWS_REDIRECTS | KV_NAME_REDIRECTED)};
     struct kv_clone source;
     struct kv_attr a;
-    if (!kv_clone_decode(r->data, &source) || !stat_key(w, &by_name, r->key2, &a) || a.ino != source.ino || a.version != source.version)
+    if (!kv_clone_decode(r->data, &source) || !stat_key(w, &by_name, r->key2, &a) || a.ino != source.ino ||
+        a.version != source.version)
         return false;
     *ret_bytes = a.size;
     return true;
 }
 
 /* The length that the request gives the file, or adds to it. False: unknown. */
-static bool length_of(const struct quota *q, const struct kv_request *r, const struct quota_world *w, uint64_t *ret_bytes)
+static bool length_of(const struct quota *q, const struct kv_request *r, const struct quota_world *w,
+                      uint64_t *ret_bytes)
 {
     struct kv_upload staged;
     if (r->flags & KV_CLONE)
@@ -191,8 +204,8 @@ static struct cost cost_at_most(const struct kv_request *r, uint64_t length)
     else if (r->op == KV_PATCH || r->op == KV_UPLOAD_WRITE)
         c.most = length;
     c.least = c.most;
-    c.frees = r->op == KV_PUT || r->op == KV_DELETE || r->op == KV_RMDIR || r->op == KV_RENAME || r->op == KV_EXCHANGE ||
-              (r->op == KV_PATCH && r->flags & KV_TRUNCATE);
+    c.frees = r->op == KV_PUT || r->op == KV_DELETE || r->op == KV_RMDIR || r->op == KV_RENAME ||
+              r->op == KV_EXCHANGE || (r->op == KV_PATCH && r->flags & KV_TRUNCATE);
     return c;
 }
 
@@ -209,7 +222,8 @@ static void cost_refine(struct cost *c, const struct kv_request *r, uint64_t len
 
 /* An entry that is not applied yet may replace the file at the name. If it only shrinks the file, the account still includes the old size, unless a
  * count sees the new one. */
-static uint64_t cost_now(const struct quota *q, const struct cost *c, const struct kv_request *r, const struct quota_world *w)
+static uint64_t cost_now(const struct quota *q, const struct cost *c, const struct kv_request *r,
+                         const struct quota_world *w)
 {
     bool settled = w->applied >= q->unsettled_index;
     return settled || r->op == KV_UPLOAD_WRITE || (c->by_number && !q->count.runs) ? c->least : c->most;
@@ -217,7 +231,8 @@ static uint64_t cost_now(const struct quota *q, const struct cost *c, const stru
 
 /* ---- the decision ---- */
 
-static enum quota_word admit(struct quota *q, const struct kv_request *r, const struct cost *c, uint64_t bytes, const struct quota_world *w)
+static enum quota_word admit(struct quota *q, const struct kv_request *r, const struct cost *c, uint64_t bytes,
+                             const struct quota_world *w)
 {
     stages_note(q, r, w->now_us);
     if (r->op == KV_UPLOAD_WRITE)

@@ -58,7 +58,8 @@ void quota_counted(struct quota *q, uint64_t bytes, uint64_t now_us);
 void quota_failed(struct quota *q, uint64_t now_us);
 /* Requests may have gone through another leader, so the account needs a new count. No count may be running. */
 void quota_forget(struct quota *q);
-bool quota_stale(const struct quota *q, uint64_t now_us); /* A count could give a new result, and the pause after the last one is over. */
+bool quota_stale(const struct quota *q,
+                 uint64_t now_us); /* A count could give a new result, and the pause after the last one is over. */
 uint64_t quota_used(const struct quota *q);
 
 #endif

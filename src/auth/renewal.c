@@ -50,7 +50,8 @@ enum rgkv_err renewal_half(const char *path, uint8_t ret_half[ED25519_BYTES], st
 static bool has_sample(struct bytes metrics, const char *addr, uint64_t number)
 {
     char line[ADDR_BYTES_MAX + 64];
-    int len = snprintf(line, sizeof(line), "\nrgkv_node_cluster_key{node=\"%s\"} %llu\n", addr, (unsigned long long)number);
+    int len =
+        snprintf(line, sizeof(line), "\nrgkv_node_cluster_key{node=\"%s\"} %llu\n", addr, (unsigned long long)number);
     return memmem(metrics.data, metrics.len, line, (size_t)len) != NULL;
 }
 
@@ -71,7 +72,8 @@ static bool next_node(struct bytes *rest, char ret_addr[ADDR_BYTES_MAX])
     return false;
 }
 
-enum renewal_stage renewal_slowest(struct bytes metrics, const uint8_t half[ED25519_BYTES], char ret_addr[ADDR_BYTES_MAX])
+enum renewal_stage renewal_slowest(struct bytes metrics, const uint8_t half[ED25519_BYTES],
+                                   char ret_addr[ADDR_BYTES_MAX])
 {
     uint64_t number = key_id(half) & CTRL_KEY_MASK;
     enum renewal_stage slowest = RENEWAL_OLD_KEY;

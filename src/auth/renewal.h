@@ -19,7 +19,8 @@ MUST_USE enum rgkv_err renewal_half(const char *path, uint8_t ret_half[ED25519_B
 enum renewal_stage { RENEWAL_OLD_KEY, RENEWAL_BOTH_KEYS, RENEWAL_NEW_KEY };
 /* The stage of the node that is furthest behind, and its address. `metrics` is the text of CTRL_READ_METRICS; `half` is the new key. A node that
  * answers and reports no key has the old one. If no node answers, the address is empty and the stage is RENEWAL_OLD_KEY. */
-enum renewal_stage renewal_slowest(struct bytes metrics, const uint8_t half[ED25519_BYTES], char ret_addr[ADDR_BYTES_MAX]);
+enum renewal_stage renewal_slowest(struct bytes metrics, const uint8_t half[ED25519_BYTES],
+                                   char ret_addr[ADDR_BYTES_MAX]);
 
 /* OK also if none is under way in the file. */
 MUST_USE enum rgkv_err renewal_end(const char *path, struct buf *why);

@@ -26,19 +26,19 @@
 #define RGKV_BASE_FORMAT_H
 
 /*    name      what is new, as people would call it */
-#define FORMATS(X)                                                                                                                                   \
-    X(FIRST, "")                                                                                                                                     \
-    X(GATE, "data formats that change while the cluster runs")                                                                                       \
-    X(DIR_PREFIXES, "renames of directories of any size; open files that follow renames")                                                                   \
-    X(LIMITS, "any number of clients; a full node refuses to join more groups")                                                                      \
-    X(ROOT, "listing the root group by group")                                                                                                       \
-    X(BOOT_EPOCHS, "recognising a disk that was set back to an older copy")                                                                               \
-    X(REDIRECTS, "renames of top-level directories")                                                                                                  \
-    X(CLONES, "copies of large files without their bytes; quicker changes within files")                                                             \
-    X(PATH_LOOKUP, "looking up whole paths at once")                                                                                                        \
-    X(OWNERS, "a chown that clears setuid in the same step")                                                                                         \
-    X(DELTAS, "fewer and shorter messages in clusters with many shards")                                                                              \
-    X(UNREAD, "deleting overwritten data without reading it")                                                                                        \
+#define FORMATS(X)                                                                                                     \
+    X(FIRST, "")                                                                                                       \
+    X(GATE, "data formats that change while the cluster runs")                                                         \
+    X(DIR_PREFIXES, "renames of directories of any size; open files that follow renames")                              \
+    X(LIMITS, "any number of clients; a full node refuses to join more groups")                                        \
+    X(ROOT, "listing the root group by group")                                                                         \
+    X(BOOT_EPOCHS, "recognising a disk that was set back to an older copy")                                            \
+    X(REDIRECTS, "renames of top-level directories")                                                                   \
+    X(CLONES, "copies of large files without their bytes; quicker changes within files")                               \
+    X(PATH_LOOKUP, "looking up whole paths at once")                                                                   \
+    X(OWNERS, "a chown that clears setuid in the same step")                                                           \
+    X(DELTAS, "fewer and shorter messages in clusters with many shards")                                               \
+    X(UNREAD, "deleting overwritten data without reading it")                                                          \
     X(INODES, "small inode numbers; files addressed by number; attributes of the root")
 
 enum format {

@@ -89,7 +89,8 @@ bool names_search(const struct client *c, struct request *r, enum rgkv_err err, 
 {
     const struct kv_request *q = &r->kv;
     bool old_version = q->op == KV_GET && q->flags & KV_IF_VERSION;
-    if (c->view.format < FORMAT_INODES || !kv_by_number(q) || (err != RGKV_NOT_FOUND && !(err == RGKV_STALE && old_version)))
+    if (c->view.format < FORMAT_INODES || !kv_by_number(q) ||
+        (err != RGKV_NOT_FOUND && !(err == RGKV_STALE && old_version)))
         return false;
     uint32_t of_key = kv_key_shard(q->key, c->view.nshards), of_number = kv_ino_shard(kv_ino_meant(q), c->view.nshards);
     bool is_path = q->key.data[0] != '/' && top_of(q->key).len < q->key.len;

@@ -7,7 +7,8 @@ static uint64_t digest_of(const struct ctrl_view *v)
 {
     uint64_t digest = 0;
     for (const struct ctrl_shard *s = v->shards; s < v->shards + v->nshards; s++) {
-        const uint64_t numbers[] = {htole64(s->holder), htole64(s->epoch), htole64(s->target), htole64(s->active), htole64(s->wanted)};
+        const uint64_t numbers[] = {htole64(s->holder), htole64(s->epoch), htole64(s->target), htole64(s->active),
+                                    htole64(s->wanted)};
         digest = hash64_seeded(bytes_of(numbers, sizeof(numbers)), digest);
     }
     return digest | 2;
@@ -34,7 +35,8 @@ static void history_begin(struct view_history *h, uint32_t nshards)
 
 static bool shard_same(const struct ctrl_shard *a, const struct ctrl_shard *b)
 {
-    return a->holder == b->holder && a->epoch == b->epoch && a->target == b->target && a->active == b->active && a->wanted == b->wanted;
+    return a->holder == b->holder && a->epoch == b->epoch && a->target == b->target && a->active == b->active &&
+           a->wanted == b->wanted;
 }
 
 static void history_add(struct view_history *h, const struct ctrl_view *v)

@@ -41,7 +41,10 @@ void kv_root_release(struct kv_root *root)
     *root = (struct kv_root){0};
 }
 
-struct kv_request kv_root_request(uint32_t shard) { return (struct kv_request){.op = KV_STAT, .flags = KV_ALL_SHARDS, .shard = shard}; }
+struct kv_request kv_root_request(uint32_t shard)
+{
+    return (struct kv_request){.op = KV_STAT, .flags = KV_ALL_SHARDS, .shard = shard};
+}
 
 static bool records_valid(struct reader r, uint32_t nshards)
 {
@@ -77,7 +80,10 @@ bool kv_root_add(struct kv_root *root, struct bytes data)
 
 /* A change by a client whose clock is behind leaves the newest time as it is. So the count of changes is added, as less than a millisecond. Its step is
  * a microsecond, because programs that keep times as doubles do not see less. */
-static int64_t stamp(int64_t time_ns, uint64_t changes) { return (int64_t)((uint64_t)time_ns + changes % STEPS * 1000 + changes / STEPS % 1000); }
+static int64_t stamp(int64_t time_ns, uint64_t changes)
+{
+    return (int64_t)((uint64_t)time_ns + changes % STEPS * 1000 + changes / STEPS % 1000);
+}
 
 struct kv_attr kv_root_attr(const struct kv_root *root, const struct kv_attr *defaults)
 {

@@ -56,7 +56,8 @@ static void *stand_by(void *arg)
     struct epoll_event events[2];
     pthread_setname_np(pthread_self(), "rgkv-standby");
     for (bool ends = false; !ends;) {
-        (void)epoll_wait(s->epoll, events, ARRAY_LEN(events), -1); /* after a signal a turn is spare, and does no harm */
+        (void)epoll_wait(s->epoll, events, ARRAY_LEN(events),
+                         -1); /* after a signal a turn is spare, and does no harm */
         pthread_mutex_lock(&s->lock);
         if (s->covers) {
             s->turn(s->arg);
@@ -94,10 +95,14 @@ static void release(struct standby *s)
 struct standby *standby_new(uv_loop_t *loop, void (*turn)(void *arg), void *arg)
 {
     struct standby *s = mem_alloc(sizeof(*s));
-    *s = (struct standby){
-        .loop = loop, .turn = turn, .arg = arg, .epoll = epoll_create1(EPOLL_CLOEXEC), .timer = timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC)};
+    *s = (struct standby){.loop = loop,
+                          .turn = turn,
+                          .arg = arg,
+                          .epoll = epoll_create1(EPOLL_CLOEXEC),
+                          .timer = timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC)};
     pthread_mutex_init(&s->lock, NULL);
-    bool watches = watch(s, EPOLL_CTL_ADD, s->timer, EPOLLIN | EPOLLET) && watch(s, EPOLL_CTL_ADD, uv_backend_fd(loop), EPOLLONESHOT);
+    bool watches = watch(s, EPOLL_CTL_ADD, s->timer, EPOLLIN | EPOLLET) &&
+                   watch(s, EPOLL_CTL_ADD, uv_backend_fd(loop), EPOLLONESHOT);
     if (watches && pthread_create(&s->thread, NULL, stand_by, s) == 0)
         return s;
     release(s);

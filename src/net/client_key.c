@@ -104,7 +104,8 @@ static void note_renewal(struct client_key *k, const struct conn *c, const struc
     struct buf why = {0};
     if (successor && k->text.has_pin)
         take_successor(k, successor);
-    else if (k->text.has_before && hello->hello.client == (tls_identity_cluster(k->identity) & CTRL_KEY_MASK) && renewal_end(k->path, &why))
+    else if (k->text.has_before && hello->hello.client == (tls_identity_cluster(k->identity) & CTRL_KEY_MASK) &&
+             renewal_end(k->path, &why))
         say(k, &why);
     buf_release(&why);
 }
@@ -137,9 +138,12 @@ bool client_key_trouble(struct client_key *k, const char *addr, enum conn_troubl
     if (!k->keyed && !k->named && !made_for(k, addr))
         return true;
     if (what == CONN_OTHER_KEY)
-        buf_printf(&sentence, "%s has another cluster key than %s: copy the key file of one of its nodes, and give -o key=FILE", addr, k->path);
+        buf_printf(&sentence,
+                   "%s has another cluster key than %s: copy the key file of one of its nodes, and give -o key=FILE",
+                   addr, k->path);
     else
-        buf_printf(&sentence, "%s speaks in clear text, but %s is a key for it: is it the node that you mean?", addr, k->path);
+        buf_printf(&sentence, "%s speaks in clear text, but %s is a key for it: is it the node that you mean?", addr,
+                   k->path);
     say(k, &sentence);
     return false;
 }

@@ -94,7 +94,8 @@ void door_begin(struct conn *c);                     /* TCP is connected */
 void door_end(struct conn *c);                       /* it closes */
 uint8_t *door_room(struct conn *c, size_t *ret_len); /* unless CONN_CLEAR; no room: not now */
 void door_read(struct conn *c, size_t n);
-bool door_hears(struct conn *c, size_t n);             /* n more bytes from a stranger; false: that was too much, and it is closed */
+bool door_hears(struct conn *c,
+                size_t n); /* n more bytes from a stranger; false: that was too much, and it is closed */
 bool door_admits(struct conn *c, const struct msg *m); /* false: it was answered */
 
 #endif

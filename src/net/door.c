@@ -66,7 +66,8 @@ static void is_stranger(struct conn *c)
     s->n_strangers++;
     DL_APPEND(s->strangers, c);
     if (s->n_strangers > CONN_STRANGERS_MAX)
-        conn_refuse(s->strangers, &s->counters.strangers, "too many connections are not authenticated yet, and this is the oldest");
+        conn_refuse(s->strangers, &s->counters.strangers,
+                    "too many connections are not authenticated yet, and this is the oldest");
 }
 
 bool door_hears(struct conn *c, size_t n)
@@ -298,10 +299,11 @@ static void tell_refused(struct conn *c, const struct msg *m)
     if (answer.kind == MSG_REFUSED) {
         answer.refused.err = RGKV_NOT_PERMITTED;
         snprintf(answer.refused.why, sizeof(answer.refused.why), "%s",
-                 conn_key(c)
-                     ? "this cluster does not know the key: it was removed or renewed, or is a used invite. An administrator gives a new one: "
-                       "echo \"NAME write\" > .ctrl/invite"
-                     : "this cluster wants a key: copy the key file of one of its nodes (/etc/rgkvfs/key), or give -o key=FILE");
+                 conn_key(c) ? "this cluster does not know the key: it was removed or renewed, or is a used invite. An "
+                               "administrator gives a new one: "
+                               "echo \"NAME write\" > .ctrl/invite"
+                             : "this cluster wants a key: copy the key file of one of its nodes (/etc/rgkvfs/key), or "
+                               "give -o key=FILE");
         c->set->counters.unproven++;
     }
     conn_send_msg(c, &answer);

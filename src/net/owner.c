@@ -44,7 +44,8 @@ static struct bytes host_of(const struct sockaddr_storage *sa)
 
 static uint16_t port_of(const struct sockaddr_storage *sa)
 {
-    return sa->ss_family == AF_INET ? ((const struct sockaddr_in *)sa)->sin_port : ((const struct sockaddr_in6 *)sa)->sin6_port;
+    return sa->ss_family == AF_INET ? ((const struct sockaddr_in *)sa)->sin_port
+                                    : ((const struct sockaddr_in6 *)sa)->sin6_port;
 }
 
 /* A machine talks to itself from the address that it talks to, or from another one of the loopback network. */
@@ -92,7 +93,8 @@ static bool ask(struct owners *o, struct question *q, struct inet_diag_msg *ret_
     q->header.nlmsg_seq = ++o->asked;
     if (!opened(o) || send(o->netlink, q, sizeof(*q), 0) != sizeof(*q))
         return false;
-    ssize_t n = recv(o->netlink, &answer, sizeof(answer), MSG_DONTWAIT); /* the kernel has answered before send returned */
+    ssize_t n =
+        recv(o->netlink, &answer, sizeof(answer), MSG_DONTWAIT); /* the kernel has answered before send returned */
     if (n < (ssize_t)sizeof(answer.header) || answer.header.nlmsg_seq != o->asked) {
         owners_release(o); /* whatever comes there is of another question */
         return false;

@@ -22,7 +22,8 @@ void alone_start(struct node *n)
     n->controller_us = n->now_us;
     if (!n->manifest.cluster && !is_controller(n))
         node_event(n,
-                   "%s is not among --controllers, so this node is not a controller: it waits until .ctrl/join or .ctrl/groups/GID/members names it",
+                   "%s is not among --controllers, so this node is not a controller: it waits until .ctrl/join or "
+                   ".ctrl/groups/GID/members names it",
                    n->manifest.addr);
 }
 
@@ -42,7 +43,7 @@ void alone_tick(struct node *n)
     n->said_alone = true;
     say_controllers(n, &all);
     node_event(n, "no controller leads: %s must run and reach each other:%.*s (this node is %s)",
-               !n->manifest.cluster && is_controller(n) ? "for a new cluster all of them" : "a majority of them", (int)all.len,
-               all.len ? (const char *)all.data : " none is known", n->manifest.addr);
+               !n->manifest.cluster && is_controller(n) ? "for a new cluster all of them" : "a majority of them",
+               (int)all.len, all.len ? (const char *)all.data : " none is known", n->manifest.addr);
     buf_release(&all);
 }

@@ -73,7 +73,8 @@ static void filter_parts(struct bytes parts, struct bytes stand_in, struct buf *
 void list_guard_filter(const struct kv_request *q, uint32_t nshards, struct kv_reply *reply, struct buf *room)
 {
     struct buf stand_in = {0};
-    if (!lists_root(q) || reply->err || !reply->data.len || !memmem(reply->data.data, reply->data.len, KEY_LIST_FILE, strlen(KEY_LIST_FILE)))
+    if (!lists_root(q) || reply->err || !reply->data.len ||
+        !memmem(reply->data.data, reply->data.len, KEY_LIST_FILE, strlen(KEY_LIST_FILE)))
         return;
     substitute(nshards, &stand_in);
     if (q->flags & KV_ALL_SHARDS)

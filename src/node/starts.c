@@ -46,7 +46,9 @@ static void next(struct node *n, uint64_t above)
 {
     struct manifest *m = &n->manifest;
     struct start *s = &m->starts[0];
-    *s = (struct start){.node = m->node, .number = MAX(m->n_starts ? s->number : 0, above) + 1, .boot = n->options.boot | 1};
+    *s = (struct start){.node = m->node,
+                        .number = MAX(m->n_starts ? s->number : 0, above) + 1,
+                        .boot = n->options.boot | 1};
     memcpy(s->addr, m->addr, sizeof(s->addr));
     m->n_starts = MAX(m->n_starts, 1u);
     n->starts.of[0].node = m->node;
@@ -70,7 +72,8 @@ void starts_begin(struct node *n)
 
 static struct msg message(const struct node *n)
 {
-    return (struct msg){.kind = MSG_BOOT_EPOCHS, .starts = {.node = n->manifest.node, .n = n->manifest.n_starts, .starts = n->manifest.starts}};
+    return (struct msg){.kind = MSG_BOOT_EPOCHS,
+                        .starts = {.node = n->manifest.node, .n = n->manifest.n_starts, .starts = n->manifest.starts}};
 }
 
 static bool may_tell(const struct node *n) { return n->starts.mark && !n->starts.saving; }
@@ -189,8 +192,11 @@ static void learn(struct node *n, const struct start *s, bool itself)
     struct start *k = &n->manifest.starts[at];
     if (!known || s->number > k->number) {
         bool renewed = known && k->boot == s->boot;
-        n->starts.of[at] = (struct known_start){
-            .node = s->node, .mark = mark_of(s), .before = renewed ? n->starts.of[at].mark : 0, .before_until_us = n->now_us + MAIL_US, .told = true};
+        n->starts.of[at] = (struct known_start){.node = s->node,
+                                                .mark = mark_of(s),
+                                                .before = renewed ? n->starts.of[at].mark : 0,
+                                                .before_until_us = n->now_us + MAIL_US,
+                                                .told = true};
         char addr[ADDR_BYTES_MAX];
         memcpy(addr, known && MUTANT(old_address_stays) ? k->addr : s->addr, sizeof(addr));
         *k = *s;
@@ -208,11 +214,11 @@ static void set_back(struct node *n, const struct start *told)
     if (n->starts.set_back)
         return;
     if (m->n_replicas)
-        node_event(n,
-                   told->boot
-                       ? "this disk was set back to an older copy: others have seen a newer start of this node. Its replicas take no part any more; "
-                         "new ones are made from the other members"
-                       : "an administrator gave this node up as lost for ever: its replicas take no part any more");
+        node_event(n, told->boot
+                          ? "this disk was set back to an older copy: others have seen a newer start of this node. Its "
+                            "replicas take no part any more; "
+                            "new ones are made from the other members"
+                          : "an administrator gave this node up as lost for ever: its replicas take no part any more");
     for (unsigned i = 0; i < m->n_replicas; i++)
         m->replicas[i].old = true;
     m->format = MAX(m->format, (uint32_t)FORMAT_BOOT_EPOCHS);

@@ -10,7 +10,8 @@
 static struct tls_identity *identity_of(const struct keys *k)
 {
     const struct key_text *t = &k->text;
-    return t->has_before ? tls_identity_renewing(&t->cluster, &t->before, &t->node, k->odd_id) : tls_identity_new(&t->cluster, &t->node, k->odd_id);
+    return t->has_before ? tls_identity_renewing(&t->cluster, &t->before, &t->node, k->odd_id)
+                         : tls_identity_new(&t->cluster, &t->node, k->odd_id);
 }
 
 static uint64_t id_of(const struct key_secret *k)
@@ -133,16 +134,20 @@ static enum rgkv_err make_own(struct keys *k, const struct options *o, struct bu
 /* Nodes that began with a key have an even id (tls/key.h). */
 static bool born_with_key(const struct manifest *m) { return m->node && !(m->node & 1); }
 
-static enum rgkv_err check_contradictions(const struct options *o, const struct manifest *m, bool found, struct buf *why)
+static enum rgkv_err check_contradictions(const struct options *o, const struct manifest *m, bool found,
+                                          struct buf *why)
 {
     if (born_with_key(m) && !found)
-        buf_printf(why, "%s/key is missing, and the cluster is encrypted: put it back, or replace this node (see rgkv(7))", o->data);
+        buf_printf(why,
+                   "%s/key is missing, and the cluster is encrypted: put it back, or replace this node (see rgkv(7))",
+                   o->data);
     else if (born_with_key(m) && o->insecure && !o->key)
         buf_printf(why, "%s belongs to a cluster that is encrypted: start the node without --insecure", o->data);
     return why->len ? RGKV_CONFLICT : RGKV_OK;
 }
 
-static enum rgkv_err begin_with_key(struct keys *k, const struct options *o, struct manifest *m, bool found, struct buf *why)
+static enum rgkv_err begin_with_key(struct keys *k, const struct options *o, struct manifest *m, bool found,
+                                    struct buf *why)
 {
     k->follows = o->key && o->insecure;
     enum rgkv_err err = RGKV_OK;
@@ -166,7 +171,8 @@ static void find_files(struct keys *k, const struct options *o)
         key_file_default(k->shared);
 }
 
-enum rgkv_err keys_open(struct keys *k, const struct options *o, struct manifest *m, struct tls_identity **ret_i, struct buf *why)
+enum rgkv_err keys_open(struct keys *k, const struct options *o, struct manifest *m, struct tls_identity **ret_i,
+                        struct buf *why)
 {
     *ret_i = NULL;
     find_files(k, o);
@@ -231,20 +237,24 @@ static bool told(struct keys *k, const char *addr, enum conn_trouble what, uint6
     return false;
 }
 
-void keys_explain(struct keys *k, const char *addr, enum conn_trouble what, bool blank, uint64_t now_us, struct buf *out)
+void keys_explain(struct keys *k, const char *addr, enum conn_trouble what, bool blank, uint64_t now_us,
+                  struct buf *out)
 {
     if (told(k, addr, what, now_us))
         return;
     if (what == CONN_OTHER_KEY && (blank || k->follows))
-        buf_printf(out, "%s has another cluster key: copy its key file here, to %s, and this node goes on by itself", addr, k->shared);
+        buf_printf(out, "%s has another cluster key: copy its key file here, to %s, and this node goes on by itself",
+                   addr, k->shared);
     else if (what == CONN_OTHER_KEY)
         buf_printf(out,
-                   "%s has another cluster key: if it is to be a node of this cluster, copy %s there; if the key was renewed, copy its key file here",
+                   "%s has another cluster key: if it is to be a node of this cluster, copy %s there; if the key was "
+                   "renewed, copy its key file here",
                    addr, k->shared);
     else if (k->follows)
         buf_printf(out, "%s has no key yet: this node speaks with it in clear text", addr);
     else if (blank)
         buf_printf(out, "%s does not use encryption: to join a cluster without keys, add --insecure", addr);
     else
-        buf_printf(out, "%s speaks in clear text and is refused: start it with --key FILE and without --insecure", addr);
+        buf_printf(out, "%s speaks in clear text and is refused: start it with --key FILE and without --insecure",
+                   addr);
 }

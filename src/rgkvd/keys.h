@@ -24,7 +24,8 @@ struct keys {
 };
 
 /* *ret_i NULL: an open node. Fills in the id of a blank manifest. Errors as of key_file_read, and CONFLICT: --insecure and a key; with a sentence. */
-MUST_USE enum rgkv_err keys_open(struct keys *k, const struct options *o, struct manifest *m, struct tls_identity **ret_i, struct buf *why);
+MUST_USE enum rgkv_err keys_open(struct keys *k, const struct options *o, struct manifest *m,
+                                 struct tls_identity **ret_i, struct buf *why);
 /* The shared file is there, but this user may not read it: only the service's start step, which runs as root, can give the node another key. */
 bool keys_out_of_reach(const struct keys *k);
 /* Now and then: has the shared file another key now that this node should take? NULL: no. `why` gets a line for the log, either way perhaps. */
@@ -32,6 +33,7 @@ struct tls_identity *keys_again(struct keys *k, bool blank, struct buf *why);
 /* The renewal is over: the key before is forgotten, in the shared file as well if it can be written. NULL: the disk does not take it, so it was not. */
 struct tls_identity *keys_renewed(struct keys *k, struct buf *why);
 /* A sentence about a peer's key, once a minute for each; else nothing. */
-void keys_explain(struct keys *k, const char *addr, enum conn_trouble what, bool blank, uint64_t now_us, struct buf *out);
+void keys_explain(struct keys *k, const char *addr, enum conn_trouble what, bool blank, uint64_t now_us,
+                  struct buf *out);
 
 #endif

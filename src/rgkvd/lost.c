@@ -50,7 +50,9 @@ static enum rgkv_err check_gone(const struct options *o, struct buf *why)
 {
     for (unsigned i = 0; i < o->n_lost; i++)
         if (answers(o->lost[i])) {
-            buf_printf(why, "%s answers: it is not lost. Stop the program that listens there, or leave this address out", o->lost[i]);
+            buf_printf(why,
+                       "%s answers: it is not lost. Stop the program that listens there, or leave this address out",
+                       o->lost[i]);
             return RGKV_CONFLICT;
         }
     return RGKV_OK;
@@ -95,7 +97,8 @@ static void say_what(const struct options *o, const struct manifest *m, struct b
     buf_printf(out, ":\n");
     for (unsigned i = 0; i < m->n_replicas; i++)
         say_replica(o->data, &m->replicas[i], out);
-    buf_printf(out, "Changes that were acknowledged while this node was down or cut off are lost for ever. If another machine is left that wrote\n"
+    buf_printf(out, "Changes that were acknowledged while this node was down or cut off are lost for ever. If another "
+                    "machine is left that wrote\n"
                     "later, use that one. If a lost machine comes back after all, the data on its disk is refused.\n");
 }
 

@@ -13,8 +13,8 @@ static bool same_host(const struct sockaddr *a, const struct sockaddr *b)
         return false;
     if (a->sa_family == AF_INET)
         return ((const struct sockaddr_in *)a)->sin_addr.s_addr == ((const struct sockaddr_in *)b)->sin_addr.s_addr;
-    return a->sa_family == AF_INET6 &&
-           !memcmp(&((const struct sockaddr_in6 *)a)->sin6_addr, &((const struct sockaddr_in6 *)b)->sin6_addr, sizeof(struct in6_addr));
+    return a->sa_family == AF_INET6 && !memcmp(&((const struct sockaddr_in6 *)a)->sin6_addr,
+                                               &((const struct sockaddr_in6 *)b)->sin6_addr, sizeof(struct in6_addr));
 }
 
 /* The first one, as the listener takes it. False: the name has no address. */
@@ -67,8 +67,8 @@ enum rgkv_err self_listen(struct options *o, struct buf *why)
     struct sockaddr_storage sa;
     unsigned found = find_here(o, &addr, &sa);
     if (found != 1) {
-        buf_printf(why, "%s of the addresses in --controllers belong%s to this machine: give --listen HOST:PORT", found ? "several" : "none",
-                   found ? "" : "s");
+        buf_printf(why, "%s of the addresses in --controllers belong%s to this machine: give --listen HOST:PORT",
+                   found ? "several" : "none", found ? "" : "s");
         return RGKV_INVALID;
     }
     struct addr_parts parts;

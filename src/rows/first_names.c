@@ -1,6 +1,9 @@
 #include "rows/first_names.h"
 
-static struct dir_note *slot_of(struct first_names *f, struct bytes dir) { return &f->slots[hash64(dir) % FIRST_NAMES_SLOTS]; }
+static struct dir_note *slot_of(struct first_names *f, struct bytes dir)
+{
+    return &f->slots[hash64(dir) % FIRST_NAMES_SLOTS];
+}
 
 void first_names_release(struct first_names *f)
 {

@@ -23,11 +23,16 @@ struct first_names {
 };
 
 void first_names_release(struct first_names *f);
-struct dir_note *first_names_of(struct first_names *f, struct bytes dir);     /* a new note takes the place of another directory's */
-void first_names_change(struct first_names *f, struct bytes key, bool there); /* must hear of every meta row that is written */
+struct dir_note *first_names_of(struct first_names *f,
+                                struct bytes dir); /* a new note takes the place of another directory's */
+void first_names_change(struct first_names *f, struct bytes key,
+                        bool there); /* must hear of every meta row that is written */
 
 /* A scan from `rest` on found nothing before `key`, which is a row or the end of the directory. True: the note has room for what follows. */
 bool dir_note_extend(struct dir_note *d, struct bytes key, bool is_row);
-static inline struct bytes dir_note_name(const struct dir_note *d, size_t offset) { return bytes_str((const char *)d->names.data + offset); }
+static inline struct bytes dir_note_name(const struct dir_note *d, size_t offset)
+{
+    return bytes_str((const char *)d->names.data + offset);
+}
 
 #endif

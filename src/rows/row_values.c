@@ -17,7 +17,8 @@
 #define SESSION_RESULT_BYTES 33u
 #define RESULT_HAS_BASE 0x80u /* in the byte of the error */
 
-static_assert(SESSION_HEAD_BYTES + SESSION_WINDOW * (SESSION_RESULT_BYTES + 8) < VALUE_CHUNK_BYTES, "a session row is no larger than a chunk");
+static_assert(SESSION_HEAD_BYTES + SESSION_WINDOW * (SESSION_RESULT_BYTES + 8) < VALUE_CHUNK_BYTES,
+              "a session row is no larger than a chunk");
 static_assert(RGKV_ERR_COUNT <= RESULT_HAS_BASE, "an error leaves a bit of its byte free");
 static_assert(SYMLINK_BYTES_MAX <= VALUE_INLINE_BYTES, "a link's target lives in its meta row");
 static_assert(VALUE_BYTES_MAX / VALUE_CHUNK_BYTES <= HIGH_MAX, "a chunk's number leaves the upper bits of `high` free");
@@ -77,7 +78,8 @@ static uint16_t get16(const uint8_t **from)
 
 void attr_encode(const struct kv_attr *a, uint8_t *to)
 {
-    to = put8(to, (uint8_t)(a->type | (a->xattrs ? ATTR_HAS_XATTRS : 0) | (a->placed ? ATTR_IS_PLACED : 0) | (a->alias ? ATTR_IS_ALIAS : 0)));
+    to = put8(to, (uint8_t)(a->type | (a->xattrs ? ATTR_HAS_XATTRS : 0) | (a->placed ? ATTR_IS_PLACED : 0) |
+                            (a->alias ? ATTR_IS_ALIAS : 0)));
     to = put16(to, (uint16_t)(a->mode | (a->links > 1 ? MODE_HAS_LINKS : 0)));
     to = put32(to, a->uid);
     to = put32(to, a->gid);
@@ -115,7 +117,10 @@ bool attr_decode(struct bytes in, struct kv_attr *ret_a)
     return true;
 }
 
-static size_t head_bytes(const struct meta *m) { return META_HEAD_BYTES + m->n_shared * SHARED_BYTES + (m->attr.links > 1 ? LINKS_BYTES : 0); }
+static size_t head_bytes(const struct meta *m)
+{
+    return META_HEAD_BYTES + m->n_shared * SHARED_BYTES + (m->attr.links > 1 ? LINKS_BYTES : 0);
+}
 size_t meta_size(const struct meta *m) { return head_bytes(m) + m->tail_len; }
 
 void meta_encode(const struct meta *m, uint8_t *to)
@@ -125,7 +130,8 @@ void meta_encode(const struct meta *m, uint8_t *to)
     to = put64(to, m->attr.base);
     to = put32(to, m->high | m->n_shared << HIGH_SHARED_SHIFT);
     for (uint32_t i = 0; i < m->n_shared; i++)
-        to = put32(put64(to, m->shared[i].generation), m->shared[i].high | (m->shared[i].one_put ? HIGH_IS_ONE_PUT : 0));
+        to =
+            put32(put64(to, m->shared[i].generation), m->shared[i].high | (m->shared[i].one_put ? HIGH_IS_ONE_PUT : 0));
     if (m->attr.links > 1)
         to = put32(to, m->attr.links);
     if (m->tail_len)
@@ -155,7 +161,8 @@ bool meta_decode(struct bytes in, struct meta *ret_m)
     ret_m->generation = get64(&from);
     ret_m->attr.base = get64(&from);
     ret_m->high = get32(&from);
-    if (!shared_decode(&from, in.data + in.len, ret_m) || in.len < head_bytes(ret_m) || in.len - head_bytes(ret_m) > VALUE_INLINE_BYTES)
+    if (!shared_decode(&from, in.data + in.len, ret_m) || in.len < head_bytes(ret_m) ||
+        in.len - head_bytes(ret_m) > VALUE_INLINE_BYTES)
         return false;
     ret_m->tail_len = (uint32_t)(in.len - head_bytes(ret_m));
     if (ret_m->attr.links > 1)

@@ -15,7 +15,8 @@ static void scan_step(struct scan *s)
     const struct table_ops *ops = s->overlay->table->ops;
     s->iter_has = ops->iter_next(s->iter);
     if (!s->iter_has)
-        overlay_read_ended(s->overlay, ops->iter_error(s->iter), &(struct cold_range){buf_bytes(&s->last), buf_bytes(&s->to), s->wanted});
+        overlay_read_ended(s->overlay, ops->iter_error(s->iter),
+                           &(struct cold_range){buf_bytes(&s->last), buf_bytes(&s->to), s->wanted});
 }
 
 void scan_open_for(struct scan *s, struct overlay *o, struct bytes from, struct bytes to, unsigned wanted)
@@ -25,7 +26,8 @@ void scan_open_for(struct scan *s, struct overlay *o, struct bytes from, struct 
     buf_put(&s->to, to);
     buf_put(&s->last, from);
     o->scanned = true;
-    s->iter = o->cold && !o->scans_at_hand ? o->table->ops->iter_now(o->table, from, to) : table_iter(o->table, NULL, from, to);
+    s->iter = o->cold && !o->scans_at_hand ? o->table->ops->iter_now(o->table, from, to)
+                                           : table_iter(o->table, NULL, from, to);
     scan_step(s);
 }
 
@@ -62,7 +64,10 @@ static const struct overlay_row *scan_layer_row(const struct scan *s, const stru
     return l->rows[next];
 }
 
-static bool was_given(const struct scan *s, struct bytes key) { return s->started && bytes_cmp(key, buf_bytes(&s->last)) <= 0; }
+static bool was_given(const struct scan *s, struct bytes key)
+{
+    return s->started && bytes_cmp(key, buf_bytes(&s->last)) <= 0;
+}
 
 /* The frozen layer's next row that was not changed since. */
 static const struct overlay_row *scan_under_row(struct scan *s)
@@ -140,7 +145,11 @@ void scan_close(struct scan *s)
 
 void listing_open(struct listing *l, struct overlay *o, const struct rowkey *dir, struct bytes from, unsigned wanted)
 {
-    *l = (struct listing){.overlay = o, .dir = dir, .from = from, .wanted = wanted, .note = first_names_of(&o->first_names, rowkey_bytes(dir))};
+    *l = (struct listing){.overlay = o,
+                          .dir = dir,
+                          .from = from,
+                          .wanted = wanted,
+                          .note = first_names_of(&o->first_names, rowkey_bytes(dir))};
 }
 
 static bool reads_were_sure(const struct overlay *o) { return !o->err && !(o->cold && o->missed); }
@@ -182,7 +191,8 @@ static bool next_scanned(struct listing *l)
 {
     struct scan *s = &l->scan;
     bool some = scan_next(s);
-    l->extends = l->extends && !l->overlay->table->ops->iter_error(s->iter) && dir_note_extend(l->note, some ? s->key : buf_bytes(&s->to), some);
+    l->extends = l->extends && !l->overlay->table->ops->iter_error(s->iter) &&
+                 dir_note_extend(l->note, some ? s->key : buf_bytes(&s->to), some);
     l->name = some ? bytes_from(s->key, l->dir->len) : BYTES_EMPTY;
     l->value = s->value;
     return some;

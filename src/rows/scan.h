@@ -19,7 +19,10 @@ struct scan {
 };
 /* wanted: how many rows kv_prefetch reads if the scan misses some. */
 void scan_open_for(struct scan *s, struct overlay *o, struct bytes from, struct bytes to, unsigned wanted);
-static inline void scan_open(struct scan *s, struct overlay *o, struct bytes from, struct bytes to) { scan_open_for(s, o, from, to, COLD_ROWS_MAX); }
+static inline void scan_open(struct scan *s, struct overlay *o, struct bytes from, struct bytes to)
+{
+    scan_open_for(s, o, from, to, COLD_ROWS_MAX);
+}
 /* Another range, within the first one: costs less than another scan. */
 void scan_seek(struct scan *s, struct bytes from, struct bytes to);
 bool scan_next(struct scan *s);

@@ -29,23 +29,33 @@ void key_gate_release(struct key_gate *g)
 
 static bool answer(const struct passage *p, const struct kv_reply *reply)
 {
-    conn_send_msg(p->conn, &(struct msg){.kind = MSG_KV_REPLY, .id = p->message->id, .cluster = node_cluster(p->place.node), .kv_reply = *reply});
+    conn_send_msg(p->conn, &(struct msg){.kind = MSG_KV_REPLY,
+                                         .id = p->message->id,
+                                         .cluster = node_cluster(p->place.node),
+                                         .kv_reply = *reply});
     return false;
 }
 
-static bool retry_later(const struct passage *p, enum rgkv_err err) { return answer(p, &(struct kv_reply){.err = err}); }
+static bool retry_later(const struct passage *p, enum rgkv_err err)
+{
+    return answer(p, &(struct kv_reply){.err = err});
+}
 
 /* A refusal speaks for this copy only. A reply would say that no copy of the request was applied. */
 static bool refuse(const struct passage *p, enum rgkv_err err)
 {
     const struct access_line *l = p->line;
-    struct msg no = {.kind = MSG_REFUSED, .id = p->message->id, .cluster = node_cluster(p->place.node), .refused.err = err};
+    struct msg no = {.kind = MSG_REFUSED,
+                     .id = p->message->id,
+                     .cluster = node_cluster(p->place.node),
+                     .refused.err = err};
     if (err == RGKV_QUOTA)
-        snprintf(no.refused.why, sizeof(no.refused.why), "the key %s may fill /%.40s up to %llu bytes, and that is full", l->name, l->path,
+        snprintf(no.refused.why, sizeof(no.refused.why),
+                 "the key %s may fill /%.40s up to %llu bytes, and that is full", l->name, l->path,
                  (unsigned long long)l->max_bytes);
     else if (err == RGKV_NOT_PERMITTED)
-        snprintf(no.refused.why, sizeof(no.refused.why), "the key %s may not do that: its right is %s, below /%.40s", l->name,
-                 l->right == ACCESS_WRITE ? "write" : "read", l->path);
+        snprintf(no.refused.why, sizeof(no.refused.why), "the key %s may not do that: its right is %s, below /%.40s",
+                 l->name, l->right == ACCESS_WRITE ? "write" : "read", l->path);
     conn_send_msg(p->conn, &no);
     return false;
 }
@@ -82,12 +92,14 @@ static bool find_scope(struct passage *p, const struct kv_request *q)
 static bool is_in_shard(const struct passage *p, const struct kv_request *q)
 {
     char room[ACCESS_NUMBER_BYTES];
-    uint32_t shard = p->scope.dir ? kv_key_shard(access_number_key(p->scope.dir, room), p->place.group.nshards) : q->shard;
+    uint32_t shard =
+        p->scope.dir ? kv_key_shard(access_number_key(p->scope.dir, room), p->place.group.nshards) : q->shard;
     if (shard == q->shard)
         return true;
     if (!(q->flags & KV_FOLLOWS_REDIRECTS))
         return refuse(p, RGKV_NOT_FOUND);
-    return answer(p, &(struct kv_reply){.err = RGKV_ELSEWHERE, .has_attr = true, .attr = {.version = 1, .size = shard}});
+    return answer(p,
+                  &(struct kv_reply){.err = RGKV_ELSEWHERE, .has_attr = true, .attr = {.version = 1, .size = shard}});
 }
 
 /* ---- the key's limit ---- */
@@ -124,13 +136,20 @@ static bool is_allowed(const struct passage *p)
     const struct msg *m = p->message;
     if (access_allows(p->line, &p->scope, m))
         return true;
-    bool unknown_number = m->kind == MSG_KV_REQUEST && !p->scope.numbers && bytes_starts(m->kv_request.request.key, bytes_str("/"));
+    bool unknown_number =
+        m->kind == MSG_KV_REQUEST && !p->scope.numbers && bytes_starts(m->kv_request.request.key, bytes_str("/"));
     return refuse(p, unknown_number ? RGKV_NOT_FOUND : RGKV_NOT_PERMITTED);
 }
 
-const struct msg *key_gate_admit(struct key_gate *g, struct conn *c, const struct access_line *l, const struct msg *m, struct node *n)
+const struct msg *key_gate_admit(struct key_gate *g, struct conn *c, const struct access_line *l, const struct msg *m,
+                                 struct node *n)
 {
-    struct passage p = {.gate = g, .conn = c, .line = l, .message = m, .scope = {.client = conn_client(c), .list = g->list}, .place.node = n};
+    struct passage p = {.gate = g,
+                        .conn = c,
+                        .line = l,
+                        .message = m,
+                        .scope = {.client = conn_client(c), .list = g->list},
+                        .place.node = n};
     struct kv_request *q = &g->admitted.kv_request.request;
     char dir[ACCESS_NUMBER_BYTES];
     if (m->kind != MSG_KV_REQUEST || l->once || l->right == ACCESS_ADMIN)

@@ -17,6 +17,7 @@ void key_gate_init(struct key_gate *g, net_client_sender *send, void *arg);
 void key_gate_release(struct key_gate *g);
 
 /* Returns the message for the node, which is valid until the next call and must be given to the node at once. NULL: the gate has answered. */
-MUST_USE const struct msg *key_gate_admit(struct key_gate *g, struct conn *c, const struct access_line *l, const struct msg *m, struct node *n);
+MUST_USE const struct msg *key_gate_admit(struct key_gate *g, struct conn *c, const struct access_line *l,
+                                          const struct msg *m, struct node *n);
 
 #endif

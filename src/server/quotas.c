@@ -174,7 +174,10 @@ static void on_page(void *arg, const struct client_effect *e)
 static void ask_page(struct count *c)
 {
     struct quotas *s = c->of->set;
-    struct kv_request q = {.op = KV_LIST, .key = buf_bytes(&c->listed), .key2 = buf_bytes(&c->after), .length = PAGE_NAMES};
+    struct kv_request q = {.op = KV_LIST,
+                           .key = buf_bytes(&c->listed),
+                           .key2 = buf_bytes(&c->after),
+                           .length = PAGE_NAMES};
     s->send(s->arg, &q, on_page, c);
 }
 
@@ -214,8 +217,11 @@ enum rgkv_err quotas_ask(struct quotas *s, const struct quotas_place *p, const s
 {
     struct quotas_place place = *p;
     struct directory *d = directory_of(s, p);
-    struct quota_world w = {
-        .now_us = clock_now_us(), .last_index = p->group.last_index, .applied = p->group.applied, .stat = stat_applied, .arg = &place};
+    struct quota_world w = {.now_us = clock_now_us(),
+                            .last_index = p->group.last_index,
+                            .applied = p->group.applied,
+                            .stat = stat_applied,
+                            .arg = &place};
     switch (d ? quota_ask(&d->quota, p->max_bytes, r, &w) : QUOTA_WAIT) {
     case QUOTA_FITS:
         return RGKV_OK;

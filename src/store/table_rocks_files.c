@@ -17,11 +17,13 @@
 #include <unistd.h>
 
 #define LARGE_ROW_BYTES (16u << 10)
-#define LARGE_BYTES (8u << 20) /* in large rows: below that two more syncs and a file on level 0 cost more than they save */
-#define SMALL_ROWS_BETWEEN 8u  /* of large ones: the ends of values. They stay with them */
-#define FILES_MAX 8u           /* a file on level 0 makes reading slower, however small it is */
+#define LARGE_BYTES                                                                                                    \
+    (8u << 20) /* in large rows: below that two more syncs and a file on level 0 cost more than they save */
+#define SMALL_ROWS_BETWEEN 8u /* of large ones: the ends of values. They stay with them */
+#define FILES_MAX 8u          /* a file on level 0 makes reading slower, however small it is */
 #define FILE_NAME_BYTES 32u
-#define INGESTING "ingesting" /* This empty file marks an ingestion until it has succeeded. RocksDB syncs the directory before its MANIFEST. */
+#define INGESTING                                                                                                      \
+    "ingesting" /* This empty file marks an ingestion until it has succeeded. RocksDB syncs the directory before its MANIFEST. */
 
 struct part {
     size_t first, n; /* changes */
@@ -65,15 +67,18 @@ static size_t parts_of(const struct table_change *changes, size_t n, struct part
     return n_parts;
 }
 
-static void write_file(struct table_rocks *t, const char *path, const struct table_change *changes, size_t n, char **text)
+static void write_file(struct table_rocks *t, const char *path, const struct table_change *changes, size_t n,
+                       char **text)
 {
     rocksdb_envoptions_t *env = rocksdb_envoptions_create();
     rocksdb_sstfilewriter_t *w = rocksdb_sstfilewriter_create(env, t->options);
-    (void)remove(path); /* if it is still there, it may be another name of a file that the table has, so it must not be written over */
+    (void)remove(
+        path); /* if it is still there, it may be another name of a file that the table has, so it must not be written over */
     rocksdb_sstfilewriter_open(w, path, text);
     for (const struct table_change *c = changes; !*text && c < changes + n; c++)
         if (c->kind == TABLE_PUT)
-            rocksdb_sstfilewriter_put(w, (const char *)c->key.data, c->key.len, (const char *)c->value.data, c->value.len, text);
+            rocksdb_sstfilewriter_put(w, (const char *)c->key.data, c->key.len, (const char *)c->value.data,
+                                      c->value.len, text);
         else
             rocksdb_sstfilewriter_delete(w, (const char *)c->key.data, c->key.len, text);
     if (!*text)
@@ -152,7 +157,8 @@ static enum rgkv_err take_files(struct table_rocks *t, const char *const *paths,
     return table_rocks_failed(text, NULL);
 }
 
-bool table_rocks_write_files(struct table_rocks *t, const struct table_change *changes, size_t n, enum rgkv_err *ret_err)
+bool table_rocks_write_files(struct table_rocks *t, const struct table_change *changes, size_t n,
+                             enum rgkv_err *ret_err)
 {
     struct part parts[FILES_MAX];
     char *paths[FILES_MAX], *text = NULL;

@@ -65,10 +65,16 @@ static void close_database(struct table_rocks *t)
     t->db = NULL;
 }
 
-static bool says(const struct buf *why, const char *words) { return why->len && memmem(why->data, why->len, words, strlen(words)); }
+static bool says(const struct buf *why, const char *words)
+{
+    return why->len && memmem(why->data, why->len, words, strlen(words));
+}
 
 /* RocksDB also tries the name that LevelDB gave a file, and reports the last one. */
-static bool lacks_a_file(const struct buf *why) { return says(why, "No such file") && (says(why, ".sst") || says(why, ".ldb")); }
+static bool lacks_a_file(const struct buf *why)
+{
+    return says(why, "No such file") && (says(why, ".sst") || says(why, ".ldb"));
+}
 
 /* RocksDB deletes the files of an ingestion whose MANIFEST record failed, although the record may be on the disk. No record follows that one, so
  * the last state that has all its files is the state before the batch. Without the mark of an ingestion a missing file is damage. */

@@ -127,7 +127,9 @@ static enum rgkv_err read_word(struct bytes w, struct key_text *t, struct buf *w
                 {"key", &t->has_own, t->own.secret}};
     for (unsigned i = 0; i < ARRAY_LEN(keys); i++)
         if (bytes_eq(name, bytes_str(keys[i].name)))
-            return (*keys[i].has = key_hex_read(value, keys[i].to)) ? RGKV_OK : refuse(why, "a key in it has not 64 hexadecimal digits");
+            return (*keys[i].has = key_hex_read(value, keys[i].to))
+                       ? RGKV_OK
+                       : refuse(why, "a key in it has not 64 hexadecimal digits");
     if (bytes_eq(name, bytes_str("at")))
         return read_addrs(value, t) ? RGKV_OK : refuse(why, "at= takes HOST:PORT,HOST:PORT");
     if (bytes_eq(name, bytes_str("path")))

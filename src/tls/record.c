@@ -44,7 +44,8 @@ static void expand(const struct record_way *w, const char *label, uint8_t *to, s
     buf_printf(&info, "tls13 %s", label);
     buf_put_u8(&info, 0); /* the context's length */
     buf_put_u8(&info, 1); /* the first block of HKDF-Expand, and the last */
-    const void *done = HMAC(is_long(w) ? EVP_sha384() : EVP_sha256(), w->secret, (int)w->secret_len, info.data, info.len, digest, NULL);
+    const void *done = HMAC(is_long(w) ? EVP_sha384() : EVP_sha256(), w->secret, (int)w->secret_len, info.data,
+                            info.len, digest, NULL);
     ASSERT(done);
     memcpy(to, digest, len);
     OPENSSL_cleanse(digest, sizeof(digest));
@@ -56,7 +57,8 @@ static void key_from_secret(struct record_way *w)
     uint8_t key[AES_KEY_BYTES_MAX];
     expand(w, "key", key, is_long(w) ? 32 : 16);
     expand(w, "iv", w->iv, sizeof(w->iv));
-    int ok = EVP_CipherInit_ex(w->cipher, is_long(w) ? EVP_aes_256_gcm() : EVP_aes_128_gcm(), NULL, key, NULL, w->writes);
+    int ok =
+        EVP_CipherInit_ex(w->cipher, is_long(w) ? EVP_aes_256_gcm() : EVP_aes_128_gcm(), NULL, key, NULL, w->writes);
     ASSERT(ok == 1);
     OPENSSL_cleanse(key, sizeof(key));
     w->number = 0;
@@ -101,7 +103,8 @@ static void begin(struct record_way *w, const uint8_t header[HEADER_BYTES])
     for (unsigned i = 0; i < 8; i++)
         nonce[NONCE_BYTES - 1 - i] ^= (uint8_t)(w->number >> (8 * i));
     w->number++;
-    int ok = EVP_CipherInit_ex(w->cipher, NULL, NULL, NULL, nonce, -1) == 1 && EVP_CipherUpdate(w->cipher, NULL, &n, header, HEADER_BYTES) == 1;
+    int ok = EVP_CipherInit_ex(w->cipher, NULL, NULL, NULL, nonce, -1) == 1 &&
+             EVP_CipherUpdate(w->cipher, NULL, &n, header, HEADER_BYTES) == 1;
     ASSERT(ok);
 }
 
@@ -115,7 +118,8 @@ static void write_one(struct record_way *w, enum content kind, struct bytes plai
     memcpy(to, (uint8_t[]){DATA, 3, 3, (uint8_t)(len >> 8), (uint8_t)len}, HEADER_BYTES);
     begin(w, to);
     to += HEADER_BYTES;
-    int ok = EVP_CipherUpdate(w->cipher, to, &n, plain.data, (int)plain.len) == 1 && EVP_CipherUpdate(w->cipher, to + plain.len, &n, &last, 1) == 1 &&
+    int ok = EVP_CipherUpdate(w->cipher, to, &n, plain.data, (int)plain.len) == 1 &&
+             EVP_CipherUpdate(w->cipher, to + plain.len, &n, &last, 1) == 1 &&
              EVP_CipherFinal_ex(w->cipher, to + plain.len + 1, &n) == 1 &&
              EVP_CIPHER_CTX_ctrl(w->cipher, EVP_CTRL_AEAD_GET_TAG, TAG_BYTES, to + plain.len + 1) == 1;
     ASSERT(ok);
@@ -144,7 +148,8 @@ static enum rgkv_err record_size(struct bytes from, size_t *ret_size)
         return RGKV_OK;
     size_t len = (size_t)from.data[3] << 8 | from.data[4];
     *ret_size = HEADER_BYTES + len;
-    return from.data[0] == DATA && len > TAG_BYTES && len <= RECORD_PLAIN_BYTES_MAX + ADDED_BYTES_MAX ? RGKV_OK : RGKV_PROTOCOL;
+    return from.data[0] == DATA && len > TAG_BYTES && len <= RECORD_PLAIN_BYTES_MAX + ADDED_BYTES_MAX ? RGKV_OK
+                                                                                                      : RGKV_PROTOCOL;
 }
 
 /* Moves what came behind the beginning of a record, until that has `want` bytes. */
@@ -181,7 +186,8 @@ static bool decrypt(struct record_way *w, struct bytes record, uint8_t *to, size
     int n;
     begin(w, record.data);
     return EVP_CipherUpdate(w->cipher, to, &n, body.data, (int)len) == 1 &&
-           EVP_CIPHER_CTX_ctrl(w->cipher, EVP_CTRL_AEAD_SET_TAG, TAG_BYTES, (void *)(uintptr_t)(body.data + len)) == 1 &&
+           EVP_CIPHER_CTX_ctrl(w->cipher, EVP_CTRL_AEAD_SET_TAG, TAG_BYTES, (void *)(uintptr_t)(body.data + len)) ==
+               1 &&
            EVP_CipherFinal_ex(w->cipher, to + len, &n) == 1;
 }
 

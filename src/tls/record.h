@@ -6,8 +6,10 @@
 
 #define RECORD_PLAIN_BYTES_MAX 16384u
 #define RECORD_SECRET_BYTES_MAX 48u
-#define RECORD_KEY_USES (1u << 20) /* written with one key; then the next one is made from it. AES-GCM is safe for 2^24 */
-#define RECORD_KEY_USES_MIN 1000u /* read with one key before the peer may take the next: a new key costs as much as 25 small records */
+#define RECORD_KEY_USES                                                                                                \
+    (1u << 20) /* written with one key; then the next one is made from it. AES-GCM is safe for 2^24 */
+#define RECORD_KEY_USES_MIN                                                                                            \
+    1000u /* read with one key before the peer may take the next: a new key costs as much as 25 small records */
 
 struct record_way;
 /* `secret`: client_ or server_application_traffic_secret_0, of TLS_AES_128_GCM_SHA256 (32 bytes) or TLS_AES_256_GCM_SHA384 (48). */

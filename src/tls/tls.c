@@ -106,8 +106,9 @@ static X509 *certificate_new(EVP_PKEY *own, EVP_PKEY *cluster, uint64_t id)
     X509 *x = X509_new();
     ASSERT(x);
     int ok = X509_set_version(x, X509_VERSION_3) && ASN1_INTEGER_set_uint64(X509_get_serialNumber(x), id) &&
-             ASN1_TIME_set_string(X509_getm_notBefore(x), "19700101000000Z") && ASN1_TIME_set_string(X509_getm_notAfter(x), "99991231235959Z") &&
-             X509_set_pubkey(x, own) && X509_sign(x, cluster, NULL) > 0;
+             ASN1_TIME_set_string(X509_getm_notBefore(x), "19700101000000Z") &&
+             ASN1_TIME_set_string(X509_getm_notAfter(x), "99991231235959Z") && X509_set_pubkey(x, own) &&
+             X509_sign(x, cluster, NULL) > 0;
     ASSERT(ok);
     return x;
 }
@@ -172,7 +173,8 @@ static void on_secret(const SSL *ssl, const char *line)
     struct tls *t = SSL_get_app_data(ssl);
     uint8_t secret[RECORD_SECRET_BYTES_MAX];
     size_t len;
-    bool client = strncmp(line, "CLIENT_TRAFFIC_SECRET_0 ", 24) == 0, server = strncmp(line, "SERVER_TRAFFIC_SECRET_0 ", 24) == 0;
+    bool client = strncmp(line, "CLIENT_TRAFFIC_SECRET_0 ", 24) == 0,
+         server = strncmp(line, "SERVER_TRAFFIC_SECRET_0 ", 24) == 0;
     if (!client && !server)
         return;
     int ok = OPENSSL_hexstr2buf_ex(secret, sizeof(secret), &len, strrchr(line, ' ') + 1, 0);
@@ -187,9 +189,9 @@ static SSL_CTX *context_new(EVP_PKEY *own, X509 *leaf)
     SSL_CTX *c = SSL_CTX_new(TLS_method());
     ASSERT(c);
     int ok = SSL_CTX_set_min_proto_version(c, TLS1_3_VERSION) && SSL_CTX_set_max_proto_version(c, TLS1_3_VERSION) &&
-             SSL_CTX_set_ciphersuites(c, CIPHERS) && SSL_CTX_set1_groups_list(c, "X25519") && SSL_CTX_set1_sigalgs_list(c, "ed25519") &&
-             SSL_CTX_set1_client_sigalgs_list(c, "ed25519") && SSL_CTX_use_certificate(c, leaf) && SSL_CTX_use_PrivateKey(c, own) &&
-             SSL_CTX_set_num_tickets(c, 0);
+             SSL_CTX_set_ciphersuites(c, CIPHERS) && SSL_CTX_set1_groups_list(c, "X25519") &&
+             SSL_CTX_set1_sigalgs_list(c, "ed25519") && SSL_CTX_set1_client_sigalgs_list(c, "ed25519") &&
+             SSL_CTX_use_certificate(c, leaf) && SSL_CTX_use_PrivateKey(c, own) && SSL_CTX_set_num_tickets(c, 0);
     ASSERT(ok);
     SSL_CTX_set_options(c, SSL_OP_NO_TICKET | SSL_OP_NO_RENEGOTIATION);
     SSL_CTX_clear_options(c, SSL_OP_ENABLE_MIDDLEBOX_COMPAT);
@@ -210,7 +212,8 @@ static EVP_PKEY *public_key(const uint8_t half[ED25519_BYTES])
 }
 
 /* Takes `cluster`. */
-static struct tls_identity *identity_new(EVP_PKEY *cluster, EVP_PKEY *signer, const struct key_secret *own, uint64_t odd_id)
+static struct tls_identity *identity_new(EVP_PKEY *cluster, EVP_PKEY *signer, const struct key_secret *own,
+                                         uint64_t odd_id)
 {
     struct tls_identity *i = mem_zalloc(sizeof(*i));
     EVP_PKEY *own_pair = pair_of(own);
@@ -239,8 +242,8 @@ struct tls_identity *tls_identity_new(const struct key_secret *cluster, const st
     return i;
 }
 
-struct tls_identity *tls_identity_renewing(const struct key_secret *cluster, const struct key_secret *before, const struct key_secret *own,
-                                           uint64_t odd_id)
+struct tls_identity *tls_identity_renewing(const struct key_secret *cluster, const struct key_secret *before,
+                                           const struct key_secret *own, uint64_t odd_id)
 {
     uint8_t half[ED25519_BYTES];
     struct tls_identity *i = tls_identity_new(cluster, own, odd_id);

@@ -22,8 +22,8 @@ struct tls_identity;
 /* `odd_id`: the id that the node has from before there were keys; 0: its key's. */
 struct tls_identity *tls_identity_new(const struct key_secret *cluster, const struct key_secret *own, uint64_t odd_id);
 /* While the cluster's key is renewed: `before` is known as well. */
-struct tls_identity *tls_identity_renewing(const struct key_secret *cluster, const struct key_secret *before, const struct key_secret *own,
-                                           uint64_t odd_id);
+struct tls_identity *tls_identity_renewing(const struct key_secret *cluster, const struct key_secret *before,
+                                           const struct key_secret *own, uint64_t odd_id);
 /* Of a mount that has a key of its own: it knows the cluster by the public half of that key, and is known by its own. */
 struct tls_identity *tls_identity_of_mount(const uint8_t pin[ED25519_BYTES], const struct key_secret *own);
 struct tls_identity *tls_identity_ref(struct tls_identity *i);
@@ -36,7 +36,8 @@ bool tls_identity_knows(const struct tls_identity *i, uint64_t cluster); /* as t
 
 enum tls_side { TLS_CONNECTS, TLS_ACCEPTS };
 struct tls;
-struct tls *tls_new(struct tls_identity *i, enum tls_side side); /* the side that connects has something to send at once */
+struct tls *tls_new(struct tls_identity *i,
+                    enum tls_side side); /* the side that connects has something to send at once */
 void tls_free(struct tls *t);
 
 /* Borrows `in` until tls_read gave 0. NOT_PERMITTED: the peer is of another cluster. PROTOCOL: what came is not what was sent, or no TLS 1.3. What

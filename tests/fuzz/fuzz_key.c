@@ -13,7 +13,8 @@ static void text(struct bytes in)
     if (!err) {
         key_text_print(&t, &out);
         err = key_text_parse(buf_bytes(&out), &again, &why);
-        ASSERT(!err && memcmp(&t.cluster, &again.cluster, sizeof(t.cluster)) == 0 && t.n_at == again.n_at && t.has_node == again.has_node);
+        ASSERT(!err && memcmp(&t.cluster, &again.cluster, sizeof(t.cluster)) == 0 && t.n_at == again.n_at &&
+               t.has_node == again.has_node);
     }
     buf_release(&why);
     buf_release(&out);

@@ -24,7 +24,8 @@ static unsigned draw_below(struct sim *s, unsigned n) { return (unsigned)prng_be
 
 static void step_later(struct sim *s, const struct sim_caller *c, uint64_t us)
 {
-    sim_at(s, prng_below(&s->prng, us) + 1, (struct sim_event){.kind = SIM_CALLER_OP, .who = SIM_MACHINES_MAX + c->index});
+    sim_at(s, prng_below(&s->prng, us) + 1,
+           (struct sim_event){.kind = SIM_CALLER_OP, .who = SIM_MACHINES_MAX + c->index});
 }
 
 struct sim_files *files_new(struct sim *s)
@@ -50,7 +51,10 @@ void files_free(struct sim_files *f)
     mem_free(f);
 }
 
-bool files_quiet(const struct sim_files *f) { return !f->op.busy && !f->open.op.busy && f->step <= STEP_CHANGE && root_attrs_quiet(f->root); }
+bool files_quiet(const struct sim_files *f)
+{
+    return !f->op.busy && !f->open.op.busy && f->step <= STEP_CHANGE && root_attrs_quiet(f->root);
+}
 
 /* ---- the model ---- */
 
@@ -221,27 +225,31 @@ static bool change_is_possible(const struct sim_files *f)
 /* Half of the changes continue with the file that was changed last, so that one file goes through long sequences. */
 static void change_draw(struct sim *s, struct sim_files *f)
 {
-    static const enum change changes[] = {CHANGE_PUT,    CHANGE_APPEND, CHANGE_PATCH,  CHANGE_XATTR,  CHANGE_CLONE,  CHANGE_LINK,      CHANGE_LINK,
-                                          CHANGE_RENAME, CHANGE_RENAME, CHANGE_RENAME, CHANGE_DELETE, CHANGE_DELETE, CHANGE_RENAME_DIR};
+    static const enum change changes[] = {CHANGE_PUT,    CHANGE_APPEND, CHANGE_PATCH,     CHANGE_XATTR,  CHANGE_CLONE,
+                                          CHANGE_LINK,   CHANGE_LINK,   CHANGE_RENAME,    CHANGE_RENAME, CHANGE_RENAME,
+                                          CHANGE_DELETE, CHANGE_DELETE, CHANGE_RENAME_DIR};
     unsigned last = f->names[f->first] ? f->first : f->second;
     do {
         f->change = changes[draw_below(s, ARRAY_LEN(changes))];
         f->first = draw_below(s, 2) ? last : draw_below(s, NAMES);
-        f->second = f->change == CHANGE_RENAME ? draw_below(s, NAMES) : f->first ^ 1; /* Links and clones stay in their directory. */
+        f->second = f->change == CHANGE_RENAME ? draw_below(s, NAMES)
+                                               : f->first ^ 1; /* Links and clones stay in their directory. */
     } while (!change_is_possible(f));
 
     f->within = f->change == CHANGE_RENAME_DIR ? UNCONFINED : files_draw_confinement(s);
     buf_clear(&f->data);
     buf_printf(&f->data, "%07u,", ++f->serial);
-    if (f->change == CHANGE_PUT && (!s->chunk_bytes || s->chunk_bytes >= LARGE_CHUNK_BYTES_MIN) && draw_below(s, 3) == 0)
+    if (f->change == CHANGE_PUT && (!s->chunk_bytes || s->chunk_bytes >= LARGE_CHUNK_BYTES_MIN) &&
+        draw_below(s, 3) == 0)
         memset(buf_grow(&f->data, LARGE_BYTES), '.', LARGE_BYTES);
 }
 
 static void change_submit(struct sim *s, struct sim_files *f)
 {
-    static const enum kv_op ops[] = {[CHANGE_PUT] = KV_PUT,         [CHANGE_APPEND] = KV_APPEND, [CHANGE_PATCH] = KV_PATCH,
-                                     [CHANGE_XATTR] = KV_XATTR_SET, [CHANGE_CLONE] = KV_PUT,     [CHANGE_LINK] = KV_HARD_LINK,
-                                     [CHANGE_RENAME] = KV_RENAME,   [CHANGE_DELETE] = KV_DELETE, [CHANGE_RENAME_DIR] = KV_RENAME};
+    static const enum kv_op ops[] = {
+        [CHANGE_PUT] = KV_PUT,         [CHANGE_APPEND] = KV_APPEND, [CHANGE_PATCH] = KV_PATCH,
+        [CHANGE_XATTR] = KV_XATTR_SET, [CHANGE_CLONE] = KV_PUT,     [CHANGE_LINK] = KV_HARD_LINK,
+        [CHANGE_RENAME] = KV_RENAME,   [CHANGE_DELETE] = KV_DELETE, [CHANGE_RENAME_DIR] = KV_RENAME};
     const struct file *file = f->names[f->first];
     char first[PATH_BYTES], second[PATH_BYTES];
     uint8_t clone[KV_CLONE_BYTES];
@@ -304,7 +312,8 @@ void files_step(struct sim *s, const struct sim_event *e)
     }
     switch (f->step) {
     case STEP_MKDIR:
-        files_submit(s, f->changer, &f->op, &(struct kv_request){.op = KV_MKDIR, .key = dir_path(f, f->n_dirs, 0, path), .mode = 0755});
+        files_submit(s, f->changer, &f->op,
+                     &(struct kv_request){.op = KV_MKDIR, .key = dir_path(f, f->n_dirs, 0, path), .mode = 0755});
         break;
     case STEP_CHANGE:
         f->all_have_inodes = f->all_have_inodes || (files_has_format(f, FORMAT_INODES) && all_shards_have_inodes(s));
@@ -315,7 +324,9 @@ void files_step(struct sim *s, const struct sim_event *e)
     case STEP_READ_FIRST:
     case STEP_READ_SECOND:
         files_submit(s, f->changer, &f->op,
-                     &(struct kv_request){.op = KV_GET, .key = files_path(f, name_to_read(f), path), .length = DATA_BYTES_MAX});
+                     &(struct kv_request){.op = KV_GET,
+                                          .key = files_path(f, name_to_read(f), path),
+                                          .length = DATA_BYTES_MAX});
         break;
     case STEP_READ_OPEN:
         files_open_read(s, f);
@@ -325,18 +336,26 @@ void files_step(struct sim *s, const struct sim_event *e)
 
 /* ---- replies ---- */
 
-bool files_is_unknown(enum rgkv_err err) { return err == RGKV_UNKNOWN || err == RGKV_SESSION_EXPIRED || err == RGKV_SESSION_OLD; }
-bool files_is_outage(enum rgkv_err err) { return err == RGKV_NO_SPACE || err == RGKV_FULL || err == RGKV_NO_GROUP || err == RGKV_UNREACHABLE; }
+bool files_is_unknown(enum rgkv_err err)
+{
+    return err == RGKV_UNKNOWN || err == RGKV_SESSION_EXPIRED || err == RGKV_SESSION_OLD;
+}
+bool files_is_outage(enum rgkv_err err)
+{
+    return err == RGKV_NO_SPACE || err == RGKV_FULL || err == RGKV_NO_GROUP || err == RGKV_UNREACHABLE;
+}
 
 static bool refusal_is_allowed(const struct sim_files *f, enum rgkv_err err)
 {
     if (err == RGKV_NOT_FOUND) /* Confinement refuses what is not indexed yet. */
         return f->within != UNCONFINED && !f->all_have_inodes;
-    if (f->change == CHANGE_CLONE) /* The file shares too many generations, or has a newer version through another name. */
+    if (f->change ==
+        CHANGE_CLONE) /* The file shares too many generations, or has a newer version through another name. */
         return err == RGKV_STALE;
     if (f->change == CHANGE_RENAME_DIR)
         return err == RGKV_CROSS_SHARD && !f->all_have_inodes;
-    return f->change == CHANGE_RENAME && err == RGKV_CROSS_SHARD && (!f->all_have_inodes || f->names[f->first]->n_names > 1);
+    return f->change == CHANGE_RENAME && err == RGKV_CROSS_SHARD &&
+           (!f->all_have_inodes || f->names[f->first]->n_names > 1);
 }
 
 static bool change_is_outside(const struct sim_files *f)
@@ -353,10 +372,11 @@ static void change_ended(struct sim *s, struct sim_files *f)
         model_restart(f);
         return;
     }
-    bool expected = outside ? err == RGKV_NOT_FOUND || err == RGKV_CROSS_SHARD : err == RGKV_OK || refusal_is_allowed(f, err);
+    bool expected =
+        outside ? err == RGKV_NOT_FOUND || err == RGKV_CROSS_SHARD : err == RGKV_OK || refusal_is_allowed(f, err);
     if (!expected && !files_is_outage(err))
-        sim_fail(s, "files: change %u of the names %u and %u, confined to %u, was answered %s", f->change, f->first, f->second, f->within,
-                 rgkv_err_name(err));
+        sim_fail(s, "files: change %u of the names %u and %u, confined to %u, was answered %s", f->change, f->first,
+                 f->second, f->within, rgkv_err_name(err));
     if (err == RGKV_OK)
         model_apply(f);
     files_open_written(s, f);
@@ -377,16 +397,19 @@ static void ino_is_new(struct sim *s, struct sim_files *f, uint64_t ino)
 void files_compare(struct sim *s, struct sim_files *f, const char *path, struct file *file, const struct kv_reply *r)
 {
     if (!bytes_eq(r->data, buf_bytes(&file->content)))
-        sim_fail(s, "files: %s holds %zu bytes, %.*s, and not %zu, %.*s", path, r->data.len, (int)MIN(r->data.len, 80), (const char *)r->data.data,
-                 file->content.len, (int)MIN(file->content.len, 80), (const char *)file->content.data);
+        sim_fail(s, "files: %s holds %zu bytes, %.*s, and not %zu, %.*s", path, r->data.len, (int)MIN(r->data.len, 80),
+                 (const char *)r->data.data, file->content.len, (int)MIN(file->content.len, 80),
+                 (const char *)file->content.data);
     if (MAX(r->attr.links, 1) != file->n_names)
         sim_fail(s, "files: %s has %u names and counts %u", path, file->n_names, r->attr.links);
     if (!file->ino)
         ino_is_new(s, f, r->attr.ino);
     else if (r->attr.ino != file->ino)
-        sim_fail(s, "files: the number of %s changed from %llx to %llx", path, (unsigned long long)file->ino, (unsigned long long)r->attr.ino);
+        sim_fail(s, "files: the number of %s changed from %llx to %llx", path, (unsigned long long)file->ino,
+                 (unsigned long long)r->attr.ino);
     if (file->small_number && kv_ino_shown(r->attr.ino, s->nshards) > UINT32_MAX)
-        sim_fail(s, "files: the new file %s has the number %llx, which does not fit into 32 bits", path, (unsigned long long)r->attr.ino);
+        sim_fail(s, "files: the new file %s has the number %llx, which does not fit into 32 bits", path,
+                 (unsigned long long)r->attr.ino);
     if (f->all_have_inodes && r->attr.version < file->version)
         sim_fail(s, "files: the version of %s went back from %llu to %llu", path, (unsigned long long)file->version,
                  (unsigned long long)r->attr.version);
@@ -402,7 +425,8 @@ static void read_ended(struct sim *s, struct sim_files *f, const struct client_e
     if (files_is_outage(e->err))
         return;
     if (e->err != (file ? RGKV_OK : RGKV_NOT_FOUND))
-        sim_fail(s, "files: %s %s, and its read was answered %s", path, file ? "exists" : "does not exist", rgkv_err_name(e->err));
+        sim_fail(s, "files: %s %s, and its read was answered %s", path, file ? "exists" : "does not exist",
+                 rgkv_err_name(e->err));
     else if (file)
         files_compare(s, f, path, file, e->reply);
     f->step = f->step == STEP_READ_FIRST ? STEP_READ_SECOND : f->open.ino ? STEP_READ_OPEN : STEP_CHANGE;
@@ -423,8 +447,8 @@ void files_done(struct sim *s, struct sim_op *o, const struct client_effect *e)
         root_attrs_done(s, f->root, e);
         return;
     }
-    sim_trace(s, "files: step %u, change %u of the names %u and %u, confined to %u: %s%s", f->step, f->change, f->first, f->second, f->within,
-              o == &f->op ? "" : "open file: ", rgkv_err_name(e->err));
+    sim_trace(s, "files: step %u, change %u of the names %u and %u, confined to %u: %s%s", f->step, f->change, f->first,
+              f->second, f->within, o == &f->op ? "" : "open file: ", rgkv_err_name(e->err));
     switch (f->step) {
     case STEP_MKDIR:
         dir_made(f, e);

@@ -12,7 +12,17 @@
 
 enum { EVENT_STEP, EVENT_OPEN_WRITE, EVENT_ROOT }; /* The `replica` of a SIM_CALLER_OP event. */
 enum step { STEP_MKDIR, STEP_CHANGE, STEP_READ_FIRST, STEP_READ_SECOND, STEP_READ_OPEN };
-enum change { CHANGE_PUT, CHANGE_APPEND, CHANGE_PATCH, CHANGE_XATTR, CHANGE_CLONE, CHANGE_LINK, CHANGE_RENAME, CHANGE_DELETE, CHANGE_RENAME_DIR };
+enum change {
+    CHANGE_PUT,
+    CHANGE_APPEND,
+    CHANGE_PATCH,
+    CHANGE_XATTR,
+    CHANGE_CLONE,
+    CHANGE_LINK,
+    CHANGE_RENAME,
+    CHANGE_DELETE,
+    CHANGE_RENAME_DIR
+};
 
 struct file {
     unsigned n_names;      /* 0: this entry is free. */
@@ -74,7 +84,8 @@ void files_compare(struct sim *s, struct sim_files *f, const char *path, struct 
 
 /* ---- files_open.c, in the order of one change ---- */
 
-void files_open_begin(struct sim *s, struct sim_files *f);   /* The change has been drawn. May open a file and schedule EVENT_OPEN_WRITE. */
+void files_open_begin(
+    struct sim *s, struct sim_files *f); /* The change has been drawn. May open a file and schedule EVENT_OPEN_WRITE. */
 void files_open_write(struct sim *s, struct sim_files *f);   /* Handles that event. */
 void files_open_written(struct sim *s, struct sim_files *f); /* Both have ended, and the model has the change. */
 void files_open_read(struct sim *s, struct sim_files *f);

@@ -40,7 +40,8 @@ static void request_submit(struct sim *s, struct sim_files *f, struct kv_request
     q->key = bytes_str(o->path);
     q->within = o->within == UNCONFINED ? 0 : f->dirs[o->within].ino;
     *(q->op == KV_PUT ? &q->of_ino : &q->ino) = o->ino;
-    sim_trace(s, "files: %s of the open file %llx at %s, confined to %u", kv_op_name(q->op), (unsigned long long)o->ino, o->path, o->within);
+    sim_trace(s, "files: %s of the open file %llx at %s, confined to %u", kv_op_name(q->op), (unsigned long long)o->ino,
+              o->path, o->within);
     files_submit(s, o->caller, &o->op, q);
 }
 
@@ -48,7 +49,8 @@ static bool path_is_current(const struct sim_files *f)
 {
     char path[PATH_BYTES];
     for (unsigned name = 0; name < NAMES; name++)
-        if (f->names[name] && f->names[name]->ino == f->open.ino && bytes_eq(files_path(f, name, path), bytes_str(f->open.path)))
+        if (f->names[name] && f->names[name]->ino == f->open.ino &&
+            bytes_eq(files_path(f, name, path), bytes_str(f->open.path)))
             return true;
     return false;
 }
@@ -63,8 +65,8 @@ static void check_result(struct sim *s, const struct sim_files *f, enum rgkv_err
     must_reach &= f->all_have_inodes || (o->within == UNCONFINED && path_is_current(f));
     bool allowed = err == RGKV_OK ? may_reach : err == RGKV_NOT_FOUND ? !must_reach : files_is_outage(err);
     if (!allowed)
-        sim_fail(s, "files: a request for the number %llx, opened as %s and confined to %u, was answered %s", (unsigned long long)o->ino, o->path,
-                 o->within, rgkv_err_name(err));
+        sim_fail(s, "files: a request for the number %llx, opened as %s and confined to %u, was answered %s",
+                 (unsigned long long)o->ino, o->path, o->within, rgkv_err_name(err));
     s->counts.by_number += err == RGKV_OK;
     s->counts.confined += o->within != UNCONFINED && !may_reach;
 }
@@ -73,18 +75,22 @@ void files_open_begin(struct sim *s, struct sim_files *f)
 {
     struct open_file *o = &f->open;
     unsigned name = prng_chance(&s->prng, 1, 4) ? f->second : f->first;
-    if (f->names[name] && files_has_format(f, FORMAT_INODES) && prng_chance(&s->prng, 1, file_of_number(f, o->ino) ? 4 : 2)) {
+    if (f->names[name] && files_has_format(f, FORMAT_INODES) &&
+        prng_chance(&s->prng, 1, file_of_number(f, o->ino) ? 4 : 2)) {
         o->ino = f->names[name]->ino;
         files_path(f, name, o->path);
     }
     o->err = RGKV_OK;
-    o->writes = o->ino && (f->change == CHANGE_LINK || f->change == CHANGE_RENAME || f->change == CHANGE_DELETE || f->change == CHANGE_RENAME_DIR);
+    o->writes = o->ino && (f->change == CHANGE_LINK || f->change == CHANGE_RENAME || f->change == CHANGE_DELETE ||
+                           f->change == CHANGE_RENAME_DIR);
     if (!o->writes)
         return;
     request_begin(s, f);
     o->op.busy = true;
     sim_at(s, prng_below(&s->prng, CHANGE_US) + 1,
-           (struct sim_event){.kind = SIM_CALLER_OP, .who = SIM_MACHINES_MAX + o->caller->index, .replica = EVENT_OPEN_WRITE});
+           (struct sim_event){.kind = SIM_CALLER_OP,
+                              .who = SIM_MACHINES_MAX + o->caller->index,
+                              .replica = EVENT_OPEN_WRITE});
 }
 
 void files_open_write(struct sim *s, struct sim_files *f)

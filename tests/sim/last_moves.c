@@ -51,8 +51,9 @@ void last_moves_run(struct sim *s)
     for (uint32_t shard = 0; shard < s->nshards && !s->failed; shard++) {
         uint64_t epoch = caller_newest_view(s)->shards[shard].epoch;
         if (epochs[shard] && epoch != epochs[shard] + 1)
-            sim_fail(s, "shard %u did not move at the first attempt, without any fault: its epoch went from %llu to %llu", shard,
-                     (unsigned long long)epochs[shard], (unsigned long long)epoch);
+            sim_fail(s,
+                     "shard %u did not move at the first attempt, without any fault: its epoch went from %llu to %llu",
+                     shard, (unsigned long long)epochs[shard], (unsigned long long)epoch);
         s->counts.last_moves += epochs[shard] != 0;
     }
 }

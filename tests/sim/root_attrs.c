@@ -29,7 +29,9 @@ struct root_attrs {
 static void step_later(struct sim *s, const struct root_attrs *r, uint64_t us)
 {
     sim_at(s, prng_below(&s->prng, us) + 1,
-           (struct sim_event){.kind = SIM_CALLER_OP, .who = SIM_MACHINES_MAX + r->caller->index, .replica = EVENT_ROOT});
+           (struct sim_event){.kind = SIM_CALLER_OP,
+                              .who = SIM_MACHINES_MAX + r->caller->index,
+                              .replica = EVENT_ROOT});
 }
 
 struct root_attrs *root_attrs_new(struct sim *s, struct sim_caller *c)

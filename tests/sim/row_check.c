@@ -21,8 +21,8 @@ static void check_row(struct sim *s, const struct kv *k, const struct overlay_ro
     struct buf hex = {0};
     for (size_t i = 3; i < MIN(key.len, KEY_BYTES_SHOWN); i++)
         buf_printf(&hex, "%02x", key.data[i]);
-    sim_fail(s, "group %llu, shard %u, format %u: the row check refuses the row '%c' %.*s with a value of %u bytes", (unsigned long long)k->gid,
-             shard, k->format, key.data[2], (int)hex.len, (const char *)hex.data, row->len);
+    sim_fail(s, "group %llu, shard %u, format %u: the row check refuses the row '%c' %.*s with a value of %u bytes",
+             (unsigned long long)k->gid, shard, k->format, key.data[2], (int)hex.len, (const char *)hex.data, row->len);
     buf_release(&hex);
 }
 

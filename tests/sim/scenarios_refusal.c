@@ -6,7 +6,8 @@
 #define FIRST_ATTEMPT_EPOCH 2u
 #define KEY_BYTES 30u
 #define REFUSING_US 25000000u
-#define READ_US_MAX 100000u /* Frames take up to 300 us, and a client repeats a request to a frozen shard after some milliseconds. */
+#define READ_US_MAX                                                                                                    \
+    100000u /* Frames take up to 300 us, and a client repeats a request to a frozen shard after some milliseconds. */
 
 static void read_meanwhile(struct sim *s)
 {
@@ -43,10 +44,12 @@ static void move_begin(struct sim *s, enum bed_lie lie)
 static void refused(struct sim *s, enum bed_lie lie, const char *word, const char *reason)
 {
     move_begin(s, lie);
-    if (lie == LIE_NO_PIECES) /* The destination has nothing to report, so the first attempt lasts until its time-out. */
+    if (lie ==
+        LIE_NO_PIECES) /* The destination has nothing to report, so the first attempt lasts until its time-out. */
         within(s, 15000, aborted_once, "the first attempt is aborted");
     read_meanwhile(s);
-    check(s, text_has(s, CTRL_READ_STATUS, "shard 0: its move from group 100 to group 101 was aborted"), "status shows the move");
+    check(s, text_has(s, CTRL_READ_STATUS, "shard 0: its move from group 100 to group 101 was aborted"),
+          "status shows the move");
     check(s, text_has(s, CTRL_READ_STATUS, reason), "status gives the reason");
     check(s, text_has(s, CTRL_READ_MOVES, word), "moves gives the reason");
     lie_to_group(s, 101, LIE_NONE);
@@ -55,8 +58,14 @@ static void refused(struct sim *s, enum bed_lie lie, const char *word, const cha
     keys_check_append(s);
 }
 
-static void R1(struct sim *s) { refused(s, LIE_ROWS, "reason=invalid_rows", "group 101 refused rows of the shard as invalid"); }
-static void R2(struct sim *s) { refused(s, LIE_CHECKSUM, "reason=wrong_checksum", "the copy in group 101 had a wrong checksum"); }
+static void R1(struct sim *s)
+{
+    refused(s, LIE_ROWS, "reason=invalid_rows", "group 101 refused rows of the shard as invalid");
+}
+static void R2(struct sim *s)
+{
+    refused(s, LIE_CHECKSUM, "reason=wrong_checksum", "the copy in group 101 had a wrong checksum");
+}
 static void R3(struct sim *s) { refused(s, LIE_NO_PIECES, "reason=no_progress", "the copy made no progress for 10 s"); }
 
 static void destination_has_room(struct sim *s, bool room)

@@ -33,7 +33,8 @@ static unsigned entity(const struct sim_caller *c) { return SIM_MACHINES_MAX + c
 
 static void later(struct sim *s, struct sim_caller *c, uint32_t slot, uint64_t us)
 {
-    sim_at(s, prng_below(&s->prng, us) + 1, (struct sim_event){.kind = SIM_CALLER_OP, .who = entity(c), .replica = slot});
+    sim_at(s, prng_below(&s->prng, us) + 1,
+           (struct sim_event){.kind = SIM_CALLER_OP, .who = entity(c), .replica = slot});
 }
 
 static void step_later(struct sim *s, struct sim_caller *c, uint64_t us) { later(s, c, SLOT_TOPS, us); }
@@ -45,11 +46,17 @@ void tops_init(struct sim *s, struct sim_caller *c)
 }
 
 bool tops_event(const struct sim_event *e) { return e->replica == SLOT_TOPS || e->replica == SLOT_LOOK; }
-bool tops_quiet(const struct sim_caller *c) { return !c->tops.works || (!c->tops.op.busy && !c->tops.look.busy && c->tops.step <= STEP_FILL); }
+bool tops_quiet(const struct sim_caller *c)
+{
+    return !c->tops.works || (!c->tops.op.busy && !c->tops.look.busy && c->tops.step <= STEP_FILL);
+}
 
 /* ---- asking ---- */
 
-static void name_of(const struct sim_caller *c, unsigned name, char to[32]) { snprintf(to, 32, "%c%u", "wxyz"[name], c -> index); }
+static void name_of(const struct sim_caller *c, unsigned name, char to[32])
+{
+    snprintf(to, 32, "%c%u", "wxyz"[name], c -> index);
+}
 
 static void ask(struct sim *s, struct sim_caller *c, struct sim_op *o, struct kv_request *q, uint64_t deadline_us)
 {
@@ -131,7 +138,8 @@ static void listed(struct sim *s, struct sim_caller *c, const struct client_effe
     while (kv_dirent_next(&r, &d))
         n++;
     if (e->err || n != c->tops.files)
-        sim_fail(s, "caller %u: %s holds %u files, it must be %u: %s", c->index, c->tops.op.key, n, c->tops.files, rgkv_err_name(e->err));
+        sim_fail(s, "caller %u: %s holds %u files, it must be %u: %s", c->index, c->tops.op.key, n, c->tops.files,
+                 rgkv_err_name(e->err));
     c->tops.step = STEP_OLD_IS_FREE;
 }
 
@@ -186,7 +194,9 @@ static void old_name_seen(struct sim *s, struct sim_caller *c, enum rgkv_err err
     if (err == RGKV_OK)
         sim_fail(s, "caller %u: %s is there though it was renamed", c->index, c->tops.op.key);
     if (err == RGKV_NOT_FOUND)
-        c->tops.step = prng_chance(&s->prng, 1, 2) ? STEP_USE_OLD : prng_chance(&s->prng, 1, 6) ? STEP_EMPTY : STEP_FILL;
+        c->tops.step = prng_chance(&s->prng, 1, 2)   ? STEP_USE_OLD
+                       : prng_chance(&s->prng, 1, 6) ? STEP_EMPTY
+                                                     : STEP_FILL;
 }
 
 static bool is_there(enum rgkv_err err) { return err == RGKV_OK || err == RGKV_EXISTS; }

@@ -9,23 +9,28 @@
 #define LIST "/0008000000000002"
 
 static const struct access_scope by_path = {.client = CLIENT, .list = 0x8000000000002};
-static const struct access_scope by_number = {.client = CLIENT, .numbers = true, .dir = 0x8000000000001, .list = 0x8000000000002};
+static const struct access_scope by_number = {.client = CLIENT,
+                                              .numbers = true,
+                                              .dir = 0x8000000000001,
+                                              .list = 0x8000000000002};
 static const struct access_scope whole = {.client = CLIENT, .numbers = true, .list = 0x8000000000002};
 
 enum where { INSIDE, EQUAL, OUTSIDE, ALMOST, THE_LIST, A_NUMBER, WHERE_COUNT };
-static const char *const names[] = {"projects/web/a", "projects/web", "projects/mail/a", "projects/webx", ACCESS_FILE, "/0008000000000001/a"};
+static const char *const names[] = {"projects/web/a", "projects/web", "projects/mail/a",
+                                    "projects/webx",  ACCESS_FILE,    "/0008000000000001/a"};
 
 /* What is allowed, in the order of `names`: r reading, w writing; a dot: nobody. Of two names the second is inside. */
 static const struct row {
     enum kv_op op;
     const char *allowed;
 } rows[] = {
-    {KV_PUT, "ww...."},        {KV_APPEND, "ww...."},      {KV_PATCH, "ww...."},      {KV_DELETE, "w....."},    {KV_SETATTR, "ww...."},
-    {KV_MKDIR, "w....."},      {KV_RMDIR, "w....."},       {KV_SYMLINK, "w....."},    {KV_RENAME, "w....."},    {KV_EXCHANGE, "w....."},
-    {KV_UPLOAD_OPEN, "ww...."}, {KV_UPLOAD_WRITE, "ww...."}, {KV_UPLOAD_DROP, "ww...."}, {KV_XATTR_SET, "ww...."}, {KV_XATTR_REMOVE, "ww...."},
-    {KV_HARD_LINK, "w....."},  {KV_NUMBERS, "......"},     {KV_RENAME_TARGET, "......"},       {KV_SETTLE, "......"},    {KV_RELEASE, "......"},
-    {KV_STAT, "rr...."},       {KV_GET, "rr...."},         {KV_LIST, "rr...."},       {KV_TIME, "rrrrrr"},      {KV_XATTR_GET, "rr...."},
-    {KV_XATTR_LIST, "rr...."},
+    {KV_PUT, "ww...."},         {KV_APPEND, "ww...."},        {KV_PATCH, "ww...."},        {KV_DELETE, "w....."},
+    {KV_SETATTR, "ww...."},     {KV_MKDIR, "w....."},         {KV_RMDIR, "w....."},        {KV_SYMLINK, "w....."},
+    {KV_RENAME, "w....."},      {KV_EXCHANGE, "w....."},      {KV_UPLOAD_OPEN, "ww...."},  {KV_UPLOAD_WRITE, "ww...."},
+    {KV_UPLOAD_DROP, "ww...."}, {KV_XATTR_SET, "ww...."},     {KV_XATTR_REMOVE, "ww...."}, {KV_HARD_LINK, "w....."},
+    {KV_NUMBERS, "......"},     {KV_RENAME_TARGET, "......"}, {KV_SETTLE, "......"},       {KV_RELEASE, "......"},
+    {KV_STAT, "rr...."},        {KV_GET, "rr...."},           {KV_LIST, "rr...."},         {KV_TIME, "rrrrrr"},
+    {KV_XATTR_GET, "rr...."},   {KV_XATTR_LIST, "rr...."},
 };
 
 static struct access_line line_of(const char *text)
@@ -39,7 +44,8 @@ static struct access_line line_of(const char *text)
 
 static bool asks(const struct access_line *l, enum kv_op op, const char *key, const char *key2, uint64_t client)
 {
-    struct msg m = {.kind = MSG_KV_REQUEST, .kv_request.request = {.op = op, .client = client, .key = bytes_str(key), .key2 = bytes_str(key2)}};
+    struct msg m = {.kind = MSG_KV_REQUEST,
+                    .kv_request.request = {.op = op, .client = client, .key = bytes_str(key), .key2 = bytes_str(key2)}};
     return access_allows(l, &by_path, &m);
 }
 
@@ -58,7 +64,8 @@ static void each_operation_is_allowed_where_the_table_says(void **state)
                 assert_int_equal(asks(&writes, rows[i].op, "projects/web/b", names[w], CLIENT), allowed != '.');
             seen++;
         }
-    assert_int_equal(seen, ((KV_WRITE_LAST - KV_PUT + 1) + (KV_READ_LAST - KV_STAT + 1)) * WHERE_COUNT); /* no operation is missing */
+    assert_int_equal(seen, ((KV_WRITE_LAST - KV_PUT + 1) + (KV_READ_LAST - KV_STAT + 1)) *
+                               WHERE_COUNT); /* no operation is missing */
 }
 
 static bool passes(const char *line, const struct access_scope *s, struct kv_request q)
@@ -84,15 +91,19 @@ static void numbers_need_a_state_machine_that_confines_them(void **state)
     }
     assert_false(passes("web write web", &by_number, (struct kv_request){.op = KV_RMDIR, .key = bytes_str(DIR)}));
     assert_false(passes("web write web", &by_number, (struct kv_request){.op = KV_SETATTR}));
-    assert_false(
-        passes("web write web", &by_number, (struct kv_request){.op = KV_PUT, .flags = KV_CLONE, .key = bytes_str("web/a"), .key2 = bytes_str("b")}));
+    assert_false(passes(
+        "web write web", &by_number,
+        (struct kv_request){.op = KV_PUT, .flags = KV_CLONE, .key = bytes_str("web/a"), .key2 = bytes_str("b")}));
 }
 
 static void the_gate_decides_the_confinement(void **state)
 {
     struct access_line l = line_of("web write projects/web");
     struct buf room[2] = {0};
-    struct kv_request q = {.op = KV_RENAME, .within = 5, .key = bytes_str("projects/web/a/b"), .key2 = bytes_str("/0008000000000009/c")};
+    struct kv_request q = {.op = KV_RENAME,
+                           .within = 5,
+                           .key = bytes_str("projects/web/a/b"),
+                           .key2 = bytes_str("/0008000000000009/c")};
     access_narrow(&l, &by_number, &q, room);
     assert_int_equal(q.within, by_number.dir);
     assert_true(bytes_eq(q.key, bytes_str(DIR "/a/b")));
@@ -162,12 +173,14 @@ static void the_root_is_for_keys_without_a_path(void **state)
 static void messages_of_nodes_are_for_nodes(void **state)
 {
     static const char allowed[MSG_KIND_COUNT] = {
-        [MSG_HELLO] = 'r',          [MSG_POLL] = 'r',         [MSG_CTRL_READ] = 'a',  [MSG_ADMIN_REQUEST] = 'A', [MSG_RAFT] = '.',
-        [MSG_SNAPSHOT_CHUNK] = '.', [MSG_SNAPSHOT_ACK] = '.', [MSG_KV_REPLY] = '.',   [MSG_ADMIN_REPLY] = '.',   [MSG_CTRL_TEXT] = '.',
-        [MSG_VIEW] = '.',           [MSG_PULL] = '.',         [MSG_PULL_REPLY] = '.', [MSG_FOUND_ASK] = '.',     [MSG_FOUND_STATE] = '.',
-        [MSG_FOUND] = '.',          [MSG_FOUND_ACK] = '.',    [MSG_REFUSED] = '.',    [MSG_TRANSFER] = '.',      [MSG_BOOT_EPOCHS] = '.',
+        [MSG_HELLO] = 'r',       [MSG_POLL] = 'r',           [MSG_CTRL_READ] = 'a',    [MSG_ADMIN_REQUEST] = 'A',
+        [MSG_RAFT] = '.',        [MSG_SNAPSHOT_CHUNK] = '.', [MSG_SNAPSHOT_ACK] = '.', [MSG_KV_REPLY] = '.',
+        [MSG_ADMIN_REPLY] = '.', [MSG_CTRL_TEXT] = '.',      [MSG_VIEW] = '.',         [MSG_PULL] = '.',
+        [MSG_PULL_REPLY] = '.',  [MSG_FOUND_ASK] = '.',      [MSG_FOUND_STATE] = '.',  [MSG_FOUND] = '.',
+        [MSG_FOUND_ACK] = '.',   [MSG_REFUSED] = '.',        [MSG_TRANSFER] = '.',     [MSG_BOOT_EPOCHS] = '.',
     };
-    struct access_line part = line_of("web write projects"), all = line_of("backup write /"), admin = line_of("ann admin");
+    struct access_line part = line_of("web write projects"), all = line_of("backup write /"),
+                       admin = line_of("ann admin");
     for (unsigned kind = MSG_HELLO; kind < MSG_KIND_COUNT; kind++) {
         struct msg m = {.kind = kind};
         if (kind == MSG_KV_REQUEST)
@@ -186,8 +199,10 @@ static void an_invite_can_only_be_exchanged(void **state)
     struct access_line l = line_of("ann admin");
     uint8_t key[ED25519_BYTES] = {1};
     struct msg m = {.kind = MSG_KV_REQUEST,
-                    .kv_request.request = {
-                        .op = KV_XATTR_SET, .key = bytes_str(ACCESS_FILE), .key2 = bytes_str(ACCESS_REDEEM), .data = bytes_of(key, sizeof(key))}};
+                    .kv_request.request = {.op = KV_XATTR_SET,
+                                           .key = bytes_str(ACCESS_FILE),
+                                           .key2 = bytes_str(ACCESS_REDEEM),
+                                           .data = bytes_of(key, sizeof(key))}};
     assert_false(access_redeems(&l, &m));
     l.once = true;
     assert_true(access_redeems(&l, &m));
@@ -207,9 +222,14 @@ static void a_bound_is_for_who_writes_in_one_directory(void **state)
     static const struct {
         const char *text;
         uint64_t bytes;
-    } good[] = {{"a write d max=10G", 10ull << 30}, {"a write d max=512k\n", 512 << 10}, {"a write d max=7", 7}, {"a write d max=2TiB", 2ull << 40}};
-    static const char *const wrong[] = {"a write max=10G",  "a read d max=10G", "a admin max=1G",     "a write d max=",          "a write d max=0",
-                                        "a write d max=1X", "a write d max=-1", "a write d max=1G 2", "a write d max=99999999T", "a write d min=1"};
+    } good[] = {{"a write d max=10G", 10ull << 30},
+                {"a write d max=512k\n", 512 << 10},
+                {"a write d max=7", 7},
+                {"a write d max=2TiB", 2ull << 40}};
+    static const char *const wrong[] = {"a write max=10G",  "a read d max=10G",   "a admin max=1G",
+                                        "a write d max=",   "a write d max=0",    "a write d max=1X",
+                                        "a write d max=-1", "a write d max=1G 2", "a write d max=99999999T",
+                                        "a write d min=1"};
     struct access_line l;
     struct buf why = {0};
     for (unsigned i = 0; i < ARRAY_LEN(good); i++)
@@ -223,8 +243,8 @@ static void a_bound_is_for_who_writes_in_one_directory(void **state)
 
 static void the_list_is_read_as_it_was_written(void **state)
 {
-    static const char text[] =
-        "cluster=" HEX "\nweb write /projects/web key=" HEX "\nbox write /box key=" HEX " max=10737418240\nann admin / key=" HEX " once until=3600\n";
+    static const char text[] = "cluster=" HEX "\nweb write /projects/web key=" HEX "\nbox write /box key=" HEX
+                               " max=10737418240\nann admin / key=" HEX " once until=3600\n";
     struct access_list l;
     struct buf why = {0}, out = {0};
     assert_int_equal(access_parse(bytes_str(text), &l, &why), RGKV_OK);

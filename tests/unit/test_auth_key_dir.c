@@ -89,7 +89,8 @@ static bool reaches_list(struct kv_request q)
     struct buf room[2] = {0};
     list_guard_translate(&q, SHARDS, room);
     bool reaches = bytes_eq(q.key, bytes_str(ACCESS_FILE)) || bytes_eq(q.key2, bytes_str(ACCESS_FILE));
-    assert_int_equal(kv_key_shard(q.op == KV_RENAME ? q.key2 : q.key, SHARDS), kv_key_shard(bytes_str(ACCESS_FILE), SHARDS));
+    assert_int_equal(kv_key_shard(q.op == KV_RENAME ? q.key2 : q.key, SHARDS),
+                     kv_key_shard(bytes_str(ACCESS_FILE), SHARDS));
     buf_release(&room[0]);
     buf_release(&room[1]);
     return reaches;
@@ -161,9 +162,12 @@ static void a_renewal_is_as_far_as_its_slowest_node(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(a_key_and_its_successor_follow_a_renamed_directory),  TEST(a_key_whose_directory_was_removed_takes_the_next_one_at_its_path),
-        TEST(a_failed_request_does_not_bind_a_key_anew),           TEST(only_the_requests_for_the_list_reach_it),
-        TEST(a_listing_shows_the_substitute_in_place_of_the_list), TEST(a_renewal_is_as_far_as_its_slowest_node),
+        TEST(a_key_and_its_successor_follow_a_renamed_directory),
+        TEST(a_key_whose_directory_was_removed_takes_the_next_one_at_its_path),
+        TEST(a_failed_request_does_not_bind_a_key_anew),
+        TEST(only_the_requests_for_the_list_reach_it),
+        TEST(a_listing_shows_the_substitute_in_place_of_the_list),
+        TEST(a_renewal_is_as_far_as_its_slowest_node),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -65,7 +65,8 @@ static enum quota_word ask(struct world *w, enum kv_op op, const char *key, size
 static enum quota_word write_to(struct world *w, enum kv_op op, const char *key, uint64_t id, uint64_t end)
 {
     struct kv_range range = {end - 1, 1};
-    struct kv_request q = {.op = op, .key = bytes_str(key), .version = id, .data = bytes_of(zeros, 1), .n_ranges = 1, .ranges = &range};
+    struct kv_request q = {
+        .op = op, .key = bytes_str(key), .version = id, .data = bytes_of(zeros, 1), .n_ranges = 1, .ranges = &range};
     q.flags = op == KV_PATCH ? KV_IF_INO : 0;
     q.ino = id;
     return send(w, &q);
@@ -75,15 +76,21 @@ static enum quota_word commit(struct world *w, const char *key, uint64_t id, uin
 {
     uint8_t data[KV_UPLOAD_BYTES];
     kv_upload_encode(&(struct kv_upload){.id = id, .length = length}, data);
-    return send(w, &(struct kv_request){.op = KV_PUT, .flags = KV_UPLOADED, .key = bytes_str(key), .data = bytes_of(data, sizeof(data))});
+    return send(w, &(struct kv_request){.op = KV_PUT,
+                                        .flags = KV_UPLOADED,
+                                        .key = bytes_str(key),
+                                        .data = bytes_of(data, sizeof(data))});
 }
 
 static enum quota_word clone_old(struct world *w, uint64_t version)
 {
     uint8_t data[KV_CLONE_BYTES];
     kv_clone_encode(&(struct kv_clone){.ino = 7, .version = version}, data);
-    return send(w, &(struct kv_request){
-                       .op = KV_PUT, .flags = KV_CLONE, .key = bytes_str("copy"), .key2 = bytes_str("old"), .data = bytes_of(data, sizeof(data))});
+    return send(w, &(struct kv_request){.op = KV_PUT,
+                                        .flags = KV_CLONE,
+                                        .key = bytes_str("copy"),
+                                        .key2 = bytes_str("old"),
+                                        .data = bytes_of(data, sizeof(data))});
 }
 
 static void a_new_leader_counts_before_anything_grows(void **state)

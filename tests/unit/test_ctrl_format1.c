@@ -10,7 +10,8 @@
 #define GIDS 6
 #define NODES 9
 
-static const uint64_t FIRST_RELEASE[] = {0x40e8e7f59fe77129, 0xb2fc3099af7cd9e6, 0x1547f0057a6183eb, 0x8253e2a17b5a7a70};
+static const uint64_t FIRST_RELEASE[] = {0x40e8e7f59fe77129, 0xb2fc3099af7cd9e6, 0x1547f0057a6183eb,
+                                         0x8253e2a17b5a7a70};
 
 static uint64_t rows_hash(const struct world *w, uint64_t hash)
 {
@@ -75,7 +76,8 @@ static void name_tombstone(struct prng *p, const struct world *w, struct ctrl_co
 
 static uint64_t step(struct prng *p, struct world *w)
 {
-    static const enum ctrl_op often[] = {CTRL_BIND, CTRL_PREPARE, CTRL_COMMIT, CTRL_ACTIVE, CTRL_DROPPED, CTRL_BURIED, CTRL_RETIRE};
+    static const enum ctrl_op often[] = {CTRL_BIND,    CTRL_PREPARE, CTRL_COMMIT, CTRL_ACTIVE,
+                                         CTRL_DROPPED, CTRL_BURIED,  CTRL_RETIRE};
     struct ctrl_join_group groups[2];
     uint64_t gids[2] = {prng_below(p, GIDS + 1), 1 + prng_below(p, GIDS)};
     struct ctrl_command k = {.op = CTRL_JOIN + prng_below(p, CTRL_ABANDON - CTRL_JOIN + 1),

@@ -35,7 +35,8 @@ void call_ask(struct call *c, const struct kv_request *q, call_done *done)
 {
     struct question *asked = &questions[n_questions++];
     *asked = (struct question){.call = c, .done = done, .part = q->shard, .flags = q->flags};
-    snprintf(asked->after, sizeof asked->after, "%.*s", (int)q->key2.len, q->key2.len ? (const char *)q->key2.data : "");
+    snprintf(asked->after, sizeof asked->after, "%.*s", (int)q->key2.len,
+             q->key2.len ? (const char *)q->key2.data : "");
 }
 
 static struct ctrl_shard shards[PARTS] = {{.holder = 101}, {.holder = 101}};

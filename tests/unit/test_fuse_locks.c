@@ -6,13 +6,20 @@
 
 static struct lock range(uint64_t owner, enum lock_type type, int64_t first, int64_t last)
 {
-    return (struct lock){
-        .file = 1, .kind = LOCK_RANGES, .type = type, .first = first, .last = last, .owner = owner, .through = owner + 100, .pid = (int)owner};
+    return (struct lock){.file = 1,
+                         .kind = LOCK_RANGES,
+                         .type = type,
+                         .first = first,
+                         .last = last,
+                         .owner = owner,
+                         .through = owner + 100,
+                         .pid = (int)owner};
 }
 
 static struct lock whole(uint64_t owner, enum lock_type type)
 {
-    return (struct lock){.file = 1, .kind = LOCK_FILES, .type = type, .last = LOCK_END, .owner = owner, .through = owner + 100};
+    return (struct lock){
+        .file = 1, .kind = LOCK_FILES, .type = type, .last = LOCK_END, .owner = owner, .through = owner + 100};
 }
 
 static int set(struct locks *t, struct lock l) { return locks_set(t, &l, NULL); }
@@ -248,8 +255,8 @@ static void model_set(struct model *m, const struct lock *l)
 static bool model_reaches(struct world *w, const struct lock *from, uint64_t to, unsigned depth)
 {
     for (uint64_t o = 0; o < OWNERS && depth; o++)
-        if (model_blocks(&w->m, from, o) &&
-            (o == to || (w->waiting[o] && w->waits[o].want.kind == LOCK_RANGES && model_reaches(w, &w->waits[o].want, to, depth - 1))))
+        if (model_blocks(&w->m, from, o) && (o == to || (w->waiting[o] && w->waits[o].want.kind == LOCK_RANGES &&
+                                                         model_reaches(w, &w->waits[o].want, to, depth - 1))))
             return true;
     return false;
 }
@@ -292,7 +299,8 @@ static void compare(struct world *w)
     for (uint64_t f = 0; f < FILES; f++)
         for (int64_t b = 0; b < BYTES; b++)
             for (uint64_t o = 0; o < OWNERS; o++) {
-                struct lock asked = {.file = f, .kind = LOCK_RANGES, .type = LOCK_NONE, .first = b, .last = b, .owner = o};
+                struct lock asked = {
+                    .file = f, .kind = LOCK_RANGES, .type = LOCK_NONE, .first = b, .last = b, .owner = o};
                 const struct lock *l = locks_test(&w->t, &asked);
                 assert_int_equal(l ? l->type : LOCK_NONE, w->m.ranges[f][o][b]);
             }

@@ -9,10 +9,14 @@
 
 static void take(struct pin *p, uint64_t version, const char *head, uint64_t size, uint64_t since_us)
 {
-    pin_take(p, &(struct kv_attr){.type = KV_FILE, .version = version, .base = version, .size = size}, 0, bytes_str(head), since_us);
+    pin_take(p, &(struct kv_attr){.type = KV_FILE, .version = version, .base = version, .size = size}, 0,
+             bytes_str(head), since_us);
 }
 
-static enum read_choice choice(const struct pin *p, uint64_t offset, uint64_t now_us) { return read_rule(pin_facts(p, offset, now_us)); }
+static enum read_choice choice(const struct pin *p, uint64_t offset, uint64_t now_us)
+{
+    return read_rule(pin_facts(p, offset, now_us));
+}
 
 static void assert_cached(const struct pin *p, uint64_t offset, uint32_t size, const char *wanted)
 {

@@ -201,7 +201,8 @@ static void read_pinned(struct world *w)
 {
     unsigned p = (unsigned)below(w, PINS);
     struct bytes want = buf_bytes(&w->pins[p].content);
-    if (!want.len || get_of(w->rig, w->pins[p].key, w->pins[p].ino, w->pins[p].version, 0, want.len) || w->rig->reply.data.len < want.len)
+    if (!want.len || get_of(w->rig, w->pins[p].key, w->pins[p].ino, w->pins[p].version, 0, want.len) ||
+        w->rig->reply.data.len < want.len)
         return; /* its time is over */
     assert_true(bytes_eq(bytes_first(w->rig->reply.data, want.len), want));
     w->old_reads++;

@@ -42,7 +42,10 @@ static void a_listing_has_no_name_that_a_range_deletion_took(void **state)
     struct table_snapshot *snapshot = table_snapshot(r->table);
     struct rowkey from = row_meta(0, bytes_str("0000")), to = row_meta(0, bytes_str("0001"));
     struct buf cold = {0};
-    assert_int_equal(table_write(r->table, &(struct table_change){TABLE_DELETE_RANGE, rowkey_bytes(&from), .end = rowkey_bytes(&to)}, 1), RGKV_OK);
+    assert_int_equal(
+        table_write(r->table, &(struct table_change){TABLE_DELETE_RANGE, rowkey_bytes(&from), .end = rowkey_bytes(&to)},
+                    1),
+        RGKV_OK);
     rig_reopen(r);
     before_deletion = snapshot;
     ops.iter_now = iter_with_deleted_rows;
@@ -111,7 +114,10 @@ static void the_second_run_of_a_listing_does_not_wait_for_a_row(void **state)
     rig_free(r);
 }
 
-static enum rgkv_err get_from_disk(struct table *t, struct bytes key, struct buf *out) { return table_get(t, NULL, key, out); }
+static enum rgkv_err get_from_disk(struct table *t, struct bytes key, struct buf *out)
+{
+    return table_get(t, NULL, key, out);
+}
 
 static void a_write_in_place_does_not_read_the_old_versions_of_its_chunk(void **state)
 {

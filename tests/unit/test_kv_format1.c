@@ -8,7 +8,8 @@
 #define NAMES 12
 #define RENAME_NAMES 4200 /* more than one command of format 1 renames */
 
-static const uint64_t FIRST_RELEASE[] = {0x1a9cd89aa594ecdf, 0x4028711607d3aad1, 0x66d5afc2a8fce1b0, 0x1be422298a7f3397};
+static const uint64_t FIRST_RELEASE[] = {0x1a9cd89aa594ecdf, 0x4028711607d3aad1, 0x66d5afc2a8fce1b0,
+                                         0x1be422298a7f3397};
 
 struct world {
     struct rig *groups[2];
@@ -22,8 +23,9 @@ static uint8_t noise[200000];
 static void note(struct world *w, const struct rig *r)
 {
     const struct kv_reply *a = &r->last.reply;
-    const uint64_t outcome[] = {r->last.err,  r->last.duplicate, a->has_attr,  a->more,     a->shard_time_us,          a->attr.version,
-                                a->attr.size, a->attr.ino,       a->attr.mode, a->attr.uid, (uint64_t)a->attr.mtime_ns};
+    const uint64_t outcome[] = {
+        r->last.err,  r->last.duplicate, a->has_attr,  a->more,     a->shard_time_us,          a->attr.version,
+        a->attr.size, a->attr.ino,       a->attr.mode, a->attr.uid, (uint64_t)a->attr.mtime_ns};
     w->outcomes = hash64_seeded(bytes_of(outcome, sizeof(outcome)), w->outcomes);
 }
 
@@ -72,9 +74,11 @@ static uint64_t known(struct world *w, struct rig *r, const char *key, bool ino)
 
 static void random_request(struct world *w, struct rig *r)
 {
-    static const enum kv_op ops[] = {KV_PUT,    KV_PUT,      KV_APPEND,     KV_APPEND,      KV_PATCH,      KV_DELETE,    KV_SETATTR,
-                                     KV_MKDIR,  KV_MKDIR,    KV_MKDIR,      KV_RMDIR,       KV_SYMLINK,    KV_RENAME,    KV_RENAME,
-                                     KV_RENAME, KV_EXCHANGE, KV_UPLOAD_OPEN, KV_UPLOAD_WRITE, KV_UPLOAD_DROP, KV_XATTR_SET, KV_XATTR_REMOVE};
+    static const enum kv_op ops[] = {KV_PUT,         KV_PUT,         KV_APPEND,       KV_APPEND,      KV_PATCH,
+                                     KV_DELETE,      KV_SETATTR,     KV_MKDIR,        KV_MKDIR,       KV_MKDIR,
+                                     KV_RMDIR,       KV_SYMLINK,     KV_RENAME,       KV_RENAME,      KV_RENAME,
+                                     KV_EXCHANGE,    KV_UPLOAD_OPEN, KV_UPLOAD_WRITE, KV_UPLOAD_DROP, KV_XATTR_SET,
+                                     KV_XATTR_REMOVE};
     char key[64], key2[64];
     random_key(w, key);
     random_key(w, key2);
@@ -86,8 +90,11 @@ static void random_request(struct world *w, struct rig *r)
     struct kv_range range = {prng_below(&w->prng, most), (uint32_t)prng_below(&w->prng, most)};
     bool named = q.op == KV_RENAME || q.op == KV_EXCHANGE;
     q.flags = random_flags(w);
-    q.key2 = named ? bytes_str(key2) : q.op == KV_XATTR_SET || q.op == KV_XATTR_REMOVE ? bytes_str("user.a") : BYTES_EMPTY;
-    if (!named && q.op != KV_DELETE && q.op != KV_MKDIR && q.op != KV_RMDIR && q.op != KV_UPLOAD_OPEN && q.op != KV_SETATTR)
+    q.key2 = named                                             ? bytes_str(key2)
+             : q.op == KV_XATTR_SET || q.op == KV_XATTR_REMOVE ? bytes_str("user.a")
+                                                               : BYTES_EMPTY;
+    if (!named && q.op != KV_DELETE && q.op != KV_MKDIR && q.op != KV_RMDIR && q.op != KV_UPLOAD_OPEN &&
+        q.op != KV_SETATTR)
         q.data = bytes_of(noise + prng_below(&w->prng, 100), range.len % (q.op == KV_SYMLINK ? 100 : sizeof(noise)));
     q.set = q.op == KV_SETATTR ? (uint32_t)prng_below(&w->prng, KV_SET_ALL + 1) : 0;
     q.mode = (uint32_t)prng_below(&w->prng, 07777);
@@ -165,8 +172,9 @@ static void settle(struct world *w, struct rig *r)
         offset = to->last.reply.attr.size;
     } while (!to->last.err && to->last.reply.more);
     i = kv_intent_at(r->kv, 0);
-    struct kv_command end = {.kind = KV_REQUEST,
-                             .request = {.op = KV_SETTLE, .shard = i->shard, .key = i->key, .seq = i->number, .version = to->last.err}};
+    struct kv_command end = {
+        .kind = KV_REQUEST,
+        .request = {.op = KV_SETTLE, .shard = i->shard, .key = i->key, .seq = i->number, .version = to->last.err}};
     rig_apply(r, &end);
     note(w, r);
     buf_release(&out);

@@ -38,7 +38,10 @@ static struct kv_request with_key2(struct kv_request q, const char *key2)
     return q;
 }
 
-static enum rgkv_err link_to(struct rig *r, const char *from, const char *to) { return follow(r, with_key2(ask(KV_HARD_LINK, from), to)); }
+static enum rgkv_err link_to(struct rig *r, const char *from, const char *to)
+{
+    return follow(r, with_key2(ask(KV_HARD_LINK, from), to));
+}
 
 static struct kv_attr put_large(struct rig *r, const char *key)
 {
@@ -114,10 +117,12 @@ static void a_file_comes_back_only_when_its_rename_away_is_settled(void **state)
     go(r, KV_MKDIR, A);
     uint64_t ino = put_large(r, path(A, "f")).ino;
     assert_int_equal(begin_rename(r, path(A, "f"), B, 0), RGKV_PENDING);
-    assert_int_equal(kv_rename_target_request(r->kv, kv_intent_at(r->kv, 0), 0, sizeof(large), &out, &range, &landing), RGKV_OK);
+    assert_int_equal(kv_rename_target_request(r->kv, kv_intent_at(r->kv, 0), 0, sizeof(large), &out, &range, &landing),
+                     RGKV_OK);
     assert_int_equal(between(r, landing), RGKV_OK);
     assert_int_equal(begin_rename(r, B, path(A, "g"), 0), RGKV_PENDING);
-    assert_int_equal(kv_rename_target_request(r->kv, kv_intent_at(r->kv, 1), 0, sizeof(large), &out, &range, &landing), RGKV_OK);
+    assert_int_equal(kv_rename_target_request(r->kv, kv_intent_at(r->kv, 1), 0, sizeof(large), &out, &range, &landing),
+                     RGKV_OK);
     assert_int_equal(between(r, landing), RGKV_MOVING);
     carry_out(r);
     assert_int_equal(follow(r, by_number(KV_PUT, B, ino)), RGKV_OK);
@@ -312,7 +317,8 @@ static void the_root_keeps_its_attributes_and_every_change_of_a_name_shows(void 
     struct kv_attr before = root_now(r, &root);
     write_to(r, path(A, "f"), "x");
     assert_int_equal(root_now(r, &root).mtime_ns, before.mtime_ns);
-    struct kv_request late = ask(KV_PUT, B), set = {.set = KV_SET_GID | KV_SET_MTIME, .gid = 9, .mtime_ns = 3, .now_ns = 2000};
+    struct kv_request late = ask(KV_PUT, B),
+                      set = {.set = KV_SET_GID | KV_SET_MTIME, .gid = 9, .mtime_ns = 3, .now_ns = 2000};
     late.now_ns = 1; /* a clock that is behind */
     follow(r, late);
     assert_true(root_now(r, &root).mtime_ns > before.mtime_ns);

@@ -1,7 +1,10 @@
 /* Files with several names (links.c), and numbers for files that are yet to be made. */
 #include "tests/unit/kv_move_help.h"
 
-static enum rgkv_err link_to(struct rig *r, const char *key, const char *key2) { return rename_to(r, KV_HARD_LINK, key, key2, 0); }
+static enum rgkv_err link_to(struct rig *r, const char *key, const char *key2)
+{
+    return rename_to(r, KV_HARD_LINK, key, key2, 0);
+}
 
 static void assert_links(struct rig *r, const char *key, uint32_t links)
 {

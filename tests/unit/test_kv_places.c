@@ -126,7 +126,8 @@ static void who_must_stay_here_reaches_no_file_elsewhere_by_its_number(void **st
     put(r, "secret/f", "before");
     stat_of(r, "secret/f");
     uint64_t ino = r->reply.attr.ino, version = r->reply.attr.version;
-    static const enum kv_op writes[] = {KV_PATCH, KV_APPEND, KV_SETATTR, KV_XATTR_SET}, reads[] = {KV_STAT, KV_GET, KV_XATTR_LIST};
+    static const enum kv_op writes[] = {KV_PATCH, KV_APPEND, KV_SETATTR, KV_XATTR_SET},
+                            reads[] = {KV_STAT, KV_GET, KV_XATTR_LIST};
     for (unsigned i = 0; i < ARRAY_LEN(writes); i++) {
         struct kv_request q = ask(writes[i], "mine/none");
         q.flags = KV_IF_INO | KV_HERE | (writes[i] == KV_APPEND ? KV_MUST_EXIST : 0);
@@ -235,7 +236,8 @@ static void a_shard_moves_with_its_homes(void **state)
     struct kv_pull q = {.epoch = 2, .bytes_max = 100000, .calm = true};
     rig_copy_advance(from, &q);
     assert_int_equal(kv_pull(from->kv, &q, &rows, &p), RGKV_OK);
-    assert_int_equal(import_piece(to, 2, 0, BYTES_EMPTY, buf_bytes(&rows), p.done), RGKV_INVALID); /* it has not switched yet */
+    assert_int_equal(import_piece(to, 2, 0, BYTES_EMPTY, buf_bytes(&rows), p.done),
+                     RGKV_INVALID); /* it has not switched yet */
     buf_release(&rows);
     rig_format(to);
     copy_rows(from, to, 2);

@@ -298,9 +298,13 @@ static void deliver(struct rig *r, const struct letter *l, bool heard)
     const struct kv_intent *i;
     for (unsigned k = 0; heard && err != RGKV_STALE && (i = kv_intent_at(r->kv, k)); k++)
         if (i->shard + 1 == l->q.client && i->number == l->q.seq) {
-            between(r,
-                    (struct kv_request){
-                        .op = KV_SETTLE, .shard = i->shard, .flags = KV_NAME_REDIRECTED, .key = i->key, .seq = i->number, .version = err, .offset = where});
+            between(r, (struct kv_request){.op = KV_SETTLE,
+                                           .shard = i->shard,
+                                           .flags = KV_NAME_REDIRECTED,
+                                           .key = i->key,
+                                           .seq = i->number,
+                                           .version = err,
+                                           .offset = where});
             return;
         }
 }

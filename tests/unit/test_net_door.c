@@ -79,7 +79,9 @@ static int setup(void **state)
     key_new(&w->cluster);
     end_init(w, &w->in);
     end_init(w, &w->out);
-    assert_int_equal(listener_bind(&w->loop, &w->listener, &(struct listener_options){.addr = "127.0.0.1:0"}, w->addr, &why), RGKV_OK);
+    assert_int_equal(listener_bind(&w->loop, &w->listener, &(struct listener_options){.addr = "127.0.0.1:0"}, w->addr,
+                                   &why),
+                     RGKV_OK);
     w->listener.data = w;
     assert_int_equal(listener_start(&w->listener, w->addr, on_connection, &why), RGKV_OK);
     assert_int_equal(addr_split(w->addr, &parts), RGKV_OK);
@@ -113,11 +115,14 @@ static void round_of(struct world *w)
     uv_run(&w->loop, UV_RUN_NOWAIT);
 }
 
-#define UNTIL(w, condition)                                                                                                                          \
-    while (!(condition))                                                                                                                             \
+#define UNTIL(w, condition)                                                                                            \
+    while (!(condition))                                                                                               \
     round_of(w)
 
-static void say_hello(struct conn *c, uint64_t node) { conn_send_msg(c, &(struct msg){.kind = MSG_HELLO, .hello = {.node = node, .client = 1}}); }
+static void say_hello(struct conn *c, uint64_t node)
+{
+    conn_send_msg(c, &(struct msg){.kind = MSG_HELLO, .hello = {.node = node, .client = 1}});
+}
 
 static void say_much(struct conn *c, uint64_t id)
 {
@@ -171,7 +176,8 @@ static void large_and_small_messages_arrive_whole_and_in_order_both_ways(void **
     say_hello(w->in.conn, 0);
     for (uint64_t id = 1; id <= 40; id++) {
         say_much(w->out.conn, id);
-        conn_send_msg(w->out.conn, &(struct msg){.kind = MSG_CTRL_READ, .id = id, .ctrl_read = {.what = CTRL_READ_STATUS}});
+        conn_send_msg(w->out.conn,
+                      &(struct msg){.kind = MSG_CTRL_READ, .id = id, .ctrl_read = {.what = CTRL_READ_STATUS}});
         say_much(w->in.conn, id);
         if (id % 8 == 0)
             round_of(w);

@@ -14,10 +14,12 @@ static struct outside leader_of_two(void)
 static struct msg get(uint64_t id)
 {
     const struct bytes key = bytes_str("k");
-    return (struct msg){.kind = MSG_KV_REQUEST,
-                        .id = id,
-                        .cluster = CLUSTER,
-                        .kv_request = {.gid = 3, .request = {.op = KV_GET, .shard = kv_key_shard(key, 4), .key = key, .length = DATA_BYTES_MAX}}};
+    return (struct msg){
+        .kind = MSG_KV_REQUEST,
+        .id = id,
+        .cluster = CLUSTER,
+        .kv_request = {.gid = 3,
+                       .request = {.op = KV_GET, .shard = kv_key_shard(key, 4), .key = key, .length = DATA_BYTES_MAX}}};
 }
 
 static void other_answers_round(struct outside *w, uint64_t round)

@@ -15,7 +15,10 @@ static struct outside with_starts(void)
 
 static void starts_come(struct outside *w, uint64_t id, const struct start *starts, unsigned n)
 {
-    const struct msg m = {.kind = MSG_BOOT_EPOCHS, .id = id, .cluster = CLUSTER, .starts = {.node = OTHER_NODE, .n = n, .starts = starts}};
+    const struct msg m = {.kind = MSG_BOOT_EPOCHS,
+                          .id = id,
+                          .cluster = CLUSTER,
+                          .starts = {.node = OTHER_NODE, .n = n, .starts = starts}};
     receive(w, &m);
 }
 
@@ -24,11 +27,12 @@ static bool votes(struct outside *w, uint32_t mark)
 {
     static uint64_t term = 10;
     struct raft_status s;
-    const struct msg m = {.kind = MSG_RAFT,
-                          .cluster = CLUSTER,
-                          .raft = {.envelope = {.gid = 3, .incarnation = 1, .from = 2, .to = 1},
-                                   .start = mark,
-                                   .message = {.kind = RAFT_VOTE, .from = 2, .to = 1, .term = ++term, .transfer = true}}};
+    const struct msg m = {
+        .kind = MSG_RAFT,
+        .cluster = CLUSTER,
+        .raft = {.envelope = {.gid = 3, .incarnation = 1, .from = 2, .to = 1},
+                 .start = mark,
+                 .message = {.kind = RAFT_VOTE, .from = 2, .to = 1, .term = ++term, .transfer = true}}};
     receive(w, &m);
     raft_status(w->n->replicas[0]->raft, &s);
     return s.term == term && s.vote == 2;
@@ -94,7 +98,8 @@ static bool begins_anew(struct start newest)
 static void P33_who_was_set_back_begins_anew_and_its_replicas_do_not_count(void **state)
 {
     assert_true(begins_anew((struct start){.node = NODE, .number = 9, .boot = 20}));
-    assert_true(begins_anew((struct start){.node = NODE, .number = 4, .boot = 20})); /* the same number, of another process */
+    assert_true(
+        begins_anew((struct start){.node = NODE, .number = 4, .boot = 20})); /* the same number, of another process */
     assert_false(begins_anew((struct start){.node = NODE, .number = 3, .boot = 8}));
     assert_false(begins_anew((struct start){.node = NODE}));
     assert_false(begins_anew((struct start){.node = OTHER_NODE, .number = 9, .boot = 20}));

@@ -56,7 +56,11 @@ static mode_t mode_of(const char *path)
 /* The id of the node that it becomes; 0: it is open. */
 static enum rgkv_err begin(struct world *w, bool key, bool insecure, uint64_t *ret_id)
 {
-    struct options o = {.data = w->data, .key = key ? w->shared : NULL, .insecure = insecure, .n_controllers = 1, .controllers = {"h1:7400"}};
+    struct options o = {.data = w->data,
+                        .key = key ? w->shared : NULL,
+                        .insecure = insecure,
+                        .n_controllers = 1,
+                        .controllers = {"h1:7400"}};
     struct tls_identity *i;
     w->keys = (struct keys){0};
     buf_clear(&w->why);
@@ -67,7 +71,10 @@ static enum rgkv_err begin(struct world *w, bool key, bool insecure, uint64_t *r
     return err;
 }
 
-static bool says(const struct world *w, const char *words) { return memmem(w->why.data, w->why.len, words, strlen(words)) != NULL; }
+static bool says(const struct world *w, const char *words)
+{
+    return memmem(w->why.data, w->why.len, words, strlen(words)) != NULL;
+}
 
 static void a_new_node_gets_a_key_and_the_cluster_one_that_others_find(void **state)
 {

@@ -86,9 +86,11 @@ static unsigned files_below_the_first_level(struct table *t)
     return n;
 }
 
-static void assert_same(struct table *a, const struct table_snapshot *sa, struct table *b, const struct table_snapshot *sb)
+static void assert_same(struct table *a, const struct table_snapshot *sa, struct table *b,
+                        const struct table_snapshot *sb)
 {
-    struct table_iter *i = table_iter(a, sa, BYTES_EMPTY, BYTES_EMPTY), *j = table_iter(b, sb, BYTES_EMPTY, BYTES_EMPTY);
+    struct table_iter *i = table_iter(a, sa, BYTES_EMPTY, BYTES_EMPTY),
+                      *j = table_iter(b, sb, BYTES_EMPTY, BYTES_EMPTY);
     while (a->ops->iter_next(i)) {
         assert_true(b->ops->iter_next(j));
         assert_true(bytes_eq(a->ops->iter_key(i), b->ops->iter_key(j)));

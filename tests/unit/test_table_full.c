@@ -75,7 +75,9 @@ static enum rgkv_err write_large(struct table *t)
     struct table_change changes[LARGE_ROWS];
     for (unsigned i = 0; i < LARGE_ROWS; i++) {
         snprintf(keys[i], sizeof(keys[i]), "large%03u", i);
-        changes[i] = (struct table_change){.kind = TABLE_PUT, .key = bytes_str(keys[i]), .value = bytes_of(value, sizeof(value))};
+        changes[i] = (struct table_change){.kind = TABLE_PUT,
+                                           .key = bytes_str(keys[i]),
+                                           .value = bytes_of(value, sizeof(value))};
     }
     return table_write(t, changes, LARGE_ROWS);
 }
@@ -92,7 +94,8 @@ static void assert_rows(struct table *t, const char *expected, unsigned expected
         if (value.len > 100)
             large++;
         else
-            snprintf(text + at, sizeof(text) - at, "%.*s=%.*s ", (int)key.len, (const char *)key.data, (int)value.len, (const char *)value.data);
+            snprintf(text + at, sizeof(text) - at, "%.*s=%.*s ", (int)key.len, (const char *)key.data, (int)value.len,
+                     (const char *)value.data);
     }
     enum rgkv_err err = t->ops->iter_error(i);
     t->ops->iter_free(i);

@@ -33,7 +33,8 @@ struct fault {
 /* All tests run on a machine whose settings for OpenSSL forbid Ed25519: they are not for us. */
 static int forbid_ed25519(void **state)
 {
-    static const char only_fips[] = "openssl_conf = all\n[all]\nalg_section = some\n[some]\ndefault_properties = fips=yes\n";
+    static const char only_fips[] =
+        "openssl_conf = all\n[all]\nalg_section = some\n[some]\ndefault_properties = fips=yes\n";
     char path[32];
     int fd = memfd_create("openssl.cnf", 0);
     assert_int_equal(write(fd, only_fips, strlen(only_fips)), strlen(only_fips));
@@ -175,9 +176,11 @@ static void a_changed_session_ends_or_is_as_it_was(void **state)
             struct fault f = {.change = FLIP + n % 3, .to_server = to_server, .at = n / 3};
             p = pair_new(w->a, w->b);
             session(&p, &f);
-            bool behind_all = f.change == DOUBLE && f.at + 1 == whole.passed[to_server]; /* one byte more behind the last record */
-            bool version = f.change == FLIP && f.at == 2;                                /* of the first record: nobody reads it (RFC 8446, 5.1) */
-            assert_true(heard(&p, "", "") || heard(&p, "", "put") || heard(&p, "done", "") || ((behind_all || version) && heard(&p, "done", "put")));
+            bool behind_all =
+                f.change == DOUBLE && f.at + 1 == whole.passed[to_server]; /* one byte more behind the last record */
+            bool version = f.change == FLIP && f.at == 2; /* of the first record: nobody reads it (RFC 8446, 5.1) */
+            assert_true(heard(&p, "", "") || heard(&p, "", "put") || heard(&p, "done", "") ||
+                        ((behind_all || version) && heard(&p, "done", "put")));
             ended += p.err != RGKV_OK;
             tried++;
             pair_free(&p);
@@ -249,7 +252,8 @@ static void a_renewed_key_is_known_by_the_one_before_until_that_is_over(void **s
     uint8_t half[ED25519_BYTES], told[ED25519_BYTES];
     key_new(&fresh);
     key_new(&own);
-    struct tls_identity *both = tls_identity_renewing(&fresh, &w->cluster, &own, 0), *after = tls_identity_new(&fresh, &own, 0);
+    struct tls_identity *both = tls_identity_renewing(&fresh, &w->cluster, &own, 0),
+                        *after = tls_identity_new(&fresh, &own, 0);
     key_public(&w->cluster, half);
     struct tls_identity *mount = tls_identity_of_mount(half, &own);
     key_public(&fresh, half);
@@ -315,7 +319,12 @@ static enum rgkv_err parse(const char *text, struct key_text *t)
 
 static void a_key_file_is_read_as_it_was_written_and_as_people_change_it(void **state)
 {
-    struct key_text t = {.has_cluster = true, .has_before = true, .has_node = true, .n_at = 2, .at = {"h1:7400", "[::1]:7400"}}, read;
+    struct key_text t = {.has_cluster = true,
+                         .has_before = true,
+                         .has_node = true,
+                         .n_at = 2,
+                         .at = {"h1:7400", "[::1]:7400"}},
+                    read;
     struct buf text = {0};
     key_new(&t.cluster);
     key_new(&t.before);

@@ -24,7 +24,10 @@ uint64_t plan_silent_us(const struct ctrl_plan *p, uint64_t node, uint64_t now_u
 
 /* ---- what is logged ---- */
 
-static void ask(struct plan_round *r, uint64_t node, bool away) { plan_ask(r, &(struct ctrl_command){.op = CTRL_UNREACHABLE, .node = node, .epoch = away}); }
+static void ask(struct plan_round *r, uint64_t node, bool away)
+{
+    plan_ask(r, &(struct ctrl_command){.op = CTRL_UNREACHABLE, .node = node, .epoch = away});
+}
 
 static bool has_members(const struct ctrl_view *v, uint64_t node)
 {

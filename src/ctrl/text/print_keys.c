@@ -17,7 +17,10 @@ static uint64_t new_key(const struct ctrl_plan *p, uint64_t now_us)
     return key;
 }
 
-static bool lacks(const struct plan_node *n, uint64_t key) { return (plan_metric(n, CTRL_METRIC_KEY) & ~CTRL_KEY_RENEWS) != key; }
+static bool lacks(const struct plan_node *n, uint64_t key)
+{
+    return (plan_metric(n, CTRL_METRIC_KEY) & ~CTRL_KEY_RENEWS) != key;
+}
 
 void ctrl_print_key_of(const struct ctrl_plan *p, const struct plan_node *n, uint64_t now_us, struct buf *out)
 {
@@ -34,11 +37,14 @@ static void say_renewal(const struct ctrl_plan *p, uint64_t key, uint64_t now_us
         if (!plan_fresh(n, now_us) || !lacks(n, key))
             continue;
         left++;
-        buf_printf(out, "- %s has only the old key of the cluster: copy the new key file there (if rgkvd is a service there, restart it)\n",
+        buf_printf(out,
+                   "- %s has only the old key of the cluster: copy the new key file there (if rgkvd is a service "
+                   "there, restart it)\n",
                    n->report.addr);
     }
     if (!left)
-        buf_printf(out, "- all nodes that answer have the new key of the cluster. When the mounts have it, too: echo \"renew end\" > .ctrl/keys\n");
+        buf_printf(out, "- all nodes that answer have the new key of the cluster. When the mounts have it, too: echo "
+                        "\"renew end\" > .ctrl/keys\n");
 }
 
 void ctrl_print_key_alarms(const struct ctrl_plan *p, uint64_t now_us, struct buf *out)
@@ -49,7 +55,9 @@ void ctrl_print_key_alarms(const struct ctrl_plan *p, uint64_t now_us, struct bu
     for (unsigned i = 0; i < p->n_nodes; i++) {
         uint64_t age_s = plan_metric(&p->nodes[i], CTRL_METRIC_KEYS_AGE);
         if (plan_fresh(&p->nodes[i], now_us) && age_s > HEARD_S)
-            buf_printf(out, "- %s has not heard for %lu s which keys were removed: mounts with a removed key may still be connected there\n",
+            buf_printf(out,
+                       "- %s has not heard for %lu s which keys were removed: mounts with a removed key may still be "
+                       "connected there\n",
                        p->nodes[i].report.addr, age_s);
     }
 }

@@ -110,7 +110,9 @@ static void say_loss(const struct loss *l, struct buf *out)
     buf_printf(out, "- %s has been silent for ", l->addr);
     put_duration(l->silent_us, out);
     buf_printf(out, ". See whether rgkvd runs there and can be reached.%s\n",
-               commands.len ? " If that machine is lost for ever, start rgkvd on another one, and type, with its HOST:PORT:" : "");
+               commands.len
+                   ? " If that machine is lost for ever, start rgkvd on another one, and type, with its HOST:PORT:"
+                   : "");
     buf_put(out, buf_bytes(&commands));
     buf_release(&commands);
 }

@@ -70,7 +70,8 @@ static bool is_path(struct bytes key) { return key.len && key.data[0] != '/'; }
 enum rgkv_err pointer_check(struct op *o, struct bytes key)
 {
     struct pointer p = {.number = 1};
-    bool plain = !o->k->shards[o->q->shard].pointers && !(o->q->flags & KV_NAME_REDIRECTED); /* most are: no row is read, no name hashed */
+    bool plain = !o->k->shards[o->q->shard].pointers &&
+                 !(o->q->flags & KV_NAME_REDIRECTED); /* most are: no row is read, no name hashed */
     if (o->q->within)
         return confine_route(o);
     if (plain || !is_path(key) || (o->q->flags & KV_IF_INO && place_is_here(o, kv_ino_meant(o->q))))
@@ -92,7 +93,8 @@ static bool told_shard(const struct op *o, uint32_t *ret_shard)
 {
     const struct kv_request *q = o->q;
     *ret_shard = (uint32_t)(q->offset - 1);
-    return q->op == KV_RENAME && q->flags & KV_FOLLOWS_REDIRECTS && q->offset && q->offset <= o->k->nshards && *ret_shard != q->shard;
+    return q->op == KV_RENAME && q->flags & KV_FOLLOWS_REDIRECTS && q->offset && q->offset <= o->k->nshards &&
+           *ret_shard != q->shard;
 }
 
 uint32_t pointer_shard(struct op *o, struct bytes key)
@@ -135,8 +137,8 @@ void pointer_left(struct op *o, struct bytes place)
 {
     struct pointer p;
     struct meta m;
-    if (!o->k->shards[o->q->shard].pointers || memchr(place.data, '/', place.len) || !pointer_read(o, place, &p) || p.shard != o->q->shard ||
-        op_find(o, place, &m))
+    if (!o->k->shards[o->q->shard].pointers || memchr(place.data, '/', place.len) || !pointer_read(o, place, &p) ||
+        p.shard != o->q->shard || op_find(o, place, &m))
         return;
     pointer_delete(o, place);
     intent_release(o, place, p.number);
@@ -148,8 +150,8 @@ void pointer_left(struct op *o, struct bytes place)
 
 bool kv_redirect_dangles(const struct kv *k, const struct kv_request *q)
 {
-    return k->shards[q->shard].revision >= GIVEN_UP && is_path(q->key) && kv_key_shard(q->key, k->nshards) != q->shard &&
-           !intent_is_about(k, q->shard, key_top(q->key));
+    return k->shards[q->shard].revision >= GIVEN_UP && is_path(q->key) &&
+           kv_key_shard(q->key, k->nshards) != q->shard && !intent_is_about(k, q->shard, key_top(q->key));
 }
 
 static void release_older(struct op *o)

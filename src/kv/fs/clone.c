@@ -67,9 +67,10 @@ bool clone_left(struct kv *k, uint32_t shard, uint64_t generation)
 enum rgkv_err clone_find(struct op *o, const struct meta *m, struct meta *ret_source)
 {
     struct kv_clone want;
-    bool found =
-        kv_clone_decode(o->q->data, &want) && op_find(o, o->at2.key, ret_source) && link_follow(o, o->k->rooms[1].key, &o->at2.key, ret_source);
-    if (!found || ret_source->attr.type != KV_FILE || ret_source->attr.ino != want.ino || ret_source->attr.version != want.version)
+    bool found = kv_clone_decode(o->q->data, &want) && op_find(o, o->at2.key, ret_source) &&
+                 link_follow(o, o->k->rooms[1].key, &o->at2.key, ret_source);
+    if (!found || ret_source->attr.type != KV_FILE || ret_source->attr.ino != want.ino ||
+        ret_source->attr.version != want.version)
         return RGKV_STALE;
     bool itself = m && m->attr.ino == want.ino, full = ret_source->high && ret_source->n_shared == SHARED_MAX;
     return itself || full ? RGKV_STALE : RGKV_OK;
@@ -100,5 +101,6 @@ void clone_become(struct op *o, struct meta *source, struct meta *m)
     m->n_shared = source->n_shared;
     memcpy(m->shared, source->shared, source->n_shared * sizeof(m->shared[0]));
     for (uint32_t i = 0; i < m->n_shared; i++)
-        sharers_store(o->k, o->q->shard, m->shared[i].generation, sharers(o->k, o->q->shard, m->shared[i].generation) + 1);
+        sharers_store(o->k, o->q->shard, m->shared[i].generation,
+                      sharers(o->k, o->q->shard, m->shared[i].generation) + 1);
 }

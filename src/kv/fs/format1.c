@@ -9,7 +9,7 @@
 struct moved {
     struct buf rows;
     unsigned n;
-    size_t path_max;           /* longest path below */
+    size_t path_max; /* longest path below */
     enum rgkv_err err;
 };
 
@@ -72,7 +72,8 @@ static void name_comes(struct op *o, struct bytes key, struct meta *m)
     op_store(o, key, m);
 }
 
-static void moved_each(struct op *o, const struct moved *t, struct bytes dir, void (*todo)(struct op *, struct bytes, struct meta *))
+static void moved_each(struct op *o, const struct moved *t, struct bytes dir,
+                       void (*todo)(struct op *, struct bytes, struct meta *))
 {
     struct reader r = reader_of(buf_bytes(&t->rows));
     struct meta m;
@@ -110,7 +111,8 @@ enum rgkv_err format1_rename(struct op *o, struct meta *from, struct meta *to, b
     return err;
 }
 
-static void exchange(struct op *o, struct meta *a, struct meta *b, const struct moved *below_a, const struct moved *below_b)
+static void exchange(struct op *o, struct meta *a, struct meta *b, const struct moved *below_a,
+                     const struct moved *below_b)
 {
     struct bytes key_a = o->at.key, key_b = o->at2.key;
     name_leaves(o, key_a, a);

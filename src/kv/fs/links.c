@@ -105,7 +105,8 @@ static bool same_top(struct op *o, const struct meta *file)
     struct bytes top = bytes_of(a, place_top(o, o->at2.parent, a));
     if (!top.len)
         return false;
-    return bytes_eq(top, bytes_of(b, place_top(o, o->at.parent, b))) || (place_is_shared(o->at.key) && link_has_name_below(o, file->attr.ino, top));
+    return bytes_eq(top, bytes_of(b, place_top(o, o->at.parent, b))) ||
+           (place_is_shared(o->at.key) && link_has_name_below(o, file->attr.ino, top));
 }
 
 /* `at` becomes the place of the file's own row. */

@@ -29,7 +29,8 @@ uint64_t kv_ino_shown(uint64_t ino, uint32_t nshards)
 
 static uint64_t next_of(const struct shard *s)
 {
-    return s->totals.next_number ? s->totals.next_number : (s->revision & INO_REVISION) >> LIFE_SHIFT << LIFE_SHIFT | INO_MARKER;
+    return s->totals.next_number ? s->totals.next_number
+                                 : (s->revision & INO_REVISION) >> LIFE_SHIFT << LIFE_SHIFT | INO_MARKER;
 }
 
 /* Revisions have 51 bits until a shard was given up 2,048 times: the files that had such numbers then are gone. */
@@ -46,7 +47,8 @@ bool number_was_never_given(const struct op *o)
     uint64_t low = o->q->of_ino & INO_REVISION;
     if (!(o->q->flags & KV_AS_INO) || o->q->within || kv_ino_shard(o->q->of_ino, o->k->nshards) != o->q->shard)
         return false;
-    return o->k->format >= FORMAT_INODES && low & INO_MARKER ? low >= next_of(o->shard) : low > (o->shard->revision & INO_REVISION);
+    return o->k->format >= FORMAT_INODES && low & INO_MARKER ? low >= next_of(o->shard)
+                                                             : low > (o->shard->revision & INO_REVISION);
 }
 
 /* ---- grants: the numbers that confined clients may still use ----
@@ -157,7 +159,10 @@ static uint64_t numbers_take(struct op *o, uint64_t count)
 }
 
 /* A grant may have gone because it was old. The file is made all the same, since a refusal would lose its data. */
-uint64_t number_take(struct op *o) { return o->q->flags & KV_AS_INO && (!o->q->within || grant_use(o)) ? o->q->of_ino : numbers_take(o, 1); }
+uint64_t number_take(struct op *o)
+{
+    return o->q->flags & KV_AS_INO && (!o->q->within || grant_use(o)) ? o->q->of_ino : numbers_take(o, 1);
+}
 
 enum rgkv_err op_numbers(struct op *o)
 {

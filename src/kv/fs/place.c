@@ -42,7 +42,10 @@ struct bytes place_home(const struct meta *dir, struct bytes place, struct place
     return bytes_of(room->home, home_write(dir, place, room->home));
 }
 
-void place_dir_new(const struct kv *k, struct meta *dir) { dir->high = k->format >= FORMAT_DIR_PREFIXES ? HOME_IS_NUMBER : 0; }
+void place_dir_new(const struct kv *k, struct meta *dir)
+{
+    dir->high = k->format >= FORMAT_DIR_PREFIXES ? HOME_IS_NUMBER : 0;
+}
 
 /* ---- the rows ---- */
 
@@ -132,7 +135,10 @@ static size_t place_read(struct op *o, uint64_t ino, uint8_t to[KEY_BYTES_MAX])
     return found->len;
 }
 
-struct bytes place_of_number(struct op *o, uint64_t ino, uint8_t room[KEY_BYTES_MAX]) { return bytes_of(room, place_read(o, ino, room)); }
+struct bytes place_of_number(struct op *o, uint64_t ino, uint8_t room[KEY_BYTES_MAX])
+{
+    return bytes_of(room, place_read(o, ino, room));
+}
 
 bool place_is_here(struct op *o, uint64_t ino)
 {
@@ -187,7 +193,8 @@ static size_t dir_of_home(struct op *o, struct bytes home, uint8_t to[KEY_BYTES_
 
 void place_find_parent(struct op *o, struct place *p, struct place_room *room)
 {
-    p->parent = place_is_shared(p->key) ? BYTES_EMPTY : bytes_of(room->parent, dir_of_home(o, home_of_place(p->key), room->parent));
+    p->parent = place_is_shared(p->key) ? BYTES_EMPTY
+                                        : bytes_of(room->parent, dir_of_home(o, home_of_place(p->key), room->parent));
 }
 
 bool place_below(struct op *o, struct bytes place, struct bytes dir)
@@ -222,9 +229,9 @@ size_t place_top(struct op *o, struct bytes place, uint8_t to[KEY_BYTES_MAX])
 struct walk {
     struct op *o;
     struct place_room *room;
-    size_t home;               /* bytes of room->key: the directory's home, which the next name stands behind. 0: the root */
-    size_t place;              /* bytes of room->key */
-    size_t parent;             /* bytes of room->parent */
+    size_t home;   /* bytes of room->key: the directory's home, which the next name stands behind. 0: the root */
+    size_t place;  /* bytes of room->key */
+    size_t parent; /* bytes of room->parent */
 };
 
 static enum rgkv_err walk_name(struct walk *w, struct bytes name)
@@ -300,7 +307,8 @@ void place_find(struct op *o, struct bytes path, struct place_room *room, struct
 
 bool place_follow(struct op *o, uint64_t ino, struct place_room *room, struct place *p)
 {
-    size_t len = o->k->format >= FORMAT_DIR_PREFIXES && confine_allows_number(o, ino) ? place_read(o, ino, room->key) : 0;
+    size_t len =
+        o->k->format >= FORMAT_DIR_PREFIXES && confine_allows_number(o, ino) ? place_read(o, ino, room->key) : 0;
     if (!len)
         return false;
     *p = (struct place){.key = bytes_of(room->key, len)};

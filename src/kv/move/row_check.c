@@ -27,16 +27,20 @@ static bool history_key_valid(uint32_t format, uint32_t shard, uint32_t nshards,
 /* What has a top-level name may be in another shard than that. */
 static bool place_of_shard(uint32_t format, uint32_t shard, uint32_t nshards, struct bytes place)
 {
-    return key_of_shard(shard, nshards, place) || (format >= FORMAT_REDIRECTS && is_top(place)) || names_file_by_number(format, place);
+    return key_of_shard(shard, nshards, place) || (format >= FORMAT_REDIRECTS && is_top(place)) ||
+           names_file_by_number(format, place);
 }
 
 static bool shared_fits(uint32_t format, const struct meta *m) { return format >= FORMAT_CLONES || !m->n_shared; }
 
-static bool meta_row_valid(uint32_t format, uint32_t shard, uint32_t nshards, struct bytes key, struct bytes value, struct meta *scratch)
+static bool meta_row_valid(uint32_t format, uint32_t shard, uint32_t nshards, struct bytes key, struct bytes value,
+                           struct meta *scratch)
 {
     struct buf path = {0};
-    bool valid = row_meta_key(key, &path) && place_of_shard(format, shard, nshards, buf_bytes(&path)) && meta_decode(value, scratch) &&
-                 (format >= FORMAT_DIR_PREFIXES || (!scratch->attr.alias && scratch->attr.links < 2)) && shared_fits(format, scratch);
+    bool valid = row_meta_key(key, &path) && place_of_shard(format, shard, nshards, buf_bytes(&path)) &&
+                 meta_decode(value, scratch) &&
+                 (format >= FORMAT_DIR_PREFIXES || (!scratch->attr.alias && scratch->attr.links < 2)) &&
+                 shared_fits(format, scratch);
     buf_release(&path);
     return valid;
 }
@@ -50,14 +54,16 @@ static bool data_row_valid(struct bytes key, struct bytes value)
     return (read_le32(&r) & DATA_FROM) + (value.len - DATA_HEAD_BYTES) <= VALUE_CHUNK_BYTES;
 }
 
-static bool history_row_valid(uint32_t format, uint32_t shard, uint32_t nshards, struct bytes key, struct bytes value, struct meta *scratch)
+static bool history_row_valid(uint32_t format, uint32_t shard, uint32_t nshards, struct bytes key, struct bytes value,
+                              struct meta *scratch)
 {
     if (key.len < 3 + 1 + 9)
         return false;
     struct bytes path = bytes_first(bytes_from(key, 3), key.len - 3 - 9);
     uint64_t dir;
     bool decoded = format >= FORMAT_INODES ? history_decode(value, scratch, &dir) : meta_decode(value, scratch);
-    return key.data[3 + path.len] == 0 && history_key_valid(format, shard, nshards, path) && decoded && shared_fits(format, scratch);
+    return key.data[3 + path.len] == 0 && history_key_valid(format, shard, nshards, path) && decoded &&
+           shared_fits(format, scratch);
 }
 
 static bool totals_row_valid(struct bytes value)
@@ -74,7 +80,8 @@ static bool queue_row_valid(uint32_t format, uint32_t shard, uint32_t nshards, s
     if (!row_queue_item(key, &i))
         return false;
     if (value.len)
-        return format >= FORMAT_UNREAD && i.kind == QUEUE_CHUNK && value.len % 8 == 0 && value.len <= QUEUE_LIST_BYTES_MAX;
+        return format >= FORMAT_UNREAD && i.kind == QUEUE_CHUNK && value.len % 8 == 0 &&
+               value.len <= QUEUE_LIST_BYTES_MAX;
     if (i.kind == QUEUE_SHARED)
         return format >= FORMAT_CLONES;
     if (i.kind == QUEUE_MOVED)
@@ -84,7 +91,8 @@ static bool queue_row_valid(uint32_t format, uint32_t shard, uint32_t nshards, s
     return i.kind != QUEUE_HISTORY || history_key_valid(format, shard, nshards, i.key);
 }
 
-bool row_valid(uint32_t format, uint32_t shard, uint32_t nshards, struct bytes key, struct bytes value, struct meta *scratch)
+bool row_valid(uint32_t format, uint32_t shard, uint32_t nshards, struct bytes key, struct bytes value,
+               struct meta *scratch)
 {
     struct rowkey prefix = row_shard_range(shard);
     if (key.len < 3 || key.len > ROW_KEY_BYTES_MAX || !bytes_starts(key, rowkey_bytes(&prefix)))
@@ -101,7 +109,8 @@ bool row_valid(uint32_t format, uint32_t shard, uint32_t nshards, struct bytes k
     case ROW_SESSION:
         return key.len == 3 + 8 && session_row_shaped(format, value);
     case ROW_STAGE:
-        return key.len == 3 + 8 && value.len == STAGE_BYTES && meta_decode(bytes_from(value, 32), scratch) && !scratch->n_shared;
+        return key.len == 3 + 8 && value.len == STAGE_BYTES && meta_decode(bytes_from(value, 32), scratch) &&
+               !scratch->n_shared;
     case ROW_INTENT:
         return key.len == 3 + 8 && intent_row_shaped(shard, nshards, value);
     case ROW_POINTER:
@@ -109,7 +118,8 @@ bool row_valid(uint32_t format, uint32_t shard, uint32_t nshards, struct bytes k
     case ROW_LANDING:
         return key.len == 3 + 10 && meta_decode(value, scratch) && !scratch->n_shared;
     case ROW_OUTCOME:
-        return (key.len == 3 + 10 && value.len == 1 && value.data[0] < RGKV_ERR_COUNT) || (key.len == 3 + 2 && value.len == 8);
+        return (key.len == 3 + 10 && value.len == 1 && value.data[0] < RGKV_ERR_COUNT) ||
+               (key.len == 3 + 2 && value.len == 8);
     case ROW_SHARED:
         return format >= FORMAT_CLONES && key.len == 3 + 8 && value.len == 4;
     case ROW_XATTR:
@@ -118,13 +128,15 @@ bool row_valid(uint32_t format, uint32_t shard, uint32_t nshards, struct bytes k
         return format >= FORMAT_DIR_PREFIXES && key.len == 3 + 8 &&
                (place_of_shard(format, shard, nshards, value) || (format >= FORMAT_REDIRECTS && place_is_moved(value)));
     case ROW_ALIAS:
-        return format >= FORMAT_INODES && key.len > 3 + 8 && place_of_shard(format, shard, nshards, bytes_from(key, 3 + 8)) && !value.len;
+        return format >= FORMAT_INODES && key.len > 3 + 8 &&
+               place_of_shard(format, shard, nshards, bytes_from(key, 3 + 8)) && !value.len;
     case ROW_GRANT:
         return format >= FORMAT_INODES && key.len == 3 + 16 && value.len && value.len <= KV_NUMBERS_MAX / 8;
     case ROW_TOTALS:
         return format >= FORMAT_INODES && key.len == 3 && totals_row_valid(value);
     case ROW_HOME:
-        return format >= FORMAT_DIR_PREFIXES && (key.len == 3 || key_of_shard(shard, nshards, bytes_from(key, 3))) && value.len == 8;
+        return format >= FORMAT_DIR_PREFIXES && (key.len == 3 || key_of_shard(shard, nshards, bytes_from(key, 3))) &&
+               value.len == 8;
     }
     return false;
 }
