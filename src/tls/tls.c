@@ -4,8 +4,6 @@
 #include <openssl/ssl.h>
 #include <openssl/x509.h>
 
-#include "tls/record.h"
-
 #define CERTIFICATE_BYTES_MAX 4096
 #define CIPHERS "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384" /* nodes of 0.2.0 may know the second one only */
 
@@ -21,14 +19,15 @@ struct tls_identity {
 
 struct tls {
     struct tls_identity *identity;
-    SSL *ssl;                               /* until it is ready */
-    struct record_way *from_peer, *to_peer; /* from then on */
-    struct bytes in;                        /* what was taken and not yet read */
+    SSL *ssl;
+    struct bytes in; /* input that OpenSSL has not read yet */
     struct buf out;
+    uint64_t records_read, records_written; /* with the current key of that direction */
     uint64_t peer, peer_cluster;
-    uint8_t peer_key[ED25519_BYTES];  /* if it is not of the cluster */
-    uint8_t successor[ED25519_BYTES]; /* of the cluster's key that we know */
+    uint8_t peer_key[ED25519_BYTES];  /* valid if has_peer_key: the cluster's key has not signed it */
+    uint8_t successor[ED25519_BYTES]; /* valid if has_successor: the key that replaces our cluster's */
     bool ready, other_cluster, accepts, has_peer_key, has_successor;
+    bool failed; /* a protocol error has ended the connection after the handshake */
 };
 
 /* ---- bytes to and from the engine ---- */
@@ -36,7 +35,7 @@ struct tls {
 static int memory_read(BIO *b, char *to, int room)
 {
     struct tls *t = BIO_get_data(b);
-    size_t n = MIN(t->in.len, (size_t)room);
+    size_t n = t->failed ? 0 : MIN(t->in.len, (size_t)room);
     BIO_clear_retry_flags(b);
     if (n == 0) {
         BIO_set_retry_read(b);
@@ -167,21 +166,22 @@ static int verify(X509_STORE_CTX *store, void *arg)
     return 0;
 }
 
-/* "LABEL RANDOM SECRET": a secret of the handshake, all of them as hexadecimal digits. */
-static void on_secret(const SSL *ssl, const char *line)
+/* Counts records, and refuses what no node sends after the handshake. OpenSSL alone would accept key updates at any
+ * rate, though each costs as much as many records. It would also answer one that requests ours, and older releases
+ * end the connection if that answer comes early. */
+static void on_message(int writes, int version, int type, const void *data, size_t len, SSL *ssl, void *arg)
 {
+    static const uint8_t key_update[] = {SSL3_MT_KEY_UPDATE, 0, 0, 1, SSL_KEY_UPDATE_NOT_REQUESTED};
     struct tls *t = SSL_get_app_data(ssl);
-    uint8_t secret[RECORD_SECRET_BYTES_MAX];
-    size_t len;
-    bool client = strncmp(line, "CLIENT_TRAFFIC_SECRET_0 ", 24) == 0,
-         server = strncmp(line, "SERVER_TRAFFIC_SECRET_0 ", 24) == 0;
-    if (!client && !server)
+    if (!t->ready)
         return;
-    int ok = OPENSSL_hexstr2buf_ex(secret, sizeof(secret), &len, strrchr(line, ' ') + 1, 0);
-    ASSERT(ok == 1);
-    bool ours = server == t->accepts;
-    *(ours ? &t->to_peer : &t->from_peer) = record_way_new(bytes_of(secret, len), ours);
-    OPENSSL_cleanse(secret, sizeof(secret));
+    if (type == SSL3_RT_HEADER) {
+        ++*(writes ? &t->records_written : &t->records_read);
+    } else if (!writes && (type == SSL3_RT_HANDSHAKE || type == SSL3_RT_ALERT)) {
+        bool is_key_update = bytes_eq(bytes_of(data, len), bytes_of(key_update, sizeof(key_update)));
+        t->failed |= !is_key_update || t->records_read <= TLS_KEY_RECORDS_MIN;
+        t->records_read = 0;
+    }
 }
 
 static SSL_CTX *context_new(EVP_PKEY *own, X509 *leaf)
@@ -200,7 +200,7 @@ static SSL_CTX *context_new(EVP_PKEY *own, X509 *leaf)
     SSL_CTX_set_max_cert_list(c, CERTIFICATE_BYTES_MAX);
     SSL_CTX_set_verify(c, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, NULL);
     SSL_CTX_set_cert_verify_callback(c, verify, NULL);
-    SSL_CTX_set_keylog_callback(c, on_secret);
+    SSL_CTX_set_msg_callback(c, on_message);
     return c;
 }
 
@@ -304,15 +304,8 @@ static enum rgkv_err go_on(struct tls *t)
 {
     ERR_clear_error(); /* SSL_get_error takes one of before for its own */
     int rc = SSL_do_handshake(t->ssl);
-    if (rc != 1)
-        return outcome(t, rc);
-    if (SSL_has_pending(t->ssl)) /* behind its last word comes a record, which is not for the handshake */
-        return RGKV_PROTOCOL;
-    ASSERT(t->from_peer && t->to_peer);
-    t->ready = true;
-    SSL_free(t->ssl);
-    t->ssl = NULL;
-    return RGKV_OK;
+    t->ready = rc == 1;
+    return t->ready ? RGKV_OK : outcome(t, rc);
 }
 
 struct tls *tls_new(struct tls_identity *i, enum tls_side side)
@@ -341,8 +334,6 @@ void tls_free(struct tls *t)
     if (!t)
         return;
     SSL_free(t->ssl);
-    record_way_free(t->from_peer);
-    record_way_free(t->to_peer);
     buf_release(&t->out);
     tls_identity_unref(t->identity);
     mem_free(t);
@@ -357,11 +348,39 @@ enum rgkv_err tls_take(struct tls *t, struct bytes in)
 
 enum rgkv_err tls_read(struct tls *t, uint8_t *to, size_t room, size_t *ret_len)
 {
+    size_t queued = t->out.len;
     *ret_len = 0;
-    return t->ready ? record_read(t->from_peer, &t->in, to, room, ret_len) : RGKV_OK;
+    while (t->ready && !t->failed && *ret_len < room && (t->in.len || SSL_pending(t->ssl))) {
+        size_t n;
+        ERR_clear_error();
+        int rc = SSL_read_ex(t->ssl, to + *ret_len, room - *ret_len, &n);
+        if (rc == 1)
+            *ret_len += n;
+        /* The first part of a handshake message would block SSL_write_ex until the peer sends the rest. */
+        else if (outcome(t, rc) || SSL_in_init(t->ssl))
+            t->failed = true;
+    }
+    if (!t->failed)
+        return RGKV_OK;
+    t->out.len = queued; /* no alert: the peer would count it as damaged data */
+    return RGKV_PROTOCOL;
 }
 
-void tls_write(struct tls *t, struct bytes plain) { record_write(t->to_peer, plain, &t->out); }
+void tls_write(struct tls *t, struct bytes plain)
+{
+    size_t n;
+    ASSERT(t->ready);
+    if (t->failed || plain.len == 0)
+        return;
+    if (t->records_written >= TLS_KEY_RECORDS) { /* OpenSSL does not limit the use of a key */
+        int scheduled = SSL_key_update(t->ssl, SSL_KEY_UPDATE_NOT_REQUESTED);
+        ASSERT(scheduled == 1);
+        t->records_written = 0;
+    }
+    int ok = SSL_write_ex(t->ssl, plain.data, plain.len, &n);
+    ASSERT(ok == 1 && n == plain.len);
+}
+
 struct buf *tls_out(struct tls *t) { return &t->out; }
 bool tls_ready(const struct tls *t) { return t->ready; }
 const uint8_t *tls_peer_key(const struct tls *t) { return t->ready && t->has_peer_key ? t->peer_key : NULL; }

@@ -1,21 +1,26 @@
 /* TLS 1.3 over memory: bytes in, bytes out. No socket, no file, no clock.
  *
- *     tls_take(t, in)             what came from the peer; the handshake goes on by itself
- *     tls_read(t, to, room) …     until it gives 0: what `in` held, in clear text
- *     tls_write(t, plain)         once tls_ready
- *     tls_out(t)                  what has to be sent after each of these; the caller empties it
+ *     tls_take(t, in)             takes bytes from the peer, and advances the handshake
+ *     tls_read(t, to, room) …     decrypts `in`; call it until it returns 0 bytes
+ *     tls_write(t, plain)         encrypts; allowed once tls_ready is true
+ *     tls_out(t)                  the bytes to send after each of these calls; the caller empties the buffer
  *
- * Both sides show a certificate that wraps nothing but a key and the cluster's signature of it: no names, no dates that matter. One that another
- * cluster's key has signed ends the handshake.
+ * Both sides present a certificate that holds only a key and the cluster's signature of it. Names and dates do not
+ * matter. A certificate that another cluster's key has signed ends the handshake.
  *
- * A cluster's key can be renewed while everything runs. A node that has the new key and the old one accepts peers with either, and they accept it: beside its
- * certificate it shows the new key, signed by the old one. */
+ * A cluster's key can be renewed while the cluster runs. A node that has the new key and the old one accepts peers with
+ * either. They accept it too, because it presents a second certificate: the new key, signed by the old one. */
 #ifndef RGKV_TLS_TLS_H
 #define RGKV_TLS_TLS_H
 
 #include "tls/key.h"
 
 #define TLS_FIRST_BYTE 0x16u /* of every handshake; frames begin with 'R' */
+
+/* The writer changes its key after this many records. AES-GCM is safe for 2^24 (RFC 8446, 5.5). */
+#define TLS_KEY_RECORDS (1u << 20)
+/* A key update after fewer records ends the connection. Older releases have the same limit. */
+#define TLS_KEY_RECORDS_MIN 1000u
 
 /* A cluster key and an own key that it has signed. Counted: each connection has a reference. */
 struct tls_identity;

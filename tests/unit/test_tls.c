@@ -6,7 +6,6 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "tls/record.h"
 #include "tls/tls.h"
 
 struct world {
@@ -291,16 +290,16 @@ static void keys_change_on_the_way(void **state)
     struct pair p = pair_new(w->a, w->b);
     struct fault none = {0};
     talk(&p, &none);
-    for (unsigned i = 0; i < RECORD_KEY_USES + 10; i++) {
+    for (unsigned i = 0; i < TLS_KEY_RECORDS + 10; i++) {
         tls_write(p.client, bytes_str("x"));
         if (i % 1000 == 0)
             talk(&p, &none);
     }
-    static const uint8_t much[5 * RECORD_PLAIN_BYTES_MAX + 1];
+    static const uint8_t much[5 * 16384 + 1];
     tls_write(p.client, bytes_of(much, sizeof(much)));
     talk(&p, &none);
     assert_int_equal(p.err, RGKV_OK);
-    assert_int_equal(p.heard[1].len, RECORD_KEY_USES + 10 + sizeof(much));
+    assert_int_equal(p.heard[1].len, TLS_KEY_RECORDS + 10 + sizeof(much));
     pair_free(&p);
 }
 

@@ -1,46 +1,11 @@
-/* Records as others write and read them: RFC 8448, and OpenSSL. */
+/* The records of tls.c, with a peer that is plain OpenSSL and can do what no node does. */
 #include "tests/unit/unit.h"
 
 #include <openssl/ssl.h>
 #include <openssl/x509.h>
+#include <stdlib.h>
 
-#include "tls/record.h"
 #include "tls/tls.h"
-
-/* ---- RFC 8448, section 3: "{client} send application_data record" ---- */
-
-static const uint8_t secret[] = {0x9e, 0x40, 0x64, 0x6c, 0xe7, 0x9a, 0x7f, 0x9d, 0xc0, 0x5a, 0xf8,
-                                 0x88, 0x9b, 0xce, 0x65, 0x52, 0x87, 0x5a, 0xfa, 0x0b, 0x06, 0xdf,
-                                 0x00, 0x87, 0xf7, 0x92, 0xeb, 0xb7, 0xc1, 0x75, 0x04, 0xa5};
-static const uint8_t record[] = {0x17, 0x03, 0x03, 0x00, 0x43, 0xa2, 0x3f, 0x70, 0x54, 0xb6, 0x2c, 0x94,
-                                 0xd0, 0xaf, 0xfa, 0xfe, 0x82, 0x28, 0xba, 0x55, 0xcb, 0xef, 0xac, 0xea,
-                                 0x42, 0xf9, 0x14, 0xaa, 0x66, 0xbc, 0xab, 0x3f, 0x2b, 0x98, 0x19, 0xa8,
-                                 0xa5, 0xb4, 0x6b, 0x39, 0x5b, 0xd5, 0x4a, 0x9a, 0x20, 0x44, 0x1e, 0x2b,
-                                 0x62, 0x97, 0x4e, 0x1f, 0x5a, 0x62, 0x92, 0xa2, 0x97, 0x70, 0x14, 0xbd,
-                                 0x1e, 0x3d, 0xea, 0xe6, 0x3a, 0xee, 0xbb, 0x21, 0x69, 0x49, 0x15, 0xe4};
-#define PAYLOAD_BYTES 50u
-
-static void a_record_is_the_one_of_rfc_8448(void **state)
-{
-    uint8_t payload[PAYLOAD_BYTES], read[sizeof(record)];
-    struct record_way *out = record_way_new(bytes_of(secret, sizeof(secret)), true),
-                      *in = record_way_new(bytes_of(secret, sizeof(secret)), false);
-    struct buf written = {0};
-    size_t len;
-    for (unsigned i = 0; i < sizeof(payload); i++)
-        payload[i] = (uint8_t)i;
-    record_write(out, bytes_of(payload, sizeof(payload)), &written);
-    assert_true(bytes_eq(buf_bytes(&written), bytes_of(record, sizeof(record))));
-    struct bytes first = buf_bytes(&written), again = first;
-    assert_int_equal(record_read(in, &first, read, sizeof(read), &len), RGKV_OK);
-    assert_true(bytes_eq(bytes_of(read, len), bytes_of(payload, sizeof(payload))));
-    assert_int_equal(record_read(in, &again, read, sizeof(read), &len), RGKV_PROTOCOL);
-    record_way_free(in);
-    record_way_free(out);
-    buf_release(&written);
-}
-
-/* ---- a peer that is OpenSSL alone ---- */
 
 struct peer {
     SSL *ssl;
@@ -48,10 +13,10 @@ struct peer {
     struct buf heard;
 };
 
-/* Of no cluster: the accepting side leaves it to the door's owner whether such a key may come in. */
-static SSL_CTX *stranger(const char *cipher)
+/* A NULL `signer` gives a self-signed certificate. The accepting side completes the handshake with that, too. */
+static SSL_CTX *context_new(const char *cipher, EVP_PKEY *signer)
 {
-    SSL_CTX *c = SSL_CTX_new(TLS_client_method());
+    SSL_CTX *c = SSL_CTX_new(TLS_method());
     assert_int_equal(SSL_CTX_set_ciphersuites(c, cipher), 1);
     EVP_PKEY *key = EVP_PKEY_Q_keygen(NULL, NULL, "ED25519");
     X509 *x = X509_new();
@@ -59,7 +24,7 @@ static SSL_CTX *stranger(const char *cipher)
     X509_gmtime_adj(X509_getm_notBefore(x), 0);
     X509_gmtime_adj(X509_getm_notAfter(x), 1000);
     X509_set_pubkey(x, key);
-    assert_true(X509_sign(x, key, NULL) > 0);
+    assert_true(X509_sign(x, signer ? signer : key, NULL) > 0);
     assert_int_equal(SSL_CTX_use_certificate(c, x), 1);
     assert_int_equal(SSL_CTX_use_PrivateKey(c, key), 1);
     EVP_PKEY_free(key);
@@ -95,7 +60,7 @@ static void from_tls(struct peer *p)
 
 static struct peer peer_begin(struct tls_identity *i, const char *cipher)
 {
-    SSL_CTX *c = stranger(cipher);
+    SSL_CTX *c = context_new(cipher, NULL);
     struct peer p = {.ssl = SSL_new(c), .tls = tls_new(i, TLS_ACCEPTS)};
     SSL_CTX_free(c);
     SSL_set_bio(p.ssl, BIO_new(BIO_s_mem()), BIO_new(BIO_s_mem()));
@@ -135,20 +100,30 @@ static void write_bytes(struct peer *p, unsigned n)
         assert_int_equal(SSL_write(p->ssl, "x", 1), 1);
 }
 
-static void openssl_hears_and_is_heard(struct tls_identity *i, const char *cipher)
+/* Counts the handshake messages that the peer receives: key updates and session tickets. */
+static void count_message(int writes, int version, int type, const void *data, size_t len, SSL *ssl, void *count)
+{
+    *(unsigned *)count += !writes && type == SSL3_RT_HANDSHAKE;
+}
+
+static void openssl_hears_and_is_heard(struct tls_identity *i, const char *cipher, unsigned records)
 {
     struct peer p = peer_new(i, cipher);
     char c;
-    for (unsigned n = 0; n < RECORD_KEY_USES + 2; n++) {
+    unsigned messages = 0;
+    SSL_set_msg_callback(p.ssl, count_message);
+    SSL_set_msg_callback_arg(p.ssl, &messages);
+    for (unsigned n = 0; n < records; n++) {
         tls_write(p.tls, bytes_str("x"));
         from_tls(&p);
         assert_int_equal(SSL_read(p.ssl, &c, 1), 1);
+        assert_int_equal(messages, n >= TLS_KEY_RECORDS);
     }
-    write_bytes(&p, RECORD_KEY_USES_MIN);
+    write_bytes(&p, TLS_KEY_RECORDS_MIN);
     assert_int_equal(SSL_key_update(p.ssl, SSL_KEY_UPDATE_NOT_REQUESTED), 1);
     write_bytes(&p, 1);
     to_tls(&p);
-    assert_int_equal(p.heard.len, RECORD_KEY_USES_MIN + 1);
+    assert_int_equal(p.heard.len, TLS_KEY_RECORDS_MIN + 1);
     peer_free(&p);
 }
 
@@ -157,8 +132,8 @@ static void openssl_hears_and_is_heard_when_keys_change_too(void **state)
     struct key_secret key;
     key_new(&key);
     struct tls_identity *i = tls_identity_new(&key, &key, 0);
-    openssl_hears_and_is_heard(i, "TLS_AES_128_GCM_SHA256");
-    openssl_hears_and_is_heard(i, "TLS_AES_256_GCM_SHA384");
+    openssl_hears_and_is_heard(i, "TLS_AES_128_GCM_SHA256", TLS_KEY_RECORDS + 2);
+    openssl_hears_and_is_heard(i, "TLS_AES_256_GCM_SHA384", getenv("RGKVFS_FULL") ? TLS_KEY_RECORDS + 2 : 10);
     tls_identity_unref(i);
 }
 
@@ -166,7 +141,7 @@ static void openssl_hears_and_is_heard_when_keys_change_too(void **state)
 static void records_in_pieces_are_read_whole_into_any_room(void **state)
 {
     static const size_t pieces[] = {1, 4, 6, 700, 20000, 100000}, rooms[] = {7, 5000, 100000};
-    static uint8_t much[2 * RECORD_PLAIN_BYTES_MAX + 100], room[100000];
+    static uint8_t much[2 * SSL3_RT_MAX_PLAIN_LENGTH + 100], room[100000];
     struct key_secret key;
     key_new(&key);
     struct tls_identity *i = tls_identity_new(&key, &key, 0);
@@ -215,7 +190,7 @@ static void says_goodbye(struct peer *p) { SSL_shutdown(p->ssl); }
 
 static void wants_a_new_key(struct peer *p)
 {
-    write_bytes(p, RECORD_KEY_USES_MIN);
+    write_bytes(p, TLS_KEY_RECORDS_MIN);
     assert_int_equal(SSL_key_update(p->ssl, SSL_KEY_UPDATE_REQUESTED), 1);
     write_bytes(p, 1);
 }
@@ -223,14 +198,42 @@ static void wants_a_new_key(struct peer *p)
 /* It costs a peer 27 bytes, and us as much as 25 small records. */
 static void changes_its_key_too_soon(struct peer *p)
 {
-    write_bytes(p, RECORD_KEY_USES_MIN - 1);
+    write_bytes(p, TLS_KEY_RECORDS_MIN - 1);
     assert_int_equal(SSL_key_update(p->ssl, SSL_KEY_UPDATE_NOT_REQUESTED), 1);
+    write_bytes(p, 1);
+}
+
+static void changes_its_key_twice_in_a_row(struct peer *p)
+{
+    write_bytes(p, TLS_KEY_RECORDS_MIN);
+    for (unsigned i = 0; i < 2; i++) {
+        assert_int_equal(SSL_key_update(p->ssl, SSL_KEY_UPDATE_NOT_REQUESTED), 1);
+        write_bytes(p, 1);
+    }
+}
+
+static void repeats_a_record(struct peer *p)
+{
+    char *data, copy[64];
+    write_bytes(p, 1);
+    int len = (int)BIO_get_mem_data(SSL_get_wbio(p->ssl), &data);
+    assert_in_range(len, 1, sizeof(copy));
+    memcpy(copy, data, (size_t)len);
+    assert_int_equal(BIO_write(SSL_get_wbio(p->ssl), copy, len), len);
+}
+
+static void omits_a_record(struct peer *p)
+{
+    write_bytes(p, 1);
+    (void)BIO_reset(SSL_get_wbio(p->ssl));
     write_bytes(p, 1);
 }
 
 static void what_no_node_does_ends_the_connection(void **state)
 {
-    static void (*const deeds[])(struct peer *) = {says_goodbye, wants_a_new_key, changes_its_key_too_soon};
+    static void (*const deeds[])(
+        struct peer *) = {says_goodbye,     wants_a_new_key, changes_its_key_too_soon, changes_its_key_twice_in_a_row,
+                          repeats_a_record, omits_a_record};
     struct key_secret key;
     key_new(&key);
     struct tls_identity *i = tls_identity_new(&key, &key, 0);
@@ -238,10 +241,49 @@ static void what_no_node_does_ends_the_connection(void **state)
         struct peer p = peer_new(i, "TLS_AES_128_GCM_SHA256");
         deeds[n](&p);
         assert_int_equal(to_tls_may_fail(&p), RGKV_PROTOCOL);
+        tls_write(p.tls, bytes_str("late"));
+        assert_int_equal(tls_out(p.tls)->len, 0);
         peer_free(&p);
     }
     tls_identity_unref(i);
 }
+
+static int enlarge_ticket(SSL *ssl, void *arg)
+{
+    static const char padding[1000];
+    return SSL_SESSION_set1_ticket_appdata(SSL_get_session(ssl), padding, sizeof(padding));
+}
+
+/* The peer is a server of the cluster. It sends a session ticket in several records; the first one may arrive alone. */
+static void refuses_ticket(bool first_record_only)
+{
+    struct key_secret key;
+    uint8_t *data;
+    key_new(&key);
+    struct tls_identity *i = tls_identity_new(&key, &key, 0);
+    EVP_PKEY *signer = EVP_PKEY_new_raw_private_key(EVP_PKEY_ED25519, NULL, key.secret, sizeof(key.secret));
+    SSL_CTX *c = context_new("TLS_AES_128_GCM_SHA256", signer);
+    assert_int_equal(SSL_CTX_set_session_ticket_cb(c, enlarge_ticket, NULL, NULL), 1);
+    assert_int_equal(SSL_CTX_set_max_send_fragment(c, 512), 1);
+    struct peer p = {.ssl = SSL_new(c), .tls = tls_new(i, TLS_CONNECTS)};
+    SSL_set_bio(p.ssl, BIO_new(BIO_s_mem()), BIO_new(BIO_s_mem()));
+    for (from_tls(&p); SSL_accept(p.ssl) != 1; from_tls(&p))
+        to_tls(&p);
+    assert_true(tls_ready(p.tls));
+    size_t len = (size_t)BIO_get_mem_data(SSL_get_wbio(p.ssl), &data), n;
+    size_t first = SSL3_RT_HEADER_LENGTH + ((size_t)data[3] << 8 | data[4]);
+    uint8_t plain[100];
+    assert_true(first < len);
+    assert_int_equal(tls_take(p.tls, bytes_of(data, first_record_only ? first : len)), RGKV_OK);
+    assert_int_equal(tls_read(p.tls, plain, sizeof(plain), &n), RGKV_PROTOCOL);
+    peer_free(&p);
+    SSL_CTX_free(c);
+    EVP_PKEY_free(signer);
+    tls_identity_unref(i);
+}
+
+static void a_session_ticket_ends_the_connection(void **state) { refuses_ticket(false); }
+static void a_part_of_a_handshake_message_ends_the_connection(void **state) { refuses_ticket(true); }
 
 /* It comes before the peer has proven anything. */
 static void a_certificate_with_a_key_of_an_unknown_kind_is_refused(void **state)
@@ -265,9 +307,10 @@ static void a_certificate_with_a_key_of_an_unknown_kind_is_refused(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_record_is_the_one_of_rfc_8448),
         cmocka_unit_test(what_comes_with_the_last_word_of_the_handshake_is_heard),
         cmocka_unit_test(what_no_node_does_ends_the_connection),
+        cmocka_unit_test(a_session_ticket_ends_the_connection),
+        cmocka_unit_test(a_part_of_a_handshake_message_ends_the_connection),
         cmocka_unit_test(a_certificate_with_a_key_of_an_unknown_kind_is_refused),
         cmocka_unit_test(records_in_pieces_are_read_whole_into_any_room),
         cmocka_unit_test(openssl_hears_and_is_heard_when_keys_change_too),
