@@ -4,7 +4,7 @@
 
 #define CPU_GAP_US 10000u /* the system is asked for processor time no more often: that takes longer than a short turn */
 
-void lag_init(struct lag *l, uv_loop_t *loop) { *l = (struct lag){.loop = loop, .thread = pthread_self()}; }
+void lag_init(struct lag *l, uv_loop_t *loop) { *l = (struct lag){.loop = loop}; }
 
 static uint64_t thread_cpu_ns(void)
 {
@@ -29,14 +29,7 @@ static void window_turn(struct lag *l, uint64_t now_us)
 }
 
 /* The loop's clock was set when the wait ended, before any callback. */
-void lag_woke(struct lag *l)
-{
-    l->woke_us = uv_now(l->loop) * 1000;
-    if (pthread_equal(l->thread, pthread_self()))
-        return;
-    l->thread = pthread_self();
-    l->cpu_ns = thread_cpu_ns();
-}
+void lag_woke(struct lag *l) { l->woke_us = uv_now(l->loop) * 1000; }
 
 struct lag_time lag_turn(struct lag *l)
 {

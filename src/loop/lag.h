@@ -9,7 +9,6 @@
 #ifndef RGKV_LOOP_LAG_H
 #define RGKV_LOOP_LAG_H
 
-#include <pthread.h>
 #include <uv.h>
 
 #include "base/base.h"
@@ -25,8 +24,7 @@ struct lag_time {
 struct lag {
     uv_loop_t *loop;
     uint64_t woke_us;                  /* when the last wait ended, to the millisecond */
-    uint64_t cpu_at_us, cpu_ns;        /* processor time, as it was then, */
-    pthread_t thread;                  /* of this thread, for two take turns (standby.h) */
+    uint64_t cpu_at_us, cpu_ns;        /* processor time, as it was then */
     uint64_t window_us;                /* when the current window began */
     struct lag_time longest, before;   /* of it and of the one before; each number is a maximum of its own */
 };

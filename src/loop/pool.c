@@ -11,8 +11,6 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
-#include "loop/standby.h"
-
 struct worker {
     struct pool *pool;
     pthread_t thread;
@@ -25,11 +23,6 @@ struct pool {
     int fd;
     unsigned given;                    /* and not yet done */
     bool closing, closed;
-
-    bool (*run)(void *arg, uv_run_mode mode); /* of pool_serve */
-    void *arg;
-    bool may_keep;                     /* the loop's thread is in `run`, and has a standby */
-    struct pool_job *kept;             /* for that thread, when `run` has returned */
 
     _Atomic(struct pool_job *) finished; /* the latest first */
 
@@ -123,14 +116,6 @@ static struct pool_job *take_finished(struct pool *p)
     return first;
 }
 
-static void job_done(struct pool *p, struct pool_job *j)
-{
-    j->done(j);
-    if (--p->given == 0)
-        uv_unref((uv_handle_t *)&p->poll);
-    close_if_idle(p);
-}
-
 static void on_finished(uv_poll_t *handle, int status, int events)
 {
     struct pool *p = handle->data;
@@ -140,13 +125,19 @@ static void on_finished(uv_poll_t *handle, int status, int events)
     struct pool_job *j = take_finished(p);
     while (j) {
         struct pool_job *next = j->next;
-        job_done(p, j);
+        j->done(j);
+        if (--p->given == 0)
+            uv_unref((uv_handle_t *)&p->poll);
         j = next;
     }
+    close_if_idle(p);
 }
 
-static void give_to_worker(struct pool *p, struct pool_job *j)
+void pool_run(struct pool *p, struct pool_job *j)
 {
+    ASSERT(!uv_is_closing((uv_handle_t *)&p->poll));
+    if (p->given++ == 0)
+        uv_ref((uv_handle_t *)&p->poll);
     j->next = NULL;
     pthread_mutex_lock(&p->lock);
     *p->last = j;
@@ -157,58 +148,6 @@ static void give_to_worker(struct pool *p, struct pool_job *j)
     pthread_mutex_unlock(&p->lock);
     if (w)
         sem_post(&w->wake);
-}
-
-void pool_run(struct pool *p, struct pool_job *j)
-{
-    ASSERT(!uv_is_closing((uv_handle_t *)&p->poll));
-    if (p->given++ == 0)
-        uv_ref((uv_handle_t *)&p->poll);
-    if (!j->brief || !p->may_keep || p->kept) {
-        give_to_worker(p, j);
-        return;
-    }
-    p->kept = j;
-    uv_stop(p->poll.loop);
-}
-
-static void standby_turn(void *arg)
-{
-    struct pool *p = arg;
-    p->run(p->arg, UV_RUN_NOWAIT);
-}
-
-static void kept_work(void *arg)
-{
-    struct pool_job *j = arg;
-    j->work(j);
-}
-
-static void do_kept(struct pool *p, struct standby *standby)
-{
-    struct pool_job *j = p->kept;
-    p->kept = NULL;
-    if (uv_backend_timeout(p->poll.loop) == 0) { /* the loop has work, so the standby would wake at once */
-        give_to_worker(p, j);
-        return;
-    }
-    standby_cover(standby, kept_work, j);
-    job_done(p, j);
-}
-
-void pool_serve(struct pool *p, bool (*run)(void *arg, uv_run_mode mode), void *arg)
-{
-    p->run = run;
-    p->arg = arg;
-    struct standby *standby = standby_new(p->poll.loop, standby_turn, p);
-    for (bool alive = true; alive;) {
-        p->may_keep = standby;
-        alive = run(arg, UV_RUN_DEFAULT);
-        p->may_keep = false;
-        if (p->kept)
-            do_kept(p, standby);
-    }
-    standby_free(standby);
 }
 
 void pool_close(struct pool *p)

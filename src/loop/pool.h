@@ -2,8 +2,6 @@
  *
  * Jobs begin in the order given, each on the first thread that is free; `work` runs there, `done` on the loop.
  *
- * Under pool_serve the loop's own thread does a job that is `brief`, if the loop has nothing else to do (standby.h). Later jobs may begin before it.
- *
  * Why not uv_queue_work: in libuv 1.44 the loop that a pool thread wakes waits, with sched_yield(), until that thread has left uv_async_send
  * (uv__async_spin). The kernel likes to run the one who wakes up before the one who woke it, so on a busy processor the loop gives
  * way to everybody until that thread has its turn again: 10 to 26 ms were seen. Here the loop takes what is
@@ -20,7 +18,6 @@ struct pool;
 struct pool_job {
     void (*work)(struct pool_job *j);
     void (*done)(struct pool_job *j);  /* the job is the owner's again, who may give it once more */
-    bool brief;                        /* it usually takes less than a millisecond, and a client waits for it */
     struct pool_job *next;             /* pool.c's */
 };
 
@@ -28,8 +25,6 @@ struct pool_job {
 MUST_USE enum rgkv_err pool_new(uv_loop_t *loop, unsigned threads, struct pool **ret_p, struct buf *why);
 /* On the loop. The job keeps the loop alive until it is done. */
 void pool_run(struct pool *p, struct pool_job *j);
-/* Runs the loop for as long as it is alive. `run` calls uv_run with the mode and returns uv_loop_alive; it may be called on another thread, too. */
-void pool_serve(struct pool *p, bool (*run)(void *arg, uv_run_mode mode), void *arg);
 /* What was given is still done, and what is given from a `done`; uv_run returns then. */
 void pool_close(struct pool *p);
 void pool_free(struct pool *p);        /* when uv_run has returned after pool_close; NULL is fine */

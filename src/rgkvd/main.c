@@ -304,7 +304,7 @@ static int daemon_run(struct daemon *d)
     set_priority(d);
     printf("rgkvd: ready on %s\n", server_addr(d->server));
     fflush(stdout);
-    server_run(d->server);
+    uv_run(&d->loop, UV_RUN_DEFAULT);
     server_free(d->server);
     uv_loop_close(&d->loop);
     vfs_posix_free(d->vfs);

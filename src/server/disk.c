@@ -38,7 +38,7 @@ static void start(struct disk_lane *l, struct disk_job *j)
     else
         l->running++;
     l->alone = j->kind == DISK_ALONE;
-    j->pooled = (struct pool_job){.work = on_work, .done = on_done, .brief = j->brief};
+    j->pooled = (struct pool_job){.work = on_work, .done = on_done};
     pool_run(l->pool, &j->pooled);
 }
 

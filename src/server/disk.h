@@ -20,7 +20,6 @@ struct disk_lane;
 struct disk_job {
     enum disk_kind kind;
     bool urgent;
-    bool brief;                        /* pool.h */
     void (*work)(struct disk_job *j);
     void (*done)(struct disk_job *j);  /* the job is the owner's again; the lane must live on */
     /* disk.c's: */

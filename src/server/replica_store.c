@@ -11,7 +11,6 @@
 #define uthash_free(p, bytes) mem_free(p)
 #include <uthash.h>
 
-#define BRIEF_ENTRIES_MAX 8u
 #define SPACE_CHECK_BYTES (1u << 20) /* A fast writer would pass the low-water mark between two of the periodic checks. */
 
 struct replica_stores {
@@ -249,18 +248,12 @@ static void wait_no_more(struct store *s)
     disk_lane_release(&s->lane);
 }
 
-/* A long batch means many clients. Then the loop has more requests coming, and no time for the disk. */
-static bool is_brief(const struct job *j)
-{
-    return j->row->effect == NODE_PREFETCH || (j->row->effect == NODE_COMMIT && j->batch.n_entries <= BRIEF_ENTRIES_MAX);
-}
-
 static struct job *job_new(struct store *s, struct job with)
 {
     struct job *j = mem_alloc(sizeof(*j));
     *j = with;
     j->store = s;
-    j->disk = (struct disk_job){.kind = with.row->lane, .urgent = with.row->effect == NODE_COMPACT, .brief = is_brief(j), .work = on_work, .done = on_done};
+    j->disk = (struct disk_job){.kind = with.row->lane, .urgent = with.row->effect == NODE_COMPACT, .work = on_work, .done = on_done};
     s->set->n_jobs++;
     return j;
 }

@@ -376,27 +376,15 @@ static void on_check(uv_check_t *handle)
     lag_woke(&s->lag);
     round_end(s);
 }
-static void before_waiting(struct server *s)
+
+static void on_prepare(uv_prepare_t *handle)
 {
+    struct server *s = handle->data;
     round_end(s);
     struct lag_time turn = lag_turn(&s->lag);
     if (turn.stood_us >= STALL_TOLD_US)
         tell_stall(s, &turn);
 }
-static void on_prepare(uv_prepare_t *handle) { before_waiting(handle->data); }
-
-/* Between two calls one thread waits for the disk, and the other for events. lag_woke keeps that time out of the next turn. */
-static bool run(void *arg, uv_run_mode mode)
-{
-    struct server *s = arg;
-    uv_update_time(s->loop);
-    lag_woke(&s->lag);
-    uv_run(s->loop, mode);
-    before_waiting(s);
-    return uv_loop_alive(s->loop);
-}
-
-void server_run(struct server *s) { pool_serve(s->pool, run, s); }
 
 static void tell_vitals(struct server *s)
 {

@@ -4,9 +4,9 @@
  * node is collected once, its effects are carried out, and what was queued on connections is written at once.
  *
  *     server_new      binds, opens, starts the node; nothing has been sent yet
- *     server_run      serves; so does uv_run, with more wake-ups (standby.h)
+ *     uv_run          serves
  *     server_stop     hands leaderships over; events.stopped follows
- *     server_close    closes all; server_run returns when the last disk work is done
+ *     server_close    closes all; uv_run returns when the last disk work is done
  *     server_free     then */
 #ifndef RGKV_SERVER_SERVER_H
 #define RGKV_SERVER_SERVER_H
@@ -51,7 +51,6 @@ const char *server_addr(const struct server *s);
 /* The node has another key of its cluster now; taken. Connections with peers that it does not know any more begin anew. */
 void server_rekey(struct server *s, struct tls_identity *identity);
 bool server_blank(const struct server *s);        /* it belongs to no cluster yet */
-void server_run(struct server *s);                /* events may come on a second thread, but never two at once */
 void server_stop(struct server *s);
 void server_close(struct server *s);
 void server_free(struct server *s);

@@ -151,124 +151,6 @@ static void thousands_of_jobs_of_eight_threads_are_each_done_once(void **state)
     assert_int_equal(teardown(state), 0);
 }
 
-/* ---- brief jobs, under pool_serve ---- */
-
-static struct test_job brief;
-static uv_timer_t begin_timer, late_timer;
-static uv_idle_t busy;
-static uv_poll_t pipe_poll;
-static int pipe_ends[2];
-static void (*beside_brief)(void);
-static unsigned turns_elsewhere;
-static pthread_t loop_thread;
-
-static bool run_loop(void *arg, uv_run_mode mode)
-{
-    turns_elsewhere += !pthread_equal(pthread_self(), loop_thread);
-    return uv_run(&loop, mode);
-}
-
-static void give_brief(uv_timer_t *timer)
-{
-    brief.job.brief = true;
-    pool_run(pool, &brief.job);
-    beside_brief();
-    uv_timer_stop(timer);
-}
-
-/* The job ends only when `beside`, or what that started, lets it go. Returns whether the loop's own thread did it. */
-static bool serve_brief(void (*job_work)(struct pool_job *j), void (*beside)(void))
-{
-    prepare(&brief, 7, 0);
-    brief.job.work = job_work;
-    beside_brief = beside;
-    turns_elsewhere = 0;
-    loop_thread = pthread_self();
-    uv_timer_init(&loop, &begin_timer);
-    uv_timer_start(&begin_timer, give_brief, 2, 0);
-    pool_serve(pool, run_loop, NULL);
-    uv_close((uv_handle_t *)&begin_timer, NULL);
-    assert_int_equal(n_done, 1);
-    return pthread_equal(brief.worked_on, loop_thread);
-}
-
-static void let_go(void) { sem_post(&brief.go); }
-static void let_go_and_close(void *handle)
-{
-    let_go();
-    uv_close(handle, NULL);
-}
-
-static void a_brief_job_wakes_no_thread(void **state)
-{
-    assert_true(serve_brief(work, let_go));
-    assert_int_equal(turns_elsewhere, 0);
-}
-
-static void on_late_timer(uv_timer_t *timer) { let_go_and_close(timer); }
-static void start_late_timer(void)
-{
-    uv_timer_init(&loop, &late_timer);
-    uv_timer_start(&late_timer, on_late_timer, 200, 0);
-}
-
-static void a_timer_fires_while_a_brief_job_hangs(void **state)
-{
-    assert_true(serve_brief(work, start_late_timer));
-    assert_in_range(turns_elsewhere, 1, 3); /* the standby does not spin */
-}
-
-static void on_readable(uv_poll_t *poll, int status, int events) { let_go_and_close(poll); }
-static void watch_pipe(void)
-{
-    uv_poll_init(&loop, &pipe_poll, pipe_ends[0]);
-    uv_poll_start(&pipe_poll, UV_READABLE, on_readable);
-}
-static void watch_pipe_on_timer(uv_timer_t *timer)
-{
-    watch_pipe();
-    uv_close((uv_handle_t *)timer, NULL);
-}
-static void watch_pipe_later(void)
-{
-    uv_timer_init(&loop, &late_timer);
-    uv_timer_start(&late_timer, watch_pipe_on_timer, 200, 0);
-}
-static void write_and_work(struct pool_job *j)
-{
-    ssize_t n = write(pipe_ends[1], "x", 1);
-    ASSERT(n == 1);
-    work(j);
-}
-
-static void serve_with_pipe(void (*beside)(void))
-{
-    assert_int_equal(pipe(pipe_ends), 0);
-    assert_true(serve_brief(write_and_work, beside));
-    assert_true(turns_elsewhere > 0);
-    close(pipe_ends[0]);
-    close(pipe_ends[1]);
-}
-static void a_descriptor_is_read_while_a_brief_job_hangs(void **state) { serve_with_pipe(watch_pipe); }
-static void so_is_one_that_the_loop_gets_meanwhile(void **state) { serve_with_pipe(watch_pipe_later); }
-
-static void on_busy(uv_idle_t *idle)
-{
-    if (sem_trywait(&begun) == 0)
-        let_go_and_close(idle);
-}
-static void keep_busy(void)
-{
-    uv_idle_init(&loop, &busy);
-    uv_idle_start(&busy, on_busy);
-}
-
-static void a_busy_loop_gives_a_brief_job_to_a_worker(void **state)
-{
-    assert_false(serve_brief(work, keep_busy));
-    assert_int_equal(turns_elsewhere, 0);
-}
-
 static void a_system_that_gives_no_descriptors_is_told_in_a_sentence(void **state)
 {
     struct rlimit before, none;
@@ -296,11 +178,6 @@ int main(void)
         cmocka_unit_test_setup_teardown(what_was_finished_while_the_loop_was_busy_is_done_at_once_in_its_order, setup_one, teardown),
         cmocka_unit_test_setup_teardown(a_job_given_from_done_is_run_although_the_pool_closes, setup_two, teardown),
         cmocka_unit_test_setup_teardown(an_idle_pool_keeps_no_loop_running, setup_two, teardown),
-        cmocka_unit_test_setup_teardown(a_brief_job_wakes_no_thread, setup_one, teardown),
-        cmocka_unit_test_setup_teardown(a_timer_fires_while_a_brief_job_hangs, setup_one, teardown),
-        cmocka_unit_test_setup_teardown(a_descriptor_is_read_while_a_brief_job_hangs, setup_one, teardown),
-        cmocka_unit_test_setup_teardown(so_is_one_that_the_loop_gets_meanwhile, setup_one, teardown),
-        cmocka_unit_test_setup_teardown(a_busy_loop_gives_a_brief_job_to_a_worker, setup_one, teardown),
         cmocka_unit_test(thousands_of_jobs_of_eight_threads_are_each_done_once),
         cmocka_unit_test(a_system_that_gives_no_descriptors_is_told_in_a_sentence),
     };
