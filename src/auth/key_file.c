@@ -8,7 +8,7 @@
 
 #define CREDENTIAL "rgkvfs.key" /* its name for systemd's LoadCredential= */
 
-/* ---- where ---- */
+/* ---- the path ---- */
 
 static const char *environment(const char *name)
 {
@@ -45,8 +45,8 @@ void key_file_default(char ret_path[static KEY_PATH_BYTES])
 
 /* ---- reading ---- */
 
-/* systemd lets the service in by an access list, which the mode shows as a group's permission. */
-static mode_t too_open(const char *path)
+/* systemd grants the service access by an ACL, which shows in the group bits of the mode. */
+static mode_t forbidden_mode(const char *path)
 {
     const char *credentials = environment("CREDENTIALS_DIRECTORY");
     return credentials && strncmp(path, credentials, strlen(credentials)) == 0 ? 0007 : 0077;
@@ -59,7 +59,7 @@ static enum rgkv_err check_access(const char *path, int fd, struct buf *why)
         buf_printf(why, "%s is not a file", path);
     else if (geteuid() != 0 && st.st_uid != geteuid() && st.st_uid != 0)
         buf_printf(why, "%s belongs to another user (%u), who could change it: chown it", path, (unsigned)st.st_uid);
-    else if (st.st_mode & too_open(path))
+    else if (st.st_mode & forbidden_mode(path))
         buf_printf(why, "%s is open to other users: chmod 600 %s", path, path);
     else
         return RGKV_OK;
@@ -71,7 +71,7 @@ static enum rgkv_err read_text(const char *path, int fd, struct key_text *ret_t,
     uint8_t text[KEY_TEXT_BYTES_MAX + 1];
     struct buf detail = {0};
     ssize_t n = read(fd, text, sizeof(text));
-    bool whole = n >= 0 && n <= (ssize_t)KEY_TEXT_BYTES_MAX; /* a part of a line would mean something else */
+    bool whole = n >= 0 && n <= (ssize_t)KEY_TEXT_BYTES_MAX; /* a truncated line could mean something else */
     enum rgkv_err err = n < 0   ? RGKV_IO
                         : whole ? key_text_parse(bytes_of(text, (size_t)n), ret_t, &detail)
                                 : RGKV_INVALID;
@@ -146,8 +146,9 @@ static void sync_parent(const char *path)
     }
 }
 
-/* A file that root writes into another user's directory gets that user as its owner: a service's start step makes its user's file. */
-static bool give_away(const char *path, int fd)
+/* A file that root writes gets the owner of its directory, because a service's start step writes for the service's
+ * user. */
+static bool chown_like_dir(const char *path, int fd)
 {
     char dir[KEY_PATH_BYTES];
     struct stat st;
@@ -155,20 +156,20 @@ static bool give_away(const char *path, int fd)
     return geteuid() != 0 || (stat(dir, &st) == 0 && fchown(fd, st.st_uid, st.st_gid) == 0);
 }
 
-/* Written beside it under a name of this process's own. 0, or an errno. */
-static int put(const char *path, const struct key_text *t, int (*in_place)(const char *from, const char *to))
+/* Writes a temporary file named after this process, and calls `publish` (link or rename). Returns 0 or an errno. */
+static int put(const char *path, const struct key_text *t, int (*publish)(const char *from, const char *to))
 {
-    char beside[KEY_PATH_BYTES + 16];
-    snprintf(beside, sizeof(beside), "%s.%ld", path, (long)getpid());
-    unlink(beside);
-    int fd = open(beside, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    char temporary[KEY_PATH_BYTES + 16];
+    snprintf(temporary, sizeof(temporary), "%s.%ld", path, (long)getpid());
+    unlink(temporary);
+    int fd = open(temporary, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     if (fd < 0)
         return errno;
-    int error = write_whole(fd, t) && give_away(path, fd) ? 0 : errno ? errno : EIO;
+    int error = write_whole(fd, t) && chown_like_dir(path, fd) ? 0 : errno ? errno : EIO;
     close(fd);
-    if (!error && in_place(beside, path) != 0)
+    if (!error && publish(temporary, path) != 0)
         error = errno;
-    unlink(beside);
+    unlink(temporary);
     if (!error)
         sync_parent(path);
     return error;

@@ -1,4 +1,4 @@
-/* Key files: who may read them, where they are, and how they come to be there whole. What they say: tls/key.h. */
+/* Key files: their location, their permissions, and atomic writing. tls/key.h describes their content. */
 #ifndef RGKV_AUTH_KEY_FILE_H
 #define RGKV_AUTH_KEY_FILE_H
 
@@ -6,16 +6,17 @@
 
 #define KEY_PATH_BYTES 4096u
 
-/* The file that nodes and mounts of a cluster share, if the command line names none: $RGKVFS_KEY, or a file `rgkvfs.key` in $CREDENTIALS_DIRECTORY,
- * or /etc/rgkvfs/key for root and for services, and rgkvfs/key in the user's configuration for others. */
+/* The default path of the file that a cluster's nodes and mounts share. In this order: $RGKVFS_KEY; `rgkvfs.key` in
+ * $CREDENTIALS_DIRECTORY; /etc/rgkvfs/key for root and services; rgkvfs/key in the user's configuration directory. */
 void key_file_default(char ret_path[static KEY_PATH_BYTES]);
 
-/* NOT_FOUND, also if this user may not look; NOT_PERMITTED: others could read it, or another user owns it; INVALID; IO. With a sentence that names
- * the file. */
+/* Errors, each with a sentence that names the file: NOT_FOUND, also if this user may not open it; NOT_PERMITTED if
+ * others could read it or another user owns it; INVALID; IO. */
 MUST_USE enum rgkv_err key_file_read(const char *path, struct key_text *ret_t, struct buf *why);
-/* With the directories above it. EXISTS: another process was faster, and its file stays. IO. With a sentence. */
+/* Creates the file and its parent directories. Errors, each with a sentence: EXISTS if another process created it first
+ * (that file stays); IO. */
 MUST_USE enum rgkv_err key_file_make(const char *path, const struct key_text *t, struct buf *why);
-/* In place of what is there: after a crash it is the old one or the new one. IO, with a sentence. */
+/* Replaces the file atomically: a crash leaves the old one or the new one. IO, with a sentence. */
 MUST_USE enum rgkv_err key_file_replace(const char *path, const struct key_text *t, struct buf *why);
 
 #endif

@@ -33,7 +33,7 @@ enum rgkv_err renewal_begin(const char *path, struct buf *why)
     return err;
 }
 
-enum rgkv_err renewal_half(const char *path, uint8_t ret_half[ED25519_BYTES], struct buf *why)
+enum rgkv_err renewal_half(const char *path, uint8_t ret_key[ED25519_BYTES], struct buf *why)
 {
     struct key_text t = {0};
     enum rgkv_err err = key_file_read(path, &t, why);
@@ -42,7 +42,7 @@ enum rgkv_err renewal_half(const char *path, uint8_t ret_half[ED25519_BYTES], st
         err = RGKV_INVALID;
     }
     if (!err)
-        key_public(&t.cluster, ret_half);
+        key_public(&t.cluster, ret_key);
     key_text_forget(&t);
     return err;
 }
@@ -55,7 +55,7 @@ static bool has_sample(struct bytes metrics, const char *addr, uint64_t number)
     return memmem(metrics.data, metrics.len, line, (size_t)len) != NULL;
 }
 
-/* The next node that answers. False: there is none. */
+/* Finds the next node that is up. False: there is none. */
 static bool next_node(struct bytes *rest, char ret_addr[ADDR_BYTES_MAX])
 {
     static const char begin[] = "\nrgkv_node_up{node=\"";
@@ -72,10 +72,10 @@ static bool next_node(struct bytes *rest, char ret_addr[ADDR_BYTES_MAX])
     return false;
 }
 
-enum renewal_stage renewal_slowest(struct bytes metrics, const uint8_t half[ED25519_BYTES],
+enum renewal_stage renewal_slowest(struct bytes metrics, const uint8_t public_key[ED25519_BYTES],
                                    char ret_addr[ADDR_BYTES_MAX])
 {
-    uint64_t number = key_id(half) & CTRL_KEY_MASK;
+    uint64_t number = key_id(public_key) & CTRL_KEY_MASK;
     enum renewal_stage slowest = RENEWAL_OLD_KEY;
     char addr[ADDR_BYTES_MAX];
     ret_addr[0] = 0;

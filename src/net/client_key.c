@@ -21,9 +21,9 @@ void client_key_release(struct client_key *k)
     key_text_forget(&k->text);
 }
 
-/* ---- ours ---- */
+/* ---- the mount's identity ---- */
 
-static void say(struct client_key *k, struct buf *sentence)
+static void set_trouble(struct client_key *k, struct buf *sentence)
 {
     buf_put_u8(sentence, 0);
     buf_release(&k->trouble);
@@ -70,7 +70,7 @@ static bool identity(void *arg, struct tls_identity **ret_i)
         return true;
     }
     if (err) {
-        say(k, &why);
+        set_trouble(k, &why);
         return false;
     }
     adopt(k, &now);
@@ -81,9 +81,9 @@ static bool identity(void *arg, struct tls_identity **ret_i)
 
 const struct conns_handshake client_key_handshake = {identity};
 
-/* ---- theirs ---- */
+/* ---- messages from nodes ---- */
 
-/* A mount's own key stays; it knows the cluster by another one from now on. */
+/* Stores the cluster's new public key in the file. The mount's own key stays. */
 static void take_successor(struct client_key *k, const uint8_t *pin)
 {
     struct key_text t;
@@ -91,13 +91,13 @@ static void take_successor(struct client_key *k, const uint8_t *pin)
     if (!key_file_read(k->path, &t, &why) && t.has_pin && memcmp(t.pin, pin, ED25519_BYTES) != 0) {
         memcpy(t.pin, pin, ED25519_BYTES);
         if (key_file_replace(k->path, &t, &why))
-            say(k, &why);
+            set_trouble(k, &why);
         key_text_forget(&t);
     }
     buf_release(&why);
 }
 
-/* A node that greets with our key's number, and not as one that renews it, has forgotten the one before. */
+/* A node has dropped the previous key if its HELLO has our key's number without CTRL_KEY_RENEWS. */
 static void note_renewal(struct client_key *k, const struct conn *c, const struct msg *hello)
 {
     const uint8_t *successor = conn_successor(c);
@@ -106,12 +106,12 @@ static void note_renewal(struct client_key *k, const struct conn *c, const struc
         take_successor(k, successor);
     else if (k->text.has_before && hello->hello.client == (tls_identity_cluster(k->identity) & CTRL_KEY_MASK) &&
              renewal_end(k->path, &why))
-        say(k, &why);
+        set_trouble(k, &why);
     buf_release(&why);
 }
 
-/* A node that does not let us in greets without a name, and belongs to no cluster that it would tell of. */
-void client_key_heard(struct client_key *k, const struct conn *c, const struct msg *m)
+/* A node that rejects our key sends neither its node id nor its cluster id. */
+void client_key_received(struct client_key *k, const struct conn *c, const struct msg *m)
 {
     struct buf why = {0};
     if (m->kind == MSG_HELLO && m->hello.node) {
@@ -120,11 +120,11 @@ void client_key_heard(struct client_key *k, const struct conn *c, const struct m
         note_renewal(k, c, m);
     } else if (m->kind == MSG_REFUSED && m->refused.err == RGKV_NOT_PERMITTED && !m->cluster) {
         buf_printf(&why, "%s", m->refused.why);
-        say(k, &why);
+        set_trouble(k, &why);
     }
 }
 
-static bool made_for(const struct client_key *k, const char *addr)
+static bool lists_address(const struct client_key *k, const char *addr)
 {
     for (unsigned i = 0; i < k->text.n_at; i++)
         if (strcmp(k->text.at[i], addr) == 0)
@@ -135,7 +135,7 @@ static bool made_for(const struct client_key *k, const char *addr)
 bool client_key_trouble(struct client_key *k, const char *addr, enum conn_trouble what)
 {
     struct buf sentence = {0};
-    if (!k->keyed && !k->named && !made_for(k, addr))
+    if (!k->keyed && !k->named && !lists_address(k, addr))
         return true;
     if (what == CONN_OTHER_KEY)
         buf_printf(&sentence,
@@ -144,6 +144,6 @@ bool client_key_trouble(struct client_key *k, const char *addr, enum conn_troubl
     else
         buf_printf(&sentence, "%s speaks in clear text, but %s is a key for it: is it the node that you mean?", addr,
                    k->path);
-    say(k, &sentence);
+    set_trouble(k, &sentence);
     return false;
 }

@@ -1,8 +1,9 @@
-/* The key of a mount: read again for each connection that needs it, so a missing or wrong file can be corrected while the mount runs.
+/* The key of a mount. Each connection that needs it reads the file again, so a missing or wrong file can be corrected
+ * while the mount runs.
  *
- * A mount with a key uses clear text only with processes of the same user, and with clusters without keys, which keep working: it uses clear text with a
- * node that the key does not fit if the user has not named the file, the file does not say that it is for that node, and no node of this cluster has said
- * that it has keys. */
+ * A mount with a key uses clear text only with processes of the same user, and with clusters without keys. If the key
+ * does not fit a node, the mount falls back to clear text only if all of these hold: the user has not named the file,
+ * the file does not list that node, and no node of this cluster has reported a key. */
 #ifndef RGKV_NET_CLIENT_KEY_H
 #define RGKV_NET_CLIENT_KEY_H
 
@@ -11,21 +12,22 @@
 
 struct client_key {
     char path[KEY_PATH_BYTES];
-    bool named;                    /* by the user */
+    bool named;                    /* the user has named the file */
     bool keyed;                    /* a node has shown a key: this cluster has one */
-    struct key_text text;          /* as it was read last */
-    struct tls_identity *identity; /* of that */
-    struct buf trouble;            /* a sentence with its NUL; empty: none */
+    struct key_text text;          /* the file's content at the last read */
+    struct tls_identity *identity; /* made from `text` */
+    struct buf trouble;            /* NUL-terminated error message; empty: none */
 };
 
-void client_key_init(struct client_key *k, const char *path); /* NULL: where key files are */
+void client_key_init(struct client_key *k, const char *path); /* NULL: key_file_default */
 void client_key_release(struct client_key *k);
-/* The public half of the cluster's key, from the file. Errors of key_file_read. */
+/* Reads the cluster's public key from the file. Errors of key_file_read. */
 MUST_USE enum rgkv_err client_key_pin(const struct client_key *k, uint8_t ret_pin[ED25519_BYTES], struct buf *why);
-/* Any message: that we are not let in, or a greeting. By that a mount learns that the cluster's key was renewed, and notes it in its file. */
-void client_key_heard(struct client_key *k, const struct conn *c, const struct msg *m);
-/* True: it may be a cluster without keys, and is spoken with in clear text. */
+/* Inspects each received message. A refusal of the key sets `trouble`. A HELLO may show that the cluster's key was
+ * renewed; the key file is then updated. */
+void client_key_received(struct client_key *k, const struct conn *c, const struct msg *m);
+/* Handles a failed connection. True: the cluster may have no keys, so the caller tries clear text. */
 bool client_key_trouble(struct client_key *k, const char *addr, enum conn_trouble what);
-extern const struct conns_handshake client_key_handshake; /* its argument is the struct */
+extern const struct conns_handshake client_key_handshake; /* its argument is a struct client_key */
 
 #endif

@@ -29,7 +29,7 @@ void conns_free(struct conns *s)
         return;
     ASSERT(s->by_id == NULL && s->dirty == NULL);
     arena_release(&s->arena);
-    door_release(s);
+    handshake_release(s);
     mem_free(s);
 }
 
@@ -116,7 +116,7 @@ void conn_close(struct conn *c, const char *why)
     out_count(c, 0, conn_queued(c)); /* at once: who is sent to before it is gone need not be closed, too */
     c->closing = true;
     undirty(c);
-    door_end(c);
+    handshake_end(c);
     uv_close((uv_handle_t *)&c->tcp, on_closed);
 }
 
@@ -349,7 +349,7 @@ static void take_hello(struct conn *c, const struct msg *m)
 
 static void take_message(struct conn *c, const struct msg *m)
 {
-    if (!door_admits(c, m))
+    if (!handshake_admits(c, m))
         return;
     if (!c->greeted && m->kind != MSG_HELLO)
         conn_refuse(c, &c->set->counters.bad_frames, "it did not say hello first");
@@ -363,7 +363,7 @@ static void take_frame(struct conn *c, struct bytes frame)
 {
     struct msg m;
     arena_reset(&c->set->arena);
-    enum rgkv_err err = c->stage == CONN_SEALED ? msg_decode_proven(frame, &c->set->arena, &m) : msg_decode(frame, &c->set->arena, &m);
+    enum rgkv_err err = c->stage == CONN_ENCRYPTED ? msg_decode_proven(frame, &c->set->arena, &m) : msg_decode(frame, &c->set->arena, &m);
     if (err) {
         conn_refuse(c, &c->set->counters.bad_frames, "it sent a message that is damaged or unknown");
         return;
@@ -416,20 +416,20 @@ static void on_room(uv_handle_t *handle, size_t suggested, uv_buf_t *ret_buf)
 {
     struct conn *c = handle->data;
     size_t len;
-    uint8_t *to = c->stage == CONN_CLEAR ? conn_room(c, &len) : door_room(c, &len);
+    uint8_t *to = c->stage == CONN_CLEAR ? conn_room(c, &len) : handshake_buffer(c, &len);
     *ret_buf = uv_buf_init((char *)to, (unsigned)len);
 }
 
 static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
 {
     struct conn *c = stream->data;
-    if (n < 0 && n != UV_ENOBUFS) /* that is door_room's "not now" */
+    if (n < 0 && n != UV_ENOBUFS) /* that is handshake_buffer's "not now" */
         conn_close(c, NULL);
     if (n <= 0 || c->closing)
         return;
     if (c->stage != CONN_CLEAR)
-        door_read(c, (size_t)n);
-    else if (!c->unwelcome || door_hears(c, (size_t)n))
+        handshake_read(c, (size_t)n);
+    else if (!c->rejected || handshake_charge(c, (size_t)n))
         conn_filled(c, (size_t)n);
 }
 
@@ -478,7 +478,7 @@ static void start(struct conn *c)
     if (uv_read_start((uv_stream_t *)&c->tcp, on_room, on_read) < 0)
         conn_close(c, NULL);
     else
-        door_begin(c);
+        handshake_begin(c);
 }
 
 void conn_ready(struct conn *c)

@@ -5,8 +5,8 @@
  * last for that, for groups wait for nodes. A peer is also closed if it sends what is no frame, sends no HELLO within 5 s, takes a minute for one frame, or
  * reads nothing for a minute though frames wait for it. Each case is counted, and logged at most once a second.
  *
- * A set with a door (conns_guard) identifies each peer before it reads or sends a frame: processes of its own user by what the kernel says, all others
- * by their key, in TLS. Without a door everything is sent in clear text, and every peer is accepted.
+ * A guarded set (conns_guard) identifies each peer before it reads or sends a frame: processes of its own user by what the kernel says, all others
+ * by their key, in TLS. Without a guard everything is sent in clear text, and every peer is accepted.
  *
  * The first frame each way is a HELLO; `hello` and `message` are called for what comes in, `closed` once, from the
  * loop, after which the connection is gone. Nothing is called for a connection after conn_close but `closed`. */
@@ -28,8 +28,8 @@
 #define CONNS_BYTES_MAX (512u << 20)        /* queued on all that were accepted, and as much held of unfinished large frames on all:
                                              * beyond, the ones that hold much are closed */
 
-#define CONN_STRANGERS_MAX 256u             /* of a guarded set: of more the oldest is closed */
-#define CONN_STRANGER_BYTES (16u << 10)     /* what a peer may send before it has proven its key */
+#define CONN_UNAUTHENTICATED_MAX 256u             /* of a guarded set: of more the oldest is closed */
+#define CONN_UNAUTHENTICATED_BYTES (16u << 10)     /* what a peer may send before it has proven its key */
 
 struct conns;
 struct conn;
@@ -40,7 +40,7 @@ enum conn_trouble {           /* why a connection of ours cannot be used */
     CONN_WANTS_KEY,           /* a process of our user listens here, but only forwards what we send: the peer cannot know us without a key */
 };
 
-enum conn_way { CONN_WAY_KNOWN, CONN_WAY_CLEAR, CONN_WAY_KEY }; /* as the door finds best; in clear text; with the key, if there is one */
+enum conn_mode { CONN_MODE_AUTO, CONN_MODE_CLEAR, CONN_MODE_KEY }; /* as handshake.c finds best; in clear text; with the key, if there is one */
 
 struct conn_events {
     void (*hello)(void *owner, struct conn *c, const struct msg *m);
@@ -75,9 +75,9 @@ void conns_log(struct conns *s, void (*line)(void *arg, const char *text), void 
 /* How many there may be, and the bytes of both directions, each; defaults CONNS_MAX, CONNS_BYTES_MAX. A sixteenth of the places is for peers
  * whose hello names a node, and for those that have not said theirs yet. */
 void conns_limit(struct conns *s, unsigned max, size_t bytes);
-/* From then on, for new connections. The door is the caller's for as long as the set is there. */
-void conns_guard(struct conns *s, const struct conns_handshake *door, void *arg);
-/* The door has another identity now. Closes connections to peers whose cluster key it does not know, and, while the cluster's key is renewed, those
+/* From then on, for new connections. `handshake` is borrowed for as long as the set is there. */
+void conns_guard(struct conns *s, const struct conns_handshake *handshake, void *arg);
+/* The set has another identity now. Closes connections to peers whose cluster key it does not know, and, while the cluster's key is renewed, those
  * of mounts with a key of their own. */
 void conns_rekeyed(struct conns *s, const struct tls_identity *i);
 const struct conn_counters *conns_counters(const struct conns *s);
@@ -100,7 +100,7 @@ bool conn_pending(const struct conn *c);           /* conn_admit is waited for *
 uint64_t conn_client(const struct conn *c);        /* as its HELLO named itself; 0: it has not */
 void conns_each(struct conns *s, void (*each)(void *arg, struct conn *c), void *arg); /* that is not closing; `each` may close it */
 /* Of a connection that conns_connect has just given. */
-void conn_choose_way(struct conn *c, enum conn_way way);
+void conn_set_mode(struct conn *c, enum conn_mode mode);
 /* NULL: the system refuses even to try. What is sent before TCP is connected waits, within bounds. */
 struct conn *conns_connect(struct conns *s, const struct sockaddr *to, const struct conn_events *events, void *owner);
 struct conn *conns_find(const struct conns *s, uint64_t id); /* NULL: gone */

@@ -1,4 +1,4 @@
-/* A connection from inside: conn.c (what goes out and comes in), door.c (identifies the peer, and encrypts). */
+/* State shared by conn.c (queues and frames) and handshake.c (authentication and encryption). */
 #ifndef RGKV_NET_CONN_INTERNAL_H
 #define RGKV_NET_CONN_INTERNAL_H
 
@@ -11,32 +11,32 @@
 #include <uthash.h>
 
 enum conn_stage {
-    CONN_CLEAR,      /* frames as they are */
-    CONN_FIRST_BYTE, /* accepted: what comes first tells how it goes on */
+    CONN_CLEAR,      /* frames in clear text */
+    CONN_FIRST_BYTE, /* accepted; the first byte decides between TLS and clear text */
     CONN_HANDSHAKE,
-    CONN_SEALED, /* frames in TLS records */
+    CONN_ENCRYPTED, /* frames in TLS records */
 };
 
 struct conns {
     uv_loop_t *loop;
     struct conn *by_id; /* uthash */
-    struct conn *dirty; /* with something queued since the last flush */
+    struct conn *dirty; /* connections with output queued since the last flush */
     unsigned max;
     size_t bytes_max, full_bytes;
     uint64_t last_id;
-    size_t out_bytes, in_bytes; /* out: of those that were accepted and are not closing */
+    size_t out_bytes, in_bytes; /* out_bytes counts only accepted connections that are not closing */
     struct conn_counters counters;
     struct line_limit log;
-    struct arena arena; /* of the message being handled */
+    struct arena arena; /* memory of the message being handled */
     struct frame_scratch scratch;
 
-    const struct conns_handshake *door; /* NULL: an open set, in clear text */
-    void *door_arg;
+    const struct conns_handshake *handshake; /* NULL: no authentication, clear text */
+    void *handshake_arg;
     struct owners owners;
-    struct conn *strangers; /* utlist: accepted and not identified yet; the oldest first */
-    unsigned n_strangers;
-    unsigned steps;  /* of handshakes, since the last flush */
-    uint8_t *sealed; /* SEALED_BYTES, where connections that are not in clear text are read to */
+    struct conn *unauthenticated; /* utlist of accepted connections, the oldest first */
+    unsigned n_unauthenticated;
+    unsigned steps; /* handshake steps since the last flush */
+    uint8_t *input; /* shared read buffer (INPUT_BYTES) for all stages but CONN_CLEAR */
 };
 
 struct conn {
@@ -48,54 +48,55 @@ struct conn {
     void *owner;
     bool connected; /* frames may go out */
     bool greeted, closing, dirty, writing_now, full;
-    bool refused;   /* by the other end's system: nobody listens there */
-    bool own, node; /* we connected it; the peer says that it is one */
+    bool refused;   /* connect() failed with ECONNREFUSED */
+    bool own, node; /* own: outgoing; node: the peer's HELLO names a node */
     struct conn *next_dirty;
     struct buf out;     /* queued */
-    size_t out_sealed;  /* of that: what went into records already */
+    size_t out_sealed;  /* bytes of `out` that are encrypted already */
     struct buf writing; /* given to libuv, untouched until it is done */
     uv_write_t write;
     uv_connect_t connect;
     uint64_t born_us, frame_since_us;
-    uint64_t stuck_since_us; /* what libuv has to write has been `stuck_bytes` since then */
+    uint64_t stuck_since_us; /* libuv's write queue has had `stuck_bytes` since this time */
     size_t stuck_bytes;
     size_t in_held; /* its share of in_bytes */
     struct frame_in in;
     char peer[ADDR_BYTES_MAX];
 
     enum conn_stage stage;
-    struct tls *tls;       /* HANDSHAKE, SEALED */
-    bool stranger;         /* it is in the set's list */
-    bool unwelcome;        /* in clear text and without a right to it: it is told so, and nothing else */
-    enum owner by;         /* the user of the process that connected to us */
-    size_t stranger_bytes; /* what it had sent while it was one */
-    bool pending;          /* the door's owner is asked about its key */
-    struct buf early;      /* what it has said meanwhile */
-    uint64_t client;       /* of its HELLO */
-    enum conn_way way;
-    bool vouched;             /* we connected it, and the kernel says that our user listens there */
-    bool heard;               /* we connected it, and it has answered */
-    struct conn *prev, *next; /* of strangers */
+    struct tls *tls;              /* in CONN_HANDSHAKE and CONN_ENCRYPTED */
+    bool unauthenticated;         /* the connection is in the set's list of that name */
+    bool rejected;                /* the peer has no valid key, and gets only refusals */
+    enum owner peer_user;         /* the user of the process that connected to us */
+    size_t unauthenticated_bytes; /* bytes received before authentication */
+    bool pending;                 /* conn_admit has not been called yet */
+    struct buf early;             /* decrypted input received while pending */
+    uint64_t client;              /* client id from the peer's HELLO */
+    enum conn_mode mode;
+    bool same_user;           /* outgoing, and the kernel says that our user listens there */
+    bool received;            /* the peer has sent at least one byte */
+    struct conn *prev, *next; /* links of the set's `unauthenticated` list */
 };
 
 /* ---- conn.c ---- */
 
 void conn_refuse(struct conn *c, uint64_t *counter, const char *why); /* counts and closes */
 void conn_ready(struct conn *c);                                      /* frames may go out from now on */
-void conn_dirty(struct conn *c);                                      /* the next flush looks at it */
-/* What came in clear text: room for it, then how much was put there. */
+void conn_dirty(struct conn *c);                                      /* marks it for the next flush */
+/* Clear-text input: conn_room returns the buffer, and conn_filled handles the `n` bytes that were put there. */
 uint8_t *conn_room(struct conn *c, size_t *ret_len);
 void conn_filled(struct conn *c, size_t n);
 
-/* ---- door.c ---- */
+/* ---- handshake.c ---- */
 
-void door_release(struct conns *s);
-void door_begin(struct conn *c);                     /* TCP is connected */
-void door_end(struct conn *c);                       /* it closes */
-uint8_t *door_room(struct conn *c, size_t *ret_len); /* unless CONN_CLEAR; no room: not now */
-void door_read(struct conn *c, size_t n);
-bool door_hears(struct conn *c,
-                size_t n); /* n more bytes from a stranger; false: that was too much, and it is closed */
-bool door_admits(struct conn *c, const struct msg *m); /* false: it was answered */
+void handshake_release(struct conns *s);
+void handshake_begin(struct conn *c); /* TCP is connected */
+void handshake_end(struct conn *c);   /* the connection is closing */
+/* The read buffer for all stages but CONN_CLEAR. A length of 0 postpones the read. */
+uint8_t *handshake_buffer(struct conn *c, size_t *ret_len);
+void handshake_read(struct conn *c, size_t n);
+/* Counts `n` bytes from an unauthenticated peer. False: the peer sent too much, and the connection is closed. */
+bool handshake_charge(struct conn *c, size_t n);
+bool handshake_admits(struct conn *c, const struct msg *m); /* false: the message was refused */
 
 #endif

@@ -3,38 +3,39 @@
  *     accepted ──of our user──────────────────────────▶ CLEAR
  *         │
  *     FIRST_BYTE ──a frame, by root──────────────────▶ CLEAR
- *         ├────────a frame, by anybody else──────────▶ CLEAR, refused: each question is answered by a sentence
- *         └────────TLS──▶ HANDSHAKE ──the cluster's key──▶ SEALED
- *                             └──────a key of its own──▶ SEALED, pending ──conn_admit──▶ SEALED, or refused
+ *         ├────────a frame, by anybody else──────────▶ CLEAR, rejected: each request gets a refusal
+ *         └────────TLS──▶ HANDSHAKE ──the cluster's key──▶ ENCRYPTED
+ *                             └──────a key of its own──▶ ENCRYPTED, pending ──conn_admit──▶ ENCRYPTED, or rejected
  *     connected ──by our user, or we have no key─────▶ CLEAR
- *         └───────else──▶ HANDSHAKE ──────────────────▶ SEALED
+ *         └───────else──▶ HANDSHAKE ──────────────────▶ ENCRYPTED
  *
- * A handshake costs a third of a millisecond: a few go on in each turn of the loop, the others are read in the next one. */
+ * A handshake costs a third of a millisecond. So each turn of the loop advances only STEPS_MAX handshakes, and the
+ * others wait for the next turn. */
 #include "net/conn_internal.h"
 
 #include <stdio.h>
 #include <utlist.h>
 
-#define SEALED_BYTES FRAME_SCRATCH_BYTES
+#define INPUT_BYTES FRAME_SCRATCH_BYTES
 #define STEPS_MAX 4u
 
-void conns_guard(struct conns *s, const struct conns_handshake *door, void *arg)
+void conns_guard(struct conns *s, const struct conns_handshake *handshake, void *arg)
 {
-    s->door = door;
-    s->door_arg = arg;
-    if (!s->sealed)
-        s->sealed = mem_alloc(SEALED_BYTES);
+    s->handshake = handshake;
+    s->handshake_arg = arg;
+    if (!s->input)
+        s->input = mem_alloc(INPUT_BYTES);
 }
 
-void door_release(struct conns *s)
+void handshake_release(struct conns *s)
 {
-    ASSERT(s->n_strangers == 0);
+    ASSERT(s->n_unauthenticated == 0);
     owners_release(&s->owners);
-    mem_free(s->sealed);
+    mem_free(s->input);
 }
 
 /* A mount with a key of its own learns the cluster's new key when it connects again. */
-static bool begins_anew(const struct conn *c, const struct tls_identity *i)
+static bool must_reconnect(const struct conn *c, const struct tls_identity *i)
 {
     return conn_key(c) ? tls_identity_renews(i) != NULL : c->tls && !tls_identity_knows(i, tls_peer_cluster(c->tls));
 }
@@ -42,37 +43,37 @@ static bool begins_anew(const struct conn *c, const struct tls_identity *i)
 void conns_rekeyed(struct conns *s, const struct tls_identity *i)
 {
     for (struct conn *c = s->by_id; c; c = c->hh.next)
-        if (begins_anew(c, i))
+        if (must_reconnect(c, i))
             conn_close(c, NULL);
 }
 
-/* ---- strangers ---- */
+/* ---- unauthenticated connections ---- */
 
-static void known(struct conn *c)
+static void untrack(struct conn *c)
 {
-    if (!c->stranger)
+    if (!c->unauthenticated)
         return;
-    c->stranger = false;
-    c->set->n_strangers--;
-    DL_DELETE(c->set->strangers, c);
+    c->unauthenticated = false;
+    c->set->n_unauthenticated--;
+    DL_DELETE(c->set->unauthenticated, c);
 }
 
-void door_end(struct conn *c) { known(c); }
+void handshake_end(struct conn *c) { untrack(c); }
 
-static void is_stranger(struct conn *c)
+static void track_unauthenticated(struct conn *c)
 {
     struct conns *s = c->set;
-    c->stranger = true;
-    s->n_strangers++;
-    DL_APPEND(s->strangers, c);
-    if (s->n_strangers > CONN_STRANGERS_MAX)
-        conn_refuse(s->strangers, &s->counters.strangers,
+    c->unauthenticated = true;
+    s->n_unauthenticated++;
+    DL_APPEND(s->unauthenticated, c);
+    if (s->n_unauthenticated > CONN_UNAUTHENTICATED_MAX)
+        conn_refuse(s->unauthenticated, &s->counters.strangers,
                     "too many connections are not authenticated yet, and this is the oldest");
 }
 
-bool door_hears(struct conn *c, size_t n)
+bool handshake_charge(struct conn *c, size_t n)
 {
-    if (!c->stranger || (c->stranger_bytes += n) <= CONN_STRANGER_BYTES)
+    if (!c->unauthenticated || (c->unauthenticated_bytes += n) <= CONN_UNAUTHENTICATED_BYTES)
         return true;
     conn_refuse(c, &c->set->counters.strangers, "it sent too much data before authenticating");
     return false;
@@ -80,13 +81,13 @@ bool door_hears(struct conn *c, size_t n)
 
 /* ---- the beginning ---- */
 
-static void go_clear(struct conn *c)
+static void start_clear(struct conn *c)
 {
     c->stage = CONN_CLEAR;
     conn_ready(c);
 }
 
-static void go_sealed(struct conn *c, struct tls_identity *i, enum tls_side side)
+static void start_tls(struct conn *c, struct tls_identity *i, enum tls_side side)
 {
     c->stage = CONN_HANDSHAKE;
     c->tls = tls_new(i, side);
@@ -95,66 +96,67 @@ static void go_sealed(struct conn *c, struct tls_identity *i, enum tls_side side
 
 static void begin_accepted(struct conn *c)
 {
-    c->by = c->set->door->strict ? OWNER_UNKNOWN : owner_of_client(&c->set->owners, &c->tcp);
-    if (c->by == OWNER_SAME) {
-        go_clear(c);
+    c->peer_user = c->set->handshake->strict ? OWNER_UNKNOWN : owner_of_client(&c->set->owners, &c->tcp);
+    if (c->peer_user == OWNER_SAME) {
+        start_clear(c);
         return;
     }
     c->stage = CONN_FIRST_BYTE;
-    is_stranger(c);
+    track_unauthenticated(c);
 }
 
-void conn_choose_way(struct conn *c, enum conn_way way) { c->way = way; }
+void conn_set_mode(struct conn *c, enum conn_mode mode) { c->mode = mode; }
 
-static void begin_own(struct conn *c)
+static void begin_outgoing(struct conn *c)
 {
     struct conns *s = c->set;
     struct tls_identity *i = NULL;
-    c->vouched = c->way == CONN_WAY_KNOWN && !s->door->strict && owner_of_server(&s->owners, &c->tcp) == OWNER_SAME;
-    if (c->vouched || c->way == CONN_WAY_CLEAR)
-        go_clear(c);
-    else if (!s->door->identity(s->door_arg, &i))
+    c->same_user =
+        c->mode == CONN_MODE_AUTO && !s->handshake->strict && owner_of_server(&s->owners, &c->tcp) == OWNER_SAME;
+    if (c->same_user || c->mode == CONN_MODE_CLEAR)
+        start_clear(c);
+    else if (!s->handshake->identity(s->handshake_arg, &i))
         conn_close(c, NULL);
     else if (i)
-        go_sealed(c, i, TLS_CONNECTS);
+        start_tls(c, i, TLS_CONNECTS);
     else
-        go_clear(c);
+        start_clear(c);
 }
 
-void door_begin(struct conn *c)
+void handshake_begin(struct conn *c)
 {
-    if (!c->set->door)
-        go_clear(c);
+    if (!c->set->handshake)
+        start_clear(c);
     else if (c->own)
-        begin_own(c);
+        begin_outgoing(c);
     else
         begin_accepted(c);
 }
 
 /* ---- in ---- */
 
-uint8_t *door_room(struct conn *c, size_t *ret_len)
+uint8_t *handshake_buffer(struct conn *c, size_t *ret_len)
 {
-    bool later = c->stage != CONN_SEALED && c->set->steps >= STEPS_MAX;
-    *ret_len = later ? 0 : SEALED_BYTES;
-    return c->set->sealed;
+    bool later = c->stage != CONN_ENCRYPTED && c->set->steps >= STEPS_MAX;
+    *ret_len = later ? 0 : INPUT_BYTES;
+    return c->set->input;
 }
 
-static void trouble(struct conn *c, enum conn_trouble what)
+static void report_trouble(struct conn *c, enum conn_trouble what)
 {
     if (c->own && c->events && c->events->trouble)
         c->events->trouble(c->owner, c, what);
 }
 
-/* The last words of a handshake say what was wrong: the peer may know what to do. */
-static void lost(struct conn *c, enum rgkv_err err)
+/* The alert of a failed handshake is sent before the close, so that the peer can report the cause. */
+static void close_on_tls_error(struct conn *c, enum rgkv_err err)
 {
     struct buf *last = tls_out(c->tls);
-    uv_buf_t words = uv_buf_init((char *)last->data, (unsigned)last->len);
+    uv_buf_t alert = uv_buf_init((char *)last->data, (unsigned)last->len);
     if (last->len && !c->writing_now)
-        (void)uv_try_write((uv_stream_t *)&c->tcp, &words, 1);
+        (void)uv_try_write((uv_stream_t *)&c->tcp, &alert, 1);
     if (err == RGKV_NOT_PERMITTED)
-        trouble(c, CONN_OTHER_KEY);
+        report_trouble(c, CONN_OTHER_KEY);
     const char *why = err == RGKV_NOT_PERMITTED ? "it has another cluster's key"
                       : c->connected            ? "its data was changed on the way"
                                                 : "it ended the handshake: its key may be of another cluster";
@@ -166,22 +168,22 @@ const uint8_t *conn_key(const struct conn *c) { return c->tls ? tls_peer_key(c->
 uint64_t conn_node(const struct conn *c) { return c->tls ? tls_peer_id(c->tls) : 0; }
 const uint8_t *conn_successor(const struct conn *c) { return c->tls ? tls_successor(c->tls) : NULL; }
 
-static void greeted_by_key(struct conn *c)
+static void handshake_done(struct conn *c)
 {
-    c->stage = CONN_SEALED;
+    c->stage = CONN_ENCRYPTED;
     c->pending = conn_key(c) != NULL;
     if (!c->pending) {
-        known(c);
+        untrack(c);
         conn_ready(c);
-    } else if (c->set->door->ask) {
-        c->set->door->ask(c->set->door_arg, c);
+    } else if (c->set->handshake->ask) {
+        c->set->handshake->ask(c->set->handshake_arg, c);
     } else {
         conn_admit(c, false);
     }
 }
 
-/* Not more than a stranger may say (door_hears). */
-static enum rgkv_err hold(struct conn *c)
+/* handshake_charge limits the size of this buffer. */
+static enum rgkv_err buffer_early_data(struct conn *c)
 {
     uint8_t some[1024];
     size_t n;
@@ -192,7 +194,7 @@ static enum rgkv_err hold(struct conn *c)
 }
 
 /* A record may hold many frames, and a frame may come in many records. */
-static enum rgkv_err unseal(struct conn *c)
+static enum rgkv_err decrypt_frames(struct conn *c)
 {
     enum rgkv_err err = RGKV_OK;
     size_t n = 1;
@@ -211,18 +213,18 @@ static void take_records(struct conn *c, struct bytes in)
     enum rgkv_err err = tls_take(c->tls, in);
     c->set->steps += c->stage == CONN_HANDSHAKE;
     if (!err && c->stage == CONN_HANDSHAKE && tls_ready(c->tls))
-        greeted_by_key(c);
-    if (!err && c->stage == CONN_SEALED && !c->closing)
-        err = c->pending ? hold(c) : unseal(c);
+        handshake_done(c);
+    if (!err && c->stage == CONN_ENCRYPTED && !c->closing)
+        err = c->pending ? buffer_early_data(c) : decrypt_frames(c);
     if (c->closing)
         return;
     if (err)
-        lost(c, err);
+        close_on_tls_error(c, err);
     else if (tls_out(c->tls)->len)
         conn_dirty(c);
 }
 
-/* Into the place of frames, which had nothing yet: there is room for all of it. */
+/* The frame buffer is still empty, so all of `in` fits. */
 static void take_clear(struct conn *c, struct bytes in)
 {
     size_t room;
@@ -239,9 +241,9 @@ void conn_admit(struct conn *c, bool admitted)
         return;
     c->pending = false;
     c->early = (struct buf){0};
-    c->unwelcome = !admitted;
+    c->rejected = !admitted;
     if (admitted) {
-        known(c);
+        untrack(c);
         conn_ready(c);
     } else {
         c->connected = true;
@@ -255,45 +257,45 @@ static void take_first(struct conn *c, struct bytes in)
 {
     struct tls_identity *i = NULL;
     if (in.data[0] == TLS_FIRST_BYTE) {
-        bool have = c->set->door->identity(c->set->door_arg, &i);
+        bool have = c->set->handshake->identity(c->set->handshake_arg, &i);
         ASSERT(have && i);
-        go_sealed(c, i, TLS_ACCEPTS);
+        start_tls(c, i, TLS_ACCEPTS);
         take_records(c, in);
         return;
     }
-    c->unwelcome = c->by != OWNER_ROOT && !c->set->door->open;
-    if (c->unwelcome) {
+    c->rejected = c->peer_user != OWNER_ROOT && !c->set->handshake->open;
+    if (c->rejected) {
         c->stage = CONN_CLEAR;
         c->connected = true;
     } else {
-        known(c);
-        go_clear(c);
+        untrack(c);
+        start_clear(c);
     }
     if (!c->closing)
         take_clear(c, in);
 }
 
-void door_read(struct conn *c, size_t n)
+void handshake_read(struct conn *c, size_t n)
 {
-    struct bytes in = bytes_of(c->set->sealed, n);
-    bool clear = c->own && !c->heard && in.data[0] == 'R'; /* a frame */
-    c->heard = true;
-    if (!door_hears(c, n))
+    struct bytes in = bytes_of(c->set->input, n);
+    bool clear = c->own && !c->received && in.data[0] == 'R'; /* a frame */
+    c->received = true;
+    if (!handshake_charge(c, n))
         return;
     if (c->stage == CONN_FIRST_BYTE) {
         take_first(c, in);
     } else if (clear) {
-        trouble(c, CONN_SPEAKS_CLEAR);
+        report_trouble(c, CONN_SPEAKS_CLEAR);
         conn_close(c, NULL);
     } else {
         take_records(c, in);
     }
 }
 
-/* ---- what is said first ---- */
+/* ---- the first messages ---- */
 
-/* Older mounts wait for a greeting before they ask, and show the sentence that they are answered. */
-static void tell_refused(struct conn *c, const struct msg *m)
+/* Older mounts wait for a HELLO before they send a request. They show the text of its refusal to the user. */
+static void send_refusal(struct conn *c, const struct msg *m)
 {
     struct msg answer = {.kind = m->kind == MSG_HELLO ? MSG_HELLO : MSG_REFUSED, .id = m->id};
     if (answer.kind == MSG_REFUSED) {
@@ -309,18 +311,19 @@ static void tell_refused(struct conn *c, const struct msg *m)
     conn_send_msg(c, &answer);
 }
 
-/* A tunnel of our own user, say, to a node that greets without a name. */
+/* Our user listens at the address, but the HELLO names no node. So the listener is a tunnel, and the node needs our
+ * key. */
 static void wants_key(struct conn *c)
 {
-    trouble(c, CONN_WANTS_KEY);
+    report_trouble(c, CONN_WANTS_KEY);
     conn_close(c, NULL);
 }
 
-bool door_admits(struct conn *c, const struct msg *m)
+bool handshake_admits(struct conn *c, const struct msg *m)
 {
-    if (c->unwelcome)
-        tell_refused(c, m);
-    else if (m->kind == MSG_HELLO && c->vouched && !m->hello.node)
+    if (c->rejected)
+        send_refusal(c, m);
+    else if (m->kind == MSG_HELLO && c->same_user && !m->hello.node)
         wants_key(c);
     else if (m->kind == MSG_HELLO && c->tls && m->hello.node && m->hello.node != tls_peer_id(c->tls))
         conn_refuse(c, &c->set->counters.unproven, "its node id does not match its key");

@@ -29,7 +29,7 @@ struct link {
     struct links *set;           /* NULL: removed, waits for its handles only */
     enum link_state state;
     bool kept;                   /* links_want: no end of wanting */
-    enum conn_way way;           /* of the next connection */
+    enum conn_mode mode;           /* of the next connection */
     uint64_t wanted_until_us, used_us;
     uint64_t backoff_us;
     unsigned silent;             /* attempts without a HELLO: which of a name's addresses is next */
@@ -109,7 +109,7 @@ static void on_trouble(void *owner, struct conn *c, enum conn_trouble what)
     struct link *l = owner;
     struct links *s = l->set;
     bool clear = what != CONN_WANTS_KEY && s->events->trouble && s->events->trouble(s->arg, l->addr, what);
-    l->way = clear ? CONN_WAY_CLEAR : what == CONN_WANTS_KEY ? CONN_WAY_KEY : l->way;
+    l->mode = clear ? CONN_MODE_CLEAR : what == CONN_WANTS_KEY ? CONN_MODE_KEY : l->mode;
     l->backoff_us = clear || what == CONN_WANTS_KEY ? LINK_BACKOFF_MIN_US : LINK_TROUBLE_US;
 }
 
@@ -138,9 +138,9 @@ static void connect_to(struct link *l, const struct sockaddr *to)
         go_down(l);
         return;
     }
-    conn_choose_way(l->conn, l->way);
-    if (l->way == CONN_WAY_CLEAR)
-        l->way = CONN_WAY_KNOWN; /* it may have a key after the next loss */
+    conn_set_mode(l->conn, l->mode);
+    if (l->mode == CONN_MODE_CLEAR)
+        l->mode = CONN_MODE_AUTO; /* it may have a key after the next loss */
     l->state = LINK_CONNECTING;
     clock_arm(&l->timer, on_too_slow, clock_now_us() + LINK_CONNECT_US);
     say_hello(l);

@@ -92,7 +92,7 @@ static void on_name(void *arg, const char *addr, struct conn *conn, const struct
 static void on_message(void *arg, const char *addr, struct conn *conn, const struct msg *m)
 {
     struct net_client *c = arg;
-    client_key_heard(&c->key, conn, m);
+    client_key_received(&c->key, conn, m);
     on_name(arg, addr, conn, m);
     if (m->kind != MSG_HELLO)
         step(arg, (struct client_input){.kind = CLIENT_RECEIVED, .addr = addr, .message = m});

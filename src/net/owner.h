@@ -1,5 +1,5 @@
-/* Which user's process is at the other end of a connection within this machine. The kernel knows (sock_diag(7)), so that processes of one user need no
- * keys among themselves. */
+/* Finds the user at the other end of a connection within this machine, by sock_diag(7). So processes of one user need
+ * no keys among themselves. */
 #ifndef RGKV_NET_OWNER_H
 #define RGKV_NET_OWNER_H
 
@@ -8,7 +8,7 @@
 #include "base/bytes.h"
 
 enum owner {
-    OWNER_UNKNOWN, /* on another machine, or the kernel does not tell */
+    OWNER_UNKNOWN, /* the peer is on another machine, or the kernel gives no answer */
     OWNER_SAME,    /* the user that this process runs as */
     OWNER_ROOT,
     OWNER_OTHER,
@@ -16,13 +16,13 @@ enum owner {
 
 struct owners {
     int netlink; /* 0: not open yet */
-    uint32_t asked;
+    uint32_t sequence;
 };
 void owners_release(struct owners *o);
 
-/* Of the process that connected to us. */
+/* The user of the process that connected to us. */
 enum owner owner_of_client(struct owners *o, const uv_tcp_t *accepted);
-/* Of the process that listens where we connected to, or has accepted us already. */
+/* The user of the process that has accepted our connection, or else of the one that listens at its address. */
 enum owner owner_of_server(struct owners *o, const uv_tcp_t *connected);
 
 #endif

@@ -5,7 +5,7 @@
 
 #include "auth/renewal.h"
 
-#define TOLD_AGAIN_US (60u * 1000000u)
+#define LOG_INTERVAL_US (60u * 1000000u)
 
 static struct tls_identity *identity_of(const struct keys *k)
 {
@@ -16,14 +16,15 @@ static struct tls_identity *identity_of(const struct keys *k)
 
 static uint64_t id_of(const struct key_secret *k)
 {
-    uint8_t half[ED25519_BYTES];
-    key_public(k, half);
-    return key_id(half);
+    uint8_t public_key[ED25519_BYTES];
+    key_public(k, public_key);
+    return key_id(public_key);
 }
 
 /* ---- the shared file ---- */
 
-/* If several nodes start at once, one makes the file and the others read it. If it cannot be written, the data directory has the only copy. */
+/* If several nodes start at once, one creates the file and the others read it. If the file cannot be written, the data
+ * directory has the only copy of the key. */
 static enum rgkv_err make_shared(struct keys *k, const struct options *o, struct buf *why)
 {
     struct key_text t = {.has_cluster = true, .n_at = o->n_controllers};
@@ -43,7 +44,7 @@ static enum rgkv_err make_shared(struct keys *k, const struct options *o, struct
     return err;
 }
 
-/* What it says of nodes is not for this one. */
+/* A node key in the shared file belongs to another node, and is ignored. */
 static enum rgkv_err take_shared(struct keys *k, const struct options *o, struct buf *why)
 {
     struct key_text mine = k->text;
@@ -64,15 +65,15 @@ static bool same_key(const struct key_secret *a, const struct key_secret *b) { r
 /* Does the file's key replace ours? The file names the key that it replaces. */
 static bool renews(const struct keys *k, const struct key_text *shared)
 {
-    uint8_t half[ED25519_BYTES];
+    uint8_t public_key[ED25519_BYTES];
     if (!shared->has_cluster || !k->text.has_cluster || same_key(&shared->cluster, &k->text.cluster))
         return false;
-    key_public(&k->text.cluster, half);
+    key_public(&k->text.cluster, public_key);
     return (shared->has_before && same_key(&shared->before, &k->text.cluster)) ||
-           (shared->has_replaces && memcmp(shared->replaces, half, sizeof(half)) == 0);
+           (shared->has_replaces && memcmp(shared->replaces, public_key, sizeof(public_key)) == 0);
 }
 
-/* In the data directory first: what the disk does not take is not used. */
+/* A key is used only after the data directory has stored it. */
 static bool adopt(struct keys *k, const struct key_text *now, struct buf *why)
 {
     if (key_file_replace(k->own, now, why))
@@ -81,7 +82,7 @@ static bool adopt(struct keys *k, const struct key_text *now, struct buf *why)
     return true;
 }
 
-/* Others may not have the new key yet, whatever the file says. */
+/* The previous key stays valid even if the file says that the renewal is over, because peers may still use it. */
 static bool take_renewal(struct keys *k, struct key_text *shared, struct buf *why)
 {
     if (!renews(k, shared))
@@ -112,8 +113,8 @@ struct tls_identity *keys_renewed(struct keys *k, struct buf *why)
 
 /* ---- the beginning ---- */
 
-/* A service's start step may read what the service may not. */
-static void look_for_renewal(struct keys *k)
+/* A service's start step runs as root, so it may read a shared file that the running service cannot. */
+static void check_renewal(struct keys *k)
 {
     struct key_text shared;
     struct buf ignored = {0};
@@ -132,16 +133,16 @@ static enum rgkv_err make_own(struct keys *k, const struct options *o, struct bu
 }
 
 /* Nodes that began with a key have an even id (tls/key.h). */
-static bool born_with_key(const struct manifest *m) { return m->node && !(m->node & 1); }
+static bool created_with_key(const struct manifest *m) { return m->node && !(m->node & 1); }
 
 static enum rgkv_err check_contradictions(const struct options *o, const struct manifest *m, bool found,
                                           struct buf *why)
 {
-    if (born_with_key(m) && !found)
+    if (created_with_key(m) && !found)
         buf_printf(why,
                    "%s/key is missing, and the cluster is encrypted: put it back, or replace this node (see rgkv(7))",
                    o->data);
-    else if (born_with_key(m) && o->insecure && !o->key)
+    else if (created_with_key(m) && o->insecure && !o->key)
         buf_printf(why, "%s belongs to a cluster that is encrypted: start the node without --insecure", o->data);
     return why->len ? RGKV_CONFLICT : RGKV_OK;
 }
@@ -152,7 +153,7 @@ static enum rgkv_err begin_with_key(struct keys *k, const struct options *o, str
     k->follows = o->key && o->insecure;
     enum rgkv_err err = RGKV_OK;
     if (m->cluster && found && !k->follows)
-        look_for_renewal(k);
+        check_renewal(k);
     else
         err = make_own(k, o, why);
     if (!err && m->node == 0)
@@ -184,7 +185,7 @@ enum rgkv_err keys_open(struct keys *k, const struct options *o, struct manifest
     if ((err = check_contradictions(o, m, found, why)))
         return err;
     if (o->insecure && !o->key) {
-        unlink(k->own); /* the next start shall not find half of a change that was given up */
+        unlink(k->own); /* the next start must not find the key of an abandoned switch to encryption */
         return RGKV_OK;
     }
     if (!found && !o->key && m->node)
@@ -195,7 +196,7 @@ enum rgkv_err keys_open(struct keys *k, const struct options *o, struct manifest
     return err;
 }
 
-/* ---- the shared file may be another one by now ---- */
+/* ---- changes of the shared file ---- */
 
 bool keys_out_of_reach(const struct keys *k) { return access(k->shared, R_OK) != 0 && errno == EACCES; }
 
@@ -212,7 +213,7 @@ struct tls_identity *keys_again(struct keys *k, bool blank, struct buf *why)
 {
     struct key_text now;
     if (key_file_read(k->shared, &now, why)) {
-        buf_clear(why); /* it may be written just now */
+        buf_clear(why); /* another process may be writing the file */
         return NULL;
     }
     bool taken = blank || k->follows ? take_other(k, &now, why) : take_renewal(k, &now, why);
@@ -222,25 +223,25 @@ struct tls_identity *keys_again(struct keys *k, bool blank, struct buf *why)
     return taken ? identity_of(k) : NULL;
 }
 
-static bool told(struct keys *k, const char *addr, enum conn_trouble what, uint64_t now_us)
+static bool logged_recently(struct keys *k, const char *addr, enum conn_trouble what, uint64_t now_us)
 {
     uint64_t id = hash64_seeded(bytes_str(addr), what);
     unsigned at = 0;
-    for (unsigned i = 0; i < ARRAY_LEN(k->told); i++) {
-        if (k->told[i].what == id && now_us < k->told[i].until_us)
+    for (unsigned i = 0; i < ARRAY_LEN(k->logged); i++) {
+        if (k->logged[i].what == id && now_us < k->logged[i].until_us)
             return true;
-        if (k->told[i].until_us < k->told[at].until_us)
+        if (k->logged[i].until_us < k->logged[at].until_us)
             at = i;
     }
-    k->told[at].what = id;
-    k->told[at].until_us = now_us + TOLD_AGAIN_US;
+    k->logged[at].what = id;
+    k->logged[at].until_us = now_us + LOG_INTERVAL_US;
     return false;
 }
 
 void keys_explain(struct keys *k, const char *addr, enum conn_trouble what, bool blank, uint64_t now_us,
                   struct buf *out)
 {
-    if (told(k, addr, what, now_us))
+    if (logged_recently(k, addr, what, now_us))
         return;
     if (what == CONN_OTHER_KEY && (blank || k->follows))
         buf_printf(out, "%s has another cluster key: copy its key file here, to %s, and this node goes on by itself",

@@ -17,7 +17,7 @@
 #define PATH_BYTES 4096u
 #define ANSWER_MS 1000
 
-/* ---- is it really gone? ---- */
+/* ---- checking that the machines are down ---- */
 
 static bool connects(const struct addrinfo *to)
 {
@@ -25,12 +25,12 @@ static bool connects(const struct addrinfo *to)
     socklen_t len = sizeof(err);
     if (fd < 0)
         return false;
-    bool there = connect(fd, to->ai_addr, to->ai_addrlen) == 0;
+    bool connected = connect(fd, to->ai_addr, to->ai_addrlen) == 0;
     struct pollfd wait = {.fd = fd, .events = POLLOUT};
-    if (!there && errno == EINPROGRESS && poll(&wait, 1, ANSWER_MS) == 1)
-        there = getsockopt(fd, SOL_SOCKET, SO_ERROR, &err, &len) == 0 && !err;
+    if (!connected && errno == EINPROGRESS && poll(&wait, 1, ANSWER_MS) == 1)
+        connected = getsockopt(fd, SOL_SOCKET, SO_ERROR, &err, &len) == 0 && !err;
     close(fd);
-    return there;
+    return connected;
 }
 
 static bool answers(const char *addr)
@@ -39,11 +39,11 @@ static bool answers(const char *addr)
     struct addrinfo hints = {.ai_socktype = SOCK_STREAM}, *list = NULL;
     if (addr_split(addr, &parts) || getaddrinfo(parts.host, parts.port, &hints, &list))
         return false;
-    bool there = false;
-    for (const struct addrinfo *a = list; a && !there; a = a->ai_next)
-        there = connects(a);
+    bool connected = false;
+    for (const struct addrinfo *a = list; a && !connected; a = a->ai_next)
+        connected = connects(a);
     freeaddrinfo(list);
-    return there;
+    return connected;
 }
 
 static enum rgkv_err check_gone(const struct options *o, struct buf *why)
@@ -60,7 +60,7 @@ static enum rgkv_err check_gone(const struct options *o, struct buf *why)
 
 /* ---- what may be missing ---- */
 
-/* When a replica wrote last: its log is written with each change. */
+/* The time of a replica's last change, which is the time of its newest log file. */
 static time_t last_written(const char *data, const struct manifest_replica *r)
 {
     char path[PATH_BYTES];
@@ -76,7 +76,7 @@ static time_t last_written(const char *data, const struct manifest_replica *r)
     return newest;
 }
 
-static void say_replica(const char *data, const struct manifest_replica *r, struct buf *out)
+static void print_replica(const char *data, const struct manifest_replica *r, struct buf *out)
 {
     time_t at = last_written(data, r);
     char text[64] = "never";
@@ -89,23 +89,23 @@ static void say_replica(const char *data, const struct manifest_replica *r, stru
         buf_printf(out, "  the controller   last written %s%s\n", text, r->old ? " (an older copy)" : "");
 }
 
-static void say_what(const struct options *o, const struct manifest *m, struct buf *out)
+static void print_consequences(const struct options *o, const struct manifest *m, struct buf *out)
 {
     buf_printf(out, "The node at %s goes on with what it has, without", m->addr);
     for (unsigned i = 0; i < o->n_lost; i++)
         buf_printf(out, " %s", o->lost[i]);
     buf_printf(out, ":\n");
     for (unsigned i = 0; i < m->n_replicas; i++)
-        say_replica(o->data, &m->replicas[i], out);
+        print_replica(o->data, &m->replicas[i], out);
     buf_printf(out, "Changes that were acknowledged while this node was down or cut off are lost for ever. If another "
                     "machine is left that wrote\n"
                     "later, use that one. If a lost machine comes back after all, the data on its disk is refused.\n");
 }
 
-/* ---- doing it ---- */
+/* ---- changing the manifest ---- */
 
-/* A service has a user of its own, and this is run by root. */
-static bool give_to_owner(const char *dir, const char *path)
+/* Root runs this command, but the service's user must be able to read the file. */
+static bool chown_like_dir(const char *dir, const char *path)
 {
     struct stat st;
     return geteuid() != 0 || (stat(dir, &st) == 0 && chown(path, st.st_uid, st.st_gid) == 0);
@@ -118,7 +118,7 @@ static enum rgkv_err save(struct vfs *v, const char *data, const struct manifest
     snprintf(path, sizeof(path), "%s/manifest", data);
     manifest_encode(m, &content);
     enum rgkv_err err = small_file_write(v, path, buf_bytes(&content), why);
-    if (!err && !give_to_owner(data, path)) {
+    if (!err && !chown_like_dir(data, path)) {
         buf_printf(why, "%s cannot be given to the owner of its directory: do that by chown", path);
         err = RGKV_IO;
     }
@@ -148,7 +148,7 @@ enum rgkv_err lost_note(struct vfs *v, const struct options *o, struct buf *out,
     if (!err)
         err = node_give_up(m, lost, o->n_lost, why);
     if (!err)
-        say_what(o, m, out);
+        print_consequences(o, m, out);
     if (!err && o->yes)
         err = save(v, o->data, m, why);
     if (!err)

@@ -17,7 +17,7 @@ static bool same_host(const struct sockaddr *a, const struct sockaddr *b)
                                                &((const struct sockaddr_in6 *)b)->sin6_addr, sizeof(struct in6_addr));
 }
 
-/* The first one, as the listener takes it. False: the name has no address. */
+/* Returns the name's first address, which the listener uses too. False: the name has no address. */
 static bool resolve(const char *addr, struct sockaddr_storage *ret_sa)
 {
     struct addr_parts parts;
@@ -33,7 +33,7 @@ static bool resolve(const char *addr, struct sockaddr_storage *ret_sa)
     return true;
 }
 
-static bool is_here(const struct sockaddr *sa, const struct ifaddrs *interfaces)
+static bool is_local(const struct sockaddr *sa, const struct ifaddrs *interfaces)
 {
     if (addr_is_loopback(sa))
         return true;
@@ -43,14 +43,14 @@ static bool is_here(const struct sockaddr *sa, const struct ifaddrs *interfaces)
     return false;
 }
 
-static unsigned find_here(const struct options *o, const char **ret_addr, struct sockaddr_storage *ret_sa)
+static unsigned find_local(const struct options *o, const char **ret_addr, struct sockaddr_storage *ret_sa)
 {
     struct ifaddrs *interfaces = NULL;
     unsigned found = 0;
     (void)!getifaddrs(&interfaces);
     for (unsigned i = 0; i < o->n_controllers; i++) {
         struct sockaddr_storage sa;
-        if (!resolve(o->controllers[i], &sa) || !is_here((struct sockaddr *)&sa, interfaces))
+        if (!resolve(o->controllers[i], &sa) || !is_local((struct sockaddr *)&sa, interfaces))
             continue;
         found++;
         *ret_addr = o->controllers[i];
@@ -65,7 +65,7 @@ enum rgkv_err self_listen(struct options *o, struct buf *why)
 {
     const char *addr = "";
     struct sockaddr_storage sa;
-    unsigned found = find_here(o, &addr, &sa);
+    unsigned found = find_local(o, &addr, &sa);
     if (found != 1) {
         buf_printf(why, "%s of the addresses in --controllers belong%s to this machine: give --listen HOST:PORT",
                    found ? "several" : "none", found ? "" : "s");
@@ -76,14 +76,14 @@ enum rgkv_err self_listen(struct options *o, struct buf *why)
     memcpy(o->listen, addr, sizeof(o->listen));
     if (!name || !addr_is_loopback((struct sockaddr *)&sa) || o->n_controllers == 1)
         return RGKV_OK;
-    /* Debian's /etc/hosts gives a machine's own name to 127.0.1.1, where nobody else finds it. */
+    /* Debian's /etc/hosts maps the host name to 127.0.1.1, which other machines cannot reach. */
     if (!o->advertise[0])
         memcpy(o->advertise, addr, sizeof(o->advertise));
     snprintf(o->listen, sizeof(o->listen), "0.0.0.0:%s", parts.port);
     return RGKV_OK;
 }
 
-static bool named(const struct options *o)
+static bool listen_is_listed(const struct options *o)
 {
     for (unsigned i = 0; i < o->n_controllers; i++)
         if (strcmp(o->controllers[i], o->listen) == 0)
@@ -96,7 +96,7 @@ static const char *port_of(const char *addr) { return strrchr(addr, ':'); }
 void self_advertise(struct options *o)
 {
     struct sockaddr_storage own, other;
-    if (o->advertise[0] || named(o) || !resolve(o->listen, &own))
+    if (o->advertise[0] || listen_is_listed(o) || !resolve(o->listen, &own))
         return;
     for (unsigned i = 0; i < o->n_controllers; i++)
         if (strcmp(port_of(o->controllers[i]), port_of(o->listen)) == 0 && resolve(o->controllers[i], &other) &&

@@ -1,14 +1,15 @@
-/* A batch with much data becomes files of the table at once.
+/* A large batch is written as SST files, which RocksDB ingests.
  *
- * Through the write buffers its bytes would be written two or three times: by the flush, and by the compactions of the first levels, for every flush
- * has keys from one end of the table to the other. The rows of a large value are neighbours, and no older file has keys between them. So they get a
- * file of their own, which RocksDB puts where nothing will rewrite it. Of a gigabyte written, a node writes 2.4 to its disk and not 4, the log included.
+ * Through the write buffers its bytes would be written two or three times: by the flush, and by the compactions of the
+ * first levels, because every flush spans the whole key range. The rows of a large value are adjacent, and no older
+ * file has keys between them. So they get a file of their own, which RocksDB puts on a level where nothing rewrites it.
+ * For each gigabyte stored, a node then writes 2.4 GB to its disk instead of 4, the log included.
  *
  *     the batch, by key     few bytes │ a large value │ few bytes
  *     files                 level 0   │ lowest level  │ level 0
  *
- * RocksDB takes all files of a batch or none. It flushes its write buffers before, for each batch has the row `applied`, which they have, too: so a
- * crash never leaves a batch without those before it. */
+ * RocksDB ingests all files of a batch or none. Each batch has the row `applied`, so it overlaps the write buffers, and
+ * RocksDB flushes those first. So a crash never leaves a batch without the earlier ones. */
 #include "store/table_rocks_internal.h"
 
 #include <errno.h>
@@ -17,21 +18,21 @@
 #include <unistd.h>
 
 #define LARGE_ROW_BYTES (16u << 10)
-#define LARGE_BYTES                                                                                                    \
-    (8u << 20) /* in large rows: below that two more syncs and a file on level 0 cost more than they save */
-#define SMALL_ROWS_BETWEEN 8u /* of large ones: the ends of values. They stay with them */
+/* Least bytes in the large rows of a batch. Below that, two more syncs and a level-0 file cost more than they save. */
+#define LARGE_BYTES (8u << 20)
+#define SMALL_ROWS_BETWEEN 8u /* so many small rows (ends of values) between large ones stay in the same file */
 #define FILES_MAX 8u          /* a file on level 0 makes reading slower, however small it is */
 #define FILE_NAME_BYTES 32u
-#define INGESTING                                                                                                      \
-    "ingesting" /* This empty file marks an ingestion until it has succeeded. RocksDB syncs the directory before its MANIFEST. */
+/* This empty file marks an ingestion until it has succeeded. RocksDB syncs the directory before its MANIFEST. */
+#define INGESTING "ingesting"
 
 struct part {
-    size_t first, n; /* changes */
+    size_t first, n; /* a range of the batch's changes */
 };
 
 static bool is_large(const struct table_change *c) { return c->value.len >= LARGE_ROW_BYTES; }
 
-/* A file has one row for each key, in order. A deleted range may reach into another file. */
+/* An SST file needs unique keys in order. A range deletion could overlap another file. */
 static bool may_be_files(const struct table_change *changes, size_t n)
 {
     uint64_t large = 0;
@@ -55,7 +56,7 @@ static size_t part_end(const struct table_change *changes, size_t n, size_t firs
     return end;
 }
 
-/* How many; 0: more than FILES_MAX. */
+/* Returns the number of parts. 0: there are more than FILES_MAX. */
 static size_t parts_of(const struct table_change *changes, size_t n, struct part parts[FILES_MAX])
 {
     size_t n_parts = 0;
@@ -72,8 +73,8 @@ static void write_file(struct table_rocks *t, const char *path, const struct tab
 {
     rocksdb_envoptions_t *env = rocksdb_envoptions_create();
     rocksdb_sstfilewriter_t *w = rocksdb_sstfilewriter_create(env, t->options);
-    (void)remove(
-        path); /* if it is still there, it may be another name of a file that the table has, so it must not be written over */
+    /* A leftover may be a hard link to a live file of the table, so it must not be overwritten. */
+    (void)remove(path);
     rocksdb_sstfilewriter_open(w, path, text);
     for (const struct table_change *c = changes; !*text && c < changes + n; c++)
         if (c->kind == TABLE_PUT)

@@ -1,15 +1,15 @@
 /* A database that has met a full disk is closed and opened again.
  *
- * RocksDB's own recovery is not to be trusted. After EDQUOT it has none. After ENOSPC, releases before 8.11 keep an internal "stopped" flag: a flush
- * then returns OK without waiting, and an ingestion aborts the process.
+ * RocksDB's own recovery is not reliable. After EDQUOT it has none. After ENOSPC, releases before 8.11 keep an internal
+ * "stopped" flag: a flush then returns OK without waiting, and an ingestion aborts the process.
  *
  *     working ──ENOSPC, EDQUOT──▶ full: reads work, writes and flushes fail
  *        ▲                          │ the next write or flush finds space
  *        └── write the unflushed ◀──┴── read the unflushed rows, wait for the readers, close, open
  *            rows again
  *
- * Opening needs space too, and a closed database answers no reads. So the old one is closed only when that space is reserved, and
- * an empty database could be opened beside it. */
+ * Opening needs space too, and a closed database answers no reads. So the old one is closed only when that
+ * space is reserved, and an empty database could be opened beside it. */
 #include "store/table_rocks_internal.h"
 
 #include <stdio.h>
@@ -32,7 +32,8 @@ enum rgkv_err table_rocks_note(struct table_rocks *t, enum rgkv_err err)
     return err;
 }
 
-/* RocksDB may recover before any call has returned the error, but its count stays. An empty write returns an error that lasts. */
+/* RocksDB may recover before any call has returned the error, but its error count stays. An empty write shows whether
+ * the error persists. */
 enum rgkv_err table_rocks_check(struct table_rocks *t)
 {
     char *text = NULL;
@@ -65,42 +66,44 @@ static void close_database(struct table_rocks *t)
     t->db = NULL;
 }
 
-static bool says(const struct buf *why, const char *words)
+static bool mentions(const struct buf *why, const char *message)
 {
-    return why->len && memmem(why->data, why->len, words, strlen(words));
+    return why->len && memmem(why->data, why->len, message, strlen(message));
 }
 
 /* RocksDB also tries the name that LevelDB gave a file, and reports the last one. */
 static bool lacks_a_file(const struct buf *why)
 {
-    return says(why, "No such file") && (says(why, ".sst") || says(why, ".ldb"));
+    return mentions(why, "No such file") && (mentions(why, ".sst") || mentions(why, ".ldb"));
 }
 
-/* RocksDB deletes the files of an ingestion whose MANIFEST record failed, although the record may be on the disk. No record follows that one, so
- * the last state that has all its files is the state before the batch. Without the mark of an ingestion a missing file is damage. */
+/* RocksDB deletes the files of an ingestion whose MANIFEST record failed, although the record may be on the disk. No
+ * record follows that one, so the last state that has all its files is the state before the batch. Without the mark of
+ * an ingestion a missing file is damage. */
 enum rgkv_err table_rocks_open_database(struct table_rocks *t, const char *settings, struct buf *why)
 {
-    struct buf words = {0};
-    enum rgkv_err err = open_with(t, settings, &words);
-    if (err && lacks_a_file(&words) && table_rocks_was_ingesting(t)) {
-        buf_clear(&words);
-        err = open_with(t, "best_efforts_recovery=true;disable_auto_compactions=true", &words);
+    struct buf message = {0};
+    enum rgkv_err err = open_with(t, settings, &message);
+    if (err && lacks_a_file(&message) && table_rocks_was_ingesting(t)) {
+        buf_clear(&message);
+        err = open_with(t, "best_efforts_recovery=true;disable_auto_compactions=true", &message);
         if (!err) {
             close_database(t);
-            err = open_with(t, settings, &words);
+            err = open_with(t, settings, &message);
         }
     }
     if (!err)
         table_rocks_remove_leftovers(t);
     else if (why)
-        buf_put(why, buf_bytes(&words));
-    buf_release(&words);
+        buf_put(why, buf_bytes(&message));
+    buf_release(&message);
     return err;
 }
 
 /* ---- opening again ---- */
 
-/* Only an allocation notices a quota. One that cannot succeed is not tried, for it would take the last space from the log for a moment. */
+/* Only an allocation detects a quota. An allocation that cannot succeed is skipped, because it would briefly take the
+ * last free space from the log. */
 static enum rgkv_err reserve(struct table_rocks *t)
 {
     struct statvfs s;
@@ -110,7 +113,8 @@ static enum rgkv_err reserve(struct table_rocks *t)
     return table_rocks_file_make(t, TABLE_ROCKS_RESERVE, bytes);
 }
 
-/* Free bytes do not prove that an open succeeds: it also needs new inodes, and some file systems report a full disk only in a sync. */
+/* Free bytes do not prove that an open succeeds: it also needs new inodes, and some file systems report a full disk
+ * only in a sync. */
 static enum rgkv_err try_empty_database(struct table_rocks *t)
 {
     struct buf path = {0};
@@ -126,7 +130,8 @@ static enum rgkv_err try_empty_database(struct table_rocks *t)
     return table_rocks_failed(text, NULL) == RGKV_NO_SPACE ? RGKV_NO_SPACE : RGKV_OK;
 }
 
-/* A compaction may lack space until rows are deleted, so the files that wait for it already must not stop the writes that delete them. */
+/* A compaction may lack space until rows are deleted. So the level-0 files that already wait for it must not stall the
+ * writes that delete those rows. */
 static enum rgkv_err start_compactions(struct table_rocks *t)
 {
     char *text = NULL, *waiting = rocksdb_property_value(t->db, "rocksdb.num-files-at-level0"), limit[32];
@@ -137,7 +142,8 @@ static enum rgkv_err start_compactions(struct table_rocks *t)
     return table_rocks_failed(text, NULL);
 }
 
-/* Compactions begin after the write: RocksDB would refuse it while many files wait for one, or after one has failed. */
+/* Compactions start after the replay. RocksDB would refuse the replay while many files wait for a compaction, or after
+ * a compaction has failed. */
 static enum rgkv_err open_and_replay(struct table_rocks *t, const struct replay *r)
 {
     enum rgkv_err err = table_rocks_open_database(t, "disable_auto_compactions=true", NULL);

@@ -1,8 +1,8 @@
-/* The keys that only the write buffers have.
+/* The list of keys that are only in the write buffers.
  *
- * RocksDB flushes its buffers in order and counts their entries, one for each change. If it holds m entries, all changes but the last m are in
- * files that its MANIFEST names. That is the proof of a flush, and it bounds this list. Values are not kept: the database still answers reads
- * after a write error.
+ * RocksDB flushes its buffers in order and counts their entries, one for each change. If it holds m entries, all
+ * changes but the last m are in files that its MANIFEST names. That proves a flush, and it bounds this list. Values are
+ * not kept, because the database still answers reads after a write error.
  *
  * A record is the kind (1 byte), the key and the end of the range (each le32 and bytes). */
 #include "store/table_rocks_internal.h"
@@ -61,7 +61,7 @@ void table_rocks_unflushed_bound(struct table_rocks *t)
         table_rocks_unflushed_prune(t);
 }
 
-/* Ranges come first, for a row in one of them may have been written again. */
+/* Range deletions come first, because a row in a deleted range may have been written again. */
 static int replay_order(const void *left, const void *right)
 {
     const struct table_change *a = left, *b = right;

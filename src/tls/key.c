@@ -5,8 +5,9 @@
 #include <openssl/rand.h>
 #include <openssl/sha.h>
 
-/* A machine's own settings, which may forbid Ed25519, are for other programs. Whatever is asked of OpenSSL first would read them. */
-__attribute__((constructor)) static void ignore_settings(void)
+/* The system's OpenSSL configuration may forbid Ed25519. The first call to OpenSSL would load it, so this runs
+ * earlier. */
+__attribute__((constructor)) static void ignore_system_config(void)
 {
     int ok = OPENSSL_init_crypto(OPENSSL_INIT_NO_LOAD_CONFIG, NULL);
     ASSERT(ok == 1);
@@ -28,10 +29,10 @@ void key_public(const struct key_secret *k, uint8_t ret_public[ED25519_BYTES])
     EVP_PKEY_free(pair);
 }
 
-uint64_t key_id(const uint8_t public_half[ED25519_BYTES])
+uint64_t key_id(const uint8_t public_key[ED25519_BYTES])
 {
     uint8_t digest[SHA256_DIGEST_LENGTH];
-    const void *done = SHA256(public_half, ED25519_BYTES, digest);
+    const void *done = SHA256(public_key, ED25519_BYTES, digest);
     ASSERT(done);
     struct reader r = reader_of(bytes_of(digest, sizeof(digest)));
     uint64_t id = read_be64(&r) & ~1ull;
@@ -74,7 +75,7 @@ void key_hex_print(const uint8_t bytes[ED25519_BYTES], char ret_hex[KEY_HEX_BYTE
     ret_hex[KEY_HEX_BYTES - 1] = 0;
 }
 
-/* The next word up to one of `ends`, which is taken too. */
+/* Returns the text before the first of `ends`, and consumes that delimiter too. */
 static struct bytes word(struct bytes *rest, const char *ends)
 {
     size_t len = 0;
@@ -141,7 +142,7 @@ static enum rgkv_err read_word(struct bytes w, struct key_text *t, struct buf *w
     return refuse(why, "it has a word that this release does not understand: a newer one may have written it");
 }
 
-static bool is_whole(const struct key_text *t) { return t->has_cluster || (t->has_pin && t->has_own); }
+static bool is_complete(const struct key_text *t) { return t->has_cluster || (t->has_pin && t->has_own); }
 
 static enum rgkv_err read_line(struct bytes line, struct key_text *t, struct buf *why)
 {
@@ -153,7 +154,7 @@ static enum rgkv_err read_line(struct bytes line, struct key_text *t, struct buf
         if (w.len)
             err = read_word(w, t, why);
     }
-    return err || is_whole(t) ? err : refuse(why, "it has no cluster=, nor pin= and key=");
+    return err || is_complete(t) ? err : refuse(why, "it has no cluster=, nor pin= and key=");
 }
 
 static struct bytes without_spaces(struct bytes line)

@@ -1,19 +1,20 @@
-/* Ed25519 keys, and the line of text that a key file holds:
+/* Ed25519 keys, and the line of text in a key file:
  *
  *     rgkv1 cluster=HEX [before=HEX | replaces=HEX] [node=HEX] [at=HOST:PORT,HOST:PORT]
  *     rgkv1 pin=HEX key=HEX [once] [path=DIR] [at=HOST:PORT,HOST:PORT]
  *
- * cluster  the secret half of the cluster's key. A node or a mount that has it may do everything in that cluster
- * before   the secret half of the key that it replaces: during the renewal both are valid
- * replaces the public half of the replaced key, after the renewal: by it a node that was away accepts the new one
- * pin      its public half, for mounts that have a key of their own
- * key      the secret half of such a mount's key. The cluster's list (auth/access.h) says what it may do
- * once     an invite: the key is good for one thing, to be exchanged for a new one
+ * cluster  the cluster's private key. A node or a mount that has it may do everything in that cluster
+ * before   the previous private key. Both keys are valid during a renewal
+ * replaces the previous public key, after a renewal. It lets a node that was down accept the new key
+ * pin      the cluster's public key, for mounts that have a key of their own
+ * key      the private key of such a mount. The cluster's list (auth/access.h) says what it may do
+ * once     an invite: the key can only be exchanged for a new one
  * path     the directory that the mount shows
- * node     the secret half of one node's own key: only in that node's data directory
+ * node     the private key of one node. Only that node's data directory has it
  * at       the controllers' addresses when the file was made: connections to them are always encrypted
  *
- * No value holds a space. Each HEX is ED25519_BYTES. A byte order mark, CRLF, blank lines, lines that begin with # and spaces around words do not matter. */
+ * No value holds a space. Each HEX is ED25519_BYTES. A byte order mark, CRLF, blank lines, lines that begin with #
+ * and spaces around words do not matter. */
 #ifndef RGKV_TLS_KEY_H
 #define RGKV_TLS_KEY_H
 
@@ -35,22 +36,23 @@ struct key_text {
     char at[MEMBERS_MAX][ADDR_BYTES_MAX];
 };
 
-/* From the system's randomness. */
+/* Generates a key from the system's random source. */
 void key_new(struct key_secret *ret_k);
 void key_public(const struct key_secret *k, uint8_t ret_public[ED25519_BYTES]);
-/* The first 8 bytes of the SHA-256 of a public key: the id of the node that has it. Never 0, and even: nodes of before there were keys drew odd ids. */
-uint64_t key_id(const uint8_t public_half[ED25519_BYTES]);
-void key_forget(struct key_secret *k); /* nothing of it stays in memory */
+/* The node id of a public key: the first 8 bytes of its SHA-256, made even and never 0. Nodes that were created without
+ * a key have odd ids. */
+uint64_t key_id(const uint8_t public_key[ED25519_BYTES]);
+void key_forget(struct key_secret *k); /* erases the key from memory */
 void key_text_forget(struct key_text *t);
 
-/* As in texts: ED25519_BYTES as hexadecimal digits, with the NUL. */
+/* Size of a key in hexadecimal digits, with the NUL. */
 #define KEY_HEX_BYTES (2u * ED25519_BYTES + 1u)
 void key_hex_print(const uint8_t bytes[ED25519_BYTES], char ret_hex[KEY_HEX_BYTES]);
 bool key_hex_read(struct bytes hex, uint8_t ret_bytes[ED25519_BYTES]);
 
 /* INVALID with a sentence that quotes no secret; *ret_t is then unchanged. */
 MUST_USE enum rgkv_err key_text_parse(struct bytes text, struct key_text *ret_t, struct buf *why);
-/* The renewal is over: only the public half of the replaced key is kept. */
+/* Ends a renewal: replaces the previous private key by its public key. */
 void key_text_renewed(struct key_text *t);
 void key_text_print(const struct key_text *t, struct buf *out);
 

@@ -10,9 +10,9 @@
 struct tls_identity {
     unsigned refs;
     uint64_t id, cluster_id;
-    EVP_PKEY *cluster; /* its public half */
-    EVP_PKEY *before;  /* that of the one before, while it is renewed; or NULL */
-    uint8_t cluster_half[ED25519_BYTES];
+    EVP_PKEY *cluster; /* the cluster's public key */
+    EVP_PKEY *before;  /* the previous public key during a renewal, else NULL */
+    uint8_t cluster_key[ED25519_BYTES];
     SSL_CTX *context;
     BIO_METHOD *memory;
 };
@@ -30,7 +30,7 @@ struct tls {
     bool failed; /* a protocol error has ended the connection after the handshake */
 };
 
-/* ---- bytes to and from the engine ---- */
+/* ---- OpenSSL's input and output ---- */
 
 static int memory_read(BIO *b, char *to, int room)
 {
@@ -84,21 +84,21 @@ static EVP_PKEY *pair_of(const struct key_secret *k)
     return pair;
 }
 
-/* `k` is NULL if it is of a peer's certificate and OpenSSL cannot read it. */
-static bool half_of(const EVP_PKEY *k, uint8_t ret_half[ED25519_BYTES])
+/* `k` is NULL if OpenSSL cannot read the key in a peer's certificate. */
+static bool raw_public_key(const EVP_PKEY *k, uint8_t ret_key[ED25519_BYTES])
 {
     size_t len = ED25519_BYTES;
-    return k && EVP_PKEY_get_id(k) == EVP_PKEY_ED25519 && EVP_PKEY_get_raw_public_key(k, ret_half, &len) == 1;
+    return k && EVP_PKEY_get_id(k) == EVP_PKEY_ED25519 && EVP_PKEY_get_raw_public_key(k, ret_key, &len) == 1;
 }
 
 static uint64_t id_of(const EVP_PKEY *k)
 {
-    uint8_t half[ED25519_BYTES];
-    return half_of(k, half) ? key_id(half) : 0;
+    uint8_t public_key[ED25519_BYTES];
+    return raw_public_key(k, public_key) ? key_id(public_key) : 0;
 }
 
-/* The form that TLS wants a key in. Its dates are the first and the last that can be written, its serial number is the id; that of a cluster's new key,
- * signed by the one before, is SUCCESSOR, which no node can have. */
+/* Wraps a key in a certificate that is valid at all times. The serial number is the node id. The certificate of a
+ * cluster's new key, signed by the old one, has the serial number SUCCESSOR, which is no node's id. */
 #define SUCCESSOR 0u
 static X509 *certificate_new(EVP_PKEY *own, EVP_PKEY *cluster, uint64_t id)
 {
@@ -120,17 +120,18 @@ static uint64_t id_in(X509 *leaf)
     return is_number && (id & 1 || id == key) && key ? id : 0;
 }
 
-/* The second thing that a peer shows: our cluster's key has signed another one in its place. Or NULL. */
+/* Returns the key in the peer's second certificate, if our cluster's key has signed it as its successor. Else NULL. */
 static EVP_PKEY *successor_in(const struct tls_identity *i, X509_STORE_CTX *store)
 {
-    STACK_OF(X509) *shown = X509_STORE_CTX_get0_untrusted(store);
-    X509 *second = shown && sk_X509_num(shown) > 1 ? sk_X509_value(shown, 1) : NULL;
+    STACK_OF(X509) *chain = X509_STORE_CTX_get0_untrusted(store);
+    X509 *second = chain && sk_X509_num(chain) > 1 ? sk_X509_value(chain, 1) : NULL;
     uint64_t serial = SUCCESSOR + 1;
-    bool says = second && ASN1_INTEGER_get_uint64(&serial, X509_get0_serialNumber(second)) == 1 && serial == SUCCESSOR;
-    return says && X509_verify(second, i->cluster) == 1 ? X509_get0_pubkey(second) : NULL;
+    bool is_successor =
+        second && ASN1_INTEGER_get_uint64(&serial, X509_get0_serialNumber(second)) == 1 && serial == SUCCESSOR;
+    return is_successor && X509_verify(second, i->cluster) == 1 ? X509_get0_pubkey(second) : NULL;
 }
 
-/* By which of the cluster's keys is it known? NULL: by none. */
+/* Returns the cluster key that has signed `leaf`, or NULL. */
 static EVP_PKEY *signer_of(struct tls *t, X509_STORE_CTX *store, X509 *leaf)
 {
     const struct tls_identity *i = t->identity;
@@ -141,11 +142,11 @@ static EVP_PKEY *signer_of(struct tls *t, X509_STORE_CTX *store, X509 *leaf)
     EVP_PKEY *successor = successor_in(i, store);
     if (!successor || X509_verify(leaf, successor) != 1)
         return NULL;
-    t->has_successor = half_of(successor, t->successor);
+    t->has_successor = raw_public_key(successor, t->successor);
     return successor;
 }
 
-/* In place of chains, names and dates: has our cluster's key signed it? */
+/* Replaces OpenSSL's checks of chains, names and dates. Only the signature by our cluster's key matters. */
 static int verify(X509_STORE_CTX *store, void *arg)
 {
     SSL *ssl = X509_STORE_CTX_get_ex_data(store, SSL_get_ex_data_X509_STORE_CTX_idx());
@@ -158,9 +159,9 @@ static int verify(X509_STORE_CTX *store, void *arg)
         t->peer_cluster = id_of(signer);
         return 1;
     }
-    t->has_peer_key = t->accepts && id && half_of(X509_get0_pubkey(leaf), t->peer_key);
+    t->has_peer_key = t->accepts && id && raw_public_key(X509_get0_pubkey(leaf), t->peer_key);
     if (t->has_peer_key)
-        return 1; /* the door's owner decides about this key (conn_admit) */
+        return 1; /* the server decides about this key later (conn_admit) */
     t->other_cluster = true;
     X509_STORE_CTX_set_error(store, X509_V_ERR_CERT_UNTRUSTED);
     return 0;
@@ -204,9 +205,9 @@ static SSL_CTX *context_new(EVP_PKEY *own, X509 *leaf)
     return c;
 }
 
-static EVP_PKEY *public_key(const uint8_t half[ED25519_BYTES])
+static EVP_PKEY *public_key_new(const uint8_t public_key[ED25519_BYTES])
 {
-    EVP_PKEY *p = EVP_PKEY_new_raw_public_key(EVP_PKEY_ED25519, NULL, half, ED25519_BYTES);
+    EVP_PKEY *p = EVP_PKEY_new_raw_public_key(EVP_PKEY_ED25519, NULL, public_key, ED25519_BYTES);
     ASSERT(p);
     return p;
 }
@@ -221,9 +222,9 @@ static struct tls_identity *identity_new(EVP_PKEY *cluster, EVP_PKEY *signer, co
     i->refs = 1;
     i->id = odd_id ? odd_id : id_of(own_pair);
     i->cluster = cluster;
-    bool known = half_of(cluster, i->cluster_half);
+    bool known = raw_public_key(cluster, i->cluster_key);
     ASSERT(known);
-    i->cluster_id = key_id(i->cluster_half);
+    i->cluster_id = key_id(i->cluster_key);
     i->memory = memory_method();
     X509 *leaf = certificate_new(own_pair, signer ? signer : own_pair, i->id);
     i->context = context_new(own_pair, leaf);
@@ -234,10 +235,10 @@ static struct tls_identity *identity_new(EVP_PKEY *cluster, EVP_PKEY *signer, co
 
 struct tls_identity *tls_identity_new(const struct key_secret *cluster, const struct key_secret *own, uint64_t odd_id)
 {
-    uint8_t half[ED25519_BYTES];
+    uint8_t public_key[ED25519_BYTES];
     EVP_PKEY *signer = pair_of(cluster);
-    key_public(cluster, half);
-    struct tls_identity *i = identity_new(public_key(half), signer, own, odd_id);
+    key_public(cluster, public_key);
+    struct tls_identity *i = identity_new(public_key_new(public_key), signer, own, odd_id);
     EVP_PKEY_free(signer);
     return i;
 }
@@ -245,21 +246,21 @@ struct tls_identity *tls_identity_new(const struct key_secret *cluster, const st
 struct tls_identity *tls_identity_renewing(const struct key_secret *cluster, const struct key_secret *before,
                                            const struct key_secret *own, uint64_t odd_id)
 {
-    uint8_t half[ED25519_BYTES];
+    uint8_t public_key[ED25519_BYTES];
     struct tls_identity *i = tls_identity_new(cluster, own, odd_id);
     EVP_PKEY *signer = pair_of(before);
     X509 *successor = certificate_new(i->cluster, signer, SUCCESSOR);
     int ok = SSL_CTX_add0_chain_cert(i->context, successor);
     ASSERT(ok == 1);
     EVP_PKEY_free(signer);
-    key_public(before, half);
-    i->before = public_key(half);
+    key_public(before, public_key);
+    i->before = public_key_new(public_key);
     return i;
 }
 
 struct tls_identity *tls_identity_of_mount(const uint8_t pin[ED25519_BYTES], const struct key_secret *own)
 {
-    return identity_new(public_key(pin), NULL, own, 0);
+    return identity_new(public_key_new(pin), NULL, own, 0);
 }
 
 struct tls_identity *tls_identity_ref(struct tls_identity *i)
@@ -281,7 +282,7 @@ void tls_identity_unref(struct tls_identity *i)
 
 uint64_t tls_identity_id(const struct tls_identity *i) { return i->id; }
 uint64_t tls_identity_cluster(const struct tls_identity *i) { return i->cluster_id; }
-const uint8_t *tls_identity_renews(const struct tls_identity *i) { return i->before ? i->cluster_half : NULL; }
+const uint8_t *tls_identity_renews(const struct tls_identity *i) { return i->before ? i->cluster_key : NULL; }
 
 bool tls_identity_knows(const struct tls_identity *i, uint64_t cluster)
 {
@@ -290,7 +291,7 @@ bool tls_identity_knows(const struct tls_identity *i, uint64_t cluster)
 
 /* ---- a connection ---- */
 
-/* 0: the engine wants more bytes. */
+/* Translates a failed OpenSSL call. OK: OpenSSL needs more input. */
 static enum rgkv_err outcome(struct tls *t, int rc)
 {
     int error = SSL_get_error(t->ssl, rc);
@@ -300,9 +301,9 @@ static enum rgkv_err outcome(struct tls *t, int rc)
     return t->other_cluster ? RGKV_NOT_PERMITTED : RGKV_PROTOCOL;
 }
 
-static enum rgkv_err go_on(struct tls *t)
+static enum rgkv_err advance_handshake(struct tls *t)
 {
-    ERR_clear_error(); /* SSL_get_error takes one of before for its own */
+    ERR_clear_error(); /* SSL_get_error would report an older error as this call's */
     int rc = SSL_do_handshake(t->ssl);
     t->ready = rc == 1;
     return t->ready ? RGKV_OK : outcome(t, rc);
@@ -324,7 +325,7 @@ struct tls *tls_new(struct tls_identity *i, enum tls_side side)
         return t;
     }
     SSL_set_connect_state(t->ssl);
-    enum rgkv_err err = go_on(t);
+    enum rgkv_err err = advance_handshake(t);
     ASSERT(err == RGKV_OK && t->out.len);
     return t;
 }
@@ -343,7 +344,7 @@ enum rgkv_err tls_take(struct tls *t, struct bytes in)
 {
     ASSERT(t->in.len == 0);
     t->in = in;
-    return t->ready ? RGKV_OK : go_on(t);
+    return t->ready ? RGKV_OK : advance_handshake(t);
 }
 
 enum rgkv_err tls_read(struct tls *t, uint8_t *to, size_t room, size_t *ret_len)

@@ -22,41 +22,44 @@
 /* A key update after fewer records ends the connection. Older releases have the same limit. */
 #define TLS_KEY_RECORDS_MIN 1000u
 
-/* A cluster key and an own key that it has signed. Counted: each connection has a reference. */
+/* A cluster key, and an own key that it has signed. Reference-counted: each connection holds a reference. */
 struct tls_identity;
-/* `odd_id`: the id that the node has from before there were keys; 0: its key's. */
+/* `odd_id` is the id of a node that is older than its key. 0: the id is derived from `own`. */
 struct tls_identity *tls_identity_new(const struct key_secret *cluster, const struct key_secret *own, uint64_t odd_id);
-/* While the cluster's key is renewed: `before` is known as well. */
+/* The identity during a renewal of the cluster's key. It also accepts peers that `before` has signed. */
 struct tls_identity *tls_identity_renewing(const struct key_secret *cluster, const struct key_secret *before,
                                            const struct key_secret *own, uint64_t odd_id);
-/* Of a mount that has a key of its own: it knows the cluster by the public half of that key, and is known by its own. */
+/* The identity of a mount with a key of its own. `pin` is the cluster's public key. */
 struct tls_identity *tls_identity_of_mount(const uint8_t pin[ED25519_BYTES], const struct key_secret *own);
 struct tls_identity *tls_identity_ref(struct tls_identity *i);
 void tls_identity_unref(struct tls_identity *i);             /* NULL is fine */
-uint64_t tls_identity_id(const struct tls_identity *i);      /* the node's */
-uint64_t tls_identity_cluster(const struct tls_identity *i); /* key_id of the cluster's */
-/* The public half of the cluster's new key, while it is renewed; else NULL. */
+uint64_t tls_identity_id(const struct tls_identity *i);      /* the node id */
+uint64_t tls_identity_cluster(const struct tls_identity *i); /* key_id of the cluster's key */
+/* The cluster's new public key during a renewal, else NULL. */
 const uint8_t *tls_identity_renews(const struct tls_identity *i);
-bool tls_identity_knows(const struct tls_identity *i, uint64_t cluster); /* as tls_peer_cluster tells it */
+/* True if the identity accepts the cluster key with this key_id (see tls_peer_cluster). */
+bool tls_identity_knows(const struct tls_identity *i, uint64_t cluster);
 
 enum tls_side { TLS_CONNECTS, TLS_ACCEPTS };
 struct tls;
-struct tls *tls_new(struct tls_identity *i,
-                    enum tls_side side); /* the side that connects has something to send at once */
+/* The connecting side has bytes in tls_out at once. */
+struct tls *tls_new(struct tls_identity *i, enum tls_side side);
 void tls_free(struct tls *t);
 
-/* Borrows `in` until tls_read gave 0. NOT_PERMITTED: the peer is of another cluster. PROTOCOL: what came is not what was sent, or no TLS 1.3. What
- * is to be sent may still say why; then the connection is lost. */
+/* tls_take borrows `in` until tls_read returns 0 bytes. NOT_PERMITTED: the peer belongs to another cluster. PROTOCOL:
+ * the input is damaged or is not TLS 1.3. After an error the connection is lost and the bytes in `to` are invalid. A
+ * failed handshake may leave an alert in tls_out. */
 MUST_USE enum rgkv_err tls_take(struct tls *t, struct bytes in);
 MUST_USE enum rgkv_err tls_read(struct tls *t, uint8_t *to, size_t room, size_t *ret_len);
 void tls_write(struct tls *t, struct bytes plain);
 struct buf *tls_out(struct tls *t);
 bool tls_ready(const struct tls *t);
-/* The public half of the connected peer's key, proven, if the cluster's key has not signed it; else NULL. */
+/* The peer's authenticated public key if the cluster's key has not signed it, else NULL. */
 const uint8_t *tls_peer_key(const struct tls *t);
-uint64_t tls_peer_cluster(const struct tls *t); /* key_id of the cluster's key that has signed it; 0: none */
-/* The cluster's key that we know the peer by has signed another one in its place: the public half of that. NULL: it has not. */
+/* The key_id of the cluster key that signed the peer's key. 0: none did. */
+uint64_t tls_peer_cluster(const struct tls *t);
+/* The cluster's new public key, if the peer has shown one that our cluster key has signed. Else NULL. */
 const uint8_t *tls_successor(const struct tls *t);
-uint64_t tls_peer_id(const struct tls *t); /* tls_identity_id of the peer, proven; 0 before tls_ready */
+uint64_t tls_peer_id(const struct tls *t); /* the peer's authenticated tls_identity_id; 0 before tls_ready */
 
 #endif

@@ -252,15 +252,15 @@ static void a_set_with_a_key_tells_that_a_node_has_none(void **state)
 static void strangers_do_not_take_each_others_time_or_ours(void **state)
 {
     struct world *w = *state;
-    int fds[CONN_STRANGERS_MAX + 1];
-    for (unsigned i = 0; i < CONN_STRANGERS_MAX; i++)
+    int fds[CONN_UNAUTHENTICATED_MAX + 1];
+    for (unsigned i = 0; i < CONN_UNAUTHENTICATED_MAX; i++)
         fds[i] = stranger(w);
     call(w); /* and is let in: the oldest of them has to go */
     UNTIL(w, w->in.hellos == 1);
     assert_true(hung_up(w, fds[0]));
-    fds[CONN_STRANGERS_MAX] = stranger(w);
+    fds[CONN_UNAUTHENTICATED_MAX] = stranger(w);
     assert_int_equal(w->in.closed, 1);
-    uint8_t much[CONN_STRANGER_BYTES + 1] = {TLS_FIRST_BYTE, 3, 1, 0x40, 0}; /* a record that goes on and on */
+    uint8_t much[CONN_UNAUTHENTICATED_BYTES + 1] = {TLS_FIRST_BYTE, 3, 1, 0x40, 0}; /* a record that goes on and on */
     assert_int_equal(send(fds[1], much, sizeof(much), MSG_NOSIGNAL), sizeof(much));
     assert_true(hung_up(w, fds[1]));
     conns_sweep(w->in.conns, uv_hrtime() / 1000 + CONN_HELLO_US + 1000000);
@@ -297,7 +297,7 @@ static void a_node_that_wants_a_key_of_its_own_user_says_so(void **state)
     UNTIL(w, w->out.closed == 1);
     assert_int_equal(w->out.trouble, CONN_WANTS_KEY);
     call(w);
-    conn_choose_way(w->out.conn, CONN_WAY_KEY);
+    conn_set_mode(w->out.conn, CONN_MODE_KEY);
     UNTIL(w, w->in.hellos == 1);
 }
 
