@@ -13,22 +13,27 @@ source=$(cd "$(dirname "$0")/.." && pwd)
 build=${RGKVFS_BUILD:-$source/.build/quickstart}
 say() { echo "quickstart: $*"; }
 
-say "packages"
-sh "$source/tests/packages.sh" --build-only
-say "build (in $build)"
-[ -x "$source/configure" ] || (cd "$source" && autoreconf -fi >/dev/null 2>&1)
+install_and_build() {
+    sh "$source/tests/packages.sh" --build-only &&
+        { [ -x "$source/configure" ] || (cd "$source" && autoreconf -fi); } &&
+        cd "$build" &&
+        { [ -f Makefile ] || "$source/configure"; } &&
+        make -j"$(nproc)" rgkvd rgkvfs
+}
+
+say "installing packages and building in $build (a few minutes the first time)"
 mkdir -p "$build"
-(
-    cd "$build"
-    [ -f Makefile ] || "$source/configure" -q
-    make -s -j"$(nproc)" rgkvd rgkvfs
-)
+log=$build/quickstart.log
+if ! (install_and_build) >"$log" 2>&1; then
+    cat "$log" >&2
+    say "the build failed; the output above is also in $log" >&2
+    exit 1
+fi
 
 if [ "$(stat -f -c %T "$mountpoint" 2>/dev/null)" = fuseblk ] || grep -qs " $mountpoint fuse" /proc/mounts; then
     say "$mountpoint is mounted already"
 else
     mkdir -p "$mountpoint"
-    say "mount"
     "$build/rgkvfs" "$mountpoint"
 fi
 

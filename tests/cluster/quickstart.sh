@@ -46,6 +46,27 @@ if [ -w "$top_srcdir" ] && [ -x "$top_srcdir/configure" ]; then
     fusermount3 -u "$work/kv"
     check "and they end" ended kv
     unset "mounted[kv]"
+
+    # A stand-in for the Makefile prints to both streams, as a compiler does, and then succeeds or fails.
+    mkdir "$work/build"
+    ln -s "$rgkvd" "$rgkvfs" "$work/build"
+    build_ends_with() {
+        printf '.PHONY: rgkvfs\nrgkvfs:\n\t@echo compiling; echo a warning >&2; exit %s\n' "$1" >"$work/build/Makefile"
+        builddir=$work/build quickstart kv >/dev/null
+    }
+    check_fails "a build that fails ends the script" build_ends_with 1
+    check_same "its log is shown" "$(grep -cx 'compiling\|a warning' "$work/quickstart.out")" 2
+    check "and named" grep -q "the build failed.* $work/build/quickstart.log" "$work/quickstart.out"
+    check_fails "nothing is mounted then" mountpoint -q "$work/kv"
+    check "a build that succeeds" build_ends_with 0
+    rgkvfs=$work/build/rgkvfs check "is mounted" here kv "$data"
+    check_same "one line of progress precedes the result" "$(sed '/read back/,$d' "$work/quickstart.out" | wc -l)" 1
+    fusermount3 -u "$work/kv"
+    check "that mount ends, too" ended kv
+    unset "mounted[kv]"
+
+    archiver=$(sed -n 's/^AR = //p' "$builddir/Makefile") flags=$(sed -n 's/^ARFLAGS = //p' "$builddir/Makefile")
+    check_same "ar has no warning about its flags" "$("$archiver" "$flags" "$work/lib.a" "$work/build/Makefile" 2>&1)" ""
 else
     echo "the source tree cannot be written: quickstart.sh itself is not tried"
 fi
