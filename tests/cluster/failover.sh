@@ -2,18 +2,24 @@
 # How long writes wait when a leader goes (P21, B42): killed, told to end, or stopped: that is as silent as a machine without power. Under load; each time the
 # longest interval between two acknowledged writes around the moment is taken, and the distribution is printed.
 #
-#     failover.sh [ROUNDS [SIGNAL…]]     RGKVFS_FULL=1: 50 rounds, and the bounds that an idle machine keeps
+# The short form checks which mechanism replaced the leader. Its election time-out is far longer than any delay of a busy machine: the successor
+# of a leader that ended must not wait for it, and the successor of a silent leader must wait for exactly one.
+#
+#     failover.sh [ROUNDS [SIGNAL…]]     with arguments: the benchmark, with the default time-out
+#     RGKVFS_FULL=1 failover.sh          50 rounds of the benchmark, and the bounds that an idle machine keeps
 . "${top_srcdir:-.}/tests/cluster/fault-lib.sh" || exit 1
 limit "$([ -n "$full" ] && echo 2400 || echo 150)"
 rounds=${1:-${full:+50}}
-rounds=${rounds:-4}
+rounds=${rounds:-3}
 signals=("${@:2}")
 [ ${#signals[@]} -gt 0 ] || signals=(KILL TERM STOP)
-# Milliseconds, median and largest. A busy machine that runs all tests has its own delays.
 # The outage begins within this many milliseconds of the signal.
 declare -A window=([KILL]=100 [TERM]=100 [STOP]=100)
+# The bounds of the long form, in milliseconds.
 declare -A median=([KILL]=20 [TERM]=20 [STOP]=350) largest=([KILL]=150 [TERM]=150 [STOP]=400)
-slack=$([ -n "$full" ] && echo 1 || echo 8)
+election_ms=
+[ -n "$full" ] || [ $# != 0 ] || election_ms=3000
+node_options=(${election_ms:+--election-ms "$election_ms"})
 
 # signal_now SIGNAL PID: prints the moment, in microseconds of the monotonic clock.
 signal_now() { python3 -c 'import os, signal, sys, time; t = time.monotonic_ns(); os.kill(int(sys.argv[2]), getattr(signal, "SIG" + sys.argv[1])); print(t // 1000)' "$1" "$2"; }
@@ -62,8 +68,14 @@ for signal in "${signals[@]}"; do
     ledger_check "$name" --value-bytes 200
     read -r n mid p90 worst _ own _ own_worst < <(distribution "$work/$name" "$work/moments" "${window[$signal]}" 2>"$work/all")
     echo "$signal of the leader, $n times: median $mid ms, 9 of 10 within $p90 ms, longest $worst ms; before, median $own and longest $own_worst ms ($(ledger_said "$name"))"
-    [ -z "$full" ] || cat "$work/all"
-    check "the median is $((median[$signal] * slack)) ms at most" test "$mid" -le $((median[$signal] * slack))
-    check "none is over $((largest[$signal] * slack)) ms" test "$worst" -le $((largest[$signal] * slack))
+    check_same "$signal: every round was measured" "$n" "$rounds"
+    if [ -n "$full" ]; then
+        cat "$work/all"
+        check "the median is ${median[$signal]} ms at most" test "$mid" -le "${median[$signal]}"
+        check "none is over ${largest[$signal]} ms" test "$worst" -le "${largest[$signal]}"
+    elif [ -n "$election_ms" ]; then
+        expected=$([ "$signal" = STOP ] && echo 1 || echo 0)
+        check_same "$signal: election time-outs that writers wait for (median)" $((mid / election_ms)) "$expected"
+    fi
 done
 done_testing

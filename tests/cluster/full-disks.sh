@@ -1,6 +1,6 @@
 #!/bin/bash
-# Full disks (P29). One of three: another member leads at once, and no writer hears of it. All of them: reads go on, deletions work, writes get ENOSPC at
-# once. With space again all goes on, in the same processes.
+# Full disks (P29). If one of three is full, another member leads and no write fails. If all are full, reads and
+# deletions work and writes fail with ENOSPC. When space returns, the same processes take writes again.
 . "${top_srcdir:-.}/tests/cluster/lib.sh" || exit 1
 limit 120
 for i in 1 2 3; do
@@ -16,8 +16,9 @@ join_all 101 || exit 1
 mkdir "$m/d"
 for i in $(seq 20); do echo "$i" >"$m/d/$i"; done
 
-# fill I KIB: all but so much of node I's disk. The node may write between the look and the filler: then once more.
-fill_once() { fallocate -l $(($(df --output=avail -k "$work/node$1" | tail -n 1) - $2))K "$work/node$1/filler" 2>/dev/null; }
+# fill I KIB: fills node I's disk except for KIB. The node may write between df and fallocate, hence the retries.
+free_kib() { df --output=avail -k "$work/node$1" | tail -n 1; }
+fill_once() { fallocate -l $(($(free_kib "$1") - $2))K "$work/node$1/filler" 2>/dev/null; }
 fill() { wait_until 5 fill_once "$@"; }
 same_processes() { local i; for i in 1 2 3; do kill -0 "${node_pid[$i]}" || return 1; done; }
 leads_elsewhere() { leader_now a 101 && [ "$leader" != "$1" ]; }
@@ -27,7 +28,7 @@ leads_elsewhere() { leader_now a 101 && [ "$leader" != "$1" ]; }
 appends_start "$m/log" 1000000
 progress 100
 first=$(leader_of 101)
-for left in 30000 200; do # what is kept for deletions; nearly nothing
+for left in 30000 200; do # The reserve for deletions; then nearly nothing.
     fill "$first" $left || fail "no filler"
     progress 200
     check "another member leads soon" wait_until 5 leads_elsewhere "$first"
@@ -37,22 +38,26 @@ for left in 30000 200; do # what is kept for deletions; nearly nothing
 done
 appends_stop
 appends_check "$m/log" "$(appends_done)"
-check "status names the full disk" wait_until 20 grep -qF -- "- ${node_addr[$first]}: the disk is nearly full" "$m/.ctrl/status"
+check "status names the full disk" wait_until 20 \
+    grep -qF -- "- ${node_addr[$first]}: the disk is nearly full" "$m/.ctrl/status"
 rm "$work/node$first/filler"
 
 # ---- all ----
 
 for i in 1 2 3; do fill $i 30000 || fail "no filler"; done
 refused() { ! timeout 10 bash -c "echo more >'$m/more'" 2>"$work/why" && grep -q "No space left" "$work/why"; }
-refused_by_all() { refused && refused && refused; } # each member looks at its disk once a second, and another one leads meanwhile
+# Each member checks its disk once a second. Until then it may become the leader and take a write.
+refused_by_all() { refused && refused && refused; }
 check "writes are refused" wait_until 10 refused_by_all
-from=${EPOCHREALTIME/./}
 check "with ENOSPC" refused
-took=$(((${EPOCHREALTIME/./} - from) / 1000))
-check "at once ($took ms)" [ $took -lt 1000 ]
+# A hard mount has no time-out: if it retried the write, the write would never end.
+mount_start hard hard || exit 1
+m=$work/hard check "and without retries" refused
 check_same "reads go on" "$(timeout 5 cat "$m/d/7")" 7
 check "deletions work" timeout 10 rm -r "$m/d"
-check_same "nobody leads somebody else's turn" "$(leader_of 101; sleep 2; leader_of 101)" "$(leader_of 101; leader_of 101)"
+first=$(leader_of 101)
+sleep 2 # Two checks of the disks.
+check_same "leadership does not circulate among full members" "$(leader_of 101)" "$first"
 
 # ---- space again ----
 

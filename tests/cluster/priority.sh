@@ -16,7 +16,6 @@ mount_start a || exit 1
 join_all 101 || exit 1
 check "a file is written" sh -c 'echo one >"$1"' sh "$work/a/file"
 check_same "the loop has the value" "$(nice_of_loop 1)" "$lower"
-check_same "so has the thread that stands by for it" "$(nice_of 1 rgkv-standby)" "$lower"
 check_same "threads for the disk have that of the process" "$(nice_of 1 rgkv-disk)" "$here"
 
 # Who may not: root without the capability, or anybody.

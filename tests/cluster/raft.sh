@@ -58,7 +58,9 @@ agree() {
 agree_all() { agree "$1" $(seq "$n_nodes"); }
 
 elections() { cat "$work"/logs/* "$work"/node?.log 2>/dev/null | grep -c "group 101: member [0-9]* leads in term"; }
-cpu_ticks() { local i; for i in $(seq "$n_nodes"); do awk '{ print $14 + $15 }' "/proc/${node_pid[$i]}/stat"; done | awk '{ n += $1 } END { print n }'; }
+# sleeps I: how often the loop of node I has blocked. A loop that spins never does.
+sleeps() { awk '$1 == "voluntary_ctxt_switches:" { print $2 }' "/proc/${node_pid[$1]}/status"; }
+has_slept() { [ "$(sleeps "$1")" -ge "$2" ]; }
 another_leads() { [ "$(within=1 leader_number 101 2>/dev/null || echo "$1")" != "$1" ]; }
 new_leader() { check "another than node $1 leads" wait_until 10 another_leads "$1"; }
 
@@ -66,14 +68,16 @@ new_leader() { check "another than node $1 leads" wait_until 10 another_leads "$
 
 scenario R1 InitialElection 60
 R1() {
-    local before ticks
+    local before i
+    node_options=(--election-ms 2000)
     group 3
-    before=$(elections) ticks=$(cpu_ticks)
+    before=$(elections)
     check "the logs tell who leads" test "$before" -gt 0
-    sleep 2 # that nothing happens is what is tried
-    check_same "no election in 2 s" "$(elections)" "$before"
-    ticks=$(($(cpu_ticks) - ticks))
-    check "three idle nodes use hardly any CPU: $((10 * ticks)) ms in 2 s" test "$ticks" -lt 60
+    sleep 4.5 # Without heartbeats, every election timer expires within this time.
+    check_same "heartbeats prevent elections" "$(elections)" "$before"
+    for i in 1 2 3; do
+        check "idle node $i sleeps between heartbeats" wait_until 20 has_slept "$i" $(($(sleeps "$i") + 20))
+    done
 }
 
 scenario R2 ReElection 90

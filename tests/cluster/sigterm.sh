@@ -3,24 +3,23 @@
 # election; the process ends by itself with status 0 (rgkvd(8), SIGNALS).
 . "${top_srcdir:-.}/tests/cluster/lib.sh" || exit 1
 limit 120
-# A machine that runs all tests at once stands still now and then; the long form has it for itself.
-election_ms=$([ -n "${RGKVFS_FULL:-}" ] && echo 1000 || echo 3000)
-node_options=(--election-ms "$election_ms") # an election would be seen: the hand-over has to be much shorter
+# No election timer expires during the rounds, so a group that waited for one would stop, and the writer would fail.
+# Only node 1 begins with a short time-out: the first leaders need one.
+node_options=(--election-ms 600000)
+node_extra[1]="--election-ms 3000"
 nodes_start 3
+node_extra[1]=
 mount_start a || exit 1
 join_all 101 || exit 1
 
-# A writer that remembers the longest time between two appends that succeeded.
-python3 - "$work/a/log" "$work/stop" >"$work/longest" 2>"$work/writer.stderr" <<'PY' &
-import os, sys, time
+python3 - "$work/a/log" "$work/stop" >"$work/appended" 2>"$work/writer.stderr" <<'PY' &
+import os, sys
 fd = os.open(sys.argv[1], os.O_WRONLY | os.O_APPEND | os.O_CREAT)
-n, longest, last = 0, 0.0, time.monotonic()
+n = 0
 while not os.path.exists(sys.argv[2]):
     n += 1
     os.write(fd, b"%d\n" % n)
-    now = time.monotonic()
-    longest, last = max(longest, now - last), now
-print(n, int(longest * 1000))
+print(n)
 PY
 writer=$!
 
@@ -36,9 +35,8 @@ for who in 101 ctl 101 ctl 101; do
 done
 : >"$work/stop"
 wait "$writer" || fail "an append failed: $(cat "$work/writer.stderr")"
-read -r n longest <"$work/longest"
+read -r n <"$work/appended"
 check "every line once, in order" lines_are "$work/a/log" "$n"
-check "no append waited for an election (the longest took $longest ms)" test "$longest" -lt "$election_ms"
 
 # Its exit status, and that all three at once end too when nobody is left to hand over to.
 "$rgkvd" --listen 127.0.0.1:0 --data "$work/lone" --controllers 127.0.0.1:1 >"$work/lone.out" 2>&1 &
@@ -48,6 +46,10 @@ wait_until 10 lone_ready || fail "the lone node is not ready"
 kill -TERM "$lone"
 wait "$lone"
 check_same "exit status after SIGTERM" $? 0
+node_options=() # A leader without a successor gives up after some election time-outs.
+for i in 1 2 3; do node_kill "$i"; done
+for i in 1 2 3; do node_again "$i"; done
+check "nothing is lost by kills" lines_are "$work/a/log" "$n"
 for i in 1 2 3; do kill -TERM "${node_pid[$i]}"; done
 for i in 1 2 3; do check "node $i ends though nobody can take over" wait_until 10 node_gone "$i"; done
 for i in 1 2 3; do node_again "$i"; done

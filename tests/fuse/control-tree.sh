@@ -195,10 +195,14 @@ check "and sees it come back" wait_until 10 b_is_ok
 
 # ---- with the cluster dead ----
 for i in 1 2 3 4 5 6; do node_stop "$i"; done
-check "metrics need no cluster, and wait for it a second at most" python3 -c '
-import sys, time
-start = time.monotonic(); text = open(sys.argv[1]).read(); took = time.monotonic() - start
-assert "rgkv_mount_cluster_reached 0\n" in text and took < 1.5, took' "$c/metrics"
+cat "$work/a/waits" 2>/dev/null &
+waiting=$!
+lookup_waits() { grep -q "path=/waits " "$c/mount/inflight"; }
+check "a lookup waits for the cluster" wait_until 10 lookup_waits
+check "metrics need no cluster" grep -qx "rgkv_mount_cluster_reached 0" "$c/metrics"
+check "and come before the earlier lookup times out" lookup_waits
+kill "$waiting"
+wait "$waiting" 2>/dev/null
 check_same "cluster_reached" "$(metric rgkv_mount_cluster_reached)" 0
 is_down() { [ "$(head -n 1 "$c/health")" = down ]; }
 check "health says down" wait_until 6 is_down

@@ -207,31 +207,36 @@ node_continue 1
 touch "$work/on"
 for name in "${!hung_pid[@]}"; do check "${hung_what[$name]}" wait "${hung_pid[$name]}"; done
 
-# A program that is killed ends at once, and what it had written before stays written.
+# A program that is killed ends at once: before a call that caught a signal earlier, and so has 3 s left. What the
+# program had written stays written.
 ends_with() {
-    python3 - "$m/$1" "$1" "${node_pid[1]}" <<'PY'
-import os, signal, sys, time
-path, number, node = sys.argv[1], int(sys.argv[2]), int(sys.argv[3])
-signal.signal(number, signal.SIG_DFL) if number != signal.SIGKILL else None
-r, w = os.pipe()
+    python3 - "$m" "${node_pid[1]}" "$work" "$1" <<'PY'
+import sys
+exec(open(sys.argv[3] + "/lib.py").read())
+number = int(sys.argv[4])
+path = f"{mount}/{number}"
 child = os.fork()
 if not child:
+    if number != signal.SIGKILL: signal.signal(number, signal.SIG_DFL)
     fd = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_TRUNC)
     os.write(fd, b"x" * 8192)
-    os.kill(node, signal.SIGSTOP)
-    os.write(w, b".")
+    hang()
+    until("the node stops", lambda: open(f"/proc/{node}/stat").read().split()[2] == "T")
     os.fsync(fd)
     os._exit(1)
-os.read(r, 1)
-time.sleep(0.3)
-began = time.monotonic()
-os.kill(child, number)
-status = os.waitpid(child, 0)[1]
-took = time.monotonic() - began
-os.kill(node, signal.SIGCONT)
-assert os.WTERMSIG(status) == number and took < 0.3, f"{status}, {took} s"
-end = time.monotonic() + 10
-while os.stat(path).st_size != 8192: assert time.monotonic() < end, "what was written is gone"
+try:
+    under_way(f"op=fsync path=/{number} ")
+    earlier = threading.Thread(target=call, args=("access", (mount + "/earlier").encode(), 0))
+    earlier.start()
+    under_way("path=/earlier ")
+    signal.pthread_kill(earlier.ident, signal.SIGTERM)
+    os.kill(child, number)
+    status = os.waitpid(child, 0)[1]
+    assert "path=/earlier " in open(mount + "/.ctrl/mount/inflight").read(), "the earlier call ended first"
+finally:
+    go_on()
+assert os.WTERMSIG(status) == number, status
+until("what was written", lambda: os.stat(path).st_size == 8192)
 PY
 }
 ulimit -c 0
