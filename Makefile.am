@@ -5,6 +5,8 @@ AM_CPPFLAGS = -I$(top_srcdir)/src -I$(top_srcdir) -D_GNU_SOURCE
 AM_CFLAGS = -std=gnu17 -O2 -g -Wall -Wextra -Wshadow -Wstrict-prototypes -Wmissing-prototypes -Wvla \
 	-Werror=implicit-function-declaration -Wno-unused-parameter -Wno-missing-field-initializers $(COPY_CFLAGS) $(SANITIZER_CFLAGS)
 AM_LDFLAGS = $(SANITIZER_CFLAGS)
+# Automake's default is "cru". An ar that writes no time stamps warns about the "u" for each library.
+ARFLAGS = cr
 
 noinst_LIBRARIES =
 sbin_PROGRAMS =
@@ -24,6 +26,8 @@ CLEANFILES =
 TESTS =
 AM_TESTS_ENVIRONMENT = top_srcdir='$(top_srcdir)'; top_builddir='$(top_builddir)'; \
 	export top_srcdir top_builddir;
+TEST_EXTENSIONS = .sh
+SH_LOG_COMPILER = $(top_srcdir)/tests/isolate.sh
 
 include src/base/module.am
 include src/raft/module.am
@@ -54,26 +58,29 @@ include tests/bench/module.am
 src/rgkvd/rgkvd-main.$(OBJEXT) fuse/rgkvfs-main.$(OBJEXT) fuse/control/rgkvfs-control_text.$(OBJEXT): $(srcdir)/configure.ac
 
 # These build an older release, install programs for their time, or boot other kernels.
-LONG_TESTS = tests/cluster/upgrade.sh tests/fuse/programs.sh tests/vm.sh
+LONG_TESTS = $(UPGRADE_TESTS) tests/fuse/programs.sh tests/vm.sh
 EXTRA_DIST += $(LONG_TESTS)
-check-long:
+check-long: $(old_releases)
 	RGKVFS_FULL=1 $(MAKE) check TESTS='$(TESTS) $(LONG_TESTS)'
 .PHONY: check-long
-# The kernels that tests/vm.sh has unpacked.
+# The kernels of tests/vm.sh, the old releases, and the builds with sanitizers.
 distclean-local:
-	rm -rf vm
+	rm -rf vm releases asan sanitizers
 
 help:
 	@echo 'make                             rgkvd, rgkvfs and the tools'
 	@echo 'make check-unit                  the unit tests: seconds, no root'
 	@echo 'make lint                        layout, shell scripts, manual pages, protocol rules: seconds'
-	@echo 'make check                       every test; as root also daemons and mounts: 20 minutes'
+	@echo 'make check                       the whole suite, one test after the other; as root also daemons and mounts'
+	@echo 'make check-suite                 the same tests, several at a time: about 15 minutes on two cores'
 	@echo 'make check TESTS=test_kv_ops     one of them; its output is in test_kv_ops.log'
+	@echo 'make check-upgrades              rolling upgrades from releases 0.1.0 and 0.4.1, built from the git history'
+	@echo 'make check-sanitizers            unit tests, simulator seeds and the fuzz corpus with sanitizers'
 	@echo 'make check-long                  every test in its long form, and on Linux 6.1 and 6.12: hours, with a network'
 	@echo 'make check-sim SEEDS=1..9        the simulator with these seeds'
 	@echo 'make check-mutants               does the simulator catch every known bug?'
 	@echo 'make check-fuzz TIME=60          every parser, 60 s each, with clang'
-	@echo 'make check-asan                  every test, with address and undefined-behaviour sanitizers'
+	@echo 'make check-asan                  the whole suite with address and undefined-behaviour sanitizers'
 	@echo 'make deb                         packages for Debian'
 	@echo 'make tag                         the tag of the release, for git describe'
 	@echo 'make install                     programs, manual, systemd units, completions'

@@ -1,11 +1,9 @@
 #!/bin/bash
-# The two promises of the README, kept since release 0.1.0 (commit 61cec24): its data opens, whole, and what was written for it works. The data are a node's
-# directory of then, release-0.1.0.tar.gz; the commands are those of its manual. tests/cluster/upgrade.sh has nodes of both releases side by side.
-if [ -z "${RGKV_OWN_NETWORK:-}" ] && [ "$(id -u)" = 0 ] && unshare -n true 2>/dev/null && command -v ip >/dev/null; then
-    RGKV_OWN_NETWORK=1 exec unshare -n -- bash "$0" "$@" # the node has the address that it had
-fi
+# Two promises of the README, for release 0.1.0 (commit 61cec24): its data opens with all contents, and the commands of
+# its manual work. make-release-data.sh made the data, release-0.1.0.tar.gz. upgrade-0.1.0.sh runs nodes of both
+# releases in one cluster.
+. "${top_srcdir:-.}/tests/cluster/own-net.sh" # The node needs the address that it had.
 . "${top_srcdir:-.}/tests/cluster/lib.sh" || exit 1
-[ -n "${RGKV_OWN_NETWORK:-}" ] || skip "no network namespaces"
 ip link set lo up || skip "no loopback"
 limit 100
 
@@ -14,13 +12,15 @@ limit 100
 mkdir "$work/node1"
 tar -C "$work/node1" -xzf "$top_srcdir/tests/cluster/release-0.1.0.tar.gz" || die "the old data"
 node_addr[1]=127.0.0.1:7461 controllers=127.0.0.1:7461 shards=4 n_nodes=4
-node_start 1 --snapshot-bytes 20000 --memory-bytes 67108864 --prefault --nice 1 --election-ms 250 --heartbeat-ms 50 --insecure
+node_start 1 --snapshot-bytes 20000 --memory-bytes 67108864 --prefault --nice 1 --election-ms 250 --heartbeat-ms 50 \
+    --insecure
 mount_start a "hard,allow_other,commit=auto,cache=0,fsname=old,nonempty" || exit 1
 m=$work/a
 
 data_is_whole() {
     [ "$(cat "$m/greeting")" = hello ] && [ "$(cat "$m/link")" = hello ] && [ "$(stat -c %a "$m/greeting")" = 600 ] &&
-        [ "$(cat "$m/log")" = $'line1\nline2\nline3' ] && cmp "$m/dir/sub/numbers" <(seq 3000) && cmp "$m/zeros" <(head -c 300000 /dev/zero) &&
+        [ "$(cat "$m/log")" = $'line1\nline2\nline3' ] && cmp "$m/dir/sub/numbers" <(seq 3000) &&
+        cmp "$m/zeros" <(head -c 300000 /dev/zero) &&
         [ ! -e "$m/gone" ] && [ "$(find "$m" -type f | wc -l)" = 4 ] &&
         python3 -c 'import os, sys; sys.exit(os.getxattr(sys.argv[1], "user.color") != b"blue")' "$m/greeting"
 }
@@ -35,7 +35,7 @@ check "an old directory is renamed" mv "$m/dir" "$m/renamed"
 mv "$m/renamed" "$m/dir"
 check "with what it holds" data_is_whole
 
-# ---- old commands: the examples of rgkvfs-ctrl(5) of then, word by word but for numbers ----
+# ---- old commands: the examples of rgkvfs-ctrl(5) of that release, unchanged except for numbers ----
 
 for i in 2 3 4; do
     node_addr[$i]=127.0.0.1:746$i

@@ -1,27 +1,15 @@
 #!/bin/bash
-# A cluster of release 0.1.0 is upgraded node by node while appends run, one node goes back meanwhile, and the mount of the old release
-# stays. When the last node is upgraded the cluster takes the new format, and the old release refuses the data.
+# A cluster of release 0.1.0 is upgraded node by node while appends run, and one node is rolled back on the way. Its
+# mount stays. After the last node the cluster switches to the new format, and the old release refuses the data.
 #
-# The old release: RGKVFS_OLD names a directory with its rgkvd and rgkvfs; with RGKVFS_FULL=1 it is built from the git history.
+# `make check-upgrades` builds the old release and runs this. RGKVFS_OLD names another directory with that build.
 . "${top_srcdir:-.}/tests/cluster/lib.sh" || exit 1
-commit=61cec24 # release 0.1.0
-
-build_old() {
-    mkdir "$work/old" && git -C "$top_srcdir" archive "$commit" | tar -x -C "$work/old" || return 1
-    (cd "$work/old" && autoreconf -fi && ./configure CFLAGS="-O2 -include stdio.h" && make -j2 rgkvd rgkvfs) >"$work/build.log" 2>&1
-}
-
-old=${RGKVFS_OLD:-}
-if [ -z "$old" ]; then
-    [ -n "${RGKVFS_FULL:-}" ] || skip "RGKVFS_OLD does not name a build of the old release"
-    git -C "$top_srcdir" cat-file -e "$commit" 2>/dev/null || skip "there is no git history to build the old release from"
-    old=$work/old
-    build_old || die "the old release does not build: $(tail -n 5 "$work/build.log")"
-fi
+old=$(realpath -m "${RGKVFS_OLD:-$builddir/releases/0.1.0}")
+[ -x "$old/rgkvd" ] || skip "release 0.1.0 is not built in $old"
 limit 120
 new=$rgkvd new_mount=$rgkvfs
 
-# node_becomes I RGKVD: the same node with another release.
+# node_becomes I RGKVD: restarts node I with that program.
 node_becomes() {
     node_kill "$1" TERM
     rgkvd=$2
@@ -30,7 +18,8 @@ node_becomes() {
 }
 member_at() { sed -n "s/^\([0-9]*\) addr=$1 .*/\1/p" "$work/b/.ctrl/groups/ctl/members"; }
 status_says() { grep -qF -- "$1" "$work/b/.ctrl/status"; }
-is_upgraded() { [ "$(od -An -tu1 -j29 -N1 "$work/node$1/manifest")" -gt 1 ]; } # the format, where release 0.1.0 wants a 0
+# Byte 29 of the manifest is the format. Release 0.1.0 demands a 0 there.
+is_upgraded() { [ "$(od -An -tu1 -j29 -N1 "$work/node$1/manifest")" -gt 1 ]; }
 
 rgkvd=$old/rgkvd rgkvfs=$old/rgkvfs
 node_options=(--snapshot-bytes 20000)
@@ -59,8 +48,9 @@ for i in 1 2 3; do check "node $i has the new format" wait_until 20 is_upgraded 
 check_fails "nothing waits any more" status_says "upgrade"
 
 node_kill 2 TERM
-check_fails "the old release does not take the data" "$old/rgkvd" --listen "${node_addr[2]}" --data "$work/node2" --controllers "$controllers"
-check "and says why" grep -q "of another release" <("$old/rgkvd" --listen "${node_addr[2]}" --data "$work/node2" --controllers "$controllers" 2>&1)
+old_node() { "$old/rgkvd" --listen "${node_addr[2]}" --data "$work/node2" --controllers "$controllers"; }
+check_fails "the old release does not take the data" old_node
+check "and says why" grep -q "of another release" <(old_node 2>&1)
 node_again 2
 progress 50
 appends_stop

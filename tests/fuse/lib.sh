@@ -12,6 +12,8 @@
 # detached, daemons are killed by the ids that were started here. Exit 77: skipped, with a reason.
 
 set -u
+# The system's programs come first: a version manager's wrapper for python3 takes ten times as long to start.
+PATH=/usr/bin:$PATH
 # Run by hand, from the top directory: the programs are where tests/README.md builds them.
 export top_srcdir=${top_srcdir:-.}
 [ -n "${top_builddir:-}" ] || [ -x rgkvd ] || export top_builddir=.build/dev

@@ -1,0 +1,100 @@
+#!/bin/bash
+# A cluster of release 0.4.1 is upgraded node by node under load, and one node is rolled back on the way. Its mounts
+# stay. Each node has its own network namespace, so all connections use TLS: old with new, as client and as server.
+#
+# `make check-upgrades` builds the old release and runs this. RGKVFS_OLD names another directory with that build.
+. "${top_srcdir:-.}/tests/cluster/own-net.sh"
+. "${top_srcdir:-.}/tests/cluster/fault-lib.sh" || exit 1
+. "${top_srcdir:-.}/tests/cluster/netns-lib.sh" || exit 1
+. "${top_srcdir:-.}/tests/cluster/history-lib.sh" || exit 1
+old=$(realpath -m "${RGKVFS_OLD:-$builddir/releases/0.4.1}")
+[ -x "$old/rgkvd" ] || skip "release 0.4.1 is not built in $old"
+limit 240
+declare -A node_program=([old]=$old/rgkvd [new]=$rgkvd) mount_program=([old]=$old/rgkvfs [new]=$rgkvfs)
+
+# node_runs I old|new
+node_runs() {
+    rgkvd=${node_program[$2]}
+    netns_daemon
+    node_again "$1"
+}
+format_of() { od -An -tu1 -j29 -N1 "$work/node$1/manifest"; }
+has_new_format() { [ "$(format_of "$1")" -gt "$old_format" ]; }
+status_says() { grep -qF -- "$1" "$work/b/.ctrl/status"; }
+caught_up() { [ "$(cat "$work"/a/.ctrl/groups/*/members | grep -cE 'state=(leader|follower) ')" = 6 ]; }
+# make_leader I: node I leads group 101, so that the mounts send it their requests.
+make_leader() {
+    sed -n "s/^\([0-9]*\) addr=${node_addr[$1]} .*/\1/p" "$work/a/.ctrl/groups/101/members" \
+        >"$work/a/.ctrl/groups/101/leader"
+    leader_now a 101 && [ "$leader" = "$1" ]
+}
+
+# check_service WHEN: all loads go on, and a file of many TLS records travels between the mounts in both directions.
+check_service() {
+    progress 20
+    progress 20 web
+    history_progress 20 old
+    history_progress 20 new
+    head -c 1500000 /dev/urandom >"$work/large"
+    check "$1: the old mount writes a large file" cp "$work/large" "$work/a/from-old"
+    check "$1: the new mount reads it" cmp "$work/large" "$work/b/from-old"
+    check "$1: the new mount writes a large file" cp "$work/large" "$work/b/from-new"
+    check "$1: the old mount reads it" cmp "$work/large" "$work/a/from-new"
+}
+
+# replace_node I old|new
+replace_node() {
+    node_kill "$1" TERM
+    node_runs "$1" "$2"
+    check "node $1 ($2) joins its groups again" wait_until 30 caught_up
+    check "node $1 ($2) can lead" wait_until 30 make_leader "$1"
+    check_service "node $1 is $2"
+}
+
+netns_make 3
+n_nodes=3 shards=8 controllers=${node_addr[1]},${node_addr[2]},${node_addr[3]}
+node_options=(--snapshot-bytes 1000000)
+for i in 1 2 3; do node_runs "$i" old; done
+rgkvfs=${mount_program[old]}
+mount_start a timeout=30 || exit 1
+join_all 101 || exit 1
+mkdir -p "$work/a/web" "$work/a/d/sub"
+seq 50000 >"$work/a/d/sub/numbers"
+ln "$work/a/d/sub/numbers" "$work/a/d/link"
+echo "web write web" >"$work/a/.ctrl/invite"
+(umask 77 && cat "$work/a/.ctrl/invite" >"$work/web.key")
+mount_start w "key=$work/web.key,timeout=30" || exit 1
+exec 3<"$work/a/d/sub/numbers"
+rgkvfs=${mount_program[new]}
+mount_start b timeout=30 || exit 1
+check_fails "the cluster demands a key" env RGKVFS_KEY="$work/nothing" timeout 2 "$tools/ctl" "$controllers" status
+
+appends_start "$work/a/log" 1000000
+appends_start "$work/w/log" 1000000 web
+history_start old --mount "$work/a" --clients 2 --keys 4 --pause-ms 5
+history_start new --mount "$work/b" --clients 2 --keys 4 --pause-ms 5 --first-client 2
+check_service "all nodes are old"
+old_format=$(format_of 1)
+
+replace_node 1 new
+replace_node 1 old
+replace_node 1 new
+replace_node 2 new
+for i in 1 2; do check_fails "node $i can still be rolled back" has_new_format "$i"; done
+replace_node 3 new
+for i in 1 2 3; do check "node $i has the new format" wait_until 20 has_new_format "$i"; done
+check_fails "status reports no upgrade any more" status_says upgrade
+check_service "the format is new"
+
+history_stop
+appends_stop
+appends_stop web
+check_linearizable
+appends_check "$work/b/log" "$(appends_done)"
+appends_check "$work/b/web/log" "$(appends_done web)" web
+check "a file that was open all the time can be read" cmp - <(seq 50000) <&3
+check "the new mount renames an old directory" mv "$work/b/d" "$work/b/e"
+check_same "the old mount finds the hard link in it" "$(stat -c %h "$work/a/e/link")" 2
+check "a new mount takes the old mount's key file" mount_start v "key=$work/web.key"
+check "and shows the same directory" cmp "$work/v/log" "$work/w/log"
+done_testing

@@ -1,0 +1,6 @@
+#!/bin/sh
+# A short run of the simulator, for builds with sanitizers. tests/sim/check-sim.sh is the full one.
+set -eu
+sim=${top_builddir:-.}/rgkv-sim
+"$sim" --seeds 1..100 --seconds 6
+"$sim" --scenario all --seeds 1

@@ -1,0 +1,32 @@
+#!/bin/sh
+# tests/summary.sh decides whether CI passes, so it is tested on results that are made up.
+set -eu
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+
+result() {
+    echo ":global-test-result: $2" >"$work/$1.trs"
+    echo "the log of $1" >"$work/$1.log"
+}
+# expect CI MAKE_STATUS LAST_LINE EXIT_STATUS
+expect() {
+    status=0
+    CI=$1 sh "${top_srcdir:-.}/tests/summary.sh" "$work" "$2" >"$work/out" || status=$?
+    [ "$(tail -n 1 "$work/out") $status" = "$3 $4" ] && return
+    echo "FAIL: expected \"$3\" and status $4, got status $status after:"
+    cat "$work/out"
+    exit 1
+}
+
+expect true 0 "0 passed, 0 failed, 0 skipped" 1
+mkdir "$work/below"
+result first PASS
+result below/second PASS
+expect true 0 "2 passed, 0 failed, 0 skipped" 0
+expect true 2 "2 passed, 1 failed, 0 skipped" 1
+result third SKIP
+expect false 0 "2 passed, 0 failed, 1 skipped" 0
+expect true 0 "2 passed, 1 failed, 0 skipped" 1
+result below/fourth FAIL
+expect false 2 "2 passed, 1 failed, 1 skipped" 1
+grep -q "the log of below/fourth" "$work/out"

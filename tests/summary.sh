@@ -1,0 +1,27 @@
+#!/bin/sh
+# Prints the logs of the tests that failed below a build directory, and then "N passed, N failed, N skipped".
+# The exit status is 0 if tests ran and none failed. With CI=true a skipped test counts as failed.
+#
+#   tests/summary.sh BUILD_DIRECTORY STATUS      STATUS is that of make: a failure outside any test counts as one
+set -eu
+cd "$1"
+status=$2
+strict=${CI:-false}
+results() { grep -lrsE "^:global-test-result: ($1)\$" --include='*.trs' . || true; }
+
+bad='FAIL|XPASS|ERROR'
+skipped=0
+if [ "$strict" = true ]; then bad="$bad|SKIP"; else skipped=$(results SKIP | wc -l); fi
+passed=$(results 'PASS|XFAIL' | wc -l)
+failed=$(results "$bad" | wc -l)
+[ "$status" = 0 ] || [ "$failed" != 0 ] || failed=1
+
+for result in $(results "$bad"); do
+    log=${result%.trs}.log
+    echo "==== ${result%.trs}"
+    grep -aE -B 2 '^FAIL|FAILED|ERROR' "$log" | head -n 40 # The cause may be far from the end.
+    echo "----"
+    tail -n 60 "$log"
+done
+echo "$passed passed, $failed failed, $skipped skipped"
+[ "$failed" = 0 ] && [ "$passed" != 0 ]
