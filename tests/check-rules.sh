@@ -1,33 +1,36 @@
 #!/bin/sh
-# Every protocol rule (P…) and every class of bugs (B…) that code or tests cite is defined in src/RULES.md; and what the pages for contributors
-# name exists.
+# src/RULES.md defines every protocol rule (P…) and every class of bugs (B…) that code or tests cite. Every file and
+# function that the pages for contributors name exists.
 set -eu
 src=${top_srcdir:-.}
 rules=$src/src/RULES.md
 bad=0
 complain() { echo "$*"; bad=1; }
+search() { grep -rE --include='*.[ch]' --include='*.sh' --include='*.py' "$@" "$src/src" "$src/fuse" "$src/tests"; }
 
 # "B1–B7" defines all from B1 to B7.
 defined=" $(grep -oE '^\* \*\*P[0-9]+|^\| B[0-9]+–B[0-9]+' "$rules" | tr -d '*|–' | sed 's/B/ B/g' |
-    awk 'NF == 2 { for (i = substr($1, 2) + 0; i <= substr($2, 2) + 0; i++) print "B" i; next } { print $1 }' | tr '\n' ' ')"
+    awk 'NF == 2 { for (i = substr($1, 2) + 0; i <= substr($2, 2) + 0; i++) print "B" i; next } { print $1 }' |
+    tr '\n' ' ')"
 # Names of tests begin with a number, too: P17_never_two_serve.
-cited=$(grep -rhoE --include='*.[ch]' --include='*.sh' --include='*.py' '(^|[^A-Za-z0-9_%.-])[PB][1-9][0-9]?([^A-Za-z0-9]|$)' \
-    "$src/src" "$src/fuse" "$src/tests" | grep -oE '[PB][0-9]+' | sort -u)
+cited=$(search -ho '(^|[^A-Za-z0-9_%.-])[PB][1-9][0-9]?([^A-Za-z0-9]|$)' | grep -oE '[PB][0-9]+' | sort -u)
 [ "$(echo "$cited" | wc -l)" -ge 40 ] || complain "only these rules are cited, so the search is wrong: $cited"
 for rule in $cited; do
     case "$defined" in *" $rule "*) ;; *)
         complain "$rule is not defined in src/RULES.md, and cited in:"
-        grep -rlE --include='*.[ch]' --include='*.sh' --include='*.py' "(^|[^A-Za-z0-9_])$rule([^A-Za-z0-9]|\$)" "$src/src" "$src/fuse" "$src/tests" ;;
+        search -l "(^|[^A-Za-z0-9_])$rule([^A-Za-z0-9]|\$)" ;;
     esac
 done
 
 # The pages for contributors name files, below the top, src or fuse, and functions().
 for page in src/RULES.md src/README.md fuse/README.md tests/README.md; do
     for file in $(grep -oE '[a-z]+/[A-Za-z0-9_/-]+\.(c|h|sh|py)' "$src/$page" | sort -u); do
-        [ -e "$src/$file" ] || [ -e "$src/src/$file" ] || [ -e "$src/fuse/$file" ] || complain "$page names $file: there is no such file"
+        [ -e "$src/$file" ] || [ -e "$src/src/$file" ] || [ -e "$src/fuse/$file" ] ||
+            complain "$page names $file: there is no such file"
     done
     for function in $(grep -oE '[a-z][a-z0-9_]*\(\)' "$src/$page" | tr -d '()' | sort -u); do
-        grep -rqw --include='*.[ch]' "$function" "$src/src" "$src/fuse" || complain "$page names $function(): there is no such function"
+        grep -rqw --include='*.[ch]' "$function" "$src/src" "$src/fuse" ||
+            complain "$page names $function(): there is no such function"
     done
 done
 exit $bad

@@ -1,15 +1,15 @@
 #!/bin/bash
-# The README's two commands on another release of Debian or Ubuntu, in a chroot that debootstrap makes: quickstart.sh, then run.sh. As root,
-# with a network. All of it runs in a process and mount namespace of its own: nothing is left when it ends.
+# Runs the README's two commands, quickstart.sh and run.sh, on another release of Debian or Ubuntu, in a chroot from
+# debootstrap. It needs root and a network. Its process and mount namespaces end with it.
 #
 #   tests/distro.sh [--build] NAME [DIRECTORY]     NAME: trixie, noble, …   --build: only packages, build and unit tests
 #
-# DIRECTORY keeps the system for the next time; without it a temporary one is removed. The time that each step took is printed.
+# DIRECTORY keeps the system for the next run; the default is a temporary one. Each step prints its duration.
 set -euo pipefail
 build_only=false
 [ "${1:-}" != --build ] || { build_only=true; shift; }
 if [ $# = 0 ] || [ $# -gt 2 ]; then
-    sed -n '5s/^# *//p' "$0" >&2
+    sed -n 's/^#   tests/tests/p' "$0" >&2
     exit 2
 fi
 name=$1
@@ -23,7 +23,7 @@ if [ $# = 2 ]; then
     system=$(realpath "$2")
 else
     system=$(mktemp -d)
-    chmod 755 "$system" # it is the root of other users, too
+    chmod 755 "$system" # Other users in the chroot must enter it.
     trap 'rm -rf --one-file-system "$system"' EXIT
 fi
 
@@ -37,12 +37,13 @@ step() {
 }
 
 bootstrap() {
-    debootstrap --variant=minbase "$name" "$system" >"$system/debootstrap.log" 2>&1 || { tail -n 5 "$system/debootstrap.log"; return 1; }
+    debootstrap --variant=minbase "$name" "$system" >"$system/debootstrap.log" 2>&1 ||
+        { tail -n 5 "$system/debootstrap.log"; return 1; }
     rm -f "$system/debootstrap.log"
     : >"$system/.made"
 }
 
-# What git knows, and changes that are not committed; a tarball has no more than that anyway.
+# Copies the files that git tracks, with uncommitted changes. An unpacked tarball is copied whole.
 copy_source() {
     rm -rf "$system/src"
     mkdir "$system/src"
@@ -53,7 +54,8 @@ copy_source() {
     fi
 }
 
-# inside COMMAND…: with that system as the root, a mount of its own: tests make namespaces there. All that the command left running ends with it.
+# inside COMMAND…: runs it with that system as the root. The root is a mount point, because tests make namespaces there.
+# Processes that the command leaves behind end with it.
 inside() {
     # shellcheck disable=SC2016
     unshare --mount --pid --fork --kill-child --propagation private bash -c '
@@ -69,7 +71,8 @@ inside() {
         pivot_root . mnt
         umount -l /mnt
         cd /
-        exec env -i PATH=/usr/sbin:/usr/bin:/sbin:/bin HOME=/root LANG=C.UTF-8 CI="${CI:-}" RGKVFS_FULL="${RGKVFS_FULL:-}" "$@"
+        exec env -i PATH=/usr/sbin:/usr/bin:/sbin:/bin HOME=/root LANG=C.UTF-8 \
+            CI="${CI:-}" RGKVFS_FULL="${RGKVFS_FULL:-}" "$@"
     ' inside "$system" "$@"
 }
 
@@ -78,8 +81,9 @@ cp -L /etc/resolv.conf "$system/etc/resolv.conf"
 copy_source
 if $build_only; then
     step "packages" inside sh /src/tests/packages.sh --unit
-    step "build and unit tests" inside sh -c 'cd /src && autoreconf -fi >/dev/null 2>&1 && mkdir .build/dev -p && cd .build/dev && ../../configure -q &&
-        make -s -j"$(nproc)" && make -s -j"$(nproc)" check TESTS= >/dev/null && make -s check TESTS="$(ls test_* | grep -vE "[.:]" | tr "\n" " ")"'
+    step "build and unit tests" inside sh -c 'cd /src && autoreconf -fi >/dev/null 2>&1 &&
+        mkdir -p .build/dev && cd .build/dev && ../../configure -q &&
+        make -s -j"$(nproc)" && make -s -j"$(nproc)" check TESTS= >/dev/null && make -s check-unit'
     exit
 fi
 step "quickstart.sh" inside sh -c 'sh /src/fuse/quickstart.sh /mnt/kv && cat /mnt/kv/greeting && umount /mnt/kv'

@@ -6,10 +6,14 @@ tag=$(realpath "${top_srcdir:-.}/.package/tag.sh")
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 cd "$work"
-export GIT_CONFIG_GLOBAL=/dev/null GIT_AUTHOR_NAME=test GIT_AUTHOR_EMAIL=test@localhost GIT_COMMITTER_NAME=test GIT_COMMITTER_EMAIL=test@localhost
+export GIT_CONFIG_GLOBAL=/dev/null GIT_AUTHOR_NAME=test GIT_AUTHOR_EMAIL=test@localhost
+export GIT_COMMITTER_NAME=test GIT_COMMITTER_EMAIL=test@localhost
 fail() { echo "FAIL: $*"; exit 1; }
 tags_as() { [ "$(sh "$tag" . "$1")" = "$2" ] || fail "$1 is not tagged as $2"; }
-refuses() { if said=$(sh "$tag" . "$1"); then fail "$1 is taken"; fi; case $said in *"$2"*) ;; *) fail "it says: $said" ;; esac; }
+refuses() {
+    if said=$(sh "$tag" . "$1"); then fail "$1 is taken"; fi
+    case $said in *"$2"*) ;; *) fail "it says: $said" ;; esac
+}
 
 git init -q .
 echo one >file

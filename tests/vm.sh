@@ -1,15 +1,17 @@
 #!/bin/bash
-# Runs tests of the mount on Debian's own kernels, in an emulated machine without a network. FUSE differs between kernels: in how sendfile arrives,
-# in shared mappings, in idmapped mounts.
+# Runs tests of the mount on Debian's own kernels, in an emulated machine without a network. FUSE differs between
+# kernels: in how sendfile arrives, in shared mappings, in idmapped mounts.
 #
 #   tests/vm.sh [--kernel SERIES]… [TEST…]
 #
-# SERIES is 6.1 or 6.12 (default: both). TEST is a name such as `basic`, or the path of a bash script relative to the top directory (default: the
-# mount's tests of `make check`, in their short form). RGKVD and RGKVFS select other programs than those of the build directory.
+# SERIES is 6.1 or 6.12 (default: both). TEST is a name such as `basic`, or the path of a bash script relative to the
+# top directory (default: the mount's tests of `make check`, in their short form). RGKVD and RGKVFS select other
+# programs than those of the build directory.
 #
-# The guest is root and sees /usr, /etc, the sources and the build directory of this machine, read only. Its clock counts instructions, one in each
-# nanosecond, so neither the emulation nor the load of this machine makes a call time out. That is still a slow processor: the limits of
-# tests/fuse/lib.sh are multiplied by RGKVFS_TIME_FACTOR (default 5). The unpacked kernels stay in vm/ in the build directory.
+# The guest is root and sees /usr, /etc, the sources and the build directory of this machine, read only. Its clock
+# counts instructions, one in each nanosecond, so neither the emulation nor the load of this machine makes a call time
+# out. That is still a slow processor: the limits of tests/fuse/lib.sh are multiplied by RGKVFS_TIME_FACTOR (default 5).
+# The unpacked kernels stay in vm/ in the build directory.
 # Exit 77: skipped, with a reason.
 set -euo pipefail
 PATH=$PATH:/usr/sbin:/sbin
@@ -34,7 +36,8 @@ for name; do
     [ -f "$source/$name" ] || { echo "there is no $name"; sed -n '5s/^# */usage: /p' "$0"; exit 2; } >&2
     tests+=("$name")
 done
-[ $# != 0 ] || mapfile -t tests < <(sed ':a; /\\$/ { N; s/\\\n//; ba }' "$source/tests/fuse/module.am" | grep '^FUSE_TESTS' | grep -o 'tests/[^ ]*\.sh')
+[ $# != 0 ] || mapfile -t tests < <(sed ':a; /\\$/ { N; s/\\\n//; ba }' "$source/tests/fuse/module.am" |
+    grep '^FUSE_TESTS' | grep -o 'tests/[^ ]*\.sh')
 
 [ -x "$rgkvd" ] && [ -x "$rgkvfs" ] || die "rgkvd and rgkvfs are not built in $build"
 [ "$(uname -m)" = x86_64 ] || skip "the guest runs the programs of this machine, which is no x86-64"
@@ -50,16 +53,18 @@ trap 'exit 1' INT TERM
 
 # package_of SERIES: prints the name of the newest ordinary kernel that apt knows, or nothing.
 package_of() {
-    apt-cache search --names-only "^linux-image-${1//./\\.}\\.[0-9]+[-+](deb)?[0-9]+-amd64\$" | cut -d ' ' -f 1 | sort -V | tail -n 1
+    apt-cache search --names-only "^linux-image-${1//./\\.}\\.[0-9]+[-+](deb)?[0-9]+-amd64\$" |
+        cut -d ' ' -f 1 | sort -V | tail -n 1
 }
 
-# unpack PACKAGE DIRECTORY: leaves the kernel there, and the modules that the guest loads, with names that sort in the order of loading.
+# unpack PACKAGE DIRECTORY: puts the kernel and the guest's modules there. The modules' names sort in the order of
+# loading.
 unpack() {
     local tree=$work/$1 version=${1#linux-image-} module file count=100
     mkdir -p "$tree/out/modules"
     (cd "$tree" && apt-get download -qq -o APT::Sandbox::User="$(id -un)" "$1") || return 1
-    dpkg-deb --fsys-tarfile "$tree"/*.deb | tar -x -C "$tree" --wildcards './boot/vmlinuz*' '*/modules.*' '*/kernel/fs/*' '*/kernel/net/*' \
-        '*/kernel/lib/*' '*/kernel/crypto/*' '*/kernel/drivers/virtio/*' || return 1
+    dpkg-deb --fsys-tarfile "$tree"/*.deb | tar -x -C "$tree" --wildcards './boot/vmlinuz*' '*/modules.*' \
+        '*/kernel/fs/*' '*/kernel/net/*' '*/kernel/lib/*' '*/kernel/crypto/*' '*/kernel/drivers/virtio/*' || return 1
     [ -d "$tree/lib" ] || ln -s usr/lib "$tree/lib"
     depmod -b "$tree" "$version" || return 1
     for module in virtio_pci 9pnet_virtio 9p fuse overlay nf_tables; do
@@ -83,7 +88,9 @@ mkdir /new && mount -t tmpfs -o mode=755 none /new && cd /new || poweroff -f
 mkdir -p usr etc src build job tmp proc sys dev run root var/tmp var/lib
 chmod 1777 tmp var/tmp
 for name in bin sbin lib lib64; do ln -s usr/$name $name; done
-for name in usr etc src build job; do mount -t 9p -o trans=virtio,version=9p2000.L,msize=512000,cache=loose,ro $name $name; done
+for name in usr etc src build job; do
+    mount -t 9p -o trans=virtio,version=9p2000.L,msize=512000,cache=loose,ro $name $name
+done
 mount -t proc none proc
 mount -t sysfs none sys
 mount -t devtmpfs none dev
@@ -99,13 +106,14 @@ exec switch_root /new /bin/bash /job/run
 INIT
 }
 
-# The guest's first process. Like automake, it reports each test in one line; it shows the output of those that did not pass.
+# The guest's first process. Like automake, it reports each test in one line. It shows the output of tests that did not
+# pass.
 write_job() {
     declare -p tests
     echo "export RGKVFS_TIME_FACTOR=${RGKVFS_TIME_FACTOR:-5} VERBOSE=${VERBOSE:-}"
     cat <<'JOB'
-export HOME=/root PATH=/usr/sbin:/usr/bin LANG=C.UTF-8 top_srcdir=/src top_builddir=/build RGKVD=/job/rgkvd RGKVFS=/job/rgkvfs
-export PYTHONPYCACHEPREFIX=/run/python
+export HOME=/root PATH=/usr/sbin:/usr/bin LANG=C.UTF-8 top_srcdir=/src top_builddir=/build
+export RGKVD=/job/rgkvd RGKVFS=/job/rgkvfs PYTHONPYCACHEPREFIX=/run/python
 cd /src
 failed=0
 for test in "${tests[@]}"; do
@@ -126,9 +134,9 @@ sleep infinity
 JOB
 }
 
-# boot DIRECTORY: runs the job on the kernel that is unpacked there. Succeeds if the guest came to its end and no test failed.
+# boot DIRECTORY: runs the job on the kernel that is unpacked there. Succeeds if the guest finished and no test failed.
 boot() {
-    local shares=() share
+    local shares=() share share_options=security_model=none,readonly=on,multidevs=remap
     rm -rf "$work/initrd"
     mkdir -p "$work/initrd/bin"
     cp -r "$1/modules" "$work/initrd/"
@@ -137,11 +145,12 @@ boot() {
     chmod +x "$work/initrd/init"
     (cd "$work/initrd" && find . | cpio -o -H newc --quiet) >"$work/initrd.cpio"
     for share in usr=/usr etc=/etc "src=$source" "build=$build" "job=$work/job"; do
-        shares+=(-virtfs "local,mount_tag=${share%%=*},path=${share#*=},security_model=none,readonly=on,multidevs=remap")
+        shares+=(-virtfs "local,mount_tag=${share%%=*},path=${share#*=},$share_options")
     done
     : >"$work/console"
-    qemu-system-x86_64 -accel tcg -icount shift=0 -cpu Nehalem -smp 1 -m 4096 -nodefaults -display none -serial "file:$work/console" -no-reboot \
-        -kernel "$1/vmlinuz" -initrd "$work/initrd.cpio" -append "console=ttyS0 quiet loglevel=3 panic=-1 mitigations=off" "${shares[@]}" </dev/null &
+    qemu-system-x86_64 -accel tcg -icount shift=0 -cpu Nehalem -smp 1 -m 4096 -nodefaults -display none \
+        -serial "file:$work/console" -no-reboot -kernel "$1/vmlinuz" -initrd "$work/initrd.cpio" \
+        -append "console=ttyS0 quiet loglevel=3 panic=-1 mitigations=off" "${shares[@]}" </dev/null &
     qemu=$!
     tail -n +1 -f --pid="$qemu" "$work/console" | sed -u 's/\r$//' &
     wait

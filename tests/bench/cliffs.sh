@@ -1,8 +1,9 @@
 #!/bin/bash
 # No cliffs: each part measures one cost on three nodes, lets something grow, and measures again.
 #
-#     cliffs.sh [PART…]     queue shards sessions memory; RGKVFS_FULL=1: larger, and patches, which takes RGKVFS_MINUTES (60)
-#     cliffs.sh table       only by name, for it writes RGKVFS_GIB (64) to the disk
+#     cliffs.sh [PART…]     queue shards sessions memory
+#                           RGKVFS_FULL=1: larger, and also the part patches, which takes RGKVFS_MINUTES (60)
+#     cliffs.sh table       only by name, because it writes RGKVFS_GIB (64) to the disk
 . "${top_srcdir:-.}/tests/cluster/own-net.sh"
 . "${top_srcdir:-.}/tests/cluster/fault-lib.sh" || exit 1
 ip link set lo up
@@ -12,7 +13,10 @@ limit $((full || $# ? minutes * 60 + gib * 60 : 200))
 m=$work/a
 
 load() { python3 "$top_srcdir/tests/bench/cliffs.py" "$@"; }
-bench() { "$builddir/tests/bench/rgkv-bench" --controllers "$controllers" --warmup 0 "$@" >/dev/null || fail "rgkv-bench $*"; }
+bench() {
+    "$builddir/tests/bench/rgkv-bench" --controllers "$controllers" --warmup 0 "$@" >/dev/null ||
+        fail "rgkv-bench $*"
+}
 bytes_sent() { awk '$1 == "lo:" { print $2 }' /proc/net/dev; }
 sum() { printf "%s\n" "$@" | awk '{ sum += $1 } END { print sum }'; }
 elections() { cat "$work"/node?.log | grep -c "leads in term"; }
@@ -43,14 +47,15 @@ cluster_end() {
     rm -r "$work"/node?
 }
 
-# Names that go before a save never reach the table: so the first files are large, and memory is small.
+# Names that are deleted before a flush never reach the table. So the first files are large, and memory is small.
 part_queue() {
     local before names
     cluster_begin 16 --memory-bytes $((128 << 20))
     touch "$m/dir/.lock" "$m/dir/state" # the names of the queue sort between these
     before=$(load list "$m/dir")
     for names in 8000 ${full:+100000 1000000}; do
-        bench --op delete --prefix dir/ --keys "$names" --clients 256 --value-bytes $((names < 100000 ? 4000 : 10)) --seconds 600
+        bench --op delete --prefix dir/ --keys "$names" --clients 256 \
+            --value-bytes $((names < 100000 ? 4000 : 10)) --seconds 600
         grows_at_most 5 "us to list an empty queue: new, and after $names names" "$before" "$(load list "$m/dir")"
     done
     rm "$m/dir/.lock" "$m/dir/state"
@@ -73,8 +78,8 @@ idle_mount() { # GROUPS
     before=$(probes)
     sleep 20
     rate=$((($(probes) - before) / 20))
-    echo "questions a second of an idle mount with $1 groups: $rate"
-    check "it asks, but at most 25 times" test "$rate" -gt 0 -a "$rate" -le 25
+    echo "probes a second of an idle mount with $1 groups: $rate"
+    check "it sends 1 to 25 probes a second" test "$rate" -gt 0 -a "$rate" -le 25
 }
 
 part_shards() {
@@ -96,7 +101,8 @@ part_sessions() {
     local before clients=$((full ? 70000 : 1000))
     cluster_begin 16
     before=$(load create "$m/dir")
-    check "$clients clients write to one shard" "$builddir/tests/bench/many-clients" "$controllers" "$clients" dir/visits
+    check "$clients clients write to one shard" \
+        "$builddir/tests/bench/many-clients" "$controllers" "$clients" dir/visits
     check_same "each one's byte is there" "$(stat -c %s "$m/dir/visits")" "$clients"
     grows_at_most 5 "us for a create: with one session, and with $clients" "$before" "$(load create "$m/dir")"
     cluster_end
@@ -109,7 +115,8 @@ part_table() {
     nodes=1 cluster_begin 16
     for ((i = 0; i < gib; i++)); do times[i]=$(load fill "$m/file$i") || die "GiB $i"; done
     echo "ms for each GiB: ${times[*]}"
-    grows_at_most 2 "ms for the first and the last quarter" "$(sum "${times[@]:0:gib/4}")" "$(sum "${times[@]: -gib/4}")"
+    grows_at_most 2 "ms for the first and the last quarter" \
+        "$(sum "${times[@]:0:gib/4}")" "$(sum "${times[@]: -gib/4}")"
     cluster_end
 }
 
@@ -120,22 +127,28 @@ part_memory() {
     bench --keys $((mib * 160)) --value-bytes 10000 --clients 128 --seconds 0.1
     peak=$(awk '$1 == "VmHWM:" { print int($2 / 1024) }' "/proc/${node_pid[1]}/status")
     echo "MiB of a node with $groups busy groups: $mib allowed, $peak taken"
-    sanitized || check "the node keeps to it, but for the program and the groups" test "$peak" -le $((mib + 30 + 5 * groups))
+    sanitized ||
+        check "the node keeps to it, but for the program and the groups" test "$peak" -le $((mib + 30 + 5 * groups))
     cluster_end
 }
 
-# Old versions are collected after a minute, so the first minute is the cheapest. Later the compactions of three tables share the disk with the logs.
-# A minute is quiet if the host stole less than 1 % of the processors. The others measure the host: a fifth stolen halves the writes.
+# Old versions are collected after a minute, so the first minute is the cheapest. Later the compactions of three tables
+# share the disk with the logs.
+# A minute is quiet if the host stole less than 1 % of the processor time. Other minutes measure the host: 20 % of
+# stolen time halves the writes.
 part_patches() {
     local before
     cluster_begin 16
     before=$(elections)
     load patch "$m/dir" "$minutes" | tee "$work/patches"
     check_same "every minute was measured" "$(wc -l <"$work/patches")" "$minutes"
-    awk 'NR == 1 { first = $NF } NR > 1 && $3 < 1 { print int($NF * 100 / first) }' "$work/patches" | sort -n >"$work/quiet"
+    awk 'NR == 1 { first = $NF } NR > 1 && $3 < 1 { print int($NF * 100 / first) }' "$work/patches" |
+        sort -n >"$work/quiet"
     echo "quiet minutes, in % of the first one's writes: $(xargs <"$work/quiet")"
     check "there were quiet minutes, and each has 70 %" test "$(head -n 1 "$work/quiet" | grep . || echo 0)" -ge 70
-    awk '{ sum += $NF } NR % 10 == 0 { printf "writes a second in minutes %d to %d: %d\n", NR - 9, NR, sum / 600; sum = 0 }' "$work/patches"
+    awk '{ sum += $NF }
+        NR % 10 == 0 { printf "writes a second in minutes %d to %d: %d\n", NR - 9, NR, sum / 600; sum = 0 }' \
+            "$work/patches"
     check_same "elections" "$(elections)" "$before"
     cluster_end
 }

@@ -1,12 +1,14 @@
 #!/bin/bash
-# How many puts and gets a second this machine does with etcd, ZooKeeper, Redis and rgkvfs: prints a table for people, and is no part of `make check`.
+# Measures puts and gets a second with etcd, ZooKeeper, Redis and rgkvfs on this machine. It prints a table, and is no
+# part of `make check`.
 #
-#     compare.sh [ROUNDS [SECONDS]]     default: 3 rounds of 5 s for each figure, which takes 8 minutes; a figure is the median
+#     compare.sh [ROUNDS [SECONDS]]     default: the median of 3 rounds of 5 s for each figure; 8 minutes in all
 #
-# All but Redis have three members on one disk, and are asked for current values. Redis is one process that syncs its log before it answers. Each client waits
-# for an answer before it asks again; values have 256 bytes. One system works at a time, in turns. h2load asks etcd's leader for one key again and again, which
-# is no slower than many keys; ZooKeeper gets a key for each client, the others 10,000 keys.
-# A program that is missing leaves its column out:
+# All systems but Redis have three members on one disk, and their reads are linearizable. Redis is one process that
+# syncs its log before it replies. Each client has one request in flight; values have 256 bytes. The systems take turns.
+# h2load sends requests for one key to etcd's leader, which is no slower than many keys. ZooKeeper gets a key for each
+# client, the others 10,000 keys.
+# The column of a missing program is left out:
 #
 #     apt-get install etcd-server nghttp2-client zookeeper redis-server redis-tools
 . "${top_srcdir:-.}/tests/cluster/fault-lib.sh" || exit 1
@@ -25,15 +27,21 @@ spawn() { # SYSTEM COMMAND…
 }
 wants() { # SYSTEM PROGRAM…
     local program
-    for program in "${@:2}"; do command -v "$program" >/dev/null || { not_tried "$1: no $program"; return 1; }; done
+    for program in "${@:2}"; do
+        command -v "$program" >/dev/null || { not_tried "$1: no $program"; return 1; }
+    done
 }
-# The number that stands behind NAME, a pattern, in the metrics of the member at ADDRESS.
+# etcd_metric ADDRESS NAME: the value of that member's metric. NAME is a pattern.
 etcd_metric() { curl -s "http://$1/metrics" | sed -n "s/^$2 //p"; }
 
 # ---- each system: its start; its figure for OP (put or get) with N clients ----
 
 etcd_leads() { [ "$(etcd_metric "$1" etcd_server_is_leader)" = 1 ]; }
-etcd_leader_is_known() { local a; for a in "${etcd_addrs[@]}"; do etcd_leads "$a" && etcd_leader=$a && return; done; return 1; }
+etcd_leader_is_known() {
+    local a
+    for a in "${etcd_addrs[@]}"; do etcd_leads "$a" && etcd_leader=$a && return; done
+    return 1
+}
 # A gRPC request with the fields of a Put or a Range: key, value.
 etcd_request() {
     python3 - "$1" "$value_bytes" >"$work/etcd.$1" <<'PY'
@@ -53,7 +61,8 @@ etcd_start() {
         etcd_addrs[i]=127.0.0.1:${ports[i]}
         spawn etcd etcd --name "e$i" --data-dir "$work/etcd$i" --initial-cluster "$cluster" --log-level error \
             --listen-client-urls "http://${etcd_addrs[i]}" --advertise-client-urls "http://${etcd_addrs[i]}" \
-            --listen-peer-urls "http://127.0.0.1:${ports[i + 3]}" --initial-advertise-peer-urls "http://127.0.0.1:${ports[i + 3]}"
+            --listen-peer-urls "http://127.0.0.1:${ports[i + 3]}" \
+                --initial-advertise-peer-urls "http://127.0.0.1:${ports[i + 3]}"
     done
     wait_until 30 etcd_leader_is_known || die "etcd has no leader: $(tail -n 5 "$work/etcd.log")"
     etcd_leader_is_known
@@ -63,17 +72,23 @@ etcd_start() {
 etcd_load() {
     local method=Put before after rate
     [ "$1" = put ] || method=Range
-    local answered="grpc_server_handled_total{grpc_code=\"OK\",grpc_method=\"$method\",grpc_service=\"etcdserverpb.KV\",grpc_type=\"unary\"}"
+    local labels="grpc_code=\"OK\",grpc_method=\"$method\",grpc_service=\"etcdserverpb.KV\",grpc_type=\"unary\""
+    local answered="grpc_server_handled_total{$labels}"
     before=$(etcd_metric "$etcd_leader" "$answered")
-    rate=$(h2load -c "$2" -D "$seconds" --warm-up-time 1 -d "$work/etcd.$1" -H "content-type: application/grpc" -H "te: trailers" \
-        "http://$etcd_leader/etcdserverpb.KV/$method" | sed -n 's/^finished in .*, \([0-9.]*\) req\/s.*/\1/p')
+    rate=$(h2load -c "$2" -D "$seconds" --warm-up-time 1 -d "$work/etcd.$1" \
+        -H "content-type: application/grpc" -H "te: trailers" "http://$etcd_leader/etcdserverpb.KV/$method" |
+        sed -n 's/^finished in .*, \([0-9.]*\) req\/s.*/\1/p')
     after=$(etcd_metric "$etcd_leader" "$answered")
-    # h2load takes an answer that says "failed" for one: etcd has counted those that do not.
-    awk -v r="$rate" -v s="$seconds" -v n="$((${after%.*} - ${before:-0}))" 'BEGIN { exit !(r > 0 && n >= r * s * 0.9) }' || { fail "etcd: $1 with $2 clients"; return; }
+    # h2load counts failed requests, too. etcd's own count of successes must confirm the rate.
+    awk -v r="$rate" -v s="$seconds" -v n="$((${after%.*} - ${before:-0}))" \
+        'BEGIN { exit !(r > 0 && n >= r * s * 0.9) }' || { fail "etcd: $1 with $2 clients"; return; }
     echo "$rate"
 }
 
-zookeeper_leads() { (exec 3<>"/dev/tcp/127.0.0.1/$1" && echo srvr >&3 && cat <&3) >"$work/zookeeper.srvr" && grep -q "Mode: leader" "$work/zookeeper.srvr"; }
+zookeeper_leads() {
+    (exec 3<>"/dev/tcp/127.0.0.1/$1" && echo srvr >&3 && cat <&3) >"$work/zookeeper.srvr" &&
+        grep -q "Mode: leader" "$work/zookeeper.srvr"
+}
 zookeeper_leader_is_known() { for zookeeper_leader in "$@"; do zookeeper_leads "$zookeeper_leader" && return; done; }
 zookeeper_start() {
     local ports i k dir jar=/usr/share/java/zookeeper.jar
@@ -82,26 +97,31 @@ zookeeper_start() {
     for i in 0 1 2; do
         dir=$work/zookeeper$i
         mkdir "$dir" && echo "$i" >"$dir/myid"
-        printf '%s\n' "dataDir=$dir" clientPortAddress=127.0.0.1 "clientPort=${ports[i]}" maxClientCnxns=0 admin.enableServer=false \
-            tickTime=2000 initLimit=10 syncLimit=5 >"$dir/zoo.cfg"
+        printf '%s\n' "dataDir=$dir" clientPortAddress=127.0.0.1 "clientPort=${ports[i]}" \
+            maxClientCnxns=0 admin.enableServer=false tickTime=2000 initLimit=10 syncLimit=5 >"$dir/zoo.cfg"
         for k in 0 1 2; do echo "server.$k=127.0.0.1:${ports[k + 3]}:${ports[k + 6]}"; done >>"$dir/zoo.cfg"
         spawn zookeeper java -cp $jar org.apache.zookeeper.server.quorum.QuorumPeerMain "$dir/zoo.cfg"
     done
-    wait_until 60 zookeeper_leader_is_known "${ports[@]:0:3}" || die "ZooKeeper has no leader: $(tail -n 5 "$work/zookeeper.log")"
+    wait_until 60 zookeeper_leader_is_known "${ports[@]:0:3}" ||
+        die "ZooKeeper has no leader: $(tail -n 5 "$work/zookeeper.log")"
     seconds=15 zookeeper_load put 64 >/dev/null # until Java has compiled it
 }
-zookeeper_load() { python3 "$top_srcdir/tests/bench/zookeeper.py" "$zookeeper_leader" "$1" "$2" "$value_bytes" "$seconds"; }
+zookeeper_load() {
+    python3 "$top_srcdir/tests/bench/zookeeper.py" "$zookeeper_leader" "$1" "$2" "$value_bytes" "$seconds"
+}
 
 redis_answers() { redis-cli -p "$redis_port" ping; }
 redis_start() {
     wants Redis redis-server redis-benchmark || return 1
     redis_port=$(free_ports 1)
     mkdir "$work/redis"
-    spawn redis redis-server --bind 127.0.0.1 --port "$redis_port" --dir "$work/redis" --appendonly yes --appendfsync always --save ""
+    spawn redis redis-server --bind 127.0.0.1 --port "$redis_port" --dir "$work/redis" \
+        --appendonly yes --appendfsync always --save ""
     wait_until 10 redis_answers || die "Redis does not answer: $(tail -n 5 "$work/redis.log")"
 }
 redis_requests() { # OP CLIENTS N: how many a second
-    redis-benchmark -p "$redis_port" --csv -t "${1/put/set}" -c "$2" -n "$3" -r 10000 -d "$value_bytes" | awk -F '"' 'END { print $4 }'
+    redis-benchmark -p "$redis_port" --csv -t "${1/put/set}" -c "$2" -n "$3" -r 10000 -d "$value_bytes" |
+        awk -F '"' 'END { print $4 }'
 }
 redis_load() {
     local rate
@@ -114,7 +134,8 @@ rgkvfs_start() {
     join_nodes 101 1 2 3 || exit 1
 }
 rgkvfs_load() {
-    "$builddir/tests/bench/rgkv-bench" --controllers "$controllers" --op "$1" --clients "$2" --value-bytes "$value_bytes" --seconds "$seconds" |
+    "$builddir/tests/bench/rgkv-bench" --controllers "$controllers" --op "$1" --clients "$2" \
+        --value-bytes "$value_bytes" --seconds "$seconds" |
         sed -n 's/.* ops_per_s=\([0-9]*\) .* errors=0$/\1/p'
 }
 
@@ -126,7 +147,10 @@ measure() { # SYSTEM OP CLIENTS
     check "$1: $2 with $3 clients" test -n "$rate"
     echo "$rate" >>"$work/figures.$1.$2.$3"
 }
-median() { sort -n "$work/figures.$1" | awk '{ v[NR] = $1 } END { printf "%.0f", v[int((NR + 1) / 2)] }' | sed ':a; s/\([0-9]\)\([0-9]\{3\}\)\($\|,\)/\1,\2\3/; ta'; }
+median() {
+    sort -n "$work/figures.$1" | awk '{ v[NR] = $1 } END { printf "%.0f", v[int((NR + 1) / 2)] }' |
+        sed ':a; s/\([0-9]\)\([0-9]\{3\}\)\($\|,\)/\1,\2\3/; ta'
+}
 cells() { # OP
     local system n line
     for system in "${systems[@]}"; do
@@ -140,8 +164,10 @@ systems=()
 declare -a etcd_addrs
 declare -A title
 etcd_start && systems+=(etcd) && title[etcd]="etcd $(etcd --version | sed -n 's/etcd Version: //p')"
-zookeeper_start && systems+=(zookeeper) && title[zookeeper]="ZooKeeper $(sed -n 's/^Zookeeper version: \([0-9.]*\).*/\1/p' "$work/zookeeper.srvr")"
-redis_start && systems+=(redis) && title[redis]="Redis $(redis-server --version | sed 's/.* v=\([^ ]*\).*/\1/'), AOF always, no quorum"
+zookeeper_start && systems+=(zookeeper) &&
+    title[zookeeper]="ZooKeeper $(sed -n 's/^Zookeeper version: \([0-9.]*\).*/\1/p' "$work/zookeeper.srvr")"
+redis_start && systems+=(redis) &&
+    title[redis]="Redis $(redis-server --version | sed 's/.* v=\([^ ]*\).*/\1/'), AOF always, no quorum"
 rgkvfs_start
 systems+=(rgkvfs)
 title[rgkvfs]="rgkvfs $(git -C "$top_srcdir" rev-parse --short HEAD 2>/dev/null)"

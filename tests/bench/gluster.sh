@@ -1,6 +1,6 @@
 #!/bin/bash
-# Small files with 16 threads in one directory: a mount of rgkvfs beside one of GlusterFS, each with three copies on this machine's disk. Prints a table
-# for people, and is no part of `make check`. GlusterFS has its default settings.
+# Small files with 16 threads in one directory: a mount of rgkvfs against one of GlusterFS, each with three copies on
+# this machine's disk. It prints a table, and is no part of `make check`. GlusterFS has its default settings.
 #
 #     gluster.sh [ROUNDS]     default 3; a figure is the median. It needs: apt-get install glusterfs-server
 . "${top_srcdir:-.}/tests/cluster/own-net.sh"
@@ -18,12 +18,16 @@ gluster_start() {
     disown $!
     wait_until 20 gluster volume list || return 1
     mkdir "$work/gluster"
-    gluster volume create bench replica 3 "$host:$work"/brick{1,2,3} force >/dev/null && gluster volume start bench >/dev/null || return 1
+    gluster volume create bench replica 3 "$host:$work"/brick{1,2,3} force >/dev/null &&
+        gluster volume start bench >/dev/null || return 1
     mount -t glusterfs $host:/bench "$work/gluster" && mounted[gluster]=1
 }
 
 # median FILE OP
-median() { sed -n "s/^op=$2 [a-z]*=16 .*ops_per_s=\([0-9]*\) .*/\1/p" "$work/$1.figures" | sort -n | sed -n "$(((rounds + 1) / 2))p"; }
+median() {
+    sed -n "s/^op=$2 [a-z]*=16 .*ops_per_s=\([0-9]*\) .*/\1/p" "$work/$1.figures" |
+        sort -n | sed -n "$(((rounds + 1) / 2))p"
+}
 
 ip link set lo up
 nodes_start 3
@@ -31,8 +35,11 @@ mount_start a 2>/dev/null || exit 1
 join_all 101 || exit 1
 gluster_start || die "GlusterFS does not start"
 for ((round = 0; round < rounds; round++)); do
-    for name in gluster a; do "$builddir/fs-bench" "$work/$name" 1.5 >>"$work/$name.figures" || die "fs-bench on $name"; done
-    "$builddir/tests/bench/rgkv-bench" --controllers "$controllers" --clients 16 --value-bytes 100 --seconds 1.5 >>"$work/a.figures" || die "rgkv-bench"
+    for name in gluster a; do
+        "$builddir/fs-bench" "$work/$name" 1.5 >>"$work/$name.figures" || die "fs-bench on $name"
+    done
+    "$builddir/tests/bench/rgkv-bench" --controllers "$controllers" --clients 16 --value-bytes 100 --seconds 1.5 \
+        >>"$work/a.figures" || die "rgkv-bench"
 done
 echo "| per second | $(glusterd --version | head -n 1) | rgkvfs |"
 echo "| --- | --- | --- |"

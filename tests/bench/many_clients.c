@@ -1,5 +1,6 @@
-/* many-clients A,B,C N KEY: N clients of the cluster with these controllers come and go, as mounts of short jobs do. Each appends a byte to the key,
- * and so leaves a session in its shard. Exit status 1 at the first append that fails. */
+/* many-clients A,B,C N KEY: N clients connect to the cluster with these controllers and leave again, as the mounts of
+ * short jobs do. Each appends a byte to the key, and so leaves a session in its shard. The exit status is 1 after the
+ * first append that fails. */
 #include <stdio.h>
 #include <stdlib.h>
 

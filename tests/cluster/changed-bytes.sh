@@ -1,32 +1,33 @@
 #!/bin/bash
-# Between a mount and a node, each in a network of its own, somebody changes what is sent: a byte is another one, is missing, comes twice, or a whole piece
-# comes again. That connection ends, no other one does, and nobody who appends to a file notices.
+# A relay between a mount and a node, each in its own network, corrupts the stream: it changes, drops or doubles a byte,
+# or repeats a whole chunk. That connection ends, no other one does, and appends to a file go on without an error.
 . "${top_srcdir:-.}/tests/cluster/own-net.sh"
 . "${top_srcdir:-.}/tests/cluster/fault-lib.sh" || exit 1
 . "${top_srcdir:-.}/tests/cluster/netns-lib.sh" || exit 1
 limit 90
 
-# `KIND up|down` in FILE: the next piece that goes that way is changed, and FILE is gone.
+# After `KIND up|down` is written to the order file, the relay corrupts the next chunk in that direction and removes the
+# file.
 cat >"$work/relay.py" <<'P'
 import asyncio, os, sys
 listen, to, order = sys.argv[1:]
 number = 0
 
-def change(data, way):
-    """None: as it is."""
+def change(data, direction):
+    """The corrupted chunk, or None to leave it unchanged."""
     try: kind, wanted = open(order).read().split()
     except (OSError, ValueError): return None
-    if wanted != way or len(data) < 30: return None
+    if wanted != direction or len(data) < 30: return None
     os.unlink(order)
     at = len(data) // 2
     return {"flip": data[:at] + bytes([data[at] ^ 1]) + data[at + 1:], "drop": data[:at] + data[at + 1:],
             "double": data[:at + 1] + data[at:], "again": data + data}[kind]
 
-async def carry(n, reader, writer, way):
-    pieces = 0
+async def relay_stream(n, reader, writer, direction):
+    chunks = 0
     while data := await reader.read(1 << 16):
-        pieces += 1
-        changed = change(data, way) if pieces > 4 else None    # behind the greetings
+        chunks += 1
+        changed = change(data, direction) if chunks > 4 else None    # After the handshake.
         if changed: print("changed", n, flush=True)
         writer.write(changed or data)
         await writer.drain()
@@ -37,9 +38,10 @@ async def serve(reader, writer):
     n = number
     try:
         far = await asyncio.open_connection(*to.rsplit(":", 1))
-        ways = [asyncio.ensure_future(c) for c in (carry(n, reader, far[1], "up"), carry(n, far[0], writer, "down"))]
-        await asyncio.wait(ways, return_when=asyncio.FIRST_COMPLETED)
-        for w in ways: w.cancel()
+        relays = [asyncio.ensure_future(relay_stream(n, reader, far[1], "up")),
+                  asyncio.ensure_future(relay_stream(n, far[0], writer, "down"))]
+        await asyncio.wait(relays, return_when=asyncio.FIRST_COMPLETED)
+        for w in relays: w.cancel()
         far[1].close()
     except OSError: pass
     writer.close()
@@ -68,14 +70,17 @@ appends_start "$work/a/log" 1000000
 progress 20
 
 numbers() { sed -n "s/^$1 //p" "$work/relay" | sort -n; }
-before=$(numbers ended) # while the mount began
-ended_as_changed() { [ "$(numbers changed | wc -l)" = "$1" ] && [ "$(printf '%s\n' "$before" "$(numbers changed)" | grep . | sort -n)" = "$(numbers ended)" ]; }
+before=$(numbers ended) # Connections that ended while the mount started.
+ended_as_changed() {
+    [ "$(numbers changed | wc -l)" = "$1" ] &&
+        [ "$(printf '%s\n' "$before" "$(numbers changed)" | grep . | sort -n)" = "$(numbers ended)" ]
+}
 times=0
 for kind in flip drop double again; do
-    for way in up down; do
-        echo "$kind $way" >"$work/order"
+    for direction in up down; do
+        echo "$kind $direction" >"$work/order"
         times=$((times + 1))
-        check "$kind $way: that connection ends, and no other" wait_until 10 ended_as_changed "$times"
+        check "$kind $direction: that connection ends, and no other" wait_until 10 ended_as_changed "$times"
         progress 10
     done
 done

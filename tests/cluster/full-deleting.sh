@@ -1,6 +1,6 @@
 #!/bin/bash
-# Disks that were filled through the mount take writes again after files are deleted, before old versions would expire by themselves.
-# The long form also fills them with small files, and deletes only a part.
+# Disks that were filled through the mount take writes again after files are deleted, before garbage collection would
+# remove the old versions. The long form also fills them with small files, and deletes only a part.
 . "${top_srcdir:-.}/tests/cluster/lib.sh" || exit 1
 limit 500
 for i in 1 2 3; do
@@ -22,7 +22,7 @@ add() {
     cp "$work/$1" "$m/d$((n % 2))/$n" 2>"$work/why"
 }
 free_mb() { df -m --output=avail "$work/node$1" | tail -n 1 | tr -d ' '; }
-# have_free MB: so much is free on each disk.
+# have_free MB: each disk has this much free space.
 have_free() { for i in 1 2 3; do [ "$(free_mb $i)" -ge "$1" ] || return 1; done; }
 logs_are_short() { [ "$(du -cm "$work"/node?/replicas/101-*/wal | tail -n 1 | cut -f1)" -le 60 ]; }
 # A short log has no more space to give back.
@@ -32,7 +32,8 @@ is_full() {
 }
 all_run() { for i in 1 2 3; do kill -0 "${node_pid[$i]}" || return 1; done; }
 
-# round FILE MB DIRECTORY...: fills the disks with copies of the file, deletes the directories, and waits for so much free space.
+# round FILE MB DIRECTORY...: fills the disks with copies of the file, deletes the directories, and waits until MB are
+# free.
 round() {
     local file=$1 mb=$2 from
     shift 2

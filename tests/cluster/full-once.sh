@@ -1,5 +1,5 @@
 #!/bin/bash
-# A table that found its disk full once, or its quota, harms nothing later: the node takes a large file, and has every file after a kill -9.
+# A table recovers from one ENOSPC or EDQUOT: the node then takes a large file, and has every file after a kill -9.
 . "${top_srcdir:-.}/tests/cluster/fault-lib.sh" || exit 1
 limit 120
 node_options=(--snapshot-bytes 3000000) # the small files go through the write buffers
@@ -19,7 +19,8 @@ all_are_there() { for ((k = 1; k <= n; k++)); do cmp "$work/small" "$m/f$k" || r
 
 for errno in 28 122; do # ENOSPC, EDQUOT
     node_kill 1 TERM
-    RGKV_FAULT_ERROR=$errno RGKV_FAULT_TIMES=0 RGKV_FAULT_CALLS=w RGKV_FAULT_PATH=.sst RGKV_FAULT_WHILE=$work/full LD_PRELOAD=$faults node_again 1
+    RGKV_FAULT_ERROR=$errno RGKV_FAULT_TIMES=0 RGKV_FAULT_CALLS=w RGKV_FAULT_PATH=.sst \
+        RGKV_FAULT_WHILE=$work/full LD_PRELOAD=$faults node_again 1
     check "the node serves" wait_until 20 add
     touch "$work/full"
     check "errno $errno reaches the table" wait_until 30 table_complains "$(complaints)"

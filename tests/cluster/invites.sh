@@ -1,6 +1,7 @@
 #!/bin/bash
-# Keys of mounts: an invite is written, copied and exchanged; its mount shows one directory and can do what the key says; removed, it is out within two
-# seconds. The nodes are in network namespaces, so that their own user needs a key, too.
+# Keys of mounts. An invite is written, copied and exchanged for a key. Its mount shows one directory and has the key's
+# rights. A removed key loses access within two seconds. The node has its own network namespace, so that its own user
+# needs a key, too.
 . "${top_srcdir:-.}/tests/cluster/own-net.sh"
 . "${top_srcdir:-.}/tests/cluster/fault-lib.sh" || exit 1
 . "${top_srcdir:-.}/tests/cluster/netns-lib.sh" || exit 1
@@ -43,7 +44,8 @@ check "nor is the line" grep -q "^web write /projects/web key=[0-9a-f]*$" "$c/ke
 out=$(invited "$work/stolen.key" s)
 check "a copy of the invite is worth nothing ($out)" grep -q "does not know the key" <<<"$out"
 out=$("$rgkvfs" "$controllers" "$work/s" -o "key=$work/web.key,prefix=projects/mail,timeout=5" 2>&1)
-check "another directory is not for it ($out)" grep -q "may not do that: its right is write, below /projects/web" <<<"$out"
+check "another directory is not for it ($out)" \
+    grep -q "may not do that: its right is write, below /projects/web" <<<"$out"
 
 mkdir "$work/a/box"
 echo "box write box max=8M" >"$c/invite"
@@ -64,14 +66,15 @@ echo "reader read projects" >"$c/invite"
 check "a reader is let in" invited "$work/reader.key" r
 check_same "reads" "$(cat "$work/r/mail/letter")" other
 check_fails "and writes nothing" bash -c "echo x >'$work/r/mail/letter'"
-check "and can see why" grep -q "the key reader may not do that: its right is read, below /projects" "$work/r/.ctrl/error"
+check "and can see why" \
+    grep -q "the key reader may not do that: its right is read, below /projects" "$work/r/.ctrl/error"
 
 echo "ann admin" >"$c/invite"
 (umask 77; cat "$c/invite" >"$work/ann.key")
 check "an administrator is let in" invited "$work/ann.key" n
 check "and administers" grep -q "^reader read" "$work/n/.ctrl/keys"
 echo "remove web" >"$work/n/.ctrl/keys"
-check "who is removed is out within two seconds" wait_until 2 bash -c "! timeout 1 ls '$work/w/sub'"
+check "a removed key loses access within two seconds" wait_until 2 bash -c "! timeout 1 ls '$work/w/sub'"
 check_fails "for good" timeout 3 cat "$work/w/sub/page"
 check_same "the others are not" "$(cat "$work/r/mail/letter")" other
 

@@ -18,7 +18,9 @@ c=$a/.ctrl
 
 invite() { echo "$*" >"$c/invite" && (umask 077; cat "$c/invite" >"$work/$1.key"); }
 # The mount has the name of its key.
-enter() { mkdir -p "$work/$1" && "$rgkvfs" "$controllers" "$work/$1" -o "key=$work/$1.key,timeout=20" && mounted[$1]=1; }
+enter() {
+    mkdir -p "$work/$1" && "$rgkvfs" "$controllers" "$work/$1" -o "key=$work/$1.key,timeout=20" && mounted[$1]=1
+}
 fill() { dd if=/dev/zero of="$1" bs="$2" count=1 status=none; }
 stored() { find "$1" -type f -printf '%i %s\n' | sort -u | awk '{ n += $2 } END { print n + 0 }'; }
 
@@ -79,7 +81,10 @@ mkdir "$a/box"
 invite box write box max=4M
 enter box || die "the key with a limit does not mount"
 q=$work/box
-release() { mkdir "$q/next" && fill "$q/next/f" 700000 && printf x | dd of="$q/next/f" conv=notrunc status=none && mv "$q/next" "$q/r$1"; }
+release() {
+    mkdir "$q/next" && fill "$q/next/f" 700000 &&
+        printf x | dd of="$q/next/f" conv=notrunc status=none && mv "$q/next" "$q/r$1"
+}
 for i in 1 2 3 4 5 6 7 8; do release "$i" 2>/dev/null || break; done
 check_same "files in renamed directories count" "$(stored "$a/box")" 3500000
 rm -r "${q:?}"/*

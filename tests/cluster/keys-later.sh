@@ -1,8 +1,8 @@
 #!/bin/bash
-# A cluster that runs without keys gets them node by node, while appends go on and one node goes back meanwhile. At the end nobody is heard without the
-# key, and the mount that was there all the time still is.
+# A cluster without keys gets them node by node while appends go on, and one node is rolled back on the way. At the end
+# every connection needs the key, and the mount that ran all the time still works.
 #
-#     keys-later.sh     RGKVFS_OLD: a build of release 0.1.0, with which the cluster begins; else it begins with this release and --insecure
+# The cluster begins with this release and --insecure, or with the build of release 0.1.0 that RGKVFS_OLD names.
 . "${top_srcdir:-.}/tests/cluster/own-net.sh"
 . "${top_srcdir:-.}/tests/cluster/fault-lib.sh" || exit 1
 . "${top_srcdir:-.}/tests/cluster/netns-lib.sh" || exit 1
@@ -20,7 +20,7 @@ rgkvd=$new
 netns_daemon
 node_options=()
 
-# becomes I WHAT OPTION…: node I starts again with these, and the cluster does not notice.
+# becomes I WHAT OPTION…: restarts node I with these options, and checks that the cluster goes on.
 becomes() {
     local i=$1 what=$2
     shift 2
@@ -39,7 +39,7 @@ check "a mount needs none yet" timeout 20 env RGKVFS_KEY="$work/nothing" "$tools
 becomes 3 "went back" --insecure
 check_fails "without its key" test -e "$work/node3/key"
 becomes 3 "has a key again" --insecure --key "$work/machine3/key"
-cp -p "$work/machine1/key" "$RGKVFS_KEY" # the mount finds it when it is let in no more without
+cp -p "$work/machine1/key" "$RGKVFS_KEY" # The mount reads it when a node first demands a key.
 for i in 1 2 3; do becomes "$i" "wants a key"; done
 mkdir "$work/b"
 out=$(RGKVFS_KEY=$work/nothing timeout 20 "$rgkvfs" "$controllers" "$work/b" -o timeout=5 2>&1)

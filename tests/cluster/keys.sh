@@ -1,6 +1,7 @@
 #!/bin/bash
-# Who gets in. On one machine: the user who started the nodes, and who has the key; no other user. Between machines (a network namespace each, the
-# script is the wire between them): nodes with one key; nothing that is stored or said can be read on the wire; 300 strangers cost nobody anything.
+# Access to a cluster. On one machine, only the user who started the nodes and users with the key are admitted. Between
+# machines (network namespaces, with the test as their router), the nodes share one key and nothing is readable on the
+# wire. 300 connections that never authenticate do not disturb the cluster.
 . "${top_srcdir:-.}/tests/cluster/own-net.sh"
 . "${top_srcdir:-.}/tests/cluster/fault-lib.sh" || exit 1
 . "${top_srcdir:-.}/tests/cluster/netns-lib.sh" || exit 1
@@ -11,22 +12,26 @@ ip link set lo up
 
 other=65533
 chmod 755 "$work"
-install -d -o $other "$work/his" "$work/his/mnt"
-cp "$tools/ctl" "$rgkvfs" "$work/his/" # where he may look
-by_other() { timeout 20 setpriv --reuid=$other --regid=$other --clear-groups env RGKVFS_KEY="$work/his/key" "$@" 2>&1; }
-his_mount() { by_other "$work/his/rgkvfs" "$controllers" "$work/his/mnt"; }
+install -d -o $other "$work/user" "$work/user/mnt"
+cp "$tools/ctl" "$rgkvfs" "$work/user/" # The other user can read this directory.
+by_other() {
+    timeout 20 setpriv --reuid=$other --regid=$other --clear-groups env RGKVFS_KEY="$work/user/key" "$@" 2>&1
+}
+other_mounts() { by_other "$work/user/rgkvfs" "$controllers" "$work/user/mnt"; }
 
 nodes_start 3
 join_nodes 101 1 2 3
-check_same "a key file of their own, closed to others" "$(stat -c %a "$RGKVFS_KEY" "$work/node1/key" | tr '\n' ' ')" "600 600 "
-out=$(his_mount)
-check "another user is refused, and told what he needs ($out)" grep -q "wants a key: copy the key file" <<<"$out"
-check_same "he gets no status either" "$(timeout 1 setpriv --reuid=$other --regid=$other --clear-groups "$work/his/ctl" "$controllers" status)" ""
-install -m 600 -o $other "$RGKVFS_KEY" "$work/his/key"
-check "with the key he is let in" grep -q 101 <<<"$(by_other "$work/his/ctl" "$controllers" status)"
-chmod 644 "$work/his/key"
-out=$(his_mount)
-check "a key that others could read is not used ($out)" grep -q "chmod 600 $work/his/key" <<<"$out"
+check_same "a key file of their own, closed to others" \
+    "$(stat -c %a "$RGKVFS_KEY" "$work/node1/key" | tr '\n' ' ')" "600 600 "
+out=$(other_mounts)
+check "another user is refused, with advice ($out)" grep -q "wants a key: copy the key file" <<<"$out"
+check_same "that user gets no status either" \
+    "$(timeout 1 setpriv --reuid=$other --regid=$other --clear-groups "$work/user/ctl" "$controllers" status)" ""
+install -m 600 -o $other "$RGKVFS_KEY" "$work/user/key"
+check "with the key that user is admitted" grep -q 101 <<<"$(by_other "$work/user/ctl" "$controllers" status)"
+chmod 644 "$work/user/key"
+out=$(other_mounts)
+check "a key that others could read is not used ($out)" grep -q "chmod 600 $work/user/key" <<<"$out"
 for i in 1 2 3; do node_kill "$i"; done
 
 # ---- three machines ----
@@ -40,15 +45,21 @@ for i in 1 2 3; do
     node_extra[$i]="--key $work/machine$i/key"
     node_again "$i"
 done
-check "a node with another key says so" wait_until 10 said 2 "10.77.1.2:7400 has another cluster key: copy its key file here, to $work/machine2/key"
+check "a node with another key says so" \
+    wait_until 10 said 2 "10.77.1.2:7400 has another cluster key: copy its key file here, to $work/machine2/key"
 cp "$work/machine1/key" "$work/machine2/key"
 cp "$work/machine1/key" "$work/machine3/key"
-for i in 2 3; do check "node $i takes the right one" wait_until 10 said $i "$work/machine$i/key has another key now"; done
+for i in 2 3; do
+    check "node $i takes the right one" wait_until 10 said $i "$work/machine$i/key has another key now"
+done
 
 cat >"$work/tap.py" <<'P'
 import signal, socket, sys
 taps = [socket.socket(socket.AF_PACKET, socket.SOCK_RAW, socket.htons(3)) for _ in range(3)]
-for n, s in enumerate(taps): s.bind((f"v{n + 1}", 0)); s.setblocking(False); s.setsockopt(socket.SOL_SOCKET, 33, 64 << 20)
+for n, s in enumerate(taps):
+    s.bind((f"v{n + 1}", 0))
+    s.setblocking(False)
+    s.setsockopt(socket.SOL_SOCKET, 33, 64 << 20)  # SO_RCVBUFFORCE
 signal.signal(signal.SIGTERM, lambda *_: sys.exit())
 import select
 with open(sys.argv[1], "wb", 0) as f:
@@ -69,9 +80,10 @@ for i in $(seq 20); do echo "$secret" >"$work/a/letter-to-general-$i"; done
 check_same "what was written is read" "$(cat "$work/a/letter-to-general-7")" "$secret"
 cat "$work/a/.ctrl/status" >"$work/status"
 cp "$work/tap.py" "$work/a/large"
-sleep 0.2 # what is on the wire arrives at the tap
+sleep 0.2 # The tap reads the last packets.
 kill "$tap"
-check_same "nothing of it can be read on the wire" "$(python3 - "$work/wire" "$secret" "letter-to-general" "101 $controllers" "$(cat "$work/status")" "$(cat "$work/tap.py")" <<'P'
+texts=("$secret" "letter-to-general" "101 $controllers" "$(cat "$work/status")" "$(cat "$work/tap.py")")
+check_same "nothing of it can be read on the wire" "$(python3 - "$work/wire" "${texts[@]}" <<'P'
 import sys
 wire = open(sys.argv[1], "rb").read()
 parts = {t[i:i + 8] for t in (a.encode() for a in sys.argv[2:]) for i in range(len(t) - 7)}
@@ -79,19 +91,24 @@ print(len(wire) > 100000, [p for p in parts if p in wire][:5])
 P
 )" "True []"
 
-# ---- as a service: a user of its own, who may not read /etc/rgkvfs/key ----
+# ---- as a service: with its own user, which cannot read /etc/rgkvfs/key ----
 
 mkdir "$work/etc" "$work/etc.work"
 mount -t overlay overlay -o "lowerdir=/etc,upperdir=$work/etc,workdir=$work/etc.work" /etc || die "no overlay over /etc"
 service=(--listen 10.77.3.2:7500 --data "$work/service" --controllers "$controllers")
 install -d -m 700 -o $other "$work/service"
-cp -r "$rgkvd_here" "$work/his/rgkvd"
+cp -r "$rgkvd_here" "$work/user/rgkvd"
 start_step() { env -u RGKVFS_KEY "$rgkvd_here" --make-key "${service[@]}"; }
-as_service() { start_step && ip netns exec n3 env -u RGKVFS_KEY HOME=/ setpriv --reuid=$other --regid=$other --clear-groups timeout "$1" "$work/his/rgkvd" "${service[@]}" >"$work/service.log" 2>&1; }
+as_service() {
+    start_step &&
+        ip netns exec n3 env -u RGKVFS_KEY HOME=/ setpriv --reuid=$other --regid=$other --clear-groups \
+        timeout "$1" "$work/user/rgkvd" "${service[@]}" >"$work/service.log" 2>&1
+}
 as_service 10
 check_same "a service with another key ends, to be started with the right one" "$?" 1
 check "and says why" grep -q "has another cluster key" "$work/service.log"
-check_same "the keys belong to those who need them" "$(stat -c '%u %a' /etc/rgkvfs/key "$work/service/key" | tr '\n' ' ')" "0 600 $other 600 "
+check_same "each key file belongs to its reader" \
+    "$(stat -c '%u %a' /etc/rgkvfs/key "$work/service/key" | tr '\n' ' ')" "0 600 $other 600 "
 cp "$work/machine1/key" /etc/rgkvfs/key
 as_service 2
 check_same "with the right one it stays" "$?" 124
@@ -108,7 +125,7 @@ while time.time() < begin + 1 or len(held) < 300 and time.time() < begin + 10:
     if len(held) < 300:
         try: held.append(socket.create_connection((host, int(port)), 1))
         except OSError: pass
-    for n, s in enumerate(held[::3]):            # a third of them: a byte now and then of what could be a handshake
+    for n, s in enumerate(held[::3]):  # A third of them send single bytes of a TLS handshake.
         try: s.send(b"\x16\x03\x01\x01\x00"[n % 5:][:1])
         except OSError: pass
 print(len(held))
@@ -124,7 +141,7 @@ loud=$(($(appends_done) - loud))
 appends_stop
 check_same "nobody was elected meanwhile" "$(leads)" "$before"
 echo "appends in a second: $quiet, with strangers $loud"
-check "appends go on" test "$loud" -gt $((quiet / 4)) # who plays the strangers needs a processor, too
+check "appends go on" test "$loud" -gt $((quiet / 4)) # The connecting script uses a processor, too.
 check "every one is there" lines_are "$work/a/log" "$(appends_done)"
 
 # A mount without the key, and one with another.

@@ -1,6 +1,7 @@
 #!/bin/bash
-# A lost machine is told of: `status`, the last lines of `health`, `events` and `metrics` say which one, since when, what the groups can still bear and what
-# to type; also after the controller has another leader. The alerts and the dashboard that are installed fit what is really printed.
+# `status`, the last lines of `health`, `events` and `metrics` report a lost machine: which one, since when, how many
+# more losses each group survives, and the command that repairs it. A new leader of the controller reports the same. The
+# installed alerts and dashboard match the real metrics.
 . "${top_srcdir:-.}/tests/cluster/lib.sh" || exit 1
 limit 100
 nodes_start 4 3
@@ -9,7 +10,10 @@ join_group 101 1 2 3 || exit 1
 c=$work/a/.ctrl
 monitoring=$top_srcdir/fuse/monitoring
 
-alerts() { python3 "$top_srcdir/tests/cluster/alerts.py" "$monitoring/alerts.yml" "$monitoring/dashboard.json" <"$c/metrics" | sort | tr '\n' ' '; }
+alerts() {
+    python3 "$top_srcdir/tests/cluster/alerts.py" "$monitoring/alerts.yml" "$monitoring/dashboard.json" <"$c/metrics" |
+        sort | tr '\n' ' '
+}
 # Disks of test machines may be full.
 fires() { [ "$(alerts | sed 's/RgkvfsDiskNearlyFull //')" = "$1" ]; }
 health_says() { grep -qE -- "$1" "$c/health"; }
@@ -17,7 +21,9 @@ status_says() { grep -qE -- "$1" "$c/status"; }
 
 check "all is well: nothing fires" wait_until 20 fires ""
 check "metrics have what rules and dashboard name" alerts
-if command -v promtool >/dev/null; then check "the rules are as Prometheus wants them" promtool check rules "$monitoring/alerts.yml"; fi
+if command -v promtool >/dev/null; then
+    check "Prometheus accepts the rules" promtool check rules "$monitoring/alerts.yml"
+fi
 check "the groups can bear a loss" wait_until 20 health_says '^survives 101 1$'
 check "so can the controller" health_says '^survives ctl 1$'
 check_fails "nobody is lost" health_says '^lost'
@@ -29,17 +35,20 @@ lost=${node_addr[3]}
 check "health names the machine" wait_until 20 health_says "^lost $lost since=20[0-9T:.Z-]+ groups=ctl,101\$"
 check "and what the groups can bear now" health_says '^survives 101 0$'
 check "and the command" health_says "^do echo \"replace [0-9]+ HOST:PORT\" > $c/groups/101/members\$"
-check_same "its first line is about who answers" "$(head -n 1 "$c/health")" ok
-check "status says it for people" status_says "^- $lost has been silent for [0-9]+ s\\. See whether rgkvd runs there .* If that machine is lost for ever"
+check_same "its first line only says that all groups answer" "$(head -n 1 "$c/health")" ok
+advice="See whether rgkvd runs there .* If that machine is lost for ever"
+check "status says it for people" status_says "^- $lost has been silent for [0-9]+ s\\. $advice"
 check "alerts fire" wait_until 20 fires "RgkvfsMachineLost RgkvfsNoSpareMember "
 
-# What was noted is known to the next leader of the controller, too; test_ctrl_plan says so as well.
+# The controller logs that a node is unreachable, so its next leader knows it, too (see also test_ctrl_plan).
 if [ -n "${RGKVFS_FULL:-}" ]; then
-    away_is_noted() { [ "$(sed -n 's/.* has been silent for \([0-9]*\) s\..*/\1/p' "$c/status")" -ge 12 ]; }
-    check "it is noted after a while" wait_until 20 away_is_noted
+    silence_is_logged() {
+        [ "$(sed -n 's/.* has been silent for \([0-9]*\) s\..*/\1/p' "$c/status")" -ge 12 ]
+    }
+    check "it is noted after a while" wait_until 20 silence_is_logged
     next=$(sed -n "/state=follower/s/^\([0-9]*\) .*/\1/p" "$c/groups/ctl/members")
     echo "$next" >"$c/groups/ctl/leader" || fail "another leader of the controller"
-    check "another leader knows since when" wait_until 20 away_is_noted
+    check "another leader knows since when" wait_until 20 silence_is_logged
 fi
 
 # The command, as health gives it.
@@ -50,7 +59,8 @@ done < <(sed -n 's/^do //p' "$c/health")
 all_is_well() { health_says '^survives ctl 1$' && health_says '^survives 101 1$' && ! health_says '^lost\|^do'; }
 check "and then all is well again" wait_until 40 all_is_well
 kill $reader
-for line in "node addr=$lost state=lost" "health group=101 survives=0" "health group=101 survives=1" "node addr=$lost state=back"; do
-    check "events told it: $line" grep -qF "$line" "$work/events"
+for line in "node addr=$lost state=lost" "health group=101 survives=0" "health group=101 survives=1" \
+    "node addr=$lost state=back"; do
+    check "events reported: $line" grep -qF "$line" "$work/events"
 done
 done_testing

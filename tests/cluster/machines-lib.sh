@@ -1,10 +1,11 @@
-# Three systems with systemd and a network of their own, made of this one, for tests of units, packages and recipes. Bash, as root.
+# Three systems with systemd and their own network, for tests of units, packages and recipes. Each is an overlay on this
+# system. Bash, as root.
 #
-#     . "$(dirname "$0")/machines-lib.sh"       # all goes on in namespaces that end with the script
-#     machines_start                            # 10.0.0.1 to 10.0.0.3; nothing of rgkvfs is installed or enabled there
+#     . "$(dirname "$0")/machines-lib.sh"       # restarts the script in namespaces that end with it
+#     machines_start                            # 10.0.0.1 to 10.0.0.3, without rgkvfs
 #     on 2 systemctl is-system-running          # a command on the second machine
-#     step "what is done" COMMAND…              # says how long it took; ends the test if it fails
-#     types 2 README.md /etc/default/rgkvd      # the second machine's administrator types the line of that page in which this stands
+#     step "what is done" COMMAND…              # prints how long it took; ends the test if it fails
+#     types 2 README.md /etc/default/rgkvd      # runs the line of that page that contains the text, on machine 2
 
 skip() { echo "SKIP: $*"; exit 77; }
 [ "$(id -u)" = 0 ] || skip "wants root"
@@ -54,17 +55,19 @@ network() {
     done
 }
 
-# A disk of its own over this system's, without the services that are enabled here.
+# An overlay on this system's root, without the services that are enabled here.
 disk() {
     local root=$work/$1/root
     mkdir -p "$work/$1"/{upper,work,root}
     mount -t overlay overlay -o "lowerdir=/,upperdir=$work/$1/upper,workdir=$work/$1/work" "$root"
-    rm -rf "$root"/etc/systemd/system/*.wants "$root/etc/rgkvfs" "$root/etc/default"/rgkv* "$root/var/lib/rgkv" "$root/var/lib/private/rgkv"
-    rm -f "$root/usr/sbin/policy-rc.d" "$root"/etc/dpkg/dpkg.cfg.d/* # with which images of containers change what packages do
+    rm -rf "$root"/etc/systemd/system/*.wants "$root/etc/rgkvfs" "$root/etc/default"/rgkv* \
+        "$root/var/lib/rgkv" "$root/var/lib/private/rgkv"
+    # Container images use these files to change what packages do.
+    rm -f "$root/usr/sbin/policy-rc.d" "$root"/etc/dpkg/dpkg.cfg.d/*
     echo force-unsafe-io >"$root/etc/dpkg/dpkg.cfg.d/fast"
     ln -sfn /lib/systemd/system/multi-user.target "$root/etc/systemd/system/default.target"
     mkdir -p "$root/etc/systemd/system/multi-user.target.wants"
-    ln -s /lib/systemd/system/remote-fs.target "$root/etc/systemd/system/multi-user.target.wants" # Debian has it so
+    ln -s /lib/systemd/system/remote-fs.target "$root/etc/systemd/system/multi-user.target.wants" # As in Debian.
     echo "kv$1" >"$root/etc/hostname"
     : >"$root/etc/fstab"
     tr -d - </proc/sys/kernel/random/uuid >"$root/etc/machine-id" # without one systemd would enable everything
@@ -93,19 +96,25 @@ boot() {
     wait_until 10 pgrep -P $! || return 1
     pid[$1]=$(pgrep -P $!)
 }
-on() { local i=$1; shift; nsenter --target "${pid[$i]}" --all --root env -i -C / PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin LANG=C.UTF-8 HOME=/root "$@"; }
+on() {
+    local i=$1
+    shift
+    nsenter --target "${pid[$i]}" --all --root env -i -C / \
+        PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin LANG=C.UTF-8 HOME=/root "$@"
+}
 is_up() { on "$1" systemctl is-active multi-user.target; }
 all() { local i; for i in 1 2 3; do "$@" $i || return 1; done; }
 halt() { kill -KILL "${pid[$1]}"; wait_until 10 bash -c "! kill -0 ${pid[$1]}"; } # as a power cut
 
-# typed PAGE[#SECTION] TEXT: the command in that page, a manual's or one in Markdown, in which TEXT stands.
+# typed PAGE[#SECTION] TEXT: prints the first command that contains TEXT in a manual page or Markdown file.
 typed() {
     local line section=
     [[ $1 != *"#"* ]] || section=${1#*#}
     line=$(sed "s/\\\\-/-/g; s/\\\\e/\\\\/g; s/\\\\(aq/'/g; s/^    //" "$source/${1%%#*}" |
         section=$section text=$2 awk '
             /^(\.SS|##) / { heading = $0; sub(/^[^ ]* /, "", heading) }
-            !/^[.|]/ && (ENVIRON["section"] == "" || heading == ENVIRON["section"]) && index($0, ENVIRON["text"]) && !n++')
+            !/^[.|]/ && (ENVIRON["section"] == "" || heading == ENVIRON["section"]) &&
+                index($0, ENVIRON["text"]) && !n++')
     [ -n "$line" ] || { echo "$1 has no line with $2" >&2; return 1; }
     printf '%s\n' "$line"
 }

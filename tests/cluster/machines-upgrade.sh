@@ -1,6 +1,7 @@
 #!/bin/bash
-# rgkv(7), "Upgrade without downtime", its own lines: three systems with systemd run release 0.1.0 as its manual had it, and are upgraded one by one to
-# what is here, by `make install` and by packages, while appends run on a mount. One goes back meanwhile. Then the mounts, and the keys that 0.1.0 had not.
+# Runs the commands of rgkv(7), "Upgrade without downtime", on three systems with systemd. They run release 0.1.0 as its
+# manual describes. They are upgraded one by one, by `make install` and by packages, while appends run on a mount; one
+# is rolled back on the way. Then the mounts are upgraded, and the cluster gets keys.
 #
 #   tests/cluster/machines-upgrade.sh DIRECTORY      where `make deb` put the packages, in a build directory; as root
 #
@@ -8,20 +9,19 @@
 set -euo pipefail
 packages=$(realpath "${1:?the directory of the packages is missing: make deb}")
 . "$(dirname "$0")/machines-lib.sh"
-for file in "$packages"/rgkvd_*.deb "$packages"/rgkvfs_*.deb "$packages/../Makefile"; do [ -e "$file" ] || skip "there is no $file"; done
+for file in "$packages"/rgkvd_*.deb "$packages"/rgkvfs_*.deb "$packages/../Makefile"; do
+    [ -e "$file" ] || skip "there is no $file"
+done
 old=${RGKVFS_OLD:-}
-
-build_old() {
-    old=$work/build
-    mkdir "$old" && git -C "$source" archive 61cec24 | tar -x -C "$old" || return 1
-    (cd "$old" && autoreconf -fi && ./configure CFLAGS="-O2 -include stdio.h" && make -j2) >"$work/log" 2>&1 || { tail -n 5 "$work/log"; return 1; }
-}
 [ -n "$old" ] || [ -n "${RGKVFS_FULL:-}" ] || skip "RGKVFS_OLD does not name a build of the old release"
-[ -n "$old" ] || step "release 0.1.0 is built" build_old
+if [ -z "$old" ]; then
+    old=$work/build
+    step "release 0.1.0 is built" sh "$source/tests/cluster/build-release.sh" 0.1.0 "$old"
+fi
 step "and installed in a directory" make -s -C "$old" install DESTDIR="$work/old" >/dev/null 2>&1
 machines_start
 
-# ---- three machines of then ----
+# ---- three machines with release 0.1.0 ----
 
 all_old=10.0.0.1:7400,10.0.0.2:7400,10.0.0.3:7400
 install_old() { # what `make install && systemctl daemon-reload` does there
@@ -29,7 +29,8 @@ install_old() { # what `make install && systemctl daemon-reload` does there
 }
 begin_old() {
     install_old "$1" || return 1
-    echo "RGKVD_OPTIONS=\"--listen 10.0.0.$1:7400 --controllers $all_old --insecure\"" >"$work/$1/root/etc/default/rgkvd"
+    echo "RGKVD_OPTIONS=\"--listen 10.0.0.$1:7400 --controllers $all_old --insecure\"" \
+        >"$work/$1/root/etc/default/rgkvd"
     printf 'RGKVFS_CONTROLLERS=%s\nRGKVFS_OPTIONS=allow_other\n' $all_old >"$work/$1/root/etc/default/rgkvfs"
     mkdir -p "$work/$1/root/mnt/kv"
     on "$1" systemctl enable --now rgkvd 2>/dev/null
@@ -37,10 +38,14 @@ begin_old() {
 mount_old() { on "$1" systemctl enable --now rgkvfs@mnt-kv 2>/dev/null; }
 step "three nodes of 0.1.0" all begin_old
 step "and their mounts" all mount_old
-join_old() { on 1 sh -c "echo '101 ${all_old//,/ }' >/mnt/kv/.ctrl/join && cat /mnt/kv/.ctrl/settled && echo hello >/mnt/kv/greeting"; }
+join_old() {
+    on 1 sh -c "echo '101 ${all_old//,/ }' >/mnt/kv/.ctrl/join && cat /mnt/kv/.ctrl/settled" &&
+        on 1 sh -c "echo hello >/mnt/kv/greeting"
+}
 step "hold a file" join_old
 # shellcheck disable=SC2016 # the machine's shell expands it
-appends='i=0; while [ ! -e /run/stop ]; do i=$((i + 1)); echo $i >>/mnt/kv/log || echo "$i failed"; done; echo $i >/run/done'
+appends='i=0; while [ ! -e /run/stop ]; do i=$((i + 1)); echo $i >>/mnt/kv/log || echo "$i failed"; done
+    echo $i >/run/done'
 on 3 sh -c "$appends" >"$work/appends" 2>&1 </dev/null &
 load=$!
 
@@ -59,9 +64,10 @@ by_make() {
     mkdir -p "$work/$1/root/.build" && ln -sfn "$packages/.." "$work/$1/root/.build/quickstart"
     types "$1" "$page" 'make -C .build/quickstart install' >/dev/null 2>&1
 }
-by_package() { # and what the package says then
+by_package() { # It also runs the clean-up command that the package prints.
     cp "$packages"/*.deb "$work/$1/root/"
-    on "$1" sh -ec "$(typed "$page" 'dpkg -i' | sed 's/.*# or: //')" </dev/null >"$work/$1/dpkg" 2>&1 || { cat "$work/$1/dpkg"; return 1; }
+    on "$1" sh -ec "$(typed "$page" 'dpkg -i' | sed 's/.*# or: //')" </dev/null >"$work/$1/dpkg" 2>&1 ||
+        { cat "$work/$1/dpkg"; return 1; }
     on "$1" sh -ec "$(grep '^  rm ' "$work/$1/dpkg")"
 }
 step "make install on the first machine" by_make 1
@@ -84,7 +90,10 @@ no_append_was_missed() {
     on 3 sh -c 'seq "$(cat /run/done)" | cmp - /mnt/kv/log && wc -l /mnt/kv/log'
 }
 step "no append failed or was lost" no_append_was_missed
-mount_again() { types "$1" "$page" 'systemctl restart rgkvfs@mnt-kv' && [ "$(on "$1" cat /mnt/kv/greeting)" = hello ] && on "$1" test -e /mnt/kv/.ctrl/help; }
+mount_again() {
+    types "$1" "$page" 'systemctl restart rgkvfs@mnt-kv' && [ "$(on "$1" cat /mnt/kv/greeting)" = hello ] &&
+        on "$1" test -e /mnt/kv/.ctrl/help
+}
 step "the mounts" all mount_again
 
 # ---- rgkvd(8), "A cluster without keys gets them" ----
@@ -99,6 +108,6 @@ for i in 2 3; do
 done
 rename_key() { on "$1" mv /etc/rgkvfs/new /etc/rgkvfs/key; }
 step "the mounts get it" all rename_key
-for i in 1 2 3; do step "node $i speaks with nobody else" options $i 's, --insecure --key /etc/rgkvfs/new,,'; done
+for i in 1 2 3; do step "node $i demands the key" options $i 's, --insecure --key /etc/rgkvfs/new,,'; done
 step "all is there" on 2 grep -q hello /mnt/kv/greeting
 echo "machines: all done"

@@ -1,6 +1,7 @@
 #!/bin/bash
-# The README's way to three machines, its own lines: three systems with systemd and a network of their own, made of this one. Installs the packages,
-# starts the nodes, copies the key, mounts by the unit and by fstab, joins; then all three are restarted in another order, and the directory is there.
+# Runs the README's commands for three machines on three systems with systemd. It installs the packages, starts the
+# nodes, copies the key, mounts by unit and by fstab, and joins. Then all three restart in another order, and the mounts
+# must return.
 #
 #   tests/cluster/machines.sh DIRECTORY        where `make deb` put the packages; as root
 #
@@ -26,11 +27,15 @@ step "the key goes to the second" copy_key 2
 step "and to the third" copy_key 3
 step "the second node starts" types 2 README.md 'systemctl enable --now rgkvd'
 step "and the third" types 3 README.md 'systemctl enable --now rgkvd'
-by_unit() { types "$1" README.md '> /etc/default/rgkvfs' && types "$1" README.md 'mkdir -p /mnt/kv' && types "$1" README.md 'rgkvfs@mnt-kv'; }
+by_unit() {
+    types "$1" README.md '> /etc/default/rgkvfs' && types "$1" README.md 'mkdir -p /mnt/kv' &&
+        types "$1" README.md 'rgkvfs@mnt-kv'
+}
 step "the first mounts" by_unit 1
 step "and the second" by_unit 2
 by_fstab() {
-    echo "10.0.0.1,10.0.0.2,10.0.0.3 /mnt/kv rgkvfs _netdev,nofail,x-systemd.mount-timeout=infinity 0 0" >>"$work/$1/root/etc/fstab"
+    echo "10.0.0.1,10.0.0.2,10.0.0.3 /mnt/kv rgkvfs _netdev,nofail,x-systemd.mount-timeout=infinity 0 0" \
+        >>"$work/$1/root/etc/fstab"
     on "$1" sh -c 'mkdir -p /mnt/kv && systemctl daemon-reload && mount /mnt/kv'
 }
 step "the third by a line in fstab" by_fstab 3
@@ -40,7 +45,8 @@ step "a file is written on one" on 1 sh -c 'echo hello >/mnt/kv/greeting'
 reads_it() { [ "$(on "$1" cat /mnt/kv/greeting)" = hello ]; }
 step "and read on all" all reads_it
 
-restart() { local i; for i in 1 2 3; do halt $i; done; for i in "$@"; do boot "$i"; done; } # the power fails, everywhere
+# restart I…: a power cut on all machines, which then boot in this order.
+restart() { local i; for i in 1 2 3; do halt $i; done; for i in "$@"; do boot "$i"; done; }
 for order in "3 1 2" "2 3 1"; do
     # shellcheck disable=SC2086
     step "all restart in the order $order" restart $order
@@ -50,7 +56,7 @@ readdress() { ip -n "m$1" addr add "10.1.0.$1/24" dev eth0 && ip -n "m$1" addr d
 recipe='man/rgkv.7#Addresses changed'
 nodes_move() { types "$1" "$recipe" /etc/default/rgkv && types "$1" "$recipe" 'restart rgkvd'; }
 step "all get new addresses" all readdress
-step "the nodes are told, by the manual's lines" all nodes_move
+step "the manual's commands reconfigure the nodes" all nodes_move
 for i in 1 2; do step "the mount on $i" types $i "$recipe" rgkvfs@mnt-kv; done
 step "the mount in fstab" types 3 "$recipe" 'mount /mnt/kv'
 step "the directory is there again" all wait_until 60 reads_it

@@ -1,6 +1,6 @@
 #!/bin/bash
-# A file that is renamed to another shard keeps its inode number, which names its first shard. Whatever is done to the file afterwards, its new
-# shard moves at the first attempt (P16), and the file is intact.
+# A file that is renamed to another shard keeps its inode number, which names its first shard. Whatever is done to the
+# file afterwards, its new shard moves at the first attempt (P16), and the file is intact.
 # shellcheck source=tests/cluster/lib.sh
 . "${top_srcdir:-.}/tests/cluster/lib.sh" || exit 1
 limit 120
@@ -19,7 +19,8 @@ head -c 70000 /dev/urandom >"$work/content"
 placement() { awk -v s="$shard" '$1 == s { print $2, $3, $4 }' "$work/a/.ctrl/shards"; }
 placement_is() { [ "$(placement)" = "$1" ]; }
 
-# Each of these gets the path of a file that came from another shard. It leaves $work/content as the file's content, under that path.
+# Each action gets the path of a file that came from another shard. Afterwards that path has the content of
+# $work/content.
 linked() { ln "$1" "$1.link"; }
 unlinked_again() { ln "$1" "$1.link" && rm "$1.link"; }
 overwritten() { echo short >"$1" && cat "$work/content" >"$1"; }
@@ -35,7 +36,8 @@ for action in linked unlinked_again overwritten patched renamed_again cloned rep
     read -r holder _ epoch < <(placement)
     other=$((holder == 101 ? 102 : 101))
     echo "$shard $other" >"$work/a/.ctrl/move" || die "no move"
-    wait_until 30 placement_is "$other serving $((epoch + 1))" || die "$action: the first attempt does not move the shard: $(cat "$work/a/.ctrl/moves")"
+    wait_until 30 placement_is "$other serving $((epoch + 1))" ||
+        die "$action: the first attempt does not move the shard: $(cat "$work/a/.ctrl/moves")"
     check "$action: the file is intact" cmp "$work/content" "$work/b/$to/$action"
 done
 done_testing

@@ -1,5 +1,7 @@
-# Included first by tests that make networks or mount file systems: the test begins again, in namespaces that end with it. Bash.
+# Tests that make networks or mount file systems include this first. It restarts the test in a network and a mount
+# namespace that end with it. Bash.
 if [ -z "${RGKV_OWN_NET:-}" ] && [ "$(id -u)" = 0 ]; then
-    unshare --net --mount true 2>/dev/null || { echo "SKIP: no namespaces here (where / is no mount, as after chroot, there can be none)"; exit 77; }
+    unshare --net --mount true 2>/dev/null ||
+        { echo "SKIP: no namespaces here (they need / to be a mount point, which it is not after chroot)"; exit 77; }
     RGKV_OWN_NET=1 exec unshare --net --mount --propagation private bash "$0" "$@"
 fi

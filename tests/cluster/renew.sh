@@ -1,6 +1,7 @@
 #!/bin/bash
-# A stolen cluster key is replaced while everything runs: mounts and appends go on, the thief is thrown out, a machine that was off comes back, and a
-# mount with a key of its own follows by itself. And a node that may not have heard of a removal is named.
+# A stolen cluster key is replaced while everything runs. Mounts and appends go on, the stolen key loses access, a node
+# that was down returns, and a mount with its own key follows by itself. Status names each node that has only the old
+# key.
 . "${top_srcdir:-.}/tests/cluster/own-net.sh"
 . "${top_srcdir:-.}/tests/cluster/fault-lib.sh" || exit 1
 . "${top_srcdir:-.}/tests/cluster/netns-lib.sh" || exit 1
@@ -23,7 +24,7 @@ join_all 101 || exit 1
 c=$work/a/.ctrl
 status_says() { grep -qF -- "$1" "$c/status"; }
 
-# ---- who has a key of his own, and who has stolen the cluster's ----
+# ---- a mount with its own key, and one with the stolen cluster key ----
 
 mkdir "$work/a/web" "$work/w" "$work/t"
 echo "web write web" >"$c/invite"
@@ -37,7 +38,7 @@ appends_start "$work/w/log" 1000000 web
 # ---- a new key ----
 
 check_fails "nothing is ended that was not begun" bash -c "echo 'renew end' >'$c/keys'"
-check_fails "who has a key of his own cannot renew the cluster's" bash -c "echo renew >'$work/w/.ctrl/keys'"
+check_fails "a mount's own key cannot renew the cluster key" bash -c "echo renew >'$work/w/.ctrl/keys'"
 # No node reads the key file of this mount, as if no service was restarted.
 install -m 600 "$RGKVFS_KEY" "$work/unread.key"
 mkdir "$work/u"
@@ -49,7 +50,8 @@ mount_stop u
 node_kill 3 TERM
 check "node 3 is off" wait_until 10 grep -q "${node_addr[3]} .*state=silent" "$c/nodes"
 echo renew >"$c/keys" || cat "$c/error"
-check "status names who has the old key" wait_until 10 status_says "${node_addr[2]} has only the old key of the cluster"
+check "status names the node with the old key" \
+    wait_until 10 status_says "${node_addr[2]} has only the old key of the cluster"
 check_fails "it cannot be ended yet" bash -c "echo 'renew end' >'$c/keys'"
 check "and says why" grep -q "${node_addr[2]} has only the old key" "$c/error"
 progress 20; progress 20 web
@@ -58,7 +60,8 @@ check "with the file there it has both" wait_until 10 status_says 'echo "renew e
 check "the thief still reads" test -d "$work/t/web"
 echo "renew end" >"$c/keys" || cat "$c/error"
 check_fails "the old key is refused as soon as that returns" timeout 1 ls "$work/t/web"
-check "the old key is forgotten" wait_until 5 bash -c "! grep -q before= '$RGKVFS_KEY' '$work/machine2/key' '$work/node1/key' '$work/node2/key'"
+check "the old key is forgotten" wait_until 5 \
+    bash -c "! grep -q before= '$RGKVFS_KEY' '$work/machine2/key' '$work/node1/key' '$work/node2/key'"
 check "status says nothing more of it" wait_until 5 bash -c "! grep -q 'key of the cluster' '$c/status'"
 progress 20; progress 20 web
 appends_stop; appends_stop web
@@ -66,15 +69,16 @@ check_same "no append failed" "$(cat "$work/appends.failed" "$work/web.failed")"
 check "none was lost or doubled" lines_are "$work/a/log" "$(appends_done)"
 check "nor of the mount with a key of its own" lines_are "$work/a/web/log" "$(appends_done web)"
 
-# ---- who was away ----
+# ---- the node that was down ----
 
-mount_stop w # before node 3 begins: its namespace would hold what is mounted now
+mount_stop w # Before node 3 starts: its mount namespace would keep a copy of these mounts.
 mount_stop t
 node_again 3
 check "a node that was off says what it needs" wait_until 10 said 3 "has another cluster key"
 copy_to 3
 check "and goes on with the new file" wait_until 20 all_up 3
-check_fails "the old key opens nothing" timeout 20 "$rgkvfs" "$controllers" "$work/t" -o "key=$work/stolen.key,timeout=3"
+check_fails "the old key opens nothing" \
+    timeout 20 "$rgkvfs" "$controllers" "$work/t" -o "key=$work/stolen.key,timeout=3"
 mount_again() { "$rgkvfs" "$controllers" "$work/w" -o "key=$work/web.key,timeout=5" && mounted[w]=1; }
 check "the other mount's key file knows the new key" mount_again
 done_testing

@@ -1,6 +1,7 @@
 #!/bin/bash
-# An open file, a working directory and a known directory stay what they are when another mount renames, links or removes names. The same cases run on a
-# mount of the whole cluster, on one with -o prefix and on one with an invited key.
+# An open file, a working directory and a cached directory keep their identity when another mount renames, links or
+# removes names. The same cases run on a mount of the whole cluster, on one with -o prefix and on one with an invited
+# key.
 . "${top_srcdir:-.}/tests/cluster/own-net.sh"
 . "${top_srcdir:-.}/tests/fuse/cases-lib.sh" || exit 1
 limit 240
@@ -99,7 +100,8 @@ def lseek_finds_the_end_of_the_rotated_log(a, b):
 def attributes_go_to_the_rotated_log(a, b):
     fd = rotated(a, b, os.O_RDONLY)
     os.fchmod(fd, 0o604), os.setxattr(fd, "user.k", b"v")
-    equal((os.stat(f"{b}/log.1").st_mode & 0o777, os.listxattr(f"{b}/log.1"), os.listxattr(f"{b}/log")), (0o604, ["user.k"], []))
+    equal((os.stat(f"{b}/log.1").st_mode & 0o777, os.listxattr(f"{b}/log.1"), os.listxattr(f"{b}/log")),
+          (0o604, ["user.k"], []))
 
 @case
 def a_follower_gets_the_last_line_of_a_renamed_log(a, b):
@@ -144,7 +146,8 @@ def a_working_directory_and_its_open_files_follow_a_rename(a, b):
     os.write(fd, b"2")
     equal(read("version"), b"old")
     os.unlink("version"), os.mkdir("made")
-    equal((sorted(os.listdir(f"{b}/previous")), read(f"{b}/previous/log"), os.listdir(f"{b}/current")), (["log", "made"], b"12", ["version"]))
+    equal((sorted(os.listdir(f"{b}/previous")), read(f"{b}/previous/log"), os.listdir(f"{b}/current")),
+          (["log", "made"], b"12", ["version"]))
 
 @case
 def a_renamed_hard_link_shows_its_attributes_at_the_first_stat(a, b):
@@ -281,7 +284,8 @@ def a_file_that_once_had_two_names_can_be_renamed_to_another_shard(a, b):
 def the_backup_recipe_restores_links_that_a_rename_spread_over_top_level_directories(a, b):
     name = os.path.basename(a)
     os.mkdir(f"{a}/copy"), put(f"{a}/f", b"text"), os.link(f"{a}/f", f"{a}/copy/f"), os.rename(f"{a}/copy", f"{a}.live")
-    archive = subprocess.check_output(["tar", "-C", top_b, "--xattrs", "--hard-dereference", "-c", name, f"{name}.live"])
+    tar = ["tar", "-C", top_b, "--xattrs", "--hard-dereference", "-c", name, f"{name}.live"]
+    archive = subprocess.check_output(tar)
     subprocess.run(["rm", "-r", a, f"{a}.live"], check=True)
     subprocess.run(["tar", "-C", top_b, "--xattrs", "-x"], input=archive, check=True)
     equal((read(f"{a}/f"), read(f"{a}.live/f")), (b"text", b"text"))

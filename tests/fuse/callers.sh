@@ -1,5 +1,6 @@
 #!/bin/bash
-# No answer depends on a guess about the caller: not when two of its calls look alike, and not when /proc says nothing about it.
+# No reply depends on a guess about the caller: not when two of its calls look alike, and not when /proc says nothing
+# about it.
 . "${top_srcdir:-.}/tests/cluster/own-net.sh"
 . "${top_srcdir:-.}/tests/fuse/cases-lib.sh" || exit 1
 limit 120
@@ -31,7 +32,7 @@ def exists(path):
     return libc.stat(name, result) == 0
 
 def sees_each_change(a, b, path):
-    """A stat of the directory is followed by one of a name in it, by a path that does not go through the directory's own name."""
+    """A stat of the directory is followed by a stat of a name in it, by a path that avoids the directory's name."""
     def toggle():
         while True:
             yield

@@ -1,5 +1,6 @@
 #!/bin/bash
-# cp on the mount: within a directory the cluster makes the copy, and no byte of it goes through the mount (copy_file_range, KV_CLONE).
+# cp on the mount. Within a top-level directory the cluster makes the copy, and no byte of it goes through the mount
+# (copy_file_range, KV_CLONE).
 . "${top_srcdir:-.}/tests/fuse/lib.sh" || exit 1
 limit 120
 cluster_start 3
@@ -21,7 +22,7 @@ check "cp copies a copy" cp "$a/new" "$a/again"
 check_same "no bytes went through the mount" "$(($(written) - before))" 4 # "old" and its newline
 for name in new old again; do check "the other mount sees $name" cmp "$work/x" "$b/$name"; done
 
-# Each goes on by itself, through both mounts.
+# The original and its copies change independently, through both mounts.
 echo more >>"$a/new"
 change() { printf changed | dd of="$1" bs=1 seek=100000 conv=notrunc status=none; }
 change "$b/x"

@@ -1,5 +1,6 @@
 #!/bin/bash
-# A file is the same file under each of its names, on each mount, after a rename by anybody, and after a remount: numbers, hard links, working directories, handles.
+# A file keeps its identity under each of its names, on each mount, after a rename by any mount, and after a remount.
+# The test covers inode numbers, hard links, working directories and file handles.
 . "${top_srcdir:-.}/tests/fuse/lib.sh" || exit 1
 limit 120
 cluster_start 1
@@ -36,7 +37,8 @@ check_same "what is written to one name is read from the other" "$(cat "$a/d/one
 exec 5<"$a/d/one" 6>>"$a/d/one"
 rm "$a/d/one"
 echo three >&6
-check_same "a name goes, the file stays, also to who has it open" "$(cat <&5) $(stat -c %h "$b/d/sub/two")" $'one\ntwo\nthree 1'
+check_same "the file outlives a name, also in open descriptors" \
+    "$(cat <&5) $(stat -c %h "$b/d/sub/two")" $'one\ntwo\nthree 1'
 exec 5<&- 6>&-
 check_errno EXDEV "a link to another top-level directory" ln "$a/d/sub/two" "$a/two"
 check "cp -al" cp -al "$a/d/sub" "$a/d/copy"
@@ -46,7 +48,8 @@ check_same "… links" "$(stat -c %h "$a/d/copy/two")" 2
 
 cd "$a/d/sub" || exit 1
 mv "$b/d/sub" "$b/d/moved"
-check "who works in a directory that another mount renamed goes on" eval 'echo here >new && [ "$(cat two)" = "$(cat "$b/d/moved/two")" ]'
+check "a working directory survives a rename by another mount" \
+    eval 'echo here >new && [ "$(cat two)" = "$(cat "$b/d/moved/two")" ]'
 check_same "… in the same one" "$(cat "$b/d/moved/new")" here
 cd / || exit 1
 
@@ -56,7 +59,7 @@ a, b = sys.argv[1:]
 os.makedirs(a + "/x/in")
 os.mkdir(a + "/other")
 os.rename(b + "/x", b + "/other/y")
-os.rename(a + "/other/y", a + "/z") # the kernel knows it as x, and may not learn better within rename(2)
+os.rename(a + "/other/y", a + "/z") # The kernel knows it as x, and cannot move that dentry within rename(2).
 assert os.listdir(b + "/z") == ["in"]
 PY
 exec 5>>"$a/flat"
@@ -65,7 +68,8 @@ echo other >"$b/flat"
 mv "$b/log.1" "$b/log.2"
 echo y >&5
 exec 5>&-
-check_same "an open file is written on wherever others rename it to, at the root, too" "$(tr '\n' ' ' <"$b/log.2")$(cat "$a/flat")" "x y other"
+check_same "writes follow renames by another mount, also in the root" \
+    "$(tr '\n' ' ' <"$b/log.2")$(cat "$a/flat")" "x y other"
 mv "$b/log.2" "$b/flat"
 
 # ---- handles ----
@@ -73,10 +77,12 @@ mv "$b/log.2" "$b/flat"
 cat >"$work/handle.py" <<'PY'
 import ctypes, os, sys
 libc = ctypes.CDLL(None, use_errno=True)
-class Handle(ctypes.Structure): _fields_ = [("bytes", ctypes.c_uint), ("type", ctypes.c_int), ("handle", ctypes.c_ubyte * 128)]
+class Handle(ctypes.Structure):
+    _fields_ = [("bytes", ctypes.c_uint), ("type", ctypes.c_int), ("handle", ctypes.c_ubyte * 128)]
 h, mount = Handle(128), ctypes.c_int()
 if sys.argv[1] == "take":
-    assert not libc.name_to_handle_at(-100, sys.argv[2].encode(), ctypes.byref(h), ctypes.byref(mount), 0), os.strerror(ctypes.get_errno())
+    failed = libc.name_to_handle_at(-100, sys.argv[2].encode(), ctypes.byref(h), ctypes.byref(mount), 0)
+    assert not failed, os.strerror(ctypes.get_errno())
     open(sys.argv[3], "wb").write(bytes(h))
 else:
     h = Handle.from_buffer_copy(open(sys.argv[3], "rb").read())
@@ -87,7 +93,8 @@ PY
 for f in flat d/below d/moved; do python3 "$work/handle.py" take "$a/$f" "$work/${f##*/}.handle"; done
 mv "$b/d/below" "$b/d/elsewhere"
 remount a
-check_same "a handle opens its file after a remount" "$(python3 "$work/handle.py" open "$a" "$work/flat.handle")" $'x\ny'
+check_same "a handle opens its file after a remount" \
+    "$(python3 "$work/handle.py" open "$a" "$work/flat.handle")" $'x\ny'
 check_same "… also under another name" "$(python3 "$work/handle.py" open "$a" "$work/below.handle")" x
 check_same "… and a directory" "$(python3 "$work/handle.py" open "$a" "$work/moved.handle")" "['new', 'two']"
 done_testing

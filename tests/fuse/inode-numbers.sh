@@ -1,5 +1,6 @@
 #!/bin/bash
-# Inode numbers work in every program: in each shard of the largest cluster, in a double of JavaScript, in 32 bits. A file handle never opens another file.
+# Inode numbers work in every program: in each shard of the largest cluster, in a double of JavaScript, in 32 bits. A
+# file handle never opens another file.
 . "${top_srcdir:-.}/tests/fuse/cases-lib.sh" || exit 1
 limit 120
 nodes_as_another_user
@@ -38,7 +39,7 @@ def both_mounts_and_readdir_show_the_same_numbers(a, b):
     for entry in os.scandir(f"{top_a}/{names[0]}"): equal(entry.inode(), os.lstat(entry.path).st_ino)
 PY
 
-# On a mount of its own, which may not survive it.
+# This uses its own mount, because a failure may crash the mount.
 mount_start many || exit 1
 check "every shard of 4,096 holds files" cases "$work/many" "$work/b" <<'PY'
 @case
@@ -62,7 +63,8 @@ invite guest box
 mount_start invited "key=$work/keys/guest" || exit 1
 check "numbers in a cluster of 16 shards" cases "$m" "$work/b" <"$work/numbers.py"
 check "numbers on a mount with an invited key" cases "$work/invited" "$work/b/box" <"$work/numbers.py"
-check_same "the fixed control files have numbers of 32 bits, too" "$(find "$m/.ctrl" "$m/.ctrl/mount" -maxdepth 1 -printf '%i\n' | awk '$1 >= 2 ^ 32' | head -n 1)" ""
+check_same "the fixed control files have numbers of 32 bits, too" \
+    "$(find "$m/.ctrl" "$m/.ctrl/mount" -maxdepth 1 -printf '%i\n' | awk '$1 >= 2 ^ 32' | head -n 1)" ""
 
 # ---- file handles ----
 
@@ -75,7 +77,8 @@ def handle_of(path):
     checked(libc.name_to_handle_at(-100, path.encode(), handle, ctypes.byref(ctypes.c_int()), 0))
     return handle.raw
 
-def read_by(handle): return os.read(checked(libc.open_by_handle_at(os.open(top_a, os.O_RDONLY), handle, os.O_RDONLY)), 99)
+def read_by(handle):
+    return os.read(checked(libc.open_by_handle_at(os.open(top_a, os.O_RDONLY), handle, os.O_RDONLY)), 99)
 
 def with_an_older_version_open(name):
     """The kernel then has two inodes for the file."""
@@ -100,7 +103,9 @@ PY
 for step in take open; do
     mount_stop a && mount_start a
     mount_stop invited && mount_start invited "key=$work/keys/guest"
-    check "handles, $step: across a remount none opens another file" cases "$m" "$work/b" "$work/saved" $step <"$work/handles.py"
-    check "handles, $step: … nor with an invited key" cases "$work/invited" "$work/b/box" "$work/saved-invited" $step <"$work/handles.py"
+    check "handles, $step: across a remount none opens another file" \
+        cases "$m" "$work/b" "$work/saved" $step <"$work/handles.py"
+    check "handles, $step: … nor with an invited key" \
+        cases "$work/invited" "$work/b/box" "$work/saved-invited" $step <"$work/handles.py"
 done
 done_testing

@@ -1,6 +1,6 @@
 #!/bin/bash
-# flock(2), fcntl(2) and OFD locks on a mount are answered as on the machine's own file system: beside it at random, and in stories with several
-# processes, signals and killed holders.
+# flock(2), fcntl(2) and OFD locks behave on a mount as on a local file system. The test compares random calls on both,
+# and runs scenarios with several processes, signals and killed holders.
 . "${top_srcdir:-.}/tests/fuse/lib.sh" || exit 1
 limit 120
 one_group
@@ -8,7 +8,8 @@ if [ -n "${RGKVFS_FULL:-}" ]; then steps=20000; else steps=1500; fi
 
 check "at random, beside the machine's own file system" env PYTHONDONTWRITEBYTECODE=1 \
     python3 "$top_srcdir/tests/fuse/locks.py" random "$work" "$m" "$steps"
-check "stories of several processes" env PYTHONDONTWRITEBYTECODE=1 python3 "$top_srcdir/tests/fuse/locks.py" stories "$m" "${node_pid[1]}"
+check "stories of several processes" \
+    env PYTHONDONTWRITEBYTECODE=1 python3 "$top_srcdir/tests/fuse/locks.py" stories "$m" "${node_pid[1]}"
 
 if has flock "flock(1)"; then
     # the idiom of scripts that run once: through a descriptor of the shell, which its children inherit
@@ -24,7 +25,10 @@ if has flock "flock(1)"; then
     kill -KILL "$holder"
     check "a killed holder holds nothing" timeout 10 flock "$m/killed" true
 
-    add_up() { local i; for ((i = 0; i < 25; i++)); do ( flock 9; read -r n <"$m/count"; echo $((n + 1)) >"$m/count" ) 9>"$m/lock"; done; }
+    add_up() {
+        local i
+        for ((i = 0; i < 25; i++)); do ( flock 9; read -r n <"$m/count"; echo $((n + 1)) >"$m/count" ) 9>"$m/lock"; done
+    }
     echo 0 >"$m/count"
     add_up & one=$!
     add_up & two=$!
@@ -43,10 +47,10 @@ def put(text, flags):
 bad = 0
 for lock in fcntl.flock, fcntl.lockf:
     for flags in os.O_WRONLY | os.O_TRUNC, os.O_RDWR:
-        for before in (), (0,), (0, 4096):  # where it has read
+        for before in (), (0,), (0, 4096):  # The offsets that were read before.
             put(b"o" * 8192, os.O_WRONLY | os.O_TRUNC)
             fd, other = os.open(path, os.O_RDONLY), os.open(path, os.O_RDONLY)
-            os.read(other, 100)  # somebody is in the middle of the old one
+            os.read(other, 100)  # Another reader is in the middle of the old version.
             for at in before: os.pread(fd, 100, at)
             put(b"n" * 12288, flags)
             lock(fd, fcntl.LOCK_SH)
@@ -57,7 +61,8 @@ for lock in fcntl.flock, fcntl.lockf:
                 fd = os.open(path, os.O_RDONLY)
                 put(b"n" * 12288, flags)
                 lock(fd, fcntl.LOCK_SH)
-                with mmap.mmap(fd, os.fstat(fd).st_size, mmap.MAP_PRIVATE, mmap.PROT_READ) as pages: got = len(pages), pages[4096:4097], pages[12000:12001]
+                with mmap.mmap(fd, os.fstat(fd).st_size, mmap.MAP_PRIVATE, mmap.PROT_READ) as pages:
+                    got = len(pages), pages[4096:4097], pages[12000:12001]
             os.close(fd), os.close(other)
             if got == (12288, b"n", b"n"): continue
             print(lock.__name__, flags, before, got)
@@ -65,7 +70,7 @@ for lock in fcntl.flock, fcntl.lockf:
 sys.exit(bad > 0)
 PY
 # Sizes that end on a block: nothing but the lock says that all is written.
-check "who rewrites a file under a lock and keeps it open has written it when the lock is free" python3 - "$m/rewritten" <<'PY'
+check "an unlock publishes a rewritten file that stays open" python3 - "$m/rewritten" <<'PY'
 import fcntl, multiprocessing, os, sys
 path = sys.argv[1]
 def read(lock):
@@ -101,14 +106,18 @@ write("create table t (i int)")
 readers = [sqlite3.connect(f"file:{sys.argv[1]}?mode=ro", uri=True) for _ in range(2)]
 readers[1].execute("pragma mmap_size = 100000000")
 for i in range(5):
-    write(f"insert into t select {i} from (with recursive c(n) as (select 1 union all select n + 1 from c where n < 3000) select n from c)")
+    write(f"insert into t select {i} from "
+          "(with recursive c(n) as (select 1 union all select n + 1 from c where n < 3000) select n from c)")
     for reader in readers:
         got = reader.execute("select count(*), max(i) from t").fetchone()
         assert got == (3000 * (i + 1), i), got
 PY
 if has sqlite3 "a database"; then
     sqlite3 "$m/db" 'create table t (i int)'
-    insert() { local i; for ((i = 0; i < 10; i++)); do sqlite3 -cmd '.timeout 60000' "$m/db" "begin immediate; insert into t select count(*) from t; commit" >/dev/null || return; done; }
+    insert() {
+        local i transaction="begin immediate; insert into t select count(*) from t; commit"
+        for ((i = 0; i < 10; i++)); do sqlite3 -cmd '.timeout 60000' "$m/db" "$transaction" >/dev/null || return; done
+    }
     insert & one=$!
     insert || fail "sqlite3"
     wait "$one" || fail "sqlite3 beside another"

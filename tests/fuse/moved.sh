@@ -1,6 +1,7 @@
 #!/bin/bash
-# Directories that another mount moved: whatever names them first here finds them, whether nobody, the caller itself or another thread holds the kernel's
-# locks for renames. For the kernel knows a directory by one name, and says ESTALE if it cannot move that (fuse/inode/moved.h).
+# Every call finds a directory that another mount moved, whether the kernel's rename locks are free, held by the caller,
+# or held by another thread. The kernel has one dentry for a directory, and returns ESTALE if it cannot move it
+# (fuse/inode/moved.h).
 . "${top_srcdir:-.}/tests/fuse/lib.sh" || exit 1
 limit 180
 cluster_start 1
@@ -27,7 +28,8 @@ def refused(*pairs):
         except FileExistsError: continue
         raise SystemExit("nothing was in the way of %s" % pair[0])
 
-# What a program does with x, a directory with a file f that was moved; so was y, an empty one. Beside them: r, with a directory e and a file f.
+# Calls on two moved directories: x holds a file f, and y is empty. r was not moved; it holds a directory e and a file
+# f.
 acts = {
     "stat": lambda x, y, r: os.stat(x),
     "open a directory": lambda x, y, r: os.listdir(x),
@@ -49,7 +51,7 @@ acts = {
     "exchange both": lambda x, y, r: renameat2(x, y, EXCHANGE),
 }
 # How the other mount moves p/x and q/y, and where they are then.
-def away(d):
+def to_new_names(d):
     os.rename(d + "/p/x", d + "/q/x2")
     os.rename(d + "/q/y", d + "/p/y2")
     return "q/x2", "p/y2"
@@ -59,7 +61,7 @@ def swapped(d):
 
 made = 0
 def make(a, b, top):
-    "A directory. Both mounts know all that is there."
+    "Makes a tree, and looks up all of its names on both mounts."
     global made
     made += 1
     d = "%s/%d" % (top, made)
@@ -76,8 +78,8 @@ from moved import *
 a, b = sys.argv[1:]
 os.mkdir(a + "/t")
 bad = []
-for move in (away, swapped):
-    # A rename that is refused has looked at both, too.
+for move in (to_new_names, swapped):
+    # A refused rename has looked both up, too.
     for before in (lambda x, y, r: None, lambda x, y, r: refused((x, r + "/f"), (y, r + "/f"))):
         for name, act in acts.items():
             d = make(a, b, "/t")
@@ -106,7 +108,7 @@ try:
     for round in range(10):
         for name, act in acts.items():
             d = make(a, b, "/u")
-            x, y = [b + d + "/" + path for path in (away, swapped)[round % 2](a + d)]
+            x, y = [b + d + "/" + path for path in (to_new_names, swapped)[round % 2](a + d)]
             try: act(x, y, b + d + "/r")
             except OSError as e: bad.append((name, e.strerror))
 finally:
@@ -125,7 +127,7 @@ for i in range(20): renameat2((a, b)[i % 2] + d + "/p/x", (a, b)[i % 2] + d + "/
 assert os.listdir(b + d + "/p/x") == ["f"]
 PY
 
-check "who works in a directory finds there what was above it before" moved <<'PY'
+check "a former parent can be found below the working directory" moved <<'PY'
 from moved import *
 a, b = sys.argv[1:]
 os.makedirs(a + "/v/up/down")

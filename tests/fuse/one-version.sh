@@ -1,5 +1,6 @@
 #!/bin/bash
-# A reader never gets parts of two versions: whichever call it reads with, and whatever other processes on its mount do to the newer version.
+# A reader never gets parts of two versions, whichever call it reads with, and whatever other processes on its mount do
+# to the newer version.
 . "${top_srcdir:-.}/tests/fuse/cases-lib.sh" || exit 1
 limit 180
 one_group
@@ -23,14 +24,16 @@ def by_splice(fd, count):
     try: return os.read(out, os.splice(fd, into, min(count, 65536)))
     finally: os.close(out), os.close(into)
 
-READERS = {"read": by_read, "sendfile": through_memory(lambda fd, out, count: os.sendfile(out, fd, None, count)), "splice": by_splice}
+by_sendfile = through_memory(lambda fd, out, count: os.sendfile(out, fd, None, count))
+READERS = {"read": by_read, "sendfile": by_sendfile, "splice": by_splice}
 
 def rest(reader, fd):
     """Reads until the first call that finds the end."""
     return b"".join(iter(lambda: reader(fd, 1 << 23), b""))
 
 def stays_in_its_version(a, b, flags, change):
-    """Another process on the reader's mount has the file open with these flags, and changes it after the other mount has replaced the contents."""
+    """Another process on the reader's mount has the file open with these flags. It changes the file after the other
+    mount has replaced the contents."""
     wrong = []
     for how, reader in READERS.items():
         for size, first in (4, 1 << 23), (10000, 100), (300000, 100):

@@ -1,5 +1,6 @@
 #!/bin/bash
-# Every order of a few system calls by two or three processes on two mounts gives a result that rgkvfs(8) allows (orders.py).
+# Every order of a few system calls by two or three processes on two mounts gives a result that rgkvfs(8) allows
+# (orders.py).
 #
 #     tests/fuse/orders.sh                        the short form; with RGKVFS_FULL=1 the long one
 #     tests/fuse/orders.sh long PART/PARTS        a part of the long form, such as 3/20

@@ -1,5 +1,6 @@
 #!/bin/bash
-# Modes and owners count on the mount of an ordinary user, for the root of a user namespace, and through an idmapped mount.
+# Modes and owners are enforced on the mount of an ordinary user, for the root of a user namespace, and through an
+# idmapped mount.
 . "${top_srcdir:-.}/tests/cluster/own-net.sh"
 . "${top_srcdir:-.}/tests/fuse/cases-lib.sh" || exit 1
 limit 120
@@ -27,7 +28,8 @@ if has fusermount3 "the mount of a user"; then
     rgkvfs=$work/rgkvfs mount_by user "key=$work/user.key,timeout=10" as $user
     u=$work/user
     check_same "the root belongs to the user who mounted" "$(as $user stat -c %u "$u")" $user
-    check "the user works in the root and in a directory of their own" as $user sh -c 'echo x >"$0/mine" && mv "$0/mine" "$0/own/" && chmod 600 "$0/own/mine"' "$u"
+    check "the user works in the root and in a directory of their own" \
+        as $user sh -c 'echo x >"$0/mine" && mv "$0/mine" "$0/own/" && chmod 600 "$0/own/mine"' "$u"
     check_errno EACCES "rm in a directory of mode 555" as $user rm -f "$u/read-only/f"
     check_errno EACCES "mkdir there" as $user mkdir "$u/read-only/d"
     check_errno EACCES "cat below another user's directory of mode 700" as $user cat "$u/private/f"
@@ -49,7 +51,7 @@ cat >"$work/namespace.py" <<'PY'
 CLONE_NEWUSER, FIRST = 0x10000000, 100000
 
 def in_namespace(then=lambda: None):
-    """A process whose users 0 … 65535 are FIRST … outside. Its next step runs the function as the root of that namespace."""
+    """A process whose users 0 … 65535 are FIRST … outside. Its next step runs `then` as the namespace's root."""
     def steps():
         checked(libc.unshare(CLONE_NEWUSER))
         yield
@@ -97,7 +99,8 @@ def it_shows_shifted_owners(a, b):
 def it_stores_the_owners_of_the_namespace(a, b):
     os.fchdir(idmapped(a))
     def work():
-        put("f", b"text"), put("f", b"new text"), os.mkdir("d"), os.symlink("f", "l"), put("g"), os.chown("g", 5, 6), os.rename("g", "d/g")
+        put("f", b"text"), put("f", b"new text"), os.mkdir("d"), os.symlink("f", "l")
+        put("g"), os.chown("g", 5, 6), os.rename("g", "d/g")
         equal(read("f"), b"new text")
     in_namespace(work).step()
     equal([owner(f"{b}/{name}", follow_symlinks=False) for name in ("f", "d", "l", "d/g")], [(0, 0)] * 3 + [(5, 6)])

@@ -1,12 +1,13 @@
 #!/bin/bash
-# Programs that people run every day, on a mount: databases that are killed, backups, servers. Their packages are installed for the time of the
-# test, above the system's files (overlayfs), in namespaces of its own: nothing of them is left.
+# Everyday programs on a mount: databases that are killed, backups, servers. Their packages are installed in an overlay
+# on the system's files, in namespaces that end with the test.
 #
 #     tests/fuse/programs.sh [PROGRAM…]     all of them: only with RGKVFS_FULL=1
 #
 # SYSTEM=DIR keeps what was installed there for the next time. NODES=3 runs them on so many nodes.
 programs="postgresql mariadb restic borg nginx rsyslog redis git"
-[ $# != 0 ] || [ -n "${RGKVFS_FULL:-}" ] || { echo "SKIP: only in the long form (RGKVFS_FULL=1), for it installs packages"; exit 77; }
+[ $# != 0 ] || [ -n "${RGKVFS_FULL:-}" ] ||
+    { echo "SKIP: only in the long form (RGKVFS_FULL=1), for it installs packages"; exit 77; }
 if [ -z "${IN_NAMESPACE:-}" ] && [ "$(id -u)" = 0 ]; then
     IN_NAMESPACE=1 exec unshare --mount --pid --fork --kill-child --mount-proc --propagation private bash "$0" "$@"
 fi
@@ -24,14 +25,19 @@ leave() {
     cleanup
 }
 trap leave EXIT
-inside() { chroot "$root" env -i PATH=/usr/sbin:/usr/bin:/sbin:/bin HOME=/root LANG=C.UTF-8 DEBIAN_FRONTEND=noninteractive "$@"; }
+inside() {
+    chroot "$root" env -i PATH=/usr/sbin:/usr/bin:/sbin:/bin HOME=/root LANG=C.UTF-8 \
+        DEBIAN_FRONTEND=noninteractive "$@"
+}
 # as USER COMMAND…
 as() { local user=$1; shift; inside runuser -u "$user" -- "$@"; }
 
 make_system() {
     mkdir -p "$files/upper" "$files/work" "$root"
-    mount -t overlay overlay -o "lowerdir=/,upperdir=$files/upper,workdir=$files/work" "$root" 2>/dev/null || skip "no overlayfs above this system's files"
-    mount --rbind /dev "$root/dev" && mount -t proc proc "$root/proc" && mount -t tmpfs tmpfs "$root/run" && mount -t tmpfs -o mode=1777 tmpfs "$root/tmp" ||
+    mount -t overlay overlay -o "lowerdir=/,upperdir=$files/upper,workdir=$files/work" "$root" 2>/dev/null ||
+        skip "no overlayfs above this system's files"
+    mount --rbind /dev "$root/dev" && mount -t proc proc "$root/proc" &&
+        mount -t tmpfs tmpfs "$root/run" && mount -t tmpfs -o mode=1777 tmpfs "$root/tmp" ||
         die "the system cannot be made"
     printf '#!/bin/sh\nexit 101\n' >"$root/usr/sbin/policy-rc.d" # no service is started
     chmod 755 "$root/usr/sbin/policy-rc.d"
@@ -41,8 +47,8 @@ install_all() {
     [ ! -e "$root/.installed" ] || return 0
     mkdir -p "$root/etc/postgresql-common"
     echo "create_main_cluster = false" >"$root/etc/postgresql-common/createcluster.conf"
-    inside apt-get update -q && inside apt-get install -q -y --no-install-recommends postgresql postgresql-contrib mariadb-server restic borgbackup \
-        nginx-light rsyslog redis-server curl git && : >"$root/.installed"
+    inside apt-get update -q && inside apt-get install -q -y --no-install-recommends postgresql postgresql-contrib \
+        mariadb-server restic borgbackup nginx-light rsyslog redis-server curl git && : >"$root/.installed"
 }
 
 mounted_again() {
@@ -87,20 +93,23 @@ test_postgresql() {
 
 maria() { inside mariadb -S /tmp/maria.sock "$@"; }
 maria_start() {
-    inside mariadbd --no-defaults --user=mysql --datadir=/kv/maria --socket=/tmp/maria.sock --skip-networking --pid-file=/tmp/maria.pid >>"$work/maria.log" 2>&1 &
+    inside mariadbd --no-defaults --user=mysql --datadir=/kv/maria --socket=/tmp/maria.sock --skip-networking \
+        --pid-file=/tmp/maria.pid >>"$work/maria.log" 2>&1 &
     wait_until 60 maria -e "select 1"
 }
 maria_transfers() {
     local i
     for i in {1..500}; do
-        echo "start transaction; update t set v = v - $i where id = $((i % 50 + 1)); update t set v = v + $i where id = $((i * 7 % 50 + 1)); commit;"
+        echo "start transaction; update t set v = v - $i where id = $((i % 50 + 1));" \
+            "update t set v = v + $i where id = $((i * 7 % 50 + 1)); commit;"
     done | maria bench
 }
 
 test_mariadb() {
     local writers=() i
     install -d -o "$(inside id -u mysql)" "$mnt/maria"
-    step "mariadb-install-db" inside mariadb-install-db --no-defaults --user=mysql --datadir=/kv/maria --skip-test-db >"$work/maria.install" 2>&1
+    step "mariadb-install-db" inside mariadb-install-db --no-defaults --user=mysql --datadir=/kv/maria \
+        --skip-test-db >"$work/maria.install" 2>&1
     step "MariaDB starts" maria_start
     maria -e "create database bench; create table bench.t (id int primary key, v int, index (v)) engine=innodb"
     for i in {1..50}; do echo "insert into t values ($i, 1000);"; done | maria bench
@@ -116,7 +125,7 @@ test_mariadb() {
     step "it stops" inside mariadb-admin -S /tmp/maria.sock shutdown
 }
 
-# What is backed up lies on the mount, and where it goes to, too.
+# Both the source and the repository of a backup are on the mount.
 make_source() {
     [ ! -d "$mnt/source" ] || return 0
     mkdir "$mnt/source"
@@ -133,7 +142,8 @@ test_restic() {
     step "restic init" restic init >/dev/null
     step "restic backup" restic backup -q /kv/source
     mounted_again
-    check_same "after a remount no file is read again" "$(restic backup -vv /kv/source | grep -E '^(new|modified) +[^,]*[^/],')" ""
+    check_same "after a remount no file is read again" \
+        "$(restic backup -vv /kv/source | grep -E '^(new|modified) +[^,]*[^/],')" ""
     step "restic check --read-data" restic check -q --read-data
     step "restic restore" restic restore -q latest --target /kv/restored
     step "all is as it was" same_files "$mnt/source" "$mnt/restored/kv/source"
@@ -147,14 +157,16 @@ test_borg() {
     step "borg create" borg create /kv/borg::one /kv/source
     mounted_again
     again=$(borg create --list --filter AM /kv/borg::two /kv/source 2>&1)
-    check_same "after a remount no file is read again, but the newest, which borg never trusts" "$again" "A /kv/source/newest"
+    check_same "after a remount no file is read again, but the newest, which borg never trusts" \
+        "$again" "A /kv/source/newest"
     step "borg check" borg check --verify-data /kv/borg
     mkdir "$mnt/extracted"
-    step "borg extract" inside sh -c 'cd /kv/extracted && BORG_BASE_DIR=/tmp/borg BORG_UNKNOWN_UNENCRYPTED_REPO_ACCESS_IS_OK=yes borg extract /kv/borg::two'
+    step "borg extract" inside sh -c 'cd /kv/extracted &&
+        BORG_BASE_DIR=/tmp/borg BORG_UNKNOWN_UNENCRYPTED_REPO_ACCESS_IS_OK=yes borg extract /kv/borg::two'
     step "all is as it was" same_files "$mnt/source" "$mnt/extracted/kv/source"
 }
 
-# A page is one letter again and again: one that is made of two versions, or cut, is seen.
+# A page repeats one letter, so a mixture of two versions shows.
 page() { head -c "$2" /dev/zero | tr '\0' "$1"; }
 test_nginx() {
     local end pages=0 bad=0 got i=0 writer
@@ -162,8 +174,8 @@ test_nginx() {
     page a 300000 >"$mnt/www/page"
     cat >"$root/tmp/nginx.conf" <<'CONF'
 pid /tmp/nginx.pid; error_log /tmp/nginx.log; events {}
-http { sendfile on; tcp_nopush on; open_file_cache max=100 inactive=1s; open_file_cache_valid 1s; access_log /kv/www/access.log;
-       server { listen unix:/tmp/nginx.sock; location / { root /kv/www; } } }
+http { sendfile on; tcp_nopush on; open_file_cache max=100 inactive=1s; open_file_cache_valid 1s;
+       access_log /kv/www/access.log; server { listen unix:/tmp/nginx.sock; location / { root /kv/www; } } }
 CONF
     step "nginx starts" inside nginx -c /tmp/nginx.conf
     get() { inside curl -sf --unix-socket /tmp/nginx.sock http://x/page; }
@@ -171,7 +183,11 @@ CONF
     while [ $SECONDS -lt $end ]; do
         i=$((i + 1))
         page "$(printf "\\$(printf %o $((98 + i % 20)))")" $((200000 + i * 9973 % 200000)) >"$work/new"
-        if [ $((i % 2)) = 0 ]; then cp "$work/new" "$mnt/www/page"; else cp "$work/new" "$mnt/www/.new" && mv "$mnt/www/.new" "$mnt/www/page"; fi
+        if [ $((i % 2)) = 0 ]; then
+            cp "$work/new" "$mnt/www/page"
+        else
+            cp "$work/new" "$mnt/www/.new" && mv "$mnt/www/.new" "$mnt/www/page"
+        fi
     done &
     writer=$!
     while [ $SECONDS -lt $end ]; do
@@ -195,7 +211,8 @@ test_rsyslog() {
 global(workDirectory="/kv/queue")
 module(load="imuxsock" SysSock.Use="off") input(type="imuxsock" Socket="/tmp/log.sock" RateLimit.Interval="0")
 template(name="plain" type="string" string="%msg%\n")
-action(type="omfile" file="/kv/log/messages" template="plain" queue.type="Disk" queue.filename="messages" queue.maxFileSize="50k")
+action(type="omfile" file="/kv/log/messages" template="plain"
+       queue.type="Disk" queue.filename="messages" queue.maxFileSize="50k")
 CONF
     inside rsyslogd -n -f /tmp/rsyslog.conf -i /tmp/rsyslog.pid &
     step "rsyslog starts" wait_until 10 test -S "$root/tmp/log.sock"
@@ -207,7 +224,8 @@ CONF
     lines() { cat "$mnt"/log/messages* | grep -c '^ *line'; }
     all() { [ "$(lines)" = 5000 ]; }
     wait_until 20 all
-    check_same "each line is there once, beside rotation" "$(cat "$mnt"/log/messages* | grep '^ *line' | sort -u | wc -l) of $(lines)" "5000 of 5000"
+    check_same "each line is there once, beside rotation" \
+        "$(cat "$mnt"/log/messages* | grep '^ *line' | sort -u | wc -l) of $(lines)" "5000 of 5000"
     kill "$(cat "$root/tmp/rsyslog.pid")"
     wait
 }
@@ -216,8 +234,8 @@ test_redis() {
     install -d -o "$(inside id -u redis)" "$mnt/redis"
     redis() { inside redis-cli -s /tmp/redis.sock "$@"; }
     redis_start() {
-        as redis redis-server --port 0 --unixsocket /tmp/redis.sock --dir /kv/redis --appendonly yes --appendfsync always --save 1 1 --pidfile /tmp/redis.pid \
-            --daemonize yes --logfile /tmp/redis.log
+        as redis redis-server --port 0 --unixsocket /tmp/redis.sock --dir /kv/redis --appendonly yes \
+            --appendfsync always --save 1 1 --pidfile /tmp/redis.pid --daemonize yes --logfile /tmp/redis.log
         wait_until 20 sh -c "[ \"\$(chroot '$root' redis-cli -s /tmp/redis.sock ping)\" = PONG ]"
     }
     step "Redis starts" redis_start
@@ -249,7 +267,8 @@ test_git() {
 # ---- all of them ----
 
 make_system
-install_all >"$work/install.log" 2>&1 || { tail -n 3 "$work/install.log"; skip "the packages cannot be installed: no network?"; }
+install_all >"$work/install.log" 2>&1 ||
+    { tail -n 3 "$work/install.log"; skip "the packages cannot be installed: no network?"; }
 
 mnt=$root/kv
 cluster_start "${NODES:-1}"

@@ -1,6 +1,7 @@
 #!/bin/bash
-# What ordinary programs rely on, each seen from the program, from another process and from another mount. The same calls on a local
-# directory, given as the only argument, show the right answers (but there a value that is being written is seen half).
+# The behaviour that ordinary programs rely on, seen from the program, from another process and from another mount. With
+# a local directory as the only argument, the same calls show the expected results; but there a partly written file is
+# visible.
 if [ -n "${1:-}" ]; then
     a=$1 b=$1 failures=0
     check() { local what=$1; shift; "$@" && echo "ok: $what" || { echo "FAIL: $what"; failures=$((failures + 1)); }; }
@@ -16,7 +17,7 @@ else
 fi
 run() { PYTHONDONTWRITEBYTECODE=1 timeout -s KILL 150 python3 - "$a" "$b"; }
 
-check "a writer that seeks to the end finds it, whoever asks for the size meanwhile" run <<'PY'
+check "a writer that seeks to the end finds it, while another process calls stat" run <<'PY'
 import os, sys, threading
 a, b = sys.argv[1:]
 path, ended = a + "/log", threading.Event()
@@ -33,7 +34,7 @@ os.waitpid(child, 0)
 sys.exit(os.stat(path).st_size != n * 8192)
 PY
 
-check "fstat of a directory, and of a file opened with O_PATH, tells of a change that was acknowledged since the open" run <<'PY'
+check "fstat of a directory or an O_PATH descriptor shows a change that was acknowledged since the open" run <<'PY'
 import os, sys
 a, b = sys.argv[1:]
 os.mkdir(a + "/dir")
@@ -82,7 +83,7 @@ os.close(fd)
 sys.exit(os.stat(path).st_size != n * 8192)
 PY
 
-check "a file is of one version for as long as it is open, whichever way it is read; the next open sees the new one" run <<'PY'
+check "an open file keeps its version, however it is read; the next open sees the new one" run <<'PY'
 import mmap, os, sys, tempfile
 a, b = sys.argv[1:]
 size = 3 << 19
@@ -131,8 +132,10 @@ for i in range(20):
     open(f"{a}/made{i}", "w").close()
     assert size(f"made{i}") == 0
 subprocess.run([f": > {a}/by_shell && [ -f {b}/by_shell ]"], shell=True, check=True)
-for name, empty in ("open", lambda p: open(p, "w").close()), ("creat", lambda p: os.close(os.open(p, os.O_RDONLY | os.O_TRUNC))), \
-                   ("shell", lambda p: subprocess.run([f": > {p}"], shell=True, check=True)), ("truncate", lambda p: os.truncate(p, 0)):
+for name, empty in (("open", lambda p: open(p, "w").close()),
+                    ("creat", lambda p: os.close(os.open(p, os.O_RDONLY | os.O_TRUNC))),
+                    ("shell", lambda p: subprocess.run([f": > {p}"], shell=True, check=True)),
+                    ("truncate", lambda p: os.truncate(p, 0))):
     with open(f"{b}/{name}", "w") as f: f.write("old\n")
     empty(f"{a}/{name}")
     assert size(name) == 0, name
@@ -188,7 +191,8 @@ import os, subprocess, sys, time
 a, b = sys.argv[1:]
 old = "old" * 3000
 with open(a + "/config", "w") as f: f.write(old)
-slow = subprocess.Popen([f"( read go; head -c 8192 /dev/zero; read go ) > {a}/config"], shell=True, stdin=subprocess.PIPE)
+command = f"( read go; head -c 8192 /dev/zero; read go ) > {a}/config"
+slow = subprocess.Popen([command], shell=True, stdin=subprocess.PIPE)
 slow.stdin.write(b"go\n"), slow.stdin.flush()
 assert open(b + "/config").read() == old
 slow.communicate(b"go\n")
@@ -250,9 +254,9 @@ f = os.open(a + "/mine/file", os.O_WRONLY | os.O_CREAT)
 os.write(f, b"x" * 4096)
 assert os.listdir(a + "/mine") == ["file"]
 os.write(f, b"x" * 4096)
-told = os.fstat(f).st_mtime_ns
+reported = os.fstat(f).st_mtime_ns
 os.close(f)
-assert os.stat(a + "/mine/file").st_mtime_ns == os.stat(b + "/mine/file").st_mtime_ns == told
+assert os.stat(a + "/mine/file").st_mtime_ns == os.stat(b + "/mine/file").st_mtime_ns == reported
 PY
 
 check "a reader that comes back after the end follows the file, also when it was written anew" run <<'PY'
@@ -279,9 +283,11 @@ def put(where, text):
     with open(where + "/tailed", "w") as f: f.write(text)
 for options in ["-f"], ["-F"], ["-n0", "-f"]:
     put(a, "1\n2\n3\n")
-    tail = subprocess.Popen(["timeout", "20", "tail", "-s", "0.1", *options, a + "/tailed"], stdout=subprocess.PIPE, stderr=subprocess.PIPE)
-    if "-n0" not in options: assert tail.stdout.readline() + tail.stdout.readline() + tail.stdout.readline() == b"1\n2\n3\n"
-    else: assert not os.system(f"until [ -e /proc/{tail.pid}/task/{tail.pid}/children ] && grep -qs . /proc/{tail.pid}/task/{tail.pid}/children; do :; done; sleep 0.5")
+    tail = subprocess.Popen(["timeout", "20", "tail", "-s", "0.1", *options, a + "/tailed"],
+                            stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+    children = f"/proc/{tail.pid}/task/{tail.pid}/children"
+    if "-n0" not in options: assert b"".join(tail.stdout.readline() for _ in range(3)) == b"1\n2\n3\n"
+    else: assert not os.system(f"until grep -qs . {children}; do :; done; sleep 0.5")
     for where, text in (b, "4\n"), (a, "\n"):
         put(where, text)
         got = tail.stdout.readline()
@@ -289,7 +295,7 @@ for options in ["-f"], ["-F"], ["-n0", "-f"]:
     tail.terminate(), tail.communicate()
 PY
 
-check "the size that fstat tells is that of what is read then" run <<'PY'
+check "the size that fstat reports is that of what is read then" run <<'PY'
 import os, sys, time
 a, b = sys.argv[1:]
 def put(where, size, what):

@@ -1,5 +1,6 @@
 #!/bin/bash
-# Names that another mount gives to something new: a file or link that is replaced again and again, a file between two shards, and the directory of a prefix.
+# Another mount gives a name to something new: a file or link that is replaced repeatedly, a file that moves between two
+# shards, and the directory of a prefix.
 . "${top_srcdir:-.}/tests/fuse/lib.sh" || exit 1
 limit 120
 one_group
@@ -8,7 +9,8 @@ mount_start b || exit 1
 mount_start shared allow_other || exit 1
 
 for reader in b shared; do
-    check "$reader: a reader always gets a whole file and a link while renames replace both" python3 - "$m/d" "$work/$reader/d" <<'PY'
+    check "$reader: a reader always gets a whole file and a link while renames replace both" \
+        python3 - "$m/d" "$work/$reader/d" <<'PY'
 import os, sys
 a, b = sys.argv[1:]
 def replace(i):

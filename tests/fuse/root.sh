@@ -1,6 +1,6 @@
 #!/bin/bash
-# The root of a mount is a directory like any other: the cluster stores its owner, mode and times. That costs a put nothing, a dead group stops only its
-# own shards, and .ctrl answers without the cluster.
+# The root of a mount is a directory like any other: the cluster stores its owner, mode and times. That adds no round
+# trip to a put, a dead group stops only its own shards, and .ctrl works without the cluster.
 . "${top_srcdir:-.}/tests/fuse/cases-lib.sh" || exit 1
 limit 120
 nodes_as_another_user
@@ -35,7 +35,8 @@ def changes(call, *args):
     before = [os.stat(top).st_mtime_ns for top in (top_a, top_b)]
     call(*args)
     assert os.stat(top_a).st_mtime_ns > before[0], f"{call.__name__}{args}: the mtime stays"
-    wait_until(lag, lambda: os.stat(top_b).st_mtime_ns > before[1], f"{call.__name__}{args}: the mtime on the other mount")
+    what = f"{call.__name__}{args}: the mtime on the other mount"
+    wait_until(lag, lambda: os.stat(top_b).st_mtime_ns > before[1], what)
 
 @case
 def each_change_of_a_name_changes_the_mtime(a, b):
@@ -87,8 +88,10 @@ for each in 2 3; do
     before=$(round_trips) from=$SECONDS
     for i in {1..100}; do echo "$i" >"$work/plain/put$i"; done
     spent=$(($(round_trips) - before))
-    # Each shard is asked once for new inode numbers, and each of the two groups twice in a second for the root's attributes.
-    check "100 puts in the root take $each round trips each ($spent)" [ "$spent" -le $((100 * each + shards + 4 * (SECONDS - from + 1))) ]
+    # The mount reserves inode numbers once in each shard, and reads the root's attributes from each of the two groups
+    # twice a second.
+    check "100 puts in the root take $each round trips each ($spent)" \
+        [ "$spent" -le $((100 * each + shards + 4 * (SECONDS - from + 1))) ]
 done
 
 # ---- a dead group, then a dead cluster ----
@@ -104,16 +107,19 @@ for dead in 2 3; do
     file=${file_of[$((dead == 2 ? 102 : 101))]}
     node_stop $dead
     for name in plain b; do
-        check "$name: without node $dead the other group's file is written" timeout -s KILL 5 bash -c 'echo "$1" >"$0"' "$work/$name/$file" $dead
+        check "$name: without node $dead the other group's file is written" \
+            timeout -s KILL 5 bash -c 'echo "$1" >"$0"' "$work/$name/$file" $dead
         check_same "$name: … and read" "$(timeout -s KILL 5 cat "$work/$name/$file")" $dead
-        check_same "$name: … and the root has its last known attributes" "$(timeout -s KILL 5 stat -c %u "$work/$name")" 33
+        check_same "$name: … and the root has its last known attributes" \
+            "$(timeout -s KILL 5 stat -c %u "$work/$name")" 33
     done
     node_continue $dead
 done
 
 for i in 1 2 3; do node_stop $i; done
 for name in a plain prefix invited; do
-    check "$name: .ctrl answers while the cluster is silent" timeout -s KILL 5 grep -q ^requests "$work/$name/.ctrl/mount/stats"
+    check "$name: .ctrl answers while the cluster is silent" \
+        timeout -s KILL 5 grep -q ^requests "$work/$name/.ctrl/mount/stats"
 done
 for i in 1 2 3; do node_kill $i; done
 for name in a plain prefix invited; do

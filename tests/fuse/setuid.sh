@@ -1,6 +1,6 @@
 #!/bin/bash
-# Who writes to a file or gives it away takes setuid and setgid from it: by every call that can do so the same bits stay as on a local file system, at
-# once for who does it, and after the close for everybody.
+# A write or a chown clears setuid and setgid. Every such call leaves the same bits as on a local file system: at once
+# for the caller, and after the close for all others.
 . "${top_srcdir:-.}/tests/fuse/lib.sh" || exit 1
 limit 120
 cluster_start 1
@@ -10,7 +10,8 @@ mount_start b allow_other || exit 1
 mount_start cached allow_other,cache=5 || exit 1
 
 cat >"$work/setuid.py" <<'PY'
-"""setuid.py DIR OTHER MAPS: prints what each call leaves of the mode of a file in DIR, and says if that is another one in OTHER, the same directory.
+"""setuid.py DIR OTHER MAPS: prints the mode that each call leaves on a file in DIR, and the mode in OTHER (the same
+directory on another mount) if that differs.
 MAPS is "yes" if shared mappings are among the calls."""
 import mmap, os, sys
 
@@ -19,7 +20,7 @@ ROOT, OWNER, ANYBODY = 0, 1000, 2000
 GROUPS = {ROOT: [], OWNER: [1001], ANYBODY: []}
 path, seen = "", ""
 
-def look(fd):
+def record_mode(fd):
     global seen
     seen = f"{os.fstat(fd).st_mode & 0o7777:04o}"
 
@@ -27,7 +28,7 @@ def through(flags, call):
     def run():
         fd = os.open(path, flags)
         call(fd)
-        look(fd)
+        record_mode(fd)
         os.close(fd)
     return run
 
@@ -117,10 +118,11 @@ def made(user, excl, steps, mode):
             if step == "fchown": os.fchown(fd, user, -1)
             if step == "fchown of nothing": os.fchown(fd, -1, -1)
             if step == "fchmod": os.fchmod(fd, mode)
-        look(fd)
+        record_mode(fd)
         os.close(fd)
     said = by(user, make)
-    print(f"{mode:04o} made{' alone' if excl else ''}, {', '.join(steps) or 'nothing'} by {user}: {said} {left('new')}")
+    how = f"made{' alone' if excl else ''}, {', '.join(steps) or 'nothing'}"
+    print(f"{mode:04o} {how} by {user}: {said} {left('new')}")
     os.unlink(path)
 
 os.umask(0)
@@ -128,7 +130,8 @@ os.chmod(top, 0o777)
 for size in 10, 1 << 20:
     with open(f"{top}/source{size}", "wb") as f: f.write(b"s" * size)
 for mode in 0o4777, 0o6777, 0o2777, 0o2767, 0o777:
-    # Setgid that the group cannot execute stays; only of a local file system a write by a stranger to the group takes it, since Linux 6.2.
+    # Setgid without group execute stays. A write by a user outside the group clears it only on a local file system
+    # (since Linux 6.2), so that case is left out.
     for user in (ROOT, OWNER) if mode == 0o2767 else (ROOT, OWNER, ANYBODY):
         for how, call in BY_ALL.items(): changed(user, how, call, mode)
     for user in ROOT, OWNER:
@@ -136,7 +139,8 @@ for mode in 0o4777, 0o6777, 0o2777, 0o2767, 0o777:
     for how, call in BY_ROOT.items(): changed(ROOT, how, call, mode)
     for user in ROOT, ANYBODY:
         for excl in 0, os.O_EXCL:
-            for steps in (), ("write",), ("fchown",), ("fchown of nothing",), ("write", "fchmod"), ("write", "fchown", "fchmod"), ("fchmod", "write"):
+            for steps in ((), ("write",), ("fchown",), ("fchown of nothing",), ("write", "fchmod"),
+                          ("write", "fchown", "fchmod"), ("fchmod", "write")):
                 made(user, excl, steps, mode)
 PY
 chmod 755 "$work" # else other users do not get there
@@ -147,7 +151,8 @@ for m in a cached; do
         maps=no
         not_tried "shared mappings without -o cache: they need Linux 6.6"
     fi
-    [ -e "$work/wanted.$maps" ] || python3 "$work/setuid.py" "$work/local" "$work/local" $maps >"$work/wanted.$maps" || fail "the calls on a local file system"
+    [ -e "$work/wanted.$maps" ] || python3 "$work/setuid.py" "$work/local" "$work/local" $maps >"$work/wanted.$maps" ||
+        fail "the calls on a local file system"
     check "many calls were tried" [ "$(wc -l <"$work/wanted.$maps")" -gt 300 ]
     python3 "$work/setuid.py" "$work/$m/$m" "$work/b/$m" $maps >"$work/is" || fail "the calls on mount $m"
     check "each leaves the same bits on mount $m" diff "$work/wanted.$maps" "$work/is"

@@ -1,7 +1,7 @@
 #!/bin/bash
 # Public test suites in a directory of a mount and in a local one. What differs is printed.
 #
-#     RGKVFS_SUITES=DIR tests/fuse/suites.sh [SUITE…]     default: those of pjdfstest, ltp, fsx, sqlite and python that DIR holds
+#     RGKVFS_SUITES=DIR tests/fuse/suites.sh [SUITE…]     default: each of these that DIR holds
 #
 #     DIR/pjdfstest   its sources, built (the shell version)
 #     DIR/ltp         what its `make install` lays, whole or in parts, with metadata/ltp.json
@@ -11,8 +11,9 @@
 #
 # A suite prints a line for each case that did not pass: the case, how it ended, what it said, separated by tabs.
 # suites.known names the cases that are known to differ, each with its reason. Another one fails the test.
-# PART=REGEX runs only the files of a suite whose name it matches; OUT=DIR keeps what the cases said, and the seconds of each file.
-# JOBS=N runs N files of SQLite's and Python's tests at once (default 4: on the mount they wait, mostly). LIMIT=SECONDS is for all, EACH=SECONDS for one file.
+# PART=REGEX runs only the files whose name it matches. OUT=DIR keeps the output and the duration of each file.
+# JOBS=N runs N files of SQLite's and Python's tests at once (default 4, because they mostly wait on a mount).
+# LIMIT=SECONDS limits the whole run, and EACH=SECONDS one file.
 set -u
 export LC_ALL=C.UTF-8 TZ=UTC
 umask 022
@@ -26,7 +27,8 @@ bad() { printf '%s\t%s\t%s\n' "$1" "$2" "$3"; }
 # finished STATUS CASE: a case that hangs or crashes is bad, whatever it printed until then.
 finished() { [ "$1" -lt 124 ] || bad "$2" "status $1" "did not finish"; }
 
-# at_once FUNCTION FILE…: calls it for each, $jobs at once, in a new directory that is removed afterwards. What they print comes in the order of the files.
+# at_once FUNCTION FILE…: calls the function for each file, $jobs at a time, each in a temporary directory. The output
+# is in the order of the files.
 at_once() {
     local file one=$1 n=0
     shift
@@ -50,51 +52,59 @@ at_once() {
 run_pjdfstest() {
     local file n=0
     cp -r "$suite/tests" "$suite/pjdfstest" "$log/"
-    [ -z "${NO_DEVICES:-}" ] || find "$log/tests" -name '*.t' -exec sed -i '/for type[23]* in/s/ \(block\|char\)\>//g' {} +
+    [ -z "${NO_DEVICES:-}" ] || find "$log/tests" -name '*.t' \
+        -exec sed -i '/for type[23]* in/s/ \(block\|char\)\>//g' {} +
     for file in $(cd "$log/tests" && find . -name '*.t' -printf '%P\n' | sort); do
         wanted "$file" || continue
         timeout 300 sh "$log/tests/$file" >"$log/out" 2>&1 </dev/null
         finished $? "$file"
-        sed -E 's/pjdfstest_[0-9a-f]{32,}/NAME/g; s/([0-9a-f]{40,}\/?)+/LONG/g; s/[0-9]{9,}/NUMBER/g' "$log/out" >"$log/${file//\//-}"
-        awk -v file="$file" '/^not ok/ { n = $3; sub(/^not ok [0-9]+( - )?/, ""); printf "%s:%s\tfailed\t%s\n", file, n, $0 }' "$log/${file//\//-}"
+        sed -E 's/pjdfstest_[0-9a-f]{32,}/NAME/g; s/([0-9a-f]{40,}\/?)+/LONG/g; s/[0-9]{9,}/NUMBER/g' "$log/out" \
+            >"$log/${file//\//-}"
+        awk -v file="$file" '/^not ok/ {
+            n = $3; sub(/^not ok [0-9]+( - )?/, ""); printf "%s:%s\tfailed\t%s\n", file, n, $0 }' "$log/${file//\//-}"
         n=$((n + 1))
     done
     echo "$n files"
 }
 
-# File calls that need no device of their own and change no setting of the machine. The older tests are not in ltp.json and name theirs by their command alone.
+# Lists the tests of file calls that need no device and change no setting of the machine. Older tests are not in
+# ltp.json, so those with a device are listed by name.
 ltp_cases() {
     python3 - "$suite" <<'PY'
 import json, os, re, sys
 root = sys.argv[1]
-calls = """access chdir chmod chown close copy_file_range creat dup execve faccessat fadvise fallocate fchdir fchmod fchown fcntl fdatasync
-    fgetxattr flistxattr flock fpathconf fremovexattr fsetxattr fstat fsync ftruncate futimesat getcwd getdents getxattr inotify lchown lgetxattr
-    link listxattr llistxattr llseek lremovexattr lseek lstat mkdir mknod mmap mincore mremap msync munmap name_to_handle_at nftw open pathconf
-    pread pwrite read removexattr rename rmdir sendfile setxattr splice stat statfs statvfs statx symlink sync tee truncate umask unlink utime
-    vmsplice write""".split()
+calls = """access chdir chmod chown close copy_file_range creat dup execve faccessat fadvise fallocate fchdir fchmod
+    fchown fcntl fdatasync fgetxattr flistxattr flock fpathconf fremovexattr fsetxattr fstat fsync ftruncate futimesat
+    getcwd getdents getxattr inotify lchown lgetxattr link listxattr llistxattr llseek lremovexattr lseek lstat mkdir
+    mknod mmap mincore mremap msync munmap name_to_handle_at nftw open pathconf pread pwrite read removexattr rename
+    rmdir sendfile setxattr splice stat statfs statvfs statx symlink sync tee truncate umask unlink utime vmsplice
+    write""".split()
 tests = json.load(open(f"{root}/metadata/ltp.json"))["tests"]
-unwanted = {"needs_device", "mount_device", "all_filesystems", "needs_rofs", "needs_overlay", "save_restore", "needs_cgroup_ctrls"}
+unwanted = {"needs_device", "mount_device", "all_filesystems", "needs_rofs", "needs_overlay", "save_restore",
+            "needs_cgroup_ctrls"}
 old_with_device = ["linkat02", "mknodat02", "rename11", "renameat01"]
 for line in open(f"{root}/runtest/syscalls"):
     name, _, command = line.strip().partition(" ")
     program = command.split(" ")[0]
     said = tests.get(re.sub("_64$", "", program), {})
-    if any(re.match(rf"{call}(at2?|v2?)?[0-9_]", name) for call in calls) and not name.endswith("_16") and name not in old_with_device \
-            and not unwanted & set(said) \
+    if any(re.match(rf"{call}(at2?|v2?)?[0-9_]", name) for call in calls) and not name.endswith("_16") \
+            and name not in old_with_device and not unwanted & set(said) \
             and os.path.exists(f"{root}/testcases/bin/{program}"):
         print(name, command)
 PY
 }
 run_ltp() {
     local name command n=0 status
-    export PATH=$suite/testcases/bin:$PATH LTPROOT=$suite TMPDIR=$PWD LTP_COLORIZE_OUTPUT=n KCONFIG_SKIP_CHECK=1 LTP_RUNTIME_MUL=0.1 LTP_TIMEOUT_MUL=20
+    export PATH=$suite/testcases/bin:$PATH LTPROOT=$suite TMPDIR=$PWD LTP_COLORIZE_OUTPUT=n
+    export KCONFIG_SKIP_CHECK=1 LTP_RUNTIME_MUL=0.1 LTP_TIMEOUT_MUL=20
     while read -r name command; do
         wanted "$name" || continue
         timeout -k 5 "$each" sh -c "$command" >"$log/$name" 2>&1 </dev/null
         status=$?
         finished $status "$name"
         # T_FAIL, T_BROK, T_WARN and T_CONF; a case can have several.
-        grep -aoE 'T(FAIL|BROK|WARN|CONF) *:.*' "$log/$name" | sed -E 's/ *: */\t/' | awk -F '\t' -v name="$name" '!seen[$1]++ { print name "\t" $0 }'
+        grep -aoE 'T(FAIL|BROK|WARN|CONF) *:.*' "$log/$name" | sed -E 's/ *: */\t/' |
+            awk -F '\t' -v name="$name" '!seen[$1]++ { print name "\t" $0 }'
         n=$((n + 1))
     done < <(ltp_cases)
     echo "$n cases"
@@ -104,7 +114,8 @@ run_fsx() {
     local options n=0
     while read -r options; do
         # shellcheck disable=SC2086
-        timeout 300 "$suite" $options "$PWD/file$n" >"$log/$n" 2>&1 || bad "fsx $options" "status $?" "$(grep -avE '^(skipping|truncating)' "$log/$n" | head -n 1)"
+        timeout 300 "$suite" $options "$PWD/file$n" >"$log/$n" 2>&1 ||
+            bad "fsx $options" "status $?" "$(grep -avE '^(skipping|truncating)' "$log/$n" | head -n 1)"
         n=$((n + 1))
     done <<'OPTIONS'
 -N 5000 -S 1
@@ -116,24 +127,28 @@ OPTIONS
     echo "$n runs"
 }
 
-# The tests of what SQLite does to files: journals, write-ahead logs, locks, crashes. Left out are those of its own memory, and, unless PART names some,
-# those that take more than five minutes on a mount: they write pages of 1 KiB, and each is a short write.
+# SQLite's tests of files: journals, write-ahead logs, locks, crashes. Its tests of memory are left out. So are, unless
+# PART is set, those that take more than five minutes on a mount: they write pages of 1 KiB, and each is a short write.
 sqlite_file() {
     chown nobody . # some tests refuse to run as root
-    timeout -k 5 "$each" setpriv --reuid nobody --regid nogroup --clear-groups "$suite/testfixture" "$suite/test/$1" >"$log/$1" 2>&1 </dev/null
+    timeout -k 5 "$each" setpriv --reuid nobody --regid nogroup --clear-groups "$suite/testfixture" \
+        "$suite/test/$1" >"$log/$1" 2>&1 </dev/null
     finished $? "$1"
-    awk -v file="$1" '/^! [^ ]+ (expected|got):/ && !seen[$2]++ { name = $2; sub(/^! [^ ]+ /, ""); printf "%s:%s\tfailed\t%s\n", file, name, $0 }' "$log/$1"
+    awk -v file="$1" '/^! [^ ]+ (expected|got):/ && !seen[$2]++ {
+        name = $2; sub(/^! [^ ]+ /, ""); printf "%s:%s\tfailed\t%s\n", file, name, $0 }' "$log/$1"
     grep -aqE '^[0-9]+ errors out of [0-9]+ tests' "$log/$1" || bad "$1" stopped "$(tail -n 1 "$log/$1")"
 }
 run_sqlite() {
     local file files=()
-    for file in "$suite"/test/{atomic,attach,backup,busy,chunksize,crash,delete_db,diskfull,excl,filectrl,io,journal,jrnlmode,lock,mmap,nockpt,nolock,oserror}*.test \
-        "$suite"/test/{pager,quota,rdonly,rollback,savepoint,shared,shmlock,superlock,symlink,sync,syscall,temp,trans,unixexcl,vacuum,wal}*.test; do
+    for file in "$suite"/test/{atomic,attach,backup,busy,chunksize,crash,delete_db,diskfull,excl,filectrl}*.test \
+        "$suite"/test/{io,journal,jrnlmode,lock,mmap,nockpt,nolock,oserror,pager,quota,rdonly,rollback}*.test \
+        "$suite"/test/{savepoint,shared,shmlock,superlock,symlink,sync,syscall,temp,trans,unixexcl,vacuum,wal}*.test; do
         file=${file##*/}
         case $file in *malloc* | *fault* | *ioerr* | *_err* | walslow* | walbig*) continue ;; esac
         [ -n "${PART:-}" ] || case $file in
-            backup.* | crash[1-8]* | crash.* | diskfull.* | mmap4.* | pager[12].* | quota.* | savepoint.* | savepoint[246].* | trans.* | trans2.* | vacuum[36]* | \
-                vacuummem.* | wal.* | wal[239].* | wal64k.* | walcrash* | walthread.*) continue ;;
+            backup.* | crash[1-8]* | crash.* | diskfull.* | mmap4.* | pager[12].* | quota.* | savepoint.* | \
+                savepoint[246].* | trans.* | trans2.* | vacuum[36]* | vacuummem.* | \
+                wal.* | wal[239].* | wal64k.* | walcrash* | walthread.*) continue ;;
         esac
         files+=("$file")
     done
@@ -147,7 +162,8 @@ import os, sys, unittest
 from test import support
 support.use_resources = []
 class Result(unittest.TestResult):
-    def say(self, test, how, what): print(test.id(), how, str(what).strip().splitlines()[-1][:200], sep="\t", file=out, flush=True)
+    def say(self, test, how, what):
+        print(test.id(), how, str(what).strip().splitlines()[-1][:200], sep="\t", file=out, flush=True)
     def addError(self, test, e): self.say(test, "error", e[1])
     def addFailure(self, test, e): self.say(test, "failed", e[1])
     def addSkip(self, test, reason): self.say(test, "skipped", reason)
@@ -164,9 +180,10 @@ PY
 }
 run_python() {
     export PYTHONHOME=$suite PYTHONDONTWRITEBYTECODE=1
-    at_once python_file test_os test_pathlib test_largefile test_glob test_posix test_shutil test_tempfile test_file test_fileio test_fcntl test_mmap test_stat \
-        test_posixpath test_genericpath test_filecmp test_fileinput test_unicode_file test_unicode_file_functions test_dbm test_dbm_dumb \
-        test_dbm_gnu test_shelve test_mailbox test_zipfile test_gzip test_import
+    at_once python_file test_os test_pathlib test_largefile test_glob test_posix test_shutil test_tempfile test_file \
+        test_fileio test_fcntl test_mmap test_stat test_posixpath test_genericpath test_filecmp test_fileinput \
+        test_unicode_file test_unicode_file_functions test_dbm test_dbm_dumb test_dbm_gnu test_shelve test_mailbox \
+        test_zipfile test_gzip test_import
 }
 
 # ---- on both ----
@@ -202,7 +219,8 @@ run() (
 # only_in A B: the lines of A whose case did not end so in B.
 only_in() { awk -F '\t' 'NF < 3 { next } NR == FNR { there[$1, $2]; next } !(($1, $2) in there)' "$2" "$1"; }
 
-# reason SUITE CASE: why it is known to differ. A line of the list is a suite, a pattern of the case and what it said, and the reason.
+# reason SUITE CASE: prints why the case is known to differ. A line of suites.known has a suite, a pattern for the case
+# and its output, and the reason.
 reason() {
     local suite pattern why
     while read -r suite pattern why; do
@@ -224,7 +242,8 @@ compare() {
         [ "$file" = "$last" ] || fail "$1 $name: $how${said:+: $said}"
         last=$file
     done < <(only_in "$work/$1.mount" "$work/$1.local")
-    only_in "$work/$1.local" "$work/$1.mount" | awk -F '\t' -v suite="$1" '{ print "only locally: " suite " " $1 ": " $2 ": " $3 }'
+    only_in "$work/$1.local" "$work/$1.mount" |
+        awk -F '\t' -v suite="$1" '{ print "only locally: " suite " " $1 ": " $2 ": " $3 }'
 }
 
 [ $# != 0 ] || set -- pjdfstest ltp fsx sqlite python

@@ -1,6 +1,6 @@
 #!/bin/bash
-# Top-level directories are renamed in one step, whatever they hold and wherever the new name belongs, seen by two mounts, while nodes are killed and
-# shards move. RGKVFS_FULL=1: longer.
+# A top-level directory is renamed in one step, whatever it holds and whichever shard the new name hashes to. Two mounts
+# watch while nodes are killed and shards move. RGKVFS_FULL=1: more rounds.
 . "${top_srcdir:-.}/tests/fuse/lib.sh" || exit 1
 if [ -n "${RGKVFS_FULL:-}" ]; then rounds=30; limit 600; else rounds=3; limit 150; fi
 cluster_start 6
@@ -10,12 +10,12 @@ join_group 101 1 2 3 || exit 1
 join_group 102 4 5 6 || exit 1
 a=$work/a b=$work/b
 
-check "a top-level directory is renamed from shard to shard, and what is open or in use on another mount follows" python3 - "$a" "$b" <<'PY'
+check "open files on another mount follow a top-level directory from shard to shard" python3 - "$a" "$b" <<'PY'
 import os, sys, time
 a, b = sys.argv[1], sys.argv[2]
 os.makedirs(a + "/dir/sub")
 for i in range(300): open(a + "/dir/%d" % i, "w").write(str(i))
-home = os.getxattr(a + "/dir", "user.rgkv.shard")
+first_shard = os.getxattr(a + "/dir", "user.rgkv.shard")
 os.chdir(b + "/dir/sub")
 f = os.open(b + "/dir/7", os.O_RDWR)
 old, worst = "dir", 0
@@ -27,7 +27,7 @@ for new in ["d%d" % i for i in range(12)] + ["dir"]:
         assert len(os.listdir(m + "/" + new)) == 301, new
         assert not os.path.exists(m + "/" + old), old
         assert open(m + "/" + new + "/299").read() == "299"
-        assert os.getxattr(m + "/" + new, "user.rgkv.shard") == home
+        assert os.getxattr(m + "/" + new, "user.rgkv.shard") == first_shard
     assert os.pread(f, 9, 0) == b"7"
     open("here", "w").write(new)
     assert os.listdir(".") == ["here"] and open(a + "/" + new + "/sub/here").read() == new
@@ -64,15 +64,15 @@ mkdir "$a/r0" && seq 500 | (cd "$a/r0" && xargs touch)
 python3 - "$a" "$b" "$work/stop" >"$work/renamer" 2>&1 <<'PY' &
 import os, sys, threading
 a, b, stop = sys.argv[1:]
-names, wrong, looks = ["r%d" % i for i in range(5)], [], 0
-def look(m):
-    global looks
+names, wrong, listings = ["r%d" % i for i in range(5)], [], 0
+def list_root(m):
+    global listings
     while not os.path.exists(stop):
         n = [x for x in os.listdir(m) if x in names]
-        looks += 1
+        listings += 1
         if len(n) != 1: wrong.append(n)
-lookers = [threading.Thread(target=look, args=(m,)) for m in (a, b)]
-for t in lookers: t.start()
+listers = [threading.Thread(target=list_root, args=(m,)) for m in (a, b)]
+for t in listers: t.start()
 at = renames = 0
 while not os.path.exists(stop) or renames == 0:
     to = (at + 1 + renames % 4) % 5
@@ -80,17 +80,19 @@ while not os.path.exists(stop) or renames == 0:
     os.rename(m + "/" + names[at], m + "/" + names[to])
     at, renames = to, renames + 1
     open(stop + ".begun", "w").close()
-for t in lookers: t.join()
+for t in listers: t.join()
 assert not wrong, wrong[:5]
 assert len(os.listdir(b + "/" + names[at])) == 500
-print("%d renames, %d looks" % (renames, looks))
+print("%d renames, %d listings" % (renames, listings))
 PY
 renamer=$!
 wait_until 20 test -e "$work/stop.begun"
 for ((round = 0; round < rounds; round++)); do
     for node in $((round % 3 + 1)) $((round % 3 + 4)); do
         node_kill "$node"
-        for ((shard = round % 4; shard < shards; shard += 4)); do echo "$shard $((101 + (shard / 4 + round) % 2))" >"$a/.ctrl/move"; done
+        for ((shard = round % 4; shard < shards; shard += 4)); do
+            echo "$shard $((101 + (shard / 4 + round) % 2))" >"$a/.ctrl/move"
+        done
         node_start "$node"
     done
 done

@@ -1,7 +1,9 @@
 #!/bin/bash
-# Trees of small files: how often the mount asks the cluster while usual programs work on them; and that it is told nothing old (paths.py).
+# Trees of small files: the round trips of common programs are bounded, and path lookups return nothing stale
+# (paths.py).
 #
-#     tests/fuse/trees.sh [WORKLOAD…]     paths tar others ls status, and with RGKVFS_FULL=1 venv; 2,000 files in 121 directories then, else a tenth
+#     tests/fuse/trees.sh [WORKLOAD…]     paths tar others ls status, on 200 files
+#                                         RGKVFS_FULL=1: also venv, and 2,000 files in 121 directories
 . "${top_srcdir:-.}/tests/fuse/lib.sh" || exit 1
 limit 400
 parts=${*:-paths tar others ls status ${RGKVFS_FULL:+venv}}
@@ -18,7 +20,8 @@ make_tree() {
     python3 - "$work/tree" "$files" "$below" <<'PY'
 import os, sys
 top, files, below = sys.argv[1], int(sys.argv[2]), int(sys.argv[3])
-dirs = [top] + [f"{top}/part{i}" for i in range(10)] + [f"{top}/part{i}/module{j}" for i in range(10) for j in range(below)]
+dirs = [top] + [f"{top}/part{i}" for i in range(10)]
+dirs += [f"{top}/part{i}/module{j}" for i in range(10) for j in range(below)]
 for d in dirs: os.mkdir(d)
 for i in range(files):
     with open(f"{dirs[i % len(dirs)]}/file{i}.c", "w") as f: f.write(f"line {i}\n" * (1 + i % 97))
@@ -26,9 +29,11 @@ PY
 }
 
 most() { [ -n "${RGKVFS_FULL:-}" ] && echo "$1" || echo "$2"; } # in the long form, in the short one
-by_operation() { sed -n 's/^rgkv_mount_operation_round_trips_total{op="\(.*\)"} \(.*\)/\1 \2/p' "$m/.ctrl/metrics" | sort; }
-# costs NAME MOST COMMAND…: the round trips of a command, and which operations of the kernel they are for. The ls of newer releases also asks for the access
-# list of each file: a system call with some four round trips.
+by_operation() {
+    sed -n 's/^rgkv_mount_operation_round_trips_total{op="\(.*\)"} \(.*\)/\1 \2/p' "$m/.ctrl/metrics" | sort
+}
+# costs NAME MOST COMMAND…: counts the round trips of a command, by FUSE operation. Newer releases of ls also read the
+# ACL of each file, which takes about four round trips.
 costs() {
     local name=$1 most=$2 trips begin lists
     shift 2
@@ -37,7 +42,8 @@ costs() {
     "$@" >"$work/out" 2>&1 || { fail "$name"; tail -n 5 "$work/out"; }
     begin=$((($(date +%s%N) - begin) / 1000000))
     by_operation >"$work/after"
-    join -a 2 "$work/before" "$work/after" | awk 'NF == 2 { $3 = $2; $2 = 0 } $3 > $2 { print $3 - $2, $1 }' | sort -rn >"$work/spent"
+    join -a 2 "$work/before" "$work/after" | awk 'NF == 2 { $3 = $2; $2 = 0 } $3 > $2 { print $3 - $2, $1 }' |
+        sort -rn >"$work/spent"
     trips=$(awk '{ n += $1 } END { print n + 0 }' "$work/spent")
     echo "$name: $trips round trips, $begin ms: $(paste -sd, "$work/spent")"
     lists=$(awk '$2 == "listxattr" { print $1 }' "$work/spent")
@@ -45,11 +51,14 @@ costs() {
     check "$name: at most $most round trips" [ "$trips" -le "$most" ]
 }
 
-# With allow_other the kernel asks for permissions on the way, too.
+# With allow_other the kernel also checks the permissions of each directory in a path.
 others_start() { [ -n "${mounted[others]:-}" ] || mount_start others allow_other; }
 
-# By whole paths.
-stat_each() { env -C /usr/lib python3 -c 'import os, sys; [os.stat(sys.argv[1] + "/" + name.strip()) for name in open(sys.argv[2])]' "$@"; }
+# Each stat has an absolute path.
+stat_each() {
+    env -C /usr/lib python3 -c \
+        'import os, sys; [os.stat(sys.argv[1] + "/" + name.strip()) for name in open(sys.argv[2])]' "$@"
+}
 
 make_tree
 tar -C "$work" -cf "$work/tree.tar" tree
@@ -61,7 +70,8 @@ for part in $parts; do
         for seed in 1 2 ${RGKVFS_FULL:+3 4 5 6 7 8}; do
             mkdir "$m/$seed"
             seen=$([ $((seed % 2)) = 0 ] && echo others || echo a)
-            check "what another mount changes is seen at once (seed $seed)" python3 "$top_srcdir/tests/fuse/paths.py" "$work/b/$seed" "$work/$seen/$seed" "$seed" "$changes"
+            check "what another mount changes is seen at once (seed $seed)" \
+                python3 "$top_srcdir/tests/fuse/paths.py" "$work/b/$seed" "$work/$seen/$seed" "$seed" "$changes"
         done
         ;;
     tar) costs "tar x" "$(most 21000 2100)" tar -C "$m" -xf "$work/tree.tar" ;;
@@ -70,7 +80,8 @@ for part in $parts; do
         mkdir "$work/others/b"
         m=$work/others costs "tar x with allow_other" "$(most 35000 3400)" tar -C "$work/others/b" -xf "$work/tree.tar"
         tar -tf "$work/tree.tar" >"$work/names"
-        m=$work/others costs "stat of each with allow_other" "$(most 22000 2000)" stat_each "$work/others/b" "$work/names"
+        m=$work/others costs "stat of each with allow_other" "$(most 22000 2000)" \
+            stat_each "$work/others/b" "$work/names"
         ;;
     ls)
         [ -d "$m/tree" ] || tar -C "$m" -xf "$work/tree.tar"
@@ -78,9 +89,11 @@ for part in $parts; do
         check_same "… lists all" "$(grep -c '^-' "$work/out")" "$files"
         ;;
     status)
-        git init -q "$work/tree" && git -C "$work/tree" add . && git -C "$work/tree" -c user.name=a -c user.email=a@b commit -q -m all
+        git init -q "$work/tree" && git -C "$work/tree" add . &&
+            git -C "$work/tree" -c user.name=a -c user.email=a@b commit -q -m all
         costs "git clone" "$(most 140000 13000)" git clone -q "$work/tree" "$m/clone"
-        find "$m/clone" -name '*.c' -exec touch -d '1 hour ago' {} + # git reads files again that are as new as its index
+        # git rereads files that are as new as its index.
+        find "$m/clone" -name '*.c' -exec touch -d '1 hour ago' {} +
         git -C "$m/clone" status >"$work/out"
         costs "git status" "$(most 12000 1250)" git -C "$m/clone" status --porcelain
         check_same "… finds no change" "$(cat "$work/out")" ""

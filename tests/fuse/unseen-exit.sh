@@ -1,6 +1,7 @@
 #!/bin/bash
-# A mount in a pid namespace of its own cannot tell the close of a program outside from its exit, and an exit cannot be interrupted. So under -o hard,
-# too, such a close waits 5 s for a silent group and then fails with ETIMEDOUT. The data is stored when the group answers again.
+# A mount in its own pid namespace cannot distinguish the close of an outside program from its exit, and an exit cannot
+# be interrupted. So even with -o hard such a close waits 5 s for a silent group, and then fails with ETIMEDOUT. The
+# data is stored when the group replies again.
 . "${top_srcdir:-.}/tests/fuse/cases-lib.sh" || exit 1
 limit 120
 unshare --pid --fork true 2>/dev/null || skip "no pid namespaces here"

@@ -1,6 +1,6 @@
 #!/bin/bash
-# A mount that was made in a container serves programs outside of it, whose processes it cannot see: the kernel calls them all number 0.
-# Here the mount is in a pid namespace of its own, and the programs in that of the test.
+# A mount in a container serves outside programs whose processes it cannot see: the kernel reports pid 0 for all of
+# them. Here the mount has its own pid namespace, and the programs run in that of the test.
 . "${top_srcdir:-.}/tests/fuse/lib.sh" || exit 1
 limit 120
 unshare --pid --fork --mount true 2>/dev/null || skip "no pid namespaces here"
@@ -12,13 +12,15 @@ contained() {
     local name=$1
     shift
     mkdir -p "$work/$name"
-    unshare --pid --fork --kill-child --mount --mount-proc "$@" "$rgkvfs" "$controllers" "$work/$name" -f -o timeout=10 2>"$work/$name.log" &
+    unshare --pid --fork --kill-child --mount --mount-proc "$@" "$rgkvfs" "$controllers" "$work/$name" \
+        -f -o timeout=10 2>"$work/$name.log" &
     disown $!
     mount_pids+=($!)
     echo $! >>"$work/pids"
     wait_until 10 pgrep -P $! || die "$name is not mounted: $(cat "$work/$name.log")"
     inside[$name]=$(pgrep -P $!)
-    wait_until 10 grep -q " $work/$name fuse" "/proc/${inside[$name]}/mounts" || die "$name is not mounted: $(cat "$work/$name.log")"
+    wait_until 10 grep -q " $work/$name fuse" "/proc/${inside[$name]}/mounts" ||
+        die "$name is not mounted: $(cat "$work/$name.log")"
 }
 outside() { local name=$1; shift; nsenter --mount="/proc/${inside[$name]}/ns/mnt" --wd="$PWD" "$@"; }
 
@@ -32,7 +34,8 @@ def read(path):
     with open(path, "rb") as f: return f.read()
 def other(code, *args):
     "What another process prints."
-    return subprocess.run([sys.executable, "-c", "import os, sys\n" + code, *args], capture_output=True, text=True, check=True).stdout.strip()
+    command = [sys.executable, "-c", "import os, sys\n" + code, *args]
+    return subprocess.run(command, capture_output=True, text=True, check=True).stdout.strip()
 def equal(is_, wanted):
     if is_ != wanted: raise SystemExit(f"is {is_!r:.200}, wanted {wanted!r:.200}")
 PY
@@ -43,14 +46,14 @@ from files import *
 put("half", b"old\n")
 fd = os.open(c + "/half", os.O_WRONLY | os.O_TRUNC)
 os.write(fd, b"n" * 8192)
-look = "print(os.stat(sys.argv[1]).st_size, len(open(sys.argv[1]).read()))"
-equal(other(look, c + "/half"), "4 4")
+sizes = "print(os.stat(sys.argv[1]).st_size, len(open(sys.argv[1]).read()))"
+equal(other(sizes, c + "/half"), "4 4")
 equal(os.fstat(fd).st_size, 8192)
 os.write(fd, b"n" * 8192)
 equal(os.lseek(fd, 0, os.SEEK_END), 16384)
-equal(other(look, c + "/half"), "4 4")
+equal(other(sizes, c + "/half"), "4 4")
 os.close(fd)
-equal(other(look, c + "/half"), "16384 16384")
+equal(other(sizes, c + "/half"), "16384 16384")
 PY
 
 check "a child that ends with the file open publishes nothing half written" files <<'PY'
@@ -101,7 +104,7 @@ check "what a shell empties or makes is there" outside c bash -c '
         [ -e "$1/made$i" ] || exit 2
     done' "$work/c" "$work/a"
 
-check "who reads a file that others replace gets one whole version, and no error" files <<'PY'
+check "a reader of a file that others replace gets one whole version, and no error" files <<'PY'
 from files import *
 value = lambda i: (b"%d," % (i % 10)) * (1000 + i * 37 % 3000)
 put("busy", value(0))
@@ -141,7 +144,8 @@ from files import *
 import ctypes
 libc = ctypes.CDLL(None, use_errno=True)
 def exchange(d, x, y):
-    if libc.renameat2(-100, (d + x).encode(), -100, (d + y).encode(), 2): raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
+    if libc.renameat2(-100, (d + x).encode(), -100, (d + y).encode(), 2):
+        raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
 for name in ("", "/p", "/q", "/p/x", "/q/y"): os.mkdir(a + "/moved" + name)
 for at, dirs, _ in os.walk(c + "/moved"):
     for name in dirs: os.stat(at + "/" + name)
@@ -162,13 +166,14 @@ if command -v fusermount3 >/dev/null; then
     install -o 65534 -m 600 "$RGKVFS_KEY" "$work/nobody.key"
     install -d -o 65534 "$work/user"
     mknod -m 666 "$work/fuse" c 10 229 # the system's may be for root alone
-    contained user bash -c 'mount --bind "$0/fuse" /dev/fuse && RGKVFS_KEY=$0/nobody.key exec setpriv --reuid 65534 --regid 65534 --groups 4,5 "$@"' "$work"
-    check_same "supplementary groups give access, also to who cannot be seen" "$(outside user setpriv --reuid 65534 --regid 65534 --groups 4,5 cat "$work/user/shared")" \
-        "for the group"
-    check_same "and to who can be seen" "$(nsenter --mount="/proc/${inside[user]}/ns/mnt" --pid="/proc/${inside[user]}/ns/pid" \
-        setpriv --reuid 65534 --regid 65534 --groups 5,4 cat "$work/user/shared")" "for the group"
-    check_fails "not those that one is not in" nsenter --mount="/proc/${inside[user]}/ns/mnt" --pid="/proc/${inside[user]}/ns/pid" \
-        setpriv --reuid 65534 --regid 65534 --groups 5 cat "$work/user/shared"
+    contained user bash -c 'mount --bind "$0/fuse" /dev/fuse &&
+        RGKVFS_KEY=$0/nobody.key exec setpriv --reuid 65534 --regid 65534 --groups 4,5 "$@"' "$work"
+    inside_user() { nsenter --mount="/proc/${inside[user]}/ns/mnt" --pid="/proc/${inside[user]}/ns/pid" "$@"; }
+    check_same "supplementary groups give access, also to a process that the mount cannot see" \
+        "$(outside user setpriv --reuid 65534 --regid 65534 --groups 4,5 cat "$work/user/shared")" "for the group"
+    check_same "and to one that it can see" \
+        "$(inside_user setpriv --reuid 65534 --regid 65534 --groups 5,4 cat "$work/user/shared")" "for the group"
+    check_fails "other groups do not" inside_user setpriv --reuid 65534 --regid 65534 --groups 5 cat "$work/user/shared"
 else
     not_tried "a mount of a user: no fusermount3"
 fi

@@ -1,9 +1,11 @@
 #!/bin/bash
-# Reads and writes through io_uring give the right data. Those at the file position fail with EOPNOTSUPP on kernels that would not advance it.
+# Reads and writes through io_uring give the right data. Those at the file position fail with EOPNOTSUPP on kernels that
+# would not advance it.
 . "${top_srcdir:-.}/tests/fuse/cases-lib.sh" || exit 1
 limit 120
 [ "$(cat /proc/sys/kernel/io_uring_disabled 2>/dev/null)" != 2 ] || skip "io_uring is switched off here"
-python3 -c 'import ctypes, sys; sys.exit(ctypes.CDLL(None).syscall(425, 1, ctypes.create_string_buffer(120)) < 0)' || skip "there is no io_uring here"
+python3 -c 'import ctypes, sys; sys.exit(ctypes.CDLL(None).syscall(425, 1, ctypes.create_string_buffer(120)) < 0)' ||
+    skip "there is no io_uring here"
 one_group
 mount_start b || exit 1
 mount_start cached cache=5 || exit 1
@@ -27,7 +29,8 @@ class Ring:
     def call(self, op, fd, buffer, offset, flags):
         """Submits one entry and waits for its result: a count, or the name of an errno."""
         slot = self.count % self.ENTRIES
-        struct.pack_into("BBHiqQI36x", self.entries, 64 * slot, op, flags, 0, fd, offset, ctypes.addressof(buffer), len(buffer))
+        struct.pack_into("BBHiqQI36x", self.entries, 64 * slot, op, flags, 0, fd, offset,
+                         ctypes.addressof(buffer), len(buffer))
         struct.pack_into("I", self.rings, self.sq[6] + 4 * slot, slot)
         struct.pack_into("I", self.rings, self.sq[1], self.count + 1)
         checked(libc.syscall(ENTER, self.fd, 1, 1, 1, None, ctypes.c_size_t(0)))
@@ -63,7 +66,8 @@ def writes_at_the_position_follow_each_other_or_fail(a, b):
 def reads_at_the_position_follow_each_other_or_fail(a, b):
     ring, fd = opened(a, b, b"abcdefghij", os.O_RDONLY)
     results = [ring.read(fd, 4, POSITION) for _ in range(4)]
-    equal(results, [b"abcd", b"efgh", b"ij", b""] if position_works else [REFUSED if sees_callers else b"abcd"] + [REFUSED] * 3)
+    refused = [REFUSED if sees_callers else b"abcd"] + [REFUSED] * 3
+    equal(results, [b"abcd", b"efgh", b"ij", b""] if position_works else refused)
 
 @case
 def a_refused_write_changes_nothing(a, b):
@@ -99,7 +103,8 @@ def a_program_can_fall_back_to_ordinary_calls(a, b):
     for word in b"one", b"two", b"six":
         if ring.write(fd, word, POSITION) == REFUSED: os.write(fd, word)
     os.lseek(fd, 0, os.SEEK_SET)
-    equal([os.read(fd, 3) if (got := ring.read(fd, 3, POSITION)) == REFUSED else got for _ in range(3)], [b"one", b"two", b"six"])
+    equal([os.read(fd, 3) if (got := ring.read(fd, 3, POSITION)) == REFUSED else got for _ in range(3)],
+          [b"one", b"two", b"six"])
 
 @case
 def appends_work_at_the_position(a, b):
@@ -118,7 +123,8 @@ def a_read_that_meets_the_end_is_short(a, b):
 @case
 def explicit_offsets_work(a, b):
     ring, fd = opened(a, b, b"......", os.O_RDWR)
-    equal([ring.write(fd, b"ab", 4), ring.write(fd, b"cd", 0), ring.write(fd, b"ef", 6), ring.read(fd, 4, 4), ring.read(fd, 3, 0)], [2, 2, 2, b"abef", b"cd."])
+    equal([ring.write(fd, b"ab", 4), ring.write(fd, b"cd", 0), ring.write(fd, b"ef", 6)], [2, 2, 2])
+    equal([ring.read(fd, 4, 4), ring.read(fd, 3, 0)], [b"abef", b"cd."])
     os.close(fd)
     equal(read(f"{b}/f"), b"cd..abef")
 
@@ -128,7 +134,8 @@ def an_explicit_offset_can_be_repeated_beside_a_pipe_that_is_read_at_its_positio
     ring, fd = opened(a, b, b"...", os.O_RDWR)
     out, into = os.pipe()
     for word in b"one", b"two", b"six":
-        equal([ring.write(into, word, POSITION), ring.read(out, 3, POSITION), ring.write(fd, word, 0), ring.read(fd, 3, 0)], [3, word, 3, word])
+        equal([ring.write(into, word, POSITION), ring.read(out, 3, POSITION)], [3, word])
+        equal([ring.write(fd, word, 0), ring.read(fd, 3, 0)], [3, word])
 
 @case
 def a_large_read_from_the_beginning_gets_one_version(a, b):
@@ -143,7 +150,9 @@ PY
 position=works
 ! kernel_is_at_least 6.13 || position=refused
 check "without a cache" cases "$m" "$work/b" $position seen "${node_pid[1]}" <"$work/uring.py"
-ONLY='*_at_the_position*' check "with -o cache" cases "$work/cached" "$work/cached" works seen "${node_pid[1]}" <"$work/uring.py"
+ONLY='*_at_the_position*' check "with -o cache" \
+    cases "$work/cached" "$work/cached" works seen "${node_pid[1]}" <"$work/uring.py"
 mount_by blind timeout=10 setpriv --bounding-set -sys_ptrace
-check "on a mount that may not read the program's memory" cases "$work/blind" "$work/b" $position unseen "${node_pid[1]}" <"$work/uring.py"
+check "on a mount that may not read the program's memory" \
+    cases "$work/blind" "$work/b" $position unseen "${node_pid[1]}" <"$work/uring.py"
 done_testing

@@ -1,5 +1,6 @@
 #!/bin/bash
-# What a newcomer meets: nothing waits without a word, the control tree says how it is used, and what people type and paste is understood.
+# A newcomer's first steps: no call waits silently, the control tree explains its use, and typed or pasted input is
+# understood.
 . "${top_srcdir:-.}/tests/fuse/lib.sh" || exit 1
 limit 60
 cluster_start 3
@@ -16,17 +17,17 @@ mount_pids+=("$(mount_pid a)")
 first="echo \"101( 127.0.0.1:[0-9]+){3}\" > $c/join"
 check "mounting says how to begin" grep -qE "$first" "$work/said"
 check "and how others get in" grep -q "allow_other" "$work/said"
-from=$SECONDS
-check_errno EHOSTDOWN "a listing" timeout 20 ls "$work/a"
-check_errno EHOSTDOWN "a write" timeout 20 bash -c "echo x > '$work/a/x'"
-check_errno EHOSTDOWN "a read" timeout 20 cat "$work/a/x"
-check "none of them waits" test $((SECONDS - from)) -lt 10
+# A call that waited for the time-out of 30 s would be ended by timeout(1), with another message.
+check_errno EHOSTDOWN "a listing" timeout 10 ls "$work/a"
+check_errno EHOSTDOWN "a write" timeout 10 bash -c "echo x > '$work/a/x'"
+check_errno EHOSTDOWN "a read" timeout 10 cat "$work/a/x"
 check_same "health" "$(head -n 1 "$c/health")" degraded
 for file in health status; do check "$file says how to begin" grep -qE "$first" "$c/$file"; done
 
 # ---- the tree explains itself ----
 for name in $(cd "$c" && ls -d -- * mount/*); do
-    [ "$name" = groups ] || [ "$name" = mount ] || [ "$name" = help ] || check "help names $name" grep -q "$c/$name$" "$c/help"
+    [ "$name" = groups ] || [ "$name" = mount ] || [ "$name" = help ] ||
+        check "help names $name" grep -q "$c/$name$" "$c/help"
 done
 for name in join leave move abandon; do
     check "$name shows its syntax" grep -qE "^echo \"[^\"]+\" > $c/$name$" "$c/$name"
@@ -61,13 +62,18 @@ check "the mount is named" "$rgkvfs" settled "$work/a"
 check "status as JSON" wait_until 10 bash -c "'$rgkvfs' status --json '$work/a' | python3 -c '
 import json, sys
 s = json.load(sys.stdin)
-assert s[\"health\"] == \"ok\" and s[\"groups\"] == {\"ctl\": \"ok\", \"101\": \"ok\"} and \"ctl\" in s[\"survives\"] and len(s[\"nodes\"]) == 3 and s[\"moves\"] == [], s'"
-for name in nodes shards moves health; do check "$name as JSON" bash -c "'$rgkvfs' $name --json '$work/a' | python3 -m json.tool >/dev/null"; done
-check_same "a refusal is said, and is an exit status" "$("$rgkvfs" leave 999 "$work/a" 2>&1; echo $?)" "rgkvfs: $(echo 999 2>/dev/null >"$c/leave"; tail -n 1 "$c/error" | cut -d ' ' -f 5-)
+assert s[\"health\"] == \"ok\" and s[\"groups\"] == {\"ctl\": \"ok\", \"101\": \"ok\"}, s
+assert \"ctl\" in s[\"survives\"] and len(s[\"nodes\"]) == 3 and s[\"moves\"] == [], s'"
+for name in nodes shards moves health; do
+    check "$name as JSON" bash -c "'$rgkvfs' $name --json '$work/a' | python3 -m json.tool >/dev/null"
+done
+check_same "a refusal is said, and is an exit status" "$("$rgkvfs" leave 999 "$work/a" 2>&1; echo $?)" \
+    "rgkvfs: $(echo 999 2>/dev/null >"$c/leave"; tail -n 1 "$c/error" | cut -d ' ' -f 5-)
 1"
 check_same "join without words" "$("$rgkvfs" join "$work/a" >/dev/null 2>&1; echo $?)" 3
 mkdir "$work/status"
-check "a directory of such a name is a mount point" said_in "$work" "could not be reached .*must run rgkvd" "$rgkvfs" 127.0.0.1:1 status -o timeout=1
+check "a directory of such a name is a mount point" \
+    said_in "$work" "could not be reached .*must run rgkvd" "$rgkvfs" 127.0.0.1:1 status -o timeout=1
 
 # ---- mount -o remount: what is named changes, and nothing else ----
 ln -s "$rgkvfs" "$work/mount.rgkvfs"
@@ -91,13 +97,18 @@ read -r alone nobody < <(free_ports 2)
 "$rgkvd" --listen "127.0.0.1:$alone" --data "$work/alone" --controllers "127.0.0.1:$nobody" >"$work/node9.log" 2>&1 &
 node_pid[9]=$!
 check "that it is no controller" wait_until 5 grep -q "127.0.0.1:$alone is not among --controllers" "$work/node9.log"
-check "that none answers" wait_until 15 grep -q "no controller leads: a majority of them must run .*: 127.0.0.1:$nobody (this node is 127.0.0.1:$alone)" "$work/node9.log"
-"$rgkvd" --data "$work/first" --controllers "127.0.0.1:$nobody,127.0.0.1:1,127.0.0.1:2" --listen "127.0.0.1:$nobody" >"$work/node10.log" 2>&1 &
+check "that none answers" wait_until 15 grep -q \
+    "no controller leads: a majority of them must run .*: 127.0.0.1:$nobody (this node is 127.0.0.1:$alone)" \
+    "$work/node9.log"
+"$rgkvd" --data "$work/first" --controllers "127.0.0.1:$nobody,127.0.0.1:1,127.0.0.1:2" --listen "127.0.0.1:$nobody" \
+    >"$work/node10.log" 2>&1 &
 node_pid[10]=$!
-check "that a new cluster needs all of its controllers" wait_until 15 grep -q "no controller leads: for a new cluster all of them must run" "$work/node10.log"
+check "that a new cluster needs all of its controllers" \
+    wait_until 15 grep -q "no controller leads: for a new cluster all of them must run" "$work/node10.log"
 
 # ---- a cluster that is dead ----
 for i in 1 2 3; do node_kill $i; done
-check "status has no answer, and names the command that has one" said "Host is down. This says why: rgkvfs health" "$rgkvfs" status "$work/a"
+check "status has no answer, and names the command that has one" \
+    said "Host is down. This says why: rgkvfs health" "$rgkvfs" status "$work/a"
 check "it has" said "why no controller answers .*: a majority must run" "$rgkvfs" health "$work/a"
 done_testing
