@@ -1,4 +1,5 @@
-/* Who is let in, and how the bytes travel then: an accepting set and a connecting one in one loop, and plain sockets. */
+/* Authentication and encryption of connections: an accepting set and a connecting set in one loop, and plain
+ * sockets. */
 #include "tests/unit/unit.h"
 
 #include <sys/socket.h>
@@ -17,7 +18,7 @@ struct end {
     unsigned ready, hellos, messages, closed;
     uint64_t last_id, bytes;
     enum conn_trouble trouble;
-    struct buf why; /* of a refusal */
+    struct buf why; /* text of the refusals received */
 };
 
 struct world {
@@ -119,25 +120,25 @@ static void round_of(struct world *w)
     while (!(condition))                                                                                               \
     round_of(w)
 
-static void say_hello(struct conn *c, uint64_t node)
+static void send_hello(struct conn *c, uint64_t node)
 {
     conn_send_msg(c, &(struct msg){.kind = MSG_HELLO, .hello = {.node = node, .client = 1}});
 }
 
-static void say_much(struct conn *c, uint64_t id)
+static void send_large(struct conn *c, uint64_t id)
 {
     static uint8_t data[LARGE];
     conn_send_msg(c, &(struct msg){.kind = MSG_KV_REPLY, .id = id, .kv_reply = {.data = bytes_of(data, sizeof(data))}});
 }
 
-static void call(struct world *w)
+static void connect_out(struct world *w)
 {
     w->out.conn = conns_connect(w->out.conns, (struct sockaddr *)&w->sa, &events, &w->out);
     assert_non_null(w->out.conn);
-    say_hello(w->out.conn, 0);
+    send_hello(w->out.conn, 0);
 }
 
-static int stranger(struct world *w)
+static int connect_raw(struct world *w)
 {
     int fd = socket(AF_INET, SOCK_STREAM, 0);
     struct conn *before = w->in.conn;
@@ -146,7 +147,7 @@ static int stranger(struct world *w)
     return fd;
 }
 
-static void say(int fd, const struct msg *m)
+static void send_raw(int fd, const struct msg *m)
 {
     struct buf frame = {0};
     msg_encode(m, &frame);
@@ -171,14 +172,14 @@ static bool hung_up(struct world *w, int fd)
 static void large_and_small_messages_arrive_whole_and_in_order_both_ways(void **state)
 {
     struct world *w = *state;
-    call(w);
+    connect_out(w);
     UNTIL(w, w->in.hellos == 1);
-    say_hello(w->in.conn, 0);
+    send_hello(w->in.conn, 0);
     for (uint64_t id = 1; id <= 40; id++) {
-        say_much(w->out.conn, id);
+        send_large(w->out.conn, id);
         conn_send_msg(w->out.conn,
                       &(struct msg){.kind = MSG_CTRL_READ, .id = id, .ctrl_read = {.what = CTRL_READ_STATUS}});
-        say_much(w->in.conn, id);
+        send_large(w->in.conn, id);
         if (id % 8 == 0)
             round_of(w);
     }
@@ -191,40 +192,40 @@ static void large_and_small_messages_arrive_whole_and_in_order_both_ways(void **
     UNTIL(w, conn_queued(w->out.conn) == 0 && conn_queued(w->in.conn) == 0);
 }
 
-static void a_node_is_the_one_that_its_key_proves(void **state)
+static void a_node_id_must_match_the_key(void **state)
 {
     struct world *w = *state;
     w->out.conn = conns_connect(w->out.conns, (struct sockaddr *)&w->sa, &events, &w->out);
-    say_hello(w->out.conn, tls_identity_id(w->out.identity));
+    send_hello(w->out.conn, tls_identity_id(w->out.identity));
     UNTIL(w, w->in.hellos == 1);
     w->out.conn = conns_connect(w->out.conns, (struct sockaddr *)&w->sa, &events, &w->out);
-    say_hello(w->out.conn, tls_identity_id(w->in.identity));
+    send_hello(w->out.conn, tls_identity_id(w->in.identity));
     UNTIL(w, w->in.closed == 1);
     assert_int_equal(w->in.hellos, 1);
 }
 
 /* ---- without it ---- */
 
-static void another_clusters_key_is_told_to_who_called(void **state)
+static void the_connecting_side_reports_another_clusters_key(void **state)
 {
     struct world *w = *state;
     struct key_secret other;
     key_new(&other);
     tls_identity_unref(w->out.identity);
     w->out.identity = tls_identity_new(&other, &other, 0);
-    call(w);
+    connect_out(w);
     UNTIL(w, w->in.closed == 1 && w->out.closed == 1);
     assert_int_equal(w->out.trouble, CONN_OTHER_KEY);
     assert_int_equal(w->in.hellos + w->in.ready, 0);
     assert_int_equal(conns_counters(w->in.conns)->unproven, 1);
 }
 
-static void whoever_speaks_in_clear_text_hears_a_sentence_and_nothing_else(void **state)
+static void a_peer_in_clear_text_gets_only_refusals(void **state)
 {
     struct world *w = *state;
     tls_identity_unref(w->out.identity);
     w->out.identity = NULL;
-    call(w);
+    connect_out(w);
     conn_send_msg(w->out.conn, &(struct msg){.kind = MSG_CTRL_READ, .id = 7, .ctrl_read = {.what = CTRL_READ_STATUS}});
     UNTIL(w, w->out.messages == 1);
     assert_int_equal(w->out.last_id, 7);
@@ -234,34 +235,34 @@ static void whoever_speaks_in_clear_text_hears_a_sentence_and_nothing_else(void 
         conn_send_msg(w->out.conn, &(struct msg){.kind = MSG_CTRL_READ, .ctrl_read = {.what = CTRL_READ_STATUS}});
         round_of(w);
     }
-    UNTIL(w, w->out.closed == 1); /* it said much */
+    UNTIL(w, w->out.closed == 1); /* it exceeded CONN_UNAUTHENTICATED_BYTES */
 }
 
-static void a_set_with_a_key_tells_that_a_node_has_none(void **state)
+static void the_connecting_side_reports_a_node_without_a_key(void **state)
 {
     struct world *w = *state;
     conns_guard(w->in.conns, NULL, NULL);
-    call(w);
+    connect_out(w);
     UNTIL(w, w->in.conn);
-    say_hello(w->in.conn, 0);
+    send_hello(w->in.conn, 0);
     UNTIL(w, w->out.closed == 1);
     assert_int_equal(w->out.trouble, CONN_SPEAKS_CLEAR);
     assert_int_equal(w->in.hellos, 0);
 }
 
-static void strangers_do_not_take_each_others_time_or_ours(void **state)
+static void unauthenticated_peers_are_limited_in_number_bytes_and_time(void **state)
 {
     struct world *w = *state;
     int fds[CONN_UNAUTHENTICATED_MAX + 1];
     for (unsigned i = 0; i < CONN_UNAUTHENTICATED_MAX; i++)
-        fds[i] = stranger(w);
-    call(w); /* and is let in: the oldest of them has to go */
+        fds[i] = connect_raw(w);
+    connect_out(w); /* is accepted, and displaces the oldest one */
     UNTIL(w, w->in.hellos == 1);
     assert_true(hung_up(w, fds[0]));
-    fds[CONN_UNAUTHENTICATED_MAX] = stranger(w);
+    fds[CONN_UNAUTHENTICATED_MAX] = connect_raw(w);
     assert_int_equal(w->in.closed, 1);
-    uint8_t much[CONN_UNAUTHENTICATED_BYTES + 1] = {TLS_FIRST_BYTE, 3, 1, 0x40, 0}; /* a record that goes on and on */
-    assert_int_equal(send(fds[1], much, sizeof(much), MSG_NOSIGNAL), sizeof(much));
+    uint8_t large[CONN_UNAUTHENTICATED_BYTES + 1] = {TLS_FIRST_BYTE, 3, 1, 0x40, 0}; /* a record that never ends */
+    assert_int_equal(send(fds[1], large, sizeof(large), MSG_NOSIGNAL), sizeof(large));
     assert_true(hung_up(w, fds[1]));
     conns_sweep(w->in.conns, uv_hrtime() / 1000 + CONN_HELLO_US + 1000000);
     assert_true(hung_up(w, fds[2]));
@@ -278,25 +279,25 @@ static void processes_of_one_user_need_no_key(void **state)
     struct world *w = *state;
     conns_guard(w->in.conns, &lenient, &w->in);
     conns_guard(w->out.conns, &lenient, &w->out);
-    int fd = stranger(w);
+    int fd = connect_raw(w);
     assert_int_equal(w->in.ready, 1);
-    say(fd, &(struct msg){.kind = MSG_HELLO, .hello = {.client = 1}});
+    send_raw(fd, &(struct msg){.kind = MSG_HELLO, .hello = {.client = 1}});
     UNTIL(w, w->in.hellos == 1);
-    call(w);
+    connect_out(w);
     UNTIL(w, w->in.hellos == 2);
     assert_int_equal(conns_counters(w->in.conns)->unproven, 0);
     close(fd);
 }
 
-/* As through a tunnel: who listens is of our user, but the node does not know that we are. */
-static void a_node_that_wants_a_key_of_its_own_user_says_so(void **state)
+/* As through a tunnel: the listener runs as our user, but the node cannot see that the client does. */
+static void a_node_behind_a_tunnel_is_reached_with_the_key(void **state)
 {
     struct world *w = *state;
     conns_guard(w->out.conns, &lenient, &w->out);
-    call(w);
+    connect_out(w);
     UNTIL(w, w->out.closed == 1);
     assert_int_equal(w->out.trouble, CONN_WANTS_KEY);
-    call(w);
+    connect_out(w);
     conn_set_mode(w->out.conn, CONN_MODE_KEY);
     UNTIL(w, w->in.hellos == 1);
 }
@@ -306,13 +307,13 @@ int main(void)
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
     const struct CMUnitTest tests[] = {
         TEST(large_and_small_messages_arrive_whole_and_in_order_both_ways),
-        TEST(a_node_is_the_one_that_its_key_proves),
-        TEST(another_clusters_key_is_told_to_who_called),
-        TEST(whoever_speaks_in_clear_text_hears_a_sentence_and_nothing_else),
-        TEST(a_set_with_a_key_tells_that_a_node_has_none),
-        TEST(strangers_do_not_take_each_others_time_or_ours),
+        TEST(a_node_id_must_match_the_key),
+        TEST(the_connecting_side_reports_another_clusters_key),
+        TEST(a_peer_in_clear_text_gets_only_refusals),
+        TEST(the_connecting_side_reports_a_node_without_a_key),
+        TEST(unauthenticated_peers_are_limited_in_number_bytes_and_time),
         TEST(processes_of_one_user_need_no_key),
-        TEST(a_node_that_wants_a_key_of_its_own_user_says_so),
+        TEST(a_node_behind_a_tunnel_is_reached_with_the_key),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

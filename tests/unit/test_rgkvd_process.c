@@ -7,14 +7,14 @@
 
 #include "rgkvd/process.h"
 
-#define AGAIN "again" /* as the first argument: this program was begun anew */
+#define AGAIN "again" /* first argument of the restarted program */
 #define TIMES 200u
 #define REFUSED 3
 
 static void *nothing(void *arg) { return arg; }
 
-/* As RocksDB does when it opens a table. */
-static void *begin_threads(void *arg)
+/* Creates threads in a loop, as RocksDB does when it opens a table. */
+static void *create_threads(void *arg)
 {
     pthread_t t;
     int err;
@@ -23,14 +23,14 @@ static void *begin_threads(void *arg)
     _exit(err == EAGAIN ? REFUSED : 1);
 }
 
-static int begin_anew_beside_threads(void)
+static int restart_while_creating_threads(void)
 {
     pid_t pid = fork();
     if (!pid) {
         pthread_t t;
-        if (pthread_create(&t, NULL, begin_threads, NULL))
+        if (pthread_create(&t, NULL, create_threads, NULL))
             _exit(1);
-        usleep(200); /* it begins its threads */
+        usleep(200); /* lets the other thread start its loop */
         process_again((char *[]){"test", AGAIN, NULL});
         _exit(1);
     }
@@ -39,16 +39,16 @@ static int begin_anew_beside_threads(void)
     return WIFEXITED(status) ? WEXITSTATUS(status) : -1;
 }
 
-static void a_thread_that_begins_meanwhile_does_not_keep_a_process_from_beginning_anew(void **state)
+static void a_process_restarts_while_it_creates_threads(void **state)
 {
     for (unsigned i = 0; i < TIMES; i++)
-        assert_int_equal(begin_anew_beside_threads(), 0);
+        assert_int_equal(restart_while_creating_threads(), 0);
 }
 
 int main(int argc, char *argv[])
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_thread_that_begins_meanwhile_does_not_keep_a_process_from_beginning_anew),
+        cmocka_unit_test(a_process_restarts_while_it_creates_threads),
     };
     if (argc > 1 && !strcmp(argv[1], AGAIN))
         return 0;

@@ -1,4 +1,4 @@
-/* Batches with much data, which become files of the table at once: they must do what other batches do, in their order, whole or not at all. */
+/* Large batches are ingested as SST files. They must act like other batches: in order, and atomically. */
 #include "tests/unit/unit.h"
 
 #include <dirent.h>
@@ -35,7 +35,7 @@ static struct table *table_at(const char *path)
     return t;
 }
 
-/* Rows of a value, some others before and behind, and the row that says which batch was the last. */
+/* The rows of a large value, small rows on both sides of it, and a row with the number of the batch. */
 struct batch {
     struct table_change changes[ROWS_MAX];
     char keys[ROWS_MAX][16];
@@ -166,7 +166,7 @@ static void a_killed_process_leaves_all_batches_up_to_one_of_them(void **state)
         killed_after(in_store_dir(name), batches);
         struct table *mem = table_mem_new(), *rocks = table_at(in_store_dir(name));
         assert_int_equal(table_get(rocks, NULL, bytes_str(TABLE_APPLIED_KEY), &applied), RGKV_OK);
-        assert_in_range(applied.data[0], batches / 2 * 2, batches); /* a large one is on the disk when it was written */
+        assert_in_range(applied.data[0], batches / 2 * 2, batches); /* a large batch is durable at once */
         for (uint8_t i = 1; i <= applied.data[0]; i++) {
             batch_make(&b, i, i, i % 2 ? 2 : LARGE_ROWS);
             assert_int_equal(write_to(mem, &b), RGKV_OK);
@@ -193,7 +193,7 @@ static void link_a_file_of_the_table(const char *path, const char *name)
     closedir(dir);
 }
 
-static void what_a_crash_left_behind_is_not_written_over(void **state)
+static void a_leftover_of_a_crash_is_not_overwritten(void **state)
 {
     static struct batch b;
     struct table *mem = table_mem_new(), *rocks = table_at(in_store_dir("left"));
@@ -218,7 +218,7 @@ int main(int argc, char **argv)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(large_and_small_batches_agree_with_the_table_in_memory),
         cmocka_unit_test(a_killed_process_leaves_all_batches_up_to_one_of_them),
-        cmocka_unit_test(what_a_crash_left_behind_is_not_written_over),
+        cmocka_unit_test(a_leftover_of_a_crash_is_not_overwritten),
     };
     return cmocka_run_group_tests_name("table files", tests, group_setup, group_teardown);
 }

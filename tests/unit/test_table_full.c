@@ -1,4 +1,5 @@
-/* A table whose disk was full loses nothing and works as before. This program replaces write() and fdatasync() for RocksDB. */
+/* A table whose disk was full loses nothing and works as before. This program replaces write() and fdatasync() for
+ * RocksDB. */
 #include "tests/unit/unit.h"
 
 #include <errno.h>

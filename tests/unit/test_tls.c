@@ -1,4 +1,4 @@
-/* Two engines in memory, and whoever changes what goes between them. */
+/* Two TLS endpoints in memory, with faults injected between them; and the text of key files. */
 #include "tests/unit/unit.h"
 
 #include <stdio.h>
@@ -15,13 +15,13 @@ struct world {
 
 struct pair {
     struct tls *client, *server;
-    struct buf heard[2]; /* in clear text: by the client, by the server */
-    enum rgkv_err err;   /* of the first that failed */
+    struct buf received[2]; /* decrypted data: of the client, of the server */
+    enum rgkv_err err;      /* the first error of either side */
 };
 
 enum change { NOTHING, FLIP, DROP, DOUBLE };
 
-/* What to do to the byte `at` of all that goes one way. */
+/* A change of the byte at offset `at` in one direction. */
 struct fault {
     enum change change;
     bool to_server;
@@ -29,7 +29,7 @@ struct fault {
     size_t passed[2];
 };
 
-/* All tests run on a machine whose settings for OpenSSL forbid Ed25519: they are not for us. */
+/* All tests run with a system configuration of OpenSSL that forbids Ed25519. The library must ignore it. */
 static int forbid_ed25519(void **state)
 {
     static const char only_fips[] =
@@ -72,16 +72,17 @@ static void pair_free(struct pair *p)
 {
     tls_free(p->client);
     tls_free(p->server);
-    buf_release(&p->heard[0]);
-    buf_release(&p->heard[1]);
+    buf_release(&p->received[0]);
+    buf_release(&p->received[1]);
 }
 
-static bool heard(const struct pair *p, const char *client, const char *server)
+static bool received(const struct pair *p, const char *client, const char *server)
 {
-    return bytes_eq(buf_bytes(&p->heard[0]), bytes_str(client)) && bytes_eq(buf_bytes(&p->heard[1]), bytes_str(server));
+    return bytes_eq(buf_bytes(&p->received[0]), bytes_str(client)) &&
+           bytes_eq(buf_bytes(&p->received[1]), bytes_str(server));
 }
 
-static void maim(struct fault *f, bool to_server, struct buf *bytes)
+static void apply_fault(struct fault *f, bool to_server, struct buf *bytes)
 {
     size_t begin = f->passed[to_server];
     f->passed[to_server] += bytes->len;
@@ -99,7 +100,7 @@ static void maim(struct fault *f, bool to_server, struct buf *bytes)
     bytes->len -= f->change == DROP;
 }
 
-static void hear(struct pair *p, struct tls *t, struct bytes in)
+static void receive(struct pair *p, struct tls *t, struct bytes in)
 {
     uint8_t plain[5000];
     size_t n;
@@ -108,44 +109,44 @@ static void hear(struct pair *p, struct tls *t, struct bytes in)
         n = 0;
         if (!err)
             err = tls_read(t, plain, sizeof(plain), &n);
-        buf_put(&p->heard[t == p->server], bytes_of(plain, n));
+        buf_put(&p->received[t == p->server], bytes_of(plain, n));
     } while (!err && n);
     if (!p->err)
         p->err = err;
 }
 
-/* Carries what waits on one side to the other; false: nothing did. */
-static bool carry(struct pair *p, struct fault *f, bool to_server)
+/* Delivers one side's output to the other. False: there was none. */
+static bool deliver(struct pair *p, struct fault *f, bool to_server)
 {
     struct buf *out = tls_out(to_server ? p->client : p->server), moved = *out;
     if (moved.len == 0)
         return false;
     *out = (struct buf){0};
-    maim(f, to_server, &moved);
-    hear(p, to_server ? p->server : p->client, buf_bytes(&moved));
+    apply_fault(f, to_server, &moved);
+    receive(p, to_server ? p->server : p->client, buf_bytes(&moved));
     buf_release(&moved);
     return true;
 }
 
-static void talk(struct pair *p, struct fault *f)
+static void deliver_all(struct pair *p, struct fault *f)
 {
-    while (!p->err && (carry(p, f, true) || carry(p, f, false)))
+    while (!p->err && (deliver(p, f, true) || deliver(p, f, false)))
         ;
 }
 
-/* A whole session: the greeting, and a sentence each way. */
+/* A whole session: the handshake, and one message in each direction. */
 static void session(struct pair *p, struct fault *f)
 {
-    talk(p, f);
+    deliver_all(p, f);
     if (!p->err && tls_ready(p->client))
         tls_write(p->client, bytes_str("put"));
-    talk(p, f);
+    deliver_all(p, f);
     if (!p->err && tls_ready(p->server))
         tls_write(p->server, bytes_str("done"));
-    talk(p, f);
+    deliver_all(p, f);
 }
 
-static void each_side_knows_the_others_key_and_reads_what_it_wrote(void **state)
+static void each_side_authenticates_the_other_and_reads_its_data(void **state)
 {
     struct world *w = *state;
     struct pair p = pair_new(w->a, w->b);
@@ -154,15 +155,15 @@ static void each_side_knows_the_others_key_and_reads_what_it_wrote(void **state)
     assert_int_equal(tls_peer_id(p.server), 0);
     session(&p, &none);
     assert_int_equal(p.err, RGKV_OK);
-    assert_true(heard(&p, "done", "put"));
+    assert_true(received(&p, "done", "put"));
     assert_int_equal(tls_peer_id(p.server), tls_identity_id(w->a));
     assert_int_equal(tls_peer_id(p.client), tls_identity_id(w->b));
     assert_int_equal(tls_identity_cluster(w->a), tls_identity_cluster(w->b));
     pair_free(&p);
 }
 
-/* Whatever was changed, nobody hears anything else than what was said. */
-static void a_changed_session_ends_or_is_as_it_was(void **state)
+/* Each byte of a session is flipped, dropped or doubled in turn. */
+static void a_damaged_session_never_delivers_wrong_data(void **state)
 {
     struct world *w = *state;
     struct fault whole = {0};
@@ -177,9 +178,9 @@ static void a_changed_session_ends_or_is_as_it_was(void **state)
             session(&p, &f);
             bool behind_all =
                 f.change == DOUBLE && f.at + 1 == whole.passed[to_server]; /* one byte more behind the last record */
-            bool version = f.change == FLIP && f.at == 2; /* of the first record: nobody reads it (RFC 8446, 5.1) */
-            assert_true(heard(&p, "", "") || heard(&p, "", "put") || heard(&p, "done", "") ||
-                        ((behind_all || version) && heard(&p, "done", "put")));
+            bool version = f.change == FLIP && f.at == 2; /* the first record's version is ignored (RFC 8446, 5.1) */
+            assert_true(received(&p, "", "") || received(&p, "", "put") || received(&p, "done", "") ||
+                        ((behind_all || version) && received(&p, "done", "put")));
             ended += p.err != RGKV_OK;
             tried++;
             pair_free(&p);
@@ -188,53 +189,53 @@ static void a_changed_session_ends_or_is_as_it_was(void **state)
     assert_true(ended > tried / 2); /* the others wait for bytes that do not come */
 }
 
-static void what_was_recorded_is_refused_when_it_is_said_again(void **state)
+static void a_replayed_session_is_refused(void **state)
 {
     struct world *w = *state;
     struct pair p = pair_new(w->a, w->b);
     struct fault none = {0};
-    struct buf said = {0};
+    struct buf recorded = {0};
     while (!tls_ready(p.server) || !tls_ready(p.client)) {
-        buf_put(&said, buf_bytes(tls_out(p.client)));
-        assert_true(carry(&p, &none, true) | carry(&p, &none, false));
+        buf_put(&recorded, buf_bytes(tls_out(p.client)));
+        assert_true(deliver(&p, &none, true) | deliver(&p, &none, false));
     }
     tls_write(p.client, bytes_str("put"));
-    buf_put(&said, buf_bytes(tls_out(p.client)));
+    buf_put(&recorded, buf_bytes(tls_out(p.client)));
     pair_free(&p);
     p = pair_new(w->a, w->b);
-    hear(&p, p.server, buf_bytes(&said));
+    receive(&p, p.server, buf_bytes(&recorded));
     assert_int_not_equal(p.err, RGKV_OK);
-    assert_true(heard(&p, "", ""));
+    assert_true(received(&p, "", ""));
     pair_free(&p);
-    buf_release(&said);
+    buf_release(&recorded);
 }
 
-static void another_clusters_key_is_told_from_garbage(void **state)
+static void another_clusters_key_and_garbage_give_different_errors(void **state)
 {
     struct world *w = *state;
     struct key_secret other;
     struct fault none = {0};
     key_new(&other);
-    struct tls_identity *stranger = tls_identity_new(&other, &other, 0);
-    struct pair p = pair_new(w->a, stranger);
+    struct tls_identity *foreign = tls_identity_new(&other, &other, 0);
+    struct pair p = pair_new(w->a, foreign);
     session(&p, &none);
     assert_int_equal(p.err, RGKV_NOT_PERMITTED);
-    assert_true(heard(&p, "", ""));
+    assert_true(received(&p, "", ""));
     pair_free(&p);
     p = pair_new(w->a, w->b);
-    hear(&p, p.server, bytes_str("GET / HTTP/1.1\r\n\r\n"));
+    receive(&p, p.server, bytes_str("GET / HTTP/1.1\r\n\r\n"));
     assert_int_equal(p.err, RGKV_PROTOCOL);
     pair_free(&p);
-    tls_identity_unref(stranger);
+    tls_identity_unref(foreign);
 }
 
-/* Both ends know each other, whoever calls; the successor is told to the client alone if *ret_successor is there. */
-static enum rgkv_err meet(struct tls_identity *client, struct tls_identity *server, uint8_t *ret_successor)
+/* Runs a session. The client must learn a successor key if and only if `ret_successor` is not NULL. */
+static enum rgkv_err connect_pair(struct tls_identity *client, struct tls_identity *server, uint8_t *ret_successor)
 {
     struct pair p = pair_new(client, server);
     struct fault none = {0};
     session(&p, &none);
-    assert_int_equal(!p.err, heard(&p, "done", "put"));
+    assert_int_equal(!p.err, received(&p, "done", "put"));
     const uint8_t *successor = tls_successor(p.client);
     assert_int_equal(successor != NULL, !p.err && ret_successor);
     if (successor)
@@ -244,66 +245,66 @@ static enum rgkv_err meet(struct tls_identity *client, struct tls_identity *serv
     return err;
 }
 
-static void a_renewed_key_is_known_by_the_one_before_until_that_is_over(void **state)
+static void the_previous_key_is_accepted_until_the_renewal_ends(void **state)
 {
     struct world *w = *state;
     struct key_secret fresh, own;
-    uint8_t half[ED25519_BYTES], told[ED25519_BYTES];
+    uint8_t public_key[ED25519_BYTES], successor_key[ED25519_BYTES];
     key_new(&fresh);
     key_new(&own);
     struct tls_identity *both = tls_identity_renewing(&fresh, &w->cluster, &own, 0),
                         *after = tls_identity_new(&fresh, &own, 0);
-    key_public(&w->cluster, half);
-    struct tls_identity *mount = tls_identity_of_mount(half, &own);
-    key_public(&fresh, half);
-    assert_memory_equal(tls_identity_renews(both), half, sizeof(half));
+    key_public(&w->cluster, public_key);
+    struct tls_identity *mount = tls_identity_of_mount(public_key, &own);
+    key_public(&fresh, public_key);
+    assert_memory_equal(tls_identity_renews(both), public_key, sizeof(public_key));
     assert_null(tls_identity_renews(after));
-    assert_int_equal(meet(w->a, both, told), RGKV_OK);
-    assert_memory_equal(told, half, sizeof(half));
-    assert_int_equal(meet(mount, both, told), RGKV_OK);
-    assert_memory_equal(told, half, sizeof(half));
-    assert_int_equal(meet(both, w->a, NULL), RGKV_OK);
-    assert_int_equal(meet(both, after, NULL), RGKV_OK);
-    assert_int_equal(meet(after, both, NULL), RGKV_OK);
-    assert_int_equal(meet(w->a, after, NULL), RGKV_NOT_PERMITTED);
-    assert_int_equal(meet(after, w->a, NULL), RGKV_NOT_PERMITTED);
+    assert_int_equal(connect_pair(w->a, both, successor_key), RGKV_OK);
+    assert_memory_equal(successor_key, public_key, sizeof(public_key));
+    assert_int_equal(connect_pair(mount, both, successor_key), RGKV_OK);
+    assert_memory_equal(successor_key, public_key, sizeof(public_key));
+    assert_int_equal(connect_pair(both, w->a, NULL), RGKV_OK);
+    assert_int_equal(connect_pair(both, after, NULL), RGKV_OK);
+    assert_int_equal(connect_pair(after, both, NULL), RGKV_OK);
+    assert_int_equal(connect_pair(w->a, after, NULL), RGKV_NOT_PERMITTED);
+    assert_int_equal(connect_pair(after, w->a, NULL), RGKV_NOT_PERMITTED);
     tls_identity_unref(both);
     tls_identity_unref(after);
     tls_identity_unref(mount);
 }
 
-static void nobody_but_the_clusters_key_names_its_successor(void **state)
+static void only_the_clusters_key_can_sign_its_successor(void **state)
 {
     struct world *w = *state;
     struct key_secret other, fresh;
     key_new(&other);
     key_new(&fresh);
-    struct tls_identity *thief = tls_identity_renewing(&fresh, &other, &fresh, 0);
-    assert_int_equal(meet(w->a, thief, NULL), RGKV_NOT_PERMITTED);
-    tls_identity_unref(thief);
+    struct tls_identity *foreign = tls_identity_renewing(&fresh, &other, &fresh, 0);
+    assert_int_equal(connect_pair(w->a, foreign, NULL), RGKV_NOT_PERMITTED);
+    tls_identity_unref(foreign);
 }
 
-/* Much is cut into records, and one key is not used for more of them than it is good for. */
-static void keys_change_on_the_way(void **state)
+/* The client writes more records than one key may encrypt, then a write that needs several records. */
+static void data_survives_a_key_update(void **state)
 {
     struct world *w = *state;
     struct pair p = pair_new(w->a, w->b);
     struct fault none = {0};
-    talk(&p, &none);
+    deliver_all(&p, &none);
     for (unsigned i = 0; i < TLS_KEY_RECORDS + 10; i++) {
         tls_write(p.client, bytes_str("x"));
         if (i % 1000 == 0)
-            talk(&p, &none);
+            deliver_all(&p, &none);
     }
-    static const uint8_t much[5 * 16384 + 1];
-    tls_write(p.client, bytes_of(much, sizeof(much)));
-    talk(&p, &none);
+    static const uint8_t large[5 * 16384 + 1];
+    tls_write(p.client, bytes_of(large, sizeof(large)));
+    deliver_all(&p, &none);
     assert_int_equal(p.err, RGKV_OK);
-    assert_int_equal(p.heard[1].len, TLS_KEY_RECORDS + 10 + sizeof(much));
+    assert_int_equal(p.received[1].len, TLS_KEY_RECORDS + 10 + sizeof(large));
     pair_free(&p);
 }
 
-/* ---- the text ---- */
+/* ---- key files ---- */
 
 static enum rgkv_err parse(const char *text, struct key_text *t)
 {
@@ -316,7 +317,7 @@ static enum rgkv_err parse(const char *text, struct key_text *t)
 
 #define SECRET "00112233445566778899aabbccddeeff00112233445566778899aabbccddeeFF"
 
-static void a_key_file_is_read_as_it_was_written_and_as_people_change_it(void **state)
+static void a_key_file_is_parsed_as_printed_and_after_editing(void **state)
 {
     struct key_text t = {.has_cluster = true,
                          .has_before = true,
@@ -338,7 +339,7 @@ static void a_key_file_is_read_as_it_was_written_and_as_people_change_it(void **
     assert_false(read.has_node);
 }
 
-static void what_is_no_key_file_is_refused_and_changes_nothing(void **state)
+static void an_invalid_key_file_is_refused_and_changes_nothing(void **state)
 {
     static const char *const wrong[] = {
         "",
@@ -366,15 +367,15 @@ static void what_is_no_key_file_is_refused_and_changes_nothing(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(each_side_knows_the_others_key_and_reads_what_it_wrote, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_changed_session_ends_or_is_as_it_was, setup, teardown),
-        cmocka_unit_test_setup_teardown(what_was_recorded_is_refused_when_it_is_said_again, setup, teardown),
-        cmocka_unit_test_setup_teardown(another_clusters_key_is_told_from_garbage, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_renewed_key_is_known_by_the_one_before_until_that_is_over, setup, teardown),
-        cmocka_unit_test_setup_teardown(nobody_but_the_clusters_key_names_its_successor, setup, teardown),
-        cmocka_unit_test_setup_teardown(keys_change_on_the_way, setup, teardown),
-        cmocka_unit_test(a_key_file_is_read_as_it_was_written_and_as_people_change_it),
-        cmocka_unit_test(what_is_no_key_file_is_refused_and_changes_nothing),
+        cmocka_unit_test_setup_teardown(each_side_authenticates_the_other_and_reads_its_data, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_damaged_session_never_delivers_wrong_data, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_replayed_session_is_refused, setup, teardown),
+        cmocka_unit_test_setup_teardown(another_clusters_key_and_garbage_give_different_errors, setup, teardown),
+        cmocka_unit_test_setup_teardown(the_previous_key_is_accepted_until_the_renewal_ends, setup, teardown),
+        cmocka_unit_test_setup_teardown(only_the_clusters_key_can_sign_its_successor, setup, teardown),
+        cmocka_unit_test_setup_teardown(data_survives_a_key_update, setup, teardown),
+        cmocka_unit_test(a_key_file_is_parsed_as_printed_and_after_editing),
+        cmocka_unit_test(an_invalid_key_file_is_refused_and_changes_nothing),
     };
     return cmocka_run_group_tests(tests, forbid_ed25519, NULL);
 }

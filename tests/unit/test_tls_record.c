@@ -9,8 +9,8 @@
 
 struct peer {
     SSL *ssl;
-    struct tls *tls; /* what it talks to */
-    struct buf heard;
+    struct tls *tls; /* the endpoint under test */
+    struct buf received;
 };
 
 /* A NULL `signer` gives a self-signed certificate. The accepting side completes the handshake with that, too. */
@@ -32,7 +32,7 @@ static SSL_CTX *context_new(const char *cipher, EVP_PKEY *signer)
     return c;
 }
 
-/* What tls says of the bytes that wait for it. */
+/* Delivers the peer's output to the endpoint under test, and returns its result. */
 static enum rgkv_err to_tls_may_fail(struct peer *p)
 {
     char *data;
@@ -42,7 +42,7 @@ static enum rgkv_err to_tls_may_fail(struct peer *p)
     enum rgkv_err err = tls_take(p->tls, bytes_of(data, (size_t)len));
     while (!err && n) {
         err = tls_read(p->tls, plain, sizeof(plain), &n);
-        buf_put(&p->heard, bytes_of(plain, err ? 0 : n));
+        buf_put(&p->received, bytes_of(plain, err ? 0 : n));
     }
     (void)BIO_reset(SSL_get_wbio(p->ssl));
     return err;
@@ -67,7 +67,7 @@ static struct peer peer_begin(struct tls_identity *i, const char *cipher)
     return p;
 }
 
-/* Up to the peer's last word, which waits to be carried to tls. */
+/* Runs the handshake, but does not deliver the peer's last message. */
 static void shake_hands(struct peer *p)
 {
     for (unsigned turn = 0; turn < 3 && SSL_connect(p->ssl) != 1; turn++) {
@@ -90,10 +90,10 @@ static void peer_free(struct peer *p)
 {
     SSL_free(p->ssl);
     tls_free(p->tls);
-    buf_release(&p->heard);
+    buf_release(&p->received);
 }
 
-/* Each in a record of its own. */
+/* Writes `n` records of one byte. */
 static void write_bytes(struct peer *p, unsigned n)
 {
     while (n--)
@@ -106,7 +106,7 @@ static void count_message(int writes, int version, int type, const void *data, s
     *(unsigned *)count += !writes && type == SSL3_RT_HANDSHAKE;
 }
 
-static void openssl_hears_and_is_heard(struct tls_identity *i, const char *cipher, unsigned records)
+static void exchange_records(struct tls_identity *i, const char *cipher, unsigned records)
 {
     struct peer p = peer_new(i, cipher);
     char c;
@@ -123,55 +123,55 @@ static void openssl_hears_and_is_heard(struct tls_identity *i, const char *ciphe
     assert_int_equal(SSL_key_update(p.ssl, SSL_KEY_UPDATE_NOT_REQUESTED), 1);
     write_bytes(&p, 1);
     to_tls(&p);
-    assert_int_equal(p.heard.len, TLS_KEY_RECORDS_MIN + 1);
+    assert_int_equal(p.received.len, TLS_KEY_RECORDS_MIN + 1);
     peer_free(&p);
 }
 
-static void openssl_hears_and_is_heard_when_keys_change_too(void **state)
+static void each_direction_updates_its_key_on_its_own(void **state)
 {
     struct key_secret key;
     key_new(&key);
     struct tls_identity *i = tls_identity_new(&key, &key, 0);
-    openssl_hears_and_is_heard(i, "TLS_AES_128_GCM_SHA256", TLS_KEY_RECORDS + 2);
-    openssl_hears_and_is_heard(i, "TLS_AES_256_GCM_SHA384", getenv("RGKVFS_FULL") ? TLS_KEY_RECORDS + 2 : 10);
+    exchange_records(i, "TLS_AES_128_GCM_SHA256", TLS_KEY_RECORDS + 2);
+    exchange_records(i, "TLS_AES_256_GCM_SHA384", getenv("RGKVFS_FULL") ? TLS_KEY_RECORDS + 2 : 10);
     tls_identity_unref(i);
 }
 
-/* A network cuts where it likes, and who reads has the room that it has. */
-static void records_in_pieces_are_read_whole_into_any_room(void **state)
+/* A network splits records anywhere, and the reader's buffer may be smaller than a record. */
+static void split_records_are_read_into_buffers_of_any_size(void **state)
 {
     static const size_t pieces[] = {1, 4, 6, 700, 20000, 100000}, rooms[] = {7, 5000, 100000};
-    static uint8_t much[2 * SSL3_RT_MAX_PLAIN_LENGTH + 100], room[100000];
+    static uint8_t large[2 * SSL3_RT_MAX_PLAIN_LENGTH + 100], room[100000];
     struct key_secret key;
     key_new(&key);
     struct tls_identity *i = tls_identity_new(&key, &key, 0);
     struct peer p = peer_new(i, "TLS_AES_128_GCM_SHA256");
     char *data;
-    for (size_t n = 0; n < sizeof(much); n++)
-        much[n] = (uint8_t)(n * n >> 7);
-    for (unsigned way = 0; way < ARRAY_LEN(pieces) * ARRAY_LEN(rooms); way++) {
-        assert_int_equal(SSL_write(p.ssl, much, sizeof(much)), sizeof(much));
+    for (size_t n = 0; n < sizeof(large); n++)
+        large[n] = (uint8_t)(n * n >> 7);
+    for (unsigned variant = 0; variant < ARRAY_LEN(pieces) * ARRAY_LEN(rooms); variant++) {
+        assert_int_equal(SSL_write(p.ssl, large, sizeof(large)), sizeof(large));
         struct bytes left = bytes_of(NULL, (size_t)BIO_get_mem_data(SSL_get_wbio(p.ssl), &data));
         left.data = (const uint8_t *)data;
-        buf_clear(&p.heard);
+        buf_clear(&p.received);
         while (left.len) {
-            struct bytes piece = bytes_first(left, MIN(left.len, pieces[way % ARRAY_LEN(pieces)]));
+            struct bytes piece = bytes_first(left, MIN(left.len, pieces[variant % ARRAY_LEN(pieces)]));
             size_t n = 1;
             assert_int_equal(tls_take(p.tls, piece), RGKV_OK);
             while (n) {
-                assert_int_equal(tls_read(p.tls, room, rooms[way / ARRAY_LEN(pieces)], &n), RGKV_OK);
-                buf_put(&p.heard, bytes_of(room, n));
+                assert_int_equal(tls_read(p.tls, room, rooms[variant / ARRAY_LEN(pieces)], &n), RGKV_OK);
+                buf_put(&p.received, bytes_of(room, n));
             }
             left = bytes_from(left, piece.len);
         }
-        assert_true(bytes_eq(buf_bytes(&p.heard), bytes_of(much, sizeof(much))));
+        assert_true(bytes_eq(buf_bytes(&p.received), bytes_of(large, sizeof(large))));
         (void)BIO_reset(SSL_get_wbio(p.ssl));
     }
     peer_free(&p);
     tls_identity_unref(i);
 }
 
-static void what_comes_with_the_last_word_of_the_handshake_is_heard(void **state)
+static void data_that_arrives_with_the_end_of_the_handshake_is_read(void **state)
 {
     struct key_secret key;
     key_new(&key);
@@ -181,21 +181,21 @@ static void what_comes_with_the_last_word_of_the_handshake_is_heard(void **state
     write_bytes(&p, 3);
     assert_false(tls_ready(p.tls));
     to_tls(&p);
-    assert_true(bytes_eq(buf_bytes(&p.heard), bytes_str("xxx")));
+    assert_true(bytes_eq(buf_bytes(&p.received), bytes_str("xxx")));
     peer_free(&p);
     tls_identity_unref(i);
 }
 
-static void says_goodbye(struct peer *p) { SSL_shutdown(p->ssl); }
+static void sends_close_notify(struct peer *p) { SSL_shutdown(p->ssl); }
 
-static void wants_a_new_key(struct peer *p)
+static void requests_a_key_update(struct peer *p)
 {
     write_bytes(p, TLS_KEY_RECORDS_MIN);
     assert_int_equal(SSL_key_update(p->ssl, SSL_KEY_UPDATE_REQUESTED), 1);
     write_bytes(p, 1);
 }
 
-/* It costs a peer 27 bytes, and us as much as 25 small records. */
+/* A key update costs the sender 27 bytes, and the receiver as much time as many small records. */
 static void changes_its_key_too_soon(struct peer *p)
 {
     write_bytes(p, TLS_KEY_RECORDS_MIN - 1);
@@ -229,17 +229,17 @@ static void omits_a_record(struct peer *p)
     write_bytes(p, 1);
 }
 
-static void what_no_node_does_ends_the_connection(void **state)
+static void a_forbidden_record_ends_the_connection_without_an_alert(void **state)
 {
-    static void (*const deeds[])(
-        struct peer *) = {says_goodbye,     wants_a_new_key, changes_its_key_too_soon, changes_its_key_twice_in_a_row,
-                          repeats_a_record, omits_a_record};
+    static void (*const actions[])(struct peer *) = {sends_close_notify,       requests_a_key_update,
+                                                     changes_its_key_too_soon, changes_its_key_twice_in_a_row,
+                                                     repeats_a_record,         omits_a_record};
     struct key_secret key;
     key_new(&key);
     struct tls_identity *i = tls_identity_new(&key, &key, 0);
-    for (unsigned n = 0; n < ARRAY_LEN(deeds); n++) {
+    for (unsigned n = 0; n < ARRAY_LEN(actions); n++) {
         struct peer p = peer_new(i, "TLS_AES_128_GCM_SHA256");
-        deeds[n](&p);
+        actions[n](&p);
         assert_int_equal(to_tls_may_fail(&p), RGKV_PROTOCOL);
         tls_write(p.tls, bytes_str("late"));
         assert_int_equal(tls_out(p.tls)->len, 0);
@@ -285,7 +285,7 @@ static void refuses_ticket(bool first_record_only)
 static void a_session_ticket_ends_the_connection(void **state) { refuses_ticket(false); }
 static void a_part_of_a_handshake_message_ends_the_connection(void **state) { refuses_ticket(true); }
 
-/* It comes before the peer has proven anything. */
+/* The certificate arrives before the peer is authenticated, so any key type can occur. */
 static void a_certificate_with_a_key_of_an_unknown_kind_is_refused(void **state)
 {
     struct key_secret key;
@@ -293,9 +293,9 @@ static void a_certificate_with_a_key_of_an_unknown_kind_is_refused(void **state)
     struct tls_identity *i = tls_identity_new(&key, &key, 0);
     struct peer p = peer_begin(i, "TLS_AES_128_GCM_SHA256");
     X509 *leaf = SSL_get_certificate(p.ssl);
-    uint8_t *half = OPENSSL_zalloc(ED25519_BYTES);
+    uint8_t *public_key = OPENSSL_zalloc(ED25519_BYTES);
     assert_int_equal(X509_PUBKEY_set0_param(X509_get_X509_PUBKEY(leaf), OBJ_txt2obj("1.2.3.4", 1), V_ASN1_UNDEF, NULL,
-                                            half, ED25519_BYTES),
+                                            public_key, ED25519_BYTES),
                      1);
     assert_true(X509_sign(leaf, SSL_get_privatekey(p.ssl), NULL) > 0);
     shake_hands(&p);
@@ -307,13 +307,13 @@ static void a_certificate_with_a_key_of_an_unknown_kind_is_refused(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(what_comes_with_the_last_word_of_the_handshake_is_heard),
-        cmocka_unit_test(what_no_node_does_ends_the_connection),
+        cmocka_unit_test(data_that_arrives_with_the_end_of_the_handshake_is_read),
+        cmocka_unit_test(a_forbidden_record_ends_the_connection_without_an_alert),
         cmocka_unit_test(a_session_ticket_ends_the_connection),
         cmocka_unit_test(a_part_of_a_handshake_message_ends_the_connection),
         cmocka_unit_test(a_certificate_with_a_key_of_an_unknown_kind_is_refused),
-        cmocka_unit_test(records_in_pieces_are_read_whole_into_any_room),
-        cmocka_unit_test(openssl_hears_and_is_heard_when_keys_change_too),
+        cmocka_unit_test(split_records_are_read_into_buffers_of_any_size),
+        cmocka_unit_test(each_direction_updates_its_key_on_its_own),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
