@@ -6,7 +6,7 @@ if [ -z "${RGKV_OWN_NETWORK:-}" ] && [ "$(id -u)" = 0 ] && unshare -n true 2>/de
 fi
 [ -z "${RGKV_OWN_NETWORK:-}" ] || ip link set lo up || exit 1
 . "${top_srcdir:-.}/tests/fuse/lib.sh" || exit 1
-limit 110
+limit "$([ -n "${RGKVFS_FULL:-}" ] && echo 600 || echo 110)"
 cluster_start 3
 mount_start a || exit 1
 mount_start hard hard || exit 1
@@ -109,6 +109,23 @@ hold_root() {
     unset "mounted[$1]"
 }
 
+# The kernel may forget the control files again while the mount looks them up. That takes some 40 rounds to happen.
+forget_repeatedly() {
+    local round writer reader
+    for ((round = 1; round <= $2; round++)); do
+        bash -c "echo x > '$work/$1/new'" 2>/dev/null &
+        writer=$!
+        wait_until 5 grep -q 'path=/new' "$work/$1/.ctrl/mount/inflight" || fail "the creation does not wait"
+        cat "$work/$1/.ctrl/health" >/dev/null
+        mount -i -o remount,rw "$work/$1"
+        cat "$work/$1/.ctrl/health" >/dev/null &
+        reader=$!
+        wait_until 20 process_gone "$reader" || { abort_mounts; die "round $round: the control files stay unreachable"; }
+        echo all >"$work/$1/.ctrl/mount/abort"
+        wait "$writer"
+    done
+}
+
 # hard_begin: calls that wait for the cluster to come back (one in the mount, one perhaps in the kernel behind it); hard_end MS: they went on within so long after it did.
 hard_begin() {
     ( echo again >"$work/hard/later$1" && echo done >"$work/hard.write" ) &
@@ -147,6 +164,7 @@ echo >"$work/close"
 wait_until 5 hard_waiting 1 cut || fail "the close does not wait"
 timeout -s KILL 0.5 stat "$work/hard/cut" >/dev/null 2>&1
 hard_begin 1
+[ -z "${RGKVFS_FULL:-}" ] || forget_repeatedly held 150
 hold_root held
 mkdir "$work/fresh"
 within 4000 "a new mount gives up when its timeout is over" timeout 20 "$rgkvfs" "$controllers" "$work/fresh" -o timeout=2
