@@ -15,7 +15,7 @@ while read -r folder allowed; do
 done <<TABLE
 src/base base
 src/raft base raft
-src/rows base rows kv/machine.h kv/root.h
+src/rows base rows kv/root.h
 src/kv base rows kv
 src/kv/fs base rows kv
 src/kv/cross base rows kv

@@ -82,10 +82,10 @@ enum rgkv_err tree_address(const struct inode *n, uint32_t format, struct key *r
         q->flags |= KV_MUST_EXIST;
     if (by_flag) {
         q->flags |= KV_IF_INO;
-        *(q->op == KV_SETATTR || q->op == KV_PUT ? &q->of_ino : &q->ino) = n->ino;
+        q->ino = n->ino;
     } else if (inode_reserved(n) && (q->op == KV_PUT || q->op == KV_APPEND)) {
         q->flags |= KV_AS_INO;
-        q->of_ino = inode_reserved(n);
+        q->new_ino = inode_reserved(n);
     }
     return RGKV_OK;
 }

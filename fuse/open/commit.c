@@ -77,7 +77,7 @@ void commit_end_queued(struct handle *h, enum rgkv_err err) { wait_end_all(h, fa
 
 static bool flies_in_place(const struct handle *h) { return (!h->flying.whole && !h->flying_spill) || handle_updates(h); }
 
-static void commit_request(struct handle *h, struct kv_request *ret_q, uint8_t said[KV_UPLOAD_BYTES])
+static void commit_request(struct handle *h, struct kv_request *ret_q)
 {
     *ret_q = (struct kv_request){.mode = h->mode, .uid = h->uid, .gid = h->gid, .now_ns = h->staged_ns};
     if (h->clear_suid)
@@ -85,7 +85,7 @@ static void commit_request(struct handle *h, struct kv_request *ret_q, uint8_t s
     if (flies_in_place(h))
         ret_q->flags |= attr_in_place_flag(h->commit);
     if (h->flying_spill) {
-        spill_request(h->flying_spill, ret_q, said);
+        spill_request(h->flying_spill, ret_q);
         stage_condition(&h->flying, ret_q);
     } else
         stage_request(&h->flying, ret_q);
@@ -271,12 +271,11 @@ static void commit_ask(struct call *c, enum rgkv_err err, const char *why)
 {
     struct handle *h = ((struct commit_call *)c)->h;
     struct kv_request q;
-    uint8_t said[KV_UPLOAD_BYTES];
     if (err) {
         commit_not_sent(h, err, why);
         return;
     }
-    commit_request(h, &q, said);
+    commit_request(h, &q);
     c->since_us = mount_now_us(h->m); /* what was sent ahead had a timeout of its own */
     call_ask_node(c, h->node, &q, commit_done);
 }

@@ -158,7 +158,7 @@ static void pump(struct spill *s)
         DL_DELETE(s->queue, p);
         DL_APPEND(s->flying, p);
         s->asked++;
-        p->q.version = s->staged.id;
+        p->q.upload.id = s->staged.id;
         call_ask_node(&p->call, s->node, &p->q, piece_done);
         buf_release(&p->data); /* the client has its copy */
     }
@@ -213,7 +213,7 @@ void spill_add(struct spill *s, struct stage *pending)
     s->staged.pieces++;
     s->staged.hash += kv_piece_hash(&p->q);
     if (p->q.flags & KV_TRUNCATE)
-        s->size = p->q.length;
+        s->size = p->q.new_size;
     s->size = MAX(s->size, p->to);
     s->n++;
     s->m->spilled_bytes += p->bytes;
@@ -263,14 +263,13 @@ struct spill *spill_new(struct mount *m, struct inode *n)
     return s;
 }
 
-void spill_request(const struct spill *s, struct kv_request *q, uint8_t said[KV_UPLOAD_BYTES])
+void spill_request(const struct spill *s, struct kv_request *q)
 {
-    struct kv_upload staged = s->staged;
-    staged.length = s->size;
-    kv_upload_encode(&staged, said);
+    q->upload = s->staged;
+    q->upload.length = s->size;
     q->op = KV_PUT;
     q->flags |= KV_UPLOADED;
-    q->data = bytes_of(said, KV_UPLOAD_BYTES);
+    q->data = BYTES_EMPTY;
 }
 
 void spill_free(struct spill *s)
@@ -293,7 +292,7 @@ static void drop(struct spill *s)
     c->s = s;
     call_node(&c->call, s->node);
     s->asked++;
-    call_ask_node(&c->call, s->node, &(struct kv_request){.op = KV_UPLOAD_DROP, .version = s->staged.id}, drop_done);
+    call_ask_node(&c->call, s->node, &(struct kv_request){.op = KV_UPLOAD_DROP, .upload.id = s->staged.id}, drop_done);
 }
 
 void spill_abandon(struct spill *s)

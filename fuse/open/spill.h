@@ -27,8 +27,8 @@ enum rgkv_err spill_failed(const struct spill *s);
 /* Ends when there is room, or when all that was added is acknowledged; at once if that is so. CANCELLED by the caller's signal. */
 typedef void spill_then(struct call *c, enum rgkv_err err, const char *why);
 void spill_wait(struct spill *s, bool all, struct call *c, spill_then *then);
-/* Op, flags and data of the commit; `said` is what data points to. */
-void spill_request(const struct spill *s, struct kv_request *q, uint8_t said[KV_UPLOAD_BYTES]);
+/* Makes the request the commit of the upload. */
+void spill_request(const struct spill *s, struct kv_request *q);
 void spill_free(struct spill *s);                  /* it was committed */
 void spill_abandon(struct spill *s);               /* NULL is fine. The store is told, nobody waits for that */
 

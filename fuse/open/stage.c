@@ -225,7 +225,7 @@ static void request_patch(struct stage *s, struct kv_request *q)
     q->ranges = s->ranges;
     if (s->resized) {
         q->flags |= KV_TRUNCATE;
-        q->length = s->length;
+        q->new_size = s->length;
     }
 }
 
@@ -262,7 +262,7 @@ void stage_take(struct stage *s, struct kv_request *q, struct kv_range **ret_ran
         pack(s);
     if (s->resized) {
         q->flags |= KV_TRUNCATE;
-        q->length = s->length;
+        q->new_size = s->length;
     }
     *ret_ranges = s->ranges;
     *ret_data = s->data;

@@ -257,11 +257,11 @@ static void ask_part(struct dirhandle *d, uint32_t part)
     struct kv_request q = {.op = KV_LIST,
                            .flags = c->all ? KV_ALL_SHARDS : 0,
                            .shard = part,
-                           .length = page_entries(d)};
+                           .list.names_max = page_entries(d)};
     enum rgkv_err err = tree_key(d->node, &k);
     ASSERT(!err); /* dirhandle_more: without a path the key would be the root's */
     q.key = key_bytes_of(&k);
-    q.key2 = buf_bytes(&d->after);
+    q.list_after = buf_bytes(&d->after);
     d->asked++;
     call_ask(&c->call, &q, page_done);
 }

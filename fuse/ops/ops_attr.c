@@ -162,7 +162,7 @@ static void space_done(struct call *c, const struct client_effect *e)
     if (!e->err && space_parse(e->text, copies_of(c->m), &c->m->space))
         c->m->space.heard_us = mount_now_us(c->m);
     if (!tree_key(c->m->inodes.root, &dir) && dir.len)
-        call_ask(c, &(struct kv_request){.op = KV_XATTR_GET, .key = key_bytes_of(&dir), .key2 = bytes_str(ACCESS_QUOTA)}, quota_done);
+        call_ask(c, &(struct kv_request){.op = KV_XATTR_GET, .key = key_bytes_of(&dir), .xattr_name = bytes_str(ACCESS_QUOTA)}, quota_done);
     else
         reply_space(c);
 }

@@ -63,11 +63,9 @@ static void copied(struct call *call, const struct client_effect *e)
 static void copy_ask(struct copy_call *c, const struct handle *from, const struct key *source)
 {
     const struct handle *to = c->to;
-    uint8_t which[KV_CLONE_BYTES];
-    kv_clone_encode(&(struct kv_clone){from->node->ino, from->pin.version}, which);
     struct kv_request q = {.op = KV_PUT,
                            .key2 = key_bytes_of(source),
-                           .data = bytes_of(which, sizeof which),
+                           .clone = {.ino = from->node->ino, .version = from->pin.version},
                            .mode = handle_mode(to, &c->call),
                            .uid = to->uid,
                            .gid = to->gid,

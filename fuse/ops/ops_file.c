@@ -238,7 +238,7 @@ static void create_numbered(struct open_call *c, const struct key *k)
     if (number || !call_numbers(&c->call))
         create_staged(c, number);
     else
-        call_ask(&c->call, &(struct kv_request){.op = KV_NUMBERS, .key = key_bytes_of(k), .length = NUMBERS_AT_ONCE}, create_numbers_came);
+        call_ask(&c->call, &(struct kv_request){.op = KV_NUMBERS, .key = key_bytes_of(k), .n_numbers = NUMBERS_AT_ONCE}, create_numbers_came);
 }
 
 void fs_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode, struct fuse_file_info *fi)

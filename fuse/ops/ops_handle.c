@@ -60,7 +60,7 @@ static void look_in_list(struct handle_call *c)
     call_ask(&c->call,
              &(struct kv_request){.op = KV_LIST,
                                   .shard = kv_ino_shard(c->ino, c->call.m->nshards),
-                                  .key2 = buf_bytes(&c->after)},
+                                  .list_after = buf_bytes(&c->after)},
              listed);
 }
 

@@ -226,7 +226,7 @@ static void special_linked(struct call *call, const struct client_effect *e)
         call_reply_errno(call, ENOENT);
     else
         call_ask(call,
-                 &(struct kv_request){.op = KV_SETATTR, .flags = KV_IF_INO, .of_ino = e->reply->attr.ino, .key = key_bytes_of(&k), .set = KV_SET_MODE,
+                 &(struct kv_request){.op = KV_SETATTR, .flags = KV_IF_INO, .ino = e->reply->attr.ino, .key = key_bytes_of(&k), .set = KV_SET_MODE,
                                       .mode = mode_of_special(c->mode)},
                  made_done);
 }

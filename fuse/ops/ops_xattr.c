@@ -101,7 +101,7 @@ static void asked(struct call *call, const struct client_effect *e)
 
 static void ask(struct xattr_call *c)
 {
-    struct kv_request q = {.op = c->op, .flags = c->flags, .key2 = bytes_str(c->name), .data = buf_bytes(&c->value)};
+    struct kv_request q = {.op = c->op, .flags = c->flags, .xattr_name = bytes_str(c->name), .data = buf_bytes(&c->value)};
     call_ask_node(&c->call, c->call.node, &q, asked);
 }
 

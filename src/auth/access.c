@@ -314,8 +314,8 @@ static bool names_list(const struct access_scope *s, const struct kv_request *q)
     char room[ACCESS_NUMBER_BYTES];
     struct bytes number = access_number_key(s->list, room);
     return list_guard_is_for_list(q) || bytes_starts(q->key, number) ||
-           (has_two_keys(q) && bytes_starts(q->key2, number)) || (q->flags & KV_IF_INO && kv_ino_meant(q) == s->list) ||
-           (q->flags & KV_AS_INO && q->of_ino == s->list);
+           (has_two_keys(q) && bytes_starts(q->key2, number)) || (q->flags & KV_IF_INO && q->ino == s->list) ||
+           (q->flags & KV_AS_INO && q->new_ino == s->list);
 }
 
 /* Below the directory, or it itself. Only the state machine can tell that of a number. */
@@ -385,8 +385,6 @@ static bool allows_read(const struct access_line *l, enum ctrl_read what)
     return !l->path[0] || what == CTRL_READ_NODES; /* for df */
 }
 
-static bool is_of_groups(enum kv_op op) { return op == KV_RENAME_TARGET || op == KV_SETTLE || op == KV_RELEASE; }
-
 bool access_allows(const struct access_line *l, const struct access_scope *s, const struct msg *m)
 {
     bool admin = l->right == ACCESS_ADMIN;
@@ -401,7 +399,7 @@ bool access_allows(const struct access_line *l, const struct access_scope *s, co
     case MSG_CTRL_READ:
         return admin || allows_read(l, m->ctrl_read.what);
     case MSG_KV_REQUEST:
-        return admin ? !is_of_groups(m->kv_request.request.op) : allows_kv(l, s, &m->kv_request.request);
+        return admin ? !kv_op_between_shards(m->kv_request.request.op) : allows_kv(l, s, &m->kv_request.request);
     case MSG_ADMIN_REQUEST:
         return admin;
     case MSG_RAFT:
@@ -454,5 +452,5 @@ bool access_redeems(const struct access_line *l, const struct msg *m)
 {
     const struct kv_request *q = &m->kv_request.request;
     return l->once && m->kind == MSG_KV_REQUEST && q->op == KV_XATTR_SET && is_list(q->key) &&
-           bytes_eq(q->key2, bytes_str(ACCESS_REDEEM)) && q->data.len == ED25519_BYTES;
+           bytes_eq(q->xattr_name, bytes_str(ACCESS_REDEEM)) && q->data.len == ED25519_BYTES;
 }

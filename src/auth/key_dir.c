@@ -8,7 +8,10 @@ void key_dir_init(struct key_dir *d, const struct access_line *l, const uint8_t 
 
 static struct kv_request attribute(enum kv_op op, const char *name)
 {
-    return (struct kv_request){.op = op, .key = bytes_str(ACCESS_FILE), .key2 = bytes_str(name), .mode = KEY_LIST_MODE};
+    return (struct kv_request){.op = op,
+                               .key = bytes_str(ACCESS_FILE),
+                               .xattr_name = bytes_str(name),
+                               .mode = KEY_LIST_MODE};
 }
 
 struct kv_request key_dir_forget(const char *name) { return attribute(KV_XATTR_REMOVE, name); }

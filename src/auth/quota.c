@@ -83,12 +83,10 @@ static enum quota_word count_soon(const struct quota *q, uint64_t now_us)
 /* The stage that a request extends, commits or drops. NULL: none. */
 static struct quota_stage *stage_of(const struct quota *q, const struct kv_request *r)
 {
-    struct kv_upload staged = {.id = r->version};
-    bool commits = r->flags & KV_UPLOADED && kv_upload_decode(r->data, &staged);
-    if (!commits && r->op != KV_UPLOAD_WRITE && r->op != KV_UPLOAD_DROP)
+    if (!(r->flags & KV_UPLOADED) && r->op != KV_UPLOAD_WRITE && r->op != KV_UPLOAD_DROP)
         return NULL;
     for (unsigned i = 0; i < q->n_stages; i++)
-        if (q->stages[i].id == staged.id && q->stages[i].client == r->client)
+        if (q->stages[i].id == r->upload.id && q->stages[i].client == r->client)
             return &q->stages[i];
     return NULL;
 }
@@ -110,7 +108,7 @@ static uint64_t stages_expire(struct quota *q, uint64_t now_us)
 
 static uint64_t ranges_end(const struct kv_request *r)
 {
-    uint64_t last = r->flags & KV_TRUNCATE ? r->length : 0;
+    uint64_t last = r->flags & KV_TRUNCATE ? r->new_size : 0;
     for (unsigned i = 0; i < r->n_ranges; i++)
         last = MAX(last, r->ranges[i].offset + r->ranges[i].len);
     return last;
@@ -143,7 +141,7 @@ static void stages_note(struct quota *q, const struct kv_request *r, uint64_t no
         q->stages = mem_realloc(q->stages, (q->n_stages + 1) * sizeof(*q->stages));
         s = &q->stages[q->n_stages++];
     }
-    *s = (struct quota_stage){.client = r->client, .id = r->version, .bytes = bytes, .at_us = now_us};
+    *s = (struct quota_stage){.client = r->client, .id = r->upload.id, .bytes = bytes, .at_us = now_us};
 }
 
 /* ---- the cost of a request ---- */
@@ -164,7 +162,7 @@ static bool stat_key(const struct quota_world *w, const struct kv_request *r, st
                            .key = key,
                            .flags = r->flags & (KV_IF_INO | KV_HERE | KV_FOLLOWS_REDIRECTS | KV_NAME_REDIRECTED)};
     q.within = r->within;
-    q.ino = r->flags & KV_IF_INO ? kv_ino_meant(r) : 0;
+    q.ino = r->flags & KV_IF_INO ? r->ino : 0;
     return w->stat(w->arg, &q, ret_a) && ret_a->type == KV_FILE && (!q.ino || q.ino == ret_a->ino);
 }
 
@@ -173,10 +171,8 @@ static bool clone_size(const struct quota_world *w, const struct kv_request *r, 
     const struct kv_request by_name = {.shard = r->shard,
                                        .within = r->within,
                                        .flags = r->flags & (KV_FOLLOWS_REDIRECTS | KV_NAME_REDIRECTED)};
-    struct kv_clone source;
     struct kv_attr a;
-    if (!kv_clone_decode(r->data, &source) || !stat_key(w, &by_name, r->key2, &a) || a.ino != source.ino ||
-        a.version != source.version)
+    if (!stat_key(w, &by_name, r->key2, &a) || a.ino != r->clone.ino || a.version != r->clone.version)
         return false;
     *ret_bytes = a.size;
     return true;
@@ -186,13 +182,12 @@ static bool clone_size(const struct quota_world *w, const struct kv_request *r, 
 static bool length_of(const struct quota *q, const struct kv_request *r, const struct quota_world *w,
                       uint64_t *ret_bytes)
 {
-    struct kv_upload staged;
     if (r->flags & KV_CLONE)
         return clone_size(w, r, ret_bytes);
     if (r->op == KV_PATCH || r->op == KV_UPLOAD_WRITE)
         *ret_bytes = r->op == KV_PATCH ? ranges_end(r) : stage_size(q, r);
     else
-        *ret_bytes = r->flags & KV_UPLOADED && kv_upload_decode(r->data, &staged) ? staged.length : r->data.len;
+        *ret_bytes = r->flags & KV_UPLOADED ? r->upload.length : r->data.len;
     return true;
 }
 

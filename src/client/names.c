@@ -34,7 +34,7 @@ static void name_forget(struct client *c, struct name *n)
 static struct bytes number_of(const struct kv_request *q, char room[24])
 {
     if (q->flags & KV_IF_INO)
-        return bytes_of(room, (size_t)snprintf(room, 24, "/%016llx", (unsigned long long)kv_ino_meant(q)));
+        return bytes_of(room, (size_t)snprintf(room, 24, "/%016llx", (unsigned long long)q->ino));
     return q->key.len && q->key.data[0] == '/' ? bytes_first(q->key, MIN(q->key.len, 17u)) : BYTES_EMPTY;
 }
 
@@ -58,10 +58,10 @@ uint32_t names_shard(const struct client *c, struct bytes key)
     return n ? n->shard : kv_key_shard(key, c->view.nshards);
 }
 
-uint64_t names_told(const struct client *c, struct bytes key)
+struct kv_shard_hint names_hint(const struct client *c, struct bytes key)
 {
     const struct name *n = name_find(c, top_of(key));
-    return n ? (uint64_t)n->shard + 1 : 0;
+    return (struct kv_shard_hint){.known = n != NULL, .shard = n ? n->shard : 0};
 }
 
 void names_learn(struct client *c, struct kv_request *q, uint32_t shard)
@@ -92,7 +92,7 @@ bool names_search(const struct client *c, struct request *r, enum rgkv_err err, 
     if (c->view.format < FORMAT_INODES || !kv_by_number(q) ||
         (err != RGKV_NOT_FOUND && !(err == RGKV_STALE && old_version)))
         return false;
-    uint32_t of_key = kv_key_shard(q->key, c->view.nshards), of_number = kv_ino_shard(kv_ino_meant(q), c->view.nshards);
+    uint32_t of_key = kv_key_shard(q->key, c->view.nshards), of_number = kv_ino_shard(q->ino, c->view.nshards);
     bool is_path = q->key.data[0] != '/' && top_of(q->key).len < q->key.len;
     if (!r->sent_on && q->shard != of_key) {
         *ret_shard = of_key;

@@ -135,8 +135,7 @@ static void look_clone(struct kv *k, const struct kv_request *q, struct bytes pl
 /* Not all of it: what is below a directory that gets another name, or of a hole that is closed, is not worth the walk. */
 static void look_request(struct kv *k, const struct kv_request *q)
 {
-    struct kv_upload staged;
-    if (q->shard >= k->nshards || kv_serving(&k->shards[q->shard]) || q->op == KV_RENAME_TARGET || q->op == KV_SETTLE || q->op == KV_RELEASE)
+    if (q->shard >= k->nshards || kv_serving(&k->shards[q->shard]) || kv_op_between_shards(q->op))
         return;
     dedup_look(k, q);
     struct op o = {.k = k, .rows = &k->rows, .q = q};
@@ -158,15 +157,15 @@ static void look_request(struct kv *k, const struct kv_request *q)
         break;
     case KV_UPLOAD_WRITE:
     case KV_UPLOAD_DROP:
-        look(k, row_stage(q->shard, q->version));
+        look(k, row_stage(q->shard, q->upload.id));
         break;
     case KV_XATTR_SET:
     case KV_XATTR_REMOVE:
         look_xattrs(k, q, o.at.key);
         break;
     default:
-        if (q->flags & KV_UPLOADED && kv_upload_decode(q->data, &staged))
-            look(k, row_stage(q->shard, staged.id));
+        if (q->flags & KV_UPLOADED)
+            look(k, row_stage(q->shard, q->upload.id));
         if (q->flags & KV_CLONE && o.at2.key.len)
             look_clone(k, q, o.at2.key);
         break;

@@ -1,4 +1,6 @@
-#include "kv/machine.h"
+#include "kv/request.h"
+
+#include "kv/root.h"
 
 const char *kv_op_name(uint32_t op)
 {
@@ -45,16 +47,15 @@ static bool is_of_root(const struct kv_request *q)
 static bool inodes_fields_fit(const struct kv_request *q)
 {
     bool writes = q->op == KV_PUT || q->op == KV_PATCH || q->op == KV_APPEND;
-    bool between_groups = q->op == KV_RENAME_TARGET || q->op == KV_SETTLE || q->op == KV_RELEASE;
-    if ((q->flags & KV_BASE_BEFORE && !writes) || (q->flags & KV_NUMBER_REDIRECTED && !kv_by_number(q)) || (q->within && between_groups))
+    if ((q->flags & KV_BASE_BEFORE && !writes) || (q->flags & KV_NUMBER_REDIRECTED && !kv_by_number(q)) || (q->within && kv_op_between_shards(q->op)))
         return false;
-    return q->file_base <= q->file_version && (!q->file_version || q->op == KV_RENAME_TARGET) && (!q->root_changes || is_of_root(q));
+    return q->target.base <= q->target.version && (!q->target.version || q->op == KV_RENAME_TARGET) && (!q->root_changes || is_of_root(q));
 }
 
 static bool may_name_ino(const struct kv_request *q)
 {
     if (q->op == KV_PATCH || q->op == KV_APPEND)
-        return !(q->set & KV_SET_ATIME); /* ino lies where atime_ns does */
+        return !(q->set & KV_SET_ATIME); /* the wire has one number for both */
     if (names_ino_since_inodes(q->op))
         return kv_by_number(q);
     return q->op == KV_GET || q->op == KV_STAT || (q->op == KV_SETATTR && q->key.len) || is_xattr(q->op);
@@ -78,12 +79,13 @@ static enum rgkv_err shape_check(const struct kv_request *q, uint32_t nshards)
         return RGKV_INVALID;
     if (q->flags & KV_PARENT && q->op != KV_STAT)
         return RGKV_INVALID;
-    bool number_fits = kv_ino_shard(q->of_ino, nshards) == q->shard || q->flags & KV_FOLLOWS_REDIRECTS; /* it was sent on since it got the number */
+    bool number_fits = kv_ino_shard(q->new_ino, nshards) == q->shard || q->flags & KV_FOLLOWS_REDIRECTS; /* it was sent on since it got the number */
     if (q->flags & KV_AS_INO && ((q->op != KV_PUT && q->op != KV_APPEND) || !number_fits))
         return RGKV_INVALID;
-    if (q->op == KV_NUMBERS && (q->length == 0 || q->length > KV_NUMBERS_MAX))
+    if (q->op == KV_NUMBERS && (q->n_numbers == 0 || q->n_numbers > KV_NUMBERS_MAX))
         return RGKV_INVALID;
-    if (!kv_op_reads(q->op) && (q->seq == 0 || q->floor > q->seq))
+    bool numbered = kv_op_between_shards(q->op) ? q->intent.number && q->intent.floor <= q->intent.number : q->seq && q->floor <= q->seq;
+    if (!kv_op_reads(q->op) && !numbered)
         return RGKV_INVALID;
     return q->data.len > DATA_BYTES_MAX ? RGKV_TOO_LARGE : RGKV_OK;
 }
@@ -126,7 +128,7 @@ static enum rgkv_err ranges_check(const struct kv_request *q)
             return RGKV_TOO_LARGE;
         sum += q->ranges[i].len;
     }
-    if (q->flags & KV_TRUNCATE && q->length > VALUE_BYTES_MAX)
+    if (q->flags & KV_TRUNCATE && q->new_size > VALUE_BYTES_MAX)
         return RGKV_TOO_LARGE;
     return sum == q->data.len ? RGKV_OK : RGKV_INVALID;
 }
@@ -140,23 +142,21 @@ static enum rgkv_err target_check(struct bytes target)
 
 static enum rgkv_err put_check(const struct kv_request *q, uint32_t nshards)
 {
-    struct kv_upload s;
-    struct kv_clone c;
-    if (q->flags & KV_CLONE)
-        return q->flags & KV_UPLOADED || !kv_clone_decode(q->data, &c) ? RGKV_INVALID : key2_check(q, nshards);
-    if (!(q->flags & KV_UPLOADED))
+    if (!(q->flags & (KV_CLONE | KV_UPLOADED)))
         return RGKV_OK;
-    if (!kv_upload_decode(q->data, &s))
+    if (q->data.len || (q->flags & KV_CLONE && q->flags & KV_UPLOADED))
         return RGKV_INVALID;
-    return s.length > VALUE_BYTES_MAX ? RGKV_TOO_LARGE : RGKV_OK;
+    if (q->flags & KV_CLONE)
+        return key2_check(q, nshards);
+    return q->upload.length > VALUE_BYTES_MAX ? RGKV_TOO_LARGE : RGKV_OK;
 }
 
 /* The name of an extended attribute: as setxattr(2) takes it. */
 static enum rgkv_err xattr_check(const struct kv_request *q)
 {
-    if (q->key2.len == 0 || memchr(q->key2.data, 0, q->key2.len))
+    if (q->xattr_name.len == 0 || memchr(q->xattr_name.data, 0, q->xattr_name.len))
         return RGKV_INVALID;
-    return q->key2.len > KEY_COMPONENT_BYTES_MAX ? RGKV_RANGE : RGKV_OK;
+    return q->xattr_name.len > KEY_COMPONENT_BYTES_MAX ? RGKV_RANGE : RGKV_OK;
 }
 
 /* Where a page of names goes on: any name, also one that is no key, but none that is too long to be in that directory. */
@@ -168,8 +168,22 @@ static enum rgkv_err after_check(struct bytes dir, struct bytes name)
 
 static enum rgkv_err list_check(const struct kv_request *q)
 {
-    struct bytes way;
-    return q->flags & KV_PATH_LOOKUP && !key_last(q->key, q->offset, &way) ? RGKV_INVALID : after_check(q->key, q->key2);
+    struct bytes dirs;
+    return q->flags & KV_PATH_LOOKUP && !key_last(q->key, q->list.path_dirs, &dirs) ? RGKV_INVALID : after_check(q->key, q->list_after);
+}
+
+static enum rgkv_err rename_target_check(const struct kv_request *q, uint32_t nshards)
+{
+    if (q->intent.source >= nshards || q->n_ranges > 1 || q->target.size > VALUE_BYTES_MAX)
+        return RGKV_INVALID;
+    if (q->n_ranges == 0)
+        return RGKV_OK;
+    if (q->ranges[0].len > q->data.len || q->target.type < KV_FILE || q->target.type > KV_LINK)
+        return RGKV_INVALID;
+    if (q->target.type == KV_DIR && (q->target.size || memchr(q->key.data, '/', q->key.len)))
+        return RGKV_INVALID;
+    uint64_t offset = q->ranges[0].offset, len = q->ranges[0].len;
+    return offset > q->target.size || len > q->target.size - offset || (len == 0 && offset < q->target.size) ? RGKV_INVALID : RGKV_OK;
 }
 
 static enum rgkv_err op_check(const struct kv_request *q, uint32_t nshards)
@@ -185,7 +199,7 @@ static enum rgkv_err op_check(const struct kv_request *q, uint32_t nshards)
     case KV_PUT:
         return put_check(q, nshards);
     case KV_RENAME_TARGET:
-        return land_check(q, nshards);
+        return rename_target_check(q, nshards);
     case KV_XATTR_SET:
     case KV_XATTR_REMOVE:
     case KV_XATTR_GET:
@@ -224,7 +238,7 @@ enum rgkv_err kv_request_check(const struct kv_request *q, uint32_t nshards)
 uint32_t kv_request_format(const struct kv_request *q)
 {
     bool new_by_number = q->flags & KV_IF_INO && names_ino_since_inodes(q->op);
-    if (q->within || q->file_version || q->flags & (KV_BASE_BEFORE | KV_NUMBER_REDIRECTED) || new_by_number || is_of_root(q))
+    if (q->within || q->target.version || q->flags & (KV_BASE_BEFORE | KV_NUMBER_REDIRECTED) || new_by_number || is_of_root(q))
         return FORMAT_INODES;
     if (q->flags & KV_CHOWN)
         return FORMAT_OWNERS;
@@ -234,11 +248,33 @@ uint32_t kv_request_format(const struct kv_request *q)
         return FORMAT_PATH_LOOKUP;
     if (q->flags & KV_ALL_SHARDS)
         return q->op == KV_TIME ? FORMAT_DELTAS : FORMAT_ROOT;
-    if (q->op == KV_RELEASE || (q->op == KV_RENAME_TARGET && q->n_ranges && q->offset == KV_DIR))
+    if (q->op == KV_RELEASE || (q->op == KV_RENAME_TARGET && q->n_ranges && q->target.type == KV_DIR))
         return FORMAT_REDIRECTS;
     if (q->op == KV_HARD_LINK || q->op == KV_NUMBERS || q->flags & (KV_AS_INO | KV_PARENT))
         return FORMAT_DIR_PREFIXES;
     bool two_keys = q->op == KV_RENAME || q->op == KV_EXCHANGE;
     bool follows = q->flags & KV_IF_INO && (q->op == KV_APPEND || q->op == KV_STAT);
     return follows || by_number(q->key) || (two_keys && by_number(q->key2)) ? FORMAT_DIR_PREFIXES : FORMAT_FIRST;
+}
+
+uint64_t kv_piece_hash(const struct kv_request *piece)
+{
+    uint64_t hash = piece->flags & KV_TRUNCATE ? piece->new_size + 1 : 0;
+    struct bytes data = piece->data;
+    for (unsigned i = 0; i < piece->n_ranges; i++) {
+        hash = hash64_seeded(bytes_first(data, piece->ranges[i].len), hash + piece->ranges[i].offset);
+        data = bytes_from(data, piece->ranges[i].len);
+    }
+    return hash;
+}
+
+#define MODE_SUID 04000u
+#define MODE_SGID 02000u
+#define MODE_GROUP_EXEC 00010u
+
+/* As the kernel does it: setgid without the group's execute bit means locking and stays. */
+uint32_t kv_mode_cleared(uint32_t mode)
+{
+    uint32_t gone = MODE_SUID | (mode & MODE_GROUP_EXEC ? MODE_SGID : 0);
+    return mode & ~gone;
 }

@@ -108,7 +108,7 @@ static void land_send(struct node *n, struct replica *r, struct crossing *c, con
     if (c->give_up) {
         m.kv_request.request.n_ranges = 0;
         m.kv_request.request.data = BYTES_EMPTY;
-        m.kv_request.request.version = RGKV_FULL;
+        m.kv_request.request.intent.outcome = RGKV_FULL;
     }
     c->request_id = m.id;
     c->waiting = true;
@@ -120,8 +120,8 @@ static void settle(struct node *n, struct replica *r, struct crossing *c, const 
     if (n->now_us < c->nudge_us)
         return;
     struct kv_command command = {.kind = KV_REQUEST, .time_us = replica_time_us(n, r),
-                                 .request = {.op = KV_SETTLE, .shard = i->shard, .flags = KV_NAME_REDIRECTED, .key = i->key, .seq = i->number,
-                                             .version = c->outcome, .offset = c->elsewhere}};
+                                 .request = {.op = KV_SETTLE, .shard = i->shard, .flags = KV_NAME_REDIRECTED, .key = i->key,
+                                             .intent = {.number = i->number, .outcome = c->outcome}, .key2_hint = c->elsewhere}};
     enum rgkv_err err = replica_propose(n, r, kv_command_encode(&command), 0, 0);
     c->nudge_us = c->deadline_us = n->now_us + (err ? TICK_US : SETTLE_AGAIN_US);
 }
@@ -197,7 +197,7 @@ static void answered(struct node *n, struct crossing *c, const struct kv_reply *
     c->outcome = a->err;
     c->nudge_us = 0;
     if (a->err == RGKV_ELSEWHERE) { /* perhaps for some milliseconds only: another rename of that name is between its steps */
-        c->elsewhere = a->has_attr ? a->attr.size + 1 : 0;
+        c->elsewhere = (struct kv_shard_hint){.known = a->has_attr, .shard = a->has_attr ? a->attr.size : 0};
         c->nudge_us = c->deadline_us = n->now_us + LAND_RETRY_MIN_US;
     }
 }

@@ -35,8 +35,8 @@ void list_guard_translate(struct kv_request *q, uint32_t nshards, struct buf roo
     translate(&q->key, nshards, &room[0]);
     if (two_keys || lists_root(q))
         translate(&q->key2, nshards, &room[1]);
-    if (lists_root(q) && q->length == 1)
-        q->length = 2; /* A page of only the list would be empty, and the client could not go on. */
+    if (lists_root(q) && q->list.names_max == 1)
+        q->list.names_max = 2; /* A page of only the list would be empty, and the client could not go on. */
 }
 
 static void filter_names(struct bytes names, struct bytes stand_in, struct buf *out)

@@ -1,4 +1,4 @@
-#include "kv/machine.h"
+#include "rows/key.h"
 
 static bool component_is_dots(struct bytes c)
 {

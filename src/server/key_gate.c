@@ -123,7 +123,7 @@ static bool fits_quota(struct passage *p, const struct kv_request *q, char room[
         return true; /* In the last two cases the node refuses the request. */
     p->place.dir = p->scope.dir ? access_number_key(p->scope.dir, room) : bytes_str(p->line->path);
     p->place.max_bytes = p->line->max_bytes;
-    if (q->op == KV_XATTR_GET && bytes_eq(q->key2, bytes_str(ACCESS_QUOTA)))
+    if (q->op == KV_XATTR_GET && bytes_eq(q->xattr_name, bytes_str(ACCESS_QUOTA)))
         return answer_quota(p);
     enum rgkv_err err = kv_op_reads(q->op) ? RGKV_OK : quotas_ask(p->gate->quotas, &p->place, q);
     return !err || (err == RGKV_BUSY ? retry_later(p, err) : refuse(p, err));

@@ -176,8 +176,8 @@ static void ask_page(struct count *c)
     struct quotas *s = c->of->set;
     struct kv_request q = {.op = KV_LIST,
                            .key = buf_bytes(&c->listed),
-                           .key2 = buf_bytes(&c->after),
-                           .length = PAGE_NAMES};
+                           .list_after = buf_bytes(&c->after),
+                           .list.names_max = PAGE_NAMES};
     s->send(s->arg, &q, on_page, c);
 }
 

@@ -99,7 +99,7 @@ static void gone(struct server *s, uint64_t conn)
 /* ---- connections ---- */
 
 /* Of the cluster's key; 0: the node has none. */
-static uint64_t key_number(const struct server *s)
+static uint64_t cluster_key_id(const struct server *s)
 {
     return s->identity ? (tls_identity_cluster(s->identity) & CTRL_KEY_MASK) | (tls_identity_renews(s->identity) ? CTRL_KEY_RENEWS : 0) : 0;
 }
@@ -110,7 +110,7 @@ static void fill_hello(void *arg, struct msg *m)
     m->kind = MSG_HELLO;
     m->cluster = node_cluster(s->node);
     m->hello.node = node_id(s->node);
-    m->hello.client = s->identity && !s->both ? key_number(s) : 0; /* mounts learn from it that this cluster has keys */
+    m->hello.client = s->identity && !s->both ? cluster_key_id(s) : 0; /* mounts learn from it that this cluster has keys */
     memcpy(m->hello.addr, s->advertise, sizeof(m->hello.addr));
     memcpy(m->hello.version, s->version, sizeof(m->hello.version));
 }
@@ -412,7 +412,7 @@ static void tell_metrics(struct server *s)
         {0, CTRL_METRIC_MEMORY, CTRL_MEMORY_CACHE, s->memory.cache},
         {0, CTRL_METRIC_MEMORY, CTRL_MEMORY_INDEXES, s->memory.indexes},
         {0, CTRL_METRIC_LOOP_WORK, 0, lag_longest(&s->lag).worked_us},
-        {0, CTRL_METRIC_KEY, 0, key_number(s)},
+        {0, CTRL_METRIC_KEY, 0, cluster_key_id(s)},
         {0, CTRL_METRIC_KEYS_AGE, 0, s->keys ? key_list_age_us(s->keys) / 1000000 : 0},
     };
     static_assert(ARRAY_LEN(rows) <= NODE_METRICS_MAX, "they fit");

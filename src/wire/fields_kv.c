@@ -30,11 +30,97 @@ void take_tail(struct body_in *in, bool announced, uint64_t *ret_numbers, unsign
     in_refuse(in, present && (!in->bulk.ok || !any_set(ret_numbers, n)));
 }
 
-static bool has_tail(const struct kv_request *q) { return q->within || q->file_version || q->file_base || q->root_changes; }
+/* ---- which field a number of the image holds ---- */
+
+/* The image has fewer numbers than a request has fields, so the operation and its flags select the fields. A number that an operation does not use still
+ * has a field, so that a request is encoded again exactly as it came. */
+struct slots {
+    uint64_t *client, *seq, *floor, *version, *offset, *length, *atime;
+};
+
+static bool has_hint(enum kv_op op) { return op == KV_RENAME || op == KV_SETTLE; }
+static bool has_source(enum kv_op op) { return op == KV_RENAME_TARGET || op == KV_RELEASE; }
+
+/* PUT and SETATTR may set the atime, so their KV_IF_INO uses `length`. */
+static bool ino_is_in_length(const struct kv_request *q) { return q->flags & KV_IF_INO && (q->op == KV_PUT || q->op == KV_SETATTR); }
+
+static struct slots slots_of(struct kv_request *q)
+{
+    struct slots s = {&q->client, &q->seq, &q->floor, &q->version, &q->offset, &q->length, (uint64_t *)&q->atime_ns};
+    if (q->flags & KV_AS_INO)
+        s.length = &q->new_ino;
+    else if (q->op == KV_PATCH || q->op == KV_UPLOAD_WRITE)
+        s.length = &q->new_size;
+    if (q->flags & KV_IF_INO)
+        *(ino_is_in_length(q) ? &s.length : &s.atime) = &q->ino;
+    if (kv_op_between_shards(q->op)) {
+        s.seq = &q->intent.number;
+        s.floor = &q->intent.floor;
+        s.version = q->op == KV_RELEASE ? &q->intent.redirect : &q->intent.outcome;
+    }
+    if (has_source(q->op))
+        s.client = &q->intent.source;
+    if (has_hint(q->op))
+        s.offset = &q->key2_hint.shard;
+    if (q->op == KV_UPLOAD_WRITE || q->op == KV_UPLOAD_DROP) {
+        s.version = &q->upload.id;
+    } else if (q->op == KV_NUMBERS) {
+        s.length = &q->n_numbers;
+    } else if (q->op == KV_LIST) {
+        s.offset = &q->list.path_dirs;
+        s.length = &q->list.names_max;
+    } else if (q->op == KV_RENAME_TARGET) {
+        s.version = q->n_ranges ? &q->target.ino : s.version;
+        s.offset = &q->target.type;
+        s.length = &q->target.size;
+    }
+    return s;
+}
+
+/* A PUT with KV_UPLOADED or KV_CLONE carries that struct in place of data. Returns its number of fields, or 0. */
+static unsigned data_fields(struct kv_request *q, uint64_t *ret_fields[4])
+{
+    bool upload = q->flags & KV_UPLOADED;
+    if (q->op != KV_PUT || !(q->flags & (KV_UPLOADED | KV_CLONE)))
+        return 0;
+    ret_fields[0] = upload ? &q->upload.id : &q->clone.ino;
+    ret_fields[1] = upload ? &q->upload.pieces : &q->clone.version;
+    ret_fields[2] = &q->upload.length;
+    ret_fields[3] = &q->upload.hash;
+    return upload ? 4 : 2;
+}
+
+static struct bytes data_encode(const struct kv_request *q, uint64_t room[4])
+{
+    uint64_t *fields[4];
+    unsigned n = q->data.len ? 0 : data_fields((struct kv_request *)q, fields);
+    for (unsigned i = 0; i < n; i++)
+        room[i] = htole64(*fields[i]);
+    return n ? bytes_of(room, n * sizeof(*room)) : q->data;
+}
+
+/* Data of another length stays, and kv_request_check refuses it. */
+static void data_decode(struct body_in *in, struct kv_request *q)
+{
+    uint64_t *fields[4];
+    unsigned n = data_fields(q, fields);
+    struct reader r = reader_of(q->data);
+    in_refuse(in, n && !q->data.len);
+    if (q->data.len != n * sizeof(uint64_t))
+        return;
+    for (unsigned i = 0; i < n; i++)
+        *fields[i] = read_le64(&r);
+    q->data = r.rest;
+}
+
+/* ---- the request ---- */
+
+static bool has_tail(const struct kv_request *q) { return q->within || q->target.version || q->target.base || q->root_changes; }
 
 size_t kv_request_bulk_bytes(const struct kv_request *q)
 {
-    return q->key.len + q->key2.len + q->data.len + (has_tail(q) ? KV_REQUEST_TAIL_BYTES : 0);
+    uint64_t room[4];
+    return q->key.len + q->key2.len + data_encode(q, room).len + (has_tail(q) ? KV_REQUEST_TAIL_BYTES : 0);
 }
 
 static void put_ranges(struct body_out *o, const struct kv_request *q, unsigned table)
@@ -46,25 +132,28 @@ static void put_ranges(struct body_out *o, const struct kv_request *q, unsigned 
 void put_kv_request(struct body_out *o, const struct kv_request *q, unsigned table)
 {
     ASSERT(q->key.len <= KEY_BYTES_MAX && q->key2.len <= KEY_BYTES_MAX && q->data.len <= DATA_BYTES_MAX);
-    put_number(o, q->client);
-    put_number(o, q->seq);
-    put_number(o, q->floor);
+    uint64_t room[4];
+    const struct slots s = slots_of((struct kv_request *)q);
+    const struct bytes data = data_encode(q, room);
+    put_number(o, *s.client + has_source(q->op)); /* A shard travels as its number plus one. */
+    put_number(o, *s.seq);
+    put_number(o, *s.floor);
     put_number(o, q->born_us);
     put_pair(o, q->shard, q->op | (has_tail(q) ? HAS_TAIL : 0));
     put_pair(o, q->flags, q->set);
     put_pair(o, (uint32_t)q->key.len, (uint32_t)q->key2.len);
-    put_pair(o, (uint32_t)q->data.len, q->mode);
+    put_pair(o, (uint32_t)data.len, q->mode);
     put_pair(o, q->uid, q->gid);
-    put_number(o, q->version);
-    put_number(o, q->offset);
-    put_number(o, q->length);
-    put_number(o, (uint64_t)q->atime_ns);
+    put_number(o, *s.version);
+    put_number(o, *s.offset + (has_hint(q->op) && q->key2_hint.known));
+    put_number(o, *s.length);
+    put_number(o, *s.atime);
     put_number(o, (uint64_t)q->mtime_ns);
     put_number(o, (uint64_t)q->now_ns);
     put_bulk(o, q->key);
     put_bulk(o, q->key2);
-    put_bulk(o, q->data);
-    put_tail(o, (uint64_t[]){q->within, q->file_version, q->file_base, q->root_changes}, KV_REQUEST_TAIL_BYTES / 8);
+    put_bulk(o, data);
+    put_tail(o, (uint64_t[]){q->within, q->target.version, q->target.base, q->root_changes}, KV_REQUEST_TAIL_BYTES / 8);
     put_ranges(o, q, table);
 }
 
@@ -90,9 +179,8 @@ static void take_ranges(struct body_in *in, struct kv_request *q, unsigned table
 void take_kv_request(struct body_in *in, struct kv_request *q, unsigned table)
 {
     uint32_t op, key_len, key2_len, data_len;
-    q->client = take_number(in);
-    q->seq = take_number(in);
-    q->floor = take_number(in);
+    uint64_t client = take_number(in), seq = take_number(in), floor = take_number(in);
+    *q = (struct kv_request){0};
     q->born_us = take_number(in);
     take_pair(in, &q->shard, &op);
     q->op = in_op(in, op & ~HAS_TAIL);
@@ -100,10 +188,7 @@ void take_kv_request(struct body_in *in, struct kv_request *q, unsigned table)
     take_pair(in, &key_len, &key2_len);
     take_pair(in, &data_len, &q->mode);
     take_pair(in, &q->uid, &q->gid);
-    q->version = take_number(in);
-    q->offset = take_number(in);
-    q->length = take_number(in);
-    q->atime_ns = (int64_t)take_number(in);
+    uint64_t version = take_number(in), offset = take_number(in), length = take_number(in), atime = take_number(in);
     q->mtime_ns = (int64_t)take_number(in);
     q->now_ns = (int64_t)take_number(in);
     q->key = take_bulk(in, key_len, KEY_BYTES_MAX);
@@ -112,8 +197,21 @@ void take_kv_request(struct body_in *in, struct kv_request *q, unsigned table)
     uint64_t tail[KV_REQUEST_TAIL_BYTES / 8];
     take_tail(in, op & HAS_TAIL, tail, ARRAY_LEN(tail));
     q->within = tail[0];
-    q->file_version = tail[1];
-    q->file_base = tail[2];
+    q->target.version = tail[1];
+    q->target.base = tail[2];
     q->root_changes = tail[3];
     take_ranges(in, q, table);
+    data_decode(in, q);
+
+    const struct slots s = slots_of(q);
+    q->key2_hint.known = has_hint(q->op) && offset;
+    *s.client = client - has_source(q->op);
+    *s.seq = seq;
+    *s.floor = floor;
+    *s.version = version;
+    *s.offset = offset - q->key2_hint.known;
+    *s.length = length;
+    *s.atime = atime;
+    if (ino_is_in_length(q) && q->flags & KV_AS_INO)
+        q->new_ino = q->ino;
 }

@@ -32,7 +32,7 @@ static void kv_ask(struct kv *k, enum kv_op op, const char *key)
 {
     struct kv_reply reply;
     struct buf out = {0};
-    struct kv_request q = {.op = op, .key = bytes_str(key), .length = 1000};
+    struct kv_request q = {.op = op, .key = bytes_str(key), .length = 1000, .list.names_max = 1000};
     q.shard = kv_key_shard(q.key, SHARDS);
     enum rgkv_err err = kv_read(k, &q, &out, &reply);
     (void)err; /* DAMAGED, mostly */

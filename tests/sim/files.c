@@ -252,7 +252,6 @@ static void change_submit(struct sim *s, struct sim_files *f)
         [CHANGE_RENAME] = KV_RENAME,   [CHANGE_DELETE] = KV_DELETE, [CHANGE_RENAME_DIR] = KV_RENAME};
     const struct file *file = f->names[f->first];
     char first[PATH_BYTES], second[PATH_BYTES];
-    uint8_t clone[KV_CLONE_BYTES];
     struct kv_range range = {0, (uint32_t)f->data.len};
     struct kv_request q = {.op = ops[f->change], .key = files_path(f, f->first, first), .mode = 0644};
     unsigned dir = f->first / NAMES_PER_DIR;
@@ -272,11 +271,10 @@ static void change_submit(struct sim *s, struct sim_files *f)
         q.data = buf_bytes(&f->data);
         break;
     case CHANGE_CLONE:
-        kv_clone_encode(&(struct kv_clone){file->ino, file->version}, clone);
+        q.clone = (struct kv_clone){file->ino, file->version};
         q.flags = KV_CLONE;
         q.key2 = q.key;
         q.key = files_path(f, f->second, second);
-        q.data = bytes_of(clone, sizeof(clone));
         break;
     case CHANGE_LINK:
     case CHANGE_RENAME:

@@ -39,7 +39,7 @@ static void request_submit(struct sim *s, struct sim_files *f, struct kv_request
     q->flags = KV_IF_INO | KV_MUST_EXIST;
     q->key = bytes_str(o->path);
     q->within = o->within == UNCONFINED ? 0 : f->dirs[o->within].ino;
-    *(q->op == KV_PUT ? &q->of_ino : &q->ino) = o->ino;
+    q->ino = o->ino;
     sim_trace(s, "files: %s of the open file %llx at %s, confined to %u", kv_op_name(q->op), (unsigned long long)o->ino,
               o->path, o->within);
     files_submit(s, o->caller, &o->op, q);

@@ -95,7 +95,7 @@ static struct kv_request piece(const struct sim_values *v, unsigned i, char text
 {
     piece_text(text, v->number, i);
     *range = (struct kv_range){i * PIECE_BYTES, PIECE_BYTES};
-    return (struct kv_request){.op = KV_UPLOAD_WRITE, .version = v->stage, .data = bytes_str(text), .n_ranges = 1, .ranges = range};
+    return (struct kv_request){.op = KV_UPLOAD_WRITE, .upload.id = v->stage, .data = bytes_str(text), .n_ranges = 1, .ranges = range};
 }
 
 static void ask_pieces(struct sim *s, struct sim_caller *c)
@@ -112,7 +112,6 @@ static void ask_commit(struct sim *s, struct sim_caller *c)
 {
     struct sim_values *v = &c->values;
     struct kv_upload staged = {.id = v->stage, .pieces = pieces_of(v->number)};
-    uint8_t said[KV_UPLOAD_BYTES];
     for (unsigned i = 0; i < staged.pieces; i++) {
         char text[PIECE_BYTES + 1];
         struct kv_range range;
@@ -120,8 +119,7 @@ static void ask_commit(struct sim *s, struct sim_caller *c)
         staged.hash += kv_piece_hash(&q);
     }
     staged.length = staged.pieces * PIECE_BYTES;
-    kv_upload_encode(&staged, said);
-    ask(s, c, &(struct kv_request){.op = KV_PUT, .flags = KV_UPLOADED, .data = bytes_of(said, sizeof said)}, 'v', some_deadline(s));
+    ask(s, c, &(struct kv_request){.op = KV_PUT, .flags = KV_UPLOADED, .upload = staged}, 'v', some_deadline(s));
 }
 
 static bool is_whole(struct bytes data, unsigned number)
@@ -142,11 +140,9 @@ static bool is_whole(struct bytes data, unsigned number)
 static void ask_clone(struct sim *s, struct sim_caller *c)
 {
     struct sim_values *v = &c->values;
-    uint8_t data[KV_CLONE_BYTES];
     char value[8];
     snprintf(value, sizeof value, "v%u", c->index);
-    kv_clone_encode(&(struct kv_clone){v->seen_ino, v->seen_version}, data);
-    ask(s, c, &(struct kv_request){.op = KV_PUT, .flags = KV_CLONE, .key2 = bytes_str(value), .data = bytes_of(data, sizeof data)}, 'u', 0);
+    ask(s, c, &(struct kv_request){.op = KV_PUT, .flags = KV_CLONE, .key2 = bytes_str(value), .clone = {v->seen_ino, v->seen_version}}, 'u', 0);
 }
 
 /* ---- what came of it ---- */

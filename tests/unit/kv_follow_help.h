@@ -123,9 +123,8 @@ static inline void step(struct rig *r, unsigned i)
                                    .shard = open->shard,
                                    .flags = KV_NAME_REDIRECTED,
                                    .key = open->key,
-                                   .seq = open->number,
-                                   .version = err,
-                                   .offset = said->has_attr ? said->attr.size + 1 : 0});
+                                   .intent = {.number = open->number, .outcome = err},
+                                   .key2_hint = {said->has_attr, said->has_attr ? said->attr.size : 0}});
     buf_release(&out);
 }
 

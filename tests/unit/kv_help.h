@@ -316,7 +316,7 @@ static inline enum rgkv_err truncate_to(struct rig *r, const char *key, uint64_t
 {
     struct kv_request q = ask(KV_PATCH, key);
     q.flags = KV_TRUNCATE;
-    q.length = size;
+    q.new_size = size;
     return rig_do(r, q);
 }
 

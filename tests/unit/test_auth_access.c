@@ -122,8 +122,8 @@ static void a_key_for_all_files_does_not_reach_the_list(void **state)
         access_put(bytes_str("x"), 1),
         {.op = KV_PUT, .key = bytes_str(LIST)},
         {.op = KV_PATCH, .flags = KV_IF_INO, .ino = whole.list, .key = bytes_str("a")},
-        {.op = KV_PUT, .flags = KV_IF_INO, .of_ino = whole.list, .key = bytes_str("a")},
-        {.op = KV_PUT, .flags = KV_AS_INO, .of_ino = whole.list, .key = bytes_str("a")},
+        {.op = KV_PUT, .flags = KV_IF_INO, .ino = whole.list, .key = bytes_str("a")},
+        {.op = KV_PUT, .flags = KV_AS_INO, .new_ino = whole.list, .key = bytes_str("a")},
         {.op = KV_PUT, .flags = KV_CLONE, .key = bytes_str("a"), .key2 = bytes_str(LIST)},
         {.op = KV_RENAME, .key = bytes_str("a"), .key2 = bytes_str(LIST)},
     };

@@ -66,7 +66,7 @@ static enum quota_word write_to(struct world *w, enum kv_op op, const char *key,
 {
     struct kv_range range = {end - 1, 1};
     struct kv_request q = {
-        .op = op, .key = bytes_str(key), .version = id, .data = bytes_of(zeros, 1), .n_ranges = 1, .ranges = &range};
+        .op = op, .key = bytes_str(key), .upload.id = id, .data = bytes_of(zeros, 1), .n_ranges = 1, .ranges = &range};
     q.flags = op == KV_PATCH ? KV_IF_INO : 0;
     q.ino = id;
     return send(w, &q);
@@ -74,23 +74,19 @@ static enum quota_word write_to(struct world *w, enum kv_op op, const char *key,
 
 static enum quota_word commit(struct world *w, const char *key, uint64_t id, uint64_t length)
 {
-    uint8_t data[KV_UPLOAD_BYTES];
-    kv_upload_encode(&(struct kv_upload){.id = id, .length = length}, data);
     return send(w, &(struct kv_request){.op = KV_PUT,
                                         .flags = KV_UPLOADED,
                                         .key = bytes_str(key),
-                                        .data = bytes_of(data, sizeof(data))});
+                                        .upload = {.id = id, .length = length}});
 }
 
 static enum quota_word clone_old(struct world *w, uint64_t version)
 {
-    uint8_t data[KV_CLONE_BYTES];
-    kv_clone_encode(&(struct kv_clone){.ino = 7, .version = version}, data);
     return send(w, &(struct kv_request){.op = KV_PUT,
                                         .flags = KV_CLONE,
                                         .key = bytes_str("copy"),
                                         .key2 = bytes_str("old"),
-                                        .data = bytes_of(data, sizeof(data))});
+                                        .clone = {.ino = 7, .version = version}});
 }
 
 static void a_new_leader_counts_before_anything_grows(void **state)
@@ -172,7 +168,7 @@ static void all_stages_together_stay_within_the_limit(void **state)
     assert_int_equal(write_to(w, KV_UPLOAD_WRITE, "old", 1, 600000), QUOTA_FITS);
     assert_int_equal(write_to(w, KV_UPLOAD_WRITE, "old", 1, 600000), QUOTA_FITS); /* a second copy */
     assert_int_equal(write_to(w, KV_UPLOAD_WRITE, "old", 2, 600000), QUOTA_OVER);
-    assert_int_equal(send(w, &(struct kv_request){.op = KV_UPLOAD_DROP, .version = 1}), QUOTA_FITS);
+    assert_int_equal(send(w, &(struct kv_request){.op = KV_UPLOAD_DROP, .upload.id = 1}), QUOTA_FITS);
     assert_int_equal(write_to(w, KV_UPLOAD_WRITE, "old", 2, 600000), QUOTA_FITS);
     w->leader.now_us += UPLOAD_TTL_US;
     assert_int_equal(write_to(w, KV_UPLOAD_WRITE, "old", 3, 600000), QUOTA_FITS);

@@ -421,7 +421,7 @@ static void a_malformed_request_is_answered_with_its_errno_and_never_sent(void *
 static void P25_the_root_is_listed_in_the_shard_that_was_asked_for(void **state)
 {
     struct fake *f = fake_connected();
-    struct kv_request q = {.op = KV_LIST, .shard = 6, .length = 10};
+    struct kv_request q = {.op = KV_LIST, .shard = 6, .list.names_max = 10};
     fake_kv(f, &q, 0);
     assert_int_equal(f->sent[0].m.kv_request.request.shard, 6);
     assert_int_equal(f->sent[0].m.kv_request.gid, 102);

@@ -137,7 +137,7 @@ static void what_was_taken_goes_on_as_ranges_on_top_of_it(void **state)
     q = (struct kv_request){0};
     stage_take(&s, &q, &ranges, &data);
     assert_int_equal(q.flags, KV_TRUNCATE);
-    assert_int_equal(q.length, 5);
+    assert_int_equal(q.new_size, 5);
     assert_true(bytes_eq(q.data, text("e")));
     mem_free(ranges);
     buf_release(&data);
@@ -262,9 +262,9 @@ static void apply_patch(const struct kv_request *q, struct buf *value)
 {
     const uint8_t *data = q->data.data;
     if (q->flags & KV_TRUNCATE) {
-        if (q->length > value->len)
-            memset(buf_grow(value, q->length - value->len), 0, q->length - value->len);
-        value->len = q->length;
+        if (q->new_size > value->len)
+            memset(buf_grow(value, q->new_size - value->len), 0, q->new_size - value->len);
+        value->len = q->new_size;
     }
     for (unsigned i = 0; i < q->n_ranges; i++) {
         uint64_t end = q->ranges[i].offset + q->ranges[i].len;

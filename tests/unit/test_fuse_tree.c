@@ -270,7 +270,7 @@ static void every_request_for_a_file_is_by_its_number_also_when_another_has_its_
     node(&t, d, "f", STORE_INO(3), KV_FILE);
     for (size_t i = 0; i < ARRAY_LEN(ops); i++) {
         assert_int_equal(address(f, FORMAT_INODES, &q, ops[i]), RGKV_OK);
-        assert_true(kv_by_number(&q) && kv_ino_meant(&q) == STORE_INO(2));
+        assert_true(kv_by_number(&q) && q.ino == STORE_INO(2));
         assert_true(bytes_eq(q.key, bytes_str("/0018000000000001/f")));
     }
     assert_int_equal(address(f, FORMAT_INODES - 1, &q, KV_PUT), RGKV_OK);
@@ -285,7 +285,7 @@ static void a_creation_that_met_another_file_is_found_by_that_number(void **stat
     inodes_init(&t);
     struct inode *f = inode_create(&t, t.root, "f", STORE_INO(1));
     assert_int_equal(address(f, FORMAT_INODES, &q, KV_PUT), RGKV_OK);
-    assert_true(q.flags == KV_AS_INO && q.of_ino == STORE_INO(1));
+    assert_true(q.flags == KV_AS_INO && q.new_ino == STORE_INO(1));
     inode_is(&t, f, STORE_INO(2));
     assert_ptr_equal(node(&t, t.root, "g", STORE_INO(2), KV_FILE), f);
     inode_forget(&t, STORE_INO(1), UINT64_MAX);

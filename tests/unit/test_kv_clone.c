@@ -10,12 +10,10 @@ static uint8_t noise[NOISE_BYTES];
 
 static enum rgkv_err clone_as(struct rig *r, const char *from, const char *to, uint64_t ino, uint64_t version)
 {
-    uint8_t data[KV_CLONE_BYTES];
-    kv_clone_encode(&(struct kv_clone){ino, version}, data);
     struct kv_request q = ask(KV_PUT, to);
     q.flags = KV_CLONE;
     q.key2 = bytes_str(from);
-    q.data = bytes_of(data, sizeof(data));
+    q.clone = (struct kv_clone){ino, version};
     return rig_do(r, q);
 }
 

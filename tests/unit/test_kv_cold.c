@@ -25,7 +25,7 @@ static struct rig *with_names(unsigned n)
 /* Of the root, in r->reply. */
 static enum rgkv_err list_now(struct rig *r, unsigned most, struct buf *cold)
 {
-    struct kv_request q = {.op = KV_LIST, .length = most};
+    struct kv_request q = {.op = KV_LIST, .list.names_max = most};
     buf_clear(&r->out);
     return kv_read_now(r->kv, &q, &r->out, &r->reply, cold);
 }

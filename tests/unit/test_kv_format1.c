@@ -101,10 +101,12 @@ static void random_request(struct world *w, struct rig *r)
     range.len = (uint32_t)q.data.len;
     q.n_ranges = q.op == KV_PATCH || q.op == KV_UPLOAD_WRITE;
     q.ranges = &range;
-    q.version = known(w, r, key, false);
-    q.length = q.flags & KV_TRUNCATE ? prng_below(&w->prng, most) : 0;
+    q.version = q.upload.id = known(w, r, key, false);
+    q.new_size = q.flags & KV_TRUNCATE ? prng_below(&w->prng, most) : 0;
     if (q.flags & KV_IF_INO)
-        *(q.op == KV_SETATTR ? &q.of_ino : &q.ino) = known(w, r, key, true);
+        q.ino = known(w, r, key, true);
+    if (q.op == KV_PUT && q.flags & KV_UPLOADED) /* The codec takes 32 bytes as an upload, and no other length. */
+        q.data = bytes_of(noise, q.data.len != sizeof(q.upload));
     if (prng_chance(&w->prng, 1, 12) && r->seq)
         r->seq--; /* once more, or another one with its number */
     rig_do(r, q);
@@ -122,7 +124,7 @@ static void staged_value(struct world *w, struct rig *r)
     for (unsigned i = 0; i < s.pieces; i++) {
         struct kv_range range = {i * 1000, (uint32_t)prng_below(&w->prng, 90000)};
         struct kv_request q = ask(KV_UPLOAD_WRITE, key);
-        q.version = s.id;
+        q.upload.id = s.id;
         q.data = bytes_of(noise, range.len);
         q.n_ranges = 1;
         q.ranges = &range;
@@ -131,12 +133,10 @@ static void staged_value(struct world *w, struct rig *r)
         rig_do(r, q);
         note(w, r);
     }
-    uint8_t what[KV_UPLOAD_BYTES];
     s.length += prng_chance(&w->prng, 1, 6);
-    kv_upload_encode(&s, what);
     struct kv_request q = ask(KV_PUT, key);
     q.flags = KV_UPLOADED;
-    q.data = bytes_of(what, sizeof(what));
+    q.upload = s;
     rig_do(r, q);
     note(w, r);
 }
@@ -172,9 +172,12 @@ static void settle(struct world *w, struct rig *r)
         offset = to->last.reply.attr.size;
     } while (!to->last.err && to->last.reply.more);
     i = kv_intent_at(r->kv, 0);
-    struct kv_command end = {
-        .kind = KV_REQUEST,
-        .request = {.op = KV_SETTLE, .shard = i->shard, .key = i->key, .seq = i->number, .version = to->last.err}};
+    struct kv_command end = {.kind = KV_REQUEST,
+                             .request = {.op = KV_SETTLE,
+                                         .shard = i->shard,
+                                         .key = i->key,
+                                         .intent.number = i->number,
+                                         .intent.outcome = to->last.err}};
     rig_apply(r, &end);
     note(w, r);
     buf_release(&out);

@@ -23,10 +23,7 @@ static struct kv_request by_number(enum kv_op op, const char *hint, uint64_t ino
 {
     struct kv_request q = ask(op, hint);
     q.flags = KV_IF_INO | KV_MUST_EXIST;
-    if (op == KV_PUT || op == KV_SETATTR)
-        q.of_ino = ino;
-    else
-        q.ino = ino;
+    q.ino = ino;
     if (op == KV_PUT || op == KV_APPEND)
         q.data = bytes_str("new");
     return q;
@@ -140,7 +137,7 @@ static void a_path_lookup_reports_the_file_behind_a_link(void **state)
     assert_int_equal(link_to(r, path(A, "f"), path(A, "g")), RGKV_OK);
     struct kv_request q = ask(KV_LIST, path(A, "g"));
     q.flags = KV_PATH_LOOKUP;
-    q.offset = 1;
+    q.list.path_dirs = 1;
     assert_int_equal(follow(r, q), RGKV_NOT_DIR);
     struct reader way = reader_of(r->reply.data);
     assert_true(kv_dirent_next(&way, &d));
@@ -232,7 +229,7 @@ static void a_confined_request_finds_nothing_outside(void **state)
     parent.flags = KV_PARENT;
     assert_int_equal(inside(r, dir, parent), RGKV_NOT_FOUND);
     way.flags = KV_PATH_LOOKUP;
-    way.offset = 2;
+    way.list.path_dirs = 2;
     assert_int_equal(inside(r, dir, way), RGKV_NOT_FOUND);
     assert_int_equal(r->reply.data.len, 0);
     assert_int_equal(read_at(r, (struct kv_request){.op = KV_LIST, .within = dir}, 1), RGKV_NOT_FOUND);
@@ -281,7 +278,7 @@ static uint64_t create_as(struct rig *r, uint64_t dir, const char *name, uint64_
 {
     struct kv_request q = ask(KV_PUT, at(dir, name));
     q.flags = KV_AS_INO;
-    q.of_ino = ino;
+    q.new_ino = ino;
     assert_int_equal(inside(r, dir, q), RGKV_OK);
     return r->last.reply.attr.ino;
 }
@@ -291,7 +288,7 @@ static void a_confined_client_uses_each_of_its_numbers_once_and_no_others(void *
     struct rig *r = rig_with_names();
     uint64_t dir = make_confinement(r), out = ino_of(r, path(A, "out"));
     struct kv_request numbers = ask(KV_NUMBERS, at(dir, ""));
-    numbers.length = 10;
+    numbers.n_numbers = 10;
     assert_int_equal(inside(r, dir, numbers), RGKV_OK);
     uint64_t first = r->last.reply.attr.ino;
     assert_int_equal(create_as(r, dir, "a", first), first);

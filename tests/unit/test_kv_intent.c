@@ -28,7 +28,7 @@ static enum rgkv_err between(struct rig *r, struct kv_request q)
 
 static struct kv_request settle_of(const struct kv_intent *i, enum rgkv_err outcome)
 {
-    return (struct kv_request){.op = KV_SETTLE, .shard = i->shard, .key = i->key, .seq = i->number, .version = outcome};
+    return (struct kv_request){.op = KV_SETTLE, .shard = i->shard, .key = i->key, .intent.number = i->number, .intent.outcome = outcome};
 }
 
 static enum rgkv_err land_piece(struct rig *r, const struct kv_intent *i, uint64_t offset, uint32_t bytes)
@@ -291,8 +291,8 @@ static void a_rename_that_is_given_up_at_the_target_stays_so(void **state)
     rename_to(r, KV_RENAME, A, B, 0);
     const struct kv_intent *i = open_intent(r);
     assert_int_equal(land_piece(r, i, 0, 70000), RGKV_OK);
-    struct kv_request no = {.op = KV_RENAME_TARGET, .client = (uint64_t)i->shard + 1, .seq = i->number, .shard = i->target, .key = i->key2,
-                            .version = RGKV_FULL};
+    struct kv_request no = {.op = KV_RENAME_TARGET, .intent.source = i->shard, .intent.number = i->number, .shard = i->target, .key = i->key2,
+                            .intent.outcome = RGKV_FULL};
     assert_int_equal(between(r, no), RGKV_FULL);
     carry_out(r);
     assert_int_equal(rename_again(r, A, B, 0), RGKV_FULL);
@@ -313,8 +313,8 @@ static void half_a_file_whose_source_was_given_up_goes_with_the_next_rename_from
     assert_true(rows_of_table(r, landing, 3) == 1 && rows_of_table(r, data, 3) > 0);
 
     struct kv_range range = {0, 4};
-    struct kv_request next = {.op = KV_RENAME_TARGET, .client = (uint64_t)open_intent(r)->shard + 1, .seq = 1ull << 41, .floor = 1ull << 41, .shard = target,
-                              .key = bytes_str(B), .data = bytes_str("next"), .offset = KV_FILE, .length = 4, .n_ranges = 1, .ranges = &range};
+    struct kv_request next = {.op = KV_RENAME_TARGET, .intent.source = open_intent(r)->shard, .intent.number = 1ull << 41, .intent.floor = 1ull << 41, .shard = target,
+                              .key = bytes_str(B), .data = bytes_str("next"), .target.type = KV_FILE, .target.size = 4, .n_ranges = 1, .ranges = &range};
     assert_int_equal(between(r, next), RGKV_OK);
     assert_value(r, B, "next");
     clock_to(r, r->time_us + OLD_VERSION_TTL_US + SECOND);
@@ -361,21 +361,21 @@ static void an_intent_survives_a_restart_and_the_lock_with_it(void **state)
 static void malformed_pieces_are_refused(void **state)
 {
     struct kv_range range = {0, 5};
-    struct kv_request q = {.op = KV_RENAME_TARGET, .client = 1, .seq = 3, .floor = 3, .shard = 0, .key = bytes_str("a"), .n_ranges = 1, .ranges = &range,
-                           .data = bytes_str("hello"), .length = 5, .offset = KV_FILE};
+    struct kv_request q = {.op = KV_RENAME_TARGET, .intent.number = 3, .intent.floor = 3, .shard = 0, .key = bytes_str("a"), .n_ranges = 1, .ranges = &range,
+                           .data = bytes_str("hello"), .target.size = 5, .target.type = KV_FILE};
     assert_int_equal(kv_request_check(&q, 1), RGKV_OK);
-    q.client = 2;
+    q.intent.source = 1;
     assert_int_equal(kv_request_check(&q, 1), RGKV_INVALID);
-    q.client = 1;
-    q.length = 4;
+    q.intent.source = 0;
+    q.target.size = 4;
     assert_int_equal(kv_request_check(&q, 1), RGKV_INVALID);
-    q.length = 6;
+    q.target.size = 6;
     range.len = 6;
     assert_int_equal(kv_request_check(&q, 1), RGKV_INVALID);
     range.len = 0;
     assert_int_equal(kv_request_check(&q, 1), RGKV_INVALID); /* it would go on for ever */
     range.len = 5;
-    q.offset = KV_DIR;
+    q.target.type = KV_DIR;
     assert_int_equal(kv_request_check(&q, 1), RGKV_INVALID);
 }
 
@@ -387,7 +387,7 @@ static void what_has_the_number_of_an_open_rename_waits_for_it(void **state)
     assert_int_equal(rename_to(r, KV_RENAME, A, B, 0), RGKV_PENDING);
     r->seq--;
     struct kv_request drop = ask(KV_UPLOAD_DROP, A);
-    drop.version = 77;
+    drop.upload.id = 77;
     assert_int_equal(rig_do(r, drop), RGKV_PENDING);
     carry_out(r);
     rig_reopen(r);

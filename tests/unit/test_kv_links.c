@@ -137,15 +137,15 @@ static void a_new_file_has_the_number_that_was_kept_for_it(void **state)
 {
     struct rig *r = rig_new(1);
     struct kv_request numbers = ask(KV_NUMBERS, "any"), make = ask(KV_PUT, "f");
-    numbers.length = 10;
+    numbers.n_numbers = 10;
     assert_int_equal(rig_do(r, numbers), RGKV_OK);
     uint64_t first = r->last.reply.attr.ino;
     make.flags = KV_AS_INO;
-    make.of_ino = first + 9;
+    make.new_ino = first + 9;
     assert_int_equal(rig_do(r, make), RGKV_OK);
     stat_of(r, "f");
     assert_true(r->reply.attr.ino == first + 9);
-    make.of_ino = first;
+    make.new_ino = first;
     rig_do(r, make);
     stat_of(r, "f");
     assert_true(r->reply.attr.ino == first + 9); /* it was there */
@@ -153,7 +153,7 @@ static void a_new_file_has_the_number_that_was_kept_for_it(void **state)
     stat_of(r, "g");
     assert_true(r->reply.attr.ino > first + 9);
     make.key = bytes_str("h");
-    make.of_ino = first + 1000;
+    make.new_ino = first + 1000;
     assert_int_equal(rig_do(r, make), RGKV_INVALID);
     rig_free(r);
 }

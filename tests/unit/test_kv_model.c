@@ -198,13 +198,13 @@ static void one_patch(struct model *m)
     q.data.len = sum;
     if (prng_chance(&m->prng, 1, 3)) {
         q.flags = KV_TRUNCATE;
-        q.length = prng_below(&m->prng, prng_chance(&m->prng, 1, 3) ? size + 200000 : size + 1);
+        q.new_size = prng_below(&m->prng, prng_chance(&m->prng, 1, 3) ? size + 200000 : size + 1);
     }
     expect(m, want, rig_do(m->rig, q));
     if (want)
         return;
     if (q.flags & KV_TRUNCATE)
-        content_resize(&n->content, q.length);
+        content_resize(&n->content, q.new_size);
     struct bytes data = q.data;
     for (unsigned i = 0; i < q.n_ranges; i++) {
         if (ranges[i].len && ranges[i].offset + ranges[i].len > n->content.len)

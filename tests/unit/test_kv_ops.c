@@ -110,7 +110,7 @@ static void attributes_are_those_of_the_file_that_is_meant_or_of_none(void **sta
     put(r, "b", "new");
     assert_int_equal(stat_of(r, "a"), RGKV_OK);
     set.flags = name.flags = KV_IF_INO;
-    set.of_ino = name.ino = r->reply.attr.ino;
+    set.ino = name.ino = r->reply.attr.ino;
     set.set = KV_SET_MODE | KV_SET_ATIME;
     set.mode = 0600;
     set.atime_ns = 7;
@@ -480,7 +480,7 @@ static void a_page_of_names_goes_on_where_the_last_one_ended(void **state)
         }
     }
     struct kv_request q = ask(KV_LIST, "d");
-    q.length = 4;
+    q.list.names_max = 4;
     char after[256] = "";
     unsigned seen = 0;
     do {
@@ -527,7 +527,7 @@ static void the_root_is_listed_for_all_shards_that_the_group_serves(void **state
     struct kv_request q = ask(KV_LIST, "");
     q.flags = KV_ALL_SHARDS;
     q.shard = 2;
-    q.length = of[3] - 1;
+    q.list.names_max = of[3] - 1;
     assert_int_equal(rig_read(r, q), RGKV_OK);
     struct reader in = reader_of(r->reply.data);
     struct kv_part p;
@@ -536,8 +536,8 @@ static void the_root_is_listed_for_all_shards_that_the_group_serves(void **state
         assert_int_equal(p.shard, parts + 2 + (parts >= 3)); /* 2, 3, 4, 6, 7 */
         for (struct reader names = reader_of(p.names); kv_dirent_next(&names, &d); seen++)
             assert_int_equal(kv_key_shard(d.name, 8), p.shard);
-        assert_int_equal(seen, MIN(of[p.shard], q.length));
-        assert_int_equal(p.more, of[p.shard] > q.length);
+        assert_int_equal(seen, MIN(of[p.shard], q.list.names_max));
+        assert_int_equal(p.more, of[p.shard] > q.list.names_max);
     }
     assert_true(in.ok && parts == 5 && !r->reply.more);
     q.op = KV_GET;
@@ -566,8 +566,8 @@ static void a_listing_tells_of_the_directories_on_the_way(void **state)
     struct kv_request q = ask(KV_LIST, "a/b/c");
     q.flags = KV_PATH_LOOKUP;
     q.key2 = bytes_str("m");
-    q.length = 2;
-    q.offset = 2;
+    q.list.names_max = 2;
+    q.list.path_dirs = 2;
     assert_int_equal(rig_read(r, q), RGKV_MOVING); /* the group does not know that yet */
     rig_format(r);
     for (const char *dir = "a\0a/b\0a/b/c\0"; *dir; dir += strlen(dir) + 1)
@@ -584,9 +584,9 @@ static void a_listing_tells_of_the_directories_on_the_way(void **state)
     assert_int_equal(rig_read(r, q), RGKV_OK);
     check_names(r->reply.data, (const char *[]){"b", "c", "pine"}, 3);
     assert_false(r->reply.more);
-    q.offset = 3; /* it names two */
+    q.list.path_dirs = 3; /* it names two */
     assert_int_equal(rig_read(r, q), RGKV_INVALID);
-    q.offset = 0;
+    q.list.path_dirs = 0;
     assert_int_equal(rig_read(r, q), RGKV_INVALID);
     rig_free(r);
 }

@@ -132,7 +132,7 @@ static void who_must_stay_here_reaches_no_file_elsewhere_by_its_number(void **st
         struct kv_request q = ask(writes[i], "mine/none");
         q.flags = KV_IF_INO | KV_HERE | (writes[i] == KV_APPEND ? KV_MUST_EXIST : 0);
         q.key2 = bytes_str(writes[i] == KV_XATTR_SET ? "user.a" : "");
-        *(writes[i] == KV_SETATTR ? &q.of_ino : &q.ino) = ino;
+        q.ino = ino;
         assert_int_equal(rig_do(r, q), RGKV_NOT_FOUND);
         q.flags &= ~(uint32_t)KV_HERE;
         assert_int_equal(rig_do(r, q), RGKV_OK); /* anybody else */

@@ -181,14 +181,14 @@ static void a_new_file_keeps_the_number_that_it_got_before_it_was_sent_on(void *
     make(r, A, "a");
     assert_int_equal(renamed(r, A, B, 0), RGKV_OK);
     struct kv_request q = ask(KV_NUMBERS, C);
-    q.length = 1000;
+    q.n_numbers = 1000;
     assert_int_equal(follow(r, q), RGKV_OK);
     q = ask(KV_PUT, path(B, "new"));
     q.flags = KV_AS_INO;
-    q.of_ino = r->last.reply.attr.ino + 999;
+    q.new_ino = r->last.reply.attr.ino + 999;
     assert_int_equal(follow(r, q), RGKV_OK);
     assert_int_equal(go(r, KV_STAT, path(B, "new")), RGKV_OK);
-    assert_true(r->reply.attr.ino == q.of_ino);
+    assert_true(r->reply.attr.ino == q.new_ino);
     rig_free(r);
 }
 
@@ -243,8 +243,8 @@ static void the_names_of_directories_that_were_given_up_can_be_used_again(void *
     given_up(r, 1, 2);
     assert_int_equal(go(r, KV_STAT, B), RGKV_ELSEWHERE);
     struct kv_request q = ask(KV_RELEASE, B);
-    q.client = 2;
-    q.seq = 1;
+    q.intent.source = 1;
+    q.intent.number = 1;
     q.shard = 1;
     q.flags = KV_NAME_REDIRECTED;
     assert_true(kv_redirect_dangles(r->kv, &q));
@@ -294,17 +294,17 @@ static void write_letter(struct rig *r, struct post *p, unsigned i)
 static void deliver(struct rig *r, const struct letter *l, bool heard)
 {
     enum rgkv_err err = between(r, l->q);
-    uint64_t where = r->last.reply.has_attr ? r->last.reply.attr.size + 1 : 0;
+    struct kv_shard_hint where = {r->last.reply.has_attr, r->last.reply.has_attr ? r->last.reply.attr.size : 0};
     const struct kv_intent *i;
     for (unsigned k = 0; heard && err != RGKV_STALE && (i = kv_intent_at(r->kv, k)); k++)
-        if (i->shard + 1 == l->q.client && i->number == l->q.seq) {
+        if (i->shard == l->q.intent.source && i->number == l->q.intent.number) {
             between(r, (struct kv_request){.op = KV_SETTLE,
                                            .shard = i->shard,
                                            .flags = KV_NAME_REDIRECTED,
                                            .key = i->key,
-                                           .seq = i->number,
-                                           .version = err,
-                                           .offset = where});
+                                           .intent.number = i->number,
+                                           .intent.outcome = err,
+                                           .key2_hint = where});
             return;
         }
 }

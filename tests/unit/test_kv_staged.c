@@ -5,7 +5,7 @@ static struct kv_request piece(uint64_t id, uint64_t offset, struct bytes data, 
 {
     *range = (struct kv_range){offset, (uint32_t)data.len};
     struct kv_request q = ask(KV_UPLOAD_WRITE, "f");
-    q.version = id;
+    q.upload.id = id;
     q.data = data;
     q.n_ranges = 1;
     q.ranges = range;
@@ -30,11 +30,9 @@ static enum rgkv_err stage_add(struct rig *r, struct kv_upload *s, uint64_t offs
 
 static enum rgkv_err commit(struct rig *r, const char *key, const struct kv_upload *s, uint32_t flags)
 {
-    uint8_t said[KV_UPLOAD_BYTES];
     struct kv_request q = ask(KV_PUT, key);
-    kv_upload_encode(s, said);
     q.flags = KV_UPLOADED | flags;
-    q.data = bytes_of(said, sizeof said);
+    q.upload = *s;
     return rig_do(r, q);
 }
 
@@ -145,7 +143,7 @@ static void a_piece_without_its_stage_is_refused(void **state)
     assert_int_equal(stage_add(r, &s, 0, bytes_str("x")), RGKV_STALE);
     s.id = stage_begin(r);
     struct kv_request drop = ask(KV_UPLOAD_DROP, "f");
-    drop.version = s.id;
+    drop.upload.id = s.id;
     assert_int_equal(rig_do(r, drop), RGKV_OK);
     assert_int_equal(stage_add(r, &s, 0, bytes_str("x")), RGKV_STALE);
     assert_int_equal(rig_do(r, drop), RGKV_OK);
@@ -204,7 +202,7 @@ static void a_dropped_stage_leaves_no_rows(void **state)
     struct kv_upload s;
     stage_noise(r, &s, BIG);
     struct kv_request drop = ask(KV_UPLOAD_DROP, "f");
-    drop.version = s.id;
+    drop.upload.id = s.id;
     assert_int_equal(rig_do(r, drop), RGKV_OK);
     clock_to(r, r->time_us + UPLOAD_TTL_US + OLD_VERSION_TTL_US);
     assert_int_equal(rows_of_table(r, "\0\0d", 3), 0);
@@ -232,9 +230,9 @@ static void a_staged_value_may_be_cut_and_made_longer(void **state)
     struct kv_upload s;
     stage_noise(r, &s, 200000);
     struct kv_request cut = ask(KV_UPLOAD_WRITE, "f");
-    cut.version = s.id;
+    cut.upload.id = s.id;
     cut.flags = KV_TRUNCATE;
-    cut.length = 70000;
+    cut.new_size = 70000;
     assert_int_equal(rig_do(r, cut), RGKV_OK);
     s.pieces++;
     s.hash += kv_piece_hash(&cut);

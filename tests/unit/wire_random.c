@@ -121,6 +121,45 @@ static enum kv_op random_op(struct prng *p, bool logged)
     return logged || random_bool(p) ? prng_between(p, KV_PUT, KV_WRITE_LAST) : prng_between(p, KV_STAT, KV_READ_LAST);
 }
 
+/* Fills the fields that the operation and its flags use. */
+static void random_op_fields(struct prng *p, struct kv_request *q)
+{
+    bool upload = q->op == KV_UPLOAD_WRITE || q->op == KV_UPLOAD_DROP, target = q->op == KV_RENAME_TARGET;
+    if (kv_op_between_shards(q->op)) {
+        q->intent = (struct kv_intent_ref){.number = q->seq, .floor = q->floor, .source = q->op == KV_SETTLE ? 0 : q->client};
+        q->client = q->seq = q->floor = 0;
+        *(q->op == KV_RELEASE ? &q->intent.redirect : target && q->n_ranges ? &q->target.ino : &q->intent.outcome) = random_number(p);
+    } else {
+        *(upload ? &q->upload.id : &q->version) = random_number(p);
+    }
+    if (q->op == KV_RENAME || q->op == KV_SETTLE) {
+        if (random_bool(p))
+            q->key2_hint = (struct kv_shard_hint){.known = true, .shard = random_u32(p)};
+    } else {
+        *(target ? &q->target.type : q->op == KV_LIST ? &q->list.path_dirs : &q->offset) = random_number(p);
+    }
+    if (q->op != KV_PUT && q->op != KV_APPEND)
+        q->flags &= ~(uint32_t)KV_AS_INO;
+    if (q->flags & KV_AS_INO)
+        q->new_ino = random_number(p);
+    if (q->flags & KV_IF_INO)
+        q->ino = q->op == KV_PUT && q->flags & KV_AS_INO ? q->new_ino : random_number(p);
+    if (q->op == KV_PUT || q->op == KV_SETATTR || !(q->flags & KV_IF_INO))
+        q->atime_ns = random_i64(p);
+    q->new_size = q->op == KV_PATCH || q->op == KV_UPLOAD_WRITE ? random_number(p) : 0;
+    q->n_numbers = q->op == KV_NUMBERS ? random_number(p) : 0;
+    q->length = q->op == KV_GET ? random_number(p) : 0;
+    q->list.names_max = q->op == KV_LIST ? random_number(p) : 0;
+    q->target.size = target ? random_number(p) : 0;
+    if (q->op != KV_PUT || !(q->flags & (KV_UPLOADED | KV_CLONE)))
+        return;
+    q->data = BYTES_EMPTY;
+    if (q->flags & KV_UPLOADED)
+        q->upload = (struct kv_upload){random_number(p), random_number(p), random_number(p), random_number(p)};
+    else
+        q->clone = (struct kv_clone){random_number(p), random_number(p)};
+}
+
 static struct kv_request random_kv_request(struct prng *p, struct arena *a, bool logged)
 {
     struct kv_request q = {
@@ -128,17 +167,17 @@ static struct kv_request random_kv_request(struct prng *p, struct arena *a, bool
         .shard = random_u32(p), .op = random_op(p, logged), .flags = random_u32(p), .set = random_u32(p),
         .key = random_bytes(p, a, KEY_BYTES_MAX), .key2 = random_bytes(p, a, KEY_BYTES_MAX),
         .data = random_bytes(p, a, DATA_BYTES_MAX),
-        .version = random_number(p), .offset = random_number(p), .length = random_number(p),
         .mode = random_u32(p), .uid = random_u32(p), .gid = random_u32(p),
-        .atime_ns = random_i64(p), .mtime_ns = random_i64(p), .now_ns = random_i64(p),
+        .mtime_ns = random_i64(p), .now_ns = random_i64(p),
         .n_ranges = random_count(p, PATCH_RANGES_MAX),
     };
     q.ranges = random_ranges(p, a, q.n_ranges);
+    random_op_fields(p, &q);
     if (q.flags & 1) {
-        q.within = q.version;
-        q.file_version = q.offset;
-        q.file_base = q.length;
-        q.root_changes = q.seq;
+        q.within = random_number(p);
+        q.target.version = random_number(p);
+        q.target.base = random_number(p);
+        q.root_changes = random_number(p);
     }
     return q;
 }

@@ -150,13 +150,12 @@ static bool locks_out(const struct kv_intent *i, const struct op *o)
     return bytes_eq(i->key, key2) || (o->k->format < FORMAT_DIR_PREFIXES && (key_below(i->key, key) || key_below(i->key, key2)));
 }
 
-static bool sessionless(enum kv_op op) { return op == KV_RENAME_TARGET || op == KV_SETTLE || op == KV_RELEASE; }
-static bool beside_files(enum kv_op op) { return op == KV_UPLOAD_OPEN || op == KV_UPLOAD_WRITE || op == KV_UPLOAD_DROP || op == KV_NUMBERS || sessionless(op); }
+static bool beside_files(enum kv_op op) { return op == KV_UPLOAD_OPEN || op == KV_UPLOAD_WRITE || op == KV_UPLOAD_DROP || op == KV_NUMBERS || kv_op_between_shards(op); }
 
 /* Whatever it asks for: its outcome is recorded once. */
 bool intent_is(const struct kv *k, const struct kv_request *q)
 {
-    for (unsigned n = 0; n < k->n_intents && !sessionless(q->op); n++) {
+    for (unsigned n = 0; n < k->n_intents && !kv_op_between_shards(q->op); n++) {
         const struct kv_intent *i = &k->intents[n].head;
         if (i->shard == q->shard && i->client == q->client && i->seq == q->seq && !i->releases)
             return true;
@@ -171,7 +170,7 @@ bool intent_locks_out(struct op *o)
     for (unsigned n = 0; n < o->k->n_intents; n++)
         if (o->k->intents[n].head.shard == o->q->shard && locks_out(&o->k->intents[n].head, o))
             return true;
-    return o->q->flags & KV_IF_INO && !MUTANT(number_unlocked) && intent_locks_file(o, kv_ino_meant(o->q));
+    return o->q->flags & KV_IF_INO && !MUTANT(number_unlocked) && intent_locks_file(o, o->q->ino);
 }
 
 /* intent_open gives every locked file a place row. */
@@ -341,16 +340,16 @@ static enum rgkv_err settled(struct op *o, const struct kv_intent *i, enum rgkv_
 /* `settle` names an intent and says what became of it at its target; without such an intent it is old news. */
 void intent_settle(struct kv *k, const struct kv_request *settle)
 {
-    struct intent *found = intent_find(k, settle->shard, settle->seq);
+    struct intent *found = intent_find(k, settle->shard, settle->intent.number);
     if (!found)
         return;
     struct intent i = intent_take(k, found);
     struct shard *s = &k->shards[settle->shard];
     const struct kv_intent *h = &i.head;
     struct kv_request rename = {.op = KV_RENAME, .client = h->client, .seq = h->seq, .floor = h->floor, .shard = h->shard, .key = h->key, .key2 = h->key2,
-                                .flags = h->flags, .now_ns = h->now_ns, .offset = settle->offset};
+                                .flags = h->flags, .now_ns = h->now_ns, .key2_hint = settle->key2_hint};
     struct op o = {.k = k, .rows = &k->rows, .shard = s, .q = &rename, .at = {.key = h->key}, .revision = s->revision + 1};
-    enum rgkv_err err = settle->version < RGKV_ERR_COUNT ? (enum rgkv_err)settle->version : RGKV_DAMAGED;
+    enum rgkv_err err = settle->intent.outcome < RGKV_ERR_COUNT ? (enum rgkv_err)settle->intent.outcome : RGKV_DAMAGED;
     if (!h->releases)
         err = settled(&o, h, err);
     s->revision = o.revision;
@@ -375,7 +374,7 @@ static uint64_t lowest_open(const struct kv *k, uint32_t shard, uint32_t target)
 
 static struct kv_request release_request(const struct kv_intent *i)
 {
-    return (struct kv_request){.op = KV_RELEASE, .client = (uint64_t)i->shard + 1, .seq = i->number, .version = i->seq, .shard = i->target, .key = i->key2};
+    return (struct kv_request){.op = KV_RELEASE, .intent = {.source = i->shard, .number = i->number, .redirect = i->seq}, .shard = i->target, .key = i->key2};
 }
 
 static void land_attrs(const struct kv_attr *a, struct kv_request *q)
@@ -385,15 +384,13 @@ static void land_attrs(const struct kv_attr *a, struct kv_request *q)
     q->gid = a->gid;
     q->atime_ns = a->atime_ns;
     q->mtime_ns = a->mtime_ns;
-    q->version = a->ino;
-    q->offset = a->type;
-    q->length = a->size;
+    q->target = (struct kv_target){.type = a->type, .ino = a->ino, .size = a->size};
 }
 
 enum rgkv_err kv_rename_target_request(struct kv *k, const struct kv_intent *i, uint64_t offset, uint32_t bytes_max, struct buf *out,
                               struct kv_range *ret_range, struct kv_request *ret_q)
 {
-    struct kv_request q = {.op = KV_RENAME_TARGET, .client = (uint64_t)i->shard + 1, .seq = i->number, .shard = i->target, .key = i->key2,
+    struct kv_request q = {.op = KV_RENAME_TARGET, .intent = {.source = i->shard, .number = i->number}, .shard = i->target, .key = i->key2,
                            .flags = i->flags | (k->format >= FORMAT_REDIRECTS ? KV_FOLLOWS_REDIRECTS | KV_NAME_REDIRECTED : 0), .now_ns = i->now_ns, .n_ranges = 1, .ranges = ret_range};
     const struct kv_request at = {.shard = i->shard, .key = i->key};
     struct op o = {.k = k, .rows = &k->rows, .q = &at};
@@ -403,7 +400,7 @@ enum rgkv_err kv_rename_target_request(struct kv *k, const struct kv_intent *i, 
         *ret_q = release_request(i);
         return RGKV_OK;
     }
-    q.floor = lowest_open(k, i->shard, i->target);
+    q.intent.floor = lowest_open(k, i->shard, i->target);
     buf_clear(out);
     if (!op_find(&o, i->key, &m)) {
         enum rgkv_err err = kv_take_read_error(k);
@@ -416,8 +413,8 @@ enum rgkv_err kv_rename_target_request(struct kv *k, const struct kv_intent *i, 
         return RGKV_OK;
     }
     if (k->format >= FORMAT_INODES) {
-        q.file_version = m.attr.version;
-        q.file_base = m.attr.base;
+        q.target.version = m.attr.version;
+        q.target.base = m.attr.base;
     }
     value_read(&k->rows, i->shard, &m, m.attr.version, offset, ret_range->len, out);
     if (offset + ret_range->len == m.attr.size && m.attr.xattrs) {

@@ -72,7 +72,7 @@ static void outcomes_forget(struct landing *l, uint64_t since, uint64_t floor)
 static void floor_raise(struct landing *l)
 {
     struct rowkey key = row_outcome_floor(l->op.q->shard, l->source);
-    uint64_t floor = l->op.q->floor, before = floor_of(l);
+    uint64_t floor = l->op.q->intent.floor, before = floor_of(l);
     if (floor <= before)
         return;
     struct buf b = {.data = overlay_put(l->op.rows, rowkey_bytes(&key), 8), .cap = 8};
@@ -134,7 +134,7 @@ static enum rgkv_err may_replace(struct op *o, struct meta *ret_old, bool *ret_f
         return o->at.err;
     if (o->q->flags & KV_CREATE_ONLY)
         return RGKV_EXISTS;
-    if (o->q->offset == KV_DIR)
+    if (o->q->target.type == KV_DIR)
         return pointer_may_replace(o, ret_old);
     return ret_old->attr.type == KV_DIR ? RGKV_IS_DIR : RGKV_OK;
 }
@@ -150,14 +150,14 @@ static void land_xattrs(struct op *o, struct meta *m)
 
 /* The shard's revision rises above the file's version, so that the file's versions go on growing. But it must stay below the revision with which the shard
  * would begin if it were given up (shard.c); only the versions of a shard that was given up itself can be that high. */
-static bool keeps_versions(const struct op *o) { return o->q->file_version && o->q->file_version >> LIFE_SHIFT < o->shard->epoch; }
+static bool keeps_versions(const struct op *o) { return o->q->target.version && o->q->target.version >> LIFE_SHIFT < o->shard->epoch; }
 
 static void land_attrs(struct op *o, struct meta *m)
 {
     const struct kv_request *q = o->q;
     m->attr = (struct kv_attr){
-        .type = (enum kv_type)q->offset, .mode = q->mode, .uid = q->uid, .gid = q->gid, .size = m->attr.size,
-        .version = o->revision, .base = keeps_versions(o) ? q->file_base : o->revision, .ino = q->version,
+        .type = (enum kv_type)q->target.type, .mode = q->mode, .uid = q->uid, .gid = q->gid, .size = m->attr.size,
+        .version = o->revision, .base = keeps_versions(o) ? q->target.base : o->revision, .ino = q->target.ino,
         .atime_ns = q->atime_ns, .mtime_ns = q->mtime_ns, .ctime_ns = q->now_ns,
     };
 }
@@ -218,14 +218,14 @@ static enum rgkv_err land_piece(struct landing *l, struct kv_result *r)
     landing_find(l);
     if (err)
         return land_over(l, err);
-    if (q->offset == KV_DIR) {
+    if (q->target.type == KV_DIR) {
         land_name(&l->op, &old, found);
         return land_over(l, RGKV_OK);
     }
     if (q->ranges[0].offset != l->file.attr.size)
         return land_goes_on(l, r);
     landing_add(l);
-    if (l->file.attr.size < q->length) {
+    if (l->file.attr.size < q->target.size) {
         landing_store(l);
         return land_goes_on(l, r);
     }
@@ -237,41 +237,28 @@ static enum rgkv_err land_piece(struct landing *l, struct kv_result *r)
 static enum rgkv_err land_cancelled(struct landing *l)
 {
     landing_find(l);
-    return land_over(l, l->op.q->version && l->op.q->version < RGKV_ERR_COUNT ? (enum rgkv_err)l->op.q->version : RGKV_CONFLICT);
+    uint64_t why = l->op.q->intent.outcome;
+    return land_over(l, why && why < RGKV_ERR_COUNT ? (enum rgkv_err)why : RGKV_CONFLICT);
 }
 
 enum rgkv_err land(struct kv *k, const struct kv_request *q, struct kv_result *r)
 {
     struct shard *s = &k->shards[q->shard];
     struct landing l = {.op = {.k = k, .rows = &k->rows, .shard = s, .q = q, .revision = s->revision + 1},
-                        .source = (uint32_t)(q->client - 1), .number = q->seq};
+                        .source = (uint32_t)q->intent.source, .number = q->intent.number};
     enum rgkv_err err;
     if (l.number < floor_of(&l))
         return RGKV_STALE;
     if (outcome_find(&l, &err) && !MUTANT(land_twice))
         return err;
-    if (q->n_ranges && q->offset != KV_DIR && intent_locks_file(&l.op, q->version))
+    if (q->n_ranges && q->target.type != KV_DIR && intent_locks_file(&l.op, q->target.ino))
         return RGKV_MOVING; /* the file comes back before its rename away from here is settled, which would take its rows along */
     if (keeps_versions(&l.op) && !MUTANT(versions_restart))
-        l.op.revision = MAX(l.op.revision, q->file_version + 1);
+        l.op.revision = MAX(l.op.revision, q->target.version + 1);
     floor_raise(&l);
     op_find_places(&l.op);
     err = q->n_ranges ? land_piece(&l, r) : land_cancelled(&l);
     s->revision = l.op.revision;
     kv_shard_changed(k, q->shard);
     return err;
-}
-
-enum rgkv_err land_check(const struct kv_request *q, uint32_t nshards)
-{
-    if (q->client == 0 || q->client > nshards || q->n_ranges > 1 || q->length > VALUE_BYTES_MAX)
-        return RGKV_INVALID;
-    if (q->n_ranges == 0)
-        return RGKV_OK;
-    if (q->ranges[0].len > q->data.len || q->offset < KV_FILE || q->offset > KV_LINK)
-        return RGKV_INVALID;
-    if (q->offset == KV_DIR && (q->length || memchr(q->key.data, '/', q->key.len)))
-        return RGKV_INVALID;
-    uint64_t offset = q->ranges[0].offset, len = q->ranges[0].len;
-    return offset > q->length || len > q->length - offset || (len == 0 && offset < q->length) ? RGKV_INVALID : RGKV_OK;
 }

@@ -74,7 +74,7 @@ enum rgkv_err pointer_check(struct op *o, struct bytes key)
                  !(o->q->flags & KV_NAME_REDIRECTED); /* most are: no row is read, no name hashed */
     if (o->q->within)
         return confine_route(o);
-    if (plain || !is_path(key) || (o->q->flags & KV_IF_INO && place_is_here(o, kv_ino_meant(o->q))))
+    if (plain || !is_path(key) || (o->q->flags & KV_IF_INO && place_is_here(o, o->q->ino)))
         return RGKV_OK;
     if (o->moved) /* by number: its history is still here */
         return op_by_number(o) ? RGKV_OK : op_sent_on(o, RGKV_NOT_FOUND);
@@ -88,24 +88,23 @@ enum rgkv_err pointer_check(struct op *o, struct bytes key)
     return RGKV_ELSEWHERE;
 }
 
-/* What the request tells may be old: then that shard knows better. */
-static bool told_shard(const struct op *o, uint32_t *ret_shard)
+/* The hint may be out of date. The shard that it names then redirects the request. */
+static bool has_usable_hint(const struct op *o)
 {
     const struct kv_request *q = o->q;
-    *ret_shard = (uint32_t)(q->offset - 1);
-    return q->op == KV_RENAME && q->flags & KV_FOLLOWS_REDIRECTS && q->offset && q->offset <= o->k->nshards &&
-           *ret_shard != q->shard;
+    return q->op == KV_RENAME && q->flags & KV_FOLLOWS_REDIRECTS && q->key2_hint.known &&
+           q->key2_hint.shard < o->k->nshards && q->key2_hint.shard != q->shard;
 }
 
 uint32_t pointer_shard(struct op *o, struct bytes key)
 {
     struct pointer p;
-    uint32_t own = kv_key_shard(key, o->k->nshards), told;
+    uint32_t own = kv_key_shard(key, o->k->nshards);
     if (!is_path(key))
         return own;
     if (pointer_read(o, key_top(key), &p))
         return p.shard;
-    return own != o->q->shard && told_shard(o, &told) ? told : own;
+    return own != o->q->shard && has_usable_hint(o) ? (uint32_t)o->q->key2_hint.shard : own;
 }
 
 /* ---- it comes ---- */
@@ -121,7 +120,7 @@ enum rgkv_err pointer_may_replace(struct op *o, const struct meta *old)
 
 void pointer_make(struct op *o)
 {
-    const struct pointer p = {.shard = (uint32_t)(o->q->client - 1), .number = o->q->seq};
+    const struct pointer p = {.shard = (uint32_t)o->q->intent.source, .number = o->q->intent.number};
     pointer_write(o, o->at.key, &p);
 }
 
@@ -172,7 +171,8 @@ void pointer_refused(struct op *o)
 
 static bool is_meant(const struct pointer *p, const struct kv_request *q)
 {
-    return p->shard == q->client - 1 && (q->version ? p->number == q->version : p->number < q->seq);
+    const struct kv_intent_ref *i = &q->intent;
+    return p->shard == i->source && (i->redirect ? p->number == i->redirect : p->number < i->number);
 }
 
 void pointer_release(struct kv *k, const struct kv_request *q)

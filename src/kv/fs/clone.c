@@ -13,24 +13,6 @@
 
 #include <endian.h>
 
-void kv_clone_encode(const struct kv_clone *c, uint8_t to[KV_CLONE_BYTES])
-{
-    struct buf b = {.data = to, .cap = KV_CLONE_BYTES}; /* never grows */
-    buf_put_le64(&b, c->ino);
-    buf_put_le64(&b, c->version);
-}
-
-bool kv_clone_decode(struct bytes in, struct kv_clone *ret_c)
-{
-    struct reader r = reader_of(in);
-    struct kv_clone c = {.ino = read_le64(&r)};
-    c.version = read_le64(&r);
-    if (!r.ok || r.rest.len)
-        return false;
-    *ret_c = c;
-    return true;
-}
-
 /* ---- how many values share a generation ---- */
 
 static uint32_t sharers(struct kv *k, uint32_t shard, uint64_t generation)
@@ -66,9 +48,8 @@ bool clone_left(struct kv *k, uint32_t shard, uint64_t generation)
 
 enum rgkv_err clone_find(struct op *o, const struct meta *m, struct meta *ret_source)
 {
-    struct kv_clone want;
-    bool found = kv_clone_decode(o->q->data, &want) && op_find(o, o->at2.key, ret_source) &&
-                 link_follow(o, o->k->rooms[1].key, &o->at2.key, ret_source);
+    const struct kv_clone want = o->q->clone;
+    bool found = op_find(o, o->at2.key, ret_source) && link_follow(o, o->k->rooms[1].key, &o->at2.key, ret_source);
     if (!found || ret_source->attr.type != KV_FILE || ret_source->attr.ino != want.ino ||
         ret_source->attr.version != want.version)
         return RGKV_STALE;

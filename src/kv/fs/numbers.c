@@ -44,8 +44,8 @@ static uint64_t next_number(const struct op *o)
 
 bool number_was_never_given(const struct op *o)
 {
-    uint64_t low = o->q->of_ino & INO_REVISION;
-    if (!(o->q->flags & KV_AS_INO) || o->q->within || kv_ino_shard(o->q->of_ino, o->k->nshards) != o->q->shard)
+    uint64_t low = o->q->new_ino & INO_REVISION;
+    if (!(o->q->flags & KV_AS_INO) || o->q->within || kv_ino_shard(o->q->new_ino, o->k->nshards) != o->q->shard)
         return false;
     return o->k->format >= FORMAT_INODES && low & INO_MARKER ? low >= next_of(o->shard)
                                                              : low > (o->shard->revision & INO_REVISION);
@@ -103,11 +103,11 @@ static bool all_zero(struct bytes b)
 static bool grant_find(struct op *o, struct rowkey *ret_key)
 {
     const struct kv_request *q = o->q;
-    struct rowkey from = row_grant(q->shard, q->within, q->of_ino), to = row_grant(q->shard, q->within, UINT64_MAX);
+    struct rowkey from = row_grant(q->shard, q->within, q->new_ino), to = row_grant(q->shard, q->within, UINT64_MAX);
     struct buf *unused = &o->k->row;
     struct scan s;
     uint64_t last = 0;
-    if (q->of_ino == UINT64_MAX)
+    if (q->new_ino == UINT64_MAX)
         return false;
     scan_open_for(&s, o->rows, rowkey_bytes(&from), rowkey_bytes(&to), 1);
     bool found = scan_next(&s);
@@ -118,7 +118,7 @@ static bool grant_find(struct op *o, struct rowkey *ret_key)
         buf_put(unused, s.value);
     }
     scan_close(&s);
-    uint64_t bit = last - q->of_ino;
+    uint64_t bit = last - q->new_ino;
     if (!found || bit / 8 >= unused->len || !(unused->data[bit / 8] & 1u << bit % 8))
         return false;
     unused->data[bit / 8] &= (uint8_t) ~(1u << bit % 8);
@@ -161,14 +161,14 @@ static uint64_t numbers_take(struct op *o, uint64_t count)
 /* A grant may have gone because it was old. The file is made all the same, since a refusal would lose its data. */
 uint64_t number_take(struct op *o)
 {
-    return o->q->flags & KV_AS_INO && (!o->q->within || grant_use(o)) ? o->q->of_ino : numbers_take(o, 1);
+    return o->q->flags & KV_AS_INO && (!o->q->within || grant_use(o)) ? o->q->new_ino : numbers_take(o, 1);
 }
 
 enum rgkv_err op_numbers(struct op *o)
 {
     o->attr = (struct kv_attr){.type = KV_FILE, .version = o->revision};
-    o->attr.ino = numbers_take(o, o->q->length);
+    o->attr.ino = numbers_take(o, o->q->n_numbers);
     if (o->q->within)
-        grant_add(o, o->attr.ino, o->q->length);
+        grant_add(o, o->attr.ino, o->q->n_numbers);
     return RGKV_OK;
 }

@@ -1,9 +1,6 @@
 /* One request is executed. Whatever can refuse it is asked before anything is changed: an error leaves all as it was. */
 #include "kv/machine.h"
 
-#define MODE_SUID 04000u
-#define MODE_SGID 02000u
-#define MODE_GROUP_EXEC 00010u
 #define LINK_MODE 0777u
 
 struct value op_value(struct op *o, struct meta *m)
@@ -43,9 +40,9 @@ bool op_find(struct op *o, struct bytes place, struct meta *ret_m)
 bool op_find_meant(struct op *o, struct meta *ret_m)
 {
     bool found = op_find(o, o->at.key, ret_m) && link_follow(o, o->k->rooms[0].key, &o->at.key, ret_m);
-    if (!(o->q->flags & KV_IF_INO) || (found && ret_m->attr.ino == kv_ino_meant(o->q)) || o->q->flags & KV_HERE)
+    if (!(o->q->flags & KV_IF_INO) || (found && ret_m->attr.ino == o->q->ino) || o->q->flags & KV_HERE)
         return found;
-    if (place_follow(o, kv_ino_meant(o->q), &o->k->rooms[0], &o->at))
+    if (place_follow(o, o->q->ino, &o->k->rooms[0], &o->at))
         return op_find(o, o->at.key, ret_m);
     if (!o->moved && !op_by_number(o))
         return found;
@@ -97,7 +94,7 @@ void op_touch_parent(struct op *o, const struct place *p)
 /* An append goes to the name if its file is gone: a file is a key. */
 bool op_means_another(const struct kv_request *q, const struct meta *m)
 {
-    return q->flags & KV_IF_INO && q->op != KV_APPEND && m->attr.ino != kv_ino_meant(q);
+    return q->flags & KV_IF_INO && q->op != KV_APPEND && m->attr.ino != q->ino;
 }
 
 enum rgkv_err op_conditions(const struct op *o, bool found, const struct meta *m)
@@ -137,13 +134,6 @@ static void set_attrs(const struct kv_request *q, struct kv_attr *a)
         a->atime_ns = q->atime_ns;
     if (q->set & KV_SET_MTIME)
         a->mtime_ns = q->mtime_ns;
-}
-
-/* As the kernel does it: setgid without the group's execute bit means locking and stays. */
-uint32_t kv_mode_cleared(uint32_t mode)
-{
-    uint32_t gone = MODE_SUID | (mode & MODE_GROUP_EXEC ? MODE_SGID : 0);
-    return mode & ~gone;
 }
 
 static void written(struct op *o, struct kv_attr *a)

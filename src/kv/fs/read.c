@@ -74,7 +74,7 @@ static enum rgkv_err list_home(struct op *o, struct bytes *ret_home)
 static struct rowkey list_start(const struct op *o, struct bytes home)
 {
     struct rowkey from = row_children(o->q->shard, home);
-    struct bytes after = o->q->key2;
+    struct bytes after = o->q->list_after;
     if (after.len == 0)
         return from;
     memcpy(from.data + from.len, after.data, after.len);
@@ -112,7 +112,7 @@ static bool list_add(struct op *o, const struct listing *l, struct buf *out)
 static bool list_page(struct op *o, struct bytes home, struct buf *out)
 {
     struct rowkey prefix = row_children(o->q->shard, home), from = list_start(o, home);
-    uint64_t max = o->q->length && o->q->length < LIST_ENTRIES_MAX ? o->q->length : LIST_ENTRIES_MAX, n = 0;
+    uint64_t max = o->q->list.names_max ? MIN(o->q->list.names_max, LIST_ENTRIES_MAX) : LIST_ENTRIES_MAX, n = 0;
     struct listing l;
     listing_open(&l, o->rows, &prefix, rowkey_bytes(&from), (unsigned)max + 2); /* the page, and one name on each side of it */
     bool more = listing_next(&l);
@@ -130,7 +130,7 @@ static bool list_part(const struct op *o, uint32_t shard, struct buf *out)
     size_t at = out->len;
     q.shard = shard;
     if (shard != o->q->shard)
-        q.key2 = BYTES_EMPTY;
+        q.list_after = BYTES_EMPTY;
     buf_put_le32(out, shard);
     buf_put_u8(out, 0);
     buf_put_le32(out, 0);
@@ -326,7 +326,7 @@ static enum rgkv_err read_request(struct kv *k, const struct kv_request *q, stru
     if (kv_request_format(q) > k->format)
         return RGKV_MOVING;
     struct op o = {.k = k, .rows = &k->rows, .q = q, .told = out};
-    if (q->flags & KV_PATH_LOOKUP && !key_last(q->key, q->offset, &o.way))
+    if (q->flags & KV_PATH_LOOKUP && !key_last(q->key, q->list.path_dirs, &o.way))
         return RGKV_INVALID;
     err = pointer_check(&o, q->key);
     if (err) {

@@ -13,42 +13,6 @@
 #include "base/mutant.h"
 #include "kv/machine.h"
 
-/* ---- what both sides compute ---- */
-
-void kv_upload_encode(const struct kv_upload *s, uint8_t to[KV_UPLOAD_BYTES])
-{
-    struct buf b = {.data = to, .cap = KV_UPLOAD_BYTES}; /* never grows */
-    buf_put_le64(&b, s->id);
-    buf_put_le64(&b, s->pieces);
-    buf_put_le64(&b, s->length);
-    buf_put_le64(&b, s->hash);
-}
-
-bool kv_upload_decode(struct bytes in, struct kv_upload *ret_s)
-{
-    struct reader r = reader_of(in);
-    struct kv_upload s;
-    s.id = read_le64(&r);
-    s.pieces = read_le64(&r);
-    s.length = read_le64(&r);
-    s.hash = read_le64(&r);
-    if (!r.ok || r.rest.len)
-        return false;
-    *ret_s = s;
-    return true;
-}
-
-uint64_t kv_piece_hash(const struct kv_request *piece)
-{
-    uint64_t hash = piece->flags & KV_TRUNCATE ? piece->length + 1 : 0;
-    struct bytes data = piece->data;
-    for (unsigned i = 0; i < piece->n_ranges; i++) {
-        hash = hash64_seeded(bytes_first(data, piece->ranges[i].len), hash + piece->ranges[i].offset);
-        data = bytes_from(data, piece->ranges[i].len);
-    }
-    return hash;
-}
-
 /* ---- the row ---- */
 
 static bool stage_find(struct op *o, uint64_t id, struct stage_row *ret_s)
@@ -95,7 +59,7 @@ static enum rgkv_err stage_open(struct op *o)
 static enum rgkv_err stage_write(struct op *o)
 {
     struct stage_row s;
-    if (!stage_of_client(o, o->q->version, &s))
+    if (!stage_of_client(o, o->q->upload.id, &s))
         return RGKV_STALE;
     struct value v = op_value(o, &s.meta);
     value_write_ranges(&v, o->q);
@@ -103,7 +67,7 @@ static enum rgkv_err stage_write(struct op *o)
     s.last_us = kv_shard_time(o->k, o->shard);
     s.pieces++;
     s.hash += kv_piece_hash(o->q);
-    stage_store(o, o->q->version, &s);
+    stage_store(o, o->q->upload.id, &s);
     o->attr = s.meta.attr;
     return RGKV_OK;
 }
@@ -112,9 +76,9 @@ static enum rgkv_err stage_write(struct op *o)
 static enum rgkv_err stage_drop(struct op *o)
 {
     struct stage_row s;
-    if (!stage_of_client(o, o->q->version, &s))
+    if (!stage_of_client(o, o->q->upload.id, &s))
         return RGKV_OK;
-    stage_close(o, o->q->version);
+    stage_close(o, o->q->upload.id);
     expiry_value(o->k, o->q->shard, &s.meta);
     return RGKV_OK;
 }
@@ -134,8 +98,8 @@ enum rgkv_err op_stage(struct op *o)
 
 enum rgkv_err staged_find(struct op *o, struct stage_row *ret_s)
 {
-    struct kv_upload want;
-    if (!kv_upload_decode(o->q->data, &want) || !stage_of_client(o, want.id, ret_s))
+    const struct kv_upload want = o->q->upload;
+    if (!stage_of_client(o, want.id, ret_s))
         return RGKV_STALE;
     bool same = ret_s->pieces == want.pieces && ret_s->hash == want.hash && ret_s->meta.attr.size <= want.length;
     return same || MUTANT(stage_unchecked) ? RGKV_OK : RGKV_STALE;
@@ -143,9 +107,7 @@ enum rgkv_err staged_find(struct op *o, struct stage_row *ret_s)
 
 void staged_become(struct op *o, const struct stage_row *s, struct meta *m)
 {
-    struct kv_upload want;
-    bool sound = kv_upload_decode(o->q->data, &want);
-    ASSERT(sound); /* staged_find */
+    const struct kv_upload want = o->q->upload;
     m->generation = s->meta.generation;
     m->high = s->meta.high;
     m->n_shared = 0;

@@ -503,7 +503,7 @@ static void patch_in_place(struct value *v, const struct kv_request *q, uint64_t
 
 static uint64_t patch_truncated(const struct value *v, const struct kv_request *q)
 {
-    return q->flags & KV_TRUNCATE ? q->length : v->meta->attr.size;
+    return q->flags & KV_TRUNCATE ? q->new_size : v->meta->attr.size;
 }
 
 void value_write_ranges(struct value *v, const struct kv_request *q)

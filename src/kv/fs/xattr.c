@@ -77,13 +77,13 @@ enum rgkv_err op_xattr(struct op *o)
     if (err)
         return err;
     xattrs_read(o, &m, all);
-    err = xattr_may(o, xattrs_find(buf_bytes(all), q->key2, &x));
+    err = xattr_may(o, xattrs_find(buf_bytes(all), q->xattr_name, &x));
     if (err)
         return err;
     if (q->data.len > XATTR_BYTES_MAX)
         return RGKV_FULL;
     buf_clear(changed);
-    xattrs_with(buf_bytes(all), q->key2, q->op == KV_XATTR_SET ? &q->data : NULL, changed);
+    xattrs_with(buf_bytes(all), q->xattr_name, q->op == KV_XATTR_SET ? &q->data : NULL, changed);
     if (changed->len > XATTR_ROW_BYTES_MAX)
         return RGKV_FULL;
     xattrs_store(o, &m, buf_bytes(changed));
@@ -123,7 +123,7 @@ enum rgkv_err read_xattr(struct op *o, struct buf *out)
         list_names(buf_bytes(all), out);
         return RGKV_OK;
     }
-    if (!xattrs_find(buf_bytes(all), o->q->key2, &x))
+    if (!xattrs_find(buf_bytes(all), o->q->xattr_name, &x))
         return RGKV_NO_DATA;
     buf_put(out, x.value);
     return RGKV_OK;

@@ -1,0 +1,196 @@
+/* A request to a shard. Each field has one meaning, and a field that an operation does not name is ignored.
+ * wire/fields_kv.c maps the fields to the numbers that are sent and logged. */
+#ifndef RGKV_KV_REQUEST_H
+#define RGKV_KV_REQUEST_H
+
+#include "rows/attr.h"
+#include "rows/key.h"
+
+enum kv_op {
+    KV_PUT = 1, /* `data` becomes the value. An existing file keeps its mode and owner. */
+    KV_APPEND,  /* Adds `data` at the end; creates the file. */
+    KV_PATCH,   /* Writes `ranges`, whose bytes follow each other in `data`. The file must exist. */
+    KV_DELETE,  /* Removes a file or symlink. */
+    KV_SETATTR, /* Changes the attributes in `set`. An empty key means the root (root.h). */
+    KV_MKDIR,
+    KV_RMDIR,
+    KV_SYMLINK, /* `data` is the target. */
+    /* Renames `key` to `key2` like rename(2); KV_CREATE_ONLY is RENAME_NOREPLACE. A file or symlink may go to another
+     * shard, and so may a directory that gets a top-level name (cross/). Such a request is PENDING until a retry finds
+     * its result. CONFLICT: the target is being renamed itself. */
+    KV_RENAME,
+    KV_EXCHANGE, /* RENAME_EXCHANGE, within a shard. */
+
+    /* A multipart upload (P27) is invisible until a KV_PUT with KV_UPLOADED commits it. `key` is any of the shard. */
+    KV_UPLOAD_OPEN,  /* The version in the reply is the id of the new upload. */
+    KV_UPLOAD_WRITE, /* Like KV_PATCH, for `upload.id`. STALE: it is not open, or belongs to another client. */
+    KV_UPLOAD_DROP,  /* Aborts `upload.id`, if it is open. */
+
+    KV_XATTR_SET,    /* `xattr_name` gets the value `data`. KV_CREATE_ONLY: EXISTS; KV_MUST_EXIST: NO_DATA. */
+    KV_XATTR_REMOVE, /* NO_DATA: the file has no attribute `xattr_name`. */
+
+    /* Steps of a cross-shard rename (P6). They belong to `intent`, not to a session; so does KV_RELEASE. */
+    KV_RENAME_TARGET, /* At the target: one range of the file in `target`. Without a range it aborts the rename. */
+    KV_SETTLE,        /* At the source: the rename has ended with `intent.outcome`. */
+
+    /* `key2` becomes another name of the file. EXISTS; NOT_PERMITTED: it is a directory; CROSS_SHARD: the names are in
+     * different top-level directories. */
+    KV_HARD_LINK,
+    KV_NUMBERS, /* Reserves `n_numbers` inode numbers; the reply has the first. `key` is any of the shard. */
+    /* At the shard of a top-level name: removes the redirect `intent.redirect`. At the shard that a redirect leads to:
+     * see kv_redirect_dangles. */
+    KV_RELEASE,
+
+    /* Reads are never logged. */
+    KV_STAT = 32,
+    /* Attributes, and the bytes [offset, offset + length) or a symlink's target. With KV_IF_VERSION it reads that
+     * version or is STALE; if the value has only grown since, the bytes may go beyond that version's end. */
+    KV_GET,
+    KV_LIST,       /* Children of `key` after `list_after`. An empty key lists this shard's part of the root. */
+    KV_TIME,       /* Only the shard's logged time: a client's first request (P5). */
+    KV_XATTR_GET,  /* The value of `xattr_name`, or NO_DATA. */
+    KV_XATTR_LIST, /* The names in byte order, each with its NUL. */
+};
+enum { KV_WRITE_LAST = KV_RELEASE, KV_READ_LAST = KV_XATTR_LIST };
+
+enum kv_flag {
+    KV_CREATE_ONLY = 1 << 0, /* EXISTS if the key exists. */
+    KV_IF_VERSION = 1 << 1,  /* VERSION unless the key has `version`; 0: it must not exist. */
+    KV_MUST_EXIST = 1 << 2,  /* PUT, APPEND: NOT_FOUND instead of creating the file. */
+    KV_TRUNCATE = 1 << 3,    /* PATCH, UPLOAD_WRITE: sets the size to `new_size` before the ranges are written. */
+    KV_CLEAR_SUID = 1 << 4,  /* The writer is not root, so the write clears setuid and setgid. */
+    KV_UPLOADED = 1 << 5,    /* PUT: the value is `upload`, and `data` is empty. */
+    KV_IF_EMPTY = 1 << 6,    /* PUT: VERSION if the file exists and is not empty. */
+    /* The request is for the file `ino`. Since FORMAT_INODES see kv_by_number; PUT, HARD_LINK and UPLOAD_… need that
+     * format. Before it: PATCH, SETATTR and XATTR_… follow a rename within the shard, or are NOT_FOUND; GET with
+     * KV_IF_VERSION reads that file; STAT and APPEND follow a rename if they can, and else use the key. */
+    KV_IF_INO = 1 << 7,
+    /* LIST of the root: a struct kv_part for `shard` and for the group's next shards, as far as a page goes.
+     * TIME: the data has le32 shard, le64 time for each shard that the group serves. STAT of the root: see root.h. */
+    KV_ALL_SHARDS = 1 << 8,
+    KV_AS_INO = 1 << 9,  /* PUT, APPEND: a file that this creates gets the number `new_ino`, from KV_NUMBERS. */
+    KV_PARENT = 1 << 10, /* STAT: of the key's directory. IS_DIR: that is the root. */
+    /* With KV_IF_INO: the file must be at the key. The node adds this flag for a mount that may see only one directory,
+     * so that it cannot follow a file out of it or guess numbers (auth/access.h). */
+    KV_HERE = 1 << 11,
+    KV_FOLLOWS_REDIRECTS = 1 << 12, /* The client understands ELSEWHERE (FORMAT_REDIRECTS). */
+    KV_NAME_REDIRECTED = 1 << 13,   /* The client has followed one, so this may not be the shard of the key. */
+    /* PUT: the value shares the rows of the file `key2`, and `data` is empty. STALE: that file does not match `clone`,
+     * or cannot be cloned; CROSS_SHARD. The client then copies the bytes. */
+    KV_CLONE = 1 << 14,
+    /* LIST: the reply begins with the key's last `list.path_dirs` directories, the listed one included. It also lists
+     * `list_after` itself, and reports `placed` for directories. */
+    KV_PATH_LOOKUP = 1 << 15,
+    KV_CHOWN = 1 << 16,       /* SETATTR of a file: clears setuid and setgid before `set` is applied. */
+    KV_BASE_BEFORE = 1 << 17, /* PUT, PATCH, APPEND: the reply has `base_before`. */
+    /* With kv_by_number: the client has followed an ELSEWHERE, so a shard without the file does not send it back. */
+    KV_NUMBER_REDIRECTED = 1 << 18,
+    KV_FLAGS_ALL = (1 << 19) - 1,
+};
+enum { KV_SET_MODE = 1, KV_SET_UID = 2, KV_SET_GID = 4, KV_SET_ATIME = 8, KV_SET_MTIME = 16, KV_SET_ALL = 31 };
+
+#define KV_NUMBERS_MAX 65536u
+
+struct kv_range {
+    uint64_t offset;
+    uint32_t len;
+};
+
+/* A commit that does not match what was uploaded is STALE and changes nothing. */
+struct kv_upload {
+    uint64_t id;
+    uint64_t pieces; /* Number of KV_UPLOAD_WRITE. */
+    uint64_t length; /* Size of the value. Bytes that were not written are zeros. */
+    uint64_t hash;   /* Sum of kv_piece_hash over the pieces, modulo 2^64. */
+};
+
+struct kv_clone {
+    uint64_t ino, version;
+};
+
+/* The shard that had a top-level name when the sender last heard of it. */
+struct kv_shard_hint {
+    bool known;
+    uint64_t shard;
+};
+
+/* The cross-shard rename that a step belongs to. */
+struct kv_intent_ref {
+    uint64_t source, number; /* The intent's shard and its number there. KV_SETTLE is in that shard: no `source`. */
+    uint64_t floor;          /* RENAME_TARGET: the source has settled all lower numbers with this target. */
+    uint64_t outcome;        /* SETTLE, and RENAME_TARGET that aborts: an enum rgkv_err. */
+    uint64_t redirect;       /* RELEASE: the number of the intent that made it; 0: any number below `number`. */
+};
+
+/* The file that a cross-shard rename brings. Mode, owner and times are in the request. */
+struct kv_target {
+    uint64_t type; /* An enum kv_type. */
+    uint64_t ino, size;
+    uint64_t version, base; /* In the old shard. 0 before FORMAT_INODES. */
+};
+
+/* Bytes and ranges are borrowed. Numbers come from outside: only kv_request_check makes them trustworthy. */
+struct kv_request {
+    uint64_t client, seq; /* The sequence counts from 1 for each client and shard; reads have 0. */
+    uint64_t floor;       /* The client has finished or abandoned every lower sequence. */
+    uint64_t born_us;     /* The newest shard time that the client knew when it first sent the request (P5). */
+    uint32_t shard;
+    enum kv_op op;
+    uint32_t flags, set;
+    struct bytes key;
+    union { /* The operation selects one. */
+        struct bytes key2, xattr_name, list_after;
+    };
+    struct bytes data;
+    uint64_t within; /* Inode number of a directory; all outside it is NOT_FOUND (FORMAT_INODES). 0: no limit. */
+    int64_t now_ns;  /* The client's wall clock: the ctime, and the mtime of a write. */
+
+    uint32_t mode, uid, gid; /* The mode has permission bits only (07777). */
+    int64_t atime_ns, mtime_ns;
+    uint64_t root_changes; /* SETATTR of the root's mtime: see kv_root_setattr. */
+
+    uint64_t version;        /* KV_IF_VERSION */
+    uint64_t ino;            /* KV_IF_INO */
+    uint64_t new_ino;        /* KV_AS_INO */
+    uint64_t new_size;       /* KV_TRUNCATE */
+    uint64_t n_numbers;      /* NUMBERS */
+    uint64_t offset, length; /* GET */
+    struct {
+        uint64_t names_max; /* 0: a full page. */
+        uint64_t path_dirs; /* KV_PATH_LOOKUP */
+    } list;
+    unsigned n_ranges; /* PATCH, UPLOAD_WRITE, RENAME_TARGET */
+    const struct kv_range *ranges;
+    struct kv_upload upload;        /* KV_UPLOADED; UPLOAD_WRITE and UPLOAD_DROP have only the id. */
+    struct kv_clone clone;          /* KV_CLONE */
+    struct kv_shard_hint key2_hint; /* RENAME, and SETTLE with ELSEWHERE: for the top-level name of the target. */
+    struct kv_intent_ref intent;    /* RENAME_TARGET, SETTLE, RELEASE */
+    struct kv_target target;        /* RENAME_TARGET */
+};
+
+static inline bool kv_op_reads(enum kv_op op) { return op >= KV_STAT; }
+static inline bool kv_op_between_shards(enum kv_op op)
+{
+    return op == KV_RENAME_TARGET || op == KV_SETTLE || op == KV_RELEASE;
+}
+static inline bool kv_op_known(uint32_t op)
+{
+    return (op >= KV_PUT && op <= KV_WRITE_LAST) || (op >= KV_STAT && op <= KV_READ_LAST);
+}
+const char *kv_op_name(uint32_t op); /* "put". NULL for an operation that clients do not send. */
+
+/* Since FORMAT_INODES such a request reaches the file `ino` or is NOT_FOUND. Its key is only a hint for routing, and it
+ * creates nothing. But a file in the root that was never renamed is found by its name alone. */
+static inline bool kv_by_number(const struct kv_request *q)
+{
+    bool may_use_key = q->op == KV_STAT || q->op == KV_GET || q->op == KV_APPEND;
+    return q->flags & KV_IF_INO && !(q->flags & KV_HERE) && (!may_use_key || q->flags & KV_MUST_EXIST);
+}
+
+/* The checks that need no state: OK, INVALID, NAME_TOO_LONG, TOO_LARGE, CROSS_SHARD, RANGE. */
+MUST_USE enum rgkv_err kv_request_check(const struct kv_request *q, uint32_t nshards);
+uint32_t kv_request_format(const struct kv_request *q); /* The oldest format that has all that the request uses. */
+uint64_t kv_piece_hash(const struct kv_request *piece);
+uint32_t kv_mode_cleared(uint32_t mode); /* The mode after KV_CLEAR_SUID. */
+
+#endif
