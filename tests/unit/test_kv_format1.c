@@ -72,6 +72,16 @@ static uint64_t known(struct world *w, struct rig *r, const char *key, bool ino)
     return ino ? r->reply.attr.ino : r->reply.attr.version;
 }
 
+/* The codec reads 32 bytes of data as an upload. Any other length is invalid. */
+static void decode_upload(struct kv_request *q)
+{
+    struct reader r = reader_of(q->data);
+    uint64_t *fields[] = {&q->upload.id, &q->upload.pieces, &q->upload.length, &q->upload.hash};
+    for (size_t i = 0; i < ARRAY_LEN(fields); i++)
+        *fields[i] = read_le64(&r);
+    q->data = r.ok ? r.rest : bytes_str("short");
+}
+
 static void random_request(struct world *w, struct rig *r)
 {
     static const enum kv_op ops[] = {KV_PUT,         KV_PUT,         KV_APPEND,       KV_APPEND,      KV_PATCH,
@@ -105,8 +115,8 @@ static void random_request(struct world *w, struct rig *r)
     q.new_size = q.flags & KV_TRUNCATE ? prng_below(&w->prng, most) : 0;
     if (q.flags & KV_IF_INO)
         q.ino = known(w, r, key, true);
-    if (q.op == KV_PUT && q.flags & KV_UPLOADED) /* The codec takes 32 bytes as an upload, and no other length. */
-        q.data = bytes_of(noise, q.data.len != sizeof(q.upload));
+    if (q.op == KV_PUT && q.flags & KV_UPLOADED)
+        decode_upload(&q);
     if (prng_chance(&w->prng, 1, 12) && r->seq)
         r->seq--; /* once more, or another one with its number */
     rig_do(r, q);
