@@ -14,6 +14,7 @@ void bed_free(struct bed *b)
     if (!b)
         return;
     bed_keys_free(b);
+    sim_parcel_unref(b->late.parcel);
     buf_release(&b->text);
     mem_free(b);
 }
@@ -40,6 +41,18 @@ void bed_await(struct sim *s, const struct sim_op *o, const char *what)
 {
     s->bed->awaited = o;
     within(s, BED_WAIT_US / 1000, awaited_done, what);
+}
+
+enum rgkv_err bed_request(struct sim *s, unsigned caller, const struct kv_request *q)
+{
+    struct bed *b = s->bed;
+    if (s->failed)
+        return RGKV_UNKNOWN;
+    b->request_op.busy = true;
+    client_submit(s->callers[caller].client, &(struct client_request){.kind = CLIENT_KV, .tag = &b->request_op, .kv = q}, s->now_us);
+    caller_drain(s, &s->callers[caller]);
+    bed_await(s, &b->request_op, "a request");
+    return b->request_err;
 }
 
 /* ---- the administrator ---- */
@@ -321,10 +334,17 @@ void bed_done(struct sim *s, struct sim_op *o, const struct client_effect *e)
 {
     if (o == &s->bed->text_op)
         text_done(s, e);
+    else if (o == &s->bed->request_op)
+        s->bed->request_err = e->err;
     else if (o->admin)
         admin_done(s, o, e);
     else
         bed_keys_done(s, o, e);
+}
+
+bool bed_passes(struct sim *s, unsigned from, unsigned to, struct sim_parcel *p)
+{
+    return !s->bed->late.passes || s->bed->late.passes(s, from, to, p);
 }
 
 /* ---- lies ---- */
@@ -460,7 +480,7 @@ static unsigned run_seeds(const struct scenario *what, uint64_t first, uint64_t 
 
 unsigned scenarios_run(const char *which, uint64_t first, uint64_t last, bool verbose)
 {
-    const struct scenario *tables[] = {scenarios_ctrl, scenarios_shard, scenarios_rule, scenarios_time, scenarios_refusal};
+    const struct scenario *tables[] = {scenarios_ctrl, scenarios_shard, scenarios_rule, scenarios_time, scenarios_refusal, scenarios_late};
     unsigned failed = 0, found = 0;
     for (unsigned t = 0; t < ARRAY_LEN(tables); t++)
         for (const struct scenario *one = tables[t]; one->number; one++)

@@ -21,11 +21,21 @@ struct bed_question {          /* somebody else reads a key, and nobody waits */
     enum rgkv_err err;
     bool asked;
 };
+struct bed_late {              /* A frame that a scenario delivers again: scenarios_late.c. */
+    bool (*passes)(struct sim *s, unsigned from, unsigned to, struct sim_parcel *p); /* Sees each frame; false drops it. May be NULL. */
+    struct sim_parcel *parcel; /* NULL: none is recorded. */
+    unsigned from, to;
+    enum kv_op op;             /* Kind of request to record. */
+    unsigned leader, follower; /* Machines of the scenario. */
+};
 struct bed {
     struct bed_admin admins[BED_ADMINS];
     struct sim_op text_op;
     enum rgkv_err text_err;
     struct buf text;
+    struct sim_op request_op;
+    enum rgkv_err request_err;
+    struct bed_late late;
     const struct sim_op *awaited;
     enum bed_lie lies[SIM_MACHINES_MAX + SIM_CALLERS_MAX];
     struct ctrl_shard lied[SIM_NSHARDS_MAX];
@@ -39,6 +49,7 @@ struct bed {
     unsigned done, done_wanted, elements;
 };
 void bed_await(struct sim *s, const struct sim_op *o, const char *what);
+enum rgkv_err bed_request(struct sim *s, unsigned caller, const struct kv_request *q); /* Waits for the outcome, which the history omits. */
 void bed_keys_done(struct sim *s, struct sim_op *o, const struct client_effect *e);
 void bed_keys_free(struct bed *b);
 

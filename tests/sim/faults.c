@@ -229,6 +229,7 @@ void faults_begin(struct sim *s)
     directed_begin(s);
     ghosts_begin(s);
     members_begin(s);
+    upgrades_begin(s);
     sim_at(s, prng_below(&s->prng, FAULT_GAP_US), (struct sim_event){.kind = SIM_FAULT});
 }
 
@@ -242,16 +243,15 @@ void faults_event(struct sim *s, const struct sim_event *e)
 
 void faults_end(struct sim *s)
 {
-    s->faults_on = s->upgrading = false;
+    s->faults_on = false;
     s->directed = (struct sim_directed){0};
     ghosts_end(s);
     network_heal(s);
     heal(s);
+    upgrades_end(s);
     for (unsigned i = 0; i < s->n_machines; i++) {
         for (unsigned call = 0; call < VFS_MEM_CALLS; call++)
             vfs_mem_fail(s->machines[i].disk, (enum vfs_mem_call)call, 0, RGKV_OK);
-        if (s->machines[i].format < FORMAT_NEWEST)
-            machine_kill(s, &s->machines[i]);
         if (!s->machines[i].node)
             machine_boot(s, &s->machines[i]);
     }

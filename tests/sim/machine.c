@@ -153,8 +153,7 @@ void machine_end_soon(struct sim *s, struct sim_machine *m, bool power)
 static void gave_up(struct sim *s, struct sim_machine *m, const char *why)
 {
     sim_trace(s, "%s gave up: %s", m->addr, why);
-    m->outdated |= m->format < FORMAT_NEWEST && strstr(why, "install a newer release");
-    if (m->hurt || m->outdated)
+    if (upgrades_needed(m, why) || m->hurt)
         machine_end_soon(s, m, false);
     else
         sim_fail(s, "%s gave up: %s", m->addr, why);
@@ -204,7 +203,8 @@ static uint64_t mail_order_us(const struct sim_machine *m, unsigned from)
 
 bool machine_deferred(struct sim *s, const struct sim_event *e)
 {
-    bool of_machine = e->kind != SIM_RESTART && e->kind != SIM_FAULT && e->kind != SIM_DIRECTED && e->kind != SIM_MEMBERS && e->who < SIM_MACHINES_MAX;
+    bool of_machine = e->kind != SIM_RESTART && e->kind != SIM_FAULT && e->kind != SIM_DIRECTED && e->kind != SIM_MEMBERS &&
+                      e->kind != SIM_UPGRADE && e->who < SIM_MACHINES_MAX;
     struct sim_machine *m = of_machine ? &s->machines[e->who] : NULL;
     if (!m || !m->node || s->now_us >= m->paused_until_us)
         return false;
@@ -338,14 +338,10 @@ static uint64_t save_bytes(const struct sim *s, const struct sim_machine *m)
     return h % 4 && !s->as_daemons ? MAX(1000u << (h / 4 % 6), 4 * s->chunk_bytes) : 0;
 }
 
-/* In some runs the cluster is upgraded while it runs: machines begin with the first release's format, get the new release at some start, and
- * the old one back at another, as long as their manifests allow it. A crash may come between the log and the manifest: then the old release ends with a
- * sentence, and the newest is installed. */
-static uint32_t newest_format(const struct sim *s, const struct sim_machine *m, const struct manifest *manifest)
+uint32_t machine_manifest_format(const struct sim_machine *m)
 {
-    const uint64_t of[] = {s->seed, m->index, m->boot};
-    bool upgraded = m->outdated || (m->boot && hash64_seeded(bytes_of(of, sizeof(of)), 3) % 4);
-    return s->upgrading && !upgraded && manifest->format <= FORMAT_FIRST ? FORMAT_FIRST : FORMAT_NEWEST;
+    struct manifest manifest;
+    return m->has_manifest && manifest_decode(buf_bytes(&m->manifest), &manifest) == RGKV_OK ? manifest.format : FORMAT_NONE;
 }
 
 void machine_boot(struct sim *s, struct sim_machine *m)
@@ -365,8 +361,8 @@ void machine_boot(struct sim *s, struct sim_machine *m)
         ASSERT(err == RGKV_OK);
     }
     disk_prepare(m);
-    m->format = newest_format(s, m, &manifest);
-    struct node_options o = {.seed = prng_next(&s->prng), .now_us = machine_clock_us(s, m), .boot = prng_next(&s->prng), .version = "sim", .format = m->format,
+    uint32_t format = upgrades_boot(s, m, manifest.format);
+    struct node_options o = {.seed = prng_next(&s->prng), .now_us = machine_clock_us(s, m), .boot = prng_next(&s->prng), .version = "sim", .format = format,
                              .n_controllers = s->n_controllers, .nshards = s->nshards, .snapshot_bytes = s->snapshot_bytes,
                              .logs_bytes = 2 * (uint64_t)MAX(s->snapshot_bytes, 0),
                              .chunk_bytes = s->chunk_bytes, .save_bytes = save_bytes(s, m), .append_entries_max = s->append_entries_max, .manifest = &manifest};
@@ -423,6 +419,8 @@ void machines_told(struct sim *s)
 
 void machine_frame(struct sim *s, struct sim_machine *m, unsigned from, const struct msg *msg)
 {
+    if (from < SIM_MACHINES_MAX)
+        upgrades_count_frame(s, &s->machines[from], m);
     machine_step(s, m, &(struct node_input){.kind = NODE_RECEIVED, .conn = from + 1, .peer = from < SIM_MACHINES_MAX ? s->machines[from].id : 0, .message = msg});
 }
 

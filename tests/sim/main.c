@@ -108,6 +108,8 @@ static const char *print_summary(const struct sim_counts *c, uint64_t seeds, uin
         {"operations", c->ops}, {"renames", c->renames}, {"tops", c->tops}, {"staged", c->staged}, {"clones", c->clones}, {"refused", c->refused}, {"unknown", c->unknown},
         {"rows_checked", c->rows_checked}, {"last_moves", c->last_moves}, {"file_changes", c->file_changes},
         {"by_number", c->by_number}, {"confined", c->confined}, {"root_changes", c->root_changes},
+        {"upgrades", c->upgrades}, {"downgrades", c->downgrades}, {"switches_to_12", c->switches_to_12}, {"switches_to_newest", c->switches_to_newest},
+        {"frames_1_12", c->frames_1_12}, {"frames_1_newest", c->frames_1_newest}, {"frames_12_newest", c->frames_12_newest},
         {"frames", c->frames},
     };
     printf("%llu seeds, %llu failed: %.0f simulated seconds", (unsigned long long)seeds, (unsigned long long)failed, (double)c->virtual_us / 1e6);

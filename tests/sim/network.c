@@ -120,6 +120,8 @@ static void send_one(struct sim *s, unsigned from, unsigned to, struct bytes fra
     s->counts.frames++;
     if (s->bed)
         bed_lie(s, from, to, &p->msg);
+    if (s->bed && !bed_passes(s, from, to, p))
+        copies = 0;
     watch_message(s, &p->msg);
     if (p->msg.kind == MSG_SNAPSHOT_CHUNK && from < SIM_MACHINES_MAX)
         durable_check_leads(s, &s->machines[from], &p->msg.snapshot_chunk.envelope, &p->msg.snapshot_chunk.header);

@@ -100,8 +100,8 @@ struct sim *sim_new(uint64_t seed, bool verbose)
 {
     struct sim *s = sim_blank(seed, verbose);
     setup_draw(s);
-    s->upgrading = hash64_seeded(bytes_of(&seed, sizeof(seed)), 4) % 3 == 0;
     machines_and_callers(s);
+    upgrades_init(s);
     if (hash64_seeded(bytes_of(&seed, sizeof(seed)), 6) % 2 == 0) /* The other seeds replay as they did without it. */
         s->files = files_new(s);
     return s;
@@ -149,11 +149,11 @@ void sim_free(struct sim *s)
     for (unsigned i = 0; i < s->n_callers; i++)
         caller_release(&s->callers[i]);
     ghosts_end(s);
+    bed_free(s->bed);
     sim_heap_release(&s->heap);
     sim_parcels_release(&s->parcels);
     history_release(&s->history);
     truth_free(s->truth);
-    bed_free(s->bed);
     files_free(s->files);
     mem_free(s);
 }
@@ -180,6 +180,7 @@ static void happen(struct sim *s, const struct sim_event *e)
     case SIM_FAULT: faults_event(s, e); break;
     case SIM_DIRECTED: directed_event(s, e); break;
     case SIM_MEMBERS: members_event(s); break;
+    case SIM_UPGRADE: upgrades_event(s); break;
     }
 }
 

@@ -12,6 +12,7 @@
  *   imports.c     a shard's copy is whole       row_check.c every row could be moved; last_moves.c every shard is moved
  *   invariants.c  raft's, at every step         history.c   what clients saw: linearizability
  *   members.c     members come and go, machines lose their disks
+ *   upgrades.c    machines run different releases, and are upgraded
  *   faults.c      what goes wrong, when         directed.c  what goes wrong at the worst moment
  *   ghosts.c      old answers, short appends
  *   watch.c       the steps of a shard's move     moves.c       … and a crash at each of them
@@ -32,6 +33,7 @@
 #define SIM_MACHINES_DRAWN 9u  /* so many get a share of what a seed draws, there or not: old seeds are to replay */
 #define SIM_CALLERS_MAX 8u
 #define SIM_STORED_MAX 16u
+#define SIM_RELEASES 3u
 #define SIM_RING 64u
 #define SIM_NSHARDS_MAX 12u
 #define SIM_KEYS 18u           /* see work.c */
@@ -42,7 +44,7 @@ struct sim;
 
 enum sim_event_kind {
     SIM_TICK, SIM_COLLECT, SIM_DISK, SIM_SAVED, SIM_FLUSHED, SIM_TRIMMED, SIM_WARMED, SIM_CHUNK, SIM_MANIFEST, SIM_END, SIM_FRAME, SIM_LINK, SIM_CALLER_TICK, SIM_CALLER_OP, SIM_FAULT,
-    SIM_DIRECTED, SIM_MEMBERS, SIM_CLOSED, SIM_RESTART, SIM_ENDED
+    SIM_DIRECTED, SIM_MEMBERS, SIM_CLOSED, SIM_RESTART, SIM_ENDED, SIM_UPGRADE
 };
 struct sim_parcel {            /* a frame on its way, as its receivers will see it */
     unsigned refs;
@@ -134,8 +136,8 @@ struct sim_machine {
     struct sim_stored stored[SIM_STORED_MAX];
     struct node *node;         /* NULL: down */
     uint64_t id;               /* of the node that it has or had last */
-    uint32_t format;           /* the newest that it knows */
-    bool outdated;             /* an older release found the cluster upgraded: from now on it has the newest */
+    unsigned release;          /* Release that runs or ran last; 0 is the oldest (upgrades.c). */
+    unsigned installed;        /* Release of the next start. */
     struct sim_read *reads;    /* under way */
     uint64_t tick_at_us;
     bool collect_due, slow_disk, ending;
@@ -157,6 +159,7 @@ void machine_seems_ended(struct sim *s, const struct sim_machine *m); /* the oth
 void machine_kill(struct sim *s, struct sim_machine *m);   /* the process ends, the disk's cache stays */
 void machine_stop(struct sim *s, struct sim_machine *m);   /* … when it has handed over what it leads */
 void machine_end_soon(struct sim *s, struct sim_machine *m, bool power); /* … by an event, when its step is over; it comes back */
+uint32_t machine_manifest_format(const struct sim_machine *m); /* FORMAT_NONE: it has no manifest. */
 uint64_t machine_clock_us(const struct sim *s, const struct sim_machine *m);
 bool machine_leads(const struct sim_machine *m, uint64_t gid); /* 0: any group of shards */
 /* A copy of its disk, as it is durable now; and, while it is down, back to that. Takes the copy. */
@@ -376,6 +379,7 @@ struct bed;
 void bed_free(struct bed *b);
 void bed_done(struct sim *s, struct sim_op *o, const struct client_effect *e);
 void bed_event(struct sim *s, const struct sim_event *e);
+bool bed_passes(struct sim *s, unsigned from, unsigned to, struct sim_parcel *p); /* False: the scenario drops the frame. */
 void bed_lie(struct sim *s, unsigned from, unsigned to, struct msg *msg); /* what this one is told instead */
 /* All whose number or name begins with `which`, each with every seed; prints a line for each. How many runs failed. */
 void scenarios_bug_found(void); /* says which run it was */
@@ -455,12 +459,31 @@ bool members_told_apart(const struct sim *s); /* the controller cannot take a ma
 void members_check(struct sim *s, const struct node_replica_info *i, const struct raft_status *st);
 void members_check_delete(struct sim *s, uint64_t gid, uint64_t incarnation, uint64_t member);
 
+/* ---- upgrades.c ---- */
+
+struct sim_upgrades {
+    struct prng prng;
+    bool on;                   /* False: every start is one of the newest release. */
+    bool in_order;             /* All machines get one release before any gets the next. */
+    uint64_t gap_us;           /* Longest time between two installations. */
+    uint32_t format_seen;      /* Newest format of the cluster so far. */
+};
+void upgrades_init(struct sim *s);  /* Chooses the release that founds the cluster. */
+void upgrades_begin(struct sim *s);
+void upgrades_event(struct sim *s);
+void upgrades_end(struct sim *s);   /* Kills the processes of older releases; the caller starts them again. */
+uint32_t upgrades_boot(struct sim *s, struct sim_machine *m, uint32_t manifest_format); /* Returns the newest format of its release. */
+bool upgrades_needed(struct sim_machine *m, const char *why); /* True if the node failed because its release is too old. Installs the next. */
+void upgrades_count_frame(struct sim *s, const struct sim_machine *from, const struct sim_machine *to);
+
 /* ---- sim.c ---- */
 
 struct sim_counts {
     uint64_t elections, crashes, kills, stops, pauses, partitions, stalls, directed, ghosts, shortened, lies, disk_faults, rots, rots_found, jumps, resets, saves, flushes, warmed, chunks, installs, log_reads, moves, frames, ops, unknown, refused, renames, staged, clones, member_changes, wipes;
     uint64_t tops;             /* renames of top-level directories */
     uint64_t rows_checked, last_moves, file_changes, by_number, confined, root_changes;
+    uint64_t upgrades, downgrades, switches_to_12, switches_to_newest; /* Only those during the faults count. */
+    uint64_t frames_1_12, frames_1_newest, frames_12_newest;           /* Frames between the releases of two formats. */
     uint64_t virtual_us;
 };
 struct sim {
@@ -483,6 +506,7 @@ struct sim {
     struct sim_ghosts ghosts;
     struct sim_watch watch;
     struct sim_members members;
+    struct sim_upgrades upgrades;
     struct bed *bed;           /* NULL: no scenario */
     struct sim_files *files;   /* NULL: this run does not have that workload. */
     struct sim_counts counts;
@@ -492,7 +516,6 @@ struct sim {
     bool faults_on, disk_faults, jumps, verbose;
     bool as_daemons;           /* scenario.h */
     bool pieces_damaged;       /* A scenario damages the pieces of moving shards, so their imports must fail. */
-    bool upgrading;            /* some machines still run the first release */
     uint64_t hash;             /* of everything that happened */
     char ring[SIM_RING][192];  /* the last lines of the trace */
     unsigned ring_at;

@@ -1,0 +1,190 @@
+/* A copy of a frame arrives long after the original, at the moment when it would do harm. Random faults hardly ever
+ * build these situations. Each scenario checks that it has built its own. */
+#include "tests/sim/bed.h"
+
+#include <limits.h>
+#include <stdio.h>
+
+#define GROUP 100u
+#define NAME_BYTES 16u
+
+static void deliver_again(struct sim *s)
+{
+    struct bed_late *late = &s->bed->late;
+    check(s, late->parcel, "a frame was recorded");
+    if (s->failed)
+        return;
+    sim_at(s, 1, (struct sim_event){.kind = SIM_FRAME, .who = late->to, .from = late->from, .parcel = late->parcel});
+    late->parcel = NULL;
+    pass(s, 100);
+}
+
+static void record(struct sim *s, unsigned from, unsigned to, struct sim_parcel *p)
+{
+    struct bed_late *late = &s->bed->late;
+    if (late->parcel)
+        return;
+    p->refs++;
+    late->parcel = p;
+    late->from = from;
+    late->to = to;
+}
+
+/* ---- an acknowledgement ---- */
+
+static const struct raft *raft_of(const struct sim *s, unsigned machine)
+{
+    struct node_replica_info i;
+    for (unsigned k = 0; s->machines[machine].node && node_replica_info(s->machines[machine].node, k, &i); k++)
+        if (i.gid == GROUP)
+            return i.raft;
+    return NULL;
+}
+
+/* Only one follower receives entries, and its acknowledgement is recorded. The other one can do nothing but vote. */
+static bool passes_beside_leader(struct sim *s, unsigned from, unsigned to, struct sim_parcel *p)
+{
+    const struct bed_late *late = &s->bed->late;
+    const struct raft_message *m = &p->msg.raft.message;
+    if (p->msg.kind != MSG_RAFT || p->msg.raft.envelope.gid != GROUP)
+        return true;
+    if (from == late->follower && m->kind == RAFT_APPEND_REPLY && !m->rejected)
+        record(s, from, to, p);
+    if (from == late->follower || to == late->follower)
+        return to == late->follower && !late->parcel;
+    return m->kind != RAFT_APPEND && (m->kind != RAFT_PRE_VOTE || from == late->leader);
+}
+
+static bool acknowledged_index_is_reused(struct sim *s)
+{
+    const struct bed_late *late = &s->bed->late;
+    const struct raft *r = raft_of(s, late->leader);
+    struct raft_status status;
+    if (!r || !late->parcel)
+        return false;
+    const struct raft_message *ack = &late->parcel->msg.raft.message;
+    raft_status(r, &status);
+    return status.role == RAFT_LEADER && status.term > ack->term && raft_term_at(r, ack->log_index) == status.term;
+}
+
+/* A leader sends an entry, fails to write it, restarts and leads again. Its new entry at that index is on no other
+ * disk, whatever the old acknowledgement says. The invariant durable_check_commit sees a wrong commit. */
+static void old_acknowledgement(struct sim *s)
+{
+    struct bed_late *late = &s->bed->late;
+    join(s, GIDS(GROUP));
+    settled(s);
+    keys_choose(s, 1);
+    keys_put(s, 10);
+    pass(s, 1000);
+    late->leader = leader_machine(s, GROUP);
+    check(s, late->leader != UINT_MAX, "the group has a leader");
+    if (s->failed)
+        return;
+    late->follower = 3 + (late->leader + 1) % 3;
+    late->passes = passes_beside_leader;
+    s->machines[late->leader].hurt = true;
+    vfs_mem_fail(s->machines[late->leader].disk, VFS_MEM_WRITE, 1, RGKV_IO);
+    appenders_start(s, 10000);
+    within(s, 20000, acknowledged_index_is_reused, "the leader has another entry at the acknowledged index");
+    pass(s, 10);
+    deliver_again(s);
+    late->passes = NULL;
+    appenders_stop(s);
+}
+
+/* ---- steps of a cross-shard rename ---- */
+
+static void name_in_shard(const struct sim *s, uint32_t shard, char name[NAME_BYTES])
+{
+    unsigned n = 0;
+    do
+        snprintf(name, NAME_BYTES, "n%u", n++);
+    while (kv_key_shard(bytes_str(name), s->nshards) != shard);
+}
+
+static void expect(struct sim *s, unsigned caller, enum kv_op op, const char *key, const char *key2, enum rgkv_err want)
+{
+    struct kv_request q = {.op = op, .key = bytes_str(key), .key2 = bytes_str(key2), .mode = 0755};
+    enum rgkv_err err = bed_request(s, caller, &q);
+    if (err != want)
+        sim_fail(s, "%s %s %s: %s, expected %s", kv_op_name(op), key, key2, rgkv_err_name(err), rgkv_err_name(want));
+}
+
+/* The pause lets the group remove the redirect of the old name. */
+static void rename_dir(struct sim *s, const char *from, const char *to)
+{
+    expect(s, 1, KV_RENAME, from, to, RGKV_OK);
+    pass(s, 500);
+}
+
+static bool records_request(struct sim *s, unsigned from, unsigned to, struct sim_parcel *p)
+{
+    const struct msg *m = &p->msg;
+    if (m->kind == MSG_KV_REQUEST && m->kv_request.request.op == s->bed->late.op && to == leader_machine(s, GROUP))
+        record(s, from, to, p);
+    return true;
+}
+
+static void record_next(struct sim *s, enum kv_op op)
+{
+    s->bed->late.op = op;
+    s->bed->late.passes = records_request;
+}
+
+static bool has_newest_format(struct sim *s)
+{
+    struct node_replica_info i;
+    unsigned leader = leader_machine(s, GROUP);
+    return leader != UINT_MAX && node_replica_info(s->machines[leader].node, 0, &i) && kv_format(i.kv) == FORMAT_NEWEST;
+}
+
+/* A directory of shard 0 gets a name in shard 1, which then has a redirect. */
+static void redirected_dir(struct sim *s, char first[NAME_BYTES], char second[NAME_BYTES])
+{
+    name_in_shard(s, 0, first);
+    name_in_shard(s, 1, second);
+    join(s, GIDS(GROUP));
+    settled(s);
+    within(s, 20000, has_newest_format, "the group has the newest format");
+    expect(s, 1, KV_MKDIR, first, "", RGKV_OK);
+    rename_dir(s, first, second);
+}
+
+/* The request that removed a redirect must not remove a newer one of the same name. */
+static void old_release(struct sim *s)
+{
+    char first[NAME_BYTES], second[NAME_BYTES];
+    redirected_dir(s, first, second);
+    record_next(s, KV_RELEASE);
+    rename_dir(s, second, first);
+    rename_dir(s, first, second);
+    deliver_again(s);
+    expect(s, 2, KV_STAT, second, "", RGKV_OK);
+}
+
+/* A file is renamed into the directory, and shard 1 redirects it. When shard 1 later has a directory of that name, the
+ * same request must not create the file a second time. */
+static void old_rename_target(struct sim *s)
+{
+    char first[NAME_BYTES], second[NAME_BYTES], file[NAME_BYTES], target[2 * NAME_BYTES];
+    redirected_dir(s, first, second);
+    name_in_shard(s, 2, file);
+    snprintf(target, sizeof(target), "%s/f", second);
+    expect(s, 2, KV_PUT, file, "", RGKV_OK);
+    record_next(s, KV_RENAME_TARGET);
+    expect(s, 2, KV_RENAME, file, target, RGKV_OK);
+    const struct sim_parcel *p = s->bed->late.parcel;
+    check(s, p && p->msg.kv_request.request.shard == 1, "the file was first sent to the shard of the name");
+    rename_dir(s, second, first);
+    expect(s, 1, KV_MKDIR, second, "", RGKV_OK);
+    deliver_again(s);
+    expect(s, 3, KV_STAT, target, "", RGKV_NOT_FOUND);
+}
+
+const struct scenario scenarios_late[] = {
+    {"L1", "An acknowledgement of an older term commits nothing", 6, -1, old_acknowledgement, true},
+    {"L2", "A late release leaves a newer redirect alone", 6, -1, old_release, true},
+    {"L3", "A redirected rename is not done again by a late copy", 6, -1, old_rename_target, true},
+    {0},
+};

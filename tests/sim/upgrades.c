@@ -1,0 +1,165 @@
+/* Rolling upgrades: in half of the runs the cluster is founded by an older release, and its machines get newer ones
+ * during the faults. Now and then a machine goes back to an older release, as far as its manifest allows.
+ *
+ * An older release is today's code with that release's format as its newest one. So these runs test the format gate
+ * (base/format.h), not the old programs themselves: tests/cluster/upgrade.sh does that. */
+#include "tests/sim/sim.h"
+
+#define RELEASE_NEWEST (SIM_RELEASES - 1)
+#define QUICK_RESTART_US 100000u
+
+/* The newest format of each release: 61cec24, 91b7544, and this one. */
+static const uint32_t formats[SIM_RELEASES] = {FORMAT_FIRST, FORMAT_UNREAD, FORMAT_NEWEST};
+
+static unsigned oldest_release_with(uint32_t format)
+{
+    unsigned release = 0;
+    while (formats[release] < format)
+        release++;
+    return release;
+}
+
+void upgrades_init(struct sim *s)
+{
+    static const unsigned founders[] = {0, 0, 1, RELEASE_NEWEST, RELEASE_NEWEST, RELEASE_NEWEST};
+    struct sim_upgrades *u = &s->upgrades;
+    prng_init(&u->prng, s->seed ^ UINT64_C(0x75706772616465));
+    unsigned founder = founders[prng_below(&u->prng, ARRAY_LEN(founders))];
+    u->on = founder != RELEASE_NEWEST;
+    u->in_order = prng_chance(&u->prng, 1, 2);
+    u->gap_us = UINT64_C(200000) << prng_below(&u->prng, 5);
+    for (unsigned i = 0; i < s->n_machines; i++)
+        s->machines[i].installed = founder;
+}
+
+/* ---- starts ---- */
+
+/* The daemon refuses a manifest of a newer format, and the administrator then installs a release that has it. */
+uint32_t upgrades_boot(struct sim *s, struct sim_machine *m, uint32_t manifest_format)
+{
+    m->installed = s->upgrades.on ? MAX(m->installed, oldest_release_with(manifest_format)) : RELEASE_NEWEST;
+    if (m->boot && s->faults_on) {
+        s->counts.upgrades += m->installed > m->release;
+        s->counts.downgrades += m->installed < m->release;
+    }
+    m->release = m->installed;
+    return formats[m->release];
+}
+
+/* The cluster's format can be newer than the manifest says: the process may have ended between the log entry and the
+ * manifest. */
+bool upgrades_needed(struct sim_machine *m, const char *why)
+{
+    if (m->release == RELEASE_NEWEST || !strstr(why, "install a newer release"))
+        return false;
+    m->installed = MAX(m->installed, m->release + 1);
+    return true;
+}
+
+/* ---- the administrator ---- */
+
+static void install(struct sim *s, struct sim_machine *m, unsigned release)
+{
+    struct prng *p = &s->upgrades.prng;
+    m->installed = release;
+    sim_trace(s, "%s gets the release of format %u", m->addr, formats[release]);
+    if (!m->node)
+        return;
+    if (prng_chance(p, 1, 3)) {
+        machine_stop(s, m);
+        return;
+    }
+    machine_kill(s, m);
+    sim_at(s, prng_between(p, 1000, QUICK_RESTART_US), (struct sim_event){.kind = SIM_RESTART, .who = m->index});
+}
+
+/* The first machine from `first` on whose release is older than `release`; NULL: there is none. */
+static struct sim_machine *older_than(struct sim *s, unsigned first, unsigned release)
+{
+    for (unsigned i = 0; i < s->n_machines; i++) {
+        struct sim_machine *m = &s->machines[(first + i) % s->n_machines];
+        if (m->installed < release)
+            return m;
+    }
+    return NULL;
+}
+
+static void upgrade_one(struct sim *s, unsigned first)
+{
+    struct sim_upgrades *u = &s->upgrades;
+    for (unsigned release = u->in_order ? 1 : RELEASE_NEWEST; release <= RELEASE_NEWEST; release++) {
+        struct sim_machine *m = older_than(s, first, release);
+        if (m) {
+            install(s, m, (unsigned)prng_between(&u->prng, m->installed + 1, release));
+            return;
+        }
+    }
+}
+
+/* A downgrade that the manifest forbids would only be a restart. */
+static void downgrade(struct sim *s, struct sim_machine *m)
+{
+    if (m->installed > oldest_release_with(machine_manifest_format(m)))
+        install(s, m, m->installed - 1);
+}
+
+static void count_switches(struct sim *s)
+{
+    const struct ctrl_view *v = caller_newest_view(s);
+    struct sim_upgrades *u = &s->upgrades;
+    if (!v || v->format <= u->format_seen)
+        return;
+    if (v->format == FORMAT_NEWEST)
+        s->counts.switches_to_newest++;
+    else
+        s->counts.switches_to_12++;
+    u->format_seen = v->format;
+}
+
+static void next_event(struct sim *s)
+{
+    sim_at(s, prng_below(&s->upgrades.prng, s->upgrades.gap_us), (struct sim_event){.kind = SIM_UPGRADE});
+}
+
+void upgrades_begin(struct sim *s)
+{
+    if (!s->upgrades.on)
+        return;
+    s->upgrades.format_seen = formats[s->machines[0].release];
+    next_event(s);
+}
+
+void upgrades_event(struct sim *s)
+{
+    struct sim_upgrades *u = &s->upgrades;
+    if (!u->on)
+        return;
+    unsigned machine = (unsigned)prng_below(&u->prng, s->n_machines);
+    count_switches(s);
+    if (prng_chance(&u->prng, 1, 6))
+        downgrade(s, &s->machines[machine]);
+    else
+        upgrade_one(s, machine);
+    next_event(s);
+}
+
+void upgrades_end(struct sim *s)
+{
+    s->upgrades.on = false;
+    for (unsigned i = 0; i < s->n_machines; i++)
+        if (s->machines[i].release != RELEASE_NEWEST)
+            machine_kill(s, &s->machines[i]);
+}
+
+void upgrades_count_frame(struct sim *s, const struct sim_machine *from, const struct sim_machine *to)
+{
+    unsigned older = MIN(from->release, to->release), newer = MAX(from->release, to->release);
+    if (older == newer || !from->node || !to->node)
+        return;
+    if (older == 1)
+        s->counts.frames_12_newest++;
+    else if (newer == 1)
+        s->counts.frames_1_12++;
+    else
+        s->counts.frames_1_newest++;
+}
