@@ -6,7 +6,7 @@
  *
  *   events.c      the heap                      machine.c   one machine: process, node engine, its clock; disk.c its disk work
  *   network.c     frames between them, faults   caller.c    one client engine and its workload
- *   work.c        what clients do               tops.c      … with top-level directories that they rename
+ *   work.c        what clients do               top_dirs.c      … with top-level directories that they rename
  *   files.c       … with files that travel between shards
  *   promises.c    nothing before it is durable  rot.c       bits that turn over
  *   imports.c     a shard's copy is whole       row_check.c every row could be moved; last_moves.c every shard is moved
@@ -260,7 +260,7 @@ struct sim_values {            /* a caller's own keys: values.c */
     uint64_t fence_id;         /* requests of the caller up to this one must have ended first */
 };
 #define SIM_TOPS 4u            /* names that a caller's directory may have */
-struct sim_tops {              /* tops.c */
+struct sim_tops {              /* top_dirs.c */
     bool works, back;          /* back: the next rename is to the old name */
     unsigned step, at, to, old; /* names; `to` is being given, `old` was left last */
     unsigned files;
@@ -308,7 +308,7 @@ void values_done(struct sim *s, struct sim_caller *c, struct sim_op *o, const st
 bool values_quiet(const struct sim_caller *c);
 bool values_over(struct sim *s);               /* at the end of a run: is no rename to another shard open any more? */
 
-/* ---- tops.c ---- */
+/* ---- top_dirs.c ---- */
 
 void tops_init(struct sim *s, struct sim_caller *c);
 bool tops_event(const struct sim_event *e); /* of its own */
