@@ -1,5 +1,11 @@
-/* Input: u8 {0: a key file, 1: what a stranger says to a node, 2: what a node says to a mount, 3: the list of keys, 4: an invite}, then that. A text that
- * is let in is the same when it is written and read again; a stranger is never let in, in however many pieces he speaks. */
+/* Input: one byte that selects the parser, then its input.
+ *
+ *   0  a key file                             3  the list of keys
+ *   1  a client's side of a TLS handshake     4  an invite
+ *   2  a server's side of a TLS handshake
+ *
+ * An accepted text must be the same after it is printed and parsed again. A handshake without the key must never
+ * complete, however it is split into pieces. */
 #include "auth/access.h"
 #include "tests/fuzz/fuzz.h"
 #include "tls/tls.h"
@@ -49,7 +55,7 @@ static void invite(struct bytes in)
     buf_release(&why);
 }
 
-static void greeting(struct bytes in, enum tls_side side)
+static void handshake(struct bytes in, enum tls_side side)
 {
     static struct tls_identity *identity;
     struct key_secret some = {{1}};
@@ -80,10 +86,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
         text(in);
         break;
     case 1:
-        greeting(in, TLS_ACCEPTS);
+        handshake(in, TLS_ACCEPTS);
         break;
     case 2:
-        greeting(in, TLS_CONNECTS);
+        handshake(in, TLS_CONNECTS);
         break;
     case 3:
         list(in);

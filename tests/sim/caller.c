@@ -36,7 +36,7 @@ void caller_init(struct sim *s, unsigned index, bool admin)
     if (!admin)
         values_init(s, c);
     if (!admin && hash64_seeded(bytes_of(&s->seed, sizeof(s->seed)), 5) % 3 == 0) /* the others are what they were: old seeds are to replay */
-        tops_init(s, c);
+        top_dirs_init(s, c);
     for (unsigned i = 0; i < c->parallel && !admin; i++)
         sim_at(s, prng_below(&s->prng, 2000000), (struct sim_event){.kind = SIM_CALLER_OP, .who = entity(c), .replica = i});
 }
@@ -56,7 +56,7 @@ bool caller_quiet(const struct sim_caller *c)
     for (unsigned i = 0; i < SIM_OPS_MAX; i++)
         if (c->ops[i].busy)
             return false;
-    return tops_quiet(c) && (c->admin || values_quiet(c));
+    return top_dirs_quiet(c) && (c->admin || values_quiet(c));
 }
 
 /* ---- links: a connection comes up if the machine is there and can be reached ---- */
@@ -109,8 +109,8 @@ static void op_done(struct sim *s, struct sim_caller *c, struct sim_op *o, const
         files_done(s, o, e);
         return;
     }
-    if (o->of_tops) {
-        tops_done(s, c, o, e);
+    if (o->of_top_dirs) {
+        top_dirs_done(s, c, o, e);
         return;
     }
     if (s->bed) {
@@ -321,7 +321,7 @@ void caller_frame(struct sim *s, struct sim_caller *c, unsigned from, const stru
 
 void caller_event(struct sim *s, const struct sim_event *e)
 {
-    if (e->kind == SIM_CALLER_OP && s->bed && !tops_event(e)) { /* `who` is one of its own */
+    if (e->kind == SIM_CALLER_OP && s->bed && !top_dirs_event(e)) { /* `who` is one of its own */
         bed_event(s, e);
         return;
     }
@@ -337,8 +337,8 @@ void caller_event(struct sim *s, const struct sim_event *e)
     case SIM_CALLER_OP:
         if (c->of_files) {
             files_step(s, e);
-        } else if (tops_event(e)) {
-            tops_step(s, c, e);
+        } else if (top_dirs_event(e)) {
+            top_dirs_step(s, c, e);
             caller_drain(s, c);
         } else if (c->admin)
             admin_something(s);

@@ -1,12 +1,13 @@
-/* Files that travel between shards. One caller changes a few names in three top-level directories, one request at a time: it writes, clones, links,
- * renames and deletes. A file keeps its number in another shard, so the state machine writes rows whose keys name a foreign shard.
+/* Files that travel between shards. One caller changes a few names in three top-level directories, one request at a
+ * time: it writes, clones, links, renames and deletes. A file keeps its number in another shard, so the state machine
+ * writes rows whose keys name a foreign shard.
  *
- * Nobody else uses these directories, so the model is exact: after each change the names concerned are read and compared with it. A change with an
- * unknown outcome ends the model, and the work begins anew in new directories.
+ * Nobody else uses these directories, so the model is exact: after each change the names concerned are read and
+ * compared with it. A change with an unknown outcome ends the model, and the work begins anew in new directories.
  *
- *     mkdir, three times ──▶ change ──▶ read the first name ──▶ read the second name ──▶ read the open file (files_open.c)
- *       ▲                    │  ▲                                                          │
- *       └── unknown outcome ─┘  └──────────────────────────────────────────────────────────┘
+ *     mkdir, three times ──▶ change ──▶ read both names ──▶ read the open file (files_open.c)
+ *       ▲                    │  ▲                             │
+ *       └── unknown outcome ─┘  └─────────────────────────────┘
  *
  * Some changes are confined to one of the directories. They must fail if one of their names is in another. */
 #include "tests/sim/files_model.h"
@@ -232,8 +233,8 @@ static void change_draw(struct sim *s, struct sim_files *f)
     do {
         f->change = changes[draw_below(s, ARRAY_LEN(changes))];
         f->first = draw_below(s, 2) ? last : draw_below(s, NAMES);
-        f->second = f->change == CHANGE_RENAME ? draw_below(s, NAMES)
-                                               : f->first ^ 1; /* Links and clones stay in their directory. */
+        /* Links and clones stay in their directory. */
+        f->second = f->change == CHANGE_RENAME ? draw_below(s, NAMES) : f->first ^ 1;
     } while (!change_is_possible(f));
 
     f->within = f->change == CHANGE_RENAME_DIR ? UNCONFINED : files_draw_confinement(s);
@@ -347,8 +348,8 @@ static bool refusal_is_allowed(const struct sim_files *f, enum rgkv_err err)
 {
     if (err == RGKV_NOT_FOUND) /* Confinement refuses what is not indexed yet. */
         return f->within != UNCONFINED && !f->all_have_inodes;
-    if (f->change ==
-        CHANGE_CLONE) /* The file shares too many generations, or has a newer version through another name. */
+    /* The file may share too many generations, or have a newer version through another name. */
+    if (f->change == CHANGE_CLONE)
         return err == RGKV_STALE;
     if (f->change == CHANGE_RENAME_DIR)
         return err == RGKV_CROSS_SHARD && !f->all_have_inodes;

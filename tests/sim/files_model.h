@@ -8,7 +8,7 @@
 #define NAMES_PER_DIR 2u
 #define NAMES (DIRS * NAMES_PER_DIR)
 #define PATH_BYTES 48u
-#define UNCONFINED DIRS /* In the place of a directory's index. */
+#define UNCONFINED DIRS /* Stands for no directory where the index of one is expected. */
 
 enum { EVENT_STEP, EVENT_OPEN_WRITE, EVENT_ROOT }; /* The `replica` of a SIM_CALLER_OP event. */
 enum step { STEP_MKDIR, STEP_CHANGE, STEP_READ_FIRST, STEP_READ_SECOND, STEP_READ_OPEN };
@@ -84,8 +84,8 @@ void files_compare(struct sim *s, struct sim_files *f, const char *path, struct 
 
 /* ---- files_open.c, in the order of one change ---- */
 
-void files_open_begin(
-    struct sim *s, struct sim_files *f); /* The change has been drawn. May open a file and schedule EVENT_OPEN_WRITE. */
+/* Runs after the change has been drawn. It may open a file and schedule EVENT_OPEN_WRITE. */
+void files_open_begin(struct sim *s, struct sim_files *f);
 void files_open_write(struct sim *s, struct sim_files *f);   /* Handles that event. */
 void files_open_written(struct sim *s, struct sim_files *f); /* Both have ended, and the model has the change. */
 void files_open_read(struct sim *s, struct sim_files *f);

@@ -1,8 +1,8 @@
-/* A second caller keeps a file of files.c open, as a mount does: it knows the file's number and a path that may be long out of date. It writes while
- * the first caller renames, links and deletes, and reads afterwards.
+/* A second caller keeps a file of files.c open, as a mount does: it knows the file's number and a path that may be long
+ * out of date. It writes while the first caller renames, links and deletes, and reads afterwards.
  *
- * A request by number reaches that file for as long as the file has a name, in whichever shard, and never reaches another file. A confined request
- * reaches it only while one of its names is in the directory. */
+ * A request by number reaches that file for as long as the file has a name, in whichever shard, and never reaches
+ * another file. A confined request reaches it only while one of its names is in the directory. */
 #include "tests/sim/files_model.h"
 
 #define CHANGE_US 15000u /* About the time that a rename to another shard takes. The write begins anywhere in it. */
@@ -55,8 +55,8 @@ static bool path_is_current(const struct sim_files *f)
     return false;
 }
 
-/* The request was executed before the change or after it. A file with names on both sides of the confinement may be refused. Until the shards have
- * indexed their older files, only the path surely leads to one. */
+/* The request was executed before the change or after it. A file with names on both sides of the confinement may be
+ * refused. Until the shards have indexed their older files, only the path surely leads to one. */
 static void check_result(struct sim *s, const struct sim_files *f, enum rgkv_err err)
 {
     const struct open_file *o = &f->open;

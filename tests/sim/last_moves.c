@@ -1,5 +1,6 @@
-/* At the end of a run, when the faults have stopped, every shard is moved once more, with whatever rows the run has left in it. Each of these
- * moves must succeed at its first attempt. The workload of files.c runs meanwhile, because faults leave it little time. */
+/* At the end of a run, when the faults have stopped, every shard is moved once more, with whatever rows the run has
+ * left in it. Each of these moves must succeed at its first attempt. The workload of files.c runs meanwhile, because
+ * faults leave it little time. */
 #include "tests/sim/sim.h"
 
 #define MOVES_US 120000000u

@@ -1,5 +1,6 @@
-/* The attributes of the root (kv/root.h). A caller sets the root's mode, or makes or removes a name in it, and then reads every shard as a new mount
- * would. The mode is the one that was set last, no shard's count of changes goes back, and the count of the name's shard has grown. */
+/* The attributes of the root (kv/root.h). A caller sets the root's mode, or makes or removes a name in it, and then
+ * reads every shard as a new mount would. The mode is the one that was set last, no shard's count of changes goes back,
+ * and the count of the name's shard has grown. */
 #include <stdio.h>
 
 #include "kv/root.h"

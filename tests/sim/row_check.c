@@ -1,6 +1,7 @@
-/* Every row that a state machine writes must pass the check that the destination of a move applies to it (row_valid). Otherwise its shard cannot
- * move for as long as the row exists. The rows are checked in memory after each run of entries, so short-lived rows are checked, too.
- * The check is that of the newest format: older ones must refuse what their releases refused. */
+/* Every row that a state machine writes must pass the check that the destination of a move applies to it (row_valid).
+ * Otherwise its shard cannot move for as long as the row exists. The rows are checked in memory after each run of
+ * entries, so short-lived rows are checked, too. The check is that of the newest format: older ones must refuse what
+ * their releases refused. */
 #include <stdio.h>
 
 #include "kv/machine.h"
@@ -13,7 +14,7 @@ static void check_row(struct sim *s, const struct kv *k, const struct overlay_ro
     static struct meta scratch;
     struct bytes key = overlay_row_key(row);
     uint32_t shard = (uint32_t)key.data[0] << 8 | key.data[1];
-    if (!row->value || shard >= k->nshards) /* A deletion, or a row of the machine itself. */
+    if (!row->value || shard >= k->nshards) /* A deletion, or a row that belongs to no shard. */
         return;
     s->counts.rows_checked++;
     if (row_valid(FORMAT_NEWEST, shard, k->nshards, key, bytes_of(row->value, row->len), &scratch))
@@ -36,7 +37,7 @@ static void check_layer(struct sim *s, const struct kv *k, const struct overlay_
 void row_check_written(struct sim *s, struct sim_stored *stored, const struct kv *k)
 {
     const struct overlay *rows = &k->rows;
-    /* The numbers begin anew when the machine is opened again. */
+    /* The numbers begin anew when the state machine is opened again. */
     uint64_t checked = rows->last_number < stored->row_checked ? 0 : stored->row_checked;
     check_layer(s, k, &rows->top, checked);
     if (rows->frozen)

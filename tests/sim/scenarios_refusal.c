@@ -1,13 +1,13 @@
-/* A destination that keeps refusing a shard (P16): readers hardly notice the attempts, `status` and `moves` give the reason, and the shard moves
- * once the cause is gone. --verbose shows the longest read. */
+/* A destination that keeps refusing a shard (P16): readers hardly notice the attempts, `status` and `moves` give the
+ * reason, and the shard moves once the cause is gone. --verbose shows the longest read. */
 #include "tests/sim/scenario.h"
 
 #define SHARD 0u
 #define FIRST_ATTEMPT_EPOCH 2u
 #define KEY_BYTES 30u
 #define REFUSING_US 25000000u
-#define READ_US_MAX                                                                                                    \
-    100000u /* Frames take up to 300 us, and a client repeats a request to a frozen shard after some milliseconds. */
+/* Frames take up to 300 us, and a client repeats a request to a frozen shard after some milliseconds. */
+#define READ_US_MAX 100000u
 
 static void read_meanwhile(struct sim *s)
 {
@@ -44,8 +44,8 @@ static void move_begin(struct sim *s, enum bed_lie lie)
 static void refused(struct sim *s, enum bed_lie lie, const char *word, const char *reason)
 {
     move_begin(s, lie);
-    if (lie ==
-        LIE_NO_PIECES) /* The destination has nothing to report, so the first attempt lasts until its time-out. */
+    /* Without pieces the destination has nothing to report, so the first attempt lasts until its time-out. */
+    if (lie == LIE_NO_PIECES)
         within(s, 15000, aborted_once, "the first attempt is aborted");
     read_meanwhile(s);
     check(s, text_has(s, CTRL_READ_STATUS, "shard 0: its move from group 100 to group 101 was aborted"),
@@ -74,7 +74,8 @@ static void destination_has_room(struct sim *s, bool room)
         vfs_mem_set_capacity(s->machines[m].disk, room ? 0 : DISK_LOW_WATER_BYTES);
 }
 
-/* The pieces are withheld until the nodes have noticed their full disks, which they check every second. They ask again every second, too. */
+/* The pieces are withheld until the nodes have noticed their full disks, which they check every second. They request
+ * the pieces again every second, too. */
 static void R4(struct sim *s)
 {
     move_begin(s, LIE_NO_PIECES);

@@ -268,10 +268,10 @@ static void P30(struct sim *s)
 }
 
 /* Top-level directories are renamed all the time, while leaders die between any two steps of it, and shards move. */
-static bool tops_at_rest(struct sim *s)
+static bool top_dirs_at_rest(struct sim *s)
 {
     for (unsigned i = 1; i < s->n_callers; i++)
-        if (!tops_quiet(&s->callers[i]))
+        if (!top_dirs_quiet(&s->callers[i]))
             return false;
     return values_over(s);
 }
@@ -280,7 +280,7 @@ static void P36(struct sim *s)
     join(s, GIDS(100, 101, 102));
     settled(s);
     for (unsigned i = 1; i < s->n_callers && !s->failed; i++)
-        tops_init(s, &s->callers[i]);
+        top_dirs_init(s, &s->callers[i]);
     s->network.duplicate_percent = 40; /* messages of one rename come in the middle of the next ones */
     s->network.spike_percent = 10;
     s->network.spike_us = 50000 + draw(s, 200000);
@@ -297,8 +297,8 @@ static void P36(struct sim *s)
     for (unsigned i = 1; i < s->n_callers; i++)
         s->callers[i].idle = true;
     reliable(s);
-    within(s, 30000, tops_at_rest, "each rename ends");
-    check(s, s->counts.tops > 40, "there were many");
+    within(s, 30000, top_dirs_at_rest, "each rename ends");
+    check(s, s->counts.top_dir_renames > 40, "there were many");
 }
 
 /* A leader's process ends: nobody waits for an election timeout. */

@@ -1,13 +1,14 @@
-/* How long small shards are on their way to another group, in simulated time: people wait for that. --verbose tells the time of each run. */
+/* Bounds on the simulated time that small shards take to move to another group, because users wait for it. --verbose
+ * prints the time of each run. */
 #include "tests/sim/scenario.h"
 
 #define SECOND_HALF 0x3e0u
 #define ALL_SHARDS 0x3ffu
 #define KEY_BYTES 30u
-#define GOOD_MS 30u   /* with frames that take 50 to 300 us */
-#define BAD_MS 20000u /* with frames that take up to 26 ms, every tenth of which is lost */
+#define GOOD_MS 30u   /* Limit when frames take 50 to 300 us. */
+#define BAD_MS 20000u /* Limit when frames take up to 26 ms and a tenth of them are lost. */
 
-static void frames_are(struct sim *s, bool good)
+static void network_set(struct sim *s, bool good)
 {
     s->network.delay_min_us = good ? 50 : 0;
     s->network.delay_max_us = good ? 300 : 26000;
@@ -38,22 +39,22 @@ static void leaving(struct sim *s, bool good)
     one_group(s);
     join(s, GIDS(101));
     settled(s);
-    frames_are(s, good);
+    network_set(s, good);
     pass(s, 3000 + draw(s, 1000));
     leave_begin(s, 0, GIDS(101));
     served_soon(s, 100, ALL_SHARDS, good);
-    frames_are(s, true);
+    network_set(s, true);
     keys_check_append(s);
 }
 
 static void joining(struct sim *s, bool good)
 {
     one_group(s);
-    frames_are(s, good);
+    network_set(s, good);
     pass(s, 3000 + draw(s, 1000));
     join_begin(s, 0, GIDS(101));
     served_soon(s, 101, SECOND_HALF, good);
-    frames_are(s, true);
+    network_set(s, true);
     keys_check_append(s);
 }
 
@@ -63,7 +64,7 @@ static void T3(struct sim *s) { joining(s, true); }
 static void T4(struct sim *s) { joining(s, false); }
 
 const struct scenario scenarios_time[] = {
-    {"T1", "a group that leaves is rid of its shards at once", 9, -1, T1, true},
+    {"T1", "a group that leaves hands over its shards at once", 9, -1, T1, true},
     {"T2", "… and soon on a bad network", 9, -1, T2, true},
     {"T3", "a group that joins has its shards at once", 9, -1, T3, true},
     {"T4", "… and soon on a bad network", 9, -1, T4, true},

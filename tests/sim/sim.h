@@ -6,7 +6,7 @@
  *
  *   events.c      the heap                      machine.c   one machine: process, node engine, its clock; disk.c its disk work
  *   network.c     frames between them, faults   caller.c    one client engine and its workload
- *   work.c        what clients do               top_dirs.c      … with top-level directories that they rename
+ *   work.c        what clients do               top_dirs.c  … with top-level directories that they rename
  *   files.c       … with files that travel between shards
  *   promises.c    nothing before it is durable  rot.c       bits that turn over
  *   imports.c     a shard's copy is whole       row_check.c every row could be moved; last_moves.c every shard is moved
@@ -233,7 +233,7 @@ struct sim_op {
     unsigned history;          /* row in the history */
     bool admin, ballast, prepares;
     bool of_values, piece, commits; /* of values.c */
-    bool of_tops;
+    bool of_top_dirs;
     enum history_kind kind;
     char target[32];           /* of a rename */
     uint64_t id;
@@ -259,13 +259,13 @@ struct sim_values {            /* a caller's own keys: values.c */
     struct sim_op ops[SIM_VALUE_OPS];
     uint64_t fence_id;         /* requests of the caller up to this one must have ended first */
 };
-#define SIM_TOPS 4u            /* names that a caller's directory may have */
-struct sim_tops {              /* top_dirs.c */
+#define SIM_TOP_DIR_NAMES 4u            /* names that a caller's directory may have */
+struct sim_top_dir {              /* top_dirs.c */
     bool works, back;          /* back: the next rename is to the old name */
-    unsigned step, at, to, old; /* names; `to` is being given, `old` was left last */
+    unsigned step, at, to, old; /* Names: the current one, the target of the rename, and the previous one. */
     unsigned files;
-    uint32_t home;             /* the shard of the contents */
-    struct sim_op op, look;
+    uint32_t content_shard;
+    struct sim_op op, listing;
     uint64_t fence_id;
 };
 struct sim_caller {
@@ -276,7 +276,7 @@ struct sim_caller {
     uint64_t tick_at_us;
     bool links[SIM_MACHINES_MAX], wanted[SIM_MACHINES_MAX];
     struct sim_values values;
-    struct sim_tops tops;
+    struct sim_top_dir top_dir;
     bool admin, idle;          /* admin: the administrator; idle: starts nothing new */
     bool of_files;             /* It works for files.c alone. */
     unsigned done, element, patches;
@@ -310,11 +310,11 @@ bool values_over(struct sim *s);               /* at the end of a run: is no ren
 
 /* ---- top_dirs.c ---- */
 
-void tops_init(struct sim *s, struct sim_caller *c);
-bool tops_event(const struct sim_event *e); /* of its own */
-void tops_step(struct sim *s, struct sim_caller *c, const struct sim_event *e);
-void tops_done(struct sim *s, struct sim_caller *c, struct sim_op *o, const struct client_effect *e);
-bool tops_quiet(const struct sim_caller *c);
+void top_dirs_init(struct sim *s, struct sim_caller *c);
+bool top_dirs_event(const struct sim_event *e); /* of its own */
+void top_dirs_step(struct sim *s, struct sim_caller *c, const struct sim_event *e);
+void top_dirs_done(struct sim *s, struct sim_caller *c, struct sim_op *o, const struct client_effect *e);
+bool top_dirs_quiet(const struct sim_caller *c);
 
 /* ---- work.c: what clients do ---- */
 
@@ -480,7 +480,7 @@ void upgrades_count_frame(struct sim *s, const struct sim_machine *from, const s
 
 struct sim_counts {
     uint64_t elections, crashes, kills, stops, pauses, partitions, stalls, directed, ghosts, shortened, lies, disk_faults, rots, rots_found, jumps, resets, saves, flushes, warmed, chunks, installs, log_reads, moves, frames, ops, unknown, refused, renames, staged, clones, member_changes, wipes;
-    uint64_t tops;             /* renames of top-level directories */
+    uint64_t top_dir_renames;
     uint64_t rows_checked, last_moves, file_changes, by_number, confined, root_changes;
     uint64_t upgrades, downgrades, switches_to_12, switches_to_newest; /* Only those during the faults count. */
     uint64_t frames_1_12, frames_1_newest, frames_12_newest;           /* Frames between the releases of two formats. */

@@ -154,7 +154,7 @@ static bool settled_error(enum rgkv_err err) { return err == RGKV_OK || err == R
 static void fence(struct sim_caller *c, enum step step)
 {
     c->values.step = step;
-    c->values.fence_id = c->tops.op.busy ? c->tops.op.id : 0;
+    c->values.fence_id = c->top_dir.op.busy ? c->top_dir.op.id : 0;
     for (unsigned i = 0; i < SIM_OPS_MAX; i++)
         if (c->ops[i].busy)
             c->values.fence_id = MAX(c->values.fence_id, c->ops[i].id);
@@ -162,7 +162,7 @@ static void fence(struct sim_caller *c, enum step step)
 
 static bool fence_passed(const struct sim_caller *c)
 {
-    if (c->tops.op.busy && c->tops.op.id <= c->values.fence_id)
+    if (c->top_dir.op.busy && c->top_dir.op.id <= c->values.fence_id)
         return false;
     for (unsigned i = 0; i < SIM_OPS_MAX; i++)
         if (c->ops[i].busy && c->ops[i].id <= c->values.fence_id)
