@@ -79,6 +79,7 @@ static struct file *file_at_or_new(struct sim_files *f, unsigned name)
         if (!file->n_names) {
             file->ino = file->version = 0;
             file->small_number = f->all_have_inodes;
+            file->untracked = false;
             buf_clear(&file->content);
             name_give(f, name, file);
         }
@@ -118,6 +119,7 @@ static void model_apply(struct sim_files *f)
         name_give(f, f->second, file);
         break;
     case CHANGE_RENAME:
+        file->untracked |= !f->all_have_redirects && f->first / NAMES_PER_DIR != f->second / NAMES_PER_DIR;
         name_give(f, f->second, file);
         name_remove(f, f->first);
         break;
@@ -175,13 +177,15 @@ static bool is_indexing(struct kv *k, uint32_t shard)
 }
 
 /* The groups log a format one by one, after the controller. */
-static bool all_shards_have_inodes(const struct sim *s)
+static bool all_shards_have(const struct sim *s, enum format format)
 {
     struct node_replica_info r;
     unsigned ready = 0;
+    if (!files_has_format(s->files, format))
+        return false;
     for (unsigned m = 0; m < s->n_machines; m++)
         for (unsigned i = 0; s->machines[m].node && node_replica_info(s->machines[m].node, i, &r); i++)
-            for (uint32_t shard = 0; r.kv && kv_format(r.kv) >= FORMAT_INODES && shard < s->nshards; shard++)
+            for (uint32_t shard = 0; r.kv && kv_format(r.kv) >= format && shard < s->nshards; shard++)
                 if (r.kv->shards[shard].state == KV_SERVING && !is_indexing(r.kv, shard))
                     ready |= 1u << shard;
     return ready == (1u << s->nshards) - 1;
@@ -315,7 +319,8 @@ void files_step(struct sim *s, const struct sim_event *e)
                      &(struct kv_request){.op = KV_MKDIR, .key = dir_path(f, f->n_dirs, 0, path), .mode = 0755});
         break;
     case STEP_CHANGE:
-        f->all_have_inodes = f->all_have_inodes || (files_has_format(f, FORMAT_INODES) && all_shards_have_inodes(s));
+        f->all_have_inodes = f->all_have_inodes || all_shards_have(s, FORMAT_INODES);
+        f->all_have_redirects = f->all_have_redirects || all_shards_have(s, FORMAT_REDIRECTS);
         change_draw(s, f);
         files_open_begin(s, f);
         change_submit(s, f);

@@ -28,6 +28,7 @@ struct file {
     unsigned n_names;      /* 0: this entry is free. */
     uint64_t ino, version; /* As read last; 0: the file has not been read yet. */
     bool small_number;     /* The file was made after all groups had FORMAT_INODES. */
+    bool untracked;        /* It may have left a shard that had no FORMAT_REDIRECTS and so did not record where to. */
     struct buf content;
 };
 
@@ -50,6 +51,7 @@ struct sim_files {
     struct sim_op op;
     enum step step;
     bool all_have_inodes;        /* All shards had FORMAT_INODES, and their indexes, when the current change began. */
+    bool all_have_redirects;     /* The same for FORMAT_REDIRECTS. */
     unsigned generation, n_dirs; /* The directories' names hold the generation. */
     struct {
         uint64_t ino; /* 0: not known. */

@@ -56,13 +56,16 @@ static bool path_is_current(const struct sim_files *f)
 }
 
 /* The request was executed before the change or after it. A file with names on both sides of the confinement may be
- * refused. Until the shards have indexed their older files, only the path surely leads to one. */
-static void check_result(struct sim *s, const struct sim_files *f, enum rgkv_err err)
+ * refused. Until the shards have indexed their older files, only the path surely leads to one. The same holds for a
+ * file that changed its shard before FORMAT_REDIRECTS, unless the confinement names its shard. */
+static void check_result(struct sim *s, struct sim_files *f, enum rgkv_err err)
 {
     const struct open_file *o = &f->open;
     bool is_in = has_name(f, true), is_out = has_name(f, false);
     bool may_reach = o->was_in || is_in, must_reach = o->was_in && is_in && !o->was_out && !is_out;
-    must_reach &= f->all_have_inodes || (o->within == UNCONFINED && path_is_current(f));
+    const struct file *file = file_of_number(f, o->ino);
+    bool lost_track = file && file->untracked && o->within == UNCONFINED;
+    must_reach &= (f->all_have_inodes && !lost_track) || (o->within == UNCONFINED && path_is_current(f));
     bool allowed = err == RGKV_OK ? may_reach : err == RGKV_NOT_FOUND ? !must_reach : files_is_outage(err);
     if (!allowed)
         sim_fail(s, "files: a request for the number %llx, opened as %s and confined to %u, was answered %s",

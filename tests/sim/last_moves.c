@@ -53,8 +53,10 @@ void last_moves_run(struct sim *s)
         uint64_t epoch = caller_newest_view(s)->shards[shard].epoch;
         if (epochs[shard] && epoch != epochs[shard] + 1)
             sim_fail(s,
-                     "shard %u did not move at the first attempt, without any fault: its epoch went from %llu to %llu",
-                     shard, (unsigned long long)epochs[shard], (unsigned long long)epoch);
+                     "shard %u did not move at the first attempt, without any fault: its epoch went from %llu to %llu, "
+                     "in format %u",
+                     shard, (unsigned long long)epochs[shard], (unsigned long long)epoch,
+                     caller_newest_view(s)->format);
         s->counts.last_moves += epochs[shard] != 0;
     }
 }

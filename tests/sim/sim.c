@@ -322,6 +322,16 @@ static bool upgraded(struct sim *s)
     return true;
 }
 
+/* Format 12 refuses some rows of a moving shard, so the last moves wait for the newest format. */
+static bool upgrade_ends(struct sim *s)
+{
+    if (upgraded(s))
+        return true;
+    if (!sim_until(s, s->now_us + CATCH_UP_US, upgraded))
+        sim_fail(s, "%u s after healing a group does not have the newest format", CATCH_UP_US / 1000000);
+    return !s->failed && calm_down(s);
+}
+
 /* What every run ends with: all that waits is answered, everybody has caught up, and what clients saw has an order. */
 bool sim_end(struct sim *s)
 {
@@ -350,7 +360,7 @@ bool sim_run(struct sim *s, uint64_t fault_us)
         faults_begin(s);
         sim_until(s, s->now_us + fault_us, NULL);
     }
-    if (!s->failed && calm_down(s))
+    if (!s->failed && calm_down(s) && upgrade_ends(s))
         last_moves_run(s);
     return sim_end(s);
 }

@@ -137,6 +137,7 @@ struct sim_machine {
     struct node *node;         /* NULL: down */
     uint64_t id;               /* of the node that it has or had last */
     unsigned release;          /* Release that runs or ran last; 0 is the oldest (upgrades.c). */
+    bool was_upgraded;         /* It has run another release than the oldest. */
     unsigned installed;        /* Release of the next start. */
     struct sim_read *reads;    /* under way */
     uint64_t tick_at_us;
@@ -474,6 +475,7 @@ void upgrades_event(struct sim *s);
 void upgrades_end(struct sim *s);   /* Kills the processes of older releases; the caller starts them again. */
 uint32_t upgrades_boot(struct sim *s, struct sim_machine *m, uint32_t manifest_format); /* Returns the newest format of its release. */
 bool upgrades_needed(struct sim_machine *m, const char *why); /* True if the node failed because its release is too old. Installs the next. */
+bool upgrades_allow_disk_loss(const struct sim *s, const struct sim_machine *m, uint32_t cluster_format);
 void upgrades_count_frame(struct sim *s, const struct sim_machine *from, const struct sim_machine *to);
 
 /* ---- sim.c ---- */

@@ -43,6 +43,7 @@ uint32_t upgrades_boot(struct sim *s, struct sim_machine *m, uint32_t manifest_f
         s->counts.downgrades += m->installed < m->release;
     }
     m->release = m->installed;
+    m->was_upgraded |= m->release > 0;
     return formats[m->release];
 }
 
@@ -54,6 +55,13 @@ bool upgrades_needed(struct sim_machine *m, const char *why)
         return false;
     m->installed = MAX(m->installed, m->release + 1);
     return true;
+}
+
+/* A member without its disk holds the format back until it is replaced. A run must not end in format 12, because that
+ * format cannot move every shard (names_file_by_number in kv/move/row_check.c). */
+bool upgrades_allow_disk_loss(const struct sim *s, const struct sim_machine *m, uint32_t cluster_format)
+{
+    return !s->upgrades.on || cluster_format == FORMAT_NEWEST || (cluster_format == FORMAT_FIRST && !m->was_upgraded);
 }
 
 /* ---- the administrator ---- */
