@@ -478,12 +478,12 @@ static unsigned run_seeds(const struct scenario *what, uint64_t first, uint64_t 
     return failed;
 }
 
-unsigned scenarios_run(const char *which, uint64_t first, uint64_t last, bool verbose)
+unsigned scenarios_run(const char *which, uint64_t first, uint64_t last, bool verbose, bool only_first)
 {
     const struct scenario *tables[] = {scenarios_ctrl, scenarios_shard, scenarios_rule, scenarios_time, scenarios_refusal, scenarios_late};
     unsigned failed = 0, found = 0;
     for (unsigned t = 0; t < ARRAY_LEN(tables); t++)
-        for (const struct scenario *one = tables[t]; one->number; one++)
+        for (const struct scenario *one = tables[t]; one->number && !(failed && only_first); one++)
             if (strcmp(which, "all") == 0 || strcmp(which, one->number) == 0) {
                 found++;
                 failed += run_seeds(one, first, last, verbose);

@@ -192,7 +192,7 @@ int main(int argc, char **argv)
     signal(SIGABRT, crashed);
     signal(SIGXCPU, crashed);
     if (o.scenario)
-        return scenarios_run(o.scenario, o.first, o.last, o.verbose) ? 1 : 0;
+        return scenarios_run(o.scenario, o.first, o.last, o.verbose, o.only_first) ? 1 : 0;
     if (o.moves_stride)
         return moves_table(o.first, o.moves_stride, o.verbose) ? 1 : 0;
     for (uint64_t seed = o.first; seed <= o.last && !(failed && o.only_first); seed++) {

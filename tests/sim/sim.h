@@ -384,7 +384,7 @@ bool bed_passes(struct sim *s, unsigned from, unsigned to, struct sim_parcel *p)
 void bed_lie(struct sim *s, unsigned from, unsigned to, struct msg *msg); /* what this one is told instead */
 /* All whose number or name begins with `which`, each with every seed; prints a line for each. How many runs failed. */
 void scenarios_bug_found(void); /* says which run it was */
-unsigned scenarios_run(const char *which, uint64_t first, uint64_t last, bool verbose);
+unsigned scenarios_run(const char *which, uint64_t first, uint64_t last, bool verbose, bool only_first);
 
 /* ---- faults.c ---- */
 
