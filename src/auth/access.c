@@ -98,7 +98,7 @@ static bool read_right(struct bytes w, enum access_right *ret_r)
     return false;
 }
 
-/* "/a/b/" as well as "a/b"; "/" and nothing: all. */
+/* Accepts "/a/b/" and "a/b". "/" and an empty word mean all files. */
 static bool read_path(struct bytes w, char to[KEY_BYTES_MAX + 1])
 {
     while (w.len && w.data[0] == '/')
@@ -119,7 +119,7 @@ static enum rgkv_err refuse(struct buf *why, const char *sentence)
     return RGKV_INVALID;
 }
 
-static enum rgkv_err read_begin(struct bytes *rest, struct access_line *l, struct buf *why)
+static enum rgkv_err read_name_right_path(struct bytes *rest, struct access_line *l, struct buf *why)
 {
     if (!read_name(next_word(rest), l->name))
         return refuse(why, "write a short name first, of plain letters and digits: NAME read|write|admin [PATH]");
@@ -130,7 +130,7 @@ static enum rgkv_err read_begin(struct bytes *rest, struct access_line *l, struc
                : refuse(why, "the path is not valid: write it as projects/web, without spaces");
 }
 
-/* Of `NAME=NUMBER` what is behind the number; NULL: it is none. */
+/* Parses `NAME=NUMBER`, and returns the text after the number. NULL: the word has another form. */
 static const char *read_number(struct bytes w, const char *name, char text[32], uint64_t *ret_n)
 {
     char *end;
@@ -144,7 +144,7 @@ static const char *read_number(struct bytes w, const char *name, char text[32], 
     return errno ? NULL : end;
 }
 
-/* "max=10G": units of 1024, in any of their spellings. */
+/* Parses "max=10G". G, GB and GiB are all powers of 1024. */
 static bool read_max(struct bytes w, uint64_t *ret_bytes)
 {
     static const char units[] = "KMGT";
@@ -168,7 +168,7 @@ static enum rgkv_err check_max(const struct access_line *l, struct buf *why)
 enum rgkv_err access_parse_invite(struct bytes text, struct access_line *ret_l, struct buf *why)
 {
     struct access_line l = {0};
-    enum rgkv_err err = read_begin(&text, &l, why);
+    enum rgkv_err err = read_name_right_path(&text, &l, why);
     struct bytes max = next_word(&text);
     if (!err && ((max.len && !read_max(max, &l.max_bytes)) || next_word(&text).len))
         err = refuse(why, "the end is not understood: write NAME read|write|admin [PATH] [max=10G]");
@@ -181,7 +181,7 @@ enum rgkv_err access_parse_invite(struct bytes text, struct access_line *ret_l, 
     return err;
 }
 
-static bool read_end(struct bytes line, struct access_line *l)
+static bool read_options(struct bytes line, struct access_line *l)
 {
     char text[32];
     const char *rest;
@@ -199,13 +199,13 @@ static bool read_end(struct bytes line, struct access_line *l)
 
 static enum rgkv_err read_line(struct bytes line, struct access_line *l, struct buf *why)
 {
-    enum rgkv_err err = read_begin(&line, l, why);
+    enum rgkv_err err = read_name_right_path(&line, l, why);
     struct bytes key = next_word(&line);
     if (err)
         return err;
     if (!bytes_starts(key, bytes_str("key=")) || !key_hex_read(bytes_from(key, 4), l->key))
         return refuse(why, "after the path comes key= and 64 hexadecimal digits");
-    return read_end(line, l) ? check_max(l, why) : refuse(why, "its last word is not understood");
+    return read_options(line, l) ? check_max(l, why) : refuse(why, "its last word is not understood");
 }
 
 static enum rgkv_err take_line(struct bytes line, struct bytes first, struct access_list *list, struct buf *why)
@@ -227,9 +227,9 @@ enum rgkv_err access_parse(struct bytes text, struct access_list *ret_l, struct 
     enum rgkv_err err = RGKV_OK;
     for (unsigned number = 1; text.len && !err; number++) {
         const uint8_t *end = memchr(text.data, '\n', text.len);
-        struct bytes line = bytes_first(text, end ? (size_t)(end - text.data) : text.len), look = line;
+        struct bytes line = bytes_first(text, end ? (size_t)(end - text.data) : text.len), words = line;
         text = bytes_from(text, MIN(line.len + 1, text.len));
-        struct bytes first = next_word(&look);
+        struct bytes first = next_word(&words);
         if (!first.len || first.data[0] == '#')
             continue;
         buf_clear(why);
@@ -318,14 +318,14 @@ static bool names_list(const struct access_scope *s, const struct kv_request *q)
            (q->flags & KV_AS_INO && q->new_ino == s->list);
 }
 
-/* Below the directory, or it itself. Only the state machine can tell that of a number. */
+/* True for the key's directory and all below it. A key that is a number passes: the state machine checks it. */
 static bool within(const struct access_line *l, struct bytes key)
 {
     struct bytes dir = bytes_str(l->path);
     return !dir.len || is_number(key) || (bytes_starts(key, dir) && (key.len == dir.len || key.data[dir.len] == '/'));
 }
 
-/* To remove or replace a name is a change of the directory that it is in. */
+/* Like within(), but false for the directory itself: removing or replacing it would change its parent. */
 static bool below(const struct access_line *l, const struct access_scope *s, struct bytes key)
 {
     char room[ACCESS_NUMBER_BYTES];
@@ -338,8 +338,8 @@ static bool allows_kv(const struct access_line *l, const struct access_scope *s,
     bool own = q->client == s->client, writes = own && l->right == ACCESS_WRITE;
     if (names_list(s, q) || (access_by_number(q) && !s->numbers))
         return false;
-    if (client_is_no_change(
-            q)) /* A client settles a refused request with it, so a key that only reads needs it, too. */
+    /* A client settles a refused request with an empty change, so a read-only key may send that, too. */
+    if (client_is_no_change(q))
         return own && within(l, q->key);
     switch (q->op) {
     case KV_TIME:
@@ -388,7 +388,7 @@ static bool allows_read(const struct access_line *l, enum ctrl_read what)
 bool access_allows(const struct access_line *l, const struct access_scope *s, const struct msg *m)
 {
     bool admin = l->right == ACCESS_ADMIN;
-    if (l->once) /* what it takes to ask for the exchange */
+    if (l->once) /* an invite may send only what prepares its exchange */
         return (m->kind == MSG_HELLO && m->hello.node == 0) || (m->kind == MSG_POLL && !m->poll.has_report) ||
                (m->kind == MSG_KV_REQUEST && m->kv_request.request.op == KV_TIME);
     switch (m->kind) {

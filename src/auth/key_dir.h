@@ -1,8 +1,9 @@
-/* Finds the number of the directory that a key is for. Since FORMAT_INODES a key follows its directory through renames.
+/* Finds the number of the directory that a key is for. Since FORMAT_INODES
+ * a key follows its directory through renames.
  *
- * The number is an extended attribute of the list (access.h), because older mounts reject unknown words in a line and drop comments. The attribute
- * has the key's name. Its value is le64 number, then the le64 ids of two keys for which it is valid: an invite and its replacement. So a later key
- * of the same name does not inherit it.
+ * The number is an extended attribute of the list (access.h), because older mounts reject unknown words in a line and
+ * drop comments. The attribute has the key's name. Its value is le64 number, then the le64 ids of two keys for which it
+ * is valid: an invite and its replacement. So a later key of the same name does not inherit it.
  *
  *     read the attribute ──▶ stat the number ──▶ done
  *             │ none               │ removed
@@ -19,8 +20,8 @@ enum key_dir_step { KEY_DIR_READ, KEY_DIR_STAT_NUMBER, KEY_DIR_STAT_PATH, KEY_DI
 struct key_dir {
     enum key_dir_step step;
     enum rgkv_err err; /* Outcome at KEY_DIR_DONE. A missing directory is no error. */
-    uint64_t
-        number; /* Outcome. 0: the directory never existed. A removed one keeps its number until the path leads to a new one. */
+    /* Outcome. 0: the directory never existed. A removed one keeps its number until the path leads to a new one. */
+    uint64_t number;
     struct access_line line;
     uint64_t successor; /* Id of the key that replaces an invite, or the key's own id. */
     bool has_successor; /* The stored attribute is valid for the successor. */

@@ -1,13 +1,13 @@
 #include "auth/quota.h"
 
 #define STALE_US 10000000u  /* Other mounts may have changed the directory after this time. */
-#define CURRENT_US 1000000u /* A count of this age still refuses: not every refusal is worth another count. */
-#define REST 4u             /* Pause after each count, in multiples of its duration. */
-#define STAGES_MAX 4096u
+#define CURRENT_US 1000000u /* A count up to this age may refuse a request without a new count. */
+#define PAUSE_FACTOR 4u     /* Pause after each count, in multiples of its duration. */
+#define UPLOADS_MAX 4096u
 
 void quota_release(struct quota *q)
 {
-    mem_free(q->stages);
+    mem_free(q->uploads);
     *q = (struct quota){0};
 }
 
@@ -58,51 +58,51 @@ void quota_forget(struct quota *q)
     q->unsettled_index = q->took_us = 0;
 }
 
-static bool rests(const struct quota *q, uint64_t now_us)
+static bool pauses(const struct quota *q, uint64_t now_us)
 {
-    return q->count.runs || now_us - q->counted_us < REST * q->took_us;
+    return q->count.runs || now_us - q->counted_us < PAUSE_FACTOR * q->took_us;
 }
 
 bool quota_stale(const struct quota *q, uint64_t now_us)
 {
-    return !rests(q, now_us) && (!q->known || q->freed || q->added || now_us - q->counted_us > STALE_US);
+    return !pauses(q, now_us) && (!q->known || q->freed || q->added || now_us - q->counted_us > STALE_US);
 }
 
 static bool may_refuse(const struct quota *q, uint64_t now_us)
 {
-    return !q->count.runs && !q->freed && now_us - q->counted_us <= MAX(CURRENT_US, (REST + 1) * q->took_us);
+    return !q->count.runs && !q->freed && now_us - q->counted_us <= MAX(CURRENT_US, (PAUSE_FACTOR + 1) * q->took_us);
 }
 
-static enum quota_word count_soon(const struct quota *q, uint64_t now_us)
+static enum quota_verdict count_soon(const struct quota *q, uint64_t now_us)
 {
-    return rests(q, now_us) ? QUOTA_WAIT : QUOTA_COUNT;
+    return pauses(q, now_us) ? QUOTA_WAIT : QUOTA_COUNT;
 }
 
-/* ---- stages ---- */
+/* ---- uploads ---- */
 
-/* The stage that a request extends, commits or drops. NULL: none. */
-static struct quota_stage *stage_of(const struct quota *q, const struct kv_request *r)
+/* The upload that a request extends, commits or drops. NULL: none. */
+static struct quota_upload *upload_of(const struct quota *q, const struct kv_request *r)
 {
     if (!(r->flags & KV_UPLOADED) && r->op != KV_UPLOAD_WRITE && r->op != KV_UPLOAD_DROP)
         return NULL;
-    for (unsigned i = 0; i < q->n_stages; i++)
-        if (q->stages[i].id == r->upload.id && q->stages[i].client == r->client)
-            return &q->stages[i];
+    for (unsigned i = 0; i < q->n_uploads; i++)
+        if (q->uploads[i].id == r->upload.id && q->uploads[i].client == r->client)
+            return &q->uploads[i];
     return NULL;
 }
 
-/* Forgets the stages that the state machine has collected, and returns the bytes of the others. */
-static uint64_t stages_expire(struct quota *q, uint64_t now_us)
+/* Forgets the uploads that the state machine has collected, and returns the bytes of the others. */
+static uint64_t uploads_expire(struct quota *q, uint64_t now_us)
 {
     uint64_t sum = 0;
     unsigned kept = 0;
-    for (unsigned i = 0; i < q->n_stages; i++) {
-        if (now_us - q->stages[i].at_us >= UPLOAD_TTL_US)
+    for (unsigned i = 0; i < q->n_uploads; i++) {
+        if (now_us - q->uploads[i].at_us >= UPLOAD_TTL_US)
             continue;
-        sum += q->stages[i].bytes;
-        q->stages[kept++] = q->stages[i];
+        sum += q->uploads[i].bytes;
+        q->uploads[kept++] = q->uploads[i];
     }
-    q->n_stages = kept;
+    q->n_uploads = kept;
     return sum;
 }
 
@@ -114,34 +114,34 @@ static uint64_t ranges_end(const struct kv_request *r)
     return last;
 }
 
-/* The size of the stage after this piece. A second copy of a piece adds nothing. */
-static uint64_t stage_size(const struct quota *q, const struct kv_request *piece)
+/* The size of the upload after this piece. A second copy of a piece adds nothing. */
+static uint64_t upload_size(const struct quota *q, const struct kv_request *piece)
 {
-    const struct quota_stage *s = stage_of(q, piece);
+    const struct quota_upload *s = upload_of(q, piece);
     return MAX(s ? s->bytes : 0, ranges_end(piece));
 }
 
-static bool stages_take(struct quota *q, uint64_t max, const struct kv_request *piece, uint64_t now_us)
+static bool uploads_fit(struct quota *q, uint64_t max, const struct kv_request *piece, uint64_t now_us)
 {
-    uint64_t all = stages_expire(q, now_us);
-    const struct quota_stage *s = stage_of(q, piece);
-    return (s || q->n_stages < STAGES_MAX) && all - (s ? s->bytes : 0) + stage_size(q, piece) <= max;
+    uint64_t all = uploads_expire(q, now_us);
+    const struct quota_upload *s = upload_of(q, piece);
+    return (s || q->n_uploads < UPLOADS_MAX) && all - (s ? s->bytes : 0) + upload_size(q, piece) <= max;
 }
 
-static void stages_note(struct quota *q, const struct kv_request *r, uint64_t now_us)
+static void uploads_record(struct quota *q, const struct kv_request *r, uint64_t now_us)
 {
-    struct quota_stage *s = stage_of(q, r);
+    struct quota_upload *s = upload_of(q, r);
     if (r->op != KV_UPLOAD_WRITE) {
         if (s)
-            *s = q->stages[--q->n_stages];
+            *s = q->uploads[--q->n_uploads];
         return;
     }
-    uint64_t bytes = stage_size(q, r);
+    uint64_t bytes = upload_size(q, r);
     if (!s) {
-        q->stages = mem_realloc(q->stages, (q->n_stages + 1) * sizeof(*q->stages));
-        s = &q->stages[q->n_stages++];
+        q->uploads = mem_realloc(q->uploads, (q->n_uploads + 1) * sizeof(*q->uploads));
+        s = &q->uploads[q->n_uploads++];
     }
-    *s = (struct quota_stage){.client = r->client, .id = r->upload.id, .bytes = bytes, .at_us = now_us};
+    *s = (struct quota_upload){.client = r->client, .id = r->upload.id, .bytes = bytes, .at_us = now_us};
 }
 
 /* ---- the cost of a request ---- */
@@ -155,7 +155,7 @@ struct cost {
 
 static bool moves_files(enum kv_op op) { return op == KV_RENAME || op == KV_EXCHANGE || op == KV_HARD_LINK; }
 
-static bool stat_key(const struct quota_world *w, const struct kv_request *r, struct bytes key, struct kv_attr *ret_a)
+static bool stat_key(const struct quota_leader *w, const struct kv_request *r, struct bytes key, struct kv_attr *ret_a)
 {
     struct kv_request q = {.op = KV_STAT,
                            .shard = r->shard,
@@ -166,7 +166,7 @@ static bool stat_key(const struct quota_world *w, const struct kv_request *r, st
     return w->stat(w->arg, &q, ret_a) && ret_a->type == KV_FILE && (!q.ino || q.ino == ret_a->ino);
 }
 
-static bool clone_size(const struct quota_world *w, const struct kv_request *r, uint64_t *ret_bytes)
+static bool clone_size(const struct quota_leader *w, const struct kv_request *r, uint64_t *ret_bytes)
 {
     const struct kv_request by_name = {.shard = r->shard,
                                        .within = r->within,
@@ -179,13 +179,13 @@ static bool clone_size(const struct quota_world *w, const struct kv_request *r, 
 }
 
 /* The length that the request gives the file, or adds to it. False: unknown. */
-static bool length_of(const struct quota *q, const struct kv_request *r, const struct quota_world *w,
+static bool length_of(const struct quota *q, const struct kv_request *r, const struct quota_leader *w,
                       uint64_t *ret_bytes)
 {
     if (r->flags & KV_CLONE)
         return clone_size(w, r, ret_bytes);
     if (r->op == KV_PATCH || r->op == KV_UPLOAD_WRITE)
-        *ret_bytes = r->op == KV_PATCH ? ranges_end(r) : stage_size(q, r);
+        *ret_bytes = r->op == KV_PATCH ? ranges_end(r) : upload_size(q, r);
     else
         *ret_bytes = r->flags & KV_UPLOADED ? r->upload.length : r->data.len;
     return true;
@@ -204,7 +204,7 @@ static struct cost cost_at_most(const struct kv_request *r, uint64_t length)
     return c;
 }
 
-static void cost_refine(struct cost *c, const struct kv_request *r, uint64_t length, const struct quota_world *w)
+static void cost_refine(struct cost *c, const struct kv_request *r, uint64_t length, const struct quota_leader *w)
 {
     struct kv_attr a;
     if (r->op != KV_PUT && r->op != KV_APPEND && r->op != KV_PATCH && r->op != KV_UPLOAD_WRITE)
@@ -215,10 +215,10 @@ static void cost_refine(struct cost *c, const struct kv_request *r, uint64_t len
     c->by_number = r->op != KV_APPEND && r->flags & KV_IF_INO;
 }
 
-/* An entry that is not applied yet may replace the file at the name. If it only shrinks the file, the account still includes the old size, unless a
- * count sees the new one. */
+/* An entry that is not applied yet may replace the file at the name. If the entry only shrinks the file, the account
+ * still includes the old size, unless a count sees the new one. */
 static uint64_t cost_now(const struct quota *q, const struct cost *c, const struct kv_request *r,
-                         const struct quota_world *w)
+                         const struct quota_leader *w)
 {
     bool settled = w->applied >= q->unsettled_index;
     return settled || r->op == KV_UPLOAD_WRITE || (c->by_number && !q->count.runs) ? c->least : c->most;
@@ -226,10 +226,10 @@ static uint64_t cost_now(const struct quota *q, const struct cost *c, const stru
 
 /* ---- the decision ---- */
 
-static enum quota_word admit(struct quota *q, const struct kv_request *r, const struct cost *c, uint64_t bytes,
-                             const struct quota_world *w)
+static enum quota_verdict admit(struct quota *q, const struct kv_request *r, const struct cost *c, uint64_t bytes,
+                                const struct quota_leader *w)
 {
-    stages_note(q, r, w->now_us);
+    uploads_record(q, r, w->now_us);
     if (r->op == KV_UPLOAD_WRITE)
         return QUOTA_FITS;
     q->added += bytes;
@@ -241,7 +241,7 @@ static enum quota_word admit(struct quota *q, const struct kv_request *r, const 
     return QUOTA_FITS;
 }
 
-enum quota_word quota_ask(struct quota *q, uint64_t max, const struct kv_request *r, const struct quota_world *w)
+enum quota_verdict quota_charge(struct quota *q, uint64_t max, const struct kv_request *r, const struct quota_leader *w)
 {
     uint64_t length;
     if (moves_files(r->op) && q->count.runs && q->count.urgent)
@@ -251,7 +251,7 @@ enum quota_word quota_ask(struct quota *q, uint64_t max, const struct kv_request
     struct cost c = cost_at_most(r, length);
     if (c.most && !q->known)
         return count_soon(q, w->now_us);
-    if (r->op == KV_UPLOAD_WRITE && !stages_take(q, max, r, w->now_us))
+    if (r->op == KV_UPLOAD_WRITE && !uploads_fit(q, max, r, w->now_us))
         return QUOTA_OVER;
     if (r->op == KV_PATCH || quota_used(q) + c.most > max / 2) /* Far from the limit a rough bound saves the lookup. */
         cost_refine(&c, r, length, w);

@@ -1,11 +1,13 @@
 /* The account of a directory in which a key may store a limited number of bytes (access.h: max=). Pure.
  *
- * The leader of the directory's group keeps it in memory: the result of the last count, plus an upper bound of the growth of every request that was
- * admitted since. Nothing is ever subtracted. When the sum reaches the limit, the directory is counted again while the mount retries. So a key that
- * is far from its limit costs nothing, and the account remembers no names that a rename could make wrong.
+ * The leader of the directory's group keeps the account in memory: the result of the last count, plus an upper bound of
+ * the growth of every request that was admitted since. Nothing is ever subtracted. When the sum reaches the limit, the
+ * directory is counted again while the mount retries. So a key that is far from its limit costs nothing, and the
+ * account holds no names that a rename could invalidate.
  *
- * A file counts once with its size, holes included, and each name counts QUOTA_NAME_BYTES. Extended attributes do not count. A staged value is
- * charged when it is committed. Until then it must fit in place of the file that it names, and all staged values together must fit the limit. */
+ * A file counts once with its size, holes included, and each name counts QUOTA_NAME_BYTES. Extended attributes do not
+ * count. An upload is charged when it is committed. Until then it must fit in place of the file that it names, and all
+ * uploads together must fit the limit. */
 #ifndef RGKV_AUTH_QUOTA_H
 #define RGKV_AUTH_QUOTA_H
 
@@ -13,7 +15,7 @@
 
 #define QUOTA_NAME_BYTES 1024u
 
-struct quota_stage {
+struct quota_upload {
     uint64_t client, id;
     uint64_t bytes, at_us; /* End of the furthest piece, and time of the last one. */
 };
@@ -29,13 +31,13 @@ struct quota {
         bool disturbed; /* A rename may have hidden files from it. */
         uint64_t added; /* Growth admitted since it began. */
     } count;
-    struct quota_stage *stages;
-    unsigned n_stages;
+    struct quota_upload *uploads;
+    unsigned n_uploads;
 };
 void quota_release(struct quota *q);
 
 /* The leader's state when a request arrives. */
-struct quota_world {
+struct quota_leader {
     uint64_t now_us;
     uint64_t last_index, applied;
     /* Executes a KV_STAT on the applied state. False: there is no such file. */
@@ -43,14 +45,15 @@ struct quota_world {
     void *arg;
 };
 
-enum quota_word {
+enum quota_verdict {
     QUOTA_FITS, /* The request is charged. The caller proposes it at once. */
     QUOTA_OVER,
     QUOTA_STALE, /* The source of a clone is not as the request says, so its size is unknown. */
     QUOTA_WAIT,  /* The client should retry. */
     QUOTA_COUNT, /* The same, and the caller begins an urgent count. */
 };
-enum quota_word quota_ask(struct quota *q, uint64_t max, const struct kv_request *r, const struct quota_world *w);
+enum quota_verdict quota_charge(struct quota *q, uint64_t max, const struct kv_request *r,
+                                const struct quota_leader *w);
 
 /* A count must see every request that was admitted before quota_begin. It ends with quota_counted or quota_failed. */
 void quota_begin(struct quota *q, bool urgent, uint64_t now_us);
@@ -58,8 +61,8 @@ void quota_counted(struct quota *q, uint64_t bytes, uint64_t now_us);
 void quota_failed(struct quota *q, uint64_t now_us);
 /* Requests may have gone through another leader, so the account needs a new count. No count may be running. */
 void quota_forget(struct quota *q);
-bool quota_stale(const struct quota *q,
-                 uint64_t now_us); /* A count could give a new result, and the pause after the last one is over. */
+/* True if a count could give a new result, and the pause after the last one is over. */
+bool quota_stale(const struct quota *q, uint64_t now_us);
 uint64_t quota_used(const struct quota *q);
 
 #endif

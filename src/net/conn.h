@@ -58,7 +58,7 @@ struct conns_handshake {
     bool (*identity)(void *arg, struct tls_identity **ret_i);
     /* A mount has connected with a key of its own (conn_key), which the cluster's has not signed. Answered by conn_admit, now or later; until then
      * the mount is a stranger. NULL: such mounts are refused. */
-    void (*ask)(void *arg, struct conn *c);
+    void (*authorize)(void *arg, struct conn *c);
     bool strict;               /* processes of our own user need a key, too */
     bool open;                 /* peers in clear text are accepted, too: a cluster gets its keys while it runs */
 };

@@ -175,8 +175,8 @@ static void handshake_done(struct conn *c)
     if (!c->pending) {
         untrack(c);
         conn_ready(c);
-    } else if (c->set->handshake->ask) {
-        c->set->handshake->ask(c->set->handshake_arg, c);
+    } else if (c->set->handshake->authorize) {
+        c->set->handshake->authorize(c->set->handshake_arg, c);
     } else {
         conn_admit(c, false);
     }

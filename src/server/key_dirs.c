@@ -3,8 +3,8 @@
 #include "loop/clock.h"
 #include "auth/key_dir.h"
 
-#define CURRENT_US                                                                                                     \
-    1000000u /* Longer than a client's pause between two copies of a request, so a retry finds the result. */
+/* Lifetime of a result. It is longer than a client's pause between two retries, so a retry finds the result. */
+#define CURRENT_US 1000000u
 
 struct entry {
     struct entry *next;

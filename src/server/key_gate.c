@@ -3,13 +3,13 @@
 #include <stdio.h>
 
 /* One message on its way through the gate. */
-struct passage {
+struct admission {
     struct key_gate *gate;
     struct conn *conn;
     const struct access_line *line;
     const struct msg *message;
     struct access_scope scope;
-    struct quotas_place place;
+    struct quotas_target target;
 };
 
 void key_gate_init(struct key_gate *g, net_client_sender *send, void *arg)
@@ -27,27 +27,27 @@ void key_gate_release(struct key_gate *g)
 
 /* ---- answers: each returns false, because the message goes no further ---- */
 
-static bool answer(const struct passage *p, const struct kv_reply *reply)
+static bool answer(const struct admission *p, const struct kv_reply *reply)
 {
     conn_send_msg(p->conn, &(struct msg){.kind = MSG_KV_REPLY,
                                          .id = p->message->id,
-                                         .cluster = node_cluster(p->place.node),
+                                         .cluster = node_cluster(p->target.node),
                                          .kv_reply = *reply});
     return false;
 }
 
-static bool retry_later(const struct passage *p, enum rgkv_err err)
+static bool retry_later(const struct admission *p, enum rgkv_err err)
 {
     return answer(p, &(struct kv_reply){.err = err});
 }
 
-/* A refusal speaks for this copy only. A reply would say that no copy of the request was applied. */
-static bool refuse(const struct passage *p, enum rgkv_err err)
+/* Sends MSG_REFUSED, which covers only this copy of the request. A reply would claim that no copy was applied. */
+static bool refuse(const struct admission *p, enum rgkv_err err)
 {
     const struct access_line *l = p->line;
     struct msg no = {.kind = MSG_REFUSED,
                      .id = p->message->id,
-                     .cluster = node_cluster(p->place.node),
+                     .cluster = node_cluster(p->target.node),
                      .refused.err = err};
     if (err == RGKV_QUOTA)
         snprintf(no.refused.why, sizeof(no.refused.why),
@@ -62,21 +62,21 @@ static bool refuse(const struct passage *p, enum rgkv_err err)
 
 /* ---- the key's directory ---- */
 
-static bool dir_is_gone(const struct passage *p)
+static bool dir_is_gone(const struct admission *p)
 {
     char room[ACCESS_NUMBER_BYTES];
     struct kv_request q = {.op = KV_STAT, .key = access_number_key(p->scope.dir, room)};
     struct kv_attr a;
-    q.shard = kv_key_shard(q.key, p->place.group.nshards);
-    return peek_stat(p->place.node, p->place.gid, &q, &a) == RGKV_NOT_FOUND;
+    q.shard = kv_key_shard(q.key, p->target.group.nshards);
+    return peek_stat(p->target.node, p->target.gid, &q, &a) == RGKV_NOT_FOUND;
 }
 
 /* A request by path looks for a new directory if the old one was removed. A request by number means the old one. */
-static bool find_scope(struct passage *p, const struct kv_request *q)
+static bool find_scope(struct admission *p, const struct kv_request *q)
 {
     bool by_number = access_by_number(q);
-    if (p->place.group.format < FORMAT_INODES)
-        return !by_number || p->place.group.cluster_format < FORMAT_INODES || retry_later(p, RGKV_MOVING);
+    if (p->target.group.format < FORMAT_INODES)
+        return !by_number || p->target.group.cluster_format < FORMAT_INODES || retry_later(p, RGKV_MOVING);
     if (!p->line->path[0] || q->op == KV_TIME) {
         p->scope.numbers = true;
         return true;
@@ -88,12 +88,13 @@ static bool find_scope(struct passage *p, const struct kv_request *q)
     return !(key_dirs_search(p->gate->dirs, p->line) || by_number) || retry_later(p, RGKV_BUSY);
 }
 
-/* All files of a directory are in its shard. No copy of the request passes the gate of another shard, so this answer needs no record. */
-static bool is_in_shard(const struct passage *p, const struct kv_request *q)
+/* All files of a directory are in its shard. No copy of the request passes the gate of another shard, so this reply
+ * needs no deduplication record. */
+static bool is_in_shard(const struct admission *p, const struct kv_request *q)
 {
     char room[ACCESS_NUMBER_BYTES];
     uint32_t shard =
-        p->scope.dir ? kv_key_shard(access_number_key(p->scope.dir, room), p->place.group.nshards) : q->shard;
+        p->scope.dir ? kv_key_shard(access_number_key(p->scope.dir, room), p->target.group.nshards) : q->shard;
     if (shard == q->shard)
         return true;
     if (!(q->flags & KV_FOLLOWS_REDIRECTS))
@@ -104,11 +105,11 @@ static bool is_in_shard(const struct passage *p, const struct kv_request *q)
 
 /* ---- the key's limit ---- */
 
-static bool answer_quota(const struct passage *p)
+static bool reply_with_quota(const struct admission *p)
 {
     uint64_t used = 0;
     struct buf data = {0};
-    enum rgkv_err err = quotas_used(p->gate->quotas, &p->place, &used);
+    enum rgkv_err err = quotas_used(p->gate->quotas, &p->target, &used);
     buf_put_le64(&data, p->line->max_bytes);
     buf_put_le64(&data, used);
     answer(p, &(struct kv_reply){.err = err, .data = err ? BYTES_EMPTY : buf_bytes(&data)});
@@ -116,22 +117,22 @@ static bool answer_quota(const struct passage *p)
     return false;
 }
 
-static bool fits_quota(struct passage *p, const struct kv_request *q, char room[static ACCESS_NUMBER_BYTES])
+static bool fits_quota(struct admission *p, const struct kv_request *q, char room[static ACCESS_NUMBER_BYTES])
 {
-    const struct peek_group *g = &p->place.group;
+    const struct peek_group *g = &p->target.group;
     if (!p->line->max_bytes || !g->serves || kv_request_check(q, g->nshards))
         return true; /* In the last two cases the node refuses the request. */
-    p->place.dir = p->scope.dir ? access_number_key(p->scope.dir, room) : bytes_str(p->line->path);
-    p->place.max_bytes = p->line->max_bytes;
+    p->target.dir = p->scope.dir ? access_number_key(p->scope.dir, room) : bytes_str(p->line->path);
+    p->target.max_bytes = p->line->max_bytes;
     if (q->op == KV_XATTR_GET && bytes_eq(q->xattr_name, bytes_str(ACCESS_QUOTA)))
-        return answer_quota(p);
-    enum rgkv_err err = kv_op_reads(q->op) ? RGKV_OK : quotas_ask(p->gate->quotas, &p->place, q);
+        return reply_with_quota(p);
+    enum rgkv_err err = kv_op_reads(q->op) ? RGKV_OK : quotas_charge(p->gate->quotas, &p->target, q);
     return !err || (err == RGKV_BUSY ? retry_later(p, err) : refuse(p, err));
 }
 
 /* ---- the gate ---- */
 
-static bool is_allowed(const struct passage *p)
+static bool is_allowed(const struct admission *p)
 {
     const struct msg *m = p->message;
     if (access_allows(p->line, &p->scope, m))
@@ -144,19 +145,19 @@ static bool is_allowed(const struct passage *p)
 const struct msg *key_gate_admit(struct key_gate *g, struct conn *c, const struct access_line *l, const struct msg *m,
                                  struct node *n)
 {
-    struct passage p = {.gate = g,
-                        .conn = c,
-                        .line = l,
-                        .message = m,
-                        .scope = {.client = conn_client(c), .list = g->list},
-                        .place.node = n};
+    struct admission p = {.gate = g,
+                          .conn = c,
+                          .line = l,
+                          .message = m,
+                          .scope = {.client = conn_client(c), .list = g->list},
+                          .target.node = n};
     struct kv_request *q = &g->admitted.kv_request.request;
     char dir[ACCESS_NUMBER_BYTES];
     if (m->kind != MSG_KV_REQUEST || l->once || l->right == ACCESS_ADMIN)
         return is_allowed(&p) ? m : NULL;
     memcpy(&g->admitted, m, msg_bytes(m));
-    p.place.gid = m->kv_request.gid;
-    if (!peek_group(n, p.place.gid, q->shard, &p.place.group))
+    p.target.gid = m->kv_request.gid;
+    if (!peek_group(n, p.target.gid, q->shard, &p.target.group))
         return m; /* The node only answers with the address of the leader. */
     if (!find_scope(&p, q) || !is_allowed(&p) || !is_in_shard(&p, q))
         return NULL;

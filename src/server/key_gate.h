@@ -1,4 +1,5 @@
-/* The gate between a mount with a key of its own and the node: rights (access.h), the key's directory (key_dirs.h), and its limit (quotas.h). */
+/* Checks each message of a mount with a key of its own before the node gets it: the key's rights (access.h), its
+ * directory (key_dirs.h) and its size limit (quotas.h). */
 #ifndef RGKV_SERVER_KEY_GATE_H
 #define RGKV_SERVER_KEY_GATE_H
 
@@ -16,7 +17,8 @@ struct key_gate {
 void key_gate_init(struct key_gate *g, net_client_sender *send, void *arg);
 void key_gate_release(struct key_gate *g);
 
-/* Returns the message for the node, which is valid until the next call and must be given to the node at once. NULL: the gate has answered. */
+/* Returns the message for the node. It is valid until the next call, and the node must get it at once. NULL: the gate
+ * has answered the message. */
 MUST_USE const struct msg *key_gate_admit(struct key_gate *g, struct conn *c, const struct access_line *l,
                                           const struct msg *m, struct node *n);
 

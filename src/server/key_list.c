@@ -7,24 +7,24 @@
 #include "auth/key_dir.h"
 #include "server/key_gate.h"
 
-#define ASK_US 3000000u /* then it is asked again, if anybody still waits */
+#define REQUEST_TIMEOUT_US 3000000u /* a later sweep or request retries */
 
 struct key_list {
     struct key_list_options options;
-    struct net_client *client; /* from the first question on */
+    struct net_client *client; /* created for the first read */
     struct access_list list;
     uint64_t version;       /* of that list */
     uint64_t bound_version; /* The directories of all keys in this version were searched. */
     struct key_gate gate;
-    bool asking, again; /* again: a mount connected while it was read */
-    bool renews;        /* the cluster's key, to this one */
+    bool reading, read_again; /* read_again: a mount connected during the current read */
+    bool renews;              /* the cluster's key is being renewed to `renewed` */
     uint8_t renewed[ED25519_BYTES];
-    bool watched;      /* a mount with a key of its own is connected */
-    uint64_t heard_us; /* when the list was read last, or no such mount was connected */
+    bool has_mounts;  /* a mount with a key of its own is connected */
+    uint64_t read_us; /* time of the last read, or of the last sweep without such a mount */
     bool closing;
 };
 
-/* An invite that is exchanged: access.h says in which steps. */
+/* The exchange of an invite for a new key. access.h describes the requests. */
 struct exchange {
     struct key_list *k;
     uint8_t old_key[ED25519_BYTES], new_key[ED25519_BYTES];
@@ -38,7 +38,8 @@ struct exchange {
 static void submit(void *arg, const struct kv_request *q, net_client_done *done, void *done_arg)
 {
     struct key_list *k = arg;
-    net_client_submit(k->client, &(struct client_request){.kind = CLIENT_KV, .kv = q}, ASK_US, done, done_arg);
+    net_client_submit(k->client, &(struct client_request){.kind = CLIENT_KV, .kv = q}, REQUEST_TIMEOUT_US, done,
+                      done_arg);
 }
 
 struct key_list *key_list_new(const struct key_list_options *o)
@@ -70,31 +71,31 @@ void key_list_free(struct key_list *k)
 
 /* ---- reading ---- */
 
-static void judge(void *arg, struct conn *c)
+static void admit_or_close(void *arg, struct conn *c)
 {
     struct key_list *k = arg;
     const uint8_t *key = conn_key(c);
     if (!key)
         return;
     bool listed = access_by_key(&k->list, key) != NULL;
-    if (conn_pending(c) && (listed || !k->again))
+    if (conn_pending(c) && (listed || !k->read_again))
         conn_admit(c, listed);
     else if (!conn_pending(c) && !listed)
         conn_close(c, "its key was removed");
 }
 
-static void look_at_renewal(struct key_list *k)
+static void check_renewal(struct key_list *k)
 {
     if (!k->renews || !k->list.has_cluster || memcmp(k->list.cluster, k->renewed, ED25519_BYTES) != 0)
         return;
     k->options.renewed(k->options.arg);
 }
 
-void key_list_renews(struct key_list *k, const uint8_t *half)
+void key_list_renews(struct key_list *k, const uint8_t *public_key)
 {
-    k->renews = half != NULL;
-    if (half)
-        memcpy(k->renewed, half, ED25519_BYTES);
+    k->renews = public_key != NULL;
+    if (public_key)
+        memcpy(k->renewed, public_key, ED25519_BYTES);
 }
 
 static void note_version(struct key_list *k, const struct kv_attr *list)
@@ -105,7 +106,7 @@ static void note_version(struct key_list *k, const struct kv_attr *list)
     k->gate.list = list->ino;
 }
 
-static void ask(struct key_list *k);
+static void read_list(struct key_list *k);
 
 static void on_list(void *arg, const struct client_effect *e)
 {
@@ -114,38 +115,38 @@ static void on_list(void *arg, const struct client_effect *e)
     struct buf why = {0};
     bool known = e->err == RGKV_NOT_FOUND || (e->reply && !e->err);
     struct bytes text = e->reply && !e->err ? e->reply->data : BYTES_EMPTY;
-    k->asking = false;
+    k->reading = false;
     if (k->closing)
         return;
     if (known && !access_parse(text, &list, &why)) {
         access_release(&k->list);
         k->list = list;
         note_version(k, e->err ? &(struct kv_attr){0} : &e->reply->attr);
-        k->heard_us = clock_now_us();
-        conns_each(k->options.conns, judge, k);
-        look_at_renewal(k);
+        k->read_us = clock_now_us();
+        conns_each(k->options.conns, admit_or_close, k);
+        check_renewal(k);
     }
     buf_release(&why);
-    if (k->again)
-        ask(k);
+    if (k->read_again)
+        read_list(k);
 }
 
-static void ask(struct key_list *k)
+static void read_list(struct key_list *k)
 {
     struct kv_request q = access_get();
-    k->again = k->asking;
-    if (k->asking || (!k->client && net_client_new(k->options.loop, &k->options.client, &k->client)))
+    k->read_again = k->reading;
+    if (k->reading || (!k->client && net_client_new(k->options.loop, &k->options.client, &k->client)))
         return;
-    k->asking = true;
+    k->reading = true;
     submit(k, &q, on_list, k);
 }
 
-void key_list_ask(struct key_list *k, struct conn *c) { ask(k); }
+void key_list_authorize(struct key_list *k, struct conn *c) { read_list(k); }
 
-static void look(void *arg, struct conn *c) { *(bool *)arg |= conn_key(c) != NULL; }
+static void note_own_key(void *arg, struct conn *c) { *(bool *)arg |= conn_key(c) != NULL; }
 
-/* Keys from before FORMAT_INODES, and invites of older mounts, get the number of their directory without waiting for their first use. The leader of
- * the list's group does that. Returns true if it must read the list first. */
+/* Looks up the directory numbers of keys from before FORMAT_INODES, and of invites from older mounts, without waiting
+ * for their first use. Only the leader of the list's group does that. Returns true if it must read the list first. */
 static bool bind_keys(struct key_list *k, struct node *n)
 {
     uint64_t version = peek_key_list(n, FORMAT_INODES);
@@ -163,15 +164,15 @@ static bool bind_keys(struct key_list *k, struct node *n)
 void key_list_sweep(struct key_list *k, struct node *n)
 {
     bool unbound = bind_keys(k, n);
-    k->watched = false;
-    conns_each(k->options.conns, look, &k->watched);
-    if (!k->watched)
-        k->heard_us = clock_now_us();
-    if ((k->watched || k->renews || unbound) && !k->asking)
-        ask(k);
+    k->has_mounts = false;
+    conns_each(k->options.conns, note_own_key, &k->has_mounts);
+    if (!k->has_mounts)
+        k->read_us = clock_now_us();
+    if ((k->has_mounts || k->renews || unbound) && !k->reading)
+        read_list(k);
 }
 
-uint64_t key_list_age_us(const struct key_list *k) { return k->watched ? clock_now_us() - k->heard_us : 0; }
+uint64_t key_list_age_us(const struct key_list *k) { return k->has_mounts ? clock_now_us() - k->read_us : 0; }
 
 /* ---- the exchange ---- */
 
@@ -202,7 +203,8 @@ static void on_put(void *arg, const struct client_effect *e)
 
 static void on_dir(void *arg, const struct client_effect *e);
 
-/* The new key inherits the invite's directory first. Writing that changes the list's version, so the exchange takes a second round. */
+/* The new key first inherits the invite's directory. That write changes the list's version, so the exchange takes a
+ * second round. */
 static void exchange_write(struct exchange *x)
 {
     struct kv_request q = access_put(buf_bytes(&x->text), x->version);

@@ -44,7 +44,7 @@ void quotas_free(struct quotas *s)
 }
 
 /* NULL: a count of an earlier leadership has not ended yet. */
-static struct directory *directory_of(struct quotas *s, const struct quotas_place *p)
+static struct directory *directory_of(struct quotas *s, const struct quotas_target *p)
 {
     struct directory *d = s->directories;
     while (d && !bytes_eq(buf_bytes(&d->key), p->dir))
@@ -114,7 +114,7 @@ static int compare_numbers(const void *a, const void *b)
     return (x > y) - (x < y);
 }
 
-static bool first_sight(struct count *c, uint64_t ino)
+static bool mark_seen(struct count *c, uint64_t ino)
 {
     if (tfind(&ino, &c->seen, compare_numbers))
         return false;
@@ -145,7 +145,7 @@ static void count_add(struct count *c, const struct kv_dirent *d)
     c->bytes += QUOTA_NAME_BYTES;
     buf_clear(&c->after);
     buf_put(&c->after, d->name);
-    if ((is_dir || d->attr.links > 1) && !first_sight(c, d->attr.ino))
+    if ((is_dir || d->attr.links > 1) && !mark_seen(c, d->attr.ino))
         return;
     if (is_dir)
         add_pending(c, d);
@@ -153,7 +153,7 @@ static void count_add(struct count *c, const struct kv_dirent *d)
         c->bytes += d->attr.size;
 }
 
-static void ask_page(struct count *c);
+static void request_page(struct count *c);
 
 static void on_page(void *arg, const struct client_effect *e)
 {
@@ -166,12 +166,12 @@ static void on_page(void *arg, const struct client_effect *e)
     if (e->err && !gone)
         count_end(c, false);
     else if ((!gone && e->reply->more) || take_pending(c))
-        ask_page(c);
+        request_page(c);
     else
         count_end(c, true);
 }
 
-static void ask_page(struct count *c)
+static void request_page(struct count *c)
 {
     struct quotas *s = c->of->set;
     struct kv_request q = {.op = KV_LIST,
@@ -185,13 +185,14 @@ static void on_barrier(void *arg, const struct client_effect *e)
 {
     struct count *c = arg;
     if (e->reply)
-        ask_page(c);
+        request_page(c);
     else
         count_end(c, false);
 }
 
-/* A read does not wait for entries that are not committed yet. A change does, so the count begins with one that has no effect. */
-static void count_begin(struct directory *d, const struct quotas_place *p, bool urgent)
+/* A read does not wait for uncommitted entries, but a change does. So the count begins with a change that has no
+ * effect. */
+static void count_begin(struct directory *d, const struct quotas_target *p, bool urgent)
 {
     struct count *c = mem_zalloc(sizeof(*c));
     struct kv_request barrier = client_no_change(p->dir);
@@ -202,27 +203,27 @@ static void count_begin(struct directory *d, const struct quotas_place *p, bool 
     if (p->group.applied < p->group.last_index)
         d->set->send(d->set->arg, &barrier, on_barrier, c);
     else
-        ask_page(c);
+        request_page(c);
 }
 
 /* ---- requests ---- */
 
 static bool stat_applied(void *arg, const struct kv_request *q, struct kv_attr *ret_a)
 {
-    const struct quotas_place *p = arg;
+    const struct quotas_target *p = arg;
     return peek_stat(p->node, p->gid, q, ret_a) == RGKV_OK;
 }
 
-enum rgkv_err quotas_ask(struct quotas *s, const struct quotas_place *p, const struct kv_request *r)
+enum rgkv_err quotas_charge(struct quotas *s, const struct quotas_target *p, const struct kv_request *r)
 {
-    struct quotas_place place = *p;
+    struct quotas_target target = *p;
     struct directory *d = directory_of(s, p);
-    struct quota_world w = {.now_us = clock_now_us(),
-                            .last_index = p->group.last_index,
-                            .applied = p->group.applied,
-                            .stat = stat_applied,
-                            .arg = &place};
-    switch (d ? quota_ask(&d->quota, p->max_bytes, r, &w) : QUOTA_WAIT) {
+    struct quota_leader w = {.now_us = clock_now_us(),
+                             .last_index = p->group.last_index,
+                             .applied = p->group.applied,
+                             .stat = stat_applied,
+                             .arg = &target};
+    switch (d ? quota_charge(&d->quota, p->max_bytes, r, &w) : QUOTA_WAIT) {
     case QUOTA_FITS:
         return RGKV_OK;
     case QUOTA_OVER:
@@ -238,7 +239,7 @@ enum rgkv_err quotas_ask(struct quotas *s, const struct quotas_place *p, const s
     return RGKV_BUSY;
 }
 
-enum rgkv_err quotas_used(struct quotas *s, const struct quotas_place *p, uint64_t *ret_bytes)
+enum rgkv_err quotas_used(struct quotas *s, const struct quotas_target *p, uint64_t *ret_bytes)
 {
     struct directory *d = directory_of(s, p);
     if (d && quota_stale(&d->quota, clock_now_us()))

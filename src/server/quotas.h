@@ -8,10 +8,10 @@
 struct quotas;
 
 struct quotas *quotas_new(net_client_sender *send, void *arg);
-void quotas_free(struct quotas *s); /* No request of it may be in flight. */
+void quotas_free(struct quotas *s); /* None of its requests may be in flight. */
 
 /* A directory with a limit, at the leader of its group. */
-struct quotas_place {
+struct quotas_target {
     struct bytes dir; /* Its key: a number, or a path before FORMAT_INODES. */
     uint64_t max_bytes;
     struct node *node;
@@ -19,8 +19,8 @@ struct quotas_place {
     struct peek_group group;
 };
 /* OK: charged. QUOTA. STALE: as for KV_CLONE. BUSY: not known yet, retry. The request has passed kv_request_check. */
-MUST_USE enum rgkv_err quotas_ask(struct quotas *s, const struct quotas_place *p, const struct kv_request *r);
+MUST_USE enum rgkv_err quotas_charge(struct quotas *s, const struct quotas_target *p, const struct kv_request *r);
 /* BUSY: not known yet. */
-MUST_USE enum rgkv_err quotas_used(struct quotas *s, const struct quotas_place *p, uint64_t *ret_bytes);
+MUST_USE enum rgkv_err quotas_used(struct quotas *s, const struct quotas_target *p, uint64_t *ret_bytes);
 
 #endif

@@ -160,8 +160,8 @@ static void on_renewed(void *arg)
     if (s->events.renewed)
         s->events.renewed(s->arg);
 }
-static void ask_key(void *arg, struct conn *c) { key_list_ask(((struct server *)arg)->keys, c); }
-static const struct conns_handshake door = {own_identity, ask_key}, open_door = {own_identity, ask_key, .open = true};
+static void authorize_key(void *arg, struct conn *c) { key_list_authorize(((struct server *)arg)->keys, c); }
+static const struct conns_handshake handshake = {own_identity, authorize_key}, open_handshake = {own_identity, authorize_key, .open = true};
 
 void server_rekey(struct server *s, struct tls_identity *identity)
 {
@@ -519,7 +519,7 @@ static void start_loop(struct server *s, const struct server_options *o)
     if (s->identity)
         start_keys(s, o);
     if (s->identity)
-        conns_guard(s->conns, s->both ? &open_door : &door, s);
+        conns_guard(s->conns, s->both ? &open_handshake : &handshake, s);
     conns_limit(s->conns, o->conns_max ? o->conns_max : CONNS_MAX, o->conns_bytes ? o->conns_bytes : CONNS_BYTES_MAX);
 }
 

@@ -1,4 +1,5 @@
-/* Who may do what, row by row: every operation × every right × a name inside, equal to, outside of, and almost like the key's directory. */
+/* The rights of keys: every operation × every right × a name inside, equal to, outside of, and similar to the key's
+ * directory. */
 #include "tests/unit/unit.h"
 
 #include "client/no_change.h"
@@ -19,7 +20,7 @@ enum where { INSIDE, EQUAL, OUTSIDE, ALMOST, THE_LIST, A_NUMBER, WHERE_COUNT };
 static const char *const names[] = {"projects/web/a", "projects/web", "projects/mail/a",
                                     "projects/webx",  ACCESS_FILE,    "/0008000000000001/a"};
 
-/* What is allowed, in the order of `names`: r reading, w writing; a dot: nobody. Of two names the second is inside. */
+/* The right needed for each of `names`: r read, w write, a dot if no key may. An operation's second name is inside. */
 static const struct row {
     enum kv_op op;
     const char *allowed;
@@ -42,7 +43,7 @@ static struct access_line line_of(const char *text)
     return l;
 }
 
-static bool asks(const struct access_line *l, enum kv_op op, const char *key, const char *key2, uint64_t client)
+static bool allows(const struct access_line *l, enum kv_op op, const char *key, const char *key2, uint64_t client)
 {
     struct msg m = {.kind = MSG_KV_REQUEST,
                     .kv_request.request = {.op = op, .client = client, .key = bytes_str(key), .key2 = bytes_str(key2)}};
@@ -58,10 +59,10 @@ static void each_operation_is_allowed_where_the_table_says(void **state)
             char allowed = rows[i].allowed[w];
             bool two = rows[i].op == KV_RENAME || rows[i].op == KV_EXCHANGE || rows[i].op == KV_HARD_LINK;
             const char *second = two ? "projects/web/b" : "";
-            assert_int_equal(asks(&reads, rows[i].op, names[w], second, CLIENT), allowed == 'r');
-            assert_int_equal(asks(&writes, rows[i].op, names[w], second, CLIENT), allowed != '.');
-            if (two) /* the other name counts as much */
-                assert_int_equal(asks(&writes, rows[i].op, "projects/web/b", names[w], CLIENT), allowed != '.');
+            assert_int_equal(allows(&reads, rows[i].op, names[w], second, CLIENT), allowed == 'r');
+            assert_int_equal(allows(&writes, rows[i].op, names[w], second, CLIENT), allowed != '.');
+            if (two) /* the second name is checked like the first */
+                assert_int_equal(allows(&writes, rows[i].op, "projects/web/b", names[w], CLIENT), allowed != '.');
             seen++;
         }
     assert_int_equal(seen, ((KV_WRITE_LAST - KV_PUT + 1) + (KV_READ_LAST - KV_STAT + 1)) *
@@ -151,25 +152,25 @@ static void an_invite_is_exchanged_once_and_in_time(void **state)
     access_release(&l);
 }
 
-static void nobody_speaks_in_the_session_of_another(void **state)
+static void a_mount_cannot_use_another_clients_session(void **state)
 {
     struct access_line writes = line_of("web write projects/web");
-    assert_true(asks(&writes, KV_PUT, "projects/web/a", "", CLIENT));
-    assert_false(asks(&writes, KV_PUT, "projects/web/a", "", CLIENT + 1));
+    assert_true(allows(&writes, KV_PUT, "projects/web/a", "", CLIENT));
+    assert_false(allows(&writes, KV_PUT, "projects/web/a", "", CLIENT + 1));
 }
 
 static void the_root_is_for_keys_without_a_path(void **state)
 {
     struct access_line part = line_of("web read projects"), all = line_of("backup read"), admin = line_of("ann admin");
-    assert_false(asks(&part, KV_LIST, "", "", CLIENT));
-    assert_true(asks(&all, KV_LIST, "", "", CLIENT));
-    assert_true(asks(&all, KV_GET, "anything", "", CLIENT));
+    assert_false(allows(&part, KV_LIST, "", "", CLIENT));
+    assert_true(allows(&all, KV_LIST, "", "", CLIENT));
+    assert_true(allows(&all, KV_GET, "anything", "", CLIENT));
     assert_false(passes("backup read", &by_path, access_get()));
-    assert_true(asks(&admin, KV_PUT, ACCESS_FILE, "", CLIENT));
-    assert_false(asks(&admin, KV_RENAME_TARGET, "anything", "", CLIENT));
+    assert_true(allows(&admin, KV_PUT, ACCESS_FILE, "", CLIENT));
+    assert_false(allows(&admin, KV_RENAME_TARGET, "anything", "", CLIENT));
 }
 
-/* r: whoever reads a part; a: all of it; A: administrators; a dot: no mount at all. */
+/* The right needed: r read of one directory, a read of all files, A admin, a dot if no mount may. */
 static void messages_of_nodes_are_for_nodes(void **state)
 {
     static const char allowed[MSG_KIND_COUNT] = {
@@ -184,7 +185,7 @@ static void messages_of_nodes_are_for_nodes(void **state)
     for (unsigned kind = MSG_HELLO; kind < MSG_KIND_COUNT; kind++) {
         struct msg m = {.kind = kind};
         if (kind == MSG_KV_REQUEST)
-            continue; /* the other table */
+            continue; /* `rows` covers these */
         assert_int_not_equal(allowed[kind], 0);
         assert_int_equal(access_allows(&part, &by_path, &m), allowed[kind] == 'r');
         assert_int_equal(access_allows(&all, &by_path, &m), allowed[kind] == 'r' || allowed[kind] == 'a');
@@ -207,7 +208,7 @@ static void an_invite_can_only_be_exchanged(void **state)
     l.once = true;
     assert_true(access_redeems(&l, &m));
     assert_false(access_allows(&l, &by_path, &m));
-    assert_false(asks(&l, KV_GET, "a", "", CLIENT));
+    assert_false(allows(&l, KV_GET, "a", "", CLIENT));
     assert_true(access_allows(&l, &by_path, &(struct msg){.kind = MSG_POLL}));
     m.kv_request.request.data.len--;
     assert_false(access_redeems(&l, &m));
@@ -217,7 +218,7 @@ static void an_invite_can_only_be_exchanged(void **state)
 
 #define HEX "00112233445566778899aabbccddeeff00112233445566778899aabbccddeeff"
 
-static void a_bound_is_for_who_writes_in_one_directory(void **state)
+static void a_size_limit_needs_a_key_that_writes_in_one_directory(void **state)
 {
     static const struct {
         const char *text;
@@ -258,7 +259,7 @@ static void the_list_is_read_as_it_was_written(void **state)
     buf_release(&why);
 }
 
-static void what_is_no_line_is_refused_by_its_number(void **state)
+static void an_invalid_line_is_refused_with_its_number(void **state)
 {
     static const char *const wrong[] = {"web",
                                         "web own /",
@@ -293,13 +294,13 @@ int main(void)
         cmocka_unit_test(a_key_for_all_files_does_not_reach_the_list),
         cmocka_unit_test(a_key_that_reads_can_settle_a_refused_change),
         cmocka_unit_test(an_invite_is_exchanged_once_and_in_time),
-        cmocka_unit_test(nobody_speaks_in_the_session_of_another),
+        cmocka_unit_test(a_mount_cannot_use_another_clients_session),
         cmocka_unit_test(the_root_is_for_keys_without_a_path),
         cmocka_unit_test(messages_of_nodes_are_for_nodes),
         cmocka_unit_test(an_invite_can_only_be_exchanged),
-        cmocka_unit_test(a_bound_is_for_who_writes_in_one_directory),
+        cmocka_unit_test(a_size_limit_needs_a_key_that_writes_in_one_directory),
         cmocka_unit_test(the_list_is_read_as_it_was_written),
-        cmocka_unit_test(what_is_no_line_is_refused_by_its_number),
+        cmocka_unit_test(an_invalid_line_is_refused_with_its_number),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,4 @@
-/* A key finds the number of its directory; the list of keys stays out of the file system; a renewal finds the slowest node. */
+/* Tests of the search for a key's directory, of hiding the list of keys, and of the progress of a renewal. */
 #include "tests/unit/unit.h"
 
 #include "ctrl/metric.h"

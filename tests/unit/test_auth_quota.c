@@ -9,7 +9,7 @@
 /* The directory has one file, "old". */
 struct world {
     struct quota quota;
-    struct quota_world leader;
+    struct quota_leader leader;
     struct kv_attr old;
 };
 
@@ -29,7 +29,7 @@ static void count(struct world *w, uint64_t bytes)
 static int setup(void **state)
 {
     struct world *w = mem_zalloc(sizeof(*w));
-    w->leader = (struct quota_world){.now_us = 100 * SECOND, .stat = stat_old, .arg = w};
+    w->leader = (struct quota_leader){.now_us = 100 * SECOND, .stat = stat_old, .arg = w};
     w->old = (struct kv_attr){.type = KV_FILE, .ino = 7, .version = 3, .size = 600000};
     count(w, 900000);
     *state = w;
@@ -47,22 +47,22 @@ static int teardown(void **state)
 static uint8_t zeros[2 * LIMIT];
 
 /* An admitted request stays in the log until apply(). */
-static enum quota_word send(struct world *w, const struct kv_request *q)
+static enum quota_verdict send(struct world *w, const struct kv_request *q)
 {
-    enum quota_word word = quota_ask(&w->quota, LIMIT, q, &w->leader);
-    w->leader.last_index += word == QUOTA_FITS;
-    return word;
+    enum quota_verdict verdict = quota_charge(&w->quota, LIMIT, q, &w->leader);
+    w->leader.last_index += verdict == QUOTA_FITS;
+    return verdict;
 }
 
 static void apply(struct world *w) { w->leader.applied = w->leader.last_index; }
 
-static enum quota_word ask(struct world *w, enum kv_op op, const char *key, size_t len)
+static enum quota_verdict send_op(struct world *w, enum kv_op op, const char *key, size_t len)
 {
     return send(w, &(struct kv_request){.op = op, .key = bytes_str(key), .data = bytes_of(zeros, len)});
 }
 
-/* Writes the last byte before `end`. The id is that of a stage or of a file. */
-static enum quota_word write_to(struct world *w, enum kv_op op, const char *key, uint64_t id, uint64_t end)
+/* Writes the last byte before `end`. The id is that of an upload or of a file. */
+static enum quota_verdict write_to(struct world *w, enum kv_op op, const char *key, uint64_t id, uint64_t end)
 {
     struct kv_range range = {end - 1, 1};
     struct kv_request q = {
@@ -72,7 +72,7 @@ static enum quota_word write_to(struct world *w, enum kv_op op, const char *key,
     return send(w, &q);
 }
 
-static enum quota_word commit(struct world *w, const char *key, uint64_t id, uint64_t length)
+static enum quota_verdict commit(struct world *w, const char *key, uint64_t id, uint64_t length)
 {
     return send(w, &(struct kv_request){.op = KV_PUT,
                                         .flags = KV_UPLOADED,
@@ -80,7 +80,7 @@ static enum quota_word commit(struct world *w, const char *key, uint64_t id, uin
                                         .upload = {.id = id, .length = length}});
 }
 
-static enum quota_word clone_old(struct world *w, uint64_t version)
+static enum quota_verdict clone_old(struct world *w, uint64_t version)
 {
     return send(w, &(struct kv_request){.op = KV_PUT,
                                         .flags = KV_CLONE,
@@ -93,19 +93,19 @@ static void a_new_leader_counts_before_anything_grows(void **state)
 {
     struct world *w = *state;
     quota_forget(&w->quota);
-    assert_int_equal(ask(w, KV_DELETE, "old", 0), QUOTA_FITS);
-    assert_int_equal(ask(w, KV_PUT, "new", 1), QUOTA_COUNT);
+    assert_int_equal(send_op(w, KV_DELETE, "old", 0), QUOTA_FITS);
+    assert_int_equal(send_op(w, KV_PUT, "new", 1), QUOTA_COUNT);
     quota_begin(&w->quota, true, w->leader.now_us);
-    assert_int_equal(ask(w, KV_PUT, "new", 1), QUOTA_WAIT);
+    assert_int_equal(send_op(w, KV_PUT, "new", 1), QUOTA_WAIT);
     quota_counted(&w->quota, 0, w->leader.now_us);
-    assert_int_equal(ask(w, KV_PUT, "new", 1), QUOTA_FITS);
+    assert_int_equal(send_op(w, KV_PUT, "new", 1), QUOTA_FITS);
 }
 
 static void the_last_byte_fits_and_the_next_does_not(void **state)
 {
-    assert_int_equal(ask(*state, KV_PUT, "new", 100001 - QUOTA_NAME_BYTES), QUOTA_OVER);
-    assert_int_equal(ask(*state, KV_PUT, "new", 100000 - QUOTA_NAME_BYTES), QUOTA_FITS);
-    assert_int_equal(ask(*state, KV_APPEND, "old", 1), QUOTA_COUNT);
+    assert_int_equal(send_op(*state, KV_PUT, "new", 100001 - QUOTA_NAME_BYTES), QUOTA_OVER);
+    assert_int_equal(send_op(*state, KV_PUT, "new", 100000 - QUOTA_NAME_BYTES), QUOTA_FITS);
+    assert_int_equal(send_op(*state, KV_APPEND, "old", 1), QUOTA_COUNT);
 }
 
 static void every_new_name_is_charged(void **state)
@@ -113,18 +113,18 @@ static void every_new_name_is_charged(void **state)
     static const enum kv_op ops[] = {KV_PUT, KV_APPEND, KV_MKDIR, KV_SYMLINK, KV_HARD_LINK};
     count(*state, LIMIT - QUOTA_NAME_BYTES + 1);
     for (unsigned i = 0; i < ARRAY_LEN(ops); i++)
-        assert_int_equal(ask(*state, ops[i], "new", 0), QUOTA_OVER);
+        assert_int_equal(send_op(*state, ops[i], "new", 0), QUOTA_OVER);
 }
 
 static void a_refusal_after_a_deletion_or_a_pause_needs_a_new_count(void **state)
 {
     struct world *w = *state;
     w->leader.now_us += 2 * SECOND;
-    assert_int_equal(ask(w, KV_PUT, "new", 200000), QUOTA_COUNT);
+    assert_int_equal(send_op(w, KV_PUT, "new", 200000), QUOTA_COUNT);
     count(w, 900000);
-    assert_int_equal(ask(w, KV_PUT, "new", 200000), QUOTA_OVER);
-    assert_int_equal(ask(w, KV_DELETE, "old", 0), QUOTA_FITS);
-    assert_int_equal(ask(w, KV_PUT, "new", 200000), QUOTA_COUNT);
+    assert_int_equal(send_op(w, KV_PUT, "new", 200000), QUOTA_OVER);
+    assert_int_equal(send_op(w, KV_DELETE, "old", 0), QUOTA_FITS);
+    assert_int_equal(send_op(w, KV_PUT, "new", 200000), QUOTA_COUNT);
 }
 
 static void a_file_that_does_not_grow_can_be_written_above_the_limit(void **state)
@@ -133,7 +133,7 @@ static void a_file_that_does_not_grow_can_be_written_above_the_limit(void **stat
     count(w, LIMIT + 1);
     assert_int_equal(write_to(w, KV_PATCH, "old", 7, 600001), QUOTA_OVER);
     assert_int_equal(write_to(w, KV_PATCH, "old", 7, 600000), QUOTA_FITS);
-    assert_int_equal(ask(w, KV_PUT, "old", 500000), QUOTA_FITS);
+    assert_int_equal(send_op(w, KV_PUT, "old", 500000), QUOTA_FITS);
 }
 
 static void a_patch_by_number_gets_no_credit_for_the_file_at_its_key(void **state)
@@ -144,14 +144,14 @@ static void a_patch_by_number_gets_no_credit_for_the_file_at_its_key(void **stat
 static void a_name_gives_no_credit_while_a_rename_is_in_the_log(void **state)
 {
     struct world *w = *state;
-    assert_int_equal(ask(w, KV_RENAME, "old", 0), QUOTA_FITS);
-    assert_int_equal(ask(w, KV_PUT, "old", 600000), QUOTA_WAIT);
+    assert_int_equal(send_op(w, KV_RENAME, "old", 0), QUOTA_FITS);
+    assert_int_equal(send_op(w, KV_PUT, "old", 600000), QUOTA_WAIT);
     assert_int_equal(write_to(w, KV_PATCH, "old", 7, 600000), QUOTA_FITS);
     apply(w);
-    assert_int_equal(ask(w, KV_PUT, "old", 600000), QUOTA_FITS);
+    assert_int_equal(send_op(w, KV_PUT, "old", 600000), QUOTA_FITS);
 }
 
-static void a_staged_value_must_fit_in_place_of_its_file(void **state)
+static void an_upload_must_fit_in_place_of_its_file(void **state)
 {
     struct world *w = *state;
     assert_int_equal(write_to(w, KV_UPLOAD_WRITE, "new", 1, 100001), QUOTA_OVER);
@@ -162,7 +162,7 @@ static void a_staged_value_must_fit_in_place_of_its_file(void **state)
     assert_int_equal(quota_used(&w->quota), LIMIT);
 }
 
-static void all_stages_together_stay_within_the_limit(void **state)
+static void all_uploads_together_stay_within_the_limit(void **state)
 {
     struct world *w = *state;
     assert_int_equal(write_to(w, KV_UPLOAD_WRITE, "old", 1, 600000), QUOTA_FITS);
@@ -188,7 +188,7 @@ static void writes_during_a_count_are_added_to_its_result(void **state)
 {
     struct world *w = *state;
     quota_begin(&w->quota, false, w->leader.now_us);
-    assert_int_equal(ask(w, KV_APPEND, "old", 5), QUOTA_FITS);
+    assert_int_equal(send_op(w, KV_APPEND, "old", 5), QUOTA_FITS);
     quota_counted(&w->quota, 100, w->leader.now_us);
     assert_int_equal(quota_used(&w->quota), 105);
 }
@@ -197,11 +197,11 @@ static void a_rename_cannot_hide_files_from_a_count(void **state)
 {
     struct world *w = *state;
     quota_begin(&w->quota, false, w->leader.now_us);
-    assert_int_equal(ask(w, KV_RENAME, "old", 0), QUOTA_FITS);
+    assert_int_equal(send_op(w, KV_RENAME, "old", 0), QUOTA_FITS);
     quota_counted(&w->quota, 300000, w->leader.now_us);
     assert_int_equal(quota_used(&w->quota), 900000);
     quota_begin(&w->quota, true, w->leader.now_us);
-    assert_int_equal(ask(w, KV_RENAME, "old", 0), QUOTA_WAIT);
+    assert_int_equal(send_op(w, KV_RENAME, "old", 0), QUOTA_WAIT);
 }
 
 static void a_slow_count_is_followed_by_a_pause(void **state)
@@ -211,10 +211,10 @@ static void a_slow_count_is_followed_by_a_pause(void **state)
     w->leader.now_us += SECOND;
     quota_failed(&w->quota, w->leader.now_us);
     assert_false(quota_stale(&w->quota, w->leader.now_us));
-    assert_int_equal(ask(w, KV_PUT, "new", 200000), QUOTA_WAIT);
+    assert_int_equal(send_op(w, KV_PUT, "new", 200000), QUOTA_WAIT);
     w->leader.now_us += 4 * SECOND;
     assert_true(quota_stale(&w->quota, w->leader.now_us));
-    assert_int_equal(ask(w, KV_PUT, "new", 200000), QUOTA_COUNT);
+    assert_int_equal(send_op(w, KV_PUT, "new", 200000), QUOTA_COUNT);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -229,8 +229,8 @@ int main(void)
         TEST(a_file_that_does_not_grow_can_be_written_above_the_limit),
         TEST(a_patch_by_number_gets_no_credit_for_the_file_at_its_key),
         TEST(a_name_gives_no_credit_while_a_rename_is_in_the_log),
-        TEST(a_staged_value_must_fit_in_place_of_its_file),
-        TEST(all_stages_together_stay_within_the_limit),
+        TEST(an_upload_must_fit_in_place_of_its_file),
+        TEST(all_uploads_together_stay_within_the_limit),
         TEST(a_clone_costs_the_size_of_its_source),
         TEST(writes_during_a_count_are_added_to_its_result),
         TEST(a_rename_cannot_hide_files_from_a_count),
