@@ -104,72 +104,65 @@ static void look_ranges(struct kv *k, const struct kv_request *q, uint64_t size,
     }
 }
 
-static void look_value(struct kv *k, const struct kv_request *q, struct bytes place)
+/* A patch counts the rows of the value's own generation in every chunk that any generation has. */
+static void probe_patch(struct kv *k, const struct kv_request *q, const struct meta *m)
 {
-    struct rowkey row = row_meta(q->shard, place);
-    struct meta *m = &k->import_scratch;
-    if (overlay_get(&k->rows, rowkey_bytes(&row), &k->row) && meta_decode(buf_bytes(&k->row), m)) {
-        look_ranges(k, q, m->attr.size, m->generation, m->high);
-        for (uint32_t i = 0; i < m->n_shared; i++)
-            look_ranges(k, q, m->attr.size, m->shared[i].generation, m->shared[i].high);
+    uint32_t high = m->high;
+    for (uint32_t i = 0; i < m->n_shared; i++) {
+        look_ranges(k, q, m->attr.size, m->shared[i].generation, m->shared[i].high);
+        high = MAX(high, m->shared[i].high);
     }
+    look_ranges(k, q, m->attr.size, m->generation, high);
 }
 
-static void look_xattrs(struct kv *k, const struct kv_request *q, struct bytes place)
+static void probe_upload(struct kv *k, const struct kv_request *q)
 {
-    struct rowkey row = row_meta(q->shard, place);
-    struct meta *m = &k->import_scratch;
-    if (overlay_get(&k->rows, rowkey_bytes(&row), &k->row) && meta_decode(buf_bytes(&k->row), m) && m->attr.xattrs)
-        look(k, row_xattr(q->shard, m->attr.ino));
+    struct rowkey row = row_stage(q->shard, q->upload.id);
+    struct stage_row s;
+    if (overlay_get(&k->rows, rowkey_bytes(&row), &k->row) && q->op == KV_UPLOAD_WRITE && stage_row_decode(buf_bytes(&k->row), &s))
+        probe_patch(k, q, &s.meta);
 }
 
-static void look_clone(struct kv *k, const struct kv_request *q, struct bytes place)
+static void probe_second_key(struct op *o, struct meta *m)
 {
-    struct rowkey row = row_meta(q->shard, place);
-    struct meta *m = &k->import_scratch;
-    if (overlay_get(&k->rows, rowkey_bytes(&row), &k->row) && meta_decode(buf_bytes(&k->row), m))
-        for (uint32_t i = 0; i < m->n_shared; i++)
-            look(k, row_shared(q->shard, m->shared[i].generation));
+    const struct kv_request *q = o->q;
+    struct bytes place = o->at2.key;
+    uint8_t room[KEY_BYTES_MAX];
+    pointer_shard(o, q->key2);
+    if (!op_find(o, place, m) || !link_follow(o, room, &place, m))
+        return;
+    if (q->op == KV_RENAME && m->attr.type == KV_DIR)
+        op_dir_empty(o, place, m);
+    for (uint32_t i = 0; q->flags & KV_CLONE && i < m->n_shared; i++)
+        look(o->k, row_shared(q->shard, m->shared[i].generation));
 }
 
-/* Not all of it: what is below a directory that gets another name, or of a hole that is closed, is not worth the walk. */
+/* The probe leaves out the rows that node/warm.c lists. */
 static void look_request(struct kv *k, const struct kv_request *q)
 {
     if (q->shard >= k->nshards || kv_serving(&k->shards[q->shard]) || kv_op_between_shards(q->op))
         return;
-    dedup_look(k, q);
+    if (!MUTANT(session_unprobed))
+        dedup_look(k, q);
     struct op o = {.k = k, .rows = &k->rows, .q = q};
+    struct meta *m = &k->import_scratch;
     enum rgkv_err elsewhere = pointer_check(&o, q->key);
     (void)elsewhere;
     op_find_places(&o);
-    if (q->flags & KV_IF_INO || q->op == KV_HARD_LINK)
-        op_find_meant(&o, &k->import_scratch);
-    look(k, row_meta(q->shard, o.at.key));
     numbers_prefetch(&o);
-    switch (q->op) {
-    case KV_RENAME:
-    case KV_EXCHANGE:
-    case KV_HARD_LINK:
-        look(k, row_meta(q->shard, o.at2.key));
-        break;
-    case KV_PATCH:
-        look_value(k, q, o.at.key);
-        break;
-    case KV_UPLOAD_WRITE:
-    case KV_UPLOAD_DROP:
-        look(k, row_stage(q->shard, q->upload.id));
-        break;
-    case KV_XATTR_SET:
-    case KV_XATTR_REMOVE:
-        look_xattrs(k, q, o.at.key);
-        break;
-    default:
-        if (q->flags & KV_UPLOADED)
-            look(k, row_stage(q->shard, q->upload.id));
-        if (q->flags & KV_CLONE && o.at2.key.len)
-            look_clone(k, q, o.at2.key);
-        break;
-    }
+    intent_locks_out(&o);
+    if (q->op == KV_RENAME || q->op == KV_EXCHANGE || q->op == KV_HARD_LINK || q->flags & KV_CLONE)
+        probe_second_key(&o, m);
+    if (q->op == KV_UPLOAD_WRITE || q->op == KV_UPLOAD_DROP || q->flags & KV_UPLOADED)
+        probe_upload(k, q);
+    if (!op_find_meant(&o, m))
+        return;
+    if (q->op == KV_PATCH)
+        probe_patch(k, q, m);
+    else if ((q->op == KV_XATTR_SET || q->op == KV_XATTR_REMOVE) && m->attr.xattrs)
+        look(k, row_xattr(q->shard, m->attr.ino));
+    else if (q->op == KV_RMDIR && m->attr.type == KV_DIR)
+        op_dir_empty(&o, o.at.key, m);
 }
 
 /* Between these nothing waits for a disk. */

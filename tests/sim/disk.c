@@ -50,6 +50,14 @@ static unsigned coldness(const struct sim *s, const struct sim_machine *m)
     return h % 2 ? 0 : 1 + (unsigned)(h / 2 % 20);
 }
 
+/* Half of the machines that have no random misses have the guard of cache.c. The controller's rows are few, and its loop reads them itself. */
+static void guard(const struct sim *s, const struct sim_machine *m, const struct sim_stored *st, struct table *t)
+{
+    const uint64_t of[] = {s->seed, m->index};
+    if (st->gid != 0 && !coldness(s, m) && hash64_seeded(bytes_of(of, sizeof(of)), 7) % 2)
+        cache_add(t);
+}
+
 static struct table *table_new(const struct sim *s, const struct sim_machine *m)
 {
     struct table *t = table_mem_new();
@@ -71,6 +79,7 @@ static struct sim_stored *stored_open(const struct sim *s, struct sim_machine *m
     }
     if (!st->table)
         st->table = table_new(s, m);
+    guard(s, m, st, st->table);
     table_mem_hold(st->table, m->tables_behind);
     st->replica = e->replica;
     st->blank = d->blank;
@@ -463,6 +472,7 @@ static bool job_do(struct sim *s, struct sim_machine *m, struct sim_stored *st, 
         in->kind = NODE_SNAPSHOT_OPENED;
         table_free(st->table_new);
         in->table = st->table_new = table_new(s, m);
+        guard(s, m, st, st->table_new);
         break;
     case NODE_SNAPSHOT_WRITE:
         in->kind = NODE_SNAPSHOT_WRITTEN;
@@ -613,8 +623,10 @@ static void stored_closed(struct sim_stored *st)
     }
     if (st->wal)
         wal_close(st->wal);
-    if (st->table)
+    if (st->table) {
+        cache_remove(st->table);
         table_mem_crash(st->table);
+    }
     table_free(st->table_new);
     st->wal = NULL;
     st->table_new = NULL;

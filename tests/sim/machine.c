@@ -242,7 +242,9 @@ void machine_step(struct sim *s, struct sim_machine *m, struct node_input *in)
     if (!m->node)
         return;
     in->now_us = machine_clock_us(s, m);
+    cache_loop_begin(s, m);
     node_step(m->node, in);
+    cache_loop_end();
     drain(s, m);
     collect_later(s, m);
 }
@@ -277,7 +279,9 @@ static void tell_space(struct sim *s, struct sim_machine *m)
 static void collect(struct sim *s, struct sim_machine *m)
 {
     m->collect_due = false;
+    cache_loop_begin(s, m);
     bool more = node_collect(m->node);
+    cache_loop_end();
     drain(s, m);
     if (more)
         collect_later(s, m);

@@ -12,6 +12,7 @@
  *   imports.c     a shard's copy is whole       row_check.c every row could be moved; last_moves.c every shard is moved
  *   invariants.c  raft's, at every step         history.c   what clients saw: linearizability
  *   members.c     members come and go, machines lose their disks
+ *   cache.c       the loop reads no row from disk
  *   upgrades.c    machines run different releases, and are upgraded
  *   faults.c      what goes wrong, when         directed.c  what goes wrong at the worst moment
  *   ghosts.c      old answers, short appends
@@ -191,6 +192,13 @@ void disk_tables_hold(struct sim_machine *m, bool hold);
 struct sim_stored *disk_stored(struct sim_machine *m, uint32_t replica);
 void disk_save_ends(struct sim *s, struct sim_machine *m, struct sim_stored *st); /* the one under way, now */
 void disk_dir(const struct sim_stored *st, char *to, size_t bytes); /* of its log */
+
+/* ---- cache.c ---- */
+
+void cache_add(struct table *t);    /* Guards the table, unless it is guarded already. Its cache begins empty. */
+void cache_remove(struct table *t); /* Does nothing to a table without a guard. */
+void cache_loop_begin(struct sim *s, const struct sim_machine *m); /* Reads up to cache_loop_end are those of this machine's loop. */
+void cache_loop_end(void);
 
 /* ---- rot.c ---- */
 
@@ -486,6 +494,7 @@ struct sim_counts {
     uint64_t rows_checked, last_moves, file_changes, by_number, confined, root_changes;
     uint64_t upgrades, downgrades, switches_to_12, switches_to_newest; /* Only those during the faults count. */
     uint64_t frames_1_12, frames_1_newest, frames_12_newest;           /* Frames between the releases of two formats. */
+    uint64_t probes_guarded, disk_reads_excepted;
     uint64_t virtual_us;
 };
 struct sim {

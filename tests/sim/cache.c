@@ -1,0 +1,355 @@
+/* The guard of kv/cold.c: a run fails when the loop has to read a row from disk.
+ *
+ * A guarded table has a cache that begins empty. Only reads outside the loop fill it, and it forgets nothing until the
+ * process ends. The fact that a row is absent has to be cached, too. A read of the loop that may wait and misses the
+ * cache fails the run, unless node/warm.c names it as an exception.
+ *
+ * The table cannot know on whose behalf it is read. So the linker sends the node's calls of a few functions through
+ * the wrappers at the end of this file (--wrap, in module.am). */
+#include "kv/machine.h"
+#include "tests/sim/sim.h"
+
+struct span { /* The keys from `from` on and before `to`. */
+    struct buf from, to;
+};
+struct cache {
+    struct table_ops ops; /* First field: the table points to it. */
+    const struct table_ops *inner;
+    struct span *spans; /* Sorted; no two of them touch. */
+    size_t n, room;
+};
+struct cache_iter {
+    struct cache *cache;
+    struct table_iter *inner;
+    struct buf next, to; /* Bounds of the keys that it has not passed yet. */
+    bool may_wait, missed;
+};
+
+static struct {
+    struct sim *sim; /* NULL: no loop is running. */
+    const struct sim_machine *machine;
+    const struct kv_command *command; /* NULL: no entry is being applied. */
+    bool prefetch_failed;             /* The last probe missed only what had been prefetched already. */
+    bool excepted;                    /* The running function may read from disk. */
+} loop;
+
+/* ---- cached keys ---- */
+
+/* Index of the first span that does not end before the key. */
+static size_t span_at(const struct cache *c, struct bytes key)
+{
+    size_t low = 0, high = c->n;
+    while (low < high) {
+        size_t middle = (low + high) / 2;
+        if (bytes_cmp(buf_bytes(&c->spans[middle].to), key) < 0)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
+}
+
+static bool is_cached(const struct cache *c, struct bytes from, struct bytes to)
+{
+    size_t i = span_at(c, to);
+    return bytes_cmp(from, to) >= 0 || (i < c->n && bytes_cmp(buf_bytes(&c->spans[i].from), from) <= 0);
+}
+
+static void span_release(struct span *s)
+{
+    buf_release(&s->from);
+    buf_release(&s->to);
+}
+
+static void span_add(struct cache *c, struct bytes from, struct bytes to)
+{
+    size_t first = span_at(c, from), end = first;
+    for (; end < c->n && bytes_cmp(buf_bytes(&c->spans[end].from), to) <= 0; end++) {
+        struct bytes other_from = buf_bytes(&c->spans[end].from), other_to = buf_bytes(&c->spans[end].to);
+        from = bytes_cmp(other_from, from) < 0 ? other_from : from;
+        to = bytes_cmp(other_to, to) > 0 ? other_to : to;
+    }
+    struct span merged = {0};
+    buf_put(&merged.from, from);
+    buf_put(&merged.to, to);
+    for (size_t i = first; i < end; i++)
+        span_release(&c->spans[i]);
+    if (c->n == c->room) {
+        c->room = MAX(2 * c->room, 16u);
+        c->spans = mem_realloc(c->spans, c->room * sizeof(*c->spans));
+    }
+    memmove(c->spans + first + 1, c->spans + end, (c->n - end) * sizeof(*c->spans));
+    c->spans[first] = merged;
+    c->n = c->n + 1 - (end - first);
+}
+
+static void key_after(struct bytes key, struct buf *out)
+{
+    buf_clear(out);
+    buf_put(out, key);
+    buf_put_u8(out, 0);
+}
+
+/* ---- the guard ---- */
+
+/* Every save writes this row, so the table has it in memory. */
+static bool is_cached_always(struct bytes key) { return bytes_eq(key, bytes_str(TABLE_APPLIED_KEY)); }
+
+/* The entries whose rows node/warm.c leaves to the loop. */
+static bool entry_is_excepted(const struct kv *k, const struct kv_command *c)
+{
+    const struct kv_request *q = &c->request;
+    if (c->kind != KV_REQUEST || kv_op_between_shards(q->op))
+        return true;
+    return (q->op == KV_RENAME || q->op == KV_EXCHANGE) && kv_format(k) < FORMAT_DIR_PREFIXES;
+}
+
+/* A directory must not be renamed into itself, so the loop follows the target's ancestors. */
+static bool row_is_excepted(const struct kv_command *c, struct bytes key)
+{
+    bool renames = c && (c->request.op == KV_RENAME || c->request.op == KV_EXCHANGE);
+    return renames && key.len > 2 && (key.data[2] == ROW_HOME || key.data[2] == ROW_PLACE);
+}
+
+static void loop_read_disk(struct bytes key)
+{
+    const struct kv_command *c = loop.command;
+    if (loop.excepted || loop.prefetch_failed || row_is_excepted(c, key)) {
+        loop.sim->counts.disk_reads_excepted++;
+        return;
+    }
+    struct buf hex = {0};
+    for (size_t i = 0; i < MIN(key.len, 40u); i++)
+        buf_printf(&hex, "%02x", key.data[i]);
+    const char *what = c ? kv_op_name(c->request.op) : "outside any entry";
+    sim_fail(loop.sim, "%s: the loop reads the row %.*s from disk (%s)", loop.machine->addr, (int)hex.len,
+             (const char *)hex.data, what);
+    buf_release(&hex);
+}
+
+/* False: the keys are not cached, and the reader may not wait. */
+static bool keys_read(struct cache *c, struct bytes from, struct bytes to, bool may_wait)
+{
+    if (is_cached(c, from, to) || is_cached_always(from))
+        return true;
+    if (!may_wait)
+        return false;
+    if (loop.sim)
+        loop_read_disk(from);
+    span_add(c, from, to);
+    return true;
+}
+
+/* ---- the table ---- */
+
+static struct cache *cache_of(const struct table *t) { return (struct cache *)t->ops; }
+static struct cache_iter *iter_of(const struct table_iter *i) { return (struct cache_iter *)i; }
+
+static bool key_read(struct table *t, struct bytes key, bool may_wait)
+{
+    struct buf end = {0};
+    key_after(key, &end);
+    bool done = keys_read(cache_of(t), key, buf_bytes(&end), may_wait);
+    buf_release(&end);
+    return done;
+}
+
+static enum rgkv_err get(struct table *t, const struct table_snapshot *s, struct bytes key, struct buf *out)
+{
+    key_read(t, key, true);
+    return cache_of(t)->inner->get(t, s, key, out);
+}
+
+static enum rgkv_err get_now(struct table *t, struct bytes key, struct buf *out)
+{
+    return key_read(t, key, false) ? cache_of(t)->inner->get(t, NULL, key, out) : RGKV_PENDING;
+}
+
+static struct table_iter *iter(struct table *t, const struct table_snapshot *s, struct bytes from, struct bytes to)
+{
+    struct cache_iter *i = mem_alloc(sizeof(*i));
+    *i = (struct cache_iter){.cache = cache_of(t), .inner = cache_of(t)->inner->iter(t, s, from, to), .may_wait = true};
+    buf_put(&i->next, from);
+    buf_put(&i->to, to.len ? to : bytes_str("\xff\xff\xff\xff")); /* No row has such a key. */
+    return (struct table_iter *)i;
+}
+
+static struct table_iter *iter_now(struct table *t, struct bytes from, struct bytes to)
+{
+    struct table_iter *i = iter(t, NULL, from, to);
+    iter_of(i)->may_wait = false;
+    return i;
+}
+
+static bool iter_next(struct table_iter *outer)
+{
+    struct cache_iter *i = iter_of(outer);
+    const struct table_ops *inner = i->cache->inner;
+    struct buf end = {0};
+    bool some = inner->iter_next(i->inner);
+    if (some)
+        key_after(inner->iter_key(i->inner), &end);
+    else
+        buf_put(&end, buf_bytes(&i->to));
+    i->missed = i->missed || !keys_read(i->cache, buf_bytes(&i->next), buf_bytes(&end), i->may_wait);
+    buf_release(&i->next);
+    i->next = end;
+    return some && !i->missed;
+}
+
+static void iter_seek(struct table_iter *outer, struct bytes from)
+{
+    struct cache_iter *i = iter_of(outer);
+    i->cache->inner->iter_seek(i->inner, from);
+    buf_clear(&i->next);
+    buf_put(&i->next, from);
+    i->missed = false;
+}
+
+static struct bytes iter_key(const struct table_iter *outer)
+{
+    return iter_of(outer)->cache->inner->iter_key(iter_of(outer)->inner);
+}
+
+static struct bytes iter_value(const struct table_iter *outer)
+{
+    return iter_of(outer)->cache->inner->iter_value(iter_of(outer)->inner);
+}
+
+static enum rgkv_err iter_error(const struct table_iter *outer)
+{
+    return iter_of(outer)->missed ? RGKV_PENDING : RGKV_OK;
+}
+
+static void iter_free(struct table_iter *outer)
+{
+    struct cache_iter *i = iter_of(outer);
+    if (!i)
+        return;
+    i->cache->inner->iter_free(i->inner);
+    buf_release(&i->next);
+    buf_release(&i->to);
+    mem_free(i);
+}
+
+static bool is_guarded(const struct table *t) { return t->ops->get == get; }
+
+void cache_remove(struct table *t)
+{
+    if (!is_guarded(t))
+        return;
+    struct cache *c = cache_of(t);
+    t->ops = c->inner;
+    for (size_t i = 0; i < c->n; i++)
+        span_release(&c->spans[i]);
+    mem_free(c->spans);
+    mem_free(c);
+}
+
+static void free_with_table(struct table *t)
+{
+    cache_remove(t);
+    table_free(t);
+}
+
+void cache_add(struct table *t)
+{
+    if (is_guarded(t))
+        return;
+    struct cache *c = mem_alloc(sizeof(*c));
+    *c = (struct cache){.ops = *t->ops, .inner = t->ops};
+    c->ops.free = free_with_table;
+    c->ops.get = get;
+    c->ops.get_now = get_now;
+    c->ops.iter = iter;
+    c->ops.iter_now = iter_now;
+    c->ops.iter_next = iter_next;
+    c->ops.iter_seek = iter_seek;
+    c->ops.iter_key = iter_key;
+    c->ops.iter_value = iter_value;
+    c->ops.iter_error = iter_error;
+    c->ops.iter_free = iter_free;
+    t->ops = &c->ops;
+}
+
+/* ---- what the loop is doing ---- */
+
+void cache_loop_begin(struct sim *s, const struct sim_machine *m)
+{
+    loop.sim = s;
+    loop.machine = m;
+    loop.prefetch_failed = false;
+}
+
+void cache_loop_end(void) { loop.sim = NULL; }
+
+/* The cache forgets nothing, so a list can come twice only if it names a scan that is longer than a prefetch. */
+static void probe_ended(struct kv *k, struct bytes missed)
+{
+    struct reader r = reader_of(missed);
+    struct table *t = k->rows.table;
+    loop.prefetch_failed = missed.len && is_guarded(t);
+    for (struct cold_range range; loop.prefetch_failed && cold_next(&r, &range);)
+        loop.prefetch_failed = range.to.len && key_read(t, range.from, false);
+    if (loop.sim && is_guarded(t))
+        loop.sim->counts.probes_guarded++;
+}
+
+__typeof__(kv_is_cached) __real_kv_is_cached, __wrap_kv_is_cached;
+bool __wrap_kv_is_cached(struct kv *k, const struct kv_command *c, unsigned asked, struct buf *cold)
+{
+    size_t before = cold->len;
+    bool cached = __real_kv_is_cached(k, c, asked, cold);
+    probe_ended(k, bytes_from(buf_bytes(cold), before));
+    return cached;
+}
+
+__typeof__(kv_read_now) __real_kv_read_now, __wrap_kv_read_now;
+enum rgkv_err __wrap_kv_read_now(struct kv *k, const struct kv_request *q, struct buf *out, struct kv_reply *ret_r,
+                                 struct buf *cold)
+{
+    size_t before = cold->len;
+    loop.prefetch_failed = false;
+    enum rgkv_err err = __real_kv_read_now(k, q, out, ret_r, cold);
+    probe_ended(k, bytes_from(buf_bytes(cold), before));
+    return err;
+}
+
+__typeof__(kv_apply) __real_kv_apply, __wrap_kv_apply;
+enum rgkv_err __wrap_kv_apply(struct kv *k, const struct kv_command *c, struct kv_result *ret_r)
+{
+    loop.command = c;
+    loop.excepted = entry_is_excepted(k, c);
+    enum rgkv_err err = __real_kv_apply(k, c, ret_r);
+    loop.command = NULL;
+    loop.excepted = loop.prefetch_failed = false;
+    return err;
+}
+
+/* Defines the wrapper of a function that may read from disk. */
+#define EXCEPTED(type, name, parameters, arguments)                                                                    \
+    __typeof__(name) __real_##name, __wrap_##name;                                                                     \
+    type __wrap_##name parameters                                                                                      \
+    {                                                                                                                  \
+        loop.excepted = true;                                                                                          \
+        type result = __real_##name arguments;                                                                         \
+        loop.excepted = false;                                                                                         \
+        return result;                                                                                                 \
+    }
+
+/* The daemon opens a state machine outside the loop (server/replica_store.c); the simulator leaves that to the node. */
+EXCEPTED(enum rgkv_err, kv_open, (struct table * t, uint64_t gid, uint32_t nshards, struct kv **ret_kv),
+         (t, gid, nshards, ret_kv))
+
+/* The source of a moving shard reads the pieces, and the old values of rows that change meanwhile. */
+EXCEPTED(enum rgkv_err, kv_pull, (struct kv * k, const struct kv_pull *q, struct buf *out, struct kv_pulled *ret_p),
+         (k, q, out, ret_p))
+EXCEPTED(bool, kv_copy_next, (struct kv * k, const struct kv_pull *q, struct kv_command *ret_c, uint64_t *ret_steps),
+         (k, q, ret_c, ret_steps))
+EXCEPTED(enum rgkv_err, kv_save_begin, (struct kv * k, struct kv_saving *ret_s), (k, ret_s))
+
+/* The source of a cross-shard rename reads the file. */
+EXCEPTED(enum rgkv_err, kv_rename_target_request,
+         (struct kv * k, const struct kv_intent *i, uint64_t offset, uint32_t bytes_max, struct buf *out,
+          struct kv_range *ret_range, struct kv_request *ret_q),
+         (k, i, offset, bytes_max, out, ret_range, ret_q))
