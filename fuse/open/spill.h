@@ -1,4 +1,4 @@
-/* A value on its way to the store that is too large for one request: its pieces are sent ahead, into a stage that nobody sees (kv/fs/staged.c),
+/* A value on its way to the store that is too large for one request: its pieces are sent ahead, into a stage that nobody sees (kv/fs/upload.c),
  * several at once; the commit that makes them the file's value comes last. Memory is bounded: who adds pieces waits for room.
  *
  *     spill_new ─▶ spill_add … (spill_wait for room) ─▶ spill_wait for all ─▶ spill_request: the commit ─▶ spill_free

@@ -1,4 +1,4 @@
-/* Where the contents of renamed top-level directories are: they may be in another shard than their name (kv/cross/pointer.c). The name's shard tells the
+/* Where the contents of renamed top-level directories are: they may be in another shard than their name (kv/cross/redirect.c). The name's shard tells the
  * client so, and this cache keeps the answer, so that the next request goes there at once. An entry that is out of date costs one more request. Files
  * that a request names by number are kept by that number, for another file may have their name by now. */
 #include "client/engine.h"

@@ -1,7 +1,7 @@
 /* Renames to other shards, carried out by the leader of the source's group (P6; kv/cross/intent.c says what they are).
  *
  *   each open intent   ──KV_RENAME_TARGET, piece by piece──▶ leader of the target's group      (the pieces so far are told by each answer)
- *                      ◀──────── outcome ────────── recorded there. ELSEWHERE: another shard is to be asked (kv/cross/pointer.c), which is logged, too
+ *                      ◀──────── outcome ────────── recorded there. ELSEWHERE: another shard is to be asked (kv/cross/redirect.c), which is logged, too
  *                      ──KV_SETTLE──▶ own log
  *
  * Nothing is remembered here that must not be lost: a new leader begins again, the target tells how far it is or how it ended. */

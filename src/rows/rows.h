@@ -5,20 +5,20 @@
  *
  *   be16 shard 'm' directory 00 name                    meta: one key. A directory's children are one range, and so are its
  *                                                       deeper descendants ("directory/" …)
- *                                                       Since FORMAT_DIR_PREFIXES `directory` is its home: see place.c. Without a name: a file with
+ *                                                       Since FORMAT_DIR_PREFIXES `directory` is its home: see dentry.c. Without a name: a file with
  *                                                       several names, each of which has a row that tells its number (links.c)
  *   be16 shard 'a' be64 ino place                       alias index: a name of a file with several names (links.c); no value
- *   be16 shard 'b' home                                 home: the number of the directory that has it, which was renamed (place.c). Without a home: all
+ *   be16 shard 'b' home                                 home: the number of the directory that has it, which was renamed (dentry.c). Without a home: all
  *                                                       that was made before FORMAT_DIR_PREFIXES gets place rows, or has them
  *   be16 shard 'd' be64 generation be32 chunk be64 ~rev data: bytes of one chunk as changed by revision rev
  *   be16 shard 'g' be64 directory be64 last             grant: inode numbers for clients that are confined to the directory (numbers.c)
  *   be16 shard 'h' key 00 be64 version                  history: the meta row that a file had up to `version`. `key` is its number, a slash and 16
  *                                                       hexadecimal digits; before FORMAT_DIR_PREFIXES its path
  *   be16 shard 'i' be64 number                          intent: a rename to another shard that is open (intent.c)
- *   be16 shard 'l' be16 source be64 number              landing: what has come of a file that is renamed to here (land.c)
- *   be16 shard 'n' be64 ino                             place: where the file or directory of that number is, or to which shard it went (place.c)
+ *   be16 shard 'l' be16 source be64 number              landing: what has come of a file that is renamed to here (target.c)
+ *   be16 shard 'n' be64 ino                             place: where the file or directory of that number is, or to which shard it went (dentry.c)
  *   be16 shard 'o' be16 source [be64 number]            outcome of such a rename; without a number: the lowest still open
- *   be16 shard 'p' name                                 pointer: that top-level name and its directory are in different shards (pointer.c)
+ *   be16 shard 'p' name                                 pointer: that top-level name and its directory are in different shards (redirect.c)
  *   be16 shard 'q' be64 due kind …                      queue: what to collect when the shard's time reaches `due`, in this
  *                                                       order: a history row goes before the data it speaks of
  *        'a' be64 version key                             a history row
@@ -26,14 +26,14 @@
  *                                                         them: le64 rev of each. Other queue rows have no value
  *        'g' be64 generation be32 high                    all rows of a generation; high: as of its value, 0: not known
  *        'm' be64 ino                                     the place of a file that went to another shard
- *        'p' 0 place                                      nothing: the meta rows after this place get their place rows (place.c)
+ *        'p' 0 place                                      nothing: the meta rows after this place get their place rows (dentry.c)
  *        's' be64 client                                  a session, if it was not used since; else queued again
  *        't' be64 generation                              a staged value, if nobody added to it since; else queued again
  *        'v' be64 generation be32 high                    all rows of a generation that one Put made, and nothing else: one a chunk
  *        'x' be64 generation be32 chunk be64 rev          rows older than rev of this chunk and all after it
  *        'w' be64 generation be32 high be64 own           the value of the generation `own` shares that one no more; its rows if it was the last
  *   be16 shard 's' be64 client                          session
- *   be16 shard 't' be64 generation                      stage: a value that is being put piece by piece (staged.c)
+ *   be16 shard 't' be64 generation                      stage: a value that is being put piece by piece (upload.c)
  *   be16 shard 'w' be64 generation                      shared: how many values share the rows of that generation (clone.c)
  *   be16 shard 'x' be64 ino                             extended attributes of a file (xattr.c); only if its meta row says so
  *   be16 shard 'z'                                      totals: only while the shard moves (totals.c)

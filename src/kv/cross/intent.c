@@ -1,7 +1,7 @@
-/* Renaming to another shard (P6): the source's side. A file goes there; of a directory only the name, and it becomes a top-level one (pointer.c).
+/* Renaming to another shard (P6): the source's side. A file goes there; of a directory only the name, and it becomes a top-level one (redirect.c).
  *
  *     RENAME ──▶ intent row: the source is locked, the caller is told PENDING until it is over (and asks again)
- *                  │  the leader of the source's group sends the file to the target's shard (land.c), again and again
+ *                  │  the leader of the source's group sends the file to the target's shard (target.c), again and again
  *                  ▼
  *     SETTLE ──▶ the outcome there, as one entry here: the source goes (or stays), the lock goes, the caller's session
  *                has its result. ELSEWHERE: the target's directory is in another shard. It is asked under a new number, for there the old one is over

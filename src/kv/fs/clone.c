@@ -7,7 +7,7 @@
  * What is written to either of them later lies in its own generation, over g (value.c). If a file that shares rows was changed since, its own rows
  * become one more generation that is shared, SHARED_MAX at most: then the client copies the bytes.
  *
- * A row counts the values that share a generation. When old versions of such a value go, it is one less (expiry.c); the generation's rows go with the
+ * A row counts the values that share a generation. When old versions of such a value go, it is one less (gc.c); the generation's rows go with the
  * last one. */
 #include "kv/machine.h"
 

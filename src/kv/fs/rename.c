@@ -1,4 +1,4 @@
-/* Two names at once: rename and exchange. One row moves for each name: what is below a directory keeps its place (place.c). */
+/* Two names at once: rename and exchange. One row moves for each name: what is below a directory keeps its place (dentry.c). */
 #include "kv/machine.h"
 
 static void name_leaves(struct op *o, struct bytes place, struct meta *m)

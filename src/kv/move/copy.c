@@ -14,7 +14,7 @@
  * Round r and what it names stay until r + 2 begins.
  *
  * What is recorded is found where rows are saved and not where rows are changed, so no operation can forget it.
- * Nothing is collected meanwhile (expiry.c): so no range of rows ever goes.
+ * Nothing is collected meanwhile (gc.c): so no range of rows ever goes.
  *
  * A shard that fits into a single piece is frozen at once: to read it takes no longer than to begin a copy.
  *

@@ -1,4 +1,4 @@
-/* Files and directories keep their number, and what is below a directory stays where it is when the directory is renamed (place.c). */
+/* Files and directories keep their number, and what is below a directory stays where it is when the directory is renamed (dentry.c). */
 #include "tests/unit/kv_move_help.h"
 
 static char number_key[64];

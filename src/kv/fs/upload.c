@@ -7,7 +7,7 @@
  * So nothing is copied by the commit, and nobody can see a piece before it. The id of a stage is the revision of the command that
  * opened it, which is its generation too: unique in the shard for ever. Pieces are requests of a session like all others, so each counts
  * once; the commit names their number, the sum of their hashes and the length, and fails if it means another value than the one
- * that is there. A stage that nobody adds to for UPLOAD_TTL_US is collected (expiry.c). Its rows are the shard's, and move with it.
+ * that is there. A stage that nobody adds to for UPLOAD_TTL_US is collected (gc.c). Its rows are the shard's, and move with it.
  *
  * Stage row: le64 client, last used (shard's time), pieces, sum of hashes, then a meta row's format without a tail. */
 #include "base/mutant.h"

@@ -1,4 +1,4 @@
-/* Top-level directories are renamed, wherever the new name hashes to (pointer.c). All shards are of one machine here; requests go where a client would
+/* Top-level directories are renamed, wherever the new name hashes to (redirect.c). All shards are of one machine here; requests go where a client would
  * send them, one shard after the other. */
 #include "tests/unit/kv_follow_help.h"
 

@@ -5,7 +5,7 @@
  * carries the rename out may be anybody, several at once, or begin again: it is done once. What comes late for a number below the floor is
  * refused. These rows never expire; there are no more of them than open intents, and the last ones of each pair of shards.
  *
- * Of a directory only the name comes, as a pointer (pointer.c), in one piece without bytes.
+ * Of a directory only the name comes, as a pointer (redirect.c), in one piece without bytes.
  *
  *   landing row  l source number   what has come so far, as a meta row: the bytes are its tail and the rows of its generation
  *   outcome row  o source number   u8 error

@@ -12,7 +12,7 @@
  * A rename of a to b, where C is the shard of the contents:
  *
  *     RENAME   in C, intent.c         a is locked; all below it works
- *     LAND     in the shard of b      pointer b → C and the outcome, in one entry (land.c)
+ *     LAND     in the shard of b      pointer b → C and the outcome, in one entry (target.c)
  *     SETTLE   in C                   a becomes b in one entry: never both, never neither. If a had a pointer, an intent to release it is opened
  *     RELEASE  in the shard of a      that pointer goes, and the name can be used again
  *
