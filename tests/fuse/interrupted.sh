@@ -290,6 +290,7 @@ for t in threads: t.join()
 took = time.monotonic() - began
 go_on()
 assert all(errors) and 2.9 < took < 6, f"{errors}, {took} s"
+os.stat(mount + "/synced") # This returns when the node replies again.
 for fd in files * 20: os.write(fd, b"y\n") # nobody is refused on a cluster that works again
 assert open(mount + "/queue").read().count("y") == 120
 PY
