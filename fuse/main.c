@@ -22,7 +22,7 @@
 #include "fuse/mount.h"
 #include "fuse/mountpoint.h"
 #include "fuse/call/root.h"
-#include "fuse/open/keep.h"
+#include "fuse/open/retain.h"
 #include "fuse/open/orphan.h"
 #include "fuse/open/replaced.h"
 #include "fuse/remount.h"

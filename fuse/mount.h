@@ -14,7 +14,7 @@
 #include "fuse/open/locks.h"
 #include "fuse/options.h"
 #include "fuse/inode/lookup_failures.h"
-#include "fuse/call/vain.h"
+#include "fuse/call/fail_fast.h"
 #include "fuse/ops/dir_offsets.h"
 #include "fuse/ops/space.h"
 #include "net/net_client.h"
@@ -82,7 +82,7 @@ struct mount {
     struct parked *parked;         /* calls that wait for what others do (park.h) */
     struct handle *staged;         /* open files with something staged or being sent; a list by handle.h */
     uv_timer_t *idle;              /* runs while `staged` is not empty */
-    struct handle *watched;        /* readers whose version may have to be kept; a list by open/keep.h */
+    struct handle *watched;        /* readers whose version may have to be kept; a list by open/retain.h */
     uv_timer_t *keep;              /* runs while `watched` is not empty */
     int keep_dir;                  /* the directory for kept versions; -1: none */
     uint64_t ahead_bytes;          /* that reading ahead may hold (ahead.h) */

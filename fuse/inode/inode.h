@@ -60,7 +60,7 @@ struct inode {                 /* small: the kernel may know millions */
     bool astray;               /* a directory: the kernel may have the entry of `id` elsewhere, and a second id here (moved.h) */
     bool numbered;             /* the store finds it by `ino` alone */
     uint32_t refs;
-    unsigned leaving;          /* removals and renames of its names under way (open/leave.h) */
+    unsigned leaving;          /* removals and renames of its names under way (open/writeback.h) */
     struct kv_attr last;       /* as last seen; type 0: never */
     struct side *sides;        /* the newest first */
     struct handle *handles;    /* open files, those that may write first (open/handle.h) */

@@ -6,7 +6,7 @@
 #include "fuse/open/attr.h"
 #include "fuse/open/orphan.h"
 #include "fuse/call/park.h"
-#include "fuse/open/spill.h"
+#include "fuse/open/multipart.h"
 
 #define SILENCE_US 1000000u
 

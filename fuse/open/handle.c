@@ -5,10 +5,10 @@
 
 #include "fuse/open/ahead.h"
 #include "fuse/open/commit.h"
-#include "fuse/open/keep.h"
-#include "fuse/open/leave.h"
+#include "fuse/open/retain.h"
+#include "fuse/open/writeback.h"
 #include "fuse/caller/proc.h"
-#include "fuse/open/spill.h"
+#include "fuse/open/multipart.h"
 
 #define IDLE_LOOK_MS 200u
 

@@ -10,7 +10,7 @@
 
 #include "fuse/call/call.h"
 #include "fuse/open/pin.h"
-#include "fuse/open/stage.h"
+#include "fuse/open/write_buffer.h"
 #include "fuse/caller/uring.h"
 
 struct ahead;

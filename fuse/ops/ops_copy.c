@@ -1,7 +1,7 @@
 #include "fuse/call/park.h"
 #include "fuse/open/attr.h"
 #include "fuse/open/handle.h"
-#include "fuse/open/leave.h"
+#include "fuse/open/writeback.h"
 #include "fuse/control/control.h"
 #include "fuse/ops/ops.h"
 

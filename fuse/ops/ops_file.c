@@ -5,7 +5,7 @@
 #include "fuse/control/control.h"
 #include "fuse/open/handle.h"
 #include "fuse/ops/ops.h"
-#include "fuse/open/keep.h"
+#include "fuse/open/retain.h"
 #include "fuse/open/orphan.h"
 #include "fuse/call/later.h"
 #include "fuse/caller/proc.h"

@@ -4,7 +4,7 @@
 #include "fuse/open/ahead.h"
 #include "fuse/open/attr.h"
 #include "fuse/open/commit.h"
-#include "fuse/open/keep.h"
+#include "fuse/open/retain.h"
 #include "fuse/open/lineage.h"
 #include "fuse/open/orphan.h"
 #include "fuse/open/read_rule.h"

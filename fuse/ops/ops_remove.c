@@ -4,7 +4,7 @@
 #include "fuse/open/attr.h"
 #include "fuse/open/commit.h"
 #include "fuse/open/handle.h"
-#include "fuse/open/leave.h"
+#include "fuse/open/writeback.h"
 #include "fuse/ops/ops.h"
 #include "fuse/call/later.h"
 #include "fuse/open/orphan.h"

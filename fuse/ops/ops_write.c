@@ -4,7 +4,7 @@
 #include "fuse/open/commit.h"
 #include "fuse/control/control.h"
 #include "fuse/open/handle.h"
-#include "fuse/open/leave.h"
+#include "fuse/open/writeback.h"
 #include "fuse/ops/ops.h"
 #include "fuse/ops/ops_uring.h"
 #include "fuse/open/orphan.h"

@@ -15,7 +15,7 @@
 #include "fuse/inode/inode.h"
 #include "fuse/caller/proc.h"
 #include "fuse/control/opstats.h"
-#include "fuse/call/vain.h"
+#include "fuse/call/fail_fast.h"
 #include "fuse/ops/space.h"
 
 /* ---- errlog ---- */

@@ -1,4 +1,4 @@
-#include "fuse/open/keep.h"
+#include "fuse/open/retain.h"
 
 #include <fcntl.h>
 #include <stdlib.h>

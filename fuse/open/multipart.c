@@ -1,4 +1,4 @@
-#include "fuse/open/spill.h"
+#include "fuse/open/multipart.h"
 
 #include <stdio.h>
 #include <utlist.h>

@@ -9,7 +9,7 @@
 #define RGKV_FUSE_SPILL_H
 
 #include "fuse/call/call.h"
-#include "fuse/open/stage.h"
+#include "fuse/open/write_buffer.h"
 
 #define SPILL_PIECES_MAX 4u                /* of one value, not acknowledged yet */
 #define SPILL_BYTES_MAX (64u << 20)        /* of all of a mount; beyond, one piece at a time each */

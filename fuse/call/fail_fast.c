@@ -1,4 +1,4 @@
-#include "fuse/call/vain.h"
+#include "fuse/call/fail_fast.h"
 
 static struct vain_slot *slot_of(struct vain *v, uint64_t node) { return &v->slots[node % VAIN_SLOTS]; }
 

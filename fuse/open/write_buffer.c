@@ -1,4 +1,4 @@
-#include "fuse/open/stage.h"
+#include "fuse/open/write_buffer.h"
 
 #define SHORT_WRITE_BYTES 4096u
 #define LOG_BYTES_MAX (2u * DATA_BYTES_MAX) /* of a whole value that is written over and over: then it is packed */

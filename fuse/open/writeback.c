@@ -1,4 +1,4 @@
-#include "fuse/open/leave.h"
+#include "fuse/open/writeback.h"
 
 #include <utlist.h>
 
