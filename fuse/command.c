@@ -54,7 +54,7 @@ bool command_is(int argc, char *const *argv)
 
 /* ---- the mount ---- */
 
-/* Octal escapes of blanks, as /proc/self/mountinfo has them. */
+/* Decodes the octal escapes of /proc/self/mountinfo. */
 static void unescape(char *path)
 {
     char *to = path;
@@ -74,7 +74,7 @@ static bool below(const char *path, const char *mountpoint)
     return !strncmp(path, mountpoint, len) && (!path[len] || path[len] == '/');
 }
 
-/* The mount that we are in, or the only one. */
+/* Finds the mount of the working directory, or else the only mount. */
 static bool find_mount(char ret_path[4096])
 {
     char *line = NULL, here[4096] = "", path[4096];
@@ -129,8 +129,8 @@ static bool read_file(const char *mount, const char *name, struct buf *out)
     return fd >= 0 && n == 0;
 }
 
-/* The sentence of the newest line of `error`: behind time, operation, path and errno. */
-static void say_why(const char *mount)
+/* Prints the message of the newest line of `error`, without its time, operation, path and errno. */
+static void print_last_error(const char *mount)
 {
     struct buf log = {0};
     if (read_file(mount, "error", &log) && log.len > 1) {
@@ -158,7 +158,7 @@ static int write_words(const char *mount, const char *name, char *const *words, 
         if (fd < 0)
             fprintf(stderr, "rgkvfs: %s: %s\n", path, strerror(errno));
         else
-            say_why(mount);
+            print_last_error(mount);
     }
     if (fd >= 0)
         close(fd);

@@ -1,4 +1,4 @@
-/* The key file of a mount: which one it is, and an invite in it, which is exchanged at the first mount for a key that nobody else has seen. */
+/* Finds the key file of a mount. If it holds an invite, the first mount exchanges that for a new private key. */
 #ifndef RGKV_FUSE_INVITED_H
 #define RGKV_FUSE_INVITED_H
 
@@ -7,15 +7,15 @@
 
 struct invited {
     char path[KEY_PATH_BYTES + 80];
-    char fresh[KEY_PATH_BYTES + 88]; /* beside it: the new key, until the cluster knows it */
+    char fresh[KEY_PATH_BYTES + 88]; /* the file of the new key, until the cluster has accepted it */
     bool once;                       /* the file is an invite */
 };
 
-/* The directory that the key is for becomes the prefix, unless one was given. A file that is missing or wrong is told of by the first contact. */
+/* The key's directory becomes the prefix, unless one was given. The first contact reports a missing or invalid file. */
 void invited_begin(struct invited *v, struct options *o, const struct embedded *e);
-/* Writes the new key beside the old one, unless it is there since a mount that was killed. With a sentence. */
+/* Writes the new key beside the old one, unless a killed mount has left one there. `why` explains an error. */
 MUST_USE enum rgkv_err invited_prepare(const struct invited *v, uint8_t ret_public[ED25519_BYTES], struct buf *why);
-/* The new key takes the place of the invite. False: there is none, or it cannot. */
+/* Replaces the invite by the new key. False: there is no invite, or the rename has failed. */
 bool invited_finish(struct invited *v);
 
 #endif

@@ -1,6 +1,6 @@
 #include "fuse/json.h"
 
-/* Names of the words that have none in the text. */
+/* The keys for the positional words of a line. */
 static const struct layout {
     const char *file, *names[5];
 } layouts[] = {
@@ -49,7 +49,7 @@ static void put_pair(struct bytes name, struct bytes value, bool first, struct b
     put_value(value, out);
 }
 
-/* KEY="some words" has blanks. */
+/* A quoted value, as in KEY="some words", may contain spaces. */
 static struct bytes take_field(struct bytes *line)
 {
     const uint8_t *quote = line->len ? memchr(line->data, '"', line->len) : NULL;
@@ -113,7 +113,7 @@ static void put_list(const char *name, char open, char close, struct buf *list, 
     buf_release(list);
 }
 
-/* Groups and their state; then lines of other kinds, which their first word tells. */
+/* The text lists the groups and their states. Other kinds of lines are recognised by their first word. */
 static void put_health(struct bytes text, struct buf *out)
 {
     static const struct layout lost_line = {"lost", {"addr"}};

@@ -37,7 +37,7 @@ struct program {
     struct invited invited;
     uv_loop_t loop;
     struct mount mount;
-    uv_timer_t idle, keep;
+    uv_timer_t idle, retain;
     uv_signal_t signals[3];
 };
 
@@ -246,7 +246,7 @@ static void ended(struct mount *m)
     events_close(m->events);
     interrupts_close(m->interrupts);
     uv_close((uv_handle_t *)m->idle, NULL);
-    uv_close((uv_handle_t *)m->keep, NULL);
+    uv_close((uv_handle_t *)m->retain_timer, NULL);
     for (size_t i = 0; i < ARRAY_LEN(p->signals); i++)
         uv_close((uv_handle_t *)&p->signals[i], NULL);
 }
@@ -301,15 +301,15 @@ static void init_mount(struct program *p)
     m->gid = getgid();
     m->generation = (uint32_t)hash64(bytes_of(&m->started_ns, sizeof m->started_ns)) | 2; /* 0 and 1 are taken */
     dir_offsets_init(&m->dir_offsets, m->generation);
-    m->keep_dir = keep_open_dir();
+    m->retain_dir = retain_open_dir();
     inodes_init(&m->inodes);
     m->inodes.gone = orphan_free;
     uv_timer_init(&p->loop, &p->idle);
     p->idle.data = m;
     m->idle = &p->idle;
-    uv_timer_init(&p->loop, &p->keep);
-    p->keep.data = m;
-    m->keep = &p->keep;
+    uv_timer_init(&p->loop, &p->retain);
+    p->retain.data = m;
+    m->retain_timer = &p->retain;
     m->interrupts = interrupts_new(m);
 }
 

@@ -27,6 +27,7 @@ struct health;
 struct interrupts;
 struct parked;
 struct replaced;
+struct retained;
 struct root;
 struct session;
 
@@ -37,8 +38,8 @@ struct mount_stats {
 };
 
 /* Threads whose open was answered ESTALE (open/version.h). */
-#define ASIDE_SLOTS 64u
-struct aside {
+#define ESTALE_RETRY_SLOTS 64u
+struct estale_retry {
     int user;                      /* proc_user */
     uint64_t at_us;
 };
@@ -57,8 +58,8 @@ struct mount {
     struct events *events;
     struct health *health;
     struct lookup_failures lookup_failures;
-    struct vain vain;
-    struct aside aside[ASIDE_SLOTS]; /* another one with the same slot simply wins */
+    struct fail_fast fail_fast;
+    struct estale_retry estale_retry[ESTALE_RETRY_SLOTS]; /* another one with the same slot simply wins */
     struct moved moved[MOVED_SLOTS];
     struct space space;
     struct dir_offsets dir_offsets;
@@ -80,14 +81,14 @@ struct mount {
     struct interrupts *interrupts;
     struct locks locks;            /* flock and fcntl, of all files (ops_lock.c) */
     struct parked *parked;         /* calls that wait for what others do (park.h) */
-    struct handle *staged;         /* open files with something staged or being sent; a list by handle.h */
-    uv_timer_t *idle;              /* runs while `staged` is not empty */
-    struct handle *watched;        /* readers whose version may have to be kept; a list by open/retain.h */
-    uv_timer_t *keep;              /* runs while `watched` is not empty */
-    int keep_dir;                  /* the directory for kept versions; -1: none */
+    struct handle *dirty;          /* open files with writes that are buffered or in flight (open/dirty.h) */
+    uv_timer_t *idle;              /* runs while `dirty` is not empty */
+    struct retained *retained;     /* readers whose version may have to be retained (open/retain.h) */
+    uv_timer_t *retain_timer;      /* runs while `retained` is not empty */
+    int retain_dir;                /* the directory for retained versions; -1: none */
     uint64_t ahead_bytes;          /* that reading ahead may hold (ahead.h) */
     uint64_t orphan_bytes;         /* in unlinked files that are open (orphan.h) */
-    uint64_t spilled_bytes;        /* in pieces of values that are being sent (spill.h) */
+    uint64_t multipart_bytes;      /* in pieces of values that are being sent (multipart.h) */
     unsigned background;           /* what an unmount waits for: commits, and what holds them back */
     bool control_forgotten;        /* the kernel has dropped names of the control tree: it learns them again (session.c) */
     bool stopping;

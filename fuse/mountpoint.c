@@ -41,7 +41,7 @@ MUST_USE static bool understand(const char *line, int wanted, struct mounted *re
     return true;
 }
 
-bool mountpoint_look(const char *path, struct mounted *ret_mounted)
+bool mountpoint_probe(const char *path, struct mounted *ret_mounted)
 {
     int id;
     char *line = NULL;
@@ -93,7 +93,7 @@ static bool mounted_already(const char *path)
     struct mounted there;
     struct statx st;
     bool root = !statx(AT_FDCWD, path, AT_STATX_DONT_SYNC, 0, &st) && st.stx_attributes & STATX_ATTR_MOUNT_ROOT;
-    return root && mountpoint_look(path, &there) && there.rgkvfs;
+    return root && mountpoint_probe(path, &there) && there.rgkvfs;
 }
 
 static bool empty_directory(const char *path)

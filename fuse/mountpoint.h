@@ -12,7 +12,7 @@ struct mounted {
 
 /* Asks the kernel alone, never the file system that is there: it may be this process, or hang. False: it cannot be told, and
  * *ret_mounted is as it was. */
-bool mountpoint_look(const char *path, struct mounted *ret_mounted);
+bool mountpoint_probe(const char *path, struct mounted *ret_mounted);
 /* Nobody serves what is there (ENOTCONN). */
 bool mountpoint_dead(const char *path);
 /* Nobody finds the way in any more; who is inside stays. */

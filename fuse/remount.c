@@ -13,7 +13,7 @@ static const struct flag {
     unsigned long has, is; /* of statvfs, of mount */
 } flags[] = {
     {"ro", "rw", ST_RDONLY, MS_RDONLY},
-    {"nosuid", NULL, ST_NOSUID, MS_NOSUID}, /* these two are never taken back: see rgkvfs(8) */
+    {"nosuid", NULL, ST_NOSUID, MS_NOSUID}, /* these two are never cleared: see rgkvfs(8) */
     {"nodev", NULL, ST_NODEV, MS_NODEV},
     {"noexec", "exec", ST_NOEXEC, MS_NOEXEC},
     {"noatime", "atime", ST_NOATIME, MS_NOATIME},
@@ -22,7 +22,7 @@ static const struct flag {
     {"relatime", "norelatime", ST_RELATIME, MS_RELATIME},
 };
 
-/* What is not named stays as it is. */
+/* A flag that the options do not name keeps its state. */
 static unsigned long flags_wanted(const struct options *o, const struct statvfs *now)
 {
     unsigned long wanted = 0;
@@ -34,7 +34,7 @@ static unsigned long flags_wanted(const struct options *o, const struct statvfs 
     return wanted;
 }
 
-static enum rgkv_err tell_mount(const struct options *o, const struct buf *changes, struct buf *why)
+static enum rgkv_err write_options(const struct options *o, const struct buf *changes, struct buf *why)
 {
     char path[OPTION_BYTES_MAX + 32];
     snprintf(path, sizeof path, "%s/.ctrl/mount/options", o->mountpoint);
@@ -56,12 +56,12 @@ static enum rgkv_err set_flags(const struct options *o, unsigned long wanted, st
     return RGKV_IO;
 }
 
-/* A mount that is read only takes no word either: that comes before it is made so, and after it was. */
+/* A read-only mount also refuses writes to its control tree, so the options are written while it is writable. */
 enum rgkv_err remount(const struct options *o, struct buf *why)
 {
     struct mounted there;
     struct statvfs now;
-    if (!mountpoint_look(o->mountpoint, &there) || !there.rgkvfs || statvfs(o->mountpoint, &now)) {
+    if (!mountpoint_probe(o->mountpoint, &there) || !there.rgkvfs || statvfs(o->mountpoint, &now)) {
         buf_printf(why, "%s is not an rgkvfs mount, so it cannot be remounted", o->mountpoint);
         return RGKV_NOT_FOUND;
     }
@@ -69,11 +69,11 @@ enum rgkv_err remount(const struct options *o, struct buf *why)
     unsigned long wanted = flags_wanted(o, &now);
     bool read_only = wanted & MS_RDONLY;
     options_print_changes(o, &changes);
-    enum rgkv_err err = changes.len && read_only ? tell_mount(o, &changes, why) : RGKV_OK;
+    enum rgkv_err err = changes.len && read_only ? write_options(o, &changes, why) : RGKV_OK;
     if (!err)
         err = set_flags(o, wanted, why);
     if (!err && changes.len && !read_only)
-        err = tell_mount(o, &changes, why);
+        err = write_options(o, &changes, why);
     buf_release(&changes);
     return err;
 }

@@ -1,10 +1,11 @@
-/* mount -o remount: changes a mount that is there, from another process than its own. */
+/* mount -o remount: changes a running mount from another process. */
 #ifndef RGKV_FUSE_REMOUNT_H
 #define RGKV_FUSE_REMOUNT_H
 
 #include "fuse/options.h"
 
-/* What the kernel keeps (ro, noexec, …) by mount(2), the rest by a word to the mount. IO, NOT_FOUND with a sentence. */
+/* Sets the kernel's flags (ro, noexec, …) by mount(2), and the other options through the control tree. `why` explains
+ * the errors IO and NOT_FOUND. */
 MUST_USE enum rgkv_err remount(const struct options *o, struct buf *why);
 
 #endif

@@ -52,7 +52,7 @@ static void detach_own(const struct session *s)
 {
     const char *mountpoint = s->m->options->mountpoint;
     struct mounted there;
-    bool ours = mountpoint_look(mountpoint, &there) && !strcmp(there.device, s->mounted.device);
+    bool ours = mountpoint_probe(mountpoint, &there) && !strcmp(there.device, s->mounted.device);
     if (ours && (connected(s) || mountpoint_dead(mountpoint)))
         mountpoint_detach(mountpoint);
 }
@@ -179,14 +179,14 @@ static void drain_look(uv_timer_t *timer)
         finish(s);
 }
 
-/* Nothing staged is left behind: every handle commits as if it were closed now. */
+/* Nothing buffered is left behind: every handle commits as if it were closed now. */
 static void commit_everything(struct mount *m)
 {
     struct handle *h, *next;
-    for (h = m->staged; h; h = next) {
-        next = h->next;
+    for (h = m->dirty; h; h = next) {
+        next = h->dirty.next;
         if (!h->released)
-            handle_released(h);
+            commit_and_release(h);
     }
 }
 
@@ -390,7 +390,7 @@ enum rgkv_err kernel_mount(struct mount *m, void (*ready)(struct mount *), void 
     s->fuse = fuse;
     s->ready = ready;
     s->ended = ended;
-    (void)mountpoint_look(m->options->mountpoint, &s->mounted); /* without /proc it is nobody: better a dead mount left than another one gone */
+    (void)mountpoint_probe(m->options->mountpoint, &s->mounted); /* without /proc it is nobody: better a dead mount left than another one gone */
     m->device = device_of(&s->mounted);
     m->fuse = fuse;
     watch(s);

@@ -1,7 +1,7 @@
 /* The kernel's side: the mount point, /dev/fuse on the loop, and the end of it all.
  *
  *     kernel_mount ──▶ requests … ──▶ unmounted, aborted, or kernel_stop (a signal)
- *                                       ──▶ what is staged is committed, calls are answered ──▶ `ended` */
+ *                                       ──▶ what is buffered is committed, calls are answered ──▶ `ended` */
 #ifndef RGKV_FUSE_SESSION_H
 #define RGKV_FUSE_SESSION_H
 

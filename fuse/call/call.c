@@ -57,8 +57,8 @@ void call_node(struct call *c, struct inode *n)
     number_root(c);
     if (c->req)
         moved_used(c->m->moved, call_thread(c), n);
-    c->behind = c->req && vain_behind(&c->m->vain, n->id, c->started_us);
-    if (c->behind)
+    c->fail_fast = c->req && fail_fast_applies(&c->m->fail_fast, n->id, c->started_us);
+    if (c->fail_fast)
         interrupt_watch(c->m->interrupts);
     struct key k;
     if (!c->path && !tree_path(n, &k))
@@ -72,7 +72,7 @@ void call_node2(struct call *c, struct inode *n)
 }
 
 int call_thread(const struct call *c) { return fuse_req_ctx(c->req)->pid; }
-int call_user(const struct call *c) { return proc_user(call_thread(c), c->asked); }
+int call_user(const struct call *c) { return proc_user(call_thread(c), c->node_id); }
 
 /* Before FORMAT_INODES a read of a file that is gone reaches whatever has its name now. */
 static bool found_another(const struct call *c, const struct client_effect *e)
@@ -291,7 +291,7 @@ static void note_timeout(const struct call *c, enum rgkv_err err)
 {
     bool silent = err == RGKV_UNREACHABLE || err == RGKV_UNKNOWN;
     if (silent && c->req && c->node && !c->given_up && !call_has_time(c))
-        vain_timed_out(&c->m->vain, c->node->id, mount_now_us(c->m));
+        fail_fast_timed_out(&c->m->fail_fast, c->node->id, mount_now_us(c->m));
 }
 
 void call_reply_err(struct call *c, enum rgkv_err err, const char *why)
@@ -313,7 +313,7 @@ void call_reply_err(struct call *c, enum rgkv_err err, const char *why)
 
 void call_reply_attr(struct call *c, const struct stat *st)
 {
-    *inode_kernel_size(c->node, c->asked) = (uint64_t)st->st_size;
+    *inode_kernel_size(c->node, c->node_id) = (uint64_t)st->st_size;
     fuse_reply_attr(c->req, st, c->m->options->cache_s);
     call_end(c);
 }

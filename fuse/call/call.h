@@ -27,7 +27,7 @@ struct call {
     uint64_t since_us;             /* the timeout counts from here: one for all that the call asks */
     uint64_t patience_us;          /* 0: the mount's timeout */
     struct inode *node, *node2;    /* references, dropped when the call ends */
-    uint64_t asked;                /* the number by which the kernel names `node`; 0: it named none */
+    uint64_t node_id;              /* the id by which the kernel names `node`; 0: it named none */
     uint64_t about;                /* the store's number of the file that the last request was for (call_ask_node); 0: it was for a name */
     bool reads;                    /* that request was a read */
     int64_t root_changed_ns;       /* the last request changes a name in the cluster's root at this time; 0: it does not */
@@ -42,7 +42,7 @@ struct call {
     bool aborted;                  /* by mount/abort: ECANCELED, for EINTR without a signal makes programs ask again */
     bool interrupted;              /* the kernel asked; interrupt.c watches it */
     bool by_design;                /* it waits for what people or programs do, not for the cluster: any caught signal ends it */
-    bool behind;                   /* somebody before it has just waited in vain (vain.h); interrupt.c watches it */
+    bool fail_fast;                /* a call before it has just timed out (fail_fast.h); interrupt.c checks it */
     bool given_up;                 /* for that reason: EHOSTDOWN, or ETIMEDOUT if a change may be applied */
     uint64_t signalled_us;         /* since when a signal that asks to end is pending; 0: none is */
     struct call *prev, *next;      /* of all */

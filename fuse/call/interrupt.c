@@ -22,10 +22,10 @@ static bool hangs_since_signal(struct call *c)
     return now - c->signalled_us >= PATIENCE_US && !call_cluster_answers(c);
 }
 
-static bool in_vain(struct call *c)
+static bool fails_fast(struct call *c)
 {
-    c->given_up = c->behind && !c->by_design && !call_cluster_answers(c) &&
-                  vain_gives_up(&c->m->vain, c->node->id, c->started_us, mount_now_us(c->m));
+    c->given_up = c->fail_fast && !c->by_design && !call_cluster_answers(c) &&
+                  fail_fast_gives_up(&c->m->fail_fast, c->node->id, c->started_us, mount_now_us(c->m));
     return c->given_up;
 }
 
@@ -39,16 +39,16 @@ static bool signal_ends(struct call *c)
     return s == PROC_SIGNAL_KILLS || (c->by_design && s != PROC_SIGNAL_NONE) || (s == PROC_SIGNAL_ENDS && hangs_since_signal(c));
 }
 
-static bool watched(const struct call *c) { return c->interrupted || c->behind; }
+static bool watched(const struct call *c) { return c->interrupted || c->fail_fast; }
 
 static bool should_end(struct call *c)
 {
-    return c->req && (c->ticket || c->cancel) && (in_vain(c) || (c->interrupted && signal_ends(c)));
+    return c->req && (c->ticket || c->cancel) && (fails_fast(c) || (c->interrupted && signal_ends(c)));
 }
 
 static void end(struct call *c)
 {
-    c->interrupted = c->behind = false; /* once is enough: its answer is on the way */
+    c->interrupted = c->fail_fast = false; /* once is enough: its answer is on the way */
     c->m->stats.interrupted += !c->given_up;
     call_cancel(c);
 }

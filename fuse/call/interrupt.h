@@ -1,4 +1,4 @@
-/* Which waiting calls end before their time: those behind one that waited in vain (vain.h), and those whose caller has a signal.
+/* Which waiting calls end before their time: those behind one that timed out (fail_fast.h), and those whose caller has a signal.
  *
  *     it kills            at once
  *     caught INT, TERM,   after 3 s, if the cluster has not answered by then: a user who presses Ctrl-C does not wait for a
@@ -16,6 +16,6 @@ struct interrupts;
 
 struct interrupts *interrupts_new(struct mount *m);
 void interrupts_close(struct interrupts *i);   /* frees itself on the loop */
-void interrupt_watch(struct interrupts *i);    /* some call was marked `interrupted` or `behind` */
+void interrupt_watch(struct interrupts *i);    /* some call was marked `interrupted` or `fail_fast` */
 
 #endif

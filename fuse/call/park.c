@@ -41,7 +41,7 @@ void park(struct call *c, struct inode *n, park_over *over, call_then *then)
 }
 
 /* Whoever goes on may change everything: from the beginning again. */
-void park_look(struct mount *m)
+void park_check(struct mount *m)
 {
     struct parked *p = m->parked;
     while (p)

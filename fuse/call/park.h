@@ -8,6 +8,6 @@ typedef bool park_over(const struct mount *m, const struct inode *n);
 
 /* `then` is called when it is over, perhaps before this returns; CANCELLED if the call is interrupted first. */
 void park(struct call *c, struct inode *n, park_over *over, call_then *then);
-void park_look(struct mount *m);
+void park_check(struct mount *m);
 
 #endif

@@ -6,16 +6,16 @@
 #include "kv/root.h"
 
 #define AGE_MAX_US 1000000u    /* of the attributes of the cluster's root */
-#define REFRESH_AGE_US 500000u /* from this age on, a use starts a read that nobody waits for */
-#define PATIENCE_MS 300u       /* for a group */
-#define LONG_PATIENCE_MS 1000u /* for a prefix, for the first read, and around a change */
+#define REFRESH_AGE_US 500000u /* from this age on, a use starts a background read */
+#define WAIT_MS 300u           /* for a group */
+#define LONG_WAIT_MS 1000u     /* for a prefix, for the first read, and around a change */
 #define READ_TIMEOUT_US 10000000u
 #define REPEAT_MIN_US 500000u /* a read that fails sooner is not repeated at once */
 
 /* A group that has a part of the attributes. A prefix has one source, with gid 0. */
 struct source {
     uint64_t gid;
-    uint32_t shard;   /* leads a request to the group */
+    uint32_t shard;   /* routes a request to the group */
     bool wanted;      /* the group holds a shard */
     bool reading;     /* a read is in flight */
     bool silent;      /* a call has timed out waiting for that read */
@@ -71,7 +71,8 @@ static bool cluster_stores_root(const struct root *r)
 
 /* ---- the attributes ---- */
 
-/* Own changes are counted as the groups will count them, so that the times stay the same when the groups report them. */
+/* Own changes are counted as the groups will count them, so that the times stay the same when the groups report
+ * them. */
 static void show_top(struct root *r)
 {
     struct kv_root expected = r->stored;
@@ -153,8 +154,8 @@ static void follow_view(struct root *r)
     r->view_version = v->version;
     for (struct source *s = r->sources; s; s = s->next)
         s->wanted = false;
-    for (uint32_t i = 0; i < v->nshards;
-         i++) /* a shard that stays leads to its group more surely than one that moves */
+    /* A shard that is not moving routes a request more reliably, so those come first. */
+    for (uint32_t i = 0; i < v->nshards; i++)
         if (v->shards[i].holder && !v->shards[i].target)
             source_want(r, v->shards[i].holder, i);
     for (uint32_t i = 0; i < v->nshards; i++)
@@ -237,7 +238,8 @@ static void take_reply(struct root *r, const struct kv_reply *reply)
         show_prefix(r, &reply->attr);
 }
 
-/* A read that timed out is repeated, so that the group's return is noticed. After any other error the last attributes count as the answer. */
+/* A read that timed out is repeated, so that the group's return is noticed. After any other error the last attributes
+ * count as the answer. */
 static void read_done(struct call *call, const struct client_effect *e)
 {
     struct root *r = call->m->root;
@@ -264,7 +266,7 @@ static void read_done(struct call *call, const struct client_effect *e)
     wake_ready(r);
 }
 
-static void patience_over(struct call *c)
+static void wait_timed_out(struct call *c)
 {
     struct root *r = c->m->root;
     struct waiter *w = c->waits;
@@ -283,7 +285,7 @@ static void wait_cancelled(struct call *c)
 }
 
 /* Calls `resume` when every group that answers was read at `since_us` or later. */
-static void await_reads(struct waiter *w, uint64_t since_us, unsigned patience_ms, void (*resume)(struct waiter *w))
+static void await_reads(struct waiter *w, uint64_t since_us, unsigned wait_ms, void (*resume)(struct waiter *w))
 {
     struct root *r = w->call->m->root;
     follow_view(r);
@@ -294,7 +296,7 @@ static void await_reads(struct waiter *w, uint64_t since_us, unsigned patience_m
     }
     w->since_us = since_us;
     w->resume = resume;
-    w->timer = later(w->call, patience_ms, patience_over);
+    w->timer = later(w->call, wait_ms, wait_timed_out);
     w->call->cancel = wait_cancelled;
     DL_APPEND(r->waiters, w);
 }
@@ -339,12 +341,12 @@ void root_refresh(struct call *c, void (*then)(struct call *c))
     struct waiter *w = waiter_new(c);
     w->refreshed = then;
     if (!is_top(r)) {
-        await_reads(w, ago(r, (uint64_t)(c->m->options->cache_s * 1e6)), LONG_PATIENCE_MS, refresh_over);
+        await_reads(w, ago(r, (uint64_t)(c->m->options->cache_s * 1e6)), LONG_WAIT_MS, refresh_over);
         return;
     }
     follow_view(r);
     read_older(r, ago(r, REFRESH_AGE_US));
-    await_reads(w, ago(r, AGE_MAX_US), r->was_read ? PATIENCE_MS : LONG_PATIENCE_MS, refresh_over);
+    await_reads(w, ago(r, AGE_MAX_US), r->was_read ? WAIT_MS : LONG_WAIT_MS, refresh_over);
 }
 
 /* ---- changes ---- */
@@ -365,10 +367,10 @@ static void set_done(struct call *c, const struct client_effect *e)
         return;
     }
     set_locally(c->m->root, &w->setattr); /* in case the following read fails */
-    await_reads(w, mount_now_us(c->m), PATIENCE_MS, set_succeeded);
+    await_reads(w, mount_now_us(c->m), WAIT_MS, set_succeeded);
 }
 
-static void set_ask(struct waiter *w)
+static void set_send(struct waiter *w)
 {
     struct call *c = w->call;
     if (w->cancelled || c->m->stopping) {
@@ -392,9 +394,9 @@ void root_set(struct call *c, const struct kv_request *setattr, call_then *then)
         set_locally(r, &w->setattr);
         set_succeeded(w);
     } else if (setattr->set & KV_SET_MTIME)
-        await_reads(w, mount_now_us(c->m), LONG_PATIENCE_MS, set_ask);
+        await_reads(w, mount_now_us(c->m), LONG_WAIT_MS, set_send);
     else
-        set_ask(w);
+        set_send(w);
 }
 
 struct root *root_new(struct mount *m)

@@ -96,8 +96,8 @@ static bool names_the_file(struct search *s, const struct io_uring_sqe *e)
     return true;
 }
 
-/* A queue also holds the entries of calls that have ended, perhaps on an earlier file with the same descriptor. So an entry with the position as its
- * explicit offset may be the current one. */
+/* A queue also holds the entries of calls that have ended, perhaps on an earlier file with the same descriptor. So an
+ * entry with the position as its explicit offset may be the current one. */
 static void search_entries(struct search *s, const struct io_uring_sqe *entries, size_t count)
 {
     const struct io_uring_sqe *end = entries + count;

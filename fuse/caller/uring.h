@@ -1,12 +1,13 @@
-/* Refuses reads and writes through io_uring at the file position (offset -1), on kernels that would not advance that position.
+/* Refuses reads and writes through io_uring at the file position (offset -1), on kernels that would not advance that
+ * position.
  *
- * After Linux 6.12 the kernel sends such a call on a direct_io file by its path for asynchronous I/O, which leaves the position where it
- * was. A stream of writes would overwrite itself, and a stream of reads would never end. No reply can move the position, and the request is
- * the same as one with an explicit offset. Only the program's submission queue shows the difference. (With O_DIRECT the position stays on
- * earlier kernels, too, as it does on ext4.)
+ * After Linux 6.12 the kernel sends such a call on a direct_io file by its path for asynchronous I/O, which leaves the
+ * position where it was. A stream of writes would overwrite itself, and a stream of reads would never end. No reply can
+ * move the position, and the request is the same as one with an explicit offset. Only the program's submission queue
+ * shows the difference. (With O_DIRECT the position stays on earlier kernels, too, as it does on ext4.)
  *
- * Before it starts a call, io_uring polls the file for exactly POLLIN or POLLOUT; poll(2), select(2) and epoll always add other events. The mount
- * searches the submission queues while that poll waits. Other calls cost one comparison. */
+ * Before it starts a call, io_uring polls the file for exactly POLLIN or POLLOUT; poll(2), select(2) and epoll always
+ * add other events. The mount searches the submission queues while that poll waits. Other calls cost one comparison. */
 #ifndef RGKV_FUSE_URING_H
 #define RGKV_FUSE_URING_H
 
@@ -57,8 +58,8 @@ bool uring_loses_position(void);
 /* Is a poll for these events that of io_uring? *ret_write: it announces a write. */
 bool uring_is_poll(uint32_t events, bool *ret_write);
 
-/* Searches the submission queues of the thread's process for reads or writes of the file with this st_ino. Call it outside the loop's thread: it needs
- * the lock of that address space, whose holder may be waiting for the mount. */
+/* Searches the submission queues of the thread's process for reads or writes of the file with this st_ino. Call it
+ * outside the loop's thread: it needs the lock of that address space, whose holder may be waiting for the mount. */
 struct uring_finding uring_search(int tid, uint64_t st_ino, bool write);
 
 /* Records the result of the search for a poll of that thread. */

@@ -1,4 +1,4 @@
-/* What the control tree says of itself: a line for each file, and how to write to those that are written. */
+/* The help texts of the control tree: a line for each file, and an example for each writable one. */
 #include "fuse/control/control.h"
 
 #include <stdio.h>
@@ -77,7 +77,7 @@ bool control_print_syntax(const struct mount *m, enum control_kind kind, struct 
     return false;
 }
 
-/* Nodes do not know where the cluster is mounted: they write ".ctrl/join" where a person needs "/mnt/kv/.ctrl/join". */
+/* Nodes do not know the mount point: they write ".ctrl/join" where a person needs "/mnt/kv/.ctrl/join". */
 void control_put_paths(const struct mount *m, struct bytes text, struct buf *out)
 {
     static const char top[] = " .ctrl/";

@@ -1,6 +1,8 @@
-/* /.ctrl/keys: the list of the mounts' keys, `remove NAME`, and `renew` for the cluster's own key (auth/renewal.h). /.ctrl/invite: writing a name adds
- * a key to the list; reading gives the key file for it. The list is a file of the cluster (auth/access.h). It is changed in three steps, which begin
- * again if another mount has changed it meanwhile. */
+/* /.ctrl/keys lists the mounts' keys, and accepts `remove NAME`, and `renew` for the cluster's own key
+ * (auth/renewal.h). A write to /.ctrl/invite adds a key to the list, and a read returns the key file for it.
+ *
+ * The list is a file of the cluster (auth/access.h). A change touches, reads and writes it, and starts again if another
+ * mount has changed it meanwhile. */
 #include <stdio.h>
 
 #include "fuse/control/control.h"
@@ -191,7 +193,7 @@ static const char *add_line(struct keys_call *c, struct access_list *l)
     return NULL;
 }
 
-/* NULL: the list is as it is to be. */
+/* Returns NULL, or the reason for a refusal. */
 static const char *change(struct keys_call *c, struct access_list *l)
 {
     switch (c->what) {
@@ -265,9 +267,9 @@ static void refuse_for_node(struct keys_call *c, const char *addr, const char *t
 static void revoked(struct keys_call *c)
 {
     struct buf why = {0};
+    /* The cluster has revoked the key, so the write succeeds: the file can be copied here from a node. */
     if (renewal_end(key_file_of(c), &why))
-        call_record(&c->call, EIO,
-                    (const char *)why.data); /* the cluster has done it: the file can be copied here from a node */
+        call_record(&c->call, EIO, (const char *)why.data);
     buf_release(&why);
     reply_written(&c->call, NULL);
 }
@@ -321,7 +323,7 @@ static void nodes_known(struct call *call, const struct client_effect *e)
         touch(c);
 }
 
-/* ---- what was written ---- */
+/* ---- commands ---- */
 
 enum keys_word { WORD_REMOVE, WORD_RENEW, WORD_RENEW_END, WORD_UNKNOWN };
 
@@ -360,13 +362,13 @@ static void write_keys(struct keys_call *c, struct bytes text)
     buf_release(&why);
 }
 
-static enum rgkv_err understand_invite(struct keys_call *c, struct bytes text, struct buf *why)
+static enum rgkv_err parse_invite(struct keys_call *c, struct bytes text, struct buf *why)
 {
     struct key_text t;
     enum rgkv_err err = access_parse_invite(text, &c->invited, why);
+    /* A key file names the cluster's public key, which a mount without a key does not know. */
     if (!err && !make_file(c, &t, why))
-        err =
-            RGKV_NOT_PERMITTED; /* a key file names the public half of the cluster's key: without a key, this mount does not know it */
+        err = RGKV_NOT_PERMITTED;
     if (!err) {
         key_new(&c->secret);
         key_public(&c->secret, c->invited.key);
@@ -378,7 +380,7 @@ static enum rgkv_err understand_invite(struct keys_call *c, struct bytes text, s
 static void write_invite(struct keys_call *c, struct bytes text)
 {
     struct buf why = {0};
-    enum rgkv_err err = understand_invite(c, text, &why);
+    enum rgkv_err err = parse_invite(c, text, &why);
     buf_put_u8(&why, 0);
     if (err)
         refuse(c, err, (const char *)why.data);

@@ -227,7 +227,7 @@ static void on_timer(uv_timer_t *timer)
 {
     struct health *h = timer->data;
     health_look(h);
-    losses_look(h->losses);
+    losses_poll(h->losses);
 }
 
 /* ---- beginning and end ---- */

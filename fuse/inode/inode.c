@@ -219,9 +219,9 @@ void inodes_prefix(struct inodes *t, const char *prefix, const struct kv_attr *d
 
 void inodes_release(struct inodes *t)
 {
-    struct side *s, *next_side;
-    HASH_ITER(hh, t->sides, s, next_side) {
-        HASH_DELETE(hh, t->sides, s);
+    struct alias *s, *next_alias;
+    HASH_ITER(hh, t->aliases, s, next_alias) {
+        HASH_DELETE(hh, t->aliases, s);
         mem_free(s);
     }
     for (size_t i = 0; i < t->by_id.size; i++)
@@ -235,39 +235,39 @@ void inodes_release(struct inodes *t)
     memset(t, 0, sizeof *t);
 }
 
-/* ---- second ids ---- */
+/* ---- aliases ---- */
 
-static struct side *side_find(const struct inodes *t, uint64_t id)
+static struct alias *alias_find(const struct inodes *t, uint64_t id)
 {
-    struct side *s;
-    HASH_FIND(hh, t->sides, &id, sizeof id, s);
+    struct alias *s;
+    HASH_FIND(hh, t->aliases, &id, sizeof id, s);
     return s;
 }
 
-uint64_t inode_side(struct inodes *t, struct inode *n)
+uint64_t inode_alias_new(struct inodes *t, struct inode *n)
 {
-    struct side *s = mem_zalloc(sizeof *s);
-    *s = (struct side){.id = id_new(t), .n = inode_ref(n), .next = n->sides};
-    HASH_ADD(hh, t->sides, id, sizeof s->id, s);
-    n->sides = s;
+    struct alias *s = mem_zalloc(sizeof *s);
+    *s = (struct alias){.id = id_new(t), .n = inode_ref(n), .next = n->aliases};
+    HASH_ADD(hh, t->aliases, id, sizeof s->id, s);
+    n->aliases = s;
     return s->id;
 }
 
-static void side_forget(struct inodes *t, struct side *s, uint64_t lookups)
+static void alias_forget(struct inodes *t, struct alias *s, uint64_t lookups)
 {
     struct inode *n = s->n;
     s->lookups -= MIN(lookups, s->lookups);
     if (s->lookups)
         return;
-    LL_DELETE(n->sides, s);
-    HASH_DELETE(hh, t->sides, s);
+    LL_DELETE(n->aliases, s);
+    HASH_DELETE(hh, t->aliases, s);
     mem_free(s);
     inode_unref(t, n);
 }
 
-void inode_answer_side(struct inodes *t, struct inode *n, uint64_t side)
+void inode_alias_lookup(struct inodes *t, struct inode *n, uint64_t id)
 {
-    struct side *s = side_find(t, side);
+    struct alias *s = alias_find(t, id);
     ASSERT(s && s->n == n && n->lookups);
     n->lookups--;
     s->lookups++;
@@ -275,7 +275,7 @@ void inode_answer_side(struct inodes *t, struct inode *n, uint64_t side)
 
 uint64_t *inode_kernel_size(struct inode *n, uint64_t id)
 {
-    struct side *s = id == n->id ? NULL : n->sides;
+    struct alias *s = id == n->id ? NULL : n->aliases;
     while (s && s->id != id)
         s = s->next;
     return s ? &s->kernel_size : &n->kernel_size;
@@ -284,16 +284,16 @@ uint64_t *inode_kernel_size(struct inode *n, uint64_t id)
 struct inode *inode_find(struct inodes *t, uint64_t id)
 {
     struct inode *n = node_by_id(t, id);
-    const struct side *s = n ? NULL : side_find(t, id);
+    const struct alias *s = n ? NULL : alias_find(t, id);
     return s ? s->n : n;
 }
 
 void inode_forget(struct inodes *t, uint64_t id, uint64_t lookups)
 {
-    struct side *s = side_find(t, id);
+    struct alias *s = alias_find(t, id);
     struct inode *n = s ? NULL : node_by_id(t, id);
     if (s)
-        side_forget(t, s, lookups);
+        alias_forget(t, s, lookups);
     if (!n)
         return;
     n->lookups -= MIN(lookups, n->lookups);
@@ -309,6 +309,13 @@ bool inode_is_top(const struct inode *n) { return n->id == INODE_ROOT && !n->nam
 bool inode_below(const struct inode *n, const struct inode *top)
 {
     while (n && n != top)
+        n = inode_parent(n);
+    return n != NULL;
+}
+
+bool inode_writeback_blocked(const struct inode *n)
+{
+    while (n && !n->writeback_blocks)
         n = inode_parent(n);
     return n != NULL;
 }
@@ -338,14 +345,14 @@ void inode_name_remove(struct inodes *t, const struct inode *parent, const char 
 }
 
 /* Another mount has moved `parent` out of n, and then n into it. The old way from n down to `parent` must go, or it would be a circle. */
-static void leave_way(struct inodes *t, const struct inode *n, struct inode *parent)
+static void break_cycle(struct inodes *t, const struct inode *n, struct inode *parent)
 {
     struct inode *at = parent;
     while (at && inode_parent(at) != n)
         at = inode_parent(at);
     if (!at)
         return;
-    at->lost_way = true;
+    at->parent_unknown = true;
     name_lose(t, at->names);
 }
 
@@ -372,11 +379,11 @@ void inode_name_add(struct inodes *t, struct inode *n, struct inode *parent, con
     if (there)
         name_lose(t, there);
     if (n->type == KV_DIR)
-        leave_way(t, n, parent);
+        break_cycle(t, n, parent);
     there = name_new(n, parent, name);
     there->hash = hash_of_name(parent, name);
     table_add(t, BY_NAME, there);
-    n->lost_way = false;
+    n->parent_unknown = false;
     names_trim(t, n);
     inode_unref(t, n);
 }

@@ -19,14 +19,14 @@
 struct handle;
 struct orphan;
 
-/* A second id for a node: for a file whose readers see different versions (open/version.h), or for a directory that was moved (moved.h). */
-struct side {
+/* An alias node id: for a file whose readers see different versions (open/version.h), or for a directory that was moved (moved.h). */
+struct alias {
     uint64_t id;
     struct inode *n;           /* a reference */
     uint64_t lookups;
     uint64_t kernel_size;      /* the size in the last reply for this id */
-    bool left;                 /* a directory: the kernel has this id under a name that the directory has lost */
-    struct side *next;         /* of the same file */
+    bool stale;                /* a directory: the kernel has this id under a name that the directory has lost */
+    struct alias *next;         /* of the same file */
     UT_hash_handle hh;
 };
 
@@ -49,22 +49,22 @@ struct lineage {
 
 struct inode {                 /* small: the kernel may know millions */
     uint64_t id;               /* the kernel's */
-    uint64_t ino;              /* the store's; 0: the creation is still staged */
+    uint64_t ino;              /* the store's; 0: the creation is still buffered */
     uint64_t st_ino;           /* the number that stat shows */
     uint64_t lookups;          /* counted by the kernel */
     uint64_t kernel_size;      /* the size in the last reply for `id` */
     uint64_t kernel_parent;    /* a directory: the id of the parent under which the kernel saw it last (moved.h) */
     struct name *names;        /* a directory has at most one; NULL: the root, or no name is known */
     enum kv_type type;
-    bool lost_way;             /* a directory: a former ancestor was found below it, so its place is not known */
-    bool astray;               /* a directory: the kernel may have the entry of `id` elsewhere, and a second id here (moved.h) */
+    bool parent_unknown;       /* a directory: a former ancestor was found below it, so its place is not known */
+    bool stale_dentry;         /* a directory: the kernel may have the entry of `id` elsewhere, and an alias here (moved.h) */
     bool numbered;             /* the store finds it by `ino` alone */
     uint32_t refs;
-    unsigned leaving;          /* removals and renames of its names under way (open/writeback.h) */
+    unsigned writeback_blocks; /* removals and renames of its names under way (open/writeback.h) */
     struct kv_attr last;       /* as last seen; type 0: never */
-    struct side *sides;        /* the newest first */
+    struct alias *aliases;     /* the newest first */
     struct handle *handles;    /* open files, those that may write first (open/handle.h) */
-    struct handle *staged;     /* those of them with data that is staged or in flight */
+    struct handle *dirty;      /* those of them with data that is buffered or in flight */
     uint64_t opened;           /* no reader was opened in an older version; 0: there is no reader */
     struct lineage lineage;
     struct orphan *orphan;     /* the contents of a file that this mount removed while it is open (open/orphan.h); or NULL */
@@ -81,7 +81,7 @@ struct inode_table {
 struct inodes {
     struct inode_table by_id, by_name;
     struct inode_table by_ino;     /* only the nodes whose id is not their `ino` */
-    struct side *sides;            /* by id */
+    struct alias *aliases;         /* by id */
     struct inode *root;
     uint32_t nshards;              /* of the cluster; set before the first lookup */
     uint64_t made;                 /* the last id that was made here */
@@ -98,15 +98,15 @@ void inodes_release(struct inodes *t); /* frees every node, whatever its counts 
 struct inode *inode_find(struct inodes *t, uint64_t id);                                   /* by any of its ids; or NULL */
 struct inode *inode_of_file(const struct inodes *t, uint64_t ino);                         /* by the store's number; or NULL */
 struct inode *inode_child(struct inodes *t, const struct inode *parent, const char *name); /* or NULL */
-/* Counts a lookup of the file `ino` under this name, and makes the node if needed. Another file loses the name; a staged creation becomes this file. */
+/* Counts a lookup of the file `ino` under this name, and makes the node if needed. Another file loses the name; a buffered creation becomes this file. */
 struct inode *inode_lookup(struct inodes *t, struct inode *parent, const char *name, uint64_t ino, enum kv_type type);
 struct inode *inode_by_number(struct inodes *t, uint64_t ino, enum kv_type type);          /* the same without a name */
 /* Counts a lookup of a file that is made here and stored later as `number` (0: the store chooses). */
 struct inode *inode_create(struct inodes *t, struct inode *parent, const char *name, uint64_t number);
 uint64_t inode_reserved(const struct inode *n);                       /* that number, until the file is stored; 0: none */
-void inode_is(struct inodes *t, struct inode *n, uint64_t ino);       /* a staged creation was stored as `ino` */
-uint64_t inode_side(struct inodes *t, struct inode *n);               /* makes a second id */
-void inode_answer_side(struct inodes *t, struct inode *n, uint64_t side); /* the last lookup of n counts for that id instead */
+void inode_is(struct inodes *t, struct inode *n, uint64_t ino);       /* a buffered creation was stored as `ino` */
+uint64_t inode_alias_new(struct inodes *t, struct inode *n);               /* makes an alias */
+void inode_alias_lookup(struct inodes *t, struct inode *n, uint64_t id); /* the last lookup of n counts for that id instead */
 uint64_t *inode_kernel_size(struct inode *n, uint64_t id);            /* `id` is one of n's */
 void inode_forget(struct inodes *t, uint64_t id, uint64_t lookups);   /* unknown ids are ignored */
 /* Unused nodes that the kernel should forget, as many as exceed INODES_KEPT. A round through all names each one once. Returns the count. */
@@ -122,5 +122,6 @@ struct inode *inode_parent(const struct inode *n);                    /* NULL: n
 const char *inode_name(const struct inode *n);                        /* "": none is known; of the root: its prefix */
 bool inode_is_top(const struct inode *n);                             /* the root of the whole cluster, which is in all shards */
 bool inode_below(const struct inode *n, const struct inode *top);     /* n is top, or was last seen below it */
+bool inode_writeback_blocked(const struct inode *n);                  /* for n or a directory above it (open/writeback.h) */
 
 #endif

@@ -1,5 +1,6 @@
-/* When the cluster does not confirm a name that the kernel knows, the kernel looks the name up a second time in the same system call. The second LOOKUP
- * gets the first failure at once, so that the call ends within one timeout. A cached failure cannot give stale data. Pure. */
+/* When the cluster does not confirm a name that the kernel knows, the kernel looks the name up a second time in the
+ * same system call. The second LOOKUP gets the first failure at once, so that the call ends within one timeout. A
+ * cached failure cannot give stale data. Pure. */
 #ifndef RGKV_FUSE_LOOKUP_FAILURES_H
 #define RGKV_FUSE_LOOKUP_FAILURES_H
 

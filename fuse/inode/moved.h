@@ -1,9 +1,11 @@
-/* Directories that another mount moved. The kernel knows a directory by one name. When a LOOKUP finds it under another one, the kernel moves its entry
- * there; but not when the entry is above the new one, and not while it cannot have all locks: in rename(2), which holds them, and while another thread has
- * them. Then it looks up all names of the call once more, and after that the program is told ESTALE.
+/* Directories that another mount has moved. The kernel has one dentry for a directory, and moves it when a LOOKUP finds
+ * the directory under another name. It cannot do so if the old dentry is above the new one, or if it cannot take all
+ * locks: in rename(2), or while another thread holds them. It then repeats all lookups of the system call once, and
+ * after that returns ESTALE.
  *
- * A further number for the directory (struct side) is new to the kernel, so nothing has to be moved. It is for the calls that cannot do without: by the first
- * number an entry keeps what is mounted below it, and the path of who works there. The next LOOKUP names the first number again. */
+ * An alias (struct alias) is new to the kernel, so no dentry has to move. Only calls that would fail get one, because
+ * the dentry of the first id keeps the mounts below it and the paths of working directories. The next LOOKUP returns
+ * the first id again. */
 #ifndef RGKV_FUSE_MOVED_H
 #define RGKV_FUSE_MOVED_H
 
@@ -12,21 +14,20 @@
 #define MOVED_SLOTS 64u
 #define MOVED_AGAIN_US 1000000u /* between a LOOKUP and that of the second attempt */
 
-/* What a thread was told last. Another thread with the same slot simply wins. */
+/* The last reply to a thread. Slots are hashed by thread, and the newer entry wins. */
 struct moved {
     int tid;
-    uint64_t
-        dir; /* the node of a directory that was elsewhere before, and of which the thread has asked nothing since; 0: none */
-    bool replaces; /* the kernel had another entry there. It looks a second time when that is gone */
+    uint64_t dir;  /* the id of a moved directory that the thread has not used since; 0: none */
+    bool replaces; /* the kernel had another dentry there, and repeats the LOOKUP after dropping it */
     bool failed;   /* the thread is at its second attempt */
     uint64_t at_us;
 };
 
-/* The number that the answer to a LOOKUP of the directory `n` names; the lookup that was counted is of that number. `elsewhere`: n had another name until now;
- * `replaces`: as above. */
-uint64_t moved_number(struct moved *all, struct inodes *t, int tid, struct inode *n, bool elsewhere, bool replaces,
-                      uint64_t now_us);
-/* The thread asks something of that node: so the kernel has its entry. */
+/* The node id for the reply to a LOOKUP of the directory `n`. The counted lookup moves to that id. `elsewhere`: `n` had
+ * another name until now. `replaces`: as above. */
+uint64_t moved_node_id(struct moved *all, struct inodes *t, int tid, struct inode *n, bool elsewhere, bool replaces,
+                       uint64_t now_us);
+/* Records a request of the thread for that node, which proves that the kernel has its dentry. */
 void moved_used(struct moved *all, int tid, const struct inode *n);
 
 #endif

@@ -1,5 +1,5 @@
-/* Inode numbers for files that are made here and stored later: the cluster has handed them out, some at a time, so that stat shows from the beginning
- * what it will always show. A number belongs to a shard. Pure. */
+/* Inode numbers for files that are created here and stored later. The cluster reserves them in batches, so that stat
+ * shows a file's final number from the start. Each number belongs to a shard. Pure. */
 #ifndef RGKV_FUSE_NUMBERS_H
 #define RGKV_FUSE_NUMBERS_H
 
@@ -17,6 +17,6 @@ struct numbers {
 void numbers_init(struct numbers *n, uint32_t nshards);
 void numbers_release(struct numbers *n);
 uint64_t numbers_take(struct numbers *n, uint32_t shard);                            /* 0: there is none left */
-void numbers_add(struct numbers *n, uint32_t shard, uint64_t first, unsigned count); /* instead of what is left */
+void numbers_add(struct numbers *n, uint32_t shard, uint64_t first, unsigned count); /* replaces the shard's range */
 
 #endif

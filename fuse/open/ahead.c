@@ -3,14 +3,14 @@
 #include <utlist.h>
 
 struct block {
-    uint64_t number;               /* of the version: bytes from number * AHEAD_BLOCK_BYTES */
+    uint64_t number; /* The block begins at number * AHEAD_BLOCK_BYTES. */
     bool used, ready;
     enum rgkv_err err;
     struct buf data;
 };
 
 struct ahead_waiter {
-    struct ahead *a;
+    struct ahead_cache *a;
     struct call *call;
     uint64_t offset;
     uint32_t len;
@@ -18,26 +18,29 @@ struct ahead_waiter {
     struct ahead_waiter *prev, *next;
 };
 
-struct ahead {
-    uint64_t version, generation;  /* answers of another generation are not for these blocks */
+struct ahead_cache {
+    struct mount *m;
+    unsigned refs;                /* One for the open file, and one for each request in flight. */
+    uint64_t version, generation; /* Replies of another generation are dropped. */
     struct block blocks[AHEAD_BLOCKS];
     struct ahead_waiter *waiters;
-    struct buf joined;             /* of two blocks */
-    uint64_t room;                 /* that all blocks of this version take, at most: counted in the mount's ahead_bytes */
+    struct buf joined; /* The bytes of a read that spans two blocks. */
+    uint64_t room;     /* The most bytes that the blocks take; counted in m->ahead_bytes. */
 };
 
 struct block_call {
-    struct call call;              /* nobody's */
-    struct handle *h;              /* held */
+    struct call call;
+    struct ahead_cache *a; /* A reference. */
     uint64_t generation, number;
 };
 
-bool ahead_serves(struct handle *h, uint64_t offset, uint32_t size)
+bool ahead_serves(struct ahead *run, const struct mount *m, const struct pin *p, uint64_t offset, uint32_t size)
 {
-    if (h->ahead_next != offset)
-        h->ahead_first = offset;
-    h->ahead_next = offset + size;
-    return offset - h->ahead_first >= (uint64_t)AHEAD_READS_MIN * size && offset < h->pin.size && (h->ahead || h->m->ahead_bytes < AHEAD_BYTES_MAX);
+    if (run->next != offset)
+        run->first = offset;
+    run->next = offset + size;
+    return offset - run->first >= (uint64_t)AHEAD_READS_MIN * size && offset < p->size &&
+           (run->cache || m->ahead_bytes < AHEAD_BYTES_MAX);
 }
 
 /* ---- blocks ---- */
@@ -49,7 +52,7 @@ static void block_clear(struct block *b)
     *b = (struct block){.data = data};
 }
 
-static struct block *block_of(struct ahead *a, uint64_t number)
+static struct block *block_of(struct ahead_cache *a, uint64_t number)
 {
     for (unsigned i = 0; i < AHEAD_BLOCKS; i++)
         if (a->blocks[i].used && a->blocks[i].number == number)
@@ -57,17 +60,16 @@ static struct block *block_of(struct ahead *a, uint64_t number)
     return NULL;
 }
 
-static struct ahead *ahead_of(struct handle *h)
+static void cache_unref(struct ahead_cache *a)
 {
-    if (!h->ahead)
-        h->ahead = mem_zalloc(sizeof *h->ahead);
-    return h->ahead;
-}
-
-static void set_room(struct handle *h, uint64_t room)
-{
-    h->m->ahead_bytes += room - h->ahead->room;
-    h->ahead->room = room;
+    if (--a->refs)
+        return;
+    ASSERT(!a->waiters);
+    for (unsigned i = 0; i < AHEAD_BLOCKS; i++)
+        buf_release(&a->blocks[i].data);
+    buf_release(&a->joined);
+    a->m->ahead_bytes -= a->room;
+    mem_free(a);
 }
 
 /* ---- waiting ---- */
@@ -83,8 +85,8 @@ static void waiter_end(struct ahead_waiter *w, enum rgkv_err err, struct bytes d
     then(c, err, data);
 }
 
-/* OK: *ret_data is all of it. BUSY: not yet. Others: it will never be. */
-static enum rgkv_err look(struct ahead *a, uint64_t offset, uint32_t len, struct bytes *ret_data)
+/* OK: *ret_data has the range. BUSY: a block is still in flight. Other errors: the cache will not get it. */
+static enum rgkv_err probe(struct ahead_cache *a, uint64_t offset, uint32_t len, struct bytes *ret_data)
 {
     uint64_t first = offset / AHEAD_BLOCK_BYTES, last = (offset + len - 1) / AHEAD_BLOCK_BYTES;
     buf_clear(&a->joined);
@@ -94,7 +96,8 @@ static enum rgkv_err look(struct ahead *a, uint64_t offset, uint32_t len, struct
             return b ? b->err : RGKV_STALE;
         if (!b->ready)
             return RGKV_BUSY;
-        uint64_t start = k * AHEAD_BLOCK_BYTES, from = MAX(offset, start) - start, to = MIN(offset + len, start + AHEAD_BLOCK_BYTES) - start;
+        uint64_t start = k * AHEAD_BLOCK_BYTES, from = MAX(offset, start) - start,
+                 to = MIN(offset + len, start + AHEAD_BLOCK_BYTES) - start;
         if (to > b->data.len)
             return RGKV_STALE;
         *ret_data = bytes_of(b->data.data + from, to - from);
@@ -106,12 +109,12 @@ static enum rgkv_err look(struct ahead *a, uint64_t offset, uint32_t len, struct
     return RGKV_OK;
 }
 
-static void tell_waiters(struct ahead *a)
+static void wake_waiters(struct ahead_cache *a)
 {
     struct ahead_waiter *w = a->waiters;
     while (w) {
         struct bytes data = BYTES_EMPTY;
-        enum rgkv_err err = look(a, w->offset, w->len, &data);
+        enum rgkv_err err = probe(a, w->offset, w->len, &data);
         if (err == RGKV_BUSY) {
             w = w->next;
         } else {
@@ -123,42 +126,45 @@ static void tell_waiters(struct ahead *a)
 
 static void wait_cancel(struct call *c) { waiter_end(c->waits, RGKV_CANCELLED, BYTES_EMPTY); }
 
-/* ---- asking ---- */
+/* ---- prefetching ---- */
 
 static void block_done(struct call *call, const struct client_effect *e)
 {
     struct block_call *c = (struct block_call *)call;
-    struct handle *h = c->h;
-    struct ahead *a = h->ahead;
+    struct ahead_cache *a = c->a;
     struct block *b = a->generation == c->generation ? block_of(a, c->number) : NULL;
     if (b) {
         b->ready = true;
-        b->err = e->err == RGKV_CANCELLED ? RGKV_STALE : e->err; /* it was given up, not they who wait: they ask for themselves */
+        b->err = e->err == RGKV_CANCELLED ? RGKV_STALE : e->err; /* The readers were not cancelled. */
         if (!e->err)
             buf_put(&b->data, e->reply->data);
-        tell_waiters(a);
+        wake_waiters(a);
     }
     call_end(call);
-    handle_let_go(h);
+    cache_unref(a);
 }
 
-static void block_ask(struct handle *h, struct block *b, uint64_t number)
+static void block_fetch(struct ahead_cache *a, struct inode *n, struct block *b, uint64_t number)
 {
-    struct ahead *a = h->ahead;
-    struct block_call *c = call_begin(h->m, NULL, "readahead", sizeof *c);
+    struct block_call *c = call_begin(a->m, NULL, "readahead", sizeof *c);
     block_clear(b);
     b->used = true;
     b->number = number;
-    c->h = handle_hold(h);
+    c->a = a;
+    a->refs++;
     c->generation = a->generation;
     c->number = number;
-    call_node(&c->call, h->node);
-    struct kv_request q = {.op = KV_GET, .flags = KV_IF_VERSION, .version = a->version, .offset = number * AHEAD_BLOCK_BYTES, .length = AHEAD_BLOCK_BYTES};
-    call_ask_node(&c->call, h->node, &q, block_done);
+    call_node(&c->call, n);
+    struct kv_request q = {.op = KV_GET,
+                           .flags = KV_IF_VERSION,
+                           .version = a->version,
+                           .offset = number * AHEAD_BLOCK_BYTES,
+                           .length = AHEAD_BLOCK_BYTES};
+    call_ask_node(&c->call, n, &q, block_done);
 }
 
-/* Free, or behind the reader; one that is still on its way is not taken. */
-static struct block *block_free(struct ahead *a, uint64_t first)
+/* A block that is unused or outside the reader's window. A block in flight is never reused. */
+static struct block *reusable_block(struct ahead_cache *a, uint64_t first)
 {
     for (unsigned i = 0; i < AHEAD_BLOCKS; i++) {
         struct block *b = &a->blocks[i];
@@ -168,38 +174,43 @@ static struct block *block_free(struct ahead *a, uint64_t first)
     return NULL;
 }
 
-/* A database reads some pages in a row, and stops: it is sent one block. */
-static void ask_from(struct handle *h, uint64_t offset)
+/* A database reads a few pages in a row and then stops, so a short run gets only one block. */
+static void prefetch(struct ahead *run, struct inode *n, uint64_t offset, uint64_t size)
 {
-    uint64_t first = offset / AHEAD_BLOCK_BYTES, end = (h->pin.size + AHEAD_BLOCK_BYTES - 1) / AHEAD_BLOCK_BYTES;
-    unsigned n = offset - h->ahead_first >= AHEAD_ALL_BYTES ? AHEAD_BLOCKS : 1;
-    for (uint64_t k = first; k < MIN(end, first + n); k++) {
-        struct block *b = block_of(h->ahead, k) ? NULL : block_free(h->ahead, first);
+    uint64_t first = offset / AHEAD_BLOCK_BYTES, end = (size + AHEAD_BLOCK_BYTES - 1) / AHEAD_BLOCK_BYTES;
+    unsigned count = offset - run->first >= AHEAD_ALL_BYTES ? AHEAD_BLOCKS : 1;
+    for (uint64_t k = first; k < MIN(end, first + count); k++) {
+        struct block *b = block_of(run->cache, k) ? NULL : reusable_block(run->cache, first);
         if (b)
-            block_ask(h, b, k);
+            block_fetch(run->cache, n, b, k);
     }
 }
 
-static void turn_to_version(struct handle *h)
+static void set_version(struct ahead_cache *a, const struct pin *p)
 {
-    struct ahead *a = h->ahead;
-    if (a->version == h->pin.version)
+    if (a->version == p->version)
         return;
     a->generation++;
-    a->version = h->pin.version;
-    set_room(h, MIN(h->pin.size, AHEAD_BLOCKS * AHEAD_BLOCK_BYTES));
+    a->version = p->version;
+    a->m->ahead_bytes -= a->room;
+    a->room = MIN(p->size, AHEAD_BLOCKS * AHEAD_BLOCK_BYTES);
+    a->m->ahead_bytes += a->room;
     for (unsigned i = 0; i < AHEAD_BLOCKS; i++)
         block_clear(&a->blocks[i]);
-    tell_waiters(a); /* those of the old version ask directly */
+    wake_waiters(a); /* Readers of the old version send their own requests. */
 }
 
-void ahead_read(struct handle *h, struct call *c, uint64_t offset, uint32_t len, ahead_then *then)
+void ahead_read(struct ahead *run, struct call *c, const struct pin *p, uint64_t offset, uint32_t len, ahead_then *then)
 {
-    struct ahead *a = ahead_of(h);
+    if (!run->cache) {
+        run->cache = mem_zalloc(sizeof *run->cache);
+        *run->cache = (struct ahead_cache){.m = c->m, .refs = 1};
+    }
+    struct ahead_cache *a = run->cache;
     struct bytes data = BYTES_EMPTY;
-    turn_to_version(h);
-    ask_from(h, offset);
-    enum rgkv_err err = look(a, offset, len, &data);
+    set_version(a, p);
+    prefetch(run, c->node, offset, p->size);
+    enum rgkv_err err = probe(a, offset, len, &data);
     if (err != RGKV_BUSY) {
         then(c, err, data);
         return;
@@ -212,16 +223,8 @@ void ahead_read(struct handle *h, struct call *c, uint64_t offset, uint32_t len,
     DL_APPEND(a->waiters, w);
 }
 
-void ahead_release(struct handle *h)
+void ahead_release(struct ahead *run)
 {
-    struct ahead *a = h->ahead;
-    if (!a)
-        return;
-    ASSERT(!a->waiters); /* they hold the handle */
-    for (unsigned i = 0; i < AHEAD_BLOCKS; i++)
-        buf_release(&a->blocks[i].data);
-    buf_release(&a->joined);
-    set_room(h, 0);
-    mem_free(a);
-    h->ahead = NULL;
+    if (run->cache)
+        cache_unref(run->cache);
 }

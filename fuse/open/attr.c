@@ -73,8 +73,8 @@ void attr_changed(struct mount *m, struct inode *n, const struct kv_reply *r, en
 static const struct handle *creator_of(const struct inode *n)
 {
     const struct handle *h;
-    for (h = n->staged; h; h = h->staged_next)
-        if (h->created && !h->failed)
+    for (h = n->dirty; h; h = h->dirty.node_next)
+        if (h->dirty.created && !h->commit.failed)
             return h;
     return NULL;
 }
@@ -82,8 +82,8 @@ static const struct handle *creator_of(const struct inode *n)
 static const struct handle *writer_of(const struct inode *n, int tid)
 {
     const struct handle *h;
-    for (h = n->staged; h; h = h->staged_next)
-        if (handle_staged(h) && !h->failed && handle_written_by(h, tid))
+    for (h = n->dirty; h; h = h->dirty.node_next)
+        if (handle_is_dirty(h) && !h->commit.failed && handle_used_by(h, tid))
             return h;
     return NULL;
 }
@@ -91,8 +91,8 @@ static const struct handle *writer_of(const struct inode *n, int tid)
 static struct kv_attr created_attr(const struct handle *h)
 {
     return (struct kv_attr){
-        .type = KV_FILE, .mode = h->mode, .uid = h->uid, .gid = h->gid, .size = handle_size(h, 0),
-        .atime_ns = h->staged_ns, .mtime_ns = h->staged_ns, .ctime_ns = h->staged_ns,
+        .type = KV_FILE, .mode = h->dirty.mode, .uid = h->dirty.uid, .gid = h->dirty.gid, .size = dirty_size(h, 0),
+        .atime_ns = h->dirty.mtime_ns, .mtime_ns = h->dirty.mtime_ns, .ctime_ns = h->dirty.mtime_ns,
     };
 }
 
@@ -103,9 +103,9 @@ bool attr_seen_by(struct inode *n, const struct kv_attr *a, int tid, struct stat
         return false;
     struct kv_attr shown = a ? *a : created_attr(h);
     if (h) {
-        shown.size = MAX(handle_size(h, shown.size), a ? stage_appended(h->commit ? &h->flying : &h->stage, a) : 0);
-        shown.mtime_ns = shown.ctime_ns = MAX(h->staged_ns, shown.mtime_ns);
-        if (a && h->clear_suid)
+        shown.size = MAX(dirty_size(h, shown.size), a ? write_buffer_appended(dirty_oldest_buffer(h), a) : 0);
+        shown.mtime_ns = shown.ctime_ns = MAX(h->dirty.mtime_ns, shown.mtime_ns);
+        if (a && h->dirty.clear_suid)
             shown.mode = kv_mode_cleared(shown.mode);
     }
     attr_stat(&shown, n, ret_st);

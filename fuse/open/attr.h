@@ -1,4 +1,4 @@
-/* Attributes: the store's and those that are only staged, as struct stat. */
+/* Attributes: the store's and those that are only buffered, as struct stat. */
 #ifndef RGKV_FUSE_ATTR_H
 #define RGKV_FUSE_ATTR_H
 
@@ -12,8 +12,8 @@ enum attr_change { ATTR_REPLACED, ATTR_IN_PLACE, ATTR_APPENDED };
 void attr_changed(struct mount *m, struct inode *n, const struct kv_reply *r, enum attr_change how);
 uint32_t attr_in_place_flag(const struct call *c);  /* KV_BASE_BEFORE, or 0 */
 bool attr_whole(const struct kv_attr *a);          /* not such a short answer */
-/* What thread `tid` sees of the node: the store's attributes `a` (NULL: the store has no such key), with what is staged here on top:
- * a staged creation for everybody on this mount, a staged size for the process that writes. false: there is no such file. */
+/* What thread `tid` sees of the node: the store's attributes `a` (NULL: the store has no such key), with what is buffered here on top:
+ * a buffered creation for everybody on this mount, a buffered size for the process that writes. false: there is no such file. */
 bool attr_seen_by(struct inode *n, const struct kv_attr *a, int tid, struct stat *ret_st);
 /* Of a file that is gone: as last seen, with no links. false: nothing is known of it. */
 bool attr_detached(const struct inode *n, struct stat *ret_st);

@@ -1,26 +1,27 @@
 #include "fuse/open/commit.h"
 
-#include <fcntl.h>
 #include <utlist.h>
 
-#include "fuse/open/attr.h"
-#include "fuse/open/orphan.h"
 #include "fuse/call/park.h"
-#include "fuse/open/multipart.h"
+#include "fuse/open/attr.h"
+#include "fuse/open/handle.h"
+#include "fuse/open/orphan.h"
 
-#define SILENCE_US 1000000u
+#define IDLE_US 1000000u
+#define IDLE_CHECK_MS 200u
+#define FILE_GONE "the file was removed or replaced elsewhere"
 
-struct handle_wait {
+struct commit_wait {
     struct handle *h;
     struct call *call;
     call_then *then;
-    bool flying;                   /* in h->waiting, else in h->queued */
-    bool owns;                     /* its call writes through h: the commit is its own */
+    bool in_flight; /* In commit.waiting; else in commit.queued. */
+    bool owns;      /* The call came through `h`, and so reports a failure. */
     void (*cancel_before)(struct call *c);
-    struct handle_wait *prev, *next;
+    struct commit_wait *prev, *next;
 };
 
-/* Nobody's request: the call that carries a commit. */
+/* The background call that carries a commit. */
 struct commit_call {
     struct call call;
     struct handle *h;
@@ -28,9 +29,12 @@ struct commit_call {
 
 /* ---- waiting ---- */
 
-static struct handle_wait **list_of(struct handle_wait *w) { return w->flying ? &w->h->waiting : &w->h->queued; }
+static struct commit_wait **list_of(struct commit_wait *w)
+{
+    return w->in_flight ? &w->h->commit.waiting : &w->h->commit.queued;
+}
 
-static void wait_end(struct handle_wait *w, enum rgkv_err err, const char *why)
+static void wait_end(struct commit_wait *w, enum rgkv_err err, const char *why)
 {
     struct call *c = w->call;
     call_then *then = w->then;
@@ -41,22 +45,24 @@ static void wait_end(struct handle_wait *w, enum rgkv_err err, const char *why)
     then(c, err, why);
 }
 
-/* The commit goes on: it may carry what was acknowledged before. Only a write whose data it carries must not be made again. */
+/* The commit continues, since it may carry writes that were acknowledged. A write whose data is in flight must not be
+ * repeated, so it does not get EINTR. */
 static void wait_cancel(struct call *c)
 {
-    struct handle_wait *w = c->waits;
-    bool sent = w->flying && w->h->flying_marked && w->h->flying_marker == c;
+    struct commit_wait *w = c->waits;
+    bool sent = w->in_flight && w->h->commit.batch.marked && w->h->commit.batch.marker == c;
     if (sent) {
-        w->h->flying_marker = NULL;
+        w->h->commit.batch.marker = NULL;
         wait_end(w, RGKV_UNKNOWN, "interrupted; the change may or may not be applied");
     } else
         wait_end(w, RGKV_CANCELLED, rgkv_err_sentence(RGKV_CANCELLED));
 }
 
-static void wait_add(struct handle *h, struct call *c, call_then *then, bool flying, bool owns)
+static void wait_add(struct handle *h, struct call *c, call_then *then, bool in_flight, bool owns)
 {
-    struct handle_wait *w = mem_zalloc(sizeof *w);
-    *w = (struct handle_wait){.h = h, .call = c, .then = then, .flying = flying, .owns = owns, .cancel_before = c->cancel};
+    struct commit_wait *w = mem_zalloc(sizeof *w);
+    *w = (struct commit_wait){
+        .h = h, .call = c, .then = then, .in_flight = in_flight, .owns = owns, .cancel_before = c->cancel};
     if (!c->node)
         call_node(c, h->node);
     c->cancel = wait_cancel;
@@ -64,110 +70,117 @@ static void wait_add(struct handle *h, struct call *c, call_then *then, bool fly
     DL_APPEND(*list_of(w), w);
 }
 
-static void wait_end_all(struct handle *h, bool flying, enum rgkv_err err, const char *why)
+static void wait_end_all(struct handle *h, bool in_flight, enum rgkv_err err, const char *why)
 {
-    struct handle_wait **list = flying ? &h->waiting : &h->queued;
+    struct commit_wait **list = in_flight ? &h->commit.waiting : &h->commit.queued;
     while (*list)
         wait_end(*list, err, why);
 }
 
-void commit_end_queued(struct handle *h, enum rgkv_err err) { wait_end_all(h, false, err, ""); }
-
 /* ---- committing ---- */
 
-static bool flies_in_place(const struct handle *h) { return (!h->flying.whole && !h->flying_spill) || handle_updates(h); }
+static bool is_in_place(const struct handle *h)
+{
+    return (!h->commit.batch.buffer.whole && !h->commit.batch.upload) || handle_updates(h);
+}
 
 static void commit_request(struct handle *h, struct kv_request *ret_q)
 {
-    *ret_q = (struct kv_request){.mode = h->mode, .uid = h->uid, .gid = h->gid, .now_ns = h->staged_ns};
-    if (h->clear_suid)
+    *ret_q = (struct kv_request){.mode = h->dirty.mode,
+                                 .uid = h->dirty.uid,
+                                 .gid = h->dirty.gid,
+                                 .now_ns = h->dirty.mtime_ns};
+    if (h->dirty.clear_suid)
         ret_q->flags |= KV_CLEAR_SUID;
-    if (flies_in_place(h))
-        ret_q->flags |= attr_in_place_flag(h->commit);
-    if (h->flying_spill) {
-        spill_request(h->flying_spill, ret_q);
-        stage_condition(&h->flying, ret_q);
+    if (is_in_place(h))
+        ret_q->flags |= attr_in_place_flag(h->commit.call);
+    if (h->commit.batch.upload) {
+        multipart_request(h->commit.batch.upload, ret_q);
+        write_buffer_condition(&h->commit.batch.buffer, ret_q);
     } else
-        stage_request(&h->flying, ret_q);
+        write_buffer_request(&h->commit.batch.buffer, ret_q);
 }
 
 /* `r` is NULL if nothing had to be sent. */
 static void commit_succeeded(struct handle *h, const struct kv_reply *r)
 {
-    attr_changed(h->m, h->node, r, flies_in_place(h) ? ATTR_IN_PLACE : ATTR_REPLACED);
-    stage_release(&h->flying);
-    if (h->flying_spill)
-        spill_free(h->flying_spill);
-    h->flying_spill = NULL;
-    h->empty = r && r->has_attr && !r->attr.size; /* made by the way: its value is still to begin */
-    h->created = false;
-    if ((h->flags & O_ACCMODE) == O_RDWR)
-        h->flags &= ~O_TRUNC; /* its value has begun: from now on it is changed */
-    pin_drop(&h->pin); /* it reads its own writes */
+    attr_changed(h->m, h->node, r, is_in_place(h) ? ATTR_IN_PLACE : ATTR_REPLACED);
+    write_buffer_release(&h->commit.batch.buffer);
+    if (h->commit.batch.upload)
+        multipart_free(h->commit.batch.upload);
+    h->commit.batch.upload = NULL;
+    h->dirty.empty = r && r->has_attr && !r->attr.size; /* A file that was only created still has no value. */
+    h->dirty.created = false;
+    if (handle_is_rdwr(h))
+        h->flags &= ~O_TRUNC;  /* The value exists now, and further writes change it. */
+    pin_drop(&h->version.pin); /* The handle reads its own writes. */
 }
 
-static bool owned(const struct handle_wait *list)
+static bool owned(const struct commit_wait *list)
 {
     while (list && !list->owns)
         list = list->next;
     return list != NULL;
 }
 
-/* Who waits on behalf of somebody else drops the failure, and the writer is still to be told. */
-static bool told_nobody(const struct handle *h) { return !owned(h->waiting) && !owned(h->queued); }
+/* True if no waiter would report a failure to the writer. */
+static bool writer_is_absent(const struct handle *h) { return !owned(h->commit.waiting) && !owned(h->commit.queued); }
 
-/* Ranges that may have been written are not sent again: somebody may have changed them since. (A value as a whole is: it is what the file is
- * to hold, whatever was there.) */
+/* Ranges that may have been written are not sent again, since another writer may have changed them meanwhile. A whole
+ * value is sent again: it replaces whatever is there. */
 static bool may_be_done(const struct handle *h, enum rgkv_err err)
 {
-    return err == RGKV_UNKNOWN && !h->flying.whole && !h->flying_spill;
+    return err == RGKV_UNKNOWN && !h->commit.batch.buffer.whole && !h->commit.batch.upload;
 }
 
 static void commit_failed(struct handle *h, enum rgkv_err err)
 {
     h->m->stats.commit_failures++;
-    if (h->flying_marked)
-        stage_undo(&h->flying, &h->flying_mark);
-    handle_take_back(h, NULL); /* who waits behind it is told the same error */
-    if (h->stage.whole)
-        spill_abandon(h->flying_spill); /* the value begins anew */
+    if (h->commit.batch.marked)
+        write_buffer_undo(&h->commit.batch.buffer, &h->commit.batch.mark);
+    dirty_undo(h, NULL); /* A queued write gets the same error. */
+    if (h->pending.buffer.whole)
+        multipart_abandon(h->commit.batch.upload); /* A new value has begun. */
     else
-        h->spill = h->flying_spill;
-    h->flying_spill = NULL;
-    enum rgkv_err merged = may_be_done(h, err) ? RGKV_OK : stage_put_under(&h->stage, &h->flying);
-    stage_release(&h->flying);
-    h->staged_us = stage_empty(&h->stage) ? 0 : h->flying_us;
-    h->failed = merged ? merged : err;
-    h->reported = !told_nobody(h);
+        h->pending.upload = h->commit.batch.upload;
+    h->commit.batch.upload = NULL;
+    enum rgkv_err merged =
+        may_be_done(h, err) ? RGKV_OK : write_buffer_prepend(&h->pending.buffer, &h->commit.batch.buffer);
+    write_buffer_release(&h->commit.batch.buffer);
+    h->pending.since_us = handle_has_pending(h) ? h->commit.batch.since_us : 0;
+    h->commit.failed = merged ? merged : err;
+    h->commit.reported = !writer_is_absent(h);
 }
 
-static void commit_over(struct handle *h, enum rgkv_err err, const char *why)
+static void commit_start(struct handle *h);
+
+static void wake_waiters(struct handle *h, enum rgkv_err err, const char *why)
 {
-    handle_hold(h);
-    h->telling = true;
+    handle_ref(h);
+    h->commit.waking = true;
     wait_end_all(h, true, err, why);
     if (err)
         wait_end_all(h, false, err, why);
-    h->telling = false;
+    h->commit.waking = false;
     if (err && h->released)
-        stage_release(&h->stage);
-    if (!err && !h->commit && !stage_empty(&h->stage) && (h->queued || h->released)) {
+        write_buffer_release(&h->pending.buffer);
+    if (!err && !handle_committing(h) && handle_has_pending(h) && (h->commit.queued || h->released)) {
         commit_start(h);
-    } else if (!h->commit) /* what the queue waited for is gone: the file was unlinked here */
+    } else if (!handle_committing(h)) /* The file was unlinked here, so nothing is left to wait for. */
         wait_end_all(h, false, err, why);
     struct mount *m = h->m;
-    handle_let_go(h);
-    park_look(m);
+    handle_unref(h);
+    park_check(m);
 }
 
 static void commit_send(struct handle *h);
 
-/* The file came into being elsewhere while its creation was staged here: without O_TRUNC its content stays. */
-static bool commit_again(struct handle *h, enum rgkv_err err)
+/* Another mount has created the file while its creation was buffered here. Without O_TRUNC its content stays. */
+static bool retry_as_patch(struct handle *h, enum rgkv_err err)
 {
-    if ((err != RGKV_VERSION && err != RGKV_EXISTS) || !h->flying.whole || !h->flying.fresh)
+    if ((err != RGKV_VERSION && err != RGKV_EXISTS) || !h->commit.batch.buffer.whole || !h->commit.batch.buffer.fresh)
         return false;
-    stage_lost_race(&h->flying);
+    write_buffer_lost_race(&h->commit.batch.buffer);
     return true;
 }
 
@@ -177,201 +190,274 @@ static void commit_ended(struct handle *h, enum rgkv_err err, const char *why, c
         commit_succeeded(h, r);
     else
         commit_failed(h, err);
-    commit_over(h, err, why);
+    wake_waiters(h, err, why);
 }
 
-static void commit_ask(struct call *c, enum rgkv_err err, const char *why);
-static void commit_not_sent(struct handle *h, enum rgkv_err err, const char *why);
-static void commit_kept(struct call *c, const struct kv_attr *a);
+static void send_request(struct call *c, enum rgkv_err err, const char *why);
 
-/* What the file holds by now, and what was appended behind the value that was truncated here. */
-static void met(struct call *c, const struct client_effect *e)
+static void commit_finish(struct handle *h, enum rgkv_err err, const char *why, const struct kv_reply *r)
+{
+    struct call *c = h->commit.call;
+    if (err && writer_is_absent(h))
+        call_record(c, rgkv_err_errno(err), why);
+    h->commit.call = NULL;
+    h->m->background -= 1;
+    commit_ended(h, err, why, r);
+    call_end(c);
+}
+
+/* The reply has the file's attributes, and the bytes that were appended behind the truncated value. */
+static void reconcile_done(struct call *c, const struct client_effect *e)
 {
     struct handle *h = ((struct commit_call *)c)->h;
     bool done = false;
-    if (e->err == RGKV_NOT_FOUND && !h->node->ino) { /* made and removed elsewhere meanwhile */
-        h->flying.truncated.met = 0;
-        commit_ask(c, RGKV_OK, "");
+    if (e->err == RGKV_NOT_FOUND && !h->node->ino) { /* Another mount has created and removed it. */
+        h->commit.batch.buffer.truncated.expected = 0;
+        send_request(c, RGKV_OK, "");
         return;
     }
-    enum rgkv_err err = e->err == RGKV_NOT_FOUND ? RGKV_STALE : e->err ? e->err : stage_meet(&h->flying, &e->reply->attr, e->reply->data, &done);
-    if (err)
-        commit_not_sent(h, err, err == RGKV_CONFLICT ? "while the file was written anew here, others appended more than 1 MiB to it: it was not replaced" : e->why);
-    else if (done)
-        commit_kept(c, &e->reply->attr);
-    else
-        commit_ask(c, RGKV_OK, "");
+    enum rgkv_err err = e->err == RGKV_NOT_FOUND ? RGKV_STALE : e->err;
+    if (!err)
+        err = write_buffer_reconcile(&h->commit.batch.buffer, &e->reply->attr, e->reply->data, &done);
+    if (err) {
+        const char *too_much =
+            "while the file was written anew here, others appended more than 1 MiB to it: it was not replaced";
+        commit_finish(h, err, err == RGKV_CONFLICT ? too_much : e->why, NULL);
+    } else if (done) { /* The stored value is newer than the truncation, and stays. */
+        attr_seen(h->m, h->node, &e->reply->attr);
+        commit_finish(h, RGKV_OK, "", NULL);
+    } else
+        send_request(c, RGKV_OK, "");
 }
 
-/* The file is not what it was when it was truncated here. */
-static void commit_meet(struct call *c)
+/* The file has changed since it was truncated here. */
+static void reconcile(struct call *c)
 {
     struct handle *h = ((struct commit_call *)c)->h;
-    call_ask_node(c, h->node, &(struct kv_request){.op = KV_GET, .offset = h->flying.truncated.size, .length = DATA_BYTES_MAX}, met);
+    call_ask_node(c, h->node,
+                  &(struct kv_request){.op = KV_GET,
+                                       .offset = h->commit.batch.buffer.truncated.size,
+                                       .length = DATA_BYTES_MAX},
+                  reconcile_done);
 }
 
 static void commit_done(struct call *c, const struct client_effect *e)
 {
     struct handle *h = ((struct commit_call *)c)->h;
-    if (e->err == RGKV_VERSION && !h->flying.fresh && !h->flying_spill) {
-        commit_meet(c);
+    if (e->err == RGKV_VERSION && !h->commit.batch.buffer.fresh && !h->commit.batch.upload) {
+        reconcile(c);
         return;
     }
-    bool again = commit_again(h, e->err);
-    bool gone = e->err == RGKV_NOT_FOUND && (h->node->ino || !h->flying.whole); /* a change of a file that was removed elsewhere */
-    bool beaten = e->err == RGKV_VERSION; /* the value that it was to begin has been begun by another mount */
+    bool again = retry_as_patch(h, e->err);
+    bool gone = e->err == RGKV_NOT_FOUND && (h->node->ino || !h->commit.batch.buffer.whole);
+    bool beaten = e->err == RGKV_VERSION; /* Another mount has begun the value first. */
     enum rgkv_err err = gone || beaten ? RGKV_STALE : e->err;
-    if (err && !again && told_nobody(h))
-        call_record(c, rgkv_err_errno(err), gone ? "the file was removed or replaced elsewhere" : e->why);
-    h->commit = NULL;
-    if (again && !stage_empty(&h->flying)) {
+    if (again && !write_buffer_empty(&h->commit.batch.buffer)) {
+        h->commit.call = NULL;
         call_end(c);
         commit_send(h);
         return;
     }
-    h->m->background -= 1;
-    char *why = mem_strdup(gone ? "the file was removed or replaced elsewhere" : e->why); /* a waiter may send a request, which frees the effect */
-    commit_ended(h, again ? RGKV_OK : err, why, again ? NULL : e->reply);
+    char *why = mem_strdup(gone ? FILE_GONE : e->why); /* A waiter's request would free the effect. */
+    commit_finish(h, again ? RGKV_OK : err, why, again ? NULL : e->reply);
     mem_free(why);
-    call_end(c);
 }
 
-static struct call *commit_call(struct handle *h)
-{
-    struct commit_call *c = call_begin(h->m, NULL, h->released ? "release" : "commit", sizeof *c);
-    c->h = h;
-    call_node(&c->call, h->node);
-    return &c->call;
-}
-
-static void commit_not_sent(struct handle *h, enum rgkv_err err, const char *why)
-{
-    struct call *c = h->commit;
-    if (told_nobody(h))
-        call_record(c, rgkv_err_errno(err), why);
-    h->commit = NULL;
-    h->m->background -= 1;
-    commit_ended(h, err, why, NULL);
-    call_end(c);
-}
-
-/* There is nothing to send: what is there came after the truncation. */
-static void commit_kept(struct call *c, const struct kv_attr *a)
-{
-    struct handle *h = ((struct commit_call *)c)->h;
-    attr_seen(h->m, h->node, a);
-    h->commit = NULL;
-    h->m->background -= 1;
-    commit_ended(h, RGKV_OK, "", NULL);
-    call_end(c);
-}
-
-/* Everything else is there: now the value may change. */
-static void commit_ask(struct call *c, enum rgkv_err err, const char *why)
+/* Sends the request that changes the value, after all pieces of a multipart upload are acknowledged. */
+static void send_request(struct call *c, enum rgkv_err err, const char *why)
 {
     struct handle *h = ((struct commit_call *)c)->h;
     struct kv_request q;
     if (err) {
-        commit_not_sent(h, err, why);
+        commit_finish(h, err, why, NULL);
         return;
     }
     commit_request(h, &q);
-    c->since_us = mount_now_us(h->m); /* what was sent ahead had a timeout of its own */
+    c->since_us = mount_now_us(h->m); /* The pieces had timeouts of their own. */
     call_ask_node(c, h->node, &q, commit_done);
 }
 
 static void commit_send(struct handle *h)
 {
-    h->commit = commit_call(h);
-    handle_list(h);
-    if (!h->flying_spill) {
-        commit_ask(h->commit, RGKV_OK, "");
+    struct commit_call *c = call_begin(h->m, NULL, h->released ? "release" : "commit", sizeof *c);
+    c->h = h;
+    call_node(&c->call, h->node);
+    h->commit.call = &c->call;
+    dirty_update_lists(h);
+    if (!h->commit.batch.upload) {
+        send_request(h->commit.call, RGKV_OK, "");
         return;
     }
-    spill_add(h->flying_spill, &h->flying);
-    spill_wait(h->flying_spill, true, h->commit, commit_ask);
+    multipart_add(h->commit.batch.upload, &h->commit.batch.buffer);
+    multipart_wait(h->commit.batch.upload, true, h->commit.call, send_request);
 }
 
-void commit_start(struct handle *h)
+static void commit_start(struct handle *h)
 {
-    if (handle_held_back(h))
-        return; /* handles_stay starts it */
-    if (h->telling)
-        return; /* commit_over is still telling who waited for the last one, and starts this at its end */
-    ASSERT(!h->commit && !stage_empty(&h->stage));
+    if (dirty_is_blocked(h))
+        return; /* writeback_unblock starts it. */
+    if (h->commit.waking)
+        return; /* wake_waiters starts it when it is done. */
+    ASSERT(!handle_committing(h) && handle_has_pending(h));
     h->m->stats.commits++;
-    h->failed = RGKV_OK; /* it is tried again */
-    h->flying = h->stage;
-    h->flying_us = h->staged_us;
-    h->staged_us = 0;
-    h->flying_spill = h->spill;
-    h->spill = NULL;
-    h->flying_mark = h->stage_mark;
-    h->flying_marked = h->stage_marked;
-    h->flying_marker = h->marker;
-    h->stage_marked = false;
-    memset(&h->stage, 0, sizeof h->stage);
-    h->waiting = h->queued;
-    h->queued = NULL;
-    struct handle_wait *w;
-    DL_FOREACH(h->waiting, w)
-        w->flying = true;
-    h->m->background += 1;
-    if (h->node->orphan) { /* unlinked here: the value is ours alone */
-        h->m->background -= 1;
-        enum rgkv_err err = h->flying_spill ? RGKV_TOO_LARGE : orphan_apply(h->node, &h->flying);
+    h->commit.failed = RGKV_OK; /* This is the retry. */
+    h->commit.batch = h->pending;
+    h->pending = (struct batch){0};
+    h->commit.waiting = h->commit.queued;
+    h->commit.queued = NULL;
+    struct commit_wait *w;
+    DL_FOREACH(h->commit.waiting, w)
+        w->in_flight = true;
+    if (h->node->orphan) { /* The file was unlinked here, and exists only in memory. */
+        enum rgkv_err err = h->commit.batch.upload ? RGKV_TOO_LARGE : orphan_apply(h->node, &h->commit.batch.buffer);
         commit_ended(h, err, rgkv_err_sentence(err), NULL);
-    } else
+    } else {
+        h->m->background += 1;
         commit_send(h);
+    }
 }
 
 static void commit_for(struct handle *h, struct call *c, call_then *then, bool owns)
 {
-    if (!handle_staged(h)) {
+    if (!handle_is_dirty(h)) {
         then(c, RGKV_OK, "");
         return;
     }
-    wait_add(h, c, then, h->commit && stage_empty(&h->stage), owns);
-    if (!h->commit)
+    wait_add(h, c, then, handle_committing(h) && !handle_has_pending(h), owns);
+    if (!handle_committing(h))
         commit_start(h);
 }
 
-void handle_commit(struct handle *h, struct call *c, call_then *then) { commit_for(h, c, then, true); }
-void handle_await(struct handle *h, struct call *c, call_then *then) { commit_for(h, c, then, false); }
+void commit_own(struct handle *h, struct call *c, call_then *then) { commit_for(h, c, then, true); }
+void commit_await(struct handle *h, struct call *c, call_then *then) { commit_for(h, c, then, false); }
+
+void commit_resume(struct handle *h)
+{
+    if (handle_committing(h))
+        return; /* The end of that commit serves the queue. */
+    if (handle_has_pending(h) && (h->commit.queued || h->released))
+        commit_start(h);
+    else if (h->commit.queued) /* The orphan has taken the writes, or had no room for them. */
+        wait_end_all(h, false, commit_take_failure(h), "");
+}
+
+void commit_and_release(struct handle *h)
+{
+    handle_ref(h);
+    h->released = true;
+    if (h->commit.failed)
+        write_buffer_release(&h->pending.buffer); /* The program or the error log has the error. */
+    if (!handle_committing(h) && handle_has_pending(h))
+        commit_start(h);
+    handle_unref(h);
+}
 
 /* ---- values that are too large for one request ---- */
 
-static void spill_now(struct handle *h, struct call *c, call_then *then)
+static void upload_piece(struct handle *h, struct call *c, call_then *then)
 {
-    enum rgkv_err err = h->spill ? spill_failed(h->spill) : RGKV_OK;
+    enum rgkv_err err = h->pending.upload ? multipart_failed(h->pending.upload) : RGKV_OK;
     if (err) {
         then(c, err, rgkv_err_sentence(err));
         return;
     }
-    if (!h->spill)
-        h->spill = spill_new(h->m, h->node);
-    spill_add(h->spill, &h->stage);
-    handle_list(h);
+    if (!h->pending.upload)
+        h->pending.upload = multipart_new(h->m, h->node);
+    multipart_add(h->pending.upload, &h->pending.buffer);
+    dirty_update_lists(h);
     then(c, RGKV_OK, "");
 }
 
-void handle_spill(struct handle *h, struct call *c, call_then *then)
+void commit_make_room(struct handle *h, struct call *c, call_then *then)
 {
-    ASSERT(h->stage.whole || h->stage.spilled);
-    if (h->commit)
-        wait_add(h, c, then, true, true); /* one value at a time is on its way */
-    else if (h->spill && !spill_failed(h->spill) && !spill_has_room(h->spill))
-        spill_wait(h->spill, false, c, then);
+    if (!write_buffer_is_value(&h->pending.buffer))
+        commit_own(h, c, then);
+    else if (handle_committing(h))
+        wait_add(h, c, then, true, true); /* Only one value is in flight at a time. */
+    else if (h->pending.upload && !multipart_failed(h->pending.upload) && !multipart_has_room(h->pending.upload))
+        multipart_wait(h->pending.upload, false, c, then);
     else
-        spill_now(h, c, then);
+        upload_piece(h, c, then);
 }
 
-void commit_idle(uv_timer_t *timer)
+/* ---- the idle timer ---- */
+
+static bool is_idle(const struct handle *h, uint64_t now_us)
+{
+    bool uploads = h->pending.upload && multipart_busy(h->pending.upload);
+    return !handle_committing(h) && !h->commit.failed && h->pending.buffer.written && !uploads &&
+           now_us - h->dirty.touched_us >= IDLE_US;
+}
+
+static void commit_idle(uv_timer_t *timer)
 {
     struct mount *m = timer->data;
     uint64_t now = mount_now_us(m);
-    struct handle *h, *next;
-    DL_FOREACH_SAFE(m->staged, h, next)
-        if (!h->commit && !h->failed && h->stage.written && !(h->spill && spill_busy(h->spill)) && now - h->touched_us >= SILENCE_US)
+    for (struct handle *h = m->dirty, *next; h; h = next) {
+        next = h->dirty.next;
+        if (is_idle(h, now))
             commit_start(h);
+    }
+}
+
+void commit_schedule(struct handle *h, const struct call *c)
+{
+    users_set_writer(&h->users, call_thread(c));
+    h->dirty.mtime_ns = mount_wall_ns();
+    h->dirty.touched_us = mount_now_us(h->m);
+    h->dirty.clear_suid |= c->clears_suid;
+    h->dirty.mode = dirty_mode(h, c);
+    if (!h->pending.since_us)
+        h->pending.since_us = h->dirty.touched_us;
+    h->commit.failed = RGKV_OK;
+    dirty_update_lists(h);
+    if (h->m->dirty && !uv_is_active((uv_handle_t *)h->m->idle))
+        uv_timer_start(h->m->idle, commit_idle, IDLE_CHECK_MS, IDLE_CHECK_MS);
+}
+
+/* ---- outcomes without a commit ---- */
+
+static void changed_in_store(struct handle *h, bool drop_pending)
+{
+    if (drop_pending)
+        write_buffer_release(&h->pending.buffer);
+    h->dirty.empty = h->dirty.created = false;
+    h->commit.failed = RGKV_OK;
+    pin_drop(&h->version.pin);
+    dirty_update_lists(h);
+}
+
+void commit_appended(struct handle *h) { changed_in_store(h, dirty_only_creates(h)); }
+void commit_cloned(struct handle *h) { changed_in_store(h, true); }
+
+void commit_to_orphan(struct inode *n)
+{
+    for (struct handle *h = n->handles; h; h = h->node_next) {
+        struct write_buffer *b = &h->pending.buffer;
+        if (handle_committing(h) || write_buffer_empty(b))
+            continue;
+        if (b->whole && b->fresh && orphan_size(n))
+            write_buffer_lost_race(b); /* Another mount has begun the value. */
+        h->commit.failed = h->pending.upload ? RGKV_TOO_LARGE : orphan_apply(n, b);
+        h->commit.reported = h->dirty.created = false;
+        dirty_drop_upload(h);
+        write_buffer_release(b);
+    }
+    if (!n->last.type && n->handles) {
+        const struct dirty *d = &n->handles->dirty;
+        n->last = (struct kv_attr){.type = KV_FILE, .mode = d->mode, .uid = d->uid, .gid = d->gid};
+    }
+}
+
+void commit_set_failure(struct handle *h, enum rgkv_err err)
+{
+    h->commit.failed = err;
+    h->commit.reported = true;
+}
+
+enum rgkv_err commit_take_failure(struct handle *h)
+{
+    enum rgkv_err err = h->commit.reported ? RGKV_OK : h->commit.failed;
+    h->commit.reported = true;
+    return err;
 }

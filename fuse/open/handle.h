@@ -1,105 +1,56 @@
-/* An open file: what is staged on it, the commit that carries it to the store, and the version that it reads.
- *
- *     writes ──▶ stage ──handle_commit──▶ flying ──answered──▶ gone, or back under the stage and `failed`
- *
- * At most one commit of a handle is under way; what is written meanwhile goes into the stage and the next commit. After a failed commit
- * nothing is sent by flush, release or silence, for the caller was told that it failed; the next write tries again, but for ranges that may
- * have been written (P28: nothing under a new identity). */
+/* An open file. Each part has a header of its own, and the file of that name owns it. */
 #ifndef RGKV_FUSE_HANDLE_H
 #define RGKV_FUSE_HANDLE_H
 
-#include "fuse/call/call.h"
-#include "fuse/open/pin.h"
-#include "fuse/open/write_buffer.h"
-#include "fuse/caller/uring.h"
+#include <fcntl.h>
 
-struct ahead;
-struct handle_wait;
-struct kept;
-struct spill;
+#include "fuse/caller/uring.h"
+#include "fuse/caller/users.h"
+#include "fuse/open/ahead.h"
+#include "fuse/open/commit.h"
+#include "fuse/open/dirty.h"
+#include "fuse/open/retain.h"
+#include "fuse/open/version.h"
 
 struct handle {
     struct mount *m;
-    struct inode *node;            /* a reference */
-    uint64_t number;               /* of the kernel's, that it was opened by */
-    int flags;                     /* of open(2) */
-    uint32_t mode, uid, gid;       /* of the creation */
-    bool created;                  /* a creation that is staged: the store does not have the file yet */
-    bool clear_suid;               /* written by somebody but root */
-    int opener;                    /* the thread that opened it; 0: it cannot be seen */
-    int writer;                    /* the thread that staged last */
-    long writer_process;           /* of that; asked while the thread is there: it may end and its process go on. 0: not known */
-    uint64_t writer_files;         /* the last writer's table of descriptors, as the kernel names it; 0: not known */
-    uint64_t closed_by;            /* the first table of descriptors, of a process that cannot be seen, that closed it before anything was written; 0: none */
-    int64_t staged_ns;             /* wall clock of that */
-    uint64_t touched_us;           /* monotonic clock of that */
-    uint64_t staged_us, flying_us; /* of the first that is in `stage`, in `flying` */
-    struct stage stage, flying;
-    struct spill *spill, *flying_spill; /* of `stage` and `flying`, if they are spilled */
-    bool empty;                    /* the store's file held nothing when it was opened: the first write may begin a whole value */
-    struct stage_mark stage_mark, flying_mark;
-    const void *marker, *flying_marker; /* the calls that set stage_mark, flying_mark */
-    bool stage_marked, flying_marked; /* a failed commit takes the last write back to the mark */
-    struct call *commit;           /* carries `flying` */
-    struct handle_wait *waiting;   /* for `flying` */
-    bool telling;                  /* commit_over tells those of the last commit: the next one starts at its end */
-    struct handle_wait *queued;    /* for what is staged, behind `flying` */
-    enum rgkv_err failed;          /* of the last commit */
-    bool reported;                 /* its writer was told */
-    bool released;                 /* the kernel has let go: free when nothing is under way */
-    unsigned held;                 /* calls and functions that still need it */
-    struct uring_file uring;
-    struct pin pin;
-    struct pin opened;             /* the version that its number has, once the pin has moved on from it (version.h) */
-    bool paged;                    /* the kernel has asked for pages */
-    struct kept *kept;             /* the version that it reads, if that was replaced (keep.h); or NULL */
-    bool watched, looking;         /* in m->watched; it is being looked at, or copied */
-    struct handle *watched_prev, *watched_next;
-    struct ahead *ahead;           /* or NULL (ahead.h) */
-    uint64_t ahead_first, ahead_next; /* reads in a row: where they began, where the last one ended */
-    bool listed;                   /* in m->staged */
-    struct handle *prev, *next;    /* m->staged */
-    struct handle *node_prev, *node_next; /* node->handles */
-    struct handle *staged_prev, *staged_next; /* node->staged */
+    struct inode *node;                   /* A reference. */
+    uint64_t node_id;                     /* The kernel's id through which the file was opened. */
+    int flags;                            /* The flags of open(2). */
+    unsigned refs;                        /* Calls and functions that still use the handle. */
+    bool released;                        /* The kernel has released it. It is freed once nothing is in flight. */
+    struct handle *node_prev, *node_next; /* The list node->handles. */
+
+    struct users users;          /* The programs that opened and wrote the file. */
+    struct batch pending;        /* The writes that are not sent yet (dirty.h). */
+    struct dirty dirty;          /* The attributes that go with them. */
+    struct commit commit;        /* The commit in flight, and the calls that wait for it. */
+    struct read_version version; /* The version being read. */
+    struct retained *retained;   /* Its copy, in case it is replaced; NULL if none can be needed. */
+    struct ahead ahead;          /* Prefetched blocks. */
+    struct uring_file uring;     /* Reads and writes through io_uring. */
 };
 
-struct handle *handle_new(struct mount *m, struct inode *n, const struct fuse_file_info *fi, const struct fuse_ctx *who);
-struct handle *handle_of(const struct fuse_file_info *fi);
-/* The kernel's release (or the end of the mount): what is staged is committed, then the handle is freed. */
-void handle_released(struct handle *h);
-/* A call that works on the handle keeps it, whatever the kernel does meanwhile. */
-struct handle *handle_hold(struct handle *h);
-void handle_let_go(struct handle *h);
+struct handle *handle_new(struct mount *m, struct inode *n, const struct fuse_file_info *fi,
+                          const struct fuse_ctx *who);
+/* A reference keeps the handle beyond the kernel's release (commit_and_release). handle_unref may free it. */
+struct handle *handle_ref(struct handle *h);
+void handle_unref(struct handle *h);
 
-/* ---- staging ---- */
+static inline struct handle *handle_of(const struct fuse_file_info *fi) { return (struct handle *)(uintptr_t)fi->fh; }
+static inline bool handle_may_write(const struct handle *h) { return (h->flags & O_ACCMODE) != O_RDONLY; }
+static inline bool handle_is_rdwr(const struct handle *h) { return (h->flags & O_ACCMODE) == O_RDWR; }
+static inline bool handle_committing(const struct handle *h) { return h->commit.call != NULL; }
+static inline bool handle_has_pending(const struct handle *h) { return !write_buffer_empty(&h->pending.buffer); }
+static inline bool handle_is_dirty(const struct handle *h) { return handle_committing(h) || handle_has_pending(h); }
 
-/* Opened to read and change what is there: whoever empties it by ftruncate changes it in place, and begins no value that others see when it is whole. */
+/* True if the file was opened to read and change its contents. An ftruncate to 0 is then a change in place, not the
+ * start of a new value that others see only when it is complete. */
 bool handle_updates(const struct handle *h);
 
-bool handle_staged(const struct handle *h);        /* something is staged or on its way */
-bool handle_held_back(const struct handle *h);     /* … and stays here, for its name may be going (leave.h) */
-uint64_t handle_size(const struct handle *h, uint64_t base);
-void handle_list(struct handle *h);                /* keeps m->staged, and the timer that looks at it, as they should be */
-/* Notes who staged something, after it was done. */
-void handle_touch(struct handle *h, const struct call *c);
-/* The mode of a file that comes into being by a write of this call, which may clear setuid and setgid. */
-uint32_t handle_mode(const struct handle *h, const struct call *c);
-/* Did this user (proc_user), or another thread of its process, stage last? 0: no. */
-bool handle_staged_by(const struct handle *h, int user);
-/* Or open the file (and hand it on to the process that writes)? */
+/* users_is_writer, users_include and users_still_open for this file. */
 bool handle_written_by(const struct handle *h, int user);
-/* Before a write that will be committed at once, of the call `who`: a failure takes it back. */
-void handle_mark(struct handle *h, const void *who);
-/* It failed or was interrupted, and waited behind another commit: it was never sent. `who`: of that call's write only; NULL: whoever's. */
-void handle_take_back(struct handle *h, const void *who);
-/* The next write begins a value of its own if the file is still empty: then it is one Put, atomic at any size. */
-void handle_begin_value(struct handle *h);
-void handle_cleared(struct handle *h);             /* its stage was cleared: what went ahead of it is given up */
-/* Nothing is staged but the creation itself: an Append does that along the way. */
-bool handle_only_creates(const struct handle *h);
-void handle_appended(struct handle *h);            /* such an Append was acknowledged */
-void handle_stored(struct handle *h);              /* the store has a value that takes the place of what is staged */
-/* A failure that nobody was told of yet; OK: none. Telling it once is enough. */
-enum rgkv_err handle_take_failure(struct handle *h);
+bool handle_used_by(const struct handle *h, int user);
+bool handle_still_open(struct handle *h, int tid, enum proc_closing why, uint64_t files);
 
 #endif

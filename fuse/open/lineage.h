@@ -1,11 +1,13 @@
-/* Whether two versions of a file count as one for a reader. They do if only appends, and changes that this mount made in place, lie between them.
- * Both facts come from the store: attr.base, and the base that a change was applied to (KV_BASE_BEFORE). Pure. */
+/* Decides whether two versions of a file count as one for a reader. They do if only appends and this mount's changes in
+ * place lie between them. The store supplies both facts: attr.base, and the base before a change (KV_BASE_BEFORE).
+ * Pure. */
 #ifndef RGKV_FUSE_LINEAGE_H
 #define RGKV_FUSE_LINEAGE_H
 
 #include "fuse/inode/inode.h"
 
-/* This mount changed the value in place. It had the base `base_before`, and has `version` now. Replies may come in any order. */
+/* Records that this mount changed the value in place, from `base_before` to `version`. Replies may come in any
+ * order. */
 void lineage_add(struct lineage *l, uint64_t base_before, uint64_t version);
 /* The oldest version that a value with this base continues. */
 uint64_t lineage_base(const struct lineage *l, uint64_t base);

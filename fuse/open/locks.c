@@ -13,10 +13,9 @@ struct file_key {
 
 struct locked_file {
     struct file_key key;
-    struct held
-        *held; /* those of one owner stand together, in the order of their bytes. NULL: only inside of a function */
+    struct held *held;         /* grouped by owner, then sorted by offset; NULL only during a change */
     struct lock_wait *waiting; /* the longest waiting first */
-    bool let_go;               /* something, since those that wait were looked at */
+    bool released;             /* a lock was released since the waiters last retried */
     UT_hash_handle hh;
 };
 
@@ -67,7 +66,7 @@ static bool conflict(const struct lock *want, const struct lock *held)
     return want->type == LOCK_EXCLUSIVE || held->type == LOCK_EXCLUSIVE;
 }
 
-static const struct lock *in_the_way(const struct locked_file *f, const struct lock *want)
+static const struct lock *first_conflict(const struct locked_file *f, const struct lock *want)
 {
     const struct held *h;
     for (h = f->held; h && !conflict(want, &h->lock); h = h->next)
@@ -83,8 +82,8 @@ static struct held *first_of(const struct locked_file *f, uint64_t owner)
     return h;
 }
 
-/* An older lock of the same owner behind a new one in the list: the new one takes it in, or cuts it. */
-static void give_way(struct locks *t, struct locked_file *f, struct held *old, struct held *new)
+/* Merges an older lock of the same owner into the new one, or cuts it. `old` follows `new` in the list. */
+static void merge_or_cut(struct locks *t, struct locked_file *f, struct held *old, struct held *new)
 {
     struct lock *o = &old->lock, *n = &new->lock;
     if (o->type == n->type && touch(o, n)) {
@@ -93,7 +92,7 @@ static void give_way(struct locks *t, struct locked_file *f, struct held *old, s
         drop(t, f, old);
         return;
     }
-    f->let_go |= overlap(o, n);
+    f->released |= overlap(o, n);
     if (o->first < n->first) {
         struct held *left = hold(t, o);
         left->lock.last = MIN(o->last, n->first - 1);
@@ -105,7 +104,7 @@ static void give_way(struct locks *t, struct locked_file *f, struct held *old, s
         drop(t, f, old);
 }
 
-/* The first of the owner's locks that a lock from this byte on could touch, or what stands behind them; NULL: the end of the list. */
+/* The insertion point: the owner's first lock that does not end before `want` could touch it. NULL: the list's end. */
 static struct held *place_of(const struct locked_file *f, const struct lock *want)
 {
     struct held *h;
@@ -123,7 +122,7 @@ static void take(struct locks *t, struct locked_file *f, const struct lock *want
         DL_APPEND(f->held, new);
     for (; old && old->lock.owner == want->owner && old->lock.first - 1 <= new->lock.last; old = next) {
         next = old->next;
-        give_way(t, f, old, new);
+        merge_or_cut(t, f, old, new);
     }
     if (want->type == LOCK_NONE)
         drop(t, f, new);
@@ -144,15 +143,16 @@ static bool too_many(const struct locks *t, const struct locked_file *f, const s
     return t->held + 2 > LOCKS_HELD_MAX && (want->type != LOCK_NONE || splits(f, want));
 }
 
-/* ---- those that wait ---- */
+/* ---- waiters ---- */
 
-/* Follows the owners that wait for each other until there is no new one: an owner with several threads may wait for several. */
+/* Follows the chain of waiting owners. The steps are bounded, because the chain may run into another cycle: an owner
+ * with several threads may wait for several locks. */
 static bool closes_cycle(const struct locks *t, const struct lock *want, const struct lock *other)
 {
     for (unsigned left = HASH_CNT(by_owner, t->waiting); other && left; left--) {
         const struct lock_wait *w;
         HASH_FIND(by_owner, t->waiting, &other->owner, sizeof other->owner, w);
-        other = w ? in_the_way(w->at, &w->want) : NULL;
+        other = w ? first_conflict(w->at, &w->want) : NULL;
         if (other && other->owner == want->owner)
             return true;
     }
@@ -161,7 +161,7 @@ static bool closes_cycle(const struct locks *t, const struct lock *want, const s
 
 static int try(struct locks *t, struct locked_file *f, const struct lock *want, bool waits)
 {
-    const struct lock *other = in_the_way(f, want);
+    const struct lock *other = first_conflict(f, want);
     if (other && waits && want->kind == LOCK_RANGES && closes_cycle(t, want, other))
         return EDEADLK;
     if (other)
@@ -187,12 +187,12 @@ void locks_cancel(struct locks *t, struct lock_wait *w)
         HASH_DELETE(by_owner, t->waiting, w);
 }
 
-/* A lock that is granted may be a downgrade, so that others can go on, too. */
-static void look_at_waiting(struct locks *t, struct locked_file *f)
+/* A granted lock may be a downgrade, which unblocks further waiters. */
+static void retry_waiters(struct locks *t, struct locked_file *f)
 {
-    while (f->let_go) {
+    while (f->released) {
         struct lock_wait *w, *next;
-        f->let_go = false;
+        f->released = false;
         DL_FOREACH_SAFE(f->waiting, w, next) {
             w->err = try(t, f, &w->want, true);
             if (w->err == EINPROGRESS)
@@ -205,7 +205,7 @@ static void look_at_waiting(struct locks *t, struct locked_file *f)
 
 static void settle(struct locks *t, struct locked_file *f)
 {
-    look_at_waiting(t, f);
+    retry_waiters(t, f);
     if (f->held)
         return;
     ASSERT(!f->waiting);
@@ -221,7 +221,7 @@ struct lock_wait *locks_ended(struct locks *t)
     return w;
 }
 
-/* ---- what is asked ---- */
+/* ---- requests ---- */
 
 int locks_set(struct locks *t, const struct lock *want, struct lock_wait *wait)
 {
@@ -232,7 +232,7 @@ int locks_set(struct locks *t, const struct lock *want, struct lock_wait *wait)
         f = file_new(t, want->file, want->kind);
     struct held *own = want->kind == LOCK_FILES ? first_of(f, want->owner) : NULL;
     if (own && own->lock.type != want->type) {
-        f->let_go = true;
+        f->released = true;
         drop(t, f, own);
     }
     int err = try(t, f, want, wait != NULL);
@@ -246,7 +246,7 @@ const struct lock *locks_test(const struct locks *t, const struct lock *want)
 {
     const struct locked_file *f = file_find(t, want->file, want->kind);
     if (!f || want->type != LOCK_NONE)
-        return f ? in_the_way(f, want) : NULL;
+        return f ? first_conflict(f, want) : NULL;
     const struct held *h;
     for (h = first_of(f, want->owner); h && h->lock.owner == want->owner; h = h->next)
         if (overlap(&h->lock, want))
@@ -257,8 +257,8 @@ const struct lock *locks_test(const struct locks *t, const struct lock *want)
 static bool is_owned(const struct lock *l, uint64_t owner) { return l->owner == owner; }
 static bool is_through(const struct lock *l, uint64_t through) { return l->through == through; }
 
-static void let_go(struct locks *t, uint64_t file, enum lock_kind kind,
-                   bool (*is)(const struct lock *l, uint64_t whose), uint64_t whose)
+static void release_matching(struct locks *t, uint64_t file, enum lock_kind kind,
+                             bool (*is)(const struct lock *l, uint64_t whose), uint64_t whose)
 {
     struct locked_file *f = file_find(t, file, kind);
     if (!f)
@@ -266,18 +266,21 @@ static void let_go(struct locks *t, uint64_t file, enum lock_kind kind,
     struct held *h, *next;
     DL_FOREACH_SAFE(f->held, h, next)
         if (is(&h->lock, whose)) {
-            f->let_go = true;
+            f->released = true;
             drop(t, f, h);
         }
     settle(t, f);
 }
 
-void locks_closed(struct locks *t, uint64_t file, uint64_t owner) { let_go(t, file, LOCK_RANGES, is_owned, owner); }
+void locks_closed(struct locks *t, uint64_t file, uint64_t owner)
+{
+    release_matching(t, file, LOCK_RANGES, is_owned, owner);
+}
 
 void locks_released(struct locks *t, uint64_t file, uint64_t through)
 {
-    let_go(t, file, LOCK_RANGES, is_through, through);
-    let_go(t, file, LOCK_FILES, is_through, through);
+    release_matching(t, file, LOCK_RANGES, is_through, through);
+    release_matching(t, file, LOCK_FILES, is_through, through);
 }
 
 void locks_free(struct locks *t)

@@ -1,7 +1,8 @@
-/* A file's type and permissions: as the store keeps them, and as st_mode shows them.
+/* Converts a file's type and permissions between the store's form and st_mode.
  *
- * Pipes and sockets connect the programs of one machine, so the store only has to say what they are. It keeps them as symbolic links with a bit in
- * the mode: every release can store that, and an older mount shows a link. They cannot have setuid or setgid. */
+ * Pipes and sockets connect the programs of one machine, so the store needs only their type. It keeps them as symbolic
+ * links with a bit in the mode: every release can store that, and an older mount shows a link. They cannot have setuid
+ * or setgid. */
 #ifndef RGKV_FUSE_MODE_H
 #define RGKV_FUSE_MODE_H
 
@@ -11,7 +12,7 @@
 
 mode_t mode_shown(const struct kv_attr *a);
 bool mode_is_special(const struct kv_attr *a);               /* a pipe or a socket */
-uint32_t mode_of_special(mode_t mode);                       /* what to store for mknod(2) of one */
-uint32_t mode_changed(const struct kv_attr *a, mode_t mode); /* what to store for chmod(2) of any file */
+uint32_t mode_of_special(mode_t mode);                       /* the stored mode for mknod(2) of one */
+uint32_t mode_changed(const struct kv_attr *a, mode_t mode); /* the stored mode for chmod(2) of any file */
 
 #endif

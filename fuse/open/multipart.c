@@ -3,100 +3,100 @@
 #include <stdio.h>
 #include <utlist.h>
 
-/* One piece: first in `queue` with its bytes, then in `flying`, where the client has them. A piece that overlaps one that is under way, or that
- * changes the size, waits: two requests in flight may be applied in any order. */
+/* A piece is first in `queue` with its bytes, then in `in_flight`, where the client has a copy. Two requests in flight
+ * may be applied in any order, so a piece waits if it overlaps one in flight or changes the size. */
 struct piece {
-    struct call call;              /* nobody's: counts as background work of the mount */
-    struct spill *s;
+    struct call call; /* Counted as background work of the mount. */
+    struct multipart *u;
     struct kv_request q;
     struct kv_range *ranges;
     struct buf data;
     size_t bytes;
-    uint64_t from, to;             /* what it touches */
+    uint64_t from, to; /* The span of its ranges. */
     struct piece *prev, *next;
 };
 
-struct spill_waiter {
-    struct spill *s;
+struct multipart_waiter {
+    struct multipart *u;
     struct call *call;
     bool all;
-    spill_then *then;
-    struct spill_waiter *prev, *next;
+    call_then *then;
+    struct multipart_waiter *prev, *next;
 };
 
-struct spill {
+struct multipart {
     struct mount *m;
-    struct inode *node;            /* a reference */
-    struct kv_upload staged;       /* id 0: not open yet */
+    struct inode *node;      /* A reference. */
+    struct kv_upload upload; /* The id is 0 until the upload is open. */
     uint64_t size;
-    struct piece *queue, *flying;
-    unsigned n;                    /* of both */
-    unsigned asked;                /* calls under way, the opening too */
+    struct piece *queue, *in_flight;
+    unsigned n;    /* Pieces in both lists. */
+    unsigned refs; /* Requests in flight, and a running wake_waiters. */
     enum rgkv_err err;
     char why[160];
-    bool over, dropped;            /* committed or given up: freed when nothing is under way */
-    struct spill_waiter *waiters;
+    bool ended, dropped; /* Committed or abandoned. It is freed when `refs` is 0. */
+    struct multipart_waiter *waiters;
 };
 
-static void collect(struct spill *s)
+static void collect(struct multipart *u)
 {
-    if (!s->over || s->asked)
+    if (!u->ended || u->refs)
         return;
-    ASSERT(!s->waiters && !s->n);
-    inode_unref(&s->m->inodes, s->node);
-    mem_free(s);
+    ASSERT(!u->waiters && !u->n);
+    inode_unref(&u->m->inodes, u->node);
+    mem_free(u);
 }
 
 /* ---- waiting ---- */
 
-static bool answers(const struct spill *s, const struct spill_waiter *w)
+static bool wait_is_over(const struct multipart *u, const struct multipart_waiter *w)
 {
-    if (s->err)
-        return !w->all || !s->flying;
-    return w->all ? !s->n && s->staged.id : spill_has_room(s);
+    if (u->err)
+        return !w->all || !u->in_flight;
+    return w->all ? !u->n && u->upload.id : multipart_has_room(u);
 }
 
-static void waiter_end(struct spill_waiter *w, enum rgkv_err err, const char *why)
+static void waiter_end(struct multipart_waiter *w, enum rgkv_err err, const char *why)
 {
     struct call *c = w->call;
-    spill_then *then = w->then;
-    DL_DELETE(w->s->waiters, w);
+    call_then *then = w->then;
+    DL_DELETE(w->u->waiters, w);
     c->cancel = NULL;
     c->waits = NULL;
     mem_free(w);
     then(c, err, why);
 }
 
-/* One is told at a time, for what it does may change everything. */
-static void tell_waiters(struct spill *s)
+/* A woken call may change the list, so the search restarts after each. */
+static void wake_waiters(struct multipart *u)
 {
-    struct spill_waiter *w, *next;
-    s->asked++; /* stays meanwhile */
-    for (w = s->waiters; w; w = next) {
+    struct multipart_waiter *w, *next;
+    u->refs++;
+    for (w = u->waiters; w; w = next) {
         next = w->next;
-        if (!answers(s, w))
+        if (!wait_is_over(u, w))
             continue;
-        waiter_end(w, s->err, s->err ? s->why : "");
-        next = s->waiters;
+        waiter_end(w, u->err, u->err ? u->why : "");
+        next = u->waiters;
     }
-    s->asked--;
+    u->refs--;
 }
 
 static void wait_cancel(struct call *c) { waiter_end(c->waits, RGKV_CANCELLED, rgkv_err_sentence(RGKV_CANCELLED)); }
 
-void spill_wait(struct spill *s, bool all, struct call *c, spill_then *then)
+void multipart_wait(struct multipart *u, bool all, struct call *c, call_then *then)
 {
-    struct spill_waiter *w = mem_zalloc(sizeof *w);
-    *w = (struct spill_waiter){.s = s, .call = c, .all = all, .then = then};
-    if (answers(s, w)) {
+    struct multipart_waiter *w = mem_zalloc(sizeof *w);
+    *w = (struct multipart_waiter){.u = u, .call = c, .all = all, .then = then};
+    if (wait_is_over(u, w)) {
         mem_free(w);
-        then(c, s->err, s->err ? s->why : "");
+        then(c, u->err, u->err ? u->why : "");
         return;
     }
     ASSERT(!c->cancel);
     c->cancel = wait_cancel;
     c->waits = w;
-    DL_APPEND(s->waiters, w);
+    DL_APPEND(u->waiters, w);
 }
 
 /* ---- pieces ---- */
@@ -108,31 +108,32 @@ static void piece_release(struct call *c)
     mem_free(p->ranges);
 }
 
-static void piece_gone(struct spill *s, struct piece **list, struct piece *p)
+static void piece_free(struct multipart *u, struct piece **list, struct piece *p)
 {
     DL_DELETE(*list, p);
-    s->n--;
-    s->m->spilled_bytes -= p->bytes;
-    s->m->background--;
+    u->n--;
+    u->m->multipart_bytes -= p->bytes;
+    u->m->background--;
     call_end(&p->call);
 }
 
-static void forget_queue(struct spill *s)
+static void drop_queue(struct multipart *u)
 {
-    while (s->queue)
-        piece_gone(s, &s->queue, s->queue);
+    while (u->queue)
+        piece_free(u, &u->queue, u->queue);
 }
 
-/* What was not committed was not done, whatever became of a piece. */
-static void fail(struct spill *s, enum rgkv_err err, const char *why)
+/* Without the commit the value is unchanged, so the error is never UNKNOWN. */
+static void fail(struct multipart *u, enum rgkv_err err, const char *why)
 {
-    if (err == RGKV_NOT_FOUND && s->node->ino)
+    if (err == RGKV_NOT_FOUND && u->node->ino)
         err = RGKV_STALE;
-    if (!s->err) {
-        s->err = err == RGKV_UNKNOWN || err == RGKV_CANCELLED ? RGKV_UNREACHABLE : err; /* who comes later was not interrupted */
-        snprintf(s->why, sizeof s->why, "a piece of the value could not be stored, so the value is as it was: %s", why);
+    if (!u->err) {
+        u->err = err == RGKV_UNKNOWN || err == RGKV_CANCELLED ? RGKV_UNREACHABLE
+                                                              : err; /* Later calls were not interrupted. */
+        snprintf(u->why, sizeof u->why, "a piece of the value could not be stored, so the value is as it was: %s", why);
     }
-    forget_queue(s);
+    drop_queue(u);
 }
 
 static bool conflicts(const struct piece *p, const struct piece *with)
@@ -140,10 +141,10 @@ static bool conflicts(const struct piece *p, const struct piece *with)
     return (p->q.flags | with->q.flags) & KV_TRUNCATE || (p->from < with->to && with->from < p->to);
 }
 
-static bool may_go(const struct spill *s, const struct piece *p)
+static bool may_send(const struct multipart *u, const struct piece *p)
 {
     const struct piece *with;
-    DL_FOREACH(s->flying, with)
+    DL_FOREACH(u->in_flight, with)
         if (conflicts(p, with))
             return false;
     return true;
@@ -151,34 +152,34 @@ static bool may_go(const struct spill *s, const struct piece *p)
 
 static void piece_done(struct call *c, const struct client_effect *e);
 
-static void pump(struct spill *s)
+static void pump(struct multipart *u)
 {
     struct piece *p;
-    while ((p = s->queue) && s->staged.id && !s->err && may_go(s, p)) {
-        DL_DELETE(s->queue, p);
-        DL_APPEND(s->flying, p);
-        s->asked++;
-        p->q.upload.id = s->staged.id;
-        call_ask_node(&p->call, s->node, &p->q, piece_done);
-        buf_release(&p->data); /* the client has its copy */
+    while ((p = u->queue) && u->upload.id && !u->err && may_send(u, p)) {
+        DL_DELETE(u->queue, p);
+        DL_APPEND(u->in_flight, p);
+        u->refs++;
+        p->q.upload.id = u->upload.id;
+        call_ask_node(&p->call, u->node, &p->q, piece_done);
+        buf_release(&p->data); /* The client has a copy. */
     }
 }
 
 static void piece_done(struct call *c, const struct client_effect *e)
 {
     struct piece *p = (struct piece *)c;
-    struct spill *s = p->s;
+    struct multipart *u = p->u;
     if (e->err)
-        fail(s, e->err, e->why);
-    piece_gone(s, &s->flying, p);
-    pump(s);
-    bool drop_waits = s->dropped;
-    tell_waiters(s);
-    s->asked--;
+        fail(u, e->err, e->why);
+    piece_free(u, &u->in_flight, p);
+    pump(u);
+    bool drop_waits = u->dropped;
+    wake_waiters(u);
+    u->refs--;
     if (drop_waits)
-        spill_abandon(s);
+        multipart_abandon(u);
     else
-        collect(s);
+        collect(u);
 }
 
 static void span(struct piece *p)
@@ -190,123 +191,123 @@ static void span(struct piece *p)
     }
 }
 
-static struct piece *piece_new(struct spill *s, struct stage *pending)
+static struct piece *piece_new(struct multipart *u, struct write_buffer *pending)
 {
-    struct piece *p = call_begin(s->m, NULL, "piece", sizeof *p);
-    p->s = s;
+    struct piece *p = call_begin(u->m, NULL, "piece", sizeof *p);
+    p->u = u;
     p->call.release = piece_release;
-    call_node(&p->call, s->node);
-    stage_take(pending, &p->q, &p->ranges, &p->data);
+    call_node(&p->call, u->node);
+    write_buffer_take(pending, &p->q, &p->ranges, &p->data);
     p->q.op = KV_UPLOAD_WRITE;
     p->bytes = p->data.len;
     span(p);
     return p;
 }
 
-void spill_add(struct spill *s, struct stage *pending)
+void multipart_add(struct multipart *u, struct write_buffer *pending)
 {
-    struct piece *p = piece_new(s, pending);
+    struct piece *p = piece_new(u, pending);
     if (!p->q.n_ranges && !(p->q.flags & KV_TRUNCATE)) {
         call_end(&p->call);
         return;
     }
-    s->staged.pieces++;
-    s->staged.hash += kv_piece_hash(&p->q);
+    u->upload.pieces++;
+    u->upload.hash += kv_piece_hash(&p->q);
     if (p->q.flags & KV_TRUNCATE)
-        s->size = p->q.new_size;
-    s->size = MAX(s->size, p->to);
-    s->n++;
-    s->m->spilled_bytes += p->bytes;
-    s->m->background++;
-    DL_APPEND(s->queue, p);
-    if (s->err)
-        forget_queue(s);
-    pump(s);
+        u->size = p->q.new_size;
+    u->size = MAX(u->size, p->to);
+    u->n++;
+    u->m->multipart_bytes += p->bytes;
+    u->m->background++;
+    DL_APPEND(u->queue, p);
+    if (u->err)
+        drop_queue(u);
+    pump(u);
 }
 
-bool spill_has_room(const struct spill *s)
+bool multipart_has_room(const struct multipart *u)
 {
-    return s->n < (s->m->spilled_bytes < SPILL_BYTES_MAX ? SPILL_PIECES_MAX : 1);
+    return u->n < (u->m->multipart_bytes < MULTIPART_BYTES_MAX ? MULTIPART_PIECES_MAX : 1);
 }
 
-bool spill_busy(const struct spill *s) { return s->n && !s->err; }
-uint64_t spill_size(const struct spill *s) { return s->size; }
-enum rgkv_err spill_failed(const struct spill *s) { return s->err; }
+bool multipart_busy(const struct multipart *u) { return u->n && !u->err; }
+uint64_t multipart_size(const struct multipart *u) { return u->size; }
+enum rgkv_err multipart_failed(const struct multipart *u) { return u->err; }
 
 /* ---- begin and end ---- */
 
 static void opened(struct call *c, const struct client_effect *e)
 {
-    struct spill *s = ((struct piece *)c)->s;
+    struct multipart *u = ((struct piece *)c)->u;
     if (e->err)
-        fail(s, e->err, e->why);
+        fail(u, e->err, e->why);
     else
-        s->staged.id = e->reply->attr.version;
-    pump(s);
-    tell_waiters(s);
+        u->upload.id = e->reply->attr.version;
+    pump(u);
+    wake_waiters(u);
     call_end(c);
-    s->asked--;
-    if (s->over && s->dropped && !s->err)
-        spill_abandon(s);
+    u->refs--;
+    if (u->ended && u->dropped && !u->err)
+        multipart_abandon(u);
     else
-        collect(s);
+        collect(u);
 }
 
-struct spill *spill_new(struct mount *m, struct inode *n)
+struct multipart *multipart_new(struct mount *m, struct inode *n)
 {
-    struct spill *s = mem_zalloc(sizeof *s);
-    *s = (struct spill){.m = m, .node = inode_ref(n), .asked = 1};
+    struct multipart *u = mem_zalloc(sizeof *u);
+    *u = (struct multipart){.m = m, .node = inode_ref(n), .refs = 1};
     struct piece *opening = call_begin(m, NULL, "piece", sizeof *opening);
-    opening->s = s;
+    opening->u = u;
     call_node(&opening->call, n);
     call_ask_node(&opening->call, n, &(struct kv_request){.op = KV_UPLOAD_OPEN}, opened);
-    return s;
+    return u;
 }
 
-void spill_request(const struct spill *s, struct kv_request *q)
+void multipart_request(const struct multipart *u, struct kv_request *q)
 {
-    q->upload = s->staged;
-    q->upload.length = s->size;
+    q->upload = u->upload;
+    q->upload.length = u->size;
     q->op = KV_PUT;
     q->flags |= KV_UPLOADED;
     q->data = BYTES_EMPTY;
 }
 
-void spill_free(struct spill *s)
+void multipart_free(struct multipart *u)
 {
-    s->over = true;
-    collect(s);
+    u->ended = true;
+    collect(u);
 }
 
 static void drop_done(struct call *c, const struct client_effect *e)
 {
-    struct spill *s = ((struct piece *)c)->s;
-    call_end(c); /* lost: it goes by time */
-    s->asked--;
-    collect(s);
+    struct multipart *u = ((struct piece *)c)->u;
+    call_end(c); /* If the request was lost, the upload expires. */
+    u->refs--;
+    collect(u);
 }
 
-static void drop(struct spill *s)
+static void drop(struct multipart *u)
 {
-    struct piece *c = call_begin(s->m, NULL, "piece", sizeof *c);
-    c->s = s;
-    call_node(&c->call, s->node);
-    s->asked++;
-    call_ask_node(&c->call, s->node, &(struct kv_request){.op = KV_UPLOAD_DROP, .upload.id = s->staged.id}, drop_done);
+    struct piece *c = call_begin(u->m, NULL, "piece", sizeof *c);
+    c->u = u;
+    call_node(&c->call, u->node);
+    u->refs++;
+    call_ask_node(&c->call, u->node, &(struct kv_request){.op = KV_UPLOAD_DROP, .upload.id = u->upload.id}, drop_done);
 }
 
-void spill_abandon(struct spill *s)
+void multipart_abandon(struct multipart *u)
 {
-    if (!s)
+    if (!u)
         return;
-    forget_queue(s);
-    while (s->waiters)
-        waiter_end(s->waiters, RGKV_OK, ""); /* who waits for room looks again at what is staged now */
-    s->over = s->dropped = true;
-    if (s->flying) /* a piece behind the drop would count against a key's limit again: piece_done comes back here */
+    drop_queue(u);
+    while (u->waiters)
+        waiter_end(u->waiters, RGKV_OK, ""); /* The writer tries the write buffer again. */
+    u->ended = u->dropped = true;
+    if (u->in_flight) /* A piece after the drop would count against a key's quota again. piece_done retries. */
         return;
-    if (s->staged.id && !s->m->stopping) /* a mount that ends asks for nothing new: what is left goes by time */
-        drop(s);
+    if (u->upload.id && !u->m->stopping) /* A stopping mount leaves the upload to expire. */
+        drop(u);
     else
-        collect(s); /* opened() comes back here */
+        collect(u); /* opened() retries. */
 }

@@ -1,35 +1,36 @@
-/* A value on its way to the store that is too large for one request: its pieces are sent ahead, into a stage that nobody sees (kv/fs/upload.c),
- * several at once; the commit that makes them the file's value comes last. Memory is bounded: who adds pieces waits for room.
+/* Multipart upload of a value that is too large for one request. Several pieces at a time go into an upload that
+ * readers do not see (kv/fs/upload.c), and a final commit makes them the file's value. Memory is bounded, because the
+ * writer waits for room.
  *
- *     spill_new ─▶ spill_add … (spill_wait for room) ─▶ spill_wait for all ─▶ spill_request: the commit ─▶ spill_free
- *                                                                             or given up:              ─▶ spill_abandon
+ *     new ─▶ add, wait for room … ─▶ wait for all ─▶ request (the commit) ─▶ free
+ *     at any step ─▶ abandon
  *
- * After an error nothing more is sent and every wait ends with it: the value is not whole, and will never be. */
-#ifndef RGKV_FUSE_SPILL_H
-#define RGKV_FUSE_SPILL_H
+ * After an error nothing more is sent, and every wait ends with that error. */
+#ifndef RGKV_FUSE_MULTIPART_H
+#define RGKV_FUSE_MULTIPART_H
 
 #include "fuse/call/call.h"
 #include "fuse/open/write_buffer.h"
 
-#define SPILL_PIECES_MAX 4u                /* of one value, not acknowledged yet */
-#define SPILL_BYTES_MAX (64u << 20)        /* of all of a mount; beyond, one piece at a time each */
+#define MULTIPART_PIECES_MAX 4u         /* Unacknowledged pieces of one value. */
+#define MULTIPART_BYTES_MAX (64u << 20) /* Of a mount. Beyond it each upload has one piece at a time. */
 
-struct spill;
+struct multipart;
 
-/* Opens the stage in the shard of the file. */
-struct spill *spill_new(struct mount *m, struct inode *n);
-/* What is staged in memory becomes the next piece (none if there is nothing). */
-void spill_add(struct spill *s, struct stage *pending);
-bool spill_has_room(const struct spill *s);
-bool spill_busy(const struct spill *s);            /* something is not acknowledged yet */
-uint64_t spill_size(const struct spill *s);        /* of the value, as far as it was added */
-enum rgkv_err spill_failed(const struct spill *s);
-/* Ends when there is room, or when all that was added is acknowledged; at once if that is so. CANCELLED by the caller's signal. */
-typedef void spill_then(struct call *c, enum rgkv_err err, const char *why);
-void spill_wait(struct spill *s, bool all, struct call *c, spill_then *then);
-/* Makes the request the commit of the upload. */
-void spill_request(const struct spill *s, struct kv_request *q);
-void spill_free(struct spill *s);                  /* it was committed */
-void spill_abandon(struct spill *s);               /* NULL is fine. The store is told, nobody waits for that */
+/* Opens an upload in the shard of the file. */
+struct multipart *multipart_new(struct mount *m, struct inode *n);
+/* Takes the contents of the buffer, if there are any, as the next piece. */
+void multipart_add(struct multipart *u, struct write_buffer *pending);
+bool multipart_has_room(const struct multipart *u);
+bool multipart_busy(const struct multipart *u);     /* A piece is not acknowledged yet. */
+uint64_t multipart_size(const struct multipart *u); /* The size of the value so far. */
+enum rgkv_err multipart_failed(const struct multipart *u);
+/* Waits for room, or with `all` until every piece is acknowledged. `then` may be called at once. A signal ends the wait
+ * with CANCELLED. */
+void multipart_wait(struct multipart *u, bool all, struct call *c, call_then *then);
+/* Makes `q` the commit of the upload. */
+void multipart_request(const struct multipart *u, struct kv_request *q);
+void multipart_free(struct multipart *u);    /* After the commit. */
+void multipart_abandon(struct multipart *u); /* Drops the upload in the background. NULL is fine. */
 
 #endif

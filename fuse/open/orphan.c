@@ -1,6 +1,6 @@
 #include "fuse/open/orphan.h"
 
-#include "fuse/open/handle.h"
+#include "fuse/open/write_buffer.h"
 
 struct orphan {
     struct mount *m;
@@ -81,29 +81,18 @@ void orphan_fetch(struct orphan_call *c, struct inode *n, orphan_then *then)
     if (c->fetch.orphan && n->type == KV_FILE && n->ino)
         next_piece(c);
     else
-        then(&c->call); /* a file that never reached the store: all there is is staged */
+        then(&c->call); /* a file that never reached the store: all there is is buffered */
 }
 
-void orphan_begin(struct orphan_call *c)
+bool orphan_begin(struct orphan_call *c)
 {
     struct inode *n = c->fetch.node;
     if (!c->fetch.orphan || n->orphan || (n->type == KV_FILE && !n->handles)) /* the last one may have been closed meanwhile */
-        return;
+        return false;
     n->orphan = c->fetch.orphan;
     n->orphan->attr = c->fetch.attr;
     c->fetch.orphan = NULL;
-    for (struct handle *h = n->handles; h; h = h->node_next)
-        if (!h->commit && !stage_empty(&h->stage)) {
-            if (h->stage.whole && h->stage.fresh && n->orphan->content.len)
-                stage_lost_race(&h->stage); /* the value was begun by another mount */
-            h->failed = h->spill ? RGKV_TOO_LARGE : orphan_apply(n, &h->stage);
-            handle_cleared(h);
-            h->reported = false;
-            stage_release(&h->stage);
-            h->created = false;
-        }
-    if (!n->last.type && n->handles)
-        n->last = (struct kv_attr){.type = KV_FILE, .mode = n->handles->mode, .uid = n->handles->uid, .gid = n->handles->gid};
+    return true;
 }
 
 void orphan_fetch_release(struct orphan_call *c)
@@ -113,14 +102,14 @@ void orphan_fetch_release(struct orphan_call *c)
     c->fetch.orphan = NULL;
 }
 
-enum rgkv_err orphan_apply(struct inode *n, const struct stage *s)
+enum rgkv_err orphan_apply(struct inode *n, const struct write_buffer *s)
 {
     struct orphan *o = n->orphan;
     size_t before = o->content.len;
-    enum rgkv_err err = fits(o, stage_size(s, before));
+    enum rgkv_err err = fits(o, write_buffer_size(s, before));
     if (err)
         return err;
-    stage_apply(s, &o->content);
+    write_buffer_apply(s, &o->content);
     o->m->orphan_bytes += o->content.len - before;
     return RGKV_OK;
 }

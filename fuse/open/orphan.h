@@ -10,7 +10,7 @@
 #define ORPHANS_BYTES_MAX (128u << 20) /* of all of a mount */
 
 struct orphan;
-struct stage;
+struct write_buffer;
 
 /* Fetches the node's content if it is an open file, in the caller's call; `then` goes on in any case, perhaps at
  * once, but not if the call is interrupted: then that is its answer. A content that cannot be had, or is too large, is left out. The node is an orphan only after orphan_begin. */
@@ -26,12 +26,12 @@ struct orphan_call {
     struct orphan_fetch fetch;
 };
 void orphan_fetch(struct orphan_call *c, struct inode *n, orphan_then *then);
-/* The name is gone: the node goes on with what was fetched and what was staged on its open files. */
-void orphan_begin(struct orphan_call *c);
+/* The name is gone. True if the node has become an orphan with the fetched content; commit_to_orphan must follow. */
+bool orphan_begin(struct orphan_call *c);
 void orphan_fetch_release(struct orphan_call *c);
 
 /* TOO_LARGE, NO_SPACE (all together): nothing was done. */
-MUST_USE enum rgkv_err orphan_apply(struct inode *n, const struct stage *s);
+MUST_USE enum rgkv_err orphan_apply(struct inode *n, const struct write_buffer *s);
 MUST_USE enum rgkv_err orphan_write(struct inode *n, uint64_t offset, struct bytes data, bool append);
 MUST_USE enum rgkv_err orphan_resize(struct inode *n, uint64_t length);
 struct bytes orphan_read(const struct inode *n, uint64_t offset, size_t size);

@@ -17,13 +17,20 @@ void pin_drop(struct pin *p)
 
 bool pin_rests(const struct pin *p, uint64_t now_us) { return (!p->served || p->next >= p->size) && now_us - p->used_us > PIN_REST_US; }
 
+bool pin_replaced(const struct pin *p, const struct lineage *l, const struct kv_attr *a)
+{
+    if (a->version == p->version)
+        return false;
+    return a->version > p->version ? lineage_base(l, a->base) > p->version : lineage_base(l, p->base) > a->version;
+}
+
 unsigned pin_facts(const struct pin *p, uint64_t offset, uint64_t now_us)
 {
     bool goes_on = offset == p->next, fresh = p->since_us && now_us - p->since_us <= PIN_FRESH_US;
     if (!p->set)
         return READ_UNPINNED;
     return (p->renew ? READ_RENEWED : 0) | (fresh ? READ_JUST_OPENED : 0) | (offset ? 0 : READ_AT_START) |
-           (p->roams ? READ_MAY_WRITE : 0) | (p->served ? 0 : READ_NOTHING_READ) | (goes_on ? 0 : READ_SEEKS) |
+           (p->may_write ? READ_MAY_WRITE : 0) | (p->served ? 0 : READ_NOTHING_READ) | (goes_on ? 0 : READ_SEEKS) |
            (offset >= p->size ? READ_AT_END : 0) | (p->end_seen && goes_on ? READ_END_SEEN : 0);
 }
 

@@ -2,7 +2,7 @@
 #ifndef RGKV_FUSE_PIN_H
 #define RGKV_FUSE_PIN_H
 
-#include "kv/kv.h"
+#include "fuse/open/lineage.h"
 
 #define PIN_HEAD_BYTES_MAX (128u << 10) /* of the value that travels with the open */
 #define PIN_FRESH_US 100000u            /* how long an open's value counts as new for the first read */
@@ -16,7 +16,7 @@ struct pin {
     uint64_t version, size, base;  /* as in kv_attr, and so are the times */
     int64_t mtime_ns, ctime_ns;
     uint64_t since_us;             /* when the open's value came; 0: a read took it */
-    bool roams;                    /* set once, by the owner: the handle may write as well */
+    bool may_write;                /* set once, by the owner: the handle may write as well */
     uint64_t next;                 /* where the last read ended */
     bool ended;                    /* that read returned nothing */
     bool end_seen;                 /* the program has surely seen that end */
@@ -31,6 +31,8 @@ void pin_drop(struct pin *p);
 /* A program that asks for the size now is not in the middle of reading: it has read nothing or all, a while ago. */
 bool pin_rests(const struct pin *p, uint64_t now_us);
 
+/* True unless the value `a` continues the pinned one, or the other way round. */
+bool pin_replaced(const struct pin *p, const struct lineage *l, const struct kv_attr *a);
 /* The facts (enum read_fact) that the pin knows of a read at `offset`. */
 unsigned pin_facts(const struct pin *p, uint64_t offset, uint64_t now_us);
 /* The bytes to ask for when the pin may move. A small value is taken whole: the store keeps no old version of it. */

@@ -25,7 +25,7 @@ static const struct read_case {
     {READ_JUST_OPENED | READ_AT_START, READ_PINNED},
     {READ_JUST_OPENED | READ_AT_END, READ_GROWN},
     {READ_JUST_OPENED, READ_PINNED},
-    /* A new pass begins; a database looks at another page. */
+    /* A new pass begins, or a database reads another page. */
     {READ_AT_START, READ_NEWEST},
     {READ_SEEKS | READ_MAY_WRITE, READ_NEWEST},
     /* A reader gets the end of its version once. A reader that tries again follows the file, as tail -f does. */

@@ -1,6 +1,7 @@
-/* Opening a file that another mount keeps replacing by renames. Between LOOKUP and OPEN the file may be gone, and the kernel tries only twice. So for a
- * while after such a miss, lookups in that directory also fetch the beginning of the file. If the file is gone at OPEN, the program gets that
- * version, as if its open had come just before the rename. A file that still exists is never served from here. */
+/* Lets a program open a file that another mount keeps replacing by renames. The file may be gone between LOOKUP and
+ * OPEN, and the kernel tries only twice. So for a while after such a miss, lookups in that directory also fetch the
+ * beginning of the file. If the file is gone at OPEN, the program gets that version, as if its open had come just
+ * before the rename. A file that still exists is never served from here. */
 #ifndef RGKV_FUSE_REPLACED_H
 #define RGKV_FUSE_REPLACED_H
 

@@ -1,23 +1,21 @@
-/* Old versions that are still read: of a file that was replaced, a program may have the old one open or mapped for hours (it may be running
- * it), and the store keeps an old version for a minute (OLD_VERSION_TTL_US). So the mount looks every KEEP_LOOK_MS whether files that it
- * reads were replaced, and copies such a version into a file without a name in $TMPDIR, from which reads go on.
+/* Retains old versions that are still being read. A program may have a replaced file open or mapped for hours (it may
+ * be running it), but the store keeps an old version only for a minute (OLD_VERSION_TTL_US). So the mount checks
+ * periodically whether the files that it reads were replaced. It copies such a version into an unnamed file in $TMPDIR,
+ * which serves the further reads. Each open file has its own copy.
  *
- * Values up to PIN_HEAD_BYTES_MAX need none of this: the open file has them. */
-#ifndef RGKV_FUSE_KEEP_H
-#define RGKV_FUSE_KEEP_H
+ * Values up to PIN_HEAD_BYTES_MAX need no copy, because the pin holds them. */
+#ifndef RGKV_FUSE_RETAIN_H
+#define RGKV_FUSE_RETAIN_H
 
-#include "fuse/open/handle.h"
+#include "fuse/open/version.h"
 
-#define KEEP_LOOK_MS 15000u
-
-struct kept;
-
-/* Opens $TMPDIR, or else /var/tmp or /tmp; -1: none takes unnamed files. Before the mount: a path below it would make the mount wait for itself. */
-int keep_open_dir(void);
-void keep_watch(struct handle *h); /* it was opened to read a value that it does not hold */
-void keep_look(uv_timer_t *timer); /* of m->keep */
-/* Appends the bytes of the pinned version to `out` if they are kept. */
-MUST_USE bool keep_read(const struct handle *h, uint64_t offset, uint64_t length, struct buf *out);
-void keep_release(struct handle *h);
+/* Opens $TMPDIR, or else /var/tmp or /tmp; -1 if none supports unnamed files. Call it before mounting: a path below the
+ * mount point would make the mount wait for itself. */
+int retain_open_dir(void);
+/* Starts the checks for a file that was just opened. Borrows `n` and `v` until retain_release. NULL: none is needed. */
+struct retained *retain_new(struct mount *m, struct inode *n, const struct read_version *v);
+/* Appends a range of the pinned version to `out`. False if the range is not retained. `r` may be NULL. */
+MUST_USE bool retain_read(const struct retained *r, uint64_t offset, uint64_t length, struct buf *out);
+void retain_release(struct retained *r); /* NULL is fine. */
 
 #endif

@@ -1,22 +1,23 @@
-/* All handles of a node: what is staged on one concerns those who ask about the file otherwise. */
+/* All handles of a node: what is buffered on one concerns those who ask about the file otherwise. */
 #ifndef RGKV_FUSE_SIBLINGS_H
 #define RGKV_FUSE_SIBLINGS_H
 
 #include "fuse/open/handle.h"
 
-/* handle_await for every handle of a node that has something on its way or has not created its file yet. Failures are the handles' own
+/* commit_await for every handle of a node that has something on its way or has not created its file yet. Failures are the handles' own
  * business and not told. */
 void handles_settle(struct inode *n, struct call *c, call_then *then);
 bool handles_unsettled(const struct inode *n);
-/* Values that went ahead in pieces belong to the shard of the name they had: before it goes, they are committed. One of the node's
- * handles is; ask again. */
-bool handles_spilled(const struct inode *n);
-/* One that has something staged which only fits the shard where the file is: such pieces, or that it is emptied, for that means the versions up to one of
+/* A handle with a multipart upload, or NULL. The upload belongs to the shard of the file's name, so it must be
+ * committed before that name goes. */
+struct handle *handle_uploading(const struct inode *n);
+/* One that has something buffered which only fits the shard where the file is: such pieces, or that it is emptied, for that means the versions up to one of
  * that shard. To be awaited before the file goes to another shard. NULL: none. */
 struct handle *handle_of_shard(const struct inode *n);
-void handles_unspill(struct inode *n, struct call *c, call_then *then);
+/* A handle of a file below the directory whose creation is buffered, or NULL. */
+struct handle *handle_created_below(const struct mount *m, const struct inode *dir);
 
-/* Who asks about a file on this mount waits until what was there to see before is committed (handle_await; then ask again):
+/* Who asks about a file on this mount waits until what was there to see before is committed (commit_await; then ask again):
  *
  *     a closed handle    the kernel does not wait for releases, so `: > f; stat f` would race with the Put of the empty value
  *     a shared one       of another process that may read what it writes, in place: two that work on one file (a database) agree by locks
@@ -26,9 +27,9 @@ void handles_unspill(struct inode *n, struct call *c, call_then *then);
 struct handle *handle_to_await(const struct inode *n, const struct call *c);
 /* For a read through `self`: another handle that shares its file. */
 struct handle *handle_shared(const struct handle *self, const struct call *c);
-/* For an fsync: one that has something staged, but for a value that another process makes. */
+/* For an fsync: one that has something buffered, but for a value that another process makes. */
 struct handle *handle_unsynced(const struct inode *n, const struct call *c);
-/* For an open, and for a truncation by path: that, or one whose file is not in the store yet, or what the caller's process staged. */
+/* For an open, and for a truncation by path: that, or one whose file is not in the store yet, or what the caller's process buffered. */
 struct handle *handle_unpublished(const struct inode *n, const struct call *c);
 /* For an open to change the file in place, too: one that was emptied by ftruncate. Else that would come last, and wipe what is written meanwhile. */
 struct handle *handle_emptied(const struct inode *n, const struct call *c);

@@ -1,39 +1,55 @@
-/* The kernel's ids for the versions of a file. read(2) has its pin (read_rule.h); the pages of sendfile, splice and maps, and the size that
- * ends them, are the kernel's, one set for each of its numbers. So a file has one number as long as all who have it open see the same,
- * and a further one (struct side) only while they do not:
+/* The version that an open file reads, and the kernel's node ids for the versions of a file.
  *
- *   LOOKUP              names the first number through which nobody sees another value than the one that is there now
- *   OPEN to read        if the value was replaced since the lookup, and has another size or others read the old one: ESTALE. The kernel
- *                       looks the name up again, and is given a number for this thread alone
- *   O_TRUNC, truncate   if others read the file through this number: the same, for the kernel drops its pages
+ * read(2) uses the pin of its handle (read_rule.h). sendfile, splice and mappings use the kernel's pages and file size,
+ * which exist once for each node id. So a file has one id while all its open files show the same value, and an alias
+ * (struct alias) only while they do not:
  *
- * A value that only grew is the same one, and so is one that this mount changed in place: who reads it goes on in the new version, and the kernel
- * drops the pages that a write changes. A file that is open with O_RDWR is live: all its open files share a number, and its
- * pages are of the newest version, as on a local disk. With `cache` the kernel answers lookups itself, and there is one number. */
+ *   LOOKUP              returns the first id through which no open file shows another value than the current one
+ *   OPEN to read        fails with ESTALE if the value was replaced since the lookup, and has another size or still has
+ *                       readers. The kernel looks the name up again, and gets an alias for this thread alone
+ *   O_TRUNC, truncate   fail likewise if others read the file through this id, because the kernel drops its pages
+ *
+ * A value that only grew, or that this mount changed in place, counts as the same: its readers continue in the new
+ * version, and the kernel drops the pages that a write changes. A file that is open with O_RDWR is "live": its open
+ * files share one id, and its pages show the newest version, as on a local disk. With `cache` the kernel answers
+ * lookups itself, and there is only one id. */
 #ifndef RGKV_FUSE_VERSION_H
 #define RGKV_FUSE_VERSION_H
 
-#include "fuse/open/handle.h"
+#include "fuse/call/call.h"
+#include "fuse/open/pin.h"
 
-/* The number that the answer to a lookup of `n` names; the lookup that was counted is of that number. `a`: what the file is now. */
-uint64_t version_number(struct call *c, struct inode *n, const struct kv_attr *a);
-/* May the call open, or truncate, the file through the number that it names? false: answer ESTALE. */
+struct read_version {
+    struct pin pin;    /* The version that the next read uses. */
+    struct pin opened; /* The version of the handle's node id, once `pin` has moved on from it. */
+    bool paged;        /* The kernel has requested pages. */
+};
+
+static inline const struct pin *version_of_pages(const struct read_version *v)
+{
+    return v->opened.set ? &v->opened : &v->pin;
+}
+
+/* The node id for the reply to a LOOKUP of `n`, whose attributes are `a`. The counted lookup moves to that id. */
+uint64_t version_node_id(struct call *c, struct inode *n, const struct kv_attr *a);
+/* True if the call may open or truncate the file through its node id. Otherwise the reply is ESTALE. */
 bool version_fits(const struct call *c, int flags, const struct kv_attr *a);
-void version_opened(struct inode *n, const struct kv_attr *a); /* by a reader */
-/* What fstat tells of a file that others replaced while it is read through this number: the version that is read. */
+/* Pins the version `a`, which begins with `head`, for a handle that was just opened to read. */
+void version_opened(struct handle *h, const struct kv_attr *a, struct bytes head);
+/* For fstat: if the file was replaced while it is read through this id, puts the old size and times into `st`. */
 void version_shown(const struct call *c, const struct kv_attr *a, struct stat *st);
-bool version_caller_writes(const struct call *c); /* through this number: it needs the size of the newest version */
+/* True if the caller writes through this id, and so needs the size of the newest version. */
+bool version_caller_writes(const struct call *c);
 
-/* The program took a lock, or asks for the size before it reads: the next read, or page, is of the newest version. Where the kernel has pages
- * already, nothing changes. */
+/* The next read or page uses the newest version, unless the kernel has pages already. Call it when the program takes a
+ * lock, or requests the size before it reads. */
 void version_renew(struct handle *h);
-/* Has the kernel pages by another open file with the same number? */
+/* True if the kernel has pages through another open file with the same node id. */
 bool version_has_foreign_pages(const struct handle *self);
-/* A read through `h` is of the version that its number has: one of pages (`of_map`), and each after that. Then the pin is of that version. */
-bool version_stays(struct handle *h, bool of_map);
-/* The pin is about to move to another version: pages may still be asked of this one. */
-void version_keep(struct handle *h);
-/* True unless the value `a` continues the pinned one, or the other way round (lineage.h). */
-bool version_replaced(const struct inode *n, const struct pin *p, const struct kv_attr *a);
+/* True if a read must use the version of the handle's node id: a read of a page, and every read after that. The pin
+ * then returns to that version. */
+bool version_pin_pages(struct handle *h, bool of_page);
+/* Call it before the pin moves to another version: the kernel may still request pages of the present one. */
+void version_save(struct handle *h);
 
 #endif

@@ -1,57 +1,57 @@
 #include "fuse/open/write_buffer.h"
 
 #define SHORT_WRITE_BYTES 4096u
-#define LOG_BYTES_MAX (2u * DATA_BYTES_MAX) /* of a whole value that is written over and over: then it is packed */
+#define LOG_BYTES_MAX (2u * DATA_BYTES_MAX) /* A longer log of a whole value is packed. */
 #define WHOLE_RANGES_MAX 4096u
 
-void stage_release(struct stage *s)
+void write_buffer_release(struct write_buffer *b)
 {
-    mem_free(s->ranges);
-    buf_release(&s->data);
-    buf_release(&s->packed);
-    memset(s, 0, sizeof *s);
+    mem_free(b->ranges);
+    buf_release(&b->data);
+    buf_release(&b->packed);
+    memset(b, 0, sizeof *b);
 }
 
-bool stage_commits(uint64_t offset, size_t len)
+bool write_buffer_is_short_write(uint64_t offset, size_t len)
 {
     return len < SHORT_WRITE_BYTES && (offset + len) % SHORT_WRITE_BYTES != 0;
 }
 
-void stage_create(struct stage *s, bool truncate)
+void write_buffer_create(struct write_buffer *b, bool truncate)
 {
-    stage_clear(s);
-    s->fresh = !truncate;
+    write_buffer_clear(b);
+    b->fresh = !truncate;
 }
 
-void stage_clear(struct stage *s)
+void write_buffer_clear(struct write_buffer *b)
 {
-    s->truncated.told |= s->fresh; /* there was nothing */
-    s->n = 0;
-    buf_clear(&s->data);
-    s->whole = true;
-    s->spilled = s->fresh = s->resized = s->written = false;
-    s->length = s->set_size = 0;
+    b->truncated.known |= b->fresh; /* The file was empty or absent. */
+    b->n = 0;
+    buf_clear(&b->data);
+    b->whole = true;
+    b->multipart = b->fresh = b->resized = b->written = false;
+    b->length = b->set_size = 0;
 }
 
-void stage_truncate(struct stage *s, const struct stage_truncated *what)
+void write_buffer_truncate(struct write_buffer *b, const struct truncated_file *what)
 {
-    stage_clear(s);
-    s->truncated = *what;
-    s->truncated.met = what->version;
+    write_buffer_clear(b);
+    b->truncated = *what;
+    b->truncated.expected = what->version;
 }
 
-static void add_range(struct stage *s, uint64_t offset, uint32_t len)
+static void add_range(struct write_buffer *b, uint64_t offset, uint32_t len)
 {
-    struct kv_range *last = s->n ? &s->ranges[s->n - 1] : NULL;
+    struct kv_range *last = b->n ? &b->ranges[b->n - 1] : NULL;
     if (last && last->offset + last->len == offset) {
         last->len += len;
         return;
     }
-    if (s->n == s->cap) {
-        s->cap = s->cap ? s->cap * 2 : 4;
-        s->ranges = mem_realloc(s->ranges, s->cap * sizeof *s->ranges);
+    if (b->n == b->cap) {
+        b->cap = b->cap ? b->cap * 2 : 4;
+        b->ranges = mem_realloc(b->ranges, b->cap * sizeof *b->ranges);
     }
-    s->ranges[s->n++] = (struct kv_range){offset, len};
+    b->ranges[b->n++] = (struct kv_range){offset, len};
 }
 
 static void write_range(uint8_t *at, const struct kv_range *r, const uint8_t *data)
@@ -59,277 +59,283 @@ static void write_range(uint8_t *at, const struct kv_range *r, const uint8_t *da
     memcpy(at + r->offset, data, r->len);
 }
 
-static bool dense(const struct stage *s)
+static bool dense(const struct write_buffer *b)
 {
-    return s->n == (s->length ? 1 : 0) && (!s->n || (!s->ranges[0].offset && s->ranges[0].len == s->length));
+    return b->n == (b->length ? 1 : 0) && (!b->n || (!b->ranges[0].offset && b->ranges[0].len == b->length));
 }
 
-/* Of a whole value: its bytes from 0 to its size, holes filled with zeros. */
-static void flatten(const struct stage *s, struct buf *out)
+/* Writes out a whole value, with zeros in its holes. */
+static void flatten(const struct write_buffer *b, struct buf *out)
 {
+    size_t length = b->length;
     buf_clear(out);
-    if (s->length)
-        memset(buf_grow(out, s->length), 0, s->length);
-    const uint8_t *data = s->data.data;
-    for (unsigned i = 0; i < s->n; i++) {
-        write_range(out->data, &s->ranges[i], data);
-        data += s->ranges[i].len;
+    if (length)
+        memset(buf_grow(out, length), 0, length);
+    const uint8_t *data = b->data.data;
+    for (unsigned i = 0; i < b->n; i++) {
+        write_range(out->data, &b->ranges[i], data);
+        data += b->ranges[i].len;
     }
 }
 
-static void pack(struct stage *s)
+static void pack(struct write_buffer *b)
 {
     struct buf packed = {0};
-    flatten(s, &packed);
-    buf_release(&s->data);
-    s->data = packed;
-    s->packs++;
-    s->n = 0;
-    if (s->length)
-        add_range(s, 0, (uint32_t)s->length);
+    flatten(b, &packed);
+    buf_release(&b->data);
+    b->data = packed;
+    b->packs++;
+    b->n = 0;
+    if (b->length)
+        add_range(b, 0, (uint32_t)b->length);
 }
 
-static enum rgkv_err room_whole(struct stage *s, uint64_t end, size_t len)
+static enum rgkv_err room_whole(struct write_buffer *b, uint64_t end, size_t len)
 {
     if (end > VALUE_BYTES_MAX)
         return RGKV_TOO_LARGE;
     if (end > DATA_BYTES_MAX)
         return RGKV_BUSY;
-    if (s->data.len + len > LOG_BYTES_MAX || s->n >= WHOLE_RANGES_MAX)
-        pack(s);
+    if (b->data.len + len > LOG_BYTES_MAX || b->n >= WHOLE_RANGES_MAX)
+        pack(b);
     return RGKV_OK;
 }
 
-static enum rgkv_err room_patch(const struct stage *s, uint64_t end, size_t len)
+static enum rgkv_err room_patch(const struct write_buffer *b, uint64_t end, size_t len)
 {
     if (end > VALUE_BYTES_MAX || len > DATA_BYTES_MAX)
         return RGKV_TOO_LARGE;
-    return s->data.len + len > DATA_BYTES_MAX || s->n >= PATCH_RANGES_MAX ? RGKV_BUSY : RGKV_OK;
+    return b->data.len + len > DATA_BYTES_MAX || b->n >= PATCH_RANGES_MAX ? RGKV_BUSY : RGKV_OK;
 }
 
-enum rgkv_err stage_write(struct stage *s, uint64_t offset, struct bytes data)
+enum rgkv_err write_buffer_write(struct write_buffer *b, uint64_t offset, struct bytes data)
 {
     if (offset > VALUE_BYTES_MAX)
         return RGKV_TOO_LARGE;
     uint64_t end = offset + data.len;
-    enum rgkv_err err = s->whole ? room_whole(s, end, data.len) : room_patch(s, end, data.len);
+    enum rgkv_err err = b->whole ? room_whole(b, end, data.len) : room_patch(b, end, data.len);
     if (err || !data.len)
         return err;
-    add_range(s, offset, (uint32_t)data.len);
-    buf_put(&s->data, data);
-    s->written = true;
-    if (s->whole)
-        s->length = MAX(s->length, end);
+    add_range(b, offset, (uint32_t)data.len);
+    buf_put(&b->data, data);
+    b->written = true;
+    if (b->whole)
+        b->length = MAX(b->length, end);
     return RGKV_OK;
 }
 
-/* Ranges beyond `length` go; their bytes with them. */
-static void cut(struct stage *s, uint64_t length)
+/* Drops the ranges and bytes beyond `length`. */
+static void cut(struct write_buffer *b, uint64_t length)
 {
     struct buf kept = {0};
-    const uint8_t *data = s->data.data;
+    const uint8_t *data = b->data.data;
     unsigned n = 0;
-    for (unsigned i = 0; i < s->n; i++) {
-        struct kv_range r = s->ranges[i];
+    for (unsigned i = 0; i < b->n; i++) {
+        struct kv_range r = b->ranges[i];
         uint32_t len = r.offset >= length ? 0 : (uint32_t)MIN(r.len, length - r.offset);
         if (len) {
             buf_put(&kept, bytes_of(data, len));
-            s->ranges[n++] = (struct kv_range){r.offset, len};
+            b->ranges[n++] = (struct kv_range){r.offset, len};
         }
         data += r.len;
     }
-    buf_release(&s->data);
-    s->data = kept;
-    s->n = n;
+    buf_release(&b->data);
+    b->data = kept;
+    b->n = n;
 }
 
-static uint64_t log_end(const struct stage *s)
+static uint64_t log_end(const struct write_buffer *b)
 {
     uint64_t end = 0;
-    for (unsigned i = 0; i < s->n; i++)
-        end = MAX(end, s->ranges[i].offset + s->ranges[i].len);
+    for (unsigned i = 0; i < b->n; i++)
+        end = MAX(end, b->ranges[i].offset + b->ranges[i].len);
     return end;
 }
 
-/* A second resize of a Patch cannot be said in one command if it grows what the first one cut; a written zero at the new end says the same. */
-static enum rgkv_err resize_again(struct stage *s, uint64_t length)
+/* One Patch cannot express a cut followed by growth. A zero byte at the new end has the same effect. */
+static enum rgkv_err resize_again(struct write_buffer *b, uint64_t length)
 {
-    if (length <= s->length) {
-        s->length = length;
+    if (length <= b->length) {
+        b->length = length;
         return RGKV_OK;
     }
-    return log_end(s) >= length ? RGKV_OK : stage_write(s, length - 1, bytes_of("", 1));
+    return log_end(b) >= length ? RGKV_OK : write_buffer_write(b, length - 1, bytes_of("", 1));
 }
 
-enum rgkv_err stage_resize(struct stage *s, uint64_t length)
+enum rgkv_err write_buffer_resize(struct write_buffer *b, uint64_t length)
 {
     if (!length) {
-        stage_clear(s);
+        write_buffer_clear(b);
         return RGKV_OK;
     }
     if (length > VALUE_BYTES_MAX)
         return RGKV_TOO_LARGE;
-    if (s->whole && length > DATA_BYTES_MAX)
+    if (b->whole && length > DATA_BYTES_MAX)
         return RGKV_BUSY;
-    cut(s, length);
-    if (s->resized)
-        return resize_again(s, length);
-    s->resized = !s->whole;
-    s->written |= s->whole;
-    s->set_size = s->whole ? length : 0;
-    s->length = length;
+    cut(b, length);
+    if (b->resized)
+        return resize_again(b, length);
+    b->resized = !b->whole;
+    b->written |= b->whole;
+    b->set_size = b->whole ? length : 0;
+    b->length = length;
     return RGKV_OK;
 }
 
-struct stage_mark stage_mark(const struct stage *s)
+struct write_buffer_mark write_buffer_mark(const struct write_buffer *b)
 {
-    return (struct stage_mark){
-        .n = s->n, .packs = s->packs, .last_len = s->n ? s->ranges[s->n - 1].len : 0, .data_len = s->data.len, .length = s->length, .written = s->written};
+    return (struct write_buffer_mark){.n = b->n,
+                                      .packs = b->packs,
+                                      .last_len = b->n ? b->ranges[b->n - 1].len : 0,
+                                      .data_len = b->data.len,
+                                      .length = b->length,
+                                      .written = b->written};
 }
 
-void stage_undo(struct stage *s, const struct stage_mark *m)
+void write_buffer_undo(struct write_buffer *b, const struct write_buffer_mark *m)
 {
-    if (s->packs != m->packs)
-        return; /* the bytes cannot be told apart any more */
-    s->n = m->n;
-    if (s->n)
-        s->ranges[s->n - 1].len = m->last_len;
-    s->data.len = m->data_len;
-    if (s->whole)
-        s->length = m->length;
-    s->written = m->written;
+    if (b->packs != m->packs)
+        return; /* The log was packed, and the write cannot be separated any more. */
+    b->n = m->n;
+    if (b->n)
+        b->ranges[b->n - 1].len = m->last_len;
+    b->data.len = m->data_len;
+    if (b->whole)
+        b->length = m->length;
+    b->written = m->written;
 }
 
-uint64_t stage_size(const struct stage *s, uint64_t base)
+uint64_t write_buffer_size(const struct write_buffer *b, uint64_t base)
 {
-    if (s->whole && !(s->fresh && base)) /* else it loses the race */
-        return s->length;
-    if (s->resized || s->set_size)
-        base = s->resized ? s->length : s->set_size;
-    return MAX(base, log_end(s));
+    if (b->whole && !(b->fresh && base)) /* A fresh value loses the race against stored bytes. */
+        return b->length;
+    if (b->resized || b->set_size)
+        base = b->resized ? b->length : b->set_size;
+    return MAX(base, log_end(b));
 }
 
-static void request_put(struct stage *s, struct kv_request *q)
+static void request_put(struct write_buffer *b, struct kv_request *q)
 {
-    if (!dense(s))
-        flatten(s, &s->packed);
+    if (!dense(b))
+        flatten(b, &b->packed);
     q->op = KV_PUT;
-    q->data = buf_bytes(dense(s) ? &s->data : &s->packed);
+    q->data = buf_bytes(dense(b) ? &b->data : &b->packed);
 }
 
-static void request_patch(struct stage *s, struct kv_request *q)
+static void request_patch(struct write_buffer *b, struct kv_request *q)
 {
     q->op = KV_PATCH;
-    q->data = buf_bytes(&s->data);
-    q->n_ranges = s->n;
-    q->ranges = s->ranges;
-    if (s->resized) {
+    q->data = buf_bytes(&b->data);
+    q->n_ranges = b->n;
+    q->ranges = b->ranges;
+    if (b->resized) {
         q->flags |= KV_TRUNCATE;
-        q->new_size = s->length;
+        q->new_size = b->length;
     }
 }
 
-void stage_condition(const struct stage *s, struct kv_request *q)
+void write_buffer_condition(const struct write_buffer *b, struct kv_request *q)
 {
-    if (s->fresh)
+    if (b->fresh)
         q->flags |= KV_IF_EMPTY;
-    else if (s->whole && !s->written && s->truncated.told) {
+    else if (b->whole && !b->written && b->truncated.known) {
         q->flags |= KV_IF_VERSION;
-        q->version = s->truncated.met;
+        q->version = b->truncated.expected;
     }
 }
 
-void stage_request(struct stage *s, struct kv_request *q)
+void write_buffer_request(struct write_buffer *b, struct kv_request *q)
 {
-    if (s->whole)
-        request_put(s, q);
+    if (b->whole)
+        request_put(b, q);
     else
-        request_patch(s, q);
-    stage_condition(s, q);
+        request_patch(b, q);
+    write_buffer_condition(b, q);
 }
 
-void stage_lost_race(struct stage *s)
+void write_buffer_lost_race(struct write_buffer *b)
 {
-    ASSERT(s->whole && s->fresh);
-    s->whole = s->fresh = false;
-    s->resized = s->set_size > 0;
-    s->length = s->set_size;
+    ASSERT(b->whole && b->fresh);
+    b->whole = b->fresh = false;
+    b->resized = b->set_size > 0;
+    b->length = b->set_size;
 }
 
-void stage_take(struct stage *s, struct kv_request *q, struct kv_range **ret_ranges, struct buf *ret_data)
+void write_buffer_take(struct write_buffer *b, struct kv_request *q, struct kv_range **ret_ranges, struct buf *ret_data)
 {
-    if (s->whole && !dense(s))
-        pack(s);
-    if (s->resized) {
+    if (b->whole && !dense(b))
+        pack(b);
+    if (b->resized) {
         q->flags |= KV_TRUNCATE;
-        q->new_size = s->length;
+        q->new_size = b->length;
     }
-    *ret_ranges = s->ranges;
-    *ret_data = s->data;
-    q->ranges = s->ranges;
-    q->n_ranges = s->n;
-    q->data = buf_bytes(&s->data);
-    s->ranges = NULL;
-    s->data = (struct buf){0};
-    s->n = s->cap = 0;
-    s->length = 0;
-    s->packs++;
-    s->whole = s->resized = false;
-    s->spilled = s->written = true;
+    *ret_ranges = b->ranges;
+    *ret_data = b->data;
+    q->ranges = b->ranges;
+    q->n_ranges = b->n;
+    q->data = buf_bytes(&b->data);
+    b->ranges = NULL;
+    b->data = (struct buf){0};
+    b->n = b->cap = 0;
+    b->length = 0;
+    b->packs++;
+    b->whole = b->resized = false;
+    b->multipart = b->written = true;
 }
 
-static enum rgkv_err write_all(struct stage *to, const struct stage *from)
+static enum rgkv_err write_all(struct write_buffer *to, const struct write_buffer *from)
 {
     const uint8_t *data = from->data.data;
     enum rgkv_err err = RGKV_OK;
     for (unsigned i = 0; i < from->n && !err; i++) {
-        err = stage_write(to, from->ranges[i].offset, bytes_of(data, from->ranges[i].len));
+        err = write_buffer_write(to, from->ranges[i].offset, bytes_of(data, from->ranges[i].len));
         data += from->ranges[i].len;
     }
     return err;
 }
 
-static bool grew(const struct stage *s, const struct kv_attr *a)
+static bool grew(const struct write_buffer *b, const struct kv_attr *a)
 {
-    const struct stage_truncated *t = &s->truncated;
-    return s->whole && t->version && a->ino == t->ino && a->base <= t->version && a->size >= t->size;
+    const struct truncated_file *t = &b->truncated;
+    return b->whole && t->version && a->ino == t->ino && a->base <= t->version && a->size >= t->size;
 }
 
-uint64_t stage_appended(const struct stage *s, const struct kv_attr *a)
+uint64_t write_buffer_appended(const struct write_buffer *b, const struct kv_attr *a)
 {
-    return !s->written && grew(s, a) ? a->size - s->truncated.size : 0;
+    return !b->written && grew(b, a) ? a->size - b->truncated.size : 0;
 }
 
-enum rgkv_err stage_meet(struct stage *s, const struct kv_attr *a, struct bytes appended, bool *ret_done)
+enum rgkv_err write_buffer_reconcile(struct write_buffer *b, const struct kv_attr *a, struct bytes appended,
+                                     bool *ret_done)
 {
-    ASSERT(s->whole && !s->written);
-    *ret_done = !grew(s, a);
+    ASSERT(b->whole && !b->written);
+    *ret_done = !grew(b, a);
     if (*ret_done)
         return RGKV_OK;
-    if (appended.len != a->size - s->truncated.size)
+    if (appended.len != a->size - b->truncated.size)
         return RGKV_CONFLICT;
-    s->n = 0;
-    buf_clear(&s->data);
-    enum rgkv_err err = stage_write(s, 0, appended);
-    ASSERT(!err); /* it came in one message */
-    s->written = false;
-    s->truncated.met = a->version;
+    b->n = 0;
+    buf_clear(&b->data);
+    enum rgkv_err err = write_buffer_write(b, 0, appended);
+    ASSERT(!err); /* The bytes came in one message. */
+    b->written = false;
+    b->truncated.expected = a->version;
     return RGKV_OK;
 }
 
-enum rgkv_err stage_put_under(struct stage *s, struct stage *earlier)
+enum rgkv_err write_buffer_prepend(struct write_buffer *b, struct write_buffer *earlier)
 {
-    if (s->whole) {
-        stage_release(earlier);
+    if (b->whole) {
+        write_buffer_release(earlier);
         return RGKV_OK;
     }
-    struct stage later = *s;
-    *s = *earlier;
+    struct write_buffer later = *b;
+    *b = *earlier;
     memset(earlier, 0, sizeof *earlier);
-    enum rgkv_err err = later.resized ? stage_resize(s, later.length) : RGKV_OK;
+    enum rgkv_err err = later.resized ? write_buffer_resize(b, later.length) : RGKV_OK;
     if (!err)
-        err = write_all(s, &later);
-    stage_release(&later);
+        err = write_all(b, &later);
+    write_buffer_release(&later);
     return err;
 }
 
@@ -340,16 +346,16 @@ static void resize_value(struct buf *value, uint64_t length)
     value->len = length;
 }
 
-void stage_apply(const struct stage *s, struct buf *value)
+void write_buffer_apply(const struct write_buffer *b, struct buf *value)
 {
-    if (s->whole || s->resized)
-        resize_value(value, s->whole ? 0 : s->length);
-    uint64_t size = stage_size(s, value->len);
+    if (b->whole || b->resized)
+        resize_value(value, b->whole ? 0 : b->length);
+    uint64_t size = write_buffer_size(b, value->len);
     if (size > value->len)
         resize_value(value, size);
-    const uint8_t *data = s->data.data;
-    for (unsigned i = 0; i < s->n; i++) {
-        write_range(value->data, &s->ranges[i], data);
-        data += s->ranges[i].len;
+    const uint8_t *data = b->data.data;
+    for (unsigned i = 0; i < b->n; i++) {
+        write_range(value->data, &b->ranges[i], data);
+        data += b->ranges[i].len;
     }
 }

@@ -1,101 +1,67 @@
 #include "fuse/open/writeback.h"
 
-#include <utlist.h>
-
-#include "fuse/open/commit.h"
 #include "fuse/call/park.h"
 
-void handles_leave(struct mount *m, struct inode *n)
+void writeback_block(struct mount *m, struct inode *n)
 {
+    if (!n)
+        return;
     m->background += 1;
-    n->leaving++;
+    n->writeback_blocks++;
 }
 
-bool handles_leaving(const struct inode *n)
+static bool is_drained(const struct mount *m, const struct inode *top)
 {
-    while (n && !n->leaving)
-        n = inode_parent(n);
-    return n != NULL;
-}
-
-/* Neither a commit nor an Append of anything there is on its way. */
-static bool flown(const struct mount *m, const struct inode *top)
-{
-    const struct handle *h;
-    const struct call *c;
-    DL_FOREACH(m->staged, h)
-        if (h->commit && inode_below(h->node, top))
+    for (const struct handle *h = m->dirty; h; h = h->dirty.next)
+        if (handle_committing(h) && inode_below(h->node, top))
             return false;
-    DL_FOREACH(m->calls, c)
+    for (const struct call *c = m->calls; c; c = c->next)
         if (c->appends && inode_below(c->node, top))
             return false;
     return true;
 }
 
-void handles_flown(struct inode *n, struct call *c, call_then *then)
+void writeback_drain(struct inode *n, struct call *c, call_then *then)
 {
-    ASSERT(n->leaving);
-    park(c, n, flown, then);
+    ASSERT(!n || n->writeback_blocks);
+    if (n)
+        park(c, n, is_drained, then);
+    else
+        then(c, RGKV_OK, "");
 }
 
-struct handle *handle_created_below(const struct mount *m, const struct inode *dir)
+/* A resumed handle may change the list, so the handles are collected first. */
+static void resume_below(struct mount *m, const struct inode *dir)
 {
-    struct handle *h;
-    DL_FOREACH(m->staged, h)
-        if (h->created && !h->failed && h->node != dir && inode_below(h->node, dir))
-            return h;
-    return NULL;
-}
-
-static void go_on(struct handle *h)
-{
-    if (h->commit)
-        return; /* its end looks at the queue */
-    if (!stage_empty(&h->stage) && (h->queued || h->released))
-        commit_start(h);
-    else if (h->queued) /* the orphan has taken what they wait for, or was too small for it */
-        commit_end_queued(h, handle_take_failure(h));
-}
-
-/* Those below n that have something held back, each held. */
-static unsigned hold_below(struct mount *m, const struct inode *n, struct handle ***ret_held)
-{
-    struct handle *h;
-    unsigned count = 0;
-    DL_COUNT(m->staged, h, count);
-    struct handle **held = mem_alloc((count + 1) * sizeof *held);
+    size_t count = 0;
+    for (struct handle *h = m->dirty; h; h = h->dirty.next)
+        count++;
+    struct handle **below = mem_alloc((count + 1) * sizeof(struct handle *));
     count = 0;
-    DL_FOREACH(m->staged, h)
-        if (h->node != n && inode_below(h->node, n))
-            held[count++] = handle_hold(h);
-    *ret_held = held;
-    return count;
-}
-
-static void go_on_below(struct mount *m, const struct inode *n)
-{
-    struct handle **held;
-    unsigned count = n->type == KV_DIR ? hold_below(m, n, &held) : 0;
-    for (unsigned i = 0; i < count; i++) {
-        go_on(held[i]);
-        handle_let_go(held[i]);
+    for (struct handle *h = m->dirty; h; h = h->dirty.next)
+        if (inode_below(h->node, dir))
+            below[count++] = handle_ref(h);
+    for (size_t i = 0; i < count; i++) {
+        commit_resume(below[i]);
+        handle_unref(below[i]);
     }
-    if (n->type == KV_DIR)
-        mem_free(held);
+    mem_free((void *)below);
 }
 
-void handles_stay(struct mount *m, struct inode *n)
+void writeback_unblock(struct mount *m, struct inode *n)
 {
-    ASSERT(n->leaving && m->background);
-    if (!--n->leaving) {
+    if (!n)
+        return;
+    ASSERT(n->writeback_blocks && m->background);
+    if (!--n->writeback_blocks) {
         for (struct handle *h = n->handles, *next; h; h = next) {
-            handle_hold(h);
-            go_on(h);
-            next = h->node_next; /* only now: the one behind h may be gone, h is held */
-            handle_let_go(h);
+            commit_resume(handle_ref(h));
+            next = h->node_next; /* commit_resume may have freed the former successor. */
+            handle_unref(h);
         }
-        go_on_below(m, n);
+        if (n->type == KV_DIR)
+            resume_below(m, n);
     }
     m->background -= 1;
-    park_look(m);
+    park_check(m);
 }

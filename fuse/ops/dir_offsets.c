@@ -4,7 +4,8 @@
 
 #define RUN_NAMES_MAX 1024u
 
-/* Consecutive offsets of one directory. Each name is stored as the count of bytes that it shares with the name before it, the rest, and a NUL. */
+/* Consecutive offsets of one directory. Each name is stored as the count of bytes that it shares with the name before
+ * it, the rest, and a NUL. */
 struct dir_run {
     uint64_t dir;
     uint32_t first, count;

@@ -1,5 +1,6 @@
-/* The offsets that readdir hands out, for all directories of a mount. An offset stands for a name, and a listing continues after that name. So an offset
- * stays valid when names are removed, and in another stream. Offsets are serial numbers of 31 bits, because 32-bit programs keep no more.
+/* The offsets that readdir hands out, for all directories of a mount. An offset stands for a name, and a listing
+ * continues after that name. So an offset stays valid when names are removed, and in another stream. Offsets are serial
+ * numbers of 31 bits, because 32-bit programs keep no more.
  *
  * The oldest offsets are forgotten when their names exceed DIR_OFFSETS_BYTES_MAX. Pure. */
 #ifndef RGKV_FUSE_DIR_OFFSETS_H
@@ -19,12 +20,13 @@ struct dir_offsets {
     struct buf last_name;
 };
 
-/* A random seed makes it unlikely that an offset from an earlier mount is taken for one of this mount. */
+/* A random seed makes it unlikely that an offset of an earlier mount is valid in this one. */
 void dir_offsets_init(struct dir_offsets *t, uint32_t seed);
 void dir_offsets_release(struct dir_offsets *t);
 /* A new offset for the place after `name` in the directory with the number `dir`. */
 uint32_t dir_offsets_add(struct dir_offsets *t, uint64_t dir, const char *name);
-/* Replaces the contents of `ret_name` by the name of that offset, without a NUL. False: the offset is forgotten, or is not one of this directory. */
+/* Replaces the contents of `ret_name` by the name of that offset, without a NUL. False: the offset is forgotten, or is
+ * not one of this directory. */
 MUST_USE bool dir_offsets_find(const struct dir_offsets *t, uint64_t dir, uint64_t offset, struct buf *ret_name);
 
 #endif

@@ -5,30 +5,27 @@
 
 #include "fuse/open/mode.h"
 
-#define PARTS_ASKED_MAX 64u       /* at once */
+#define REQUESTS_MAX 64u          /* at once */
 #define ROOT_ROUND_ENTRIES 65536u /* about what one round over all shards may hold */
 #define ROOT_PAGE_MIN 16u
 #define PATH_LOST "the directory was renamed or removed on another mount"
 
-enum part_state {
-    PART_FRESH,
-    PART_MORE,
-    PART_DONE
-}; /* only a fresh part is listed together with others of its group */
+/* Only a fresh part is listed together with others of its group. */
+enum part_state { PART_FRESH, PART_MORE, PART_DONE };
 struct dir_part {
     enum part_state state;
-    uint32_t asked_with; /* the part + 1 of the request in flight that is for this one, too; 0: none is */
-    bool answered;       /* in this round; the following fields describe the answer */
+    uint32_t requested_with; /* the part that leads the request in flight for this one, plus 1; 0: none */
+    bool answered;           /* in this round; the following fields describe the answer */
     bool more;
     bool has_names;
     size_t last_at; /* its last name, in `names` */
 };
 
 struct part_call {
-    struct call call; /* nobody's: a part of the waiter's work */
+    struct call call; /* a background call */
     struct dirhandle *d;
     uint32_t part;
-    bool all;       /* … and others that its group holds */
+    bool all;       /* the request includes other shards of the same group */
     bool by_number; /* the request names the directory by its number */
     unsigned generation;
 };
@@ -48,7 +45,10 @@ struct dirhandle *dirhandle_new(struct mount *m, struct inode *n)
 
 struct dirhandle *dirhandle_of(const struct fuse_file_info *fi) { return (struct dirhandle *)(uintptr_t)fi->fh; }
 
-static bool part_is_due(const struct dir_part *p) { return p->state != PART_DONE && !p->answered && !p->asked_with; }
+static bool part_is_due(const struct dir_part *p)
+{
+    return p->state != PART_DONE && !p->answered && !p->requested_with;
+}
 
 static void round_clear(struct dirhandle *d)
 {
@@ -61,7 +61,7 @@ static void round_clear(struct dirhandle *d)
 
 static void collect(struct dirhandle *d)
 {
-    if (!d->released || d->asked || d->waiter)
+    if (!d->released || d->in_flight || d->waiter)
         return;
     inode_unref(&d->m->inodes, d->node);
     mem_free(d->parts);
@@ -88,7 +88,8 @@ uint32_t dirhandle_offset(struct dirhandle *d, unsigned i)
     return d->entries[i].offset;
 }
 
-/* A stream that is read in order finds its offsets here, even if the mount has forgotten them. The search begins where the last one ended. */
+/* A stream that is read in order finds its offsets here, even if the mount has forgotten them. The search begins where
+ * the last one ended. */
 static bool seek_in_round(struct dirhandle *d, uint64_t offset)
 {
     if (offset == d->after_offset) {
@@ -129,8 +130,8 @@ static void add(struct dirhandle *d, const struct kv_dirent *e)
     buf_put_u8(&d->names, 0);
 }
 
-/* A group lists all shards but the one that was asked from their beginning. If such a page ends too early, its shard is asked by itself.
- * PROTOCOL: the page makes no sense. */
+/* A group continues only the leading shard after `after`, and lists the others from their beginning. If such a page has
+ * no new name, its shard gets a request of its own. PROTOCOL: the page is malformed. */
 MUST_USE static enum rgkv_err add_page(struct dirhandle *d, struct dir_part *p, struct bytes names, bool more)
 {
     struct reader page = reader_of(names);
@@ -148,32 +149,32 @@ MUST_USE static enum rgkv_err add_page(struct dirhandle *d, struct dir_part *p, 
     return page.ok ? RGKV_OK : RGKV_PROTOCOL;
 }
 
-/* What a group has said of its shards. */
-MUST_USE static enum rgkv_err add_parts(struct dirhandle *d, uint32_t asked, struct bytes parts)
+/* Adds a group's reply for several shards. */
+MUST_USE static enum rgkv_err add_parts(struct dirhandle *d, uint32_t leader, struct bytes parts)
 {
     struct reader all = reader_of(parts);
     struct kv_part p;
     enum rgkv_err err = RGKV_OK;
     while (!err && kv_part_next(&all, &p))
-        if (p.shard < d->n_parts && d->parts[p.shard].asked_with == asked + 1 && !d->parts[p.shard].answered)
+        if (p.shard < d->n_parts && d->parts[p.shard].requested_with == leader + 1 && !d->parts[p.shard].answered)
             err = add_page(d, &d->parts[p.shard], p.names, p.more);
     return err || all.ok ? err : RGKV_PROTOCOL;
 }
 
-/* Those that the group did not serve any more, or that the answer had no room for, are asked for again. */
-static void question_over(struct dirhandle *d, uint32_t asked)
+/* Shards that the group no longer serves, or that did not fit into the reply, are requested again. */
+static void request_over(struct dirhandle *d, uint32_t leader)
 {
-    for (uint32_t i = asked; i < d->n_parts; i++) {
+    for (uint32_t i = leader; i < d->n_parts; i++) {
         struct dir_part *p = &d->parts[i];
-        if (p->asked_with != asked + 1)
+        if (p->requested_with != leader + 1)
             continue;
-        p->asked_with = 0;
+        p->requested_with = 0;
         if (!p->answered)
             d->next_part = MIN(d->next_part, i);
     }
 }
 
-static void tell(struct dirhandle *d, enum rgkv_err err, const char *why)
+static void wake_waiter(struct dirhandle *d, enum rgkv_err err, const char *why)
 {
     struct call *c = d->waiter;
     d->waiter = NULL;
@@ -182,7 +183,7 @@ static void tell(struct dirhandle *d, enum rgkv_err err, const char *why)
     collect(d);
 }
 
-static void ask_parts(struct dirhandle *d);
+static void request_parts(struct dirhandle *d);
 
 static void part_failed(struct dirhandle *d, enum rgkv_err err, const char *why)
 {
@@ -192,13 +193,14 @@ static void part_failed(struct dirhandle *d, enum rgkv_err err, const char *why)
     snprintf(d->why, sizeof d->why, "%s", why);
 }
 
-/* Programs take ENOENT from a listing for its end. That is right only for a directory that is surely removed; one with a path may have been renamed. */
+/* Programs take ENOENT from a listing for its end. That is right only for a directory that is surely removed; one with
+ * a path may have been renamed. */
 static enum rgkv_err listing_error(const struct part_call *c, enum rgkv_err err)
 {
     return !c->by_number && (err == RGKV_NOT_FOUND || err == RGKV_NOT_DIR) ? RGKV_STALE : err;
 }
 
-static void take_answer(struct dirhandle *d, const struct part_call *c, const struct client_effect *e)
+static void take_reply(struct dirhandle *d, const struct part_call *c, const struct client_effect *e)
 {
     if (e->err) {
         enum rgkv_err err = listing_error(c, e->err);
@@ -215,13 +217,13 @@ static void page_done(struct call *call, const struct client_effect *e)
 {
     struct part_call *c = (struct part_call *)call;
     struct dirhandle *d = c->d;
-    d->asked--;
+    d->in_flight--;
     if (c->generation == d->generation) {
-        take_answer(d, c, e);
-        question_over(d, c->part);
+        take_reply(d, c, e);
+        request_over(d, c->part);
     }
     call_end(call);
-    ask_parts(d);
+    request_parts(d);
 }
 
 static unsigned page_entries(const struct dirhandle *d)
@@ -229,8 +231,9 @@ static unsigned page_entries(const struct dirhandle *d)
     return is_root(d) ? MAX(ROOT_ROUND_ENTRIES / d->n_parts, ROOT_PAGE_MIN) : LIST_ENTRIES_MAX;
 }
 
-/* Others that the same group holds, as far as is known, and that begin, too, are in the same question. False: the cluster cannot be asked so yet. */
-static bool ask_for_all(struct dirhandle *d, uint32_t part)
+/* Adds to the request the other fresh parts that the view places in the same group. False: the request is for one
+ * part. */
+static bool request_for_group(struct dirhandle *d, uint32_t part)
 {
     const struct ctrl_view *v = is_root(d) ? client_view(net_client_engine(d->m->client)) : NULL;
     if (!v || v->format < FORMAT_ROOT || v->nshards != d->n_parts || d->parts[part].state != PART_FRESH)
@@ -238,20 +241,20 @@ static bool ask_for_all(struct dirhandle *d, uint32_t part)
     for (uint32_t i = part; i < d->n_parts; i++) {
         struct dir_part *p = &d->parts[i];
         if (p->state == PART_FRESH && part_is_due(p) && v->shards[i].holder == v->shards[part].holder)
-            p->asked_with = part + 1;
+            p->requested_with = part + 1;
     }
     return true;
 }
 
-static void ask_part(struct dirhandle *d, uint32_t part)
+static void request_part(struct dirhandle *d, uint32_t part)
 {
     struct part_call *c = call_begin(d->m, NULL, "readdir", sizeof *c);
     struct key k;
     c->d = d;
     c->part = part;
-    c->all = ask_for_all(d, part);
+    c->all = request_for_group(d, part);
     c->generation = d->generation;
-    d->parts[part].asked_with = part + 1;
+    d->parts[part].requested_with = part + 1;
     call_node(&c->call, d->node);
     c->by_number = d->node->numbered;
     struct kv_request q = {.op = KV_LIST,
@@ -262,7 +265,7 @@ static void ask_part(struct dirhandle *d, uint32_t part)
     ASSERT(!err); /* dirhandle_more: without a path the key would be the root's */
     q.key = key_bytes_of(&k);
     q.list_after = buf_bytes(&d->after);
-    d->asked++;
+    d->in_flight++;
     call_ask(&c->call, &q, page_done);
 }
 
@@ -300,28 +303,28 @@ static void round_end(struct dirhandle *d)
     d->complete = !limit;
 }
 
-/* Keeps many parts asked until the round is over, then tells; after a failure it only waits for the rest. */
-static void ask_parts(struct dirhandle *d)
+/* Keeps requests in flight until the round is over, then wakes the waiter. After a failure it sends no new ones. */
+static void request_parts(struct dirhandle *d)
 {
-    for (; d->waiter && !d->failed && d->next_part < d->n_parts && d->asked < PARTS_ASKED_MAX; d->next_part++)
+    for (; d->waiter && !d->failed && d->next_part < d->n_parts && d->in_flight < REQUESTS_MAX; d->next_part++)
         if (part_is_due(&d->parts[d->next_part]))
-            ask_part(d, d->next_part);
-    if (d->asked)
+            request_part(d, d->next_part);
+    if (d->in_flight)
         return;
     if (!d->waiter) {
         collect(d);
         return;
     }
     round_end(d);
-    tell(d, d->failed, d->why);
+    wake_waiter(d, d->failed, d->why);
 }
 
-/* The caller was interrupted: what is asked still comes in, for nobody. */
+/* The caller was interrupted. The replies to requests in flight will be dropped. */
 static void more_cancelled(struct call *c)
 {
     struct dirhandle *d = ((struct dir_call *)c)->d;
     round_clear(d);
-    tell(d, RGKV_CANCELLED, rgkv_err_sentence(RGKV_CANCELLED));
+    wake_waiter(d, RGKV_CANCELLED, rgkv_err_sentence(RGKV_CANCELLED));
 }
 
 void dirhandle_more(struct dirhandle *d, struct dir_call *c, call_then *then)
@@ -343,5 +346,5 @@ void dirhandle_more(struct dirhandle *d, struct dir_call *c, call_then *then)
     d->waiter = &c->call;
     d->then = then;
     c->call.cancel = more_cancelled;
-    ask_parts(d);
+    request_parts(d);
 }

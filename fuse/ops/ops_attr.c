@@ -2,14 +2,12 @@
 #include <unistd.h>
 
 #include "fuse/open/attr.h"
-#include "fuse/open/commit.h"
 #include "fuse/control/control.h"
 #include "fuse/open/handle.h"
 #include "fuse/call/root.h"
 #include "fuse/ops/ops.h"
 #include "fuse/open/orphan.h"
 #include "fuse/open/siblings.h"
-#include "fuse/open/version.h"
 #include "auth/access.h"
 
 /* ---- getattr ---- */
@@ -67,7 +65,7 @@ static void getattr_closed(struct call *c, enum rgkv_err err, const char *why)
     if (err == RGKV_CANCELLED)
         call_reply_err(c, err, why);
     else if (h)
-        handle_await(h, c, getattr_closed);
+        commit_await(h, c, getattr_closed);
     else if (!c->node->orphan && version_caller_writes(c))
         call_ask_node(c, c->node, &(struct kv_request){.op = KV_STAT}, writer_getattr_done);
     else
@@ -86,8 +84,8 @@ void fs_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
         return;
     /* lseek to the end, also of somebody whose parent or child writes through the same descriptor */
     struct handle *h = fi && c->node->type == KV_FILE ? handle_of(fi) : NULL;
-    if (h && handle_staged(h) && !h->failed && !handle_written_by(h, call_user(c)))
-        handle_await(h, c, getattr_closed);
+    if (h && handle_is_dirty(h) && !h->commit.failed && !handle_used_by(h, call_user(c)))
+        commit_await(h, c, getattr_closed);
     else
         getattr_closed(c, RGKV_OK, "");
 }
@@ -230,5 +228,5 @@ void fs_lseek(fuse_req_t req, fuse_ino_t ino, off_t off, int whence, struct fuse
         return;
     c->off = off;
     c->whence = whence;
-    handle_commit(handle_of(fi), &c->call, lseek_settled);
+    commit_own(handle_of(fi), &c->call, lseek_settled);
 }

@@ -1,6 +1,5 @@
 #include <stdlib.h>
 
-#include "fuse/open/commit.h"
 #include "fuse/control/control.h"
 #include "fuse/ops/dirhandle.h"
 #include "fuse/open/handle.h"
@@ -92,7 +91,7 @@ static void list(struct call *call, enum rgkv_err err, const char *why)
     if (err == RGKV_CANCELLED)
         call_reply_err(call, err, why);
     else if (unlisted)
-        handle_await(unlisted, call, list); /* a file that was just made here is in the listing */
+        commit_await(unlisted, call, list); /* the listing includes newly created files */
     else
         dirhandle_more(c->dir.d, &c->dir, serve);
 }
@@ -128,14 +127,14 @@ void fs_releasedir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
         dirhandle_released(dirhandle_of(fi));
 }
 
-/* The files that were made in the directory are there. */
+/* Commits the buffered creations in the directory. */
 static void dir_synced(struct call *c, enum rgkv_err err, const char *why)
 {
     struct handle *h = handle_uncreated(c->m, c->node, c);
     if (err || !h)
         call_reply_err(c, err, why);
     else
-        handle_await(h, c, dir_synced);
+        commit_await(h, c, dir_synced);
 }
 
 void fs_fsyncdir(fuse_req_t req, fuse_ino_t ino, int datasync, struct fuse_file_info *fi)

@@ -1,17 +1,13 @@
 #include <fcntl.h>
 
 #include "fuse/open/attr.h"
-#include "fuse/open/commit.h"
 #include "fuse/control/control.h"
 #include "fuse/open/handle.h"
 #include "fuse/ops/ops.h"
-#include "fuse/open/retain.h"
 #include "fuse/open/orphan.h"
 #include "fuse/call/later.h"
-#include "fuse/caller/proc.h"
 #include "fuse/open/replaced.h"
 #include "fuse/open/siblings.h"
-#include "fuse/open/version.h"
 
 static bool opens_for_read(int flags) { return (flags & O_ACCMODE) != O_WRONLY; }
 
@@ -24,11 +20,11 @@ struct open_call {
     char name[KEY_COMPONENT_BYTES_MAX + 1]; /* create */
 };
 
-/* The kernel did not take the answer: it will not release the handle, and nothing that was staged by the open alone counts. */
+/* The kernel did not take the answer: it will not release the handle, and nothing that was buffered by the open alone counts. */
 static void forget_handle(struct handle *h)
 {
-    h->failed = RGKV_CANCELLED;
-    handle_released(h);
+    h->commit.failed = RGKV_CANCELLED;
+    commit_and_release(h);
 }
 
 static struct handle *open_handle(struct open_call *c, struct inode *n)
@@ -46,16 +42,13 @@ static bool opens_for_content(int flags) { return opens_for_read(flags) && !(fla
 static void open_reply(struct open_call *c, const struct kv_attr *a, struct bytes head)
 {
     struct handle *h = open_handle(c, c->call.node);
-    h->number = c->call.asked;
-    if (opens_for_content(c->fi.flags)) {
-        pin_take(&h->pin, a, 0, head, mount_now_us(h->m));
-        version_opened(h->node, a);
-        keep_watch(h);
-    }
-    h->empty = a->size == 0;
+    h->node_id = c->call.node_id;
+    if (opens_for_content(c->fi.flags))
+        version_opened(h, a, head);
+    h->dirty.empty = a->size == 0;
     if (c->fi.flags & O_TRUNC) { /* Linux truncates with O_RDONLY, too */
-        stage_truncate(&h->stage, &(struct stage_truncated){.told = true, .version = a->version, .ino = a->ino, .size = a->size});
-        handle_touch(h, &c->call);
+        dirty_truncate(h, a);
+        commit_schedule(h, &c->call);
     }
     if (!call_reply_open(&c->call, &c->fi))
         forget_handle(h);
@@ -114,7 +107,7 @@ static void open_send(struct call *call)
 
 static bool opens_to_change(int flags) { return (flags & O_ACCMODE) != O_RDONLY && !(flags & (O_TRUNC | O_APPEND)); }
 
-/* What is staged here and is to be seen by others becomes real first: a creation, and what is written in place. */
+/* What is buffered here and is to be seen by others becomes real first: a creation, and what is written in place. */
 static struct handle *open_after(const struct open_call *c)
 {
     struct handle *h = handle_unpublished(c->call.node, &c->call);
@@ -128,7 +121,7 @@ static void open_begin(struct call *call, enum rgkv_err err, const char *why)
     if (err && matters)
         call_reply_err(call, err, why);
     else if (h)
-        handle_await(h, call, open_begin);
+        commit_await(h, call, open_begin);
     else
         open_send(call);
 }
@@ -164,7 +157,7 @@ void fs_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 static void create_reply(struct open_call *c, struct inode *n, struct handle *h)
 {
     struct stat st;
-    if (!attr_seen_by(n, h->created ? NULL : &n->last, fuse_req_ctx(c->call.req)->pid, &st)) {
+    if (!attr_seen_by(n, h->dirty.created ? NULL : &n->last, fuse_req_ctx(c->call.req)->pid, &st)) {
         forget_handle(h); /* cannot be: the handle that was just made creates it */
         inode_forget(&c->call.m->inodes, n->id, 1);
         call_reply_errno(&c->call, EIO);
@@ -177,8 +170,8 @@ static void create_reply(struct open_call *c, struct inode *n, struct handle *h)
 static struct handle *create_handle(struct open_call *c, struct inode *n)
 {
     struct handle *h = open_handle(c, n);
-    h->mode = c->mode & 07777;
-    h->gid = attr_new_gid(c->call.node, fuse_req_ctx(c->call.req));
+    h->dirty.mode = c->mode & 07777;
+    h->dirty.gid = attr_new_gid(c->call.node, fuse_req_ctx(c->call.req));
     return h;
 }
 
@@ -201,20 +194,18 @@ static void create_excl_done(struct call *call, const struct client_effect *e)
     struct inode *n = inode_lookup(&call->m->inodes, call->node, c->name, a.ino, KV_FILE);
     attr_seen(call->m, n, &a);
     struct handle *h = create_handle(c, n);
-    h->empty = true;
+    h->dirty.empty = true;
     create_reply(c, n, h);
 }
 
-static void create_staged(struct open_call *c, uint64_t number)
+static void create_buffered(struct open_call *c, uint64_t number)
 {
     struct inode *n = inode_create(&c->call.m->inodes, c->call.node, c->name, number);
     struct handle *h = create_handle(c, n);
-    h->created = true;
-    stage_create(&h->stage, c->fi.flags & O_TRUNC);
-    h->stage.truncated.told = c->fi.flags & O_TRUNC; /* of no file */
-    handle_touch(h, &c->call);
-    h->clear_suid = false; /* the creator may set it */
-    h->mode = c->mode & 07777;
+    dirty_create(h);
+    commit_schedule(h, &c->call);
+    h->dirty.clear_suid = false; /* the creator may set it */
+    h->dirty.mode = c->mode & 07777;
     create_reply(c, n, h);
 }
 
@@ -227,7 +218,7 @@ static void create_numbers_came(struct call *call, const struct client_effect *e
     }
     c->shard = kv_ino_shard(e->reply->attr.ino, call->m->nshards);
     numbers_add(&call->m->numbers, c->shard, e->reply->attr.ino, NUMBERS_AT_ONCE);
-    create_staged(c, numbers_take(&call->m->numbers, c->shard));
+    create_buffered(c, numbers_take(&call->m->numbers, c->shard));
 }
 
 /* What it is shown to be now it stays, also when it is stored. */
@@ -236,7 +227,7 @@ static void create_numbered(struct open_call *c, const struct key *k)
     c->shard = client_key_shard(net_client_engine(c->call.m->client), key_bytes_of(k));
     uint64_t number = call_numbers(&c->call) ? numbers_take(&c->call.m->numbers, c->shard) : 0;
     if (number || !call_numbers(&c->call))
-        create_staged(c, number);
+        create_buffered(c, number);
     else
         call_ask(&c->call, &(struct kv_request){.op = KV_NUMBERS, .key = key_bytes_of(k), .n_numbers = NUMBERS_AT_ONCE}, create_numbers_came);
 }
@@ -272,7 +263,7 @@ static void flush_release(struct call *call)
 {
     struct flush_call *c = (struct flush_call *)call;
     lock_closed(c->h, c->closer);
-    handle_let_go(c->h);
+    handle_unref(c->h);
 }
 
 /* Nobody closes twice, and programs take EINTR for a close that succeeded: what was written is not there yet, and may fail. */
@@ -288,18 +279,18 @@ static void *begin_flush(fuse_req_t req, const char *op, struct handle *h, uint6
 {
     struct flush_call *c = call_begin(h->m, req, op, bytes);
     c->closer = closer;
-    c->h = handle_hold(h);
+    c->h = handle_ref(h);
     c->call.release = flush_release;
     call_node(&c->call, h->node);
     return c;
 }
 
-/* Who was interrupted knows it since then; EINTR now would be without a signal. What is staged is lost by the close, though. */
+/* Who was interrupted knows it since then; EINTR now would be without a signal. What is buffered is lost by the close, though. */
 static int flush_errno(const struct handle *h)
 {
-    if (h->failed != RGKV_CANCELLED)
-        return rgkv_err_errno(h->failed);
-    return stage_empty(&h->stage) ? 0 : rgkv_err_errno(RGKV_UNKNOWN);
+    if (h->commit.failed != RGKV_CANCELLED)
+        return rgkv_err_errno(h->commit.failed);
+    return !handle_has_pending(h) ? 0 : rgkv_err_errno(RGKV_UNKNOWN);
 }
 
 /* ---- close(2) ---- */
@@ -331,7 +322,7 @@ static void flush_exiting(fuse_req_t req, struct handle *h, uint64_t closer)
     struct exit_call *c = begin_flush(req, "flush", h, closer, sizeof *c);
     bool killed = h->m->killed == fuse_req_ctx(req)->pid; /* a signal that dumps core is no longer to be seen now */
     c->limit = later(&c->flush.call, killed ? 1 : EXIT_WAIT_MS, exit_waits_too_long);
-    handle_await(h, &c->flush.call, exit_waited);
+    commit_await(h, &c->flush.call, exit_waited);
 }
 
 /* There is nothing to send. */
@@ -363,60 +354,34 @@ static void flush_unseen(fuse_req_t req, struct handle *h, uint64_t closer)
 {
     struct exit_call *c = begin_flush(req, "flush", h, closer, sizeof *c);
     c->limit = later(&c->flush.call, EXIT_WAIT_MS, unseen_waits);
-    handle_commit(h, &c->flush.call, unseen_flushed);
-}
-
-/* Without /proc a process is known by its table of descriptors. A shell closes one of two before anything is written, so the second close is the
- * end then; or the release, if there is only one. */
-static bool still_open_unseen(struct handle *h, uint64_t files)
-{
-    if (h->commit || h->stage.written)
-        return h->writer_files && h->writer_files != files;
-    if (h->closed_by == files)
-        return false;
-    h->closed_by = h->closed_by ? h->closed_by : files;
-    return true;
-}
-
-/* A descriptor is closed, and the file may still be open by others: a shell flushes between opening a file and writing to it, and a child closes
- * what it inherited. Then a value that is being made goes on being made, and others see the old one. */
-static bool still_open(struct handle *h, int tid, enum proc_closing why, uint64_t files)
-{
-    if (!tid)
-        return still_open_unseen(h, files);
-    if (why == PROC_EXECUTES || !handle_written_by(h, tid))
-        return true;
-    if (why == PROC_EXITS || h->commit || h->stage.written)
-        return false;
-    /* If /proc does not say, the release stores the empty file: late, but never while the command still runs. */
-    return process_has_open(task_process(tid), h->m->device, h->node->st_ino, h->flags & O_ACCMODE) != PROC_OPEN_NO;
+    commit_own(h, &c->flush.call, unseen_flushed);
 }
 
 void fs_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
     struct handle *h = control_is(ino) ? NULL : handle_of(fi);
-    if (!h || (!h->failed && !handle_staged(h))) {
+    if (!h || (!h->commit.failed && !handle_is_dirty(h))) {
         flush_done(req, h, fi);
         return;
     }
     int tid = fuse_req_ctx(req)->pid;
     enum proc_closing why = task_closing(tid);
-    if (h->failed) {
+    if (h->commit.failed) {
         lock_closed(h, fi->lock_owner);
-        h->reported |= why != PROC_EXITS; /* a child that ends hears nothing: its parent has the file open still */
+        h->commit.reported |= why != PROC_EXITS; /* a child that ends hears nothing: its parent has the file open still */
         fuse_reply_err(req, flush_errno(h));
-    } else if (still_open(h, tid, why, fi->lock_owner))
+    } else if (handle_still_open(h, tid, why, fi->lock_owner))
         flush_done(req, h, fi);
     else if (why == PROC_EXITS)
         flush_exiting(req, h, fi->lock_owner);
     else if (!tid)
         flush_unseen(req, h, fi->lock_owner);
     else
-        handle_commit(h, begin_flush(req, "flush", h, fi->lock_owner, sizeof(struct flush_call)), flushed);
+        commit_own(h, begin_flush(req, "flush", h, fi->lock_owner, sizeof(struct flush_call)), flushed);
 }
 
-/* Whose commit was interrupted says fsync once more, as programs do after EINTR. */
-static bool asks_again(const struct handle *h) { return h->failed == RGKV_CANCELLED && handle_staged(h); }
+/* True if fsync is retried after EINTR. */
+static bool is_fsync_retry(const struct handle *h) { return h->commit.failed == RGKV_CANCELLED && handle_is_dirty(h); }
 
 /* fsync(2) is about the file: what others have written to it through other descriptors counts, too. */
 static void synced(struct call *c, enum rgkv_err err, const char *why)
@@ -425,7 +390,7 @@ static void synced(struct call *c, enum rgkv_err err, const char *why)
     if (err || !h)
         call_reply_err(c, err, why);
     else
-        handle_await(h, c, synced);
+        commit_await(h, c, synced);
 }
 
 void fs_fsync(fuse_req_t req, fuse_ino_t ino, int datasync, struct fuse_file_info *fi)
@@ -433,11 +398,11 @@ void fs_fsync(fuse_req_t req, fuse_ino_t ino, int datasync, struct fuse_file_inf
     struct handle *h = control_is(ino) ? NULL : handle_of(fi);
     if (!h)
         fuse_reply_err(req, 0);
-    else if (h->failed && !asks_again(h)) {
-        h->reported = true;
+    else if (h->commit.failed && !is_fsync_retry(h)) {
+        h->commit.reported = true;
         fuse_reply_err(req, flush_errno(h));
     } else
-        handle_commit(h, begin_flush(req, "fsync", h, 0, sizeof(struct flush_call)), synced);
+        commit_own(h, begin_flush(req, "fsync", h, 0, sizeof(struct flush_call)), synced);
 }
 
 void fs_release(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
@@ -447,5 +412,5 @@ void fs_release(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
     if (control_is(ino))
         control_release(fi);
     else
-        handle_released(handle_of(fi));
+        commit_and_release(handle_of(fi));
 }

@@ -1,8 +1,9 @@
-/* open_by_handle_at(2), and servers like NFS: a file is opened by its number when the kernel has forgotten it, also after a remount. The kernel then
- * looks up "." in a node that we may never have heard of; and ".." in a directory, up to the root.
+/* open_by_handle_at(2), as NFS servers use it, opens a file by its number after the kernel has forgotten it, also after
+ * a remount. The kernel then looks up "." in a node that the mount may not know, and ".." in each directory up to the
+ * root.
  *
- * The store finds everything below a directory by its number. A file at the root has no row for that (place.c): its name is looked for in the list of
- * its shard. */
+ * The store finds everything below a directory by its number. A file at the root has no row for that, so the mount
+ * searches the listing of its shard. */
 #include "fuse/open/attr.h"
 #include "fuse/ops/ops.h"
 
@@ -29,7 +30,7 @@ static void found(struct call *call, const struct kv_attr *a)
 
 /* ---- at the root ---- */
 
-static void look_in_list(struct handle_call *c);
+static void search_listing(struct handle_call *c);
 
 static void listed(struct call *call, const struct client_effect *e)
 {
@@ -50,12 +51,12 @@ static void listed(struct call *call, const struct client_effect *e)
     if (e->err)
         call_reply_err(call, e->err, e->why);
     else if (e->reply->more && c->after.len)
-        look_in_list(c);
+        search_listing(c);
     else
         call_reply_errno(call, ESTALE);
 }
 
-static void look_in_list(struct handle_call *c)
+static void search_listing(struct handle_call *c)
 {
     call_ask(&c->call,
              &(struct kv_request){.op = KV_LIST,
@@ -71,7 +72,7 @@ static void self_found(struct call *call, const struct client_effect *e)
     if (!e->err)
         found(call, &e->reply->attr);
     else if (e->err == RGKV_NOT_FOUND && inode_is_top(call->m->inodes.root))
-        look_in_list((struct handle_call *)call);
+        search_listing((struct handle_call *)call);
     else
         call_reply_err(call, e->err == RGKV_NOT_FOUND ? RGKV_STALE : e->err, e->why);
 }

@@ -1,11 +1,9 @@
-/* fcntl(2) and flock(2) locks: of a file, whichever of the kernel's nodes they come through, and among the processes of this mount. */
+/* fcntl(2) and flock(2) locks among the processes of this mount. All node ids of a file share its locks. */
 #include <fcntl.h>
 #include <sys/file.h>
 
 #include "fuse/control/control.h"
-#include "fuse/open/commit.h"
 #include "fuse/open/handle.h"
-#include "fuse/open/version.h"
 #include "fuse/ops/ops.h"
 
 struct lock_call {
@@ -14,7 +12,7 @@ struct lock_call {
     struct handle *h; /* NULL: a control file */
 };
 
-/* A program that has a lock wants what others wrote before they let it go. */
+/* A program that gets a lock must see what others wrote before they unlocked. */
 static void granted(struct handle *h)
 {
     if (h)
@@ -44,8 +42,8 @@ static struct lock lock_of(fuse_ino_t ino, const struct fuse_file_info *fi, cons
                          .pid = l->l_pid};
 }
 
-/* What was let go may have ended the waits of others. */
-static void answer_ended(struct mount *m)
+/* An unlock may have ended the waits of other owners. */
+static void reply_to_ended(struct mount *m)
 {
     struct lock_wait *w;
     while ((w = locks_ended(&m->locks))) {
@@ -56,7 +54,7 @@ static void answer_ended(struct mount *m)
     }
 }
 
-/* The kernel asks again by itself where the signal's handler wants that (SA_RESTART). */
+/* The kernel restarts the call if the signal's handler has SA_RESTART. */
 static void interrupted(struct call *call)
 {
     locks_cancel(&call->m->locks, &((struct lock_call *)call)->wait);
@@ -82,25 +80,25 @@ static void wait_for(fuse_req_t req, fuse_ino_t ino, const struct fuse_file_info
     c->call.cancel = interrupted;
 }
 
-static void let_go(struct call *call, enum rgkv_err err, const char *why)
+static void unlock_after_commit(struct call *call, enum rgkv_err err, const char *why)
 {
     struct mount *m = call->m;
     call_reply_errno(call, locks_set(&m->locks, &((struct lock_call *)call)->wait.want, NULL));
-    answer_ended(m);
+    reply_to_ended(m);
 }
 
-/* A new value is hidden until it is whole. It is, when the program lets the file's lock go. */
+/* A new value is hidden until it is complete. An unlock completes it, so it is committed first. */
 static void publish(fuse_req_t req, struct handle *h, const struct lock *want)
 {
     struct lock_call *c = call_begin(h->m, req, "unlock", sizeof *c);
     c->wait.want = *want;
     call_node(&c->call, h->node);
-    handle_await(h, &c->call, let_go);
+    commit_await(h, &c->call, unlock_after_commit);
 }
 
-static bool hides(const struct handle *h) { return handle_staged(h) && !h->failed && !handle_updates(h); }
+static bool hides(const struct handle *h) { return handle_is_dirty(h) && !h->commit.failed && !handle_updates(h); }
 
-/* Nearly every lock is free: only a wait is worth a call. */
+/* Most locks are granted at once, so only a wait allocates a call. */
 static void set(fuse_req_t req, fuse_ino_t ino, const struct fuse_file_info *fi, const struct lock *want, bool waits)
 {
     struct mount *m = mount_of(req);
@@ -116,7 +114,7 @@ static void set(fuse_req_t req, fuse_ino_t ino, const struct fuse_file_info *fi,
             granted(handle_of(fi));
         fuse_reply_err(req, err);
     }
-    answer_ended(m);
+    reply_to_ended(m);
 }
 
 void fs_setlk(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, struct flock *lock, int sleep)
@@ -152,7 +150,7 @@ void lock_closed(struct handle *h, uint64_t owner)
     if (!h->m->locks.held)
         return;
     locks_closed(&h->m->locks, (uintptr_t)h->node, owner);
-    answer_ended(h->m);
+    reply_to_ended(h->m);
 }
 
 void lock_released(struct mount *m, fuse_ino_t ino, const struct fuse_file_info *fi)
@@ -160,5 +158,5 @@ void lock_released(struct mount *m, fuse_ino_t ino, const struct fuse_file_info 
     if (!m->locks.held)
         return;
     locks_released(&m->locks, file_of(ino, fi), fi->fh);
-    answer_ended(m);
+    reply_to_ended(m);
 }

@@ -3,13 +3,11 @@
 #include "fuse/caller/proc.h"
 #include "fuse/open/attr.h"
 #include "fuse/open/mode.h"
-#include "fuse/open/commit.h"
 #include "fuse/control/control.h"
 #include "fuse/open/handle.h"
 #include "fuse/ops/ops.h"
 #include "fuse/open/replaced.h"
 #include "fuse/open/siblings.h"
-#include "fuse/open/version.h"
 
 /* A name in a directory; the call's node is the directory. */
 struct name_call {
@@ -49,8 +47,8 @@ static bool needs_own_id(const struct name_call *c, const struct inode *known, c
 
 static uint64_t own_id(struct inodes *t, struct inode *n)
 {
-    uint64_t id = inode_side(t, n);
-    inode_answer_side(t, n, id);
+    uint64_t id = inode_alias_new(t, n);
+    inode_alias_lookup(t, n, id);
     return id;
 }
 
@@ -62,7 +60,7 @@ static void reply_entry(struct name_call *c, const struct kv_attr *a)
     struct inode *known = inode_of_file(&m->inodes, a->ino);
     const struct inode *there = inode_child(&m->inodes, call->node, c->name);
     /* For the kernel a second id of the parent is another directory. */
-    bool elsewhere = known && (known != there || known->kernel_parent != call->asked);
+    bool elsewhere = known && (known != there || known->kernel_parent != call->node_id);
     bool replaces = known && there && known != there && there->lookups;
     bool crossing = known && known != there && needs_own_id(c, known, a);
     if (known)
@@ -70,17 +68,17 @@ static void reply_entry(struct name_call *c, const struct kv_attr *a)
     struct inode *n = inode_lookup(&m->inodes, call->node, c->name, a->ino, a->type);
     struct stat st;
     n->numbered = found_by_number(c, a);
-    n->kernel_parent = call->asked;
+    n->kernel_parent = call->node_id;
     attr_seen(m, n, a);
     attr_seen_by(n, a, call_thread(call), &st);
     if (n->type == KV_DIR)
-        call_reply_entry(call, n, moved_number(m->moved, &m->inodes, call_thread(call), n, elsewhere, replaces, mount_now_us(m)), &st);
+        call_reply_entry(call, n, moved_node_id(m->moved, &m->inodes, call_thread(call), n, elsewhere, replaces, mount_now_us(m)), &st);
     else
-        call_reply_entry(call, n, crossing ? own_id(&m->inodes, n) : version_number(call, n, a), &st);
+        call_reply_entry(call, n, crossing ? own_id(&m->inodes, n) : version_node_id(call, n, a), &st);
 }
 
-/* The store does not have the name, but a creation may be staged here. */
-static void reply_staged_entry(struct name_call *c)
+/* The store does not have the name, but a creation may be buffered here. */
+static void reply_buffered_entry(struct name_call *c)
 {
     struct inodes *t = &c->call.m->inodes;
     struct inode *n = inode_child(t, c->call.node, c->name);
@@ -106,7 +104,7 @@ static void lookup_done(struct call *call, const struct client_effect *e)
 {
     struct name_call *c = (struct name_call *)call;
     if (e->err == RGKV_NOT_FOUND)
-        reply_staged_entry(c);
+        reply_buffered_entry(c);
     else if (e->err) {
         if (asked_again(call, e->err))
             lookup_failures_add(&call->m->lookup_failures, call_thread(call), call->node->id, c->name, e->err, mount_now_us(call->m));
@@ -143,7 +141,7 @@ static void lookup_closed(struct call *call, enum rgkv_err err, const char *why)
     if (err == RGKV_CANCELLED)
         call_reply_err(call, err, why);
     else if (h)
-        handle_await(h, call, lookup_closed);
+        commit_await(h, call, lookup_closed);
     else if (replaced_expected(call->m, call->node))
         lookup_ask(c, KV_GET, lookup_fetched);
     else

@@ -1,15 +1,11 @@
 /* read: gathers the facts, lets read_rule.h choose the version, and fetches its bytes. */
 #include "fuse/caller/proc.h"
 #include "fuse/control/control.h"
-#include "fuse/open/ahead.h"
 #include "fuse/open/attr.h"
-#include "fuse/open/commit.h"
-#include "fuse/open/retain.h"
 #include "fuse/open/lineage.h"
 #include "fuse/open/orphan.h"
 #include "fuse/open/read_rule.h"
 #include "fuse/open/siblings.h"
-#include "fuse/open/version.h"
 #include "fuse/ops/ops.h"
 #include "fuse/ops/ops_uring.h"
 
@@ -21,16 +17,16 @@ struct read_call {
     bool of_page;    /* the kernel reads for its page cache */
     bool sequential; /* prefetching is worthwhile */
     enum read_choice choice;
-    struct buf kept; /* bytes from keep.h */
+    struct buf retained; /* bytes from retain.h */
 };
 
 static void read_release(struct call *call)
 {
     struct read_call *c = (struct read_call *)call;
-    buf_release(&c->kept);
+    buf_release(&c->retained);
     if (!c->of_page)
         ops_uring_read_ended(c->h);
-    handle_let_go(c->h);
+    handle_unref(c->h);
 }
 
 static enum pin_caller caller_of(const struct read_call *c)
@@ -43,7 +39,7 @@ static enum pin_caller caller_of(const struct read_call *c)
 
 static void reply(struct read_call *c, struct bytes data)
 {
-    struct pin *p = &c->h->pin;
+    struct pin *p = &c->h->version.pin;
     data.len = MIN(data.len, c->size);
     pin_gave(p, c->offset, data.len, data.len || !c->offset ? PIN_CALLER_UNKNOWN : caller_of(c));
     p->used_us = mount_now_us(c->call.m);
@@ -55,14 +51,13 @@ static void reply(struct read_call *c, struct bytes data)
 
 static void read_newest(struct read_call *c);
 
-static void pinned_came(struct call *call, const struct client_effect *e)
+static void pinned_done(struct call *call, const struct client_effect *e)
 {
     struct read_call *c = (struct read_call *)call;
-    struct pin *p = &c->h->pin;
+    struct pin *p = &c->h->version.pin;
     if (!e->err) {
         reply(c, e->reply->data);
-    } else if (e->err == RGKV_STALE &&
-               !p->served) { /* the version has expired, and the program has seen nothing of it */
+    } else if (e->err == RGKV_STALE && !p->served) { /* the version expired before the first read */
         pin_drop(p);
         c->choice = READ_NEWEST;
         read_newest(c);
@@ -73,17 +68,17 @@ static void pinned_came(struct call *call, const struct client_effect *e)
 
 static uint32_t pinned_length(const struct read_call *c)
 {
-    return (uint32_t)MIN(c->size, c->h->pin.size - MIN(c->offset, c->h->pin.size));
+    return (uint32_t)MIN(c->size, c->h->version.pin.size - MIN(c->offset, c->h->version.pin.size));
 }
 
-static void ask_pinned(struct read_call *c)
+static void fetch_pinned(struct read_call *c)
 {
     struct kv_request q = {.op = KV_GET,
                            .flags = KV_IF_VERSION,
-                           .version = c->h->pin.version,
+                           .version = c->h->version.pin.version,
                            .offset = c->offset,
                            .length = pinned_length(c)};
-    call_ask_node(&c->call, c->h->node, &q, pinned_came);
+    call_ask_node(&c->call, c->h->node, &q, pinned_done);
 }
 
 static void prefetched(struct call *call, enum rgkv_err err, struct bytes data)
@@ -92,7 +87,7 @@ static void prefetched(struct call *call, enum rgkv_err err, struct bytes data)
     if (err == RGKV_CANCELLED)
         call_reply_err(call, err, rgkv_err_sentence(err));
     else if (err)
-        ask_pinned(c);
+        fetch_pinned(c);
     else
         reply(c, data);
 }
@@ -100,23 +95,23 @@ static void prefetched(struct call *call, enum rgkv_err err, struct bytes data)
 static void read_pinned(struct read_call *c)
 {
     struct bytes data;
-    if (pin_cached(&c->h->pin, c->offset, c->size, &data))
+    if (pin_cached(&c->h->version.pin, c->offset, c->size, &data))
         reply(c, data);
-    else if (keep_read(c->h, c->offset, pinned_length(c), &c->kept))
-        reply(c, buf_bytes(&c->kept));
+    else if (retain_read(c->h->retained, c->offset, pinned_length(c), &c->retained))
+        reply(c, buf_bytes(&c->retained));
     else if (c->sequential)
-        ahead_read(c->h, &c->call, c->offset, pinned_length(c), prefetched);
+        ahead_read(&c->h->ahead, &c->call, &c->h->version.pin, c->offset, pinned_length(c), prefetched);
     else
-        ask_pinned(c);
+        fetch_pinned(c);
 }
 
 /* ---- the newest version ---- */
 
 /* `data` begins at `from`. */
-static void newest_is(struct read_call *c, const struct kv_attr *a, uint64_t from, struct bytes data)
+static void use_newest(struct read_call *c, const struct kv_attr *a, uint64_t from, struct bytes data)
 {
-    struct pin *p = &c->h->pin;
-    if (p->set && !version_replaced(c->h->node, p, a)) {
+    struct pin *p = &c->h->version.pin;
+    if (p->set && !pin_replaced(p, &c->h->node->lineage, a)) {
         pin_continue(p, a, from, data);
     } else if (p->set && c->choice == READ_GROWN) {
         p->renew = false;
@@ -124,22 +119,22 @@ static void newest_is(struct read_call *c, const struct kv_attr *a, uint64_t fro
         return;
     } else {
         if (!p->renew)
-            version_keep(c->h);
+            version_save(c->h);
         pin_take(p, a, from, data, 0);
     }
     reply(c, bytes_from(data, MIN(data.len, c->offset - from)));
 }
 
-static void newest_came(struct call *call, const struct client_effect *e)
+static void newest_done(struct call *call, const struct client_effect *e)
 {
     struct read_call *c = (struct read_call *)call;
-    if (e->err == RGKV_NOT_FOUND && c->h->pin.set) { /* the file is gone: its reader keeps the version that it has */
+    if (e->err == RGKV_NOT_FOUND && c->h->version.pin.set) { /* the file is gone: its reader keeps its version */
         read_pinned(c);
     } else if (e->err) {
         call_reply_err(call, e->err, e->why);
     } else {
         attr_seen(call->m, c->h->node, &e->reply->attr);
-        newest_is(c, &e->reply->attr, pin_range(c->offset, c->size).offset, e->reply->data);
+        use_newest(c, &e->reply->attr, pin_range(c->offset, c->size).offset, e->reply->data);
     }
 }
 
@@ -147,8 +142,8 @@ static void newest_came(struct call *call, const struct client_effect *e)
 static void read_orphan(struct read_call *c)
 {
     const struct inode *n = c->h->node;
-    struct pin *p = &c->h->pin;
-    if (p->set && c->choice != READ_NEWEST && version_replaced(n, p, orphan_attr(n))) {
+    struct pin *p = &c->h->version.pin;
+    if (p->set && c->choice != READ_NEWEST && pin_replaced(p, &n->lineage, orphan_attr(n))) {
         read_pinned(c);
         return;
     }
@@ -163,7 +158,7 @@ static void read_newest(struct read_call *c)
         read_orphan(c);
     else
         call_ask_node(&c->call, c->h->node,
-                      &(struct kv_request){.op = KV_GET, .offset = range.offset, .length = range.len}, newest_came);
+                      &(struct kv_request){.op = KV_GET, .offset = range.offset, .length = range.len}, newest_done);
 }
 
 /* ---- the choice ---- */
@@ -172,14 +167,14 @@ static unsigned facts_of(struct read_call *c)
 {
     struct handle *h = c->h;
     const struct inode *n = h->node;
-    const struct pin *p = &h->pin;
-    bool paged = version_stays(h, c->of_page);
+    const struct pin *p = &h->version.pin;
+    bool paged = version_pin_pages(h, c->of_page);
     unsigned facts = pin_facts(p, c->offset, mount_now_us(h->m));
     if (!p->set)
         return facts;
     if (paged)
         facts |= READ_PAGED;
-    if (c->offset + c->size > p->size && n->last.size > p->size && !version_replaced(n, p, &n->last))
+    if (c->offset + c->size > p->size && n->last.size > p->size && !pin_replaced(p, &n->lineage, &n->last))
         facts |= READ_PAST_PAGES;
     if (p->renew && version_has_foreign_pages(h))
         facts |= READ_FOREIGN_PAGES;
@@ -202,7 +197,7 @@ static void read_settled(struct call *call, enum rgkv_err err, const char *why)
         return;
     }
     c->choice = read_rule(facts_of(c));
-    c->sequential = ahead_serves(c->h, c->offset, c->size);
+    c->sequential = ahead_serves(&c->h->ahead, call->m, &c->h->version.pin, c->offset, c->size);
     if (c->choice == READ_PINNED && !c->h->node->orphan)
         read_pinned(c);
     else
@@ -217,15 +212,15 @@ static void read_begin(struct call *call, enum rgkv_err err, const char *why)
     if (err == RGKV_CANCELLED)
         call_reply_err(call, err, why);
     else if (other)
-        handle_await(other, call, read_begin);
+        commit_await(other, call, read_begin);
     else
-        handle_commit(c->h, call, read_settled);
+        commit_own(c->h, call, read_settled);
 }
 
 static void read_in_turn(fuse_req_t req, size_t size, off_t off, struct fuse_file_info *fi)
 {
     struct read_call *c = call_begin(mount_of(req), req, "read", sizeof *c);
-    c->h = handle_hold(handle_of(fi));
+    c->h = handle_ref(handle_of(fi));
     c->call.release = read_release;
     c->offset = (uint64_t)off;
     c->size = (uint32_t)MIN(size, DATA_BYTES_MAX);

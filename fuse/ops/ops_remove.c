@@ -2,7 +2,6 @@
 #include <stdlib.h>
 
 #include "fuse/open/attr.h"
-#include "fuse/open/commit.h"
 #include "fuse/open/handle.h"
 #include "fuse/open/writeback.h"
 #include "fuse/ops/ops.h"
@@ -17,38 +16,19 @@
 
 struct remove_call {
     struct orphan_call orphan;     /* its call's node is the directory, node2 the file */
-    struct inode *file;            /* a reference, or NULL: the kernel does not know it. Also node2, once it leaves */
+    struct inode *file;            /* a reference, or NULL: the kernel does not know it. Also node2, once write-back is blocked */
     enum kv_op op;
     struct key key;
     char name[KEY_COMPONENT_BYTES_MAX + 1];
 };
 
-static void leave(struct call *c, struct inode *n)
-{
-    if (n)
-        handles_leave(c->m, n);
-}
-
-static void stay(struct call *c, struct inode *n)
-{
-    if (n)
-        handles_stay(c->m, n);
-}
-
-static void flown(struct inode *n, struct call *c, call_then *then)
-{
-    if (n)
-        handles_flown(n, c, then);
-    else
-        then(c, RGKV_OK, "");
-}
-
 /* The name is gone from the store. The node that had it here need not be the file that lost it: another mount may have renamed that, or it has
  * further names. So an open file becomes an orphan only if the store no longer finds it by its number. */
 static void victim_checked(struct call *call, const struct client_effect *e)
 {
-    if (e->err == RGKV_NOT_FOUND)
-        orphan_begin((struct orphan_call *)call);
+    struct orphan_call *c = (struct orphan_call *)call;
+    if (e->err == RGKV_NOT_FOUND && orphan_begin(c))
+        commit_to_orphan(c->fetch.node);
     call_reply_errno(call, 0);
 }
 
@@ -59,7 +39,8 @@ static void reply_removed(struct orphan_call *c)
         call_ask_node(&c->call, n, &(struct kv_request){.op = KV_STAT}, victim_checked);
         return;
     }
-    orphan_begin(c);
+    if (orphan_begin(c))
+        commit_to_orphan(n);
     call_reply_errno(&c->call, 0);
 }
 
@@ -68,7 +49,7 @@ static void reply_removed(struct orphan_call *c)
 static void remove_release(struct call *c)
 {
     orphan_fetch_release((struct orphan_call *)c);
-    stay(c, c->node2);
+    writeback_unblock(c->m, c->node2);
     inode_unref(&c->m->inodes, ((struct remove_call *)c)->file);
 }
 
@@ -76,7 +57,7 @@ static void remove_release(struct call *c)
 static bool never_sent(const struct inode *n)
 {
     for (const struct handle *h = n ? n->handles : NULL; h; h = h->node_next)
-        if (h->created)
+        if (h->dirty.created)
             return true;
     return false;
 }
@@ -98,7 +79,7 @@ static void remove_send(struct call *call)
     call_ask(call, &(struct kv_request){.op = c->op, .key = key_bytes_of(&c->key)}, remove_done);
 }
 
-static void remove_flown(struct call *call, enum rgkv_err err, const char *why)
+static void remove_drained(struct call *call, enum rgkv_err err, const char *why)
 {
     struct remove_call *c = (struct remove_call *)call;
     if (err == RGKV_CANCELLED)
@@ -114,15 +95,15 @@ static void remove_begin(struct call *call, enum rgkv_err err, const char *why)
     struct inode *n = c->file;
     if (err == RGKV_CANCELLED)
         call_reply_err(call, err, why);
-    else if (n && handles_spilled(n))
-        handles_unspill(n, call, remove_begin);
+    else if (n && handle_uploading(n))
+        commit_await(handle_uploading(n), call, remove_begin);
     else if (n && c->op == KV_RMDIR && handle_created_below(call->m, n))
-        handle_await(handle_created_below(call->m, n), call, remove_begin); /* then the directory is not empty */
+        commit_await(handle_created_below(call->m, n), call, remove_begin); /* then the directory is not empty */
     else {
         if (n)
             call_node2(call, n);
-        leave(call, n);
-        flown(n, call, remove_flown);
+        writeback_block(call->m, n);
+        writeback_drain(n, call, remove_drained);
     }
 }
 
@@ -152,7 +133,7 @@ struct rename_call {
     bool crosses;                  /* source and target are in different shards */
     struct inode *dir, *newdir;    /* references */
     struct inode *source, *target; /* references, or NULL: the kernel does not know it */
-    bool left;                     /* source and target were told that they leave */
+    bool blocked;                  /* Write-back of source and target is blocked. */
     char name[KEY_COMPONENT_BYTES_MAX + 1], newname[KEY_COMPONENT_BYTES_MAX + 1];
     unsigned flags;
     uint64_t dir_id, newdir_id;    /* the kernel's */
@@ -163,9 +144,9 @@ static void rename_release(struct call *call)
     struct rename_call *c = (struct rename_call *)call;
     struct inodes *t = &call->m->inodes;
     orphan_fetch_release(&c->orphan);
-    if (c->left) {
-        stay(call, c->source);
-        stay(call, c->target);
+    if (c->blocked) {
+        writeback_unblock(call->m, c->source);
+        writeback_unblock(call->m, c->target);
     }
     inode_unref(t, c->dir);
     inode_unref(t, c->newdir);
@@ -200,7 +181,7 @@ static void rename_send(struct call *call);
 static void forget_pins(struct inode *n)
 {
     for (struct handle *h = n ? n->handles : NULL; h; h = h->node_next)
-        pin_drop(&h->pin);
+        pin_drop(&h->version.pin);
     if (n)
         n->lineage = (struct lineage){0};
 }
@@ -249,7 +230,7 @@ static void rename_send(struct call *call)
     call_ask(call, &q, rename_done);
 }
 
-static void rename_flown(struct call *call, enum rgkv_err err, const char *why)
+static void rename_drained(struct call *call, enum rgkv_err err, const char *why)
 {
     struct rename_call *c = (struct rename_call *)call;
     bool replaces = c->target && !(c->flags & (RENAME_EXCHANGE | RENAME_NOREPLACE));
@@ -259,12 +240,12 @@ static void rename_flown(struct call *call, enum rgkv_err err, const char *why)
         orphan_fetch(&c->orphan, replaces ? c->target : NULL, rename_send);
 }
 
-static void source_flown(struct call *call, enum rgkv_err err, const char *why)
+static void source_drained(struct call *call, enum rgkv_err err, const char *why)
 {
     if (err == RGKV_CANCELLED)
         call_reply_err(call, err, why);
     else
-        flown(((struct rename_call *)call)->target, call, rename_flown);
+        writeback_drain(((struct rename_call *)call)->target, call, rename_drained);
 }
 
 static void source_settled(struct call *call, enum rgkv_err err, const char *why)
@@ -276,17 +257,17 @@ static void source_settled(struct call *call, enum rgkv_err err, const char *why
     }
     struct handle *of_shard = c->crosses && c->source ? handle_of_shard(c->source) : NULL;
     if (of_shard) {
-        handle_await(of_shard, call, source_settled);
+        commit_await(of_shard, call, source_settled);
         return;
     }
-    if (c->target && handles_spilled(c->target)) {
-        handles_unspill(c->target, call, source_settled);
+    if (c->target && handle_uploading(c->target)) {
+        commit_await(handle_uploading(c->target), call, source_settled);
         return;
     }
-    leave(call, c->source);
-    leave(call, c->target);
-    c->left = true;
-    flown(c->source, call, source_flown);
+    writeback_block(call->m, c->source);
+    writeback_block(call->m, c->target);
+    c->blocked = true;
+    writeback_drain(c->source, call, source_drained);
 }
 
 static bool crosses(const struct mount *m, const struct key *from, const struct key *to)

@@ -4,16 +4,14 @@
 #include "fuse/call/root.h"
 #include "fuse/open/attr.h"
 #include "fuse/open/mode.h"
-#include "fuse/open/commit.h"
 #include "fuse/control/control.h"
 #include "fuse/open/handle.h"
 #include "fuse/ops/ops.h"
 #include "fuse/ops/ops_uring.h"
 #include "fuse/open/orphan.h"
 #include "fuse/open/siblings.h"
-#include "fuse/open/version.h"
 
-/* setattr in up to three steps, each only if it is needed: the size, what is staged (so that its Put does not undo new times), and
+/* setattr in up to three steps, each only if it is needed: the size, what is buffered (so that its Put does not undo new times), and
  * mode, owner and times. */
 
 #define SET_TIMES (KV_SET_ATIME | KV_SET_MTIME)
@@ -22,7 +20,7 @@ struct setattr_call {
     struct call call;              /* node: the file */
     struct handle *h;              /* of ftruncate; or NULL */
     bool resize;
-    bool told;                     /* ftruncate(fd, 0): what the file held */
+    bool old_known;                /* ftruncate(fd, 0): what the file held */
     uint64_t size;
     uint32_t set;                  /* KV_SET_* still to do */
     bool clears;                   /* setuid and setgid go, still to do */
@@ -35,7 +33,7 @@ static void setattr_release(struct call *call)
 {
     struct setattr_call *c = (struct setattr_call *)call;
     if (c->h)
-        handle_let_go(c->h);
+        handle_unref(c->h);
 }
 
 static void set_time(struct setattr_call *c, int to_set, int value_bit, int now_bit, uint32_t set, int64_t *time, struct timespec t)
@@ -120,7 +118,7 @@ static void set_ask(struct setattr_call *c)
 
 static void set_send(struct call *call, enum rgkv_err err, const char *why);
 
-static void mode_told(struct call *call, const struct client_effect *e)
+static void mode_fetched(struct call *call, const struct client_effect *e)
 {
     struct setattr_call *c = (struct setattr_call *)call;
     uint32_t mode = e->err ? 0 : e->reply->attr.mode;
@@ -142,56 +140,56 @@ static void set_send(struct call *call, enum rgkv_err err, const char *why)
     else if (call->node->orphan)
         set_detached(c);
     else if (c->clears && call_format(call) < FORMAT_OWNERS) /* as the kernel would do it: in two steps */
-        call_ask_node(call, call->node, &(struct kv_request){.op = KV_STAT}, mode_told);
+        call_ask_node(call, call->node, &(struct kv_request){.op = KV_STAT}, mode_fetched);
     else
         set_ask(c);
 }
 
-/* ---- the middle: what is staged ---- */
+/* ---- the middle: what is buffered ---- */
 
-/* A creation that is staged takes mode and owner along with its Put. */
+/* A creation that is buffered takes mode and owner along with its Put. */
 static void join_creation(struct setattr_call *c, struct handle *h)
 {
     if (c->clears)
-        h->mode = kv_mode_cleared(h->mode);
+        h->dirty.mode = kv_mode_cleared(h->dirty.mode);
     c->clears = false;
     if (c->set & KV_SET_MODE)
-        h->mode = c->mode;
+        h->dirty.mode = c->mode;
     if (c->set & KV_SET_UID)
-        h->uid = c->uid;
+        h->dirty.uid = c->uid;
     if (c->set & KV_SET_GID)
-        h->gid = c->gid;
+        h->dirty.gid = c->gid;
     c->set &= SET_TIMES;
 }
 
-static struct handle *staged_handle(const struct inode *n)
+static struct handle *dirty_handle(const struct inode *n)
 {
-    for (struct handle *h = n->staged; h; h = h->staged_next)
-        if (handle_staged(h) && !h->failed)
+    for (struct handle *h = n->dirty; h; h = h->dirty.node_next)
+        if (handle_is_dirty(h) && !h->commit.failed)
             return h;
     return NULL;
 }
 
-/* What is staged would clear the bits that come after it. */
+/* What is buffered would clear the bits that come after it. */
 static bool suid_would_go(const struct setattr_call *c, const struct handle *h)
 {
-    return h->clear_suid && c->set & KV_SET_MODE && c->mode & (S_ISUID | S_ISGID);
+    return h->dirty.clear_suid && c->set & KV_SET_MODE && c->mode & (S_ISUID | S_ISGID);
 }
 
-static bool staged_comes_first(const struct setattr_call *c, const struct handle *h)
+static bool commit_comes_first(const struct setattr_call *c, const struct handle *h)
 {
-    return suid_would_go(c, h) || (!handle_is_private(h, &c->call) && (c->set & SET_TIMES || (h->created && (c->set || c->clears))));
+    return suid_would_go(c, h) || (!handle_is_private(h, &c->call) && (c->set & SET_TIMES || (h->dirty.created && (c->set || c->clears))));
 }
 
 static void set_begin(struct setattr_call *c)
 {
-    struct handle *h = staged_handle(c->call.node);
-    if (h && h->created && !h->commit)
+    struct handle *h = dirty_handle(c->call.node);
+    if (h && h->dirty.created && !handle_committing(h))
         join_creation(c, h);
     if (h && c->now)
         c->set &= ~(uint32_t)SET_TIMES; /* its Put sets the time */
-    if (h && staged_comes_first(c, h))
-        handle_await(h, &c->call, set_send);
+    if (h && commit_comes_first(c, h))
+        commit_await(h, &c->call, set_send);
     else
         set_send(&c->call, RGKV_OK, "");
 }
@@ -217,26 +215,17 @@ static void resize_done(struct call *call, const struct client_effect *e)
 
 static void resize_handle(struct call *call, enum rgkv_err err, const char *why);
 
-static void resize_full(struct setattr_call *c)
-{
-    struct handle *h = c->h;
-    if (h->stage.whole || h->stage.spilled)
-        handle_spill(h, &c->call, resize_handle);
-    else
-        handle_commit(h, &c->call, resize_handle);
-}
-
-static void truncated_told(struct call *call, const struct client_effect *e)
+static void truncated_fetched(struct call *call, const struct client_effect *e)
 {
     struct setattr_call *c = (struct setattr_call *)call;
     if (e->err && e->err != RGKV_NOT_FOUND) {
         call_reply_err(call, e->err, e->why);
         return;
     }
-    c->told = true;
+    c->old_known = true;
     if (!e->err) {
         const struct kv_attr *a = &e->reply->attr;
-        c->h->stage.truncated = (struct stage_truncated){.told = true, .version = a->version, .ino = a->ino, .size = a->size};
+        c->h->pending.buffer.truncated = (struct truncated_file){.known = true, .version = a->version, .ino = a->ino, .size = a->size};
     }
     resize_handle(call, RGKV_OK, "");
 }
@@ -247,16 +236,16 @@ static void truncated_ask(struct call *call, enum rgkv_err err, const char *why)
     if (err)
         resize_handle(call, err, why);
     else
-        call_ask_node(call, call->node, &(struct kv_request){.op = KV_STAT}, truncated_told);
+        call_ask_node(call, call->node, &(struct kv_request){.op = KV_STAT}, truncated_fetched);
 }
 
 /* One that began on an empty file does not know what others have appended to that since. */
 static bool knows_what_goes(const struct handle *h)
 {
-    return (h->stage.whole || h->stage.spilled) && !(h->stage.fresh && h->stage.written);
+    return write_buffer_is_value(&h->pending.buffer) && !(h->pending.buffer.fresh && h->pending.buffer.written);
 }
 
-/* ftruncate: to 0 it is staged like O_TRUNC, else it is a Patch at once. */
+/* ftruncate: to 0 it is buffered like O_TRUNC, else it is a Patch at once. */
 static void resize_handle(struct call *call, enum rgkv_err err, const char *why)
 {
     struct setattr_call *c = (struct setattr_call *)call;
@@ -265,27 +254,22 @@ static void resize_handle(struct call *call, enum rgkv_err err, const char *why)
         call_reply_err(call, err, why);
         return;
     }
-    if (!c->size && !c->told && !knows_what_goes(h)) {
-        handle_commit(h, call, truncated_ask);
+    if (!c->size && !c->old_known && !knows_what_goes(h)) {
+        commit_own(h, call, truncated_ask);
         return;
     }
-    handle_mark(h, call);
-    h->empty = false;
-    err = stage_resize(&h->stage, c->size);
+    err = dirty_resize(h, call, c->size);
     if (err == RGKV_BUSY) {
-        resize_full(c);
+        commit_make_room(h, call, resize_handle);
         return;
     }
     if (err) {
         call_reply_err(&c->call, err, NULL);
         return;
     }
-    if (!c->size)
-        handle_cleared(h);
-    handle_touch(h, &c->call);
-    h->stage_marked = false;
+    commit_schedule(h, &c->call);
     if (c->size || c->call.m->options->commit_write || handle_contends(h))
-        handle_commit(h, &c->call, resized);
+        commit_own(h, &c->call, resized);
     else
         resized(&c->call, RGKV_OK, "");
 }
@@ -308,7 +292,7 @@ static void resize_path(struct call *call, enum rgkv_err err, const char *why)
 {
     struct handle *h = handle_unpublished(call->node, call);
     if (!err && h)
-        handle_await(h, call, resize_path);
+        commit_await(h, call, resize_path);
     else
         resize_path_send(call, err, why);
 }
@@ -340,7 +324,7 @@ void fs_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *attr, int to_set, s
     if (!c)
         return;
     c->call.release = setattr_release;
-    c->h = fi && fi->fh && c->call.node->type == KV_FILE ? handle_hold(handle_of(fi)) : NULL;
+    c->h = fi && fi->fh && c->call.node->type == KV_FILE ? handle_ref(handle_of(fi)) : NULL;
     understand(c, attr, to_set);
     if (c->resize)
         resize(c);

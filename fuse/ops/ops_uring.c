@@ -35,7 +35,7 @@ static void searched(uv_work_t *work, int status)
     uring_announce(stream_of(h, c->write), c->tid, c->finding);
     fuse_reply_poll(c->call.req, POLLIN | POLLOUT);
     call_end(&c->call);
-    handle_let_go(h);
+    handle_unref(h);
 }
 
 bool ops_uring_polls(fuse_req_t req, struct fuse_file_info *fi)
@@ -50,7 +50,7 @@ bool ops_uring_polls(fuse_req_t req, struct fuse_file_info *fi)
     if (write && h->uring.writes.announced && h->uring.writes.announcer == fuse_req_ctx(req)->pid)
         return false;
     struct search_call *c = call_begin(h->m, req, "poll", sizeof *c);
-    c->h = handle_hold(h);
+    c->h = handle_ref(h);
     c->tid = fuse_req_ctx(req)->pid;
     c->st_ino = h->node->st_ino;
     c->write = write;
@@ -96,7 +96,7 @@ bool ops_uring_refuses_write(fuse_req_t req, size_t size, off_t offset, struct f
 
 void ops_uring_write_failed(struct handle *h) { h->uring.latest.failed = h->uring.written; }
 
-/* The kernel ignores the answer. A program's ftruncate could look the same, so the answer is an error, not a success without effect. */
+/* The kernel ignores the reply. A program's ftruncate could look the same, so it gets an error, not a false success. */
 bool ops_uring_refuses_truncate(fuse_req_t req, off_t size, struct fuse_file_info *fi)
 {
     struct uring_write *w = &handle_of(fi)->uring.latest;
@@ -109,8 +109,9 @@ bool ops_uring_refuses_truncate(fuse_req_t req, off_t size, struct fuse_file_inf
 
 /* ---- reads in turn ----
  *
- * Without FUSE_CAP_ASYNC_DIO, io_uring repeats a short read at the same offset and fills the rest of the buffer with copies. With it, the parts of a
- * large read arrive together. The first part may change to a newer version of the file, so the others wait for it. */
+ * Without FUSE_CAP_ASYNC_DIO, io_uring repeats a short read at the same offset and fills the rest of the buffer with
+ * copies. With it, the parts of a large read arrive together. The first part may change to a newer version of the file,
+ * so the others wait for it. */
 
 struct waiting_read {
     fuse_req_t req;

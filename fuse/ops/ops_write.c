@@ -1,7 +1,6 @@
 #include <fcntl.h>
 
 #include "fuse/open/attr.h"
-#include "fuse/open/commit.h"
 #include "fuse/control/control.h"
 #include "fuse/open/handle.h"
 #include "fuse/open/writeback.h"
@@ -27,14 +26,14 @@ static void write_release(struct call *call)
     buf_release(&c->data);
     if (call->number)
         ops_uring_write_failed(c->h);
-    handle_let_go(c->h);
+    handle_unref(c->h);
 }
 
 static struct write_call *write_new(fuse_req_t req, struct fuse_file_info *fi, off_t off)
 {
     struct handle *h = handle_of(fi);
     struct write_call *c = call_begin(h->m, req, "write", sizeof *c);
-    c->h = handle_hold(h);
+    c->h = handle_ref(h);
     c->call.release = write_release;
     c->offset = (uint64_t)off;
     call_node(&c->call, h->node);
@@ -54,7 +53,7 @@ static void write_reply(struct write_call *c)
 static void write_committed(struct call *call, enum rgkv_err err, const char *why)
 {
     if (err) {
-        handle_take_back(((struct write_call *)call)->h, call);
+        dirty_undo(((struct write_call *)call)->h, call);
         call_reply_err(call, err, why);
     } else
         write_reply((struct write_call *)call);
@@ -65,12 +64,11 @@ static void append_answer(struct write_call *c, const struct client_effect *e)
     struct call *call = &c->call;
     if (e->err) {
         bool removed = e->err == RGKV_NOT_FOUND && call->about;
-        c->h->failed = removed ? RGKV_STALE : e->err; /* a staged creation must not be sent by the close then */
-        c->h->reported = true;
+        commit_set_failure(c->h, removed ? RGKV_STALE : e->err); /* a buffered creation must not be sent by the close then */
         call_reply_err(call, removed ? RGKV_STALE : e->err, removed ? "the file was removed or replaced elsewhere" : e->why);
         return;
     }
-    handle_appended(c->h);
+    commit_appended(c->h);
     attr_changed(call->m, c->h->node, e->reply, ATTR_APPENDED);
     write_reply(c);
 }
@@ -81,20 +79,20 @@ static void write_append_done(struct call *call, const struct client_effect *e)
     struct mount *m = call->m;
     call->appends = false;
     append_answer(c, e);
-    park_look(m); /* a removal may wait for it */
+    park_check(m); /* a removal may wait for it */
 }
 
 static void write_orphan(struct write_call *c);
 
-static bool stays(const struct mount *m, const struct inode *n) { return !handles_leaving(n); }
+static bool is_unblocked(const struct mount *m, const struct inode *n) { return !inode_writeback_blocked(n); }
 
-/* One write, one Append: exactly once, never staged, the offset is the store's. Beside a removal or a rename it waits, and goes to the
+/* One write, one Append: exactly once, never buffered, the offset is the store's. Beside a removal or a rename it waits, and goes to the
  * orphan or to the new name. */
 static void write_append(struct call *call, enum rgkv_err err, const char *why)
 {
     struct write_call *c = (struct write_call *)call;
-    if (!err && handles_leaving(c->h->node)) {
-        park(call, c->h->node, stays, write_append);
+    if (!err && inode_writeback_blocked(c->h->node)) {
+        park(call, c->h->node, is_unblocked, write_append);
         return;
     }
     if (!err && c->h->node->orphan) {
@@ -105,39 +103,39 @@ static void write_append(struct call *call, enum rgkv_err err, const char *why)
         call_reply_err(call, err, why);
         return;
     }
-    struct kv_request q = {.op = KV_APPEND, .flags = call->clears_suid ? KV_CLEAR_SUID : 0, .data = data_of(c), .mode = handle_mode(c->h, call),
-                           .uid = c->h->uid, .gid = c->h->gid};
+    struct kv_request q = {.op = KV_APPEND, .flags = call->clears_suid ? KV_CLEAR_SUID : 0, .data = data_of(c), .mode = dirty_mode(c->h, call),
+                           .uid = c->h->dirty.uid, .gid = c->h->dirty.gid};
     call->appends = true;
     call_ask_node(call, c->h->node, &q, write_append_done);
 }
 
-static void write_stage(struct call *call, enum rgkv_err err, const char *why);
+static void write_to_buffer(struct call *call, enum rgkv_err err, const char *why);
 
 /* Pages of a map come through whichever file the kernel likes: who syncs the map, or reads the file, may have another one. */
 static bool commits_at_once(const struct write_call *c, uint64_t offset)
 {
-    return c->synchronous || c->call.m->options->commit_write || appends(c) || c->of_map || handle_contends(c->h) || stage_commits(offset, c->data.len);
+    return c->synchronous || c->call.m->options->commit_write || appends(c) || c->of_map || handle_contends(c->h) || write_buffer_is_short_write(offset, c->data.len);
 }
 
-static void write_staged(struct write_call *c, uint64_t offset)
+static void write_buffered(struct write_call *c, uint64_t offset)
 {
     struct handle *h = c->h;
     bool commits = commits_at_once(c, offset);
-    h->stage_marked = commits; /* only a write that is answered by the outcome can be taken back */
-    handle_touch(h, &c->call);
+    h->pending.marked = commits; /* only a write that is answered by the outcome can be taken back */
+    commit_schedule(h, &c->call);
     if (commits)
-        handle_commit(h, &c->call, write_committed);
+        commit_own(h, &c->call, write_committed);
     else
         write_reply(c);
 }
 
-/* O_APPEND behind a truncation that is staged: both are one Put. */
-static uint64_t stage_offset(const struct write_call *c)
+/* O_APPEND behind a truncation that is buffered: both are one Put. */
+static uint64_t write_offset(const struct write_call *c)
 {
-    return appends(c) ? handle_size(c->h, 0) : c->offset;
+    return appends(c) ? dirty_size(c->h, 0) : c->offset;
 }
 
-static void write_stage(struct call *call, enum rgkv_err err, const char *why)
+static void write_to_buffer(struct call *call, enum rgkv_err err, const char *why)
 {
     struct write_call *c = (struct write_call *)call;
     struct handle *h = c->h;
@@ -145,20 +143,16 @@ static void write_stage(struct call *call, enum rgkv_err err, const char *why)
         call_reply_err(call, err, why);
         return;
     }
-    handle_begin_value(h);
-    uint64_t offset = stage_offset(c);
-    handle_mark(h, call);
-    err = stage_write(&h->stage, offset, data_of(c));
-    if (err == RGKV_BUSY && (h->stage.whole || h->stage.spilled))
-        handle_spill(h, call, write_stage);
-    else if (err == RGKV_BUSY)
-        handle_commit(h, call, write_stage); /* the Patch is full: it goes first */
+    dirty_begin_value(h);
+    uint64_t offset = write_offset(c);
+    err = dirty_write(h, call, offset, data_of(c));
+    if (err == RGKV_BUSY)
+        commit_make_room(h, call, write_to_buffer);
     else if (err) {
-        h->failed = stage_empty(&h->stage) ? RGKV_OK : err; /* a value that is not whole must not be published by the close */
-        h->reported = true;
+        commit_set_failure(h, handle_has_pending(h) ? err : RGKV_OK); /* a value that is not whole must not be published by the close */
         call_reply_err(call, err, "a file holds at most 4 GiB");
     } else
-        write_staged(c, offset);
+        write_buffered(c, offset);
 }
 
 static void write_orphan(struct write_call *c)
@@ -173,15 +167,15 @@ static void write_orphan(struct write_call *c)
 static void write_begin(struct write_call *c)
 {
     struct handle *h = c->h;
-    enum rgkv_err err = handle_take_failure(h);
+    enum rgkv_err err = commit_take_failure(h);
     if (err)
         call_reply_errno(&c->call, rgkv_err_errno(err)); /* of a commit that ran when nobody waited: recorded then */
     else if (h->node->orphan)
         write_orphan(c);
-    else if (!appends(c) || ((h->stage.whole || h->stage.spilled) && !h->stage.fresh))
-        write_stage(&c->call, RGKV_OK, "");
-    else if (handle_staged(h) && !handle_only_creates(h))
-        handle_commit(h, &c->call, write_append);
+    else if (!appends(c) || (write_buffer_is_value(&h->pending.buffer) && !h->pending.buffer.fresh))
+        write_to_buffer(&c->call, RGKV_OK, "");
+    else if (handle_is_dirty(h) && !dirty_only_creates(h))
+        commit_own(h, &c->call, write_append);
     else
         write_append(&c->call, RGKV_OK, "");
 }
@@ -200,6 +194,6 @@ void fs_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t size, off_
     c->at_end = fi->flags & O_APPEND;
     c->synchronous = fi->flags & O_DSYNC; /* O_SYNC has this bit, too */
     c->call.m->stats.writes++;
-    c->h->writer_files = fi->lock_owner;
+    c->h->users.writer_files = fi->lock_owner;
     write_begin(c);
 }

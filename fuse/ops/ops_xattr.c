@@ -105,7 +105,7 @@ static void ask(struct xattr_call *c)
     call_ask_node(&c->call, c->call.node, &q, asked);
 }
 
-/* A file that is still staged here becomes real first. */
+/* A file that is still buffered here becomes real first. */
 static void settled(struct call *call, enum rgkv_err err, const char *why)
 {
     struct xattr_call *c = (struct xattr_call *)call;

@@ -1,5 +1,5 @@
-/* An open directory, read in rounds: each name is given out once, in whatever order the parts answer, fail or are late. The store is played
- * here: questions are noted, and answered in the order that a test wants. */
+/* An open directory, read in rounds: each name is given out once, in whatever order the parts answer, fail or are late.
+ * The store is played here: requests are noted, and answered in the order that a test wants. */
 #include "tests/unit/unit.h"
 
 #include <stdio.h>
@@ -8,13 +8,13 @@
 
 #define PARTS 2
 
-static struct question {
+static struct request {
     struct call *call;
     call_done *done;
     uint32_t part, flags;
     char after[32];
-} questions[16];
-static unsigned n_questions;
+} requests[16];
+static unsigned n_requests;
 
 void *call_begin(struct mount *m, fuse_req_t req, const char *op, size_t bytes)
 {
@@ -33,10 +33,9 @@ void call_end(struct call *c)
 
 void call_ask(struct call *c, const struct kv_request *q, call_done *done)
 {
-    struct question *asked = &questions[n_questions++];
-    *asked = (struct question){.call = c, .done = done, .part = q->shard, .flags = q->flags};
-    snprintf(asked->after, sizeof asked->after, "%.*s", (int)q->key2.len,
-             q->key2.len ? (const char *)q->key2.data : "");
+    struct request *sent = &requests[n_requests++];
+    *sent = (struct request){.call = c, .done = done, .part = q->shard, .flags = q->flags};
+    snprintf(sent->after, sizeof sent->after, "%.*s", (int)q->key2.len, q->key2.len ? (const char *)q->key2.data : "");
 }
 
 static struct ctrl_shard shards[PARTS] = {{.holder = 101}, {.holder = 101}};
@@ -46,16 +45,16 @@ const struct ctrl_view *client_view(const struct client *c) { return &view; }
 
 /* ---- the store's answers ---- */
 
-static struct question take(uint32_t part)
+static struct request take(uint32_t part)
 {
-    for (unsigned i = 0; i < n_questions; i++)
-        if (questions[i].part == part) {
-            struct question q = questions[i];
-            questions[i] = questions[--n_questions];
+    for (unsigned i = 0; i < n_requests; i++)
+        if (requests[i].part == part) {
+            struct request q = requests[i];
+            requests[i] = requests[--n_requests];
             return q;
         }
     fail_msg("part %u was not asked", part);
-    return (struct question){0};
+    return (struct request){0};
 }
 
 /* `names` are separated by spaces. */
@@ -70,7 +69,7 @@ static void put_names(struct buf *page, const char *names)
 
 static void answer(uint32_t part, const char *after, const char *names, bool more)
 {
-    struct question q = take(part);
+    struct request q = take(part);
     struct buf page = {0};
     assert_string_equal(q.after, after);
     put_names(&page, names);
@@ -79,10 +78,11 @@ static void answer(uint32_t part, const char *after, const char *names, bool mor
     buf_release(&page);
 }
 
-/* To a request for all shards: the names of each, or NULL for a shard that is left out. Those in the mask `more` have others. */
-static void answer_all(uint32_t asked, const char *first, const char *second, unsigned more)
+/* To a request for all shards: the names of each, or NULL for a shard that is left out. Those in the mask `more` have
+ * others. */
+static void answer_all(uint32_t sent, const char *first, const char *second, unsigned more)
 {
-    struct question q = take(asked);
+    struct request q = take(sent);
     struct buf all = {0}, names = {0};
     assert_int_equal(q.flags, KV_ALL_SHARDS);
     for (uint32_t i = 0; i < PARTS; i++) {
@@ -104,7 +104,7 @@ static void answer_all(uint32_t asked, const char *first, const char *second, un
 
 static void refuse(uint32_t part, enum rgkv_err err)
 {
-    struct question q = take(part);
+    struct request q = take(part);
     q.done(q.call, &(struct client_effect){.kind = CLIENT_DONE, .err = err, .why = "refused"});
 }
 
@@ -114,21 +114,21 @@ struct reader_rig {
     struct mount m;
     struct dirhandle *d;
     struct dir_call call;
-    unsigned told;
+    unsigned woken;
     enum rgkv_err err;
 };
-static struct reader_rig *told_rig;
+static struct reader_rig *woken_rig;
 
-static void told(struct call *c, enum rgkv_err err, const char *why)
+static void woken(struct call *c, enum rgkv_err err, const char *why)
 {
-    told_rig->told++;
-    told_rig->err = err;
+    woken_rig->woken++;
+    woken_rig->err = err;
 }
 
 static struct reader_rig *rig_new(void)
 {
-    struct reader_rig *r = told_rig = mem_zalloc(sizeof *r);
-    n_questions = 0;
+    struct reader_rig *r = woken_rig = mem_zalloc(sizeof *r);
+    n_requests = 0;
     inodes_init(&r->m.inodes);
     dir_offsets_init(&r->m.dir_offsets, 0);
     r->m.nshards = PARTS;
@@ -140,7 +140,7 @@ static struct reader_rig *rig_new(void)
 
 static void rig_free(struct reader_rig *r)
 {
-    assert_int_equal(n_questions, 0);
+    assert_int_equal(n_requests, 0);
     dirhandle_released(r->d);
     inodes_release(&r->m.inodes);
     dir_offsets_release(&r->m.dir_offsets);
@@ -150,9 +150,9 @@ static void rig_free(struct reader_rig *r)
 
 static void more(struct reader_rig *r)
 {
-    r->told = 0;
-    dirhandle_more(r->d, &r->call, told);
-    assert_int_equal(r->told, 0);
+    r->woken = 0;
+    dirhandle_more(r->d, &r->call, woken);
+    assert_int_equal(r->woken, 0);
 }
 
 static void assert_names(const struct reader_rig *r, const char *names, bool complete)
@@ -161,7 +161,7 @@ static void assert_names(const struct reader_rig *r, const char *names, bool com
     for (unsigned i = r->d->next; i < r->d->n; i++)
         buf_printf(&listed, "%s%s", listed.len ? " " : "", dirhandle_name(r->d, i));
     buf_put_u8(&listed, 0);
-    assert_true(r->told == 1 && r->err == RGKV_OK);
+    assert_true(r->woken == 1 && r->err == RGKV_OK);
     assert_string_equal((const char *)listed.data, names);
     assert_int_equal(r->d->complete, complete);
     buf_release(&listed);
@@ -198,7 +198,7 @@ static void the_root_is_listed_in_the_order_of_names(void **state)
     rig_free(r);
 }
 
-static void a_shard_is_asked_until_all_of_its_names_are_listed(void **state)
+static void a_shard_gets_requests_until_all_of_its_names_are_listed(void **state)
 {
     struct reader_rig *r = rig_new();
     more(r);
@@ -215,14 +215,14 @@ static void a_shard_is_asked_until_all_of_its_names_are_listed(void **state)
     rig_free(r);
 }
 
-static void a_round_that_was_interrupted_is_asked_for_again_from_where_it_began(void **state)
+static void a_round_that_was_interrupted_is_requested_again_from_where_it_began(void **state)
 {
     struct reader_rig *r = rig_with_a_round();
     uint32_t offset = dirhandle_offset(r->d, 2);
     more(r);
     answer(0, "c", "d", false);
     r->call.call.cancel(&r->call.call);
-    assert_true(r->told == 1 && r->err == RGKV_CANCELLED && !r->d->complete);
+    assert_true(r->woken == 1 && r->err == RGKV_CANCELLED && !r->d->complete);
     answer(1, "c", "e f", false); /* late */
     assert_int_equal(r->d->n, 0);
     dirhandle_seek(r->d, offset);
@@ -230,7 +230,7 @@ static void a_round_that_was_interrupted_is_asked_for_again_from_where_it_began(
     rig_free(r);
 }
 
-static void what_comes_late_of_an_interrupted_round_is_not_taken_for_the_next_one(void **state)
+static void late_replies_of_an_interrupted_round_are_dropped(void **state)
 {
     struct reader_rig *r = rig_with_a_round();
     more(r);
@@ -239,19 +239,19 @@ static void what_comes_late_of_an_interrupted_round_is_not_taken_for_the_next_on
     more(r);
     answer(1, "c", "e late", false);
     answer(0, "c", "d", false);
-    assert_int_equal(r->told, 0);
+    assert_int_equal(r->woken, 0);
     answer(1, "c", "e f", false);
     assert_names(r, "d e f", true);
     rig_free(r);
 }
 
-static void a_round_that_failed_gives_no_name_and_is_asked_for_again(void **state)
+static void a_round_that_failed_gives_no_name_and_is_requested_again(void **state)
 {
     struct reader_rig *r = rig_with_a_round();
     more(r);
     answer(0, "c", "d", false);
     refuse(1, RGKV_UNREACHABLE);
-    assert_true(r->told == 1 && r->err == RGKV_UNREACHABLE && !r->d->complete);
+    assert_true(r->woken == 1 && r->err == RGKV_UNREACHABLE && !r->d->complete);
     assert_int_equal(r->d->n, 0);
     second_round(r);
     rig_free(r);
@@ -262,9 +262,9 @@ static void a_directory_that_was_replaced_elsewhere_is_not_listed_as_the_root(vo
     struct reader_rig *r = rig_new();
     reopen(r, inode_lookup(&r->m.inodes, r->m.inodes.root, "dir", 7, KV_DIR));
     inode_lookup(&r->m.inodes, r->m.inodes.root, "dir", 8, KV_DIR); /* another one has its name */
-    dirhandle_more(r->d, &r->call, told);
-    assert_int_equal(n_questions, 0);
-    assert_true(r->told == 1 && r->err == RGKV_STALE);
+    dirhandle_more(r->d, &r->call, woken);
+    assert_int_equal(n_requests, 0);
+    assert_true(r->woken == 1 && r->err == RGKV_STALE);
     rig_free(r);
 }
 
@@ -282,28 +282,28 @@ static void only_a_directory_with_a_number_is_known_to_be_removed(void **state)
     rig_free(r);
 }
 
-static void a_group_is_asked_once_for_all_of_its_shards(void **state)
+static void a_group_gets_one_request_for_all_of_its_shards(void **state)
 {
     view.format = FORMAT_ROOT;
     struct reader_rig *r = rig_new();
     more(r);
-    assert_int_equal(n_questions, 1);
+    assert_int_equal(n_requests, 1);
     answer_all(0, "a", "b", 2);
     assert_names(r, "a b", false);
     more(r);
-    assert_int_equal(n_questions, 1);
+    assert_int_equal(n_requests, 1);
     answer(1, "b", "c", false);
     assert_names(r, "c", true);
     rig_free(r);
 }
 
-static void a_shard_that_a_group_leaves_out_is_asked_for_by_itself(void **state)
+static void a_shard_that_a_group_leaves_out_is_requested_by_itself(void **state)
 {
     view.format = FORMAT_ROOT;
     struct reader_rig *r = rig_new();
     more(r);
     answer_all(0, "a", NULL, 0);
-    assert_int_equal(r->told, 0);
+    assert_int_equal(r->woken, 0);
     answer_all(1, NULL, "b", 0);
     assert_names(r, "a b", true);
     rig_free(r);
@@ -330,7 +330,7 @@ static void an_offset_holds_in_a_new_stream_although_a_group_lists_from_the_begi
     reopen(r, r->m.inodes.root);
     dirhandle_seek(r->d, offset);
     more(r);
-    assert_string_equal(questions[0].after, "c");
+    assert_string_equal(requests[0].after, "c");
     answer_all(0, "d", "b", 2);
     answer(1, "c", "e f", false);
     assert_names(r, "d e f", true);
@@ -407,14 +407,14 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_root_is_listed_in_the_order_of_names),
-        cmocka_unit_test(a_shard_is_asked_until_all_of_its_names_are_listed),
-        cmocka_unit_test(a_round_that_was_interrupted_is_asked_for_again_from_where_it_began),
-        cmocka_unit_test(what_comes_late_of_an_interrupted_round_is_not_taken_for_the_next_one),
-        cmocka_unit_test(a_round_that_failed_gives_no_name_and_is_asked_for_again),
+        cmocka_unit_test(a_shard_gets_requests_until_all_of_its_names_are_listed),
+        cmocka_unit_test(a_round_that_was_interrupted_is_requested_again_from_where_it_began),
+        cmocka_unit_test(late_replies_of_an_interrupted_round_are_dropped),
+        cmocka_unit_test(a_round_that_failed_gives_no_name_and_is_requested_again),
         cmocka_unit_test(a_directory_that_was_replaced_elsewhere_is_not_listed_as_the_root),
         cmocka_unit_test(only_a_directory_with_a_number_is_known_to_be_removed),
-        cmocka_unit_test(a_group_is_asked_once_for_all_of_its_shards),
-        cmocka_unit_test(a_shard_that_a_group_leaves_out_is_asked_for_by_itself),
+        cmocka_unit_test(a_group_gets_one_request_for_all_of_its_shards),
+        cmocka_unit_test(a_shard_that_a_group_leaves_out_is_requested_by_itself),
         cmocka_unit_test(an_offset_of_an_earlier_round_continues_after_its_name),
         cmocka_unit_test(an_offset_holds_in_a_new_stream_although_a_group_lists_from_the_beginning),
         cmocka_unit_test(a_stream_keeps_the_offsets_of_its_round_when_the_mount_forgets_them),

@@ -1,4 +1,4 @@
-/* File locks: what Linux does for its own file systems, told as stories and compared with a table that knows each byte. */
+/* File locks follow the rules of Linux: examples, and a comparison with a model that tracks each byte. */
 #include "tests/unit/unit.h"
 
 #include "base/prng.h"
@@ -25,9 +25,9 @@ static struct lock whole(uint64_t owner, enum lock_type type)
 static int set(struct locks *t, struct lock l) { return locks_set(t, &l, NULL); }
 static int wait_for(struct locks *t, struct lock l, struct lock_wait *w) { return locks_set(t, &l, w); }
 
-static void assert_held(const struct locks *t, struct lock asked, uint64_t owner, int64_t first, int64_t last)
+static void assert_held(const struct locks *t, struct lock probe, uint64_t owner, int64_t first, int64_t last)
 {
-    const struct lock *l = locks_test(t, &asked);
+    const struct lock *l = locks_test(t, &probe);
     assert_non_null(l);
     assert_int_equal(l->owner, owner);
     assert_int_equal(l->pid, owner);
@@ -35,7 +35,7 @@ static void assert_held(const struct locks *t, struct lock asked, uint64_t owner
     assert_int_equal(l->last, last);
 }
 
-static void assert_free(const struct locks *t, struct lock asked) { assert_null(locks_test(t, &asked)); }
+static void assert_free(const struct locks *t, struct lock probe) { assert_null(locks_test(t, &probe)); }
 
 static void assert_ended(struct locks *t, struct lock_wait *w, int err)
 {
@@ -110,7 +110,7 @@ static void a_downgrade_lets_readers_go_on_and_no_writer(void **state)
     assert_nothing_left(&t);
 }
 
-static void those_that_wait_longest_go_on_first(void **state)
+static void the_oldest_waiter_is_granted_first(void **state)
 {
     struct locks t = {0};
     struct lock_wait waits[3];
@@ -148,7 +148,7 @@ static void a_cycle_over_several_files_is_refused(void **state)
     assert_nothing_left(&t);
 }
 
-static void closing_lets_go_of_the_ranges_of_that_owner_in_that_file_only(void **state)
+static void closing_releases_the_ranges_of_that_owner_in_that_file_only(void **state)
 {
     struct locks t = {0};
     struct lock elsewhere = range(1, LOCK_EXCLUSIVE, 0, 0);
@@ -186,7 +186,7 @@ static void a_limit_refuses_new_locks_and_lets_all_be_given_up(void **state)
 
 /* ---- whole files ---- */
 
-static void flock_gives_up_the_old_type_before_it_asks_for_the_new_one(void **state)
+static void flock_releases_the_old_type_before_it_requests_the_new_one(void **state)
 {
     struct locks t = {0};
     struct lock_wait w;
@@ -251,7 +251,7 @@ static void model_set(struct model *m, const struct lock *l)
         *model_byte(m, l, l->owner, b) = l->type;
 }
 
-/* Would `from` wait, over others, for `to`? */
+/* True if `from` would wait for `to`, directly or through other owners. */
 static bool model_reaches(struct world *w, const struct lock *from, uint64_t to, unsigned depth)
 {
     for (uint64_t o = 0; o < OWNERS && depth; o++)
@@ -299,9 +299,9 @@ static void compare(struct world *w)
     for (uint64_t f = 0; f < FILES; f++)
         for (int64_t b = 0; b < BYTES; b++)
             for (uint64_t o = 0; o < OWNERS; o++) {
-                struct lock asked = {
+                struct lock probe = {
                     .file = f, .kind = LOCK_RANGES, .type = LOCK_NONE, .first = b, .last = b, .owner = o};
-                const struct lock *l = locks_test(&w->t, &asked);
+                const struct lock *l = locks_test(&w->t, &probe);
                 assert_int_equal(l ? l->type : LOCK_NONE, w->m.ranges[f][o][b]);
             }
 }
@@ -322,7 +322,7 @@ static struct lock any_lock(struct prng *r, uint64_t owner)
     return l;
 }
 
-static void ask(struct world *w, const struct lock *l, bool waits)
+static void request(struct world *w, const struct lock *l, bool waits)
 {
     enum lock_type *old = l->kind == LOCK_FILES ? &w->m.files[l->file][l->owner] : NULL;
     if (old && *old != l->type)
@@ -364,12 +364,12 @@ static void step(struct world *w, struct prng *r)
         let_all_go(w, prng_below(r, FILES), owner);
     else {
         struct lock l = any_lock(r, owner);
-        ask(w, &l, prng_below(r, 2));
+        request(w, &l, prng_below(r, 2));
     }
 }
 
-/* Whoever does not wait gives up all, until nobody is left: somebody who still waits then was forgotten, or is in a cycle. Cycles that
- * need flock are nobody's business. */
+/* Owners that do not wait release all their locks, until none is left. A remaining waiter was forgotten, or is in a
+ * cycle. Cycles through flock are not detected, by design. */
 static void end(struct world *w)
 {
     for (uint64_t o = 0; o < OWNERS; o++)
@@ -409,11 +409,11 @@ int main(void)
         cmocka_unit_test(unlocking_the_middle_leaves_both_ends),
         cmocka_unit_test(an_upgrade_that_fails_keeps_the_shared_lock),
         cmocka_unit_test(a_downgrade_lets_readers_go_on_and_no_writer),
-        cmocka_unit_test(those_that_wait_longest_go_on_first),
+        cmocka_unit_test(the_oldest_waiter_is_granted_first),
         cmocka_unit_test(a_cycle_over_several_files_is_refused),
-        cmocka_unit_test(closing_lets_go_of_the_ranges_of_that_owner_in_that_file_only),
+        cmocka_unit_test(closing_releases_the_ranges_of_that_owner_in_that_file_only),
         cmocka_unit_test(a_limit_refuses_new_locks_and_lets_all_be_given_up),
-        cmocka_unit_test(flock_gives_up_the_old_type_before_it_asks_for_the_new_one),
+        cmocka_unit_test(flock_releases_the_old_type_before_it_requests_the_new_one),
         cmocka_unit_test(random_locks_are_those_of_a_table_of_bytes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -6,7 +6,6 @@
 
 void call_ask_node(struct call *c, const struct inode *n, const struct kv_request *q, call_done *done) { fail_msg("the store is asked"); }
 void call_reply_err(struct call *c, enum rgkv_err err, const char *why) { fail_msg("the call is answered"); }
-void handle_cleared(struct handle *h) {}
 
 #define FILES 4
 
@@ -18,7 +17,7 @@ struct rig {
 
 static void goes_on(struct call *c) {}
 
-/* Files that never reached the store: all there is is staged. */
+/* Files that never reached the store: all there is is buffered. */
 static struct rig *rig_new(void)
 {
     static const char *const names[FILES] = {"a", "b", "c", "d"};
@@ -30,7 +29,7 @@ static struct rig *rig_new(void)
         struct orphan_call c = {.call.m = &r->m};
         n->handles = &r->handles[i];
         orphan_fetch(&c, n, goes_on);
-        orphan_begin(&c);
+        assert_true(orphan_begin(&c));
         assert_non_null(n->orphan);
     }
     return r;
@@ -72,17 +71,17 @@ static void all_together_are_bounded_and_what_one_gives_back_another_may_take(vo
     rig_free(r);
 }
 
-static void what_was_staged_counts(void **state)
+static void buffered_writes_count(void **state)
 {
     struct rig *r = rig_new();
-    struct stage s = {0};
-    assert_int_equal(stage_write(&s, 10, bytes_str("abc")), RGKV_OK);
+    struct write_buffer s = {0};
+    assert_int_equal(write_buffer_write(&s, 10, bytes_str("abc")), RGKV_OK);
     assert_int_equal(orphan_apply(r->nodes[0], &s), RGKV_OK);
     assert_int_equal(r->m.orphan_bytes, 13);
-    assert_int_equal(stage_write(&s, ORPHAN_BYTES_MAX, bytes_str("abc")), RGKV_OK);
+    assert_int_equal(write_buffer_write(&s, ORPHAN_BYTES_MAX, bytes_str("abc")), RGKV_OK);
     assert_int_equal(orphan_apply(r->nodes[0], &s), RGKV_TOO_LARGE);
     assert_int_equal(orphan_size(r->nodes[0]), 13);
-    stage_release(&s);
+    write_buffer_release(&s);
     rig_free(r);
 }
 
@@ -91,7 +90,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(one_file_is_bounded),
         cmocka_unit_test(all_together_are_bounded_and_what_one_gives_back_another_may_take),
-        cmocka_unit_test(what_was_staged_counts),
+        cmocka_unit_test(buffered_writes_count),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -177,29 +177,29 @@ static void a_waiting_thread_shows_its_call_and_its_process(void **state)
     unlink(o.fifo);
 }
 
-/* ---- vain ---- */
+/* ---- fail-fast ---- */
 
 static void who_comes_from_behind_a_timeout_asks_and_is_given_up_soon(void **state)
 {
-    static struct vain v;
+    static struct fail_fast v;
     const uint64_t t = 5000000;
-    assert_false(vain_behind(&v, 7, t));
-    vain_timed_out(&v, 7, t);
-    assert_true(vain_behind(&v, 7, t + 1000));
-    assert_false(vain_behind(&v, 8, t + 1000));
-    assert_false(vain_behind(&v, 7 + VAIN_SLOTS, t + 1000)); /* another one with the same slot */
-    assert_false(vain_gives_up(&v, 7, t + 1000, t + 10000)); /* the first is given time to be answered */
-    assert_true(vain_gives_up(&v, 7, t + 1000, t + 1000 + VAIN_PATIENCE_US));
-    assert_true(vain_gives_up(&v, 7, t + 310000, t + 320000)); /* and the others behind it not */
-    assert_false(vain_gives_up(&v, 7, t + 500000, t + 510000)); /* that was asked too long ago to be true still */
+    assert_false(fail_fast_applies(&v, 7, t));
+    fail_fast_timed_out(&v, 7, t);
+    assert_true(fail_fast_applies(&v, 7, t + 1000));
+    assert_false(fail_fast_applies(&v, 8, t + 1000));
+    assert_false(fail_fast_applies(&v, 7 + FAIL_FAST_SLOTS, t + 1000)); /* another one with the same slot */
+    assert_false(fail_fast_gives_up(&v, 7, t + 1000, t + 10000)); /* the first is given time to be answered */
+    assert_true(fail_fast_gives_up(&v, 7, t + 1000, t + 1000 + FAIL_FAST_FIRST_US));
+    assert_true(fail_fast_gives_up(&v, 7, t + 310000, t + 320000)); /* and the others behind it not */
+    assert_false(fail_fast_gives_up(&v, 7, t + 500000, t + 510000)); /* that was asked too long ago to be true still */
 }
 
 static void who_comes_later_waits_its_own_time(void **state)
 {
-    static struct vain v;
-    vain_timed_out(&v, 7, 1000);
-    assert_true(vain_gives_up(&v, 7, 2000, 2000 + VAIN_PATIENCE_US));
-    assert_false(vain_behind(&v, 7, 1001 + VAIN_BEHIND_US));
+    static struct fail_fast v;
+    fail_fast_timed_out(&v, 7, 1000);
+    assert_true(fail_fast_gives_up(&v, 7, 2000, 2000 + FAIL_FAST_FIRST_US));
+    assert_false(fail_fast_applies(&v, 7, 1001 + FAIL_FAST_WINDOW_US));
 }
 
 /* ---- opstats ---- */

@@ -81,7 +81,7 @@ static void the_middle_is_read_from_the_pinned_version_until_a_lock(void **state
 
 static void a_descriptor_that_may_write_reads_the_newest_wherever_it_does_not_go_on(void **state)
 {
-    struct pin p = {.roams = true};
+    struct pin p = {.may_write = true};
     take(&p, 7, "beginning", 1000000, 1000);
     assert_int_equal(choice(&p, 24, 1001), READ_PINNED);
     pin_gave(&p, 24, 16, PIN_CALLER_READS);

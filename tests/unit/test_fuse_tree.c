@@ -127,7 +127,7 @@ static void another_file_under_the_same_name_is_another_node(void **state)
     inodes_release(&t);
 }
 
-static void a_staged_creation_becomes_the_file_that_the_store_made(void **state)
+static void a_buffered_creation_becomes_the_file_that_the_store_made(void **state)
 {
     struct inodes t;
     inodes_init(&t);
@@ -315,7 +315,7 @@ int main(void)
         cmocka_unit_test(all_below_a_renamed_directory_follow_it),
         cmocka_unit_test(a_rename_detaches_what_it_replaces),
         cmocka_unit_test(another_file_under_the_same_name_is_another_node),
-        cmocka_unit_test(a_staged_creation_becomes_the_file_that_the_store_made),
+        cmocka_unit_test(a_buffered_creation_becomes_the_file_that_the_store_made),
         cmocka_unit_test(a_node_lives_until_the_last_lookup_is_forgotten_and_the_last_reference_dropped),
         cmocka_unit_test(forgetting_too_much_or_the_unknown_does_no_harm),
         cmocka_unit_test(below_a_removed_directory_nothing_has_a_path),

@@ -1,0 +1,56 @@
+#include "fuse/caller/users.h"
+
+void users_set_writer(struct users *u, int tid)
+{
+    if (u->writer != tid || !u->writer_process)
+        u->writer_process = task_process(tid);
+    u->writer = tid;
+}
+
+/* dash opens the file of `command >file` itself, and the command inherits it. */
+static bool has_inherited(struct users_file f, long process, long from)
+{
+    return process_parent(process) == from && task_closing((int)process) == PROC_CLOSES && /* not in execve(2) */
+           process_has_open(process, f.device, f.st_ino, f.access) == PROC_OPEN_YES;
+}
+
+bool users_is_writer(const struct users *u, struct users_file f, int user)
+{
+    if (user == proc_user(u->writer, f.node_id))
+        return true;
+    long process = u->writer_process ? task_process(user) : 0;
+    return process && (process == u->writer_process || has_inherited(f, process, u->writer_process));
+}
+
+bool users_include(const struct users *u, struct users_file f, int user)
+{
+    if (user == proc_user(u->opener, f.node_id) || users_is_writer(u, f, user))
+        return true;
+    long process = task_process(user);
+    return process && process == task_process(u->opener);
+}
+
+/* Without /proc a process is known only by its descriptor table. A shell closes one of two descriptors before anything
+ * is written, so the second close is the last one. With a single descriptor the release ends the file. */
+static bool still_open_without_proc(struct users *u, bool written, uint64_t files)
+{
+    if (written)
+        return u->writer_files && u->writer_files != files;
+    if (u->closed_by == files)
+        return false;
+    u->closed_by = u->closed_by ? u->closed_by : files;
+    return true;
+}
+
+bool users_still_open(struct users *u, struct users_file f, bool written, int tid, enum proc_closing why,
+                      uint64_t files)
+{
+    if (!tid)
+        return still_open_without_proc(u, written, files);
+    if (why == PROC_EXECUTES || !users_include(u, f, tid))
+        return true;
+    if (why == PROC_EXITS || written)
+        return false;
+    /* If /proc cannot be read, the release stores the empty file: late, but never while the command still runs. */
+    return process_has_open(task_process(tid), f.device, f.st_ino, f.access) != PROC_OPEN_NO;
+}

@@ -1,0 +1,50 @@
+/* The changes of an open file that the store does not have yet. Nothing here sends them: commit.h does. */
+#ifndef RGKV_FUSE_DIRTY_H
+#define RGKV_FUSE_DIRTY_H
+
+#include "fuse/open/multipart.h"
+
+/* The writes that one commit carries. A handle fills one batch while the one before may be in flight. */
+struct batch {
+    struct write_buffer buffer;
+    struct multipart *upload;      /* The pieces that were uploaded before the buffer, or NULL. */
+    uint64_t since_us;             /* The time of the first change, or 0. */
+    bool marked;                   /* A failure undoes the last write, back to `mark`. */
+    struct write_buffer_mark mark; /* The state before that write. */
+    const struct call *marker;     /* The call of that write; only compared. */
+};
+
+struct dirty {
+    uint32_t mode, uid, gid; /* The attributes of the file if a commit creates it. */
+    bool created;            /* The creation is buffered: the store does not have the file yet. */
+    bool empty;              /* The stored file is empty, so the first write may begin a whole value. */
+    bool clear_suid;         /* A write has to clear setuid and setgid. */
+    int64_t mtime_ns;        /* The time of the last change by the wall clock, */
+    uint64_t touched_us;     /* and by the monotonic clock. */
+    bool listed;             /* The handle is in the lists m->dirty and node->dirty. */
+    struct handle *prev, *next, *node_prev, *node_next;
+};
+
+/* Changes of the pending batch; commit_schedule follows each. The errors are those of write_buffer_write. */
+void dirty_create(struct handle *h);                            /* O_CREAT */
+void dirty_truncate(struct handle *h, const struct kv_attr *a); /* O_TRUNC of the file `a` */
+MUST_USE enum rgkv_err dirty_write(struct handle *h, const struct call *c, uint64_t offset, struct bytes data);
+MUST_USE enum rgkv_err dirty_resize(struct handle *h, const struct call *c, uint64_t length);
+/* Before a write: if the file is still empty, the write begins a whole value, whose commit is atomic at any size. */
+void dirty_begin_value(struct handle *h);
+/* Undoes the marked write if it is still pending. With `c`, only a write of that call. */
+void dirty_undo(struct handle *h, const struct call *c);
+void dirty_drop_upload(struct handle *h);  /* After the buffer was cleared. */
+void dirty_update_lists(struct handle *h); /* After handle_is_dirty may have changed. */
+void dirty_release(struct handle *h);
+
+/* The size of the file once all is committed, if the stored value has `base` bytes. */
+uint64_t dirty_size(const struct handle *h, uint64_t base);
+/* The mode of the file if a write of this call creates it. The write may clear setuid and setgid. */
+uint32_t dirty_mode(const struct handle *h, const struct call *c);
+/* The buffer in flight, or else the pending one. */
+const struct write_buffer *dirty_oldest_buffer(const struct handle *h);
+bool dirty_only_creates(const struct handle *h); /* Only the creation is buffered, which an Append does as well. */
+bool dirty_is_blocked(const struct handle *h);   /* Writes are pending and may not be sent (writeback.h). */
+
+#endif
