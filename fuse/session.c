@@ -137,7 +137,15 @@ static bool holds_root(struct call *c)
 
 static void make_way(uv_timer_t *timer) { calls_end(((struct session *)timer->data)->m, holds_root, call_give_up); }
 
-static void learned_again(struct mount *m) { uv_timer_stop(&m->session->names); }
+static void learn_again(struct session *s);
+
+/* The kernel may have forgotten names during the lookups, and may send no further request that would start new ones. */
+static void learned_again(struct mount *m)
+{
+    uv_timer_stop(&m->session->names);
+    if (m->session->state == SESSION_OPEN)
+        learn_again(m->session);
+}
 
 static void learn_again(struct session *s)
 {
