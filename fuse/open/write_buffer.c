@@ -64,13 +64,23 @@ static bool dense(const struct write_buffer *b)
     return b->n == (b->length ? 1 : 0) && (!b->n || (!b->ranges[0].offset && b->ranges[0].len == b->length));
 }
 
+static void resize_value(struct buf *value, uint64_t length)
+{
+    if (length > value->len) {
+        size_t added = length - value->len;
+        void *zeros = buf_grow(value, added);
+        ASSERT(zeros);
+        memset(zeros, 0, added);
+    }
+    value->len = length;
+}
+
 /* Writes out a whole value, with zeros in its holes. */
 static void flatten(const struct write_buffer *b, struct buf *out)
 {
-    size_t length = b->length;
     buf_clear(out);
-    if (length)
-        memset(buf_grow(out, length), 0, length);
+    resize_value(out, b->length);
+    ASSERT(out->data || !b->n);
     const uint8_t *data = b->data.data;
     for (unsigned i = 0; i < b->n; i++) {
         write_range(out->data, &b->ranges[i], data);
@@ -337,13 +347,6 @@ enum rgkv_err write_buffer_prepend(struct write_buffer *b, struct write_buffer *
         err = write_all(b, &later);
     write_buffer_release(&later);
     return err;
-}
-
-static void resize_value(struct buf *value, uint64_t length)
-{
-    if (length > value->len)
-        memset(buf_grow(value, length - value->len), 0, length - value->len);
-    value->len = length;
 }
 
 void write_buffer_apply(const struct write_buffer *b, struct buf *value)
