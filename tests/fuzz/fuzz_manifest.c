@@ -6,12 +6,14 @@
 #include <stdlib.h>
 
 #define HEADER_BYTES 24u
+#define FORMAT_AT 5u
 
 static void manifest_fix(uint8_t *file, size_t size)
 {
     struct manifest *m = mem_zalloc(sizeof(*m));
     struct buf model = {0};
     size_t image_bytes = 0, behind = size - HEADER_BYTES;
+    m->format = MAX(file[FORMAT_AT] % FORMAT_END, FORMAT_FIRST); /* The shape depends on it. */
     manifest_encode(m, &model);
     memcpy(file, model.data, 8);
     if (!image_fix(file + HEADER_BYTES, behind, bytes_from(buf_bytes(&model), HEADER_BYTES), &image_bytes))

@@ -3,7 +3,8 @@
  *   0  a chunk of a snapshot becomes a table; a shard machine is opened on it, is asked and is told commands
  *   1  the same for the controller's machine
  *   2  rows of a moving shard are imported
- *   3  a raft configuration */
+ *   3  a raft configuration
+ *   4  rows of a moving shard are imported by a group that has the newest format */
 #include "ctrl/text/text.h"
 #include "kv/kv.h"
 #include "raft/raft.h"
@@ -100,17 +101,18 @@ static void ctrl_snapshot(struct bytes rows)
 static void shard_command(struct kv *k, struct kv_command c)
 {
     struct kv_result r;
-    c.epoch = 5;
+    c.epoch = c.epoch ? c.epoch : 5;
     must(kv_apply(k, &c, &r));
     must(kv_finish(k, bytes_str("applied")));
 }
 
-static void shard_import(struct bytes rows)
+static void shard_import(struct bytes rows, uint32_t format)
 {
     struct table *t = table_mem_new();
     struct kv *k;
     struct kv_shard_status s;
     must(kv_open(t, 1, SHARDS, &k));
+    shard_command(k, (struct kv_command){.kind = KV_FORMAT, .epoch = format});
     shard_command(k, (struct kv_command){.kind = KV_IMPORT, .from = 9});
     shard_command(k, (struct kv_command){.kind = KV_CHUNK, .rows = rows, .done = true});
     kv_shard_status(k, 0, &s);
@@ -120,6 +122,9 @@ static void shard_import(struct bytes rows)
     kv_free(k);
     t->ops->free(t);
 }
+
+static void import_first(struct bytes rows) { shard_import(rows, FORMAT_FIRST); }
+static void import_newest(struct bytes rows) { shard_import(rows, FORMAT_NEWEST); }
 
 static void config(struct bytes in)
 {
@@ -134,7 +139,7 @@ static void config(struct bytes in)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    static void (*const readers[])(struct bytes) = {kv_snapshot, ctrl_snapshot, shard_import, config};
+    static void (*const readers[])(struct bytes) = {kv_snapshot, ctrl_snapshot, import_first, config, import_newest};
     if (size == 0)
         return 0;
     struct bytes input = bytes_of(data + 1, size - 1);

@@ -1,5 +1,5 @@
-/* Writes a fuzzer's first corpus: `fuzz_seeds DIR` makes DIR/frame, DIR/image, DIR/command, DIR/manifest, DIR/wal and DIR/rows with a few short legal
- * inputs of every kind. Run it again when a format changes. */
+/* `fuzz_seeds DIR` writes short legal inputs of every kind and format to DIR/frame, image, command, manifest, wal and rows. They are more than
+ * a corpus needs: `make fuzz-corpus` adds those that reach new code. Run that when a format changes. */
 #include "tests/fuzz/fuzz.h"
 #include "tests/fuzz/image_shape.h"
 #include "tests/fuzz/seeds.h"
@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
-#define SEEDS_PER_KIND 4u
+#define SEEDS_PER_KIND 64u
 #define SEED_BYTES_MAX 2000u
 
 void seed_write(const char *dir, const char *name, unsigned number, uint8_t choice, struct bytes content)
@@ -50,7 +50,7 @@ static void frame_seeds(struct prng *p, struct arena *a, const char *dir)
 
 static void command_seeds(struct prng *p, struct arena *a, const char *dir)
 {
-    for (unsigned n = 0; n < 10 * SEEDS_PER_KIND;) {
+    for (unsigned n = 0; n < 20 * SEEDS_PER_KIND;) {
         struct kv_command kv;
         struct ctrl_command ctrl;
         bool is_ctrl = n % 4 == 0;

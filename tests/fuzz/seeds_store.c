@@ -118,6 +118,103 @@ static void kv_seeds(const char *dir)
     buf_release(&rows);
 }
 
+/* ---- the newest format ---- */
+
+/* Shard 0 has these two top-level names, and shard 1 has FOREIGN. */
+#define DIR "d"
+#define TOP "e"
+#define FOREIGN "a"
+
+static struct kv_attr request(struct kv *k, struct kv_request q)
+{
+    static uint64_t seq;
+    struct kv_result r;
+    if (!kv_op_between_shards(q.op)) {
+        q.client = 3;
+        q.seq = q.floor = ++seq;
+        q.born_us = 1;
+    }
+    q.mode = 0644;
+    must(kv_apply(k, &(struct kv_command){.kind = KV_REQUEST, .time_us = 4000000, .request = q}, &r));
+    must(kv_finish(k, bytes_str("applied")));
+    ASSERT(r.err == RGKV_OK || r.err == RGKV_PENDING);
+    return r.reply.attr;
+}
+
+#define REQUEST(k, operation, name, ...) request(k, (struct kv_request){.op = operation, .key = bytes_str(name), __VA_ARGS__})
+
+static struct kv_attr patch(struct kv *k, const char *key, uint64_t offset)
+{
+    return REQUEST(k, KV_PATCH, key, .flags = KV_BASE_BEFORE, .data = bytes_str("x"), .n_ranges = 1, .ranges = &(struct kv_range){offset, 1});
+}
+
+/* A sparse value has data rows and is short. */
+static void write_clone(struct kv *k)
+{
+    REQUEST(k, KV_PUT, DIR "/a");
+    patch(k, DIR "/a", 2 * VALUE_CHUNK_BYTES);
+    struct kv_attr a = patch(k, DIR "/a", 2 * VALUE_CHUNK_BYTES);
+    REQUEST(k, KV_PUT, DIR "/c", .flags = KV_CLONE, .key2 = bytes_str(DIR "/a"), .clone = {a.ino, a.version});
+    REQUEST(k, KV_DELETE, DIR "/a");
+}
+
+static void write_links(struct kv *k)
+{
+    REQUEST(k, KV_PUT, DIR "/a", .data = bytes_str("value"));
+    REQUEST(k, KV_XATTR_SET, DIR "/a", .xattr_name = bytes_str("user.a"), .data = bytes_str("b"));
+    REQUEST(k, KV_HARD_LINK, DIR "/a", .key2 = bytes_str(DIR "/l"));
+    REQUEST(k, KV_RENAME, DIR, .key2 = bytes_str(TOP));
+}
+
+static void write_numbers(struct kv *k)
+{
+    struct kv_attr dir = REQUEST(k, KV_MKDIR, TOP);
+    REQUEST(k, KV_NUMBERS, TOP, .n_numbers = 16, .within = dir.ino);
+    REQUEST(k, KV_SETATTR, "", .set = KV_SET_MODE);
+    REQUEST(k, KV_UPLOAD_OPEN, DIR "/u");
+}
+
+/* A file leaves, a directory begins to, half a file arrives, and so does a directory's name. */
+static void write_renames(struct kv *k)
+{
+    const uint32_t flags = KV_FOLLOWS_REDIRECTS | KV_NAME_REDIRECTED;
+    REQUEST(k, KV_PUT, DIR "/a");
+    REQUEST(k, KV_RENAME, DIR "/a", .key2 = bytes_str(FOREIGN), .flags = KV_FOLLOWS_REDIRECTS);
+    REQUEST(k, KV_SETTLE, DIR, .flags = KV_NAME_REDIRECTED, .intent.number = kv_intent_at(k, 0)->number);
+    REQUEST(k, KV_RENAME_TARGET, DIR "/t", .flags = flags, .intent = {.source = 1, .number = 1, .floor = 1}, .data = bytes_str("x"),
+            .target = {.type = KV_FILE, .ino = 9, .size = 2}, .n_ranges = 1, .ranges = &(struct kv_range){0, 1});
+    REQUEST(k, KV_RENAME_TARGET, TOP, .flags = flags, .intent = {.source = 1, .number = 2, .floor = 1}, .target = {.type = KV_DIR, .ino = 10},
+            .n_ranges = 1, .ranges = &(struct kv_range){0, 0});
+    REQUEST(k, KV_RENAME, DIR, .key2 = bytes_str(FOREIGN), .flags = KV_FOLLOWS_REDIRECTS);
+}
+
+/* DIR is older than the format. The rows are written as a snapshot has them, and as a move sends them. */
+static void newest_seeds(const char *dir, const char *name, void (*write)(struct kv *k))
+{
+    struct table *t = table_mem_new();
+    struct buf rows = {0};
+    struct kv_pulled pulled;
+    struct kv *k;
+    must(kv_open(t, 1, 2, &k));
+    kv_command(k, (struct kv_command){.kind = KV_IMPORT, .epoch = 1});
+    kv_command(k, (struct kv_command){.kind = KV_ACTIVATE, .epoch = 1});
+    REQUEST(k, KV_MKDIR, DIR);
+    kv_command(k, (struct kv_command){.kind = KV_FORMAT, .epoch = FORMAT_NEWEST});
+    write(k);
+    must(kv_save(k));
+    rows_dump(t, &rows);
+    seed_write(dir, name, 0, 0, buf_bytes(&rows));
+    buf_clear(&rows);
+    kv_command(k, (struct kv_command){.kind = KV_FREEZE, .epoch = 2});
+    must(kv_pull(k, &(struct kv_pull){.epoch = 2, .bytes_max = 4000}, &rows, &pulled));
+    seed_write(dir, name, 1, 4, buf_bytes(&rows));
+    kv_free(k);
+    table_free(t);
+    buf_release(&rows);
+}
+
+/* ---- the controller ---- */
+
 static void ctrl_command(struct ctrl *c, struct ctrl_command command)
 {
     struct ctrl_result r;
@@ -137,6 +234,11 @@ static void ctrl_seeds(const char *dir)
     ctrl_command(c, (struct ctrl_command){.op = CTRL_JOIN, .client = 1, .seq = 1, .born_us = 1, .n_groups = 1, .groups = &g});
     rows_dump(t, &rows);
     seed_write(dir, "ctrl", 0, 1, buf_bytes(&rows));
+    ctrl_command(c, (struct ctrl_command){.op = CTRL_FORMAT, .epoch = FORMAT_NEWEST});
+    ctrl_command(c, (struct ctrl_command){.op = CTRL_UNREACHABLE, .node = 7, .epoch = 1});
+    buf_clear(&rows);
+    rows_dump(t, &rows);
+    seed_write(dir, "ctrl", 1, 1, buf_bytes(&rows));
     ctrl_free(c);
     t->ops->free(t);
     buf_release(&rows);
@@ -157,6 +259,10 @@ void store_seeds(const char *wal_dir, const char *rows_dir)
 {
     wal_seeds(wal_dir);
     kv_seeds(rows_dir);
+    newest_seeds(rows_dir, "clone", write_clone);
+    newest_seeds(rows_dir, "links", write_links);
+    newest_seeds(rows_dir, "numbers", write_numbers);
+    newest_seeds(rows_dir, "renames", write_renames);
     ctrl_seeds(rows_dir);
     config_seeds(rows_dir);
 }
