@@ -194,7 +194,7 @@ struct msg_transfer {
     uint64_t gid, incarnation, member;
 };
 
-/* A start of a node, which has a number higher than its last one, or, since it runs long, as if it had started again (node/starts.c). */
+/* A start of a node, which has a number higher than its last one, or, since it runs long, as if it had started again (node/boot_epoch.c). */
 struct start {
     uint64_t node, number;
     uint64_t boot;                /* of its process; 0: the node is lost for ever, an administrator said so */
