@@ -49,17 +49,17 @@ uint64_t node_applied_in(struct table *t)
     return err ? 0 : index;
 }
 
-enum rgkv_err replica_open_machine(struct node *n, struct replica *r, struct kv *opened)
+enum rgkv_err apply_open_machine(struct node *n, struct replica *r, struct kv *opened)
 {
     r->kv = opened;
-    r->moves_idle = false;
-    buf_clear(&r->applied_row);
-    enum rgkv_err err = kv_applied_row(r->table, &r->applied_row);
+    moves_wake(r);
+    buf_clear(&r->applied.row);
+    enum rgkv_err err = kv_applied_row(r->table, &r->applied.row);
     if (err == RGKV_NOT_FOUND) {
-        r->applied = r->applied_term = 0;
-        r->applied_config = r->desc.founding;
-        applied_row_encode(&r->applied_row, 0, 0, &r->applied_config);
-    } else if (err || (err = applied_row_decode(buf_bytes(&r->applied_row), &r->applied, &r->applied_term, &r->applied_config))) {
+        r->applied.index = r->applied.term = 0;
+        r->applied.config = r->desc.founding;
+        applied_row_encode(&r->applied.row, 0, 0, &r->applied.config);
+    } else if (err || (err = applied_row_decode(buf_bytes(&r->applied.row), &r->applied.index, &r->applied.term, &r->applied.config))) {
         return err;
     }
     err = RGKV_OK;
@@ -74,58 +74,9 @@ enum rgkv_err replica_open_machine(struct node *n, struct replica *r, struct kv 
     return err;
 }
 
-/* ---- who waits ---- */
-
-static void waiters_grow(struct replica *r)
-{
-    unsigned cap = MAX(64u, r->waiters_cap * 2);
-    struct waiter *ring = mem_alloc(cap * sizeof(*ring));
-    for (unsigned i = 0; i < r->waiters_n; i++)
-        ring[i] = r->waiters[(r->waiters_head + i) % r->waiters_cap];
-    mem_free(r->waiters);
-    r->waiters = ring;
-    r->waiters_cap = cap;
-    r->waiters_head = 0;
-}
-
-static struct waiter *waiter_in(struct replica *r, unsigned place) { return &r->waiters[(r->waiters_head + place) % r->waiters_cap]; }
-
-/* Who leads again after its entries were truncated has waiters of then at the same indexes and beyond. */
-void apply_wait(struct replica *r, struct waiter w)
-{
-    if (r->waiters_n == r->waiters_cap)
-        waiters_grow(r);
-    unsigned place = r->waiters_n++;
-    for (; place > 0 && waiter_in(r, place - 1)->index > w.index; place--)
-        *waiter_in(r, place) = *waiter_in(r, place - 1);
-    *waiter_in(r, place) = w;
-}
-
-static struct waiter *waiter_at(struct replica *r, uint64_t index)
-{
-    while (r->waiters_n) {
-        struct waiter *w = &r->waiters[r->waiters_head];
-        if (w->index > index)
-            return NULL;
-        r->waiters_head = (r->waiters_head + 1) % r->waiters_cap;
-        r->waiters_n--;
-        if (w->index == index)
-            return w;
-    }
-    return NULL;
-}
-
-static unsigned waiters_up_to(struct replica *r, uint64_t index)
-{
-    unsigned n = 0;
-    while (n < r->waiters_n && waiter_in(r, n)->index <= index)
-        n++;
-    return n;
-}
-
 /* ---- entries ---- */
 
-struct answer {                /* an outcome that may be told once the batch is in the table */
+struct answer {                /* An entry's outcome. The reply goes out when the run has finished. */
     struct waiter waiter;
     bool lost;
     union {
@@ -134,19 +85,19 @@ struct answer {                /* an outcome that may be told once the batch is 
     };
 };
 
-static void tell(struct node *n, struct replica *r, const struct answer *a)
+static void reply(struct node *n, struct replica *r, const struct answer *a)
 {
-    if (r->kv && a->lost)
-        serve_kv_lost(n, r, &a->waiter);
-    else if (r->kv)
-        serve_kv_applied(n, r, &a->waiter, &a->kv);
+    const struct waiter *w = &a->waiter;
+    if (r->ctrl)
+        admin_reply(n, r, w->conn, w->request_id, a->lost ? &(struct ctrl_result){.err = RGKV_NOT_LEADER} : &a->ctrl);
     else if (a->lost)
-        admin_lost(n, r, &a->waiter);
+        serve_kv_refuse(n, r, w->conn, w->request_id, RGKV_NOT_LEADER);
     else
-        admin_applied(n, r, &a->waiter, &a->ctrl);
+        serve_kv_applied(n, w->conn, w->request_id, &a->kv);
 }
 
-bool apply_must_go_on(const struct replica *r) { return r->to_apply.bytes >= APPLY_QUEUE_BYTES_MAX; }
+/* True if the queue is so long that entries no longer wait for a prefetch. */
+static bool apply_must_go_on(const struct replica *r) { return r->to_apply.bytes >= APPLY_QUEUE_BYTES_MAX; }
 
 /* A node that was replaced by an older release, and whose manifest did not say so yet. */
 static bool format_known(struct node *n, const struct replica *r, uint64_t format)
@@ -167,21 +118,17 @@ static enum rgkv_err apply_command(struct node *n, struct replica *r, const stru
     if (r->kv) {
         struct kv_command c;
         err = kv_command_decode(blob_bytes(e->payload), &n->arena, &c);
-        if (!err && c.kind == KV_FORMAT && !format_known(n, r, c.epoch))
+        if (err)
+            return err;
+        if (c.kind == KV_FORMAT && !format_known(n, r, c.epoch))
             return RGKV_DAMAGED;
-        if (!err && !apply_must_go_on(r) && warm_entry(n, r, &c, e, behind))
+        if (!apply_must_go_on(r) && prefetch_entry(n, r, &c, e, behind))
             return MUTANT(entry_passed_over) ? RGKV_OK : RGKV_PENDING;
-        r->entry_waits_for_save = !err && kv_waits(r->kv, &c);
-        if (r->entry_waits_for_save)
+        if (save_must_precede(r, &c))
             return RGKV_PENDING;
-        *ret_long = !err && c.kind == KV_CLOCK;
-        if (!err && moves_ends_phase(&c) && replica_is_leader(r))
-            poll_changed(n); /* the controller waits to hear of it */
-        r->moves_idle &= !err && (c.kind == KV_REQUEST || c.kind == KV_CLOCK);
-        if (!err)
-            err = kv_apply(r->kv, &c, &a->kv);
-        if (!err && a->kv.err)
-            moves_refused(n, r, &c, a->kv.err);
+        *ret_long = c.kind == KV_CLOCK;
+        err = kv_apply(r->kv, &c, &a->kv);
+        moves_applied(n, r, &c, err ? RGKV_OK : a->kv.err);
         return err;
     }
     struct ctrl_command c;
@@ -193,7 +140,7 @@ static enum rgkv_err apply_command(struct node *n, struct replica *r, const stru
 
 static enum rgkv_err apply_entry(struct node *n, struct replica *r, const struct raft_entry *e, unsigned behind, struct answer *a, bool *ret_long)
 {
-    ASSERT(e->index == r->applied + 1);
+    ASSERT(e->index == r->applied.index + 1);
     switch (e->kind) {
     case RAFT_NOOP: break;
     case RAFT_COMMAND: {
@@ -203,32 +150,32 @@ static enum rgkv_err apply_entry(struct node *n, struct replica *r, const struct
         break;
     }
     case RAFT_CONFIG: {
-        enum rgkv_err err = raft_config_decode(blob_bytes(e->payload), &r->applied_config);
+        enum rgkv_err err = raft_config_decode(blob_bytes(e->payload), &r->applied.config);
         if (err)
             return err;
-        buf_clear(&r->applied_row);
-        applied_row_encode(&r->applied_row, e->index, e->term, &r->applied_config);
+        buf_clear(&r->applied.row);
+        applied_row_encode(&r->applied.row, e->index, e->term, &r->applied.config);
         if (replica_is_leader(r))
-            poll_changed(n); /* the controller waits to hear of it */
+            node_report_soon(n); /* the controller waits to hear of it */
         break;
     }
     }
-    r->applied = e->index;
-    r->applied_term = e->term;
-    applied_row_move(&r->applied_row, e->index + MUTANT(applied_ahead), e->term);
+    r->applied.index = e->index;
+    r->applied.term = e->term;
+    applied_row_move(&r->applied.row, e->index + MUTANT(applied_ahead), e->term);
     return RGKV_OK;
 }
 
 static enum rgkv_err finish(struct replica *r)
 {
-    return r->kv ? kv_finish(r->kv, buf_bytes(&r->applied_row)) : ctrl_finish(r->ctrl, buf_bytes(&r->applied_row));
+    return r->kv ? kv_finish(r->kv, buf_bytes(&r->applied.row)) : ctrl_finish(r->ctrl, buf_bytes(&r->applied.row));
 }
 
 /* Whoever waits for an entry of the run is answered after its end. Returns how many were applied: less than all when the next one
  * must wait (its rows are to be read first, or what was applied to be saved), one took long (the loop looks at the clock), or the node has failed. `behind`: how many more come after the run. */
 static unsigned apply_run(struct node *n, struct replica *r, const struct raft_entry *entries, unsigned count, unsigned behind)
 {
-    struct answer *answers = mem_alloc(waiters_up_to(r, entries[count - 1].index) * sizeof(*answers));
+    struct answer *answers = mem_alloc(waiters_up_to(&r->waiters, entries[count - 1].index) * sizeof(*answers));
     unsigned n_answers = 0, done = 0;
     enum rgkv_err err = RGKV_OK;
     bool took_long = false;
@@ -238,7 +185,7 @@ static unsigned apply_run(struct node *n, struct replica *r, const struct raft_e
         if (err)
             break;
         done++;
-        for (const struct waiter *w; (w = waiter_at(r, entries[i].index));) {
+        for (const struct waiter *w; (w = waiters_pop(&r->waiters, entries[i].index));) {
             outcome.waiter = *w;
             /* Another leader's entry stands where ours would be: ours can never be committed. */
             outcome.lost = w->term != entries[i].term && !MUTANT(answer_any_term);
@@ -250,7 +197,7 @@ static unsigned apply_run(struct node *n, struct replica *r, const struct raft_e
     if (err)
         save_failed(n, r, err);
     for (unsigned i = 0; i < n_answers && !n->failed; i++)
-        tell(n, r, &answers[i]);
+        reply(n, r, &answers[i]);
     mem_free(answers);
     return done;
 }
@@ -283,7 +230,7 @@ static void queue_drop(struct apply_queue *q, unsigned n)
 
 /* What is committed waits here until the effects of the collect are out: a follower's disk and the network work
  * while its table does. */
-void apply_queue(struct replica *r, const struct raft_ready *ready)
+void apply_enqueue(struct replica *r, const struct raft_ready *ready)
 {
     struct apply_queue *q = &r->to_apply;
     queue_room(q, ready->n_committed);
@@ -305,53 +252,25 @@ static unsigned turn_length(const struct apply_queue *q, uint64_t bytes_max)
     return n;
 }
 
-static void apply_queued(struct node *n, struct replica *r)
+void apply_turn(struct node *n, struct replica *r)
 {
     struct apply_queue *q = &r->to_apply;
     unsigned count = turn_length(q, n->options.chunk_bytes ? n->options.chunk_bytes : APPLY_BYTES_MAX);
-    if (count)
-        queue_drop(q, apply_run(n, r, q->entries + q->head, count, q->n - count));
+    queue_drop(q, apply_run(n, r, q->entries + q->head, count, q->n - count));
 }
 
 static bool has_room(const struct replica *r) { return !r->kv || !kv_full(r->kv); }
 
-static bool entry_waits(const struct replica *r) { return r->entry_waits_for_save || (r->entry_waits && !apply_must_go_on(r)); }
+static bool entry_waits(const struct replica *r) { return r->save.entry_waits || (r->prefetch.entry.job && !apply_must_go_on(r)); }
 
 static bool could_apply(const struct replica *r) { return r->state == REPLICA_RUNNING && r->to_apply.n && !entry_waits(r); }
 bool apply_ready(const struct replica *r) { return could_apply(r) && has_room(r); }
 bool apply_overflows(const struct replica *r) { return r->to_apply.bytes >= 2 * APPLY_QUEUE_BYTES_MAX; }
-bool apply_is_held_up(const struct replica *r) { return could_apply(r) && !has_room(r); }
-
-void replica_apply(struct node *n, struct replica *r)
-{
-    apply_queued(n, r);
-    if (n->failed)
-        return;
-    struct raft_input in = {.kind = RAFT_APPLIED, .log_index = r->applied};
-    enum rgkv_err err = replica_step(n, r, &in);
-    ASSERT(err == RGKV_OK);
-    serve_reads(n, r);
-    if (r->ctrl)
-        admin_view_changed(n, r);
-    else {
-        trim_reclaim(n, r);
-        moves_tick(n, r);
-        intents_tick(n, r);
-    }
-    if (r->incoming)
-        install_try(n, r);
-}
-
-void replica_drop_waiters(struct replica *r)
-{
-    r->waiters_head = r->waiters_n = 0;
-}
+bool apply_is_stalled(const struct replica *r) { return could_apply(r) && !has_room(r); }
 
 void apply_release(struct replica *r)
 {
-    buf_release(&r->applied_row);
+    buf_release(&r->applied.row);
     queue_drop(&r->to_apply, r->to_apply.n);
     mem_free(r->to_apply.entries);
-    mem_free(r->waiters);
-    warm_release(r);
 }

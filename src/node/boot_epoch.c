@@ -1,48 +1,49 @@
-/* Start numbers: they show which node's disk was set back to an older copy.
+/* Boot epochs show which node's disk was set back to an older copy.
  *
- * A member that has forgotten its votes and acknowledgements can lose acknowledged changes: together with a member that never had them it elects a
- * leader without them. So each start of a node has a number, above that of the start before. It is durable here before it is sent, and the other
- * nodes store it. A node that comes with an older number, or with the same one in another process, was set back: nodes that know a newer one ignore
- * its raft messages.
+ * A member that has forgotten its votes and acknowledgements can lose acknowledged changes: together with a member that
+ * never had them, it elects a leader without them. So each start of a node has a number, its boot epoch, which is
+ * higher than the one before. The epoch is durable here before it is sent, and the other nodes store it. A node that
+ * appears with an older epoch, or with the same one in another process, was set back. Nodes that know a newer epoch
+ * ignore its raft messages.
  *
- *     raft's messages have a mark of their sender's start
- *         ──▶ a receiver that does not know the mark sends the starts that it knows (MSG_BOOT_EPOCHS)
- *             ──▶ the sender answers with its own, which is newer; or finds a newer one of its own among them
- *                 ──▶ then it notes that its replicas take no part any more, and starts again. The controller puts new members in their places
+ *     raft messages carry a tag of their sender's epoch
+ *       ──▶ a receiver that does not know the tag sends the epochs that it knows (MSG_BOOT_EPOCHS)
+ *         ──▶ the sender replies with its own, newer epoch; or it finds a newer epoch of itself in the list
+ *           ──▶ in that case it marks its replicas as old and restarts, and the controller replaces them
  *
- * Not noticed are a copy that is younger than the last number (hence a new one each RENEW_US), and one whose newer starts no node that is left
- * knows.
+ * Two cases go unnoticed: a copy that was made during the last epoch (hence a new epoch every RENEW_US), and a copy
+ * whose later epochs no surviving node knows.
  *
- * A start also says where the node listens: nodes that all got new addresses find each other by that. */
+ * An epoch also carries the node's address, so nodes find each other even if all their addresses have changed. */
 #include "base/mutant.h"
 #include "node/internal.h"
 
 #define RENEW_US (600u * 1000000u)
-#define MAIL_US 10000000u /* so long the mark before a renewal is good: messages may have waited for a disk */
-#define ASK_GAP_US 20000u
-#define TELL_GAP_US 500000u
-#define SILENT_US 2500000u /* of the controllers: longer than a poll is held */
+#define PREVIOUS_TAG_US 10000000u /* The old tag outlives a renewal: messages may wait for a disk. */
+#define QUERY_GAP_US 20000u
+#define ANNOUNCE_GAP_US 500000u
+#define SILENT_US 2500000u /* Silence of the controllers. It exceeds the hold time of a poll. */
 
-static uint32_t mark_of(const struct start *s)
+static uint32_t tag_of(const struct start *s)
 {
     const uint64_t of[] = {s->number, s->boot};
     return (uint32_t)(hash64(bytes_of(of, sizeof(of))) & START_MARK_MAX) | 1;
 }
 
-/* The own one is the first. */
-static struct start *own(struct node *n) { return n->manifest.n_starts ? &n->manifest.starts[0] : NULL; }
+/* This node's epoch is the first in the manifest. */
+static struct start *own_epoch(struct node *n) { return n->manifest.n_starts ? &n->manifest.starts[0] : NULL; }
 
-static unsigned place_of(const struct node *n, uint64_t node)
+static unsigned index_of(const struct node *n, uint64_t node)
 {
     unsigned i = 0;
-    while (i < n->manifest.n_starts && n->starts.of[i].node != node)
+    while (i < n->manifest.n_starts && n->epochs.peers[i].node != node)
         i++;
     return i;
 }
 
-/* ---- the own number ---- */
+/* ---- this node's epoch ---- */
 
-static void next(struct node *n, uint64_t above)
+static void advance(struct node *n, uint64_t above)
 {
     struct manifest *m = &n->manifest;
     struct start *s = &m->starts[0];
@@ -51,24 +52,24 @@ static void next(struct node *n, uint64_t above)
                         .boot = n->options.boot | 1};
     memcpy(s->addr, m->addr, sizeof(s->addr));
     m->n_starts = MAX(m->n_starts, 1u);
-    n->starts.of[0].node = m->node;
-    n->starts.renew_us = n->now_us + RENEW_US;
-    n->starts.saving = true;
+    n->epochs.peers[0].node = m->node;
+    n->epochs.renew_us = n->now_us + RENEW_US;
+    n->epochs.saving = true;
     node_save_manifest(n);
 }
 
-void starts_begin(struct node *n)
+void boot_epoch_begin(struct node *n)
 {
     if (n->manifest.format < FORMAT_BOOT_EPOCHS)
         return;
     for (unsigned i = 0; i < n->manifest.n_starts; i++) {
-        n->starts.of[i].node = n->manifest.starts[i].node;
-        n->starts.of[i].mark = mark_of(&n->manifest.starts[i]);
+        n->epochs.peers[i].node = n->manifest.starts[i].node;
+        n->epochs.peers[i].tag = tag_of(&n->manifest.starts[i]);
     }
-    next(n, 0);
+    advance(n, 0);
 }
 
-/* ---- telling ---- */
+/* ---- announcing ---- */
 
 static struct msg message(const struct node *n)
 {
@@ -76,17 +77,17 @@ static struct msg message(const struct node *n)
                         .starts = {.node = n->manifest.node, .n = n->manifest.n_starts, .starts = n->manifest.starts}};
 }
 
-static bool may_tell(const struct node *n) { return n->starts.mark && !n->starts.saving; }
+static bool may_announce(const struct node *n) { return n->epochs.tag && !n->epochs.saving; }
 
-static void tell_conn(struct node *n, uint64_t conn)
+static void announce_on_conn(struct node *n, uint64_t conn)
 {
     struct msg m = message(n);
-    if (may_tell(n))
+    if (may_announce(n))
         node_reply(n, conn, 0, &m);
 }
 
-/* An answer is wanted: it says that the own start is known there. */
-static void tell_addr(struct node *n, const char *addr)
+/* The request id asks for a reply, which confirms that the peer knows this node's epoch. */
+static void announce_to(struct node *n, const char *addr)
 {
     struct msg m = message(n);
     m.id = n->next_request++;
@@ -94,63 +95,63 @@ static void tell_addr(struct node *n, const char *addr)
         node_send(n, addr, &m);
 }
 
-static void tell_strangers(struct node *n, const struct raft_config *c)
+static void announce_to_unknown(struct node *n, const struct raft_config *c)
 {
     for (unsigned i = 0; i < c->n; i++)
-        if (place_of(n, c->members[i].node) == n->manifest.n_starts)
-            tell_addr(n, c->members[i].addr);
+        if (index_of(n, c->members[i].node) == n->manifest.n_starts)
+            announce_to(n, c->members[i].addr);
 }
 
-/* Followers do not send to each other, so this is sent again until every node knows the own start. */
-static void tell_all(struct node *n)
+/* Followers exchange no raft messages, so the announcement is repeated until every peer has acknowledged it. */
+static void announce_to_all(struct node *n)
 {
-    n->starts.tell_next_us = n->now_us + TELL_GAP_US;
+    n->epochs.announce_next_us = n->now_us + ANNOUNCE_GAP_US;
     for (unsigned i = 1; i < n->manifest.n_starts; i++)
-        if (n->starts.of[i].knows != n->manifest.starts[0].number)
-            tell_addr(n, n->manifest.starts[i].addr);
+        if (n->epochs.peers[i].acked != n->manifest.starts[0].number)
+            announce_to(n, n->manifest.starts[i].addr);
     for (unsigned i = 0; i < n->n_replicas; i++)
         if (n->replicas[i]->state == REPLICA_RUNNING)
-            tell_strangers(n, raft_config(n->replicas[i]->raft));
+            announce_to_unknown(n, raft_config(n->replicas[i]->raft));
 }
 
-/* Perhaps this node has a new address, or the others have: those of the command line are asked. */
-static void search(struct node *n)
+/* If no controller replies, addresses may have changed. The controllers of the command line are tried then. */
+static void search_controllers(struct node *n)
 {
-    bool heard = n->view.version && n->now_us < n->controller_us + SILENT_US;
+    bool heard = n->view.version && n->now_us < n->poll.replied_us + SILENT_US;
     for (unsigned i = 0; !heard && i < n->options.n_controllers; i++)
-        tell_addr(n, n->options.controllers[i]);
+        announce_to(n, n->options.controllers[i]);
 }
 
-void starts_saved(struct node *n)
+void boot_epoch_manifest_saved(struct node *n)
 {
-    if (!n->starts.saving)
+    if (!n->epochs.saving)
         return;
-    n->starts.saving = false;
-    if (n->starts.set_back) {
+    n->epochs.saving = false;
+    if (n->epochs.set_back) {
         out_effect(&n->out, &(struct node_effect){.kind = NODE_AGAIN});
         n->failed = true;
         return;
     }
-    n->starts.mark = mark_of(own(n));
-    tell_all(n);
-    search(n);
+    n->epochs.tag = tag_of(own_epoch(n));
+    announce_to_all(n);
+    search_controllers(n);
 }
 
-void starts_tick(struct node *n)
+void boot_epoch_tick(struct node *n)
 {
-    if (!own(n))
+    if (!own_epoch(n))
         return;
-    if (n->now_us >= n->starts.renew_us && !n->starts.saving)
-        next(n, 0);
-    if (!may_tell(n) || n->now_us < n->starts.tell_next_us)
+    if (n->now_us >= n->epochs.renew_us && !n->epochs.saving)
+        advance(n, 0);
+    if (!may_announce(n) || n->now_us < n->epochs.announce_next_us)
         return;
-    tell_all(n);
-    search(n);
+    announce_to_all(n);
+    search_controllers(n);
 }
 
-/* ---- hearing ---- */
+/* ---- receiving ---- */
 
-static bool goes_on_alone(const struct node *n)
+static bool is_recovering(const struct node *n)
 {
     for (unsigned i = 0; i < n->manifest.n_replicas; i++)
         if (n->manifest.replicas[i].alone)
@@ -169,8 +170,8 @@ static bool shares_group(const struct node *n, uint64_t node)
     return false;
 }
 
-/* A node that shares no group with this one any more makes room. */
-static unsigned room_for(struct node *n)
+/* A full list evicts a node that shares no group with this one. Returns BOOT_EPOCHS_MAX if there is none. */
+static unsigned allocate_index(struct node *n)
 {
     struct manifest *m = &n->manifest;
     if (m->n_starts < BOOT_EPOCHS_MAX)
@@ -181,40 +182,40 @@ static unsigned room_for(struct node *n)
     return BOOT_EPOCHS_MAX;
 }
 
-static void learn(struct node *n, const struct start *s, bool itself)
+static void learn(struct node *n, const struct start *s, bool first_hand)
 {
-    unsigned at = place_of(n, s->node);
+    unsigned at = index_of(n, s->node);
     bool known = at < n->manifest.n_starts;
-    if (!known && !itself && !shares_group(n, s->node))
+    if (!known && !first_hand && !shares_group(n, s->node))
         return;
-    if (!known && (at = room_for(n)) == BOOT_EPOCHS_MAX)
+    if (!known && (at = allocate_index(n)) == BOOT_EPOCHS_MAX)
         return;
     struct start *k = &n->manifest.starts[at];
     if (!known || s->number > k->number) {
         bool renewed = known && k->boot == s->boot;
-        n->starts.of[at] = (struct known_start){.node = s->node,
-                                                .mark = mark_of(s),
-                                                .before = renewed ? n->starts.of[at].mark : 0,
-                                                .before_until_us = n->now_us + MAIL_US,
-                                                .told = true};
+        n->epochs.peers[at] = (struct peer_epoch){.node = s->node,
+                                                  .tag = tag_of(s),
+                                                  .previous_tag = renewed ? n->epochs.peers[at].tag : 0,
+                                                  .previous_until_us = n->now_us + PREVIOUS_TAG_US,
+                                                  .addr_fresh = true};
         char addr[ADDR_BYTES_MAX];
         memcpy(addr, known && MUTANT(old_address_stays) ? k->addr : s->addr, sizeof(addr));
         *k = *s;
         memcpy(k->addr, addr, sizeof(addr));
         node_save_manifest(n);
     }
-    n->starts.of[at].told |= itself && k->number == s->number && k->boot == s->boot;
+    n->epochs.peers[at].addr_fresh |= first_hand && k->number == s->number && k->boot == s->boot;
 }
 
-/* Its replicas may lack what they acknowledged, and may have voted. None of them sends anything again, though the other nodes learn this node's new
- * start. */
-static void set_back(struct node *n, const struct start *told)
+/* This node's replicas may have lost acknowledged entries and votes. They never send again, although the other nodes
+ * accept the node's next epoch. */
+static void set_back(struct node *n, const struct start *newer)
 {
     struct manifest *m = &n->manifest;
-    if (n->starts.set_back)
+    if (n->epochs.set_back)
         return;
     if (m->n_replicas)
-        node_event(n, told->boot
+        node_event(n, newer->boot
                           ? "this disk was set back to an older copy: others have seen a newer start of this node. Its "
                             "replicas take no part any more; "
                             "new ones are made from the other members"
@@ -222,11 +223,12 @@ static void set_back(struct node *n, const struct start *told)
     for (unsigned i = 0; i < m->n_replicas; i++)
         m->replicas[i].old = true;
     m->format = MAX(m->format, (uint32_t)FORMAT_BOOT_EPOCHS);
-    n->starts.set_back = m->n_replicas > 0;
-    next(n, told->number);
+    n->epochs.set_back = m->n_replicas > 0;
+    advance(n, newer->number);
 }
 
-/* … than this one of the same node, or not the same. NULL: it had none yet. */
+/* True if `s` is later than `mine`, or has the same number from another process. `mine` is NULL before the first
+ * epoch. */
 static bool is_newer(const struct start *s, const struct start *mine)
 {
     if (!mine || MUTANT(set_back_counts))
@@ -234,12 +236,12 @@ static bool is_newer(const struct start *s, const struct start *mine)
     return s->number > mine->number || (s->number == mine->number && s->boot != mine->boot);
 }
 
-void starts_receive(struct node *n, uint64_t conn, const struct msg *msg)
+void boot_epoch_receive(struct node *n, uint64_t conn, const struct msg *msg)
 {
     const struct msg_boot_epochs *m = &msg->starts;
-    const struct start *mine = own(n);
+    const struct start *mine = own_epoch(n);
     bool known = false;
-    if (goes_on_alone(n)) /* first it is decided which nodes are lost */
+    if (is_recovering(n)) /* The groups must first drop the lost nodes. */
         return;
     for (unsigned i = 0; i < m->n; i++) {
         const struct start *s = &m->starts[i];
@@ -255,16 +257,16 @@ void starts_receive(struct node *n, uint64_t conn, const struct msg *msg)
         known = mine && s->number == mine->number;
     }
     if (known && mine)
-        n->starts.of[place_of(n, m->node)].knows = mine->number;
+        n->epochs.peers[index_of(n, m->node)].acked = mine->number;
     if (msg->id || !known)
-        tell_conn(n, conn);
+        announce_on_conn(n, conn);
 }
 
 /* ---- nodes that are lost for ever ---- */
 
-#define STARTS_OF_A_LIFE (UINT64_C(1) << 32) /* no node has started so often */
+#define LOST_INCREMENT (UINT64_C(1) << 32) /* No node starts so often. */
 
-static struct start *start_at(struct manifest *m, const char *addr)
+static struct start *epoch_at(struct manifest *m, const char *addr)
 {
     for (unsigned i = 0; i < m->n_starts; i++)
         if (strcmp(m->starts[i].addr, addr) == 0)
@@ -272,7 +274,7 @@ static struct start *start_at(struct manifest *m, const char *addr)
     return NULL;
 }
 
-static void say_known(const struct manifest *m, struct buf *why)
+static void print_known(const struct manifest *m, struct buf *why)
 {
     for (unsigned i = 0; i < m->n_starts; i++)
         buf_printf(why, "%s%s", i ? ", " : "", m->starts[i].addr);
@@ -283,50 +285,50 @@ enum rgkv_err node_give_up(struct manifest *m, char addrs[][ADDR_BYTES_MAX], uns
     struct start *lost[MEMBERS_MAX];
     ASSERT(n <= MEMBERS_MAX);
     for (unsigned i = 0; i < n; i++) {
-        lost[i] = start_at(m, addrs[i]);
+        lost[i] = epoch_at(m, addrs[i]);
         if (lost[i])
             continue;
         buf_printf(why, "this node knows no machine at %s. It knows ", addrs[i]);
-        say_known(m, why);
+        print_known(m, why);
         return RGKV_NOT_FOUND;
     }
     for (unsigned i = 0; i < n; i++)
         if (lost[i]->boot && lost[i] != &m->starts[0]) {
             lost[i]->boot = 0;
-            lost[i]->number += MUTANT(lost_counts) ? 0 : STARTS_OF_A_LIFE;
+            lost[i]->number += MUTANT(lost_counts) ? 0 : LOST_INCREMENT;
         }
     for (unsigned i = 0; i < m->n_replicas; i++)
         m->replicas[i].alone = true;
     return RGKV_OK;
 }
 
-bool starts_lost(const struct node *n, uint64_t node)
+bool boot_epoch_is_lost(const struct node *n, uint64_t node)
 {
-    unsigned at = place_of(n, node);
+    unsigned at = index_of(n, node);
     return at > 0 && at < n->manifest.n_starts && !n->manifest.starts[at].boot;
 }
 
-/* ---- whether a node's messages count ---- */
+/* ---- admission of raft messages ---- */
 
-bool starts_admit(struct node *n, uint64_t node, uint64_t conn, uint32_t mark)
+bool boot_epoch_admit(struct node *n, uint64_t node, uint64_t conn, uint32_t tag)
 {
-    unsigned at = place_of(n, node);
-    struct known_start *k = &n->starts.of[at];
+    unsigned at = index_of(n, node);
+    struct peer_epoch *k = &n->epochs.peers[at];
     bool known = node && at < n->manifest.n_starts;
     if (MUTANT(set_back_counts))
         return true;
-    if (known ? k->mark == mark || (k->before == mark && mark && n->now_us < k->before_until_us) : !mark)
+    if (known ? k->tag == tag || (k->previous_tag == tag && tag && n->now_us < k->previous_until_us) : !tag)
         return true;
-    uint64_t *next_us = known ? &k->ask_next_us : &n->starts.ask_next_us;
+    uint64_t *next_us = known ? &k->query_next_us : &n->epochs.query_next_us;
     if (n->now_us >= *next_us) {
-        *next_us = n->now_us + ASK_GAP_US;
-        tell_conn(n, conn);
+        *next_us = n->now_us + QUERY_GAP_US;
+        announce_on_conn(n, conn);
     }
-    return !known; /* there is nothing to compare it with */
+    return !known; /* An unknown node has no epoch to compare with. */
 }
 
-const char *starts_addr(const struct node *n, uint64_t node)
+const char *boot_epoch_addr(const struct node *n, uint64_t node)
 {
-    unsigned at = place_of(n, node);
-    return node && at < n->manifest.n_starts && n->starts.of[at].told ? n->manifest.starts[at].addr : NULL;
+    unsigned at = index_of(n, node);
+    return node && at < n->manifest.n_starts && n->epochs.peers[at].addr_fresh ? n->manifest.starts[at].addr : NULL;
 }

@@ -6,7 +6,7 @@
 
 #define FLUSH_RETRY_US 1000000u
 #define LOGS_ON_FULL_DISK_BYTES (4u << 20)
-#define LET_GO_GAP_US 1000000u
+#define COMPACT_GAP_US 1000000u
 #define LONG_JOBS_WITH_A_FLUSH_MAX 4u /* at once in a node: each takes a thread of the outside's, and the logs' syncs need some */
 
 /* The rows of a log need space in the table before the log can give its own back. So logs get shorter as the disk fills up. */
@@ -28,8 +28,8 @@ static uint64_t log_bound(const struct node *n)
 
 void compact_count(struct node *n, struct replica *r, uint64_t log_bytes)
 {
-    n->logs_bytes += log_bytes - r->log_bytes;
-    r->log_bytes = log_bytes;
+    n->logs_bytes += log_bytes - r->compact.log_bytes;
+    r->compact.log_bytes = log_bytes;
 }
 
 /* The last entry, up to `index`, that every live follower has. Who gets a table needs what comes after that, and who lacks what is
@@ -50,15 +50,15 @@ static uint64_t needed_after(const struct replica *r, const struct raft_status *
 /* A follower that lacks entries keeps them in its leader's memory. That leader flushes again when the log has grown, or the follower has them. */
 static bool flush_would_free(const struct replica *r, const struct raft_status *s, uint64_t bound)
 {
-    if (s->role != RAFT_LEADER || s->log_bytes > r->log_bytes_left + bound / 4)
+    if (s->role != RAFT_LEADER || s->log_bytes > r->compact.log_bytes_left + bound / 4)
         return true;
-    return s->first_index <= r->flush_index && needed_after(r, s, r->flush_index) == r->flush_index;
+    return s->first_index <= r->compact.flush_index && needed_after(r, s, r->compact.flush_index) == r->compact.flush_index;
 }
 
 static bool flush_due(const struct node *n, const struct replica *r, const struct raft_status *s)
 {
     uint64_t bound = log_bound(n);
-    if (s->log_bytes <= bound || n->now_us < r->flush_not_before_us)
+    if (s->log_bytes <= bound || n->now_us < r->compact.flush_not_before_us)
         return false;
     if (node_long_jobs(n) && s->log_bytes < n->logs_bytes / n->n_replicas)
         return false; /* the long logs first: few flushes run at once, and the same replicas would always get them */
@@ -68,7 +68,7 @@ static bool flush_due(const struct node *n, const struct replica *r, const struc
 /* Entries that a live follower still lacks stay in memory, within four times the bound. */
 static uint64_t eviction_index(const struct node *n, const struct replica *r, const struct raft_status *s)
 {
-    uint64_t index = MUTANT(flush_noted_after) ? MIN(r->applied, s->persisted) : r->flush_index;
+    uint64_t index = MUTANT(flush_noted_after) ? MIN(r->applied.index, s->persisted) : r->compact.flush_index;
     if (s->role != RAFT_LEADER || s->log_bytes > 4 * log_bound(n))
         return index;
     return needed_after(r, s, index);
@@ -89,7 +89,7 @@ static uint64_t table_bytes(const struct replica *r)
 static bool log_is_too_long(const struct node *n, const struct replica *r)
 {
     uint64_t bytes = r->disk_bytes;
-    if (r->disk_full || (n->disk_total && n->disk_free < bytes))
+    if (r->pipeline.disk_full || (n->disk_total && n->disk_free < bytes))
         return true;
     return bytes > 16 * (uint64_t)n->options.snapshot_bytes && bytes > table_bytes(r);
 }
@@ -110,23 +110,21 @@ static void evict(struct node *n, struct replica *r)
     if (index < s.first_index || term == 0)
         return;
     struct raft_input in = {.kind = RAFT_EVICTED, .log_index = index, .log_term = term};
-    enum rgkv_err err = replica_step(n, r, &in);
-    ASSERT(err == RGKV_OK);
+    replica_step(n, r, &in);
 }
 
-static void let_go(struct node *n, struct replica *r)
+static void compact_files(struct node *n, struct replica *r)
 {
     struct raft_status s;
     raft_status(r->raft, &s);
     uint64_t index = compaction_index(n, r, &s, s.first_index - 1);
-    r->let_go_next_us = n->now_us + LET_GO_GAP_US;
-    if (index <= s.kept_index && !r->compact_again)
+    r->compact.next_us = n->now_us + COMPACT_GAP_US;
+    if (index <= s.kept_index && !r->compact.retry)
         return;
     index = MAX(index, s.kept_index);
-    r->compact_again = false;
+    r->compact.retry = false;
     struct raft_input in = {.kind = RAFT_COMPACTED, .log_index = index};
-    enum rgkv_err err = replica_step(n, r, &in);
-    ASSERT(err == RGKV_OK);
+    replica_step(n, r, &in);
     out_effect(&n->out, &(struct node_effect){.kind = NODE_COMPACT, .replica = r->id, .index = index});
 }
 
@@ -138,16 +136,16 @@ void compact_tick(struct node *n, struct replica *r)
         return;
     raft_status(r->raft, &s);
     compact_count(n, r, s.log_bytes);
-    if ((r->compact_again || s.kept_index + 1 < s.first_index) && n->now_us >= r->let_go_next_us)
-        let_go(n, r); /* on a full disk, too: it makes room */
-    if (r->flushing || r->table_full || node_long_jobs(n) >= LONG_JOBS_WITH_A_FLUSH_MAX)
+    if ((r->compact.retry || s.kept_index + 1 < s.first_index) && n->now_us >= r->compact.next_us)
+        compact_files(n, r); /* on a full disk, too: it makes room */
+    if (r->compact.flushing || r->save.table_full || node_long_jobs(n) >= LONG_JOBS_WITH_A_FLUSH_MAX)
         return;
     /* Others may always be ahead of this disk: what they committed is applied before it is in the log here. */
-    uint64_t index = MIN(r->applied, s.persisted);
-    if (!flush_due(n, r, &s) || index < s.first_index || !save_reaches(n, r, &r->flush_wants))
+    uint64_t index = MIN(r->applied.index, s.persisted);
+    if (!flush_due(n, r, &s) || index < s.first_index || !save_reaches(n, r, &r->compact.save_target))
         return;
-    r->flushing = true;
-    r->flush_index = MIN(save_index(r), s.persisted);
+    r->compact.flushing = true;
+    r->compact.flush_index = MIN(save_index(r), s.persisted);
     out_effect(&n->out, &(struct node_effect){.kind = NODE_FLUSH, .replica = r->id});
 }
 
@@ -160,23 +158,41 @@ void compact_log_read(struct node *n, struct replica *r, const struct node_input
                    (unsigned long long)i->fetch->peer, i->why ? i->why : rgkv_err_sentence(i->err));
     struct raft_input in = {.kind = RAFT_FETCHED, .peer = i->fetch->peer, .log_index = i->fetch->first, .log_term = i->range->before_term,
                             .n_entries = i->err ? 0 : i->range->n, .entries = i->range->entries};
-    enum rgkv_err err = replica_step(n, r, &in);
-    ASSERT(err == RGKV_OK);
+    replica_step(n, r, &in);
 }
 
-void replica_flushed(struct node *n, struct replica *r, enum rgkv_err err)
+void compact_flushed(struct node *n, struct replica *r, enum rgkv_err err)
 {
-    r->flushing = false;
+    r->compact.flushing = false;
     if (err) {
-        r->flush_not_before_us = n->now_us + FLUSH_RETRY_US;
+        r->compact.flush_not_before_us = n->now_us + FLUSH_RETRY_US;
         node_event(n, "group %llu: the table cannot be flushed: %s", (unsigned long long)r->desc.gid, rgkv_err_sentence(err));
         return;
     }
     if (r->state != REPLICA_RUNNING)
         return;
     evict(n, r);
-    let_go(n, r);
+    compact_files(n, r);
     struct raft_status s;
     raft_status(r->raft, &s);
-    r->log_bytes_left = s.log_bytes;
+    r->compact.log_bytes_left = s.log_bytes;
+}
+
+void compact_reset_log(struct node *n, struct replica *r)
+{
+    r->compact.resetting = true;
+    out_effect(&n->out, &(struct node_effect){.kind = NODE_RESET_LOG, .replica = r->id, .index = r->applied.index, .term = r->applied.term});
+}
+
+void compact_done(struct node *n, struct replica *r, const struct node_input *i)
+{
+    if (r->state == REPLICA_DELETING) /* it waited for space */
+        return;
+    /* A full disk has deleted nothing: the log is longer than it need be until the next time. But a reset must be done. */
+    if (i->err && (i->err != RGKV_NO_SPACE || r->compact.resetting))
+        node_fail(n, "group %llu: its log cannot be compacted: %s", (unsigned long long)r->desc.gid,
+                  i->why ? i->why : rgkv_err_sentence(i->err));
+    r->compact.retry |= i->err == RGKV_NO_SPACE;
+    r->compact.resetting = false;
+    r->disk_bytes = i->disk_bytes;
 }

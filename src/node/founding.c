@@ -10,7 +10,7 @@
 
 #define ASK_US 100000u
 #define ANSWER_FRESH_US 1000000u
-#define TELL_US 1000000u /* who has not acknowledged the record by then may never do so: it asks for it as long as it is blank */
+#define SEND_RECORD_US 1000000u /* who has not acknowledged the record by then may never do so: it asks for it as long as it is blank */
 
 struct answer {
     uint64_t node, at_us, list_hash;
@@ -18,13 +18,13 @@ struct answer {
 struct founder {
     uint64_t list_hash;
     uint64_t next_us;
-    uint64_t tell_until_us;               /* who made the record */
+    uint64_t send_until_us;               /* who made the record */
     unsigned n, me;                       /* of the sorted list */
     char addrs[MEMBERS_MAX][ADDR_BYTES_MAX];
     struct answer answers[MEMBERS_MAX];
     bool acked[MEMBERS_MAX];
     bool recorded;                        /* the record is being saved or is saved */
-    bool told;                            /* one event for each trouble */
+    bool logged;                            /* one event for each trouble */
     uint64_t answer_conn, answer_request; /* a MSG_FOUND to be acknowledged after the save */
 };
 
@@ -55,7 +55,12 @@ static struct founder *founder_new(struct node *n)
 }
 
 void founding_start(struct node *n) { n->founder = founder_new(n); }
-void founding_free(struct founder *f) { mem_free(f); }
+
+void founding_end(struct node *n)
+{
+    mem_free(n->founder);
+    n->founder = NULL;
+}
 
 uint64_t founding_deadline_us(const struct node *n) { return n->founder ? n->founder->next_us : UINT64_MAX; }
 
@@ -88,7 +93,7 @@ static void make_record(struct node *n)
         record.members[i] = (struct raft_member){.id = i + 1, .node = f->answers[i].node, .voter = true};
         memcpy(record.members[i].addr, f->addrs[i], ADDR_BYTES_MAX);
     }
-    f->tell_until_us = n->now_us + TELL_US;
+    f->send_until_us = n->now_us + SEND_RECORD_US;
     node_event(n, "founding cluster %016llx with %u controllers", (unsigned long long)record.cluster, f->n);
     adopt(n, &record);
 }
@@ -147,7 +152,7 @@ static void ask(struct node *n)
     }
 }
 
-static void tell_record(struct node *n)
+static void send_record(struct node *n)
 {
     struct founder *f = n->founder;
     for (unsigned i = 0; i < f->n; i++) {
@@ -180,11 +185,9 @@ void founding_tick(struct node *n)
     if (!f->recorded) {
         ask(n);
     } else if (!n->manifest_saving && f->me == 0) {
-        tell_record(n);
-        if (all_acked(f) || n->now_us >= f->tell_until_us) {
-            founding_free(f);
-            n->founder = NULL;
-        }
+        send_record(n);
+        if (all_acked(f) || n->now_us >= f->send_until_us)
+            founding_end(n);
     }
 }
 
@@ -202,10 +205,8 @@ void founding_manifest_saved(struct node *n)
         return;
     if (f->answer_conn)
         send_ack(n);
-    if (f->me != 0) {
-        founding_free(f);
-        n->founder = NULL;
-    }
+    if (f->me != 0)
+        founding_end(n);
 }
 
 /* ---- messages ---- */
@@ -222,15 +223,15 @@ static void answer_ask(struct node *n, uint64_t conn, const struct msg *m)
         reply.found_state.record.cluster = n->manifest.cluster; /* no founder, yet no blank node either: who asks stays out */
     memcpy(reply.found_state.addr, n->manifest.addr, ADDR_BYTES_MAX);
     if (f != n->founder)
-        founding_free(f);
+        mem_free(f);
     node_reply(n, conn, m->id, &reply);
 }
 
 static void once(struct node *n, const char *what, const char *addr)
 {
-    if (n->founder->told)
+    if (n->founder->logged)
         return;
-    n->founder->told = true;
+    n->founder->logged = true;
     node_event(n, "%s: %s", addr, what);
 }
 
@@ -240,8 +241,7 @@ static void stay_out(struct node *n, const struct msg_found_state *s)
 {
     once(n, "the cluster of that controller does not know this data directory: this node will not vote. Start it with its old "
             "directory, or replace its member: see \"A machine died\" in rgkv(7)", s->addr);
-    founding_free(n->founder);
-    n->founder = NULL;
+    founding_end(n);
 }
 
 static void take_state(struct node *n, const struct msg_found_state *s)

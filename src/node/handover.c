@@ -7,6 +7,10 @@
 #define WAIT_US 2000000u
 #define HANDOVERS_MAX 64u
 
+struct handover { /* An administrator's request that waits until `member` leads. */
+    uint64_t conn, request_id, gid, member, deadline_us;
+};
+
 struct aim {                   /* of one handover, as things are now */
     uint64_t incarnation, leader;
     char addr[ADDR_BYTES_MAX]; /* of the leader's node */
@@ -30,11 +34,11 @@ static void refuse(struct ctrl_result *result, enum rgkv_err err, const char *be
 
 /* OK: it leads already. BUSY without a sentence: it is to be waited for; a new leader of the controller hears of the others
  * within a second. */
-static void look(const struct node *n, const struct replica *r, const struct handover *h, struct aim *ret_aim, struct ctrl_result *result)
+static void check(const struct node *n, const struct replica *r, const struct handover *h, struct aim *ret_aim, struct ctrl_result *result)
 {
     const struct ctrl_view *v = ctrl_view(r->ctrl);
     struct ctrl_group ctl;
-    struct ctrl_report_member told = {0};
+    struct ctrl_report_member reported = {0};
     ctrl_view_controllers(v, &ctl);
     const struct ctrl_group *g = h->gid ? ctrl_view_group(v, h->gid) : &ctl;
     *ret_aim = (struct aim){0};
@@ -48,7 +52,7 @@ static void look(const struct node *n, const struct replica *r, const struct han
         refuse(result, RGKV_NOT_FOUND, "the group has no member ", h->member, "");
     else if (ret_aim->leader == h->member)
         result->err = RGKV_OK;
-    else if (ctrl_plan_member(r->plan, v, h->gid, h->member, n->now_us, &told) && !told.voter)
+    else if (ctrl_plan_member(r->plan, v, h->gid, h->member, n->now_us, &reported) && !reported.voter)
         refuse(result, RGKV_BUSY, "member ", h->member, " does not vote yet");
     else
         result->err = RGKV_BUSY;
@@ -59,8 +63,7 @@ static void look(const struct node *n, const struct replica *r, const struct han
 static void transfer(struct node *n, struct replica *r, uint64_t member)
 {
     struct raft_input in = {.kind = RAFT_TRANSFER, .peer = member};
-    enum rgkv_err err = replica_step(n, r, &in);
-    (void)err; /* not leading any more, or one is under way: who asked looks again */
+    replica_try_step(n, r, &in); /* not leading any more, or one is under way: who asked looks again */
 }
 
 void handover_receive(struct node *n, const struct msg_transfer *t)
@@ -70,7 +73,7 @@ void handover_receive(struct node *n, const struct msg_transfer *t)
         transfer(n, r, t->member);
 }
 
-static void tell(struct node *n, struct replica *r, const struct handover *h, const struct aim *aim)
+static void request_transfer(struct node *n, struct replica *r, const struct handover *h, const struct aim *aim)
 {
     struct msg m = {.kind = MSG_TRANSFER, .transfer = {h->gid, aim->incarnation, h->member}};
     if (h->gid && aim->leader && aim->addr[0]) /* a report may name none */
@@ -84,10 +87,10 @@ static bool advance(struct node *n, struct replica *r, const struct handover *h)
 {
     struct ctrl_result result = {0};
     struct aim aim;
-    look(n, r, h, &aim, &result);
+    check(n, r, h, &aim, &result);
     bool waits = result.err == RGKV_BUSY && !result.why[0];
     if (waits && n->now_us < h->deadline_us) {
-        tell(n, r, h, &aim);
+        request_transfer(n, r, h, &aim);
         return false;
     }
     if (waits && !aim.leader)
@@ -98,36 +101,49 @@ static bool advance(struct node *n, struct replica *r, const struct handover *h)
     return true;
 }
 
-void handover_request(struct node *n, struct replica *r, uint64_t conn, const struct msg *m)
+void handover_request(struct node *n, uint64_t conn, const struct msg *m)
 {
+    struct replica *r = node_group(n, 0);
     const struct ctrl_command *c = &m->admin_request.command;
     struct handover h = {conn, m->id, c->gid, c->member, n->now_us + WAIT_US};
-    if (n->n_handovers == HANDOVERS_MAX || !r->plan) {
+    if (!r || !replica_serves(n, r) || !r->plan || n->handovers.n == HANDOVERS_MAX) {
         admin_reply(n, r, conn, m->id, &(struct ctrl_result){.err = RGKV_NOT_LEADER});
         return;
     }
     if (advance(n, r, &h))
         return;
-    if (!n->handovers)
-        n->handovers = mem_alloc(HANDOVERS_MAX * sizeof(h));
-    n->handovers[n->n_handovers++] = h;
+    if (!n->handovers.list)
+        n->handovers.list = mem_alloc(HANDOVERS_MAX * sizeof(h));
+    n->handovers.list[n->handovers.n++] = h;
 }
 
 void handover_tick(struct node *n, struct replica *r)
 {
     unsigned kept = 0;
-    for (unsigned i = 0; r->plan && i < n->n_handovers; i++) {
-        const struct handover h = n->handovers[i];
+    for (unsigned i = 0; r->plan && i < n->handovers.n; i++) {
+        const struct handover h = n->handovers.list[i];
         if (!advance(n, r, &h))
-            n->handovers[kept++] = h;
+            n->handovers.list[kept++] = h;
     }
     if (r->plan)
-        n->n_handovers = kept;
+        n->handovers.n = kept;
 }
 
-void handover_drop(struct node *n, struct replica *r)
+void handover_role_changed(struct node *n, struct replica *r)
 {
-    for (unsigned i = 0; i < n->n_handovers; i++)
-        admin_reply(n, r, n->handovers[i].conn, n->handovers[i].request_id, &(struct ctrl_result){.err = RGKV_NOT_LEADER});
-    n->n_handovers = 0;
+    if (replica_is_leader(r))
+        return;
+    for (unsigned i = 0; i < n->handovers.n; i++)
+        admin_reply(n, r, n->handovers.list[i].conn, n->handovers.list[i].request_id, &(struct ctrl_result){.err = RGKV_NOT_LEADER});
+    n->handovers.n = 0;
 }
+
+void handover_conn_closed(struct handovers *h, uint64_t conn)
+{
+    for (unsigned i = 0; i < h->n; i++)
+        if (h->list[i].conn == conn)
+            h->list[i].conn = 0;
+}
+
+uint64_t handover_deadline_us(const struct node *n) { return n->handovers.n ? n->now_us + TICK_US : UINT64_MAX; }
+void handover_release(struct handovers *h) { mem_free(h->list); }

@@ -46,29 +46,29 @@ static void drop(struct node *n, struct replica *r)
 
 static void refuse(struct node *n, struct replica *r, const char *what, enum rgkv_err err)
 {
-    node_event(n, "group %llu: %s from member %llu: %s", (unsigned long long)r->desc.gid, what, (unsigned long long)r->incoming->from,
+    node_event(n, "group %llu: %s from member %llu: %s", (unsigned long long)r->desc.gid, what, (unsigned long long)r->install.incoming->from,
                rgkv_err_sentence(err));
-    ack(n, r, r->incoming, false, true);
+    ack(n, r, r->install.incoming, false, true);
     drop(n, r);
 }
 
 static void begin(struct node *n, struct replica *r, const struct msg_snapshot_chunk *c)
 {
-    if (!r->incoming)
-        r->incoming = mem_zalloc(sizeof(*r->incoming));
-    struct incoming *in = r->incoming;
+    if (!r->install.incoming)
+        r->install.incoming = mem_zalloc(sizeof(*r->install.incoming));
+    struct incoming *in = r->install.incoming;
     buf_release(&in->refused);
     *in = (struct incoming){.id = c->snapshot_id, .boot = c->boot, .from = c->envelope.from,
                             .index = c->header.log_index, .term = c->header.log_term};
-    r->snapshot_opens++;
+    r->install.opens++;
     out_effect(&n->out, &(struct node_effect){.kind = NODE_SNAPSHOT_OPEN, .replica = r->id});
 }
 
 /* Only the table of the last opening stays: each opening discards the one before, which therefore is nobody's. */
 void install_opened(struct node *n, struct replica *r, const struct node_input *i)
 {
-    struct incoming *in = r->incoming;
-    bool superseded = --r->snapshot_opens > 0;
+    struct incoming *in = r->install.incoming;
+    bool superseded = --r->install.opens > 0;
     if (!in || superseded)
         return;
     if (i->err) {
@@ -84,7 +84,7 @@ void install_opened(struct node *n, struct replica *r, const struct node_input *
 
 static void write_rows(struct node *n, struct replica *r, struct buf rows)
 {
-    struct incoming *in = r->incoming;
+    struct incoming *in = r->install.incoming;
     in->writing = ++n->next_job;
     out_effect(&n->out, &(struct node_effect){.kind = NODE_SNAPSHOT_WRITE, .replica = r->id, .number = in->writing, .sink = {
         .table = in->table, .rows = rows, .n_rows = in->rows, .hash = in->hash, .last = in->last, .group = r->desc.gid, .nshards = r->desc.nshards}});
@@ -92,7 +92,7 @@ static void write_rows(struct node *n, struct replica *r, struct buf rows)
 
 static void write_chunk(struct node *n, struct replica *r, const struct msg_snapshot_chunk *c)
 {
-    struct incoming *in = r->incoming;
+    struct incoming *in = r->install.incoming;
     bool lost = MUTANT(snapshot_rows_lost) && in->number == 1 && !c->done;
     struct buf rows = {0};
     in->heard_us = n->now_us;
@@ -106,7 +106,7 @@ static void write_chunk(struct node *n, struct replica *r, const struct msg_snap
 
 static void write_again(struct node *n, struct replica *r)
 {
-    struct incoming *in = r->incoming;
+    struct incoming *in = r->install.incoming;
     struct buf rows = in->refused;
     if (!in->again_us || n->now_us < in->again_us)
         return;
@@ -132,7 +132,7 @@ static enum rgkv_err check_complete(struct node *n, struct incoming *in)
 
 void install_written(struct node *n, struct replica *r, const struct node_input *i)
 {
-    struct incoming *in = r->incoming;
+    struct incoming *in = r->install.incoming;
     if (!in || in->writing != i->number)
         return; /* of one that was dropped */
     if (i->err == RGKV_PENDING) {
@@ -157,17 +157,6 @@ void install_written(struct node *n, struct replica *r, const struct node_input 
         ack(n, r, in, false, false);
 }
 
-static bool is_accepted(struct node *n, struct replica *r, const struct msg_snapshot_chunk *c)
-{
-    if (c->header.kind != RAFT_SNAPSHOT || c->header.from != c->envelope.from || c->header.to != c->envelope.to)
-        return false;
-    struct raft_input in = {.kind = RAFT_RECEIVED, .message = &c->header};
-    enum rgkv_err err = replica_step(n, r, &in);
-    ASSERT(err == RGKV_OK);
-    replica_collect(n, r);
-    return !n->failed && r->snapshot_accepted;
-}
-
 /* This node was started again in the middle of it, or it is one that was dropped. */
 static void refuse_rest(struct node *n, struct replica *r, const struct msg_snapshot_chunk *c)
 {
@@ -177,9 +166,7 @@ static void refuse_rest(struct node *n, struct replica *r, const struct msg_snap
 
 void install_chunk(struct node *n, struct replica *r, const struct msg_snapshot_chunk *c)
 {
-    if (!is_accepted(n, r, c))
-        return;
-    struct incoming *in = r->incoming;
+    struct incoming *in = r->install.incoming;
     bool known = in && in->id == c->snapshot_id && in->boot == c->boot;
     if (!known && c->number)
         refuse_rest(n, r, c);
@@ -199,13 +186,13 @@ void install_chunk(struct node *n, struct replica *r, const struct msg_snapshot_
  * then. */
 static bool is_idle(const struct replica *r)
 {
-    return !r->saving && !r->flushing && !r->trimming && !r->committing && !transfer_reads(r) && (!r->to_apply.n || MUTANT(install_under_queue));
+    return !r->save.running && !r->compact.flushing && !r->trim.running && !r->pipeline.committing && !transfer_reads(r) && (!r->to_apply.n || MUTANT(install_under_queue));
 }
 
 void install_try(struct node *n, struct replica *r)
 {
-    struct incoming *in = r->incoming;
-    if (!in->complete || in->installing || !is_idle(r))
+    struct incoming *in = r->install.incoming;
+    if (!in || !in->complete || in->installing || !is_idle(r))
         return;
     if (!raft_wants_snapshot(r->raft, in->index, in->term)) {
         ack(n, r, in, true, false); /* the log overtook it */
@@ -215,34 +202,33 @@ void install_try(struct node *n, struct replica *r)
     transfer_free(r); /* they read the table that goes away */
     r->state = REPLICA_INSTALLING;
     in->installing = true;
-    serve_drop_reads(n, r, true);
-    replica_drop_waiters(r); /* without an answer: their writes may be in the snapshot, and that they are refused would say that they never are */
+    serve_drop_reads(n, r);
+    waiters_release(&r->waiters); /* without an answer: their writes may be in the snapshot, and that they are refused would say that they never are */
     replica_close_machine(r);
     out_effect(&n->out, &(struct node_effect){.kind = NODE_SNAPSHOT_INSTALL, .replica = r->id, .index = in->index, .term = in->term});
 }
 
 void install_done(struct node *n, struct replica *r, const struct node_input *i)
 {
-    struct incoming *in = r->incoming;
+    struct incoming *in = r->install.incoming;
     if (r->state == REPLICA_DELETING) { /* it waited for space */
         kv_free(i->kv);
         return;
     }
     ASSERT(in && in->installing);
     r->table = i->table;
-    if (i->err || replica_open_machine(n, r, i->kv)) {
+    if (i->err || apply_open_machine(n, r, i->kv)) {
         node_fail(n, "group %llu: a received snapshot could not be put in place: %s", (unsigned long long)r->desc.gid,
                   i->why ? i->why : rgkv_err_sentence(i->err));
         return;
     }
     r->state = REPLICA_RUNNING;
     struct raft_input step = {.kind = RAFT_SNAPSHOT_INSTALLED, .log_index = in->index, .log_term = in->term, .config = &in->config};
-    enum rgkv_err err = replica_step(n, r, &step);
-    ASSERT(err == RGKV_OK);
+    replica_step(n, r, &step);
     node_event(n, "group %llu: installed a snapshot at %llu", (unsigned long long)r->desc.gid, (unsigned long long)in->index);
     ack(n, r, in, true, false);
     install_free(r);
-    poll_changed(n);
+    node_report_soon(n);
 }
 
 /* ---- its end ---- */
@@ -255,11 +241,11 @@ static bool is_abandoned(const struct node *n, const struct incoming *in)
 
 void install_tick(struct node *n, struct replica *r)
 {
-    if (!r->incoming)
+    if (!r->install.incoming)
         return;
-    if (is_abandoned(n, r->incoming))
+    if (is_abandoned(n, r->install.incoming))
         drop(n, r);
-    else if (r->incoming->complete)
+    else if (r->install.incoming->complete)
         install_try(n, r);
     else
         write_again(n, r);
@@ -267,13 +253,13 @@ void install_tick(struct node *n, struct replica *r)
 
 uint64_t install_deadline_us(const struct replica *r)
 {
-    return r->incoming && r->incoming->again_us ? r->incoming->again_us : UINT64_MAX;
+    return r->install.incoming && r->install.incoming->again_us ? r->install.incoming->again_us : UINT64_MAX;
 }
 
 void install_free(struct replica *r)
 {
-    if (r->incoming)
-        buf_release(&r->incoming->refused);
-    mem_free(r->incoming);
-    r->incoming = NULL;
+    if (r->install.incoming)
+        buf_release(&r->install.incoming->refused);
+    mem_free(r->install.incoming);
+    r->install.incoming = NULL;
 }

@@ -8,20 +8,34 @@
 #include "base/mutant.h"
 #include "node/internal.h"
 
-#define LAND_BYTES (512u << 10)
-#define LAND_TIMEOUT_US 1000000u
-#define LAND_RETRY_MIN_US 5000u
-#define LAND_RETRY_MAX_US 200000u
+#define PIECE_BYTES (512u << 10)
+#define PIECE_TIMEOUT_US 1000000u
+#define RETRY_MIN_US 5000u
+#define RETRY_MAX_US 200000u
 #define SETTLE_AGAIN_US 300000u
-#define CROSSINGS_MAX 64u      /* of one replica at once to one group: those to a dead group are never over, and keep no others waiting */
+#define RENAMES_MAX 64u      /* of one replica at once to one group: those to a dead group are never over, and keep no others waiting */
 
-static_assert(LAND_BYTES + XATTR_BYTES_MAX <= DATA_BYTES_MAX, "the last piece takes the extended attributes along");
+static_assert(PIECE_BYTES + XATTR_BYTES_MAX <= DATA_BYTES_MAX, "the last piece takes the extended attributes along");
 
-static struct crossing *crossing_of(struct replica *r, const struct kv_intent *i)
+struct cross_rename {              /* One open intent that this leader works on. */
+    uint32_t shard, target;
+    uint64_t number;           /* The intent's number. */
+    uint64_t offset;           /* Bytes that the target has. */
+    uint64_t request_id, deadline_us, settle_us;
+    unsigned member, refusals; /* The member of the target's group to try next; failed attempts. */
+    char addr[ADDR_BYTES_MAX]; /* Hint at its leader. It overrides `member`. */
+    bool waiting;              /* A reply is due. */
+    bool give_up;              /* The target is out of space, and must log the failure. */
+    bool over;                 /* The target has replied with `outcome`, which must be logged here. */
+    enum rgkv_err outcome;
+    struct kv_shard_hint elsewhere; /* The shard that an ELSEWHERE of the target named. */
+};
+
+static struct cross_rename *rename_of(struct replica *r, const struct kv_intent *i)
 {
-    for (unsigned k = 0; k < r->n_crossings; k++)
-        if (r->crossings[k].shard == i->shard && r->crossings[k].number == i->number)
-            return &r->crossings[k];
+    for (unsigned k = 0; k < r->intents.n; k++)
+        if (r->intents.renames[k].shard == i->shard && r->intents.renames[k].number == i->number)
+            return &r->intents.renames[k];
     return NULL;
 }
 
@@ -30,28 +44,25 @@ static uint64_t holder_of(const struct node *n, uint32_t shard)
     return n->view.version && shard < n->view.nshards ? n->view.shards[shard].holder : 0;
 }
 
-static unsigned crossings_to(const struct node *n, const struct replica *r, uint64_t gid)
+static unsigned renames_to(const struct node *n, const struct replica *r, uint64_t gid)
 {
     unsigned count = 0;
-    for (unsigned k = 0; k < r->n_crossings; k++)
-        count += holder_of(n, r->crossings[k].target) == gid;
+    for (unsigned k = 0; k < r->intents.n; k++)
+        count += holder_of(n, r->intents.renames[k].target) == gid;
     return count;
 }
 
-static struct crossing *crossing_begin(const struct node *n, struct replica *r, const struct kv_intent *i)
+static struct cross_rename *rename_begin(const struct node *n, struct replica *r, const struct kv_intent *i)
 {
-    if (crossings_to(n, r, holder_of(n, i->target)) >= CROSSINGS_MAX)
+    if (renames_to(n, r, holder_of(n, i->target)) >= RENAMES_MAX)
         return NULL;
-    if (r->n_crossings == r->crossings_cap) {
-        r->crossings_cap = MAX(r->crossings_cap * 2, 8u);
-        r->crossings = mem_realloc(r->crossings, r->crossings_cap * sizeof(*r->crossings));
-    }
-    struct crossing *c = &r->crossings[r->n_crossings++];
-    *c = (struct crossing){.shard = i->shard, .target = i->target, .number = i->number};
+    ARRAY_RESERVE_ONE(r->intents.renames, r->intents.n, r->intents.cap);
+    struct cross_rename *c = &r->intents.renames[r->intents.n++];
+    *c = (struct cross_rename){.shard = i->shard, .target = i->target, .number = i->number};
     return c;
 }
 
-static bool still_open(const struct replica *r, const struct crossing *c)
+static bool still_open(const struct replica *r, const struct cross_rename *c)
 {
     const struct kv_intent *i;
     for (unsigned k = 0; (i = kv_intent_at(r->kv, k)); k++)
@@ -60,20 +71,20 @@ static bool still_open(const struct replica *r, const struct crossing *c)
     return false;
 }
 
-static void crossings_prune(struct replica *r)
+static void renames_prune(struct replica *r)
 {
-    for (unsigned k = 0; k < r->n_crossings;)
-        if (still_open(r, &r->crossings[k]))
+    for (unsigned k = 0; k < r->intents.n;)
+        if (still_open(r, &r->intents.renames[k]))
             k++;
         else
-            r->crossings[k] = r->crossings[--r->n_crossings];
+            r->intents.renames[k] = r->intents.renames[--r->intents.n];
 }
 
 /* ---- asking the target ---- */
 
-static void elsewhere(struct node *n, struct crossing *c, const char *hint)
+static void elsewhere(struct node *n, struct cross_rename *c, const char *hint)
 {
-    uint64_t delay = MIN(LAND_RETRY_MIN_US << MIN(c->refusals, 10u), LAND_RETRY_MAX_US);
+    uint64_t delay = MIN(RETRY_MIN_US << MIN(c->refusals, 10u), RETRY_MAX_US);
     bool known = hint[0] && strcmp(hint, c->addr) != 0;
     c->waiting = false;
     c->refusals++;
@@ -87,7 +98,7 @@ static void elsewhere(struct node *n, struct crossing *c, const char *hint)
 }
 
 /* The target's holder; NULL: nobody yet. */
-static const char *target_addr(const struct node *n, const struct crossing *c, uint64_t *ret_gid)
+static const char *target_addr(const struct node *n, const struct cross_rename *c, uint64_t *ret_gid)
 {
     const struct ctrl_group *g = ctrl_view_group(&n->view, holder_of(n, c->target));
     if (!g || !g->n)
@@ -97,13 +108,13 @@ static const char *target_addr(const struct node *n, const struct crossing *c, u
     return addr[0] ? addr : NULL;
 }
 
-static void land_send(struct node *n, struct replica *r, struct crossing *c, const struct kv_intent *i)
+static void send_piece(struct node *n, struct replica *r, struct cross_rename *c, const struct kv_intent *i)
 {
     struct kv_range range;
     struct msg m = {.kind = MSG_KV_REQUEST, .id = n->next_request++};
     const char *addr = target_addr(n, c, &m.kv_request.gid);
-    c->deadline_us = n->now_us + LAND_TIMEOUT_US;
-    if (!addr || kv_rename_target_request(r->kv, i, c->offset, LAND_BYTES, &n->scratch, &range, &m.kv_request.request))
+    c->deadline_us = n->now_us + PIECE_TIMEOUT_US;
+    if (!addr || kv_rename_target_request(r->kv, i, c->offset, PIECE_BYTES, &n->scratch, &range, &m.kv_request.request))
         return;
     if (c->give_up) {
         m.kv_request.request.n_ranges = 0;
@@ -115,18 +126,18 @@ static void land_send(struct node *n, struct replica *r, struct crossing *c, con
     node_send(n, addr, &m);
 }
 
-static void settle(struct node *n, struct replica *r, struct crossing *c, const struct kv_intent *i)
+static void settle(struct node *n, struct replica *r, struct cross_rename *c, const struct kv_intent *i)
 {
-    if (n->now_us < c->nudge_us)
+    if (n->now_us < c->settle_us)
         return;
     struct kv_command command = {.kind = KV_REQUEST, .time_us = replica_time_us(n, r),
                                  .request = {.op = KV_SETTLE, .shard = i->shard, .flags = KV_NAME_REDIRECTED, .key = i->key,
                                              .intent = {.number = i->number, .outcome = c->outcome}, .key2_hint = c->elsewhere}};
     enum rgkv_err err = replica_propose(n, r, kv_command_encode(&command), 0, 0);
-    c->nudge_us = c->deadline_us = n->now_us + (err ? TICK_US : SETTLE_AGAIN_US);
+    c->settle_us = c->deadline_us = n->now_us + (err ? TICK_US : SETTLE_AGAIN_US);
 }
 
-static void work_on(struct node *n, struct replica *r, struct crossing *c, const struct kv_intent *i)
+static void work_on(struct node *n, struct replica *r, struct cross_rename *c, const struct kv_intent *i)
 {
     if (MUTANT(source_first) && !c->over) {
         c->over = true;
@@ -140,31 +151,31 @@ static void work_on(struct node *n, struct replica *r, struct crossing *c, const
         return;
     if (c->waiting)
         elsewhere(n, c, "");
-    land_send(n, r, c, i);
+    send_piece(n, r, c, i);
 }
 
 /* ---- answers ---- */
 
-static struct crossing *asked(struct node *n, uint64_t request_id)
+static struct cross_rename *rename_by_request(struct node *n, uint64_t request_id)
 {
     for (unsigned i = 0; i < n->n_replicas; i++) {
         struct replica *r = n->replicas[i];
-        for (unsigned k = 0; r->state == REPLICA_RUNNING && r->kv && k < r->n_crossings; k++)
-            if (r->crossings[k].waiting && r->crossings[k].request_id == request_id)
-                return &r->crossings[k];
+        for (unsigned k = 0; r->state == REPLICA_RUNNING && r->kv && k < r->intents.n; k++)
+            if (r->intents.renames[k].waiting && r->intents.renames[k].request_id == request_id)
+                return &r->intents.renames[k];
     }
     return NULL;
 }
 
-static void went_on(struct node *n, struct crossing *c, uint64_t have)
+static void went_on(struct node *n, struct cross_rename *c, uint64_t have)
 {
     c->refusals = have > c->offset ? 0 : c->refusals + 1;
     c->offset = have;
     c->waiting = false;
-    c->deadline_us = n->now_us + (c->refusals ? LAND_RETRY_MIN_US : 0);
+    c->deadline_us = n->now_us + (c->refusals ? RETRY_MIN_US : 0);
 }
 
-static void answered(struct node *n, struct crossing *c, const struct kv_reply *a)
+static void answered(struct node *n, struct cross_rename *c, const struct kv_reply *a)
 {
     switch (a->err) {
     case RGKV_NOT_LEADER:
@@ -195,16 +206,16 @@ static void answered(struct node *n, struct crossing *c, const struct kv_reply *
     c->over = true;
     c->waiting = false;
     c->outcome = a->err;
-    c->nudge_us = 0;
+    c->settle_us = 0;
     if (a->err == RGKV_ELSEWHERE) { /* perhaps for some milliseconds only: another rename of that name is between its steps */
         c->elsewhere = (struct kv_shard_hint){.known = a->has_attr, .shard = a->has_attr ? a->attr.size : 0};
-        c->nudge_us = c->deadline_us = n->now_us + LAND_RETRY_MIN_US;
+        c->settle_us = c->deadline_us = n->now_us + RETRY_MIN_US;
     }
 }
 
 void intents_reply(struct node *n, const struct msg *m)
 {
-    struct crossing *c = asked(n, m->id);
+    struct cross_rename *c = rename_by_request(n, m->id);
     if (!c)
         return;
     answered(n, c, &m->kv_reply);
@@ -225,14 +236,14 @@ static bool serves(const struct replica *r, uint32_t shard)
 void intents_tick(struct node *n, struct replica *r)
 {
     if (!replica_is_leader(r) || n->stopping) {
-        r->n_crossings = 0;
+        r->intents.n = 0;
         return;
     }
-    crossings_prune(r);
+    renames_prune(r);
     const struct kv_intent *i;
     for (unsigned k = 0; (i = kv_intent_at(r->kv, k)); k++) {
-        struct crossing *c = crossing_of(r, i);
-        if (!serves(r, i->shard) || (!c && !(c = crossing_begin(n, r, i))))
+        struct cross_rename *c = rename_of(r, i);
+        if (!serves(r, i->shard) || (!c && !(c = rename_begin(n, r, i))))
             continue;
         work_on(n, r, c, i);
     }
@@ -241,8 +252,10 @@ void intents_tick(struct node *n, struct replica *r)
 uint64_t intents_deadline_us(const struct node *n, const struct replica *r)
 {
     uint64_t at = UINT64_MAX;
-    for (unsigned k = 0; k < r->n_crossings; k++)
-        if (serves(r, r->crossings[k].shard)) /* else a new state of the shard comes first */
-            at = MIN(at, MAX(r->crossings[k].deadline_us, n->now_us));
+    for (unsigned k = 0; k < r->intents.n; k++)
+        if (serves(r, r->intents.renames[k].shard)) /* else a new state of the shard comes first */
+            at = MIN(at, MAX(r->intents.renames[k].deadline_us, n->now_us));
     return at;
 }
+
+void intents_free_renames(struct intents *i) { mem_free(i->renames); }

@@ -16,7 +16,7 @@
 #include "base/mutant.h"
 #include "node/internal.h"
 
-#define LOOK_US 20000u
+#define CHECK_GAP_US 20000u
 
 struct wish {
     uint64_t version;
@@ -51,7 +51,7 @@ static void round_begin(const struct node *n, struct replica *r, uint64_t member
 {
     struct raft_status s;
     raft_status(r->raft, &s);
-    r->catching_up = (struct catching_up){member, s.last_index, n->now_us};
+    r->members.catch_up = (struct catch_up){member, s.last_index, n->now_us};
 }
 
 /* A round ends when the learner has what was there at its beginning. When one took less than an election timeout, the
@@ -61,11 +61,11 @@ static bool caught_up(const struct node *n, struct replica *r, uint64_t member)
     struct raft_peer_status p;
     if (!raft_peer_status(r->raft, member, &p) || !p.answers || p.snapshotting)
         return false;
-    if (r->catching_up.member != member)
+    if (r->members.catch_up.member != member)
         round_begin(n, r, member);
-    if (p.match < r->catching_up.target)
+    if (p.match < r->members.catch_up.target)
         return false;
-    bool fast = n->now_us - r->catching_up.since_us <= n->options.election_us;
+    bool fast = n->now_us - r->members.catch_up.since_us <= n->options.election_us;
     if (!fast)
         round_begin(n, r, member);
     return fast;
@@ -175,27 +175,26 @@ static bool fulfilled(const struct wish *w, const struct raft_config *c)
 void members_tick(struct node *n, struct replica *r)
 {
     struct wish w;
-    if (n->now_us < r->members_next_us || !replica_is_leader(r))
+    if (n->now_us < r->members.next_us || !replica_is_leader(r))
         return;
-    r->members_next_us = UINT64_MAX; /* a new view or role looks again */
+    r->members.next_us = UINT64_MAX; /* a new view or role looks again */
     const struct raft_config *now = raft_config(r->raft);
     if (n->stopping || !wish_of(n, r, &w) || (w.version < now->wish && !MUTANT(config_old_wish)) || fulfilled(&w, now))
         return;
-    r->members_next_us = n->now_us + LOOK_US;
+    r->members.next_us = n->now_us + CHECK_GAP_US;
     struct raft_config next = *now;
     next.wish = w.version;
     if (!let_in(n, r, &w, &next) && !let_go(r, &w, &next))
         return;
     struct raft_input in = {.kind = RAFT_CONFIG_PROPOSED, .config = &next};
-    enum rgkv_err err = replica_step(n, r, &in);
-    (void)err; /* one is under way, or nothing of this term is committed yet: again at the next look */
+    replica_try_step(n, r, &in); /* one is under way, or nothing of this term is committed yet: again at the next look */
 }
 
-void members_look(struct replica *r) { r->members_next_us = 0; }
+void members_wake(struct replica *r) { r->members.next_us = 0; }
 
 uint64_t members_deadline_us(const struct replica *r)
 {
-    return replica_is_leader(r) ? r->members_next_us : UINT64_MAX;
+    return replica_is_leader(r) ? r->members.next_us : UINT64_MAX;
 }
 
 /* ---- what the controller is told ---- */

@@ -3,23 +3,23 @@
 
 static_assert(KV_TIME < METRICS_OPS, "every operation has a counter");
 
-void metrics_asked(struct node *n, enum kv_op op)
+void metrics_count_request(struct node *n, enum kv_op op)
 {
     if (kv_op_known(op))
-        n->metrics.asked[op]++;
+        n->metrics.requests[op]++;
 }
 
-void metrics_replied(struct node *n, const struct msg *m)
+void metrics_count_reply(struct node *n, const struct msg *m)
 {
-    uint64_t(*replied)[RGKV_ERR_COUNT] = n->metrics.replied;
+    uint64_t(*replies)[RGKV_ERR_COUNT] = n->metrics.replies;
     if (m->kind == MSG_KV_REPLY)
-        replied[CTRL_REPLY_KV][m->kv_reply.err]++;
+        replies[CTRL_REPLY_KV][m->kv_reply.err]++;
     else if (m->kind == MSG_ADMIN_REPLY)
-        replied[CTRL_REPLY_ADMIN][m->admin_reply.result.err]++;
+        replies[CTRL_REPLY_ADMIN][m->admin_reply.result.err]++;
     else if (m->kind == MSG_CTRL_TEXT)
-        replied[CTRL_REPLY_TEXT][m->ctrl_text.err]++;
+        replies[CTRL_REPLY_TEXT][m->ctrl_text.err]++;
     else if (m->kind == MSG_VIEW)
-        replied[CTRL_REPLY_VIEW][m->view.err]++;
+        replies[CTRL_REPLY_VIEW][m->view.err]++;
 }
 
 void metrics_outside(struct node *n, const struct ctrl_report_metric *rows, unsigned count)
@@ -53,14 +53,14 @@ static void put_node(const struct node *n, struct rows *to)
 {
     const struct metrics *m = &n->metrics;
     put(to, 0, CTRL_METRIC_DROPPED, 0, n->dropped);
-    put(to, 0, CTRL_METRIC_START, 0, n->starts.mark ? n->manifest.starts[0].number : 0);
+    put(to, 0, CTRL_METRIC_START, 0, n->epochs.tag ? n->manifest.starts[0].number : 0);
     for (unsigned i = 0; i < m->n_outside; i++)
         put(to, 0, m->outside[i].id, m->outside[i].label, m->outside[i].value);
     for (unsigned op = 0; op < METRICS_OPS; op++)
-        put_counted(to, CTRL_METRIC_REQUESTS, op, m->asked[op]);
+        put_counted(to, CTRL_METRIC_REQUESTS, op, m->requests[op]);
     for (int kind = 0; kind < CTRL_REPLY_COUNT; kind++)
         for (int err = 0; err < RGKV_ERR_COUNT; err++)
-            put_counted(to, CTRL_METRIC_REPLIES, ctrl_reply_label(kind, err), m->replied[kind][err]);
+            put_counted(to, CTRL_METRIC_REPLIES, ctrl_reply_label(kind, err), m->replies[kind][err]);
 }
 
 static void put_replica(const struct replica *r, uint32_t scope, struct rows *to)
@@ -73,20 +73,20 @@ static void put_replica(const struct replica *r, uint32_t scope, struct rows *to
     put(to, scope, CTRL_METRIC_SNAPSHOT, 0, s.first_index ? s.first_index - 1 : 0);
     put(to, scope, CTRL_METRIC_PERSISTED, 0, s.persisted);
     put(to, scope, CTRL_METRIC_ELECTIONS, 0, r->elections);
-    for (unsigned i = 0; i < r->n_pulls; i++)
-        if (r->pulls[i].refusal)
-            put(to, scope, CTRL_METRIC_IMPORT_REFUSED, r->pulls[i].shard, r->pulls[i].refusal);
+    for (unsigned i = 0; i < r->moves.n_pulls; i++)
+        if (r->moves.pulls[i].refusal)
+            put(to, scope, CTRL_METRIC_IMPORT_REFUSED, r->moves.pulls[i].shard, r->moves.pulls[i].refusal);
 }
 
-void metrics_report(const struct node *n, struct replica *const *replicas, unsigned n_replicas, struct arena *a, struct ctrl_report *to)
+void metrics_report(const struct node *n, struct arena *a, struct ctrl_report *to)
 {
     struct rows rows = {.rows = arena_alloc(a, METRICS_PER_REPORT_MAX * sizeof(*rows.rows))};
     put(&rows, 0, CTRL_METRIC_FORMAT, 0, n->options.format); /* first: it must not be among those that do not fit */
-    for (uint32_t i = 0; i < n_replicas; i++)
-        if (replicas[i]->desc.old && replicas[i]->state == REPLICA_REFUSED)
+    for (uint32_t i = 0; i < n->n_replicas; i++)
+        if (n->replicas[i]->desc.old && n->replicas[i]->state == REPLICA_REFUSED)
             put(&rows, i + 1, CTRL_METRIC_OLD, 0, 1);
-        else if (replicas[i]->state == REPLICA_RUNNING)
-            put_replica(replicas[i], i + 1, &rows);
+        else if (n->replicas[i]->state == REPLICA_RUNNING)
+            put_replica(n->replicas[i], i + 1, &rows);
     put_node(n, &rows);
     to->metrics = rows.rows;
     to->n_metrics = rows.n;

@@ -14,10 +14,7 @@
  * address that cannot be reached is dropped by the outside (which reconnects with back-off). Replies to NODE_SEND's
  * requests come back as NODE_RECEIVED.
  *
- * Layout of the folder: node.c (dispatch), replica.c (a replica's life), pipeline.c (its log's batches), apply.c (committed
- * entries into the machine), save.c (the machine into the table), warm.c (what only a disk has), compact.c, serve.c (clients' requests), founding.c (P2), poll.c (the controller's view and our
- * report), moves.c (what a view makes a group do; pulls), transfer.c and install.c (raft snapshots, sent and received; chunk.c), members.c (a group's
- * members), starts.c (disks that were set back), admin.c (the controller's leader), handover.c (another leader), out.c (frames by destination). */
+ * node/internal.h has the layout of the folder. */
 #ifndef RGKV_NODE_NODE_H
 #define RGKV_NODE_NODE_H
 
@@ -26,6 +23,7 @@
 #include "wire/msg.h"
 
 struct node;
+struct replica;
 
 struct node_options {
     uint64_t seed;
@@ -114,7 +112,7 @@ enum node_effect_kind {
     NODE_FLUSH,               /* replica: make the table durable */
     NODE_TRIM,                /* replica, from, to (taken), number: give the space of rows back that are gone from this range of the table, if it
                                  takes more than so many bytes */
-    NODE_PREFETCH,                /* replica, number, from (taken): kv_prefetch of this list. That it takes long holds up only who waits for it */
+    NODE_PREFETCH,            /* replica, number, from (taken): kv_prefetch of this list. That it takes long holds up only who waits for it */
     NODE_COMPACT,             /* replica, index: wal_compact */
     NODE_READ_LOG,            /* replica, fetch: wal_read */
     NODE_RESET_LOG,           /* replica, index, term: wal_reset; answered by NODE_COMPACTED (P23, at start) */
@@ -126,7 +124,7 @@ enum node_effect_kind {
     NODE_DELETE_REPLICA,      /* replica: table, log, directory; durably gone */
     NODE_EVENT,               /* why: a line for the log of the program */
     NODE_FAILED,              /* why: the process must end with this sentence (a failed sync, damage) */
-    NODE_AGAIN,               /* the process must end now and begin anew: its disk was set back (starts.c). Nothing is stepped any more */
+    NODE_AGAIN,               /* the process must end now and begin anew: its disk was set back (boot_epoch.c). Nothing is stepped any more */
     NODE_STOPPED,
 };
 
@@ -145,8 +143,8 @@ struct node_effect {
     struct chunk_source *source;
     struct chunk_sink sink;
     uint64_t index, term;
-    uint64_t number;          /* WARM, SNAPSHOT_READ, SNAPSHOT_WRITE: comes back. TRIM */
-    struct buf from, to;      /* TRIM, WARM: the outside's from here on */
+    uint64_t number;          /* PREFETCH, SNAPSHOT_READ, SNAPSHOT_WRITE: comes back. TRIM */
+    struct buf from, to;      /* TRIM, PREFETCH: the outside's from here on */
     const char *why;
 };
 

@@ -1,5 +1,14 @@
 #include "node/internal.h"
 
+#include <stdarg.h>
+#include <stdio.h>
+
+struct out_buf {
+    char addr[ADDR_BYTES_MAX]; /* "": the destination is `conn`. */
+    uint64_t conn;
+    struct buf frames;
+};
+
 /* One buffer of frames for each destination of a turn: many messages become one write. */
 
 static uint64_t destination_hash(const char *addr, uint64_t conn)
@@ -65,19 +74,13 @@ struct buf *out_to_conn(struct out *o, uint64_t conn) { return out_to(o, NULL, c
 
 static const char *out_text(struct out *o, const char *text)
 {
-    if (o->n_texts == o->texts_cap) {
-        o->texts_cap = MAX(8u, o->texts_cap * 2);
-        o->texts = mem_realloc(o->texts, o->texts_cap * sizeof(*o->texts));
-    }
+    ARRAY_RESERVE_ONE(o->texts, o->n_texts, o->texts_cap);
     return o->texts[o->n_texts++] = mem_strdup(text);
 }
 
 void out_effect(struct out *o, const struct node_effect *e)
 {
-    if (o->n_effects == o->effects_cap) {
-        o->effects_cap = MAX(16u, o->effects_cap * 2);
-        o->effects = mem_realloc(o->effects, o->effects_cap * sizeof(*o->effects));
-    }
+    ARRAY_RESERVE_ONE(o->effects, o->n_effects, o->effects_cap);
     struct node_effect *to = &o->effects[o->n_effects++];
     *to = *e;
     if (e->why)
@@ -160,5 +163,90 @@ void out_release(struct out *o)
     mem_free(o->bufs);
     mem_free(o->slots);
     mem_free(o->effects);
+    mem_free(o->full);
     *o = (struct out){0};
 }
+
+/* ---- back-pressure ---- */
+
+void out_set_full(struct out *o, uint64_t conn, bool full)
+{
+    for (unsigned i = 0; i < o->n_full; i++)
+        if (o->full[i] == conn)
+            o->full[i] = o->full[--o->n_full];
+    if (!full)
+        return;
+    ARRAY_RESERVE_ONE(o->full, o->n_full, o->full_cap);
+    o->full[o->n_full++] = conn;
+}
+
+bool out_is_full(const struct out *o, uint64_t conn)
+{
+    for (unsigned i = 0; i < o->n_full; i++)
+        if (o->full[i] == conn)
+            return true;
+    return false;
+}
+
+bool out_must_wait(const struct out *o, uint64_t conn) { return o->replied_bytes >= TURN_BYTES_MAX || out_is_full(o, conn); }
+
+/* ---- messages and effects of the node ---- */
+
+static void say(struct node *n, enum node_effect_kind kind, const char *format, va_list args)
+{
+    char text[512];
+    vsnprintf(text, sizeof(text), format, args);
+    out_effect(&n->out, &(struct node_effect){.kind = kind, .why = text});
+}
+
+void node_event(struct node *n, const char *format, ...)
+{
+    va_list args;
+    va_start(args, format);
+    say(n, NODE_EVENT, format, args);
+    va_end(args);
+}
+
+void node_fail(struct node *n, const char *format, ...)
+{
+    if (n->failed)
+        return;
+    n->failed = true;
+    va_list args;
+    va_start(args, format);
+    say(n, NODE_FAILED, format, args);
+    va_end(args);
+}
+
+void node_send(struct node *n, const char *addr, struct msg *m)
+{
+    m->cluster = n->manifest.cluster;
+    msg_encode(m, out_to_addr(&n->out, addr));
+}
+
+void node_reply(struct node *n, uint64_t conn, uint64_t request_id, struct msg *m)
+{
+    if (conn == 0)
+        return;
+    m->id = request_id;
+    m->cluster = n->manifest.cluster;
+    metrics_count_reply(n, m);
+    struct buf *to = out_to_conn(&n->out, conn);
+    size_t before = to->len;
+    if (before > CONN_OUT_BYTES_MAX)
+        return; /* the outside ends a connection that asks for so much at once */
+    msg_encode(m, to);
+    n->out.replied_bytes += to->len - before;
+}
+
+void node_save_manifest(struct node *n)
+{
+    n->manifest_dirty = true;
+    if (n->manifest_saving)
+        return;
+    n->manifest_saving = true;
+    n->manifest_dirty = false;
+    out_effect(&n->out, &(struct node_effect){.kind = NODE_SAVE_MANIFEST, .manifest = &n->manifest});
+}
+
+void node_report_soon(struct node *n) { n->report_due = true; }

@@ -1,11 +1,11 @@
 #include "node/peek.h"
 
+#include "node/internal.h"
 #include "node/list_guard.h"
-#include "node/serve.h"
 
 bool peek_group(struct node *n, uint64_t gid, uint32_t shard, struct peek_group *ret_g)
 {
-    const struct replica *r = serve_leader(n, gid);
+    const struct replica *r = node_kv_leader(n, gid);
     struct raft_status raft;
     struct kv_shard_status status = {0};
     if (!r)
@@ -18,7 +18,7 @@ bool peek_group(struct node *n, uint64_t gid, uint32_t shard, struct peek_group 
                                  .nshards = kv_nshards(r->kv),
                                  .term = raft.term,
                                  .last_index = raft.last_index,
-                                 .applied = r->applied,
+                                 .applied = r->applied.index,
                                  .serves = status.state == KV_SERVING,
                                  .epoch = status.epoch};
     return true;
@@ -26,7 +26,7 @@ bool peek_group(struct node *n, uint64_t gid, uint32_t shard, struct peek_group 
 
 enum rgkv_err peek_stat(struct node *n, uint64_t gid, const struct kv_request *q, struct kv_attr *ret_a)
 {
-    const struct replica *r = serve_leader(n, gid);
+    const struct replica *r = node_kv_leader(n, gid);
     struct buf unused = {0};
     struct kv_reply reply;
     ASSERT(q->op == KV_STAT);
@@ -43,7 +43,7 @@ uint64_t peek_key_list(struct node *n, uint32_t format)
     struct kv_request q = {.op = KV_STAT, .key = bytes_str(KEY_LIST_FILE)};
     struct kv_attr a;
     for (unsigned i = 0; i < n->n_replicas; i++) {
-        const struct replica *r = serve_leader(n, n->replicas[i]->desc.gid);
+        const struct replica *r = node_kv_leader(n, n->replicas[i]->desc.gid);
         if (!r || kv_format(r->kv) < format)
             continue;
         q.shard = kv_key_shard(q.key, kv_nshards(r->kv));

@@ -1,5 +1,5 @@
-/* What the leader of a group has applied so far, for decisions that precede the log (server/key_list.h). No quorum confirms these answers, and entries
- * that are logged but not applied are missing from them. */
+/* Reads a leader's applied state, for decisions that are made before a request is logged (server/key_list.h). No quorum
+ * confirms the results, and they omit entries that are logged but not applied. */
 #ifndef RGKV_NODE_PEEK_H
 #define RGKV_NODE_PEEK_H
 
@@ -7,10 +7,10 @@
 
 struct peek_group {
     uint32_t format, nshards;
-    uint32_t cluster_format; /* The group switches to it soon. */
+    uint32_t cluster_format; /* The cluster's format, which the group adopts soon. */
     uint64_t term;
     uint64_t last_index, applied; /* The next proposal gets last_index + 1. */
-    bool serves;                  /* The group serves the shard. If not, the node refuses changes of it. */
+    bool serves;                  /* The group serves the shard. Otherwise it refuses changes. */
     uint64_t epoch;               /* Epoch of the shard. A move raises it. */
 };
 /* False: the node refuses every request for this group with NOT_LEADER. */
@@ -19,7 +19,8 @@ bool peek_group(struct node *n, uint64_t gid, uint32_t shard, struct peek_group 
 /* Executes a KV_STAT and returns its error, or NOT_LEADER. It may wait for the disk. */
 MUST_USE enum rgkv_err peek_stat(struct node *n, uint64_t gid, const struct kv_request *q, struct kv_attr *ret_a);
 
-/* The version of the list of keys. 0: there is no list, this node does not lead its group, or that group is older than `format`. */
+/* Returns the version of the list of keys. Returns 0 if there is no list, if this node does not lead the list's group,
+ * or if that group's format is older than `format`. */
 uint64_t peek_key_list(struct node *n, uint32_t format);
 
 #endif

@@ -3,25 +3,22 @@
 #include "base/mutant.h"
 #include "node/internal.h"
 
+struct held_frame { /* A message in batch.frames. */
+    uint64_t member;
+    enum raft_message_kind kind;
+    size_t offset, len;
+};
+
 /* ---- messages ---- */
 
 static void encode_message(struct node *n, struct replica *r, const struct raft_message *m, struct buf *to)
 {
     struct msg wire = {
         .kind = MSG_RAFT, .cluster = n->manifest.cluster,
-        .raft = {.envelope = {r->desc.gid, r->desc.incarnation, r->desc.member, m->to}, .start = n->starts.mark,
-                 .full = n->starts.mark && serve_disk_full(n, r), .message = *m},
+        .raft = {.envelope = {r->desc.gid, r->desc.incarnation, r->desc.member, m->to}, .start = n->epochs.tag,
+                 .full = n->epochs.tag && replica_disk_full(n, r), .message = *m},
     };
     msg_encode(&wire, to);
-}
-
-void pipeline_send(struct node *n, struct replica *r, const struct raft_message *messages, unsigned count)
-{
-    for (unsigned i = 0; i < count; i++) {
-        struct buf *to = replica_out_to(n, r, messages[i].to);
-        if (to)
-            encode_message(n, r, &messages[i], to);
-    }
 }
 
 /* A newer one of its kind takes the place of an older one, as if that had been lost: a disk may hang for hours, and every answer and
@@ -47,10 +44,7 @@ static void hold(struct node *n, struct replica *r, struct batch *b, const struc
         b->frames.len = at;
         return;
     }
-    if (b->n_held == b->held_cap) {
-        b->held_cap = MAX(8u, b->held_cap * 2);
-        b->held = mem_realloc(b->held, b->held_cap * sizeof(*b->held));
-    }
+    ARRAY_RESERVE_ONE(b->held, b->n_held, b->held_cap);
     b->held[b->n_held++] = (struct held_frame){.member = m->to, .kind = m->kind, .offset = at, .len = len};
 }
 
@@ -67,13 +61,13 @@ static void release_held(struct node *n, struct replica *r, struct batch *b)
 
 /* ---- batches ---- */
 
-static struct batch *filling(struct replica *r) { return &r->batches[r->filling]; }
-static struct batch *committing(struct replica *r) { return &r->batches[!r->filling]; }
+static struct batch *filling(struct replica *r) { return &r->pipeline.batches[r->pipeline.filling]; }
+static struct batch *committing(struct replica *r) { return &r->pipeline.batches[!r->pipeline.filling]; }
 
-bool replica_idle_on_disk(const struct replica *r)
+bool pipeline_is_idle(const struct replica *r)
 {
-    const struct batch *b = &r->batches[r->filling];
-    return !r->committing && !b->wal.must_sync && b->n_held == 0; /* a moved commit index alone waits, maybe for ever */
+    const struct batch *b = &r->pipeline.batches[r->pipeline.filling];
+    return !r->pipeline.committing && !b->wal.must_sync && b->n_held == 0; /* a moved commit index alone waits, maybe for ever */
 }
 
 static void take_append(struct replica *r, const struct raft_ready *ready)
@@ -86,6 +80,11 @@ static void take_append(struct replica *r, const struct raft_ready *ready)
 
 void pipeline_take(struct node *n, struct replica *r, const struct raft_ready *ready)
 {
+    for (unsigned i = 0; i < ready->n_messages; i++) {
+        struct buf *to = replica_out_to(n, r, ready->messages[i].to);
+        if (to)
+            encode_message(n, r, &ready->messages[i], to);
+    }
     take_append(r, ready);
     for (unsigned i = 0; i < ready->n_messages_after_sync; i++)
         hold(n, r, filling(r), &ready->messages_after_sync[i]);
@@ -96,15 +95,15 @@ void pipeline_commit(struct node *n, struct replica *r)
     struct batch *b = filling(r);
     if (MUTANT(held_at_once))
         release_held(n, r, b);
-    if (r->committing)
+    if (r->pipeline.committing)
         return; /* what is held may promise what that batch makes durable, with nothing to write itself */
     if (!b->wal.must_sync) {
         release_held(n, r, b); /* every earlier batch is durable, and this one holds at most a moved commit index: that is written with the next */
         return;
     }
-    r->committing = true;
-    r->committing_us = n->now_us;
-    r->filling = !r->filling;
+    r->pipeline.committing = true;
+    r->pipeline.committing_us = n->now_us;
+    r->pipeline.filling = !r->pipeline.filling;
     struct batch *c = committing(r);
     struct node_effect e = {.kind = NODE_COMMIT, .replica = r->id, .batch = c->wal};
     /* The entries are the outside's now; the numbers stay for RAFT_PERSISTED. */
@@ -121,8 +120,7 @@ static void persisted(struct node *n, struct replica *r, struct batch *b)
     if (index == 0)
         return;
     struct raft_input in = {.kind = RAFT_PERSISTED, .log_index = index, .log_term = term};
-    enum rgkv_err err = replica_step(n, r, &in);
-    ASSERT(err == RGKV_OK);
+    replica_step(n, r, &in);
 }
 
 #define YIELD_GAP_US 5000000u /* where no disk has space the lead would go round and round */
@@ -134,32 +132,31 @@ static void persisted(struct node *n, struct replica *r, struct batch *b)
 static void yield_lead(struct node *n, struct replica *r, uint64_t member, uint64_t gap_us)
 {
     struct raft_input in = {.kind = RAFT_TRANSFER, .peer = member};
-    if (!replica_is_leader(r) || n->now_us < r->yield_next_us)
+    if (!replica_is_leader(r) || n->now_us < r->pipeline.yield_next_us)
         return;
-    r->yield_next_us = n->now_us + gap_us;
-    enum rgkv_err err = replica_step(n, r, &in);
-    (void)err; /* alone, or nobody is there: it goes on refusing writes */
+    r->pipeline.yield_next_us = n->now_us + gap_us;
+    replica_try_step(n, r, &in); /* alone, or nobody is there: it goes on refusing writes */
 }
 
 /* ---- full disks (P29) ---- */
 
 static bool is_full(const struct replica *r, uint64_t member)
 {
-    for (unsigned i = 0; i < r->n_full_members; i++)
-        if (r->full_members[i] == member)
+    for (unsigned i = 0; i < r->pipeline.n_full_members; i++)
+        if (r->pipeline.full_members[i] == member)
             return true;
     return false;
 }
 
-void pipeline_heard(struct replica *r, uint64_t member, bool full)
+void pipeline_set_member_full(struct replica *r, uint64_t member, bool full)
 {
     if (full == is_full(r, member))
         return;
-    if (full && r->n_full_members < MEMBERS_MAX)
-        r->full_members[r->n_full_members++] = member;
-    for (unsigned i = 0; !full && i < r->n_full_members; i++)
-        if (r->full_members[i] == member)
-            r->full_members[i] = r->full_members[--r->n_full_members];
+    if (full && r->pipeline.n_full_members < MEMBERS_MAX)
+        r->pipeline.full_members[r->pipeline.n_full_members++] = member;
+    for (unsigned i = 0; !full && i < r->pipeline.n_full_members; i++)
+        if (r->pipeline.full_members[i] == member)
+            r->pipeline.full_members[i] = r->pipeline.full_members[--r->pipeline.n_full_members];
 }
 
 /* Another voter that answers and has space: the one that has most of the log. 0: there is none. *ret_n: how many have not said that their disk is
@@ -187,7 +184,7 @@ bool pipeline_majority_is_full(const struct node *n, const struct replica *r)
 {
     unsigned others;
     heir(r, &others);
-    return (others + !serve_disk_full(n, r)) * 2 <= raft_config_voters(raft_config(r->raft));
+    return (others + !replica_disk_full(n, r)) * 2 <= raft_config_voters(raft_config(r->raft));
 }
 
 /* While a majority has space, no client notices a full disk. Otherwise writes that need space are refused, so that what is left of the disks is there
@@ -195,64 +192,64 @@ bool pipeline_majority_is_full(const struct node *n, const struct replica *r)
 enum rgkv_err pipeline_room(struct node *n, struct replica *r)
 {
     unsigned others;
-    bool full = serve_disk_full(n, r), told = n->starts.mark != 0;
-    uint64_t to = told ? heir(r, &others) : 0;
-    if (!told)
+    bool full = replica_disk_full(n, r), members_report_space = n->epochs.tag != 0;
+    uint64_t to = members_report_space ? heir(r, &others) : 0;
+    if (!members_report_space)
         return full ? RGKV_NO_SPACE : RGKV_OK;
     if (pipeline_majority_is_full(n, r))
         return RGKV_NO_SPACE;
     if (!full)
         return RGKV_OK;
-    r->full_since_us = r->full_since_us ? r->full_since_us : n->now_us;
+    r->pipeline.full_since_us = r->pipeline.full_since_us ? r->pipeline.full_since_us : n->now_us;
     if (to)
         yield_lead(n, r, to, HEIR_GAP_US);
-    return n->now_us < r->full_since_us + HEIR_WAIT_US ? RGKV_BUSY : RGKV_NO_SPACE;
+    return n->now_us < r->pipeline.full_since_us + HEIR_WAIT_US ? RGKV_BUSY : RGKV_NO_SPACE;
 }
 
 static void full_tick(struct node *n, struct replica *r)
 {
     unsigned others;
     uint64_t to = heir(r, &others);
-    if (!r->full_since_us)
-        r->full_since_us = n->now_us;
-    if (!n->starts.mark)
+    if (!r->pipeline.full_since_us)
+        r->pipeline.full_since_us = n->now_us;
+    if (!n->epochs.tag)
         yield_lead(n, r, 0, LOW_GAP_US); /* how much space members have is not known: leadership moves on until one has some */
     else if (to)
         yield_lead(n, r, to, HEIR_GAP_US);
 }
 
 /* Nothing was applied for so long, because the table must be written before. */
-static bool table_hangs(const struct node *n, struct replica *r)
+static bool table_hangs(const struct node *n, struct replica *r, bool apply_stalled)
 {
-    if (!apply_is_held_up(r) || r->held_up_at != r->applied)
-        r->held_up_us = 0;
-    else if (!r->held_up_us)
-        r->held_up_us = n->now_us;
-    r->held_up_at = r->applied;
-    return r->held_up_us && n->now_us >= r->held_up_us + HANGS_US;
+    if (!apply_stalled || r->pipeline.stalled_index != r->applied.index)
+        r->pipeline.stalled_us = 0;
+    else if (!r->pipeline.stalled_us)
+        r->pipeline.stalled_us = n->now_us;
+    r->pipeline.stalled_index = r->applied.index;
+    return r->pipeline.stalled_us && n->now_us >= r->pipeline.stalled_us + HANGS_US;
 }
 
 /* Heartbeats go out although the disk hangs, or takes no more, so nobody else would ever lead; the others' disks may be well (B39, P29).
  * Writes are refused before the disk is full to the last byte, so that its log may never meet the error. */
-void pipeline_tick(struct node *n, struct replica *r)
+void pipeline_tick(struct node *n, struct replica *r, bool apply_stalled)
 {
-    if (table_hangs(n, r) || (r->committing && n->now_us >= r->committing_us + HANGS_US))
+    if (table_hangs(n, r, apply_stalled) || (r->pipeline.committing && n->now_us >= r->pipeline.committing_us + HANGS_US))
         yield_lead(n, r, 0, YIELD_GAP_US);
-    else if (replica_is_leader(r) && serve_disk_full(n, r))
+    else if (replica_is_leader(r) && replica_disk_full(n, r))
         full_tick(n, r);
     else
-        r->full_since_us = 0;
+        r->pipeline.full_since_us = 0;
 }
 
-void replica_committed(struct node *n, struct replica *r, const struct node_input *i)
+void pipeline_committed(struct node *n, struct replica *r, const struct node_input *i)
 {
     if (r->state == REPLICA_DELETING) /* it waited for space */
         return;
     if (i->err == RGKV_NO_SPACE) {
-        if (!r->disk_full)
+        if (!r->pipeline.disk_full)
             node_event(n, "group %llu: the disk is full: writes are refused until there is space",
                        (unsigned long long)r->desc.gid);
-        r->disk_full = true;
+        r->pipeline.disk_full = true;
         if (r->raft && replica_is_leader(r))
             full_tick(n, r);
         return;
@@ -262,25 +259,19 @@ void replica_committed(struct node *n, struct replica *r, const struct node_inpu
                   i->why ? i->why : rgkv_err_sentence(i->err));
         return;
     }
-    ASSERT(r->committing);
-    r->disk_full = false;
-    r->committing = false;
+    ASSERT(r->pipeline.committing);
+    r->pipeline.disk_full = false;
+    r->pipeline.committing = false;
     r->disk_bytes = i->disk_bytes;
     persisted(n, r, committing(r));
     pipeline_commit(n, r);
-    if (r->incoming)
-        install_try(n, r);
 }
 
-static void batch_release(struct batch *b)
+void pipeline_release(struct pipeline *p)
 {
-    wal_batch_release(&b->wal);
-    buf_release(&b->frames);
-    mem_free(b->held);
-}
-
-void pipeline_release(struct replica *r)
-{
-    batch_release(&r->batches[0]);
-    batch_release(&r->batches[1]);
+    for (unsigned i = 0; i < ARRAY_LEN(p->batches); i++) {
+        wal_batch_release(&p->batches[i].wal);
+        buf_release(&p->batches[i].frames);
+        mem_free(p->batches[i].held);
+    }
 }

@@ -1,152 +1,160 @@
-/* Rows that only a disk has are read beside the loop, and whoever wants them waits for that: the disk holds nobody else up, no
- * heartbeat, no vote and no other group. It decides nothing: what was read is found in the table's cache later, or read again.
+/* A thread of the pool reads uncached rows while the entry or read that needs them waits. So the disk delays no
+ * heartbeat, no vote and no other group. A prefetch decides nothing: the row is later found in the table's cache, or
+ * read again.
  *
- *     the next entry to be applied, and those behind it ─┐                                       ┌─▶ apply goes on
- *                                                        ├─ lists of rows ─▶ NODE_PREFETCH, numbered ─┤
- *     reads that could be answered                      ─┘                                       └─▶ these reads are tried again
+ *     the next entry to apply, and those after it ─┐                               ┌─▶ apply continues
+ *                                                  ├─ miss lists ─▶ NODE_PREFETCH ─┤
+ *     reads that could be served                  ─┘                               └─▶ these reads are repeated
  *
- * One row tells of others (a directory of its child, a meta row of data rows), so a request may ask again. The loop reads the rows itself, and may wait for the
- * disk, if the cache does not keep them: the request names the same rows twice, or has asked ASKED_MAX times. It also does when too many entries wait
- * (apply_must_go_on), and for the few rows that a command does not name (kv/cold.c). */
+ * One row leads to others (a directory to its child, a meta row to data rows), so a request may need several attempts.
+ * The loop reads rows itself, and may wait for the disk, in these cases:
+ *
+ *   - The cache does not keep the rows: a request misses the same rows twice, or has made ATTEMPTS_MAX attempts.
+ *   - Too many entries wait to be applied (apply_must_go_on in apply.c).
+ *   - A command needs one of the few rows that its miss list does not name (kv/cold.c). */
 #include "node/internal.h"
 
-#define WARM_JOBS_MAX 4u   /* of a node: with the long ones no more than most of the pool, for the logs need it */
-#define WARM_JOBS_KIND_MAX 3u /* so that entries that never stop do not keep all reads waiting, nor the other way round */
-#define JOB_BYTES 4096u    /* of a list, some 100 rows: what comes then is the next job's */
-#define AHEAD_MAX 64u      /* entries behind the one that waits */
-#define ASKED_MAX 32u
+#define JOBS_MAX 4u         /* For one node. These and the long jobs must leave threads of the pool for the logs. */
+#define JOBS_OF_KIND_MAX 3u /* Entries must not starve reads, nor reads entries. */
+#define JOB_BYTES 4096u     /* Size of one miss list: about 100 rows. */
+#define AHEAD_MAX 64u       /* Entries after the waiting one whose rows are prefetched with it. */
+#define ATTEMPTS_MAX 32u
+#define ANY_JOB UINT64_MAX /* The read waits for room in the list, which the end of any job may bring. */
 
-static const unsigned jobs_max[WARM_KINDS] = {[WARM_ENTRIES] = 1, [WARM_READS] = 2};
+static const unsigned jobs_max[PREFETCH_KINDS] = {[PREFETCH_ENTRIES] = 1, [PREFETCH_READS] = 2};
 
-static uint64_t number_of(struct node *n, struct warming *w)
+static uint64_t job_of(struct node *n, struct prefetch_list *list)
 {
-    if (!w->number)
-        w->number = ++n->next_job;
-    return w->number;
+    if (!list->job)
+        list->job = ++n->next_job;
+    return list->job;
 }
 
-static bool is_full(const struct warming *w) { return w->rows.len >= JOB_BYTES; }
+static bool is_full(const struct prefetch_list *list) { return list->rows.len >= JOB_BYTES; }
 
-/* The request has added its rows to the list from `before` on. False: asking does not help, and they are taken off again. */
-static bool asks(struct asking *a, struct warming *w, size_t before)
+/* The request has appended its misses to the list, at offset `before`. Returns false, and removes them, if another
+ * prefetch would not help. */
+static bool count_attempt(struct prefetch_wait *wait, struct prefetch_list *list, size_t before)
 {
-    uint64_t named = hash64(bytes_from(buf_bytes(&w->rows), before));
-    if (a->times == ASKED_MAX || (a->times && named == a->named)) {
-        w->rows.len = before;
+    uint64_t rows_hash = hash64(bytes_from(buf_bytes(&list->rows), before));
+    if (wait->attempts == ATTEMPTS_MAX || (wait->attempts && rows_hash == wait->rows_hash)) {
+        list->rows.len = before;
         return false;
     }
-    *a = (struct asking){.times = a->times + 1, .named = named};
+    wait->attempts++;
+    wait->rows_hash = rows_hash;
     return true;
 }
 
 /* ---- entries ---- */
 
-/* Nothing of them is applied yet, so what they say of one another is not seen: the more is read for nothing, or later. */
-static void look_ahead(struct node *n, struct replica *r, const struct raft_entry *entries, unsigned count)
+/* The prefetch ignores the effects of earlier queued entries, so it may read too much or too little. */
+static void add_following(struct node *n, struct replica *r, const struct raft_entry *entries, unsigned count)
 {
-    struct warming *w = &r->warm[WARM_ENTRIES];
-    for (unsigned i = 0; i < MIN(count, AHEAD_MAX) && !is_full(w); i++) {
+    struct prefetch_list *list = &r->prefetch.lists[PREFETCH_ENTRIES];
+    for (unsigned i = 0; i < MIN(count, AHEAD_MAX) && !is_full(list); i++) {
         struct kv_command c;
         arena_reset(&n->arena);
         if (entries[i].kind == RAFT_COMMAND && !kv_command_decode(blob_bytes(entries[i].payload), &n->arena, &c))
-            kv_is_cached(r->kv, &c, 0, &w->rows);
+            kv_is_cached(r->kv, &c, 0, &list->rows);
     }
 }
 
-bool warm_entry(struct node *n, struct replica *r, const struct kv_command *c, const struct raft_entry *e, unsigned behind)
+bool prefetch_entry(struct node *n, struct replica *r, const struct kv_command *c, const struct raft_entry *e,
+                    unsigned behind)
 {
-    struct warming *w = &r->warm[WARM_ENTRIES];
-    size_t before = w->rows.len;
-    if (e->index != r->asked_index)
-        r->asked = (struct asking){0};
-    r->asked_index = e->index;
-    if (kv_is_cached(r->kv, c, r->asked.times, &w->rows) || !asks(&r->asked, w, before))
+    struct prefetch_list *list = &r->prefetch.lists[PREFETCH_ENTRIES];
+    size_t before = list->rows.len;
+    if (e->index != r->prefetch.entry_index)
+        r->prefetch.entry.attempts = 0;
+    r->prefetch.entry_index = e->index;
+    if (kv_is_cached(r->kv, c, r->prefetch.entry.attempts, &list->rows) ||
+        !count_attempt(&r->prefetch.entry, list, before))
         return false;
-    r->entry_waits = number_of(n, w);
-    look_ahead(n, r, e + 1, behind);
+    r->prefetch.entry.job = job_of(n, list);
+    add_following(n, r, e + 1, behind);
     return true;
 }
 
 /* ---- reads ---- */
 
-enum rgkv_err warm_read(struct node *n, struct replica *r, struct read_wait *q, struct kv_reply *ret_reply)
+enum rgkv_err prefetch_read(struct node *n, struct replica *r, const struct kv_request *q, struct prefetch_wait *wait,
+                            struct kv_reply *ret_reply)
 {
-    struct warming *w = &r->warm[WARM_READS];
-    const struct kv_request *request = &q->request->kv_request.request;
-    size_t before = w->rows.len;
-    if (is_full(w)) {
-        q->waits = WARM_ANY;
+    struct prefetch_list *list = &r->prefetch.lists[PREFETCH_READS];
+    size_t before = list->rows.len;
+    if (is_full(list)) {
+        wait->job = ANY_JOB;
         return RGKV_PENDING;
     }
-    enum rgkv_err err = kv_read_now(r->kv, request, &n->scratch, ret_reply, &w->rows);
+    enum rgkv_err err = kv_read_now(r->kv, q, &n->scratch, ret_reply, &list->rows);
     if (err != RGKV_PENDING)
         return err;
-    if (!asks(&q->asked, w, before))
-        return kv_read(r->kv, request, &n->scratch, ret_reply);
-    q->waits = number_of(n, w);
+    if (!count_attempt(wait, list, before))
+        return kv_read(r->kv, q, &n->scratch, ret_reply);
+    wait->job = job_of(n, list);
     return err;
 }
 
-static void reads_go_on(struct replica *r, uint64_t number)
+void prefetch_wake(struct prefetch_wait *wait, uint64_t job)
 {
-    for (unsigned i = 0; i < r->n_reads; i++)
-        if (r->reads[i].waits == number || r->reads[i].waits == WARM_ANY)
-            r->reads[i].waits = 0;
-    r->reads_left = r->n_reads > 0;
+    if (wait->job == job || wait->job == ANY_JOB)
+        wait->job = 0;
 }
 
 /* ---- jobs ---- */
 
-static unsigned jobs_of(const struct node *n, enum warm_kind kind)
+static unsigned jobs_of(const struct node *n, enum prefetch_kind kind)
 {
     unsigned jobs = 0;
     for (unsigned i = 0; i < n->n_replicas; i++)
-        jobs += n->replicas[i]->warm[kind].under_way;
+        jobs += n->replicas[i]->prefetch.lists[kind].in_flight;
     return jobs;
 }
 
-static bool may_start(const struct node *n, const struct replica *r, enum warm_kind kind)
+static bool may_start(const struct node *n, const struct replica *r, enum prefetch_kind kind)
 {
     unsigned jobs = 0;
-    if (r->state != REPLICA_RUNNING || !r->warm[kind].number || r->warm[kind].under_way >= jobs_max[kind])
-        return false; /* most of the time: nobody is counted then */
-    for (unsigned k = 0; k < WARM_KINDS; k++)
+    if (r->state != REPLICA_RUNNING || !r->prefetch.lists[kind].job ||
+        r->prefetch.lists[kind].in_flight >= jobs_max[kind])
+        return false; /* This is the common case, and it needs no counting. */
+    for (unsigned k = 0; k < PREFETCH_KINDS; k++)
         jobs += jobs_of(n, k);
-    return jobs < WARM_JOBS_MAX && jobs_of(n, kind) < WARM_JOBS_KIND_MAX;
+    return jobs < JOBS_MAX && jobs_of(n, kind) < JOBS_OF_KIND_MAX;
 }
 
-static void start(struct node *n, struct replica *r, enum warm_kind kind)
+static void start(struct node *n, struct replica *r, enum prefetch_kind kind)
 {
-    struct warming *w = &r->warm[kind];
-    out_effect(&n->out, &(struct node_effect){.kind = NODE_PREFETCH, .replica = r->id, .number = w->number, .from = w->rows});
-    w->rows = (struct buf){0};
-    w->number = 0;
-    w->under_way++;
+    struct prefetch_list *list = &r->prefetch.lists[kind];
+    out_effect(&n->out,
+               &(struct node_effect){.kind = NODE_PREFETCH, .replica = r->id, .number = list->job, .from = list->rows});
+    list->rows = (struct buf){0};
+    list->job = 0;
+    list->in_flight++;
 }
 
-/* Entries first, and not always the same replica first. */
-void warm_start(struct node *n)
+/* Entries come before reads, and the first replica rotates. */
+void prefetch_start(struct node *n)
 {
-    n->warm_turn++;
-    for (unsigned k = 0; k < WARM_KINDS; k++)
+    n->prefetch_turn++;
+    for (unsigned k = 0; k < PREFETCH_KINDS; k++)
         for (unsigned i = 0; i < n->n_replicas; i++) {
-            struct replica *r = n->replicas[(n->warm_turn + i) % n->n_replicas];
+            struct replica *r = n->replicas[(n->prefetch_turn + i) % n->n_replicas];
             if (may_start(n, r, k))
                 start(n, r, k);
         }
 }
 
-void warm_done(struct node *n, struct replica *r, uint64_t number)
+void prefetch_done(struct prefetch *p, uint64_t job)
 {
-    bool entries = r->entry_waits == number;
-    r->warm[entries ? WARM_ENTRIES : WARM_READS].under_way--;
+    bool entries = p->entry.job == job;
+    p->lists[entries ? PREFETCH_ENTRIES : PREFETCH_READS].in_flight--;
     if (entries)
-        r->entry_waits = 0;
-    reads_go_on(r, number);
+        p->entry.job = 0;
 }
 
-void warm_release(struct replica *r)
+void prefetch_release(struct prefetch *p)
 {
-    for (unsigned k = 0; k < WARM_KINDS; k++)
-        buf_release(&r->warm[k].rows);
+    for (unsigned k = 0; k < PREFETCH_KINDS; k++)
+        buf_release(&p->lists[k].rows);
 }

@@ -13,14 +13,14 @@
 /* What is applied stays in memory until there is space; what can be kept there is bounded. Others lead meanwhile. */
 static void table_is_full(struct node *n, struct replica *r)
 {
-    if (!r->table_full)
+    if (!r->save.table_full)
         node_event(n, "group %llu: the table's disk is full: writes are refused until there is space", (unsigned long long)r->desc.gid);
-    r->table_full = true;
+    r->save.table_full = true;
 }
 
 void save_failed(struct node *n, struct replica *r, enum rgkv_err err)
 {
-    r->save_again_us = n->now_us + (err == RGKV_PENDING ? TABLE_AGAIN_US : FULL_AGAIN_US);
+    r->save.retry_us = n->now_us + (err == RGKV_PENDING ? TABLE_AGAIN_US : FULL_AGAIN_US);
     if (err == RGKV_NO_SPACE)
         table_is_full(n, r);
     else if (err != RGKV_PENDING)
@@ -32,70 +32,74 @@ static void ended(struct node *n, struct replica *r, enum rgkv_err err)
     if (err)
         save_failed(n, r, err);
     else
-        r->table_full = false;
+        r->save.table_full = false;
 }
 
 static void begin(struct node *n, struct replica *r)
 {
     struct node_effect e = {.kind = NODE_SAVE, .replica = r->id};
-    if (r->saving || n->now_us < r->save_again_us)
+    if (r->save.running || n->now_us < r->save.retry_us)
         return;
-    r->save_again_us = 0;
+    r->save.retry_us = 0;
     if (r->ctrl) {
-        ended(n, r, ctrl_finish(r->ctrl, buf_bytes(&r->applied_row)));
+        ended(n, r, ctrl_finish(r->ctrl, buf_bytes(&r->applied.row)));
         return;
     }
     enum rgkv_err err = kv_save_begin(r->kv, &e.saving);
-    r->entry_waits_for_save &= !err && e.saving.again;
-    r->saving = !err;
+    r->save.entry_waits &= !err && e.saving.again;
+    r->save.running = !err;
     if (err) {
         ended(n, r, err == RGKV_NOT_FOUND ? RGKV_OK : err);
         return;
     }
     if (!e.saving.again)
-        r->saving_index = r->applied;
+        r->save.running_index = r->applied.index;
     out_effect(&n->out, &e);
 }
 
 /* Up to here the table has what was applied; maybe more. */
 uint64_t save_index(const struct replica *r)
 {
-    if (MUTANT(saved_early) && r->saving)
-        return r->saving_index;
-    bool unsaved = r->kv ? kv_unsaved(r->kv) : r->save_again_us != 0;
-    return unsaved ? r->saved_index : r->applied;
+    if (MUTANT(saved_early) && r->save.running)
+        return r->save.running_index;
+    bool unsaved = r->kv ? kv_unsaved(r->kv) : r->save.retry_us != 0;
+    return unsaved ? r->save.saved_index : r->applied.index;
 }
 
-bool save_reaches(struct node *n, struct replica *r, uint64_t *index)
+bool save_reaches(struct node *n, struct replica *r, uint64_t *target)
 {
-    if (!*index)
-        *index = r->applied;
-    if (save_index(r) < *index)
+    if (!*target)
+        *target = r->applied.index;
+    if (save_index(r) < *target)
         begin(n, r);
-    if (save_index(r) < *index)
+    if (save_index(r) < *target)
         return false;
-    *index = 0;
+    *target = 0;
     return true;
+}
+
+bool save_must_precede(struct replica *r, const struct kv_command *c)
+{
+    r->save.entry_waits = kv_waits(r->kv, c);
+    return r->save.entry_waits;
 }
 
 void save_due(struct node *n, struct replica *r)
 {
     if (n->failed || r->state != REPLICA_RUNNING)
         return;
-    if (r->save_again_us || (r->kv && (r->entry_waits_for_save || kv_full(r->kv))))
+    if (r->save.retry_us || (r->kv && (r->save.entry_waits || kv_full(r->kv))))
         begin(n, r);
 }
 
-uint64_t save_deadline_us(const struct replica *r) { return r->save_again_us ? r->save_again_us : UINT64_MAX; }
+uint64_t save_deadline_us(const struct replica *r) { return r->save.retry_us ? r->save.retry_us : UINT64_MAX; }
 
 void save_ended(struct node *n, struct replica *r, enum rgkv_err err)
 {
-    r->saving = false;
+    r->save.running = false;
     err = kv_save_end(r->kv, err);
     if (!err)
-        r->saved_index = r->saving_index;
+        r->save.saved_index = r->save.running_index;
     ended(n, r, err);
     r->dirty = true; /* who waits for it asks again */
-    if (r->incoming && !n->failed)
-        install_try(n, r);
 }

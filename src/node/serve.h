@@ -1,14 +1,28 @@
-/* The test that serve.c and peek.c must agree on. */
+/* Clients' requests for keys, and the queue of linearizable reads (P24), which the controller uses too. */
 #ifndef RGKV_NODE_SERVE_H
 #define RGKV_NODE_SERVE_H
 
-#include "node/internal.h"
+#include "node/node.h"
 
-/* The replica that takes requests for the keys of this group. NULL: they are refused with NOT_LEADER. */
-static inline struct replica *serve_leader(struct node *n, uint64_t gid)
-{
-    struct replica *r = node_group(n, gid);
-    return r && r->kv && replica_serves(n, r) ? r : NULL;
-}
+struct reads {
+    struct read_wait *queue; /* Sorted by read id. */
+    unsigned n, cap;
+    bool deferred; /* Some reads may be ready, so the next turn serves the queue. */
+    uint64_t last_id;
+    uint64_t open_id; /* New reads share this id until the next collect. 0: none is open. */
+};
+
+void serve_kv(struct node *n, uint64_t conn, const struct msg *m);
+void serve_kv_applied(struct node *n, uint64_t conn, uint64_t request_id, const struct kv_result *result);
+void serve_kv_refuse(struct node *n, struct replica *r, uint64_t conn, uint64_t request_id, enum rgkv_err err);
+/* MSG_CTRL_READ, or a MSG_POLL that is not held. */
+void serve_ctrl_read(struct node *n, uint64_t conn, const struct msg *m);
+void serve_confirm_reads(struct node *n, struct replica *r, const struct raft_ready *ready);
+void serve_reads(struct node *n, struct replica *r);      /* Replies to the reads whose index is applied. */
+void serve_drop_reads(struct node *n, struct replica *r); /* Replies NOT_LEADER to all reads. */
+void serve_prefetched(struct reads *q, uint64_t job);
+void serve_conn_drained(struct reads *q);
+void serve_conn_closed(struct reads *q, uint64_t conn);
+void serve_release(struct reads *q);
 
 #endif

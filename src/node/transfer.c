@@ -10,7 +10,6 @@
 #include "node/internal.h"
 
 #define CHUNK_TIMEOUT_US 500000u
-#define GIVE_UP_US TRANSFER_GIVE_UP_US
 #define FAST_RETRY_US 20000u
 #define REFUSED_US 2000000u /* a member that cannot store a snapshot (a full disk) waits so long for the next */
 
@@ -20,7 +19,7 @@ struct outgoing {
     struct chunk_source source;
     uint64_t reading;                  /* the number of the job that reads the chunk; 0: it is here */
     bool dropped;                      /* nobody wants it any more, but that job: freed when it ends */
-    bool told, broken;                 /* told: begun. broken: our table cannot be read; nothing is sent until it is given up */
+    bool begun, broken;                 /* broken: our table cannot be read; nothing is sent until it is given up */
     uint64_t index, term;              /* until the first chunk is here, index: the table has at least that */
     uint64_t number;                   /* of the chunk under way */
     uint64_t sent_us, progress_us;
@@ -95,7 +94,7 @@ static void send(struct node *n, struct replica *r, struct outgoing *o)
     node_send(n, addr, &m);
 }
 
-static void tell_broken(struct node *n, struct replica *r, struct outgoing *o, enum rgkv_err err)
+static void mark_broken(struct node *n, struct replica *r, struct outgoing *o, enum rgkv_err err)
 {
     o->broken = true;
     node_event(n, "group %llu: no snapshot for member %llu: the table here cannot be read: %s", (unsigned long long)r->desc.gid,
@@ -107,14 +106,14 @@ static enum rgkv_err learn_position(struct node *n, struct replica *r, struct ou
 {
     struct raft_config config; /* the receiver reads it in the table itself */
     enum rgkv_err err = applied_row_decode(buf_bytes(&o->source.applied), &o->index, &o->term, &config);
-    o->told = true;
+    o->begun = true;
     if (!err)
         node_event(n, "group %llu: sending member %llu a snapshot at %llu", (unsigned long long)r->desc.gid,
                    (unsigned long long)o->peer, (unsigned long long)o->index);
     return err;
 }
 
-void transfer_read(struct node *n, struct replica *r, uint64_t number)
+bool transfer_read_done(struct node *n, struct replica *r, uint64_t number)
 {
     struct outgoing *o = r->outgoing;
     while (o && o->reading != number)
@@ -124,16 +123,15 @@ void transfer_read(struct node *n, struct replica *r, uint64_t number)
     o->progress_us = n->now_us;
     if (o->dropped) {
         unlink_and_free(r, o);
-        if (r->incoming)
-            install_try(n, r);
-        return;
+        return true;
     }
     enum rgkv_err err = o->source.err;
-    if (!err && !o->told)
+    if (!err && !o->begun)
         err = learn_position(n, r, o);
     if (err)
-        tell_broken(n, r, o, err);
+        mark_broken(n, r, o, err);
     send(n, r, o);
+    return false;
 }
 
 /* ---- its life ---- */
@@ -142,8 +140,7 @@ static void give_up(struct node *n, struct replica *r, struct outgoing *o)
 {
     struct raft_input in = {.kind = RAFT_SNAPSHOT_FAILED, .peer = o->peer};
     drop(r, o);
-    enum rgkv_err err = replica_step(n, r, &in);
-    (void)err; /* not leading any more */
+    replica_try_step(n, r, &in); /* not leading any more */
 }
 
 void transfer_start(struct node *n, struct replica *r, uint64_t peer)
@@ -166,8 +163,7 @@ static void arrived(struct node *n, struct replica *r, struct outgoing *o)
 {
     struct raft_input in = {.kind = RAFT_SNAPSHOT_SENT, .peer = o->peer, .log_index = o->index};
     drop(r, o);
-    enum rgkv_err err = replica_step(n, r, &in);
-    (void)err;
+    replica_try_step(n, r, &in);
 }
 
 static bool acknowledges(const struct replica *r, const struct outgoing *o, const struct msg_snapshot_ack *a)
@@ -203,7 +199,7 @@ void transfer_ack(struct node *n, struct replica *r, const struct msg *m)
 /* Not before a read of our own has ended: the next one would wait for the same disk, and take one more thread of the pool. */
 static bool is_hopeless(const struct node *n, const struct outgoing *o)
 {
-    return !o->reading && (n->now_us >= o->progress_us + GIVE_UP_US || (o->refused_us && n->now_us >= o->refused_us + REFUSED_US));
+    return !o->reading && (n->now_us >= o->progress_us + TRANSFER_GIVE_UP_US || (o->refused_us && n->now_us >= o->refused_us + REFUSED_US));
 }
 
 static void tick_one(struct node *n, struct replica *r, struct outgoing *o)

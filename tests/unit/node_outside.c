@@ -69,7 +69,7 @@ void save_is_due(struct outside *w)
 {
     struct replica *r = w->n->replicas[0];
     overlay_delete(&r->kv->rows, bytes_str("a row"));
-    assert_int_equal(kv_finish(r->kv, buf_bytes(&r->applied_row)), RGKV_OK);
+    assert_int_equal(kv_finish(r->kv, buf_bytes(&r->applied.row)), RGKV_OK);
     kv_full_at(r->kv, 1);
 }
 
@@ -248,7 +248,7 @@ void table_is_held(struct outside *w)
 void answer_poll(struct outside *w, struct ctrl_view view)
 {
     tick(w, 100000);
-    struct msg m = {.kind = MSG_VIEW, .id = w->n->poll_id, .cluster = CLUSTER, .view = {.changed = true, .view = view}};
+    struct msg m = {.kind = MSG_VIEW, .id = w->n->poll.id, .cluster = CLUSTER, .view = {.changed = true, .view = view}};
     assert_int_not_equal(m.id, 0);
     receive(w, &m);
 }

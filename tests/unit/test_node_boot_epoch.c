@@ -42,14 +42,14 @@ static void P33_a_member_is_heard_only_with_the_newest_start_of_its_node(void **
 {
     struct outside w = with_starts();
     start(&w);
-    uint32_t mark = w.n->starts.of[1].mark;
+    uint32_t mark = w.n->epochs.peers[1].tag;
     assert_true(votes(&w, mark));
     assert_false(votes(&w, 0));
     assert_false(votes(&w, mark ^ 2));
     const struct start next = {.node = OTHER_NODE, .number = 6, .boot = 10, .addr = OTHER};
     starts_come(&w, 1, &next, 1);
     assert_false(votes(&w, mark));
-    assert_true(votes(&w, w.n->starts.of[1].mark));
+    assert_true(votes(&w, w.n->epochs.peers[1].tag));
     assert_int_equal(w.manifest.n_starts, 2);
     assert_int_equal(w.n->manifest.starts[1].number, 6);
     stop(&w);
@@ -59,10 +59,10 @@ static void P33_what_was_sent_before_a_renewal_is_still_heard(void **state)
 {
     struct outside w = with_starts();
     start(&w);
-    uint32_t mark = w.n->starts.of[1].mark;
+    uint32_t mark = w.n->epochs.peers[1].tag;
     const struct start renewed = {.node = OTHER_NODE, .number = 6, .boot = 9, .addr = OTHER};
     starts_come(&w, 1, &renewed, 1);
-    assert_int_not_equal(w.n->starts.of[1].mark, mark);
+    assert_int_not_equal(w.n->epochs.peers[1].tag, mark);
     assert_true(votes(&w, mark));
     ticks_for(&w, 11000000);
     assert_false(votes(&w, mark));
@@ -74,11 +74,11 @@ static void P33_the_own_start_is_durable_before_it_is_told(void **state)
     struct outside w = with_starts();
     w.saves_hang = true;
     start(&w);
-    assert_int_equal(w.n->starts.mark, 0);
+    assert_int_equal(w.n->epochs.tag, 0);
     w.saves_hang = false;
     step(&w, (struct node_input){.kind = NODE_MANIFEST_SAVED});
     collect(&w);
-    assert_int_not_equal(w.n->starts.mark, 0);
+    assert_int_not_equal(w.n->epochs.tag, 0);
     assert_int_equal(w.n->manifest.starts[0].number, 4);
     stop(&w);
 }

@@ -39,14 +39,14 @@ static void entries_are_applied_while_what_was_applied_is_written(void **state)
     struct outside w = member_whose_table_hangs();
     for (uint64_t i = 1; i <= 10; i++)
         append_of(&w, i, 0);
-    assert_int_equal(replica(&w)->applied, 9);
+    assert_int_equal(replica(&w)->applied.index, 9);
     save_is_due(&w); /* as much has come together again */
     append_of(&w, 11, 0);
-    assert_int_equal(replica(&w)->applied, 9);
+    assert_int_equal(replica(&w)->applied.index, 9);
     assert_int_equal(w.asked[NODE_SAVE], 1);
     save_ends(&w);
     collect(&w);
-    assert_int_equal(replica(&w)->applied, 10);
+    assert_int_equal(replica(&w)->applied.index, 10);
     assert_int_equal(w.asked[NODE_SAVE], 2);
     stop(&w);
 }
@@ -61,11 +61,11 @@ static void P16_a_freeze_waits_until_the_save_of_its_shards_rows_has_begun(void 
     append_command(&w, 1, (struct kv_command){.kind = KV_FREEZE, .shard = 1, .epoch = 9});
     append_command(&w, 2, (struct kv_command){.kind = KV_FREEZE, .shard = 2, .epoch = 9});
     append_of(&w, 3, 0);
-    assert_int_equal(replica(&w)->applied, 1);
+    assert_int_equal(replica(&w)->applied.index, 1);
     save_ends(&w);
     collect(&w);
     assert_int_equal(w.asked[NODE_SAVE], 2);
-    assert_int_equal(replica(&w)->applied, 2);
+    assert_int_equal(replica(&w)->applied.index, 2);
     stop(&w);
 }
 
@@ -83,7 +83,7 @@ static void a_flush_waits_for_the_save_of_what_the_log_may_forget_then(void **st
     save_ends(&w);
     collect(&w);
     assert_int_equal(w.asked[NODE_FLUSH], 1);
-    assert_true(replica(&w)->flush_index >= 1 && replica(&w)->flush_index <= replica(&w)->saved_index);
+    assert_true(replica(&w)->compact.flush_index >= 1 && replica(&w)->compact.flush_index <= replica(&w)->save.saved_index);
     stop(&w);
 }
 
@@ -164,21 +164,21 @@ static void a_table_that_was_full_is_written_again(void **state)
     table_mem_refuse(w.tables[0], true);
     save_ends(&w);
     collect(&w);
-    assert_true(replica(&w)->table_full);
+    assert_true(replica(&w)->save.table_full);
     append_of(&w, 1, 0);
     append_of(&w, 2, 0);
-    assert_int_equal(replica(&w)->applied, 1);
+    assert_int_equal(replica(&w)->applied.index, 1);
     tick(&w, 50000);
     assert_int_equal(w.asked[NODE_SAVE], 1); /* not all the time */
     tick(&w, 500000);
     assert_int_equal(w.asked[NODE_SAVE], 2);
     save_ends(&w);
-    assert_true(replica(&w)->table_full);
+    assert_true(replica(&w)->save.table_full);
     table_mem_refuse(w.tables[0], false);
     tick(&w, 500000);
     assert_int_equal(w.asked[NODE_SAVE], 3);
     save_ends(&w);
-    assert_false(replica(&w)->table_full);
+    assert_false(replica(&w)->save.table_full);
     assert_int_equal(save_index(replica(&w)), 0); /* what was applied since is not in it */
     assert_false(w.failed);
     stop(&w);

@@ -150,7 +150,7 @@ static void B27_a_snapshot_takes_the_tables_place_only_when_nothing_is_left_to_a
     assert_int_equal(w.asked[NODE_SNAPSHOT_INSTALL], 0);
     table_mem_hold(w.tables[0], false);
     wait_a_while(&w);
-    assert_int_equal(w.n->replicas[0]->applied, 1);
+    assert_int_equal(w.n->replicas[0]->applied.index, 1);
     assert_int_equal(w.asked[NODE_SNAPSHOT_INSTALL], 1);
     table_free(t);
     stop(&w);
@@ -181,7 +181,7 @@ static void a_snapshot_takes_the_tables_place_when_the_disk_is_done_with_that(vo
     struct table *t = table_mem_new();
     struct parts p = parts_of(50);
     start(&w);
-    w.n->replicas[0]->trimming = true;
+    w.n->replicas[0]->trim.running = true;
     snapshot_arrives(&w, t, &p);
     assert_int_equal(w.asked[NODE_SNAPSHOT_INSTALL], 0);
     step(&w, (struct node_input){.kind = NODE_TRIMMED, .replica = 1});
@@ -441,8 +441,8 @@ static void B41_a_full_table_lets_the_log_go(void **state)
     uint64_t last;
     struct outside w = keeps_old_entries(&last);
     unsigned compactions = w.asked[NODE_COMPACT];
-    w.n->replicas[0]->table_full = true; /* as a save leaves it that finds no space */
-    w.n->replicas[0]->save_again_us = UINT64_MAX;
+    w.n->replicas[0]->save.table_full = true; /* as a save leaves it that finds no space */
+    w.n->replicas[0]->save.retry_us = UINT64_MAX;
     w.n->replicas[0]->disk_bytes = 1000000;
     step(&w, (struct node_input){.kind = NODE_DISK_SPACE, .disk_free = 0, .disk_total = 1000000});
     collect(&w);
@@ -502,7 +502,7 @@ static void a_disk_that_hangs_holds_up_a_snapshot_and_nobody_else(void **state)
     for (unsigned i = 0; i < 40; i++)
         third_lives(&w);
     assert_true(replica_is_leader(w.n->replicas[0]));
-    assert_int_equal(w.n->replicas[0]->applied, last);
+    assert_int_equal(w.n->replicas[0]->applied.index, last);
     assert_int_equal(w.snapshots, 0);
     assert_int_equal(w.asked[NODE_SNAPSHOT_READ], 1);
     chunk_read_ends(&w);
@@ -627,7 +627,7 @@ static void a_table_that_is_read_for_somebody_stays_until_that_ends(void **state
     snapshot_arrives(&w, t, &p);
     step(&w, (struct node_input){.kind = NODE_TRIMMED, .replica = 1});
     tick(&w, 50000);
-    assert_false(w.n->replicas[0]->flushing || w.n->replicas[0]->committing || w.n->replicas[0]->trimming);
+    assert_false(w.n->replicas[0]->compact.flushing || w.n->replicas[0]->pipeline.committing || w.n->replicas[0]->trim.running);
     assert_int_equal(w.asked[NODE_SNAPSHOT_INSTALL], 0);
     chunk_read_ends(&w);
     collect(&w);

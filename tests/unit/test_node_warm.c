@@ -92,16 +92,16 @@ static void a_read_that_misses_another_row_each_time_goes_on_asking(void **state
 static void an_entry_waits_for_its_rows_and_those_behind_it_for_the_entry(void **state)
 {
     struct outside w = with_cold_value();
-    uint64_t applied = w.n->replicas[0]->applied;
+    uint64_t applied = w.n->replicas[0]->applied.index;
     ask(&w, KV_PUT, 3, "new", 1);
     ask(&w, KV_SETATTR, 4, "k", 2); /* its row is at hand */
-    assert_int_equal(w.n->replicas[0]->applied, applied);
+    assert_int_equal(w.n->replicas[0]->applied.index, applied);
     assert_int_equal(w.asked[NODE_PREFETCH], 1);
     ask(&w, KV_STAT, 5, "k", 0); /* it must see what is committed */
     assert_true(w.n_answers[3] == 0 && w.n_answers[4] == 0 && w.n_answers[5] == 0);
     table_mem_cold(w.tables[0], 0);
     rows_are_there(&w);
-    assert_int_equal(w.n->replicas[0]->applied, applied + 2);
+    assert_int_equal(w.n->replicas[0]->applied.index, applied + 2);
     assert_true(w.n_answers[3] == 1 && w.n_answers[4] == 1 && w.n_answers[5] == 1);
     stop(&w);
 }
@@ -110,14 +110,14 @@ static void too_much_that_waits_is_applied_whatever_the_disk_does(void **state)
 {
     static uint8_t data[DATA_BYTES_MAX];
     struct outside w = with_cold_value();
-    uint64_t applied = w.n->replicas[0]->applied;
+    uint64_t applied = w.n->replicas[0]->applied.index;
     for (unsigned i = 0; i <= APPLY_QUEUE_BYTES_MAX / DATA_BYTES_MAX; i++) {
         struct msg m = request(KV_PUT, 3, "new", 2 + i);
         m.kv_request.request.length = 0;
         m.kv_request.request.data = bytes_of(data, sizeof(data));
         receive(&w, &m);
     }
-    assert_true(w.n->replicas[0]->applied > applied);
+    assert_true(w.n->replicas[0]->applied.index > applied);
     assert_true(w.n->replicas[0]->to_apply.bytes < APPLY_QUEUE_BYTES_MAX);
     stop(&w);
 }
@@ -189,7 +189,7 @@ static void who_is_gone_is_not_waited_for(void **state)
     ask(&w, KV_GET, 3, "k", 0);
     step(&w, (struct node_input){.kind = NODE_CONN_CLOSED, .conn = 9});
     rows_are_there(&w);
-    assert_int_equal(w.n->replicas[0]->n_reads, 0);
+    assert_int_equal(w.n->replicas[0]->reads.n, 0);
     assert_int_equal(w.asked[NODE_PREFETCH], 1);
     stop(&w);
 }

@@ -37,13 +37,13 @@ static void a_table_that_is_behind_is_waited_for_without_standing_still(void **s
     start(&w);
     table_is_held(&w);
     one_entry_is_committed(&w);
-    assert_int_equal(w.n->replicas[0]->applied, 0);
+    assert_int_equal(w.n->replicas[0]->applied.index, 0);
     assert_true(node_deadline_us(w.n) <= w.now_us + TABLE_AGAIN_US);
     wait_a_while(&w);
-    assert_int_equal(w.n->replicas[0]->applied, 0);
+    assert_int_equal(w.n->replicas[0]->applied.index, 0);
     table_mem_hold(w.tables[0], false);
     wait_a_while(&w);
-    assert_int_equal(w.n->replicas[0]->applied, 1);
+    assert_int_equal(w.n->replicas[0]->applied.index, 1);
     stop(&w);
 }
 
@@ -107,7 +107,7 @@ static void a_log_is_compacted_though_what_is_applied_is_never_all_on_the_disk(v
         step(&w, (struct node_input){.kind = NODE_COMMITTED, .replica = 1});
         collect(&w);
     }
-    assert_int_equal(w.n->replicas[0]->applied, index - 1);
+    assert_int_equal(w.n->replicas[0]->applied.index, index - 1);
     assert_int_not_equal(w.asked[NODE_FLUSH], 0);
     stop(&w);
 }
@@ -154,8 +154,8 @@ static void what_waits_for_a_hung_disk_does_not_grow_for_ever(void **state)
         if (s.role == RAFT_PRE_CANDIDATE) /* the other one would vote for it */
             other_says(&w, (struct raft_message){.kind = RAFT_PRE_VOTE_REPLY, .term = s.term + 1});
     }
-    print_message("%zu bytes in %u messages wait\n", r->batches[r->filling].frames.len, r->batches[r->filling].n_held);
-    assert_true(r->batches[r->filling].frames.len < 1u << 20);
+    print_message("%zu bytes in %u messages wait\n", r->pipeline.batches[r->pipeline.filling].frames.len, r->pipeline.batches[r->pipeline.filling].n_held);
+    assert_true(r->pipeline.batches[r->pipeline.filling].frames.len < 1u << 20);
     stop(&w);
 }
 
@@ -279,8 +279,8 @@ static void answer_pull(struct outside *w, uint64_t round, bool last)
 {
     struct msg m = {.kind = MSG_PULL_REPLY, .cluster = CLUSTER, .pull_reply = {.epoch = 2, .round = round, .pulled = {.done = true, .last = last}}};
     tick(w, 2000000); /* also after an answer of which nothing came */
-    assert_int_equal(w->n->replicas[0]->n_pulls, 1);
-    m.id = w->n->replicas[0]->pulls[0].request_id;
+    assert_int_equal(w->n->replicas[0]->moves.n_pulls, 1);
+    m.id = w->n->replicas[0]->moves.pulls[0].request_id;
     receive(w, &m);
 }
 
@@ -339,7 +339,7 @@ static void who_would_write_to_a_full_disk_hears_of_that_also_after_hours(void *
     struct outside w = with_large_value();
     for (unsigned i = 0; i < 5; i++)
         tick(&w, SESSION_TTL_US);
-    w.n->replicas[0]->disk_full = true;
+    w.n->replicas[0]->pipeline.disk_full = true;
     assert_int_equal(says(&w, (struct kv_request){.op = KV_TIME}), RGKV_OK);
     assert_int_equal(says(&w, (struct kv_request){.op = KV_PUT, .client = 2, .seq = 1, .floor = 1, .born_us = w.shard_time_us,
                                                   .key = bytes_str("k"), .mode = 0644}), RGKV_NO_SPACE);

@@ -1,0 +1,33 @@
+/* Boot epochs detect a node whose disk was set back to an older copy, and carry each node's address. */
+#ifndef RGKV_NODE_BOOT_EPOCH_H
+#define RGKV_NODE_BOOT_EPOCH_H
+
+#include "node/node.h"
+
+struct peer_epoch { /* The volatile state for the entry of manifest.starts with the same index. */
+    uint64_t node;
+    uint32_t tag;          /* Hash of the epoch. The peer's raft messages carry it. */
+    uint32_t previous_tag; /* The same process's tag before a renewal. It is valid until previous_until_us. */
+    uint64_t previous_until_us, query_next_us;
+    uint64_t acked;  /* This node's epoch number that the peer has acknowledged. */
+    bool addr_fresh; /* The address was learned in this run. */
+};
+struct boot_epochs {
+    uint32_t tag;  /* This node's tag. 0: the epoch is not durable yet, or the cluster's format has none. */
+    bool saving;   /* This node's next epoch is being saved. */
+    bool set_back; /* The process restarts after that save. */
+    uint64_t renew_us, announce_next_us, query_next_us;
+    struct peer_epoch peers[BOOT_EPOCHS_MAX + 1]; /* The entry after the last peer absorbs writes for unknown nodes. */
+};
+
+void boot_epoch_begin(struct node *n); /* Does nothing if the manifest's format has no boot epochs. */
+void boot_epoch_manifest_saved(struct node *n);
+void boot_epoch_tick(struct node *n);
+void boot_epoch_receive(struct node *n, uint64_t conn, const struct msg *m);
+/* False if a raft message with this tag must be ignored. An unknown tag makes this node query the sender's epoch.
+ * `node` is 0 if the sender is not known. */
+bool boot_epoch_admit(struct node *n, uint64_t node, uint64_t conn, uint32_t tag);
+bool boot_epoch_is_lost(const struct node *n, uint64_t node);     /* True if node_give_up() has named the node. */
+const char *boot_epoch_addr(const struct node *n, uint64_t node); /* NULL if none was learned in this run. */
+
+#endif

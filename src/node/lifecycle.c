@@ -1,0 +1,338 @@
+/* A replica's life, from the manifest's entry to the deletion of its files:
+ *
+ *     NEW ──▶ OPENING ──▶ (SAVING) ──▶ RUNNING ◀──▶ INSTALLING
+ *                └──▶ REFUSED
+ *     any of these but NEW ──▶ DELETING ──▶ DELETED
+ */
+#include "node/lifecycle.h"
+
+#include "base/mutant.h"
+#include "node/internal.h"
+
+#define DELETE_RETRY_US 1000000u
+
+/* ---- opening ---- */
+
+static void refuse_replica(struct node *n, struct replica *r, const char *why)
+{
+    r->state = REPLICA_REFUSED;
+    node_fail(n, "group %llu, member %llu: %s", (unsigned long long)r->desc.gid, (unsigned long long)r->desc.member,
+              why);
+}
+
+/* A member whose log is gone may have voted or acknowledged entries, so it never votes again. It stays silent until the
+ * controller has it deleted (P1). A blank member has done neither yet. */
+static bool refuse_if_log_lost(struct node *n, struct replica *r, const struct wal_recovered *w)
+{
+    if (!w->created || r->desc.blank)
+        return false;
+    r->state = REPLICA_REFUSED;
+    node_event(n,
+               "group %llu: the log of member %llu is missing: it will not vote again. Replace it: see \"A machine "
+               "died\" in rgkv(7)",
+               (unsigned long long)r->desc.gid, (unsigned long long)r->desc.member);
+    return true;
+}
+
+static bool log_fits_table(const struct replica *r, const struct wal_recovered *w)
+{
+    uint64_t last = w->compacted_index + w->n_entries;
+    if (r->applied.index > last)
+        return false;
+    uint64_t term = r->applied.index == w->compacted_index ? w->compacted_term
+                                                           : w->entries[r->applied.index - w->compacted_index - 1].term;
+    return term == r->applied.term;
+}
+
+static bool is_first_founder(const struct replica *r, const struct wal_recovered *w)
+{
+    const struct raft_config *c = &r->desc.founding;
+    uint64_t first = UINT64_MAX;
+    for (unsigned i = 0; i < c->n; i++)
+        first = MIN(first, c->members[i].id);
+    return w->hard_state.term == 0 && first == r->desc.member;
+}
+
+static void start_raft(struct node *n, struct replica *r, const struct wal_recovered *w)
+{
+    struct raft_restored restored = {
+        .hard_state = w->hard_state,
+        .compacted_index = w->compacted_index,
+        .compacted_term = w->compacted_term,
+        .n_kept = w->n_kept,
+        .config = r->applied.config,
+        .applied = MUTANT(replayed_from_log) ? MIN(r->applied.index, w->compacted_index) : r->applied.index,
+        .n_entries = w->n_entries,
+        .entries = w->entries,
+    };
+    /* The table is ahead of its log if entries were committed by other members' disks. The table then counts (P23). */
+    if (!log_fits_table(r, w)) {
+        restored.compacted_index = r->applied.index;
+        restored.compacted_term = r->applied.term;
+        restored.n_entries = 0;
+        restored.n_kept = 0;
+        compact_reset_log(n, r);
+    }
+    restored.hard_state.commit = MAX(restored.hard_state.commit, r->applied.index);
+    restored.hard_state.term = MAX(restored.hard_state.term, r->applied.term);
+    struct raft_options options = {
+        .id = r->desc.member,
+        .seed = prng_next(&n->prng),
+        .election_us = n->options.election_us,
+        .heartbeat_us = n->options.heartbeat_us,
+        .now_us = n->now_us,
+        .append_entries_max = n->options.append_entries_max,
+        .first = is_first_founder(r, w),
+    };
+    r->raft = raft_new(&options, &restored);
+    r->state = REPLICA_RUNNING;
+    r->dirty = true;
+}
+
+/* ---- recovery after the loss of a majority, or from an older disk (boot_epoch.c) ---- */
+
+static void latest_config(const struct replica *r, const struct wal_recovered *w, struct raft_config *ret_c)
+{
+    *ret_c = r->applied.config;
+    for (unsigned i = w->n_entries; i-- > 0;)
+        if (w->entries[i].kind == RAFT_CONFIG) {
+            enum rgkv_err err = raft_config_decode(blob_bytes(w->entries[i].payload), ret_c);
+            ASSERT(err == RGKV_OK); /* The entry was checked before it was logged. */
+            return;
+        }
+}
+
+/* Counts the other voters that node_give_up() has not named. */
+static unsigned surviving_voters(const struct node *n, const struct replica *r, const struct raft_config *c)
+{
+    unsigned left = 0;
+    for (unsigned i = 0; i < c->n; i++)
+        left += c->members[i].voter && c->members[i].id != r->desc.member && !boot_epoch_is_lost(n, c->members[i].node);
+    return left;
+}
+
+static bool refuse_if_old(struct node *n, struct replica *r, const struct wal_recovered *w)
+{
+    struct raft_config c;
+    latest_config(r, w, &c);
+    if (!r->desc.old || (r->desc.alone && surviving_voters(n, r, &c) == 0))
+        return false;
+    replica_close_machine(r);
+    r->state = REPLICA_REFUSED;
+    node_event(n, "group %llu: member %llu has an older copy of its data: it is ignored until a new member replaces it",
+               (unsigned long long)r->desc.gid, (unsigned long long)r->desc.member);
+    return true;
+}
+
+static void save_flags(struct node *n, const struct replica *r)
+{
+    for (unsigned k = 0; k < n->manifest.n_replicas; k++) {
+        struct manifest_replica *m = &n->manifest.replicas[k];
+        if (m->member != r->desc.member || m->gid != r->desc.gid)
+            continue;
+        m->blank = r->desc.blank;
+        m->old = r->desc.old;
+        m->alone = r->desc.alone;
+    }
+    node_save_manifest(n);
+}
+
+void lifecycle_end_recovery(struct node *n, struct replica *r)
+{
+    if (!r->desc.alone)
+        return;
+    r->desc.alone = false;
+    r->desc.old &= r->state == REPLICA_REFUSED;
+    save_flags(n, r);
+}
+
+static void recover_alone(struct node *n, struct replica *r)
+{
+    const struct raft_config *c = raft_config(r->raft);
+    struct raft_input in = {.kind = RAFT_ALONE};
+    if (!r->desc.alone)
+        return;
+    if ((surviving_voters(n, r, c) + 1) * 2 > raft_config_voters(c) || !raft_config_member(c, r->desc.member)) {
+        lifecycle_end_recovery(n, r);
+        return;
+    }
+    node_event(n,
+               "group %llu: most of its members were given up as lost for ever: it continues with the data of member "
+               "%llu, up to entry %llu",
+               (unsigned long long)r->desc.gid, (unsigned long long)r->desc.member,
+               (unsigned long long)r->applied.index);
+    replica_step(n, r, &in);
+}
+
+static void start(struct node *n, struct replica *r, const struct wal_recovered *w)
+{
+    start_raft(n, r, w);
+    recover_alone(n, r);
+    node_report_soon(n);
+}
+
+static bool log_is_empty(const struct wal_recovered *w)
+{
+    return w->n_entries == 0 && w->compacted_index == 0 && w->hard_state.term == 0;
+}
+
+void lifecycle_opened(struct node *n, struct replica *r, const struct node_input *i)
+{
+    if (r->state == REPLICA_DELETING) { /* The replica was deleted while this job waited for space. */
+        kv_free(i->kv);
+        return;
+    }
+    if (i->err) {
+        refuse_replica(n, r, i->why && i->why[0] ? i->why : rgkv_err_sentence(i->err));
+        return;
+    }
+    const struct wal_recovered *w = i->recovered;
+    r->table = i->table;
+    r->disk_bytes = i->disk_bytes;
+    if (refuse_if_log_lost(n, r, w)) {
+        kv_free(i->kv);
+        return;
+    }
+    enum rgkv_err err = apply_open_machine(n, r, i->kv);
+    if (err) {
+        refuse_replica(n, r, "its table cannot be read, it is damaged: see FAILURES in rgkvd(8)");
+        return;
+    }
+    if (refuse_if_old(n, r, w)) {
+        lifecycle_end_recovery(n, r);
+        return;
+    }
+    if (w->compacted_index > r->applied.index) {
+        refuse_replica(
+            n, r, "its table is older than the beginning of its log, so files are missing: see FAILURES in rgkvd(8)");
+        return;
+    }
+    if (w->torn_bytes)
+        node_event(n, "group %llu: removed %llu bytes of an unfinished write from the end of the log",
+                   (unsigned long long)r->desc.gid, (unsigned long long)w->torn_bytes);
+    if (r->desc.blank) { /* From here on a missing log means a lost disk, never a new member (P1). */
+        r->desc.blank = false;
+        save_flags(n, r);
+    }
+    /* A new member must not vote before the manifest's `blank` is durably cleared. */
+    if (n->manifest_saving && log_is_empty(w)) {
+        r->state = REPLICA_SAVING;
+        return;
+    }
+    start(n, r, w);
+}
+
+/* A replica is opened only once the manifest that names it is durable, so that no log lacks its entry (P1). */
+void lifecycle_start_saved(struct node *n)
+{
+    static const struct wal_recovered empty;
+    for (unsigned i = 0; !n->failed && i < n->n_replicas; i++)
+        if (n->replicas[i]->state == REPLICA_SAVING)
+            start(n, n->replicas[i], &empty);
+    for (unsigned i = 0; !n->failed && i < n->n_replicas; i++) {
+        struct replica *r = n->replicas[i];
+        if (r->state != REPLICA_NEW)
+            continue;
+        r->state = REPLICA_OPENING;
+        out_effect(&n->out, &(struct node_effect){.kind = NODE_OPEN_REPLICA,
+                                                  .replica = r->id,
+                                                  .descriptor = &r->desc,
+                                                  .cluster = n->manifest.cluster});
+    }
+}
+
+/* ---- deleting ---- */
+
+/* No disk job may be in flight, except one that waits for space: the deletion may be what frees that space (P29). */
+static bool may_be_deleted(const struct replica *r)
+{
+    if (r->state != REPLICA_RUNNING)
+        return r->state != REPLICA_NEW && r->state != REPLICA_DELETING && r->state != REPLICA_DELETED;
+    return !r->save.running && !r->compact.flushing && !transfer_reads(r) &&
+           (pipeline_is_idle(r) || r->pipeline.disk_full || r->compact.resetting);
+}
+
+void lifecycle_delete(struct node *n, struct replica *r)
+{
+    if (!may_be_deleted(r))
+        return;
+    node_event(n, "group %llu: member %llu was removed from it: deleting its files", (unsigned long long)r->desc.gid,
+               (unsigned long long)r->desc.member);
+    serve_drop_reads(n, r);
+    transfer_free(r);
+    install_free(r);
+    if (r->ctrl) {
+        r->role = RAFT_FOLLOWER;
+        admin_role_changed(n, r);
+        handover_role_changed(n, r);
+    }
+    replica_close_machine(r);
+    r->state = REPLICA_DELETING;
+    out_effect(&n->out, &(struct node_effect){.kind = NODE_DELETE_REPLICA, .replica = r->id});
+}
+
+/* A failed deletion is repeated: while the files exist, this node can hold no new member of the group. */
+void lifecycle_tick(struct node *n, struct replica *r)
+{
+    if (r->state != REPLICA_DELETING || !r->delete_retry_us || n->now_us < r->delete_retry_us)
+        return;
+    r->delete_retry_us = 0;
+    out_effect(&n->out, &(struct node_effect){.kind = NODE_DELETE_REPLICA, .replica = r->id});
+}
+
+static void forget_in_manifest(struct node *n, const struct manifest_replica *desc)
+{
+    n->manifest.view = n->view.version; /* This view has the tombstone. */
+    for (unsigned i = 0; i < n->manifest.n_replicas; i++) {
+        struct manifest_replica *m = &n->manifest.replicas[i];
+        if (m->gid == desc->gid && m->incarnation == desc->incarnation && m->member == desc->member) {
+            *m = n->manifest.replicas[--n->manifest.n_replicas];
+            node_save_manifest(n);
+            return;
+        }
+    }
+}
+
+void lifecycle_deleted(struct node *n, struct replica *r, enum rgkv_err err)
+{
+    if (err) {
+        node_event(n, "group %llu: the files of a removed member could not be deleted: %s",
+                   (unsigned long long)r->desc.gid, rgkv_err_sentence(err));
+        r->delete_retry_us = n->now_us + DELETE_RETRY_US;
+        return;
+    }
+    r->state = REPLICA_DELETED;
+    compact_count(n, r, 0);
+    forget_in_manifest(n, &r->desc);
+}
+
+/* Only now may the report omit the replica, for the controller then forgets its tombstone (P4). */
+void lifecycle_drop_deleted(struct node *n)
+{
+    for (unsigned i = n->n_replicas; i-- > 0;) {
+        if (n->replicas[i]->state != REPLICA_DELETED)
+            continue;
+        lifecycle_free(n->replicas[i]);
+        n->replicas[i] = n->replicas[--n->n_replicas];
+        node_report_soon(n);
+    }
+}
+
+void lifecycle_free(struct replica *r)
+{
+    transfer_free(r);
+    install_free(r);
+    replica_close_machine(r);
+    if (r->plan)
+        ctrl_plan_free(r->plan);
+    if (r->raft)
+        raft_free(r->raft);
+    waiters_release(&r->waiters);
+    pipeline_release(&r->pipeline);
+    apply_release(r);
+    prefetch_release(&r->prefetch);
+    serve_release(&r->reads);
+    moves_release(&r->moves);
+    intents_free_renames(&r->intents);
+    mem_free(r);
+}

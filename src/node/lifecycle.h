@@ -1,0 +1,16 @@
+/* Opens, recovers and deletes replicas: the transitions of enum replica_state, apart from those of install.c. */
+#ifndef RGKV_NODE_LIFECYCLE_H
+#define RGKV_NODE_LIFECYCLE_H
+
+#include "node/node.h"
+
+void lifecycle_start_saved(struct node *n);  /* The manifest is durable: starts or opens the replicas that waited. */
+void lifecycle_drop_deleted(struct node *n); /* The manifest is durable: frees the replicas that it no longer names. */
+void lifecycle_opened(struct node *n, struct replica *r, const struct node_input *i);
+void lifecycle_end_recovery(struct node *n, struct replica *r); /* Clears the flag that node_give_up() has set. */
+void lifecycle_delete(struct node *n, struct replica *r);       /* Does nothing while a disk job uses the replica. */
+void lifecycle_deleted(struct node *n, struct replica *r, enum rgkv_err err);
+void lifecycle_tick(struct node *n, struct replica *r);
+void lifecycle_free(struct replica *r);
+
+#endif

@@ -1,0 +1,21 @@
+/* The node's counters, and their rows in the report to the controller. */
+#ifndef RGKV_NODE_METRICS_H
+#define RGKV_NODE_METRICS_H
+
+#include "node/node.h"
+
+#define METRICS_OPS 64u /* Every enum kv_op is less. */
+
+struct metrics {
+    uint64_t requests[METRICS_OPS], replies[CTRL_REPLY_COUNT][RGKV_ERR_COUNT];
+    struct ctrl_report_metric outside[NODE_METRICS_MAX];
+    unsigned n_outside;
+};
+
+void metrics_count_request(struct node *n, enum kv_op op);
+void metrics_count_reply(struct node *n, const struct msg *m);
+void metrics_outside(struct node *n, const struct ctrl_report_metric *rows, unsigned count);
+/* The report must list the replicas in the node's order. The rows are allocated from the arena. */
+void metrics_report(const struct node *n, struct arena *a, struct ctrl_report *to);
+
+#endif

@@ -1,0 +1,40 @@
+/* A group's side of shard moves, and the entries that keep its logged time and its format current. */
+#ifndef RGKV_NODE_MOVES_H
+#define RGKV_NODE_MOVES_H
+
+#include "node/node.h"
+
+struct pulling { /* One shard that this group imports. */
+    uint32_t shard;
+    uint64_t epoch, request_id, sent_us, deadline_us;
+    uint64_t position;            /* Hash of the import's round and cursor when the request was sent. */
+    unsigned silences;            /* Requests in a row without a reply. */
+    bool logged;                  /* The last reply is proposed but not applied yet. */
+    uint64_t steps, source_steps; /* Progress while the source prepares the next round. */
+    char addr[ADDR_BYTES_MAX];    /* Hint at the source's leader. "": the request goes to all its members. */
+    bool waiting;                 /* A reply is due. */
+    bool all;                     /* The request went to all members. */
+    bool heard;                   /* A member replied, but not as the leader. */
+    bool large;                   /* The shard did not fit into the first reply. */
+    enum ctrl_refusal refusal;    /* The reason why this group cannot finish the import. */
+};
+struct moves {
+    bool idle;                        /* No shard needs work until the view or a shard's state changes. */
+    struct shard_proposal *proposals; /* One for each shard, or NULL. */
+    struct pulling *pulls;
+    struct held_pull *held_pulls;
+    unsigned n_pulls, n_held_pulls;
+};
+
+void moves_tick(struct node *n, struct replica *r);
+void moves_wake(struct replica *r); /* The view or the state machine was replaced. */
+void moves_pull_request(struct node *n, uint64_t conn, const struct msg *m);
+void moves_pull_reply(struct node *n, const struct msg *m);
+uint64_t moves_steps(const struct replica *r, uint32_t shard);
+void moves_applied(struct node *n, struct replica *r, const struct kv_command *c, enum rgkv_err result);
+/* True if the logged time is stale. A KV_CLOCK is then in flight, and a client must retry its KV_TIME (P5, P18). */
+bool moves_renew_time(struct node *n, struct replica *r);
+uint64_t moves_deadline_us(const struct node *n, const struct replica *r);
+void moves_release(struct moves *m);
+
+#endif

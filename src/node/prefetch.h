@@ -1,0 +1,36 @@
+/* Prefetch of uncached rows, so that entries and reads do not make the loop wait for the disk. */
+#ifndef RGKV_NODE_PREFETCH_H
+#define RGKV_NODE_PREFETCH_H
+
+#include "node/node.h"
+
+enum prefetch_kind { PREFETCH_ENTRIES, PREFETCH_READS, PREFETCH_KINDS };
+
+struct prefetch_wait {  /* The state of one entry or read. */
+    uint64_t job;       /* The job that it waits for. 0: none. */
+    unsigned attempts;  /* Prefetches so far. */
+    uint64_t rows_hash; /* Hash of its last miss list. */
+};
+struct prefetch_list {
+    struct buf rows;    /* Miss list for the next job. */
+    uint64_t job;       /* Number of that job. 0: the list is empty. */
+    unsigned in_flight; /* Jobs. */
+};
+struct prefetch {
+    struct prefetch_list lists[PREFETCH_KINDS];
+    struct prefetch_wait entry; /* State of the entry at entry_index. */
+    uint64_t entry_index;
+};
+
+/* True if the entry `e`, decoded as `c`, must wait for rows. Those of the `behind` entries after it are read too. */
+bool prefetch_entry(struct node *n, struct replica *r, const struct kv_command *c, const struct raft_entry *e,
+                    unsigned behind);
+/* As kv_read(), into n->scratch. PENDING: the read must be repeated when prefetch_wake() has cleared wait->job. */
+enum rgkv_err prefetch_read(struct node *n, struct replica *r, const struct kv_request *q, struct prefetch_wait *wait,
+                            struct kv_reply *ret_reply);
+void prefetch_start(struct node *n); /* Starts jobs for the miss lists, within the limits. */
+void prefetch_done(struct prefetch *p, uint64_t job);
+void prefetch_wake(struct prefetch_wait *wait, uint64_t job); /* Clears wait->job if the read waited for this job. */
+void prefetch_release(struct prefetch *p);
+
+#endif

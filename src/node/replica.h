@@ -1,0 +1,96 @@
+/* One replica of a group, and the helpers that all its parts use. */
+#ifndef RGKV_NODE_REPLICA_H
+#define RGKV_NODE_REPLICA_H
+
+#include "node/apply.h"
+#include "node/compact.h"
+#include "node/install.h"
+#include "node/intents.h"
+#include "node/members.h"
+#include "node/moves.h"
+#include "node/pipeline.h"
+#include "node/prefetch.h"
+#include "node/save.h"
+#include "node/serve.h"
+#include "node/transfer.h"
+#include "node/trim.h"
+#include "node/waiters.h"
+
+enum replica_state {
+    REPLICA_NEW, /* It waits until the manifest that names it is durable. */
+    REPLICA_OPENING,
+    REPLICA_SAVING, /* It is open, and waits until the manifest no longer calls it blank. */
+    REPLICA_RUNNING,
+    REPLICA_INSTALLING,
+    REPLICA_DELETING,
+    REPLICA_DELETED, /* Its files are gone. The durable manifest may still name it. */
+    REPLICA_REFUSED, /* Its data is lost, damaged or old. It takes no part in its group. */
+};
+
+struct leader_clock {                    /* The source of the time in new entries (P18). */
+    uint64_t time_base_us, mono_base_us; /* Logged and monotonic time at the election. */
+    uint64_t index, term;                /* Position of the last proposed KV_CLOCK or KV_FORMAT. */
+};
+
+struct replica {
+    uint32_t id;
+    enum replica_state state;
+    struct manifest_replica desc;
+    struct raft *raft;
+    struct table *table;
+    struct kv *kv; /* The state machine is `ctrl` in group 0, and `kv` in all others. */
+    struct ctrl *ctrl;
+    bool dirty;          /* The replica needs a collect. */
+    enum raft_role role; /* Role and term as of the last collect. */
+    uint64_t role_term;
+    uint64_t elections;               /* Elections won in this run. */
+    uint64_t disk_bytes;              /* Size of the log's files. */
+    uint64_t delete_retry_us;         /* Time to repeat a failed deletion. 0: none has failed. */
+    uint64_t stranger, stranger_conn; /* The last sender whose address is not known, and its connection. */
+    struct leader_clock clock;
+
+    /* The parts. Any file may read a part, but only its own file changes it. */
+    struct waiters waiters;
+    struct pipeline pipeline;
+    struct applied applied;
+    struct apply_queue to_apply;
+    struct save save;
+    struct compact compact;
+    struct trim trim;
+    struct prefetch prefetch;
+    struct reads reads;
+    struct members members;
+    struct moves moves;
+    struct intents intents;
+    struct install install;
+    struct outgoing *outgoing; /* transfer.c */
+    struct ctrl_plan *plan;    /* admin.c. NULL unless the replica leads group 0. */
+};
+
+struct replica *replica_create(struct node *n, const struct manifest_replica *desc);
+void replica_close_machine(struct replica *r);
+struct replica *node_group(struct node *n, uint64_t gid); /* The running replica of the newest incarnation, or NULL. */
+struct replica *node_kv_leader(struct node *n, uint64_t gid); /* The same, if it serves requests for keys. */
+unsigned node_long_jobs(const struct node *n);                /* Flushes and trims in flight. */
+
+uint64_t replica_member_node(const struct node *n, const struct replica *r, uint64_t member);    /* 0: unknown. */
+const char *replica_member_addr(const struct node *n, const struct replica *r, uint64_t member); /* NULL: unknown. */
+const char *replica_leader_addr(const struct node *n, const struct replica *r, uint64_t *ret_member); /* "": unknown. */
+struct buf *replica_out_to(struct node *n, const struct replica *r, uint64_t member); /* NULL: it is unreachable. */
+
+bool replica_is_leader(const struct replica *r);
+bool replica_leads(const struct node *n, const struct replica *r);  /* It leads, and has heard from a quorum lately. */
+bool replica_serves(const struct node *n, const struct replica *r); /* It leads, and is not handing over to stop. */
+bool replica_disk_full(const struct node *n, const struct replica *r);   /* True if writes lack space (P29). */
+uint64_t replica_time_us(const struct node *n, const struct replica *r); /* The time for a new entry. */
+
+/* These mark the replica dirty. replica_step() asserts that raft takes the input. */
+void replica_step(struct node *n, struct replica *r, struct raft_input *in);
+enum rgkv_err replica_try_step(struct node *n, struct replica *r, struct raft_input *in);
+/* Takes the payload. On success, and unless conn is 0, the request gets its reply when the entry is applied. */
+enum rgkv_err replica_propose(struct node *n, struct replica *r, struct blob *payload, uint64_t conn,
+                              uint64_t request_id);
+/* Proposes a KV_CLOCK or KV_FORMAT, unless the last one is not applied yet. Raft may refuse it. */
+void replica_propose_clock(struct node *n, struct replica *r, const struct kv_command *c);
+
+#endif
