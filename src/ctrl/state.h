@@ -3,7 +3,7 @@
  *   ctrl.c          open, apply, finish, query
  *   apply_admin.c   JOIN, LEAVE, MOVE: a new config, or a sentence why not
  *   apply_abandon.c a group that is gone for ever
- *   apply_away.c    nodes that are silent, since when
+ *   apply_unreachable.c    nodes that are silent, since when
  *   apply_group.c   slots, addresses, retired groups
  *   apply_members.c members of a group, or of the controller, come and go
  *   apply_shard.c   the phases of a shard's move

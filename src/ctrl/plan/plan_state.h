@@ -4,7 +4,7 @@
  *   plan_moves.c     the rules of shards on the way
  *   plan_members.c   members that come and go
  *   plan_format.c    the format that all nodes know
- *   plan_away.c      nodes that are silent, and what their groups can still bear
+ *   plan_unreachable.c      nodes that are silent, and what their groups can still bear
  *   plan_reports.c   what nodes said, and whom to believe
  *   plan_memory.c    what was asked lately, and since when something is seen */
 #ifndef RGKV_CTRL_PLAN_STATE_H
