@@ -22,7 +22,7 @@ void ctrl_free(struct ctrl *c)
     ctrl_config_release(&c->config);
     ctrl_view_release(&c->view);
     mem_free(c->drops);
-    mem_free(c->away);
+    mem_free(c->unreachable);
     mem_free(c->results.ring);
     ctrl_batch_release(&c->batch);
     mem_free(c);
@@ -95,7 +95,7 @@ static void apply_known(struct ctrl *c, const struct ctrl_command *k, struct ctr
     case CTRL_BURIED: ctrl_apply_buried(c, k, r); break;
     case CTRL_FORMAT: apply_format(c, k, r); break;
     case CTRL_RENEW: ctrl_apply_renew(c, k, r); break;
-    case CTRL_UNREACHABLE: ctrl_apply_away(c, k, r); break;
+    case CTRL_UNREACHABLE: ctrl_apply_unreachable(c, k, r); break;
     }
 }
 

@@ -123,7 +123,7 @@ enum ctrl_op {
     CTRL_FORMAT,     /* epoch: the format that all nodes know (base/format.h). Never one that this release does not know */
     CTRL_RENEW,      /* gid, incarnation, member: its node has an older copy of its data (node/boot_epoch.c): a new member there takes its place.
                         Since FORMAT_BOOT_EPOCHS */
-    CTRL_UNREACHABLE,       /* node: it has been silent for AWAY_US (epoch 1), or is there again (0). Since FORMAT_BOOT_EPOCHS */
+    CTRL_UNREACHABLE,       /* node: it has been silent for UNREACHABLE_US (epoch 1), or is there again (0). Since FORMAT_BOOT_EPOCHS */
     CTRL_OP_LAST = CTRL_UNREACHABLE
 };
 bool ctrl_op_admin(enum ctrl_op op); /* JOIN, LEAVE, MOVE, ABANDON and those of members: logged, exactly once */
@@ -178,7 +178,7 @@ struct ctrl_drop {
     uint32_t shard;
 };
 /* Nodes that are silent, and since when: so that a new leader of the controller knows it, too. Sorted by node. */
-#define AWAY_US 10000000u          /* so long a node is silent before that is logged: a restart takes less */
+#define UNREACHABLE_US 10000000u          /* so long a node is silent before that is logged: a restart takes less */
 struct ctrl_unreachable {
     uint64_t node, since_us;       /* logged time */
 };

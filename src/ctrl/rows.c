@@ -336,23 +336,23 @@ static void load_drop(struct ctrl *c, struct reader *key, struct reader *value)
 
 /* ---- silent nodes ---- */
 
-void ctrl_rows_put_away(struct ctrl *c, const struct ctrl_unreachable *a)
+void ctrl_rows_put_unreachable(struct ctrl *c, const struct ctrl_unreachable *a)
 {
     struct buf b = {0};
     buf_put_le64(&b, a->since_us);
     row_put(c, key_one('a', a->node), &b);
 }
 
-void ctrl_rows_delete_away(struct ctrl *c, uint64_t node) { row_delete(c, key_one('a', node)); }
+void ctrl_rows_delete_unreachable(struct ctrl *c, uint64_t node) { row_delete(c, key_one('a', node)); }
 
-static void load_away(struct ctrl *c, struct reader *key, struct reader *value)
+static void load_unreachable(struct ctrl *c, struct reader *key, struct reader *value)
 {
     struct ctrl_unreachable a = {.node = read_be64(key)};
     a.since_us = read_le64(value);
-    if (c->n_away == NODES_MAX)
+    if (c->n_unreachable == NODES_MAX)
         key->ok = false;
     else
-        ctrl_away_restore(c, &a);
+        ctrl_unreachable_restore(c, &a);
 }
 
 /* ---- results ---- */
@@ -500,7 +500,7 @@ enum rgkv_err ctrl_rows_load(struct ctrl *c)
     if (!err)
         err = load_kind(c, 't', 8 + 8 + 8, load_tombstone);
     if (!err)
-        err = load_kind(c, 'a', 8, load_away);
+        err = load_kind(c, 'a', 8, load_unreachable);
     if (!err)
         err = load_kind(c, 'r', 8, load_result);
     if (err)

@@ -3,7 +3,7 @@
  *   ctrl.c          open, apply, finish, query
  *   apply_admin.c   JOIN, LEAVE, MOVE: a new config, or a sentence why not
  *   apply_abandon.c a group that is gone for ever
- *   apply_unreachable.c    nodes that are silent, since when
+ *   apply_unreachable.c  nodes that are silent, since when
  *   apply_group.c   slots, addresses, retired groups
  *   apply_members.c members of a group, or of the controller, come and go
  *   apply_shard.c   the phases of a shard's move
@@ -52,8 +52,8 @@ struct ctrl {
     struct ctrl_view view;
     struct ctrl_drop *drops;   /* sorted by gid, shard: at most one each, the newest epoch */
     unsigned n_drops;
-    struct ctrl_unreachable *away;
-    unsigned n_away;
+    struct ctrl_unreachable *unreachable;
+    unsigned n_unreachable;
     struct results results;
     struct batch batch;
     bool view_changed;         /* by the command that is being applied */
@@ -72,8 +72,8 @@ void ctrl_apply_keep_member(struct ctrl *c, const struct ctrl_command *k, struct
 void ctrl_apply_promoted(struct ctrl *c, const struct ctrl_command *k, struct ctrl_result *r);
 void ctrl_apply_removed(struct ctrl *c, const struct ctrl_command *k, struct ctrl_result *r);
 void ctrl_apply_renew(struct ctrl *c, const struct ctrl_command *k, struct ctrl_result *r);
-void ctrl_apply_away(struct ctrl *c, const struct ctrl_command *k, struct ctrl_result *r);
-void ctrl_away_restore(struct ctrl *c, const struct ctrl_unreachable *a);
+void ctrl_apply_unreachable(struct ctrl *c, const struct ctrl_command *k, struct ctrl_result *r);
+void ctrl_unreachable_restore(struct ctrl *c, const struct ctrl_unreachable *a);
 void ctrl_apply_retire(struct ctrl *c, const struct ctrl_command *k, struct ctrl_result *r);
 void ctrl_apply_buried(struct ctrl *c, const struct ctrl_command *k, struct ctrl_result *r);
 void ctrl_apply_prepare(struct ctrl *c, const struct ctrl_command *k, struct ctrl_result *r);
@@ -157,8 +157,8 @@ void ctrl_rows_put_drop(struct ctrl *c, const struct ctrl_drop *d);
 void ctrl_rows_delete_drop(struct ctrl *c, uint64_t gid, uint32_t shard);
 void ctrl_rows_put_result(struct ctrl *c, uint64_t ordinal, const struct outcome *o);
 void ctrl_rows_delete_result(struct ctrl *c, uint64_t ordinal);
-void ctrl_rows_put_away(struct ctrl *c, const struct ctrl_unreachable *a);
-void ctrl_rows_delete_away(struct ctrl *c, uint64_t node);
+void ctrl_rows_put_unreachable(struct ctrl *c, const struct ctrl_unreachable *a);
+void ctrl_rows_delete_unreachable(struct ctrl *c, uint64_t node);
 void ctrl_rows_put_meta(struct ctrl *c);
 MUST_USE enum rgkv_err ctrl_rows_load(struct ctrl *c); /* a blank table: the machine before CTRL_INIT */
 MUST_USE enum rgkv_err ctrl_rows_load_config(struct ctrl *c, uint64_t num, struct ctrl_config *ret_config);

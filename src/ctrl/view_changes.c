@@ -2,7 +2,7 @@
 
 #include "ctrl/array.h"
 
-/* Part of the protocol: sender and receiver must agree on it. */
+/* The digest is part of the protocol: sender and receiver must compute the same one. */
 static uint64_t digest_of(const struct ctrl_view *v)
 {
     uint64_t digest = 0;
@@ -20,7 +20,7 @@ void view_history_release(struct view_history *h)
 {
     mem_free(h->shards);
     mem_free(h->changed_in);
-    mem_free(h->brief);
+    mem_free(h->delta);
     mem_free(h->numbers);
     *h = (struct view_history){0};
 }
@@ -29,7 +29,7 @@ static void history_begin(struct view_history *h, uint32_t nshards)
 {
     h->shards = mem_zalloc(nshards * sizeof(*h->shards));
     h->changed_in = mem_zalloc(nshards * sizeof(*h->changed_in));
-    h->brief = mem_alloc(nshards * sizeof(*h->brief));
+    h->delta = mem_alloc(nshards * sizeof(*h->delta));
     h->numbers = mem_alloc(nshards * sizeof(*h->numbers));
 }
 
@@ -61,9 +61,9 @@ struct view_changes view_make_delta(struct view_history *h, struct ctrl_view *v,
         if (h->changed_in[i] <= since)
             continue;
         h->numbers[n] = i;
-        h->brief[n++] = v->shards[i];
+        h->delta[n++] = v->shards[i];
     }
-    v->shards = h->brief;
+    v->shards = h->delta;
     v->nshards = n;
     return (struct view_changes){.digest = h->digest, .numbers = h->numbers};
 }
@@ -82,10 +82,10 @@ static bool make_whole(struct ctrl_view *v, const struct ctrl_view *own, const s
     return v->nshards && digest_of(v) == changes->digest;
 }
 
-bool view_adopt(struct ctrl_view *own, const struct ctrl_view *told, const struct view_changes *changes)
+bool view_adopt(struct ctrl_view *own, const struct ctrl_view *received, const struct view_changes *changes)
 {
     struct ctrl_view v;
-    ctrl_view_copy(told, &v);
+    ctrl_view_copy(received, &v);
     bool fits = !changes->digest || make_whole(&v, own, changes);
     ctrl_view_release(fits ? own : &v);
     if (fits)

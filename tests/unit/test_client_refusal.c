@@ -1,4 +1,4 @@
-/* A node's gate refuses a request while an earlier copy of it has no answer. */
+/* A node's gate refuses a request while an earlier copy of it has had no reply. */
 #include "tests/unit/client_fake.h"
 
 #include "client/no_change.h"

@@ -1,5 +1,5 @@
-/* Before the switch to a newer format the controller decides as release 0.1.0 did, errors included, and writes the same rows: see
- * test_kv_format1.c. */
+/* Until it switches to a newer format, the controller makes the same decisions as release 0.1.0, errors included, and
+ * writes the same rows. See also test_kv_format1.c. */
 #include "tests/unit/unit.h"
 
 #include "tests/unit/ctrl_world.h"
@@ -31,7 +31,7 @@ static void random_group(struct prng *p, struct ctrl_join_group *g)
         addr_of(g->addrs[i], 1 + (first + i) % NODES);
 }
 
-/* A member of the group that the command names, mostly. */
+/* Usually picks a member of the command's group. */
 static void name_member(struct prng *p, const struct world *w, struct ctrl_command *k)
 {
     struct ctrl_group ctl;
@@ -46,7 +46,7 @@ static void name_member(struct prng *p, const struct world *w, struct ctrl_comma
         memcpy(k->addr, m->addr, sizeof(k->addr));
 }
 
-/* What a leader would ask for, or nearly. */
+/* Fills in the fields as a leader would, with occasional errors. */
 static void name_shard(struct prng *p, const struct world *w, struct ctrl_command *k)
 {
     const struct ctrl_shard *s = world_at(w, k->shard);

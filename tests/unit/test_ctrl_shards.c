@@ -603,23 +603,23 @@ static void views_and_configs_are_copied_whole(void **state)
 static void a_brief_view_has_the_changed_shards_and_fits_no_other_history(void **state)
 {
     struct ctrl_shard shards[] = {{.holder = 1}, {.holder = 1}, {.holder = 2}};
-    struct ctrl_view newest = {.version = 5, .nshards = 3, .shards = shards}, brief = newest, own = {0}, none = {0};
+    struct ctrl_view newest = {.version = 5, .nshards = 3, .shards = shards}, delta = newest, own = {0}, none = {0};
     struct view_history h = {0};
-    view_make_delta(&h, &brief, 4);
-    assert_int_equal(brief.nshards, 3); /* a new leader does not know what version 4 had */
+    view_make_delta(&h, &delta, 4);
+    assert_int_equal(delta.nshards, 3); /* a new leader does not know what version 4 had */
     assert_true(view_adopt(&own, &newest, &(struct view_changes){0}));
 
     shards[1].target = 2;
     newest.version++;
-    brief = newest;
-    struct view_changes changes = view_make_delta(&h, &brief, 5);
-    assert_int_equal(brief.nshards, 1);
-    assert_false(view_adopt(&none, &brief, &changes));
+    delta = newest;
+    struct view_changes changes = view_make_delta(&h, &delta, 5);
+    assert_int_equal(delta.nshards, 1);
+    assert_false(view_adopt(&none, &delta, &changes));
     own.shards[2].epoch++;
-    assert_false(view_adopt(&own, &brief, &changes));
+    assert_false(view_adopt(&own, &delta, &changes));
     assert_true(own.version == 5 && own.shards[1].target == 0);
     own.shards[2].epoch--;
-    assert_true(view_adopt(&own, &brief, &changes));
+    assert_true(view_adopt(&own, &delta, &changes));
     assert_true(own.version == 6 && own.nshards == 3 && own.shards[1].target == 2 && own.shards[2].holder == 2);
     ctrl_view_release(&own);
     view_history_release(&h);

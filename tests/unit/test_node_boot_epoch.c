@@ -1,9 +1,9 @@
-/* Start numbers (P33): who is heard, and what a node does that hears of a newer start of its own. */
+/* Boot epochs (P33): which messages a node admits, and how it reacts to a newer epoch of itself. */
 #include "tests/unit/node_outside.h"
 
 #define OTHER_NODE 6u
 
-static struct outside with_starts(void)
+static struct outside with_epochs(void)
 {
     struct outside w = member();
     w.manifest.format = FORMAT_BOOT_EPOCHS;
@@ -13,7 +13,7 @@ static struct outside with_starts(void)
     return w;
 }
 
-static void starts_come(struct outside *w, uint64_t id, const struct start *starts, unsigned n)
+static void receive_epochs(struct outside *w, uint64_t id, const struct start *starts, unsigned n)
 {
     const struct msg m = {.kind = MSG_BOOT_EPOCHS,
                           .id = id,
@@ -22,8 +22,8 @@ static void starts_come(struct outside *w, uint64_t id, const struct start *star
     receive(w, &m);
 }
 
-/* Does a vote for member 2 follow, when it asks with this mark? Each time in another term. */
-static bool votes(struct outside *w, uint32_t mark)
+/* True if member 2 gets the vote that it requests with this tag. Each call uses a new term. */
+static bool votes(struct outside *w, uint32_t tag)
 {
     static uint64_t term = 10;
     struct raft_status s;
@@ -31,47 +31,47 @@ static bool votes(struct outside *w, uint32_t mark)
         .kind = MSG_RAFT,
         .cluster = CLUSTER,
         .raft = {.envelope = {.gid = 3, .incarnation = 1, .from = 2, .to = 1},
-                 .start = mark,
+                 .start = tag,
                  .message = {.kind = RAFT_VOTE, .from = 2, .to = 1, .term = ++term, .transfer = true}}};
     receive(w, &m);
     raft_status(w->n->replicas[0]->raft, &s);
     return s.term == term && s.vote == 2;
 }
 
-static void P33_a_member_is_heard_only_with_the_newest_start_of_its_node(void **state)
+static void P33_a_member_is_admitted_only_with_the_newest_epoch_of_its_node(void **state)
 {
-    struct outside w = with_starts();
+    struct outside w = with_epochs();
     start(&w);
-    uint32_t mark = w.n->epochs.peers[1].tag;
-    assert_true(votes(&w, mark));
+    uint32_t tag = w.n->epochs.peers[1].tag;
+    assert_true(votes(&w, tag));
     assert_false(votes(&w, 0));
-    assert_false(votes(&w, mark ^ 2));
+    assert_false(votes(&w, tag ^ 2));
     const struct start next = {.node = OTHER_NODE, .number = 6, .boot = 10, .addr = OTHER};
-    starts_come(&w, 1, &next, 1);
-    assert_false(votes(&w, mark));
+    receive_epochs(&w, 1, &next, 1);
+    assert_false(votes(&w, tag));
     assert_true(votes(&w, w.n->epochs.peers[1].tag));
     assert_int_equal(w.manifest.n_starts, 2);
     assert_int_equal(w.n->manifest.starts[1].number, 6);
     stop(&w);
 }
 
-static void P33_what_was_sent_before_a_renewal_is_still_heard(void **state)
+static void P33_a_message_from_before_a_renewal_is_still_admitted(void **state)
 {
-    struct outside w = with_starts();
+    struct outside w = with_epochs();
     start(&w);
-    uint32_t mark = w.n->epochs.peers[1].tag;
+    uint32_t tag = w.n->epochs.peers[1].tag;
     const struct start renewed = {.node = OTHER_NODE, .number = 6, .boot = 9, .addr = OTHER};
-    starts_come(&w, 1, &renewed, 1);
-    assert_int_not_equal(w.n->epochs.peers[1].tag, mark);
-    assert_true(votes(&w, mark));
+    receive_epochs(&w, 1, &renewed, 1);
+    assert_int_not_equal(w.n->epochs.peers[1].tag, tag);
+    assert_true(votes(&w, tag));
     ticks_for(&w, 11000000);
-    assert_false(votes(&w, mark));
+    assert_false(votes(&w, tag));
     stop(&w);
 }
 
-static void P33_the_own_start_is_durable_before_it_is_told(void **state)
+static void P33_an_epoch_is_durable_before_it_is_announced(void **state)
 {
-    struct outside w = with_starts();
+    struct outside w = with_epochs();
     w.saves_hang = true;
     start(&w);
     assert_int_equal(w.n->epochs.tag, 0);
@@ -83,11 +83,11 @@ static void P33_the_own_start_is_durable_before_it_is_told(void **state)
     stop(&w);
 }
 
-static bool begins_anew(struct start newest)
+static bool restarts(struct start newest)
 {
-    struct outside w = with_starts();
+    struct outside w = with_epochs();
     start(&w);
-    starts_come(&w, 1, &newest, 1);
+    receive_epochs(&w, 1, &newest, 1);
     bool again = w.asked[NODE_AGAIN] == 1;
     assert_int_equal(w.n->manifest.replicas[0].old, again);
     assert_true(!again || w.n->manifest.starts[0].number > newest.number);
@@ -95,30 +95,30 @@ static bool begins_anew(struct start newest)
     return again;
 }
 
-static void P33_who_was_set_back_begins_anew_and_its_replicas_do_not_count(void **state)
+static void P33_a_node_that_was_set_back_restarts_and_marks_its_replicas_old(void **state)
 {
-    assert_true(begins_anew((struct start){.node = NODE, .number = 9, .boot = 20}));
+    assert_true(restarts((struct start){.node = NODE, .number = 9, .boot = 20}));
     assert_true(
-        begins_anew((struct start){.node = NODE, .number = 4, .boot = 20})); /* the same number, of another process */
-    assert_false(begins_anew((struct start){.node = NODE, .number = 3, .boot = 8}));
-    assert_false(begins_anew((struct start){.node = NODE}));
-    assert_false(begins_anew((struct start){.node = OTHER_NODE, .number = 9, .boot = 20}));
+        restarts((struct start){.node = NODE, .number = 4, .boot = 20})); /* Same number, other process. */
+    assert_false(restarts((struct start){.node = NODE, .number = 3, .boot = 8}));
+    assert_false(restarts((struct start){.node = NODE}));
+    assert_false(restarts((struct start){.node = OTHER_NODE, .number = 9, .boot = 20}));
 }
 
-static void P33_before_the_cluster_has_numbers_a_number_of_0_says_nothing(void **state)
+static void P33_epoch_0_is_ignored_before_the_cluster_has_epochs(void **state)
 {
     struct outside w = member();
     const struct start none = {.node = NODE};
     start(&w);
-    starts_come(&w, 1, &none, 1);
+    receive_epochs(&w, 1, &none, 1);
     assert_int_equal(w.asked[NODE_AGAIN], 0);
     assert_true(votes(&w, 0));
     stop(&w);
 }
 
-static void P34_only_who_was_met_is_given_up(void **state)
+static void P34_only_a_known_node_can_be_given_up(void **state)
 {
-    struct outside w = with_starts();
+    struct outside w = with_epochs();
     char addrs[][ADDR_BYTES_MAX] = {OTHER, THIRD};
     struct buf why = {0};
     assert_int_equal(node_give_up(&w.manifest, addrs, 2, &why), RGKV_NOT_FOUND);
@@ -137,12 +137,12 @@ static void P34_only_who_was_met_is_given_up(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(P33_a_member_is_heard_only_with_the_newest_start_of_its_node),
-        cmocka_unit_test(P33_what_was_sent_before_a_renewal_is_still_heard),
-        cmocka_unit_test(P33_the_own_start_is_durable_before_it_is_told),
-        cmocka_unit_test(P33_who_was_set_back_begins_anew_and_its_replicas_do_not_count),
-        cmocka_unit_test(P33_before_the_cluster_has_numbers_a_number_of_0_says_nothing),
-        cmocka_unit_test(P34_only_who_was_met_is_given_up),
+        cmocka_unit_test(P33_a_member_is_admitted_only_with_the_newest_epoch_of_its_node),
+        cmocka_unit_test(P33_a_message_from_before_a_renewal_is_still_admitted),
+        cmocka_unit_test(P33_an_epoch_is_durable_before_it_is_announced),
+        cmocka_unit_test(P33_a_node_that_was_set_back_restarts_and_marks_its_replicas_old),
+        cmocka_unit_test(P33_epoch_0_is_ignored_before_the_cluster_has_epochs),
+        cmocka_unit_test(P34_only_a_known_node_can_be_given_up),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

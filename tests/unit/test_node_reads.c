@@ -1,4 +1,4 @@
-/* Reads wait until the other member has said that this one still leads: said it after they came. */
+/* A read waits until the other member confirms the leadership, in a round that began after the read arrived. */
 #include "tests/unit/node_outside.h"
 
 static struct outside leader_of_two(void)

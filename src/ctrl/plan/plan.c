@@ -139,11 +139,11 @@ bool plan_source_answers(const struct plan_round *r, uint64_t holder)
     return from && from->leader.replica && from->leader.node->received_us + SOURCE_SILENT_US >= r->now_us;
 }
 
-static void away_copy(struct ctrl_plan *p, const struct ctrl *c)
+static void unreachable_copy(struct ctrl_plan *p, const struct ctrl *c)
 {
-    const struct ctrl_unreachable *away = ctrl_unreachable(c, &p->n_away);
-    mem_free(p->away);
-    p->away = array_copy(away, p->n_away, sizeof(*away));
+    const struct ctrl_unreachable *unreachable = ctrl_unreachable(c, &p->n_unreachable);
+    mem_free(p->unreachable);
+    p->unreachable = array_copy(unreachable, p->n_unreachable, sizeof(*unreachable));
 }
 
 unsigned plan_move_weight(const struct plan_round *r, uint32_t shard)
@@ -180,7 +180,7 @@ unsigned ctrl_plan_next(struct ctrl_plan *p, const struct ctrl *c, uint64_t now_
         return 0;
     struct plan_round r = {.p = p, .v = ctrl_view(c), .now_us = now_us, .out = ret_commands, .max = max};
     r.drops = ctrl_drops(c, &r.n_drops);
-    away_copy(p, c);
+    unreachable_copy(p, c);
     round_begin(&r);
     plan_format(&r);
     plan_slots(&r);
@@ -190,7 +190,7 @@ unsigned ctrl_plan_next(struct ctrl_plan *p, const struct ctrl *c, uint64_t now_
     plan_retire(&r);
     plan_buried(&r);
     plan_members(&r);
-    plan_away(&r);
+    plan_unreachable(&r);
     plan_forget_since(p);
     mem_free(r.groups);
     return r.n;

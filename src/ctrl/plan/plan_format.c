@@ -1,4 +1,5 @@
-/* The cluster's format follows the nodes (base/format.h): what all of them know is logged. A member that is silent may run an older release. */
+/* The plan raises the cluster's format to the newest one that all nodes know (base/format.h). It waits for silent
+ * members, because they may run an older release. */
 #include "ctrl/plan/plan_state.h"
 
 static bool all_answer(const struct plan_round *r, const struct ctrl_group *g)

@@ -149,7 +149,7 @@ void ctrl_plan_free(struct ctrl_plan *p)
         report_release(&p->nodes[i].report);
     mem_free(p->nodes);
     mem_free(p->tracks);
-    mem_free(p->away);
+    mem_free(p->unreachable);
     plan_memory_release(p);
     mem_free(p);
 }

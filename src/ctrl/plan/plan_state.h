@@ -4,7 +4,7 @@
  *   plan_moves.c     the rules of shards on the way
  *   plan_members.c   members that come and go
  *   plan_format.c    the format that all nodes know
- *   plan_unreachable.c      nodes that are silent, and what their groups can still bear
+ *   plan_unreachable.c  nodes that are silent, and what their groups can still bear
  *   plan_reports.c   what nodes said, and whom to believe
  *   plan_memory.c    what was asked lately, and since when something is seen */
 #ifndef RGKV_CTRL_PLAN_STATE_H
@@ -87,8 +87,8 @@ struct ctrl_plan {
     uint64_t round;
     uint64_t began_us;                /* before, nobody reported to this leader */
     uint64_t time_ahead_us;           /* logged time is so much ahead of this leader's clock, modulo 2^64 */
-    struct ctrl_unreachable *away;           /* as ctrl_unreachable has them */
-    unsigned n_away;
+    struct ctrl_unreachable *unreachable;           /* as ctrl_unreachable has them */
+    unsigned n_unreachable;
 };
 
 /* A group's leader as reported: NULL replica if none is known to answer. */
@@ -156,7 +156,7 @@ void ctrl_print_key_alarms(const struct ctrl_plan *p, uint64_t now_us, struct bu
 void plan_format(struct plan_round *r);
 uint32_t plan_newest_format(const struct ctrl_plan *p, const struct ctrl_view *v, uint64_t now_us); /* of the cluster, or that a node knows */
 
-void plan_away(struct plan_round *r);
+void plan_unreachable(struct plan_round *r);
 uint64_t plan_silent_us(const struct ctrl_plan *p, uint64_t node, uint64_t now_us); /* 0: it reports, or nobody can know yet */
 struct plan_strength {
     bool led;

@@ -1,32 +1,33 @@
-/* Silent nodes. The controller logs when a node becomes silent and when it is back, so that every later leader knows since when. */
+/* Unreachable nodes. The controller logs when a node falls silent and when it returns, so that every later leader knows
+ * the length of the outage. */
 #include "ctrl/array.h"
 #include "ctrl/plan/plan_state.h"
 
 void ctrl_plan_time(struct ctrl_plan *p, uint64_t time_us, uint64_t now_us) { p->time_ahead_us = time_us - now_us; }
 
-static const struct ctrl_unreachable *away_of(const struct ctrl_plan *p, uint64_t node)
+static const struct ctrl_unreachable *find_unreachable(const struct ctrl_plan *p, uint64_t node)
 {
-    for (unsigned i = 0; i < p->n_away; i++)
-        if (p->away[i].node == node)
-            return &p->away[i];
+    for (unsigned i = 0; i < p->n_unreachable; i++)
+        if (p->unreachable[i].node == node)
+            return &p->unreachable[i];
     return NULL;
 }
 
 uint64_t plan_silent_us(const struct ctrl_plan *p, uint64_t node, uint64_t now_us)
 {
     const struct plan_node *n = plan_node(p, node);
-    const struct ctrl_unreachable *a = away_of(p, node);
+    const struct ctrl_unreachable *a = find_unreachable(p, node);
     if (!node || (n && plan_fresh(n, now_us)) || !ctrl_plan_settled_in(p, now_us))
         return 0;
-    uint64_t here_us = now_us - (n ? n->received_us : p->began_us);
-    return a ? MAX(here_us, now_us + p->time_ahead_us - a->since_us) : here_us;
+    uint64_t observed_us = now_us - (n ? n->received_us : p->began_us);
+    return a ? MAX(observed_us, now_us + p->time_ahead_us - a->since_us) : observed_us;
 }
 
-/* ---- what is logged ---- */
+/* ---- proposals ---- */
 
-static void ask(struct plan_round *r, uint64_t node, bool away)
+static void propose(struct plan_round *r, uint64_t node, bool unreachable)
 {
-    plan_ask(r, &(struct ctrl_command){.op = CTRL_UNREACHABLE, .node = node, .epoch = away});
+    plan_ask(r, &(struct ctrl_command){.op = CTRL_UNREACHABLE, .node = node, .epoch = unreachable});
 }
 
 static bool has_members(const struct ctrl_view *v, uint64_t node)
@@ -39,29 +40,29 @@ static bool has_members(const struct ctrl_view *v, uint64_t node)
     return has;
 }
 
-static void look_at(struct plan_round *r, const struct ctrl_group *g)
+static void check_members(struct plan_round *r, const struct ctrl_group *g)
 {
     for (unsigned i = 0; i < g->n; i++)
-        if (plan_silent_us(r->p, g->members[i].node, r->now_us) >= AWAY_US && !away_of(r->p, g->members[i].node))
-            ask(r, g->members[i].node, true);
+        if (plan_silent_us(r->p, g->members[i].node, r->now_us) >= UNREACHABLE_US && !find_unreachable(r->p, g->members[i].node))
+            propose(r, g->members[i].node, true);
 }
 
-/* Called with the controller's list as it is now. */
-void plan_away(struct plan_round *r)
+/* r->p->unreachable must be a current copy of the controller's list. */
+void plan_unreachable(struct plan_round *r)
 {
     struct ctrl_group ctl;
     if (r->v->format < FORMAT_BOOT_EPOCHS)
         return;
     ctrl_view_controllers(r->v, &ctl);
-    look_at(r, &ctl);
+    check_members(r, &ctl);
     for (unsigned i = 0; i < r->v->n_groups; i++)
-        look_at(r, &r->v->groups[i]);
-    for (unsigned i = 0; i < r->p->n_away; i++)
-        if (plan_node_fresh(r->p, r->p->away[i].node, r->now_us) || !has_members(r->v, r->p->away[i].node))
-            ask(r, r->p->away[i].node, false);
+        check_members(r, &r->v->groups[i]);
+    for (unsigned i = 0; i < r->p->n_unreachable; i++)
+        if (plan_node_fresh(r->p, r->p->unreachable[i].node, r->now_us) || !has_members(r->v, r->p->unreachable[i].node))
+            propose(r, r->p->unreachable[i].node, false);
 }
 
-/* ---- what a group can bear ---- */
+/* ---- how many more failures a group survives ---- */
 
 struct plan_strength plan_strength(const struct plan_leader *l)
 {

@@ -1,11 +1,11 @@
-/* Text as people type and paste it, made plain. Characters are decoded one after the other, from UTF-8 or UTF-16; each becomes the plain one
- * that was meant, or nothing, or is refused by name. */
+/* Normalizes typed or pasted text to ASCII. The input is UTF-8 or UTF-16. Each character is kept, replaced by its ASCII
+ * equivalent, dropped, or refused with a message that names it. */
 #include "ctrl/text/text.h"
 
 enum encoding { ENCODING_8, ENCODING_16LE, ENCODING_16BE };
 
-#define NO_CHARACTER UINT32_MAX /* the bytes are none */
-#define DROPPED 0u              /* it is not seen, and nothing was meant by it */
+#define NO_CHARACTER UINT32_MAX /* The bytes are not a valid character. */
+#define DROPPED 0u              /* The character is invisible and has no meaning. */
 
 /* ---- decoding ---- */
 
@@ -22,7 +22,7 @@ static uint32_t take_utf16(struct bytes *t, bool big)
 {
     uint32_t c = big ? (uint32_t)t->data[0] << 8 | t->data[1] : (uint32_t)t->data[1] << 8 | t->data[0];
     *t = bytes_from(*t, 2);
-    return c; /* halves of a pair stay halves: both are refused anyway */
+    return c; /* Surrogate pairs are not combined, because they are refused anyway. */
 }
 
 static uint32_t take_utf8(struct bytes *t)
@@ -41,16 +41,16 @@ static uint32_t take_utf8(struct bytes *t)
     return c;
 }
 
-/* ---- what was meant ---- */
+/* ---- normalizing ---- */
 
 static bool within(uint32_t c, uint32_t first, uint32_t last) { return c >= first && c <= last; }
 
-/* The plain character that a keyboard, a word processor or a web page has put another one for; itself if there is none. */
-static uint32_t meant(uint32_t c)
+/* Returns the ASCII character for which keyboards, word processors or web pages substitute `c`, or else `c`. */
+static uint32_t normalize(uint32_t c)
 {
-    if (within(c, 0xff01, 0xff5e)) /* full width */
+    if (within(c, 0xff01, 0xff5e)) /* Full-width forms. */
         c -= 0xfee0;
-    if (c == 0xad || within(c, 0x200b, 0x200f) || c == 0x2060 || c == 0xfeff) /* no width: a byte order mark, too */
+    if (c == 0xad || within(c, 0x200b, 0x200f) || c == 0x2060 || c == 0xfeff) /* Zero width, or a byte order mark. */
         return DROPPED;
     if (c == 0x85 || c == 0x2028 || c == 0x2029 || c == ';')
         return '\n';
@@ -83,7 +83,7 @@ enum rgkv_err ctrl_plain_text(struct bytes typed, struct buf *out, struct buf *w
     while (typed.len) {
         struct bytes at = typed;
         uint32_t c = encoding == ENCODING_8 ? take_utf8(&typed) : take_utf16(&typed, encoding == ENCODING_16BE);
-        uint32_t m = c == NO_CHARACTER ? c : meant(c);
+        uint32_t m = c == NO_CHARACTER ? c : normalize(c);
         comment = m == '#' || (comment && (m != '\n' || c == ';') && c != NO_CHARACTER);
         if (comment || (m == DROPPED && c))
             continue;

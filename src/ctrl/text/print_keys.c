@@ -1,18 +1,18 @@
-/* What `status` says about keys: nodes that have only the old key while the cluster's is renewed, and nodes that may not know yet that a mount's key
- * was removed. */
+/* The lines about keys in `status`: nodes that have only the old key during a renewal of the cluster's key, and nodes
+ * that may have missed the removal of a mount's key. */
 #include "ctrl/plan/plan_state.h"
 #include "ctrl/text/text.h"
 
-#define HEARD_S 2u /* a removal is known by then */
+#define KEYS_AGE_MAX_S 2u /* A node's list of keys is normally no older than this. */
 
-/* The number of the cluster's new key, as a node reports it that has both; 0: the key is not being renewed. */
+/* Returns the number of the new key, as reported by a node that has both keys. 0: no renewal is in progress. */
 static uint64_t new_key(const struct ctrl_plan *p, uint64_t now_us)
 {
     uint64_t key = 0;
     for (unsigned i = 0; i < p->n_nodes && !key; i++) {
-        uint64_t told = plan_metric(&p->nodes[i], CTRL_METRIC_KEY);
-        if (plan_fresh(&p->nodes[i], now_us) && told & CTRL_KEY_RENEWS)
-            key = told & ~CTRL_KEY_RENEWS;
+        uint64_t reported = plan_metric(&p->nodes[i], CTRL_METRIC_KEY);
+        if (plan_fresh(&p->nodes[i], now_us) && reported & CTRL_KEY_RENEWS)
+            key = reported & ~CTRL_KEY_RENEWS;
     }
     return key;
 }
@@ -29,7 +29,7 @@ void ctrl_print_key_of(const struct ctrl_plan *p, const struct plan_node *n, uin
         buf_printf(out, " key=%s", lacks(n, key) ? "old" : "new");
 }
 
-static void say_renewal(const struct ctrl_plan *p, uint64_t key, uint64_t now_us, struct buf *out)
+static void print_renewal(const struct ctrl_plan *p, uint64_t key, uint64_t now_us, struct buf *out)
 {
     unsigned left = 0;
     for (unsigned i = 0; i < p->n_nodes; i++) {
@@ -51,10 +51,10 @@ void ctrl_print_key_alarms(const struct ctrl_plan *p, uint64_t now_us, struct bu
 {
     uint64_t key = new_key(p, now_us);
     if (key)
-        say_renewal(p, key, now_us, out);
+        print_renewal(p, key, now_us, out);
     for (unsigned i = 0; i < p->n_nodes; i++) {
         uint64_t age_s = plan_metric(&p->nodes[i], CTRL_METRIC_KEYS_AGE);
-        if (plan_fresh(&p->nodes[i], now_us) && age_s > HEARD_S)
+        if (plan_fresh(&p->nodes[i], now_us) && age_s > KEYS_AGE_MAX_S)
             buf_printf(out,
                        "- %s has not heard for %lu s which keys were removed: mounts with a removed key may still be "
                        "connected there\n",

@@ -1,11 +1,11 @@
-/* Which machines are lost, since when, what their groups can still bear, and what to type: for people in `status`, for programs at the end of
- * `health`. */
+/* Prints the unreachable machines, the length of each outage, how many more failures each group survives, and the
+ * commands that repair it. `status` has the text for people, and the end of `health` has the one for programs. */
 #include "ctrl/plan/plan_state.h"
 #include "ctrl/text/text.h"
 
 #include <stdio.h>
 
-/* The controller is number 0. False: no more. */
+/* Index 0 is the controller. Returns false after the last group. */
 static bool group_at(const struct ctrl_view *v, unsigned i, struct ctrl_group *ret_g)
 {
     if (i == 0)
@@ -40,7 +40,7 @@ static const struct ctrl_member *member_of(const struct ctrl_group *g, uint64_t 
     return NULL;
 }
 
-static bool named_before(const struct ctrl_view *v, uint64_t node, unsigned group)
+static bool in_earlier_group(const struct ctrl_view *v, uint64_t node, unsigned group)
 {
     struct ctrl_group g;
     for (unsigned i = 0; i < group && group_at(v, i, &g); i++)
@@ -49,19 +49,19 @@ static bool named_before(const struct ctrl_view *v, uint64_t node, unsigned grou
     return false;
 }
 
-/* Each silent node that is a member somewhere, once. */
-static void each_loss(struct loss *l, void (*say)(const struct loss *l, struct buf *out), struct buf *out)
+/* Calls `print` once for each silent node that is a member of a group. */
+static void each_loss(struct loss *l, void (*print)(const struct loss *l, struct buf *out), struct buf *out)
 {
     struct ctrl_group g;
     for (unsigned i = 0; group_at(l->v, i, &g); i++)
         for (unsigned k = 0; k < g.n; k++) {
             const struct ctrl_member *m = &g.members[k];
             l->silent_us = plan_silent_us(l->p, m->node, l->now_us);
-            if (!l->silent_us || m->state != CTRL_MEMBER_IN || named_before(l->v, m->node, i))
+            if (!l->silent_us || m->state != CTRL_MEMBER_IN || in_earlier_group(l->v, m->node, i))
                 continue;
             l->node = m->node;
             memcpy(l->addr, m->addr, sizeof(l->addr));
-            say(l, out);
+            print(l, out);
         }
 }
 
@@ -74,8 +74,8 @@ static bool is_being_replaced(const struct ctrl_group *g, uint64_t member)
     return false;
 }
 
-/* Only a group with a leader can replace anybody. */
-static void say_commands(const struct loss *l, const char *before, struct buf *out)
+/* Only a group with a leader can replace a member. */
+static void print_commands(const struct loss *l, const char *before, struct buf *out)
 {
     struct ctrl_group g;
     for (unsigned i = 0; group_at(l->v, i, &g); i++) {
@@ -103,10 +103,10 @@ static void put_duration(uint64_t us, struct buf *out)
         buf_printf(out, "%lu s", s);
 }
 
-static void say_loss(const struct loss *l, struct buf *out)
+static void print_loss(const struct loss *l, struct buf *out)
 {
     struct buf commands = {0};
-    say_commands(l, "    ", &commands);
+    print_commands(l, "    ", &commands);
     buf_printf(out, "- %s has been silent for ", l->addr);
     put_duration(l->silent_us, out);
     buf_printf(out, ". See whether rgkvd runs there and can be reached.%s\n",
@@ -120,7 +120,7 @@ static void say_loss(const struct loss *l, struct buf *out)
 void ctrl_print_lost(const struct ctrl_view *v, const struct ctrl_plan *p, uint64_t now_us, struct buf *out)
 {
     struct loss l = {.v = v, .p = p, .now_us = now_us};
-    each_loss(&l, say_loss, out);
+    each_loss(&l, print_loss, out);
 }
 
 /* ---- for programs ---- */
@@ -139,7 +139,7 @@ static void put_loss(const struct loss *l, struct buf *out)
     buf_printf(out, "\n");
 }
 
-static void put_commands(const struct loss *l, struct buf *out) { say_commands(l, "do ", out); }
+static void put_commands(const struct loss *l, struct buf *out) { print_commands(l, "do ", out); }
 
 void ctrl_print_losses(const struct ctrl_view *v, const struct ctrl_plan *p, uint64_t now_us, struct buf *out)
 {
