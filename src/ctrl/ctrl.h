@@ -93,6 +93,9 @@ void ctrl_view_copy(const struct ctrl_view *from, struct ctrl_view *ret_to);
 const struct ctrl_group *ctrl_view_group(const struct ctrl_view *v, uint64_t gid); /* or NULL */
 /* The controllers as a group (gid 0, founded), for what looks at groups. */
 void ctrl_view_controllers(const struct ctrl_view *v, struct ctrl_group *ret_g);
+/* Copies the group at index `i`, where the controllers come first. False: `i` is past the last group. */
+bool ctrl_view_group_at(const struct ctrl_view *v, unsigned i, struct ctrl_group *ret_g);
+const struct ctrl_member *ctrl_member_find(const struct ctrl_member *members, unsigned n, uint64_t id); /* or NULL */
 bool ctrl_group_has_node(const struct ctrl_group *g, uint64_t node);
 
 /* ---- commands: what the log of group 0 holds ---- */

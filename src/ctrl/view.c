@@ -66,6 +66,23 @@ void ctrl_view_controllers(const struct ctrl_view *v, struct ctrl_group *ret_g)
     memcpy(ret_g->members, v->controllers, sizeof(ret_g->members));
 }
 
+bool ctrl_view_group_at(const struct ctrl_view *v, unsigned i, struct ctrl_group *ret_g)
+{
+    if (i == 0)
+        ctrl_view_controllers(v, ret_g);
+    else if (i <= v->n_groups)
+        *ret_g = v->groups[i - 1];
+    return i <= v->n_groups;
+}
+
+const struct ctrl_member *ctrl_member_find(const struct ctrl_member *members, unsigned n, uint64_t id)
+{
+    for (unsigned i = 0; i < n; i++)
+        if (members[i].id == id)
+            return &members[i];
+    return NULL;
+}
+
 bool ctrl_group_has_node(const struct ctrl_group *g, uint64_t node)
 {
     for (unsigned i = 0; i < g->n; i++)

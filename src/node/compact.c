@@ -109,8 +109,7 @@ static void evict(struct node *n, struct replica *r)
     uint64_t index = eviction_index(n, r, &s), term = raft_term_at(r->raft, index);
     if (index < s.first_index || term == 0)
         return;
-    struct raft_input in = {.kind = RAFT_EVICTED, .log_index = index, .log_term = term};
-    replica_step(n, r, &in);
+    replica_step(n, r, &(struct raft_input){.kind = RAFT_EVICTED, .log_index = index, .log_term = term});
 }
 
 static void compact_files(struct node *n, struct replica *r)
@@ -123,8 +122,7 @@ static void compact_files(struct node *n, struct replica *r)
         return;
     index = MAX(index, s.kept_index);
     r->compact.retry = false;
-    struct raft_input in = {.kind = RAFT_COMPACTED, .log_index = index};
-    replica_step(n, r, &in);
+    replica_step(n, r, &(struct raft_input){.kind = RAFT_COMPACTED, .log_index = index});
     out_effect(&n->out, &(struct node_effect){.kind = NODE_COMPACT, .replica = r->id, .index = index});
 }
 

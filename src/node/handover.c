@@ -18,14 +18,6 @@ struct aim {                   /* of one handover, as things are now */
 
 /* ---- whether it can be ---- */
 
-static const struct ctrl_member *member_of(const struct ctrl_group *g, uint64_t id)
-{
-    for (unsigned i = 0; i < g->n; i++)
-        if (g->members[i].id == id)
-            return &g->members[i];
-    return NULL;
-}
-
 static void refuse(struct ctrl_result *result, enum rgkv_err err, const char *before, uint64_t number, const char *after)
 {
     result->err = err;
@@ -48,7 +40,7 @@ static void check(const struct node *n, const struct replica *r, const struct ha
     }
     ret_aim->incarnation = g->incarnation;
     ret_aim->leader = h->gid ? ctrl_plan_leader(r->plan, v, h->gid, n->now_us, ret_aim->addr) : r->desc.member;
-    if (!member_of(g, h->member))
+    if (!ctrl_member_find(g->members, g->n, h->member))
         refuse(result, RGKV_NOT_FOUND, "the group has no member ", h->member, "");
     else if (ret_aim->leader == h->member)
         result->err = RGKV_OK;
@@ -62,8 +54,7 @@ static void check(const struct node *n, const struct replica *r, const struct ha
 
 static void transfer(struct node *n, struct replica *r, uint64_t member)
 {
-    struct raft_input in = {.kind = RAFT_TRANSFER, .peer = member};
-    replica_try_step(n, r, &in); /* not leading any more, or one is under way: who asked looks again */
+    replica_try_step(n, r, &(struct raft_input){.kind = RAFT_TRANSFER, .peer = member}); /* not leading any more, or one is under way: who asked looks again */
 }
 
 void handover_receive(struct node *n, const struct msg_transfer *t)

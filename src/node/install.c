@@ -223,8 +223,7 @@ void install_done(struct node *n, struct replica *r, const struct node_input *i)
         return;
     }
     r->state = REPLICA_RUNNING;
-    struct raft_input step = {.kind = RAFT_SNAPSHOT_INSTALLED, .log_index = in->index, .log_term = in->term, .config = &in->config};
-    replica_step(n, r, &step);
+    replica_step(n, r, &(struct raft_input){.kind = RAFT_SNAPSHOT_INSTALLED, .log_index = in->index, .log_term = in->term, .config = &in->config});
     node_event(n, "group %llu: installed a snapshot at %llu", (unsigned long long)r->desc.gid, (unsigned long long)in->index);
     ack(n, r, in, true, false);
     install_free(r);

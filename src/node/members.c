@@ -37,14 +37,6 @@ static bool wish_of(const struct node *n, const struct replica *r, struct wish *
     return ret_w->n > 0;
 }
 
-static const struct ctrl_member *wished(const struct wish *w, uint64_t id)
-{
-    for (unsigned i = 0; i < w->n; i++)
-        if (w->members[i].id == id)
-            return &w->members[i];
-    return NULL;
-}
-
 /* ---- who comes ---- */
 
 static void round_begin(const struct node *n, struct replica *r, uint64_t member)
@@ -144,7 +136,7 @@ static void member_out(struct raft_config *c, unsigned at)
 
 static bool goes(const struct wish *w, uint64_t id)
 {
-    const struct ctrl_member *m = wished(w, id);
+    const struct ctrl_member *m = ctrl_member_find(w->members, w->n, id);
     return !m || m->state == CTRL_MEMBER_LEAVING;
 }
 
@@ -186,8 +178,7 @@ void members_tick(struct node *n, struct replica *r)
     next.wish = w.version;
     if (!let_in(n, r, &w, &next) && !let_go(r, &w, &next))
         return;
-    struct raft_input in = {.kind = RAFT_CONFIG_PROPOSED, .config = &next};
-    replica_try_step(n, r, &in); /* one is under way, or nothing of this term is committed yet: again at the next look */
+    replica_try_step(n, r, &(struct raft_input){.kind = RAFT_CONFIG_PROPOSED, .config = &next}); /* one is under way, or nothing of this term is committed yet: again at the next look */
 }
 
 void members_wake(struct replica *r) { r->members.next_us = 0; }

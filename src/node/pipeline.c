@@ -70,14 +70,6 @@ bool pipeline_is_idle(const struct replica *r)
     return !r->pipeline.committing && !b->wal.must_sync && b->n_held == 0; /* a moved commit index alone waits, maybe for ever */
 }
 
-static void take_append(struct replica *r, const struct raft_ready *ready)
-{
-    if (!ready->n_append && !ready->hard_state_changed)
-        return;
-    wal_batch_add(&filling(r)->wal, ready->append, ready->n_append,
-                  ready->hard_state_changed ? &ready->hard_state : NULL, ready->must_sync);
-}
-
 void pipeline_take(struct node *n, struct replica *r, const struct raft_ready *ready)
 {
     for (unsigned i = 0; i < ready->n_messages; i++) {
@@ -85,7 +77,8 @@ void pipeline_take(struct node *n, struct replica *r, const struct raft_ready *r
         if (to)
             encode_message(n, r, &ready->messages[i], to);
     }
-    take_append(r, ready);
+    if (ready->n_append || ready->hard_state_changed)
+        wal_batch_add(&filling(r)->wal, ready->append, ready->n_append, ready->hard_state_changed ? &ready->hard_state : NULL, ready->must_sync);
     for (unsigned i = 0; i < ready->n_messages_after_sync; i++)
         hold(n, r, filling(r), &ready->messages_after_sync[i]);
 }
@@ -119,8 +112,7 @@ static void persisted(struct node *n, struct replica *r, struct batch *b)
     b->wal = (struct wal_batch){0};
     if (index == 0)
         return;
-    struct raft_input in = {.kind = RAFT_PERSISTED, .log_index = index, .log_term = term};
-    replica_step(n, r, &in);
+    replica_step(n, r, &(struct raft_input){.kind = RAFT_PERSISTED, .log_index = index, .log_term = term});
 }
 
 #define YIELD_GAP_US 5000000u /* where no disk has space the lead would go round and round */

@@ -23,7 +23,8 @@ void poll_tick(struct node *n);
 bool poll_take_reply(struct node *n, const struct msg *m);
 void poll_again(struct node *n);
 void poll_peer_ended(struct node *n, const char *addr);
-const char *poll_controller(const struct node *n); /* The address that this node polls. */
+const char *poll_controller(const struct node *n);       /* The address that this node polls. */
+bool poll_lists(const struct node *n, const char *addr); /* True if the manifest names this controller. */
 uint64_t poll_deadline_us(const struct node *n);
 
 #endif

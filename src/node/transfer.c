@@ -138,9 +138,8 @@ bool transfer_read_done(struct node *n, struct replica *r, uint64_t number)
 
 static void give_up(struct node *n, struct replica *r, struct outgoing *o)
 {
-    struct raft_input in = {.kind = RAFT_SNAPSHOT_FAILED, .peer = o->peer};
+    replica_try_step(n, r, &(struct raft_input){.kind = RAFT_SNAPSHOT_FAILED, .peer = o->peer}); /* It fails if this member no longer leads. */
     drop(r, o);
-    replica_try_step(n, r, &in); /* not leading any more */
 }
 
 void transfer_start(struct node *n, struct replica *r, uint64_t peer)
@@ -159,13 +158,6 @@ void transfer_start(struct node *n, struct replica *r, uint64_t peer)
     read_next(n, r, o);
 }
 
-static void arrived(struct node *n, struct replica *r, struct outgoing *o)
-{
-    struct raft_input in = {.kind = RAFT_SNAPSHOT_SENT, .peer = o->peer, .log_index = o->index};
-    drop(r, o);
-    replica_try_step(n, r, &in);
-}
-
 static bool acknowledges(const struct replica *r, const struct outgoing *o, const struct msg_snapshot_ack *a)
 {
     struct raft_status s;
@@ -180,7 +172,8 @@ void transfer_ack(struct node *n, struct replica *r, const struct msg *m)
     if (!o || !acknowledges(r, o, a))
         return;
     if (a->installed) {
-        arrived(n, r, o);
+        replica_try_step(n, r, &(struct raft_input){.kind = RAFT_SNAPSHOT_SENT, .peer = o->peer, .log_index = o->index});
+        drop(r, o);
     } else if (a->refused && !o->refused_us && a->next < o->number) {
         give_up(n, r, o); /* it was started again in the middle of it, and is not in want of space */
     } else if (a->refused) {

@@ -98,8 +98,7 @@ static bool restarts(struct start newest)
 static void P33_a_node_that_was_set_back_restarts_and_marks_its_replicas_old(void **state)
 {
     assert_true(restarts((struct start){.node = NODE, .number = 9, .boot = 20}));
-    assert_true(
-        restarts((struct start){.node = NODE, .number = 4, .boot = 20})); /* Same number, other process. */
+    assert_true(restarts((struct start){.node = NODE, .number = 4, .boot = 20})); /* Same number, other process. */
     assert_false(restarts((struct start){.node = NODE, .number = 3, .boot = 8}));
     assert_false(restarts((struct start){.node = NODE}));
     assert_false(restarts((struct start){.node = OTHER_NODE, .number = 9, .boot = 20}));

@@ -2,22 +2,14 @@
  * members, because they may run an older release. */
 #include "ctrl/plan/plan_state.h"
 
-static bool all_answer(const struct plan_round *r, const struct ctrl_group *g)
-{
-    for (unsigned i = 0; i < g->n; i++)
-        if (g->members[i].node && !plan_node_fresh(r->p, g->members[i].node, r->now_us))
-            return false;
-    return true;
-}
-
 static bool all_members_answer(const struct plan_round *r)
 {
-    struct ctrl_group ctl;
-    ctrl_view_controllers(r->v, &ctl);
-    bool all = all_answer(r, &ctl);
-    for (unsigned i = 0; all && i < r->v->n_groups; i++)
-        all = all_answer(r, &r->v->groups[i]);
-    return all;
+    struct ctrl_group g;
+    for (unsigned i = 0; ctrl_view_group_at(r->v, i, &g); i++)
+        for (unsigned k = 0; k < g.n; k++)
+            if (g.members[k].node && !plan_node_fresh(r->p, g.members[k].node, r->now_us))
+                return false;
+    return true;
 }
 
 void plan_format(struct plan_round *r)

@@ -32,33 +32,32 @@ static void propose(struct plan_round *r, uint64_t node, bool unreachable)
 
 static bool has_members(const struct ctrl_view *v, uint64_t node)
 {
-    struct ctrl_group ctl;
-    ctrl_view_controllers(v, &ctl);
-    bool has = ctrl_group_has_node(&ctl, node);
-    for (unsigned i = 0; !has && i < v->n_groups; i++)
-        has = ctrl_group_has_node(&v->groups[i], node);
-    return has;
+    struct ctrl_group g;
+    for (unsigned i = 0; ctrl_view_group_at(v, i, &g); i++)
+        if (ctrl_group_has_node(&g, node))
+            return true;
+    return false;
 }
 
 static void check_members(struct plan_round *r, const struct ctrl_group *g)
 {
     for (unsigned i = 0; i < g->n; i++)
-        if (plan_silent_us(r->p, g->members[i].node, r->now_us) >= UNREACHABLE_US && !find_unreachable(r->p, g->members[i].node))
+        if (plan_silent_us(r->p, g->members[i].node, r->now_us) >= UNREACHABLE_US &&
+            !find_unreachable(r->p, g->members[i].node))
             propose(r, g->members[i].node, true);
 }
 
 /* r->p->unreachable must be a current copy of the controller's list. */
 void plan_unreachable(struct plan_round *r)
 {
-    struct ctrl_group ctl;
+    struct ctrl_group g;
     if (r->v->format < FORMAT_BOOT_EPOCHS)
         return;
-    ctrl_view_controllers(r->v, &ctl);
-    check_members(r, &ctl);
-    for (unsigned i = 0; i < r->v->n_groups; i++)
-        check_members(r, &r->v->groups[i]);
+    for (unsigned i = 0; ctrl_view_group_at(r->v, i, &g); i++)
+        check_members(r, &g);
     for (unsigned i = 0; i < r->p->n_unreachable; i++)
-        if (plan_node_fresh(r->p, r->p->unreachable[i].node, r->now_us) || !has_members(r->v, r->p->unreachable[i].node))
+        if (plan_node_fresh(r->p, r->p->unreachable[i].node, r->now_us) ||
+            !has_members(r->v, r->p->unreachable[i].node))
             propose(r, r->p->unreachable[i].node, false);
 }
 

@@ -9,13 +9,7 @@ static void print_members(const struct ctrl_group *g, struct buf *out)
 
 static bool same_group(const struct ctrl_group *a, const struct ctrl_group *b) { return b && a->incarnation == b->incarnation; }
 
-static const struct ctrl_member *member_in(const struct ctrl_group *g, uint64_t id)
-{
-    for (unsigned i = 0; g && i < g->n; i++)
-        if (g->members[i].id == id)
-            return &g->members[i];
-    return NULL;
-}
+static const struct ctrl_member *member_in(const struct ctrl_group *g, uint64_t id) { return g ? ctrl_member_find(g->members, g->n, id) : NULL; }
 
 static void print_member(const struct ctrl_group *g, const struct ctrl_member *m, const char *state, struct buf *out)
 {

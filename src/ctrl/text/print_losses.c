@@ -5,16 +5,6 @@
 
 #include <stdio.h>
 
-/* Index 0 is the controller. Returns false after the last group. */
-static bool group_at(const struct ctrl_view *v, unsigned i, struct ctrl_group *ret_g)
-{
-    if (i == 0)
-        ctrl_view_controllers(v, ret_g);
-    else if (i <= v->n_groups)
-        *ret_g = v->groups[i - 1];
-    return i <= v->n_groups;
-}
-
 static void put_name(uint64_t gid, struct buf *out)
 {
     if (gid)
@@ -43,7 +33,7 @@ static const struct ctrl_member *member_of(const struct ctrl_group *g, uint64_t 
 static bool in_earlier_group(const struct ctrl_view *v, uint64_t node, unsigned group)
 {
     struct ctrl_group g;
-    for (unsigned i = 0; i < group && group_at(v, i, &g); i++)
+    for (unsigned i = 0; i < group && ctrl_view_group_at(v, i, &g); i++)
         if (member_of(&g, node))
             return true;
     return false;
@@ -53,7 +43,7 @@ static bool in_earlier_group(const struct ctrl_view *v, uint64_t node, unsigned 
 static void each_loss(struct loss *l, void (*print)(const struct loss *l, struct buf *out), struct buf *out)
 {
     struct ctrl_group g;
-    for (unsigned i = 0; group_at(l->v, i, &g); i++)
+    for (unsigned i = 0; ctrl_view_group_at(l->v, i, &g); i++)
         for (unsigned k = 0; k < g.n; k++) {
             const struct ctrl_member *m = &g.members[k];
             l->silent_us = plan_silent_us(l->p, m->node, l->now_us);
@@ -78,7 +68,7 @@ static bool is_being_replaced(const struct ctrl_group *g, uint64_t member)
 static void print_commands(const struct loss *l, const char *before, struct buf *out)
 {
     struct ctrl_group g;
-    for (unsigned i = 0; group_at(l->v, i, &g); i++) {
+    for (unsigned i = 0; ctrl_view_group_at(l->v, i, &g); i++) {
         const struct ctrl_member *m = member_of(&g, l->node);
         if (!m || is_being_replaced(&g, m->id) || !plan_leader(l->p, &g, l->now_us).replica)
             continue;
@@ -130,7 +120,7 @@ static void put_loss(const struct loss *l, struct buf *out)
     struct ctrl_group g;
     const char *comma = "";
     buf_printf(out, "lost %s silent_us=%lu groups=", l->addr, l->silent_us);
-    for (unsigned i = 0; group_at(l->v, i, &g); i++)
+    for (unsigned i = 0; ctrl_view_group_at(l->v, i, &g); i++)
         if (member_of(&g, l->node)) {
             buf_printf(out, "%s", comma);
             put_name(g.gid, out);
@@ -147,7 +137,7 @@ void ctrl_print_losses(const struct ctrl_view *v, const struct ctrl_plan *p, uin
     struct ctrl_group g;
     if (!ctrl_plan_settled_in(p, now_us))
         return;
-    for (unsigned i = 0; group_at(v, i, &g); i++) {
+    for (unsigned i = 0; ctrl_view_group_at(v, i, &g); i++) {
         struct plan_leader leader = plan_leader(p, &g, now_us);
         struct plan_strength s = plan_strength(&leader);
         buf_printf(out, "survives ");
