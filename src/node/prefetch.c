@@ -11,7 +11,13 @@
  *
  *   - The cache does not keep the rows: a request misses the same rows twice, or has made ATTEMPTS_MAX attempts.
  *   - Too many entries wait to be applied (apply_must_go_on in apply.c).
- *   - A command needs one of the few rows that its miss list does not name (kv/cold.c). */
+ *   - The rows are not on a miss list (kv/cold.c). tests/sim/cache.c fails a run for any but these:
+ *       - rows of the controller
+ *       - rows of a moving shard, and the old values of those that change during the move
+ *       - rows of the steps of a cross-shard rename, including the file that is sent
+ *       - rows of the garbage collection that its probe leaves out
+ *       - the ancestors of a renamed directory's target; before FORMAT_DIR_PREFIXES, everything below the directory
+ *       - the chunk at the old end of a value that a patch truncates or extends */
 #include "node/internal.h"
 
 #define JOBS_MAX 4u         /* For one node. These and the long jobs must leave threads of the pool for the logs. */
