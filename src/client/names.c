@@ -1,6 +1,7 @@
-/* Where the contents of renamed top-level directories are: they may be in another shard than their name (kv/cross/redirect.c). The name's shard tells the
- * client so, and this cache keeps the answer, so that the next request goes there at once. An entry that is out of date costs one more request. Files
- * that a request names by number are kept by that number, for another file may have their name by now. */
+/* A cache of redirects. The contents of a renamed top-level directory may be in another shard than its name
+ * (kv/cross/pointer.c). The name's shard replies with a redirect, and the cache sends later requests straight to the
+ * right shard. A stale entry costs one more request. A file that a request names by inode number is cached under that
+ * number, because its name may belong to another file by now. */
 #include "client/engine.h"
 
 #include <stdio.h>
@@ -83,8 +84,9 @@ void names_learn(struct client *c, struct kv_request *q, uint32_t shard)
     HASH_ADD_KEYPTR(hh, c->names, n->text, top.len, n);
 }
 
-/* The cache may have led past the shard that knows the file, or that has its old version. And a path leads nowhere once its top-level directory has
- * another name. So the shard of the key is tried, and then the shard in which the file was made. */
+/* The cache may have bypassed the shard that knows the file or has its old version. A path also becomes invalid when
+ * its top-level directory is renamed. So the search tries the key's shard, and then the shard in which the file was
+ * created. */
 bool names_search(const struct client *c, struct request *r, enum rgkv_err err, uint32_t *ret_shard)
 {
     const struct kv_request *q = &r->kv;
