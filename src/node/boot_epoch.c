@@ -24,19 +24,19 @@
 #define ANNOUNCE_GAP_US 500000u
 #define SILENT_US 2500000u /* Silence of the controllers. It exceeds the hold time of a poll. */
 
-static uint32_t tag_of(const struct start *s)
+static uint32_t tag_of(const struct boot_epoch *s)
 {
     const uint64_t of[] = {s->number, s->boot};
-    return (uint32_t)(hash64(bytes_of(of, sizeof(of))) & START_MARK_MAX) | 1;
+    return (uint32_t)(hash64(bytes_of(of, sizeof(of))) & EPOCH_TAG_MAX) | 1;
 }
 
 /* This node's epoch is the first in the manifest. */
-static struct start *own_epoch(struct node *n) { return n->manifest.n_starts ? &n->manifest.starts[0] : NULL; }
+static struct boot_epoch *own_epoch(struct node *n) { return n->manifest.n_epochs ? &n->manifest.epochs[0] : NULL; }
 
 static unsigned index_of(const struct node *n, uint64_t node)
 {
     unsigned i = 0;
-    while (i < n->manifest.n_starts && n->epochs.peers[i].node != node)
+    while (i < n->manifest.n_epochs && n->epochs.peers[i].node != node)
         i++;
     return i;
 }
@@ -46,12 +46,12 @@ static unsigned index_of(const struct node *n, uint64_t node)
 static void advance(struct node *n, uint64_t above)
 {
     struct manifest *m = &n->manifest;
-    struct start *s = &m->starts[0];
-    *s = (struct start){.node = m->node,
-                        .number = MAX(m->n_starts ? s->number : 0, above) + 1,
-                        .boot = n->options.boot | 1};
+    struct boot_epoch *s = &m->epochs[0];
+    *s = (struct boot_epoch){.node = m->node,
+                             .number = MAX(m->n_epochs ? s->number : 0, above) + 1,
+                             .boot = n->options.boot | 1};
     memcpy(s->addr, m->addr, sizeof(s->addr));
-    m->n_starts = MAX(m->n_starts, 1u);
+    m->n_epochs = MAX(m->n_epochs, 1u);
     n->epochs.peers[0].node = m->node;
     n->epochs.renew_us = n->now_us + RENEW_US;
     n->epochs.saving = true;
@@ -62,9 +62,9 @@ void boot_epoch_begin(struct node *n)
 {
     if (n->manifest.format < FORMAT_BOOT_EPOCHS)
         return;
-    for (unsigned i = 0; i < n->manifest.n_starts; i++) {
-        n->epochs.peers[i].node = n->manifest.starts[i].node;
-        n->epochs.peers[i].tag = tag_of(&n->manifest.starts[i]);
+    for (unsigned i = 0; i < n->manifest.n_epochs; i++) {
+        n->epochs.peers[i].node = n->manifest.epochs[i].node;
+        n->epochs.peers[i].tag = tag_of(&n->manifest.epochs[i]);
     }
     advance(n, 0);
 }
@@ -74,7 +74,7 @@ void boot_epoch_begin(struct node *n)
 static struct msg message(const struct node *n)
 {
     return (struct msg){.kind = MSG_BOOT_EPOCHS,
-                        .starts = {.node = n->manifest.node, .n = n->manifest.n_starts, .starts = n->manifest.starts}};
+                        .epochs = {.node = n->manifest.node, .n = n->manifest.n_epochs, .epochs = n->manifest.epochs}};
 }
 
 static bool may_announce(const struct node *n) { return n->epochs.tag && !n->epochs.saving; }
@@ -98,7 +98,7 @@ static void announce_to(struct node *n, const char *addr)
 static void announce_to_unknown(struct node *n, const struct raft_config *c)
 {
     for (unsigned i = 0; i < c->n; i++)
-        if (index_of(n, c->members[i].node) == n->manifest.n_starts)
+        if (index_of(n, c->members[i].node) == n->manifest.n_epochs)
             announce_to(n, c->members[i].addr);
 }
 
@@ -106,9 +106,9 @@ static void announce_to_unknown(struct node *n, const struct raft_config *c)
 static void announce_to_all(struct node *n)
 {
     n->epochs.announce_next_us = n->now_us + ANNOUNCE_GAP_US;
-    for (unsigned i = 1; i < n->manifest.n_starts; i++)
-        if (n->epochs.peers[i].acked != n->manifest.starts[0].number)
-            announce_to(n, n->manifest.starts[i].addr);
+    for (unsigned i = 1; i < n->manifest.n_epochs; i++)
+        if (n->epochs.peers[i].acked != n->manifest.epochs[0].number)
+            announce_to(n, n->manifest.epochs[i].addr);
     for (unsigned i = 0; i < n->n_replicas; i++)
         if (n->replicas[i]->state == REPLICA_RUNNING)
             announce_to_unknown(n, raft_config(n->replicas[i]->raft));
@@ -174,23 +174,23 @@ static bool shares_group(const struct node *n, uint64_t node)
 static unsigned allocate_index(struct node *n)
 {
     struct manifest *m = &n->manifest;
-    if (m->n_starts < BOOT_EPOCHS_MAX)
-        return m->n_starts++;
-    for (unsigned i = 1; i < m->n_starts; i++)
-        if (!shares_group(n, m->starts[i].node))
+    if (m->n_epochs < BOOT_EPOCHS_MAX)
+        return m->n_epochs++;
+    for (unsigned i = 1; i < m->n_epochs; i++)
+        if (!shares_group(n, m->epochs[i].node))
             return i;
     return BOOT_EPOCHS_MAX;
 }
 
-static void learn(struct node *n, const struct start *s, bool first_hand)
+static void learn(struct node *n, const struct boot_epoch *s, bool first_hand)
 {
     unsigned at = index_of(n, s->node);
-    bool known = at < n->manifest.n_starts;
+    bool known = at < n->manifest.n_epochs;
     if (!known && !first_hand && !shares_group(n, s->node))
         return;
     if (!known && (at = allocate_index(n)) == BOOT_EPOCHS_MAX)
         return;
-    struct start *k = &n->manifest.starts[at];
+    struct boot_epoch *k = &n->manifest.epochs[at];
     if (!known || s->number > k->number) {
         bool renewed = known && k->boot == s->boot;
         n->epochs.peers[at] = (struct peer_epoch){.node = s->node,
@@ -209,7 +209,7 @@ static void learn(struct node *n, const struct start *s, bool first_hand)
 
 /* This node's replicas may have lost acknowledged entries and votes. They never send again, although the other nodes
  * accept the node's next epoch. */
-static void set_back(struct node *n, const struct start *newer)
+static void set_back(struct node *n, const struct boot_epoch *newer)
 {
     struct manifest *m = &n->manifest;
     if (n->epochs.set_back)
@@ -229,7 +229,7 @@ static void set_back(struct node *n, const struct start *newer)
 
 /* True if `s` is later than `mine`, or has the same number from another process. `mine` is NULL before the first
  * epoch. */
-static bool is_newer(const struct start *s, const struct start *mine)
+static bool is_newer(const struct boot_epoch *s, const struct boot_epoch *mine)
 {
     if (!mine || MUTANT(set_back_counts))
         return !mine && s->number > 0;
@@ -238,13 +238,13 @@ static bool is_newer(const struct start *s, const struct start *mine)
 
 void boot_epoch_receive(struct node *n, uint64_t conn, const struct msg *msg)
 {
-    const struct msg_boot_epochs *m = &msg->starts;
-    const struct start *mine = own_epoch(n);
+    const struct msg_boot_epochs *m = &msg->epochs;
+    const struct boot_epoch *mine = own_epoch(n);
     bool known = false;
     if (is_recovering(n)) /* The groups must first drop the lost nodes. */
         return;
     for (unsigned i = 0; i < m->n; i++) {
-        const struct start *s = &m->starts[i];
+        const struct boot_epoch *s = &m->epochs[i];
         if (s->node != n->manifest.node) {
             if (mine && s->node)
                 learn(n, s, s->node == m->node);
@@ -266,23 +266,23 @@ void boot_epoch_receive(struct node *n, uint64_t conn, const struct msg *msg)
 
 #define LOST_INCREMENT (UINT64_C(1) << 32) /* No node starts so often. */
 
-static struct start *epoch_at(struct manifest *m, const char *addr)
+static struct boot_epoch *epoch_at(struct manifest *m, const char *addr)
 {
-    for (unsigned i = 0; i < m->n_starts; i++)
-        if (strcmp(m->starts[i].addr, addr) == 0)
-            return &m->starts[i];
+    for (unsigned i = 0; i < m->n_epochs; i++)
+        if (strcmp(m->epochs[i].addr, addr) == 0)
+            return &m->epochs[i];
     return NULL;
 }
 
 static void print_known(const struct manifest *m, struct buf *why)
 {
-    for (unsigned i = 0; i < m->n_starts; i++)
-        buf_printf(why, "%s%s", i ? ", " : "", m->starts[i].addr);
+    for (unsigned i = 0; i < m->n_epochs; i++)
+        buf_printf(why, "%s%s", i ? ", " : "", m->epochs[i].addr);
 }
 
 enum rgkv_err node_give_up(struct manifest *m, char addrs[][ADDR_BYTES_MAX], unsigned n, struct buf *why)
 {
-    struct start *lost[MEMBERS_MAX];
+    struct boot_epoch *lost[MEMBERS_MAX];
     ASSERT(n <= MEMBERS_MAX);
     for (unsigned i = 0; i < n; i++) {
         lost[i] = epoch_at(m, addrs[i]);
@@ -293,7 +293,7 @@ enum rgkv_err node_give_up(struct manifest *m, char addrs[][ADDR_BYTES_MAX], uns
         return RGKV_NOT_FOUND;
     }
     for (unsigned i = 0; i < n; i++)
-        if (lost[i]->boot && lost[i] != &m->starts[0]) {
+        if (lost[i]->boot && lost[i] != &m->epochs[0]) {
             lost[i]->boot = 0;
             lost[i]->number += MUTANT(lost_counts) ? 0 : LOST_INCREMENT;
         }
@@ -305,7 +305,7 @@ enum rgkv_err node_give_up(struct manifest *m, char addrs[][ADDR_BYTES_MAX], uns
 bool boot_epoch_is_lost(const struct node *n, uint64_t node)
 {
     unsigned at = index_of(n, node);
-    return at > 0 && at < n->manifest.n_starts && !n->manifest.starts[at].boot;
+    return at > 0 && at < n->manifest.n_epochs && !n->manifest.epochs[at].boot;
 }
 
 /* ---- admission of raft messages ---- */
@@ -314,7 +314,7 @@ bool boot_epoch_admit(struct node *n, uint64_t node, uint64_t conn, uint32_t tag
 {
     unsigned at = index_of(n, node);
     struct peer_epoch *k = &n->epochs.peers[at];
-    bool known = node && at < n->manifest.n_starts;
+    bool known = node && at < n->manifest.n_epochs;
     if (MUTANT(set_back_counts))
         return true;
     if (known ? k->tag == tag || (k->previous_tag == tag && tag && n->now_us < k->previous_until_us) : !tag)
@@ -330,5 +330,5 @@ bool boot_epoch_admit(struct node *n, uint64_t node, uint64_t conn, uint32_t tag
 const char *boot_epoch_addr(const struct node *n, uint64_t node)
 {
     unsigned at = index_of(n, node);
-    return node && at < n->manifest.n_starts && n->epochs.peers[at].addr_fresh ? n->manifest.starts[at].addr : NULL;
+    return node && at < n->manifest.n_epochs && n->epochs.peers[at].addr_fresh ? n->manifest.epochs[at].addr : NULL;
 }

@@ -4,7 +4,7 @@
 
 #include "node/node.h"
 
-struct peer_epoch { /* The volatile state for the entry of manifest.starts with the same index. */
+struct peer_epoch { /* The volatile state for the entry of manifest.epochs with the same index. */
     uint64_t node;
     uint32_t tag;          /* Hash of the epoch. The peer's raft messages carry it. */
     uint32_t previous_tag; /* The same process's tag before a renewal. It is valid until previous_until_us. */

@@ -53,7 +53,7 @@ static void put_node(const struct node *n, struct rows *to)
 {
     const struct metrics *m = &n->metrics;
     put(to, 0, CTRL_METRIC_DROPPED, 0, n->dropped);
-    put(to, 0, CTRL_METRIC_START, 0, n->epochs.tag ? n->manifest.starts[0].number : 0);
+    put(to, 0, CTRL_METRIC_START, 0, n->epochs.tag ? n->manifest.epochs[0].number : 0);
     for (unsigned i = 0; i < m->n_outside; i++)
         put(to, 0, m->outside[i].id, m->outside[i].label, m->outside[i].value);
     for (unsigned op = 0; op < METRICS_OPS; op++)

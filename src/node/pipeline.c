@@ -15,7 +15,7 @@ static void encode_message(struct node *n, struct replica *r, const struct raft_
 {
     struct msg wire = {
         .kind = MSG_RAFT, .cluster = n->manifest.cluster,
-        .raft = {.envelope = {r->desc.gid, r->desc.incarnation, r->desc.member, m->to}, .start = n->epochs.tag,
+        .raft = {.envelope = {r->desc.gid, r->desc.incarnation, r->desc.member, m->to}, .epoch_tag = n->epochs.tag,
                  .full = n->epochs.tag && replica_disk_full(n, r), .message = *m},
     };
     msg_encode(&wire, to);

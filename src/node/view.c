@@ -32,7 +32,7 @@ static void learn_format(struct node *n)
     if (n->manifest.format >= n->view.format)
         return;
     n->manifest.format = n->view.format;
-    if (!n->manifest.n_starts)
+    if (!n->manifest.n_epochs)
         boot_epoch_begin(n);
     if (n->view.format > FORMAT_FIRST)
         node_save_manifest(n);

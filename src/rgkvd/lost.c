@@ -137,7 +137,7 @@ enum rgkv_err lost_note(struct vfs *v, const struct options *o, struct buf *out,
     char lost[MEMBERS_MAX][ADDR_BYTES_MAX];
     memcpy(lost, o->lost, sizeof(lost));
     enum rgkv_err err = datadir_open(v, o->data, m, why);
-    if (!err && !m->n_starts) {
+    if (!err && !m->n_epochs) {
         buf_printf(why, "%s",
                    m->cluster ? "this works only after all nodes of the cluster were upgraded from release 0.1.0"
                               : "--data names no directory of a node that belongs to a cluster");

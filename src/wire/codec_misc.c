@@ -70,32 +70,32 @@ const struct codec codec_transfer = {
     .decode = transfer_decode,
 };
 
-static void starts_rows(const struct msg *m, unsigned ret_rows[SHAPE_TABLES_MAX]) { ret_rows[0] = m->starts.n; }
+static void epochs_rows(const struct msg *m, unsigned ret_rows[SHAPE_TABLES_MAX]) { ret_rows[0] = m->epochs.n; }
 
-static void starts_encode(const struct msg *m, struct body_out *o)
+static void epochs_encode(const struct msg *m, struct body_out *o)
 {
-    put_number(o, m->starts.node);
-    for (unsigned i = 0; i < m->starts.n; i++)
-        put_start(o, 0, &m->starts.starts[i]);
+    put_number(o, m->epochs.node);
+    for (unsigned i = 0; i < m->epochs.n; i++)
+        put_boot_epoch(o, 0, &m->epochs.epochs[i]);
 }
 
-static void starts_decode(struct body_in *in, struct msg *m)
+static void epochs_decode(struct body_in *in, struct msg *m)
 {
     unsigned n = in->rows[0];
-    m->starts.node = take_number(in);
-    struct start *starts = take_array(in, n, sizeof(*starts));
-    for (unsigned i = 0; starts && i < n; i++)
-        take_start(in, 0, &starts[i]);
-    m->starts.starts = starts;
-    m->starts.n = starts ? n : 0;
+    m->epochs.node = take_number(in);
+    struct boot_epoch *epochs = take_array(in, n, sizeof(*epochs));
+    for (unsigned i = 0; epochs && i < n; i++)
+        take_boot_epoch(in, 0, &epochs[i]);
+    m->epochs.epochs = epochs;
+    m->epochs.n = epochs ? n : 0;
 }
 
-const struct codec codec_starts = {
+const struct codec codec_boot_epochs = {
     .name = "STARTS",
     .struct_bytes = sizeof(struct msg_boot_epochs),
     .shape = {.numbers = 1, .n_tables = 1, .tables = {{.columns = START_COLUMNS, .rows_max = BOOT_EPOCHS_MAX}}},
     .bulk_max = BOOT_EPOCHS_MAX * ADDR_BYTES_MAX,
-    .rows = starts_rows,
-    .encode = starts_encode,
-    .decode = starts_decode,
+    .rows = epochs_rows,
+    .encode = epochs_encode,
+    .decode = epochs_decode,
 };

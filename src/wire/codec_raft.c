@@ -79,8 +79,8 @@ static void raft_encode(const struct msg *m, struct body_out *o)
     const struct raft_message *r = &m->raft.message;
     ASSERT(r->n_entries == 0 || r->kind == RAFT_APPEND);
     put_envelope(o, &m->raft.envelope);
-    ASSERT(m->raft.start <= START_MARK_MAX);
-    put_raft_message(o, r, m->raft.full | m->raft.start << 1);
+    ASSERT(m->raft.epoch_tag <= EPOCH_TAG_MAX);
+    put_raft_message(o, r, m->raft.full | m->raft.epoch_tag << 1);
     for (unsigned i = 0; i < r->n_entries; i++) {
         ASSERT(r->entries[i].index == r->log_index + 1 + i);
         put_entry(o, &r->entries[i]);
@@ -107,7 +107,7 @@ static void raft_decode(struct body_in *in, struct msg *m)
     take_envelope(in, &m->raft.envelope);
     uint32_t above = take_raft_message(in, r);
     m->raft.full = above & 1;
-    m->raft.start = above >> 1;
+    m->raft.epoch_tag = above >> 1;
     unsigned n = in->rows[TABLE_ENTRIES];
     in_refuse(in, n != 0 && r->kind != RAFT_APPEND);
     in_refuse(in, r->log_index > UINT64_MAX - n);

@@ -62,7 +62,7 @@ static void poll_encode(const struct msg *m, struct body_out *o)
     const struct ctrl_report *r = report_of(m);
     put_number(o, m->poll.version);
     put_number(o, m->poll.hold_us);
-    put_pair(o, m->poll.has_report, m->poll.brief);
+    put_pair(o, m->poll.has_report, m->poll.delta);
     put_number(o, r->node);
     put_text(o, r->addr);
     put_text(o, r->version);
@@ -170,7 +170,7 @@ static void poll_decode(struct body_in *in, struct msg *m)
     m->poll.hold_us = take_number(in);
     uint64_t flags = take_number(in);
     m->poll.has_report = in_bool(in, (uint32_t)flags);
-    m->poll.brief = in_bool(in, flags >> 32);
+    m->poll.delta = in_bool(in, flags >> 32);
     take_report(in, &m->poll.report);
     in_refuse(in, !m->poll.has_report && !report_empty(&m->poll.report));
 }
@@ -297,7 +297,7 @@ static void take_group(struct body_in *in, struct ctrl_group *g)
         take_member(in, &g->members[i]);
 }
 
-/* Returns its number in a brief view. */
+/* Returns its number in a delta view. */
 static uint32_t take_shard(struct body_in *in, struct ctrl_shard *s)
 {
     const uint64_t *row = take_row(in, TABLE_SHARDS);

@@ -41,8 +41,8 @@ void take_ctrl_command(struct body_in *in, struct ctrl_command *c);
 void put_raft_member(struct body_out *o, unsigned table, const struct raft_member *m);
 void take_raft_member(struct body_in *in, unsigned table, struct raft_member *m);
 #define START_COLUMNS 4
-void put_start(struct body_out *o, unsigned table, const struct start *s);
-void take_start(struct body_in *in, unsigned table, struct start *s);
+void put_boot_epoch(struct body_out *o, unsigned table, const struct boot_epoch *s);
+void take_boot_epoch(struct body_in *in, unsigned table, struct boot_epoch *s);
 #define FOUNDING_NUMBERS 3
 void put_founding(struct body_out *o, unsigned table, const struct founding *f);
 void take_founding(struct body_in *in, unsigned table, struct founding *f);

@@ -109,16 +109,16 @@ void take_raft_member(struct body_in *in, unsigned table, struct raft_member *m)
     take_row_text(in, row[2] >> 32, m->addr, sizeof(m->addr));
 }
 
-void put_start(struct body_out *o, unsigned table, const struct start *s)
+void put_boot_epoch(struct body_out *o, unsigned table, const struct boot_epoch *s)
 {
     uint32_t addr_len = put_row_text(o, s->addr);
     put_row(o, table, (uint64_t[START_COLUMNS]){s->node, s->number, s->boot, addr_len});
 }
 
-void take_start(struct body_in *in, unsigned table, struct start *s)
+void take_boot_epoch(struct body_in *in, unsigned table, struct boot_epoch *s)
 {
     const uint64_t *row = take_row(in, table);
-    *s = (struct start){.node = row[0], .number = row[1], .boot = row[2]};
+    *s = (struct boot_epoch){.node = row[0], .number = row[1], .boot = row[2]};
     take_row_text(in, row[3], s->addr, sizeof(s->addr));
 }
 

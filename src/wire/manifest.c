@@ -4,7 +4,7 @@
  *    16  u64 XXH3 of bytes 0..15, seeding XXH3 of the rest   24  tpl image, then bulk
  *
  * A newer format than 1 stands where release 0.1.0 wants a 0: it says that the manifest is of another release (base/format.h). Since
- * FORMAT_BOOT_EPOCHS there is a table of starts, and a replica has more flags.
+ * FORMAT_BOOT_EPOCHS there is a table of boot epochs, and a replica has more flags.
  * One table has all members: first the controller's founding ones, then each replica's in order. */
 #include "wire/fields.h"
 
@@ -14,7 +14,7 @@
 
 static const uint8_t magic[4] = {'R', 'G', 'K', 'M'};
 
-enum { TABLE_MEMBERS, TABLE_CONTROLLERS, TABLE_REPLICAS, TABLE_STARTS };
+enum { TABLE_MEMBERS, TABLE_CONTROLLERS, TABLE_REPLICAS, TABLE_EPOCHS };
 enum { FLAG_BLANK = 1, FLAG_OLD = 2, FLAG_ALONE = 4, FLAGS_ALL = 7 };
 
 #define TABLES                                                                                                    \
@@ -22,10 +22,10 @@ enum { FLAG_BLANK = 1, FLAG_OLD = 2, FLAG_ALONE = 4, FLAGS_ALL = 7 };
     [TABLE_CONTROLLERS] = {.columns = 1, .rows_max = MEMBERS_MAX},                                                \
     [TABLE_REPLICAS] = {.columns = 5, .rows_max = REPLICAS_MAX}
 static const struct shape shape_first = {.numbers = 4 + FOUNDING_NUMBERS, .n_tables = 3, .tables = {TABLES}};
-static const struct shape shape_with_starts = {
-    .numbers = 4 + FOUNDING_NUMBERS, .n_tables = 4, .tables = {TABLES, [TABLE_STARTS] = {.columns = START_COLUMNS, .rows_max = BOOT_EPOCHS_MAX}}};
+static const struct shape shape_with_epochs = {
+    .numbers = 4 + FOUNDING_NUMBERS, .n_tables = 4, .tables = {TABLES, [TABLE_EPOCHS] = {.columns = START_COLUMNS, .rows_max = BOOT_EPOCHS_MAX}}};
 
-static const struct shape *shape_of(uint32_t format) { return format >= FORMAT_BOOT_EPOCHS ? &shape_with_starts : &shape_first; }
+static const struct shape *shape_of(uint32_t format) { return format >= FORMAT_BOOT_EPOCHS ? &shape_with_epochs : &shape_first; }
 
 static uint64_t manifest_checksum(struct bytes file)
 {
@@ -49,7 +49,7 @@ static void manifest_rows(const struct manifest *m, unsigned ret_rows[SHAPE_TABL
         ret_rows[TABLE_MEMBERS] += m->replicas[i].founding.n;
     ret_rows[TABLE_CONTROLLERS] = m->n_controllers;
     ret_rows[TABLE_REPLICAS] = m->n_replicas;
-    ret_rows[TABLE_STARTS] = m->format >= FORMAT_BOOT_EPOCHS ? m->n_starts : 0;
+    ret_rows[TABLE_EPOCHS] = m->format >= FORMAT_BOOT_EPOCHS ? m->n_epochs : 0;
 }
 
 static void put_replica(struct body_out *o, const struct manifest_replica *r)
@@ -72,8 +72,8 @@ static void put_manifest(struct body_out *o, const struct manifest *m)
         put_row(o, TABLE_CONTROLLERS, (uint64_t[]){put_row_text(o, m->controllers[i])});
     for (unsigned i = 0; i < m->n_replicas; i++)
         put_replica(o, &m->replicas[i]);
-    for (unsigned i = 0; m->format >= FORMAT_BOOT_EPOCHS && i < m->n_starts; i++)
-        put_start(o, TABLE_STARTS, &m->starts[i]);
+    for (unsigned i = 0; m->format >= FORMAT_BOOT_EPOCHS && i < m->n_epochs; i++)
+        put_boot_epoch(o, TABLE_EPOCHS, &m->epochs[i]);
 }
 
 void manifest_encode(const struct manifest *m, struct buf *out)
@@ -127,9 +127,9 @@ static void take_manifest(struct body_in *in, struct manifest *m)
     m->n_replicas = in->rows[TABLE_REPLICAS];
     for (unsigned i = 0; i < m->n_replicas && in->ok; i++)
         take_replica(in, m->format, &m->replicas[i]);
-    m->n_starts = m->format >= FORMAT_BOOT_EPOCHS ? in->rows[TABLE_STARTS] : 0;
-    for (unsigned i = 0; i < m->n_starts && in->ok; i++)
-        take_start(in, TABLE_STARTS, &m->starts[i]);
+    m->n_epochs = m->format >= FORMAT_BOOT_EPOCHS ? in->rows[TABLE_EPOCHS] : 0;
+    for (unsigned i = 0; i < m->n_epochs && in->ok; i++)
+        take_boot_epoch(in, TABLE_EPOCHS, &m->epochs[i]);
 }
 
 static bool manifest_open(struct bytes file, uint32_t *ret_format, struct bytes *ret_image, struct bytes *ret_bulk)

@@ -22,7 +22,7 @@ static const struct codec *const codecs[MSG_KIND_COUNT] = {
     [MSG_FOUND_ACK] = &codec_found_ack,
     [MSG_REFUSED] = &codec_refused,
     [MSG_TRANSFER] = &codec_transfer,
-    [MSG_BOOT_EPOCHS] = &codec_starts,
+    [MSG_BOOT_EPOCHS] = &codec_boot_epochs,
 };
 
 static const struct codec *codec_of(unsigned kind) { return kind < MSG_KIND_COUNT ? codecs[kind] : NULL; }

@@ -28,7 +28,7 @@
 
 /* Bounds of what travels that limits.h does not know. */
 #define VIEW_TOMBSTONES_MAX 2047u           /* a view carries the first so many: the others come when those are buried */
-#define START_MARK_MAX ((1u << 29) - 1)
+#define EPOCH_TAG_MAX ((1u << 29) - 1)
 #define BOOT_EPOCHS_MAX 256u                     /* of the nodes that one node has groups with */
 #define REPORT_SHARDS_MAX (3 * NSHARDS_MAX) /* of all replicas of a report; see codec_view.c for what happens beyond */
 
@@ -53,7 +53,7 @@ enum msg_kind {
     MSG_FOUND_ACK,
     MSG_REFUSED,        /* any request: why it was not even looked at */
     MSG_TRANSFER,       /* controller's leader -> node of a group's leader: hand leadership over; no answer, the next report tells */
-    MSG_BOOT_EPOCHS,         /* node -> node, since FORMAT_BOOT_EPOCHS: the newest starts that it knows of; answered if its receiver's newest is not among them */
+    MSG_BOOT_EPOCHS,         /* node -> node, since FORMAT_BOOT_EPOCHS: the newest boot epochs that it knows of; answered if its receiver's newest is not among them */
     MSG_KIND_COUNT
 };
 
@@ -70,7 +70,7 @@ struct msg_envelope {             /* P1, P3: all compared, a mismatch is dropped
 
 struct msg_raft {
     struct msg_envelope envelope;
-    uint32_t start;               /* the mark of the sender's start, START_MARK_MAX at most; 0: before FORMAT_BOOT_EPOCHS */
+    uint32_t epoch_tag;           /* Tag of the sender's boot epoch, at most EPOCH_TAG_MAX. 0 before FORMAT_BOOT_EPOCHS. */
     bool full;                    /* the sender's disk: it should not lead. Since FORMAT_BOOT_EPOCHS */
     struct raft_message message;
 };
@@ -130,7 +130,7 @@ struct msg_ctrl_text {
 struct msg_poll {
     uint64_t version;             /* of the view I have; 0: none. Answered at once if there is a newer one, else within hold_us */
     uint64_t hold_us;             /* at most 5 s (P30); 0: answer at once */
-    bool brief;                   /* the view may be a brief one. Since FORMAT_DELTAS */
+    bool delta;                   /* the view may be a delta. Since FORMAT_DELTAS */
     bool has_report;
     struct ctrl_report report;
 };
@@ -139,7 +139,7 @@ struct msg_view {
     char leader_addr[ADDR_BYTES_MAX];
     uint64_t time_us;             /* group 0's logged time: what an administrator's command is born with */
     bool changed;                 /* false: the held version is still the newest, `view` is empty */
-    struct view_changes changes;  /* of a brief one */
+    struct view_changes changes;  /* of a delta */
     struct ctrl_view view;        /* arrays from the arena */
 };
 
@@ -194,8 +194,8 @@ struct msg_transfer {
     uint64_t gid, incarnation, member;
 };
 
-/* A start of a node, which has a number higher than its last one, or, since it runs long, as if it had started again (node/boot_epoch.c). */
-struct start {
+/* A node takes a higher number at each start, and at intervals while it runs (node/boot_epoch.c). */
+struct boot_epoch {
     uint64_t node, number;
     uint64_t boot;                /* of its process; 0: the node is lost for ever, an administrator said so */
     char addr[ADDR_BYTES_MAX];    /* where it listens */
@@ -203,7 +203,7 @@ struct start {
 struct msg_boot_epochs {
     uint64_t node;                /* the sender */
     unsigned n;
-    const struct start *starts;
+    const struct boot_epoch *epochs;
 };
 
 struct msg {
@@ -230,7 +230,7 @@ struct msg {
         struct msg_found_ack found_ack;
         struct msg_refused refused;
         struct msg_transfer transfer;
-        struct msg_boot_epochs starts;
+        struct msg_boot_epochs epochs;
     };
 };
 const char *msg_kind_name(enum msg_kind kind);
@@ -290,8 +290,8 @@ struct manifest {
                                      might still give us that member (P4) */
     unsigned n_replicas;
     struct manifest_replica replicas[REPLICAS_MAX];
-    unsigned n_starts;            /* since FORMAT_BOOT_EPOCHS: the newest that were heard of, and the own */
-    struct start starts[BOOT_EPOCHS_MAX];
+    unsigned n_epochs;            /* since FORMAT_BOOT_EPOCHS: the newest that were heard of, and the own */
+    struct boot_epoch epochs[BOOT_EPOCHS_MAX];
 };
 void manifest_encode(const struct manifest *m, struct buf *out);
 /* DAMAGED. RANGE: only a newer release knows its format. */

@@ -820,17 +820,17 @@ static void a_brief_view_that_does_not_fit_is_asked_for_again_as_a_whole(void **
     struct fake *f = fake_connected();
     f->answers_polls = false;
     fake_to(f, f->now + 50000);
-    assert_false(f->poll.m.poll.brief); /* older nodes would refuse it */
+    assert_false(f->poll.m.poll.delta); /* older nodes would refuse it */
     f->view.format = FORMAT_DELTAS;
     fake_view_newer(f);
     fake_to(f, f->now + 50000);
-    assert_true(f->poll.m.poll.brief);
+    assert_true(f->poll.m.poll.delta);
     struct msg m = {.kind = MSG_VIEW, .id = f->poll.m.id, .cluster = f->view.cluster, .view = {.changed = true, .changes.digest = 2, .view = f->view}};
     m.view.view.version++;
     m.view.view.nshards = 0;
     fake_receive(f, f->poll.addr, &m);
     fake_to(f, f->now + 50000);
-    assert_false(f->poll.m.poll.brief);
+    assert_false(f->poll.m.poll.delta);
     assert_int_equal(f->poll.m.poll.version, f->view.version);
     fake_free(f);
 }

@@ -7,18 +7,18 @@ static struct outside with_epochs(void)
 {
     struct outside w = member();
     w.manifest.format = FORMAT_BOOT_EPOCHS;
-    w.manifest.n_starts = 2;
-    w.manifest.starts[0] = (struct start){.node = NODE, .number = 3, .boot = 8, .addr = ME};
-    w.manifest.starts[1] = (struct start){.node = OTHER_NODE, .number = 5, .boot = 9, .addr = OTHER};
+    w.manifest.n_epochs = 2;
+    w.manifest.epochs[0] = (struct boot_epoch){.node = NODE, .number = 3, .boot = 8, .addr = ME};
+    w.manifest.epochs[1] = (struct boot_epoch){.node = OTHER_NODE, .number = 5, .boot = 9, .addr = OTHER};
     return w;
 }
 
-static void receive_epochs(struct outside *w, uint64_t id, const struct start *starts, unsigned n)
+static void receive_epochs(struct outside *w, uint64_t id, const struct boot_epoch *epochs, unsigned n)
 {
     const struct msg m = {.kind = MSG_BOOT_EPOCHS,
                           .id = id,
                           .cluster = CLUSTER,
-                          .starts = {.node = OTHER_NODE, .n = n, .starts = starts}};
+                          .epochs = {.node = OTHER_NODE, .n = n, .epochs = epochs}};
     receive(w, &m);
 }
 
@@ -31,7 +31,7 @@ static bool votes(struct outside *w, uint32_t tag)
         .kind = MSG_RAFT,
         .cluster = CLUSTER,
         .raft = {.envelope = {.gid = 3, .incarnation = 1, .from = 2, .to = 1},
-                 .start = tag,
+                 .epoch_tag = tag,
                  .message = {.kind = RAFT_VOTE, .from = 2, .to = 1, .term = ++term, .transfer = true}}};
     receive(w, &m);
     raft_status(w->n->replicas[0]->raft, &s);
@@ -46,12 +46,12 @@ static void P33_a_member_is_admitted_only_with_the_newest_epoch_of_its_node(void
     assert_true(votes(&w, tag));
     assert_false(votes(&w, 0));
     assert_false(votes(&w, tag ^ 2));
-    const struct start next = {.node = OTHER_NODE, .number = 6, .boot = 10, .addr = OTHER};
+    const struct boot_epoch next = {.node = OTHER_NODE, .number = 6, .boot = 10, .addr = OTHER};
     receive_epochs(&w, 1, &next, 1);
     assert_false(votes(&w, tag));
     assert_true(votes(&w, w.n->epochs.peers[1].tag));
-    assert_int_equal(w.manifest.n_starts, 2);
-    assert_int_equal(w.n->manifest.starts[1].number, 6);
+    assert_int_equal(w.manifest.n_epochs, 2);
+    assert_int_equal(w.n->manifest.epochs[1].number, 6);
     stop(&w);
 }
 
@@ -60,7 +60,7 @@ static void P33_a_message_from_before_a_renewal_is_still_admitted(void **state)
     struct outside w = with_epochs();
     start(&w);
     uint32_t tag = w.n->epochs.peers[1].tag;
-    const struct start renewed = {.node = OTHER_NODE, .number = 6, .boot = 9, .addr = OTHER};
+    const struct boot_epoch renewed = {.node = OTHER_NODE, .number = 6, .boot = 9, .addr = OTHER};
     receive_epochs(&w, 1, &renewed, 1);
     assert_int_not_equal(w.n->epochs.peers[1].tag, tag);
     assert_true(votes(&w, tag));
@@ -79,35 +79,35 @@ static void P33_an_epoch_is_durable_before_it_is_announced(void **state)
     step(&w, (struct node_input){.kind = NODE_MANIFEST_SAVED});
     collect(&w);
     assert_int_not_equal(w.n->epochs.tag, 0);
-    assert_int_equal(w.n->manifest.starts[0].number, 4);
+    assert_int_equal(w.n->manifest.epochs[0].number, 4);
     stop(&w);
 }
 
-static bool restarts(struct start newest)
+static bool restarts(struct boot_epoch newest)
 {
     struct outside w = with_epochs();
     start(&w);
     receive_epochs(&w, 1, &newest, 1);
     bool again = w.asked[NODE_AGAIN] == 1;
     assert_int_equal(w.n->manifest.replicas[0].old, again);
-    assert_true(!again || w.n->manifest.starts[0].number > newest.number);
+    assert_true(!again || w.n->manifest.epochs[0].number > newest.number);
     stop(&w);
     return again;
 }
 
 static void P33_a_node_that_was_set_back_restarts_and_marks_its_replicas_old(void **state)
 {
-    assert_true(restarts((struct start){.node = NODE, .number = 9, .boot = 20}));
-    assert_true(restarts((struct start){.node = NODE, .number = 4, .boot = 20})); /* Same number, other process. */
-    assert_false(restarts((struct start){.node = NODE, .number = 3, .boot = 8}));
-    assert_false(restarts((struct start){.node = NODE}));
-    assert_false(restarts((struct start){.node = OTHER_NODE, .number = 9, .boot = 20}));
+    assert_true(restarts((struct boot_epoch){.node = NODE, .number = 9, .boot = 20}));
+    assert_true(restarts((struct boot_epoch){.node = NODE, .number = 4, .boot = 20})); /* Same number, other process. */
+    assert_false(restarts((struct boot_epoch){.node = NODE, .number = 3, .boot = 8}));
+    assert_false(restarts((struct boot_epoch){.node = NODE}));
+    assert_false(restarts((struct boot_epoch){.node = OTHER_NODE, .number = 9, .boot = 20}));
 }
 
 static void P33_epoch_0_is_ignored_before_the_cluster_has_epochs(void **state)
 {
     struct outside w = member();
-    const struct start none = {.node = NODE};
+    const struct boot_epoch none = {.node = NODE};
     start(&w);
     receive_epochs(&w, 1, &none, 1);
     assert_int_equal(w.asked[NODE_AGAIN], 0);
@@ -123,7 +123,7 @@ static void P34_only_a_known_node_can_be_given_up(void **state)
     assert_int_equal(node_give_up(&w.manifest, addrs, 2, &why), RGKV_NOT_FOUND);
     assert_true(why.len > 0);
     assert_false(w.manifest.replicas[0].alone);
-    assert_int_equal(w.manifest.starts[1].number, 5);
+    assert_int_equal(w.manifest.epochs[1].number, 5);
     assert_int_equal(node_give_up(&w.manifest, addrs, 1, &why), RGKV_OK);
     start(&w);
     ticks_for(&w, 100000);

@@ -27,7 +27,7 @@ static bool raft_message_eq(const struct raft_message *a, const struct raft_mess
 
 static bool raft_eq(const struct msg_raft *a, const struct msg_raft *b)
 {
-    return envelope_eq(&a->envelope, &b->envelope) && EQ(start) && EQ(full) && raft_message_eq(&a->message, &b->message);
+    return envelope_eq(&a->envelope, &b->envelope) && EQ(epoch_tag) && EQ(full) && raft_message_eq(&a->message, &b->message);
 }
 
 static bool snapshot_chunk_eq(const struct msg_snapshot_chunk *a, const struct msg_snapshot_chunk *b)
@@ -135,7 +135,7 @@ static bool report_eq(const struct ctrl_report *a, const struct ctrl_report *b)
 
 static bool poll_eq(const struct msg_poll *a, const struct msg_poll *b)
 {
-    return EQ(version) && EQ(hold_us) && EQ(brief) && EQ(has_report) && report_eq(&a->report, &b->report);
+    return EQ(version) && EQ(hold_us) && EQ(delta) && EQ(has_report) && report_eq(&a->report, &b->report);
 }
 
 static bool members_eq(const struct ctrl_member *as, const struct ctrl_member *bs, unsigned n)
@@ -197,7 +197,7 @@ static bool founding_eq(const struct founding *a, const struct founding *b)
     return EQ(cluster) && EQ(nshards) && EQ(n) && raft_members_eq(a->members, b->members, a->n);
 }
 
-static bool starts_eq(const struct start *a, const struct start *b, unsigned n)
+static bool starts_eq(const struct boot_epoch *a, const struct boot_epoch *b, unsigned n)
 {
     for (unsigned i = 0; i < n; i++)
         if (a[i].node != b[i].node || a[i].number != b[i].number || a[i].boot != b[i].boot || strcmp(a[i].addr, b[i].addr) != 0)
@@ -214,7 +214,7 @@ bool manifest_eq(const struct manifest *a, const struct manifest *b)
         eq = EQ(replicas[i].gid) && EQ(replicas[i].incarnation) && EQ(replicas[i].member) && EQ(replicas[i].nshards) &&
              EQ(replicas[i].blank) && EQ(replicas[i].old) && EQ(replicas[i].alone) && EQ(replicas[i].founding.n) &&
              raft_members_eq(a->replicas[i].founding.members, b->replicas[i].founding.members, a->replicas[i].founding.n);
-    return eq && EQ(n_starts) && starts_eq(a->starts, b->starts, a->n_starts);
+    return eq && EQ(n_epochs) && starts_eq(a->epochs, b->epochs, a->n_epochs);
 }
 
 bool msg_eq(const struct msg *a, const struct msg *b)
@@ -243,7 +243,7 @@ bool msg_eq(const struct msg *a, const struct msg *b)
     case MSG_FOUND: return founding_eq(&a->found.record, &b->found.record);
     case MSG_FOUND_ACK: return EQ(found_ack.node) && EQ(found_ack.accepted);
     case MSG_TRANSFER: return EQ(transfer.gid) && EQ(transfer.incarnation) && EQ(transfer.member);
-    case MSG_BOOT_EPOCHS: return EQ(starts.node) && EQ(starts.n) && starts_eq(a->starts.starts, b->starts.starts, a->starts.n);
+    case MSG_BOOT_EPOCHS: return EQ(epochs.node) && EQ(epochs.n) && starts_eq(a->epochs.epochs, b->epochs.epochs, a->epochs.n);
     case MSG_REFUSED: return EQ(refused.err) && EQ_TEXT(refused.why);
     case MSG_KIND_COUNT: break;
     }

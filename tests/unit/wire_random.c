@@ -71,7 +71,7 @@ static struct raft_message random_raft_message(struct prng *p)
 static void random_raft(struct prng *p, struct arena *a, struct msg_raft *r)
 {
     r->envelope = random_envelope(p);
-    r->start = (uint32_t)prng_below(p, START_MARK_MAX + 1u);
+    r->epoch_tag = (uint32_t)prng_below(p, EPOCH_TAG_MAX + 1u);
     r->full = random_bool(p);
     r->message = random_raft_message(p);
     if (random_bool(p))
@@ -357,7 +357,7 @@ static void random_poll(struct prng *p, struct arena *a, struct msg_poll *q)
 {
     q->version = random_number(p);
     q->hold_us = random_number(p);
-    q->brief = random_bool(p);
+    q->delta = random_bool(p);
     q->has_report = random_bool(p);
     if (q->has_report)
         random_report(p, a, &q->report);
@@ -457,20 +457,20 @@ static void random_refused(struct prng *p, struct msg_refused *r)
     RANDOM_TEXT(p, r->why);
 }
 
-static void random_starts(struct prng *p, unsigned n, struct start *starts)
+static void random_starts(struct prng *p, unsigned n, struct boot_epoch *epochs)
 {
     for (unsigned i = 0; i < n; i++) {
-        starts[i] = (struct start){.node = random_number(p), .number = random_number(p), .boot = random_number(p)};
-        RANDOM_TEXT(p, starts[i].addr);
+        epochs[i] = (struct boot_epoch){.node = random_number(p), .number = random_number(p), .boot = random_number(p)};
+        RANDOM_TEXT(p, epochs[i].addr);
     }
 }
 
 static void random_msg_starts(struct prng *p, struct arena *a, struct msg_boot_epochs *s)
 {
     *s = (struct msg_boot_epochs){.node = random_number(p), .n = random_count(p, BOOT_EPOCHS_MAX)};
-    struct start *starts = s->n ? arena_alloc(a, s->n * sizeof(*starts)) : NULL;
-    random_starts(p, s->n, starts);
-    s->starts = starts;
+    struct boot_epoch *epochs = s->n ? arena_alloc(a, s->n * sizeof(*epochs)) : NULL;
+    random_starts(p, s->n, epochs);
+    s->epochs = epochs;
 }
 
 void random_manifest(struct prng *p, struct manifest *ret_m)
@@ -495,8 +495,8 @@ void random_manifest(struct prng *p, struct manifest *ret_m)
         r->old = ret_m->format >= FORMAT_BOOT_EPOCHS && random_bool(p);
         r->alone = ret_m->format >= FORMAT_BOOT_EPOCHS && random_bool(p);
     }
-    ret_m->n_starts = ret_m->format >= FORMAT_BOOT_EPOCHS ? random_count(p, BOOT_EPOCHS_MAX) : 0;
-    random_starts(p, ret_m->n_starts, ret_m->starts);
+    ret_m->n_epochs = ret_m->format >= FORMAT_BOOT_EPOCHS ? random_count(p, BOOT_EPOCHS_MAX) : 0;
+    random_starts(p, ret_m->n_epochs, ret_m->epochs);
 }
 
 void random_msg(struct prng *p, enum msg_kind kind, struct arena *a, struct msg *ret_m)
@@ -530,7 +530,7 @@ void random_msg(struct prng *p, enum msg_kind kind, struct arena *a, struct msg 
     case MSG_FOUND_ACK: m->found_ack = (struct msg_found_ack){random_number(p), random_bool(p)}; break;
     case MSG_REFUSED: random_refused(p, &m->refused); break;
     case MSG_TRANSFER: m->transfer = (struct msg_transfer){random_number(p), random_number(p), random_number(p)}; break;
-    case MSG_BOOT_EPOCHS: random_msg_starts(p, a, &m->starts); break;
+    case MSG_BOOT_EPOCHS: random_msg_starts(p, a, &m->epochs); break;
     case MSG_KIND_COUNT: ASSERT(false);
     }
 }
