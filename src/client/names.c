@@ -1,5 +1,5 @@
 /* A cache of redirects. The contents of a renamed top-level directory may be in another shard than its name
- * (kv/cross/pointer.c). The name's shard replies with a redirect, and the cache sends later requests straight to the
+ * (kv/cross/redirect.c). The name's shard replies with a redirect, and the cache sends later requests straight to the
  * right shard. A stale entry costs one more request. A file that a request names by inode number is cached under that
  * number, because its name may belong to another file by now. */
 #include "client/engine.h"
