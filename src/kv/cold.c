@@ -137,7 +137,7 @@ static void probe_second_key(struct op *o, struct meta *m)
         look(o->k, row_shared(q->shard, m->shared[i].generation));
 }
 
-/* The probe leaves out the rows that node/warm.c lists. */
+/* The probe leaves out the rows that node/prefetch.c lists. */
 static void look_request(struct kv *k, const struct kv_request *q)
 {
     if (q->shard >= k->nshards || kv_serving(&k->shards[q->shard]) || kv_op_between_shards(q->op))
