@@ -1,5 +1,5 @@
 #!/bin/sh
-# No folder includes one above it; each outside library has one home; the consensus core needs nothing but memory.
+# No folder includes one above it, and calls in kv and node run one way. Each outside library has one folder. The consensus core needs only memory.
 set -eu
 src=${top_srcdir:-.}
 bad=0
@@ -15,11 +15,11 @@ while read -r folder allowed; do
 done <<TABLE
 src/base base
 src/raft base raft
-src/rows base rows kv/root.h
-src/kv base rows kv
-src/kv/fs base rows kv
-src/kv/cross base rows kv
-src/kv/move base rows kv
+src/rows base rows
+src/kv/fs base rows kv/machine.h kv/fs
+src/kv/cross base rows kv/fs kv/cross
+src/kv/move base rows kv/cross kv/move
+src/kv base rows kv kv/cross kv/move
 src/ctrl base rows/table.h ctrl
 src/ctrl/plan base kv/kv.h ctrl ctrl/plan
 src/ctrl/text base ctrl ctrl/plan ctrl/text
@@ -68,5 +68,15 @@ defined=$(nm -g --defined-only "$raft" "$base" | awk 'NF == 3 { print $3 }' | so
 for symbol in $(nm -u "$raft" | awk '$1 == "U" { print $2 }' | sort -u); do
     case "$symbol" in mem*|malloc|calloc|realloc|free|__asan*|__ubsan*|__stack_chk_fail|_GLOBAL_OFFSET_TABLE_|qsort|__assert_fail|abort) continue ;; esac
     echo "$defined" | grep -qx "$symbol" || complain "libraft.a needs $symbol"
+done
+
+# Calls between the files of these libraries run one way: tsort finds a cycle.
+for library in libkv.a libnode.a; do
+    cycle=$(nm -g -A "${top_builddir:-.}/$library" | awk '
+        { split($1, name, ":") }
+        $2 == "U" { uses[name[2], $3] }
+        $2 == "T" { file[$3] = name[2] }
+        END { for (use in uses) { split(use, u, SUBSEP); if (u[2] in file) print u[1], file[u[2]] } }' | tsort 2>&1 >/dev/null) ||
+        complain "files of $library call each other: $cycle"
 done
 exit $bad

@@ -2,18 +2,21 @@
 # make lint: what can be said of the sources in seconds, without running them.
 #
 #   C        new files: the layout of .clang-format, the checks of .clang-tidy, the compiler's analyser
+#   width    new files: at most 120 columns, comments included
 #   shell    all scripts: syntax; new ones: shellcheck
 #   manual   every page renders without a warning (man/check-man.sh)
 #   rules    every protocol rule that is cited is defined (tests/check-rules.sh)
 #
-# Files that tests/lint.old lists are old: they keep the style that they have, also when they are moved. Whoever cleans one takes it off the list.
+# The files in tests/lint.old keep their style, also when they are moved. A file that is cleaned leaves the list.
 #
 #   tests/lint.sh [FILE…]      these files only, old or new
 set -eu
 cd "${top_srcdir:-.}"
 unset top_srcdir
 for tool in clang-format clang-tidy shellcheck pkg-config; do
-    command -v $tool >/dev/null || { echo "skipped: $tool is not installed (as root, tests/packages.sh installs it)"; exit 77; }
+    command -v $tool >/dev/null && continue
+    echo "skipped: $tool is not installed (as root, tests/packages.sh installs it)"
+    exit 77
 done
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
@@ -39,24 +42,32 @@ export cflags analyse
 check_c() {
     # shellcheck disable=SC2016 # the inner shell expands it
     grep '\.c$' "$work/new" | xargs -r -P "$(nproc)" -n 1 sh -c '
-        out=$(clang-tidy --quiet "$0" -- $cflags 2>/dev/null) && case $0 in tests/*) ;; *) out=$(gcc $cflags $analyse "$0" 2>&1) ;; esac && exit 0
+        out=$(clang-tidy --quiet "$0" -- $cflags 2>/dev/null) &&
+            case $0 in tests/*) ;; *) out=$(gcc $cflags $analyse "$0" 2>&1) ;; esac && exit 0
         printf "%s\n" "$out"
         exit 1'
 }
-# Not looked at: how far away comments stand behind code, for clang-format does not know their columns; and "} *name", which releases write differently.
+# The comparison ignores the spaces before a comment and in "} *name": releases of clang-format differ there.
 plain() { sed 's|  */\*| /*|; s|} \* |} *|'; }
 for file in $(grep '\.[ch]$' "$work/new" || true); do
     plain <"$file" >"$work/as_is"
-    clang-format "$file" | plain | cmp -s - "$work/as_is" || { echo "$file has another layout: clang-format -i $file"; bad=1; }
+    clang-format "$file" | plain | cmp -s - "$work/as_is" ||
+        { echo "$file has another layout: clang-format -i $file"; bad=1; }
 done
 check_c || bad=1
+if LC_ALL=C.UTF-8 xargs -r grep -Hn '.\{121\}' <"$work/new" | grep .; then
+    echo "these lines have more than 120 columns"
+    bad=1
+fi
 
 for script in $(grep '\.sh$' "$work/all"); do bash -n "$script" || bad=1; done
-# Not followed: what a script includes. So its variables seem to come from nowhere, and those that it sets for it seem unused.
-grep '\.sh$' "$work/new" | xargs -r -P "$(nproc)" -n 1 shellcheck -s bash -S warning -e SC1090,SC1091,SC2034,SC2154 || bad=1
+# Includes are not followed, so the variables that scripts share would seem unset or unused.
+grep '\.sh$' "$work/new" |
+    xargs -r -P "$(nproc)" -n 1 shellcheck -s bash -S warning -e SC1090,SC1091,SC2034,SC2154 || bad=1
 
 for check in man/check-man.sh tests/check-rules.sh; do
     sh "$check" || [ $? = 77 ] || bad=1
 done
 [ "$bad" = 0 ] || exit 1
-echo "lint: $(grep -c '\.[ch]$' "$work/new") new C files, $(grep -c '\.sh$' "$work/new") new scripts of $(wc -l <"$work/all") files, the manual and the rules: nothing to say"
+echo "lint: $(grep -c '\.[ch]$' "$work/new") new C files, $(grep -c '\.sh$' "$work/new") new scripts" \
+    "of $(wc -l <"$work/all") files, the manual and the rules: nothing to say"

@@ -1,27 +1,29 @@
-/* The gate: how a new log entry, row, message or rule comes into a cluster that is upgraded node by node.
+/* How a new log entry, row, message or rule comes into a cluster that is upgraded node by node.
  *
- * A cluster has a format, a number that only grows. Format 1 is what release 0.1.0 writes, and a new release decides exactly as 0.1.0 did
- * until the cluster's format is a newer one:
+ * A cluster has a format, a number that only grows. Format 1 is what release 0.1.0 writes, and a new release decides
+ * exactly as 0.1.0 did until the cluster has a newer format:
  *
  *     each node reports the newest format that it knows
  *         ──▶ when all of them know a newer one, the controller logs it (CTRL_FORMAT): ctrl_view()->format
- *             ──▶ each node writes it into its manifest, so that an older release refuses the data directory with a sentence
+ *             ──▶ each node writes it into its manifest, so that an older release refuses the data directory
  *             ──▶ the leader of each group logs it in its group (KV_FORMAT): kv_format()
  *
- * Until the controller has logged it, every node can go back to the older release. `status` names the nodes that hold it up.
+ * Until the controller has logged it, every node can go back to the older release. `status` names the nodes that delay
+ * the switch.
  *
  * How to add a format:
- *   1. Append a line to FORMATS, with a few words for `status`, and raise the version (configure.ac, man/). Formats that were released are never
- *      changed.
- *   2. Ask before anything new is written or decided: in src/kv `k->format >= FORMAT_X`, in src/ctrl `c->view.format >= FORMAT_X`. What a replica
- *      decides may follow from that and from nothing else: not from the release, nor from an option.
- *   3. Give a new operation or flag of a request its format in kv_request_format (src/kv/request.c): a group that does not have it yet lets such
- *      a request wait. A client asks for it only if its newest view has the format.
- *   4. Take a new row of a shard that is moving here only if the group has its format (src/kv/move/row_check.c): the other group may have switched
- *      before ours. The piece comes again then.
- *   5. Send a new message, or a new field, to a node only if the view has the format; to a client only in answer to something that is new itself.
- *      Clients of 0.1.0 go on working for ever, so the messages that they know keep their shape.
- *   6. Test it: test_kv_format1 and test_ctrl_format1 must not change, and rig_format() (tests/unit/kv_help.h) switches a machine. */
+ *   1. Append a line to FORMATS, with a few words for `status`, and raise the version (configure.ac, man/). A released
+ *      format never changes.
+ *   2. Check the format before anything new is written or decided: in src/kv `k->format >= FORMAT_X`, in src/ctrl
+ *      `c->view.format >= FORMAT_X`. A replica's decisions may depend on that, but not on its release or its options.
+ *   3. Give a new operation or flag of a request its format in kv_request_format (src/kv/request.c). A group without
+ *      that format lets such a request wait. A client sends it only if its newest view has the format.
+ *   4. Accept a new row of an arriving shard only if the group has its format (src/kv/move/row_check.c), because the
+ *      other group may have switched first. The piece is then sent again.
+ *   5. Send a new message or field to a node only if the view has the format, and to a client only in reply to
+ *      something new. Clients of 0.1.0 keep working for ever, so the messages that they know keep their shape.
+ *   6. Test it. The hashes of test_kv_format1 and test_ctrl_format1 must not change. rig_format()
+ *      (tests/unit/kv_help.h) switches a machine. */
 #ifndef RGKV_BASE_FORMAT_H
 #define RGKV_BASE_FORMAT_H
 

@@ -3,57 +3,7 @@
 #include "rows/cold.h"
 
 #include "base/mutant.h"
-#include "kv/machine.h"
-
-/* ---- lists ---- */
-
-#define RANGE_BYTES_MAX (1u << 20) /* a reader that wants more asks again from there */
-
-void cold_add(struct buf *list, const struct cold_range *c)
-{
-    ASSERT(c->from.len <= UINT16_MAX && c->to.len <= UINT16_MAX && c->rows <= UINT16_MAX);
-    if (list->len + 6 + c->from.len + c->to.len > COLD_LIST_BYTES_MAX)
-        return;
-    buf_put_le16(list, (uint16_t)c->from.len);
-    buf_put(list, c->from);
-    buf_put_le16(list, (uint16_t)c->to.len);
-    buf_put(list, c->to);
-    buf_put_le16(list, (uint16_t)c->rows);
-}
-
-bool cold_next(struct reader *r, struct cold_range *ret_c)
-{
-    if (!r->ok || r->rest.len == 0)
-        return false;
-    ret_c->from = read_bytes(r, read_le16(r));
-    ret_c->to = read_bytes(r, read_le16(r));
-    ret_c->rows = read_le16(r);
-    return r->ok;
-}
-
-static void range_read(struct table *t, const struct cold_range *c)
-{
-    struct table_iter *i = table_iter(t, NULL, c->from, c->to);
-    for (size_t rows = 0, bytes = 0; rows < c->rows && bytes < RANGE_BYTES_MAX && t->ops->iter_next(i); rows++)
-        bytes += t->ops->iter_value(i).len;
-    t->ops->iter_free(i);
-}
-
-/* Errors are ignored: the reader of the row meets them again. */
-void kv_prefetch(struct table *t, struct bytes cold)
-{
-    struct reader r = reader_of(cold);
-    struct buf row = {0};
-    for (struct cold_range c; cold_next(&r, &c); buf_clear(&row)) {
-        if (c.to.len) {
-            range_read(t, &c);
-        } else {
-            enum rgkv_err err = table_get(t, NULL, c.from, &row);
-            (void)err;
-        }
-    }
-    buf_release(&row);
-}
+#include "kv/cross/cross.h"
 
 /* ---- what is wanted ---- */
 
@@ -117,22 +67,22 @@ static void probe_patch(struct kv *k, const struct kv_request *q, const struct m
 
 static void probe_upload(struct kv *k, const struct kv_request *q)
 {
-    struct rowkey row = row_stage(q->shard, q->upload.id);
-    struct stage_row s;
-    if (overlay_get(&k->rows, rowkey_bytes(&row), &k->row) && q->op == KV_UPLOAD_WRITE && stage_row_decode(buf_bytes(&k->row), &s))
+    struct rowkey row = row_upload(q->shard, q->upload.id);
+    struct upload_row s;
+    if (overlay_get(&k->rows, rowkey_bytes(&row), &k->row) && q->op == KV_UPLOAD_WRITE && upload_row_decode(buf_bytes(&k->row), &s))
         probe_patch(k, q, &s.meta);
 }
 
 static void probe_second_key(struct op *o, struct meta *m)
 {
     const struct kv_request *q = o->q;
-    struct bytes place = o->at2.key;
+    struct bytes dentry = o->at2.key;
     uint8_t room[KEY_BYTES_MAX];
-    pointer_shard(o, q->key2);
-    if (!op_find(o, place, m) || !link_follow(o, room, &place, m))
+    redirect_shard(o, q->key2);
+    if (!op_find(o, dentry, m) || !link_follow(o, room, &dentry, m))
         return;
     if (q->op == KV_RENAME && m->attr.type == KV_DIR)
-        op_dir_empty(o, place, m);
+        op_dir_empty(o, dentry, m);
     for (uint32_t i = 0; q->flags & KV_CLONE && i < m->n_shared; i++)
         look(o->k, row_shared(q->shard, m->shared[i].generation));
 }
@@ -146,16 +96,16 @@ static void look_request(struct kv *k, const struct kv_request *q)
         dedup_look(k, q);
     struct op o = {.k = k, .rows = &k->rows, .q = q};
     struct meta *m = &k->import_scratch;
-    enum rgkv_err elsewhere = pointer_check(&o, q->key);
+    enum rgkv_err elsewhere = redirect_check(&o, q->key);
     (void)elsewhere;
-    op_find_places(&o);
+    op_lookup(&o);
     numbers_prefetch(&o);
     intent_locks_out(&o);
     if (q->op == KV_RENAME || q->op == KV_EXCHANGE || q->op == KV_HARD_LINK || q->flags & KV_CLONE)
         probe_second_key(&o, m);
     if (q->op == KV_UPLOAD_WRITE || q->op == KV_UPLOAD_DROP || q->flags & KV_UPLOADED)
         probe_upload(k, q);
-    if (!op_find_meant(&o, m))
+    if (!op_find_file(&o, m))
         return;
     if (q->op == KV_PATCH)
         probe_patch(k, q, m);
@@ -176,7 +126,7 @@ static void look_begin(struct kv *k, struct buf *cold)
 static bool look_end(struct kv *k)
 {
     k->rows.cold = NULL;
-    k->rows.scans_at_hand = false;
+    k->rows.scans_cached = false;
     return !k->rows.missed;
 }
 
@@ -188,7 +138,7 @@ bool kv_is_cached(struct kv *k, const struct kv_command *c, unsigned asked, stru
     if (c->kind == KV_REQUEST)
         look_request(k, &c->request);
     else if (c->kind == KV_CLOCK)
-        expiry_look(k, c->time_us, asked == 0);
+        gc_probe(k, c->time_us, asked == 0);
     k->rows.err = before;
     return look_end(k);
 }
@@ -202,7 +152,7 @@ enum rgkv_err kv_read_now(struct kv *k, const struct kv_request *q, struct buf *
     enum rgkv_err err = kv_read(k, q, out, ret_r);
     if (k->rows.scanned && !k->rows.missed) {
         out->len = before;
-        k->rows.scans_at_hand = true;
+        k->rows.scans_cached = true;
         err = kv_read(k, q, out, ret_r);
     }
     if (look_end(k) || MUTANT(read_what_is_at_hand))

@@ -2,104 +2,11 @@
  * nobody used. What is due is collected by KV_CLOCK, a bounded amount per command; a queue row stays until its work
  * is done, so nothing is forgotten by a crash or a move. */
 #include "rows/cold.h"
-#include "kv/machine.h"
+#include "kv/move/move.h"
 
 #define BUDGET 256u                /* of one command, some milliseconds if its rows come from a disk; what is left is the next one's */
 #define BUDGET_BYTES 1024u         /* of a row cost as much as another row */
 #define GENERATION_ROWS_SINGLY 64u /* more, as far as is known before they are read or when they are, are deleted as one range: a range costs every later read of its neighbours a little */
-
-static void queue_put(struct kv *k, uint32_t shard, const struct queue_item *i, struct bytes value)
-{
-    struct shard *s = &k->shards[shard];
-    struct rowkey key = row_queue(shard, i);
-    uint8_t *to = overlay_put(&k->rows, rowkey_bytes(&key), value.len);
-    if (value.len)
-        memcpy(to, value.data, value.len);
-    if (i->due_us >= s->due_us)
-        return;
-    s->due_us = i->due_us;
-    k->quiet_until_us = 0;
-}
-
-static void queue_add(struct kv *k, uint32_t shard, const struct queue_item *i) { queue_put(k, shard, i, BYTES_EMPTY); }
-
-static uint64_t old_version_due(struct kv *k, uint32_t shard)
-{
-    k->replaced_us = k->time_us;
-    return kv_shard_time(k, &k->shards[shard]) + OLD_VERSION_TTL_US;
-}
-
-void expiry_session(struct kv *k, uint32_t shard, uint64_t due_us, uint64_t client)
-{
-    queue_add(k, shard, &(struct queue_item){.due_us = due_us, .kind = QUEUE_SESSION, .generation = client});
-}
-
-void expiry_value(struct kv *k, uint32_t shard, const struct meta *m)
-{
-    uint64_t due_us = old_version_due(k, shard);
-    for (const struct shared *s = m->shared; s < m->shared + m->n_shared; s++)
-        queue_add(k, shard, &(struct queue_item){.due_us = due_us, .kind = QUEUE_SHARED, .generation = s->generation, .chunk = s->high,
-                                                 .revision = m->generation});
-    if (m->high)
-        queue_add(k, shard, &(struct queue_item){.due_us = due_us, .kind = value_is_one_put(m) ? QUEUE_VALUE : QUEUE_GENERATION,
-                                                 .generation = m->generation, .chunk = m->high});
-}
-
-/* The revisions of the rows that a whole row replaces. Now they are the first of their chunk, and mostly in memory; in a minute they are on the disk,
- * among the deletions of all earlier ones. The list ends at the previous whole row, for an earlier queue row takes what is behind that. Empty: too many. */
-static void list_replaced(struct kv *k, uint32_t shard, const struct queue_item *i, struct buf *list)
-{
-    struct rowkey from = row_data(shard, i->generation, i->chunk, i->revision - 1), to = row_data(shard, i->generation, (uint64_t)i->chunk + 1, UINT64_MAX);
-    struct scan s;
-    struct data_id id;
-    bool whole = false;
-    scan_open(&s, &k->rows, rowkey_bytes(&from), rowkey_bytes(&to));
-    while (!whole && list->len <= QUEUE_LIST_BYTES_MAX && scan_next(&s) && row_data_id(s.key, &id)) {
-        struct reader value = reader_of(s.value);
-        whole = data_is_whole(read_le32(&value));
-        buf_put_le64(list, id.revision);
-    }
-    scan_close(&s);
-    if (list->len > QUEUE_LIST_BYTES_MAX)
-        buf_clear(list);
-}
-
-void expiry_chunk(struct kv *k, uint32_t shard, uint64_t generation, uint32_t chunk, uint64_t revision)
-{
-    struct queue_item i = {.due_us = old_version_due(k, shard), .kind = QUEUE_CHUNK, .generation = generation, .chunk = chunk, .revision = revision};
-    struct buf list = {0};
-    if (k->format >= FORMAT_UNREAD)
-        list_replaced(k, shard, &i, &list);
-    queue_put(k, shard, &i, buf_bytes(&list));
-    buf_release(&list);
-}
-
-void expiry_cut(struct kv *k, uint32_t shard, uint64_t generation, uint32_t chunk, uint64_t revision)
-{
-    queue_add(k, shard, &(struct queue_item){.due_us = old_version_due(k, shard), .kind = QUEUE_CUT,
-                                             .generation = generation, .chunk = chunk, .revision = revision});
-}
-
-void expiry_stage(struct kv *k, uint32_t shard, uint64_t due_us, uint64_t generation)
-{
-    queue_add(k, shard, &(struct queue_item){.due_us = due_us, .kind = QUEUE_STAGE, .generation = generation});
-}
-
-void expiry_history(struct kv *k, uint32_t shard, struct bytes key, uint64_t version)
-{
-    queue_add(k, shard, &(struct queue_item){.due_us = old_version_due(k, shard), .kind = QUEUE_HISTORY,
-                                             .generation = version, .key = key});
-}
-
-void expiry_moved(struct kv *k, uint32_t shard, uint64_t ino)
-{
-    queue_add(k, shard, &(struct queue_item){.due_us = kv_shard_time(k, &k->shards[shard]) + MOVED_KEPT_US, .kind = QUEUE_MOVED, .generation = ino});
-}
-
-void expiry_places(struct kv *k, uint32_t shard, struct bytes after)
-{
-    queue_add(k, shard, &(struct queue_item){.due_us = kv_shard_time(k, &k->shards[shard]), .kind = QUEUE_PLACES, .key = after});
-}
 
 static bool is_large(const struct queue_item *i) { return i->chunk > GENERATION_ROWS_SINGLY; }
 
@@ -214,16 +121,16 @@ static void collect_session(struct collector *c, const struct queue_item *i)
 {
     uint64_t due;
     if (!dedup_expire(c->k, c->shard, i->generation, &due))
-        expiry_session(c->k, c->shard, due, i->generation);
+        gc_queue_session(c->k, c->shard, due, i->generation);
 }
 
-static void collect_stage(struct collector *c, const struct queue_item *i)
+static void collect_upload(struct collector *c, const struct queue_item *i)
 {
     uint64_t due;
-    if (stage_expired(c->k, c->shard, i->generation, &due))
+    if (upload_expired(c->k, c->shard, i->generation, &due))
         collect_generation(c, &(struct queue_item){.generation = i->generation});
     else if (due)
-        expiry_stage(c->k, c->shard, due, i->generation);
+        gc_queue_upload(c->k, c->shard, due, i->generation);
 }
 
 /* What is left when the budget ends is queued again, from where it ended. */
@@ -236,14 +143,14 @@ static void collect_rows(struct collector *c, struct queue_item i)
     if (collect_older(c, &i, end, &chunk))
         return;
     i.chunk = chunk;
-    queue_add(c->k, c->shard, &i);
+    gc_queue(c->k, c->shard, &i);
 }
 
 /* Not a collection, but done like one: some at a time, and it moves along with its shard. */
-static void add_places(struct collector *c, const struct queue_item *i)
+static void backfill_indexes(struct collector *c, const struct queue_item *i)
 {
     struct rowkey from = row_metas(c->shard), to = rowkey_end(from);
-    struct buf place = {0};
+    struct buf dentry = {0};
     struct scan s;
     if (i->key.len) {
         from = row_meta(c->shard, i->key);
@@ -252,15 +159,15 @@ static void add_places(struct collector *c, const struct queue_item *i)
     scan_open(&s, &c->k->rows, rowkey_bytes(&from), rowkey_bytes(&to));
     bool more;
     while ((more = scan_next(&s)) && spend(c, s.value)) {
-        buf_clear(&place);
-        bool is_place = row_meta_key(s.key, &place);
-        ASSERT(is_place); /* the range holds nothing else */
-        places_add(c->k, c->shard, buf_bytes(&place), s.value);
+        buf_clear(&dentry);
+        bool is_dentry = row_meta_key(s.key, &dentry);
+        ASSERT(is_dentry); /* the range holds nothing else */
+        index_backfill_row(c->k, c->shard, buf_bytes(&dentry), s.value);
     }
     scan_close(&s);
     if (more)
-        expiry_places(c->k, c->shard, place.len ? buf_bytes(&place) : i->key);
-    buf_release(&place);
+        gc_queue_backfill(c->k, c->shard, dentry.len ? buf_bytes(&dentry) : i->key);
+    buf_release(&dentry);
 }
 
 static void collect(struct collector *c, const struct queue_item *i)
@@ -286,13 +193,13 @@ static void collect(struct collector *c, const struct queue_item *i)
         collect_session(c, i);
         break;
     case QUEUE_STAGE:
-        collect_stage(c, i);
+        collect_upload(c, i);
         break;
     case QUEUE_PLACES:
-        add_places(c, i);
+        backfill_indexes(c, i);
         break;
     case QUEUE_MOVED:
-        place_forget_moved(c->k, c->shard, i->generation);
+        index_remove_moved(c->k, c->shard, i->generation);
         break;
     }
 }
@@ -344,7 +251,7 @@ static void collect_shard(struct collector *c, uint64_t early_us)
     scan_close(&s);
 }
 
-void expiry_find_due(struct kv *k, uint32_t shard, struct scan *s) { find_due_from(k, shard, 0, s); }
+void gc_find_due(struct kv *k, uint32_t shard, struct scan *s) { find_due_from(k, shard, 0, s); }
 
 /* ---- beforehand ---- */
 
@@ -353,9 +260,9 @@ static void look_session(struct kv *k, uint32_t shard, uint64_t client)
     dedup_look(k, &(struct kv_request){.shard = shard, .client = client});
 }
 
-static void look_stage(struct kv *k, uint32_t shard, uint64_t generation)
+static void look_upload(struct kv *k, uint32_t shard, uint64_t generation)
 {
-    struct rowkey row = row_stage(shard, generation);
+    struct rowkey row = row_upload(shard, generation);
     overlay_get(&k->rows, rowkey_bytes(&row), &k->row);
 }
 
@@ -384,7 +291,7 @@ static void look_item(struct kv *k, uint32_t shard, const struct queue_item *i, 
         look_shared(k, shard, i->generation);
         break;
     case QUEUE_STAGE:
-        look_stage(k, shard, i->generation);
+        look_upload(k, shard, i->generation);
         /* fall through */
     case QUEUE_CHUNK:
     case QUEUE_CUT:
@@ -421,7 +328,7 @@ static void look_shard(struct kv *k, uint32_t shard, uint64_t now_us, unsigned *
     scan_close(&s);
 }
 
-void expiry_look(struct kv *k, uint64_t time_us, bool values)
+void gc_probe(struct kv *k, uint64_t time_us, bool values)
 {
     unsigned budget = BUDGET / 2; /* each costs two at least: its own row and what it speaks of */
     time_us = MAX(time_us, k->time_us);
@@ -436,7 +343,7 @@ void expiry_look(struct kv *k, uint64_t time_us, bool values)
 
 /* Only serving shards: a frozen one's clock stands (P9). And not while one is copied: what goes then would have to go at the
  * destination, too, and can go there as well later. */
-void expiry_run(struct kv *k)
+void gc_run(struct kv *k)
 {
     struct collector c = {.k = k, .budget = BUDGET};
     for (c.shard = 0; c.shard < k->nshards && c.budget; c.shard++) {
@@ -450,7 +357,7 @@ void expiry_run(struct kv *k)
 
 #define RECLAIM_GAP_US 1000000u /* between two commands, unless the first one ran out of budget */
 
-void expiry_reclaim(struct kv *k)
+void gc_reclaim(struct kv *k)
 {
     const uint64_t early_us = OLD_VERSION_TTL_US - OLD_VERSION_FULL_TTL_US;
     struct collector c = {.k = k, .budget = BUDGET};

@@ -97,7 +97,7 @@ static bool needs_no_key(const struct kv_request *q)
 
 static bool by_number(struct bytes key) { return key.len && key.data[0] == '/'; }
 
-/* The machine knows (redirect.c). */
+/* Only the machine knows its redirects (cross/redirect.c). */
 static bool may_be_here(uint32_t flag, const struct kv_request *q, struct bytes key) { return q->flags & flag && (flag == KV_NAME_REDIRECTED || !by_number(key)); }
 
 static enum rgkv_err key_check(const struct kv_request *q, uint32_t nshards)

@@ -4,32 +4,6 @@
 #define SHARD_RECORD_BYTES 20u
 #define STEPS 997u /* prime, so that no round number of changes leads back to the same microsecond */
 
-void kv_root_attrs_encode(const struct kv_root_attrs *a, struct buf *out)
-{
-    buf_put_le64(out, a->version);
-    buf_put_le32(out, a->set);
-    buf_put_le32(out, a->mode);
-    buf_put_le32(out, a->uid);
-    buf_put_le32(out, a->gid);
-    buf_put_le64(out, (uint64_t)a->atime_ns);
-    buf_put_le64(out, (uint64_t)a->mtime_ns);
-    buf_put_le64(out, (uint64_t)a->ctime_ns);
-    buf_put_le64(out, a->changes);
-}
-
-void kv_root_attrs_decode(struct reader *r, struct kv_root_attrs *ret_a)
-{
-    ret_a->version = read_le64(r);
-    ret_a->set = read_le32(r);
-    ret_a->mode = read_le32(r);
-    ret_a->uid = read_le32(r);
-    ret_a->gid = read_le32(r);
-    ret_a->atime_ns = (int64_t)read_le64(r);
-    ret_a->mtime_ns = (int64_t)read_le64(r);
-    ret_a->ctime_ns = (int64_t)read_le64(r);
-    ret_a->changes = read_le64(r);
-}
-
 void kv_root_init(struct kv_root *root, uint32_t nshards)
 {
     *root = (struct kv_root){.nshards = nshards, .shard_changes = mem_zalloc(nshards * sizeof(*root->shard_changes))};
@@ -78,8 +52,8 @@ bool kv_root_add(struct kv_root *root, struct bytes data)
     return true;
 }
 
-/* A change by a client whose clock is behind leaves the newest time as it is. So the count of changes is added, as less than a millisecond. Its step is
- * a microsecond, because programs that keep times as doubles do not see less. */
+/* A change by a client whose clock is behind leaves the newest time as it is. So the count of changes is added, as less
+ * than a millisecond. Its step is a microsecond, because programs that keep times as doubles do not see less. */
 static int64_t stamp(int64_t time_ns, uint64_t changes)
 {
     return (int64_t)((uint64_t)time_ns + changes % STEPS * 1000 + changes / STEPS % 1000);

@@ -2,7 +2,7 @@
 #ifndef RGKV_ROWS_ATTR_H
 #define RGKV_ROWS_ATTR_H
 
-#include "base/base.h"
+#include "base/bytes.h"
 
 enum kv_type { KV_FILE = 1, KV_DIR, KV_LINK };
 
@@ -22,5 +22,16 @@ struct kv_attr {
     bool placed;    /* The inode index has the file, so its number finds it. Not sent in a listing. */
     bool alias;     /* The row is one of several names of the file `ino` (kv/fs/links.c). Not sent to clients. */
 };
+
+/* The attributes that KV_SETATTR stored for the root (kv/root.h). */
+struct kv_root_attrs {
+    uint64_t version; /* Revision of the last KV_SETATTR, or 0. */
+    uint32_t set;     /* KV_SET_… of the attributes that were ever set. */
+    uint32_t mode, uid, gid;
+    int64_t atime_ns, mtime_ns, ctime_ns;
+    uint64_t changes; /* mtime_ns is valid until the sum of all shards' changes exceeds this. */
+};
+void kv_root_attrs_encode(const struct kv_root_attrs *a, struct buf *out);
+void kv_root_attrs_decode(struct reader *r, struct kv_root_attrs *ret_a); /* Clears r->ok if bytes are missing. */
 
 #endif

@@ -4,7 +4,7 @@
 #ifndef RGKV_ROWS_COLD_H
 #define RGKV_ROWS_COLD_H
 
-#include "base/bytes.h"
+#include "rows/table.h"
 
 #define COLD_LIST_BYTES_MAX 32768u /* what does not fit is named when it is wanted again */
 
@@ -17,5 +17,6 @@ struct cold_range {
 
 void cold_add(struct buf *list, const struct cold_range *c);
 bool cold_next(struct reader *r, struct cold_range *ret_c); /* false: at the end */
+void kv_prefetch(struct table *t, struct bytes cold);       /* reads them into the table's cache; on any thread */
 
 #endif

@@ -1,7 +1,7 @@
-/* The first names of directories that were listed lately.
+/* A cache of the first names of recently listed directories.
  *
- * A scan steps over deleted rows until the table has compacted them away, and a queue leaves thousands between its few names. With this note only
- * one scan steps over them. Notes are in memory only, and change no result.
+ * A scan steps over deleted rows until the table has compacted them away, and a queue leaves thousands between its few
+ * names. With this cache only one scan steps over them. It is in memory only, and changes no result.
  *
  * `dir` is a key of row_children(); the other keys are those of rows. {0} is empty. */
 #ifndef RGKV_ROWS_FIRST_NAMES_H
@@ -12,7 +12,7 @@
 #define FIRST_NAMES_SLOTS 256u
 #define FIRST_NAMES_MAX 16u
 
-/* Before the key `rest`, the directory has no other names than these. A deleted range may have taken some of them. */
+/* The directory has no other names before the key `rest`. A range deletion may have removed some of these. */
 struct dir_note {
     struct buf dir, rest;
     struct buf names; /* n of them, in order, each with a NUL */
@@ -23,12 +23,13 @@ struct first_names {
 };
 
 void first_names_release(struct first_names *f);
-struct dir_note *first_names_of(struct first_names *f,
-                                struct bytes dir); /* a new note takes the place of another directory's */
-void first_names_change(struct first_names *f, struct bytes key,
-                        bool there); /* must hear of every meta row that is written */
+/* A new note evicts that of another directory. */
+struct dir_note *first_names_of(struct first_names *f, struct bytes dir);
+/* Must be called for every meta row that is written or deleted. */
+void first_names_change(struct first_names *f, struct bytes key, bool there);
 
-/* A scan from `rest` on found nothing before `key`, which is a row or the end of the directory. True: the note has room for what follows. */
+/* Records that a scan from `rest` found nothing before `key`, which is a row or the end of the directory. True: the
+ * note has room for more. */
 bool dir_note_extend(struct dir_note *d, struct bytes key, bool is_row);
 static inline struct bytes dir_note_name(const struct dir_note *d, size_t offset)
 {

@@ -99,3 +99,19 @@ bool key_below(struct bytes key, struct bytes dir)
 {
     return key.len > dir.len && key.data[dir.len] == '/' && bytes_starts(key, dir);
 }
+
+struct bytes key_for_ino(uint64_t ino, uint8_t to[KEY_NUMBER_BYTES])
+{
+    static const char digits[] = "0123456789abcdef";
+    to[0] = '/';
+    for (unsigned i = 1; i < KEY_NUMBER_BYTES; i++)
+        to[i] = (uint8_t)digits[ino >> (64 - 4 * i) & 15];
+    return bytes_of(to, KEY_NUMBER_BYTES);
+}
+
+bool dentry_is_shared(struct bytes dentry)
+{
+    uint64_t ino;
+    struct bytes below;
+    return dentry.len == KEY_NUMBER_BYTES + 1 && key_number(dentry, &ino, &below);
+}

@@ -22,6 +22,9 @@ struct bytes key_parent(struct bytes key); /* Empty for a name in the root. */
 bool key_below(struct bytes key, struct bytes dir);
 /* True if the key begins with an inode number; *ret_below is the path after it. */
 bool key_number(struct bytes key, uint64_t *ret_ino, struct bytes *ret_below);
+struct bytes key_for_ino(uint64_t ino, uint8_t to[KEY_NUMBER_BYTES]);
+/* True for a number and a slash: the dentry key of a file with several names (kv/fs/alias.c). */
+bool dentry_is_shared(struct bytes dentry);
 /* The last `names` components. False if the key has fewer, or if `names` is 0. */
 bool key_last(struct bytes key, uint64_t names, struct bytes *ret_last);
 

@@ -59,7 +59,7 @@ struct overlay {
     struct buf *cold;          /* not NULL: nothing waits for a disk. cold.c */
     bool missed;
     bool scanned;              /* while `cold` is set, a scan may give rows that are gone (table.h), … */
-    bool scans_at_hand;        /* … unless this is set: then scans are exact, and could wait */
+    bool scans_cached;        /* … unless this is set: then scans are exact, and could wait */
 
     struct row_memory *memory; /* that it shares with others, or `own` */
     struct row_memory own;

@@ -4,9 +4,9 @@
 #include <endian.h>
 
 #define ATTR_HAS_XATTRS 0x80u
-#define ATTR_IS_PLACED 0x40u
+#define ATTR_IS_INDEXED 0x40u
 #define ATTR_IS_ALIAS 0x20u
-#define ATTR_FLAGS (ATTR_HAS_XATTRS | ATTR_IS_PLACED | ATTR_IS_ALIAS)
+#define ATTR_FLAGS (ATTR_HAS_XATTRS | ATTR_IS_INDEXED | ATTR_IS_ALIAS)
 #define MODE_HAS_LINKS 0x1000u /* above the permissions */
 #define LINKS_BYTES 4u
 #define HIGH_SHARED_SHIFT 24u
@@ -24,7 +24,7 @@ static_assert(SYMLINK_BYTES_MAX <= VALUE_INLINE_BYTES, "a link's target lives in
 static_assert(VALUE_BYTES_MAX / VALUE_CHUNK_BYTES <= HIGH_MAX, "a chunk's number leaves the upper bits of `high` free");
 static_assert(META_HEAD_BYTES == ATTR_BYTES + 8 + 8 + 4, "generation, base and high follow the attributes");
 
-/* ---- writing and reading at a place whose size was checked ---- */
+/* ---- writing and reading within a checked size ---- */
 
 static uint8_t *put8(uint8_t *to, uint8_t v)
 {
@@ -78,7 +78,7 @@ static uint16_t get16(const uint8_t **from)
 
 void attr_encode(const struct kv_attr *a, uint8_t *to)
 {
-    to = put8(to, (uint8_t)(a->type | (a->xattrs ? ATTR_HAS_XATTRS : 0) | (a->placed ? ATTR_IS_PLACED : 0) |
+    to = put8(to, (uint8_t)(a->type | (a->xattrs ? ATTR_HAS_XATTRS : 0) | (a->placed ? ATTR_IS_INDEXED : 0) |
                             (a->alias ? ATTR_IS_ALIAS : 0)));
     to = put16(to, (uint16_t)(a->mode | (a->links > 1 ? MODE_HAS_LINKS : 0)));
     to = put32(to, a->uid);
@@ -101,7 +101,7 @@ bool attr_decode(struct bytes in, struct kv_attr *ret_a)
     const uint8_t *from = in.data + 1;
     ret_a->type = type;
     ret_a->xattrs = in.data[0] & ATTR_HAS_XATTRS;
-    ret_a->placed = in.data[0] & ATTR_IS_PLACED;
+    ret_a->placed = in.data[0] & ATTR_IS_INDEXED;
     ret_a->alias = in.data[0] & ATTR_IS_ALIAS;
     ret_a->mode = get16(&from);
     ret_a->links = ret_a->mode & MODE_HAS_LINKS ? KV_LINKS_SOME : 0;
@@ -138,7 +138,7 @@ void meta_encode(const struct meta *m, uint8_t *to)
         memcpy(to, m->tail, m->tail_len);
 }
 
-/* False: there is no room for it, or it is none. */
+/* False if the bytes are missing or malformed. */
 static bool shared_decode(const uint8_t **from, const uint8_t *end, struct meta *m)
 {
     m->n_shared = m->high >> HIGH_SHARED_SHIFT;
@@ -180,9 +180,9 @@ bool history_decode(struct bytes in, struct meta *ret_m, uint64_t *ret_dir)
     return r.ok && meta_decode(has_dir ? r.rest : in, ret_m);
 }
 
-/* ---- staged values ---- */
+/* ---- uploads ---- */
 
-void stage_row_encode(const struct stage_row *s, uint8_t *to)
+void upload_row_encode(const struct upload_row *s, uint8_t *to)
 {
     ASSERT(!s->meta.tail_len);
     to = put64(to, s->client);
@@ -192,9 +192,9 @@ void stage_row_encode(const struct stage_row *s, uint8_t *to)
     meta_encode(&s->meta, to);
 }
 
-bool stage_row_decode(struct bytes in, struct stage_row *ret_s)
+bool upload_row_decode(struct bytes in, struct upload_row *ret_s)
 {
-    if (in.len != STAGE_BYTES || !meta_decode(bytes_from(in, 32), &ret_s->meta))
+    if (in.len != UPLOAD_ROW_BYTES || !meta_decode(bytes_from(in, 32), &ret_s->meta))
         return false;
     const uint8_t *from = in.data;
     ret_s->client = get64(&from);
@@ -316,4 +316,59 @@ bool xattr_row_shaped(struct bytes in)
         last = x.name;
     }
     return r.ok && in.len > 0 && in.len <= XATTR_ROW_BYTES_MAX;
+}
+
+/* ---- totals ---- */
+
+enum { NAMES_INDEXED = 1, HAS_GRANTS = 2 };
+
+void kv_root_attrs_encode(const struct kv_root_attrs *a, struct buf *out)
+{
+    buf_put_le64(out, a->version);
+    buf_put_le32(out, a->set);
+    buf_put_le32(out, a->mode);
+    buf_put_le32(out, a->uid);
+    buf_put_le32(out, a->gid);
+    buf_put_le64(out, (uint64_t)a->atime_ns);
+    buf_put_le64(out, (uint64_t)a->mtime_ns);
+    buf_put_le64(out, (uint64_t)a->ctime_ns);
+    buf_put_le64(out, a->changes);
+}
+
+void kv_root_attrs_decode(struct reader *r, struct kv_root_attrs *ret_a)
+{
+    ret_a->version = read_le64(r);
+    ret_a->set = read_le32(r);
+    ret_a->mode = read_le32(r);
+    ret_a->uid = read_le32(r);
+    ret_a->gid = read_le32(r);
+    ret_a->atime_ns = (int64_t)read_le64(r);
+    ret_a->mtime_ns = (int64_t)read_le64(r);
+    ret_a->ctime_ns = (int64_t)read_le64(r);
+    ret_a->changes = read_le64(r);
+}
+
+bool totals_are_empty(const struct shard_totals *t)
+{
+    return !t->next_number && !t->root_changes && !t->root.version && !t->names_indexed && !t->has_grants;
+}
+
+void totals_encode(const struct shard_totals *t, struct buf *out)
+{
+    buf_put_u8(out, (t->names_indexed ? NAMES_INDEXED : 0) | (t->has_grants ? HAS_GRANTS : 0));
+    buf_put_le64(out, t->next_number);
+    buf_put_le64(out, t->root_changes);
+    buf_put_le64(out, (uint64_t)t->root_changed_ns);
+    kv_root_attrs_encode(&t->root, out);
+}
+
+void totals_decode(struct reader *r, struct shard_totals *ret_t)
+{
+    uint8_t flags = read_u8(r);
+    ret_t->names_indexed = flags & NAMES_INDEXED;
+    ret_t->has_grants = flags & HAS_GRANTS;
+    ret_t->next_number = read_le64(r);
+    ret_t->root_changes = read_le64(r);
+    ret_t->root_changed_ns = (int64_t)read_le64(r);
+    kv_root_attrs_decode(r, &ret_t->root);
 }

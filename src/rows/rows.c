@@ -119,10 +119,10 @@ struct rowkey row_session(uint32_t shard, uint64_t client)
     return row_number(shard, ROW_SESSION, client);
 }
 
-struct rowkey row_stage(uint32_t shard, uint64_t generation) { return row_number(shard, ROW_STAGE, generation); }
+struct rowkey row_upload(uint32_t shard, uint64_t generation) { return row_number(shard, ROW_UPLOAD, generation); }
 struct rowkey row_shared(uint32_t shard, uint64_t generation) { return row_number(shard, ROW_SHARED, generation); }
 struct rowkey row_xattr(uint32_t shard, uint64_t ino) { return row_number(shard, ROW_XATTR, ino); }
-struct rowkey row_place(uint32_t shard, uint64_t ino) { return row_number(shard, ROW_PLACE, ino); }
+struct rowkey row_index(uint32_t shard, uint64_t ino) { return row_number(shard, ROW_PLACE, ino); }
 
 struct rowkey row_alias(uint32_t shard, uint64_t ino, struct bytes place)
 {
@@ -145,7 +145,7 @@ struct rowkey row_totals(uint32_t shard)
     return k;
 }
 
-struct rowkey row_home(uint32_t shard, struct bytes home)
+struct rowkey row_prefix(uint32_t shard, struct bytes home)
 {
     struct rowkey k;
     key_start(&k, shard, ROW_HOME);
@@ -153,10 +153,10 @@ struct rowkey row_home(uint32_t shard, struct bytes home)
     return k;
 }
 
-struct rowkey row_pointer(uint32_t shard, struct bytes name)
+struct rowkey row_redirect(uint32_t shard, struct bytes name)
 {
     struct rowkey k;
-    key_start(&k, shard, ROW_POINTER);
+    key_start(&k, shard, ROW_REDIRECT);
     key_bytes(&k, name);
     return k;
 }
@@ -178,9 +178,9 @@ static struct rowkey row_from(uint32_t shard, uint8_t kind, uint32_t source)
     return k;
 }
 
-struct rowkey row_landing(uint32_t shard, uint32_t source, uint64_t number)
+struct rowkey row_incoming(uint32_t shard, uint32_t source, uint64_t number)
 {
-    struct rowkey k = row_from(shard, ROW_LANDING, source);
+    struct rowkey k = row_from(shard, ROW_INCOMING, source);
     key64(&k, number);
     return k;
 }

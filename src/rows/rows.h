@@ -5,35 +5,35 @@
  *
  *   be16 shard 'm' directory 00 name                    meta: one key. A directory's children are one range, and so are its
  *                                                       deeper descendants ("directory/" …)
- *                                                       Since FORMAT_DIR_PREFIXES `directory` is its home: see dentry.c. Without a name: a file with
+ *                                                       Since FORMAT_DIR_PREFIXES `directory` is its prefix: see dentry.c. Without a name: a file with
  *                                                       several names, each of which has a row that tells its number (links.c)
- *   be16 shard 'a' be64 ino place                       alias index: a name of a file with several names (links.c); no value
- *   be16 shard 'b' home                                 home: the number of the directory that has it, which was renamed (dentry.c). Without a home: all
- *                                                       that was made before FORMAT_DIR_PREFIXES gets place rows, or has them
+ *   be16 shard 'a' be64 ino dentry                      alias index: a name of a file with several names (links.c); no value
+ *   be16 shard 'b' prefix                                 prefix: the number of the directory that has it, which was renamed (dentry.c). Without a prefix: all
+ *                                                       that was made before FORMAT_DIR_PREFIXES gets index rows, or has them
  *   be16 shard 'd' be64 generation be32 chunk be64 ~rev data: bytes of one chunk as changed by revision rev
  *   be16 shard 'g' be64 directory be64 last             grant: inode numbers for clients that are confined to the directory (numbers.c)
  *   be16 shard 'h' key 00 be64 version                  history: the meta row that a file had up to `version`. `key` is its number, a slash and 16
  *                                                       hexadecimal digits; before FORMAT_DIR_PREFIXES its path
  *   be16 shard 'i' be64 number                          intent: a rename to another shard that is open (intent.c)
- *   be16 shard 'l' be16 source be64 number              landing: what has come of a file that is renamed to here (target.c)
- *   be16 shard 'n' be64 ino                             place: where the file or directory of that number is, or to which shard it went (dentry.c)
+ *   be16 shard 'l' be16 source be64 number              incoming: what has come of a file that is renamed to here (target.c)
+ *   be16 shard 'n' be64 ino                             index: where the file or directory of that number is, or to which shard it went (dentry.c)
  *   be16 shard 'o' be16 source [be64 number]            outcome of such a rename; without a number: the lowest still open
- *   be16 shard 'p' name                                 pointer: that top-level name and its directory are in different shards (redirect.c)
+ *   be16 shard 'p' name                                 redirect: that top-level name and its directory are in different shards (redirect.c)
  *   be16 shard 'q' be64 due kind …                      queue: what to collect when the shard's time reaches `due`, in this
  *                                                       order: a history row goes before the data it speaks of
  *        'a' be64 version key                             a history row
  *        'c' be64 generation be32 chunk be64 rev          rows of this chunk that are older than rev. Since FORMAT_UNREAD the value may name
  *                                                         them: le64 rev of each. Other queue rows have no value
  *        'g' be64 generation be32 high                    all rows of a generation; high: as of its value, 0: not known
- *        'm' be64 ino                                     the place of a file that went to another shard
- *        'p' 0 place                                      nothing: the meta rows after this place get their place rows (dentry.c)
+ *        'm' be64 ino                                     the index row of a file that went to another shard
+ *        'p' 0 dentry                                     nothing: the meta rows after this dentry key get their index rows (dentry.c)
  *        's' be64 client                                  a session, if it was not used since; else queued again
- *        't' be64 generation                              a staged value, if nobody added to it since; else queued again
+ *        't' be64 generation                              an upload, if nobody added to it since; else queued again
  *        'v' be64 generation be32 high                    all rows of a generation that one Put made, and nothing else: one a chunk
  *        'x' be64 generation be32 chunk be64 rev          rows older than rev of this chunk and all after it
  *        'w' be64 generation be32 high be64 own           the value of the generation `own` shares that one no more; its rows if it was the last
  *   be16 shard 's' be64 client                          session
- *   be16 shard 't' be64 generation                      stage: a value that is being put piece by piece (upload.c)
+ *   be16 shard 't' be64 generation                      upload: a value that is being put piece by piece (upload.c)
  *   be16 shard 'w' be64 generation                      shared: how many values share the rows of that generation (clone.c)
  *   be16 shard 'x' be64 ino                             extended attributes of a file (xattr.c); only if its meta row says so
  *   be16 shard 'z'                                      totals: only while the shard moves (totals.c)
@@ -44,24 +44,24 @@
  *
  * Value formats (little-endian):
  *
- *   meta, history  u8 type (| 0x80: it has extended attributes; | 0x40: it has a place row; | 0x20: one of several names, and only `ino` counts),
+ *   meta, history  u8 type (| 0x80: it has extended attributes; | 0x40: it has a index row; | 0x20: one of several names, and only `ino` counts),
  *                  le16 mode (| 0x1000: the head ends with le32 links), le32 uid, le32 gid, le64 size, version, ino, atime, mtime, ctime, generation, base, le32 high (bits 24 to 31: how many generations
  *                  of shared rows follow; of each le64 generation, le32 high | HIGH_IS_ONE_PUT),
  *                  then the tail: the last bytes of the value (all of it if it is small), at most VALUE_INLINE_BYTES
- *                  Of a directory `high` is 1 if its home is its number, and the tail is its home if that is another place than its own
+ *                  Of a directory `high` is 1 if its prefix is its number, and the tail is its prefix if that is another dentry key than its own
  *                  Since FORMAT_INODES a history row may begin with a zero and le64: the number of the directory that the file was in
  *   grant          bit n (of byte n / 8): the number `last` - n is unused
  *   totals         u8 flags, le64 next number, changes of the root's names, time of the newest, the root's attributes as in root.h
  *   data           le32 from, then bytes: the chunk now is its content before [0, from), then these bytes, then zeros.
  *                  With DATA_KEEPS_REST set in `from`: what was behind these bytes stays. Since FORMAT_CLONES bits 16 to 23 of `from` may
  *                  tell how many older rows of the chunk still count; 0: not told
- *   stage          le64 client, last used, pieces, sum of their hashes, then as meta
+ *   upload          le64 client, last used, pieces, sum of their hashes, then as meta
  *   shared         le32 count
  *   xattr          per attribute, by name: u8 name length, le32 value length, name, value
  *   intent         le64 client, seq, floor, now, le32 target shard, flags, le16 key length, key, key2
- *   pointer        le32 shard of the directory, le64 number of the intent that made it
- *   place          the place; or a zero and le32 shard. home: le64 number
- *   landing        as meta. outcome: u8 error; without a number le64 floor
+ *   redirect        le32 shard of the directory, le64 number of the intent that made it
+ *   index          the dentry key; or a zero and le32 shard. prefix: le64 number
+ *   incoming        as meta. outcome: u8 error; without a number le64 floor
  *   session        le64 since, last, floor, then per result: le64 seq, u8 err, le64 version, size, ino; if err has 0x80, le64 base before
  *   machine        le32 nshards, le64 time; then le32 format, if it is newer than the first
  *   changed        empty
@@ -74,14 +74,16 @@
 #ifndef RGKV_ROWS_ROWS_H
 #define RGKV_ROWS_ROWS_H
 
-#include "kv/root.h"
+#include "base/format.h"
+#include "rows/attr.h"
+#include "rows/key.h"
 
-enum { ROW_DATA = 'd', ROW_HISTORY = 'h', ROW_META = 'm', ROW_QUEUE = 'q', ROW_SESSION = 's', ROW_STAGE = 't', ROW_XATTR = 'x',
-       ROW_INTENT = 'i', ROW_LANDING = 'l', ROW_OUTCOME = 'o', ROW_PLACE = 'n', ROW_HOME = 'b', ROW_CHANGED = 'c', ROW_POINTER = 'p', ROW_SHARED = 'w' };
+enum { ROW_DATA = 'd', ROW_HISTORY = 'h', ROW_META = 'm', ROW_QUEUE = 'q', ROW_SESSION = 's', ROW_UPLOAD = 't', ROW_XATTR = 'x',
+       ROW_INTENT = 'i', ROW_INCOMING = 'l', ROW_OUTCOME = 'o', ROW_PLACE = 'n', ROW_HOME = 'b', ROW_CHANGED = 'c', ROW_REDIRECT = 'p', ROW_SHARED = 'w' };
 enum { ROW_ALIAS = 'a', ROW_GRANT = 'g', ROW_TOTALS = 'z' };
 enum { QUEUE_CHUNK = 'c', QUEUE_GENERATION = 'g', QUEUE_HISTORY = 'a', QUEUE_SESSION = 's', QUEUE_STAGE = 't', QUEUE_VALUE = 'v', QUEUE_CUT = 'x',
        QUEUE_PLACES = 'p', QUEUE_MOVED = 'm', QUEUE_SHARED = 'w' };
-#define PLACE_MOVED_BYTES 5u
+#define INDEX_MOVED_BYTES 5u
 #define DATA_KEEPS_REST 0x80000000u
 #define DATA_FROM 0xffffu          /* the place in the chunk */
 #define DATA_BEHIND_SHIFT 16u
@@ -108,18 +110,18 @@ struct rowkey row_data(uint32_t shard, uint64_t generation, uint64_t chunk, uint
 struct rowkey row_generation(uint32_t shard, uint64_t generation);
 struct rowkey row_history(uint32_t shard, struct bytes key, uint64_t version);
 struct rowkey row_session(uint32_t shard, uint64_t client);
-struct rowkey row_stage(uint32_t shard, uint64_t generation);
+struct rowkey row_upload(uint32_t shard, uint64_t generation);
 struct rowkey row_shared(uint32_t shard, uint64_t generation);
 struct rowkey row_xattr(uint32_t shard, uint64_t ino);
-struct rowkey row_place(uint32_t shard, uint64_t ino);
-struct rowkey row_alias(uint32_t shard, uint64_t ino, struct bytes place); /* empty: what those of the file begin with */
+struct rowkey row_index(uint32_t shard, uint64_t ino);
+struct rowkey row_alias(uint32_t shard, uint64_t ino, struct bytes dentry); /* empty: what those of the file begin with */
 struct rowkey row_grant(uint32_t shard, uint64_t dir, uint64_t last);
 struct rowkey row_totals(uint32_t shard);                        /* behind all other rows of the shard */
-struct rowkey row_home(uint32_t shard, struct bytes home);
-struct rowkey row_pointer(uint32_t shard, struct bytes name);    /* empty: what they begin with */
+struct rowkey row_prefix(uint32_t shard, struct bytes prefix);
+struct rowkey row_redirect(uint32_t shard, struct bytes name);    /* empty: what they begin with */
 struct rowkey row_intent(uint32_t shard, uint64_t number);
 struct rowkey row_intents(uint32_t shard);                       /* what they begin with */
-struct rowkey row_landing(uint32_t shard, uint32_t source, uint64_t number);
+struct rowkey row_incoming(uint32_t shard, uint32_t source, uint64_t number);
 struct rowkey row_outcome(uint32_t shard, uint32_t source, uint64_t number);
 struct rowkey row_outcome_floor(uint32_t shard, uint32_t source);
 struct rowkey row_shard_range(uint32_t shard);                   /* what all rows of the shard begin with */
@@ -129,9 +131,8 @@ struct rowkey row_changed(uint32_t shard, uint64_t round, struct bytes rowkey); 
 struct rowkey rowkey_end(struct rowkey prefix);                  /* the end of the range of keys that begin with prefix */
 /* The path that a meta key stands for, appended to out. False if it is none. */
 bool row_meta_key(struct bytes rowkey, struct buf *out);
-/* Is it the place of a file with several names? Does a place row say that the file went to another shard? */
-bool place_is_shared(struct bytes place);
-bool place_is_moved(struct bytes place);
+/* True if the value of an index row says that the file went to another shard. */
+static inline bool index_says_moved(struct bytes value) { return value.len == INDEX_MOVED_BYTES && value.data[0] == 0; }
 
 #define QUEUE_LIST_BYTES_MAX 512u /* of the value of a queue row */
 struct queue_item {
@@ -172,6 +173,11 @@ struct meta {
 };
 static inline struct bytes meta_tail(const struct meta *m) { return bytes_of(m->tail, m->tail_len); }
 static inline uint64_t meta_rows_end(const struct meta *m) { return m->attr.size - m->tail_len; }
+/* No change followed the put that wrote the value, so each chunk has one row, of that revision. */
+static inline bool value_is_one_put(const struct meta *m)
+{
+    return m->attr.version == m->generation && m->attr.base == m->generation && !m->n_shared;
+}
 
 #define META_HEAD_BYTES 79u
 size_t meta_size(const struct meta *m);
@@ -197,14 +203,14 @@ void totals_decode(struct reader *r, struct shard_totals *ret_t); /* r->ok is fa
 void attr_encode(const struct kv_attr *a, uint8_t *to);
 bool attr_decode(struct bytes in, struct kv_attr *ret_a);
 
-struct stage_row {
+struct upload_row {
     uint64_t client, last_us;
     uint64_t pieces, hash;
     struct meta meta;                                            /* of the value so far; never a tail */
 };
-#define STAGE_BYTES (32u + META_HEAD_BYTES)
-void stage_row_encode(const struct stage_row *s, uint8_t *to);   /* STAGE_BYTES */
-bool stage_row_decode(struct bytes in, struct stage_row *ret_s); /* false: malformed */
+#define UPLOAD_ROW_BYTES (32u + META_HEAD_BYTES)
+void upload_row_encode(const struct upload_row *s, uint8_t *to);   /* UPLOAD_ROW_BYTES */
+bool upload_row_decode(struct bytes in, struct upload_row *ret_s); /* false: malformed */
 
 struct xattr {
     struct bytes name, value;
@@ -233,11 +239,6 @@ void session_row_encode(const struct session_row *s, uint8_t *to);
 bool session_row_decode(struct bytes in, struct session_row *ret_s);
 uint64_t session_row_floor(struct bytes in);                     /* 0: it is empty */
 
-#define POINTER_BYTES 12u
-
-bool intent_row_shaped(uint32_t shard, uint32_t nshards, struct bytes in);
-
-/* Is this a row that a shard may hold in a group of that format? What another group's holder sent is believed only then. */
-bool row_valid(uint32_t format, uint32_t shard, uint32_t nshards, struct bytes key, struct bytes value, struct meta *scratch);
+#define REDIRECT_BYTES 12u
 
 #endif

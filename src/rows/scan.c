@@ -1,15 +1,16 @@
-/* A scan merges three sorted sources: the changed rows, those that are being saved, and the table. The first one that has a key decides. */
+/* A scan merges three sorted sources: the changed rows, those that are being saved, and the table. The first source
+ * that has a key wins. */
 #include "rows/scan.h"
 
 #include "base/mutant.h"
 
-static void scan_place(struct scan *s, struct bytes from)
+static void scan_position(struct scan *s, struct bytes from)
 {
     s->next = overlay_place(&s->overlay->top, from);
     s->next_under = s->overlay->frozen ? overlay_place(&s->overlay->under, from) : 0;
 }
 
-/* An error is noted at once: `last` goes on over rows in memory, and an iterator forgets its error when it is moved. */
+/* An error is noted at once, because `last` advances over rows in memory, and a moved iterator forgets its error. */
 static void scan_step(struct scan *s)
 {
     const struct table_ops *ops = s->overlay->table->ops;
@@ -22,12 +23,12 @@ static void scan_step(struct scan *s)
 void scan_open_for(struct scan *s, struct overlay *o, struct bytes from, struct bytes to, unsigned wanted)
 {
     *s = (struct scan){.overlay = o, .changes = o->changes, .wanted = wanted};
-    scan_place(s, from);
+    scan_position(s, from);
     buf_put(&s->to, to);
     buf_put(&s->last, from);
     o->scanned = true;
-    s->iter = o->cold && !o->scans_at_hand ? o->table->ops->iter_now(o->table, from, to)
-                                           : table_iter(o->table, NULL, from, to);
+    s->iter = o->cold && !o->scans_cached ? o->table->ops->iter_now(o->table, from, to)
+                                          : table_iter(o->table, NULL, from, to);
     scan_step(s);
 }
 
@@ -38,14 +39,14 @@ void scan_seek(struct scan *s, struct bytes from, struct bytes to)
     buf_clear(&s->last);
     buf_put(&s->last, from);
     s->changes = s->overlay->changes;
-    scan_place(s, from);
+    scan_position(s, from);
     s->started = false;
     s->overlay->table->ops->iter_seek(s->iter, from);
     scan_step(s);
 }
 
-/* Rows came or went: behind the last row given out is somewhere else now. */
-static void scan_find_place(struct scan *s)
+/* Rows were added or removed, so the position after the last row must be found again. */
+static void scan_find_position(struct scan *s)
 {
     struct overlay_layer *l = &s->overlay->top;
     if (s->changes == s->overlay->changes)
@@ -90,7 +91,7 @@ static const struct overlay_row *scan_overlay_row(struct scan *s)
     return bytes_cmp(overlay_row_key(top), overlay_row_key(under)) < 0 ? top : under;
 }
 
-/* The table's next row that no later change hides, or an empty key. Behind what was given out. */
+/* The table's next row after the last one returned that no later change hides, or an empty key. */
 static struct bytes scan_table_key(struct scan *s)
 {
     const struct overlay *o = s->overlay;
@@ -117,7 +118,7 @@ static void scan_stand_on(struct scan *s, struct bytes key, struct bytes value)
 
 bool scan_next(struct scan *s)
 {
-    scan_find_place(s);
+    scan_find_position(s);
     for (;;) {
         const struct overlay_row *r = scan_overlay_row(s);
         struct bytes key = scan_table_key(s);
@@ -154,7 +155,7 @@ void listing_open(struct listing *l, struct overlay *o, const struct rowkey *dir
 
 static bool reads_were_sure(const struct overlay *o) { return !o->err && !(o->cold && o->missed); }
 
-/* A name that went with a deleted range leaves the note here, or it would take the room of a new one. */
+/* A name that a range deletion removed leaves the note here, so that a new name has room. */
 static bool next_noted(struct listing *l)
 {
     bool found = false;

@@ -5,17 +5,18 @@
 #include "rows/overlay.h"
 #include "rows/rows.h"
 
-/* Rows of [from, to) in order, as they are when the scan gets there: rows may be changed meanwhile, but not written or frozen. */
+/* The rows of [from, to) in order, as they are when the scan reaches them. Rows may be changed meanwhile, but not saved
+ * or frozen. */
 struct scan {
     struct overlay *overlay;
     struct table_iter *iter;
-    bool iter_has; /* it stands on a row that was not given out yet */
+    bool iter_has; /* The iterator is at a row that was not returned yet. */
     bool started;
-    unsigned next, next_under; /* in the rows of each layer */
+    unsigned next, next_under; /* Positions in the two layers. */
     unsigned wanted;
     uint64_t changes;
-    struct buf to, last;     /* end of the range; key of the last row */
-    struct bytes key, value; /* the row: until the next call */
+    struct buf to, last;     /* End of the range; key of the last row. */
+    struct bytes key, value; /* The current row, valid until the next call. */
 };
 /* wanted: how many rows kv_prefetch reads if the scan misses some. */
 void scan_open_for(struct scan *s, struct overlay *o, struct bytes from, struct bytes to, unsigned wanted);
@@ -23,23 +24,24 @@ static inline void scan_open(struct scan *s, struct overlay *o, struct bytes fro
 {
     scan_open_for(s, o, from, to, COLD_ROWS_MAX);
 }
-/* Another range, within the first one: costs less than another scan. */
+/* Moves to another range within the first one, which costs less than a new scan. */
 void scan_seek(struct scan *s, struct bytes from, struct bytes to);
 bool scan_next(struct scan *s);
 void scan_close(struct scan *s);
 
-/* The names of a directory. Quick also where many were deleted (first_names.h). One at a time, and no row changes while it is open. */
+/* The names of a directory, quick also after many deletions (first_names.h). Only one listing may be open, and no row
+ * may change meanwhile. */
 struct listing {
     struct overlay *overlay;
     const struct rowkey *dir;
     struct bytes from;
     unsigned wanted;
     struct dir_note *note;
-    size_t noted; /* offset of the next one among its names */
+    size_t noted; /* Offset of the next name in the note. */
     struct buf key, row;
-    struct scan scan;         /* of what is behind the note */
-    bool extends;             /* what the scan finds goes into the note */
-    struct bytes name, value; /* until the next call; value: of the meta row */
+    struct scan scan;         /* For the names after the note. */
+    bool extends;             /* The names of the scan are added to the note. */
+    struct bytes name, value; /* The name and its meta row, valid until the next call. */
 };
 /* Borrows both keys. dir: of row_children(); wanted: see scan_open_for. */
 void listing_open(struct listing *l, struct overlay *o, const struct rowkey *dir, struct bytes from, unsigned wanted);

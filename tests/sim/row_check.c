@@ -4,7 +4,7 @@
  * their releases refused. */
 #include <stdio.h>
 
-#include "kv/machine.h"
+#include "kv/move/move.h"
 #include "tests/sim/sim.h"
 
 #define KEY_BYTES_SHOWN 48u

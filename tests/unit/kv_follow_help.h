@@ -1,4 +1,5 @@
-/* One machine with several shards: requests follow redirects as a client does, and renames between shards are carried out as leaders do. */
+/* One machine with several shards. Requests follow redirects as a client does, and cross-shard renames are carried out
+ * as leaders do. */
 #ifndef RGKV_TESTS_KV_FOLLOW_HELP_H
 #define RGKV_TESTS_KV_FOLLOW_HELP_H
 
@@ -107,7 +108,7 @@ static inline enum rgkv_err between(struct rig *r, struct kv_request q)
     return rig_apply(r, &c);
 }
 
-/* Asks the target of an intent, and logs what it says. */
+/* Sends an intent to its target, and logs the result. */
 static inline void step(struct rig *r, unsigned i)
 {
     struct buf out = {0};
@@ -128,7 +129,7 @@ static inline void step(struct rig *r, unsigned i)
     buf_release(&out);
 }
 
-/* All in turn: one may wait for another. */
+/* The intents take turns, because one may wait for another. */
 static inline void carry_out(struct rig *r)
 {
     for (unsigned i = 0, steps = 0; kv_intent_at(r->kv, 0); i++, steps++) {

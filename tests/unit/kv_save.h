@@ -1,4 +1,4 @@
-/* All that a machine has finished goes into its table, at once. */
+/* Saves everything that a machine has finished. */
 #ifndef RGKV_TESTS_KV_SAVE_H
 #define RGKV_TESTS_KV_SAVE_H
 

@@ -56,7 +56,7 @@ static void a_large_file_is_copied_without_its_bytes(void **state)
     assert_int_equal(append(r, "d/b", bytes_str("longer")), RGKV_OK);
     assert_bytes(r, "d/c", bytes_of(noise, 200000));
     rig_reopen(r);
-    assert_int_equal(get_at(r, "d/a", version, 0, 200000), RGKV_OK); /* as whoever has it open reads it */
+    assert_int_equal(get_at(r, "d/a", version, 0, 200000), RGKV_OK); /* as a reader with an open file does */
     assert_true(bytes_eq(r->reply.data, bytes_of(noise, 200000)));
     assert_int_equal(get(r, "d/b"), RGKV_OK);
     assert_true(r->reply.data.len == 200006 && bytes_eq(bytes_first(r->reply.data, 200000), bytes_of(noise, 200000)));
@@ -116,12 +116,12 @@ struct world {
     struct prng prng;
     uint64_t epoch;
     unsigned clones, old_reads, moves;
-    struct buf files[FILES]; /* of what is there; cap 0: nothing is */
+    struct buf files[FILES]; /* cap 0: the file does not exist */
     struct {
         char key[8];
         uint64_t ino, version;
         struct buf content;
-    } pins[PINS]; /* versions that somebody reads */
+    } pins[PINS]; /* versions that are being read */
 };
 
 static uint64_t below(struct world *w, uint64_t n) { return prng_below(&w->prng, n); }

@@ -1,7 +1,7 @@
-/* Reads that must not wait for a disk: what they believe, and how much they have read for them. */
+/* Reads that must not wait for a disk: their results, and how much is prefetched for them. */
 #include "tests/unit/kv_help.h"
 
-#include "kv/machine.h"
+#include "kv/fs/fs.h"
 
 static struct table_ops ops;
 static const struct table_ops *plain_ops;
@@ -22,7 +22,7 @@ static struct rig *with_names(unsigned n)
     return r;
 }
 
-/* Of the root, in r->reply. */
+/* Lists the root into r->reply. */
 static enum rgkv_err list_now(struct rig *r, unsigned most, struct buf *cold)
 {
     struct kv_request q = {.op = KV_LIST, .list.names_max = most};

@@ -1,4 +1,5 @@
-/* Files and directories keep their number, and what is below a directory stays where it is when the directory is renamed (dentry.c). */
+/* Files and directories keep their numbers, and a directory's contents keep their keys when it is renamed (dentry.c).
+ * */
 #include "tests/unit/kv_move_help.h"
 
 static char number_key[64];
@@ -11,8 +12,8 @@ static const char *by_number(struct rig *r, const char *key, const char *name)
     return number_key;
 }
 
-/* Without the one that says of the shard that all have theirs. */
-static uint64_t rows_of_place(struct rig *r) { return rows_of_table(r, "\0\0n", 3) + rows_of_table(r, "\0\0b", 3) - 1; }
+/* Does not count the row that marks the shard as indexed. */
+static uint64_t index_rows(struct rig *r) { return rows_of_table(r, "\0\0n", 3) + rows_of_table(r, "\0\0b", 3) - 1; }
 
 static void a_rename_of_a_directory_writes_little_whatever_is_below(void **state)
 {
@@ -38,11 +39,11 @@ static void a_plain_key_has_no_row_more_than_before(void **state)
     struct rig *r = rig_new(1);
     put(r, "f", "1");
     append(r, "g", bytes_str("1"));
-    assert_int_equal(rows_of_place(r), 0);
+    assert_int_equal(index_rows(r), 0);
     rename_to(r, KV_RENAME, "f", "h", 0);
-    assert_int_equal(rows_of_place(r), 1);
+    assert_int_equal(index_rows(r), 1);
     on(r, KV_DELETE, "h");
-    assert_int_equal(rows_of_place(r), 0);
+    assert_int_equal(index_rows(r), 0);
     rig_free(r);
 }
 
@@ -69,7 +70,7 @@ static void old_directories_keep_what_they_hold_under_any_name(void **state)
     const char *all[] = {"c/a/b/f", "c/a/b", "c/a", "c/f", "c"};
     for (unsigned i = 0; i < ARRAY_LEN(all); i++)
         assert_int_equal(on(r, strlen(all[i]) % 2 && strchr(all[i], 'f') ? KV_DELETE : KV_RMDIR, all[i]), RGKV_OK);
-    assert_int_equal(rows_of_place(r), 0);
+    assert_int_equal(index_rows(r), 0);
     rig_free(r);
 }
 
@@ -177,7 +178,7 @@ static void a_directory_is_worked_in_by_its_number(void **state)
     rig_free(r);
 }
 
-static void what_was_there_before_gets_its_place_rows(void **state)
+static void files_of_older_formats_are_indexed(void **state)
 {
     struct rig *r = rig_new_first(1);
     char key[64];
@@ -191,7 +192,7 @@ static void what_was_there_before_gets_its_place_rows(void **state)
     unsigned applied = (unsigned)r->applied;
     rig_format(r);
     assert_true(r->applied - applied > 5); /* some at a time */
-    assert_int_equal(rows_of_place(r), 2 + 1000);
+    assert_int_equal(index_rows(r), 2 + 1000);
     assert_value(r, by_number(r, "d/e/1", ""), "d/e/1");
     assert_value(r, by_number(r, "d", "e/1499"), "d/e/1499");
     assert_false(kv_clock_due(r->kv, r->time_us, 0));
@@ -220,7 +221,7 @@ static void a_path_may_be_longer_than_a_key(void **state)
     rig_free(r);
 }
 
-static void a_shard_moves_with_its_homes(void **state)
+static void a_shard_moves_with_its_directory_prefixes(void **state)
 {
     struct rig *from = rig_new_first(1), *to = rig_new_first(1);
     rig_serve_all(from);
@@ -257,9 +258,9 @@ int main(void)
         cmocka_unit_test(what_is_open_is_found_wherever_it_was_renamed_to),
         cmocka_unit_test(who_must_stay_here_reaches_no_file_elsewhere_by_its_number),
         cmocka_unit_test(a_directory_is_worked_in_by_its_number),
-        cmocka_unit_test(what_was_there_before_gets_its_place_rows),
+        cmocka_unit_test(files_of_older_formats_are_indexed),
         cmocka_unit_test(a_path_may_be_longer_than_a_key),
-        cmocka_unit_test(a_shard_moves_with_its_homes),
+        cmocka_unit_test(a_shard_moves_with_its_directory_prefixes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,7 +1,7 @@
-/* Before the switch to a newer format a machine decides as release 0.1.0 did, errors included: during an upgrade the log's entries are applied
- * by both, and the tables must be equal. The log here is random; what 0.1.0 made of it is written down.
+/* Before the switch to a newer format a machine decides as release 0.1.0 did, errors included: during an upgrade both
+ * apply the same entries, and their tables must be equal. The log is random; FIRST_RELEASE is what 0.1.0 made of it.
  *
- * A change that alters FIRST_RELEASE changes the rules of format 1. It belongs behind the gate: see base/format.h. */
+ * A change that alters FIRST_RELEASE changes the rules of format 1. It needs a new format: see base/format.h. */
 #include "tests/unit/kv_move_help.h"
 
 #define SHARDS 4
@@ -64,7 +64,7 @@ static uint32_t random_flags(struct world *w)
     return flags;
 }
 
-/* What a number in a request may say: nothing, or the file's own. */
+/* Returns 0, or the file's own inode number or version. */
 static uint64_t known(struct world *w, struct rig *r, const char *key, bool ino)
 {
     if (prng_chance(&w->prng, 1, 3) || stat_of(r, key))
@@ -123,8 +123,8 @@ static void random_request(struct world *w, struct rig *r)
     note(w, r);
 }
 
-/* A value in pieces, as a client stages it; sometimes it says of it what is not so. */
-static void staged_value(struct world *w, struct rig *r)
+/* An upload, whose commit sometimes does not match it. */
+static void uploaded_value(struct world *w, struct rig *r)
 {
     char key[64];
     random_key(w, key);
@@ -163,7 +163,7 @@ static struct rig *holder(struct world *w, uint32_t shard)
 static void settle(struct world *w, struct rig *r)
 {
     const struct kv_intent *i = kv_intent_at(r->kv, 0);
-    struct kv_request landing;
+    struct kv_request piece;
     struct kv_range range;
     struct buf out = {0};
     uint64_t offset = 0;
@@ -175,8 +175,8 @@ static void settle(struct world *w, struct rig *r)
             rig_finish(r);
         i = kv_intent_at(r->kv, 0);
         buf_clear(&out);
-        assert_int_equal(kv_rename_target_request(r->kv, i, offset, 50000, &out, &range, &landing), RGKV_OK);
-        struct kv_command c = {.kind = KV_REQUEST, .request = landing};
+        assert_int_equal(kv_rename_target_request(r->kv, i, offset, 50000, &out, &range, &piece), RGKV_OK);
+        struct kv_command c = {.kind = KV_REQUEST, .request = piece};
         rig_apply(to, &c);
         note(w, to);
         offset = to->last.reply.attr.size;
@@ -200,7 +200,7 @@ static void copy_saved_piece(struct world *w, struct rig *from, struct rig *to)
     copy_piece(from, to, w->epoch);
 }
 
-/* Shard 0 goes to the other group, and what it is asked for goes on meanwhile. */
+/* Shard 0 moves to the other group, and requests continue meanwhile. */
 static void move_away(struct world *w)
 {
     struct rig *from = holder(w, 0), *to = w->groups[from == w->groups[0]];
@@ -237,7 +237,7 @@ static void step(struct world *w)
     if (dice == 0)
         move_away(w);
     else if (dice < 8)
-        staged_value(w, r);
+        uploaded_value(w, r);
     else if (dice < 16)
         clock_ticks(w, r);
     else if (dice < 50)

@@ -31,7 +31,7 @@ static struct kv_request settle_of(const struct kv_intent *i, enum rgkv_err outc
     return (struct kv_request){.op = KV_SETTLE, .shard = i->shard, .key = i->key, .intent.number = i->number, .intent.outcome = outcome};
 }
 
-static enum rgkv_err land_piece(struct rig *r, const struct kv_intent *i, uint64_t offset, uint32_t bytes)
+static enum rgkv_err take_piece(struct rig *r, const struct kv_intent *i, uint64_t offset, uint32_t bytes)
 {
     struct buf out = {0};
     struct kv_range range;
@@ -44,11 +44,11 @@ static enum rgkv_err land_piece(struct rig *r, const struct kv_intent *i, uint64
     return err;
 }
 
-static enum rgkv_err land_all(struct rig *r, const struct kv_intent *i, uint32_t bytes)
+static enum rgkv_err send_all(struct rig *r, const struct kv_intent *i, uint32_t bytes)
 {
     uint64_t offset = 0;
     for (;;) {
-        enum rgkv_err err = land_piece(r, i, offset, bytes);
+        enum rgkv_err err = take_piece(r, i, offset, bytes);
         if (err || !r->last.reply.more)
             return err;
         offset = r->last.reply.attr.size;
@@ -67,7 +67,7 @@ static void carry_out(struct rig *r)
 {
     while (kv_intent_at(r->kv, 0)) {
         const struct kv_intent *i = open_intent(r);
-        enum rgkv_err outcome = land_all(r, i, 1000);
+        enum rgkv_err outcome = send_all(r, i, 1000);
         between(r, settle_of(i, outcome));
     }
 }
@@ -270,10 +270,10 @@ static void who_carries_it_out_may_begin_again(void **state)
     struct rig *r = rig_with_names();
     put_noise(r, A);
     rename_to(r, KV_RENAME, A, B, 0);
-    assert_int_equal(land_piece(r, open_intent(r), 0, 70000), RGKV_OK);
-    assert_int_equal(land_piece(r, open_intent(r), 70000, 70000), RGKV_OK);
+    assert_int_equal(take_piece(r, open_intent(r), 0, 70000), RGKV_OK);
+    assert_int_equal(take_piece(r, open_intent(r), 70000, 70000), RGKV_OK);
     rig_reopen(r);
-    assert_int_equal(land_piece(r, open_intent(r), 0, 5000), RGKV_OK);
+    assert_int_equal(take_piece(r, open_intent(r), 0, 5000), RGKV_OK);
     assert_true(r->last.reply.more);
     assert_int_equal(r->last.reply.attr.size, 140000);
     assert_int_equal(stat_of(r, B), RGKV_NOT_FOUND);
@@ -290,7 +290,7 @@ static void a_rename_that_is_given_up_at_the_target_stays_so(void **state)
     put_noise(r, A);
     rename_to(r, KV_RENAME, A, B, 0);
     const struct kv_intent *i = open_intent(r);
-    assert_int_equal(land_piece(r, i, 0, 70000), RGKV_OK);
+    assert_int_equal(take_piece(r, i, 0, 70000), RGKV_OK);
     struct kv_request no = {.op = KV_RENAME_TARGET, .intent.source = i->shard, .intent.number = i->number, .shard = i->target, .key = i->key2,
                             .intent.outcome = RGKV_FULL};
     assert_int_equal(between(r, no), RGKV_FULL);
@@ -309,7 +309,7 @@ static void half_a_file_whose_source_was_given_up_goes_with_the_next_rename_from
     rename_to(r, KV_RENAME, A, B, 0);
     uint32_t target = open_intent(r)->target;
     const char data[] = {0, (char)target, 'd'}, landing[] = {0, (char)target, 'l'};
-    assert_int_equal(land_piece(r, open_intent(r), 0, 100000), RGKV_OK);
+    assert_int_equal(take_piece(r, open_intent(r), 0, 100000), RGKV_OK);
     assert_true(rows_of_table(r, landing, 3) == 1 && rows_of_table(r, data, 3) > 0);
 
     struct kv_range range = {0, 4};

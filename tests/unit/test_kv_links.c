@@ -158,7 +158,7 @@ static void a_new_file_has_the_number_that_was_kept_for_it(void **state)
     rig_free(r);
 }
 
-static void the_directory_of_a_number_is_told(void **state)
+static void stat_finds_the_directory_of_a_number(void **state)
 {
     struct rig *r = with_two_names();
     char number[64];
@@ -185,7 +185,7 @@ int main(void)
         cmocka_unit_test(a_listing_shows_the_file_and_not_its_name),
         cmocka_unit_test(a_shard_moves_with_its_links),
         cmocka_unit_test(a_new_file_has_the_number_that_was_kept_for_it),
-        cmocka_unit_test(the_directory_of_a_number_is_told),
+        cmocka_unit_test(stat_finds_the_directory_of_a_number),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

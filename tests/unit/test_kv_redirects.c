@@ -1,5 +1,5 @@
-/* Top-level directories are renamed, wherever the new name hashes to (redirect.c). All shards are of one machine here; requests go where a client would
- * send them, one shard after the other. */
+/* Top-level directories are renamed, wherever the new name hashes to (redirect.c). One machine has all shards here;
+ * requests go where a client would send them, one shard after the other. */
 #include "tests/unit/kv_follow_help.h"
 
 /* How often the root lists the name. */
@@ -16,7 +16,7 @@ static unsigned listed(struct rig *r, const char *name)
     return n;
 }
 
-static uint64_t pointer_rows(struct rig *r)
+static uint64_t redirect_rows(struct rig *r)
 {
     uint64_t n = 0;
     for (uint32_t s = 0; s < SHARDS; s++)
@@ -51,7 +51,7 @@ static void a_directory_gets_any_top_level_name_and_keeps_what_it_holds(void **s
         assert_int_equal(go(r, KV_DELETE, path(way[i], "new")), RGKV_OK);
         now = way[i];
     }
-    assert_int_equal(pointer_rows(r), 0); /* its name is where it is */
+    assert_int_equal(redirect_rows(r), 0); /* its name is where it is */
     rig_free(r);
 }
 
@@ -91,11 +91,11 @@ static void the_old_name_can_be_used_again_and_so_can_that_of_a_directory_that_i
     assert_int_equal(write_to(r, B, "a file"), RGKV_OK);
     assert_holds(r, B, "a file");
     assert_holds(r, path(A, "in"), "second");
-    assert_int_equal(pointer_rows(r), 0);
+    assert_int_equal(redirect_rows(r), 0);
     rig_free(r);
 }
 
-static void what_is_in_the_way_is_replaced_only_if_it_is_an_empty_directory_where_its_name_is(void **state)
+static void a_target_is_replaced_only_if_it_is_an_empty_directory_in_the_shard_of_its_name(void **state)
 {
     struct rig *r = rig_with_names();
     make(r, A, "a");
@@ -171,11 +171,11 @@ static void names_are_exchanged_in_the_shard_of_the_contents(void **state)
     assert_int_equal(renamed(r, B, C, 0), RGKV_OK);
     assert_holds(r, C, "file");
     assert_int_equal(write_to(r, B, "free again"), RGKV_OK);
-    assert_int_equal(pointer_rows(r), 0);
+    assert_int_equal(redirect_rows(r), 0);
     rig_free(r);
 }
 
-static void a_new_file_keeps_the_number_that_it_got_before_it_was_sent_on(void **state)
+static void a_new_file_keeps_the_number_that_it_got_before_it_was_redirected(void **state)
 {
     struct rig *r = rig_with_names();
     make(r, A, "a");
@@ -192,7 +192,7 @@ static void a_new_file_keeps_the_number_that_it_got_before_it_was_sent_on(void *
     rig_free(r);
 }
 
-static void who_does_not_follow_is_told_so_at_once(void **state)
+static void a_client_that_follows_no_redirects_is_refused_at_once(void **state)
 {
     struct rig *r = rig_with_names();
     make(r, A, "a");
@@ -204,7 +204,7 @@ static void who_does_not_follow_is_told_so_at_once(void **state)
     rig_free(r);
 }
 
-static void a_renamed_directory_moves_with_its_shard_and_so_do_pointers(void **state)
+static void a_renamed_directory_moves_with_its_shard_and_so_do_redirects(void **state)
 {
     struct rig *r = rig_with_names(), *to = rig_new_blank(SHARDS);
     make(r, names[0], "zero");
@@ -264,7 +264,7 @@ static void the_names_of_directories_that_were_given_up_can_be_used_again(void *
 #define MESSAGES 256u
 #define POOL 5u
 
-struct letter { /* what one leader has sent to another: it may come at any time, and again */
+struct letter { /* A message between leaders. It may arrive at any time, and again. */
     struct kv_request q;
     struct kv_range range;
     char key[32], data[32];
@@ -349,7 +349,7 @@ static void act(struct rig *r, struct prng *p, struct post *post, unsigned *mark
     }
 }
 
-/* Each directory with something in it has one name, each name is found where it is listed, and what is free can be used. */
+/* Each directory with contents has one name, each listed name is found, and a free name can be used. */
 static void check_all(struct rig *r, unsigned marked)
 {
     unsigned found = 0;
@@ -391,13 +391,13 @@ int main(void)
         cmocka_unit_test(a_directory_gets_any_top_level_name_and_keeps_what_it_holds),
         cmocka_unit_test(at_each_step_one_of_both_names_is_there),
         cmocka_unit_test(the_old_name_can_be_used_again_and_so_can_that_of_a_directory_that_is_removed),
-        cmocka_unit_test(what_is_in_the_way_is_replaced_only_if_it_is_an_empty_directory_where_its_name_is),
+        cmocka_unit_test(a_target_is_replaced_only_if_it_is_an_empty_directory_in_the_shard_of_its_name),
         cmocka_unit_test(directories_go_up_to_the_root_and_down_again_within_their_shard),
         cmocka_unit_test(files_go_into_a_renamed_directory_and_out_of_it),
         cmocka_unit_test(names_are_exchanged_in_the_shard_of_the_contents),
-        cmocka_unit_test(a_new_file_keeps_the_number_that_it_got_before_it_was_sent_on),
-        cmocka_unit_test(who_does_not_follow_is_told_so_at_once),
-        cmocka_unit_test(a_renamed_directory_moves_with_its_shard_and_so_do_pointers),
+        cmocka_unit_test(a_new_file_keeps_the_number_that_it_got_before_it_was_redirected),
+        cmocka_unit_test(a_client_that_follows_no_redirects_is_refused_at_once),
+        cmocka_unit_test(a_renamed_directory_moves_with_its_shard_and_so_do_redirects),
         cmocka_unit_test(the_names_of_directories_that_were_given_up_can_be_used_again),
         cmocka_unit_test(renames_at_random_with_late_and_lost_messages_lose_nothing),
     };

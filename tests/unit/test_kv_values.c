@@ -178,7 +178,7 @@ static void a_value_that_one_put_made_is_read_by_the_keys_of_its_rows(void **sta
     rig_free(r);
 }
 
-static bool clock_at_hand(struct rig *r, unsigned asked, struct buf *cold)
+static bool clock_is_cached(struct rig *r, unsigned asked, struct buf *cold)
 {
     return kv_is_cached(r->kv, &(struct kv_command){.kind = KV_CLOCK, .time_us = r->time_us}, asked, cold);
 }
@@ -191,16 +191,16 @@ static void of_what_is_collected_only_a_value_that_was_changed_is_named(void **s
     put_chunk(r, "f");
     rig_save(r);
     r->time_us += OLD_VERSION_TTL_US + SECOND;
-    assert_true(clock_at_hand(r, 0, &cold));
+    assert_true(clock_is_cached(r, 0, &cold));
     append(r, "f", bytes_str("x"));
     put_chunk(r, "f");
     r->time_us += OLD_VERSION_TTL_US + SECOND;
-    assert_false(clock_at_hand(r, 0, &cold));
+    assert_false(clock_is_cached(r, 0, &cold));
     struct reader in = reader_of(buf_bytes(&cold));
     struct cold_range c;
     assert_true(cold_next(&in, &c) && c.from.data[2] == 'd' && c.to.len);
     assert_false(cold_next(&in, &c));
-    assert_true(clock_at_hand(r, 1, &cold)); /* and who had that read is not told again */
+    assert_true(clock_is_cached(r, 1, &cold)); /* and who had that read is not told again */
     clock_to(r, r->time_us);
     assert_int_equal(rows_of_table(r, "\0\0d", 3), 1);
     buf_release(&cold);
@@ -228,7 +228,7 @@ static void a_chunk_far_behind_is_named_like_the_first(void **state)
         assert_int_equal(patch(r, "f", 100ull * VALUE_CHUNK_BYTES, bytes_str("x")), RGKV_OK);
     rig_save(r);
     r->time_us += OLD_VERSION_TTL_US + SECOND;
-    assert_false(clock_at_hand(r, 0, &cold));
+    assert_false(clock_is_cached(r, 0, &cold));
     buf_release(&cold);
     rig_free(r);
 }
@@ -322,7 +322,7 @@ static void overwritten_rows_are_collected_unread(void **state)
         assert_int_equal(patch(r, "f", 100 + i, bytes_str("x")), RGKV_OK);
     assert_int_equal(rows_of_table(r, "\0\0d", 3), 65);
     r->time_us += OLD_VERSION_TTL_US + SECOND;
-    assert_true(clock_at_hand(r, 0, &cold));
+    assert_true(clock_is_cached(r, 0, &cold));
     clock_to(r, r->time_us);
     assert_int_equal(rows_of_table(r, "\0\0d", 3), 1);
     rig_free(r);

@@ -1,4 +1,5 @@
-/* Rows in memory over a table: what is read is what a plain list of changes says, whatever was saved, is being saved or was dropped meanwhile. */
+/* Rows in memory over a table: reads match a plain list of changes, whatever was saved, is being saved or was evicted.
+ * */
 #include "tests/unit/unit.h"
 
 #include <stdio.h>
@@ -215,7 +216,7 @@ static void a_write_without_space_changes_nothing(void **state)
     end(&m);
 }
 
-/* Of two machines one is idle: what it keeps makes way for the rows that the other one uses. */
+/* Of two machines one is idle, and its cached rows are evicted for those of the other. */
 static void unused_rows_go_first_whoever_has_them(void **state)
 {
     enum { ROWS = 4000, USED = 500 };

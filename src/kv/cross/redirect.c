@@ -1,44 +1,46 @@
 /* Top-level directories that were renamed.
  *
- * A path is looked for in the shard that its first name hashes to, but what is below a directory stays in the shard where the directory was made. So a
- * directory that gets a top-level name of another shard leaves a pointer there:
+ * A path is looked up in the shard that its first name hashes to, but a directory's contents stay in the shard where it
+ * was made. So a directory that gets a top-level name of another shard leaves a redirect there:
  *
- *     shard of the name          pointer row of the name: it is in the shard of the contents
- *     shard of the contents      the directory's meta row, at the name; and the same pointer row, which says: it is here
+ *     shard of the name        the redirect row of the name, with the shard of the contents
+ *     shard of the contents    the directory's meta row under the name, and the same redirect row
  *
- * A client that asks the wrong one of the two shards is answered ELSEWHERE, with the other one. While a rename is between its steps both may say so, and
- * the client asks to and fro for some milliseconds. That outcome is recorded like every other one, so that no late copy of the request is executed there.
+ * A client that asks the wrong one of the two shards gets ELSEWHERE, with the other one. Between the steps of a rename
+ * both may reply so, and the client alternates for some milliseconds. That result is recorded like any other, so that
+ * no late copy of the request is executed there.
  *
  * A rename of a to b, where C is the shard of the contents:
  *
- *     RENAME   in C, intent.c         a is locked; all below it works
- *     LAND     in the shard of b      pointer b → C and the outcome, in one entry (target.c)
- *     SETTLE   in C                   a becomes b in one entry: never both, never neither. If a had a pointer, an intent to release it is opened
- *     RELEASE  in the shard of a      that pointer goes, and the name can be used again
+ *     RENAME          in C, source.c       a is locked; everything below it works
+ *     RENAME_TARGET   in the shard of b    one entry stores the redirect b → C and the result (target.c)
+ *     SETTLE          in C                 one entry turns a into b, and opens an intent to release a's redirect
+ *     RELEASE         in the shard of a    that redirect is deleted, and the name is free again
  *
- * A pointer carries the number of the intent that made it, and RELEASE names it. So one that comes late removes no pointer that was made since. */
+ * A redirect has the number of the intent that made it, and RELEASE names that number. So a late RELEASE cannot delete
+ * a newer redirect. */
 #include "base/mutant.h"
-#include "kv/machine.h"
+#include "kv/cross/cross.h"
 
-struct pointer {
-    uint32_t shard;  /* of the contents */
-    uint64_t number; /* of the intent there that made it */
+struct redirect {
+    uint32_t shard;  /* Of the contents. */
+    uint64_t number; /* Of the intent there that made the redirect. */
 };
 
 /* ---- rows ---- */
 
-void pointers_find(struct kv *k, uint32_t shard, struct scan *s)
+void redirects_find(struct kv *k, uint32_t shard, struct scan *s)
 {
-    struct rowkey from = row_pointer(shard, BYTES_EMPTY), to = rowkey_end(from);
+    struct rowkey from = row_redirect(shard, BYTES_EMPTY), to = rowkey_end(from);
     scan_seek(s, rowkey_bytes(&from), rowkey_bytes(&to));
-    k->shards[shard].pointers = scan_next(s);
+    k->shards[shard].has_redirects = scan_next(s);
 }
 
-/* Most shards have none, and nothing is read there. */
-static bool pointer_read(struct op *o, struct bytes name, struct pointer *ret_p)
+/* Most shards have no redirects, and need not read a row. */
+static bool redirect_read(struct op *o, struct bytes name, struct redirect *ret_p)
 {
-    struct rowkey row = row_pointer(o->q->shard, name);
-    if (!o->k->shards[o->q->shard].pointers || !overlay_get(o->rows, rowkey_bytes(&row), &o->k->row))
+    struct rowkey row = row_redirect(o->q->shard, name);
+    if (!o->k->shards[o->q->shard].has_redirects || !overlay_get(o->rows, rowkey_bytes(&row), &o->k->row))
         return false;
     struct reader r = reader_of(buf_bytes(&o->k->row));
     ret_p->shard = read_le32(&r);
@@ -48,18 +50,18 @@ static bool pointer_read(struct op *o, struct bytes name, struct pointer *ret_p)
     return r.ok;
 }
 
-static void pointer_write(struct op *o, struct bytes name, const struct pointer *p)
+static void redirect_write(struct op *o, struct bytes name, const struct redirect *p)
 {
-    struct rowkey row = row_pointer(o->q->shard, name);
-    struct buf b = {.data = overlay_put(o->rows, rowkey_bytes(&row), POINTER_BYTES), .cap = POINTER_BYTES};
+    struct rowkey row = row_redirect(o->q->shard, name);
+    struct buf b = {.data = overlay_put(o->rows, rowkey_bytes(&row), REDIRECT_BYTES), .cap = REDIRECT_BYTES};
     buf_put_le32(&b, p->shard);
     buf_put_le64(&b, p->number);
-    o->k->shards[o->q->shard].pointers = true;
+    o->k->shards[o->q->shard].has_redirects = true;
 }
 
-static void pointer_delete(struct op *o, struct bytes name)
+static void redirect_delete(struct op *o, struct bytes name)
 {
-    struct rowkey row = row_pointer(o->q->shard, name);
+    struct rowkey row = row_redirect(o->q->shard, name);
     overlay_delete(o->rows, rowkey_bytes(&row));
 }
 
@@ -67,18 +69,17 @@ static void pointer_delete(struct op *o, struct bytes name)
 
 static bool is_path(struct bytes key) { return key.len && key.data[0] != '/'; }
 
-enum rgkv_err pointer_check(struct op *o, struct bytes key)
+enum rgkv_err redirect_check(struct op *o, struct bytes key)
 {
-    struct pointer p = {.number = 1};
-    bool plain = !o->k->shards[o->q->shard].pointers &&
-                 !(o->q->flags & KV_NAME_REDIRECTED); /* most are: no row is read, no name hashed */
+    struct redirect p = {.number = 1};
+    bool plain = !o->k->shards[o->q->shard].has_redirects && !(o->q->flags & KV_NAME_REDIRECTED); /* The common case. */
     if (o->q->within)
         return confine_route(o);
-    if (plain || !is_path(key) || (o->q->flags & KV_IF_INO && place_is_here(o, o->q->ino)))
+    if (plain || !is_path(key) || (o->q->flags & KV_IF_INO && index_has(o, o->q->ino)))
         return RGKV_OK;
-    if (o->moved) /* by number: its history is still here */
-        return op_by_number(o) ? RGKV_OK : op_sent_on(o, RGKV_NOT_FOUND);
-    if (!pointer_read(o, key_top(key), &p))
+    if (o->moved.known) /* The history of the file is still here. */
+        return op_by_number(o) ? RGKV_OK : op_redirect_if_moved(o, RGKV_NOT_FOUND);
+    if (!redirect_read(o, key_top(key), &p))
         p.shard = o->q->flags & KV_NUMBER_REDIRECTED ? o->q->shard : kv_key_shard(key, o->k->nshards);
     if (p.shard == o->q->shard)
         return RGKV_OK;
@@ -96,21 +97,21 @@ static bool has_usable_hint(const struct op *o)
            q->key2_hint.shard < o->k->nshards && q->key2_hint.shard != q->shard;
 }
 
-uint32_t pointer_shard(struct op *o, struct bytes key)
+uint32_t redirect_shard(struct op *o, struct bytes key)
 {
-    struct pointer p;
+    struct redirect p;
     uint32_t own = kv_key_shard(key, o->k->nshards);
     if (!is_path(key))
         return own;
-    if (pointer_read(o, key_top(key), &p))
+    if (redirect_read(o, key_top(key), &p))
         return p.shard;
     return own != o->q->shard && has_usable_hint(o) ? (uint32_t)o->q->key2_hint.shard : own;
 }
 
-/* ---- it comes ---- */
+/* ---- creation ---- */
 
-/* Only an empty directory that is here itself can go in the same entry. */
-enum rgkv_err pointer_may_replace(struct op *o, const struct meta *old)
+/* One entry can only replace an empty directory whose contents are in this shard. */
+enum rgkv_err redirect_may_replace(struct op *o, const struct meta *old)
 {
     bool here = kv_key_shard(o->at.key, o->k->nshards) == o->q->shard;
     if (old->attr.type != KV_DIR)
@@ -118,33 +119,34 @@ enum rgkv_err pointer_may_replace(struct op *o, const struct meta *old)
     return here && op_dir_empty(o, o->at.key, old) ? RGKV_OK : RGKV_NOT_EMPTY;
 }
 
-void pointer_make(struct op *o)
+void redirect_make(struct op *o)
 {
-    const struct pointer p = {.shard = (uint32_t)o->q->intent.source, .number = o->q->intent.number};
-    pointer_write(o, o->at.key, &p);
+    const struct redirect p = {.shard = (uint32_t)o->q->intent.source, .number = o->q->intent.number};
+    redirect_write(o, o->at.key, &p);
 }
 
-void pointer_arrive(struct op *o, struct bytes name, uint64_t number)
+void redirect_arrive(struct op *o, struct bytes name, uint64_t number)
 {
-    const struct pointer p = {.shard = o->q->shard, .number = number};
-    pointer_write(o, name, &p);
+    const struct redirect p = {.shard = o->q->shard, .number = number};
+    redirect_write(o, name, &p);
 }
 
-/* ---- it goes ---- */
+/* ---- release ---- */
 
-void pointer_left(struct op *o, struct bytes place)
+void redirect_name_removed(struct op *o, struct bytes dentry)
 {
-    struct pointer p;
+    struct redirect p;
     struct meta m;
-    if (!o->k->shards[o->q->shard].pointers || memchr(place.data, '/', place.len) || !pointer_read(o, place, &p) ||
-        p.shard != o->q->shard || op_find(o, place, &m))
+    if (!o->k->shards[o->q->shard].has_redirects || memchr(dentry.data, '/', dentry.len) ||
+        !redirect_read(o, dentry, &p) || p.shard != o->q->shard || op_find(o, dentry, &m))
         return;
-    pointer_delete(o, place);
-    intent_release(o, place, p.number);
+    redirect_delete(o, dentry);
+    intent_release(o, dentry, p.number);
 }
 
-/* A shard that was given up for ever (P19) begins empty, at revisions that others never reach. Pointers to it stay, and block their names: each is
- * removed when a request follows it. While an intent is about the name, its pointer may be on its way. */
+/* An abandoned shard (P19) begins empty, at revisions that other shards never reach. Redirects to it stay and block
+ * their names, so each is released when a request follows it. But while an intent has the name as its target, the
+ * redirect may be valid. */
 #define GIVEN_UP (1ull << LIFE_SHIFT)
 
 bool kv_redirect_dangles(const struct kv *k, const struct kv_request *q)
@@ -160,29 +162,29 @@ static void release_older(struct op *o)
     kv_shard_changed(o->k, o->q->shard);
 }
 
-void pointer_refused(struct op *o)
+void redirect_sent(struct op *o)
 {
-    struct pointer p;
-    if (o->k->format >= FORMAT_INODES && (o->q->within || o->moved || pointer_read(o, key_top(o->q->key), &p)))
-        return; /* no pointer is to blame */
+    struct redirect p;
+    if (o->k->format >= FORMAT_INODES && (o->q->within || o->moved.known || redirect_read(o, key_top(o->q->key), &p)))
+        return; /* No dangling redirect caused it. */
     if (kv_redirect_dangles(o->k, o->q))
         release_older(o);
 }
 
-static bool is_meant(const struct pointer *p, const struct kv_request *q)
+static bool is_released(const struct redirect *p, const struct kv_request *q)
 {
     const struct kv_intent_ref *i = &q->intent;
     return p->shard == i->source && (i->redirect ? p->number == i->redirect : p->number < i->number);
 }
 
-void pointer_release(struct kv *k, const struct kv_request *q)
+void redirect_release(struct kv *k, const struct kv_request *q)
 {
     struct shard *s = &k->shards[q->shard];
     struct op o = {.k = k, .rows = &k->rows, .shard = s, .q = q, .revision = s->revision + 1};
-    struct pointer p;
-    bool found = pointer_read(&o, key_top(q->key), &p);
+    struct redirect p;
+    bool found = redirect_read(&o, key_top(q->key), &p);
     if (!found && kv_redirect_dangles(k, q))
         release_older(&o);
-    else if (found && p.shard != q->shard && (is_meant(&p, q) || MUTANT(pointer_any)))
-        pointer_delete(&o, key_top(q->key));
+    else if (found && p.shard != q->shard && (is_released(&p, q) || MUTANT(pointer_any)))
+        redirect_delete(&o, key_top(q->key));
 }

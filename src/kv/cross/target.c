@@ -5,15 +5,15 @@
  * carries the rename out may be anybody, several at once, or begin again: it is done once. What comes late for a number below the floor is
  * refused. These rows never expire; there are no more of them than open intents, and the last ones of each pair of shards.
  *
- * Of a directory only the name comes, as a pointer (redirect.c), in one piece without bytes.
+ * Of a directory only the name comes, as a redirect (redirect.c), in one piece without bytes.
  *
- *   landing row  l source number   what has come so far, as a meta row: the bytes are its tail and the rows of its generation
+ *   incoming row  l source number   what has come so far, as a meta row: the bytes are its tail and the rows of its generation
  *   outcome row  o source number   u8 error
  *   floor row    o source          le64 floor */
 #include "base/mutant.h"
-#include "kv/machine.h"
+#include "kv/cross/cross.h"
 
-struct landing {
+struct incoming {
     struct op op;
     uint32_t source;
     uint64_t number;
@@ -23,7 +23,7 @@ struct landing {
 
 /* ---- outcomes ---- */
 
-static bool outcome_find(struct landing *l, enum rgkv_err *ret_err)
+static bool outcome_find(struct incoming *l, enum rgkv_err *ret_err)
 {
     struct rowkey key = row_outcome(l->op.q->shard, l->source, l->number);
     struct buf *row = &l->op.k->row;
@@ -33,7 +33,7 @@ static bool outcome_find(struct landing *l, enum rgkv_err *ret_err)
     return true;
 }
 
-static uint64_t floor_of(struct landing *l)
+static uint64_t floor_of(struct incoming *l)
 {
     struct rowkey key = row_outcome_floor(l->op.q->shard, l->source);
     if (!overlay_get(l->op.rows, rowkey_bytes(&key), &l->op.k->row))
@@ -43,9 +43,9 @@ static uint64_t floor_of(struct landing *l)
 }
 
 /* Their source was given up for ever in mid-way (P19): nobody sends the rest. */
-static void landings_forget(struct landing *l, uint64_t since, uint64_t floor)
+static void incoming_forget(struct incoming *l, uint64_t since, uint64_t floor)
 {
-    struct rowkey from = row_landing(l->op.q->shard, l->source, since), to = row_landing(l->op.q->shard, l->source, floor);
+    struct rowkey from = row_incoming(l->op.q->shard, l->source, since), to = row_incoming(l->op.q->shard, l->source, floor);
     struct scan s;
     struct meta file;
     scan_open(&s, l->op.rows, rowkey_bytes(&from), rowkey_bytes(&to));
@@ -53,13 +53,13 @@ static void landings_forget(struct landing *l, uint64_t since, uint64_t floor)
         if (!meta_decode(s.value, &file))
             l->op.rows->err = RGKV_DAMAGED;
         else if (file.high)
-            expiry_value(l->op.k, l->op.q->shard, &file);
+            gc_queue_value(l->op.k, l->op.q->shard, &file);
         overlay_delete(l->op.rows, s.key);
     }
     scan_close(&s);
 }
 
-static void outcomes_forget(struct landing *l, uint64_t since, uint64_t floor)
+static void outcomes_forget(struct incoming *l, uint64_t since, uint64_t floor)
 {
     struct rowkey from = row_outcome(l->op.q->shard, l->source, since), to = row_outcome(l->op.q->shard, l->source, floor);
     struct scan s;
@@ -69,7 +69,7 @@ static void outcomes_forget(struct landing *l, uint64_t since, uint64_t floor)
     scan_close(&s);
 }
 
-static void floor_raise(struct landing *l)
+static void floor_raise(struct incoming *l)
 {
     struct rowkey key = row_outcome_floor(l->op.q->shard, l->source);
     uint64_t floor = l->op.q->intent.floor, before = floor_of(l);
@@ -78,10 +78,10 @@ static void floor_raise(struct landing *l)
     struct buf b = {.data = overlay_put(l->op.rows, rowkey_bytes(&key), 8), .cap = 8};
     buf_put_le64(&b, floor);
     outcomes_forget(l, before, floor); /* below that all went before, and lies there as deletions: a table walks over them one by one */
-    landings_forget(l, before, floor);
+    incoming_forget(l, before, floor);
 }
 
-static void outcome_write(struct landing *l, enum rgkv_err err)
+static void outcome_write(struct incoming *l, enum rgkv_err err)
 {
     struct rowkey key = row_outcome(l->op.q->shard, l->source, l->number);
     *overlay_put(l->op.rows, rowkey_bytes(&key), 1) = (uint8_t)err;
@@ -89,11 +89,11 @@ static void outcome_write(struct landing *l, enum rgkv_err err)
 
 /* ---- what has come ---- */
 
-static struct rowkey landing_key(const struct landing *l) { return row_landing(l->op.q->shard, l->source, l->number); }
+static struct rowkey incoming_key(const struct incoming *l) { return row_incoming(l->op.q->shard, l->source, l->number); }
 
-static void landing_find(struct landing *l)
+static void incoming_find(struct incoming *l)
 {
-    struct rowkey key = landing_key(l);
+    struct rowkey key = incoming_key(l);
     l->begun = overlay_get(l->op.rows, rowkey_bytes(&key), &l->op.k->row);
     if (!l->begun)
         l->file = (struct meta){.generation = l->op.revision, .attr = {.type = KV_FILE}};
@@ -101,15 +101,15 @@ static void landing_find(struct landing *l)
         l->op.rows->err = RGKV_DAMAGED;
 }
 
-static void landing_store(struct landing *l)
+static void incoming_store(struct incoming *l)
 {
-    struct rowkey key = landing_key(l);
+    struct rowkey key = incoming_key(l);
     meta_encode(&l->file, overlay_put(l->op.rows, rowkey_bytes(&key), meta_size(&l->file)));
 }
 
-static void landing_end(struct landing *l)
+static void incoming_end(struct incoming *l)
 {
-    struct rowkey key = landing_key(l);
+    struct rowkey key = incoming_key(l);
     if (l->begun)
         overlay_delete(l->op.rows, rowkey_bytes(&key));
 }
@@ -117,7 +117,7 @@ static void landing_end(struct landing *l)
 static struct bytes piece_data(const struct kv_request *q) { return bytes_first(q->data, q->ranges[0].len); }
 static struct bytes piece_xattrs(const struct kv_request *q) { return bytes_from(q->data, q->ranges[0].len); }
 
-static void landing_add(struct landing *l)
+static void incoming_add(struct incoming *l)
 {
     struct value v = op_value(&l->op, &l->file);
     value_append(&v, piece_data(l->op.q));
@@ -135,11 +135,11 @@ static enum rgkv_err may_replace(struct op *o, struct meta *ret_old, bool *ret_f
     if (o->q->flags & KV_CREATE_ONLY)
         return RGKV_EXISTS;
     if (o->q->target.type == KV_DIR)
-        return pointer_may_replace(o, ret_old);
+        return redirect_may_replace(o, ret_old);
     return ret_old->attr.type == KV_DIR ? RGKV_IS_DIR : RGKV_OK;
 }
 
-static void land_xattrs(struct op *o, struct meta *m)
+static void take_xattrs(struct op *o, struct meta *m)
 {
     struct bytes all = piece_xattrs(o->q);
     struct rowkey key = row_xattr(o->q->shard, m->attr.ino);
@@ -152,7 +152,7 @@ static void land_xattrs(struct op *o, struct meta *m)
  * would begin if it were given up (shard.c); only the versions of a shard that was given up itself can be that high. */
 static bool keeps_versions(const struct op *o) { return o->q->target.version && o->q->target.version >> LIFE_SHIFT < o->shard->epoch; }
 
-static void land_attrs(struct op *o, struct meta *m)
+static void take_attrs(struct op *o, struct meta *m)
 {
     const struct kv_request *q = o->q;
     m->attr = (struct kv_attr){
@@ -162,14 +162,14 @@ static void land_attrs(struct op *o, struct meta *m)
     };
 }
 
-static void replace(struct landing *l, struct meta *old, bool found)
+static void replace(struct incoming *l, struct meta *old, bool found)
 {
     struct op *o = &l->op;
     if (found)
         op_drop(o, o->at.key, old);
-    land_attrs(o, &l->file);
-    land_xattrs(o, &l->file);
-    place_write(o, o->at.key, &l->file);
+    take_attrs(o, &l->file);
+    take_xattrs(o, &l->file);
+    index_put(o, o->at.key, &l->file);
     op_store(o, o->at.key, &l->file);
     op_touch_parent(o, &o->at);
     o->shard->keys++;
@@ -178,26 +178,26 @@ static void replace(struct landing *l, struct meta *old, bool found)
 }
 
 /* Of a directory only the name is here. */
-static void land_name(struct op *o, struct meta *old, bool found)
+static void take_name(struct op *o, struct meta *old, bool found)
 {
     if (found)
         op_drop(o, o->at.key, old);
-    pointer_make(o);
+    redirect_make(o);
     root_name_changed(o);
 }
 
-static enum rgkv_err land_over(struct landing *l, enum rgkv_err err)
+static enum rgkv_err finish(struct incoming *l, enum rgkv_err err)
 {
     if (err && l->file.high)
-        expiry_value(l->op.k, l->op.q->shard, &l->file);
-    landing_end(l);
+        gc_queue_value(l->op.k, l->op.q->shard, &l->file);
+    incoming_end(l);
     if (err != RGKV_ELSEWHERE || !MUTANT(elsewhere_unrecorded))
         outcome_write(l, err);
     return err;
 }
 
 /* Told by `more`: it is not over, and this many bytes are here. */
-static enum rgkv_err land_goes_on(struct landing *l, struct kv_result *r)
+static enum rgkv_err reply_progress(struct incoming *l, struct kv_result *r)
 {
     r->reply.more = true;
     r->reply.attr = (struct kv_attr){.type = KV_FILE, .version = l->op.revision, .size = l->file.attr.size};
@@ -205,46 +205,46 @@ static enum rgkv_err land_goes_on(struct landing *l, struct kv_result *r)
     return RGKV_OK;
 }
 
-static enum rgkv_err land_piece(struct landing *l, struct kv_result *r)
+static enum rgkv_err take_piece(struct incoming *l, struct kv_result *r)
 {
     const struct kv_request *q = l->op.q;
     struct meta old;
     bool found;
-    enum rgkv_err err = pointer_check(&l->op, q->key);
+    enum rgkv_err err = redirect_check(&l->op, q->key);
     r->reply.attr = l->op.attr; /* says where */
     r->reply.has_attr = err == RGKV_ELSEWHERE;
     if (!err)
         err = may_replace(&l->op, &old, &found);
-    landing_find(l);
+    incoming_find(l);
     if (err)
-        return land_over(l, err);
+        return finish(l, err);
     if (q->target.type == KV_DIR) {
-        land_name(&l->op, &old, found);
-        return land_over(l, RGKV_OK);
+        take_name(&l->op, &old, found);
+        return finish(l, RGKV_OK);
     }
     if (q->ranges[0].offset != l->file.attr.size)
-        return land_goes_on(l, r);
-    landing_add(l);
+        return reply_progress(l, r);
+    incoming_add(l);
     if (l->file.attr.size < q->target.size) {
-        landing_store(l);
-        return land_goes_on(l, r);
+        incoming_store(l);
+        return reply_progress(l, r);
     }
     replace(l, &old, found);
-    return land_over(l, RGKV_OK);
+    return finish(l, RGKV_OK);
 }
 
 /* The source gives up, for a reason: unless it is done, it is not done. */
-static enum rgkv_err land_cancelled(struct landing *l)
+static enum rgkv_err take_abort(struct incoming *l)
 {
-    landing_find(l);
+    incoming_find(l);
     uint64_t why = l->op.q->intent.outcome;
-    return land_over(l, why && why < RGKV_ERR_COUNT ? (enum rgkv_err)why : RGKV_CONFLICT);
+    return finish(l, why && why < RGKV_ERR_COUNT ? (enum rgkv_err)why : RGKV_CONFLICT);
 }
 
-enum rgkv_err land(struct kv *k, const struct kv_request *q, struct kv_result *r)
+enum rgkv_err rename_target(struct kv *k, const struct kv_request *q, struct kv_result *r)
 {
     struct shard *s = &k->shards[q->shard];
-    struct landing l = {.op = {.k = k, .rows = &k->rows, .shard = s, .q = q, .revision = s->revision + 1},
+    struct incoming l = {.op = {.k = k, .rows = &k->rows, .shard = s, .q = q, .revision = s->revision + 1},
                         .source = (uint32_t)q->intent.source, .number = q->intent.number};
     enum rgkv_err err;
     if (l.number < floor_of(&l))
@@ -256,8 +256,8 @@ enum rgkv_err land(struct kv *k, const struct kv_request *q, struct kv_result *r
     if (keeps_versions(&l.op) && !MUTANT(versions_restart))
         l.op.revision = MAX(l.op.revision, q->target.version + 1);
     floor_raise(&l);
-    op_find_places(&l.op);
-    err = q->n_ranges ? land_piece(&l, r) : land_cancelled(&l);
+    op_lookup(&l.op);
+    err = q->n_ranges ? take_piece(&l, r) : take_abort(&l);
     s->revision = l.op.revision;
     kv_shard_changed(k, q->shard);
     return err;

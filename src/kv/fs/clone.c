@@ -1,15 +1,15 @@
-/* A copy of a file that takes no more time than its name (KV_CLONE).
+/* A copy of a file in constant time (KV_CLONE).
  *
  *     before      file ──▶ rows of generation g
  *     after       file ──▶ rows of a new generation, none yet ──┐
- *                 copy ──▶ rows of a new generation, none yet ──┴──▶ g, which nobody changes any more
+ *                 copy ──▶ rows of a new generation, none yet ──┴──▶ g, now immutable
  *
- * What is written to either of them later lies in its own generation, over g (value.c). If a file that shares rows was changed since, its own rows
- * become one more generation that is shared, SHARED_MAX at most: then the client copies the bytes.
+ * Later writes to either file go into its own generation, over g (value.c). If a file that shares rows is changed and
+ * cloned again, its own rows become one more shared generation. Beyond SHARED_MAX the client copies the bytes.
  *
- * A row counts the values that share a generation. When old versions of such a value go, it is one less (gc.c); the generation's rows go with the
- * last one. */
-#include "kv/machine.h"
+ * A row counts the references to a shared generation. The garbage collector drops a value's reference with its old
+ * versions (gc.c), and deletes the generation's rows with the last one. */
+#include "kv/fs/fs.h"
 
 #include <endian.h>
 
@@ -57,7 +57,7 @@ enum rgkv_err clone_find(struct op *o, const struct meta *m, struct meta *ret_so
     return itself || full ? RGKV_STALE : RGKV_OK;
 }
 
-/* Its own rows are nobody's own from here on. */
+/* Turns the source's own rows into a shared generation. */
 static void freeze(struct op *o, struct meta *source)
 {
     struct shared own = {.generation = source->generation, .high = source->high, .one_put = value_is_one_put(source)};

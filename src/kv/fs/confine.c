@@ -1,40 +1,41 @@
 /* Confinement: a request with `within` sees only that directory and what is below it.
  *
- * A directory and everything below it are in the shard of its number. A place is inside if the walk up from it meets the directory; a file with several
- * names is inside if one of them is. A place outside is replaced by "nowhere" before the operation looks at it, so no operation needs rules of its own.
- * The other ways to a file ask here: its number (place_follow), its history, and the directories of KV_PATH_LOOKUP. */
+ * A directory and everything below it are in the shard of its number. A dentry is inside if the walk up from it meets
+ * the directory; a file with several names is inside if one of them is. A dentry outside becomes NOT_FOUND before the
+ * operation sees it, so no operation needs rules of its own. The other ways to reach a file are checked here too: its
+ * number, its history, and the directories of KV_PATH_LOOKUP. */
 #include "base/mutant.h"
-#include "kv/machine.h"
+#include "kv/fs/fs.h"
 
-bool confine_allows(struct op *o, struct bytes place)
+bool confine_allows(struct op *o, struct bytes dentry)
 {
     uint8_t room[KEY_BYTES_MAX];
     uint64_t ino;
     struct bytes below;
     if (!o->q->within)
         return true;
-    struct bytes dir = place_of_number(o, o->q->within, room);
-    if (!dir.len || !place.len)
+    struct bytes dir = dentry_of_ino(o, o->q->within, room);
+    if (!dir.len || !dentry.len)
         return false;
-    if (place_is_shared(place) && key_number(place, &ino, &below))
+    if (dentry_is_shared(dentry) && key_number(dentry, &ino, &below))
         return link_has_name_below(o, ino, dir);
-    return place_below(o, place, dir);
+    return dentry_below(o, dentry, dir);
 }
 
 bool confine_allows_number(struct op *o, uint64_t ino)
 {
     uint8_t room[KEY_BYTES_MAX];
-    return !o->q->within || MUTANT(number_unconfined) || confine_allows(o, place_of_number(o, ino, room));
+    return !o->q->within || MUTANT(number_unconfined) || confine_allows(o, dentry_of_ino(o, ino, room));
 }
 
-/* The reason why a walk failed is only given if it failed inside. */
-void confine_place(struct op *o, struct place *p)
+/* A failed lookup reports its reason only if it failed inside. */
+void confine_dentry(struct op *o, struct dentry *p)
 {
     if (!confine_allows(o, p->err ? p->parent : p->key))
-        *p = (struct place){.err = RGKV_NOT_FOUND};
+        *p = (struct dentry){.err = RGKV_NOT_FOUND};
 }
 
-/* The answer of another shard depends on nothing that is stored, so it gives nothing away. */
+/* The reply of another shard depends on nothing that is stored, so it reveals nothing. */
 enum rgkv_err confine_route(struct op *o)
 {
     const struct kv_request *q = o->q;
@@ -52,7 +53,7 @@ enum rgkv_err confine_check(struct op *o)
     const struct kv_request *q = o->q;
     if (!q->within)
         return RGKV_OK;
-    struct bytes dir = place_of_number(o, q->within, room);
+    struct bytes dir = dentry_of_ino(o, q->within, room);
     bool two_names = q->op == KV_RENAME || q->op == KV_EXCHANGE;
     if (!dir.len)
         return q->op == KV_TIME ? RGKV_OK : RGKV_NOT_FOUND;

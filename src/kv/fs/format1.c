@@ -1,15 +1,15 @@
-/* Renames before FORMAT_DIR_PREFIXES, exactly as release 0.1.0 did them: every place is a path, so the rows of all that is below a directory move along.
- * Bounded: a directory with more below it is answered CROSS_SHARD, and mv copies it. */
-#include "kv/machine.h"
+/* Renames before FORMAT_DIR_PREFIXES, exactly as release 0.1.0 did them. Every dentry key is a path, so all rows below
+ * a directory move with it. The work is bounded: a larger directory gets CROSS_SHARD, and mv copies it. */
+#include "kv/fs/fs.h"
 
 #define RENAME_KEYS_MAX 4096u
 #define RENAME_BYTES_MAX (8u << 20)
 
-/* Meta rows below a directory: {le32 path length, le32 row length, path behind the directory's, row} each. */
+/* The meta rows below a directory. Each has le32 path length, le32 row length, the relative path, the row. */
 struct moved {
     struct buf rows;
     unsigned n;
-    size_t path_max; /* longest path below */
+    size_t path_max; /* Length of the longest relative path. */
     enum rgkv_err err;
 };
 
@@ -36,14 +36,14 @@ static void moved_add_range(struct op *o, struct moved *t, struct rowkey from, s
     while (!t->err && scan_next(&s)) {
         buf_clear(&path);
         bool is_path = row_meta_key(s.key, &path);
-        ASSERT(is_path); /* the range holds nothing else */
+        ASSERT(is_path); /* The range holds nothing else. */
         moved_add(t, bytes_from(buf_bytes(&path), dir.len), s.value);
     }
     scan_close(&s);
     buf_release(&path);
 }
 
-/* What is below dir, as it is; nothing is changed. */
+/* Collects the rows below `dir` without changing them. */
 static void moved_collect(struct op *o, struct moved *t, struct bytes dir)
 {
     moved_add_range(o, t, row_children(o->q->shard, dir), dir);
@@ -58,7 +58,7 @@ static enum rgkv_err moved_fits(const struct moved *t, struct bytes to)
     return t->n && to.len + t->path_max > KEY_BYTES_MAX ? RGKV_NAME_TOO_LONG : RGKV_OK;
 }
 
-/* It stays readable under the old name for a while, for clients that do not know the new one. */
+/* The file stays readable under its old name for a while, for clients that do not know the new one. */
 static void name_leaves(struct op *o, struct bytes key, struct meta *m)
 {
     struct value v = op_value(o, m);

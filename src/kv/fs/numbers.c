@@ -1,14 +1,15 @@
-/* Inode numbers. A stored number has its shard, plus one, from bit 51 on: requests are routed by it. The lower bits are
+/* Inode numbers. Requests are routed by the shard that a stored number has, plus one, from bit 51 on. The bits below:
  *
  *     before FORMAT_INODES    the revision that made the file
  *     since                   life (11 bits) | 1 | serial (39 bits)
  *
- * The serial counts the numbers that the shard gave out. The life is 0 until the shard is given up and begins empty; then it is new, as in a revision.
- * The marker bit is never set in a revision: that would take 2^39 changes of one shard.
+ * The serial counts the numbers that the shard gave out. The life is 0 until the shard is abandoned and begins empty;
+ * then it grows, as in a revision. The marker bit is never set in a revision: that would take 2^39 changes of a shard.
  *
- * The number that programs see interleaves the serials of all shards, so it stays below 2^32 until a shard has given out 2^32 / nshards numbers. A later
- * life has a range of its own above 2^50, with room for 2^39 / nshards numbers of each shard. Beyond its range a file shows its stored number. */
-#include "kv/machine.h"
+ * The number that programs see interleaves the serials of all shards, so it stays below 2^32 until a shard has given
+ * out 2^32 / nshards numbers. A later life has its own range above 2^50, with room for 2^39 / nshards numbers of each
+ * shard. Beyond its range a file shows its stored number. */
+#include "kv/fs/fs.h"
 
 #define INO_MARKER (1ull << (LIFE_SHIFT - 1))
 #define INO_SERIAL (INO_MARKER - 1)
@@ -33,7 +34,8 @@ static uint64_t next_of(const struct shard *s)
                                  : (s->revision & INO_REVISION) >> LIFE_SHIFT << LIFE_SHIFT | INO_MARKER;
 }
 
-/* Revisions have 51 bits until a shard was given up 2,048 times: the files that had such numbers then are gone. */
+/* Revisions fit into 51 bits until a shard was abandoned 2,048 times. The files with the same numbers are gone by then.
+ * */
 static uint64_t next_number(const struct op *o)
 {
     uint64_t shard = ((uint64_t)o->q->shard + 1) << INO_SHARD_BIT;
@@ -53,10 +55,10 @@ bool number_was_never_given(const struct op *o)
 
 /* ---- grants: the numbers that confined clients may still use ----
  *
- * A confined client must not take the number of another file, not even of one that it made itself and that was moved out of its directory since. So each
- * KV_NUMBERS leaves a row with one bit for each number that is still unused. */
+ * A confined client must not take the number of another file, not even of its own file that was moved out of its
+ * directory. So each KV_NUMBERS leaves a row with one bit for each number that is still unused. */
 
-#define GRANTS_MAX 256u /* of one directory; then the oldest goes */
+#define GRANTS_MAX 256u /* For each directory. The oldest one is dropped. */
 
 static void grants_keep_newest(struct op *o, uint64_t dir, unsigned keep)
 {
@@ -99,7 +101,7 @@ static bool all_zero(struct bytes b)
     return true;
 }
 
-/* True: the request's number is granted and unused. Then k->row is the grant's value without that number. */
+/* True if the request's number is granted and unused. k->row then holds the grant without that number. */
 static bool grant_find(struct op *o, struct rowkey *ret_key)
 {
     const struct kv_request *q = o->q;
@@ -158,7 +160,7 @@ static uint64_t numbers_take(struct op *o, uint64_t count)
     return first;
 }
 
-/* A grant may have gone because it was old. The file is made all the same, since a refusal would lose its data. */
+/* An old grant may have been dropped. The file then gets a new number, because a refusal would lose its data. */
 uint64_t number_take(struct op *o)
 {
     return o->q->flags & KV_AS_INO && (!o->q->within || grant_use(o)) ? o->q->new_ino : numbers_take(o, 1);

@@ -1,126 +1,9 @@
 /* One request is executed. Whatever can refuse it is asked before anything is changed: an error leaves all as it was. */
-#include "kv/machine.h"
+#include "kv/fs/fs.h"
 
 #define LINK_MODE 0777u
 
-struct value op_value(struct op *o, struct meta *m)
-{
-    return (struct value){o->k, o->q->shard, o->revision, m};
-}
-
-void op_find_places(struct op *o)
-{
-    const struct kv_request *q = o->q;
-    place_find(o, q->key, &o->k->rooms[0], &o->at);
-    confine_place(o, &o->at);
-    if (q->op == KV_RENAME || q->op == KV_EXCHANGE || q->op == KV_HARD_LINK || q->flags & KV_CLONE) {
-        uint32_t moved = o->moved;
-        place_find(o, q->key2, &o->k->rooms[1], &o->at2);
-        confine_place(o, &o->at2);
-        if (o->k->format >= FORMAT_INODES)
-            o->moved = moved; /* the request does not follow its second key */
-    }
-}
-
-bool op_by_number(const struct op *o) { return o->k->format >= FORMAT_INODES && kv_by_number(o->q); }
-
-bool op_find(struct op *o, struct bytes place, struct meta *ret_m)
-{
-    if (!place.len)
-        return false;
-    struct rowkey row = row_meta(o->q->shard, place);
-    if (!overlay_get(o->rows, rowkey_bytes(&row), &o->k->row))
-        return false;
-    if (meta_decode(buf_bytes(&o->k->row), ret_m))
-        return true;
-    o->rows->err = RGKV_DAMAGED;
-    return false;
-}
-
-bool op_find_meant(struct op *o, struct meta *ret_m)
-{
-    bool found = op_find(o, o->at.key, ret_m) && link_follow(o, o->k->rooms[0].key, &o->at.key, ret_m);
-    if (!(o->q->flags & KV_IF_INO) || (found && ret_m->attr.ino == o->q->ino) || o->q->flags & KV_HERE)
-        return found;
-    if (place_follow(o, o->q->ino, &o->k->rooms[0], &o->at))
-        return op_find(o, o->at.key, ret_m);
-    if (!o->moved && !op_by_number(o))
-        return found;
-    o->at.err = RGKV_NOT_FOUND; /* here: op_sent_on */
-    return false;
-}
-
-void op_store(struct op *o, struct bytes place, const struct meta *m)
-{
-    struct rowkey row = row_meta(o->q->shard, place);
-    meta_encode(m, overlay_put(o->rows, rowkey_bytes(&row), meta_size(m)));
-}
-
-void op_remove(struct op *o, struct bytes place)
-{
-    struct rowkey row = row_meta(o->q->shard, place);
-    overlay_delete(o->rows, rowkey_bytes(&row));
-}
-
-enum rgkv_err op_elsewhere(struct op *o, uint32_t shard)
-{
-    o->attr = (struct kv_attr){.version = 1, .size = shard};
-    return RGKV_ELSEWHERE;
-}
-
-enum rgkv_err op_sent_on(struct op *o, enum rgkv_err err)
-{
-    if (err != RGKV_NOT_FOUND || !o->moved || !(o->q->flags & KV_FOLLOWS_REDIRECTS))
-        return err;
-    return op_elsewhere(o, o->moved - 1);
-}
-
-enum rgkv_err op_missing(const struct place *p) { return p->err ? p->err : RGKV_NOT_FOUND; }
-
-void op_touch_parent(struct op *o, const struct place *p)
-{
-    struct meta m;
-    if (!p->parent.len)
-        root_name_changed(o);
-    if (!op_find(o, p->parent, &m))
-        return;
-    m.attr.mtime_ns = m.attr.ctime_ns = o->q->now_ns;
-    m.attr.version = o->revision;
-    op_store(o, p->parent, &m);
-}
-
 /* ---- what several have in common ---- */
-
-/* An append goes to the name if its file is gone: a file is a key. */
-bool op_means_another(const struct kv_request *q, const struct meta *m)
-{
-    return q->flags & KV_IF_INO && q->op != KV_APPEND && m->attr.ino != q->ino;
-}
-
-enum rgkv_err op_conditions(const struct op *o, bool found, const struct meta *m)
-{
-    const struct kv_request *q = o->q;
-    if (!found && op_by_number(o))
-        return RGKV_NOT_FOUND;
-    if (found && q->flags & KV_CREATE_ONLY && q->op != KV_RENAME)
-        return RGKV_EXISTS;
-    if (q->flags & KV_IF_EMPTY && found && m->attr.size)
-        return RGKV_VERSION;
-    if (found && op_means_another(q, m))
-        return RGKV_NOT_FOUND;
-    if (q->flags & KV_IF_VERSION && (found ? m->attr.version : 0) != q->version)
-        return RGKV_VERSION;
-    return RGKV_OK;
-}
-
-enum rgkv_err op_name_conditions(struct op *o, bool found, const struct meta *name)
-{
-    struct meta file;
-    if (!found || !name->attr.alias)
-        return op_conditions(o, found, name);
-    file.attr = link_attr(o, name);
-    return op_conditions(o, found, &file);
-}
 
 static void set_attrs(const struct kv_request *q, struct kv_attr *a)
 {
@@ -167,45 +50,18 @@ static void count(struct op *o, uint64_t size_before, uint64_t size_after)
     o->shard->bytes += size_after - size_before;
 }
 
-/* A file at the root has no place row until it is renamed: most keys of a plain store never are. */
+/* A file at the root has no index row until it is renamed: most keys of a plain store never are. */
 static void op_created(struct op *o, struct meta *m)
 {
     m->attr.ino = number_take(o);
-    o->shard->totals.names_indexed = o->k->format >= FORMAT_INODES; /* places_begin passes over an empty shard */
+    o->shard->totals.names_indexed = o->k->format >= FORMAT_INODES; /* index_backfill_begin passes over an empty shard */
     if (o->at.parent.len || m->attr.type == KV_DIR)
-        place_write(o, o->at.key, m);
+        index_put(o, o->at.key, m);
     op_store(o, o->at.key, m);
     op_touch_parent(o, &o->at);
     o->shard->keys++;
     count(o, 0, m->attr.size);
     o->attr = m->attr;
-}
-
-void op_drop(struct op *o, struct bytes place, struct meta *m)
-{
-    if (m->attr.alias) {
-        link_drop(o, place, m);
-        return;
-    }
-    struct value v = op_value(o, m);
-    value_keep_old(&v, place, true);
-    xattrs_drop(o, m);
-    if (m->attr.type == KV_DIR)
-        numbers_forget_grants(o, m->attr.ino);
-    place_forget(o, place, m);
-    op_remove(o, place);
-    o->shard->keys--;
-    count(o, m->attr.size, 0);
-}
-
-bool op_dir_empty(struct op *o, struct bytes place, const struct meta *dir)
-{
-    struct rowkey children = row_children(o->q->shard, place_home(dir, place, &o->k->rooms[0]));
-    struct listing l;
-    listing_open(&l, o->rows, &children, rowkey_bytes(&children), 1);
-    bool some = listing_next(&l);
-    listing_close(&l);
-    return !some;
 }
 
 /* ---- files ---- */
@@ -226,7 +82,7 @@ static enum rgkv_err file_only(const struct meta *m)
 /* The file that is to be written: OK with *ret_found and either ret_m as it is or as a new, empty file. */
 static enum rgkv_err file_for_write(struct op *o, struct meta *ret_m, bool *ret_found)
 {
-    bool found = op_find_meant(o, ret_m);
+    bool found = op_find_file(o, ret_m);
     enum rgkv_err err = op_conditions(o, found, ret_m);
     *ret_found = found;
     if (err)
@@ -251,7 +107,7 @@ static void file_written(struct op *o, struct meta *m, uint64_t size_before)
 }
 
 /* A patch's limits were checked with the request: every range and the new size end within the largest value. */
-static void value_change(struct op *o, struct meta *m, bool found, const struct stage_row *staged, struct meta *source)
+static void value_change(struct op *o, struct meta *m, bool found, const struct upload_row *upload, struct meta *source)
 {
     struct value v = op_value(o, m);
     switch (o->q->op) {
@@ -264,8 +120,8 @@ static void value_change(struct op *o, struct meta *m, bool found, const struct 
     default:
         if (found)
             value_keep_old(&v, o->at.key, true);
-        if (staged)
-            staged_become(o, staged, m);
+        if (upload)
+            upload_commit(o, upload, m);
         else if (source)
             clone_become(o, source, m);
         else
@@ -283,16 +139,16 @@ static enum rgkv_err op_write(struct op *o)
         return err;
     if (o->q->op == KV_APPEND && m.attr.size + o->q->data.len > VALUE_BYTES_MAX)
         return RGKV_TOO_LARGE;
-    struct stage_row staged;
+    struct upload_row upload;
     struct meta source;
     bool in_pieces = o->q->flags & KV_UPLOADED, cloned = o->q->flags & KV_CLONE;
-    err = in_pieces ? staged_find(o, &staged) : cloned ? clone_find(o, found ? &m : NULL, &source) : RGKV_OK;
+    err = in_pieces ? upload_find(o, &upload) : cloned ? clone_find(o, found ? &m : NULL, &source) : RGKV_OK;
     if (err)
         return err;
     uint64_t size_before = m.attr.size;
     if (found && o->q->flags & KV_BASE_BEFORE)
         o->base_before = m.attr.base;
-    value_change(o, &m, found, in_pieces ? &staged : NULL, cloned ? &source : NULL);
+    value_change(o, &m, found, in_pieces ? &upload : NULL, cloned ? &source : NULL);
     if (found)
         file_written(o, &m, size_before);
     else
@@ -303,7 +159,7 @@ static enum rgkv_err op_write(struct op *o)
 static enum rgkv_err op_setattr(struct op *o)
 {
     struct meta m;
-    bool found = op_find_meant(o, &m);
+    bool found = op_find_file(o, &m);
     enum rgkv_err err = op_conditions(o, found, &m);
     if (err)
         return err;
@@ -338,7 +194,7 @@ static enum rgkv_err op_mkdir(struct op *o)
         return err;
     struct meta m;
     meta_new(o, KV_DIR, &m);
-    place_dir_new(o->k, &m);
+    dir_prefix_init(o->k, &m);
     op_created(o, &m);
     return RGKV_OK;
 }
@@ -420,7 +276,7 @@ enum rgkv_err op_execute(struct op *o)
     case KV_UPLOAD_OPEN:
     case KV_UPLOAD_WRITE:
     case KV_UPLOAD_DROP:
-        return op_stage(o);
+        return op_upload(o);
     case KV_XATTR_SET:
     case KV_XATTR_REMOVE:
         return op_xattr(o);

@@ -1,63 +1,15 @@
 /* Reads: between runs of commands, in one go, so that what is seen together was true together (P24). */
-#include "kv/machine.h"
+#include "kv/fs/fs.h"
 
 #include <endian.h>
 
-#define DIRENT_HEAD_BYTES (2u + ATTR_BYTES)
-
-/* ---- pages of names: {le16 name length, attributes, name} each ---- */
-
-void kv_dirent_append(struct buf *out, const struct kv_dirent *d)
-{
-    ASSERT(d->name.len <= KEY_COMPONENT_BYTES_MAX);
-    buf_put_le16(out, (uint16_t)d->name.len);
-    attr_encode(&d->attr, buf_grow(out, ATTR_BYTES));
-    buf_put(out, d->name);
-}
-
-bool kv_dirent_next(struct reader *r, struct kv_dirent *ret_d)
-{
-    struct kv_dirent d = {0};
-    if (!r->ok || r->rest.len == 0)
-        return false;
-    uint16_t len = read_le16(r);
-    struct bytes attr = read_bytes(r, ATTR_BYTES);
-    d.name = read_bytes(r, len);
-    if (!r->ok || len > KEY_COMPONENT_BYTES_MAX || !attr_decode(attr, &d.attr)) {
-        r->ok = false;
-        return false;
-    }
-    *ret_d = d;
-    return true;
-}
-
-/* {le32 shard, more, le32 bytes, names} */
+#define DIRENT_HEAD_BYTES (2u + ATTR_BYTES) /* dirent.c */
 #define PART_HEAD_BYTES 9u
 
-bool kv_part_next(struct reader *r, struct kv_part *ret_p)
-{
-    if (!r->ok || r->rest.len == 0)
-        return false;
-    struct kv_part p = {.shard = read_le32(r)};
-    p.more = read_u8(r);
-    p.names = read_bytes(r, read_le32(r));
-    if (r->ok)
-        *ret_p = p;
-    return r->ok;
-}
-
-bool op_tells(const struct op *o, struct bytes name) { return name.len && o->way.len && name.data >= o->way.data; }
-
-void op_tell(struct op *o, struct bytes name, const struct kv_attr *dir)
-{
-    if (op_tells(o, name))
-        kv_dirent_append(o->told, &(struct kv_dirent){.name = name, .attr = *dir});
-}
-
-static enum rgkv_err list_home(struct op *o, struct bytes *ret_home)
+static enum rgkv_err list_prefix(struct op *o, struct bytes *ret_prefix)
 {
     struct meta m;
-    *ret_home = BYTES_EMPTY;
+    *ret_prefix = BYTES_EMPTY;
     if (o->q->key.len == 0)
         return RGKV_OK;
     if (!op_find(o, o->at.key, &m))
@@ -65,15 +17,15 @@ static enum rgkv_err list_home(struct op *o, struct bytes *ret_home)
     struct bytes name;
     const struct kv_attr attr = link_attr(o, &m);
     if (key_last(o->q->key, 1, &name))
-        op_tell(o, name, &attr);
-    *ret_home = place_home(&m, o->at.key, &o->k->rooms[0]);
+        op_report_dir(o, name, &attr);
+    *ret_prefix = dir_prefix(&m, o->at.key, o->k->rooms[0].prefix);
     return m.attr.type == KV_DIR ? RGKV_OK : RGKV_NOT_DIR;
 }
 
 /* The first key behind the name: names hold no NUL. With KV_PATH_LOOKUP the name itself. */
-static struct rowkey list_start(const struct op *o, struct bytes home)
+static struct rowkey list_start(const struct op *o, struct bytes prefix)
 {
-    struct rowkey from = row_children(o->q->shard, home);
+    struct rowkey from = row_children(o->q->shard, prefix);
     struct bytes after = o->q->list_after;
     if (after.len == 0)
         return from;
@@ -109,12 +61,12 @@ static bool list_add(struct op *o, const struct listing *l, struct buf *out)
 }
 
 /* True: there are more. */
-static bool list_page(struct op *o, struct bytes home, struct buf *out)
+static bool list_page(struct op *o, struct bytes prefix, struct buf *out)
 {
-    struct rowkey prefix = row_children(o->q->shard, home), from = list_start(o, home);
+    struct rowkey children = row_children(o->q->shard, prefix), from = list_start(o, prefix);
     uint64_t max = o->q->list.names_max ? MIN(o->q->list.names_max, LIST_ENTRIES_MAX) : LIST_ENTRIES_MAX, n = 0;
     struct listing l;
-    listing_open(&l, o->rows, &prefix, rowkey_bytes(&from), (unsigned)max + 2); /* the page, and one name on each side of it */
+    listing_open(&l, o->rows, &children, rowkey_bytes(&from), (unsigned)max + 2); /* the page, and one name on each side of it */
     bool more = listing_next(&l);
     while (more && n++ < max && list_add(o, &l, out))
         more = listing_next(&l);
@@ -156,14 +108,14 @@ static void list_parts(const struct op *o, struct buf *out)
 
 static enum rgkv_err read_list(struct op *o, struct buf *out, struct kv_reply *r)
 {
-    struct bytes home;
-    enum rgkv_err err = list_home(o, &home);
+    struct bytes prefix;
+    enum rgkv_err err = list_prefix(o, &prefix);
     if (err)
         return err;
     if (o->q->flags & KV_ALL_SHARDS)
         list_parts(o, out);
     else
-        r->more = list_page(o, home, out);
+        r->more = list_page(o, prefix, out);
     return RGKV_OK;
 }
 
@@ -190,7 +142,7 @@ static bool find_in_history(struct op *o, struct bytes key, struct meta *ret_m, 
     do {
         found = scan_next(&s);
         sound = !found || history_decode(s.value, ret_m, ret_dir);
-    } while (found && sound && op_means_another(o->q, ret_m));
+    } while (found && sound && op_wants_other_file(o->q, ret_m));
     if (!sound)
         o->rows->err = RGKV_DAMAGED;
     found = found && sound;
@@ -209,14 +161,14 @@ static bool find_old(struct op *o, bool found, struct meta *ret_m)
         return false;
     bool reached = found && ino == ret_m->attr.ino;
     uint64_t dir;
-    if (o->k->format >= FORMAT_DIR_PREFIXES && ino && find_in_history(o, place_number(ino, number), ret_m, &dir))
+    if (o->k->format >= FORMAT_DIR_PREFIXES && ino && find_in_history(o, key_for_ino(ino, number), ret_m, &dir))
         return reached || confine_allows_number(o, dir);
     return !o->q->within && find_in_history(o, o->q->key, ret_m, &dir);
 }
 
 static enum rgkv_err find_version(struct op *o, struct meta *ret_m)
 {
-    bool found = op_find_meant(o, ret_m);
+    bool found = op_find_file(o, ret_m);
     if (!(o->q->flags & KV_IF_VERSION))
         return found ? RGKV_OK : op_missing(&o->at);
     if (found && is_version(ret_m, o->q))
@@ -250,7 +202,7 @@ static enum rgkv_err read_stat(struct op *o, struct kv_reply *r)
         o->at.key = o->at.parent;
     if (o->q->flags & KV_PARENT && !o->at.err && !o->at.key.len)
         return RGKV_IS_DIR;
-    if (!op_find_meant(o, &m))
+    if (!op_find_file(o, &m))
         return op_missing(&o->at);
     r->attr = m.attr;
     r->has_attr = true;
@@ -267,9 +219,7 @@ static void read_times(const struct kv *k, struct buf *out)
     }
 }
 
-/* ---- */
-
-static enum rgkv_err read_execute(struct op *o, struct buf *out, struct kv_reply *r)
+enum rgkv_err read_execute(struct op *o, struct buf *out, struct kv_reply *r)
 {
     switch (o->q->op) {
     case KV_STAT:
@@ -311,52 +261,4 @@ static enum rgkv_err read_execute(struct op *o, struct buf *out, struct kv_reply
         break;
     }
     return RGKV_INVALID;
-}
-
-static enum rgkv_err read_request(struct kv *k, const struct kv_request *q, struct buf *out, struct kv_reply *r)
-{
-    enum rgkv_err err = kv_request_check(q, k->nshards);
-    if (err)
-        return err;
-    const struct shard *s = &k->shards[q->shard];
-    r->shard_time_us = kv_shard_time(k, s);
-    err = kv_serving(s);
-    if (err)
-        return err;
-    if (kv_request_format(q) > k->format)
-        return RGKV_MOVING;
-    struct op o = {.k = k, .rows = &k->rows, .q = q, .told = out};
-    if (q->flags & KV_PATH_LOOKUP && !key_last(q->key, q->list.path_dirs, &o.way))
-        return RGKV_INVALID;
-    err = pointer_check(&o, q->key);
-    if (err) {
-        r->attr = o.attr;
-        r->has_attr = err == RGKV_ELSEWHERE;
-        return err;
-    }
-    op_find_places(&o);
-    err = confine_check(&o);
-    if (!err)
-        err = op_sent_on(&o, read_execute(&o, out, r));
-    if (err == RGKV_ELSEWHERE) {
-        r->attr = o.attr;
-        r->has_attr = true;
-    }
-    return err;
-}
-
-enum rgkv_err kv_read(struct kv *k, const struct kv_request *q, struct buf *out, struct kv_reply *ret_r)
-{
-    struct kv_reply r = {0};
-    size_t before = out->len;
-    ASSERT(k->finished);
-    r.err = read_request(k, q, out, &r);
-    enum rgkv_err err = kv_take_read_error(k);
-    if (err) {
-        out->len = before;
-        return err;
-    }
-    r.data = bytes_from(buf_bytes(out), before);
-    *ret_r = r;
-    return RGKV_OK;
 }

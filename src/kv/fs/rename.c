@@ -1,22 +1,22 @@
-/* Two names at once: rename and exchange. One row moves for each name: what is below a directory keeps its place (dentry.c). */
-#include "kv/machine.h"
+/* Two names at once: rename and exchange. One row moves for each name: what is below a directory keeps its dentry key (dentry.c). */
+#include "kv/fs/fs.h"
 
-static void name_leaves(struct op *o, struct bytes place, struct meta *m)
+static void name_leaves(struct op *o, struct bytes dentry, struct meta *m)
 {
-    place_leave(o, place, m);
-    op_remove(o, place);
+    dir_prefix_pin(o, dentry, m);
+    op_remove(o, dentry);
     if (m->attr.alias)
-        link_index_remove(o, m->attr.ino, place);
+        link_index_remove(o, m->attr.ino, dentry);
 }
 
-static void name_comes(struct op *o, struct bytes place, struct meta *m)
+static void name_comes(struct op *o, struct bytes dentry, struct meta *m)
 {
     m->attr.version = o->revision;
     m->attr.ctime_ns = o->q->now_ns;
-    place_write(o, place, m);
-    op_store(o, place, m);
+    index_put(o, dentry, m);
+    op_store(o, dentry, m);
     if (m->attr.alias)
-        link_index_add(o->k, o->q->shard, m->attr.ino, place);
+        link_index_add(o->k, o->q->shard, m->attr.ino, dentry);
 }
 
 /* ---- rename ---- */
@@ -43,7 +43,7 @@ static enum rgkv_err rename_check(struct op *o, struct meta *ret_from, struct me
         return o->q->flags & KV_CREATE_ONLY ? RGKV_EXISTS : RGKV_OK;
     if (o->at2.err)
         return key_below(o->q->key2, o->q->key) && ret_from->attr.type == KV_DIR ? RGKV_LOOP : o->at2.err;
-    if (ret_from->attr.type == KV_DIR && place_below(o, o->at2.key, o->at.key))
+    if (ret_from->attr.type == KV_DIR && dentry_below(o, o->at2.key, o->at.key))
         return RGKV_LOOP;
     *ret_replaces = op_find(o, o->at2.key, ret_to);
     return *ret_replaces ? may_replace(o, ret_from, ret_to) : RGKV_OK;
@@ -101,7 +101,7 @@ static enum rgkv_err exchange_check(struct op *o, struct meta *ret_a, struct met
         return RGKV_LOOP;
     if (!op_find(o, o->at2.key, ret_b))
         return op_missing(&o->at2);
-    bool below = !bytes_eq(o->at.key, o->at2.key) && (place_below(o, o->at.key, o->at2.key) || place_below(o, o->at2.key, o->at.key));
+    bool below = !bytes_eq(o->at.key, o->at2.key) && (dentry_below(o, o->at.key, o->at2.key) || dentry_below(o, o->at2.key, o->at.key));
     return below ? RGKV_LOOP : RGKV_OK;
 }
 

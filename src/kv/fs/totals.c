@@ -1,37 +1,9 @@
-/* A shard's totals since FORMAT_INODES: its next inode number and its part of the root's attributes (root.h).
+/* A shard's totals since FORMAT_INODES: its next inode number and its part of the root's attributes (kv/root.h).
  *
- * They change with most creations, so they are stored in the shard's own row, which is written anyway. That row does not move with the shard. So the
- * holder of a frozen shard sends them as one more row behind all others (pull.c), and the destination takes that row out again (shard.c). */
-#include "kv/machine.h"
-
-enum { NAMES_INDEXED = 1, HAS_GRANTS = 2 };
-
-bool totals_are_empty(const struct shard_totals *t)
-{
-    return !t->next_number && !t->root_changes && !t->root.version && !t->names_indexed && !t->has_grants;
-}
-
-void totals_encode(const struct shard_totals *t, struct buf *out)
-{
-    buf_put_u8(out, (t->names_indexed ? NAMES_INDEXED : 0) | (t->has_grants ? HAS_GRANTS : 0));
-    buf_put_le64(out, t->next_number);
-    buf_put_le64(out, t->root_changes);
-    buf_put_le64(out, (uint64_t)t->root_changed_ns);
-    kv_root_attrs_encode(&t->root, out);
-}
-
-void totals_decode(struct reader *r, struct shard_totals *ret_t)
-{
-    uint8_t flags = read_u8(r);
-    ret_t->names_indexed = flags & NAMES_INDEXED;
-    ret_t->has_grants = flags & HAS_GRANTS;
-    ret_t->next_number = read_le64(r);
-    ret_t->root_changes = read_le64(r);
-    ret_t->root_changed_ns = (int64_t)read_le64(r);
-    kv_root_attrs_decode(r, &ret_t->root);
-}
-
-/* ---- the root ---- */
+ * They change with most creations, so they are stored in the shard's own row, which is written anyway. That row does
+ * not move with the shard. So the holder of a frozen shard sends them as one more row after all others (move/pull.c),
+ * and the destination takes that row out again (move/shard.c). */
+#include "kv/fs/fs.h"
 
 void root_name_changed(struct op *o)
 {
@@ -62,7 +34,7 @@ enum rgkv_err root_setattr(struct op *o)
     return RGKV_OK;
 }
 
-/* Shards that are on their way count, too: else a change would be hidden for as long as a move takes. */
+/* Moving shards count too, or a change would be hidden for as long as a move takes. */
 void root_read(const struct kv *k, struct buf *out)
 {
     kv_root_attrs_encode(&k->shards[KV_ROOT_SHARD].totals.root, out);

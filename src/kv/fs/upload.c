@@ -1,65 +1,65 @@
 /* A value that is larger than one log entry comes in pieces (P27).
  *
- *     KV_UPLOAD_OPEN ──▶ stage row, and a generation that no file has yet
+ *     KV_UPLOAD_OPEN ──▶ upload row, and a generation that no file has yet
  *     KV_UPLOAD_WRITE ─▶ data rows of that generation, as a patch writes them; the row counts the pieces
- *     KV_PUT, STAGED ─▶ the file's meta row takes the generation over, and the stage row goes: one entry, whatever the size
+ *     KV_PUT, STAGED ─▶ the file's meta row takes the generation over, and the upload row goes: one entry, whatever the size
  *
- * So nothing is copied by the commit, and nobody can see a piece before it. The id of a stage is the revision of the command that
+ * So nothing is copied by the commit, and nobody can see a piece before it. The id of an upload is the revision of the command that
  * opened it, which is its generation too: unique in the shard for ever. Pieces are requests of a session like all others, so each counts
  * once; the commit names their number, the sum of their hashes and the length, and fails if it means another value than the one
- * that is there. A stage that nobody adds to for UPLOAD_TTL_US is collected (gc.c). Its rows are the shard's, and move with it.
+ * that is there. An upload that nobody adds to for UPLOAD_TTL_US is collected (gc.c). Its rows are the shard's, and move with it.
  *
- * Stage row: le64 client, last used (shard's time), pieces, sum of hashes, then a meta row's format without a tail. */
+ * Upload row: le64 client, last used (shard's time), pieces, sum of hashes, then a meta row's format without a tail. */
 #include "base/mutant.h"
-#include "kv/machine.h"
+#include "kv/fs/fs.h"
 
 /* ---- the row ---- */
 
-static bool stage_find(struct op *o, uint64_t id, struct stage_row *ret_s)
+static bool upload_read(struct op *o, uint64_t id, struct upload_row *ret_s)
 {
-    struct rowkey key = row_stage(o->q->shard, id);
+    struct rowkey key = row_upload(o->q->shard, id);
     if (!overlay_get(o->rows, rowkey_bytes(&key), &o->k->row))
         return false;
-    if (stage_row_decode(buf_bytes(&o->k->row), ret_s))
+    if (upload_row_decode(buf_bytes(&o->k->row), ret_s))
         return true;
     o->rows->err = RGKV_DAMAGED;
     return false;
 }
 
-static bool stage_of_client(struct op *o, uint64_t id, struct stage_row *ret_s)
+static bool upload_of_client(struct op *o, uint64_t id, struct upload_row *ret_s)
 {
-    return stage_find(o, id, ret_s) && ret_s->client == o->q->client;
+    return upload_read(o, id, ret_s) && ret_s->client == o->q->client;
 }
 
-static void stage_store(struct op *o, uint64_t id, const struct stage_row *s)
+static void upload_store(struct op *o, uint64_t id, const struct upload_row *s)
 {
-    struct rowkey key = row_stage(o->q->shard, id);
-    stage_row_encode(s, overlay_put(o->rows, rowkey_bytes(&key), STAGE_BYTES));
+    struct rowkey key = row_upload(o->q->shard, id);
+    upload_row_encode(s, overlay_put(o->rows, rowkey_bytes(&key), UPLOAD_ROW_BYTES));
 }
 
-static void stage_close(struct op *o, uint64_t id)
+static void upload_close(struct op *o, uint64_t id)
 {
-    struct rowkey key = row_stage(o->q->shard, id);
+    struct rowkey key = row_upload(o->q->shard, id);
     overlay_delete(o->rows, rowkey_bytes(&key));
 }
 
 /* ---- requests ---- */
 
-static enum rgkv_err stage_open(struct op *o)
+static enum rgkv_err upload_open(struct op *o)
 {
     uint64_t now_us = kv_shard_time(o->k, o->shard);
-    struct stage_row s = {.client = o->q->client, .last_us = now_us, .meta.generation = o->revision};
+    struct upload_row s = {.client = o->q->client, .last_us = now_us, .meta.generation = o->revision};
     s.meta.attr = (struct kv_attr){.type = KV_FILE, .version = o->revision, .base = o->revision};
-    stage_store(o, o->revision, &s);
-    expiry_stage(o->k, o->q->shard, now_us + UPLOAD_TTL_US, o->revision);
+    upload_store(o, o->revision, &s);
+    gc_queue_upload(o->k, o->q->shard, now_us + UPLOAD_TTL_US, o->revision);
     o->attr = s.meta.attr;
     return RGKV_OK;
 }
 
-static enum rgkv_err stage_write(struct op *o)
+static enum rgkv_err upload_write(struct op *o)
 {
-    struct stage_row s;
-    if (!stage_of_client(o, o->q->upload.id, &s))
+    struct upload_row s;
+    if (!upload_of_client(o, o->q->upload.id, &s))
         return RGKV_STALE;
     struct value v = op_value(o, &s.meta);
     value_write_ranges(&v, o->q);
@@ -67,45 +67,45 @@ static enum rgkv_err stage_write(struct op *o)
     s.last_us = kv_shard_time(o->k, o->shard);
     s.pieces++;
     s.hash += kv_piece_hash(o->q);
-    stage_store(o, o->q->upload.id, &s);
+    upload_store(o, o->q->upload.id, &s);
     o->attr = s.meta.attr;
     return RGKV_OK;
 }
 
 /* Its rows go later, as those of a value that was replaced: at once would be a command of any size. */
-static enum rgkv_err stage_drop(struct op *o)
+static enum rgkv_err upload_drop(struct op *o)
 {
-    struct stage_row s;
-    if (!stage_of_client(o, o->q->upload.id, &s))
+    struct upload_row s;
+    if (!upload_of_client(o, o->q->upload.id, &s))
         return RGKV_OK;
-    stage_close(o, o->q->upload.id);
-    expiry_value(o->k, o->q->shard, &s.meta);
+    upload_close(o, o->q->upload.id);
+    gc_queue_value(o->k, o->q->shard, &s.meta);
     return RGKV_OK;
 }
 
-enum rgkv_err op_stage(struct op *o)
+enum rgkv_err op_upload(struct op *o)
 {
     struct meta file;
     switch (o->q->op) {
     case KV_UPLOAD_OPEN:
-        return op_by_number(o) && !op_find_meant(o, &file) ? RGKV_NOT_FOUND : stage_open(o);
+        return op_by_number(o) && !op_find_file(o, &file) ? RGKV_NOT_FOUND : upload_open(o);
     case KV_UPLOAD_WRITE:
-        return stage_write(o);
+        return upload_write(o);
     default:
-        return stage_drop(o);
+        return upload_drop(o);
     }
 }
 
-enum rgkv_err staged_find(struct op *o, struct stage_row *ret_s)
+enum rgkv_err upload_find(struct op *o, struct upload_row *ret_s)
 {
     const struct kv_upload want = o->q->upload;
-    if (!stage_of_client(o, want.id, ret_s))
+    if (!upload_of_client(o, want.id, ret_s))
         return RGKV_STALE;
     bool same = ret_s->pieces == want.pieces && ret_s->hash == want.hash && ret_s->meta.attr.size <= want.length;
     return same || MUTANT(stage_unchecked) ? RGKV_OK : RGKV_STALE;
 }
 
-void staged_become(struct op *o, const struct stage_row *s, struct meta *m)
+void upload_commit(struct op *o, const struct upload_row *s, struct meta *m)
 {
     const struct kv_upload want = o->q->upload;
     m->generation = s->meta.generation;
@@ -117,17 +117,17 @@ void staged_become(struct op *o, const struct stage_row *s, struct meta *m)
     struct value v = op_value(o, m);
     if (want.length > m->attr.size)
         value_lengthen(&v, want.length);
-    stage_close(o, want.id);
+    upload_close(o, want.id);
 }
 
-bool stage_expired(struct kv *k, uint32_t shard, uint64_t id, uint64_t *ret_due_us)
+bool upload_expired(struct kv *k, uint32_t shard, uint64_t id, uint64_t *ret_due_us)
 {
-    struct rowkey key = row_stage(shard, id);
-    struct stage_row s;
+    struct rowkey key = row_upload(shard, id);
+    struct upload_row s;
     *ret_due_us = 0;
     if (!overlay_get(&k->rows, rowkey_bytes(&key), &k->row))
         return false; /* it became a value */
-    if (!stage_row_decode(buf_bytes(&k->row), &s)) {
+    if (!upload_row_decode(buf_bytes(&k->row), &s)) {
         k->rows.err = RGKV_DAMAGED;
         return false;
     }

@@ -16,7 +16,7 @@
  * longer writes rows that hide them (append: from its place on; a hole: the cut chunk as a whole and empty rows for every chunk below
  * `high`). */
 #include "base/mutant.h"
-#include "kv/machine.h"
+#include "kv/fs/fs.h"
 
 #include <endian.h>
 
@@ -25,12 +25,6 @@
 
 static_assert(VALUE_BYTES_MAX / VALUE_CHUNK_BYTES <= UINT32_MAX, "chunks are numbered in 32 bits");
 static_assert(VALUE_CHUNK_BYTES - 1 <= DATA_FROM, "a place in a chunk leaves the upper bits free");
-
-/* Nothing came after the Put that made it: it has one row a chunk, of the Put's revision. */
-bool value_is_one_put(const struct meta *m)
-{
-    return m->attr.version == m->generation && m->attr.base == m->generation && !m->n_shared;
-}
 
 /* One more than the highest chunk that may have rows. */
 static uint32_t rows_high(const struct meta *m)
@@ -368,7 +362,7 @@ static void chunk_rewrite(struct value *v, uint32_t chunk, uint32_t from, struct
     if (bytes.len)
         memcpy(all->data + from, bytes.data, bytes.len);
     row_put(v, chunk, 0, buf_bytes(all));
-    expiry_chunk(v->k, v->shard, v->meta->generation, chunk, v->revision);
+    gc_queue_chunk(v->k, v->shard, v->meta->generation, chunk, v->revision);
 }
 
 /* How many rows of the chunk count, at most CHUNK_ROWS_MAX: then it is time to write it as one. Also if this command wrote one already: there is
@@ -413,7 +407,7 @@ static void chunk_patch(struct value *v, uint32_t chunk, uint32_t from, struct b
     uint32_t told = v->k->format >= FORMAT_CLONES && !(to_end && from == 0) ? behind << DATA_BEHIND_SHIFT : 0;
     row_put(v, chunk, (to_end ? from : from | DATA_KEEPS_REST) | told, bytes);
     if (to_end && from == 0 && has_rows)
-        expiry_chunk(v->k, v->shard, v->meta->generation, chunk, v->revision);
+        gc_queue_chunk(v->k, v->shard, v->meta->generation, chunk, v->revision);
 }
 
 /* Longer, with zeros: see the head about what must be hidden. */
@@ -437,7 +431,7 @@ static void value_shrink(struct value *v, uint64_t size)
     m->attr.size = size;
     if (size >= rows_end)
         return;
-    expiry_cut(v->k, v->shard, m->generation, (uint32_t)((size + CHUNK - 1) / CHUNK), v->revision);
+    gc_queue_cut(v->k, v->shard, m->generation, (uint32_t)((size + CHUNK - 1) / CHUNK), v->revision);
     if (size % CHUNK && chunk_rows(v, (uint32_t)(size / CHUNK)) == CHUNK_ROWS_MAX) /* an append and a cut, again and again, leave a row each time */
         chunk_rewrite(v, (uint32_t)(size / CHUNK), 0, BYTES_EMPTY);
 }
@@ -529,15 +523,15 @@ void value_keep_old(struct value *v, struct bytes key, bool gone)
 {
     const struct meta *m = v->meta;
     if (gone && rows_high(m))
-        expiry_value(v->k, v->shard, m);
+        gc_queue_value(v->k, v->shard, m);
     if (meta_rows_end(m) == 0)
         return;
     uint8_t number[KEY_NUMBER_BYTES];
     uint64_t dir;
     struct bytes below;
-    bool has_dir = v->k->format >= FORMAT_INODES && key_number(key_parent(key), &dir, &below) && !place_is_shared(key);
+    bool has_dir = v->k->format >= FORMAT_INODES && key_number(key_parent(key), &dir, &below) && !dentry_is_shared(key);
     if (v->k->format >= FORMAT_DIR_PREFIXES)
-        key = place_number(m->attr.ino, number);
+        key = key_for_ino(m->attr.ino, number);
     struct rowkey row = row_history(v->shard, key, m->attr.version);
     size_t head_bytes = has_dir ? HISTORY_DIR_BYTES : 0;
     struct buf head = {.data = overlay_put(&v->k->rows, rowkey_bytes(&row), head_bytes + meta_size(m)), .cap = head_bytes};
@@ -546,5 +540,5 @@ void value_keep_old(struct value *v, struct bytes key, bool gone)
         buf_put_le64(&head, dir);
     }
     meta_encode(m, head.data + head_bytes);
-    expiry_history(v->k, v->shard, key, m->attr.version);
+    gc_queue_history(v->k, v->shard, key, m->attr.version);
 }

@@ -2,13 +2,13 @@
  * The file's meta row says whether there is such a row; without it nothing is looked for. Names are the user's (the mount lets only
  * user.* through); sorted, so that equal attributes are equal bytes. Together at most XATTR_ROW_BYTES_MAX: FULL beyond, as
  * setxattr(2) has it. */
-#include "kv/machine.h"
+#include "kv/fs/fs.h"
 
 static enum rgkv_err xattrs_file(struct op *o, struct meta *ret_m)
 {
-    if (!op_find_meant(o, ret_m))
+    if (!op_find_file(o, ret_m))
         return op_missing(&o->at);
-    return op_means_another(o->q, ret_m) ? RGKV_NOT_FOUND : RGKV_OK;
+    return op_wants_other_file(o->q, ret_m) ? RGKV_NOT_FOUND : RGKV_OK;
 }
 
 static bool xattrs_read(struct op *o, const struct meta *m, struct buf *out)

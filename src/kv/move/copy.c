@@ -22,7 +22,7 @@
  * needed besides is the sum at any one moment: the leader counts a snapshot of the table in pieces, takes off what had changed
  * until then, and logs the rest (KV_COPY_SUM). A freeze without a copy before it begins one: then all is read while frozen. */
 #include "base/mutant.h"
-#include "kv/machine.h"
+#include "kv/move/move.h"
 
 #define SUM_BYTES_PER_CALL (1u << 20)
 #define RECORDED_AT_ONCE 512u

@@ -3,7 +3,7 @@
  *
  * Format of a piece: per row le32 length and key, le32 length and value; ROW_GONE for a length: there is no such row. */
 #include "base/mutant.h"
-#include "kv/machine.h"
+#include "kv/move/move.h"
 
 #define COPY_ROUNDS_CALM 16u   /* then it is not waited any longer for a better moment */
 #define COPY_ROUNDS_MAX 32u    /* then the last difference is what it is */

@@ -1,22 +1,20 @@
-/* Rows that another group sent: what a shard may hold. */
+/* Checks the rows that another group sent. */
 #include "base/mutant.h"
-#include "rows/rows.h"
-
-bool place_is_moved(struct bytes place) { return place.len == PLACE_MOVED_BYTES && place.data[0] == 0; }
+#include "kv/move/move.h"
 
 static bool key_of_shard(uint32_t shard, uint32_t nshards, struct bytes key)
 {
-    return (kv_key_check(key) == RGKV_OK || place_is_shared(key)) && kv_key_shard(key, nshards) == shard;
+    return (kv_key_check(key) == RGKV_OK || dentry_is_shared(key)) && kv_key_shard(key, nshards) == shard;
 }
 
 static bool is_top(struct bytes key) { return kv_key_check(key) == RGKV_OK && !memchr(key.data, '/', key.len); }
 
-/* A file keeps its number in every shard, and its shared place and its history are named by that number. A group of an older format refuses such rows,
- * because all replicas must decide alike about a logged piece. */
+/* A file keeps its number in every shard, and that number names its shared row and its history. A group of an older
+ * format refuses such rows, because all replicas must decide alike about a logged piece. */
 static bool names_file_by_number(uint32_t format, struct bytes key)
 {
     bool number = kv_key_check(key) == RGKV_OK && key.data[0] == '/' && !memchr(key.data + 1, '/', key.len - 1);
-    return format >= FORMAT_INODES && (number || place_is_shared(key)) && !MUTANT(foreign_number_refused);
+    return format >= FORMAT_INODES && (number || dentry_is_shared(key)) && !MUTANT(foreign_number_refused);
 }
 
 static bool history_key_valid(uint32_t format, uint32_t shard, uint32_t nshards, struct bytes key)
@@ -24,11 +22,11 @@ static bool history_key_valid(uint32_t format, uint32_t shard, uint32_t nshards,
     return key_of_shard(shard, nshards, key) || names_file_by_number(format, key);
 }
 
-/* What has a top-level name may be in another shard than that. */
-static bool place_of_shard(uint32_t format, uint32_t shard, uint32_t nshards, struct bytes place)
+/* A top-level directory may be in another shard than its name. */
+static bool dentry_of_shard(uint32_t format, uint32_t shard, uint32_t nshards, struct bytes dentry)
 {
-    return key_of_shard(shard, nshards, place) || (format >= FORMAT_REDIRECTS && is_top(place)) ||
-           names_file_by_number(format, place);
+    return key_of_shard(shard, nshards, dentry) || (format >= FORMAT_REDIRECTS && is_top(dentry)) ||
+           names_file_by_number(format, dentry);
 }
 
 static bool shared_fits(uint32_t format, const struct meta *m) { return format >= FORMAT_CLONES || !m->n_shared; }
@@ -37,7 +35,7 @@ static bool meta_row_valid(uint32_t format, uint32_t shard, uint32_t nshards, st
                            struct meta *scratch)
 {
     struct buf path = {0};
-    bool valid = row_meta_key(key, &path) && place_of_shard(format, shard, nshards, buf_bytes(&path)) &&
+    bool valid = row_meta_key(key, &path) && dentry_of_shard(format, shard, nshards, buf_bytes(&path)) &&
                  meta_decode(value, scratch) &&
                  (format >= FORMAT_DIR_PREFIXES || (!scratch->attr.alias && scratch->attr.links < 2)) &&
                  shared_fits(format, scratch);
@@ -87,7 +85,7 @@ static bool queue_row_valid(uint32_t format, uint32_t shard, uint32_t nshards, s
     if (i.kind == QUEUE_MOVED)
         return format >= FORMAT_REDIRECTS;
     if (i.kind == QUEUE_PLACES)
-        return format >= FORMAT_DIR_PREFIXES && (i.key.len == 0 || place_of_shard(format, shard, nshards, i.key));
+        return format >= FORMAT_DIR_PREFIXES && (i.key.len == 0 || dentry_of_shard(format, shard, nshards, i.key));
     return i.kind != QUEUE_HISTORY || history_key_valid(format, shard, nshards, i.key);
 }
 
@@ -108,14 +106,14 @@ bool row_valid(uint32_t format, uint32_t shard, uint32_t nshards, struct bytes k
         return queue_row_valid(format, shard, nshards, key, value);
     case ROW_SESSION:
         return key.len == 3 + 8 && session_row_shaped(format, value);
-    case ROW_STAGE:
-        return key.len == 3 + 8 && value.len == STAGE_BYTES && meta_decode(bytes_from(value, 32), scratch) &&
+    case ROW_UPLOAD:
+        return key.len == 3 + 8 && value.len == UPLOAD_ROW_BYTES && meta_decode(bytes_from(value, 32), scratch) &&
                !scratch->n_shared;
     case ROW_INTENT:
         return key.len == 3 + 8 && intent_row_shaped(shard, nshards, value);
-    case ROW_POINTER:
-        return format >= FORMAT_REDIRECTS && is_top(bytes_from(key, 3)) && value.len == POINTER_BYTES;
-    case ROW_LANDING:
+    case ROW_REDIRECT:
+        return format >= FORMAT_REDIRECTS && is_top(bytes_from(key, 3)) && value.len == REDIRECT_BYTES;
+    case ROW_INCOMING:
         return key.len == 3 + 10 && meta_decode(value, scratch) && !scratch->n_shared;
     case ROW_OUTCOME:
         return (key.len == 3 + 10 && value.len == 1 && value.data[0] < RGKV_ERR_COUNT) ||
@@ -126,10 +124,11 @@ bool row_valid(uint32_t format, uint32_t shard, uint32_t nshards, struct bytes k
         return key.len == 3 + 8 && xattr_row_shaped(value);
     case ROW_PLACE:
         return format >= FORMAT_DIR_PREFIXES && key.len == 3 + 8 &&
-               (place_of_shard(format, shard, nshards, value) || (format >= FORMAT_REDIRECTS && place_is_moved(value)));
+               (dentry_of_shard(format, shard, nshards, value) ||
+                (format >= FORMAT_REDIRECTS && index_says_moved(value)));
     case ROW_ALIAS:
         return format >= FORMAT_INODES && key.len > 3 + 8 &&
-               place_of_shard(format, shard, nshards, bytes_from(key, 3 + 8)) && !value.len;
+               dentry_of_shard(format, shard, nshards, bytes_from(key, 3 + 8)) && !value.len;
     case ROW_GRANT:
         return format >= FORMAT_INODES && key.len == 3 + 16 && value.len && value.len <= KV_NUMBERS_MAX / 8;
     case ROW_TOTALS:

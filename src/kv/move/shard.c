@@ -15,7 +15,24 @@
  * IMPORT with a higher epoch is taken in every state but SERVING. It and DROP clear the shard's whole range themselves
  * (P10). A frozen shard's clock stands (P9); ACTIVATE and THAW let it go on from there (P18). */
 #include "base/mutant.h"
-#include "kv/machine.h"
+#include "kv/move/move.h"
+
+void shard_load(struct kv *k, uint32_t shard, struct scan *s)
+{
+    gc_find_due(k, shard, s);
+    intents_find(k, shard, s);
+    redirects_find(k, shard, s);
+}
+
+static void shard_reload(struct kv *k, uint32_t shard)
+{
+    struct rowkey from = row_shard_range(shard), to = rowkey_end(from);
+    struct scan s;
+    scan_open(&s, &k->rows, rowkey_bytes(&from), rowkey_bytes(&to));
+    shard_load(k, shard, &s);
+    scan_close(&s);
+    value_notes_forget(k);
+}
 
 const char *kv_shard_state_name(enum kv_shard_state s)
 {
@@ -43,7 +60,7 @@ static void shard_clear(struct kv *k, uint32_t shard)
     trim_note(k, shard, s->bytes);
     copy_end(k, shard);
     intents_forget_shard(k, shard);
-    s->pointers = false;
+    s->has_redirects = false;
     s->totals = (struct shard_totals){0};
     s->from = s->clock_us = s->offset_us = s->revision = s->keys = s->bytes = s->sessions = 0;
     s->import_round = s->import_rows = s->import_hash = s->import_bytes = 0;
@@ -75,7 +92,7 @@ static enum rgkv_err shard_import(struct kv *k, const struct kv_command *c)
         s->revision = first_revision(c->epoch);
         s->clock_us = first_time_us(c->epoch);
         s->totals.root_changes = k->format >= FORMAT_INODES ? s->revision : 0; /* its names are gone, and the count must not go back */
-        places_begin(k, c->shard, true);
+        index_backfill_begin(k, c->shard, true);
     }
     shard_enter(k, c->shard, c->from ? KV_IMPORTING : KV_PREPARED, c->epoch);
     return RGKV_OK;
@@ -240,9 +257,9 @@ static enum rgkv_err shard_activate(struct kv *k, const struct kv_command *c)
         return RGKV_STALE;
     clock_start(k, s);
     s->from = s->import_round = s->import_rows = s->import_hash = 0;
-    kv_find(k, c->shard);
+    shard_reload(k, c->shard);
     shard_enter(k, c->shard, KV_SERVING, c->epoch);
-    places_begin(k, c->shard, false);
+    index_backfill_begin(k, c->shard, false);
     return RGKV_OK;
 }
 
@@ -256,7 +273,7 @@ static enum rgkv_err shard_thaw(struct kv *k, const struct kv_command *c)
     if (s->copying.epoch <= c->epoch)
         copy_end(k, c->shard);
     shard_enter(k, c->shard, KV_SERVING, c->epoch);
-    places_begin(k, c->shard, false);
+    index_backfill_begin(k, c->shard, false);
     return RGKV_OK;
 }
 

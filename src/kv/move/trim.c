@@ -3,7 +3,7 @@
  * hold nothing are looked at once.
  *
  * The table's files of such a range are compacted and not simply deleted: one of them may hold what hides older rows in other files. */
-#include "kv/machine.h"
+#include "kv/move/move.h"
 
 #define LITTER_BYTES (1u << 20)       /* known to have gone */
 #define TRIM_SLACK_BYTES (256u << 10) /* on disk without being known of */

@@ -1,0 +1,161 @@
+/* The operations on files and names within one shard. Each section calls only those above it. A row that cannot be read
+ * sets the overlay's error, and counts as missing. Results of type struct bytes point into the room that was passed. */
+#ifndef RGKV_KV_FS_FS_H
+#define RGKV_KV_FS_FS_H
+
+#include "kv/machine.h"
+
+/* The position of a name's meta row (dentry.c). */
+struct dentry {
+    struct bytes key;    /* Empty if the name cannot exist. */
+    struct bytes parent; /* Dentry key of the directory; empty for the root. */
+    enum rgkv_err err;   /* Why the name cannot exist: NOT_FOUND, NOT_DIR, NAME_TOO_LONG. */
+};
+
+/* One request that is being executed. */
+struct op {
+    struct kv *k;
+    struct overlay *rows; /* k->rows */
+    struct shard *shard;
+    const struct kv_request *q;
+    struct dentry at, at2;  /* Of key and key2. */
+    uint64_t revision;      /* The shard's next revision, if the request changes anything. */
+    struct kv_attr attr;    /* For the reply; type 0 if there are none. */
+    uint64_t base_before;   /* For the reply, with KV_BASE_BEFORE. */
+    struct bytes path_dirs; /* KV_PATH_LOOKUP: the end of q->key whose directories are added to `path_reply`. */
+    struct buf *path_reply;
+    struct kv_shard_hint moved; /* The shard that the requested file has moved to. */
+};
+
+/* ---- value.c: the bytes of a file ---- */
+struct value {
+    struct kv *k;
+    uint32_t shard;
+    uint64_t revision; /* Of the command. */
+    struct meta *meta;
+};
+#define CHUNK_ROWS_MAX 32u /* A chunk with more rows is rewritten as one. */
+/* The cached number of a chunk's live rows; 0 if it is unknown. */
+uint32_t value_rows_noted(const struct kv *k, uint32_t shard, uint64_t generation, uint32_t chunk);
+void value_notes_forget(struct kv *k);              /* Empties that cache. */
+void value_put(struct value *v, struct bytes data); /* Begins a new generation. */
+void value_append(struct value *v, struct bytes data);
+void value_patch(struct value *v, struct bytes key, const struct kv_request *q);
+void value_write_ranges(struct value *v, const struct kv_request *q); /* Patches a value that has no readers yet. */
+void value_lengthen(struct value *v, uint64_t size);                  /* Adds zeros. */
+/* Keeps the current version readable for a while. If the value is `gone`, its rows are collected after that. */
+void value_keep_old(struct value *v, struct bytes key, bool gone);
+/* Appends up to `len` bytes from `offset` to `out`, as they were at revision `at`. */
+void value_read(struct overlay *o, uint32_t shard, const struct meta *m, uint64_t at, uint64_t offset, uint64_t len,
+                struct buf *out);
+
+/* ---- totals.c: the root's attributes ---- */
+void root_name_changed(struct op *o);
+enum rgkv_err root_setattr(struct op *o);
+void root_read(const struct kv *k, struct buf *out); /* Appends the data that kv/root.h describes. */
+
+/* ---- numbers.c: inode numbers ---- */
+uint64_t number_take(struct op *o);              /* For the file that the request creates. Nothing may fail after it. */
+bool number_was_never_given(const struct op *o); /* KV_AS_INO names a number that this shard has yet to give out. */
+enum rgkv_err op_numbers(struct op *o);
+void numbers_forget_grants(struct op *o, uint64_t dir); /* For a directory that is removed. */
+void numbers_prefetch(struct op *o);
+
+/* ---- meta.c: meta rows and conditions ---- */
+bool op_find(struct op *o, struct bytes dentry, struct meta *ret_m);
+void op_store(struct op *o, struct bytes dentry, const struct meta *m);
+void op_remove(struct op *o, struct bytes dentry);
+void op_touch_parent(struct op *o, const struct dentry *p);
+struct value op_value(struct op *o, struct meta *m);
+enum rgkv_err op_missing(const struct dentry *p);                    /* The reason why nothing is there. */
+enum rgkv_err op_elsewhere(struct op *o, uint32_t shard);            /* Returns ELSEWHERE, with the shard in o->attr. */
+enum rgkv_err op_redirect_if_moved(struct op *o, enum rgkv_err err); /* Turns NOT_FOUND into ELSEWHERE. */
+bool op_by_number(const struct op *o); /* kv_by_number, and the group has the format for it. */
+bool op_wants_other_file(const struct kv_request *q, const struct meta *m);
+enum rgkv_err op_conditions(const struct op *o, bool found, const struct meta *m);
+
+/* ---- dentry.c: directory prefixes, and the indexes from inode numbers to dentry keys ---- */
+void dir_prefix_init(const struct kv *k, struct meta *dir);
+/* `to` may hold `dentry`. */
+struct bytes dir_prefix(const struct meta *dir, struct bytes dentry, uint8_t to[KEY_BYTES_MAX]);
+void dir_prefix_pin(struct op *o, struct bytes dentry, struct meta *m); /* Must precede a rename of `m`. */
+void index_put(struct op *o, struct bytes dentry, struct meta *m);      /* Must precede op_store of `m` at a new key. */
+void index_remove(struct op *o, struct bytes dentry, const struct meta *m);
+/* Records that a file went to another shard, so that requests by its number are redirected. */
+void index_put_moved(struct op *o, uint64_t ino, uint32_t shard);
+void index_remove_moved(struct kv *k, uint32_t shard, uint64_t ino);
+/* Empty if the index has no dentry key for the number. Sets o->moved if the file went to another shard. */
+struct bytes dentry_of_ino(struct op *o, uint64_t ino, uint8_t room[KEY_BYTES_MAX]);
+bool index_has(struct op *o, uint64_t ino);
+void link_index_add(struct kv *k, uint32_t shard, uint64_t ino, struct bytes name);
+void link_index_remove(struct op *o, uint64_t ino, struct bytes name);
+/* Queues the indexing of files from older formats, unless that was done or the shard is `empty`. */
+void index_backfill_begin(struct kv *k, uint32_t shard, bool empty);
+void index_backfill_row(struct kv *k, uint32_t shard, struct bytes dentry, struct bytes meta_row);
+void dentry_find_parent(struct op *o, struct dentry *p, struct dentry_room *room);
+bool dentry_below(struct op *o, struct bytes dentry, struct bytes dir); /* Also true for `dir` itself. */
+/* Writes the dentry key of the top-level directory, and returns its length; 0 for the root. */
+size_t dentry_top(struct op *o, struct bytes dentry, uint8_t to[KEY_BYTES_MAX]);
+
+/* ---- alias.c: files with several names ---- */
+struct bytes shared_dentry(uint64_t ino, uint8_t to[KEY_NUMBER_BYTES + 1]);
+/* If *m is an alias, *dentry and *m become those of the file. False: the rows are damaged. */
+bool link_follow(struct op *o, uint8_t room[KEY_BYTES_MAX], struct bytes *dentry, struct meta *m);
+struct kv_attr link_attr(struct op *o, const struct meta *name); /* Of the file that has the name. */
+enum rgkv_err op_name_conditions(struct op *o, bool found, const struct meta *name); /* op_conditions of that file. */
+bool link_has_name_below(struct op *o, uint64_t ino, struct bytes dir);
+/* If *m is the file's only alias, the file's row replaces it and becomes *m. */
+void link_unshare(struct op *o, struct bytes name, struct meta *m);
+
+/* ---- confine.c: requests with `within`. All but the first allow everything to other requests. ---- */
+enum rgkv_err confine_route(struct op *o); /* OK in the directory's shard; else ELSEWHERE or NOT_FOUND. */
+bool confine_allows(struct op *o, struct bytes dentry);
+bool confine_allows_number(struct op *o, uint64_t ino);
+void confine_dentry(struct op *o, struct dentry *p); /* A dentry outside becomes NOT_FOUND. */
+enum rgkv_err confine_check(struct op *o);           /* After op_lookup: the directory exists, and keeps its name. */
+
+/* ---- lookup.c ---- */
+void path_lookup(struct op *o, struct bytes path, struct dentry_room *room, struct dentry *ret_p);
+void op_lookup(struct op *o); /* Sets `at` and `at2`. */
+/* Finds the file at `at`, or the file of KV_IF_INO. `at` then leads to that file's own row. */
+bool op_find_file(struct op *o, struct meta *ret_m);
+void op_report_dir(struct op *o, struct bytes name, const struct kv_attr *dir); /* If KV_PATH_LOOKUP wants that name. */
+bool op_dir_empty(struct op *o, struct bytes dentry, const struct meta *dir);
+
+/* ---- upload.c ---- */
+enum rgkv_err op_upload(struct op *o);                             /* Open, write, drop. */
+enum rgkv_err upload_find(struct op *o, struct upload_row *ret_s); /* STALE: the upload does not match the commit. */
+void upload_commit(struct op *o, const struct upload_row *s, struct meta *m); /* Makes it the value of `m`. */
+/* True: the upload was idle for too long; its row is deleted, and the caller collects its data. Else *ret_due_us is the
+ * time of the next check, or 0 if the upload has ended. */
+bool upload_expired(struct kv *k, uint32_t shard, uint64_t id, uint64_t *ret_due_us);
+
+/* ---- clone.c ---- */
+/* STALE if key2 cannot be cloned. `m` is the file that the copy will replace, or NULL. */
+enum rgkv_err clone_find(struct op *o, const struct meta *m, struct meta *ret_source);
+void clone_become(struct op *o, struct meta *source, struct meta *m); /* The old value of `m` must have been kept. */
+bool clone_left(struct kv *k, uint32_t shard, uint64_t generation);   /* Drops a reference. True for the last one. */
+
+/* ---- xattr.c ---- */
+enum rgkv_err op_xattr(struct op *o); /* Set, remove. */
+enum rgkv_err read_xattr(struct op *o, struct buf *out);
+void xattrs_drop(struct op *o, struct meta *m);
+
+/* ---- links.c ---- */
+enum rgkv_err op_link(struct op *o);
+void op_drop(struct op *o, struct bytes name, struct meta *m); /* Removes a name, and the file with its last one. */
+
+/* ---- format1.c: checked renames before FORMAT_DIR_PREFIXES. CROSS_SHARD: too much is below; NAME_TOO_LONG. ---- */
+enum rgkv_err format1_rename(struct op *o, struct meta *from, struct meta *to, bool replaces);
+enum rgkv_err format1_exchange(struct op *o, struct meta *a, struct meta *b);
+
+/* ---- rename.c ---- */
+enum rgkv_err op_rename(struct op *o);
+enum rgkv_err op_exchange(struct op *o);
+void op_move(struct op *o, struct meta *m); /* From `at` to `at2`, which must be free. */
+
+/* ---- op.c, read.c: the dispatchers ---- */
+enum rgkv_err op_execute(struct op *o);
+enum rgkv_err read_execute(struct op *o, struct buf *out, struct kv_reply *r);
+
+#endif

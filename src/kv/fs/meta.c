@@ -1,0 +1,80 @@
+/* Meta rows, and the conditions that a request sets on them: the base of all operations. */
+#include "kv/fs/fs.h"
+
+struct value op_value(struct op *o, struct meta *m) { return (struct value){o->k, o->q->shard, o->revision, m}; }
+
+bool op_by_number(const struct op *o) { return o->k->format >= FORMAT_INODES && kv_by_number(o->q); }
+
+bool op_find(struct op *o, struct bytes dentry, struct meta *ret_m)
+{
+    if (!dentry.len)
+        return false;
+    struct rowkey row = row_meta(o->q->shard, dentry);
+    if (!overlay_get(o->rows, rowkey_bytes(&row), &o->k->row))
+        return false;
+    if (meta_decode(buf_bytes(&o->k->row), ret_m))
+        return true;
+    o->rows->err = RGKV_DAMAGED;
+    return false;
+}
+
+void op_store(struct op *o, struct bytes dentry, const struct meta *m)
+{
+    struct rowkey row = row_meta(o->q->shard, dentry);
+    meta_encode(m, overlay_put(o->rows, rowkey_bytes(&row), meta_size(m)));
+}
+
+void op_remove(struct op *o, struct bytes dentry)
+{
+    struct rowkey row = row_meta(o->q->shard, dentry);
+    overlay_delete(o->rows, rowkey_bytes(&row));
+}
+
+enum rgkv_err op_elsewhere(struct op *o, uint32_t shard)
+{
+    o->attr = (struct kv_attr){.version = 1, .size = shard};
+    return RGKV_ELSEWHERE;
+}
+
+enum rgkv_err op_redirect_if_moved(struct op *o, enum rgkv_err err)
+{
+    if (err != RGKV_NOT_FOUND || !o->moved.known || !(o->q->flags & KV_FOLLOWS_REDIRECTS))
+        return err;
+    return op_elsewhere(o, (uint32_t)o->moved.shard);
+}
+
+enum rgkv_err op_missing(const struct dentry *p) { return p->err ? p->err : RGKV_NOT_FOUND; }
+
+void op_touch_parent(struct op *o, const struct dentry *p)
+{
+    struct meta m;
+    if (!p->parent.len)
+        root_name_changed(o);
+    if (!op_find(o, p->parent, &m))
+        return;
+    m.attr.mtime_ns = m.attr.ctime_ns = o->q->now_ns;
+    m.attr.version = o->revision;
+    op_store(o, p->parent, &m);
+}
+
+/* An append whose file is gone goes to the name, because a file is a key. */
+bool op_wants_other_file(const struct kv_request *q, const struct meta *m)
+{
+    return q->flags & KV_IF_INO && q->op != KV_APPEND && m->attr.ino != q->ino;
+}
+
+enum rgkv_err op_conditions(const struct op *o, bool found, const struct meta *m)
+{
+    const struct kv_request *q = o->q;
+    if (!found && op_by_number(o))
+        return RGKV_NOT_FOUND;
+    if (found && q->flags & KV_CREATE_ONLY && q->op != KV_RENAME)
+        return RGKV_EXISTS;
+    if (q->flags & KV_IF_EMPTY && found && m->attr.size)
+        return RGKV_VERSION;
+    if (found && op_wants_other_file(q, m))
+        return RGKV_NOT_FOUND;
+    if (q->flags & KV_IF_VERSION && (found ? m->attr.version : 0) != q->version)
+        return RGKV_VERSION;
+    return RGKV_OK;
+}

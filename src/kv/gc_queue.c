@@ -1,0 +1,117 @@
+/* Queues work for the garbage collector (gc.c). A queue row belongs to its shard, and moves with it. */
+#include "kv/machine.h"
+
+static void queue_put(struct kv *k, uint32_t shard, const struct queue_item *i, struct bytes value)
+{
+    struct shard *s = &k->shards[shard];
+    struct rowkey key = row_queue(shard, i);
+    uint8_t *to = overlay_put(&k->rows, rowkey_bytes(&key), value.len);
+    if (value.len)
+        memcpy(to, value.data, value.len);
+    if (i->due_us >= s->due_us)
+        return;
+    s->due_us = i->due_us;
+    k->quiet_until_us = 0;
+}
+
+void gc_queue(struct kv *k, uint32_t shard, const struct queue_item *i) { queue_put(k, shard, i, BYTES_EMPTY); }
+
+static uint64_t old_version_due(struct kv *k, uint32_t shard)
+{
+    k->replaced_us = k->time_us;
+    return kv_shard_time(k, &k->shards[shard]) + OLD_VERSION_TTL_US;
+}
+
+void gc_queue_session(struct kv *k, uint32_t shard, uint64_t due_us, uint64_t client)
+{
+    gc_queue(k, shard, &(struct queue_item){.due_us = due_us, .kind = QUEUE_SESSION, .generation = client});
+}
+
+void gc_queue_value(struct kv *k, uint32_t shard, const struct meta *m)
+{
+    uint64_t due_us = old_version_due(k, shard);
+    for (const struct shared *s = m->shared; s < m->shared + m->n_shared; s++)
+        gc_queue(k, shard,
+                 &(struct queue_item){.due_us = due_us,
+                                      .kind = QUEUE_SHARED,
+                                      .generation = s->generation,
+                                      .chunk = s->high,
+                                      .revision = m->generation});
+    if (m->high)
+        gc_queue(k, shard,
+                 &(struct queue_item){.due_us = due_us,
+                                      .kind = value_is_one_put(m) ? QUEUE_VALUE : QUEUE_GENERATION,
+                                      .generation = m->generation,
+                                      .chunk = m->high});
+}
+
+/* Lists the revisions of the rows that a whole row replaces. They are mostly still in memory now; when they are due,
+ * they would have to be found on the disk, among the deletions of earlier ones. The list ends at the previous whole
+ * row, because an earlier queue row covers the rest. It stays empty if there are too many. */
+static void list_replaced(struct kv *k, uint32_t shard, const struct queue_item *i, struct buf *list)
+{
+    struct rowkey from = row_data(shard, i->generation, i->chunk, i->revision - 1),
+                  to = row_data(shard, i->generation, (uint64_t)i->chunk + 1, UINT64_MAX);
+    struct scan s;
+    struct data_id id;
+    bool whole = false;
+    scan_open(&s, &k->rows, rowkey_bytes(&from), rowkey_bytes(&to));
+    while (!whole && list->len <= QUEUE_LIST_BYTES_MAX && scan_next(&s) && row_data_id(s.key, &id)) {
+        struct reader value = reader_of(s.value);
+        whole = data_is_whole(read_le32(&value));
+        buf_put_le64(list, id.revision);
+    }
+    scan_close(&s);
+    if (list->len > QUEUE_LIST_BYTES_MAX)
+        buf_clear(list);
+}
+
+void gc_queue_chunk(struct kv *k, uint32_t shard, uint64_t generation, uint32_t chunk, uint64_t revision)
+{
+    struct queue_item i = {.due_us = old_version_due(k, shard),
+                           .kind = QUEUE_CHUNK,
+                           .generation = generation,
+                           .chunk = chunk,
+                           .revision = revision};
+    struct buf list = {0};
+    if (k->format >= FORMAT_UNREAD)
+        list_replaced(k, shard, &i, &list);
+    queue_put(k, shard, &i, buf_bytes(&list));
+    buf_release(&list);
+}
+
+void gc_queue_cut(struct kv *k, uint32_t shard, uint64_t generation, uint32_t chunk, uint64_t revision)
+{
+    gc_queue(k, shard,
+             &(struct queue_item){.due_us = old_version_due(k, shard),
+                                  .kind = QUEUE_CUT,
+                                  .generation = generation,
+                                  .chunk = chunk,
+                                  .revision = revision});
+}
+
+void gc_queue_upload(struct kv *k, uint32_t shard, uint64_t due_us, uint64_t generation)
+{
+    gc_queue(k, shard, &(struct queue_item){.due_us = due_us, .kind = QUEUE_STAGE, .generation = generation});
+}
+
+void gc_queue_history(struct kv *k, uint32_t shard, struct bytes key, uint64_t version)
+{
+    gc_queue(k, shard,
+             &(struct queue_item){
+                 .due_us = old_version_due(k, shard), .kind = QUEUE_HISTORY, .generation = version, .key = key});
+}
+
+void gc_queue_moved(struct kv *k, uint32_t shard, uint64_t ino)
+{
+    gc_queue(k, shard,
+             &(struct queue_item){.due_us = kv_shard_time(k, &k->shards[shard]) + MOVED_KEPT_US,
+                                  .kind = QUEUE_MOVED,
+                                  .generation = ino});
+}
+
+void gc_queue_backfill(struct kv *k, uint32_t shard, struct bytes after)
+{
+    gc_queue(k, shard,
+             &(struct queue_item){.due_us = kv_shard_time(k, &k->shards[shard]), .kind = QUEUE_PLACES, .key = after});
+}

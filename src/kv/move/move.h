@@ -1,0 +1,34 @@
+/* Shards that come and go; shard.c draws their states. */
+#ifndef RGKV_KV_MOVE_MOVE_H
+#define RGKV_KV_MOVE_MOVE_H
+
+#include "kv/cross/cross.h"
+
+/* ---- row_check.c ---- */
+/* True if a shard may hold this row in a group of that format. A row from another group is stored only then. */
+bool row_valid(uint32_t format, uint32_t shard, uint32_t nshards, struct bytes key, struct bytes value,
+               struct meta *scratch);
+
+/* ---- trim.c ---- */
+void trim_note(struct kv *k, uint32_t shard, uint64_t bytes); /* A deleted range held so many bytes of values. */
+
+/* ---- copy.c: the record of changes while a shard is copied (P16) ---- */
+enum rgkv_err copy_command(struct kv *k, const struct kv_command *c); /* KV_COPY, KV_COPY_SUM */
+void copy_begin(struct kv *k, uint32_t shard, uint64_t epoch);
+void copy_end(struct kv *k, uint32_t shard); /* Deletes the record of a shard that is thawed or dropped. */
+void copy_record(struct kv *k);              /* Records the changes that are about to be saved. */
+bool copy_waits(struct kv *k, const struct kv_command *c); /* It begins a round, and earlier changes are unrecorded. */
+bool copy_full(const struct kv *k);                        /* There are enough changes to record. */
+uint64_t copy_row_hash(struct bytes key, struct bytes value); /* The hash of a shard is the sum over its rows. */
+/* Counts some more rows of a snapshot of the shard. True: the count is complete, and *ret_c is the command to log. */
+bool copy_sum(struct kv *k, uint32_t shard, struct kv_command *ret_c);
+uint64_t copy_sum_steps(const struct shard *s);
+void copy_scan_free(struct kv *k, struct shard *s);
+void copy_release(struct kv *k); /* Must precede the closing of the table. */
+
+/* ---- shard.c ---- */
+void shard_load(struct kv *k, uint32_t shard,
+                struct scan *s); /* Reads what a serving or frozen shard keeps in memory. */
+enum rgkv_err shard_command(struct kv *k, const struct kv_command *c);
+
+#endif
