@@ -1,5 +1,5 @@
-/* A copy of a frame arrives long after the original, at the moment when it would do harm. Random faults hardly ever
- * build these situations. Each scenario checks that it has built its own. */
+/* Frames are held back, or a copy arrives long after the original, at the moment when that would do harm. Random faults
+ * hardly ever build these situations. Each scenario checks that it has built its own. */
 #include "tests/sim/bed.h"
 
 #include <limits.h>
@@ -30,6 +30,26 @@ static void record(struct sim *s, unsigned from, unsigned to, struct sim_parcel 
     late->to = to;
 }
 
+/* One group has all keys, and nothing is in flight. False: the run has failed. */
+static bool idle_group(struct sim *s)
+{
+    struct bed_late *late = &s->bed->late;
+    join(s, GIDS(GROUP));
+    settled(s);
+    keys_choose(s, 1);
+    keys_put(s, 10);
+    pass(s, 1000);
+    late->leader = leader_machine(s, GROUP);
+    check(s, late->leader != UINT_MAX, "the group has a leader");
+    late->follower = 3 + (late->leader + 1) % 3;
+    return !s->failed;
+}
+
+static bool is_of_group(const struct sim_parcel *p)
+{
+    return p->msg.kind == MSG_RAFT && p->msg.raft.envelope.gid == GROUP;
+}
+
 /* ---- an acknowledgement ---- */
 
 static const struct raft *raft_of(const struct sim *s, unsigned machine)
@@ -46,7 +66,7 @@ static bool passes_beside_leader(struct sim *s, unsigned from, unsigned to, stru
 {
     const struct bed_late *late = &s->bed->late;
     const struct raft_message *m = &p->msg.raft.message;
-    if (p->msg.kind != MSG_RAFT || p->msg.raft.envelope.gid != GROUP)
+    if (!is_of_group(p))
         return true;
     if (from == late->follower && m->kind == RAFT_APPEND_REPLY && !m->rejected)
         record(s, from, to, p);
@@ -72,16 +92,8 @@ static bool acknowledged_index_is_reused(struct sim *s)
 static void old_acknowledgement(struct sim *s)
 {
     struct bed_late *late = &s->bed->late;
-    join(s, GIDS(GROUP));
-    settled(s);
-    keys_choose(s, 1);
-    keys_put(s, 10);
-    pass(s, 1000);
-    late->leader = leader_machine(s, GROUP);
-    check(s, late->leader != UINT_MAX, "the group has a leader");
-    if (s->failed)
+    if (!idle_group(s))
         return;
-    late->follower = 3 + (late->leader + 1) % 3;
     late->passes = passes_beside_leader;
     s->machines[late->leader].hurt = true;
     vfs_mem_fail(s->machines[late->leader].disk, VFS_MEM_WRITE, 1, RGKV_IO);
@@ -91,6 +103,59 @@ static void old_acknowledgement(struct sim *s)
     deliver_again(s);
     late->passes = NULL;
     appenders_stop(s);
+}
+
+/* ---- reads ---- */
+
+static bool leader_is_deaf(struct sim *s, unsigned from, unsigned to, struct sim_parcel *p)
+{
+    if (is_of_group(p) && p->msg.raft.message.kind == RAFT_HEARTBEAT_REPLY)
+        record(s, from, to, p);
+    return !is_of_group(p) || to != s->bed->late.leader;
+}
+
+static bool all_answered(struct sim *s) { return keys_answered(s) == s->bed->n_keys; }
+
+/* A reply to a heartbeat from before a read does not show that the leader still led when the read came. */
+static void old_heartbeat_reply(struct sim *s)
+{
+    struct bed_late *late = &s->bed->late;
+    if (!idle_group(s))
+        return;
+    late->passes = leader_is_deaf;
+    for (unsigned ms = 0; ms < 1000 && !late->parcel; ms++)
+        pass(s, 1);
+    pass(s, 10); /* Replies that were in flight arrive. */
+    keys_ask(s, 1);
+    pass(s, 10);
+    check(s, leader_machine(s, GROUP) == late->leader, "the leader has not stepped down yet");
+    deliver_again(s);
+    check(s, keys_answered(s) == 0, "a leader answers no read without a quorum");
+    late->passes = NULL;
+    within(s, 20000, all_answered, "the reads are answered");
+}
+
+static bool entries_are_lost(struct sim *s, unsigned from, unsigned to, struct sim_parcel *p)
+{
+    return !is_of_group(p) || p->msg.raft.message.kind != RAFT_APPEND;
+}
+
+static bool has_leader(struct sim *s) { return leader_machine(s, GROUP) != UINT_MAX; }
+
+/* Heartbeats confirm the new leader, but it does not know the commit index before its first entry is committed. */
+static void late_first_entry(struct sim *s)
+{
+    struct bed_late *late = &s->bed->late;
+    if (!idle_group(s))
+        return;
+    late->passes = entries_are_lost;
+    machine_down(s, late->leader);
+    within(s, 20000, has_leader, "another leader is elected");
+    keys_ask(s, 1);
+    pass(s, 2000);
+    check(s, keys_answered(s) == 0, "a new leader answers no read before it has committed an entry");
+    late->passes = NULL;
+    within(s, 20000, all_answered, "the reads are answered");
 }
 
 /* ---- steps of a cross-shard rename ---- */
@@ -186,5 +251,7 @@ const struct scenario scenarios_late[] = {
     {"L1", "An acknowledgement of an older term commits nothing", 6, -1, old_acknowledgement, true},
     {"L2", "A late release leaves a newer redirect alone", 6, -1, old_release, true},
     {"L3", "A redirected rename is not done again by a late copy", 6, -1, old_rename_target, true},
+    {"L4", "An old reply to a heartbeat confirms no read", 6, -1, old_heartbeat_reply, true},
+    {"L5", "Reads wait for a new leader's first entry", 6, -1, late_first_entry, true},
     {0},
 };
