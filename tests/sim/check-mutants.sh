@@ -27,7 +27,7 @@ try() {
     [ $status != 0 ] || { echo "$1 SURVIVED seeds $seeds"; return; }
     # A failed ASSERT prints its seed, too.
     replay=$(sed -n 's/^replay: rgkv-sim \(.*\) --verbose$/\1/p' "$out" | head -n 1)
-    how=$(sed -n -e '/bug/{p;q}' -e 's/^\(FAILED: .*, \)\{0,1\}seed [0-9]* .*at [0-9.]* s: //p' "$out" | head -n 1)
+    how=$(grep -m 1 'bug:' "$out" || sed -n 's/^.*seed [0-9]* .*at [0-9.]* s: //p' "$out" | head -n 1)
     if [ $status != 1 ] || [ -z "$replay" ]; then
         tail -n 5 "$out"
         echo "$1 BROKEN: no seed fails, and the simulator ended with $status"

@@ -50,16 +50,24 @@ static bool is_of_group(const struct sim_parcel *p)
     return p->msg.kind == MSG_RAFT && p->msg.raft.envelope.gid == GROUP;
 }
 
-/* ---- an acknowledgement ---- */
-
-static const struct raft *raft_of(const struct sim *s, unsigned machine)
+static struct node_replica_info replica_of(const struct sim *s, unsigned machine)
 {
     struct node_replica_info i;
     for (unsigned k = 0; s->machines[machine].node && node_replica_info(s->machines[machine].node, k, &i); k++)
         if (i.gid == GROUP)
-            return i.raft;
-    return NULL;
+            return i;
+    return (struct node_replica_info){0};
 }
+
+static bool has_leader(struct sim *s) { return leader_machine(s, GROUP) != UINT_MAX; }
+
+static void replace_leader(struct sim *s)
+{
+    machine_down(s, s->bed->late.leader);
+    within(s, 20000, has_leader, "another leader is elected");
+}
+
+/* ---- the log ---- */
 
 /* Only one follower receives entries, and its acknowledgement is recorded. The other one can do nothing but vote. */
 static bool passes_beside_leader(struct sim *s, unsigned from, unsigned to, struct sim_parcel *p)
@@ -78,7 +86,7 @@ static bool passes_beside_leader(struct sim *s, unsigned from, unsigned to, stru
 static bool acknowledged_index_is_reused(struct sim *s)
 {
     const struct bed_late *late = &s->bed->late;
-    const struct raft *r = raft_of(s, late->leader);
+    const struct raft *r = replica_of(s, late->leader).raft;
     struct raft_status status;
     if (!r || !late->parcel)
         return false;
@@ -103,6 +111,142 @@ static void old_acknowledgement(struct sim *s)
     deliver_again(s);
     late->passes = NULL;
     appenders_stop(s);
+}
+
+static bool nothing_commits(struct sim *s, unsigned from, unsigned to, struct sim_parcel *p)
+{
+    if (is_of_group(p) && to == s->bed->late.follower && p->msg.raft.message.n_entries)
+        record(s, from, to, p);
+    return !is_of_group(p) || to != s->bed->late.leader;
+}
+
+static bool group_is_silent(struct sim *s, unsigned from, unsigned to, struct sim_parcel *p) { return !is_of_group(p); }
+
+static uint64_t last_index(const struct sim *s, unsigned machine)
+{
+    struct raft_status status;
+    raft_status(replica_of(s, machine).raft, &status);
+    return status.last_index;
+}
+
+/* A follower has acknowledged the entries behind those of a late append, so it must keep them. After a restart
+ * only their terms protect them. */
+static void old_append(struct sim *s)
+{
+    struct bed_late *late = &s->bed->late;
+    if (!idle_group(s))
+        return;
+    s->network.delay_max_us = s->network.delay_min_us; /* The appends arrive in order. */
+    late->passes = nothing_commits;
+    appenders_start(s, 10000);
+    pass(s, 10);
+    clients_start(s);
+    pass(s, 10);
+    late->passes = group_is_silent;
+    pass(s, 10);
+    machine_down(s, late->follower);
+    machine_up(s, late->follower);
+    pass(s, 20);
+    uint64_t last = s->failed ? 0 : last_index(s, late->follower);
+    const struct raft_message *m = late->parcel ? &late->parcel->msg.raft.message : NULL;
+    check(s, m && m->log_index + m->n_entries < last, "the follower has newer entries");
+    deliver_again(s);
+    check(s, last_index(s, late->follower) >= last, "the follower keeps its entries");
+    late->passes = NULL;
+    clients_stop(s);
+    appenders_stop(s);
+}
+
+static const struct sim_durable *log_of(struct sim *s, unsigned machine)
+{
+    return &disk_stored(&s->machines[machine], replica_of(s, machine).replica)->durable;
+}
+
+static bool follower_gets_nothing(struct sim *s, unsigned from, unsigned to, struct sim_parcel *p)
+{
+    return to != s->bed->late.follower;
+}
+
+static bool snapshot_is_installed(struct sim *s) { return log_of(s, s->bed->late.follower)->n == 0; }
+
+/* The follower ends right after it has reset its log for a snapshot. The invariant durable_check_recovered sees a
+ * lost vote. */
+static void snapshot_and_restart(struct sim *s)
+{
+    struct bed_late *late = &s->bed->late;
+    if (!idle_group(s))
+        return;
+    if (!log_of(s, late->follower)->vote)
+        late->follower = 3 + (late->leader + 2) % 3;
+    check(s, log_of(s, late->follower)->vote, "the follower has voted");
+    late->passes = follower_gets_nothing;
+    for (unsigned i = 0; i < 200; i++)
+        key_put(s, 0, 1000);
+    late->passes = NULL;
+    for (uint64_t end_us = s->now_us + BED_WAIT_US; !s->failed && s->now_us < end_us && !snapshot_is_installed(s);)
+        sim_until(s, s->now_us + 50, NULL); /* The next write to the log takes longer. */
+    check(s, snapshot_is_installed(s), "the follower has installed a snapshot");
+    machine_down(s, late->follower);
+    machine_up(s, late->follower);
+    pass(s, 100);
+}
+
+/* ---- views ---- */
+
+static bool followers_get_no_views(struct sim *s, unsigned from, unsigned to, struct sim_parcel *p)
+{
+    return p->msg.kind != MSG_VIEW || to < 3 || to >= 6 || to == s->bed->late.leader;
+}
+
+/* Shard 0 is in the first group, and shard 9 in the second. The first group's followers keep this view. */
+static bool followers_fall_behind(struct sim *s)
+{
+    if (!idle_group(s))
+        return false;
+    join(s, GIDS(GROUP + 1));
+    settled(s);
+    pass(s, 3000);
+    check(s, shards_at(s, GROUP) & 1u && shards_at(s, GROUP + 1) & 1u << 9, "each group has its shard");
+    s->bed->late.passes = followers_get_no_views;
+    return !s->failed;
+}
+
+static bool leader_has(struct sim *s, uint32_t shard, enum kv_shard_state state)
+{
+    struct kv_shard_status status;
+    if (!has_leader(s))
+        return false;
+    kv_shard_status(replica_of(s, leader_machine(s, GROUP)).kv, shard, &status);
+    return status.state == state;
+}
+
+static bool is_frozen(struct sim *s) { return leader_has(s, 0, KV_FROZEN); }
+
+static void old_view_and_frozen_shard(struct sim *s)
+{
+    if (!followers_fall_behind(s))
+        return;
+    lie_to_group(s, GROUP + 1, LIE_NO_PIECES);
+    move(s, 0, GROUP + 1);
+    within(s, 5000, is_frozen, "the shard is frozen");
+    pass(s, 100);
+    replace_leader(s);
+    pass(s, 500);
+    check(s, is_frozen(s), "a leader that does not know of the move leaves the shard frozen");
+    lie_to_group(s, GROUP + 1, LIE_NONE);
+    s->bed->late.passes = NULL;
+}
+
+static void old_view_and_new_shard(struct sim *s)
+{
+    if (!followers_fall_behind(s))
+        return;
+    move(s, 9, GROUP);
+    settled(s);
+    replace_leader(s);
+    pass(s, 500);
+    check(s, leader_has(s, 9, KV_SERVING), "a leader that does not know of the move keeps the shard");
+    s->bed->late.passes = NULL;
 }
 
 /* ---- reads ---- */
@@ -140,8 +284,6 @@ static bool entries_are_lost(struct sim *s, unsigned from, unsigned to, struct s
     return !is_of_group(p) || p->msg.raft.message.kind != RAFT_APPEND;
 }
 
-static bool has_leader(struct sim *s) { return leader_machine(s, GROUP) != UINT_MAX; }
-
 /* Heartbeats confirm the new leader, but it does not know the commit index before its first entry is committed. */
 static void late_first_entry(struct sim *s)
 {
@@ -149,8 +291,7 @@ static void late_first_entry(struct sim *s)
     if (!idle_group(s))
         return;
     late->passes = entries_are_lost;
-    machine_down(s, late->leader);
-    within(s, 20000, has_leader, "another leader is elected");
+    replace_leader(s);
     keys_ask(s, 1);
     pass(s, 2000);
     check(s, keys_answered(s) == 0, "a new leader answers no read before it has committed an entry");
@@ -199,9 +340,8 @@ static void record_next(struct sim *s, enum kv_op op)
 
 static bool has_newest_format(struct sim *s)
 {
-    struct node_replica_info i;
     unsigned leader = leader_machine(s, GROUP);
-    return leader != UINT_MAX && node_replica_info(s->machines[leader].node, 0, &i) && kv_format(i.kv) == FORMAT_NEWEST;
+    return leader != UINT_MAX && kv_format(replica_of(s, leader).kv) == FORMAT_NEWEST;
 }
 
 /* A directory of shard 0 gets a name in shard 1, which then has a redirect. */
@@ -253,5 +393,9 @@ const struct scenario scenarios_late[] = {
     {"L3", "A redirected rename is not done again by a late copy", 6, -1, old_rename_target, true},
     {"L4", "An old reply to a heartbeat confirms no read", 6, -1, old_heartbeat_reply, true},
     {"L5", "Reads wait for a new leader's first entry", 6, -1, late_first_entry, true},
+    {"L6", "A late append truncates nothing", 6, -1, old_append, true},
+    {"L7", "A vote survives a snapshot and a restart", 6, 1000, snapshot_and_restart, true},
+    {"L8", "A leader with an old view thaws no shard", 9, -1, old_view_and_frozen_shard, true},
+    {"L9", "A leader with an old view drops no shard", 9, -1, old_view_and_new_shard, true},
     {0},
 };
