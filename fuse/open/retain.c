@@ -14,7 +14,7 @@ struct retained {
     struct inode *node;
     const struct read_version *reader; /* NULL once the file is closed. */
     bool busy;                         /* A check or the copy is in flight. */
-    bool replaced;                     /* The copy has begun, and the checks copied ended. */
+    bool replaced;                     /* The copy has begun, and the checks have ended. */
     int fd;                            /* The copy; -1 if there is none, or it has failed. */
     uint64_t version, size, copied;
     struct retained *prev, *next; /* The list m->retained. */
@@ -65,8 +65,8 @@ void retain_release(struct retained *r)
 static void done(struct retain_call *c)
 {
     struct retained *r = c->r;
-    r->busy = false;
     call_end(&c->call);
+    r->busy = false;
     if (!r->reader)
         retain_release(r);
 }

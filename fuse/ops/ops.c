@@ -44,5 +44,3 @@ void *ops_begin_node(fuse_req_t req, fuse_ino_t ino, const char *op, size_t byte
     c->node_id = ino;
     return c;
 }
-
-void ops_done_plain(struct call *c, const struct client_effect *e) { call_reply_err(c, e->err, e->why); }

@@ -27,8 +27,6 @@ struct inode *ops_node(fuse_req_t req, fuse_ino_t ino);
 void *ops_begin_name(fuse_req_t req, fuse_ino_t parent, const char *name, const char *op, size_t bytes, struct key *ret_k);
 /* Begins a call on a node; NULL: it was answered. */
 void *ops_begin_node(fuse_req_t req, fuse_ino_t ino, const char *op, size_t bytes);
-/* How a finished call without data is answered. */
-void ops_done_plain(struct call *c, const struct client_effect *e);
 
 /* Answers with the attributes of the call's node, asked for afresh. */
 void ops_reply_getattr(struct call *c);

@@ -1,13 +1,9 @@
-/* What a command or a read will want, and where that is: nothing is decided here, and nothing changed. Whoever asks first and has the
- * rows read meanwhile goes on with other things; whoever does not ask waits for the disk. */
+/* Probes find the rows that a command or a read will need and that are not cached, so that a thread can prefetch them.
+ * A probe decides and changes nothing. Without one, the loop waits for the disk. */
 #include "rows/cold.h"
 
 #include "base/mutant.h"
 #include "kv/cross/cross.h"
-
-/* ---- what is wanted ---- */
-
-static void look(struct kv *k, struct rowkey row) { overlay_get(&k->rows, rowkey_bytes(&row), &k->row); }
 
 static bool may_replace_chunk(const struct kv_range *r, uint64_t size)
 {
@@ -23,7 +19,7 @@ static bool is_enough(const struct scan *s, bool replaces)
 }
 
 /* What is older nobody reads: on to the next chunk. False: there is none. */
-static bool look_behind(uint32_t shard, uint64_t generation, struct scan *s, struct bytes to)
+static bool probe_behind(uint32_t shard, uint64_t generation, struct scan *s, struct bytes to)
 {
     struct data_id id = {0};
     bool sound = row_data_id(s->key, &id);
@@ -35,7 +31,7 @@ static bool look_behind(uint32_t shard, uint64_t generation, struct scan *s, str
 }
 
 /* A range is written into chunks that may have rows already. */
-static void look_ranges(struct kv *k, const struct kv_request *q, uint64_t size, uint64_t generation, uint32_t high)
+static void probe_ranges(struct kv *k, const struct kv_request *q, uint64_t size, uint64_t generation, uint32_t high)
 {
     for (unsigned i = 0; i < q->n_ranges; i++) {
         uint64_t chunk = q->ranges[i].offset / VALUE_CHUNK_BYTES, end = (q->ranges[i].offset + MAX(q->ranges[i].len, 1) - 1) / VALUE_CHUNK_BYTES + 1;
@@ -48,7 +44,7 @@ static void look_ranges(struct kv *k, const struct kv_request *q, uint64_t size,
             continue;
         /* The range of a chunk also has its old versions, and a patch needs none of them. */
         scan_open_for(&s, &k->rows, rowkey_bytes(&from), rowkey_bytes(&to), end == chunk + 1 ? CHUNK_ROWS_MAX + 1 : COLD_ROWS_MAX);
-        while (scan_next(&s) && (!is_enough(&s, replaces) || look_behind(q->shard, generation, &s, rowkey_bytes(&to))))
+        while (scan_next(&s) && (!is_enough(&s, replaces) || probe_behind(q->shard, generation, &s, rowkey_bytes(&to))))
             ;
         scan_close(&s);
     }
@@ -59,17 +55,16 @@ static void probe_patch(struct kv *k, const struct kv_request *q, const struct m
 {
     uint32_t high = m->high;
     for (uint32_t i = 0; i < m->n_shared; i++) {
-        look_ranges(k, q, m->attr.size, m->shared[i].generation, m->shared[i].high);
+        probe_ranges(k, q, m->attr.size, m->shared[i].generation, m->shared[i].high);
         high = MAX(high, m->shared[i].high);
     }
-    look_ranges(k, q, m->attr.size, m->generation, high);
+    probe_ranges(k, q, m->attr.size, m->generation, high);
 }
 
 static void probe_upload(struct kv *k, const struct kv_request *q)
 {
-    struct rowkey row = row_upload(q->shard, q->upload.id);
     struct upload_row s;
-    if (overlay_get(&k->rows, rowkey_bytes(&row), &k->row) && q->op == KV_UPLOAD_WRITE && upload_row_decode(buf_bytes(&k->row), &s))
+    if (row_get(k, row_upload(q->shard, q->upload.id)) && q->op == KV_UPLOAD_WRITE && upload_row_decode(buf_bytes(&k->row), &s))
         probe_patch(k, q, &s.meta);
 }
 
@@ -84,16 +79,16 @@ static void probe_second_key(struct op *o, struct meta *m)
     if (q->op == KV_RENAME && m->attr.type == KV_DIR)
         op_dir_empty(o, dentry, m);
     for (uint32_t i = 0; q->flags & KV_CLONE && i < m->n_shared; i++)
-        look(o->k, row_shared(q->shard, m->shared[i].generation));
+        row_get(o->k, row_shared(q->shard, m->shared[i].generation));
 }
 
 /* The probe leaves out the rows that node/prefetch.c lists. */
-static void look_request(struct kv *k, const struct kv_request *q)
+static void probe_request(struct kv *k, const struct kv_request *q)
 {
     if (q->shard >= k->nshards || kv_serving(&k->shards[q->shard]) || kv_op_between_shards(q->op))
         return;
     if (!MUTANT(session_unprobed))
-        dedup_look(k, q);
+        row_get(k, row_session(q->shard, q->client));
     struct op o = {.k = k, .rows = &k->rows, .q = q};
     struct meta *m = &k->import_scratch;
     enum rgkv_err elsewhere = redirect_check(&o, q->key);
@@ -110,52 +105,52 @@ static void look_request(struct kv *k, const struct kv_request *q)
     if (q->op == KV_PATCH)
         probe_patch(k, q, m);
     else if ((q->op == KV_XATTR_SET || q->op == KV_XATTR_REMOVE) && m->attr.xattrs)
-        look(k, row_xattr(q->shard, m->attr.ino));
+        row_get(k, row_xattr(q->shard, m->attr.ino));
     else if (q->op == KV_RMDIR && m->attr.type == KV_DIR)
         op_dir_empty(&o, o.at.key, m);
 }
 
 /* Between these nothing waits for a disk. */
-static void look_begin(struct kv *k, struct buf *cold)
+static void probe_begin(struct kv *k, struct buf *cold)
 {
     k->rows.cold = cold;
     k->rows.missed = k->rows.scanned = false;
 }
 
 /* True: nothing was missed. */
-static bool look_end(struct kv *k)
+static bool probe_end(struct kv *k)
 {
     k->rows.cold = NULL;
     k->rows.scans_cached = false;
     return !k->rows.missed;
 }
 
-/* If the look meets an error, applying the command meets it again. */
-bool kv_is_cached(struct kv *k, const struct kv_command *c, unsigned asked, struct buf *cold)
+/* If the probe meets an error, applying the command meets it again. */
+bool kv_is_cached(struct kv *k, const struct kv_command *c, unsigned attempts, struct buf *cold)
 {
     enum rgkv_err before = k->rows.err;
-    look_begin(k, cold);
+    probe_begin(k, cold);
     if (c->kind == KV_REQUEST)
-        look_request(k, &c->request);
+        probe_request(k, &c->request);
     else if (c->kind == KV_CLOCK)
-        gc_probe(k, c->time_us, asked == 0);
+        gc_probe(k, c->time_us, attempts == 0);
     k->rows.err = before;
-    return look_end(k);
+    return probe_end(k);
 }
 
-/* A read is its own look. But the scans of a look may give deleted rows: so a read that scanned runs again, with exact scans over what the first run found
- * in memory. */
+/* A read finds its cache misses by a dry run. The scans of a dry run may return deleted rows, so a read that scanned
+ * runs again, with exact scans over the rows that the first run found in memory. */
 enum rgkv_err kv_read_now(struct kv *k, const struct kv_request *q, struct buf *out, struct kv_reply *ret_r, struct buf *cold)
 {
     size_t before = out->len;
-    look_begin(k, cold);
+    probe_begin(k, cold);
     enum rgkv_err err = kv_read(k, q, out, ret_r);
     if (k->rows.scanned && !k->rows.missed) {
         out->len = before;
         k->rows.scans_cached = true;
         err = kv_read(k, q, out, ret_r);
     }
-    if (look_end(k) || MUTANT(read_what_is_at_hand))
+    if (probe_end(k) || MUTANT(read_what_is_at_hand))
         return err;
     out->len = before;
     return RGKV_PENDING;

@@ -90,8 +90,7 @@ static void collect_generation(struct collector *c, const struct queue_item *i)
 static void collect_value(struct collector *c, const struct queue_item *i)
 {
     for (uint32_t chunk = 0; chunk < i->chunk; chunk++) {
-        struct rowkey key = row_data(c->shard, i->generation, chunk, i->generation);
-        overlay_delete(&c->k->rows, rowkey_bytes(&key));
+        row_delete(c->k, row_data(c->shard, i->generation, chunk, i->generation));
         spend(c, BYTES_EMPTY);
     }
 }
@@ -99,8 +98,7 @@ static void collect_value(struct collector *c, const struct queue_item *i)
 static void collect_listed(struct collector *c, const struct queue_item *i, struct bytes revisions)
 {
     for (struct reader r = reader_of(revisions); r.rest.len >= sizeof(uint64_t);) {
-        struct rowkey key = row_data(c->shard, i->generation, i->chunk, read_le64(&r));
-        overlay_delete(&c->k->rows, rowkey_bytes(&key));
+        row_delete(c->k, row_data(c->shard, i->generation, i->chunk, read_le64(&r)));
         spend(c, BYTES_EMPTY);
     }
 }
@@ -113,8 +111,7 @@ static void collect_shared(struct collector *c, const struct queue_item *i)
 
 static void collect_history(struct collector *c, const struct queue_item *i)
 {
-    struct rowkey key = row_history(c->shard, i->key, i->generation);
-    overlay_delete(&c->k->rows, rowkey_bytes(&key));
+    row_delete(c->k, row_history(c->shard, i->key, i->generation));
 }
 
 static void collect_session(struct collector *c, const struct queue_item *i)
@@ -255,19 +252,8 @@ void gc_find_due(struct kv *k, uint32_t shard, struct scan *s) { find_due_from(k
 
 /* ---- beforehand ---- */
 
-static void look_session(struct kv *k, uint32_t shard, uint64_t client)
-{
-    dedup_look(k, &(struct kv_request){.shard = shard, .client = client});
-}
-
-static void look_upload(struct kv *k, uint32_t shard, uint64_t generation)
-{
-    struct rowkey row = row_upload(shard, generation);
-    overlay_get(&k->rows, rowkey_bytes(&row), &k->row);
-}
-
 /* Rows that are read before they go. To look for each of them first would take as long as to collect them: they are named. */
-static void look_rows(struct kv *k, uint32_t shard, const struct queue_item *i)
+static void probe_rows(struct kv *k, uint32_t shard, const struct queue_item *i)
 {
     struct rowkey from = row_generation(shard, i->generation), to = rowkey_end(from);
     if (i->kind == QUEUE_CHUNK || i->kind == QUEUE_CUT)
@@ -278,29 +264,23 @@ static void look_rows(struct kv *k, uint32_t shard, const struct queue_item *i)
     cold_add(k->rows.cold, &(struct cold_range){rowkey_bytes(&from), rowkey_bytes(&to), COLD_ROWS_MAX});
 }
 
-static void look_shared(struct kv *k, uint32_t shard, uint64_t generation)
-{
-    struct rowkey row = row_shared(shard, generation);
-    overlay_get(&k->rows, rowkey_bytes(&row), &k->row);
-}
-
-static void look_item(struct kv *k, uint32_t shard, const struct queue_item *i, bool values)
+static void probe_item(struct kv *k, uint32_t shard, const struct queue_item *i, bool values)
 {
     switch (i->kind) {
     case QUEUE_SHARED: /* mostly others still share its rows, and none goes: they are not read beforehand */
-        look_shared(k, shard, i->generation);
+        row_get(k, row_shared(shard, i->generation));
         break;
     case QUEUE_STAGE:
-        look_upload(k, shard, i->generation);
+        row_get(k, row_upload(shard, i->generation));
         /* fall through */
     case QUEUE_CHUNK:
     case QUEUE_CUT:
     case QUEUE_GENERATION:
         if (values && !(i->kind == QUEUE_GENERATION && is_large(i))) /* that goes as a range, unread */
-            look_rows(k, shard, i);
+            probe_rows(k, shard, i);
         break;
     case QUEUE_SESSION:
-        look_session(k, shard, i->generation);
+        row_get(k, row_session(shard, i->generation));
         break;
     case QUEUE_HISTORY:
     case QUEUE_VALUE:
@@ -312,7 +292,7 @@ static void look_item(struct kv *k, uint32_t shard, const struct queue_item *i, 
 }
 
 /* And the first that is not due: how long nothing is to be done is seen by it. */
-static void look_shard(struct kv *k, uint32_t shard, uint64_t now_us, unsigned *budget, bool values)
+static void probe_shard(struct kv *k, uint32_t shard, uint64_t now_us, unsigned *budget, bool values)
 {
     struct rowkey from = row_queue_at(shard, k->shards[shard].due_us), to = row_queue_at(shard, UINT64_MAX);
     struct scan s;
@@ -322,7 +302,7 @@ static void look_shard(struct kv *k, uint32_t shard, uint64_t now_us, unsigned *
     while (due && *budget && scan_next(&s) && row_queue_item(s.key, &i)) {
         due = i.due_us <= now_us;
         if (due && !s.value.len)
-            look_item(k, shard, &i, values);
+            probe_item(k, shard, &i, values);
         --*budget;
     }
     scan_close(&s);
@@ -335,7 +315,7 @@ void gc_probe(struct kv *k, uint64_t time_us, bool values)
     for (uint32_t i = 0; i < k->nshards && budget; i++) {
         const struct shard *s = &k->shards[i];
         if (s->state == KV_SERVING && !s->copying.epoch && time_us + s->offset_us >= s->due_us)
-            look_shard(k, i, time_us + s->offset_us, &budget, values);
+            probe_shard(k, i, time_us + s->offset_us, &budget, values);
     }
 }
 

@@ -4,8 +4,7 @@
 static void queue_put(struct kv *k, uint32_t shard, const struct queue_item *i, struct bytes value)
 {
     struct shard *s = &k->shards[shard];
-    struct rowkey key = row_queue(shard, i);
-    uint8_t *to = overlay_put(&k->rows, rowkey_bytes(&key), value.len);
+    uint8_t *to = row_put(k, row_queue(shard, i), value.len);
     if (value.len)
         memcpy(to, value.data, value.len);
     if (i->due_us >= s->due_us)

@@ -235,8 +235,7 @@ struct intent *intent_find(struct kv *k, uint32_t shard, uint64_t number)
 struct intent intent_take(struct kv *k, struct intent *i)
 {
     struct intent taken = *i;
-    struct rowkey row = row_intent(i->head.shard, i->head.number);
-    overlay_delete(&k->rows, rowkey_bytes(&row));
+    row_delete(k, row_intent(i->head.shard, i->head.number));
     i->keys = (struct buf){0};
     intent_forget(k, (unsigned)(i - k->intents));
     return taken;

@@ -39,8 +39,7 @@ void redirects_find(struct kv *k, uint32_t shard, struct scan *s)
 /* Most shards have no redirects, and need not read a row. */
 static bool redirect_read(struct op *o, struct bytes name, struct redirect *ret_p)
 {
-    struct rowkey row = row_redirect(o->q->shard, name);
-    if (!o->k->shards[o->q->shard].has_redirects || !overlay_get(o->rows, rowkey_bytes(&row), &o->k->row))
+    if (!o->k->shards[o->q->shard].has_redirects || !row_get(o->k, row_redirect(o->q->shard, name)))
         return false;
     struct reader r = reader_of(buf_bytes(&o->k->row));
     ret_p->shard = read_le32(&r);
@@ -52,17 +51,10 @@ static bool redirect_read(struct op *o, struct bytes name, struct redirect *ret_
 
 static void redirect_write(struct op *o, struct bytes name, const struct redirect *p)
 {
-    struct rowkey row = row_redirect(o->q->shard, name);
-    struct buf b = {.data = overlay_put(o->rows, rowkey_bytes(&row), REDIRECT_BYTES), .cap = REDIRECT_BYTES};
+    struct buf b = {.data = row_put(o->k, row_redirect(o->q->shard, name), REDIRECT_BYTES), .cap = REDIRECT_BYTES};
     buf_put_le32(&b, p->shard);
     buf_put_le64(&b, p->number);
     o->k->shards[o->q->shard].has_redirects = true;
-}
-
-static void redirect_delete(struct op *o, struct bytes name)
-{
-    struct rowkey row = row_redirect(o->q->shard, name);
-    overlay_delete(o->rows, rowkey_bytes(&row));
 }
 
 /* ---- requests ---- */
@@ -140,7 +132,7 @@ void redirect_name_removed(struct op *o, struct bytes dentry)
     if (!o->k->shards[o->q->shard].has_redirects || memchr(dentry.data, '/', dentry.len) ||
         !redirect_read(o, dentry, &p) || p.shard != o->q->shard || op_find(o, dentry, &m))
         return;
-    redirect_delete(o, dentry);
+    row_delete(o->k, row_redirect(o->q->shard, dentry));
     intent_release(o, dentry, p.number);
 }
 
@@ -186,5 +178,5 @@ void redirect_release(struct kv *k, const struct kv_request *q)
     if (!found && kv_redirect_dangles(k, q))
         release_older(&o);
     else if (found && p.shard != q->shard && (is_released(&p, q) || MUTANT(pointer_any)))
-        redirect_delete(&o, key_top(q->key));
+        row_delete(k, row_redirect(q->shard, key_top(q->key)));
 }

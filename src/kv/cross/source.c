@@ -200,8 +200,7 @@ enum rgkv_err kv_rename_target_request(struct kv *k, const struct kv_intent *i, 
     }
     value_read(&k->rows, i->shard, &m, m.attr.version, offset, ret_range->len, out);
     if (offset + ret_range->len == m.attr.size && m.attr.xattrs) {
-        struct rowkey row = row_xattr(i->shard, m.attr.ino);
-        if (overlay_get(&k->rows, rowkey_bytes(&row), &k->row))
+        if (row_get(k, row_xattr(i->shard, m.attr.ino)))
             buf_put(out, buf_bytes(&k->row));
     }
     q.data = buf_bytes(out);

@@ -35,8 +35,7 @@ static bool outcome_find(struct incoming *l, enum rgkv_err *ret_err)
 
 static uint64_t floor_of(struct incoming *l)
 {
-    struct rowkey key = row_outcome_floor(l->op.q->shard, l->source);
-    if (!overlay_get(l->op.rows, rowkey_bytes(&key), &l->op.k->row))
+    if (!row_get(l->op.k, row_outcome_floor(l->op.q->shard, l->source)))
         return 0;
     struct reader r = reader_of(buf_bytes(&l->op.k->row));
     return read_le64(&r);
@@ -71,11 +70,10 @@ static void outcomes_forget(struct incoming *l, uint64_t since, uint64_t floor)
 
 static void floor_raise(struct incoming *l)
 {
-    struct rowkey key = row_outcome_floor(l->op.q->shard, l->source);
     uint64_t floor = l->op.q->intent.floor, before = floor_of(l);
     if (floor <= before)
         return;
-    struct buf b = {.data = overlay_put(l->op.rows, rowkey_bytes(&key), 8), .cap = 8};
+    struct buf b = {.data = row_put(l->op.k, row_outcome_floor(l->op.q->shard, l->source), 8), .cap = 8};
     buf_put_le64(&b, floor);
     outcomes_forget(l, before, floor); /* below that all went before, and lies there as deletions: a table walks over them one by one */
     incoming_forget(l, before, floor);
@@ -83,8 +81,7 @@ static void floor_raise(struct incoming *l)
 
 static void outcome_write(struct incoming *l, enum rgkv_err err)
 {
-    struct rowkey key = row_outcome(l->op.q->shard, l->source, l->number);
-    *overlay_put(l->op.rows, rowkey_bytes(&key), 1) = (uint8_t)err;
+    *row_put(l->op.k, row_outcome(l->op.q->shard, l->source, l->number), 1) = (uint8_t)err;
 }
 
 /* ---- what has come ---- */
@@ -93,8 +90,7 @@ static struct rowkey incoming_key(const struct incoming *l) { return row_incomin
 
 static void incoming_find(struct incoming *l)
 {
-    struct rowkey key = incoming_key(l);
-    l->begun = overlay_get(l->op.rows, rowkey_bytes(&key), &l->op.k->row);
+    l->begun = row_get(l->op.k, incoming_key(l));
     if (!l->begun)
         l->file = (struct meta){.generation = l->op.revision, .attr = {.type = KV_FILE}};
     else if (!meta_decode(buf_bytes(&l->op.k->row), &l->file))
@@ -103,15 +99,13 @@ static void incoming_find(struct incoming *l)
 
 static void incoming_store(struct incoming *l)
 {
-    struct rowkey key = incoming_key(l);
-    meta_encode(&l->file, overlay_put(l->op.rows, rowkey_bytes(&key), meta_size(&l->file)));
+    meta_encode(&l->file, row_put(l->op.k, incoming_key(l), meta_size(&l->file)));
 }
 
 static void incoming_end(struct incoming *l)
 {
-    struct rowkey key = incoming_key(l);
     if (l->begun)
-        overlay_delete(l->op.rows, rowkey_bytes(&key));
+        row_delete(l->op.k, incoming_key(l));
 }
 
 static struct bytes piece_data(const struct kv_request *q) { return bytes_first(q->data, q->ranges[0].len); }
@@ -142,10 +136,9 @@ static enum rgkv_err may_replace(struct op *o, struct meta *ret_old, bool *ret_f
 static void take_xattrs(struct op *o, struct meta *m)
 {
     struct bytes all = piece_xattrs(o->q);
-    struct rowkey key = row_xattr(o->q->shard, m->attr.ino);
     m->attr.xattrs = all.len && xattr_row_shaped(all);
     if (m->attr.xattrs)
-        memcpy(overlay_put(o->rows, rowkey_bytes(&key), all.len), all.data, all.len);
+        memcpy(row_put(o->k, row_xattr(o->q->shard, m->attr.ino), all.len), all.data, all.len);
 }
 
 /* The shard's revision rises above the file's version, so that the file's versions go on growing. But it must stay below the revision with which the shard

@@ -17,8 +17,7 @@
 
 static uint32_t sharers(struct kv *k, uint32_t shard, uint64_t generation)
 {
-    struct rowkey key = row_shared(shard, generation);
-    if (!overlay_get(&k->rows, rowkey_bytes(&key), &k->row))
+    if (!row_get(k, row_shared(shard, generation)))
         return 0;
     struct reader r = reader_of(buf_bytes(&k->row));
     return read_le32(&r);

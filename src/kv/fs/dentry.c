@@ -35,10 +35,9 @@ void dir_prefix_init(const struct kv *k, struct meta *dir)
 
 void index_put(struct op *o, struct bytes dentry, struct meta *m)
 {
-    struct rowkey row = row_index(o->q->shard, m->attr.ino);
     if (o->k->format < FORMAT_DIR_PREFIXES || m->attr.alias)
         return;
-    memcpy(overlay_put(o->rows, rowkey_bytes(&row), dentry.len), dentry.data, dentry.len);
+    memcpy(row_put(o->k, row_index(o->q->shard, m->attr.ino), dentry.len), dentry.data, dentry.len);
     m->attr.placed = true;
 }
 
@@ -49,8 +48,7 @@ void dir_prefix_pin(struct op *o, struct bytes dentry, struct meta *m)
 {
     if (m->attr.type != KV_DIR || m->high == PREFIX_IS_NUMBER || m->tail_len)
         return;
-    struct rowkey row = row_prefix(o->q->shard, dentry);
-    struct buf number = {.data = overlay_put(o->rows, rowkey_bytes(&row), 8), .cap = 8};
+    struct buf number = {.data = row_put(o->k, row_prefix(o->q->shard, dentry), 8), .cap = 8};
     buf_put_le64(&number, m->attr.ino);
     memcpy(m->tail, dentry.data, dentry.len);
     m->tail_len = (uint32_t)dentry.len;
@@ -58,28 +56,22 @@ void dir_prefix_pin(struct op *o, struct bytes dentry, struct meta *m)
 
 void index_remove(struct op *o, struct bytes dentry, const struct meta *m)
 {
-    if (o->k->format >= FORMAT_DIR_PREFIXES && (m->attr.placed || has_row(dentry, m->attr.type))) {
-        struct rowkey row = row_index(o->q->shard, m->attr.ino);
-        overlay_delete(o->rows, rowkey_bytes(&row));
-    }
-    if (m->attr.type == KV_DIR && m->tail_len) {
-        struct rowkey row = row_prefix(o->q->shard, meta_tail(m));
-        overlay_delete(o->rows, rowkey_bytes(&row));
-    }
+    if (o->k->format >= FORMAT_DIR_PREFIXES && (m->attr.placed || has_row(dentry, m->attr.type)))
+        row_delete(o->k, row_index(o->q->shard, m->attr.ino));
+    if (m->attr.type == KV_DIR && m->tail_len)
+        row_delete(o->k, row_prefix(o->q->shard, meta_tail(m)));
 }
 
 void link_index_add(struct kv *k, uint32_t shard, uint64_t ino, struct bytes name)
 {
-    struct rowkey row = row_alias(shard, ino, name);
     if (k->format >= FORMAT_INODES)
-        overlay_put(&k->rows, rowkey_bytes(&row), 0);
+        row_put(k, row_alias(shard, ino, name), 0);
 }
 
 void link_index_remove(struct op *o, uint64_t ino, struct bytes name)
 {
-    struct rowkey row = row_alias(o->q->shard, ino, name);
     if (o->k->format >= FORMAT_INODES)
-        overlay_delete(o->rows, rowkey_bytes(&row));
+        row_delete(o->k, row_alias(o->q->shard, ino, name));
 }
 
 /* One pass over the meta rows fills both the inode index and the alias index. */
@@ -106,11 +98,10 @@ void index_backfill_row(struct kv *k, uint32_t shard, struct bytes dentry, struc
         k->rows.err = RGKV_DAMAGED;
         return;
     }
-    struct rowkey row = row_index(shard, a.ino);
     if (a.alias)
         link_index_add(k, shard, a.ino, dentry);
     else if (has_row(dentry, a.type) && !(a.placed && k->format >= FORMAT_INODES))
-        memcpy(overlay_put(&k->rows, rowkey_bytes(&row), dentry.len), dentry.data, dentry.len);
+        memcpy(row_put(k, row_index(shard, a.ino), dentry.len), dentry.data, dentry.len);
 }
 
 /* Returns the length of the dentry key, or 0. */
@@ -146,10 +137,9 @@ bool index_has(struct op *o, uint64_t ino)
 
 void index_put_moved(struct op *o, uint64_t ino, uint32_t shard)
 {
-    struct rowkey row = row_index(o->q->shard, ino);
     if (o->k->format < FORMAT_REDIRECTS)
         return;
-    struct buf b = {.data = overlay_put(o->rows, rowkey_bytes(&row), INDEX_MOVED_BYTES), .cap = INDEX_MOVED_BYTES};
+    struct buf b = {.data = row_put(o->k, row_index(o->q->shard, ino), INDEX_MOVED_BYTES), .cap = INDEX_MOVED_BYTES};
     buf_put_u8(&b, 0);
     buf_put_le32(&b, shard);
     gc_queue_moved(o->k, o->q->shard, ino);
@@ -169,7 +159,6 @@ void index_remove_moved(struct kv *k, uint32_t shard, uint64_t ino)
  * prefix. */
 static size_t dir_of_prefix(struct op *o, struct bytes prefix, uint8_t to[KEY_BYTES_MAX])
 {
-    struct rowkey row = row_prefix(o->q->shard, prefix);
     struct bytes below;
     uint64_t ino;
     if (prefix.len == 0)
@@ -180,7 +169,7 @@ static size_t dir_of_prefix(struct op *o, struct bytes prefix, uint8_t to[KEY_BY
             o->rows->err = RGKV_DAMAGED;
         return len;
     }
-    if (overlay_get(o->rows, rowkey_bytes(&row), &o->k->row) && o->k->row.len == 8) {
+    if (row_get(o->k, row_prefix(o->q->shard, prefix)) && o->k->row.len == 8) {
         struct reader r = reader_of(buf_bytes(&o->k->row));
         return index_get(o, read_le64(&r), to);
     }

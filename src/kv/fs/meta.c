@@ -9,8 +9,7 @@ bool op_find(struct op *o, struct bytes dentry, struct meta *ret_m)
 {
     if (!dentry.len)
         return false;
-    struct rowkey row = row_meta(o->q->shard, dentry);
-    if (!overlay_get(o->rows, rowkey_bytes(&row), &o->k->row))
+    if (!row_get(o->k, row_meta(o->q->shard, dentry)))
         return false;
     if (meta_decode(buf_bytes(&o->k->row), ret_m))
         return true;
@@ -20,15 +19,10 @@ bool op_find(struct op *o, struct bytes dentry, struct meta *ret_m)
 
 void op_store(struct op *o, struct bytes dentry, const struct meta *m)
 {
-    struct rowkey row = row_meta(o->q->shard, dentry);
-    meta_encode(m, overlay_put(o->rows, rowkey_bytes(&row), meta_size(m)));
+    meta_encode(m, row_put(o->k, row_meta(o->q->shard, dentry), meta_size(m)));
 }
 
-void op_remove(struct op *o, struct bytes dentry)
-{
-    struct rowkey row = row_meta(o->q->shard, dentry);
-    overlay_delete(o->rows, rowkey_bytes(&row));
-}
+void op_remove(struct op *o, struct bytes dentry) { row_delete(o->k, row_meta(o->q->shard, dentry)); }
 
 enum rgkv_err op_elsewhere(struct op *o, uint32_t shard)
 {

@@ -85,10 +85,9 @@ void numbers_forget_grants(struct op *o, uint64_t dir)
 
 static void grant_add(struct op *o, uint64_t first, uint64_t count)
 {
-    struct rowkey key = row_grant(o->q->shard, o->q->within, first + count - 1);
     size_t len = (count + 7) / 8;
     grants_keep_newest(o, o->q->within, GRANTS_MAX - 1);
-    uint8_t *unused = memset(overlay_put(o->rows, rowkey_bytes(&key), len), 0xff, len);
+    uint8_t *unused = memset(row_put(o->k, row_grant(o->q->shard, o->q->within, first + count - 1), len), 0xff, len);
     unused[len - 1] >>= len * 8 - count;
     o->shard->totals.has_grants = true;
 }

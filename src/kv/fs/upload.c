@@ -17,8 +17,7 @@
 
 static bool upload_read(struct op *o, uint64_t id, struct upload_row *ret_s)
 {
-    struct rowkey key = row_upload(o->q->shard, id);
-    if (!overlay_get(o->rows, rowkey_bytes(&key), &o->k->row))
+    if (!row_get(o->k, row_upload(o->q->shard, id)))
         return false;
     if (upload_row_decode(buf_bytes(&o->k->row), ret_s))
         return true;
@@ -33,14 +32,12 @@ static bool upload_of_client(struct op *o, uint64_t id, struct upload_row *ret_s
 
 static void upload_store(struct op *o, uint64_t id, const struct upload_row *s)
 {
-    struct rowkey key = row_upload(o->q->shard, id);
-    upload_row_encode(s, overlay_put(o->rows, rowkey_bytes(&key), UPLOAD_ROW_BYTES));
+    upload_row_encode(s, row_put(o->k, row_upload(o->q->shard, id), UPLOAD_ROW_BYTES));
 }
 
 static void upload_close(struct op *o, uint64_t id)
 {
-    struct rowkey key = row_upload(o->q->shard, id);
-    overlay_delete(o->rows, rowkey_bytes(&key));
+    row_delete(o->k, row_upload(o->q->shard, id));
 }
 
 /* ---- requests ---- */

@@ -276,7 +276,7 @@ static void note_row(struct value *v, uint32_t chunk, bool whole)
 
 /* ---- writing ---- */
 
-static void row_put(struct value *v, uint32_t chunk, uint32_t head, struct bytes bytes)
+static void data_put(struct value *v, uint32_t chunk, uint32_t head, struct bytes bytes)
 {
     struct rowkey key = row_data(v->shard, v->meta->generation, chunk, v->revision);
     uint8_t *to = overlay_put(&v->k->rows, rowkey_bytes(&key), DATA_HEAD_BYTES + bytes.len);
@@ -294,7 +294,7 @@ static void rows_append(struct value *v, uint64_t at, struct bytes data)
     while (data.len) {
         uint32_t from = (uint32_t)(at % CHUNK);
         size_t n = MIN(data.len, CHUNK - from);
-        row_put(v, (uint32_t)(at / CHUNK), from, bytes_first(data, n));
+        data_put(v, (uint32_t)(at / CHUNK), from, bytes_first(data, n));
         at += n;
         data = bytes_from(data, n);
     }
@@ -361,7 +361,7 @@ static void chunk_rewrite(struct value *v, uint32_t chunk, uint32_t from, struct
         memset(buf_grow(all, end - have), 0, end - have);
     if (bytes.len)
         memcpy(all->data + from, bytes.data, bytes.len);
-    row_put(v, chunk, 0, buf_bytes(all));
+    data_put(v, chunk, 0, buf_bytes(all));
     gc_queue_chunk(v->k, v->shard, v->meta->generation, chunk, v->revision);
 }
 
@@ -405,7 +405,7 @@ static void chunk_patch(struct value *v, uint32_t chunk, uint32_t from, struct b
         return;
     }
     uint32_t told = v->k->format >= FORMAT_CLONES && !(to_end && from == 0) ? behind << DATA_BEHIND_SHIFT : 0;
-    row_put(v, chunk, (to_end ? from : from | DATA_KEEPS_REST) | told, bytes);
+    data_put(v, chunk, (to_end ? from : from | DATA_KEEPS_REST) | told, bytes);
     if (to_end && from == 0 && has_rows)
         gc_queue_chunk(v->k, v->shard, v->meta->generation, chunk, v->revision);
 }
@@ -419,7 +419,7 @@ void value_lengthen(struct value *v, uint64_t size)
     if (old % CHUNK && old / CHUNK < end)
         chunk_rewrite(v, (uint32_t)(old / CHUNK), 0, BYTES_EMPTY);
     for (uint64_t c = (old + CHUNK - 1) / CHUNK; c < end; c++)
-        row_put(v, (uint32_t)c, 0, BYTES_EMPTY);
+        data_put(v, (uint32_t)c, 0, BYTES_EMPTY);
     m->attr.size = size;
 }
 

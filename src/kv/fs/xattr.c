@@ -92,9 +92,8 @@ enum rgkv_err op_xattr(struct op *o)
 
 void xattrs_drop(struct op *o, struct meta *m)
 {
-    struct rowkey key = row_xattr(o->q->shard, m->attr.ino);
     if (m->attr.xattrs)
-        overlay_delete(o->rows, rowkey_bytes(&key));
+        row_delete(o->k, row_xattr(o->q->shard, m->attr.ino));
     m->attr.xattrs = false;
 }
 

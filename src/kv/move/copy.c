@@ -99,7 +99,6 @@ static void record_row(struct kv *k, uint32_t shard, const struct overlay_row *r
 {
     struct copying *g = &k->shards[shard].copying;
     struct bytes key = overlay_row_key(r);
-    struct rowkey changed = row_changed(shard, g->round, key);
     if (overlay_below(&k->rows, key, &k->row)) {
         g->count--;
         g->hash -= copy_row_hash(key, buf_bytes(&k->row));
@@ -109,7 +108,7 @@ static void record_row(struct kv *k, uint32_t shard, const struct overlay_row *r
         g->hash += copy_row_hash(key, bytes_of(r->value, r->len));
     }
     if (!MUTANT(change_unrecorded) && (r->value || !MUTANT(deletion_unrecorded)))
-        overlay_put(&k->rows, rowkey_bytes(&changed), 0);
+        row_put(k, row_changed(shard, g->round, key), 0);
 }
 
 /* The rows that this adds are listed behind all others. */
