@@ -139,6 +139,42 @@ static void a_write_in_place_does_not_read_the_old_versions_of_its_chunk(void **
     rig_free(r);
 }
 
+static unsigned prefix_misses;
+static enum rgkv_err get_all_but_one_prefix(struct table *t, struct bytes key, struct buf *out)
+{
+    struct rowkey missed = row_prefix(0, bytes_str("a/b"));
+    if (!bytes_eq(key, rowkey_bytes(&missed)))
+        return table_get(t, NULL, key, out);
+    assert_in_range(++prefix_misses, 1, 100);
+    return RGKV_PENDING;
+}
+
+/* The directories keep the prefixes "a" and "a/b" of format 1. Without its row, "a/b" would seem to be below "a". */
+static void a_walk_up_from_swapped_directories_ends_at_a_missed_row(void **state)
+{
+    struct rig *r = rig_new_first(1);
+    struct buf cold = {0};
+    rig_serve_all(r);
+    assert_int_equal(on(r, KV_MKDIR, "a"), RGKV_OK);
+    assert_int_equal(on(r, KV_MKDIR, "a/b"), RGKV_OK);
+    assert_int_equal(put(r, "a/f", "value"), RGKV_OK);
+    rig_format(r);
+    clock_to(r, kv_time_us(r->kv) + 1);
+    assert_int_equal(rename_to(r, KV_RENAME, "a/b", "c", 0), RGKV_OK);
+    assert_int_equal(rename_to(r, KV_RENAME, "a", "c/a", 0), RGKV_OK);
+    assert_int_equal(stat_of(r, "c"), RGKV_OK);
+    struct kv_request q = ask(KV_STAT, "c/a/f");
+    q.within = r->reply.attr.ino;
+    rig_reopen(r);
+    ops = *r->table->ops;
+    ops.get_now = get_all_but_one_prefix;
+    r->table->ops = &ops;
+    assert_int_equal(kv_read_now(r->kv, &q, &r->out, &r->reply, &cold), RGKV_PENDING);
+    assert_int_equal(rig_read(r, q), RGKV_OK);
+    buf_release(&cold);
+    rig_free(r);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -147,6 +183,7 @@ int main(void)
         cmocka_unit_test(a_name_in_memory_does_not_hide_missed_names_before_it),
         cmocka_unit_test(the_second_run_of_a_listing_does_not_wait_for_a_row),
         cmocka_unit_test(a_write_in_place_does_not_read_the_old_versions_of_its_chunk),
+        cmocka_unit_test(a_walk_up_from_swapped_directories_ends_at_a_missed_row),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

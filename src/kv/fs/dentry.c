@@ -173,6 +173,8 @@ static size_t dir_of_prefix(struct op *o, struct bytes prefix, uint8_t to[KEY_BY
         struct reader r = reader_of(buf_bytes(&o->k->row));
         return index_get(o, read_le64(&r), to);
     }
+    if (o->rows->err || (o->rows->cold && o->rows->missed))
+        return 0; /* The row may exist. Without it, the walk up could go round in a circle. */
     memmove(to, prefix.data, prefix.len);
     return prefix.len;
 }
