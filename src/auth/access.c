@@ -64,17 +64,7 @@ const char *access_exchange(struct access_list *l, const uint8_t invite[ED25519_
 
 static const char *const rights[] = {[ACCESS_READ] = "read", [ACCESS_WRITE] = "write", [ACCESS_ADMIN] = "admin"};
 
-static struct bytes next_word(struct bytes *rest)
-{
-    while (rest->len && isspace(rest->data[0]))
-        *rest = bytes_from(*rest, 1);
-    size_t len = 0;
-    while (len < rest->len && !isspace(rest->data[len]))
-        len++;
-    struct bytes w = bytes_first(*rest, len);
-    *rest = bytes_from(*rest, len);
-    return w;
-}
+static struct bytes next_word(struct bytes *rest) { return bytes_take_word(rest, " \t\n\v\f\r"); }
 
 static bool read_name(struct bytes w, char to[ACCESS_NAME_BYTES_MAX + 1])
 {

@@ -6,14 +6,11 @@
 
 static enum rgkv_err begin(struct key_text *t, struct buf *why)
 {
-    if (!t->has_cluster) {
-        buf_printf(why, "this mount has a key of its own: the cluster's is renewed on a mount of one of its nodes");
-        return RGKV_NOT_PERMITTED;
-    }
-    if (t->has_before) {
-        buf_printf(why, "the key is being renewed already: see status, then write renew end");
-        return RGKV_BUSY;
-    }
+    if (!t->has_cluster)
+        return FAILURE(why, RGKV_NOT_PERMITTED,
+                       "this mount has a key of its own: the cluster's is renewed on a mount of one of its nodes");
+    if (t->has_before)
+        return FAILURE(why, RGKV_BUSY, "the key is being renewed already: see status, then write renew end");
     t->before = t->cluster;
     t->has_before = true;
     t->has_replaces = false;

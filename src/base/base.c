@@ -64,3 +64,11 @@ char *mem_strdup(const char *text)
     size_t bytes = strlen(text) + 1;
     return memcpy(mem_alloc(bytes), text, bytes);
 }
+
+bool addr_listed(const char addrs[][ADDR_BYTES_MAX], unsigned n, const char *addr)
+{
+    for (unsigned i = 0; i < n; i++)
+        if (strcmp(addrs[i], addr) == 0)
+            return true;
+    return false;
+}

@@ -19,6 +19,7 @@
 #define ASSERT(condition) \
     ((condition) ? (void)0 : base_fail(__FILE__, __LINE__, __func__, #condition))
 #define ARRAY_LEN(a) (sizeof(a) / sizeof((a)[0]))
+#define CONTAINER_OF(p, type, field) ((struct type *)(void *)((char *)(p) - offsetof(struct type, field)))
 #define MUST_USE __attribute__((warn_unused_result))
 #define PRINTF(format_at, args_at) __attribute__((format(printf, format_at, args_at)))
 
@@ -86,5 +87,11 @@ void *mem_realloc(void *p, size_t bytes) __attribute__((returns_nonnull));
 char *mem_strdup(const char *text) __attribute__((malloc, returns_nonnull));
 void mem_free(void *p);
 void mem_give_back(void); /* what was freed, to the system: after much of it. Takes milliseconds */
+
+bool addr_listed(const char addrs[][ADDR_BYTES_MAX], unsigned n, const char *addr);
+
+/* Grows a heap array of `n` elements so that one more fits. */
+#define ARRAY_RESERVE_ONE(array, n, cap)                                                                               \
+    ((n) < (cap) ? (void)0 : (void)((cap) = MAX(16u, (cap)*2), (array) = mem_realloc(array, (cap) * sizeof(*(array)))))
 
 #endif

@@ -21,6 +21,18 @@ bool bytes_starts(struct bytes b, struct bytes prefix)
     return b.len >= prefix.len && (prefix.len == 0 || memcmp(b.data, prefix.data, prefix.len) == 0);
 }
 
+struct bytes bytes_take_word(struct bytes *rest, const char *separators)
+{
+    size_t n = strlen(separators), len = 0;
+    while (rest->len && memchr(separators, rest->data[0], n))
+        *rest = bytes_from(*rest, 1);
+    while (len < rest->len && !memchr(separators, rest->data[len], n))
+        len++;
+    struct bytes word = bytes_first(*rest, len);
+    *rest = bytes_from(*rest, len);
+    return word;
+}
+
 struct blob *blob_alloc(size_t len)
 {
     ASSERT(len <= UINT32_MAX);
@@ -79,6 +91,12 @@ void buf_printf(struct buf *b, const char *format, ...)
     vsnprintf(to, (size_t)len + 1, format, args);
     va_end(args);
     b->len--;
+}
+
+char *buf_string(struct buf *b)
+{
+    buf_put_u8(b, 0);
+    return (char *)b->data;
 }
 
 uint64_t hash64(struct bytes b) { return XXH3_64bits(b.len ? b.data : (const uint8_t *)"", b.len); }

@@ -46,6 +46,8 @@ static inline struct bytes bytes_first(struct bytes b, size_t len)
 int bytes_cmp(struct bytes a, struct bytes b); /* memcmp order, a prefix sorts first */
 static inline bool bytes_eq(struct bytes a, struct bytes b) { return a.len == b.len && (a.len == 0 || memcmp(a.data, b.data, a.len) == 0); }
 bool bytes_starts(struct bytes b, struct bytes prefix);
+/* Takes the next word from the front of `rest`. The word is empty at the end of the text. */
+struct bytes bytes_take_word(struct bytes *rest, const char *separators);
 
 struct blob {
     uint32_t refs;
@@ -91,14 +93,24 @@ static inline void buf_put_u8(struct buf *b, uint8_t v) { buf_put(b, bytes_of(&v
 static inline void buf_put_le16(struct buf *b, uint16_t v) { buf_put(b, bytes_of(&(uint16_t){htole16(v)}, 2)); }
 static inline void buf_put_le32(struct buf *b, uint32_t v) { buf_put(b, bytes_of(&(uint32_t){htole32(v)}, 4)); }
 static inline void buf_put_le64(struct buf *b, uint64_t v) { buf_put(b, bytes_of(&(uint64_t){htole64(v)}, 8)); }
-static inline void buf_put_be16(struct buf *b, uint16_t v) { buf_put(b, bytes_of(&(uint16_t){htobe16(v)}, 2)); }
-static inline void buf_put_be32(struct buf *b, uint32_t v) { buf_put(b, bytes_of(&(uint32_t){htobe32(v)}, 4)); }
-static inline void buf_put_be64(struct buf *b, uint64_t v) { buf_put(b, bytes_of(&(uint64_t){htobe64(v)}, 8)); }
 void buf_printf(struct buf *b, const char *format, ...) PRINTF(2, 3); /* text, no NUL counted */
+char *buf_string(struct buf *b); /* Appends a NUL, which is counted, and returns the buffer's memory. */
+/* Appends a sentence to `why` and gives `err`: return FAILURE(why, RGKV_IO, "cannot read %s", path); */
+#define FAILURE(why, err, ...) (buf_printf(why, __VA_ARGS__), (err))
 static inline struct bytes buf_bytes(const struct buf *b)
 {
     return (struct bytes){b->data, b->len};
 }
+
+/* A little-endian number of up to 8 bytes, at any alignment. */
+static inline uint64_t le_read(const uint8_t *from, unsigned bytes)
+{
+    uint64_t v = 0;
+    memcpy(&v, from, bytes);
+    return le64toh(v);
+}
+
+static inline void le_write(uint8_t *to, uint64_t v, unsigned bytes) { memcpy(to, &(uint64_t){htole64(v)}, bytes); }
 
 /* Readers take from the front of a view. Once too little is left, `*ok` becomes false, stays so, and
  * every read gives 0 or the empty view: check once at the end. */
@@ -123,11 +135,8 @@ static inline struct bytes read_bytes(struct reader *r, size_t len)
 /* Up to 8 bytes, the lowest first. */
 static inline uint64_t read_le(struct reader *r, size_t len)
 {
-    uint64_t v = 0;
     struct bytes b = read_bytes(r, len);
-    if (b.len)
-        memcpy(&v, b.data, len);
-    return le64toh(v);
+    return b.len ? le_read(b.data, (unsigned)len) : 0;
 }
 
 static inline uint8_t read_u8(struct reader *r) { return (uint8_t)read_le(r, 1); }

@@ -45,7 +45,7 @@ static void placement_free(struct client *c)
     if (!c->has_view)
         return;
     for (uint32_t i = 0; i < c->view.nshards; i++)
-        session_free(c->sessions[i]);
+        mem_free(c->sessions[i]);
     mem_free(c->sessions);
     names_free(c);
     ctrl_view_release(&c->view);
@@ -99,20 +99,18 @@ void client_cancel(struct client *c, uint64_t id, uint64_t now_us)
         outcome_cancel(c, r);
 }
 
-#define OWNER_OF(t, type, field) ((struct type *)(void *)((char *)(t) - offsetof(struct type, field)))
-
 static void timer_fired(struct client *c, struct timer *t)
 {
     timer_clear(&c->timers, t);
     switch (t->owner) {
     case TIMER_REQUEST:
-        retry_timer(c, OWNER_OF(t, request, timer));
+        retry_timer(c, CONTAINER_OF(t, request, timer));
         break;
     case TIMER_GROUP:
-        group_connect_late(c, OWNER_OF(t, group, connect));
+        group_connect_late(c, CONTAINER_OF(t, group, connect));
         break;
     case TIMER_LINK:
-        link_idle(c, OWNER_OF(t, link, idle));
+        link_idle(c, CONTAINER_OF(t, link, idle));
         break;
     }
 }

@@ -47,14 +47,6 @@ static uint64_t meant_gid(const struct client *c, const struct request *r)
     return r->gid ? r->gid : s ? s->holder : 0;
 }
 
-static void say_group(struct buf *b, uint64_t gid)
-{
-    if (gid)
-        buf_printf(b, "group %llu", (unsigned long long)gid);
-    else
-        buf_printf(b, "the controller");
-}
-
 static void say_addresses(const struct client *c, struct buf *b, uint64_t gid)
 {
     const struct group *g = group_known(c, gid);
@@ -65,7 +57,8 @@ static void say_addresses(const struct client *c, struct buf *b, uint64_t gid)
 static void say_unreachable(const struct client *c, const struct request *r, struct buf *b)
 {
     uint64_t gid = meant_gid(c, r);
-    say_group(b, gid);
+    char name[32];
+    buf_printf(b, "%s", ctrl_group_name(gid, name));
     if (r->trouble == RGKV_BUSY) {
         buf_printf(b, " had too many requests in flight");
     } else {
@@ -96,17 +89,11 @@ static void say_not_done(const struct client *c, const struct request *r, struct
 
 static void say_unknown(const struct client *c, const struct request *r, struct buf *b)
 {
-    say_group(b, meant_gid(c, r));
-    buf_printf(b, " did not answer in time");
+    char name[32];
+    buf_printf(b, "%s did not answer in time", ctrl_group_name(meant_gid(c, r), name));
     say_addresses(c, b, meant_gid(c, r));
     if (request_mutates(r))
         buf_printf(b, "; the change may or may not be applied");
-}
-
-static char *taken_text(struct buf *b)
-{
-    buf_put_u8(b, 0);
-    return (char *)b->data;
 }
 
 /* ---- without an answer ---- */
@@ -121,7 +108,7 @@ void outcome_give_up(struct client *c, struct request *r)
     else
         say_unknown(c, r, &b);
     enum rgkv_err err = !not_done && request_mutates(r) ? RGKV_UNKNOWN : r->trouble == RGKV_NO_GROUP ? RGKV_NO_GROUP : RGKV_UNREACHABLE;
-    request_finish(c, r, err, taken_text(&b));
+    request_finish(c, r, err, buf_string(&b));
 }
 
 void outcome_cancel(struct client *c, struct request *r)
@@ -131,5 +118,5 @@ void outcome_cancel(struct client *c, struct request *r)
     buf_printf(&b, "interrupted");
     if (request_mutates(r))
         buf_printf(&b, maybe ? "; the change may or may not be applied" : "; nothing was applied");
-    request_finish(c, r, maybe ? RGKV_UNKNOWN : RGKV_CANCELLED, taken_text(&b));
+    request_finish(c, r, maybe ? RGKV_UNKNOWN : RGKV_CANCELLED, buf_string(&b));
 }

@@ -15,10 +15,7 @@
 
 static void link_effect(struct client *c, enum client_effect_kind kind, const char *addr)
 {
-    if (c->n_link_effects == c->link_effects_cap) {
-        c->link_effects_cap = MAX(c->link_effects_cap * 2, 16);
-        c->link_effects = mem_realloc(c->link_effects, c->link_effects_cap * sizeof(c->link_effects[0]));
-    }
+    ARRAY_RESERVE_ONE(c->link_effects, c->n_link_effects, c->link_effects_cap);
     struct link_effect *e = &c->link_effects[c->n_link_effects++];
     e->kind = kind;
     snprintf(e->addr, sizeof(e->addr), "%s", addr);
@@ -54,13 +51,7 @@ static void link_use(struct client *c, struct link *l)
         timer_set(&c->timers, &l->idle, c->now_us + CLIENT_LINK_IDLE_US);
 }
 
-bool group_has(const struct group *g, const char *addr)
-{
-    for (unsigned i = 0; i < g->n; i++)
-        if (!strcmp(g->addrs[i], addr))
-            return true;
-    return false;
-}
+bool group_has(const struct group *g, const char *addr) { return addr_listed(g->addrs, g->n, addr); }
 
 static bool link_is_wanted(const struct client *c, const struct link *l)
 {
@@ -164,7 +155,7 @@ static void group_read_controllers(struct client *c, struct group *g)
         group_add(g, c->hints[i]);
 }
 
-void group_members(struct client *c, struct group *g)
+static void group_members(struct client *c, struct group *g)
 {
     g->n = 0;
     const struct ctrl_group *known = g->gid && c->has_view ? ctrl_view_group(&c->view, g->gid) : NULL;
@@ -223,7 +214,7 @@ void groups_update(struct client *c)
     }
 }
 
-static unsigned group_place(const struct client *c, const struct group *g, const struct link *l)
+static unsigned group_place(const struct group *g, const struct link *l)
 {
     for (unsigned i = 0; l && i < g->n; i++)
         if (!strcmp(g->addrs[i], l->addr))
@@ -253,7 +244,7 @@ static void group_choose(struct client *c, struct group *g)
 {
     if (!g->n)
         return;
-    unsigned at = g->target ? group_place(c, g, g->target) : (unsigned)prng_below(&c->prng, g->n);
+    unsigned at = g->target ? group_place(g, g->target) : (unsigned)prng_below(&c->prng, g->n);
     struct link *l = group_next(c, g, at);
     if (l)
         group_aim(g, l);
@@ -321,7 +312,7 @@ void group_rotate(struct client *c, struct group *g, const struct link *away_fro
     if (!g->n || (g->target && g->target != away_from))
         return; /* somebody else moved it already */
     g->led = false;
-    struct link *l = group_next(c, g, group_place(c, g, away_from));
+    struct link *l = group_next(c, g, group_place(g, away_from));
     if (l)
         group_aim(g, l);
 }

@@ -11,8 +11,6 @@ static struct session *session_new(uint32_t shard)
     return s;
 }
 
-void session_free(struct session *s) { mem_free(s); }
-
 struct session *session_of(struct client *c, uint32_t shard)
 {
     ASSERT(c->has_view && shard < c->view.nshards);
@@ -31,7 +29,7 @@ static uint64_t session_floor(const struct session *s)
 
 static bool session_has_room(const struct session *s) { return s->next_seq - session_floor(s) < s->window; }
 
-static void session_number(struct client *c, struct session *s, struct request *r)
+static void session_number(struct session *s, struct request *r)
 {
     uint64_t seq = s->next_seq++;
     if (r->kind == CLIENT_KV)
@@ -47,7 +45,7 @@ static bool session_admit(struct client *c, struct session *s, struct request *r
     if (request_mutates(r)) {
         if (!session_has_room(s))
             return false;
-        session_number(c, s, r);
+        session_number(s, r);
     }
     request_ready(c, r);
     return true;

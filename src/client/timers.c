@@ -50,10 +50,7 @@ static void settle(struct timers *ts, size_t at, struct timer *t)
 
 static void add(struct timers *ts, struct timer *t)
 {
-    if (ts->n == ts->cap) {
-        ts->cap = MAX(ts->cap * 2, 64);
-        ts->heap = mem_realloc(ts->heap, ts->cap * sizeof(ts->heap[0]));
-    }
+    ARRAY_RESERVE_ONE(ts->heap, ts->n, ts->cap);
     ts->n++;
     rise(ts, ts->n - 1, t);
 }

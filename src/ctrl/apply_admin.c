@@ -61,14 +61,6 @@ static void join_check(const struct ctrl *c, const struct ctrl_join_group *join,
                join->gid);
 }
 
-static bool joins_at(const struct ctrl_join_group *join, const char *addr)
-{
-    for (unsigned i = 0; i < join->n; i++)
-        if (strcmp(join->addrs[i], addr) == 0)
-            return true;
-    return false;
-}
-
 /* How many replicas the node at this address will have, the controller's among them. */
 static unsigned replicas_at(const struct ctrl *c, const struct ctrl_command *k, const char *addr)
 {
@@ -76,7 +68,7 @@ static unsigned replicas_at(const struct ctrl *c, const struct ctrl_command *k, 
     for (unsigned i = 0; i < c->view.n_controllers; i++)
         count += strcmp(c->view.controllers[i].addr, addr) == 0;
     for (unsigned i = 0; i < k->n_groups; i++)
-        count += joins_at(&k->groups[i], addr);
+        count += addr_listed(k->groups[i].addrs, k->groups[i].n, addr);
     for (unsigned i = 0; i < c->view.n_groups; i++) {
         const struct ctrl_group *g = &c->view.groups[i];
         bool again = false;

@@ -10,8 +10,6 @@
 
 #include "ctrl/array.h"
 
-#include <stdio.h>
-
 /* ---- the list ---- */
 
 bool ctrl_members_of(struct ctrl *c, uint64_t gid, struct ctrl_members *ret_m)
@@ -35,10 +33,7 @@ bool ctrl_members_named(struct ctrl *c, const struct ctrl_command *k, struct ctr
 
 struct ctrl_member *ctrl_members_find(const struct ctrl_members *m, uint64_t id)
 {
-    for (unsigned i = 0; i < *m->n; i++)
-        if (m->all[i].id == id)
-            return &m->all[i];
-    return NULL;
+    return (struct ctrl_member *)ctrl_member_find(m->all, *m->n, id);
 }
 
 bool ctrl_members_have_node(const struct ctrl_members *m, uint64_t node)
@@ -63,10 +58,7 @@ void ctrl_members_store(struct ctrl *c, const struct ctrl_members *m)
 /* A member that is being replaced counts as gone, the one that comes as there. */
 static bool wanted(const struct ctrl_members *all, const struct ctrl_member *m)
 {
-    for (unsigned i = 0; i < *all->n; i++)
-        if (all->all[i].replaces == m->id)
-            return false;
-    return m->state != CTRL_MEMBER_LEAVING;
+    return m->state != CTRL_MEMBER_LEAVING && !ctrl_member_successor(all->all, *all->n, m->id);
 }
 
 static void config_list(const struct ctrl_members *all, struct ctrl_config_group *g)
@@ -92,16 +84,6 @@ static void wish_recorded(struct ctrl *c, const struct ctrl_members *all, struct
 
 /* ---- refusals: sentences for a person ---- */
 
-/* "group 101", or "the controller". */
-static const char *name_of(uint64_t gid, char to[32])
-{
-    if (gid)
-        snprintf(to, 32, "group %lu", gid);
-    else
-        snprintf(to, 32, "the controller");
-    return to;
-}
-
 static const struct ctrl_member *under_way(const struct ctrl_members *all)
 {
     for (unsigned i = 0; i < *all->n; i++)
@@ -114,10 +96,10 @@ static void refuse_under_way(const struct ctrl_members *all, const struct ctrl_m
 {
     char name[32];
     if (busy->state == CTRL_MEMBER_LEAVING)
-        ctrl_refuse(r, RGKV_BUSY, "%s: member %lu is still leaving: wait, or keep %lu", name_of(all->gid, name), busy->id, busy->id);
+        ctrl_refuse(r, RGKV_BUSY, "%s: member %lu is still leaving: wait, or keep %lu", ctrl_group_name(all->gid, name), busy->id, busy->id);
     else
         ctrl_refuse(r, RGKV_BUSY, "%s: member %lu at %s is still joining: wait, or remove %lu to give it up",
-                    name_of(all->gid, name), busy->id, busy->addr, busy->id);
+                    ctrl_group_name(all->gid, name), busy->id, busy->addr, busy->id);
 }
 
 /* Nobody leaves or comes while it is not even known who there is, or while somebody else does. */
@@ -147,9 +129,9 @@ static void refuse_unknown(struct ctrl *c, const struct ctrl_members *all, uint6
     uint64_t other = group_of_member(c, id);
     char name[32];
     if (other)
-        ctrl_refuse(r, RGKV_NOT_FOUND, "%s has no member %lu: it is one of group %lu", name_of(all->gid, name), id, other);
+        ctrl_refuse(r, RGKV_NOT_FOUND, "%s has no member %lu: it is one of group %lu", ctrl_group_name(all->gid, name), id, other);
     else
-        ctrl_refuse(r, RGKV_NOT_FOUND, "%s has no member %lu", name_of(all->gid, name), id);
+        ctrl_refuse(r, RGKV_NOT_FOUND, "%s has no member %lu", ctrl_group_name(all->gid, name), id);
 }
 
 static const struct ctrl_member *member_at(const struct ctrl_members *all, const char *addr)
@@ -171,9 +153,9 @@ static void add_check(struct ctrl *c, const struct ctrl_members *all, const stru
     if (k->member && !ctrl_members_find(all, k->member))
         refuse_unknown(c, all, k->member, r);
     else if (there && there->id != k->member)
-        ctrl_refuse(r, RGKV_EXISTS, "%s is member %lu of %s already", k->addr, there->id, name_of(all->gid, name));
+        ctrl_refuse(r, RGKV_EXISTS, "%s is member %lu of %s already", k->addr, there->id, ctrl_group_name(all->gid, name));
     else if (*all->n == MEMBERS_MAX)
-        ctrl_refuse(r, RGKV_RANGE, "%s has %u members, which is the limit: remove one first", name_of(all->gid, name), MEMBERS_MAX);
+        ctrl_refuse(r, RGKV_RANGE, "%s has %u members, which is the limit: remove one first", ctrl_group_name(all->gid, name), MEMBERS_MAX);
 }
 
 static void slot_add(struct ctrl *c, const struct ctrl_members *all, const char *addr, uint64_t replaces)
@@ -209,12 +191,12 @@ static void remove_check(struct ctrl *c, const struct ctrl_members *all, const s
     if (!m)
         refuse_unknown(c, all, id, r);
     else if (m->state == CTRL_MEMBER_LEAVING)
-        ctrl_refuse(r, RGKV_BUSY, "%s: member %lu is leaving already", name_of(all->gid, name), id);
+        ctrl_refuse(r, RGKV_BUSY, "%s: member %lu is leaving already", ctrl_group_name(all->gid, name), id);
     else if (m->state == CTRL_MEMBER_JOINING || !may_change(all, r))
         return;
     else if (*all->n == 1)
         ctrl_refuse(r, RGKV_INVALID, all->gid ? "member %lu is the last one of %s: let the group leave instead" :
-                    "member %lu is the last one of %s: without it there is no cluster", id, name_of(all->gid, name));
+                    "member %lu is the last one of %s: without it there is no cluster", id, ctrl_group_name(all->gid, name));
 }
 
 void ctrl_apply_remove_member(struct ctrl *c, const struct ctrl_command *k, struct ctrl_result *r)
@@ -250,7 +232,7 @@ void ctrl_apply_keep_member(struct ctrl *c, const struct ctrl_command *k, struct
     if (!m)
         refuse_unknown(c, &all, k->member, r);
     else if (m->state != CTRL_MEMBER_LEAVING)
-        ctrl_refuse(r, RGKV_INVALID, "%s: member %lu is not leaving", name_of(k->gid, name), k->member);
+        ctrl_refuse(r, RGKV_INVALID, "%s: member %lu is not leaving", ctrl_group_name(k->gid, name), k->member);
     if (r->err)
         return;
     m->state = CTRL_MEMBER_JOINING;

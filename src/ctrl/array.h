@@ -4,6 +4,20 @@
 
 #include "base/base.h"
 
+/* Returns the index of the first element whose key is not below `key`. Each element has its key at byte `key_at`. */
+static inline unsigned array_search(const void *array, unsigned n, size_t size, size_t key_at, uint64_t key)
+{
+    unsigned low = 0, high = n;
+    while (low < high) {
+        unsigned middle = low + (high - low) / 2;
+        if (*(const uint64_t *)(const void *)((const char *)array + middle * size + key_at) < key)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
+}
+
 /* Returns the array, perhaps elsewhere, with a zeroed element at `at`. */
 static inline void *array_insert(void *array, unsigned *n, size_t size, unsigned at)
 {

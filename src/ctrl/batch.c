@@ -3,10 +3,7 @@
 
 static void batch_add(struct batch *b, bool put, struct bytes key, struct bytes value)
 {
-    if (b->n == b->cap) {
-        b->cap = b->cap ? b->cap * 2 : 16;
-        b->rows = mem_realloc(b->rows, b->cap * sizeof(*b->rows));
-    }
+    ARRAY_RESERVE_ONE(b->rows, b->n, b->cap);
     struct batch_row *row = &b->rows[b->n++];
     *row = (struct batch_row){put, b->bytes.len, key.len, b->bytes.len + key.len, value.len};
     buf_put(&b->bytes, key);

@@ -8,6 +8,7 @@ bool ctrl_op_admin(enum ctrl_op op)
 }
 
 #define SAY(why, ...) ((why) ? buf_printf((why), __VA_ARGS__) : (void)0)
+#define INVALID(why, ...) (SAY(why, __VA_ARGS__), RGKV_INVALID)
 
 /* Only what config texts need: something printable without blanks. What people write is looked at by ctrl_addr_valid. */
 static bool addr_stored_whole(const char *addr)
@@ -21,25 +22,13 @@ static bool addr_stored_whole(const char *addr)
     return true;
 }
 
-static bool addr_repeated(const struct ctrl_join_group *g, unsigned at)
-{
-    for (unsigned i = 0; i < at; i++)
-        if (strcmp(g->addrs[i], g->addrs[at]) == 0)
-            return true;
-    return false;
-}
-
 static enum rgkv_err check_addrs(const struct ctrl_join_group *g, struct buf *why)
 {
     for (unsigned i = 0; i < g->n; i++) {
-        if (!addr_stored_whole(g->addrs[i])) {
-            SAY(why, "group %lu: address %u is not a host:port", g->gid, i + 1);
-            return RGKV_INVALID;
-        }
-        if (addr_repeated(g, i)) {
-            SAY(why, "group %lu names %s twice", g->gid, g->addrs[i]);
-            return RGKV_INVALID;
-        }
+        if (!addr_stored_whole(g->addrs[i]))
+            return INVALID(why, "group %lu: address %u is not a host:port", g->gid, i + 1);
+        if (addr_listed(g->addrs, i, g->addrs[i]))
+            return INVALID(why, "group %lu names %s twice", g->gid, g->addrs[i]);
     }
     return RGKV_OK;
 }
@@ -59,35 +48,27 @@ static enum rgkv_err check_join_group(const struct ctrl_join_group *g, struct bu
 
 static enum rgkv_err check_join(const struct ctrl_command *c, struct buf *why)
 {
-    if (c->n_groups == 0 || c->n_groups > GROUPS_MAX) {
-        SAY(why, "name between 1 and %u groups", GROUPS_MAX);
-        return RGKV_INVALID;
-    }
+    if (c->n_groups == 0 || c->n_groups > GROUPS_MAX)
+        return INVALID(why, "name between 1 and %u groups", GROUPS_MAX);
     for (unsigned i = 0; i < c->n_groups; i++) {
         enum rgkv_err err = check_join_group(&c->groups[i], why);
         if (err)
             return err;
         for (unsigned j = 0; j < i; j++)
-            if (c->groups[j].gid == c->groups[i].gid) {
-                SAY(why, "group %lu is named twice", c->groups[i].gid);
-                return RGKV_INVALID;
-            }
+            if (c->groups[j].gid == c->groups[i].gid)
+                return INVALID(why, "group %lu is named twice", c->groups[i].gid);
     }
     return RGKV_OK;
 }
 
 static enum rgkv_err check_leave(const struct ctrl_command *c, struct buf *why)
 {
-    if (c->n_gids == 0 || c->n_gids > GROUPS_MAX) {
-        SAY(why, "name between 1 and %u groups", GROUPS_MAX);
-        return RGKV_INVALID;
-    }
+    if (c->n_gids == 0 || c->n_gids > GROUPS_MAX)
+        return INVALID(why, "name between 1 and %u groups", GROUPS_MAX);
     for (unsigned i = 0; i < c->n_gids; i++)
         for (unsigned j = 0; j < i; j++)
-            if (c->gids[j] == c->gids[i]) {
-                SAY(why, "group %lu is named twice", c->gids[i]);
-                return RGKV_INVALID;
-            }
+            if (c->gids[j] == c->gids[i])
+                return INVALID(why, "group %lu is named twice", c->gids[i]);
     return RGKV_OK;
 }
 
@@ -98,16 +79,13 @@ static enum rgkv_err check_controllers(const struct ctrl_command *c, struct buf 
         return RGKV_OK;
     if (c->n_groups == 1 && g->gid == 0 && g->n <= MEMBERS_MAX && c->n_gids == g->n)
         return check_addrs(g, why);
-    SAY(why, "the founding controllers are one list of addresses and node ids");
-    return RGKV_INVALID;
+    return INVALID(why, "the founding controllers are one list of addresses and node ids");
 }
 
 static enum rgkv_err check_init(const struct ctrl_command *c, struct buf *why)
 {
-    if (c->cluster == 0) {
-        SAY(why, "a cluster id is not 0");
-        return RGKV_INVALID;
-    }
+    if (c->cluster == 0)
+        return INVALID(why, "a cluster id is not 0");
     if (c->nshards == 0 || c->nshards > NSHARDS_MAX) {
         SAY(why, "a cluster has between 1 and %u shards", NSHARDS_MAX);
         return RGKV_RANGE;
@@ -119,16 +97,14 @@ static enum rgkv_err check_add_member(const struct ctrl_command *c, struct buf *
 {
     if (addr_stored_whole(c->addr))
         return RGKV_OK;
-    SAY(why, "a member needs an address: write HOST:PORT");
-    return RGKV_INVALID;
+    return INVALID(why, "a member needs an address: write HOST:PORT");
 }
 
 static enum rgkv_err check_node(const struct ctrl_command *c, struct buf *why)
 {
     if (c->node && addr_stored_whole(c->addr))
         return RGKV_OK;
-    SAY(why, "a node needs an id and an address");
-    return RGKV_INVALID;
+    return INVALID(why, "a node needs an id and an address");
 }
 
 static enum rgkv_err check_op(const struct ctrl_command *c, struct buf *why)
@@ -158,15 +134,12 @@ static enum rgkv_err check_op(const struct ctrl_command *c, struct buf *why)
     case CTRL_RENEW:
     case CTRL_UNREACHABLE: return RGKV_OK;
     }
-    SAY(why, "there is no such command");
-    return RGKV_INVALID;
+    return INVALID(why, "there is no such command");
 }
 
 enum rgkv_err ctrl_command_check(const struct ctrl_command *c, struct buf *why)
 {
-    if (ctrl_op_admin(c->op) && c->client == 0) {
-        SAY(why, "the command has no client id");
-        return RGKV_INVALID;
-    }
+    if (ctrl_op_admin(c->op) && c->client == 0)
+        return INVALID(why, "the command has no client id");
     return check_op(c, why);
 }

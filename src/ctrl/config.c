@@ -20,15 +20,7 @@ void ctrl_config_copy(const struct ctrl_config *from, struct ctrl_config *ret_to
 
 unsigned ctrl_config_group_at(const struct ctrl_config *c, uint64_t gid)
 {
-    unsigned low = 0, high = c->n_groups;
-    while (low < high) {
-        unsigned middle = low + (high - low) / 2;
-        if (c->groups[middle].gid < gid)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
+    return array_search(c->groups, c->n_groups, sizeof(*c->groups), offsetof(struct ctrl_config_group, gid), gid);
 }
 
 bool ctrl_config_has(const struct ctrl_config *c, uint64_t gid)

@@ -96,6 +96,9 @@ void ctrl_view_controllers(const struct ctrl_view *v, struct ctrl_group *ret_g);
 /* Copies the group at index `i`, where the controllers come first. False: `i` is past the last group. */
 bool ctrl_view_group_at(const struct ctrl_view *v, unsigned i, struct ctrl_group *ret_g);
 const struct ctrl_member *ctrl_member_find(const struct ctrl_member *members, unsigned n, uint64_t id); /* or NULL */
+/* Returns the member that replaces member `id`, or NULL. */
+const struct ctrl_member *ctrl_member_successor(const struct ctrl_member *members, unsigned n, uint64_t id);
+const char *ctrl_group_name(uint64_t gid, char to[32]); /* "group 101", or "the controller" */
 bool ctrl_group_has_node(const struct ctrl_group *g, uint64_t node);
 
 /* ---- commands: what the log of group 0 holds ---- */

@@ -4,6 +4,8 @@
 
 #include "ctrl/array.h"
 
+#include <stdio.h>
+
 void ctrl_view_release(struct ctrl_view *v)
 {
     mem_free(v->shards);
@@ -22,15 +24,7 @@ void ctrl_view_copy(const struct ctrl_view *from, struct ctrl_view *ret_to)
 
 static unsigned group_at(const struct ctrl_view *v, uint64_t gid)
 {
-    unsigned low = 0, high = v->n_groups;
-    while (low < high) {
-        unsigned middle = low + (high - low) / 2;
-        if (v->groups[middle].gid < gid)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
+    return array_search(v->groups, v->n_groups, sizeof(*v->groups), offsetof(struct ctrl_group, gid), gid);
 }
 
 const struct ctrl_group *ctrl_view_group(const struct ctrl_view *v, uint64_t gid)
@@ -81,6 +75,23 @@ const struct ctrl_member *ctrl_member_find(const struct ctrl_member *members, un
         if (members[i].id == id)
             return &members[i];
     return NULL;
+}
+
+const struct ctrl_member *ctrl_member_successor(const struct ctrl_member *members, unsigned n, uint64_t id)
+{
+    for (unsigned i = 0; i < n; i++)
+        if (members[i].replaces == id)
+            return &members[i];
+    return NULL;
+}
+
+const char *ctrl_group_name(uint64_t gid, char to[32])
+{
+    if (gid)
+        snprintf(to, 32, "group %lu", gid);
+    else
+        snprintf(to, 32, "the controller");
+    return to;
 }
 
 bool ctrl_group_has_node(const struct ctrl_group *g, uint64_t node)

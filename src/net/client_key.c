@@ -124,18 +124,10 @@ void client_key_received(struct client_key *k, const struct conn *c, const struc
     }
 }
 
-static bool lists_address(const struct client_key *k, const char *addr)
-{
-    for (unsigned i = 0; i < k->text.n_at; i++)
-        if (strcmp(k->text.at[i], addr) == 0)
-            return true;
-    return false;
-}
-
 bool client_key_trouble(struct client_key *k, const char *addr, enum conn_trouble what)
 {
     struct buf sentence = {0};
-    if (!k->keyed && !k->named && !lists_address(k, addr))
+    if (!k->keyed && !k->named && !addr_listed(k->text.at, k->text.n_at, addr))
         return true;
     if (what == CONN_OTHER_KEY)
         buf_printf(&sentence,

@@ -10,18 +10,14 @@
 static enum rgkv_err resolve(const char *addr, struct sockaddr_storage *ret_sa, struct buf *why)
 {
     struct addr_parts parts;
-    if (addr_split(addr, &parts)) {
-        buf_printf(why, "\"%s\" is not HOST:PORT", addr);
-        return RGKV_INVALID;
-    }
+    if (addr_split(addr, &parts))
+        return FAILURE(why, RGKV_INVALID, "\"%s\" is not HOST:PORT", addr);
     if (addr_numeric(&parts, ret_sa) == RGKV_OK)
         return RGKV_OK;
     struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_PASSIVE}, *list = NULL;
     int rc = getaddrinfo(parts.host, parts.port, &hints, &list);
-    if (rc != 0 || !list) {
-        buf_printf(why, "the host of %s is not known: %s", addr, rc ? gai_strerror(rc) : "no address");
-        return RGKV_INVALID;
-    }
+    if (rc != 0 || !list)
+        return FAILURE(why, RGKV_INVALID, "the host of %s is not known: %s", addr, rc ? gai_strerror(rc) : "no address");
     memcpy(ret_sa, list->ai_addr, list->ai_addrlen);
     freeaddrinfo(list);
     return RGKV_OK;
@@ -61,10 +57,8 @@ enum rgkv_err listener_bind(uv_loop_t *loop, uv_tcp_t *tcp, const struct listene
     enum rgkv_err err = resolve(o->addr, &sa, why);
     if (err)
         return err;
-    if (!o->beyond_loopback && !addr_is_loopback((const struct sockaddr *)&sa)) {
-        buf_printf(why, "%s is not a loopback address: messages are not encrypted, so this needs --insecure", o->addr);
-        return RGKV_NOT_PERMITTED;
-    }
+    if (!o->beyond_loopback && !addr_is_loopback((const struct sockaddr *)&sa))
+        return FAILURE(why, RGKV_NOT_PERMITTED, "%s is not a loopback address: messages are not encrypted, so this needs --insecure", o->addr);
     rc = uv_tcp_bind(tcp, (const struct sockaddr *)&sa, 0);
     if (rc < 0)
         return cannot_listen(o->addr, rc, why);

@@ -83,12 +83,6 @@ static bool promote(const struct node *n, struct replica *r, struct raft_config 
     return false;
 }
 
-static bool joined(const struct raft_config *c, uint64_t id)
-{
-    const struct raft_member *m = raft_config_member(c, id);
-    return m && m->voter;
-}
-
 /* One after the other, but nobody waits for who is a learner and silent: it may never answer. */
 static bool is_silent(const struct replica *r, uint64_t id)
 {
@@ -102,7 +96,7 @@ static bool let_in(const struct node *n, struct replica *r, const struct wish *w
 {
     for (unsigned i = 0; i < w->n; i++) {
         const struct ctrl_member *m = &w->members[i];
-        if (!wanted(m) || joined(c, m->id))
+        if (!wanted(m) || raft_config_has_voter(c, m->id))
             continue;
         if (!raft_config_member(c, m->id))
             return member_in(c, m);
@@ -159,7 +153,7 @@ static bool fulfilled(const struct wish *w, const struct raft_config *c)
         if (goes(w, c->members[i].id))
             return false;
     for (unsigned i = 0; i < w->n; i++)
-        if (wanted(&w->members[i]) && !joined(c, w->members[i].id))
+        if (wanted(&w->members[i]) && !raft_config_has_voter(c, w->members[i].id))
             return false;
     return true;
 }

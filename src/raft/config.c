@@ -35,7 +35,7 @@ bool raft_config_valid(const struct raft_config *c)
     return c->n <= MEMBERS_MAX && ids_unique(c) && raft_config_voters(c) > 0;
 }
 
-static bool votes_in(const struct raft_config *c, uint64_t id)
+bool raft_config_has_voter(const struct raft_config *c, uint64_t id)
 {
     const struct raft_member *m = raft_config_member(c, id);
     return m && m->voter;
@@ -45,7 +45,7 @@ static unsigned voters_only_in(const struct raft_config *a, const struct raft_co
 {
     unsigned n = 0;
     for (unsigned i = 0; i < a->n; i++)
-        n += a->members[i].voter && !votes_in(b, a->members[i].id);
+        n += a->members[i].voter && !raft_config_has_voter(b, a->members[i].id);
     return n;
 }
 

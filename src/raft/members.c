@@ -6,10 +6,7 @@
 
 static void config_index_push(struct raft *r, uint64_t index)
 {
-    if (r->n_config_indexes == r->config_indexes_cap) {
-        r->config_indexes_cap = MAX((size_t)8, r->config_indexes_cap * 2);
-        r->config_indexes = mem_realloc(r->config_indexes, r->config_indexes_cap * sizeof(uint64_t));
-    }
+    ARRAY_RESERVE_ONE(r->config_indexes, r->n_config_indexes, r->config_indexes_cap);
     r->config_indexes[r->n_config_indexes++] = index;
 }
 
@@ -125,11 +122,7 @@ struct raft_peer *raft_peer(struct raft *r, uint64_t id)
     return NULL;
 }
 
-bool raft_is_voter(const struct raft *r, uint64_t id)
-{
-    const struct raft_member *m = raft_config_member(&r->config, id);
-    return m && m->voter;
-}
+bool raft_is_voter(const struct raft *r, uint64_t id) { return raft_config_has_voter(&r->config, id); }
 
 static bool was_voter_before_newest(const struct raft *r)
 {
@@ -137,8 +130,7 @@ static bool was_voter_before_newest(const struct raft *r)
     struct raft_config before = r->base_config;
     if (n >= 2)
         config_load(r, r->config_indexes[n - 2], &before);
-    const struct raft_member *m = raft_config_member(&before, r->options.id);
-    return m && m->voter;
+    return raft_config_has_voter(&before, r->options.id);
 }
 
 /* Section 4.2.2: a leader that takes itself out leads until that is committed, and if it loses its office before, it must be

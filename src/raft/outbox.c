@@ -8,10 +8,7 @@ struct raft_message raft_message_new(const struct raft *r, enum raft_message_kin
 
 static void outbox_put(struct raft_outbox *box, const struct raft_message *m)
 {
-    if (box->n == box->cap) {
-        box->cap = MAX(16u, box->cap * 2);
-        box->items = mem_realloc(box->items, box->cap * sizeof(*box->items));
-    }
+    ARRAY_RESERVE_ONE(box->items, box->n, box->cap);
     box->items[box->n++] = *m;
 }
 

@@ -19,20 +19,14 @@ enum rgkv_err raft_read(struct raft *r, uint64_t id)
         return RGKV_NOT_LEADER;
     if (reads->n == READS_WAITING_MAX)
         return RGKV_BUSY;
-    if (reads->head + reads->n == reads->cap) {
-        reads->cap = MAX((size_t)64, reads->cap * 2);
-        reads->items = mem_realloc(reads->items, reads->cap * sizeof(*reads->items));
-    }
+    ARRAY_RESERVE_ONE(reads->items, reads->head + reads->n, reads->cap);
     reads->items[reads->head + reads->n++] = (struct raft_waiting_read){.id = id};
     return RGKV_OK;
 }
 
 static void result_put(struct raft_reads *reads, uint64_t id, uint64_t index)
 {
-    if (reads->n_results == reads->results_cap) {
-        reads->results_cap = MAX(64u, reads->results_cap * 2);
-        reads->results = mem_realloc(reads->results, reads->results_cap * sizeof(*reads->results));
-    }
+    ARRAY_RESERVE_ONE(reads->results, reads->n_results, reads->results_cap);
     reads->results[reads->n_results++] = (struct raft_read_result){id, index};
 }
 

@@ -6,35 +6,19 @@
 
 #include "server/server.h"
 
-#define PATH_BYTES 4096u
-
-static void path_of(char path[static PATH_BYTES], const char *dir, const char *name)
-{
-    int len = snprintf(path, PATH_BYTES, "%s/%s", dir, name);
-    ASSERT(len > 0 && (unsigned)len < PATH_BYTES);
-}
-
-static enum rgkv_err explain(struct vfs *v, enum rgkv_err err, struct buf *why)
-{
-    if (err && why->len == 0)
-        buf_printf(why, "%s", v->ops->error(v));
-    return err;
-}
-
 /* Somebody else's directory: whatever is written there, its owner could change. */
 static enum rgkv_err check_owner(const char *dir, struct buf *why)
 {
     struct stat st;
     if (geteuid() == 0 || stat(dir, &st) != 0 || st.st_uid == geteuid())
         return RGKV_OK;
-    buf_printf(why, "%s belongs to another user (%u)", dir, (unsigned)st.st_uid);
-    return RGKV_CONFLICT;
+    return FAILURE(why, RGKV_CONFLICT, "%s belongs to another user (%u)", dir, (unsigned)st.st_uid);
 }
 
 static enum rgkv_err make_and_lock(struct vfs *v, const char *dir, struct buf *why)
 {
-    char path[PATH_BYTES];
-    path_of(path, dir, "lock");
+    char path[VFS_PATH_BYTES];
+    vfs_path(path, dir, "lock");
     enum rgkv_err err = v->ops->mkdir(v, dir);
     if (!err)
         err = vfs_sync_parent(v, dir);
@@ -42,7 +26,7 @@ static enum rgkv_err make_and_lock(struct vfs *v, const char *dir, struct buf *w
         return err;
     if (!err)
         err = v->ops->lock(v, path);
-    return explain(v, err, why);
+    return vfs_explain(v, err, why);
 }
 
 /* What a daemon may have left that died before its first manifest. */
@@ -74,13 +58,13 @@ static bool nothing(const char *name) { return false; }
 
 static enum rgkv_err check_blank(struct vfs *v, const char *dir, struct buf *why)
 {
-    char path[PATH_BYTES];
-    path_of(path, dir, "replicas");
+    char path[VFS_PATH_BYTES];
+    vfs_path(path, dir, "replicas");
     enum rgkv_err err = check_names(v, dir, harmless, "no data of a node: use an empty directory", why);
     if (err)
-        return explain(v, err, why);
+        return vfs_explain(v, err, why);
     err = check_names(v, path, nothing, "the manifest of its node is missing: put that back, or remove the replicas", why);
-    return err == RGKV_NOT_FOUND ? RGKV_OK : explain(v, err, why);
+    return err == RGKV_NOT_FOUND ? RGKV_OK : vfs_explain(v, err, why);
 }
 
 static enum rgkv_err load(struct vfs *v, const char *dir, struct manifest *ret_m, struct buf *why)

@@ -14,7 +14,6 @@
 #include "rgkvd/datadir.h"
 #include "store/smallfile.h"
 
-#define PATH_BYTES 4096u
 #define ANSWER_MS 1000
 
 /* ---- checking that the machines are down ---- */
@@ -63,7 +62,7 @@ static enum rgkv_err check_gone(const struct options *o, struct buf *why)
 /* The time of a replica's last change, which is the time of its newest log file. */
 static time_t last_written(const char *data, const struct manifest_replica *r)
 {
-    char path[PATH_BYTES];
+    char path[VFS_PATH_BYTES];
     struct stat st;
     time_t newest = 0;
     snprintf(path, sizeof(path), "%s/replicas/%lu-%lu-%lu/wal", data, r->gid, r->incarnation, r->member);
@@ -113,7 +112,7 @@ static bool chown_like_dir(const char *dir, const char *path)
 
 static enum rgkv_err save(struct vfs *v, const char *data, const struct manifest *m, struct buf *why)
 {
-    char path[PATH_BYTES];
+    char path[VFS_PATH_BYTES];
     struct buf content = {0};
     snprintf(path, sizeof(path), "%s/manifest", data);
     manifest_encode(m, &content);
@@ -129,10 +128,9 @@ static enum rgkv_err save(struct vfs *v, const char *data, const struct manifest
 enum rgkv_err lost_note(struct vfs *v, const struct options *o, struct buf *out, struct buf *why)
 {
     struct stat st;
-    if (stat(o->data, &st) != 0) {
-        buf_printf(why, "there is no directory %s: give the node's data directory with --data", o->data);
-        return RGKV_NOT_FOUND;
-    }
+    if (stat(o->data, &st) != 0)
+        return FAILURE(why, RGKV_NOT_FOUND, "there is no directory %s: give the node's data directory with --data",
+                       o->data);
     struct manifest *m = mem_zalloc(sizeof(*m));
     char lost[MEMBERS_MAX][ADDR_BYTES_MAX];
     memcpy(lost, o->lost, sizeof(lost));

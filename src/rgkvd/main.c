@@ -56,8 +56,7 @@ _Noreturn static void quit(struct daemon *d, int status)
 
 static void sentence(struct buf *why)
 {
-    buf_put_u8(why, 0);
-    fprintf(stderr, "rgkvd: %s\n", (const char *)why->data);
+    fprintf(stderr, "rgkvd: %s\n", buf_string(why));
     buf_release(why);
 }
 
@@ -105,8 +104,7 @@ static void on_again(void *arg)
 static void tell(struct daemon *d, struct buf *line)
 {
     if (line->len) {
-        buf_put_u8(line, 0);
-        log_line(d->log, (const char *)line->data);
+        log_line(d->log, buf_string(line));
     }
     buf_release(line);
 }
@@ -246,8 +244,7 @@ static void set_priority(struct daemon *d)
 {
     struct buf why = {0};
     if (d->options.nice && process_nice(d->options.nice, &why)) {
-        buf_put_u8(&why, 0);
-        log_line(d->log, (const char *)why.data);
+        log_line(d->log, buf_string(&why));
     }
     buf_release(&why);
 }

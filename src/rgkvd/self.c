@@ -66,11 +66,10 @@ enum rgkv_err self_listen(struct options *o, struct buf *why)
     const char *addr = "";
     struct sockaddr_storage sa;
     unsigned found = find_local(o, &addr, &sa);
-    if (found != 1) {
-        buf_printf(why, "%s of the addresses in --controllers belong%s to this machine: give --listen HOST:PORT",
-                   found ? "several" : "none", found ? "" : "s");
-        return RGKV_INVALID;
-    }
+    if (found != 1)
+        return FAILURE(why, RGKV_INVALID,
+                       "%s of the addresses in --controllers belong%s to this machine: give --listen HOST:PORT",
+                       found ? "several" : "none", found ? "" : "s");
     struct addr_parts parts;
     bool name = !addr_split(addr, &parts) && addr_numeric(&parts, &(struct sockaddr_storage){0});
     memcpy(o->listen, addr, sizeof(o->listen));
@@ -83,20 +82,12 @@ enum rgkv_err self_listen(struct options *o, struct buf *why)
     return RGKV_OK;
 }
 
-static bool listen_is_listed(const struct options *o)
-{
-    for (unsigned i = 0; i < o->n_controllers; i++)
-        if (strcmp(o->controllers[i], o->listen) == 0)
-            return true;
-    return false;
-}
-
 static const char *port_of(const char *addr) { return strrchr(addr, ':'); }
 
 void self_advertise(struct options *o)
 {
     struct sockaddr_storage own, other;
-    if (o->advertise[0] || listen_is_listed(o) || !resolve(o->listen, &own))
+    if (o->advertise[0] || addr_listed(o->controllers, o->n_controllers, o->listen) || !resolve(o->listen, &own))
         return;
     for (unsigned i = 0; i < o->n_controllers; i++)
         if (strcmp(port_of(o->controllers[i]), port_of(o->listen)) == 0 && resolve(o->controllers[i], &other) &&

@@ -10,7 +10,7 @@ bool disk_lane_idle(const struct disk_lane *l) { return !l->first && !l->running
 
 static void start_due(struct disk_lane *l);
 
-static struct disk_job *job_of(struct pool_job *p) { return (struct disk_job *)((char *)p - offsetof(struct disk_job, pooled)); }
+static struct disk_job *job_of(struct pool_job *p) { return CONTAINER_OF(p, disk_job, pooled); }
 
 static void on_work(struct pool_job *p)
 {

@@ -5,25 +5,11 @@
 #include "node/node.h"
 #include "store/smallfile.h"
 
-static void path_of(const struct replica_files *f, char path[static REPLICA_PATH_BYTES], const char *name)
-{
-    int len = snprintf(path, REPLICA_PATH_BYTES, "%s/%s", f->dir, name);
-    ASSERT(len > 0 && (unsigned)len < REPLICA_PATH_BYTES);
-}
-
-static void table_path(const struct replica_files *f, char path[static REPLICA_PATH_BYTES], uint64_t number)
+static void table_path(const struct replica_files *f, char path[static VFS_PATH_BYTES], uint64_t number)
 {
     char name[32];
     snprintf(name, sizeof(name), "table.%llu", (unsigned long long)number);
-    path_of(f, path, name);
-}
-
-/* Of an error of the vfs: the modules above it have written their own sentence. */
-static enum rgkv_err explain(struct vfs *v, enum rgkv_err err, struct buf *why)
-{
-    if (err && why->len == 0)
-        buf_printf(why, "%s", v->ops->error(v));
-    return err;
+    vfs_path(path, f->dir, name);
 }
 
 /* ---- which table is the table ---- */
@@ -32,10 +18,8 @@ static enum rgkv_err number_of(struct bytes content, const char *path, uint64_t 
 {
     struct reader r = reader_of(content);
     uint64_t number = read_le64(&r);
-    if (!r.ok || r.rest.len || number == 0) {
-        buf_printf(why, "%s is damaged (it holds no table number)", path);
-        return RGKV_DAMAGED;
-    }
+    if (!r.ok || r.rest.len || number == 0)
+        return FAILURE(why, RGKV_DAMAGED, "%s is damaged (it holds no table number)", path);
     *ret_number = number;
     return RGKV_OK;
 }
@@ -48,7 +32,7 @@ static enum rgkv_err check_never_replaced(struct replica_files *f, const char *p
 {
     struct buf names = {0};
     bool first = false, other = false;
-    enum rgkv_err err = explain(f->vfs, f->vfs->ops->list(f->vfs, f->dir, &names), why);
+    enum rgkv_err err = vfs_explain(f->vfs, f->vfs->ops->list(f->vfs, f->dir, &names), why);
     for (size_t at = 0; !err && at < names.len; at += strlen((const char *)names.data + at) + 1) {
         const char *name = (const char *)names.data + at;
         first |= strcmp(name, "table.1") == 0;
@@ -57,15 +41,14 @@ static enum rgkv_err check_never_replaced(struct replica_files *f, const char *p
     buf_release(&names);
     if (err || first || !other)
         return err;
-    buf_printf(why, "%s is missing: it names the table; restore it, or have another member take this one's place: see FAILURES in rgkvd(8)", path);
-    return RGKV_DAMAGED;
+    return FAILURE(why, RGKV_DAMAGED, "%s is missing: it names the table; restore it, or have another member take this one's place: see FAILURES in rgkvd(8)", path);
 }
 
 static enum rgkv_err read_number(struct replica_files *f, struct buf *why)
 {
     struct buf content = {0};
-    char path[REPLICA_PATH_BYTES];
-    path_of(f, path, "current");
+    char path[VFS_PATH_BYTES];
+    vfs_path(path, f->dir, "current");
     enum rgkv_err err = small_file_read(f->vfs, path, &content, why);
     if (err == RGKV_NOT_FOUND) {
         buf_clear(why);
@@ -81,8 +64,8 @@ static enum rgkv_err read_number(struct replica_files *f, struct buf *why)
 static enum rgkv_err write_number(struct replica_files *f, uint64_t number, struct buf *why)
 {
     struct buf content = {0};
-    char path[REPLICA_PATH_BYTES];
-    path_of(f, path, "current");
+    char path[VFS_PATH_BYTES];
+    vfs_path(path, f->dir, "current");
     buf_put_le64(&content, number);
     enum rgkv_err err = small_file_write(f->vfs, path, buf_bytes(&content), why);
     buf_release(&content);
@@ -101,15 +84,14 @@ static enum rgkv_err remove_durably(struct vfs *v, const char *path)
 static enum rgkv_err remove_strays(struct vfs *v, const char *dir, bool (*stray)(const char *name, const void *arg), const void *arg)
 {
     struct buf names = {0};
-    char path[REPLICA_PATH_BYTES];
+    char path[VFS_PATH_BYTES];
     enum rgkv_err err = v->ops->list(v, dir, &names);
     for (size_t at = 0; !err && at < names.len;) {
         const char *name = (const char *)names.data + at;
         at += strlen(name) + 1;
         if (!stray(name, arg))
             continue;
-        int len = snprintf(path, sizeof(path), "%s/%s", dir, name);
-        ASSERT(len > 0 && (unsigned)len < sizeof(path));
+        vfs_path(path, dir, name);
         err = remove_durably(v, path);
     }
     buf_release(&names);
@@ -137,39 +119,39 @@ static enum rgkv_err make_dir(struct vfs *v, const char *dir)
 enum rgkv_err replica_files_prepare(struct vfs *v, const char *dir, struct buf *why)
 {
     enum rgkv_err err = make_dir(v, dir);
-    return explain(v, err ? err : remove_strays(v, dir, is_dead, NULL), why);
+    return vfs_explain(v, err ? err : remove_strays(v, dir, is_dead, NULL), why);
 }
 
 /* ---- open, close ---- */
 
 static enum rgkv_err open_table(struct replica_files *f, uint64_t number, struct table **ret_t, struct buf *why)
 {
-    char path[REPLICA_PATH_BYTES];
+    char path[VFS_PATH_BYTES];
     table_path(f, path, number);
     enum rgkv_err err = table_rocks_open(path, f->shared, ret_t, why);
-    return err ? err : explain(f->vfs, vfs_sync_parent(f->vfs, path), why);
+    return err ? err : vfs_explain(f->vfs, vfs_sync_parent(f->vfs, path), why);
 }
 
 static enum rgkv_err open_dir(struct replica_files *f, struct buf *why)
 {
     char keep[32];
-    enum rgkv_err err = explain(f->vfs, make_dir(f->vfs, f->dir), why);
+    enum rgkv_err err = vfs_explain(f->vfs, make_dir(f->vfs, f->dir), why);
     if (!err)
         err = read_number(f, why);
     if (err)
         return err;
     snprintf(keep, sizeof(keep), "table.%llu", (unsigned long long)f->number);
     err = f->vfs->ops->sync_dir(f->vfs, f->dir); /* who wrote the pointer may have ended before it was durable: the table before goes only then */
-    return explain(f->vfs, err ? err : remove_strays(f->vfs, f->dir, other_table, keep), why);
+    return vfs_explain(f->vfs, err ? err : remove_strays(f->vfs, f->dir, other_table, keep), why);
 }
 
 enum rgkv_err replica_files_open(struct replica_files *f, struct wal_recovered *ret_recovered, struct buf *why)
 {
-    char path[REPLICA_PATH_BYTES];
+    char path[VFS_PATH_BYTES];
     enum rgkv_err err = open_dir(f, why);
     if (err)
         return err;
-    path_of(f, path, "wal");
+    vfs_path(path, f->dir, "wal");
     struct wal_recovered recovered = {0};
     /* The table first: of a long log only what it lacks is wanted in memory. Beside a log that is missing nothing is made. */
     if (wal_exists(f->vfs, path))
@@ -220,21 +202,20 @@ enum rgkv_err replica_files_delete(struct replica_files *f, struct buf *why)
     struct buf dead = {0};
     replica_files_close(f);
     buf_printf(&dead, "%s" REPLICA_DEAD, f->dir);
-    buf_put_u8(&dead, 0);
-    enum rgkv_err err = bury(f, (const char *)dead.data);
+    enum rgkv_err err = bury(f, buf_string(&dead));
     buf_release(&dead);
-    return explain(f->vfs, err == RGKV_NOT_FOUND ? RGKV_OK : err, why);
+    return vfs_explain(f->vfs, err == RGKV_NOT_FOUND ? RGKV_OK : err, why);
 }
 
 /* ---- a snapshot comes in ---- */
 
 enum rgkv_err replica_files_discard(struct replica_files *f, struct buf *why)
 {
-    char path[REPLICA_PATH_BYTES];
+    char path[VFS_PATH_BYTES];
     table_free(f->incoming);
     f->incoming = NULL;
     table_path(f, path, f->number + 1);
-    return explain(f->vfs, f->vfs->ops->remove_tree(f->vfs, path), why);
+    return vfs_explain(f->vfs, f->vfs->ops->remove_tree(f->vfs, path), why);
 }
 
 enum rgkv_err replica_files_incoming(struct replica_files *f, struct buf *why)
@@ -283,11 +264,11 @@ enum rgkv_err replica_files_install(struct replica_files *f, uint64_t index, uin
 
 enum rgkv_err replica_files_retire(struct replica_files *f, struct buf *why)
 {
-    char path[REPLICA_PATH_BYTES];
+    char path[VFS_PATH_BYTES];
     if (!f->old)
         return RGKV_OK;
     table_free(f->old);
     f->old = NULL;
     table_path(f, path, f->number - 1);
-    return explain(f->vfs, f->vfs->ops->remove_tree(f->vfs, path), why);
+    return vfs_explain(f->vfs, f->vfs->ops->remove_tree(f->vfs, path), why);
 }

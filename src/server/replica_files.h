@@ -17,14 +17,13 @@
 #include "store/table_rocks.h"
 #include "store/wal.h"
 
-#define REPLICA_PATH_BYTES 4096u
 #define REPLICA_DEAD ".dead"
 
 struct replica_files {
     struct vfs *vfs;
     struct table_rocks_shared *shared;
     struct wal_identity identity;
-    char dir[REPLICA_PATH_BYTES];
+    char dir[VFS_PATH_BYTES];
     uint64_t segment_bytes;         /* of the log; 0: its default */
     bool blank;                     /* it has promised nothing yet: a missing log is a new one */
     struct wal *wal;                /* these: NULL or 0 until opened */

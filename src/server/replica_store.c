@@ -399,17 +399,16 @@ void replica_stores_sweep(struct replica_stores *s, uint64_t now_us)
 }
 
 void replica_stores_memory(const struct replica_stores *s, struct table_rocks_memory *ret_m) { table_rocks_memory(s->shared, ret_m); }
-bool replica_stores_idle(const struct replica_stores *s) { return s->n_jobs == 0; }
 
 static void trims_end_work(struct disk_job *d)
 {
-    struct replica_stores *s = (struct replica_stores *)((char *)d - offsetof(struct replica_stores, trims_end));
+    struct replica_stores *s = CONTAINER_OF(d, replica_stores, trims_end);
     table_rocks_trims_end(s->shared);
 }
 
 static void trims_end_done(struct disk_job *d)
 {
-    struct replica_stores *s = (struct replica_stores *)((char *)d - offsetof(struct replica_stores, trims_end));
+    struct replica_stores *s = CONTAINER_OF(d, replica_stores, trims_end);
     s->n_jobs--;
 }
 
@@ -427,7 +426,7 @@ void replica_stores_free(struct replica_stores *s)
 {
     if (!s)
         return;
-    ASSERT(replica_stores_idle(s));
+    ASSERT(s->n_jobs == 0);
     struct store *t, *next;
     HASH_ITER(hh, s->by_replica, t, next)
         store_free(t);

@@ -32,7 +32,6 @@ MUST_USE enum rgkv_err replica_stores_new(const struct replica_stores_options *o
 bool replica_stores_effect(struct replica_stores *s, struct node_effect *e);
 void replica_stores_sweep(struct replica_stores *s, uint64_t now_us); /* now and then: what waits for space, what is gone */
 void replica_stores_memory(const struct replica_stores *s, struct table_rocks_memory *ret_m); /* blocks; on any thread */
-bool replica_stores_idle(const struct replica_stores *s);
 /* Nothing is stepped any more; what runs is finished in the background (uv_run waits for it). */
 void replica_stores_close(struct replica_stores *s);
 void replica_stores_free(struct replica_stores *s); /* idle; closes logs and tables; after node_free */

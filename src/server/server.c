@@ -1,6 +1,5 @@
 #include "server/server.h"
 
-#include <stdio.h>
 #include <unistd.h>
 
 #include "loop/clock.h"
@@ -20,7 +19,6 @@
 #define STALL_TOLD_US 200000u /* a heartbeat or four that did not go out */
 #define SEGMENT_BYTES_MIN (16u << 10)
 #define SEGMENT_BYTES_MAX (16u << 20)
-#define PATH_BYTES 4096u
 
 struct server {
     uv_loop_t *loop;
@@ -202,17 +200,11 @@ static void on_connection(uv_stream_t *listener, int status)
 
 /* ---- the data directory ---- */
 
-static void path_of(char path[static PATH_BYTES], const char *dir, const char *name)
-{
-    int len = snprintf(path, PATH_BYTES, "%s/%s", dir, name);
-    ASSERT(len > 0 && (unsigned)len < PATH_BYTES);
-}
-
 enum rgkv_err server_manifest_load(struct vfs *v, const char *data_dir, struct manifest *ret_m, struct buf *why)
 {
-    char path[PATH_BYTES];
+    char path[VFS_PATH_BYTES];
     struct buf content = {0};
-    path_of(path, data_dir, "manifest");
+    vfs_path(path, data_dir, "manifest");
     enum rgkv_err err = small_file_read(v, path, &content, why);
     if (!err && (err = manifest_decode(buf_bytes(&content), ret_m)))
         buf_printf(why, err == RGKV_RANGE ? "%s is of a newer release: this cluster has been upgraded, and older releases cannot read its data any more"
@@ -223,9 +215,9 @@ enum rgkv_err server_manifest_load(struct vfs *v, const char *data_dir, struct m
 
 static void save_work(struct disk_job *j)
 {
-    struct server *s = (struct server *)((char *)j - offsetof(struct server, save));
-    char path[PATH_BYTES];
-    path_of(path, s->data_dir, "manifest");
+    struct server *s = CONTAINER_OF(j, server, save);
+    char path[VFS_PATH_BYTES];
+    vfs_path(path, s->data_dir, "manifest");
     buf_clear(&s->save_why);
     s->save_err = small_file_write(s->vfs, path, buf_bytes(&s->manifest), &s->save_why);
     buf_put_u8(&s->save_why, 0);
@@ -233,7 +225,7 @@ static void save_work(struct disk_job *j)
 
 static void save_done(struct disk_job *j)
 {
-    struct server *s = (struct server *)((char *)j - offsetof(struct server, save));
+    struct server *s = CONTAINER_OF(j, server, save);
     s->save_runs = false;
     if (s->save_err == RGKV_NO_SPACE && !s->closing) {
         if (!s->save_waits)
@@ -261,14 +253,14 @@ static void save_manifest(struct server *s, const struct manifest *m)
 /* Tables tell their memory under locks that their own threads hold meanwhile: not for the loop to wait for. */
 static void look_work(struct disk_job *j)
 {
-    struct server *s = (struct server *)((char *)j - offsetof(struct server, look));
+    struct server *s = CONTAINER_OF(j, server, look);
     replica_stores_memory(s->stores, &s->memory_seen);
     s->space_err = s->vfs->ops->free_space(s->vfs, s->data_dir, &s->space_free, &s->space_total);
 }
 
 static void look_done(struct disk_job *j)
 {
-    struct server *s = (struct server *)((char *)j - offsetof(struct server, look));
+    struct server *s = CONTAINER_OF(j, server, look);
     s->looking = false;
     s->memory = s->memory_seen;
     if (!s->space_err)
@@ -460,8 +452,8 @@ static uint64_t segment_bytes(int64_t snapshot_bytes)
 
 static enum rgkv_err start_stores(struct server *s, const struct server_options *o, struct buf *why)
 {
-    char dir[PATH_BYTES];
-    path_of(dir, s->data_dir, "replicas");
+    char dir[VFS_PATH_BYTES];
+    vfs_path(dir, s->data_dir, "replicas");
     return replica_stores_new(&(struct replica_stores_options){.pool = s->pool, .vfs = s->vfs, .dir = dir,
         .table_budget_bytes = o->table_budget_bytes, .compaction_nice = o->compaction_nice,
         .segment_bytes = segment_bytes(o->node.snapshot_bytes), .step = on_stored,
@@ -483,11 +475,11 @@ static enum rgkv_err start_listener(struct server *s, const struct server_option
 /* The controllers that the node knows, or was told. */
 static void start_keys(struct server *s, const struct server_options *o)
 {
-    char key[PATH_BYTES];
+    char key[VFS_PATH_BYTES];
     const struct manifest *m = o->node.manifest;
     struct key_list_options k = {.loop = s->loop, .conns = s->conns, .client = {.key = key, .n_controllers = o->node.n_controllers},
                                  .renewed = on_renewed, .arg = s};
-    path_of(key, s->data_dir, "key");
+    vfs_path(key, s->data_dir, "key");
     memcpy(k.client.controllers, o->node.controllers, sizeof(k.client.controllers));
     if (m->n_controllers) {
         k.client.n_controllers = m->n_controllers;

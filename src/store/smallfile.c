@@ -58,8 +58,7 @@ enum rgkv_err small_file_write(struct vfs *v, const char *path, struct bytes con
     struct buf image = {0}, temporary = {0};
     encode(content, &image);
     buf_printf(&temporary, "%s.tmp", path);
-    buf_put_u8(&temporary, 0);
-    enum rgkv_err err = replace(v, (const char *)temporary.data, path, buf_bytes(&image), why);
+    enum rgkv_err err = replace(v, buf_string(&temporary), path, buf_bytes(&image), why);
     buf_release(&image);
     buf_release(&temporary);
     return err;

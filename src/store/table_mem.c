@@ -267,10 +267,7 @@ static void mem_snapshot_free(struct table *t, struct table_snapshot *s)
 
 static void iter_push(struct table_iter *i, const struct node *n)
 {
-    if (i->n == i->cap) {
-        i->cap = i->cap ? i->cap * 2 : 32;
-        i->path = mem_realloc(i->path, i->cap * sizeof(*i->path));
-    }
+    ARRAY_RESERVE_ONE(i->path, i->n, i->cap);
     i->path[i->n++] = n;
 }
 

@@ -1,5 +1,20 @@
 #include "store/vfs.h"
 
+#include <stdio.h>
+
+void vfs_path(char path[static VFS_PATH_BYTES], const char *dir, const char *name)
+{
+    int len = snprintf(path, VFS_PATH_BYTES, "%s/%s", dir, name);
+    ASSERT(len > 0 && (unsigned)len < VFS_PATH_BYTES);
+}
+
+enum rgkv_err vfs_explain(struct vfs *v, enum rgkv_err err, struct buf *why)
+{
+    if (err && why->len == 0)
+        buf_printf(why, "%s", v->ops->error(v));
+    return err;
+}
+
 /* As dirname(3): slashes at the end name nothing. */
 static void parent_of(const char *path, struct buf *ret_parent)
 {

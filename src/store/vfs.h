@@ -8,6 +8,8 @@
 
 #include "base/bytes.h"
 
+#define VFS_PATH_BYTES 4096u
+
 struct vfs;
 struct vfs_file;
 
@@ -36,6 +38,9 @@ struct vfs {
     const struct vfs_ops *ops;
 };
 
+void vfs_path(char path[static VFS_PATH_BYTES], const char *dir, const char *name); /* "dir/name", which must fit */
+/* Returns `err`. An error gets the sentence of the vfs, unless a module above it has written its own. */
+enum rgkv_err vfs_explain(struct vfs *v, enum rgkv_err err, struct buf *why);
 /* Makes the directory entry of `path` durable: sync_dir of the directory that it is in. */
 MUST_USE enum rgkv_err vfs_sync_parent(struct vfs *v, const char *path);
 /* Creates a file for sure: one that an earlier crash left under that name is removed first. */

@@ -62,12 +62,6 @@ void wal_batch_add(struct wal_batch *b, const struct raft_entry *entries, unsign
     b->must_sync |= must_sync;
 }
 
-void wal_batch_clear(struct wal_batch *b)
-{
-    batch_cut(b, 0);
-    *b = (struct wal_batch){.entries = b->entries, .cap_entries = b->cap_entries};
-}
-
 void wal_batch_release(struct wal_batch *b)
 {
     batch_cut(b, 0);

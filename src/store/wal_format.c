@@ -4,24 +4,10 @@
 #define SEGMENT_MAGIC "RGKVWAL1"
 #define BATCH_MAGIC 0xb7a1c4e85d92f30bull
 
-static void put_le32(uint8_t *to, uint32_t v)
-{
-    for (unsigned i = 0; i < 4; i++)
-        to[i] = (uint8_t)(v >> (8 * i));
-}
-
-static void put_le64(uint8_t *to, uint64_t v)
-{
-    put_le32(to, (uint32_t)v);
-    put_le32(to + 4, (uint32_t)(v >> 32));
-}
-
-static uint32_t get_le32(const uint8_t *from)
-{
-    return (uint32_t)from[0] | (uint32_t)from[1] << 8 | (uint32_t)from[2] << 16 | (uint32_t)from[3] << 24;
-}
-
-static uint64_t get_le64(const uint8_t *from) { return get_le32(from) | (uint64_t)get_le32(from + 4) << 32; }
+static void put_le32(uint8_t *to, uint32_t v) { le_write(to, v, 4); }
+static void put_le64(uint8_t *to, uint64_t v) { le_write(to, v, 8); }
+static uint32_t get_le32(const uint8_t *from) { return (uint32_t)le_read(from, 4); }
+static uint64_t get_le64(const uint8_t *from) { return le_read(from, 8); }
 
 static bool all_zero(struct bytes b)
 {

@@ -46,8 +46,7 @@ struct wal {
 
 static inline struct wal_segment *wal_last_segment(struct wal *w) { return &w->segments[w->n_segments - 1]; }
 
-/* "<dir>/<name>", with its NUL, in *out (cleared first). */
-const char *wal_path(const struct wal *w, const char *name, struct buf *out);
+/* The path of a segment, with its NUL, in *out (cleared first). */
 const char *wal_segment_path(const struct wal *w, uint64_t number, struct buf *out);
 void wal_segments_push(struct wal *w, const struct wal_segment *s);
 void wal_bytes_add(struct wal *w, uint64_t bytes);

@@ -40,8 +40,7 @@ static enum rgkv_err io_failed(struct recovery *r, enum rgkv_err err)
 
 static enum rgkv_err damaged(struct recovery *r, uint64_t offset, const char *what)
 {
-    buf_printf(r->why, "%s is damaged at offset %" PRIu64 ": %s; " WAY_OUT, r->path, offset, what);
-    return RGKV_DAMAGED;
+    return FAILURE(r->why, RGKV_DAMAGED, "%s is damaged at offset %" PRIu64 ": %s; " WAY_OUT, r->path, offset, what);
 }
 
 static bool parse_name(const char *name, uint64_t *ret_number)
@@ -83,20 +82,16 @@ bool wal_exists(struct vfs *v, const char *dir)
 static enum rgkv_err header_of(struct recovery *r, uint64_t number, struct wal_segment_header *ret_h, uint64_t *ret_seed)
 {
     enum rgkv_err err = wal_segment_header_decode(buf_bytes(&r->file), ret_h, ret_seed);
-    if (err == RGKV_PROTOCOL) {
-        buf_printf(r->why, "%s was written by another version of this program", r->path);
-        return RGKV_DAMAGED;
-    }
+    if (err == RGKV_PROTOCOL)
+        return FAILURE(r->why, RGKV_DAMAGED, "%s was written by another version of this program", r->path);
     if (err || ret_h->number != number || ret_h->oldest_needed > number)
         return damaged(r, 0, "its header is not valid");
     const struct wal_identity *ours = &r->w->id, *found = &ret_h->id;
-    if (memcmp(ours, found, sizeof(*ours)) != 0) {
-        buf_printf(r->why, "%s belongs to cluster %016" PRIx64 ", group %" PRIu64 ", incarnation %" PRIu64 ", member %016" PRIx64
-                   ", not to cluster %016" PRIx64 ", group %" PRIu64 ", incarnation %" PRIu64 ", member %016" PRIx64,
-                   r->path, found->cluster, found->group, found->incarnation, found->member,
-                   ours->cluster, ours->group, ours->incarnation, ours->member);
-        return RGKV_CONFLICT;
-    }
+    if (memcmp(ours, found, sizeof(*ours)) != 0)
+        return FAILURE(r->why, RGKV_CONFLICT, "%s belongs to cluster %016" PRIx64 ", group %" PRIu64 ", incarnation %" PRIu64 ", member %016" PRIx64
+                       ", not to cluster %016" PRIx64 ", group %" PRIu64 ", incarnation %" PRIu64 ", member %016" PRIx64,
+                       r->path, found->cluster, found->group, found->incarnation, found->member,
+                       ours->cluster, ours->group, ours->incarnation, ours->member);
     return RGKV_OK;
 }
 
@@ -134,8 +129,7 @@ static enum rgkv_err check_none_missing(struct recovery *r, uint64_t oldest)
     for (size_t i = 0; i < r->n_numbers; i++) {
         if (r->numbers[i] == oldest + i)
             continue;
-        buf_printf(r->why, "%s is missing; " WAY_OUT, wal_segment_path(r->w, oldest + i, &r->path_text));
-        return RGKV_DAMAGED;
+        return FAILURE(r->why, RGKV_DAMAGED, "%s is missing; " WAY_OUT, wal_segment_path(r->w, oldest + i, &r->path_text));
     }
     return RGKV_OK;
 }
@@ -172,10 +166,7 @@ static void push_entry(struct recovery *r, const struct wal_record *record)
 {
     if (record->index <= given_after(r))
         return;
-    if (r->n_entries == r->cap_entries) {
-        r->cap_entries = r->cap_entries ? r->cap_entries * 2 : 256;
-        r->entries = mem_realloc(r->entries, r->cap_entries * sizeof(*r->entries));
-    }
+    ARRAY_RESERVE_ONE(r->entries, r->n_entries, r->cap_entries);
     r->entries[r->n_entries++] = (struct raft_entry){
         .index = record->index, .term = record->term, .kind = record->kind,
         .payload = record->kind == RAFT_NOOP ? NULL : blob_new(record->payload)};

@@ -6,28 +6,23 @@
 
 #include <inttypes.h>
 
-const char *wal_path(const struct wal *w, const char *name, struct buf *out)
+static const char *wal_path(const struct wal *w, const char *name, struct buf *out)
 {
     buf_clear(out);
     buf_printf(out, "%s/%s", w->dir, name);
-    buf_put_u8(out, 0);
-    return (const char *)out->data;
+    return buf_string(out);
 }
 
 const char *wal_segment_path(const struct wal *w, uint64_t number, struct buf *out)
 {
     buf_clear(out);
     buf_printf(out, "%s/%016" PRIx64 ".wal", w->dir, number);
-    buf_put_u8(out, 0);
-    return (const char *)out->data;
+    return buf_string(out);
 }
 
 void wal_segments_push(struct wal *w, const struct wal_segment *s)
 {
-    if (w->n_segments == w->cap_segments) {
-        w->cap_segments = w->cap_segments ? w->cap_segments * 2 : 8;
-        w->segments = mem_realloc(w->segments, w->cap_segments * sizeof(*w->segments));
-    }
+    ARRAY_RESERVE_ONE(w->segments, w->n_segments, w->cap_segments);
     w->segments[w->n_segments++] = *s;
     wal_bytes_add(w, s->bytes);
 }

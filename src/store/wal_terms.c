@@ -2,10 +2,7 @@
 
 static void push(struct wal_terms *t, uint64_t first_index, uint64_t term)
 {
-    if (t->n == t->cap) {
-        t->cap = t->cap ? t->cap * 2 : 8;
-        t->runs = mem_realloc(t->runs, t->cap * sizeof(*t->runs));
-    }
+    ARRAY_RESERVE_ONE(t->runs, t->n, t->cap);
     t->runs[t->n++] = (struct wal_term_run){first_index, term};
 }
 

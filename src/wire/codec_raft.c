@@ -8,7 +8,7 @@
 #define ENVELOPE_NUMBERS 4
 #define RAFT_MESSAGE_NUMBERS 10
 enum { TABLE_ENTRIES };
-enum { FLAG_REJECTED = 1, FLAG_TRANSFER = 2, FLAGS_ALL = 3, FLAG_BITS = 2 };
+enum { FLAG_REJECTED = 1, FLAG_TRANSFER = 2, FLAG_BITS = 2 };
 
 static void put_envelope(struct body_out *o, const struct msg_envelope *e)
 {

@@ -7,15 +7,6 @@
 
 static const uint8_t magic[4] = {'R', 'G', 'K', 'V'};
 
-static uint64_t le_read(const uint8_t *from, unsigned bytes)
-{
-    uint64_t v = 0;
-    memcpy(&v, from, bytes);
-    return le64toh(v);
-}
-
-static void le_write(uint8_t *to, uint64_t v, unsigned bytes) { memcpy(to, &(uint64_t){htole64(v)}, bytes); }
-
 enum rgkv_err frame_header_read(const uint8_t bytes[FRAME_HEADER_BYTES], struct frame_header *ret_h)
 {
     struct frame_header h = {

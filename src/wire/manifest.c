@@ -33,12 +33,6 @@ static uint64_t manifest_checksum(struct bytes file)
     return hash64_seeded(bytes_from(file, HEADER_BYTES), seed);
 }
 
-static void le_write(uint8_t *to, uint64_t v, unsigned bytes)
-{
-    for (unsigned i = 0; i < bytes; i++)
-        to[i] = (uint8_t)(v >> (8 * i));
-}
-
 /* ---- out ---- */
 
 static void manifest_rows(const struct manifest *m, unsigned ret_rows[SHAPE_TABLES_MAX])

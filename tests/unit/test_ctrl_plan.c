@@ -1,7 +1,7 @@
 /* What the controller's leader proposes, from reports that the tests make up. */
 #include "tests/unit/unit.h"
 
-#include "ctrl/plan/plan.h"
+#include "ctrl/plan/plan_state.h"
 #include "ctrl/text/text.h"
 #include "tests/unit/ctrl_world.h"
 
@@ -833,7 +833,6 @@ static void a_node_of_an_older_format_is_bound_no_more(void **state)
 static void reports_beyond_the_limits_are_ignored(void **state)
 {
     struct stage st;
-    uint64_t age;
     stage_init(&st, 1);
     struct ctrl_report_replica *replicas = mem_zalloc((REPLICAS_MAX + 1) * sizeof(*replicas));
     struct ctrl_report r = {.node = 5, .n_replicas = REPLICAS_MAX + 1, .replicas = replicas};
@@ -841,24 +840,23 @@ static void reports_beyond_the_limits_are_ignored(void **state)
     r.n_replicas = 0;
     r.node = 0;
     ctrl_plan_report(st.p, &r, st.now_us);
-    assert_null(ctrl_plan_node(st.p, 0, st.now_us, &age));
+    assert_int_equal(st.p->n_nodes, 0);
     r.node = 5;
     strcpy(r.version, "1\nrgkv_node_up{node=\"x\"} 1"); /* would be a line of the metrics */
     ctrl_plan_report(st.p, &r, st.now_us);
     strcpy(r.version, "1.0~rc1+x");
     strcpy(r.addr, "h\":1");
     ctrl_plan_report(st.p, &r, st.now_us);
-    assert_null(ctrl_plan_node(st.p, 0, st.now_us, &age));
+    assert_int_equal(st.p->n_nodes, 0);
     memset(r.addr, 'x', sizeof(r.addr));
     for (r.node = 1; r.node <= NODES_MAX + 5; r.node++)
         ctrl_plan_report(st.p, &r, st.now_us);
-    assert_non_null(ctrl_plan_node(st.p, NODES_MAX - 1, st.now_us, &age));
-    assert_null(ctrl_plan_node(st.p, NODES_MAX, st.now_us, &age));
+    assert_int_equal(st.p->n_nodes, NODES_MAX);
     st.now_us += 61 * S;
     r.node = 5000;
     ctrl_plan_report(st.p, &r, st.now_us);
-    assert_int_equal(ctrl_plan_node(st.p, NODES_MAX - 1, st.now_us, &age)->node, 5000);
-    assert_int_equal(age, 0);
+    assert_int_equal(st.p->nodes[NODES_MAX - 1].report.node, 5000);
+    assert_int_equal(st.p->nodes[NODES_MAX - 1].received_us, st.now_us);
     mem_free(replicas);
     stage_release(&st);
 }

@@ -1,6 +1,7 @@
 /* What is printed for those who watch: events from two placements, metrics from reports, what a group holds. */
 #include "tests/unit/unit.h"
 
+#include "ctrl/plan/plan_state.h"
 #include "ctrl/text/text.h"
 #include "tests/unit/ctrl_world.h"
 
@@ -204,10 +205,9 @@ static void a_report_with_more_rows_than_the_limit_is_ignored(void **state)
 {
     struct reported t;
     reported_init(&t);
-    uint64_t age;
     t.report.n_metrics = METRICS_PER_REPORT_MAX + 1; /* that there are no rows must not be looked at */
     ctrl_plan_report(t.p, &t.report, 10);
-    assert_null(ctrl_plan_node(t.p, 0, 11, &age));
+    assert_int_equal(t.p->n_nodes, 0);
     reported_release(&t);
 }
 

@@ -264,7 +264,7 @@ static void commit_alone_costs_no_sync_and_travels_with_the_next_batch(void **st
     wal_batch_add(&b, NULL, 0, &w->model.hard_state, false);
     must(wal_commit(w->wal, &b));
     assert_int_equal(vfs_mem_syncs(w->vfs), syncs);
-    wal_batch_clear(&b);
+    wal_batch_release(&b);
     wal_model_append(&w->model, &b, 11, 1, 1);
     must(wal_commit(w->wal, &b));
     assert_int_equal(vfs_mem_syncs(w->vfs), syncs + 1);

@@ -74,7 +74,5 @@ bool ctrl_plan_member(const struct ctrl_plan *p, const struct ctrl_view *v, uint
 bool ctrl_plan_settled_in(const struct ctrl_plan *p, uint64_t now_us);
 /* Does a leader of the group answer? */
 bool ctrl_plan_led(const struct ctrl_plan *p, const struct ctrl *c, uint64_t gid, uint64_t now_us);
-/* A node's newest report (NULL: none) and its age; for status texts. `i` from 0. */
-const struct ctrl_report *ctrl_plan_node(const struct ctrl_plan *p, unsigned i, uint64_t now_us, uint64_t *ret_age_us);
 
 #endif

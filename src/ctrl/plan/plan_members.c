@@ -28,20 +28,13 @@ static void settle(struct plan_round *r, const struct ctrl_group *g, const struc
         plan_ask(r, &k);
 }
 
-static bool is_replaced(const struct ctrl_group *g, uint64_t id)
-{
-    for (unsigned i = 0; i < g->n; i++)
-        if (g->members[i].replaces == id)
-            return true;
-    return false;
-}
-
 /* Somebody must lead the group, or the new member would wait for it and be in the way. */
 static void renew_group(struct plan_round *r, const struct ctrl_group *g, const struct plan_leader *l)
 {
     for (unsigned i = 0; l->replica && r->v->format >= FORMAT_BOOT_EPOCHS && i < g->n; i++) {
         const struct ctrl_member *m = &g->members[i];
-        if (m->state != CTRL_MEMBER_LEAVING && plan_is_old(plan_node_fresh(r->p, m->node, r->now_us), g, m->id) && !is_replaced(g, m->id))
+        if (m->state != CTRL_MEMBER_LEAVING && plan_is_old(plan_node_fresh(r->p, m->node, r->now_us), g, m->id) &&
+            !ctrl_member_successor(g->members, g->n, m->id))
             plan_ask(r, &(struct ctrl_command){.op = CTRL_RENEW, .gid = g->gid, .incarnation = g->incarnation, .member = m->id});
     }
 }

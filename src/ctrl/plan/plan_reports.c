@@ -78,15 +78,7 @@ static uint32_t format_told(const struct plan_node *n)
 
 static unsigned node_at(const struct ctrl_plan *p, uint64_t id)
 {
-    unsigned low = 0, high = p->n_nodes;
-    while (low < high) {
-        unsigned middle = low + (high - low) / 2;
-        if (p->nodes[middle].report.node < id)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
+    return array_search(p->nodes, p->n_nodes, sizeof(*p->nodes), offsetof(struct plan_node, report.node), id);
 }
 
 static void make_room(struct ctrl_plan *p, uint64_t now_us)
@@ -124,14 +116,6 @@ void ctrl_plan_report(struct ctrl_plan *p, const struct ctrl_report *r, uint64_t
     report_copy(r, &n->report);
     n->format = format_told(n);
     n->received_us = now_us;
-}
-
-const struct ctrl_report *ctrl_plan_node(const struct ctrl_plan *p, unsigned i, uint64_t now_us, uint64_t *ret_age_us)
-{
-    if (i >= p->n_nodes)
-        return NULL;
-    *ret_age_us = now_us - MIN(now_us, p->nodes[i].received_us);
-    return &p->nodes[i].report;
 }
 
 struct ctrl_plan *ctrl_plan_new(uint64_t now_us)

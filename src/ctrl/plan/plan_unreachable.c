@@ -1,6 +1,5 @@
 /* Unreachable nodes. The controller logs when a node falls silent and when it returns, so that every later leader knows
  * the length of the outage. */
-#include "ctrl/array.h"
 #include "ctrl/plan/plan_state.h"
 
 void ctrl_plan_time(struct ctrl_plan *p, uint64_t time_us, uint64_t now_us) { p->time_ahead_us = time_us - now_us; }

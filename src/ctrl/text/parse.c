@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #define SAY(why, ...) ((why) ? buf_printf((why), __VA_ARGS__) : (void)0)
+#define INVALID(why, ...) (SAY(why, __VA_ARGS__), RGKV_INVALID)
 
 enum parse {
     PARSE_OK,
@@ -15,21 +16,8 @@ enum parse {
 
 /* ---- words ---- */
 
-static bool is_blank(uint8_t c) { return c == ' ' || c == '\t' || c == '\r' || c == ','; }
-static bool is_space(uint8_t c) { return is_blank(c) || c == '\n'; }
-
-/* The next word, or an empty view at the end of the text. */
-static struct bytes word_next(struct bytes *rest, bool (*separates)(uint8_t))
-{
-    while (rest->len && separates(rest->data[0]))
-        *rest = bytes_from(*rest, 1);
-    size_t len = 0;
-    while (len < rest->len && !separates(rest->data[len]))
-        len++;
-    struct bytes word = bytes_first(*rest, len);
-    *rest = bytes_from(*rest, len);
-    return word;
-}
+#define BLANKS " \t\r,"
+#define SPACES BLANKS "\n"
 
 static struct bytes line_next(struct bytes *rest)
 {
@@ -43,7 +31,7 @@ static struct bytes line_next(struct bytes *rest)
 static bool is_text(struct bytes text)
 {
     for (size_t i = 0; i < text.len; i++)
-        if (text.data[i] >= 127 || (text.data[i] < ' ' && !is_space(text.data[i])))
+        if (text.data[i] >= 127 || (text.data[i] < ' ' && !memchr(SPACES, text.data[i], strlen(SPACES))))
             return false;
     return true;
 }
@@ -52,8 +40,7 @@ static enum rgkv_err text_check(struct bytes text, struct buf *why)
 {
     if (is_text(text))
         return RGKV_OK;
-    SAY(why, "only plain text is taken here");
-    return RGKV_INVALID;
+    return INVALID(why, "only plain text is taken here");
 }
 
 static enum parse number_parse(struct bytes word, uint64_t *ret_v)
@@ -95,11 +82,10 @@ static enum rgkv_err number_take(struct bytes word, const char *what, uint64_t m
 
 static enum rgkv_err end_take(struct bytes rest, struct buf *why)
 {
-    struct bytes word = word_next(&rest, is_space);
+    struct bytes word = bytes_take_word(&rest, SPACES);
     if (word.len == 0)
         return RGKV_OK;
-    SAY(why, "'%.*s' is one word too many", (int)MIN(word.len, 32u), (const char *)word.data);
-    return RGKV_INVALID;
+    return INVALID(why, "'%.*s' is one word too many", (int)MIN(word.len, 32u), (const char *)word.data);
 }
 
 /* ---- addresses ---- */
@@ -222,17 +208,13 @@ enum rgkv_err ctrl_parse_addrs(struct bytes text, char addrs[][ADDR_BYTES_MAX], 
     unsigned n = 0;
     enum rgkv_err err = text_check(text, why);
     struct bytes word;
-    while (!err && (word = word_next(&text, is_space)).len) {
-        if (n == max) {
-            SAY(why, "more than %u addresses", max);
-            return RGKV_INVALID;
-        }
+    while (!err && (word = bytes_take_word(&text, SPACES)).len) {
+        if (n == max)
+            return INVALID(why, "more than %u addresses", max);
         err = ctrl_parse_addr(word, addrs[n++], why);
     }
-    if (!err && n == 0) {
-        SAY(why, "there is no address");
-        err = RGKV_INVALID;
-    }
+    if (!err && n == 0)
+        err = INVALID(why, "there is no address");
     if (!err)
         *ret_n = n;
     return err;
@@ -243,9 +225,9 @@ enum rgkv_err ctrl_parse_addrs(struct bytes text, char addrs[][ADDR_BYTES_MAX], 
 /* "group" in front is what the config's text has; a colon behind it is a habit. */
 static struct bytes gid_word(struct bytes *line)
 {
-    struct bytes word = word_next(line, is_blank);
+    struct bytes word = bytes_take_word(line, BLANKS);
     if (bytes_eq(word, bytes_str("group")))
-        word = word_next(line, is_blank);
+        word = bytes_take_word(line, BLANKS);
     return word.len > 1 && word.data[word.len - 1] == ':' ? bytes_first(word, word.len - 1) : word;
 }
 
@@ -254,30 +236,24 @@ static enum rgkv_err join_line(struct bytes line, struct ctrl_join_group *ret_gr
     struct ctrl_join_group g = {0};
     enum rgkv_err err = number_take(gid_word(&line), "group id", UINT64_MAX, &g.gid, why);
     struct bytes word;
-    while (!err && (word = word_next(&line, is_blank)).len) {
-        if (g.n == MEMBERS_MAX) {
-            SAY(why, "group %lu has more than %u members", g.gid, MEMBERS_MAX);
-            return RGKV_INVALID;
-        }
+    while (!err && (word = bytes_take_word(&line, BLANKS)).len) {
+        if (g.n == MEMBERS_MAX)
+            return INVALID(why, "group %lu has more than %u members", g.gid, MEMBERS_MAX);
         err = ctrl_parse_addr(word, g.addrs[g.n++], why);
     }
-    if (!err && g.n == 0) {
-        SAY(why, "group %lu has no addresses: write %lu HOST:PORT HOST:PORT HOST:PORT", g.gid, g.gid);
-        err = RGKV_INVALID;
-    }
+    if (!err && g.n == 0)
+        err = INVALID(why, "group %lu has no addresses: write %lu HOST:PORT HOST:PORT HOST:PORT", g.gid, g.gid);
     if (!err)
         *ret_group = g;
     return err;
 }
 
-static bool line_empty(struct bytes line) { return word_next(&line, is_blank).len == 0; }
+static bool line_empty(struct bytes line) { return bytes_take_word(&line, BLANKS).len == 0; }
 
 static enum rgkv_err parse_found_some(enum rgkv_err err, unsigned n, unsigned *ret_n, struct buf *why)
 {
-    if (!err && n == 0) {
-        SAY(why, "no group is named: write GID HOST:PORT HOST:PORT");
-        err = RGKV_INVALID;
-    }
+    if (!err && n == 0)
+        err = INVALID(why, "no group is named: write GID HOST:PORT HOST:PORT");
     if (!err)
         *ret_n = n;
     return err;
@@ -291,10 +267,8 @@ enum rgkv_err ctrl_parse_join(struct bytes text, struct ctrl_join_group *groups,
         struct bytes line = line_next(&text);
         if (line_empty(line))
             continue;
-        if (n == max) {
-            SAY(why, "more than %u groups in one command", max);
-            return RGKV_INVALID;
-        }
+        if (n == max)
+            return INVALID(why, "more than %u groups in one command", max);
         err = join_line(line, &groups[n++], why);
     }
     return parse_found_some(err, n, ret_n, why);
@@ -305,11 +279,9 @@ enum rgkv_err ctrl_parse_leave(struct bytes text, uint64_t *gids, unsigned max, 
     unsigned n = 0;
     enum rgkv_err err = text_check(text, why);
     struct bytes word;
-    while (!err && (word = word_next(&text, is_space)).len) {
-        if (n == max) {
-            SAY(why, "more than %u groups in one command", max);
-            return RGKV_INVALID;
-        }
+    while (!err && (word = bytes_take_word(&text, SPACES)).len) {
+        if (n == max)
+            return INVALID(why, "more than %u groups in one command", max);
         err = number_take(word, "group id", UINT64_MAX, &gids[n++], why);
     }
     return parse_found_some(err, n, ret_n, why);
@@ -322,10 +294,8 @@ enum rgkv_err ctrl_parse_abandon(struct bytes text, uint64_t *ret_gid, struct bu
     enum rgkv_err err = ctrl_parse_leave(text, gids, ARRAY_LEN(gids), &n, why);
     if (err)
         return err;
-    if (n != 2 || gids[0] != gids[1]) {
-        SAY(why, "all files of that group would be lost: if its machines can never come back, write its id twice");
-        return RGKV_INVALID;
-    }
+    if (n != 2 || gids[0] != gids[1])
+        return INVALID(why, "all files of that group would be lost: if its machines can never come back, write its id twice");
     *ret_gid = gids[0];
     return RGKV_OK;
 }
@@ -333,8 +303,8 @@ enum rgkv_err ctrl_parse_abandon(struct bytes text, uint64_t *ret_gid, struct bu
 /* "shard" in front is what the config's text has. */
 static struct bytes shard_word(struct bytes *text)
 {
-    struct bytes word = word_next(text, is_space);
-    return bytes_eq(word, bytes_str("shard")) ? word_next(text, is_space) : word;
+    struct bytes word = bytes_take_word(text, SPACES);
+    return bytes_eq(word, bytes_str("shard")) ? bytes_take_word(text, SPACES) : word;
 }
 
 enum rgkv_err ctrl_parse_move(struct bytes text, uint32_t *ret_shard, uint64_t *ret_gid, struct buf *why)
@@ -344,7 +314,7 @@ enum rgkv_err ctrl_parse_move(struct bytes text, uint32_t *ret_shard, uint64_t *
     if (!err)
         err = number_take(shard_word(&text), "shard", UINT32_MAX, &shard, why);
     if (!err)
-        err = number_take(word_next(&text, is_space), "group id", UINT64_MAX, &gid, why);
+        err = number_take(bytes_take_word(&text, SPACES), "group id", UINT64_MAX, &gid, why);
     if (!err)
         err = end_take(text, why);
     if (err)
@@ -365,13 +335,13 @@ static enum rgkv_err member_take(struct bytes word, uint64_t *ret_member, struct
 
 static enum rgkv_err member_last(struct bytes text, uint64_t *ret_member, struct buf *why)
 {
-    enum rgkv_err err = member_take(word_next(&text, is_space), ret_member, why);
+    enum rgkv_err err = member_take(bytes_take_word(&text, SPACES), ret_member, why);
     return err ? err : end_take(text, why);
 }
 
 static enum rgkv_err addr_last(struct bytes text, char to[ADDR_BYTES_MAX], struct buf *why)
 {
-    enum rgkv_err err = ctrl_parse_addr(word_next(&text, is_space), to, why);
+    enum rgkv_err err = ctrl_parse_addr(bytes_take_word(&text, SPACES), to, why);
     return err ? err : end_take(text, why);
 }
 
@@ -379,7 +349,7 @@ enum rgkv_err ctrl_parse_member(struct bytes text, struct ctrl_command *ret_c, s
 {
     struct ctrl_command c = {.op = CTRL_ADD_MEMBER};
     enum rgkv_err err = text_check(text, why);
-    struct bytes word = err ? BYTES_EMPTY : word_next(&text, is_space);
+    struct bytes word = err ? BYTES_EMPTY : bytes_take_word(&text, SPACES);
     bool replace = bytes_eq(word, bytes_str("replace"));
     if (err)
         return err;
@@ -388,15 +358,12 @@ enum rgkv_err ctrl_parse_member(struct bytes text, struct ctrl_command *ret_c, s
         c.op = keep ? CTRL_KEEP_MEMBER : CTRL_REMOVE_MEMBER;
         err = member_last(text, &c.member, why);
     } else if (replace || bytes_eq(word, bytes_str("add"))) {
-        err = replace ? member_take(word_next(&text, is_space), &c.member, why) : RGKV_OK;
-        if (!err && replace && c.member == 0) {
-            SAY(why, "there is no member 0");
-            err = RGKV_INVALID;
-        }
+        err = replace ? member_take(bytes_take_word(&text, SPACES), &c.member, why) : RGKV_OK;
+        if (!err && replace && c.member == 0)
+            err = INVALID(why, "there is no member 0");
         err = err ? err : addr_last(text, c.addr, why);
     } else {
-        SAY(why, "write `add HOST:PORT`, `remove ID`, `keep ID` or `replace ID HOST:PORT`");
-        err = RGKV_INVALID;
+        err = INVALID(why, "write `add HOST:PORT`, `remove ID`, `keep ID` or `replace ID HOST:PORT`");
     }
     if (!err)
         *ret_c = c;
@@ -408,12 +375,12 @@ enum rgkv_err ctrl_parse_leader(struct bytes text, uint64_t *ret_member, struct 
     enum rgkv_err err = text_check(text, why);
     uint64_t member = 0;
     char addr[ADDR_BYTES_MAX];
-    struct bytes word = err ? BYTES_EMPTY : word_next(&text, is_space);
+    struct bytes word = err ? BYTES_EMPTY : bytes_take_word(&text, SPACES);
     if (bytes_eq(word, bytes_str("transfer")))
-        word = word_next(&text, is_space);
+        word = bytes_take_word(&text, SPACES);
     if (!err)
         err = member_take(word, &member, why);
-    word = err ? BYTES_EMPTY : word_next(&text, is_space);
+    word = err ? BYTES_EMPTY : bytes_take_word(&text, SPACES);
     if (word.len) /* what is read there has the address */
         err = ctrl_parse_addr(word, addr, why);
     if (!err)
@@ -427,7 +394,7 @@ enum rgkv_err ctrl_parse_query(struct bytes text, int64_t *ret_num, struct buf *
 {
     uint64_t num = 0;
     enum rgkv_err err = text_check(text, why);
-    struct bytes word = err ? BYTES_EMPTY : word_next(&text, is_space);
+    struct bytes word = err ? BYTES_EMPTY : bytes_take_word(&text, SPACES);
     bool newest = bytes_eq(word, bytes_str("-1"));
     if (!err && !newest)
         err = number_take(word, "config number", INT64_MAX, &num, why);

@@ -3,8 +3,6 @@
 #include "ctrl/plan/plan_state.h"
 #include "ctrl/text/text.h"
 
-#include <stdio.h>
-
 static void put_name(uint64_t gid, struct buf *out)
 {
     if (gid)
@@ -55,22 +53,13 @@ static void each_loss(struct loss *l, void (*print)(const struct loss *l, struct
         }
 }
 
-/* A member that is being replaced cannot be replaced again, so no command is shown for it. */
-static bool is_being_replaced(const struct ctrl_group *g, uint64_t member)
-{
-    for (unsigned i = 0; i < g->n; i++)
-        if (g->members[i].replaces == member)
-            return true;
-    return false;
-}
-
-/* Only a group with a leader can replace a member. */
+/* Only a group with a leader can replace a member, and a member that is being replaced cannot be replaced again. */
 static void print_commands(const struct loss *l, const char *before, struct buf *out)
 {
     struct ctrl_group g;
     for (unsigned i = 0; ctrl_view_group_at(l->v, i, &g); i++) {
         const struct ctrl_member *m = member_of(&g, l->node);
-        if (!m || is_being_replaced(&g, m->id) || !plan_leader(l->p, &g, l->now_us).replica)
+        if (!m || ctrl_member_successor(g.members, g.n, m->id) || !plan_leader(l->p, &g, l->now_us).replica)
             continue;
         buf_printf(out, "%secho \"replace %lu HOST:PORT\" > .ctrl/groups/", before, m->id);
         put_name(g.gid, out);

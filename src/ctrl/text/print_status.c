@@ -173,33 +173,16 @@ static unsigned members_silent(const struct ctrl_group *g, const struct ctrl_pla
     return silent;
 }
 
-/* "group 101", or "the controller". */
-static void say_group(uint64_t gid, struct buf *out)
-{
-    if (gid)
-        buf_printf(out, "group %lu", gid);
-    else
-        buf_printf(out, "the controller");
-}
-
-static const struct ctrl_member *successor(const struct ctrl_group *g, uint64_t member)
-{
-    for (unsigned i = 0; i < g->n; i++)
-        if (g->members[i].replaces == member)
-            return &g->members[i];
-    return NULL;
-}
-
 /* Members whose disk was set back to an older copy. */
 static void alarm_old(const struct ctrl_group *g, const struct ctrl_plan *p, uint64_t now_us, struct buf *out)
 {
     for (unsigned i = 0; i < g->n; i++) {
-        const struct ctrl_member *m = &g->members[i], *next = successor(g, m->id);
+        const struct ctrl_member *m = &g->members[i], *next = ctrl_member_successor(g->members, g->n, m->id);
         if (!plan_is_old(plan_node_fresh(p, m->node, now_us), g, m->id) || m->state == CTRL_MEMBER_LEAVING)
             continue;
-        buf_printf(out, "- ");
-        say_group(g->gid, out);
-        buf_printf(out, ": the disk of member %lu at %s was set back to an older copy, so it is ignored", m->id, m->addr);
+        char name[32];
+        buf_printf(out, "- %s: the disk of member %lu at %s was set back to an older copy, so it is ignored",
+                   ctrl_group_name(g->gid, name), m->id, m->addr);
         if (next)
             buf_printf(out, ", and member %lu takes its place", next->id);
         buf_printf(out, "\n");
@@ -230,9 +213,9 @@ static void progress_group(const struct ctrl_group *g, const struct ctrl_plan *p
         const struct ctrl_member *m = &g->members[i];
         if (m->state == CTRL_MEMBER_IN)
             continue;
-        buf_printf(out, "- ");
-        say_group(g->gid, out);
-        buf_printf(out, ": member %lu at %s is %s: it ", m->id, m->addr, m->state == CTRL_MEMBER_JOINING ? "joining" : "leaving");
+        char name[32];
+        buf_printf(out, "- %s: member %lu at %s is %s: it ",
+                   ctrl_group_name(g->gid, name), m->id, m->addr, m->state == CTRL_MEMBER_JOINING ? "joining" : "leaving");
         ctrl_print_progress(m, plan_member(&l, m->id), l.replica != NULL, out);
         buf_printf(out, "\n");
     }
