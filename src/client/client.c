@@ -86,7 +86,7 @@ uint64_t client_submit(struct client *c, const struct client_request *q, uint64_
     c->stats.submitted++;
     c->stats.inflight++;
     request_wake_at(c, r, UINT64_MAX);
-    retry_start(c, r);
+    view_start(c, r);
     return id;
 }
 

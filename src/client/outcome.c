@@ -2,6 +2,29 @@
 #include "base/mutant.h"
 #include "client/engine.h"
 
+static void count_outcome(struct client *c, enum rgkv_err err, bool answered)
+{
+    c->stats.inflight--;
+    if (answered)
+        c->stats.done++;
+    else if (err == RGKV_UNKNOWN)
+        c->stats.unknown++;
+    else
+        c->stats.refused++;
+}
+
+void outcome_finish(struct client *c, struct request *r, enum rgkv_err err, char *why)
+{
+    ASSERT(r->purpose == PURPOSE_CALLER && r->state != REQUEST_DONE);
+    r->err = err;
+    r->why = why;
+    request_unlink(c, r);
+    group_probe_over(c, r);
+    session_leave(c, r);
+    request_move(c, r, REQUEST_DONE, &c->done);
+    count_outcome(c, err, r->answered);
+}
+
 static void keep_data(struct request *r, struct bytes data)
 {
     if (!data.len)
@@ -16,34 +39,34 @@ void outcome_answer_kv(struct client *c, struct request *r, const struct kv_repl
     r->reply = *reply;
     r->reply.data = bytes_of(r->data, r->data_len);
     r->answered = true;
-    request_finish(c, r, reply->err, NULL);
+    outcome_finish(c, r, reply->err, NULL);
 }
 
 void outcome_answer_admin(struct client *c, struct request *r, const struct ctrl_result *result)
 {
     r->result = *result;
     r->answered = true;
-    request_finish(c, r, result->err, result->why[0] ? mem_strdup(result->why) : NULL);
+    outcome_finish(c, r, result->err, result->why[0] ? mem_strdup(result->why) : NULL);
 }
 
 void outcome_answer_text(struct client *c, struct request *r, const struct msg_ctrl_text *text)
 {
     keep_data(r, text->text);
     r->answered = true;
-    request_finish(c, r, text->err, NULL);
+    outcome_finish(c, r, text->err, NULL);
 }
 
 void outcome_answer_view(struct client *c, struct request *r)
 {
     r->answered = true;
-    request_finish(c, r, RGKV_OK, NULL);
+    outcome_finish(c, r, RGKV_OK, NULL);
 }
 
 /* ---- sentences ---- */
 
 static uint64_t meant_gid(const struct client *c, const struct request *r)
 {
-    const struct ctrl_shard *s = r->kind == CLIENT_KV && r->started ? view_shard(c, r->kv.shard) : NULL;
+    const struct ctrl_shard *s = r->kind == CLIENT_KV && r->started ? route_shard(c, r->kv.shard) : NULL;
     return r->gid ? r->gid : s ? s->holder : 0;
 }
 
@@ -108,7 +131,7 @@ void outcome_give_up(struct client *c, struct request *r)
     else
         say_unknown(c, r, &b);
     enum rgkv_err err = !not_done && request_mutates(r) ? RGKV_UNKNOWN : r->trouble == RGKV_NO_GROUP ? RGKV_NO_GROUP : RGKV_UNREACHABLE;
-    request_finish(c, r, err, buf_string(&b));
+    outcome_finish(c, r, err, buf_string(&b));
 }
 
 void outcome_cancel(struct client *c, struct request *r)
@@ -118,5 +141,5 @@ void outcome_cancel(struct client *c, struct request *r)
     buf_printf(&b, "interrupted");
     if (request_mutates(r))
         buf_printf(&b, maybe ? "; the change may or may not be applied" : "; nothing was applied");
-    request_finish(c, r, maybe ? RGKV_UNKNOWN : RGKV_CANCELLED, buf_string(&b));
+    outcome_finish(c, r, maybe ? RGKV_UNKNOWN : RGKV_CANCELLED, buf_string(&b));
 }

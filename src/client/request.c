@@ -1,4 +1,4 @@
-/* One request's life: copied in one block with all that it points to, in one list at a time, finished once. */
+/* One request's life: copied in one block with all that it points to, and in one list at a time. */
 #include "base/mutant.h"
 #include "client/engine.h"
 
@@ -115,41 +115,10 @@ void request_ready_all(struct client *c, struct request **list)
     }
 }
 
-static void request_unlink(struct client *c, struct request *r)
+void request_unlink(struct client *c, struct request *r)
 {
     HASH_DELETE(hh, c->requests, r);
     timer_clear(&c->timers, &r->timer);
-    group_probe_over(c, r);
-    session_leave(c, r);
-}
-
-static void count_outcome(struct client *c, enum rgkv_err err, bool answered)
-{
-    c->stats.inflight--;
-    if (answered)
-        c->stats.done++;
-    else if (err == RGKV_UNKNOWN)
-        c->stats.unknown++;
-    else
-        c->stats.refused++;
-}
-
-void request_finish(struct client *c, struct request *r, enum rgkv_err err, char *why)
-{
-    ASSERT(r->purpose == PURPOSE_CALLER && r->state != REQUEST_DONE);
-    r->err = err;
-    r->why = why;
-    request_unlink(c, r);
-    request_move(c, r, REQUEST_DONE, &c->done);
-    count_outcome(c, err, r->answered);
-}
-
-void request_drop(struct client *c, struct request *r)
-{
-    ASSERT(r->purpose != PURPOSE_CALLER);
-    request_unlink(c, r);
-    request_move(c, r, REQUEST_DONE, NULL);
-    request_free(r);
 }
 
 bool request_mutates(const struct request *r)

@@ -127,6 +127,11 @@ void link_down(struct client *c, const char *addr)
 
 /* ---- groups ---- */
 
+const struct ctrl_shard *route_shard(const struct client *c, uint32_t shard)
+{
+    return c->has_view && shard < c->view.nshards ? &c->view.shards[shard] : NULL;
+}
+
 struct group *group_known(const struct client *c, uint64_t gid)
 {
     struct group *g;

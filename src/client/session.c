@@ -165,9 +165,13 @@ void sessions_heard(struct client *c, struct bytes times)
 
 void session_contact_ended(struct client *c, struct request *contact)
 {
+    ASSERT(contact->purpose == PURPOSE_CONTACT);
     contact->session->contact = NULL;
     c->contacts--;
-    request_drop(c, contact);
+    request_unlink(c, contact);
+    group_probe_over(c, contact);
+    request_move(c, contact, REQUEST_DONE, NULL);
+    request_free(contact);
 }
 
 void session_renew(struct client *c, struct request *r)

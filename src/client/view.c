@@ -28,11 +28,6 @@ void view_poll_again(struct client *c)
     request_wake_at(c, c->poll, MAX(c->now_us, c->polled_us + CLIENT_POLL_GAP_US));
 }
 
-const struct ctrl_shard *view_shard(const struct client *c, uint32_t shard)
-{
-    return c->has_view && shard < c->view.nshards ? &c->view.shards[shard] : NULL;
-}
-
 static bool placement_same(const struct ctrl_shard *a, const struct ctrl_shard *b)
 {
     return a->holder == b->holder && a->epoch == b->epoch && a->active == b->active;
@@ -40,7 +35,7 @@ static bool placement_same(const struct ctrl_shard *a, const struct ctrl_shard *
 
 void view_wait(struct client *c, struct request *r, uint64_t wake_us)
 {
-    const struct ctrl_shard *s = r->kind == CLIENT_KV ? view_shard(c, r->kv.shard) : NULL;
+    const struct ctrl_shard *s = r->kind == CLIENT_KV ? route_shard(c, r->kv.shard) : NULL;
     if (s)
         r->seen = *s;
     request_move(c, r, REQUEST_WAITING, &c->waiting);
@@ -63,13 +58,61 @@ void view_no_group_yet(struct client *c)
             outcome_give_up(c, r);
 }
 
+void view_start_kv(struct client *c, struct request *r)
+{
+    if (r->kv.key.len) {
+        r->kv.flags &= ~(uint32_t)KV_NAME_REDIRECTED;
+        r->kv.flags |= c->view.format >= FORMAT_REDIRECTS ? KV_FOLLOWS_REDIRECTS : 0;
+        r->kv.flags |= names_route(c, &r->kv, &r->kv.shard) ? KV_NAME_REDIRECTED : 0;
+    }
+    if (r->kv.op == KV_RENAME)
+        r->kv.key2_hint = names_hint(c, r->kv.key2);
+    r->kv.client = c->client;
+    r->kv.seq = r->kv.floor = request_mutates(r) ? 1 : 0;
+    enum rgkv_err err = r->kv.shard < c->view.nshards ? kv_request_check(&r->kv, c->view.nshards) : RGKV_INVALID;
+    if (err)
+        outcome_finish(c, r, err, NULL);
+    else
+        session_enter(c, session_of(c, r->kv.shard), r);
+}
+
+static void start_admin(struct client *c, struct request *r)
+{
+    struct buf why = {0};
+    r->admin.client = c->client;
+    enum rgkv_err err = ctrl_op_admin(r->admin.op) || r->admin.op == CTRL_TRANSFER ? ctrl_command_check(&r->admin, &why) : RGKV_INVALID;
+    if (!err) {
+        buf_release(&why);
+        session_enter(c, &c->admin, r);
+        return;
+    }
+    outcome_finish(c, r, err, buf_string(&why));
+}
+
+void view_start(struct client *c, struct request *r)
+{
+    if (r->kind == CLIENT_KV && !c->has_view) {
+        view_wait(c, r, UINT64_MAX);
+        return;
+    }
+    r->started = true;
+    if (r->kind == CLIENT_KV)
+        view_start_kv(c, r);
+    else if (r->kind == CLIENT_ADMIN)
+        start_admin(c, r);
+    else if (r->kind == CLIENT_READ && (r->read < 1 || r->read >= CTRL_READ_COUNT))
+        outcome_finish(c, r, RGKV_INVALID, NULL);
+    else
+        request_ready(c, r);
+}
+
 static void view_wake_one(struct client *c, struct request *r, struct request **woken)
 {
     if (!r->started) {
-        retry_start(c, r);
+        view_start(c, r);
         return;
     }
-    const struct ctrl_shard *s = r->kind == CLIENT_KV ? view_shard(c, r->kv.shard) : NULL;
+    const struct ctrl_shard *s = r->kind == CLIENT_KV ? route_shard(c, r->kv.shard) : NULL;
     if (s && !placement_same(s, &r->seen))
         request_move(c, r, REQUEST_READY, woken);
 }
@@ -79,7 +122,7 @@ static void view_wake_parked(struct client *c, struct group *g, struct request *
 {
     struct request *r, *next;
     DL_FOREACH_SAFE(g->parked, r, next) {
-        const struct ctrl_shard *s = r->kind == CLIENT_KV ? view_shard(c, r->kv.shard) : NULL;
+        const struct ctrl_shard *s = r->kind == CLIENT_KV ? route_shard(c, r->kv.shard) : NULL;
         if (s && s->holder != g->gid)
             request_move(c, r, REQUEST_READY, woken);
     }

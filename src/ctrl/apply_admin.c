@@ -3,34 +3,6 @@
 #include "base/mutant.h"
 #include "ctrl/state.h"
 
-#include <stdarg.h>
-#include <stdio.h>
-
-void ctrl_refuse(struct ctrl_result *r, enum rgkv_err err, const char *format, ...)
-{
-    va_list args;
-    va_start(args, format);
-    vsnprintf(r->why, sizeof(r->why), format, args);
-    va_end(args);
-    r->err = err;
-}
-
-void ctrl_config_next(const struct ctrl *c, struct ctrl_config *ret_next)
-{
-    ctrl_config_copy(&c->config, ret_next);
-    ret_next->num++;
-}
-
-void ctrl_config_install(struct ctrl *c, struct ctrl_config *next, struct ctrl_result *r)
-{
-    ctrl_config_release(&c->config);
-    c->config = *next;
-    ctrl_view_follow_config(c);
-    ctrl_rows_put_config(c);
-    c->view_changed = true;
-    r->config_num = c->config.num;
-}
-
 /* ---- join ---- */
 
 static bool group_at_addr(const struct ctrl_group *g, const char *addr)

@@ -40,13 +40,55 @@ void ctrl_group_retire(struct ctrl *c, uint64_t gid)
     c->view_changed = true;
 }
 
-void ctrl_view_follow_config(struct ctrl *c)
+void ctrl_config_install(struct ctrl *c, struct ctrl_config *next, struct ctrl_result *r)
 {
-    c->view.config_num = c->config.num;
-    for (uint32_t s = 0; s < c->view.nshards; s++)
-        c->view.shards[s].wanted = c->config.shards[s];
-    for (unsigned i = 0; i < c->view.n_groups; i++)
-        c->view.groups[i].in_config = ctrl_config_has(&c->config, c->view.groups[i].gid);
+    ctrl_config_release(&c->config);
+    c->config = *next;
+    ctrl_view_follow_config(c);
+    ctrl_rows_put_config(c);
+    c->view_changed = true;
+    r->config_num = c->config.num;
+}
+
+bool ctrl_members_of(struct ctrl *c, uint64_t gid, struct ctrl_members *ret_m)
+{
+    struct ctrl_group *g = gid ? ctrl_view_group_mut(&c->view, gid) : NULL;
+    if (gid && !g)
+        return false;
+    *ret_m = gid ? (struct ctrl_members){gid, g->incarnation, g->members, &g->n, g}
+                 : (struct ctrl_members){0, 0, c->view.controllers, &c->view.n_controllers, NULL};
+    return true;
+}
+
+bool ctrl_members_named(struct ctrl *c, const struct ctrl_command *k, struct ctrl_members *ret_m, struct ctrl_result *r)
+{
+    if (!ctrl_members_of(c, k->gid, ret_m))
+        ctrl_refuse(r, RGKV_NOT_FOUND, "group %lu is not known", k->gid);
+    else if (ret_m->incarnation != k->incarnation)
+        ctrl_refuse(r, RGKV_STALE, "group %lu is of config %lu, not %lu", k->gid, ret_m->incarnation, k->incarnation);
+    return !r->err;
+}
+
+struct ctrl_member *ctrl_members_find(const struct ctrl_members *m, uint64_t id)
+{
+    return (struct ctrl_member *)ctrl_member_find(m->all, *m->n, id);
+}
+
+static bool members_have_node(const struct ctrl_members *m, uint64_t node)
+{
+    for (unsigned i = 0; i < *m->n; i++)
+        if (m->all[i].node == node)
+            return true;
+    return false;
+}
+
+void ctrl_members_store(struct ctrl *c, const struct ctrl_members *m)
+{
+    if (m->group)
+        ctrl_rows_put_group(c, m->group);
+    else
+        ctrl_rows_put_controllers(c);
+    c->view_changed = true;
 }
 
 static struct ctrl_group *group_named(struct ctrl *c, const struct ctrl_command *k, struct ctrl_result *r)
@@ -92,7 +134,7 @@ static void bind_check(const struct ctrl *c, const struct ctrl_command *k, const
         ctrl_refuse(r, RGKV_NOT_FOUND, "group %lu has no member %lu", k->gid, k->member);
     else if (m->node && !MUTANT(bound_again))
         ctrl_refuse(r, RGKV_CONFLICT, "member %lu is taken by node %016lx", m->id, m->node);
-    else if (ctrl_members_have_node(all, k->node) && !takes_its_place(c, all, m, k->node))
+    else if (members_have_node(all, k->node) && !takes_its_place(c, all, m, k->node))
         ctrl_refuse(r, RGKV_CONFLICT, "node %016lx is a member of group %lu already", k->node, k->gid);
     else if (node_to_bury(c, k))
         ctrl_refuse(r, RGKV_BUSY, "node %016lx has not yet deleted its old copy of group %lu", k->node, k->gid);

@@ -10,49 +10,6 @@
 
 #include "ctrl/array.h"
 
-/* ---- the list ---- */
-
-bool ctrl_members_of(struct ctrl *c, uint64_t gid, struct ctrl_members *ret_m)
-{
-    struct ctrl_group *g = gid ? ctrl_view_group_mut(&c->view, gid) : NULL;
-    if (gid && !g)
-        return false;
-    *ret_m = gid ? (struct ctrl_members){gid, g->incarnation, g->members, &g->n, g}
-                 : (struct ctrl_members){0, 0, c->view.controllers, &c->view.n_controllers, NULL};
-    return true;
-}
-
-bool ctrl_members_named(struct ctrl *c, const struct ctrl_command *k, struct ctrl_members *ret_m, struct ctrl_result *r)
-{
-    if (!ctrl_members_of(c, k->gid, ret_m))
-        ctrl_refuse(r, RGKV_NOT_FOUND, "group %lu is not known", k->gid);
-    else if (ret_m->incarnation != k->incarnation)
-        ctrl_refuse(r, RGKV_STALE, "group %lu is of config %lu, not %lu", k->gid, ret_m->incarnation, k->incarnation);
-    return !r->err;
-}
-
-struct ctrl_member *ctrl_members_find(const struct ctrl_members *m, uint64_t id)
-{
-    return (struct ctrl_member *)ctrl_member_find(m->all, *m->n, id);
-}
-
-bool ctrl_members_have_node(const struct ctrl_members *m, uint64_t node)
-{
-    for (unsigned i = 0; i < *m->n; i++)
-        if (m->all[i].node == node)
-            return true;
-    return false;
-}
-
-void ctrl_members_store(struct ctrl *c, const struct ctrl_members *m)
-{
-    if (m->group)
-        ctrl_rows_put_group(c, m->group);
-    else
-        ctrl_rows_put_controllers(c);
-    c->view_changed = true;
-}
-
 /* ---- what is wanted ---- */
 
 /* A member that is being replaced counts as gone, the one that comes as there. */

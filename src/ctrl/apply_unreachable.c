@@ -17,13 +17,6 @@ const struct ctrl_unreachable *ctrl_unreachable(const struct ctrl *c, unsigned *
     return c->unreachable;
 }
 
-void ctrl_unreachable_restore(struct ctrl *c, const struct ctrl_unreachable *a)
-{
-    unsigned at = index_of(c, a->node);
-    c->unreachable = array_insert(c->unreachable, &c->n_unreachable, sizeof(*c->unreachable), at);
-    c->unreachable[at] = *a;
-}
-
 void ctrl_apply_unreachable(struct ctrl *c, const struct ctrl_command *k, struct ctrl_result *r)
 {
     unsigned at = index_of(c, k->node);
@@ -33,7 +26,8 @@ void ctrl_apply_unreachable(struct ctrl *c, const struct ctrl_command *k, struct
         return;
     }
     if (unreachable) {
-        ctrl_unreachable_restore(c, &(struct ctrl_unreachable){k->node, c->time_us - MIN(c->time_us, UNREACHABLE_US)});
+        c->unreachable = array_insert(c->unreachable, &c->n_unreachable, sizeof(*c->unreachable), at);
+        c->unreachable[at] = (struct ctrl_unreachable){k->node, c->time_us - MIN(c->time_us, UNREACHABLE_US)};
         ctrl_rows_put_unreachable(c, &c->unreachable[at]);
     } else {
         array_remove(c->unreachable, &c->n_unreachable, sizeof(*c->unreachable), at);

@@ -18,6 +18,12 @@ void ctrl_config_copy(const struct ctrl_config *from, struct ctrl_config *ret_to
     ret_to->groups = array_copy(from->groups, from->n_groups, sizeof(*from->groups));
 }
 
+void ctrl_config_next(const struct ctrl *c, struct ctrl_config *ret_next)
+{
+    ctrl_config_copy(&c->config, ret_next);
+    ret_next->num++;
+}
+
 unsigned ctrl_config_group_at(const struct ctrl_config *c, uint64_t gid)
 {
     return array_search(c->groups, c->n_groups, sizeof(*c->groups), offsetof(struct ctrl_config_group, gid), gid);

@@ -32,19 +32,13 @@ bool ctrl_drops_of(const struct ctrl *c, uint64_t gid)
     return at < c->n_drops && c->drops[at].gid == gid;
 }
 
-void ctrl_drops_restore(struct ctrl *c, const struct ctrl_drop *d)
-{
-    unsigned at = drops_at(c, d->gid, d->shard);
-    if (!ctrl_drops_find(c, d->gid, d->shard))
-        c->drops = array_insert(c->drops, &c->n_drops, sizeof(*c->drops), at);
-    c->drops[at] = *d;
-}
-
 void ctrl_drops_add(struct ctrl *c, uint64_t gid, uint32_t shard, uint64_t epoch)
 {
-    struct ctrl_drop d = {.gid = gid, .epoch = epoch, .shard = shard};
-    ctrl_drops_restore(c, &d);
-    ctrl_rows_put_drop(c, &d);
+    unsigned at = drops_at(c, gid, shard);
+    if (!ctrl_drops_find(c, gid, shard))
+        c->drops = array_insert(c->drops, &c->n_drops, sizeof(*c->drops), at);
+    c->drops[at] = (struct ctrl_drop){.gid = gid, .epoch = epoch, .shard = shard};
+    ctrl_rows_put_drop(c, &c->drops[at]);
 }
 
 void ctrl_drops_remove(struct ctrl *c, uint64_t gid, uint32_t shard)

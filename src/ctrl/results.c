@@ -6,6 +6,18 @@
 #include "base/mutant.h"
 #include "ctrl/state.h"
 
+#include <stdarg.h>
+#include <stdio.h>
+
+void ctrl_refuse(struct ctrl_result *r, enum rgkv_err err, const char *format, ...)
+{
+    va_list args;
+    va_start(args, format);
+    vsnprintf(r->why, sizeof(r->why), format, args);
+    va_end(args);
+    r->err = err;
+}
+
 static void result_of(const struct outcome *o, struct ctrl_result *r)
 {
     *r = (struct ctrl_result){.err = o->err, .config_num = o->config_num, .duplicate = true};
@@ -35,13 +47,6 @@ bool ctrl_results_expired(const struct results *all, const struct ctrl_command *
     return all->first > 0 && k->born_us <= all->evicted_us;
 }
 
-static struct outcome *results_slot(struct results *all, uint64_t ordinal)
-{
-    if (!all->ring)
-        all->ring = mem_zalloc(RESULTS_MAX * sizeof(*all->ring));
-    return &all->ring[ordinal % RESULTS_MAX];
-}
-
 static void results_evict(struct ctrl *c)
 {
     struct results *all = &c->results;
@@ -60,9 +65,4 @@ void ctrl_results_record(struct ctrl *c, const struct ctrl_command *k, const str
     memcpy(o->why, r->why, sizeof(o->why));
     ctrl_rows_put_result(c, all->next, o);
     all->next++;
-}
-
-void ctrl_results_restore(struct results *all, uint64_t ordinal, const struct outcome *o)
-{
-    *results_slot(all, ordinal) = *o;
 }

@@ -17,6 +17,8 @@
  * bytes. A row that does not decode exactly, or speaks of what is not there, is DAMAGED. */
 #include "ctrl/state.h"
 
+#include "ctrl/array.h"
+
 /* ---- keys ---- */
 
 struct row_key {
@@ -244,8 +246,8 @@ void ctrl_rows_put_group(struct ctrl *c, const struct ctrl_group *g)
 
 void ctrl_rows_put_controllers(struct ctrl *c)
 {
-    struct ctrl_group g = {.founded = true, .n = c->view.n_controllers};
-    memcpy(g.members, c->view.controllers, sizeof(g.members));
+    struct ctrl_group g;
+    ctrl_view_controllers(&c->view, &g);
     ctrl_rows_put_group(c, &g);
 }
 
@@ -331,7 +333,8 @@ static void load_drop(struct ctrl *c, struct reader *key, struct reader *value)
     d.epoch = read_le64(value);
     if (d.shard >= c->view.nshards)
         key->ok = false;
-    ctrl_drops_restore(c, &d);
+    c->drops = array_insert(c->drops, &c->n_drops, sizeof(d), c->n_drops);
+    c->drops[c->n_drops - 1] = d;
 }
 
 /* ---- silent nodes ---- */
@@ -349,10 +352,12 @@ static void load_unreachable(struct ctrl *c, struct reader *key, struct reader *
 {
     struct ctrl_unreachable a = {.node = read_be64(key)};
     a.since_us = read_le64(value);
-    if (c->n_unreachable == NODES_MAX)
+    if (c->n_unreachable == NODES_MAX) {
         key->ok = false;
-    else
-        ctrl_unreachable_restore(c, &a);
+        return;
+    }
+    c->unreachable = array_insert(c->unreachable, &c->n_unreachable, sizeof(a), c->n_unreachable);
+    c->unreachable[c->n_unreachable - 1] = a;
 }
 
 /* ---- results ---- */
@@ -385,7 +390,7 @@ static void load_result(struct ctrl *c, struct reader *key, struct reader *value
         return;
     }
     o.err = (enum rgkv_err)err;
-    ctrl_results_restore(&c->results, ordinal, &o);
+    *results_slot(&c->results, ordinal) = o;
 }
 
 /* ---- meta ---- */

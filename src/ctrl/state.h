@@ -4,7 +4,7 @@
  *   apply_admin.c   JOIN, LEAVE, MOVE: a new config, or a sentence why not
  *   apply_abandon.c a group that is gone for ever
  *   apply_unreachable.c  nodes that are silent, since when
- *   apply_group.c   slots, addresses, retired groups
+ *   apply_group.c   lists of members, slots, addresses, retired groups
  *   apply_members.c members of a group, or of the controller, come and go
  *   apply_shard.c   the phases of a shard's move
  *   results.c       exactly once: what admin commands were answered
@@ -73,7 +73,6 @@ void ctrl_apply_promoted(struct ctrl *c, const struct ctrl_command *k, struct ct
 void ctrl_apply_removed(struct ctrl *c, const struct ctrl_command *k, struct ctrl_result *r);
 void ctrl_apply_renew(struct ctrl *c, const struct ctrl_command *k, struct ctrl_result *r);
 void ctrl_apply_unreachable(struct ctrl *c, const struct ctrl_command *k, struct ctrl_result *r);
-void ctrl_unreachable_restore(struct ctrl *c, const struct ctrl_unreachable *a);
 void ctrl_apply_retire(struct ctrl *c, const struct ctrl_command *k, struct ctrl_result *r);
 void ctrl_apply_buried(struct ctrl *c, const struct ctrl_command *k, struct ctrl_result *r);
 void ctrl_apply_prepare(struct ctrl *c, const struct ctrl_command *k, struct ctrl_result *r);
@@ -93,7 +92,6 @@ bool ctrl_members_of(struct ctrl *c, uint64_t gid, struct ctrl_members *ret_m); 
 /* As ctrl_members_of, of the command's incarnation; or refuses. */
 bool ctrl_members_named(struct ctrl *c, const struct ctrl_command *k, struct ctrl_members *ret_m, struct ctrl_result *r);
 struct ctrl_member *ctrl_members_find(const struct ctrl_members *m, uint64_t id); /* or NULL */
-bool ctrl_members_have_node(const struct ctrl_members *m, uint64_t node);
 void ctrl_members_store(struct ctrl *c, const struct ctrl_members *m); /* their row; the view has changed */
 void ctrl_bury_later(struct ctrl *c, const struct ctrl_tombstone *t);
 
@@ -111,13 +109,11 @@ bool ctrl_results_find(const struct results *all, const struct ctrl_command *k, 
 /* true: its result, if there was one, may have been evicted (never execute it). */
 bool ctrl_results_expired(const struct results *all, const struct ctrl_command *k);
 void ctrl_results_record(struct ctrl *c, const struct ctrl_command *k, const struct ctrl_result *r);
-void ctrl_results_restore(struct results *all, uint64_t ordinal, const struct outcome *o);
 
 const struct ctrl_drop *ctrl_drops_find(const struct ctrl *c, uint64_t gid, uint32_t shard);
 bool ctrl_drops_of(const struct ctrl *c, uint64_t gid);
 void ctrl_drops_add(struct ctrl *c, uint64_t gid, uint32_t shard, uint64_t epoch); /* with its row */
 void ctrl_drops_remove(struct ctrl *c, uint64_t gid, uint32_t shard);              /* with its row; need not exist */
-void ctrl_drops_restore(struct ctrl *c, const struct ctrl_drop *d);
 
 unsigned ctrl_config_group_at(const struct ctrl_config *c, uint64_t gid); /* index, or where it would be */
 bool ctrl_config_has(const struct ctrl_config *c, uint64_t gid);
@@ -133,6 +129,13 @@ void ctrl_view_tombstone_add(struct ctrl_view *v, const struct ctrl_tombstone *t
 bool ctrl_view_tombstone_remove(struct ctrl_view *v, const struct ctrl_tombstone *t);
 /* wanted and in_config, anew from the newest config. */
 void ctrl_view_follow_config(struct ctrl *c);
+
+static inline struct outcome *results_slot(struct results *all, uint64_t ordinal)
+{
+    if (!all->ring)
+        all->ring = mem_zalloc(RESULTS_MAX * sizeof(*all->ring));
+    return &all->ring[ordinal % RESULTS_MAX];
+}
 
 static inline void addr_copy(char *to, const char *from)
 {

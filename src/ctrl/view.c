@@ -54,6 +54,15 @@ void ctrl_view_group_remove(struct ctrl_view *v, uint64_t gid)
     array_remove(v->groups, &v->n_groups, sizeof(*v->groups), group_at(v, gid));
 }
 
+void ctrl_view_follow_config(struct ctrl *c)
+{
+    c->view.config_num = c->config.num;
+    for (uint32_t s = 0; s < c->view.nshards; s++)
+        c->view.shards[s].wanted = c->config.shards[s];
+    for (unsigned i = 0; i < c->view.n_groups; i++)
+        c->view.groups[i].in_config = ctrl_config_has(&c->config, c->view.groups[i].gid);
+}
+
 void ctrl_view_controllers(const struct ctrl_view *v, struct ctrl_group *ret_g)
 {
     *ret_g = (struct ctrl_group){.founded = true, .n = v->n_controllers};

@@ -197,6 +197,18 @@ static void ask_again(struct raft *r)
         pre_votes_ask(r);
 }
 
+static void raft_lead_begin(struct raft *r)
+{
+    r->role = RAFT_LEADER;
+    r->leader = r->options.id;
+    raft_fetch_forget(r);
+    for (unsigned i = 0; i < r->n_peers; i++)
+        raft_peer_init(r, &r->peers[i]);
+    raft_reads_choose(r);
+    r->heartbeat_deadline_us = r->now_us + r->options.heartbeat_us;
+    r->heartbeat_due = false;
+}
+
 void raft_vote_persisted(struct raft *r, uint64_t term)
 {
     if (r->role == RAFT_CANDIDATE && term == r->hard.term && raft_is_only_voter(r))

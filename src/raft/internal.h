@@ -8,7 +8,7 @@
  *     fetch.c       the leader: entries that left the memory and a peer needs
  *     transfer.c    handing leadership over
  *     read.c        linearizable reads
- *     members.c     the configuration in force, the peers it gives, quorums
+ *     members.c     changes of the log, the configuration in force, the peers it gives, quorums
  *     config.c      a configuration as bytes
  *     log.c         the entries in memory
  *     outbox.c      messages on their way out
@@ -179,10 +179,14 @@ void raft_members_truncate(struct raft *r, uint64_t from);
 void raft_members_compact(struct raft *r, uint64_t index);
 void raft_members_reset(struct raft *r, uint64_t index, uint64_t term, const struct raft_config *c);
 void raft_members_refresh(struct raft *r);
+void raft_append_own(struct raft *r, enum raft_entry_kind kind, struct blob *payload);
+void raft_commit_to(struct raft *r, uint64_t index);
+void raft_peer_init(struct raft *r, struct raft_peer *p);
+uint64_t raft_quorum_contact_us(const struct raft *r);
+bool raft_peer_recent(const struct raft *r, const struct raft_peer *p);
 struct raft_peer *raft_peer(struct raft *r, uint64_t id); /* or NULL */
 bool raft_is_voter(const struct raft *r, uint64_t id);
 bool raft_may_campaign(const struct raft *r);
-bool raft_asks_for_votes(const struct raft *r);
 bool raft_is_only_voter(const struct raft *r);
 /* The largest value that a quorum of the voters has reached. */
 uint64_t raft_quorum(const struct raft *r, uint64_t (*value)(const struct raft *, const struct raft_peer *));
@@ -190,6 +194,7 @@ uint64_t raft_quorum(const struct raft *r, uint64_t (*value)(const struct raft *
 /* election.c */
 void raft_election_timer_reset(struct raft *r);
 void raft_election_tick(struct raft *r);
+bool raft_asks_for_votes(const struct raft *r);
 void raft_campaign(struct raft *r, bool transfer);
 void raft_become_follower(struct raft *r, uint64_t term, uint64_t leader);
 void raft_follow(struct raft *r, uint64_t leader); /* heard of the leader of this term */
@@ -210,18 +215,12 @@ void raft_receive_append(struct raft *r, const struct raft_message *m);
 void raft_receive_heartbeat(struct raft *r, const struct raft_message *m);
 void raft_receive_snapshot(struct raft *r, const struct raft_message *m);
 void raft_snapshot_installed(struct raft *r, const struct raft_input *input);
-void raft_commit_to(struct raft *r, uint64_t index);
 
 /* replication.c */
-void raft_lead_begin(struct raft *r);
 void raft_lead_tick(struct raft *r);
 void raft_lead_collect(struct raft *r);
-void raft_peer_init(struct raft *r, struct raft_peer *p);
 uint64_t raft_peer_inflight_bytes(const struct raft *r, const struct raft_peer *p);
-uint64_t raft_quorum_contact_us(const struct raft *r);
-bool raft_peer_recent(const struct raft *r, const struct raft_peer *p);
 void raft_commit_count(struct raft *r);
-void raft_append_own(struct raft *r, enum raft_entry_kind kind, struct blob *payload);
 void raft_receive_append_reply(struct raft *r, const struct raft_message *m);
 void raft_receive_heartbeat_reply(struct raft *r, const struct raft_message *m);
 void raft_snapshot_sent(struct raft *r, uint64_t peer, uint64_t index);

@@ -113,6 +113,8 @@ uint64_t raft_log_term(const struct raft_log *log, uint64_t index)
     return e ? e->term : 0;
 }
 
+uint64_t raft_term_at(const struct raft *r, uint64_t index) { return raft_log_term(&r->log, index); }
+
 uint64_t raft_log_bytes(const struct raft_log *log, uint64_t after, uint64_t last)
 {
     after = MAX(after, log->base_index);

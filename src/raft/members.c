@@ -39,6 +39,14 @@ static void config_in_force_find(struct raft *r)
     config_load(r, r->config_index, &r->config);
 }
 
+void raft_peer_init(struct raft *r, struct raft_peer *p)
+{
+    uint64_t id = p->id, last = raft_log_last(&r->log);
+    bool voter = p->voter;
+    *p = (struct raft_peer){.id = id, .voter = voter, .state = PEER_PROBE, .next = last + 1,
+                            .contact_us = r->now_us, .progress_us = r->now_us};
+}
+
 static struct raft_peer peer_of(struct raft *r, const struct raft_member *m)
 {
     struct raft_peer p = {.id = m->id};
@@ -70,6 +78,12 @@ void raft_members_append(struct raft *r, const struct raft_entry *e)
     raft_members_refresh(r);
 }
 
+void raft_append_own(struct raft *r, enum raft_entry_kind kind, struct blob *payload)
+{
+    struct raft_entry e = {raft_log_last(&r->log) + 1, r->hard.term, kind, payload};
+    raft_members_append(r, &e);
+}
+
 void raft_append_config(struct raft *r, const struct raft_config *c)
 {
     struct buf bytes = {0};
@@ -78,6 +92,14 @@ void raft_append_config(struct raft *r, const struct raft_config *c)
     raft_append_own(r, RAFT_CONFIG, payload);
     blob_unref(payload);
     buf_release(&bytes);
+}
+
+void raft_commit_to(struct raft *r, uint64_t index)
+{
+    ASSERT(index <= raft_log_last(&r->log));
+    r->hard.commit = MUTANT(commit_back) ? index : MAX(r->hard.commit, index);
+    if (MUTANT(config_when_committed))
+        raft_members_refresh(r);
 }
 
 void raft_members_truncate(struct raft *r, uint64_t from)
@@ -162,4 +184,16 @@ uint64_t raft_quorum(const struct raft *r, uint64_t (*value)(const struct raft *
             insert_descending(values, n++, value(r, &r->peers[i]));
     n = MUTANT(learner_counted) ? raft_config_voters(&r->config) : n;
     return n ? values[n / 2 - (MUTANT(quorum_of_one) && n > 2)] : 0;
+}
+
+static uint64_t peer_contact_us(const struct raft *r, const struct raft_peer *p)
+{
+    return p->id == r->options.id ? r->now_us : p->contact_us;
+}
+
+uint64_t raft_quorum_contact_us(const struct raft *r) { return raft_quorum(r, peer_contact_us); }
+
+bool raft_peer_recent(const struct raft *r, const struct raft_peer *p)
+{
+    return r->now_us < peer_contact_us(r, p) + r->options.election_us;
 }

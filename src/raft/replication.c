@@ -2,44 +2,6 @@
 #include "base/mutant.h"
 #include "raft/internal.h"
 
-void raft_peer_init(struct raft *r, struct raft_peer *p)
-{
-    uint64_t id = p->id, last = raft_log_last(&r->log);
-    bool voter = p->voter;
-    *p = (struct raft_peer){.id = id, .voter = voter, .state = PEER_PROBE, .next = last + 1,
-                            .contact_us = r->now_us, .progress_us = r->now_us};
-}
-
-void raft_lead_begin(struct raft *r)
-{
-    r->role = RAFT_LEADER;
-    r->leader = r->options.id;
-    raft_fetch_forget(r);
-    for (unsigned i = 0; i < r->n_peers; i++)
-        raft_peer_init(r, &r->peers[i]);
-    raft_reads_choose(r);
-    r->heartbeat_deadline_us = r->now_us + r->options.heartbeat_us;
-    r->heartbeat_due = false;
-}
-
-void raft_append_own(struct raft *r, enum raft_entry_kind kind, struct blob *payload)
-{
-    struct raft_entry e = {raft_log_last(&r->log) + 1, r->hard.term, kind, payload};
-    raft_members_append(r, &e);
-}
-
-static uint64_t peer_contact_us(const struct raft *r, const struct raft_peer *p)
-{
-    return p->id == r->options.id ? r->now_us : p->contact_us;
-}
-
-uint64_t raft_quorum_contact_us(const struct raft *r) { return raft_quorum(r, peer_contact_us); }
-
-bool raft_peer_recent(const struct raft *r, const struct raft_peer *p)
-{
-    return r->now_us < peer_contact_us(r, p) + r->options.election_us;
-}
-
 /* Check-quorum: who cannot reach a quorum leads nobody and says so. */
 void raft_lead_tick(struct raft *r)
 {

@@ -3,7 +3,79 @@
  * And a member whose disk was set back to an older copy gets a successor at the same node (RENEW).
  *
  * Only a report made with a view that had the wish counts: an older one may speak of a configuration from before it. */
+#include "base/mutant.h"
 #include "ctrl/plan/plan_state.h"
+
+/* ---- slots and addresses ---- */
+
+/* Who listens there now: of two that said so (a machine was wiped and has a new id) the one that said it last. */
+static const struct plan_node *node_listening_at(const struct plan_round *r, const struct ctrl_group *g, const char *addr)
+{
+    const struct plan_node *best = NULL;
+    for (unsigned i = 0; i < r->p->n_nodes; i++) {
+        const struct plan_node *n = &r->p->nodes[i];
+        if (plan_fresh(n, r->now_us) && n->format >= r->v->format && strcmp(n->report.addr, addr) == 0 && !ctrl_group_has_node(g, n->report.node) &&
+            (!best || n->received_us > best->received_us))
+            best = n;
+    }
+    return best;
+}
+
+/* A node whose replica is lost or older has a new one made beside it. */
+static const struct plan_node *node_replaced(const struct plan_round *r, const struct ctrl_group *g, const struct ctrl_member *m)
+{
+    for (unsigned i = 0; m->replaces && r->v->format >= FORMAT_BOOT_EPOCHS && i < g->n; i++) {
+        const struct plan_node *n = g->members[i].id == m->replaces ? plan_node_fresh(r->p, g->members[i].node, r->now_us) : NULL;
+        const struct ctrl_report_replica *told = n ? plan_replica(n, g->gid, g->incarnation, m->replaces) : NULL;
+        if (told && told->lost && strcmp(n->report.addr, m->addr) == 0)
+            return n;
+    }
+    return NULL;
+}
+
+static void bind_member(struct plan_round *r, const struct ctrl_group *g, const struct ctrl_member *m)
+{
+    const struct plan_node *n = m->node && !MUTANT(bound_again) ? NULL : node_listening_at(r, g, m->addr);
+    if (!n && !m->node)
+        n = node_replaced(r, g, m);
+    if (!n)
+        return;
+    struct ctrl_command k = {.op = CTRL_BIND, .gid = g->gid, .incarnation = g->incarnation, .member = m->id, .node = n->report.node,
+                             .epoch = n->format};
+    memcpy(k.addr, m->addr, sizeof(k.addr));
+    plan_ask(r, &k);
+}
+
+/* A group that left still takes the members that were added to it: it may hold shards for long (P21). */
+static void plan_bind(struct plan_round *r, const struct ctrl_group *g)
+{
+    for (unsigned i = 0; i < g->n; i++)
+        if (g->in_config || g->members[i].state == CTRL_MEMBER_JOINING)
+            bind_member(r, g, &g->members[i]);
+}
+
+static void plan_follow_addrs(struct plan_round *r, const struct ctrl_group *g)
+{
+    for (unsigned i = 0; i < g->n; i++) {
+        const struct ctrl_member *m = &g->members[i];
+        const struct plan_node *n = plan_node_fresh(r->p, m->node, r->now_us);
+        if (!n || n->report.addr[0] == 0 || strcmp(n->report.addr, m->addr) == 0)
+            continue;
+        struct ctrl_command k = {.op = CTRL_ADDR, .node = m->node};
+        memcpy(k.addr, n->report.addr, sizeof(k.addr));
+        plan_ask(r, &k);
+    }
+}
+
+void plan_slots(struct plan_round *r)
+{
+    for (unsigned i = 0; i < r->v->n_groups; i++) {
+        plan_bind(r, &r->v->groups[i]);
+        plan_follow_addrs(r, &r->v->groups[i]);
+    }
+}
+
+/* ---- changes of members ---- */
 
 const struct ctrl_report_member *plan_member(const struct plan_leader *l, uint64_t id)
 {

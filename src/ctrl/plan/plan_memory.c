@@ -74,14 +74,7 @@ void plan_forget_since(struct ctrl_plan *p)
 
 void plan_memory_release(struct ctrl_plan *p)
 {
-    struct plan_asked *a, *next_asked;
-    struct plan_since *s, *next_since;
-    HASH_ITER(hh, p->asked, a, next_asked) {
-        HASH_DEL(p->asked, a);
-        mem_free(a);
-    }
-    HASH_ITER(hh, p->since, s, next_since) {
-        HASH_DEL(p->since, s);
-        mem_free(s);
-    }
+    plan_forget_asked(p, UINT64_MAX);
+    p->round++; /* Nothing was seen in this round. */
+    plan_forget_since(p);
 }

@@ -12,7 +12,7 @@ static int by_shard(const void *a, const void *b)
     return x < y ? -1 : x > y;
 }
 
-static void report_release(struct ctrl_report *r)
+void plan_report_release(struct ctrl_report *r)
 {
     for (unsigned i = 0; i < r->n_replicas; i++)
         mem_free((void *)r->replicas[i].shards);
@@ -89,7 +89,7 @@ static void make_room(struct ctrl_plan *p, uint64_t now_us)
             oldest = i;
     if (now_us - p->nodes[oldest].received_us < FORGET_US)
         return;
-    report_release(&p->nodes[oldest].report);
+    plan_report_release(&p->nodes[oldest].report);
     array_remove(p->nodes, &p->n_nodes, sizeof(*p->nodes), oldest);
 }
 
@@ -112,30 +112,10 @@ void ctrl_plan_report(struct ctrl_plan *p, const struct ctrl_report *r, uint64_t
     struct plan_node *n = report_within_limits(r) ? node_for(p, r->node, now_us) : NULL;
     if (!n)
         return;
-    report_release(&n->report);
+    plan_report_release(&n->report);
     report_copy(r, &n->report);
     n->format = format_told(n);
     n->received_us = now_us;
-}
-
-struct ctrl_plan *ctrl_plan_new(uint64_t now_us)
-{
-    struct ctrl_plan *p = mem_zalloc(sizeof(*p));
-    p->began_us = now_us;
-    return p;
-}
-
-void ctrl_plan_free(struct ctrl_plan *p)
-{
-    if (!p)
-        return;
-    for (unsigned i = 0; i < p->n_nodes; i++)
-        report_release(&p->nodes[i].report);
-    mem_free(p->nodes);
-    mem_free(p->tracks);
-    mem_free(p->unreachable);
-    plan_memory_release(p);
-    mem_free(p);
 }
 
 /* ---- whom to believe ---- */
@@ -215,6 +195,35 @@ enum ctrl_refusal plan_refusal(const struct plan_leader *l, uint32_t shard, uint
             return (enum ctrl_refusal)m->value;
     }
     return CTRL_REFUSAL_NONE;
+}
+
+/* Was this said by somebody who knew that the thing is there? A node that has just started has no view yet, and what it said then may come
+ * late: after it has made the very replica that it did not have. */
+bool plan_said_after(const struct plan_node *n, const struct plan_since *since)
+{
+    return n->received_us > since->us && n->report.view >= since->version;
+}
+
+struct plan_group *plan_round_group(const struct plan_round *r, uint64_t gid)
+{
+    const struct ctrl_group *g = ctrl_view_group(r->v, gid);
+    return g ? &r->groups[g - r->v->groups] : NULL;
+}
+
+/* Such a move has something to copy and gets on: it is one of the MOVES_PER_GROUP_MAX. */
+bool plan_source_answers(const struct plan_round *r, uint64_t holder)
+{
+    const struct plan_group *from = plan_round_group(r, holder);
+    return from && from->leader.replica && from->leader.node->received_us + SOURCE_SILENT_US >= r->now_us;
+}
+
+unsigned plan_move_weight(const struct plan_round *r, uint32_t shard)
+{
+    uint64_t holder = r->v->shards[shard].holder;
+    if (!plan_source_answers(r, holder))
+        return 0;
+    const struct ctrl_report_shard *told = plan_shard(&plan_round_group(r, holder)->leader, shard);
+    return told && told->bytes + told->keys * 256 < SMALL_BYTES ? 1 : MOVE_WEIGHT;
 }
 
 bool ctrl_plan_settled_in(const struct ctrl_plan *p, uint64_t now_us) { return now_us - p->began_us > REPORT_FRESH_US; }

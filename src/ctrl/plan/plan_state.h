@@ -2,7 +2,7 @@
  *
  *   plan.c           one round: state and reports in, commands out
  *   plan_moves.c     the rules of shards on the way
- *   plan_members.c   members that come and go
+ *   plan_members.c   slots, addresses, and members that come and go
  *   plan_format.c    the format that all nodes know
  *   plan_unreachable.c  nodes that are silent, and what their groups can still bear
  *   plan_reports.c   what nodes said, and whom to believe
@@ -97,6 +97,7 @@ struct plan_leader {
     const struct plan_node *node;
 };
 
+void plan_report_release(struct ctrl_report *r);
 const struct plan_node *plan_node(const struct ctrl_plan *p, uint64_t id);               /* or NULL */
 const struct plan_node *plan_node_fresh(const struct ctrl_plan *p, uint64_t id, uint64_t now_us);
 bool plan_fresh(const struct plan_node *n, uint64_t now_us);
@@ -140,8 +141,7 @@ const struct plan_since *plan_since(struct plan_round *r, const struct ctrl_comm
 void plan_forget_since(struct ctrl_plan *p);
 void plan_memory_release(struct ctrl_plan *p);
 
-void plan_bind(struct plan_round *r, const struct ctrl_group *g);
-void plan_follow_addrs(struct plan_round *r, const struct ctrl_group *g);
+void plan_slots(struct plan_round *r);        /* binds free slots, and follows changed addresses */
 void plan_members(struct plan_round *r);      /* promoted, removed; and all of the controller's own */
 /* Was this said by somebody who could know that the thing is there? */
 bool plan_said_after(const struct plan_node *n, const struct plan_since *since);
