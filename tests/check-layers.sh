@@ -1,5 +1,5 @@
 #!/bin/sh
-# No folder includes one above it, and calls in kv and node run one way. Each outside library has one folder. The consensus core needs only memory.
+# No folder includes one above it, and calls in the pure layers run one way. Each outside library has one folder. The consensus core needs only memory.
 set -eu
 src=${top_srcdir:-.}
 bad=0
@@ -71,7 +71,7 @@ for symbol in $(nm -u "$raft" | awk '$1 == "U" { print $2 }' | sort -u); do
 done
 
 # Calls between the files of these libraries run one way: tsort finds a cycle.
-for library in libkv.a libnode.a; do
+for library in libraft.a libkv.a libctrl.a libnode.a libclient.a; do
     cycle=$(nm -g -A "${top_builddir:-.}/$library" | awk '
         { split($1, name, ":") }
         $2 == "U" { uses[name[2], $3] }

@@ -47,7 +47,7 @@ static void number_root(const struct call *c)
 {
     struct inode *root = c->m->inodes.root;
     if (!root->numbered && !inode_is_top(root))
-        root->numbered = root->last.placed && call_numbers(c);
+        root->numbered = root->last.indexed && call_numbers(c);
 }
 
 void call_node(struct call *c, struct inode *n)

@@ -252,7 +252,7 @@ static void read_done(struct call *call, const struct client_effect *e)
     struct inode *n = r->m->inodes.root;
     bool removed = e->err == RGKV_NOT_FOUND && n->numbered; /* the path of the prefix finds the next directory */
     if (removed)
-        n->numbered = n->last.placed = false;
+        n->numbered = n->last.indexed = false;
     else if (!s->silent)
         s->read_us = call->started_us;
     call_end(call);

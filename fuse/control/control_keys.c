@@ -344,7 +344,7 @@ static void write_keys(struct keys_call *c, struct bytes text)
     struct buf why = {0};
     enum keys_word word = word_of(c, text);
     enum rgkv_err err = word == WORD_RENEW       ? renewal_begin(key_file_of(c), &why)
-                        : word == WORD_RENEW_END ? renewal_half(key_file_of(c), c->renewed, &why)
+                        : word == WORD_RENEW_END ? renewal_public_key(key_file_of(c), c->renewed, &why)
                                                  : RGKV_OK;
     buf_put_u8(&why, 0);
     c->what = word == WORD_REMOVE ? REMOVE : RENEWED;

@@ -72,7 +72,7 @@ enum rgkv_err tree_address(const struct inode *n, uint32_t format, struct key *r
 {
     enum rgkv_err err = tree_key(n, room);
     bool by_flag = n->ino && format >= format_for_number(q), stale = err == RGKV_STALE || (n->names && n->names->stale);
-    bool by_key = n->ino && format >= FORMAT_DIR_PREFIXES && (err == RGKV_STALE || (!by_flag && (stale || n->last.placed)));
+    bool by_key = n->ino && format >= FORMAT_DIR_PREFIXES && (err == RGKV_STALE || (!by_flag && (stale || n->last.indexed)));
     if (by_key)
         key_of_number(n->ino, room);
     else if (err || (stale && !by_flag))

@@ -47,10 +47,7 @@ static void add_range(struct write_buffer *b, uint64_t offset, uint32_t len)
         last->len += len;
         return;
     }
-    if (b->n == b->cap) {
-        b->cap = b->cap ? b->cap * 2 : 4;
-        b->ranges = mem_realloc(b->ranges, b->cap * sizeof *b->ranges);
-    }
+    ARRAY_RESERVE_ONE(b->ranges, b->n, b->cap);
     b->ranges[b->n++] = (struct kv_range){offset, len};
 }
 

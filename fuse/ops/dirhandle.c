@@ -120,10 +120,7 @@ void dirhandle_seek(struct dirhandle *d, uint64_t offset)
 
 static void add(struct dirhandle *d, const struct kv_dirent *e)
 {
-    if (d->n == d->cap) {
-        d->cap = d->cap ? d->cap * 2 : 64;
-        d->entries = mem_realloc(d->entries, d->cap * sizeof *d->entries);
-    }
+    ARRAY_RESERVE_ONE(d->entries, d->n, d->cap);
     d->entries[d->n++] =
         (struct dir_entry){.name_at = d->names.len, .ino = e->attr.ino, .type = mode_shown(&e->attr) & S_IFMT};
     buf_put(&d->names, e->name);

@@ -27,7 +27,7 @@ static void *begin(fuse_req_t req, fuse_ino_t parent, const char *name, const ch
 /* A directory stays in the shard that its number names, whatever its path becomes. */
 static bool found_by_number(const struct name_call *c, const struct kv_attr *a)
 {
-    return a->type == KV_DIR && a->placed && call_numbers(&c->call);
+    return a->type == KV_DIR && a->indexed && call_numbers(&c->call);
 }
 
 /* A file on its way to another shard has both names for a moment. If both gave one id, the kernel would take a rename between them for one between

@@ -30,7 +30,7 @@ enum rgkv_err renewal_begin(const char *path, struct buf *why)
     return err;
 }
 
-enum rgkv_err renewal_half(const char *path, uint8_t ret_key[ED25519_BYTES], struct buf *why)
+enum rgkv_err renewal_public_key(const char *path, uint8_t ret_key[ED25519_BYTES], struct buf *why)
 {
     struct key_text t = {0};
     enum rgkv_err err = key_file_read(path, &t, why);

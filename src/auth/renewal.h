@@ -14,7 +14,7 @@
  * of key_file_read and key_file_replace. */
 MUST_USE enum rgkv_err renewal_begin(const char *path, struct buf *why);
 /* Reads the new public key. INVALID, with a sentence: no renewal is under way. */
-MUST_USE enum rgkv_err renewal_half(const char *path, uint8_t ret_key[ED25519_BYTES], struct buf *why);
+MUST_USE enum rgkv_err renewal_public_key(const char *path, uint8_t ret_key[ED25519_BYTES], struct buf *why);
 
 /* The cluster keys that a node accepts. */
 enum renewal_stage { RENEWAL_OLD_KEY, RENEWAL_BOTH_KEYS, RENEWAL_NEW_KEY };

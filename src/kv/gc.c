@@ -189,10 +189,10 @@ static void collect(struct collector *c, const struct queue_item *i)
     case QUEUE_SESSION:
         collect_session(c, i);
         break;
-    case QUEUE_STAGE:
+    case QUEUE_UPLOAD:
         collect_upload(c, i);
         break;
-    case QUEUE_PLACES:
+    case QUEUE_BACKFILL:
         backfill_indexes(c, i);
         break;
     case QUEUE_MOVED:
@@ -270,7 +270,7 @@ static void probe_item(struct kv *k, uint32_t shard, const struct queue_item *i,
     case QUEUE_SHARED: /* mostly others still share its rows, and none goes: they are not read beforehand */
         row_get(k, row_shared(shard, i->generation));
         break;
-    case QUEUE_STAGE:
+    case QUEUE_UPLOAD:
         row_get(k, row_upload(shard, i->generation));
         /* fall through */
     case QUEUE_CHUNK:
@@ -286,7 +286,7 @@ static void probe_item(struct kv *k, uint32_t shard, const struct queue_item *i,
     case QUEUE_VALUE:
     case QUEUE_MOVED:
         break; /* they go unread, or are small */
-    case QUEUE_PLACES:
+    case QUEUE_BACKFILL:
         break; /* read one after the other */
     }
 }

@@ -91,7 +91,7 @@ void gc_queue_cut(struct kv *k, uint32_t shard, uint64_t generation, uint32_t ch
 
 void gc_queue_upload(struct kv *k, uint32_t shard, uint64_t due_us, uint64_t generation)
 {
-    gc_queue(k, shard, &(struct queue_item){.due_us = due_us, .kind = QUEUE_STAGE, .generation = generation});
+    gc_queue(k, shard, &(struct queue_item){.due_us = due_us, .kind = QUEUE_UPLOAD, .generation = generation});
 }
 
 void gc_queue_history(struct kv *k, uint32_t shard, struct bytes key, uint64_t version)
@@ -112,5 +112,5 @@ void gc_queue_moved(struct kv *k, uint32_t shard, uint64_t ino)
 void gc_queue_backfill(struct kv *k, uint32_t shard, struct bytes after)
 {
     gc_queue(k, shard,
-             &(struct queue_item){.due_us = kv_shard_time(k, &k->shards[shard]), .kind = QUEUE_PLACES, .key = after});
+             &(struct queue_item){.due_us = kv_shard_time(k, &k->shards[shard]), .kind = QUEUE_BACKFILL, .key = after});
 }

@@ -79,7 +79,7 @@ enum kv_flag {
      * or cannot be cloned; CROSS_SHARD. The client then copies the bytes. */
     KV_CLONE = 1 << 14,
     /* LIST: the reply begins with the key's last `list.path_dirs` directories, the listed one included. It also lists
-     * `list_after` itself, and reports `placed` for directories. */
+     * `list_after` itself, and reports `indexed` for directories. */
     KV_PATH_LOOKUP = 1 << 15,
     KV_CHOWN = 1 << 16,       /* SETATTR of a file: clears setuid and setgid before `set` is applied. */
     KV_BASE_BEFORE = 1 << 17, /* PUT, PATCH, APPEND: the reply has `base_before`. */

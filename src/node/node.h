@@ -64,7 +64,7 @@ enum node_input_kind {
     NODE_SAVED,               /* replica, err: NO_SPACE and PENDING say that the table has not taken it */
     NODE_FLUSHED,             /* replica, err */
     NODE_TRIMMED,             /* replica, err, took_more: it was more than `number` */
-    NODE_WARMED,              /* replica, number */
+    NODE_PREFETCHED,              /* replica, number */
     NODE_COMPACTED,           /* replica, err, disk_bytes */
     NODE_LOG_READ,            /* replica, err, why, fetch, range (borrowed) */
     NODE_SNAPSHOT_READ_DONE,  /* replica, number */

@@ -19,7 +19,7 @@ struct kv_attr {
     int64_t atime_ns, mtime_ns, ctime_ns;
     uint32_t links; /* Number of names; 0 means one. A listing has KV_LINKS_SOME for more than one. */
     bool xattrs;    /* The file has extended attributes. Not sent to clients. */
-    bool placed;    /* The inode index has the file, so its number finds it. Not sent in a listing. */
+    bool indexed;   /* The inode index has the file, so its number finds it. Not sent in a listing. */
     bool alias;     /* The row is one of several names of the file `ino` (kv/fs/links.c). Not sent to clients. */
 };
 

@@ -78,7 +78,7 @@ static uint16_t get16(const uint8_t **from)
 
 void attr_encode(const struct kv_attr *a, uint8_t *to)
 {
-    to = put8(to, (uint8_t)(a->type | (a->xattrs ? ATTR_HAS_XATTRS : 0) | (a->placed ? ATTR_IS_INDEXED : 0) |
+    to = put8(to, (uint8_t)(a->type | (a->xattrs ? ATTR_HAS_XATTRS : 0) | (a->indexed ? ATTR_IS_INDEXED : 0) |
                             (a->alias ? ATTR_IS_ALIAS : 0)));
     to = put16(to, (uint16_t)(a->mode | (a->links > 1 ? MODE_HAS_LINKS : 0)));
     to = put32(to, a->uid);
@@ -101,7 +101,7 @@ bool attr_decode(struct bytes in, struct kv_attr *ret_a)
     const uint8_t *from = in.data + 1;
     ret_a->type = type;
     ret_a->xattrs = in.data[0] & ATTR_HAS_XATTRS;
-    ret_a->placed = in.data[0] & ATTR_IS_INDEXED;
+    ret_a->indexed = in.data[0] & ATTR_IS_INDEXED;
     ret_a->alias = in.data[0] & ATTR_IS_ALIAS;
     ret_a->mode = get16(&from);
     ret_a->links = ret_a->mode & MODE_HAS_LINKS ? KV_LINKS_SOME : 0;

@@ -122,7 +122,7 @@ struct rowkey row_session(uint32_t shard, uint64_t client)
 struct rowkey row_upload(uint32_t shard, uint64_t generation) { return row_number(shard, ROW_UPLOAD, generation); }
 struct rowkey row_shared(uint32_t shard, uint64_t generation) { return row_number(shard, ROW_SHARED, generation); }
 struct rowkey row_xattr(uint32_t shard, uint64_t ino) { return row_number(shard, ROW_XATTR, ino); }
-struct rowkey row_index(uint32_t shard, uint64_t ino) { return row_number(shard, ROW_PLACE, ino); }
+struct rowkey row_index(uint32_t shard, uint64_t ino) { return row_number(shard, ROW_INDEX, ino); }
 
 struct rowkey row_alias(uint32_t shard, uint64_t ino, struct bytes place)
 {
@@ -148,7 +148,7 @@ struct rowkey row_totals(uint32_t shard)
 struct rowkey row_prefix(uint32_t shard, struct bytes home)
 {
     struct rowkey k;
-    key_start(&k, shard, ROW_HOME);
+    key_start(&k, shard, ROW_PREFIX);
     key_bytes(&k, home);
     return k;
 }
@@ -271,11 +271,11 @@ static_assert(DATA_BYTES_MAX % VALUE_CHUNK_BYTES == 0, "a Put has whole chunks a
 static bool queue_kind_has_revision(uint8_t kind) { return kind == QUEUE_CHUNK || kind == QUEUE_CUT || kind == QUEUE_SHARED; }
 static bool queue_kind_has_chunk(uint8_t kind) { return queue_kind_has_revision(kind) || kind == QUEUE_GENERATION || kind == QUEUE_VALUE; }
 
-static bool queue_kind_has_key(uint8_t kind) { return kind == QUEUE_HISTORY || kind == QUEUE_PLACES; }
+static bool queue_kind_has_key(uint8_t kind) { return kind == QUEUE_HISTORY || kind == QUEUE_BACKFILL; }
 
 static bool queue_kind_known(uint8_t kind)
 {
-    return queue_kind_has_chunk(kind) || queue_kind_has_key(kind) || kind == QUEUE_SESSION || kind == QUEUE_STAGE || kind == QUEUE_MOVED;
+    return queue_kind_has_chunk(kind) || queue_kind_has_key(kind) || kind == QUEUE_SESSION || kind == QUEUE_UPLOAD || kind == QUEUE_MOVED;
 }
 
 struct rowkey row_queue(uint32_t shard, const struct queue_item *i)

@@ -70,7 +70,7 @@ static void kv_reply_encode(const struct msg *m, struct body_out *o)
     put_number(o, r->shard_time_us);
     put_attr(o, &r->attr);
     put_pair(o, r->has_attr, r->more | (r->base_before ? HAS_TAIL : 0));
-    put_number(o, r->err ? r->leader_member : r->attr.links | (uint64_t)r->attr.placed << 32); /* release 0.1.0 reads it of NOT_LEADER alone */
+    put_number(o, r->err ? r->leader_member : r->attr.links | (uint64_t)r->attr.indexed << 32); /* release 0.1.0 reads it of NOT_LEADER alone */
     put_bytes(o, r->data);
     put_text(o, r->leader_addr);
     put_tail(o, &r->base_before, 1);
@@ -89,7 +89,7 @@ static void kv_reply_decode(struct body_in *in, struct msg *m)
     uint64_t number = take_number(in);
     r->leader_member = r->err ? number : 0;
     r->attr.links = r->err ? 0 : (uint32_t)number;
-    r->attr.placed = !r->err && in_bool(in, number >> 32);
+    r->attr.indexed = !r->err && in_bool(in, number >> 32);
     r->data = take_bytes(in, DATA_BYTES_MAX);
     take_text(in, r->leader_addr, sizeof(r->leader_addr));
     take_tail(in, more & HAS_TAIL, &r->base_before, 1);

@@ -108,7 +108,7 @@ static bool entry_is_excepted(const struct kv *k, const struct kv_command *c)
 static bool row_is_excepted(const struct kv_command *c, struct bytes key)
 {
     bool renames = c && (c->request.op == KV_RENAME || c->request.op == KV_EXCHANGE);
-    return renames && key.len > 2 && (key.data[2] == ROW_HOME || key.data[2] == ROW_PLACE);
+    return renames && key.len > 2 && (key.data[2] == ROW_PREFIX || key.data[2] == ROW_INDEX);
 }
 
 static void loop_read_disk(struct bytes key)

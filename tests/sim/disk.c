@@ -546,7 +546,7 @@ void disk_event(struct sim *s, struct sim_machine *m, const struct sim_event *e)
     }
     if (e->kind == SIM_WARMED) {
         if (disk_stored(m, e->replica)) /* as above */
-            machine_step(s, m, &(struct node_input){.kind = NODE_WARMED, .replica = e->replica, .number = e->from});
+            machine_step(s, m, &(struct node_input){.kind = NODE_PREFETCHED, .replica = e->replica, .number = e->from});
         return;
     }
     if (e->kind == SIM_CHUNK) {

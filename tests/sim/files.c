@@ -171,7 +171,7 @@ static bool is_indexing(struct kv *k, uint32_t shard)
     bool found = false;
     scan_open(&scan, &k->rows, rowkey_bytes(&from), rowkey_bytes(&to));
     while (!found && scan_next(&scan))
-        found = row_queue_item(scan.key, &item) && item.kind == QUEUE_PLACES;
+        found = row_queue_item(scan.key, &item) && item.kind == QUEUE_BACKFILL;
     scan_close(&scan);
     return found;
 }

@@ -553,7 +553,7 @@ static void check_names(struct bytes told, const char *const *names, unsigned n)
         assert_true(kv_dirent_next(&in, &d));
         assert_true(bytes_eq(d.name, bytes_str(names[i])));
         assert_int_equal(d.attr.type, d.name.len == 1 ? KV_DIR : KV_FILE);
-        assert_true(d.attr.placed);
+        assert_true(d.attr.indexed);
     }
     assert_true(!kv_dirent_next(&in, &d) && in.ok);
 }

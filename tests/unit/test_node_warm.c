@@ -32,7 +32,7 @@ static struct outside with_cold_value(void)
 
 static void rows_are_there(struct outside *w)
 {
-    step(w, (struct node_input){.kind = NODE_WARMED, .replica = 1, .number = w->warm});
+    step(w, (struct node_input){.kind = NODE_PREFETCHED, .replica = 1, .number = w->warm});
     collect(w);
 }
 

@@ -199,7 +199,7 @@ static void random_kv_reply(struct prng *p, struct arena *a, struct kv_reply *r)
     };
     if (!r->err) {
         r->attr.links = random_u32(p);
-        r->attr.placed = random_bool(p);
+        r->attr.indexed = random_bool(p);
         r->leader_member = 0;
     }
     RANDOM_TEXT(p, r->leader_addr);

@@ -12,10 +12,7 @@
 
 static struct intent *intent_add(struct kv *k, uint32_t shard, uint64_t number, uint32_t target)
 {
-    if (k->n_intents == k->intents_room) {
-        k->intents_room = MAX(k->intents_room * 2, 8);
-        k->intents = mem_realloc(k->intents, k->intents_room * sizeof(*k->intents));
-    }
+    ARRAY_RESERVE_ONE(k->intents, k->n_intents, k->intents_room);
     struct intent *i = &k->intents[k->n_intents++];
     *i = (struct intent){.head = {.shard = shard, .number = number, .target = target}};
     return i;

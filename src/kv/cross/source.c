@@ -43,7 +43,7 @@ static enum rgkv_err intent_open(struct op *o, uint32_t target)
     if (intents_of(o->k, o->q->shard) >= INTENTS_PER_SHARD_MAX)
         return RGKV_BUSY;
     link_unshare(o, o->at.key, &m);
-    if (o->k->format >= FORMAT_INODES && !m.attr.placed) {
+    if (o->k->format >= FORMAT_INODES && !m.attr.indexed) {
         index_put(o, o->at.key, &m);
         op_store(o, o->at.key, &m);
     }

@@ -10,7 +10,7 @@
  * Before FORMAT_DIR_PREFIXES every prefix and every dentry key is a path, so old rows need no migration.
  *
  * The inode index maps a number to its dentry key. It has each directory, everything below one, and each file in the
- * root that was renamed; `placed` in the meta row says so. Older files are indexed after the switch, some at a time. A
+ * root that was renamed; `indexed` in the meta row says so. Older files are indexed after the switch, some at a time. A
  * prefix row maps a prefix that is a path to its directory, once that was renamed. */
 #include "kv/fs/fs.h"
 
@@ -38,7 +38,7 @@ void index_put(struct op *o, struct bytes dentry, struct meta *m)
     if (o->k->format < FORMAT_DIR_PREFIXES || m->attr.alias)
         return;
     memcpy(row_put(o->k, row_index(o->q->shard, m->attr.ino), dentry.len), dentry.data, dentry.len);
-    m->attr.placed = true;
+    m->attr.indexed = true;
 }
 
 static bool has_row(struct bytes dentry, enum kv_type type) { return type == KV_DIR || key_parent(dentry).len; }
@@ -56,7 +56,7 @@ void dir_prefix_pin(struct op *o, struct bytes dentry, struct meta *m)
 
 void index_remove(struct op *o, struct bytes dentry, const struct meta *m)
 {
-    if (o->k->format >= FORMAT_DIR_PREFIXES && (m->attr.placed || has_row(dentry, m->attr.type)))
+    if (o->k->format >= FORMAT_DIR_PREFIXES && (m->attr.indexed || has_row(dentry, m->attr.type)))
         row_delete(o->k, row_index(o->q->shard, m->attr.ino));
     if (m->attr.type == KV_DIR && m->tail_len)
         row_delete(o->k, row_prefix(o->q->shard, meta_tail(m)));
@@ -100,7 +100,7 @@ void index_backfill_row(struct kv *k, uint32_t shard, struct bytes dentry, struc
     }
     if (a.alias)
         link_index_add(k, shard, a.ino, dentry);
-    else if (has_row(dentry, a.type) && !(a.placed && k->format >= FORMAT_INODES))
+    else if (has_row(dentry, a.type) && !(a.indexed && k->format >= FORMAT_INODES))
         memcpy(row_put(k, row_index(shard, a.ino), dentry.len), dentry.data, dentry.len);
 }
 

@@ -54,7 +54,7 @@ static bool list_add(struct op *o, const struct listing *l, struct buf *out)
     if (d.attr.alias)
         attr_of_alias(o, &d.attr);
     if (!(o->q->flags & KV_PATH_LOOKUP))
-        d.attr.placed = false; /* clients of release 0.1.0 would not know such an entry */
+        d.attr.indexed = false; /* clients of release 0.1.0 would not know such an entry */
     if (!o->rows->err)
         kv_dirent_append(out, &d);
     return true;

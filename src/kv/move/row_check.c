@@ -84,7 +84,7 @@ static bool queue_row_valid(uint32_t format, uint32_t shard, uint32_t nshards, s
         return format >= FORMAT_CLONES;
     if (i.kind == QUEUE_MOVED)
         return format >= FORMAT_REDIRECTS;
-    if (i.kind == QUEUE_PLACES)
+    if (i.kind == QUEUE_BACKFILL)
         return format >= FORMAT_DIR_PREFIXES && (i.key.len == 0 || dentry_of_shard(format, shard, nshards, i.key));
     return i.kind != QUEUE_HISTORY || history_key_valid(format, shard, nshards, i.key);
 }
@@ -122,7 +122,7 @@ bool row_valid(uint32_t format, uint32_t shard, uint32_t nshards, struct bytes k
         return format >= FORMAT_CLONES && key.len == 3 + 8 && value.len == 4;
     case ROW_XATTR:
         return key.len == 3 + 8 && xattr_row_shaped(value);
-    case ROW_PLACE:
+    case ROW_INDEX:
         return format >= FORMAT_DIR_PREFIXES && key.len == 3 + 8 &&
                (dentry_of_shard(format, shard, nshards, value) ||
                 (format >= FORMAT_REDIRECTS && index_says_moved(value)));
@@ -133,7 +133,7 @@ bool row_valid(uint32_t format, uint32_t shard, uint32_t nshards, struct bytes k
         return format >= FORMAT_INODES && key.len == 3 + 16 && value.len && value.len <= KV_NUMBERS_MAX / 8;
     case ROW_TOTALS:
         return format >= FORMAT_INODES && key.len == 3 && totals_row_valid(value);
-    case ROW_HOME:
+    case ROW_PREFIX:
         return format >= FORMAT_DIR_PREFIXES && (key.len == 3 || key_of_shard(shard, nshards, bytes_from(key, 3))) &&
                value.len == 8;
     }
