@@ -17,7 +17,7 @@ struct handle *handle_of_shard(const struct inode *n);
 /* A handle of a file below the directory whose creation is buffered, or NULL. */
 struct handle *handle_created_below(const struct mount *m, const struct inode *dir);
 
-/* Who asks about a file on this mount waits until what was there to see before is committed (commit_await; then ask again):
+/* A call for a file first waits until these handles of this mount have committed (commit_await; then check again):
  *
  *     a closed handle    the kernel does not wait for releases, so `: > f; stat f` would race with the Put of the empty value
  *     a shared one       of another process that may read what it writes, in place: two that work on one file (a database) agree by locks

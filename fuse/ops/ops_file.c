@@ -285,7 +285,7 @@ static void *begin_flush(fuse_req_t req, const char *op, struct handle *h, uint6
     return c;
 }
 
-/* Who was interrupted knows it since then; EINTR now would be without a signal. What is buffered is lost by the close, though. */
+/* The interrupted program already knows, and EINTR now would come without a signal. But the close loses the buffered data. */
 static int flush_errno(const struct handle *h)
 {
     if (h->commit.failed != RGKV_CANCELLED)

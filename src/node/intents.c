@@ -1,6 +1,6 @@
 /* Renames to other shards, carried out by the leader of the source's group (P6; kv/cross/intent.c says what they are).
  *
- *   each open intent   ──KV_RENAME_TARGET, piece by piece──▶ leader of the target's group      (the pieces so far are told by each answer)
+ *   each open intent   ──KV_RENAME_TARGET, piece by piece──▶ leader of the target's group      (each reply has the bytes received)
  *                      ◀──────── outcome ────────── recorded there. ELSEWHERE: another shard is to be asked (kv/cross/redirect.c), which is logged, too
  *                      ──KV_SETTLE──▶ own log
  *

@@ -8,7 +8,7 @@
 
 /* ---- slots and addresses ---- */
 
-/* Who listens there now: of two that said so (a machine was wiped and has a new id) the one that said it last. */
+/* The node at this address. If two reported it (a machine was wiped and has a new id), the later report wins. */
 static const struct plan_node *node_listening_at(const struct plan_round *r, const struct ctrl_group *g, const char *addr)
 {
     const struct plan_node *best = NULL;
