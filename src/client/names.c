@@ -4,19 +4,11 @@
  * number, because its name may belong to another file by now. */
 #include "client/engine.h"
 
-#include <stdio.h>
-
 struct name {
     UT_hash_handle hh;
     uint32_t shard;
     uint8_t text[];
 };
-
-static struct bytes top_of(struct bytes key)
-{
-    const uint8_t *slash = key.len ? memchr(key.data, '/', key.len) : NULL;
-    return bytes_first(key, slash ? (size_t)(slash - key.data) : key.len);
-}
 
 static struct name *name_find(const struct client *c, struct bytes top)
 {
@@ -32,18 +24,18 @@ static void name_forget(struct client *c, struct name *n)
     mem_free(n);
 }
 
-static struct bytes number_of(const struct kv_request *q, char room[24])
+static struct bytes number_of(const struct kv_request *q, uint8_t room[KEY_NUMBER_BYTES])
 {
     if (q->flags & KV_IF_INO)
-        return bytes_of(room, (size_t)snprintf(room, 24, "/%016llx", (unsigned long long)q->ino));
-    return q->key.len && q->key.data[0] == '/' ? bytes_first(q->key, MIN(q->key.len, 17u)) : BYTES_EMPTY;
+        return key_for_ino(q->ino, room);
+    return q->key.len && q->key.data[0] == '/' ? bytes_first(q->key, MIN(q->key.len, KEY_NUMBER_BYTES)) : BYTES_EMPTY;
 }
 
 static const struct name *name_of(const struct client *c, const struct kv_request *q)
 {
-    char room[24];
+    uint8_t room[KEY_NUMBER_BYTES];
     const struct name *n = name_find(c, number_of(q, room));
-    return n ? n : name_find(c, top_of(q->key));
+    return n ? n : name_find(c, key_top(q->key));
 }
 
 bool names_route(const struct client *c, const struct kv_request *q, uint32_t *ret_shard)
@@ -55,20 +47,20 @@ bool names_route(const struct client *c, const struct kv_request *q, uint32_t *r
 
 uint32_t names_shard(const struct client *c, struct bytes key)
 {
-    const struct name *n = name_find(c, top_of(key));
+    const struct name *n = name_find(c, key_top(key));
     return n ? n->shard : kv_key_shard(key, c->view.nshards);
 }
 
 struct kv_shard_hint names_hint(const struct client *c, struct bytes key)
 {
-    const struct name *n = name_find(c, top_of(key));
+    const struct name *n = name_find(c, key_top(key));
     return (struct kv_shard_hint){.known = n != NULL, .shard = n ? n->shard : 0};
 }
 
 void names_learn(struct client *c, struct kv_request *q, uint32_t shard)
 {
-    char room[24];
-    struct bytes number = number_of(q, room), top = number.len ? number : top_of(q->key);
+    uint8_t room[KEY_NUMBER_BYTES];
+    struct bytes number = number_of(q, room), top = number.len ? number : key_top(q->key);
     struct name *n = name_find(c, top);
     if (c->view.format >= FORMAT_INODES && kv_by_number(q))
         q->flags |= KV_NUMBER_REDIRECTED;
@@ -95,7 +87,7 @@ bool names_search(const struct client *c, struct request *r, enum rgkv_err err, 
         (err != RGKV_NOT_FOUND && !(err == RGKV_STALE && old_version)))
         return false;
     uint32_t of_key = kv_key_shard(q->key, c->view.nshards), of_number = kv_ino_shard(q->ino, c->view.nshards);
-    bool is_path = q->key.data[0] != '/' && top_of(q->key).len < q->key.len;
+    bool is_path = q->key.data[0] != '/' && key_top(q->key).len < q->key.len;
     if (!r->sent_on && q->shard != of_key) {
         *ret_shard = of_key;
         return true;

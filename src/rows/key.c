@@ -12,7 +12,7 @@ static enum rgkv_err component_check(struct bytes c)
     return c.len == 0 || component_is_dots(c) ? RGKV_INVALID : RGKV_OK;
 }
 
-static struct bytes component_first(struct bytes key)
+struct bytes key_top(struct bytes key)
 {
     const uint8_t *slash = key.len ? memchr(key.data, '/', key.len) : NULL;
     return bytes_first(key, slash ? (size_t)(slash - key.data) : key.len);
@@ -21,7 +21,7 @@ static struct bytes component_first(struct bytes key)
 static enum rgkv_err components_check(struct bytes key)
 {
     for (;;) {
-        struct bytes c = component_first(key);
+        struct bytes c = key_top(key);
         enum rgkv_err err = component_check(c);
         if (err || c.len == key.len)
             return err;
@@ -57,7 +57,7 @@ enum rgkv_err kv_key_check(struct bytes key)
         return RGKV_NAME_TOO_LONG;
     if (key_number(key, &ino, &below))
         return key.len == KEY_NUMBER_BYTES ? RGKV_OK : memchr(below.data, 0, below.len) ? RGKV_INVALID : components_check(below);
-    if (memchr(key.data, 0, key.len) || bytes_eq(component_first(key), bytes_str(".ctrl")))
+    if (memchr(key.data, 0, key.len) || bytes_eq(key_top(key), bytes_str(".ctrl")))
         return RGKV_INVALID;
     return components_check(key);
 }
@@ -71,10 +71,8 @@ uint32_t kv_key_shard(struct bytes key, uint32_t nshards)
     ASSERT(key.len > 0);
     if (key_number(key, &ino, &below))
         return kv_ino_shard(ino, nshards);
-    return (uint32_t)(hash64(component_first(key)) % nshards);
+    return (uint32_t)(hash64(key_top(key)) % nshards);
 }
-
-struct bytes key_top(struct bytes key) { return component_first(key); }
 
 struct bytes key_parent(struct bytes key)
 {

@@ -42,6 +42,22 @@ check_service() {
     check "$1: the old mount reads it" cmp "$work/large" "$work/a/from-new"
 }
 
+# The number of such a file names another shard than the one that has it.
+check_moved_files() {
+    local from name
+    for from in from{1..20}; do
+        mkdir "$work/a/$from"
+        [ "$(shard_of "$from")" = "$(shard_of d)" ] || break
+    done
+    check "two directories are in different shards" test "$(shard_of "$from")" != "$(shard_of d)"
+    for name in emptied large; do echo old >"$work/a/$from/$name" && mv "$work/a/$from/$name" "$work/a/d/"; done
+    check "the new mount empties a file from another shard" timeout -s KILL 20 cp /dev/null "$work/b/d/emptied"
+    check_same "the old mount sees that" "$(stat -c %s "$work/a/d/emptied")" 0
+    check "the new mount replaces such a file by a large one" cp "$work/large" "$work/b/d/large"
+    check "the old mount reads it" cmp "$work/large" "$work/a/d/large"
+}
+shard_of() { python3 -c 'import os, sys; print(os.getxattr(sys.argv[1], "user.rgkv.shard"))' "$work/a/$1"; }
+
 # replace_node I old|new
 replace_node() {
     node_kill "$1" TERM
@@ -80,6 +96,7 @@ replace_node 1 new
 replace_node 1 old
 replace_node 1 new
 replace_node 2 new
+check_moved_files
 for i in 1 2; do check_fails "node $i can still be rolled back" has_new_format "$i"; done
 replace_node 3 new
 for i in 1 2 3; do check "node $i has the new format" wait_until 20 has_new_format "$i"; done
