@@ -64,7 +64,7 @@ void sim_parcel_unref(struct sim_parcel *p)
         return;
     msg_release(&p->msg);
     blob_unref(p->bytes);
-    if (p->home->n < SPARE_MAX && p->arena.cap <= SPARE_ARENA_BYTES && !p->arena.extra) {
+    if (p->home->n != SPARE_MAX && p->arena.cap <= SPARE_ARENA_BYTES && !p->arena.extra) {
         arena_reset(&p->arena);
         p->next = p->home->spare;
         p->home->spare = p;
