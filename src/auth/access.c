@@ -365,6 +365,14 @@ static bool allows_kv(const struct access_line *l, const struct access_scope *s,
     case KV_RENAME_TARGET:
     case KV_SETTLE:
     case KV_RELEASE:
+    case KV_LOCK:
+    case KV_LOCK_CLOSE:
+    case KV_LOCK_END:
+    case KV_LOCK_EXPIRE:
+    case KV_LOCK_BARRED:
+    case KV_LOCK_BAR:
+    case KV_LOCK_RENEW:
+    case KV_LOCK_LIST:
         return false;
     }
     return false;
@@ -408,6 +416,7 @@ bool access_allows(const struct access_line *l, const struct access_scope *s, co
     case MSG_REFUSED:
     case MSG_TRANSFER:
     case MSG_BOOT_EPOCHS:
+    case MSG_NOTICE:
     case MSG_KIND_COUNT:
         return false;
     }

@@ -41,7 +41,8 @@
     X(OWNERS, "a chown that clears setuid in the same step")                                                           \
     X(DELTAS, "fewer and shorter messages in clusters with many shards")                                               \
     X(UNREAD, "deleting overwritten data without reading it")                                                          \
-    X(INODES, "small inode numbers; files addressed by number; attributes of the root")
+    X(INODES, "small inode numbers; files addressed by number; attributes of the root")                                \
+    X(LOCKS, "locks that hold across machines")
 
 enum format {
     FORMAT_NONE, /* not known yet */

@@ -1,5 +1,5 @@
 /* The calls of client.h: inputs come in and change state, effects are handed out one by one, in the order connect,
- * done, send. A copy of a request is made into a message only when it is handed out, so no message is ever stale. */
+ * done, notice, send. A copy of a request is made into a message only when it is handed out, so no message is ever stale. */
 #include "client/engine.h"
 
 #include <stdio.h>
@@ -72,6 +72,8 @@ void client_free(struct client *c)
     placement_free(c);
     requests_free(c);
     timers_release(&c->timers);
+    buf_release(&c->fence);
+    buf_release(&c->notices);
     mem_free(c->link_effects);
     mem_free(c);
 }
@@ -125,6 +127,8 @@ static void client_tick(struct client *c)
 static void client_received(struct client *c, const struct client_input *i)
 {
     struct link *l = link_find(c, i->addr);
+    if (i->message->kind == MSG_NOTICE && c->cluster && i->message->cluster == c->cluster)
+        buf_put(&c->notices, i->message->notice.statuses);
     if (l)
         retry_received(c, l, i->message);
 }
@@ -174,7 +178,7 @@ static bool next_done(struct client *c, struct client_effect *ret_e)
         return false;
     DL_DELETE(c->done, r);
     c->handed = r;
-    *ret_e = (struct client_effect){.kind = CLIENT_DONE, .id = r->id, .tag = r->tag, .err = r->err};
+    *ret_e = (struct client_effect){.kind = CLIENT_DONE, .id = r->id, .tag = r->tag, .err = r->err, .shard = r->kv.shard};
     ret_e->why = r->why ? r->why : rgkv_err_sentence(r->err);
     ret_e->text = r->kind == CLIENT_READ ? bytes_of(r->data, r->data_len) : BYTES_EMPTY;
     ret_e->reply = r->answered && r->kind == CLIENT_KV ? &r->reply : NULL;
@@ -183,11 +187,21 @@ static bool next_done(struct client *c, struct client_effect *ret_e)
     return true;
 }
 
+/* The bytes stay where they are until the next input. */
+static bool next_notice(struct client *c, struct client_effect *ret_e)
+{
+    if (!c->notices.len)
+        return false;
+    *ret_e = (struct client_effect){.kind = CLIENT_NOTICE, .statuses = buf_bytes(&c->notices), .why = ""};
+    buf_clear(&c->notices);
+    return true;
+}
+
 bool client_next(struct client *c, struct client_effect *ret_e)
 {
     client_advance(c, c->now_us);
     for (;;) {
-        if (next_link(c, ret_e) || next_done(c, ret_e))
+        if (next_link(c, ret_e) || next_done(c, ret_e) || next_notice(c, ret_e))
             return true;
         if (!c->ready)
             return false;
@@ -198,6 +212,7 @@ bool client_next(struct client *c, struct client_effect *ret_e)
 
 /* ---- what is known ---- */
 
+uint64_t client_id(const struct client *c) { return c->client; }
 const struct ctrl_view *client_view(const struct client *c) { return c->has_view ? &c->view : NULL; }
 
 uint32_t client_key_shard(const struct client *c, struct bytes key)

@@ -38,7 +38,7 @@ struct client_request {
     uint64_t deadline_us;         /* absolute; 0: never */
     void *tag;                    /* comes back with the outcome */
     const struct kv_request *kv;  /* client, seq, floor, born, and shard are the engine's; but `shard` is taken as
-                                     given for KV_LIST of the root (key empty) and KV_TIME */
+                                     given for a request without a key */
     const struct ctrl_command *admin;
     enum ctrl_read read;          /* CLIENT_READ */
     uint64_t number;
@@ -59,7 +59,7 @@ struct client_input {
 void client_step(struct client *c, const struct client_input *i);
 uint64_t client_deadline_us(const struct client *c); /* the next tick that would do something; UINT64_MAX: none */
 
-enum client_effect_kind { CLIENT_CONNECT = 1, CLIENT_DISCONNECT, CLIENT_SEND, CLIENT_DONE };
+enum client_effect_kind { CLIENT_CONNECT = 1, CLIENT_DISCONNECT, CLIENT_SEND, CLIENT_DONE, CLIENT_NOTICE };
 struct client_effect {
     enum client_effect_kind kind;
     const char *addr;             /* CONNECT, DISCONNECT, SEND */
@@ -70,11 +70,14 @@ struct client_effect {
     const char *why;              /* a sentence for a person; never NULL */
     const struct kv_reply *reply; /* CLIENT_KV; NULL if no answer came */
     const struct ctrl_result *result; /* CLIENT_ADMIN */
+    uint32_t shard;               /* CLIENT_KV: the one that was asked last */
     struct bytes text;            /* CLIENT_READ */
+    struct bytes statuses;        /* NOTICE: of this client's claims (kv/lock/protocol.h) */
     const struct ctrl_view *view; /* CLIENT_VIEW: linearizable (fetched after the submit) */
 };
 bool client_next(struct client *c, struct client_effect *ret_e);
 
+uint64_t client_id(const struct client *c);
 /* The placement as cached (may be stale), NULL before the first contact. */
 const struct ctrl_view *client_view(const struct client *c);
 /* The shard that is asked about this key: that of its top-level directory, as far as is known. After the first contact. */

@@ -4,7 +4,7 @@
 
 static size_t kv_content_bytes(const struct kv_request *q)
 {
-    return q->n_ranges * sizeof(q->ranges[0]) + q->key.len + q->key2.len + q->data.len;
+    return q->n_ranges * sizeof(q->ranges[0]) + q->key.len + q->key2.len + q->data.len + q->fence.len;
 }
 
 static size_t admin_content_bytes(const struct ctrl_command *a)
@@ -40,6 +40,7 @@ static void kv_copy(struct request *r, const struct kv_request *q)
     r->kv.key = content_bytes_put(&at, q->key);
     r->kv.key2 = content_bytes_put(&at, q->key2);
     r->kv.data = content_bytes_put(&at, q->data);
+    r->kv.fence = content_bytes_put(&at, q->fence);
 }
 
 static void admin_copy(struct request *r, const struct ctrl_command *a)

@@ -1,5 +1,6 @@
 #include "kv/request.h"
 
+#include "kv/lock/fence.h"
 #include "kv/root.h"
 
 const char *kv_op_name(uint32_t op)
@@ -22,12 +23,17 @@ const char *kv_op_name(uint32_t op)
         [KV_UPLOAD_DROP] = "stage_drop",
         [KV_XATTR_SET] = "xattr_set",
         [KV_XATTR_REMOVE] = "xattr_remove",
+        [KV_LOCK] = "lock",
+        [KV_LOCK_CLOSE] = "lock_close",
+        [KV_LOCK_END] = "lock_end",
         [KV_STAT] = "stat",
         [KV_GET] = "get",
         [KV_LIST] = "list",
         [KV_TIME] = "time",
         [KV_XATTR_GET] = "xattr_get",
         [KV_XATTR_LIST] = "xattr_list",
+        [KV_LOCK_RENEW] = "lock_renew",
+        [KV_LOCK_LIST] = "lock_list",
     };
     return op < ARRAY_LEN(names) ? names[op] : NULL;
 }
@@ -56,7 +62,7 @@ static bool may_name_ino(const struct kv_request *q)
 {
     if (q->op == KV_PATCH || q->op == KV_APPEND)
         return !(q->set & KV_SET_ATIME); /* the wire has one number for both */
-    if (names_ino_since_inodes(q->op))
+    if (names_ino_since_inodes(q->op) || q->op == KV_LOCK)
         return kv_by_number(q);
     return q->op == KV_GET || q->op == KV_STAT || (q->op == KV_SETATTR && q->key.len) || is_xattr(q->op);
 }
@@ -85,14 +91,17 @@ static enum rgkv_err shape_check(const struct kv_request *q, uint32_t nshards)
     if (q->op == KV_NUMBERS && (q->n_numbers == 0 || q->n_numbers > KV_NUMBERS_MAX))
         return RGKV_INVALID;
     bool numbered = kv_op_between_shards(q->op) ? q->intent.number && q->intent.floor <= q->intent.number : q->seq && q->floor <= q->seq;
-    if (!kv_op_reads(q->op) && !numbered)
+    if (!kv_op_reads(q->op) && !kv_op_ends_lease(q->op) && !numbered)
+        return RGKV_INVALID;
+    struct fence fence;
+    if (!fence_parse(q->fence, &fence) || (q->flags & KV_SHARED_ONLY && q->op != KV_LOCK))
         return RGKV_INVALID;
     return q->data.len > DATA_BYTES_MAX ? RGKV_TOO_LARGE : RGKV_OK;
 }
 
 static bool needs_no_key(const struct kv_request *q)
 {
-    return q->op == KV_TIME || (q->op == KV_LIST && q->key.len == 0) || is_of_root(q);
+    return q->op == KV_TIME || ((q->op == KV_LIST || kv_op_is_lock(q->op)) && q->key.len == 0) || is_of_root(q);
 }
 
 static bool by_number(struct bytes key) { return key.len && key.data[0] == '/'; }
@@ -186,6 +195,18 @@ static enum rgkv_err rename_target_check(const struct kv_request *q, uint32_t ns
     return offset > q->target.size || len > q->target.size - offset || (len == 0 && offset < q->target.size) ? RGKV_INVALID : RGKV_OK;
 }
 
+static enum rgkv_err lock_check(const struct kv_request *q)
+{
+    struct lock_update u;
+    struct lock_target target;
+    if (q->op != KV_LOCK)
+        return !q->key.len && (kv_op_reads(q->op) || lock_target_parse(q->data, &target)) ? RGKV_OK : RGKV_INVALID;
+    bool valid = lock_update_parse(q->data, &u);
+    range_set_release(&u.holdings);
+    bool addressed = u.token ? !q->key.len : q->key.len && kv_by_number(q) && q->ino == u.ino;
+    return valid && addressed ? RGKV_OK : RGKV_INVALID;
+}
+
 static enum rgkv_err op_check(const struct kv_request *q, uint32_t nshards)
 {
     switch (q->op) {
@@ -208,6 +229,15 @@ static enum rgkv_err op_check(const struct kv_request *q, uint32_t nshards)
         return target_check(q->data);
     case KV_LIST:
         return list_check(q);
+    case KV_LOCK:
+    case KV_LOCK_CLOSE:
+    case KV_LOCK_END:
+    case KV_LOCK_EXPIRE:
+    case KV_LOCK_BARRED:
+    case KV_LOCK_BAR:
+    case KV_LOCK_RENEW:
+    case KV_LOCK_LIST:
+        return lock_check(q);
     case KV_APPEND:
     case KV_NUMBERS:
     case KV_UPLOAD_OPEN:
@@ -237,6 +267,8 @@ enum rgkv_err kv_request_check(const struct kv_request *q, uint32_t nshards)
 
 uint32_t kv_request_format(const struct kv_request *q)
 {
+    if (kv_op_is_lock(q->op) || q->fence.len)
+        return FORMAT_LOCKS;
     bool new_by_number = q->flags & KV_IF_INO && names_ino_since_inodes(q->op);
     if (q->within || q->target.version || q->flags & (KV_BASE_BEFORE | KV_NUMBER_REDIRECTED) || new_by_number || is_of_root(q))
         return FORMAT_INODES;

@@ -41,6 +41,16 @@ enum kv_op {
      * see kv_redirect_dangles. */
     KV_RELEASE,
 
+    /* Locks (FORMAT_LOCKS). Their data is in lock/protocol.h. Only a KV_LOCK that opens a claim has a key. */
+    /* The reply has the claim's status. Opening: NOT_FOUND if the file is gone and nobody claims it; NO_LOCKS. */
+    KV_LOCK,
+    KV_LOCK_CLOSE, /* Deletes the client's own session with its claims, if it exists. */
+    KV_LOCK_END,   /* An operator ends all sessions of a client in the shard; the token is 0. */
+    /* Steps of a leader, which belong to no client's session. Each may be repeated. */
+    KV_LOCK_EXPIRE, /* Ends a session. One in the root is lost from now on, but keeps its holdings until … */
+    KV_LOCK_BARRED, /* … all shards have barred its epoch. */
+    KV_LOCK_BAR,    /* At each shard: bars an epoch (lock/fence.h). */
+
     /* Reads are never logged. */
     KV_STAT = 32,
     /* Attributes, and the bytes [offset, offset + length) or a symlink's target. With KV_IF_VERSION it reads that
@@ -50,8 +60,10 @@ enum kv_op {
     KV_TIME,       /* Only the shard's logged time: a client's first request (P5). */
     KV_XATTR_GET,  /* The value of `xattr_name`, or NO_DATA. */
     KV_XATTR_LIST, /* The names in byte order, each with its NUL. */
+    KV_LOCK_RENEW, /* Renews the client's lease with the group of `shard`. */
+    KV_LOCK_LIST,  /* For operators: the locks in the shards of that group. */
 };
-enum { KV_WRITE_LAST = KV_RELEASE, KV_READ_LAST = KV_XATTR_LIST };
+enum { KV_WRITE_LAST = KV_LOCK_BAR, KV_READ_LAST = KV_LOCK_LIST };
 
 enum kv_flag {
     KV_CREATE_ONLY = 1 << 0, /* EXISTS if the key exists. */
@@ -85,7 +97,8 @@ enum kv_flag {
     KV_BASE_BEFORE = 1 << 17, /* PUT, PATCH, APPEND: the reply has `base_before`. */
     /* With kv_by_number: the client has followed an ELSEWHERE, so a shard without the file does not send it back. */
     KV_NUMBER_REDIRECTED = 1 << 18,
-    KV_FLAGS_ALL = (1 << 19) - 1,
+    KV_SHARED_ONLY = 1 << 19, /* LOCK: the claim gets no exclusive holdings. The node adds it for a read-only key. */
+    KV_FLAGS_ALL = (1 << 20) - 1,
 };
 enum { KV_SET_MODE = 1, KV_SET_UID = 2, KV_SET_GID = 4, KV_SET_ATIME = 8, KV_SET_MTIME = 16, KV_SET_ALL = 31 };
 
@@ -142,6 +155,7 @@ struct kv_request {
         struct bytes key2, xattr_name, list_after;
     };
     struct bytes data;
+    struct bytes fence; /* The locks under which it was made (lock/fence.h). Empty: none. */
     uint64_t within; /* Inode number of a directory; all outside it is NOT_FOUND (FORMAT_INODES). 0: no limit. */
     int64_t now_ns;  /* The client's wall clock: the ctime, and the mtime of a write. */
 
@@ -172,6 +186,14 @@ static inline bool kv_op_reads(enum kv_op op) { return op >= KV_STAT; }
 static inline bool kv_op_between_shards(enum kv_op op)
 {
     return op == KV_RENAME_TARGET || op == KV_SETTLE || op == KV_RELEASE;
+}
+static inline bool kv_op_ends_lease(enum kv_op op)
+{
+    return op == KV_LOCK_EXPIRE || op == KV_LOCK_BARRED || op == KV_LOCK_BAR;
+}
+static inline bool kv_op_is_lock(enum kv_op op)
+{
+    return (op >= KV_LOCK && op <= KV_LOCK_BAR) || op == KV_LOCK_RENEW || op == KV_LOCK_LIST;
 }
 static inline bool kv_op_known(uint32_t op)
 {

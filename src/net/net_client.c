@@ -36,6 +36,8 @@ struct net_client {
     struct ticker ticker;
     struct pending *pending;      /* given out, not answered yet */
     struct named *names;
+    net_client_done *notice;      /* or NULL */
+    void *notice_arg;
     bool closing;
     unsigned n_handles;           /* of the three that close before `sweep` */
     void (*closed)(void *arg);
@@ -145,6 +147,10 @@ static void carry_out(struct net_client *c, const struct client_effect *e)
     case CLIENT_DISCONNECT: links_drop(c->links, e->addr); break;
     case CLIENT_SEND: send_to(c, e); break;
     case CLIENT_DONE: finish(c, e); break;
+    case CLIENT_NOTICE:
+        if (c->notice)
+            c->notice(c->notice_arg, e);
+        break;
     }
 }
 
@@ -177,6 +183,12 @@ static void on_sweep(uv_timer_t *timer)
 }
 
 /* ---- what the caller calls ---- */
+
+void net_client_on_notice(struct net_client *c, net_client_done *notice, void *arg)
+{
+    c->notice = notice;
+    c->notice_arg = arg;
+}
 
 enum rgkv_err net_client_new(uv_loop_t *loop, const struct net_client_options *o, struct net_client **ret_c)
 {

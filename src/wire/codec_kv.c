@@ -104,6 +104,20 @@ const struct codec codec_kv_reply = {
     .decode = kv_reply_decode,
 };
 
+/* ---- NOTICE ---- */
+
+static void notice_encode(const struct msg *m, struct body_out *o) { put_bytes(o, m->notice.statuses); }
+static void notice_decode(struct body_in *in, struct msg *m) { m->notice.statuses = take_bytes(in, DATA_BYTES_MAX); }
+
+const struct codec codec_notice = {
+    .name = "NOTICE",
+    .struct_bytes = sizeof(struct msg_notice),
+    .shape = {.numbers = 1},
+    .bulk_max = DATA_BYTES_MAX,
+    .encode = notice_encode,
+    .decode = notice_decode,
+};
+
 /* ---- PULL ---- */
 
 static void pull_encode(const struct msg *m, struct body_out *o)

@@ -2,6 +2,7 @@
 #ifndef RGKV_WIRE_FIELDS_H
 #define RGKV_WIRE_FIELDS_H
 
+#include "kv/lock/fence.h"
 #include "wire/body.h"
 #include "wire/msg.h"
 
@@ -15,7 +16,8 @@ static inline enum rgkv_err take_err(struct body_in *in)
 /* ---- struct kv_request ---- */
 #define KV_REQUEST_NUMBERS 15
 #define KV_REQUEST_TAIL_BYTES 32u
-#define KV_REQUEST_BULK_MAX (2 * KEY_BYTES_MAX + DATA_BYTES_MAX + KV_REQUEST_TAIL_BYTES)
+#define KV_REQUEST_BULK_MAX (2 * KEY_BYTES_MAX + DATA_BYTES_MAX + KV_REQUEST_TAIL_BYTES + 4 + FENCE_BYTES_MAX)
+#define HAS_FENCE 0x40000000u /* In the operation: le32 length and the fence follow the tail. */
 #define KV_RANGES_TABLE {.columns = 2, .rows_max = PATCH_RANGES_MAX}
 size_t kv_request_bulk_bytes(const struct kv_request *q);
 /* Numbers that a newer format added: they end the bulk, and are left out if all are 0, so that older releases read the rest as before.

@@ -120,7 +120,24 @@ static bool has_tail(const struct kv_request *q) { return q->within || q->target
 size_t kv_request_bulk_bytes(const struct kv_request *q)
 {
     uint64_t room[4];
-    return q->key.len + q->key2.len + data_encode(q, room).len + (has_tail(q) ? KV_REQUEST_TAIL_BYTES : 0);
+    return q->key.len + q->key2.len + data_encode(q, room).len + (has_tail(q) ? KV_REQUEST_TAIL_BYTES : 0) +
+           (q->fence.len ? sizeof(uint32_t) + q->fence.len : 0);
+}
+
+static void put_fence(struct body_out *o, struct bytes fence)
+{
+    ASSERT(fence.len <= FENCE_BYTES_MAX);
+    if (!fence.len)
+        return;
+    put_bulk(o, bytes_of(&(uint32_t){htole32((uint32_t)fence.len)}, sizeof(uint32_t)));
+    put_bulk(o, fence);
+}
+
+static struct bytes take_fence(struct body_in *in)
+{
+    uint32_t len = read_le32(&in->bulk);
+    in_refuse(in, len == 0);
+    return take_bulk(in, len, FENCE_BYTES_MAX);
 }
 
 static void put_ranges(struct body_out *o, const struct kv_request *q, unsigned table)
@@ -139,7 +156,7 @@ void put_kv_request(struct body_out *o, const struct kv_request *q, unsigned tab
     put_number(o, *s.seq);
     put_number(o, *s.floor);
     put_number(o, q->born_us);
-    put_pair(o, q->shard, q->op | (has_tail(q) ? HAS_TAIL : 0));
+    put_pair(o, q->shard, q->op | (has_tail(q) ? HAS_TAIL : 0) | (q->fence.len ? HAS_FENCE : 0));
     put_pair(o, q->flags, q->set);
     put_pair(o, (uint32_t)q->key.len, (uint32_t)q->key2.len);
     put_pair(o, (uint32_t)data.len, q->mode);
@@ -154,6 +171,7 @@ void put_kv_request(struct body_out *o, const struct kv_request *q, unsigned tab
     put_bulk(o, q->key2);
     put_bulk(o, data);
     put_tail(o, (uint64_t[]){q->within, q->target.version, q->target.base, q->root_changes}, KV_REQUEST_TAIL_BYTES / 8);
+    put_fence(o, q->fence);
     put_ranges(o, q, table);
 }
 
@@ -183,7 +201,7 @@ void take_kv_request(struct body_in *in, struct kv_request *q, unsigned table)
     *q = (struct kv_request){0};
     q->born_us = take_number(in);
     take_pair(in, &q->shard, &op);
-    q->op = in_op(in, op & ~HAS_TAIL);
+    q->op = in_op(in, op & ~(HAS_TAIL | HAS_FENCE));
     take_pair(in, &q->flags, &q->set);
     take_pair(in, &key_len, &key2_len);
     take_pair(in, &data_len, &q->mode);
@@ -200,6 +218,7 @@ void take_kv_request(struct body_in *in, struct kv_request *q, unsigned table)
     q->target.version = tail[1];
     q->target.base = tail[2];
     q->root_changes = tail[3];
+    q->fence = op & HAS_FENCE ? take_fence(in) : BYTES_EMPTY;
     take_ranges(in, q, table);
     data_decode(in, q);
 

@@ -54,6 +54,7 @@ enum msg_kind {
     MSG_REFUSED,        /* any request: why it was not even looked at */
     MSG_TRANSFER,       /* controller's leader -> node of a group's leader: hand leadership over; no answer, the next report tells */
     MSG_BOOT_EPOCHS,         /* node -> node, since FORMAT_BOOT_EPOCHS: the newest boot epochs that it knows of; answered if its receiver's newest is not among them */
+    MSG_NOTICE,         /* group's leader -> client that has a lock session there: statuses of its claims; no answer */
     MSG_KIND_COUNT
 };
 
@@ -98,6 +99,10 @@ struct msg_kv_request {
     struct kv_request request;
 };
 /* MSG_KV_REPLY is a struct kv_reply. */
+
+struct msg_notice {
+    struct bytes statuses;        /* kv/lock/protocol.h */
+};
 
 struct msg_admin_request {
     struct ctrl_command command;  /* ctrl_op_admin */
@@ -216,6 +221,7 @@ struct msg {
         struct msg_snapshot_ack snapshot_ack;
         struct msg_kv_request kv_request;
         struct kv_reply kv_reply;
+        struct msg_notice notice;
         struct msg_admin_request admin_request;
         struct msg_admin_reply admin_reply;
         struct msg_ctrl_read ctrl_read;

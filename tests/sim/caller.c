@@ -165,6 +165,7 @@ static void effect(struct sim *s, struct sim_caller *c, const struct client_effe
         break;
     case CLIENT_SEND: send(s, c, e); break;
     case CLIENT_DONE: op_done(s, c, e->tag, e); break;
+    case CLIENT_NOTICE: break;
     }
 }
 

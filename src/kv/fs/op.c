@@ -289,6 +289,14 @@ enum rgkv_err op_execute(struct op *o)
     case KV_TIME:
     case KV_XATTR_GET:
     case KV_XATTR_LIST:
+    case KV_LOCK:
+    case KV_LOCK_CLOSE:
+    case KV_LOCK_END:
+    case KV_LOCK_EXPIRE:
+    case KV_LOCK_BARRED:
+    case KV_LOCK_BAR:
+    case KV_LOCK_RENEW:
+    case KV_LOCK_LIST:
         break;
     }
     return RGKV_INVALID;

@@ -246,6 +246,14 @@ enum rgkv_err read_execute(struct op *o, struct buf *out, struct kv_reply *r)
     case KV_RENAME_TARGET:
     case KV_SETTLE:
     case KV_RELEASE:
+    case KV_LOCK:
+    case KV_LOCK_CLOSE:
+    case KV_LOCK_END:
+    case KV_LOCK_EXPIRE:
+    case KV_LOCK_BARRED:
+    case KV_LOCK_BAR:
+    case KV_LOCK_RENEW:
+    case KV_LOCK_LIST:
     case KV_PUT:
     case KV_APPEND:
     case KV_PATCH:

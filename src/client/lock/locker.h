@@ -1,0 +1,128 @@
+/* The locks of one mount: it decides programs' lock calls, keeps its claims and leases (kv/lock/protocol.h), and makes
+ * the fences of its requests (kv/lock/fence.h). Pure.
+ *
+ * After any input the caller takes effects from locker_next() until it returns false. It may give further inputs while
+ * it does so. `now_us` is a clock that also runs while the machine is suspended (CLOCK_BOOTTIME). */
+#ifndef RGKV_CLIENT_LOCK_LOCKER_H
+#define RGKV_CLIENT_LOCK_LOCKER_H
+
+#include "client/client.h"
+#include "client/lock/table.h"
+
+#define LOCKS_HELD_MAX 65536u    /* By the programs of one mount. */
+#define LOCK_TRY_US 1000000u     /* A non-blocking call waits so long for a recall, and any call for earlier wants. */
+#define LOCK_IDLE_US 60000000u   /* A claim or session that is unused for so long is given back. */
+
+struct locker;
+
+struct locker_options {
+    const struct client *engine; /* For its view and its id. It must outlive the locker. */
+    const char *host;            /* For operators. Copied. */
+    uint64_t timeout_us;         /* A non-blocking call fails after so long without a reply. 0: never. */
+};
+struct locker *locker_new(const struct locker_options *o);
+void locker_free(struct locker *l); /* Waiting calls are forgotten. */
+
+/* ---- the calls of programs ---- */
+
+struct lock_file {
+    /* The store's inode number. Locks of a `local` file never leave the mount, and its id is any number. */
+    uint64_t id;
+    bool local;
+};
+
+enum lock_call_kind {
+    LOCK_CALL_TRY,  /* F_SETLK, LOCK_NB; also every unlock. */
+    LOCK_CALL_WAIT, /* F_SETLKW, flock */
+    LOCK_CALL_TEST, /* F_GETLK. For LOCK_NONE the conflict is an overlapping lock of the same owner. */
+    /* The file is being mapped, so the mount needs the delegation if it holds a lock. `want` is ignored. From now on
+     * the file counts as `mapped`, until its programs hold no lock. */
+    LOCK_CALL_MAP,
+};
+
+struct lock_call {
+    enum lock_call_kind kind;
+    struct lock_file file;
+    struct bytes key; /* Leads a request by number to the file's shard. Copied. */
+    bool mapped;      /* The file is locked only by delegation, and no recall is served while it has locks. */
+    struct lock want; /* `since_us` is ignored. */
+    void *tag;        /* Comes back with the result. */
+};
+
+struct lock_result {
+    /* 0; EAGAIN: a conflict; EDEADLK: among this mount's programs; ENOLCK: too many; EIO: programs still hold lost
+     * locks there; EACCES: the mount's key may not lock so; EHOSTDOWN: the cluster did not reply in time. */
+    int err;
+    struct lock conflict; /* LOCK_CALL_TEST. LOCK_NONE: there is none. Another mount's lock has pid 0. */
+    /* The lock is granted, and another mount may have held a lock on the file since this mount last did. Whatever the
+     * mount has cached of the file and its neighbours is then out of date. */
+    bool from_cluster;
+};
+
+/* Returns 0 and the result; or the id of a waiting call, which LOCKER_DONE or locker_cancel() ends. */
+uint64_t locker_call(struct locker *l, const struct lock_call *c, uint64_t now_us, struct lock_result *ret_r);
+/* False: the call has ended already, and its LOCKER_DONE is still to be taken. */
+bool locker_cancel(struct locker *l, uint64_t id, uint64_t now_us);
+void locker_closed(struct locker *l, struct lock_file file, uint64_t owner, uint64_t now_us);    /* lock_table_close */
+void locker_released(struct locker *l, struct lock_file file, uint64_t handle, uint64_t now_us); /* lock_table_release */
+/* For an unmount, when no call waits: releases all locks and closes all sessions. locker_is_idle() says when. */
+void locker_stop(struct locker *l, uint64_t now_us);
+bool locker_is_idle(const struct locker *l); /* It has no session and no request in flight. */
+
+/* ---- fences ---- */
+
+/* A logical time. The mount notes it when it accepts a change: at the start of a call, or at the first write into an
+ * empty buffer. The change is fenced by all locks that were held then or later, even if it is sent after the unlock. */
+uint64_t locker_stamp(const struct locker *l);
+/* Sets the fence of a request that was accepted at `stamp`; it is valid until the next call on the locker. `ino` is the
+ * file that the request is for, or 0. A read gets a fence only if that file is locked. FENCED: do not send it. */
+MUST_USE enum rgkv_err locker_fence(struct locker *l, uint64_t stamp, uint64_t ino, struct kv_request *q);
+/* Takes the outcome of each request that had a fence. */
+void locker_fenced_done(struct locker *l, const struct client_effect *done, uint64_t now_us);
+
+/* ---- effects and their results ---- */
+
+enum locker_effect_kind {
+    LOCKER_DONE = 1, /* A waiting call has ended: `tag`, `result`. */
+    LOCKER_SUBMIT,   /* Submit `request` as it is, with `timeout_us` (0: none). Then call locker_replied(`id`). */
+    /* Send the buffered writes to the file `ino`, and all other buffered writes that programs regard as visible. Call
+     * locker_flushed(`id`) when these, and all changes that are in flight now, have ended. `ino` may be 0. */
+    LOCKER_FLUSH,
+    LOCKER_LOST, /* For the error log: `lost` on the file `ino` is lost, and its program must release it. */
+    /* Call locker_drained() with the oldest stamp of all buffers and calls, or with locker_stamp() if there is none. */
+    LOCKER_DRAIN,
+};
+
+struct locker_effect { /* It borrows until the next call on the locker. */
+    enum locker_effect_kind kind;
+    uint64_t id, ino, timeout_us;
+    void *tag;
+    struct lock_result result;
+    const struct kv_request *request;
+    struct lock lost;
+    bool lost_in_root; /* LOCKER_LOST: the whole mount fails, not only one top-level directory. */
+};
+bool locker_next(struct locker *l, struct locker_effect *ret_e);
+
+void locker_replied(struct locker *l, uint64_t id, const struct client_effect *done, uint64_t now_us);
+void locker_flushed(struct locker *l, uint64_t id, uint64_t now_us);
+void locker_drained(struct locker *l, uint64_t oldest_stamp);
+void locker_notice(struct locker *l, struct bytes statuses, uint64_t now_us); /* Of a CLIENT_NOTICE. */
+void locker_tick(struct locker *l, uint64_t now_us);
+uint64_t locker_deadline_us(const struct locker *l); /* The next tick that has work. UINT64_MAX: none. */
+
+/* ---- what is known ---- */
+
+enum lock_health { LOCK_UNLOCKED, LOCK_LOCAL, LOCK_LEASED, LOCK_LOST };
+/* Of the locks that programs hold on a file. LOCK_LEASED sets the time at which the last confirmed renewal was sent:
+ * only an operator can pass the locks on before LEASE_EXPIRY_US have passed since. */
+enum lock_health locker_health(const struct locker *l, struct lock_file file, uint64_t *ret_confirmed_us);
+
+struct locker_stats {
+    uint64_t held, waiting, lost; /* Now. Lost locks count as held until their programs release them. */
+    uint64_t sessions;
+    uint64_t losses, updates, renewals; /* So far: locks that were lost; requests. */
+};
+void locker_stats(const struct locker *l, struct locker_stats *ret_s);
+
+#endif
