@@ -1,0 +1,59 @@
+/* The locks of a machine, as the node reads them. Only kv_lock_path reads rows; all else is in memory.
+ *
+ * A shard that is not serving or frozen has no sessions. Pointers stay valid until the next kv_apply. */
+#ifndef RGKV_KV_LOCK_STATE_H
+#define RGKV_KV_LOCK_STATE_H
+
+#include "kv/kv.h"
+#include "kv/lock/protocol.h"
+
+/* Appends the status of the client's claim on a file (lock_status_put). Its token is 0 if there is no such claim. */
+void kv_lock_status(const struct kv *k, uint32_t shard, uint64_t client, uint64_t ino, struct buf *out);
+
+struct lock_change {
+    uint32_t shard;
+    uint64_t client, ino;
+};
+/* The claims whose status the last kv_apply changed, each once; NULL after the last one. Deleted claims are left out,
+ * and so is the claim that a KV_LOCK updated, because the reply has its status. */
+const struct lock_change *kv_lock_change_at(const struct kv *k, size_t i);
+
+struct lock_session {
+    uint32_t shard;
+    uint64_t client, token;
+    uint64_t dir;        /* A top-level directory, or LOCK_ROOT. */
+    uint64_t root_epoch; /* LOCK_ROOT */
+    struct bytes host;
+    bool ending;       /* It is in the root and lost, and waits for KV_LOCK_BARRED. */
+    uint32_t n_claims;
+    uint32_t n_recalled; /* Its claims that conflict with a waiting want, or that a rename has recalled. */
+};
+const struct lock_session *kv_lock_session(const struct kv *k, uint32_t shard, uint64_t token); /* Or NULL. */
+/* The shard's session with the lowest token above `token`, or NULL. 0 gives the first. */
+const struct lock_session *kv_lock_session_after(const struct kv *k, uint32_t shard, uint64_t token);
+/* The shards that have sessions, in no order. False after the last one. */
+bool kv_lock_shard_at(const struct kv *k, unsigned i, uint32_t *ret_shard);
+
+/* Appends the statuses of the session's claims that have wants or recalls. It visits no other claim. */
+void kv_lock_contended_statuses(const struct kv *k, const struct lock_session *s, struct buf *out);
+
+struct lock_claim {
+    uint64_t ino;
+    struct range_set holdings;
+    unsigned n_waiting; /* Wants that are neither granted nor refused. */
+};
+/* The session's claim with the lowest inode number above `ino`, or NULL. 0 gives the first. */
+const struct lock_claim *kv_lock_claim_after(const struct lock_session *s, uint64_t ino);
+
+/* Appends the key of a claimed file, between runs. NOT_FOUND: the file is gone, or outside the directory `within`
+ * (0: no limit). PENDING: the rows that were added to `cold` are needed first, as for kv_read_now; with a NULL `cold`
+ * the call waits for the disk. Any other error is the disk's. */
+MUST_USE enum rgkv_err kv_lock_path(struct kv *k, uint32_t shard, uint64_t ino, uint64_t within, struct buf *out,
+                                    struct buf *cold);
+
+struct lock_counts {
+    uint64_t sessions, claims, waiting_wants;
+};
+struct lock_counts kv_lock_counts(const struct kv *k); /* Of all shards. */
+
+#endif
