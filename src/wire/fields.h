@@ -17,6 +17,9 @@ static inline enum rgkv_err take_err(struct body_in *in)
 #define KV_REQUEST_NUMBERS 15
 #define KV_REQUEST_TAIL_BYTES 32u
 #define KV_REQUEST_BULK_MAX (2 * KEY_BYTES_MAX + DATA_BYTES_MAX + KV_REQUEST_TAIL_BYTES + 4 + FENCE_BYTES_MAX)
+/* A range takes 16 bytes. The numbers and headers take less than 1 KiB. */
+static_assert(KV_REQUEST_BULK_MAX + PATCH_RANGES_MAX * 16 + 1024 <= ENTRY_BYTES_MAX,
+              "the largest request with the largest fence fits into one entry, and so into one frame");
 #define HAS_FENCE 0x40000000u /* In the operation: le32 length and the fence follow the tail. */
 #define KV_RANGES_TABLE {.columns = 2, .rows_max = PATCH_RANGES_MAX}
 size_t kv_request_bulk_bytes(const struct kv_request *q);

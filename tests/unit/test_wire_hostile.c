@@ -3,6 +3,7 @@
 #include "tests/unit/unit.h"
 #include "tests/unit/wire_frame.h"
 #include "tests/unit/wire_random.h"
+#include "wire/fields.h"
 
 #include <stdlib.h>
 
@@ -320,6 +321,32 @@ static void keys_and_data_over_their_limits_are_refused(void **state)
     assert_int_equal(kv_with_lengths(0, 0, DATA_BYTES_MAX + 1), RGKV_PROTOCOL);
 }
 
+/* The largest request, with a fence that announces one length and has another. */
+static enum rgkv_err with_fence(uint32_t announced, uint32_t present)
+{
+    uint8_t *data = mem_zalloc(DATA_BYTES_MAX);
+    const struct kv_request q = {.op = KV_RENAME, .key = bytes_of(data, KEY_BYTES_MAX), .key2 = bytes_of(data, KEY_BYTES_MAX),
+                                 .data = bytes_of(data, DATA_BYTES_MAX), .within = present <= FENCE_BYTES_MAX, .fence = bytes_of(data, 1)};
+    struct buf frame = encode(&(struct msg){.kind = MSG_KV_REQUEST, .kv_request.request = q});
+    frame.len--;
+    le32_set(frame.data + frame.len - sizeof(uint32_t), announced);
+    buf_put(&frame, bytes_of(data, present));
+    le32_set(frame.data + BULK_BYTES_AT, (uint32_t)kv_request_bulk_bytes(&q) - 1 + present);
+    enum rgkv_err err = sealed_decode(&frame);
+    buf_release(&frame);
+    mem_free(data);
+    return err;
+}
+
+static void empty_short_and_oversized_fences_are_refused(void **state)
+{
+    assert_int_equal(with_fence(FENCE_BYTES_MAX, FENCE_BYTES_MAX), RGKV_OK);
+    assert_int_equal(with_fence(FENCE_BYTES_MAX + 1, FENCE_BYTES_MAX + 1), RGKV_PROTOCOL);
+    assert_int_equal(with_fence(0, 0), RGKV_PROTOCOL);
+    assert_int_equal(with_fence(25, 24), RGKV_PROTOCOL);
+    assert_int_equal(with_fence(23, 24), RGKV_PROTOCOL);
+}
+
 /* ---- raft's entries ---- */
 
 static struct raft_entry two_entries[2] = {{.index = 6, .term = 1, .kind = RAFT_NOOP}, {.index = 7, .term = 1, .kind = RAFT_NOOP}};
@@ -545,6 +572,13 @@ static void enums_that_travel_keep_their_numbers(void **state)
     assert_int_equal(MSG_TRANSFER, 20);
     assert_int_equal(MSG_BOOT_EPOCHS, 21);
     assert_int_equal(CTRL_READ_LEADER, 8);
+    assert_int_equal(MSG_NOTICE, 22);
+    assert_int_equal(RGKV_ELSEWHERE, 37);
+    assert_int_equal(RGKV_FENCED, 38);
+    assert_int_equal(RGKV_NO_LOCKS, 39);
+    assert_int_equal(KV_RELEASE, 20);
+    assert_int_equal(KV_LOCK_BAR, 26);
+    assert_int_equal(KV_LOCK_LIST, 39);
 }
 
 int main(void)
@@ -568,6 +602,7 @@ int main(void)
         cmocka_unit_test(lengths_that_do_not_add_up_to_the_bulk_are_refused),
         cmocka_unit_test(lengths_whose_sum_overflows_are_refused),
         cmocka_unit_test(keys_and_data_over_their_limits_are_refused),
+        cmocka_unit_test(empty_short_and_oversized_fences_are_refused),
         cmocka_unit_test(entries_of_any_message_but_append_are_refused),
         cmocka_unit_test(entries_beyond_the_last_index_are_refused),
         cmocka_unit_test(unknown_entries_and_noops_with_a_payload_are_refused),

@@ -50,7 +50,8 @@ static bool request_eq(const struct kv_request *a, const struct kv_request *b)
               EQ(target.base) && EQ(root_changes) && EQ(ino) && EQ(new_ino) && EQ(new_size) && EQ(n_numbers) && EQ(list.names_max) &&
               EQ(list.path_dirs) && EQ(upload.id) && EQ(upload.pieces) && EQ(upload.length) && EQ(upload.hash) && EQ(clone.ino) &&
               EQ(clone.version) && EQ(key2_hint.known) && EQ(key2_hint.shard) && EQ(intent.source) && EQ(intent.number) &&
-              EQ(intent.floor) && EQ(intent.outcome) && EQ(intent.redirect) && EQ(target.type) && EQ(target.ino) && EQ(target.size);
+              EQ(intent.floor) && EQ(intent.outcome) && EQ(intent.redirect) && EQ(target.type) && EQ(target.ino) && EQ(target.size) &&
+              EQ_BYTES(fence);
     for (unsigned i = 0; eq && i < a->n_ranges; i++)
         eq = EQ(ranges[i].offset) && EQ(ranges[i].len);
     return eq;
@@ -245,6 +246,7 @@ bool msg_eq(const struct msg *a, const struct msg *b)
     case MSG_TRANSFER: return EQ(transfer.gid) && EQ(transfer.incarnation) && EQ(transfer.member);
     case MSG_BOOT_EPOCHS: return EQ(epochs.node) && EQ(epochs.n) && starts_eq(a->epochs.epochs, b->epochs.epochs, a->epochs.n);
     case MSG_REFUSED: return EQ(refused.err) && EQ_TEXT(refused.why);
+    case MSG_NOTICE: return EQ_BYTES(notice.statuses);
     case MSG_KIND_COUNT: break;
     }
     return false;

@@ -4,6 +4,7 @@
 #define RGKV_TESTS_WIRE_RANDOM_H
 
 #include "base/prng.h"
+#include "kv/lock/fence.h"
 #include "wire/msg.h"
 
 void random_msg(struct prng *p, enum msg_kind kind, struct arena *a, struct msg *ret_m);
