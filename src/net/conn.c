@@ -64,6 +64,7 @@ void conns_each(struct conns *s, void (*each)(void *arg, struct conn *c), void *
 
 uint64_t conn_id(const struct conn *c) { return c->id; }
 uint64_t conn_client(const struct conn *c) { return c->client; }
+const char *conn_peer(const struct conn *c) { return c->peer; }
 bool conn_pending(const struct conn *c) { return c->pending; }
 size_t conn_queued(const struct conn *c) { return c->out.len - c->out_sealed + c->writing.len; }
 size_t conn_memory(const struct conn *c) { return c->out.cap + c->writing.cap; }

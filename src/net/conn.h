@@ -98,6 +98,7 @@ const uint8_t *conn_successor(const struct conn *c);
 uint64_t conn_node(const struct conn *c);          /* the id that its key proves, signed by the cluster's; 0: none */
 bool conn_pending(const struct conn *c);           /* conn_admit is waited for */
 uint64_t conn_client(const struct conn *c);        /* as its HELLO named itself; 0: it has not */
+const char *conn_peer(const struct conn *c);       /* "address:port" of the other end */
 void conns_each(struct conns *s, void (*each)(void *arg, struct conn *c), void *arg); /* that is not closing; `each` may close it */
 /* Of a connection that conns_connect has just given. */
 void conn_set_mode(struct conn *c, enum conn_mode mode);

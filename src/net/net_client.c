@@ -1,5 +1,6 @@
 #include "net/net_client.h"
 
+#include <stdio.h>
 #include <utlist.h>
 
 #include "net/client_key.h"
@@ -26,6 +27,7 @@ struct named {
 struct net_client {
     struct client *engine;
     uint64_t id;
+    bool locks_local;
     struct conns *conns;
     struct links *links;
     struct client_key key;
@@ -105,6 +107,7 @@ static void fill_hello(void *arg, struct msg *m)
     const struct net_client *c = arg;
     m->kind = MSG_HELLO;
     m->hello.client = c->id;
+    snprintf(m->hello.version, sizeof(m->hello.version), "%s%s", PACKAGE_VERSION, c->locks_local ? HELLO_LOCKS_LOCAL : "");
 }
 
 static bool on_trouble(void *arg, const char *addr, enum conn_trouble what)
@@ -199,6 +202,7 @@ enum rgkv_err net_client_new(uv_loop_t *loop, const struct net_client_options *o
     memcpy(options.controllers, o->controllers, sizeof(options.controllers));
     struct net_client *c = mem_zalloc(sizeof(*c));
     c->id = options.client;
+    c->locks_local = o->locks_local;
     c->engine = client_new(&options);
     c->conns = conns_new(loop);
     client_key_init(&c->key, o->key);

@@ -3,6 +3,7 @@
 #ifndef RGKV_NODE_ADMIN_H
 #define RGKV_NODE_ADMIN_H
 
+#include "node/local_lockers.h"
 #include "node/node.h"
 
 struct admin {
@@ -11,6 +12,7 @@ struct admin {
     unsigned n_polls, polls_cap;
     bool deferred; /* Some polls are owed a view for which the last turn had no room. */
     uint64_t plan_next_us;
+    struct local_lockers local_lockers;
 };
 
 void admin_request(struct node *n, uint64_t conn, const struct msg *m);

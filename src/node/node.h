@@ -84,6 +84,7 @@ struct node_input {
     uint64_t conn;
     uint64_t peer;            /* RECEIVED: the node that the sender has proven to be; 0: it has proven nothing, as on one machine */
     const char *addr;
+    const char *key_name;     /* RECEIVED HELLO: of the sender's own key, or NULL. `addr` is the sender's, or NULL */
     bool full;
     const struct msg *message;
     uint32_t replica;

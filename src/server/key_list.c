@@ -272,6 +272,12 @@ static void redeem(struct key_list *k, struct conn *c, const struct msg *m, uint
 
 /* ---- the gate ---- */
 
+const char *key_list_name(const struct key_list *k, const struct conn *c)
+{
+    const struct access_line *l = conn_key(c) ? access_by_key(&k->list, conn_key(c)) : NULL;
+    return l ? l->name : NULL;
+}
+
 const struct msg *key_list_admits(struct key_list *k, struct conn *c, const struct msg *m, struct node *n)
 {
     const uint8_t *key = conn_key(c);

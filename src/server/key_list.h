@@ -30,6 +30,8 @@ void key_list_authorize(struct key_list *k, struct conn *c); /* conns_handshake.
 /* Returns the message for the node, perhaps confined to the key's directory; it is valid until the next call. NULL: the
  * message was handled here. */
 MUST_USE const struct msg *key_list_admits(struct key_list *k, struct conn *c, const struct msg *m, struct node *n);
+/* The name of the connected mount's own key, valid until the loop runs again; or NULL. */
+const char *key_list_name(const struct key_list *k, const struct conn *c);
 void key_list_sweep(struct key_list *k, struct node *n); /* about once a second */
 /* Sets the cluster's new public key, or NULL. Each sweep then reads the list, until the list names that key as the only
  * valid one and options.renewed is called. */

@@ -86,7 +86,12 @@ static void fail(struct server *s, const char *why)
 
 static void received(struct server *s, struct conn *c, const struct msg *m)
 {
-    step(s, &(struct node_input){.kind = NODE_RECEIVED, .conn = conn_id(c), .peer = conn_node(c), .message = m});
+    struct node_input in = {.kind = NODE_RECEIVED, .conn = conn_id(c), .peer = conn_node(c), .message = m};
+    if (m->kind == MSG_HELLO) {
+        in.addr = conn_peer(c);
+        in.key_name = s->keys ? key_list_name(s->keys, c) : NULL;
+    }
+    step(s, &in);
 }
 
 static void gone(struct server *s, uint64_t conn)

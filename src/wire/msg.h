@@ -62,8 +62,9 @@ struct msg_hello {
     uint64_t node;                /* node id; 0: a client */
     uint64_t client;
     char addr[ADDR_BYTES_MAX];    /* where it listens; "" for clients */
-    char version[32];
+    char version[32];             /* The sender's release, and perhaps the words below. "" for clients before 0.6.0. */
 };
+#define HELLO_LOCKS_LOCAL " locks=local" /* The client is a mount with that option. */
 
 struct msg_envelope {             /* P1, P3: all compared, a mismatch is dropped */
     uint64_t gid, incarnation, from, to; /* member ids */
