@@ -110,6 +110,13 @@
     X(admin_twice,           "an administrator's command is executed again when it is asked again")              \
     X(clock_restarts,        "a shard's time is the time of the group that holds it")                            \
     X(revision_reused,       "a shard that was given up begins at its first revision again")                     \
+    X(retry,                 "a lease counts from the reply to a renewal, not from its first copy")              \
+    X(noclock,               "a mount grants locks however old its lease is")                                    \
+    X(early,                 "a mount gives holdings back before its writes are applied")                        \
+    X(newfile,               "the fence of a change leaves lost sessions out")                                   \
+    X(nostamp,               "a lock in the root does not fence other shards")                                   \
+    X(unlock_unfences,       "a write that is sent after the unlock has no fence")                               \
+    X(unsettled,             "holdings go back while a timed-out change may still be applied")                   \
     X(retry_renumbered,      "B11: a retry goes out under a new sequence number")                                \
     X(refusal_is_final,      "B6: one refused copy means not done, whatever other copies are out")               \
     X(silence_is_not_done,   "B13: no answer in time means not done")

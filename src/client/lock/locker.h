@@ -9,9 +9,9 @@
 #include "client/client.h"
 #include "client/lock/table.h"
 
-#define LOCKS_HELD_MAX 65536u    /* By the programs of one mount. */
-#define LOCK_TRY_US 1000000u     /* A non-blocking call waits so long for a recall, and any call for earlier wants. */
-#define LOCK_IDLE_US 60000000u   /* A claim or session that is unused for so long is given back. */
+#define LOCKS_HELD_MAX 65536u  /* By the programs of one mount. */
+#define LOCK_TRY_US 1000000u   /* A non-blocking call waits so long for a recall, and any call for earlier wants. */
+#define LOCK_IDLE_US 60000000u /* A claim or session that is unused for so long is given back. */
 
 struct locker;
 
@@ -63,8 +63,9 @@ struct lock_result {
 uint64_t locker_call(struct locker *l, const struct lock_call *c, uint64_t now_us, struct lock_result *ret_r);
 /* False: the call has ended already, and its LOCKER_DONE is still to be taken. */
 bool locker_cancel(struct locker *l, uint64_t id, uint64_t now_us);
-void locker_closed(struct locker *l, struct lock_file file, uint64_t owner, uint64_t now_us);    /* lock_table_close */
-void locker_released(struct locker *l, struct lock_file file, uint64_t handle, uint64_t now_us); /* lock_table_release */
+void locker_closed(struct locker *l, struct lock_file file, uint64_t owner, uint64_t now_us); /* lock_table_close */
+void locker_released(struct locker *l, struct lock_file file, uint64_t handle,
+                     uint64_t now_us); /* lock_table_release */
 /* For an unmount, when no call waits: releases all locks and closes all sessions. locker_is_idle() says when. */
 void locker_stop(struct locker *l, uint64_t now_us);
 bool locker_is_idle(const struct locker *l); /* It has no session and no request in flight. */

@@ -23,7 +23,7 @@ unsigned lock_table_count(const struct lock_table *t);
 bool lock_table_has_owner(const struct lock_table *t, uint64_t owner);
 
 /* Results are valid until the next change. NULL: there is none. */
-const struct lock *lock_table_conflict(const struct lock_table *t, const struct lock *want); /* Of another owner. */
+const struct lock *lock_table_conflict(const struct lock_table *t, const struct lock *want);     /* Of another owner. */
 const struct lock *lock_table_conflict_any(const struct lock_table *t, struct lock_range range); /* Of any owner. */
 const struct lock *lock_table_own(const struct lock_table *t, const struct lock *want); /* Overlaps; same owner. */
 

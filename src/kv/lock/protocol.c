@@ -1,9 +1,6 @@
 #include "kv/lock/protocol.h"
 
-static bool at_end(const struct reader *r)
-{
-    return r->ok && r->rest.len == 0;
-}
+static bool at_end(const struct reader *r) { return r->ok && r->rest.len == 0; }
 
 static unsigned read_at_most(struct reader *r, size_t bytes, unsigned max)
 {
@@ -12,10 +9,7 @@ static unsigned read_at_most(struct reader *r, size_t bytes, unsigned max)
     return r->ok ? (unsigned)n : 0;
 }
 
-static bool read_bool(struct reader *r)
-{
-    return read_at_most(r, 1, 1);
-}
+static bool read_bool(struct reader *r) { return read_at_most(r, 1, 1); }
 
 void lock_update_put(struct buf *out, const struct lock_update *u)
 {

@@ -24,17 +24,17 @@
 
 #include "kv/lock/range_set.h"
 
-#define LEASE_RENEW_US 400000u             /* Between two renewals. */
-#define LEASE_TRUST_US 4000000u            /* A mount grants locks for so long after it sent a confirmed renewal. */
-#define LEASE_EXPIRY_US 9000000u           /* After this silence a session ends as soon as it is recalled. */
-#define LEASE_ABANDONED_US 3600000000ull   /* After this silence it ends in any case. */
+#define LEASE_RENEW_US 400000u           /* Between two renewals. */
+#define LEASE_TRUST_US 4000000u          /* A mount grants locks for so long after it sent a confirmed renewal. */
+#define LEASE_EXPIRY_US 9000000u         /* After this silence a session ends as soon as it is recalled. */
+#define LEASE_ABANDONED_US 3600000000ull /* After this silence it ends in any case. */
 static_assert(2 * LEASE_TRUST_US < LEASE_EXPIRY_US, "a holder has time to stop before its lock passes on");
 
-#define LOCK_HOLDINGS_MAX 4096u       /* Ranges of one claim. */
-#define LOCK_WANTS_MAX 256u           /* Wants of one claim. */
-#define LOCK_RECALLS_MAX 256u         /* Recalls in one status. */
-#define LOCK_REPORTS_MAX 4096u        /* Reported locks in one renewal. */
-#define LOCK_SESSIONS_MAX 1024u       /* Sessions of one mount in directories. */
+#define LOCK_HOLDINGS_MAX 4096u /* Ranges of one claim. */
+#define LOCK_WANTS_MAX 256u     /* Wants of one claim. */
+#define LOCK_RECALLS_MAX 256u   /* Recalls in one status. */
+#define LOCK_REPORTS_MAX 4096u  /* Reported locks in one renewal. */
+#define LOCK_SESSIONS_MAX 1024u /* Sessions of one mount in directories. */
 #define LOCK_HOST_BYTES_MAX 255u
 #define LOCK_ROOT 0u /* In place of a directory's inode number. */
 

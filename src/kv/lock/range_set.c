@@ -101,15 +101,9 @@ static void combine(struct range_set *s, const struct range_set *other, bool str
     *s = result;
 }
 
-void range_set_raise(struct range_set *s, struct lock_range range)
-{
-    combine(s, &(struct range_set){&range, 1}, true);
-}
+void range_set_raise(struct range_set *s, struct lock_range range) { combine(s, &(struct range_set){&range, 1}, true); }
 
-void range_set_intersect(struct range_set *s, const struct range_set *limit)
-{
-    combine(s, limit, false);
-}
+void range_set_intersect(struct range_set *s, const struct range_set *limit) { combine(s, limit, false); }
 
 void range_set_lower(struct range_set *s, struct lock_range range)
 {

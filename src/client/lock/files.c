@@ -1,0 +1,83 @@
+#include "client/lock/state.h"
+
+struct locked_file *locked_file_find(const struct locker *l, struct lock_file file)
+{
+    const struct file_key key = {file.id, file.local};
+    struct locked_file *f;
+    HASH_FIND(hh, l->files, &key, sizeof(key), f);
+    return f;
+}
+
+struct locked_file *locked_file_new(struct locker *l, struct lock_file file)
+{
+    struct locked_file *f = mem_zalloc(sizeof(*f));
+    f->key = (struct file_key){file.id, file.local};
+    f->table = lock_table_new();
+    HASH_ADD(hh, l->files, key, sizeof(f->key), f);
+    return f;
+}
+
+void locked_file_free(struct locker *l, struct locked_file *f)
+{
+    HASH_DELETE(hh, l->files, f);
+    timer_clear(&l->timers, &f->timer);
+    lock_table_free(f->table);
+    range_set_release(&f->claim.holdings);
+    mem_free(f->claim.recalls);
+    buf_release(&f->route);
+    mem_free(f);
+}
+
+void locked_file_wake(struct locker *l, struct locked_file *f)
+{
+    if (f->woken)
+        return;
+    f->woken = true;
+    LL_PREPEND2(l->woken, f, next_woken);
+}
+
+static void count_in_session(struct locker *l, struct lock_session *s, unsigned before, unsigned after)
+{
+    bool had_locks = s->n_locks > 0, in_dir = s->dir != LOCK_ROOT;
+    s->n_locks += after - before;
+    s->used_us = l->now_us;
+    if (s->lost) {
+        ASSERT(after <= before + 1); /* An unlock may split a lock. */
+        l->stats.lost += (uint64_t)after - before;
+        l->n_lost_in_root += in_dir ? 0 : after - before;
+    }
+    if (in_dir)
+        l->n_with_locks += (unsigned)(s->n_locks > 0) - had_locks;
+    if (had_locks && s->n_locks == 0)
+        s->released_stamp = l->stamp;
+    if (s->n_locks && !s->fencing) {
+        s->fencing = true;
+        l->n_fencing += in_dir;
+        DL_APPEND(l->fencing, s);
+    }
+    if (s->lost && s->n_locks == 0)
+        l->leases_us = 0;
+}
+
+void locked_file_count(struct locker *l, struct locked_file *f, unsigned count_before, bool released)
+{
+    unsigned count = lock_table_count(f->table);
+    struct lock_session *s = f->claim.session;
+    if (count == 0 && count_before == 0)
+        return;
+    l->stats.held += (uint64_t)count - count_before;
+    f->used_us = l->now_us;
+    f->evicted = false;
+    f->claim.unflushed |= released;
+    if (s) {
+        count_in_session(l, s, count_before, count);
+        f->fence_token = s->key.token;
+    }
+    if (count_before == 0)
+        f->busy_us = l->now_us;
+    if (count == 0) {
+        f->mapped = false;
+        f->released_stamp = l->stamp++;
+    }
+    locked_file_wake(l, f);
+}

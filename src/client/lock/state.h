@@ -1,0 +1,238 @@
+/* The inside of the locker. Calls run only downwards:
+ *
+ *     locker.c     the inputs and outputs of locker.h
+ *     calls.c      decides lock calls, and keeps those that wait
+ *     claim.c      keeps a file's claim in step with the shard
+ *     lease.c      renews and closes sessions
+ *     recall.c     chooses the holdings to keep
+ *     fencing.c    makes fences
+ *     sessions.c   begins and loses sessions
+ *     barrier.c    waits until earlier changes can no longer be applied
+ *     files.c      the locked files, and the counts of their locks
+ *     effects.c    queues effects, and keeps the requests in flight
+ *
+ * A lower file never calls back. It changes state and wakes the file or the leases, and locker.c advances those. */
+#ifndef RGKV_CLIENT_LOCK_STATE_H
+#define RGKV_CLIENT_LOCK_STATE_H
+
+#include <uthash.h>
+#include <utlist.h>
+
+#include "client/lock/locker.h"
+#include "client/timers.h"
+#include "kv/lock/fence.h"
+
+#define ANY_SHARD UINT32_MAX
+
+enum barrier_state { BARRIER_NONE, BARRIER_FLUSHING, BARRIER_SETTLING };
+struct barrier {
+    enum barrier_state state;
+    uint64_t id;              /* Of its LOCKER_FLUSH. */
+    uint32_t shard;           /* The changes that count; ANY_SHARD for a session in the root. */
+    struct locked_file *file; /* It is woken at the end. NULL: the leases are. */
+    struct barrier *prev, *next;
+};
+
+/* A shard in which a fenced change ended without an outcome. */
+struct unsettled {
+    uint32_t shard;
+    uint64_t id;    /* Barriers and requests with lower ids are older than that end. */
+    bool in_flight; /* The request that settles it. */
+    struct unsettled *prev, *next;
+};
+
+enum close_state { CLOSE_NONE, CLOSE_FLUSHING, CLOSE_SENT, CLOSE_DONE };
+struct session_key {
+    uint64_t shard, token;
+};
+struct lock_session {
+    struct session_key key;
+    UT_hash_handle hh;
+    uint64_t dir;
+    struct locked_file *files; /* With a claim in it. Once it is lost: with locks that programs still hold. */
+    unsigned n_locks;
+    uint64_t used_us;
+
+    bool confirmed, renewing, awaited; /* Awaited: a call waits for the next confirmation. */
+    uint64_t confirmed_us, renew_us;   /* When the last confirmed renewal was sent; when the next one is due. */
+
+    bool lost;
+    enum close_state close;
+    struct barrier barrier;
+    uint64_t close_us; /* A close that failed is not repeated before this time. */
+    uint64_t ended_id; /* Opening requests with lower ids may still name the session in their replies. */
+
+    bool fencing;            /* It is in locker.fencing. */
+    uint64_t released_stamp; /* When its last lock was released. */
+    struct lock_session *prev, *next;
+};
+
+struct waiter {
+    uint64_t id; /* Also that of its want. */
+    UT_hash_handle hh, by_owner;
+    struct locked_file *file;
+    struct lock_call call; /* Without the key. */
+    uint64_t began_us;
+    int err; /* The cluster has refused it. */
+
+    enum { WAITS_FOR_PROGRAM, WAITS_FOR_HOLDINGS, WAITS_FOR_LEASE } waits_for;
+    uint8_t flags, sent_flags; /* Of its want: now, and in the last update. */
+    bool sent, answered;       /* The last update listed it; `status` is known. */
+    struct want_status status;
+    uint64_t status_us; /* When status.state last changed. */
+    struct waiter *prev, *next;
+};
+
+struct claim {
+    struct lock_session *session; /* NULL: the mount knows of no claim. */
+    struct range_set holdings;    /* Never more than the shard has for this claim. */
+    uint64_t serial, revision;    /* Of the newest update, even if it is not sent yet; of the newest status. */
+    uint64_t seen;                /* The newest revision whose recalls were answered. */
+    bool must_ack, renaming;
+    unsigned n_recalls;
+    struct lock_range *recalls;
+    unsigned n_open_wants; /* The wants in the shard that are not known to be granted. */
+
+    bool in_flight;
+    bool due;          /* An update must follow the barrier, or repeat one that failed. */
+    uint64_t retry_us; /* No update goes out before this time. */
+    struct barrier barrier;
+    bool grown;          /* The holdings have grown since the last lock was granted. */
+    bool used_exclusive; /* An exclusive lock was granted since they last grew. */
+    bool unflushed;      /* A lock was released or weakened since the last barrier began. */
+};
+
+struct file_key {
+    uint64_t id, local;
+};
+struct locked_file {
+    struct file_key key;
+    UT_hash_handle hh;
+    struct buf route; /* lock_call.key */
+    struct lock_table *table;
+    struct waiter *waiters;    /* The oldest first. */
+    bool gone;                 /* The store has no such file, so its locks are local. */
+    bool mapped;               /* lock_call.mapped of a lock that was granted since the file last had none. */
+    bool evicted;              /* Its claim is to be given back, unless it is used first. */
+    uint64_t busy_us, used_us; /* When it last got its first lock; when it last changed. */
+    struct claim claim;
+    uint64_t fence_token, released_stamp; /* The session of its last lock, until the claim is given back in order. */
+    struct timer timer;
+    bool woken;
+    struct locked_file *next_woken;
+    struct locked_file *prev, *next; /* In claim.session->files. */
+};
+
+enum request_kind { REQUEST_UPDATE, REQUEST_RENEW, REQUEST_CLOSE, REQUEST_SETTLE };
+struct lock_request {
+    uint64_t id;
+    UT_hash_handle hh;
+    enum request_kind kind;
+    struct kv_request kv;
+    struct buf key, data, fence;
+    uint64_t sent_us;
+    struct locked_file *file;     /* UPDATE */
+    uint64_t token, root_epoch;   /* UPDATE */
+    bool keeps_holdings;          /* UPDATE */
+    bool repeats;                 /* UPDATE: an earlier one may have been applied. */
+    struct lock_session *session; /* CLOSE */
+    struct unsettled *unsettled;  /* SETTLE */
+};
+
+struct locker {
+    const struct client *engine;
+    struct buf host;
+    uint64_t timeout_us, now_us;
+    uint64_t last_id; /* Of calls, requests, barriers and serials. */
+    bool stopping;
+    struct locker_stats stats;
+
+    struct locked_file *files, *woken;
+    struct timers timers; /* Of files. */
+    struct waiter *waiters, *waiters_by_owner;
+    uint64_t sweep_us; /* When idle files are looked for next. */
+
+    struct lock_session *sessions;
+    uint64_t leases_us; /* When lease_advance has work. */
+    uint64_t root_epoch;
+    unsigned n_lost_in_root; /* Locks that programs still hold. */
+
+    uint64_t stamp, oldest_stamp;
+    struct lock_session *fencing;     /* Sessions that fence some stamp from `oldest_stamp` on. */
+    unsigned n_fencing, n_with_locks; /* Of sessions in directories. */
+    struct buf fence;
+
+    struct barrier *barriers;
+    struct unsettled *unsettled;
+    struct lock_request *requests;
+    struct queued_effect *effects;
+};
+
+static inline bool file_is_local(const struct locked_file *f) { return f->key.local || f->gone; }
+static inline bool file_is_lost(const struct locked_file *f) { return f->claim.session && f->claim.session->lost; }
+static inline bool file_has_locks(const struct locked_file *f) { return lock_table_count(f->table) > 0; }
+
+/* ---- effects.c ---- */
+void effect_push(struct locker *l, const struct locker_effect *e);
+bool effect_pop(struct locker *l, struct locker_effect *ret_e);
+struct lock_request *lock_request_new(struct locker *l, enum request_kind kind, enum kv_op op, uint32_t shard);
+void lock_request_submit(struct locker *l, struct lock_request *r, uint64_t timeout_us);
+struct lock_request *lock_request_take(struct locker *l, uint64_t id); /* The caller frees it. */
+void lock_request_free(struct lock_request *r);
+/* True if a logged request with a lower id is in flight and may be in that shard. */
+bool lock_request_precedes(const struct locker *l, uint64_t id, uint32_t shard);
+
+/* ---- files.c ---- */
+struct locked_file *locked_file_find(const struct locker *l, struct lock_file file);
+struct locked_file *locked_file_new(struct locker *l, struct lock_file file);
+void locked_file_free(struct locker *l, struct locked_file *f);
+void locked_file_wake(struct locker *l, struct locked_file *f);
+/* Must follow each change of the table. `released`: a lock may have been released or weakened. */
+void locked_file_count(struct locker *l, struct locked_file *f, unsigned count_before, bool released);
+
+/* ---- barrier.c ---- */
+void barrier_begin(struct locker *l, struct barrier *b, const struct lock_session *s, struct locked_file *f);
+void barrier_cancel(struct locker *l, struct barrier *b);
+void barrier_flushed(struct locker *l, uint64_t id);
+void barrier_note_unknown(struct locker *l, uint32_t shard);
+void barrier_settled(struct locker *l, struct unsettled *u, enum rgkv_err err);
+void barriers_advance(struct locker *l);
+
+/* ---- sessions.c ---- */
+struct lock_session *lock_session_find(const struct locker *l, uint32_t shard, uint64_t token);
+/* The session in the reply to an opening request. NULL: it has ended. */
+struct lock_session *lock_session_join(struct locker *l, const struct lock_status *status, uint64_t root_epoch);
+void lock_session_free(struct locker *l, struct lock_session *s);
+void lock_session_lose(struct locker *l, struct lock_session *s);
+void lock_session_lose_root(struct locker *l); /* All of them; a new epoch begins. */
+bool lock_session_is_trusted(const struct locker *l, const struct lock_session *s);
+void lock_session_detach(struct locker *l, struct locked_file *f); /* The mount forgets the claim. */
+
+/* ---- fencing.c ---- */
+void fencing_prune(struct locker *l);
+
+/* ---- recall.c ---- */
+/* The time from which the claim's recalls are to be answered. UINT64_MAX: nothing is to be answered. */
+uint64_t recall_due_us(const struct locked_file *f);
+bool recall_conflicts(const struct claim *c, struct lock_range range);
+void recall_keep(const struct locked_file *f, struct range_set *ret_keep); /* The holdings that answer the recalls. */
+void recall_compact(const struct locked_file *f, struct range_set *keep);  /* Drops unused ones if they are many. */
+
+/* ---- lease.c ---- */
+void lease_advance(struct locker *l);
+/* Returns the statuses that follow the verdicts. */
+struct bytes lease_renewed(struct locker *l, const struct lock_request *r, const struct client_effect *done);
+void lease_closed(struct locker *l, struct lock_session *s, enum rgkv_err err);
+
+/* ---- claim.c ---- */
+uint64_t claim_advance(struct locker *l, struct locked_file *f); /* Returns the time of its next work. */
+void claim_replied(struct locker *l, const struct lock_request *r, const struct client_effect *done);
+void claims_take_statuses(struct locker *l, struct bytes statuses);
+
+/* ---- calls.c ---- */
+uint64_t lock_call_begin(struct locker *l, struct locked_file *f, const struct lock_call *c, struct lock_result *ret_r);
+uint64_t lock_calls_advance(struct locker *l, struct locked_file *f); /* Returns the time of their next work. */
+struct waiter *lock_call_find(const struct locker *l, uint64_t id);
+void lock_call_forget(struct locker *l, struct waiter *w);
+
+#endif
