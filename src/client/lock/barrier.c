@@ -4,7 +4,7 @@
  * request in its shard settles it: that request's floor passes it, so the shard refuses late copies (P12). The floor is
  * the oldest request in flight, so all that is older than the change must have ended first. */
 #include "base/mutant.h"
-#include "client/lock/state.h"
+#include "client/lock/internal.h"
 
 static void flush(struct locker *l, struct barrier *b)
 {
@@ -13,7 +13,7 @@ static void flush(struct locker *l, struct barrier *b)
     effect_push(l, &(struct locker_effect){.kind = LOCKER_FLUSH, .id = b->id, .ino = b->file ? b->file->key.id : 0});
 }
 
-void barrier_begin(struct locker *l, struct barrier *b, const struct lock_session *s, struct locked_file *f)
+void barrier_begin(struct locker *l, struct barrier *b, const struct own_session *s, struct locked_file *f)
 {
     ASSERT(b->state == BARRIER_NONE);
     b->shard = s->dir == LOCK_ROOT ? ANY_SHARD : (uint32_t)s->key.shard;

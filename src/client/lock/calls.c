@@ -5,7 +5,7 @@
  * mounts that would let overlapping readers starve a writer, so a call queues behind earlier wants. It overtakes them
  * after LOCK_TRY_US, and at once if its owner has a lock on the file, because they may be waiting for this very
  * program. */
-#include "client/lock/state.h"
+#include "client/lock/internal.h"
 
 static bool is_flock(const struct lock *lock) { return lock->range.first == LOCK_FLOCK; }
 
@@ -28,7 +28,7 @@ static bool closes_cycle(const struct locker *l, const struct lock *want, const 
 static bool is_full(const struct locker *l) { return l->stats.held + 2 > LOCKS_HELD_MAX; }
 
 /* Each session with locks takes room in every fence. */
-static bool has_too_many_sessions(const struct locker *l, const struct lock_session *s)
+static bool has_too_many_sessions(const struct locker *l, const struct own_session *s)
 {
     if (s->dir == LOCK_ROOT || s->n_locks)
         return false;
@@ -112,7 +112,7 @@ static int decide_in_cluster(struct locker *l, struct waiter *w, struct lock_res
         w->flags = want_flags(l, w);
     if (!covered || (contended && !(w->flags & WANT_OVERTAKES) && !has_state(w, WANT_GRANTED)))
         return wait_for_holdings(l, w, r);
-    if (lock_session_is_trusted(l, c->session))
+    if (own_session_is_trusted(l, c->session))
         return grant(l, w, r);
     w->waits_for = WAITS_FOR_LEASE;
     c->session->awaited = true;

@@ -2,7 +2,7 @@
  * the mount stops using them, a barrier passes, and the update goes out. From the first step on, statuses that do not
  * answer that update are ignored, because they would bring the holdings back. */
 #include "base/mutant.h"
-#include "client/lock/state.h"
+#include "client/lock/internal.h"
 
 static bool has_want(const struct waiter *w) { return w->waits_for == WAITS_FOR_HOLDINGS && !w->err; }
 
@@ -134,7 +134,7 @@ uint64_t claim_advance(struct locker *l, struct locked_file *f)
     struct claim *c = &f->claim;
     uint64_t next_us = UINT64_MAX;
     if (file_is_lost(f) && !file_has_locks(f)) {
-        lock_session_detach(l, f);
+        own_session_detach(l, f);
         l->leases_us = 0;
     }
     if (file_is_local(f) || file_is_lost(f) || l->stopping || c->in_flight || c->barrier.state != BARRIER_NONE)
@@ -196,7 +196,7 @@ void claims_take_statuses(struct locker *l, struct bytes statuses)
     for (struct reader r = reader_of(statuses); r.ok && r.rest.len;) {
         lock_status_read(&r, &status);
         struct locked_file *f = locked_file_find(l, (struct lock_file){.id = status.ino});
-        const struct lock_session *s = lock_session_find(l, status.shard, status.token);
+        const struct own_session *s = own_session_find(l, status.shard, status.token);
         if (r.ok && f && s && f->claim.session == s && !s->lost)
             take_status(l, f, &status);
         range_set_release(&status.holdings);
@@ -220,7 +220,7 @@ static void open_again(struct locked_file *f)
 static void opened(struct locker *l, const struct lock_request *r, const struct lock_status *status)
 {
     struct locked_file *f = r->file;
-    struct lock_session *s = status->token ? lock_session_join(l, status, r->root_epoch) : NULL;
+    struct own_session *s = status->token ? own_session_join(l, status, r->root_epoch) : NULL;
     if (!s) {
         open_again(f);
         return;
@@ -239,7 +239,7 @@ static void open_failed(struct locker *l, const struct lock_request *r, enum rgk
         f->gone = true;
     } else if (err == RGKV_STALE) {
         if (r->root_epoch == l->root_epoch)
-            lock_session_lose_root(l);
+            own_session_lose_root(l);
         open_again(f);
     } else if (!unknown) {
         refuse_wants(l, f, err == RGKV_FENCED ? EIO : err == RGKV_NOT_PERMITTED ? EACCES : ENOLCK);
@@ -254,17 +254,17 @@ static void updated(struct locker *l, const struct lock_request *r, const struct
     if (status->token == r->token) {
         take_status(l, f, status);
     } else if (r->keeps_holdings || file_has_locks(f)) {
-        lock_session_lose(l, f->claim.session); /* The reply is a recorded result from before the loss. */
+        own_session_lose(l, f->claim.session); /* The reply is a recorded result from before the loss. */
     } else {
         f->fence_token = 0;
-        lock_session_detach(l, f);
+        own_session_detach(l, f);
     }
 }
 
 static void update_failed(struct locker *l, struct locked_file *f, enum rgkv_err err)
 {
     if (err == RGKV_FENCED) {
-        lock_session_lose(l, f->claim.session);
+        own_session_lose(l, f->claim.session);
         return;
     }
     if (err == RGKV_NOT_PERMITTED)
@@ -275,7 +275,7 @@ static void update_failed(struct locker *l, struct locked_file *f, enum rgkv_err
 void claim_replied(struct locker *l, const struct lock_request *r, const struct client_effect *done)
 {
     struct locked_file *f = r->file;
-    const struct lock_session *s = f->claim.session;
+    const struct own_session *s = f->claim.session;
     f->claim.in_flight = false;
     locked_file_wake(l, f);
     if (r->token && (!s || s->lost))

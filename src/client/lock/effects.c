@@ -1,4 +1,4 @@
-#include "client/lock/state.h"
+#include "client/lock/internal.h"
 
 struct queued_effect {
     struct locker_effect effect;

@@ -1,10 +1,10 @@
 #include "base/mutant.h"
-#include "client/lock/state.h"
+#include "client/lock/internal.h"
 
 uint64_t locker_stamp(const struct locker *l) { return l->stamp; }
 
 /* A live session without claims has given all its holdings back behind barriers, and is about to be closed. */
-static bool fences(const struct lock_session *s, uint64_t stamp)
+static bool fences(const struct own_session *s, uint64_t stamp)
 {
     if (s->lost && MUTANT(newfile))
         return false;
@@ -14,7 +14,7 @@ static bool fences(const struct lock_session *s, uint64_t stamp)
 
 static enum rgkv_err fence_change(struct locker *l, uint64_t stamp, struct fence *head)
 {
-    for (const struct lock_session *s = l->fencing; s; s = s->next) {
+    for (const struct own_session *s = l->fencing; s; s = s->next) {
         if (s->dir != LOCK_ROOT || !fences(s, stamp) || MUTANT(nostamp))
             continue;
         if (s->lost)
@@ -22,7 +22,7 @@ static enum rgkv_err fence_change(struct locker *l, uint64_t stamp, struct fence
         head->root_epoch = l->root_epoch;
     }
     fence_put(&l->fence, head);
-    for (const struct lock_session *s = l->fencing; s; s = s->next)
+    for (const struct own_session *s = l->fencing; s; s = s->next)
         if (s->dir != LOCK_ROOT && fences(s, stamp))
             fence_entry_put(&l->fence, &(struct fence_entry){(uint32_t)s->key.shard, s->key.token, s->dir});
     return RGKV_OK;
@@ -52,7 +52,7 @@ enum rgkv_err locker_fence(struct locker *l, uint64_t stamp, uint64_t ino, struc
 
 void fencing_prune(struct locker *l)
 {
-    for (struct lock_session *s = l->fencing, *next; s; s = next) {
+    for (struct own_session *s = l->fencing, *next; s; s = next) {
         next = s->next;
         if (s->n_locks || s->released_stamp >= l->oldest_stamp)
             continue;

@@ -1,4 +1,4 @@
-#include "client/lock/state.h"
+#include "client/lock/internal.h"
 
 struct locked_file *locked_file_find(const struct locker *l, struct lock_file file)
 {
@@ -36,7 +36,7 @@ void locked_file_wake(struct locker *l, struct locked_file *f)
     LL_PREPEND2(l->woken, f, next_woken);
 }
 
-static void count_in_session(struct locker *l, struct lock_session *s, unsigned before, unsigned after)
+static void count_in_session(struct locker *l, struct own_session *s, unsigned before, unsigned after)
 {
     bool had_locks = s->n_locks > 0, in_dir = s->dir != LOCK_ROOT;
     s->n_locks += after - before;
@@ -62,7 +62,7 @@ static void count_in_session(struct locker *l, struct lock_session *s, unsigned 
 void locked_file_count(struct locker *l, struct locked_file *f, unsigned count_before, bool released)
 {
     unsigned count = lock_table_count(f->table);
-    struct lock_session *s = f->claim.session;
+    struct own_session *s = f->claim.session;
     if (count == 0 && count_before == 0)
         return;
     l->stats.held += (uint64_t)count - count_before;

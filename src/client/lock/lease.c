@@ -1,14 +1,14 @@
 /* The mount's side of the lease (P42). One request renews all its sessions in a group. A confirmation counts from the
  * time when the request was first submitted, because the leader may have read any copy of it. */
 #include "base/mutant.h"
-#include "client/lock/state.h"
+#include "client/lock/internal.h"
 
 #define RENEW_TIMEOUT_US 2000000u
 #define RENEW_AGAIN_US 20000u /* After SESSION_UNCONFIRMED, while a call waits: a move takes about so long. */
 
-static bool is_renewable(const struct lock_session *s) { return !s->lost && s->close == CLOSE_NONE && !s->renewing; }
+static bool is_renewable(const struct own_session *s) { return !s->lost && s->close == CLOSE_NONE && !s->renewing; }
 
-static uint64_t holder_of(const struct locker *l, const struct lock_session *s)
+static uint64_t holder_of(const struct locker *l, const struct own_session *s)
 {
     const struct ctrl_view *view = client_view(l->engine);
     return s->key.shard < view->nshards ? view->shards[s->key.shard].holder : 0;
@@ -33,7 +33,7 @@ static bool report(struct reports *to, const struct lock *lock, bool waiting, ui
 
 static bool report_held(const struct lock *lock, void *arg) { return report(arg, lock, false, lock->since_us); }
 
-static void put_renewal(struct buf *out, const struct lock_session *s, struct reports *reports)
+static void put_renewal(struct buf *out, const struct own_session *s, struct reports *reports)
 {
     buf_clear(&reports->bytes);
     for (const struct locked_file *f = s->files; f && reports->left; f = f->next) {
@@ -47,12 +47,12 @@ static void put_renewal(struct buf *out, const struct lock_session *s, struct re
                                                  buf_bytes(&reports->bytes)});
 }
 
-static void renew_group(struct locker *l, const struct lock_session *due)
+static void renew_group(struct locker *l, const struct own_session *due)
 {
     struct lock_request *r = lock_request_new(l, REQUEST_RENEW, KV_LOCK_RENEW, (uint32_t)due->key.shard);
     struct reports reports = {.left = LOCK_REPORTS_MAX, .now_us = l->now_us};
     uint64_t gid = holder_of(l, due);
-    for (struct lock_session *s = l->sessions; s; s = s->hh.next) {
+    for (struct own_session *s = l->sessions; s; s = s->hh.next) {
         if (!is_renewable(s) || holder_of(l, s) != gid)
             continue;
         s->renewing = true;
@@ -64,7 +64,7 @@ static void renew_group(struct locker *l, const struct lock_session *due)
     lock_request_submit(l, r, RENEW_TIMEOUT_US);
 }
 
-static void confirm(struct locker *l, struct lock_session *s, uint64_t sent_us)
+static void confirm(struct locker *l, struct own_session *s, uint64_t sent_us)
 {
     s->confirmed = true;
     s->confirmed_us = MUTANT(retry) ? l->now_us : sent_us;
@@ -81,13 +81,13 @@ struct bytes lease_renewed(struct locker *l, const struct lock_request *r, const
     while (asked.rest.len) {
         struct lock_renewal renewal;
         lock_renewal_read(&asked, &renewal);
-        struct lock_session *s = lock_session_find(l, renewal.shard, renewal.token);
+        struct own_session *s = own_session_find(l, renewal.shard, renewal.token);
         uint8_t verdict = read_u8(&reply);
         s->renewing = false;
         if (reply.ok && verdict == SESSION_CONFIRMED)
             confirm(l, s, r->sent_us);
         else if (reply.ok && verdict == SESSION_LOST)
-            lock_session_lose(l, s);
+            own_session_lose(l, s);
         else if (reply.ok && s->awaited)
             s->renew_us = MIN(s->renew_us, l->now_us + RENEW_AGAIN_US);
     }
@@ -98,14 +98,14 @@ struct bytes lease_renewed(struct locker *l, const struct lock_request *r, const
 /* ---- the end of a session ---- */
 
 /* A lost session in the root may still exist, because the mount gives up all of them when one is lost. */
-static bool must_close(const struct locker *l, const struct lock_session *s)
+static bool must_close(const struct locker *l, const struct own_session *s)
 {
     if (s->lost)
         return s->dir == LOCK_ROOT && !s->files;
     return l->stopping || (!s->files && l->now_us - s->used_us >= LOCK_IDLE_US);
 }
 
-static void close_advance(struct locker *l, struct lock_session *s)
+static void close_advance(struct locker *l, struct own_session *s)
 {
     if (s->close == CLOSE_NONE && must_close(l, s)) {
         s->close = CLOSE_FLUSHING;
@@ -120,17 +120,17 @@ static void close_advance(struct locker *l, struct lock_session *s)
     lock_request_submit(l, r, 0);
 }
 
-void lease_closed(struct locker *l, struct lock_session *s, enum rgkv_err err)
+void lease_closed(struct locker *l, struct own_session *s, enum rgkv_err err)
 {
     s->close = err && !l->stopping ? CLOSE_FLUSHING : CLOSE_DONE;
     s->close_us = l->now_us + LEASE_RENEW_US;
     s->ended_id = ++l->last_id;
     l->leases_us = 0;
     while (s->files)
-        lock_session_detach(l, s->files);
+        own_session_detach(l, s->files);
 }
 
-static bool has_ended(const struct locker *l, const struct lock_session *s)
+static bool has_ended(const struct locker *l, const struct own_session *s)
 {
     bool over = s->close == CLOSE_DONE || (s->lost && s->close == CLOSE_NONE && s->dir != LOCK_ROOT);
     return over && !s->files && !s->fencing && !s->renewing &&
@@ -140,7 +140,7 @@ static bool has_ended(const struct locker *l, const struct lock_session *s)
 void lease_advance(struct locker *l)
 {
     uint64_t next_us = l->sessions ? l->now_us + LEASE_RENEW_US : UINT64_MAX;
-    for (struct lock_session *s = l->sessions, *next; s; s = next) {
+    for (struct own_session *s = l->sessions, *next; s; s = next) {
         next = s->hh.next;
         close_advance(l, s);
         if (is_renewable(s) && l->now_us >= s->renew_us)
@@ -148,7 +148,7 @@ void lease_advance(struct locker *l)
         if (is_renewable(s))
             next_us = MIN(next_us, s->renew_us);
         if (has_ended(l, s))
-            lock_session_free(l, s);
+            own_session_free(l, s);
     }
     l->leases_us = next_us;
 }

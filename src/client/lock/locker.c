@@ -1,4 +1,4 @@
-#include "client/lock/state.h"
+#include "client/lock/internal.h"
 
 #define IDLE_FILES_MAX 4096u /* Unused claims that a mount keeps. */
 
@@ -23,7 +23,7 @@ void locker_free(struct locker *l)
     while (l->files)
         locked_file_free(l, l->files);
     while (l->sessions)
-        lock_session_free(l, l->sessions);
+        own_session_free(l, l->sessions);
     while (l->requests)
         lock_request_free(lock_request_take(l, l->requests->id));
     for (struct unsettled *u = l->unsettled, *next; u; u = next) {
@@ -94,7 +94,7 @@ static void evict_files(struct locker *l)
 
 static void request_drain(struct locker *l)
 {
-    const struct lock_session *s = l->fencing;
+    const struct own_session *s = l->fencing;
     while (s && s->n_locks)
         s = s->next;
     if (s)
@@ -198,7 +198,7 @@ void locker_stop(struct locker *l, uint64_t now_us)
 
 bool locker_is_idle(const struct locker *l)
 {
-    for (const struct lock_session *s = l->sessions; s; s = s->hh.next)
+    for (const struct own_session *s = l->sessions; s; s = s->hh.next)
         if (s->close != CLOSE_DONE && (!s->lost || s->dir == LOCK_ROOT))
             return false;
     return !l->requests;

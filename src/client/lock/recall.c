@@ -1,6 +1,6 @@
 /* What a mount keeps when another one wants its holdings. Any choice is safe if it covers the locks that programs hold;
  * a good one saves later recalls. */
-#include "client/lock/state.h"
+#include "client/lock/internal.h"
 
 /* Locks this young are probably part of a short transaction. After it the whole file passes on in one step. */
 #define RECALL_GRACE_US 50000u

@@ -1,21 +1,21 @@
 /* A lost session stays known while programs hold its locks, and while changes that were accepted under them are unsent.
  * Its token is in their fences, so the store refuses them (P40). */
 #include "base/mutant.h"
-#include "client/lock/state.h"
+#include "client/lock/internal.h"
 
 #define LOST_LOCKS_REPORTED_MAX 32u /* For each session. */
 
-struct lock_session *lock_session_find(const struct locker *l, uint32_t shard, uint64_t token)
+struct own_session *own_session_find(const struct locker *l, uint32_t shard, uint64_t token)
 {
     const struct session_key key = {shard, token};
-    struct lock_session *s;
+    struct own_session *s;
     HASH_FIND(hh, l->sessions, &key, sizeof(key), s);
     return s;
 }
 
-struct lock_session *lock_session_join(struct locker *l, const struct lock_status *status, uint64_t root_epoch)
+struct own_session *own_session_join(struct locker *l, const struct lock_status *status, uint64_t root_epoch)
 {
-    struct lock_session *s = lock_session_find(l, status->shard, status->token);
+    struct own_session *s = own_session_find(l, status->shard, status->token);
     if (!s) {
         s = mem_zalloc(sizeof(*s));
         s->key = (struct session_key){status->shard, status->token};
@@ -28,13 +28,13 @@ struct lock_session *lock_session_join(struct locker *l, const struct lock_statu
     return s->lost || s->close != CLOSE_NONE ? NULL : s;
 }
 
-void lock_session_free(struct locker *l, struct lock_session *s)
+void own_session_free(struct locker *l, struct own_session *s)
 {
     HASH_DELETE(hh, l->sessions, s);
     mem_free(s);
 }
 
-bool lock_session_is_trusted(const struct locker *l, const struct lock_session *s)
+bool own_session_is_trusted(const struct locker *l, const struct own_session *s)
 {
     return s->confirmed && (l->now_us - s->confirmed_us < LEASE_TRUST_US || MUTANT(noclock));
 }
@@ -52,7 +52,7 @@ static void claim_clear(struct locker *l, struct locked_file *f)
     locked_file_wake(l, f);
 }
 
-void lock_session_detach(struct locker *l, struct locked_file *f)
+void own_session_detach(struct locker *l, struct locked_file *f)
 {
     ASSERT(!file_has_locks(f));
     claim_clear(l, f);
@@ -77,7 +77,7 @@ static bool report_lost(const struct lock *lock, void *arg)
     return true;
 }
 
-static void lose(struct locker *l, struct lock_session *s)
+static void lose(struct locker *l, struct own_session *s)
 {
     bool in_root = s->dir == LOCK_ROOT;
     struct loss_report report = {l, {.kind = LOCKER_LOST, .lost_in_root = in_root}, LOST_LOCKS_REPORTED_MAX};
@@ -94,20 +94,20 @@ static void lose(struct locker *l, struct lock_session *s)
     }
 }
 
-void lock_session_lose_root(struct locker *l)
+void own_session_lose_root(struct locker *l)
 {
     l->root_epoch++;
-    for (struct lock_session *s = l->sessions; s; s = s->hh.next)
+    for (struct own_session *s = l->sessions; s; s = s->hh.next)
         if (s->dir == LOCK_ROOT && !s->lost && s->close == CLOSE_NONE)
             lose(l, s);
 }
 
-void lock_session_lose(struct locker *l, struct lock_session *s)
+void own_session_lose(struct locker *l, struct own_session *s)
 {
     if (s->lost || s->close != CLOSE_NONE)
         return;
     if (s->dir == LOCK_ROOT)
-        lock_session_lose_root(l);
+        own_session_lose_root(l);
     else
         lose(l, s);
 }

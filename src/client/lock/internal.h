@@ -12,8 +12,8 @@
  *     effects.c    queues effects, and keeps the requests in flight
  *
  * A lower file never calls back. It changes state and wakes the file or the leases, and locker.c advances those. */
-#ifndef RGKV_CLIENT_LOCK_STATE_H
-#define RGKV_CLIENT_LOCK_STATE_H
+#ifndef RGKV_CLIENT_LOCK_INTERNAL_H
+#define RGKV_CLIENT_LOCK_INTERNAL_H
 
 #include <uthash.h>
 #include <utlist.h>
@@ -45,7 +45,7 @@ enum close_state { CLOSE_NONE, CLOSE_FLUSHING, CLOSE_SENT, CLOSE_DONE };
 struct session_key {
     uint64_t shard, token;
 };
-struct lock_session {
+struct own_session {
     struct session_key key;
     UT_hash_handle hh;
     uint64_t dir;
@@ -64,7 +64,7 @@ struct lock_session {
 
     bool fencing;            /* It is in locker.fencing. */
     uint64_t released_stamp; /* When its last lock was released. */
-    struct lock_session *prev, *next;
+    struct own_session *prev, *next;
 };
 
 struct waiter {
@@ -84,10 +84,10 @@ struct waiter {
 };
 
 struct claim {
-    struct lock_session *session; /* NULL: the mount knows of no claim. */
-    struct range_set holdings;    /* Never more than the shard has for this claim. */
-    uint64_t serial, revision;    /* Of the newest update, even if it is not sent yet; of the newest status. */
-    uint64_t seen;                /* The newest revision whose recalls were answered. */
+    struct own_session *session; /* NULL: the mount knows of no claim. */
+    struct range_set holdings;   /* Never more than the shard has for this claim. */
+    uint64_t serial, revision;   /* Of the newest update, even if it is not sent yet; of the newest status. */
+    uint64_t seen;               /* The newest revision whose recalls were answered. */
     bool must_ack, renaming;
     unsigned n_recalls;
     struct lock_range *recalls;
@@ -131,12 +131,12 @@ struct lock_request {
     struct kv_request kv;
     struct buf key, data, fence;
     uint64_t sent_us;
-    struct locked_file *file;     /* UPDATE */
-    uint64_t token, root_epoch;   /* UPDATE */
-    bool keeps_holdings;          /* UPDATE */
-    bool repeats;                 /* UPDATE: an earlier one may have been applied. */
-    struct lock_session *session; /* CLOSE */
-    struct unsettled *unsettled;  /* SETTLE */
+    struct locked_file *file;    /* UPDATE */
+    uint64_t token, root_epoch;  /* UPDATE */
+    bool keeps_holdings;         /* UPDATE */
+    bool repeats;                /* UPDATE: an earlier one may have been applied. */
+    struct own_session *session; /* CLOSE */
+    struct unsettled *unsettled; /* SETTLE */
 };
 
 struct locker {
@@ -152,13 +152,13 @@ struct locker {
     struct waiter *waiters, *waiters_by_owner;
     uint64_t sweep_us; /* When idle files are looked for next. */
 
-    struct lock_session *sessions;
+    struct own_session *sessions;
     uint64_t leases_us; /* When lease_advance has work. */
     uint64_t root_epoch;
     unsigned n_lost_in_root; /* Locks that programs still hold. */
 
     uint64_t stamp, oldest_stamp;
-    struct lock_session *fencing;     /* Sessions that fence some stamp from `oldest_stamp` on. */
+    struct own_session *fencing;      /* Sessions that fence some stamp from `oldest_stamp` on. */
     unsigned n_fencing, n_with_locks; /* Of sessions in directories. */
     struct buf fence;
 
@@ -191,7 +191,7 @@ void locked_file_wake(struct locker *l, struct locked_file *f);
 void locked_file_count(struct locker *l, struct locked_file *f, unsigned count_before, bool released);
 
 /* ---- barrier.c ---- */
-void barrier_begin(struct locker *l, struct barrier *b, const struct lock_session *s, struct locked_file *f);
+void barrier_begin(struct locker *l, struct barrier *b, const struct own_session *s, struct locked_file *f);
 void barrier_cancel(struct locker *l, struct barrier *b);
 void barrier_flushed(struct locker *l, uint64_t id);
 void barrier_note_unknown(struct locker *l, uint32_t shard);
@@ -199,14 +199,14 @@ void barrier_settled(struct locker *l, struct unsettled *u, enum rgkv_err err);
 void barriers_advance(struct locker *l);
 
 /* ---- sessions.c ---- */
-struct lock_session *lock_session_find(const struct locker *l, uint32_t shard, uint64_t token);
+struct own_session *own_session_find(const struct locker *l, uint32_t shard, uint64_t token);
 /* The session in the reply to an opening request. NULL: it has ended. */
-struct lock_session *lock_session_join(struct locker *l, const struct lock_status *status, uint64_t root_epoch);
-void lock_session_free(struct locker *l, struct lock_session *s);
-void lock_session_lose(struct locker *l, struct lock_session *s);
-void lock_session_lose_root(struct locker *l); /* All of them; a new epoch begins. */
-bool lock_session_is_trusted(const struct locker *l, const struct lock_session *s);
-void lock_session_detach(struct locker *l, struct locked_file *f); /* The mount forgets the claim. */
+struct own_session *own_session_join(struct locker *l, const struct lock_status *status, uint64_t root_epoch);
+void own_session_free(struct locker *l, struct own_session *s);
+void own_session_lose(struct locker *l, struct own_session *s);
+void own_session_lose_root(struct locker *l); /* All of them; a new epoch begins. */
+bool own_session_is_trusted(const struct locker *l, const struct own_session *s);
+void own_session_detach(struct locker *l, struct locked_file *f); /* The mount forgets the claim. */
 
 /* ---- fencing.c ---- */
 void fencing_prune(struct locker *l);
@@ -222,7 +222,7 @@ void recall_compact(const struct locked_file *f, struct range_set *keep);  /* Dr
 void lease_advance(struct locker *l);
 /* Returns the statuses that follow the verdicts. */
 struct bytes lease_renewed(struct locker *l, const struct lock_request *r, const struct client_effect *done);
-void lease_closed(struct locker *l, struct lock_session *s, enum rgkv_err err);
+void lease_closed(struct locker *l, struct own_session *s, enum rgkv_err err);
 
 /* ---- claim.c ---- */
 uint64_t claim_advance(struct locker *l, struct locked_file *f); /* Returns the time of its next work. */
