@@ -16,7 +16,7 @@ done <<TABLE
 src/base base
 src/raft base raft
 src/rows base rows
-src/kv/lock base rows kv/fs kv/lock
+src/kv/lock base rows kv/kv.h kv/fs kv/lock
 src/kv/fs base rows kv/machine.h kv/fs
 src/kv/cross base rows kv/fs kv/lock kv/cross
 src/kv/move base rows kv/lock kv/cross kv/move

@@ -105,6 +105,12 @@
     X(source_first,          "a rename to another shard removes the source before the target is there")          \
     X(pointer_any,           "a pointer to a renamed directory goes because of an older rename")                 \
     X(elsewhere_unrecorded,  "a rename that was sent on to another shard can still be done in the first")        \
+    X(nofence,               "a shard accepts a request whose lock session has ended")                           \
+    X(forget,                "a shard accepts any token of a client that has no lock session there")             \
+    X(fencefirst,            "a shard checks the fence before it looks for a recorded result")                   \
+    X(rowsleft,              "lock sessions and claims stay behind when their shard moves")                      \
+    X(bar_unchecked,         "a shard accepts a request of a barred root epoch")                                 \
+    X(target_unfenced,       "the target shard of a rename does not check the fence")                            \
     X(rejoin_anew,           "a group that left and still holds shards begins anew when it joins again")         \
     X(results_evicted,       "a session remembers its newest result only")                                       \
     X(admin_twice,           "an administrator's command is executed again when it is asked again")              \

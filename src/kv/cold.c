@@ -82,11 +82,34 @@ static void probe_second_key(struct op *o, struct meta *m)
         row_get(o->k, row_shared(q->shard, m->shared[i].generation));
 }
 
+/* The check may note that the file has moved, which must not steer the rest of the probe. */
+static void probe_fence(const struct op *o)
+{
+    struct op copy = *o;
+    fencing_check(&copy);
+}
+
+static void probe_leader_step(struct kv *k, const struct kv_request *q)
+{
+    struct op o = {.k = k, .rows = &k->rows, .q = q};
+    struct lock_target target;
+    if (q->op == KV_LOCK_BAR && lock_target_parse(q->data, &target))
+        bar_read(k, q->shard, target.client);
+    if (q->op == KV_RENAME_TARGET && q->fence.len) {
+        op_lookup(&o);
+        fencing_check_names(&o);
+    }
+}
+
 /* The probe leaves out the rows that node/prefetch.c lists. */
 static void probe_request(struct kv *k, const struct kv_request *q)
 {
-    if (q->shard >= k->nshards || kv_serving(&k->shards[q->shard]) || kv_op_between_shards(q->op))
+    if (q->shard >= k->nshards || kv_serving(&k->shards[q->shard]))
         return;
+    if (kv_op_between_shards(q->op) || kv_op_ends_lease(q->op)) {
+        probe_leader_step(k, q);
+        return;
+    }
     if (!MUTANT(session_unprobed))
         row_get(k, row_session(q->shard, q->client));
     struct op o = {.k = k, .rows = &k->rows, .q = q};
@@ -96,6 +119,9 @@ static void probe_request(struct kv *k, const struct kv_request *q)
     op_lookup(&o);
     numbers_prefetch(&o);
     intent_locks_out(&o);
+    probe_fence(&o);
+    if (q->op == KV_LOCK && q->key.len)
+        bar_read(k, q->shard, q->client);
     if (q->op == KV_RENAME || q->op == KV_EXCHANGE || q->op == KV_HARD_LINK || q->flags & KV_CLONE)
         probe_second_key(&o, m);
     if (q->op == KV_UPLOAD_WRITE || q->op == KV_UPLOAD_DROP || q->flags & KV_UPLOADED)
@@ -108,6 +134,8 @@ static void probe_request(struct kv *k, const struct kv_request *q)
         row_get(k, row_xattr(q->shard, m->attr.ino));
     else if (q->op == KV_RMDIR && m->attr.type == KV_DIR)
         op_dir_empty(&o, o.at.key, m);
+    else if (q->op == KV_LOCK)
+        location_top(&o, m);
 }
 
 /* Between these nothing waits for a disk. */
@@ -154,4 +182,32 @@ enum rgkv_err kv_read_now(struct kv *k, const struct kv_request *q, struct buf *
         return err;
     out->len = before;
     return RGKV_PENDING;
+}
+
+static enum rgkv_err lock_path_read(struct op *o, uint64_t ino, struct buf *out)
+{
+    bool found = location_path(o, ino, out);
+    enum rgkv_err err = kv_take_read_error(o->k);
+    return err || found ? err : RGKV_NOT_FOUND;
+}
+
+/* Like kv_read_now, it runs again after a scan. */
+enum rgkv_err kv_lock_path(struct kv *k, uint32_t shard, uint64_t ino, uint64_t within, struct buf *out,
+                           struct buf *cold)
+{
+    struct op o = {.k = k, .rows = &k->rows, .q = &(struct kv_request){.shard = shard, .within = within}};
+    size_t before = out->len;
+    ASSERT(k->finished && shard < k->nshards);
+    probe_begin(k, cold);
+    enum rgkv_err err = lock_path_read(&o, ino, out);
+    if (cold && k->rows.scanned && !k->rows.missed) {
+        out->len = before;
+        k->rows.scans_cached = true;
+        err = lock_path_read(&o, ino, out);
+    }
+    if (!probe_end(k))
+        err = RGKV_PENDING;
+    if (err)
+        out->len = before;
+    return err;
 }

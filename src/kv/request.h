@@ -42,7 +42,8 @@ enum kv_op {
     KV_RELEASE,
 
     /* Locks (FORMAT_LOCKS). Their data is in lock/protocol.h. Only a KV_LOCK that opens a claim has a key. */
-    /* The reply has the claim's status. Opening: NOT_FOUND if the file is gone and nobody claims it; NO_LOCKS. */
+    /* The reply has the claim's status. Opening: NOT_FOUND if the file is gone and nobody claims it; NO_LOCKS;
+     * STALE if the file is in the root and the update's epoch is barred. */
     KV_LOCK,
     KV_LOCK_CLOSE, /* Deletes the client's own session with its claims, if it exists. */
     KV_LOCK_END,   /* An operator ends all sessions of a client in the shard; the token is 0. */

@@ -194,6 +194,23 @@ struct rowkey row_outcome(uint32_t shard, uint32_t source, uint64_t number)
 
 struct rowkey row_outcome_floor(uint32_t shard, uint32_t source) { return row_from(shard, ROW_OUTCOME, source); }
 
+struct rowkey row_bar(uint32_t shard, uint64_t client) { return row_number(shard, ROW_BAR, client); }
+struct rowkey row_lock_session(uint32_t shard, uint64_t token) { return row_number(shard, ROW_LOCK_SESSION, token); }
+
+struct rowkey row_claim(uint32_t shard, uint64_t token, uint64_t ino)
+{
+    struct rowkey k = row_number(shard, ROW_CLAIM, token);
+    key64(&k, ino);
+    return k;
+}
+
+struct rowkey row_kind(uint32_t shard, uint8_t kind)
+{
+    struct rowkey k;
+    key_start(&k, shard, kind);
+    return k;
+}
+
 struct rowkey row_shard_range(uint32_t shard)
 {
     struct rowkey k;

@@ -11,10 +11,13 @@
  *   be16 shard 'b' prefix                                 prefix: the number of the directory that has it, which was renamed (dentry.c). Without a prefix: all
  *                                                       that was made before FORMAT_DIR_PREFIXES gets index rows, or has them
  *   be16 shard 'd' be64 generation be32 chunk be64 ~rev data: bytes of one chunk as changed by revision rev
+ *   be16 shard 'e' be64 client                          bar: the root epochs of that client that are refused (kv/lock/fence.h)
  *   be16 shard 'g' be64 directory be64 last             grant: inode numbers for clients that are confined to the directory (numbers.c)
  *   be16 shard 'h' key 00 be64 version                  history: the meta row that a file had up to `version`. `key` is its number, a slash and 16
  *                                                       hexadecimal digits; before FORMAT_DIR_PREFIXES its path
  *   be16 shard 'i' be64 number                          intent: a rename to another shard that is open (intent.c)
+ *   be16 shard 'j' be64 token                           lock session (kv/lock/protocol.h)
+ *   be16 shard 'k' be64 token be64 ino                  claim: what that session holds and wants of the file
  *   be16 shard 'l' be16 source be64 number              incoming: what has come of a file that is renamed to here (target.c)
  *   be16 shard 'n' be64 ino                             index: where the file or directory of that number is, or to which shard it went (dentry.c)
  *   be16 shard 'o' be16 source [be64 number]            outcome of such a rename; without a number: the lowest still open
@@ -59,6 +62,12 @@
  *   shared         le32 count
  *   xattr          per attribute, by name: u8 name length, le32 value length, name, value
  *   intent         le64 client, seq, floor, now, le32 target shard, flags, le16 key length, key, key2
+ *                  If the flags have bit 30, then le32 length and the request's fence come before the key length
+ *   bar            le64 highest barred epoch
+ *   lock session   le64 client, directory, root epoch, u8 ending, barred, then the host
+ *   claim          le64 serial, seen, revision of the last gain, u8 shared only; le32 count and the holdings (le64 first, last, u8 type);
+ *                  le16 count and the wants (le64 id, a range, u8 flags, le64 ticket, u8 state); u8 count and the recalls by renames
+ *                  (le64 client, seq, revision)
  *   redirect        le32 shard of the directory, le64 number of the intent that made it
  *   index          the dentry key; or a zero and le32 shard. prefix: le64 number
  *   incoming        as meta. outcome: u8 error; without a number le64 floor
@@ -81,6 +90,7 @@
 enum { ROW_DATA = 'd', ROW_HISTORY = 'h', ROW_META = 'm', ROW_QUEUE = 'q', ROW_SESSION = 's', ROW_UPLOAD = 't', ROW_XATTR = 'x',
        ROW_INTENT = 'i', ROW_INCOMING = 'l', ROW_OUTCOME = 'o', ROW_INDEX = 'n', ROW_PREFIX = 'b', ROW_CHANGED = 'c', ROW_REDIRECT = 'p', ROW_SHARED = 'w' };
 enum { ROW_ALIAS = 'a', ROW_GRANT = 'g', ROW_TOTALS = 'z' };
+enum { ROW_BAR = 'e', ROW_LOCK_SESSION = 'j', ROW_CLAIM = 'k' };
 enum { QUEUE_CHUNK = 'c', QUEUE_GENERATION = 'g', QUEUE_HISTORY = 'a', QUEUE_SESSION = 's', QUEUE_UPLOAD = 't', QUEUE_VALUE = 'v', QUEUE_CUT = 'x',
        QUEUE_BACKFILL = 'p', QUEUE_MOVED = 'm', QUEUE_SHARED = 'w' };
 #define INDEX_MOVED_BYTES 5u
@@ -124,6 +134,10 @@ struct rowkey row_intents(uint32_t shard);                       /* what they be
 struct rowkey row_incoming(uint32_t shard, uint32_t source, uint64_t number);
 struct rowkey row_outcome(uint32_t shard, uint32_t source, uint64_t number);
 struct rowkey row_outcome_floor(uint32_t shard, uint32_t source);
+struct rowkey row_bar(uint32_t shard, uint64_t client);
+struct rowkey row_lock_session(uint32_t shard, uint64_t token);
+struct rowkey row_claim(uint32_t shard, uint64_t token, uint64_t ino);
+struct rowkey row_kind(uint32_t shard, uint8_t kind);            /* The start of the keys of all rows of that kind. */
 struct rowkey row_shard_range(uint32_t shard);                   /* what all rows of the shard begin with */
 struct rowkey row_machine(void);
 struct rowkey row_shard(uint32_t shard);

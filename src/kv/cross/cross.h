@@ -3,9 +3,10 @@
 #define RGKV_KV_CROSS_CROSS_H
 
 #include "kv/fs/fs.h"
+#include "kv/lock/locks.h"
 
 /* ---- intent.c: the open renames ---- */
-bool intent_row_shaped(uint32_t shard, uint32_t nshards, struct bytes in);
+bool intent_row_shaped(uint32_t format, uint32_t shard, uint32_t nshards, struct bytes in);
 void intents_find(struct kv *k, uint32_t shard, struct scan *s); /* Loads them, with any scan of this shard. */
 void intents_forget_shard(struct kv *k, uint32_t shard);
 void intents_release(struct kv *k);

@@ -1,12 +1,14 @@
 /* Intents: the open renames to other shards (source.c), and the locks that they hold.
  *
- * Intent row, named by the revision of its command: le64 client, seq, floor, now, le32 target shard, le32 flags, le16 key length, key, key2.
+ * An intent row (rows.h) is named by the revision of its command.
  * All open intents are in memory, too, for every change must look whether it is locked out: kv->intents, from the rows. */
 #include "base/mutant.h"
 #include "kv/cross/cross.h"
+#include "kv/lock/fence.h"
 
 #define INTENT_HEAD_BYTES 42u
 #define INTENT_RELEASES (1u << 31) /* among the flags of the row */
+#define INTENT_HAS_FENCE (1u << 30)
 
 /* ---- in memory ---- */
 
@@ -18,12 +20,15 @@ static struct intent *intent_add(struct kv *k, uint32_t shard, uint64_t number, 
     return i;
 }
 
-static void intent_keys(struct intent *i, struct bytes key, struct bytes key2)
+static void intent_keys(struct intent *i, struct bytes key, struct bytes key2, struct bytes fence)
 {
     buf_put(&i->keys, key);
     buf_put(&i->keys, key2);
-    i->head.key = bytes_first(buf_bytes(&i->keys), key.len);
-    i->head.key2 = bytes_from(buf_bytes(&i->keys), key.len);
+    buf_put(&i->keys, fence);
+    struct reader r = reader_of(buf_bytes(&i->keys));
+    i->head.key = read_bytes(&r, key.len);
+    i->head.key2 = read_bytes(&r, key2.len);
+    i->head.fence = r.rest;
 }
 
 static void intent_forget(struct kv *k, unsigned at)
@@ -50,12 +55,20 @@ void intents_release(struct kv *k)
 
 /* ---- rows ---- */
 
-bool intent_row_shaped(uint32_t shard, uint32_t nshards, struct bytes in)
+static struct bytes fence_read(struct reader *r, uint32_t flags)
+{
+    return flags & INTENT_HAS_FENCE ? read_bytes(r, read_le32(r)) : BYTES_EMPTY;
+}
+
+bool intent_row_shaped(uint32_t format, uint32_t shard, uint32_t nshards, struct bytes in)
 {
     struct reader r = reader_of(in);
     read_bytes(&r, 32);
     uint32_t target = read_le32(&r);
-    read_le32(&r);
+    uint32_t flags = read_le32(&r);
+    struct fence fence;
+    if (flags & INTENT_HAS_FENCE && (format < FORMAT_LOCKS || !fence_parse(fence_read(&r, flags), &fence)))
+        return false;
     struct bytes key = read_bytes(&r, read_le16(&r));
     bool sound = r.ok && target < nshards && kv_key_check(key) == RGKV_OK && kv_key_check(r.rest) == RGKV_OK;
     return sound && (kv_key_shard(key, nshards) == shard || !memchr(key.data, '/', key.len));
@@ -64,7 +77,7 @@ bool intent_row_shaped(uint32_t shard, uint32_t nshards, struct bytes in)
 static void intent_store(struct kv *k, const struct kv_intent *i)
 {
     struct rowkey row = row_intent(i->shard, i->number);
-    size_t len = INTENT_HEAD_BYTES + i->key.len + i->key2.len;
+    size_t len = INTENT_HEAD_BYTES + i->key.len + i->key2.len + (i->fence.len ? sizeof(uint32_t) + i->fence.len : 0);
     struct buf b = {.data = overlay_put(&k->rows, rowkey_bytes(&row), len), .cap = len}; /* never grows */
     if (MUTANT(intent_unlogged))
         overlay_delete(&k->rows, rowkey_bytes(&row));
@@ -75,7 +88,10 @@ static void intent_store(struct kv *k, const struct kv_intent *i)
     buf_put_le64(&b, i->floor);
     buf_put_le64(&b, (uint64_t)i->now_ns);
     buf_put_le32(&b, i->target);
-    buf_put_le32(&b, i->flags | (i->releases ? INTENT_RELEASES : 0));
+    buf_put_le32(&b, i->flags | (i->releases ? INTENT_RELEASES : 0) | (i->fence.len ? INTENT_HAS_FENCE : 0));
+    if (i->fence.len)
+        buf_put_le32(&b, (uint32_t)i->fence.len);
+    buf_put(&b, i->fence);
     buf_put_le16(&b, (uint16_t)i->key.len);
     buf_put(&b, i->key);
     buf_put(&b, i->key2);
@@ -91,15 +107,16 @@ static void intent_load(struct kv *k, uint32_t shard, uint64_t number, struct by
     h.now_ns = (int64_t)read_le64(&r);
     h.target = read_le32(&r);
     h.flags = read_le32(&r);
+    struct bytes fence = fence_read(&r, h.flags);
     struct bytes key = read_bytes(&r, read_le16(&r));
     struct intent *i = intent_add(k, shard, number, h.target);
     i->head.client = h.client;
     i->head.seq = h.seq;
     i->head.floor = h.floor;
     i->head.now_ns = h.now_ns;
-    i->head.flags = h.flags & ~INTENT_RELEASES;
+    i->head.flags = h.flags & ~(INTENT_RELEASES | INTENT_HAS_FENCE);
     i->head.releases = h.flags & INTENT_RELEASES;
-    intent_keys(i, key, r.rest);
+    intent_keys(i, key, r.rest, fence);
 }
 
 void intents_find(struct kv *k, uint32_t shard, struct scan *s)
@@ -110,7 +127,7 @@ void intents_find(struct kv *k, uint32_t shard, struct scan *s)
     while (scan_next(s)) {
         struct reader r = reader_of(bytes_from(s->key, 3));
         uint64_t number = read_be64(&r);
-        if (r.ok && intent_row_shaped(shard, k->nshards, s->value))
+        if (r.ok && intent_row_shaped(k->format, shard, k->nshards, s->value))
             intent_load(k, shard, number, s->value);
         else
             k->rows.err = RGKV_DAMAGED;
@@ -202,7 +219,7 @@ void intent_begin(struct op *o, uint32_t target)
     struct kv *k = o->k;
     const struct kv_request *q = o->q;
     struct intent *i = intent_add(k, q->shard, o->revision, target);
-    intent_keys(i, o->at.key, q->key2);
+    intent_keys(i, o->at.key, q->key2, q->fence);
     i->head.client = q->client;
     i->head.seq = q->seq;
     i->head.floor = dedup_floor(k, q); /* the session may be gone when the outcome is recorded: its number must fit the window then, too */
@@ -214,7 +231,7 @@ void intent_begin(struct op *o, uint32_t target)
 void intent_release(struct op *o, struct bytes name, uint64_t number)
 {
     struct intent *i = intent_add(o->k, o->q->shard, o->revision, kv_key_shard(name, o->k->nshards));
-    intent_keys(i, name, name);
+    intent_keys(i, name, name, BYTES_EMPTY);
     i->head.seq = number;
     i->head.releases = true;
     intent_store(o->k, &i->head);

@@ -13,6 +13,9 @@
  * replaces the target, so that name is never missing or torn. For a moment both names exist. An intent is a row of its
  * shard: it survives leaders and moves, and only a serving shard works on it (P9).
  *
+ * Claims do not follow a file to another shard, so the rename recalls them first (lock/). The intent keeps the fence of
+ * the request, and each shard that the rename reaches checks it.
+ *
  * A redirect that must be removed after a rename is an intent too, without a lock or a client. */
 #include "kv/cross/cross.h"
 
@@ -40,6 +43,9 @@ static enum rgkv_err intent_open(struct op *o, uint32_t target)
         return op_missing(&o->at);
     if (!may_cross(o, &m))
         return RGKV_CROSS_SHARD;
+    err = m.attr.type == KV_DIR ? RGKV_OK : lock_recall_for_rename(o, m.attr.ino);
+    if (err)
+        return err;
     if (intents_of(o->k, o->q->shard) >= INTENTS_PER_SHARD_MAX)
         return RGKV_BUSY;
     link_unshare(o, o->at.key, &m);
@@ -82,10 +88,12 @@ static enum rgkv_err rename_anew(struct op *o)
     path_lookup(o, o->q->key2, &o->k->rooms[1], &o->at2);
     if (intent_locks_out(o))
         return RGKV_CONFLICT;
-    enum rgkv_err err = intent_rename(o);
+    enum rgkv_err err = fencing_check_names(o);
+    if (!err)
+        err = intent_rename(o);
     if (!err)
         redirect_name_removed(o, o->at.key);
-    return err == RGKV_BUSY ? RGKV_CONFLICT : err;
+    return err == RGKV_BUSY || err == RGKV_MOVING ? RGKV_CONFLICT : err;
 }
 
 /* Returns PENDING if the rename continues with a new intent. */
@@ -118,6 +126,7 @@ void intent_settle(struct kv *k, const struct kv_request *settle)
                                 .shard = h->shard,
                                 .key = h->key,
                                 .key2 = h->key2,
+                                .fence = h->fence,
                                 .flags = h->flags,
                                 .now_ns = h->now_ns,
                                 .key2_hint = settle->key2_hint};
@@ -171,6 +180,7 @@ enum rgkv_err kv_rename_target_request(struct kv *k, const struct kv_intent *i, 
                            .key = i->key2,
                            .flags = i->flags |
                                     (k->format >= FORMAT_REDIRECTS ? KV_FOLLOWS_REDIRECTS | KV_NAME_REDIRECTED : 0),
+                           .fence = i->fence,
                            .now_ns = i->now_ns,
                            .n_ranges = 1,
                            .ranges = ret_range};

@@ -206,6 +206,8 @@ static enum rgkv_err take_piece(struct incoming *l, struct kv_result *r)
     enum rgkv_err err = redirect_check(&l->op, q->key);
     r->reply.attr = l->op.attr; /* says where */
     r->reply.has_attr = err == RGKV_ELSEWHERE;
+    if (!err && !MUTANT(target_unfenced))
+        err = fencing_check_names(&l->op);
     if (!err)
         err = may_replace(&l->op, &old, &found);
     incoming_find(l);

@@ -7,15 +7,16 @@
 #include "kv/kv.h"
 #include "kv/lock/protocol.h"
 
-/* Appends the status of the client's claim on a file (lock_status_put). Its token is 0 if there is no such claim. */
+/* Appends the status of the client's claim on a file (lock_status_put). Its token is 0 if there is no such claim,
+ * or if its session is ending. */
 void kv_lock_status(const struct kv *k, uint32_t shard, uint64_t client, uint64_t ino, struct buf *out);
 
 struct lock_change {
     uint32_t shard;
     uint64_t client, ino;
 };
-/* The claims whose status the last kv_apply changed, each once; NULL after the last one. Deleted claims are left out,
- * and so is the claim that a KV_LOCK updated, because the reply has its status. */
+/* The claims whose status the last kv_apply changed, each once; NULL after the last one. The claims of ended and
+ * ending sessions are left out, and so is the claim that a KV_LOCK updated, because the reply has its status. */
 const struct lock_change *kv_lock_change_at(const struct kv *k, size_t i);
 
 struct lock_session {
@@ -24,7 +25,8 @@ struct lock_session {
     uint64_t dir;        /* A top-level directory, or LOCK_ROOT. */
     uint64_t root_epoch; /* LOCK_ROOT */
     struct bytes host;
-    bool ending;       /* It is in the root and lost, and waits for KV_LOCK_BARRED. */
+    bool ending; /* It is in the root and lost, and waits for KV_LOCK_BARRED. */
+    bool barred; /* It is in the root, and this shard has barred its epoch. Renewals report it as lost. */
     uint32_t n_claims;
     uint32_t n_recalled; /* Its claims that conflict with a waiting want, or that a rename has recalled. */
 };
@@ -45,7 +47,7 @@ struct lock_claim {
 /* The session's claim with the lowest inode number above `ino`, or NULL. 0 gives the first. */
 const struct lock_claim *kv_lock_claim_after(const struct lock_session *s, uint64_t ino);
 
-/* Appends the key of a claimed file, between runs. NOT_FOUND: the file is gone, or outside the directory `within`
+/* Appends the key of a claimed file, between runs. NOT_FOUND: the file is gone, too deep for a key, or outside the directory `within`
  * (0: no limit). PENDING: the rows that were added to `cold` are needed first, as for kv_read_now; with a NULL `cold`
  * the call waits for the disk. Any other error is the disk's. */
 MUST_USE enum rgkv_err kv_lock_path(struct kv *k, uint32_t shard, uint64_t ino, uint64_t within, struct buf *out,

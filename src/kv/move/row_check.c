@@ -110,7 +110,7 @@ bool row_valid(uint32_t format, uint32_t shard, uint32_t nshards, struct bytes k
         return key.len == 3 + 8 && value.len == UPLOAD_ROW_BYTES && meta_decode(bytes_from(value, 32), scratch) &&
                !scratch->n_shared;
     case ROW_INTENT:
-        return key.len == 3 + 8 && intent_row_shaped(shard, nshards, value);
+        return key.len == 3 + 8 && intent_row_shaped(format, shard, nshards, value);
     case ROW_REDIRECT:
         return format >= FORMAT_REDIRECTS && is_top(bytes_from(key, 3)) && value.len == REDIRECT_BYTES;
     case ROW_INCOMING:
@@ -131,6 +131,10 @@ bool row_valid(uint32_t format, uint32_t shard, uint32_t nshards, struct bytes k
                dentry_of_shard(format, shard, nshards, bytes_from(key, 3 + 8)) && !value.len;
     case ROW_GRANT:
         return format >= FORMAT_INODES && key.len == 3 + 16 && value.len && value.len <= KV_NUMBERS_MAX / 8;
+    case ROW_BAR:
+    case ROW_LOCK_SESSION:
+    case ROW_CLAIM:
+        return format >= FORMAT_LOCKS && lock_row_valid(key, value);
     case ROW_TOTALS:
         return format >= FORMAT_INODES && key.len == 3 && totals_row_valid(value);
     case ROW_PREFIX:

@@ -22,6 +22,7 @@ void shard_load(struct kv *k, uint32_t shard, struct scan *s)
     gc_find_due(k, shard, s);
     intents_find(k, shard, s);
     redirects_find(k, shard, s);
+    locks_load(k, shard, s);
 }
 
 static void shard_reload(struct kv *k, uint32_t shard)
@@ -60,6 +61,7 @@ static void shard_clear(struct kv *k, uint32_t shard)
     trim_note(k, shard, s->bytes);
     copy_end(k, shard);
     intents_forget_shard(k, shard);
+    locks_forget_shard(k->locks, shard);
     s->has_redirects = false;
     s->totals = (struct shard_totals){0};
     s->from = s->clock_us = s->offset_us = s->revision = s->keys = s->bytes = s->sessions = 0;
@@ -162,6 +164,8 @@ static void row_write(struct kv *k, const struct image_row *row)
         return;
     }
     if (MUTANT(dedup_not_moved) && row->key.data[2] == ROW_SESSION)
+        return;
+    if (MUTANT(rowsleft) && (row->key.data[2] == ROW_LOCK_SESSION || row->key.data[2] == ROW_CLAIM))
         return;
     uint8_t *to = overlay_put(&k->rows, row->key, row->value.len);
     if (row->value.len)

@@ -1,0 +1,319 @@
+/* The logged operations on sessions and claims. Each changes some claims, and then settles their files. */
+#include "kv/lock/locks.h"
+
+/* ---- after a change ---- */
+
+static void claim_delete(struct op *o, struct claim *c)
+{
+    row_delete(o->k, row_claim(o->q->shard, c->holder->session.token, c->head.ino));
+    claim_remove(o->k->locks, c);
+}
+
+static bool claim_is_empty(const struct claim *c) { return !c->head.holdings.n && !c->n_wants; }
+
+/* Stores what changed, and lists the new statuses but that of `replied`. */
+static void file_publish(struct op *o, struct locked_file *f, const struct claim *replied)
+{
+    struct locks *l = o->k->locks;
+    for (unsigned i = 0; i < f->n_claims; i++) {
+        struct claim *c = f->claims[i];
+        if (c->dirty)
+            claim_store(o->k, c);
+        if (!claim_refresh(l, c) || c == replied || c->holder->session.ending)
+            continue;
+        ARRAY_RESERVE_ONE(l->changes, l->n_changes, l->changes_room);
+        l->changes[l->n_changes++] = (struct lock_change){o->q->shard, c->holder->session.client, c->head.ino};
+    }
+}
+
+static void file_grant(struct op *o, struct locked_file *f)
+{
+    queue_build(o->k->locks, f);
+    queue_grant(f, o->revision);
+    queue_build(o->k->locks, f);
+}
+
+/* Deletes a claim, and passes its holdings on. */
+static void claim_drop(struct op *o, struct claim *c)
+{
+    struct locked_file *f = c->file;
+    claim_delete(o, c);
+    if (locked_file_remove_if_unclaimed(o->k->locks, o->q->shard, f))
+        return;
+    file_grant(o, f);
+    claim_delegate_if_alone(f->claims[0], o->revision);
+    file_publish(o, f, NULL);
+}
+
+/* ---- KV_LOCK ---- */
+
+static void update_apply(struct op *o, struct claim *c, const struct lock_update *u)
+{
+    bool renaming = claim_is_renaming(c);
+    if (u->serial < c->serial)
+        return; /* The mount gave this update up, and a later one overtook it. */
+    claim_update(c, u, o->q->flags & KV_SHARED_ONLY, o->revision);
+    if (claim_is_empty(c)) {
+        claim_drop(o, c);
+        return;
+    }
+    file_grant(o, c->file);
+    if (!renaming)
+        claim_delegate_if_alone(c, o->revision);
+    file_publish(o, c->file, c);
+}
+
+/* False for a root session that the mount has given up. */
+static bool is_current(const struct lock_session *s, const struct lock_update *u)
+{
+    return !s->ending && (s->dir != LOCK_ROOT || s->root_epoch == u->root_epoch);
+}
+
+/* The client's session for the directory, which is created if needed. NULL: there are too many. */
+static struct holder *holder_open(struct op *o, const struct lock_update *u, uint64_t dir)
+{
+    struct locks *l = o->k->locks;
+    const struct kv_request *q = o->q;
+    unsigned n = 0;
+    struct holder *h = holder_after(l, q->shard, q->client, 0);
+    for (; h; h = holder_after(l, q->shard, q->client, h->session.token), n++)
+        if (h->session.dir == dir && is_current(&h->session, u))
+            return h;
+    if (n >= CLIENT_LOCK_SESSIONS_MAX || l->shards[q->shard].n_sessions >= SHARD_LOCK_SESSIONS_MAX)
+        return NULL;
+    h = holder_add(l, &(struct lock_session){.shard = q->shard,
+                                             .client = q->client,
+                                             .token = o->revision,
+                                             .dir = dir,
+                                             .root_epoch = dir == LOCK_ROOT ? u->root_epoch : 0,
+                                             .host = u->host});
+    holder_store(o->k, h);
+    return h;
+}
+
+/* Programs may still have a removed file open, so it can be locked for as long as it has claims. */
+static bool removed_file_dir(struct op *o, const struct locked_file *f, uint64_t *ret_dir)
+{
+    if (!f || index_has(o, o->q->ino) || o->moved.known)
+        return false;
+    *ret_dir = f->claims[0]->holder->session.dir;
+    return !o->q->within || o->q->within == *ret_dir;
+}
+
+static enum rgkv_err claim_create(struct op *o, const struct locked_file *f, const struct lock_update *u)
+{
+    struct locks *l = o->k->locks;
+    struct meta m;
+    bool found = op_find_file(o, &m);
+    uint64_t dir = found ? location_top(o, &m) : LOCK_ROOT;
+    if (!found && !removed_file_dir(o, f, &dir))
+        return RGKV_NOT_FOUND;
+    if (dir == LOCK_ROOT && bar_covers(o->k, o->q->shard, o->q->client, u->root_epoch))
+        return RGKV_STALE;
+    if (u->n_wants == 0)
+        return RGKV_OK;
+    if (l->shards[o->q->shard].n_claims >= SHARD_CLAIMS_MAX || (f && f->n_claims >= FILE_CLAIMS_MAX))
+        return RGKV_NO_LOCKS;
+    struct holder *h = holder_open(o, u, dir);
+    if (!h || h->session.n_claims >= SESSION_CLAIMS_MAX)
+        return RGKV_NO_LOCKS;
+    if (found)
+        location_index(o, &m);
+    update_apply(o, claim_add(l, h, u->ino), u);
+    return RGKV_OK;
+}
+
+static enum rgkv_err open_apply(struct op *o, const struct lock_update *u)
+{
+    struct locked_file *f = locked_file_find(o->k->locks, o->q->shard, u->ino);
+    struct claim *c = claim_find(f, o->q->client);
+    if (!c)
+        return claim_create(o, f, u);
+    if (c->holder->session.dir == LOCK_ROOT && bar_covers(o->k, o->q->shard, o->q->client, u->root_epoch))
+        return RGKV_STALE;
+    if (!is_current(&c->holder->session, u))
+        return RGKV_MOVING;
+    update_apply(o, c, u);
+    return RGKV_OK;
+}
+
+static enum rgkv_err token_apply(struct op *o, const struct lock_update *u)
+{
+    const struct kv_request *q = o->q;
+    struct holder *h = holder_find(o->k->locks, q->shard, q->client, u->token);
+    struct claim *c = claim_find(locked_file_find(o->k->locks, q->shard, u->ino), q->client);
+    if (!h || h->session.ending)
+        return RGKV_FENCED;
+    if (c && c->holder == h)
+        update_apply(o, c, u);
+    return RGKV_OK;
+}
+
+enum rgkv_err lock_update_execute(struct op *o)
+{
+    struct lock_update u;
+    bool checked = lock_update_parse(o->q->data, &u);
+    ASSERT(checked);
+    enum rgkv_err err = u.token ? token_apply(o, &u) : open_apply(o, &u);
+    range_set_release(&u.holdings);
+    return err;
+}
+
+/* ---- the end of a session ---- */
+
+static void holder_delete(struct op *o, struct holder *h)
+{
+    while (h->claims)
+        claim_drop(o, CONTAINER_OF(h->claims, claim, in_claims));
+    row_delete(o->k, row_lock_session(o->q->shard, h->session.token));
+    holder_remove(o->k->locks, h);
+}
+
+/* The holdings of an ending session stay, but its wants must delay nobody. */
+static void claim_stop_waiting(struct op *o, struct claim *c)
+{
+    c->dirty = c->n_wants > 0;
+    c->n_wants = 0;
+    if (claim_is_empty(c)) {
+        claim_drop(o, c);
+        return;
+    }
+    file_grant(o, c->file);
+    file_publish(o, c->file, NULL);
+}
+
+static void holder_expire(struct op *o, struct holder *h)
+{
+    if (h->session.dir != LOCK_ROOT) {
+        holder_delete(o, h);
+        return;
+    }
+    if (h->session.ending)
+        return;
+    h->session.ending = true;
+    holder_store(o->k, h);
+    struct tree_key done = {0};
+    for (struct tree_node *n; (n = tree_after(h->contended, done));) {
+        done = n->key;
+        claim_stop_waiting(o, CONTAINER_OF(n, claim, in_contended));
+    }
+}
+
+static struct lock_target target_of(const struct kv_request *q)
+{
+    struct lock_target target;
+    bool checked = lock_target_parse(q->data, &target);
+    ASSERT(checked);
+    return target;
+}
+
+enum rgkv_err lock_close(struct op *o)
+{
+    struct lock_target target = target_of(o->q);
+    if (target.client != o->q->client)
+        return RGKV_NOT_PERMITTED;
+    struct holder *h = holder_find(o->k->locks, o->q->shard, target.client, target.token);
+    if (h)
+        holder_delete(o, h);
+    return RGKV_OK;
+}
+
+void lock_end_client(struct op *o)
+{
+    uint64_t client = target_of(o->q).client, token = 0;
+    for (struct holder *h; (h = holder_after(o->k->locks, o->q->shard, client, token));) {
+        token = h->session.token;
+        holder_expire(o, h);
+    }
+}
+
+/* For a change whose request records no result. */
+static void revision_advance(struct op *o)
+{
+    o->shard->revision = o->revision;
+    kv_shard_changed(o->k, o->q->shard);
+}
+
+/* A barred session keeps its holdings until it is closed or expires, so that its programs have time to stop. */
+static void epoch_bar(struct op *o, const struct lock_target *target)
+{
+    uint32_t shard = o->q->shard;
+    bar_raise(o->k, shard, target->client, target->root_epoch);
+    struct holder *h = holder_after(o->k->locks, shard, target->client, 0);
+    for (; h; h = holder_after(o->k->locks, shard, target->client, h->session.token)) {
+        struct lock_session *s = &h->session;
+        if (s->dir != LOCK_ROOT || s->barred || !bar_covers(o->k, shard, s->client, s->root_epoch))
+            continue;
+        s->barred = true;
+        holder_store(o->k, h);
+    }
+}
+
+void lock_end_lease(struct kv *k, const struct kv_request *q)
+{
+    struct shard *s = &k->shards[q->shard];
+    struct op o = {.k = k, .rows = &k->rows, .shard = s, .q = q, .revision = s->revision + 1};
+    struct lock_target target = target_of(q);
+    if (q->op == KV_LOCK_BAR) {
+        epoch_bar(&o, &target);
+        return;
+    }
+    struct holder *h = holder_find(k->locks, q->shard, target.client, target.token);
+    if (!h || h->session.ending != (q->op == KV_LOCK_BARRED))
+        return;
+    if (h->session.ending)
+        holder_delete(&o, h);
+    else
+        holder_expire(&o, h);
+    revision_advance(&o);
+}
+
+/* ---- a rename to another shard ---- */
+
+static struct rename_recall *rename_find(const struct claim *c, const struct kv_request *q)
+{
+    for (unsigned i = 0; i < c->n_renames; i++)
+        if (c->renames[i].client == q->client && c->renames[i].seq == q->seq)
+            return &c->renames[i];
+    return NULL;
+}
+
+static void rename_forget(struct claim *c, struct rename_recall *r)
+{
+    memmove(r, r + 1, (size_t)(c->renames + --c->n_renames - r) * sizeof(*r));
+}
+
+/* A claim that has acknowledged and holds nothing is recalled again, so that it expires if its mount is silent. False:
+ * this rename's recall is still open. */
+static bool rename_recall(struct op *o, struct claim *c)
+{
+    struct rename_recall *before = rename_find(c, o->q);
+    if (before && !claim_has_seen(c, before->revision))
+        return false;
+    if (before || c->n_renames == CLAIM_RENAMES_MAX)
+        rename_forget(c, before ? before : c->renames);
+    c->renames = mem_realloc(c->renames, (c->n_renames + 1) * sizeof(*c->renames));
+    c->renames[c->n_renames++] = (struct rename_recall){o->q->client, o->q->seq, o->revision};
+    c->dirty = true;
+    return true;
+}
+
+enum rgkv_err lock_recall_for_rename(struct op *o, uint64_t ino)
+{
+    struct locked_file *f = locked_file_find(o->k->locks, o->q->shard, ino);
+    bool changed = false;
+    if (!f)
+        return RGKV_OK;
+    for (unsigned i = 0; i < f->n_claims; i++) {
+        const struct rename_recall *r = rename_find(f->claims[i], o->q);
+        if (r && claim_has_seen(f->claims[i], r->revision) && f->claims[i]->head.holdings.n)
+            return RGKV_CROSS_SHARD;
+    }
+    for (unsigned i = 0; i < f->n_claims; i++)
+        changed |= rename_recall(o, f->claims[i]);
+    if (changed) {
+        file_publish(o, f, NULL);
+        revision_advance(o);
+    }
+    return RGKV_MOVING;
+}

@@ -1,0 +1,43 @@
+/* A shard checks the fence of a request, by the rules of fence.h. While its sessions are live, no row is read but the
+ * client's bar. */
+#include "base/mutant.h"
+#include "kv/lock/fence.h"
+#include "kv/lock/locks.h"
+
+static bool is_live(const struct op *o, uint64_t client, uint64_t token)
+{
+    const struct holder *h = holder_find(o->k->locks, o->q->shard, client, token);
+    if (MUTANT(nofence) || (MUTANT(forget) && !holder_after(o->k->locks, o->q->shard, client, 0)))
+        return true;
+    return h && !h->session.ending;
+}
+
+enum rgkv_err fencing_check_names(struct op *o)
+{
+    struct fence f;
+    if (!o->q->fence.len || !fence_parse(o->q->fence, &f))
+        return RGKV_OK; /* Only a probe sees a malformed fence. */
+    if (bar_covers(o->k, o->q->shard, f.client, f.root_epoch) && !MUTANT(bar_unchecked))
+        return RGKV_FENCED;
+    for (struct fence_entry e; fence_next(&f, &e);)
+        if (e.shard == o->q->shard && !is_live(o, f.client, e.token) && location_concerns(o, e.dir))
+            return RGKV_FENCED;
+    return RGKV_OK;
+}
+
+/* The token of a file that has left this shard belongs to the file's new shard. */
+static enum rgkv_err file_token_check(struct op *o)
+{
+    struct fence f;
+    if (!fence_parse(o->q->fence, &f) || !f.file_token || is_live(o, f.client, f.file_token))
+        return RGKV_OK;
+    if (o->q->flags & KV_IF_INO)
+        index_has(o, o->q->ino); /* It sets o->moved. */
+    return op_redirect_if_moved(o, RGKV_NOT_FOUND) == RGKV_ELSEWHERE ? RGKV_ELSEWHERE : RGKV_FENCED;
+}
+
+enum rgkv_err fencing_check(struct op *o)
+{
+    enum rgkv_err err = o->q->fence.len ? file_token_check(o) : RGKV_OK;
+    return err ? err : fencing_check_names(o);
+}

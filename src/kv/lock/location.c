@@ -1,0 +1,103 @@
+/* Where a locked file is: its top-level directory and its path. */
+#include "kv/lock/locks.h"
+
+/* The first name of a file with several names that the request may see. It is empty if the alias index has none. */
+static struct bytes first_name(struct op *o, uint64_t ino, uint8_t room[KEY_BYTES_MAX])
+{
+    struct rowkey from = row_alias(o->q->shard, ino, BYTES_EMPTY), to = rowkey_end(from);
+    struct scan s;
+    size_t len = 0;
+    scan_open(&s, o->rows, rowkey_bytes(&from), rowkey_bytes(&to));
+    while (!len && scan_next(&s)) {
+        struct bytes name = bytes_from(s.key, from.len);
+        if (name.len <= KEY_BYTES_MAX && confine_allows(o, name))
+            len = name.len;
+        memcpy(room, name.data, len);
+    }
+    scan_close(&s);
+    return bytes_of(room, len);
+}
+
+/* Finds the top-level directory of the file at o->at. The result is empty for a file in the root. */
+static struct bytes top_find(struct op *o, const struct meta *file, uint8_t room[KEY_BYTES_MAX], struct meta *ret_top)
+{
+    uint8_t name_room[KEY_BYTES_MAX];
+    struct bytes below = o->at.parent;
+    if (!below.len)
+        below = dentry_is_shared(o->at.key) ? first_name(o, file->attr.ino, name_room) : o->at.key;
+    struct bytes top = bytes_of(room, dentry_top(o, below, room));
+    return op_find(o, top, ret_top) && ret_top->attr.type == KV_DIR ? top : BYTES_EMPTY;
+}
+
+uint64_t location_top(struct op *o, const struct meta *file)
+{
+    uint8_t room[KEY_BYTES_MAX];
+    struct meta top;
+    return top_find(o, file, room, &top).len ? top.attr.ino : LOCK_ROOT;
+}
+
+static void index_ensure(struct op *o, struct bytes dentry, struct meta *m)
+{
+    if (m->attr.indexed)
+        return;
+    index_put(o, dentry, m);
+    op_store(o, dentry, m);
+}
+
+void location_index(struct op *o, struct meta *file)
+{
+    uint8_t room[KEY_BYTES_MAX];
+    struct meta top;
+    index_ensure(o, o->at.key, file);
+    struct bytes dentry = top_find(o, file, room, &top);
+    if (dentry.len)
+        index_ensure(o, dentry, &top);
+}
+
+/* Any name of a file with several names counts. */
+static bool is_in(struct op *o, struct bytes dentry, struct bytes dir)
+{
+    struct meta m;
+    if (!dentry_is_shared(dentry) && dentry_below(o, dentry, dir))
+        return true;
+    return op_find(o, dentry, &m) && (m.attr.alias || dentry_is_shared(dentry)) &&
+           link_has_name_below(o, m.attr.ino, dir);
+}
+
+static struct bytes deepest_found(const struct dentry *p) { return p->err ? p->parent : p->key; }
+
+bool location_concerns(const struct op *o, uint64_t dir)
+{
+    uint8_t dir_room[KEY_BYTES_MAX], file_room[KEY_BYTES_MAX];
+    struct op copy = *o; /* A lookup by number may set `moved`. */
+    struct bytes dentry = dentry_of_ino(&copy, dir, dir_room);
+    if (!dentry.len)
+        return false;
+    return is_in(&copy, deepest_found(&o->at), dentry) || is_in(&copy, deepest_found(&o->at2), dentry) ||
+           (o->q->flags & KV_IF_INO && is_in(&copy, dentry_of_ino(&copy, o->q->ino, file_room), dentry));
+}
+
+bool location_path(struct op *o, uint64_t ino, struct buf *out)
+{
+    uint8_t path[KEY_BYTES_MAX + 1]; /* It is filled from the end, with a slash before each name. */
+    size_t start = sizeof(path);
+    struct dentry_room *room = &o->k->rooms[0];
+    struct dentry at = {.key = dentry_of_ino(o, ino, room->key)};
+    if (dentry_is_shared(at.key))
+        at.key = first_name(o, ino, room->key);
+    if (!at.key.len || !confine_allows(o, at.key))
+        return false;
+    while (at.key.len) {
+        const uint8_t *slash = memrchr(at.key.data, '/', at.key.len);
+        struct bytes name = bytes_from(at.key, slash ? (size_t)(slash + 1 - at.key.data) : 0);
+        if (name.len >= start)
+            return false;
+        start -= name.len + 1;
+        path[start] = '/';
+        memcpy(path + start + 1, name.data, name.len);
+        dentry_find_parent(o, &at, room);
+        at.key = at.parent;
+    }
+    buf_put(out, bytes_of(path + start + 1, sizeof(path) - start - 1));
+    return true;
+}

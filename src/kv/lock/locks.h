@@ -1,0 +1,156 @@
+/* The machine's side of locks; protocol.h explains the terms. Each section calls only those above it.
+ *
+ * Sessions and claims are rows of their shard, and are also in memory while the shard is serving or frozen. So no
+ * decision about them reads a row. Bars are only rows.
+ *
+ *     shard_locks ──▶ holder (a session) ──▶ claim ◀── locked_file ◀── shard_locks
+ *                                              └── wants ◀──┘ queue */
+#ifndef RGKV_KV_LOCK_LOCKS_H
+#define RGKV_KV_LOCK_LOCKS_H
+
+#include "kv/fs/fs.h"
+#include "kv/lock/state.h"
+#include "kv/lock/tree.h"
+
+/* Beyond these limits a request that opens a claim is NO_LOCKS. */
+#define SHARD_LOCK_SESSIONS_MAX 65536u
+#define CLIENT_LOCK_SESSIONS_MAX (2 * LOCK_SESSIONS_MAX) /* In one shard. */
+#define SHARD_CLAIMS_MAX 1048576u
+#define SESSION_CLAIMS_MAX 131072u
+#define FILE_CLAIMS_MAX 4096u
+#define FILE_QUEUE_MAX 4096u /* Waiting wants. A further one is WANT_TOO_MANY. */
+#define CLAIM_RENAMES_MAX 8u /* Recalls by renames that a claim remembers. A further one replaces the oldest. */
+
+struct holder {
+    struct lock_session session;
+    struct tree_node by_token, by_client;
+    struct tree_node *claims, *contended; /* By inode number. The contended ones have wants or recalls. */
+    uint8_t host[];
+};
+
+struct claim_want {
+    struct lock_want want;
+    uint64_t ticket;       /* The revision at which it joined the queue. */
+    enum want_state state; /* WANT_QUEUED while it waits for any reason. The other states are final. */
+};
+
+struct rename_recall {
+    uint64_t client, seq; /* Of the request. */
+    uint64_t revision;
+};
+
+struct claim {
+    struct lock_claim head;
+    uint64_t serial, seen;
+    uint64_t gained; /* The revision at which the holdings last grew. */
+    bool shared_only;
+    unsigned n_wants, n_renames;
+    struct claim_want *wants;      /* By id. */
+    struct rename_recall *renames; /* The oldest first. */
+
+    /* Not in the row. */
+    struct holder *holder;
+    struct locked_file *file;
+    struct tree_node in_claims, in_contended;
+    uint64_t status_hash;
+    bool dirty, contended, recalled;
+};
+
+struct waiter {
+    struct claim *claim;
+    struct claim_want *entry;
+};
+
+struct locked_file {
+    struct tree_node by_ino;
+    unsigned n_claims, n_waiters;
+    struct claim **claims; /* By client, so that all replicas have one order. */
+    struct waiter *queue;  /* The waiting wants, the oldest first. */
+};
+
+struct shard_locks {
+    struct tree_node *by_token, *by_client, *files;
+    uint32_t n_sessions, n_claims;
+    bool has_bars; /* The shard may have bar rows. */
+};
+
+struct locks {
+    struct lock_counts counts;
+    unsigned n_used, used_room;
+    uint32_t *used; /* The shards that have sessions. */
+    unsigned n_changes, changes_room;
+    struct lock_change *changes; /* Of the last command. */
+    struct buf scratch;
+    struct shard_locks shards[];
+};
+
+static inline bool want_waits(const struct claim_want *w) { return w->state == WANT_QUEUED; }
+static inline bool claim_has_seen(const struct claim *c, uint64_t revision)
+{
+    return !c->holder->session.ending && c->seen >= revision;
+}
+static inline bool claim_is_renaming(const struct claim *c)
+{
+    return c->n_renames && c->seen < c->renames[c->n_renames - 1].revision;
+}
+
+/* ---- registry.c: the structures in memory. Whatever is looked for may be missing, and is then NULL. ---- */
+struct locks *locks_new(uint32_t nshards);
+void locks_free(struct locks *l);
+void locks_forget_shard(struct locks *l, uint32_t shard);
+struct holder *holder_add(struct locks *l, const struct lock_session *session); /* Copies it. */
+void holder_remove(struct locks *l, struct holder *h);                          /* It must have no claims. */
+struct holder *holder_find(const struct locks *l, uint32_t shard, uint64_t client, uint64_t token);
+struct holder *holder_after(const struct locks *l, uint32_t shard, uint64_t client, uint64_t token); /* The client's. */
+struct locked_file *locked_file_find(const struct locks *l, uint32_t shard, uint64_t ino);
+bool locked_file_remove_if_unclaimed(struct locks *l, uint32_t shard, struct locked_file *f);
+struct claim *claim_add(struct locks *l, struct holder *h, uint64_t ino); /* It is empty. */
+void claim_remove(struct locks *l, struct claim *c); /* The file stays, but its queue must be built again. */
+struct claim *claim_find(const struct locked_file *f, uint64_t client); /* `f` may be NULL. */
+void claim_release(struct claim *c);                                    /* Frees what the row's fields own. */
+void claim_set_marks(struct claim *c, bool contended, bool recalled);
+void queue_build(struct locks *l, struct locked_file *f);
+
+/* ---- grant.c: who gets which holdings. It marks the claims that it changes as dirty. ---- */
+void claim_update(struct claim *c, const struct lock_update *u, bool shared_only, uint64_t revision);
+void queue_grant(struct locked_file *f, uint64_t revision); /* The queue must be built before and after it. */
+void claim_delegate_if_alone(struct claim *c, uint64_t revision);
+
+/* ---- status.c ---- */
+void claim_status_put(const struct claim *c, uint64_t revision, struct buf *out);
+bool claim_refresh(struct locks *l, struct claim *c); /* Follows any change of its file. True: its status changed. */
+
+/* ---- lock_rows.c ---- */
+bool lock_row_valid(struct bytes key, struct bytes value); /* A session, a claim or a bar. */
+void holder_store(struct kv *k, const struct holder *h);
+void claim_store(struct kv *k, struct claim *c);
+uint64_t bar_read(struct kv *k, uint32_t shard, uint64_t client); /* The highest barred epoch, or 0. */
+bool bar_covers(struct kv *k, uint32_t shard, uint64_t client, uint64_t root_epoch); /* Never epoch 0. */
+void bar_raise(struct kv *k, uint32_t shard, uint64_t client, uint64_t root_epoch);
+void locks_load(struct kv *k, uint32_t shard, struct scan *s); /* With any scan of this shard. */
+
+/* ---- location.c: where a locked file is ---- */
+/* After op_find_file: the number of its top-level directory, or LOCK_ROOT. */
+uint64_t location_top(struct op *o, const struct meta *file);
+/* Gives the file and that directory index rows, so that both are found by number. */
+void location_index(struct op *o, struct meta *file);
+bool location_concerns(const struct op *o, uint64_t dir); /* A key or the file of the request is in it, or is it. */
+/* Appends the path. False: the file is gone, outside the request's `within`, or too deep for a key. */
+bool location_path(struct op *o, uint64_t ino, struct buf *out);
+
+/* ---- fencing.c ---- */
+/* After op_lookup: OK or FENCED; ELSEWHERE if another shard has the locked file. It changes no row. */
+enum rgkv_err fencing_check(struct op *o);
+enum rgkv_err fencing_check_names(struct op *o); /* The same without `file_token`, for later steps of a rename. */
+
+/* ---- commands.c ---- */
+/* KV_LOCK; one with a key needs op_lookup first. MOVING: the client's claim is in a session that has yet to end.
+ * STALE: it opens a claim in the root with a barred epoch. */
+enum rgkv_err lock_update_execute(struct op *o);
+enum rgkv_err lock_close(struct op *o); /* KV_LOCK_CLOSE. NOT_PERMITTED: it names another client. */
+void lock_end_client(struct op *o);     /* KV_LOCK_END */
+void lock_end_lease(struct kv *k, const struct kv_request *q); /* See kv_op_ends_lease. */
+/* Before a file leaves its shard. OK: it has no claims. MOVING: they are recalled. CROSS_SHARD: it is locked. */
+enum rgkv_err lock_recall_for_rename(struct op *o, uint64_t ino);
+
+#endif
