@@ -19,6 +19,7 @@
 #include "fuse/control/health.h"
 #include "fuse/call/interrupt.h"
 #include "fuse/invited.h"
+#include "fuse/lock/driver.h"
 #include "fuse/mount.h"
 #include "fuse/mountpoint.h"
 #include "fuse/call/root.h"
@@ -123,6 +124,7 @@ static enum rgkv_err reach(struct program *p, struct buf *why)
 {
     bool named = p->options.key[0] || !strcmp(p->invited.path, p->embedded.key);
     struct net_client_options o = {.n_controllers = p->options.n_controllers, .key = named ? p->invited.path : NULL};
+    o.locks_local = p->options.locks_local;
     memcpy(o.controllers, p->options.controllers, sizeof o.controllers);
     enum rgkv_err err = net_client_new(&p->loop, &o, &p->mount.client);
     return err ? err : first_contact(p, why);
@@ -240,6 +242,7 @@ static void ended(struct mount *m)
 {
     struct program *p = program_of(m);
     call_abort_all(m);
+    lock_driver_close(m);
     health_close(m->health);
     net_client_close(m->client, client_gone, m->loop);
     control_release_all(m);
@@ -263,7 +266,7 @@ static void release(struct program *p)
     uv_run(&p->loop, UV_RUN_DEFAULT);
     kernel_free(p->mount.session);
     errlog_clear(&p->mount.errors);
-    locks_free(&p->mount.locks);
+    lock_driver_free(&p->mount);
     inodes_release(&p->mount.inodes);
     root_free(p->mount.root);
     dir_offsets_release(&p->mount.dir_offsets);
@@ -351,6 +354,7 @@ int main(int argc, char **argv)
     connect_cluster(p);
     check_prefix(p);
     p->mount.inodes.nshards = p->mount.nshards;
+    lock_driver_start(&p->mount);
     p->mount.root = root_new(&p->mount);
     numbers_init(&p->mount.numbers, p->mount.nshards);
     begin_watching(p);

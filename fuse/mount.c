@@ -8,6 +8,13 @@ uint64_t mount_now_us(const struct mount *m)
     return uv_hrtime() / 1000;
 }
 
+uint64_t mount_boot_us(void)
+{
+    struct timespec t;
+    clock_gettime(CLOCK_BOOTTIME, &t);
+    return (uint64_t)t.tv_sec * 1000000 + (uint64_t)t.tv_nsec / 1000;
+}
+
 int64_t mount_wall_ns(void)
 {
     struct timespec t;

@@ -6,12 +6,12 @@
 #include <fuse_lowlevel.h>
 #include <uv.h>
 
+#include "client/lock/locker.h"
 #include "fuse/control/errlog.h"
 #include "fuse/inode/inode.h"
 #include "fuse/inode/moved.h"
 #include "fuse/inode/numbers.h"
 #include "fuse/control/opstats.h"
-#include "fuse/open/locks.h"
 #include "fuse/options.h"
 #include "fuse/inode/lookup_failures.h"
 #include "fuse/call/fail_fast.h"
@@ -25,6 +25,7 @@ struct events;
 struct handle;
 struct health;
 struct interrupts;
+struct lock_driver;
 struct parked;
 struct replaced;
 struct retained;
@@ -42,6 +43,12 @@ struct mount_stats {
 struct estale_retry {
     int user;                      /* proc_user */
     uint64_t at_us;
+};
+
+/* The names and attributes that the kernel keeps with -o cache. A lock from the cluster drops them (lock/refresh.h). */
+struct kernel_cache {
+    bool used;                     /* The kernel may have some. */
+    uint64_t stale_call;           /* Calls up to this id began before the last drop, so their replies are not cached. */
 };
 
 struct mount {
@@ -79,7 +86,10 @@ struct mount {
     uint64_t last_call;
     int killed;                    /* the thread whose call a fatal signal ended last: it does not wait again when its files are closed */
     struct interrupts *interrupts;
-    struct locks locks;            /* flock and fcntl, of all files (ops_lock.c) */
+    struct locker *locker;         /* flock and fcntl, of all files */
+    struct lock_driver *lock_driver;
+    struct kernel_cache cache;
+    struct handle *handles;        /* all open files (open/handle.h) */
     struct parked *parked;         /* calls that wait for what others do (park.h) */
     struct handle *dirty;          /* open files with writes that are buffered or in flight (open/dirty.h) */
     uv_timer_t *idle;              /* runs while `dirty` is not empty */
@@ -95,6 +105,7 @@ struct mount {
 };
 
 uint64_t mount_now_us(const struct mount *m);  /* monotonic */
+uint64_t mount_boot_us(void);                  /* for the locker: it also runs while the machine is suspended */
 int64_t mount_wall_ns(void);
 
 #endif

@@ -20,6 +20,7 @@ const char options_usage[] =
     "  -o fsname=NAME    the source shown by df           -o data=DIR       where its own node stores\n"
     "  -o prefix=DIR     mount only this directory        -o cache=S        data may be S seconds old\n"
     "  -o key=FILE       the cluster's key (default /etc/rgkvfs/key for root)\n"
+    "  -o locks=local    locks hold on this mount only    -o locks=cluster  (default)\n"
     "  -o nonempty       mount over a directory that is not empty\n"
     "  -o remount        change ro, rw, timeout, hard, cache or commit of an existing mount\n";
 
@@ -110,6 +111,15 @@ MUST_USE static enum rgkv_err parse_commit(struct options *o, const char *text, 
     return RGKV_INVALID;
 }
 
+MUST_USE static enum rgkv_err parse_locks(struct options *o, const char *text, struct buf *why)
+{
+    o->locks_local = !strcmp(text, "local");
+    if (o->locks_local || !strcmp(text, "cluster"))
+        return RGKV_OK;
+    buf_printf(why, "locks=%s: it can be cluster or local", text);
+    return RGKV_INVALID;
+}
+
 /* "/a/b/" as well as "a/b". */
 MUST_USE static enum rgkv_err parse_prefix(struct options *o, const char *text, struct buf *why)
 {
@@ -136,6 +146,8 @@ MUST_USE static enum rgkv_err parse_valued(struct options *o, const char *word, 
         return parse_cache(o, word + 6, why);
     if (starts(word, "commit="))
         return parse_commit(o, word + 7, why);
+    if (starts(word, "locks="))
+        return parse_locks(o, word + 6, why);
     if (starts(word, "prefix="))
         return parse_prefix(o, word + 7, why);
     if (starts(word, "fsname="))
@@ -389,6 +401,7 @@ void options_print(const struct options *o, struct buf *out)
         buf_printf(out, "timeout hard\n");
     buf_printf(out, "cache %g\n", o->cache_s);
     buf_printf(out, "commit %s\nro %d\nallow_other %d\n", o->commit_write ? "write" : "auto", o->read_only, o->allow_other);
+    buf_printf(out, "locks %s\n", o->locks_local ? "local" : "cluster");
     for (unsigned i = 0; i < o->n_controllers; i++)
         buf_printf(out, "controller %s\n", o->controllers[i]);
 }

@@ -30,6 +30,7 @@ struct options {
     uint64_t timeout_us;           /* 0: hard */
     double cache_s;                /* how long the kernel may keep names and attributes, and contents while open; 0: never */
     bool read_only, allow_other, commit_write, nonempty;
+    bool locks_local;              /* -o locks=local: locks exclude only the programs of this mount */
     char given[OPTION_BYTES_MAX];  /* every word after -o, a comma before each */
 };
 

@@ -11,12 +11,14 @@
 #include <unistd.h>
 
 #include "fuse/call/call.h"
+#include "fuse/lock/driver.h"
 #include "fuse/open/handle.h"
 #include "fuse/mountpoint.h"
 #include "fuse/ops/ops.h"
 
 #define REQUESTS_AT_ONCE 64u /* then the network has its turn */
 #define DRAIN_LOOK_MS 10u
+#define UNLOCK_WAIT_US 1000000u /* After this the leases expire instead. */
 
 enum session_state { SESSION_OPENING, SESSION_OPEN, SESSION_DRAINING, SESSION_ENDED };
 
@@ -31,6 +33,7 @@ struct session {
     unsigned handles;              /* of the loop, still open */
     enum session_state state;
     uint64_t drain_until_us;
+    uint64_t unlock_until_us;      /* 0: the commits are still being waited for */
     bool hurry;
     uint64_t forget_next;          /* the number of the node at which it is asked again to forget others */
     bool keeps_all;                /* the kernel cannot be asked to forget names */
@@ -183,7 +186,11 @@ static bool drained(const struct session *s)
 static void drain_look(uv_timer_t *timer)
 {
     struct session *s = timer->data;
-    if (drained(s))
+    if (!s->unlock_until_us && drained(s)) {
+        s->unlock_until_us = mount_now_us(s->m) + UNLOCK_WAIT_US;
+        lock_driver_stop(s->m);
+    }
+    if (s->unlock_until_us && (s->hurry || lock_driver_has_stopped(s->m) || mount_now_us(s->m) >= s->unlock_until_us))
         finish(s);
 }
 

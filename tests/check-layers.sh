@@ -39,9 +39,10 @@ fuse/caller base fuse/caller
 fuse/inode base kv fuse/caller fuse/inode
 fuse/call base kv fuse/mount.h fuse/caller fuse/inode fuse/call
 fuse/open base kv fuse/mount.h fuse/caller fuse/inode fuse/call fuse/open
+fuse/lock base kv kv/lock loop fuse/caller fuse/inode fuse/call fuse/open fuse/lock
 fuse/control base kv ctrl ctrl/text auth fuse/mount.h fuse/caller fuse/inode fuse/call fuse/control
-fuse/ops base kv auth fuse/mount.h fuse/caller fuse/inode fuse/call fuse/open fuse/control fuse/ops
-fuse base kv ctrl/text loop auth net fuse fuse/caller fuse/inode fuse/call fuse/open fuse/control fuse/ops
+fuse/ops base kv auth fuse/mount.h fuse/caller fuse/inode fuse/call fuse/open fuse/lock fuse/control fuse/ops
+fuse base kv client/lock ctrl/text loop auth net fuse fuse/caller fuse/inode fuse/call fuse/open fuse/lock fuse/control fuse/ops
 TABLE
 
 only() { # header, folders

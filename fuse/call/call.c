@@ -23,6 +23,7 @@ void *call_begin(struct mount *m, fuse_req_t req, const char *op, size_t bytes)
     c->op = op;
     c->id = ++m->last_call;
     c->started_us = c->since_us = mount_now_us(m);
+    c->stamp = locker_stamp(m->locker);
     DL_APPEND(m->calls, c);
     m->stats.requests++;
     if (req) {
@@ -88,6 +89,9 @@ static void answered(void *arg, const struct client_effect *e)
 {
     struct call *c = arg;
     c->ticket = 0;
+    if (c->fenced)
+        locker_fenced_done(c->m->locker, e, mount_boot_us());
+    c->fenced = false;
     if (c->root_changed_ns && !e->err)
         root_names_changed(c->m->root, c->root_changed_ns);
     c->root_changed_ns = 0;
@@ -133,7 +137,16 @@ static bool changes_root(const struct kv_request *q)
     return ((one_name || two_names) && in_root(q->key)) || (two_names && in_root(q->key2));
 }
 
-void call_ask(struct call *c, const struct kv_request *q, call_done *done)
+/* The attributes of a file with a lost lock stay readable, so that `ls -l` works. Dropping an upload changes no file. */
+static bool needs_fence(enum kv_op op) { return op == KV_GET || (!kv_op_reads(op) && !kv_op_is_lock(op) && op != KV_UPLOAD_DROP); }
+
+static void refused_by_fence(struct call *c)
+{
+    c->done(c, &(struct client_effect){.kind = CLIENT_DONE, .err = RGKV_FENCED, .why = rgkv_err_sentence(RGKV_FENCED)});
+}
+
+/* `ino` is the file that the request is for, or 0. */
+static void ask(struct call *c, const struct kv_request *q, uint64_t ino, call_done *done)
 {
     struct kv_request copy = *q;
     if (!copy.now_ns)
@@ -141,9 +154,17 @@ void call_ask(struct call *c, const struct kv_request *q, call_done *done)
     if (!c->path)
         call_path(c, q->key);
     c->about = 0;
+    if (needs_fence(q->op) && locker_fence(c->m->locker, c->stamp, ino, &copy)) {
+        c->done = done;
+        later(c, 0, refused_by_fence);
+        return;
+    }
+    c->fenced = copy.fence.len > 0;
     c->root_changed_ns = changes_root(q) ? copy.now_ns : 0;
     call_ask_any(c, &(struct client_request){.kind = CLIENT_KV, .kv = &copy}, done);
 }
+
+void call_ask(struct call *c, const struct kv_request *q, call_done *done) { ask(c, q, 0, done); }
 
 static void not_addressed(struct call *c) { c->done(c, &file_gone); }
 
@@ -155,7 +176,7 @@ void call_ask_node(struct call *c, const struct inode *n, const struct kv_reques
         c->done = done;
         later(c, 0, not_addressed);
     } else
-        call_ask(c, &copy, done);
+        ask(c, &copy, n->ino, done);
     c->about = n->ino;
     c->reads = kv_op_reads(q->op);
 }
@@ -311,10 +332,19 @@ void call_reply_err(struct call *c, enum rgkv_err err, const char *why)
     call_reply_errno(c, number);
 }
 
+/* How long the kernel may keep what this reply says about the node. */
+static double grant_cache_s(const struct call *c, struct inode *n)
+{
+    if (c->m->options->cache_s == 0 || c->id <= c->m->cache.stale_call)
+        return 0;
+    n->locks.cached = c->m->cache.used = true;
+    return c->m->options->cache_s;
+}
+
 void call_reply_attr(struct call *c, const struct stat *st)
 {
     *inode_kernel_size(c->node, c->node_id) = (uint64_t)st->st_size;
-    fuse_reply_attr(c->req, st, c->m->options->cache_s);
+    fuse_reply_attr(c->req, st, grant_cache_s(c, c->node));
     call_end(c);
 }
 
@@ -334,7 +364,7 @@ void call_reply_data(struct call *c, struct bytes data)
  * remount, so the generation keeps old file handles from matching it. */
 static struct fuse_entry_param entry_of(const struct call *c, struct inode *n, uint64_t number, const struct stat *st)
 {
-    double keep_s = n->ino ? c->m->options->cache_s : 0;
+    double keep_s = n->ino ? grant_cache_s(c, n) : 0;
     uint64_t generation = number == INODE_ROOT ? 0 : number >= INODE_STORED_MIN ? 1 : c->m->generation;
     *inode_kernel_size(n, number) = (uint64_t)st->st_size;
     return (struct fuse_entry_param){.ino = number, .generation = generation, .attr = *st, .attr_timeout = keep_s, .entry_timeout = keep_s};

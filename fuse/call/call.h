@@ -32,6 +32,9 @@ struct call {
     bool reads;                    /* that request was a read */
     int64_t root_changed_ns;       /* the last request changes a name in the cluster's root at this time; 0: it does not */
     bool clears_suid;              /* a write by this caller clears setuid and setgid */
+    bool changes;                  /* it may change the store: a lock passes on only after its end (lock/flush.h) */
+    uint64_t stamp;                /* locker_stamp() when its change was accepted */
+    bool fenced;                   /* the request in flight has a fence */
     call_done *done;
     uint64_t ticket;               /* of net_client; 0: nothing is asked */
     void (*cancel)(struct call *c); /* ends a wait that is not a ticket, by answering EINTR; or NULL */
@@ -54,7 +57,7 @@ void call_node(struct call *c, struct inode *n);   /* takes a reference and note
 void call_node2(struct call *c, struct inode *n);
 void call_path(struct call *c, struct bytes key);
 
-/* Asks the cluster. `done` is called from the loop, never from inside. Client and timeout are filled in, and the time if it is 0. */
+/* Asks the cluster. `done` is called from the loop, never from inside. Client, fence and timeout are filled in, and the time if it is 0. */
 void call_ask(struct call *c, const struct kv_request *q, call_done *done);
 /* The same for the file or directory `n` itself, wherever it is now (tree_address). NOT_FOUND: it is gone, and call_reply_err answers that as ESTALE. */
 void call_ask_node(struct call *c, const struct inode *n, const struct kv_request *q, call_done *done);

@@ -235,6 +235,13 @@ void inodes_release(struct inodes *t)
     memset(t, 0, sizeof *t);
 }
 
+void inodes_each(struct inodes *t, void (*visit)(struct inode *n, void *arg), void *arg)
+{
+    for (size_t i = 0; i < t->by_id.size; i++)
+        for (struct inode *n = t->by_id.slots[i]; n; n = n->chain[BY_ID])
+            visit(n, arg);
+}
+
 /* ---- aliases ---- */
 
 static struct alias *alias_find(const struct inodes *t, uint64_t id)

@@ -47,6 +47,14 @@ struct lineage {
     uint64_t replaced;         /* the version in which this mount last replaced the whole value; 0: none */
 };
 
+/* What locks need to know of a node (fuse/lock). */
+struct inode_locks {
+    bool used : 1;             /* A program has made a lock call on it. */
+    bool local : 1;            /* Its locks are not taken in the cluster. */
+    bool has_pages : 1;        /* The kernel may have pages of it. */
+    bool cached : 1;           /* The kernel may have cached its names or attributes. */
+};
+
 struct inode {                 /* small: the kernel may know millions */
     uint64_t id;               /* the kernel's */
     uint64_t ino;              /* the store's; 0: the creation is still buffered */
@@ -59,6 +67,7 @@ struct inode {                 /* small: the kernel may know millions */
     bool parent_unknown;       /* a directory: a former ancestor was found below it, so its place is not known */
     bool stale_dentry;         /* a directory: the kernel may have the entry of `id` elsewhere, and an alias here (moved.h) */
     bool numbered;             /* the store finds it by `ino` alone */
+    struct inode_locks locks;
     uint32_t refs;
     unsigned writeback_blocks; /* removals and renames of its names under way (open/writeback.h) */
     struct kv_attr last;       /* as last seen; type 0: never */
@@ -111,6 +120,7 @@ uint64_t *inode_kernel_size(struct inode *n, uint64_t id);            /* `id` is
 void inode_forget(struct inodes *t, uint64_t id, uint64_t lookups);   /* unknown ids are ignored */
 /* Unused nodes that the kernel should forget, as many as exceed INODES_KEPT. A round through all names each one once. Returns the count. */
 unsigned inodes_old(struct inodes *t, uint64_t *ret_ids, unsigned max);
+void inodes_each(struct inodes *t, void (*visit)(struct inode *n, void *arg), void *arg); /* `visit` adds and frees no node */
 struct inode *inode_ref(struct inode *n);
 void inode_unref(struct inodes *t, struct inode *n);                  /* NULL is fine */
 

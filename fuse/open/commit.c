@@ -133,6 +133,18 @@ static bool may_be_done(const struct handle *h, enum rgkv_err err)
     return err == RGKV_UNKNOWN && !h->commit.batch.buffer.whole && !h->commit.batch.upload;
 }
 
+/* Further writes of a new value would go into the old one. */
+void commit_discard(struct handle *h)
+{
+    const struct write_buffer *b = &h->pending.buffer;
+    h->commit.value_discarded |= write_buffer_is_value(b) && !handle_updates(h);
+    dirty_drop_upload(h);
+    write_buffer_release(&h->pending.buffer);
+    h->pending = (struct batch){0};
+    pin_drop(&h->version.pin);
+    dirty_update_lists(h);
+}
+
 static void commit_failed(struct handle *h, enum rgkv_err err)
 {
     h->m->stats.commit_failures++;
@@ -144,12 +156,15 @@ static void commit_failed(struct handle *h, enum rgkv_err err)
     else
         h->pending.upload = h->commit.batch.upload;
     h->commit.batch.upload = NULL;
+    h->pending.stamp = handle_has_pending(h) ? MIN(h->pending.stamp, h->commit.batch.stamp) : h->commit.batch.stamp;
     enum rgkv_err merged =
         may_be_done(h, err) ? RGKV_OK : write_buffer_prepend(&h->pending.buffer, &h->commit.batch.buffer);
     write_buffer_release(&h->commit.batch.buffer);
     h->pending.since_us = handle_has_pending(h) ? h->commit.batch.since_us : 0;
     h->commit.failed = merged ? merged : err;
     h->commit.reported = !writer_is_absent(h);
+    if (err == RGKV_FENCED)
+        commit_discard(h);
 }
 
 static void commit_start(struct handle *h);
@@ -281,6 +296,7 @@ static void commit_send(struct handle *h)
 {
     struct commit_call *c = call_begin(h->m, NULL, h->released ? "release" : "commit", sizeof *c);
     c->h = h;
+    c->call.stamp = h->commit.batch.stamp;
     call_node(&c->call, h->node);
     h->commit.call = &c->call;
     dirty_update_lists(h);
@@ -330,6 +346,12 @@ static void commit_for(struct handle *h, struct call *c, call_then *then, bool o
 
 void commit_own(struct handle *h, struct call *c, call_then *then) { commit_for(h, c, then, true); }
 void commit_await(struct handle *h, struct call *c, call_then *then) { commit_for(h, c, then, false); }
+
+void commit_soon(struct handle *h)
+{
+    if (!handle_committing(h))
+        commit_start(h);
+}
 
 void commit_resume(struct handle *h)
 {
@@ -407,6 +429,7 @@ void commit_schedule(struct handle *h, const struct call *c)
     h->dirty.touched_us = mount_now_us(h->m);
     h->dirty.clear_suid |= c->clears_suid;
     h->dirty.mode = dirty_mode(h, c);
+    h->pending.stamp = MIN(h->pending.stamp, c->stamp);
     if (!h->pending.since_us)
         h->pending.since_us = h->dirty.touched_us;
     h->commit.failed = RGKV_OK;
@@ -457,7 +480,7 @@ void commit_set_failure(struct handle *h, enum rgkv_err err)
 
 enum rgkv_err commit_take_failure(struct handle *h)
 {
-    enum rgkv_err err = h->commit.reported ? RGKV_OK : h->commit.failed;
+    enum rgkv_err err = h->commit.reported && !h->commit.value_discarded ? RGKV_OK : h->commit.failed;
     h->commit.reported = true;
     return err;
 }

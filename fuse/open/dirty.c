@@ -33,8 +33,18 @@ void dirty_release(struct handle *h)
     write_buffer_release(&h->pending.buffer);
 }
 
+/* An empty batch may have the stamp of writes that were dropped. */
+static void stamp(struct handle *h)
+{
+    if (handle_has_pending(h))
+        return;
+    h->pending.stamp = locker_stamp(h->m->locker);
+    h->pending.unlocked = false;
+}
+
 void dirty_create(struct handle *h)
 {
+    stamp(h);
     h->dirty.created = true;
     write_buffer_create(&h->pending.buffer, h->flags & O_TRUNC);
     h->pending.buffer.truncated.known = h->flags & O_TRUNC; /* There was no file. */
@@ -43,11 +53,13 @@ void dirty_create(struct handle *h)
 void dirty_truncate(struct handle *h, const struct kv_attr *a)
 {
     struct truncated_file old = {.known = true, .version = a->version, .ino = a->ino, .size = a->size};
+    stamp(h);
     write_buffer_truncate(&h->pending.buffer, &old);
 }
 
 void dirty_begin_value(struct handle *h)
 {
+    stamp(h);
     if (h->dirty.empty && !handle_is_dirty(h))
         write_buffer_create(&h->pending.buffer, false);
     h->dirty.empty = false;
@@ -62,12 +74,14 @@ static void mark(struct batch *b, const struct call *c)
 
 enum rgkv_err dirty_write(struct handle *h, const struct call *c, uint64_t offset, struct bytes data)
 {
+    stamp(h);
     mark(&h->pending, c);
     return write_buffer_write(&h->pending.buffer, offset, data);
 }
 
 enum rgkv_err dirty_resize(struct handle *h, const struct call *c, uint64_t length)
 {
+    stamp(h);
     mark(&h->pending, c);
     h->dirty.empty = false;
     enum rgkv_err err = write_buffer_resize(&h->pending.buffer, length);

@@ -9,6 +9,8 @@ struct batch {
     struct write_buffer buffer;
     struct multipart *upload;      /* The pieces that were uploaded before the buffer, or NULL. */
     uint64_t since_us;             /* The time of the first change, or 0. */
+    uint64_t stamp;                /* locker_stamp() at the first change. */
+    bool unlocked;                 /* Its writer has given up a lock since, so the next holder must see it. */
     bool marked;                   /* A failure undoes the last write, back to `mark`. */
     struct write_buffer_mark mark; /* The state before that write. */
     const struct call *marker;     /* The call of that write; only compared. */

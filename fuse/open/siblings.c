@@ -53,6 +53,21 @@ bool handle_is_private(const struct handle *h, const struct call *c)
     return !h->released && !handle_committing(h) && !h->dirty.created && !in_place(h, c) && !handle_used_by(h, call_user(c));
 }
 
+bool handle_is_visible(const struct handle *h)
+{
+    const struct write_buffer *s = &h->pending.buffer;
+    return h->released || h->pending.unlocked || !write_buffer_is_value(s) || handle_updates(h) ||
+           (s->fresh && (handle_is_rdwr(h) || !s->written)) || (h->dirty.created && !s->written);
+}
+
+struct handle *handle_uncommitted(const struct inode *n, const struct call *c)
+{
+    struct handle *h;
+    for (h = n->dirty; h && (h->commit.failed || !older(h, c)); h = h->dirty.node_next)
+        ;
+    return h;
+}
+
 bool handle_contends(const struct handle *self)
 {
     const struct handle *h = NULL;

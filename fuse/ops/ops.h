@@ -76,7 +76,7 @@ void fs_getlk(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, struct 
 void fs_setlk(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, struct flock *lock, int sleep);
 void fs_flock(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, int op);
 /* A descriptor was closed: the fcntl locks that its process has on that file end. An open file is gone: all that was taken through it. */
-void lock_closed(struct handle *h, uint64_t owner);
+void lock_closed(struct handle *h, uint64_t owner, int tid);
 void lock_released(struct mount *m, fuse_ino_t ino, const struct fuse_file_info *fi);
 /* ops_dir.c */
 void fs_opendir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi);

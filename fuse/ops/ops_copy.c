@@ -74,6 +74,8 @@ static void copy_send(struct copy_call *c, const struct handle *from, const stru
         q.flags |= KV_IF_EMPTY;
     if (c->call.clears_suid)
         q.flags |= KV_CLEAR_SUID;
+    if (handle_has_pending(to)) /* The clone carries the buffered truncation or creation. */
+        c->call.stamp = MIN(c->call.stamp, to->pending.stamp);
     c->size = from->version.pin.size;
     c->call.appends = true;
     call_ask_node(&c->call, to->node, &q, copied);
@@ -92,6 +94,7 @@ void fs_copy_file_range(fuse_req_t req, fuse_ino_t in, off_t off_in, struct fuse
     struct copy_call *c = call_begin(to->m, req, "copy", sizeof *c);
     c->to = handle_ref(to);
     c->call.release = copy_release;
+    c->call.changes = true;
     call_node(&c->call, to->node);
     copy_send(c, from, &k);
 }

@@ -32,6 +32,8 @@ static struct handle *open_handle(struct open_call *c, struct inode *n)
     struct handle *h = handle_new(c->call.m, n, &c->fi, fuse_req_ctx(c->call.req));
     c->fi.fh = (uint64_t)(uintptr_t)h;
     c->fi.direct_io = c->call.m->options->cache_s == 0; /* else through the kernel's pages, which shared maps need */
+    h->may_be_mapped = !c->fi.direct_io && handle_is_rdwr(h);
+    n->locks.has_pages |= !c->fi.direct_io;
     h->uring.loses_position = c->fi.direct_io && uring_loses_position();
     return h;
 }
@@ -240,6 +242,7 @@ void fs_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode,
         return;
     const struct fuse_ctx *who = fuse_req_ctx(req);
     c->fi = *fi;
+    c->call.changes = true;
     c->mode = mode;
     memcpy(c->name, name, strlen(name) + 1);
     if (fi->flags & O_EXCL)
@@ -257,12 +260,14 @@ struct flush_call {
     struct call call;
     struct handle *h;
     uint64_t closer;               /* of a flush: the owner whose fcntl locks end, when others can see what it wrote */
+    int tid;
 };
 
 static void flush_release(struct call *call)
 {
     struct flush_call *c = (struct flush_call *)call;
-    lock_closed(c->h, c->closer);
+    if (c->closer)
+        lock_closed(c->h, c->closer, c->tid);
     handle_unref(c->h);
 }
 
@@ -279,6 +284,7 @@ static void *begin_flush(fuse_req_t req, const char *op, struct handle *h, uint6
 {
     struct flush_call *c = call_begin(h->m, req, op, bytes);
     c->closer = closer;
+    c->tid = call_thread(&c->call);
     c->h = handle_ref(h);
     c->call.release = flush_release;
     call_node(&c->call, h->node);
@@ -329,7 +335,7 @@ static void flush_exiting(fuse_req_t req, struct handle *h, uint64_t closer)
 static void flush_done(fuse_req_t req, struct handle *h, const struct fuse_file_info *fi)
 {
     if (h)
-        lock_closed(h, fi->lock_owner);
+        lock_closed(h, fi->lock_owner, fuse_req_ctx(req)->pid);
     fuse_reply_err(req, 0);
 }
 
@@ -367,7 +373,7 @@ void fs_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
     int tid = fuse_req_ctx(req)->pid;
     enum proc_closing why = task_closing(tid);
     if (h->commit.failed) {
-        lock_closed(h, fi->lock_owner);
+        lock_closed(h, fi->lock_owner, tid);
         h->commit.reported |= why != PROC_EXITS; /* a child that ends hears nothing: its parent has the file open still */
         fuse_reply_err(req, flush_errno(h));
     } else if (handle_still_open(h, tid, why, fi->lock_owner))

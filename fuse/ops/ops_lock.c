@@ -1,162 +1,267 @@
-/* fcntl(2) and flock(2) locks among the processes of this mount. All node ids of a file share its locks. */
+/* fcntl(2) and flock(2) locks. All node ids of a file share its locks. Most results are immediate, and need no call. */
 #include <fcntl.h>
 #include <sys/file.h>
 
 #include "fuse/control/control.h"
-#include "fuse/open/handle.h"
+#include "fuse/lock/driver.h"
+#include "fuse/lock/file.h"
+#include "fuse/lock/flush.h"
+#include "fuse/open/attr.h"
+#include "fuse/open/siblings.h"
 #include "fuse/ops/ops.h"
 
-struct lock_call {
-    struct call call;
-    struct lock_wait wait;
-    struct handle *h; /* NULL: a control file */
+struct request {
+    fuse_req_t req;
+    fuse_ino_t ino;
+    struct handle *h; /* NULL: a control file. */
+    enum lock_call_kind kind;
+    struct lock want;
 };
 
-/* A program that gets a lock must see what others wrote before they unlocked. */
-static void granted(struct handle *h)
-{
-    if (h)
-        version_renew(h);
-}
+struct request_call {
+    struct call call;
+    struct request r;
+};
 
-/* No control file's id is an address. */
-static uint64_t file_of(fuse_ino_t ino, const struct fuse_file_info *fi)
-{
-    return control_is(ino) ? ino : (uintptr_t)handle_of(fi)->node;
-}
+static const struct request *request_of(const struct call *c) { return &((const struct request_call *)c)->r; }
+static bool unlocks(const struct request *r) { return r->kind != LOCK_CALL_TEST && r->want.range.type == LOCK_NONE; }
+static bool acquires(const struct request *r) { return r->kind != LOCK_CALL_TEST && r->want.range.type != LOCK_NONE; }
 
-static enum lock_type type_of(int type)
-{
-    return type == F_WRLCK ? LOCK_EXCLUSIVE : type == F_RDLCK ? LOCK_SHARED : LOCK_NONE;
-}
+static void request_release(struct call *c) { handle_unref(request_of(c)->h); }
 
-static struct lock lock_of(fuse_ino_t ino, const struct fuse_file_info *fi, const struct flock *l)
+static struct call *request_begin(const struct request *r)
 {
-    return (struct lock){.file = file_of(ino, fi),
-                         .kind = LOCK_RANGES,
-                         .type = type_of(l->l_type),
-                         .first = l->l_start,
-                         .last = l->l_len ? l->l_start + l->l_len - 1 : LOCK_END,
-                         .owner = fi->lock_owner,
-                         .through = fi->fh,
-                         .pid = l->l_pid};
-}
-
-/* An unlock may have ended the waits of other owners. */
-static void reply_to_ended(struct mount *m)
-{
-    struct lock_wait *w;
-    while ((w = locks_ended(&m->locks))) {
-        struct lock_call *c = (struct lock_call *)((char *)w - offsetof(struct lock_call, wait));
-        if (!w->err)
-            granted(c->h);
-        call_reply_errno(&c->call, w->err);
+    struct request_call *c = call_begin(mount_of(r->req), r->req, unlocks(r) ? "unlock" : "lock", sizeof *c);
+    c->r = *r;
+    if (r->h) {
+        handle_ref(r->h);
+        c->call.release = request_release;
+        call_node(&c->call, r->h->node);
     }
+    return &c->call;
 }
 
-/* The kernel restarts the call if the signal's handler has SA_RESTART. */
-static void interrupted(struct call *call)
+static struct lock_file file_of(fuse_ino_t ino, const struct handle *h)
 {
-    locks_cancel(&call->m->locks, &((struct lock_call *)call)->wait);
-    call_reply_errno(call, EINTR);
+    return h ? lock_file_of(h->node) : (struct lock_file){.id = ino, .local = true};
 }
 
-static void wait_for(fuse_req_t req, fuse_ino_t ino, const struct fuse_file_info *fi, const struct lock *want)
-{
-    struct mount *m = mount_of(req);
-    struct lock_call *c = call_begin(m, req, "lock", sizeof *c);
-    if (!control_is(ino)) {
-        c->h = handle_of(fi);
-        call_node(&c->call, c->h->node);
-    }
-    int err = locks_set(&m->locks, want, &c->wait);
-    if (err != EINPROGRESS) {
-        if (!err)
-            granted(c->h);
-        call_reply_errno(&c->call, err);
-        return;
-    }
-    c->call.by_design = true;
-    c->call.cancel = interrupted;
-}
+/* ---- replies ---- */
 
-static void unlock_after_commit(struct call *call, enum rgkv_err err, const char *why)
+static void reply_conflict(fuse_req_t req, const struct lock *held)
 {
-    struct mount *m = call->m;
-    call_reply_errno(call, locks_set(&m->locks, &((struct lock_call *)call)->wait.want, NULL));
-    reply_to_ended(m);
-}
-
-/* A new value is hidden until it is complete. An unlock completes it, so it is committed first. */
-static void publish(fuse_req_t req, struct handle *h, const struct lock *want)
-{
-    struct lock_call *c = call_begin(h->m, req, "unlock", sizeof *c);
-    c->wait.want = *want;
-    call_node(&c->call, h->node);
-    commit_await(h, &c->call, unlock_after_commit);
-}
-
-static bool hides(const struct handle *h) { return handle_is_dirty(h) && !h->commit.failed && !handle_updates(h); }
-
-/* Most locks are granted at once, so only a wait allocates a call. */
-static void set(fuse_req_t req, fuse_ino_t ino, const struct fuse_file_info *fi, const struct lock *want, bool waits)
-{
-    struct mount *m = mount_of(req);
-    if (want->type == LOCK_NONE && !control_is(ino) && hides(handle_of(fi))) {
-        publish(req, handle_of(fi), want);
-        return;
-    }
-    int err = locks_set(&m->locks, want, NULL);
-    if (err == EAGAIN && waits)
-        wait_for(req, ino, fi, want);
-    else {
-        if (!err && want->type != LOCK_NONE && !control_is(ino))
-            granted(handle_of(fi));
-        fuse_reply_err(req, err);
-    }
-    reply_to_ended(m);
-}
-
-void fs_setlk(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, struct flock *lock, int sleep)
-{
-    struct lock want = lock_of(ino, fi, lock);
-    set(req, ino, fi, &want, sleep);
-}
-
-void fs_flock(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, int op)
-{
-    struct lock want = {
-        .file = file_of(ino, fi), .kind = LOCK_FILES, .last = LOCK_END, .owner = fi->lock_owner, .through = fi->fh};
-    want.type = op & LOCK_EX ? LOCK_EXCLUSIVE : op & LOCK_SH ? LOCK_SHARED : LOCK_NONE;
-    set(req, ino, fi, &want, !(op & LOCK_NB));
-}
-
-void fs_getlk(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, struct flock *lock)
-{
-    struct lock want = lock_of(ino, fi, lock);
-    const struct lock *held = locks_test(&mount_of(req)->locks, &want);
     struct flock answer = {.l_type = F_UNLCK, .l_whence = SEEK_SET};
-    if (held) {
-        answer.l_type = held->type == LOCK_EXCLUSIVE ? F_WRLCK : F_RDLCK;
-        answer.l_start = held->first;
-        answer.l_len = held->last == LOCK_END ? 0 : held->last - held->first + 1;
-        answer.l_pid = held->pid;
+    if (held->range.type != LOCK_NONE) {
+        answer.l_type = held->range.type == LOCK_EXCLUSIVE ? F_WRLCK : F_RDLCK;
+        answer.l_start = (off_t)held->range.first;
+        answer.l_len = held->range.last >= LOCK_BYTE_LAST ? 0 : (off_t)(held->range.last - held->range.first + 1);
+        answer.l_pid = (pid_t)held->pid;
     }
     fuse_reply_lock(req, &answer);
 }
 
-void lock_closed(struct handle *h, uint64_t owner)
+/* A program that gets a lock must see what others wrote before they unlocked. */
+static void reply_success(const struct request *r, const struct lock_result *result)
 {
-    if (!h->m->locks.held)
+    if (r->h && acquires(r))
+        version_renew(r->h);
+    if (r->kind == LOCK_CALL_TEST)
+        reply_conflict(r->req, &result->conflict);
+    else
+        fuse_reply_err(r->req, 0);
+}
+
+/* The program must not work on old data, so it does not keep the lock if the kernel's cache could not be dropped. */
+static void refreshed(struct call *c, enum rgkv_err err, const char *why)
+{
+    const struct request *r = request_of(c);
+    if (err) {
+        struct lock_call undo = {.kind = LOCK_CALL_TRY, .file = lock_file_of(c->node), .want = r->want};
+        struct lock_result result;
+        undo.want.range.type = LOCK_NONE;
+        struct lock_wait *w = lock_driver_call(c->m, &undo, &result);
+        ASSERT(!w);
+    }
+    call_reply_err(c, err, why);
+}
+
+/* NULL: the error is the ordinary result of a conflict or a signal. */
+static const char *sentence_of(int err)
+{
+    switch (err) {
+    case EIO:
+        return rgkv_err_sentence(RGKV_FENCED);
+    case ENOLCK:
+        return "there are too many locks";
+    case EACCES:
+        return "the key of this mount does not allow this lock";
+    case EHOSTDOWN:
+        return "the cluster did not answer in time; no lock was taken";
+    default:
+        return NULL;
+    }
+}
+
+/* After EINTR the kernel restarts the call if the signal's handler has SA_RESTART. */
+static void decided(struct call *c, const struct lock_result *result)
+{
+    const struct request *r = request_of(c);
+    if (result->err) {
+        if (sentence_of(result->err))
+            call_record(c, result->err, sentence_of(result->err));
+        call_reply_errno(c, result->err);
+    } else if (result->from_cluster && acquires(r)) {
+        lock_driver_refresh(r->h, call_thread(c), c, refreshed);
+    } else {
+        reply_success(r, result);
+        call_end(c);
+    }
+}
+
+/* ---- the decision ---- */
+
+static enum rgkv_err address(const struct request *r, struct key *room, struct lock_call *ret_q)
+{
+    *ret_q = (struct lock_call){.kind = r->kind, .file = file_of(r->ino, r->h), .want = r->want};
+    if (!r->h || unlocks(r))
+        return RGKV_OK;
+    enum rgkv_err err = lock_file_address(r->h->m, r->h->node, room, ret_q);
+    if (ret_q->file.local)
+        lock_driver_note_local(r->h->m, r->h->node);
+    return err;
+}
+
+/* `c` is NULL if the request has no call yet. */
+static void decide(const struct request *r, struct call *c)
+{
+    struct mount *m = mount_of(r->req);
+    struct key room;
+    struct lock_call q;
+    struct lock_result result;
+    enum rgkv_err err = address(r, &room, &q);
+    if (err) {
+        call_reply_err(c ? c : request_begin(r), err, NULL);
         return;
-    locks_closed(&h->m->locks, (uintptr_t)h->node, owner);
-    reply_to_ended(h->m);
+    }
+    if (unlocks(r) && !q.file.local)
+        lock_flush_include_values(m, fuse_req_ctx(r->req)->pid);
+    struct lock_wait *w = lock_driver_call(m, &q, &result);
+    if (w) {
+        c = c ? c : request_begin(r);
+        c->by_design = r->kind == LOCK_CALL_WAIT;
+        lock_driver_wait(w, c, decided);
+    } else if (c || result.from_cluster || (result.err && result.err != EAGAIN))
+        decided(c ? c : request_begin(r), &result);
+    else if (result.err)
+        fuse_reply_err(r->req, result.err);
+    else
+        reply_success(r, &result);
+}
+
+/* ---- commits that come first ---- */
+
+/* Two mounts that create the same file learn only from the store which inode number it has. */
+static bool needs_number(const struct request *r)
+{
+    return r->h && !r->h->node->ino && !unlocks(r) && lock_file_is_shared(r->h->m, r->h->node);
+}
+
+static void number_found(struct call *c, const struct client_effect *e)
+{
+    if (!e->err && e->reply->attr.type == KV_FILE)
+        attr_seen(c->m, c->node, &e->reply->attr);
+    if (!needs_number(request_of(c)))
+        decide(request_of(c), c);
+    else if (e->err && e->err != RGKV_NOT_FOUND)
+        call_reply_err(c, e->err, e->why);
+    else
+        call_reply_err(c, RGKV_STALE, "the new file could not be stored, or was removed elsewhere");
+}
+
+/* A creation that has lost the race against another mount ends without a number. */
+static void stored(struct call *c, enum rgkv_err err, const char *why)
+{
+    if (err == RGKV_CANCELLED || (err && needs_number(request_of(c))))
+        call_reply_err(c, err, why);
+    else if (!needs_number(request_of(c)))
+        decide(request_of(c), c);
+    else if (handles_unsettled(c->node))
+        handles_settle(c->node, c, stored);
+    else
+        call_ask_node(c, c->node, &(struct kv_request){.op = KV_STAT}, number_found);
+}
+
+/* A new value is hidden until it is complete. An unlock completes it. */
+static bool publishes(const struct request *r)
+{
+    return r->h && unlocks(r) && handle_is_dirty(r->h) && !r->h->commit.failed && !handle_updates(r->h);
+}
+
+static void published(struct call *c, enum rgkv_err err, const char *why) { decide(request_of(c), c); }
+
+static void serve(const struct request *r)
+{
+    if (publishes(r))
+        commit_await(r->h, request_begin(r), published);
+    else if (needs_number(r))
+        stored(request_begin(r), RGKV_OK, "");
+    else
+        decide(r, NULL);
+}
+
+/* ---- the kernel's requests ---- */
+
+static struct request request_new(fuse_req_t req, fuse_ino_t ino, const struct fuse_file_info *fi,
+                                  enum lock_call_kind kind)
+{
+    return (struct request){.req = req,
+                            .ino = ino,
+                            .h = control_is(ino) ? NULL : handle_of(fi),
+                            .kind = kind,
+                            .want = {.owner = fi->lock_owner, .handle = fi->fh}};
+}
+
+static void serve_range(struct request r, const struct flock *l)
+{
+    r.want.range.type = l->l_type == F_WRLCK ? LOCK_EXCLUSIVE : l->l_type == F_RDLCK ? LOCK_SHARED : LOCK_NONE;
+    r.want.range.first = (uint64_t)l->l_start;
+    r.want.range.last = l->l_len ? (uint64_t)l->l_start + (uint64_t)l->l_len - 1 : LOCK_BYTE_LAST;
+    r.want.pid = (uint32_t)l->l_pid;
+    serve(&r);
+}
+
+void fs_setlk(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, struct flock *lock, int sleep)
+{
+    bool waits = sleep && lock->l_type != F_UNLCK;
+    serve_range(request_new(req, ino, fi, waits ? LOCK_CALL_WAIT : LOCK_CALL_TRY), lock);
+}
+
+void fs_getlk(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, struct flock *lock)
+{
+    serve_range(request_new(req, ino, fi, LOCK_CALL_TEST), lock);
+}
+
+void fs_flock(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, int op)
+{
+    enum lock_type type = op & LOCK_EX ? LOCK_EXCLUSIVE : op & LOCK_SH ? LOCK_SHARED : LOCK_NONE;
+    struct request r = request_new(req, ino, fi, op & LOCK_NB || type == LOCK_NONE ? LOCK_CALL_TRY : LOCK_CALL_WAIT);
+    r.want.range = (struct lock_range){LOCK_FLOCK, LOCK_FLOCK, type};
+    r.want.pid = (uint32_t)fuse_req_ctx(req)->pid;
+    serve(&r);
+}
+
+void lock_closed(struct handle *h, uint64_t owner, int tid)
+{
+    if (!h->node->locks.used)
+        return;
+    if (h->m->dirty && lock_file_health(h->m, h->node) == LOCK_LEASED && task_closing(tid) == PROC_EXITS)
+        lock_flush_include_values(h->m, tid);
+    locker_closed(h->m->locker, lock_file_of(h->node), owner, mount_boot_us());
 }
 
 void lock_released(struct mount *m, fuse_ino_t ino, const struct fuse_file_info *fi)
 {
-    if (!m->locks.held)
-        return;
-    locks_released(&m->locks, file_of(ino, fi), fi->fh);
-    reply_to_ended(m);
+    const struct handle *h = control_is(ino) ? NULL : handle_of(fi);
+    if (!h || h->node->locks.used)
+        locker_released(m->locker, file_of(ino, h), fi->fh, mount_boot_us());
 }

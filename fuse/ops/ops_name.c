@@ -19,8 +19,10 @@ struct name_call {
 static void *begin(fuse_req_t req, fuse_ino_t parent, const char *name, const char *op, struct key *ret_k)
 {
     struct name_call *c = ops_begin_name(req, parent, name, op, sizeof *c, ret_k);
-    if (c)
-        memcpy(c->name, name, strlen(name) + 1); /* the key was checked: it fits */
+    if (!c)
+        return NULL;
+    memcpy(c->name, name, strlen(name) + 1); /* the key was checked: it fits */
+    c->call.changes = strcmp(op, "lookup") != 0;
     return c;
 }
 

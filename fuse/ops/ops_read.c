@@ -1,6 +1,8 @@
 /* read: gathers the facts, lets read_rule.h choose the version, and fetches its bytes. */
 #include "fuse/caller/proc.h"
 #include "fuse/control/control.h"
+#include "fuse/lock/driver.h"
+#include "fuse/lock/file.h"
 #include "fuse/open/attr.h"
 #include "fuse/open/lineage.h"
 #include "fuse/open/orphan.h"
@@ -192,8 +194,8 @@ static unsigned facts_of(struct read_call *c)
 static void read_settled(struct call *call, enum rgkv_err err, const char *why)
 {
     struct read_call *c = (struct read_call *)call;
-    if (err) {
-        call_reply_err(call, err, why);
+    if (err || lock_file_health(call->m, c->h->node) == LOCK_LOST) {
+        call_reply_err(call, err ? err : RGKV_FENCED, why);
         return;
     }
     c->choice = read_rule(facts_of(c));
@@ -217,6 +219,42 @@ static void read_begin(struct call *call, enum rgkv_err err, const char *why)
         commit_own(c->h, call, read_settled);
 }
 
+/* ---- mappings ---- */
+
+/* The kernel has locked the page, so the read cannot wait until the old pages are dropped. */
+static void delegated(struct call *call, const struct lock_result *r)
+{
+    if (r->err == EINTR) {
+        call_reply_errno(call, EINTR);
+        return;
+    }
+    if (r->err) {
+        call_reply_err(call, RGKV_IO, "a locked file cannot be mapped for writing while another mount has locks on it");
+        return;
+    }
+    if (r->from_cluster)
+        lock_driver_refresh(((struct read_call *)call)->h, call_thread(call), NULL, NULL);
+    read_begin(call, RGKV_OK, "");
+}
+
+/* Two mounts never share a mapping, so the mount needs the delegation of a locked file that a program maps. */
+static void map_begin(struct read_call *c)
+{
+    struct key room;
+    struct lock_call q = {.kind = LOCK_CALL_MAP};
+    struct lock_result r;
+    enum rgkv_err err = lock_file_address(c->call.m, c->h->node, &room, &q);
+    if (err) {
+        call_reply_err(&c->call, err, NULL);
+        return;
+    }
+    struct lock_wait *w = lock_driver_call(c->call.m, &q, &r);
+    if (w)
+        lock_driver_wait(w, &c->call, delegated);
+    else
+        delegated(&c->call, &r);
+}
+
 static void read_in_turn(fuse_req_t req, size_t size, off_t off, struct fuse_file_info *fi)
 {
     struct read_call *c = call_begin(mount_of(req), req, "read", sizeof *c);
@@ -227,7 +265,13 @@ static void read_in_turn(fuse_req_t req, size_t size, off_t off, struct fuse_fil
     c->of_page = !fi->lock_owner; /* the kernel names an owner for each read(2), and none for a page */
     c->call.m->stats.reads++;
     call_node(&c->call, c->h->node);
-    read_begin(&c->call, RGKV_OK, "");
+    bool maps = c->of_page && handle_is_rdwr(c->h);
+    c->h->node->locks.has_pages |= c->of_page;
+    c->h->may_be_mapped |= maps;
+    if (maps && lock_file_health(c->call.m, c->h->node) == LOCK_LEASED)
+        map_begin(c);
+    else
+        read_begin(&c->call, RGKV_OK, "");
 }
 
 void fs_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse_file_info *fi)

@@ -115,6 +115,7 @@ static void remove_name(fuse_req_t req, fuse_ino_t parent, const char *name, con
         return;
     struct call *call = &c->orphan.call;
     call->release = remove_release;
+    call->changes = true;
     c->op = kv;
     c->key = k;
     memcpy(c->name, name, strlen(name) + 1);
@@ -256,6 +257,8 @@ static void source_settled(struct call *call, enum rgkv_err err, const char *why
         return;
     }
     struct handle *of_shard = c->crosses && c->source ? handle_of_shard(c->source) : NULL;
+    if (!of_shard && c->crosses && c->source && c->source->locks.used) /* its recall would wait for the blocked writes */
+        of_shard = handle_uncommitted(c->source, call);
     if (of_shard) {
         commit_await(of_shard, call, source_settled);
         return;
@@ -296,6 +299,7 @@ static void rename_begin(fuse_req_t req, fuse_ino_t parent, const char *name, fu
     c->newdir_id = newparent;
     c->flags = flags;
     c->crosses = across;
+    call->changes = !across; /* A rename to another shard may itself wait for a recall. */
     memcpy(c->name, name, strlen(name) + 1);
     memcpy(c->newname, newname, strlen(newname) + 1);
     struct inode *source = inode_child(t, dir, name), *target = inode_child(t, newdir, newname);

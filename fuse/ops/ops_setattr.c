@@ -5,6 +5,7 @@
 #include "fuse/open/attr.h"
 #include "fuse/open/mode.h"
 #include "fuse/control/control.h"
+#include "fuse/lock/file.h"
 #include "fuse/open/handle.h"
 #include "fuse/ops/ops.h"
 #include "fuse/ops/ops_uring.h"
@@ -302,6 +303,8 @@ static void resize(struct setattr_call *c)
     struct inode *n = c->call.node;
     if (c->size > VALUE_BYTES_MAX)
         call_reply_err(&c->call, RGKV_TOO_LARGE, NULL);
+    else if (lock_file_health(c->call.m, n) == LOCK_LOST || (c->h && c->h->commit.value_discarded))
+        call_reply_err(&c->call, RGKV_FENCED, NULL);
     else if (n->orphan)
         resized(&c->call, orphan_resize(n, c->size), NULL);
     else if (c->h)
@@ -324,6 +327,7 @@ void fs_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *attr, int to_set, s
     if (!c)
         return;
     c->call.release = setattr_release;
+    c->call.changes = true;
     c->h = fi && fi->fh && c->call.node->type == KV_FILE ? handle_ref(handle_of(fi)) : NULL;
     understand(c, attr, to_set);
     if (c->resize)

@@ -2,6 +2,7 @@
 
 #include "fuse/open/attr.h"
 #include "fuse/control/control.h"
+#include "fuse/lock/file.h"
 #include "fuse/open/handle.h"
 #include "fuse/open/writeback.h"
 #include "fuse/ops/ops.h"
@@ -35,6 +36,7 @@ static struct write_call *write_new(fuse_req_t req, struct fuse_file_info *fi, o
     struct write_call *c = call_begin(h->m, req, "write", sizeof *c);
     c->h = handle_ref(h);
     c->call.release = write_release;
+    c->call.changes = true;
     c->offset = (uint64_t)off;
     call_node(&c->call, h->node);
     return c;
@@ -105,6 +107,8 @@ static void write_append(struct call *call, enum rgkv_err err, const char *why)
     }
     struct kv_request q = {.op = KV_APPEND, .flags = call->clears_suid ? KV_CLEAR_SUID : 0, .data = data_of(c), .mode = dirty_mode(c->h, call),
                            .uid = c->h->dirty.uid, .gid = c->h->dirty.gid};
+    if (handle_has_pending(c->h)) /* The append carries the buffered creation. */
+        call->stamp = MIN(call->stamp, c->h->pending.stamp);
     call->appends = true;
     call_ask_node(call, c->h->node, &q, write_append_done);
 }
@@ -170,6 +174,8 @@ static void write_begin(struct write_call *c)
     enum rgkv_err err = commit_take_failure(h);
     if (err)
         call_reply_errno(&c->call, rgkv_err_errno(err)); /* of a commit that ran when nobody waited: recorded then */
+    else if (lock_file_health(h->m, h->node) == LOCK_LOST)
+        call_reply_err(&c->call, RGKV_FENCED, NULL);
     else if (h->node->orphan)
         write_orphan(c);
     else if (!appends(c) || (write_buffer_is_value(&h->pending.buffer) && !h->pending.buffer.fresh))
@@ -191,6 +197,7 @@ void fs_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t size, off_
     struct write_call *c = write_new(req, fi, off);
     buf_put(&c->data, bytes_of(buf, size));
     c->of_map = fi->writepage;
+    c->h->may_be_mapped |= c->of_map;
     c->at_end = fi->flags & O_APPEND;
     c->synchronous = fi->flags & O_DSYNC; /* O_SYNC has this bit, too */
     c->call.m->stats.writes++;

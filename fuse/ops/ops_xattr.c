@@ -5,6 +5,8 @@
 #include <sys/xattr.h>
 
 #include "fuse/control/control.h"
+#include "fuse/lock/file.h"
+#include "fuse/lock/state.h"
 #include "fuse/open/handle.h"
 #include "fuse/ops/ops.h"
 #include "fuse/open/siblings.h"
@@ -129,6 +131,7 @@ static struct xattr_call *begin(fuse_req_t req, fuse_ino_t ino, const char *op, 
     if (!c)
         return NULL;
     c->call.release = xattr_release;
+    c->call.changes = !kv_op_reads(kv);
     c->op = kv;
     memcpy(c->name, name, strlen(name) + 1);
     return c;
@@ -138,8 +141,22 @@ static bool no_store(fuse_req_t req, fuse_ino_t ino) { return control_is(ino) ||
 
 static bool is_of_no_file(const char *name) { return starts(name, "system.") || !strcmp(name, "security.selinux"); }
 
+static void get_lock_state(fuse_req_t req, fuse_ino_t ino, size_t size)
+{
+    struct xattr_call *c = begin(req, ino, "getxattr", KV_XATTR_GET, LOCK_STATE_XATTR);
+    if (!c)
+        return;
+    c->size = size;
+    lock_file_print_state(c->call.m, c->call.node, &c->value);
+    reply_value(c, buf_bytes(&c->value));
+}
+
 void fs_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name, size_t size)
 {
+    if (!control_is(ino) && !strcmp(name, LOCK_STATE_XATTR)) {
+        get_lock_state(req, ino, size);
+        return;
+    }
     if (is_of_no_file(name)) {
         fuse_reply_err(req, EOPNOTSUPP);
         return;

@@ -1,0 +1,247 @@
+#include "fuse/lock/driver.h"
+
+#include <unistd.h>
+
+#include "fuse/lock/file.h"
+#include "fuse/lock/flush.h"
+#include "fuse/lock/refresh.h"
+#include "fuse/lock/report.h"
+#include "kv/lock/protocol.h"
+#include "loop/clock.h"
+
+#define FLUSH_CHECK_US 10000u /* A call may end between the driver's turn and the loop's sleep. */
+
+struct lock_wait {
+    uint64_t id;
+    struct call *call;
+    lock_then *then;
+};
+
+struct lock_driver {
+    struct mount *m;
+    uv_prepare_t turn;
+    uv_idle_t awake; /* Active if the loop must take another turn before it sleeps. */
+    struct ticker ticker;
+    uint64_t deadline_us; /* The locker's, for which the ticker is set. */
+    struct notifier *notifier;
+    struct lock_flush *flushes;
+    struct lock_wait *spare; /* The tag of the next call, so that an immediate result allocates nothing. */
+    bool old_format_reported, stopped, closed;
+};
+
+struct submission {
+    struct lock_driver *d;
+    uint64_t id;
+};
+
+static void woken(uv_idle_t *idle) { uv_idle_stop(idle); }
+static void wake(struct lock_driver *d) { uv_idle_start(&d->awake, woken); }
+
+/* ---- effects ---- */
+
+static void replied(void *arg, const struct client_effect *e)
+{
+    struct submission s = *(struct submission *)arg;
+    mem_free(arg);
+    if (s.d->closed)
+        return;
+    locker_replied(s.d->m->locker, s.id, e, mount_boot_us());
+    wake(s.d);
+}
+
+static void submit(struct lock_driver *d, const struct locker_effect *e)
+{
+    struct submission *s = mem_alloc(sizeof *s);
+    *s = (struct submission){d, e->id};
+    struct client_request q = {.kind = CLIENT_KV, .kv = e->request};
+    net_client_submit(d->m->client, &q, e->timeout_us, replied, s);
+}
+
+static void wait_end(struct lock_wait *w, struct lock_result r)
+{
+    struct lock_wait over = *w;
+    mem_free(w);
+    over.call->cancel = NULL;
+    over.call->waits = NULL;
+    over.then(over.call, &r);
+}
+
+/* The kernel must not serve the file from its pages any more. */
+static void lost(struct lock_driver *d, const struct locker_effect *e)
+{
+    const struct inode *n = inode_of_file(&d->m->inodes, e->ino);
+    lock_report_loss(d->m, e);
+    if (n && !d->m->stopping) {
+        refresh_pages(d->notifier, n);
+        notifier_send(d->notifier, NULL, NULL);
+    }
+}
+
+static void carry_out(struct lock_driver *d, const struct locker_effect *e)
+{
+    switch (e->kind) {
+    case LOCKER_DONE:
+        wait_end(e->tag, e->result);
+        break;
+    case LOCKER_SUBMIT:
+        submit(d, e);
+        break;
+    case LOCKER_FLUSH:
+        lock_flush_begin(d->m, d->notifier, &d->flushes, e->id, e->ino);
+        break;
+    case LOCKER_LOST:
+        lost(d, e);
+        break;
+    case LOCKER_DRAIN:
+        locker_drained(d->m->locker, lock_flush_oldest_stamp(d->m));
+        break;
+    }
+}
+
+static void set_ticker(struct lock_driver *d)
+{
+    uint64_t deadline_us = locker_deadline_us(d->m->locker);
+    if (d->flushes)
+        deadline_us = MIN(deadline_us, mount_boot_us() + FLUSH_CHECK_US);
+    if (deadline_us == d->deadline_us)
+        return;
+    d->deadline_us = deadline_us;
+    uint64_t left_us = deadline_us - MIN(deadline_us, mount_boot_us());
+    ticker_set(&d->ticker, deadline_us == UINT64_MAX ? UINT64_MAX : clock_now_us() + left_us);
+}
+
+/* The client may have had its turn already, and needs another one to send the new requests. */
+static void take_turn(uv_prepare_t *turn)
+{
+    struct lock_driver *d = turn->data;
+    uint64_t last_call = d->m->last_call;
+    struct locker_effect e;
+    do {
+        while (locker_next(d->m->locker, &e)) {
+            carry_out(d, &e);
+            wake(d);
+        }
+    } while (lock_flush_advance(&d->flushes));
+    if (d->m->last_call != last_call)
+        wake(d);
+    set_ticker(d);
+}
+
+static void tick(void *arg)
+{
+    struct lock_driver *d = arg;
+    d->deadline_us = UINT64_MAX;
+    locker_tick(d->m->locker, mount_boot_us());
+}
+
+static void noticed(void *arg, const struct client_effect *e)
+{
+    struct lock_driver *d = arg;
+    if (d->closed)
+        return;
+    locker_notice(d->m->locker, e->statuses, mount_boot_us());
+    wake(d);
+}
+
+/* ---- calls ---- */
+
+struct lock_wait *lock_driver_call(struct mount *m, struct lock_call *q, struct lock_result *ret_r)
+{
+    struct lock_driver *d = m->lock_driver;
+    struct lock_wait *w = d->spare;
+    q->tag = w;
+    w->id = locker_call(m->locker, q, mount_boot_us(), ret_r);
+    if (!w->id)
+        return NULL;
+    d->spare = mem_zalloc(sizeof *d->spare);
+    return w;
+}
+
+/* A call that has ended already gets its result in the next turn. */
+static void wait_cancel(struct call *c)
+{
+    struct lock_wait *w = c->waits;
+    if (locker_cancel(c->m->locker, w->id, mount_boot_us()))
+        wait_end(w, (struct lock_result){.err = EINTR});
+}
+
+void lock_driver_wait(struct lock_wait *w, struct call *c, lock_then *then)
+{
+    ASSERT(!c->cancel);
+    w->call = c;
+    w->then = then;
+    c->cancel = wait_cancel;
+    c->waits = w;
+}
+
+void lock_driver_refresh(struct handle *holder, int tid, struct call *c, call_then *then)
+{
+    struct notifier *notifier = holder->m->lock_driver->notifier;
+    refresh_after_lock(notifier, holder, tid);
+    notifier_send(notifier, c, then);
+}
+
+void lock_driver_note_local(struct mount *m, const struct inode *n)
+{
+    struct lock_driver *d = m->lock_driver;
+    if (d->old_format_reported || m->options->locks_local || lock_cluster_is_used(m))
+        return;
+    d->old_format_reported = true;
+    lock_report_old_format(m, n);
+}
+
+/* ---- start and end ---- */
+
+void lock_driver_start(struct mount *m)
+{
+    char host[LOCK_HOST_BYTES_MAX + 1] = "";
+    (void)gethostname(host, sizeof host - 1);
+    struct lock_driver *d = mem_zalloc(sizeof *d);
+    *d = (struct lock_driver){.m = m,
+                              .deadline_us = UINT64_MAX,
+                              .notifier = notifier_new(m),
+                              .spare = mem_zalloc(sizeof *d->spare)};
+    m->lock_driver = d;
+    m->locker = locker_new(&(struct locker_options){.engine = net_client_engine(m->client),
+                                                    .host = host,
+                                                    .timeout_us = m->options->timeout_us});
+    uv_prepare_init(m->loop, &d->turn);
+    d->turn.data = d;
+    uv_prepare_start(&d->turn, take_turn);
+    uv_idle_init(m->loop, &d->awake);
+    ticker_init(&d->ticker, m->loop, tick, d);
+    net_client_on_notice(m->client, noticed, d);
+}
+
+static bool waits_for_lock(struct call *c) { return c->cancel == wait_cancel; }
+
+/* A program that still holds a lock may still be running. Its lease must expire, which gives it time to stop. */
+void lock_driver_stop(struct mount *m)
+{
+    struct locker_stats stats;
+    calls_end(m, waits_for_lock, call_abort);
+    locker_stats(m->locker, &stats);
+    m->lock_driver->stopped = !stats.held;
+    if (m->lock_driver->stopped)
+        locker_stop(m->locker, mount_boot_us());
+}
+
+bool lock_driver_has_stopped(const struct mount *m) { return !m->lock_driver->stopped || locker_is_idle(m->locker); }
+
+void lock_driver_close(struct mount *m)
+{
+    struct lock_driver *d = m->lock_driver;
+    d->closed = true;
+    notifier_close(d->notifier);
+    lock_flush_forget(&d->flushes);
+    uv_close((uv_handle_t *)&d->turn, NULL);
+    uv_close((uv_handle_t *)&d->awake, NULL);
+    ticker_close(&d->ticker, NULL);
+}
+
+void lock_driver_free(struct mount *m)
+{
+    locker_free(m->locker);
+    mem_free(m->lock_driver->spare);
+    mem_free(m->lock_driver);
+}

@@ -1,0 +1,140 @@
+#include "fuse/lock/flush.h"
+
+#include <utlist.h>
+
+#include "fuse/lock/file.h"
+#include "fuse/lock/refresh.h"
+#include "fuse/open/siblings.h"
+
+enum flush_step { FLUSH_PAGES, FLUSH_CALLS, FLUSH_BUFFERS };
+
+struct lock_flush {
+    struct call call;
+    uint64_t id, ino;
+    enum flush_step step;
+    uint64_t last_call; /* Later calls are not waited for, */
+    uint64_t until_us;  /* nor are batches that begin later. */
+    struct lock_flush *prev, *next;
+};
+
+static void pages_written(struct call *c, enum rgkv_err err, const char *why)
+{
+    struct lock_flush *f = (struct lock_flush *)c;
+    if (err && !c->m->stopping)
+        call_record(c, rgkv_err_errno(err), why);
+    f->step = FLUSH_CALLS;
+    f->last_call = c->m->last_call;
+    f->until_us = mount_now_us(c->m);
+}
+
+void lock_flush_begin(struct mount *m, struct notifier *notifier, struct lock_flush **list, uint64_t id, uint64_t ino)
+{
+    struct lock_flush *f = call_begin(m, NULL, "recall", sizeof *f);
+    struct inode *n = ino ? inode_of_file(&m->inodes, ino) : NULL;
+    f->id = id;
+    f->ino = ino;
+    DL_APPEND(*list, f);
+    if (n)
+        call_node(&f->call, n);
+    if (n && n->locks.has_pages && lock_file_is_mapped(n) && !m->stopping) {
+        refresh_pages(notifier, n);
+        notifier_send(notifier, &f->call, pages_written);
+    } else
+        pages_written(&f->call, RGKV_OK, "");
+}
+
+static bool calls_are_over(const struct lock_flush *f)
+{
+    for (const struct call *c = f->call.m->calls; c && c->id <= f->last_call; c = c->next)
+        if (c->changes)
+            return false;
+    return true;
+}
+
+static bool is_of_file(const struct lock_flush *f, const struct handle *h) { return f->ino && h->node->ino == f->ino; }
+
+static bool must_commit(const struct lock_flush *f, const struct handle *h)
+{
+    if (!handle_has_pending(h) || h->commit.failed || h->node->orphan || h->pending.since_us > f->until_us)
+        return false;
+    return is_of_file(f, h) || handle_is_visible(h);
+}
+
+/* The next write would send a failed batch again, over the changes of the next holder. */
+static bool must_discard(const struct lock_flush *f, const struct handle *h)
+{
+    return is_of_file(f, h) && h->commit.failed && !handle_committing(h) && handle_has_pending(h);
+}
+
+/* True if no commit is left to wait for. */
+static bool commit_buffers(const struct lock_flush *f)
+{
+    bool over = true;
+    for (struct handle *h = f->call.m->dirty, *next; h; h = next) {
+        next = h->dirty.next;
+        if (must_discard(f, h)) {
+            commit_discard(h);
+        } else if (must_commit(f, h)) {
+            over = false;
+            commit_soon(h);
+        } else if (handle_committing(h) && h->commit.batch.since_us <= f->until_us)
+            over = false;
+    }
+    return over;
+}
+
+static bool flush_is_over(struct lock_flush *f)
+{
+    if (f->step == FLUSH_PAGES)
+        return false;
+    if (f->step == FLUSH_CALLS && calls_are_over(f)) { /* Those calls may have filled buffers. */
+        f->step = FLUSH_BUFFERS;
+        f->until_us = mount_now_us(f->call.m);
+    }
+    return commit_buffers(f) && f->step == FLUSH_BUFFERS;
+}
+
+static void flush_free(struct lock_flush **list, struct lock_flush *f)
+{
+    DL_DELETE(*list, f);
+    call_end(&f->call);
+}
+
+bool lock_flush_advance(struct lock_flush **list)
+{
+    bool any = false;
+    for (struct lock_flush *f = *list, *next; f; f = next) {
+        next = f->next;
+        if (!flush_is_over(f))
+            continue;
+        locker_flushed(f->call.m->locker, f->id, mount_boot_us());
+        flush_free(list, f);
+        any = true;
+    }
+    return any;
+}
+
+void lock_flush_forget(struct lock_flush **list)
+{
+    while (*list)
+        flush_free(list, *list);
+}
+
+void lock_flush_include_values(struct mount *m, int tid)
+{
+    for (struct handle *h = m->dirty; h && tid; h = h->dirty.next)
+        if (handle_has_pending(h) && !handle_is_visible(h) && handle_written_by(h, tid))
+            h->pending.unlocked = true;
+}
+
+uint64_t lock_flush_oldest_stamp(const struct mount *m)
+{
+    uint64_t oldest = locker_stamp(m->locker);
+    for (const struct call *c = m->calls; c; c = c->next)
+        if (!c->by_design)
+            oldest = MIN(oldest, c->stamp);
+    for (const struct handle *h = m->dirty; h; h = h->dirty.next)
+        if (handle_has_pending(h))
+            oldest = MIN(oldest, h->pending.stamp);
+    return oldest;
+}

@@ -1,0 +1,26 @@
+/* The work of a LOCKER_FLUSH: before a lock passes to another mount, the store gets all that programs wrote under it.
+ *
+ *     pages    the kernel writes the dirty pages of the file's mappings
+ *     calls    the changes that have begun until then end
+ *     buffers  the writes that are buffered until then are committed
+ *
+ * No step waits for work that begins after the step itself, so a busy writer cannot delay the flush for long. */
+#ifndef RGKV_FUSE_LOCK_FLUSH_H
+#define RGKV_FUSE_LOCK_FLUSH_H
+
+#include "fuse/lock/notifier.h"
+
+struct lock_flush;
+
+/* Adds a flush to the list, which is NULL at first. `ino` may be 0. */
+void lock_flush_begin(struct mount *m, struct notifier *notifier, struct lock_flush **list, uint64_t id, uint64_t ino);
+/* Starts the commits that are due, and calls locker_flushed for the flushes that are over. True if there were any. */
+bool lock_flush_advance(struct lock_flush **list);
+void lock_flush_forget(struct lock_flush **list); /* After notifier_close. */
+
+/* The thread gives up a lock. Its program's unfinished values then count as visible to the next holder. */
+void lock_flush_include_values(struct mount *m, int tid);
+/* The answer to LOCKER_DRAIN. */
+uint64_t lock_flush_oldest_stamp(const struct mount *m);
+
+#endif

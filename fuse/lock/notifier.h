@@ -1,0 +1,26 @@
+/* Makes the kernel drop cached names, attributes and pages.
+ *
+ * Such a notification may wait in the kernel for a request that the loop has yet to answer. So a helper process sends
+ * them, in order. It starts at the first use, and ends with the mount. */
+#ifndef RGKV_FUSE_LOCK_NOTIFIER_H
+#define RGKV_FUSE_LOCK_NOTIFIER_H
+
+#include "fuse/call/call.h"
+
+struct notifier;
+
+struct notifier *notifier_new(struct mount *m);
+void notifier_close(struct notifier *n); /* Ends all waits with an error. It is freed from the loop. */
+
+/* These collect notifications for the next notifier_send. `id` and `parent_id` are the kernel's. */
+void notifier_drop_attributes(struct notifier *n, uint64_t id);
+void notifier_drop_pages(struct notifier *n, uint64_t id); /* The kernel writes dirty pages first. */
+void notifier_drop_name(struct notifier *n, uint64_t parent_id, const char *name);
+/* Drops all names at once. False: the kernel is too old for that. */
+MUST_USE bool notifier_drop_all_names(struct notifier *n);
+
+/* Calls `then` when the kernel has taken all notifications so far, perhaps at once. IO: the helper has failed. The wait
+ * cannot be cancelled. Without a call nothing waits. */
+void notifier_send(struct notifier *n, struct call *c, call_then *then);
+
+#endif

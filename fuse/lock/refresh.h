@@ -1,0 +1,19 @@
+/* A lock has come from the cluster, so its program must see all that the last holder wrote: in the locked file, and in
+ * the files that the lock stands for. The mount cannot know which files these are. It drops
+ *
+ *     the versions and pages   of the locked file, of all files that are open with O_RDWR, and of the program's own
+ *     all names and attributes that the kernel has cached (-o cache)
+ *
+ * The readers of other programs keep their versions. */
+#ifndef RGKV_FUSE_LOCK_REFRESH_H
+#define RGKV_FUSE_LOCK_REFRESH_H
+
+#include "fuse/lock/notifier.h"
+#include "fuse/open/handle.h"
+
+/* `holder` is the handle through which the thread `tid` has got the lock. notifier_send must follow. */
+void refresh_after_lock(struct notifier *notifier, struct handle *holder, int tid);
+/* Drops the kernel's pages of one file, under each id through which it is open. notifier_send must follow. */
+void refresh_pages(struct notifier *notifier, const struct inode *n);
+
+#endif

@@ -1,0 +1,81 @@
+#include "fuse/lock/report.h"
+
+#include <stdio.h>
+
+#include "fuse/caller/proc.h"
+
+static void path_of(const struct inode *n, struct buf *out)
+{
+    struct key k;
+    if (n && !tree_path(n, &k))
+        buf_printf(out, "/%s", k.text);
+    else
+        buf_printf(out, "-");
+    buf_put_u8(out, 0);
+}
+
+static void report(struct mount *m, const struct buf *path, int number, struct buf *sentence)
+{
+    buf_put_u8(sentence, 0);
+    struct errlog_entry e = {.time_ns = mount_wall_ns(),
+                             .op = "lock",
+                             .path = (const char *)path->data,
+                             .number = number,
+                             .sentence = (const char *)sentence->data};
+    errlog_record(&m->errors, &e);
+    (void)fprintf(stderr, "rgkvfs: %s: %s\n", e.path, e.sentence);
+}
+
+static void put_lock(struct buf *out, struct lock_range r)
+{
+    buf_printf(out, "the %s ", r.type == LOCK_EXCLUSIVE ? "exclusive" : "shared");
+    if (r.first == LOCK_FLOCK)
+        buf_printf(out, "flock");
+    else if (r.last >= LOCK_BYTE_LAST)
+        buf_printf(out, "lock on bytes %llu-end", (unsigned long long)r.first);
+    else
+        buf_printf(out, "lock on bytes %llu-%llu", (unsigned long long)r.first, (unsigned long long)r.last);
+}
+
+/* A program that has ended may have left its descriptor, and with it the lock, to a child. */
+static void put_program(struct buf *out, uint32_t pid)
+{
+    struct buf comm = {0};
+    if (!pid)
+        buf_printf(out, "its program");
+    else if (proc_read((int)pid, "comm", &comm))
+        buf_printf(out, "pid %u (%.*s)", pid, (int)strcspn((const char *)comm.data, "\n"), (const char *)comm.data);
+    else
+        buf_printf(out, "the program that inherited it from pid %u", pid);
+    buf_release(&comm);
+}
+
+void lock_report_loss(struct mount *m, const struct locker_effect *lost)
+{
+    struct buf path = {0}, sentence = {0};
+    path_of(inode_of_file(&m->inodes, lost->ino), &path);
+    const char *text = (const char *)path.data;
+    put_lock(&sentence, lost->lost.range);
+    buf_printf(&sentence, " is lost; ");
+    put_program(&sentence, lost->lost.pid);
+    buf_printf(&sentence, " must end or release it; until then all changes and locks in ");
+    if (lost->lost_in_root)
+        buf_printf(&sentence, "this mount fail");
+    else if (*text == '/')
+        buf_printf(&sentence, "%.*s fail", (int)(1 + strcspn(text + 1, "/")), text);
+    else
+        buf_printf(&sentence, "its top-level directory fail");
+    report(m, &path, EIO, &sentence);
+    buf_release(&path);
+    buf_release(&sentence);
+}
+
+void lock_report_old_format(struct mount *m, const struct inode *n)
+{
+    struct buf path = {0}, sentence = {0};
+    path_of(n, &path);
+    buf_printf(&sentence, "locks hold only on this mount until the cluster is upgraded to format %d", FORMAT_LOCKS);
+    report(m, &path, ENOLCK, &sentence);
+    buf_release(&path);
+    buf_release(&sentence);
+}
