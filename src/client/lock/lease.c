@@ -11,7 +11,7 @@ static bool is_renewable(const struct own_session *s) { return !s->lost && s->cl
 static uint64_t holder_of(const struct locker *l, const struct own_session *s)
 {
     const struct ctrl_view *view = client_view(l->engine);
-    return s->key.shard < view->nshards ? view->shards[s->key.shard].holder : 0;
+    return view && s->key.shard < view->nshards ? view->shards[s->key.shard].holder : 0;
 }
 
 /* ---- renewals ---- */
