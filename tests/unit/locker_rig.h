@@ -31,10 +31,7 @@ struct world {
     struct mount mounts[MOUNTS];
 };
 
-static inline uint64_t mount_id(const struct mount *m)
-{
-    return client_id(m->engine);
-}
+static inline uint64_t mount_id(const struct mount *m) { return client_id(m->engine); }
 
 static inline int world_setup(void **state)
 {
@@ -202,8 +199,9 @@ static inline struct lock_file file_of(struct world *w, const char *key)
 /* Each owner has one handle, with its own number. */
 static inline struct lock_call call_of(struct world *w, const char *key, uint64_t owner, struct lock_range range)
 {
-    return (struct lock_call){
-        .file = file_of(w, key), .key = bytes_str(key), .want = {.range = range, .owner = owner, .handle = owner}};
+    return (struct lock_call){.file = file_of(w, key),
+                              .key = bytes_str(key),
+                              .want = {.range = range, .owner = owner, .handle = owner}};
 }
 
 static inline int begin(struct mount *m, enum lock_call_kind kind, struct lock_call call, struct outcome *o)

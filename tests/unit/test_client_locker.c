@@ -1,28 +1,19 @@
 /* The locker against the real state machine. The simulator adds lost messages, elections and moves. */
 #include "tests/unit/locker_rig.h"
 
-static struct lock_range shared(uint64_t first, uint64_t last)
-{
-    return (struct lock_range){first, last, LOCK_SHARED};
-}
+static struct lock_range shared(uint64_t first, uint64_t last) { return (struct lock_range){first, last, LOCK_SHARED}; }
 
 static struct lock_range exclusive(uint64_t first, uint64_t last)
 {
     return (struct lock_range){first, last, LOCK_EXCLUSIVE};
 }
 
-static struct lock_range unlocked(uint64_t first, uint64_t last)
-{
-    return (struct lock_range){first, last, LOCK_NONE};
-}
+static struct lock_range unlocked(uint64_t first, uint64_t last) { return (struct lock_range){first, last, LOCK_NONE}; }
 
 #define FLOCK_SH shared(LOCK_FLOCK, LOCK_FLOCK)
 #define FLOCK_EX exclusive(LOCK_FLOCK, LOCK_FLOCK)
 
-static struct mount *mount_at(void **state, unsigned i)
-{
-    return &((struct world *)*state)->mounts[i];
-}
+static struct mount *mount_at(void **state, unsigned i) { return &((struct world *)*state)->mounts[i]; }
 
 static int wait_for(struct mount *m, const char *key, uint64_t owner, struct lock_range range, struct outcome *o)
 {

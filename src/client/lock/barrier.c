@@ -13,7 +13,7 @@ static void flush(struct locker *l, struct barrier *b)
     effect_push(l, &(struct locker_effect){.kind = LOCKER_FLUSH, .id = b->id, .ino = b->file ? b->file->key.id : 0});
 }
 
-void barrier_begin(struct locker *l, struct barrier *b, const struct own_session *s, struct locked_file *f)
+void barrier_begin(struct locker *l, struct barrier *b, const struct own_session *s, struct own_file *f)
 {
     ASSERT(b->state == BARRIER_NONE);
     b->shard = s->dir == LOCK_ROOT ? ANY_SHARD : (uint32_t)s->key.shard;
@@ -58,7 +58,7 @@ static void advance(struct locker *l, struct barrier *b)
         return;
     barrier_cancel(l, b);
     if (b->file)
-        locked_file_wake(l, b->file);
+        own_file_wake(l, b->file);
     else
         l->leases_us = 0;
 }

@@ -35,18 +35,18 @@ static bool has_too_many_sessions(const struct locker *l, const struct own_sessi
     return l->n_with_locks >= LOCK_SESSIONS_MAX || (!s->fencing && l->n_fencing >= 2 * LOCK_SESSIONS_MAX);
 }
 
-static void set_lock(struct locker *l, struct locked_file *f, struct lock want)
+static void set_lock(struct locker *l, struct own_file *f, struct lock want)
 {
     unsigned before = lock_table_count(f->table);
     bool weakens = want.range.type != LOCK_EXCLUSIVE && before && lock_table_own(f->table, &want);
     want.since_us = l->now_us;
     lock_table_set(f->table, &want);
-    locked_file_count(l, f, before, weakens);
+    own_file_count(l, f, before, weakens);
 }
 
 static int grant(struct locker *l, const struct waiter *w, struct lock_result *r)
 {
-    struct locked_file *f = w->file;
+    struct own_file *f = w->file;
     struct claim *c = &f->claim;
     if (w->call.kind == LOCK_CALL_TEST)
         return 0;
@@ -121,7 +121,7 @@ static int decide_in_cluster(struct locker *l, struct waiter *w, struct lock_res
 
 static int decide(struct locker *l, struct waiter *w, struct lock_result *r)
 {
-    struct locked_file *f = w->file;
+    struct own_file *f = w->file;
     const struct lock_call *c = &w->call;
     bool maps = c->kind == LOCK_CALL_MAP;
     if (w->err)
@@ -157,7 +157,7 @@ void lock_call_forget(struct locker *l, struct waiter *w)
     if (can_deadlock(&w->call))
         HASH_DELETE(by_owner, l->waiters_by_owner, w);
     l->stats.waiting--;
-    locked_file_wake(l, w->file);
+    own_file_wake(l, w->file);
     mem_free(w);
 }
 
@@ -174,7 +174,7 @@ static uint64_t next_work_us(const struct locker *l, const struct waiter *w)
 }
 
 /* A call that ends wakes the file again, because its lock may be a downgrade that frees earlier waiters. */
-uint64_t lock_calls_advance(struct locker *l, struct locked_file *f)
+uint64_t lock_calls_advance(struct locker *l, struct own_file *f)
 {
     uint64_t next_us = UINT64_MAX;
     for (struct waiter *w = f->waiters, *next; w; w = next) {
@@ -194,7 +194,7 @@ uint64_t lock_calls_advance(struct locker *l, struct locked_file *f)
 
 /* ---- new calls ---- */
 
-static void without_lock(struct locker *l, struct locked_file *f, const struct lock_call *c, struct lock_result *r)
+static void without_lock(struct locker *l, struct own_file *f, const struct lock_call *c, struct lock_result *r)
 {
     const struct lock *own = lock_table_own(f->table, &c->want);
     if (own && c->kind == LOCK_CALL_TEST)
@@ -206,7 +206,7 @@ static void without_lock(struct locker *l, struct locked_file *f, const struct l
 }
 
 /* As on Linux, flock(2) releases the old lock before it takes one of another type. */
-static void release_other_type(struct locker *l, struct locked_file *f, struct lock want)
+static void release_other_type(struct locker *l, struct own_file *f, struct lock want)
 {
     const struct lock *own = lock_table_own(f->table, &want);
     if (!own || own->range.type == want.range.type)
@@ -215,7 +215,7 @@ static void release_other_type(struct locker *l, struct locked_file *f, struct l
     set_lock(l, f, want);
 }
 
-uint64_t lock_call_begin(struct locker *l, struct locked_file *f, const struct lock_call *c, struct lock_result *ret_r)
+uint64_t lock_call_begin(struct locker *l, struct own_file *f, const struct lock_call *c, struct lock_result *ret_r)
 {
     struct waiter call = {.file = f, .call = *c, .began_us = l->now_us};
     *ret_r = (struct lock_result){0};

@@ -6,18 +6,18 @@
 
 static bool has_want(const struct waiter *w) { return w->waits_for == WAITS_FOR_HOLDINGS && !w->err; }
 
-static void refuse_wants(struct locker *l, struct locked_file *f, int err)
+static void refuse_wants(struct locker *l, struct own_file *f, int err)
 {
     for (struct waiter *w = f->waiters; w; w = w->next)
         if (has_want(w))
             w->err = err;
-    locked_file_wake(l, f);
+    own_file_wake(l, f);
 }
 
 /* ---- updates ---- */
 
 /* True if the shard's queue lacks a want, or has one that no call waits for. */
-static bool wants_differ(const struct locked_file *f)
+static bool wants_differ(const struct own_file *f)
 {
     unsigned n = 0, n_open = 0;
     for (const struct waiter *w = f->waiters; w && n < LOCK_WANTS_MAX; w = w->next) {
@@ -31,7 +31,7 @@ static bool wants_differ(const struct locked_file *f)
     return n_open < f->claim.n_open_wants;
 }
 
-static void list_wants(struct locked_file *f, struct lock_update *u)
+static void list_wants(struct own_file *f, struct lock_update *u)
 {
     u->n_wants = 0;
     for (struct waiter *w = f->waiters; w; w = w->next) {
@@ -46,7 +46,7 @@ static void list_wants(struct locked_file *f, struct lock_update *u)
         u->wants[u->n_wants++] = (struct lock_want){0, lock_everything(LOCK_SHARED), WANT_TEST};
 }
 
-static void send_update(struct locker *l, struct locked_file *f, struct bytes fence)
+static void send_update(struct locker *l, struct own_file *f, struct bytes fence)
 {
     struct claim *c = &f->claim;
     struct lock_request *r = lock_request_new(l, REQUEST_UPDATE, KV_LOCK, c->session ? c->session->key.shard : 0);
@@ -77,7 +77,7 @@ static void send_update(struct locker *l, struct locked_file *f, struct bytes fe
 }
 
 /* A new lock is a change like any other: it fails where programs still hold lost locks. */
-static void open_claim(struct locker *l, struct locked_file *f)
+static void open_claim(struct locker *l, struct own_file *f)
 {
     struct kv_request q = {.op = KV_LOCK};
     if (locker_fence(l, locker_stamp(l), 0, &q))
@@ -87,7 +87,7 @@ static void open_claim(struct locker *l, struct locked_file *f)
 }
 
 /* Takes `keep`. */
-static void shrink(struct locker *l, struct locked_file *f, struct range_set *keep)
+static void shrink(struct locker *l, struct own_file *f, struct range_set *keep)
 {
     struct claim *c = &f->claim;
     bool less = !range_set_equal(keep, &c->holdings);
@@ -102,7 +102,7 @@ static void shrink(struct locker *l, struct locked_file *f, struct range_set *ke
 }
 
 /* Holdings that were just granted must serve their call before they go back. */
-static bool awaits_lease(const struct locked_file *f)
+static bool awaits_lease(const struct own_file *f)
 {
     for (const struct waiter *w = f->waiters; w; w = w->next)
         if (w->waits_for == WAITS_FOR_LEASE)
@@ -111,7 +111,7 @@ static bool awaits_lease(const struct locked_file *f)
 }
 
 /* Returns the time at which a recall is due, if that is later. */
-static uint64_t plan_update(struct locker *l, struct locked_file *f)
+static uint64_t plan_update(struct locker *l, struct own_file *f)
 {
     struct claim *c = &f->claim;
     struct range_set keep = {0};
@@ -129,7 +129,7 @@ static uint64_t plan_update(struct locker *l, struct locked_file *f)
     return UINT64_MAX;
 }
 
-uint64_t claim_advance(struct locker *l, struct locked_file *f)
+uint64_t claim_advance(struct locker *l, struct own_file *f)
 {
     struct claim *c = &f->claim;
     uint64_t next_us = UINT64_MAX;
@@ -152,7 +152,7 @@ uint64_t claim_advance(struct locker *l, struct locked_file *f)
 
 /* ---- statuses ---- */
 
-static void take_want_statuses(struct locker *l, struct locked_file *f, const struct lock_status *status)
+static void take_want_statuses(struct locker *l, struct own_file *f, const struct lock_status *status)
 {
     f->claim.n_open_wants = 0;
     for (unsigned i = 0; i < status->n_wants; i++) {
@@ -169,7 +169,7 @@ static void take_want_statuses(struct locker *l, struct locked_file *f, const st
     }
 }
 
-static void take_status(struct locker *l, struct locked_file *f, const struct lock_status *status)
+static void take_status(struct locker *l, struct own_file *f, const struct lock_status *status)
 {
     struct claim *c = &f->claim;
     if (status->serial != c->serial || status->revision < c->revision)
@@ -187,7 +187,7 @@ static void take_status(struct locker *l, struct locked_file *f, const struct lo
     c->recalls = mem_realloc(c->recalls, MAX(c->n_recalls, 1) * sizeof(*c->recalls));
     memcpy(c->recalls, status->recalls, c->n_recalls * sizeof(*c->recalls));
     take_want_statuses(l, f, status);
-    locked_file_wake(l, f);
+    own_file_wake(l, f);
 }
 
 void claims_take_statuses(struct locker *l, struct bytes statuses)
@@ -195,7 +195,7 @@ void claims_take_statuses(struct locker *l, struct bytes statuses)
     struct lock_status status;
     for (struct reader r = reader_of(statuses); r.ok && r.rest.len;) {
         lock_status_read(&r, &status);
-        struct locked_file *f = locked_file_find(l, (struct lock_file){.id = status.ino});
+        struct own_file *f = own_file_find(l, (struct lock_file){.id = status.ino});
         const struct own_session *s = own_session_find(l, status.shard, status.token);
         if (r.ok && f && s && f->claim.session == s && !s->lost)
             take_status(l, f, &status);
@@ -211,7 +211,7 @@ static void retry_later(struct locker *l, struct claim *c)
     c->retry_us = l->now_us + LEASE_RENEW_US;
 }
 
-static void open_again(struct locked_file *f)
+static void open_again(struct own_file *f)
 {
     for (struct waiter *w = f->waiters; w; w = w->next)
         w->sent = false;
@@ -219,7 +219,7 @@ static void open_again(struct locked_file *f)
 
 static void opened(struct locker *l, const struct lock_request *r, const struct lock_status *status)
 {
-    struct locked_file *f = r->file;
+    struct own_file *f = r->file;
     struct own_session *s = status->token ? own_session_join(l, status, r->root_epoch) : NULL;
     if (!s) {
         open_again(f);
@@ -233,7 +233,7 @@ static void opened(struct locker *l, const struct lock_request *r, const struct 
 
 static void open_failed(struct locker *l, const struct lock_request *r, enum rgkv_err err)
 {
-    struct locked_file *f = r->file;
+    struct own_file *f = r->file;
     bool unknown = rgkv_err_errno(err) == ETIMEDOUT;
     if (err == RGKV_NOT_FOUND) {
         f->gone = true;
@@ -250,7 +250,7 @@ static void open_failed(struct locker *l, const struct lock_request *r, enum rgk
 
 static void updated(struct locker *l, const struct lock_request *r, const struct lock_status *status)
 {
-    struct locked_file *f = r->file;
+    struct own_file *f = r->file;
     if (status->token == r->token) {
         take_status(l, f, status);
     } else if (r->keeps_holdings || file_has_locks(f)) {
@@ -261,7 +261,7 @@ static void updated(struct locker *l, const struct lock_request *r, const struct
     }
 }
 
-static void update_failed(struct locker *l, struct locked_file *f, enum rgkv_err err)
+static void update_failed(struct locker *l, struct own_file *f, enum rgkv_err err)
 {
     if (err == RGKV_FENCED) {
         own_session_lose(l, f->claim.session);
@@ -274,10 +274,10 @@ static void update_failed(struct locker *l, struct locked_file *f, enum rgkv_err
 
 void claim_replied(struct locker *l, const struct lock_request *r, const struct client_effect *done)
 {
-    struct locked_file *f = r->file;
+    struct own_file *f = r->file;
     const struct own_session *s = f->claim.session;
     f->claim.in_flight = false;
-    locked_file_wake(l, f);
+    own_file_wake(l, f);
     if (r->token && (!s || s->lost))
         return;
     if (!r->token)

@@ -34,7 +34,7 @@ enum rgkv_err locker_fence(struct locker *l, uint64_t stamp, uint64_t ino, struc
     if (!l->fencing)
         return RGKV_OK;
     bool reads = kv_op_reads(q->op);
-    const struct locked_file *f = ino ? locked_file_find(l, (struct lock_file){.id = ino}) : NULL;
+    const struct own_file *f = ino ? own_file_find(l, (struct lock_file){.id = ino}) : NULL;
     struct fence head = {.client = client_id(l->engine)};
     if (f && file_is_lost(f) && file_has_locks(f))
         return RGKV_FENCED;

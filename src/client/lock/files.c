@@ -1,23 +1,23 @@
 #include "client/lock/internal.h"
 
-struct locked_file *locked_file_find(const struct locker *l, struct lock_file file)
+struct own_file *own_file_find(const struct locker *l, struct lock_file file)
 {
     const struct file_key key = {file.id, file.local};
-    struct locked_file *f;
+    struct own_file *f;
     HASH_FIND(hh, l->files, &key, sizeof(key), f);
     return f;
 }
 
-struct locked_file *locked_file_new(struct locker *l, struct lock_file file)
+struct own_file *own_file_new(struct locker *l, struct lock_file file)
 {
-    struct locked_file *f = mem_zalloc(sizeof(*f));
+    struct own_file *f = mem_zalloc(sizeof(*f));
     f->key = (struct file_key){file.id, file.local};
     f->table = lock_table_new();
     HASH_ADD(hh, l->files, key, sizeof(f->key), f);
     return f;
 }
 
-void locked_file_free(struct locker *l, struct locked_file *f)
+void own_file_free(struct locker *l, struct own_file *f)
 {
     HASH_DELETE(hh, l->files, f);
     timer_clear(&l->timers, &f->timer);
@@ -28,7 +28,7 @@ void locked_file_free(struct locker *l, struct locked_file *f)
     mem_free(f);
 }
 
-void locked_file_wake(struct locker *l, struct locked_file *f)
+void own_file_wake(struct locker *l, struct own_file *f)
 {
     if (f->woken)
         return;
@@ -59,7 +59,7 @@ static void count_in_session(struct locker *l, struct own_session *s, unsigned b
         l->leases_us = 0;
 }
 
-void locked_file_count(struct locker *l, struct locked_file *f, unsigned count_before, bool released)
+void own_file_count(struct locker *l, struct own_file *f, unsigned count_before, bool released)
 {
     unsigned count = lock_table_count(f->table);
     struct own_session *s = f->claim.session;
@@ -79,5 +79,5 @@ void locked_file_count(struct locker *l, struct locked_file *f, unsigned count_b
         f->mapped = false;
         f->released_stamp = l->stamp++;
     }
-    locked_file_wake(l, f);
+    own_file_wake(l, f);
 }

@@ -27,9 +27,9 @@
 enum barrier_state { BARRIER_NONE, BARRIER_FLUSHING, BARRIER_SETTLING };
 struct barrier {
     enum barrier_state state;
-    uint64_t id;              /* Of its LOCKER_FLUSH. */
-    uint32_t shard;           /* The changes that count; ANY_SHARD for a session in the root. */
-    struct locked_file *file; /* It is woken at the end. NULL: the leases are. */
+    uint64_t id;           /* Of its LOCKER_FLUSH. */
+    uint32_t shard;        /* The changes that count; ANY_SHARD for a session in the root. */
+    struct own_file *file; /* It is woken at the end. NULL: the leases are. */
     struct barrier *prev, *next;
 };
 
@@ -49,7 +49,7 @@ struct own_session {
     struct session_key key;
     UT_hash_handle hh;
     uint64_t dir;
-    struct locked_file *files; /* With a claim in it. Once it is lost: with locks that programs still hold. */
+    struct own_file *files; /* With a claim in it. Once it is lost: with locks that programs still hold. */
     unsigned n_locks;
     uint64_t used_us;
 
@@ -70,7 +70,7 @@ struct own_session {
 struct waiter {
     uint64_t id; /* Also that of its want. */
     UT_hash_handle hh, by_owner;
-    struct locked_file *file;
+    struct own_file *file;
     struct lock_call call; /* Without the key. */
     uint64_t began_us;
     int err; /* The cluster has refused it. */
@@ -105,7 +105,7 @@ struct claim {
 struct file_key {
     uint64_t id, local;
 };
-struct locked_file {
+struct own_file {
     struct file_key key;
     UT_hash_handle hh;
     struct buf route; /* lock_call.key */
@@ -119,8 +119,8 @@ struct locked_file {
     uint64_t fence_token, released_stamp; /* The session of its last lock, until the claim is given back in order. */
     struct timer timer;
     bool woken;
-    struct locked_file *next_woken;
-    struct locked_file *prev, *next; /* In claim.session->files. */
+    struct own_file *next_woken;
+    struct own_file *prev, *next; /* In claim.session->files. */
 };
 
 enum request_kind { REQUEST_UPDATE, REQUEST_RENEW, REQUEST_CLOSE, REQUEST_SETTLE };
@@ -131,7 +131,7 @@ struct lock_request {
     struct kv_request kv;
     struct buf key, data, fence;
     uint64_t sent_us;
-    struct locked_file *file;    /* UPDATE */
+    struct own_file *file;       /* UPDATE */
     uint64_t token, root_epoch;  /* UPDATE */
     bool keeps_holdings;         /* UPDATE */
     bool repeats;                /* UPDATE: an earlier one may have been applied. */
@@ -147,7 +147,7 @@ struct locker {
     bool stopping;
     struct locker_stats stats;
 
-    struct locked_file *files, *woken;
+    struct own_file *files, *woken;
     struct timers timers; /* Of files. */
     struct waiter *waiters, *waiters_by_owner;
     uint64_t sweep_us; /* When idle files are looked for next. */
@@ -168,9 +168,9 @@ struct locker {
     struct queued_effect *effects;
 };
 
-static inline bool file_is_local(const struct locked_file *f) { return f->key.local || f->gone; }
-static inline bool file_is_lost(const struct locked_file *f) { return f->claim.session && f->claim.session->lost; }
-static inline bool file_has_locks(const struct locked_file *f) { return lock_table_count(f->table) > 0; }
+static inline bool file_is_local(const struct own_file *f) { return f->key.local || f->gone; }
+static inline bool file_is_lost(const struct own_file *f) { return f->claim.session && f->claim.session->lost; }
+static inline bool file_has_locks(const struct own_file *f) { return lock_table_count(f->table) > 0; }
 
 /* ---- effects.c ---- */
 void effect_push(struct locker *l, const struct locker_effect *e);
@@ -183,15 +183,15 @@ void lock_request_free(struct lock_request *r);
 bool lock_request_precedes(const struct locker *l, uint64_t id, uint32_t shard);
 
 /* ---- files.c ---- */
-struct locked_file *locked_file_find(const struct locker *l, struct lock_file file);
-struct locked_file *locked_file_new(struct locker *l, struct lock_file file);
-void locked_file_free(struct locker *l, struct locked_file *f);
-void locked_file_wake(struct locker *l, struct locked_file *f);
+struct own_file *own_file_find(const struct locker *l, struct lock_file file);
+struct own_file *own_file_new(struct locker *l, struct lock_file file);
+void own_file_free(struct locker *l, struct own_file *f);
+void own_file_wake(struct locker *l, struct own_file *f);
 /* Must follow each change of the table. `released`: a lock may have been released or weakened. */
-void locked_file_count(struct locker *l, struct locked_file *f, unsigned count_before, bool released);
+void own_file_count(struct locker *l, struct own_file *f, unsigned count_before, bool released);
 
 /* ---- barrier.c ---- */
-void barrier_begin(struct locker *l, struct barrier *b, const struct own_session *s, struct locked_file *f);
+void barrier_begin(struct locker *l, struct barrier *b, const struct own_session *s, struct own_file *f);
 void barrier_cancel(struct locker *l, struct barrier *b);
 void barrier_flushed(struct locker *l, uint64_t id);
 void barrier_note_unknown(struct locker *l, uint32_t shard);
@@ -206,17 +206,17 @@ void own_session_free(struct locker *l, struct own_session *s);
 void own_session_lose(struct locker *l, struct own_session *s);
 void own_session_lose_root(struct locker *l); /* All of them; a new epoch begins. */
 bool own_session_is_trusted(const struct locker *l, const struct own_session *s);
-void own_session_detach(struct locker *l, struct locked_file *f); /* The mount forgets the claim. */
+void own_session_detach(struct locker *l, struct own_file *f); /* The mount forgets the claim. */
 
 /* ---- fencing.c ---- */
 void fencing_prune(struct locker *l);
 
 /* ---- recall.c ---- */
 /* The time from which the claim's recalls are to be answered. UINT64_MAX: nothing is to be answered. */
-uint64_t recall_due_us(const struct locked_file *f);
+uint64_t recall_due_us(const struct own_file *f);
 bool recall_conflicts(const struct claim *c, struct lock_range range);
-void recall_keep(const struct locked_file *f, struct range_set *ret_keep); /* The holdings that answer the recalls. */
-void recall_compact(const struct locked_file *f, struct range_set *keep);  /* Drops unused ones if they are many. */
+void recall_keep(const struct own_file *f, struct range_set *ret_keep); /* The holdings that answer the recalls. */
+void recall_compact(const struct own_file *f, struct range_set *keep);  /* Drops unused ones if they are many. */
 
 /* ---- lease.c ---- */
 void lease_advance(struct locker *l);
@@ -225,13 +225,13 @@ struct bytes lease_renewed(struct locker *l, const struct lock_request *r, const
 void lease_closed(struct locker *l, struct own_session *s, enum rgkv_err err);
 
 /* ---- claim.c ---- */
-uint64_t claim_advance(struct locker *l, struct locked_file *f); /* Returns the time of its next work. */
+uint64_t claim_advance(struct locker *l, struct own_file *f); /* Returns the time of its next work. */
 void claim_replied(struct locker *l, const struct lock_request *r, const struct client_effect *done);
 void claims_take_statuses(struct locker *l, struct bytes statuses);
 
 /* ---- calls.c ---- */
-uint64_t lock_call_begin(struct locker *l, struct locked_file *f, const struct lock_call *c, struct lock_result *ret_r);
-uint64_t lock_calls_advance(struct locker *l, struct locked_file *f); /* Returns the time of their next work. */
+uint64_t lock_call_begin(struct locker *l, struct own_file *f, const struct lock_call *c, struct lock_result *ret_r);
+uint64_t lock_calls_advance(struct locker *l, struct own_file *f); /* Returns the time of their next work. */
 struct waiter *lock_call_find(const struct locker *l, uint64_t id);
 void lock_call_forget(struct locker *l, struct waiter *w);
 

@@ -36,7 +36,7 @@ static bool report_held(const struct lock *lock, void *arg) { return report(arg,
 static void put_renewal(struct buf *out, const struct own_session *s, struct reports *reports)
 {
     buf_clear(&reports->bytes);
-    for (const struct locked_file *f = s->files; f && reports->left; f = f->next) {
+    for (const struct own_file *f = s->files; f && reports->left; f = f->next) {
         reports->ino = f->key.id;
         lock_table_each(f->table, report_held, reports);
         for (const struct waiter *w = f->waiters; w; w = w->next)
@@ -68,9 +68,9 @@ static void confirm(struct locker *l, struct own_session *s, uint64_t sent_us)
 {
     s->confirmed = true;
     s->confirmed_us = MUTANT(retry) ? l->now_us : sent_us;
-    for (struct locked_file *f = s->files; f && s->awaited; f = f->next)
+    for (struct own_file *f = s->files; f && s->awaited; f = f->next)
         if (f->waiters)
-            locked_file_wake(l, f);
+            own_file_wake(l, f);
     s->awaited = false;
 }
 

@@ -21,7 +21,7 @@ void locker_free(struct locker *l)
     while (l->waiters)
         lock_call_forget(l, l->waiters);
     while (l->files)
-        locked_file_free(l, l->files);
+        own_file_free(l, l->files);
     while (l->sessions)
         own_session_free(l, l->sessions);
     while (l->requests)
@@ -40,10 +40,10 @@ void locker_free(struct locker *l)
 
 /* ---- work that inputs have made due ---- */
 
-static bool is_unused(const struct locked_file *f) { return !f->waiters && !file_has_locks(f); }
+static bool is_unused(const struct own_file *f) { return !f->waiters && !file_has_locks(f); }
 
 /* After a loss the file is remembered while writes to it may be unsent. */
-static bool may_forget(const struct locker *l, const struct locked_file *f)
+static bool may_forget(const struct locker *l, const struct own_file *f)
 {
     const struct claim *c = &f->claim;
     bool fences = f->fence_token && f->released_stamp >= l->oldest_stamp;
@@ -51,14 +51,14 @@ static bool may_forget(const struct locker *l, const struct locked_file *f)
 }
 
 /* The calls come first and settle, so that the claim is updated with all their wants. */
-static void advance_file(struct locker *l, struct locked_file *f)
+static void advance_file(struct locker *l, struct own_file *f)
 {
     uint64_t next_us = lock_calls_advance(l, f);
     if (f->woken)
         return;
     uint64_t claim_us = claim_advance(l, f);
     if (!f->woken && may_forget(l, f))
-        locked_file_free(l, f);
+        own_file_free(l, f);
     else
         timer_set(&l->timers, &f->timer, MIN(next_us, claim_us));
 }
@@ -66,7 +66,7 @@ static void advance_file(struct locker *l, struct locked_file *f)
 static void advance(struct locker *l)
 {
     while (l->woken) {
-        struct locked_file *f = l->woken;
+        struct own_file *f = l->woken;
         l->woken = f->next_woken;
         f->woken = false;
         advance_file(l, f);
@@ -81,14 +81,14 @@ static void advance(struct locker *l)
 static void evict_files(struct locker *l)
 {
     unsigned n_idle = 0;
-    for (const struct locked_file *f = l->files; f; f = f->hh.next)
+    for (const struct own_file *f = l->files; f; f = f->hh.next)
         n_idle += is_unused(f);
-    for (struct locked_file *f = l->files; f; f = f->hh.next) {
+    for (struct own_file *f = l->files; f; f = f->hh.next) {
         if (!is_unused(f))
             continue;
         f->evicted |= n_idle-- > IDLE_FILES_MAX || l->now_us - f->used_us >= LOCK_IDLE_US;
         if (f->evicted || !f->claim.session)
-            locked_file_wake(l, f);
+            own_file_wake(l, f);
     }
 }
 
@@ -116,7 +116,7 @@ void locker_tick(struct locker *l, uint64_t now_us)
     set_time(l, now_us);
     for (struct timer *t; (t = timers_first(&l->timers)) && t->due_us <= l->now_us;) {
         timer_clear(&l->timers, t);
-        locked_file_wake(l, CONTAINER_OF(t, locked_file, timer));
+        own_file_wake(l, CONTAINER_OF(t, own_file, timer));
     }
     if (l->sweep_us <= l->now_us)
         sweep(l);
@@ -133,13 +133,13 @@ uint64_t locker_deadline_us(const struct locker *l)
 
 uint64_t locker_call(struct locker *l, const struct lock_call *c, uint64_t now_us, struct lock_result *ret_r)
 {
-    struct locked_file *f = locked_file_find(l, c->file);
+    struct own_file *f = own_file_find(l, c->file);
     ASSERT(!l->stopping);
     set_time(l, now_us);
     if (!f)
-        f = locked_file_new(l, c->file);
+        f = own_file_new(l, c->file);
     uint64_t id = lock_call_begin(l, f, c, ret_r);
-    locked_file_wake(l, f);
+    own_file_wake(l, f);
     advance(l);
     return id;
 }
@@ -158,14 +158,14 @@ bool locker_cancel(struct locker *l, uint64_t id, uint64_t now_us)
 static void release(struct locker *l, struct lock_file file, void (*unlock)(struct lock_table *t, uint64_t whose),
                     uint64_t whose)
 {
-    struct locked_file *f = locked_file_find(l, file);
+    struct own_file *f = own_file_find(l, file);
     if (!f)
         return;
     unsigned before = lock_table_count(f->table);
     unlock(f->table, whose);
     if (lock_table_count(f->table) == before)
         return;
-    locked_file_count(l, f, before, true);
+    own_file_count(l, f, before, true);
     advance(l);
 }
 
@@ -187,11 +187,11 @@ void locker_stop(struct locker *l, uint64_t now_us)
     set_time(l, now_us);
     l->stopping = true;
     l->leases_us = 0;
-    for (struct locked_file *f = l->files; f; f = f->hh.next) {
+    for (struct own_file *f = l->files; f; f = f->hh.next) {
         unsigned before = lock_table_count(f->table);
         lock_table_free(f->table);
         f->table = lock_table_new();
-        locked_file_count(l, f, before, true);
+        own_file_count(l, f, before, true);
     }
     advance(l);
 }
@@ -263,7 +263,7 @@ void locker_notice(struct locker *l, struct bytes statuses, uint64_t now_us)
 
 enum lock_health locker_health(const struct locker *l, struct lock_file file, uint64_t *ret_confirmed_us)
 {
-    const struct locked_file *f = locked_file_find(l, file);
+    const struct own_file *f = own_file_find(l, file);
     if (!f || !file_has_locks(f))
         return LOCK_UNLOCKED;
     if (file_is_local(f))

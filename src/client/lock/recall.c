@@ -23,13 +23,13 @@ static struct lock_range yielded(struct lock_range recall)
 }
 
 /* A cut may split a range of the holdings at both ends. */
-static bool may_yield(const struct locked_file *f, const struct range_set *holdings, struct lock_range recall)
+static bool may_yield(const struct own_file *f, const struct range_set *holdings, struct lock_range recall)
 {
     return holdings->n + 2 <= LOCK_HOLDINGS_MAX && range_set_conflict(holdings, recall) &&
            !lock_table_conflict_any(f->table, recall);
 }
 
-uint64_t recall_due_us(const struct locked_file *f)
+uint64_t recall_due_us(const struct own_file *f)
 {
     const struct claim *c = &f->claim;
     bool unanswered = c->must_ack || c->renaming;
@@ -54,7 +54,7 @@ static bool add_lock(const struct lock *lock, void *arg)
     return true;
 }
 
-static void keep_locked(const struct locked_file *f, struct range_set *keep)
+static void keep_locked(const struct own_file *f, struct range_set *keep)
 {
     struct lock_range room[EXACT_LOCKS_MAX];
     struct range_set locked = {.ranges = room};
@@ -63,7 +63,7 @@ static void keep_locked(const struct locked_file *f, struct range_set *keep)
     range_set_intersect(keep, &locked);
 }
 
-void recall_compact(const struct locked_file *f, struct range_set *keep)
+void recall_compact(const struct own_file *f, struct range_set *keep)
 {
     unsigned n = 0;
     if (keep->n <= LOCK_HOLDINGS_MAX / 2)
@@ -82,7 +82,7 @@ static bool only_readers(const struct claim *c)
     return !c->used_exclusive && !c->renaming && !recall_conflicts(c, lock_everything(LOCK_SHARED));
 }
 
-void recall_keep(const struct locked_file *f, struct range_set *ret_keep)
+void recall_keep(const struct own_file *f, struct range_set *ret_keep)
 {
     const struct claim *c = &f->claim;
     range_set_copy(ret_keep, &c->holdings);

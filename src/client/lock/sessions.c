@@ -40,7 +40,7 @@ bool own_session_is_trusted(const struct locker *l, const struct own_session *s)
 }
 
 /* A request in flight stays: its reply no longer matches the claim. */
-static void claim_clear(struct locker *l, struct locked_file *f)
+static void claim_clear(struct locker *l, struct own_file *f)
 {
     struct claim *c = &f->claim;
     barrier_cancel(l, &c->barrier);
@@ -49,10 +49,10 @@ static void claim_clear(struct locker *l, struct locked_file *f)
     *c = (struct claim){.session = c->session, .in_flight = c->in_flight};
     for (struct waiter *w = f->waiters; w; w = w->next)
         w->sent = w->answered = false;
-    locked_file_wake(l, f);
+    own_file_wake(l, f);
 }
 
-void own_session_detach(struct locker *l, struct locked_file *f)
+void own_session_detach(struct locker *l, struct own_file *f)
 {
     ASSERT(!file_has_locks(f));
     claim_clear(l, f);
@@ -87,7 +87,7 @@ static void lose(struct locker *l, struct own_session *s)
     l->stats.losses += s->n_locks;
     l->n_lost_in_root += in_root ? s->n_locks : 0;
     l->leases_us = 0;
-    for (struct locked_file *f = s->files; f; f = f->next) {
+    for (struct own_file *f = s->files; f; f = f->next) {
         report.effect.ino = f->key.id;
         lock_table_each(f->table, report_lost, &report);
         claim_clear(l, f);
