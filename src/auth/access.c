@@ -6,6 +6,7 @@
 #include <strings.h>
 
 #include "client/no_change.h"
+#include "kv/lock/listing.h"
 
 #define NEW_INVITE "an administrator gives a new one: echo \"NAME write\" > .ctrl/invite"
 
@@ -296,7 +297,12 @@ bool access_by_number(const struct kv_request *q)
     if (q->op == KV_TIME)
         return false;
     return is_number(q->key) || (has_two_keys(q) && is_number(q->key2)) || q->op == KV_NUMBERS ||
-           q->flags & (KV_AS_INO | KV_PARENT | KV_CLONE | KV_PATH_LOOKUP);
+           (q->op == KV_LOCK && q->key.len) || q->flags & (KV_AS_INO | KV_PARENT | KV_CLONE | KV_PATH_LOOKUP);
+}
+
+bool access_names_sessions(const struct kv_request *q)
+{
+    return kv_op_is_lock(q->op) && q->op != KV_LOCK_LIST && !q->key.len;
 }
 
 static bool names_list(const struct access_scope *s, const struct kv_request *q)
@@ -321,6 +327,12 @@ static bool below(const struct access_line *l, const struct access_scope *s, str
     char room[ACCESS_NUMBER_BYTES];
     return is_number(key) ? !bytes_eq(key, access_number_key(s->dir, room))
                           : within(l, key) && key.len > strlen(l->path);
+}
+
+static bool closes_own_session(const struct access_scope *s, const struct kv_request *q)
+{
+    struct lock_target target;
+    return lock_target_parse(q->data, &target) && target.client == s->client;
 }
 
 static bool allows_kv(const struct access_line *l, const struct access_scope *s, const struct kv_request *q)
@@ -362,17 +374,22 @@ static bool allows_kv(const struct access_line *l, const struct access_scope *s,
     case KV_EXCHANGE:
     case KV_HARD_LINK:
         return writes && below(l, s, q->key) && below(l, s, q->key2);
+    case KV_LOCK: /* Without a key it changes a claim that has passed this check. */
+        return own && (!q->key.len || within(l, q->key));
+    case KV_LOCK_CLOSE:
+        return own && closes_own_session(s, q);
+    case KV_LOCK_RENEW:
+        return own;
+    case KV_LOCK_LIST: /* Only the directory's number can confine it. */
+        return (!l->path[0] || s->dir) && q->data.len == LOCK_CURSOR_BYTES;
+    case KV_LOCK_END:
+        return writes && !l->path[0];
     case KV_RENAME_TARGET:
     case KV_SETTLE:
     case KV_RELEASE:
-    case KV_LOCK:
-    case KV_LOCK_CLOSE:
-    case KV_LOCK_END:
     case KV_LOCK_EXPIRE:
     case KV_LOCK_BARRED:
     case KV_LOCK_BAR:
-    case KV_LOCK_RENEW:
-    case KV_LOCK_LIST:
         return false;
     }
     return false;
@@ -382,6 +399,8 @@ static bool allows_read(const struct access_line *l, enum ctrl_read what)
 {
     return !l->path[0] || what == CTRL_READ_NODES; /* for df */
 }
+
+static bool is_for_nodes(enum kv_op op) { return kv_op_between_shards(op) || kv_op_ends_lease(op); }
 
 bool access_allows(const struct access_line *l, const struct access_scope *s, const struct msg *m)
 {
@@ -397,7 +416,7 @@ bool access_allows(const struct access_line *l, const struct access_scope *s, co
     case MSG_CTRL_READ:
         return admin || allows_read(l, m->ctrl_read.what);
     case MSG_KV_REQUEST:
-        return admin ? !kv_op_between_shards(m->kv_request.request.op) : allows_kv(l, s, &m->kv_request.request);
+        return admin ? !is_for_nodes(m->kv_request.request.op) : allows_kv(l, s, &m->kv_request.request);
     case MSG_ADMIN_REQUEST:
         return admin;
     case MSG_RAFT:
@@ -434,14 +453,29 @@ static void rebase(const struct access_line *l, uint64_t dir, struct bytes *key,
     *key = buf_bytes(room);
 }
 
+/* The paths of a listing begin with the line's path, whatever the directory's name is now. */
+static void name_listed_dir(const struct access_line *l, struct kv_request *q, struct buf *room)
+{
+    buf_clear(room);
+    buf_put(room, q->data);
+    buf_put(room, bytes_str(l->path));
+    q->data = buf_bytes(room);
+}
+
 void access_narrow(const struct access_line *l, const struct access_scope *s, struct kv_request *q,
                    struct buf room[static 2])
 {
     if (!s->numbers && q->flags & KV_IF_INO)
         q->flags |= KV_HERE;
-    q->within = s->dir;
-    if (!s->dir || q->op == KV_TIME)
+    if (q->op == KV_LOCK && l->right == ACCESS_READ)
+        q->flags |= KV_SHARED_ONLY;
+    q->within = access_names_sessions(q) ? 0 : s->dir;
+    if (!q->within || q->op == KV_TIME)
         return;
+    if (q->op == KV_LOCK_LIST) {
+        name_listed_dir(l, q, &room[0]);
+        return;
+    }
     rebase(l, s->dir, &q->key, &room[0]);
     if (has_two_keys(q))
         rebase(l, s->dir, &q->key2, &room[1]);

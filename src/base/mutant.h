@@ -111,6 +111,12 @@
     X(rowsleft,              "lock sessions and claims stay behind when their shard moves")                      \
     X(bar_unchecked,         "a shard accepts a request of a barred root epoch")                                 \
     X(target_unfenced,       "the target shard of a rename does not check the fence")                            \
+    X(noround,               "a leader confirms a renewal without a read round")                                 \
+    X(frozenrenew,           "a group confirms lock sessions in a shard that it does not serve")                 \
+    X(hot,                   "a new leader takes all leases for expired")                                        \
+    X(hotmove,               "the new group of a shard takes all its leases for expired")                        \
+    X(margin,                "a lease expires while its mount still trusts it")                                  \
+    X(root_unbarred,         "a lock session in the root ends before the other shards have barred it")           \
     X(rejoin_anew,           "a group that left and still holds shards begins anew when it joins again")         \
     X(results_evicted,       "a session remembers its newest result only")                                       \
     X(admin_twice,           "an administrator's command is executed again when it is asked again")              \

@@ -37,7 +37,11 @@ enum ctrl_metric_label {
     X(KEYS_AGE,        gauge,   NONE,    "rgkv_node_keys_age_seconds", "Since the list of mounts' keys was read, if such a mount is connected.") \
     X(START,           gauge,   NONE,    "rgkv_node_start", "Number of the node's newest start, as the others know it. Renewed now and then.")    \
     X(OLD,             gauge,   NONE,    "rgkv_replica_old_copy", "1: the member's disk was set back to an older copy of its data. It takes no part.") \
-    X(IMPORT_REFUSED,  gauge,   SHARD,   "rgkv_shard_import_refused", "The group refuses a moving shard. 1: invalid rows, 2: wrong checksum, 3: disk full.")
+    X(IMPORT_REFUSED,  gauge,   SHARD,   "rgkv_shard_import_refused", "The group refuses a moving shard. 1: invalid rows, 2: wrong checksum, 3: disk full.") \
+    X(LOCKS_HELD,      gauge,   NONE,    "rgkv_node_locks_held", "Locks that programs hold in the groups that the node leads, as their mounts report them.") \
+    X(LOCKS_WAITING,   gauge,   NONE,    "rgkv_node_locks_waiting", "Locks that programs wait for in the groups that the node leads.") \
+    X(LOCK_SESSIONS,   gauge,   NONE,    "rgkv_node_lock_sessions", "Lock sessions of mounts in the groups that the node leads.") \
+    X(LOCK_SESSIONS_LOST, counter, NONE, "rgkv_node_lock_sessions_lost_total", "Lock sessions that expired, or that an operator ended.")
 
 enum ctrl_metric {
     CTRL_METRIC_NONE,

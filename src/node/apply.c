@@ -79,11 +79,22 @@ enum rgkv_err apply_open_machine(struct node *n, struct replica *r, struct kv *o
 struct answer {                /* An entry's outcome. The reply goes out when the run has finished. */
     struct waiter waiter;
     bool lost;
+    struct lock_change claim;  /* KV_LOCK: the reply has its status. Else its inode number is 0. */
     union {
         struct kv_result kv;
         struct ctrl_result ctrl;
     };
 };
+
+static void reply_kv(struct node *n, const struct replica *r, const struct answer *a)
+{
+    struct kv_reply reply = a->kv.reply;
+    reply.err = a->kv.err;
+    reply.data = BYTES_EMPTY;
+    if (a->claim.ino && !reply.err)
+        notices_fill_reply(n, r, &a->claim, &reply);
+    serve_kv_reply(n, a->waiter.conn, a->waiter.request_id, &reply);
+}
 
 static void reply(struct node *n, struct replica *r, const struct answer *a)
 {
@@ -93,7 +104,7 @@ static void reply(struct node *n, struct replica *r, const struct answer *a)
     else if (a->lost)
         serve_kv_refuse(n, r, w->conn, w->request_id, RGKV_NOT_LEADER);
     else
-        serve_kv_applied(n, w->conn, w->request_id, &a->kv);
+        reply_kv(n, r, a);
 }
 
 /* True if the queue is so long that entries no longer wait for a prefetch. */
@@ -129,7 +140,11 @@ static enum rgkv_err apply_command(struct node *n, struct replica *r, const stru
         *ret_long = c.kind == KV_CLOCK;
         err = kv_apply(r->kv, &c, &a->kv);
         moves_applied(n, r, &c, err ? RGKV_OK : a->kv.err);
-        return err;
+        if (err)
+            return err;
+        a->claim = notices_applied(r, &c);
+        leases_applied(n, r, &c);
+        return RGKV_OK;
     }
     struct ctrl_command c;
     err = ctrl_command_decode(blob_bytes(e->payload), &n->arena, &c);
@@ -199,6 +214,10 @@ static unsigned apply_run(struct node *n, struct replica *r, const struct raft_e
     for (unsigned i = 0; i < n_answers && !n->failed; i++)
         reply(n, r, &answers[i]);
     mem_free(answers);
+    if (r->kv && !n->failed) {
+        notices_send(n, r);
+        leases_update(n, r);
+    }
     return done;
 }
 

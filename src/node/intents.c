@@ -7,11 +7,10 @@
  * Nothing is remembered here that must not be lost: a new leader begins again, the target tells how far it is or how it ended. */
 #include "base/mutant.h"
 #include "node/internal.h"
+#include "node/remote.h"
 
 #define PIECE_BYTES (512u << 10)
 #define PIECE_TIMEOUT_US 1000000u
-#define RETRY_MIN_US 5000u
-#define RETRY_MAX_US 200000u
 #define SETTLE_AGAIN_US 300000u
 #define RENAMES_MAX 64u      /* of one replica at once to one group: those to a dead group are never over, and keep no others waiting */
 
@@ -21,10 +20,8 @@ struct cross_rename {              /* One open intent that this leader works on.
     uint32_t shard, target;
     uint64_t number;           /* The intent's number. */
     uint64_t offset;           /* Bytes that the target has. */
-    uint64_t request_id, deadline_us, settle_us;
-    unsigned member, refusals; /* The member of the target's group to try next; failed attempts. */
-    char addr[ADDR_BYTES_MAX]; /* Hint at its leader. It overrides `member`. */
-    bool waiting;              /* A reply is due. */
+    uint64_t request_id, settle_us;
+    struct remote_call call;   /* To the target. Its deadline also times the attempts to settle. */
     bool give_up;              /* The target is out of space, and must log the failure. */
     bool over;                 /* The target has replied with `outcome`, which must be logged here. */
     enum rgkv_err outcome;
@@ -39,22 +36,17 @@ static struct cross_rename *rename_of(struct replica *r, const struct kv_intent 
     return NULL;
 }
 
-static uint64_t holder_of(const struct node *n, uint32_t shard)
-{
-    return n->view.version && shard < n->view.nshards ? n->view.shards[shard].holder : 0;
-}
-
 static unsigned renames_to(const struct node *n, const struct replica *r, uint64_t gid)
 {
     unsigned count = 0;
     for (unsigned k = 0; k < r->intents.n; k++)
-        count += holder_of(n, r->intents.renames[k].target) == gid;
+        count += remote_holder(n, r->intents.renames[k].target) == gid;
     return count;
 }
 
 static struct cross_rename *rename_begin(const struct node *n, struct replica *r, const struct kv_intent *i)
 {
-    if (renames_to(n, r, holder_of(n, i->target)) >= RENAMES_MAX)
+    if (renames_to(n, r, remote_holder(n, i->target)) >= RENAMES_MAX)
         return NULL;
     ARRAY_RESERVE_ONE(r->intents.renames, r->intents.n, r->intents.cap);
     struct cross_rename *c = &r->intents.renames[r->intents.n++];
@@ -82,47 +74,22 @@ static void renames_prune(struct replica *r)
 
 /* ---- asking the target ---- */
 
-static void elsewhere(struct node *n, struct cross_rename *c, const char *hint)
-{
-    uint64_t delay = MIN(RETRY_MIN_US << MIN(c->refusals, 10u), RETRY_MAX_US);
-    bool known = hint[0] && strcmp(hint, c->addr) != 0;
-    c->waiting = false;
-    c->refusals++;
-    c->deadline_us = n->now_us + (known && c->refusals < 4 ? 0 : delay);
-    if (known) {
-        memcpy(c->addr, hint, strlen(hint) + 1);
-        return;
-    }
-    c->addr[0] = 0;
-    c->member++;
-}
-
-/* The target's holder; NULL: nobody yet. */
-static const char *target_addr(const struct node *n, const struct cross_rename *c, uint64_t *ret_gid)
-{
-    const struct ctrl_group *g = ctrl_view_group(&n->view, holder_of(n, c->target));
-    if (!g || !g->n)
-        return NULL;
-    *ret_gid = g->gid;
-    const char *addr = c->addr[0] ? c->addr : g->members[c->member % g->n].addr;
-    return addr[0] ? addr : NULL;
-}
-
 static void send_piece(struct node *n, struct replica *r, struct cross_rename *c, const struct kv_intent *i)
 {
     struct kv_range range;
-    struct msg m = {.kind = MSG_KV_REQUEST, .id = n->next_request++};
-    const char *addr = target_addr(n, c, &m.kv_request.gid);
-    c->deadline_us = n->now_us + PIECE_TIMEOUT_US;
-    if (!addr || kv_rename_target_request(r->kv, i, c->offset, PIECE_BYTES, &n->scratch, &range, &m.kv_request.request))
+    uint64_t gid;
+    const char *addr = remote_attempt(n, &c->call, c->target, PIECE_TIMEOUT_US, &gid);
+    if (!addr)
+        return;
+    struct msg m = {.kind = MSG_KV_REQUEST, .id = n->next_request++, .kv_request.gid = gid};
+    c->request_id = m.id;
+    if (kv_rename_target_request(r->kv, i, c->offset, PIECE_BYTES, &n->scratch, &range, &m.kv_request.request))
         return;
     if (c->give_up) {
         m.kv_request.request.n_ranges = 0;
         m.kv_request.request.data = BYTES_EMPTY;
         m.kv_request.request.intent.outcome = RGKV_FULL;
     }
-    c->request_id = m.id;
-    c->waiting = true;
     node_send(n, addr, &m);
 }
 
@@ -134,7 +101,7 @@ static void settle(struct node *n, struct replica *r, struct cross_rename *c, co
                                  .request = {.op = KV_SETTLE, .shard = i->shard, .flags = KV_NAME_REDIRECTED, .key = i->key,
                                              .intent = {.number = i->number, .outcome = c->outcome}, .key2_hint = c->elsewhere}};
     enum rgkv_err err = replica_propose(n, r, kv_command_encode(&command), 0, 0);
-    c->settle_us = c->deadline_us = n->now_us + (err ? TICK_US : SETTLE_AGAIN_US);
+    c->settle_us = c->call.deadline_us = n->now_us + (err ? TICK_US : SETTLE_AGAIN_US);
 }
 
 static void work_on(struct node *n, struct replica *r, struct cross_rename *c, const struct kv_intent *i)
@@ -143,15 +110,10 @@ static void work_on(struct node *n, struct replica *r, struct cross_rename *c, c
         c->over = true;
         c->outcome = RGKV_OK;
     }
-    if (c->over) {
+    if (c->over)
         settle(n, r, c, i);
-        return;
-    }
-    if (n->now_us < c->deadline_us)
-        return;
-    if (c->waiting)
-        elsewhere(n, c, "");
-    send_piece(n, r, c, i);
+    else
+        send_piece(n, r, c, i);
 }
 
 /* ---- answers ---- */
@@ -161,7 +123,7 @@ static struct cross_rename *rename_by_request(struct node *n, uint64_t request_i
     for (unsigned i = 0; i < n->n_replicas; i++) {
         struct replica *r = n->replicas[i];
         for (unsigned k = 0; r->state == REPLICA_RUNNING && r->kv && k < r->intents.n; k++)
-            if (r->intents.renames[k].waiting && r->intents.renames[k].request_id == request_id)
+            if (r->intents.renames[k].call.waiting && r->intents.renames[k].request_id == request_id)
                 return &r->intents.renames[k];
     }
     return NULL;
@@ -169,30 +131,30 @@ static struct cross_rename *rename_by_request(struct node *n, uint64_t request_i
 
 static void went_on(struct node *n, struct cross_rename *c, uint64_t have)
 {
-    c->refusals = have > c->offset ? 0 : c->refusals + 1;
+    c->call.refusals = have > c->offset ? 0 : c->call.refusals + 1;
     c->offset = have;
-    c->waiting = false;
-    c->deadline_us = n->now_us + (c->refusals ? RETRY_MIN_US : 0);
+    c->call.waiting = false;
+    c->call.deadline_us = n->now_us + (c->call.refusals ? REMOTE_RETRY_MIN_US : 0);
 }
 
 static void answered(struct node *n, struct cross_rename *c, const struct kv_reply *a)
 {
     switch (a->err) {
     case RGKV_NOT_LEADER:
-        elsewhere(n, c, a->leader_addr);
+        remote_retry(n, &c->call, a->leader_addr);
         return;
     case RGKV_NO_SPACE:
         if (c->give_up) {
-            elsewhere(n, c, "");
+            remote_retry(n, &c->call, "");
             return;
         }
         c->give_up = true; /* a refusal of this copy only: the target must log that it will not be */
-        c->waiting = false;
-        c->deadline_us = n->now_us;
+        c->call.waiting = false;
+        c->call.deadline_us = n->now_us;
         return;
     case RGKV_WRONG_GROUP: case RGKV_MOVING: case RGKV_BUSY: case RGKV_UNKNOWN: case RGKV_IO: case RGKV_DAMAGED: case RGKV_NO_MEMORY:
     case RGKV_STALE:
-        elsewhere(n, c, "");
+        remote_retry(n, &c->call, "");
         return;
     case RGKV_OK:
         if (a->more) {
@@ -204,12 +166,12 @@ static void answered(struct node *n, struct cross_rename *c, const struct kv_rep
         break;
     }
     c->over = true;
-    c->waiting = false;
+    c->call.waiting = false;
     c->outcome = a->err;
     c->settle_us = 0;
     if (a->err == RGKV_ELSEWHERE) { /* perhaps for some milliseconds only: another rename of that name is between its steps */
         c->elsewhere = (struct kv_shard_hint){.known = a->has_attr, .shard = a->has_attr ? a->attr.size : 0};
-        c->settle_us = c->deadline_us = n->now_us + RETRY_MIN_US;
+        c->settle_us = c->call.deadline_us = n->now_us + REMOTE_RETRY_MIN_US;
     }
 }
 
@@ -226,13 +188,6 @@ void intents_reply(struct node *n, const struct msg *m)
 
 /* ---- time ---- */
 
-static bool serves(const struct replica *r, uint32_t shard)
-{
-    struct kv_shard_status st;
-    kv_shard_status(r->kv, shard, &st);
-    return st.state == KV_SERVING;
-}
-
 void intents_tick(struct node *n, struct replica *r)
 {
     if (!replica_is_leader(r) || n->stopping) {
@@ -243,7 +198,7 @@ void intents_tick(struct node *n, struct replica *r)
     const struct kv_intent *i;
     for (unsigned k = 0; (i = kv_intent_at(r->kv, k)); k++) {
         struct cross_rename *c = rename_of(r, i);
-        if (!serves(r, i->shard) || (!c && !(c = rename_begin(n, r, i))))
+        if (!replica_serves_shard(r, i->shard) || (!c && !(c = rename_begin(n, r, i))))
             continue;
         work_on(n, r, c, i);
     }
@@ -253,8 +208,8 @@ uint64_t intents_deadline_us(const struct node *n, const struct replica *r)
 {
     uint64_t at = UINT64_MAX;
     for (unsigned k = 0; k < r->intents.n; k++)
-        if (serves(r, r->intents.renames[k].shard)) /* else a new state of the shard comes first */
-            at = MIN(at, MAX(r->intents.renames[k].deadline_us, n->now_us));
+        if (replica_serves_shard(r, r->intents.renames[k].shard)) /* else a new state of the shard comes first */
+            at = MIN(at, MAX(r->intents.renames[k].call.deadline_us, n->now_us));
     return at;
 }
 

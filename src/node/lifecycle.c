@@ -252,6 +252,14 @@ static bool may_be_deleted(const struct replica *r)
            (pipeline_is_idle(r) || r->pipeline.disk_full || r->compact.resetting);
 }
 
+void lifecycle_release_locks(struct replica *r)
+{
+    leases_release(&r->leases);
+    bars_release(&r->bars);
+    notices_release(&r->notices);
+    r->expiry = (struct expiry){0};
+}
+
 void lifecycle_delete(struct node *n, struct replica *r)
 {
     if (!may_be_deleted(r))
@@ -259,6 +267,7 @@ void lifecycle_delete(struct node *n, struct replica *r)
     node_event(n, "group %llu: member %llu was removed from it: deleting its files", (unsigned long long)r->desc.gid,
                (unsigned long long)r->desc.member);
     serve_drop_reads(n, r);
+    lifecycle_release_locks(r);
     transfer_free(r);
     install_free(r);
     if (r->ctrl) {
@@ -334,5 +343,6 @@ void lifecycle_free(struct replica *r)
     serve_release(&r->reads);
     moves_release(&r->moves);
     intents_free_renames(&r->intents);
+    lifecycle_release_locks(r);
     mem_free(r);
 }

@@ -84,3 +84,18 @@ void list_guard_filter(const struct kv_request *q, uint32_t nshards, struct kv_r
     reply->data = buf_bytes(room);
     buf_release(&stand_in);
 }
+
+bool list_guard_show_key(struct buf *key, uint32_t nshards)
+{
+    struct buf stand_in = {0};
+    if (!bytes_starts(buf_bytes(key), bytes_str(SUBSTITUTE_PREFIX)))
+        return !is_list(buf_bytes(key));
+    substitute(nshards, &stand_in);
+    size_t len = stand_in.len, shown_len = strlen(KEY_LIST_FILE);
+    if (bytes_starts(buf_bytes(key), buf_bytes(&stand_in)) && (key->len == len || key->data[len] == '/')) {
+        memmove(key->data + shown_len, key->data + len, key->len - len);
+        key->len -= len - shown_len;
+    }
+    buf_release(&stand_in);
+    return true;
+}

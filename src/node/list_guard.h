@@ -34,4 +34,7 @@ void list_guard_translate(struct kv_request *q, uint32_t nshards, struct buf roo
  * data borrows from `room`, which the caller releases. The reply to any other request stays as it is. */
 void list_guard_filter(const struct kv_request *q, uint32_t nshards, struct kv_reply *reply, struct buf *room);
 
+/* Turns a stored key into the key that mounts use. False: it is the list, which they do not see. */
+bool list_guard_show_key(struct buf *key, uint32_t nshards);
+
 #endif

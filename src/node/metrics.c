@@ -1,7 +1,7 @@
 /* What this node counts, and how it travels: as rows of the report that a poll carries (ctrl/metric.h). */
 #include "node/internal.h"
 
-static_assert(KV_TIME < METRICS_OPS, "every operation has a counter");
+static_assert(KV_READ_LAST < METRICS_OPS, "every operation has a counter");
 
 void metrics_count_request(struct node *n, enum kv_op op)
 {
@@ -21,6 +21,8 @@ void metrics_count_reply(struct node *n, const struct msg *m)
     else if (m->kind == MSG_VIEW)
         replies[CTRL_REPLY_VIEW][m->view.err]++;
 }
+
+void metrics_count_lost_session(struct node *n) { n->metrics.lost_sessions++; }
 
 void metrics_outside(struct node *n, const struct ctrl_report_metric *rows, unsigned count)
 {
@@ -49,6 +51,22 @@ static void put_counted(struct rows *to, enum ctrl_metric id, uint64_t label, ui
         put(to, 0, id, label, value);
 }
 
+/* Only leaders have leases, so a sum over the nodes counts each lock once. */
+static void put_locks(const struct node *n, struct rows *to)
+{
+    uint64_t sessions = 0, held = 0, waiting = 0;
+    for (unsigned i = 0; i < n->n_replicas; i++) {
+        const struct leases *l = &n->replicas[i]->leases;
+        sessions += l->n_leases;
+        held += l->n_held;
+        waiting += l->n_waiting;
+    }
+    put(to, 0, CTRL_METRIC_LOCKS_HELD, 0, held);
+    put(to, 0, CTRL_METRIC_LOCKS_WAITING, 0, waiting);
+    put(to, 0, CTRL_METRIC_LOCK_SESSIONS, 0, sessions);
+    put(to, 0, CTRL_METRIC_LOCK_SESSIONS_LOST, 0, n->metrics.lost_sessions);
+}
+
 static void put_node(const struct node *n, struct rows *to)
 {
     const struct metrics *m = &n->metrics;
@@ -56,6 +74,7 @@ static void put_node(const struct node *n, struct rows *to)
     put(to, 0, CTRL_METRIC_START, 0, n->epochs.tag ? n->manifest.epochs[0].number : 0);
     for (unsigned i = 0; i < m->n_outside; i++)
         put(to, 0, m->outside[i].id, m->outside[i].label, m->outside[i].value);
+    put_locks(n, to);
     for (unsigned op = 0; op < METRICS_OPS; op++)
         put_counted(to, CTRL_METRIC_REQUESTS, op, m->requests[op]);
     for (int kind = 0; kind < CTRL_REPLY_COUNT; kind++)

@@ -84,8 +84,8 @@ bool prefetch_entry(struct node *n, struct replica *r, const struct kv_command *
 
 /* ---- reads ---- */
 
-enum rgkv_err prefetch_read(struct node *n, struct replica *r, const struct kv_request *q, struct prefetch_wait *wait,
-                            struct kv_reply *ret_reply)
+enum rgkv_err prefetch_read(struct node *n, struct replica *r, prefetch_reader *reader, const struct kv_request *q,
+                            struct prefetch_wait *wait, struct kv_reply *ret_reply)
 {
     struct prefetch_list *list = &r->prefetch.lists[PREFETCH_READS];
     size_t before = list->rows.len;
@@ -93,11 +93,11 @@ enum rgkv_err prefetch_read(struct node *n, struct replica *r, const struct kv_r
         wait->job = ANY_JOB;
         return RGKV_PENDING;
     }
-    enum rgkv_err err = kv_read_now(r->kv, q, &n->scratch, ret_reply, &list->rows);
+    enum rgkv_err err = reader(n, r, q, ret_reply, &list->rows);
     if (err != RGKV_PENDING)
         return err;
     if (!count_attempt(wait, list, before))
-        return kv_read(r->kv, q, &n->scratch, ret_reply);
+        return reader(n, r, q, ret_reply, NULL);
     wait->job = job_of(n, list);
     return err;
 }

@@ -25,9 +25,12 @@ struct prefetch {
 /* True if the entry `e`, decoded as `c`, must wait for rows. Those of the `behind` entries after it are read too. */
 bool prefetch_entry(struct node *n, struct replica *r, const struct kv_command *c, const struct raft_entry *e,
                     unsigned behind);
-/* As kv_read(), into n->scratch. PENDING: the read must be repeated when prefetch_wake() has cleared wait->job. */
-enum rgkv_err prefetch_read(struct node *n, struct replica *r, const struct kv_request *q, struct prefetch_wait *wait,
-                            struct kv_reply *ret_reply);
+/* Serves a read into n->scratch: as kv_read_now(), or as kv_read() if `misses` is NULL. */
+typedef enum rgkv_err prefetch_reader(struct node *n, struct replica *r, const struct kv_request *q,
+                                      struct kv_reply *ret_reply, struct buf *misses);
+/* Calls `reader`. PENDING: the read must be repeated when prefetch_wake() has cleared wait->job. */
+enum rgkv_err prefetch_read(struct node *n, struct replica *r, prefetch_reader *reader, const struct kv_request *q,
+                            struct prefetch_wait *wait, struct kv_reply *ret_reply);
 void prefetch_start(struct node *n); /* Starts jobs for the miss lists, within the limits. */
 void prefetch_done(struct prefetch *p, uint64_t job);
 void prefetch_wake(struct prefetch_wait *wait, uint64_t job); /* Clears wait->job if the read waited for this job. */

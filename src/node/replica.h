@@ -3,11 +3,15 @@
 #define RGKV_NODE_REPLICA_H
 
 #include "node/apply.h"
+#include "node/bars.h"
 #include "node/compact.h"
+#include "node/expiry.h"
 #include "node/install.h"
 #include "node/intents.h"
+#include "node/leases.h"
 #include "node/members.h"
 #include "node/moves.h"
+#include "node/notices.h"
 #include "node/pipeline.h"
 #include "node/prefetch.h"
 #include "node/save.h"
@@ -62,6 +66,10 @@ struct replica {
     struct members members;
     struct moves moves;
     struct intents intents;
+    struct leases leases;
+    struct expiry expiry;
+    struct bars bars;
+    struct notices notices;
     struct install install;
     struct outgoing *outgoing; /* transfer.c */
     struct ctrl_plan *plan;    /* admin.c. NULL unless the replica leads group 0. */
@@ -81,6 +89,7 @@ struct buf *replica_out_to(struct node *n, const struct replica *r, uint64_t mem
 bool replica_is_leader(const struct replica *r);
 bool replica_leads(const struct node *n, const struct replica *r);  /* It leads, and has heard from a quorum lately. */
 bool replica_serves(const struct node *n, const struct replica *r); /* It leads, and is not handing over to stop. */
+bool replica_serves_shard(const struct replica *r, uint32_t shard); /* By the applied state. Any number is fine. */
 bool replica_disk_full(const struct node *n, const struct replica *r);   /* True if writes lack space (P29). */
 uint64_t replica_time_us(const struct node *n, const struct replica *r); /* The time for a new entry. */
 

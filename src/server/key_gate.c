@@ -77,7 +77,7 @@ static bool find_scope(struct admission *p, const struct kv_request *q)
     bool by_number = access_by_number(q);
     if (p->target.group.format < FORMAT_INODES)
         return !by_number || p->target.group.cluster_format < FORMAT_INODES || retry_later(p, RGKV_MOVING);
-    if (!p->line->path[0] || q->op == KV_TIME) {
+    if (!p->line->path[0] || q->op == KV_TIME || access_names_sessions(q)) {
         p->scope.numbers = true;
         return true;
     }
@@ -95,7 +95,7 @@ static bool is_in_shard(const struct admission *p, const struct kv_request *q)
     char room[ACCESS_NUMBER_BYTES];
     uint32_t shard =
         p->scope.dir ? kv_key_shard(access_number_key(p->scope.dir, room), p->target.group.nshards) : q->shard;
-    if (shard == q->shard)
+    if (shard == q->shard || q->op == KV_LOCK_LIST) /* Other shards list nothing. */
         return true;
     if (!(q->flags & KV_FOLLOWS_REDIRECTS))
         return refuse(p, RGKV_NOT_FOUND);
@@ -120,7 +120,7 @@ static bool reply_with_quota(const struct admission *p)
 static bool fits_quota(struct admission *p, const struct kv_request *q, char room[static ACCESS_NUMBER_BYTES])
 {
     const struct peek_group *g = &p->target.group;
-    if (!p->line->max_bytes || !g->serves || kv_request_check(q, g->nshards))
+    if (!p->line->max_bytes || kv_op_is_lock(q->op) || !g->serves || kv_request_check(q, g->nshards))
         return true; /* In the last two cases the node refuses the request. */
     p->target.dir = p->scope.dir ? access_number_key(p->scope.dir, room) : bytes_str(p->line->path);
     p->target.max_bytes = p->line->max_bytes;

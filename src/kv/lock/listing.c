@@ -1,9 +1,6 @@
 #include "kv/lock/listing.h"
 
-static bool has_range(enum lock_entry_kind kind)
-{
-    return kind != LOCK_ENTRY_OMITTED;
-}
+static bool has_range(enum lock_entry_kind kind) { return kind != LOCK_ENTRY_OMITTED; }
 
 void lock_entry_put(struct buf *out, const struct lock_entry *e)
 {
@@ -59,13 +56,13 @@ static void cursor_read(struct reader *r, struct lock_cursor *c)
     c->entry = read_le32(r);
 }
 
-bool lock_cursor_parse(uint32_t shard, struct bytes request, struct lock_cursor *ret_c)
+bool lock_list_request_parse(uint32_t shard, struct bytes in, struct lock_cursor *ret_c, struct bytes *ret_within_key)
 {
-    struct reader r = reader_of(request);
-    *ret_c = (struct lock_cursor){.shard = shard};
-    if (request.len)
-        cursor_read(&r, ret_c);
-    return r.ok && r.rest.len == 0;
+    struct reader r = reader_of(in);
+    ret_c->shard = shard;
+    cursor_read(&r, ret_c);
+    *ret_within_key = r.rest;
+    return r.ok && r.rest.len <= KEY_BYTES_MAX;
 }
 
 void lock_page_put(struct buf *out, const struct lock_page *page)

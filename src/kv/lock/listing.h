@@ -3,7 +3,8 @@
  *
  * A page begins at the request's `shard`, and goes on with the higher shards that the group serves.
  *
- *     request    empty, or the cursor in that shard: le64 token, le32 entry
+ *     request    le64 token, le32 entry: the cursor in that shard. With `within`, the key that the paths show for
+ *                that directory follows; the node adds both for a confined mount (auth/access.h)
  *     reply      le32 count, le32 for each shard that ends in this page; u8 more, then le32 shard and the cursor at
  *                which the next page begins; then the entries */
 #ifndef RGKV_KV_LOCK_LISTING_H
@@ -24,8 +25,7 @@ struct lock_entry {
     uint32_t shard;
     uint64_t client;
     struct bytes host; /* Borrowed. */
-    /* Borrowed. The file's key, without a leading slash; with `within` it is relative to that directory. Empty: the
-     * file has no name any more. */
+    /* Borrowed. The file's key. Empty: the file has no name any more. */
     struct bytes path;
     uint64_t ino;
     struct lock_range range;
@@ -40,7 +40,9 @@ struct lock_cursor { /* The first entry of a page. Sessions are listed in the or
     uint64_t token;
     uint32_t entry;
 };
-MUST_USE bool lock_cursor_parse(uint32_t shard, struct bytes request, struct lock_cursor *ret_c);
+#define LOCK_CURSOR_BYTES 12u
+MUST_USE bool lock_list_request_parse(uint32_t shard, struct bytes in, struct lock_cursor *ret_c,
+                                      struct bytes *ret_within_key);
 
 struct lock_page {
     struct bytes shards; /* Borrowed. le32 for each shard that ends in this page. */

@@ -1,0 +1,82 @@
+/* What a leader knows about the lock sessions of the shards that it serves (kv/lock/protocol.h). Nothing here is
+ * logged: a lease begins when the leader first sees its session, and goes with the session, the shard or the
+ * leadership. So silence counts from the election or the shard's activation at the earliest.
+ *
+ * Silence is measured on the *lease clock*, which leaves out stalls of the node. A node that was frozen could not
+ * confirm renewals, and its mounts need time to connect again. */
+#ifndef RGKV_NODE_LEASES_H
+#define RGKV_NODE_LEASES_H
+
+#include "kv/lock/state.h"
+#include "node/node.h"
+
+#define LEASE_STALL_US 1000000u /* A longer pause between two ticks counts as this long. */
+#define EXPIRIES_MAX 256u       /* Proposed and not applied. */
+
+struct lease_report { /* From the last confirmed renewal. */
+    bool known;       /* False: this leader has confirmed none. */
+    uint64_t received_us;
+    uint32_t n_held, n_waiting;
+    uint32_t n_omitted; /* Held locks that are not in `locks`. */
+    struct buf locks;   /* For lock_report_read. */
+};
+
+struct lease {
+    uint64_t token, client;
+    uint64_t heard_us; /* Start of the silence, on the lease clock. */
+    bool ending;       /* The session was ending at the last update. */
+    struct lease_report report;
+};
+
+struct shard_leases {
+    struct lease *leases; /* Sorted by token. */
+    unsigned n, cap;
+    bool stale; /* The shard is in `stale_shards`. */
+};
+
+struct proposed_expiry {
+    uint32_t shard;
+    uint64_t token, index;
+};
+
+struct leases {
+    struct shard_leases *shards; /* NULL until the leader sees a session. */
+    uint32_t nshards;
+    uint32_t *stale_shards; /* Their sessions may have changed since the last update. */
+    unsigned n_stale;
+    uint64_t n_leases;
+    uint64_t n_held, n_waiting, report_bytes; /* Sums over the reports. */
+    uint64_t clock_us, clock_read_us;         /* The lease clock, and the node's time when it had that value. */
+    uint64_t due_us;                          /* No lease expires before this time on the lease clock. */
+    uint64_t endings;                         /* Grows when a session is first seen to be ending. */
+    struct proposed_expiry expiries[EXPIRIES_MAX];
+    unsigned n_expiries;
+};
+
+const struct lease *leases_find(const struct leases *l, uint32_t shard, uint64_t token); /* Or NULL. */
+
+void leases_begin(struct node *n, struct replica *r); /* After an election, when leases_release() has run. */
+void leases_release(struct leases *l);                /* Leaves it empty and usable. */
+void leases_applied(struct node *n, struct replica *r, const struct kv_command *c); /* After each command. */
+void leases_update(struct node *n, struct replica *r); /* After a run of commands, and at each tick. */
+uint64_t leases_deadline_us(const struct leases *l);   /* The next tick that the lease clock needs. */
+
+/* Ends the silence of a live session, and keeps its reports. These must be valid. */
+void leases_confirm(struct node *n, struct replica *r, const struct lock_renewal *renewal);
+
+/* The time on the lease clock at which the session expires. UINT64_MAX: it is ending, or about to. */
+uint64_t leases_expiry_us(const struct replica *r, const struct lock_session *s);
+void leases_find_due(struct node *n, struct replica *r); /* Makes `due_us` exact. It visits all sessions. */
+/* Proposes KV_LOCK_EXPIRE. BUSY: too many are in flight. Other errors are those of replica_propose(). */
+MUST_USE enum rgkv_err leases_expire(struct node *n, struct replica *r, const struct lock_session *s);
+bool leases_is_expiring(const struct replica *r, const struct lock_session *s); /* That entry is not applied yet. */
+
+/* Proposes a KV_LOCK_EXPIRE or KV_LOCK_BARRED for the session, and gives the index of the entry. */
+MUST_USE enum rgkv_err leases_propose(struct node *n, struct replica *r, enum kv_op op, const struct lock_session *s,
+                                      uint64_t *ret_index);
+
+/* The next session of all served shards; NULL gives the first, and comes after the last. `*position` begins at 0. */
+const struct lock_session *leases_next_session(const struct replica *r, const struct lock_session *s,
+                                               unsigned *position);
+
+#endif

@@ -1,0 +1,43 @@
+#include "node/remote.h"
+
+#include "node/internal.h"
+
+#define RETRY_MAX_US 200000u
+#define HINTS_FOLLOWED_AT_ONCE 3u
+
+uint64_t remote_holder(const struct node *n, uint32_t shard)
+{
+    return n->view.version && shard < n->view.nshards ? n->view.shards[shard].holder : 0;
+}
+
+void remote_retry(const struct node *n, struct remote_call *c, const char *hint)
+{
+    uint64_t delay_us = MIN(REMOTE_RETRY_MIN_US << MIN(c->refusals, 10u), RETRY_MAX_US);
+    bool known = hint[0] && strcmp(hint, c->addr) != 0;
+    c->waiting = false;
+    c->refusals++;
+    c->deadline_us = n->now_us + (known && c->refusals <= HINTS_FOLLOWED_AT_ONCE ? 0 : delay_us);
+    if (known) {
+        memcpy(c->addr, hint, strlen(hint) + 1);
+        return;
+    }
+    c->addr[0] = 0;
+    c->member++;
+}
+
+const char *remote_attempt(const struct node *n, struct remote_call *c, uint32_t shard, uint64_t timeout_us,
+                           uint64_t *ret_gid)
+{
+    if (n->now_us < c->deadline_us)
+        return NULL;
+    if (c->waiting)
+        remote_retry(n, c, "");
+    c->deadline_us = n->now_us + timeout_us;
+    const struct ctrl_group *g = ctrl_view_group(&n->view, remote_holder(n, shard));
+    if (!g || !g->n)
+        return NULL;
+    const char *addr = c->addr[0] ? c->addr : g->members[c->member % g->n].addr;
+    *ret_gid = g->gid;
+    c->waiting = addr[0] != 0;
+    return c->waiting ? addr : NULL;
+}
