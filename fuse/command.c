@@ -6,15 +6,20 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "fuse/control/lock_text.h"
+#include "fuse/guard/lock_command.h"
 #include "fuse/json.h"
+#include "fuse/lock_json.h"
 
 const char command_usage[] =
     "\nCommands for a mounted cluster; without MOUNTPOINT for the only mount:\n\n"
-    "  rgkvfs status | health | nodes | shards | moves | settled | help  [--json] [MOUNTPOINT]\n"
+    "  rgkvfs status | health | nodes | shards | moves | locks | settled | help  [--json] [MOUNTPOINT]\n"
     "  rgkvfs join | leave | move  WORD... [MOUNTPOINT]\n"
     "  rgkvfs umount [MOUNTPOINT]\n\n"
     "They read or write the files of MOUNTPOINT/.ctrl. Exit status: 0 success, 1 refused or degraded,\n"
-    "2 the cluster does not answer, 3 wrong usage or no mount.\n";
+    "2 the cluster does not answer, 3 wrong usage or no mount.\n\n"
+    "  rgkvfs lock [-n] [-w SECONDS] FILE -- COMMAND...\n\n"
+    "runs COMMAND on one machine at a time: see rgkvfs lock --help.\n";
 
 static const struct verb {
     const char *name;
@@ -22,7 +27,8 @@ static const struct verb {
 } verbs[] = {
     {"status", false, true}, {"health", false, true},   {"nodes", false, true},   {"shards", false, true},
     {"moves", false, true},  {"settled", false, false}, {"help", false, false},   {"join", true, false},
-    {"leave", true, false},  {"move", true, false},     {"umount", false, false},
+    {"leave", true, false},  {"move", true, false},     {"umount", false, false}, {"locks", false, true},
+    {"lock", false, false},
 };
 
 static const struct verb *verb_of(const char *word)
@@ -42,6 +48,11 @@ void command_meant(int argc, char *const *argv, struct buf *out)
         }
 }
 
+static bool is_mount_option(const char *word)
+{
+    return !strncmp(word, "-o", 2) || !strncmp(word, "-f", 2) || !strncmp(word, "-d", 2);
+}
+
 bool command_is(int argc, char *const *argv)
 {
     struct stat st;
@@ -49,7 +60,7 @@ bool command_is(int argc, char *const *argv)
     bool helper = !strncmp(slash ? slash + 1 : argv[0], "mount.", 6);
     if (helper || argc < 2 || !verb_of(argv[1]))
         return false;
-    return argc > 2 || stat(argv[1], &st) || !S_ISDIR(st.st_mode);
+    return (argc > 2 && !is_mount_option(argv[2])) || stat(argv[1], &st) || !S_ISDIR(st.st_mode);
 }
 
 /* ---- the mount ---- */
@@ -174,11 +185,28 @@ static int code_of_health(const struct buf *text)
                                                       : COMMAND_DOWN;
 }
 
+/* JSON has no place for the notes, so they go to the standard error. */
+static int code_of_locks(struct bytes text, bool json)
+{
+    int code = COMMAND_OK;
+    for (struct bytes line; (line = bytes_take_word(&text, "\n")).len;) {
+        if (bytes_starts(line, bytes_str(LOCK_TEXT_INCOMPLETE)))
+            code = COMMAND_DOWN;
+        if (json && line.data[0] == '#')
+            fprintf(stderr, "rgkvfs:%.*s\n", (int)line.len - 1, (const char *)line.data + 1);
+    }
+    return code;
+}
+
 static int show(const char *mount, const struct verb *v, bool json)
 {
     struct buf text = {0}, out = {0}, nodes = {0}, moves = {0};
-    bool status = !strcmp(v->name, "status");
+    bool status = !strcmp(v->name, "status"), locks = !strcmp(v->name, "locks");
     int code = read_file(mount, json && status ? "health" : v->name, &text) ? COMMAND_OK : COMMAND_DOWN;
+    if (locks && code && errno == EACCES)
+        code = COMMAND_REFUSED;
+    if (locks && !code)
+        code = code_of_locks(buf_bytes(&text), json);
     if (!code && !strcmp(v->name, "health"))
         code = code_of_health(&text);
     if (!code && json && status && (!read_file(mount, "nodes", &nodes) || !read_file(mount, "moves", &moves)))
@@ -189,6 +217,8 @@ static int show(const char *mount, const struct verb *v, bool json)
         json_status(buf_bytes(&text), buf_bytes(&nodes), buf_bytes(&moves), &out);
     else if (!strcmp(v->name, "health"))
         json_health(buf_bytes(&text), &out);
+    else if (locks)
+        lock_json(buf_bytes(&text), &out);
     else
         json_rows(v->name, buf_bytes(&text), &out);
     fwrite(out.data, 1, out.len, stdout);
@@ -210,6 +240,8 @@ int command_run(int argc, char *const *argv)
 {
     const struct verb *v = verb_of(argv[1]);
     ASSERT(v);
+    if (!strcmp(v->name, "lock"))
+        return lock_command_run(argc - 1, argv + 1);
     char mount[4096];
     int first = 2, n = argc - 2;
     bool json = n && !strcmp(argv[first], "--json");

@@ -1,4 +1,5 @@
-/* rgkvfs status, join, …: the control files as commands. Each reads or writes one file below .ctrl. */
+/* rgkvfs status, join, …: the control files as commands. Each reads or writes one file below .ctrl;
+ * only `rgkvfs lock` is different (guard/lock_command.h). */
 #ifndef RGKV_FUSE_COMMAND_H
 #define RGKV_FUSE_COMMAND_H
 
@@ -7,7 +8,8 @@
 /* The exit codes: success; refused or degraded; the cluster does not answer; wrong usage or no mount. */
 enum { COMMAND_OK, COMMAND_REFUSED, COMMAND_DOWN, COMMAND_WRONG };
 
-/* True if the command line is a command. `rgkvfs status` alone is a mount if a directory has that name. */
+/* True if the command line is a command. `rgkvfs status`, alone or before -o, -f or -d, is a mount if a directory has
+ * that name. */
 bool command_is(int argc, char *const *argv);
 int command_run(int argc, char *const *argv);
 /* Appends a hint if a command was typed as an option, like --status. */

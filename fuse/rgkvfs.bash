@@ -6,6 +6,8 @@ _rgkvfs_options() {
     last=${list##*,}
     if [[ $last == commit=* ]]; then
         mapfile -t COMPREPLY < <(compgen -W "write auto" -- "${last#*=}")
+    elif [[ $last == locks=* ]]; then
+        mapfile -t COMPREPLY < <(compgen -W "local cluster" -- "${last#*=}")
     elif [[ $last == data=* || $last == key=* ]]; then
         mapfile -t COMPREPLY < <(compgen -f -- "${last#*=}")
     elif [[ $last != *=* ]]; then
@@ -16,11 +18,13 @@ _rgkvfs_options() {
 }
 
 _rgkvfs() {
-    local cur=${COMP_WORDS[COMP_CWORD]} before=${COMP_LINE:0:${COMP_POINT:-0}} verbs='status health nodes shards moves settled help join leave move umount'
+    local cur=${COMP_WORDS[COMP_CWORD]} before=${COMP_LINE:0:${COMP_POINT:-0}} verbs='status health nodes shards moves locks lock settled help join leave move umount'
     COMPREPLY=()
     [ -n "$before" ] || before=${COMP_WORDS[*]}
     [ "$cur" != = ] || cur=
-    if [[ ${before% *} == *" -o" ]]; then
+    if [ "${COMP_WORDS[1]}" = lock ] && [ "$COMP_CWORD" -gt 1 ]; then
+        mapfile -t COMPREPLY < <(compgen -f -- "$cur")
+    elif [[ ${before% *} == *" -o" ]]; then
         _rgkvfs_options "$cur" "${before##* }"
     elif [[ $cur == -* ]]; then
         mapfile -t COMPREPLY < <(compgen -W "-o -f -d --help --version --json" -- "$cur")

@@ -40,9 +40,10 @@ fuse/inode base kv fuse/caller fuse/inode
 fuse/call base kv fuse/mount.h fuse/caller fuse/inode fuse/call
 fuse/open base kv fuse/mount.h fuse/caller fuse/inode fuse/call fuse/open
 fuse/lock base kv kv/lock loop fuse/caller fuse/inode fuse/call fuse/open fuse/lock
-fuse/control base kv ctrl ctrl/text auth fuse/mount.h fuse/caller fuse/inode fuse/call fuse/control
+fuse/control base kv kv/lock ctrl ctrl/text auth fuse/mount.h fuse/caller fuse/inode fuse/call fuse/control
 fuse/ops base kv auth fuse/mount.h fuse/caller fuse/inode fuse/call fuse/open fuse/lock fuse/control fuse/ops
-fuse base kv client/lock ctrl/text loop auth net fuse fuse/caller fuse/inode fuse/call fuse/open fuse/lock fuse/control fuse/ops
+fuse/guard base kv/lock fuse/lock/state.h fuse/guard
+fuse base kv client/lock ctrl/text loop auth net fuse fuse/caller fuse/inode fuse/call fuse/open fuse/lock fuse/control fuse/ops fuse/guard
 TABLE
 
 only() { # header, folders

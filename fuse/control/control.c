@@ -61,7 +61,7 @@ static bool size_is_elsewhere(const struct mount *m, uint64_t id)
     struct client_stats s;
     client_stats(net_client_engine(m->client), &s);
     struct buf text = {0};
-    bool here = r->local || r->directory || control_local_text(m, r->kind, &text);
+    bool here = r->local || r->directory || r->kind == CONTROL_LOCKS || control_local_text(m, r->kind, &text);
     buf_release(&text);
     return !here && r->mode & 0400 && s.controller_reached;
 }

@@ -4,7 +4,7 @@
  *   control_file.c   open, read, write, release    control_text.c   texts that this mount knows by itself
  *   control_write.c  what is written, understood    control_metrics.c  this mount's part of metrics
  *   control_help.c   what the tree says of itself
- *   control_keys.c   the files keys and invite */
+ *   control_keys.c   the files keys and invite       control_locks.c  the file locks */
 #ifndef RGKV_FUSE_CONTROL_H
 #define RGKV_FUSE_CONTROL_H
 
@@ -58,5 +58,9 @@ MUST_USE enum rgkv_err control_obey(struct mount *m, enum control_kind kind, str
 /* control_keys.c */
 void control_keys_read(struct mount *m, fuse_req_t req, uint64_t id, size_t size, off_t off);
 void control_keys_write(struct mount *m, fuse_req_t req, uint64_t id, struct bytes text);
+
+/* control_locks.c. `text` is the open file's copy of the list: a read at offset 0 replaces it. */
+void control_locks_read(struct mount *m, fuse_req_t req, struct buf *text, size_t size, off_t off);
+void control_locks_write(struct mount *m, fuse_req_t req, struct bytes text);
 
 #endif

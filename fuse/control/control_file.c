@@ -254,6 +254,10 @@ void control_read(fuse_req_t req, size_t size, off_t off, struct fuse_file_info 
         control_keys_read(f->m, req, f->id, size, off);
         return;
     }
+    if (kind_of(f) == CONTROL_LOCKS) {
+        control_locks_read(f->m, req, &f->text, size, off);
+        return;
+    }
     struct file_call *c = begin(req, "ctrl-read", f);
     c->size = size;
     if (f->events) {
@@ -375,6 +379,10 @@ void control_write(fuse_req_t req, fuse_ino_t ino, struct bytes text, struct fus
     struct control_file *f = file_of(fi);
     if (kind_of(f) == CONTROL_KEYS || kind_of(f) == CONTROL_INVITE) {
         control_keys_write(f->m, req, f->id, text);
+        return;
+    }
+    if (kind_of(f) == CONTROL_LOCKS) {
+        control_locks_write(f->m, req, text);
         return;
     }
     struct file_call *c = begin(req, "ctrl-write", f);

@@ -33,6 +33,8 @@ static const struct help {
      "lets another machine mount that directory: then read the key file here, and copy it to /etc/rgkvfs/key there. "
      "Also `read`, `admin`"},
     {CONTROL_KEYS, "remove web", "removes the key with that name; `renew` replaces the key of the cluster"},
+    {CONTROL_LOCKS, NULL, "the locks of all mounts: path, range, host, pid, age and mount"},
+    {CONTROL_LOCKS, "end MOUNT", "takes all locks away from that mount or host"},
     {CONTROL_EVENTS, NULL, "changes from now on, a line each"},
     {CONTROL_METRICS, NULL, "metrics for Prometheus"},
     {CONTROL_VERSION, NULL, "the release of this mount"},
@@ -66,8 +68,10 @@ void control_print_help(const struct mount *m, struct buf *out)
 bool control_print_syntax(const struct mount *m, enum control_kind kind, struct buf *out)
 {
     const struct control_row *r = control_row(control_id(kind, 0));
+    if (r->parent != CONTROL_TOP || kind == CONTROL_QUERY || kind == CONTROL_LOCKS)
+        return false;
     for (size_t i = 0; i < ARRAY_LEN(helps); i++)
-        if (helps[i].kind == kind && helps[i].write && r->parent == CONTROL_TOP && kind != CONTROL_QUERY) {
+        if (helps[i].kind == kind && helps[i].write) {
             buf_printf(out, "# %s:\n", helps[i].says);
             print_example(m, &helps[i], out);
             buf_printf(out, "# If that is refused, the last line of %s/.ctrl/error says why.\n",

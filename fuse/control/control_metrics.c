@@ -22,6 +22,18 @@ static unsigned calls_waiting(const struct mount *m)
     return n;
 }
 
+static void put_locks(const struct mount *m, struct buf *out)
+{
+    struct locker_stats s;
+    locker_stats(m->locker, &s);
+    put_gauge(out, "locks_held", "Locks that programs hold, lost ones included.", s.held);
+    put_gauge(out, "locks_waiting", "Lock calls that wait.", s.waiting);
+    put_gauge(out, "locks_lost", "Lost locks that their programs have not released yet.", s.lost);
+    put_counter(out, "lock_losses_total", "Locks that were lost.", s.losses);
+    put_counter(out, "lock_requests_total", "Requests to the cluster that take or return locks.", s.updates);
+    put_counter(out, "lock_renewals_total", "Requests to the cluster that renew a lease.", s.renewals);
+}
+
 void control_print_metrics(const struct mount *m, bool reached, struct buf *out)
 {
     struct client_stats c;
@@ -39,5 +51,6 @@ void control_print_metrics(const struct mount *m, bool reached, struct buf *out)
     put_counter(out, "requests_unknown_total", "Requests whose outcome is unknown.", c.unknown);
     put_counter(out, "retries_total", "Copies of requests sent again.", c.retries);
     put_gauge(out, "requests_waiting", "Requests that are under way.", c.inflight);
+    put_locks(m, out);
     opstats_print(&m->opstats, out);
 }

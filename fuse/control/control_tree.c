@@ -34,6 +34,7 @@ static const struct control_row rows[] = {
     {CONTROL_METRICS,        CONTROL_TOP,     "metrics",  false, 0444, false},
     {CONTROL_KEYS,           CONTROL_TOP,     "keys",     false, 0600, false},
     {CONTROL_INVITE,         CONTROL_TOP,     "invite",   false, 0600, false},
+    {CONTROL_LOCKS,          CONTROL_TOP,     "locks",    false, 0600, false},
     {CONTROL_EVENTS,         CONTROL_TOP,     "events",   false, 0444, true},
     {CONTROL_ERROR,          CONTROL_TOP,     "error",    false, 0644, true},
     {CONTROL_HELP,           CONTROL_TOP,     "help",     false, 0444, true},

@@ -50,3 +50,11 @@ groups:
         annotations:
           summary: The disk of {{ $labels.node }} was set back to an older copy
           description: A new member should have taken the place of its member of group {{ $labels.group }} by now. `cat .ctrl/status` says what it waits for.
+      - alert: RgkvfsLockLost
+        expr: rgkv_mount_locks_lost > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: A program still holds a lock that its mount has lost
+          description: Changes in that top-level directory fail there until the program ends. `cat .ctrl/error` on the mount names it.

@@ -1,0 +1,31 @@
+/* The guard is the parent of a command that runs under a lock, and ends it with all descendants at the deadlines
+ * (deadline.h). It calls no file system but /proc and prints nothing, so a frozen mount cannot delay it. */
+#ifndef RGKV_FUSE_GUARD_GUARD_H
+#define RGKV_FUSE_GUARD_GUARD_H
+
+#include <signal.h>
+
+#include "fuse/guard/deadline.h"
+
+struct guard_options {
+    char *const *command;
+    sigset_t command_mask;            /* The command starts with this signal mask … */
+    struct sigaction command_sigchld; /* … and this action. */
+    uint64_t confirmed_us;            /* Of the lease, so far. */
+    int leases;                       /* The poller's pipe. */
+    /* A SOCK_SEQPACKET socket. The parent sends an int for each signal that the command is to get. The guard sends a
+     * report when it starts to end the command, and one before it exits. */
+    int parent;
+};
+
+struct guard_report {
+    enum stop_cause cause;
+    bool finished;   /* No descendant is left. */
+    int wait_status; /* Of the command, if it is finished. */
+    int error;       /* The errno if the command could not be started. */
+};
+
+/* Call it in a new child, with all signals blocked. */
+_Noreturn void guard_run(const struct guard_options *o);
+
+#endif

@@ -1,0 +1,32 @@
+/* Queries the mount for the lease behind the lock on an open file. */
+#ifndef RGKV_FUSE_GUARD_LEASE_H
+#define RGKV_FUSE_GUARD_LEASE_H
+
+#include <sys/types.h>
+
+#include "base/base.h"
+
+enum lease_state {
+    LEASE_HELD,
+    LEASE_UNLOCKED,
+    LEASE_LOST,
+    LEASE_LOCAL_FILE,   /* The file was removed, or locked before the upgrade of the cluster. */
+    LEASE_LOCAL_OPTION, /* -o locks=local */
+    LEASE_LOCAL_FORMAT, /* The cluster does not have FORMAT_LOCKS yet. */
+    LEASE_UNSUPPORTED,  /* The file system is an older rgkvfs, or another one. */
+    LEASE_NO_MOUNT,     /* The mount has ended. */
+    LEASE_UNKNOWN,      /* The query failed for another reason. */
+};
+
+struct lease {
+    enum lease_state state;
+    uint64_t confirmed_us; /* LEASE_HELD: the mount sent a confirmed renewal at this lease_clock_us(), or later. */
+};
+
+uint64_t lease_clock_us(void);    /* CLOCK_BOOTTIME */
+struct lease lease_query(int fd); /* It blocks while the mount is frozen, and even SIGKILL may not end that. */
+/* Starts a child that writes a struct lease to a pipe ten times a second, until it is killed or the caller exits.
+ * Returns its pid and the end to read; or -1 and errno. */
+pid_t lease_start_poller(int fd, int *ret_pipe);
+
+#endif

@@ -1,0 +1,109 @@
+/* The pure parts of `rgkvfs lock` and `rgkvfs locks`. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "fuse/control/lock_text.h"
+#include "fuse/guard/deadline.h"
+#include "fuse/lock_json.h"
+
+#define S UINT64_C(1000000)
+
+static struct lease held(uint64_t confirmed_us) { return (struct lease){LEASE_HELD, confirmed_us}; }
+
+static void deadlines_count_from_the_confirmation_and_not_from_its_report(void **state)
+{
+    struct deadlines d = deadlines_of(10 * S);
+    deadlines_lease(&d, held(11 * S), 13 * S);
+    deadlines_lease(&d, held(10 * S), 14 * S);
+    deadlines_lease(&d, (struct lease){.state = LEASE_UNKNOWN}, 14 * S);
+    deadlines_tick(&d, 15 * S - 1);
+    assert_int_equal(d.cause, STOP_NONE);
+    assert_int_equal(d.term_us, 15 * S);
+    assert_int_equal(d.kill_us, 19 * S);
+}
+
+static void a_confirmation_after_sigterm_does_not_delay_sigkill(void **state)
+{
+    struct deadlines d = deadlines_of(10 * S);
+    deadlines_tick(&d, 14 * S);
+    deadlines_lease(&d, held(15 * S), 15 * S);
+    assert_int_equal(d.cause, STOP_UNCONFIRMED);
+    assert_int_equal(d.kill_us, 18 * S);
+    deadlines_lease(&d, (struct lease){.state = LEASE_LOST}, 16 * S);
+    assert_int_equal(d.kill_us, 16 * S);
+}
+
+static void leftover_processes_do_not_outlive_the_lease_or_change_the_status(void **state)
+{
+    struct deadlines d = deadlines_of(10 * S);
+    deadlines_command_exited(&d, 14 * S - 1);
+    deadlines_tick(&d, 15 * S);
+    assert_int_equal(d.cause, STOP_NONE);
+    assert_int_equal(d.kill_us, 18 * S);
+}
+
+static void assert_text(struct buf *text, const char *wanted)
+{
+    assert_string_equal(buf_string(text), wanted);
+    buf_release(text);
+}
+
+static void entries_without_a_report_or_a_path_are_listed(void **state)
+{
+    struct buf entries = {0}, text = {0}, json = {0};
+    struct lock_entry e = {.kind = LOCK_ENTRY_OMITTED, .client = 10, .host = bytes_str("4 \x9b"), .n_omitted = 3};
+    e.range = lock_everything(LOCK_SHARED);
+    lock_entry_put(&entries, &e);
+    e.kind = LOCK_ENTRY_HOLDINGS;
+    e.ino = 7;
+    lock_entry_put(&entries, &e);
+    lock_text_print(buf_bytes(&entries), &text);
+    lock_json(buf_bytes(&text), &json);
+    assert_text(&text, "(removed) range=all type=shared state=unreported host=4\\x20\\x9b pid=- age_s=- "
+                       "mount=000000000000000a ino=7\n"
+                       "# omitted: 3 more locks of mount 000000000000000a on host 4\\x20\\x9b\n");
+    assert_text(&json, "[\n  {\"path\": null, \"range\": \"all\", \"type\": \"shared\", \"state\": \"unreported\", "
+                       "\"host\": \"4 \\udc9b\", \"pid\": null, \"age_s\": null, \"mount\": \"000000000000000a\", "
+                       "\"ino\": \"7\"}]\n");
+    buf_release(&entries);
+}
+
+static void json_decodes_only_valid_utf8(void **state)
+{
+    struct buf json = {0};
+    lock_json(bytes_str("/\\xe2\\x82\\xac\\xf0\\x9f\\x94\\x92,\\xc0\\xaf,\\xed\\xa0\\x80,\\xe2\\x82\n"), &json);
+    assert_text(&json,
+                "[\n  {\"path\": \"/\\u20ac\\ud83d\\udd12,\\udcc0\\udcaf,\\udced\\udca0\\udc80,\\udce2\\udc82\"}]\n");
+}
+
+static void a_directory_does_not_show_the_locks_of_a_longer_name(void **state)
+{
+    struct buf entries = {0};
+    struct lock_entry e = {.range = lock_everything(LOCK_SHARED)};
+    for (const char *const *path = (const char *[]){"apple/f", "app", "", "app/f", NULL}; *path; path++) {
+        e.path = bytes_str(*path);
+        lock_entry_put(&entries, &e);
+    }
+    lock_text_keep_below(&entries, bytes_str("app"));
+    struct reader r = reader_of(buf_bytes(&entries));
+    assert_true(lock_entry_next(&r, &e) && bytes_eq(e.path, bytes_str("f")));
+    assert_false(lock_entry_next(&r, &e));
+    buf_release(&entries);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(deadlines_count_from_the_confirmation_and_not_from_its_report),
+        cmocka_unit_test(a_confirmation_after_sigterm_does_not_delay_sigkill),
+        cmocka_unit_test(leftover_processes_do_not_outlive_the_lease_or_change_the_status),
+        cmocka_unit_test(entries_without_a_report_or_a_path_are_listed),
+        cmocka_unit_test(json_decodes_only_valid_utf8),
+        cmocka_unit_test(a_directory_does_not_show_the_locks_of_a_longer_name),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
