@@ -87,7 +87,8 @@ bool location_path(struct op *o, uint64_t ino, struct buf *out)
         at.key = first_name(o, ino, room->key);
     if (!at.key.len || !confine_allows(o, at.key))
         return false;
-    while (at.key.len) {
+    struct bytes base = o->q->within ? dentry_of_ino(o, o->q->within, o->k->rooms[1].key) : BYTES_EMPTY;
+    while (at.key.len && !bytes_eq(at.key, base)) {
         const uint8_t *slash = memrchr(at.key.data, '/', at.key.len);
         struct bytes name = bytes_from(at.key, slash ? (size_t)(slash + 1 - at.key.data) : 0);
         if (name.len >= start)
@@ -98,6 +99,7 @@ bool location_path(struct op *o, uint64_t ino, struct buf *out)
         dentry_find_parent(o, &at, room);
         at.key = at.parent;
     }
-    buf_put(out, bytes_of(path + start + 1, sizeof(path) - start - 1));
+    if (start < sizeof(path))
+        buf_put(out, bytes_of(path + start + 1, sizeof(path) - start - 1));
     return true;
 }

@@ -135,7 +135,7 @@ uint64_t location_top(struct op *o, const struct meta *file);
 /* Gives the file and that directory index rows, so that both are found by number. */
 void location_index(struct op *o, struct meta *file);
 bool location_concerns(const struct op *o, uint64_t dir); /* A key or the file of the request is in it, or is it. */
-/* Appends the path. False: the file is gone, outside the request's `within`, or too deep for a key. */
+/* Appends the path from the request's `within`. False: the file is gone, outside it, or too deep for a key. */
 bool location_path(struct op *o, uint64_t ino, struct buf *out);
 
 /* ---- fencing.c ---- */

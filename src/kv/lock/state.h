@@ -47,9 +47,9 @@ struct lock_claim {
 /* The session's claim with the lowest inode number above `ino`, or NULL. 0 gives the first. */
 const struct lock_claim *kv_lock_claim_after(const struct lock_session *s, uint64_t ino);
 
-/* Appends the key of a claimed file, between runs. NOT_FOUND: the file is gone, too deep for a key, or outside the directory `within`
- * (0: no limit). PENDING: the rows that were added to `cold` are needed first, as for kv_read_now; with a NULL `cold`
- * the call waits for the disk. Any other error is the disk's. */
+/* Appends the path of a claimed file below the directory `within` (0: the root), between runs. NOT_FOUND: the file is
+ * gone, outside that directory, or too deep for a key. PENDING: the rows that were added to `cold` are needed first, as
+ * for kv_read_now; with a NULL `cold` the call waits for the disk. Any other error is the disk's. */
 MUST_USE enum rgkv_err kv_lock_path(struct kv *k, uint32_t shard, uint64_t ino, uint64_t within, struct buf *out,
                                     struct buf *cold);
 
