@@ -178,7 +178,7 @@ static void serve_list(struct locks_call *c)
 {
     struct buf *text = c->read.text;
     buf_clear(text);
-    lock_text_print(buf_bytes(&c->scan.entries), text);
+    lock_text_print(buf_bytes(&c->scan.entries), c->call.m->nshards, text);
     for (unsigned i = 0; i < c->n_silent; i++)
         buf_printf(text, LOCK_TEXT_INCOMPLETE "group %" PRIu64 " does not answer\n", c->silent[i]);
     if (call_format(&c->call) < FORMAT_LOCKS)

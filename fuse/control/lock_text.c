@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "ctrl/text/text.h"
+#include "kv/kv.h"
 
 #define PADDED_BYTES_MAX 48u /* One long path must not widen all lines. */
 #define ID "%016" PRIx64
@@ -130,7 +131,7 @@ static void put_omitted(const struct lock_entry *e, struct buf *out)
     buf_put_u8(out, '\n');
 }
 
-void lock_text_print(struct bytes entries, struct buf *out)
+void lock_text_print(struct bytes entries, uint32_t nshards, struct buf *out)
 {
     struct lock_entry *rows = NULL, e;
     struct buf notes = {0};
@@ -140,6 +141,7 @@ void lock_text_print(struct bytes entries, struct buf *out)
             put_omitted(&e, &notes);
         } else {
             ARRAY_RESERVE_ONE(rows, n, cap);
+            e.ino = kv_ino_shown(e.ino, nshards);
             rows[n++] = e;
         }
     if (n)

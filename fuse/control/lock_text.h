@@ -8,7 +8,7 @@
 #define LOCK_TEXT_INCOMPLETE "# incomplete: "
 
 /* `entries` are those of a struct lock_scan. It appends a line for each, sorted and in columns. */
-void lock_text_print(struct bytes entries, struct buf *out);
+void lock_text_print(struct bytes entries, uint32_t nshards, struct buf *out);
 /* Drops the locks outside a directory, and makes the other paths relative to it. */
 void lock_text_keep_below(struct buf *entries, struct bytes dir);
 

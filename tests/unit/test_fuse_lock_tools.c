@@ -59,16 +59,16 @@ static void entries_without_a_report_or_a_path_are_listed(void **state)
     e.range = lock_everything(LOCK_SHARED);
     lock_entry_put(&entries, &e);
     e.kind = LOCK_ENTRY_HOLDINGS;
-    e.ino = 7;
+    e.ino = 1ull << 52; /* An old file shows its stored number. */
     lock_entry_put(&entries, &e);
-    lock_text_print(buf_bytes(&entries), &text);
+    lock_text_print(buf_bytes(&entries), 16, &text);
     lock_json(buf_bytes(&text), &json);
     assert_text(&text, "(removed) range=all type=shared state=unreported host=4\\x20\\x9b pid=- age_s=- "
-                       "mount=000000000000000a ino=7\n"
+                       "mount=000000000000000a ino=4503599627370496\n"
                        "# omitted: 3 more locks of mount 000000000000000a on host 4\\x20\\x9b\n");
     assert_text(&json, "[\n  {\"path\": null, \"range\": \"all\", \"type\": \"shared\", \"state\": \"unreported\", "
                        "\"host\": \"4 \\udc9b\", \"pid\": null, \"age_s\": null, \"mount\": \"000000000000000a\", "
-                       "\"ino\": \"7\"}]\n");
+                       "\"ino\": \"4503599627370496\"}]\n");
     buf_release(&entries);
 }
 
