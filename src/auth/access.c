@@ -335,6 +335,14 @@ static bool closes_own_session(const struct access_scope *s, const struct kv_req
     return lock_target_parse(q->data, &target) && target.client == s->client;
 }
 
+static bool is_valid_listing(const struct kv_request *q)
+{
+    struct lock_list_request listing;
+    return lock_list_request_parse(q->shard, q->data, &listing);
+}
+
+static bool writes_everywhere(const struct access_line *l) { return l->right == ACCESS_WRITE && !l->path[0]; }
+
 static bool allows_kv(const struct access_line *l, const struct access_scope *s, const struct kv_request *q)
 {
     bool own = q->client == s->client, writes = own && l->right == ACCESS_WRITE;
@@ -379,11 +387,11 @@ static bool allows_kv(const struct access_line *l, const struct access_scope *s,
     case KV_LOCK_CLOSE:
         return own && closes_own_session(s, q);
     case KV_LOCK_RENEW:
-        return own;
+        return own && !q->key.len;
     case KV_LOCK_LIST: /* Only the directory's number can confine it. */
-        return (!l->path[0] || s->dir) && q->data.len == LOCK_CURSOR_BYTES;
+        return own && (!l->path[0] || s->dir) && is_valid_listing(q);
     case KV_LOCK_END:
-        return writes && !l->path[0];
+        return own && writes_everywhere(l);
     case KV_RENAME_TARGET:
     case KV_SETTLE:
     case KV_RELEASE:
@@ -454,11 +462,15 @@ static void rebase(const struct access_line *l, uint64_t dir, struct bytes *key,
 }
 
 /* The paths of a listing begin with the line's path, whatever the directory's name is now. */
-static void name_listed_dir(const struct access_line *l, struct kv_request *q, struct buf *room)
+static void narrow_listing(const struct access_line *l, struct kv_request *q, struct buf *room)
 {
+    struct lock_list_request listing;
+    bool allowed = lock_list_request_parse(q->shard, q->data, &listing);
+    ASSERT(allowed);
+    listing.hide_clients = !writes_everywhere(l);
+    listing.within_key = bytes_str(l->path);
     buf_clear(room);
-    buf_put(room, q->data);
-    buf_put(room, bytes_str(l->path));
+    lock_list_request_put(room, &listing);
     q->data = buf_bytes(room);
 }
 
@@ -470,12 +482,10 @@ void access_narrow(const struct access_line *l, const struct access_scope *s, st
     if (q->op == KV_LOCK && l->right == ACCESS_READ)
         q->flags |= KV_SHARED_ONLY;
     q->within = access_names_sessions(q) ? 0 : s->dir;
-    if (!q->within || q->op == KV_TIME)
+    if (q->op == KV_LOCK_LIST)
+        narrow_listing(l, q, &room[0]);
+    if (!q->within || q->op == KV_TIME || q->op == KV_LOCK_LIST)
         return;
-    if (q->op == KV_LOCK_LIST) {
-        name_listed_dir(l, q, &room[0]);
-        return;
-    }
     rebase(l, s->dir, &q->key, &room[0]);
     if (has_two_keys(q))
         rebase(l, s->dir, &q->key2, &room[1]);

@@ -9,8 +9,8 @@
 struct page { /* One that is being made. */
     const struct node *node;
     const struct replica *replica;
-    uint64_t within;
-    struct bytes within_key; /* The name by which the client knows that directory. */
+    uint64_t client, within;
+    struct lock_list_request request;
     struct buf *misses;
     struct lock_cursor next;
     unsigned steps;
@@ -31,8 +31,8 @@ static bool find_path(struct page *p, const struct lock_session *s, uint64_t ino
 {
     struct kv *kv = p->replica->kv;
     buf_clear(&p->path);
-    if (p->within && p->within_key.len) {
-        buf_put(&p->path, p->within_key);
+    if (p->within && p->request.within_key.len) {
+        buf_put(&p->path, p->request.within_key);
         buf_put_u8(&p->path, '/');
     }
     enum rgkv_err err = kv_lock_path(kv, s->shard, ino, p->within, &p->path, p->misses);
@@ -50,7 +50,7 @@ static void put_entry(struct page *p, const struct lock_session *s, struct lock_
     if (e.kind != LOCK_ENTRY_OMITTED && !find_path(p, s, e.ino))
         return;
     e.shard = s->shard;
-    e.client = s->client;
+    e.client = p->request.hide_clients && s->client != p->client ? 0 : s->client;
     e.host = s->host;
     e.path = buf_bytes(&p->path);
     lock_entry_put(&p->entries, &e);
@@ -124,7 +124,8 @@ static void list_shard(struct page *p)
 static void list_shards(struct page *p)
 {
     uint32_t nshards = kv_nshards(p->replica->kv);
-    for (; p->next.shard < nshards; p->next = (struct lock_cursor){.shard = p->next.shard + 1}) {
+    for (p->next = p->request.from; p->next.shard < nshards;
+         p->next = (struct lock_cursor){.shard = p->next.shard + 1}) {
         if (!replica_serves_shard(p->replica, p->next.shard))
             continue;
         if (!p->within || kv_ino_shard(p->within, nshards) == p->next.shard)
@@ -138,12 +139,12 @@ static void list_shards(struct page *p)
 enum rgkv_err lock_list_read(struct node *n, struct replica *r, const struct kv_request *q, struct kv_reply *ret_reply,
                              struct buf *misses)
 {
-    struct page p = {.node = n, .replica = r, .within = q->within, .misses = misses};
+    struct page p = {.node = n, .replica = r, .client = q->client, .within = q->within, .misses = misses};
     struct kv_reply reply; /* The reply to KV_TIME says whether the group serves the shard. */
     enum rgkv_err err = kv_read(r->kv, &(struct kv_request){.op = KV_TIME, .shard = q->shard}, &n->scratch, &reply);
     if (err)
         return err;
-    if (!reply.err && !lock_list_request_parse(q->shard, q->data, &p.next, &p.within_key))
+    if (!reply.err && !lock_list_request_parse(q->shard, q->data, &p.request))
         reply.err = RGKV_INVALID;
     if (!reply.err)
         list_shards(&p);

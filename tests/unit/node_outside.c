@@ -9,7 +9,7 @@ static void open_replica(struct outside *w, uint32_t replica)
     step(w, (struct node_input){.kind = NODE_REPLICA_OPENED, .replica = replica, .recovered = w->kept ? w->kept : &blank, .table = t});
 }
 
-static void heard(struct outside *w, struct bytes frames)
+static void heard(struct outside *w, uint64_t conn, struct bytes frames)
 {
     struct arena arena = {0};
     struct msg m;
@@ -17,6 +17,8 @@ static void heard(struct outside *w, struct bytes frames)
     for (; frames.len; frames = bytes_from(frames, size)) {
         assert_int_equal(frame_size(frames.data, &size), RGKV_OK);
         assert_int_equal(msg_decode(bytes_first(frames, size), &arena, &m), RGKV_OK);
+        if (w->watch)
+            w->watch(w, conn, &m);
         w->snapshot_acks += m.kind == MSG_SNAPSHOT_ACK;
         if (m.kind == MSG_SNAPSHOT_ACK)
             w->snapshot_ack = m.snapshot_ack;
@@ -109,9 +111,9 @@ static void carry_out(struct outside *w, struct node_effect *e)
         w->replies_bytes += e->frames.len;
         w->turn_bytes += e->frames.len;
         w->turn_bytes_most = MAX(w->turn_bytes_most, w->turn_bytes);
-        heard(w, e->frames);
+        heard(w, e->conn, e->frames);
         break;
-    case NODE_SEND: heard(w, e->frames); break;
+    case NODE_SEND: heard(w, 0, e->frames); break;
     case NODE_READ_LOG: w->fetch = e->fetch; break;
     case NODE_SAVE:
         w->saving = e->saving;

@@ -52,6 +52,8 @@ struct outside {
     unsigned reports, reported, lost; /* …, and replicas in the last one */
     unsigned lands[8];         /* pieces of files that a rename moves to another shard, by the group that was asked to take them */
     bool saves_hang, opens_hang; /* the disk of the manifest; of replicas that are to be opened */
+    /* If set, it sees each message of the node; `conn` is 0 for one to another node. It must not step the node. */
+    void (*watch)(struct outside *w, uint64_t conn, const struct msg *m);
     struct wal_recovered *kept;/* what the log of the next replica that is opened holds; its table is tables[0] */
 };
 

@@ -4,6 +4,7 @@
 
 #include "client/no_change.h"
 #include "auth/access.h"
+#include "kv/lock/listing.h"
 
 #define CLIENT 7u
 #define DIR "/0008000000000001"
@@ -31,7 +32,9 @@ static const struct row {
     {KV_UPLOAD_DROP, "ww...."}, {KV_XATTR_SET, "ww...."},     {KV_XATTR_REMOVE, "ww...."}, {KV_HARD_LINK, "w....."},
     {KV_NUMBERS, "......"},     {KV_RENAME_TARGET, "......"}, {KV_SETTLE, "......"},       {KV_RELEASE, "......"},
     {KV_STAT, "rr...."},        {KV_GET, "rr...."},           {KV_LIST, "rr...."},         {KV_TIME, "rrrrrr"},
-    {KV_XATTR_GET, "rr...."},   {KV_XATTR_LIST, "rr...."},
+    {KV_XATTR_GET, "rr...."},   {KV_XATTR_LIST, "rr...."},    {KV_LOCK, "......"},         {KV_LOCK_CLOSE, "......"},
+    {KV_LOCK_END, "......"},    {KV_LOCK_EXPIRE, "......"},   {KV_LOCK_BARRED, "......"},  {KV_LOCK_BAR, "......"},
+    {KV_LOCK_RENEW, "......"},  {KV_LOCK_LIST, "......"},
 };
 
 static struct access_line line_of(const char *text)
@@ -116,6 +119,88 @@ static void the_gate_decides_the_confinement(void **state)
     buf_release(&room[0]);
 }
 
+static struct kv_request lock_of(const char *key, uint64_t ino)
+{
+    return (struct kv_request){.op = KV_LOCK, .flags = KV_IF_INO, .ino = ino, .key = bytes_str(key)};
+}
+
+static void a_key_locks_what_it_may_read(void **state)
+{
+    assert_true(passes("web read projects/web", &by_number, lock_of("projects/web/a", 9)));
+    assert_false(passes("web write projects/web", &by_number, lock_of("projects/mail/a", 9)));
+    assert_false(passes("web write projects/web", &by_path, lock_of("projects/web/a", 9)));
+    assert_false(passes("all write", &whole, lock_of("a", whole.list)));
+    assert_false(passes("all write", &whole, lock_of(LIST, 9)));
+}
+
+static struct kv_request narrowed(const char *line, const struct access_scope *s, struct kv_request q,
+                                  struct buf room[static 2])
+{
+    struct access_line l = line_of(line);
+    assert_true(passes(line, s, q));
+    access_narrow(&l, s, &q, room);
+    return q;
+}
+
+static void a_claim_is_confined_and_a_key_that_reads_gets_only_shared_locks(void **state)
+{
+    struct buf room[2] = {0};
+    struct kv_request opening = lock_of("projects/web/a", 9), update = {.op = KV_LOCK};
+    opening.fence = bytes_str("a fence");
+    struct kv_request q = narrowed("web read projects/web", &by_number, opening, room);
+    assert_true(q.within == by_number.dir && bytes_eq(q.key, bytes_str(DIR "/a")) && q.flags & KV_SHARED_ONLY);
+    assert_true(bytes_eq(q.fence, opening.fence));
+    q = narrowed("web read projects/web", &by_number, update, room);
+    assert_true(!q.within && !q.key.len && q.flags == KV_SHARED_ONLY);
+    assert_int_equal(narrowed("web write projects/web", &by_number, opening, room).flags, KV_IF_INO);
+    buf_release(&room[0]);
+}
+
+static struct kv_request request_about(enum kv_op op, uint64_t client, struct buf *data)
+{
+    buf_clear(data);
+    lock_target_put(data, &(struct lock_target){.client = client, .token = 1});
+    return (struct kv_request){.op = op, .data = buf_bytes(data)};
+}
+
+static void only_a_key_that_writes_everywhere_touches_the_locks_of_other_mounts(void **state)
+{
+    struct buf data = {0};
+    struct access_line all = line_of("all write");
+    assert_true(passes("web read projects/web", &by_path, request_about(KV_LOCK_CLOSE, CLIENT, &data)));
+    assert_false(passes("all write", &whole, request_about(KV_LOCK_CLOSE, CLIENT + 1, &data)));
+    assert_false(allows(&all, KV_LOCK, "", "", CLIENT + 1));
+    assert_true(allows(&all, KV_LOCK_RENEW, "", "", CLIENT));
+    assert_false(allows(&all, KV_LOCK_RENEW, "", "", CLIENT + 1));
+    assert_true(passes("all write", &whole, request_about(KV_LOCK_END, CLIENT + 1, &data)));
+    assert_false(passes("all read", &whole, request_about(KV_LOCK_END, CLIENT + 1, &data)));
+    assert_false(passes("web write projects/web", &by_number, request_about(KV_LOCK_END, CLIENT + 1, &data)));
+    for (enum kv_op op = KV_LOCK_EXPIRE; op <= KV_LOCK_BAR; op++) {
+        assert_false(passes("all write", &whole, request_about(op, CLIENT, &data)));
+        assert_false(passes("root admin", &whole, request_about(op, CLIENT, &data)));
+    }
+    buf_release(&data);
+}
+
+static void a_listing_of_locks_shows_a_key_its_directory_and_no_client_ids(void **state)
+{
+    struct buf data = {0}, room[2] = {0};
+    struct lock_list_request listing = {.from.token = 5, .within_key = bytes_str("other")};
+    lock_list_request_put(&data, &listing);
+    struct kv_request list = {.op = KV_LOCK_LIST, .data = buf_bytes(&data)};
+    assert_false(passes("web write projects/web", &by_path, list));
+    struct kv_request q = narrowed("web write projects/web", &by_number, list, room);
+    assert_true(q.within == by_number.dir && !q.key.len && lock_list_request_parse(0, q.data, &listing));
+    assert_true(listing.from.token == 5 && listing.hide_clients);
+    assert_true(bytes_eq(listing.within_key, bytes_str("projects/web")));
+    assert_true(lock_list_request_parse(0, narrowed("all read", &whole, list, room).data, &listing));
+    assert_true(listing.hide_clients);
+    assert_true(lock_list_request_parse(0, narrowed("all write", &whole, list, room).data, &listing));
+    assert_false(listing.hide_clients);
+    buf_release(&data);
+    buf_release(&room[0]);
+}
+
 static void a_key_for_all_files_does_not_reach_the_list(void **state)
 {
     const struct kv_request requests[] = {
@@ -179,6 +264,7 @@ static void messages_of_nodes_are_for_nodes(void **state)
         [MSG_ADMIN_REPLY] = '.', [MSG_CTRL_TEXT] = '.',      [MSG_VIEW] = '.',         [MSG_PULL] = '.',
         [MSG_PULL_REPLY] = '.',  [MSG_FOUND_ASK] = '.',      [MSG_FOUND_STATE] = '.',  [MSG_FOUND] = '.',
         [MSG_FOUND_ACK] = '.',   [MSG_REFUSED] = '.',        [MSG_TRANSFER] = '.',     [MSG_BOOT_EPOCHS] = '.',
+        [MSG_NOTICE] = '.',
     };
     struct access_line part = line_of("web write projects"), all = line_of("backup write /"),
                        admin = line_of("ann admin");
@@ -291,6 +377,10 @@ int main(void)
         cmocka_unit_test(each_operation_is_allowed_where_the_table_says),
         cmocka_unit_test(numbers_need_a_state_machine_that_confines_them),
         cmocka_unit_test(the_gate_decides_the_confinement),
+        cmocka_unit_test(a_key_locks_what_it_may_read),
+        cmocka_unit_test(a_claim_is_confined_and_a_key_that_reads_gets_only_shared_locks),
+        cmocka_unit_test(only_a_key_that_writes_everywhere_touches_the_locks_of_other_mounts),
+        cmocka_unit_test(a_listing_of_locks_shows_a_key_its_directory_and_no_client_ids),
         cmocka_unit_test(a_key_for_all_files_does_not_reach_the_list),
         cmocka_unit_test(a_key_that_reads_can_settle_a_refused_change),
         cmocka_unit_test(an_invite_is_exchanged_once_and_in_time),

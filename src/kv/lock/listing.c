@@ -56,12 +56,20 @@ static void cursor_read(struct reader *r, struct lock_cursor *c)
     c->entry = read_le32(r);
 }
 
-bool lock_list_request_parse(uint32_t shard, struct bytes in, struct lock_cursor *ret_c, struct bytes *ret_within_key)
+void lock_list_request_put(struct buf *out, const struct lock_list_request *q)
+{
+    cursor_put(out, &q->from);
+    buf_put_u8(out, q->hide_clients);
+    buf_put(out, q->within_key);
+}
+
+bool lock_list_request_parse(uint32_t shard, struct bytes in, struct lock_list_request *ret_q)
 {
     struct reader r = reader_of(in);
-    ret_c->shard = shard;
-    cursor_read(&r, ret_c);
-    *ret_within_key = r.rest;
+    ret_q->from.shard = shard;
+    cursor_read(&r, &ret_q->from);
+    ret_q->hide_clients = read_u8(&r);
+    ret_q->within_key = r.rest;
     return r.ok && r.rest.len <= KEY_BYTES_MAX;
 }
 
@@ -108,7 +116,7 @@ bool lock_scan_request(const struct lock_scan *s, uint32_t *ret_shard, struct bu
         return false;
     *ret_shard = s->next.shard;
     buf_clear(data);
-    cursor_put(data, &s->next);
+    lock_list_request_put(data, &(struct lock_list_request){.from = s->next});
     return true;
 }
 

@@ -3,8 +3,7 @@
  *
  * A page begins at the request's `shard`, and goes on with the higher shards that the group serves.
  *
- *     request    le64 token, le32 entry: the cursor in that shard. With `within`, the key that the paths show for
- *                that directory follows; the node adds both for a confined mount (auth/access.h)
+ *     request    le64 token, le32 entry: the cursor in that shard; u8 hide_clients; then `within_key`
  *     reply      le32 count, le32 for each shard that ends in this page; u8 more, then le32 shard and the cursor at
  *                which the next page begins; then the entries */
 #ifndef RGKV_KV_LOCK_LISTING_H
@@ -23,7 +22,7 @@ enum lock_entry_kind {
 struct lock_entry {
     enum lock_entry_kind kind;
     uint32_t shard;
-    uint64_t client;
+    uint64_t client;   /* 0: it is hidden. */
     struct bytes host; /* Borrowed. */
     /* Borrowed. The file's key. Empty: the file has no name any more. */
     struct bytes path;
@@ -40,9 +39,16 @@ struct lock_cursor { /* The first entry of a page. Sessions are listed in the or
     uint64_t token;
     uint32_t entry;
 };
-#define LOCK_CURSOR_BYTES 12u
-MUST_USE bool lock_list_request_parse(uint32_t shard, struct bytes in, struct lock_cursor *ret_c,
-                                      struct bytes *ret_within_key);
+
+struct lock_list_request { /* The node fills in the last two fields for a mount with limited rights (auth/access.h). */
+    struct lock_cursor from; /* Its shard is that of the struct kv_request. */
+    /* The ids of other clients are left out. A node believes the id that a mount states, so a mount that knows
+     * another's id can act in that mount's sessions. */
+    bool hide_clients;
+    struct bytes within_key; /* Borrowed. With `within`: the key that the paths show for that directory. */
+};
+void lock_list_request_put(struct buf *out, const struct lock_list_request *q);
+MUST_USE bool lock_list_request_parse(uint32_t shard, struct bytes in, struct lock_list_request *ret_q);
 
 struct lock_page {
     struct bytes shards; /* Borrowed. le32 for each shard that ends in this page. */
