@@ -7,7 +7,7 @@
  * The table cannot know on whose behalf it is read. So the linker sends the node's calls of a few functions through
  * the wrappers at the end of this file (--wrap, in module.am). */
 #include "kv/machine.h"
-#include "tests/sim/sim.h"
+#include "tests/sim/locks/locks.h"
 
 struct span { /* The keys from `from` on and before `to`. */
     struct buf from, to;
@@ -323,6 +323,8 @@ enum rgkv_err __wrap_kv_apply(struct kv *k, const struct kv_command *c, struct k
     enum rgkv_err err = __real_kv_apply(k, c, ret_r);
     loop.command = NULL;
     loop.excepted = loop.prefetch_failed = false;
+    if (!err && c->kind == KV_REQUEST && loop.sim && loop.sim->locks)
+        mounts_applied(loop.sim, k, &c->request, ret_r);
     return err;
 }
 

@@ -1,5 +1,6 @@
 /* One client engine with a few logical clients, whose work is work.c's; one of the callers is the administrator. */
 #include "tests/sim/files.h"
+#include "tests/sim/locks/locks.h"
 
 #include <limits.h>
 #include <stdio.h>
@@ -41,11 +42,25 @@ void caller_init(struct sim *s, unsigned index, bool admin)
         sim_at(s, prng_below(&s->prng, 2000000), (struct sim_event){.kind = SIM_CALLER_OP, .who = entity(c), .replica = i});
 }
 
-struct sim_caller *caller_add_for_files(struct sim *s)
+static struct sim_caller *caller_add(struct sim *s)
 {
     ASSERT(s->n_callers < SIM_CALLERS_MAX);
     struct sim_caller *c = &s->callers[s->n_callers];
-    *c = (struct sim_caller){.index = s->n_callers++, .of_files = true, .client = engine_new(s)};
+    *c = (struct sim_caller){.index = s->n_callers++, .client = engine_new(s)};
+    return c;
+}
+
+struct sim_caller *caller_add_for_files(struct sim *s)
+{
+    struct sim_caller *c = caller_add(s);
+    c->of_files = true;
+    return c;
+}
+
+struct sim_caller *caller_add_for_mount(struct sim *s, struct sim_mount *m)
+{
+    struct sim_caller *c = caller_add(s);
+    c->mount = m;
     return c;
 }
 
@@ -164,8 +179,13 @@ static void effect(struct sim *s, struct sim_caller *c, const struct client_effe
             c->wanted[machine] = c->links[machine] = false;
         break;
     case CLIENT_SEND: send(s, c, e); break;
-    case CLIENT_DONE: op_done(s, c, e->tag, e); break;
-    case CLIENT_NOTICE: break;
+    case CLIENT_DONE:
+    case CLIENT_NOTICE:
+        if (c->mount)
+            mount_effect(c->mount, e);
+        else if (e->kind == CLIENT_DONE)
+            op_done(s, c, e->tag, e);
+        break;
     }
 }
 
@@ -184,8 +204,12 @@ static void tick_at(struct sim *s, struct sim_caller *c)
 void caller_drain(struct sim *s, struct sim_caller *c)
 {
     struct client_effect e;
-    while (client_next(c->client, &e))
-        effect(s, c, &e);
+    if (c->mount && !mount_is_running(c->mount))
+        return;
+    do {
+        while (client_next(c->client, &e))
+            effect(s, c, &e);
+    } while (c->mount && mount_take_effects(c->mount));
     tick_at(s, c);
 }
 

@@ -111,6 +111,8 @@ static const char *print_summary(const struct sim_counts *c, uint64_t seeds, uin
         {"upgrades", c->upgrades}, {"downgrades", c->downgrades}, {"switches_to_12", c->switches_to_12}, {"switches_to_newest", c->switches_to_newest},
         {"frames_1_12", c->frames_1_12}, {"frames_1_newest", c->frames_1_newest}, {"frames_12_newest", c->frames_12_newest},
         {"probes_guarded", c->probes_guarded}, {"disk_reads_excepted", c->disk_reads_excepted},
+        {"lock_grants", c->lock_grants}, {"lock_handovers", c->lock_handovers}, {"lock_losses", c->lock_losses},
+        {"fenced_writes", c->fenced_writes}, {"mount_faults", c->mount_faults},
         {"frames", c->frames},
     };
     printf("%llu seeds, %llu failed: %.0f simulated seconds", (unsigned long long)seeds, (unsigned long long)failed, (double)c->virtual_us / 1e6);

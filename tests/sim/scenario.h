@@ -23,7 +23,7 @@ struct scenario {
     void (*run)(struct sim *s);
     bool as_daemons;           /* they save and send as much at once as daemons do */
 };
-extern const struct scenario scenarios_ctrl[], scenarios_shard[], scenarios_rule[], scenarios_time[], scenarios_refusal[], scenarios_late[]; /* ended by a row without number */
+extern const struct scenario scenarios_ctrl[], scenarios_shard[], scenarios_rule[], scenarios_time[], scenarios_refusal[], scenarios_late[], scenarios_locks[]; /* ended by a row without number */
 
 /* ---- the administrator ---- */
 

@@ -1,5 +1,6 @@
 /* One run: found a cluster, join a group, let faults and clients loose, heal, and see that all is right and goes on. */
 #include "tests/sim/files.h"
+#include "tests/sim/locks/locks.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -7,6 +8,7 @@
 #define START_US 20000000u     /* founding and the first join must be over by then */
 #define CATCH_UP_US 40000000u  /* an abandoned snapshot is given up after 30 s */
 #define LIVENESS_US 60000000u  /* … and everything that waits, after healing */
+#define MOUNTS_ONE_IN 6u
 
 void sim_fail(struct sim *s, const char *format, ...)
 {
@@ -146,6 +148,7 @@ void sim_free(struct sim *s)
 {
     for (unsigned i = 0; i < s->n_machines; i++)
         machine_release(s, &s->machines[i]);
+    mounts_free(s->locks);
     for (unsigned i = 0; i < s->n_callers; i++)
         caller_release(&s->callers[i]);
     ghosts_end(s);
@@ -181,6 +184,7 @@ static void happen(struct sim *s, const struct sim_event *e)
     case SIM_DIRECTED: directed_event(s, e); break;
     case SIM_MEMBERS: members_event(s); break;
     case SIM_UPGRADE: upgrades_event(s); break;
+    case SIM_LOCKS: mounts_event(s, e); break;
     }
 }
 
@@ -192,7 +196,7 @@ bool sim_until(struct sim *s, uint64_t until_us, bool (*over)(struct sim *s))
     while (!s->failed && s->heap.n && s->heap.events[0].at_us <= until_us) {
         sim_heap_pop(&s->heap, &e);
         s->now_us = e.at_us;
-        if (machine_deferred(s, &e))
+        if ((s->locks && mounts_intercept(s, &e)) || machine_deferred(s, &e))
             continue;
         happen(s, &e);
         sim_parcel_unref(e.parcel);
@@ -354,13 +358,25 @@ bool sim_end(struct sim *s)
     return !s->failed;
 }
 
+/* A run with mounts takes longer, because leases have to expire. The other seeds replay as they did without them. */
+static bool has_mounts(const struct sim *s) { return hash64_seeded(bytes_of(&s->seed, sizeof(s->seed)), 7) % MOUNTS_ONE_IN == 0; }
+
 bool sim_run(struct sim *s, uint64_t fault_us)
 {
     if (sim_found(s)) {
+        if (has_mounts(s))
+            mounts_begin(s);
         faults_begin(s);
         sim_until(s, s->now_us + fault_us, NULL);
     }
-    if (!s->failed && calm_down(s) && upgrade_ends(s))
-        last_moves_run(s);
+    if (s->locks)
+        mounts_run_faults(s);
+    if (s->failed || !calm_down(s) || !upgrade_ends(s))
+        return sim_end(s);
+    if (s->locks)
+        mounts_run_calm(s);
+    last_moves_run(s);
+    if (s->locks)
+        mounts_end(s);
     return sim_end(s);
 }

@@ -8,6 +8,7 @@
  *   network.c     frames between them, faults   caller.c    one client engine and its workload
  *   work.c        what clients do               top_dirs.c  … with top-level directories that they rename
  *   files.c       … with files that travel between shards
+ *   locks/        mounts whose programs lock files (locks.h)
  *   promises.c    nothing before it is durable  rot.c       bits that turn over
  *   imports.c     a shard's copy is whole       row_check.c every row could be moved; last_moves.c every shard is moved
  *   invariants.c  raft's, at every step         history.c   what clients saw: linearizability
@@ -32,7 +33,8 @@
 
 #define SIM_MACHINES_MAX 12u
 #define SIM_MACHINES_DRAWN 9u  /* so many get a share of what a seed draws, there or not: old seeds are to replay */
-#define SIM_CALLERS_MAX 8u
+#define SIM_CALLERS_MAX 13u
+#define SIM_WORKERS_MAX 8u     /* The callers of work.c are among the first so many. */
 #define SIM_STORED_MAX 16u
 #define SIM_RELEASES 3u
 #define SIM_RING 64u
@@ -45,7 +47,7 @@ struct sim;
 
 enum sim_event_kind {
     SIM_TICK, SIM_COLLECT, SIM_DISK, SIM_SAVED, SIM_FLUSHED, SIM_TRIMMED, SIM_WARMED, SIM_CHUNK, SIM_MANIFEST, SIM_END, SIM_FRAME, SIM_LINK, SIM_CALLER_TICK, SIM_CALLER_OP, SIM_FAULT,
-    SIM_DIRECTED, SIM_MEMBERS, SIM_CLOSED, SIM_RESTART, SIM_ENDED, SIM_UPGRADE
+    SIM_DIRECTED, SIM_MEMBERS, SIM_CLOSED, SIM_RESTART, SIM_ENDED, SIM_UPGRADE, SIM_LOCKS
 };
 struct sim_parcel {            /* a frame on its way, as its receivers will see it */
     unsigned refs;
@@ -288,11 +290,13 @@ struct sim_caller {
     struct sim_top_dir top_dir;
     bool admin, idle;          /* admin: the administrator; idle: starts nothing new */
     bool of_files;             /* It works for files.c alone. */
+    struct sim_mount *mount;   /* It is the engine of this mount; or NULL. */
     unsigned done, element, patches;
     bool patching;             /* its place in the slots is being written, or may still be */
 };
 void caller_init(struct sim *s, unsigned index, bool admin);
 struct sim_caller *caller_add_for_files(struct sim *s);
+struct sim_caller *caller_add_for_mount(struct sim *s, struct sim_mount *m);
 void caller_restart(struct sim *s, struct sim_caller *c);  /* nothing is under way: it begins anew, with the controllers' addresses of now */
 void caller_release(struct sim_caller *c);
 void caller_event(struct sim *s, const struct sim_event *e);
@@ -495,6 +499,7 @@ struct sim_counts {
     uint64_t upgrades, downgrades, switches_to_12, switches_to_newest; /* Only those during the faults count. */
     uint64_t frames_1_12, frames_1_newest, frames_12_newest;           /* Frames between the releases of two formats. */
     uint64_t probes_guarded, disk_reads_excepted;
+    uint64_t lock_grants, lock_handovers, lock_losses, fenced_writes, mount_faults;
     uint64_t virtual_us;
 };
 struct sim {
@@ -520,6 +525,7 @@ struct sim {
     struct sim_upgrades upgrades;
     struct bed *bed;           /* NULL: no scenario */
     struct sim_files *files;   /* NULL: this run does not have that workload. */
+    struct sim_locks *locks;   /* NULL: this run has no mounts. */
     struct sim_counts counts;
     uint32_t nshards, chunk_bytes, big_bytes; /* big: of some values of registers; 0: none */
     unsigned append_entries_max;

@@ -341,11 +341,11 @@ void work_prepare(struct sim *s)
     static const struct { enum kv_op op; const char *key; } steps[STEPS] = {
         {KV_MKDIR, "d0"}, {KV_MKDIR, "d1"}, {KV_MKDIR, "m"}, {KV_MKDIR, "m/t0"}, {KV_PUT, "m/t0/in"},
         {KV_PUT, "d0/.linked"}, {KV_PUT, "d1/.linked"}, {KV_PUT, "p"}};
-    char places[SIM_CALLERS_MAX * HISTORY_SLOT_BYTES + 1] = "";
+    char places[SIM_WORKERS_MAX * HISTORY_SLOT_BYTES + 1] = "";
     struct sim_op *o = &s->last_reads[s->prepared];
     if (work_prepared(s))
         return;
-    for (unsigned i = 0; s->prepared == STEPS - 1 && i < SIM_CALLERS_MAX; i++)
+    for (unsigned i = 0; s->prepared == STEPS - 1 && i < SIM_WORKERS_MAX; i++)
         strcat(places, "0000000,");
     o->prepares = true;
     o->value[0] = 0;

@@ -1,0 +1,453 @@
+/* Directed runs with two or three mounts, for the moments that random faults rarely meet. All checks of the random runs
+ * apply. Most scenarios lock a file in a directory or in the root, as the seed draws it. */
+#include "tests/sim/bed.h"
+#include "tests/sim/locks/model.h"
+
+#include <errno.h>
+#include <limits.h>
+
+#define FIRST_GROUP 100u
+#define SECOND_GROUP 101u
+#define TAKEOVER_MS 10000u
+#define PROMPT_MS 1000u
+#define SOFT_TIMEOUT_US SECOND_US
+#define NEVER_US (1000 * SECOND_US)
+
+static const struct span FLOCK = {POSITION_FLOCK, POSITION_FLOCK, LOCK_EXCLUSIVE};
+static const struct span UNLOCK = {POSITION_FLOCK, POSITION_FLOCK, LOCK_NONE};
+
+struct cast {
+    struct name name;
+    struct program *holder, *rival; /* On two mounts. Both have the file open. */
+    struct program *bystander;      /* On the holder's mount. */
+};
+
+/* ---- steps, which do nothing after a failure ---- */
+
+static void await(struct program *p, uint64_t ms, const char *what)
+{
+    struct sim *s = p->mount->sim;
+    mount_drain(p->mount);
+    for (uint64_t end_us = s->now_us + ms * 1000; !s->failed && program_is_busy(p) && s->now_us < end_us;)
+        pass(s, 1);
+    if (program_is_busy(p))
+        sim_fail(s, "%s: not within %llu ms", what, (unsigned long long)ms);
+}
+
+static void open_file(struct program *p, struct name name)
+{
+    if (p->mount->sim->failed)
+        return;
+    program_open(p, name);
+    await(p, 5 * PROMPT_MS, "a file is opened");
+    check(p->mount->sim, p->file && !p->local, "the file is open, and its locks are the cluster's");
+}
+
+static void call_begin(struct program *p, enum lock_call_kind kind, struct span span)
+{
+    if (p->mount->sim->failed)
+        return;
+    program_call(p, kind, span);
+    mount_drain(p->mount);
+}
+
+static void call_ends(struct program *p, uint64_t ms, int err, const char *what)
+{
+    await(p, ms, what);
+    check(p->mount->sim, p->call_err == err, what);
+}
+
+static void lock(struct program *p, struct span span)
+{
+    call_begin(p, LOCK_CALL_WAIT, span);
+    call_ends(p, 3 * PROMPT_MS, 0, "a free lock is granted");
+}
+
+static void unlock(struct program *p) { call_begin(p, LOCK_CALL_TRY, UNLOCK); }
+
+static const struct write *write_begin(struct program *p, struct change change, uint64_t delay_us)
+{
+    static const struct write none;
+    if (p->mount->sim->failed)
+        return &none;
+    const struct write *w = program_write(p, change, delay_us);
+    mount_drain(p->mount);
+    return w;
+}
+
+static void write_ends(struct program *p, struct change change, enum rgkv_err err, const char *what)
+{
+    write_begin(p, change, 0);
+    await(p, 5 * PROMPT_MS, what);
+    check(p->mount->sim, p->err == err, what);
+}
+
+static void read_slots(struct program *p)
+{
+    if (!p->mount->sim->failed)
+        program_read(p);
+    await(p, PROMPT_MS, "a read");
+    check(p->mount->sim, !p->err, "the holder reads the file");
+}
+
+static struct change slot_of(const struct cast *c)
+{
+    return (struct change){.kind = WRITE_SLOT, .to = c->name, .position = POSITION_FLOCK};
+}
+
+static struct change neighbour(enum dir dir, unsigned number)
+{
+    return (struct change){.kind = WRITE_NEIGHBOUR, .to = {dir, number}};
+}
+
+/* ---- the cluster ---- */
+
+static uint32_t shard_of(const struct sim *s, struct name name, bool is_neighbour)
+{
+    char path[PATH_BYTES];
+    return kv_key_shard(name_path(s->locks, name, is_neighbour, path), s->nshards);
+}
+
+static uint64_t group_of(const struct sim *s, uint32_t shard)
+{
+    return shards_at(s, FIRST_GROUP) >> shard & 1 ? FIRST_GROUP : SECOND_GROUP;
+}
+
+static uint64_t other_group(uint64_t gid) { return gid == FIRST_GROUP ? SECOND_GROUP : FIRST_GROUP; }
+static uint32_t machines_of(uint64_t gid) { return 7u << (3 + 3 * (gid - FIRST_GROUP)); }
+static uint32_t locked_shard(const struct cast *c) { return shard_of(c->holder->mount->sim, c->name, false); }
+static uint64_t locked_group(const struct cast *c) { return group_of(c->holder->mount->sim, locked_shard(c)); }
+
+static enum dir draw_dir(struct sim *s) { return draw(s, 2) ? DIR_ROOT : DIR_A; }
+
+/* DIR_C is in another group than the file. The holder has locked the file, and has written and read it. */
+static struct cast begin(struct sim *s, enum dir dir, uint64_t timeout_us)
+{
+    join(s, GIDS(FIRST_GROUP, SECOND_GROUP));
+    settled(s);
+    mounts_new(s);
+    struct sim_mount *first = mount_new(s, timeout_us), *second = mount_new(s, 0);
+    struct cast c = {{dir, 0}, &first->programs[0], &second->programs[0], &first->programs[1]};
+    uint32_t far_shard = shard_of(s, (struct name){DIR_C, 0}, false);
+    if (far_shard == locked_shard(&c))
+        c.name.number = 1;
+    if (group_of(s, far_shard) == locked_group(&c))
+        move(s, far_shard, other_group(locked_group(&c)));
+    settled(s);
+    for (enum dir new = DIR_A; new < DIRS; new ++)
+        write_ends(c.rival, (struct change){.kind = WRITE_MKDIR, .to.dir = new}, RGKV_OK, "a directory is made");
+    open_file(c.rival, c.name);
+    open_file(c.holder, c.name);
+    lock(c.rival, FLOCK);
+    read_slots(c.rival);
+    unlock(c.rival);
+    lock(c.holder, FLOCK);
+    write_ends(c.holder, slot_of(&c), RGKV_OK, "the holder writes the file");
+    pass(s, 500 + draw(s, 1000));
+    return c;
+}
+
+static void take_over(const struct cast *c)
+{
+    call_begin(c->rival, LOCK_CALL_WAIT, FLOCK);
+    call_ends(c->rival, TAKEOVER_MS, 0, "the lock of a silent mount passes on");
+    read_slots(c->rival);
+}
+
+static void hand_over(const struct cast *c)
+{
+    struct sim *s = c->holder->mount->sim;
+    check(s, program_is_busy(c->rival), "the rival still waits");
+    write_ends(c->holder, slot_of(c), RGKV_OK, "the holder still has its lock");
+    unlock(c->holder);
+    call_ends(c->rival, PROMPT_MS, 0, "the rival gets the released lock");
+    read_slots(c->rival);
+}
+
+/* ---- losses ---- */
+
+static void dead_holder(struct sim *s)
+{
+    struct cast c = begin(s, draw_dir(s), 0);
+    mount_kill(c.holder->mount);
+    take_over(&c);
+    mounts_end(s);
+}
+
+static void frozen_holder(struct sim *s)
+{
+    struct cast c = begin(s, DIR_A, 0);
+    const struct write *slot = write_begin(c.holder, slot_of(&c), SECOND_US);
+    const struct write *journal = write_begin(c.holder, neighbour(DIR_A, 0), SECOND_US);
+    const struct write *last = write_begin(c.holder, neighbour(DIR_A, 1), NEVER_US);
+    write_ends(c.bystander, neighbour(DIR_C, 0), RGKV_OK, "a file is written");
+    mount_freeze(c.holder->mount, TAKEOVER_MS * 1000);
+    take_over(&c);
+    pass(s, 3000);
+    check(s, slot->refusal == RGKV_FENCED && journal->refusal == RGKV_FENCED, "the buffered writes are fenced");
+    write_ends(c.holder, neighbour(DIR_A, 2), RGKV_FENCED, "a new file in the directory is fenced");
+    write_ends(c.holder, (struct change){WRITE_PUBLISH, {DIR_C, 0}, {DIR_A, 3}}, RGKV_FENCED,
+               "a rename from another shard into the directory is fenced");
+    write_ends(c.bystander, neighbour(DIR_B, 0), RGKV_OK, "another directory of the shard still works");
+    unlock(c.holder);
+    mount_send_buffers(c.holder->mount);
+    write_ends(c.holder, neighbour(DIR_A, 2), RGKV_OK, "the directory works again after the release");
+    pass(s, 100);
+    check(s, last->refusal == RGKV_FENCED, "a write that is sent after the release is fenced");
+    mounts_end(s);
+}
+
+static void late_writes_in_all_shards(struct sim *s)
+{
+    struct cast c = begin(s, DIR_ROOT, 0);
+    const struct write *writes[DIRS];
+    mount_hold_frames(c.holder->mount, ALL_MACHINES, TAKEOVER_MS * 1000);
+    for (enum dir dir = DIR_ROOT; dir < DIRS; dir++)
+        writes[dir] = write_begin(c.holder, neighbour(dir, 0), 1);
+    take_over(&c);
+    pass(s, 4000);
+    for (enum dir dir = DIR_ROOT; dir < DIRS; dir++)
+        check(s, writes[dir]->refusal == RGKV_FENCED, "a late write is fenced in every shard");
+    write_ends(c.bystander, neighbour(DIR_C, 0), RGKV_FENCED, "the whole mount fails");
+    unlock(c.holder);
+    unlock(c.rival);
+    lock(c.holder, FLOCK);
+    write_ends(c.holder, neighbour(DIR_C, 0), RGKV_OK, "a new lock in the root fences nothing");
+    mounts_end(s);
+}
+
+/* The mount still has its delegation, and the reply to a renewal is waiting for it. */
+static void stale_delegation(struct sim *s)
+{
+    struct cast c = begin(s, draw_dir(s), 0);
+    struct sim_mount *m = c.holder->mount;
+    unlock(c.holder);
+    m->faults.freeze_us = TAKEOVER_MS * 1000;
+    while (!s->failed && mount_is_running(m))
+        pass(s, 1);
+    pass(s, 20);
+    mount_cut(m, ALL_MACHINES, 0);
+    take_over(&c);
+    while (!s->failed && !mount_is_running(m))
+        pass(s, 10);
+    pass(s, 10);
+    call_begin(c.holder, LOCK_CALL_TRY, FLOCK);
+    mount_cut(m, 0, 0);
+    call_ends(c.holder, 5 * PROMPT_MS, EAGAIN, "the mount finds out that the lock is taken");
+    mounts_end(s);
+}
+
+static void lost_reply(struct sim *s)
+{
+    struct cast c = begin(s, DIR_A, 0);
+    mount_cut(c.holder->mount, 0, ALL_MACHINES);
+    const struct write *w = write_begin(c.holder, slot_of(&c), 0);
+    pass(s, 100);
+    check(s, w->order && program_is_busy(c.holder), "the write is applied, and its reply is lost");
+    mount_cut(c.holder->mount, ALL_MACHINES, ALL_MACHINES);
+    take_over(&c);
+    mount_cut(c.holder->mount, 0, 0);
+    await(c.holder, 5 * PROMPT_MS, "the write ends");
+    check(s, !c.holder->err, "the write has its recorded result");
+    mounts_end(s);
+}
+
+static void operator_ends(struct sim *s)
+{
+    struct cast c = begin(s, draw_dir(s), 0);
+    const struct write *w = write_begin(c.holder, neighbour(c.name.dir, 0), NEVER_US);
+    mount_end_locks_of(c.rival->mount, c.holder->mount);
+    lock(c.rival, FLOCK);
+    write_ends(c.holder, slot_of(&c), RGKV_FENCED, "the old holder is fenced");
+    mounts_end(s);
+    check(s, w->refusal == RGKV_FENCED, "its buffered write is fenced");
+}
+
+/* ---- leaders and moves ---- */
+
+/* The holder is silent for less than a lease, but the new leader or group has never heard from it. */
+static void silence_around(struct sim *s, const struct cast *c, void (*change)(struct sim *s, const struct cast *c))
+{
+    pass(s, TAKEOVER_MS);
+    mount_cut(c->holder->mount, ALL_MACHINES, ALL_MACHINES);
+    change(s, c);
+    pass(s, 5000);
+    mount_cut(c->holder->mount, 0, 0);
+    pass(s, 4000);
+}
+
+static void replace_leader(struct sim *s, const struct cast *c)
+{
+    unsigned leader = leader_machine(s, locked_group(c));
+    check(s, leader != UINT_MAX, "the group has a leader");
+    machine_down(s, leader);
+    pass(s, 1000);
+    machine_up(s, leader);
+}
+
+static void move_shard(struct sim *s, const struct cast *c)
+{
+    move(s, locked_shard(c), other_group(locked_group(c)));
+    settled(s);
+}
+
+static void lock_survives(struct sim *s, void (*change)(struct sim *s, const struct cast *c))
+{
+    struct cast c = begin(s, draw_dir(s), 0);
+    call_begin(c.rival, LOCK_CALL_WAIT, FLOCK);
+    silence_around(s, &c, change);
+    change(s, &c);
+    hand_over(&c);
+    mounts_end(s);
+}
+
+static void new_leader(struct sim *s) { lock_survives(s, replace_leader); }
+static void new_group(struct sim *s) { lock_survives(s, move_shard); }
+
+/* The old leader stands still through a whole lease, and wakes up to the holder's renewals and nothing else. */
+static void deposed_leader(struct sim *s)
+{
+    struct cast c = begin(s, DIR_A, 0);
+    unsigned leader = leader_machine(s, locked_group(&c));
+    check(s, leader != UINT_MAX, "the group has a leader");
+    if (s->failed)
+        return;
+    mount_cut(c.holder->mount, ~(1u << leader), ~(1u << leader));
+    for (unsigned i = 0; i < s->n_machines; i++)
+        s->network.cut[i][leader] = s->network.cut[leader][i] = i != leader;
+    machine_pause(s, &s->machines[leader], 12 * SECOND_US);
+    pass(s, 1500);
+    take_over(&c);
+    pass(s, 2000);
+    network_heal(s);
+    mount_cut(c.holder->mount, 0, 0);
+    write_ends(c.holder, slot_of(&c), RGKV_FENCED, "the old holder is fenced");
+    mounts_end(s);
+}
+
+/* The source learns of no end of a move, so its copy stays frozen. */
+static bool source_gets_no_views(struct sim *s, unsigned from, unsigned to, struct sim_parcel *p)
+{
+    bool is_to_source = to < SIM_MACHINES_MAX && to / 3 == s->bed->late.leader / 3;
+    for (uint32_t shard = 0; is_to_source && p->msg.kind == MSG_VIEW && shard < s->nshards; shard++)
+        if (caller_newest_view(s)->shards[shard].epoch > s->bed->lied[shard].epoch)
+            return caller_newest_view(s)->shards[shard].target;
+    return true;
+}
+
+static void frozen_copy(struct sim *s)
+{
+    struct cast c = begin(s, DIR_A, 0);
+    uint64_t source = locked_group(&c);
+    s->bed->late.leader = leader_machine(s, source);
+    lie_about_now(s);
+    s->bed->late.passes = source_gets_no_views;
+    mount_cut(c.holder->mount, ~machines_of(source), ~machines_of(source));
+    move_shard(s, &c);
+    take_over(&c);
+    pass(s, 1000);
+    s->bed->late.passes = NULL;
+    mount_cut(c.holder->mount, 0, 0);
+    write_ends(c.holder, slot_of(&c), RGKV_FENCED, "the old holder is fenced");
+    mounts_end(s);
+}
+
+/* ---- hand-overs ---- */
+
+static void buffered_writes(struct sim *s)
+{
+    struct cast c = begin(s, draw_dir(s), 0);
+    const struct write *slot = write_begin(c.holder, slot_of(&c), NEVER_US);
+    const struct write *journal = write_begin(c.holder, neighbour(c.name.dir, 0), NEVER_US);
+    unlock(c.holder);
+    lock(c.rival, FLOCK);
+    check(s, slot->order && journal->order, "the buffered writes are applied before the lock passes on");
+    read_slots(c.rival);
+    mounts_end(s);
+}
+
+static void timed_out_write(struct sim *s)
+{
+    struct cast c = begin(s, DIR_ROOT, SOFT_TIMEOUT_US);
+    write_ends(c.holder, neighbour(DIR_C, 0), RGKV_OK, "a file in another group is written");
+    mount_hold_frames(c.holder->mount, machines_of(other_group(locked_group(&c))), 4 * SECOND_US);
+    write_ends(c.holder, neighbour(DIR_C, 0), RGKV_UNKNOWN, "a write times out");
+    unlock(c.holder);
+    take_over(&c);
+    pass(s, 4000);
+    mounts_end(s);
+}
+
+/* The source has logged the rename, and cannot reach the target. */
+static void timed_out_rename(struct sim *s)
+{
+    struct cast c = begin(s, DIR_A, SOFT_TIMEOUT_US);
+    write_ends(c.holder, neighbour(DIR_C, 0), RGKV_OK, "a file in another group is written");
+    for (unsigned i = 3; i < s->n_machines; i++)
+        for (unsigned k = 3; k < s->n_machines; k++)
+            s->network.cut[i][k] = i / 3 != k / 3;
+    write_ends(c.holder, (struct change){WRITE_PUBLISH, {DIR_C, 0}, {DIR_A, 0}}, RGKV_UNKNOWN, "a rename times out");
+    unlock(c.holder);
+    call_begin(c.rival, LOCK_CALL_WAIT, FLOCK);
+    pass(s, 2000);
+    network_heal(s);
+    call_ends(c.rival, TAKEOVER_MS, 0, "the lock passes on");
+    pass(s, 3000);
+    mounts_end(s);
+}
+
+/* Two programs of one mount overlap their shared locks, so the file is never free. */
+static void busy_mount(struct sim *s)
+{
+    struct cast c = begin(s, draw_dir(s), 0);
+    struct program *readers[] = {c.holder, c.bystander};
+    const struct span shared = {POSITION_FLOCK, POSITION_FLOCK, LOCK_SHARED};
+    open_file(c.bystander, c.name);
+    lock(c.holder, shared);
+    call_begin(c.rival, LOCK_CALL_WAIT, FLOCK);
+    for (unsigned turn = 1; turn < PROMPT_MS / 10 && !s->failed && program_is_busy(c.rival); turn++) {
+        if (!program_is_busy(readers[turn % 2]))
+            call_begin(readers[turn % 2], LOCK_CALL_WAIT, shared);
+        pass(s, 10);
+        if (program_holds(readers[(turn + 1) % 2]))
+            unlock(readers[(turn + 1) % 2]);
+    }
+    call_ends(c.rival, 0, 0, "a busy mount lets another one in");
+    mounts_end(s);
+}
+
+/* The mount has kept its delegation from before the rename. The new lock must fence the new directory. */
+static void renamed_file(struct sim *s)
+{
+    struct cast c = begin(s, DIR_A, 0);
+    struct name to = {draw(s, 2) ? DIR_B : DIR_C, 0};
+    unlock(c.holder);
+    write_ends(draw(s, 2) ? c.rival : c.holder, (struct change){WRITE_RENAME, c.name, to}, RGKV_OK,
+               "an unlocked file is renamed");
+    lock(c.holder, FLOCK);
+    const struct write *w = write_begin(c.holder, neighbour(to.dir, 0), SECOND_US);
+    mount_freeze(c.holder->mount, TAKEOVER_MS * 1000);
+    take_over(&c);
+    pass(s, 3000);
+    check(s, w->refusal == RGKV_FENCED, "a write to the new directory is fenced");
+    mounts_end(s);
+}
+
+const struct scenario scenarios_locks[] = {
+    {"K1", "The lock of a dead mount passes on within 10 s", 9, -1, dead_holder, true},
+    {"K2", "A frozen holder is fenced in its directory, and only there", 9, -1, frozen_holder, true},
+    {"K3", "A lost lock in the root fences late writes in all shards", 9, -1, late_writes_in_all_shards, true},
+    {"K4", "A thawed mount grants no lock from its old delegation", 9, -1, stale_delegation, true},
+    {"K5", "A write that was applied before the loss succeeds", 9, -1, lost_reply, true},
+    {"K6", "An operator ends the locks of a mount", 9, -1, operator_ends, true},
+    {"K7", "A lock survives new leaders", 9, -1, new_leader, true},
+    {"K8", "A lock survives moves of its shard", 9, -1, new_group, true},
+    {"K9", "A deposed leader renews no lease", 9, -1, deposed_leader, true},
+    {"K10", "The frozen copy of a moved shard renews no lease", 9, -1, frozen_copy, true},
+    {"K11", "Buffered writes precede a hand-over", 9, -1, buffered_writes, true},
+    {"K12", "A write that timed out is not applied after a hand-over", 9, -1, timed_out_write, true},
+    {"K13", "A rename that timed out is not applied after a hand-over", 9, -1, timed_out_rename, true},
+    {"K14", "A busy mount starves nobody", 9, -1, busy_mount, true},
+    {"K15", "A lock on a renamed file fences its new directory", 9, -1, renamed_file, true},
+    {0},
+};
