@@ -57,7 +57,7 @@ static bool wrap_in_socket(int fd)
     return wrapped;
 }
 
-/* All signals stay blocked in the children. This process takes those of job control as usual, and stops with its job. */
+/* All signals stay blocked in the children. This process takes those of job control, and stops with its job. */
 static bool start_children(struct supervisor *s, int fd, struct guard_options *o)
 {
     int ends[2];
