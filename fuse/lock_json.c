@@ -55,8 +55,10 @@ static void put_field(struct bytes field, struct buf *out)
         return;
     struct bytes key = bytes_first(field, (size_t)(equals - field.data)), value = bytes_from(field, key.len + 1);
     buf_printf(out, ", \"%.*s\": ", (int)key.len, (const char *)key.data);
-    if (bytes_eq(key, bytes_str("pid")) || bytes_eq(key, bytes_str("age_s")))
-        buf_put(out, bytes_eq(value, bytes_str("-")) ? bytes_str("null") : value);
+    if (bytes_eq(value, bytes_str("-")) && !bytes_eq(key, bytes_str("host")))
+        buf_printf(out, "null");
+    else if (bytes_eq(key, bytes_str("pid")) || bytes_eq(key, bytes_str("age_s")))
+        buf_put(out, value);
     else
         put_string(value, out);
 }

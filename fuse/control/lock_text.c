@@ -44,6 +44,15 @@ static void put_reported(const struct lock_entry *e, const char *key, uint64_t v
         buf_printf(out, "%s=%" PRIu64, key, value);
 }
 
+/* The nodes hide the ids of other mounts from a key that may not end their locks. */
+static void put_mount(const struct lock_entry *e, struct buf *out)
+{
+    if (e->client)
+        buf_printf(out, ID, e->client);
+    else
+        buf_printf(out, "-");
+}
+
 static void put_cell(const struct lock_entry *e, enum column column, struct buf *out)
 {
     static const char *const states[] = {
@@ -73,7 +82,8 @@ static void put_cell(const struct lock_entry *e, enum column column, struct buf 
         put_reported(e, "age_s", e->age_us / 1000000, out);
         break;
     case COL_MOUNT:
-        buf_printf(out, "mount=" ID, e->client);
+        buf_printf(out, "mount=");
+        put_mount(e, out);
         break;
     case COL_INO:
         buf_printf(out, "ino=%" PRIu64, e->ino);
@@ -126,7 +136,9 @@ static void put_table(const struct lock_entry *rows, size_t n, struct buf *out)
 
 static void put_omitted(const struct lock_entry *e, struct buf *out)
 {
-    buf_printf(out, "# omitted: %" PRIu32 " more locks of mount " ID " on host ", e->n_omitted, e->client);
+    buf_printf(out, "# omitted: %" PRIu32 " more locks of mount ", e->n_omitted);
+    put_mount(e, out);
+    buf_printf(out, " on host ");
     put_escaped(e->host, out);
     buf_put_u8(out, '\n');
 }
@@ -214,6 +226,8 @@ enum rgkv_err lock_text_find_mount(struct bytes entries, struct bytes name, uint
     uint64_t first = 0, second = 0;
     int len = (int)MIN(name.len, 64);
     for (struct reader r = reader_of(entries); lock_entry_next(&r, &e);) {
+        if (!e.client)
+            return FAILURE(why, RGKV_NOT_PERMITTED, "the key of this mount may not write everywhere");
         if (lock_text_is_id(name, e.client)) {
             *ret_client = e.client;
             return RGKV_OK;

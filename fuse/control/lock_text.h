@@ -14,8 +14,8 @@ void lock_text_keep_below(struct buf *entries, struct bytes dir);
 
 /* Parses `end MOUNT`, and appends MOUNT to `name`. INVALID with a sentence in `why`. */
 MUST_USE enum rgkv_err lock_text_parse_end(struct bytes typed, struct buf *name, struct buf *why);
-/* Finds a mount by its id or its host, as lock_text_print writes them. NOT_FOUND, or INVALID if the host has several
- * mounts, with a sentence in `why`. */
+/* Finds a mount by its id or its host, as lock_text_print writes them. Errors, with a sentence in `why`: NOT_FOUND;
+ * INVALID if the host has several mounts; NOT_PERMITTED if ids are hidden. */
 MUST_USE enum rgkv_err lock_text_find_mount(struct bytes entries, struct bytes name, uint64_t *ret_client,
                                             struct buf *why);
 bool lock_text_is_id(struct bytes name, uint64_t client);

@@ -52,22 +52,23 @@ static void assert_text(struct buf *text, const char *wanted)
     buf_release(text);
 }
 
-static void entries_without_a_report_or_a_path_are_listed(void **state)
+static void entries_without_a_report_a_path_or_an_id_are_listed(void **state)
 {
     struct buf entries = {0}, text = {0}, json = {0};
     struct lock_entry e = {.kind = LOCK_ENTRY_OMITTED, .client = 10, .host = bytes_str("4 \x9b"), .n_omitted = 3};
     e.range = lock_everything(LOCK_SHARED);
     lock_entry_put(&entries, &e);
     e.kind = LOCK_ENTRY_HOLDINGS;
+    e.client = 0;
     e.ino = 1ull << 52; /* An old file shows its stored number. */
     lock_entry_put(&entries, &e);
     lock_text_print(buf_bytes(&entries), 16, &text);
     lock_json(buf_bytes(&text), &json);
     assert_text(&text, "(removed) range=all type=shared state=unreported host=4\\x20\\x9b pid=- age_s=- "
-                       "mount=000000000000000a ino=4503599627370496\n"
+                       "mount=- ino=4503599627370496\n"
                        "# omitted: 3 more locks of mount 000000000000000a on host 4\\x20\\x9b\n");
     assert_text(&json, "[\n  {\"path\": null, \"range\": \"all\", \"type\": \"shared\", \"state\": \"unreported\", "
-                       "\"host\": \"4 \\udc9b\", \"pid\": null, \"age_s\": null, \"mount\": \"000000000000000a\", "
+                       "\"host\": \"4 \\udc9b\", \"pid\": null, \"age_s\": null, \"mount\": null, "
                        "\"ino\": \"4503599627370496\"}]\n");
     buf_release(&entries);
 }
@@ -101,7 +102,7 @@ int main(void)
         cmocka_unit_test(deadlines_count_from_the_confirmation_and_not_from_its_report),
         cmocka_unit_test(a_confirmation_after_sigterm_does_not_delay_sigkill),
         cmocka_unit_test(leftover_processes_do_not_outlive_the_lease_or_change_the_status),
-        cmocka_unit_test(entries_without_a_report_or_a_path_are_listed),
+        cmocka_unit_test(entries_without_a_report_a_path_or_an_id_are_listed),
         cmocka_unit_test(json_decodes_only_valid_utf8),
         cmocka_unit_test(a_directory_does_not_show_the_locks_of_a_longer_name),
     };
