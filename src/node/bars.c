@@ -6,6 +6,12 @@
 
 #define WINDOW 256u            /* Requests of one job in flight. */
 #define BAR_TIMEOUT_US 300000u /* A dead member must not cost a second. The reply to an earlier copy still counts. */
+#define ROUTES 64u
+
+struct bar_route { /* The member that has last replied for a group. */
+    uint64_t gid;
+    struct remote_call call;
+};
 
 struct bar_slot {   /* Slot i bars the shards i, i + WINDOW and so on. */
     uint32_t shard; /* It is beyond the last shard when the slot has finished. */
@@ -19,6 +25,7 @@ struct bar_job {
     uint64_t deadline_us;      /* The job has no work before this time. */
     uint64_t last_index;       /* Of the last KV_LOCK_BARRED. 0: they are not all proposed yet. */
     struct bar_slot slots[WINDOW];
+    struct bar_route routes[ROUTES]; /* By group, modulo their number. */
 };
 
 static bool is_for(const struct bar_job *job, const struct lock_session *s)
@@ -136,6 +143,18 @@ void bars_tick(struct node *n, struct replica *r)
 
 /* ---- replies ---- */
 
+/* Each request would otherwise search for its leader anew, and perhaps wait for a dead member. */
+static void advance(const struct node *n, struct bar_job *job, struct bar_slot *slot)
+{
+    uint64_t gid = remote_holder(n, slot->shard), next_gid = remote_holder(n, slot->shard + WINDOW);
+    struct bar_route *route = &job->routes[gid % ROUTES];
+    *route = (struct bar_route){.gid = gid, .call.member = slot->call.member};
+    memcpy(route->call.addr, slot->call.addr, sizeof(route->call.addr));
+    route = &job->routes[next_gid % ROUTES];
+    slot->shard += WINDOW;
+    slot->call = route->gid == next_gid ? route->call : (struct remote_call){0};
+}
+
 static void take_reply(struct node *n, struct replica *r, struct bar_job *job, uint32_t shard, const struct kv_reply *a)
 {
     struct bar_slot *slot = &job->slots[shard % WINDOW];
@@ -144,7 +163,7 @@ static void take_reply(struct node *n, struct replica *r, struct bar_job *job, u
     if (a->err) {
         remote_retry(n, &slot->call, a->err == RGKV_NOT_LEADER ? a->leader_addr : "");
     } else {
-        *slot = (struct bar_slot){.shard = shard + WINDOW};
+        advance(n, job, slot);
         job->n_unbarred--;
     }
     if (job->n_unbarred)

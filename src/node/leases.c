@@ -215,7 +215,7 @@ void leases_applied(struct node *n, struct replica *r, const struct kv_command *
     if (c->kind != KV_REQUEST) {
         /* One run may freeze and thaw a shard, so its state is followed at once. */
         if (c->kind != KV_CLOCK && c->kind != KV_FORMAT)
-            update_shard(n, r, c->shard, MUTANT(hotmove) && c->kind == KV_ACTIVATE ? LEASE_EXPIRY_US : 0);
+            update_shard(n, r, c->shard, MUTANT(hotmove) ? LEASE_EXPIRY_US : 0);
         return;
     }
     if (c->request.op == KV_LOCK_EXPIRE || c->request.op == KV_LOCK_END)
