@@ -20,6 +20,8 @@ struct write *writes_accept(struct program *p, struct change change)
 {
     struct sim_locks *l = p->mount->sim->locks;
     struct write *w = mem_alloc(sizeof(*w));
+    change.from.dir_renames = l->dir_renames[change.from.dir];
+    change.to.dir_renames = l->dir_renames[change.to.dir];
     *w = (struct write){.change = change,
                         .serial = ++l->n_writes,
                         .mount = p->mount,
@@ -114,6 +116,9 @@ static void change_applied(struct sim_locks *l, const struct write *w, const str
         break;
     case WRITE_MKDIR:
         l->dir_inos[c->to.dir] = ino;
+        break;
+    case WRITE_RENAME_DIR:
+        l->dir_renames[c->to.dir]++;
         break;
     case WRITE_CREATE:
         f = mem_alloc(sizeof(*f));

@@ -11,7 +11,7 @@
 #define MOUNTS_MAX 5u               /* Killed mounts keep their places. */
 #define PROGRAMS 3u                 /* Of one mount. */
 #define ALL_MACHINES UINT32_MAX
-#define PATH_BYTES 24u
+#define PATH_BYTES 32u
 
 /* DIR_A and DIR_B share a shard. DIR_C is in another one, if there is one. */
 enum dir { DIR_ROOT, DIR_A, DIR_B, DIR_C, DIRS, DIR_UNKNOWN };
@@ -21,6 +21,7 @@ enum dir { DIR_ROOT, DIR_A, DIR_B, DIR_C, DIRS, DIR_UNKNOWN };
 struct name {
     enum dir dir;
     unsigned number;
+    unsigned dir_renames; /* Selects one of the names that the directory has had. */
 };
 
 /* A file has one position for flock and three for byte ranges. Each protects a slot with the serial of a write. */
@@ -81,6 +82,7 @@ enum write_kind {
     WRITE_NEIGHBOUR, /* Puts the neighbour `to`. */
     WRITE_PUBLISH,   /* Renames the neighbour `from` to the neighbour `to`. */
     WRITE_MKDIR,     /* The others concern directories and lockable files. */
+    WRITE_RENAME_DIR,
     WRITE_CREATE,
     WRITE_RENAME,
     WRITE_LINK,
@@ -207,6 +209,7 @@ struct sim_locks {
 
     uint64_t revisions[SIM_NSHARDS_MAX]; /* The newest ones that any replica has applied. */
     uint64_t dir_inos[DIRS];             /* 0: the root, or a directory that is not created yet. */
+    unsigned dir_renames[DIRS];
     struct file *files, *names[DIRS][FILE_NAMES];
     struct session *sessions;
     struct write **writes; /* By serial - 1. */
@@ -249,6 +252,7 @@ bool mount_is_healthy_since(const struct sim_mount *m, uint64_t us); /* The clus
 
 /* ---- program.c: each action ends with workload_step_later ---- */
 
+struct bytes dir_path(const struct sim_locks *l, struct name name, char to[PATH_BYTES]);
 struct bytes name_path(const struct sim_locks *l, struct name name, bool is_neighbour, char to[PATH_BYTES]);
 bool program_is_busy(const struct program *p);
 bool program_holds(const struct program *p);

@@ -128,8 +128,9 @@ struct request *mount_read(struct sim_mount *m, struct program *p)
 static struct request *write_send(struct sim_mount *m, struct request *r)
 {
     static const enum kv_op ops[] = {
-        [WRITE_SLOT] = KV_PATCH, [WRITE_NEIGHBOUR] = KV_PUT, [WRITE_PUBLISH] = KV_RENAME, [WRITE_MKDIR] = KV_MKDIR,
-        [WRITE_CREATE] = KV_PUT, [WRITE_RENAME] = KV_RENAME, [WRITE_LINK] = KV_HARD_LINK, [WRITE_REMOVE] = KV_DELETE};
+        [WRITE_SLOT] = KV_PATCH,    [WRITE_NEIGHBOUR] = KV_PUT,     [WRITE_PUBLISH] = KV_RENAME,
+        [WRITE_MKDIR] = KV_MKDIR,   [WRITE_RENAME_DIR] = KV_RENAME, [WRITE_CREATE] = KV_PUT,
+        [WRITE_RENAME] = KV_RENAME, [WRITE_LINK] = KV_HARD_LINK,    [WRITE_REMOVE] = KV_DELETE};
     const struct sim_locks *l = m->sim->locks;
     const struct change *c = &r->write->change;
     bool is_neighbour = c->kind == WRITE_NEIGHBOUR || c->kind == WRITE_PUBLISH;
@@ -138,11 +139,14 @@ static struct request *write_send(struct sim_mount *m, struct request *r)
     struct kv_range slot = {c->position * SLOT_BYTES, SLOT_BYTES};
     struct kv_request q = {.op = ops[c->kind], .mode = 0755, .now_ns = write_time_ns(r->write)};
     q.key = name_path(l, c->kind == WRITE_SLOT ? r->name : c->to, is_neighbour, to);
-    if (q.op == KV_RENAME || q.op == KV_HARD_LINK) {
+    if (c->kind == WRITE_RENAME_DIR) {
+        q.key = dir_path(l, c->to, from);
+        q.key2 = dir_path(l, (struct name){.dir = c->to.dir, .dir_renames = c->to.dir_renames + 1}, to);
+    } else if (q.op == KV_RENAME || q.op == KV_HARD_LINK) {
         q.key2 = q.key;
         q.key = name_path(l, c->from, is_neighbour, from);
     } else if (q.op == KV_MKDIR) {
-        q.key = bytes_str(l->dir_names[c->to.dir]);
+        q.key = dir_path(l, (struct name){.dir = c->to.dir}, to);
     } else if (q.op == KV_PUT) {
         q.flags = c->kind == WRITE_CREATE ? KV_CREATE_ONLY : 0;
         q.data = bytes_of(data, sizeof(data));

@@ -6,10 +6,17 @@
 
 #define TRACE(p, format, ...) sim_trace((p)->mount->sim, "m%u.%u: " format, (p)->mount->index, (p)->index, __VA_ARGS__)
 
+struct bytes dir_path(const struct sim_locks *l, struct name name, char to[PATH_BYTES])
+{
+    snprintf(to, PATH_BYTES, name.dir_renames ? "%.8s-%u" : "%.8s", l->dir_names[name.dir], name.dir_renames);
+    return bytes_str(to);
+}
+
 struct bytes name_path(const struct sim_locks *l, struct name name, bool is_neighbour, char to[PATH_BYTES])
 {
-    snprintf(to, PATH_BYTES, "%.8s%c%c%u", l->dir_names[name.dir], name.dir == DIR_ROOT ? '.' : '/',
-             is_neighbour ? 'n' : 'f', name.number);
+    size_t len = dir_path(l, name, to).len;
+    snprintf(to + len, PATH_BYTES - len, "%c%c%u", name.dir == DIR_ROOT ? '.' : '/', is_neighbour ? 'n' : 'f',
+             name.number);
     return bytes_str(to);
 }
 
@@ -29,7 +36,8 @@ void program_open(struct program *p, struct name name)
 {
     ASSERT(!p->file && !program_is_busy(p));
     p->name = name;
-    p->request = mount_look_up(p->mount, p, name);
+    p->name.dir_renames = p->mount->sim->locks->dir_renames[name.dir];
+    p->request = mount_look_up(p->mount, p, p->name);
 }
 
 static void opened(struct program *p, uint64_t ino)
@@ -70,7 +78,8 @@ static void read_ended(struct program *p, const struct request *r, struct bytes 
 
 const struct write *program_write(struct program *p, struct change change, uint64_t delay_us)
 {
-    static const char *const kinds[] = {"slot", "neighbour", "publish", "mkdir", "create", "rename", "link", "remove"};
+    static const char *const kinds[] = {"slot",   "neighbour", "publish", "mkdir", "rename directory",
+                                        "create", "rename",    "link",    "remove"};
     struct write *w = writes_accept(p, change);
     TRACE(p, "write %llu: %s %u, %u/%u to %u/%u%s", (unsigned long long)w->serial, kinds[change.kind], change.position,
           change.from.dir, change.from.number, change.to.dir, change.to.number, delay_us ? ", buffered" : "");

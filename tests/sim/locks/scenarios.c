@@ -216,21 +216,14 @@ static void late_writes_in_all_shards(struct sim *s)
     mounts_end(s);
 }
 
-/* The mount still has its delegation, and the reply to a renewal is waiting for it. */
+/* The recall is lost, so the mount still has its delegation. */
 static void stale_delegation(struct sim *s)
 {
     struct cast c = begin(s, draw_dir(s), 0);
     struct sim_mount *m = c.holder->mount;
     unlock(c.holder);
-    m->faults.freeze_us = TAKEOVER_MS * 1000;
-    while (!s->failed && mount_is_running(m))
-        pass(s, 1);
-    pass(s, 20);
-    mount_cut(m, ALL_MACHINES, 0);
+    mount_cut(m, ALL_MACHINES, ALL_MACHINES);
     take_over(&c);
-    while (!s->failed && !mount_is_running(m))
-        pass(s, 10);
-    pass(s, 10);
     call_begin(c.holder, LOCK_CALL_TRY, FLOCK);
     mount_cut(m, 0, 0);
     call_ends(c.holder, 5 * PROMPT_MS, EAGAIN, "the mount finds out that the lock is taken");
@@ -433,11 +426,38 @@ static void renamed_file(struct sim *s)
     mounts_end(s);
 }
 
+static void rename_of_locked_file(struct sim *s)
+{
+    struct cast c = begin(s, DIR_A, 0);
+    struct change rename = {WRITE_RENAME, c.name, {draw(s, 2) ? DIR_B : DIR_C, 0}};
+    write_ends(c.rival, rename, RGKV_CROSS_SHARD, "a locked file stays in its directory");
+    write_ends(c.holder, rename, RGKV_CROSS_SHARD, "its holder cannot move it either");
+    /* The recall waits for a flush, and the flush for the rename, which was accepted under the lock. */
+    write_begin(c.holder, rename, 1);
+    unlock(c.holder);
+    pass(s, 100);
+    call_begin(c.rival, LOCK_CALL_WAIT, FLOCK);
+    call_ends(c.rival, 2 * TAKEOVER_MS, 0, "a rename and a recall do not wait for each other");
+    mounts_end(s);
+}
+
+static void renamed_directory(struct sim *s)
+{
+    struct cast c = begin(s, DIR_A, 0);
+    write_ends(c.rival, (struct change){.kind = WRITE_RENAME_DIR, .to.dir = DIR_A}, RGKV_OK, "a directory is renamed");
+    const struct write *w = write_begin(c.holder, neighbour(DIR_A, 0), SECOND_US);
+    mount_freeze(c.holder->mount, TAKEOVER_MS * 1000);
+    take_over(&c);
+    pass(s, 3000);
+    check(s, w->refusal == RGKV_FENCED, "a write under the new name is fenced");
+    mounts_end(s);
+}
+
 const struct scenario scenarios_locks[] = {
     {"K1", "The lock of a dead mount passes on within 10 s", 9, -1, dead_holder, true},
     {"K2", "A frozen holder is fenced in its directory, and only there", 9, -1, frozen_holder, true},
     {"K3", "A lost lock in the root fences late writes in all shards", 9, -1, late_writes_in_all_shards, true},
-    {"K4", "A thawed mount grants no lock from its old delegation", 9, -1, stale_delegation, true},
+    {"K4", "A cut-off mount grants no lock from its old delegation", 9, -1, stale_delegation, true},
     {"K5", "A write that was applied before the loss succeeds", 9, -1, lost_reply, true},
     {"K6", "An operator ends the locks of a mount", 9, -1, operator_ends, true},
     {"K7", "A lock survives new leaders", 9, -1, new_leader, true},
@@ -449,5 +469,7 @@ const struct scenario scenarios_locks[] = {
     {"K13", "A rename that timed out is not applied after a hand-over", 9, -1, timed_out_rename, true},
     {"K14", "A busy mount starves nobody", 9, -1, busy_mount, true},
     {"K15", "A lock on a renamed file fences its new directory", 9, -1, renamed_file, true},
+    {"K16", "A locked file does not leave its top-level directory", 9, -1, rename_of_locked_file, true},
+    {"K17", "A lock follows its renamed top-level directory", 9, -1, renamed_directory, true},
     {0},
 };

@@ -102,7 +102,9 @@ static void change_name(struct program *p)
 {
     struct sim *s = p->mount->sim;
     struct change c = {.kind = WRITE_RENAME, .from = draw_locked_name(s), .to = draw_locked_name(s)};
-    if (locks_chance(s, 4))
+    if (c.to.dir != DIR_ROOT && locks_chance(s, 8))
+        c.kind = WRITE_RENAME_DIR;
+    else if (locks_chance(s, 4))
         c.kind = WRITE_REMOVE;
     else if (locks_chance(s, 4))
         c = (struct change){.kind = WRITE_LINK, .from = c.from, .to = {c.from.dir, !c.from.number}};
