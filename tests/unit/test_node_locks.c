@@ -1,4 +1,5 @@
 /* A leader's part in locks: statuses, renewals, expiry, bars and listings. */
+#include "tests/unit/kv_save.h"
 #include "tests/unit/node_locks_help.h"
 
 #include "node/list_guard.h"
@@ -427,6 +428,21 @@ static void a_file_with_the_name_of_the_key_list_is_listed_by_that_name(void **s
     assert_listing(s, unlimited, 0, "1 holdings " KEY_LIST_FILE "; ");
 }
 
+static void a_listing_prefetches_its_rows_and_a_renewal_needs_none(void **state)
+{
+    struct site *s = *state;
+    mount_lock(s, ALICE, file_in_dir(s));
+    s->w.n->rows.bytes_max = 1;
+    assert_int_equal(kv_save(site_replica(s)->kv), RGKV_OK);
+    mount_create(s, KV_PUT, "evicts the saved rows");
+    table_mem_cold(s->w.tables[0], 1);
+    mount_send_renewal(s, ALICE, 1, 1,
+                       (struct lock_report){s->mounts[ALICE].status.ino, {3, 4, LOCK_SHARED}, .pid = 7});
+    assert_true(s->mounts[ALICE].err == RGKV_OK && s->w.asked[NODE_PREFETCH] == 0);
+    assert_listing(s, unlimited, 0, "1 held d/f pid 7, 0 s; ");
+    assert_int_not_equal(s->w.asked[NODE_PREFETCH], 0);
+}
+
 static void a_long_listing_comes_in_pages(void **state)
 {
     struct site *s = *state;
@@ -475,6 +491,7 @@ int main(void)
         TEST(a_report_about_a_file_without_a_claim_reveals_no_path),
         TEST(a_confined_listing_has_only_its_directory_and_the_own_client_id),
         TEST(a_file_with_the_name_of_the_key_list_is_listed_by_that_name),
+        TEST(a_listing_prefetches_its_rows_and_a_renewal_needs_none),
         TEST(a_long_listing_comes_in_pages),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
