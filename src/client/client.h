@@ -70,6 +70,7 @@ struct client_effect {
     const char *why;              /* a sentence for a person; never NULL */
     const struct kv_reply *reply; /* CLIENT_KV; NULL if no answer came */
     const struct ctrl_result *result; /* CLIENT_ADMIN */
+    enum kv_op op;                /* CLIENT_KV */
     uint32_t shard;               /* CLIENT_KV: the one that was asked last */
     struct bytes text;            /* CLIENT_READ */
     struct bytes statuses;        /* NOTICE: of this client's claims (kv/lock/protocol.h) */

@@ -2,15 +2,17 @@
  *
  * The mount flushes, which ends all such changes. But one that ended with a time-out may yet be applied. A later logged
  * request in its shard settles it: that request's floor passes it, so the shard refuses late copies (P12). The floor is
- * the oldest request in flight, so all that is older than the change must have ended first. */
+ * the oldest request in flight, so all that is older than the change must have ended first. A rename to
+ * another shard goes on by itself, so its shard delays that request until the rename has ended. */
 #include "base/mutant.h"
 #include "client/lock/internal.h"
 
-static void flush(struct locker *l, struct barrier *b)
+static void flush(struct locker *l, struct barrier *b, uint64_t stamp)
 {
     b->state = BARRIER_FLUSHING;
     b->id = ++l->last_id;
-    effect_push(l, &(struct locker_effect){.kind = LOCKER_FLUSH, .id = b->id, .ino = b->file ? b->file->key.id : 0});
+    uint64_t ino = b->file ? b->file->key.id : 0;
+    effect_push(l, &(struct locker_effect){.kind = LOCKER_FLUSH, .id = b->id, .ino = ino, .stamp = stamp});
 }
 
 void barrier_begin(struct locker *l, struct barrier *b, const struct own_session *s, struct own_file *f)
@@ -19,7 +21,7 @@ void barrier_begin(struct locker *l, struct barrier *b, const struct own_session
     b->shard = s->dir == LOCK_ROOT ? ANY_SHARD : (uint32_t)s->key.shard;
     b->file = f;
     DL_APPEND(l->barriers, b);
-    flush(l, b);
+    flush(l, b, f && !l->unsettled ? f->claim.unflushed_stamp : l->stamp);
 }
 
 void barrier_cancel(struct locker *l, struct barrier *b)
@@ -45,11 +47,11 @@ static void advance(struct locker *l, struct barrier *b)
 {
     bool passes = true;
     for (struct unsettled *u = l->unsettled; u; u = u->next) {
-        if (b->shard != ANY_SHARD && b->shard != u->shard)
+        if (b->shard != ANY_SHARD && b->shard != u->shard && !u->spreads)
             continue;
         passes = false;
         if (u->id > b->id) {
-            flush(l, b);
+            flush(l, b, l->stamp);
             return;
         }
         settle(l, u);
@@ -82,7 +84,7 @@ void barriers_advance(struct locker *l)
     }
 }
 
-void barrier_note_unknown(struct locker *l, uint32_t shard)
+void barrier_note_unknown(struct locker *l, uint32_t shard, bool spreads)
 {
     struct unsettled *u = l->unsettled;
     if (MUTANT(unsettled))
@@ -95,6 +97,7 @@ void barrier_note_unknown(struct locker *l, uint32_t shard)
         DL_APPEND(l->unsettled, u);
     }
     u->id = ++l->last_id;
+    u->spreads |= spreads;
 }
 
 /* After a failure the next sweep tries again. */

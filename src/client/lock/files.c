@@ -77,7 +77,9 @@ void own_file_count(struct locker *l, struct own_file *f, unsigned count_before,
         f->busy_us = l->now_us;
     if (count == 0) {
         f->mapped = false;
-        f->released_stamp = l->stamp++;
+        f->released_stamp = l->stamp;
     }
+    if (released)
+        f->claim.unflushed_stamp = l->stamp++;
     own_file_wake(l, f);
 }

@@ -38,6 +38,7 @@ struct unsettled {
     uint32_t shard;
     uint64_t id;    /* Barriers and requests with lower ids are older than that end. */
     bool in_flight; /* The request that settles it. */
+    bool spreads;   /* It was a rename, which may still change any other shard. */
     struct unsettled *prev, *next;
 };
 
@@ -97,9 +98,10 @@ struct claim {
     bool due;          /* An update must follow the barrier, or repeat one that failed. */
     uint64_t retry_us; /* No update goes out before this time. */
     struct barrier barrier;
-    bool grown;          /* The holdings have grown since the last lock was granted. */
-    bool used_exclusive; /* An exclusive lock was granted since they last grew. */
-    bool unflushed;      /* A lock was released or weakened since the last barrier began. */
+    bool grown;               /* The holdings have grown since the last lock was granted. */
+    bool used_exclusive;      /* An exclusive lock was granted since they last grew. */
+    bool unflushed;           /* A lock was released or weakened since the last barrier began. */
+    uint64_t unflushed_stamp; /* When that last happened. */
 };
 
 struct file_key {
@@ -194,7 +196,7 @@ void own_file_count(struct locker *l, struct own_file *f, unsigned count_before,
 void barrier_begin(struct locker *l, struct barrier *b, const struct own_session *s, struct own_file *f);
 void barrier_cancel(struct locker *l, struct barrier *b);
 void barrier_flushed(struct locker *l, uint64_t id);
-void barrier_note_unknown(struct locker *l, uint32_t shard);
+void barrier_note_unknown(struct locker *l, uint32_t shard, bool spreads);
 void barrier_settled(struct locker *l, struct unsettled *u, enum rgkv_err err);
 void barriers_advance(struct locker *l);
 

@@ -87,7 +87,8 @@ enum locker_effect_kind {
     LOCKER_DONE = 1, /* A waiting call has ended: `tag`, `result`. */
     LOCKER_SUBMIT,   /* Submit `request` as it is, with `timeout_us` (0: none). Then call locker_replied(`id`). */
     /* Send the buffered writes to the file `ino`, and all other buffered writes that programs regard as visible. Call
-     * locker_flushed(`id`) when these, and all changes that are in flight now, have ended. `ino` may be 0. */
+     * locker_flushed(`id`) when these, and the changes in flight that were accepted up to `stamp`, have ended. A later
+     * change may be a rename that waits for this very flush. `ino` may be 0. */
     LOCKER_FLUSH,
     LOCKER_LOST, /* For the error log: `lost` on the file `ino` is lost, and its program must release it. */
     /* Call locker_drained() with the oldest stamp of all buffers and calls, or with locker_stamp() if there is none. */
@@ -96,7 +97,7 @@ enum locker_effect_kind {
 
 struct locker_effect { /* It borrows until the next call on the locker. */
     enum locker_effect_kind kind;
-    uint64_t id, ino, timeout_us;
+    uint64_t id, ino, stamp, timeout_us;
     void *tag;
     struct lock_result result;
     const struct kv_request *request;

@@ -86,7 +86,7 @@ void recall_keep(const struct own_file *f, struct range_set *ret_keep)
 {
     const struct claim *c = &f->claim;
     range_set_copy(ret_keep, &c->holdings);
-    if (f->mapped)
+    if (f->mapped || (file_has_locks(f) && c->n_recalls == 0)) /* A rename gains nothing from a part. */
         return;
     if (!file_has_locks(f)) {
         range_set_lower(ret_keep, lock_everything(only_readers(c) ? LOCK_SHARED : LOCK_NONE));
