@@ -16,23 +16,25 @@ done <<TABLE
 src/base base
 src/raft base raft
 src/rows base rows
+src/kv/cache base rows kv/machine.h kv/cache
 src/kv/lock base rows kv/kv.h kv/fs kv/lock
-src/kv/fs base rows kv/machine.h kv/fs
-src/kv/cross base rows kv/fs kv/lock kv/cross
-src/kv/move base rows kv/lock kv/cross kv/move
-src/kv base rows kv kv/lock kv/cross kv/move
+src/kv/fs base kv/cache rows kv/machine.h kv/fs
+src/kv/cross base kv/cache rows kv/fs kv/lock kv/cross
+src/kv/move base kv/cache rows kv/lock kv/cross kv/move
+src/kv base kv/cache rows kv kv/lock kv/cross kv/move
 src/ctrl base rows/table.h ctrl
 src/ctrl/plan base kv/kv.h ctrl ctrl/plan
 src/ctrl/text base ctrl ctrl/plan ctrl/text
-src/wire base raft kv kv/lock ctrl ctrl/plan wire
+src/wire base kv/cache raft kv kv/lock ctrl ctrl/plan wire
 src/store base raft rows store
-src/node base raft rows kv kv/lock ctrl ctrl/plan ctrl/text wire store node
-src/client base kv kv/lock ctrl wire client
+src/node base kv/cache raft rows kv kv/lock ctrl ctrl/plan ctrl/text wire store node
+src/client base client/cache kv/cache kv kv/lock ctrl wire client
+src/client/cache base rows kv kv/cache ctrl client/cache
 src/client/lock base kv kv/lock client/client.h client/timers.h client/lock
 src/tls base tls
 src/loop base loop
-src/auth base kv kv/lock ctrl wire node/list_guard.h client/no_change.h tls auth
-src/net base ctrl wire client tls loop auth net
+src/auth base kv/cache kv kv/lock ctrl wire node/list_guard.h client/no_change.h tls auth
+src/net base client/cache ctrl wire client tls loop auth net
 src/server base raft kv ctrl wire store node client loop auth net server
 src/rgkvd base ctrl ctrl/text wire store node tls loop auth net server rgkvd
 fuse/caller base fuse/caller

@@ -395,6 +395,7 @@ static bool allows_kv(const struct access_line *l, const struct access_scope *s,
     case KV_RENAME_TARGET:
     case KV_SETTLE:
     case KV_RELEASE:
+    case KV_CACHE_RENEW:
     case KV_LOCK_EXPIRE:
     case KV_LOCK_BARRED:
     case KV_LOCK_BAR:
@@ -444,6 +445,7 @@ bool access_allows(const struct access_line *l, const struct access_scope *s, co
     case MSG_TRANSFER:
     case MSG_BOOT_EPOCHS:
     case MSG_NOTICE:
+    case MSG_RECALL:
     case MSG_KIND_COUNT:
         return false;
     }

@@ -42,7 +42,8 @@
     X(DELTAS, "fewer and shorter messages in clusters with many shards")                                               \
     X(UNREAD, "deleting overwritten data without reading it")                                                          \
     X(INODES, "small inode numbers; files addressed by number; attributes of the root")                                \
-    X(LOCKS, "locks that hold across machines")
+    X(LOCKS, "locks that hold across machines")                                                                        \
+    X(READ_LEASES, "caches in mounts that are never stale")
 
 enum format {
     FORMAT_NONE, /* not known yet */

@@ -59,7 +59,7 @@ struct client_input {
 void client_step(struct client *c, const struct client_input *i);
 uint64_t client_deadline_us(const struct client *c); /* the next tick that would do something; UINT64_MAX: none */
 
-enum client_effect_kind { CLIENT_CONNECT = 1, CLIENT_DISCONNECT, CLIENT_SEND, CLIENT_DONE, CLIENT_NOTICE };
+enum client_effect_kind { CLIENT_CONNECT = 1, CLIENT_DISCONNECT, CLIENT_SEND, CLIENT_DONE, CLIENT_NOTICE, CLIENT_RECALL };
 struct client_effect {
     enum client_effect_kind kind;
     const char *addr;             /* CONNECT, DISCONNECT, SEND */
@@ -73,6 +73,8 @@ struct client_effect {
     enum kv_op op;                /* CLIENT_KV */
     uint32_t shard;               /* CLIENT_KV: the one that was asked last */
     struct bytes text;            /* CLIENT_READ */
+    struct bytes recalls;         /* RECALL, with `id`: what the user's own cache must drop (cache/caching.h, kv/cache/read_lease.h) */
+    bool cached;                  /* CLIENT_KV: the cluster was not asked */
     struct bytes statuses;        /* NOTICE: of this client's claims (kv/lock/protocol.h) */
     const struct ctrl_view *view; /* CLIENT_VIEW: linearizable (fetched after the submit) */
 };

@@ -1,5 +1,6 @@
 #include "kv/request.h"
 
+#include "kv/cache/read_lease.h"
 #include "kv/lock/fence.h"
 #include "kv/root.h"
 
@@ -34,6 +35,7 @@ const char *kv_op_name(uint32_t op)
         [KV_XATTR_LIST] = "xattr_list",
         [KV_LOCK_RENEW] = "lock_renew",
         [KV_LOCK_LIST] = "lock_list",
+        [KV_CACHE_RENEW] = "cache_renew",
     };
     return op < ARRAY_LEN(names) ? names[op] : NULL;
 }
@@ -93,6 +95,9 @@ static enum rgkv_err shape_check(const struct kv_request *q, uint32_t nshards)
     bool numbered = kv_op_between_shards(q->op) ? q->intent.number && q->intent.floor <= q->intent.number : q->seq && q->floor <= q->seq;
     if (!kv_op_reads(q->op) && !kv_op_ends_lease(q->op) && !numbered)
         return RGKV_INVALID;
+    struct lease_request lease;
+    if (!lease_request_parse(q->lease, &lease))
+        return RGKV_INVALID;
     struct fence fence;
     if (!fence_parse(q->fence, &fence) || (q->flags & KV_SHARED_ONLY && q->op != KV_LOCK))
         return RGKV_INVALID;
@@ -101,7 +106,7 @@ static enum rgkv_err shape_check(const struct kv_request *q, uint32_t nshards)
 
 static bool needs_no_key(const struct kv_request *q)
 {
-    return q->op == KV_TIME || ((q->op == KV_LIST || kv_op_is_lock(q->op)) && q->key.len == 0) || is_of_root(q);
+    return q->op == KV_TIME || q->op == KV_CACHE_RENEW || ((q->op == KV_LIST || kv_op_is_lock(q->op)) && q->key.len == 0) || is_of_root(q);
 }
 
 static bool by_number(struct bytes key) { return key.len && key.data[0] == '/'; }
@@ -238,6 +243,8 @@ static enum rgkv_err op_check(const struct kv_request *q, uint32_t nshards)
     case KV_LOCK_RENEW:
     case KV_LOCK_LIST:
         return lock_check(q);
+    case KV_CACHE_RENEW:
+        return !q->key.len && stream_renewal_parse(q->data, &(struct stream_renewal){0}) ? RGKV_OK : RGKV_INVALID;
     case KV_APPEND:
     case KV_NUMBERS:
     case KV_UPLOAD_OPEN:
@@ -267,6 +274,8 @@ enum rgkv_err kv_request_check(const struct kv_request *q, uint32_t nshards)
 
 uint32_t kv_request_format(const struct kv_request *q)
 {
+    if (q->op == KV_CACHE_RENEW || q->lease.len)
+        return FORMAT_READ_LEASES;
     if (kv_op_is_lock(q->op) || q->fence.len)
         return FORMAT_LOCKS;
     bool new_by_number = q->flags & KV_IF_INO && names_ino_since_inodes(q->op);

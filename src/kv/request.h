@@ -63,8 +63,9 @@ enum kv_op {
     KV_XATTR_LIST, /* The names in byte order, each with its NUL. */
     KV_LOCK_RENEW, /* Renews the client's lease with the group of `shard`. */
     KV_LOCK_LIST,  /* For operators: the locks in the shards of that group. */
+    KV_CACHE_RENEW, /* Renews the client's read leases in that group (cache/read_lease.h; FORMAT_READ_LEASES). */
 };
-enum { KV_WRITE_LAST = KV_LOCK_BAR, KV_READ_LAST = KV_LOCK_LIST };
+enum { KV_WRITE_LAST = KV_LOCK_BAR, KV_READ_LAST = KV_CACHE_RENEW };
 
 enum kv_flag {
     KV_CREATE_ONLY = 1 << 0, /* EXISTS if the key exists. */
@@ -156,6 +157,7 @@ struct kv_request {
         struct bytes key2, xattr_name, list_after;
     };
     struct bytes data;
+    struct bytes lease; /* The client caches (cache/read_lease.h). Empty: it does not. */
     struct bytes fence; /* The locks under which it was made (lock/fence.h). Empty: none. */
     uint64_t within; /* Inode number of a directory; all outside it is NOT_FOUND (FORMAT_INODES). 0: no limit. */
     int64_t now_ns;  /* The client's wall clock: the ctime, and the mtime of a write. */

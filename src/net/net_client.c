@@ -151,6 +151,7 @@ static void carry_out(struct net_client *c, const struct client_effect *e)
     case CLIENT_SEND: send_to(c, e); break;
     case CLIENT_DONE: finish(c, e); break;
     case CLIENT_NOTICE:
+    case CLIENT_RECALL:
         if (c->notice)
             c->notice(c->notice_arg, e);
         break;

@@ -69,11 +69,13 @@ static void kv_reply_encode(const struct msg *m, struct body_out *o)
     put_number(o, r->err);
     put_number(o, r->shard_time_us);
     put_attr(o, &r->attr);
-    put_pair(o, r->has_attr, r->more | (r->base_before ? HAS_TAIL : 0));
+    put_pair(o, r->has_attr, r->more | (r->base_before ? HAS_TAIL : 0) | (r->facts.len ? HAS_LEASE : 0));
     put_number(o, r->err ? r->leader_member : r->attr.links | (uint64_t)r->attr.indexed << 32); /* release 0.1.0 reads it of NOT_LEADER alone */
     put_bytes(o, r->data);
     put_text(o, r->leader_addr);
     put_tail(o, &r->base_before, 1);
+    ASSERT(r->facts.len <= FACTS_BYTES_MAX);
+    put_trailer(o, r->facts);
 }
 
 static void kv_reply_decode(struct body_in *in, struct msg *m)
@@ -85,7 +87,7 @@ static void kv_reply_decode(struct body_in *in, struct msg *m)
     take_attr(in, &r->attr);
     take_pair(in, &has_attr, &more);
     r->has_attr = in_bool(in, has_attr);
-    r->more = in_bool(in, more & ~HAS_TAIL);
+    r->more = in_bool(in, more & ~(HAS_TAIL | HAS_LEASE));
     uint64_t number = take_number(in);
     r->leader_member = r->err ? number : 0;
     r->attr.links = r->err ? 0 : (uint32_t)number;
@@ -93,13 +95,14 @@ static void kv_reply_decode(struct body_in *in, struct msg *m)
     r->data = take_bytes(in, DATA_BYTES_MAX);
     take_text(in, r->leader_addr, sizeof(r->leader_addr));
     take_tail(in, more & HAS_TAIL, &r->base_before, 1);
+    r->facts = take_trailer(in, more & HAS_LEASE, FACTS_BYTES_MAX);
 }
 
 const struct codec codec_kv_reply = {
     .name = "KV_REPLY",
     .struct_bytes = sizeof(struct kv_reply),
     .shape = {.numbers = 15},
-    .bulk_max = DATA_BYTES_MAX + ADDR_BYTES_MAX + sizeof(uint64_t),
+    .bulk_max = DATA_BYTES_MAX + ADDR_BYTES_MAX + sizeof(uint64_t) + sizeof(uint32_t) + FACTS_BYTES_MAX,
     .encode = kv_reply_encode,
     .decode = kv_reply_decode,
 };
@@ -116,6 +119,20 @@ const struct codec codec_notice = {
     .bulk_max = DATA_BYTES_MAX,
     .encode = notice_encode,
     .decode = notice_decode,
+};
+
+/* ---- RECALL ---- */
+
+static void recall_encode(const struct msg *m, struct body_out *o) { put_bytes(o, m->recall.recalls); }
+static void recall_decode(struct body_in *in, struct msg *m) { m->recall.recalls = take_bytes(in, DATA_BYTES_MAX); }
+
+const struct codec codec_recall = {
+    .name = "RECALL",
+    .struct_bytes = sizeof(struct msg_recall),
+    .shape = {.numbers = 1},
+    .bulk_max = DATA_BYTES_MAX,
+    .encode = recall_encode,
+    .decode = recall_decode,
 };
 
 /* ---- PULL ---- */

@@ -121,23 +121,24 @@ size_t kv_request_bulk_bytes(const struct kv_request *q)
 {
     uint64_t room[4];
     return q->key.len + q->key2.len + data_encode(q, room).len + (has_tail(q) ? KV_REQUEST_TAIL_BYTES : 0) +
-           (q->fence.len ? sizeof(uint32_t) + q->fence.len : 0);
+           (q->fence.len ? sizeof(uint32_t) + q->fence.len : 0) + (q->lease.len ? sizeof(uint32_t) + q->lease.len : 0);
 }
 
-static void put_fence(struct body_out *o, struct bytes fence)
+void put_trailer(struct body_out *o, struct bytes trailer)
 {
-    ASSERT(fence.len <= FENCE_BYTES_MAX);
-    if (!fence.len)
+    if (!trailer.len)
         return;
-    put_bulk(o, bytes_of(&(uint32_t){htole32((uint32_t)fence.len)}, sizeof(uint32_t)));
-    put_bulk(o, fence);
+    put_bulk(o, bytes_of(&(uint32_t){htole32((uint32_t)trailer.len)}, sizeof(uint32_t)));
+    put_bulk(o, trailer);
 }
 
-static struct bytes take_fence(struct body_in *in)
+struct bytes take_trailer(struct body_in *in, bool announced, uint32_t bytes_max)
 {
+    if (!announced)
+        return BYTES_EMPTY;
     uint32_t len = read_le32(&in->bulk);
     in_refuse(in, len == 0);
-    return take_bulk(in, len, FENCE_BYTES_MAX);
+    return take_bulk(in, len, bytes_max);
 }
 
 static void put_ranges(struct body_out *o, const struct kv_request *q, unsigned table)
@@ -156,7 +157,7 @@ void put_kv_request(struct body_out *o, const struct kv_request *q, unsigned tab
     put_number(o, *s.seq);
     put_number(o, *s.floor);
     put_number(o, q->born_us);
-    put_pair(o, q->shard, q->op | (has_tail(q) ? HAS_TAIL : 0) | (q->fence.len ? HAS_FENCE : 0));
+    put_pair(o, q->shard, q->op | (has_tail(q) ? HAS_TAIL : 0) | (q->fence.len ? HAS_FENCE : 0) | (q->lease.len ? HAS_LEASE : 0));
     put_pair(o, q->flags, q->set);
     put_pair(o, (uint32_t)q->key.len, (uint32_t)q->key2.len);
     put_pair(o, (uint32_t)data.len, q->mode);
@@ -171,7 +172,9 @@ void put_kv_request(struct body_out *o, const struct kv_request *q, unsigned tab
     put_bulk(o, q->key2);
     put_bulk(o, data);
     put_tail(o, (uint64_t[]){q->within, q->target.version, q->target.base, q->root_changes}, KV_REQUEST_TAIL_BYTES / 8);
-    put_fence(o, q->fence);
+    ASSERT(q->fence.len <= FENCE_BYTES_MAX && q->lease.len <= LEASE_REQUEST_BYTES_MAX);
+    put_trailer(o, q->fence);
+    put_trailer(o, q->lease);
     put_ranges(o, q, table);
 }
 
@@ -201,7 +204,7 @@ void take_kv_request(struct body_in *in, struct kv_request *q, unsigned table)
     *q = (struct kv_request){0};
     q->born_us = take_number(in);
     take_pair(in, &q->shard, &op);
-    q->op = in_op(in, op & ~(HAS_TAIL | HAS_FENCE));
+    q->op = in_op(in, op & ~(HAS_TAIL | HAS_FENCE | HAS_LEASE));
     take_pair(in, &q->flags, &q->set);
     take_pair(in, &key_len, &key2_len);
     take_pair(in, &data_len, &q->mode);
@@ -218,7 +221,8 @@ void take_kv_request(struct body_in *in, struct kv_request *q, unsigned table)
     q->target.version = tail[1];
     q->target.base = tail[2];
     q->root_changes = tail[3];
-    q->fence = op & HAS_FENCE ? take_fence(in) : BYTES_EMPTY;
+    q->fence = take_trailer(in, op & HAS_FENCE, FENCE_BYTES_MAX);
+    q->lease = take_trailer(in, op & HAS_LEASE, LEASE_REQUEST_BYTES_MAX);
     take_ranges(in, q, table);
     data_decode(in, q);
 

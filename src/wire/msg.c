@@ -24,6 +24,7 @@ static const struct codec *const codecs[MSG_KIND_COUNT] = {
     [MSG_TRANSFER] = &codec_transfer,
     [MSG_BOOT_EPOCHS] = &codec_boot_epochs,
     [MSG_NOTICE] = &codec_notice,
+    [MSG_RECALL] = &codec_recall,
 };
 
 static const struct codec *codec_of(unsigned kind) { return kind < MSG_KIND_COUNT ? codecs[kind] : NULL; }

@@ -55,6 +55,7 @@ enum msg_kind {
     MSG_TRANSFER,       /* controller's leader -> node of a group's leader: hand leadership over; no answer, the next report tells */
     MSG_BOOT_EPOCHS,         /* node -> node, since FORMAT_BOOT_EPOCHS: the newest boot epochs that it knows of; answered if its receiver's newest is not among them */
     MSG_NOTICE,         /* group's leader -> client that has a lock session there: statuses of its claims; no answer */
+    MSG_RECALL,         /* group's leader -> client that has read leases there; its next renewal acknowledges */
     MSG_KIND_COUNT
 };
 
@@ -103,6 +104,10 @@ struct msg_kv_request {
 
 struct msg_notice {
     struct bytes statuses;        /* kv/lock/protocol.h */
+};
+
+struct msg_recall {
+    struct bytes recalls;         /* with their head: kv/cache/read_lease.h */
 };
 
 struct msg_admin_request {
@@ -223,6 +228,7 @@ struct msg {
         struct msg_kv_request kv_request;
         struct kv_reply kv_reply;
         struct msg_notice notice;
+        struct msg_recall recall;
         struct msg_admin_request admin_request;
         struct msg_admin_reply admin_reply;
         struct msg_ctrl_read ctrl_read;

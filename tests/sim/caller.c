@@ -180,6 +180,7 @@ static void effect(struct sim *s, struct sim_caller *c, const struct client_effe
         break;
     case CLIENT_SEND: send(s, c, e); break;
     case CLIENT_DONE:
+    case CLIENT_RECALL:
     case CLIENT_NOTICE:
         if (c->mount)
             mount_effect(c->mount, e);

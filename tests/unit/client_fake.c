@@ -135,6 +135,7 @@ static void note(struct fake *f, const struct client_effect *e)
     case CLIENT_DONE:
         note_done(f, e);
         break;
+    case CLIENT_RECALL:
     case CLIENT_NOTICE:
         break;
     }

@@ -246,6 +246,7 @@ bool msg_eq(const struct msg *a, const struct msg *b)
     case MSG_TRANSFER: return EQ(transfer.gid) && EQ(transfer.incarnation) && EQ(transfer.member);
     case MSG_BOOT_EPOCHS: return EQ(epochs.node) && EQ(epochs.n) && starts_eq(a->epochs.epochs, b->epochs.epochs, a->epochs.n);
     case MSG_REFUSED: return EQ(refused.err) && EQ_TEXT(refused.why);
+    case MSG_RECALL: return EQ_BYTES(recall.recalls);
     case MSG_NOTICE: return EQ_BYTES(notice.statuses);
     case MSG_KIND_COUNT: break;
     }

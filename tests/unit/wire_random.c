@@ -533,6 +533,7 @@ void random_msg(struct prng *p, enum msg_kind kind, struct arena *a, struct msg 
     case MSG_REFUSED: random_refused(p, &m->refused); break;
     case MSG_TRANSFER: m->transfer = (struct msg_transfer){random_number(p), random_number(p), random_number(p)}; break;
     case MSG_BOOT_EPOCHS: random_msg_starts(p, a, &m->epochs); break;
+    case MSG_RECALL: m->recall.recalls = random_bytes(p, a, DATA_BYTES_MAX); break;
     case MSG_NOTICE: m->notice.statuses = random_bytes(p, a, DATA_BYTES_MAX); break;
     case MSG_KIND_COUNT: ASSERT(false);
     }

@@ -297,6 +297,7 @@ enum rgkv_err op_execute(struct op *o)
     case KV_LOCK_BAR:
     case KV_LOCK_RENEW:
     case KV_LOCK_LIST:
+    case KV_CACHE_RENEW:
         break;
     }
     return RGKV_INVALID;

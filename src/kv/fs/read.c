@@ -254,6 +254,7 @@ enum rgkv_err read_execute(struct op *o, struct buf *out, struct kv_reply *r)
     case KV_LOCK_BAR:
     case KV_LOCK_RENEW:
     case KV_LOCK_LIST:
+    case KV_CACHE_RENEW:
     case KV_PUT:
     case KV_APPEND:
     case KV_PATCH:
