@@ -6,7 +6,7 @@
  *   3  a raft configuration
  *   4  rows of a moving shard are imported by a group that has the newest format */
 #include "ctrl/text/text.h"
-#include "kv/kv.h"
+#include "kv/lock/state.h"
 #include "raft/raft.h"
 #include "store/table_mem.h"
 #include "tests/fuzz/fuzz.h"
@@ -65,8 +65,27 @@ static void kv_collect(struct kv *k)
     buf_release(&cold);
 }
 
+/* Each session expires, which passes its locks on. */
+static void kv_end_locks(struct kv *k)
+{
+    struct lock_target target = {0};
+    struct kv_result r;
+    for (const struct lock_session *s; (s = kv_lock_session_after(k, 0, target.token));) {
+        struct buf statuses = {0}, data = {0};
+        target = (struct lock_target){s->client, {s->token}};
+        kv_lock_contended_statuses(k, s, &statuses);
+        lock_target_put(&data, &target);
+        struct kv_request q = {.op = s->ending ? KV_LOCK_BARRED : KV_LOCK_EXPIRE, .data = buf_bytes(&data)};
+        must(kv_apply(k, &(struct kv_command){.kind = KV_REQUEST, .request = q}, &r));
+        buf_release(&statuses);
+        buf_release(&data);
+    }
+    must(kv_finish(k, bytes_str("applied")));
+}
+
 static void kv_use(struct kv *k)
 {
+    kv_end_locks(k);
     kv_ask(k, KV_GET, "a");
     kv_ask(k, KV_LIST, "b");
     if (kv_tell(k, KV_APPEND, "a", 1) && kv_tell(k, KV_PUT, "b/c", 2) && kv_tell(k, KV_DELETE, "d", 3))

@@ -7,5 +7,6 @@
 /* DIR/NAME-NUMBER: the first byte, then the content. Ends the program if it cannot be written. */
 void seed_write(const char *dir, const char *name, unsigned number, uint8_t choice, struct bytes content);
 void store_seeds(const char *wal_dir, const char *rows_dir);
+void lock_seeds(const char *dir);
 
 #endif

@@ -115,6 +115,7 @@ int main(int argc, char **argv)
     char wal_dir[4000];
     snprintf(wal_dir, sizeof(wal_dir), "%s", subdir(argv[1], "wal"));
     store_seeds(wal_dir, subdir(argv[1], "rows"));
+    lock_seeds(subdir(argv[1], "locks"));
     arena_release(&a);
     return 0;
 }

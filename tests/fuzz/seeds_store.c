@@ -3,6 +3,7 @@
 
 #include "ctrl/ctrl.h"
 #include "kv/kv.h"
+#include "kv/lock/fence.h"
 #include "rows/rows.h"
 #include "store/table_mem.h"
 #include "store/wal_format.h"
@@ -130,7 +131,7 @@ static struct kv_attr request(struct kv *k, struct kv_request q)
     static uint64_t seq;
     struct kv_result r;
     if (!kv_op_between_shards(q.op)) {
-        q.client = 3;
+        q.client = q.client ? q.client : 3;
         q.seq = q.floor = ++seq;
         q.born_us = 1;
     }
@@ -186,6 +187,30 @@ static void write_renames(struct kv *k)
     REQUEST(k, KV_RENAME_TARGET, TOP, .flags = flags, .intent = {.source = 1, .number = 2, .floor = 1}, .target = {.type = KV_DIR, .ino = 10},
             .n_ranges = 1, .ranges = &(struct kv_range){0, 0});
     REQUEST(k, KV_RENAME, DIR, .key2 = bytes_str(FOREIGN), .flags = KV_FOLLOWS_REDIRECTS);
+}
+
+static void claim(struct kv *k, uint64_t client, const char *key, uint64_t ino)
+{
+    struct buf data = {0};
+    struct lock_want want = {.id = 1, .range = {0, 9, LOCK_EXCLUSIVE}};
+    lock_update_put(&data, &(struct lock_update){.ino = ino, .root_epoch = 1, .n_wants = 1, .wants = {want}});
+    REQUEST(k, KV_LOCK, key, .client = client, .flags = KV_IF_INO, .ino = ino, .data = buf_bytes(&data));
+    buf_release(&data);
+}
+
+/* A holder, a waiter, a bar, and a rename with a fence. */
+static void write_locks(struct kv *k)
+{
+    struct buf bar = {0}, fence = {0};
+    uint64_t ino = REQUEST(k, KV_PUT, TOP).ino;
+    claim(k, 3, TOP, ino);
+    claim(k, 7, TOP, ino);
+    lock_target_put(&bar, &(struct lock_target){.client = 3, .root_epoch = 1});
+    REQUEST(k, KV_LOCK_BAR, "", .data = buf_bytes(&bar));
+    fence_put(&fence, &(struct fence){.client = 3, .root_epoch = 2});
+    REQUEST(k, KV_RENAME, DIR, .key2 = bytes_str(FOREIGN), .flags = KV_FOLLOWS_REDIRECTS, .fence = buf_bytes(&fence));
+    buf_release(&bar);
+    buf_release(&fence);
 }
 
 /* DIR is older than the format. The rows are written as a snapshot has them, and as a move sends them. */
@@ -263,6 +288,7 @@ void store_seeds(const char *wal_dir, const char *rows_dir)
     newest_seeds(rows_dir, "links", write_links);
     newest_seeds(rows_dir, "numbers", write_numbers);
     newest_seeds(rows_dir, "renames", write_renames);
+    newest_seeds(rows_dir, "locks", write_locks);
     ctrl_seeds(rows_dir);
     config_seeds(rows_dir);
 }

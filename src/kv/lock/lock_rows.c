@@ -192,17 +192,18 @@ static bool session_load(struct locks *l, const struct scan *s)
     return session_decode(s->key, s->value, &session) && holder_add(l, &session);
 }
 
+/* A claim counts only with its session, and only once for a client. The row check of a move cannot see that, and a row
+ * that has passed it must not stop the machine. */
 static bool claim_load(struct locks *l, uint32_t shard, const struct scan *s)
 {
     uint64_t token, ino;
     if (!claim_key_decode(s->key, &token, &ino))
         return false;
     struct tree_node *node = tree_find(l->shards[shard].by_token, (struct tree_key){.major = token});
-    if (!node)
-        return false;
-    struct holder *h = CONTAINER_OF(node, holder, by_token);
-    return !claim_find(locked_file_find(l, shard, ino), h->session.client) &&
-           claim_decode(s->value, claim_add(l, h, ino));
+    struct holder *h = node ? CONTAINER_OF(node, holder, by_token) : NULL;
+    if (!h || claim_find(locked_file_find(l, shard, ino), h->session.client))
+        return true;
+    return claim_decode(s->value, claim_add(l, h, ino));
 }
 
 static void files_refresh(struct locks *l, struct tree_node *files)
