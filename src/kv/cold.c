@@ -74,6 +74,8 @@ static void probe_second_key(struct op *o, struct meta *m)
     struct bytes dentry = o->at2.key;
     uint8_t room[KEY_BYTES_MAX];
     redirect_shard(o, q->key2);
+    if (q->op == KV_RENAME || q->op == KV_EXCHANGE)
+        lock_probe_local_rename(o);
     if (!op_find(o, dentry, m) || !link_follow(o, room, &dentry, m))
         return;
     if (q->op == KV_RENAME && m->attr.type == KV_DIR)

@@ -45,8 +45,10 @@ enum kv_op {
     /* The reply has the claim's status. Opening: NOT_FOUND if the file is gone and nobody claims it; NO_LOCKS;
      * STALE if the file is in the root and the update's epoch is barred. */
     KV_LOCK,
-    KV_LOCK_CLOSE, /* Deletes the client's own session with its claims, if it exists. */
-    KV_LOCK_END,   /* An operator ends all sessions of a client in the shard; the token is 0. */
+    /* Deletes the client's own session with its claims, if it exists. With token 0 it is MOVING while an earlier rename
+     * of the client from this shard to another is open. */
+    KV_LOCK_CLOSE,
+    KV_LOCK_END, /* An operator ends all sessions of a client in the shard; the token is 0. */
     /* Steps of a leader, which belong to no client's session. Each may be repeated. */
     KV_LOCK_EXPIRE, /* Ends a session. One in the root is lost from now on, but keeps its holdings until … */
     KV_LOCK_BARRED, /* … all shards have barred its epoch. */

@@ -67,7 +67,7 @@
  *   lock session   le64 client, directory, root epoch, u8 ending, barred, then the host
  *   claim          le64 serial, seen, revision of the last gain, u8 shared only; le32 count and the holdings (le64 first, last, u8 type);
  *                  le16 count and the wants (le64 id, a range, u8 flags, le64 ticket, u8 state); u8 count and the recalls by renames
- *                  (le64 client, seq, revision)
+ *                  (le64 client, seq, revision, time)
  *   redirect        le32 shard of the directory, le64 number of the intent that made it
  *   index          the dentry key; or a zero and le32 shard. prefix: le64 number
  *   incoming        as meta. outcome: u8 error; without a number le64 floor

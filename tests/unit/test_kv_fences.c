@@ -101,8 +101,10 @@ static void a_new_session_does_not_revive_an_old_fence(void **state)
 
 static void a_fence_covers_every_name_of_a_linked_file(void **state)
 {
+    give_up(a);
     follow(r, fenced(KV_HARD_LINK, path(A, "f"), path(A, "link")));
     assert_int_equal(renamed(r, path(A, "link"), path(neighbour, "link"), 0), RGKV_OK);
+    want(a, shared(0, 0), 0);
     fence_set((struct fence){0}, a);
     on_session(a, KV_LOCK_EXPIRE);
     assert_int_equal(try(KV_PUT, path(neighbour, "link")), RGKV_FENCED);
@@ -269,6 +271,77 @@ static void a_claim_without_holdings_stays_recalled_until_it_goes(void **state)
     assert_int_equal(rename_away(1), RGKV_PENDING);
 }
 
+static void a_rename_gives_up_on_a_recall_that_stays_open(void **state)
+{
+    rename_away(1);
+    rig_reopen(r);
+    r->time_us += 11 * SECOND;
+    assert_int_equal(rename_away(1), RGKV_MOVING);
+    r->time_us += 2 * SECOND;
+    assert_int_equal(rename_away(1), RGKV_CROSS_SHARD);
+}
+
+static void the_retries_of_a_rename_do_not_recall_a_waiting_claim_again(void **state)
+{
+    want(b, shared(0, 0), 0);
+    rename_away(1);
+    b->update.seen = status_now(b)->revision;
+    send_update(b);
+    assert_int_equal(rename_away(1), RGKV_MOVING);
+    assert_int_equal(notified(r), 0);
+}
+
+static void a_rename_to_another_top_directory_of_the_shard_recalls_the_claims(void **state)
+{
+    go(r, KV_MKDIR, path(A, "sub"));
+    assert_int_equal(rename_as(RENAMER, 1, path(A, "f"), path(A, "sub/f")), RGKV_OK);
+    assert_int_equal(rename_as(RENAMER, 2, path(A, "sub/f"), path(neighbour, "f")), RGKV_MOVING);
+    keep(a, exclusive(0, 0));
+    assert_int_equal(rename_as(RENAMER, 2, path(A, "sub/f"), path(neighbour, "f")), RGKV_CROSS_SHARD);
+    assert_int_equal(rename_as(RENAMER, 3, path(A, "sub/f"), path(neighbour, "f")), RGKV_MOVING);
+    give_up(a);
+    assert_int_equal(rename_as(RENAMER, 3, path(A, "sub/f"), path(neighbour, "f")), RGKV_OK);
+    want(a, shared(0, 0), 0);
+    assert_int_equal(a->status.dir, ino_of(r, neighbour));
+}
+
+static void an_exchange_between_top_directories_recalls_the_claims_of_its_second_file(void **state)
+{
+    write_to(r, path(neighbour, "g"), "x");
+    assert_int_equal(follow(r, fenced(KV_EXCHANGE, path(neighbour, "g"), path(A, "f"))), RGKV_MOVING);
+    give_up(a);
+    assert_int_equal(follow(r, fenced(KV_EXCHANGE, path(neighbour, "g"), path(A, "f"))), RGKV_OK);
+}
+
+static bool rename_recalls(const char *from, const char *to)
+{
+    assert_int_equal(renamed(r, from, to, 0), RGKV_OK);
+    bool recalled = status_now(a)->renaming;
+    keep(a, exclusive(0, 0));
+    return recalled;
+}
+
+static void a_directory_that_leaves_its_top_directory_recalls_without_waiting(void **state)
+{
+    go(r, KV_MKDIR, path(A, "one"));
+    go(r, KV_MKDIR, path(A, "two"));
+    assert_false(rename_recalls(path(A, "one"), path(A, "two/one")));
+    assert_true(rename_recalls(path(A, "two/one"), path(neighbour, "one")));
+    assert_false(rename_recalls(path(neighbour, "one"), path(A, "one")));
+    assert_true(rename_recalls(path(A, "two"), C));
+    assert_true(rename_recalls(A, path(neighbour, "a")));
+}
+
+static void a_close_without_a_token_waits_for_the_earlier_renames_of_its_client(void **state)
+{
+    write_to(r, path(B, "journal"), "x");
+    assert_int_equal(rename_as(a->client, ++r->seq, path(B, "journal"), path(A, "journal")), RGKV_PENDING);
+    assert_int_equal(on_target(r, KV_LOCK_CLOSE, 2, (struct lock_target){.client = a->client}), RGKV_MOVING);
+    assert_int_equal(on_target(r, KV_LOCK_CLOSE, 2, (struct lock_target){.client = b->client}), RGKV_OK);
+    carry_out(r);
+    assert_int_equal(on_target(r, KV_LOCK_CLOSE, 2, (struct lock_target){.client = a->client}), RGKV_OK);
+}
+
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
@@ -289,6 +362,12 @@ int main(void)
         TEST(a_rename_of_a_locked_file_is_refused_and_the_next_one_asks_again),
         TEST(two_renames_of_a_locked_file_do_not_keep_each_other_waiting),
         TEST(a_claim_without_holdings_stays_recalled_until_it_goes),
+        TEST(a_rename_gives_up_on_a_recall_that_stays_open),
+        TEST(the_retries_of_a_rename_do_not_recall_a_waiting_claim_again),
+        TEST(a_rename_to_another_top_directory_of_the_shard_recalls_the_claims),
+        TEST(an_exchange_between_top_directories_recalls_the_claims_of_its_second_file),
+        TEST(a_directory_that_leaves_its_top_directory_recalls_without_waiting),
+        TEST(a_close_without_a_token_waits_for_the_earlier_renames_of_its_client),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

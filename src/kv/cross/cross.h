@@ -17,6 +17,7 @@ struct intent *intent_find(struct kv *k, uint32_t shard, uint64_t number); /* NU
 struct intent intent_take(struct kv *k, struct intent *i); /* Closes it. The caller releases `keys` of the result. */
 bool intent_is(const struct kv *k, const struct kv_request *q); /* The request is a retry of an open rename. */
 bool intent_locks_out(struct op *o);                            /* A rename has locked what the request changes. */
+bool intent_precedes(const struct kv *k, const struct kv_request *q); /* An earlier rename of its client is open. */
 bool intent_locks(const struct kv *k, uint32_t shard, struct bytes key);
 bool intent_locks_file(struct op *o, uint64_t ino); /* Under any name. False before FORMAT_INODES. */
 bool intent_is_about(const struct kv *k, uint32_t shard,

@@ -164,6 +164,16 @@ bool intent_is(const struct kv *k, const struct kv_request *q)
     return false;
 }
 
+bool intent_precedes(const struct kv *k, const struct kv_request *q)
+{
+    for (unsigned n = 0; n < k->n_intents; n++) {
+        const struct kv_intent *i = &k->intents[n].head;
+        if (i->shard == q->shard && i->client == q->client && i->seq < q->seq && !i->releases)
+            return true;
+    }
+    return false;
+}
+
 bool intent_locks_out(struct op *o)
 {
     if (beside_files(o->q->op) || MUTANT(intent_unlocked))

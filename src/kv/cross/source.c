@@ -60,7 +60,10 @@ static enum rgkv_err intent_open(struct op *o, uint32_t target)
 enum rgkv_err intent_rename(struct op *o)
 {
     uint32_t target = redirect_shard(o, o->q->key2);
-    return target == o->q->shard ? op_rename(o) : intent_open(o, target);
+    if (target != o->q->shard)
+        return intent_open(o, target);
+    enum rgkv_err err = lock_before_local_rename(o);
+    return err ? err : op_rename(o);
 }
 
 /* ---- settle ---- */
@@ -70,6 +73,7 @@ static void source_goes(struct op *o, const struct kv_intent *i, struct meta *m)
 {
     if (m->attr.type == KV_DIR) {
         o->at2 = (struct dentry){.key = i->key2};
+        lock_before_local_rename(o);
         op_move(o, m);
         redirect_arrive(o, i->key2, i->number);
         root_name_changed(o);

@@ -11,8 +11,7 @@ static void claim_delete(struct op *o, struct claim *c)
 
 static bool claim_is_empty(const struct claim *c) { return !c->head.holdings.n && !c->n_wants; }
 
-/* Stores what changed, and lists the new statuses but that of `replied`. */
-static void file_publish(struct op *o, struct locked_file *f, const struct claim *replied)
+void locked_file_publish(struct op *o, struct locked_file *f, const struct claim *replied)
 {
     struct locks *l = o->k->locks;
     for (unsigned i = 0; i < f->n_claims; i++) {
@@ -42,7 +41,7 @@ static void claim_drop(struct op *o, struct claim *c)
         return;
     file_grant(o, f);
     claim_delegate_if_alone(f->claims[0], o->revision);
-    file_publish(o, f, NULL);
+    locked_file_publish(o, f, NULL);
 }
 
 /* ---- KV_LOCK ---- */
@@ -60,7 +59,7 @@ static void update_apply(struct op *o, struct claim *c, const struct lock_update
     file_grant(o, c->file);
     if (!renaming)
         claim_delegate_if_alone(c, o->revision);
-    file_publish(o, c->file, c);
+    locked_file_publish(o, c->file, c);
 }
 
 /* False for a root session that the mount has given up. */
@@ -179,7 +178,7 @@ static void claim_stop_waiting(struct op *o, struct claim *c)
         return;
     }
     file_grant(o, c->file);
-    file_publish(o, c->file, NULL);
+    locked_file_publish(o, c->file, NULL);
 }
 
 static void holder_expire(struct op *o, struct holder *h)
@@ -227,8 +226,7 @@ void lock_end_client(struct op *o)
     }
 }
 
-/* For a change whose request records no result. */
-static void revision_advance(struct op *o)
+void lock_revision_advance(struct op *o)
 {
     o->shard->revision = o->revision;
     kv_shard_changed(o->k, o->q->shard);
@@ -265,55 +263,5 @@ void lock_end_lease(struct kv *k, const struct kv_request *q)
         holder_delete(&o, h);
     else
         holder_expire(&o, h);
-    revision_advance(&o);
-}
-
-/* ---- a rename to another shard ---- */
-
-static struct rename_recall *rename_find(const struct claim *c, const struct kv_request *q)
-{
-    for (unsigned i = 0; i < c->n_renames; i++)
-        if (c->renames[i].client == q->client && c->renames[i].seq == q->seq)
-            return &c->renames[i];
-    return NULL;
-}
-
-static void rename_forget(struct claim *c, struct rename_recall *r)
-{
-    memmove(r, r + 1, (size_t)(c->renames + --c->n_renames - r) * sizeof(*r));
-}
-
-/* A claim that has acknowledged and holds nothing is recalled again, so that it expires if its mount is silent. False:
- * this rename's recall is still open. */
-static bool rename_recall(struct op *o, struct claim *c)
-{
-    struct rename_recall *before = rename_find(c, o->q);
-    if (before && !claim_has_seen(c, before->revision))
-        return false;
-    if (before || c->n_renames == CLAIM_RENAMES_MAX)
-        rename_forget(c, before ? before : c->renames);
-    c->renames = mem_realloc(c->renames, (c->n_renames + 1) * sizeof(*c->renames));
-    c->renames[c->n_renames++] = (struct rename_recall){o->q->client, o->q->seq, o->revision};
-    c->dirty = true;
-    return true;
-}
-
-enum rgkv_err lock_recall_for_rename(struct op *o, uint64_t ino)
-{
-    struct locked_file *f = locked_file_find(o->k->locks, o->q->shard, ino);
-    bool changed = false;
-    if (!f)
-        return RGKV_OK;
-    for (unsigned i = 0; i < f->n_claims; i++) {
-        const struct rename_recall *r = rename_find(f->claims[i], o->q);
-        if (r && claim_has_seen(f->claims[i], r->revision) && f->claims[i]->head.holdings.n)
-            return RGKV_CROSS_SHARD;
-    }
-    for (unsigned i = 0; i < f->n_claims; i++)
-        changed |= rename_recall(o, f->claims[i]);
-    if (changed) {
-        file_publish(o, f, NULL);
-        revision_advance(o);
-    }
-    return RGKV_MOVING;
+    lock_revision_advance(&o);
 }

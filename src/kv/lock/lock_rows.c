@@ -4,7 +4,7 @@
 #define ROW_KIND_BYTES 3u /* Of a key: the shard and the kind. */
 #define CLAIM_HEAD_BYTES 32u
 #define CLAIM_WANT_BYTES (18u + LOCK_RANGE_BYTES)
-#define CLAIM_RENAME_BYTES 24u
+#define CLAIM_RENAME_BYTES 32u
 static_assert(CLAIM_HEAD_BYTES + LOCK_HOLDINGS_MAX * LOCK_RANGE_BYTES + LOCK_WANTS_MAX * CLAIM_WANT_BYTES +
                       CLAIM_RENAMES_MAX * CLAIM_RENAME_BYTES + ROW_KEY_BYTES_MAX <=
                   2 * VALUE_CHUNK_BYTES,
@@ -84,6 +84,7 @@ void claim_store(struct kv *k, struct claim *c)
         buf_put_le64(out, c->renames[i].client);
         buf_put_le64(out, c->renames[i].seq);
         buf_put_le64(out, c->renames[i].revision);
+        buf_put_le64(out, c->renames[i].since_us);
     }
     value_store(k, row_claim(c->holder->session.shard, c->holder->session.token, c->head.ino), out);
     c->dirty = false;
@@ -113,6 +114,7 @@ static void renames_read(struct reader *r, struct claim *c)
         c->renames[i].client = read_le64(r);
         c->renames[i].seq = read_le64(r);
         c->renames[i].revision = read_le64(r);
+        c->renames[i].since_us = read_le64(r);
     }
 }
 

@@ -37,6 +37,7 @@ struct claim_want {
 struct rename_recall {
     uint64_t client, seq; /* Of the request. */
     uint64_t revision;
+    uint64_t since_us; /* The shard's time at this rename's first recall. */
 };
 
 struct claim {
@@ -144,13 +145,23 @@ enum rgkv_err fencing_check(struct op *o);
 enum rgkv_err fencing_check_names(struct op *o); /* The same without `file_token`, for later steps of a rename. */
 
 /* ---- commands.c ---- */
+/* Stores the file's dirty claims, and lists their new statuses but that of `replied`, which may be NULL. */
+void locked_file_publish(struct op *o, struct locked_file *f, const struct claim *replied);
+void lock_revision_advance(struct op *o); /* For a change whose request may not succeed. */
 /* KV_LOCK; one with a key needs op_lookup first. MOVING: the client's claim is in a session that has yet to end.
  * STALE: it opens a claim in the root with a barred epoch. */
 enum rgkv_err lock_update_execute(struct op *o);
 enum rgkv_err lock_close(struct op *o); /* KV_LOCK_CLOSE. NOT_PERMITTED: it names another client. */
 void lock_end_client(struct op *o);     /* KV_LOCK_END */
 void lock_end_lease(struct kv *k, const struct kv_request *q); /* See kv_op_ends_lease. */
-/* Before a file leaves its shard. OK: it has no claims. MOVING: they are recalled. CROSS_SHARD: it is locked. */
+
+/* ---- renames.c ---- */
+/* Before a file leaves its top-level directory. OK: it has no claims. MOVING: they are recalled. CROSS_SHARD: it is
+ * locked, or a mount has not acknowledged the recall in time. */
 enum rgkv_err lock_recall_for_rename(struct op *o, uint64_t ino);
+/* Before a rename or an exchange of `at` and `at2` within the shard, with the same results. A directory never waits or
+ * fails: the claims below it are recalled, and those with locks stay in their sessions. */
+enum rgkv_err lock_before_local_rename(struct op *o);
+void lock_probe_local_rename(struct op *o); /* Only reads the rows for that. */
 
 #endif
