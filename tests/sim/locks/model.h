@@ -165,7 +165,7 @@ struct request {
 
 struct flush {
     uint64_t id;
-    uint64_t serial; /* It waits for the writes in flight up to this one. */
+    uint64_t serial, stamp; /* It waits for the writes in flight that exceed neither. */
     struct flush *next;
 };
 

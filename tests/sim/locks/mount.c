@@ -201,7 +201,7 @@ static void flush_begin(struct sim_mount *m, const struct locker_effect *e)
     struct flush *f = mem_alloc(sizeof(*f));
     struct request *r, *next;
     uint64_t ino = e->ino;
-    *f = (struct flush){.id = e->id, .serial = m->sim->locks->n_writes};
+    *f = (struct flush){.id = e->id, .stamp = e->stamp, .serial = m->sim->locks->n_writes};
     LL_APPEND(m->flushes, f);
     DL_FOREACH_SAFE(m->requests, r, next)
         if (!r->sent && (r->write->change.kind != WRITE_SLOT || r->write->file->ino == ino))
@@ -215,7 +215,7 @@ static bool flush_end(struct sim_mount *m)
     if (!f)
         return false;
     DL_FOREACH(m->requests, r)
-        if (r->write && r->sent && r->write->serial <= f->serial)
+        if (r->write && r->sent && r->write->serial <= f->serial && r->stamp <= f->stamp)
             return false;
     m->flushes = f->next;
     locker_flushed(m->locker, f->id, mount_clock_us(m));
