@@ -226,6 +226,9 @@ struct rowkey row_machine(void)
     return k;
 }
 
+struct rowkey row_lease_holder(uint64_t client) { return row_number(ROWS_OF_GROUP, 'h', client); }
+struct rowkey row_lease_holders(void) { return row_kind(ROWS_OF_GROUP, 'h'); }
+
 struct rowkey row_shard(uint32_t shard)
 {
     struct rowkey k;

@@ -41,6 +41,7 @@
  *   be16 shard 'x' be64 ino                             extended attributes of a file (xattr.c); only if its meta row says so
  *   be16 shard 'z'                                      totals: only while the shard moves (totals.c)
  *   TABLE_APPLIED_KEY                                   applied: bytes of the owner of the log
+ *   ffff 'h' be64 client                                lease holder: a client that may have read leases (kv/cache/facts.h). Value: u8 kernel
  *   ffff 'k'                                            machine: nshards, logged time of the group
  *   ffff 'c' be16 shard be64 round rowkey               changed: this row of the shard was, while it is being copied (copy.c)
  *   ffff 's' be16 shard                                 shard: state, epoch, clock, revision, counts, copy, cursor of an import
@@ -140,6 +141,8 @@ struct rowkey row_claim(uint32_t shard, uint64_t token, uint64_t ino);
 struct rowkey row_kind(uint32_t shard, uint8_t kind);            /* The start of the keys of all rows of that kind. */
 struct rowkey row_shard_range(uint32_t shard);                   /* what all rows of the shard begin with */
 struct rowkey row_machine(void);
+struct rowkey row_lease_holder(uint64_t client);
+struct rowkey row_lease_holders(void);                           /* The start of their keys. */
 struct rowkey row_shard(uint32_t shard);
 struct rowkey row_changed(uint32_t shard, uint64_t round, struct bytes rowkey); /* empty: all of the round; round 0 too: of the shard */
 struct rowkey rowkey_end(struct rowkey prefix);                  /* the end of the range of keys that begin with prefix */

@@ -331,6 +331,7 @@ enum rgkv_err shard_command(struct kv *k, const struct kv_command *c)
     case KV_REQUEST:
     case KV_CLOCK:
     case KV_FORMAT:
+    case KV_LEASE_HOLDER:
         break;
     }
     return RGKV_INVALID;
