@@ -16,7 +16,7 @@ done <<TABLE
 src/base base
 src/raft base raft
 src/rows base rows
-src/kv/cache base rows kv/machine.h kv/cache
+src/kv/cache base rows kv/kv.h kv/machine.h kv/cache
 src/kv/lock base rows kv/kv.h kv/fs kv/lock
 src/kv/fs base kv/cache rows kv/machine.h kv/fs
 src/kv/cross base kv/cache rows kv/fs kv/lock kv/cross
