@@ -149,6 +149,13 @@ static void a_file_token_counts_only_in_the_shard_of_the_file(void **state)
     assert_int_equal(try_by_number(KV_GET, path(A, "f")), RGKV_FENCED);
 }
 
+static void a_shard_without_the_file_does_not_judge_its_token(void **state)
+{
+    fence_set((struct fence){.file_token = a->status.token}, a);
+    assert_int_equal(try_by_number(KV_SETATTR, path(C, "f")), RGKV_NOT_FOUND);
+    assert_int_equal(try_by_number(KV_GET, path(C, "f")), RGKV_NOT_FOUND);
+}
+
 static void bar(uint32_t shard, uint64_t root_epoch)
 {
     assert_int_equal(on_target(r, KV_LOCK_BAR, shard, (struct lock_target){a->client, {root_epoch}}), RGKV_OK);
@@ -353,6 +360,7 @@ int main(void)
         TEST(a_fence_follows_its_directory_to_another_name),
         TEST(a_recorded_result_wins_over_the_fence),
         TEST(a_file_token_counts_only_in_the_shard_of_the_file),
+        TEST(a_shard_without_the_file_does_not_judge_its_token),
         TEST(a_bar_refuses_its_epoch_and_earlier_ones),
         TEST(a_probe_finds_a_bar_on_the_disk_and_a_live_session_needs_no_row),
         TEST(the_target_of_a_rename_checks_the_fence_after_a_restart),

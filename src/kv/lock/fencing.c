@@ -25,19 +25,19 @@ enum rgkv_err fencing_check_names(struct op *o)
     return RGKV_OK;
 }
 
-/* The token of a file that has left this shard belongs to the file's new shard. */
+/* Only the shard that has the file knows its token. A file that was locked is in the inode index. */
 static enum rgkv_err file_token_check(struct op *o)
 {
     struct fence f;
     if (!fence_parse(o->q->fence, &f) || !f.file_token || is_live(o, f.client, f.file_token))
         return RGKV_OK;
-    if (o->q->flags & KV_IF_INO)
-        index_has(o, o->q->ino); /* It sets o->moved. */
+    if (o->q->flags & KV_IF_INO && !index_has(o, o->q->ino) && op_by_number(o))
+        return op_redirect_if_moved(o, RGKV_NOT_FOUND);
     return op_redirect_if_moved(o, RGKV_NOT_FOUND) == RGKV_ELSEWHERE ? RGKV_ELSEWHERE : RGKV_FENCED;
 }
 
 enum rgkv_err fencing_check(struct op *o)
 {
-    enum rgkv_err err = o->q->fence.len ? file_token_check(o) : RGKV_OK;
-    return err ? err : fencing_check_names(o);
+    enum rgkv_err err = fencing_check_names(o);
+    return err || !o->q->fence.len ? err : file_token_check(o);
 }

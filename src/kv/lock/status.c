@@ -22,26 +22,24 @@ static struct want_status want_status_of(const struct claim *c, const struct cla
     return status;
 }
 
-static void recall_add(struct lock_status *s, struct lock_range range)
+static struct lock_range spanning(struct lock_range a, struct lock_range b)
 {
-    struct lock_range *last = &s->recalls[LOCK_RECALLS_MAX - 1];
-    if (s->n_recalls < LOCK_RECALLS_MAX)
-        s->recalls[s->n_recalls++] = range;
-    else
-        *last = (struct lock_range){MIN(last->first, range.first), MAX(last->last, range.last),
-                                    MAX(last->type, range.type)};
+    return (struct lock_range){MIN(a.first, b.first), MAX(a.last, b.last), MAX(a.type, b.type)};
 }
 
 static void recalls_find(const struct claim *c, struct lock_status *s)
 {
     s->must_ack = s->renaming = claim_is_renaming(c);
     s->n_recalls = 0;
+    struct lock_range last = {0};
     for (unsigned i = 0; i < c->file->n_waiters; i++) {
         const struct waiter *w = &c->file->queue[i];
         struct lock_range range = lock_want_range(&w->entry->want);
         if (w->claim == c || !range_set_conflict(&c->head.holdings, range))
             continue;
-        recall_add(s, range);
+        last = s->n_recalls == LOCK_RECALLS_MAX ? spanning(last, range) : range;
+        s->n_recalls = MIN(s->n_recalls + 1, LOCK_RECALLS_MAX);
+        s->recalls[s->n_recalls - 1] = last;
         s->must_ack |= !has_acknowledged(c, w->entry);
     }
 }
