@@ -7,6 +7,7 @@
 . "${top_srcdir:-.}/tests/cluster/fault-lib.sh" || exit 1
 . "${top_srcdir:-.}/tests/cluster/netns-lib.sh" || exit 1
 . "${top_srcdir:-.}/tests/cluster/history-lib.sh" || exit 1
+. "${top_srcdir:-.}/tests/cluster/upgrade-locks-lib.sh" || exit 1
 old=$(realpath -m "${RGKVFS_OLD:-$builddir/releases/0.4.1}")
 [ -x "$old/rgkvd" ] || skip "release 0.4.1 is not built in $old"
 limit 240
@@ -56,7 +57,6 @@ check_moved_files() {
     check "the new mount replaces such a file by a large one" cp "$work/large" "$work/b/d/large"
     check "the old mount reads it" cmp "$work/large" "$work/a/d/large"
 }
-shard_of() { python3 -c 'import os, sys; print(os.getxattr(sys.argv[1], "user.rgkv.shard"))' "$work/a/$1"; }
 
 # replace_node I old|new
 replace_node() {
@@ -97,11 +97,14 @@ replace_node 1 old
 replace_node 1 new
 replace_node 2 new
 check_moved_files
+check_locks_before_format
 for i in 1 2; do check_fails "node $i can still be rolled back" has_new_format "$i"; done
 replace_node 3 new
 for i in 1 2 3; do check "node $i has the new format" wait_until 20 has_new_format "$i"; done
 check_fails "status reports no upgrade any more" status_says upgrade
 check_service "the format is new"
+check_locks_after_format 2
+check "status names an old mount's key" status_says ", key web, mount "
 
 history_stop
 appends_stop
