@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 struct local_locker {
-    uint64_t conn;
+    uint64_t conn, client;
     struct buf line;
 };
 
@@ -22,16 +22,16 @@ void local_lockers_greeted(struct local_lockers *l, const struct node_input *hel
     const char *why = reason(&hello->message->hello);
     if (!why || !hello->addr)
         return;
-    /* Without the port, all connections of a mount have the same line. */
+    /* Without the port, all connections of a mount have the same line. The client id stays secret. */
     const char *port = strrchr(hello->addr, ':');
     struct buf line = {0};
     buf_printf(&line, "  %.*s", port ? (int)(port - hello->addr) : (int)ADDR_BYTES_MAX, hello->addr);
     if (hello->key_name)
         buf_printf(&line, ", key %s", hello->key_name);
-    buf_printf(&line, ", mount %016llx: %s\n", (unsigned long long)hello->message->hello.client, why);
+    buf_printf(&line, ": %s\n", why);
     local_lockers_conn_closed(l, hello->conn);
     ARRAY_RESERVE_ONE(l->all, l->n, l->cap);
-    l->all[l->n++] = (struct local_locker){hello->conn, line};
+    l->all[l->n++] = (struct local_locker){hello->conn, hello->message->hello.client, line};
 }
 
 void local_lockers_conn_closed(struct local_lockers *l, uint64_t conn)
@@ -47,7 +47,8 @@ void local_lockers_conn_closed(struct local_lockers *l, uint64_t conn)
 static int compare_lines(const void *a, const void *b)
 {
     const struct local_locker *x = a, *y = b;
-    return bytes_cmp(buf_bytes(&x->line), buf_bytes(&y->line));
+    int order = bytes_cmp(buf_bytes(&x->line), buf_bytes(&y->line));
+    return order ? order : (x->client > y->client) - (x->client < y->client);
 }
 
 void local_lockers_print(struct local_lockers *l, struct buf *out)

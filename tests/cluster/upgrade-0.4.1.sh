@@ -104,7 +104,7 @@ for i in 1 2 3; do check "node $i has the new format" wait_until 20 has_new_form
 check_fails "status reports no upgrade any more" status_says upgrade
 check_service "the format is new"
 check_locks_after_format 2
-check "status names an old mount's key" status_says ", key web, mount "
+check "status names an old mount's key" status_says ", key web: "
 
 history_stop
 appends_stop

@@ -26,7 +26,7 @@ is_refused() {
 rename() { python3 -c 'import os, sys; os.rename(*sys.argv[1:])' "$work/$1" "$work/$2"; }
 shard_of() { python3 -c 'import os, sys; print(os.getxattr(sys.argv[1], "user.rgkv.shard"))' "$work/b/$1"; }
 # names_mounts N REASON
-names_mounts() { [ "$(grep -c "^  .*, mount [0-9a-f]*: .*$2" "$work/b/.ctrl/status")" = "$1" ]; }
+names_mounts() { [ "$(grep -c "^  [0-9.]*\(, key .*\)\?: it.*$2" "$work/b/.ctrl/status")" = "$1" ]; }
 
 check_locks_before_format() {
     mount_start c || exit 1
