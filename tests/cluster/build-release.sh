@@ -1,12 +1,12 @@
 #!/bin/sh
-# Builds rgkvd and rgkvfs of an old release from the git history, without optimisation.
+# Builds rgkvd and rgkvfs of an old release from the git history; without optimisation, unless CFLAGS has one.
 #
-#   tests/cluster/build-release.sh 0.1.0|0.4.1 DIRECTORY
+#   tests/cluster/build-release.sh 0.1.0|0.4.1 DIRECTORY [CFLAGS]
 set -eu
 case ${1:-} in
 0.1.0) commit=61cec24 cflags="-O0 -include stdio.h" ;; # One of its files lacks this header.
 0.4.1) commit=91b7544 cflags=-O0 ;;
-*) echo "usage: $0 0.1.0|0.4.1 DIRECTORY" >&2; exit 2 ;;
+*) echo "usage: $0 0.1.0|0.4.1 DIRECTORY [CFLAGS]" >&2; exit 2 ;;
 esac
 repository=$(cd "$(dirname "$0")/../.." && pwd)
 has_commit() { git -C "$repository" cat-file -e "$commit^{commit}" 2>/dev/null; }
@@ -20,7 +20,7 @@ mkdir -p "$2"
 cd "$2"
 git -C "$repository" archive "$commit" | tar -x
 unset MAKEFLAGS MFLAGS MAKELEVEL
-if ! { autoreconf -fi && ./configure CFLAGS="$cflags" && make rgkvd rgkvfs; } >build.log 2>&1; then
+if ! { autoreconf -fi && ./configure CFLAGS="$cflags ${3:-}" && make rgkvd rgkvfs; } >build.log 2>&1; then
     tail -n 30 build.log >&2
     echo "release $1 does not build; the whole output is in $2/build.log" >&2
     exit 1
