@@ -32,9 +32,11 @@ svn_commits() {
     done >"$work/svn.$1.acks"
 }
 check "a repository is created" svnadmin create --config-dir "$work/svn.a" --fs-type fsfs "$work/a/svn"
+# The first commit creates rep-cache.db. Subversion warns if two programs do that at once, also on one machine.
+check "and gets its first commit" svnmucc --config-dir "$work/svn.a" -m first put "$0" "file://$work/a/svn/first"
 check "Subversion commits on both mounts" on_both svn_commits
 check_same "each commit has its own revision, and no warning" \
-    "$(sed 's/^r\([0-9]*\) committed .*/\1/' "$work"/svn.?.acks | sort -n)" "$(seq $((2 * rounds)))"
+    "$(sed 's/^r\([0-9]*\) committed .*/\1/' "$work"/svn.?.acks | sort -n)" "$(seq 2 $((2 * rounds + 1)))"
 check_same "the newest revision has all files" "$(svnlook tree "$work/b/svn" | grep -c '^ [ab]')" $((2 * rounds))
 check "the repository is sound" svnadmin verify -q "$work/b/svn"
 

@@ -157,7 +157,7 @@ def both_commit_at_once(place):
         end = time.monotonic() + PATIENCE_S
         with database.open(mount) as db:
             for i in itertools.count():
-                assert time.monotonic() < end, f"the writer {other} starves"
+                assert time.monotonic() < end, f"{own} has {i} commits, {other} {len(database.acknowledged(other))}"
                 database.commit(db, f"{own}{i}")
                 if i >= 20 and len(database.acknowledged(other)) > 20: return
 
