@@ -3,7 +3,6 @@
 #include "tests/unit/unit.h"
 #include "tests/unit/wire_frame.h"
 #include "tests/unit/wire_random.h"
-#include "wire/fields.h"
 
 #include <stdlib.h>
 
@@ -321,30 +320,40 @@ static void keys_and_data_over_their_limits_are_refused(void **state)
     assert_int_equal(kv_with_lengths(0, 0, DATA_BYTES_MAX + 1), RGKV_PROTOCOL);
 }
 
-/* The largest request, with a fence that announces one length and has another. */
-static enum rgkv_err with_fence(uint32_t announced, uint32_t present)
+/* `m` ends with a trailer of one byte. It becomes one that announces one length and has another. */
+static enum rgkv_err with_trailer(const struct msg *m, uint32_t announced, uint32_t present)
 {
-    uint8_t *data = mem_zalloc(DATA_BYTES_MAX);
-    const struct kv_request q = {.op = KV_RENAME, .key = bytes_of(data, KEY_BYTES_MAX), .key2 = bytes_of(data, KEY_BYTES_MAX),
-                                 .data = bytes_of(data, DATA_BYTES_MAX), .within = present <= FENCE_BYTES_MAX, .fence = bytes_of(data, 1)};
-    struct buf frame = encode(&(struct msg){.kind = MSG_KV_REQUEST, .kv_request.request = q});
+    struct buf frame = encode(m);
+    struct reader header = reader_of(bytes_from(buf_bytes(&frame), BULK_BYTES_AT));
+    le32_set(frame.data + BULK_BYTES_AT, read_le32(&header) - 1 + present);
     frame.len--;
     le32_set(frame.data + frame.len - sizeof(uint32_t), announced);
-    buf_put(&frame, bytes_of(data, present));
-    le32_set(frame.data + BULK_BYTES_AT, (uint32_t)kv_request_bulk_bytes(&q) - 1 + present);
+    memset(buf_grow(&frame, present), 0, present);
     enum rgkv_err err = sealed_decode(&frame);
     buf_release(&frame);
-    mem_free(data);
     return err;
 }
 
-static void empty_short_and_oversized_fences_are_refused(void **state)
+static void assert_trailer_limit(const struct msg *m, uint32_t max)
 {
-    assert_int_equal(with_fence(FENCE_BYTES_MAX, FENCE_BYTES_MAX), RGKV_OK);
-    assert_int_equal(with_fence(FENCE_BYTES_MAX + 1, FENCE_BYTES_MAX + 1), RGKV_PROTOCOL);
-    assert_int_equal(with_fence(0, 0), RGKV_PROTOCOL);
-    assert_int_equal(with_fence(25, 24), RGKV_PROTOCOL);
-    assert_int_equal(with_fence(23, 24), RGKV_PROTOCOL);
+    assert_int_equal(with_trailer(m, max, max), RGKV_OK);
+    assert_int_equal(with_trailer(m, max + 1, max + 1), RGKV_PROTOCOL);
+    assert_int_equal(with_trailer(m, 0, 0), RGKV_PROTOCOL);
+    assert_int_equal(with_trailer(m, 25, 24), RGKV_PROTOCOL);
+    assert_int_equal(with_trailer(m, 23, 24), RGKV_PROTOCOL);
+}
+
+static void empty_short_and_oversized_fences_leases_and_facts_are_refused(void **state)
+{
+    uint8_t *data = mem_zalloc(DATA_BYTES_MAX);
+    const struct bytes one = bytes_of(data, 1), key = bytes_of(data, KEY_BYTES_MAX), all = bytes_of(data, DATA_BYTES_MAX);
+    struct msg m = {.kind = MSG_KV_REQUEST, .kv_request.request = {.op = KV_RENAME, .key = key, .key2 = key, .data = all, .within = 1, .fence = one}};
+    assert_trailer_limit(&m, FENCE_BYTES_MAX);
+    m.kv_request.request.fence = bytes_of(data, FENCE_BYTES_MAX);
+    m.kv_request.request.lease = one;
+    assert_trailer_limit(&m, LEASE_REQUEST_BYTES_MAX);
+    assert_trailer_limit(&(struct msg){.kind = MSG_KV_REPLY, .kv_reply = {.data = all, .base_before = 1, .facts = one}}, FACTS_BYTES_MAX);
+    mem_free(data);
 }
 
 /* ---- raft's entries ---- */
@@ -579,6 +588,8 @@ static void enums_that_travel_keep_their_numbers(void **state)
     assert_int_equal(KV_RELEASE, 20);
     assert_int_equal(KV_LOCK_BAR, 26);
     assert_int_equal(KV_LOCK_LIST, 39);
+    assert_int_equal(KV_CACHE_RENEW, 40);
+    assert_int_equal(MSG_RECALL, 23);
 }
 
 int main(void)
@@ -602,7 +613,7 @@ int main(void)
         cmocka_unit_test(lengths_that_do_not_add_up_to_the_bulk_are_refused),
         cmocka_unit_test(lengths_whose_sum_overflows_are_refused),
         cmocka_unit_test(keys_and_data_over_their_limits_are_refused),
-        cmocka_unit_test(empty_short_and_oversized_fences_are_refused),
+        cmocka_unit_test(empty_short_and_oversized_fences_leases_and_facts_are_refused),
         cmocka_unit_test(entries_of_any_message_but_append_are_refused),
         cmocka_unit_test(entries_beyond_the_last_index_are_refused),
         cmocka_unit_test(unknown_entries_and_noops_with_a_payload_are_refused),

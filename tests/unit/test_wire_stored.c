@@ -67,7 +67,8 @@ static void the_largest_request_fits_into_an_entry(void **state)
     struct kv_command got, c = {.kind = KV_REQUEST,
                                 .request = {.op = KV_PATCH, .key = bytes_of(data, KEY_BYTES_MAX), .key2 = bytes_of(data, KEY_BYTES_MAX),
                                             .data = bytes_of(data, DATA_BYTES_MAX), .n_ranges = PATCH_RANGES_MAX, .ranges = ranges,
-                                            .within = 1, .fence = bytes_of(data, FENCE_BYTES_MAX)}};
+                                            .within = 1, .fence = bytes_of(data, FENCE_BYTES_MAX),
+                                            .lease = bytes_of(data, LEASE_REQUEST_BYTES_MAX)}};
     struct blob *b = kv_command_encode(&c);
     assert_true(b->len <= ENTRY_BYTES_MAX);
     assert_int_equal(kv_command_decode(blob_bytes(b), &f->got, &got), RGKV_OK);

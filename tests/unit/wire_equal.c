@@ -51,7 +51,7 @@ static bool request_eq(const struct kv_request *a, const struct kv_request *b)
               EQ(list.path_dirs) && EQ(upload.id) && EQ(upload.pieces) && EQ(upload.length) && EQ(upload.hash) && EQ(clone.ino) &&
               EQ(clone.version) && EQ(key2_hint.known) && EQ(key2_hint.shard) && EQ(intent.source) && EQ(intent.number) &&
               EQ(intent.floor) && EQ(intent.outcome) && EQ(intent.redirect) && EQ(target.type) && EQ(target.ino) && EQ(target.size) &&
-              EQ_BYTES(fence);
+              EQ_BYTES(fence) && EQ_BYTES(lease);
     for (unsigned i = 0; eq && i < a->n_ranges; i++)
         eq = EQ(ranges[i].offset) && EQ(ranges[i].len);
     return eq;
@@ -66,7 +66,7 @@ static bool attr_eq(const struct kv_attr *a, const struct kv_attr *b)
 static bool kv_reply_eq(const struct kv_reply *a, const struct kv_reply *b)
 {
     return EQ(err) && EQ(shard_time_us) && attr_eq(&a->attr, &b->attr) && EQ(has_attr) && EQ(more) && EQ_BYTES(data) &&
-           EQ(leader_member) && EQ_TEXT(leader_addr) && EQ(base_before);
+           EQ(leader_member) && EQ_TEXT(leader_addr) && EQ(base_before) && EQ_BYTES(facts);
 }
 
 static bool pull_eq(const struct msg_pull *a, const struct msg_pull *b)

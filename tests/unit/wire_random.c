@@ -175,6 +175,8 @@ static struct kv_request random_kv_request(struct prng *p, struct arena *a, bool
     random_op_fields(p, &q);
     if (random_bool(p))
         q.fence = random_bytes(p, a, FENCE_BYTES_MAX);
+    if (random_bool(p))
+        q.lease = random_bytes(p, a, LEASE_REQUEST_BYTES_MAX);
     if (q.flags & 1) {
         q.within = random_number(p);
         q.target.version = random_number(p);
@@ -205,6 +207,8 @@ static void random_kv_reply(struct prng *p, struct arena *a, struct kv_reply *r)
         r->leader_member = 0;
     }
     RANDOM_TEXT(p, r->leader_addr);
+    if (random_bool(p))
+        r->facts = random_bytes(p, a, FACTS_BYTES_MAX);
     r->base_before = r->more ? r->shard_time_us : 0;
 }
 

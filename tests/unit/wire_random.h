@@ -4,6 +4,7 @@
 #define RGKV_TESTS_WIRE_RANDOM_H
 
 #include "base/prng.h"
+#include "kv/cache/read_lease.h"
 #include "kv/lock/fence.h"
 #include "wire/msg.h"
 
