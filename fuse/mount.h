@@ -51,6 +51,16 @@ struct kernel_cache {
     uint64_t stale_call;           /* Calls up to this id began before the last drop, so their replies are not cached. */
 };
 
+/* The threads that have taken locks, for their reads of other files (lock/refresh.h). */
+#define LOCK_TAKER_SLOTS 256u
+struct lock_takers {
+    uint64_t refreshes;            /* The number of locks that have come from the cluster. */
+    struct lock_taker {
+        int tid;
+        uint64_t refreshes;        /* That number at its last lock. */
+    } slots[LOCK_TAKER_SLOTS];     /* The last thread with the same slot wins. */
+};
+
 struct mount {
     uv_loop_t *loop;
     struct options *options;       /* main.c's */
@@ -89,6 +99,7 @@ struct mount {
     struct locker *locker;         /* flock and fcntl, of all files */
     struct lock_driver *lock_driver;
     struct kernel_cache cache;
+    struct lock_takers lock_takers;
     struct handle *handles;        /* all open files (open/handle.h) */
     struct parked *parked;         /* calls that wait for what others do (park.h) */
     struct handle *dirty;          /* open files with writes that are buffered or in flight (open/dirty.h) */

@@ -30,6 +30,15 @@ bool users_include(const struct users *u, struct users_file f, int user)
     return process && process == task_process(u->opener);
 }
 
+bool users_opened_by(struct users *u, long process)
+{
+    if (!u->opener_process)
+        u->opener_process = task_process(u->opener);
+    if (!u->opener_process)
+        u->opener_process = -1; /* The thread has ended. */
+    return u->opener_process == process;
+}
+
 /* Without /proc a process is known only by its descriptor table. A shell closes one of two descriptors before anything
  * is written, so the second close is the last one. With a single descriptor the release ends the file. */
 static bool still_open_without_proc(struct users *u, bool written, uint64_t files)

@@ -181,6 +181,9 @@ void lock_driver_refresh(struct handle *holder, int tid, struct call *c, call_th
     notifier_send(notifier, c, then);
 }
 
+bool lock_driver_is_refreshing(const struct mount *m) { return notifier_is_busy(m->lock_driver->notifier); }
+void lock_driver_await_refresh(struct call *c, call_then *then) { notifier_send(c->m->lock_driver->notifier, c, then); }
+
 void lock_driver_note_local(struct mount *m, const struct inode *n)
 {
     struct lock_driver *d = m->lock_driver;

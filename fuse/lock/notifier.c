@@ -174,6 +174,8 @@ static void put_head(struct buf *out, int32_t code, size_t body_bytes)
     buf_put(out, bytes_of(&head, sizeof head));
 }
 
+bool notifier_is_busy(const struct notifier *n) { return n->batches != NULL; }
+
 void notifier_send(struct notifier *n, struct call *c, call_then *then)
 {
     if (!n->collected.len && !n->batches) {

@@ -19,6 +19,7 @@ void notifier_drop_name(struct notifier *n, uint64_t parent_id, const char *name
 /* Drops all names at once. False: the kernel is too old for that. */
 MUST_USE bool notifier_drop_all_names(struct notifier *n);
 
+bool notifier_is_busy(const struct notifier *n); /* The kernel has not taken all that was sent. */
 /* Calls `then` when the kernel has taken all notifications so far, perhaps at once. IO: the helper has failed. The wait
  * cannot be cancelled. Without a call nothing waits. */
 void notifier_send(struct notifier *n, struct call *c, call_then *then);

@@ -22,22 +22,47 @@ static void renew_locked_file(struct notifier *notifier, const struct handle *ho
         notifier_drop_pages(notifier, holder->node_id);
 }
 
-static bool is_neighbour(const struct handle *h, const struct handle *holder, int tid)
+/* With -o cache the kernel's pages hide who reads, and no reader keeps its version anyway. */
+static bool works_with(struct handle *h, int tid, long *process)
 {
-    if (h->released || h->node == holder->node || h->version.paged)
-        return false;
-    return handle_is_rdwr(h) || (!handle_may_write(h) && (!tid || handle_used_by(h, tid)));
+    if (handle_is_rdwr(h) || h->m->options->cache_s > 0 || h->users.opener == tid)
+        return true;
+    if (!*process)
+        *process = task_process(tid);
+    return *process && users_opened_by(&h->users, *process);
 }
 
 static void renew_neighbours(struct notifier *notifier, const struct handle *holder, int tid)
 {
+    long process = 0;
     for (struct handle *h = holder->m->handles; h; h = h->mount_next) {
-        if (!is_neighbour(h, holder, tid))
+        bool reads = !h->released && (h->flags & O_ACCMODE) != O_WRONLY;
+        if (!reads || h->node == holder->node || h->version.paged || !works_with(h, tid, &process))
             continue;
         version_renew(h);
+        h->refreshes = h->m->lock_takers.refreshes;
         if (h->node->locks.has_pages && !version_has_foreign_pages(h))
             notifier_drop_pages(notifier, h->node_id);
     }
+}
+
+static struct lock_taker *slot_of(struct mount *m, int tid)
+{
+    return &m->lock_takers.slots[(unsigned)tid % LOCK_TAKER_SLOTS];
+}
+
+void refresh_note_taker(struct mount *m, int tid)
+{
+    *slot_of(m, tid) = (struct lock_taker){tid, m->lock_takers.refreshes};
+}
+
+void refresh_before_read(struct handle *h, int tid)
+{
+    const struct lock_taker *t = slot_of(h->m, tid);
+    if (t->tid != tid || t->refreshes <= h->refreshes)
+        return;
+    h->refreshes = t->refreshes;
+    version_renew(h);
 }
 
 static void drop_names(struct notifier *notifier, const struct inode *n)
@@ -79,6 +104,7 @@ static void drop_kernel_cache(struct notifier *notifier, struct mount *m)
 
 void refresh_after_lock(struct notifier *notifier, struct handle *holder, int tid)
 {
+    holder->m->lock_takers.refreshes++;
     renew_locked_file(notifier, holder);
     renew_neighbours(notifier, holder, tid);
     drop_kernel_cache(notifier, holder->m);

@@ -7,6 +7,7 @@ struct handle *handle_new(struct mount *m, struct inode *n, const struct fuse_fi
     struct handle *h = mem_zalloc(sizeof *h);
     *h = (struct handle){.m = m, .node = inode_ref(n), .node_id = n->id, .flags = fi->flags};
     h->users.opener = who->pid;
+    h->refreshes = m->lock_takers.refreshes;
     h->dirty = (struct dirty){.uid = who->uid, .gid = who->gid};
     h->version.pin.may_write = handle_may_write(h);
     if (handle_may_write(h))

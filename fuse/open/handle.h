@@ -23,6 +23,7 @@ struct handle {
     struct handle *mount_prev, *mount_next; /* The list m->handles. */
     /* A program may write through a mapping. Without direct I/O the mount cannot tell, and assumes it for O_RDWR. */
     bool may_be_mapped;
+    uint64_t refreshes; /* m->lock_takers.refreshes when its version was last opened or renewed. */
 
     struct users users;          /* The programs that opened and wrote the file. */
     struct batch pending;        /* The writes that are not sent yet (dirty.h). */

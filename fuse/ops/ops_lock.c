@@ -6,6 +6,7 @@
 #include "fuse/lock/driver.h"
 #include "fuse/lock/file.h"
 #include "fuse/lock/flush.h"
+#include "fuse/lock/refresh.h"
 #include "fuse/open/attr.h"
 #include "fuse/open/siblings.h"
 #include "fuse/ops/ops.h"
@@ -61,10 +62,21 @@ static void reply_conflict(fuse_req_t req, const struct lock *held)
 }
 
 /* A program that gets a lock must see what others wrote before they unlocked. */
+static void granted(const struct request *r)
+{
+    version_renew(r->h);
+    refresh_note_taker(r->h->m, fuse_req_ctx(r->req)->pid);
+}
+
+static bool awaits_refresh(const struct request *r)
+{
+    return r->h && acquires(r) && lock_driver_is_refreshing(r->h->m);
+}
+
 static void reply_success(const struct request *r, const struct lock_result *result)
 {
     if (r->h && acquires(r))
-        version_renew(r->h);
+        granted(r);
     if (r->kind == LOCK_CALL_TEST)
         reply_conflict(r->req, &result->conflict);
     else
@@ -81,7 +93,8 @@ static void refreshed(struct call *c, enum rgkv_err err, const char *why)
         undo.want.range.type = LOCK_NONE;
         struct lock_wait *w = lock_driver_call(c->m, &undo, &result);
         ASSERT(!w);
-    }
+    } else
+        granted(r);
     call_reply_err(c, err, why);
 }
 
@@ -112,6 +125,8 @@ static void decided(struct call *c, const struct lock_result *result)
         call_reply_errno(c, result->err);
     } else if (result->from_cluster && acquires(r)) {
         lock_driver_refresh(r->h, call_thread(c), c, refreshed);
+    } else if (awaits_refresh(r)) {
+        lock_driver_await_refresh(c, refreshed);
     } else {
         reply_success(r, result);
         call_end(c);
@@ -150,7 +165,7 @@ static void decide(const struct request *r, struct call *c)
         c = c ? c : request_begin(r);
         c->by_design = r->kind == LOCK_CALL_WAIT;
         lock_driver_wait(w, c, decided);
-    } else if (c || result.from_cluster || (result.err && result.err != EAGAIN))
+    } else if (c || result.from_cluster || awaits_refresh(r) || (result.err && result.err != EAGAIN))
         decided(c ? c : request_begin(r), &result);
     else if (result.err)
         fuse_reply_err(r->req, result.err);

@@ -3,6 +3,7 @@
 #include "fuse/control/control.h"
 #include "fuse/lock/driver.h"
 #include "fuse/lock/file.h"
+#include "fuse/lock/refresh.h"
 #include "fuse/open/attr.h"
 #include "fuse/open/lineage.h"
 #include "fuse/open/orphan.h"
@@ -198,6 +199,8 @@ static void read_settled(struct call *call, enum rgkv_err err, const char *why)
         call_reply_err(call, err ? err : RGKV_FENCED, why);
         return;
     }
+    if (!c->of_page)
+        refresh_before_read(c->h, call_thread(call));
     c->choice = read_rule(facts_of(c));
     c->sequential = ahead_serves(&c->h->ahead, call->m, &c->h->version.pin, c->offset, c->size);
     if (c->choice == READ_PINNED && !c->h->node->orphan)

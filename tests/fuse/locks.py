@@ -27,6 +27,7 @@ class Worker:
         self.pid = os.fork()
         if not self.pid:
             try:
+                os.close(self.tell) # the worker ends with the test
                 self.serve(paths, mine, theirs)
             finally:
                 os._exit(1)
@@ -65,6 +66,19 @@ def any_step(r):
     kinds = (RD, WR) if command == fcntl.F_GETLK else (RD, WR, UN)
     return "fcntl", fd, command, r.choice(kinds), r.randrange(12), r.randrange(8)
 
+def also_conflicts(local, step, found):
+    """F_GETLK may name any conflicting lock. True if the local file has this one, and it conflicts with the request."""
+    _, _, _, wanted, start, length = step
+    kind, first, count, *pid = found
+    last = first + count - 1 if count else "EOF"
+    overlaps = (not length or first < start + length) and (not count or start < first + count)
+    for line in open("/proc/locks"):
+        _, _, _, type_, owner, file, *range_ = line.split()
+        if file.endswith(f":{os.stat(local).st_ino}") and range_ == [str(first), str(last)]:
+            if type_ == ("WRITE" if kind == WR else "READ") and (owner == "-1" or pid in ([], [int(owner)])):
+                return overlaps and (wanted == UN or WR in (kind, wanted))
+    return False
+
 def at_random(local, mount, steps):
     paths = [d + "/locked" for d in (local, mount)]
     for p in paths:
@@ -78,6 +92,8 @@ def at_random(local, mount, steps):
         outcomes.add(str(want)[:6])
         if -1 in (isinstance(want, tuple) and want[3], isinstance(is_, tuple) and is_[3]):
             want, is_ = want[:3], is_[:3] # where OFD locks are concerned FUSE names another process, or none
+        if want != is_ and isinstance(want, tuple) and isinstance(is_, tuple) and also_conflicts(paths[0], step, is_):
+            continue
         assert want == is_, f"step {i}: process {workers[w].pid} {step}: {is_} on the mount, {want} on {local}"
     assert "EAGAIN" in outcomes
     for w in workers:

@@ -1,0 +1,108 @@
+#!/bin/bash
+# A mount that is frozen or killed loses its locks, and the store refuses its late writes. A mount that ends gives its
+# claims back. All losses share one wait for the leases to expire.
+. "${top_srcdir:-.}/tests/fuse/cases-lib.sh" || exit 1
+export PYTHONDONTWRITEBYTECODE=1
+limit 120
+cluster_start 2 1
+for name in a frozen in_root idle killed stopped unmounted terminated; do mount_start $name || exit 1; done
+mount_start cached cache=600 || exit 1
+join_group 101 1 && join_group 102 2 || exit 1
+pids=()
+for name in "${!mounted[@]}"; do pids+=("$name=$(mount_pid "$name")"); done
+
+check "losses" cases "$work/a" "$work/frozen" "${pids[@]}" <<'PY'
+from lock_help import *
+import subprocess
+
+work = os.path.dirname(top_a)
+daemon = {name: int(pid) for name, pid in (word.split("=") for word in sys.argv[3:])}
+OLD, LATE, NEW = b"o" * 8192, b"l" * 4096, b"n" * 4096
+
+def on(name, path): return f"{work}/{name}{path.removeprefix(top_a)}"
+def shard(path): return os.getxattr(path, "user.rgkv.shard")
+
+def directory(prefix, fits):
+    """A new top-level directory whose shard fits."""
+    for i in range(999):
+        os.mkdir(path := f"{top_a}/{prefix}{i}")
+        if fits(shard(path)): return path
+
+@case
+def a_mount_that_ends_passes_its_claims_on_at_once(a, b):
+    for name in "unmounted", "terminated":
+        user = Program(on(name, f"{a}/{name}"))
+        user.must(flock, EX), user.must(os.write, LATE), user.kill()
+        wait_until(20, lambda: metric(on(name, a), "rgkv_mount_locks_held") == 0, "the release")
+        if name == "unmounted": subprocess.run(["umount", f"{work}/{name}"], check=True)
+        else: os.kill(daemon[name], signal.SIGTERM)
+        wait_until(20, lambda: not os.path.exists(f"/proc/{daemon[name]}/fd/0"), "the end of the mount")
+        equal((Program(f"{a}/{name}").do(flock, EX), read(f"{a}/{name}")), (None, LATE))
+
+def check_directory(holder, d, same, far):
+    """`d` has the lost lock, `same` is in its shard, and `far` is in another."""
+    wait_until(20, lambda: holder.do(state) == "lost", "the loss is known")
+    equal([holder.do(os.pread, 1, 0), holder.do(os.pwrite, LATE, 0), holder.do(os.ftruncate, 0)], ["EIO"] * 3)
+    equal([holder.do(os.fsync), holder.call(os.fsync, holder.value)], ["EIO"] * 2)
+    line = next(line for line in control(d, "error").splitlines() if " is lost; " in line)
+    for words in f"/{os.path.basename(d)}/f ", "bytes 0-9 ", f"pid {holder.pid} (python", f"/{os.path.basename(d)} fail":
+        assert words in line, line
+    put(f"{same}/other", b"works"), put(f"{far}/other", b"works")
+    changes = ((os.mkdir, f"{d}/new"), (os.unlink, f"{d}/value"), (os.chmod, f"{d}/value", 0o600), (put, f"{d}/g", b"x"),
+               (os.setxattr, f"{d}/value", "user.x", b""), (os.link, f"{d}/value", f"{d}/link"),
+               (os.rename, f"{same}/other", f"{d}/in"), (os.rename, f"{far}/other", f"{d}/in"),
+               (os.rename, f"{d}/value", f"{far}/out"))
+    equal([outcome(*change) for change in changes], ["EIO"] * len(changes))
+    equal((read(f"{d}/value"), Program(f"{d}/value").do(flock, SH)), (OLD, "EIO"))
+    Program(f"{same}/other").must(flock, EX)
+    holder.must(posix, UN)
+    os.mkdir(f"{d}/new")
+    equal(holder.call(os.write, holder.value, LATE), "EIO") # The beginning of this value is lost.
+
+def check_root(holder, far):
+    wait_until(20, lambda: holder.do(state) == "lost", "the loss is known")
+    equal([holder.do(os.fsync), holder.call(os.fsync, holder.value)], ["EIO"] * 2)
+    assert "in this mount fail" in control(far, "error"), control(far, "error")
+    equal([outcome(os.mkdir, f"{far}/new"), outcome(os.mkdir, f"{far}-new")], ["EIO"] * 2)
+    holder.must(posix, UN)
+    os.mkdir(f"{far}/new")
+
+@case
+def silent_mounts_lose_their_locks_and_are_fenced(a, b):
+    same, far = directory("same", lambda s: s == shard(a)), directory("far", lambda s: s != shard(a))
+    dirs = {name: directory(name, lambda s: True) for name in ("idle", "killed", "stopped", "cached")} | {"frozen": a}
+    files = {name: f"{d}/f" for name, d in dirs.items()} | {"in_root": f"{top_a}/f"}
+    values = {"frozen": f"{a}/value", "in_root": f"{far}/value"}
+    for path in *files.values(), *values.values(): put(path, OLD)
+    holders = {name: Program(on(name, path)) for name, path in files.items()}
+    waiters = {name: Program(path) for name, path in files.items()}
+    for name, holder in holders.items():
+        holder.must(posix, EX, False, 0, 10), holder.must(os.pread, 8192, 0)
+        if name != "idle": waiters[name].queue(posix, EX)
+    for name, holder in holders.items(): # These writes are still buffered when the mount stops.
+        if name in values:
+            holder.value = holder.call(os.open, on(name, values[name]), os.O_WRONLY | os.O_TRUNC)
+            holder.call(os.write, holder.value, LATE)
+        if name != "cached": holder.must(os.pwrite, LATE, 0)
+        if name == "idle": holder.must(posix, UN)
+        os.kill(daemon[name], {"killed": signal.SIGKILL, "stopped": signal.SIGTERM}.get(name, signal.SIGSTOP))
+    try:
+        waiters["idle"].start(posix, EX, True)
+        assert not waiters["stopped"].pipe.poll(4), "the lock of a running program passed on before its lease expired"
+        for waiter in waiters.values():
+            equal(waiter.result(), None)
+            waiter.must(os.pwrite, NEW, 0), waiter.must(os.fsync)
+    finally:
+        for name in "frozen", "in_root", "idle", "cached": os.kill(daemon[name], signal.SIGCONT)
+    check_directory(holders["frozen"], b, on("frozen", same), on("frozen", far))
+    check_root(holders["in_root"], on("in_root", far))
+    equal(holders["idle"].do(os.fsync), "EIO")
+    wait_until(20, lambda: holders["cached"].do(os.pread, 1, 0) == "EIO", "the kernel drops the pages of a lost file")
+    for waiter in waiters.values(): waiter.kill()
+    for name in "frozen", "in_root", "idle": # The descriptor works again, and never sends its old writes.
+        holders[name].must(posix, EX, True), holders[name].must(os.pwrite, b"x", 8191)
+        holders[name].kill()
+        equal((name, read(files[name])), (name, NEW + OLD[4097:] + b"x"))
+    equal([read(path) for path in values.values()], [OLD, OLD])
+PY
+done_testing
