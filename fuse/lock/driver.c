@@ -87,7 +87,7 @@ static void carry_out(struct lock_driver *d, const struct locker_effect *e)
         submit(d, e);
         break;
     case LOCKER_FLUSH:
-        lock_flush_begin(d->m, d->notifier, &d->flushes, e->id, e->ino);
+        lock_flush_begin(d->m, d->notifier, &d->flushes, e);
         break;
     case LOCKER_LOST:
         lost(d, e);

@@ -10,7 +10,7 @@ enum flush_step { FLUSH_PAGES, FLUSH_CALLS, FLUSH_BUFFERS };
 
 struct lock_flush {
     struct call call;
-    uint64_t id, ino;
+    uint64_t id, ino, stamp;
     enum flush_step step;
     uint64_t last_call; /* Later calls are not waited for, */
     uint64_t until_us;  /* nor are batches that begin later. */
@@ -27,12 +27,14 @@ static void pages_written(struct call *c, enum rgkv_err err, const char *why)
     f->until_us = mount_now_us(c->m);
 }
 
-void lock_flush_begin(struct mount *m, struct notifier *notifier, struct lock_flush **list, uint64_t id, uint64_t ino)
+void lock_flush_begin(struct mount *m, struct notifier *notifier, struct lock_flush **list,
+                      const struct locker_effect *e)
 {
     struct lock_flush *f = call_begin(m, NULL, "recall", sizeof *f);
-    struct inode *n = ino ? inode_of_file(&m->inodes, ino) : NULL;
-    f->id = id;
-    f->ino = ino;
+    struct inode *n = e->ino ? inode_of_file(&m->inodes, e->ino) : NULL;
+    f->id = e->id;
+    f->ino = e->ino;
+    f->stamp = e->stamp;
     DL_APPEND(*list, f);
     if (n)
         call_node(&f->call, n);
@@ -46,7 +48,7 @@ void lock_flush_begin(struct mount *m, struct notifier *notifier, struct lock_fl
 static bool calls_are_over(const struct lock_flush *f)
 {
     for (const struct call *c = f->call.m->calls; c && c->id <= f->last_call; c = c->next)
-        if (c->changes)
+        if (c->changes && c->stamp <= f->stamp)
             return false;
     return true;
 }

@@ -1,7 +1,7 @@
 /* The work of a LOCKER_FLUSH: before a lock passes to another mount, the store gets all that programs wrote under it.
  *
  *     pages    the kernel writes the dirty pages of the file's mappings
- *     calls    the changes that have begun until then end
+ *     calls    the changes that were accepted under the lock end
  *     buffers  the writes that are buffered until then are committed
  *
  * No step waits for work that begins after the step itself, so a busy writer cannot delay the flush for long. */
@@ -12,8 +12,9 @@
 
 struct lock_flush;
 
-/* Adds a flush to the list, which is NULL at first. `ino` may be 0. */
-void lock_flush_begin(struct mount *m, struct notifier *notifier, struct lock_flush **list, uint64_t id, uint64_t ino);
+/* Adds a flush to the list, which is NULL at first. */
+void lock_flush_begin(struct mount *m, struct notifier *notifier, struct lock_flush **list,
+                      const struct locker_effect *e);
 /* Starts the commits that are due, and calls locker_flushed for the flushes that are over. True if there were any. */
 bool lock_flush_advance(struct lock_flush **list);
 void lock_flush_forget(struct lock_flush **list); /* After notifier_close. */
