@@ -129,6 +129,11 @@
     X(nostamp,               "a lock in the root does not fence other shards")                                   \
     X(unlock_unfences,       "a write that is sent after the unlock has no fence")                               \
     X(unsettled,             "holdings go back while a timed-out change may still be applied")                   \
+    X(nonumber,              "facts that are older than a recall are cached")                                    \
+    X(ownlate,               "a read that an own change has overtaken is cached")                                \
+    X(giveup,                "a client keeps its stream after it gave up on a change")                           \
+    X(renewany,              "the leases of an old stream go on in a new one")                                   \
+    X(unsuspended,           "a client uses a lease while its own change is in flight")                          \
     X(retry_renumbered,      "B11: a retry goes out under a new sequence number")                                \
     X(refusal_is_final,      "B6: one refused copy means not done, whatever other copies are out")               \
     X(silence_is_not_done,   "B13: no answer in time means not done")

@@ -72,6 +72,8 @@ void client_free(struct client *c)
     placement_free(c);
     requests_free(c);
     timers_release(&c->timers);
+    cache_free(c->cache);
+    buf_release(&c->lease);
     buf_release(&c->fence);
     buf_release(&c->notices);
     mem_free(c->link_effects);
@@ -80,6 +82,8 @@ void client_free(struct client *c)
 
 /* ---- inputs ---- */
 
+static bool has_read_leases(const struct client *c) { return c->cache && c->has_view && c->view.format >= FORMAT_READ_LEASES; }
+
 uint64_t client_submit(struct client *c, const struct client_request *q, uint64_t now_us)
 {
     client_advance(c, now_us);
@@ -87,6 +91,11 @@ uint64_t client_submit(struct client *c, const struct client_request *q, uint64_
     uint64_t id = r->id;
     c->stats.submitted++;
     c->stats.inflight++;
+    if (q->kind == CLIENT_KV && has_read_leases(c)) {
+        if (outcome_from_cache(c, r))
+            return id;
+        cache_begin(c->cache, &r->kv, &r->cache);
+    }
     request_wake_at(c, r, UINT64_MAX);
     view_start(c, r);
     return id;
@@ -129,6 +138,8 @@ static void client_received(struct client *c, const struct client_input *i)
     struct link *l = link_find(c, i->addr);
     if (i->message->kind == MSG_NOTICE && c->cluster && i->message->cluster == c->cluster)
         buf_put(&c->notices, i->message->notice.statuses);
+    if (i->message->kind == MSG_RECALL && c->cache && i->message->cluster == c->cluster)
+        cache_take_recalls(c->cache, i->message->recall.recalls);
     if (l)
         retry_received(c, l, i->message);
 }
@@ -155,7 +166,7 @@ void client_step(struct client *c, const struct client_input *i)
 uint64_t client_deadline_us(const struct client *c)
 {
     const struct timer *t = timers_first(&c->timers);
-    return t ? t->due_us : UINT64_MAX;
+    return MIN(t ? t->due_us : UINT64_MAX, c->cache ? MAX(cache_deadline_us(c->cache), c->now_us) : UINT64_MAX);
 }
 
 /* ---- effects ---- */
@@ -173,12 +184,16 @@ static bool next_link(struct client *c, struct client_effect *ret_e)
 
 static bool next_done(struct client *c, struct client_effect *ret_e)
 {
-    struct request *r = c->done;
+    struct request *r;
+    while ((r = c->done) && r->purpose == PURPOSE_RENEWAL) {
+        DL_DELETE(c->done, r);
+        request_free(r);
+    }
     if (!r)
         return false;
     DL_DELETE(c->done, r);
     c->handed = r;
-    *ret_e = (struct client_effect){.kind = CLIENT_DONE, .id = r->id, .tag = r->tag, .err = r->err, .op = r->kv.op, .shard = r->kv.shard};
+    *ret_e = (struct client_effect){.kind = CLIENT_DONE, .id = r->id, .tag = r->tag, .err = r->err, .cached = r->cached, .op = r->kv.op, .shard = r->kv.shard};
     ret_e->why = r->why ? r->why : rgkv_err_sentence(r->err);
     ret_e->text = r->kind == CLIENT_READ ? bytes_of(r->data, r->data_len) : BYTES_EMPTY;
     ret_e->reply = r->answered && r->kind == CLIENT_KV ? &r->reply : NULL;
@@ -197,17 +212,69 @@ static bool next_notice(struct client *c, struct client_effect *ret_e)
     return true;
 }
 
+static bool next_recall(struct client *c, struct client_effect *ret_e)
+{
+    *ret_e = (struct client_effect){.kind = CLIENT_RECALL, .why = ""};
+    return c->cache && cache_next_recall(c->cache, &ret_e->id, &ret_e->recalls);
+}
+
+static bool start_renewal(struct client *c)
+{
+    struct buf data = {0};
+    struct kv_request q;
+    if (!c->cache || !cache_next_renewal(c->cache, &c->view, c->now_us, &data, &q))
+        return false;
+    struct request *r = request_new(c, &(struct client_request){.kind = CLIENT_KV, .kv = &q, .deadline_us = c->now_us + CLIENT_CACHE_RENEW_US});
+    buf_release(&data);
+    r->purpose = PURPOSE_RENEWAL;
+    request_wake_at(c, r, UINT64_MAX);
+    view_start(c, r);
+    return true;
+}
+
 bool client_next(struct client *c, struct client_effect *ret_e)
 {
     client_advance(c, c->now_us);
     for (;;) {
-        if (next_link(c, ret_e) || next_done(c, ret_e) || next_notice(c, ret_e))
+        if (next_link(c, ret_e) || next_done(c, ret_e) || next_notice(c, ret_e) || next_recall(c, ret_e))
             return true;
+        if (start_renewal(c))
+            continue;
         if (!c->ready)
-            return false;
+            return next_recall(c, ret_e);
         if (retry_send(c, c->ready, ret_e))
             return true;
     }
+}
+
+/* ---- the cache (cache/caching.h) ---- */
+
+void client_cache_set(struct client *c, const struct cache_options *o, uint64_t now_us)
+{
+    client_advance(c, now_us);
+    if (!c->cache && o->bytes_max)
+        c->cache = cache_new();
+    if (c->cache)
+        cache_configure(c->cache, o);
+}
+
+void client_cache_recalled(struct client *c, uint64_t id, uint64_t now_us)
+{
+    client_advance(c, now_us);
+    cache_recalled(c->cache, id);
+}
+
+bool client_cache_is_idle(const struct client *c) { return !c->cache || cache_is_idle(c->cache); }
+void client_cache_stats(const struct client *c, struct cache_stats *ret_s) { *ret_s = c->cache ? cache_stats(c->cache) : (struct cache_stats){0}; }
+
+uint64_t client_attr_leased_until_us(const struct client *c, uint64_t ino, uint64_t version)
+{
+    return c->cache ? cache_attr_until_us(c->cache, ino, version) : 0;
+}
+
+uint64_t client_name_leased_until_us(const struct client *c, uint64_t dir, struct bytes name, uint64_t ino)
+{
+    return c->cache ? cache_name_until_us(c->cache, dir, name, ino) : 0;
 }
 
 /* ---- what is known ---- */

@@ -15,14 +15,21 @@ static void count_outcome(struct client *c, enum rgkv_err err, bool answered)
 
 void outcome_finish(struct client *c, struct request *r, enum rgkv_err err, char *why)
 {
-    ASSERT(r->purpose == PURPOSE_CALLER && r->state != REQUEST_DONE);
+    const struct kv_reply *reply = r->answered ? &r->reply : NULL;
+    ASSERT(request_has_outcome(r) && r->state != REQUEST_DONE);
+    if (r->purpose == PURPOSE_RENEWAL)
+        cache_renewed(c->cache, &r->kv, reply, c->now_us);
+    else
+        cache_finish(c->cache, &r->cache, &r->kv, err, reply);
+    r->reply.facts = BYTES_EMPTY; /* They were borrowed from the message. */
     r->err = err;
     r->why = why;
     request_unlink(c, r);
     group_probe_over(c, r);
     session_leave(c, r);
     request_move(c, r, REQUEST_DONE, &c->done);
-    count_outcome(c, err, r->answered);
+    if (r->purpose == PURPOSE_CALLER)
+        count_outcome(c, err, r->answered);
 }
 
 static void keep_data(struct request *r, struct bytes data)
@@ -40,6 +47,21 @@ void outcome_answer_kv(struct client *c, struct request *r, const struct kv_repl
     r->reply.data = bytes_of(r->data, r->data_len);
     r->answered = true;
     outcome_finish(c, r, reply->err, NULL);
+}
+
+bool outcome_from_cache(struct client *c, struct request *r)
+{
+    struct buf data = {0};
+    struct kv_reply reply;
+    if (!cache_answer(c->cache, &r->kv, c->now_us, &data, &reply)) {
+        buf_release(&data);
+        return false;
+    }
+    r->reply = reply;
+    r->data = data.data;
+    r->answered = r->cached = true;
+    outcome_finish(c, r, reply.err, NULL);
+    return true;
 }
 
 void outcome_answer_admin(struct client *c, struct request *r, const struct ctrl_result *result)

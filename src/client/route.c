@@ -121,6 +121,10 @@ void link_down(struct client *c, const char *addr)
     struct link *l = link_find(c, addr);
     if (!l)
         return;
+    /* A new leader holds all replies until this client has renewed its read leases there. */
+    for (const struct group *g = c->groups; g && c->cache; g = g->hh.next)
+        if (g->target == l)
+            cache_renew_now(c->cache, g->gid);
     request_ready_all(c, &l->sent);
     link_failed(c, l);
 }

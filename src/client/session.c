@@ -86,7 +86,7 @@ static void session_contact_unneeded(struct client *c, struct session *s, const 
 void session_leave(struct client *c, struct request *r)
 {
     struct session *s = r->session;
-    if (!s || r->purpose != PURPOSE_CALLER)
+    if (!s || !request_has_outcome(r))
         return;
     session_contact_unneeded(c, s, r);
     session_unnumber(s, r);

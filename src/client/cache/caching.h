@@ -11,7 +11,9 @@ struct client;
 struct cache_options {
     uint64_t bytes_max; /* 0: no cache, as at first. The leases are then given back. */
     /* The user passes answers on to a cache of its own, with timeouts that end before the lease. Recalls then also come
-     * as CLIENT_RECALL effects, and are acknowledged only after client_cache_recalled(). */
+     * as CLIENT_RECALL effects, and are acknowledged only after client_cache_recalled(); the engine
+     * answers from the recalled entries until then. Before a change is sent, a CLIENT_RECALL with id 0 names the keys
+     * that it suspends, because the leader will not recall those. That effect is not acknowledged. */
     bool kernel;
 };
 void client_cache_set(struct client *c, const struct cache_options *o, uint64_t now_us);
@@ -25,7 +27,7 @@ uint64_t client_attr_leased_until_us(const struct client *c, uint64_t ino, uint6
 uint64_t client_name_leased_until_us(const struct client *c, uint64_t dir, struct bytes name, uint64_t ino);
 
 struct cache_stats {
-    uint64_t bytes, entries;                    /* Now. */
+    uint64_t bytes, entries;                             /* Now. */
     uint64_t hits, misses, recalls, renewals, evictions; /* So far. */
 };
 void client_cache_stats(const struct client *c, struct cache_stats *ret_s);

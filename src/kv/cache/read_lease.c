@@ -27,10 +27,7 @@ static void name_put(struct buf *out, struct bytes name)
     buf_put(out, name);
 }
 
-static struct bytes name_read(struct reader *r)
-{
-    return read_bytes(r, read_u8(r));
-}
+static struct bytes name_read(struct reader *r) { return read_bytes(r, read_u8(r)); }
 
 static uint8_t read_between(struct reader *r, uint8_t min, uint8_t max)
 {

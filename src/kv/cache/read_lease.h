@@ -28,10 +28,7 @@
 #define SUSPENDED_KEYS_MAX 5u
 
 /* No inode number is this small, but two names may share a key. */
-static inline uint64_t lease_key_of_root_name(struct bytes name)
-{
-    return hash64(name) >> 14 | 1;
-}
+static inline uint64_t lease_key_of_root_name(struct bytes name) { return hash64(name) >> 14 | 1; }
 
 /* ---- kv_request.lease ---- */
 

@@ -1,0 +1,193 @@
+/* Facts enter the cache only if nothing can have overtaken them (P45). Another client's change would have been
+ * recalled, so the facts must carry the number of the newest recall that was seen. An own change is not recalled, so
+ * none may have been in flight for that key since the request began.
+ *
+ * An own change suspends the leases that it is likely to touch, and its reply updates them (P46). A lease that it
+ * touches unexpectedly is recalled like any other. */
+#include "base/mutant.h"
+#include "client/cache/cache_internal.h"
+
+static bool is_suspended_by(const struct cache_ticket *t, uint64_t key)
+{
+    for (unsigned i = 0; i < t->lease.n_suspended; i++)
+        if (t->lease.suspended[i] == key)
+            return true;
+    return false;
+}
+
+/* ---- the start of a request ---- */
+
+static bool changes_files(enum kv_op op)
+{
+    return (op >= KV_PUT && op <= KV_EXCHANGE) || op == KV_XATTR_SET || op == KV_XATTR_REMOVE || op == KV_HARD_LINK;
+}
+
+static void suspend(struct cache *k, struct cache_ticket *t, uint64_t key)
+{
+    if (!key || is_suspended_by(t, key))
+        return;
+    struct suspension *s = &k->suspensions[suspension_slot(key)];
+    ASSERT(t->lease.n_suspended < SUSPENDED_KEYS_MAX);
+    t->lease.suspended[t->lease.n_suspended++] = key;
+    s->n_in_flight++;
+    s->changed = t->began;
+    if (k->options.kernel)
+        read_recall_put(&k->suspended, &(struct read_recall){.kind = RECALL_KEY, .key = key});
+}
+
+void cache_begin(struct cache *k, const struct kv_request *q, struct cache_ticket *ret_t)
+{
+    *ret_t = (struct cache_ticket){.reads = cache_knows_read(q)};
+    if (!k->options.bytes_max || !(ret_t->reads || (changes_files(q->op) && q->key.len)))
+        return;
+    ret_t->began = ++k->time;
+    if (ret_t->reads)
+        return;
+    if (q->flags & KV_IF_INO)
+        suspend(k, ret_t, q->ino);
+    if (!kv_by_number(q)) {
+        struct resolved first = cache_resolve_key(k, q->key);
+        suspend(k, ret_t, first.parent);
+        suspend(k, ret_t, first.ino);
+    }
+    if (q->op == KV_RENAME || q->op == KV_EXCHANGE || q->op == KV_HARD_LINK || q->flags & KV_CLONE) {
+        struct resolved second = cache_resolve_key(k, q->key2);
+        suspend(k, ret_t, q->flags & KV_CLONE ? 0 : second.parent);
+        suspend(k, ret_t, second.ino);
+    }
+}
+
+/* ---- its reply ---- */
+
+struct intake {
+    struct cache *k;
+    const struct cache_ticket *ticket;
+    const struct kv_request *q;
+    const struct kv_reply *reply;
+    struct cache_stream *stream;
+    bool newest;                    /* No recall is newer than the facts, and none is missing. */
+    bool named[SUSPENDED_KEYS_MAX]; /* A fact about that suspended key was taken. */
+    uint64_t last_inode;            /* The key of the last FACT_ATTR, if that was taken. */
+};
+
+static bool may_take(struct intake *in, uint64_t key)
+{
+    const struct cache_ticket *t = in->ticket;
+    const struct suspension *s = &in->k->suspensions[suspension_slot(key)];
+    for (unsigned i = 0; i < t->lease.n_suspended; i++) {
+        if (t->lease.suspended[i] != key)
+            continue;
+        const struct cache_entry *e = entry_find(in->k, key);
+        bool held = entry_is_leased(e) && e->stream == in->stream && e->shard == in->q->shard;
+        bool alone = s->n_in_flight == 1 && s->changed == t->began;
+        in->named[i] = alone && (held || in->newest);
+        return in->named[i];
+    }
+    return in->newest && s->n_in_flight == 0 && (s->changed < t->began || MUTANT(ownlate));
+}
+
+static void take_attr(struct intake *in, struct cache_entry *e, const struct kv_attr *a)
+{
+    bool patched = in->q->op == KV_PATCH && !in->reply->err && in->reply->attr.ino == e->key;
+    if (patched && e->attr.type && e->attr.version < a->version)
+        entry_patch(in->k, e, in->q, a);
+    else
+        entry_set_attr(in->k, e, a);
+}
+
+/* A page extends the listing only if it begins where the known part ends, or earlier. */
+static void take_page(struct intake *in, struct cached_dir *dir, const struct fact *f)
+{
+    struct bytes after = in->q->op == KV_LIST ? in->q->list_after : BYTES_EMPTY;
+    if (bytes_cmp(after, buf_bytes(&dir->listed_to)) > 0)
+        return;
+    dir->complete |= f->kind == FACT_LAST_PAGE;
+    if (bytes_cmp(f->name, buf_bytes(&dir->listed_to)) > 0) {
+        buf_clear(&dir->listed_to);
+        buf_put(&dir->listed_to, f->name);
+    }
+}
+
+static void take_fact(struct intake *in, const struct fact *f)
+{
+    bool taken = may_take(in, f->key);
+    if (f->kind == FACT_ATTR)
+        in->last_inode = taken ? f->key : 0;
+    if (f->kind == FACT_GONE)
+        entry_unlease(in->k, entry_find(in->k, f->key));
+    if (!taken || f->kind == FACT_GONE || f->kind == FACT_UNCHANGED)
+        return;
+    struct cache_entry *e = entry_lease(in->k, f->key, in->stream, in->q->shard);
+    if (f->kind == FACT_ATTR)
+        take_attr(in, e, &f->attr);
+    else if (f->kind == FACT_NAME)
+        entry_set_name(in->k, e, f->name, f->ino);
+    else
+        take_page(in, &e->dir, f);
+}
+
+/* The bytes of a version never change, so any reply that names the cached version may add them. */
+static void take_contents(struct intake *in)
+{
+    const struct kv_request *q = in->q;
+    const struct kv_reply *r = in->reply;
+    struct cache_entry *e = r->err || !r->has_attr ? NULL : entry_find(in->k, r->attr.ino);
+    if (!e || e->attr.version != r->attr.version)
+        return;
+    if (q->op == KV_GET)
+        entry_store(in->k, e, q->offset, r->data);
+    else if (q->op == KV_PUT || q->op == KV_SYMLINK)
+        entry_store(in->k, e, 0, q->data);
+}
+
+static void take_xattr(struct intake *in)
+{
+    const struct kv_request *q = in->q;
+    enum rgkv_err err = in->reply->err;
+    if ((q->op != KV_XATTR_GET && q->op != KV_XATTR_LIST) || (err && err != RGKV_NO_DATA))
+        return;
+    if (in->last_inode && cache_resolve(in->k, q).ino == in->last_inode)
+        entry_set_xattr(in->k, entry_find(in->k, in->last_inode), q->op == KV_XATTR_GET ? q->xattr_name : BYTES_EMPTY,
+                        err, in->reply->data);
+}
+
+static void take_facts(struct intake *in)
+{
+    struct reader r = reader_of(in->reply->facts);
+    struct facts_head head;
+    facts_head_read(&r, &head);
+    in->stream = cache_stream_find(in->k, head.gid);
+    if (!r.ok || !in->stream || in->stream->state != STREAM_IS_ACTIVE || in->stream->id != head.stream)
+        return;
+    in->newest = head.number == in->stream->seen || MUTANT(nonumber);
+    while (r.ok && r.rest.len) {
+        struct fact f;
+        fact_read(&r, &f);
+        if (r.ok)
+            take_fact(in, &f);
+    }
+    take_xattr(in);
+}
+
+void cache_finish(struct cache *k, const struct cache_ticket *t, const struct kv_request *q, enum rgkv_err err,
+                  const struct kv_reply *reply)
+{
+    struct intake in = {.k = k, .ticket = t, .q = q, .reply = reply};
+    if (!t->began)
+        return;
+    if (reply)
+        take_facts(&in);
+    for (unsigned i = 0; i < t->lease.n_suspended; i++) {
+        struct suspension *s = &k->suspensions[suspension_slot(t->lease.suspended[i])];
+        if (!in.named[i])
+            entry_unlease(k, entry_find(k, t->lease.suspended[i]));
+        s->n_in_flight--;
+        s->changed = ++k->time;
+    }
+    if (reply)
+        take_contents(&in);
+    /* The change may still be applied, and the leader would not recall what it has suspended. */
+    if (err == RGKV_UNKNOWN && t->lease.n_suspended && !MUTANT(giveup))
+        cache_streams_abandon(k);
+    entries_evict(k);
+}

@@ -1,0 +1,112 @@
+/* A read is answered here exactly as kv/fs/read.c would answer it, or not at all. Every lease that the answer rests on
+ * is valid at one moment, which is the read's place in the order of all operations (P43). */
+#include "client/cache/cache_internal.h"
+
+/* The entry, if a valid lease covers its attributes. */
+static struct cache_entry *usable(struct cache *k, uint64_t ino, uint64_t now_us)
+{
+    struct cache_entry *e = entry_find(k, ino);
+    if (entry_until_us(k, e) <= now_us || !e->attr.type)
+        return NULL;
+    entry_touch(k, e);
+    return e;
+}
+
+static void reply_attr(const struct cache_entry *e, struct kv_reply *r)
+{
+    r->attr = e->attr;
+    r->attr.xattrs = false;
+    r->has_attr = true;
+}
+
+static bool has_version(const struct kv_attr *a, const struct kv_request *q)
+{
+    return q->flags & KV_IF_INO ? a->base <= q->version && q->version <= a->version : q->version == a->version;
+}
+
+static bool answer_get(const struct cache_entry *e, const struct kv_request *q, struct buf *data, struct kv_reply *r)
+{
+    uint64_t offset = MIN(q->offset, e->attr.size), len = MIN(MIN(q->length, DATA_BYTES_MAX), e->attr.size - offset);
+    if (q->flags & KV_IF_VERSION && !has_version(&e->attr, q))
+        return false;
+    if (e->attr.type == KV_DIR) {
+        r->err = RGKV_IS_DIR;
+        return true;
+    }
+    reply_attr(e, r);
+    r->more = offset + len < e->attr.size;
+    return entry_read(e, offset, len, data);
+}
+
+static bool answer_list(struct cache *k, struct cache_entry *e, const struct kv_request *q, uint64_t now_us,
+                        struct buf *data, struct kv_reply *r)
+{
+    uint64_t left = q->list.names_max ? MIN(q->list.names_max, LIST_ENTRIES_MAX) : LIST_ENTRIES_MAX;
+    if (!e->dir.complete)
+        return false;
+    for (const struct cached_name *n = entry_names_after(e, q->list_after); n && !r->more; n = n->hh.next) {
+        if (!n->ino)
+            continue;
+        r->more = left-- == 0;
+        if (r->more)
+            break;
+        const struct cache_entry *child = usable(k, n->ino, now_us);
+        if (!child)
+            return false;
+        struct kv_dirent d = {.name = cached_name_text(n), .attr = child->attr};
+        size_t before = data->len;
+        d.attr.indexed = false;
+        kv_dirent_append(data, &d);
+        r->more = data->len > LIST_BYTES_MAX;
+        data->len = r->more ? before : data->len;
+    }
+    return true;
+}
+
+static bool answer_xattr(const struct cache_entry *e, const struct kv_request *q, struct buf *data, struct kv_reply *r)
+{
+    const struct cached_xattr *x = entry_xattr(e, q->op == KV_XATTR_GET ? q->xattr_name : BYTES_EMPTY);
+    if (x) {
+        r->err = x->err;
+        buf_put(data, bytes_of(x->bytes + x->name_len, x->value_len));
+    } else if (q->op == KV_XATTR_GET) {
+        r->err = RGKV_NO_DATA;
+    }
+    return x || !e->attr.xattrs;
+}
+
+static bool answer(struct cache *k, const struct kv_request *q, uint64_t now_us, struct buf *data, struct kv_reply *r)
+{
+    struct resolved found = cache_resolve(k, q);
+    if (found.until_us <= now_us)
+        return false;
+    if (!found.ino) {
+        r->err = RGKV_NOT_FOUND;
+        return !(q->flags & (KV_IF_VERSION | KV_IF_INO)); /* A removed file's old versions are still there. */
+    }
+    struct cache_entry *e = usable(k, found.ino, now_us);
+    if (!e)
+        return false;
+    e->stream->used_us = now_us;
+    if (q->op == KV_GET)
+        return answer_get(e, q, data, r);
+    if (q->op == KV_LIST)
+        return answer_list(k, e, q, now_us, data, r);
+    if (q->op != KV_STAT)
+        return answer_xattr(e, q, data, r);
+    reply_attr(e, r);
+    return true;
+}
+
+bool cache_answer(struct cache *k, const struct kv_request *q, uint64_t now_us, struct buf *data,
+                  struct kv_reply *ret_r)
+{
+    if (!k->options.bytes_max || !cache_knows_read(q))
+        return false;
+    *ret_r = (struct kv_reply){0};
+    bool hit = answer(k, q, now_us, data, ret_r);
+    k->stats.hits += hit;
+    k->stats.misses += !hit;
+    ret_r->data = buf_bytes(data);
+    return hit;
+}

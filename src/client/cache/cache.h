@@ -1,0 +1,58 @@
+/* The cache as the client engine uses it (caching.h has the user's side). Pure. Calls run only downwards:
+ *
+ *     answer.c    answers reads from the entries
+ *     absorb.c    suspends leases for own changes, and takes the facts of replies
+ *     streams.c   renewals and recalls
+ *     resolve.c   finds the entries that a key leads through
+ *     entries.c   names, attributes and pages in bounded memory */
+#ifndef RGKV_CLIENT_CACHE_CACHE_H
+#define RGKV_CLIENT_CACHE_CACHE_H
+
+#include "client/cache/caching.h"
+#include "ctrl/ctrl.h"
+#include "kv/cache/read_lease.h"
+#include "kv/kv.h"
+
+struct cache;
+struct cache *cache_new(void); /* Switched off. */
+void cache_free(struct cache *k);
+void cache_configure(struct cache *k, const struct cache_options *o);
+bool cache_is_idle(const struct cache *k);
+struct cache_stats cache_stats(const struct cache *k);
+
+/* ---- a request ---- */
+
+/* True: *ret_r is what the cluster would reply now. Its data is `data`, which must be empty before. */
+bool cache_answer(struct cache *k, const struct kv_request *q, uint64_t now_us, struct buf *data,
+                  struct kv_reply *ret_r);
+
+struct cache_ticket { /* All 0: the cache has no part in the request. */
+    uint64_t began;   /* A logical time. */
+    bool reads;
+    struct lease_request lease;
+};
+/* For a request that goes to the cluster. cache_finish must follow. */
+void cache_begin(struct cache *k, const struct kv_request *q, struct cache_ticket *ret_t);
+/* Appends kv_request.lease for a copy that goes to that group, or nothing. */
+void cache_put_lease(struct cache *k, const struct cache_ticket *t, uint64_t gid, uint64_t now_us, struct buf *out);
+/* `reply` is NULL if none came. `k` may be NULL if the ticket is all 0. */
+void cache_finish(struct cache *k, const struct cache_ticket *t, const struct kv_request *q, enum rgkv_err err,
+                  const struct kv_reply *reply);
+
+uint64_t cache_attr_until_us(const struct cache *k, uint64_t ino, uint64_t version);
+uint64_t cache_name_until_us(const struct cache *k, uint64_t dir, struct bytes name, uint64_t ino);
+
+/* ---- streams ---- */
+
+uint64_t cache_deadline_us(const struct cache *k); /* When cache_next_renewal has work. */
+/* A KV_CACHE_RENEW to submit now. It borrows `data`, and cache_renewed must follow. */
+bool cache_next_renewal(struct cache *k, const struct ctrl_view *view, uint64_t now_us, struct buf *data,
+                        struct kv_request *ret_q);
+void cache_renewed(struct cache *k, const struct kv_request *q, const struct kv_reply *reply, uint64_t now_us);
+void cache_take_recalls(struct cache *k, struct bytes message); /* Of a MSG_RECALL. */
+void cache_renew_now(struct cache *k, uint64_t gid);            /* The group's leader may have changed. */
+/* The next CLIENT_RECALL. Its bytes are valid until the next input. */
+bool cache_next_recall(struct cache *k, uint64_t *ret_id, struct bytes *ret_recalls);
+void cache_recalled(struct cache *k, uint64_t id);
+
+#endif

@@ -1,0 +1,137 @@
+/* The state that the files of the cache share. */
+#ifndef RGKV_CLIENT_CACHE_CACHE_INTERNAL_H
+#define RGKV_CLIENT_CACHE_CACHE_INTERNAL_H
+
+#include <uthash.h>
+#include <utlist.h>
+
+#include "client/cache/cache.h"
+
+#define CACHE_PAGE_BYTES 4096u
+#define SUSPENSION_SLOTS 2048u
+
+enum stream_state {
+    STREAM_IS_IDLE,
+    STREAM_IS_ACTIVE,
+    STREAM_IS_ENDING, /* The leader is yet to learn that the client has abandoned it. */
+};
+
+struct cache_stream {
+    uint64_t gid, id; /* The id is the leader's; 0: none is known. */
+    enum stream_state state;
+    bool kernel;
+    uint64_t generation;  /* Only entries of this generation are leased. */
+    uint64_t seen, acked; /* Numbers of recalls: carried out here; also in the user's own cache. */
+    uint64_t until_us;    /* The end of the leases. */
+    uint64_t used_us;
+
+    bool renewing;
+    uint64_t sent_us, renew_us; /* Of the renewal in flight; of the next one, or of an idle stream's earliest start. */
+    uint64_t awaited_recall;    /* No renewal goes out before the user has carried out this CLIENT_RECALL. */
+    struct cache_stream *next;
+};
+
+struct cached_name {
+    UT_hash_handle hh;
+    uint64_t ino; /* 0: the name is absent. */
+    uint8_t text[];
+};
+
+struct cached_page { /* The first `len` bytes of a page of the file. */
+    uint32_t len;
+    uint8_t data[];
+};
+
+struct cached_xattr { /* The reply to KV_XATTR_GET, or to KV_XATTR_LIST if the name is empty. */
+    struct cached_xattr *next;
+    enum rgkv_err err;
+    size_t name_len, value_len;
+    uint8_t bytes[];
+};
+
+struct cached_dir {
+    struct cached_name *names;
+    bool sorted;
+    bool complete;        /* A name that is not in `names` is absent. */
+    struct buf listed_to; /* The same holds up to this name. */
+};
+
+/* All that is known under one lease key. Only the pages outlive the lease, because a version never changes. */
+struct cache_entry {
+    uint64_t key;
+    UT_hash_handle hh;
+    struct cache_stream *stream; /* NULL: it is not leased. */
+    uint64_t generation;
+    uint32_t shard;
+    struct kv_attr attr; /* Type 0: not known. */
+    struct cached_dir dir;
+    struct cached_xattr *xattrs;
+    struct cached_page **pages; /* NULL where a page is missing. */
+    size_t n_pages;
+    uint64_t pages_version;
+    struct cache_entry *prev, *next;
+};
+
+/* Own changes, by the hash of the keys that they suspend. Keys that share a slot only cause misses. */
+struct suspension {
+    unsigned n_in_flight;
+    uint64_t changed; /* The logical time at which one last began or ended. */
+};
+
+struct cache {
+    struct cache_options options;
+    struct cache_stats stats;
+    struct cache_entry *entries;
+    struct cache_entry *lru; /* The least recently used first. */
+    struct cache_stream *streams;
+
+    uint64_t time; /* Logical. */
+    struct suspension suspensions[SUSPENSION_SLOTS];
+
+    struct user_recall *recalls;                     /* For the user's own cache, the oldest first. */
+    uint64_t last_recall, given_recall, done_recall; /* Their ids. */
+    struct buf suspended; /* Recalls for the user of the keys that own changes have just suspended. */
+};
+
+static inline size_t suspension_slot(uint64_t key) { return (key * 0x9e3779b97f4a7c15ull >> 32) % SUSPENSION_SLOTS; }
+static inline struct bytes cached_name_text(const struct cached_name *n) { return bytes_of(n->text, n->hh.keylen); }
+
+/* ---- entries.c ---- */
+struct cache_entry *entry_find(const struct cache *k, uint64_t key);
+bool entry_is_leased(const struct cache_entry *e); /* NULL is not. */
+/* Finds or makes the entry. It forgets what the stream's lease does not cover. */
+struct cache_entry *entry_lease(struct cache *k, uint64_t key, struct cache_stream *s, uint32_t shard);
+void entry_unlease(struct cache *k, struct cache_entry *e); /* It frees an entry without pages. NULL is fine. */
+void entry_free(struct cache *k, struct cache_entry *e);
+void entry_touch(struct cache *k, struct cache_entry *e);
+void entries_evict(struct cache *k); /* Down to the limit. */
+
+void entry_set_attr(struct cache *k, struct cache_entry *e, const struct kv_attr *a);
+void entry_set_name(struct cache *k, struct cache_entry *e, struct bytes name, uint64_t ino);
+bool entry_name(const struct cache_entry *e, struct bytes name, uint64_t *ret_ino);     /* False: not known. */
+const struct cached_name *entry_names_after(struct cache_entry *e, struct bytes after); /* In order, by hh.next. */
+const struct cached_xattr *entry_xattr(const struct cache_entry *e, struct bytes name);
+void entry_set_xattr(struct cache *k, struct cache_entry *e, struct bytes name, enum rgkv_err err, struct bytes value);
+
+/* These are about the version in e->attr. */
+void entry_store(struct cache *k, struct cache_entry *e, uint64_t offset, struct bytes data);
+bool entry_read(const struct cache_entry *e, uint64_t offset, uint64_t len, struct buf *out); /* False: a miss. */
+/* Applies a KV_PATCH of that version, whose result has the attributes `a`. */
+void entry_patch(struct cache *k, struct cache_entry *e, const struct kv_request *q, const struct kv_attr *a);
+
+/* ---- resolve.c ---- */
+struct resolved {
+    uint64_t parent;   /* The lease key of the last name. 0: the request has no name, or its directory is not known. */
+    uint64_t ino;      /* 0: absent, or not known. */
+    uint64_t until_us; /* Leases prove the result until then. 0: they do not. */
+};
+bool cache_knows_read(const struct kv_request *q); /* False for all that the cache leaves to the cluster. */
+struct resolved cache_resolve_key(struct cache *k, struct bytes key);
+struct resolved cache_resolve(struct cache *k, const struct kv_request *q);  /* The file that the request is for. */
+uint64_t entry_until_us(const struct cache *k, const struct cache_entry *e); /* 0: NULL, not leased, or suspended. */
+
+/* ---- streams.c ---- */
+struct cache_stream *cache_stream_find(const struct cache *k, uint64_t gid);
+void cache_streams_abandon(struct cache *k);
+
+#endif

@@ -1,0 +1,70 @@
+#include "base/mutant.h"
+#include "client/cache/cache_internal.h"
+
+uint64_t entry_until_us(const struct cache *k, const struct cache_entry *e)
+{
+    if (!entry_is_leased(e) || (k->suspensions[suspension_slot(e->key)].n_in_flight && !MUTANT(unsuspended)))
+        return 0;
+    return e->stream->until_us;
+}
+
+/* A name whose lease has lapsed is still followed, because a change must suspend the leases that it may touch. */
+struct resolved cache_resolve_key(struct cache *k, struct bytes key)
+{
+    struct resolved r = {.until_us = UINT64_MAX};
+    struct bytes path = key;
+    if (kv_key_check(key))
+        return (struct resolved){0};
+    bool by_number = key_number(key, &r.ino, &path);
+    const struct cache_entry *start = by_number && !path.len ? entry_find(k, r.ino) : NULL;
+    if (by_number && !path.len && !(start && start->attr.indexed))
+        r.until_us = 0;
+    for (bool in_root = !by_number; path.len; in_root = false) {
+        struct bytes name = key_top(path);
+        uint64_t dir_key = in_root ? lease_key_of_root_name(name) : r.ino;
+        struct cache_entry *dir = entry_find(k, dir_key);
+        path = bytes_from(path, MIN(name.len + 1, path.len));
+        r.parent = path.len ? 0 : dir_key;
+        if (!entry_is_leased(dir) || !entry_name(dir, name, &r.ino))
+            return (struct resolved){.parent = r.parent};
+        entry_touch(k, dir);
+        r.until_us = MIN(r.until_us, entry_until_us(k, dir));
+        if (!r.ino)
+            break;
+    }
+    return r;
+}
+
+struct resolved cache_resolve(struct cache *k, const struct kv_request *q)
+{
+    if (q->flags & KV_IF_INO)
+        return (struct resolved){.ino = q->ino, .until_us = kv_by_number(q) ? UINT64_MAX : 0};
+    return cache_resolve_key(k, q->key);
+}
+
+uint64_t cache_attr_until_us(const struct cache *k, uint64_t ino, uint64_t version)
+{
+    const struct cache_entry *e = entry_find(k, ino);
+    return e && e->attr.type && e->attr.version == version ? entry_until_us(k, e) : 0;
+}
+
+uint64_t cache_name_until_us(const struct cache *k, uint64_t dir, struct bytes name, uint64_t ino)
+{
+    const struct cache_entry *e = entry_find(k, dir ? dir : lease_key_of_root_name(name));
+    uint64_t found;
+    return e && entry_name(e, name, &found) && found == ino ? entry_until_us(k, e) : 0;
+}
+
+/* A node's gate, not the file, answers for the attributes that begin like this (auth/access.h). */
+static bool is_gate_attribute(const struct kv_request *q)
+{
+    return q->op == KV_XATTR_GET && bytes_starts(q->xattr_name, bytes_str("rgkvfs."));
+}
+
+bool cache_knows_read(const struct kv_request *q)
+{
+    uint32_t flags = KV_IF_INO | KV_MUST_EXIST | (q->op == KV_GET ? KV_IF_VERSION : 0);
+    bool known =
+        q->op == KV_STAT || q->op == KV_GET || q->op == KV_LIST || q->op == KV_XATTR_GET || q->op == KV_XATTR_LIST;
+    return known && q->key.len && !q->within && !(q->flags & ~flags) && !is_gate_attribute(q);
+}
