@@ -6,7 +6,9 @@
 #include "kv/kv.h"
 
 /* The facts of the last kv_read or kv_read_now, valid until the next one. They are empty unless the request had
- * `lease`. All of them are about the request's shard, and a directory's FACT_ATTR precedes the facts of its names. */
+ * `lease`. All of them are about the request's shard, and a directory's FACT_ATTR precedes the facts of its names.
+ * A KV_PATH_LOOKUP has the facts of the name `list_after`, and no page. A read that meets a name which an open rename to
+ * another shard has locked has no facts. */
 struct bytes kv_read_facts(const struct kv *k);
 
 void kv_report_changes(struct kv *k, bool on); /* It is off at first, and then costs nothing. */
@@ -23,7 +25,7 @@ struct change_facts kv_change_facts(const struct kv *k);
 
 /* The group's logged list of the clients that may have read leases. KV_LEASE_HOLDER changes it. */
 #define LEASE_HOLDERS_MAX 1024u
-const struct lease_holder *kv_lease_holder_at(const struct kv *k, unsigned i); /* By client; NULL after the last. */
+const struct lease_holder *kv_lease_holder_at(const struct kv *k, unsigned i);   /* By client; NULL after the last. */
 const struct lease_holder *kv_lease_holder(const struct kv *k, uint64_t client); /* Or NULL. Until the next apply. */
 
 #endif

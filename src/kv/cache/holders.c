@@ -1,9 +1,6 @@
 #include "kv/cache/holders.h"
 
-struct lease_holders *lease_holders_new(void)
-{
-    return mem_zalloc(sizeof(struct lease_holders));
-}
+struct lease_holders *lease_holders_new(void) { return mem_zalloc(sizeof(struct lease_holders)); }
 
 void lease_holders_free(struct lease_holders *h)
 {

@@ -115,6 +115,7 @@ void redirect_make(struct op *o)
 {
     const struct redirect p = {.shard = (uint32_t)o->q->intent.source, .number = o->q->intent.number};
     redirect_write(o, o->at.key, &p);
+    recorder_name(o->k->recorder, 0, o->at.key, o->q->target.ino);
 }
 
 void redirect_arrive(struct op *o, struct bytes name, uint64_t number)

@@ -54,6 +54,8 @@ static enum rgkv_err intent_open(struct op *o, uint32_t target)
         op_store(o, o->at.key, &m);
     }
     intent_begin(o, target);
+    if (m.attr.type != KV_DIR)
+        recorder_gone(o->k->recorder, m.attr.ino); /* The target may change it before this shard settles. */
     return RGKV_PENDING;
 }
 
@@ -76,7 +78,7 @@ static void source_goes(struct op *o, const struct kv_intent *i, struct meta *m)
         lock_before_local_rename(o);
         op_move(o, m);
         redirect_arrive(o, i->key2, i->number);
-        root_name_changed(o);
+        op_touch_parent(o, &o->at2);
     } else {
         uint64_t ino = m->attr.ino;
         op_drop(o, i->key, m);

@@ -3,6 +3,7 @@
 #ifndef RGKV_KV_FS_FS_H
 #define RGKV_KV_FS_FS_H
 
+#include "kv/cache/recorder.h"
 #include "kv/machine.h"
 
 /* The position of a name's meta row (dentry.c). */
@@ -65,7 +66,7 @@ void numbers_prefetch(struct op *o);
 bool op_find(struct op *o, struct bytes dentry, struct meta *ret_m);
 void op_store(struct op *o, struct bytes dentry, const struct meta *m);
 void op_remove(struct op *o, struct bytes dentry);
-void op_touch_parent(struct op *o, const struct dentry *p);
+void op_touch_parent(struct op *o, const struct dentry *p); /* Must follow each change of what the name leads to. */
 struct value op_value(struct op *o, struct meta *m);
 enum rgkv_err op_missing(const struct dentry *p);                    /* The reason why nothing is there. */
 enum rgkv_err op_elsewhere(struct op *o, uint32_t shard);            /* Returns ELSEWHERE, with the shard in o->attr. */

@@ -73,6 +73,7 @@ static void file_drop(struct op *o, struct bytes dentry, struct meta *m)
         numbers_forget_grants(o, m->attr.ino);
     index_remove(o, dentry, m);
     op_remove(o, dentry);
+    recorder_gone(o->k->recorder, m->attr.ino);
     o->shard->keys--;
     o->shard->bytes -= m->attr.size;
 }

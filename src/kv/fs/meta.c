@@ -20,6 +20,7 @@ bool op_find(struct op *o, struct bytes dentry, struct meta *ret_m)
 void op_store(struct op *o, struct bytes dentry, const struct meta *m)
 {
     meta_encode(m, row_put(o->k, row_meta(o->q->shard, dentry), meta_size(m)));
+    recorder_attr(o->k->recorder, &m->attr);
 }
 
 void op_remove(struct op *o, struct bytes dentry) { row_delete(o->k, row_meta(o->q->shard, dentry)); }
@@ -39,13 +40,24 @@ enum rgkv_err op_redirect_if_moved(struct op *o, enum rgkv_err err)
 
 enum rgkv_err op_missing(const struct dentry *p) { return p->err ? p->err : RGKV_NOT_FOUND; }
 
+static void name_report(struct op *o, uint64_t dir, struct bytes dentry)
+{
+    struct meta m;
+    struct bytes parent = key_parent(dentry), name = bytes_from(dentry, parent.len ? parent.len + 1 : 0);
+    if (o->k->recorder->reports_changes)
+        recorder_name(o->k->recorder, dir, name, op_find(o, dentry, &m) ? m.attr.ino : 0);
+}
+
 void op_touch_parent(struct op *o, const struct dentry *p)
 {
     struct meta m;
-    if (!p->parent.len)
+    if (!p->parent.len) {
         root_name_changed(o);
+        name_report(o, 0, p->key);
+    }
     if (!op_find(o, p->parent, &m))
         return;
+    name_report(o, m.attr.ino, p->key);
     m.attr.mtime_ns = m.attr.ctime_ns = o->q->now_ns;
     m.attr.version = o->revision;
     op_store(o, p->parent, &m);

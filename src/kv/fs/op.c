@@ -58,6 +58,7 @@ static void op_created(struct op *o, struct meta *m)
     if (o->at.parent.len || m->attr.type == KV_DIR)
         index_put(o, o->at.key, m);
     op_store(o, o->at.key, m);
+    recorder_created(o->k->recorder, &m->attr);
     op_touch_parent(o, &o->at);
     o->shard->keys++;
     count(o, 0, m->attr.size);

@@ -43,6 +43,20 @@ static void attr_of_alias(struct op *o, struct kv_attr *a)
     *a = link_attr(o, &name);
 }
 
+/* A fact has the attributes that a listing leaves out. */
+static void child_note(struct op *o, const struct listing *l)
+{
+    struct meta m;
+    if (!o->k->recorder->notes_children)
+        return;
+    if (!meta_decode(l->value, &m)) {
+        o->rows->err = RGKV_DAMAGED;
+        return;
+    }
+    struct kv_attr attr = link_attr(o, &m);
+    recorder_child(o->k->recorder, l->name, &attr);
+}
+
 /* False: the page is full. */
 static bool list_add(struct op *o, const struct listing *l, struct buf *out)
 {
@@ -57,6 +71,7 @@ static bool list_add(struct op *o, const struct listing *l, struct buf *out)
         d.attr.indexed = false; /* clients of release 0.1.0 would not know such an entry */
     if (!o->rows->err)
         kv_dirent_append(out, &d);
+    child_note(o, l);
     return true;
 }
 

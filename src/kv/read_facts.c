@@ -1,0 +1,151 @@
+/* The facts of a read come from a second walk along its key, over rows that the read has just used. So they describe
+ * the current state whatever the read returned, and no read operation needs rules of its own. Only a listing hands its
+ * children over, because a scan does not leave their rows in memory. */
+#include "kv/read_facts.h"
+
+#include "kv/cache/recorder.h"
+
+struct fact_walk {
+    struct op *op;
+    struct buf *out;
+    bool inside;  /* The request may see the inode at `dentry`. */
+    bool spoiled; /* The walk has met something that an open rename has locked. */
+    struct bytes dentry;
+    struct meta meta; /* Of `dentry`. Its inode number is 0 at the root. */
+    uint8_t room[KEY_BYTES_MAX];
+};
+
+static void visit_inode(struct fact_walk *w)
+{
+    w->inside |= w->meta.attr.ino == w->op->q->within;
+    w->spoiled |= intent_locks(w->op->k, w->op->q->shard, w->dentry);
+    if (w->inside)
+        attr_fact_put(w->out, &w->meta.attr);
+}
+
+static bool visit_number(struct fact_walk *w, uint64_t ino)
+{
+    w->dentry = dentry_of_ino(w->op, ino, w->room);
+    w->inside = confine_allows(w->op, w->dentry);
+    if (!op_find(w->op, w->dentry, &w->meta))
+        return false;
+    visit_inode(w);
+    return true;
+}
+
+/* Only this shard would report the creation of the name. A redirect is no absence. */
+static bool owns_absent_root_name(struct op *o, struct bytes name)
+{
+    return kv_key_shard(name, o->k->nshards) == o->q->shard && redirect_shard(o, name) == o->q->shard;
+}
+
+/* False: the name cannot exist here. */
+static bool dentry_descend(struct fact_walk *w, struct bytes name)
+{
+    if (w->meta.attr.type != KV_DIR || name.len > KEY_COMPONENT_BYTES_MAX)
+        return false;
+    size_t len = w->meta.attr.ino ? dir_prefix(&w->meta, w->dentry, w->room).len : 0;
+    if (len + 1 + name.len > KEY_BYTES_MAX && len)
+        return false;
+    if (len)
+        w->room[len++] = '/';
+    memcpy(w->room + len, name.data, name.len);
+    w->dentry = bytes_of(w->room, len + name.len);
+    return true;
+}
+
+static bool visit_name(struct fact_walk *w, struct bytes name)
+{
+    uint64_t dir = w->meta.attr.ino;
+    if (!dentry_descend(w, name))
+        return false;
+    bool found = op_find(w->op, w->dentry, &w->meta);
+    if (w->inside && (found || dir || owns_absent_root_name(w->op, name)))
+        name_fact_put(w->out, dir, name, found ? w->meta.attr.ino : 0);
+    if (!found || !link_follow(w->op, w->room, &w->dentry, &w->meta))
+        return false;
+    visit_inode(w);
+    return true;
+}
+
+/* True: the walk has reached the key's inode. */
+static bool visit_key(struct fact_walk *w, struct bytes key)
+{
+    uint64_t ino;
+    struct bytes path = key;
+    bool reached = !key_number(key, &ino, &path) || visit_number(w, ino);
+    while (reached && path.len) {
+        struct bytes name = key_top(path);
+        path = bytes_from(path, MIN(name.len + 1, path.len));
+        reached = visit_name(w, name);
+    }
+    return reached;
+}
+
+/* ---- listings ---- */
+
+static bool has_locked_child(struct fact_walk *w)
+{
+    const struct kv *k = w->op->k;
+    struct bytes prefix = dir_prefix(&w->meta, w->dentry, w->room);
+    for (unsigned n = 0; n < k->n_intents; n++) {
+        const struct kv_intent *i = &k->intents[n].head;
+        if (i->shard == w->op->q->shard && !i->releases && bytes_eq(key_parent(i->key), prefix))
+            return true;
+    }
+    return false;
+}
+
+static void visit_children(struct fact_walk *w, bool more)
+{
+    struct fact f, end = {.kind = more ? FACT_PAGE : FACT_LAST_PAGE, .key = w->meta.attr.ino};
+    w->spoiled |= has_locked_child(w);
+    for (struct reader r = reader_of(buf_bytes(&w->op->k->recorder->children)); r.ok && r.rest.len;) {
+        fact_read(&r, &f);
+        if (f.kind == FACT_NAME) {
+            f.key = end.key;
+            end.name = f.name;
+        }
+        fact_put(w->out, &f);
+    }
+    if (!more || end.name.len)
+        fact_put(w->out, &end);
+}
+
+/* ---- the read ---- */
+
+static bool is_name(struct bytes name) { return kv_key_check(name) == RGKV_OK && !memchr(name.data, '/', name.len); }
+
+static void facts_collect(struct op *o, enum rgkv_err err, const struct kv_reply *r)
+{
+    const struct kv_request *q = o->q;
+    struct fact_walk w;
+    w.op = o;
+    w.out = &o->k->recorder->read;
+    w.inside = !q->within;
+    w.spoiled = false;
+    w.meta.attr = (struct kv_attr){.type = KV_DIR};
+    bool reached = visit_key(&w, q->key);
+    if (q->flags & KV_IF_INO && !(q->flags & KV_HERE) && (!reached || w.meta.attr.ino != q->ino))
+        visit_number(&w, q->ino);
+    if (q->op == KV_LIST && !err && reached && !(q->flags & KV_PATH_LOOKUP))
+        visit_children(&w, r->more);
+    if (q->flags & KV_PATH_LOOKUP && !err && reached && is_name(q->list_after))
+        visit_name(&w, q->list_after);
+    if (w.spoiled || o->rows->err)
+        buf_clear(w.out);
+}
+
+enum rgkv_err read_with_facts(struct op *o, struct buf *out, struct kv_reply *r)
+{
+    const struct kv_request *q = o->q;
+    struct recorder *recorder = o->k->recorder;
+    bool wanted = q->lease.len && q->key.len && q->op != KV_TIME;
+    buf_clear(&recorder->children);
+    recorder->notes_children = wanted && !(q->flags & KV_PATH_LOOKUP);
+    enum rgkv_err err = op_redirect_if_moved(o, read_execute(o, out, r));
+    recorder->notes_children = false;
+    if (wanted && err != RGKV_ELSEWHERE && err != RGKV_INVALID)
+        facts_collect(o, err, r);
+    return err;
+}
