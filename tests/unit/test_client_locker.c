@@ -191,6 +191,23 @@ static void a_reader_queues_behind_a_writer_but_not_for_ever(void **state)
     assert_true(reader.err == 0 && writer.err == WAITING);
 }
 
+static void a_program_that_polls_gets_its_turn(void **state)
+{
+    struct mount *a = mount_at(state, 0), *b = mount_at(state, 1);
+    struct outcome again;
+    assert_int_equal(try_lock(a, "d/f", 1, exclusive(0, 0)), 0);
+    assert_int_equal(try_lock(b, "d/f", 1, exclusive(0, 0)), EAGAIN);
+    release(a, "d/f", 1);
+    assert_int_equal(begin(a, LOCK_CALL_TRY, call_of(a->w, "d/f", 1, exclusive(0, 0)), &again), WAITING);
+    pass(a->w, SECOND / 10);
+    assert_int_equal(try_lock(b, "d/f", 1, exclusive(0, 0)), 0);
+    pass(a->w, SECOND / 10);
+    assert_int_equal(again.err, EAGAIN);
+    release(b, "d/f", 1); /* The first program does not poll again, and delays the second only briefly. */
+    assert_int_equal(try_lock(b, "d/f", 1, exclusive(0, 0)), 0);
+    assert_int_equal(stats_of(a).waiting, 0);
+}
+
 static void a_cancelled_call_leaves_the_queue(void **state)
 {
     struct mount *a = mount_at(state, 0), *b = mount_at(state, 1);
@@ -345,6 +362,7 @@ int main(void)
         TEST(a_change_without_an_outcome_is_settled_before_the_lock_passes_on),
         TEST(a_mount_with_old_waiters_does_not_keep_the_lock),
         TEST(a_reader_queues_behind_a_writer_but_not_for_ever),
+        TEST(a_program_that_polls_gets_its_turn),
         TEST(a_cancelled_call_leaves_the_queue),
         TEST(a_mapped_file_is_locked_by_one_mount_at_a_time),
         TEST(record_locks_on_two_mounts_never_run_out_of_ranges),

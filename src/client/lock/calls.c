@@ -4,8 +4,14 @@
  * Among the programs of one mount Linux's order holds: a new lock that conflicts with no held one goes first. Between
  * mounts that would let overlapping readers starve a writer, so a call queues behind earlier wants. It overtakes them
  * after LOCK_TRY_US, and at once if its owner has a lock on the file, because they may be waiting for this very
- * program. */
+ * program.
+ *
+ * Programs such as SQLite never wait, but try again after a pause, and a busy mount would always be faster. So the want
+ * of a refused call stays in the queue for a while, as a reservation. Holdings that it is granted wait for the retry. */
 #include "client/lock/internal.h"
+
+#define RESERVATION_US 500000u /* In the queue. */
+#define RETRY_WAIT_US 150000u  /* After the grant. SQLite pauses for at most 100 ms. */
 
 static bool is_flock(const struct lock *lock) { return lock->range.first == LOCK_FLOCK; }
 
@@ -56,6 +62,8 @@ static int grant(struct locker *l, const struct waiter *w, struct lock_result *r
         set_lock(l, f, w->call.want);
         c->used_exclusive |= w->call.want.range.type == LOCK_EXCLUSIVE;
     }
+    if (f->reservation && lock_ranges_overlap(f->reservation->call.want.range, w->call.want.range))
+        f->reservation->reserved_until_us = 0;
     f->mapped |= w->call.mapped;
     r->from_cluster = c->grown;
     c->grown = false;
@@ -98,7 +106,8 @@ static uint8_t want_flags(const struct locker *l, const struct waiter *w)
     const struct lock_call *c = &w->call;
     if (c->kind == LOCK_CALL_TEST)
         return WANT_TEST | WANT_OVERTAKES;
-    bool overtakes = w->flags & WANT_OVERTAKES || has_waited(l, w, WANT_QUEUED) || w->file->mapped ||
+    bool reserved = w->file->reservation && w->file->reservation->waits_for == WAITS_FOR_RETRY;
+    bool overtakes = reserved || w->flags & WANT_OVERTAKES || has_waited(l, w, WANT_QUEUED) || w->file->mapped ||
                      c->kind == LOCK_CALL_MAP || lock_table_has_owner(w->file->table, c->want.owner);
     return (overtakes ? WANT_OVERTAKES : 0) | (c->mapped ? WANT_WHOLE : 0);
 }
@@ -147,7 +156,7 @@ struct waiter *lock_call_find(const struct locker *l, uint64_t id)
 {
     struct waiter *w;
     HASH_FIND(hh, l->waiters, &id, sizeof(id), w);
-    return w;
+    return w && w != w->file->reservation ? w : NULL;
 }
 
 void lock_call_forget(struct locker *l, struct waiter *w)
@@ -156,7 +165,10 @@ void lock_call_forget(struct locker *l, struct waiter *w)
     HASH_DELETE(hh, l->waiters, w);
     if (can_deadlock(&w->call))
         HASH_DELETE(by_owner, l->waiters_by_owner, w);
-    l->stats.waiting--;
+    if (w == w->file->reservation)
+        w->file->reservation = NULL;
+    else
+        l->stats.waiting--;
     own_file_wake(l, w->file);
     mem_free(w);
 }
@@ -173,6 +185,36 @@ static uint64_t next_work_us(const struct locker *l, const struct waiter *w)
     return MIN(time_limit_us(l, w), timed && at_us > l->now_us ? at_us : UINT64_MAX);
 }
 
+/* A reservation behind shared locks would only delay the other mount's readers. */
+static void end_call(struct locker *l, struct waiter *w, const struct lock_result *r)
+{
+    struct own_file *f = w->file;
+    bool reserves = r->err == EAGAIN && w->call.kind == LOCK_CALL_TRY && w->waits_for == WAITS_FOR_HOLDINGS &&
+                    has_state(w, WANT_BLOCKED) && w->status.conflict.type == LOCK_EXCLUSIVE;
+    effect_push(l, &(struct locker_effect){.kind = LOCKER_DONE, .tag = w->call.tag, .result = *r});
+    if (reserves && !f->reservation) {
+        f->reservation = w;
+        l->stats.waiting--;
+        own_file_wake(l, f);
+    }
+    if (reserves && f->reservation->waits_for == WAITS_FOR_HOLDINGS)
+        f->reservation->reserved_until_us = l->now_us + RESERVATION_US;
+    if (f->reservation != w)
+        lock_call_forget(l, w);
+}
+
+static uint64_t advance_reservation(struct locker *l, struct waiter *w)
+{
+    if (w->waits_for == WAITS_FOR_HOLDINGS && has_state(w, WANT_GRANTED) && w->reserved_until_us) {
+        w->waits_for = WAITS_FOR_RETRY;
+        w->reserved_until_us = l->now_us + RETRY_WAIT_US;
+    }
+    if (l->now_us < w->reserved_until_us && !w->err && !file_is_lost(w->file))
+        return w->reserved_until_us;
+    lock_call_forget(l, w);
+    return UINT64_MAX;
+}
+
 /* A call that ends wakes the file again, because its lock may be a downgrade that frees earlier waiters. */
 uint64_t lock_calls_advance(struct locker *l, struct own_file *f)
 {
@@ -180,14 +222,18 @@ uint64_t lock_calls_advance(struct locker *l, struct own_file *f)
     for (struct waiter *w = f->waiters, *next; w; w = next) {
         struct lock_result r = {0};
         next = w->next;
+        if (w == f->reservation) {
+            uint64_t end_us = advance_reservation(l, w);
+            next_us = MIN(next_us, end_us);
+            continue;
+        }
         r.err = decide(l, w, &r);
         if (r.err == EINPROGRESS && l->now_us < time_limit_us(l, w)) {
             next_us = MIN(next_us, next_work_us(l, w));
             continue;
         }
         r.err = r.err == EINPROGRESS ? EHOSTDOWN : r.err;
-        effect_push(l, &(struct locker_effect){.kind = LOCKER_DONE, .tag = w->call.tag, .result = r});
-        lock_call_forget(l, w);
+        end_call(l, w, &r);
     }
     return next_us;
 }

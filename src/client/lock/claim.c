@@ -102,10 +102,10 @@ static void shrink(struct locker *l, struct own_file *f, struct range_set *keep)
 }
 
 /* Holdings that were just granted must serve their call before they go back. */
-static bool awaits_lease(const struct own_file *f)
+static bool awaits_use(const struct own_file *f)
 {
     for (const struct waiter *w = f->waiters; w; w = w->next)
-        if (w->waits_for == WAITS_FOR_LEASE)
+        if (w->waits_for == WAITS_FOR_LEASE || w->waits_for == WAITS_FOR_RETRY)
             return true;
     return false;
 }
@@ -115,7 +115,7 @@ static uint64_t plan_update(struct locker *l, struct own_file *f)
 {
     struct claim *c = &f->claim;
     struct range_set keep = {0};
-    uint64_t recall_us = awaits_lease(f) ? UINT64_MAX : recall_due_us(f);
+    uint64_t recall_us = awaits_use(f) ? UINT64_MAX : recall_due_us(f);
     if (recall_us <= l->now_us) {
         c->seen = c->revision;
         recall_keep(f, &keep);

@@ -76,11 +76,12 @@ struct waiter {
     uint64_t began_us;
     int err; /* The cluster has refused it. */
 
-    enum { WAITS_FOR_PROGRAM, WAITS_FOR_HOLDINGS, WAITS_FOR_LEASE } waits_for;
+    enum { WAITS_FOR_PROGRAM, WAITS_FOR_HOLDINGS, WAITS_FOR_LEASE, WAITS_FOR_RETRY } waits_for;
     uint8_t flags, sent_flags; /* Of its want: now, and in the last update. */
     bool sent, answered;       /* The last update listed it; `status` is known. */
     struct want_status status;
-    uint64_t status_us; /* When status.state last changed. */
+    uint64_t status_us;         /* When status.state last changed. */
+    uint64_t reserved_until_us; /* Of own_file.reservation. */
     struct waiter *prev, *next;
 };
 
@@ -112,11 +113,12 @@ struct own_file {
     UT_hash_handle hh;
     struct buf route; /* lock_call.key */
     struct lock_table *table;
-    struct waiter *waiters;    /* The oldest first. */
-    bool gone;                 /* The store has no such file, so its locks are local. */
-    bool mapped;               /* lock_call.mapped of a lock that was granted since the file last had none. */
-    bool evicted;              /* Its claim is to be given back, unless it is used first. */
-    uint64_t busy_us, used_us; /* When it last got its first lock; when it last changed. */
+    struct waiter *waiters;     /* The oldest first. */
+    struct waiter *reservation; /* One of them whose call was refused, and is expected again; or NULL. */
+    bool gone;                  /* The store has no such file, so its locks are local. */
+    bool mapped;                /* lock_call.mapped of a lock that was granted since the file last had none. */
+    bool evicted;               /* Its claim is to be given back, unless it is used first. */
+    uint64_t busy_us, used_us;  /* When it last got its first lock; when it last changed. */
     struct claim claim;
     uint64_t fence_token, released_stamp; /* The session of its last lock, until the claim is given back in order. */
     struct timer timer;

@@ -183,7 +183,9 @@ void locker_released(struct locker *l, struct lock_file file, uint64_t handle, u
 
 void locker_stop(struct locker *l, uint64_t now_us)
 {
-    ASSERT(!l->waiters);
+    ASSERT(l->stats.waiting == 0);
+    while (l->waiters)
+        lock_call_forget(l, l->waiters);
     set_time(l, now_us);
     l->stopping = true;
     l->leases_us = 0;

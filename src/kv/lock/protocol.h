@@ -101,7 +101,7 @@ struct lock_status {
     uint64_t revision; /* Of the shard. Of two statuses of a claim, the one with the higher revision is the newer. */
     uint64_t serial;   /* Of the last update that was applied. */
     bool must_ack;     /* A recall is newer than the claim's `seen`. */
-    bool renaming;     /* A rename to another shard has recalled the whole claim, and `seen` is older than that. */
+    bool renaming;     /* A rename has recalled the whole claim, and `seen` is older than that. */
     struct range_set holdings;
     unsigned n_wants, n_recalls;
     struct want_status wants[LOCK_WANTS_MAX];
