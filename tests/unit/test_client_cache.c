@@ -1,0 +1,355 @@
+/* The cache against a scripted leader. The simulator compares its answers with those of real groups. */
+#include "tests/unit/unit.h"
+
+#include "client/cache/cache.h"
+
+#define GID 101u
+#define DIR (1ull << 51 | 1)
+#define FILE_INO (1ull << 51 | 2)
+#define DIR_KEY "/0008000000000001"
+#define PAGE 4096u
+enum { MISS = -1 };
+
+struct rig {
+    struct cache *k;
+    struct ctrl_shard shard;
+    struct ctrl_view view;
+    uint64_t now_us, stream, number;
+    struct stream_renewal renewal; /* The last one. */
+    struct buf facts, data;
+    struct kv_reply reply;
+};
+
+struct flight {
+    struct kv_request q;
+    struct cache_ticket ticket;
+};
+
+/* False: none is due. */
+static bool renew(struct rig *r, enum stream_verdict verdict)
+{
+    struct buf data = {0}, reply = {0};
+    struct kv_request q;
+    if (!cache_next_renewal(r->k, &r->view, r->now_us, &data, &q))
+        return false;
+    assert_true(stream_renewal_parse(q.data, &r->renewal));
+    buf_put_u8(&reply, (uint8_t)verdict);
+    recalls_head_put(&reply, &(struct recalls_head){GID, r->stream, r->number + 1});
+    cache_renewed(r->k, &q, &(struct kv_reply){.data = buf_bytes(&reply)}, r->now_us);
+    buf_release(&data);
+    buf_release(&reply);
+    return true;
+}
+
+static struct flight begin(struct rig *r, struct kv_request q)
+{
+    struct flight f = {.q = q};
+    struct buf lease = {0};
+    cache_begin(r->k, &q, &f.ticket);
+    cache_put_lease(r->k, &f.ticket, GID, r->now_us, &lease);
+    buf_release(&lease);
+    return f;
+}
+
+static void fact(struct rig *r, struct fact f)
+{
+    if (!r->facts.len)
+        facts_head_put(&r->facts, &(struct facts_head){GID, r->stream, r->number});
+    fact_put(&r->facts, &f);
+}
+
+static struct kv_attr file_attr(uint64_t version, uint64_t size)
+{
+    return (struct kv_attr){.type = KV_FILE, .ino = FILE_INO, .version = version, .base = version, .size = size};
+}
+
+static void attr_fact(struct rig *r, struct kv_attr a)
+{
+    fact(r, (struct fact){.kind = FACT_ATTR, .key = a.ino, .attr = a});
+}
+
+static void name_fact(struct rig *r, const char *name, uint64_t ino)
+{
+    fact(r, (struct fact){.kind = FACT_NAME, .key = DIR, .name = bytes_str(name), .ino = ino});
+}
+
+/* The reply has the facts that were collected. */
+static void finish(struct rig *r, const struct flight *f, struct kv_attr attr, struct bytes data)
+{
+    struct kv_reply reply = {.attr = attr, .has_attr = attr.type, .data = data, .facts = buf_bytes(&r->facts)};
+    cache_finish(r->k, &f->ticket, &f->q, RGKV_OK, &reply);
+    buf_clear(&r->facts);
+}
+
+static struct kv_request named(enum kv_op op, const char *key)
+{
+    return (struct kv_request){.op = op, .key = bytes_str(key)};
+}
+
+static struct kv_request of_file(enum kv_op op, uint64_t offset, uint64_t length)
+{
+    return (struct kv_request){.op = op,
+                               .key = bytes_str(DIR_KEY "/f"),
+                               .flags = KV_IF_INO | KV_MUST_EXIST,
+                               .ino = FILE_INO,
+                               .offset = offset,
+                               .length = length};
+}
+
+static int answer(struct rig *r, struct kv_request q)
+{
+    buf_clear(&r->data);
+    return cache_answer(r->k, &q, r->now_us, &r->data, &r->reply) ? (int)r->reply.err : MISS;
+}
+
+static uint64_t cached_version(struct rig *r)
+{
+    return answer(r, of_file(KV_STAT, 0, 0)) == RGKV_OK ? r->reply.attr.version : 0;
+}
+
+static void read_file(struct rig *r, struct kv_attr attr, struct bytes data)
+{
+    struct flight f = begin(r, of_file(KV_GET, 0, data.len));
+    name_fact(r, "f", FILE_INO);
+    attr_fact(r, attr);
+    finish(r, &f, attr, data);
+}
+
+static void recall_file(struct rig *r)
+{
+    struct buf message = {0};
+    recalls_head_put(&message, &(struct recalls_head){GID, r->stream, ++r->number});
+    read_recall_put(&message, &(struct read_recall){.kind = RECALL_KEY, .key = FILE_INO});
+    cache_take_recalls(r->k, buf_bytes(&message));
+    buf_release(&message);
+}
+
+static void start(struct rig *r, struct cache_options options)
+{
+    cache_configure(r->k, &options);
+    renew(r, STREAM_NONE); /* Other options may have ended a stream. */
+    r->stream++;
+    r->number = 0;
+    struct flight f = begin(r, of_file(KV_STAT, 0, 0));
+    finish(r, &f, file_attr(1, 0), BYTES_EMPTY);
+    renew(r, STREAM_UNCONFIRMED);
+    assert_true(renew(r, STREAM_CONFIRMED));
+}
+
+static int setup(void **state)
+{
+    struct rig *r = *state = mem_zalloc(sizeof(*r));
+    r->k = cache_new();
+    r->now_us = 1000000;
+    r->shard.holder = GID;
+    r->view = (struct ctrl_view){.nshards = 1, .shards = &r->shard};
+    start(r, (struct cache_options){.bytes_max = 1 << 20});
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    struct rig *r = *state;
+    cache_free(r->k);
+    buf_release(&r->facts);
+    buf_release(&r->data);
+    mem_free(r);
+    return 0;
+}
+
+static void a_lease_counts_from_the_renewal_and_resumes_after_a_lapse(void **state)
+{
+    struct rig *r = *state;
+    read_file(r, file_attr(5, 3), bytes_str("abc"));
+    r->now_us += READ_LEASE_US - 1;
+    assert_int_equal(answer(r, of_file(KV_GET, 1, 100)), RGKV_OK);
+    assert_true(bytes_eq(r->reply.data, bytes_str("bc")));
+    r->now_us++;
+    assert_int_equal(cached_version(r), 0);
+    assert_true(renew(r, STREAM_UNCONFIRMED));
+    assert_int_equal(cached_version(r), 0);
+    assert_true(renew(r, STREAM_CONFIRMED));
+    assert_int_equal(cached_version(r), 5);
+}
+
+static void a_recall_is_acknowledged_at_once_and_outdates_older_facts(void **state)
+{
+    struct rig *r = *state;
+    read_file(r, file_attr(5, 0), BYTES_EMPTY);
+    struct flight late = begin(r, of_file(KV_STAT, 0, 0));
+    attr_fact(r, file_attr(5, 0));
+    recall_file(r);
+    finish(r, &late, file_attr(5, 0), BYTES_EMPTY);
+    assert_int_equal(cached_version(r), 0);
+    assert_true(renew(r, STREAM_CONFIRMED));
+    assert_int_equal(r->renewal.acked, 1);
+}
+
+static void a_new_stream_keeps_only_the_pages(void **state)
+{
+    struct rig *r = *state;
+    read_file(r, file_attr(5, 3), bytes_str("abc"));
+    r->stream++;
+    cache_renew_now(r->k, GID);
+    assert_true(renew(r, STREAM_UNCONFIRMED) && renew(r, STREAM_CONFIRMED));
+    assert_int_equal(cached_version(r), 0);
+    read_file(r, file_attr(5, 3), BYTES_EMPTY);
+    assert_int_equal(answer(r, of_file(KV_GET, 0, 3)), RGKV_OK);
+    recall_file(r);
+    read_file(r, file_attr(6, 3), BYTES_EMPTY);
+    assert_int_equal(answer(r, of_file(KV_GET, 0, 3)), MISS);
+}
+
+static void an_own_patch_suspends_the_file_and_then_updates_its_pages(void **state)
+{
+    struct rig *r = *state;
+    static const uint8_t zeros[3 * PAGE];
+    read_file(r, file_attr(5, sizeof(zeros)), bytes_of(zeros, sizeof(zeros)));
+    struct kv_request patch = of_file(KV_PATCH, 0, 0);
+    patch.flags |= KV_TRUNCATE;
+    patch.new_size = 2 * PAGE + 1;
+    patch.data = bytes_str("xy");
+    patch.ranges = &(struct kv_range){PAGE - 1, 2};
+    patch.n_ranges = 1;
+    struct flight read = begin(r, of_file(KV_STAT, 0, 0)), change = begin(r, patch);
+    assert_int_equal(cached_version(r), 0);
+    attr_fact(r, file_attr(6, patch.new_size));
+    finish(r, &change, file_attr(6, patch.new_size), BYTES_EMPTY);
+    attr_fact(r, file_attr(5, sizeof(zeros)));
+    finish(r, &read, file_attr(5, sizeof(zeros)), BYTES_EMPTY);
+    assert_int_equal(cached_version(r), 6);
+    assert_int_equal(answer(r, of_file(KV_GET, PAGE - 2, 4)), RGKV_OK);
+    assert_memory_equal(r->reply.data.data, "\0xy\0", 4);
+    assert_int_equal(answer(r, of_file(KV_GET, 2ull * PAGE, 4)), MISS);
+}
+
+static void own_changes_that_overlap_or_bring_no_facts_drop_the_lease(void **state)
+{
+    struct rig *r = *state;
+    read_file(r, file_attr(5, 0), BYTES_EMPTY);
+    struct flight first = begin(r, of_file(KV_SETATTR, 0, 0)), second = begin(r, of_file(KV_SETATTR, 0, 0));
+    attr_fact(r, file_attr(7, 0));
+    finish(r, &second, file_attr(7, 0), BYTES_EMPTY);
+    attr_fact(r, file_attr(6, 0));
+    finish(r, &first, file_attr(6, 0), BYTES_EMPTY);
+    assert_int_equal(cached_version(r), 0);
+    read_file(r, file_attr(7, 0), BYTES_EMPTY);
+    struct flight recorded = begin(r, of_file(KV_SETATTR, 0, 0));
+    finish(r, &recorded, file_attr(8, 0), BYTES_EMPTY);
+    assert_int_equal(cached_version(r), 0);
+}
+
+static void a_change_without_an_outcome_ends_the_stream(void **state)
+{
+    struct rig *r = *state;
+    struct flight f = begin(r, of_file(KV_SETATTR, 0, 0));
+    cache_finish(r->k, &f.ticket, &f.q, RGKV_UNKNOWN, NULL);
+    read_file(r, file_attr(5, 0), BYTES_EMPTY);
+    assert_int_equal(cached_version(r), 0);
+    assert_true(renew(r, STREAM_NONE));
+    assert_true(r->renewal.flags & STREAM_ABANDON);
+    assert_true(cache_is_idle(r->k));
+}
+
+static void a_listing_is_complete_after_its_last_page_and_follows_own_changes(void **state)
+{
+    struct rig *r = *state;
+    struct kv_request list = named(KV_LIST, DIR_KEY), next = list;
+    struct kv_attr dir = {.type = KV_DIR, .ino = DIR, .version = 1, .indexed = true};
+    struct flight f = begin(r, list);
+    attr_fact(r, dir);
+    name_fact(r, "f", FILE_INO);
+    attr_fact(r, file_attr(5, 0));
+    fact(r, (struct fact){.kind = FACT_PAGE, .key = DIR, .name = bytes_str("f")});
+    finish(r, &f, (struct kv_attr){0}, BYTES_EMPTY);
+    assert_int_equal(answer(r, named(KV_STAT, DIR_KEY "/a")), RGKV_NOT_FOUND);
+    assert_int_equal(answer(r, named(KV_STAT, DIR_KEY "/g")), MISS);
+    next.list_after = bytes_str("g"); /* This page leaves a gap. */
+    for (unsigned i = 0; i < 2; i++, next.list_after = bytes_str("f")) {
+        assert_int_equal(answer(r, list), MISS);
+        f = begin(r, next);
+        fact(r, (struct fact){.kind = FACT_LAST_PAGE, .key = DIR});
+        finish(r, &f, (struct kv_attr){0}, BYTES_EMPTY);
+    }
+    f = begin(r, named(KV_SYMLINK, DIR_KEY "/a"));
+    name_fact(r, "a", FILE_INO + 1);
+    attr_fact(r, (struct kv_attr){.type = KV_LINK, .ino = FILE_INO + 1, .version = 6});
+    finish(r, &f, (struct kv_attr){0}, BYTES_EMPTY);
+    list.list.names_max = 1;
+    assert_int_equal(answer(r, list), RGKV_OK);
+    struct reader page = reader_of(r->reply.data);
+    struct kv_dirent d;
+    assert_true(kv_dirent_next(&page, &d) && bytes_eq(d.name, bytes_str("a")) && r->reply.more && !page.rest.len);
+    recall_file(r);
+    list.list_after = bytes_str("a");
+    assert_int_equal(answer(r, list), MISS);
+}
+
+static void memory_is_bounded_and_what_is_used_stays(void **state)
+{
+    struct rig *r = *state;
+    static const uint8_t page[PAGE];
+    read_file(r, file_attr(5, 0), BYTES_EMPTY);
+    for (uint64_t i = 1; i <= 1000; i++) {
+        struct kv_attr other = file_attr(5, PAGE);
+        other.ino += i;
+        read_file(r, other, bytes_of(page, PAGE));
+        assert_int_equal(cached_version(r), 5);
+        assert_true(cache_stats(r->k).bytes <= 1 << 20);
+    }
+    assert_in_range(cache_stats(r->k).entries, 200, 256);
+}
+
+static void a_kernel_delays_the_acknowledgement(void **state)
+{
+    struct rig *r = *state;
+    uint64_t id;
+    struct bytes recalls;
+    start(r, (struct cache_options){.bytes_max = 1 << 20, .kernel = true});
+    read_file(r, file_attr(5, 0), BYTES_EMPTY);
+    recall_file(r);
+    assert_true(cache_next_recall(r->k, &id, &recalls));
+    r->now_us += READ_LEASE_RENEW_US;
+    assert_true(renew(r, STREAM_UNCONFIRMED) && r->renewal.acked == 0);
+    assert_int_equal(cached_version(r), 5);
+    cache_recalled(r->k, id);
+    assert_int_equal(cached_version(r), 0);
+    assert_true(renew(r, STREAM_CONFIRMED) && r->renewal.acked == 1);
+
+    cache_configure(r->k, &(struct cache_options){0});
+    assert_false(renew(r, STREAM_NONE));
+    assert_true(cache_next_recall(r->k, &id, &recalls) && recalls.data[0] == RECALL_ALL);
+    cache_recalled(r->k, id);
+    assert_true(renew(r, STREAM_NONE) && cache_is_idle(r->k));
+}
+
+static void an_unused_cache_ends_its_stream_and_frees_its_memory(void **state)
+{
+    struct rig *r = *state;
+    read_file(r, file_attr(5, 3), bytes_str("abc"));
+    for (unsigned i = 0; i < 1000 && !cache_is_idle(r->k); i++) {
+        r->now_us = cache_deadline_us(r->k);
+        assert_true(renew(r, STREAM_CONFIRMED));
+    }
+    assert_int_equal(cache_deadline_us(r->k), UINT64_MAX);
+    assert_int_equal(cache_stats(r->k).bytes, 0);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(a_lease_counts_from_the_renewal_and_resumes_after_a_lapse),
+        TEST(a_recall_is_acknowledged_at_once_and_outdates_older_facts),
+        TEST(a_new_stream_keeps_only_the_pages),
+        TEST(an_own_patch_suspends_the_file_and_then_updates_its_pages),
+        TEST(own_changes_that_overlap_or_bring_no_facts_drop_the_lease),
+        TEST(a_change_without_an_outcome_ends_the_stream),
+        TEST(a_listing_is_complete_after_its_last_page_and_follows_own_changes),
+        TEST(memory_is_bounded_and_what_is_used_stays),
+        TEST(a_kernel_delays_the_acknowledgement),
+        TEST(an_unused_cache_ends_its_stream_and_frees_its_memory),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
