@@ -13,6 +13,11 @@ struct locker *locker_new(const struct locker_options *o)
     return l;
 }
 
+void locker_set_timeout(struct locker *l, uint64_t timeout_us)
+{
+    l->timeout_us = timeout_us;
+}
+
 void locker_free(struct locker *l)
 {
     struct locker_effect e;

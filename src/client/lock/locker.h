@@ -21,6 +21,7 @@ struct locker_options {
     uint64_t timeout_us;         /* A non-blocking call fails after so long without a reply. 0: never. */
 };
 struct locker *locker_new(const struct locker_options *o);
+void locker_set_timeout(struct locker *l, uint64_t timeout_us); /* For later calls. */
 void locker_free(struct locker *l); /* Waiting calls are forgotten. */
 
 /* ---- the calls of programs ---- */
