@@ -14,6 +14,7 @@ static struct blob *model_payload(unsigned family)
     switch (family) {
     case 0: return kv_command_encode(&request);
     case 1: return kv_command_encode(&clock);
+    case 3: return kv_command_encode(&(struct kv_command){.kind = KV_LEASE_HOLDER});
     default: return ctrl_command_encode(&init);
     }
 }
@@ -55,7 +56,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct bytes input = bytes_of(data + 1, size - 1);
     uint8_t *payload = exact_copy(input);
     if (!(choice & FUZZ_RAW) && input.len >= PAYLOAD_HEADER_BYTES)
-        payload_fix(payload, input.len, choice % 3);
+        payload_fix(payload, input.len, choice % 4);
     decode_and_compare(bytes_of(payload, input.len));
     free(payload);
     return 0;

@@ -6,6 +6,7 @@
  *   3  a raft configuration
  *   4  rows of a moving shard are imported by a group that has the newest format */
 #include "ctrl/text/text.h"
+#include "kv/cache/facts.h"
 #include "kv/lock/state.h"
 #include "raft/raft.h"
 #include "store/table_mem.h"
@@ -35,6 +36,7 @@ static void kv_ask(struct kv *k, enum kv_op op, const char *key)
     struct buf out = {0};
     struct kv_request q = {.op = op, .key = bytes_str(key), .length = 1000, .list.names_max = 1000};
     q.shard = kv_key_shard(q.key, SHARDS);
+    q.lease = kv_format(k) >= FORMAT_READ_LEASES ? bytes_str("a stream") : BYTES_EMPTY;
     enum rgkv_err err = kv_read(k, &q, &out, &reply);
     (void)err; /* DAMAGED, mostly */
     buf_release(&out);
@@ -86,6 +88,9 @@ static void kv_end_locks(struct kv *k)
 static void kv_use(struct kv *k)
 {
     kv_end_locks(k);
+    kv_report_changes(k, true);
+    kv_ask(k, KV_LIST, "d");
+    kv_ask(k, KV_GET, "e/l");
     kv_ask(k, KV_GET, "a");
     kv_ask(k, KV_LIST, "b");
     if (kv_tell(k, KV_APPEND, "a", 1) && kv_tell(k, KV_PUT, "b/c", 2) && kv_tell(k, KV_DELETE, "d", 3))

@@ -173,6 +173,7 @@ static void write_numbers(struct kv *k)
     REQUEST(k, KV_NUMBERS, TOP, .n_numbers = 16, .within = dir.ino);
     REQUEST(k, KV_SETATTR, "", .set = KV_SET_MODE);
     REQUEST(k, KV_UPLOAD_OPEN, DIR "/u");
+    kv_command(k, (struct kv_command){.kind = KV_LEASE_HOLDER, .holder = {3, true}, .listed = true});
 }
 
 /* A file leaves, a directory begins to, half a file arrives, and so does a directory's name. */

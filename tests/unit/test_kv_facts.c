@@ -410,6 +410,22 @@ static void a_file_on_its_way_to_another_shard_is_gone_and_has_no_facts(void **s
     assert_read(leased(KV_STAT, path(A, "d/g")), RGKV_OK, "N A Nd A Ng A");
 }
 
+static void a_redirected_name_is_reported_by_both_shards_and_is_not_absent(void **state)
+{
+    char other[16] = "";
+    for (unsigned i = 0; !other[0] || kv_key_shard(bytes_str(other), SHARDS) != 2; i++)
+        snprintf(other, sizeof(other), "other%u", i);
+    go(r, KV_MKDIR, other);
+    go(r, KV_MKDIR, A);
+    begin_rename(r, A, B, 0);
+    step(r, 0);
+    assert_facts(kv_change_facts(r->kv).facts, "A N N-");
+    struct kv_request q = leased(KV_STAT, B);
+    q.flags = KV_IF_INO | KV_MUST_EXIST;
+    q.ino = ino_of(r, other);
+    assert_read(q, RGKV_OK, "A");
+}
+
 static void a_change_reports_only_what_it_touched_and_only_on_demand(void **state)
 {
     make_tree();
@@ -477,6 +493,7 @@ int main(void)
         TEST(a_confined_read_has_no_facts_from_outside),
         TEST(a_read_of_an_old_version_has_the_current_attributes),
         TEST(a_file_on_its_way_to_another_shard_is_gone_and_has_no_facts),
+        TEST(a_redirected_name_is_reported_by_both_shards_and_is_not_absent),
         TEST(a_change_reports_only_what_it_touched_and_only_on_demand),
         TEST(the_first_lock_of_a_file_in_the_root_reports_that_it_is_indexed),
         TEST(the_list_of_holders_is_bounded_and_survives_a_restart),
