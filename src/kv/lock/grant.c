@@ -39,8 +39,9 @@ static bool is_same_want(const struct lock_want *a, const struct lock_want *b)
 
 static void wants_replace(struct claim *c, const struct lock_update *u, uint64_t revision)
 {
-    struct claim_want *wants = u->n_wants ? mem_alloc(u->n_wants * sizeof(*wants)) : NULL;
-    for (unsigned i = 0, old = 0; i < u->n_wants; i++) {
+    const unsigned n = u->n_wants;
+    struct claim_want *wants = n ? mem_alloc(n * sizeof(*wants)) : NULL;
+    for (unsigned i = 0, old = 0; i < n; i++) {
         while (old < c->n_wants && c->wants[old].want.id < u->wants[i].id)
             old++;
         bool known = old < c->n_wants && is_same_want(&c->wants[old].want, &u->wants[i]);
@@ -49,7 +50,7 @@ static void wants_replace(struct claim *c, const struct lock_update *u, uint64_t
     }
     mem_free(c->wants);
     c->wants = wants;
-    c->n_wants = u->n_wants;
+    c->n_wants = n;
 }
 
 static void wants_refuse(struct claim *c)
