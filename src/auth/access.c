@@ -302,7 +302,7 @@ bool access_by_number(const struct kv_request *q)
 
 bool access_names_sessions(const struct kv_request *q)
 {
-    return kv_op_is_lock(q->op) && q->op != KV_LOCK_LIST && !q->key.len;
+    return (q->op == KV_CACHE_RENEW || (kv_op_is_lock(q->op) && q->op != KV_LOCK_LIST)) && !q->key.len;
 }
 
 static bool names_list(const struct access_scope *s, const struct kv_request *q)
@@ -346,6 +346,8 @@ static bool writes_everywhere(const struct access_line *l) { return l->right == 
 static bool allows_kv(const struct access_line *l, const struct access_scope *s, const struct kv_request *q)
 {
     bool own = q->client == s->client, writes = own && l->right == ACCESS_WRITE;
+    if (q->lease.len && !own)
+        return false;
     if (names_list(s, q) || (access_by_number(q) && !s->numbers))
         return false;
     /* A client settles a refused request with an empty change, so a read-only key may send that, too. */
@@ -387,6 +389,7 @@ static bool allows_kv(const struct access_line *l, const struct access_scope *s,
     case KV_LOCK_CLOSE:
         return own && closes_own_session(s, q);
     case KV_LOCK_RENEW:
+    case KV_CACHE_RENEW:
         return own && !q->key.len;
     case KV_LOCK_LIST: /* Only the directory's number can confine it. */
         return own && (!l->path[0] || s->dir) && is_valid_listing(q);
@@ -395,7 +398,6 @@ static bool allows_kv(const struct access_line *l, const struct access_scope *s,
     case KV_RENAME_TARGET:
     case KV_SETTLE:
     case KV_RELEASE:
-    case KV_CACHE_RENEW:
     case KV_LOCK_EXPIRE:
     case KV_LOCK_BARRED:
     case KV_LOCK_BAR:

@@ -116,6 +116,17 @@
     X(hot,                   "a new leader takes all leases for expired")                                        \
     X(hotmove,               "the new group of a shard takes all its leases for expired")                        \
     X(margin,                "a lease expires while its mount still trusts it")                                  \
+    X(norecall,              "a change recalls no read lease")                                                   \
+    X(pending,               "a read is answered while its shard has open recalls")                              \
+    X(deposed,               "a deposed leader answers changes whose recalls have not ended")                    \
+    X(nohold,                "a new leader does not wait for the read leases of the old one")                    \
+    X(cache_noround,         "a leader confirms read leases without a read round")                               \
+    X(freezenow,             "a shard is frozen while clients have read leases there")                           \
+    X(flagsoon,              "a client is unlisted while it has read leases")                                    \
+    X(noflag,                "a client gets read leases without being listed")                                   \
+    X(short,                 "a recall ends by time while its lease is still used")                              \
+    X(unlisted,              "a client's own change recalls none of its leases")                                 \
+    X(extend,                "a renewal extends a stream that has an unacknowledged recall")                     \
     X(root_unbarred,         "a lock session in the root ends before the other shards have barred it")           \
     X(rejoin_anew,           "a group that left and still holds shards begins anew when it joins again")         \
     X(results_evicted,       "a session remembers its newest result only")                                       \

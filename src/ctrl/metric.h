@@ -41,7 +41,11 @@ enum ctrl_metric_label {
     X(LOCKS_HELD,      gauge,   NONE,    "rgkv_node_locks_held", "Locks that programs hold in the groups that the node leads, as their mounts report them.") \
     X(LOCKS_WAITING,   gauge,   NONE,    "rgkv_node_locks_waiting", "Locks that programs wait for in the groups that the node leads.") \
     X(LOCK_SESSIONS,   gauge,   NONE,    "rgkv_node_lock_sessions", "Lock sessions of mounts in the groups that the node leads.") \
-    X(LOCK_SESSIONS_LOST, counter, NONE, "rgkv_node_lock_sessions_lost_total", "Lock sessions that expired, or that an operator ended.")
+    X(LOCK_SESSIONS_LOST, counter, NONE, "rgkv_node_lock_sessions_lost_total", "Lock sessions that expired, or that an operator ended.") \
+    X(LEASE_STREAMS,   gauge,   NONE,    "rgkv_node_lease_streams", "Caching mounts, counted once for each group that the node leads.") \
+    X(READ_LEASES,     gauge,   NONE,    "rgkv_node_read_leases", "Read leases in the groups that the node leads.") \
+    X(RECALLS,         counter, NONE,    "rgkv_node_recalls_total", "Recalls of read leases.") \
+    X(RECALLS_LAPSED,  counter, NONE,    "rgkv_node_recalls_lapsed_total", "Recalls that a mount did not acknowledge before its leases lapsed.")
 
 enum ctrl_metric {
     CTRL_METRIC_NONE,

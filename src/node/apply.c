@@ -5,6 +5,7 @@
 
 #include "base/mutant.h"
 #include "node/internal.h"
+#include "node/lease_holders.h"
 
 /* ---- the row `applied` ---- */
 
@@ -79,6 +80,8 @@ enum rgkv_err apply_open_machine(struct node *n, struct replica *r, struct kv *o
 struct answer {                /* An entry's outcome. The reply goes out when the run has finished. */
     struct waiter waiter;
     bool lost;
+    uint32_t shard;
+    struct facts_range facts;
     struct lock_change claim;  /* KV_LOCK: the reply has its status. Else its inode number is 0. */
     union {
         struct kv_result kv;
@@ -86,14 +89,22 @@ struct answer {                /* An entry's outcome. The reply goes out when th
     };
 };
 
-static void reply_kv(struct node *n, const struct replica *r, const struct answer *a)
+static void reply_kv(struct node *n, struct replica *r, const struct answer *a)
 {
-    struct kv_reply reply = a->kv.reply;
-    reply.err = a->kv.err;
-    reply.data = BYTES_EMPTY;
-    if (a->claim.ino && !reply.err)
-        notices_fill_reply(n, r, &a->claim, &reply);
-    serve_kv_reply(n, a->waiter.conn, a->waiter.request_id, &reply);
+    struct msg m; /* Only the reply is filled in, because views make the struct large. */
+    /* Only the next leader can tell when the clients have dropped what the entry has changed. */
+    if (!replica_is_leader(r) && kv_lease_holder_at(r->kv, 0) && !MUTANT(deposed)) {
+        serve_kv_refuse(n, r, a->waiter.conn, a->waiter.request_id, RGKV_UNKNOWN);
+        return;
+    }
+    m.kind = MSG_KV_REPLY;
+    m.kv_reply = a->kv.reply;
+    m.kv_reply.err = a->kv.err;
+    m.kv_reply.data = BYTES_EMPTY;
+    m.kv_reply.facts = grants_facts(&r->grants, a->facts);
+    if (a->claim.ino && !a->kv.err)
+        notices_fill_reply(n, r, &a->claim, &m.kv_reply);
+    holdback_send(n, r, a->shard, HELD_CHANGE, a->waiter.conn, a->waiter.request_id, &m);
 }
 
 static void reply(struct node *n, struct replica *r, const struct answer *a)
@@ -120,6 +131,16 @@ static bool format_known(struct node *n, const struct replica *r, uint64_t forma
     return false;
 }
 
+static void follow_command(struct node *n, struct replica *r, const struct kv_command *c, struct answer *a)
+{
+    a->shard = c->kind == KV_REQUEST ? c->request.shard : EVERY_SHARD;
+    a->claim = notices_applied(r, c);
+    a->facts = grants_applied(n, r, c, &a->kv);
+    leases_applied(n, r, c);
+    if (c->kind == KV_LEASE_HOLDER && replica_is_leader(r))
+        lease_holders_changed(n, r);
+}
+
 /* PENDING: what it needs must be read or saved first; it is not applied. `behind`: how many come after it. *ret_long: it may have taken as long as
  * hundreds of others. */
 static enum rgkv_err apply_command(struct node *n, struct replica *r, const struct raft_entry *e, unsigned behind, struct answer *a, bool *ret_long)
@@ -142,8 +163,7 @@ static enum rgkv_err apply_command(struct node *n, struct replica *r, const stru
         moves_applied(n, r, &c, err ? RGKV_OK : a->kv.err);
         if (err)
             return err;
-        a->claim = notices_applied(r, &c);
-        leases_applied(n, r, &c);
+        follow_command(n, r, &c, a);
         return RGKV_OK;
     }
     struct ctrl_command c;
@@ -194,6 +214,8 @@ static unsigned apply_run(struct node *n, struct replica *r, const struct raft_e
     unsigned n_answers = 0, done = 0;
     enum rgkv_err err = RGKV_OK;
     bool took_long = false;
+    if (r->kv)
+        grants_begin_run(r);
     for (unsigned i = 0; i < count && !took_long; i++) {
         struct answer outcome = {0};
         err = apply_entry(n, r, &entries[i], count - i - 1 + behind, &outcome, &took_long);
@@ -211,6 +233,7 @@ static unsigned apply_run(struct node *n, struct replica *r, const struct raft_e
         err = finish(r);
     if (err)
         save_failed(n, r, err);
+    streams_send_recalls(n, r);
     for (unsigned i = 0; i < n_answers && !n->failed; i++)
         reply(n, r, &answers[i]);
     mem_free(answers);

@@ -20,6 +20,7 @@ struct cross_rename {              /* One open intent that this leader works on.
     uint32_t shard, target;
     uint64_t number;           /* The intent's number. */
     uint64_t offset;           /* Bytes that the target has. */
+    uint64_t recall_serial;    /* The target learns nothing before the recalls up to this one have ended. */
     uint64_t request_id, settle_us;
     struct remote_call call;   /* To the target. Its deadline also times the attempts to settle. */
     bool give_up;              /* The target is out of space, and must log the failure. */
@@ -50,7 +51,7 @@ static struct cross_rename *rename_begin(const struct node *n, struct replica *r
         return NULL;
     ARRAY_RESERVE_ONE(r->intents.renames, r->intents.n, r->intents.cap);
     struct cross_rename *c = &r->intents.renames[r->intents.n++];
-    *c = (struct cross_rename){.shard = i->shard, .target = i->target, .number = i->number};
+    *c = (struct cross_rename){.shard = i->shard, .target = i->target, .number = i->number, .recall_serial = r->holdback.serial};
     return c;
 }
 
@@ -104,8 +105,15 @@ static void settle(struct node *n, struct replica *r, struct cross_rename *c, co
     c->settle_us = c->call.deadline_us = n->now_us + (err ? TICK_US : SETTLE_AGAIN_US);
 }
 
+static bool is_held_back(const struct replica *r, const struct cross_rename *c)
+{
+    return !holdback_has_passed(&r->holdback, c->shard, c->recall_serial);
+}
+
 static void work_on(struct node *n, struct replica *r, struct cross_rename *c, const struct kv_intent *i)
 {
+    if (is_held_back(r, c))
+        return;
     if (MUTANT(source_first) && !c->over) {
         c->over = true;
         c->outcome = RGKV_OK;
@@ -208,9 +216,13 @@ uint64_t intents_deadline_us(const struct node *n, const struct replica *r)
 {
     uint64_t at = UINT64_MAX;
     for (unsigned k = 0; k < r->intents.n; k++)
-        if (replica_serves_shard(r, r->intents.renames[k].shard)) /* else a new state of the shard comes first */
+        if (replica_serves_shard(r, r->intents.renames[k].shard) && !is_held_back(r, &r->intents.renames[k])) /* else an event comes first */
             at = MIN(at, MAX(r->intents.renames[k].call.deadline_us, n->now_us));
     return at;
 }
 
-void intents_free_renames(struct intents *i) { mem_free(i->renames); }
+void intents_free_renames(struct intents *i)
+{
+    mem_free(i->renames);
+    *i = (struct intents){0};
+}

@@ -252,12 +252,24 @@ static bool may_be_deleted(const struct replica *r)
            (pipeline_is_idle(r) || r->pipeline.disk_full || r->compact.resetting);
 }
 
-void lifecycle_release_locks(struct replica *r)
+static void release_leadership(struct replica *r)
 {
+    intents_free_renames(&r->intents);
     leases_release(&r->leases);
     bars_release(&r->bars);
     notices_release(&r->notices);
     r->expiry = (struct expiry){0};
+    streams_release(&r->streams);
+    grants_release(&r->grants);
+    holdback_release(&r->holdback);
+}
+
+void lifecycle_step_down(struct node *n, struct replica *r)
+{
+    serve_drop_reads(n, r);
+    streams_step_down(n, r);
+    holdback_refuse_all(n, r);
+    release_leadership(r);
 }
 
 void lifecycle_delete(struct node *n, struct replica *r)
@@ -266,8 +278,7 @@ void lifecycle_delete(struct node *n, struct replica *r)
         return;
     node_event(n, "group %llu: member %llu was removed from it: deleting its files", (unsigned long long)r->desc.gid,
                (unsigned long long)r->desc.member);
-    serve_drop_reads(n, r);
-    lifecycle_release_locks(r);
+    lifecycle_step_down(n, r);
     transfer_free(r);
     install_free(r);
     if (r->ctrl) {
@@ -342,7 +353,6 @@ void lifecycle_free(struct replica *r)
     prefetch_release(&r->prefetch);
     serve_release(&r->reads);
     moves_release(&r->moves);
-    intents_free_renames(&r->intents);
-    lifecycle_release_locks(r);
+    release_leadership(r);
     mem_free(r);
 }

@@ -11,7 +11,8 @@ void lifecycle_end_recovery(struct node *n, struct replica *r); /* Clears the fl
 void lifecycle_delete(struct node *n, struct replica *r);       /* Does nothing while a disk job uses the replica. */
 void lifecycle_deleted(struct node *n, struct replica *r, enum rgkv_err err);
 void lifecycle_tick(struct node *n, struct replica *r);
-void lifecycle_release_locks(struct replica *r); /* Forgets all that a leader keeps in memory about locks. */
+/* The replica no longer leads: it refuses what waits, and forgets its leases. */
+void lifecycle_step_down(struct node *n, struct replica *r);
 void lifecycle_free(struct replica *r);
 
 #endif

@@ -23,6 +23,8 @@ void metrics_count_reply(struct node *n, const struct msg *m)
 }
 
 void metrics_count_lost_session(struct node *n) { n->metrics.lost_sessions++; }
+void metrics_count_recall(struct node *n) { n->metrics.recalls++; }
+void metrics_count_lapsed_recalls(struct node *n, unsigned count) { n->metrics.lapsed_recalls += count; }
 
 void metrics_outside(struct node *n, const struct ctrl_report_metric *rows, unsigned count)
 {
@@ -67,6 +69,21 @@ static void put_locks(const struct node *n, struct rows *to)
     put(to, 0, CTRL_METRIC_LOCK_SESSIONS_LOST, 0, n->metrics.lost_sessions);
 }
 
+static void put_read_leases(const struct node *n, struct rows *to)
+{
+    uint64_t streams = 0, leases = 0;
+    for (unsigned i = 0; i < n->n_replicas; i++) {
+        const struct streams *all = &n->replicas[i]->streams;
+        leases += all->n_leases;
+        for (unsigned k = 0; k < all->n; k++)
+            streams += all->clients[k]->stream.named;
+    }
+    put(to, 0, CTRL_METRIC_LEASE_STREAMS, 0, streams);
+    put(to, 0, CTRL_METRIC_READ_LEASES, 0, leases);
+    put(to, 0, CTRL_METRIC_RECALLS, 0, n->metrics.recalls);
+    put(to, 0, CTRL_METRIC_RECALLS_LAPSED, 0, n->metrics.lapsed_recalls);
+}
+
 static void put_node(const struct node *n, struct rows *to)
 {
     const struct metrics *m = &n->metrics;
@@ -75,6 +92,7 @@ static void put_node(const struct node *n, struct rows *to)
     for (unsigned i = 0; i < m->n_outside; i++)
         put(to, 0, m->outside[i].id, m->outside[i].label, m->outside[i].value);
     put_locks(n, to);
+    put_read_leases(n, to);
     for (unsigned op = 0; op < METRICS_OPS; op++)
         put_counted(to, CTRL_METRIC_REQUESTS, op, m->requests[op]);
     for (int kind = 0; kind < CTRL_REPLY_COUNT; kind++)

@@ -123,8 +123,8 @@ static void put_status(const struct replica *r, const struct lock_change *change
         out->len = before;
 }
 
-/* All changes are of one client, and sorted. */
-static void notify(struct node *n, const struct replica *r, const struct lock_change *changes, unsigned count)
+/* All changes are of one client and shard, and sorted. */
+static void notify(struct node *n, struct replica *r, const struct lock_change *changes, unsigned count)
 {
     uint64_t conn = conn_of(&r->notices, changes->client);
     if (!conn || out_is_full(&n->out, conn))
@@ -134,7 +134,8 @@ static void notify(struct node *n, const struct replica *r, const struct lock_ch
         if (i == 0 || compare_changes(&changes[i - 1], &changes[i]))
             put_status(r, &changes[i], &n->scratch);
     if (n->scratch.len)
-        node_reply(n, conn, 0, &(struct msg){.kind = MSG_NOTICE, .notice.statuses = buf_bytes(&n->scratch)});
+        holdback_send(n, r, changes->shard, HELD_NOTICE, conn, 0,
+                      &(struct msg){.kind = MSG_NOTICE, .notice.statuses = buf_bytes(&n->scratch)});
 }
 
 void notices_send(struct node *n, struct replica *r)
@@ -144,7 +145,8 @@ void notices_send(struct node *n, struct replica *r)
         return;
     qsort(q->changes, q->n_changes, sizeof(*q->changes), compare_changes);
     for (unsigned from = 0, to = 0; from < q->n_changes; from = to) {
-        while (to < q->n_changes && q->changes[to].client == q->changes[from].client)
+        while (to < q->n_changes && q->changes[to].client == q->changes[from].client &&
+               q->changes[to].shard == q->changes[from].shard)
             to++;
         notify(n, r, &q->changes[from], to - from);
     }

@@ -224,18 +224,23 @@ void node_send(struct node *n, const char *addr, struct msg *m)
     msg_encode(m, out_to_addr(&n->out, addr));
 }
 
+void node_encode_reply(struct node *n, uint64_t request_id, struct msg *m, struct buf *out)
+{
+    m->id = request_id;
+    m->cluster = n->manifest.cluster;
+    metrics_count_reply(n, m);
+    msg_encode(m, out);
+}
+
 void node_reply(struct node *n, uint64_t conn, uint64_t request_id, struct msg *m)
 {
     if (conn == 0)
         return;
-    m->id = request_id;
-    m->cluster = n->manifest.cluster;
-    metrics_count_reply(n, m);
     struct buf *to = out_to_conn(&n->out, conn);
     size_t before = to->len;
     if (before > CONN_OUT_BYTES_MAX)
         return; /* the outside ends a connection that asks for so much at once */
-    msg_encode(m, to);
+    node_encode_reply(n, request_id, m, to);
     n->out.replied_bytes += to->len - before;
 }
 

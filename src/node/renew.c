@@ -68,7 +68,8 @@ void renew_serve(struct node *n, struct replica *r, const struct kv_request *q, 
             continue;
         leases_confirm(n, r, &renewal);
         const struct lock_session *s = kv_lock_session(r->kv, renewal.shard, renewal.token);
-        if (s && statuses.len < DATA_BYTES_MAX)
+        /* A status may grant a lock, so it waits in a notice while the shard is closed. */
+        if (s && statuses.len < DATA_BYTES_MAX && !holdback_is_closed(&r->holdback, s->shard))
             kv_lock_contended_statuses(r->kv, s, &statuses);
     }
     buf_put(out, bytes_of(statuses.data, fitting_bytes(buf_bytes(&statuses), DATA_BYTES_MAX - out->len)));

@@ -6,6 +6,8 @@
 #include "node/bars.h"
 #include "node/compact.h"
 #include "node/expiry.h"
+#include "node/grants.h"
+#include "node/holdback.h"
 #include "node/install.h"
 #include "node/intents.h"
 #include "node/leases.h"
@@ -16,6 +18,7 @@
 #include "node/prefetch.h"
 #include "node/save.h"
 #include "node/serve.h"
+#include "node/streams.h"
 #include "node/transfer.h"
 #include "node/trim.h"
 #include "node/waiters.h"
@@ -70,6 +73,9 @@ struct replica {
     struct expiry expiry;
     struct bars bars;
     struct notices notices;
+    struct streams streams;
+    struct grants grants;
+    struct holdback holdback;
     struct install install;
     struct outgoing *outgoing; /* transfer.c */
     struct ctrl_plan *plan;    /* admin.c. NULL unless the replica leads group 0. */

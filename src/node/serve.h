@@ -26,7 +26,7 @@ void serve_confirm_reads(struct node *n, struct replica *r, const struct raft_re
 void serve_reads(struct node *n, struct replica *r);      /* Replies to the reads whose index is applied. */
 void serve_drop_reads(struct node *n, struct replica *r); /* Replies NOT_LEADER to all reads. */
 void serve_prefetched(struct reads *q, uint64_t job);
-void serve_conn_drained(struct reads *q);
+void serve_resume(struct reads *q); /* A connection has drained, or recalls have ended. */
 void serve_conn_closed(struct reads *q, uint64_t conn);
 void serve_release(struct reads *q);
 

@@ -34,7 +34,7 @@ static const struct row {
     {KV_STAT, "rr...."},        {KV_GET, "rr...."},           {KV_LIST, "rr...."},         {KV_TIME, "rrrrrr"},
     {KV_XATTR_GET, "rr...."},   {KV_XATTR_LIST, "rr...."},    {KV_LOCK, "......"},         {KV_LOCK_CLOSE, "......"},
     {KV_LOCK_END, "......"},    {KV_LOCK_EXPIRE, "......"},   {KV_LOCK_BARRED, "......"},  {KV_LOCK_BAR, "......"},
-    {KV_LOCK_RENEW, "......"},  {KV_LOCK_LIST, "......"},
+    {KV_LOCK_RENEW, "......"},  {KV_CACHE_RENEW, "......"},   {KV_LOCK_LIST, "......"},
 };
 
 static struct access_line line_of(const char *text)
@@ -264,7 +264,7 @@ static void messages_of_nodes_are_for_nodes(void **state)
         [MSG_ADMIN_REPLY] = '.', [MSG_CTRL_TEXT] = '.',      [MSG_VIEW] = '.',         [MSG_PULL] = '.',
         [MSG_PULL_REPLY] = '.',  [MSG_FOUND_ASK] = '.',      [MSG_FOUND_STATE] = '.',  [MSG_FOUND] = '.',
         [MSG_FOUND_ACK] = '.',   [MSG_REFUSED] = '.',        [MSG_TRANSFER] = '.',     [MSG_BOOT_EPOCHS] = '.',
-        [MSG_NOTICE] = '.',
+        [MSG_NOTICE] = '.',      [MSG_RECALL] = '.',
     };
     struct access_line part = line_of("web write projects"), all = line_of("backup write /"),
                        admin = line_of("ann admin");

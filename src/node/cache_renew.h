@@ -1,0 +1,15 @@
+/* KV_CACHE_RENEW (kv/cache/read_lease.h). Replies borrow from n->scratch, and are never held back. */
+#ifndef RGKV_NODE_CACHE_RENEW_H
+#define RGKV_NODE_CACHE_RENEW_H
+
+#include "node/node.h"
+
+/* Takes the acknowledgement and the flags of a checked request at once. Returns true, with the reply, if the renewal
+ * cannot be confirmed. Otherwise it needs a read round. */
+bool cache_renew_arrived(struct node *n, struct replica *r, uint64_t conn, const struct kv_request *q,
+                         struct kv_reply *ret_reply);
+/* After the read round (P43). False: the client is not listed yet, and the call must be repeated after the next entry. */
+bool cache_renew_serve(struct node *n, struct replica *r, const struct kv_request *q, uint64_t arrived_us,
+                       struct kv_reply *ret_reply);
+
+#endif
