@@ -1,4 +1,4 @@
-/* Facts enter the cache only if nothing can have overtaken them (P45). Another client's change would have been
+/* Facts enter the cache only if nothing can have overtaken them (P44). Another client's change would have been
  * recalled, so the facts must carry the number of the newest recall that was seen. An own change is not recalled, so
  * none may have been in flight for that key since the request began.
  *

@@ -1,4 +1,4 @@
-/* The client's side of its streams (P44). A stream has one renewal in flight, which also acknowledges recalls. Its
+/* The client's side of its streams (P45). A stream has one renewal in flight, which also acknowledges recalls. Its
  * reply has passed a read round since it was submitted, so the stream that it names is never an older one. */
 #include "base/mutant.h"
 #include "client/cache/cache_internal.h"
