@@ -121,9 +121,11 @@ class Database:
     def open(self, mount, timeout_s=PATIENCE_S):
         return contextlib.closing(sqlite3.connect(f"{mount}/{self.name}", timeout=timeout_s, isolation_level=None))
 
-    def commit(self, db, id):
-        db.executescript(f"begin immediate; insert into t values ('{id}', randomblob(5000)); "
-                         "update total set n = n + 1; commit")
+    def commit(self, db, id, duration_s=0):
+        db.executescript(f"begin immediate; insert into t values ('{id}', randomblob(5000))")
+        if duration_s: time.sleep(duration_s)
+        db.execute("update total set n = n + 1")
+        db.execute("commit")
         os.write(self.acks_fd, f"{id}\n".encode())
 
     def try_commit(self, db, id):
@@ -149,17 +151,20 @@ class Database:
 
 # ---- cases without faults ----
 
-def both_commit_at_once(place):
-    """Each writer stays busy until the other has its share."""
-    database = Database("delete", place)
+def both_commit_at_once(place, duration_s):
+    """Each writer stays busy until the other has its share. SQLite only polls for a lock, so a writer with long
+    transactions would leave the other one no gap."""
+    database, share = Database("delete", place), 8 if duration_s else 15
 
     def write(mount, own, other):
         end = time.monotonic() + PATIENCE_S
         with database.open(mount) as db:
             for i in itertools.count():
-                assert time.monotonic() < end, f"{own} has {i} commits, {other} {len(database.acknowledged(other))}"
-                database.commit(db, f"{own}{i}")
-                if i >= 20 and len(database.acknowledged(other)) > 20: return
+                others = len(database.acknowledged(other))
+                if min(i, others) >= share: return
+                starves = time.monotonic() > end or duration_s and i > 3 * share
+                assert not starves, f"{own} has {i} commits, and {other} has {others}"
+                database.commit(db, f"{own}{i}", duration_s)
 
     with Mount() as first:
         for pid in spawn(write, first.path, "a", "b"), spawn(write, SECOND, "b", "a"):
@@ -256,7 +261,8 @@ def steps_of(mode):
 
 def cases():
     for place in PLACES:
-        yield f"delete {place} both", both_commit_at_once, place
+        yield f"delete {place} both", both_commit_at_once, place, 0
+        yield f"delete {place} both slowly", both_commit_at_once, place, 0.15
         yield f"wal {place} both", the_second_waits_for_the_close, place
     for mode in MODES:
         last = steps_of(mode)
