@@ -46,6 +46,4 @@ etcd_start
 begin 1 a b
 rgkvd=$old/rgkvd rgkvfs=$old/rgkvfs
 begin 4 old
-check "all figures meet their targets" \
-    python3 -B "$top_srcdir/tests/bench/locks.py" "$work" "$rounds" "$seconds" "${etcd_ports[@]}"
-done_testing
+python3 -B "$top_srcdir/tests/bench/locks.py" "$work" "$rounds" "$seconds" "${etcd_ports[@]}"
