@@ -36,17 +36,16 @@ static struct stream *offer(struct node *n, struct replica *r, uint64_t client)
     return s;
 }
 
-static void reply_with_offer(struct node *n, struct replica *r, uint64_t client, struct kv_reply *ret_reply)
-{
-    const struct stream *s = offer(n, r, client);
-    make_reply(n, r, s ? STREAM_UNCONFIRMED : STREAM_NONE, s, ret_reply);
-}
-
 /* NULL: the renewal names another stream. */
 static struct lease_client *named_client(const struct replica *r, uint64_t client, const struct stream_renewal *renewal)
 {
-    struct lease_client *c = streams_find(&r->streams, client);
+    struct lease_client *c = renewal->gid == r->desc.gid ? streams_find(&r->streams, client) : NULL;
     return c && c->stream.id && c->stream.id == renewal->stream ? c : NULL;
+}
+
+static bool changes_kernel_flag(const struct stream *s, const struct stream_renewal *renewal)
+{
+    return s->named && s->kernel != ((renewal->flags & STREAM_KERNEL) != 0);
 }
 
 static void take_naming(struct node *n, struct replica *r, struct lease_client *c, bool kernel)
@@ -61,26 +60,20 @@ bool cache_renew_arrived(struct node *n, struct replica *r, uint64_t conn, const
                          struct kv_reply *ret_reply)
 {
     struct stream_renewal renewal = renewal_of(q);
-    struct lease_client *c = renewal.gid == r->desc.gid ? named_client(r, q->client, &renewal) : NULL;
-    bool kernel = renewal.flags & STREAM_KERNEL, abandons = renewal.flags & STREAM_ABANDON;
-    if (c && abandons) {
+    struct lease_client *c = named_client(r, q->client, &renewal);
+    if (c && renewal.flags & STREAM_ABANDON) {
         c->has_named = true; /* It has no leases of earlier leaders either. */
         streams_end(n, r, c);
         lease_holders_changed(n, r);
+        return false;
     }
-    if (abandons || renewal.gid != r->desc.gid || (c && c->stream.named && c->stream.kernel != kernel)) {
-        make_reply(n, r, STREAM_NONE, NULL, ret_reply);
-        return true;
-    }
-    if (!c) {
-        reply_with_offer(n, r, q->client, ret_reply);
-        return true;
-    }
+    if (!c || changes_kernel_flag(&c->stream, &renewal))
+        return false;
     struct stream *s = &c->stream;
     s->conn = conn;
     s->seen_us = n->now_us;
     if (!s->named)
-        take_naming(n, r, c, kernel);
+        take_naming(n, r, c, renewal.flags & STREAM_KERNEL);
     streams_acknowledge(n, r, s, renewal.acked);
     if (MUTANT(extend))
         s->lapses_us = n->now_us + stream_term_us(s->kernel);
@@ -94,8 +87,14 @@ bool cache_renew_serve(struct node *n, struct replica *r, const struct kv_reques
 {
     struct stream_renewal renewal = renewal_of(q);
     struct lease_client *c = named_client(r, q->client, &renewal);
+    if (renewal.flags & STREAM_ABANDON || renewal.gid != r->desc.gid ||
+        (c && changes_kernel_flag(&c->stream, &renewal))) {
+        make_reply(n, r, STREAM_NONE, NULL, ret_reply);
+        return true;
+    }
     if (!c) {
-        reply_with_offer(n, r, q->client, ret_reply);
+        const struct stream *offered = offer(n, r, q->client);
+        make_reply(n, r, offered ? STREAM_UNCONFIRMED : STREAM_NONE, offered, ret_reply);
         return true;
     }
     struct stream *s = &c->stream;

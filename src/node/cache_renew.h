@@ -4,8 +4,8 @@
 
 #include "node/node.h"
 
-/* Takes the acknowledgement and the flags of a checked request at once. Returns true, with the reply, if the renewal
- * cannot be confirmed. Otherwise it needs a read round. */
+/* Takes the acknowledgement and the flags of a checked request at once. Returns true, with the reply, if the stream
+ * still has open recalls. Any other reply needs a read round: a deposed leader must not offer or deny a stream. */
 bool cache_renew_arrived(struct node *n, struct replica *r, uint64_t conn, const struct kv_request *q,
                          struct kv_reply *ret_reply);
 /* After the read round (P43). False: the client is not listed yet, and the call must be repeated after the next entry. */

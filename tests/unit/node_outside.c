@@ -157,8 +157,13 @@ void collect(struct outside *w)
         w->turn_bytes = 0;
         for (n = 0; n < ARRAY_LEN(effects) && node_next(w->n, &effects[n]);)
             n++;
+        /* Frames are valid only until the next step, which the other effects cause. */
         for (unsigned i = 0; i < n; i++)
-            carry_out(w, &effects[i]);
+            if (effects[i].frames.len)
+                carry_out(w, &effects[i]);
+        for (unsigned i = 0; i < n; i++)
+            if (!effects[i].frames.len)
+                carry_out(w, &effects[i]);
     }
 }
 

@@ -182,6 +182,20 @@ static void only_a_key_that_writes_everywhere_touches_the_locks_of_other_mounts(
     buf_release(&data);
 }
 
+static void a_key_has_read_leases_only_as_its_own_client(void **state)
+{
+    struct buf room[2] = {0};
+    struct access_line web = line_of("web read projects/web");
+    struct kv_request stat = {.op = KV_STAT, .key = bytes_str("projects/web/a"), .lease = bytes_str("a stream")};
+    assert_true(bytes_eq(narrowed("web read projects/web", &by_number, stat, room).lease, stat.lease));
+    assert_int_equal(
+        narrowed("web read projects/web", &by_number, (struct kv_request){.op = KV_CACHE_RENEW}, room).within, 0);
+    stat.client = CLIENT + 1;
+    assert_false(access_allows(&web, &by_number, &(struct msg){.kind = MSG_KV_REQUEST, .kv_request.request = stat}));
+    assert_false(allows(&web, KV_CACHE_RENEW, "", "", CLIENT + 1));
+    buf_release(&room[0]);
+}
+
 static void a_listing_of_locks_shows_a_key_its_directory_and_no_client_ids(void **state)
 {
     struct buf data = {0}, room[2] = {0};
@@ -380,6 +394,7 @@ int main(void)
         cmocka_unit_test(a_key_locks_what_it_may_read),
         cmocka_unit_test(a_claim_is_confined_and_a_key_that_reads_gets_only_shared_locks),
         cmocka_unit_test(only_a_key_that_writes_everywhere_touches_the_locks_of_other_mounts),
+        cmocka_unit_test(a_key_has_read_leases_only_as_its_own_client),
         cmocka_unit_test(a_listing_of_locks_shows_a_key_its_directory_and_no_client_ids),
         cmocka_unit_test(a_key_for_all_files_does_not_reach_the_list),
         cmocka_unit_test(a_key_that_reads_can_settle_a_refused_change),

@@ -1,6 +1,6 @@
 /* A leader's part in locks: statuses, renewals, expiry, bars and listings. */
 #include "tests/unit/kv_save.h"
-#include "tests/unit/node_locks_help.h"
+#include "tests/unit/node_site.h"
 
 #include "node/list_guard.h"
 

@@ -1,7 +1,7 @@
-/* The leader of a group of two that serves all four shards, and mounts that lock files there. The test is the other
+/* The leader of a group of two that serves all four shards, and mounts that lock and cache files there. The test is the other
  * member, the other groups and the mounts. The id of a mount is also that of its connection. */
-#ifndef RGKV_TESTS_NODE_LOCKS_HELP_H
-#define RGKV_TESTS_NODE_LOCKS_HELP_H
+#ifndef RGKV_TESTS_NODE_SITE_H
+#define RGKV_TESTS_NODE_SITE_H
 
 #include "tests/unit/node_outside.h"
 
@@ -19,6 +19,10 @@ struct test_mount {
     struct lock_status status; /* The last one in a reply to KV_LOCK, or in a notice. */
     enum kv_op op;             /* Of the last request. */
     unsigned notices;
+    struct buf facts;             /* Of the last reply. */
+    struct stream_renewal stream; /* Its next renewal of read leases. */
+    struct read_recall recall;    /* The last one in a MSG_RECALL, without its name. */
+    uint64_t newest_recall;       /* Its number. */
 };
 
 struct sent_bar {
@@ -44,10 +48,11 @@ struct test_file {
 int site_setup(void **state); /* For cmocka. */
 int site_teardown(void **state);
 struct replica *site_replica(struct site *s);
-void site_settle(struct site *s);                       /* The other member acknowledges what it does not hold. */
-void site_wait(struct site *s, uint64_t us);            /* Ticks the node at its deadlines. */
-void site_reelect(struct site *s);                      /* The other member leads for one term. */
-void site_propose(struct site *s, struct kv_command c); /* The node does not collect it yet. */
+void site_settle(struct site *s);                             /* The other member acknowledges what it does not hold. */
+void site_wait(struct site *s, uint64_t us);                  /* Ticks the node at its deadlines. */
+void site_reelect(struct site *s);                            /* The other member leads for one term. */
+void site_take_view(struct site *s, struct ctrl_shard shard); /* The next view says this of all shards. */
+void site_propose(struct site *s, struct kv_command c);       /* The node does not collect it yet. */
 unsigned site_sessions(struct site *s);
 uint64_t site_metric(struct site *s, enum ctrl_metric id);
 void site_answer_bar(struct site *s, unsigned i, enum rgkv_err err); /* Removes it; the last one takes its place. */

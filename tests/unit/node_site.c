@@ -1,4 +1,4 @@
-#include "tests/unit/node_locks_help.h"
+#include "tests/unit/node_site.h"
 
 static void take_status(struct test_mount *m, struct bytes statuses)
 {
@@ -6,6 +6,17 @@ static void take_status(struct test_mount *m, struct bytes statuses)
     range_set_release(&m->status.holdings);
     lock_status_read(&in, &m->status);
     assert_true(in.ok && !in.rest.len);
+}
+
+static void take_recalls(struct test_mount *m, struct bytes recalls)
+{
+    struct reader in = reader_of(recalls);
+    struct recalls_head head;
+    recalls_head_read(&in, &head);
+    for (m->newest_recall = head.first - 1; in.ok && in.rest.len; m->newest_recall++)
+        read_recall_read(&in, &m->recall);
+    assert_true(in.ok);
+    m->recall.name = BYTES_EMPTY;
 }
 
 static void watch(struct outside *w, uint64_t conn, const struct msg *m)
@@ -20,6 +31,10 @@ static void watch(struct outside *w, uint64_t conn, const struct msg *m)
     if (conn == 0 || conn >= MOUNTS_END)
         return;
     struct test_mount *mount = &s->mounts[conn];
+    if (m->kind == MSG_RECALL) {
+        take_recalls(mount, m->recall.recalls);
+        return;
+    }
     if (m->kind == MSG_NOTICE) {
         mount->notices++;
         take_status(mount, m->notice.statuses);
@@ -28,6 +43,8 @@ static void watch(struct outside *w, uint64_t conn, const struct msg *m)
     assert_int_equal(m->kind, MSG_KV_REPLY);
     mount->err = m->kv_reply.err;
     mount->attr = m->kv_reply.attr;
+    buf_clear(&mount->facts);
+    buf_put(&mount->facts, m->kv_reply.facts);
     buf_clear(&mount->data);
     buf_put(&mount->data, m->kv_reply.data);
     if (mount->op == KV_LOCK && !mount->err)
@@ -75,14 +92,14 @@ void site_reelect(struct site *s)
     site_settle(s);
 }
 
-static void take_view(struct site *s, uint64_t version, struct ctrl_shard shard)
+void site_take_view(struct site *s, struct ctrl_shard shard)
 {
     struct ctrl_shard shards[SHARDS] = {shard, shard, shard, shard};
     struct ctrl_group group = group_here(3, 1, 1);
     group.members[group.n++] = (struct ctrl_member){.id = 2, .node = 6, .founding = true, .addr = OTHER};
     answer_poll(&s->w, (struct ctrl_view){.cluster = CLUSTER,
-                                          .version = version,
-                                          .format = FORMAT_LOCKS,
+                                          .version = s->w.n->view.version + 1,
+                                          .format = FORMAT_NEWEST,
                                           .nshards = SHARDS,
                                           .shards = shards,
                                           .n_groups = 1,
@@ -97,10 +114,10 @@ int site_setup(void **state)
     s->w.watch = watch;
     start(&s->w);
     site_reelect(s);
-    take_view(s, 2, (struct ctrl_shard){.target = 3, .epoch = 1});
-    take_view(s, 3, (struct ctrl_shard){.holder = 3, .epoch = 1});
+    site_take_view(s, (struct ctrl_shard){.target = 3, .epoch = 1});
+    site_take_view(s, (struct ctrl_shard){.holder = 3, .epoch = 1});
     site_wait(s, 200000);
-    assert_int_equal(kv_format(site_replica(s)->kv), FORMAT_LOCKS);
+    assert_int_equal(kv_format(site_replica(s)->kv), FORMAT_NEWEST);
     *state = s;
     return 0;
 }
@@ -111,6 +128,7 @@ int site_teardown(void **state)
     stop(&s->w);
     for (unsigned i = 0; i < MOUNTS_END; i++) {
         buf_release(&s->mounts[i].data);
+        buf_release(&s->mounts[i].facts);
         range_set_release(&s->mounts[i].status.holdings);
     }
     mem_free(s);
