@@ -267,6 +267,7 @@ static void release(struct program *p)
     kernel_free(p->mount.session);
     errlog_clear(&p->mount.errors);
     lock_driver_free(&p->mount);
+    kernel_cache_release(&p->mount.cache);
     inodes_release(&p->mount.inodes);
     root_free(p->mount.root);
     dir_offsets_release(&p->mount.dir_offsets);

@@ -15,6 +15,7 @@
 #include "fuse/options.h"
 #include "fuse/inode/lookup_failures.h"
 #include "fuse/call/fail_fast.h"
+#include "fuse/call/kernel_cache.h"
 #include "fuse/ops/dir_offsets.h"
 #include "fuse/ops/space.h"
 #include "net/net_client.h"
@@ -45,13 +46,7 @@ struct estale_retry {
     uint64_t at_us;
 };
 
-/* The names and attributes that the kernel keeps with -o cache. A lock from the cluster drops them (lock/refresh.h). */
-struct kernel_cache {
-    bool used;                     /* The kernel may have some. */
-    uint64_t stale_call;           /* Calls up to this id began before the last drop, so their replies are not cached. */
-};
-
-/* The threads that have taken locks, for their reads of other files (lock/refresh.h). */
+/* The threads and processes that have taken locks, for their reads of other files (lock/refresh.h). */
 #define LOCK_TAKER_SLOTS 256u
 struct lock_takers {
     uint64_t refreshes;            /* The number of locks that have come from the cluster. */
@@ -100,7 +95,6 @@ struct mount {
     struct lock_driver *lock_driver;
     struct kernel_cache cache;
     struct lock_takers lock_takers;
-    struct handle *handles;        /* all open files (open/handle.h) */
     struct parked *parked;         /* calls that wait for what others do (park.h) */
     struct handle *dirty;          /* open files with writes that are buffered or in flight (open/dirty.h) */
     uv_timer_t *idle;              /* runs while `dirty` is not empty */

@@ -337,7 +337,8 @@ static double grant_cache_s(const struct call *c, struct inode *n)
 {
     if (c->m->options->cache_s == 0 || c->id <= c->m->cache.stale_call)
         return 0;
-    n->locks.cached = c->m->cache.used = true;
+    c->m->cache.has_names = true;
+    kernel_cache_add(&c->m->cache, &c->m->inodes, n);
     return c->m->options->cache_s;
 }
 

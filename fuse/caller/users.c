@@ -30,13 +30,13 @@ bool users_include(const struct users *u, struct users_file f, int user)
     return process && process == task_process(u->opener);
 }
 
-bool users_opened_by(struct users *u, long process)
+long users_opener_process(struct users *u)
 {
     if (!u->opener_process)
         u->opener_process = task_process(u->opener);
     if (!u->opener_process)
         u->opener_process = -1; /* The thread has ended. */
-    return u->opener_process == process;
+    return u->opener_process;
 }
 
 /* Without /proc a process is known only by its descriptor table. A shell closes one of two descriptors before anything

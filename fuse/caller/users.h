@@ -8,7 +8,7 @@
 /* Threads and processes are 0 if they are unknown, as in another pid namespace. */
 struct users {
     int opener;            /* The thread that opened the file. */
-    long opener_process;   /* Its process, once users_opened_by has needed it. */
+    long opener_process;   /* Its process, once users_opener_process has needed it. */
     int writer;            /* The thread that wrote last. */
     long writer_process;   /* Its process, which may outlive the thread. */
     uint64_t writer_files; /* The kernel's id of the last writer's descriptor table, or 0. */
@@ -27,8 +27,8 @@ void users_set_writer(struct users *u, int tid);
 bool users_is_writer(const struct users *u, struct users_file f, int user);
 /* True for such a user, and for one that belongs to the process that opened the file. */
 bool users_include(const struct users *u, struct users_file f, int user);
-/* True if a thread of `process` opened the file. It reads /proc only once. */
-bool users_opened_by(struct users *u, long process);
+/* The process that opened the file, or -1. It reads /proc only once. */
+long users_opener_process(struct users *u);
 /* Call it when the thread `tid` closes a descriptor of the table `files`. True if the writer may still have the file
  * open: a shell closes a descriptor before it writes, and a child closes inherited ones. `written`: data is buffered or
  * in flight. */

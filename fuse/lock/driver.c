@@ -150,6 +150,7 @@ struct lock_wait *lock_driver_call(struct mount *m, struct lock_call *q, struct 
     struct lock_driver *d = m->lock_driver;
     struct lock_wait *w = d->spare;
     q->tag = w;
+    locker_set_timeout(m->locker, m->options->timeout_us); /* A remount may have changed it. */
     w->id = locker_call(m->locker, q, mount_boot_us(), ret_r);
     if (!w->id)
         return NULL;

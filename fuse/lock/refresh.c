@@ -22,30 +22,6 @@ static void renew_locked_file(struct notifier *notifier, const struct handle *ho
         notifier_drop_pages(notifier, holder->node_id);
 }
 
-/* With -o cache the kernel's pages hide who reads, and no reader keeps its version anyway. */
-static bool works_with(struct handle *h, int tid, long *process)
-{
-    if (handle_is_rdwr(h) || h->m->options->cache_s > 0 || h->users.opener == tid)
-        return true;
-    if (!*process)
-        *process = task_process(tid);
-    return *process && users_opened_by(&h->users, *process);
-}
-
-static void renew_neighbours(struct notifier *notifier, const struct handle *holder, int tid)
-{
-    long process = 0;
-    for (struct handle *h = holder->m->handles; h; h = h->mount_next) {
-        bool reads = !h->released && (h->flags & O_ACCMODE) != O_WRONLY;
-        if (!reads || h->node == holder->node || h->version.paged || !works_with(h, tid, &process))
-            continue;
-        version_renew(h);
-        h->refreshes = h->m->lock_takers.refreshes;
-        if (h->node->locks.has_pages && !version_has_foreign_pages(h))
-            notifier_drop_pages(notifier, h->node_id);
-    }
-}
-
 static struct lock_taker *slot_of(struct mount *m, int tid)
 {
     return &m->lock_takers.slots[(unsigned)tid % LOCK_TAKER_SLOTS];
@@ -56,13 +32,31 @@ void refresh_note_taker(struct mount *m, int tid)
     *slot_of(m, tid) = (struct lock_taker){tid, m->lock_takers.refreshes};
 }
 
-void refresh_before_read(struct handle *h, int tid)
+static bool has_locked_since(const struct handle *h, int tid)
 {
     const struct lock_taker *t = slot_of(h->m, tid);
-    if (t->tid != tid || t->refreshes <= h->refreshes)
+    return t->tid == tid && t->refreshes > h->refreshes;
+}
+
+/* With -o cache the kernel's pages hide who reads, and no reader keeps its version anyway. */
+static bool follows_every_lock(const struct handle *h) { return handle_is_rdwr(h) || h->m->options->cache_s > 0; }
+
+void refresh_before_read(struct handle *h, int tid)
+{
+    if (h->refreshes == h->m->lock_takers.refreshes)
         return;
-    h->refreshes = t->refreshes;
-    version_renew(h);
+    if (follows_every_lock(h) || has_locked_since(h, tid) ||
+        has_locked_since(h, (int)users_opener_process(&h->users))) {
+        h->refreshes = h->m->lock_takers.refreshes;
+        version_renew(h);
+    }
+}
+
+void refresh_note_pages(struct handle *h)
+{
+    h->node->locks.has_pages = true;
+    if (follows_every_lock(h))
+        kernel_cache_add(&h->m->cache, &h->m->inodes, h->node);
 }
 
 static void drop_names(struct notifier *notifier, const struct inode *n)
@@ -74,38 +68,43 @@ static void drop_names(struct notifier *notifier, const struct inode *n)
     }
 }
 
+static void drop_pages(struct notifier *notifier, const struct inode *n)
+{
+    uint64_t last_id = 0;
+    for (const struct handle *h = n->handles; h && n->locks.has_pages; h = h->node_next)
+        if (!h->released && h->node_id != last_id && follows_every_lock(h) && !version_has_foreign_pages(h)) {
+            notifier_drop_pages(notifier, h->node_id);
+            last_id = h->node_id;
+        }
+}
+
 struct sweep {
     struct notifier *notifier;
-    bool names_dropped;
+    bool has_attributes, has_names; /* The kernel may still have some. */
 };
 
 static void drop_cached(struct inode *n, void *arg)
 {
     const struct sweep *s = arg;
-    if (!n->locks.cached)
+    drop_pages(s->notifier, n);
+    if (s->has_names)
+        drop_names(s->notifier, n);
+    if (!s->has_attributes)
         return;
-    n->locks.cached = false;
     notifier_drop_attributes(s->notifier, n->id);
     for (const struct alias *a = n->aliases; a; a = a->next)
         notifier_drop_attributes(s->notifier, a->id);
-    if (!s->names_dropped)
-        drop_names(s->notifier, n);
 }
 
-static void drop_kernel_cache(struct notifier *notifier, struct mount *m)
-{
-    m->cache.stale_call = m->last_call;
-    if (!m->cache.used)
-        return;
-    m->cache.used = false;
-    struct sweep s = {notifier, notifier_drop_all_names(notifier)};
-    inodes_each(&m->inodes, drop_cached, &s);
-}
-
+/* A process's id is also that of its first thread, so the same slots serve both. */
 void refresh_after_lock(struct notifier *notifier, struct handle *holder, int tid)
 {
-    holder->m->lock_takers.refreshes++;
+    struct mount *m = holder->m;
+    struct sweep s = {notifier, m->cache.has_names, m->cache.has_names && !notifier_drop_all_names(notifier)};
+    m->lock_takers.refreshes++;
+    m->cache.stale_call = m->last_call;
+    refresh_note_taker(m, tid == holder->users.opener ? (int)users_opener_process(&holder->users)
+                                                      : (int)task_process(tid));
     renew_locked_file(notifier, holder);
-    renew_neighbours(notifier, holder, tid);
-    drop_kernel_cache(notifier, holder->m);
+    kernel_cache_take(&m->cache, &m->inodes, drop_cached, &s);
 }

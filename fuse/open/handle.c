@@ -14,7 +14,6 @@ struct handle *handle_new(struct mount *m, struct inode *n, const struct fuse_fi
         DL_PREPEND2(n->handles, h, node_prev, node_next);
     else
         DL_APPEND2(n->handles, h, node_prev, node_next);
-    DL_APPEND2(m->handles, h, mount_prev, mount_next);
     return h;
 }
 
@@ -22,7 +21,6 @@ static void handle_free(struct handle *h)
 {
     dirty_release(h);
     DL_DELETE2(h->node->handles, h, node_prev, node_next);
-    DL_DELETE2(h->m->handles, h, mount_prev, mount_next);
     if (!h->node->handles) {
         h->node->opened = 0;
         h->node->locks.has_pages = false; /* The next open drops them. */

@@ -14,13 +14,12 @@
 
 struct handle {
     struct mount *m;
-    struct inode *node;                     /* A reference. */
-    uint64_t node_id;                       /* The kernel's id through which the file was opened. */
-    int flags;                              /* The flags of open(2). */
-    unsigned refs;                          /* Calls and functions that still use the handle. */
-    bool released;                          /* The kernel has released it. It is freed once nothing is in flight. */
-    struct handle *node_prev, *node_next;   /* The list node->handles. */
-    struct handle *mount_prev, *mount_next; /* The list m->handles. */
+    struct inode *node;                   /* A reference. */
+    uint64_t node_id;                     /* The kernel's id through which the file was opened. */
+    int flags;                            /* The flags of open(2). */
+    unsigned refs;                        /* Calls and functions that still use the handle. */
+    bool released;                        /* The kernel has released it. It is freed once nothing is in flight. */
+    struct handle *node_prev, *node_next; /* The list node->handles. */
     /* A program may write through a mapping. Without direct I/O the mount cannot tell, and assumes it for O_RDWR. */
     bool may_be_mapped;
     uint64_t refreshes; /* m->lock_takers.refreshes when its version was last opened or renewed. */

@@ -3,6 +3,7 @@
 
 #include "fuse/open/attr.h"
 #include "fuse/control/control.h"
+#include "fuse/lock/refresh.h"
 #include "fuse/open/handle.h"
 #include "fuse/call/root.h"
 #include "fuse/ops/ops.h"
@@ -22,6 +23,19 @@ static void reply_absent(struct call *c)
         call_reply_errno(c, ESTALE);
 }
 
+/* A reader of a replaced version sees the old size, unless its program has taken a lock since. */
+static void show_version(const struct call *c, const struct kv_attr *a, struct stat *st)
+{
+    struct stat newest = *st;
+    version_shown(c, a, st);
+    if (ns_of_timespec(newest.st_mtim) == ns_of_timespec(st->st_mtim) && newest.st_size == st->st_size)
+        return;
+    for (struct handle *h = c->node->handles; h; h = h->node_next)
+        refresh_before_read(h, call_thread(c));
+    *st = newest;
+    version_shown(c, a, st);
+}
+
 static void reply_attributes(struct call *c, const struct client_effect *e, bool newest)
 {
     struct inode *n = c->node;
@@ -34,7 +48,7 @@ static void reply_attributes(struct call *c, const struct client_effect *e, bool
         attr_seen(c->m, n, &e->reply->attr);
         attr_seen_by(n, &e->reply->attr, call_user(c), &st);
         if (!newest)
-            version_shown(c, &e->reply->attr, &st);
+            show_version(c, &e->reply->attr, &st);
         call_reply_attr(c, &st);
     }
 }
@@ -204,7 +218,7 @@ static void lseek_done(struct call *call, const struct client_effect *e)
         call_reply_err(call, e->err, e->why);
     else {
         attr_stat(&e->reply->attr, call->node, &st);
-        version_shown(call, &e->reply->attr, &st);
+        show_version(call, &e->reply->attr, &st);
         lseek_reply((struct lseek_call *)call, st.st_size);
     }
 }

@@ -1,4 +1,5 @@
 #include "fuse/call/park.h"
+#include "fuse/lock/refresh.h"
 #include "fuse/open/attr.h"
 #include "fuse/open/handle.h"
 #include "fuse/open/writeback.h"
@@ -86,6 +87,8 @@ void fs_copy_file_range(fuse_req_t req, fuse_ino_t in, off_t off_in, struct fuse
 {
     struct key k;
     struct handle *from = control_is(in) ? NULL : handle_of(fi_in), *to = control_is(out) ? NULL : handle_of(fi_out);
+    if (from)
+        refresh_before_read(from, fuse_req_ctx(req)->pid);
     if (!from || !to || off_in || off_out || !can_clone(from, to) || len < from->version.pin.size ||
         tree_key(from->node, &k)) {
         fuse_reply_err(req, EOPNOTSUPP);

@@ -199,8 +199,7 @@ static void read_settled(struct call *call, enum rgkv_err err, const char *why)
         call_reply_err(call, err ? err : RGKV_FENCED, why);
         return;
     }
-    if (!c->of_page)
-        refresh_before_read(c->h, call_thread(call));
+    refresh_before_read(c->h, call_thread(call));
     c->choice = read_rule(facts_of(c));
     c->sequential = ahead_serves(&c->h->ahead, call->m, &c->h->version.pin, c->offset, c->size);
     if (c->choice == READ_PINNED && !c->h->node->orphan)
@@ -269,7 +268,8 @@ static void read_in_turn(fuse_req_t req, size_t size, off_t off, struct fuse_fil
     c->call.m->stats.reads++;
     call_node(&c->call, c->h->node);
     bool maps = c->of_page && handle_is_rdwr(c->h);
-    c->h->node->locks.has_pages |= c->of_page;
+    if (c->of_page)
+        refresh_note_pages(c->h);
     c->h->may_be_mapped |= maps;
     if (maps && lock_file_health(c->call.m, c->h->node) == LOCK_LEASED)
         map_begin(c);

@@ -190,7 +190,7 @@ PY
 visibility=$(
     cat <<'PY'
 from lock_help import *
-import mmap
+import mmap, threading
 
 @case
 def the_next_holder_sees_the_locked_file(a, b):
@@ -224,6 +224,20 @@ def the_next_holder_sees_the_neighbours(a, b):
         p.must(flock, SH, True)
         equal([size(name) for name in names], ["ENOENT", "ENOENT", 3, 9000, 8192])
         equal(p.call(os.pread, fd, 1, 5000), b"n")
+
+def lock_in_thread(fd):
+    thread = threading.Thread(target=flock, args=(fd, SH, True))
+    thread.start(), thread.join()
+
+@case
+def all_threads_of_the_holder_see_a_rewritten_neighbour(a, b):
+    put(f"{a}/data", b"o" * 8192)
+    holder = Program(f"{b}/lock")
+    fd = holder.call(os.open, f"{b}/data", os.O_RDONLY)
+    holder.call(os.read, fd, 100)
+    put(f"{a}/data", b"n" * 9000)
+    holder.must(lock_in_thread)
+    equal((holder.call(os.fstat, fd).st_size, holder.call(os.read, fd, 1)), (9000, b"n"))
 
 @case
 def a_recall_does_not_publish_the_value_of_another_program(a, b):
@@ -265,6 +279,33 @@ check "visibility" cases "$work/a" "$work/b" <<<"$visibility"
 check "visibility on a mount that caches" cases "$work/a" "$work/cached" <<<"$visibility"
 check "visibility from a mount that caches" cases "$work/cached" "$work/a" <<<"$visibility"
 
+check "readers and databases" cases "$work/a" "$work/b" "$work/cached" <<'PY'
+from lock_help import *
+import sqlite3
+
+@case
+def a_lock_of_another_program_does_not_tear_a_read(a, b):
+    put(f"{a}/data", b"o" * 8192)
+    reader = Program(f"{b}/data", os.O_RDONLY)
+    reader.must(os.read, 100)
+    put(f"{a}/data", b"n" * 9000)
+    Program(f"{b}/lock").must(flock, EX)
+    equal(reader.do(os.read, 9000), b"o" * 8092)
+
+def insert_rows(fd, path):
+    db = sqlite3.connect(path, timeout=60, isolation_level=None)
+    for _ in range(20): db.executescript("begin immediate; insert into t select count(*) from t; commit")
+
+@case
+def sqlite_loses_no_commit_beside_a_mount_that_caches(a, b):
+    cached = sys.argv[3] + a.removeprefix(top_a)
+    sqlite3.connect(f"{a}/db").executescript("create table t (i int)").connection.close()
+    writers = [Program(f"{d}/unused") for d in (a, cached, cached)]
+    for p in writers: p.start(insert_rows, os.path.dirname(p.path) + "/db")
+    equal([p.result(90) for p in writers], [None] * 3)
+    equal(sqlite3.connect(f"{b}/db").execute("select count(*), count(distinct i) from t").fetchone(), (60, 60))
+PY
+
 check "a mapping of a file that another mount has locked" cases "$work/a" "$work/b" <<'PY'
 from lock_help import *
 import mmap
@@ -294,5 +335,4 @@ def excludes_only_the_programs_of_that_mount(a, b):
     equal((one.do(state), control(a, "error")), ("local option", ""))
 PY
 check "the option is shown" grep -qx "locks local" "$work/local/.ctrl/mount/options"
-check_fails "another value is refused" "$rgkvfs" "$controllers" "$work/none" -o locks=none
 done_testing

@@ -45,11 +45,12 @@ def check_directory(holder, d, same, far):
     equal([holder.do(os.pread, 1, 0), holder.do(os.pwrite, LATE, 0), holder.do(os.ftruncate, 0)], ["EIO"] * 3)
     equal([holder.do(os.fsync), holder.call(os.fsync, holder.value)], ["EIO"] * 2)
     line = next(line for line in control(d, "error").splitlines() if " is lost; " in line)
-    for words in f"/{os.path.basename(d)}/f ", "bytes 0-9 ", f"pid {holder.pid} (python", f"/{os.path.basename(d)} fail":
+    top = os.path.basename(d)
+    for words in f"/{top}/f ", "bytes 0-9 ", f"pid {holder.pid} (python", f"/{top} fail":
         assert words in line, line
     put(f"{same}/other", b"works"), put(f"{far}/other", b"works")
-    changes = ((os.mkdir, f"{d}/new"), (os.unlink, f"{d}/value"), (os.chmod, f"{d}/value", 0o600), (put, f"{d}/g", b"x"),
-               (os.setxattr, f"{d}/value", "user.x", b""), (os.link, f"{d}/value", f"{d}/link"),
+    changes = ((os.mkdir, f"{d}/new"), (os.unlink, f"{d}/value"), (os.chmod, f"{d}/value", 0o600),
+               (put, f"{d}/g", b"x"), (os.setxattr, f"{d}/value", "user.x", b""), (os.link, f"{d}/value", f"{d}/link"),
                (os.rename, f"{same}/other", f"{d}/in"), (os.rename, f"{far}/other", f"{d}/in"),
                (os.rename, f"{d}/value", f"{far}/out"))
     equal([outcome(*change) for change in changes], ["EIO"] * len(changes))

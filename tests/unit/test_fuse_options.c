@@ -179,6 +179,7 @@ static void what_makes_no_sense_is_refused_with_a_sentence_that_names_it(void **
     assert_refused("rgkvfs a:1 /mnt -o timeout=5x", "timeout=5x");
     assert_refused("rgkvfs a:1 /mnt -o timeout=99999999999999999999", "timeout=");
     assert_refused("rgkvfs a:1 /mnt -o commit=never", "commit=never");
+    assert_refused("rgkvfs a:1 /mnt -o locks=none", "locks=none");
     assert_refused("rgkvfs a:1 /mnt -o nonsense", "nonsense");
     assert_refused("rgkvfs a:1 /mnt -o fsname=", "fsname");
     assert_refused("rgkvfs a:1 /mnt -o", "-o");
