@@ -17,6 +17,7 @@ const char options_usage[] =
     "  -o timeout=S      give up after S seconds (30)     -o hard           wait for ever\n"
     "  -o ro             read only                        -o allow_other    other users too\n"
     "  -o commit=write   send every write at once         -o commit=auto    (default)\n"
+    "  -o commit=close   for builds and unpacking: short writes and chmod are safe only after close\n"
     "  -o fsname=NAME    the source shown by df           -o data=DIR       where its own node stores\n"
     "  -o prefix=DIR     mount only this directory        -o cache=S        data may be S seconds old\n"
     "  -o key=FILE       the cluster's key (default /etc/rgkvfs/key for root)\n"
@@ -47,6 +48,7 @@ static const struct {
     {"password", "there are no passwords here"},
 };
 static const char *const embedded[] = {"none", "rgkvfs"}; /* sources, for mount(8) and fstab want one */
+static const char *const commit_names[] = {[COMMIT_AUTO] = "auto", [COMMIT_WRITE] = "write", [COMMIT_CLOSE] = "close"};
 static const char *const for_kernel[] = {"nosuid", "nodev", "noexec", "noatime", "sync", "dirsync", "default_permissions"};
 
 static bool is_one_of(const char *word, const char *const *list, size_t n)
@@ -104,10 +106,12 @@ MUST_USE static enum rgkv_err parse_cache(struct options *o, const char *text, s
 
 MUST_USE static enum rgkv_err parse_commit(struct options *o, const char *text, struct buf *why)
 {
-    o->commit_write = !strcmp(text, "write");
-    if (o->commit_write || !strcmp(text, "auto"))
-        return RGKV_OK;
-    buf_printf(why, "commit=%s: it can be write or auto", text);
+    for (size_t i = 0; i < ARRAY_LEN(commit_names); i++)
+        if (!strcmp(text, commit_names[i])) {
+            o->commit = (enum commit_mode)i;
+            return RGKV_OK;
+        }
+    buf_printf(why, "commit=%s: it can be write, auto or close", text);
     return RGKV_INVALID;
 }
 
@@ -400,7 +404,7 @@ void options_print(const struct options *o, struct buf *out)
     else
         buf_printf(out, "timeout hard\n");
     buf_printf(out, "cache %g\n", o->cache_s);
-    buf_printf(out, "commit %s\nro %d\nallow_other %d\n", o->commit_write ? "write" : "auto", o->read_only, o->allow_other);
+    buf_printf(out, "commit %s\nro %d\nallow_other %d\n", commit_names[o->commit], o->read_only, o->allow_other);
     buf_printf(out, "locks %s\n", o->locks_local ? "local" : "cluster");
     for (unsigned i = 0; i < o->n_controllers; i++)
         buf_printf(out, "controller %s\n", o->controllers[i]);

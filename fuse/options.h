@@ -13,6 +13,9 @@
 #define TIMEOUT_S_DEFAULT 30u
 #define TIMEOUT_S_MAX 86400u
 
+/* When writes are sent to the cluster. */
+enum commit_mode { COMMIT_AUTO, COMMIT_WRITE, COMMIT_CLOSE };
+
 struct options {
     bool help, version;            /* nothing else counts then */
     bool foreground, debug;
@@ -29,7 +32,8 @@ struct options {
     char kernel[OPTION_BYTES_MAX]; /* the options that the kernel and libfuse understand, comma before each */
     uint64_t timeout_us;           /* 0: hard */
     double cache_s;                /* how long the kernel may keep names and attributes, and contents while open; 0: never */
-    bool read_only, allow_other, commit_write, nonempty;
+    bool read_only, allow_other, nonempty;
+    enum commit_mode commit;
     bool locks_local;              /* -o locks=local: locks exclude only the programs of this mount */
     char given[OPTION_BYTES_MAX];  /* every word after -o, a comma before each */
 };

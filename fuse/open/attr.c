@@ -107,6 +107,7 @@ bool attr_seen_by(struct inode *n, const struct kv_attr *a, int tid, struct stat
         shown.mtime_ns = shown.ctime_ns = MAX(h->dirty.mtime_ns, shown.mtime_ns);
         if (a && h->dirty.clear_suid)
             shown.mode = kv_mode_cleared(shown.mode);
+        dirty_apply_attrs(h, &shown);
     }
     attr_stat(&shown, n, ret_st);
     return true;

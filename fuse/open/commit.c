@@ -99,6 +99,7 @@ static void commit_request(struct handle *h, struct kv_request *ret_q)
         write_buffer_condition(&h->commit.batch.buffer, ret_q);
     } else
         write_buffer_request(&h->commit.batch.buffer, ret_q);
+    deferred_request(&h->commit.batch.deferred, ret_q);
 }
 
 /* `r` is NULL if nothing had to be sent. */
@@ -145,12 +146,23 @@ void commit_discard(struct handle *h)
     dirty_update_lists(h);
 }
 
+/* The writes of the failed batch return to the pending one, and its deferred changes with them. */
+static void restore_deferred(struct handle *h)
+{
+    struct deferred earlier = h->commit.batch.deferred;
+    earlier.any |= dirty_defers(h);
+    if (handle_has_pending(h))
+        deferred_written(&earlier);
+    h->pending.deferred = earlier;
+}
+
 static void commit_failed(struct handle *h, enum rgkv_err err)
 {
     h->m->stats.commit_failures++;
     if (h->commit.batch.marked)
         write_buffer_undo(&h->commit.batch.buffer, &h->commit.batch.mark);
     dirty_undo(h, NULL); /* A queued write gets the same error. */
+    restore_deferred(h);
     if (h->pending.buffer.whole)
         multipart_abandon(h->commit.batch.upload); /* A new value has begun. */
     else
@@ -278,6 +290,16 @@ static void commit_done(struct call *c, const struct client_effect *e)
     mem_free(why);
 }
 
+static void atime_done(struct call *c, const struct client_effect *e)
+{
+    struct handle *h = ((struct commit_call *)c)->h;
+    char *why = mem_strdup(e->err == RGKV_NOT_FOUND ? FILE_GONE : e->why); /* A request would free the effect. */
+    if (!e->err)
+        h->commit.batch.deferred.attrs.set &= ~(uint32_t)KV_SET_ATIME;
+    send_request(c, e->err == RGKV_NOT_FOUND ? RGKV_STALE : e->err, why);
+    mem_free(why);
+}
+
 /* Sends the request that changes the value, after all pieces of a multipart upload are acknowledged. */
 static void send_request(struct call *c, enum rgkv_err err, const char *why)
 {
@@ -288,8 +310,12 @@ static void send_request(struct call *c, enum rgkv_err err, const char *why)
         return;
     }
     commit_request(h, &q);
-    c->since_us = mount_now_us(h->m); /* The pieces had timeouts of their own. */
-    call_ask_node(c, h->node, &q, commit_done);
+    c->since_us = mount_now_us(h->m);               /* The pieces had timeouts of their own. */
+    if (q.op == KV_PATCH && q.set & KV_SET_ATIME) { /* A Put has lost its race, and a Patch has no room for an atime. */
+        q = (struct kv_request){.op = KV_SETATTR, .set = KV_SET_ATIME, .atime_ns = q.atime_ns};
+        call_ask_node(c, h->node, &q, atime_done);
+    } else
+        call_ask_node(c, h->node, &q, commit_done);
 }
 
 static void commit_send(struct handle *h)
@@ -429,6 +455,7 @@ void commit_schedule(struct handle *h, const struct call *c)
     h->dirty.touched_us = mount_now_us(h->m);
     h->dirty.clear_suid |= c->clears_suid;
     h->dirty.mode = dirty_mode(h, c);
+    deferred_written(&h->pending.deferred);
     h->pending.stamp = MIN(h->pending.stamp, c->stamp);
     if (!h->pending.since_us)
         h->pending.since_us = h->dirty.touched_us;
@@ -455,6 +482,10 @@ void commit_cloned(struct handle *h) { changed_in_store(h, true); }
 
 void commit_to_orphan(struct inode *n)
 {
+    if (!n->last.type && n->handles) {
+        const struct dirty *d = &n->handles->dirty;
+        n->last = (struct kv_attr){.type = KV_FILE, .mode = d->mode, .uid = d->uid, .gid = d->gid};
+    }
     for (struct handle *h = n->handles; h; h = h->node_next) {
         struct write_buffer *b = &h->pending.buffer;
         if (handle_committing(h) || write_buffer_empty(b))
@@ -463,12 +494,9 @@ void commit_to_orphan(struct inode *n)
             write_buffer_lost_race(b); /* Another mount has begun the value. */
         h->commit.failed = h->pending.upload ? RGKV_TOO_LARGE : orphan_apply(n, b);
         h->commit.reported = h->dirty.created = false;
+        dirty_apply_attrs(h, &n->last);
         dirty_drop_upload(h);
         write_buffer_release(b);
-    }
-    if (!n->last.type && n->handles) {
-        const struct dirty *d = &n->handles->dirty;
-        n->last = (struct kv_attr){.type = KV_FILE, .mode = d->mode, .uid = d->uid, .gid = d->gid};
     }
 }
 

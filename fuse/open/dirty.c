@@ -40,6 +40,7 @@ static void stamp(struct handle *h)
         return;
     h->pending.stamp = locker_stamp(h->m->locker);
     h->pending.unlocked = false;
+    h->pending.deferred = (struct deferred){0};
 }
 
 void dirty_create(struct handle *h)
@@ -93,6 +94,14 @@ enum rgkv_err dirty_resize(struct handle *h, const struct call *c, uint64_t leng
     return RGKV_OK;
 }
 
+void dirty_defer_attrs(struct handle *h, const struct call *c, const struct deferred_attrs *attrs)
+{
+    ASSERT(dirty_takes_attrs(h));
+    deferred_add_attrs(&h->pending.deferred, attrs);
+    h->pending.stamp = MIN(h->pending.stamp, c->stamp);
+    h->dirty.touched_us = mount_now_us(h->m);
+}
+
 void dirty_undo(struct handle *h, const struct call *c)
 {
     struct batch *b = &h->pending;
@@ -123,6 +132,26 @@ uint32_t dirty_mode(const struct handle *h, const struct call *c)
 const struct write_buffer *dirty_oldest_buffer(const struct handle *h)
 {
     return handle_committing(h) ? &h->commit.batch.buffer : &h->pending.buffer;
+}
+
+bool dirty_takes_attrs(const struct handle *h)
+{
+    const struct write_buffer *b = &h->pending.buffer;
+    bool may_be_undone = h->pending.marked || h->commit.failed;
+    return write_buffer_is_value(b) && b->written && !may_be_undone && !handle_committing(h) && !h->released;
+}
+
+bool dirty_defers(const struct handle *h) { return h->pending.deferred.any && handle_has_pending(h); }
+
+void dirty_apply_attrs(const struct handle *h, struct kv_attr *a)
+{
+    if (handle_committing(h)) {
+        struct deferred in_flight = h->commit.batch.deferred;
+        if (handle_has_pending(h))
+            deferred_written(&in_flight);
+        deferred_apply(&in_flight, a);
+    } else if (dirty_defers(h))
+        deferred_apply(&h->pending.deferred, a);
 }
 
 bool dirty_only_creates(const struct handle *h)

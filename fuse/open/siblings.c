@@ -2,7 +2,7 @@
 
 static bool unsettled(const struct handle *h)
 {
-    return handle_committing(h) || (h->dirty.created && !h->commit.failed && handle_has_pending(h));
+    return handle_committing(h) || ((h->dirty.created || dirty_defers(h)) && !h->commit.failed && handle_has_pending(h));
 }
 
 static struct handle *first_unsettled(const struct inode *n)
@@ -21,7 +21,7 @@ static bool same_process(const struct handle *h, const struct call *c) { return 
 static bool in_place(const struct handle *h, const struct call *c)
 {
     const struct write_buffer *s = &h->pending.buffer;
-    return !write_buffer_is_value(s) || handle_updates(h) || (s->fresh && (handle_is_rdwr(h) || same_process(h, c)));
+    return !write_buffer_is_value(s) || handle_updates(h) || dirty_defers(h) || (s->fresh && (handle_is_rdwr(h) || same_process(h, c)));
 }
 
 static bool shared(const struct handle *h, const struct call *c)
@@ -56,7 +56,7 @@ bool handle_is_private(const struct handle *h, const struct call *c)
 bool handle_is_visible(const struct handle *h)
 {
     const struct write_buffer *s = &h->pending.buffer;
-    return h->released || h->pending.unlocked || !write_buffer_is_value(s) || handle_updates(h) ||
+    return h->released || h->pending.unlocked || dirty_defers(h) || !write_buffer_is_value(s) || handle_updates(h) ||
            (s->fresh && (handle_is_rdwr(h) || !s->written)) || (h->dirty.created && !s->written);
 }
 
@@ -66,6 +66,16 @@ struct handle *handle_uncommitted(const struct inode *n, const struct call *c)
     for (h = n->dirty; h && (h->commit.failed || !older(h, c)); h = h->dirty.node_next)
         ;
     return h;
+}
+
+struct handle *handle_deferring(const struct inode *n, const struct call *c)
+{
+    for (struct handle *h = n->dirty; h; h = h->dirty.node_next) {
+        bool defers = dirty_defers(h) || (handle_committing(h) && h->commit.batch.deferred.any);
+        if (defers && !h->commit.failed && older(h, c))
+            return h;
+    }
+    return NULL;
 }
 
 bool handle_contends(const struct handle *self)
@@ -118,7 +128,7 @@ struct handle *handle_shared(const struct handle *self, const struct call *c)
 /* A file that is being written is listed when it is whole; to the process that writes it, at once. */
 static bool lists(const struct handle *h, const struct call *c)
 {
-    return h->dirty.created && !h->commit.failed && (handle_committing(h) || !h->pending.buffer.written || same_process(h, c));
+    return h->dirty.created && !h->commit.failed && (handle_committing(h) || !h->pending.buffer.written || dirty_defers(h) || same_process(h, c));
 }
 
 struct handle *handle_unlisted(const struct mount *m, const struct inode *dir, const struct call *c)

@@ -4,7 +4,7 @@
 
 #include "fuse/open/handle.h"
 
-/* commit_await for every handle of a node that has something on its way or has not created its file yet. Failures are the handles' own
+/* commit_await for every handle of a node that has something on its way, has deferred changes, or has not created its file yet. Failures are the handles' own
  * business and not told. */
 void handles_settle(struct inode *n, struct call *c, call_then *then);
 bool handles_unsettled(const struct inode *n);
@@ -39,10 +39,12 @@ struct handle *handle_unlisted(const struct mount *m, const struct inode *dir, c
 struct handle *handle_uncreated(const struct mount *m, const struct inode *dir, const struct call *c);
 /* A value that another process makes and has not closed: nobody sees a part of it, and its Put sets the times. */
 bool handle_is_private(const struct handle *h, const struct call *c);
-/* Programs regard its pending writes as done: they are in place, or only create the file, or their writer has closed or unlocked. */
+/* Programs regard its pending writes as done: they are in place or deferred, or only create the file, or their writer has closed or unlocked. */
 bool handle_is_visible(const struct handle *h);
 /* Any handle with writes that are older than the call, or NULL. */
 struct handle *handle_uncommitted(const struct inode *n, const struct call *c);
+/* A handle with deferred changes (deferred.h) that are older than the call, or NULL. */
+struct handle *handle_deferring(const struct inode *n, const struct call *c);
 /* It and another one work on the file in place: then the order of their writes counts, and each is committed at once. */
 bool handle_contends(const struct handle *h);
 

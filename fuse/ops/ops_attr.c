@@ -116,6 +116,14 @@ static void access_done(struct call *c, const struct client_effect *e)
         call_reply_errno(c, e->reply->attr.mode & 0111 ? 0 : EACCES);
 }
 
+static void access_ask(struct call *c, enum rgkv_err err, const char *why)
+{
+    if (err == RGKV_CANCELLED)
+        call_reply_err(c, err, why);
+    else
+        call_ask_node(c, c->node, &(struct kv_request){.op = KV_STAT}, access_done);
+}
+
 void fs_access(fuse_req_t req, fuse_ino_t ino, int mask)
 {
     const struct inode *n = inode_find(&mount_of(req)->inodes, ino);
@@ -124,7 +132,11 @@ void fs_access(fuse_req_t req, fuse_ino_t ino, int mask)
         return;
     }
     struct call *c = ops_begin_node(req, ino, "access", sizeof *c);
-    call_ask_node(c, n, &(struct kv_request){.op = KV_STAT}, access_done);
+    struct handle *h = handle_deferring(n, c);
+    if (h)
+        commit_await(h, c, access_ask);
+    else
+        access_ask(c, RGKV_OK, "");
 }
 
 /* ---- statfs ---- */

@@ -182,9 +182,18 @@ static bool commit_comes_first(const struct setattr_call *c, const struct handle
     return suid_would_go(c, h) || (!handle_is_private(h, &c->call) && (c->set & SET_TIMES || (h->dirty.created && (c->set || c->clears))));
 }
 
-static void set_begin(struct setattr_call *c)
+static void set_after_buffers(struct call *call, enum rgkv_err err, const char *why)
 {
-    struct handle *h = dirty_handle(c->call.node);
+    struct setattr_call *c = (struct setattr_call *)call;
+    struct handle *deferring = handle_deferring(call->node, call), *h = dirty_handle(call->node);
+    if (err) {
+        call_reply_err(call, err, why);
+        return;
+    }
+    if (deferring) {
+        commit_await(deferring, call, set_after_buffers);
+        return;
+    }
     if (h && h->dirty.created && !handle_committing(h))
         join_creation(c, h);
     if (h && c->now)
@@ -193,6 +202,43 @@ static void set_begin(struct setattr_call *c)
         commit_await(h, &c->call, set_send);
     else
         set_send(&c->call, RGKV_OK, "");
+}
+
+/* With -o commit=close: the handle whose Put can take the attributes along, or NULL. */
+static struct handle *deferring_handle(const struct setattr_call *c)
+{
+    const struct call *call = &c->call;
+    struct handle *h = call->node->dirty;
+    bool sets_suid = c->set & KV_SET_MODE && c->mode & (S_ISUID | S_ISGID);
+    if (call->m->options->commit != COMMIT_CLOSE || c->resize || sets_suid || !h || h->dirty.node_next)
+        return NULL;
+    if (call->node->orphan || !dirty_takes_attrs(h) || handle_contends(h) || lock_file_health(call->m, call->node) == LOCK_LOST)
+        return NULL;
+    return handle_used_by(h, call_user(call)) ? h : NULL;
+}
+
+/* The kernel keeps the reply only with -o cache. Otherwise the attributes that were seen last are good enough. */
+static void set_deferred(struct setattr_call *c, struct handle *h)
+{
+    struct call *call = &c->call;
+    struct deferred_attrs attrs = {.set = c->set, .mode = c->mode, .uid = c->uid, .gid = c->gid, .atime_ns = c->atime_ns,
+                                   .mtime_ns = c->mtime_ns, .clears_suid = c->clears, .ctime_ns = mount_wall_ns()};
+    struct stat st;
+    dirty_defer_attrs(h, call, &attrs);
+    bool known = call->m->options->cache_s == 0 && (h->dirty.created || attr_whole(&call->node->last));
+    if (known && attr_seen_by(call->node, h->dirty.created ? NULL : &call->node->last, call_user(call), &st))
+        call_reply_attr(call, &st);
+    else
+        ops_reply_getattr(call);
+}
+
+static void set_begin(struct setattr_call *c)
+{
+    struct handle *h = deferring_handle(c);
+    if (h)
+        set_deferred(c, h);
+    else
+        set_after_buffers(&c->call, RGKV_OK, "");
 }
 
 /* ---- the first step: the size ---- */
@@ -255,6 +301,10 @@ static void resize_handle(struct call *call, enum rgkv_err err, const char *why)
         call_reply_err(call, err, why);
         return;
     }
+    if (!c->size && handle_deferring(call->node, call) == h) { /* An empty value may not be sent, but the attributes must. */
+        commit_own(h, call, resize_handle);
+        return;
+    }
     if (!c->size && !c->old_known && !knows_what_goes(h)) {
         commit_own(h, call, truncated_ask);
         return;
@@ -269,7 +319,7 @@ static void resize_handle(struct call *call, enum rgkv_err err, const char *why)
         return;
     }
     commit_schedule(h, &c->call);
-    if (c->size || c->call.m->options->commit_write || handle_contends(h))
+    if (c->size || c->call.m->options->commit == COMMIT_WRITE || handle_contends(h))
         commit_own(h, &c->call, resized);
     else
         resized(&c->call, RGKV_OK, "");

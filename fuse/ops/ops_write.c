@@ -117,15 +117,17 @@ static void write_append(struct call *call, enum rgkv_err err, const char *why)
 static void write_to_buffer(struct call *call, enum rgkv_err err, const char *why);
 
 /* Pages of a map come through whichever file the kernel likes: who syncs the map, or reads the file, may have another one. */
-static bool commits_at_once(const struct write_call *c, uint64_t offset)
+static bool commits_at_once(const struct write_call *c, bool is_short)
 {
-    return c->synchronous || c->call.m->options->commit_write || appends(c) || c->of_map || handle_contends(c->h) || write_buffer_is_short_write(offset, c->data.len);
+    enum commit_mode mode = c->call.m->options->commit;
+    return c->synchronous || mode == COMMIT_WRITE || appends(c) || c->of_map || handle_contends(c->h) || (is_short && mode == COMMIT_AUTO);
 }
 
 static void write_buffered(struct write_call *c, uint64_t offset)
 {
     struct handle *h = c->h;
-    bool commits = commits_at_once(c, offset);
+    bool is_short = write_buffer_is_short_write(offset, c->data.len), commits = commits_at_once(c, is_short);
+    h->pending.deferred.any |= is_short && !commits;
     h->pending.marked = commits; /* only a write that is answered by the outcome can be taken back */
     commit_schedule(h, &c->call);
     if (commits)

@@ -117,7 +117,7 @@ static void every_option_has_its_effect(void **state)
     struct buf why = {0};
     assert_int_equal(parse(&o, &why, "rgkvfs a:1 /mnt -o timeout=5,ro,allow_other -ocommit=write,fsname=x,noexec,nonempty"), RGKV_OK);
     assert_int_equal(o.timeout_us, 5000000);
-    assert_true(o.read_only && o.allow_other && o.commit_write && o.nonempty);
+    assert_true(o.read_only && o.allow_other && o.commit == COMMIT_WRITE && o.nonempty);
     assert_string_equal(o.fsname, "x");
     assert_string_equal(o.kernel, ",noexec");
     assert_int_equal(parse(&o, &why, "rgkvfs a:1 /mnt -o hard"), RGKV_OK);
