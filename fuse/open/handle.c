@@ -51,6 +51,14 @@ void handle_unref(struct handle *h)
 
 bool handle_updates(const struct handle *h) { return handle_is_rdwr(h) && !h->dirty.created && !(h->flags & O_TRUNC); }
 
+bool handles_include_creator(const struct inode *n)
+{
+    for (const struct handle *h = n->handles; h; h = h->node_next)
+        if (h->is_creator && !h->released)
+            return true;
+    return false;
+}
+
 static struct users_file file_of(const struct handle *h)
 {
     return (struct users_file){h->m->device, h->node->st_ino, h->node_id, h->flags & O_ACCMODE};

@@ -18,6 +18,7 @@ struct handle {
     uint64_t node_id;                     /* The kernel's id through which the file was opened. */
     int flags;                            /* The flags of open(2). */
     unsigned refs;                        /* Calls and functions that still use the handle. */
+    bool is_creator;                      /* The open(2) was to create the file. */
     bool released;                        /* The kernel has released it. It is freed once nothing is in flight. */
     struct handle *node_prev, *node_next; /* The list node->handles. */
     /* A program may write through a mapping. Without direct I/O the mount cannot tell, and assumes it for O_RDWR. */
@@ -50,6 +51,8 @@ static inline bool handle_is_dirty(const struct handle *h) { return handle_commi
 /* True if the file was opened to read and change its contents. An ftruncate to 0 is then a change in place, not the
  * start of a new value that others see only when it is complete. */
 bool handle_updates(const struct handle *h);
+
+bool handles_include_creator(const struct inode *n); /* The descriptor that created the file is still open. */
 
 /* users_is_writer, users_include and users_still_open for this file. */
 bool handle_written_by(const struct handle *h, int user);

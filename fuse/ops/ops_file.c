@@ -172,6 +172,7 @@ static void create_reply(struct open_call *c, struct inode *n, struct handle *h)
 static struct handle *create_handle(struct open_call *c, struct inode *n)
 {
     struct handle *h = open_handle(c, n);
+    h->is_creator = true;
     h->dirty.mode = c->mode & 07777;
     h->dirty.gid = attr_new_gid(c->call.node, fuse_req_ctx(c->call.req));
     return h;

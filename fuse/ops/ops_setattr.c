@@ -16,6 +16,7 @@
  * mode, owner and times. */
 
 #define SET_TIMES (KV_SET_ATIME | KV_SET_MTIME)
+#define CTIME_LAG_NS 1000000000 /* A call that changes nothing leaves a ctime that is younger. */
 
 struct setattr_call {
     struct call call;              /* node: the file */
@@ -117,6 +118,37 @@ static void set_ask(struct setattr_call *c)
         call_ask_node(&c->call, c->call.node, &q, set_done);
 }
 
+static bool changes_nothing(const struct setattr_call *c, const struct kv_attr *a)
+{
+    int64_t now_ns = mount_wall_ns();
+    if (!c->set || c->set & SET_TIMES || !attr_whole(a) || a->ctime_ns > now_ns || a->ctime_ns <= now_ns - CTIME_LAG_NS)
+        return false;
+    return !(a->mode & (S_ISUID | S_ISGID)) && (!(c->set & KV_SET_MODE) || c->mode == a->mode) &&
+           (!(c->set & KV_SET_UID) || c->uid == a->uid) && (!(c->set & KV_SET_GID) || c->gid == a->gid);
+}
+
+/* Programs that unpack or copy set the owner and mode that their new file mostly has. Another mount may have changed
+ * them meanwhile, so a read decides, which costs less than a commit. The call takes effect at that read. A read has no
+ * fence, so it does not replace a change that a lost lock may have to fail. */
+static bool is_worth_checking(const struct setattr_call *c)
+{
+    const struct inode *n = c->call.node;
+    struct locker_stats locks;
+    if (n->dirty || !handles_include_creator(n) || !changes_nothing(c, &n->last))
+        return false;
+    locker_stats(c->call.m->locker, &locks);
+    return !locks.lost;
+}
+
+static void set_checked(struct call *call, const struct client_effect *e)
+{
+    struct setattr_call *c = (struct setattr_call *)call;
+    if (e->err || changes_nothing(c, &e->reply->attr))
+        set_done(call, e);
+    else
+        set_ask(c);
+}
+
 static void set_send(struct call *call, enum rgkv_err err, const char *why);
 
 static void mode_fetched(struct call *call, const struct client_effect *e)
@@ -142,6 +174,8 @@ static void set_send(struct call *call, enum rgkv_err err, const char *why)
         set_detached(c);
     else if (c->clears && call_format(call) < FORMAT_OWNERS) /* as the kernel would do it: in two steps */
         call_ask_node(call, call->node, &(struct kv_request){.op = KV_STAT}, mode_fetched);
+    else if (is_worth_checking(c))
+        call_ask_node(call, call->node, &(struct kv_request){.op = KV_STAT}, set_checked);
     else
         set_ask(c);
 }
