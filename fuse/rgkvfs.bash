@@ -5,7 +5,7 @@ _rgkvfs_options() {
     local list=$2 last words
     last=${list##*,}
     if [[ $last == commit=* ]]; then
-        mapfile -t COMPREPLY < <(compgen -W "write auto" -- "${last#*=}")
+        mapfile -t COMPREPLY < <(compgen -W "write auto close" -- "${last#*=}")
     elif [[ $last == locks=* ]]; then
         mapfile -t COMPREPLY < <(compgen -W "local cluster" -- "${last#*=}")
     elif [[ $last == data=* || $last == key=* ]]; then
