@@ -1,0 +1,96 @@
+#!/bin/bash
+# Times everyday work in a local directory, on rgkvfs, on its release 0.4.1, on MooseFS and on GlusterFS, and prints a
+# table. Each file system keeps three copies on this machine's disk and has its default options. It needs root.
+#
+#     everyday.sh [--rounds N] [--scale X] [--rows ROW,ROW…] [SYSTEM…]
+#
+#     --rounds   The systems take turns N times, and a figure is the median. Default 3.
+#     --scale    Multiplies the numbers of files, calls and bytes. Default 1.
+#     --rows     Of: git, ls, grep, import, stat, open, sqlite, tar, rm, writes, random, write, read. Default: all.
+#     SYSTEM     local, rgkvfs, old, moosefs or gluster. `rgkvfs:OPTIONS` and `old:OPTIONS` are further mounts with
+#                these options. `SYSTEM@ROW,ROW…` runs only these rows.
+#
+# RGKVFS_OLD names an optimised build of release 0.4.1; without it, one is built from the git history. A peer that is
+# not installed is left out: apt-get install moosefs-master moosefs-chunkserver moosefs-client glusterfs-server
+. "${top_srcdir:-.}/tests/cluster/own-net.sh"
+. "${top_srcdir:-.}/tests/cluster/lib.sh" || exit 1
+. "$top_srcdir/tests/bench/everyday-peers.sh" || exit 1
+
+arguments=()
+while [[ ${1:-} == --* ]]; do
+    [ $# -ge 2 ] || die "$1 needs a value; the head of $0 has the usage"
+    arguments+=("$1" "$2")
+    shift 2
+done
+[ $# != 0 ] || set -- local rgkvfs rgkvfs:commit=close@tar,writes rgkvfs:cache=1@random old moosefs gluster
+workloads=(python3 -B "$top_srcdir/tests/bench/everyday.py" "${arguments[@]}")
+"${workloads[@]}" || exit 1 # Without systems it only checks the arguments.
+
+declare -A controllers_of programs_of=([rgkvfs]=$builddir [old]=${RGKVFS_OLD:-$builddir/releases/0.4.1-O2})
+
+# use_cluster rgkvfs|old: the helpers of lib.sh address this cluster from now on.
+use_cluster() {
+    rgkvd=$(realpath "${programs_of[$1]}/rgkvd")
+    rgkvfs=$(realpath "${programs_of[$1]}/rgkvfs")
+    controllers=${controllers_of[$1]:-}
+    RGKVFS_KEY=$work/key-$1
+}
+
+# rgkvfs_start rgkvfs|old NAME OPTIONS: mounts the cluster, and starts it if this is its first mount.
+rgkvfs_start() {
+    local port node nodes=()
+    use_cluster "$1"
+    if [ -z "$controllers" ]; then
+        for port in $(free_ports 3); do
+            nodes+=($((++n_nodes)))
+            node_addr[$n_nodes]=127.0.0.1:$port
+            controllers=$controllers${controllers:+,}127.0.0.1:$port
+        done
+        controllers_of[$1]=$controllers
+        shards=16
+        for node in "${nodes[@]}"; do node_start "$node"; done
+    fi
+    mount_start "$2" "timeout=30${3:+,$3}" 2>"$work/$2.log" || { cat "$work/$2.log"; return 1; }
+    [ ${#nodes[@]} = 0 ] || { echo "101 ${controllers//,/ }" >"$work/$2/.ctrl/join" && settled "$2"; }
+}
+
+old_is_built() {
+    [ -x "${programs_of[old]}/rgkvfs" ] && return
+    [ -z "${RGKVFS_OLD:-}" ] || die "RGKVFS_OLD: there is no $RGKVFS_OLD/rgkvfs"
+    echo "building release 0.4.1 in ${programs_of[old]}" >&2
+    sh "$top_srcdir/tests/cluster/build-release.sh" 0.4.1 "${programs_of[old]}" -O2
+}
+
+left_out() { echo "left out: $*" >&2; }
+
+# system_start KIND NAME OPTIONS: provides $work/NAME and sets `title`. Fails if the system is left out.
+system_start() {
+    case $1 in
+    local)
+        mkdir "$work/$2"
+        title=$(findmnt -n -o FSTYPE -T "$work" | tail -n 1)
+        ;;
+    rgkvfs | old)
+        [ "$1" = rgkvfs ] || old_is_built || { left_out "release 0.4.1 cannot be built"; return 1; }
+        rgkvfs_start "$@" || die "$1 does not start"
+        title=$("$rgkvfs" --version | awk 'NR == 1 { print $1, $2 }')${3:+ \`$3\`}
+        ;;
+    moosefs | gluster)
+        [ -z "$3" ] || die "$1 takes no options"
+        "$1_is_installed" || { left_out "$1 is not installed"; return 1; }
+        "$1_start" "$2" || { tail -n 5 "$work/$1"/*.log; die "$1 does not start"; }
+        title=$("$1_title")
+        ;;
+    *) die "$1 is not a system: local, rgkvfs, old, moosefs or gluster" ;;
+    esac
+}
+
+ip link set lo up
+systems=()
+for system; do
+    [[ $system =~ ^([a-z]+)(:([^@]+))?(@(.+))?$ ]] || die "$system is not KIND[:OPTIONS][@ROWS]"
+    kind=${BASH_REMATCH[1]} options=${BASH_REMATCH[3]} rows=${BASH_REMATCH[5]} name=mount${#systems[@]}
+    system_start "$kind" "$name" "$options" && systems+=(--system "$title" "$work/$name" "$rows")
+done
+[ ${#systems[@]} != 0 ] || skip "no system is left"
+"${workloads[@]}" --work "$work" "${systems[@]}"
