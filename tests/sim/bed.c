@@ -449,6 +449,7 @@ static bool run(const struct scenario *what, uint64_t seed, bool verbose, uint64
 {
     struct sim *s = sim_new_for_a_scenario(seed, what->machines, what->snapshot_bytes, mem_zalloc(sizeof(struct bed)), verbose);
     s->as_daemons = what->as_daemons;
+    s->caches = what->caches;
     if (what->as_daemons)
         s->chunk_bytes = 0;
     running.number = what->number;
@@ -480,7 +481,8 @@ static unsigned run_seeds(const struct scenario *what, uint64_t first, uint64_t 
 
 unsigned scenarios_run(const char *which, uint64_t first, uint64_t last, bool verbose, bool only_first)
 {
-    const struct scenario *tables[] = {scenarios_ctrl, scenarios_shard, scenarios_rule, scenarios_time, scenarios_refusal, scenarios_late, scenarios_locks};
+    const struct scenario *tables[] = {scenarios_ctrl, scenarios_shard, scenarios_rule, scenarios_time, scenarios_refusal, scenarios_late, scenarios_locks,
+                                       scenarios_caching};
     unsigned failed = 0, found = 0;
     for (unsigned t = 0; t < ARRAY_LEN(tables); t++)
         for (const struct scenario *one = tables[t]; one->number && !(failed && only_first); one++)

@@ -7,6 +7,7 @@
  * The table cannot know on whose behalf it is read. So the linker sends the node's calls of a few functions through
  * the wrappers at the end of this file (--wrap, in module.am). */
 #include "kv/machine.h"
+#include "tests/sim/caching/caching.h"
 #include "tests/sim/locks/locks.h"
 
 struct span { /* The keys from `from` on and before `to`. */
@@ -322,6 +323,9 @@ enum rgkv_err __wrap_kv_apply(struct kv *k, const struct kv_command *c, struct k
     loop.excepted = entry_is_excepted(k, c);
     enum rgkv_err err = __real_kv_apply(k, c, ret_r);
     loop.command = NULL;
+    loop.excepted = true; /* The readers' history is read from the machine. */
+    if (!err && c->kind == KV_REQUEST && loop.sim && loop.sim->readers)
+        readers_applied(loop.sim, k, &c->request, ret_r);
     loop.excepted = loop.prefetch_failed = false;
     if (!err && c->kind == KV_REQUEST && loop.sim && loop.sim->locks)
         mounts_applied(loop.sim, k, &c->request, ret_r);

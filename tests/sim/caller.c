@@ -1,6 +1,8 @@
 /* One client engine with a few logical clients, whose work is work.c's; one of the callers is the administrator. */
+#include "tests/sim/caching/caching.h"
 #include "tests/sim/files.h"
 #include "tests/sim/locks/locks.h"
+#include "tests/sim/outages.h"
 
 #include <limits.h>
 #include <stdio.h>
@@ -42,25 +44,11 @@ void caller_init(struct sim *s, unsigned index, bool admin)
         sim_at(s, prng_below(&s->prng, 2000000), (struct sim_event){.kind = SIM_CALLER_OP, .who = entity(c), .replica = i});
 }
 
-static struct sim_caller *caller_add(struct sim *s)
+struct sim_caller *caller_add(struct sim *s)
 {
     ASSERT(s->n_callers < SIM_CALLERS_MAX);
     struct sim_caller *c = &s->callers[s->n_callers];
     *c = (struct sim_caller){.index = s->n_callers++, .client = engine_new(s)};
-    return c;
-}
-
-struct sim_caller *caller_add_for_files(struct sim *s)
-{
-    struct sim_caller *c = caller_add(s);
-    c->of_files = true;
-    return c;
-}
-
-struct sim_caller *caller_add_for_mount(struct sim *s, struct sim_mount *m)
-{
-    struct sim_caller *c = caller_add(s);
-    c->mount = m;
     return c;
 }
 
@@ -180,10 +168,13 @@ static void effect(struct sim *s, struct sim_caller *c, const struct client_effe
         break;
     case CLIENT_SEND: send(s, c, e); break;
     case CLIENT_DONE:
-    case CLIENT_RECALL:
     case CLIENT_NOTICE:
+    case CLIENT_RECALL:
+        s->counts.cache_hits += e->kind == CLIENT_DONE && e->cached;
         if (c->mount)
             mount_effect(c->mount, e);
+        else if (c->reader)
+            reader_effect(c->reader, e);
         else if (e->kind == CLIENT_DONE)
             op_done(s, c, e->tag, e);
         break;
@@ -205,7 +196,7 @@ static void tick_at(struct sim *s, struct sim_caller *c)
 void caller_drain(struct sim *s, struct sim_caller *c)
 {
     struct client_effect e;
-    if (c->mount && !mount_is_running(c->mount))
+    if (!outage_is_running(s, c))
         return;
     do {
         while (client_next(c->client, &e))
@@ -341,6 +332,7 @@ void caller_unsettled(struct sim *s, char *to, size_t bytes)
 
 void caller_frame(struct sim *s, struct sim_caller *c, unsigned from, const struct msg *msg)
 {
+    s->counts.recalls += msg->kind == MSG_RECALL;
     client_step(c->client, &(struct client_input){.kind = CLIENT_RECEIVED, .now_us = s->now_us, .addr = s->machines[from].addr, .message = msg});
     caller_drain(s, c);
 }

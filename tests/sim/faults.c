@@ -223,7 +223,7 @@ void faults_begin(struct sim *s)
     n->spike_percent = prng_chance(&s->prng, 1, 2) ? (unsigned)prng_below(&s->prng, 10) : 0;
     n->late_mail = prng_chance(&s->prng, 1, 2);
     n->late_permille = prng_chance(&s->prng, 1, 3) ? (unsigned)prng_between(&s->prng, 1, 200) : 0;
-    s->jumps = prng_chance(&s->prng, 1, 3);
+    s->jumps = prng_chance(&s->prng, 1, 3) && !s->caches;
     s->disk_faults = prng_chance(&s->prng, 1, 2);
     n->spike_us = prng_between(&s->prng, 1000, 2000000);
     directed_begin(s);

@@ -32,8 +32,9 @@ static void step_later(struct sim *s, const struct sim_caller *c, uint64_t us)
 struct sim_files *files_new(struct sim *s)
 {
     struct sim_files *f = mem_zalloc(sizeof(*f));
-    f->changer = caller_add_for_files(s);
-    f->open.caller = caller_add_for_files(s);
+    f->changer = caller_add(s);
+    f->open.caller = caller_add(s);
+    f->changer->of_files = f->open.caller->of_files = true;
     f->root = root_attrs_new(s, f->open.caller);
     step_later(s, f->changer, 2000000);
     return f;

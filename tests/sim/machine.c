@@ -358,6 +358,8 @@ void machine_boot(struct sim *s, struct sim_machine *m)
     m->boot_us = s->now_us;
     m->clock_zero_us = prng_below(&s->prng, 1000000000);
     m->clock_ppm = prng_chance(&s->prng, 1, 2) ? (int64_t)prng_below(&s->prng, 100001) - 50000 : 0;
+    if (s->caches) /* The margin of a read lease is 3 %. */
+        m->clock_ppm = m->clock_ppm * 2 / 5;
     m->collect_due = m->ending = m->hurt = false;
     m->tick_at_us = 0;
     if (m->has_manifest) {

@@ -22,8 +22,9 @@ struct scenario {
     int64_t snapshot_bytes;
     void (*run)(struct sim *s);
     bool as_daemons;           /* they save and send as much at once as daemons do */
+    bool caches;               /* As in struct sim. */
 };
-extern const struct scenario scenarios_ctrl[], scenarios_shard[], scenarios_rule[], scenarios_time[], scenarios_refusal[], scenarios_late[], scenarios_locks[]; /* ended by a row without number */
+extern const struct scenario scenarios_ctrl[], scenarios_shard[], scenarios_rule[], scenarios_time[], scenarios_refusal[], scenarios_late[], scenarios_locks[], scenarios_caching[]; /* ended by a row without number */
 
 /* ---- the administrator ---- */
 

@@ -1,6 +1,8 @@
 /* One run: found a cluster, join a group, let faults and clients loose, heal, and see that all is right and goes on. */
+#include "tests/sim/caching/caching.h"
 #include "tests/sim/files.h"
 #include "tests/sim/locks/locks.h"
+#include "tests/sim/outages.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -32,6 +34,8 @@ void sim_trace(struct sim *s, const char *format, ...)
     if (s->verbose)
         fprintf(stderr, "%s\n", line);
 }
+
+uint64_t sim_disturbances(const struct sim *s) { return truth_elections(s->truth) + s->counts.moves; }
 
 void sim_at(struct sim *s, uint64_t delay_us, struct sim_event e)
 {
@@ -106,6 +110,9 @@ struct sim *sim_new(uint64_t seed, bool verbose)
     upgrades_init(s);
     if (hash64_seeded(bytes_of(&seed, sizeof(seed)), 6) % 2 == 0) /* The other seeds replay as they did without it. */
         s->files = files_new(s);
+    s->caches = hash64_seeded(bytes_of(&seed, sizeof(seed)), 8) % 2 == 0;
+    for (unsigned i = 1; s->caches && i < s->n_callers; i++)
+        caching_give_cache(s, &s->callers[i]);
     return s;
 }
 
@@ -149,6 +156,7 @@ void sim_free(struct sim *s)
     for (unsigned i = 0; i < s->n_machines; i++)
         machine_release(s, &s->machines[i]);
     mounts_free(s->locks);
+    readers_free(s->readers);
     for (unsigned i = 0; i < s->n_callers; i++)
         caller_release(&s->callers[i]);
     ghosts_end(s);
@@ -185,6 +193,7 @@ static void happen(struct sim *s, const struct sim_event *e)
     case SIM_MEMBERS: members_event(s); break;
     case SIM_UPGRADE: upgrades_event(s); break;
     case SIM_LOCKS: mounts_event(s, e); break;
+    case SIM_READERS: readers_event(s, e); break;
     }
 }
 
@@ -196,7 +205,7 @@ bool sim_until(struct sim *s, uint64_t until_us, bool (*over)(struct sim *s))
     while (!s->failed && s->heap.n && s->heap.events[0].at_us <= until_us) {
         sim_heap_pop(&s->heap, &e);
         s->now_us = e.at_us;
-        if ((s->locks && mounts_intercept(s, &e)) || machine_deferred(s, &e))
+        if (outage_intercept(s, &e) || machine_deferred(s, &e))
             continue;
         happen(s, &e);
         sim_parcel_unref(e.parcel);
@@ -361,11 +370,15 @@ bool sim_end(struct sim *s)
 /* A run with mounts takes longer, because leases have to expire. The other seeds replay as they did without them. */
 static bool has_mounts(const struct sim *s) { return hash64_seeded(bytes_of(&s->seed, sizeof(s->seed)), 7) % MOUNTS_ONE_IN == 0; }
 
+static bool has_readers(const struct sim *s) { return s->caches && hash64_seeded(bytes_of(&s->seed, sizeof(s->seed)), 9) % 2 == 0; }
+
 bool sim_run(struct sim *s, uint64_t fault_us)
 {
     if (sim_found(s)) {
         if (has_mounts(s))
             mounts_begin(s);
+        else if (has_readers(s))
+            readers_begin(s);
         faults_begin(s);
         sim_until(s, s->now_us + fault_us, NULL);
     }
@@ -375,7 +388,11 @@ bool sim_run(struct sim *s, uint64_t fault_us)
         return sim_end(s);
     if (s->locks)
         mounts_run_calm(s);
+    if (s->readers)
+        readers_run_calm(s);
     last_moves_run(s);
+    if (s->readers)
+        readers_end(s);
     if (s->locks)
         mounts_end(s);
     return sim_end(s);

@@ -9,6 +9,7 @@
  *   work.c        what clients do               top_dirs.c  … with top-level directories that they rename
  *   files.c       … with files that travel between shards
  *   locks/        mounts whose programs lock files (locks.h)
+ *   caching/      clients that cache (caching.h)   outages.c   one client is frozen, killed or cut off
  *   promises.c    nothing before it is durable  rot.c       bits that turn over
  *   imports.c     a shard's copy is whole       row_check.c every row could be moved; last_moves.c every shard is moved
  *   invariants.c  raft's, at every step         history.c   what clients saw: linearizability
@@ -47,7 +48,7 @@ struct sim;
 
 enum sim_event_kind {
     SIM_TICK, SIM_COLLECT, SIM_DISK, SIM_SAVED, SIM_FLUSHED, SIM_TRIMMED, SIM_WARMED, SIM_CHUNK, SIM_MANIFEST, SIM_END, SIM_FRAME, SIM_LINK, SIM_CALLER_TICK, SIM_CALLER_OP, SIM_FAULT,
-    SIM_DIRECTED, SIM_MEMBERS, SIM_CLOSED, SIM_RESTART, SIM_ENDED, SIM_UPGRADE, SIM_LOCKS
+    SIM_DIRECTED, SIM_MEMBERS, SIM_CLOSED, SIM_RESTART, SIM_ENDED, SIM_UPGRADE, SIM_LOCKS, SIM_READERS
 };
 struct sim_parcel {            /* a frame on its way, as its receivers will see it */
     unsigned refs;
@@ -279,6 +280,13 @@ struct sim_top_dir {              /* top_dirs.c */
     struct sim_op op, listing;
     uint64_t fence_id;
 };
+struct sim_outage {            /* outages.h */
+    bool dead;
+    uint64_t frozen_until_us;
+    uint32_t mute, deaf;
+    uint64_t held_until_us[SIM_MACHINES_MAX];
+    uint64_t until_us;         /* The end of the last one. */
+};
 struct sim_caller {
     unsigned index;            /* among callers */
     struct client *client;
@@ -291,12 +299,13 @@ struct sim_caller {
     bool admin, idle;          /* admin: the administrator; idle: starts nothing new */
     bool of_files;             /* It works for files.c alone. */
     struct sim_mount *mount;   /* It is the engine of this mount; or NULL. */
+    struct sim_reader *reader; /* Likewise. */
+    struct sim_outage outage;
     unsigned done, element, patches;
     bool patching;             /* its place in the slots is being written, or may still be */
 };
 void caller_init(struct sim *s, unsigned index, bool admin);
-struct sim_caller *caller_add_for_files(struct sim *s);
-struct sim_caller *caller_add_for_mount(struct sim *s, struct sim_mount *m);
+struct sim_caller *caller_add(struct sim *s);               /* It starts nothing by itself. */
 void caller_restart(struct sim *s, struct sim_caller *c);  /* nothing is under way: it begins anew, with the controllers' addresses of now */
 void caller_release(struct sim_caller *c);
 void caller_event(struct sim *s, const struct sim_event *e);
@@ -499,7 +508,8 @@ struct sim_counts {
     uint64_t upgrades, downgrades, switches_to_12, switches_to_newest; /* Only those during the faults count. */
     uint64_t frames_1_12, frames_1_newest, frames_12_newest;           /* Frames between the releases of two formats. */
     uint64_t probes_guarded, disk_reads_excepted;
-    uint64_t lock_grants, lock_handovers, lock_losses, fenced_writes, mount_faults;
+    uint64_t lock_grants, lock_handovers, lock_losses, fenced_writes;
+    uint64_t cache_hits, kernel_hits, recalls, outages;
     uint64_t virtual_us;
 };
 struct sim {
@@ -526,6 +536,8 @@ struct sim {
     struct bed *bed;           /* NULL: no scenario */
     struct sim_files *files;   /* NULL: this run does not have that workload. */
     struct sim_locks *locks;   /* NULL: this run has no mounts. */
+    struct sim_readers *readers; /* NULL: it has no readers. */
+    bool caches;               /* Its clients may cache, so clocks keep to what read leases assume. */
     struct sim_counts counts;
     uint32_t nshards, chunk_bytes, big_bytes; /* big: of some values of registers; 0: none */
     unsigned append_entries_max;
@@ -541,6 +553,7 @@ struct sim {
 };
 void sim_fail(struct sim *s, const char *format, ...) PRINTF(2, 3);
 void sim_trace(struct sim *s, const char *format, ...) PRINTF(2, 3);
+uint64_t sim_disturbances(const struct sim *s); /* Elections and moves so far. */
 void sim_at(struct sim *s, uint64_t delay_us, struct sim_event e);
 struct sim *sim_new(uint64_t seed, bool verbose);
 void sim_free(struct sim *s);

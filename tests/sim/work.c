@@ -94,7 +94,7 @@ static void check_version(struct sim *s, const struct sim_op *o, const struct cl
 static void check_time(struct sim *s, const struct sim_op *o, const struct client_effect *e)
 {
     uint64_t *newest = &s->shard_times[kv_key_shard(bytes_str(o->key), s->nshards)];
-    if (e->err || !e->reply)
+    if (e->err || !e->reply || e->cached)
         return;
     if (e->reply->shard_time_us < o->time_before)
         sim_fail(s, "%s: its shard's time was %llu, and what began later was told %llu", o->key, (unsigned long long)o->time_before,

@@ -227,17 +227,18 @@ void calls_ended(struct program *p, const struct lock_result *r)
 void calls_check_waits(struct sim *s)
 {
     struct sim_locks *l = s->locks;
-    uint64_t disturbances = truth_elections(s->truth) + s->counts.moves;
-    bool is_disturbed = disturbances != l->disturbances_seen || l->healed_us > s->now_us;
-    l->disturbances_seen = disturbances;
-    /* A mount that reaches only some groups keeps its locks while it cannot flush. */
-    for (const struct sim_mount *m = l->mounts; m < l->mounts + l->n_mounts; m++)
-        is_disturbed |= !m->faults.dead && (m->faults.mute || m->faults.deaf);
-    if (is_disturbed)
+    if (l->disturbances_seen != sim_disturbances(s) || l->healed_us > s->now_us)
         l->disturbed_us = MAX(l->disturbed_us, s->now_us);
+    l->disturbances_seen = sim_disturbances(s);
+    for (const struct sim_mount *m = l->mounts; m < l->mounts + l->n_mounts; m++) {
+        const struct sim_outage *o = &m->caller->outage;
+        /* A mount that reaches only some groups keeps its locks while it cannot flush. */
+        bool is_cut_off = !o->dead && (o->mute || o->deaf);
+        l->disturbed_us = MAX(l->disturbed_us, is_cut_off ? s->now_us : o->until_us);
+    }
     for (unsigned i = 0; i < l->n_mounts * PROGRAMS; i++) {
         const struct program *p = &l->mounts[i / PROGRAMS].programs[i % PROGRAMS];
-        if (p->call.active && !p->mount->faults.dead &&
+        if (p->call.active && !p->mount->caller->outage.dead &&
             s->now_us > MAX(p->call.began_us, l->disturbed_us + TAKEOVER_US) + WAIT_US)
             FAIL(p, "its call has waited since %.3f s", (double)p->call.began_us / 1e6);
     }

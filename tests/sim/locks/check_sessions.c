@@ -204,7 +204,7 @@ static void check_replica(struct sim *s, const struct kv *k)
         for (const struct lock_session *left = kv_lock_session_after(k, shard, 0); left;
              left = kv_lock_session_after(k, shard, left->token))
             for (const struct sim_mount *m = l->mounts; m < l->mounts + l->n_mounts; m++)
-                if (!m->faults.dead && !left->ending && left->client == client_id(m->caller->client))
+                if (!m->caller->outage.dead && !left->ending && left->client == client_id(m->caller->client))
                     sim_fail(s, "locks: m%u is unmounted, and its session %u:%llu remains", m->index, shard,
                              (unsigned long long)left->token);
     }

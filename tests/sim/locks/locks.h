@@ -1,7 +1,7 @@
 /* Simulated mounts whose programs lock files. A mount is a real client engine and a real locker, inside a small model
  * of the FUSE layer. The checks compare what programs see with the applied log, never with the locker's own state.
  *
- *   mount.c         the layer around the locker: requests, write buffers, flushes; frozen, cut off and killed mounts
+ *   mount.c         the layer around the locker: requests, write buffers, flushes
  *   program.c       the calls of programs
  *   workload.c      random programs and faults, and the phases of a run
  *   scenarios.c     directed runs, K1 and so on
@@ -24,12 +24,9 @@ void mounts_free(struct sim_locks *l); /* NULL is allowed. */
 /* ---- hooks ---- */
 
 void mounts_event(struct sim *s, const struct sim_event *e); /* SIM_LOCKS */
-/* True: a mount's fault has dropped or postponed the event, and has taken its parcel. */
-bool mounts_intercept(struct sim *s, const struct sim_event *e);
 /* Runs after each request that any replica has applied. */
 void mounts_applied(struct sim *s, const struct kv *k, const struct kv_request *q, const struct kv_result *r);
 
-bool mount_is_running(const struct sim_mount *m);
 void mount_effect(struct sim_mount *m, const struct client_effect *e); /* CLIENT_DONE, CLIENT_NOTICE */
 bool mount_take_effects(struct sim_mount *m);                          /* Those of the locker. False: there was none. */
 

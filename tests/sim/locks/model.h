@@ -5,12 +5,12 @@
 #include "client/lock/locker.h"
 #include "kv/lock/protocol.h"
 #include "tests/sim/locks/locks.h"
+#include "tests/sim/outages.h"
 
 #define SECOND_US UINT64_C(1000000)
 #define RECOVERY_US (3 * SECOND_US) /* After a fault a mount has reached its leaders within this time. */
 #define MOUNTS_MAX 5u               /* Killed mounts keep their places. */
 #define PROGRAMS 3u                 /* Of one mount. */
-#define ALL_MACHINES UINT32_MAX
 #define PATH_BYTES 32u
 
 /* DIR_A and DIR_B share a shard. DIR_C is in another one, if there is one. */
@@ -169,15 +169,6 @@ struct flush {
     struct flush *next;
 };
 
-struct mount_faults {
-    bool dead;
-    uint64_t frozen_until_us;
-    uint64_t freeze_us;                       /* The mount freezes so long after its next request. 0: it does not. */
-    uint32_t mute, deaf;                      /* Frames to these machines, and from these, are lost. */
-    uint64_t held_until_us[SIM_MACHINES_MAX]; /* Frames to that machine arrive no earlier. */
-    uint64_t until_us;                        /* The end of the last fault. */
-};
-
 struct sim_mount {
     struct sim *sim;
     unsigned index;
@@ -188,7 +179,7 @@ struct sim_mount {
     struct request *requests; /* The oldest one is first. */
     struct flush *flushes;
     struct program programs[PROGRAMS];
-    struct mount_faults faults;
+    uint64_t freeze_us; /* The mount freezes for so long after its next request. 0: it does not. */
 };
 
 struct workload { /* The mixture that a seed has drawn. */
@@ -245,9 +236,7 @@ void mount_send_buffers(struct sim_mount *m);
 void mount_end_locks_of(struct sim_mount *m, const struct sim_mount *other); /* As an operator does. */
 
 void mount_freeze(struct sim_mount *m, uint64_t us);
-void mount_kill(struct sim_mount *m);
-void mount_cut(struct sim_mount *m, uint32_t mute, uint32_t deaf); /* Two zeros reconnect it. */
-void mount_hold_frames(struct sim_mount *m, uint32_t machines, uint64_t us);
+bool mount_is_running(const struct sim_mount *m);
 bool mount_is_healthy_since(const struct sim_mount *m, uint64_t us); /* The cluster is, too. */
 
 /* ---- program.c: each action ends with workload_step_later ---- */

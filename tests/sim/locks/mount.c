@@ -4,15 +4,12 @@
 #include <stdio.h>
 #include <utlist.h>
 
+#include "tests/sim/caching/caching.h"
+
 #define CLOCK_OFFSET_US 77000000u /* The locker's clock differs from the engine's. */
-#define THAW_US 3000u /* After a thaw, programs, timers and connections run in any order within this time. */
 
 static unsigned entity(const struct sim_mount *m) { return SIM_MACHINES_MAX + m->caller->index; }
 uint64_t mount_clock_us(const struct sim_mount *m) { return m->sim->now_us + CLOCK_OFFSET_US; }
-bool mount_is_running(const struct sim_mount *m)
-{
-    return !m->faults.dead && m->sim->now_us >= m->faults.frozen_until_us;
-}
 void mount_drain(struct sim_mount *m) { caller_drain(m->sim, m->caller); }
 
 struct sim_mount *mount_new(struct sim *s, uint64_t timeout_us)
@@ -20,10 +17,14 @@ struct sim_mount *mount_new(struct sim *s, uint64_t timeout_us)
     ASSERT(s->locks->n_mounts < MOUNTS_MAX);
     struct sim_mount *m = &s->locks->mounts[s->locks->n_mounts];
     *m = (struct sim_mount){.sim = s, .index = s->locks->n_mounts++, .timeout_us = timeout_us};
-    m->caller = caller_add_for_mount(s, m);
+    m->caller = caller_add(s);
+    m->caller->mount = m;
+    if (s->caches)
+        caching_give_cache(s, m->caller);
+    sim_trace(s, "m%u is client %u", m->index, m->caller->index);
     m->locker =
         locker_new(&(struct locker_options){.engine = m->caller->client, .host = "sim", .timeout_us = timeout_us});
-    m->faults.until_us = s->now_us;
+    m->caller->outage.until_us = s->now_us;
     for (unsigned i = 0; i < PROGRAMS; i++)
         m->programs[i] = (struct program){.mount = m, .index = i};
     return m;
@@ -81,7 +82,7 @@ static void submit(struct sim_mount *m, struct request *r, const struct kv_reque
     request.deadline_us = timeout_us ? now_us + timeout_us : 0;
     r->sent = true;
     client_submit(m->caller->client, &request, now_us);
-    if (m->faults.freeze_us)
+    if (m->freeze_us)
         mount_later(m, 1, EVENT_FREEZE, 0, 0);
 }
 
@@ -340,8 +341,8 @@ void mount_event(struct sim_mount *m, const struct sim_event *e)
 {
     if (e->replica == EVENT_BUFFER)
         buffer_send(m, e->from);
-    else if (e->replica == EVENT_FREEZE && m->faults.freeze_us)
-        mount_freeze(m, m->faults.freeze_us);
+    else if (e->replica == EVENT_FREEZE && m->freeze_us)
+        mount_freeze(m, m->freeze_us);
     else if (e->replica == EVENT_TICK && m->sim->now_us >= m->tick_at_us)
         locker_tick(m->locker, mount_clock_us(m));
     mount_drain(m);
@@ -349,92 +350,15 @@ void mount_event(struct sim_mount *m, const struct sim_event *e)
 
 /* ---- faults ---- */
 
-static void disturb(struct sim_mount *m, uint64_t us)
-{
-    struct sim *s = m->sim;
-    m->faults.until_us = MAX(m->faults.until_us, s->now_us + us);
-    s->locks->disturbed_us = MAX(s->locks->disturbed_us, s->now_us + us);
-    s->counts.mount_faults++;
-}
-
 void mount_freeze(struct sim_mount *m, uint64_t us)
 {
-    sim_trace(m->sim, "m%u is frozen for %.3f s", m->index, (double)us / 1e6);
-    m->faults.frozen_until_us = MAX(m->faults.frozen_until_us, m->sim->now_us + us);
-    m->faults.freeze_us = 0;
-    disturb(m, us);
-    mount_later(m, us + locks_draw(m->sim, THAW_US), EVENT_TICK, 0, 0);
+    m->freeze_us = 0;
+    outage_freeze(m->sim, m->caller, us);
 }
 
-void mount_kill(struct sim_mount *m)
-{
-    struct sim *s = m->sim;
-    sim_trace(s, "m%u is killed", m->index);
-    m->faults.dead = true;
-    disturb(m, 0);
-    for (unsigned i = 0; i < s->n_machines; i++)
-        if (m->caller->links[i] && locks_chance(s, 2))
-            sim_at(s, locks_draw(s, 10000),
-                   (struct sim_event){.kind = SIM_CLOSED, .who = i, .boot = s->machines[i].boot, .from = entity(m)});
-}
-
-void mount_cut(struct sim_mount *m, uint32_t mute, uint32_t deaf)
-{
-    sim_trace(m->sim, "m%u is mute to the machines %x, and deaf to %x", m->index, mute, deaf);
-    m->faults.mute = mute;
-    m->faults.deaf = deaf;
-    disturb(m, 0);
-}
-
-void mount_hold_frames(struct sim_mount *m, uint32_t machines, uint64_t us)
-{
-    sim_trace(m->sim, "m%u: its frames to the machines %x wait for %.3f s", m->index, machines, (double)us / 1e6);
-    for (unsigned i = 0; i < SIM_MACHINES_MAX; i++)
-        if (machines >> i & 1)
-            m->faults.held_until_us[i] = m->sim->now_us + us;
-    disturb(m, us);
-}
+bool mount_is_running(const struct sim_mount *m) { return outage_is_running(m->sim, m->caller); }
 
 bool mount_is_healthy_since(const struct sim_mount *m, uint64_t us)
 {
-    const struct mount_faults *f = &m->faults;
-    return !f->dead && !f->mute && !f->deaf && MAX(f->until_us, m->sim->locks->healed_us) <= us;
-}
-
-static bool drop(const struct sim_event *e)
-{
-    sim_parcel_unref(e->parcel);
-    return true;
-}
-
-/* The frames of one connection keep their order. */
-static bool postpone(struct sim *s, const struct sim_event *e, uint64_t until_us)
-{
-    const uint64_t source[] = {until_us, e->kind, e->from, e->kind == SIM_LOCKS ? e->replica : 0};
-    struct sim_event later = *e;
-    if (s->now_us >= until_us)
-        return false;
-    later.at_us = until_us + hash64(bytes_of(source, sizeof(source))) % THAW_US;
-    sim_heap_push(&s->heap, later);
-    return true;
-}
-
-static const struct sim_mount *mount_at(const struct sim *s, unsigned who)
-{
-    return who >= SIM_MACHINES_MAX ? s->callers[who - SIM_MACHINES_MAX].mount : NULL;
-}
-
-bool mounts_intercept(struct sim *s, const struct sim_event *e)
-{
-    bool is_frame = e->kind == SIM_FRAME;
-    const struct sim_mount *sender = is_frame ? mount_at(s, e->from) : NULL;
-    if (sender)
-        return sender->faults.mute >> e->who & 1 ? drop(e) : postpone(s, e, sender->faults.held_until_us[e->who]);
-    bool has_receiver = is_frame || e->kind == SIM_LOCKS || e->kind == SIM_LINK || e->kind == SIM_CALLER_TICK;
-    const struct sim_mount *m = has_receiver ? mount_at(s, e->who) : NULL;
-    if (!m)
-        return false;
-    if (m->faults.dead || (is_frame && m->faults.deaf >> e->from & 1))
-        return drop(e);
-    return postpone(s, e, m->faults.frozen_until_us);
+    return outage_is_over_since(m->caller, us) && m->sim->locks->healed_us <= us;
 }

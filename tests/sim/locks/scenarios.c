@@ -169,7 +169,7 @@ static void hand_over(const struct cast *c)
 static void dead_holder(struct sim *s)
 {
     struct cast c = begin(s, draw_dir(s), 0);
-    mount_kill(c.holder->mount);
+    outage_kill(s, c.holder->mount->caller);
     take_over(&c);
     mounts_end(s);
 }
@@ -201,7 +201,7 @@ static void late_writes_in_all_shards(struct sim *s)
 {
     struct cast c = begin(s, DIR_ROOT, 0);
     const struct write *writes[DIRS];
-    mount_hold_frames(c.holder->mount, ALL_MACHINES, TAKEOVER_MS * 1000);
+    outage_hold_frames(s, c.holder->mount->caller, ALL_MACHINES, TAKEOVER_MS * 1000);
     for (enum dir dir = DIR_ROOT; dir < DIRS; dir++)
         writes[dir] = write_begin(c.holder, neighbour(dir, 0), 1);
     take_over(&c);
@@ -222,10 +222,10 @@ static void stale_delegation(struct sim *s)
     struct cast c = begin(s, draw_dir(s), 0);
     struct sim_mount *m = c.holder->mount;
     unlock(c.holder);
-    mount_cut(m, ALL_MACHINES, ALL_MACHINES);
+    outage_cut(s, m->caller, ALL_MACHINES, ALL_MACHINES);
     take_over(&c);
     call_begin(c.holder, LOCK_CALL_TRY, FLOCK);
-    mount_cut(m, 0, 0);
+    outage_cut(s, m->caller, 0, 0);
     call_ends(c.holder, 5 * PROMPT_MS, EAGAIN, "the mount finds out that the lock is taken");
     mounts_end(s);
 }
@@ -233,13 +233,13 @@ static void stale_delegation(struct sim *s)
 static void lost_reply(struct sim *s)
 {
     struct cast c = begin(s, DIR_A, 0);
-    mount_cut(c.holder->mount, 0, ALL_MACHINES);
+    outage_cut(s, c.holder->mount->caller, 0, ALL_MACHINES);
     const struct write *w = write_begin(c.holder, slot_of(&c), 0);
     pass(s, 100);
     check(s, w->order && program_is_busy(c.holder), "the write is applied, and its reply is lost");
-    mount_cut(c.holder->mount, ALL_MACHINES, ALL_MACHINES);
+    outage_cut(s, c.holder->mount->caller, ALL_MACHINES, ALL_MACHINES);
     take_over(&c);
-    mount_cut(c.holder->mount, 0, 0);
+    outage_cut(s, c.holder->mount->caller, 0, 0);
     await(c.holder, 5 * PROMPT_MS, "the write ends");
     check(s, !c.holder->err, "the write has its recorded result");
     mounts_end(s);
@@ -262,10 +262,10 @@ static void operator_ends(struct sim *s)
 static void silence_around(struct sim *s, const struct cast *c, void (*change)(struct sim *s, const struct cast *c))
 {
     pass(s, TAKEOVER_MS);
-    mount_cut(c->holder->mount, ALL_MACHINES, ALL_MACHINES);
+    outage_cut(s, c->holder->mount->caller, ALL_MACHINES, ALL_MACHINES);
     change(s, c);
     pass(s, 5000);
-    mount_cut(c->holder->mount, 0, 0);
+    outage_cut(s, c->holder->mount->caller, 0, 0);
     pass(s, 4000);
 }
 
@@ -305,7 +305,7 @@ static void deposed_leader(struct sim *s)
     check(s, leader != UINT_MAX, "the group has a leader");
     if (s->failed)
         return;
-    mount_cut(c.holder->mount, ~(1u << leader), ~(1u << leader));
+    outage_cut(s, c.holder->mount->caller, ~(1u << leader), ~(1u << leader));
     for (unsigned i = 0; i < s->n_machines; i++)
         s->network.cut[i][leader] = s->network.cut[leader][i] = i != leader;
     machine_pause(s, &s->machines[leader], 12 * SECOND_US);
@@ -313,7 +313,7 @@ static void deposed_leader(struct sim *s)
     take_over(&c);
     pass(s, 2000);
     network_heal(s);
-    mount_cut(c.holder->mount, 0, 0);
+    outage_cut(s, c.holder->mount->caller, 0, 0);
     write_ends(c.holder, slot_of(&c), RGKV_FENCED, "the old holder is fenced");
     mounts_end(s);
 }
@@ -335,12 +335,12 @@ static void frozen_copy(struct sim *s)
     s->bed->late.leader = leader_machine(s, source);
     lie_about_now(s);
     s->bed->late.passes = source_gets_no_views;
-    mount_cut(c.holder->mount, ~machines_of(source), ~machines_of(source));
+    outage_cut(s, c.holder->mount->caller, ~machines_of(source), ~machines_of(source));
     move_shard(s, &c);
     take_over(&c);
     pass(s, 1000);
     s->bed->late.passes = NULL;
-    mount_cut(c.holder->mount, 0, 0);
+    outage_cut(s, c.holder->mount->caller, 0, 0);
     write_ends(c.holder, slot_of(&c), RGKV_FENCED, "the old holder is fenced");
     mounts_end(s);
 }
@@ -363,7 +363,7 @@ static void timed_out_write(struct sim *s)
 {
     struct cast c = begin(s, DIR_ROOT, SOFT_TIMEOUT_US);
     write_ends(c.holder, neighbour(DIR_C, 0), RGKV_OK, "a file in another group is written");
-    mount_hold_frames(c.holder->mount, machines_of(other_group(locked_group(&c))), 4 * SECOND_US);
+    outage_hold_frames(s, c.holder->mount->caller, machines_of(other_group(locked_group(&c))), 4 * SECOND_US);
     write_ends(c.holder, neighbour(DIR_C, 0), RGKV_UNKNOWN, "a write times out");
     unlock(c.holder);
     take_over(&c);

@@ -216,12 +216,6 @@ static void mount_start(struct sim *s)
 
 /* ---- faults ---- */
 
-static uint32_t draw_machines(struct sim *s)
-{
-    unsigned g = (unsigned)locks_draw(s, s->n_groups);
-    return locks_chance(s, 2) ? ALL_MACHINES : ((1u << s->groups[g].n) - 1) << s->groups[g].first;
-}
-
 /* The victim is a holder if there is one. */
 static struct sim_mount *draw_victim(struct sim *s)
 {
@@ -240,14 +234,14 @@ static void fault(struct sim *s)
     struct sim_locks *l = s->locks;
     struct sim_mount *m = draw_victim(s), *other = &l->mounts[locks_draw(s, l->n_mounts)];
     uint64_t us = 1 + (locks_chance(s, 3) ? locks_draw(s, OUTAGE_US) : OUTAGE_US - locks_draw(s, 4 * SECOND_US));
-    uint32_t machines = draw_machines(s);
+    uint32_t machines = outage_draw_machines(s, &l->prng);
     uint64_t choice = locks_draw(s, 10);
     if (!m)
         return;
     if (choice == 0 && l->n_mounts < MOUNTS_MAX) {
         if (locks_chance(s, 2))
-            mount_hold_frames(m, ALL_MACHINES, us);
-        mount_kill(m);
+            outage_hold_frames(s, m->caller, ALL_MACHINES, us);
+        outage_kill(s, m->caller);
         mount_start(s);
     } else if (choice <= 2 && l->workload.operator_ends && mount_is_running(other)) {
         mount_end_locks_of(other, m);
@@ -255,11 +249,11 @@ static void fault(struct sim *s)
     } else if (choice <= 3) {
         mount_freeze(m, us);
     } else if (choice <= 5) {
-        m->faults.freeze_us = us;
+        m->freeze_us = us;
     } else if (choice <= 7) {
-        mount_hold_frames(m, machines, us);
+        outage_hold_frames(s, m->caller, machines, us);
     } else {
-        mount_cut(m, locks_chance(s, 6) ? 0 : machines, machines);
+        outage_cut(s, m->caller, locks_chance(s, 6) ? 0 : machines, machines);
         event_later(s, us, EVENT_RECONNECT, m->index);
     }
 }
@@ -286,7 +280,7 @@ void mounts_event(struct sim *s, const struct sim_event *e)
         event_later(s, locks_draw(s, FAULT_GAP_US), EVENT_FAULT, 0);
         break;
     case EVENT_RECONNECT:
-        mount_cut(&l->mounts[e->from], 0, 0);
+        outage_cut(s, l->mounts[e->from].caller, 0, 0);
         break;
     case EVENT_WATCH:
         sessions_watch_clocks(s);
@@ -331,13 +325,13 @@ static bool has_recovered(struct sim *s)
     const struct sim_locks *l = s->locks;
     uint64_t faults_ended_us = l->healed_us;
     for (const struct sim_mount *m = l->mounts; m < l->mounts + l->n_mounts; m++) {
-        if (!m->faults.dead && (m->faults.mute || m->faults.deaf || m->faults.freeze_us))
+        if (!m->caller->outage.dead && (m->caller->outage.mute || m->caller->outage.deaf || m->freeze_us))
             return false;
-        faults_ended_us = MAX(faults_ended_us, m->faults.until_us);
+        faults_ended_us = MAX(faults_ended_us, m->caller->outage.until_us);
     }
     for (unsigned i = 0; i < l->n_mounts * PROGRAMS; i++) {
         const struct program *p = &l->mounts[i / PROGRAMS].programs[i % PROGRAMS];
-        if (p->call.active && !p->mount->faults.dead && p->call.began_us < faults_ended_us + RECOVERY_US)
+        if (p->call.active && !p->mount->caller->outage.dead && p->call.began_us < faults_ended_us + RECOVERY_US)
             return false;
     }
     return s->now_us > faults_ended_us + RECOVERY_US + SECOND_US;
@@ -350,7 +344,7 @@ void mounts_run_calm(struct sim *s)
     sim_until(s, s->now_us + CALM_FAULTS_US, NULL);
     l->workload.faults_on = false;
     for (unsigned i = 0; i < l->n_mounts; i++)
-        l->mounts[i].faults.freeze_us = 0;
+        l->mounts[i].freeze_us = 0;
     if (!sim_until(s, s->now_us + 4 * OUTAGE_US, has_recovered))
         sim_fail(s, "locks: the mounts do not recover");
 }
@@ -360,7 +354,7 @@ static bool requests_have_ended(struct sim *s)
     const struct request *r;
     for (const struct sim_mount *m = s->locks->mounts; m < s->locks->mounts + s->locks->n_mounts; m++)
         DL_FOREACH(m->requests, r)
-            if (!m->faults.dead && r->sent && r->kind != REQUEST_LOCKER)
+            if (!m->caller->outage.dead && r->sent && r->kind != REQUEST_LOCKER)
                 return false;
     return true;
 }
@@ -368,7 +362,7 @@ static bool requests_have_ended(struct sim *s)
 static bool lockers_are_idle(struct sim *s)
 {
     for (const struct sim_mount *m = s->locks->mounts; m < s->locks->mounts + s->locks->n_mounts; m++)
-        if (!m->faults.dead && !locker_is_idle(m->locker))
+        if (!m->caller->outage.dead && !locker_is_idle(m->locker))
             return false;
     return true;
 }
@@ -378,18 +372,18 @@ void mounts_end(struct sim *s)
     struct sim_locks *l = s->locks;
     l->workload.programs_on = false;
     for (struct sim_mount *m = l->mounts; m < l->mounts + l->n_mounts && !s->failed; m++) {
-        for (unsigned i = 0; i < PROGRAMS && !m->faults.dead; i++) {
+        for (unsigned i = 0; i < PROGRAMS && !m->caller->outage.dead; i++) {
             program_exit(&m->programs[i]);
             mount_drain(m);
         }
-        if (!m->faults.dead)
+        if (!m->caller->outage.dead)
             mount_send_buffers(m);
         mount_drain(m);
     }
     if (!sim_until(s, s->now_us + UNMOUNT_US, requests_have_ended))
         sim_fail(s, "locks: the requests of a mount do not end");
     for (struct sim_mount *m = l->mounts; m < l->mounts + l->n_mounts && !s->failed; m++) {
-        if (!m->faults.dead)
+        if (!m->caller->outage.dead)
             locker_stop(m->locker, mount_clock_us(m));
         mount_drain(m);
     }
