@@ -86,8 +86,8 @@ void access_narrow(const struct access_line *l, const struct access_scope *s, st
                    struct buf room[static 2]);
 /* True if the request needs access_scope.numbers. */
 bool access_by_number(const struct kv_request *q);
-/* True if the request concerns lock sessions or read leases, and names no file. It needs only access_scope.client and is not confined,
- * so a mount can release its locks even if its directory is gone. */
+/* True if the request concerns lock sessions or read leases, and names no file. It needs only access_scope.client and
+ * is not confined, so a mount can release its locks even if its directory is gone. */
 bool access_names_sessions(const struct kv_request *q);
 /* True if the message is an invite's request for its exchange. */
 bool access_redeems(const struct access_line *l, const struct msg *m);

@@ -41,7 +41,7 @@ struct lease_client *streams_add(struct streams *all, uint64_t client)
     unsigned at = position_of(all, client);
     c = mem_zalloc(sizeof(*c));
     c->client = client;
-    ARRAY_RESERVE_ONE(all->clients, all->n, all->cap);
+    all->clients = mem_realloc(all->clients, (all->n + 1) * sizeof(struct lease_client *));
     memmove(&all->clients[at + 1], &all->clients[at], (all->n++ - at) * sizeof(struct lease_client *));
     all->clients[at] = c;
     return c;

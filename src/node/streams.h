@@ -54,7 +54,7 @@ struct lease_client {
 
 struct streams {
     struct lease_client **clients; /* Sorted by id. */
-    unsigned n, cap;
+    unsigned n;
     uint64_t n_leases;
     bool unsent;          /* A stream has recalls that streams_send_recalls() has not seen. */
     uint64_t deadline_us; /* lease_holders_tick() has no work before. */
@@ -73,8 +73,8 @@ void streams_wake_at(struct streams *all, uint64_t at_us);
 struct lease_slot *streams_add_lease(struct replica *r, struct stream *s, uint32_t shard, uint64_t key);
 void streams_remove_lease(struct replica *r, struct stream *s, struct lease_slot *lease);
 
-/* Opens a recall, which closes the shard; the keyed kinds need `shard`, too. RECALL_SHARD and RECALL_ALL also remove the leases. A stream that has lapsed
- * ends instead, and the result is false. */
+/* Opens a recall, which closes its shard; each kind but RECALL_ALL needs `shard`. RECALL_SHARD and RECALL_ALL also
+ * remove the leases. A stream that has lapsed ends instead, and the result is false. */
 bool streams_recall(struct node *n, struct replica *r, struct lease_client *c, const struct read_recall *recall);
 /* Must precede any reply that has the number of a new recall. */
 void streams_send_recalls(struct node *n, struct replica *r);

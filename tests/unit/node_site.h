@@ -1,5 +1,5 @@
-/* The leader of a group of two that serves all four shards, and mounts that lock and cache files there. The test is the other
- * member, the other groups and the mounts. The id of a mount is also that of its connection. */
+/* The leader of a group of two that serves all four shards, and mounts that lock and cache files there. The test is the
+ * other member, the other groups and the mounts. The id of a mount is also that of its connection. */
 #ifndef RGKV_TESTS_NODE_SITE_H
 #define RGKV_TESTS_NODE_SITE_H
 
