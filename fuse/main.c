@@ -19,6 +19,7 @@
 #include "fuse/control/health.h"
 #include "fuse/call/interrupt.h"
 #include "fuse/invited.h"
+#include "fuse/kernel/timeouts.h"
 #include "fuse/lock/driver.h"
 #include "fuse/mount.h"
 #include "fuse/mountpoint.h"
@@ -243,6 +244,7 @@ static void ended(struct mount *m)
     struct program *p = program_of(m);
     call_abort_all(m);
     lock_driver_close(m);
+    timeouts_close(m);
     health_close(m->health);
     net_client_close(m->client, client_gone, m->loop);
     control_release_all(m);
@@ -268,6 +270,7 @@ static void release(struct program *p)
     errlog_clear(&p->mount.errors);
     lock_driver_free(&p->mount);
     kernel_cache_release(&p->mount.cache);
+    timeouts_free(&p->mount);
     inodes_release(&p->mount.inodes);
     root_free(p->mount.root);
     dir_offsets_release(&p->mount.dir_offsets);
@@ -356,6 +359,7 @@ int main(int argc, char **argv)
     check_prefix(p);
     p->mount.inodes.nshards = p->mount.nshards;
     lock_driver_start(&p->mount);
+    timeouts_start(&p->mount);
     p->mount.root = root_new(&p->mount);
     numbers_init(&p->mount.numbers, p->mount.nshards);
     begin_watching(p);

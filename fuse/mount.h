@@ -32,6 +32,7 @@ struct replaced;
 struct retained;
 struct root;
 struct session;
+struct timeouts;
 
 struct mount_stats {
     uint64_t requests, replies, errors, interrupted;
@@ -94,6 +95,7 @@ struct mount {
     struct locker *locker;         /* flock and fcntl, of all files */
     struct lock_driver *lock_driver;
     struct kernel_cache cache;
+    struct timeouts *timeouts;     /* -o cache=kernel (kernel/timeouts.h) */
     struct lock_takers lock_takers;
     struct parked *parked;         /* calls that wait for what others do (park.h) */
     struct handle *dirty;          /* open files with writes that are buffered or in flight (open/dirty.h) */

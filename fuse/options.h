@@ -32,6 +32,7 @@ struct options {
     char kernel[OPTION_BYTES_MAX]; /* the options that the kernel and libfuse understand, comma before each */
     uint64_t timeout_us;           /* 0: hard */
     double cache_s;                /* how long the kernel may keep names and attributes, and contents while open; 0: never */
+    bool cache_kernel;             /* -o cache=kernel */
     bool read_only, allow_other, nonempty;
     enum commit_mode commit;
     bool locks_local;              /* -o locks=local: locks exclude only the programs of this mount */

@@ -43,9 +43,10 @@ fuse/call base kv fuse/mount.h fuse/caller fuse/inode fuse/call
 fuse/open base kv fuse/mount.h fuse/caller fuse/inode fuse/call fuse/open
 fuse/lock base kv kv/lock loop fuse/caller fuse/inode fuse/call fuse/open fuse/lock
 fuse/control base kv kv/lock ctrl ctrl/text auth fuse/mount.h fuse/caller fuse/inode fuse/call fuse/control
-fuse/ops base kv auth fuse/mount.h fuse/caller fuse/inode fuse/call fuse/open fuse/lock fuse/control fuse/ops
+fuse/kernel base kv/cache client/cache fuse/call fuse/open fuse/lock fuse/kernel
+fuse/ops base kv auth fuse/mount.h fuse/caller fuse/inode fuse/call fuse/open fuse/lock fuse/control fuse/ops fuse/kernel
 fuse/guard base kv/lock fuse/lock/state.h fuse/guard
-fuse base kv client/lock ctrl/text loop auth net fuse fuse/caller fuse/inode fuse/call fuse/open fuse/lock fuse/control fuse/ops fuse/guard
+fuse base kv client/lock ctrl/text loop auth net fuse fuse/caller fuse/inode fuse/call fuse/open fuse/lock fuse/control fuse/ops fuse/guard fuse/kernel
 TABLE
 
 only() { # header, folders

@@ -345,7 +345,7 @@ static double grant_cache_s(const struct call *c, struct inode *n)
 void call_reply_attr(struct call *c, const struct stat *st)
 {
     *inode_kernel_size(c->node, c->node_id) = (uint64_t)st->st_size;
-    fuse_reply_attr(c->req, st, grant_cache_s(c, c->node));
+    fuse_reply_attr(c->req, st, c->timeouts.attr_s + grant_cache_s(c, c->node));
     call_end(c);
 }
 
@@ -368,7 +368,8 @@ static struct fuse_entry_param entry_of(const struct call *c, struct inode *n, u
     double keep_s = n->ino ? grant_cache_s(c, n) : 0;
     uint64_t generation = number == INODE_ROOT ? 0 : number >= INODE_STORED_MIN ? 1 : c->m->generation;
     *inode_kernel_size(n, number) = (uint64_t)st->st_size;
-    return (struct fuse_entry_param){.ino = number, .generation = generation, .attr = *st, .attr_timeout = keep_s, .entry_timeout = keep_s};
+    return (struct fuse_entry_param){.ino = number, .generation = generation, .attr = *st,
+                                     .attr_timeout = c->timeouts.attr_s + keep_s, .entry_timeout = c->timeouts.name_s + keep_s};
 }
 
 /* ENOENT: the caller is gone and the kernel threw the answer away, and the lookup that it counted with it. */

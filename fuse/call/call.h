@@ -35,6 +35,9 @@ struct call {
     bool changes;                  /* it may change the store: a lock passes on only after its end (lock/flush.h) */
     uint64_t stamp;                /* locker_stamp() when its change was accepted */
     bool fenced;                   /* the request in flight has a fence */
+    struct {
+        double name_s, attr_s;
+    } timeouts;                    /* for the kernel, in the reply (kernel/timeouts.h) */
     call_done *done;
     uint64_t ticket;               /* of net_client; 0: nothing is asked */
     void (*cancel)(struct call *c); /* ends a wait that is not a ticket, by answering EINTR; or NULL */

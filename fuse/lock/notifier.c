@@ -8,6 +8,8 @@
 
 #include <fcntl.h>
 #include <linux/fuse.h>
+#include <poll.h>
+#include <pthread.h>
 #include <signal.h>
 #include <sys/ioctl.h>
 #include <sys/socket.h>
@@ -61,6 +63,32 @@ static void close_between(int after, int before)
         close(fd);
 }
 
+struct helper_fds {
+    int socket, fuse;
+};
+
+/* A request that the dead mount has not read may hold the lock for which the helper waits. The descriptor of the
+ * helper keeps the connection open, so nothing else would end that request. */
+static void *refuse_after_death(void *arg)
+{
+    static uint8_t request[2 * DATA_BYTES_MAX]; /* The kernel demands room for the largest write. */
+    const struct helper_fds *fds = arg;
+    struct fuse_in_header in;
+    while (poll(&(struct pollfd){.fd = fds->socket}, 1, -1) < 0)
+        ;
+    while (poll(&(struct pollfd){.fd = fds->fuse, .events = POLLIN}, 1, -1) > 0) {
+        if (read(fds->fuse, request, sizeof request) < 0) {
+            if (errno == ENODEV)
+                break;
+            continue;
+        }
+        memcpy(&in, request, sizeof in);
+        struct fuse_out_header out = {.len = sizeof out, .error = -ENOTCONN, .unique = in.unique};
+        (void)!write(fds->fuse, &out, sizeof out);
+    }
+    return NULL;
+}
+
 _Noreturn static void helper_run(int fd, int original)
 {
     struct {
@@ -74,6 +102,10 @@ _Noreturn static void helper_run(int fd, int original)
     close_between(-1, MIN(fd, fuse));
     close_between(MIN(fd, fuse), MAX(fd, fuse));
     close_between(MAX(fd, fuse), INT32_MAX);
+    struct helper_fds fds = {fd, fuse};
+    pthread_t watcher;
+    if (pthread_create(&watcher, NULL, refuse_after_death, &fds))
+        _exit(1);
     while (receive(fd, &message.head, sizeof message.head) && message.head.len <= sizeof message &&
            receive(fd, message.body, message.head.len - sizeof message.head)) {
         /* The kernel refuses a notification if it has nothing cached. */
@@ -205,17 +237,27 @@ static void drop_inode(struct notifier *n, uint64_t id, int64_t offset)
 void notifier_drop_attributes(struct notifier *n, uint64_t id) { drop_inode(n, id, -1); }
 void notifier_drop_pages(struct notifier *n, uint64_t id) { drop_inode(n, id, 0); }
 
-/* A name that only expires keeps what is mounted on it, and the paths of the programs that work below it. */
-void notifier_drop_name(struct notifier *n, uint64_t parent_id, const char *name)
+static void invalidate_entry(struct notifier *n, uint64_t parent_id, const char *name, bool expire_only)
 {
     struct {
         uint64_t parent;
         uint32_t name_len, expire_only; /* Linux before 6.2 ignores the flag. */
-    } body = {parent_id, (uint32_t)strlen(name), 1};
+    } body = {parent_id, (uint32_t)strlen(name), expire_only};
     static_assert(sizeof body == sizeof(struct fuse_notify_inval_entry_out), "older headers lack the flag");
     put_head(&n->collected, FUSE_NOTIFY_INVAL_ENTRY, sizeof body + body.name_len + 1);
     buf_put(&n->collected, bytes_of(&body, sizeof body));
     buf_put(&n->collected, bytes_of(name, body.name_len + 1));
+}
+
+/* A name that only expires keeps what is mounted on it, and the paths of the programs that work below it. */
+void notifier_drop_name(struct notifier *n, uint64_t parent_id, const char *name)
+{
+    invalidate_entry(n, parent_id, name, true);
+}
+
+void notifier_remove_name(struct notifier *n, uint64_t parent_id, const char *name)
+{
+    invalidate_entry(n, parent_id, name, false);
 }
 
 /* This notification never waits. */

@@ -16,6 +16,8 @@ void notifier_close(struct notifier *n); /* Ends all waits with an error. It is 
 void notifier_drop_attributes(struct notifier *n, uint64_t id);
 void notifier_drop_pages(struct notifier *n, uint64_t id); /* The kernel writes dirty pages first. */
 void notifier_drop_name(struct notifier *n, uint64_t parent_id, const char *name);
+/* The same for certain, but it detaches what is mounted on the name. */
+void notifier_remove_name(struct notifier *n, uint64_t parent_id, const char *name);
 /* Drops all names at once. False: the kernel is too old for that. */
 MUST_USE bool notifier_drop_all_names(struct notifier *n);
 

@@ -21,7 +21,7 @@ static bool reads_old(const struct handle *h, const struct kv_attr *a)
 }
 
 /* This check avoids a search, since a file may be open many times. */
-static bool has_old_readers(const struct inode *n, const struct kv_attr *a)
+bool version_has_old_readers(const struct inode *n, const struct kv_attr *a)
 {
     return n->opened && (lineage_base(&n->lineage, a->base) > n->opened || a->version < n->opened);
 }
@@ -76,7 +76,7 @@ static bool suits(const struct inode *n, uint64_t id, const struct kv_attr *a, i
     for (h = n->dirty; h; h = h->dirty.node_next)
         if (is_open(h, id) && makes_value(h) && !handle_used_by(h, tid))
             return false;
-    for (h = has_old_readers(n, a) && !is_live(n, id) ? n->handles : NULL; h; h = h->node_next)
+    for (h = version_has_old_readers(n, a) && !is_live(n, id) ? n->handles : NULL; h; h = h->node_next)
         if (is_open(h, id) && reads_old(h, a))
             return false;
     return true;
@@ -253,7 +253,8 @@ bool version_caller_writes(const struct call *c)
 void version_shown(const struct call *c, const struct kv_attr *a, struct stat *st)
 {
     const struct inode *n = c->node;
-    if (c->m->options->cache_s > 0 || own_value(n, call_user(c)) || is_live(n, c->node_id) || !has_old_readers(n, a))
+    if (c->m->options->cache_s > 0 || own_value(n, call_user(c)) || is_live(n, c->node_id) ||
+        !version_has_old_readers(n, a))
         return;
     const struct handle *h = old_reader(n, c->node_id, a, has_pages);
     if (!h && !caller_moves_on(c, a))

@@ -38,6 +38,8 @@ bool version_fits(const struct call *c, int flags, const struct kv_attr *a);
 void version_opened(struct handle *h, const struct kv_attr *a, struct bytes head);
 /* For fstat: if the file was replaced while it is read through this id, puts the old size and times into `st`. */
 void version_shown(const struct call *c, const struct kv_attr *a, struct stat *st);
+/* True if a file may be open to read in a version that `a` has replaced. */
+bool version_has_old_readers(const struct inode *n, const struct kv_attr *a);
 /* True if the caller writes through this id, and so needs the size of the newest version. */
 bool version_caller_writes(const struct call *c);
 

@@ -1,6 +1,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "fuse/kernel/timeouts.h"
 #include "fuse/open/attr.h"
 #include "fuse/control/control.h"
 #include "fuse/lock/refresh.h"
@@ -49,6 +50,7 @@ static void reply_attributes(struct call *c, const struct client_effect *e, bool
         attr_seen_by(n, &e->reply->attr, call_user(c), &st);
         if (!newest)
             show_version(c, &e->reply->attr, &st);
+        timeouts_for_getattr(c, &e->reply->attr);
         call_reply_attr(c, &st);
     }
 }

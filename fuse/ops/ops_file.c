@@ -1,5 +1,6 @@
 #include <fcntl.h>
 
+#include "fuse/kernel/timeouts.h"
 #include "fuse/open/attr.h"
 #include "fuse/control/control.h"
 #include "fuse/open/handle.h"
@@ -31,6 +32,8 @@ static struct handle *open_handle(struct open_call *c, struct inode *n)
 {
     struct handle *h = handle_new(c->call.m, n, &c->fi, fuse_req_ctx(c->call.req));
     c->fi.fh = (uint64_t)(uintptr_t)h;
+    if (handle_may_write(h))
+        timeouts_writer_opened(c->call.m, n);
     c->fi.direct_io = c->call.m->options->cache_s == 0; /* else through the kernel's pages, which shared maps need */
     h->may_be_mapped = !c->fi.direct_io && handle_is_rdwr(h);
     n->locks.has_pages |= !c->fi.direct_io;

@@ -1,6 +1,7 @@
 #include <stdlib.h>
 
 #include "fuse/caller/proc.h"
+#include "fuse/kernel/timeouts.h"
 #include "fuse/open/attr.h"
 #include "fuse/open/mode.h"
 #include "fuse/control/control.h"
@@ -73,10 +74,13 @@ static void reply_entry(struct name_call *c, const struct kv_attr *a)
     n->kernel_parent = call->node_id;
     attr_seen(m, n, a);
     attr_seen_by(n, a, call_thread(call), &st);
-    if (n->type == KV_DIR)
-        call_reply_entry(call, n, moved_node_id(m->moved, &m->inodes, call_thread(call), n, elsewhere, replaces, mount_now_us(m)), &st);
-    else
-        call_reply_entry(call, n, crossing ? own_id(&m->inodes, n) : version_node_id(call, n, a), &st);
+    uint64_t id = n->type == KV_DIR ? moved_node_id(m->moved, &m->inodes, call_thread(call), n, elsewhere, replaces, mount_now_us(m))
+                  : crossing        ? own_id(&m->inodes, n)
+                                    : version_node_id(call, n, a);
+    if (n->type == KV_DIR && elsewhere)
+        timeouts_directory_moved(m);
+    timeouts_for_lookup(call, c->name, n, id, a);
+    call_reply_entry(call, n, id, &st);
 }
 
 /* The store does not have the name, but a creation may be buffered here. */

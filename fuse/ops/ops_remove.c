@@ -1,6 +1,7 @@
 #include <linux/fs.h>
 #include <stdlib.h>
 
+#include "fuse/kernel/timeouts.h"
 #include "fuse/open/attr.h"
 #include "fuse/open/handle.h"
 #include "fuse/open/writeback.h"
@@ -51,6 +52,7 @@ static void remove_release(struct call *c)
     orphan_fetch_release((struct orphan_call *)c);
     writeback_unblock(c->m, c->node2);
     inode_unref(&c->m->inodes, ((struct remove_call *)c)->file);
+    timeouts_removal_ended(c->m);
 }
 
 /* A creation that never reached the store is removed here only. */
@@ -107,6 +109,8 @@ static void remove_begin(struct call *call, enum rgkv_err err, const char *why)
     }
 }
 
+static void remove_uncached(struct call *call) { remove_begin(call, RGKV_OK, ""); }
+
 static void remove_name(fuse_req_t req, fuse_ino_t parent, const char *name, const char *op, enum kv_op kv)
 {
     struct key k;
@@ -121,7 +125,7 @@ static void remove_name(fuse_req_t req, fuse_ino_t parent, const char *name, con
     memcpy(c->name, name, strlen(name) + 1);
     struct inode *n = inode_child(&call->m->inodes, call->node, name);
     c->file = n ? inode_ref(n) : NULL;
-    remove_begin(call, RGKV_OK, "");
+    timeouts_before_removal(call, &(struct removed_name){call->node, name}, 1, remove_uncached);
 }
 
 void fs_unlink(fuse_req_t req, fuse_ino_t parent, const char *name) { remove_name(req, parent, name, "unlink", KV_DELETE); }
@@ -153,6 +157,7 @@ static void rename_release(struct call *call)
     inode_unref(t, c->newdir);
     inode_unref(t, c->source);
     inode_unref(t, c->target);
+    timeouts_removal_ended(call->m);
 }
 
 static void arrives(struct inodes *t, struct inode *n, struct inode *dir, uint64_t dir_id, const char *name)
@@ -286,6 +291,15 @@ static enum rgkv_err rename_check(const struct mount *m, const struct key *from,
     return flags & RENAME_EXCHANGE && crosses(m, from, to) ? RGKV_INVALID : RGKV_OK;
 }
 
+static void rename_uncached(struct call *call)
+{
+    struct rename_call *c = (struct rename_call *)call;
+    if (c->source)
+        handles_settle(c->source, call, source_settled);
+    else
+        source_settled(call, RGKV_OK, "");
+}
+
 static void rename_begin(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_ino_t newparent, const char *newname, unsigned flags, bool across)
 {
     struct inodes *t = &mount_of(req)->inodes;
@@ -308,9 +322,8 @@ static void rename_begin(fuse_req_t req, fuse_ino_t parent, const char *name, fu
     if (source) {
         c->source = inode_ref(source);
         call_node(call, source);
-        handles_settle(source, call, source_settled);
-    } else
-        source_settled(call, RGKV_OK, "");
+    }
+    timeouts_before_removal(call, (struct removed_name[]){{dir, name}, {newdir, newname}}, 2, rename_uncached);
 }
 
 void fs_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_ino_t newparent, const char *newname, unsigned flags)

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <utlist.h>
 
+#include "client/cache/caching.h"
 #include "net/client_key.h"
 #include "loop/clock.h"
 #include "net/link.h"
@@ -40,6 +41,8 @@ struct net_client {
     struct named *names;
     net_client_done *notice;      /* or NULL */
     void *notice_arg;
+    net_client_done *recall;
+    void *recall_arg;
     bool closing;
     unsigned n_handles;           /* of the three that close before `sweep` */
     void (*closed)(void *arg);
@@ -150,8 +153,11 @@ static void carry_out(struct net_client *c, const struct client_effect *e)
     case CLIENT_DISCONNECT: links_drop(c->links, e->addr); break;
     case CLIENT_SEND: send_to(c, e); break;
     case CLIENT_DONE: finish(c, e); break;
-    case CLIENT_NOTICE:
     case CLIENT_RECALL:
+        if (c->recall)
+            c->recall(c->recall_arg, e);
+        break;
+    case CLIENT_NOTICE:
         if (c->notice)
             c->notice(c->notice_arg, e);
         break;
@@ -192,6 +198,18 @@ void net_client_on_notice(struct net_client *c, net_client_done *notice, void *a
 {
     c->notice = notice;
     c->notice_arg = arg;
+}
+
+void net_client_on_recall(struct net_client *c, net_client_done *recall, void *arg)
+{
+    c->recall = recall;
+    c->recall_arg = arg;
+}
+
+void net_client_cache_recalled(struct net_client *c, uint64_t id)
+{
+    if (!c->closing)
+        client_cache_recalled(c->engine, id, clock_now_us());
 }
 
 enum rgkv_err net_client_new(uv_loop_t *loop, const struct net_client_options *o, struct net_client **ret_c)
