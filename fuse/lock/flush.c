@@ -124,8 +124,8 @@ void lock_flush_forget(struct lock_flush **list)
 
 void lock_flush_include_values(struct mount *m, int tid)
 {
-    for (struct handle *h = m->dirty; h && tid; h = h->dirty.next)
-        if (handle_has_pending(h) && !handle_is_visible(h) && handle_written_by(h, tid))
+    for (struct handle *h = m->dirty; h; h = h->dirty.next)
+        if (handle_has_pending(h) && !handle_is_visible(h) && (tid ? handle_written_by(h, tid) : !h->users.writer))
             h->pending.unlocked = true;
 }
 

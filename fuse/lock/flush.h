@@ -19,7 +19,8 @@ void lock_flush_begin(struct mount *m, struct notifier *notifier, struct lock_fl
 bool lock_flush_advance(struct lock_flush **list);
 void lock_flush_forget(struct lock_flush **list); /* After notifier_close. */
 
-/* The thread gives up a lock. Its program's unfinished values then count as visible to the next holder. */
+/* The thread gives up a lock. Its program's unfinished values then count as visible to the next holder. All
+ * threads of other pid namespaces count as one program. */
 void lock_flush_include_values(struct mount *m, int tid);
 /* The answer to LOCKER_DRAIN. */
 uint64_t lock_flush_oldest_stamp(const struct mount *m);

@@ -265,11 +265,12 @@ void fs_flock(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, int op)
     serve(&r);
 }
 
+/* The close may also end a flock or an OFD lock, but the kernel's release of the file names no thread. */
 void lock_closed(struct handle *h, uint64_t owner, int tid)
 {
     if (!h->node->locks.used)
         return;
-    if (h->m->dirty && lock_file_health(h->m, h->node) == LOCK_LEASED && task_closing(tid) == PROC_EXITS)
+    if (h->m->dirty && lock_file_health(h->m, h->node) == LOCK_LEASED)
         lock_flush_include_values(h->m, tid);
     locker_closed(h->m->locker, lock_file_of(h->node), owner, mount_boot_us());
 }

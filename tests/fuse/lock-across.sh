@@ -240,6 +240,18 @@ def all_threads_of_the_holder_see_a_rewritten_neighbour(a, b):
     equal((holder.call(os.fstat, fd).st_size, holder.call(os.read, fd, 1)), (9000, b"n"))
 
 @case
+def the_next_holder_sees_a_value_that_is_still_open(a, b):
+    for lock in flock, posix:
+        for release in (lock, UN), (os.close,):
+            put(f"{a}/value", b"old")
+            holder, waiter = Program(f"{a}/lock"), Program(f"{b}/lock")
+            holder.must(lock, EX, True), waiter.queue(lock, EX)
+            holder.call(os.write, holder.call(os.open, f"{a}/value", os.O_WRONLY | os.O_TRUNC), b"n" * 4096)
+            holder.must(*release)
+            equal((waiter.result(), read(f"{b}/value")), (None, b"n" * 4096))
+            holder.kill(), waiter.kill()
+
+@case
 def a_recall_does_not_publish_the_value_of_another_program(a, b):
     put(f"{a}/value", b"old")
     holder, copier = Program(f"{a}/lock"), Program(f"{a}/value", os.O_WRONLY | os.O_TRUNC)
