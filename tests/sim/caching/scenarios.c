@@ -191,15 +191,15 @@ static void deposed_during_recall(struct sim *s)
     end(&c);
 }
 
-/* The old leader stands still until the file has changed, and wakes up to the reader's renewals. */
+/* The others take the leader for dead and replace it at once. It gets a renewal before it notices. */
 static void deposed_and_renewing(struct sim *s)
 {
     struct cast c = begin(s, false);
+    pass(s, 250);
     outage_cut(s, c.reader->caller, ~(1u << c.leader), ~(1u << c.leader));
+    machine_seems_ended(s, &s->machines[c.leader]);
     isolate_leader(&c);
-    machine_pause(s, &s->machines[c.leader], 3 * SECOND_US + draw(s, SECOND_US));
     change(&c, c.writer, PUT, 3000);
-    pass(s, 2000);
     end(&c);
 }
 
@@ -283,7 +283,7 @@ static void own_change_unanswered(struct sim *s)
     end(&c);
 }
 
-/* The reader cannot know that the name leads to the file in its cache. */
+/* The reader cannot know that the name leads to the file in its cache, and gets no reply. */
 static void own_change_through_link(struct sim *s)
 {
     struct cast c = begin_cold(s, false);
@@ -291,7 +291,9 @@ static void own_change_through_link(struct sim *s)
     poll_begin(c.reader, c.stat);
     pass(s, 500);
     check_warm(&c);
-    change(&c, c.reader, (struct edit){KV_APPEND, PATH_AY}, PROMPT_MS);
+    poll_begin(c.witness, c.stat);
+    outage_cut(s, c.reader->caller, 0, ALL_MACHINES);
+    reader_change(c.reader, c.tree, (struct edit){KV_APPEND, PATH_AY});
     end(&c);
 }
 
