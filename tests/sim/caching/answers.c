@@ -168,8 +168,23 @@ void answers_reveal(struct sim_readers *all, const struct access *change)
         all->revealed[shard] = MAX(all->revealed[shard], change->revisions[shard]);
 }
 
-void answers_check(struct sim_reader *r, const struct access *read, uint64_t hash, const char *source)
+/* True if the read may have met a file between two shards. The file then has both names, until the source settles. */
+static bool meets_crossing_file(const struct sim_readers *all, const struct access *read)
 {
+    const struct query *q = read->query;
+    for (uint64_t i = 0; i < all->n_changes; i++)
+        for (uint32_t source = 0; all->changes[i]->tree == q->tree && source < SIM_NSHARDS_MAX; source++) {
+            uint64_t settled = all->changes[i]->revisions[source];
+            if (all->changes[i]->intents[source] && (q->ino || q->shard == source) &&
+                (!settled || settled > read->revisions[source]))
+                return true;
+        }
+    return false;
+}
+
+void answers_check(struct sim_reader *r, const struct access *read, uint64_t hash, enum origin origin)
+{
+    static const char *const origins[] = {"the cluster", "its cache", "its kernel"};
     struct sim_readers *all = r->sim->readers;
     const struct query *q = read->query;
     unsigned oldest = q->n_answers - 1;
@@ -183,8 +198,12 @@ void answers_check(struct sim_reader *r, const struct access *read, uint64_t has
     bool was_true = false;
     for (unsigned i = 0; i < oldest; i++)
         was_true |= q->answers[i].hash == hash;
+    /* The source then replies for the number from its own copy. A cache may know the old name and the new copy. */
+    bool is_explained = was_true ? origin == FROM_CLUSTER && q->ino : origin != FROM_CLUSTER && !q->ino;
+    if (is_explained && meets_crossing_file(all, read))
+        return;
     sim_fail(r->sim,
              "caching: client %u, %s of %s (number %llx): the answer of %s is %s; revision %u:%llu was revealed",
-             r->caller->index, kv_op_name(q->op), q->tree->paths[q->path], (unsigned long long)q->ino, source,
+             r->caller->index, kv_op_name(q->op), q->tree->paths[q->path], (unsigned long long)q->ino, origins[origin],
              was_true ? "stale" : "wrong", q->answers[oldest].shard, (unsigned long long)q->answers[oldest].revision);
 }

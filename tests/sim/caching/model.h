@@ -115,8 +115,9 @@ struct tree *tree_new(struct sim *s); /* It is empty, and belongs to s->readers.
 void tree_free(struct tree *t);
 struct kv_request query_request(const struct query *q);
 uint64_t answer_hash(const struct query *q, enum rgkv_err err, const struct kv_reply *reply);
-/* Fails the run if the answer is older than what was revealed before the read began. `source` is for the message. */
-void answers_check(struct sim_reader *r, const struct access *read, uint64_t hash, const char *source);
+enum origin { FROM_CLUSTER, FROM_CACHE, FROM_KERNEL };
+/* Fails the run if the answer is older than what was revealed before the read began. */
+void answers_check(struct sim_reader *r, const struct access *read, uint64_t hash, enum origin origin);
 void answers_reveal(struct sim_readers *all, const struct access *change);
 int64_t change_time_ns(uint64_t serial); /* Identifies its request in the log. */
 

@@ -148,7 +148,7 @@ void reader_read(struct sim_reader *r, struct query *q)
     }
     r->hits++;
     r->sim->counts.kernel_hits++;
-    answers_check(r, read, q->kernel[r->index].hash, "its kernel");
+    answers_check(r, read, q->kernel[r->index].hash, FROM_KERNEL);
     read_free(r, read);
 }
 
@@ -158,7 +158,7 @@ static void read_ended(struct sim_reader *r, struct access *read, const struct c
     if (is_answer) {
         uint64_t hash = answer_hash(read->query, e->err, e->reply);
         r->hits += e->cached;
-        answers_check(r, read, hash, e->cached ? "its cache" : "the cluster");
+        answers_check(r, read, hash, e->cached ? FROM_CACHE : FROM_CLUSTER);
         if (r->options.kernel && read->query->op == KV_STAT && !e->err)
             kernel_keep(r, read->query, hash, &e->reply->attr);
     }

@@ -91,6 +91,12 @@ static uint64_t renewals(const struct sim_reader *r)
     return stats.renewals;
 }
 
+static void await_renewal(const struct sim_reader *r)
+{
+    for (uint64_t before = renewals(r), ms = 0; ms < 1000 && renewals(r) == before; ms++)
+        pass(r->sim, 1);
+}
+
 /* The reader's lease has just been renewed, so it lasts longest. */
 static struct cast begin(struct sim *s, bool kernel)
 {
@@ -98,8 +104,7 @@ static struct cast begin(struct sim *s, bool kernel)
     poll_begin(c.reader, c.stat);
     pass(s, 500 + draw(s, 2000));
     poll_begin(c.witness, c.stat);
-    for (uint64_t before = renewals(c.reader), ms = 0; ms < 1000 && renewals(c.reader) == before; ms++)
-        pass(s, 1);
+    await_renewal(c.reader);
     check_warm(&c);
     return c;
 }
@@ -195,10 +200,13 @@ static void deposed_during_recall(struct sim *s)
 static void deposed_and_renewing(struct sim *s)
 {
     struct cast c = begin(s, false);
-    pass(s, 250);
+    pass(s, 280);
     outage_cut(s, c.reader->caller, ~(1u << c.leader), ~(1u << c.leader));
     machine_seems_ended(s, &s->machines[c.leader]);
     isolate_leader(&c);
+    await_renewal(c.reader);
+    pass(s, 10);
+    cut_off(&c);
     change(&c, c.writer, PUT, 3000);
     end(&c);
 }
@@ -288,7 +296,8 @@ static void own_change_through_link(struct sim *s)
 {
     struct cast c = begin_cold(s, false);
     change(&c, c.writer, (struct edit){KV_HARD_LINK, PATH_AX, PATH_AY}, PROMPT_MS);
-    poll_begin(c.reader, c.stat);
+    struct query *by_number = &c.tree->queries[c.tree->n_queries - 1];
+    poll_begin(c.reader, by_number);
     pass(s, 500);
     check_warm(&c);
     poll_begin(c.witness, c.stat);
