@@ -16,8 +16,8 @@ void refresh_after_lock(struct notifier *notifier, struct handle *holder, int ti
 /* The thread has got a lock, also one that the mount had already. Its next read of each file uses the newest version,
  * if a lock has come from the cluster since that file was opened. */
 void refresh_note_taker(struct mount *m, int tid);
-/* Call it before the handle's version is used. Only the locked file is renewed at the lock itself, so that the cost of a
- * lock does not grow with the number of open files. */
+/* Call it before the handle's version is used. Only the locked file is renewed at the lock itself, so that the cost
+ * of a lock does not grow with the number of open files. */
 void refresh_before_read(struct handle *h, int tid);
 void refresh_note_pages(struct handle *h); /* The kernel reads or writes pages through the handle. */
 /* Drops the kernel's pages of one file, under each id through which it is open. notifier_send must follow. */
