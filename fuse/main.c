@@ -360,6 +360,7 @@ int main(int argc, char **argv)
     p->mount.inodes.nshards = p->mount.nshards;
     lock_driver_start(&p->mount);
     timeouts_start(&p->mount);
+    mount_configure_cache(&p->mount);
     p->mount.root = root_new(&p->mount);
     numbers_init(&p->mount.numbers, p->mount.nshards);
     begin_watching(p);

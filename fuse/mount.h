@@ -115,4 +115,8 @@ uint64_t mount_now_us(const struct mount *m);  /* monotonic */
 uint64_t mount_boot_us(void);                  /* for the locker: it also runs while the machine is suspended */
 int64_t mount_wall_ns(void);
 
+/* Makes the client's cache follow the options. A mount that is stopping gives its read leases back. */
+void mount_configure_cache(struct mount *m);
+struct cache_stats mount_cache_stats(const struct mount *m);
+
 #endif

@@ -1,5 +1,6 @@
 #include "fuse/options.h"
 
+#include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -20,10 +21,12 @@ const char options_usage[] =
     "  -o commit=close   for builds and unpacking: short writes and chmod are safe only after close\n"
     "  -o fsname=NAME    the source shown by df           -o data=DIR       where its own node stores\n"
     "  -o prefix=DIR     mount only this directory        -o cache=S        data may be S seconds old\n"
+    "  -o cache=none     ask the cluster every time       -o cache_size=N   memory for the cache (128M)\n"
+    "  -o cache=kernel   let the kernel answer lookups and stat while nothing changes\n"
     "  -o key=FILE       the cluster's key (default /etc/rgkvfs/key for root)\n"
     "  -o locks=local    locks hold on this mount only    -o locks=cluster  (default)\n"
     "  -o nonempty       mount over a directory that is not empty\n"
-    "  -o remount        change ro, rw, timeout, hard, cache or commit of an existing mount\n";
+    "  -o remount        change ro, rw, timeout, hard, cache, cache_size or commit of a mount\n";
 
 /* Known to mount(8), fstab and systemd but of no meaning here: what they ask for is so anyway, or there is nothing that it could change. dev and
  * suid are refused by libfuse. */
@@ -95,12 +98,30 @@ MUST_USE static enum rgkv_err parse_timeout(struct options *o, const char *text,
 MUST_USE static enum rgkv_err parse_cache(struct options *o, const char *text, struct buf *why)
 {
     char *end;
+    bool none = !strcmp(text, "none"), kernel = !strcmp(text, "kernel");
     double seconds = strtod(text, &end);
-    if (*text < '0' || *text > '9' || *end || !(seconds <= TIMEOUT_S_MAX)) {
-        buf_printf(why, "cache=%s: write a number of seconds from 0 to %u", text, TIMEOUT_S_MAX);
+    if (!none && !kernel && (*text < '0' || *text > '9' || *end || !(seconds <= TIMEOUT_S_MAX))) {
+        buf_printf(why, "cache=%s: write a number of seconds from 0 to %u, none or kernel", text, TIMEOUT_S_MAX);
         return RGKV_INVALID;
     }
     o->cache_s = seconds;
+    o->cache_none = none;
+    o->cache_kernel = kernel;
+    return RGKV_OK;
+}
+
+MUST_USE static enum rgkv_err parse_cache_size(struct options *o, const char *text, struct buf *why)
+{
+    static const char units[] = "KMG";
+    char *end;
+    uint64_t number = strtoull(text, &end, 10);
+    const char *unit = *end ? strchr(units, toupper((unsigned char)*end)) : NULL;
+    unsigned shift = unit ? 10 * (unsigned)(unit - units + 1) : 0;
+    if (*text < '0' || *text > '9' || end[unit ? 1 : 0] || number > (uint64_t)INT64_MAX >> shift) {
+        buf_printf(why, "cache_size=%s: write a number of bytes, with K, M or G, such as 128M", text);
+        return RGKV_INVALID;
+    }
+    o->cache_bytes = number << shift;
     return RGKV_OK;
 }
 
@@ -148,6 +169,8 @@ MUST_USE static enum rgkv_err parse_valued(struct options *o, const char *word, 
         return parse_timeout(o, word + 8, why);
     if (starts(word, "cache="))
         return parse_cache(o, word + 6, why);
+    if (starts(word, "cache_size="))
+        return parse_cache_size(o, word + 11, why);
     if (starts(word, "commit="))
         return parse_commit(o, word + 7, why);
     if (starts(word, "locks="))
@@ -241,7 +264,7 @@ int options_choice(const struct options *o, const char *yes, const char *no)
 
 static bool changeable(const char *at, size_t len)
 {
-    return is_word(at, len, "hard") || starts(at, "timeout=") || starts(at, "cache=") || starts(at, "commit=");
+    return is_word(at, len, "hard") || starts(at, "timeout=") || starts(at, "cache=") || starts(at, "cache_size=") || starts(at, "commit=");
 }
 
 void options_print_changes(const struct options *o, struct buf *out)
@@ -269,7 +292,7 @@ enum rgkv_err options_change(struct options *o, struct bytes words, struct buf *
         at = next_word(at, &len);
         if (!len || changeable(at, len))
             continue;
-        buf_printf(why, "%.*s cannot be changed here: timeout=, hard, cache= and commit= can", (int)MIN(len, 64u), at);
+        buf_printf(why, "%.*s cannot be changed here: timeout=, hard, cache=, cache_size= and commit= can", (int)MIN(len, 64u), at);
         err = RGKV_INVALID;
     }
     if (!err)
@@ -387,6 +410,7 @@ enum rgkv_err options_parse(int argc, char *const *argv, struct options *ret_o, 
 {
     memset(ret_o, 0, sizeof *ret_o);
     ret_o->timeout_us = TIMEOUT_S_DEFAULT * 1000000u;
+    ret_o->cache_bytes = CACHE_BYTES_DEFAULT;
     struct words w = {.n = 0};
     enum rgkv_err err = RGKV_OK;
     for (int i = 1; i < argc && !err; i++)
@@ -403,7 +427,11 @@ void options_print(const struct options *o, struct buf *out)
         buf_printf(out, "timeout %llu\n", (unsigned long long)(o->timeout_us / 1000000u));
     else
         buf_printf(out, "timeout hard\n");
-    buf_printf(out, "cache %g\n", o->cache_s);
+    if (o->cache_none || o->cache_kernel)
+        buf_printf(out, "cache %s\n", o->cache_none ? "none" : "kernel");
+    else
+        buf_printf(out, "cache %g\n", o->cache_s);
+    buf_printf(out, "cache_size %llu\n", (unsigned long long)o->cache_bytes);
     buf_printf(out, "commit %s\nro %d\nallow_other %d\n", commit_names[o->commit], o->read_only, o->allow_other);
     buf_printf(out, "locks %s\n", o->locks_local ? "local" : "cluster");
     for (unsigned i = 0; i < o->n_controllers; i++)

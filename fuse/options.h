@@ -12,6 +12,7 @@
 #define OPTION_BYTES_MAX 4096u
 #define TIMEOUT_S_DEFAULT 30u
 #define TIMEOUT_S_MAX 86400u
+#define CACHE_BYTES_DEFAULT (128u << 20)
 
 /* When writes are sent to the cluster. */
 enum commit_mode { COMMIT_AUTO, COMMIT_WRITE, COMMIT_CLOSE };
@@ -33,6 +34,8 @@ struct options {
     uint64_t timeout_us;           /* 0: hard */
     double cache_s;                /* how long the kernel may keep names and attributes, and contents while open; 0: never */
     bool cache_kernel;             /* -o cache=kernel */
+    bool cache_none;               /* -o cache=none: the mount takes no read leases */
+    uint64_t cache_bytes;          /* -o cache_size=: the limit of the mount's own cache */
     bool read_only, allow_other, nonempty;
     enum commit_mode commit;
     bool locks_local;              /* -o locks=local: locks exclude only the programs of this mount */

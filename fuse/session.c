@@ -183,6 +183,9 @@ static bool drained(const struct session *s)
     return s->hurry || !m->background || mount_now_us(m) >= s->drain_until_us;
 }
 
+/* Others need not wait for the mount's locks or read leases. */
+static bool holds_nothing(struct mount *m) { return lock_driver_has_stopped(m) && client_cache_is_idle(net_client_engine(m->client)); }
+
 static void drain_look(uv_timer_t *timer)
 {
     struct session *s = timer->data;
@@ -190,7 +193,7 @@ static void drain_look(uv_timer_t *timer)
         s->unlock_until_us = mount_now_us(s->m) + UNLOCK_WAIT_US;
         lock_driver_stop(s->m);
     }
-    if (s->unlock_until_us && (s->hurry || lock_driver_has_stopped(s->m) || mount_now_us(s->m) >= s->unlock_until_us))
+    if (s->unlock_until_us && (s->hurry || holds_nothing(s->m) || mount_now_us(s->m) >= s->unlock_until_us))
         finish(s);
 }
 
@@ -214,6 +217,7 @@ static void drain(struct session *s)
     s->state = SESSION_DRAINING;
     m->stopping = true;
     uv_poll_stop(&s->poll);
+    mount_configure_cache(m);
     commit_everything(m);
     s->drain_until_us = mount_now_us(m) + patience;
     uv_timer_start(&s->drain, drain_look, 0, DRAIN_LOOK_MS);

@@ -114,9 +114,12 @@ void call_ask_any(struct call *c, const struct client_request *q, call_done *don
 {
     ASSERT(!c->ticket);
     c->done = done;
+    uint64_t hits = mount_cache_stats(c->m).hits;
+    c->ticket = net_client_submit(c->m->client, q, time_left_us(c), answered, c);
+    if (mount_cache_stats(c->m).hits > hits)
+        return;
     c->m->stats.round_trips++;
     opstats_asked(&c->m->opstats, c->op);
-    c->ticket = net_client_submit(c->m->client, q, time_left_us(c), answered, c);
 }
 
 void call_ask_within(struct call *c, const struct client_request *q, uint64_t within_us, call_done *done)

@@ -34,8 +34,20 @@ static void put_locks(const struct mount *m, struct buf *out)
     put_counter(out, "lock_renewals_total", "Requests to the cluster that renew a lease.", s.renewals);
 }
 
+static void put_cache(const struct cache_stats *s, struct buf *out)
+{
+    put_gauge(out, "cache_bytes", "Memory of the cache.", s->bytes);
+    put_gauge(out, "cache_entries", "Files, directories and names of the root in the cache.", s->entries);
+    put_counter(out, "cache_hits_total", "Reads that the cache answered.", s->hits);
+    put_counter(out, "cache_misses_total", "Reads that the cache left to the cluster.", s->misses);
+    put_counter(out, "cache_recalls_total", "Read leases that leaders recalled.", s->recalls);
+    put_counter(out, "cache_renewals_total", "Requests to the cluster that renew read leases.", s->renewals);
+    put_counter(out, "cache_evictions_total", "Entries that were dropped for lack of room.", s->evictions);
+}
+
 void control_print_metrics(const struct mount *m, bool reached, struct buf *out)
 {
+    struct cache_stats cache = mount_cache_stats(m);
     struct client_stats c;
     client_stats(net_client_engine(m->client), &c);
     put_gauge(out, "cluster_reached", "1: the controller answered, and its metrics follow.", reached);
@@ -46,11 +58,12 @@ void control_print_metrics(const struct mount *m, bool reached, struct buf *out)
     put_counter(out, "write_bytes_total", "Bytes taken from writers.", m->stats.write_bytes);
     put_counter(out, "commits_total", "Commits of what was staged.", m->stats.commits);
     put_counter(out, "commit_failures_total", "Commits that failed.", m->stats.commit_failures);
-    put_counter(out, "requests_total", "Requests to the cluster.", c.submitted);
+    put_counter(out, "requests_total", "Requests to the cluster.", c.submitted - cache.hits);
     put_counter(out, "requests_refused_total", "Requests that were surely not applied.", c.refused);
     put_counter(out, "requests_unknown_total", "Requests whose outcome is unknown.", c.unknown);
     put_counter(out, "retries_total", "Copies of requests sent again.", c.retries);
     put_gauge(out, "requests_waiting", "Requests that are under way.", c.inflight);
     put_locks(m, out);
+    put_cache(&cache, out);
     opstats_print(&m->opstats, out);
 }

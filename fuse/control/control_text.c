@@ -5,6 +5,7 @@ static void put_count(struct buf *out, const char *name, uint64_t n) { buf_print
 
 static void print_stats(const struct mount *m, struct buf *out)
 {
+    struct cache_stats cache = mount_cache_stats(m);
     struct client_stats c;
     client_stats(net_client_engine(m->client), &c);
     put_count(out, "requests", m->stats.requests);
@@ -28,6 +29,13 @@ static void print_stats(const struct mount *m, struct buf *out)
     put_count(out, "client_retries", c.retries);
     put_count(out, "client_sends", c.sends);
     put_count(out, "client_inflight", c.inflight);
+    put_count(out, "cache_bytes", cache.bytes);
+    put_count(out, "cache_entries", cache.entries);
+    put_count(out, "cache_hits", cache.hits);
+    put_count(out, "cache_misses", cache.misses);
+    put_count(out, "cache_recalls", cache.recalls);
+    put_count(out, "cache_renewals", cache.renewals);
+    put_count(out, "cache_evictions", cache.evictions);
 }
 
 static enum ctrl_read what_to_read(enum control_kind kind)

@@ -135,12 +135,19 @@ static enum rgkv_err obey_abort(struct mount *m, struct bytes text, struct buf *
     return RGKV_OK;
 }
 
+static enum rgkv_err obey_options(struct mount *m, struct bytes text, struct buf *why)
+{
+    enum rgkv_err err = options_change(m->options, text, why);
+    mount_configure_cache(m);
+    return err;
+}
+
 enum rgkv_err control_obey(struct mount *m, enum control_kind kind, struct bytes text, struct buf *why)
 {
     if (kind == CONTROL_MOUNT_ABORT)
         return obey_abort(m, text, why);
     if (kind == CONTROL_MOUNT_OPTIONS)
-        return options_change(m->options, text, why);
+        return obey_options(m, text, why);
     ASSERT(kind == CONTROL_ERROR);
     errlog_clear(&m->errors); /* anything clears */
     return RGKV_OK;

@@ -1,5 +1,14 @@
 #include "loop/clock.h"
 
+#include <time.h>
+
+uint64_t clock_boot_us(void)
+{
+    struct timespec t;
+    clock_gettime(CLOCK_BOOTTIME, &t);
+    return (uint64_t)t.tv_sec * 1000000 + (uint64_t)t.tv_nsec / 1000;
+}
+
 void clock_arm(uv_timer_t *timer, uv_timer_cb fired, uint64_t due_us)
 {
     uint64_t now = clock_now_us();

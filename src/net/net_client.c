@@ -3,7 +3,6 @@
 #include <stdio.h>
 #include <utlist.h>
 
-#include "client/cache/caching.h"
 #include "net/client_key.h"
 #include "loop/clock.h"
 #include "net/link.h"
@@ -55,7 +54,7 @@ static void step(struct net_client *c, struct client_input in)
 {
     if (c->closing)
         return;
-    in.now_us = clock_now_us();
+    in.now_us = clock_boot_us();
     client_step(c->engine, &in);
 }
 
@@ -171,13 +170,22 @@ static void drain(struct net_client *c)
         carry_out(c, &e);
 }
 
+/* The engine runs on clock_boot_us, and timers on clock_now_us. */
+static uint64_t timer_time_us(uint64_t engine_us)
+{
+    if (engine_us == UINT64_MAX)
+        return UINT64_MAX;
+    uint64_t now_us = clock_boot_us();
+    return clock_now_us() + (engine_us - MIN(engine_us, now_us));
+}
+
 /* After the poll, for what came from it; before it, for what was submitted elsewhere: nothing waits through a sleep. */
 static void round_end(struct net_client *c)
 {
     if (c->closing)
         return;
     drain(c);
-    ticker_set(&c->ticker, client_deadline_us(c->engine));
+    ticker_set(&c->ticker, timer_time_us(client_deadline_us(c->engine)));
     conns_flush(c->conns);
 }
 
@@ -206,15 +214,21 @@ void net_client_on_recall(struct net_client *c, net_client_done *recall, void *a
     c->recall_arg = arg;
 }
 
+void net_client_cache_set(struct net_client *c, const struct cache_options *o)
+{
+    if (!c->closing)
+        client_cache_set(c->engine, o, clock_boot_us());
+}
+
 void net_client_cache_recalled(struct net_client *c, uint64_t id)
 {
     if (!c->closing)
-        client_cache_recalled(c->engine, id, clock_now_us());
+        client_cache_recalled(c->engine, id, clock_boot_us());
 }
 
 enum rgkv_err net_client_new(uv_loop_t *loop, const struct net_client_options *o, struct net_client **ret_c)
 {
-    struct client_options options = {.client = clock_random(), .seed = clock_random(), .now_us = clock_now_us(),
+    struct client_options options = {.client = clock_random(), .seed = clock_random(), .now_us = clock_boot_us(),
                                      .n_controllers = o->n_controllers};
     if (o->n_controllers == 0 || o->n_controllers > MEMBERS_MAX)
         return RGKV_INVALID;
@@ -243,7 +257,7 @@ enum rgkv_err net_client_new(uv_loop_t *loop, const struct net_client_options *o
 uint64_t net_client_submit(struct net_client *c, const struct client_request *q, uint64_t timeout_us, net_client_done *done, void *arg)
 {
     ASSERT(!c->closing);
-    uint64_t now = clock_now_us();
+    uint64_t now = clock_boot_us();
     struct pending *p = mem_alloc(sizeof(*p));
     *p = (struct pending){.done = done, .arg = arg};
     DL_APPEND(c->pending, p);
@@ -256,7 +270,7 @@ uint64_t net_client_submit(struct net_client *c, const struct client_request *q,
 void net_client_cancel(struct net_client *c, uint64_t id)
 {
     if (!c->closing)
-        client_cancel(c->engine, id, clock_now_us());
+        client_cancel(c->engine, id, clock_boot_us());
 }
 
 const char *net_client_trouble(const struct net_client *c) { return c->key.trouble.len ? (const char *)c->key.trouble.data : NULL; }
@@ -315,7 +329,7 @@ static void on_ticker_closed(uv_handle_t *handle)
 /* Who hears of it may ask once more before it gives up. */
 static void cancel_all(struct net_client *c)
 {
-    uint64_t now = clock_now_us();
+    uint64_t now = clock_boot_us();
     for (unsigned turn = 0; c->pending; turn++) {
         ASSERT(turn < CANCEL_TURNS_MAX);
         for (struct pending *p = c->pending; p; p = p->next)

@@ -6,6 +6,7 @@
 
 #include <uv.h>
 
+#include "client/cache/caching.h"
 #include "client/client.h"
 #include "tls/key.h"
 
@@ -36,6 +37,8 @@ uint64_t net_client_submit(struct net_client *c, const struct client_request *q,
 void net_client_cancel(struct net_client *c, uint64_t id);
 /* `notice` gets each CLIENT_NOTICE from now on. */
 void net_client_on_notice(struct net_client *c, net_client_done *notice, void *arg);
+/* The cache is off at first. The engine's times, such as the ends of leases, are those of clock_boot_us. */
+void net_client_cache_set(struct net_client *c, const struct cache_options *o);
 /* `recall` gets each CLIENT_RECALL from now on, and answers by net_client_cache_recalled (client/cache/caching.h). */
 void net_client_on_recall(struct net_client *c, net_client_done *recall, void *arg);
 void net_client_cache_recalled(struct net_client *c, uint64_t id);
