@@ -96,9 +96,11 @@ static void learned(uv_poll_t *poll, int status, int events)
 }
 
 /* With the daemon's descriptor it would keep the session open after a daemon that died, and wait for it as everybody else. */
-static void ask_in_child(const char *mountpoint, int fuse)
+static void ask_in_child(const char *mountpoint, int fuse, int end)
 {
     close(fuse);
+    dup2(end, STDERR_FILENO + 1);
+    closefrom(STDERR_FILENO + 2); /* The helper of lock/notifier.h keeps the session open until its socket is closed. */
     if (!fork()) {
         look_up_names(mountpoint);
         _exit(0);
@@ -115,7 +117,7 @@ void kernel_learn_names(struct mount *m, void (*done)(struct mount *m))
     }
     pid_t pid = fork();
     if (!pid)
-        ask_in_child(m->options->mountpoint, fuse_session_fd(m->session->fuse));
+        ask_in_child(m->options->mountpoint, fuse_session_fd(m->session->fuse), fds[1]);
     if (pid > 0)
         waitpid(pid, NULL, 0);
     close(fds[1]);

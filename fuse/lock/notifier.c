@@ -17,7 +17,6 @@
 #include <unistd.h>
 #include <utlist.h>
 
-#define NOTIFY_INC_EPOCH 8 /* Linux 6.16 */
 #define HELPER_FAILED "the kernel's cache could not be dropped, because the mount's helper process has failed"
 
 struct batch_wait {
@@ -258,13 +257,6 @@ void notifier_drop_name(struct notifier *n, uint64_t parent_id, const char *name
 void notifier_remove_name(struct notifier *n, uint64_t parent_id, const char *name)
 {
     invalidate_entry(n, parent_id, name, false);
-}
-
-/* This notification never waits. */
-bool notifier_drop_all_names(struct notifier *n)
-{
-    struct fuse_out_header head = {.len = sizeof head, .error = NOTIFY_INC_EPOCH};
-    return write(fuse_session_fd(n->m->fuse), &head, sizeof head) > 0;
 }
 
 struct notifier *notifier_new(struct mount *m)

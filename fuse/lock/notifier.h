@@ -18,8 +18,6 @@ void notifier_drop_pages(struct notifier *n, uint64_t id); /* The kernel writes 
 void notifier_drop_name(struct notifier *n, uint64_t parent_id, const char *name);
 /* The same for certain, but it detaches what is mounted on the name. */
 void notifier_remove_name(struct notifier *n, uint64_t parent_id, const char *name);
-/* Drops all names at once. False: the kernel is too old for that. */
-MUST_USE bool notifier_drop_all_names(struct notifier *n);
 
 bool notifier_is_busy(const struct notifier *n); /* The kernel has not taken all that was sent. */
 /* Calls `then` when the kernel has taken all notifications so far, perhaps at once. IO: the helper has failed. The wait

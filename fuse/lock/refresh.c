@@ -80,17 +80,16 @@ static void drop_pages(struct notifier *notifier, const struct inode *n)
 
 struct sweep {
     struct notifier *notifier;
-    bool has_attributes, has_names; /* The kernel may still have some. */
+    bool has_names; /* The kernel may have names and attributes, not only pages. */
 };
 
 static void drop_cached(struct inode *n, void *arg)
 {
     const struct sweep *s = arg;
     drop_pages(s->notifier, n);
-    if (s->has_names)
-        drop_names(s->notifier, n);
-    if (!s->has_attributes)
+    if (!s->has_names)
         return;
+    drop_names(s->notifier, n);
     notifier_drop_attributes(s->notifier, n->id);
     for (const struct alias *a = n->aliases; a; a = a->next)
         notifier_drop_attributes(s->notifier, a->id);
@@ -100,7 +99,7 @@ static void drop_cached(struct inode *n, void *arg)
 void refresh_after_lock(struct notifier *notifier, struct handle *holder, int tid)
 {
     struct mount *m = holder->m;
-    struct sweep s = {notifier, m->cache.has_names, m->cache.has_names && !notifier_drop_all_names(notifier)};
+    struct sweep s = {notifier, m->cache.has_names};
     m->lock_takers.refreshes++;
     m->cache.stale_call = m->last_call;
     refresh_note_taker(m, tid == holder->users.opener ? (int)users_opener_process(&holder->users)

@@ -66,6 +66,7 @@ static void granted(const struct request *r)
 {
     version_renew(r->h);
     refresh_note_taker(r->h->m, fuse_req_ctx(r->req)->pid);
+    refresh_note_taker(r->h->m, r->h->users.opener); /* A shell opens the file, and flock(1) locks it. */
 }
 
 static bool awaits_refresh(const struct request *r)

@@ -190,7 +190,7 @@ PY
 visibility=$(
     cat <<'PY'
 from lock_help import *
-import mmap, threading
+import mmap, subprocess, threading
 
 @case
 def the_next_holder_sees_the_locked_file(a, b):
@@ -224,6 +224,12 @@ def the_next_holder_sees_the_neighbours(a, b):
         p.must(flock, SH, True)
         equal([size(name) for name in names], ["ENOENT", "ENOENT", 3, 9000, 8192])
         equal(p.call(os.pread, fd, 1, 5000), b"n")
+
+@case
+def a_shell_sees_its_input_after_flock(a, b):
+    put(f"{a}/data", b"first\nold\n")
+    script = f"{{ read -r _; printf 'first\\nnew\\n' >{a}/data; flock 9; cat; }} 9>{b}/lock <{b}/data"
+    equal(subprocess.check_output(["bash", "-c", script]), b"new\n")
 
 def lock_in_thread(fd):
     thread = threading.Thread(target=flock, args=(fd, SH, True))
