@@ -67,6 +67,6 @@ assert db.execute("select count(*), max(v) from t").fetchone() == (200, "v99")
 assert db.execute("pragma integrity_check").fetchone()[0] == "ok"
 db.close()
 PY
-check_same "the options say so" "$(grep '^cache' "$a/.ctrl/mount/options")" "cache 2"
+check_same "the options say so" "$(grep '^cache ' "$a/.ctrl/mount/options")" "cache 2"
 check_fails "a time that is none" "$rgkvfs" "$controllers" "$work/b" -o cache=soon
 done_testing
