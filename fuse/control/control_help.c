@@ -38,7 +38,7 @@ static const struct help {
     {CONTROL_EVENTS, NULL, "changes from now on, a line each"},
     {CONTROL_METRICS, NULL, "metrics for Prometheus"},
     {CONTROL_VERSION, NULL, "the release of this mount"},
-    {CONTROL_MOUNT_OPTIONS, NULL, "the options of this mount; timeout=, hard, cache= and commit= can be written there"},
+    {CONTROL_MOUNT_OPTIONS, NULL, "the options of this mount; timeout=, hard, cache=, cache_size= and commit= can be written there"},
     {CONTROL_MOUNT_STATS, NULL, "the counters of this mount"},
     {CONTROL_MOUNT_INFLIGHT, NULL, "calls of this mount that wait for the cluster, with their numbers"},
     {CONTROL_MOUNT_ABORT, "all", "ends waiting calls: the number of one, or all"},

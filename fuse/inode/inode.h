@@ -55,6 +55,12 @@ struct inode_locks {
     bool cached : 1;           /* The kernel may have cached something of it since the last drop (call/kernel_cache.h). */
 };
 
+/* The kernel's pages of a file (open/kept_pages.h). */
+struct kept_pages {
+    uint64_t version;          /* Of all pages that were read since the last open that dropped them. 0: not known. */
+    bool dropped_older;        /* That open has returned. */
+};
+
 struct inode {                 /* small: the kernel may know millions */
     uint64_t id;               /* the kernel's */
     uint64_t ino;              /* the store's; 0: the creation is still buffered */
@@ -76,6 +82,7 @@ struct inode {                 /* small: the kernel may know millions */
     struct handle *dirty;      /* those of them with data that is buffered or in flight */
     uint64_t opened;           /* no reader was opened in an older version; 0: there is no reader */
     struct lineage lineage;
+    struct kept_pages kept_pages;
     struct orphan *orphan;     /* the contents of a file that this mount removed while it is open (open/orphan.h); or NULL */
     struct inode *chain[2];    /* in the same slot of by_id, by_ino */
 };

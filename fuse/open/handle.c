@@ -23,7 +23,7 @@ static void handle_free(struct handle *h)
     DL_DELETE2(h->node->handles, h, node_prev, node_next);
     if (!h->node->handles) {
         h->node->opened = 0;
-        h->node->locks.has_pages = false; /* The next open drops them. */
+        h->node->locks.has_pages = false; /* The next open drops them, unless they are current. */
     }
     pin_release(&h->version.pin);
     pin_release(&h->version.opened);

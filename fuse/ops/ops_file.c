@@ -3,7 +3,9 @@
 #include "fuse/kernel/timeouts.h"
 #include "fuse/open/attr.h"
 #include "fuse/control/control.h"
+#include "fuse/lock/refresh.h"
 #include "fuse/open/handle.h"
+#include "fuse/open/kept_pages.h"
 #include "fuse/ops/ops.h"
 #include "fuse/open/orphan.h"
 #include "fuse/call/later.h"
@@ -28,7 +30,8 @@ static void forget_handle(struct handle *h)
     commit_and_release(h);
 }
 
-static struct handle *open_handle(struct open_call *c, struct inode *n)
+/* `a` is NULL if the open has not read the attributes. */
+static struct handle *open_handle(struct open_call *c, struct inode *n, const struct kv_attr *a)
 {
     struct handle *h = handle_new(c->call.m, n, &c->fi, fuse_req_ctx(c->call.req));
     c->fi.fh = (uint64_t)(uintptr_t)h;
@@ -37,6 +40,9 @@ static struct handle *open_handle(struct open_call *c, struct inode *n)
     c->fi.direct_io = c->call.m->options->cache_s == 0; /* else through the kernel's pages, which shared maps need */
     h->may_be_mapped = !c->fi.direct_io && handle_is_rdwr(h);
     n->locks.has_pages |= !c->fi.direct_io;
+    c->fi.keep_cache = kept_pages_open(h, a);
+    if (c->fi.keep_cache)
+        refresh_note_pages(h);
     h->uring.loses_position = c->fi.direct_io && uring_loses_position();
     return h;
 }
@@ -46,7 +52,7 @@ static bool opens_for_content(int flags) { return opens_for_read(flags) && !(fla
 
 static void open_reply(struct open_call *c, const struct kv_attr *a, struct bytes head)
 {
-    struct handle *h = open_handle(c, c->call.node);
+    struct handle *h = open_handle(c, c->call.node, a);
     h->node_id = c->call.node_id;
     if (opens_for_content(c->fi.flags))
         version_opened(h, a, head);
@@ -136,7 +142,7 @@ static void open_orphan(struct open_call *c)
 {
     enum rgkv_err err = c->fi.flags & O_TRUNC ? orphan_resize(c->call.node, 0) : RGKV_OK;
     ASSERT(err == RGKV_OK); /* less always fits */
-    struct handle *h = open_handle(c, c->call.node);
+    struct handle *h = open_handle(c, c->call.node, NULL);
     if (!call_reply_open(&c->call, &c->fi))
         forget_handle(h);
 }
@@ -174,7 +180,7 @@ static void create_reply(struct open_call *c, struct inode *n, struct handle *h)
 
 static struct handle *create_handle(struct open_call *c, struct inode *n)
 {
-    struct handle *h = open_handle(c, n);
+    struct handle *h = open_handle(c, n, NULL);
     h->is_creator = true;
     h->dirty.mode = c->mode & 07777;
     h->dirty.gid = attr_new_gid(c->call.node, fuse_req_ctx(c->call.req));

@@ -5,6 +5,7 @@
 #include "fuse/lock/file.h"
 #include "fuse/lock/refresh.h"
 #include "fuse/open/attr.h"
+#include "fuse/open/kept_pages.h"
 #include "fuse/open/lineage.h"
 #include "fuse/open/orphan.h"
 #include "fuse/open/read_rule.h"
@@ -46,6 +47,8 @@ static void reply(struct read_call *c, struct bytes data)
     data.len = MIN(data.len, c->size);
     pin_gave(p, c->offset, data.len, data.len || !c->offset ? PIN_CALLER_UNKNOWN : caller_of(c));
     p->used_us = mount_now_us(c->call.m);
+    if (c->of_page)
+        kept_pages_read(c->h);
     c->call.m->stats.read_bytes += data.len;
     call_reply_data(&c->call, data);
 }

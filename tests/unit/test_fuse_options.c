@@ -169,6 +169,27 @@ static void a_remount_changes_what_is_named_and_nothing_else(void **state)
     buf_release(&why);
 }
 
+static void the_last_cache_option_wins_and_the_size_has_units(void **state)
+{
+    struct options o;
+    struct buf why = {0};
+    assert_int_equal(parse(&o, &why, "rgkvfs a:1 /mnt"), RGKV_OK);
+    assert_true(!o.cache_none && !o.cache_kernel && o.cache_s == 0 && o.cache_bytes == 128u << 20);
+    assert_int_equal(options_change(&o, bytes_str("cache=2,cache=kernel,cache_size=3G"), &why), RGKV_OK);
+    assert_true(!o.cache_none && o.cache_kernel && o.cache_s == 0 && o.cache_bytes == 3ull << 30);
+    assert_int_equal(options_change(&o, bytes_str("cache=none,cache_size=5k"), &why), RGKV_OK);
+    assert_true(o.cache_none && !o.cache_kernel && o.cache_bytes == 5120);
+    assert_int_equal(options_change(&o, bytes_str("cache=0,cache_size=1000"), &why), RGKV_OK);
+    assert_true(!o.cache_none && o.cache_bytes == 1000);
+    assert_changes("mount.rgkvfs a:1 /mnt -o remount,cache_size=1M", "cache_size=1M");
+    assert_refused("rgkvfs a:1 /mnt -o cache=nonesuch", "cache=nonesuch");
+    assert_refused("rgkvfs a:1 /mnt -o cache_size=M", "cache_size=M");
+    assert_refused("rgkvfs a:1 /mnt -o cache_size=-1", "cache_size=-1");
+    assert_refused("rgkvfs a:1 /mnt -o cache_size=1MB", "cache_size=1MB");
+    assert_refused("rgkvfs a:1 /mnt -o cache_size=99999999999G", "cache_size=");
+    buf_release(&why);
+}
+
 static void what_makes_no_sense_is_refused_with_a_sentence_that_names_it(void **state)
 {
     assert_refused("rgkvfs", "mount point");
@@ -221,6 +242,7 @@ int main(void)
         cmocka_unit_test(every_option_has_its_effect),
         cmocka_unit_test(what_other_file_systems_take_works_or_is_explained),
         cmocka_unit_test(a_remount_changes_what_is_named_and_nothing_else),
+        cmocka_unit_test(the_last_cache_option_wins_and_the_size_has_units),
         cmocka_unit_test(what_makes_no_sense_is_refused_with_a_sentence_that_names_it),
         cmocka_unit_test(help_and_version_need_no_mount_point),
         cmocka_unit_test(what_the_kernel_says_of_a_mount_can_be_said_again),
