@@ -226,13 +226,14 @@ if not child:
     os._exit(1)
 try:
     under_way(f"op=fsync path=/{number} ")
-    earlier = threading.Thread(target=call, args=("access", (mount + "/earlier").encode(), 0))
+    absent = f"/earlier{number}" # The cache would know a name of the last round.
+    earlier = threading.Thread(target=call, args=("access", (mount + absent).encode(), 0))
     earlier.start()
-    under_way("path=/earlier ")
+    under_way(f"path={absent} ")
     signal.pthread_kill(earlier.ident, signal.SIGTERM)
     os.kill(child, number)
     status = os.waitpid(child, 0)[1]
-    assert "path=/earlier " in open(mount + "/.ctrl/mount/inflight").read(), "the earlier call ended first"
+    assert f"path={absent} " in open(mount + "/.ctrl/mount/inflight").read(), "the earlier call ended first"
 finally:
     go_on()
 assert os.WTERMSIG(status) == number, status
