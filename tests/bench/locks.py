@@ -1,42 +1,17 @@
-"""The measurements of locks.sh:  locks.py WORK ROUNDS SECONDS ETCD_PORT…
+"""The measurements of locks.sh:  locks.py WORK ETCD_PORT…
 
 WORK has the mounts `a` and `b` of this build, and `old` of release 0.4.1. Each line has a figure and its target.
 ONLY=handovers selects one of the parts in the last lines."""
 import contextlib, errno, fcntl, fnmatch, itertools, mmap, multiprocessing, os, signal, sqlite3, statistics, struct
 import sys, time
+from figures import ROUNDS, SECONDS, median_ratio, missed, rate, report, stat_of, take_turns
 
-WORK, ROUNDS, SECONDS, ETCD_PORTS = sys.argv[1], int(sys.argv[2]), float(sys.argv[3]), sys.argv[4:]
+WORK, *ETCD_PORTS = sys.argv[1:]
 A, B, OLD = (f"{WORK}/{name}" for name in ("a", "b", "old"))
 SIZES = 1, 1000, 60000
 LOCKS_MAX = 65536
 FILES_PER_PROCESS = 1000  # The usual limit is 1,024 descriptors.
 GROWTH_MAX = 1.5  # Of a cost that does not grow; the rest is noise and processor caches.
-missed = []
-
-
-def report(figure, target, met):
-    print(f"{figure}   (target: {target}{'' if met else '; MISSED'})", flush=True)
-    if not met: missed.append(figure)
-
-
-def take_turns(*measures):
-    """The results of each measure, one for each round. The order is reversed in every other round."""
-    results = [[] for _ in measures]
-    for round in range(ROUNDS):
-        for measure, out in list(zip(measures, results))[::-1 if round % 2 else 1]: out.append(measure())
-    return results
-
-
-def median_ratio(ours, theirs):
-    return statistics.median(x / y for x, y in zip(ours, theirs))
-
-
-def rate(action, seconds=SECONDS):
-    start, count = time.monotonic(), 0
-    while (took := time.monotonic() - start) < seconds:
-        action()
-        count += 1
-    return count / took
 
 
 def create(path):
@@ -71,18 +46,13 @@ def sqlite():
 
 # ---- a lock that no other mount wants ----
 
-def requests_of(mount):
-    with open(f"{mount}/.ctrl/mount/stats") as stats:
-        return int(dict(map(str.split, stats))["client_submitted"])
-
-
 def uncontended():
     """Renewals and health probes are requests too, but their number follows the time and not the locks."""
     fd, pairs = create(f"{A}/bench/alone"), 10000
     lock_and_unlock(fd, 0)
-    before, start = requests_of(A), time.monotonic()
+    before, start = stat_of(A, "client_submitted"), time.monotonic()
     for i in range(pairs): lock_and_unlock(fd, i)
-    took, requests = time.monotonic() - start, requests_of(A) - before
+    took, requests = time.monotonic() - start, stat_of(A, "client_submitted") - before
     os.close(fd)
     report(f"{pairs} locks and unlocks: {requests} requests in {took:.1f} s", "only the periodic ones",
            requests <= 5 + 10 * took)

@@ -3,29 +3,12 @@
 #
 #     locks.sh [ROUNDS [SECONDS]]     default: the median of 7 rounds of 1 s for each figure
 #
-# Each system has three members on loopback and one disk, and the systems take turns (locks.py). RGKVFS_OLD names a
-# build of release 0.4.1; `make releases/0.4.1/rgkvfs` makes it. The comparison with etcd needs two packages:
+# Each system has three members on loopback and one disk, and the systems take turns (locks.py). The comparison with
+# etcd needs two packages:
 #
 #     apt-get install etcd-server python3-etcd3
-. "${top_srcdir:-.}/tests/cluster/lib.sh" || exit 1
-old=$(realpath -m "${RGKVFS_OLD:-$builddir/releases/0.4.1}")
-[ -x "$old/rgkvd" ] || skip "release 0.4.1 is not built in $old"
+. "${top_srcdir:-.}/tests/bench/figures-lib.sh" || exit 1
 command -v etcd >/dev/null && python3 -c 'import etcd3' || skip "etcd-server or python3-etcd3 is not installed"
-rounds=${1:-7}
-seconds=${2:-1}
-limit $((300 + rounds * (${seconds%.*} + 1) * 30))
-
-# begin FIRST_NODE MOUNT…: starts a cluster of three nodes, and its mounts.
-begin() {
-    local nodes=("$1" $(($1 + 1)) $(($1 + 2))) ports i name
-    read -ra ports < <(free_ports 3)
-    for i in 0 1 2; do node_addr[${nodes[i]}]=127.0.0.1:${ports[i]}; done
-    controllers=127.0.0.1:${ports[0]},127.0.0.1:${ports[1]},127.0.0.1:${ports[2]}
-    shards=16
-    for i in "${nodes[@]}"; do node_again "$i"; done
-    for name in "${@:2}"; do mount_start "$name" || exit 1; done
-    echo "101 ${controllers//,/ }" >"$work/$2/.ctrl/join" && settled "$2" || die "the group does not join"
-}
 
 etcd_start() {
     local ports i members=
@@ -43,7 +26,6 @@ etcd_start() {
 }
 
 etcd_start
-begin 1 a b
-rgkvd=$old/rgkvd rgkvfs=$old/rgkvfs
-begin 4 old
-python3 -B "$top_srcdir/tests/bench/locks.py" "$work" "$rounds" "$seconds" "${etcd_ports[@]}"
+old_cluster_begin
+cluster_begin 1 a b
+python3 -B "$top_srcdir/tests/bench/locks.py" "$work" "${etcd_ports[@]}"
