@@ -49,6 +49,16 @@ node_becomes 3 "$new"
 for i in 1 2 3; do check "node $i has the new format" wait_until 20 is_upgraded "$i"; done
 check_fails "nothing waits any more" status_says "upgrade"
 check_locks_after_format 1
+hits() { sed -n 's/^cache_hits //p' "$work/b/.ctrl/mount/stats"; }
+is_cached() {
+    local before
+    before=$(hits)
+    cat "$work/b/cached" && [ "$(hits)" -gt "$before" ]
+}
+echo first >"$work/a/cached"
+check "the new mount caches now" wait_until 20 is_cached
+echo second >"$work/a/cached"
+check_same "a write of the old mount recalls its lease" "$(cat "$work/b/cached")" second
 
 node_kill 2 TERM
 old_node() { "$old/rgkvd" --listen "${node_addr[2]}" --data "$work/node2" --controllers "$controllers"; }

@@ -8,6 +8,7 @@
 . "${top_srcdir:-.}/tests/cluster/netns-lib.sh" || exit 1
 . "${top_srcdir:-.}/tests/cluster/history-lib.sh" || exit 1
 . "${top_srcdir:-.}/tests/cluster/upgrade-locks-lib.sh" || exit 1
+. "${top_srcdir:-.}/tests/cluster/never-stale-lib.sh" || exit 1
 old=$(realpath -m "${RGKVFS_OLD:-$builddir/releases/0.4.1}")
 [ -x "$old/rgkvd" ] || skip "release 0.4.1 is not built in $old"
 limit 240
@@ -98,6 +99,7 @@ replace_node 1 new
 replace_node 2 new
 check_moved_files
 check_locks_before_format
+check_same "before the format, a new mount caches nothing" "$(cache_count b hits)" 0
 for i in 1 2; do check_fails "node $i can still be rolled back" has_new_format "$i"; done
 replace_node 3 new
 for i in 1 2 3; do check "node $i has the new format" wait_until 20 has_new_format "$i"; done
@@ -112,6 +114,10 @@ appends_stop web
 check_linearizable
 appends_check "$work/b/log" "$(appends_done)"
 appends_check "$work/b/web/log" "$(appends_done web)" web
+mount_start oracle cache=none || exit 1
+round "the old mount writes" a b c
+check "the new mounts cache without a remount" test "$(cache_count b hits)" -gt 500
+check "and the old mount's changes recall their leases" test "$(cache_count b recalls)" -gt 10
 check "a file that was open all the time can be read" cmp - <(seq 50000) <&3
 check "the new mount renames an old directory" mv "$work/b/d" "$work/b/e"
 check_same "the old mount finds the hard link in it" "$(stat -c %h "$work/a/e/link")" 2
