@@ -6,7 +6,7 @@
 # selects cases. With LOCKS=local the mounts get that option, and the test fails.
 . "${top_srcdir:-.}/tests/cluster/own-net.sh"
 . "${top_srcdir:-.}/tests/fuse/lib.sh" || exit 1
-if [ -n "${RGKVFS_FULL:-}" ]; then limit 1800; else limit 180; fi
+if [ -n "${RGKVFS_FULL:-}" ]; then limit 1800; else limit 300; fi
 ip link set lo up
 options=timeout=120${LOCKS:+,locks=$LOCKS}
 

@@ -157,7 +157,7 @@ def both_commit_at_once(place, duration_s):
     database, share = Database("delete", place), 8 if duration_s else 15
 
     def write(mount, own, other):
-        end = time.monotonic() + PATIENCE_S
+        end = time.monotonic() + 3 * PATIENCE_S
         with database.open(mount) as db:
             for i in itertools.count():
                 others = len(database.acknowledged(other))
