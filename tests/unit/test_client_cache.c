@@ -1,5 +1,5 @@
 /* The cache against a scripted leader. The simulator compares its answers with those of real groups. */
-#include "tests/unit/unit.h"
+#include "tests/unit/client_fake.h"
 
 #include "client/cache/cache.h"
 
@@ -335,6 +335,19 @@ static void an_unused_cache_ends_its_stream_and_frees_its_memory(void **state)
     assert_int_equal(cache_stats(r->k).bytes, 0);
 }
 
+static void a_renewal_does_not_wait_for_the_request_that_looks_for_the_leader(void **state)
+{
+    struct fake *f = fake_connected();
+    f->view.format = FORMAT_READ_LEASES;
+    fake_view_newer(f);
+    client_cache_set(f->c, &(struct cache_options){.bytes_max = 1 << 20}, f->now);
+    fake_get(f, 0, 0);
+    fake_get(f, 1, 0);
+    assert_int_equal(fake_count(f, KV_GET), 1);
+    assert_int_equal(fake_count(f, KV_CACHE_RENEW), 1);
+    fake_free(f);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -350,6 +363,7 @@ int main(void)
         TEST(memory_is_bounded_and_what_is_used_stays),
         TEST(a_kernel_delays_the_acknowledgement),
         TEST(an_unused_cache_ends_its_stream_and_frees_its_memory),
+        cmocka_unit_test(a_renewal_does_not_wait_for_the_request_that_looks_for_the_leader),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
