@@ -55,6 +55,13 @@ static void event_later(struct sim *s, uint64_t delay_us, enum readers_event wha
 static const struct edit building[] = {{KV_MKDIR, PATH_A}, {KV_MKDIR, PATH_B}, {KV_MKDIR, PATH_S}, {KV_PUT, PATH_AX},
                                        {KV_PUT, PATH_SX},  {KV_PUT, PATH_BX},  {KV_PUT, PATH_X}};
 
+/* A client with an older view follows no file to another shard. */
+static bool has_format(const struct sim_reader *r)
+{
+    const struct ctrl_view *v = client_view(r->caller->client);
+    return v && v->format >= FORMAT_READ_LEASES;
+}
+
 /* A tree that is being built is not read, so that its inodes get leases afterwards. */
 static void read_something(struct sim_reader *r)
 {
@@ -62,7 +69,7 @@ static void read_something(struct sim_reader *r)
     struct tree *t = s->readers->trees;
     if (s->readers->tree_changes <= ARRAY_LEN(building) || draw(s, 16) == 0)
         t = t->next;
-    if (t && r->n_reads < READS_MAX)
+    if (t && r->n_reads < READS_MAX && has_format(r))
         reader_read(r, &t->queries[draw(s, t->n_queries)]);
 }
 
@@ -95,8 +102,7 @@ static struct edit draw_edit(struct sim *s, const struct tree *t)
 
 static bool may_change(const struct sim_reader *r)
 {
-    const struct ctrl_view *v = client_view(r->caller->client);
-    return outage_is_running(r->sim, r->caller) && r->n_changes < 2 && v && v->format >= FORMAT_READ_LEASES;
+    return outage_is_running(r->sim, r->caller) && r->n_changes < 2 && has_format(r);
 }
 
 /* Returns the time until the next change. */
