@@ -230,6 +230,14 @@ static bool names_key(struct bytes facts, uint64_t key)
     return false;
 }
 
+/* A renamed top-level directory is removed in the shard of its contents, but the name's own shard would create it
+ * again. So only that shard can promise that the name stays absent. */
+static bool is_absent_elsewhere(const struct replica *r, uint32_t shard, const struct fact *f)
+{
+    return f->kind == FACT_NAME && !f->ino && f->key == lease_key_of_root_name(f->name) &&
+           kv_key_shard(f->name, kv_nshards(r->kv)) != shard;
+}
+
 static void put_own_facts(struct node *n, struct replica *r, const struct change *change, struct buf *out)
 {
     struct lease_client *c = change->requester;
@@ -238,6 +246,8 @@ static void put_own_facts(struct node *n, struct replica *r, const struct change
     struct bytes encoded;
     bool grants_created = change->what.created && may_grant(n, r, c, change->shard);
     for (struct fact f; next_fact(&in, &f, &encoded);) {
+        if (is_absent_elsewhere(r, change->shard, &f))
+            continue;
         if (grants_created && f.key == change->what.created)
             streams_add_lease(r, s, change->shard, f.key)->value = 0;
         else if (!is_suspended(change, c, f.key) || !holds(s, change->shard, f.key))

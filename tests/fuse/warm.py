@@ -127,6 +127,17 @@ def own_changes_keep_the_cache_warm(work):
 
 
 @case
+def a_removed_top_level_name_is_seen_when_it_returns(work):
+    for i in range(4):  # A renamed directory stays in its shard, and most of these names belong to another one.
+        os.mkdir(f"{work}/none/made{i}")
+        os.rename(f"{work}/none/made{i}", f"{work}/none/renamed{i}")
+        warm_up(f"{work}/a", lambda: os.stat(f"{work}/a/renamed{i}"))
+        os.rmdir(f"{work}/a/renamed{i}")
+        os.mkdir(f"{work}/none/renamed{i}")
+        os.stat(f"{work}/a/renamed{i}")
+
+
+@case
 def the_cache_stays_within_its_size(work):
     mount = f"{work}/small"
     os.mkdir(f"{work}/none/many")
