@@ -100,6 +100,7 @@ struct mount {
     struct parked *parked;         /* calls that wait for what others do (park.h) */
     struct handle *dirty;          /* open files with writes that are buffered or in flight (open/dirty.h) */
     uv_timer_t *idle;              /* runs while `dirty` is not empty */
+    struct handle *mapped;         /* open files with `may_be_mapped` (open/handle.h) */
     struct retained *retained;     /* readers whose version may have to be retained (open/retain.h) */
     uv_timer_t *retain_timer;      /* runs while `retained` is not empty */
     int retain_dir;                /* the directory for retained versions; -1: none */

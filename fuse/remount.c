@@ -48,6 +48,23 @@ static enum rgkv_err write_options(const struct options *o, const struct buf *ch
     return done ? RGKV_OK : RGKV_IO;
 }
 
+/* mount(8) repeats the options of /etc/fstab, so the present choice is accepted. An older release names none, and locks
+ * locally. */
+static bool changes_locks(const struct options *o)
+{
+    char path[OPTION_BYTES_MAX + 32], line[OPTION_BYTES_MAX + 32];
+    int wanted = options_choice(o, "locks=cluster", "locks=local"), present = -1;
+    snprintf(path, sizeof path, "%s/.ctrl/mount/options", o->mountpoint);
+    FILE *file = wanted ? fopen(path, "re") : NULL;
+    if (!file)
+        return wanted != 0;
+    while (fgets(line, sizeof line, file))
+        if (!strcmp(line, "locks cluster\n"))
+            present = 1;
+    (void)fclose(file);
+    return wanted != present;
+}
+
 static enum rgkv_err set_flags(const struct options *o, unsigned long wanted, struct buf *why)
 {
     if (!mount("none", o->mountpoint, NULL, MS_REMOUNT | wanted, NULL))
@@ -64,6 +81,11 @@ enum rgkv_err remount(const struct options *o, struct buf *why)
     if (!mountpoint_probe(o->mountpoint, &there) || !there.rgkvfs || statvfs(o->mountpoint, &now)) {
         buf_printf(why, "%s is not an rgkvfs mount, so it cannot be remounted", o->mountpoint);
         return RGKV_NOT_FOUND;
+    }
+    if (changes_locks(o)) {
+        buf_printf(why, "a remount cannot change the option locks, since programs may hold locks: unmount %s first",
+                   o->mountpoint);
+        return RGKV_INVALID;
     }
     struct buf changes = {0};
     unsigned long wanted = flags_wanted(o, &now);

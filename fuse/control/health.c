@@ -4,6 +4,7 @@
 
 #include "ctrl/text/text.h"
 #include "fuse/control/losses.h"
+#include "fuse/lock/report.h"
 
 #define LOOK_MS 500u
 #define SILENT_US 1000000u     /* a group that has answered anybody since then is not asked … */
@@ -127,6 +128,7 @@ void health_print(const struct health *h, struct buf *out)
     for (unsigned i = 0; v && i < v->n_groups; i++)
         buf_printf(out, "%lu %s\n", v->groups[i].gid, words[word_of(h, v, v->groups[i].gid)]);
     print_why(h, v, reached, out);
+    lock_report_health(h->m, out);
     losses_print(h->losses, out);
 }
 

@@ -45,11 +45,23 @@ bool lock_file_is_mapped(const struct inode *n)
     return false;
 }
 
+enum lock_delegation lock_file_delegation(const struct mount *m, const struct inode *n)
+{
+    return n->locks.used ? locker_delegation(m->locker, lock_file_of(n)) : DELEGATION_NEEDLESS;
+}
+
+bool lock_file_is_exclusive(const struct mount *m, const struct inode *n, uint64_t offset, uint64_t size)
+{
+    return locker_holds_exclusive(m->locker, lock_file_of(n), LOCK_FLOCK, LOCK_FLOCK) ||
+           locker_holds_exclusive(m->locker, lock_file_of(n), offset, MIN(offset + size - 1, LOCK_BYTE_LAST));
+}
+
 enum rgkv_err lock_file_address(struct mount *m, struct inode *n, struct key *room, struct lock_call *ret_c)
 {
     n->locks.local = !lock_file_is_shared(m, n);
     n->locks.used = true;
     ret_c->file = lock_file_of(n);
+    ret_c->old_format = n->locks.local && !m->options->locks_local && !lock_cluster_is_used(m);
     if (n->locks.local)
         return RGKV_OK;
     ASSERT(n->ino);

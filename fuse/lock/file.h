@@ -18,5 +18,8 @@ enum lock_health lock_file_health(const struct mount *m, const struct inode *n);
 void lock_file_print_state(const struct mount *m, const struct inode *n, struct buf *out); /* state.h */
 /* True if a program may write to the file through a mapping. */
 bool lock_file_is_mapped(const struct inode *n);
+enum lock_delegation lock_file_delegation(const struct mount *m, const struct inode *n);
+/* True if a program holds an exclusive flock, or an exclusive lock on one of these bytes. `size` is not 0. */
+bool lock_file_is_exclusive(const struct mount *m, const struct inode *n, uint64_t offset, uint64_t size);
 
 #endif

@@ -3,7 +3,6 @@
 #include <utlist.h>
 
 #include "fuse/lock/file.h"
-#include "fuse/lock/refresh.h"
 #include "fuse/open/siblings.h"
 
 enum flush_step { FLUSH_PAGES, FLUSH_CALLS, FLUSH_BUFFERS };
@@ -27,6 +26,27 @@ static void pages_written(struct call *c, enum rgkv_err err, const char *why)
     f->until_us = mount_now_us(c->m);
 }
 
+/* A locked file without its delegation has no pages that may be written. One of them may also be locked by a read that
+ * waits for the delegation, and so for this flush. */
+static bool may_have_dirty_pages(const struct handle *h)
+{
+    enum lock_delegation delegation = lock_file_delegation(h->m, h->node);
+    return !h->released && h->node->locks.has_pages &&
+           (delegation == DELEGATION_NEEDLESS || delegation == DELEGATION_HELD);
+}
+
+/* The lock may stand for any mapped file. False: there is none. */
+static bool collect_pages(const struct mount *m, struct notifier *notifier)
+{
+    bool any = false;
+    for (const struct handle *h = m->mapped; h; h = h->mapped_next)
+        if (may_have_dirty_pages(h)) {
+            notifier_drop_pages(notifier, h->node_id);
+            any = true;
+        }
+    return any;
+}
+
 void lock_flush_begin(struct mount *m, struct notifier *notifier, struct lock_flush **list,
                       const struct locker_effect *e)
 {
@@ -38,10 +58,9 @@ void lock_flush_begin(struct mount *m, struct notifier *notifier, struct lock_fl
     DL_APPEND(*list, f);
     if (n)
         call_node(&f->call, n);
-    if (n && n->locks.has_pages && lock_file_is_mapped(n) && !m->stopping) {
-        refresh_pages(notifier, n);
+    if (!m->stopping && collect_pages(m, notifier))
         notifier_send(notifier, &f->call, pages_written);
-    } else
+    else
         pages_written(&f->call, RGKV_OK, "");
 }
 

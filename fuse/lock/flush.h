@@ -1,6 +1,6 @@
 /* The work of a LOCKER_FLUSH: before a lock passes to another mount, the store gets all that programs wrote under it.
  *
- *     pages    the kernel writes the dirty pages of the file's mappings
+ *     pages    the kernel writes the dirty pages of all mappings
  *     calls    the changes that were accepted under the lock end
  *     buffers  the writes that are buffered until then are committed
  *

@@ -17,8 +17,17 @@ struct handle *handle_new(struct mount *m, struct inode *n, const struct fuse_fi
     return h;
 }
 
+void handle_note_mapped(struct handle *h)
+{
+    if (!h->may_be_mapped)
+        DL_APPEND2(h->m->mapped, h, mapped_prev, mapped_next);
+    h->may_be_mapped = true;
+}
+
 static void handle_free(struct handle *h)
 {
+    if (h->may_be_mapped)
+        DL_DELETE2(h->m->mapped, h, mapped_prev, mapped_next);
     dirty_release(h);
     DL_DELETE2(h->node->handles, h, node_prev, node_next);
     if (!h->node->handles) {

@@ -23,6 +23,7 @@ struct handle {
     struct handle *node_prev, *node_next; /* The list node->handles. */
     /* A program may write through a mapping. Without direct I/O the mount cannot tell, and assumes it for O_RDWR. */
     bool may_be_mapped;
+    struct handle *mapped_prev, *mapped_next; /* The list m->mapped. */
     uint64_t refreshes; /* m->lock_takers.refreshes when its version was last opened or renewed. */
     uint64_t drops_pages_before;   /* its open made the kernel drop the pages, at this version (kept_pages.h); or 0 */
 
@@ -41,6 +42,7 @@ struct handle *handle_new(struct mount *m, struct inode *n, const struct fuse_fi
 /* A reference keeps the handle beyond the kernel's release (commit_and_release). handle_unref may free it. */
 struct handle *handle_ref(struct handle *h);
 void handle_unref(struct handle *h);
+void handle_note_mapped(struct handle *h); /* Sets may_be_mapped. */
 
 static inline struct handle *handle_of(const struct fuse_file_info *fi) { return (struct handle *)(uintptr_t)fi->fh; }
 static inline bool handle_may_write(const struct handle *h) { return (h->flags & O_ACCMODE) != O_RDONLY; }

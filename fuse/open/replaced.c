@@ -3,7 +3,7 @@
 #define SLOTS 64u
 #define VALID_US 1000000u
 
-/* Both tables are hashed by number, and the newer entry wins a slot. */
+/* The tables are hashed by number, and the newer entry wins a slot. */
 struct replaced {
     struct replaced_dir {
         uint64_t id, missed_us;
@@ -13,6 +13,10 @@ struct replaced {
         struct buf head;
         uint64_t fetched_us;
     } files[SLOTS];
+    struct replaced_attempt {
+        int tid;
+        uint64_t missed_us;
+    } attempts[SLOTS];
 };
 
 void replaced_missed(struct mount *m, const struct inode *n)
@@ -23,6 +27,23 @@ void replaced_missed(struct mount *m, const struct inode *n)
     if (!m->replaced)
         m->replaced = mem_zalloc(sizeof *m->replaced);
     m->replaced->dirs[dir->id % SLOTS] = (struct replaced_dir){.id = dir->id, .missed_us = mount_now_us(m)};
+}
+
+bool replaced_note_attempt(struct mount *m, int tid)
+{
+    if (!m->replaced)
+        return false;
+    struct replaced_attempt *a = &m->replaced->attempts[(unsigned)tid % SLOTS];
+    bool repeated = a->tid == tid && mount_now_us(m) - a->missed_us < VALID_US;
+    *a = (struct replaced_attempt){tid, mount_now_us(m)};
+    return repeated;
+}
+
+void replaced_end_attempts(struct mount *m, int tid)
+{
+    struct replaced_attempt *a = m->replaced ? &m->replaced->attempts[(unsigned)tid % SLOTS] : NULL;
+    if (a && a->tid == tid)
+        *a = (struct replaced_attempt){0};
 }
 
 bool replaced_expected(const struct mount *m, const struct inode *dir)

@@ -9,6 +9,9 @@
 
 /* An OPEN has found that `n` is gone. */
 void replaced_missed(struct mount *m, const struct inode *n);
+/* The kernel repeats an open once after ESTALE. True if the thread's last OPEN has found its file gone, too. */
+bool replaced_note_attempt(struct mount *m, int tid);
+void replaced_end_attempts(struct mount *m, int tid); /* The thread has opened a file. */
 /* Should a lookup in this directory fetch the file? */
 bool replaced_expected(const struct mount *m, const struct inode *dir);
 void replaced_remember(struct mount *m, const struct kv_attr *a, struct bytes head);

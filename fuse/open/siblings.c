@@ -147,6 +147,14 @@ struct handle *handle_uncreated(const struct mount *m, const struct inode *dir, 
     return NULL;
 }
 
+struct handle *handle_of_holder(const struct handle *locked, const struct call *c)
+{
+    for (struct handle *h = c->m->dirty; h; h = h->dirty.next)
+        if (!h->commit.failed && older(h, c) && (h == locked || handle_written_by(h, call_thread(c))))
+            return h;
+    return NULL;
+}
+
 struct handle *handle_uploading(const struct inode *n)
 {
     for (struct handle *h = n->dirty; h; h = h->dirty.node_next)

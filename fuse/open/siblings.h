@@ -37,6 +37,8 @@ struct handle *handle_emptied(const struct inode *n, const struct call *c);
 struct handle *handle_unlisted(const struct mount *m, const struct inode *dir, const struct call *c);
 /* For an fsync of that directory: a file there that is not in the store yet. */
 struct handle *handle_uncreated(const struct mount *m, const struct inode *dir, const struct call *c);
+/* A handle with writes from before the call: `locked`, or one of any file that the calling program has written. */
+struct handle *handle_of_holder(const struct handle *locked, const struct call *c);
 /* A value that another process makes and has not closed: nobody sees a part of it, and its Put sets the times. */
 bool handle_is_private(const struct handle *h, const struct call *c);
 /* Programs regard its pending writes as done: they are in place or deferred, or only create the file, or their writer has closed or unlocked. */

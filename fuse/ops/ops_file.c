@@ -35,10 +35,12 @@ static struct handle *open_handle(struct open_call *c, struct inode *n, const st
 {
     struct handle *h = handle_new(c->call.m, n, &c->fi, fuse_req_ctx(c->call.req));
     c->fi.fh = (uint64_t)(uintptr_t)h;
+    replaced_end_attempts(c->call.m, call_thread(&c->call));
     if (handle_may_write(h))
         timeouts_writer_opened(c->call.m, n);
     c->fi.direct_io = c->call.m->options->cache_s == 0; /* else through the kernel's pages, which shared maps need */
-    h->may_be_mapped = !c->fi.direct_io && handle_is_rdwr(h);
+    if (!c->fi.direct_io && handle_is_rdwr(h))
+        handle_note_mapped(h);
     n->locks.has_pages |= !c->fi.direct_io;
     c->fi.keep_cache = kept_pages_open(h, a);
     if (c->fi.keep_cache)
@@ -73,14 +75,17 @@ static void open_judge(struct open_call *c, const struct kv_attr *a, struct byte
         call_reply_errno(&c->call, ESTALE); /* the kernel looks again, and is given another number */
 }
 
-/* ESTALE makes the kernel look the name up again, and create the file if that was asked. */
+/* ESTALE makes the kernel look the name up again, and create the file if that was asked. It does so only once, and
+ * OPEN does not show O_CREAT. So a writer's second attempt opens the removed file, as if it had come just before. */
 static void open_gone(struct open_call *c)
 {
     struct call *call = &c->call;
     struct kv_attr a;
     struct bytes head;
     replaced_missed(call->m, call->node);
-    if ((c->fi.flags & (O_ACCMODE | O_TRUNC)) == O_RDONLY && replaced_find(call->m, call->node->ino, &a, &head))
+    bool is_last = replaced_note_attempt(call->m, call_thread(call));
+    bool settles = !(c->fi.flags & O_TRUNC) && (is_last || (c->fi.flags & O_ACCMODE) == O_RDONLY);
+    if (settles && replaced_find(call->m, call->node->ino, &a, &head))
         open_judge(c, &a, head);
     else
         call_reply_errno(call, ESTALE);

@@ -47,6 +47,14 @@ static struct lock_file file_of(fuse_ino_t ino, const struct handle *h)
     return h ? lock_file_of(h->node) : (struct lock_file){.id = ino, .local = true};
 }
 
+/* After the request another program may read what this one wrote under its lock. */
+static bool lets_others_in(const struct request *r)
+{
+    if (!r->h || r->kind == LOCK_CALL_TEST)
+        return false;
+    return unlocks(r) || (r->h->m->dirty && locker_downgrades(r->h->m->locker, lock_file_of(r->h->node), &r->want));
+}
+
 /* ---- replies ---- */
 
 static void reply_conflict(fuse_req_t req, const struct lock *held)
@@ -159,7 +167,7 @@ static void decide(const struct request *r, struct call *c)
         call_reply_err(c ? c : request_begin(r), err, NULL);
         return;
     }
-    if (unlocks(r) && !q.file.local)
+    if (!q.file.local && lets_others_in(r))
         lock_flush_include_values(m, fuse_req_ctx(r->req)->pid);
     struct lock_wait *w = lock_driver_call(m, &q, &result);
     if (w) {
@@ -194,10 +202,11 @@ static void number_found(struct call *c, const struct client_effect *e)
         call_reply_err(c, RGKV_STALE, "the new file could not be stored, or was removed elsewhere");
 }
 
-/* A creation that has lost the race against another mount ends without a number. */
+/* A creation that has lost the race against another mount ends without a number, and with STALE if its value was too
+ * large to become a patch. */
 static void stored(struct call *c, enum rgkv_err err, const char *why)
 {
-    if (err == RGKV_CANCELLED || (err && needs_number(request_of(c))))
+    if (err == RGKV_CANCELLED || (err && err != RGKV_STALE && needs_number(request_of(c))))
         call_reply_err(c, err, why);
     else if (!needs_number(request_of(c)))
         decide(request_of(c), c);
@@ -207,18 +216,35 @@ static void stored(struct call *c, enum rgkv_err err, const char *why)
         call_ask_node(c, c->node, &(struct kv_request){.op = KV_STAT}, number_found);
 }
 
-/* A new value is hidden until it is complete. An unlock completes it. */
+/* A new value is hidden until it is complete. An unlock or a downgrade completes it. */
 static bool publishes(const struct request *r)
 {
-    return r->h && unlocks(r) && handle_is_dirty(r->h) && !r->h->commit.failed && !handle_updates(r->h);
+    return r->h && handle_is_dirty(r->h) && !r->h->commit.failed && !handle_updates(r->h) && lets_others_in(r);
 }
 
-static void published(struct call *c, enum rgkv_err err, const char *why) { decide(request_of(c), c); }
+/* With -o commit=close the program's short writes are buffered, too, and are due when it gives up a lock. */
+static bool sends_writes(const struct request *r)
+{
+    return r->h && r->h->m->options->commit == COMMIT_CLOSE && r->h->m->dirty && lets_others_in(r);
+}
+
+/* The writer learns of a failure from its next write, fsync or close. */
+static void published(struct call *c, enum rgkv_err err, const char *why)
+{
+    const struct request *r = request_of(c);
+    struct handle *h = err != RGKV_CANCELLED && sends_writes(r) ? handle_of_holder(r->h, c) : NULL;
+    if (h)
+        commit_await(h, c, published);
+    else
+        decide(r, c);
+}
 
 static void serve(const struct request *r)
 {
     if (publishes(r))
         commit_await(r->h, request_begin(r), published);
+    else if (sends_writes(r))
+        published(request_begin(r), RGKV_OK, "");
     else if (needs_number(r))
         stored(request_begin(r), RGKV_OK, "");
     else

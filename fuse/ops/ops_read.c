@@ -226,6 +226,19 @@ static void read_begin(struct call *call, enum rgkv_err err, const char *why)
 
 /* ---- mappings ---- */
 
+/* A mapping through a writable descriptor may still be only for reading, as SQLite's is. Without an exclusive lock on
+ * the bytes it is taken for such a one, and survives a refusal. Its dirty pages are refused instead (ops_write.c). */
+static bool only_reads(const struct read_call *c)
+{
+    return !lock_file_is_exclusive(c->call.m, c->h->node, c->offset, MAX(c->size, 1));
+}
+
+static bool needs_delegation(const struct read_call *c)
+{
+    return lock_file_health(c->call.m, c->h->node) == LOCK_LEASED &&
+           (lock_file_delegation(c->call.m, c->h->node) != DELEGATION_REFUSED || !only_reads(c));
+}
+
 /* The kernel has locked the page, so the read cannot wait until the old pages are dropped. */
 static void delegated(struct call *call, const struct lock_result *r)
 {
@@ -233,12 +246,13 @@ static void delegated(struct call *call, const struct lock_result *r)
         call_reply_errno(call, EINTR);
         return;
     }
-    if (r->err) {
+    const struct read_call *c = (struct read_call *)call;
+    if (r->err && (r->err != EAGAIN || !only_reads(c))) {
         call_reply_err(call, RGKV_IO, "a locked file cannot be mapped for writing while another mount has locks on it");
         return;
     }
     if (r->from_cluster)
-        lock_driver_refresh(((struct read_call *)call)->h, call_thread(call), NULL, NULL);
+        lock_driver_refresh(c->h, call_thread(call), NULL, NULL);
     read_begin(call, RGKV_OK, "");
 }
 
@@ -273,8 +287,9 @@ static void read_in_turn(fuse_req_t req, size_t size, off_t off, struct fuse_fil
     bool maps = c->of_page && handle_is_rdwr(c->h);
     if (c->of_page)
         refresh_note_pages(c->h);
-    c->h->may_be_mapped |= maps;
-    if (maps && lock_file_health(c->call.m, c->h->node) == LOCK_LEASED)
+    if (maps)
+        handle_note_mapped(c->h);
+    if (maps && needs_delegation(c))
         map_begin(c);
     else
         read_begin(&c->call, RGKV_OK, "");

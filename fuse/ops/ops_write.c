@@ -179,6 +179,8 @@ static void write_begin(struct write_call *c)
         call_reply_errno(&c->call, rgkv_err_errno(err)); /* of a commit that ran when nobody waited: recorded then */
     else if (lock_file_health(h->m, h->node) == LOCK_LOST)
         call_reply_err(&c->call, RGKV_FENCED, NULL);
+    else if (c->of_map && lock_file_delegation(h->m, h->node) == DELEGATION_REFUSED)
+        call_reply_err(&c->call, RGKV_IO, "a change through a mapping is lost: another mount had locks on the file, too");
     else if (h->node->orphan)
         write_orphan(c);
     else if (!appends(c) || (write_buffer_is_value(&h->pending.buffer) && !h->pending.buffer.fresh))
@@ -200,7 +202,8 @@ void fs_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t size, off_
     struct write_call *c = write_new(req, fi, off);
     buf_put(&c->data, bytes_of(buf, size));
     c->of_map = fi->writepage;
-    c->h->may_be_mapped |= c->of_map;
+    if (c->of_map)
+        handle_note_mapped(c->h);
     if (c->h->node->locks.has_pages) /* Without direct I/O the write also fills pages. */
         refresh_note_pages(c->h);
     c->at_end = fi->flags & O_APPEND;

@@ -5,6 +5,7 @@ export PYTHONDONTWRITEBYTECODE=1
 limit 240
 cluster_start 4 1
 mount_start a && mount_start b && mount_start cached cache=600 && mount_start local locks=local || exit 1
+mount_start late commit=close || exit 1
 join_group 101 1 2 3 && join_group 102 4 || exit 1
 
 check "exclusion" cases "$work/a" "$work/b" <<'PY'
@@ -53,6 +54,23 @@ def two_mounts_that_create_one_file_lock_the_same_inode(a, b):
             equal((name, two.do(flock, EX)), (name, "EAGAIN"))
             one.must(flock, UN), two.must(flock, EX)
             equal(one.do(flock, EX), "EAGAIN")
+
+@case
+def a_large_file_that_loses_the_race_of_creation_can_be_locked(a, b):
+    one, two = Program(f"{a}/f"), Program(f"{b}/f")
+    for p in one, two: p.must(os.write, bytes(2 << 20))
+    equal((one.do(flock, EX), two.do(flock, EX)), (None, "EAGAIN"))
+
+@case
+def a_downgrade_publishes_values_that_are_still_open(a, b):
+    for lock in flock, posix, ofd:
+        put(f"{a}/value", b"old")
+        holder, waiter = Program(f"{a}/lock"), Program(f"{b}/lock")
+        holder.must(lock, EX, True), waiter.queue(lock, SH)
+        holder.call(os.write, holder.call(os.open, f"{a}/value", os.O_WRONLY | os.O_TRUNC), b"n" * 4096)
+        holder.must(lock, SH)
+        equal((waiter.result(), read(f"{b}/value")), (None, b"n" * 4096))
+        holder.kill(), waiter.kill()
 
 @case
 def a_waiter_blocks_nothing_and_a_signal_or_an_abort_ends_it(a, b):
@@ -286,6 +304,15 @@ def mappings_take_turns(a, b):
         one, two = two, one
 
 @case
+def the_next_holder_sees_a_change_through_the_mapping_of_a_neighbour(a, b):
+    put(f"{a}/data", bytes(8192))
+    holder = Program(f"{a}/lock")
+    holder.must(flock, EX)
+    holder.call(map_file, holder.call(os.open, f"{a}/data", os.O_RDWR)), holder.must(store, 7)
+    holder.must(flock, UN), Program(f"{b}/lock").must(flock, EX, True)
+    equal(read(f"{b}/data")[5000], 7)
+
+@case
 def shared_memory_of_sqlite_is_locked_as_a_whole(a, b):
     one, two = Program(f"{a}/db-shm"), Program(f"{b}/db-shm")
     one.must(posix, SH, False, 128, 1)
@@ -326,20 +353,83 @@ PY
 
 check "a mapping of a file that another mount has locked" cases "$work/a" "$work/b" <<'PY'
 from lock_help import *
-import mmap
+import mmap, sqlite3
 
 def touch_page(fd):
     """The kernel reads the page for the write to the pipe, so that a failure is EFAULT and no signal."""
     with mmap.mmap(fd, 4096) as pages: return os.write(os.pipe()[1], pages)
 
 @case
-def fails_until_that_lock_is_released(a, b):
+def fails_under_an_exclusive_lock_until_that_lock_is_released(a, b):
+    put(f"{a}/f", bytes(4096))
+    one, two = Program(f"{a}/f"), Program(f"{b}/f")
+    one.must(ofd, SH, False, 0, 1), two.must(ofd, EX, False, 1, 1)
+    equal(two.do(touch_page), "EFAULT")
+    one.must(ofd, UN)
+    equal((two.do(touch_page), one.do(ofd, SH, False, 0, 1)), (4096, "EAGAIN"))
+
+def change_page(fd):
+    with mmap.mmap(fd, 4096) as pages:
+        pages[0] = 1
+        pages.flush()
+
+@case
+def can_be_read_under_a_shared_lock_but_not_written(a, b):
     put(f"{a}/f", bytes(4096))
     one, two = Program(f"{a}/f"), Program(f"{b}/f")
     one.must(ofd, SH), two.must(ofd, SH)
-    equal(two.do(touch_page), "EFAULT")
-    one.must(ofd, UN)
-    equal((two.do(touch_page), one.do(ofd, SH)), (4096, "EAGAIN"))
+    equal(two.do(touch_page), 4096)
+    equal((two.do(change_page), read(f"{a}/f")[0]), ("EIO", 0))
+    one.must(ofd, UN), two.must(ofd, EX, True)
+    equal((two.do(change_page), read(f"{a}/f")[0]), (None, 1))
+
+def select_mapped(fd, path, begin):
+    db = sqlite3.connect(path, timeout=20, isolation_level=None)
+    db.executescript(f"pragma mmap_size=1000000; {begin}")
+    rows = db.execute("select * from t").fetchall()
+    db.close()
+    return rows
+
+@case
+def serves_sqlite_beside_a_reader(a, b):
+    for i, begin in enumerate(("begin", "begin immediate")):
+        other = Program(f"{b}/unused")
+        db = sqlite3.connect(f"{a}/db{i}", isolation_level=None)
+        db.executescript("create table t (i int); insert into t values (1); begin; select * from t")
+        equal(other.do(select_mapped, f"{b}/db{i}", begin), [(1,)])
+PY
+
+check "-o commit=close" cases "$work/late" "$work/a" <<'PY'
+from lock_help import *
+
+@case
+def an_unlock_sends_the_writes_of_its_program(a, b):
+    for kind in UN, SH:
+        put(f"{a}/f", b"old"), put(f"{a}/data", b"old")
+        holder = Program(f"{a}/f")
+        holder.must(flock, EX), holder.must(os.pwrite, b"new", 0)
+        holder.call(os.pwrite, holder.call(os.open, f"{a}/data", os.O_RDWR), b"new", 0)
+        holder.must(flock, kind)
+        equal((read(f"{b}/f"), read(f"{b}/data")), (b"new", b"new"))
+        holder.kill()
+PY
+
+check "lock files that are removed" cases "$work/a" "$work/b" <<'PY'
+from lock_help import *
+
+def open_and_remove(fd, path):
+    for _ in range(150):
+        os.close(os.open(path, os.O_RDONLY | os.O_CREAT)), outcome(os.unlink, path)
+
+def open_often(fd, path):
+    return {outcome(lambda: os.close(os.open(path, os.O_RDWR | os.O_CREAT))) for _ in range(150)}
+
+@case
+def an_open_that_creates_never_fails(a, b):
+    removers, openers = [Program(f"{b}/unused") for _ in range(2)], [Program(f"{a}/unused") for _ in range(2)]
+    for p in removers: p.start(open_and_remove, f"{b}/lock")
+    for p in openers: p.start(open_often, f"{a}/lock")
+    equal([p.result(90) for p in openers + removers], [{None}, {None}, None, None])
 PY
 
 check "-o locks=local" cases "$work/local" "$work/a" <<'PY'
@@ -353,4 +443,9 @@ def excludes_only_the_programs_of_that_mount(a, b):
     equal((one.do(state), control(a, "error")), ("local option", ""))
 PY
 check "the option is shown" grep -qx "locks local" "$work/local/.ctrl/mount/options"
+remount() { "$rgkvfs" "$work/$1" -o "remount,locks=$2" 2>&1; }
+check "a remount may repeat the option" remount local local
+check "also the default" remount a cluster
+check "but cannot change it" grep -q "cannot change the option locks" <(remount a local)
+check "in either direction" grep -q "cannot change the option locks" <(remount local cluster)
 done_testing

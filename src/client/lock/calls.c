@@ -65,6 +65,7 @@ static int grant(struct locker *l, const struct waiter *w, struct lock_result *r
     if (f->reservation && lock_ranges_overlap(f->reservation->call.want.range, w->call.want.range))
         f->reservation->reserved_until_us = 0;
     f->mapped |= w->call.mapped;
+    f->old_format |= w->call.old_format;
     r->from_cluster = c->grown;
     c->grown = false;
     return 0;
@@ -76,6 +77,7 @@ static int meet_conflict(const struct waiter *w, struct lock conflict, struct lo
 {
     if (w->call.kind == LOCK_CALL_TEST)
         r->conflict = conflict;
+    w->file->map_refused |= w->call.kind == LOCK_CALL_MAP;
     return w->call.kind == LOCK_CALL_TEST ? 0 : w->call.kind == LOCK_CALL_WAIT ? EINPROGRESS : EAGAIN;
 }
 

@@ -281,6 +281,37 @@ enum lock_health locker_health(const struct locker *l, struct lock_file file, ui
     return LOCK_LEASED;
 }
 
+enum lock_delegation locker_delegation(const struct locker *l, struct lock_file file)
+{
+    const struct own_file *f = own_file_find(l, file);
+    if (!f || !file_has_locks(f) || file_is_local(f))
+        return DELEGATION_NEEDLESS;
+    if (f->mapped)
+        return DELEGATION_HELD;
+    return f->map_refused ? DELEGATION_REFUSED : DELEGATION_MISSING;
+}
+
+bool locker_holds_exclusive(const struct locker *l, struct lock_file file, uint64_t first, uint64_t last)
+{
+    const struct own_file *f = own_file_find(l, file);
+    return f && lock_table_conflict_any(f->table, (struct lock_range){first, last, LOCK_SHARED});
+}
+
+bool locker_downgrades(const struct locker *l, struct lock_file file, const struct lock *want)
+{
+    const struct own_file *f = own_file_find(l, file);
+    return f && want->range.type == LOCK_SHARED && lock_table_conflict_any(f->table, want->range) &&
+           !lock_table_conflict(f->table, want);
+}
+
+unsigned locker_count_old_format(const struct locker *l)
+{
+    unsigned n = 0;
+    for (const struct own_file *f = l->files; f; f = f->hh.next)
+        n += f->old_format;
+    return n;
+}
+
 void locker_stats(const struct locker *l, struct locker_stats *ret_s)
 {
     *ret_s = l->stats;

@@ -46,6 +46,7 @@ struct lock_call {
     struct lock_file file;
     struct bytes key; /* Leads a request by number to the file's shard. Copied. */
     bool mapped;      /* The file is locked only by delegation, and no recall is served while it has locks. */
+    bool old_format;  /* The file is local only because it was locked before the cluster had FORMAT_LOCKS. */
     struct lock want; /* `since_us` is ignored. */
     void *tag;        /* Comes back with the result. */
 };
@@ -120,6 +121,20 @@ enum lock_health { LOCK_UNLOCKED, LOCK_LOCAL, LOCK_LEASED, LOCK_LOST };
 /* Of the locks that programs hold on a file. LOCK_LEASED sets the time at which the last confirmed renewal was sent:
  * only an operator can pass the locks on before LEASE_EXPIRY_US have passed since. */
 enum lock_health locker_health(const struct locker *l, struct lock_file file, uint64_t *ret_confirmed_us);
+
+enum lock_delegation {
+    DELEGATION_NEEDLESS, /* Programs hold no lock on the file in the cluster. */
+    DELEGATION_MISSING,  /* They hold locks, and none was taken as `mapped`. */
+    DELEGATION_REFUSED,  /* The same, and a LOCK_CALL_MAP has failed with EAGAIN. */
+    DELEGATION_HELD,
+};
+enum lock_delegation locker_delegation(const struct locker *l, struct lock_file file);
+/* True if a program holds an exclusive lock on one of these positions. */
+bool locker_holds_exclusive(const struct locker *l, struct lock_file file, uint64_t first, uint64_t last);
+/* True if `want` turns an exclusive lock of its owner into a shared one. */
+bool locker_downgrades(const struct locker *l, struct lock_file file, const struct lock *want);
+/* The number of files that have locks with `old_format`. It visits all files. */
+unsigned locker_count_old_format(const struct locker *l);
 
 struct locker_stats {
     uint64_t held, waiting, lost; /* Now. Lost locks count as held until their programs release them. */
