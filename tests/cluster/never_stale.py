@@ -39,6 +39,10 @@ def remove_xattr(path): os.removexattr(path, "user.x")
 def symlink(path): os.symlink("new target", path)
 
 
+def mkdir_on_another_mount(path):
+    os.mkdir(f"{args.oracle}/{os.path.basename(path)}")
+
+
 def move(source, target):
     """A file goes to another shard. Its new name appears a moment before the old one disappears (rgkvfs(8))."""
     os.rename(source, target)
@@ -92,6 +96,8 @@ SCENES = [
     ("", "t t/f", (os.mkdir, "t"), (create, "t/f")),
     ("t/", "", (os.rmdir, "t")),
     ("t/f", "u u/f", (os.rename, "t", "u"), (append, "u/f")),
+    ("t/", "u", (os.rename, "t", "u"), (os.rmdir, "u"), (mkdir_on_another_mount, "u")),
+    ("t/", "u v", (os.rename, "t", "u"), (os.rename, "u", "v"), (mkdir_on_another_mount, "u")),
 ]
 
 
