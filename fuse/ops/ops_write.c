@@ -180,7 +180,7 @@ static void write_begin(struct write_call *c)
     else if (lock_file_health(h->m, h->node) == LOCK_LOST)
         call_reply_err(&c->call, RGKV_FENCED, NULL);
     else if (c->of_map && lock_file_delegation(h->m, h->node) == DELEGATION_REFUSED)
-        call_reply_err(&c->call, RGKV_IO, "a change through a mapping is lost: another mount had locks on the file, too");
+        call_reply_err(&c->call, RGKV_IO, "a change through a mapping is lost: another mount has locked the file, too");
     else if (h->node->orphan)
         write_orphan(c);
     else if (!appends(c) || (write_buffer_is_value(&h->pending.buffer) && !h->pending.buffer.fresh))

@@ -7,7 +7,7 @@
  * program.
  *
  * Programs such as SQLite never wait, but try again after a pause, and a busy mount would always be faster. So the want
- * of a refused call stays in the queue for a while, as a reservation. Holdings that it is granted wait for the retry. */
+ * of a refused call stays in the queue for a while, as a reservation. Its holdings then wait for the retry. */
 #include "client/lock/internal.h"
 
 #define RESERVATION_US 500000u /* In the queue. */
