@@ -4,7 +4,6 @@
 
 #include "ctrl/text/text.h"
 #include "fuse/control/losses.h"
-#include "fuse/lock/report.h"
 
 #define LOOK_MS 500u
 #define SILENT_US 1000000u     /* a group that has answered anybody since then is not asked … */
@@ -120,6 +119,16 @@ static void print_why(const struct health *h, const struct ctrl_view *v, bool re
             print_why_down(&v->groups[i], reached, o->mountpoint, out);
 }
 
+static void print_early_locks(const struct mount *m, const struct ctrl_view *v, struct buf *out)
+{
+    unsigned n = v && v->format >= FORMAT_LOCKS ? locker_count_old_format(m->locker) : 0;
+    if (n)
+        buf_printf(out,
+                   "why the locks on %u %s hold only on this mount: programs have held locks there since before the "
+                   "cluster's upgrade, and must release all of them\n",
+                   n, n == 1 ? "file" : "files");
+}
+
 void health_print(const struct health *h, struct buf *out)
 {
     const struct ctrl_view *v = client_view(engine(h));
@@ -128,7 +137,7 @@ void health_print(const struct health *h, struct buf *out)
     for (unsigned i = 0; v && i < v->n_groups; i++)
         buf_printf(out, "%lu %s\n", v->groups[i].gid, words[word_of(h, v, v->groups[i].gid)]);
     print_why(h, v, reached, out);
-    lock_report_health(h->m, out);
+    print_early_locks(h->m, v, out);
     losses_print(h->losses, out);
 }
 

@@ -3,7 +3,6 @@
 #include <stdio.h>
 
 #include "fuse/caller/proc.h"
-#include "fuse/lock/file.h"
 
 static void path_of(const struct inode *n, struct buf *out)
 {
@@ -79,14 +78,4 @@ void lock_report_old_format(struct mount *m, const struct inode *n)
     report(m, &path, ENOLCK, &sentence);
     buf_release(&path);
     buf_release(&sentence);
-}
-
-void lock_report_health(const struct mount *m, struct buf *out)
-{
-    unsigned n = lock_cluster_is_used(m) ? locker_count_old_format(m->locker) : 0;
-    if (n)
-        buf_printf(out,
-                   "why the locks on %u %s hold only on this mount: programs have held locks there since before the "
-                   "cluster's upgrade, and must release all of them\n",
-                   n, n == 1 ? "file" : "files");
 }

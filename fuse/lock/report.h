@@ -1,4 +1,4 @@
-/* What the mount says about its locks, in .ctrl/error, in .ctrl/health and on its standard error. */
+/* What the mount says about its locks, in .ctrl/error and on its standard error. */
 #ifndef RGKV_FUSE_LOCK_REPORT_H
 #define RGKV_FUSE_LOCK_REPORT_H
 
@@ -7,7 +7,5 @@
 void lock_report_loss(struct mount *m, const struct locker_effect *lost);
 /* The file is locked locally because the cluster lacks FORMAT_LOCKS. */
 void lock_report_old_format(struct mount *m, const struct inode *n);
-/* A line for .ctrl/health while files keep such locks although the cluster has the format by now. */
-void lock_report_health(const struct mount *m, struct buf *out);
 
 #endif

@@ -24,8 +24,8 @@ struct handle {
     /* A program may write through a mapping. Without direct I/O the mount cannot tell, and assumes it for O_RDWR. */
     bool may_be_mapped;
     struct handle *mapped_prev, *mapped_next; /* The list m->mapped. */
-    uint64_t refreshes; /* m->lock_takers.refreshes when its version was last opened or renewed. */
-    uint64_t drops_pages_before;   /* its open made the kernel drop the pages, at this version (kept_pages.h); or 0 */
+    uint64_t refreshes;          /* m->lock_takers.refreshes when its version was last opened or renewed. */
+    uint64_t drops_pages_before; /* its open made the kernel drop the pages, at this version (kept_pages.h); or 0 */
 
     struct users users;          /* The programs that opened and wrote the file. */
     struct batch pending;        /* The writes that are not sent yet (dirty.h). */

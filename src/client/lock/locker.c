@@ -13,10 +13,7 @@ struct locker *locker_new(const struct locker_options *o)
     return l;
 }
 
-void locker_set_timeout(struct locker *l, uint64_t timeout_us)
-{
-    l->timeout_us = timeout_us;
-}
+void locker_set_timeout(struct locker *l, uint64_t timeout_us) { l->timeout_us = timeout_us; }
 
 void locker_free(struct locker *l)
 {

@@ -22,7 +22,7 @@ struct locker_options {
 };
 struct locker *locker_new(const struct locker_options *o);
 void locker_set_timeout(struct locker *l, uint64_t timeout_us); /* For later calls. */
-void locker_free(struct locker *l); /* Waiting calls are forgotten. */
+void locker_free(struct locker *l);                             /* Waiting calls are forgotten. */
 
 /* ---- the calls of programs ---- */
 
