@@ -138,6 +138,8 @@ static void probe_request(struct kv *k, const struct kv_request *q)
         op_dir_empty(&o, o.at.key, m);
     else if (q->op == KV_LOCK)
         location_top(&o, m);
+    else if (q->op == KV_HARD_LINK && !o.at2.err)
+        link_same_top(&o, m);
 }
 
 /* Between these nothing waits for a disk. */

@@ -143,6 +143,7 @@ enum rgkv_err read_xattr(struct op *o, struct buf *out);
 void xattrs_drop(struct op *o, struct meta *m);
 
 /* ---- links.c ---- */
+bool link_same_top(struct op *o, const struct meta *file); /* It and `at2` are in one top-level directory. */
 enum rgkv_err op_link(struct op *o);
 void op_drop(struct op *o, struct bytes name, struct meta *m); /* Removes a name, and the file with its last one. */
 

@@ -17,7 +17,7 @@ static void file_store(struct op *o, struct bytes dentry, struct meta *m)
 
 /* ---- adding a name ---- */
 
-static bool same_top(struct op *o, const struct meta *file)
+bool link_same_top(struct op *o, const struct meta *file)
 {
     uint8_t a[KEY_BYTES_MAX], b[KEY_BYTES_MAX];
     struct bytes top = bytes_of(a, dentry_top(o, o->at2.parent, a));
@@ -39,7 +39,7 @@ static enum rgkv_err link_check(struct op *o, struct meta *ret_file)
         return o->at2.err;
     if (op_find(o, o->at2.key, &there))
         return RGKV_EXISTS;
-    return same_top(o, ret_file) ? RGKV_OK : RGKV_CROSS_SHARD;
+    return link_same_top(o, ret_file) ? RGKV_OK : RGKV_CROSS_SHARD;
 }
 
 enum rgkv_err op_link(struct op *o)
