@@ -272,6 +272,10 @@ static void source_settled(struct call *call, enum rgkv_err err, const char *why
         commit_await(handle_uploading(c->target), call, source_settled);
         return;
     }
+    if (c->target && c->target->type == KV_DIR && handle_created_below(call->m, c->target)) {
+        commit_await(handle_created_below(call->m, c->target), call, source_settled); /* then the directory is not empty */
+        return;
+    }
     writeback_block(call->m, c->source);
     writeback_block(call->m, c->target);
     c->blocked = true;
@@ -291,13 +295,23 @@ static enum rgkv_err rename_check(const struct mount *m, const struct key *from,
     return flags & RENAME_EXCHANGE && crosses(m, from, to) ? RGKV_INVALID : RGKV_OK;
 }
 
+static void target_settled(struct call *call, enum rgkv_err err, const char *why)
+{
+    struct rename_call *c = (struct rename_call *)call;
+    if (c->source && !err)
+        handles_settle(c->source, call, source_settled);
+    else
+        source_settled(call, err, why);
+}
+
+/* An exchange moves its target too, so the store must have that file. */
 static void rename_uncached(struct call *call)
 {
     struct rename_call *c = (struct rename_call *)call;
-    if (c->source)
-        handles_settle(c->source, call, source_settled);
+    if (c->target && c->flags & RENAME_EXCHANGE)
+        handles_settle(c->target, call, target_settled);
     else
-        source_settled(call, RGKV_OK, "");
+        target_settled(call, RGKV_OK, "");
 }
 
 static void rename_begin(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_ino_t newparent, const char *newname, unsigned flags, bool across)

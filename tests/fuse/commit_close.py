@@ -1,5 +1,7 @@
 """The cases of commit-close.sh, for cases.py. `here` is a path on the mount with commit=close, and `there` is the same
 path on another mount."""
+import ctypes
+import errno
 import fcntl
 import functools
 import stat
@@ -366,3 +368,28 @@ def such_a_call_undoes_the_change_of_another_mount(here, there):
     os.fchown(fd, 0, 0)
     equal(attributes(there)[:3], (0o600, 0, 0))
     os.close(fd)
+
+
+@file_case
+def a_rename_does_not_replace_a_directory_with_an_unsent_file(here, there):
+    os.mkdir(here)
+    os.mkdir(here + ".new")
+    fd = begin(here + "/f", NEW)
+    try:
+        os.rename(here + ".new", here)
+        result = 0
+    except OSError as error:
+        result = error.errno
+    equal(result, errno.ENOTEMPTY)
+    os.close(fd)
+    equal(read(there + "/f"), b"one")
+
+
+@file_case
+def an_exchange_sends_its_unsent_target_first(here, there):
+    at_cwd, exchange = -100, 2
+    os.close(os.open(here + ".empty", NEW))
+    fd = begin(here, NEW)
+    equal(ctypes.CDLL(None).renameat2(at_cwd, (here + ".empty").encode(), at_cwd, here.encode(), exchange), 0)
+    os.close(fd)
+    equal((read(there), read(there + ".empty")), (b"", b"one"))
