@@ -38,6 +38,8 @@ struct mount_stats {
     uint64_t requests, replies, errors, interrupted;
     uint64_t round_trips;          /* questions to the cluster on behalf of operations */
     uint64_t reads, read_bytes, writes, write_bytes, commits, commit_failures;
+    uint64_t kernel_requests;      /* all that was read from /dev/fuse */
+    uint64_t polls, poll_hits;     /* polling.h */
 };
 
 /* Threads whose open was answered ESTALE (open/version.h). */

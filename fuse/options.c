@@ -25,6 +25,7 @@ const char options_usage[] =
     "  -o cache=kernel   let the kernel answer lookups and stat while nothing changes\n"
     "  -o key=FILE       the cluster's key (default /etc/rgkvfs/key for root)\n"
     "  -o locks=local    locks hold on this mount only    -o locks=cluster  (default)\n"
+    "  -o poll=off       never poll for the next request  -o poll=auto      (default)\n"
     "  -o nonempty       mount over a directory that is not empty\n"
     "  -o remount        change ro, rw, timeout, hard, cache, cache_size or commit of a mount\n";
 
@@ -145,6 +146,15 @@ MUST_USE static enum rgkv_err parse_locks(struct options *o, const char *text, s
     return RGKV_INVALID;
 }
 
+MUST_USE static enum rgkv_err parse_poll(struct options *o, const char *text, struct buf *why)
+{
+    o->poll_off = !strcmp(text, "off");
+    if (o->poll_off || !strcmp(text, "auto"))
+        return RGKV_OK;
+    buf_printf(why, "poll=%s: it can be auto or off", text);
+    return RGKV_INVALID;
+}
+
 /* "/a/b/" as well as "a/b". */
 MUST_USE static enum rgkv_err parse_prefix(struct options *o, const char *text, struct buf *why)
 {
@@ -175,6 +185,8 @@ MUST_USE static enum rgkv_err parse_valued(struct options *o, const char *word, 
         return parse_commit(o, word + 7, why);
     if (starts(word, "locks="))
         return parse_locks(o, word + 6, why);
+    if (starts(word, "poll="))
+        return parse_poll(o, word + 5, why);
     if (starts(word, "prefix="))
         return parse_prefix(o, word + 7, why);
     if (starts(word, "fsname="))
@@ -434,6 +446,7 @@ void options_print(const struct options *o, struct buf *out)
     buf_printf(out, "cache_size %llu\n", (unsigned long long)o->cache_bytes);
     buf_printf(out, "commit %s\nro %d\nallow_other %d\n", commit_names[o->commit], o->read_only, o->allow_other);
     buf_printf(out, "locks %s\n", o->locks_local ? "local" : "cluster");
+    buf_printf(out, "poll %s\n", o->poll_off ? "off" : "auto");
     for (unsigned i = 0; i < o->n_controllers; i++)
         buf_printf(out, "controller %s\n", o->controllers[i]);
 }

@@ -38,6 +38,7 @@ struct options {
     uint64_t cache_bytes;          /* -o cache_size=: the limit of the mount's own cache */
     bool read_only, allow_other, nonempty;
     enum commit_mode commit;
+    bool poll_off;                 /* -o poll=off: the mount sleeps at once after a reply */
     bool locks_local;              /* -o locks=local: locks exclude only the programs of this mount */
     char given[OPTION_BYTES_MAX];  /* every word after -o, a comma before each */
 };

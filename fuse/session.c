@@ -15,6 +15,7 @@
 #include "fuse/open/handle.h"
 #include "fuse/mountpoint.h"
 #include "fuse/ops/ops.h"
+#include "fuse/polling.h"
 
 #define REQUESTS_AT_ONCE 64u /* then the network has its turn */
 #define DRAIN_LOOK_MS 10u
@@ -28,6 +29,7 @@ struct session {
     struct mounted mounted;        /* what this is in the kernel's eyes */
     struct fuse_buf request;       /* one block, used again for every request */
     uv_poll_t poll;
+    struct polling *polling;       /* until it drains */
     uv_timer_t drain;
     uv_timer_t names;              /* runs while the kernel learns names again */
     unsigned handles;              /* of the loop, still open */
@@ -220,6 +222,8 @@ static void drain(struct session *s)
     m->stopping = true;
     uv_poll_stop(&s->poll);
     mount_configure_cache(m);
+    polling_close(s->polling);
+    s->polling = NULL;
     commit_everything(m);
     s->drain_until_us = mount_now_us(m) + patience;
     uv_timer_start(&s->drain, drain_look, 0, DRAIN_LOOK_MS);
@@ -286,6 +290,8 @@ static void readable(uv_poll_t *poll, int status, int events)
             drain(s);
             break;
         }
+        s->m->stats.kernel_requests++;
+        polling_received(s->polling);
         s->m->request_clears_suid = clears_suid(&s->request);
         fuse_session_process_buf(s->fuse, &s->request);
         if (s->state == SESSION_OPENING) {
@@ -340,7 +346,11 @@ static ssize_t kernel_writev(int fd, struct iovec *iov, int count, void *userdat
 {
     if (is_init_reply(userdata, iov, count))
         init_says_more(userdata, iov[1].iov_base, iov[1].iov_len);
-    return writev(fd, iov, count);
+    const struct session *s = ((struct mount *)userdata)->session;
+    ssize_t written = writev(fd, iov, count);
+    if (written > 0 && s && s->polling)
+        polling_replied(s->polling);
+    return written;
 }
 
 static ssize_t kernel_read(int fd, void *out, size_t bytes, void *userdata) { return read(fd, out, bytes); }
@@ -391,6 +401,7 @@ static void watch(struct session *s)
     uv_timer_init(m->loop, &s->names);
     s->poll.data = s->drain.data = s->names.data = s;
     s->handles = 3;
+    s->polling = polling_new(m);
     uv_poll_start(&s->poll, UV_READABLE | UV_DISCONNECT, readable);
 }
 

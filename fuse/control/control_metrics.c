@@ -58,6 +58,8 @@ void control_print_metrics(const struct mount *m, bool reached, struct buf *out)
     put_counter(out, "write_bytes_total", "Bytes taken from writers.", m->stats.write_bytes);
     put_counter(out, "commits_total", "Commits of what was staged.", m->stats.commits);
     put_counter(out, "commit_failures_total", "Commits that failed.", m->stats.commit_failures);
+    put_counter(out, "polls_total", "Times that the mount polled for the kernel's next request.", m->stats.polls);
+    put_counter(out, "poll_hits_total", "Polls during which a request came.", m->stats.poll_hits);
     put_counter(out, "requests_total", "Requests to the cluster.", c.submitted - cache.hits);
     put_counter(out, "requests_refused_total", "Requests that were surely not applied.", c.refused);
     put_counter(out, "requests_unknown_total", "Requests whose outcome is unknown.", c.unknown);
