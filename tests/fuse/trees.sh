@@ -74,28 +74,28 @@ for part in $parts; do
                 python3 "$top_srcdir/tests/fuse/paths.py" "$work/b/$seed" "$work/$seen/$seed" "$seed" "$changes"
         done
         ;;
-    tar) costs "tar x" "$(most 21000 2100)" tar -C "$m" -xf "$work/tree.tar" ;;
+    tar) costs "tar x" "$(most 14000 1400)" tar -C "$m" -xf "$work/tree.tar" ;;
     others)
         others_start
         mkdir "$work/others/b"
-        m=$work/others costs "tar x with allow_other" "$(most 35000 3400)" tar -C "$work/others/b" -xf "$work/tree.tar"
+        m=$work/others costs "tar x with allow_other" "$(most 14000 1400)" tar -C "$work/others/b" -xf "$work/tree.tar"
         tar -tf "$work/tree.tar" >"$work/names"
-        m=$work/others costs "stat of each with allow_other" "$(most 22000 2000)" \
+        m=$work/others costs "stat of each with allow_other" "$(most 5000 500)" \
             stat_each "$work/others/b" "$work/names"
         ;;
     ls)
         [ -d "$m/tree" ] || tar -C "$m" -xf "$work/tree.tar"
-        costs "ls -lR" "$(most 11600 1100)" ls -lR "$m/tree"
+        costs "ls -lR" "$(most 5000 500)" ls -lR "$m/tree"
         check_same "… lists all" "$(grep -c '^-' "$work/out")" "$files"
         ;;
     status)
         git init -q "$work/tree" && git -C "$work/tree" add . &&
             git -C "$work/tree" -c user.name=a -c user.email=a@b commit -q -m all
-        costs "git clone" "$(most 140000 13000)" git clone -q "$work/tree" "$m/clone"
+        costs "git clone" "$(most 50000 5000)" git clone -q "$work/tree" "$m/clone"
         # git rereads files that are as new as its index.
         find "$m/clone" -name '*.c' -exec touch -d '1 hour ago' {} +
         git -C "$m/clone" status >"$work/out"
-        costs "git status" "$(most 12000 1250)" git -C "$m/clone" status --porcelain
+        costs "git status" "$(most 5000 500)" git -C "$m/clone" status --porcelain
         check_same "… finds no change" "$(cat "$work/out")" ""
         ;;
     venv) costs "python3 -m venv" 120000 python3 -m venv "$m/venv" ;;
