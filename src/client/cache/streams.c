@@ -80,7 +80,7 @@ bool cache_next_recall(struct cache *k, uint64_t *ret_id, struct bytes *ret_reca
 
 /* ---- the end of leases ---- */
 
-/* The next renewal tells a leader that the leases are gone, so it waits for the user's own cache. */
+/* The next renewal reports that the leases are gone, so it waits for the user's own cache. */
 static void drop_leases(struct cache *k, struct cache_stream *s)
 {
     if (s->kernel && s->until_us) {

@@ -1,4 +1,4 @@
-/* What a machine tells its node for read leases. Facts are encoded by fact_put, without a head. */
+/* What a machine reports to its node for read leases. Facts are encoded by fact_put, without a head. */
 #ifndef RGKV_KV_CACHE_FACTS_H
 #define RGKV_KV_CACHE_FACTS_H
 
