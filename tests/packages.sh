@@ -4,7 +4,7 @@
 #   tests/packages.sh [--build-only | --unit | --vm]      only for building; for the unit tests as well; only for tests/vm.sh
 set -eu
 packages="gcc make autoconf automake pkg-config libc6-dev libfuse3-dev fuse3 libuv1-dev libtpl-dev librocksdb-dev
- uthash-dev libxxhash-dev libssl-dev"
+ uthash-dev libxxhash-dev libssl-dev libjansson-dev libmicrohttpd-dev lowdown"
 unit_packages="libcmocka-dev"
 test_packages="python3 procps man-db xz-utils iproute2 git rsync vim sqlite3 patch perl nftables systemd e2fsprogs
  subversion python3-certbot python3-lmdb clang-format clang-tidy shellcheck"
@@ -18,7 +18,8 @@ if ! command -v apt-get >/dev/null; then
     command -v gcc >/dev/null && command -v pkg-config >/dev/null && pkg-config --exists fuse3 libuv libxxhash openssl && exit 0
     cat >&2 <<'TEXT'
 There is no apt here. These are needed, with their headers: a C compiler, make, autoconf, automake, pkg-config, libfuse 3.14 or newer
-and its fusermount3, libuv 1.44, RocksDB 7.8, OpenSSL 3, xxhash 0.8, uthash, tpl (troydhanson/tpl); for the tests cmocka 1.1.
+and its fusermount3, libuv 1.44, RocksDB 7.8, OpenSSL 3, xxhash 0.8, uthash, tpl (troydhanson/tpl),
+Jansson 2.14, libmicrohttpd 0.9.75, lowdown; for the tests cmocka 1.1.
 TEXT
     exit 1
 fi

@@ -43,7 +43,9 @@
     X(UNREAD, "deleting overwritten data without reading it")                                                          \
     X(INODES, "small inode numbers; files addressed by number; attributes of the root")                                \
     X(LOCKS, "locks that hold across machines")                                                                        \
-    X(READ_LEASES, "caches in mounts that are never stale")
+    X(READ_LEASES, "caches in mounts that are never stale")                                                            \
+    X(REPORTS, "progress of moves; naming machines that are slow or behind a firewall")                                \
+    X(SNAPSHOTS, "snapshots; verifying the replicas")
 
 enum format {
     FORMAT_NONE, /* not known yet */
