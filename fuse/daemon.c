@@ -3,10 +3,10 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/socket.h>
-#include <sys/un.h>
 #include <sys/wait.h>
 #include <unistd.h>
+
+#include "loop/notify.h"
 
 /* What the child says: one byte, the exit code; nothing at all means that it died. */
 _Noreturn static void wait_for_child(int pipe)
@@ -60,27 +60,9 @@ static void tell(struct daemon *d, unsigned char code)
     d->pipe = -1;
 }
 
-/* systemd's Type=notify: a datagram to where the environment says. */
-static void tell_systemd(void)
-{
-    struct sockaddr_un to = {.sun_family = AF_UNIX};
-    const char *path = getenv("NOTIFY_SOCKET");
-    size_t len = path ? strlen(path) : 0;
-    if (len < 2 || len >= sizeof to.sun_path || (path[0] != '/' && path[0] != '@'))
-        return;
-    memcpy(to.sun_path, path, len);
-    if (path[0] == '@')
-        to.sun_path[0] = '\0'; /* an abstract name */
-    int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-    if (fd < 0)
-        return;
-    (void)!sendto(fd, "READY=1", 7, MSG_NOSIGNAL, (struct sockaddr *)&to, (socklen_t)(offsetof(struct sockaddr_un, sun_path) + len));
-    close(fd);
-}
-
 void daemon_ready(struct daemon *d)
 {
-    tell_systemd();
+    notify_systemd("READY=1");
     if (d->pipe < 0)
         return;
     leave_terminal();

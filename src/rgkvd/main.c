@@ -17,6 +17,7 @@
 #include <unistd.h>
 
 #include "loop/clock.h"
+#include "loop/notify.h"
 #include "server/server.h"
 #include "rgkvd/datadir.h"
 #include "rgkvd/keys.h"
@@ -282,6 +283,16 @@ static int note_lost(const struct options *o)
     return err != RGKV_OK;
 }
 
+/* The node is ready once it listens: the first node of a cluster must not wait for the others. An embedded node
+ * inherits its mount's NOTIFY_SOCKET, and must not report that service as ready. */
+static void announce_ready(const struct daemon *d)
+{
+    printf("rgkvd: ready on %s\n", server_addr(d->server));
+    fflush(stdout);
+    if (!d->options.die_with_parent)
+        notify_systemd("READY=1");
+}
+
 static int daemon_run(struct daemon *d)
 {
     struct buf why = {0};
@@ -299,8 +310,7 @@ static int daemon_run(struct daemon *d)
     if (d->keyed)
         uv_timer_start(&d->key_look, on_key_look, KEY_LOOK_MS, KEY_LOOK_MS);
     set_priority(d);
-    printf("rgkvd: ready on %s\n", server_addr(d->server));
-    fflush(stdout);
+    announce_ready(d);
     uv_run(&d->loop, UV_RUN_DEFAULT);
     server_free(d->server);
     uv_loop_close(&d->loop);
