@@ -22,7 +22,7 @@ src/kv/fs base kv/cache rows kv/machine.h kv/fs
 src/kv/cross base kv/cache rows kv/fs kv/lock kv/cross
 src/kv/move base kv/cache rows kv/lock kv/cross kv/move
 src/kv base kv/cache rows kv kv/lock kv/cross kv/move
-src/ctrl base rows/table.h ctrl
+src/ctrl base rows/table.h kv/request.h ctrl
 src/ctrl/plan base kv/kv.h ctrl ctrl/plan
 src/ctrl/text base ctrl ctrl/plan ctrl/text
 src/wire base kv/cache raft kv kv/lock ctrl ctrl/plan wire

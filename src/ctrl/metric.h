@@ -14,6 +14,7 @@ enum ctrl_metric_label {
     CTRL_LABEL_REASON,             /* an enum ctrl_reason */
     CTRL_LABEL_MEMORY,             /* an enum ctrl_memory */
     CTRL_LABEL_SHARD,              /* a shard's number */
+    CTRL_LABEL_BUCKET,             /* of a histogram: traffic.c */
 };
 
 /*    id               type     of a     name, help */
@@ -45,7 +46,8 @@ enum ctrl_metric_label {
     X(LEASE_STREAMS,   gauge,   NONE,    "rgkv_node_lease_streams", "Caching mounts, counted once for each group that the node leads.") \
     X(READ_LEASES,     gauge,   NONE,    "rgkv_node_read_leases", "Read leases in the groups that the node leads.") \
     X(RECALLS,         counter, NONE,    "rgkv_node_recalls_total", "Recalls of read leases.") \
-    X(RECALLS_LAPSED,  counter, NONE,    "rgkv_node_recalls_lapsed_total", "Recalls that a mount did not acknowledge before its leases lapsed.")
+    X(RECALLS_LAPSED,  counter, NONE,    "rgkv_node_recalls_lapsed_total", "Recalls that a mount did not acknowledge before its leases lapsed.") \
+    X(LATENCY,         histogram, BUCKET, "rgkv_node_request_seconds", "Time from the arrival of a read or write at a leader to its reply.")
 
 enum ctrl_metric {
     CTRL_METRIC_NONE,

@@ -77,6 +77,7 @@ void holdback_forget_recalls(struct replica *r)
 
 static void send_frame(struct node *n, const struct held_message *held)
 {
+    stopwatch_stop(&n->metrics.stopwatch, held->conn, held->request_id, n->now_us);
     if (held->conn)
         buf_put(out_to_conn(&n->out, held->conn), buf_bytes(&held->frame));
 }

@@ -84,6 +84,12 @@ static void put_read_leases(const struct node *n, struct rows *to)
     put(to, 0, CTRL_METRIC_RECALLS_LAPSED, 0, n->metrics.lapsed_recalls);
 }
 
+static void put_latency(const struct node *n, struct rows *to)
+{
+    for (int kind = 0; kind < TRAFFIC_KINDS && to->n + LATENCY_ROWS_MAX <= METRICS_PER_REPORT_MAX; kind++)
+        to->n += latency_to_rows(&n->metrics.stopwatch.latency[kind], kind, &to->rows[to->n]);
+}
+
 static void put_node(const struct node *n, struct rows *to)
 {
     const struct metrics *m = &n->metrics;
@@ -98,6 +104,7 @@ static void put_node(const struct node *n, struct rows *to)
     for (int kind = 0; kind < CTRL_REPLY_COUNT; kind++)
         for (int err = 0; err < RGKV_ERR_COUNT; err++)
             put_counted(to, CTRL_METRIC_REPLIES, ctrl_reply_label(kind, err), m->replies[kind][err]);
+    put_latency(n, to);
 }
 
 static void put_replica(const struct replica *r, uint32_t scope, struct rows *to)

@@ -3,6 +3,7 @@
 #define RGKV_NODE_METRICS_H
 
 #include "node/node.h"
+#include "node/stopwatch.h"
 
 #define METRICS_OPS 64u /* Every enum kv_op is less. */
 
@@ -11,6 +12,7 @@ struct metrics {
     uint64_t lost_sessions, recalls, lapsed_recalls;
     struct ctrl_report_metric outside[NODE_METRICS_MAX];
     unsigned n_outside;
+    struct stopwatch stopwatch;
 };
 
 void metrics_count_request(struct node *n, enum kv_op op);

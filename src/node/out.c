@@ -236,6 +236,7 @@ void node_reply(struct node *n, uint64_t conn, uint64_t request_id, struct msg *
 {
     if (conn == 0)
         return;
+    stopwatch_stop(&n->metrics.stopwatch, conn, request_id, n->now_us);
     struct buf *to = out_to_conn(&n->out, conn);
     size_t before = to->len;
     if (before > CONN_OUT_BYTES_MAX)

@@ -2,6 +2,7 @@
  * A silent node's samples are left out: an old number would pass for a new one. */
 #include "ctrl/plan/plan_state.h"
 #include "ctrl/text/text.h"
+#include "ctrl/traffic.h"
 
 #include <stdio.h>
 
@@ -66,6 +67,7 @@ static bool label_text(enum ctrl_metric_label of, uint64_t label, char text[LABE
     case CTRL_LABEL_REASON: return one_of("reason", reasons, CTRL_REASON_COUNT, label, text);
     case CTRL_LABEL_MEMORY: return one_of("use", memories, CTRL_MEMORY_COUNT, label, text);
     case CTRL_LABEL_SHARD: return snprintf(text, LABEL_BYTES, ",shard=\"%lu\"", label) > 0;
+    case CTRL_LABEL_BUCKET: return false; /* print_latency prints whole histograms */
     }
     return false;
 }
@@ -101,12 +103,37 @@ static void print_sample(const struct ctrl_report *r, const struct ctrl_report_m
     print_value(m->value, m->id == CTRL_METRIC_LOOP_WORK, out);
 }
 
+static void print_histogram(const char *addr, enum traffic_kind kind, const struct latency *l, struct buf *out)
+{
+    const char *name = rows[CTRL_METRIC_LATENCY].name, *kind_name = traffic_kind_names[kind];
+    uint64_t within = 0, count = latency_count(l);
+    for (unsigned i = 0; i < TRAFFIC_BOUNDS; i++) {
+        within += l->buckets[i];
+        buf_printf(out, "%s_bucket{node=\"%s\",kind=\"%s\",le=\"%g\"} %lu\n", name, addr, kind_name,
+                   (double)traffic_bounds_us[i] / 1e6, within);
+    }
+    buf_printf(out, "%s_bucket{node=\"%s\",kind=\"%s\",le=\"+Inf\"} %lu\n", name, addr, kind_name, count);
+    buf_printf(out, "%s_count{node=\"%s\",kind=\"%s\"} %lu\n", name, addr, kind_name, count);
+    buf_printf(out, "%s_sum{node=\"%s\",kind=\"%s\"} ", name, addr, kind_name);
+    print_value(l->sum_us, true, out);
+}
+
+static void print_latency(const struct ctrl_report *r, struct buf *out)
+{
+    struct traffic t = traffic_from_rows(r->metrics, r->n_metrics);
+    for (int kind = 0; kind < TRAFFIC_KINDS; kind++)
+        if (latency_count(&t.latency[kind]))
+            print_histogram(r->addr, kind, &t.latency[kind], out);
+}
+
 /* Metrics without samples are listed, too: so alerts can be written before they have any. */
 static void print_metric(const struct ctrl_plan *p, enum ctrl_metric id, uint64_t now_us, struct buf *out)
 {
     head(rows[id].name, rows[id].type, rows[id].help, out);
     for (unsigned i = 0; i < p->n_nodes; i++) {
         const struct ctrl_report *r = &p->nodes[i].report;
+        if (id == CTRL_METRIC_LATENCY && plan_fresh(&p->nodes[i], now_us))
+            print_latency(r, out);
         for (unsigned k = 0; plan_fresh(&p->nodes[i], now_us) && k < r->n_metrics; k++)
             if (r->metrics[k].id == id)
                 print_sample(r, &r->metrics[k], out);
