@@ -24,10 +24,11 @@ src/kv/move base kv/cache rows kv/lock kv/cross kv/move
 src/kv base kv/cache rows kv kv/lock kv/cross kv/move
 src/ctrl base rows/table.h kv/request.h ctrl
 src/ctrl/plan base kv/kv.h ctrl ctrl/plan
-src/ctrl/text base ctrl ctrl/plan ctrl/text
+src/ctrl/status base ctrl ctrl/plan ctrl/status
+src/ctrl/text base ctrl ctrl/plan ctrl/text ctrl/status
 src/wire base kv/cache raft kv kv/lock ctrl ctrl/plan wire
 src/store base raft rows store
-src/node base kv/cache raft rows kv kv/lock ctrl ctrl/plan ctrl/text wire store node
+src/node base kv/cache raft rows kv kv/lock ctrl ctrl/plan ctrl/text ctrl/status wire store node
 src/client base client/cache kv/cache kv kv/lock ctrl wire client
 src/client/cache base rows kv kv/cache ctrl client/cache
 src/client/lock base kv kv/lock client/client.h client/timers.h client/lock
@@ -36,17 +37,17 @@ src/loop base loop
 src/auth base kv/cache kv kv/lock ctrl wire node/list_guard.h client/no_change.h tls auth
 src/net base client/cache ctrl wire client tls loop auth net
 src/server base raft kv ctrl wire store node client loop auth net server
-src/rgkvd base ctrl ctrl/text wire store node tls loop auth net server rgkvd
+src/rgkvd base ctrl ctrl/text ctrl/status wire store node tls loop auth net server rgkvd
 fuse/caller base fuse/caller
 fuse/inode base kv fuse/caller fuse/inode
 fuse/call base kv fuse/mount.h fuse/caller fuse/inode fuse/call
 fuse/open base kv fuse/mount.h fuse/caller fuse/inode fuse/call fuse/open
 fuse/lock base kv kv/lock loop fuse/caller fuse/inode fuse/call fuse/open fuse/lock
-fuse/control base kv kv/lock ctrl ctrl/text auth fuse/mount.h fuse/caller fuse/inode fuse/call fuse/control
+fuse/control base kv kv/lock ctrl ctrl/text ctrl/status auth fuse/mount.h fuse/caller fuse/inode fuse/call fuse/control
 fuse/kernel base kv/cache client/cache fuse/call fuse/open fuse/lock fuse/kernel
 fuse/ops base kv auth fuse/mount.h fuse/caller fuse/inode fuse/call fuse/open fuse/lock fuse/control fuse/ops fuse/kernel
 fuse/guard base kv/lock fuse/lock/state.h fuse/guard
-fuse base kv client/lock ctrl/text loop auth net fuse fuse/caller fuse/inode fuse/call fuse/open fuse/lock fuse/control fuse/ops fuse/guard fuse/kernel
+fuse base kv client/lock ctrl/text ctrl/status loop auth net fuse fuse/caller fuse/inode fuse/call fuse/open fuse/lock fuse/control fuse/ops fuse/guard fuse/kernel
 TABLE
 
 only() { # header, folders

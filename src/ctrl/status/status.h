@@ -1,0 +1,129 @@
+/* The judgement of the cluster. `status`, `health`, `rgkvfs check`, the metrics, all JSON and the web page derive from
+ * it, so they cannot disagree. Pure.
+ *
+ *     view, reports ──status_init()──▶ struct status ──▶ ctrl_print_status()   text for people
+ *                     collect.c: facts                ├─▶ status_json()         status_json.h
+ *                     judge_*.c: problems             └─▶ ctrl_print_metrics()
+ *
+ * How to add a kind of problem: append a line to PROBLEM_KINDS, and call problem_add() from a function that
+ * status_init() calls (judge.h). Every output then has it. */
+#ifndef RGKV_CTRL_STATUS_H
+#define RGKV_CTRL_STATUS_H
+
+#include "ctrl/plan/plan.h"
+
+/* The values are the exit status of `rgkvfs check`, and the metric rgkv_cluster_state. */
+enum cluster_state {
+    CLUSTER_SOUND,
+    CLUSTER_DEGRADED, /* All files can be read, but something needs repair. */
+    CLUSTER_DOWN,     /* Some or all files cannot be used. */
+};
+const char *cluster_state_word(enum cluster_state state);
+
+/* Programs read the words, so these never change. A kind whose state is SOUND is only a notice. Within one state,
+ * causes come before their effects, because the first problem becomes the summary.
+ *
+ *    name             word               state */
+#define PROBLEM_KINDS(X)                                                                                               \
+    X(NO_CONTROLLER, "no_controller", DOWN)                                                                            \
+    X(NO_GROUP, "no_group", DOWN)                                                                                      \
+    X(GROUP_DOWN, "group_down", DOWN)                                                                                  \
+    X(GROUP_UNREACHABLE, "group_unreachable", DOWN)                                                                    \
+    X(UNSERVED, "unserved_shards", DOWN)                                                                               \
+    X(WRITES_REFUSED, "writes_refused", DEGRADED)                                                                      \
+    X(REINSTALLED, "machine_reinstalled", DEGRADED)                                                                    \
+    X(LOST, "machine_lost", DEGRADED)                                                                                  \
+    X(ONE_WAY, "machine_one_way", DEGRADED)                                                                            \
+    X(DISK_FULL, "disk_full", DEGRADED)                                                                                \
+    X(OLD_COPY, "replica_old", DEGRADED)                                                                               \
+    X(REPLICA_LOST, "replica_lost", DEGRADED)                                                                          \
+    X(SLOW, "machine_slow", DEGRADED)                                                                                  \
+    X(LAGGING, "machine_lagging", DEGRADED)                                                                            \
+    X(DISK_LOW, "disk_nearly_full", DEGRADED)                                                                          \
+    X(NODE_MISSING, "node_missing", DEGRADED)                                                                          \
+    X(GROUP_IDLE, "group_without_leader", DEGRADED)                                                                    \
+    X(MOVE_STUCK, "move_stuck", DEGRADED)                                                                              \
+    X(STALE_CREDENTIALS, "stale_credentials", DEGRADED)                                                                \
+    X(NEW_LEADER, "new_leader", DEGRADED)                                                                              \
+    X(MEMBER_CHANGE, "member_change", SOUND)                                                                           \
+    X(UPGRADE, "upgrade", SOUND)                                                                                       \
+    X(RENEWAL, "secret_renewal", SOUND)
+
+enum problem_kind {
+#define X(name, word, state) PROBLEM_##name,
+    PROBLEM_KINDS(X)
+#undef X
+        PROBLEM_KIND_COUNT
+};
+const char *problem_word(enum problem_kind kind);
+enum cluster_state problem_state(enum problem_kind kind);
+
+/* The texts are public: they name no file and no secret. Control files are written as " .ctrl/NAME". */
+struct problem {
+    enum problem_kind kind;
+    char machine[ADDR_BYTES_MAX]; /* The machine at fault, or "". */
+    struct buf text;              /* What is wrong: one sentence without a full stop. */
+    struct buf advice;            /* What to do: whole sentences, or nothing. */
+    struct buf commands;          /* What to type: lines, or nothing. */
+};
+
+/* Sorted by state, the worst first, and then by kind. {0} is empty. */
+struct problems {
+    struct problem *all;
+    unsigned n, cap;
+};
+/* The caller may append advice and commands to the result, until the next call. `machine` may be NULL. */
+struct problem *problem_add(struct problems *list, enum problem_kind kind, const char *machine, const char *format, ...)
+    PRINTF(4, 5);
+const struct problem *problem_find(const struct problems *list, enum problem_kind kind); /* The first, or NULL. */
+enum cluster_state problems_state(const struct problems *list);
+bool problems_allow_service(const struct problems *list); /* True if all files can be read and written. */
+/* Appends the state, a colon and the worst problem, without a newline. */
+void problems_print_summary(const struct problems *list, struct buf *out);
+void problems_release(struct problems *list);
+
+/* A node that has reported to the controller's leader, or that is a member of a group. */
+struct status_machine {
+    uint64_t node;
+    char addr[ADDR_BYTES_MAX];
+    const struct ctrl_report *report; /* Its last report. NULL: this leader has none. */
+    bool up;                          /* The report is fresh. */
+    uint64_t age_us;                  /* Age of the report. */
+    uint64_t silent_us;               /* Length of the outage. 0: it is up, or the leader is too new to know. */
+    uint64_t disk_used;               /* Bytes of its replicas. */
+    const char *secret;               /* "old" or "new" while the cluster secret is renewed, else NULL. */
+};
+
+enum group_state { GROUP_UNKNOWN, GROUP_FORMING, GROUP_UP, GROUP_LEAVING, GROUP_DOWN };
+
+struct status_group {
+    struct ctrl_group group; /* gid 0 is the controller. */
+    enum group_state state;
+    uint64_t leader;        /* Member id. 0: none is known, and so are the numbers below, except those of shards. */
+    unsigned voters, spare; /* Spare: how many more members may fail. */
+    unsigned shards, arriving;
+    uint64_t keys, bytes;
+};
+
+/* It borrows the view and the plan, and is valid until either changes. */
+struct status {
+    const struct ctrl_view *view;
+    const struct ctrl_plan *plan; /* NULL: only the placement is known. */
+    uint64_t now_us;
+    struct problems problems;
+    unsigned shards_served, shards_moving;
+    struct status_machine *machines;
+    unsigned n_machines;
+    struct status_group *groups; /* The controller, then the view's groups. */
+    unsigned n_groups;
+};
+
+/* Judges the cluster. Only the controller's leader has a plan; without one the judgement rests on the view alone. */
+void status_init(struct status *s, const struct ctrl_view *v, const struct ctrl_plan *p, uint64_t now_us);
+/* The judgement of a node or mount that no controller answers: the state is down. `v` is its last view, or NULL.
+ * `controllers` are the addresses that it was started with, which are named if there is no view. */
+void status_init_unreached(struct status *s, const struct ctrl_view *v, const char (*controllers)[ADDR_BYTES_MAX],
+                           unsigned n_controllers);
+void status_release(struct status *s);
+
+#endif
