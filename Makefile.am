@@ -15,7 +15,6 @@ check_PROGRAMS =
 EXTRA_PROGRAMS =
 check_SCRIPTS =
 dist_check_SCRIPTS =
-dist_man_MANS =
 systemdsystemunit_DATA =
 dist_bashcomp_DATA =
 bashcompdir = $(datadir)/bash-completion/completions

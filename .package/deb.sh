@@ -36,11 +36,11 @@ take() {
         mv "$all/$path" "$build/$package.pkg/$path"
     done
 }
-take rgkvd usr/sbin/rgkvd usr/lib/systemd/system/rgkvd.service usr/share/man/man8/rgkvd.8 usr/share/man/man7/rgkv.7 \
-    usr/share/bash-completion/completions/rgkvd
+take rgkvd usr/sbin/rgkvd usr/lib/systemd/system/rgkvd.service usr/share/man/man8/rgkvd.8 usr/share/bash-completion/completions/rgkvd
 take rgkvfs usr/sbin/{rgkvfs,mount.rgkvfs,mount.fuse.rgkvfs} usr/lib/systemd/system/rgkvfs@.service usr/share/man/man8/{rgkvfs,mount.rgkvfs,mount.fuse.rgkvfs}.8 \
     usr/share/man/man5/rgkvfs-ctrl.5 usr/share/bash-completion/completions/rgkvfs \
     usr/share/rgkvfs/alerts.yml usr/share/rgkvfs/dashboard.json
+take rgkvfs usr/share/man/man7
 ln -sfn rgkvfs "$build/rgkvfs.pkg/usr/sbin/mount.rgkvfs"
 ln -sfn rgkvfs "$build/rgkvfs.pkg/usr/sbin/mount.fuse.rgkvfs"
 left=$(find "$all" ! -type d)
@@ -97,14 +97,16 @@ pack() {
     chmod -R u=rwX,go=rX "$build/$1.pkg"
     dpkg-deb --root-owner-group -Zxz --build "$build/$1.pkg" "$output/$1_${version}_$architecture.deb"
 }
-pack rgkvd '' <<'TEXT'
+pack rgkvd '
+Suggests: rgkvfs' <<'TEXT'
 Description: node of a replicated key/value store that is mounted as files
  A node holds replicas of raft groups; three of them make a cluster that goes
  on when one machine dies. What is acknowledged is on the disks of a majority.
  Installing it starts nothing: /etc/default/rgkvd names the controllers first.
 TEXT
 pack rgkvfs ', fuse3
-Recommends: rgkvd' <<'TEXT'
+Recommends: rgkvd
+Replaces: rgkvd (<< 0.7.0)' <<'TEXT'
 Description: replicated key/value store as a file system
  Mounts a cluster of rgkvd nodes, or a single node of its own, as a directory:
  reading a file is Get, writing it is Put, appending is Append. The cluster is

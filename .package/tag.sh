@@ -7,7 +7,7 @@ cd "$1"
 tag=v$2
 [ -z "$(git status --porcelain --untracked-files=no)" ] || { echo "tag: there are changes that are not committed"; exit 1; }
 if there=$(git rev-parse -q --verify "$tag^{commit}"); then
-    [ "$there" = "$(git rev-parse HEAD)" ] || { echo "tag: $tag is an earlier commit: raise the version in configure.ac and man/ first"; exit 1; }
+    [ "$there" = "$(git rev-parse HEAD)" ] || { echo "tag: $tag is an earlier commit: raise the version in configure.ac first"; exit 1; }
 else
     git tag -a "$tag" -m "rgkvfs $2"
 fi

@@ -23,25 +23,12 @@ export PATH=$work/bin:$PATH HOME=$work/home XDG_DATA_HOME=
 unset XDG_DATA_HOME
 mkdir -p /mnt/kv /var/lib/rgkv
 
-# blocks PAGE: the commands between .nf and .fi of EXAMPLES, a file for each block.
+# blocks PAGE: the code blocks of the section Examples, a file for each.
 blocks() {
-    python3 - "$src/man/$1" "$work/blocks/$1" <<'PY'
-import re, sys
-section, block, n = False, None, 0
-for line in open(sys.argv[1]):
-    line = line.rstrip("\n")
-    if line.startswith(".SH"): section = line == ".SH EXAMPLES"
-    elif section and line == ".nf": block = []
-    elif section and line == ".fi":
-        n += 1
-        open(f"{sys.argv[2]}.{n}", "w").write("\n".join(block) + "\n")
-        block = None
-    elif block is not None:
-        text = line.replace("\\-", "-").replace("\\(dq", '"').replace("\\&", "").replace("\\e", "\\")
-        assert not re.search(r"\\[a-zA-Z(*]", text), f"markup in an example: {line}"
-        block.append(text)
-assert n, f"{sys.argv[1]}: no EXAMPLES"
-PY
+    awk -v to="$work/blocks/$1" '/^## / { examples = $0 == "## Examples" }
+        examples && /^```/ { n += code = !code; next }
+        code { print >(to "." n) }
+        END { exit !n }' "$src/man/$1.md"
 }
 run_block() {
     [ -s "$1" ] || return 1
@@ -53,8 +40,8 @@ listens() { python3 -c 'import socket, sys; socket.create_connection(("127.0.0.1
 unmounted() { ! mountpoint -q "$1"; }
 
 for page in rgkvd.8 rgkvfs.8 rgkvfs-ctrl.5 rgkv.7; do check "$page has EXAMPLES" blocks "$page"; done
-first() { sed -n 's/^\.SH //p' "$src/man/$1" | grep -vx 'NAME\|SYNOPSIS' | head -n 1; }
-for page in rgkvd.8 rgkvfs.8 rgkvfs-ctrl.5 rgkv.7; do check_same "EXAMPLES come first in $page" "$(first "$page")" EXAMPLES; done
+first() { sed -n 's/^## //p' "$src/man/$1.md" | grep -vx Synopsis | head -n 1; }
+for page in rgkvd.8 rgkvfs.8 rgkvfs-ctrl.5 rgkv.7; do check_same "EXAMPLES come first in $page" "$(first "$page")" Examples; done
 
 # nodes, in this shell, for they stay
 for block in "$work"/blocks/rgkvd.8.?; do

@@ -1,19 +1,36 @@
 #!/bin/sh
-# Every page renders without a warning and names this version, and every option that a program knows is in its page.
+# Every page renders without a warning or left-over markup, has a whatis line, is installed and is listed in rgkv(7).
+# Every option that a program knows is in its page, and every link of every Markdown file resolves.
 set -eu
-command -v man >/dev/null || { echo "skipped: man is not installed"; exit 77; }
-src=${top_srcdir:-.}
+for tool in man lexgrog lowdown python3; do
+    command -v $tool >/dev/null || { echo "skipped: $tool is not installed"; exit 77; }
+done
+cd "${top_srcdir:-.}"
+export LC_ALL=C.UTF-8 MANWIDTH=80
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
 bad=0
-version=$(sed -n 's/^AC_INIT(\[rgkvfs\], \[\(.*\)\]).*/\1/p' "$src/configure.ac")
-for page in "$src"/man/*.[578]; do
-    grep -q "^\.TH .* \"rgkvfs $version\" " "$page" || { echo "$page is not of version $version"; bad=1; }
-    warnings=$(LC_ALL=C.UTF-8 MANROFFSEQ='' MANWIDTH=80 man --warnings -E UTF-8 -l -Tutf8 -Z "$page" 2>&1 >/dev/null)
-    [ -z "$warnings" ] || { echo "$page: $warnings"; bad=1; }
+complain() { echo "$*"; bad=1; }
+
+for source in man/*.md; do
+    name=$(basename "$source" .md)
+    page=$work/$name
+    sh man/make-page.sh "$source" >"$page"
+    man --warnings -E UTF-8 -l "$page" >"$work/text" 2>"$work/warnings"
+    [ ! -s "$work/warnings" ] || complain "$source: $(cat "$work/warnings")"
+    ! grep -E '\]\(|```|\*\*|^ *: [A-Z]' "$work/text" || complain "$source: markup is left in these lines"
+    lexgrog "$page" | grep -qF "\"${name%.*} - " || complain "$source: the first line is not '# NAME(SECTION): what'"
+    grep -qw "man/$name" man/module.am || complain "man/module.am does not list $name"
+    [ "$name" = rgkv.7 ] || grep -q "^| .*($name.md)" man/rgkv.7.md || complain "man/rgkv.7.md does not list $name"
 done
-for option in $(sed -n 's/^ *{ *"\(--\)\{0,1\}\([a-z][a-z-]*\)".*/\2/p' "$src/src/rgkvd/options.c" | sort -u); do
-    grep -q -- "$(echo "--$option" | sed 's/-/\\\\-/g')" "$src/man/rgkvd.8" || { echo "rgkvd.8 does not name --$option"; bad=1; }
+
+for option in $(sed -n 's/^ *{ *"\(--\)\{0,1\}\([a-z][a-z-]*\)".*/\2/p' src/rgkvd/options.c | sort -u); do
+    grep -q -- "--$option" man/rgkvd.8.md || complain "man/rgkvd.8.md does not name --$option"
 done
-for option in $(sed -n '/options_usage/,/;$/p' "$src/fuse/options.c" | grep -oE -- '-o [a-z_]+' | cut -c 4- | grep -vx options | sort -u); do
-    grep -q -- "\\\\-o $option" "$src/man/rgkvfs.8" || { echo "rgkvfs.8 does not name -o $option"; bad=1; }
+for option in $(sed -n '/options_usage/,/;$/p' fuse/options.c | grep -oE -- '-o [a-z_]+' | cut -c 4- | sort -u); do
+    [ "$option" = options ] || grep -q -- "-o $option" man/rgkvfs.8.md ||
+        complain "man/rgkvfs.8.md does not name -o $option"
 done
+
+find README.md man src fuse tests -name '*.md' -exec python3 man/check_links.py {} + || bad=1
 exit $bad

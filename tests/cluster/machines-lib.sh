@@ -106,15 +106,15 @@ is_up() { on "$1" systemctl is-active multi-user.target; }
 all() { local i; for i in 1 2 3; do "$@" $i || return 1; done; }
 halt() { kill -KILL "${pid[$1]}"; wait_until 10 bash -c "! kill -0 ${pid[$1]}"; } # as a power cut
 
-# typed PAGE[#SECTION] TEXT: prints the first command that contains TEXT in a manual page or Markdown file.
+# typed PAGE[#SECTION] TEXT: prints the first command that contains TEXT in a Markdown file.
 typed() {
     local line section=
     [[ $1 != *"#"* ]] || section=${1#*#}
-    line=$(sed "s/\\\\-/-/g; s/\\\\e/\\\\/g; s/\\\\(aq/'/g; s/^    //" "$source/${1%%#*}" |
-        section=$section text=$2 awk '
-            /^(\.SS|##) / { heading = $0; sub(/^[^ ]* /, "", heading) }
-            !/^[.|]/ && (ENVIRON["section"] == "" || heading == ENVIRON["section"]) &&
-                index($0, ENVIRON["text"]) && !n++')
+    line=$(section=$section text=$2 awk '
+        /^##+ / { heading = $0; sub(/^[^ ]* /, "", heading) }
+        /^ *```/ { fenced = !fenced; next }
+        (fenced || /^    /) && (ENVIRON["section"] == "" || heading == ENVIRON["section"]) &&
+            index($0, ENVIRON["text"]) && !n++ { sub(/^ */, ""); print }' "$source/${1%%#*}")
     [ -n "$line" ] || { echo "$1 has no line with $2" >&2; return 1; }
     printf '%s\n' "$line"
 }

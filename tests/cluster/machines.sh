@@ -53,7 +53,7 @@ for order in "3 1 2" "2 3 1"; do
     step "a mounted directory on each" all wait_until 90 reads_it
 done
 readdress() { ip -n "m$1" addr add "10.1.0.$1/24" dev eth0 && ip -n "m$1" addr del "10.0.0.$1/24" dev eth0; }
-recipe='man/rgkv.7#Addresses changed'
+recipe='man/rgkv-recovery.7.md#Addresses changed'
 nodes_move() { types "$1" "$recipe" /etc/default/rgkv && types "$1" "$recipe" 'restart rgkvd'; }
 step "all get new addresses" all readdress
 step "the manual's commands reconfigure the nodes" all nodes_move

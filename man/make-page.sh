@@ -1,0 +1,74 @@
+#!/bin/sh
+# Prints the manual page of one Markdown file. lowdown converts it; the filters around it bridge the differences
+# between a page that reads well on the web and one that reads well in man(1).
+#
+#   make-page.sh man/NAME.SECTION.md
+#
+# The Markdown is GitHub's, with these conventions:
+#
+#   # NAME(SECTION): what it is       the first line; it becomes the section NAME, for whatis(1)
+#   ## Heading, ### Heading           a section and a subsection
+#   * TERM\                           an item of a definition list; its text follows, indented by two spaces
+#   [text](PAGE.7.md#heading)         becomes "text (PAGE(7))"; other links become their text, images are left out
+set -eu
+page=$1
+name=$(basename "$page" .md)
+version=$(sed -n 's/^AC_INIT(\[rgkvfs\], \[\(.*\)\]).*/\1/p' "$(dirname "$page")/../configure.ac")
+date=$(date -u +%F -d "@${SOURCE_DATE_EPOCH:-$(stat -c %Y "$page")}")
+
+# Rewrites the conventions above as lowdown's dialect.
+prepare() {
+    awk '
+    function link(text, target,    page) {
+        if (target !~ /^[a-z-]+\.[1-8]\.md/) return target ~ /^#/ && text ~ /^[A-Z]/ ? "\"" text "\"" : text
+        split(target, page, ".")
+        target = "**" page[1] "**(" page[2] ")"
+        if (text == page[1] "(" page[2] ")") return target
+        return text ~ /^[A-Z]/ ? "\"" text "\" in " target : text " (see " target ")"
+    }
+    function links(line,    done, part) {
+        gsub(/!\[[^]]*\]\([^)]*\)/, "", line)
+        while (match(line, /\[[^][]*\]\([^)]*\)/)) {
+            split(substr(line, RSTART + 1, RLENGTH - 2), part, /\]\(/)
+            done = done substr(line, 1, RSTART - 1)
+            line = substr(line, RSTART + RLENGTH)
+            done = done link(part[1], part[2])
+        }
+        return done line
+    }
+    NR == 1 { sub(/^# /, ""); sub(/\([1-8]\): /, " - "); print "# NAME\n\n" $0; next }
+    NR == 3 && !/^#/ { print "# DESCRIPTION\n" }
+    !code && /^[^ ]/ { margin = "" }
+    /^ *```/ { code = !code }
+    code || /^ *```/ { print margin $0; next }
+    /^## / { print toupper(substr($0, 2)); next }
+    /^###/ { print substr($0, 2); next }
+    /^\* .*\\$/ { print "\n" links(substr($0, 3, length($0) - 3)); getline; print ":" links($0); margin = "  "; next }
+    /./ { $0 = margin links($0) }
+    { print }' "$page"
+}
+
+# Makes code bold (a terminal has no other font for it), indents examples, and draws tables without boxes. lowdown 1
+# closes the gaps of a list by moving up a line, which fails at the end of a page.
+finish() {
+    awk '
+    BEGIN { print "\047\\\" t" }
+    { gsub(/\\f(C|\(C[RB]|\[C[RB]\])/, "\\fB") }
+    /^\.TH / { print; print ".nr HY 0\n.nh\n.ds AD l\n.ad l"; next }
+    /^\.if n / { getline; getline; getline; getline; print ".PD 0\n" $0 "\n.PD"; next }
+    /^\.EX/ { print ".RS 4"; example = 1 }
+    example || /\\fB/ { gsub(/\\-/, "-"); gsub(/-/, "\\-") }
+    /^\.EE/ { print; print ".RE"; example = 0; next }
+    /^\.TS/ {
+        print ".PP\n.TS\ntab(|) nokeep;"
+        getline; getline; print
+        getline; sub(/\.$/, "x."); print
+        next
+    }
+    { print }'
+}
+
+roff=$(prepare | "${LOWDOWN:-lowdown}" -s -tman --out-no-smarty --parse-no-metadata --parse-no-super \
+    --parse-no-autolink -M "title=$(echo "${name%.*}" | tr '[:lower:]' '[:upper:]')" -M "section=${name##*.}" \
+    -M "date=$date" -M "source=rgkvfs $version" -M "volume=rgkvfs Manual")
+printf '%s\n' "$roff" | finish
