@@ -1,51 +1,71 @@
 #include "fuse/command.h"
 
-#include <fcntl.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <sys/stat.h>
-#include <unistd.h>
 
-#include "fuse/control/lock_text.h"
-#include "fuse/guard/lock_command.h"
-#include "fuse/json.h"
-#include "fuse/lock_json.h"
+#include "base/quote.h"
+#include "base/suggest.h"
+#include "fuse/command_mount.h"
+#include "fuse/command_table.h"
+#include "fuse/control/control_tree.h"
+#include "fuse/options.h"
 
-const char command_usage[] =
-    "\nCommands for a mounted cluster; without MOUNTPOINT for the only mount:\n\n"
-    "  rgkvfs status | health | nodes | shards | moves | locks | settled | help  [--json] [MOUNTPOINT]\n"
-    "  rgkvfs join | leave | move  WORD... [MOUNTPOINT]\n"
-    "  rgkvfs umount [MOUNTPOINT]\n\n"
-    "They read or write the files of MOUNTPOINT/.ctrl. Exit status: 0 success, 1 refused or degraded,\n"
-    "2 the cluster does not answer, 3 wrong usage or no mount.\n\n"
-    "  rgkvfs lock [-n] [-w SECONDS] FILE -- COMMAND...\n\n"
-    "runs COMMAND on one machine at a time: see rgkvfs lock --help.\n";
-
-static const struct verb {
-    const char *name;
-    bool writes, json;
-} verbs[] = {
-    {"status", false, true}, {"health", false, true},   {"nodes", false, true},   {"shards", false, true},
-    {"moves", false, true},  {"settled", false, false}, {"help", false, false},   {"join", true, false},
-    {"leave", true, false},  {"move", true, false},     {"umount", false, false}, {"locks", false, true},
-    {"lock", false, false},
-};
-
-static const struct verb *verb_of(const char *word)
+static const struct command *command_named(const char *word)
 {
-    for (size_t i = 0; i < ARRAY_LEN(verbs); i++)
-        if (!strcmp(verbs[i].name, word))
-            return &verbs[i];
+    for (size_t i = 0; i < n_commands; i++)
+        if (!strcmp(commands[i].name, word))
+            return &commands[i];
     return NULL;
 }
 
-void command_meant(int argc, char *const *argv, struct buf *out)
+/* ---- help ---- */
+
+void command_print_usage(void)
 {
-    for (int i = 1; i < argc; i++)
-        if (!strncmp(argv[i], "--", 2) && verb_of(argv[i] + 2)) {
-            buf_printf(out, "; you can type: rgkvfs %s", argv[i] + 2);
-            return;
-        }
+    printf("%s\nCommands for a mounted cluster: rgkvfs COMMAND [ARGUMENT...] [MOUNTPOINT]\n\n", options_usage);
+    for (size_t i = 0; i < n_commands; i++)
+        printf("  rgkvfs %-10s %s\n", commands[i].name, commands[i].summary);
+    printf("\nExit status: 0 success, 1 refused or degraded, 2 the cluster does not answer, 3 wrong usage or no\n"
+           "mount. More: rgkvfs COMMAND --help, man rgkvfs\n");
+}
+
+static int print_help(const struct command *c)
+{
+    if (c->main && !c->details)
+        return c->main(2, (char *[]){(char *)c->name, "--help", NULL});
+    printf("usage: rgkvfs %s%s%s%s%s\n\n", c->name, c->json ? " [--json]" : "", c->operands ? " " : "",
+           c->operands ? c->operands : "", c->run ? " [MOUNTPOINT]" : "");
+    printf("%c%s.\n", c->summary[0] - 'a' + 'A', c->summary + 1);
+    if (c->details)
+        printf("\n%s", c->details);
+    if (c->run)
+        printf("\nMOUNTPOINT can be left out inside a mount, or if there is only one. More: man rgkvfs\n");
+    return COMMAND_OK;
+}
+
+static bool wants_help(int argc, char *const *argv)
+{
+    for (int i = 2; i < argc && strcmp(argv[i], "--") != 0; i++)
+        if (!strcmp(argv[i], "--help") || !strcmp(argv[i], "-h"))
+            return true;
+    return false;
+}
+
+/* ---- words that are no command ---- */
+
+/* Returns false if the word resembles neither a command nor a control file. */
+static bool explain_unknown(const char *word, struct buf *why)
+{
+    struct suggestion s = suggestion_for(bytes_str(word));
+    for (size_t i = 0; i < n_commands; i++)
+        suggestion_consider(&s, commands[i].name);
+    quote_name(why, bytes_str(word));
+    if (control_child(control_id(CONTROL_TOP, 0), word)) {
+        buf_printf(why, " is not a command, but the file MOUNTPOINT/.ctrl/%s: rgkvfs help has an example", word);
+        return true;
+    }
+    buf_printf(why, " is neither a command nor a directory");
+    return suggestion_print(&s, why);
 }
 
 static bool is_mount_option(const char *word)
@@ -53,214 +73,138 @@ static bool is_mount_option(const char *word)
     return !strncmp(word, "-o", 2) || !strncmp(word, "-f", 2) || !strncmp(word, "-d", 2);
 }
 
+/* Such a command line cannot be a mount: its first word is no source and no existing mount point. */
+static bool is_misspelt(int argc, char *const *argv)
+{
+    struct stat st;
+    struct buf unused = {0};
+    for (int i = 2; i < argc; i++)
+        if (is_mount_option(argv[i]))
+            return false;
+    if (argv[1][0] == '-' || strpbrk(argv[1], "/.,:[") || !strcmp(argv[1], "none") || !lstat(argv[1], &st) ||
+        errno != ENOENT)
+        return false;
+    bool resembles = explain_unknown(argv[1], &unused);
+    buf_release(&unused);
+    return resembles;
+}
+
+void command_meant(int argc, char *const *argv, struct buf *out)
+{
+    for (int i = 1; i < argc; i++)
+        if (!strncmp(argv[i], "--", 2) && command_named(argv[i] + 2)) {
+            buf_printf(out, "; you can type: rgkvfs %s", argv[i] + 2);
+            return;
+        }
+}
+
 bool command_is(int argc, char *const *argv)
 {
     struct stat st;
     const char *slash = strrchr(argv[0], '/');
     bool helper = !strncmp(slash ? slash + 1 : argv[0], "mount.", 6);
-    if (helper || argc < 2 || !verb_of(argv[1]))
+    if (helper || argc < 2)
         return false;
+    if (!command_named(argv[1]))
+        return is_misspelt(argc, argv);
     return (argc > 2 && !is_mount_option(argv[2])) || stat(argv[1], &st) || !S_ISDIR(st.st_mode);
 }
 
-/* ---- the mount ---- */
+/* ---- arguments ---- */
 
-/* Decodes the octal escapes of /proc/self/mountinfo. */
-static void unescape(char *path)
+static bool refuse_option(const struct command *c, const char *word, struct buf *why)
 {
-    char *to = path;
-    for (const char *at = path; *at; at++)
-        if (*at == '\\' && at[1] && at[2] && at[3]) {
-            *to++ = (char)((at[1] - '0') << 6 | (at[2] - '0') << 3 | (at[3] - '0'));
-            at += 3;
-        } else {
-            *to++ = *at;
-        }
-    *to = '\0';
+    static const char *const known[] = {"--help", "--json"};
+    buf_printf(why, "%s has no option ", c->name);
+    quote_name(why, bytes_str(word));
+    if (!suggest(bytes_str(word), known, c->json ? 2 : 1, why))
+        buf_printf(why, "; see rgkvfs %s --help", c->name);
+    return false;
 }
 
-static bool below(const char *path, const char *mountpoint)
+/* `words` has room for all arguments. Returns false and a sentence for an unknown option. */
+static bool take_options(const struct command *c, char *const *args, char **words, struct invocation *in,
+                         struct buf *why)
 {
-    size_t len = strlen(mountpoint);
-    return !strncmp(path, mountpoint, len) && (!path[len] || path[len] == '/');
-}
-
-/* Finds the mount of the working directory, or else the only mount. */
-static bool find_mount(char ret_path[4096])
-{
-    char *line = NULL, here[4096] = "", path[4096];
-    size_t room = 0;
-    unsigned n = 0;
-    bool inside = false;
-    FILE *f = fopen("/proc/self/mountinfo", "re");
-    if (!getcwd(here, sizeof here))
-        here[0] = '\0';
-    while (f && !inside && getline(&line, &room, f) > 0) {
-        if (!strstr(line, " - fuse.rgkvfs ") || sscanf(line, "%*d %*d %*s %*s %4095s", path) != 1)
-            continue;
-        unescape(path);
-        n++;
-        inside = below(here, path);
-        memcpy(ret_path, path, strlen(path) + 1);
-    }
-    if (f)
-        fclose(f);
-    free(line);
-    if (n != 1 && !inside)
-        fprintf(stderr, "rgkvfs: %s\n",
-                n ? "there are several mounts: write the mount point behind the command"
-                  : "there is no rgkvfs mount: make one with rgkvfs HOST:PORT,... MOUNTPOINT");
-    return n == 1 || inside;
-}
-
-static bool is_mount(const char *path)
-{
-    char control[4200];
-    snprintf(control, sizeof control, "%s/.ctrl/version", path);
-    return strchr(path, '/') && !access(control, F_OK);
-}
-
-/* ---- reading and writing ---- */
-
-static bool read_file(const char *mount, const char *name, struct buf *out)
-{
-    char path[4200];
-    ssize_t n = -1;
-    snprintf(path, sizeof path, "%s/.ctrl/%s", mount, name);
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    while (fd >= 0 && (n = read(fd, buf_grow(out, 65536), 65536)) > 0)
-        out->len -= 65536 - (size_t)n;
-    if (fd < 0 || n < 0)
-        fprintf(stderr, "rgkvfs: %s: %s%s\n", path, strerror(errno),
-                errno == EHOSTDOWN ? ". This says why: rgkvfs health" : "");
-    if (fd >= 0) {
-        out->len -= 65536;
-        close(fd);
-    }
-    return fd >= 0 && n == 0;
-}
-
-/* Prints the message of the newest line of `error`, without its time, operation, path and errno. */
-static void print_last_error(const char *mount)
-{
-    struct buf log = {0};
-    if (read_file(mount, "error", &log) && log.len > 1) {
-        log.data[log.len - 1] = '\0';
-        const char *last = strrchr((char *)log.data, '\n');
-        last = last ? last + 1 : (char *)log.data;
-        for (unsigned i = 0; i < 4 && strchr(last, ' '); i++)
-            last = strchr(last, ' ') + 1;
-        fprintf(stderr, "rgkvfs: %s\n", last);
-    }
-    buf_release(&log);
-}
-
-static int write_words(const char *mount, const char *name, char *const *words, int n)
-{
-    char path[4200];
-    struct buf text = {0};
-    for (int i = 0; i < n; i++)
-        buf_printf(&text, "%s%s", i ? " " : "", words[i]);
-    buf_printf(&text, "\n");
-    snprintf(path, sizeof path, "%s/.ctrl/%s", mount, name);
-    int fd = open(path, O_WRONLY | O_CLOEXEC), code = COMMAND_OK;
-    if (fd < 0 || write(fd, text.data, text.len) != (ssize_t)text.len) {
-        code = errno == EHOSTDOWN || errno == ETIMEDOUT ? COMMAND_DOWN : COMMAND_REFUSED;
-        if (fd < 0)
-            fprintf(stderr, "rgkvfs: %s: %s\n", path, strerror(errno));
+    for (; *args; args++)
+        if (c->json && !strcmp(*args, "--json"))
+            in->json = true;
+        else if ((*args)[0] == '-')
+            return refuse_option(c, *args, why);
         else
-            print_last_error(mount);
-    }
-    if (fd >= 0)
-        close(fd);
-    buf_release(&text);
-    return code;
+            words[in->n_words++] = *args;
+    in->words = words;
+    return true;
 }
 
-static int code_of_health(const struct buf *text)
+/* The last word is the mount point if it has a slash, or if the command takes no other words. */
+static bool take_mount(const struct command *c, struct invocation *in, struct buf *why)
 {
-    struct bytes t = buf_bytes(text);
-    return bytes_starts(t, bytes_str("ok\n"))         ? COMMAND_OK
-           : bytes_starts(t, bytes_str("degraded\n")) ? COMMAND_REFUSED
-                                                      : COMMAND_DOWN;
+    const char *last = in->n_words ? in->words[in->n_words - 1] : NULL;
+    if (!last || (c->operands && !strchr(last, '/')))
+        return true;
+    int number = command_mount_check(last, why);
+    in->mount = last;
+    in->n_words--;
+    return !number || (number == ENOTCONN && c->dead_mount);
 }
 
-/* JSON has no place for the notes, so they go to the standard error. */
-static int code_of_locks(struct bytes text, bool json)
+static bool check_words(const struct command *c, const struct invocation *in, struct buf *why)
 {
-    int code = COMMAND_OK;
-    for (struct bytes line; (line = bytes_take_word(&text, "\n")).len;) {
-        if (bytes_starts(line, bytes_str(LOCK_TEXT_INCOMPLETE)))
-            code = COMMAND_DOWN;
-        if (json && line.data[0] == '#')
-            fprintf(stderr, "rgkvfs:%.*s\n", (int)line.len - 1, (const char *)line.data + 1);
-    }
-    return code;
-}
-
-static int show(const char *mount, const struct verb *v, bool json)
-{
-    struct buf text = {0}, out = {0}, nodes = {0}, moves = {0};
-    bool status = !strcmp(v->name, "status"), locks = !strcmp(v->name, "locks");
-    int code = read_file(mount, json && status ? "health" : v->name, &text) ? COMMAND_OK : COMMAND_DOWN;
-    if (locks && code && errno == EACCES)
-        code = COMMAND_REFUSED;
-    if (locks && !code)
-        code = code_of_locks(buf_bytes(&text), json);
-    if (!code && !strcmp(v->name, "health"))
-        code = code_of_health(&text);
-    if (!code && json && status && (!read_file(mount, "nodes", &nodes) || !read_file(mount, "moves", &moves)))
-        code = COMMAND_DOWN;
-    if (!json)
-        buf_put(&out, buf_bytes(&text));
-    else if (status)
-        json_status(buf_bytes(&text), buf_bytes(&nodes), buf_bytes(&moves), &out);
-    else if (!strcmp(v->name, "health"))
-        json_health(buf_bytes(&text), &out);
-    else if (locks)
-        lock_json(buf_bytes(&text), &out);
+    if (!c->operands && in->n_words)
+        buf_printf(why, "%s takes only a mount point; see rgkvfs %s --help", c->name, c->name);
+    else if (c->operands && c->operands[0] != '[' && !in->n_words)
+        buf_printf(why, "the arguments of %s are missing: write rgkvfs %s %s", c->name, c->name, c->operands);
     else
-        json_rows(v->name, buf_bytes(&text), &out);
-    fwrite(out.data, 1, out.len, stdout);
-    buf_release(&text);
-    buf_release(&out);
-    buf_release(&nodes);
-    buf_release(&moves);
-    return code;
+        return true;
+    return false;
 }
 
-_Noreturn static void unmount(const char *mount)
+/* `rgkvfs help COMMAND` and `rgkvfs help` without a mount need no control file. */
+static int help_without_mount(const struct invocation *in, struct buf *why)
 {
-    execlp("fusermount3", "fusermount3", "-u", "--", mount, (char *)NULL);
-    fprintf(stderr, "rgkvfs: fusermount3: %s\n", strerror(errno));
-    exit(COMMAND_WRONG);
+    const struct command *c = in->n_words ? command_named(in->words[0]) : NULL;
+    if (c)
+        return print_help(c);
+    buf_clear(why);
+    if (in->n_words && explain_unknown(in->words[0], why))
+        return COMMAND_WRONG;
+    command_print_usage();
+    buf_clear(why);
+    return COMMAND_OK;
+}
+
+/* The caller prints `why` if the result is COMMAND_WRONG. */
+static int parse_and_run(const struct command *c, char *const *args, char **words, struct buf *why)
+{
+    char found[PATH_MAX];
+    struct invocation in = {.name = c->name};
+    if (!take_options(c, args, words, &in, why) || !take_mount(c, &in, why) || !check_words(c, &in, why))
+        return COMMAND_WRONG;
+    if (!in.mount && command_mount_find(found, why))
+        in.mount = found;
+    if (!strcmp(c->name, "help") && (in.n_words || !in.mount))
+        return help_without_mount(&in, why);
+    return in.mount ? c->run(&in) : COMMAND_WRONG;
 }
 
 int command_run(int argc, char *const *argv)
 {
-    const struct verb *v = verb_of(argv[1]);
-    ASSERT(v);
-    if (!strcmp(v->name, "lock"))
-        return lock_command_run(argc - 1, argv + 1);
-    char mount[4096];
-    int first = 2, n = argc - 2;
-    bool json = n && !strcmp(argv[first], "--json");
-    first += json;
-    n -= json;
-    bool named = n && is_mount(argv[argc - 1]);
-    n -= named;
-    if ((json && !v->json) || (v->writes ? !n : n)) {
-        fprintf(stderr,
-                v->writes ? "rgkvfs %s: its arguments are missing; rgkvfs help has an example\n"
-                          : "rgkvfs %s: %s is not an rgkvfs mount\n",
-                v->name, n ? argv[first] : "--json");
-        return COMMAND_WRONG;
-    }
-    if (named)
-        snprintf(mount, sizeof mount, "%s", argv[argc - 1]);
-    else if (!find_mount(mount))
-        return COMMAND_WRONG;
-    if (!strcmp(v->name, "umount"))
-        unmount(mount);
-    return v->writes ? write_words(mount, v->name, argv + first, n) : show(mount, v, json);
+    const struct command *c = command_named(argv[1]);
+    if (c && (c->run || c->details) && wants_help(argc, argv))
+        return print_help(c);
+    if (c && c->main)
+        return c->main(argc - 1, argv + 1);
+    struct buf why = {0};
+    char **words = mem_alloc((size_t)argc * sizeof *words);
+    int code = COMMAND_WRONG;
+    if (c)
+        code = parse_and_run(c, argv + 2, words, &why);
+    else
+        explain_unknown(argv[1], &why);
+    if (code == COMMAND_WRONG && why.len)
+        fprintf(stderr, "rgkvfs: %s\n", buf_string(&why));
+    mem_free(words);
+    buf_release(&why);
+    return code;
 }

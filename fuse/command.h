@@ -1,5 +1,5 @@
-/* rgkvfs status, join, …: the control files as commands. Each reads or writes one file below .ctrl;
- * only `rgkvfs lock` is different (guard/lock_command.h). */
+/* rgkvfs status, join, …: recognizes a command, parses its arguments and prints its help. The commands themselves are
+ * listed in command_table.c. */
 #ifndef RGKV_FUSE_COMMAND_H
 #define RGKV_FUSE_COMMAND_H
 
@@ -8,12 +8,22 @@
 /* The exit codes: success; refused or degraded; the cluster does not answer; wrong usage or no mount. */
 enum { COMMAND_OK, COMMAND_REFUSED, COMMAND_DOWN, COMMAND_WRONG };
 
-/* True if the command line is a command. `rgkvfs status`, alone or before -o, -f or -d, is a mount if a directory has
- * that name. */
+/* A parsed command line. */
+struct invocation {
+    const char *name;
+    const char *mount; /* The mount point that was given or found. */
+    bool json;
+    char *const *words; /* The arguments without --json and the mount point. */
+    int n_words;
+};
+
+/* Returns true if the command line is a command, or a misspelling of one. A word that is alone or before -o, -f or -d
+ * is a mount point if a directory has that name. */
 bool command_is(int argc, char *const *argv);
 int command_run(int argc, char *const *argv);
 /* Appends a hint if a command was typed as an option, like --status. */
 void command_meant(int argc, char *const *argv, struct buf *out);
-extern const char command_usage[];
+/* Prints the text of rgkvfs --help. */
+void command_print_usage(void);
 
 #endif

@@ -60,7 +60,7 @@ static void parse(struct program *p, int argc, char **argv)
         fail(p, EXIT_USAGE, &why);
     }
     if (p->options.help)
-        printf("%s%s", options_usage, command_usage);
+        command_print_usage();
     else if (p->options.version)
         printf("rgkvfs %s\n", PACKAGE_VERSION);
     else

@@ -1,0 +1,103 @@
+#include "fuse/command_table.h"
+
+#include <stdio.h>
+#include <unistd.h>
+
+#include "fuse/command_files.h"
+#include "fuse/guard/lock_command.h"
+
+static int unmount(const struct invocation *in)
+{
+    execlp("fusermount3", "fusermount3", "-u", "--", in->mount, (char *)NULL);
+    fprintf(stderr, "rgkvfs: fusermount3: %s\n", strerror(errno));
+    return COMMAND_WRONG;
+}
+
+const struct command commands[] = {
+    {
+        .name = "status",
+        .summary = "show the state of the cluster, and what to do",
+        .json = true,
+        .run = command_show,
+    },
+    {
+        .name = "health",
+        .summary = "say at once whether the cluster serves: ok, degraded or down",
+        .details = "Exit status: 0 ok, 1 degraded, 2 down.\n",
+        .json = true,
+        .run = command_show,
+    },
+    {
+        .name = "nodes",
+        .summary = "list the nodes with address, state and load",
+        .json = true,
+        .run = command_show,
+    },
+    {
+        .name = "shards",
+        .summary = "list the shards with their groups",
+        .json = true,
+        .run = command_show,
+    },
+    {
+        .name = "moves",
+        .summary = "list the shards that are moving",
+        .json = true,
+        .run = command_show,
+    },
+    {
+        .name = "settled",
+        .summary = "wait until every shard is where it should be",
+        .run = command_show,
+    },
+    {
+        .name = "join",
+        .operands = "GROUP HOST[:PORT]...",
+        .summary = "add a group of nodes, which takes its share of the files",
+        .details = "GROUP is a new number of your choice. Name one, three or five machines that run rgkvd.\n"
+                   "The default port is 7400.\n\n"
+                   "  rgkvfs join 101 10.0.0.1 10.0.0.2 10.0.0.3\n",
+        .run = command_write,
+    },
+    {
+        .name = "leave",
+        .operands = "GROUP...",
+        .summary = "remove a group; its files move to the others",
+        .details = "Keep its machines running until rgkvfs settled returns.\n\n"
+                   "  rgkvfs leave 101\n",
+        .run = command_write,
+    },
+    {
+        .name = "move",
+        .operands = "SHARD GROUP",
+        .summary = "move one shard to a group",
+        .details = "  rgkvfs move 7 101\n",
+        .run = command_write,
+    },
+    {
+        .name = "locks",
+        .summary = "list the locks of all mounts",
+        .json = true,
+        .run = command_show,
+    },
+    {
+        .name = "lock",
+        .operands = "[-n] [-w SECONDS] FILE -- COMMAND...",
+        .summary = "run a command on one machine at a time",
+        .main = lock_command_run,
+    },
+    {
+        .name = "umount",
+        .summary = "unmount",
+        .dead_mount = true,
+        .run = unmount,
+    },
+    {
+        .name = "help",
+        .operands = "[COMMAND]",
+        .summary = "explain a command, or the control files in MOUNTPOINT/.ctrl",
+        .run = command_show,
+    },
+};
+
+const size_t n_commands = ARRAY_LEN(commands);
