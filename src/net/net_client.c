@@ -239,6 +239,7 @@ enum rgkv_err net_client_new(uv_loop_t *loop, const struct net_client_options *o
     c->engine = client_new(&options);
     c->conns = conns_new(loop);
     client_key_init(&c->key, o->key);
+    c->key.named &= !o->key_optional;
     conns_guard(c->conns, &client_key_handshake, &c->key);
     c->links = links_new(loop, c->conns, &links_events, c);
     c->asked = links_new(loop, c->conns, &asked_events, c);

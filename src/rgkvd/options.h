@@ -10,6 +10,7 @@ struct options {
     enum options_action action;
     char listen[ADDR_BYTES_MAX];    /* "": the one of the controllers' that is this machine's */
     char advertise[ADDR_BYTES_MAX]; /* "": as it listens */
+    char http[ADDR_BYTES_MAX];      /* "": no HTTP server */
     const char *data;           /* these two point into argv */
     const char *key;            /* NULL: where key files are */
     unsigned n_controllers;

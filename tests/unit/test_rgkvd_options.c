@@ -155,6 +155,20 @@ static void a_node_that_is_down_is_told_who_is_lost_and_then_that_it_is_meant(vo
     refused(PARSE(&o, "--data", "/d", "--lost", "10.0.0.2", "--yes=no"), "takes no value");
 }
 
+static void an_http_port_alone_means_loopback(void **state)
+{
+    struct options o;
+    assert_int_equal(PARSE(&o, GOOD), RGKV_OK);
+    assert_string_equal(o.http, "");
+    assert_int_equal(PARSE(&o, GOOD, "--http", "7480"), RGKV_OK);
+    assert_string_equal(o.http, "127.0.0.1:7480");
+    assert_int_equal(PARSE(&o, GOOD, "--http=[::]:0"), RGKV_OK);
+    assert_string_equal(o.http, "[::]:0");
+    char *wrong[] = {"", "65536", ":7480", "10.0.0.1", "http://h1", "h1:80/", "--insecure"};
+    for (unsigned i = 0; i < ARRAY_LEN(wrong); i++)
+        refused(PARSE(&o, GOOD, "--http", wrong[i]), "--http takes a port");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -163,6 +177,7 @@ int main(void)
         cmocka_unit_test(who_listens_everywhere_says_where_it_is),
         cmocka_unit_test(addresses_are_understood_as_people_write_them),
         cmocka_unit_test(a_controller_need_not_say_where_it_listens),
+        cmocka_unit_test(an_http_port_alone_means_loopback),
         cmocka_unit_test(help_and_version_need_nothing_else),
         cmocka_unit_test(what_is_wrong_is_named_in_one_sentence),
         cmocka_unit_test(a_node_that_is_down_is_told_who_is_lost_and_then_that_it_is_meant),
