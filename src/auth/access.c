@@ -408,7 +408,7 @@ static bool allows_kv(const struct access_line *l, const struct access_scope *s,
 
 static bool allows_read(const struct access_line *l, enum ctrl_read what)
 {
-    return !l->path[0] || what == CTRL_READ_NODES; /* for df */
+    return !l->path[0] || what == CTRL_READ_NODES /* for df */ || what == CTRL_READ_SNAPSHOTS;
 }
 
 static bool is_for_nodes(enum kv_op op) { return kv_op_between_shards(op) || kv_op_ends_lease(op); }
@@ -448,6 +448,8 @@ bool access_allows(const struct access_line *l, const struct access_scope *s, co
     case MSG_BOOT_EPOCHS:
     case MSG_NOTICE:
     case MSG_RECALL:
+    case MSG_FS_SNAPSHOT:
+    case MSG_FS_SNAPSHOT_REPLY:
     case MSG_KIND_COUNT:
         return false;
     }

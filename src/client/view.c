@@ -95,15 +95,25 @@ static void start_admin(struct client *c, struct request *r)
     outcome_finish(c, r, err, buf_string(&why));
 }
 
+/* An older controller would close the connection on such a request. */
+static bool needs_snapshots(const struct request *r)
+{
+    if (r->kind == CLIENT_READ)
+        return r->read == CTRL_READ_SNAPSHOTS || r->read == CTRL_READ_SCHEDULE;
+    return r->kind == CLIENT_ADMIN && ctrl_op_snapshot(r->admin.op);
+}
+
 void view_start(struct client *c, struct request *r)
 {
-    if (r->kind == CLIENT_KV && !c->has_view) {
+    if ((r->kind == CLIENT_KV || needs_snapshots(r)) && !c->has_view) {
         view_wait(c, r, UINT64_MAX);
         return;
     }
     r->started = true;
     if (r->kind == CLIENT_KV)
         view_start_kv(c, r);
+    else if (needs_snapshots(r) && c->view.format < FORMAT_SNAPSHOTS)
+        outcome_finish(c, r, RGKV_NOT_PERMITTED, mem_strdup(SNAPSHOTS_NEED_UPGRADE));
     else if (r->kind == CLIENT_ADMIN)
         start_admin(c, r);
     else if (r->kind == CLIENT_READ && (r->read < 1 || r->read >= CTRL_READ_COUNT))

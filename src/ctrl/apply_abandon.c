@@ -4,6 +4,7 @@
  * begins empty. Who was copying it drops what it has (its epoch is older); revisions begin above any old one, since the epoch is
  * in their high bits. Shards on their way to the group stay where they are. The group holds nothing then, so it is retired, and
  * its members' replicas, should the machines come back after all, are deleted. */
+#include "ctrl/snapshot/machine.h"
 #include "ctrl/state.h"
 
 static void give_up(struct ctrl *c, uint32_t shard)
@@ -15,6 +16,7 @@ static void give_up(struct ctrl *c, uint32_t shard)
     s->holder = s->target = 0;
     s->active = false;
     ctrl_rows_put_shard(c, shard);
+    ctrl_snapshots_lose_shards(c);
 }
 
 static void call_off(struct ctrl *c, uint32_t shard)

@@ -1,6 +1,7 @@
 /* Admin commands. JOIN, LEAVE, MOVE: each that succeeds makes exactly one new config, each that fails changes nothing but its recorded
  * result. None of them needs a group to be reachable: what is (placement) follows what is wanted later. */
 #include "base/mutant.h"
+#include "ctrl/snapshot/machine.h"
 #include "ctrl/state.h"
 
 /* ---- join ---- */
@@ -140,6 +141,8 @@ static void admin_execute(struct ctrl *c, const struct ctrl_command *k, struct c
     enum rgkv_err err = ctrl_command_check(k, &why);
     if (err)
         ctrl_refuse(r, err, "%.*s", (int)why.len, (const char *)why.data);
+    else if (ctrl_op_snapshot(k->op))
+        ctrl_apply_snapshot(c, k, r);
     else if (k->op == CTRL_JOIN)
         apply_join(c, k, r);
     else if (k->op == CTRL_LEAVE)
@@ -166,5 +169,7 @@ void ctrl_apply_admin(struct ctrl *c, const struct ctrl_command *k, struct ctrl_
         return;
     }
     admin_execute(c, k, r);
-    ctrl_results_record(c, k, r);
+    bool undecided = k->op == CTRL_SNAPSHOT_TAKE && (r->err == RGKV_PENDING || r->err == RGKV_BUSY);
+    if (!undecided)
+        ctrl_results_record(c, k, r);
 }

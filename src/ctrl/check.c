@@ -1,10 +1,11 @@
 /* What can be said of a command without state. */
+#include "ctrl/snapshot/schedule.h"
 #include "ctrl/state.h"
 
 bool ctrl_op_admin(enum ctrl_op op)
 {
     return op == CTRL_JOIN || op == CTRL_LEAVE || op == CTRL_MOVE || op == CTRL_ADD_MEMBER || op == CTRL_REMOVE_MEMBER ||
-           op == CTRL_KEEP_MEMBER || op == CTRL_ABANDON;
+           op == CTRL_KEEP_MEMBER || op == CTRL_ABANDON || (op >= CTRL_SNAPSHOT_TAKE && op <= CTRL_SNAPSHOT_SCHEDULE);
 }
 
 #define SAY(why, ...) ((why) ? buf_printf((why), __VA_ARGS__) : (void)0)
@@ -107,6 +108,16 @@ static enum rgkv_err check_node(const struct ctrl_command *c, struct buf *why)
     return INVALID(why, "a node needs an id and an address");
 }
 
+static enum rgkv_err check_snapshot(const struct ctrl_command *c, struct buf *why)
+{
+    struct buf unread = {0};
+    struct bytes name = bytes_of(c->snapshot.name, strnlen(c->snapshot.name, sizeof(c->snapshot.name)));
+    enum rgkv_err err = c->op == CTRL_SNAPSHOT_SCHEDULE ? fs_schedule_check(&c->snapshot.schedule, why ? why : &unread)
+                                                        : fs_snapshot_name_check(name, why ? why : &unread);
+    buf_release(&unread);
+    return err;
+}
+
 static enum rgkv_err check_op(const struct ctrl_command *c, struct buf *why)
 {
     switch (c->op) {
@@ -116,6 +127,12 @@ static enum rgkv_err check_op(const struct ctrl_command *c, struct buf *why)
     case CTRL_BIND:
     case CTRL_ADDR: return check_node(c, why);
     case CTRL_ADD_MEMBER: return check_add_member(c, why);
+    case CTRL_SNAPSHOT_TAKE:
+    case CTRL_SNAPSHOT_DROP:
+    case CTRL_SNAPSHOT_SCHEDULE: return check_snapshot(c, why);
+    case CTRL_SNAPSHOT_DUE:
+    case CTRL_SNAPSHOT_RETRY:
+    case CTRL_SNAPSHOT_END:
     case CTRL_REMOVE_MEMBER:
     case CTRL_KEEP_MEMBER:
     case CTRL_ABANDON:

@@ -1,3 +1,4 @@
+#include "ctrl/snapshot/machine.h"
 #include "ctrl/state.h"
 
 enum rgkv_err ctrl_open(struct table *t, struct ctrl **ret_c)
@@ -23,6 +24,7 @@ void ctrl_free(struct ctrl *c)
     ctrl_view_release(&c->view);
     mem_free(c->drops);
     mem_free(c->unreachable);
+    mem_free(c->snapshots.complete);
     mem_free(c->results.ring);
     ctrl_batch_release(&c->batch);
     mem_free(c);
@@ -80,6 +82,9 @@ static void apply_known(struct ctrl *c, const struct ctrl_command *k, struct ctr
     case CTRL_ADD_MEMBER:
     case CTRL_REMOVE_MEMBER:
     case CTRL_KEEP_MEMBER:
+    case CTRL_SNAPSHOT_TAKE:
+    case CTRL_SNAPSHOT_DROP:
+    case CTRL_SNAPSHOT_SCHEDULE:
     case CTRL_ABANDON: ctrl_apply_admin(c, k, r); break;
     case CTRL_BIND: ctrl_apply_bind(c, k, r); break;
     case CTRL_ADDR: ctrl_apply_addr(c, k, r); break;
@@ -96,6 +101,9 @@ static void apply_known(struct ctrl *c, const struct ctrl_command *k, struct ctr
     case CTRL_FORMAT: apply_format(c, k, r); break;
     case CTRL_RENEW: ctrl_apply_renew(c, k, r); break;
     case CTRL_UNREACHABLE: ctrl_apply_unreachable(c, k, r); break;
+    case CTRL_SNAPSHOT_DUE:
+    case CTRL_SNAPSHOT_RETRY:
+    case CTRL_SNAPSHOT_END: ctrl_apply_snapshot(c, k, r); break;
     }
 }
 

@@ -21,6 +21,7 @@
 
 #include "base/bytes.h"
 #include "base/format.h"
+#include "ctrl/snapshot/snapshot.h"
 #include "rows/table.h"
 
 /* ---- config: numbered, immutable ---- */
@@ -130,9 +131,18 @@ enum ctrl_op {
     CTRL_RENEW,      /* gid, incarnation, member: its node has an older copy of its data (node/boot_epoch.c): a new member there takes its place.
                         Since FORMAT_BOOT_EPOCHS */
     CTRL_UNREACHABLE,       /* node: it has been silent for UNREACHABLE_US (epoch 1), or is there again (0). Since FORMAT_BOOT_EPOCHS */
-    CTRL_OP_LAST = CTRL_UNREACHABLE
+    /* Since FORMAT_SNAPSHOTS, with their fields in `snapshot` (snapshot/snapshot.h): */
+    CTRL_SNAPSHOT_TAKE,     /* admin: name. The result comes when the snapshot is complete, or has failed */
+    CTRL_SNAPSHOT_DROP,     /* admin: name */
+    CTRL_SNAPSHOT_SCHEDULE, /* admin: schedule */
+    CTRL_SNAPSHOT_DUE,      /* time_s: the schedule takes a snapshot */
+    CTRL_SNAPSHOT_RETRY,    /* id: the attempt has failed, and the next one gets a new id */
+    CTRL_SNAPSHOT_END,      /* id, err, why */
+    CTRL_OP_LAST = CTRL_SNAPSHOT_END
 };
-bool ctrl_op_admin(enum ctrl_op op); /* JOIN, LEAVE, MOVE, ABANDON and those of members: logged, exactly once */
+static inline bool ctrl_op_snapshot(enum ctrl_op op) { return op >= CTRL_SNAPSHOT_TAKE && op <= CTRL_SNAPSHOT_END; }
+#define SNAPSHOTS_NEED_UPGRADE "snapshots need release 0.7.0 on every node: .ctrl/status names the nodes to upgrade"
+bool ctrl_op_admin(enum ctrl_op op); /* JOIN, LEAVE, MOVE, ABANDON, those of members and of snapshots: logged, exactly once */
 
 struct ctrl_join_group {
     uint64_t gid;
@@ -150,6 +160,7 @@ struct ctrl_command {
     uint64_t gid, incarnation, member, node, epoch, cluster;
     uint32_t shard, nshards;
     char addr[ADDR_BYTES_MAX];
+    struct fs_snapshot_command snapshot;
 };
 /* What can be said without state. INVALID, RANGE; the sentence goes into `why` (may be NULL). */
 MUST_USE enum rgkv_err ctrl_command_check(const struct ctrl_command *c, struct buf *why);
@@ -172,6 +183,7 @@ MUST_USE enum rgkv_err ctrl_apply(struct ctrl *c, const struct ctrl_command *com
 MUST_USE enum rgkv_err ctrl_finish(struct ctrl *c, struct bytes applied); /* again with the same row: tries again after NO_SPACE */
 
 bool ctrl_has_result(const struct ctrl *c, const struct ctrl_command *command); /* of an admin command: a copy of it is answered so */
+bool ctrl_recorded_result(const struct ctrl *c, uint64_t client, uint64_t seq, struct ctrl_result *ret_r);
 bool ctrl_initialised(const struct ctrl *c);
 uint64_t ctrl_time_us(const struct ctrl *c);
 /* Of the state as applied (finished or not: call after ctrl_finish). Borrowed until the next apply. */
@@ -190,5 +202,6 @@ struct ctrl_unreachable {
 };
 const struct ctrl_unreachable *ctrl_unreachable(const struct ctrl *c, unsigned *ret_n);
 const struct ctrl_drop *ctrl_drops(const struct ctrl *c, unsigned *ret_n);
+const struct fs_snapshots *ctrl_snapshots(const struct ctrl *c); /* Borrowed until the next apply. */
 
 #endif

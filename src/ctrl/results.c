@@ -42,6 +42,11 @@ bool ctrl_has_result(const struct ctrl *c, const struct ctrl_command *command)
     return ctrl_results_find(&c->results, command, &r);
 }
 
+bool ctrl_recorded_result(const struct ctrl *c, uint64_t client, uint64_t seq, struct ctrl_result *ret_r)
+{
+    return ctrl_results_find(&c->results, &(struct ctrl_command){.client = client, .seq = seq}, ret_r);
+}
+
 bool ctrl_results_expired(const struct results *all, const struct ctrl_command *k)
 {
     return all->first > 0 && k->born_us <= all->evicted_us;

@@ -8,6 +8,7 @@
  *                                      member that it replaces if flagged so, address}…
  *   "m"                                format (base/format.h), cluster, nshards, time, next member id, placement version, newest config's
  *                                      number, results first, next, evicted time
+ *   "n", "p"                           snapshots: snapshot/snapshot_rows.c
  *   "r" ordinal                        admin result: client, seq, time, config number, error, sentence
  *   "s" shard                          placement: holder, epoch, target, active
  *   "t" gid incarnation member         tombstone: node
@@ -18,6 +19,7 @@
 #include "ctrl/state.h"
 
 #include "ctrl/array.h"
+#include "ctrl/snapshot/machine.h"
 
 /* ---- keys ---- */
 
@@ -508,6 +510,10 @@ enum rgkv_err ctrl_rows_load(struct ctrl *c)
         err = load_kind(c, 'a', 8, load_unreachable);
     if (!err)
         err = load_kind(c, 'r', 8, load_result);
+    if (!err)
+        err = load_kind(c, ROW_SNAPSHOT_STATE, 0, ctrl_rows_load_snapshot_state);
+    if (!err)
+        err = load_kind(c, ROW_SNAPSHOT, 8, ctrl_rows_load_snapshot);
     if (err)
         return err;
     if (!config_groups_known(c))

@@ -7,6 +7,7 @@
  *   apply_group.c   lists of members, slots, addresses, retired groups
  *   apply_members.c members of a group, or of the controller, come and go
  *   apply_shard.c   the phases of a shard's move
+ *   snapshot/       snapshots of the file system, and their schedule
  *   results.c       exactly once: what admin commands were answered
  *   drops.c         what groups still have to throw away
  *   rows.c          all of it as rows of the table; batch.c: the unfinished batch
@@ -54,6 +55,7 @@ struct ctrl {
     unsigned n_drops;
     struct ctrl_unreachable *unreachable;
     unsigned n_unreachable;
+    struct fs_snapshots snapshots;
     struct results results;
     struct batch batch;
     bool view_changed;         /* by the command that is being applied */

@@ -185,21 +185,12 @@ enum rgkv_err kv_command_decode(struct bytes payload, struct arena *a, struct kv
 
 /* ---- commands of the controller ---- */
 
-static size_t addrs_bytes(const struct ctrl_command *c)
-{
-    size_t bytes = strlen(c->addr);
-    for (unsigned i = 0; i < c->n_groups; i++)
-        for (unsigned j = 0; j < c->groups[i].n; j++)
-            bytes += strlen(c->groups[i].addrs[j]);
-    return bytes;
-}
-
 struct blob *ctrl_command_encode(const struct ctrl_command *c)
 {
     struct payload_out p;
     unsigned rows[SHAPE_TABLES_MAX] = {0};
     ctrl_command_rows(c, rows);
-    payload_begin(&p, FAMILY_CTRL, &shape_ctrl, rows, addrs_bytes(c));
+    payload_begin(&p, FAMILY_CTRL, &shape_ctrl, rows, ctrl_command_bulk_bytes(c));
     put_ctrl_command(&p.body, c);
     return payload_end(&p);
 }

@@ -1,8 +1,74 @@
 /* struct ctrl_command, as it travels and as it is logged: groups are rows {gid, number of addresses}, all their addresses
- * one table of lengths. And members, wherever they are named. */
+ * one table of lengths. A command of snapshots ends the bulk with its own fields. And members, wherever they are named. */
 #include "wire/fields.h"
 
 enum { TABLE_GROUPS, TABLE_ADDRS, TABLE_GIDS };
+
+/* ---- the fields of snapshots: le64 id, le64 time, u8 error, u8 length, and a name, a sentence or rules ---- */
+
+#define SNAPSHOT_HEAD_BYTES 18u
+#define RULE_BYTES 8u
+
+static size_t snapshot_body_bytes(const struct ctrl_command *c)
+{
+    if (c->op == CTRL_SNAPSHOT_SCHEDULE)
+        return c->snapshot.schedule.n * RULE_BYTES;
+    return strlen(c->op == CTRL_SNAPSHOT_END ? c->snapshot.why : c->snapshot.name);
+}
+
+static void put_le(struct body_out *o, uint64_t v, unsigned bytes) { put_bulk(o, bytes_of(&(uint64_t){htole64(v)}, bytes)); }
+
+static void put_snapshot(struct body_out *o, const struct ctrl_command *c)
+{
+    const struct fs_snapshot_command *s = &c->snapshot;
+    put_le(o, s->id, 8);
+    put_le(o, s->time_s, 8);
+    put_le(o, s->err, 1);
+    put_le(o, snapshot_body_bytes(c), 1);
+    if (c->op != CTRL_SNAPSHOT_SCHEDULE) {
+        put_row_text(o, c->op == CTRL_SNAPSHOT_END ? s->why : s->name);
+        return;
+    }
+    for (unsigned i = 0; i < s->schedule.n; i++)
+        put_le(o, pair_of(s->schedule.rules[i].period_s, s->schedule.rules[i].keep), RULE_BYTES);
+}
+
+static void take_schedule(struct body_in *in, unsigned len, struct fs_schedule *s)
+{
+    in_refuse(in, len % RULE_BYTES);
+    s->n = (unsigned)in_range(in, len / RULE_BYTES, 0, FS_SCHEDULE_RULES_MAX);
+    for (unsigned i = 0; i < s->n; i++) {
+        s->rules[i].period_s = read_le32(&in->bulk);
+        s->rules[i].keep = read_le32(&in->bulk);
+    }
+}
+
+static void take_snapshot(struct body_in *in, struct ctrl_command *c)
+{
+    struct fs_snapshot_command *s = &c->snapshot;
+    s->id = read_le64(&in->bulk);
+    s->time_s = read_le64(&in->bulk);
+    s->err = in_range(in, read_u8(&in->bulk), RGKV_OK, RGKV_ERR_COUNT - 1);
+    unsigned len = read_u8(&in->bulk);
+    if (c->op == CTRL_SNAPSHOT_SCHEDULE)
+        take_schedule(in, len, &s->schedule);
+    else if (c->op == CTRL_SNAPSHOT_END)
+        take_row_text(in, len, s->why, sizeof(s->why));
+    else
+        take_row_text(in, len, s->name, sizeof(s->name));
+    in_refuse(in, !in->bulk.ok);
+}
+
+/* ---- commands ---- */
+
+size_t ctrl_command_bulk_bytes(const struct ctrl_command *c)
+{
+    size_t bytes = strlen(c->addr) + (ctrl_op_snapshot(c->op) ? SNAPSHOT_HEAD_BYTES + snapshot_body_bytes(c) : 0);
+    for (unsigned i = 0; i < c->n_groups; i++)
+        for (unsigned j = 0; j < c->groups[i].n; j++)
+            bytes += strlen(c->groups[i].addrs[j]);
+    return bytes;
+}
 
 void ctrl_command_rows(const struct ctrl_command *c, unsigned ret_rows[SHAPE_TABLES_MAX])
 {
@@ -38,6 +104,8 @@ void put_ctrl_command(struct body_out *o, const struct ctrl_command *c)
         put_join_group(o, &c->groups[i]);
     for (unsigned i = 0; i < c->n_gids; i++)
         put_row(o, TABLE_GIDS, &c->gids[i]);
+    if (ctrl_op_snapshot(c->op))
+        put_snapshot(o, c);
 }
 
 static void take_join_group(struct body_in *in, struct ctrl_join_group *g)
@@ -90,6 +158,8 @@ void take_ctrl_command(struct body_in *in, struct ctrl_command *c)
     take_text(in, c->addr, sizeof(c->addr));
     take_groups(in, c);
     take_gids(in, c);
+    if (ctrl_op_snapshot(c->op))
+        take_snapshot(in, c);
 }
 
 /* ---- members ---- */

@@ -25,6 +25,8 @@ static const struct codec *const codecs[MSG_KIND_COUNT] = {
     [MSG_BOOT_EPOCHS] = &codec_boot_epochs,
     [MSG_NOTICE] = &codec_notice,
     [MSG_RECALL] = &codec_recall,
+    [MSG_FS_SNAPSHOT] = &codec_fs_snapshot,
+    [MSG_FS_SNAPSHOT_REPLY] = &codec_fs_snapshot_reply,
 };
 
 static const struct codec *codec_of(unsigned kind) { return kind < MSG_KIND_COUNT ? codecs[kind] : NULL; }

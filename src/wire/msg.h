@@ -22,6 +22,7 @@
 #include "ctrl/view_changes.h"
 #include "kv/kv.h"
 #include "raft/raft.h"
+#include "wire/fs_snapshot.h"
 
 #define FRAME_HEADER_BYTES 48u
 #define WIRE_VERSION 1
@@ -56,6 +57,8 @@ enum msg_kind {
     MSG_BOOT_EPOCHS,         /* node -> node, since FORMAT_BOOT_EPOCHS: the newest boot epochs that it knows of; answered if its receiver's newest is not among them */
     MSG_NOTICE,         /* group's leader -> client that has a lock session there: statuses of its claims; no answer */
     MSG_RECALL,         /* group's leader -> client that has read leases there; its next renewal acknowledges */
+    MSG_FS_SNAPSHOT,    /* controller's leader -> group's leader, since FORMAT_SNAPSHOTS (fs_snapshot.h) */
+    MSG_FS_SNAPSHOT_REPLY,
     MSG_KIND_COUNT
 };
 
@@ -126,6 +129,8 @@ enum ctrl_read {
     CTRL_READ_GROUP_SHARDS, CTRL_READ_GROUP_KEYS, CTRL_READ_GROUP_BYTES, /* number = gid */
     CTRL_READ_METRICS,            /* Prometheus text of all nodes */
     CTRL_READ_LOSSES,             /* the last lines of `health`. Since FORMAT_BOOT_EPOCHS */
+    CTRL_READ_SNAPSHOTS,          /* not text: ctrl/snapshot/list.h. Since FORMAT_SNAPSHOTS */
+    CTRL_READ_SCHEDULE,           /* of snapshots. Since FORMAT_SNAPSHOTS */
     CTRL_READ_COUNT
 };
 struct msg_ctrl_read {
@@ -244,6 +249,8 @@ struct msg {
         struct msg_refused refused;
         struct msg_transfer transfer;
         struct msg_boot_epochs epochs;
+        struct msg_fs_snapshot fs_snapshot;
+        struct msg_fs_snapshot_reply fs_snapshot_reply;
     };
 };
 const char *msg_kind_name(enum msg_kind kind);

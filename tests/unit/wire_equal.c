@@ -99,11 +99,31 @@ bool ctrl_command_eq(const struct ctrl_command *a, const struct ctrl_command *b)
 {
     bool eq = EQ(op) && EQ(time_us) && EQ(client) && EQ(seq) && EQ(born_us) && EQ(n_groups) && EQ(n_gids) && EQ(gid) &&
               EQ(incarnation) && EQ(member) && EQ(node) && EQ(epoch) && EQ(cluster) && EQ(shard) && EQ(nshards) &&
-              EQ_TEXT(addr);
+              EQ_TEXT(addr) && EQ(snapshot.id) && EQ(snapshot.time_s) && EQ(snapshot.err);
+    if (a->op == CTRL_SNAPSHOT_SCHEDULE)
+        eq = eq && memcmp(&a->snapshot.schedule, &b->snapshot.schedule, sizeof(a->snapshot.schedule)) == 0;
+    else
+        eq = eq && EQ_TEXT(snapshot.name);
     for (unsigned i = 0; eq && i < a->n_groups; i++)
         eq = join_group_eq(&a->groups[i], &b->groups[i]);
     for (unsigned i = 0; eq && i < a->n_gids; i++)
         eq = EQ(gids[i]);
+    return eq;
+}
+
+static bool fs_snapshot_eq(const struct msg_fs_snapshot *a, const struct msg_fs_snapshot *b)
+{
+    bool eq = EQ(gid) && EQ(incarnation) && EQ(step) && EQ(id) && EQ(pause_us) && EQ(n_kept);
+    for (unsigned i = 0; eq && i < a->n_kept; i++)
+        eq = EQ(kept[i]);
+    return eq;
+}
+
+static bool fs_snapshot_reply_eq(const struct msg_fs_snapshot_reply *a, const struct msg_fs_snapshot_reply *b)
+{
+    bool eq = EQ(err) && EQ_TEXT(leader_addr) && EQ_BYTES(shards) && EQ(dropping) && EQ(n_usage);
+    for (unsigned i = 0; eq && i < a->n_usage; i++)
+        eq = EQ(usage[i].id) && EQ(usage[i].held_bytes);
     return eq;
 }
 
@@ -249,6 +269,8 @@ bool msg_eq(const struct msg *a, const struct msg *b)
     case MSG_REFUSED: return EQ(refused.err) && EQ_TEXT(refused.why);
     case MSG_RECALL: return EQ_BYTES(recall.recalls);
     case MSG_NOTICE: return EQ_BYTES(notice.statuses);
+    case MSG_FS_SNAPSHOT: return fs_snapshot_eq(&a->fs_snapshot, &b->fs_snapshot);
+    case MSG_FS_SNAPSHOT_REPLY: return fs_snapshot_reply_eq(&a->fs_snapshot_reply, &b->fs_snapshot_reply);
     case MSG_KIND_COUNT: break;
     }
     return false;

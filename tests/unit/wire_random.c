@@ -279,6 +279,43 @@ static uint64_t *random_gids(struct prng *p, struct arena *a, unsigned n)
     return gids;
 }
 
+static void random_snapshot_command(struct prng *p, struct ctrl_command *c)
+{
+    struct fs_snapshot_command *s = &c->snapshot;
+    memset(s, 0, sizeof(*s));
+    if (!ctrl_op_snapshot(c->op))
+        return;
+    s->id = random_number(p);
+    s->time_s = random_number(p);
+    s->err = random_err(p);
+    if (c->op == CTRL_SNAPSHOT_END)
+        RANDOM_TEXT(p, s->why);
+    else if (c->op != CTRL_SNAPSHOT_SCHEDULE)
+        RANDOM_TEXT(p, s->name);
+    else
+        for (unsigned n = random_count(p, FS_SCHEDULE_RULES_MAX); s->schedule.n < n;)
+            s->schedule.rules[s->schedule.n++] = (struct fs_schedule_rule){random_u32(p), random_u32(p)};
+}
+
+static void random_fs_snapshot(struct prng *p, struct arena *a, struct msg_fs_snapshot *q)
+{
+    *q = (struct msg_fs_snapshot){.gid = random_number(p), .incarnation = random_number(p), .id = random_number(p),
+                                  .step = prng_between(p, FS_SNAPSHOT_PROBE, FS_SNAPSHOT_SYNC), .pause_us = random_number(p),
+                                  .n_kept = random_count(p, FS_SNAPSHOT_COUNT_MAX)};
+    q->kept = random_gids(p, a, q->n_kept);
+}
+
+static void random_fs_snapshot_reply(struct prng *p, struct arena *a, struct msg_fs_snapshot_reply *r)
+{
+    *r = (struct msg_fs_snapshot_reply){.err = random_err(p), .shards = random_bytes(p, a, NSHARDS_MAX / 8),
+                                        .dropping = random_bool(p), .n_usage = random_count(p, FS_SNAPSHOT_COUNT_MAX)};
+    struct fs_snapshot_usage *usage = arena_alloc(a, r->n_usage * sizeof(*usage));
+    for (unsigned i = 0; i < r->n_usage; i++)
+        usage[i] = (struct fs_snapshot_usage){random_number(p), random_number(p)};
+    r->usage = usage;
+    RANDOM_TEXT(p, r->leader_addr);
+}
+
 void random_ctrl_command(struct prng *p, struct arena *a, struct ctrl_command *ret_c)
 {
     struct ctrl_command c = {
@@ -291,6 +328,7 @@ void random_ctrl_command(struct prng *p, struct arena *a, struct ctrl_command *r
     c.groups = random_join_groups(p, a, c.n_groups);
     c.gids = random_gids(p, a, c.n_gids);
     RANDOM_TEXT(p, c.addr);
+    random_snapshot_command(p, &c);
     *ret_c = c;
 }
 
@@ -298,6 +336,9 @@ static void random_admin_request(struct prng *p, struct arena *a, struct msg_adm
 {
     random_ctrl_command(p, a, &q->command);
     q->command.op = random_bool(p) ? prng_between(p, CTRL_JOIN, CTRL_MOVE) : prng_between(p, CTRL_TRANSFER, CTRL_ABANDON);
+    if (prng_below(p, 3) == 0)
+        q->command.op = prng_between(p, CTRL_SNAPSHOT_TAKE, CTRL_SNAPSHOT_SCHEDULE);
+    random_snapshot_command(p, &q->command);
 }
 
 static void random_admin_reply(struct prng *p, struct msg_admin_reply *r)
@@ -542,6 +583,8 @@ void random_msg(struct prng *p, enum msg_kind kind, struct arena *a, struct msg 
     case MSG_BOOT_EPOCHS: random_msg_starts(p, a, &m->epochs); break;
     case MSG_RECALL: m->recall.recalls = random_bytes(p, a, DATA_BYTES_MAX); break;
     case MSG_NOTICE: m->notice.statuses = random_bytes(p, a, DATA_BYTES_MAX); break;
+    case MSG_FS_SNAPSHOT: random_fs_snapshot(p, a, &m->fs_snapshot); break;
+    case MSG_FS_SNAPSHOT_REPLY: random_fs_snapshot_reply(p, a, &m->fs_snapshot_reply); break;
     case MSG_KIND_COUNT: ASSERT(false);
     }
 }

@@ -1,0 +1,26 @@
+/* The part of the controller's state machine that keeps the snapshots. Only src/ctrl uses it. */
+#ifndef RGKV_CTRL_SNAPSHOT_MACHINE_H
+#define RGKV_CTRL_SNAPSHOT_MACHINE_H
+
+#include "ctrl/ctrl.h"
+
+/* ---- snapshot_apply.c ---- */
+
+/* Applies a checked command for which ctrl_op_snapshot() is true. A TAKE that is accepted gives PENDING, and its result
+ * is recorded when the snapshot ends. A TAKE that must wait for another one gives BUSY without a sentence. */
+void ctrl_apply_snapshot(struct ctrl *c, const struct ctrl_command *k, struct ctrl_result *r);
+void ctrl_snapshots_lose_shards(struct ctrl *c); /* Marks all snapshots as incomplete. */
+
+/* ---- snapshot_rows.c ---- */
+
+#define ROW_SNAPSHOT 'n'
+#define ROW_SNAPSHOT_STATE 'p'
+
+void ctrl_rows_put_snapshot(struct ctrl *c, const struct fs_snapshot *s);
+void ctrl_rows_delete_snapshot(struct ctrl *c, uint64_t id);
+void ctrl_rows_put_snapshot_state(struct ctrl *c);
+/* These load one row each, the state first. A malformed row clears value->ok. */
+void ctrl_rows_load_snapshot_state(struct ctrl *c, struct reader *key, struct reader *value);
+void ctrl_rows_load_snapshot(struct ctrl *c, struct reader *key, struct reader *value);
+
+#endif

@@ -1,0 +1,26 @@
+#include "ctrl/snapshot/snapshot.h"
+
+enum rgkv_err fs_snapshot_name_check(struct bytes name, struct buf *why)
+{
+    if (name.len > FS_SNAPSHOT_NAME_BYTES_MAX)
+        return FAILURE(why, RGKV_NAME_TOO_LONG, "a snapshot's name has at most %u bytes", FS_SNAPSHOT_NAME_BYTES_MAX);
+    if (name.len == 0)
+        return FAILURE(why, RGKV_INVALID, "a snapshot needs a name");
+    if (bytes_eq(name, bytes_str(".")) || bytes_eq(name, bytes_str("..")))
+        return FAILURE(why, RGKV_INVALID, "a snapshot cannot be named . or ..");
+    for (size_t i = 0; i < name.len; i++) {
+        if (name.data[i] == '/')
+            return FAILURE(why, RGKV_INVALID, "a snapshot's name cannot contain a slash");
+        if (name.data[i] < ' ' || name.data[i] == 0x7f)
+            return FAILURE(why, RGKV_INVALID, "a snapshot's name cannot contain a newline or other control character");
+    }
+    return RGKV_OK;
+}
+
+const struct fs_snapshot *fs_snapshot_by_name(const struct fs_snapshots *all, const char *name)
+{
+    for (unsigned i = 0; i < all->n; i++)
+        if (strcmp(all->complete[i].name, name) == 0)
+            return &all->complete[i];
+    return NULL;
+}
