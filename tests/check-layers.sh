@@ -18,17 +18,19 @@ src/raft base raft
 src/rows base rows
 src/kv/cache base rows kv/kv.h kv/machine.h kv/cache
 src/kv/lock base rows kv/kv.h kv/fs kv/lock
-src/kv/fs base kv/cache rows kv/machine.h kv/fs
+src/kv/fs base kv/cache rows kv/machine.h kv/snapshot/keep.h kv/fs
+src/kv/snapshot base rows kv/kv.h kv/machine.h kv/fs kv/snapshot
 src/kv/cross base kv/cache rows kv/fs kv/lock kv/cross
-src/kv/move base kv/cache rows kv/lock kv/cross kv/move
-src/kv base kv/cache rows kv kv/lock kv/cross kv/move
-src/ctrl base rows/table.h kv/request.h ctrl
+src/kv/move base kv/cache rows kv/lock kv/cross kv/snapshot kv/move
+src/kv base kv/cache rows kv kv/lock kv/cross kv/snapshot kv/move
+src/ctrl base rows/table.h kv/request.h ctrl ctrl/snapshot
+src/ctrl/snapshot base ctrl ctrl/snapshot
 src/ctrl/plan base kv/kv.h ctrl ctrl/plan
 src/ctrl/status base ctrl ctrl/plan ctrl/status
-src/ctrl/text base ctrl ctrl/plan ctrl/text ctrl/status
+src/ctrl/text base ctrl ctrl/plan ctrl/text ctrl/status ctrl/snapshot
 src/wire base kv/cache raft kv kv/lock ctrl ctrl/plan wire
 src/store base raft rows store
-src/node base kv/cache raft rows kv kv/lock ctrl ctrl/plan ctrl/text ctrl/status wire store node
+src/node base kv/cache kv/snapshot/fs_snapshot.h raft rows kv kv/lock ctrl ctrl/plan ctrl/text ctrl/status wire store node ctrl/snapshot
 src/client base client/cache kv/cache kv kv/lock ctrl wire client
 src/client/cache base rows kv kv/cache ctrl client/cache
 src/client/lock base kv kv/lock client/client.h client/timers.h client/lock
@@ -43,11 +45,11 @@ fuse/inode base kv fuse/caller fuse/inode
 fuse/call base kv fuse/mount.h fuse/caller fuse/inode fuse/call
 fuse/open base kv fuse/mount.h fuse/caller fuse/inode fuse/call fuse/open
 fuse/lock base kv kv/lock loop fuse/caller fuse/inode fuse/call fuse/open fuse/lock
-fuse/control base kv kv/lock ctrl ctrl/text ctrl/status auth fuse/mount.h fuse/caller fuse/inode fuse/call fuse/control
+fuse/control base kv kv/lock ctrl ctrl/text ctrl/status auth fuse/mount.h fuse/caller fuse/inode fuse/call fuse/control ctrl/snapshot
 fuse/kernel base kv/cache client/cache fuse/call fuse/open fuse/lock fuse/kernel
 fuse/ops base kv auth fuse/mount.h fuse/caller fuse/inode fuse/call fuse/open fuse/lock fuse/control fuse/ops fuse/kernel
 fuse/guard base kv/lock fuse/lock/state.h fuse/guard
-fuse base kv client/lock ctrl/text ctrl/status loop auth net fuse fuse/caller fuse/inode fuse/call fuse/open fuse/lock fuse/control fuse/ops fuse/guard fuse/kernel
+fuse base kv client/lock ctrl/text ctrl/status loop auth net fuse fuse/caller fuse/inode fuse/call fuse/open fuse/lock fuse/control fuse/ops fuse/guard fuse/kernel ctrl/snapshot
 TABLE
 
 only() { # header, folders

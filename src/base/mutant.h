@@ -145,6 +145,14 @@
     X(giveup,                "a client keeps its stream after it gave up on a change")                           \
     X(renewany,              "the leases of an old stream go on in a new one")                                   \
     X(unsuspended,           "a client uses a lease while its own change is in flight")                          \
+    X(ownversion,            "an old row is named by its own version, not by the revision that ended it")        \
+    X(moveforgets,           "a shard moves without its snapshots")                                              \
+    X(nooldest,              "a dropped snapshot can still be read")                                             \
+    X(dropall,               "dropping a snapshot deletes what an older one needs")                              \
+    X(leak,                  "the hold list of a dropped snapshot stays")                                        \
+    X(chunkall,              "overwritten chunks are deleted although a snapshot needs them")                    \
+    X(sharedearly,           "shared rows go when the last sharer to be collected needs no hold")                \
+    X(restoreany,            "a file is cloned from a snapshot although its rows changed since")                 \
     X(retry_renumbered,      "B11: a retry goes out under a new sequence number")                                \
     X(refusal_is_final,      "B6: one refused copy means not done, whatever other copies are out")               \
     X(silence_is_not_done,   "B13: no answer in time means not done")

@@ -15,7 +15,7 @@ static void queue_put(struct kv *k, uint32_t shard, const struct queue_item *i, 
 
 void gc_queue(struct kv *k, uint32_t shard, const struct queue_item *i) { queue_put(k, shard, i, BYTES_EMPTY); }
 
-static uint64_t old_version_due(struct kv *k, uint32_t shard)
+uint64_t gc_old_version_due(struct kv *k, uint32_t shard)
 {
     k->replaced_us = k->time_us;
     return kv_shard_time(k, &k->shards[shard]) + OLD_VERSION_TTL_US;
@@ -28,7 +28,7 @@ void gc_queue_session(struct kv *k, uint32_t shard, uint64_t due_us, uint64_t cl
 
 void gc_queue_value(struct kv *k, uint32_t shard, const struct meta *m)
 {
-    uint64_t due_us = old_version_due(k, shard);
+    uint64_t due_us = gc_old_version_due(k, shard);
     for (const struct shared *s = m->shared; s < m->shared + m->n_shared; s++)
         gc_queue(k, shard,
                  &(struct queue_item){.due_us = due_us,
@@ -67,7 +67,7 @@ static void list_replaced(struct kv *k, uint32_t shard, const struct queue_item 
 
 void gc_queue_chunk(struct kv *k, uint32_t shard, uint64_t generation, uint32_t chunk, uint64_t revision)
 {
-    struct queue_item i = {.due_us = old_version_due(k, shard),
+    struct queue_item i = {.due_us = gc_old_version_due(k, shard),
                            .kind = QUEUE_CHUNK,
                            .generation = generation,
                            .chunk = chunk,
@@ -82,7 +82,7 @@ void gc_queue_chunk(struct kv *k, uint32_t shard, uint64_t generation, uint32_t 
 void gc_queue_cut(struct kv *k, uint32_t shard, uint64_t generation, uint32_t chunk, uint64_t revision)
 {
     gc_queue(k, shard,
-             &(struct queue_item){.due_us = old_version_due(k, shard),
+             &(struct queue_item){.due_us = gc_old_version_due(k, shard),
                                   .kind = QUEUE_CUT,
                                   .generation = generation,
                                   .chunk = chunk,
@@ -98,7 +98,7 @@ void gc_queue_history(struct kv *k, uint32_t shard, struct bytes key, uint64_t v
 {
     gc_queue(k, shard,
              &(struct queue_item){
-                 .due_us = old_version_due(k, shard), .kind = QUEUE_HISTORY, .generation = version, .key = key});
+                 .due_us = gc_old_version_due(k, shard), .kind = QUEUE_HISTORY, .generation = version, .key = key});
 }
 
 void gc_queue_moved(struct kv *k, uint32_t shard, uint64_t ino)
@@ -113,4 +113,16 @@ void gc_queue_backfill(struct kv *k, uint32_t shard, struct bytes after)
 {
     gc_queue(k, shard,
              &(struct queue_item){.due_us = kv_shard_time(k, &k->shards[shard]), .kind = QUEUE_BACKFILL, .key = after});
+}
+
+void gc_queue_with(struct kv *k, uint32_t shard, struct queue_item i, struct bytes value)
+{
+    i.due_us = MAX(i.due_us, kv_shard_time(k, &k->shards[shard]));
+    queue_put(k, shard, &i, value);
+}
+
+void gc_queue_release(struct kv *k, uint32_t shard, uint64_t id, struct bytes from)
+{
+    struct bytes key = bytes_first(from, MIN(from.len, KEY_BYTES_MAX)); /* A prefix sorts before the item. */
+    gc_queue_with(k, shard, (struct queue_item){.kind = QUEUE_RELEASE, .generation = id, .key = key}, BYTES_EMPTY);
 }

@@ -69,11 +69,29 @@ static bool may_name_ino(const struct kv_request *q)
     return q->op == KV_GET || q->op == KV_STAT || (q->op == KV_SETATTR && q->key.len) || is_xattr(q->op);
 }
 
+static bool reads_file(enum kv_op op)
+{
+    return op == KV_STAT || op == KV_GET || op == KV_LIST || op == KV_XATTR_GET || op == KV_XATTR_LIST;
+}
+
+static bool reads_snapshot(const struct kv_request *q) { return q->fs_snapshot && reads_file(q->op); }
+
+static bool snapshot_fields_fit(const struct kv_request *q)
+{
+    const uint32_t routing = KV_FOLLOWS_REDIRECTS | KV_NAME_REDIRECTED;
+    if (!reads_snapshot(q))
+        return !(q->flags & KV_ONLY_NAME) && (!q->fs_snapshot || q->flags & KV_CLONE);
+    if (q->lease.len || (q->data.len && !q->key.len))
+        return false;
+    uint32_t flags = q->flags & ~routing;
+    return !flags || (q->op == KV_LIST && (flags & ~(uint32_t)KV_ONLY_NAME) == KV_ALL_SHARDS);
+}
+
 static enum rgkv_err shape_check(const struct kv_request *q, uint32_t nshards)
 {
     if (!kv_op_known(q->op) || q->flags & ~(uint32_t)KV_FLAGS_ALL || q->set & ~(uint32_t)KV_SET_ALL || q->mode > 07777)
         return RGKV_INVALID;
-    if (q->shard >= nshards || !inodes_fields_fit(q))
+    if (q->shard >= nshards || !inodes_fields_fit(q) || !snapshot_fields_fit(q))
         return RGKV_INVALID;
     if (q->flags & (KV_UPLOADED | KV_CLONE | KV_IF_EMPTY) && q->op != KV_PUT)
         return RGKV_INVALID;
@@ -116,10 +134,10 @@ static bool may_be_here(uint32_t flag, const struct kv_request *q, struct bytes 
 
 static enum rgkv_err key_check(const struct kv_request *q, uint32_t nshards)
 {
-    if (needs_no_key(q))
+    if (needs_no_key(q) || (reads_snapshot(q) && q->op == KV_STAT && !q->key.len && q->shard == KV_ROOT_SHARD))
         return RGKV_OK;
     enum rgkv_err err = kv_key_check(q->key);
-    if (err)
+    if (err || reads_snapshot(q))
         return err;
     return kv_key_shard(q->key, nshards) == q->shard || may_be_here(KV_NAME_REDIRECTED, q, q->key) ? RGKV_OK : RGKV_INVALID;
 }
@@ -127,7 +145,7 @@ static enum rgkv_err key_check(const struct kv_request *q, uint32_t nshards)
 static enum rgkv_err key2_check(const struct kv_request *q, uint32_t nshards)
 {
     enum rgkv_err err = kv_key_check(q->key2);
-    if (err || q->op == KV_RENAME || kv_by_number(q))
+    if (err || q->op == KV_RENAME || kv_by_number(q) || q->fs_snapshot)
         return err;
     return kv_key_shard(q->key2, nshards) == q->shard || may_be_here(KV_FOLLOWS_REDIRECTS, q, q->key2) ? RGKV_OK : RGKV_CROSS_SHARD;
 }
@@ -274,6 +292,8 @@ enum rgkv_err kv_request_check(const struct kv_request *q, uint32_t nshards)
 
 uint32_t kv_request_format(const struct kv_request *q)
 {
+    if (q->fs_snapshot)
+        return FORMAT_SNAPSHOTS;
     if (q->op == KV_CACHE_RENEW || q->lease.len)
         return FORMAT_READ_LEASES;
     if (kv_op_is_lock(q->op) || q->fence.len)

@@ -102,7 +102,8 @@ enum kv_flag {
     /* With kv_by_number: the client has followed an ELSEWHERE, so a shard without the file does not send it back. */
     KV_NUMBER_REDIRECTED = 1 << 18,
     KV_SHARED_ONLY = 1 << 19, /* LOCK: the claim gets no exclusive holdings. The node adds it for a read-only key. */
-    KV_FLAGS_ALL = (1 << 20) - 1,
+    KV_ONLY_NAME = 1 << 20,   /* LIST with KV_ALL_SHARDS in a snapshot: lists only the name `list_after`. */
+    KV_FLAGS_ALL = (1 << 21) - 1,
 };
 enum { KV_SET_MODE = 1, KV_SET_UID = 2, KV_SET_GID = 4, KV_SET_ATIME = 8, KV_SET_MTIME = 16, KV_SET_ALL = 31 };
 
@@ -162,6 +163,7 @@ struct kv_request {
     struct bytes lease; /* The client caches (cache/read_lease.h). Empty: it does not. */
     struct bytes fence; /* The locks under which it was made (lock/fence.h). Empty: none. */
     uint64_t within; /* Inode number of a directory; all outside it is NOT_FOUND (FORMAT_INODES). 0: no limit. */
+    uint64_t fs_snapshot; /* Id of the snapshot that is read or cloned from (snapshot/fs_snapshot.h). 0: none. */
     int64_t now_ns;  /* The client's wall clock: the ctime, and the mtime of a write. */
 
     uint32_t mode, uid, gid; /* The mode has permission bits only (07777). */

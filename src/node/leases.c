@@ -214,7 +214,7 @@ void leases_applied(struct node *n, struct replica *r, const struct kv_command *
         mark_stale(n, r, change->shard);
     if (c->kind != KV_REQUEST) {
         /* One run may freeze and thaw a shard, so its state is followed at once. */
-        if (c->kind != KV_CLOCK && c->kind != KV_FORMAT && c->kind != KV_LEASE_HOLDER)
+        if (c->kind >= KV_IMPORT && c->kind <= KV_COPY_SUM)
             update_shard(n, r, c->shard, MUTANT(hotmove) ? LEASE_EXPIRY_US : 0);
         return;
     }

@@ -204,6 +204,27 @@ struct rowkey row_claim(uint32_t shard, uint64_t token, uint64_t ino)
     return k;
 }
 
+struct rowkey row_fs_snapshot(uint32_t shard, uint64_t id) { return row_number(shard, ROW_FS_SNAPSHOT, id); }
+struct rowkey row_old_root(uint32_t shard, uint64_t id) { return row_number(shard, ROW_OLD_ROOT, id); }
+
+struct rowkey row_old(struct rowkey meta, uint64_t ended)
+{
+    meta.data[2] = ROW_OLD;
+    key8(&meta, 0);
+    key64(&meta, ended);
+    return meta;
+}
+
+struct rowkey row_hold(uint32_t shard, uint64_t id, struct bytes held)
+{
+    struct rowkey k = row_number(shard, ROW_HOLD, id);
+    ASSERT(k.len + held.len <= ROW_KEY_BYTES_MAX);
+    if (held.len)
+        memcpy(k.data + k.len, held.data, held.len);
+    k.len += held.len;
+    return k;
+}
+
 struct rowkey row_kind(uint32_t shard, uint8_t kind)
 {
     struct rowkey k;
@@ -291,7 +312,7 @@ static_assert(DATA_BYTES_MAX % VALUE_CHUNK_BYTES == 0, "a Put has whole chunks a
 static bool queue_kind_has_revision(uint8_t kind) { return kind == QUEUE_CHUNK || kind == QUEUE_CUT || kind == QUEUE_SHARED; }
 static bool queue_kind_has_chunk(uint8_t kind) { return queue_kind_has_revision(kind) || kind == QUEUE_GENERATION || kind == QUEUE_VALUE; }
 
-static bool queue_kind_has_key(uint8_t kind) { return kind == QUEUE_HISTORY || kind == QUEUE_BACKFILL; }
+static bool queue_kind_has_key(uint8_t kind) { return kind == QUEUE_HISTORY || kind == QUEUE_BACKFILL || kind == QUEUE_RELEASE; }
 
 static bool queue_kind_known(uint8_t kind)
 {

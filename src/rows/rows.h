@@ -12,6 +12,7 @@
  *                                                       that was made before FORMAT_DIR_PREFIXES gets index rows, or has them
  *   be16 shard 'd' be64 generation be32 chunk be64 ~rev data: bytes of one chunk as changed by revision rev
  *   be16 shard 'e' be64 client                          bar: the root epochs of that client that are refused (kv/lock/fence.h)
+ *   be16 shard 'f' be64 snapshot rowkey                 hold: that row (without its shard; `u`, `d` or `w`) stays for the snapshot (kv/snapshot/keep.h)
  *   be16 shard 'g' be64 directory be64 last             grant: inode numbers for clients that are confined to the directory (numbers.c)
  *   be16 shard 'h' key 00 be64 version                  history: the meta row that a file had up to `version`. `key` is its number, a slash and 16
  *                                                       hexadecimal digits; before FORMAT_DIR_PREFIXES its path
@@ -26,17 +27,23 @@
  *                                                       order: a history row goes before the data it speaks of
  *        'a' be64 version key                             a history row
  *        'c' be64 generation be32 chunk be64 rev          rows of this chunk that are older than rev. Since FORMAT_UNREAD the value may name
- *                                                         them: le64 rev of each. Other queue rows have no value
+ *                                                         them: le64 rev of each
  *        'g' be64 generation be32 high                    all rows of a generation; high: as of its value, 0: not known
  *        'm' be64 ino                                     the index row of a file that went to another shard
  *        'p' 0 dentry                                     nothing: the meta rows after this dentry key get their index rows (dentry.c)
+ *        'r' be64 snapshot rowkey                         the hold list of a dropped snapshot, from that row on
  *        's' be64 client                                  a session, if it was not used since; else queued again
  *        't' be64 generation                              an upload, if nobody added to it since; else queued again
  *        'v' be64 generation be32 high                    all rows of a generation that one Put made, and nothing else: one a chunk
- *        'x' be64 generation be32 chunk be64 rev          rows older than rev of this chunk and all after it
- *        'w' be64 generation be32 high be64 own           the value of the generation `own` shares that one no more; its rows if it was the last
+ *        'x' be64 generation be32 chunk be64 rev          rows older than rev of this chunk and all after it. If the shard has snapshots,
+ *                                                         the value is le32: the first chunk that the file did not have
+ *        'w' be64 generation be32 high be64 own           the value of the generation `own` shares that one no more; its rows if it was the last.
+ *                                                         If the shard has snapshots, the value is le64 revision of that end, le64 bytes
+ *   be16 shard 'r' be64 snapshot                        snapshot of the file system. Id 0: the shard was abandoned
  *   be16 shard 's' be64 client                          session
  *   be16 shard 't' be64 generation                      upload: a value that is being put piece by piece (upload.c)
+ *   be16 shard 'u' directory 00 name 00 be64 rev        old: the meta row that revision rev replaced or removed
+ *   be16 shard 'v' be64 snapshot                        old root: the root's attributes in that snapshot, as in root.h
  *   be16 shard 'w' be64 generation                      shared: how many values share the rows of that generation (clone.c)
  *   be16 shard 'x' be64 ino                             extended attributes of a file (xattr.c); only if its meta row says so
  *   be16 shard 'z'                                      totals: only while the shard moves (totals.c)
@@ -60,7 +67,10 @@
  *                  With DATA_KEEPS_REST set in `from`: what was behind these bytes stays. Since FORMAT_CLONES bits 16 to 23 of `from` may
  *                  tell how many older rows of the chunk still count; 0: not told
  *   upload          le64 client, last used, pieces, sum of their hashes, then as meta
- *   shared         le32 count
+ *   shared         le32 count. If snapshots need the rows, then le64 latest revision at which a sharer ended, le64 base and size of the value that wrote them
+ *   snapshot       le64 revision, le64 bytes on its hold list. For id 0: le64 lowest id that was not lost, le64 0
+ *   old            le32 length, the meta row, then the file's xattr row if it had one
+ *   hold           le64 revision that made the row, revision that ended it, bytes. For `w` then le64 due, le32 high, le64 own, as in the queue
  *   xattr          per attribute, by name: u8 name length, le32 value length, name, value
  *   intent         le64 client, seq, floor, now, le32 target shard, flags, le16 key length, key, key2
  *                  If the flags have bit 30, then le32 length and the request's fence come before the key length
@@ -91,9 +101,11 @@
 enum { ROW_DATA = 'd', ROW_HISTORY = 'h', ROW_META = 'm', ROW_QUEUE = 'q', ROW_SESSION = 's', ROW_UPLOAD = 't', ROW_XATTR = 'x',
        ROW_INTENT = 'i', ROW_INCOMING = 'l', ROW_OUTCOME = 'o', ROW_INDEX = 'n', ROW_PREFIX = 'b', ROW_CHANGED = 'c', ROW_REDIRECT = 'p', ROW_SHARED = 'w' };
 enum { ROW_ALIAS = 'a', ROW_GRANT = 'g', ROW_TOTALS = 'z' };
+enum { ROW_HOLD = 'f', ROW_FS_SNAPSHOT = 'r', ROW_OLD = 'u', ROW_OLD_ROOT = 'v' };
 enum { ROW_BAR = 'e', ROW_LOCK_SESSION = 'j', ROW_CLAIM = 'k' };
 enum { QUEUE_CHUNK = 'c', QUEUE_GENERATION = 'g', QUEUE_HISTORY = 'a', QUEUE_SESSION = 's', QUEUE_UPLOAD = 't', QUEUE_VALUE = 'v', QUEUE_CUT = 'x',
-       QUEUE_BACKFILL = 'p', QUEUE_MOVED = 'm', QUEUE_SHARED = 'w' };
+       QUEUE_BACKFILL = 'p', QUEUE_MOVED = 'm', QUEUE_SHARED = 'w', QUEUE_RELEASE = 'r' };
+#define FS_SNAPSHOT_BYTES 16u
 #define INDEX_MOVED_BYTES 5u
 #define DATA_KEEPS_REST 0x80000000u
 #define DATA_FROM 0xffffu          /* the place in the chunk */
@@ -138,6 +150,10 @@ struct rowkey row_outcome_floor(uint32_t shard, uint32_t source);
 struct rowkey row_bar(uint32_t shard, uint64_t client);
 struct rowkey row_lock_session(uint32_t shard, uint64_t token);
 struct rowkey row_claim(uint32_t shard, uint64_t token, uint64_t ino);
+struct rowkey row_fs_snapshot(uint32_t shard, uint64_t id);
+struct rowkey row_old_root(uint32_t shard, uint64_t id);
+struct rowkey row_old(struct rowkey meta, uint64_t ended);       /* meta: of row_meta() */
+struct rowkey row_hold(uint32_t shard, uint64_t id, struct bytes held); /* held: a key without its shard; empty: the start of the list */
 struct rowkey row_kind(uint32_t shard, uint8_t kind);            /* The start of the keys of all rows of that kind. */
 struct rowkey row_shard_range(uint32_t shard);                   /* what all rows of the shard begin with */
 struct rowkey row_machine(void);
@@ -155,7 +171,7 @@ static inline bool index_says_moved(struct bytes value) { return value.len == IN
 struct queue_item {
     uint64_t due_us;
     uint8_t kind;
-    uint64_t generation;       /* or client, or version */
+    uint64_t generation;       /* or client, version or snapshot */
     uint32_t chunk;            /* or high */
     uint64_t revision;
     struct bytes key;

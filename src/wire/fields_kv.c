@@ -121,6 +121,7 @@ size_t kv_request_bulk_bytes(const struct kv_request *q)
 {
     uint64_t room[4];
     return q->key.len + q->key2.len + data_encode(q, room).len + (has_tail(q) ? KV_REQUEST_TAIL_BYTES : 0) +
+           (q->fs_snapshot ? sizeof(q->fs_snapshot) : 0) +
            (q->fence.len ? sizeof(uint32_t) + q->fence.len : 0) + (q->lease.len ? sizeof(uint32_t) + q->lease.len : 0);
 }
 
@@ -157,7 +158,8 @@ void put_kv_request(struct body_out *o, const struct kv_request *q, unsigned tab
     put_number(o, *s.seq);
     put_number(o, *s.floor);
     put_number(o, q->born_us);
-    put_pair(o, q->shard, q->op | (has_tail(q) ? HAS_TAIL : 0) | (q->fence.len ? HAS_FENCE : 0) | (q->lease.len ? HAS_LEASE : 0));
+    put_pair(o, q->shard, q->op | (has_tail(q) ? HAS_TAIL : 0) | (q->fence.len ? HAS_FENCE : 0) | (q->lease.len ? HAS_LEASE : 0) |
+                              (q->fs_snapshot ? HAS_SNAPSHOT : 0));
     put_pair(o, q->flags, q->set);
     put_pair(o, (uint32_t)q->key.len, (uint32_t)q->key2.len);
     put_pair(o, (uint32_t)data.len, q->mode);
@@ -175,6 +177,7 @@ void put_kv_request(struct body_out *o, const struct kv_request *q, unsigned tab
     ASSERT(q->fence.len <= FENCE_BYTES_MAX && q->lease.len <= LEASE_REQUEST_BYTES_MAX);
     put_trailer(o, q->fence);
     put_trailer(o, q->lease);
+    put_tail(o, &q->fs_snapshot, 1);
     put_ranges(o, q, table);
 }
 
@@ -204,7 +207,7 @@ void take_kv_request(struct body_in *in, struct kv_request *q, unsigned table)
     *q = (struct kv_request){0};
     q->born_us = take_number(in);
     take_pair(in, &q->shard, &op);
-    q->op = in_op(in, op & ~(HAS_TAIL | HAS_FENCE | HAS_LEASE));
+    q->op = in_op(in, op & ~(HAS_TAIL | HAS_FENCE | HAS_LEASE | HAS_SNAPSHOT));
     take_pair(in, &q->flags, &q->set);
     take_pair(in, &key_len, &key2_len);
     take_pair(in, &data_len, &q->mode);
@@ -223,6 +226,7 @@ void take_kv_request(struct body_in *in, struct kv_request *q, unsigned table)
     q->root_changes = tail[3];
     q->fence = take_trailer(in, op & HAS_FENCE, FENCE_BYTES_MAX);
     q->lease = take_trailer(in, op & HAS_LEASE, LEASE_REQUEST_BYTES_MAX);
+    take_tail(in, op & HAS_SNAPSHOT, &q->fs_snapshot, 1);
     take_ranges(in, q, table);
     data_decode(in, q);
 

@@ -15,6 +15,7 @@ static struct blob *model_payload(unsigned family)
     case 0: return kv_command_encode(&request);
     case 1: return kv_command_encode(&clock);
     case 3: return kv_command_encode(&(struct kv_command){.kind = KV_LEASE_HOLDER});
+    case 4: return kv_command_encode(&(struct kv_command){.kind = KV_BARRIER});
     default: return ctrl_command_encode(&init);
     }
 }
@@ -56,7 +57,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct bytes input = bytes_of(data + 1, size - 1);
     uint8_t *payload = exact_copy(input);
     if (!(choice & FUZZ_RAW) && input.len >= PAYLOAD_HEADER_BYTES)
-        payload_fix(payload, input.len, choice % 4);
+        payload_fix(payload, input.len, choice % 8);
     decode_and_compare(bytes_of(payload, input.len));
     free(payload);
     return 0;

@@ -59,7 +59,7 @@ static void command_seeds(struct prng *p, struct arena *a, const char *dir)
         random_ctrl_command(p, a, &ctrl);
         struct blob *b = is_ctrl ? ctrl_command_encode(&ctrl) : kv_command_encode(&kv);
         if (b->len <= SEED_BYTES_MAX)
-            seed_write(dir, is_ctrl ? "ctrl" : "kv", n++, is_ctrl ? 2 : kv.kind == KV_LEASE_HOLDER ? 3 : kv.kind != KV_REQUEST, blob_bytes(b));
+            seed_write(dir, is_ctrl ? "ctrl" : "kv", n++, is_ctrl ? 2 : kv.kind >= KV_BARRIER ? 4 : kv.kind == KV_LEASE_HOLDER ? 3 : kv.kind != KV_REQUEST, blob_bytes(b));
         blob_unref(b);
     }
 }

@@ -183,6 +183,7 @@ static struct kv_request random_kv_request(struct prng *p, struct arena *a, bool
         q.target.base = random_number(p);
         q.root_changes = random_number(p);
     }
+    q.fs_snapshot = q.flags & 2 ? random_number(p) : 0;
     return q;
 }
 
@@ -231,12 +232,14 @@ static void random_pull_reply(struct prng *p, struct arena *a, struct msg_pull_r
 
 void random_kv_command(struct prng *p, struct arena *a, struct kv_command *ret_c)
 {
-    struct kv_command c = {.kind = prng_between(p, KV_REQUEST, KV_LEASE_HOLDER), .time_us = random_number(p)};
+    struct kv_command c = {.kind = prng_between(p, KV_REQUEST, KV_DROP_SNAPSHOT), .time_us = random_number(p)};
     if (c.kind == KV_REQUEST) {
         c.request = random_kv_request(p, a, true);
     } else if (c.kind == KV_LEASE_HOLDER) {
         c.holder = (struct lease_holder){random_number(p), random_bool(p)};
         c.listed = random_bool(p);
+    } else if (c.kind == KV_BARRIER || c.kind == KV_DROP_SNAPSHOT) {
+        c.fs_snapshot = random_number(p);
     } else {
         c.shard = random_u32(p);
         c.epoch = random_number(p);

@@ -16,6 +16,7 @@
  * (P10). A frozen shard's clock stands (P9); ACTIVATE and THAW let it go on from there (P18). */
 #include "base/mutant.h"
 #include "kv/move/move.h"
+#include "kv/snapshot/keep.h"
 
 void shard_load(struct kv *k, uint32_t shard, struct scan *s)
 {
@@ -23,6 +24,7 @@ void shard_load(struct kv *k, uint32_t shard, struct scan *s)
     intents_find(k, shard, s);
     redirects_find(k, shard, s);
     locks_load(k, shard, s);
+    catalog_load(k, shard, s);
 }
 
 static void shard_reload(struct kv *k, uint32_t shard)
@@ -62,6 +64,7 @@ static void shard_clear(struct kv *k, uint32_t shard)
     copy_end(k, shard);
     intents_forget_shard(k, shard);
     locks_forget_shard(k->locks, shard);
+    catalog_forget_shard(k->catalog, shard);
     s->has_redirects = false;
     s->totals = (struct shard_totals){0};
     s->from = s->clock_us = s->offset_us = s->revision = s->keys = s->bytes = s->sessions = 0;
@@ -75,6 +78,7 @@ static void shard_enter(struct kv *k, uint32_t shard, enum kv_shard_state state,
     struct shard *s = &k->shards[shard];
     s->state = state;
     s->epoch = epoch;
+    k->catalog->sums_valid = false;
     kv_shard_changed(k, shard);
 }
 
@@ -95,6 +99,8 @@ static enum rgkv_err shard_import(struct kv *k, const struct kv_command *c)
         s->clock_us = first_time_us(c->epoch);
         s->totals.root_changes = k->format >= FORMAT_INODES ? s->revision : 0; /* its names are gone, and the count must not go back */
         index_backfill_begin(k, c->shard, true);
+        if (c->epoch > 1)
+            catalog_note_abandoned(k, c->shard);
     }
     shard_enter(k, c->shard, c->from ? KV_IMPORTING : KV_PREPARED, c->epoch);
     return RGKV_OK;
@@ -166,6 +172,8 @@ static void row_write(struct kv *k, const struct image_row *row)
     if (MUTANT(dedup_not_moved) && row->key.data[2] == ROW_SESSION)
         return;
     if (MUTANT(rowsleft) && (row->key.data[2] == ROW_LOCK_SESSION || row->key.data[2] == ROW_CLAIM))
+        return;
+    if (MUTANT(moveforgets) && row->key.data[2] == ROW_FS_SNAPSHOT)
         return;
     uint8_t *to = overlay_put(&k->rows, row->key, row->value.len);
     if (row->value.len)
@@ -332,6 +340,8 @@ enum rgkv_err shard_command(struct kv *k, const struct kv_command *c)
     case KV_CLOCK:
     case KV_FORMAT:
     case KV_LEASE_HOLDER:
+    case KV_BARRIER:
+    case KV_DROP_SNAPSHOT:
         break;
     }
     return RGKV_INVALID;

@@ -1,0 +1,224 @@
+/* The snapshots of each shard: their rows, their copy in memory, and the commands that add and drop them. */
+#include <stdlib.h>
+
+#include "base/mutant.h"
+#include "kv/snapshot/keep.h"
+
+#define LOSS_ID 0 /* The row with this id holds `lost_below`. */
+
+struct catalog *catalog_new(uint32_t nshards)
+{
+    return mem_zalloc(sizeof(struct catalog) + nshards * sizeof(struct shard_catalog));
+}
+
+void catalog_free(struct catalog *c, uint32_t nshards)
+{
+    for (uint32_t i = 0; i < nshards; i++)
+        mem_free(c->shards[i].snapshots);
+    mem_free(c->sums);
+    mem_free(c);
+}
+
+void catalog_forget_shard(struct catalog *c, uint32_t shard)
+{
+    mem_free(c->shards[shard].snapshots);
+    c->shards[shard] = (struct shard_catalog){0};
+    c->sums_valid = false;
+}
+
+/* ---- finding ---- */
+
+static int by_id(const void *id, const void *element)
+{
+    uint64_t a = *(const uint64_t *)id, b = *(const uint64_t *)element;
+    return (a > b) - (a < b);
+}
+static_assert(offsetof(struct shard_snapshot, id) == 0 && offsetof(struct kv_fs_snapshot, id) == 0, "for by_id");
+
+struct shard_snapshot *catalog_find(const struct kv *k, uint32_t shard, uint64_t id)
+{
+    const struct shard_catalog *c = &k->catalog->shards[shard];
+    return c->n ? bsearch(&id, c->snapshots, c->n, sizeof(*c->snapshots), by_id) : NULL;
+}
+
+struct shard_snapshot *catalog_holder(const struct kv *k, uint32_t shard, uint64_t born, uint64_t died)
+{
+    const struct shard_catalog *c = &k->catalog->shards[shard];
+    unsigned before = 0, end = c->n;
+    while (before < end) {
+        unsigned middle = before + (end - before) / 2;
+        if (c->snapshots[middle].revision < died)
+            before = middle + 1;
+        else
+            end = middle;
+    }
+    return before && c->snapshots[before - 1].revision >= born ? &c->snapshots[before - 1] : NULL;
+}
+
+/* ---- rows ---- */
+
+static void snapshot_write(struct kv *k, uint32_t shard, const struct shard_snapshot *s)
+{
+    struct buf row = {.data = row_put(k, row_fs_snapshot(shard, s->id), FS_SNAPSHOT_BYTES), .cap = FS_SNAPSHOT_BYTES};
+    buf_put_le64(&row, s->revision);
+    buf_put_le64(&row, s->held_bytes);
+}
+
+static void snapshot_append(struct shard_catalog *c, const struct shard_snapshot *s)
+{
+    ARRAY_RESERVE_ONE(c->snapshots, c->n, c->room);
+    c->snapshots[c->n++] = *s;
+    c->newest_revision = s->revision;
+    c->held_bytes += s->held_bytes;
+}
+
+static void loss_write(struct kv *k, uint32_t shard, uint64_t lost_below)
+{
+    struct buf row = {.data = row_put(k, row_fs_snapshot(shard, LOSS_ID), FS_SNAPSHOT_BYTES), .cap = FS_SNAPSHOT_BYTES};
+    buf_put_le64(&row, lost_below);
+    buf_put_le64(&row, 0);
+    k->catalog->shards[shard].lost_below = lost_below;
+}
+
+/* The shard's next barrier tells which ids came before. */
+void catalog_note_abandoned(struct kv *k, uint32_t shard)
+{
+    if (k->format >= FORMAT_SNAPSHOTS)
+        loss_write(k, shard, UINT64_MAX);
+}
+
+void catalog_load(struct kv *k, uint32_t shard, struct scan *s)
+{
+    struct shard_catalog *c = &k->catalog->shards[shard];
+    struct rowkey from = row_kind(shard, ROW_FS_SNAPSHOT), to = rowkey_end(from);
+    catalog_forget_shard(k->catalog, shard);
+    if (k->format < FORMAT_SNAPSHOTS)
+        return;
+    scan_seek(s, rowkey_bytes(&from), rowkey_bytes(&to));
+    while (scan_next(s)) {
+        struct reader key = reader_of(bytes_from(s->key, from.len)), value = reader_of(s->value);
+        uint64_t id = read_be64(&key), first = read_le64(&value), second = read_le64(&value);
+        if (!key.ok || !value.ok)
+            k->rows.err = RGKV_DAMAGED;
+        else if (id == LOSS_ID)
+            c->lost_below = first;
+        else
+            snapshot_append(c, &(struct shard_snapshot){.id = id, .revision = first, .held_bytes = second});
+    }
+}
+
+/* ---- sums over the served shards ---- */
+
+static bool is_served(const struct kv *k, uint32_t shard) { return k->shards[shard].state == KV_SERVING; }
+
+/* Most shards have the same ids, so this seldom inserts. */
+static void sums_add_shard(struct catalog *c, const struct shard_catalog *shard)
+{
+    unsigned at = 0;
+    for (const struct shard_snapshot *s = shard->snapshots; s != shard->snapshots + shard->n; s++) {
+        while (at < c->n_sums && c->sums[at].id < s->id)
+            at++;
+        if (at == c->n_sums || c->sums[at].id != s->id) {
+            ARRAY_RESERVE_ONE(c->sums, c->n_sums, c->sums_room);
+            memmove(c->sums + at + 1, c->sums + at, (c->n_sums++ - at) * sizeof(*c->sums));
+            c->sums[at] = (struct kv_fs_snapshot){.id = s->id};
+        }
+        c->sums[at].held_bytes += s->held_bytes;
+        c->sums[at].shards++;
+    }
+}
+
+const struct kv_fs_snapshot *kv_fs_snapshot_at(struct kv *k, unsigned i)
+{
+    struct catalog *c = k->catalog;
+    if (!c->sums_valid) {
+        c->n_sums = 0;
+        for (uint32_t shard = 0; shard < k->nshards; shard++)
+            if (is_served(k, shard) && c->shards[shard].n)
+                sums_add_shard(c, &c->shards[shard]);
+        c->sums_valid = true;
+    }
+    return i < c->n_sums ? &c->sums[i] : NULL;
+}
+
+void catalog_charge(struct kv *k, uint32_t shard, struct shard_snapshot *s, uint64_t bytes)
+{
+    struct catalog *c = k->catalog;
+    s->held_bytes += bytes;
+    c->shards[shard].held_bytes += bytes;
+    snapshot_write(k, shard, s);
+    if (!c->sums_valid || !is_served(k, shard))
+        return;
+    struct kv_fs_snapshot *sum = bsearch(&s->id, c->sums, c->n_sums, sizeof(*c->sums), by_id);
+    sum->held_bytes += bytes;
+}
+
+bool kv_fs_snapshot_in_shard(const struct kv *k, uint32_t shard, uint64_t id)
+{
+    return is_served(k, shard) && catalog_find(k, shard, id);
+}
+
+bool kv_fs_snapshot_lost(const struct kv *k, uint32_t shard, uint64_t id)
+{
+    return is_served(k, shard) && id < k->catalog->shards[shard].lost_below;
+}
+
+/* ---- commands ---- */
+
+static void root_attrs_write(struct kv *k, uint64_t id)
+{
+    buf_clear(&k->row);
+    kv_root_attrs_encode(&k->shards[KV_ROOT_SHARD].totals.root, &k->row);
+    memcpy(row_put(k, row_old_root(KV_ROOT_SHARD, id), k->row.len), k->row.data, k->row.len);
+}
+
+static void shard_take(struct kv *k, uint32_t shard, uint64_t id)
+{
+    struct shard_catalog *c = &k->catalog->shards[shard];
+    const struct shard_snapshot s = {.id = id, .revision = k->shards[shard].revision};
+    snapshot_append(c, &s);
+    snapshot_write(k, shard, &s);
+    if (c->lost_below == UINT64_MAX)
+        loss_write(k, shard, id);
+    if (shard == KV_ROOT_SHARD)
+        root_attrs_write(k, id);
+}
+
+static void shard_drop(struct kv *k, uint32_t shard, uint64_t id)
+{
+    struct shard_catalog *c = &k->catalog->shards[shard];
+    struct shard_snapshot *s = catalog_find(k, shard, id);
+    if (!s)
+        return;
+    row_delete(k, row_fs_snapshot(shard, id));
+    if (shard == KV_ROOT_SHARD)
+        row_delete(k, row_old_root(shard, id));
+    if (s->held_bytes && !MUTANT(leak))
+        gc_queue_release(k, shard, id, BYTES_EMPTY);
+    c->held_bytes -= s->held_bytes;
+    memmove(s, s + 1, (size_t)(c->snapshots + --c->n - s) * sizeof(*s));
+    c->newest_revision = c->n ? c->snapshots[c->n - 1].revision : 0;
+}
+
+static bool barrier_is_late(const struct kv *k, uint64_t id)
+{
+    for (uint32_t shard = 0; shard < k->nshards; shard++) {
+        const struct shard_catalog *c = &k->catalog->shards[shard];
+        if (is_served(k, shard) && c->n && c->snapshots[c->n - 1].id >= id)
+            return true;
+    }
+    return false;
+}
+
+enum rgkv_err catalog_command(struct kv *k, const struct kv_command *c)
+{
+    if (k->format < FORMAT_SNAPSHOTS || c->fs_snapshot == LOSS_ID || c->fs_snapshot == UINT64_MAX)
+        return RGKV_INVALID;
+    if (c->kind == KV_BARRIER && barrier_is_late(k, c->fs_snapshot))
+        return RGKV_STALE;
+    for (uint32_t shard = 0; shard < k->nshards; shard++)
+        if (is_served(k, shard))
+            (c->kind == KV_BARRIER ? shard_take : shard_drop)(k, shard, c->fs_snapshot);
+    k->catalog->sums_valid = false;
+    return RGKV_OK;
+}
