@@ -146,7 +146,7 @@ static bool take_mount(const struct command *c, struct invocation *in, struct bu
     int number = command_mount_check(last, why);
     in->mount = last;
     in->n_words--;
-    return !number || (number == ENOTCONN && c->dead_mount);
+    return !number || (number == ENOTCONN && c->dead_mount) || (number == ENOTSUP && c->without_ctrl);
 }
 
 static bool check_words(const struct command *c, const struct invocation *in, struct buf *why)
@@ -181,11 +181,14 @@ static int parse_and_run(const struct command *c, char *const *args, char **word
     struct invocation in = {.name = c->name};
     if (!take_options(c, args, words, &in, why) || !take_mount(c, &in, why) || !check_words(c, &in, why))
         return COMMAND_WRONG;
-    if (!in.mount && command_mount_find(found, why))
+    if (!in.mount && command_mount_find(found, !c->without_ctrl, why))
         in.mount = found;
     if (!strcmp(c->name, "help") && (in.n_words || !in.mount))
         return help_without_mount(&in, why);
-    return in.mount ? c->run(&in) : COMMAND_WRONG;
+    if (!in.mount)
+        return COMMAND_WRONG;
+    buf_clear(why);
+    return c->run(&in);
 }
 
 int command_run(int argc, char *const *argv)

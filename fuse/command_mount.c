@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "base/quote.h"
+#include "fuse/mountpoint.h"
 
 /* Decodes the octal escapes of /proc/self/mountinfo. */
 static void unescape(char *path)
@@ -26,47 +27,81 @@ static bool below(const char *path, const char *mountpoint)
     return !strncmp(path, mountpoint, len) && (!path[len] || path[len] == '/');
 }
 
-bool command_mount_find(char ret_path[PATH_MAX], struct buf *why)
-{
-    char *line = NULL, here[PATH_MAX] = "", path[PATH_MAX];
-    struct buf all = {0};
-    size_t room = 0;
-    unsigned n = 0;
-    bool inside = false;
-    FILE *f = fopen("/proc/self/mountinfo", "re");
-    if (!getcwd(here, sizeof here))
-        here[0] = '\0';
-    while (f && !inside && getline(&line, &room, f) > 0) {
-        if (!strstr(line, " - fuse.rgkvfs ") || sscanf(line, "%*d %*d %*s %*s %4095s", path) != 1)
-            continue;
-        unescape(path);
-        buf_printf(&all, "%s", n++ ? ", " : "");
-        quote_name(&all, bytes_str(path));
-        inside = below(here, path);
-        memcpy(ret_path, path, strlen(path) + 1);
-    }
-    if (f)
-        fclose(f);
-    free(line);
-    if (!n)
-        buf_printf(why, "there is no rgkvfs mount: make one with rgkvfs HOST:PORT,... MOUNTPOINT");
-    else if (n > 1 && !inside)
-        buf_printf(why, "there are several mounts: write the mount point behind the command (%s)", buf_string(&all));
-    buf_release(&all);
-    return n == 1 || inside;
-}
-
-int command_mount_check(const char *path, struct buf *why)
+/* Returns 0 or an errno. */
+static int probe_control_files(const char *path)
 {
     struct buf control = {0};
     buf_printf(&control, "%s/.ctrl/version", path);
     int number = access(buf_string(&control), F_OK) ? errno : 0;
     buf_release(&control);
+    return number;
+}
+
+struct found_mounts {
+    unsigned n;
+    bool inside;      /* The working directory is in the last one. */
+    struct buf names; /* Their quoted paths, with commas. */
+};
+
+/* Leaves the last mount in `ret_path`. With `needs_ctrl` the function asks each mount, which may hang. */
+static void scan_mounts(bool needs_ctrl, char ret_path[PATH_MAX], struct found_mounts *found)
+{
+    char *line = NULL, here[PATH_MAX] = "", path[PATH_MAX];
+    size_t room = 0;
+    FILE *f = fopen("/proc/self/mountinfo", "re");
+    if (!getcwd(here, sizeof here))
+        here[0] = '\0';
+    while (f && !found->inside && getline(&line, &room, f) > 0) {
+        if (!strstr(line, " - fuse.rgkvfs ") || sscanf(line, "%*d %*d %*s %*s %4095s", path) != 1)
+            continue;
+        unescape(path);
+        if (needs_ctrl && probe_control_files(path) == ENOENT)
+            continue;
+        buf_printf(&found->names, "%s", found->n++ ? ", " : "");
+        quote_name(&found->names, bytes_str(path));
+        found->inside = below(here, path);
+        memcpy(ret_path, path, strlen(path) + 1);
+    }
+    if (f)
+        fclose(f);
+    free(line);
+}
+
+bool command_mount_find(char ret_path[PATH_MAX], bool needs_ctrl, struct buf *why)
+{
+    struct found_mounts all = {0}, usable = {0};
+    scan_mounts(false, ret_path, &all);
+    bool found = all.n == 1 || all.inside;
+    if (all.n && needs_ctrl && (!found || probe_control_files(ret_path) == ENOENT)) {
+        scan_mounts(true, ret_path, &usable);
+        found = usable.n == 1 && !all.inside;
+        if (all.inside || !usable.n)
+            buf_printf(why, "%s no control files (ctrl=none, or a bound directory): name a mount that has them",
+                       all.inside ? "the mount of the working directory has" : "the rgkvfs mounts here have");
+    }
+    if (!all.n)
+        buf_printf(why, "there is no rgkvfs mount: make one with rgkvfs HOST:PORT,... MOUNTPOINT");
+    else if (!found && !why->len)
+        buf_printf(why, "there are several mounts: write the mount point behind the command (%s)",
+                   buf_string(usable.n ? &usable.names : &all.names));
+    buf_release(&all.names);
+    buf_release(&usable.names);
+    return found;
+}
+
+int command_mount_check(const char *path, struct buf *why)
+{
+    struct mounted there;
+    int number = probe_control_files(path);
     if (!number)
         return 0;
+    if (number == ENOENT && mountpoint_probe(path, &there) && there.rgkvfs)
+        number = ENOTSUP;
     quote_name(why, bytes_str(path));
     if (number == ENOTCONN)
         buf_printf(why, " is a mount whose process has ended: run rgkvfs umount, and mount it again");
+    else if (number == ENOTSUP)
+        buf_printf(why, " has no control files: it is below the mount point, or the mount has the option ctrl=none");
     else if (number == EACCES)
         buf_printf(why, " is not accessible: a mount without -o allow_other serves only the user who made it");
     else

@@ -90,6 +90,7 @@ const struct command commands[] = {
         .name = "umount",
         .summary = "unmount",
         .dead_mount = true,
+        .without_ctrl = true,
         .run = unmount,
     },
     {

@@ -11,6 +11,7 @@ struct command {
     const char *details;  /* Further lines for rgkvfs NAME --help, or NULL. */
     bool json;            /* The command accepts --json. */
     bool dead_mount;      /* The command also works on a mount whose process has ended. */
+    bool without_ctrl;    /* The command also works on a mount with -o ctrl=none. */
 
     /* Exactly one of these is set; both return the exit code. `main` parses its own arguments: argv[0] is the name of
      * the command, and `operands` is the whole synopsis. Without `details`, it also handles --help. */

@@ -26,6 +26,7 @@ const char options_usage[] =
     "  -o key=FILE       the cluster's key (default /etc/rgkvfs/key for root)\n"
     "  -o locks=local    locks hold on this mount only    -o locks=cluster  (default)\n"
     "  -o poll=off       never poll for the next request  -o poll=auto      (default)\n"
+    "  -o ctrl=ro        .ctrl can only be read           -o ctrl=none      no .ctrl: for containers\n"
     "  -o nonempty       mount over a directory that is not empty\n"
     "  -o remount        change ro, rw, timeout, hard, cache, cache_size or commit of a mount\n";
 
@@ -53,6 +54,7 @@ static const struct {
 };
 static const char *const embedded[] = {"none", "rgkvfs"}; /* sources, for mount(8) and fstab want one */
 static const char *const commit_names[] = {[COMMIT_AUTO] = "auto", [COMMIT_WRITE] = "write", [COMMIT_CLOSE] = "close"};
+static const char *const control_names[] = {[CONTROL_RW] = "rw", [CONTROL_RO] = "ro", [CONTROL_NONE] = "none"};
 static const char *const for_kernel[] = {"nosuid", "nodev", "noexec", "noatime", "sync", "dirsync", "default_permissions"};
 
 static bool is_one_of(const char *word, const char *const *list, size_t n)
@@ -155,6 +157,19 @@ MUST_USE static enum rgkv_err parse_poll(struct options *o, const char *text, st
     return RGKV_INVALID;
 }
 
+const char *options_control_name(enum control_access access) { return control_names[access]; }
+
+MUST_USE static enum rgkv_err parse_control(struct options *o, const char *text, struct buf *why)
+{
+    for (size_t i = 0; i < ARRAY_LEN(control_names); i++)
+        if (!strcmp(text, control_names[i])) {
+            o->control = (enum control_access)i;
+            return RGKV_OK;
+        }
+    buf_printf(why, "ctrl=%s: it can be rw, ro or none", text);
+    return RGKV_INVALID;
+}
+
 /* "/a/b/" as well as "a/b". */
 MUST_USE static enum rgkv_err parse_prefix(struct options *o, const char *text, struct buf *why)
 {
@@ -187,6 +202,8 @@ MUST_USE static enum rgkv_err parse_valued(struct options *o, const char *word, 
         return parse_locks(o, word + 6, why);
     if (starts(word, "poll="))
         return parse_poll(o, word + 5, why);
+    if (starts(word, "ctrl="))
+        return parse_control(o, word + 5, why);
     if (starts(word, "prefix="))
         return parse_prefix(o, word + 7, why);
     if (starts(word, "fsname="))
@@ -447,6 +464,7 @@ void options_print(const struct options *o, struct buf *out)
     buf_printf(out, "commit %s\nro %d\nallow_other %d\n", commit_names[o->commit], o->read_only, o->allow_other);
     buf_printf(out, "locks %s\n", o->locks_local ? "local" : "cluster");
     buf_printf(out, "poll %s\n", o->poll_off ? "off" : "auto");
+    buf_printf(out, "ctrl %s\n", control_names[o->control]);
     for (unsigned i = 0; i < o->n_controllers; i++)
         buf_printf(out, "controller %s\n", o->controllers[i]);
 }

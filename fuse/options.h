@@ -16,6 +16,8 @@
 
 /* When writes are sent to the cluster. */
 enum commit_mode { COMMIT_AUTO, COMMIT_WRITE, COMMIT_CLOSE };
+/* How much control the mount gives to its programs, root included. Only CONTROL_RW lets them change anything but files. */
+enum control_access { CONTROL_RW, CONTROL_RO, CONTROL_NONE };
 
 struct options {
     bool help, version;            /* nothing else counts then */
@@ -40,6 +42,7 @@ struct options {
     enum commit_mode commit;
     bool poll_off;                 /* -o poll=off: the mount sleeps at once after a reply */
     bool locks_local;              /* -o locks=local: locks exclude only the programs of this mount */
+    enum control_access control;   /* -o ctrl= */
     char given[OPTION_BYTES_MAX];  /* every word after -o, a comma before each */
 };
 
@@ -47,6 +50,8 @@ struct options {
 MUST_USE enum rgkv_err options_parse(int argc, char *const *argv, struct options *ret_o, struct buf *why);
 /* Which of two words was given last: 1, -1 (`no`, which may be NULL), 0: neither. */
 int options_choice(const struct options *o, const char *yes, const char *no);
+/* "rw", "ro" or "none". */
+const char *options_control_name(enum control_access access);
 /* What can be changed while mounted, as it was given: "timeout=5,cache=1"; "" if nothing. */
 void options_print_changes(const struct options *o, struct buf *out);
 /* Takes such words. INVALID with a sentence: nothing is changed. */

@@ -48,21 +48,46 @@ static enum rgkv_err write_options(const struct options *o, const struct buf *ch
     return done ? RGKV_OK : RGKV_IO;
 }
 
-/* mount(8) repeats the options of /etc/fstab, so the present choice is accepted. An older release names none, and locks
- * locally. */
-static bool changes_locks(const struct options *o)
+/* The options that a remount cannot change. */
+struct fixed_options {
+    bool locks_cluster;
+    enum control_access control;
+};
+
+/* An older release names neither option: it locks locally, and its control files are writable. */
+static struct fixed_options fixed_options_of(const char *mountpoint)
 {
     char path[OPTION_BYTES_MAX + 32], line[OPTION_BYTES_MAX + 32];
-    int wanted = options_choice(o, "locks=cluster", "locks=local"), present = -1;
-    snprintf(path, sizeof path, "%s/.ctrl/mount/options", o->mountpoint);
-    FILE *file = wanted ? fopen(path, "re") : NULL;
+    snprintf(path, sizeof path, "%s/.ctrl/mount/options", mountpoint);
+    FILE *file = fopen(path, "re");
+    struct fixed_options present = {.control = !file && errno == ENOENT ? CONTROL_NONE : CONTROL_RW};
     if (!file)
-        return wanted != 0;
-    while (fgets(line, sizeof line, file))
-        if (!strcmp(line, "locks cluster\n"))
-            present = 1;
+        return present;
+    while (fgets(line, sizeof line, file)) {
+        present.locks_cluster |= !strcmp(line, "locks cluster\n");
+        if (!strcmp(line, "ctrl ro\n"))
+            present.control = CONTROL_RO;
+    }
     (void)fclose(file);
-    return wanted != present;
+    return present;
+}
+
+/* mount(8) repeats the options of /etc/fstab, so the present choice is accepted. */
+static enum rgkv_err check_changes(const struct options *o, const struct buf *changes, struct buf *why)
+{
+    struct fixed_options present = fixed_options_of(o->mountpoint);
+    int locks = options_choice(o, "locks=cluster", "locks=local");
+    if (strstr(o->given, ",ctrl=") && o->control != present.control)
+        buf_printf(why, "a remount cannot change the option ctrl: unmount %s first", o->mountpoint);
+    else if (present.control != CONTROL_RW && (changes->len || (locks && present.control == CONTROL_NONE)))
+        buf_printf(why, "%s has the option ctrl=%s, so a remount can change only ro, rw and the flags of mount(8)",
+                   o->mountpoint, options_control_name(present.control));
+    else if (locks && (locks > 0) != present.locks_cluster)
+        buf_printf(why, "a remount cannot change the option locks, since programs may hold locks: unmount %s first",
+                   o->mountpoint);
+    else
+        return RGKV_OK;
+    return RGKV_INVALID;
 }
 
 static enum rgkv_err set_flags(const struct options *o, unsigned long wanted, struct buf *why)
@@ -82,16 +107,13 @@ enum rgkv_err remount(const struct options *o, struct buf *why)
         buf_printf(why, "%s is not an rgkvfs mount, so it cannot be remounted", o->mountpoint);
         return RGKV_NOT_FOUND;
     }
-    if (changes_locks(o)) {
-        buf_printf(why, "a remount cannot change the option locks, since programs may hold locks: unmount %s first",
-                   o->mountpoint);
-        return RGKV_INVALID;
-    }
     struct buf changes = {0};
     unsigned long wanted = flags_wanted(o, &now);
     bool read_only = wanted & MS_RDONLY;
     options_print_changes(o, &changes);
-    enum rgkv_err err = changes.len && read_only ? write_options(o, &changes, why) : RGKV_OK;
+    enum rgkv_err err = check_changes(o, &changes, why);
+    if (!err && changes.len && read_only)
+        err = write_options(o, &changes, why);
     if (!err)
         err = set_flags(o, wanted, why);
     if (!err && changes.len && !read_only)

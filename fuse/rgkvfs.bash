@@ -8,6 +8,8 @@ _rgkvfs_options() {
         mapfile -t COMPREPLY < <(compgen -W "write auto close" -- "${last#*=}")
     elif [[ $last == locks=* ]]; then
         mapfile -t COMPREPLY < <(compgen -W "local cluster" -- "${last#*=}")
+    elif [[ $last == ctrl=* ]]; then
+        mapfile -t COMPREPLY < <(compgen -W "rw ro none" -- "${last#*=}")
     elif [[ $last == poll=* ]]; then
         mapfile -t COMPREPLY < <(compgen -W "auto off" -- "${last#*=}")
     elif [[ $last == data=* || $last == key=* ]]; then

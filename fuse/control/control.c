@@ -6,6 +6,14 @@
 
 /* ---- attributes ---- */
 
+/* -o ctrl=ro leaves only what everybody may read. */
+static mode_t mode_of(const struct mount *m, const struct control_row *r)
+{
+    if (m->options->control == CONTROL_RW)
+        return r->mode;
+    return r->mode & S_IROTH ? r->mode & ~(mode_t)S_IWUSR : 0;
+}
+
 static void stat_of(const struct mount *m, uint64_t id, struct stat *ret_st)
 {
     const struct control_row *r = control_row(id);
@@ -15,7 +23,7 @@ static void stat_of(const struct mount *m, uint64_t id, struct stat *ret_st)
     ret_st->st_ino = id;
     ret_st->st_uid = m->uid;
     ret_st->st_gid = m->gid;
-    ret_st->st_mode = (r->directory ? S_IFDIR : S_IFREG) | r->mode;
+    ret_st->st_mode = (r->directory ? S_IFDIR : S_IFREG) | mode_of(m, r);
     ret_st->st_size = control_local_text(m, r->kind, &text) ? (off_t)text.len : 0;
     ret_st->st_blksize = 4096;
     buf_release(&text);
@@ -63,7 +71,7 @@ static bool size_is_elsewhere(const struct mount *m, uint64_t id)
     struct buf text = {0};
     bool here = r->local || r->directory || r->kind == CONTROL_LOCKS || control_local_text(m, r->kind, &text);
     buf_release(&text);
-    return !here && r->mode & 0400 && s.controller_reached;
+    return !here && mode_of(m, r) & 0400 && s.controller_reached;
 }
 
 void control_getattr(fuse_req_t req, fuse_ino_t ino)
@@ -85,6 +93,10 @@ void control_setattr(fuse_req_t req, fuse_ino_t ino, const struct stat *attr, in
     struct mount *m = fuse_req_userdata(req);
     if (to_set & refused) {
         fuse_reply_err(req, EPERM);
+        return;
+    }
+    if (m->options->control != CONTROL_RW) {
+        fuse_reply_err(req, EROFS);
         return;
     }
     if (control_row(ino)->kind == CONTROL_ERROR && to_set & FUSE_SET_ATTR_SIZE && !attr->st_size)
@@ -147,8 +159,9 @@ static void lookup_numbered(fuse_req_t req, uint64_t id)
 
 void control_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 {
+    const struct mount *m = fuse_req_userdata(req);
     uint64_t id = control_is(parent) ? control_child(parent, name) : control_id(CONTROL_TOP, 0);
-    if (!id)
+    if (!id || m->options->control == CONTROL_NONE) /* open_by_handle_at(2) also begins with a lookup */
         fuse_reply_err(req, ENOENT);
     else if (control_row(id)->name)
         reply_entry(req, id);

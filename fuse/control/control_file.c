@@ -92,6 +92,12 @@ static bool permitted(const struct control_row *r, int flags)
 
 static const char *refusal(const struct control_row *r, const struct mount *m, uid_t uid, int flags, int *ret_number)
 {
+    if (m->options->control != CONTROL_RW) {
+        bool writes = (flags & O_ACCMODE) != O_RDONLY || flags & O_TRUNC;
+        *ret_number = writes ? EROFS : EACCES;
+        if (writes || !(r->mode & S_IROTH))
+            return "this mount has the option ctrl=ro: use another mount to administer the cluster";
+    }
     *ret_number = EPERM;
     if (!permitted(r, flags))
         return r->mode & 0200 ? "this file can only be written" : "this file can only be read";
