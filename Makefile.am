@@ -33,6 +33,7 @@ include src/raft/module.am
 include src/kv/module.am
 include src/rows/module.am
 include src/ctrl/module.am
+include src/ctrl/status/module.am
 include src/wire/module.am
 include src/store/module.am
 include src/node/module.am

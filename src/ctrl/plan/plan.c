@@ -92,6 +92,7 @@ unsigned ctrl_plan_next(struct ctrl_plan *p, const struct ctrl *c, uint64_t now_
     plan_buried(&r);
     plan_members(&r);
     plan_unreachable(&r);
+    plan_paces_follow(&r);
     plan_forget_since(p);
     mem_free(r.groups);
     return r.n;
@@ -113,6 +114,7 @@ void ctrl_plan_free(struct ctrl_plan *p)
     mem_free(p->nodes);
     mem_free(p->tracks);
     mem_free(p->unreachable);
+    plan_paces_release(&p->paces);
     plan_memory_release(p);
     mem_free(p);
 }

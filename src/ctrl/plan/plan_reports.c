@@ -60,13 +60,19 @@ static bool report_within_limits(const struct ctrl_report *r)
     return true;
 }
 
-uint64_t plan_metric(const struct plan_node *n, enum ctrl_metric id)
+static uint64_t metric_in(const struct ctrl_report *r, uint32_t scope, enum ctrl_metric id)
 {
-    const struct ctrl_report *r = &n->report;
     for (unsigned i = 0; i < r->n_metrics; i++)
-        if (r->metrics[i].id == id && r->metrics[i].scope == 0)
+        if (r->metrics[i].id == id && r->metrics[i].scope == scope)
             return r->metrics[i].value;
     return 0;
+}
+
+uint64_t plan_metric(const struct plan_node *n, enum ctrl_metric id) { return metric_in(&n->report, 0, id); }
+
+uint64_t plan_replica_metric(const struct plan_node *n, const struct ctrl_report_replica *r, enum ctrl_metric id)
+{
+    return metric_in(&n->report, (uint32_t)(r - n->report.replicas) + 1, id);
 }
 
 /* Release 0.1.0 does not say it. */
@@ -147,12 +153,7 @@ const struct ctrl_report_replica *plan_replica(const struct plan_node *n, uint64
 bool plan_is_old(const struct plan_node *n, const struct ctrl_group *g, uint64_t member)
 {
     const struct ctrl_report_replica *told = n ? plan_replica(n, g->gid, g->incarnation, member) : NULL;
-    for (unsigned i = 0; told && i < n->report.n_metrics; i++) {
-        const struct ctrl_report_metric *m = &n->report.metrics[i];
-        if (m->id == CTRL_METRIC_OLD && m->scope == (uint32_t)(told - n->report.replicas) + 1)
-            return m->value != 0;
-    }
-    return false;
+    return told && plan_replica_metric(n, told, CTRL_METRIC_OLD);
 }
 
 /* Of several that say so (one was deposed and does not know yet) the one of the highest term. */

@@ -5,12 +5,14 @@
  *   plan_members.c   slots, addresses, and members that come and go
  *   plan_format.c    the format that all nodes know
  *   plan_unreachable.c  nodes that are silent, and what their groups can still bear
+ *   plan_pace.c      how well each member keeps up with its leader
  *   plan_reports.c   what nodes said, and whom to believe
  *   plan_memory.c    what was asked lately, and since when something is seen */
 #ifndef RGKV_CTRL_PLAN_STATE_H
 #define RGKV_CTRL_PLAN_STATE_H
 
 #include "ctrl/plan/plan.h"
+#include "ctrl/plan/plan_pace.h"
 
 #define uthash_malloc(bytes) mem_alloc(bytes)
 #define uthash_free(p, bytes) mem_free(p)
@@ -89,6 +91,7 @@ struct ctrl_plan {
     uint64_t time_ahead_us;           /* logged time is so much ahead of this leader's clock, modulo 2^64 */
     struct ctrl_unreachable *unreachable;           /* as ctrl_unreachable has them */
     unsigned n_unreachable;
+    struct plan_paces paces;
 };
 
 /* A group's leader as reported: NULL replica if none is known to answer. */
@@ -103,6 +106,7 @@ const struct plan_node *plan_node_fresh(const struct ctrl_plan *p, uint64_t id, 
 bool plan_fresh(const struct plan_node *n, uint64_t now_us);
 uint64_t plan_metric(const struct plan_node *n, enum ctrl_metric id);                    /* of the node itself; 0: it did not tell it */
 const struct ctrl_report_replica *plan_replica(const struct plan_node *n, uint64_t gid, uint64_t incarnation, uint64_t member);
+uint64_t plan_replica_metric(const struct plan_node *n, const struct ctrl_report_replica *r, enum ctrl_metric id); /* `r` is of `n` */
 /* Does it say that this member has an older copy of its data? NULL: nobody says so. */
 bool plan_is_old(const struct plan_node *n, const struct ctrl_group *g, uint64_t member);
 struct plan_leader plan_leader(const struct ctrl_plan *p, const struct ctrl_group *g, uint64_t now_us);
