@@ -75,7 +75,8 @@ bool handshake_charge(struct conn *c, size_t n)
 {
     if (!c->unauthenticated || (c->unauthenticated_bytes += n) <= CONN_UNAUTHENTICATED_BYTES)
         return true;
-    conn_refuse(c, &c->set->counters.strangers, "it sent too much data before authenticating");
+    conn_refuse(c, &c->set->counters.strangers,
+                c->rejected ? "it has no valid key, and keeps sending" : "it sent too much data before authenticating");
     return false;
 }
 
@@ -135,10 +136,17 @@ void handshake_begin(struct conn *c)
 
 /* ---- in ---- */
 
+/* A node sends its queued frames right behind the end of its handshake. They must not count as unauthenticated, so a
+ * read stops at the limit. One more byte shows that the limit is exceeded. */
+static size_t read_bytes_max(const struct conn *c)
+{
+    return c->unauthenticated ? MAX(CONN_UNAUTHENTICATED_BYTES - c->unauthenticated_bytes, 1u) : INPUT_BYTES;
+}
+
 uint8_t *handshake_buffer(struct conn *c, size_t *ret_len)
 {
     bool later = c->stage != CONN_ENCRYPTED && c->set->steps >= STEPS_MAX;
-    *ret_len = later ? 0 : INPUT_BYTES;
+    *ret_len = later ? 0 : read_bytes_max(c);
     return c->set->input;
 }
 

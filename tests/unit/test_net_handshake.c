@@ -192,6 +192,15 @@ static void large_and_small_messages_arrive_whole_and_in_order_both_ways(void **
     UNTIL(w, conn_queued(w->out.conn) == 0 && conn_queued(w->in.conn) == 0);
 }
 
+static void frames_right_behind_the_handshake_do_not_count_as_unauthenticated(void **state)
+{
+    struct world *w = *state;
+    connect_out(w);
+    send_large(w->out.conn, 1);
+    UNTIL(w, w->in.messages == 1 || w->in.closed);
+    assert_int_equal(w->in.closed, 0);
+}
+
 static void a_node_id_must_match_the_key(void **state)
 {
     struct world *w = *state;
@@ -307,6 +316,7 @@ int main(void)
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
     const struct CMUnitTest tests[] = {
         TEST(large_and_small_messages_arrive_whole_and_in_order_both_ways),
+        TEST(frames_right_behind_the_handshake_do_not_count_as_unauthenticated),
         TEST(a_node_id_must_match_the_key),
         TEST(the_connecting_side_reports_another_clusters_key),
         TEST(a_peer_in_clear_text_gets_only_refusals),
