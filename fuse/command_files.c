@@ -18,7 +18,7 @@ bool command_read_file(const char *mount, const char *name, struct buf *out)
         out->len -= 65536 - (size_t)n;
     if (fd < 0 || n < 0)
         fprintf(stderr, "rgkvfs: %s: %s%s\n", path, strerror(errno),
-                errno == EHOSTDOWN ? ". This says why: rgkvfs health" : "");
+                errno == EHOSTDOWN || errno == EKEYREJECTED ? ". This says why: rgkvfs health" : "");
     if (fd >= 0) {
         out->len -= 65536;
         close(fd);
@@ -51,7 +51,7 @@ int command_write_file(const char *mount, const char *name, char *const *words, 
     snprintf(path, sizeof path, "%s/.ctrl/%s", mount, name);
     int fd = open(path, O_WRONLY | O_CLOEXEC), code = COMMAND_OK;
     if (fd < 0 || write(fd, text.data, text.len) != (ssize_t)text.len) {
-        code = errno == EHOSTDOWN || errno == ETIMEDOUT ? COMMAND_DOWN : COMMAND_REFUSED;
+        code = errno == EHOSTDOWN || errno == ETIMEDOUT || errno == EKEYREJECTED ? COMMAND_DOWN : COMMAND_REFUSED;
         if (fd < 0)
             fprintf(stderr, "rgkvfs: %s: %s\n", path, strerror(errno));
         else

@@ -273,12 +273,17 @@ void call_end(struct call *c)
     mem_free(c);
 }
 
+int call_errno(const struct mount *m, int number)
+{
+    return number == EHOSTDOWN && net_client_locked_out(m->client) ? EKEYREJECTED : number;
+}
+
 void call_record(struct call *c, int number, const char *sentence)
 {
     errlog_record(&c->m->errors, &(struct errlog_entry){.time_ns = mount_wall_ns(),
                                                          .op = c->op,
                                                          .path = c->path ? c->path : "-",
-                                                         .number = number,
+                                                         .number = call_errno(c->m, number),
                                                          .sentence = sentence});
 }
 
@@ -286,6 +291,7 @@ void call_reply_errno(struct call *c, int number)
 {
     if (c->aborted && (number == EINTR || number == ETIMEDOUT))
         number = ECANCELED;
+    number = call_errno(c->m, number);
     c->number = number;
     if (number)
         c->m->stats.errors++;

@@ -84,6 +84,8 @@ void calls_end(struct mount *m, bool (*judge)(struct call *c), void (*end)(struc
 
 /* The one answer; each ends the call. */
 void call_reply_err(struct call *c, enum rgkv_err err, const char *why); /* OK: success without data. Cluster failures are recorded */
+/* Returns EKEYREJECTED in place of EHOSTDOWN while the cluster refuses the mount's key, else `number`. */
+int call_errno(const struct mount *m, int number);
 void call_reply_errno(struct call *c, int number);
 void call_reply_attr(struct call *c, const struct stat *st);
 void call_reply_write(struct call *c, size_t len);

@@ -38,7 +38,7 @@ static bool controller_reached(const struct health *h)
 {
     struct client_stats s;
     client_stats(engine(h), &s);
-    return s.controller_reached;
+    return s.controller_reached && !net_client_locked_out(h->m->client);
 }
 
 /* ---- what is known ---- */
@@ -104,6 +104,11 @@ static void print_why_down(const struct ctrl_group *g, bool reached, const char 
 static void print_why(const struct health *h, const struct ctrl_view *v, bool reached, struct buf *out)
 {
     const struct options *o = h->m->options;
+    const char *refusal = net_client_locked_out(h->m->client);
+    if (refusal) {
+        buf_printf(out, "why the key of this mount is refused: %s\n", refusal);
+        return;
+    }
     if (!reached) {
         buf_printf(out, "why no controller answers at any of");
         for (unsigned i = 0; i < o->n_controllers; i++)

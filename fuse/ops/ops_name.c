@@ -169,7 +169,7 @@ void fs_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
     int tid = fuse_req_ctx(req)->pid;
     enum rgkv_err again = lookup_failures_take(&m->lookup_failures, tid, parent, name, mount_now_us(m));
     if (again) {
-        fuse_reply_err(req, again == RGKV_CANCELLED ? ECANCELED : rgkv_err_errno(again));
+        fuse_reply_err(req, again == RGKV_CANCELLED ? ECANCELED : call_errno(m, rgkv_err_errno(again)));
         return;
     }
     struct key k;

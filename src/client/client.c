@@ -84,6 +84,26 @@ void client_free(struct client *c)
 
 static bool has_read_leases(const struct client *c) { return c->cache && c->has_view && c->view.format >= FORMAT_READ_LEASES; }
 
+/* Returns false for a request that has no deadline. */
+static bool shorten_deadline(struct client *c, struct request *r, uint64_t wake_us)
+{
+    if (r->purpose != PURPOSE_CALLER || r->deadline_us == UINT64_MAX)
+        return false;
+    r->deadline_us = MIN(r->deadline_us, c->now_us + CLIENT_LOCKED_OUT_US);
+    request_wake_at(c, r, wake_us);
+    return true;
+}
+
+void client_lock_out(struct client *c, bool locked_out)
+{
+    bool begins = locked_out && !c->locked_out;
+    c->locked_out = locked_out;
+    if (begins && c->cache)
+        cache_streams_abandon(c->cache);
+    for (struct request *r = c->requests; begins && r; r = r->hh.next)
+        shorten_deadline(c, r, r->wake_us);
+}
+
 uint64_t client_submit(struct client *c, const struct client_request *q, uint64_t now_us)
 {
     client_advance(c, now_us);
@@ -91,6 +111,8 @@ uint64_t client_submit(struct client *c, const struct client_request *q, uint64_
     uint64_t id = r->id;
     c->stats.submitted++;
     c->stats.inflight++;
+    if (c->locked_out && shorten_deadline(c, r, UINT64_MAX))
+        return id;
     if (q->kind == CLIENT_KV && has_read_leases(c)) {
         if (outcome_from_cache(c, r))
             return id;

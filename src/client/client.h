@@ -48,6 +48,9 @@ uint64_t client_submit(struct client *c, const struct client_request *q, uint64_
 /* The caller is interrupted: answered in an effect at once. CANCELLED: surely nothing was or will be applied. UNKNOWN: a copy of a change may
  * be under way, and completes at most once (its sequence is given up: the floor passes it). Unknown ids are ignored (it was answered already). */
 void client_cancel(struct client *c, uint64_t id, uint64_t now_us);
+/* Tells the engine whether the cluster refuses this client's key. While it does, the cache has no leases, and each request with a
+ * deadline ends within moments, as if that deadline had passed. New ones are not sent. Requests without a deadline keep trying. */
+void client_lock_out(struct client *c, bool locked_out);
 
 enum client_input_kind { CLIENT_TICK = 1, CLIENT_LINK_UP, CLIENT_LINK_DOWN, CLIENT_RECEIVED };
 struct client_input {

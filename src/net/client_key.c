@@ -18,6 +18,7 @@ void client_key_release(struct client_key *k)
 {
     tls_identity_unref(k->identity);
     buf_release(&k->trouble);
+    refusals_release(&k->refusals);
     key_text_forget(&k->text);
 }
 
@@ -37,6 +38,7 @@ static void adopt(struct client_key *k, const struct key_text *now)
     if (k->identity && memcmp(now, &k->text, sizeof(*now)) == 0)
         return;
     tls_identity_unref(k->identity);
+    refusals_release(&k->refusals); /* They were about the previous key. */
     key_new(&own);
     k->identity = !now->has_cluster ? tls_identity_of_mount(now->pin, &now->own)
                   : now->has_before ? tls_identity_renewing(&now->cluster, &now->before, &own, 0)
@@ -65,7 +67,9 @@ static bool identity(void *arg, struct tls_identity **ret_i)
     struct key_text now;
     struct buf why = {0};
     enum rgkv_err err = key_file_read(k->path, &now, &why);
-    if (err == RGKV_NOT_FOUND && !k->named && !k->keyed) {
+    bool needless = err == RGKV_NOT_FOUND && !k->named && !k->keyed;
+    k->refusals.unreadable = err && !needless;
+    if (needless) {
         buf_release(&why);
         return true;
     }
@@ -111,16 +115,20 @@ static void note_renewal(struct client_key *k, const struct conn *c, const struc
 }
 
 /* A node that rejects our key sends neither its node id nor its cluster id. */
-void client_key_received(struct client_key *k, const struct conn *c, const struct msg *m)
+void client_key_received(struct client_key *k, const char *addr, const struct conn *c, const struct msg *m)
 {
     struct buf why = {0};
     if (m->kind == MSG_HELLO && m->hello.node) {
         k->keyed |= m->hello.client != 0;
         buf_release(&k->trouble);
+        refusals_accepted(&k->refusals, addr);
         note_renewal(k, c, m);
     } else if (m->kind == MSG_REFUSED && m->refused.err == RGKV_NOT_PERMITTED && !m->cluster) {
         buf_printf(&why, "%s", m->refused.why);
         set_trouble(k, &why);
+        refusals_add(&k->refusals, addr);
+        /* An invite leaves the list during its exchange, whose reply may still come from another node. */
+        k->refusals.revoked |= k->keyed && k->text.has_own && !k->text.has_cluster && !k->text.once;
     }
 }
 
@@ -137,5 +145,6 @@ bool client_key_trouble(struct client_key *k, const char *addr, enum conn_troubl
         buf_printf(&sentence, "%s speaks in clear text, but %s is a key for it: is it the node that you mean?", addr,
                    k->path);
     set_trouble(k, &sentence);
+    refusals_add(&k->refusals, addr);
     return false;
 }

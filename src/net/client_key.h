@@ -9,6 +9,7 @@
 
 #include "net/conn.h"
 #include "auth/key_file.h"
+#include "net/refusals.h"
 
 struct client_key {
     char path[KEY_PATH_BYTES];
@@ -17,6 +18,7 @@ struct client_key {
     struct key_text text;          /* the file's content at the last read */
     struct tls_identity *identity; /* made from `text` */
     struct buf trouble;            /* NUL-terminated error message; empty: none */
+    struct refusals refusals;
 };
 
 void client_key_init(struct client_key *k, const char *path); /* NULL: key_file_default */
@@ -25,7 +27,7 @@ void client_key_release(struct client_key *k);
 MUST_USE enum rgkv_err client_key_pin(const struct client_key *k, uint8_t ret_pin[ED25519_BYTES], struct buf *why);
 /* Inspects each received message. A refusal of the key sets `trouble`. A HELLO may show that the cluster's key was
  * renewed; the key file is then updated. */
-void client_key_received(struct client_key *k, const struct conn *c, const struct msg *m);
+void client_key_received(struct client_key *k, const char *addr, const struct conn *c, const struct msg *m);
 /* Handles a failed connection. True: the cluster may have no keys, so the caller tries clear text. */
 bool client_key_trouble(struct client_key *k, const char *addr, enum conn_trouble what);
 extern const struct conns_handshake client_key_handshake; /* its argument is a struct client_key */

@@ -98,7 +98,7 @@ static void on_name(void *arg, const char *addr, struct conn *conn, const struct
 static void on_message(void *arg, const char *addr, struct conn *conn, const struct msg *m)
 {
     struct net_client *c = arg;
-    client_key_received(&c->key, conn, m);
+    client_key_received(&c->key, addr, conn, m);
     on_name(arg, addr, conn, m);
     if (m->kind != MSG_HELLO)
         step(arg, (struct client_input){.kind = CLIENT_RECEIVED, .addr = addr, .message = m});
@@ -184,6 +184,7 @@ static void round_end(struct net_client *c)
 {
     if (c->closing)
         return;
+    client_lock_out(c->engine, net_client_locked_out(c) != NULL);
     drain(c);
     ticker_set(&c->ticker, timer_time_us(client_deadline_us(c->engine)));
     conns_flush(c->conns);
@@ -192,9 +193,20 @@ static void round_end(struct net_client *c)
 static void on_check(uv_check_t *handle) { round_end(handle->data); }
 static void on_prepare(uv_prepare_t *handle) { round_end(handle->data); }
 
+/* A node keeps a connection open after it has refused the key. Only a new connection reads the key file again. */
+static void reconnect_refused(struct net_client *c)
+{
+    for (unsigned i = 0; i < c->key.refusals.n; i++) {
+        struct conn *conn = links_conn(c->links, c->key.refusals.addrs[i]);
+        if (conn)
+            conn_close(conn, NULL);
+    }
+}
+
 static void on_sweep(uv_timer_t *timer)
 {
     struct net_client *c = timer->data;
+    reconnect_refused(c);
     conns_sweep(c->conns, clock_now_us());
     links_sweep(c->links, clock_now_us());
     links_sweep(c->asked, clock_now_us());
@@ -275,6 +287,17 @@ void net_client_cancel(struct net_client *c, uint64_t id)
 }
 
 const char *net_client_trouble(const struct net_client *c) { return c->key.trouble.len ? (const char *)c->key.trouble.data : NULL; }
+
+const char *net_client_locked_out(const struct net_client *c)
+{
+    const struct ctrl_view *v = client_view(c->engine);
+    struct client_stats stats;
+    if (!net_client_trouble(c) || !v)
+        return NULL;
+    client_stats(c->engine, &stats);
+    return refusals_lock_out(&c->key.refusals, v, stats.controller_reached) ? net_client_trouble(c) : NULL;
+}
+
 const char *net_client_key_file(const struct net_client *c) { return c->key.path; }
 enum rgkv_err net_client_pin(const struct net_client *c, uint8_t ret_pin[ED25519_BYTES], struct buf *why) { return client_key_pin(&c->key, ret_pin, why); }
 bool net_client_has_own_key(const struct net_client *n) { return n->key.text.has_own && !n->key.text.has_cluster; }

@@ -8,6 +8,7 @@
 #include "server/key_gate.h"
 
 #define REQUEST_TIMEOUT_US 3000000u /* a later sweep or request retries */
+#define POLL_MS 250u                /* It limits how long a removed credential keeps its access. */
 
 struct key_list {
     struct key_list_options options;
@@ -21,6 +22,7 @@ struct key_list {
     uint8_t renewed[ED25519_BYTES];
     bool has_mounts;  /* a mount with a key of its own is connected */
     uint64_t read_us; /* time of the last read, or of the last sweep without such a mount */
+    uv_timer_t poll;  /* It runs while a mount with a key of its own is connected. */
     bool closing;
 };
 
@@ -46,6 +48,8 @@ struct key_list *key_list_new(const struct key_list_options *o)
 {
     struct key_list *k = mem_zalloc(sizeof(*k));
     key_gate_init(&k->gate, submit, k);
+    uv_timer_init(o->loop, &k->poll);
+    k->poll.data = k;
     k->options = *o;
     k->options.client.key = o->client.key ? mem_strdup(o->client.key) : NULL;
     return k;
@@ -54,6 +58,7 @@ struct key_list *key_list_new(const struct key_list_options *o)
 void key_list_close(struct key_list *k)
 {
     k->closing = true;
+    uv_close((uv_handle_t *)&k->poll, NULL);
     if (k->client)
         net_client_close(k->client, NULL, NULL);
     k->client = NULL;
@@ -141,7 +146,19 @@ static void read_list(struct key_list *k)
     submit(k, &q, on_list, k);
 }
 
-void key_list_authorize(struct key_list *k, struct conn *c) { read_list(k); }
+static void on_poll(uv_timer_t *timer)
+{
+    struct key_list *k = timer->data;
+    if (!k->reading)
+        read_list(k);
+}
+
+void key_list_authorize(struct key_list *k, struct conn *c)
+{
+    if (!uv_is_active((uv_handle_t *)&k->poll))
+        uv_timer_start(&k->poll, on_poll, POLL_MS, POLL_MS);
+    read_list(k);
+}
 
 static void note_own_key(void *arg, struct conn *c) { *(bool *)arg |= conn_key(c) != NULL; }
 
@@ -166,9 +183,11 @@ void key_list_sweep(struct key_list *k, struct node *n)
     bool unbound = bind_keys(k, n);
     k->has_mounts = false;
     conns_each(k->options.conns, note_own_key, &k->has_mounts);
-    if (!k->has_mounts)
+    if (!k->has_mounts) {
         k->read_us = clock_now_us();
-    if ((k->has_mounts || k->renews || unbound) && !k->reading)
+        uv_timer_stop(&k->poll);
+    }
+    if ((k->renews || unbound) && !k->reading)
         read_list(k);
 }
 

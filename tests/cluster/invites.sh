@@ -73,9 +73,23 @@ echo "ann admin" >"$c/invite"
 (umask 77; cat "$c/invite" >"$work/ann.key")
 check "an administrator is let in" invited "$work/ann.key" n
 check "and administers" grep -q "^reader read" "$work/n/.ctrl/keys"
+cat "$work/w/sub/page" >/dev/null # The page is in the cache now.
 echo "remove web" >"$work/n/.ctrl/keys"
-check "a removed key loses access within two seconds" wait_until 2 bash -c "! timeout 1 ls '$work/w/sub'"
-check_fails "for good" timeout 3 cat "$work/w/sub/page"
+removed=${EPOCHREALTIME/./}
+while ls "$work/w/sub" >/dev/null 2>&1 && [ $((${EPOCHREALTIME/./} - removed)) -lt 10000000 ]; do :; done
+took_ms=$(((${EPOCHREALTIME/./} - removed) / 1000))
+check "a removed key loses access within two seconds ($took_ms ms)" test $took_ms -lt $((2000 * time_factor))
+# rejected COMMAND…: the command fails for that reason, before the mount's timeout.
+rejected() { timeout 4 "$@" 2>&1 | grep -q "Key was rejected"; }
+check "for good: the cache does not answer" rejected cat "$work/w/sub/page"
+check "a write fails at once, too" rejected cp "$work/large" "$work/w/late"
+check "a sentence says why" grep -q "EKEYREJECTED .*does not know the key: it was removed" "$work/w/.ctrl/error"
+check "and so does health" grep -q "^why the key of this mount is refused: .*removed" "$work/w/.ctrl/health"
+echo "web write projects/web" >"$c/invite"
+(umask 77; cat "$c/invite" >"$work/next.key")
+check "the machine is invited again" invited "$work/next.key" x
+cp "$work/next.key" "$work/web.key"
+check "the running mount takes the new credential from its file" wait_until 10 cat "$work/w/sub/page"
 check_same "the others are not" "$(cat "$work/r/mail/letter")" other
 
 for text in "web" "web own" "web read /../x" "ann admin" "bob admin projects" "bob write projects/web two"; do

@@ -49,6 +49,7 @@ uint64_t cache_deadline_us(const struct cache *k); /* When cache_next_renewal ha
 bool cache_next_renewal(struct cache *k, const struct ctrl_view *view, uint64_t now_us, struct buf *data,
                         struct kv_request *ret_q);
 void cache_renewed(struct cache *k, const struct kv_request *q, const struct kv_reply *reply, uint64_t now_us);
+void cache_streams_abandon(struct cache *k);                    /* Drops all leases, and gives them back. */
 void cache_take_recalls(struct cache *k, struct bytes message); /* Of a MSG_RECALL. */
 void cache_renew_now(struct cache *k, uint64_t gid);            /* The group's leader may have changed. */
 /* The next CLIENT_RECALL. Its bytes are valid until the next input. */

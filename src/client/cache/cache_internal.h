@@ -132,6 +132,5 @@ uint64_t entry_until_us(const struct cache *k, const struct cache_entry *e); /* 
 
 /* ---- streams.c ---- */
 struct cache_stream *cache_stream_find(const struct cache *k, uint64_t gid);
-void cache_streams_abandon(struct cache *k);
 
 #endif
