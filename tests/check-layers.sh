@@ -23,14 +23,15 @@ src/kv/snapshot base rows kv/kv.h kv/machine.h kv/fs kv/snapshot
 src/kv/cross base kv/cache rows kv/fs kv/lock kv/cross
 src/kv/move base kv/cache rows kv/lock kv/cross kv/snapshot kv/move
 src/kv base kv/cache rows kv kv/lock kv/cross kv/snapshot kv/move
-src/ctrl base rows/table.h kv/request.h ctrl ctrl/snapshot
+src/ctrl base rows/table.h kv/request.h ctrl ctrl/snapshot ctrl/verify
 src/ctrl/snapshot base ctrl ctrl/snapshot
+src/ctrl/verify base ctrl ctrl/plan ctrl/verify
 src/ctrl/plan base kv/kv.h ctrl ctrl/plan
-src/ctrl/status base ctrl ctrl/plan ctrl/status
+src/ctrl/status base ctrl ctrl/plan ctrl/verify ctrl/status
 src/ctrl/text base ctrl ctrl/plan ctrl/text ctrl/status ctrl/snapshot
 src/wire base kv/cache raft kv kv/lock ctrl ctrl/plan wire
 src/store base raft rows store
-src/node base kv/cache kv/snapshot/fs_snapshot.h raft rows kv kv/lock ctrl ctrl/plan ctrl/text ctrl/status wire store node ctrl/snapshot
+src/node base kv/cache kv/snapshot/fs_snapshot.h raft rows kv kv/lock ctrl ctrl/plan ctrl/text ctrl/status wire store node ctrl/snapshot ctrl/verify
 src/client base client/cache kv/cache kv kv/lock ctrl wire client
 src/client/cache base rows kv kv/cache ctrl client/cache
 src/client/lock base kv kv/lock client/client.h client/timers.h client/lock
@@ -45,7 +46,7 @@ fuse/inode base kv fuse/caller fuse/inode
 fuse/call base kv fuse/mount.h fuse/caller fuse/inode fuse/call
 fuse/open base kv fuse/mount.h fuse/caller fuse/inode fuse/call fuse/open
 fuse/lock base kv kv/lock loop fuse/caller fuse/inode fuse/call fuse/open fuse/lock
-fuse/control base kv kv/lock ctrl ctrl/text ctrl/status auth fuse/mount.h fuse/caller fuse/inode fuse/call fuse/control ctrl/snapshot
+fuse/control base kv kv/lock ctrl ctrl/text ctrl/status auth fuse/mount.h fuse/caller fuse/inode fuse/call fuse/control ctrl/snapshot ctrl/verify
 fuse/kernel base kv/cache client/cache fuse/call fuse/open fuse/lock fuse/kernel
 fuse/ops base kv auth fuse/mount.h fuse/caller fuse/inode fuse/call fuse/open fuse/lock fuse/control fuse/ops fuse/kernel
 fuse/guard base kv/lock fuse/lock/state.h fuse/guard

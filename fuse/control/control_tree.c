@@ -35,6 +35,7 @@ static const struct control_row rows[] = {
     {CONTROL_KEYS,           CONTROL_TOP,     "keys",     false, 0600, false},
     {CONTROL_INVITE,         CONTROL_TOP,     "invite",   false, 0600, false},
     {CONTROL_LOCKS,          CONTROL_TOP,     "locks",    false, 0600, false},
+    {CONTROL_VERIFY,         CONTROL_TOP,     "verify",   false, 0644, false},
     {CONTROL_EVENTS,         CONTROL_TOP,     "events",   false, 0444, true},
     {CONTROL_ERROR,          CONTROL_TOP,     "error",    false, 0644, true},
     {CONTROL_HELP,           CONTROL_TOP,     "help",     false, 0444, true},

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "ctrl/text/text.h"
+#include "ctrl/verify/verify_text.h"
 #include "fuse/control/control.h"
 
 #define JOIN_GROUPS_MAX 64u
@@ -47,6 +48,12 @@ static enum rgkv_err understand_leader(uint64_t gid, struct bytes text, struct c
     return ctrl_parse_leader(text, &w->command.member, why);
 }
 
+static enum rgkv_err understand_verify(struct bytes text, struct control_written *w, struct buf *why)
+{
+    w->command.op = CTRL_VERIFY;
+    return verify_parse(text, &w->command.verify, why);
+}
+
 static enum rgkv_err understand(uint64_t id, struct bytes text, struct control_written *ret_w, struct buf *why)
 {
     enum control_kind kind = control_row(id)->kind;
@@ -62,6 +69,8 @@ static enum rgkv_err understand(uint64_t id, struct bytes text, struct control_w
         return understand_member(control_number(id), text, ret_w, why);
     if (kind == CONTROL_GROUP_LEADER)
         return understand_leader(control_number(id), text, ret_w, why);
+    if (kind == CONTROL_VERIFY)
+        return understand_verify(text, ret_w, why);
     if (kind == CONTROL_QUERY)
         return ctrl_parse_query(text, &ret_w->query, why);
     return RGKV_NOT_PERMITTED;

@@ -450,6 +450,9 @@ bool access_allows(const struct access_line *l, const struct access_scope *s, co
     case MSG_RECALL:
     case MSG_FS_SNAPSHOT:
     case MSG_FS_SNAPSHOT_REPLY:
+    case MSG_VERIFY:
+    case MSG_VERIFY_REPLY:
+    case MSG_RETIRE:
     case MSG_KIND_COUNT:
         return false;
     }

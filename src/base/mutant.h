@@ -153,6 +153,7 @@
     X(chunkall,              "overwritten chunks are deleted although a snapshot needs them")                    \
     X(sharedearly,           "shared rows go when the last sharer to be collected needs no hold")                \
     X(restoreany,            "a file is cloned from a snapshot although its rows changed since")                 \
+    X(verify_early,          "P50: a member digests its table before the check's entry is saved")                \
     X(retry_renumbered,      "B11: a retry goes out under a new sequence number")                                \
     X(refusal_is_final,      "B6: one refused copy means not done, whatever other copies are out")               \
     X(silence_is_not_done,   "B13: no answer in time means not done")

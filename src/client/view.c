@@ -95,9 +95,16 @@ static void start_admin(struct client *c, struct request *r)
     outcome_finish(c, r, err, buf_string(&why));
 }
 
+static bool is_verify(const struct request *r)
+{
+    return r->kind == CLIENT_READ ? r->read == CTRL_READ_VERIFY : r->kind == CLIENT_ADMIN && r->admin.op == CTRL_VERIFY;
+}
+
 /* An older controller would close the connection on such a request. */
 static bool needs_snapshots(const struct request *r)
 {
+    if (is_verify(r))
+        return true;
     if (r->kind == CLIENT_READ)
         return r->read == CTRL_READ_SNAPSHOTS || r->read == CTRL_READ_SCHEDULE;
     return r->kind == CLIENT_ADMIN && ctrl_op_snapshot(r->admin.op);
@@ -113,7 +120,7 @@ void view_start(struct client *c, struct request *r)
     if (r->kind == CLIENT_KV)
         view_start_kv(c, r);
     else if (needs_snapshots(r) && c->view.format < FORMAT_SNAPSHOTS)
-        outcome_finish(c, r, RGKV_NOT_PERMITTED, mem_strdup(SNAPSHOTS_NEED_UPGRADE));
+        outcome_finish(c, r, RGKV_NOT_PERMITTED, mem_strdup(is_verify(r) ? VERIFY_NEEDS_UPGRADE : SNAPSHOTS_NEED_UPGRADE));
     else if (r->kind == CLIENT_ADMIN)
         start_admin(c, r);
     else if (r->kind == CLIENT_READ && (r->read < 1 || r->read >= CTRL_READ_COUNT))

@@ -3,6 +3,7 @@
 #include "base/mutant.h"
 #include "ctrl/snapshot/machine.h"
 #include "ctrl/state.h"
+#include "ctrl/verify/verify_apply.h"
 
 /* ---- join ---- */
 
@@ -143,6 +144,8 @@ static void admin_execute(struct ctrl *c, const struct ctrl_command *k, struct c
         ctrl_refuse(r, err, "%.*s", (int)why.len, (const char *)why.data);
     else if (ctrl_op_snapshot(k->op))
         ctrl_apply_snapshot(c, k, r);
+    else if (k->op == CTRL_VERIFY)
+        ctrl_apply_verify(c, k, r);
     else if (k->op == CTRL_JOIN)
         apply_join(c, k, r);
     else if (k->op == CTRL_LEAVE)

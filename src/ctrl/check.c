@@ -5,7 +5,8 @@
 bool ctrl_op_admin(enum ctrl_op op)
 {
     return op == CTRL_JOIN || op == CTRL_LEAVE || op == CTRL_MOVE || op == CTRL_ADD_MEMBER || op == CTRL_REMOVE_MEMBER ||
-           op == CTRL_KEEP_MEMBER || op == CTRL_ABANDON || (op >= CTRL_SNAPSHOT_TAKE && op <= CTRL_SNAPSHOT_SCHEDULE);
+           op == CTRL_KEEP_MEMBER || op == CTRL_ABANDON || op == CTRL_VERIFY ||
+           (op >= CTRL_SNAPSHOT_TAKE && op <= CTRL_SNAPSHOT_SCHEDULE);
 }
 
 #define SAY(why, ...) ((why) ? buf_printf((why), __VA_ARGS__) : (void)0)
@@ -133,6 +134,8 @@ static enum rgkv_err check_op(const struct ctrl_command *c, struct buf *why)
     case CTRL_SNAPSHOT_DUE:
     case CTRL_SNAPSHOT_RETRY:
     case CTRL_SNAPSHOT_END:
+    case CTRL_VERIFY:
+    case CTRL_VERIFY_STEP:
     case CTRL_REMOVE_MEMBER:
     case CTRL_KEEP_MEMBER:
     case CTRL_ABANDON:

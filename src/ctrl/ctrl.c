@@ -1,5 +1,6 @@
 #include "ctrl/snapshot/machine.h"
 #include "ctrl/state.h"
+#include "ctrl/verify/verify_apply.h"
 
 enum rgkv_err ctrl_open(struct table *t, struct ctrl **ret_c)
 {
@@ -25,6 +26,7 @@ void ctrl_free(struct ctrl *c)
     mem_free(c->drops);
     mem_free(c->unreachable);
     mem_free(c->snapshots.complete);
+    verify_record_release(&c->verification);
     mem_free(c->results.ring);
     ctrl_batch_release(&c->batch);
     mem_free(c);
@@ -85,6 +87,7 @@ static void apply_known(struct ctrl *c, const struct ctrl_command *k, struct ctr
     case CTRL_SNAPSHOT_TAKE:
     case CTRL_SNAPSHOT_DROP:
     case CTRL_SNAPSHOT_SCHEDULE:
+    case CTRL_VERIFY:
     case CTRL_ABANDON: ctrl_apply_admin(c, k, r); break;
     case CTRL_BIND: ctrl_apply_bind(c, k, r); break;
     case CTRL_ADDR: ctrl_apply_addr(c, k, r); break;
@@ -104,6 +107,7 @@ static void apply_known(struct ctrl *c, const struct ctrl_command *k, struct ctr
     case CTRL_SNAPSHOT_DUE:
     case CTRL_SNAPSHOT_RETRY:
     case CTRL_SNAPSHOT_END: ctrl_apply_snapshot(c, k, r); break;
+    case CTRL_VERIFY_STEP: ctrl_apply_verify(c, k, r); break;
     }
 }
 

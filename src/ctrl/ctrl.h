@@ -22,6 +22,7 @@
 #include "base/bytes.h"
 #include "base/format.h"
 #include "ctrl/snapshot/snapshot.h"
+#include "ctrl/verify/verify.h"
 #include "rows/table.h"
 
 /* ---- config: numbered, immutable ---- */
@@ -138,9 +139,14 @@ enum ctrl_op {
     CTRL_SNAPSHOT_DUE,      /* time_s: the schedule takes a snapshot */
     CTRL_SNAPSHOT_RETRY,    /* id: the attempt has failed, and the next one gets a new id */
     CTRL_SNAPSHOT_END,      /* id, err, why */
-    CTRL_OP_LAST = CTRL_SNAPSHOT_END
+    /* Since FORMAT_SNAPSHOTS, with their fields in `verify` (verify/verify.h): */
+    CTRL_VERIFY,      /* admin */
+    CTRL_VERIFY_STEP, /* of the controller's leader */
+    CTRL_OP_LAST = CTRL_VERIFY_STEP
 };
 static inline bool ctrl_op_snapshot(enum ctrl_op op) { return op >= CTRL_SNAPSHOT_TAKE && op <= CTRL_SNAPSHOT_END; }
+static inline bool ctrl_op_verify(enum ctrl_op op) { return op == CTRL_VERIFY || op == CTRL_VERIFY_STEP; }
+#define VERIFY_NEEDS_UPGRADE "verification needs release 0.7.0 on every node: .ctrl/status names the nodes to upgrade"
 #define SNAPSHOTS_NEED_UPGRADE "snapshots need release 0.7.0 on every node: .ctrl/status names the nodes to upgrade"
 bool ctrl_op_admin(enum ctrl_op op); /* JOIN, LEAVE, MOVE, ABANDON, those of members and of snapshots: logged, exactly once */
 
@@ -161,6 +167,7 @@ struct ctrl_command {
     uint32_t shard, nshards;
     char addr[ADDR_BYTES_MAX];
     struct fs_snapshot_command snapshot;
+    struct verify_command verify;
 };
 /* What can be said without state. INVALID, RANGE; the sentence goes into `why` (may be NULL). */
 MUST_USE enum rgkv_err ctrl_command_check(const struct ctrl_command *c, struct buf *why);
@@ -202,6 +209,7 @@ struct ctrl_unreachable {
 };
 const struct ctrl_unreachable *ctrl_unreachable(const struct ctrl *c, unsigned *ret_n);
 const struct ctrl_drop *ctrl_drops(const struct ctrl *c, unsigned *ret_n);
+const struct verify_record *ctrl_verification(const struct ctrl *c); /* verify/record.h. As long as the machine. */
 const struct fs_snapshots *ctrl_snapshots(const struct ctrl *c); /* Borrowed until the next apply. */
 
 #endif

@@ -12,11 +12,13 @@
  *   "r" ordinal                        admin result: client, seq, time, config number, error, sentence
  *   "s" shard                          placement: holder, epoch, target, active
  *   "t" gid incarnation member         tombstone: node
+ *   "v"                                verification: verify/verify_record.c
  *   TABLE_APPLIED_KEY                  the log position
  *
  * Numbers in keys are big-endian, so rows sort as the arrays in memory do. Addresses and sentences are a length byte and
  * bytes. A row that does not decode exactly, or speaks of what is not there, is DAMAGED. */
 #include "ctrl/state.h"
+#include "ctrl/verify/verify_apply.h"
 
 #include "ctrl/array.h"
 #include "ctrl/snapshot/machine.h"
@@ -395,6 +397,14 @@ static void load_result(struct ctrl *c, struct reader *key, struct reader *value
     *results_slot(&c->results, ordinal) = o;
 }
 
+/* ---- verification ---- */
+
+static void load_verification(struct ctrl *c, struct reader *key, struct reader *value)
+{
+    verify_record_decode(value, &c->verification);
+    value->ok &= !c->verification.running || c->verification.next_shard < c->view.nshards;
+}
+
 /* ---- meta ---- */
 
 void ctrl_rows_put_meta(struct ctrl *c)
@@ -514,6 +524,8 @@ enum rgkv_err ctrl_rows_load(struct ctrl *c)
         err = load_kind(c, ROW_SNAPSHOT_STATE, 0, ctrl_rows_load_snapshot_state);
     if (!err)
         err = load_kind(c, ROW_SNAPSHOT, 8, ctrl_rows_load_snapshot);
+    if (!err)
+        err = load_kind(c, ROW_VERIFY, 0, load_verification);
     if (err)
         return err;
     if (!config_groups_known(c))

@@ -8,6 +8,7 @@
  *   apply_members.c members of a group, or of the controller, come and go
  *   apply_shard.c   the phases of a shard's move
  *   snapshot/       snapshots of the file system, and their schedule
+ *   verify/         runs and findings of verification
  *   results.c       exactly once: what admin commands were answered
  *   drops.c         what groups still have to throw away
  *   rows.c          all of it as rows of the table; batch.c: the unfinished batch
@@ -20,6 +21,7 @@
 #define RGKV_CTRL_STATE_H
 
 #include "ctrl/ctrl.h"
+#include "ctrl/verify/record.h"
 
 #define RESULTS_MAX 4096u  /* admin results kept, in log order */
 #define MEMBER_FIRST 1000u /* raft member ids below are the controllers', given at founding */
@@ -56,6 +58,7 @@ struct ctrl {
     struct ctrl_unreachable *unreachable;
     unsigned n_unreachable;
     struct fs_snapshots snapshots;
+    struct verify_record verification;
     struct results results;
     struct batch batch;
     bool view_changed;         /* by the command that is being applied */

@@ -158,12 +158,14 @@ static enum rgkv_err apply_command(struct node *n, struct replica *r, const stru
             return MUTANT(entry_passed_over) ? RGKV_OK : RGKV_PENDING;
         if (save_must_precede(r, &c))
             return RGKV_PENDING;
-        *ret_long = c.kind == KV_CLOCK;
+        *ret_long = c.kind == KV_CLOCK || c.kind == KV_VERIFY; /* The latter must be the last one of its run. */
         err = kv_apply(r->kv, &c, &a->kv);
         moves_applied(n, r, &c, err ? RGKV_OK : a->kv.err);
         if (err)
             return err;
         follow_command(n, r, &c, a);
+        if (c.kind == KV_VERIFY)
+            reading_applied(n, r, c.check_id, e->index);
         return RGKV_OK;
     }
     struct ctrl_command c;
@@ -303,7 +305,10 @@ void apply_turn(struct node *n, struct replica *r)
 
 static bool has_room(const struct replica *r) { return !r->kv || !kv_full(r->kv); }
 
-static bool entry_waits(const struct replica *r) { return r->save.entry_waits || (r->prefetch.entry.job && !apply_must_go_on(r)); }
+static bool entry_waits(const struct replica *r)
+{
+    return r->save.entry_waits || reading_holds_apply(&r->reading) || (r->prefetch.entry.job && !apply_must_go_on(r));
+}
 
 static bool could_apply(const struct replica *r) { return r->state == REPLICA_RUNNING && r->to_apply.n && !entry_waits(r); }
 bool apply_ready(const struct replica *r) { return could_apply(r) && has_room(r); }

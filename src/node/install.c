@@ -186,7 +186,8 @@ void install_chunk(struct node *n, struct replica *r, const struct msg_snapshot_
  * then. */
 static bool is_idle(const struct replica *r)
 {
-    return !r->save.running && !r->compact.flushing && !r->trim.running && !r->pipeline.committing && !transfer_reads(r) && (!r->to_apply.n || MUTANT(install_under_queue));
+    return !r->save.running && !r->compact.flushing && !r->trim.running && !r->pipeline.committing && !transfer_reads(r) &&
+           !r->reading.stepping && (!r->to_apply.n || MUTANT(install_under_queue));
 }
 
 void install_try(struct node *n, struct replica *r)
@@ -200,6 +201,7 @@ void install_try(struct node *n, struct replica *r)
         return;
     }
     transfer_free(r); /* they read the table that goes away */
+    reading_release(&r->reading);
     r->state = REPLICA_INSTALLING;
     in->installing = true;
     serve_drop_reads(n, r);

@@ -1,7 +1,7 @@
 /* A replica's life, from the manifest's entry to the deletion of its files:
  *
  *     NEW ──▶ OPENING ──▶ (SAVING) ──▶ RUNNING ◀──▶ INSTALLING
- *                └──▶ REFUSED
+ *                └──▶ REFUSED ◀── retired ──┘
  *     any of these but NEW ──▶ DELETING ──▶ DELETED
  */
 #include "node/lifecycle.h"
@@ -119,7 +119,8 @@ static bool refuse_if_old(struct node *n, struct replica *r, const struct wal_re
         return false;
     replica_close_machine(r);
     r->state = REPLICA_REFUSED;
-    node_event(n, "group %llu: member %llu has an older copy of its data: it is ignored until a new member replaces it",
+    node_event(n, "group %llu: member %llu has an older copy of its data, or has failed verification: it is ignored "
+                  "until a new member replaces it",
                (unsigned long long)r->desc.gid, (unsigned long long)r->desc.member);
     return true;
 }
@@ -248,7 +249,7 @@ static bool may_be_deleted(const struct replica *r)
 {
     if (r->state != REPLICA_RUNNING)
         return r->state != REPLICA_NEW && r->state != REPLICA_DELETING && r->state != REPLICA_DELETED;
-    return !r->save.running && !r->compact.flushing && !transfer_reads(r) &&
+    return !r->save.running && !r->compact.flushing && !transfer_reads(r) && !r->reading.stepping &&
            (pipeline_is_idle(r) || r->pipeline.disk_full || r->compact.resetting);
 }
 
@@ -272,15 +273,21 @@ void lifecycle_step_down(struct node *n, struct replica *r)
     release_leadership(r);
 }
 
+static void end_work(struct node *n, struct replica *r)
+{
+    lifecycle_step_down(n, r);
+    transfer_free(r);
+    install_free(r);
+    reading_release(&r->reading);
+}
+
 void lifecycle_delete(struct node *n, struct replica *r)
 {
     if (!may_be_deleted(r))
         return;
     node_event(n, "group %llu: member %llu was removed from it: deleting its files", (unsigned long long)r->desc.gid,
                (unsigned long long)r->desc.member);
-    lifecycle_step_down(n, r);
-    transfer_free(r);
-    install_free(r);
+    end_work(n, r);
     if (r->ctrl) {
         r->role = RAFT_FOLLOWER;
         admin_role_changed(n, r);
@@ -291,9 +298,35 @@ void lifecycle_delete(struct node *n, struct replica *r)
     out_effect(&n->out, &(struct node_effect){.kind = NODE_DELETE_REPLICA, .replica = r->id});
 }
 
+bool lifecycle_is_retiring(const struct replica *r) { return r->desc.old && !r->desc.alone; }
+
+/* The member hears nothing from its group any more, so its disk jobs come to an end. */
+void lifecycle_retire(struct node *n, struct replica *r)
+{
+    if (replica_is_leader(r) || r->desc.alone)
+        return;
+    node_event(n, "group %llu: member %llu has failed verification: a new member replaces it",
+               (unsigned long long)r->desc.gid, (unsigned long long)r->desc.member);
+    r->desc.old = true;
+    save_flags(n, r);
+}
+
+/* The report then calls the member old, and the controller replaces it. */
+static void finish_retiring(struct node *n, struct replica *r)
+{
+    if (n->manifest_saving || !may_be_deleted(r) || !pipeline_is_idle(r) || r->compact.resetting)
+        return;
+    end_work(n, r);
+    replica_close_machine(r);
+    r->state = REPLICA_REFUSED;
+    node_report_soon(n);
+}
+
 /* A failed deletion is repeated: while the files exist, this node can hold no new member of the group. */
 void lifecycle_tick(struct node *n, struct replica *r)
 {
+    if (r->state == REPLICA_RUNNING && lifecycle_is_retiring(r))
+        finish_retiring(n, r);
     if (r->state != REPLICA_DELETING || !r->delete_retry_us || n->now_us < r->delete_retry_us)
         return;
     r->delete_retry_us = 0;
@@ -342,6 +375,7 @@ void lifecycle_free(struct replica *r)
 {
     transfer_free(r);
     install_free(r);
+    reading_release(&r->reading);
     replica_close_machine(r);
     if (r->plan)
         ctrl_plan_free(r->plan);

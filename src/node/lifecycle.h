@@ -10,6 +10,9 @@ void lifecycle_opened(struct node *n, struct replica *r, const struct node_input
 void lifecycle_end_recovery(struct node *n, struct replica *r); /* Clears the flag that node_give_up() has set. */
 void lifecycle_delete(struct node *n, struct replica *r);       /* Does nothing while a disk job uses the replica. */
 void lifecycle_deleted(struct node *n, struct replica *r, enum rgkv_err err);
+/* A follower leaves its group for good, and keeps its files until the controller has replaced it (P50). */
+void lifecycle_retire(struct node *n, struct replica *r);
+bool lifecycle_is_retiring(const struct replica *r);
 void lifecycle_tick(struct node *n, struct replica *r);
 /* The replica no longer leads: it refuses what waits, and forgets its leases. */
 void lifecycle_step_down(struct node *n, struct replica *r);

@@ -8,7 +8,7 @@
  * The node decides; the outside owns files, tables, sockets and time. For each replica (a small number, never used twice
  * in one run) the outside keeps a write-ahead log and a table; the node works on the table directly (it is memory or a local
  * database) and says by effects when log and table must be written, flushed, replaced. Disk effects of one replica are done in the
- * order they were given, except NODE_SAVE, NODE_FLUSH, NODE_TRIM, NODE_PREFETCH and NODE_SNAPSHOT_READ, which may run beside the others.
+ * order they were given, except NODE_SAVE, NODE_FLUSH, NODE_TRIM, NODE_PREFETCH, NODE_DIGEST and NODE_SNAPSHOT_READ, which may run beside the others.
  *
  * Frames: NODE_SEND and NODE_REPLY carry whole encoded frames, one after the other. Sending is best effort: a frame to an
  * address that cannot be reached is dropped by the outside (which reconnects with back-off). Replies to NODE_SEND's
@@ -19,6 +19,7 @@
 #define RGKV_NODE_NODE_H
 
 #include "node/chunk.h"
+#include "node/digest.h"
 #include "store/wal.h"
 #include "wire/msg.h"
 
@@ -71,6 +72,7 @@ enum node_input_kind {
     NODE_SNAPSHOT_OPENED,     /* replica, err, table: a blank one beside the real one */
     NODE_SNAPSHOT_WRITTEN,    /* replica, err, number, sink (borrowed; PENDING: its rows are taken) */
     NODE_SNAPSHOT_INSTALLED,  /* replica, err, table: now the replica's, log reset after it; kv */
+    NODE_DIGESTED,            /* replica, err, why. DAMAGED: the files are */
     NODE_REPLICA_DELETED,     /* replica, err */
     NODE_DISK_SPACE,          /* disk_free, disk_total: now and then */
     NODE_VITALS,              /* memory_bytes, stall_us: now and then; only told on */
@@ -122,6 +124,7 @@ enum node_effect_kind {
     NODE_SNAPSHOT_WRITE,      /* replica, number, sink (taken): chunk_write it */
     NODE_SNAPSHOT_INSTALL,    /* replica, index, term: flush that table, put it in place of the real one, wal_reset (P23) */
     NODE_SNAPSHOT_DISCARD,    /* replica */
+    NODE_DIGEST,              /* replica, digest: digest_step, then verify the checksums of its range on the disk */
     NODE_DELETE_REPLICA,      /* replica: table, log, directory; durably gone */
     NODE_EVENT,               /* why: a line for the log of the program */
     NODE_FAILED,              /* why: the process must end with this sentence (a failed sync, damage) */
@@ -143,6 +146,7 @@ struct node_effect {
     struct kv_saving saving;
     struct chunk_source *source;
     struct chunk_sink sink;
+    struct digest *digest;    /* until NODE_DIGESTED */
     uint64_t index, term;
     uint64_t number;          /* PREFETCH, SNAPSHOT_READ, SNAPSHOT_WRITE: comes back. TRIM */
     struct buf from, to;      /* TRIM, PREFETCH: the outside's from here on */

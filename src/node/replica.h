@@ -16,6 +16,7 @@
 #include "node/notices.h"
 #include "node/pipeline.h"
 #include "node/prefetch.h"
+#include "node/reading.h"
 #include "node/save.h"
 #include "node/serve.h"
 #include "node/streams.h"
@@ -77,6 +78,7 @@ struct replica {
     struct grants grants;
     struct holdback holdback;
     struct install install;
+    struct reading reading;
     struct outgoing *outgoing; /* transfer.c */
     struct ctrl_plan *plan;    /* admin.c. NULL unless the replica leads group 0. */
 };

@@ -49,6 +49,7 @@ struct job {
     struct kv_saving saving;
     struct chunk_source *source;
     struct chunk_sink sink;
+    struct digest *digest;
     bool took_more;
     struct buf names;             /* of files that are not needed any more */
     bool told_full;
@@ -137,6 +138,14 @@ static enum rgkv_err chunk_read_work(struct job *j)
 }
 static enum rgkv_err chunk_write_work(struct job *j) { return chunk_write(&j->sink); }
 
+static enum rgkv_err digest_work(struct job *j)
+{
+    struct digest *d = j->digest;
+    enum rgkv_err read = digest_step(d);
+    enum rgkv_err scrubbed = table_rocks_scrub(d->table, buf_bytes(&d->from), buf_bytes(&d->to), &j->why);
+    return scrubbed ? scrubbed : read;
+}
+
 static enum rgkv_err unlink_work(struct job *j)
 {
     wal_unlink(j->store->files.vfs, buf_bytes(&j->names));
@@ -188,6 +197,7 @@ static const struct row {
     {NODE_SNAPSHOT_WRITE, DISK_ORDERED, NODE_SNAPSHOT_WRITTEN, chunk_write_work},
     {NODE_SNAPSHOT_INSTALL, DISK_ALONE, NODE_SNAPSHOT_INSTALLED, install_work},
     {NODE_SNAPSHOT_DISCARD, DISK_ORDERED, 0, discard_work},
+    {NODE_DIGEST, DISK_BESIDE, NODE_DIGESTED, digest_work},
     {NODE_DELETE_REPLICA, DISK_ALONE, NODE_REPLICA_DELETED, delete_work},
 };
 static const struct row retire_row = {0, DISK_ALONE, 0, retire_work};
@@ -370,7 +380,7 @@ bool replica_stores_effect(struct replica_stores *s, struct node_effect *e)
     struct store *t = e->kind == NODE_OPEN_REPLICA ? store_new(s, e) : find(s, e->replica);
     ASSERT(t && !t->deleted);
     struct job job = {.row = row, .index = e->index, .term = e->term, .number = e->number, .fetch = e->fetch, .from = e->from, .to = e->to,
-                      .saving = e->saving, .source = e->source, .sink = e->sink};
+                      .saving = e->saving, .source = e->source, .sink = e->sink, .digest = e->digest};
     if (e->kind == NODE_COMMIT)
         job.batch = e->batch;
     t->dying |= e->kind == NODE_DELETE_REPLICA;

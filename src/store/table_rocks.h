@@ -24,6 +24,9 @@ MUST_USE enum rgkv_err table_rocks_flush(struct table *t);
 /* Flushes, and writes what lives in [from, to) once more, so that the disk has back what does not. Blocks for as long as reading the
  * range takes; may run on a pool thread as a flush may. */
 MUST_USE enum rgkv_err table_rocks_trim(struct table *t, struct bytes from, struct bytes to);
+/* Reads the files' blocks of [from, to), and of the machine's own rows, from the disk itself, and verifies their checksums. DAMAGED:
+ * one is wrong, or the disk cannot read it. Other errors say nothing about the files. Blocks; any thread. */
+MUST_USE enum rgkv_err table_rocks_scrub(struct table *t, struct bytes from, struct bytes to, struct buf *why);
 /* No trim goes on, nor begins: for who is to end soon. What was rewritten so far stays so. Any thread; waits until those that run have noticed
  * (RocksDB 7.8: one that waits for an ordinary compaction notices when that has ended). */
 void table_rocks_trims_end(struct table_rocks_shared *s);

@@ -163,6 +163,8 @@ struct table_iter *table_rocks_iter(struct table *t, const struct table_snapshot
     rocksdb_readoptions_t *read = rocksdb_readoptions_create();
     if (!from.len && !to.len)
         read_once(read);
+    else if (s) /* A shard is being counted or verified. */
+        rocksdb_readoptions_set_fill_cache(read, 0);
     return iter_new(t, s, read, from, to);
 }
 

@@ -2,21 +2,21 @@
  *
  *     0  u8 version (1)   1  u8 family   2  u16 0   4  u32 image bytes   8  tpl image, then bulk to the end
  *
- * A family is a shape: clients' requests, the other commands of a group, KV_LEASE_HOLDER, snapshots, the commands of the controller. Members that a
+ * A family is a shape: clients' requests, the other commands of a group, KV_LEASE_HOLDER, commands with only an id, the commands of the controller. Members that a
  * command's kind does not use are not carried. There is no checksum here: the log and the frame have theirs. */
 #include "wire/fields.h"
 
 #define PAYLOAD_VERSION 1
 #define PAYLOAD_HEADER_BYTES 8u
 
-enum family { FAMILY_KV_REQUEST = 1, FAMILY_KV_SHARD, FAMILY_CTRL, FAMILY_KV_HOLDER, FAMILY_KV_SNAPSHOT };
+enum family { FAMILY_KV_REQUEST = 1, FAMILY_KV_SHARD, FAMILY_CTRL, FAMILY_KV_HOLDER, FAMILY_KV_ID };
 enum { TABLE_RANGES };
 
 static const struct shape shape_kv_request = {
     .numbers = 1 + KV_REQUEST_NUMBERS, .n_tables = 1, .tables = {[TABLE_RANGES] = KV_RANGES_TABLE}};
 static const struct shape shape_kv_shard = {.numbers = 13};
 static const struct shape shape_kv_holder = {.numbers = 4};
-static const struct shape shape_kv_snapshot = {.numbers = 3};
+static const struct shape shape_kv_id = {.numbers = 3};
 static const struct shape shape_ctrl = {.numbers = CTRL_COMMAND_NUMBERS, .n_tables = 3, .tables = {CTRL_COMMAND_TABLES}};
 
 /* ---- the frame of a payload ---- */
@@ -144,23 +144,23 @@ static bool kv_holder_decode(struct bytes image, struct bytes bulk, struct arena
     return body_in_end(&in);
 }
 
-static void kv_snapshot_payload(struct payload_out *p, const struct kv_command *c)
+static void kv_id_payload(struct payload_out *p, const struct kv_command *c)
 {
     const unsigned rows[SHAPE_TABLES_MAX] = {0};
-    payload_begin(p, FAMILY_KV_SNAPSHOT, &shape_kv_snapshot, rows, 0);
+    payload_begin(p, FAMILY_KV_ID, &shape_kv_id, rows, 0);
     put_number(&p->body, c->kind);
     put_number(&p->body, c->time_us);
-    put_number(&p->body, c->fs_snapshot);
+    put_number(&p->body, c->kind == KV_VERIFY ? c->check_id : c->fs_snapshot);
 }
 
-static bool kv_snapshot_decode(struct bytes image, struct bytes bulk, struct arena *a, struct kv_command *c)
+static bool kv_id_decode(struct bytes image, struct bytes bulk, struct arena *a, struct kv_command *c)
 {
     struct body_in in;
-    if (!body_in_begin(&in, &shape_kv_snapshot, image, bulk, a))
+    if (!body_in_begin(&in, &shape_kv_id, image, bulk, a))
         return false;
-    c->kind = in_range(&in, take_number(&in), KV_BARRIER, KV_DROP_SNAPSHOT);
+    c->kind = in_range(&in, take_number(&in), KV_BARRIER, KV_VERIFY);
     c->time_us = take_number(&in);
-    c->fs_snapshot = take_number(&in);
+    *(c->kind == KV_VERIFY ? &c->check_id : &c->fs_snapshot) = take_number(&in);
     return body_in_end(&in);
 }
 
@@ -171,8 +171,8 @@ struct blob *kv_command_encode(const struct kv_command *c)
         kv_request_payload(&p, c);
     else if (c->kind == KV_LEASE_HOLDER)
         kv_holder_payload(&p, c);
-    else if (c->kind == KV_BARRIER || c->kind == KV_DROP_SNAPSHOT)
-        kv_snapshot_payload(&p, c);
+    else if (c->kind == KV_BARRIER || c->kind == KV_DROP_SNAPSHOT || c->kind == KV_VERIFY)
+        kv_id_payload(&p, c);
     else
         kv_shard_payload(&p, c);
     return payload_end(&p);
@@ -184,8 +184,8 @@ static bool kv_family_decode(enum family family, struct bytes image, struct byte
     bool request = family == FAMILY_KV_REQUEST;
     if (family == FAMILY_KV_HOLDER)
         return kv_holder_decode(image, bulk, a, c);
-    if (family == FAMILY_KV_SNAPSHOT)
-        return kv_snapshot_decode(image, bulk, a, c);
+    if (family == FAMILY_KV_ID)
+        return kv_id_decode(image, bulk, a, c);
     if (!request && family != FAMILY_KV_SHARD)
         return false;
     if (!body_in_begin(&in, request ? &shape_kv_request : &shape_kv_shard, image, bulk, a))

@@ -1,5 +1,6 @@
 /* struct ctrl_command, as it travels and as it is logged: groups are rows {gid, number of addresses}, all their addresses
- * one table of lengths. A command of snapshots ends the bulk with its own fields. And members, wherever they are named. */
+ * one table of lengths. A command of snapshots ends the bulk with its own fields; one of verification has its
+ * own in place of the gids. And members, wherever they are named. */
 #include "wire/fields.h"
 
 enum { TABLE_GROUPS, TABLE_ADDRS, TABLE_GIDS };
@@ -73,7 +74,7 @@ size_t ctrl_command_bulk_bytes(const struct ctrl_command *c)
 void ctrl_command_rows(const struct ctrl_command *c, unsigned ret_rows[SHAPE_TABLES_MAX])
 {
     ret_rows[TABLE_GROUPS] = c->n_groups;
-    ret_rows[TABLE_GIDS] = c->n_gids;
+    ret_rows[TABLE_GIDS] = ctrl_op_verify(c->op) ? verify_command_rows(&c->verify) : c->n_gids;
     for (unsigned i = 0; i < c->n_groups; i++)
         ret_rows[TABLE_ADDRS] += c->groups[i].n;
 }
@@ -102,8 +103,11 @@ void put_ctrl_command(struct body_out *o, const struct ctrl_command *c)
     put_text(o, c->addr);
     for (unsigned i = 0; i < c->n_groups; i++)
         put_join_group(o, &c->groups[i]);
-    for (unsigned i = 0; i < c->n_gids; i++)
-        put_row(o, TABLE_GIDS, &c->gids[i]);
+    if (ctrl_op_verify(c->op))
+        put_verify_command(o, TABLE_GIDS, &c->verify);
+    else
+        for (unsigned i = 0; i < c->n_gids; i++)
+            put_row(o, TABLE_GIDS, &c->gids[i]);
     if (ctrl_op_snapshot(c->op))
         put_snapshot(o, c);
 }
@@ -157,7 +161,10 @@ void take_ctrl_command(struct body_in *in, struct ctrl_command *c)
     take_pair(in, &c->shard, &c->nshards);
     take_text(in, c->addr, sizeof(c->addr));
     take_groups(in, c);
-    take_gids(in, c);
+    if (ctrl_op_verify(c->op))
+        take_verify_command(in, TABLE_GIDS, &c->verify);
+    else
+        take_gids(in, c);
     if (ctrl_op_snapshot(c->op))
         take_snapshot(in, c);
 }

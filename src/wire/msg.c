@@ -27,6 +27,9 @@ static const struct codec *const codecs[MSG_KIND_COUNT] = {
     [MSG_RECALL] = &codec_recall,
     [MSG_FS_SNAPSHOT] = &codec_fs_snapshot,
     [MSG_FS_SNAPSHOT_REPLY] = &codec_fs_snapshot_reply,
+    [MSG_VERIFY] = &codec_verify,
+    [MSG_VERIFY_REPLY] = &codec_verify_reply,
+    [MSG_RETIRE] = &codec_retire,
 };
 
 static const struct codec *codec_of(unsigned kind) { return kind < MSG_KIND_COUNT ? codecs[kind] : NULL; }

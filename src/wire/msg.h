@@ -59,6 +59,9 @@ enum msg_kind {
     MSG_RECALL,         /* group's leader -> client that has read leases there; its next renewal acknowledges */
     MSG_FS_SNAPSHOT,    /* controller's leader -> group's leader, since FORMAT_SNAPSHOTS (fs_snapshot.h) */
     MSG_FS_SNAPSHOT_REPLY,
+    MSG_VERIFY,         /* controller's leader -> member, since FORMAT_SNAPSHOTS (ctrl/verify/verify.h) */
+    MSG_VERIFY_REPLY,   /* also when the reading ends */
+    MSG_RETIRE,         /* controller's leader -> member that is to be repaired; no reply, the next report shows it */
     MSG_KIND_COUNT
 };
 
@@ -131,6 +134,7 @@ enum ctrl_read {
     CTRL_READ_LOSSES,             /* the last lines of `health`. Since FORMAT_BOOT_EPOCHS */
     CTRL_READ_SNAPSHOTS,          /* not text: ctrl/snapshot/list.h. Since FORMAT_SNAPSHOTS */
     CTRL_READ_SCHEDULE,           /* of snapshots. Since FORMAT_SNAPSHOTS */
+    CTRL_READ_VERIFY,             /* Since FORMAT_SNAPSHOTS */
     CTRL_READ_COUNT
 };
 struct msg_ctrl_read {
@@ -210,6 +214,18 @@ struct msg_transfer {
     uint64_t gid, incarnation, member;
 };
 
+struct msg_verify {
+    uint64_t gid, incarnation, member;
+    struct verify_check check;
+};
+struct msg_verify_reply {
+    uint64_t id, member; /* id: of the check */
+    struct verify_reading reading;
+};
+struct msg_retire {
+    uint64_t gid, incarnation, member;
+};
+
 /* A node takes a higher number at each start, and at intervals while it runs (node/boot_epoch.c). */
 struct boot_epoch {
     uint64_t node, number;
@@ -251,6 +267,9 @@ struct msg {
         struct msg_boot_epochs epochs;
         struct msg_fs_snapshot fs_snapshot;
         struct msg_fs_snapshot_reply fs_snapshot_reply;
+        struct msg_verify verify;
+        struct msg_verify_reply verify_reply;
+        struct msg_retire retire;
     };
 };
 const char *msg_kind_name(enum msg_kind kind);
@@ -294,7 +313,7 @@ struct manifest_replica {
     uint64_t gid, incarnation, member;
     uint32_t nshards;
     bool blank;                   /* created, its first sync not yet done: may be made anew */
-    bool old;                     /* since FORMAT_BOOT_EPOCHS: of a disk that was set back to an older copy: it takes no part any more */
+    bool old;                     /* since FORMAT_BOOT_EPOCHS: its data is an older copy, or has failed verification: it takes no part any more */
     bool alone;                   /* since FORMAT_BOOT_EPOCHS: at the next start it goes on without the members that are lost for ever */
     struct raft_config founding;  /* n = 0: an empty learner */
 };

@@ -84,7 +84,7 @@ bool kv_command_eq(const struct kv_command *a, const struct kv_command *b)
 {
     return EQ(kind) && EQ(time_us) && request_eq(&a->request, &b->request) && EQ(shard) && EQ(epoch) && EQ(from) && EQ(round) && EQ(done) &&
            EQ(reclaim) && EQ_BYTES(after) && EQ_BYTES(rows) && EQ(count) && EQ(hash) && EQ(revision) && EQ(clock_us) &&
-           EQ(holder.client) && EQ(holder.kernel) && EQ(listed);
+           EQ(holder.client) && EQ(holder.kernel) && EQ(listed) && EQ(fs_snapshot) && EQ(check_id);
 }
 
 static bool join_group_eq(const struct ctrl_join_group *a, const struct ctrl_join_group *b)
@@ -95,11 +95,30 @@ static bool join_group_eq(const struct ctrl_join_group *a, const struct ctrl_joi
     return eq;
 }
 
+static bool verify_command_eq(const struct verify_command *a, const struct verify_command *b)
+{
+    bool eq = EQ(action) && EQ(wall_s) && EQ(rate) && EQ(run) && EQ(gid) && EQ(first) && EQ(count) && EQ(n_verdicts);
+    for (unsigned i = 0; eq && i < a->n_verdicts; i++)
+        eq = EQ(verdicts[i].member) && EQ(verdicts[i].fault) && EQ(verdicts[i].shards);
+    return eq;
+}
+
+static bool verify_eq(const struct msg_verify *a, const struct msg_verify *b)
+{
+    return EQ(gid) && EQ(incarnation) && EQ(member) && EQ(check.id) && EQ(check.first) && EQ(check.count) && EQ(check.rate);
+}
+
+static bool verify_reply_eq(const struct msg_verify_reply *a, const struct msg_verify_reply *b)
+{
+    return EQ(id) && EQ(member) && EQ(reading.state) && EQ(reading.index) && EQ(reading.bytes) &&
+           memcmp(a->reading.digests, b->reading.digests, sizeof(a->reading.digests)) == 0;
+}
+
 bool ctrl_command_eq(const struct ctrl_command *a, const struct ctrl_command *b)
 {
     bool eq = EQ(op) && EQ(time_us) && EQ(client) && EQ(seq) && EQ(born_us) && EQ(n_groups) && EQ(n_gids) && EQ(gid) &&
               EQ(incarnation) && EQ(member) && EQ(node) && EQ(epoch) && EQ(cluster) && EQ(shard) && EQ(nshards) &&
-              EQ_TEXT(addr) && EQ(snapshot.id) && EQ(snapshot.time_s) && EQ(snapshot.err);
+              EQ_TEXT(addr) && EQ(snapshot.id) && EQ(snapshot.time_s) && EQ(snapshot.err) && verify_command_eq(&a->verify, &b->verify);
     if (a->op == CTRL_SNAPSHOT_SCHEDULE)
         eq = eq && memcmp(&a->snapshot.schedule, &b->snapshot.schedule, sizeof(a->snapshot.schedule)) == 0;
     else
@@ -271,6 +290,9 @@ bool msg_eq(const struct msg *a, const struct msg *b)
     case MSG_NOTICE: return EQ_BYTES(notice.statuses);
     case MSG_FS_SNAPSHOT: return fs_snapshot_eq(&a->fs_snapshot, &b->fs_snapshot);
     case MSG_FS_SNAPSHOT_REPLY: return fs_snapshot_reply_eq(&a->fs_snapshot_reply, &b->fs_snapshot_reply);
+    case MSG_VERIFY: return verify_eq(&a->verify, &b->verify);
+    case MSG_VERIFY_REPLY: return verify_reply_eq(&a->verify_reply, &b->verify_reply);
+    case MSG_RETIRE: return EQ(retire.gid) && EQ(retire.incarnation) && EQ(retire.member);
     case MSG_KIND_COUNT: break;
     }
     return false;

@@ -232,7 +232,7 @@ static void random_pull_reply(struct prng *p, struct arena *a, struct msg_pull_r
 
 void random_kv_command(struct prng *p, struct arena *a, struct kv_command *ret_c)
 {
-    struct kv_command c = {.kind = prng_between(p, KV_REQUEST, KV_DROP_SNAPSHOT), .time_us = random_number(p)};
+    struct kv_command c = {.kind = prng_between(p, KV_REQUEST, KV_VERIFY), .time_us = random_number(p)};
     if (c.kind == KV_REQUEST) {
         c.request = random_kv_request(p, a, true);
     } else if (c.kind == KV_LEASE_HOLDER) {
@@ -240,6 +240,8 @@ void random_kv_command(struct prng *p, struct arena *a, struct kv_command *ret_c
         c.listed = random_bool(p);
     } else if (c.kind == KV_BARRIER || c.kind == KV_DROP_SNAPSHOT) {
         c.fs_snapshot = random_number(p);
+    } else if (c.kind == KV_VERIFY) {
+        c.check_id = random_number(p);
     } else {
         c.shard = random_u32(p);
         c.epoch = random_number(p);
@@ -300,6 +302,33 @@ static void random_snapshot_command(struct prng *p, struct ctrl_command *c)
             s->schedule.rules[s->schedule.n++] = (struct fs_schedule_rule){random_u32(p), random_u32(p)};
 }
 
+static void random_verify_command(struct prng *p, struct ctrl_command *c)
+{
+    struct verify_command *v = &c->verify;
+    *v = (struct verify_command){0};
+    if (!ctrl_op_verify(c->op))
+        return;
+    c->n_gids = 0;
+    *v = (struct verify_command){.action = prng_between(p, VERIFY_START, VERIFY_CHECKED), .wall_s = random_number(p), .rate = random_number(p),
+                                 .run = random_number(p), .gid = random_number(p), .first = random_u32(p), .count = random_u32(p)};
+    for (unsigned n = random_count(p, VERIFY_VERDICTS_MAX); v->n_verdicts < n;)
+        v->verdicts[v->n_verdicts++] = (struct verify_verdict){random_number(p), prng_below(p, FAULT_COUNT), random_number(p)};
+}
+
+static void random_verify(struct prng *p, struct msg_verify *q)
+{
+    *q = (struct msg_verify){random_number(p), random_number(p), random_number(p),
+                             {random_number(p) | 1, random_u32(p), (uint32_t)prng_between(p, 1, VERIFY_SHARDS_MAX), random_number(p)}};
+}
+
+static void random_verify_reply(struct prng *p, struct msg_verify_reply *r)
+{
+    *r = (struct msg_verify_reply){random_number(p), random_number(p),
+                                   {prng_between(p, READING_ABSENT, READING_INTERRUPTED), random_number(p), random_number(p)}};
+    for (unsigned i = 0; i < VERIFY_SHARDS_MAX; i++)
+        r->reading.digests[i] = random_number(p);
+}
+
 static void random_fs_snapshot(struct prng *p, struct arena *a, struct msg_fs_snapshot *q)
 {
     *q = (struct msg_fs_snapshot){.gid = random_number(p), .incarnation = random_number(p), .id = random_number(p),
@@ -332,6 +361,7 @@ void random_ctrl_command(struct prng *p, struct arena *a, struct ctrl_command *r
     c.gids = random_gids(p, a, c.n_gids);
     RANDOM_TEXT(p, c.addr);
     random_snapshot_command(p, &c);
+    random_verify_command(p, &c);
     *ret_c = c;
 }
 
@@ -341,7 +371,10 @@ static void random_admin_request(struct prng *p, struct arena *a, struct msg_adm
     q->command.op = random_bool(p) ? prng_between(p, CTRL_JOIN, CTRL_MOVE) : prng_between(p, CTRL_TRANSFER, CTRL_ABANDON);
     if (prng_below(p, 3) == 0)
         q->command.op = prng_between(p, CTRL_SNAPSHOT_TAKE, CTRL_SNAPSHOT_SCHEDULE);
+    else if (prng_below(p, 4) == 0)
+        q->command.op = CTRL_VERIFY;
     random_snapshot_command(p, &q->command);
+    random_verify_command(p, &q->command);
 }
 
 static void random_admin_reply(struct prng *p, struct msg_admin_reply *r)
@@ -588,6 +621,9 @@ void random_msg(struct prng *p, enum msg_kind kind, struct arena *a, struct msg 
     case MSG_NOTICE: m->notice.statuses = random_bytes(p, a, DATA_BYTES_MAX); break;
     case MSG_FS_SNAPSHOT: random_fs_snapshot(p, a, &m->fs_snapshot); break;
     case MSG_FS_SNAPSHOT_REPLY: random_fs_snapshot_reply(p, a, &m->fs_snapshot_reply); break;
+    case MSG_VERIFY: random_verify(p, &m->verify); break;
+    case MSG_VERIFY_REPLY: random_verify_reply(p, &m->verify_reply); break;
+    case MSG_RETIRE: m->retire = (struct msg_retire){random_number(p), random_number(p), random_number(p)}; break;
     case MSG_KIND_COUNT: ASSERT(false);
     }
 }

@@ -342,6 +342,7 @@ enum rgkv_err shard_command(struct kv *k, const struct kv_command *c)
     case KV_LEASE_HOLDER:
     case KV_BARRIER:
     case KV_DROP_SNAPSHOT:
+    case KV_VERIFY:
         break;
     }
     return RGKV_INVALID;

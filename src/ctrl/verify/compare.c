@@ -1,0 +1,71 @@
+#include "ctrl/verify/compare.h"
+
+static bool has_digests(const struct verify_reading *r) { return r->state == READING_DONE; }
+
+bool verify_comparable(const struct verify_readings *all)
+{
+    uint64_t index = 0;
+    for (unsigned i = 0; i < all->n; i++) {
+        if (!has_digests(&all->of[i]))
+            continue;
+        if (index && all->of[i].index != index)
+            return false;
+        index = all->of[i].index;
+    }
+    return true;
+}
+
+/* Counts the members that have the same digest for the shard as member `one`, including itself. */
+static unsigned count_equal(const struct verify_readings *all, unsigned one, uint32_t shard)
+{
+    unsigned n = 0;
+    for (unsigned i = 0; i < all->n; i++)
+        n += has_digests(&all->of[i]) && all->of[i].digests[shard] == all->of[one].digests[shard];
+    return n;
+}
+
+/* Returns FAULT_COUNT if nothing speaks against the member. The majority is one of all voters: two equal members of
+ * five do not outvote a third one. */
+static enum verify_fault judge(const struct verify_readings *all, unsigned one, uint32_t shard)
+{
+    unsigned compared = 0, largest = 0, equal = count_equal(all, one, shard);
+    for (unsigned i = 0; i < all->n; i++) {
+        if (!has_digests(&all->of[i]))
+            continue;
+        compared++;
+        largest = MAX(largest, count_equal(all, i, shard));
+    }
+    if (equal == compared || 2 * equal > all->n)
+        return FAULT_COUNT;
+    return 2 * largest > all->n ? FAULT_DIFFERS : FAULT_DISPUTED;
+}
+
+static void add(struct verify_command *c, struct verify_verdict verdict)
+{
+    ASSERT(c->n_verdicts < VERIFY_VERDICTS_MAX);
+    c->verdicts[c->n_verdicts++] = verdict;
+}
+
+static void compare_member(const struct verify_readings *all, unsigned one, struct verify_command *c)
+{
+    uint64_t shards[FAULT_COUNT + 1] = {0};
+    for (uint32_t s = 0; s < c->count; s++)
+        shards[judge(all, one, s)] |= UINT64_C(1) << s;
+    for (enum verify_fault fault = 0; fault < FAULT_COUNT; fault++)
+        if (shards[fault])
+            add(c, (struct verify_verdict){all->members[one], fault, shards[fault]});
+}
+
+void verify_compare(const struct verify_readings *all, struct verify_command *c)
+{
+    bool comparable = verify_comparable(all);
+    c->n_verdicts = 0;
+    for (unsigned i = 0; i < all->n; i++) {
+        if (all->of[i].state == READING_DAMAGED)
+            add(c, (struct verify_verdict){all->members[i], FAULT_DAMAGED});
+        else if (!has_digests(&all->of[i]) || !comparable)
+            add(c, (struct verify_verdict){all->members[i], FAULT_UNCHECKED});
+        else
+            compare_member(all, i, c);
+    }
+}

@@ -1,0 +1,185 @@
+#include <inttypes.h>
+
+#include "base/mutant.h"
+#include "node/internal.h"
+
+#define UNASKED_US 10000000u /* A snapshot keeps deleted rows on disk, so it ends soon after its controller. */
+#define STEPS_PER_SECOND 4u
+#define STEP_BYTES_MIN (UINT64_C(64) << 10)
+#define STEP_BYTES_MAX (UINT64_C(8) << 20)
+
+static void reply(struct node *n, const struct replica *r)
+{
+    const struct reading *g = &r->reading;
+    struct msg m = {.kind = MSG_VERIFY_REPLY, .verify_reply = {.id = g->request.id, .member = r->desc.member}};
+    if (g->id == g->request.id)
+        m.verify_reply.reading = g->result;
+    if (g->conn)
+        node_reply(n, g->conn, 0, &m);
+}
+
+static void end(struct reading *g, enum reading_state state)
+{
+    if (g->digest != g->stepping)
+        digest_free(g->digest);
+    g->digest = NULL;
+    g->phase = PHASE_IDLE;
+    g->result.state = state;
+}
+
+/* ---- the entry ---- */
+
+static void propose(struct node *n, struct replica *r)
+{
+    struct reading *g = &r->reading;
+    struct kv_command c = {.kind = KV_VERIFY, .time_us = replica_time_us(n, r), .check_id = g->request.id};
+    if (g->id == c.check_id || (g->proposed_id == c.check_id && g->proposed_term == r->role_term))
+        return;
+    if (replica_propose(n, r, kv_command_encode(&c), 0, 0))
+        return;
+    g->proposed_id = c.check_id;
+    g->proposed_term = r->role_term;
+}
+
+void reading_request(struct node *n, struct replica *r, uint64_t conn, const struct verify_check *check)
+{
+    struct reading *g = &r->reading;
+    if (check->first >= kv_nshards(r->kv) || check->count > kv_nshards(r->kv) - check->first)
+        return;
+    g->request = *check;
+    g->conn = conn;
+    g->expires_us = n->now_us + UNASKED_US;
+    if (replica_serves(n, r) && kv_format(r->kv) >= FORMAT_SNAPSHOTS)
+        propose(n, r);
+    reading_tick(n, r);
+    reply(n, r);
+}
+
+/* A new leader may log the same check again. The first entry counts, because the other members use it too. */
+void reading_applied(struct node *n, struct replica *r, uint64_t id, uint64_t index)
+{
+    struct reading *g = &r->reading;
+    if (g->id == id)
+        return;
+    end(g, READING_RUNS);
+    g->id = id;
+    g->phase = PHASE_AWAITS_SAVE;
+    g->result = (struct verify_reading){.state = READING_RUNS, .index = index};
+    g->expires_us = n->now_us + UNASKED_US;
+    g->next_step_us = 0;
+}
+
+/* ---- the snapshot ---- */
+
+/* A table that refuses saves must not hold up the entries: on a full disk they may be deletions. */
+static void await_save(struct node *n, struct replica *r)
+{
+    struct reading *g = &r->reading;
+    uint64_t target = g->result.index;
+    save_reaches(n, r, &target);
+    if (r->save.running && r->save.running_index == g->result.index)
+        g->phase = PHASE_SAVING;
+    else if (r->save.retry_us)
+        end(g, READING_INTERRUPTED);
+}
+
+static bool table_is_at_entry(const struct replica *r)
+{
+    return (!r->save.running && r->save.saved_index == r->reading.result.index) || MUTANT(verify_early);
+}
+
+static void take_snapshot(struct node *n, struct replica *r)
+{
+    struct reading *g = &r->reading;
+    if ((g->phase == PHASE_AWAITS_SAVE || g->phase == PHASE_SAVING) && table_is_at_entry(r)) {
+        g->digest = digest_new(r->table);
+        g->phase = PHASE_READING;
+    }
+    if (g->phase == PHASE_AWAITS_SAVE)
+        await_save(n, r);
+}
+
+/* ---- the steps ---- */
+
+static bool wants_step(const struct reading *g)
+{
+    return g->phase == PHASE_READING && g->request.id == g->id && !g->stepping;
+}
+
+static void step(struct node *n, struct replica *r)
+{
+    struct reading *g = &r->reading;
+    struct digest *d = g->stepping = g->digest;
+    uint64_t rate = g->request.rate;
+    if (!d->count) {
+        d->first = g->request.first;
+        d->count = g->request.count;
+    }
+    d->step_bytes = rate ? MIN(MAX(rate / STEPS_PER_SECOND, STEP_BYTES_MIN), STEP_BYTES_MAX) : STEP_BYTES_MAX;
+    g->next_step_us = n->now_us;
+    out_effect(&n->out, &(struct node_effect){.kind = NODE_DIGEST, .replica = r->id, .digest = d});
+}
+
+void reading_tick(struct node *n, struct replica *r)
+{
+    struct reading *g = &r->reading;
+    if (g->phase == PHASE_IDLE || r->state != REPLICA_RUNNING)
+        return;
+    if (n->now_us >= g->expires_us || r->install.incoming || n->stopping)
+        end(g, READING_INTERRUPTED);
+    take_snapshot(n, r);
+    if (wants_step(g) && n->now_us >= g->next_step_us)
+        step(n, r);
+}
+
+static void account(struct node *n, struct replica *r, const struct node_input *i)
+{
+    struct reading *g = &r->reading;
+    const struct digest *d = g->digest;
+    if (g->request.rate)
+        g->next_step_us += (d->bytes - g->result.bytes) * 1000000u / g->request.rate;
+    g->result.bytes = d->bytes;
+    memcpy(g->result.digests, d->digests, sizeof(d->digests));
+    if (i->err)
+        node_event(n, "group %" PRIu64 ": verification of member %" PRIu64 " %s: %s", r->desc.gid, r->desc.member,
+                   i->err == RGKV_DAMAGED ? "found damage" : "was interrupted", i->why);
+    if (i->err)
+        end(g, i->err == RGKV_DAMAGED ? READING_DAMAGED : READING_INTERRUPTED);
+    else if (d->done == d->count)
+        end(g, READING_DONE);
+    if (g->phase == PHASE_IDLE)
+        reply(n, r);
+}
+
+void reading_stepped(struct node *n, struct replica *r, const struct node_input *i)
+{
+    struct reading *g = &r->reading;
+    struct digest *d = g->stepping;
+    g->stepping = NULL;
+    if (d == g->digest)
+        account(n, r, i);
+    else
+        digest_free(d);
+    reading_tick(n, r);
+}
+
+uint64_t reading_deadline_us(const struct reading *g)
+{
+    if (g->phase == PHASE_IDLE)
+        return UINT64_MAX;
+    return wants_step(g) ? MIN(g->next_step_us, g->expires_us) : g->expires_us;
+}
+
+void reading_conn_closed(struct reading *g, uint64_t conn)
+{
+    if (g->conn == conn)
+        g->conn = 0;
+}
+
+void reading_release(struct reading *g)
+{
+    if (g->stepping != g->digest)
+        digest_free(g->stepping);
+    digest_free(g->digest);
+    *g = (struct reading){0};
+}

@@ -1,0 +1,22 @@
+/* The controller's leader carries out verification (ctrl/verify/verify.h): one check at a time, then its verdicts. */
+#ifndef RGKV_NODE_VERIFIER_H
+#define RGKV_NODE_VERIFIER_H
+
+#include "ctrl/verify/compare.h"
+#include "node/node.h"
+
+struct verifier {
+    uint64_t run, gid, incarnation;
+    struct verify_check check; /* The one in progress. Its id is 0 if there is none. */
+    struct verify_readings readings;
+    unsigned attempts;       /* Of the check of these shards. */
+    uint64_t advanced_us;    /* Start of the attempt, or the last time that a reading changed. */
+    uint64_t next_us;        /* Next round of requests. */
+    uint64_t proposed_index; /* Of the last command. Nothing is decided until it is applied. */
+};
+
+void verifier_tick(struct node *n, struct replica *r); /* For group 0; also after it has applied entries. */
+void verifier_reply(struct node *n, const struct msg_verify_reply *m);
+void verifier_reset(struct verifier *v); /* The controller's role has changed. */
+
+#endif

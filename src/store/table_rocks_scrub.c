@@ -1,0 +1,92 @@
+/* The open database answers from its block cache and from the kernel's page cache, which hide a disk that rots. So a
+ * scrub opens the same files a second time, read-only, with an empty cache and with O_DIRECT. RocksDB then verifies
+ * the checksums of the manifest, and of each footer, index, filter and data block that it reads. */
+#include "store/table_rocks_internal.h"
+
+#define SCRUB_CACHE_BYTES (8u << 20)
+#define SCRUB_OPEN_FILES 64
+#define SCRUB_READAHEAD_BYTES (256u << 10)
+
+static rocksdb_options_t *options_new(const struct table_rocks *t, bool direct)
+{
+    rocksdb_options_t *o = rocksdb_options_create();
+    rocksdb_block_based_table_options_t *blocks = rocksdb_block_based_options_create();
+    rocksdb_cache_t *cache = rocksdb_cache_create_lru(SCRUB_CACHE_BYTES);
+    rocksdb_block_based_options_set_block_cache(blocks, cache);
+    /* Without a policy the filters would not be read. Its number of bits matters only for writing. */
+    rocksdb_block_based_options_set_filter_policy(blocks, rocksdb_filterpolicy_create_bloom_full(1));
+    rocksdb_options_set_block_based_table_factory(o, blocks);
+    rocksdb_block_based_options_destroy(blocks);
+    rocksdb_cache_destroy(cache);
+    rocksdb_options_set_env(o, t->shared->env);
+    rocksdb_options_set_max_open_files(o, SCRUB_OPEN_FILES);
+    rocksdb_options_set_max_file_opening_threads(o, 1);
+    rocksdb_options_set_skip_stats_update_on_db_open(o, 1);
+    rocksdb_options_set_stats_dump_period_sec(o, 0);
+    rocksdb_options_set_stats_persist_period_sec(o, 0);
+    rocksdb_options_set_use_direct_reads(o, direct);
+    return o;
+}
+
+static void read_range(rocksdb_t *db, struct bytes from, struct bytes to, char **ret_error)
+{
+    rocksdb_readoptions_t *read = rocksdb_readoptions_create();
+    rocksdb_readoptions_set_fill_cache(read, 0);
+    rocksdb_readoptions_set_readahead_size(read, SCRUB_READAHEAD_BYTES);
+    rocksdb_readoptions_set_ignore_range_deletions(read, 1); /* A compaction will read the deleted rows too. */
+    if (to.len)
+        rocksdb_readoptions_set_iterate_upper_bound(read, (const char *)to.data, to.len);
+    rocksdb_iterator_t *i = rocksdb_create_iterator(db, read);
+    for (rocksdb_iter_seek(i, (const char *)from.data, from.len); rocksdb_iter_valid(i);)
+        rocksdb_iter_next(i);
+    rocksdb_iter_get_error(i, ret_error);
+    rocksdb_iter_destroy(i);
+    rocksdb_readoptions_destroy(read);
+}
+
+static enum rgkv_err read_files(const struct table_rocks *t, struct bytes from, struct bytes to, bool direct,
+                                struct buf *why)
+{
+    char *error = NULL;
+    rocksdb_options_t *o = options_new(t, direct);
+    rocksdb_t *db = rocksdb_open_for_read_only(o, t->dir, 0, &error);
+    if (!error)
+        read_range(db, from, to, &error);
+    if (!error)
+        read_range(db, bytes_str(TABLE_APPLIED_KEY), BYTES_EMPTY, &error);
+    if (db)
+        rocksdb_close(db);
+    rocksdb_options_destroy(o);
+    bool bad_sector = error && strstr(error, "Input/output error");
+    enum rgkv_err err = table_rocks_failed(error, why);
+    return bad_sector ? RGKV_DAMAGED : err;
+}
+
+/* The first attempt may meet a manifest that is being written, or a file system without O_DIRECT. */
+static enum rgkv_err read_twice(const struct table_rocks *t, struct bytes from, struct bytes to, struct buf *why)
+{
+    enum rgkv_err err = read_files(t, from, to, true, NULL);
+    return err ? read_files(t, from, to, err == RGKV_DAMAGED, why) : RGKV_OK;
+}
+
+/* A compaction must not delete the files that the second database is about to read. */
+enum rgkv_err table_rocks_scrub(struct table *table, struct bytes from, struct bytes to, struct buf *why)
+{
+    struct table_rocks *t = table_rocks_of(table);
+    char *error = NULL;
+    enum rgkv_err err = RGKV_IO;
+    table_rocks_count_nothing();
+    pthread_rwlock_rdlock(&t->in_use);
+    if (t->db) {
+        rocksdb_disable_file_deletions(t->db, &error);
+        err = table_rocks_failed(error, why);
+    }
+    if (!err) {
+        err = read_twice(t, from, to, why);
+        rocksdb_enable_file_deletions(t->db, 0, &error);
+        enum rgkv_err enabled = table_rocks_failed(error, why);
+        err = err ? err : enabled;
+    }
+    pthread_rwlock_unlock(&t->in_use);
+    return err;
+}

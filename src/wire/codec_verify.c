@@ -1,0 +1,135 @@
+/* The messages of verification (ctrl/verify/verify.h), and its part of a controller's command. */
+#include "wire/codec.h"
+#include "wire/fields.h"
+
+static void verify_encode(const struct msg *m, struct body_out *o)
+{
+    put_number(o, m->verify.gid);
+    put_number(o, m->verify.incarnation);
+    put_number(o, m->verify.member);
+    put_number(o, m->verify.check.id);
+    put_pair(o, m->verify.check.first, m->verify.check.count);
+    put_number(o, m->verify.check.rate);
+}
+
+static void verify_decode(struct body_in *in, struct msg *m)
+{
+    struct verify_check *check = &m->verify.check;
+    m->verify.gid = take_number(in);
+    m->verify.incarnation = take_number(in);
+    m->verify.member = take_number(in);
+    check->id = in_range(in, take_number(in), 1, UINT64_MAX);
+    take_pair(in, &check->first, &check->count);
+    in_refuse(in, !check->count || check->count > VERIFY_SHARDS_MAX);
+    check->rate = take_number(in);
+}
+
+const struct codec codec_verify = {
+    .name = "VERIFY",
+    .struct_bytes = sizeof(struct msg_verify),
+    .shape = {.numbers = 6},
+    .encode = verify_encode,
+    .decode = verify_decode,
+};
+
+static void reply_rows(const struct msg *m, unsigned ret_rows[SHAPE_TABLES_MAX]) { ret_rows[0] = VERIFY_SHARDS_MAX; }
+
+static void reply_encode(const struct msg *m, struct body_out *o)
+{
+    const struct verify_reading *reading = &m->verify_reply.reading;
+    put_number(o, m->verify_reply.id);
+    put_number(o, m->verify_reply.member);
+    put_number(o, reading->state);
+    put_number(o, reading->index);
+    put_number(o, reading->bytes);
+    for (unsigned i = 0; i < VERIFY_SHARDS_MAX; i++)
+        put_row(o, 0, &reading->digests[i]);
+}
+
+static void reply_decode(struct body_in *in, struct msg *m)
+{
+    struct verify_reading *reading = &m->verify_reply.reading;
+    m->verify_reply.id = take_number(in);
+    m->verify_reply.member = take_number(in);
+    reading->state = in_range(in, take_number(in), READING_ABSENT, READING_INTERRUPTED);
+    reading->index = take_number(in);
+    reading->bytes = take_number(in);
+    for (unsigned i = 0; i < VERIFY_SHARDS_MAX && in->ok; i++)
+        reading->digests[i] = take_row(in, 0)[0];
+}
+
+const struct codec codec_verify_reply = {
+    .name = "VERIFY_REPLY",
+    .struct_bytes = sizeof(struct msg_verify_reply),
+    .shape = {.numbers = 5, .n_tables = 1, .tables = {{.columns = 1, .rows_max = VERIFY_SHARDS_MAX}}},
+    .rows = reply_rows,
+    .encode = reply_encode,
+    .decode = reply_decode,
+};
+
+static void retire_encode(const struct msg *m, struct body_out *o)
+{
+    put_number(o, m->retire.gid);
+    put_number(o, m->retire.incarnation);
+    put_number(o, m->retire.member);
+}
+
+static void retire_decode(struct body_in *in, struct msg *m)
+{
+    m->retire.gid = take_number(in);
+    m->retire.incarnation = take_number(in);
+    m->retire.member = take_number(in);
+}
+
+const struct codec codec_retire = {
+    .name = "RETIRE",
+    .struct_bytes = sizeof(struct msg_retire),
+    .shape = {.numbers = 3},
+    .encode = retire_encode,
+    .decode = retire_decode,
+};
+
+/* ---- struct verify_command, as rows of one number ---- */
+
+#define COMMAND_NUMBERS 8u
+#define VERDICT_NUMBERS 3u
+
+unsigned verify_command_rows(const struct verify_command *c)
+{
+    return COMMAND_NUMBERS + c->n_verdicts * VERDICT_NUMBERS;
+}
+
+static void put_rows(struct body_out *o, unsigned table, const uint64_t *numbers, unsigned n)
+{
+    for (unsigned i = 0; i < n; i++)
+        put_row(o, table, &numbers[i]);
+}
+
+void put_verify_command(struct body_out *o, unsigned table, const struct verify_command *c)
+{
+    const uint64_t head[COMMAND_NUMBERS] = {c->action, c->wall_s, c->rate,  c->run,
+                                            c->gid,    c->first,  c->count, c->n_verdicts};
+    put_rows(o, table, head, COMMAND_NUMBERS);
+    for (unsigned i = 0; i < c->n_verdicts; i++) {
+        const struct verify_verdict *v = &c->verdicts[i];
+        put_rows(o, table, (const uint64_t[VERDICT_NUMBERS]){v->member, v->fault, v->shards}, VERDICT_NUMBERS);
+    }
+}
+
+void take_verify_command(struct body_in *in, unsigned table, struct verify_command *c)
+{
+    c->action = in_range(in, take_row(in, table)[0], VERIFY_START, VERIFY_CHECKED);
+    c->wall_s = take_row(in, table)[0];
+    c->rate = take_row(in, table)[0];
+    c->run = take_row(in, table)[0];
+    c->gid = take_row(in, table)[0];
+    c->first = in_u32(in, take_row(in, table)[0]);
+    c->count = in_u32(in, take_row(in, table)[0]);
+    c->n_verdicts = (unsigned)in_range(in, take_row(in, table)[0], 0, (uint64_t)VERIFY_VERDICTS_MAX);
+    for (unsigned i = 0; i < c->n_verdicts; i++) {
+        struct verify_verdict *v = &c->verdicts[i];
+        v->member = take_row(in, table)[0];
+        v->fault = in_range(in, take_row(in, table)[0], 0, FAULT_COUNT - 1);
+        v->shards = take_row(in, table)[0];
+    }
+}
