@@ -128,6 +128,13 @@
     X(unlisted,              "a client's own change recalls none of its leases")                                 \
     X(extend,                "a renewal extends a stream that has an unacknowledged recall")                     \
     X(root_unbarred,         "a lock session in the root ends before the other shards have barred it")           \
+    X(barrier_nohold,        "a leader keeps applying after its barrier")                                        \
+    X(barrier_early,         "a group resumes before all groups have logged their barriers")                     \
+    X(zombie,                "a leader that has resumed early, or is new, confirms a barrier")                   \
+    X(barrier_noround,       "a leader confirms its barrier without a read round")                               \
+    X(movecommit,            "a snapshot is complete although no group has reported a shard")                    \
+    X(oldcopy,               "a barrier reports a frozen shard")                                                 \
+    X(drop_newer,            "an old list of snapshots drops those that were taken since")                       \
     X(rejoin_anew,           "a group that left and still holds shards begins anew when it joins again")         \
     X(results_evicted,       "a session remembers its newest result only")                                       \
     X(admin_twice,           "an administrator's command is executed again when it is asked again")              \

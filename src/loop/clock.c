@@ -2,6 +2,13 @@
 
 #include <time.h>
 
+uint64_t clock_wall_us(void)
+{
+    struct timespec now;
+    clock_gettime(CLOCK_REALTIME, &now);
+    return (uint64_t)now.tv_sec * 1000000u + (uint64_t)now.tv_nsec / 1000u;
+}
+
 uint64_t clock_boot_us(void)
 {
     struct timespec t;

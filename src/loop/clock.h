@@ -9,6 +9,7 @@
 static inline uint64_t clock_now_us(void) { return uv_hrtime() / 1000u; }
 /* Another clock, for leases: it also runs while the machine is suspended. */
 uint64_t clock_boot_us(void);
+uint64_t clock_wall_us(void); /* Since 1970. It may jump. */
 /* Starts or restarts a timer that fires once at `due_us` (never early; now if that is past). */
 void clock_arm(uv_timer_t *timer, uv_timer_cb fired, uint64_t due_us);
 /* Random numbers from the system: identities and seeds. Never 0. */

@@ -3,6 +3,8 @@
 #ifndef RGKV_NODE_ADMIN_H
 #define RGKV_NODE_ADMIN_H
 
+#include "node/fs_snapshot_sync.h"
+#include "node/fs_snapshots.h"
 #include "node/local_lockers.h"
 #include "node/node.h"
 
@@ -13,6 +15,8 @@ struct admin {
     bool deferred; /* Some polls are owed a view for which the last turn had no room. */
     uint64_t plan_next_us;
     struct local_lockers local_lockers;
+    struct fs_snapshot_take take;
+    struct fs_snapshot_sync sync;
 };
 
 void admin_request(struct node *n, uint64_t conn, const struct msg *m);

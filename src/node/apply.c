@@ -137,6 +137,8 @@ static void follow_command(struct node *n, struct replica *r, const struct kv_co
     a->claim = notices_applied(r, c);
     a->facts = grants_applied(n, r, c, &a->kv);
     leases_applied(n, r, c);
+    if (c->kind == KV_BARRIER)
+        fs_barrier_applied(n, r, a->kv.err);
     if (c->kind == KV_LEASE_HOLDER && replica_is_leader(r))
         lease_holders_changed(n, r);
 }
@@ -158,7 +160,7 @@ static enum rgkv_err apply_command(struct node *n, struct replica *r, const stru
             return MUTANT(entry_passed_over) ? RGKV_OK : RGKV_PENDING;
         if (save_must_precede(r, &c))
             return RGKV_PENDING;
-        *ret_long = c.kind == KV_CLOCK || c.kind == KV_VERIFY; /* The latter must be the last one of its run. */
+        *ret_long = c.kind == KV_CLOCK || c.kind == KV_VERIFY || c.kind == KV_BARRIER; /* All but a clock must end their run. */
         err = kv_apply(r->kv, &c, &a->kv);
         moves_applied(n, r, &c, err ? RGKV_OK : a->kv.err);
         if (err)
@@ -307,7 +309,8 @@ static bool has_room(const struct replica *r) { return !r->kv || !kv_full(r->kv)
 
 static bool entry_waits(const struct replica *r)
 {
-    return r->save.entry_waits || reading_holds_apply(&r->reading) || (r->prefetch.entry.job && !apply_must_go_on(r));
+    return r->save.entry_waits || reading_holds_apply(&r->reading) || fs_barrier_pauses(&r->fs_barrier) ||
+           (r->prefetch.entry.job && !apply_must_go_on(r));
 }
 
 static bool could_apply(const struct replica *r) { return r->state == REPLICA_RUNNING && r->to_apply.n && !entry_waits(r); }

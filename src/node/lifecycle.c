@@ -263,6 +263,7 @@ static void release_leadership(struct replica *r)
     streams_release(&r->streams);
     grants_release(&r->grants);
     holdback_release(&r->holdback);
+    fs_barrier_release(&r->fs_barrier);
 }
 
 void lifecycle_step_down(struct node *n, struct replica *r)

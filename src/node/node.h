@@ -29,6 +29,7 @@ struct replica;
 struct node_options {
     uint64_t seed;
     uint64_t now_us;
+    uint64_t wall_us;              /* since 1970: it dates and schedules, and no promise rests on it */
     uint64_t boot;                 /* random, of this run */
     char addr[ADDR_BYTES_MAX];     /* where this node listens, as others name it */
     char version[32];
@@ -76,6 +77,7 @@ enum node_input_kind {
     NODE_REPLICA_DELETED,     /* replica, err */
     NODE_DISK_SPACE,          /* disk_free, disk_total: now and then */
     NODE_VITALS,              /* memory_bytes, stall_us: now and then; only told on */
+    NODE_WALL_CLOCK,          /* wall_us: as in the options, now and then */
     NODE_METRICS,             /* metrics: what the outside counts (scope 0), for the report; copied. Now and then */
     NODE_STOP,                /* hand over leaderships; NODE_STOPPED follows, within an election timeout */
 };
@@ -83,6 +85,7 @@ enum node_input_kind {
 struct node_input {
     enum node_input_kind kind;
     uint64_t now_us;          /* monotonic */
+    uint64_t wall_us;
     uint64_t conn;
     uint64_t peer;            /* RECEIVED: the node that the sender has proven to be; 0: it has proven nothing, as on one machine */
     const char *addr;

@@ -25,19 +25,24 @@ void remote_retry(const struct node *n, struct remote_call *c, const char *hint)
     c->member++;
 }
 
-const char *remote_attempt(const struct node *n, struct remote_call *c, uint32_t shard, uint64_t timeout_us,
-                           uint64_t *ret_gid)
+const char *remote_attempt_group(const struct node *n, struct remote_call *c, const struct ctrl_group *g,
+                                 uint64_t timeout_us)
 {
     if (n->now_us < c->deadline_us)
         return NULL;
     if (c->waiting)
         remote_retry(n, c, "");
     c->deadline_us = n->now_us + timeout_us;
-    const struct ctrl_group *g = ctrl_view_group(&n->view, remote_holder(n, shard));
     if (!g || !g->n)
         return NULL;
     const char *addr = c->addr[0] ? c->addr : g->members[c->member % g->n].addr;
-    *ret_gid = g->gid;
     c->waiting = addr[0] != 0;
     return c->waiting ? addr : NULL;
+}
+
+const char *remote_attempt(const struct node *n, struct remote_call *c, uint32_t shard, uint64_t timeout_us,
+                           uint64_t *ret_gid)
+{
+    *ret_gid = remote_holder(n, shard);
+    return remote_attempt_group(n, c, ctrl_view_group(&n->view, *ret_gid), timeout_us);
 }

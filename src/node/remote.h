@@ -19,6 +19,9 @@ uint64_t remote_holder(const struct node *n, uint32_t shard); /* The group, by t
  * address is known. The attempt fails after `timeout_us`. */
 const char *remote_attempt(const struct node *n, struct remote_call *c, uint32_t shard, uint64_t timeout_us,
                            uint64_t *ret_gid);
+/* The same for a group, which may be NULL. */
+const char *remote_attempt_group(const struct node *n, struct remote_call *c, const struct ctrl_group *g,
+                                 uint64_t timeout_us);
 /* Schedules the next attempt, after a failed one. `hint` is the leader's address, or "". */
 void remote_retry(const struct node *n, struct remote_call *c, const char *hint);
 

@@ -6,6 +6,7 @@
 #include "node/bars.h"
 #include "node/compact.h"
 #include "node/expiry.h"
+#include "node/fs_barrier.h"
 #include "node/grants.h"
 #include "node/holdback.h"
 #include "node/install.h"
@@ -77,6 +78,7 @@ struct replica {
     struct streams streams;
     struct grants grants;
     struct holdback holdback;
+    struct fs_barrier fs_barrier;
     struct install install;
     struct reading reading;
     struct outgoing *outgoing; /* transfer.c */

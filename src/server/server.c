@@ -435,6 +435,7 @@ static void on_sweep(uv_timer_t *timer)
     if (s->save_waits && !s->save_runs)
         save_run(s);
     tell_vitals(s);
+    step(s, &(struct node_input){.kind = NODE_WALL_CLOCK, .wall_us = clock_wall_us()});
 }
 
 /* ---- beginning and end ---- */
@@ -447,6 +448,7 @@ static enum rgkv_err start_node(struct server *s, const struct server_options *o
     n.seed = clock_random();
     n.boot = clock_random();
     n.now_us = clock_now_us();
+    n.wall_us = clock_wall_us();
     return node_new(&n, &s->node, why);
 }
 

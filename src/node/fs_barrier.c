@@ -1,0 +1,233 @@
+/* fs_snapshots.c draws the protocol (P47, P48). Nothing here outlives the leader's term: a new leader knows no barrier,
+ * so it confirms none. */
+#include "base/mutant.h"
+#include "kv/snapshot/fs_snapshot.h"
+#include "node/internal.h"
+
+#define RESERVE_BYTES_MAX (1ull << 30) /* New snapshots need a tenth of the disk free, or this much. */
+#define DROPS_AT_ONCE_MAX 32u
+
+static void reply(struct node *n, uint64_t conn, uint64_t request_id, const struct msg_fs_snapshot_reply *a)
+{
+    node_reply(n, conn, request_id, &(struct msg){.kind = MSG_FS_SNAPSHOT_REPLY, .fs_snapshot_reply = *a});
+}
+
+static void reply_to_waiter(struct node *n, struct fs_barrier *b, enum rgkv_err err)
+{
+    reply(n, b->conn, b->request_id, &(struct msg_fs_snapshot_reply){.err = err, .shards = buf_bytes(&b->shards)});
+    b->conn = 0;
+}
+
+/* `id` 0 stands for the shards that are served. */
+static void put_shard_bits(const struct replica *r, uint64_t id, struct buf *out)
+{
+    uint32_t nshards = kv_nshards(r->kv);
+    buf_clear(out);
+    uint8_t *bits = memset(buf_grow(out, (nshards + 7) / 8), 0, (nshards + 7) / 8);
+    for (uint32_t s = 0; s < nshards; s++) {
+        struct kv_shard_status status;
+        kv_shard_status(r->kv, s, &status);
+        bool has = id ? kv_fs_snapshot_in_shard(r->kv, s, id) : status.state == KV_SERVING;
+        if (has || (MUTANT(oldcopy) && status.state == KV_FROZEN))
+            bits[s / 8] |= (uint8_t)(1u << s % 8);
+    }
+}
+
+static enum rgkv_err propose(struct node *n, struct replica *r, enum kv_command_kind kind, uint64_t id,
+                             uint64_t *ret_index)
+{
+    struct kv_command c = {.kind = kind, .time_us = replica_time_us(n, r), .fs_snapshot = id};
+    enum rgkv_err err = replica_propose(n, r, kv_command_encode(&c), 0, 0);
+    if (err)
+        return err;
+    struct raft_status s;
+    raft_status(r->raft, &s);
+    *ret_index = s.last_index;
+    return RGKV_OK;
+}
+
+/* ---- taking ---- */
+
+static enum rgkv_err check_ready(struct node *n, struct replica *r)
+{
+    if (!replica_leads(n, r) || kv_format(r->kv) < FORMAT_SNAPSHOTS)
+        return RGKV_MOVING;
+    enum rgkv_err err = pipeline_room(n, r);
+    if (err)
+        return err == RGKV_NO_SPACE ? err : RGKV_MOVING;
+    return n->disk_free < MIN(n->disk_total / 10, RESERVE_BYTES_MAX) ? RGKV_NO_SPACE : RGKV_OK;
+}
+
+static void probe(struct node *n, struct replica *r, uint64_t conn, uint64_t request_id)
+{
+    struct msg_fs_snapshot_reply a = {.err = check_ready(n, r)};
+    memcpy(a.leader_addr, n->manifest.addr, sizeof(a.leader_addr));
+    put_shard_bits(r, 0, &n->scratch);
+    a.shards = buf_bytes(&n->scratch);
+    reply(n, conn, request_id, &a);
+}
+
+static void begin(struct node *n, struct replica *r, const struct msg_fs_snapshot *q)
+{
+    struct fs_barrier *b = &r->fs_barrier;
+    b->id = q->id;
+    b->proposed_us = n->now_us;
+    b->pause_us = q->pause_us;
+    bool logged = kv_format(r->kv) >= FORMAT_SNAPSHOTS && !propose(n, r, KV_BARRIER, q->id, &b->index);
+    b->state = logged ? BARRIER_LOGGING : BARRIER_FAILED;
+}
+
+static enum rgkv_err log_barrier(struct node *n, struct replica *r, const struct msg_fs_snapshot *q)
+{
+    struct fs_barrier *b = &r->fs_barrier;
+    if (q->id > b->id)
+        begin(n, r, q);
+    if (q->id != b->id)
+        return RGKV_STALE;
+    return b->state == BARRIER_LOGGING ? RGKV_PENDING : b->state == BARRIER_PAUSED ? RGKV_OK : RGKV_STALE;
+}
+
+void fs_barrier_applied(struct node *n, struct replica *r, enum rgkv_err result)
+{
+    struct fs_barrier *b = &r->fs_barrier;
+    /* An earlier leader may have logged the same id, and applied more behind it. */
+    if (b->state != BARRIER_LOGGING || b->index != r->applied.index + 1)
+        return;
+    /* Where this group's log is slow, the others' are likely to be slow, too. */
+    uint64_t pause_us = MAX(b->pause_us, 2 * (n->now_us - b->proposed_us));
+    b->resume_us = n->now_us + MIN(pause_us, BARRIER_PAUSE_US_MAX);
+    b->state = result ? BARRIER_FAILED : BARRIER_PAUSED;
+    put_shard_bits(r, b->id, &b->shards);
+    reply_to_waiter(n, b, result ? RGKV_STALE : RGKV_OK);
+}
+
+static enum rgkv_err confirm(struct node *n, struct replica *r, uint64_t id)
+{
+    struct fs_barrier *b = &r->fs_barrier;
+    if (MUTANT(zombie))
+        b->state = BARRIER_CONFIRMED;
+    else if (id != b->id)
+        return RGKV_STALE;
+    if (b->state == BARRIER_PAUSED)
+        b->state = serve_barrier(n, r, &b->read_id) ? BARRIER_FAILED : BARRIER_CONFIRMING;
+    return b->state == BARRIER_CONFIRMING ? RGKV_PENDING : b->state == BARRIER_CONFIRMED ? RGKV_OK : RGKV_STALE;
+}
+
+void fs_barrier_reads_served(struct node *n, struct replica *r)
+{
+    struct fs_barrier *b = &r->fs_barrier;
+    if (b->state != BARRIER_CONFIRMING || (r->reads.barrier_passed < b->read_id && !MUTANT(barrier_noround)))
+        return;
+    b->state = BARRIER_CONFIRMED;
+    reply_to_waiter(n, b, RGKV_OK);
+}
+
+static void cancel(struct fs_barrier *b, uint64_t id)
+{
+    if (id == b->id && b->state != BARRIER_CONFIRMED)
+        b->state = BARRIER_FAILED;
+}
+
+/* ---- dropping ---- */
+
+static bool is_kept(const struct msg_fs_snapshot *q, unsigned *position, uint64_t id)
+{
+    while (*position < q->n_kept && q->kept[*position] < id)
+        ++*position;
+    return *position < q->n_kept && q->kept[*position] == id;
+}
+
+/* The list may be old. It still tells the truth about all ids up to q->id, because none of them returns (P49). */
+static void sync_snapshots(struct node *n, struct replica *r, uint64_t conn, const struct msg *m)
+{
+    const struct msg_fs_snapshot *q = &m->fs_snapshot;
+    struct fs_snapshot_usage *usage = mem_alloc(q->n_kept * sizeof(*usage));
+    struct msg_fs_snapshot_reply a = {.usage = usage};
+    unsigned position = 0, drops_left = r->fs_barrier.drop_index > r->applied.index ? 0 : DROPS_AT_ONCE_MAX;
+    const struct kv_fs_snapshot *s;
+    for (unsigned i = 0; (s = kv_fs_snapshot_at(r->kv, i)) && (s->id <= q->id || MUTANT(drop_newer)); i++) {
+        if (is_kept(q, &position, s->id)) {
+            usage[a.n_usage++] = (struct fs_snapshot_usage){s->id, s->held_bytes};
+            continue;
+        }
+        a.dropping = true;
+        if (drops_left && !propose(n, r, KV_DROP_SNAPSHOT, s->id, &r->fs_barrier.drop_index))
+            drops_left--;
+    }
+    reply(n, conn, m->id, &a);
+    mem_free(usage);
+}
+
+/* ---- requests and time ---- */
+
+static void reply_or_wait(struct node *n, struct fs_barrier *b, uint64_t conn, uint64_t request_id, enum rgkv_err err)
+{
+    if (err != RGKV_PENDING) {
+        reply(n, conn, request_id, &(struct msg_fs_snapshot_reply){.err = err, .shards = buf_bytes(&b->shards)});
+        return;
+    }
+    b->conn = conn;
+    b->request_id = request_id;
+}
+
+static void redirect(struct node *n, uint64_t conn, const struct msg *m)
+{
+    struct replica *r = node_group(n, m->fs_snapshot.gid);
+    struct msg_fs_snapshot_reply a = {.err = RGKV_NOT_LEADER};
+    if (r)
+        strncpy(a.leader_addr, replica_leader_addr(n, r, NULL), sizeof(a.leader_addr) - 1);
+    reply(n, conn, m->id, &a);
+}
+
+void fs_barrier_request(struct node *n, uint64_t conn, const struct msg *m)
+{
+    const struct msg_fs_snapshot *q = &m->fs_snapshot;
+    struct replica *r = node_kv_leader(n, q->gid);
+    if (!r || r->desc.incarnation != q->incarnation) {
+        redirect(n, conn, m);
+        return;
+    }
+    struct fs_barrier *b = &r->fs_barrier;
+    switch (q->step) {
+    case FS_SNAPSHOT_PROBE:
+        probe(n, r, conn, m->id);
+        break;
+    case FS_SNAPSHOT_BARRIER:
+        reply_or_wait(n, b, conn, m->id, log_barrier(n, r, q));
+        break;
+    case FS_SNAPSHOT_CONFIRM:
+        reply_or_wait(n, b, conn, m->id, confirm(n, r, q->id));
+        break;
+    case FS_SNAPSHOT_CANCEL:
+        cancel(b, q->id);
+        break;
+    case FS_SNAPSHOT_SYNC:
+        sync_snapshots(n, r, conn, m);
+        break;
+    }
+}
+
+bool fs_barrier_pauses(const struct fs_barrier *b) { return b->state == BARRIER_PAUSED && !MUTANT(barrier_nohold); }
+
+uint64_t fs_barrier_deadline_us(const struct fs_barrier *b)
+{
+    return b->state == BARRIER_PAUSED ? b->resume_us : UINT64_MAX;
+}
+
+void fs_barrier_tick(struct node *n, struct replica *r)
+{
+    if (n->now_us >= fs_barrier_deadline_us(&r->fs_barrier))
+        r->fs_barrier.state = BARRIER_FAILED;
+}
+
+void fs_barrier_conn_closed(struct fs_barrier *b, uint64_t conn)
+{
+    if (b->conn == conn)
+        b->conn = 0;
+}
+
+void fs_barrier_release(struct fs_barrier *b)
+{
+    buf_release(&b->shards);
+    *b = (struct fs_barrier){0};
+}

@@ -1,0 +1,134 @@
+/* Nothing is acknowledged or retried: the next round makes up for a lost message, a new leader, and a shard that has
+ * arrived with a snapshot that is gone. */
+#include "ctrl/array.h"
+#include "ctrl/snapshot/list.h"
+#include "node/internal.h"
+
+#define ROUND_GAP_US 2000000u
+#define HURRIED_GAP_US 200000u
+
+struct sync_group {
+    uint64_t gid, request_id;
+    struct fs_snapshot_usage *usage; /* From its last reply. */
+    unsigned n_usage;
+};
+
+static void free_groups(struct fs_snapshot_sync *s)
+{
+    for (unsigned i = 0; i < s->n_groups; i++)
+        mem_free(s->groups[i].usage);
+    mem_free(s->groups);
+}
+
+static void follow_view(struct fs_snapshot_sync *s, const struct ctrl_view *v)
+{
+    struct sync_group *groups = mem_zalloc(v->n_groups * sizeof(*groups));
+    for (unsigned i = 0; i < v->n_groups; i++) {
+        uint64_t gid = v->groups[i].gid;
+        unsigned at = array_search(s->groups, s->n_groups, sizeof(*groups), offsetof(struct sync_group, gid), gid);
+        groups[i].gid = gid;
+        if (at < s->n_groups && s->groups[at].gid == gid) {
+            groups[i] = s->groups[at];
+            s->groups[at].usage = NULL;
+        }
+    }
+    free_groups(s);
+    s->groups = groups;
+    s->n_groups = v->n_groups;
+}
+
+static unsigned list_kept(const struct fs_snapshots *all, uint64_t ret_ids[static FS_SNAPSHOT_COUNT_MAX])
+{
+    unsigned count = 0;
+    for (; count < all->n; count++)
+        ret_ids[count] = all->complete[count].id;
+    if (all->pending.id)
+        ret_ids[count++] = all->pending.id;
+    return count;
+}
+
+static void send_round(struct node *n, struct replica *r)
+{
+    struct fs_snapshot_sync *s = &n->admin.sync;
+    const struct ctrl_view *v = ctrl_view(r->ctrl);
+    const struct fs_snapshots *all = ctrl_snapshots(r->ctrl);
+    uint64_t kept[FS_SNAPSHOT_COUNT_MAX];
+    struct msg m = {.kind = MSG_FS_SNAPSHOT};
+    m.fs_snapshot = (struct msg_fs_snapshot){.step = FS_SNAPSHOT_SYNC,
+                                             .id = all->last_id,
+                                             .n_kept = list_kept(all, kept),
+                                             .kept = kept};
+    follow_view(s, v);
+    for (unsigned i = 0; i < v->n_groups; i++) {
+        char addr[ADDR_BYTES_MAX];
+        if (!ctrl_plan_leader(r->plan, v, v->groups[i].gid, n->now_us, addr))
+            continue;
+        m.id = s->groups[i].request_id = n->next_request++;
+        m.fs_snapshot.gid = v->groups[i].gid;
+        m.fs_snapshot.incarnation = v->groups[i].incarnation;
+        node_send(n, addr, &m);
+    }
+}
+
+void fs_snapshot_sync_tick(struct node *n, struct replica *r)
+{
+    struct fs_snapshot_sync *s = &n->admin.sync;
+    const struct fs_snapshots *all = ctrl_snapshots(r->ctrl);
+    uint64_t gone = all->last_id - all->n - (all->pending.id != 0);
+    if (!r->plan || !all->last_id || (n->now_us < s->next_us && gone == s->gone))
+        return;
+    /* A new leader of the controller has not heard of the groups' leaders yet. */
+    s->next_us = n->now_us + (ctrl_plan_settled_in(r->plan, n->now_us) ? ROUND_GAP_US : HURRIED_GAP_US);
+    s->gone = gone;
+    send_round(n, r);
+}
+
+void fs_snapshot_sync_reply(struct node *n, const struct msg *m)
+{
+    struct fs_snapshot_sync *s = &n->admin.sync;
+    const struct msg_fs_snapshot_reply *a = &m->fs_snapshot_reply;
+    for (unsigned i = 0; i < s->n_groups && m->id && !a->err; i++) {
+        struct sync_group *g = &s->groups[i];
+        if (g->request_id != m->id)
+            continue;
+        mem_free(g->usage);
+        g->usage = array_copy(a->usage, a->n_usage, sizeof(*a->usage));
+        g->n_usage = a->n_usage;
+        if (a->dropping)
+            s->next_us = MIN(s->next_us, n->now_us + HURRIED_GAP_US);
+    }
+}
+
+uint64_t *fs_snapshot_sync_held(const struct fs_snapshot_sync *s, const struct fs_snapshots *all)
+{
+    uint64_t *held = mem_zalloc(all->n * sizeof(*held));
+    for (unsigned i = 0; i < s->n_groups; i++) {
+        for (unsigned k = 0; k < s->groups[i].n_usage; k++) {
+            const struct fs_snapshot_usage *u = &s->groups[i].usage[k];
+            unsigned at =
+                array_search(all->complete, all->n, sizeof(*all->complete), offsetof(struct fs_snapshot, id), u->id);
+            if (at < all->n && all->complete[at].id == u->id)
+                held[at] += u->held_bytes;
+        }
+    }
+    return held;
+}
+
+void fs_snapshot_sync_put_list(const struct fs_snapshot_sync *s, const struct fs_snapshots *all, struct buf *out)
+{
+    uint64_t *held = fs_snapshot_sync_held(s, all);
+    for (unsigned i = 0; i < all->n; i++)
+        fs_snapshot_list_put(out, &(struct fs_snapshot_entry){all->complete[i], held[i]});
+    mem_free(held);
+}
+
+uint64_t fs_snapshot_sync_deadline_us(const struct node *n, const struct replica *r)
+{
+    return r->plan && ctrl_snapshots(r->ctrl)->last_id ? n->admin.sync.next_us : UINT64_MAX;
+}
+
+void fs_snapshot_sync_release(struct fs_snapshot_sync *s)
+{
+    free_groups(s);
+    *s = (struct fs_snapshot_sync){0};
+}

@@ -1,0 +1,23 @@
+/* The controller's leader sends the list of snapshots to each group, when one has gone and at intervals. The groups
+ * drop those that are not listed, and report how much space the others hold. `r` is the replica of group 0. */
+#ifndef RGKV_NODE_FS_SNAPSHOT_SYNC_H
+#define RGKV_NODE_FS_SNAPSHOT_SYNC_H
+
+#include "node/node.h"
+
+struct fs_snapshot_sync {
+    struct sync_group *groups; /* Those of the view at the last round. */
+    unsigned n_groups;
+    uint64_t next_us;
+    uint64_t gone; /* Number of ids that were gone at the last round. */
+};
+
+void fs_snapshot_sync_tick(struct node *n, struct replica *r); /* Also called after each run of entries. */
+void fs_snapshot_sync_reply(struct node *n, const struct msg *m);
+/* Returns the held bytes of each complete snapshot, in their order. The caller frees the array. */
+uint64_t *fs_snapshot_sync_held(const struct fs_snapshot_sync *s, const struct fs_snapshots *all);
+void fs_snapshot_sync_put_list(const struct fs_snapshot_sync *s, const struct fs_snapshots *all, struct buf *out);
+uint64_t fs_snapshot_sync_deadline_us(const struct node *n, const struct replica *r);
+void fs_snapshot_sync_release(struct fs_snapshot_sync *s); /* Leaves it empty and usable. */
+
+#endif
