@@ -117,13 +117,18 @@ void move(struct sim *s, uint32_t shard, uint64_t gid)
     admin_end(s, "move");
 }
 
+enum rgkv_err bed_command(struct sim *s, const struct ctrl_command *command)
+{
+    admin_begin(s, 0, command);
+    bed_await(s, &s->bed->admins[0].op, "a command of the administrator");
+    return s->bed->admins[0].err;
+}
+
 enum rgkv_err abandon(struct sim *s, uint64_t gid)
 {
     if (!replicas_of(s, gid))
         truth_given_up(s, gid);
-    admin_begin(s, 0, &(struct ctrl_command){.op = CTRL_ABANDON, .gid = gid});
-    bed_await(s, &s->bed->admins[0].op, "abandon");
-    return s->bed->admins[0].err;
+    return bed_command(s, &(struct ctrl_command){.op = CTRL_ABANDON, .gid = gid});
 }
 
 static void admin_done(struct sim *s, struct sim_op *o, const struct client_effect *e)
@@ -482,7 +487,7 @@ static unsigned run_seeds(const struct scenario *what, uint64_t first, uint64_t 
 unsigned scenarios_run(const char *which, uint64_t first, uint64_t last, bool verbose, bool only_first)
 {
     const struct scenario *tables[] = {scenarios_ctrl, scenarios_shard, scenarios_rule, scenarios_time, scenarios_refusal, scenarios_late, scenarios_locks,
-                                       scenarios_caching};
+                                       scenarios_caching, scenarios_verify};
     unsigned failed = 0, found = 0;
     for (unsigned t = 0; t < ARRAY_LEN(tables); t++)
         for (const struct scenario *one = tables[t]; one->number && !(failed && only_first); one++)

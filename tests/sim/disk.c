@@ -4,6 +4,7 @@
 
 #include "store/table_mem.h"
 #include "tests/sim/sim.h"
+#include "tests/sim/verification.h"
 
 #define FULL_RETRY_US 20000u
 #define READS_OF_ONE_HELD 40u
@@ -346,6 +347,7 @@ bool disk_effect(struct sim *s, struct sim_machine *m, const struct node_effect 
     case NODE_FLUSH: flush_begin(s, m, disk_stored(m, e->replica)); return true;
     case NODE_TRIM: trim(s, m, e); return true;
     case NODE_PREFETCH: warm(s, m, e); return true;
+    case NODE_DIGEST: verification_digest(s, m, e, beside_time(s, m)); return true;
     case NODE_SNAPSHOT_READ: read_begin(s, m, e); return true;
     case NODE_RESET_LOG: /* the table went ahead of its log: what it holds is durable without the log */
         durable_reset(&disk_stored(m, e->replica)->durable, e->index);

@@ -1,5 +1,6 @@
 /* What goes wrong, when: each seed draws its own mixture (swarm testing), then moments within it. */
 #include "tests/sim/sim.h"
+#include "tests/sim/verification.h"
 
 #define FAULT_GAP_US 1500000u
 
@@ -230,6 +231,7 @@ void faults_begin(struct sim *s)
     ghosts_begin(s);
     members_begin(s);
     upgrades_begin(s);
+    verification_begin(s);
     sim_at(s, prng_below(&s->prng, FAULT_GAP_US), (struct sim_event){.kind = SIM_FAULT});
 }
 

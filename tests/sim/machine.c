@@ -1,5 +1,6 @@
 /* One machine: a process that drives the node engine as the daemon does, with a clock of its own. */
 #include "tests/sim/sim.h"
+#include "tests/sim/verification.h"
 
 #include <limits.h>
 #include <stdio.h>
@@ -464,6 +465,7 @@ void machine_event(struct sim *s, const struct sim_event *e)
         break;
     case SIM_COLLECT: collect(s, m); break;
     case SIM_DISK: case SIM_SAVED: case SIM_FLUSHED: case SIM_TRIMMED: case SIM_WARMED: case SIM_CHUNK: disk_event(s, m, e); break;
+    case SIM_DIGESTED: verification_digested(s, m, e); break;
     case SIM_MANIFEST: manifest_saved(s, m); break;
     case SIM_CLOSED: machine_step(s, m, &(struct node_input){.kind = NODE_CONN_CLOSED, .conn = e->from + 1}); break;
     case SIM_ENDED: machine_step(s, m, &(struct node_input){.kind = NODE_PEER_ENDED, .addr = s->machines[e->from].addr}); break;

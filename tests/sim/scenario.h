@@ -24,7 +24,7 @@ struct scenario {
     bool as_daemons;           /* they save and send as much at once as daemons do */
     bool caches;               /* As in struct sim. */
 };
-extern const struct scenario scenarios_ctrl[], scenarios_shard[], scenarios_rule[], scenarios_time[], scenarios_refusal[], scenarios_late[], scenarios_locks[], scenarios_caching[]; /* ended by a row without number */
+extern const struct scenario scenarios_ctrl[], scenarios_shard[], scenarios_rule[], scenarios_time[], scenarios_refusal[], scenarios_late[], scenarios_locks[], scenarios_caching[], scenarios_verify[]; /* ended by a row without number */
 
 /* ---- the administrator ---- */
 
@@ -43,6 +43,7 @@ void join(struct sim *s, const uint64_t *gids);
 void leave(struct sim *s, const uint64_t *gids);
 void move(struct sim *s, uint32_t shard, uint64_t gid);
 enum rgkv_err abandon(struct sim *s, uint64_t gid);
+enum rgkv_err bed_command(struct sim *s, const struct ctrl_command *command); /* Any other one. Waits for its result. */
 /* Without waiting; `admin` 0 … BED_ADMINS - 1. */
 void join_begin(struct sim *s, unsigned admin, const uint64_t *gids);
 void leave_begin(struct sim *s, unsigned admin, const uint64_t *gids);

@@ -2,6 +2,7 @@
 #include "tests/sim/caching/caching.h"
 #include "tests/sim/files.h"
 #include "tests/sim/locks/locks.h"
+#include "tests/sim/verification.h"
 #include "tests/sim/outages.h"
 
 #include <stdarg.h>
@@ -184,6 +185,7 @@ static void happen(struct sim *s, const struct sim_event *e)
     s->hash = hash64_seeded(bytes_of(what, sizeof(what)), s->hash);
     switch (e->kind) {
     case SIM_TICK: case SIM_COLLECT: case SIM_DISK: case SIM_SAVED: case SIM_FLUSHED: case SIM_TRIMMED: case SIM_WARMED: case SIM_CHUNK: case SIM_MANIFEST: case SIM_END: case SIM_CLOSED: case SIM_RESTART: case SIM_ENDED:
+    case SIM_DIGESTED:
         machine_event(s, e);
         break;
     case SIM_FRAME: frame_event(s, e); break;
@@ -191,6 +193,7 @@ static void happen(struct sim *s, const struct sim_event *e)
     case SIM_FAULT: faults_event(s, e); break;
     case SIM_DIRECTED: directed_event(s, e); break;
     case SIM_MEMBERS: members_event(s); break;
+    case SIM_VERIFY: verification_event(s); break;
     case SIM_UPGRADE: upgrades_event(s); break;
     case SIM_LOCKS: mounts_event(s, e); break;
     case SIM_READERS: readers_event(s, e); break;
@@ -354,6 +357,7 @@ bool sim_end(struct sim *s)
             sim_fail(s, "%u s after the last operation a member has not caught up with its group", CATCH_UP_US / 1000000);
         truth_check_equal_state(s);
         check_directories(s);
+        verification_end(s);
         if (!sim_until(s, s->now_us + CATCH_UP_US, upgraded))
             sim_fail(s, "%u s after the last operation a group does not have the newest format", CATCH_UP_US / 1000000);
         if (!sim_until(s, s->now_us + CATCH_UP_US, values_over))

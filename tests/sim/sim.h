@@ -48,7 +48,7 @@ struct sim;
 
 enum sim_event_kind {
     SIM_TICK, SIM_COLLECT, SIM_DISK, SIM_SAVED, SIM_FLUSHED, SIM_TRIMMED, SIM_WARMED, SIM_CHUNK, SIM_MANIFEST, SIM_END, SIM_FRAME, SIM_LINK, SIM_CALLER_TICK, SIM_CALLER_OP, SIM_FAULT,
-    SIM_DIRECTED, SIM_MEMBERS, SIM_CLOSED, SIM_RESTART, SIM_ENDED, SIM_UPGRADE, SIM_LOCKS, SIM_READERS
+    SIM_DIRECTED, SIM_MEMBERS, SIM_CLOSED, SIM_RESTART, SIM_ENDED, SIM_UPGRADE, SIM_LOCKS, SIM_READERS, SIM_VERIFY, SIM_DIGESTED
 };
 struct sim_parcel {            /* a frame on its way, as its receivers will see it */
     unsigned refs;
@@ -502,7 +502,7 @@ void upgrades_count_frame(struct sim *s, const struct sim_machine *from, const s
 /* ---- sim.c ---- */
 
 struct sim_counts {
-    uint64_t elections, crashes, kills, stops, pauses, partitions, stalls, directed, ghosts, shortened, lies, disk_faults, rots, rots_found, jumps, resets, saves, flushes, warmed, chunks, installs, log_reads, moves, frames, ops, unknown, refused, renames, staged, clones, member_changes, wipes;
+    uint64_t elections, crashes, kills, stops, pauses, partitions, stalls, directed, ghosts, shortened, lies, disk_faults, rots, rots_found, jumps, resets, saves, flushes, warmed, chunks, digests, installs, log_reads, moves, frames, ops, unknown, refused, renames, staged, clones, member_changes, wipes;
     uint64_t top_dir_renames;
     uint64_t rows_checked, last_moves, file_changes, by_number, confined, root_changes;
     uint64_t upgrades, downgrades, switches_to_12, switches_to_newest; /* Only those during the faults count. */
@@ -545,6 +545,7 @@ struct sim {
     bool faults_on, disk_faults, jumps, verbose;
     bool as_daemons;           /* scenario.h */
     bool pieces_damaged;       /* A scenario damages the pieces of moving shards, so their imports must fail. */
+    uint64_t damaged_member;   /* Verification finds wrong checksums on its disk. 0: there is none. */
     uint64_t hash;             /* of everything that happened */
     char ring[SIM_RING][192];  /* the last lines of the trace */
     unsigned ring_at;

@@ -1,0 +1,82 @@
+/* Replicas never differ in the simulator, so every finding but "unchecked" is a false alarm, unless a scenario has
+ * damaged that member. */
+#include "tests/sim/verification.h"
+
+#include <inttypes.h>
+
+#include "ctrl/verify/verify_text.h"
+
+#define SEEDS_ONE_IN 3u
+#define GAP_US 400000u
+#define SMALL_STEP_BYTES 200u
+
+const struct verify_record *verification_record(const struct sim *s)
+{
+    const struct ctrl *newest = NULL;
+    uint64_t term = 0;
+    struct node_replica_info i;
+    struct raft_status status;
+    for (unsigned m = 0; m < s->n_machines; m++)
+        for (unsigned k = 0; s->machines[m].node && node_replica_info(s->machines[m].node, k, &i); k++) {
+            if (!i.ctrl)
+                continue;
+            raft_status(i.raft, &status);
+            if (status.role == RAFT_LEADER && status.term > term) {
+                newest = i.ctrl;
+                term = status.term;
+            }
+        }
+    return newest ? ctrl_verification(newest) : NULL;
+}
+
+void verification_end(struct sim *s)
+{
+    const struct verify_record *r = verification_record(s);
+    for (unsigned i = 0; r && i < r->n_findings; i++) {
+        const struct verify_finding *f = &r->findings[i];
+        if (f->fault != FAULT_UNCHECKED && f->member != s->damaged_member)
+            sim_fail(s, "verification calls the sound member %" PRIu64 " %s", f->member, verify_fault_word(f->fault));
+    }
+}
+
+/* ---- the administrator ---- */
+
+void verification_begin(struct sim *s)
+{
+    if (hash64_seeded(bytes_of(&s->seed, sizeof(s->seed)), 11) % SEEDS_ONE_IN == 0)
+        sim_at(s, GAP_US, (struct sim_event){.kind = SIM_VERIFY});
+}
+
+void verification_event(struct sim *s)
+{
+    const struct verify_record *r = verification_record(s);
+    verification_end(s);
+    if (!s->faults_on)
+        return;
+    if (r && !r->running)
+        caller_admin_command(s, &(struct ctrl_command){.op = CTRL_VERIFY, .verify.action = VERIFY_START});
+    sim_at(s, GAP_US, (struct sim_event){.kind = SIM_VERIFY});
+}
+
+/* ---- the disk ---- */
+
+/* The tables here are small, so the steps are made small too, and differ between the members. */
+void verification_digest(struct sim *s, struct sim_machine *m, const struct node_effect *e, uint64_t delay_us)
+{
+    e->digest->step_bytes = MIN(e->digest->step_bytes, (uint64_t)SMALL_STEP_BYTES << (3 * (m->index % 4)));
+    bool failed = digest_step(e->digest) != RGKV_OK;
+    s->counts.digests += e->digest->done == e->digest->count;
+    sim_at(s, delay_us,
+           (struct sim_event){
+               .kind = SIM_DIGESTED, .who = m->index, .boot = m->boot, .replica = e->replica, .up = !failed});
+}
+
+void verification_digested(struct sim *s, struct sim_machine *m, const struct sim_event *e)
+{
+    enum rgkv_err err = e->up ? RGKV_OK : RGKV_IO;
+    if (disk_stored(m, e->replica)->member == s->damaged_member)
+        err = RGKV_DAMAGED;
+    machine_step(s, m,
+                 &(struct node_input){
+                     .kind = NODE_DIGESTED, .replica = e->replica, .err = err, .why = rgkv_err_sentence(err)});
+}
