@@ -4,6 +4,7 @@
 
 #include "base/mutant.h"
 #include "kv/cross/cross.h"
+#include "kv/snapshot/read.h"
 
 static bool may_replace_chunk(const struct kv_range *r, uint64_t size)
 {
@@ -84,6 +85,29 @@ static void probe_second_key(struct op *o, struct meta *m)
         row_get(o->k, row_shared(q->shard, m->shared[i].generation));
 }
 
+/* The rows that a change of the name copies for a snapshot. */
+static void probe_old_rows(struct op *o, const struct dentry *p)
+{
+    uint8_t room[KEY_NUMBER_BYTES + 1];
+    struct meta m;
+    if (!shard_has_snapshots(o->k, o->q->shard))
+        return;
+    old_row_probe(o->k, o->q->shard, p->key);
+    old_row_probe(o->k, o->q->shard, p->parent);
+    if (op_find(o, p->key, &m) && (m.attr.alias || o->q->op == KV_HARD_LINK))
+        old_row_probe(o->k, o->q->shard, shared_dentry(m.attr.ino, room));
+}
+
+/* Whether the clone replaces the owner of its source is not known here, so the probe covers both cases. */
+static void probe_restore(const struct op *o, struct meta *source)
+{
+    struct op copy = *o;
+    if (restore_find(&copy, NULL, source))
+        return;
+    for (uint32_t i = 0; i < source->n_shared; i++)
+        row_get(o->k, row_shared(o->q->shard, source->shared[i].generation));
+}
+
 /* The check may note that the file has moved, which must not steer the rest of the probe. */
 static void probe_fence(const struct op *o)
 {
@@ -119,17 +143,23 @@ static void probe_request(struct kv *k, const struct kv_request *q)
     enum rgkv_err elsewhere = redirect_check(&o, q->key);
     (void)elsewhere;
     op_lookup(&o);
+    probe_old_rows(&o, &o.at);
+    probe_old_rows(&o, &o.at2);
     numbers_prefetch(&o);
     intent_locks_out(&o);
     probe_fence(&o);
     if (q->op == KV_LOCK && q->key.len)
         bar_read(k, q->shard, q->client);
-    if (q->op == KV_RENAME || q->op == KV_EXCHANGE || q->op == KV_HARD_LINK || q->flags & KV_CLONE)
+    if (q->fs_snapshot)
+        probe_restore(&o, m);
+    else if (q->op == KV_RENAME || q->op == KV_EXCHANGE || q->op == KV_HARD_LINK || q->flags & KV_CLONE)
         probe_second_key(&o, m);
     if (q->op == KV_UPLOAD_WRITE || q->op == KV_UPLOAD_DROP || q->flags & KV_UPLOADED)
         probe_upload(k, q);
     if (!op_find_file(&o, m))
         return;
+    if (q->flags & KV_IF_INO)
+        probe_old_rows(&o, &o.at);
     if (q->op == KV_PATCH)
         probe_patch(k, q, m);
     else if ((q->op == KV_XATTR_SET || q->op == KV_XATTR_REMOVE) && m->attr.xattrs)

@@ -1,6 +1,6 @@
 /* What goes by logged time: rows of values that were replaced, once nobody may be pinned to them, and sessions that
  * nobody used. What is due is collected by KV_CLOCK, a bounded amount per command; a queue row stays until its work
- * is done, so nothing is forgotten by a crash or a move. */
+ * is done, so nothing is forgotten by a crash or a move. Rows that a snapshot needs go to its hold list (snapshot/keep.h). */
 #include "rows/cold.h"
 #include "kv/move/move.h"
 
@@ -58,6 +58,35 @@ static bool collect_older(struct collector *c, const struct queue_item *i, uint6
     return may;
 }
 
+/* Like collect_older, if a snapshot may need rows. Only a chunk's rows down to its first whole one ended with this item. Earlier items have dealt
+ * with the rest, of which snapshots may hold thousands. A chunk is never left half done, because that would lose the place of its whole row. */
+static bool collect_guarded(struct collector *c, const struct queue_item *i, uint64_t end_chunk, uint32_t *ret_chunk)
+{
+    struct rowkey from = row_data(c->shard, i->generation, i->chunk, i->revision - 1), to = row_data(c->shard, i->generation, end_chunk, UINT64_MAX);
+    struct scan s;
+    struct data_id id;
+    uint64_t chunk = UINT64_MAX;
+    bool hidden = false, more;
+    scan_open(&s, &c->k->rows, rowkey_bytes(&from), rowkey_bytes(&to));
+    while ((more = scan_next(&s) && row_data_id(s.key, &id)) && (c->budget || id.chunk == chunk)) {
+        struct reader value = reader_of(s.value);
+        hidden = hidden && id.chunk == chunk;
+        chunk = id.chunk;
+        spend(c, s.value);
+        if (id.revision >= i->revision || (hidden && catalog_holder(c->k, c->shard, id.revision, i->revision))) {
+            from = chunk + hidden < end_chunk ? row_data(c->shard, i->generation, chunk + hidden, i->revision - 1) : to;
+            scan_seek(&s, rowkey_bytes(&from), rowkey_bytes(&to));
+            continue;
+        }
+        hidden = hidden || data_is_whole(read_le32(&value));
+        if (!hold_data(c->k, c->shard, &id, i->revision))
+            overlay_delete(&c->k->rows, s.key);
+    }
+    scan_close(&s);
+    *ret_chunk = more ? id.chunk : 0;
+    return !more;
+}
+
 static void collect_range(struct collector *c, const struct queue_item *i)
 {
     struct rowkey from = row_generation(c->shard, i->generation), to = rowkey_end(from);
@@ -98,15 +127,27 @@ static void collect_value(struct collector *c, const struct queue_item *i)
 static void collect_listed(struct collector *c, const struct queue_item *i, struct bytes revisions)
 {
     for (struct reader r = reader_of(revisions); r.rest.len >= sizeof(uint64_t);) {
-        row_delete(c->k, row_data(c->shard, i->generation, i->chunk, read_le64(&r)));
+        const struct data_id id = {.generation = i->generation, .chunk = i->chunk, .revision = read_le64(&r)};
+        if (!hold_data(c->k, c->shard, &id, i->revision))
+            row_delete(c->k, row_data(c->shard, id.generation, id.chunk, id.revision));
         spend(c, BYTES_EMPTY);
     }
 }
 
-static void collect_shared(struct collector *c, const struct queue_item *i)
+static void collect_shared(struct collector *c, const struct queue_item *i, struct bytes value)
 {
-    if (clone_left(c->k, c->shard, i->generation))
+    if (hold_sharer_leaves(c->k, c->shard, i, value))
         collect_generation(c, i);
+}
+
+static void collect_released(struct collector *c, const struct queue_item *i)
+{
+    uint64_t freed = hold_release(c->k, c->shard, i, &c->budget);
+    if (!freed)
+        return;
+    value_notes_forget(c->k); /* a truncated chunk may have lost its rows */
+    trim_note(c->k, c->shard, freed);
+    c->k->replaced_us = c->k->time_us; /* so that full disks get their space back at once */
 }
 
 static void collect_history(struct collector *c, const struct queue_item *i)
@@ -131,16 +172,18 @@ static void collect_upload(struct collector *c, const struct queue_item *i)
 }
 
 /* What is left when the budget ends is queued again, from where it ended. */
-static void collect_rows(struct collector *c, struct queue_item i)
+static void collect_rows(struct collector *c, struct queue_item i, struct bytes value)
 {
-    uint64_t end = i.kind == QUEUE_CHUNK ? (uint64_t)i.chunk + 1 : (uint64_t)UINT32_MAX + 1;
+    struct reader told = reader_of(value);
+    uint64_t end = i.kind == QUEUE_CHUNK ? (uint64_t)i.chunk + 1 : value.len ? read_le32(&told) : (uint64_t)UINT32_MAX + 1;
+    bool guarded = catalog_holder(c->k, c->shard, i.generation, i.revision);
     uint32_t chunk;
     if (i.kind == QUEUE_CUT) /* what goes may be all that a chunk has */
         value_notes_forget(c->k);
-    if (collect_older(c, &i, end, &chunk))
+    if (i.chunk >= end || (guarded ? collect_guarded : collect_older)(c, &i, end, &chunk))
         return;
     i.chunk = chunk;
-    gc_queue(c->k, c->shard, &i);
+    gc_queue_row(c->k, c->shard, &i, value);
 }
 
 /* Not a collection, but done like one: some at a time, and it moves along with its shard. */
@@ -167,12 +210,20 @@ static void backfill_indexes(struct collector *c, const struct queue_item *i)
     buf_release(&dentry);
 }
 
-static void collect(struct collector *c, const struct queue_item *i)
+static void collect(struct collector *c, const struct queue_item *i, struct bytes value)
 {
     switch (i->kind) {
     case QUEUE_CHUNK:
+        if (value.len)
+            collect_listed(c, i, value);
+        else
+            collect_rows(c, *i, value);
+        break;
     case QUEUE_CUT:
-        collect_rows(c, *i);
+        collect_rows(c, *i, value);
+        break;
+    case QUEUE_RELEASE:
+        collect_released(c, i);
         break;
     case QUEUE_GENERATION:
         collect_generation(c, i);
@@ -181,7 +232,7 @@ static void collect(struct collector *c, const struct queue_item *i)
         collect_value(c, i);
         break;
     case QUEUE_SHARED:
-        collect_shared(c, i);
+        collect_shared(c, i, value);
         break;
     case QUEUE_HISTORY:
         collect_history(c, i);
@@ -230,19 +281,19 @@ static void collect_shard(struct collector *c, uint64_t early_us)
     scan_open(&s, &c->k->rows, rowkey_bytes(&from), rowkey_bytes(&end));
     scan_seek(&s, rowkey_bytes(&from), rowkey_bytes(&to));
     while (c->budget && scan_next(&s)) {
-        if (!row_queue_item(s.key, &i)) {
+        if (!row_queue_item(s.key, &i) || s.value.len > QUEUE_LIST_BYTES_MAX) {
             c->k->rows.err = RGKV_DAMAGED;
             break;
         }
         if (early_us && !is_old_version(&i))
             continue;
         spend(c, s.value);
-        bool listed = s.value.len;
-        if (listed)
-            collect_listed(c, &i, s.value);
+        uint8_t room[QUEUE_LIST_BYTES_MAX];
+        struct bytes value = bytes_of(room, s.value.len);
+        if (value.len)
+            memcpy(room, s.value.data, value.len);
         overlay_delete(&c->k->rows, s.key); /* before collect(), which may queue the same again */
-        if (!listed)
-            collect(c, &i);
+        collect(c, &i, value);
     }
     find_due_from(c->k, c->shard, from_us, &s);
     scan_close(&s);
@@ -264,11 +315,26 @@ static void probe_rows(struct kv *k, uint32_t shard, const struct queue_item *i)
     cold_add(k->rows.cold, &(struct cold_range){rowkey_bytes(&from), rowkey_bytes(&to), COLD_ROWS_MAX});
 }
 
-static void probe_item(struct kv *k, uint32_t shard, const struct queue_item *i, bool values)
+static void probe_listed(struct kv *k, uint32_t shard, const struct queue_item *i, struct bytes revisions)
 {
+    for (struct reader r = reader_of(revisions); r.rest.len >= sizeof(uint64_t) && shard_has_snapshots(k, shard);)
+        hold_data_probe(k, shard, &(struct data_id){.generation = i->generation, .chunk = i->chunk, .revision = read_le64(&r)}, i->revision);
+}
+
+static void probe_item(struct kv *k, uint32_t shard, const struct queue_item *i, struct bytes value, bool values)
+{
+    if (i->kind == QUEUE_CHUNK && value.len) {
+        probe_listed(k, shard, i, value);
+        return;
+    }
     switch (i->kind) {
-    case QUEUE_SHARED: /* mostly others still share its rows, and none goes: they are not read beforehand */
+    case QUEUE_RELEASE:
+        hold_release_probe(k, shard, i, BUDGET);
+        break;
+    case QUEUE_SHARED: /* mostly others still share its rows, and none goes: they are read beforehand only if a snapshot held them */
         row_get(k, row_shared(shard, i->generation));
+        if (values && value.len && !is_large(i))
+            probe_rows(k, shard, i);
         break;
     case QUEUE_UPLOAD:
         row_get(k, row_upload(shard, i->generation));
@@ -301,8 +367,8 @@ static void probe_shard(struct kv *k, uint32_t shard, uint64_t now_us, unsigned 
     scan_open_for(&s, &k->rows, rowkey_bytes(&from), rowkey_bytes(&to), BUDGET);
     while (due && *budget && scan_next(&s) && row_queue_item(s.key, &i)) {
         due = i.due_us <= now_us;
-        if (due && !s.value.len)
-            probe_item(k, shard, &i, values);
+        if (due)
+            probe_item(k, shard, &i, s.value, values);
         --*budget;
     }
     scan_close(&s);

@@ -1,7 +1,9 @@
 /* Queues work for the garbage collector (gc.c). A queue row belongs to its shard, and moves with it. */
+#include <endian.h>
+
 #include "kv/machine.h"
 
-static void queue_put(struct kv *k, uint32_t shard, const struct queue_item *i, struct bytes value)
+void gc_queue_row(struct kv *k, uint32_t shard, const struct queue_item *i, struct bytes value)
 {
     struct shard *s = &k->shards[shard];
     uint8_t *to = row_put(k, row_queue(shard, i), value.len);
@@ -13,7 +15,10 @@ static void queue_put(struct kv *k, uint32_t shard, const struct queue_item *i, 
     k->quiet_until_us = 0;
 }
 
-void gc_queue(struct kv *k, uint32_t shard, const struct queue_item *i) { queue_put(k, shard, i, BYTES_EMPTY); }
+static void gc_queue(struct kv *k, uint32_t shard, const struct queue_item *i)
+{
+    gc_queue_row(k, shard, i, BYTES_EMPTY);
+}
 
 uint64_t gc_old_version_due(struct kv *k, uint32_t shard)
 {
@@ -26,6 +31,16 @@ void gc_queue_session(struct kv *k, uint32_t shard, uint64_t due_us, uint64_t cl
     gc_queue(k, shard, &(struct queue_item){.due_us = due_us, .kind = QUEUE_SESSION, .generation = client});
 }
 
+void gc_queue_own_rows(struct kv *k, uint32_t shard, const struct meta *m)
+{
+    if (m->high)
+        gc_queue(k, shard,
+                 &(struct queue_item){.due_us = gc_old_version_due(k, shard),
+                                      .kind = value_is_one_put(m) ? QUEUE_VALUE : QUEUE_GENERATION,
+                                      .generation = m->generation,
+                                      .chunk = m->high});
+}
+
 void gc_queue_value(struct kv *k, uint32_t shard, const struct meta *m)
 {
     uint64_t due_us = gc_old_version_due(k, shard);
@@ -36,12 +51,7 @@ void gc_queue_value(struct kv *k, uint32_t shard, const struct meta *m)
                                       .generation = s->generation,
                                       .chunk = s->high,
                                       .revision = m->generation});
-    if (m->high)
-        gc_queue(k, shard,
-                 &(struct queue_item){.due_us = due_us,
-                                      .kind = value_is_one_put(m) ? QUEUE_VALUE : QUEUE_GENERATION,
-                                      .generation = m->generation,
-                                      .chunk = m->high});
+    gc_queue_own_rows(k, shard, m);
 }
 
 /* Lists the revisions of the rows that a whole row replaces. They are mostly still in memory now; when they are due,
@@ -75,18 +85,21 @@ void gc_queue_chunk(struct kv *k, uint32_t shard, uint64_t generation, uint32_t 
     struct buf list = {0};
     if (k->format >= FORMAT_UNREAD)
         list_replaced(k, shard, &i, &list);
-    queue_put(k, shard, &i, buf_bytes(&list));
+    gc_queue_row(k, shard, &i, buf_bytes(&list));
     buf_release(&list);
 }
 
-void gc_queue_cut(struct kv *k, uint32_t shard, uint64_t generation, uint32_t chunk, uint64_t revision)
+void gc_queue_cut(struct kv *k, uint32_t shard, uint64_t generation, uint32_t chunk, uint32_t end_chunk,
+                  uint64_t revision)
 {
-    gc_queue(k, shard,
-             &(struct queue_item){.due_us = gc_old_version_due(k, shard),
-                                  .kind = QUEUE_CUT,
-                                  .generation = generation,
-                                  .chunk = chunk,
-                                  .revision = revision});
+    uint32_t end = htole32(end_chunk);
+    gc_queue_row(k, shard,
+                 &(struct queue_item){.due_us = gc_old_version_due(k, shard),
+                                      .kind = QUEUE_CUT,
+                                      .generation = generation,
+                                      .chunk = chunk,
+                                      .revision = revision},
+                 bytes_of(&end, end_chunk ? sizeof(end) : 0));
 }
 
 void gc_queue_upload(struct kv *k, uint32_t shard, uint64_t due_us, uint64_t generation)
@@ -118,7 +131,7 @@ void gc_queue_backfill(struct kv *k, uint32_t shard, struct bytes after)
 void gc_queue_with(struct kv *k, uint32_t shard, struct queue_item i, struct bytes value)
 {
     i.due_us = MAX(i.due_us, kv_shard_time(k, &k->shards[shard]));
-    queue_put(k, shard, &i, value);
+    gc_queue_row(k, shard, &i, value);
 }
 
 void gc_queue_release(struct kv *k, uint32_t shard, uint64_t id, struct bytes from)

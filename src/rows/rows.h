@@ -106,6 +106,9 @@ enum { ROW_BAR = 'e', ROW_LOCK_SESSION = 'j', ROW_CLAIM = 'k' };
 enum { QUEUE_CHUNK = 'c', QUEUE_GENERATION = 'g', QUEUE_HISTORY = 'a', QUEUE_SESSION = 's', QUEUE_UPLOAD = 't', QUEUE_VALUE = 'v', QUEUE_CUT = 'x',
        QUEUE_BACKFILL = 'p', QUEUE_MOVED = 'm', QUEUE_SHARED = 'w', QUEUE_RELEASE = 'r' };
 #define FS_SNAPSHOT_BYTES 16u
+#define SHARED_ROW_BYTES 4u
+#define SHARED_ROW_LONG_BYTES 28u
+#define QUEUE_SHARER_BYTES 16u     /* value of a QUEUE_SHARED row, if it has one */
 #define INDEX_MOVED_BYTES 5u
 #define DATA_KEEPS_REST 0x80000000u
 #define DATA_FROM 0xffffu          /* the place in the chunk */

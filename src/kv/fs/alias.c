@@ -58,6 +58,8 @@ void link_unshare(struct op *o, struct bytes name, struct meta *m)
         return;
     link_index_remove(o, m->attr.ino, name);
     op_remove(o, dentry);
+    if (shard_has_snapshots(o->k, o->q->shard))
+        m->attr.version = o->revision; /* The name may be newer than the file, and than a snapshot. */
     index_put(o, name, m);
     op_store(o, name, m);
 }

@@ -7,43 +7,9 @@
  * Later writes to either file go into its own generation, over g (value.c). If a file that shares rows is changed and
  * cloned again, its own rows become one more shared generation. Beyond SHARED_MAX the client copies the bytes.
  *
- * A row counts the references to a shared generation. The garbage collector drops a value's reference with its old
- * versions (gc.c), and deletes the generation's rows with the last one. */
+ * A row counts the references to a shared generation (sharers.c). The garbage collector drops a value's reference with
+ * its old versions (gc.c), and deletes the generation's rows with the last one. */
 #include "kv/fs/fs.h"
-
-#include <endian.h>
-
-/* ---- how many values share a generation ---- */
-
-static uint32_t sharers(struct kv *k, uint32_t shard, uint64_t generation)
-{
-    if (!row_get(k, row_shared(shard, generation)))
-        return 0;
-    struct reader r = reader_of(buf_bytes(&k->row));
-    return read_le32(&r);
-}
-
-static void sharers_store(struct kv *k, uint32_t shard, uint64_t generation, uint32_t n)
-{
-    struct rowkey key = row_shared(shard, generation);
-    uint32_t le = htole32(n);
-    if (n)
-        memcpy(overlay_put(&k->rows, rowkey_bytes(&key), sizeof(le)), &le, sizeof(le));
-    else
-        overlay_delete(&k->rows, rowkey_bytes(&key));
-}
-
-bool clone_left(struct kv *k, uint32_t shard, uint64_t generation)
-{
-    uint32_t n = sharers(k, shard, generation);
-    if (n == 0)
-        k->rows.err = k->rows.err ? k->rows.err : RGKV_DAMAGED;
-    else
-        sharers_store(k, shard, generation, n - 1);
-    return n == 1;
-}
-
-/* ---- the request ---- */
 
 enum rgkv_err clone_find(struct op *o, const struct meta *m, struct meta *ret_source)
 {
@@ -56,17 +22,22 @@ enum rgkv_err clone_find(struct op *o, const struct meta *m, struct meta *ret_so
     return itself || full ? RGKV_STALE : RGKV_OK;
 }
 
+void clone_share_own_rows(struct meta *m)
+{
+    struct shared own = {.generation = m->generation, .high = m->high, .one_put = value_is_one_put(m)};
+    memmove(m->shared + 1, m->shared, m->n_shared * sizeof(own));
+    m->shared[0] = own;
+    m->n_shared++;
+    m->high = 0;
+}
+
 /* Turns the source's own rows into a shared generation. */
 static void freeze(struct op *o, struct meta *source)
 {
-    struct shared own = {.generation = source->generation, .high = source->high, .one_put = value_is_one_put(source)};
-    memmove(source->shared + 1, source->shared, source->n_shared * sizeof(own));
-    source->shared[0] = own;
-    source->n_shared++;
+    sharers_begin(o->k, o->q->shard, source);
+    clone_share_own_rows(source);
     source->generation = ++o->revision;
-    source->high = 0;
     op_store(o, o->at2.key, source);
-    sharers_store(o->k, o->q->shard, own.generation, 1);
 }
 
 void clone_become(struct op *o, struct meta *source, struct meta *m)
@@ -80,7 +51,9 @@ void clone_become(struct op *o, struct meta *source, struct meta *m)
         freeze(o, source);
     m->n_shared = source->n_shared;
     memcpy(m->shared, source->shared, source->n_shared * sizeof(m->shared[0]));
-    for (uint32_t i = 0; i < m->n_shared; i++)
-        sharers_store(o->k, o->q->shard, m->shared[i].generation,
-                      sharers(o->k, o->q->shard, m->shared[i].generation) + 1);
+    for (uint32_t i = 0; i < m->n_shared; i++) {
+        struct sharers s = sharers_read(o->k, o->q->shard, m->shared[i].generation);
+        s.count++;
+        sharers_store(o->k, o->q->shard, m->shared[i].generation, &s);
+    }
 }

@@ -16,9 +16,11 @@
 
 #define PREFIX_IS_NUMBER 1u /* `high` of a directory's meta row */
 
+bool dir_prefix_is_number(const struct meta *dir) { return dir->high == PREFIX_IS_NUMBER; }
+
 struct bytes dir_prefix(const struct meta *dir, struct bytes dentry, uint8_t to[KEY_BYTES_MAX])
 {
-    if (dir->high == PREFIX_IS_NUMBER)
+    if (dir_prefix_is_number(dir))
         return key_for_ino(dir->attr.ino, to);
     struct bytes prefix = dir->tail_len ? meta_tail(dir) : dentry;
     if (prefix.len)

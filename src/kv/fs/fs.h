@@ -5,6 +5,7 @@
 
 #include "kv/cache/recorder.h"
 #include "kv/machine.h"
+#include "kv/snapshot/keep.h"
 
 /* The position of a name's meta row (dentry.c). */
 struct dentry {
@@ -27,6 +28,16 @@ struct op {
     struct buf *path_reply;
     struct kv_shard_hint moved; /* The shard that the requested file has moved to. */
 };
+
+/* ---- sharers.c: the references to a shared generation ---- */
+struct sharers {
+    uint32_t count;      /* 0: the generation is not shared. */
+    uint64_t died;       /* For snapshots: the latest revision at which a sharer ended, or 0. */
+    uint64_t base, size; /* For snapshots: of the value that wrote the rows, or 0. */
+};
+struct sharers sharers_read(struct kv *k, uint32_t shard, uint64_t generation);
+void sharers_store(struct kv *k, uint32_t shard, uint64_t generation, const struct sharers *s);
+void sharers_begin(struct kv *k, uint32_t shard, const struct meta *m); /* The value's own generation gets a count. */
 
 /* ---- value.c: the bytes of a file ---- */
 struct value {
@@ -77,6 +88,7 @@ enum rgkv_err op_conditions(const struct op *o, bool found, const struct meta *m
 
 /* ---- dentry.c: directory prefixes, and the indexes from inode numbers to dentry keys ---- */
 void dir_prefix_init(const struct kv *k, struct meta *dir);
+bool dir_prefix_is_number(const struct meta *dir);
 /* `to` may hold `dentry`. */
 struct bytes dir_prefix(const struct meta *dir, struct bytes dentry, uint8_t to[KEY_BYTES_MAX]);
 void dir_prefix_pin(struct op *o, struct bytes dentry, struct meta *m); /* Must precede a rename of `m`. */
@@ -135,12 +147,13 @@ bool upload_expired(struct kv *k, uint32_t shard, uint64_t id, uint64_t *ret_due
 /* STALE if key2 cannot be cloned. `m` is the file that the copy will replace, or NULL. */
 enum rgkv_err clone_find(struct op *o, const struct meta *m, struct meta *ret_source);
 void clone_become(struct op *o, struct meta *source, struct meta *m); /* The old value of `m` must have been kept. */
-bool clone_left(struct kv *k, uint32_t shard, uint64_t generation);   /* Drops a reference. True for the last one. */
+void clone_share_own_rows(struct meta *m); /* Its own generation becomes its newest shared one. Stores nothing. */
 
 /* ---- xattr.c ---- */
 enum rgkv_err op_xattr(struct op *o); /* Set, remove. */
 enum rgkv_err read_xattr(struct op *o, struct buf *out);
-void xattrs_drop(struct op *o, struct meta *m);
+enum rgkv_err xattrs_reply(const struct kv_request *q, struct bytes all, struct buf *out); /* From an xattr row. */
+void xattrs_drop(struct op *o, struct meta *m);                                            /* Must follow op_remove. */
 
 /* ---- links.c ---- */
 bool link_same_top(struct op *o, const struct meta *file); /* It and `at2` are in one top-level directory. */
@@ -159,5 +172,10 @@ void op_move(struct op *o, struct meta *m); /* From `at` to `at2`, which must be
 /* ---- op.c, read.c: the dispatchers ---- */
 enum rgkv_err op_execute(struct op *o);
 enum rgkv_err read_execute(struct op *o, struct buf *out, struct kv_reply *r);
+enum rgkv_err read_value(struct op *o, const struct meta *m, struct buf *out, struct kv_reply *r); /* KV_GET of `m`. */
+#define DIRENT_HEAD_BYTES (2u + ATTR_BYTES)                                                        /* dirent.c */
+#define DIRENT_BYTES_MAX (DIRENT_HEAD_BYTES + KEY_COMPONENT_BYTES_MAX)
+/* KV_LIST with KV_ALL_SHARDS. `page` appends names of the root in its request's shard, and tells if there are more. */
+void list_parts(const struct op *o, bool (*page)(struct op *part, struct buf *out), struct buf *out);
 
 #endif

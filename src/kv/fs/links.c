@@ -68,11 +68,11 @@ static void file_drop(struct op *o, struct bytes dentry, struct meta *m)
 {
     struct value v = op_value(o, m);
     value_keep_old(&v, dentry, true);
-    xattrs_drop(o, m);
     if (m->attr.type == KV_DIR)
         numbers_forget_grants(o, m->attr.ino);
     index_remove(o, dentry, m);
     op_remove(o, dentry);
+    xattrs_drop(o, m);
     recorder_gone(o->k->recorder, m->attr.ino);
     o->shard->keys--;
     o->shard->bytes -= m->attr.size;

@@ -19,11 +19,18 @@ bool op_find(struct op *o, struct bytes dentry, struct meta *ret_m)
 
 void op_store(struct op *o, struct bytes dentry, const struct meta *m)
 {
+    if (shard_has_snapshots(o->k, o->q->shard))
+        old_row_save(o->k, o->q->shard, dentry, o->revision, m->attr.version);
     meta_encode(m, row_put(o->k, row_meta(o->q->shard, dentry), meta_size(m)));
     recorder_attr(o->k->recorder, &m->attr);
 }
 
-void op_remove(struct op *o, struct bytes dentry) { row_delete(o->k, row_meta(o->q->shard, dentry)); }
+void op_remove(struct op *o, struct bytes dentry)
+{
+    if (shard_has_snapshots(o->k, o->q->shard))
+        old_row_save(o->k, o->q->shard, dentry, o->revision, 0);
+    row_delete(o->k, row_meta(o->q->shard, dentry));
+}
 
 enum rgkv_err op_elsewhere(struct op *o, uint32_t shard)
 {

@@ -1,5 +1,6 @@
 /* One request is executed. Whatever can refuse it is asked before anything is changed: an error leaves all as it was. */
 #include "kv/fs/fs.h"
+#include "kv/snapshot/read.h"
 
 #define LINK_MODE 0777u
 
@@ -143,7 +144,10 @@ static enum rgkv_err op_write(struct op *o)
     struct upload_row upload;
     struct meta source;
     bool in_pieces = o->q->flags & KV_UPLOADED, cloned = o->q->flags & KV_CLONE;
-    err = in_pieces ? upload_find(o, &upload) : cloned ? clone_find(o, found ? &m : NULL, &source) : RGKV_OK;
+    if (in_pieces)
+        err = upload_find(o, &upload);
+    else if (cloned)
+        err = (o->q->fs_snapshot ? restore_find : clone_find)(o, found ? &m : NULL, &source);
     if (err)
         return err;
     uint64_t size_before = m.attr.size;

@@ -3,7 +3,6 @@
 
 #include <endian.h>
 
-#define DIRENT_HEAD_BYTES (2u + ATTR_BYTES) /* dirent.c */
 #define PART_HEAD_BYTES 9u
 
 static enum rgkv_err list_prefix(struct op *o, struct bytes *ret_prefix)
@@ -89,19 +88,22 @@ static bool list_page(struct op *o, struct bytes prefix, struct buf *out)
     return more;
 }
 
+/* Most shards have no name, and that costs no look at their rows. */
+static bool root_page(struct op *part, struct buf *out) { return part->k->shards[part->q->shard].keys && list_page(part, BYTES_EMPTY, out); }
+
 /* False: there is no room for a name of it. */
-static bool list_part(const struct op *o, uint32_t shard, struct buf *out)
+static bool list_part(const struct op *o, uint32_t shard, bool (*page)(struct op *, struct buf *), struct buf *out)
 {
     struct kv_request q = *o->q;
     struct op part = {.k = o->k, .rows = o->rows, .q = &q};
     size_t at = out->len;
     q.shard = shard;
-    if (shard != o->q->shard)
+    if (shard != o->q->shard && !(q.flags & KV_ONLY_NAME))
         q.list_after = BYTES_EMPTY;
     buf_put_le32(out, shard);
     buf_put_u8(out, 0);
     buf_put_le32(out, 0);
-    bool more = o->k->shards[shard].keys && list_page(&part, BYTES_EMPTY, out);
+    bool more = page(&part, out);
     if (more && out->len == at + PART_HEAD_BYTES) {
         out->len = at;
         return false;
@@ -112,13 +114,12 @@ static bool list_part(const struct op *o, uint32_t shard, struct buf *out)
     return true;
 }
 
-/* Most shards have no name, and that costs no look at their rows. */
-static void list_parts(const struct op *o, struct buf *out)
+void list_parts(const struct op *o, bool (*page)(struct op *part, struct buf *out), struct buf *out)
 {
     bool room = true;
     for (uint32_t s = o->q->shard; s < o->k->nshards && room; s++)
         if (kv_serving(&o->k->shards[s]) == RGKV_OK)
-            room = list_part(o, s, out);
+            room = list_part(o, s, page, out);
 }
 
 static enum rgkv_err read_list(struct op *o, struct buf *out, struct kv_reply *r)
@@ -128,7 +129,7 @@ static enum rgkv_err read_list(struct op *o, struct buf *out, struct kv_reply *r
     if (err)
         return err;
     if (o->q->flags & KV_ALL_SHARDS)
-        list_parts(o, out);
+        list_parts(o, root_page, out);
     else
         r->more = list_page(o, prefix, out);
     return RGKV_OK;
@@ -193,21 +194,24 @@ static enum rgkv_err find_version(struct op *o, struct meta *ret_m)
     return found ? RGKV_STALE : op_missing(&o->at);
 }
 
+enum rgkv_err read_value(struct op *o, const struct meta *m, struct buf *out, struct kv_reply *r)
+{
+    if (m->attr.type == KV_DIR)
+        return RGKV_IS_DIR;
+    uint64_t offset = MIN(o->q->offset, m->attr.size), len = MIN(o->q->length, DATA_BYTES_MAX);
+    len = MIN(len, m->attr.size - offset);
+    value_read(o->rows, o->q->shard, m, m->attr.version, offset, len, out);
+    r->attr = m->attr;
+    r->has_attr = true;
+    r->more = offset + len < m->attr.size;
+    return RGKV_OK;
+}
+
 static enum rgkv_err read_get(struct op *o, struct buf *out, struct kv_reply *r)
 {
     struct meta m;
     enum rgkv_err err = find_version(o, &m);
-    if (err)
-        return err;
-    if (m.attr.type == KV_DIR)
-        return RGKV_IS_DIR;
-    uint64_t offset = MIN(o->q->offset, m.attr.size), len = MIN(o->q->length, DATA_BYTES_MAX);
-    len = MIN(len, m.attr.size - offset);
-    value_read(o->rows, o->q->shard, &m, m.attr.version, offset, len, out);
-    r->attr = m.attr;
-    r->has_attr = true;
-    r->more = offset + len < m.attr.size;
-    return RGKV_OK;
+    return err ? err : read_value(o, &m, out, r);
 }
 
 static enum rgkv_err read_stat(struct op *o, struct kv_reply *r)

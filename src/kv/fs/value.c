@@ -132,17 +132,17 @@ static bool row_read_take(struct row_read *r, const struct data_id *id, struct b
 
 #define IDLE_ROWS_MAX 8u /* passed over one by one; to go on somewhere else costs as much as some rows */
 
-static void scan_to_chunk(struct scan *s, uint32_t shard, uint64_t generation, uint64_t chunk, uint64_t end_chunk)
+static void scan_to_chunk(struct scan *s, uint32_t shard, uint64_t generation, uint64_t at, uint64_t chunk, uint64_t end_chunk)
 {
-    struct rowkey from = row_data(shard, generation, chunk, UINT64_MAX), to = row_data(shard, generation, end_chunk, UINT64_MAX);
+    struct rowkey from = row_data(shard, generation, chunk, at), to = row_data(shard, generation, end_chunk, UINT64_MAX);
     scan_seek(s, rowkey_bytes(&from), rowkey_bytes(&to));
 }
 
 /* One scan over these chunks: rows of a chunk come newest first. What is behind the whole of it waits to be collected, and may be
- * thousands of rows of a chunk that is written often. */
+ * thousands of rows of a chunk that is written often. So may those that are newer than a snapshot. */
 static void rows_feed(struct row_read *r, struct overlay *o, uint32_t shard, uint64_t generation, uint64_t at, uint64_t first_chunk, uint64_t last_chunk)
 {
-    struct rowkey from = row_data(shard, generation, first_chunk, UINT64_MAX), to = row_data(shard, generation, last_chunk + 1, UINT64_MAX);
+    struct rowkey from = row_data(shard, generation, first_chunk, at), to = row_data(shard, generation, last_chunk + 1, UINT64_MAX);
     struct scan s;
     struct data_id id = {0};
     bool sound = true, over = false;
@@ -151,12 +151,12 @@ static void rows_feed(struct row_read *r, struct overlay *o, uint32_t shard, uin
     while (sound && !over && scan_next(&s)) {
         sound = row_data_id(s.key, &id);
         bool behind = sound && id.chunk == r->chunk && painter_done(&r->painter);
-        idle = behind ? idle + 1 : 0;
+        idle = behind || id.revision > at ? idle + 1 : 0;
         if (sound && id.revision <= at)
             sound = row_read_take(r, &id, s.value);
         over = id.chunk == r->chunk && painter_done(&r->painter) && id.chunk == last_chunk;
         if (idle == IDLE_ROWS_MAX && !over) {
-            scan_to_chunk(&s, shard, generation, (uint64_t)id.chunk + 1, last_chunk + 1);
+            scan_to_chunk(&s, shard, generation, at, (uint64_t)id.chunk + behind, last_chunk + 1);
             idle = 0;
         }
     }
@@ -431,7 +431,8 @@ static void value_shrink(struct value *v, uint64_t size)
     m->attr.size = size;
     if (size >= rows_end)
         return;
-    gc_queue_cut(v->k, v->shard, m->generation, (uint32_t)((size + CHUNK - 1) / CHUNK), v->revision);
+    uint32_t end_chunk = shard_has_snapshots(v->k, v->shard) ? (uint32_t)((rows_end + CHUNK - 1) / CHUNK) : 0;
+    gc_queue_cut(v->k, v->shard, m->generation, (uint32_t)((size + CHUNK - 1) / CHUNK), end_chunk, v->revision);
     if (size % CHUNK && chunk_rows(v, (uint32_t)(size / CHUNK)) == CHUNK_ROWS_MAX) /* an append and a cut, again and again, leave a row each time */
         chunk_rewrite(v, (uint32_t)(size / CHUNK), 0, BYTES_EMPTY);
 }
@@ -522,7 +523,9 @@ void value_patch(struct value *v, struct bytes key, const struct kv_request *q)
 void value_keep_old(struct value *v, struct bytes key, bool gone)
 {
     const struct meta *m = v->meta;
-    if (gone && rows_high(m))
+    if (gone && rows_high(m) && m->attr.type == KV_FILE && shard_has_snapshots(v->k, v->shard))
+        hold_value(v->k, v->shard, m, v->revision);
+    else if (gone && rows_high(m))
         gc_queue_value(v->k, v->shard, m);
     if (meta_rows_end(m) == 0)
         return;

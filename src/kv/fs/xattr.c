@@ -49,14 +49,14 @@ static void xattrs_with(struct bytes all, struct bytes name, const struct bytes 
 static void xattrs_store(struct op *o, struct meta *m, struct bytes all)
 {
     struct rowkey key = row_xattr(o->q->shard, m->attr.ino);
+    m->attr.xattrs = all.len > 0;
+    m->attr.ctime_ns = o->q->now_ns;
+    m->attr.version = o->revision;
+    op_store(o, o->at.key, m); /* First, because it may copy the old attributes for a snapshot. */
     if (all.len)
         memcpy(overlay_put(o->rows, rowkey_bytes(&key), all.len), all.data, all.len);
     else
         overlay_delete(o->rows, rowkey_bytes(&key));
-    m->attr.xattrs = all.len > 0;
-    m->attr.ctime_ns = o->q->now_ns;
-    m->attr.version = o->revision;
-    op_store(o, o->at.key, m);
     o->attr = m->attr;
 }
 
@@ -109,21 +109,25 @@ static void list_names(struct bytes all, struct buf *out)
     }
 }
 
-enum rgkv_err read_xattr(struct op *o, struct buf *out)
+enum rgkv_err xattrs_reply(const struct kv_request *q, struct bytes all, struct buf *out)
 {
-    struct meta m;
     struct xattr x;
-    enum rgkv_err err = xattrs_file(o, &m);
-    if (err)
-        return err;
-    struct buf *all = &o->k->data;
-    xattrs_read(o, &m, all);
-    if (o->q->op == KV_XATTR_LIST) {
-        list_names(buf_bytes(all), out);
+    if (q->op == KV_XATTR_LIST) {
+        list_names(all, out);
         return RGKV_OK;
     }
-    if (!xattrs_find(buf_bytes(all), o->q->xattr_name, &x))
+    if (!xattrs_find(all, q->xattr_name, &x))
         return RGKV_NO_DATA;
     buf_put(out, x.value);
     return RGKV_OK;
+}
+
+enum rgkv_err read_xattr(struct op *o, struct buf *out)
+{
+    struct meta m;
+    enum rgkv_err err = xattrs_file(o, &m);
+    if (err)
+        return err;
+    xattrs_read(o, &m, &o->k->data);
+    return xattrs_reply(o->q, buf_bytes(&o->k->data), out);
 }

@@ -72,14 +72,43 @@ static bool totals_row_valid(struct bytes value)
     return r.ok && !r.rest.len;
 }
 
+static bool old_row_valid(uint32_t shard, uint32_t nshards, struct bytes key, struct bytes value, struct meta *scratch)
+{
+    struct rowkey live = {.len = key.len - MIN(key.len, 1 + sizeof(uint64_t))};
+    struct old_row row;
+    if (live.len < 4 || key.data[live.len] != 0 || !old_row_split(value, &row))
+        return false;
+    memcpy(live.data, key.data, live.len);
+    live.data[2] = ROW_META;
+    return meta_row_valid(FORMAT_SNAPSHOTS, shard, nshards, rowkey_bytes(&live), row.meta, scratch) &&
+           (!row.xattrs.len || xattr_row_shaped(row.xattrs));
+}
+
+static bool old_root_valid(struct bytes value)
+{
+    struct reader r = reader_of(value);
+    struct kv_root_attrs attrs;
+    kv_root_attrs_decode(&r, &attrs);
+    return r.ok && !r.rest.len;
+}
+
+static bool queue_value_valid(uint32_t format, uint8_t kind, struct bytes value)
+{
+    if (kind == QUEUE_CHUNK)
+        return format >= FORMAT_UNREAD && value.len % 8 == 0 && value.len <= QUEUE_LIST_BYTES_MAX;
+    return format >= FORMAT_SNAPSHOTS && (kind == QUEUE_CUT ? value.len == sizeof(uint32_t)
+                                                            : kind == QUEUE_SHARED && value.len == QUEUE_SHARER_BYTES);
+}
+
 static bool queue_row_valid(uint32_t format, uint32_t shard, uint32_t nshards, struct bytes key, struct bytes value)
 {
     struct queue_item i;
     if (!row_queue_item(key, &i))
         return false;
     if (value.len)
-        return format >= FORMAT_UNREAD && i.kind == QUEUE_CHUNK && value.len % 8 == 0 &&
-               value.len <= QUEUE_LIST_BYTES_MAX;
+        return queue_value_valid(format, i.kind, value);
+    if (i.kind == QUEUE_RELEASE)
+        return format >= FORMAT_SNAPSHOTS;
     if (i.kind == QUEUE_SHARED)
         return format >= FORMAT_CLONES;
     if (i.kind == QUEUE_MOVED)
@@ -119,7 +148,16 @@ bool row_valid(uint32_t format, uint32_t shard, uint32_t nshards, struct bytes k
         return (key.len == 3 + 10 && value.len == 1 && value.data[0] < RGKV_ERR_COUNT) ||
                (key.len == 3 + 2 && value.len == 8);
     case ROW_SHARED:
-        return format >= FORMAT_CLONES && key.len == 3 + 8 && value.len == 4;
+        return format >= FORMAT_CLONES && key.len == 3 + 8 &&
+               (value.len == SHARED_ROW_BYTES || (format >= FORMAT_SNAPSHOTS && value.len == SHARED_ROW_LONG_BYTES));
+    case ROW_FS_SNAPSHOT:
+        return format >= FORMAT_SNAPSHOTS && key.len == 3 + 8 && value.len == FS_SNAPSHOT_BYTES;
+    case ROW_OLD:
+        return format >= FORMAT_SNAPSHOTS && old_row_valid(shard, nshards, key, value, scratch);
+    case ROW_OLD_ROOT:
+        return format >= FORMAT_SNAPSHOTS && key.len == 3 + 8 && old_root_valid(value);
+    case ROW_HOLD:
+        return format >= FORMAT_SNAPSHOTS && hold_row_valid(key, value);
     case ROW_XATTR:
         return key.len == 3 + 8 && xattr_row_shaped(value);
     case ROW_INDEX:

@@ -37,9 +37,10 @@ bool kv_trim_begin(struct kv *k)
 
 /* As much garbage as rows: then writing the rows once more is worth it. What the disk has of it is asked there.
  * On full disks an eighth is enough. */
-static uint64_t worth_it_beyond(const struct shard *s)
+static uint64_t worth_it_beyond(const struct kv *k, uint32_t shard)
 {
-    uint64_t live = s->state == KV_NONE ? 0 : s->bytes;
+    const struct shard *s = &k->shards[shard];
+    uint64_t live = s->state == KV_NONE ? 0 : s->bytes + k->catalog->shards[shard].held_bytes;
     return s->trim_bytes > LITTER_BYTES + live ? 0 : TRIM_SLACK_BYTES + live + (s->trims_tightly ? live / 8 : live);
 }
 
@@ -53,9 +54,9 @@ bool kv_trim_next(struct kv *k, struct kv_trim *ret_t)
     if (k->trim_at == k->nshards)
         return false;
     uint32_t first = k->trim_at++;
-    *ret_t = (struct kv_trim){.shard = first, .more_than = worth_it_beyond(&k->shards[first])};
+    *ret_t = (struct kv_trim){.shard = first, .more_than = worth_it_beyond(k, first)};
     for (; k->trim_at < k->nshards && joins_neighbour(&k->shards[first]) && joins_neighbour(&k->shards[k->trim_at]); k->trim_at++)
-        ret_t->more_than = MIN(ret_t->more_than, worth_it_beyond(&k->shards[k->trim_at]));
+        ret_t->more_than = MIN(ret_t->more_than, worth_it_beyond(k, k->trim_at));
     struct rowkey from = row_shard_range(first), to = rowkey_end(row_shard_range(k->trim_at - 1));
     buf_put(&ret_t->from, rowkey_bytes(&from));
     buf_put(&ret_t->to, rowkey_bytes(&to));

@@ -16,6 +16,8 @@ void catalog_free(struct catalog *c, uint32_t nshards)
     for (uint32_t i = 0; i < nshards; i++)
         mem_free(c->shards[i].snapshots);
     mem_free(c->sums);
+    buf_release(&c->meta_row);
+    buf_release(&c->xattr_row);
     mem_free(c);
 }
 

@@ -33,6 +33,7 @@ struct catalog {
     struct kv_fs_snapshot *sums; /* Over the served shards, by rising id. */
     unsigned n_sums, sums_room;
     bool sums_valid;
+    struct buf meta_row, xattr_row; /* Scratch of old_rows.c. */
     struct shard_catalog shards[];
 };
 struct catalog *catalog_new(uint32_t nshards);
@@ -40,7 +41,7 @@ void catalog_free(struct catalog *c, uint32_t nshards);
 void catalog_load(struct kv *k, uint32_t shard, struct scan *s); /* With any scan of this shard. */
 void catalog_forget_shard(struct catalog *c, uint32_t shard);
 void catalog_note_abandoned(struct kv *k, uint32_t shard);
-enum rgkv_err catalog_command(struct kv *k, const struct kv_command *c); /* KV_BARRIER, KV_DROP_SNAPSHOT */
+enum rgkv_err catalog_command(struct kv *k, const struct kv_command *c);              /* KV_BARRIER, KV_DROP_SNAPSHOT */
 struct shard_snapshot *catalog_find(const struct kv *k, uint32_t shard, uint64_t id); /* NULL if it has none. */
 /* The guard of a row that lived in the revisions [born, died), if the guard needs the row. Else NULL. */
 struct shard_snapshot *catalog_holder(const struct kv *k, uint32_t shard, uint64_t born, uint64_t died);
@@ -52,5 +53,46 @@ static inline bool snapshots_need(const struct kv *k, uint32_t shard, uint64_t b
 {
     return born <= k->catalog->shards[shard].newest_revision;
 }
+
+/* ---- hold.c: hold lists ---- */
+struct hold {
+    uint64_t born, died, bytes;
+    struct queue_item sharer; /* Only for a shared generation: the item that drops its reference. */
+};
+/* Puts a dead row on the list of its guard. False: no snapshot needs the row. */
+bool hold_add(struct kv *k, uint32_t shard, struct bytes rowkey, const struct hold *h);
+bool hold_data(struct kv *k, uint32_t shard, const struct data_id *row, uint64_t died); /* The same for a data row. */
+void hold_data_probe(struct kv *k, uint32_t shard, const struct data_id *row, uint64_t died);
+/* Takes the place of gc_queue_value for a file's value in a shard with snapshots. */
+void hold_value(struct kv *k, uint32_t shard, const struct meta *m, uint64_t died);
+/* Drops the reference of a QUEUE_SHARED item with this value, or holds it. True: the caller deletes the rows. */
+bool hold_sharer_leaves(struct kv *k, uint32_t shard, const struct queue_item *i, struct bytes value);
+/* Works on a QUEUE_RELEASE item, spends 1 of the budget on each item of the list, and queues the rest. Returns the
+ * bytes that no snapshot holds any more. */
+uint64_t hold_release(struct kv *k, uint32_t shard, const struct queue_item *i, unsigned *budget);
+void hold_release_probe(struct kv *k, uint32_t shard, const struct queue_item *i, unsigned budget);
+bool hold_row_valid(struct bytes key, struct bytes value);
+
+/* ---- old_rows.c: meta rows ---- */
+struct snapshot_view {
+    struct kv *k;
+    uint32_t shard;
+    uint64_t revision;
+};
+/* False if the shard has not changed since the snapshot. */
+static inline bool view_has_old_rows(const struct snapshot_view *v)
+{
+    return v->revision && v->revision < v->k->shards[v->shard].revision;
+}
+struct old_row {
+    struct bytes meta, xattrs;
+};
+bool old_row_split(struct bytes value, struct old_row *ret_row); /* False: it is malformed. */
+/* Must precede each change of a meta row and of its xattr row. next_version: of the new row, or 0 for a removal. A row
+ * that keeps its version keeps its meaning, and is not copied. */
+void old_row_save(struct kv *k, uint32_t shard, struct bytes dentry, uint64_t revision, uint64_t next_version);
+void old_row_probe(struct kv *k, uint32_t shard, struct bytes dentry); /* Reads the rows that old_row_save reads. */
+/* The meta row of the snapshot, live or old. *ret_xattrs is valid until the next call; the pointer may be NULL. */
+bool old_row_find(const struct snapshot_view *v, struct bytes dentry, struct meta *ret_m, struct bytes *ret_xattrs);
 
 #endif

@@ -1,0 +1,220 @@
+/* Hold lists: the rows that are dead and stay for a snapshot. An item is named by its snapshot and by the held row. */
+#include "base/mutant.h"
+#include "kv/fs/fs.h"
+
+#define HOLD_BYTES 24u
+#define HOLD_SHARED_BYTES (HOLD_BYTES + 20u)
+#define SHARD_BYTES 2u /* At the start of each key. */
+
+/* ---- rows ---- */
+
+static bool is_shared(struct bytes held) { return held.data[0] == ROW_SHARED; }
+static size_t hold_size(struct bytes held) { return is_shared(held) ? HOLD_SHARED_BYTES : HOLD_BYTES; }
+
+static void hold_write(struct kv *k, uint32_t shard, struct shard_snapshot *s, struct bytes held, const struct hold *h)
+{
+    struct buf row = {.data = row_put(k, row_hold(shard, s->id, held), hold_size(held)), .cap = hold_size(held)};
+    buf_put_le64(&row, h->born);
+    buf_put_le64(&row, h->died);
+    buf_put_le64(&row, h->bytes);
+    if (is_shared(held)) {
+        buf_put_le64(&row, h->sharer.due_us);
+        buf_put_le32(&row, h->sharer.chunk);
+        buf_put_le64(&row, h->sharer.revision);
+    }
+    catalog_charge(k, shard, s, held.len + h->bytes); /* Never 0, so a snapshot without bytes has no list. */
+}
+
+/* False: the item is malformed. */
+static bool hold_decode(struct bytes key, struct bytes value, struct bytes *ret_held, struct hold *ret_h)
+{
+    struct reader k = reader_of(key), v = reader_of(value);
+    read_bytes(&k, SHARD_BYTES + 1 + sizeof(uint64_t));
+    if (!k.ok || !k.rest.len || value.len != hold_size(k.rest))
+        return false;
+    *ret_held = k.rest;
+    *ret_h = (struct hold){0};
+    ret_h->born = read_le64(&v);
+    ret_h->died = read_le64(&v);
+    ret_h->bytes = read_le64(&v);
+    if (!is_shared(k.rest))
+        return k.rest.data[0] == ROW_OLD || k.rest.data[0] == ROW_DATA;
+    ret_h->sharer = (struct queue_item){.kind = QUEUE_SHARED, .generation = ret_h->born};
+    ret_h->sharer.due_us = read_le64(&v);
+    ret_h->sharer.chunk = read_le32(&v);
+    ret_h->sharer.revision = read_le64(&v);
+    return true;
+}
+
+bool hold_row_valid(struct bytes key, struct bytes value)
+{
+    struct bytes held;
+    struct hold h;
+    return hold_decode(key, value, &held, &h);
+}
+
+bool hold_add(struct kv *k, uint32_t shard, struct bytes rowkey, const struct hold *h)
+{
+    struct shard_snapshot *s = catalog_holder(k, shard, h->born, h->died);
+    if (s)
+        hold_write(k, shard, s, bytes_from(rowkey, SHARD_BYTES), h);
+    return s != NULL;
+}
+
+/* ---- data rows ---- */
+
+/* A chunk that is truncated and then written again is in two items of the queue, but must be charged only once. */
+static bool data_needs_item(struct kv *k, uint32_t shard, const struct shard_snapshot *s, struct bytes rowkey)
+{
+    bool listed = row_get(k, row_hold(shard, s->id, bytes_from(rowkey, SHARD_BYTES)));
+    return overlay_get(&k->rows, rowkey, &k->row) && !listed;
+}
+
+bool hold_data(struct kv *k, uint32_t shard, const struct data_id *row, uint64_t died)
+{
+    struct shard_snapshot *s = catalog_holder(k, shard, row->revision, died);
+    if (!s || MUTANT(chunkall))
+        return false;
+    struct rowkey key = row_data(shard, row->generation, row->chunk, row->revision);
+    if (data_needs_item(k, shard, s, rowkey_bytes(&key)))
+        hold_add(k, shard, rowkey_bytes(&key),
+                 &(struct hold){.born = row->revision, .died = died, .bytes = k->row.len});
+    return true;
+}
+
+void hold_data_probe(struct kv *k, uint32_t shard, const struct data_id *row, uint64_t died)
+{
+    const struct shard_snapshot *s = catalog_holder(k, shard, row->revision, died);
+    struct rowkey key = row_data(shard, row->generation, row->chunk, row->revision);
+    if (s)
+        data_needs_item(k, shard, s, rowkey_bytes(&key));
+}
+
+/* ---- generations ---- */
+
+/* The item of a value that ends and shared the generation. */
+static struct hold sharer_of(const struct meta *m, uint64_t generation, uint32_t high, uint64_t died, uint64_t due_us)
+{
+    return (struct hold){.born = generation,
+                         .died = died,
+                         .bytes = MIN(m->attr.size, (uint64_t)high * VALUE_CHUNK_BYTES),
+                         .sharer = {.due_us = due_us,
+                                    .kind = QUEUE_SHARED,
+                                    .generation = generation,
+                                    .chunk = high,
+                                    .revision = m->generation}};
+}
+
+static void sharer_queue(struct kv *k, uint32_t shard, const struct hold *h)
+{
+    uint8_t room[QUEUE_SHARER_BYTES];
+    struct buf value = {.data = room, .cap = sizeof(room)};
+    buf_put_le64(&value, h->died);
+    buf_put_le64(&value, h->bytes);
+    gc_queue_with(k, shard, h->sharer, buf_bytes(&value));
+}
+
+static bool sharer_hold(struct kv *k, uint32_t shard, const struct hold *h)
+{
+    struct rowkey key = row_shared(shard, h->born);
+    return hold_add(k, shard, rowkey_bytes(&key), h);
+}
+
+void hold_value(struct kv *k, uint32_t shard, const struct meta *m, uint64_t died)
+{
+    uint64_t due_us = gc_old_version_due(k, shard);
+    for (const struct shared *s = m->shared; s < m->shared + m->n_shared; s++) {
+        struct hold h = sharer_of(m, s->generation, s->high, died, due_us);
+        sharer_queue(k, shard, &h);
+    }
+    struct hold own = sharer_of(m, m->generation, m->high, died, due_us);
+    if (m->high && sharer_hold(k, shard, &own))
+        sharers_begin(k, shard, m);
+    else
+        gc_queue_own_rows(k, shard, m);
+}
+
+/* A held item keeps its reference, so the rows can be cloned again. */
+bool hold_sharer_leaves(struct kv *k, uint32_t shard, const struct queue_item *i, struct bytes value)
+{
+    struct sharers s = sharers_read(k, shard, i->generation);
+    struct reader r = reader_of(value);
+    struct hold h = {.born = i->generation, .bytes = (uint64_t)i->chunk * VALUE_CHUNK_BYTES, .sharer = *i};
+    if (!s.count) {
+        k->rows.err = k->rows.err ? k->rows.err : RGKV_DAMAGED;
+        return false;
+    }
+    if (value.len) {
+        h.died = read_le64(&r);
+        h.bytes = read_le64(&r);
+    }
+    h.died = s.died = MUTANT(sharedearly) ? h.died : MAX(h.died, s.died);
+    if (s.count == 1 && sharer_hold(k, shard, &h))
+        return false;
+    s.count--;
+    sharers_store(k, shard, i->generation, &s);
+    return s.count == 0;
+}
+
+/* ---- the list of a dropped snapshot ---- */
+
+/* A generation goes back to the queue, because readers of the old version may still need it. */
+static void item_free(struct kv *k, uint32_t shard, struct bytes held, const struct hold *h)
+{
+    struct rowkey key = row_shard_range(shard);
+    if (is_shared(held)) {
+        sharer_queue(k, shard, h);
+        return;
+    }
+    memcpy(key.data + key.len, held.data, held.len);
+    key.len += held.len;
+    row_delete(k, key);
+}
+
+/* Returns the bytes that were freed. */
+static uint64_t item_release(struct kv *k, uint32_t shard, struct bytes key, struct bytes value)
+{
+    struct bytes held;
+    struct hold h;
+    if (!hold_decode(key, value, &held, &h)) {
+        k->rows.err = RGKV_DAMAGED;
+        return 0;
+    }
+    struct shard_snapshot *older = MUTANT(dropall) ? NULL : catalog_holder(k, shard, h.born, h.died);
+    overlay_delete(&k->rows, key);
+    if (older)
+        hold_write(k, shard, older, held, &h);
+    else
+        item_free(k, shard, held, &h);
+    return older ? 0 : h.bytes;
+}
+
+static void list_open(struct kv *k, uint32_t shard, const struct queue_item *i, unsigned wanted, struct scan *ret_s)
+{
+    struct rowkey from = row_hold(shard, i->generation, i->key);
+    struct rowkey to = rowkey_end(row_hold(shard, i->generation, BYTES_EMPTY));
+    scan_open_for(ret_s, &k->rows, rowkey_bytes(&from), rowkey_bytes(&to), wanted);
+}
+
+uint64_t hold_release(struct kv *k, uint32_t shard, const struct queue_item *i, unsigned *budget)
+{
+    struct scan s;
+    uint64_t freed = 0;
+    bool more;
+    list_open(k, shard, i, *budget + 1, &s);
+    for (; (more = scan_next(&s)) && *budget; --*budget)
+        freed += item_release(k, shard, s.key, s.value);
+    if (more)
+        gc_queue_release(k, shard, i->generation, bytes_from(s.key, SHARD_BYTES + 1 + sizeof(uint64_t)));
+    scan_close(&s);
+    return freed;
+}
+
+void hold_release_probe(struct kv *k, uint32_t shard, const struct queue_item *i, unsigned budget)
+{
+    struct scan s;
+    list_open(k, shard, i, budget + 1, &s);
+    for (unsigned n = 0; n <= budget && scan_next(&s); n++)
+        ;
+    scan_close(&s);
+}

@@ -1,0 +1,162 @@
+/* A directory in a snapshot: the merge of its live rows and its old rows.
+ *
+ * A name may have an old row for every snapshot, so the scan of the old rows jumps to the one that matters. Many names
+ * may belong only to other snapshots, so these count against the page as well. */
+#include "kv/snapshot/read.h"
+
+#define PAGE_NAMES 1024u
+#define ABSENT_PER_MARK 1024u /* After so many names of other snapshots the page gets an entry without a file. */
+#define MARKS_MAX 4u
+#define STEPS_MAX 3u /* A seek costs as much as some rows. */
+#define OLD_ROWS_WANTED 256u
+#define OLD_SUFFIX_BYTES 9u
+
+struct merge {
+    const struct snapshot_view *view;
+    struct rowkey dir, from; /* Of live rows. */
+    struct listing live;
+    struct scan old;
+    struct rowkey old_end;
+    bool has_live, has_old, scans_old;
+    struct buf name; /* The current one. */
+};
+
+static struct rowkey name_key(const struct merge *m, struct bytes name)
+{
+    struct rowkey key = m->dir;
+    if (name.len)
+        memcpy(key.data + key.len, name.data, name.len);
+    key.len += name.len;
+    return key;
+}
+
+/* ---- the old rows ---- */
+
+static struct bytes old_name(const struct merge *m)
+{
+    struct bytes rest = bytes_from(m->old.key, m->dir.len);
+    return bytes_first(rest, rest.len - MIN(rest.len, OLD_SUFFIX_BYTES));
+}
+
+/* Goes to the first old row of the current name that ended at or after the revision, or beyond the name. */
+static void old_advance(struct merge *m, uint64_t ended)
+{
+    const struct overlay *rows = &m->view->k->rows;
+    struct rowkey target = row_old(name_key(m, buf_bytes(&m->name)), ended);
+    for (unsigned steps = 0; m->has_old && steps < STEPS_MAX; steps++) {
+        if (bytes_cmp(m->old.key, rowkey_bytes(&target)) >= 0)
+            return;
+        m->has_old = scan_next(&m->old);
+    }
+    /* After a miss the scan has ended early. The seek then puts this name on the miss list too. */
+    bool missed = m->scans_old && rows->cold && rows->missed && ended != UINT64_MAX;
+    if (m->has_old ? bytes_cmp(m->old.key, rowkey_bytes(&target)) >= 0 : !missed)
+        return;
+    scan_seek(&m->old, rowkey_bytes(&target), rowkey_bytes(&m->old_end));
+    m->has_old = scan_next(&m->old);
+}
+
+/* ---- the merge ---- */
+
+static void merge_open(struct merge *m, const struct snapshot_view *v, struct bytes prefix, struct bytes after)
+{
+    struct overlay *rows = &v->k->rows;
+    *m = (struct merge){.view = v, .dir = row_children(v->shard, prefix)};
+    m->from = name_key(m, after);
+    struct rowkey old_from = row_old(m->from, UINT64_MAX);
+    if (after.len)
+        m->from.data[m->from.len++] = 0;
+    listing_open(&m->live, rows, &m->dir, rowkey_bytes(&m->from), PAGE_NAMES + 2);
+    m->has_live = listing_next(&m->live);
+    m->scans_old = view_has_old_rows(v);
+    if (!m->scans_old)
+        return;
+    m->old_end = m->dir;
+    m->old_end.data[2] = ROW_OLD;
+    m->old_end = rowkey_end(m->old_end);
+    scan_open_for(&m->old, rows, rowkey_bytes(&old_from), rowkey_bytes(&m->old_end), OLD_ROWS_WANTED);
+    m->has_old = scan_next(&m->old);
+}
+
+static void merge_close(struct merge *m)
+{
+    listing_close(&m->live);
+    if (m->scans_old)
+        scan_close(&m->old);
+    buf_release(&m->name);
+}
+
+static bool had_begun(const struct merge *m, struct bytes row, struct meta *ret_m)
+{
+    if (meta_decode(row, ret_m))
+        return ret_m->attr.version <= m->view->revision;
+    m->view->k->rows.err = RGKV_DAMAGED;
+    return false;
+}
+
+static bool old_had_name(struct merge *m, struct meta *ret_m)
+{
+    struct old_row row;
+    old_advance(m, m->view->revision + 1);
+    return m->has_old && bytes_eq(old_name(m), buf_bytes(&m->name)) &&
+           had_begun(m, old_row_split(m->old.value, &row) ? row.meta : BYTES_EMPTY, ret_m);
+}
+
+/* Takes the next name of either kind of row. True if the snapshot has that name. */
+static bool merge_next(struct merge *m, struct meta *ret_m)
+{
+    bool is_live = m->has_live && (!m->has_old || bytes_cmp(m->live.name, old_name(m)) <= 0);
+    buf_clear(&m->name);
+    buf_put(&m->name, is_live ? m->live.name : old_name(m));
+    bool found = (is_live && had_begun(m, m->live.value, ret_m)) || old_had_name(m, ret_m);
+    if (is_live)
+        m->has_live = listing_next(&m->live);
+    old_advance(m, UINT64_MAX);
+    return found;
+}
+
+/* ---- the page ---- */
+
+static bool has_room(const struct buf *out) { return out->len + DIRENT_BYTES_MAX <= LIST_BYTES_MAX; }
+
+static void entry_add(const struct op *o, const struct snapshot_view *v, struct bytes name, struct meta *m,
+                      struct buf *out)
+{
+    uint8_t room[KEY_BYTES_MAX];
+    snapshot_follow_link(v, m, room);
+    if (!v->k->rows.err)
+        kv_dirent_append(out, &(struct kv_dirent){.name = name, .attr = snapshot_attr(o, m)});
+}
+
+static bool list_only_name(const struct op *o, const struct snapshot_view *v, struct buf *out)
+{
+    struct bytes name = o->q->list_after;
+    struct meta m;
+    if (!has_room(out))
+        return true;
+    if (name.len && !memchr(name.data, '/', name.len) && old_row_find(v, name, &m, NULL))
+        entry_add(o, v, name, &m, out);
+    return false;
+}
+
+bool snapshot_list_page(const struct op *o, const struct snapshot_view *v, struct bytes prefix, struct buf *out)
+{
+    if (o->q->flags & KV_ONLY_NAME)
+        return list_only_name(o, v, out);
+    uint64_t names_left = o->q->list.names_max ? MIN(o->q->list.names_max, PAGE_NAMES) : PAGE_NAMES;
+    unsigned absent = 0;
+    struct merge m;
+    struct meta meta;
+    merge_open(&m, v, prefix, o->q->list_after);
+    while ((m.has_live || m.has_old) && names_left && absent < MARKS_MAX * ABSENT_PER_MARK && has_room(out)) {
+        if (merge_next(&m, &meta)) {
+            entry_add(o, v, buf_bytes(&m.name), &meta, out);
+            names_left--;
+        } else if (++absent % ABSENT_PER_MARK == 0) {
+            kv_dirent_append(out, &(struct kv_dirent){.name = buf_bytes(&m.name), .attr.type = KV_FILE});
+        }
+    }
+    bool more = m.has_live || m.has_old;
+    merge_close(&m);
+    return more;
+}

@@ -1,0 +1,96 @@
+/* Path lookup in a snapshot. It goes only downwards, because the indexes that lead upwards are not kept. */
+#include "base/mutant.h"
+#include "kv/snapshot/read.h"
+
+enum rgkv_err snapshot_view_open(const struct op *o, struct snapshot_view *ret_v)
+{
+    const struct kv_request *q = o->q;
+    const struct shard_snapshot *s = catalog_find(o->k, q->shard, q->fs_snapshot);
+    *ret_v = (struct snapshot_view){.k = o->k, .shard = q->shard, .revision = s ? s->revision : 0};
+    return s || kv_fs_snapshot_lost(o->k, q->shard, q->fs_snapshot) || MUTANT(nooldest) ? RGKV_OK : RGKV_STALE;
+}
+
+struct bytes snapshot_follow_link(const struct snapshot_view *v, struct meta *m, uint8_t room[KEY_BYTES_MAX])
+{
+    if (!m->attr.alias)
+        return BYTES_EMPTY;
+    struct bytes dentry = shared_dentry(m->attr.ino, room);
+    if (!old_row_find(v, dentry, m, NULL))
+        v->k->rows.err = v->k->rows.err ? v->k->rows.err : RGKV_DAMAGED; /* The name has no file. */
+    return dentry;
+}
+
+struct kv_attr snapshot_attr(const struct op *o, const struct meta *m)
+{
+    struct kv_attr a = m->attr;
+    a.indexed = a.type == KV_DIR && dir_prefix_is_number(m) && !o->q->within;
+    return a;
+}
+
+static enum rgkv_err visit(const struct snapshot_view *v, struct found *f)
+{
+    f->prefix = BYTES_EMPTY;
+    if (!f->dentry.len || !old_row_find(v, f->dentry, &f->meta, NULL))
+        return RGKV_NOT_FOUND;
+    if (f->meta.attr.alias)
+        f->dentry = snapshot_follow_link(v, &f->meta, f->room);
+    else if (f->meta.attr.type == KV_DIR)
+        f->prefix = dir_prefix(&f->meta, f->dentry, f->prefix_room);
+    return RGKV_OK;
+}
+
+static enum rgkv_err descend(const struct snapshot_view *v, struct bytes name, struct found *f)
+{
+    struct buf dentry = {.data = f->room, .cap = sizeof(f->room)};
+    enum rgkv_err err = kv_key_check(name);
+    if (err)
+        return err;
+    if (f->dentry.len && f->meta.attr.type != KV_DIR)
+        return RGKV_NOT_DIR;
+    if (f->prefix.len + 1 + name.len > KEY_BYTES_MAX)
+        return RGKV_NAME_TOO_LONG;
+    buf_put(&dentry, f->prefix);
+    if (f->prefix.len)
+        buf_put_u8(&dentry, '/');
+    buf_put(&dentry, name);
+    f->dentry = buf_bytes(&dentry);
+    return visit(v, f);
+}
+
+static enum rgkv_err descend_path(const struct snapshot_view *v, struct bytes path, struct found *f)
+{
+    enum rgkv_err err = RGKV_OK;
+    while (!err && path.len) {
+        const uint8_t *slash = memchr(path.data, '/', path.len);
+        struct bytes name = bytes_first(path, slash ? (size_t)(slash - path.data) : path.len);
+        err = descend(v, name, f);
+        path = bytes_from(path, MIN(name.len + 1, path.len));
+    }
+    return err;
+}
+
+/* An earlier directory of that name may have been another tenant's, so the number must be the same. */
+static enum rgkv_err begin_confined(struct op *o, const struct snapshot_view *v, uint64_t ino, struct found *f)
+{
+    if (ino != o->q->within)
+        return RGKV_NOT_FOUND;
+    f->dentry = dentry_of_ino(o, ino, f->room);
+    enum rgkv_err err = visit(v, f);
+    return !err && f->meta.attr.ino != ino ? RGKV_NOT_FOUND : err;
+}
+
+enum rgkv_err snapshot_walk(struct op *o, const struct snapshot_view *v, struct bytes key, struct bytes more,
+                            struct found *ret_f)
+{
+    uint64_t ino = 0;
+    enum rgkv_err err = RGKV_OK;
+    bool by_number = key_number(key, &ino, &key);
+    ret_f->dentry = ret_f->prefix = BYTES_EMPTY;
+    if (o->q->within)
+        err = begin_confined(o, v, ino, ret_f);
+    else if (by_number)
+        ret_f->prefix = key_for_ino(ino, ret_f->prefix_room);
+    if (!err)
+        err = descend_path(v, key, ret_f);
+    return err ? err : descend_path(v, more, ret_f);
+}
