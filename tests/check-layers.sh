@@ -18,7 +18,7 @@ src/raft base raft
 src/rows base rows
 src/kv/cache base rows kv/kv.h kv/machine.h kv/cache
 src/kv/lock base rows kv/kv.h kv/fs kv/lock
-src/kv/fs base kv/cache rows kv/machine.h kv/snapshot/keep.h kv/fs
+src/kv/fs base kv/cache rows kv/machine.h kv/snapshot kv/fs
 src/kv/snapshot base rows kv/kv.h kv/machine.h kv/fs kv/snapshot
 src/kv/cross base kv/cache rows kv/fs kv/lock kv/cross
 src/kv/move base kv/cache rows kv/lock kv/cross kv/snapshot kv/move

@@ -155,13 +155,15 @@ struct cost {
 
 static bool moves_files(enum kv_op op) { return op == KV_RENAME || op == KV_EXCHANGE || op == KV_HARD_LINK; }
 
-static bool stat_key(const struct quota_leader *w, const struct kv_request *r, struct bytes key, struct kv_attr *ret_a)
+static bool stat_key(const struct quota_leader *w, const struct kv_request *r, struct bytes key, uint64_t fs_snapshot,
+                     struct kv_attr *ret_a)
 {
     struct kv_request q = {.op = KV_STAT,
                            .shard = r->shard,
                            .key = key,
                            .flags = r->flags & (KV_IF_INO | KV_HERE | KV_FOLLOWS_REDIRECTS | KV_NAME_REDIRECTED)};
     q.within = r->within;
+    q.fs_snapshot = fs_snapshot;
     q.ino = r->flags & KV_IF_INO ? r->ino : 0;
     return w->stat(w->arg, &q, ret_a) && ret_a->type == KV_FILE && (!q.ino || q.ino == ret_a->ino);
 }
@@ -172,7 +174,8 @@ static bool clone_size(const struct quota_leader *w, const struct kv_request *r,
                                        .within = r->within,
                                        .flags = r->flags & (KV_FOLLOWS_REDIRECTS | KV_NAME_REDIRECTED)};
     struct kv_attr a;
-    if (!stat_key(w, &by_name, r->key2, &a) || a.ino != r->clone.ino || a.version != r->clone.version)
+    if (!stat_key(w, &by_name, r->key2, r->fs_snapshot, &a) || a.ino != r->clone.ino ||
+        a.version != r->clone.version)
         return false;
     *ret_bytes = a.size;
     return true;
@@ -209,7 +212,7 @@ static void cost_refine(struct cost *c, const struct kv_request *r, uint64_t len
     struct kv_attr a;
     if (r->op != KV_PUT && r->op != KV_APPEND && r->op != KV_PATCH && r->op != KV_UPLOAD_WRITE)
         return;
-    if (!stat_key(w, r, r->key, &a))
+    if (!stat_key(w, r, r->key, 0, &a))
         return;
     c->least = r->op == KV_APPEND ? length : length - MIN(length, a.size);
     c->by_number = r->op != KV_APPEND && r->flags & KV_IF_INO;

@@ -38,7 +38,7 @@ struct client_request {
     uint64_t deadline_us;         /* absolute; 0: never */
     void *tag;                    /* comes back with the outcome */
     const struct kv_request *kv;  /* client, seq, floor, born, and shard are the engine's; but `shard` is taken as
-                                     given for a request without a key */
+                                     given for a request without a key, and for a read of a snapshot */
     const struct ctrl_command *admin;
     enum ctrl_read read;          /* CLIENT_READ */
     uint64_t number;

@@ -66,7 +66,7 @@ void view_no_group_yet(struct client *c)
 
 void view_start_kv(struct client *c, struct request *r)
 {
-    if (r->kv.key.len) {
+    if (r->kv.key.len && !(r->kv.fs_snapshot && kv_op_reads(r->kv.op))) {
         r->kv.flags &= ~(uint32_t)KV_NAME_REDIRECTED;
         r->kv.flags |= c->view.format >= FORMAT_REDIRECTS ? KV_FOLLOWS_REDIRECTS : 0;
         r->kv.flags |= names_route(c, &r->kv, &r->kv.shard) ? KV_NAME_REDIRECTED : 0;

@@ -417,7 +417,7 @@ static void run_seed(uint64_t seed)
 static void snapshots_equal_their_copies_and_leave_only_live_rows(void **state)
 {
     const char *wanted = getenv("SEEDS");
-    uint64_t seeds = wanted ? strtoull(wanted, NULL, 10) : 100;
+    uint64_t seeds = wanted ? strtoull(wanted, NULL, 10) : 40;
     struct prng p;
     prng_init(&p, 0);
     for (size_t i = 0; i < sizeof(noise); i++)

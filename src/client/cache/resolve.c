@@ -66,5 +66,5 @@ bool cache_knows_read(const struct kv_request *q)
     uint32_t flags = KV_IF_INO | KV_MUST_EXIST | (q->op == KV_GET ? KV_IF_VERSION : 0);
     bool known =
         q->op == KV_STAT || q->op == KV_GET || q->op == KV_LIST || q->op == KV_XATTR_GET || q->op == KV_XATTR_LIST;
-    return known && q->key.len && !q->within && !(q->flags & ~flags) && !is_gate_attribute(q);
+    return known && q->key.len && !q->within && !q->fs_snapshot && !(q->flags & ~flags) && !is_gate_attribute(q);
 }
