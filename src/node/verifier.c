@@ -8,13 +8,13 @@
 
 void verifier_reset(struct verifier *v) { *v = (struct verifier){0}; }
 
-static uint64_t node_wall_s(const struct node *n) { return 0; }
+static uint64_t wall_s(const struct node *n) { return node_wall_us(n) / 1000000u; }
 
 static void propose(struct node *n, struct replica *r, const struct verify_command *step)
 {
     struct ctrl_command c = {.op = CTRL_VERIFY_STEP, .time_us = replica_time_us(n, r), .verify = *step};
     struct raft_status s;
-    c.verify.wall_s = node_wall_s(n);
+    c.verify.wall_s = wall_s(n);
     if (replica_propose(n, r, ctrl_command_encode(&c), 0, 0))
         return; /* The next round tries again. */
     raft_status(r->raft, &s);
@@ -195,9 +195,9 @@ static void handle_fault(struct node *n, const struct replica *r, const struct v
 static void schedule(struct node *n, struct replica *r)
 {
     const struct verify_record *record = ctrl_verification(r->ctrl);
-    if (node_wall_s(n) && !record->due_s)
+    if (!record->due_s)
         propose(n, r, &(struct verify_command){.action = VERIFY_SCHEDULE});
-    else if (node_wall_s(n) && verify_is_due(record, node_wall_s(n)))
+    else if (verify_is_due(record, wall_s(n)))
         propose(n, r, &(struct verify_command){.action = VERIFY_DUE});
 }
 
