@@ -1,6 +1,7 @@
 #include "rgkvd/datadir.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -81,4 +82,12 @@ enum rgkv_err datadir_open(struct vfs *v, const char *dir, struct manifest *ret_
 {
     enum rgkv_err err = make_and_lock(v, dir, why);
     return err ? err : load(v, dir, ret_m, why);
+}
+
+/* No chown helps the service: systemd makes its user, and lets it write only to STATE_DIRECTORY. */
+void datadir_advise(const char *dir, struct buf *why)
+{
+    const char *state = getenv("STATE_DIRECTORY");
+    if (state && strcmp(state, dir) != 0 && why->len && memmem(why->data, why->len, dir, strlen(dir)))
+        buf_printf(why, ". The service can write only to %s: see \"Data on another disk\" in rgkv-setup(7)", state);
 }

@@ -15,5 +15,7 @@
 /* Locks it until the process ends. A blank one gives a manifest of zeros. CONFLICT (locked, or not ours), DAMAGED, NOT_FOUND
  * (no parent), IO, NO_SPACE; always with a sentence. */
 MUST_USE enum rgkv_err datadir_open(struct vfs *v, const char *dir, struct manifest *ret_m, struct buf *why);
+/* Adds advice to the sentence of a failed start, if that is about a directory outside of the systemd service's own. */
+void datadir_advise(const char *dir, struct buf *why);
 
 #endif

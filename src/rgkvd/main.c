@@ -264,8 +264,10 @@ static int make_key(struct daemon *d)
         err = keys_open(&d->keys, &d->options, &d->manifest, &made, &why);
     tls_identity_unref(made);
     vfs_posix_free(d->vfs);
-    if (err)
+    if (err) {
+        datadir_advise(d->options.data, &why);
         sentence(&why);
+    }
     return err != RGKV_OK;
 }
 
@@ -302,6 +304,7 @@ static int daemon_run(struct daemon *d)
     int rc = uv_loop_init(&d->loop);
     ASSERT(rc == 0);
     if (daemon_start(d, &why)) {
+        datadir_advise(d->options.data, &why);
         sentence(&why);
         quit(d, 1);
     }
