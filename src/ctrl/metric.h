@@ -14,6 +14,7 @@ enum ctrl_metric_label {
     CTRL_LABEL_REASON,             /* an enum ctrl_reason */
     CTRL_LABEL_MEMORY,             /* an enum ctrl_memory */
     CTRL_LABEL_SHARD,              /* a shard's number */
+    CTRL_LABEL_PEER,               /* the id of another member */
     CTRL_LABEL_BUCKET,             /* of a histogram: traffic.c */
 };
 
@@ -47,7 +48,12 @@ enum ctrl_metric_label {
     X(READ_LEASES,     gauge,   NONE,    "rgkv_node_read_leases", "Read leases in the groups that the node leads.") \
     X(RECALLS,         counter, NONE,    "rgkv_node_recalls_total", "Recalls of read leases.") \
     X(RECALLS_LAPSED,  counter, NONE,    "rgkv_node_recalls_lapsed_total", "Recalls that a mount did not acknowledge before its leases lapsed.") \
-    X(LATENCY,         histogram, BUCKET, "rgkv_node_request_seconds", "Time from the arrival of a read or write at a leader to its reply.")
+    X(LATENCY,         histogram, BUCKET, "rgkv_node_request_seconds", "Time from the arrival of a read or write at a leader to its reply.") \
+    X(CATCH_UP_DONE,   gauge,   PEER,    "rgkv_member_catch_up_done_bytes", "Bytes that a new or lagging member has caught up, as its leader sees it.") \
+    X(CATCH_UP_TOTAL,  gauge,   PEER,    "rgkv_member_catch_up_total_bytes", "Estimate of the bytes that a new or lagging member has to catch up in all.") \
+    X(CATCH_UP_RATE,   gauge,   PEER,    "rgkv_member_catch_up_bytes_per_second", "How fast a new or lagging member gains on the others.") \
+    X(AVOIDS_LEADING,  gauge,   NONE,    "rgkv_node_avoids_leading", "1: the node hands leadership to other members (rgkvd --avoid-leading).") \
+    X(DISK_FULL,       gauge,   NONE,    "rgkv_node_disk_full", "1: the node takes no writes that need space.")
 
 enum ctrl_metric {
     CTRL_METRIC_NONE,

@@ -120,12 +120,19 @@ static void put_replica(const struct replica *r, uint32_t scope, struct rows *to
     for (unsigned i = 0; i < r->moves.n_pulls; i++)
         if (r->moves.pulls[i].refusal)
             put(to, scope, CTRL_METRIC_IMPORT_REFUSED, r->moves.pulls[i].shard, r->moves.pulls[i].refusal);
+    for (unsigned i = 0; i < r->backlogs.n; i++) {
+        const struct backlog *b = &r->backlogs.items[i];
+        put(to, scope, CTRL_METRIC_CATCH_UP_DONE, b->member, b->progress.done_bytes);
+        put(to, scope, CTRL_METRIC_CATCH_UP_TOTAL, b->member, b->progress.total_bytes);
+        put(to, scope, CTRL_METRIC_CATCH_UP_RATE, b->member, b->progress.bytes_per_second);
+    }
 }
 
-void metrics_report(const struct node *n, struct arena *a, struct ctrl_report *to)
+void metrics_report(const struct node *n, bool disk_full, struct arena *a, struct ctrl_report *to)
 {
     struct rows rows = {.rows = arena_alloc(a, METRICS_PER_REPORT_MAX * sizeof(*rows.rows))};
     put(&rows, 0, CTRL_METRIC_FORMAT, 0, n->options.format); /* first: it must not be among those that do not fit */
+    put(&rows, 0, CTRL_METRIC_DISK_FULL, 0, disk_full);
     for (uint32_t i = 0; i < n->n_replicas; i++)
         if (n->replicas[i]->desc.old && n->replicas[i]->state == REPLICA_REFUSED)
             put(&rows, i + 1, CTRL_METRIC_OLD, 0, 1);

@@ -22,6 +22,6 @@ void metrics_count_recall(struct node *n);
 void metrics_count_lapsed_recalls(struct node *n, unsigned count);
 void metrics_outside(struct node *n, const struct ctrl_report_metric *rows, unsigned count);
 /* The report must list the replicas in the node's order. The rows are allocated from the arena. */
-void metrics_report(const struct node *n, struct arena *a, struct ctrl_report *to);
+void metrics_report(const struct node *n, bool disk_full, struct arena *a, struct ctrl_report *to);
 
 #endif

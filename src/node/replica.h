@@ -3,6 +3,7 @@
 #define RGKV_NODE_REPLICA_H
 
 #include "node/apply.h"
+#include "node/backlog.h"
 #include "node/bars.h"
 #include "node/compact.h"
 #include "node/expiry.h"
@@ -69,6 +70,7 @@ struct replica {
     struct prefetch prefetch;
     struct reads reads;
     struct members members;
+    struct backlogs backlogs;
     struct moves moves;
     struct intents intents;
     struct leases leases;

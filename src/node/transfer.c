@@ -22,6 +22,7 @@ struct outgoing {
     bool begun, broken;                 /* broken: our table cannot be read; nothing is sent until it is given up */
     uint64_t index, term;              /* until the first chunk is here, index: the table has at least that */
     uint64_t number;                   /* of the chunk under way */
+    uint64_t sent_bytes;               /* Size of the chunks before it. */
     uint64_t sent_us, progress_us;
     uint64_t refused_us;               /* when it was refused; 0: it was not. It stays until then, so that no other one begins */
 };
@@ -51,12 +52,20 @@ bool transfer_reads(const struct replica *r)
     return o != NULL;
 }
 
-static struct outgoing *outgoing_to(struct replica *r, uint64_t peer)
+static struct outgoing *outgoing_to(const struct replica *r, uint64_t peer)
 {
     struct outgoing *o = r->outgoing;
     while (o && (o->dropped || o->peer != peer))
         o = o->next;
     return o;
+}
+
+bool transfer_status(const struct replica *r, uint64_t peer, struct transfer_status *ret_s)
+{
+    const struct outgoing *o = outgoing_to(r, peer);
+    if (o)
+        *ret_s = (struct transfer_status){o->index, o->sent_bytes};
+    return o != NULL;
 }
 
 uint64_t transfer_index(const struct replica *r)
@@ -182,6 +191,7 @@ void transfer_ack(struct node *n, struct replica *r, const struct msg *m)
         return;
     } else if (a->next == o->number + 1 && !o->source.done) {
         o->number++;
+        o->sent_bytes += o->source.rows.len;
         o->progress_us = n->now_us;
         read_next(n, r, o);
     } else if (a->next == o->number && n->now_us >= o->sent_us + FAST_RETRY_US / 4) {

@@ -6,6 +6,12 @@
 
 #define TRANSFER_GIVE_UP_US 30000000u /* A transfer without progress ends after this time. */
 
+struct transfer_status {
+    uint64_t index;      /* Log index of the snapshot. */
+    uint64_t sent_bytes; /* Bytes of rows that the member has acknowledged. */
+};
+
+bool transfer_status(const struct replica *r, uint64_t peer, struct transfer_status *ret_s); /* False: none runs. */
 void transfer_start(struct node *n, struct replica *r, uint64_t peer);
 uint64_t transfer_index(const struct replica *r); /* Index of the oldest snapshot in flight. UINT64_MAX: none. */
 bool transfer_reads(const struct replica *r);     /* True if a job reads the table, which must then stay open. */

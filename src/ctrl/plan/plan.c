@@ -72,6 +72,7 @@ static void round_begin(struct plan_round *r)
     plan_forget_asked(r->p, r->now_us);
     plan_count_asked(r);
     plan_tracks_follow(r);
+    plan_progress_follow(r);
     r->p->round++;
 }
 
@@ -113,6 +114,7 @@ void ctrl_plan_free(struct ctrl_plan *p)
         plan_report_release(&p->nodes[i].report);
     mem_free(p->nodes);
     mem_free(p->tracks);
+    plan_progress_release(&p->progress);
     mem_free(p->unreachable);
     plan_paces_release(&p->paces);
     plan_memory_release(p);

@@ -16,6 +16,9 @@ struct ctrl_report_shard {
     uint64_t keys, bytes;
     uint64_t progress;             /* of an import: a change says that it goes on */
 };
+/* Estimates the size of the rows of so many keys and bytes of values. */
+static inline uint64_t ctrl_row_bytes(uint64_t keys, uint64_t value_bytes) { return keys * 192 + value_bytes; }
+
 struct ctrl_report_member {        /* of the raft configuration in force, as its leader sees it */
     uint64_t id;
     bool voter;

@@ -36,8 +36,10 @@ static void track_follow(struct plan_round *r, uint32_t shard)
     const struct ctrl_shard *s = &r->v->shards[shard];
     if (t->holder != s->holder || t->aborts.target != s->wanted)
         t->aborts = (struct plan_aborts){0};
-    if (t->holder != s->holder || t->epoch != s->epoch || t->target != s->target || t->since_us == 0)
+    if (t->holder != s->holder || t->epoch != s->epoch || t->target != s->target || t->since_us == 0 ||
+        (!s->target && t->wanted != s->wanted))
         track_begin(t, s, r->now_us);
+    t->wanted = s->wanted;
     if (!s->target)
         return;
     struct plan_group *to = plan_round_group(r, s->target);

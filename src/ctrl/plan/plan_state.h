@@ -2,6 +2,7 @@
  *
  *   plan.c           one round: state and reports in, commands out
  *   plan_moves.c     the rules of shards on the way
+ *   plan_progress.c  how far moves and new members have come
  *   plan_members.c   slots, addresses, and members that come and go
  *   plan_format.c    the format that all nodes know
  *   plan_unreachable.c  nodes that are silent, and what their groups can still bear
@@ -12,6 +13,7 @@
 #define RGKV_CTRL_PLAN_STATE_H
 
 #include "ctrl/plan/plan.h"
+#include "ctrl/plan/plan_progress.h"
 #include "ctrl/plan/plan_pace.h"
 
 #define uthash_malloc(bytes) mem_alloc(bytes)
@@ -57,6 +59,7 @@ struct plan_aborts {
 /* What the planner saw of a shard: state of this leader only, begun anew by the next. */
 struct plan_track {
     uint64_t holder, epoch, target;   /* as seen in the last round; a change begins a new track */
+    uint64_t wanted;                  /* A change begins a new track unless the shard is being copied. */
     uint64_t since_us;
     uint64_t heard_us;                /* newest report of the destination's leader */
     uint64_t progress_us;
@@ -86,6 +89,7 @@ struct ctrl_plan {
     struct plan_since *since;
     struct plan_track *tracks;
     uint32_t n_tracks;
+    struct plan_progress progress;
     uint64_t round;
     uint64_t began_us;                /* before, nobody reported to this leader */
     uint64_t time_ahead_us;           /* logged time is so much ahead of this leader's clock, modulo 2^64 */

@@ -67,6 +67,7 @@ static bool label_text(enum ctrl_metric_label of, uint64_t label, char text[LABE
     case CTRL_LABEL_REASON: return one_of("reason", reasons, CTRL_REASON_COUNT, label, text);
     case CTRL_LABEL_MEMORY: return one_of("use", memories, CTRL_MEMORY_COUNT, label, text);
     case CTRL_LABEL_SHARD: return snprintf(text, LABEL_BYTES, ",shard=\"%lu\"", label) > 0;
+    case CTRL_LABEL_PEER: return snprintf(text, LABEL_BYTES, ",peer=\"%lu\"", label) > 0;
     case CTRL_LABEL_BUCKET: return false; /* print_latency prints whole histograms */
     }
     return false;
@@ -283,11 +284,33 @@ static void print_placement(const struct ctrl_view *v, struct buf *out)
     buf_printf(out, "rgkv_settled %d\n", ctrl_settled(v));
 }
 
+static void print_gauge(const char *name, const char *help, uint64_t value, struct buf *out)
+{
+    head(name, "gauge", help, out);
+    buf_printf(out, "%s %lu\n", name, value);
+}
+
+static void print_moves(const struct ctrl_plan *p, struct buf *out)
+{
+    struct progress all = {0};
+    uint64_t left_us;
+    plan_progress_of_moves(p, &all);
+    print_gauge("rgkv_moves_done_bytes", "Bytes that were moved since the placement was last settled.", all.done_bytes, out);
+    print_gauge("rgkv_moves_total_bytes", "Estimate of the bytes to move in all.", all.total_bytes, out);
+    print_gauge("rgkv_moves_bytes_per_second", "Rate of all moves in the last seconds.", all.bytes_per_second, out);
+    head("rgkv_moves_left_seconds", "gauge", "Estimate of the time until the moves end, while they have a rate.", out);
+    if (progress_left_us(&all, &left_us)) {
+        buf_printf(out, "rgkv_moves_left_seconds ");
+        print_value(left_us, true, out);
+    }
+}
+
 void ctrl_print_metrics(const struct ctrl_view *v, const struct ctrl_plan *p, uint64_t now_us, struct buf *out)
 {
     print_placement(v, out);
     if (!p)
         return;
+    print_moves(p, out);
     print_groups(v, p, now_us, out);
     for (unsigned i = 0; i < ARRAY_LEN(node_fields); i++)
         print_node_field(p, &node_fields[i], now_us, out);

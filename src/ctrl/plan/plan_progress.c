@@ -1,0 +1,131 @@
+/* The destination of a move reports the bytes that it has received, and the source the size of the shard. A member's
+ * progress is measured by its group's leader (node/backlog.c), and only passed on here. */
+#include "ctrl/array.h"
+#include "ctrl/plan/plan_state.h"
+
+struct plan_copy {
+    uint64_t shard; /* The array is sorted by it. */
+    uint64_t epoch, target;
+    struct progress_meter meter;
+    struct progress progress;
+};
+
+static unsigned copy_index(const struct plan_progress *p, uint32_t shard)
+{
+    return array_search(p->copies, p->n_copies, sizeof(*p->copies), offsetof(struct plan_copy, shard), shard);
+}
+
+/* Returns 0 if the holder does not report the shard. */
+static uint64_t shard_bytes(const struct plan_round *r, uint32_t shard)
+{
+    const struct plan_group *holder = plan_round_group(r, r->v->shards[shard].holder);
+    const struct ctrl_report_shard *s = holder ? plan_shard(&holder->leader, shard) : NULL;
+    return s ? ctrl_row_bytes(s->keys, s->bytes) : 0;
+}
+
+static void end_copies(struct plan_progress *p, const struct ctrl_view *v)
+{
+    for (unsigned i = p->n_copies; i-- > 0;) {
+        const struct plan_copy *c = &p->copies[i];
+        const struct ctrl_shard *s = &v->shards[c->shard];
+        if (s->target && s->epoch == c->epoch)
+            continue;
+        if (s->holder == c->target)
+            p->finished_bytes += c->progress.total_bytes;
+        array_remove(p->copies, &p->n_copies, sizeof(*p->copies), i);
+    }
+}
+
+static struct plan_copy *copy_for(struct plan_progress *p, uint32_t shard, const struct ctrl_shard *s)
+{
+    unsigned at = copy_index(p, shard);
+    if (at == p->n_copies || p->copies[at].shard != shard) {
+        p->copies = array_insert(p->copies, &p->n_copies, sizeof(*p->copies), at);
+        p->copies[at] = (struct plan_copy){.shard = shard, .epoch = s->epoch, .target = s->target};
+    }
+    return &p->copies[at];
+}
+
+static struct progress follow_copy(struct plan_round *r, uint32_t shard)
+{
+    const struct plan_track *t = &r->p->tracks[shard];
+    struct plan_copy *c = copy_for(&r->p->progress, shard, &r->v->shards[shard]);
+    uint64_t total = MAX(shard_bytes(r, shard), c->progress.total_bytes);
+    uint64_t done = t->state == KV_PREPARED ? total : t->bytes;
+    progress_meter_update(&c->meter, done, r->now_us);
+    c->progress = progress_of(done, total, c->meter.bytes_per_second);
+    return c->progress;
+}
+
+void plan_progress_follow(struct plan_round *r)
+{
+    struct plan_progress *p = &r->p->progress;
+    end_copies(p, r->v);
+    uint64_t done = p->finished_bytes, total = p->finished_bytes;
+    bool busy = false;
+    for (uint32_t shard = 0; shard < r->v->nshards; shard++) {
+        const struct ctrl_shard *s = &r->v->shards[shard];
+        bool waits = s->wanted && s->wanted != s->holder;
+        if (!s->holder || (!s->target && !waits && s->active))
+            continue;
+        busy = true;
+        if (s->target) {
+            struct progress copy = follow_copy(r, shard);
+            done += copy.done_bytes;
+            total += copy.total_bytes;
+        } else if (waits) {
+            total += shard_bytes(r, shard);
+        }
+    }
+    if (!busy) {
+        plan_progress_release(p);
+        return;
+    }
+    progress_meter_update(&p->meter, done, r->now_us);
+    p->all = progress_of(done, total, p->meter.bytes_per_second);
+}
+
+void plan_progress_release(struct plan_progress *p)
+{
+    mem_free(p->copies);
+    *p = (struct plan_progress){0};
+}
+
+bool plan_progress_of_moves(const struct ctrl_plan *p, struct progress *ret_p)
+{
+    if (!p || !p->progress.all.total_bytes)
+        return false;
+    *ret_p = p->progress.all;
+    return true;
+}
+
+bool plan_progress_of_shard(const struct ctrl_plan *p, const struct ctrl_view *v, uint32_t shard,
+                            struct progress *ret_p)
+{
+    unsigned at = p ? copy_index(&p->progress, shard) : 0;
+    const struct plan_copy *c = p && at < p->progress.n_copies ? &p->progress.copies[at] : NULL;
+    if (!c || c->shard != shard || c->epoch != v->shards[shard].epoch || !v->shards[shard].target)
+        return false;
+    *ret_p = c->progress;
+    return true;
+}
+
+static uint64_t member_metric(const struct plan_leader *l, enum ctrl_metric id, uint64_t member)
+{
+    const struct ctrl_report *r = &l->node->report;
+    uint32_t scope = (uint32_t)(l->replica - r->replicas) + 1;
+    for (unsigned i = 0; i < r->n_metrics; i++)
+        if (r->metrics[i].id == id && r->metrics[i].scope == scope && r->metrics[i].label == member)
+            return r->metrics[i].value;
+    return 0;
+}
+
+bool plan_progress_of_member(const struct plan_leader *l, uint64_t member, struct progress *ret_p)
+{
+    uint64_t total = l->replica ? member_metric(l, CTRL_METRIC_CATCH_UP_TOTAL, member) : 0;
+    if (!total)
+        return false;
+    *ret_p = progress_of(member_metric(l, CTRL_METRIC_CATCH_UP_DONE, member), total,
+                         member_metric(l, CTRL_METRIC_CATCH_UP_RATE, member));
+    return true;
+}
