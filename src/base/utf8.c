@@ -22,3 +22,43 @@ uint32_t utf8_take(struct bytes *text)
     *text = bytes_from(t, more + 1);
     return c;
 }
+
+static void put_character(struct buf *out, uint32_t c)
+{
+    static const uint8_t leads[] = {0, 0xc0, 0xe0, 0xf0};
+    unsigned more = c < 0x80 ? 0 : c < 0x800 ? 1 : c < 0x10000 ? 2 : 3;
+    buf_put_u8(out, (uint8_t)(leads[more] | c >> 6 * more));
+    while (more--)
+        buf_put_u8(out, (uint8_t)(0x80 | (c >> 6 * more & 0x3f)));
+}
+
+/* `high` and `low` are the halves of the first unit. */
+static bool begins_utf16(uint8_t high, uint8_t low) { return high ? high == 0xfe && low == 0xff : low && low < 0x80; }
+
+/* A lone surrogate becomes invalid UTF-8. */
+static void convert_utf16(struct bytes file, uint16_t (*read_unit)(struct reader *), struct buf *out)
+{
+    for (struct reader r = reader_of(file); r.rest.len;) {
+        bool first = r.rest.len == file.len;
+        uint32_t c = read_unit(&r);
+        struct reader after = r;
+        uint32_t next = read_unit(&after);
+        if (c >> 10 == 0xd800 >> 10 && next >> 10 == 0xdc00 >> 10) {
+            c = 0x10000 + ((c & 0x3ff) << 10 | (next & 0x3ff));
+            r = after;
+        }
+        if (!first || c != 0xfeff)
+            put_character(out, c);
+    }
+}
+
+void utf8_convert(struct bytes file, struct buf *out)
+{
+    bool even = file.len && file.len % 2 == 0;
+    if (even && begins_utf16(file.data[1], file.data[0]))
+        convert_utf16(file, read_le16, out);
+    else if (even && begins_utf16(file.data[0], file.data[1]))
+        convert_utf16(file, read_be16, out);
+    else
+        buf_put(out, bytes_starts(file, bytes_str("\xef\xbb\xbf")) ? bytes_from(file, 3) : file);
+}

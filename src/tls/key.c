@@ -5,6 +5,8 @@
 #include <openssl/rand.h>
 #include <openssl/sha.h>
 
+#include "base/utf8.h"
+
 /* The system's OpenSSL configuration may forbid Ed25519. The first call to OpenSSL would load it, so this runs
  * earlier. */
 __attribute__((constructor)) static void ignore_system_config(void)
@@ -139,7 +141,8 @@ static enum rgkv_err read_word(struct bytes w, struct key_text *t, struct buf *w
         t->once = true;
         return RGKV_OK;
     }
-    return refuse(why, "it has a word that this release does not understand: a newer one may have written it");
+    return refuse(why,
+                  "it has a word that this release does not understand: the copy is damaged, or from a newer release");
 }
 
 static bool is_complete(const struct key_text *t) { return t->has_cluster || (t->has_pin && t->has_own); }
@@ -166,25 +169,66 @@ static struct bytes without_spaces(struct bytes line)
     return line;
 }
 
+static bool begins_word(struct bytes line)
+{
+    static const char *const words[] = {"cluster=", "before=", "replaces=", "node=", "pin=",
+                                        "key=",     "at=",     "path=",     "once"};
+    for (size_t i = 0; i < ARRAY_LEN(words); i++)
+        if (bytes_starts(line, bytes_str(words[i])))
+            return true;
+    return false;
+}
+
+/* Mail programs and terminals wrap a long line, at a space or within a word. Returns the number of lines that were
+ * joined, or 0 if the text has two keys. */
+static unsigned join_lines(struct bytes text, struct buf *joined)
+{
+    unsigned lines = 0;
+    bool ended_with_space = false;
+    for (struct bytes raw; (raw = bytes_take_word(&text, "\r\n")).len;) {
+        struct bytes line = without_spaces(raw);
+        if (!line.len || line.data[0] == '#')
+            continue;
+        if (lines && bytes_starts(line, bytes_str("rgkv1 ")))
+            return 0;
+        if (lines++ && (ended_with_space || line.data != raw.data || begins_word(line)))
+            buf_put_u8(joined, ' ');
+        buf_put(joined, line);
+        ended_with_space = line.data + line.len < raw.data + raw.len;
+    }
+    return MAX(lines, 1u);
+}
+
+/* The buffer will not move, and so it leaves no copy of a secret. */
+static struct buf secret_buffer(size_t bytes)
+{
+    struct buf b = {0};
+    buf_make_room(&b, bytes);
+    return b;
+}
+
+static void secret_release(struct buf *b)
+{
+    OPENSSL_cleanse(b->data, b->len);
+    buf_release(b);
+}
+
 enum rgkv_err key_text_parse(struct bytes text, struct key_text *ret_t, struct buf *why)
 {
     struct key_text t = {0};
-    bool found = false;
-    enum rgkv_err err = RGKV_OK;
-    if (bytes_starts(text, bytes_str("\xef\xbb\xbf")))
-        text = bytes_from(text, 3);
-    while (!err && text.len) {
-        struct bytes line = without_spaces(word(&text, "\n"));
-        if (!line.len || line.data[0] == '#')
-            continue;
-        err = found ? refuse(why, "it has two keys") : read_line(line, &t, why);
-        found = true;
-    }
-    if (!err && !found)
-        err = refuse(why, "it is empty");
+    struct buf utf8 = secret_buffer(2 * text.len + 1), line = secret_buffer(2 * text.len + 1);
+    utf8_convert(text, &utf8);
+    unsigned lines = join_lines(buf_bytes(&utf8), &line);
+    enum rgkv_err err = !lines      ? refuse(why, "it has two keys")
+                        : !line.len ? refuse(why, "it is empty")
+                                    : read_line(buf_bytes(&line), &t, why);
+    if (err && lines > 1)
+        buf_printf(why, " (a key is one line, but the file has %u: has a mail program or editor changed it?)", lines);
     if (!err)
         *ret_t = t;
     key_text_forget(&t);
+    secret_release(&utf8);
+    secret_release(&line);
     return err;
 }
 

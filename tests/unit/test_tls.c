@@ -339,6 +339,20 @@ static void a_key_file_is_parsed_as_printed_and_after_editing(void **state)
     assert_false(read.has_node);
 }
 
+static void a_wrapped_key_file_is_understood(void **state)
+{
+    static const char whole[] = "rgkv1 pin=" SECRET " key=" SECRET " once path=projects/web at=h1:7400,h2:7400";
+    struct key_text t, read;
+    char wrapped[2 * sizeof whole + 2];
+    assert_int_equal(parse(whole, &t), RGKV_OK);
+    for (int at = 1; whole[at]; at++)
+        for (int drops_space = 0; drops_space <= (whole[at] == ' '); drops_space++) {
+            snprintf(wrapped, sizeof wrapped, "%.*s\r\n%s", at, whole, whole + at + drops_space);
+            assert_int_equal(parse(wrapped, &read), RGKV_OK);
+            assert_memory_equal(&t, &read, sizeof(t));
+        }
+}
+
 static void an_invalid_key_file_is_refused_and_changes_nothing(void **state)
 {
     static const char *const wrong[] = {
@@ -375,6 +389,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(only_the_clusters_key_can_sign_its_successor, setup, teardown),
         cmocka_unit_test_setup_teardown(data_survives_a_key_update, setup, teardown),
         cmocka_unit_test(a_key_file_is_parsed_as_printed_and_after_editing),
+        cmocka_unit_test(a_wrapped_key_file_is_understood),
         cmocka_unit_test(an_invalid_key_file_is_refused_and_changes_nothing),
     };
     return cmocka_run_group_tests(tests, forbid_ed25519, NULL);
