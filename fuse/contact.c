@@ -73,7 +73,7 @@ MUST_USE static enum rgkv_err ask(struct contact *c, const struct client_request
         uv_run(c->loop, UV_RUN_ONCE);
     buf_clear(c->why);
     if (ended(c)) {
-        buf_printf(c->why, "the embedded node ended at once. Its last message: ");
+        buf_printf(c->why, "the embedded node ended at once: ");
         embedded_last_words(c->embedded, c->why);
         return RGKV_UNREACHABLE;
     }
@@ -131,9 +131,11 @@ enum rgkv_err contact_directory(uv_loop_t *loop, struct net_client *client, cons
     struct kv_request q = {.op = KV_STAT, .key = bytes_str(key)};
     enum rgkv_err err = ask(&c, &(struct client_request){.kind = CLIENT_KV, .kv = &q});
     *ret_a = c.attr;
-    if (err || c.attr.type == KV_DIR)
+    if (err != RGKV_NOT_FOUND && (err || c.attr.type == KV_DIR))
         return err;
     buf_clear(why);
+    if (err)
+        return FAILURE(why, err, "the cluster has no such directory: create it with mkdir -p in a mount of the whole cluster, and mount again");
     buf_printf(why, "it is not a directory");
     return RGKV_NOT_DIR;
 }

@@ -6,6 +6,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/quote.h"
 #include "loop/notify.h"
 
 /* What the child says: one byte, the exit code; nothing at all means that it died. */
@@ -78,7 +79,10 @@ void daemon_ready(struct daemon *d)
 
 void daemon_fail(struct daemon *d, int code, const char *sentence)
 {
-    fprintf(stderr, "rgkvfs: %s\n", sentence);
+    struct buf safe = {0};
+    quote_text(&safe, bytes_str(sentence));
+    fprintf(stderr, "rgkvfs: %s\n", buf_string(&safe));
+    buf_release(&safe);
     tell(d, (unsigned char)code);
     exit(code);
 }

@@ -153,6 +153,7 @@ _Noreturn static void run_child(const struct embedded *e, const char *program, c
     dup2(out, 2);
     execlp(program, "rgkvd", "--listen", e->addr, "--data", node_dir, "--controllers", e->addr, "--shards", shards, "--key", e->key, die,
            (char *)NULL);
+    dprintf(2, "%s cannot be run (%s): install the package rgkvd, or name the controllers of a cluster\n", program, strerror(errno));
     _exit(127);
 }
 
@@ -198,13 +199,16 @@ enum rgkv_err embedded_start(const struct options *o, struct embedded *ret_e, st
 
 void embedded_last_words(const struct embedded *e, struct buf *out)
 {
-    char line[256], last[256] = "";
+    char line[1024], last[1024] = "";
     FILE *f = fopen(e->log, "re");
     while (f && fgets(line, sizeof line, f))
         memcpy(last, line, sizeof last);
     if (f)
         fclose(f);
-    buf_printf(out, "%.*s", (int)strcspn(last, "\n"), last);
+    if (last[0])
+        buf_printf(out, "%.*s", (int)strcspn(last, "\n"), last);
+    else
+        buf_printf(out, "it has written nothing to %s", e->log);
 }
 
 bool embedded_ended(struct embedded *e)

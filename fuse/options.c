@@ -1,14 +1,17 @@
 #include "fuse/options.h"
 
-#include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/quote.h"
+#include "base/size.h"
+#include "base/suggest.h"
 #include "ctrl/text/text.h"
 #include "kv/kv.h"
 
 const char options_usage[] =
     "usage: rgkvfs [CONTROLLER,CONTROLLER,...] MOUNTPOINT [-o options] [-f] [-d]\n"
+    "       rgkvfs --config FILE MOUNTPOINT ...    with controllers and options from FILE, as the service does\n"
     "       rgkvfs --version | --help\n"
     "\n"
     "Mounts a replicated key/value store. CONTROLLER is HOST:PORT. Without controllers, or with\n"
@@ -115,16 +118,8 @@ MUST_USE static enum rgkv_err parse_cache(struct options *o, const char *text, s
 
 MUST_USE static enum rgkv_err parse_cache_size(struct options *o, const char *text, struct buf *why)
 {
-    static const char units[] = "KMG";
-    char *end;
-    uint64_t number = strtoull(text, &end, 10);
-    const char *unit = *end ? strchr(units, toupper((unsigned char)*end)) : NULL;
-    unsigned shift = unit ? 10 * (unsigned)(unit - units + 1) : 0;
-    if (*text < '0' || *text > '9' || end[unit ? 1 : 0] || number > (uint64_t)INT64_MAX >> shift) {
-        buf_printf(why, "cache_size=%s: write a number of bytes, with K, M or G, such as 128M", text);
-        return RGKV_INVALID;
-    }
-    o->cache_bytes = number << shift;
+    if (size_parse(bytes_str(text), &o->cache_bytes))
+        return FAILURE(why, RGKV_INVALID, "cache_size=%s: write a size such as 128M or 1G", text);
     return RGKV_OK;
 }
 
@@ -217,6 +212,23 @@ MUST_USE static enum rgkv_err parse_valued(struct options *o, const char *word, 
     return RGKV_OK;
 }
 
+static void suggest_option(const char *word, struct buf *why)
+{
+    static const char *const names[] = {"timeout", "cache", "cache_size", "commit", "locks", "poll", "prefix", "fsname", "data", "key", "ctrl",
+                                        "hard", "remount", "allow_other", "nonempty", "nofail", "_netdev", "noauto", "defaults"};
+    struct suggestion s = suggestion_for(bytes_of(word, strcspn(word, "=")));
+    for (size_t i = 0; i < ARRAY_LEN(names); i++)
+        suggestion_consider(&s, names[i]);
+    for (size_t i = 0; i < ARRAY_LEN(for_kernel); i++)
+        suggestion_consider(&s, for_kernel[i]);
+    if (strchr(word, ' '))
+        buf_printf(why, ": write commas between options, no spaces and no -o");
+    else if (s.best && bytes_eq(s.typed, bytes_str(s.best)))
+        buf_printf(why, strchr(word, '=') ? ": %s takes no value" : ": %s needs = and a value", s.best);
+    else
+        suggestion_print(&s, why);
+}
+
 MUST_USE static enum rgkv_err refuse_option(const char *word, struct buf *why)
 {
     for (size_t i = 0; i < ARRAY_LEN(explained); i++)
@@ -225,6 +237,7 @@ MUST_USE static enum rgkv_err refuse_option(const char *word, struct buf *why)
             return RGKV_INVALID;
         }
     buf_printf(why, "unknown option: %s", word);
+    suggest_option(word, why);
     return RGKV_INVALID;
 }
 
@@ -258,9 +271,14 @@ MUST_USE static enum rgkv_err parse_options(struct options *o, const char *list,
         buf_printf(why, "the options are too long");
         return RGKV_INVALID;
     }
-    snprintf(o->given + before, sizeof o->given - before, ",%s", list);
     char words[OPTION_BYTES_MAX];
-    memcpy(words, list, strlen(list) + 1);
+    size_t len = 0;
+    for (; *list; list++)
+        if (*list != ' ' || (len && words[len - 1] != ',')) /* People write a space after a comma. */
+            words[len++] = *list;
+    words[len] = '\0';
+    o->given[before] = ',';
+    memcpy(o->given + before + 1, words, len + 1);
     char *save = NULL;
     enum rgkv_err err = RGKV_OK;
     for (char *w = strtok_r(words, ",", &save); w && !err; w = strtok_r(NULL, ",", &save))
@@ -358,6 +376,7 @@ MUST_USE static enum rgkv_err parse_flag(struct options *o, const char *word, st
         o->version = true;
     else if (strcmp(word, "-s") && strcmp(word, "-n") && strcmp(word, "-v") && strcmp(word, "-w")) {
         buf_printf(why, "unknown option: %s", word);
+        suggest(bytes_str(word), (const char *[]){"--help", "--version", "--config"}, 3, why);
         return RGKV_INVALID;
     }
     return RGKV_OK;
@@ -414,6 +433,7 @@ MUST_USE static enum rgkv_err use_source(struct options *o, const char *source, 
         return RGKV_INVALID;
     }
     enum rgkv_err err = o->fsname[0] ? RGKV_OK : copy_text(o->fsname, source, "the source", why);
+    o->embedded = is_embedded;
     if (err || is_embedded)
         return err;
     struct buf text = {0};
@@ -449,9 +469,20 @@ enum rgkv_err options_parse(int argc, char *const *argv, struct options *ret_o, 
     return use_positions(ret_o, &w, why);
 }
 
+static void print_name(struct buf *out, const char *label, const char *name)
+{
+    buf_printf(out, "%s ", label);
+    quote_name(out, bytes_str(name));
+    buf_put_u8(out, '\n');
+}
+
 void options_print(const struct options *o, struct buf *out)
 {
-    buf_printf(out, "mountpoint %s\nsource %s\nprefix /%s\n", o->mountpoint, o->fsname, o->prefix);
+    char prefix[sizeof o->prefix + 1];
+    snprintf(prefix, sizeof prefix, "/%s", o->prefix);
+    print_name(out, "mountpoint", o->mountpoint);
+    print_name(out, "source", o->fsname);
+    print_name(out, "prefix", prefix);
     if (o->timeout_us)
         buf_printf(out, "timeout %llu\n", (unsigned long long)(o->timeout_us / 1000000u));
     else

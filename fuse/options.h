@@ -25,6 +25,7 @@ struct options {
     bool fake;                     /* mount -f: nothing is to be mounted */
     bool sloppy;                   /* mount -s: unknown options are passed over */
     bool remount;                  /* a mount that is there is changed */
+    bool embedded;                 /* The source names no controllers, so the mount starts a node of its own. */
     unsigned n_controllers;        /* 0: embedded */
     char controllers[MEMBERS_MAX][ADDR_BYTES_MAX];
     char mountpoint[OPTION_BYTES_MAX];

@@ -223,9 +223,9 @@ struct tls_identity *keys_again(struct keys *k, bool blank, struct buf *why)
     return taken ? identity_of(k) : NULL;
 }
 
-static bool logged_recently(struct keys *k, const char *addr, enum conn_trouble what, uint64_t now_us)
+static bool logged_recently(struct keys *k, const char *addr, uint64_t topic, uint64_t now_us)
 {
-    uint64_t id = hash64_seeded(bytes_str(addr), what);
+    uint64_t id = hash64_seeded(bytes_str(addr), topic);
     unsigned at = 0;
     for (unsigned i = 0; i < ARRAY_LEN(k->logged); i++) {
         if (k->logged[i].what == id && now_us < k->logged[i].until_us)
@@ -258,4 +258,22 @@ void keys_explain(struct keys *k, const char *addr, enum conn_trouble what, bool
     else
         buf_printf(out, "%s speaks in clear text and is refused: start it with --key FILE and without --insecure",
                    addr);
+}
+
+void keys_explain_dissent(struct keys *k, const char *addr, enum dissent_verdict verdict, uint64_t now_us,
+                          struct buf *out)
+{
+    if (verdict == DISSENT_SELF)
+        keys_explain(k, addr, CONN_OTHER_KEY, true, now_us, out);
+    else if (verdict == DISSENT_WAIT || logged_recently(k, addr, (uint64_t)verdict << 8, now_us))
+        return;
+    else if (verdict == DISSENT_PEER)
+        buf_printf(out, "%s has another cluster key than most controllers: copy %s from this machine to that one", addr,
+                   k->shared);
+    else
+        buf_printf(
+            out,
+            "%s has another cluster key, and neither has a majority yet: copy %s from one machine to all others, "
+            "and restart rgkvd on those",
+            addr, k->shared);
 }

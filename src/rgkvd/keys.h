@@ -13,6 +13,7 @@
 
 #include "net/conn.h"
 #include "auth/key_file.h"
+#include "rgkvd/dissent.h"
 #include "rgkvd/options.h"
 
 struct keys {
@@ -42,5 +43,8 @@ struct tls_identity *keys_renewed(struct keys *k, struct buf *why);
 /* Appends a sentence about a peer's key to `out`, at most once a minute for each peer and problem. */
 void keys_explain(struct keys *k, const char *addr, enum conn_trouble what, bool blank, uint64_t now_us,
                   struct buf *out);
+/* The same for a blank node that meets another cluster secret: the sentence names the machine to correct. */
+void keys_explain_dissent(struct keys *k, const char *addr, enum dissent_verdict verdict, uint64_t now_us,
+                          struct buf *out);
 
 #endif

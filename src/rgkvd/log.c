@@ -5,6 +5,8 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/quote.h"
+
 #define LOG_BYTES (256u << 10)
 
 struct log {
@@ -79,13 +81,17 @@ static bool put(struct log *l, const char *text)
 
 void log_line(struct log *l, const char *text)
 {
+    struct buf safe = {0};
+    quote_text(&safe, bytes_str(text));
+    const char *line = buf_string(&safe);
     pthread_mutex_lock(&l->mutex);
-    if (put(l, text))
+    if (put(l, line))
         l->dropped = 0;
     else
         l->dropped++;
     pthread_cond_signal(&l->filled);
     pthread_mutex_unlock(&l->mutex);
+    buf_release(&safe);
 }
 
 void log_flush(struct log *l, unsigned wait_ms)

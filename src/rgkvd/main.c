@@ -1,11 +1,11 @@
 /* rgkvd: one node of a cluster.
  *
  *     main.c      puts the parts together and ends the process (this file decides nothing)
- *     options.c   the command line
+ *     options.c   the command line; config.c adds the options in /etc/default/rgkvd
  *     process.c   what it asks of the system
  *     self.c      which of the controllers' addresses is this machine's
  *     datadir.c   the data directory: lock, manifest, whose it is
- *     keys.c      its key and its cluster's
+ *     keys.c      its key and its cluster's; dissent.c finds the machine that has the wrong one
  *     lost.c      it is told, while it is down, that others are lost for ever
  *     log.c       lines to standard error that never block
  *     ../net      the loop: sockets, disks, time      ../node  what the node does
@@ -16,9 +16,11 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include "base/quote.h"
 #include "loop/clock.h"
 #include "loop/notify.h"
 #include "server/server.h"
+#include "rgkvd/config.h"
 #include "rgkvd/datadir.h"
 #include "rgkvd/keys.h"
 #include "rgkvd/log.h"
@@ -33,10 +35,11 @@
 #define COMPACTION_NICE 10 /* a tenth of the loop's weight, seven times the lowest */
 
 struct daemon {
-    char **argv;
+    struct node_config config;
     struct options options;
     struct manifest manifest;
     struct keys keys;
+    struct dissent dissent;
     struct vfs *vfs;
     struct log *log;
     uv_loop_t loop;
@@ -57,7 +60,10 @@ _Noreturn static void quit(struct daemon *d, int status)
 
 static void sentence(struct buf *why)
 {
-    fprintf(stderr, "rgkvd: %s\n", buf_string(why));
+    struct buf safe = {0};
+    quote_text(&safe, buf_bytes(why));
+    fprintf(stderr, "rgkvd: %s\n", buf_string(&safe));
+    buf_release(&safe);
     buf_release(why);
 }
 
@@ -97,7 +103,7 @@ static void on_again(void *arg)
 {
     struct daemon *d = arg;
     log_flush(d->log, LOG_WAIT_MS);
-    process_again(d->argv);
+    process_again(d->config.files.argv);
     log_line(d->log, "this node must be restarted, and cannot do that itself");
     quit(d, 1);
 }
@@ -110,15 +116,35 @@ static void tell(struct daemon *d, struct buf *line)
     buf_release(line);
 }
 
+static void reset_dissent(struct daemon *d)
+{
+    const struct options *o = &d->options;
+    dissent_init(&d->dissent, o->controllers, o->n_controllers, o->advertise[0] ? o->advertise : o->listen);
+}
+
+static void on_greeted(void *arg, const char *addr) { dissent_agreed(&((struct daemon *)arg)->dissent, addr); }
+
+/* Only the service's start step can read the shared key file, so a node with the wrong secret ends to be restarted. */
+static void on_other_secret(struct daemon *d, const char *addr)
+{
+    struct buf line = {0};
+    enum dissent_verdict verdict = dissent_differed(&d->dissent, addr, clock_now_us());
+    keys_explain_dissent(&d->keys, addr, verdict, clock_now_us(), &line);
+    tell(d, &line);
+    if (verdict == DISSENT_SELF && dissent_has_lasted(&d->dissent, clock_now_us()) && keys_out_of_reach(&d->keys))
+        on_failed(d, "most controllers have another cluster key: this node ends, and reads the key file at its next start");
+}
+
 static void on_trouble(void *arg, const char *addr, enum conn_trouble what)
 {
     struct daemon *d = arg;
     struct buf line = {0};
     bool blank = server_blank(d->server);
-    keys_explain(&d->keys, addr, what, blank, clock_now_us(), &line);
+    if (blank && what == CONN_OTHER_KEY)
+        on_other_secret(d, addr);
+    else
+        keys_explain(&d->keys, addr, what, blank, clock_now_us(), &line);
     tell(d, &line);
-    if (blank && what == CONN_OTHER_KEY && keys_out_of_reach(&d->keys))
-        quit(d, 1); /* the service starts it again, and reads the key for it before that */
 }
 
 static void on_key_look(uv_timer_t *timer)
@@ -126,8 +152,10 @@ static void on_key_look(uv_timer_t *timer)
     struct daemon *d = timer->data;
     struct buf line = {0};
     struct tls_identity *now = keys_again(&d->keys, server_blank(d->server), &line);
-    if (now)
+    if (now) {
+        reset_dissent(d);
         server_rekey(d->server, now);
+    }
     tell(d, &line);
 }
 
@@ -194,7 +222,7 @@ static struct server_options server_options(struct daemon *d)
         .loop = &d->loop, .vfs = d->vfs, .data_dir = o->data, .listen = o->listen, .advertise = o->advertise[0] ? o->advertise : NULL,
         .beyond_loopback = o->insecure, .table_budget_bytes = o->memory_bytes / 2, .compaction_nice = compaction_nice(o), .conns_max = conns_max(),
         .conns_bytes = o->memory_bytes / 4, /* of each direction; both are full at once only when somebody means it */
-        .events = {on_line, on_stopped, on_failed, on_trouble, on_renewed, on_again}, .arg = d,
+        .events = {on_line, on_stopped, on_failed, on_trouble, on_renewed, on_again, on_greeted}, .arg = d,
         .node = {.n_controllers = o->n_controllers, .nshards = o->nshards, .snapshot_bytes = snapshot_bytes(o),
                  .logs_bytes = o->memory_bytes / 6, .rows_bytes = o->memory_bytes / 8,
                  .election_us = o->election_us, .heartbeat_us = o->heartbeat_us, .manifest = &d->manifest},
@@ -232,6 +260,7 @@ static enum rgkv_err daemon_start(struct daemon *d, struct buf *why)
     if (err)
         return err;
     look_at_controllers(d);
+    reset_dissent(d);
     struct server_options s = server_options(d);
     s.identity = identity;
     s.both = identity && d->options.insecure;
@@ -326,8 +355,7 @@ int main(int argc, char **argv)
 {
     static struct daemon d;
     struct buf why = {0};
-    d.argv = argv;
-    if (options_parse(argc, argv, &d.options, &why)) {
+    if (config_parse_options(&d.config, argc, argv, &d.options, &why)) {
         sentence(&why);
         return 2;
     }

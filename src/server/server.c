@@ -139,6 +139,12 @@ static void on_conn_ready(void *owner, struct conn *c)
 static const struct conn_events conn_events = {on_conn_message, on_conn_message, on_conn_closed, on_conn_full, on_conn_ready, NULL};
 
 static void on_link_message(void *arg, const char *addr, struct conn *c, const struct msg *m) { received(arg, c, m); }
+static void on_link_up(void *arg, const char *addr)
+{
+    struct server *s = arg;
+    if (s->events.greeted)
+        s->events.greeted(s->arg, addr);
+}
 static void on_link_conn_closed(void *arg, uint64_t conn) { gone(arg, conn); }
 static void on_link_ended(void *arg, const char *addr) { step(arg, &(struct node_input){.kind = NODE_PEER_ENDED, .addr = addr}); }
 static bool on_link_trouble(void *arg, const char *addr, enum conn_trouble what)
@@ -149,7 +155,7 @@ static bool on_link_trouble(void *arg, const char *addr, enum conn_trouble what)
     return s->both;
 }
 static const struct links_events links_events = {
-    .hello = fill_hello, .message = on_link_message, .conn_closed = on_link_conn_closed, .ended = on_link_ended, .trouble = on_link_trouble};
+    .hello = fill_hello, .up = on_link_up, .message = on_link_message, .conn_closed = on_link_conn_closed, .ended = on_link_ended, .trouble = on_link_trouble};
 
 static bool own_identity(void *arg, struct tls_identity **ret_i)
 {

@@ -26,6 +26,7 @@ struct server_events {
     void (*trouble)(void *arg, const char *addr, enum conn_trouble what); /* with the key of a peer that we called; again and again. May be NULL */
     void (*renewed)(void *arg);                   /* the key before counts no more: give server_rekey one without it. May be NULL */
     void (*again)(void *arg);                     /* the process must end now and begin anew (NODE_AGAIN). NULL: it fails */
+    void (*greeted)(void *arg, const char *addr); /* A peer that we called has accepted our key. May be NULL. */
 };
 
 struct server_options {

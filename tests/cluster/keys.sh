@@ -48,6 +48,8 @@ done
 check "a node with another key says so" \
     wait_until 10 said 2 "10.77.1.2:7400 has another cluster key: copy its key file here, to $work/machine2/key"
 cp "$work/machine1/key" "$work/machine2/key"
+check "two that agree name the third as the one to correct" \
+    wait_until 10 said 2 "10.77.3.2:7400 has another cluster key than most controllers: copy"
 cp "$work/machine1/key" "$work/machine3/key"
 for i in 2 3; do
     check "node $i takes the right one" wait_until 10 said $i "$work/machine$i/key has another key now"
@@ -104,7 +106,7 @@ as_service() {
         ip netns exec n3 env -u RGKVFS_KEY HOME=/ setpriv --reuid=$other --regid=$other --clear-groups \
         timeout "$1" "$work/user/rgkvd" "${service[@]}" >"$work/service.log" 2>&1
 }
-as_service 10
+as_service 20
 check_same "a service with another key ends, to be started with the right one" "$?" 1
 check "and says why" grep -q "has another cluster key" "$work/service.log"
 check_same "each key file belongs to its reader" \

@@ -109,7 +109,7 @@ check_errno ENOTEMPTY "rmdir of what is mounted elsewhere" rmdir "$work/a/projec
 umount "$work/p"
 unset "mounted[p]"
 refused=$("$rgkvfs" "$controllers" "$work/p" -o prefix=projects/beta,timeout=3 2>&1)
-check_same "a directory that is not there" "$? $refused" "32 rgkvfs: prefix=projects/beta: no such key"
+check_same "a directory that is not there" "$? ${refused%%: create*}" "32 rgkvfs: prefix=projects/beta: the cluster has no such directory"
 refused=$("$rgkvfs" "$controllers" "$work/p" -o prefix=projects/alpha/one,timeout=3 2>&1)
 check_same "a file" "$? $refused" "32 rgkvfs: prefix=projects/alpha/one: it is not a directory"
 

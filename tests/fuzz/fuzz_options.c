@@ -1,9 +1,10 @@
-/* Input: words of a command line, one a line: of rgkvd, or (FUZZ_MOUNT) of rgkvfs. */
+/* Input: words of a command line, one a line: of rgkvd, or (FUZZ_MOUNT) of rgkvfs. For rgkvd it is also a file in /etc/default. */
 #include "tests/fuzz/fuzz.h"
 
 #ifdef FUZZ_MOUNT
 #include "fuse/options.h"
 #else
+#include "loop/config_text.h"
 #include "rgkvd/options.h"
 #endif
 
@@ -39,8 +40,25 @@ static void parse(char *text, size_t size)
     buf_release(&why);
 }
 
+static void parse_as_file(struct bytes file)
+{
+#ifndef FUZZ_MOUNT
+    struct config_text t;
+    struct config_line line;
+    struct buf words = {0};
+    config_text_init(&t, file);
+    for (unsigned before = 0; config_text_next(&t, &line); before = line.number) {
+        ASSERT(line.number > before && (!line.value.len || !memchr(line.value.data, 0, line.value.len)));
+        config_text_split(line.value, &words);
+    }
+    buf_release(&words);
+    config_text_release(&t);
+#endif
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
+    parse_as_file(bytes_of(data, size));
     char *text = malloc(size + 1);
     for (size_t i = 0; i < size; i++)
         text[i] = data[i] == '\n' ? 0 : (char)data[i];

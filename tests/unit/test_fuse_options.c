@@ -185,7 +185,7 @@ static void the_last_cache_option_wins_and_the_size_has_units(void **state)
     assert_refused("rgkvfs a:1 /mnt -o cache=nonesuch", "cache=nonesuch");
     assert_refused("rgkvfs a:1 /mnt -o cache_size=M", "cache_size=M");
     assert_refused("rgkvfs a:1 /mnt -o cache_size=-1", "cache_size=-1");
-    assert_refused("rgkvfs a:1 /mnt -o cache_size=1MB", "cache_size=1MB");
+    assert_refused("rgkvfs a:1 /mnt -o cache_size=1MX", "cache_size=1MX");
     assert_refused("rgkvfs a:1 /mnt -o cache_size=99999999999G", "cache_size=");
     buf_release(&why);
 }

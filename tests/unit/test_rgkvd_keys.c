@@ -244,6 +244,31 @@ static void a_peers_wrong_key_is_logged_once_a_minute(void **state)
     assert_true(why_contains(w, "h3:7400"));
 }
 
+static const char three[][ADDR_BYTES_MAX] = {"h1:7400", "h2:7400", "h3:7400"};
+
+static void a_node_with_the_majoritys_secret_blames_the_peer(void **state)
+{
+    struct world *w = *state;
+    struct dissent d;
+    dissent_init(&d, three, 3, "h2:7400");
+    assert_int_equal(dissent_differed(&d, "h3:7400", 1), DISSENT_WAIT);
+    assert_int_equal(dissent_differed(&d, "h3:7400", 1 + DISSENT_WAIT_US), DISSENT_UNDECIDED);
+    dissent_agreed(&d, "h1:7400");
+    assert_int_equal(dissent_differed(&d, "h3:7400", 2 + DISSENT_WAIT_US), DISSENT_PEER);
+    keys_explain_dissent(&w->keys, "h3:7400", DISSENT_PEER, 1, &w->why);
+    assert_true(why_contains(w, "from this machine to that one"));
+}
+
+static void a_node_against_the_majority_blames_itself(void **state)
+{
+    struct dissent d;
+    dissent_init(&d, three, 3, "h3:7400");
+    assert_int_equal(dissent_differed(&d, "h1:7400", 1), DISSENT_WAIT);
+    assert_int_equal(dissent_differed(&d, "h4:7400", 2), DISSENT_WAIT);
+    assert_int_equal(dissent_differed(&d, "h2:7400", 3), DISSENT_SELF);
+    assert_false(dissent_has_lasted(&d, 3));
+}
+
 int main(void)
 {
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
@@ -258,6 +283,8 @@ int main(void)
         TEST(a_node_of_a_cluster_adopts_only_a_renewal_of_its_key),
         TEST(a_node_that_missed_a_renewal_adopts_the_new_file),
         TEST(a_peers_wrong_key_is_logged_once_a_minute),
+        TEST(a_node_with_the_majoritys_secret_blames_the_peer),
+        TEST(a_node_against_the_majority_blames_itself),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -125,8 +125,8 @@ static void what_is_wrong_is_named_in_one_sentence(void **state)
     refused(PARSE(&o, GOOD, "--shards", "0"), "--shards takes a number");
     refused(PARSE(&o, GOOD, "--shards", "99999999999999999999"), "--shards takes a number");
     refused(PARSE(&o, GOOD, "--shards", "10x"), "--shards takes a number");
-    refused(PARSE(&o, GOOD, "--snapshot-bytes", "-2"), "--snapshot-bytes takes a number");
-    refused(PARSE(&o, GOOD, "--memory-bytes", "1000"), "--memory-bytes takes a number from 67108864");
+    refused(PARSE(&o, GOOD, "--snapshot-bytes", "-2"), "--snapshot-bytes takes a size");
+    refused(PARSE(&o, GOOD, "--memory-bytes", "1000"), "--memory-bytes takes at least 64 MiB");
     refused(PARSE(&o, GOOD, "--insecure=yes"), "takes no value");
     refused(PARSE(&o, GOOD, "--controllers", "non/sense"), "--controllers: 'non/sense' is not an address");
     refused(PARSE(&o, GOOD, "--election-ms", "60"), "--heartbeat-ms must be");

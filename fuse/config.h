@@ -1,0 +1,11 @@
+/* The mount's command line together with the files that --config names (loop/config_file.h). */
+#ifndef RGKV_FUSE_CONFIG_H
+#define RGKV_FUSE_CONFIG_H
+
+#include "fuse/options.h"
+
+/* Works like options_parse(). An error in a file is reported with its line. Notes go to the standard error, among
+ * them that the files name no cluster. */
+MUST_USE enum rgkv_err config_parse_options(int argc, char **argv, struct options *ret_o, struct buf *why);
+
+#endif

@@ -1,0 +1,40 @@
+/* --config FILE: both programs read their files in /etc/default themselves (config_text.h), because systemd ignores a
+ * line that it does not understand.
+ *
+ * The last assignment of a variable counts. A variable of the environment overrides the files, unless it only repeats
+ * one of their assignments: systemd has read the same files, and a unit's drop-in may name further ones. */
+#ifndef RGKV_LOOP_CONFIG_FILE_H
+#define RGKV_LOOP_CONFIG_FILE_H
+
+#include "base/bytes.h"
+
+enum config_variable { CONFIG_NODE_OPTIONS, CONFIG_CONTROLLERS, CONFIG_MOUNT_OPTIONS, CONFIG_KEY, CONFIG_VARIABLES };
+
+struct config_value {
+    char *text;          /* NULL: the variable is not set. */
+    char *origin;        /* "FILE:LINE", or "$NAME" for the environment. */
+    bool in_environment; /* An assignment in a file explains the value that the environment has. */
+};
+
+struct config {
+    struct config_value values[CONFIG_VARIABLES];
+    const char *first_path; /* The first FILE. NULL: the command line has no --config. */
+    int position;           /* The index in `argv` at which the first --config stood. */
+    struct buf notes;       /* Lines for the log. */
+    int argc;
+    char **argv; /* The command line without its --config options. The words are borrowed. */
+};
+
+/* Reads the files that the command line names; a missing file counts as empty. `required` is the variable without
+ * which the program would do something else than intended. A doubtful line is an error in a file that lacks this
+ * variable, and otherwise a note. The function exports RGKVFS_KEY. Errors: INVALID and IO, with file, line and cause.
+ * The caller releases `c` in each case. */
+MUST_USE enum rgkv_err config_read(struct config *c, int argc, char **argv, enum config_variable required,
+                                   struct buf *why);
+/* Inserts a borrowed word into c->argv where the first --config stood, after the words that were inserted before. */
+void config_insert(struct config *c, char *word);
+/* Prints the notes to the standard error. */
+void config_print_notes(const struct config *c, const char *program);
+void config_release(struct config *c);
+
+#endif

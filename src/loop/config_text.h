@@ -1,0 +1,38 @@
+/* The syntax of the files in /etc/default: NAME=VALUE, as for systemd's EnvironmentFile=. Pure.
+ *
+ * The parser also accepts what people carry over from shells and editors: `export`, a comment after the value, UTF-16,
+ * a byte order mark, any line ending, typographic quotes and no-break spaces. */
+#ifndef RGKV_LOOP_CONFIG_TEXT_H
+#define RGKV_LOOP_CONFIG_TEXT_H
+
+#include "base/bytes.h"
+
+enum config_line_kind {
+    CONFIG_ASSIGNMENT,
+    CONFIG_NO_ASSIGNMENT,
+    CONFIG_OPEN_QUOTE, /* The value's quote is never closed, and so it would include the following lines. */
+};
+
+struct config_line {
+    enum config_line_kind kind;
+    unsigned number;    /* The first line has the number 1. */
+    struct bytes name;  /* Without an assignment, this is the line's first word. */
+    struct bytes raw;   /* The text after `=`, with its quotes and comment. */
+    struct bytes value; /* It has no NUL. */
+};
+
+struct config_text {
+    struct buf text, value;
+    struct bytes rest;
+    unsigned line_number; /* The line with which `rest` begins. */
+};
+
+void config_text_init(struct config_text *t, struct bytes file);
+void config_text_release(struct config_text *t);
+/* Returns the next line that is neither empty nor a comment, or false. The line is valid until the next call. */
+bool config_text_next(struct config_text *t, struct config_line *ret_line);
+
+/* Splits a value into words as systemd splits $NAME, and appends each word with a NUL. */
+void config_text_split(struct bytes value, struct buf *words);
+
+#endif

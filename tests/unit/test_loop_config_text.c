@@ -1,0 +1,78 @@
+/* The syntax of the files in /etc/default. */
+#include "tests/unit/unit.h"
+
+#include "loop/config_text.h"
+
+/* `expected` has "LINE NAME=VALUE|" for each assignment, with `?` or `"` in place of =VALUE for a bad line. */
+static void assert_lines(struct bytes file, const char *expected)
+{
+    struct config_text t;
+    struct config_line line;
+    struct buf out = {0};
+    config_text_init(&t, file);
+    while (config_text_next(&t, &line)) {
+        buf_printf(&out, "%u ", line.number);
+        buf_put(&out, line.name);
+        buf_put_u8(&out, line.kind == CONFIG_ASSIGNMENT ? '=' : line.kind == CONFIG_OPEN_QUOTE ? '"' : '?');
+        buf_put(&out, line.kind == CONFIG_ASSIGNMENT ? line.value : BYTES_EMPTY);
+        buf_put_u8(&out, '|');
+    }
+    assert_string_equal(buf_string(&out), expected);
+    buf_release(&out);
+    config_text_release(&t);
+}
+#define LINES(literal, expected) assert_lines(bytes_of(literal, sizeof(literal) - 1), expected)
+
+static void the_syntax_of_systemd_is_understood(void **state)
+{
+    LINES("", "");
+    LINES("# a\n; b\n\n A = 1 2 \nB=\nC=a#b", "4 A=1 2|5 B=|6 C=a#b|");
+    LINES("A=\"1 # 2\"\nB='\\n' \"\\\"\"\nC=x\\\n y\nD=\"1\n2\"\nE=a \"b\"",
+          "1 A=1 # 2|2 B=\\n\"|3 C=x y|5 D=1\n2|7 E=a \"b\"|");
+    LINES("A=\"open\n", "1 A=open|");
+}
+
+static void the_habits_of_shells_are_understood(void **state)
+{
+    LINES("export A=1 # one\nB=\"2\" # two\nC=\"3\";\nD= # none", "1 A=1|2 B=2|3 C=3|4 D=|");
+}
+
+static void files_from_editors_are_understood(void **state)
+{
+    LINES("\xef\xbb\xbf"
+          "A=1\r\nB=2\rC=3",
+          "1 A=1|2 B=2|3 C=3|");
+    LINES("A=“1\xc2\xa0ä”", "1 A=1 ä|");
+    LINES("\xff\xfe"
+          "A\0=\0\xe4\0\x3d\xd8\x42\xde\r\0\n\0",
+          "1 A=ä🙂|");
+    LINES("\0A\0=\0x", "1 A=x|");
+}
+
+static void other_lines_are_reported_with_their_numbers(void **state)
+{
+    LINES("\n10.0.0.1,10.0.0.2\nA: 1\n--data=x\n=1\nB=2", "2 10.0.0.1,10.0.0.2?|3 A:?|4 --data?|5 ?|6 B=2|");
+    LINES("A=\"1\nB=2\n", "1 A\"|");
+    LINES("A=1\0x", "1 A=1\x7fx|");
+}
+
+static void a_value_is_split_as_systemd_splits_it(void **state)
+{
+    static const char expected[] = "--data\0/a b\0\0c d\0it's";
+    struct buf words = {0};
+    config_text_split(bytes_str(" --data\t'/a b' \"\" c\\ d\n\"it's\" "), &words);
+    assert_true(bytes_eq(buf_bytes(&words), bytes_of(expected, sizeof expected)));
+    buf_release(&words);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_syntax_of_systemd_is_understood),
+        cmocka_unit_test(the_habits_of_shells_are_understood),
+        cmocka_unit_test(files_from_editors_are_understood),
+        cmocka_unit_test(other_lines_are_reported_with_their_numbers),
+        cmocka_unit_test(a_value_is_split_as_systemd_splits_it),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
