@@ -9,6 +9,7 @@
 #include "kv/machine.h"
 #include "tests/sim/caching/caching.h"
 #include "tests/sim/locks/locks.h"
+#include "tests/sim/snapshots/snapshots.h"
 
 struct span { /* The keys from `from` on and before `to`. */
     struct buf from, to;
@@ -326,6 +327,8 @@ enum rgkv_err __wrap_kv_apply(struct kv *k, const struct kv_command *c, struct k
     loop.excepted = true; /* The readers' history is read from the machine. */
     if (!err && c->kind == KV_REQUEST && loop.sim && loop.sim->readers)
         readers_applied(loop.sim, k, &c->request, ret_r);
+    if (!err && c->kind == KV_BARRIER && !ret_r->err && loop.sim && loop.sim->snapshots)
+        snapshots_barrier_applied(loop.sim, k, c->fs_snapshot);
     loop.excepted = loop.prefetch_failed = false;
     if (!err && c->kind == KV_REQUEST && loop.sim && loop.sim->locks)
         mounts_applied(loop.sim, k, &c->request, ret_r);

@@ -3,6 +3,7 @@
 #include "tests/sim/files.h"
 #include "tests/sim/locks/locks.h"
 #include "tests/sim/outages.h"
+#include "tests/sim/snapshots/snapshots.h"
 
 #include <limits.h>
 #include <stdio.h>
@@ -110,6 +111,10 @@ static void op_done(struct sim *s, struct sim_caller *c, struct sim_op *o, const
     s->counts.ops++;
     if (c->of_files) {
         files_done(s, o, e);
+        return;
+    }
+    if (c->of_snapshots) {
+        snapshots_done(s, o, e);
         return;
     }
     if (o->of_top_dirs) {

@@ -114,6 +114,8 @@ static const char *print_summary(const struct sim_counts *c, uint64_t seeds, uin
         {"lock_grants", c->lock_grants}, {"lock_handovers", c->lock_handovers}, {"lock_losses", c->lock_losses},
         {"fenced_writes", c->fenced_writes}, {"outages", c->outages},
         {"cache_hits", c->cache_hits}, {"kernel_hits", c->kernel_hits}, {"recalls", c->recalls},
+        {"snapshots_taken", c->snapshots_taken}, {"snapshots_dropped", c->snapshots_dropped},
+        {"snapshots_read", c->snapshots_read}, {"snapshot_files", c->snapshot_files},
         {"frames", c->frames},
     };
     printf("%llu seeds, %llu failed: %.0f simulated seconds", (unsigned long long)seeds, (unsigned long long)failed, (double)c->virtual_us / 1e6);

@@ -4,6 +4,7 @@
 #include "tests/sim/locks/locks.h"
 #include "tests/sim/verification.h"
 #include "tests/sim/outages.h"
+#include "tests/sim/snapshots/snapshots.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -12,6 +13,7 @@
 #define CATCH_UP_US 40000000u  /* an abandoned snapshot is given up after 30 s */
 #define LIVENESS_US 60000000u  /* … and everything that waits, after healing */
 #define MOUNTS_ONE_IN 6u
+#define SNAPSHOTS_ONE_IN 3u
 
 void sim_fail(struct sim *s, const char *format, ...)
 {
@@ -158,6 +160,7 @@ void sim_free(struct sim *s)
         machine_release(s, &s->machines[i]);
     mounts_free(s->locks);
     readers_free(s->readers);
+    snapshots_free(s->snapshots);
     for (unsigned i = 0; i < s->n_callers; i++)
         caller_release(&s->callers[i]);
     ghosts_end(s);
@@ -197,6 +200,7 @@ static void happen(struct sim *s, const struct sim_event *e)
     case SIM_UPGRADE: upgrades_event(s); break;
     case SIM_LOCKS: mounts_event(s, e); break;
     case SIM_READERS: readers_event(s, e); break;
+    case SIM_SNAPSHOTS: snapshots_event(s, e); break;
     }
 }
 
@@ -376,6 +380,8 @@ static bool has_mounts(const struct sim *s) { return hash64_seeded(bytes_of(&s->
 
 static bool has_readers(const struct sim *s) { return s->caches && hash64_seeded(bytes_of(&s->seed, sizeof(s->seed)), 9) % 2 == 0; }
 
+static bool has_snapshots(const struct sim *s) { return hash64_seeded(bytes_of(&s->seed, sizeof(s->seed)), 40) % SNAPSHOTS_ONE_IN == 0; }
+
 bool sim_run(struct sim *s, uint64_t fault_us)
 {
     if (sim_found(s)) {
@@ -383,6 +389,8 @@ bool sim_run(struct sim *s, uint64_t fault_us)
             mounts_begin(s);
         else if (has_readers(s))
             readers_begin(s);
+        if (has_snapshots(s))
+            snapshots_begin(s);
         faults_begin(s);
         sim_until(s, s->now_us + fault_us, NULL);
     }
@@ -394,10 +402,14 @@ bool sim_run(struct sim *s, uint64_t fault_us)
         mounts_run_calm(s);
     if (s->readers)
         readers_run_calm(s);
+    if (s->snapshots)
+        snapshots_run_calm(s);
     last_moves_run(s);
     if (s->readers)
         readers_end(s);
     if (s->locks)
         mounts_end(s);
+    if (s->snapshots)
+        snapshots_end(s);
     return sim_end(s);
 }

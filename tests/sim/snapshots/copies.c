@@ -1,0 +1,258 @@
+/* A full copy of a shard is a text with a line for each file, made by ordinary reads of the live files just after the
+ * barrier. The same reads in the snapshot must give the same text, at any later time and in any group. */
+#include "kv/machine.h"
+#include "kv/snapshot/fs_snapshot.h"
+#include "tests/sim/snapshots/model.h"
+
+struct shard_copy {
+    uint64_t id;
+    uint32_t shard;
+    struct buf text;
+};
+
+struct walk {
+    struct kv *kv;
+    uint32_t shard;
+    uint64_t fs_snapshot; /* 0: the live files. */
+    struct buf text;
+};
+
+/* ---- the text ---- */
+
+/* The reply's data is in `out`, which is cleared first. */
+static struct kv_reply read_one(struct walk *w, struct kv_request q, struct buf *out)
+{
+    struct kv_reply reply;
+    q.shard = w->shard;
+    q.fs_snapshot = w->fs_snapshot;
+    if (!w->fs_snapshot && q.key.len)
+        q.flags |= KV_FOLLOWS_REDIRECTS | KV_NAME_REDIRECTED;
+    buf_clear(out);
+    enum rgkv_err err = kv_read(w->kv, &q, out, &reply);
+    ASSERT(!err);
+    if (reply.err)
+        buf_printf(&w->text, " %s gives %s", kv_op_name(q.op), rgkv_err_name(reply.err));
+    return reply;
+}
+
+static void print_content(struct walk *w, struct bytes path, struct buf *room)
+{
+    struct kv_request q = {.op = KV_GET, .key = path, .length = DATA_BYTES_MAX};
+    struct kv_reply reply = read_one(w, q, room);
+    buf_printf(&w->text, " content %zu %016lx", reply.data.len, hash64(reply.data));
+}
+
+static void print_xattrs(struct walk *w, struct bytes path, struct buf *room)
+{
+    struct buf list = {0};
+    struct bytes names = read_one(w, (struct kv_request){.op = KV_XATTR_LIST, .key = path}, &list).data;
+    while (names.len) {
+        struct bytes name = bytes_str((const char *)names.data);
+        struct kv_reply value =
+            read_one(w, (struct kv_request){.op = KV_XATTR_GET, .key = path, .xattr_name = name}, room);
+        buf_printf(&w->text, " %s=%016lx", (const char *)name.data, hash64(value.data));
+        names = bytes_from(names, name.len + 1);
+    }
+    buf_release(&list);
+}
+
+static void print_file(struct walk *w, struct bytes path, enum kv_type type)
+{
+    struct buf room = {0};
+    buf_put(&w->text, path);
+    struct kv_attr a = read_one(w, (struct kv_request){.op = KV_STAT, .key = path}, &room).attr;
+    buf_printf(&w->text, " type %u mode %o owner %u:%u size %lu version %lu ino %lu links %u times %ld %ld", a.type,
+               a.mode, a.uid, a.gid, a.size, a.version, a.ino, a.links, a.mtime_ns, a.ctime_ns);
+    if (type != KV_DIR)
+        print_content(w, path, &room);
+    print_xattrs(w, path, &room);
+    buf_put_u8(&w->text, '\n');
+    buf_release(&room);
+}
+
+/* NOLINTNEXTLINE(misc-no-recursion): the simulator's trees are shallow. */
+static void print_directory(struct walk *w, struct bytes directory)
+{
+    struct buf page = {0}, after = {0}, path = {0};
+    for (bool more = true; more;) {
+        struct kv_request q = {.op = KV_LIST, .key = directory, .list_after = buf_bytes(&after)};
+        struct kv_reply reply = read_one(w, q, &page);
+        struct reader r = reader_of(reply.data);
+        more = reply.more;
+        for (struct kv_dirent d; kv_dirent_next(&r, &d);) {
+            buf_clear(&after);
+            buf_put(&after, d.name);
+            if (!d.attr.ino)
+                continue;
+            buf_clear(&path);
+            buf_put(&path, directory);
+            buf_put(&path, bytes_str(directory.len ? "/" : ""));
+            buf_put(&path, d.name);
+            print_file(w, buf_bytes(&path), d.attr.type);
+            if (d.attr.type == KV_DIR)
+                print_directory(w, buf_bytes(&path));
+        }
+    }
+    buf_release(&page);
+    buf_release(&after);
+    buf_release(&path);
+}
+
+static struct buf shard_text(struct kv *k, uint32_t shard, uint64_t fs_snapshot)
+{
+    struct walk w = {.kv = k, .shard = shard, .fs_snapshot = fs_snapshot};
+    bool finished = k->finished;
+    k->finished = true; /* A barrier is applied in the middle of a run. */
+    print_directory(&w, BYTES_EMPTY);
+    k->finished = finished;
+    return w.text;
+}
+
+/* ---- copies ---- */
+
+static const struct shard_copy *copy_of(const struct sim_snapshots *z, uint64_t id, uint32_t shard)
+{
+    for (unsigned i = z->n_copies; i-- > 0;)
+        if (z->copies[i].id == id && z->copies[i].shard == shard)
+            return &z->copies[i];
+    return NULL;
+}
+
+void snapshots_barrier_applied(struct sim *s, struct kv *k, uint64_t id)
+{
+    struct sim_snapshots *z = s->snapshots;
+    for (uint32_t shard = 0; shard < s->nshards; shard++) {
+        if (!kv_fs_snapshot_in_shard(k, shard, id) || copy_of(z, id, shard))
+            continue;
+        ARRAY_RESERVE_ONE(z->copies, z->n_copies, z->copies_cap);
+        z->copies[z->n_copies++] = (struct shard_copy){id, shard, shard_text(k, shard, 0)};
+    }
+}
+
+static struct kv *replica_with(struct sim *s, uint64_t id, uint32_t shard)
+{
+    struct node_replica_info r;
+    unsigned first = (unsigned)prng_below(&s->prng, s->n_machines);
+    for (unsigned i = 0; i < s->n_machines; i++) {
+        const struct node *n = s->machines[(first + i) % s->n_machines].node;
+        for (unsigned k = 0; n && node_replica_info(n, k, &r); k++)
+            if (r.kv && kv_fs_snapshot_in_shard(r.kv, shard, id))
+                return r.kv;
+    }
+    return NULL;
+}
+
+static void compare_texts(struct sim *s, const struct shard_copy *copy, struct bytes seen)
+{
+    struct bytes wanted = buf_bytes(&copy->text);
+    while (wanted.len || seen.len) {
+        struct bytes a = bytes_take_word(&wanted, "\n"), b = bytes_take_word(&seen, "\n");
+        if (!bytes_eq(a, b))
+            sim_fail(s, "snapshot %lu, shard %u has \"%.*s\", and the full copy \"%.*s\"", copy->id, copy->shard,
+                     (int)b.len, b.len ? (const char *)b.data : "", (int)a.len, a.len ? (const char *)a.data : "");
+        s->counts.snapshot_files += a.len > 0;
+    }
+}
+
+void copies_compare(struct sim *s, uint64_t id, uint32_t shard)
+{
+    const struct shard_copy *copy = copy_of(s->snapshots, id, shard);
+    struct kv *k = replica_with(s, id, shard);
+    if (!copy)
+        sim_fail(s, "snapshot %lu is complete, but had no barrier in shard %u", id, shard);
+    if (!copy || !k) /* The replica that has just replied may be gone. */
+        return;
+    struct buf seen = shard_text(k, shard, id);
+    compare_texts(s, copy, buf_bytes(&seen));
+    buf_release(&seen);
+}
+
+void copies_release(struct sim_snapshots *z)
+{
+    for (unsigned i = 0; i < z->n_copies; i++)
+        buf_release(&z->copies[i].text);
+    mem_free(z->copies);
+}
+
+/* ---- the rows that remain ---- */
+
+static void add_generation(struct buf *set, uint64_t generation) { buf_put_le64(set, generation); }
+
+static bool has_generation(const struct buf *set, uint64_t generation)
+{
+    for (size_t at = 0; at < set->len; at += 8)
+        if (le_read(set->data + at, 8) == generation)
+            return true;
+    return false;
+}
+
+/* Data belongs to a file, an upload, or an item that waits in the queue of the garbage collector. */
+static void note_owner(struct bytes key, struct bytes value, struct buf *generations)
+{
+    static struct meta m;
+    struct queue_item item;
+    struct reader number = reader_of(bytes_from(key, 3));
+    if (key.data[2] == ROW_UPLOAD)
+        add_generation(generations, read_be64(&number));
+    if (key.data[2] == ROW_QUEUE && row_queue_item(key, &item))
+        add_generation(generations, item.generation);
+    if (key.data[2] != ROW_META || !meta_decode(value, &m))
+        return;
+    add_generation(generations, m.generation);
+    for (unsigned i = 0; i < m.n_shared; i++)
+        add_generation(generations, m.shared[i].generation);
+}
+
+static bool is_dead(struct bytes key, const struct buf *generations)
+{
+    struct reader number = reader_of(bytes_from(key, 3));
+    uint8_t kind = key.data[2];
+    if (kind == ROW_DATA || kind == ROW_SHARED)
+        return !has_generation(generations, read_be64(&number));
+    if (kind == ROW_FS_SNAPSHOT)
+        return read_be64(&number) != 0; /* Id 0 marks an abandoned shard. */
+    return kind == ROW_HOLD || kind == ROW_OLD || kind == ROW_OLD_ROOT;
+}
+
+/* Returns the kind of a row that nothing needs, or 0. */
+static uint8_t dead_row(struct kv *k, uint32_t shard)
+{
+    struct rowkey from = row_shard_range(shard), to = rowkey_end(from);
+    struct buf generations = {0};
+    struct scan scan;
+    uint8_t kind = 0;
+    scan_open(&scan, &k->rows, rowkey_bytes(&from), rowkey_bytes(&to));
+    while (scan_next(&scan))
+        note_owner(scan.key, scan.value, &generations);
+    scan_close(&scan);
+    scan_open(&scan, &k->rows, rowkey_bytes(&from), rowkey_bytes(&to));
+    while (!kind && scan_next(&scan))
+        kind = is_dead(scan.key, &generations) ? scan.key.data[2] : 0;
+    scan_close(&scan);
+    buf_release(&generations);
+    return kind;
+}
+
+static bool replica_has_only_live_rows(struct sim *s, const struct node_replica_info *r, struct buf *why)
+{
+    for (uint32_t shard = 0; shard < s->nshards; shard++) {
+        struct kv_shard_status status;
+        kv_shard_status(r->kv, shard, &status);
+        uint8_t kind = status.state == KV_SERVING ? dead_row(r->kv, shard) : 0;
+        if (kind) {
+            buf_clear(why);
+            return FAILURE(why, false, "group %lu has a dead row '%c' in shard %u", r->gid, kind, shard);
+        }
+    }
+    return true;
+}
+
+bool copies_only_live_rows(struct sim *s, struct buf *why)
+{
+    struct node_replica_info r;
+    for (unsigned i = 0; i < s->n_machines; i++)
+        for (unsigned k = 0; s->machines[i].node && node_replica_info(s->machines[i].node, k, &r); k++)
+            if (r.kv && machine_leads(&s->machines[i], r.gid) && !replica_has_only_live_rows(s, &r, why))
+                return false;
+    return true;
+}
