@@ -198,6 +198,8 @@ int command_run(int argc, char *const *argv)
         return print_help(c);
     if (c && c->main)
         return c->main(argc - 1, argv + 1);
+    if (c && c->prepare)
+        c->prepare(argv + 2);
     struct buf why = {0};
     char **words = mem_alloc((size_t)argc * sizeof *words);
     int code = COMMAND_WRONG;

@@ -3,7 +3,9 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "fuse/command_check.h"
 #include "fuse/command_files.h"
+#include "fuse/command_status.h"
 #include "fuse/guard/lock_command.h"
 
 static int unmount(const struct invocation *in)
@@ -18,32 +20,42 @@ const struct command commands[] = {
         .name = "status",
         .summary = "show the state of the cluster, and what to do",
         .json = true,
-        .run = command_show,
+        .run = command_status,
+    },
+    {
+        .name = "check",
+        .summary = "say in one line whether the cluster is sound, degraded or down",
+        .details = "For monitoring. Exit status: 0 sound, 1 degraded, 2 down, 3 wrong usage or no mount.\n"
+                   "It takes at most 7 s, also without a majority or if the mount hangs.\n",
+        .json = true,
+        .dead_mount = true,
+        .prepare = command_check_supervise,
+        .run = command_check,
     },
     {
         .name = "health",
         .summary = "say at once whether the cluster serves: ok, degraded or down",
         .details = "Exit status: 0 ok, 1 degraded, 2 down.\n",
         .json = true,
-        .run = command_show,
+        .run = command_health,
     },
     {
         .name = "nodes",
         .summary = "list the nodes with address, state and load",
         .json = true,
-        .run = command_show,
+        .run = command_rows,
     },
     {
         .name = "shards",
         .summary = "list the shards with their groups",
         .json = true,
-        .run = command_show,
+        .run = command_rows,
     },
     {
         .name = "moves",
         .summary = "list the shards that are moving",
         .json = true,
-        .run = command_show,
+        .run = command_rows,
     },
     {
         .name = "settled",
@@ -78,7 +90,7 @@ const struct command commands[] = {
         .name = "locks",
         .summary = "list the locks of all mounts",
         .json = true,
-        .run = command_show,
+        .run = command_locks,
     },
     {
         .name = "lock",

@@ -13,6 +13,8 @@ struct command {
     bool dead_mount;      /* The command also works on a mount whose process has ended. */
     bool without_ctrl;    /* The command also works on a mount with -o ctrl=none. */
 
+    void (*prepare)(char *const *args); /* It runs before anything touches the mount. It may be NULL. */
+
     /* Exactly one of these is set; both return the exit code. `main` parses its own arguments: argv[0] is the name of
      * the command, and `operands` is the whole synopsis. Without `details`, it also handles --help. */
     int (*run)(const struct invocation *in);

@@ -208,14 +208,20 @@ static struct program *program_of(struct mount *m) { return m->loop->data; }
 static void print_notes(const struct mount *m)
 {
     const struct ctrl_view *v = client_view(net_client_engine(m->client));
-    struct buf join = {0};
-    if (v && !v->n_groups) {
-        ctrl_print_first_join(v, m->options->mountpoint, &join);
-        fprintf(stderr, "rgkvfs: no group stores files yet. Add one: %.*s\n", (int)join.len, (const char *)join.data);
+    struct problems problems = {0};
+    struct buf note = {0}, whole = {0};
+    if (v && !v->n_groups)
+        problems_add_placement(&problems, v);
+    if (problems.n) {
+        ctrl_print_lines("rgkvfs: no group stores files yet. Add one: ", buf_bytes(&problems.all[0].commands), &note);
+        control_put_paths(m, buf_bytes(&note), &whole);
+        fputs(buf_string(&whole), stderr);
     }
     if (getenv("SUDO_UID") && !getuid() && !m->options->allow_other)
         fprintf(stderr, "rgkvfs: only root can use this mount: mount as yourself, or with -o allow_other\n");
-    buf_release(&join);
+    problems_release(&problems);
+    buf_release(&note);
+    buf_release(&whole);
 }
 
 static void tell_ready(struct mount *m)

@@ -220,11 +220,21 @@ static void metrics_done(struct call *call, const struct client_effect *e)
     serve(c);
 }
 
+/* `health` rests on the mount's view, which may be a moment behind the controller's reply. */
+static bool view_serves_all(const struct mount *m)
+{
+    const struct ctrl_view *v = client_view(net_client_engine(m->client));
+    for (uint32_t s = 0; v && s < v->nshards; s++)
+        if (!v->shards[s].holder)
+            return false;
+    return true;
+}
+
 static void text_done(struct call *call, const struct client_effect *e)
 {
     struct file_call *c = (struct file_call *)call;
     struct control_file *f = c->file;
-    if (e->err == RGKV_MOVING && kind_of(f) == CONTROL_SETTLED) {
+    if (kind_of(f) == CONTROL_SETTLED && (e->err == RGKV_MOVING || (!e->err && !view_serves_all(call->m)))) {
         c->looks++;
         look_later(c, look_again, MIN(c->looks, SETTLED_LOOK_MS_MAX));
         return;
@@ -260,8 +270,12 @@ void control_read(fuse_req_t req, size_t size, off_t off, struct fuse_file_info 
         control_keys_read(f->m, req, f->id, size, off);
         return;
     }
-    if (kind_of(f) == CONTROL_LOCKS) {
-        control_locks_read(f->m, req, &f->text, size, off);
+    if (kind_of(f) == CONTROL_LOCKS || kind_of(f) == CONTROL_JSON_LOCKS) {
+        control_locks_read(f->m, req, kind_of(f) == CONTROL_JSON_LOCKS, &f->text, size, off);
+        return;
+    }
+    if (kind_of(f) == CONTROL_STATUS || control_row(f->id)->parent == CONTROL_JSON) {
+        control_status_read(f->m, req, f->id, &f->text, size, off);
         return;
     }
     struct file_call *c = begin(req, "ctrl-read", f);

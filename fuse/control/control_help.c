@@ -38,6 +38,7 @@ static const struct help {
     {CONTROL_VERIFY, NULL, "progress and findings of the comparison of the replicas"},
     {CONTROL_VERIFY, "start", "compares the replicas and reads their checksums; also `start RATE`, `stop`, `repair`"},
     {CONTROL_EVENTS, NULL, "changes from now on, a line each"},
+    {CONTROL_JSON, NULL, "the state, status, health, nodes, shards, moves and locks as JSON"},
     {CONTROL_METRICS, NULL, "metrics for Prometheus"},
     {CONTROL_VERSION, NULL, "the release of this mount"},
     {CONTROL_MOUNT_OPTIONS, NULL,

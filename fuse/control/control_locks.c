@@ -25,6 +25,7 @@ struct locks_call {
     unsigned n_silent;
     struct {
         struct buf *text; /* The open file's. */
+        bool json;
         size_t size;
         uint64_t offset;
     } read;
@@ -176,22 +177,25 @@ static void serve(struct locks_call *c)
 
 static void serve_list(struct locks_call *c)
 {
-    struct buf *text = c->read.text;
-    buf_clear(text);
-    lock_text_print(buf_bytes(&c->scan.entries), c->call.m->nshards, text);
+    struct buf notes = {0};
     for (unsigned i = 0; i < c->n_silent; i++)
-        buf_printf(text, LOCK_TEXT_INCOMPLETE "group %" PRIu64 " does not answer\n", c->silent[i]);
+        buf_printf(&notes, LOCK_NOTE_INCOMPLETE "group %" PRIu64 " does not answer\n", c->silent[i]);
     if (call_format(&c->call) < FORMAT_LOCKS)
-        buf_printf(text, "# local: %s\n", old_format);
+        buf_printf(&notes, "local: %s\n", old_format);
     else if (c->call.m->options->locks_local)
-        buf_printf(text, "# local: this mount has the option locks=local, so its own locks are not listed\n");
+        buf_printf(&notes, "local: this mount has the option locks=local, so its own locks are not listed\n");
+    buf_clear(c->read.text);
+    (c->read.json ? lock_json_print : lock_text_print)(buf_bytes(&c->scan.entries), c->call.m->nshards,
+                                                       buf_bytes(&notes), c->read.text);
+    buf_release(&notes);
     serve(c);
 }
 
-void control_locks_read(struct mount *m, fuse_req_t req, struct buf *text, size_t size, off_t off)
+void control_locks_read(struct mount *m, fuse_req_t req, bool json, struct buf *text, size_t size, off_t off)
 {
     struct locks_call *c = begin(m, req, "ctrl-read");
     c->read.text = text;
+    c->read.json = json;
     c->read.size = size;
     c->read.offset = (uint64_t)off;
     if (off && text->len)

@@ -1,5 +1,6 @@
 #include "fuse/control/control.h"
 #include "fuse/control/health.h"
+#include "fuse/control/health_report.h"
 
 static void put_count(struct buf *out, const char *name, uint64_t n) { buf_printf(out, "%s %llu\n", name, (unsigned long long)n); }
 
@@ -71,7 +72,7 @@ struct client_request control_question(uint64_t id)
 bool control_local_text(const struct mount *m, enum control_kind kind, struct buf *out)
 {
     if (kind == CONTROL_HEALTH)
-        health_print(m->health, out);
+        health_report_print(m, out);
     else if (kind == CONTROL_ERROR)
         errlog_print(&m->errors, out);
     else if (kind == CONTROL_HELP)

@@ -3,6 +3,7 @@
 #ifndef RGKV_FUSE_HEALTH_H
 #define RGKV_FUSE_HEALTH_H
 
+#include "base/json.h"
 #include "fuse/mount.h"
 
 struct health;
@@ -11,7 +12,11 @@ struct health;
  * text, `NAME KEY=VALUE …`, when a group or the controller becomes reachable or stops being so. */
 struct health *health_new(struct mount *m, void (*changed)(struct mount *m, const char *line));
 void health_look(struct health *h);    /* the placement has changed: do not wait for the next round */
-void health_print(const struct health *h, struct buf *out);
+bool health_reaches_controller(const struct health *h);
+enum group_health { HEALTH_UNKNOWN, HEALTH_OK, HEALTH_DOWN, HEALTH_EMPTY /* It holds no shard. */ };
+enum group_health health_of_group(const struct health *h, uint64_t gid); /* The mount must have a view. */
+const json_t *health_verdict(const struct health *h, uint64_t *ret_age_us); /* See verdict_get(). */
+void health_print_losses(const struct health *h, struct buf *out);
 uint64_t health_probes(const struct health *h); /* asked so far: requests of the client that are not the user's */
 /* No more is asked. The memory is freed from the loop; probes that are under way must end before (net_client_close ends them). */
 void health_close(struct health *h);

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/json.h"
 #include "ctrl/text/text.h"
 #include "kv/kv.h"
 
@@ -11,6 +12,11 @@
 #define ID "%016" PRIx64
 
 enum column { COL_PATH, COL_RANGE, COL_TYPE, COL_STATE, COL_HOST, COL_PID, COL_AGE, COL_MOUNT, COL_INO, COL_COUNT };
+
+static const char *const states[] = {
+    [LOCK_ENTRY_HELD] = "held", [LOCK_ENTRY_WAITING] = "waiting", [LOCK_ENTRY_HOLDINGS] = "unreported"};
+
+static const char *type_word(const struct lock_entry *e) { return e->range.type == LOCK_EXCLUSIVE ? "exclusive" : "shared"; }
 
 /* Names come from other machines. Escaped, they are one word of ASCII and cannot control a terminal. */
 static void put_escaped(struct bytes name, struct buf *out)
@@ -27,13 +33,13 @@ static void put_escaped(struct bytes name, struct buf *out)
 static void put_range(struct lock_range r, struct buf *out)
 {
     if (r.first == LOCK_FLOCK)
-        buf_printf(out, "range=flock");
+        buf_printf(out, "flock");
     else if (!r.first && r.last == LOCK_FLOCK)
-        buf_printf(out, "range=all");
+        buf_printf(out, "all");
     else if (r.last >= LOCK_BYTE_LAST)
-        buf_printf(out, "range=%" PRIu64 "-end", r.first);
+        buf_printf(out, "%" PRIu64 "-end", r.first);
     else
-        buf_printf(out, "range=%" PRIu64 "-%" PRIu64, r.first, r.last);
+        buf_printf(out, "%" PRIu64 "-%" PRIu64, r.first, r.last);
 }
 
 static void put_reported(const struct lock_entry *e, const char *key, uint64_t value, struct buf *out)
@@ -55,18 +61,17 @@ static void put_mount(const struct lock_entry *e, struct buf *out)
 
 static void put_cell(const struct lock_entry *e, enum column column, struct buf *out)
 {
-    static const char *const states[] = {
-        [LOCK_ENTRY_HELD] = "held", [LOCK_ENTRY_WAITING] = "waiting", [LOCK_ENTRY_HOLDINGS] = "unreported"};
     switch (column) {
     case COL_PATH:
         buf_printf(out, e->path.len ? "/" : "(removed)");
         put_escaped(e->path, out);
         break;
     case COL_RANGE:
+        buf_printf(out, "range=");
         put_range(e->range, out);
         break;
     case COL_TYPE:
-        buf_printf(out, "type=%s", e->range.type == LOCK_EXCLUSIVE ? "exclusive" : "shared");
+        buf_printf(out, "type=%s", type_word(e));
         break;
     case COL_STATE:
         buf_printf(out, "state=%s", states[e->kind]);
@@ -136,32 +141,85 @@ static void put_table(const struct lock_entry *rows, size_t n, struct buf *out)
 
 static void put_omitted(const struct lock_entry *e, struct buf *out)
 {
-    buf_printf(out, "# omitted: %" PRIu32 " more locks of mount ", e->n_omitted);
+    buf_printf(out, "omitted: %" PRIu32 " more locks of mount ", e->n_omitted);
     put_mount(e, out);
     buf_printf(out, " on host ");
     put_escaped(e->host, out);
     buf_put_u8(out, '\n');
 }
 
-void lock_text_print(struct bytes entries, uint32_t nshards, struct buf *out)
+struct listing {
+    struct lock_entry *rows; /* Sorted. */
+    size_t n;
+    struct buf notes;
+};
+
+static struct listing listing_of(struct bytes entries, uint32_t nshards, struct bytes notes)
 {
-    struct lock_entry *rows = NULL, e;
-    struct buf notes = {0};
-    size_t n = 0, cap = 0;
+    struct listing l = {0};
+    struct lock_entry e;
+    size_t cap = 0;
     for (struct reader r = reader_of(entries); lock_entry_next(&r, &e);)
         if (e.kind == LOCK_ENTRY_OMITTED) {
-            put_omitted(&e, &notes);
+            put_omitted(&e, &l.notes);
         } else {
-            ARRAY_RESERVE_ONE(rows, n, cap);
+            ARRAY_RESERVE_ONE(l.rows, l.n, cap);
             e.ino = kv_ino_shown(e.ino, nshards);
-            rows[n++] = e;
+            l.rows[l.n++] = e;
         }
-    if (n)
-        qsort(rows, n, sizeof *rows, compare_entries);
-    put_table(rows, n, out);
-    buf_put(out, buf_bytes(&notes));
-    buf_release(&notes);
-    mem_free(rows);
+    if (l.n)
+        qsort(l.rows, l.n, sizeof *l.rows, compare_entries);
+    buf_put(&l.notes, notes);
+    return l;
+}
+
+static void listing_release(struct listing *l)
+{
+    buf_release(&l->notes);
+    mem_free(l->rows);
+}
+
+void lock_text_print(struct bytes entries, uint32_t nshards, struct bytes notes, struct buf *out)
+{
+    struct listing l = listing_of(entries, nshards, notes);
+    put_table(l.rows, l.n, out);
+    ctrl_print_lines("# ", buf_bytes(&l.notes), out);
+    listing_release(&l);
+}
+
+/* The inode number is a string: JSON's numbers are exact only up to 2^53. */
+static json_t *entry_json(const struct lock_entry *e)
+{
+    bool reported = e->kind != LOCK_ENTRY_HOLDINGS;
+    struct buf path = {0}, range = {0};
+    json_t *o = json_object();
+    buf_put_u8(&path, '/');
+    buf_put(&path, e->path);
+    put_range(e->range, &range);
+    json_put(o, "path", e->path.len ? json_name(buf_bytes(&path)) : json_null());
+    json_put(o, "range", json_text(buf_bytes(&range)));
+    json_put(o, "type", json_string(type_word(e)));
+    json_put(o, "state", json_string(states[e->kind]));
+    json_put(o, "host", json_name(e->host));
+    json_put(o, "pid", reported ? json_count(e->pid) : json_null());
+    json_put(o, "age_s", reported ? json_count(e->age_us / 1000000) : json_null());
+    json_put(o, "mount", e->client ? json_id(e->client) : json_null());
+    json_put(o, "ino", json_sprintf("%" PRIu64, e->ino));
+    buf_release(&path);
+    buf_release(&range);
+    return o;
+}
+
+void lock_json_print(struct bytes entries, uint32_t nshards, struct bytes notes, struct buf *out)
+{
+    struct listing l = listing_of(entries, nshards, notes);
+    json_t *all = json_array();
+    for (size_t i = 0; i < l.n; i++)
+        json_add(all, entry_json(&l.rows[i]));
+    json_print(all, out);
+    for (struct bytes rest = buf_bytes(&l.notes), note; (note = bytes_take_word(&rest, "\n")).len;)
+        json_print(json_pack("{s:o}", "note", json_text(note)), out);
+    listing_release(&l);
 }
 
 void lock_text_keep_below(struct buf *entries, struct bytes dir)

@@ -4,11 +4,14 @@
 
 #include "kv/lock/listing.h"
 
-/* Lines that begin with # are notes. This one says that locks may be missing because a group does not answer. */
-#define LOCK_TEXT_INCOMPLETE "# incomplete: "
+/* A note that begins so says that locks may be missing, because a group does not answer. */
+#define LOCK_NOTE_INCOMPLETE "incomplete: "
 
-/* `entries` are those of a struct lock_scan. It appends a line for each, sorted and in columns. */
-void lock_text_print(struct bytes entries, uint32_t nshards, struct buf *out);
+/* `entries` are those of a struct lock_scan, and `notes` are lines. It appends a line for each entry, sorted and in
+ * columns, and then the notes, each after "# ". */
+void lock_text_print(struct bytes entries, uint32_t nshards, struct bytes notes, struct buf *out);
+/* The same as JSON: a line with an array of the locks, then a line {"note": TEXT} for each note. */
+void lock_json_print(struct bytes entries, uint32_t nshards, struct bytes notes, struct buf *out);
 /* Drops the locks outside a directory, and makes the other paths relative to it. */
 void lock_text_keep_below(struct buf *entries, struct bytes dir);
 

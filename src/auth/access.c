@@ -408,7 +408,8 @@ static bool allows_kv(const struct access_line *l, const struct access_scope *s,
 
 static bool allows_read(const struct access_line *l, enum ctrl_read what)
 {
-    return !l->path[0] || what == CTRL_READ_NODES /* for df */ || what == CTRL_READ_SNAPSHOTS;
+    return !l->path[0] || what == CTRL_READ_NODES /* for df */ || what == CTRL_READ_STATE /* for health */ ||
+           what == CTRL_READ_SNAPSHOTS;
 }
 
 static bool is_for_nodes(enum kv_op op) { return kv_op_between_shards(op) || kv_op_ends_lease(op); }

@@ -49,6 +49,19 @@ json_t *json_lines(struct bytes text)
 json_t *json_count(uint64_t n) { return json_integer((json_int_t)MIN(n, INT64_MAX)); }
 json_t *json_id(uint64_t id) { return json_sprintf("%016" PRIx64, id); }
 
+json_t *json_number_or_text(struct bytes word)
+{
+    uint64_t n = 0;
+    if (!word.len || word.len > 15 || (word.len > 1 && word.data[0] == '0'))
+        return json_text(word);
+    for (size_t i = 0; i < word.len; i++) {
+        if (word.data[i] < '0' || word.data[i] > '9')
+            return json_text(word);
+        n = 10 * n + (word.data[i] - '0');
+    }
+    return json_count(n);
+}
+
 void json_put(json_t *object, const char *key, json_t *value)
 {
     int failed = json_object_set_new(object, key, value);
@@ -88,18 +101,15 @@ static void drop_byte_prefixes(struct buf *text, size_t start)
     text->len = kept;
 }
 
-static void print(json_t *value, size_t flags, struct buf *out)
+void json_print(json_t *value, struct buf *out)
 {
     size_t start = out->len;
-    int failed = json_dump_callback(value, append, out, flags | JSON_ENSURE_ASCII);
+    int failed = json_dump_callback(value, append, out, JSON_ENSURE_ASCII);
     ASSERT(!failed);
     drop_byte_prefixes(out, start);
     buf_put_u8(out, '\n');
     json_decref(value);
 }
-
-void json_print(json_t *value, struct buf *out) { print(value, 0, out); }
-void json_print_indented(json_t *value, struct buf *out) { print(value, JSON_INDENT(2), out); }
 
 json_t *json_parse(struct bytes text)
 {

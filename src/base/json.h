@@ -14,15 +14,16 @@ json_t *json_name(struct bytes name);
 json_t *json_lines(struct bytes text); /* An array with a json_text() for each line. */
 json_t *json_count(uint64_t n);        /* It saturates at INT64_MAX. */
 json_t *json_id(uint64_t id);          /* A string of 16 hex digits: JSON's numbers are exact only up to 2^53. */
+/* A word of up to 15 digits without a leading zero is a number, and any other a json_text(). */
+json_t *json_number_or_text(struct bytes word);
 
 void json_put(json_t *object, const char *key, json_t *value); /* Takes the value. */
 void json_add(json_t *array, json_t *value);                   /* Takes the value. */
 /* The string under `key`, borrowed. It is empty if there is none. */
 struct bytes json_get_text(const json_t *object, const char *key);
 
-/* These take the value, and append it as ASCII with a final newline. */
-void json_print(json_t *value, struct buf *out); /* On one line. */
-void json_print_indented(json_t *value, struct buf *out);
+/* Takes the value, and appends it as one line of ASCII. */
+void json_print(json_t *value, struct buf *out);
 json_t *json_parse(struct bytes text); /* NULL: the text is no JSON object or array. */
 
 #endif

@@ -135,6 +135,8 @@ enum ctrl_read {
     CTRL_READ_SNAPSHOTS,          /* not text: ctrl/snapshot/list.h. Since FORMAT_SNAPSHOTS */
     CTRL_READ_SCHEDULE,           /* of snapshots. Since FORMAT_SNAPSHOTS */
     CTRL_READ_VERIFY,             /* Since FORMAT_SNAPSHOTS */
+    CTRL_READ_STATE,              /* STATUS_JSON_STATE (ctrl/status/status_json.h). Since FORMAT_REPORTS */
+    CTRL_READ_JSON,               /* number = an enum status_json_part. Since FORMAT_REPORTS */
     CTRL_READ_COUNT
 };
 struct msg_ctrl_read {

@@ -39,7 +39,7 @@ done
 appends_stop
 appends_check "$m/log" "$(appends_done)"
 check "status names the full disk" wait_until 20 \
-    grep -qF -- "- ${node_addr[$first]}: the disk is nearly full" "$m/.ctrl/status"
+    grep -qF -- "- ${node_addr[$first]}: the disk is full" "$m/.ctrl/status"
 rm "$work/node$first/filler"
 
 # ---- all ----

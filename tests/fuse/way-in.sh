@@ -108,7 +108,6 @@ check "that a new cluster needs all of its controllers" \
 
 # ---- a cluster that is dead ----
 for i in 1 2 3; do node_kill $i; done
-check "status has no answer, and names the command that has one" \
-    said "Host is down. This says why: rgkvfs health" "$rgkvfs" status "$work/a"
-check "it has" said "why no controller answers .*: a majority must run" "$rgkvfs" health "$work/a"
+check "status says so" said "^down: no controller answers" "$rgkvfs" status "$work/a"
+check "so does health" said "why no controller answers .*: a majority must run" "$rgkvfs" health "$work/a"
 done_testing

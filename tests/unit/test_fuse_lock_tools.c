@@ -6,9 +6,9 @@
 
 #include <cmocka.h>
 
+#include "base/json.h"
 #include "fuse/control/lock_text.h"
 #include "fuse/guard/deadline.h"
-#include "fuse/lock_json.h"
 
 #define S UINT64_C(1000000)
 
@@ -62,23 +62,29 @@ static void entries_without_a_report_a_path_or_an_id_are_listed(void **state)
     e.client = 0;
     e.ino = 1ull << 52; /* An old file shows its stored number. */
     lock_entry_put(&entries, &e);
-    lock_text_print(buf_bytes(&entries), 16, &text);
-    lock_json(buf_bytes(&text), &json);
+    lock_text_print(buf_bytes(&entries), 16, BYTES_EMPTY, &text);
+    lock_json_print(buf_bytes(&entries), 16, BYTES_EMPTY, &json);
     assert_text(&text, "(removed) range=all type=shared state=unreported host=4\\x20\\x9b pid=- age_s=- "
                        "mount=- ino=4503599627370496\n"
                        "# omitted: 3 more locks of mount 000000000000000a on host 4\\x20\\x9b\n");
-    assert_text(&json, "[\n  {\"path\": null, \"range\": \"all\", \"type\": \"shared\", \"state\": \"unreported\", "
-                       "\"host\": \"4 \\udc9b\", \"pid\": null, \"age_s\": null, \"mount\": null, "
-                       "\"ino\": \"4503599627370496\"}]\n");
+    assert_text(&json, "[{\"path\": null, \"range\": \"all\", \"type\": \"shared\", \"state\": \"unreported\", "
+                       "\"host\": \"4 \\uDC9B\", \"pid\": null, \"age_s\": null, \"mount\": null, "
+                       "\"ino\": \"4503599627370496\"}]\n"
+                       "{\"note\": \"omitted: 3 more locks of mount 000000000000000a on host 4\\\\x20\\\\x9b\"}\n");
     buf_release(&entries);
 }
 
 static void json_decodes_only_valid_utf8(void **state)
 {
     struct buf json = {0};
-    lock_json(bytes_str("/\\xe2\\x82\\xac\\xf0\\x9f\\x94\\x92,\\xc0\\xaf,\\xed\\xa0\\x80,\\xe2\\x82\n"), &json);
-    assert_text(&json,
-                "[\n  {\"path\": \"/\\u20ac\\ud83d\\udd12,\\udcc0\\udcaf,\\udced\\udca0\\udc80,\\udce2\\udc82\"}]\n");
+    struct bytes odd = bytes_str("/\xe2\x82\xac\xf0\x9f\x94\x92,\xc0\xaf,\xed\xa0\x80,\xe2\x82");
+    json_print(json_pack("[o]", json_name(odd)), &json);
+    assert_text(&json, "[\"/\\u20AC\\uD83D\\uDD12,\\uDCC0\\uDCAF,\\uDCED\\uDCA0\\uDC80,\\uDCE2\\uDC82\"]\n");
+    /* A name cannot imitate the escape of a byte, neither as text nor by the private character. */
+    json_print(json_pack("[o]", json_name(bytes_str("\\uDBFF\\uDC80\xf4\x8f\xb2\x80"))), &json);
+    assert_text(&json, "[\"\\\\uDBFF\\\\uDC80\\uDCF4\\uDC8F\\uDCB2\\uDC80\"]\n");
+    json_print(json_pack("[o]", json_text(bytes_of("a\xff\0\x1b", 4))), &json);
+    assert_text(&json, "[\"a\\uFFFD\\u0000\\u001B\"]\n");
 }
 
 static void a_directory_does_not_show_the_locks_of_a_longer_name(void **state)

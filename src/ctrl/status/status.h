@@ -2,7 +2,7 @@
  * it, so they cannot disagree. Pure.
  *
  *     view, reports ──status_init()──▶ struct status ──▶ ctrl_print_status()   text for people
- *                     collect.c: facts                ├─▶ status_json()         status_json.h
+ *                     status.c: facts                 ├─▶ status_json()         status_json.h
  *                     judge_*.c: problems             └─▶ ctrl_print_metrics()
  *
  * How to add a kind of problem: append a line to PROBLEM_KINDS, and call problem_add() from a function that
@@ -21,7 +21,8 @@ enum cluster_state {
 const char *cluster_state_word(enum cluster_state state);
 
 /* Programs read the words, so these never change. A kind whose state is SOUND is only a notice. Within one state,
- * causes come before their effects, because the first problem becomes the summary.
+ * causes come before their effects, because the first problem becomes the summary. The OTHER kinds stand for those of
+ * a newer release.
  *
  *    name             word               state */
 #define PROBLEM_KINDS(X)                                                                                               \
@@ -30,6 +31,7 @@ const char *cluster_state_word(enum cluster_state state);
     X(GROUP_DOWN, "group_down", DOWN)                                                                                  \
     X(GROUP_UNREACHABLE, "group_unreachable", DOWN)                                                                    \
     X(UNSERVED, "unserved_shards", DOWN)                                                                               \
+    X(OTHER_OUTAGE, "other_outage", DOWN) \
     X(WRITES_REFUSED, "writes_refused", DEGRADED)                                                                      \
     X(REINSTALLED, "machine_reinstalled", DEGRADED)                                                                    \
     X(LOST, "machine_lost", DEGRADED)                                                                                  \
@@ -43,11 +45,13 @@ const char *cluster_state_word(enum cluster_state state);
     X(NODE_MISSING, "node_missing", DEGRADED)                                                                          \
     X(GROUP_IDLE, "group_without_leader", DEGRADED)                                                                    \
     X(MOVE_STUCK, "move_stuck", DEGRADED)                                                                              \
-    X(STALE_CREDENTIALS, "stale_credentials", DEGRADED)                                                                \
     X(NEW_LEADER, "new_leader", DEGRADED)                                                                              \
+    X(OTHER_FAULT, "other_fault", DEGRADED) \
     X(MEMBER_CHANGE, "member_change", SOUND)                                                                           \
+    X(STALE_CREDENTIALS, "stale_credentials", SOUND) \
     X(UPGRADE, "upgrade", SOUND)                                                                                       \
-    X(RENEWAL, "secret_renewal", SOUND)
+    X(RENEWAL, "secret_renewal", SOUND) \
+    X(OTHER_NOTICE, "other_notice", SOUND)
 
 enum problem_kind {
 #define X(name, word, state) PROBLEM_##name,
@@ -70,11 +74,17 @@ struct problem {
 /* Sorted by state, the worst first, and then by kind. {0} is empty. */
 struct problems {
     struct problem *all;
-    unsigned n, cap;
+    unsigned n;
 };
+#define PROBLEM_TEXT_BYTES_MAX 1024u /* problem_add() cuts a longer text. */
 /* The caller may append advice and commands to the result, until the next call. `machine` may be NULL. */
 struct problem *problem_add(struct problems *list, enum problem_kind kind, const char *machine, const char *format, ...)
     PRINTF(4, 5);
+/* Adds what the view alone shows: that there is no group, or that shards have never been served. */
+void problems_add_placement(struct problems *list, const struct ctrl_view *v);
+/* The arguments are those of status_init_unreached(). */
+void problems_add_no_controller(struct problems *list, const struct ctrl_view *v,
+                                const char (*controllers)[ADDR_BYTES_MAX], unsigned n_controllers);
 const struct problem *problem_find(const struct problems *list, enum problem_kind kind); /* The first, or NULL. */
 enum cluster_state problems_state(const struct problems *list);
 bool problems_allow_service(const struct problems *list); /* True if all files can be read and written. */
@@ -91,17 +101,20 @@ struct status_machine {
     uint64_t age_us;                  /* Age of the report. */
     uint64_t silent_us;               /* Length of the outage. 0: it is up, or the leader is too new to know. */
     uint64_t disk_used;               /* Bytes of its replicas. */
+    bool avoids_leading;
     const char *secret;               /* "old" or "new" while the cluster secret is renewed, else NULL. */
 };
 
 enum group_state { GROUP_UNKNOWN, GROUP_FORMING, GROUP_UP, GROUP_LEAVING, GROUP_DOWN };
+const char *group_state_word(enum group_state state);
 
 struct status_group {
     struct ctrl_group group; /* gid 0 is the controller. */
     enum group_state state;
-    uint64_t leader;        /* Member id. 0: none is known, and so are the numbers below, except those of shards. */
-    unsigned voters, spare; /* Spare: how many more members may fail. */
-    unsigned shards, arriving;
+    unsigned silent;           /* Members whose node is known to be silent. */
+    unsigned shards, arriving; /* Shards that it holds, and that move to it. */
+    uint64_t leader;           /* Member id. 0: none is known, and the numbers below are 0. */
+    unsigned voters, spare;    /* Spare: how many more members may fail. */
     uint64_t keys, bytes;
 };
 

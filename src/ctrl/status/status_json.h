@@ -12,20 +12,24 @@
  *      "replica_groups": [{"gid": 0 for the controller, "state": "up" | "down" | "forming" | "leaving" | "unknown",
  *                          "shards", "arriving", and null without a leader: "can_lose", "files", "bytes",
  *                          "members": [{"id", "addr", "leader": boolean, "state": as in the file `members`,
- *                                       "behind": entries or null, "change": null | "joining" | "leaving"}]}],
- *      "nodes": STATUS_JSON_NODES, "moves": STATUS_JSON_MOVES
+ *                                       "behind": entries or null, "change": null | "joining" | "leaving",
+ *                                       "why": what a change waits for, or null, "progress"}]}],
+ *      "nodes": STATUS_JSON_NODES with "traffic": {"read" | "write": {"requests", "sum_us", "buckets": [number]}},
+ *      "moves": STATUS_JSON_MOVES, "progress": of all moves
+ *
+ * A "progress" is null or {"done_bytes", "total_bytes", "bytes_per_second", "left_us": number or null}.
  *
  * STATUS_JSON_NODES, STATUS_JSON_SHARDS and STATUS_JSON_MOVES are arrays, with an object for each line of the control
  * file of that name:
  *     {"addr", "node", "state": "up" | "silent" | "unheard", and unless unheard: "version", "uptime_us", "groups",
- *      "disk_used", "disk_free", "disk_total", "memory", "stall_us", "age_us"}
+ *      "disk_used", "disk_free", "disk_total", "memory", "stall_us", "age_us", "avoids_leading": boolean}
  *     {"shard", "group", "state", "epoch"}
- *     {"shard", "from", "to", "state", "bytes", "age_us", "why", and after an abort: "aborts", "reason"} */
+ *     {"shard", "from", "to", "state", "bytes", "age_us", "why", and after an abort: "aborts", "reason";
+ *      "progress" if it is known} */
 #ifndef RGKV_CTRL_STATUS_JSON_H
 #define RGKV_CTRL_STATUS_JSON_H
 
-#include <jansson.h>
-
+#include "base/json.h"
 #include "ctrl/status/status.h"
 
 /* The numbers travel in CTRL_READ_JSON. */
@@ -35,8 +39,10 @@ enum status_json_part {
     STATUS_JSON_NODES,
     STATUS_JSON_SHARDS,
     STATUS_JSON_MOVES,
+    STATUS_JSON_ALL_MOVES, /* As STATUS_JSON_ALL, without its limit. */
     STATUS_JSON_PART_COUNT
 };
+#define STATUS_JSON_WAITING_MAX 32u /* STATUS_JSON_ALL lists only so many of the moves that have not begun. */
 
 json_t *status_json(const struct status *s, enum status_json_part part); /* The caller owns the result. */
 

@@ -143,80 +143,46 @@ static void print_metric(const struct ctrl_plan *p, enum ctrl_metric id, uint64_
 
 /* ---- samples from the rest of the reports ---- */
 
-static const struct plan_node *node_at(const struct ctrl_plan *p, const char *addr)
+/* A reinstalled machine has two nodes with one address, and an address has one sample. */
+static bool speaks_for_address(const struct status *s, const struct status_machine *m)
 {
-    for (unsigned i = 0; i < p->n_nodes; i++)
-        if (strcmp(p->nodes[i].report.addr, addr) == 0)
-            return &p->nodes[i];
-    return NULL;
+    for (const struct status_machine *other = s->machines; other < s->machines + s->n_machines; other++)
+        if (!strcmp(other->addr, m->addr) && (other->up != m->up ? other->up : other < m))
+            return false;
+    return true;
 }
 
-static bool named_before(const struct ctrl_group *groups, unsigned group, unsigned member)
-{
-    for (unsigned i = 0; i <= group; i++)
-        for (unsigned k = 0; k < (i == group ? member : groups[i].n); k++)
-            if (strcmp(groups[i].members[k].addr, groups[group].members[member].addr) == 0)
-                return true;
-    return false;
-}
-
-/* Members that this leader of the controller has never heard of died before it began. */
-static void print_unheard(const struct ctrl_group *groups, unsigned n, const struct ctrl_plan *p, struct buf *out)
-{
-    for (unsigned i = 0; i < n; i++)
-        for (unsigned k = 0; k < groups[i].n; k++)
-            if (groups[i].members[k].node && !node_at(p, groups[i].members[k].addr) && !named_before(groups, i, k))
-                buf_printf(out, "rgkv_node_up{node=\"%s\"} 0\n", groups[i].members[k].addr);
-}
-
-static void print_up(const struct ctrl_group *groups, unsigned n, const struct ctrl_plan *p, uint64_t now_us, struct buf *out)
+static void print_up(const struct status *s, struct buf *out)
 {
     head("rgkv_node_up", "gauge", "1: the node reported within the last 3 s.", out);
-    for (unsigned i = 0; i < p->n_nodes; i++)
-        buf_printf(out, "rgkv_node_up{node=\"%s\"} %d\n", p->nodes[i].report.addr, plan_fresh(&p->nodes[i], now_us));
-    if (ctrl_plan_settled_in(p, now_us))
-        print_unheard(groups, n, p, out);
+    for (const struct status_machine *m = s->machines; m < s->machines + s->n_machines; m++)
+        if ((m->report || m->silent_us) && speaks_for_address(s, m))
+            buf_printf(out, "rgkv_node_up{node=\"%s\"} %d\n", m->addr, m->up);
 }
 
 /* ---- groups ---- */
 
-static void print_group_row(const char *name, const struct ctrl_group *g, uint64_t value, struct buf *out)
+static void print_group_row(const char *name, const struct status_group *g, uint64_t value, struct buf *out)
 {
-    buf_printf(out, "%s{group=\"%lu\"} %lu\n", name, g->gid, value);
+    buf_printf(out, "%s{group=\"%lu\"} %lu\n", name, g->group.gid, value);
 }
 
-/* 0 is the controller. What a new leader of the controller has not heard yet is left out. */
-static void print_strength(const struct ctrl_group *groups, unsigned n, const struct ctrl_plan *p, uint64_t now_us, struct buf *out)
+/* 0 is the controller. A group is left out while its state is unknown. */
+static void print_groups(const struct status *s, struct buf *out)
 {
+    const struct status_group *g, *end = s->groups + s->n_groups;
     head("rgkv_group_up", "gauge", "1: the group has a leader that reaches a majority.", out);
-    for (unsigned i = 0; i < n && ctrl_plan_settled_in(p, now_us); i++)
-        if (groups[i].founded)
-            print_group_row("rgkv_group_up", &groups[i], plan_leader(p, &groups[i], now_us).replica != NULL, out);
+    for (g = s->groups; g < end; g++)
+        if (g->state != GROUP_UNKNOWN)
+            print_group_row("rgkv_group_up", g, g->state == GROUP_UP || g->state == GROUP_LEAVING, out);
     head("rgkv_group_spare_members", "gauge", "How many more members can fail before the group stops.", out);
-    for (unsigned i = 0; i < n; i++) {
-        struct plan_leader l = plan_leader(p, &groups[i], now_us);
-        struct plan_strength s = plan_strength(&l);
-        if (s.voters)
-            print_group_row("rgkv_group_spare_members", &groups[i], s.spare, out);
-    }
+    for (g = s->groups; g < end; g++)
+        if (g->voters)
+            print_group_row("rgkv_group_spare_members", g, g->spare, out);
     head("rgkv_group_voters", "gauge", "Members that vote: three can bear one failure, five two.", out);
-    for (unsigned i = 0; i < n; i++) {
-        struct plan_leader l = plan_leader(p, &groups[i], now_us);
-        struct plan_strength s = plan_strength(&l);
-        if (s.voters)
-            print_group_row("rgkv_group_voters", &groups[i], s.voters, out);
-    }
-}
-
-static void print_groups(const struct ctrl_view *v, const struct ctrl_plan *p, uint64_t now_us, struct buf *out)
-{
-    struct ctrl_group *groups = mem_alloc((v->n_groups + 1) * sizeof(*groups));
-    ctrl_view_controllers(v, &groups[0]);
-    if (v->n_groups)
-        memcpy(&groups[1], v->groups, v->n_groups * sizeof(*groups));
-    print_up(groups, v->n_groups + 1, p, now_us, out);
-    print_strength(groups, v->n_groups + 1, p, now_us, out);
-    mem_free(groups);
+    for (g = s->groups; g < end; g++)
+        if (g->voters)
+            print_group_row("rgkv_group_voters", g, g->voters, out);
 }
 
 struct node_field {
@@ -268,13 +234,12 @@ static void print_replica_field(const struct ctrl_plan *p, const struct node_fie
     }
 }
 
-static void print_placement(const struct ctrl_view *v, struct buf *out)
+static void print_placement(const struct status *s, struct buf *out)
 {
-    unsigned served = 0, moving = 0;
-    for (uint32_t s = 0; s < v->nshards; s++) {
-        served += v->shards[s].holder && v->shards[s].active;
-        moving += v->shards[s].target != 0;
-    }
+    const struct ctrl_view *v = s->view;
+    unsigned served = s->shards_served, moving = 0;
+    for (unsigned i = 0; i < s->n_groups; i++)
+        moving += s->groups[i].arriving;
     head("rgkv_config_number", "gauge", "Number of the newest config.", out);
     buf_printf(out, "rgkv_config_number %lu\n", v->config_num);
     head("rgkv_shards", "gauge", "Shards of the cluster, by state.", out);
@@ -305,17 +270,40 @@ static void print_moves(const struct ctrl_plan *p, struct buf *out)
     }
 }
 
-void ctrl_print_metrics(const struct ctrl_view *v, const struct ctrl_plan *p, uint64_t now_us, struct buf *out)
+void ctrl_print_state_metrics(const struct problems *list, struct buf *out)
 {
-    print_placement(v, out);
-    if (!p)
-        return;
+    print_gauge("rgkv_cluster_state", "0: sound, 1: degraded, 2: down. It is the exit status of rgkvfs check.", problems_state(list), out);
+    print_gauge("rgkv_cluster_serves", "1: all files can be read and written.", problems_allow_service(list), out);
+    head("rgkv_problems", "gauge", "The items of status that need attention, by kind.", out);
+    for (enum problem_kind kind = 0; kind < PROBLEM_KIND_COUNT; kind++) {
+        unsigned n = 0;
+        for (unsigned i = 0; i < list->n; i++)
+            n += list->all[i].kind == kind;
+        buf_printf(out, "rgkv_problems{kind=\"%s\"} %u\n", problem_word(kind), n);
+    }
+}
+
+static void print_reports(const struct ctrl_plan *p, uint64_t now_us, struct buf *out)
+{
     print_moves(p, out);
-    print_groups(v, p, now_us, out);
     for (unsigned i = 0; i < ARRAY_LEN(node_fields); i++)
         print_node_field(p, &node_fields[i], now_us, out);
     for (unsigned i = 0; i < ARRAY_LEN(replica_fields); i++)
         print_replica_field(p, &replica_fields[i], now_us, out);
     for (int id = 1; id < CTRL_METRIC_COUNT; id++)
         print_metric(p, (enum ctrl_metric)id, now_us, out);
+}
+
+void ctrl_print_metrics(const struct ctrl_view *v, const struct ctrl_plan *p, uint64_t now_us, struct buf *out)
+{
+    struct status s;
+    status_init(&s, v, p, now_us);
+    ctrl_print_state_metrics(&s.problems, out);
+    print_placement(&s, out);
+    if (p) {
+        print_up(&s, out);
+        print_groups(&s, out);
+        print_reports(p, now_us, out);
+    }
+    status_release(&s);
 }

@@ -3,7 +3,8 @@
 #ifndef RGKV_CTRL_TEXT_H
 #define RGKV_CTRL_TEXT_H
 
-#include "ctrl/plan/plan.h"
+#include "ctrl/status/moves.h"
+#include "ctrl/status/status.h"
 
 /* What people type and paste, as the plain text that the parsers take: without a byte order mark, from UTF-16, with plain blanks, hyphens and
  * commas for their kin; quotes are blanks, semicolons ends of lines, and `#` begins a comment. Appends to `out`. INVALID with a sentence that
@@ -29,21 +30,24 @@ MUST_USE enum rgkv_err ctrl_parse_addrs(struct bytes text, char addrs[][ADDR_BYT
 void ctrl_print_config(const struct ctrl_config *c, struct buf *out);   /* num N / shard S G / group G a b c */
 void ctrl_print_shards(const struct ctrl_view *v, struct buf *out);     /* SHARD GROUP STATE EPOCH */
 void ctrl_print_moves(const struct ctrl_view *v, const struct ctrl_plan *p, uint64_t now_us, struct buf *out); /* p may be NULL */
-bool ctrl_settled(const struct ctrl_view *v);                           /* placement equals config */
+MUST_USE enum rgkv_err ctrl_print_settled(const struct ctrl_view *v, struct buf *out); /* "ok", or MOVING or NO_GROUP */
 void ctrl_print_status(const struct ctrl_view *v, const struct ctrl_plan *p, uint64_t now_us, struct buf *out);
-/* The command that makes the controllers' nodes the first group; `mountpoint` "": the path begins with .ctrl. */
-void ctrl_print_first_join(const struct ctrl_view *v, const char *mountpoint, struct buf *out);
+/* The head of `status`: the state in one line, and then each problem with its remedy. */
+void ctrl_print_problems(const struct problems *list, struct buf *out);
+void ctrl_print_lines(const char *prefix, struct bytes lines, struct buf *out); /* Each line gets the prefix. */
+/* `part` is an enum status_json_part, else INVALID. TOO_LARGE: the text would not fit into a reply. */
+MUST_USE enum rgkv_err ctrl_print_json(const struct ctrl_view *v, const struct ctrl_plan *p, uint64_t now_us, uint64_t part,
+                                       struct buf *out);
 void ctrl_print_nodes(const struct ctrl_view *v, const struct ctrl_plan *p, uint64_t now_us, struct buf *out);
 /* ID addr=… node=… state=… role=voter|learner behind=ENTRIES …, and why="…" for who comes or goes. gid 0: controllers */
 void ctrl_print_members(const struct ctrl_view *v, uint64_t gid, const struct ctrl_plan *p, uint64_t now_us, struct buf *out);
-/* What a member that comes or goes waits for: a sentence without a full stop. l: its group's leader. */
-void ctrl_print_progress(const struct ctrl_member *m, const struct ctrl_report_member *told, bool led, struct buf *out);
 /* The last lines of `health`: lost ADDR silent_us=N groups=GID,…; survives GID N; do COMMAND. Programs read them. */
 void ctrl_print_losses(const struct ctrl_view *v, const struct ctrl_plan *p, uint64_t now_us, struct buf *out);
 /* What happened between two placements, a line each. */
 void ctrl_print_changes(const struct ctrl_view *before, const struct ctrl_view *after, struct buf *out);
 /* Prometheus text of the cluster. */
 void ctrl_print_metrics(const struct ctrl_view *v, const struct ctrl_plan *p, uint64_t now_us, struct buf *out);
+void ctrl_print_state_metrics(const struct problems *list, struct buf *out); /* Its first part: the judgement. */
 /* What a group holds: its shards' numbers, one a line; keys or bytes as its leader told last, or `unknown`. */
 void ctrl_print_group_shards(const struct ctrl_view *v, uint64_t gid, struct buf *out);
 void ctrl_print_group_keys(const struct ctrl_view *v, uint64_t gid, const struct ctrl_plan *p, uint64_t now_us, struct buf *out);

@@ -1,0 +1,18 @@
+/* The content of `health`, as text and as JSON. It joins what this mount reaches (health.h) with the controller's
+ * latest judgement (verdict.h), and never waits. */
+#ifndef RGKV_FUSE_CONTROL_HEALTH_REPORT_H
+#define RGKV_FUSE_CONTROL_HEALTH_REPORT_H
+
+#include "base/json.h"
+#include "ctrl/status/status.h"
+#include "fuse/mount.h"
+
+void health_report_print(const struct mount *m, struct buf *out);
+/* Returns an object with "health", "groups", "why", "survives", "lost" and "do". The last three are taken from
+ * `state`, a STATUS_JSON_STATE of this age, which may be NULL. Paths of control files are left relative. */
+json_t *health_report_json(const struct mount *m, const json_t *state, uint64_t age_us);
+
+/* Adds a problem for each group that holds shards and does not answer this mount. */
+void health_report_unreachable(const struct mount *m, struct problems *list);
+
+#endif

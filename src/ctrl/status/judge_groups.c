@@ -1,0 +1,104 @@
+/* Groups that are missing, have not started or have no leader, and the shards that wait for them. */
+#include "ctrl/status/judge.h"
+#include "ctrl/status/members.h"
+
+/* The controllers are the nodes that are known to be there. */
+static void print_first_join(const struct ctrl_view *v, struct buf *out)
+{
+    buf_printf(out, "echo \"101");
+    for (unsigned i = 0; i < v->n_controllers; i++)
+        buf_printf(out, " %s", v->controllers[i].addr);
+    buf_printf(out, "%s\" > .ctrl/join\n", v->n_controllers ? "" : " HOST:PORT HOST:PORT HOST:PORT");
+}
+
+static const struct ctrl_member *first_unbound(const struct ctrl_group *g)
+{
+    for (unsigned i = 0; !g->founded && i < g->n; i++)
+        if (!g->members[i].node)
+            return &g->members[i];
+    return NULL;
+}
+
+static void add_unserved(struct problems *list, const struct ctrl_view *v, unsigned n, const struct ctrl_group *wanted)
+{
+    const struct ctrl_member *missing = first_unbound(wanted);
+    struct problem *p = problem_add(list, PROBLEM_UNSERVED, missing ? missing->addr : NULL,
+                                    "%u of %u shards are not served, because group %lu ", n, v->nshards, wanted->gid);
+    if (missing)
+        buf_printf(&p->text, "waits for a node at %s", missing->addr);
+    else
+        buf_printf(&p->text, "has not created them yet");
+}
+
+void problems_add_placement(struct problems *list, const struct ctrl_view *v)
+{
+    const struct ctrl_group *wanted = NULL;
+    unsigned in_config = 0, unserved = 0;
+    for (unsigned i = 0; i < v->n_groups; i++)
+        in_config += v->groups[i].in_config;
+    for (const struct ctrl_shard *s = v->shards; s < v->shards + v->nshards; s++) {
+        unserved += !s->holder;
+        if (!s->holder && (!wanted || wanted->founded))
+            wanted = ctrl_view_group(v, s->wanted);
+    }
+    if (!in_config)
+        print_first_join(v, &problem_add(list, PROBLEM_NO_GROUP, NULL, "no group stores files yet")->commands);
+    else if (wanted)
+        add_unserved(list, v, unserved, wanted);
+}
+
+static void judge_founding(struct status *s, const struct ctrl_group *g)
+{
+    for (const struct ctrl_member *m = g->members; m < g->members + g->n; m++) {
+        if (m->node)
+            continue;
+        struct problem *p = problem_add(&s->problems, PROBLEM_NODE_MISSING, m->addr, "group %lu waits for a node at %s",
+                                        g->gid, m->addr);
+        buf_printf(&p->advice,
+                   "Start rgkvd there, and open TCP port %s in both directions. If the address is wrong, let the group "
+                   "leave, and join it again with the right one:",
+                   port_of(m->addr));
+        buf_printf(&p->commands, "echo %lu > .ctrl/leave\n", g->gid);
+    }
+}
+
+static void judge_leaderless(struct status *s, const struct status_group *g)
+{
+    struct problem *p = problem_add(&s->problems, g->shards ? PROBLEM_GROUP_DOWN : PROBLEM_GROUP_IDLE, NULL,
+                                    "group %lu has no leader: %u of %u members are silent", g->group.gid, g->silent,
+                                    g->group.n);
+    if (g->shards)
+        buf_printf(&p->advice, "The files in its %u shards cannot be used. ", g->shards);
+    if (2 * g->silent >= g->group.n)
+        buf_printf(&p->advice, "Bring a majority of its machines back. If it is lost for ever, see rgkv-recovery(7).");
+    else
+        buf_printf(&p->advice,
+                   "A majority runs, so its members probably cannot reach each other: open TCP port %s between them.",
+                   port_of(g->group.members[0].addr));
+}
+
+static void note_changes(struct status *s, const struct status_group *g)
+{
+    struct plan_leader l = status_leader(s, g);
+    char name[32];
+    for (const struct ctrl_member *m = g->group.members; m < g->group.members + g->group.n; m++) {
+        if (m->state == CTRL_MEMBER_IN)
+            continue;
+        struct problem *p = problem_add(&s->problems, PROBLEM_MEMBER_CHANGE, m->addr, "%s: member %lu at %s is %s: it ",
+                                        ctrl_group_name(g->group.gid, name), m->id, m->addr, member_change_word(m));
+        member_print_wait(m, &l, &p->text);
+    }
+}
+
+void judge_groups(struct status *s)
+{
+    problems_add_placement(&s->problems, s->view);
+    for (const struct status_group *g = s->groups; g < s->groups + s->n_groups; g++) {
+        if (g->state == GROUP_FORMING && g->group.in_config)
+            judge_founding(s, &g->group);
+        if (g->state == GROUP_DOWN)
+            judge_leaderless(s, g);
+        if (s->plan)
+            note_changes(s, g);
+    }
+}

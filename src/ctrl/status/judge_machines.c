@@ -1,0 +1,165 @@
+/* Machines that are lost, cut off, slow or behind, and replicas that take no part. */
+#include "ctrl/status/phrase.h"
+#include "ctrl/plan/plan_progress.h"
+#include "ctrl/status/judge.h"
+#include "ctrl/status/members.h"
+
+#define STALL_SLOW_US 1000000u /* A node whose loop stood still for so long is missed for that reason. */
+
+/* ---- silent machines ---- */
+
+static void add_reinstalled(struct status *s, const struct status_machine *m)
+{
+    struct problem *p = problem_add(&s->problems, PROBLEM_REINSTALLED, m->addr,
+                                    "%s runs with a new data directory, and has none of its old data", m->addr);
+    machine_print_replacements(s, m, &p->commands);
+    if (p->commands.len)
+        buf_printf(&p->advice, "If the old directory still exists, start rgkvd with it. Else copy the data there:");
+}
+
+static void add_lost(struct status *s, const struct status_machine *m)
+{
+    struct problem *p = problem_add(&s->problems, PROBLEM_LOST, m->addr, "%s has been silent for %s", m->addr,
+                                    phrase_duration(m->silent_us).text);
+    machine_print_replacements(s, m, &p->commands);
+    buf_printf(&p->advice, "See whether rgkvd runs there and can be reached: TCP port %s must be open both ways.",
+               port_of(m->addr));
+    if (p->commands.len)
+        buf_printf(&p->advice,
+                   " If that machine is lost for ever, start rgkvd on another one, and type, with its HOST:PORT:");
+}
+
+/* A new leader of the controller cannot tell a lost machine from one that has not found it yet. */
+static void judge_new_leader(struct status *s)
+{
+    for (const struct status_machine *m = s->machines; m < s->machines + s->n_machines; m++)
+        if (!m->report && !m->silent_us) {
+            struct problem *p =
+                problem_add(&s->problems, PROBLEM_NEW_LEADER, m->addr,
+                            "the controller has just got a new leader, which has not heard of %s yet", m->addr);
+            buf_printf(&p->advice, "Ask again in a few seconds.");
+            return;
+        }
+}
+
+/* ---- members whose node reports ---- */
+
+struct suspect {
+    const struct ctrl_group *group;
+    const struct ctrl_member *member;
+    const struct plan_node *node;
+    const struct ctrl_report_replica *replica; /* NULL: the node has not created it. */
+    struct plan_leader leader;
+    struct member_pace pace;
+    char group_name[32];
+};
+
+static void add_old_copy(struct status *s, const struct suspect *x)
+{
+    const struct ctrl_member *m = x->member, *next = ctrl_member_successor(x->group->members, x->group->n, m->id);
+    struct problem *p = problem_add(&s->problems, PROBLEM_OLD_COPY, m->addr,
+                                    "%s: the disk of member %lu at %s was set back to an older copy, so it is ignored",
+                                    x->group_name, m->id, m->addr);
+    if (next)
+        buf_printf(&p->text, ", and member %lu takes its place", next->id);
+}
+
+static void add_lost_replica(struct status *s, const struct suspect *x)
+{
+    const struct ctrl_member *m = x->member;
+    struct problem *p = problem_add(&s->problems, PROBLEM_REPLICA_LOST, m->addr,
+                                    "%s: member %lu at %s takes no part, because its data is missing or damaged",
+                                    x->group_name, m->id, m->addr);
+    if (!x->leader.replica || ctrl_member_successor(x->group->members, x->group->n, m->id))
+        return;
+    buf_printf(&p->advice, "The log of rgkvd there has the cause. To replace the member, start rgkvd with an empty "
+                           "data directory, and type, with its HOST:PORT:");
+    member_print_replacement(x->group->gid, m->id, "HOST:PORT", &p->commands);
+}
+
+/* A node sends only on connections that it has opened. So a member that knows its leader accepts connections, and it
+ * is its own that fail. */
+static void add_one_way(struct status *s, const struct suspect *x)
+{
+    const char *addr = x->member->addr, *leader = x->leader.node->report.addr;
+    bool hears = x->replica->leader_member == x->leader.replica->member && x->replica->term == x->leader.replica->term;
+    const char *from = hears ? addr : leader, *to = hears ? leader : addr;
+    struct problem *p = problem_add(&s->problems, PROBLEM_ONE_WAY, addr,
+                                    "%s is reachable in one direction only: %s cannot connect to TCP port %s of %s",
+                                    addr, from, port_of(to), to);
+    buf_printf(&p->advice, "Open that port in the firewalls, for all nodes and mounts. Until then %s stores nothing.",
+               addr);
+}
+
+static void add_slow(struct status *s, const struct suspect *x)
+{
+    const struct ctrl_report *r = &x->node->report;
+    struct problem *p = problem_add(&s->problems, PROBLEM_SLOW, r->addr, "%s is slow: ", r->addr);
+    if (x->pace.missed_percent)
+        buf_printf(&p->text, "the leader of %s missed its replies %u%% of the last %u s", x->group_name,
+                   x->pace.missed_percent, PACE_WINDOW_SAMPLES * PACE_SAMPLE_US / 1000000);
+    else
+        buf_printf(&p->text, "its process stood still for %s", phrase_duration(r->stall_us).text);
+    buf_printf(&p->advice, "Check its load, swap, disk and network. If another machine fails, it sets the pace.");
+}
+
+static void add_lagging(struct status *s, const struct suspect *x)
+{
+    const char *addr = x->member->addr;
+    struct progress progress;
+    struct problem *p = problem_add(&s->problems, PROBLEM_LAGGING, addr, "%s lags %s behind the leader of %s", addr,
+                                    phrase_duration(x->pace.lag_us).text, x->group_name);
+    if (plan_progress_of_member(&x->leader, x->member->id, &progress)) {
+        buf_printf(&p->text, ": ");
+        progress_print(&progress, &p->text);
+    }
+    buf_printf(&p->advice, "After an outage it catches up by itself. If it does not, check its disk and network.");
+}
+
+/* A machine is in several groups, and one sentence about its pace is enough. */
+static bool pace_is_named(const struct problems *list, const char *addr)
+{
+    for (const struct problem *p = list->all; p < list->all + list->n; p++)
+        if ((p->kind == PROBLEM_ONE_WAY || p->kind == PROBLEM_SLOW || p->kind == PROBLEM_LAGGING) &&
+            !strcmp(p->machine, addr))
+            return true;
+    return false;
+}
+
+static void judge_pace(struct status *s, const struct suspect *x)
+{
+    if (x->pace.cut_off_us && x->node->report.stall_us < STALL_SLOW_US)
+        add_one_way(s, x);
+    else if (x->pace.cut_off_us || x->pace.missed_percent)
+        add_slow(s, x);
+    else if (x->pace.lag_us)
+        add_lagging(s, x);
+}
+
+static void judge_member(struct status *s, const struct status_group *g, const struct ctrl_member *m)
+{
+    struct suspect x = {.group = &g->group, .member = m, .node = plan_node_fresh(s->plan, m->node, s->now_us)};
+    if (!x.node || m->state == CTRL_MEMBER_LEAVING)
+        return;
+    x.replica = plan_replica(x.node, g->group.gid, g->group.incarnation, m->id);
+    x.leader = status_leader(s, g);
+    x.pace = plan_member_pace(s->plan, g->group.gid, m->id);
+    ctrl_group_name(g->group.gid, x.group_name);
+    if (plan_is_old(x.node, x.group, m->id))
+        add_old_copy(s, &x);
+    else if (x.replica ? x.replica->lost : x.pace.cut_off_us != 0)
+        add_lost_replica(s, &x);
+    else if (x.replica && x.leader.replica && !pace_is_named(&s->problems, m->addr))
+        judge_pace(s, &x);
+}
+
+void judge_machines(struct status *s)
+{
+    judge_new_leader(s);
+    for (const struct status_machine *m = s->machines; m < s->machines + s->n_machines; m++)
+        if (machine_is_lost(s, m))
+            (machine_is_reinstalled(s, m) ? add_reinstalled : add_lost)(s, m);
+    for (const struct status_group *g = s->groups; g < s->groups + s->n_groups; g++)
+        for (unsigned i = 0; i < g->group.n; i++)
+            judge_member(s, g, &g->group.members[i]);
+}

@@ -1,0 +1,174 @@
+#include "ctrl/status/moves.h"
+
+#include "ctrl/plan/plan_progress.h"
+#include "ctrl/status/judge.h"
+
+#define STUCK_NAMED_MAX 5u /* `status` is one page, and thousands of moves may fail for one reason. */
+
+const char *shard_state_word(const struct ctrl_shard *s)
+{
+    if (s->target)
+        return "moving";
+    if (!s->holder)
+        return "virgin";
+    if (!s->active)
+        return "activating";
+    return s->wanted ? "serving" : "parked";
+}
+
+bool shard_settled(const struct ctrl_shard *s)
+{
+    return !s->target && (!s->holder || s->active) && (!s->wanted || s->wanted == s->holder);
+}
+
+bool ctrl_settled(const struct ctrl_view *v)
+{
+    for (uint32_t s = 0; s < v->nshards; s++)
+        if (!v->shards[s].holder || !shard_settled(&v->shards[s]))
+            return false;
+    return true;
+}
+
+/* ---- what a move waits for ---- */
+
+static struct plan_leader leader_of(const struct ctrl_view *v, const struct ctrl_plan *p, uint64_t gid, uint64_t now_us)
+{
+    const struct ctrl_group *g = ctrl_view_group(v, gid);
+    return g && p ? plan_leader(p, g, now_us) : (struct plan_leader){0};
+}
+
+static unsigned slots_taken(const struct ctrl_group *g)
+{
+    unsigned taken = 0;
+    for (unsigned i = 0; i < g->n; i++)
+        taken += g->members[i].node != 0;
+    return taken;
+}
+
+/* The conditions are those of the planner, in its order. */
+static void say_waiting(const struct ctrl_view *v, const struct ctrl_plan *p, uint32_t shard, uint64_t now_us, struct buf *why)
+{
+    const struct ctrl_shard *s = &v->shards[shard];
+    const struct ctrl_group *to = ctrl_view_group(v, s->wanted);
+    const struct plan_track *t = p && shard < p->n_tracks ? &p->tracks[shard] : NULL;
+    struct plan_leader leader = leader_of(v, p, s->wanted, now_us);
+    if (to && !to->founded)
+        buf_printf(why, "group %lu waits for its nodes: %u of %u are there", to->gid, slots_taken(to), to->n);
+    else if (p && !leader.replica)
+        buf_printf(why, "waiting for group %lu's leader", s->wanted);
+    else if (p && s->holder && !leader_of(v, p, s->holder, now_us).replica)
+        buf_printf(why, "group %lu does not answer: its shards wait", s->holder);
+    else if (s->holder && plan_disk_full(&leader))
+        buf_printf(why, "the disk of group %lu's leader is full", s->wanted);
+    else if (t && t->aborts.retry_us > now_us)
+        buf_printf(why, "aborted %u times: the next try is in %lu s", t->aborts.count, (t->aborts.retry_us - now_us + 999999) / 1000000);
+    else
+        buf_printf(why, "group %lu copies %u shards at a time: this one waits for its turn", s->wanted, MOVES_PER_GROUP_MAX);
+}
+
+static const char *say_moving(const struct ctrl_view *v, const struct ctrl_plan *p, uint32_t shard, uint64_t now_us, struct buf *why)
+{
+    const struct ctrl_shard *s = &v->shards[shard];
+    struct plan_leader to = leader_of(v, p, s->target, now_us);
+    const struct ctrl_report_shard *reported = plan_shard(&to, shard);
+    bool copying = reported && reported->epoch == s->epoch;
+    if (s->wanted != s->target)
+        buf_printf(why, "the config does not want it in group %lu any more: it stays where it is", s->target);
+    else if (p && !to.replica)
+        buf_printf(why, "group %lu does not answer", s->target);
+    else if (p && s->holder && !leader_of(v, p, s->holder, now_us).replica)
+        buf_printf(why, "group %lu does not answer: its shards wait", s->holder);
+    else if (s->holder && plan_disk_full(&to) && !(copying && reported->state == KV_PREPARED))
+        buf_printf(why, "the disk of group %lu's leader is full: nothing can be copied there", s->target);
+    else if (copying && reported->state == KV_PREPARED)
+        buf_printf(why, "copied: group %lu is about to take over", s->target);
+    else if (s->holder)
+        buf_printf(why, "group %lu copies it from group %lu", s->target, s->holder);
+    else
+        buf_printf(why, "group %lu creates it, empty", s->target);
+    return copying && reported->state == KV_PREPARED ? "prepared" : "copying";
+}
+
+static void say_activating(const struct ctrl_view *v, const struct ctrl_plan *p, uint32_t shard, uint64_t now_us, struct buf *why)
+{
+    const struct ctrl_shard *s = &v->shards[shard];
+    if (p && !leader_of(v, p, s->holder, now_us).replica)
+        buf_printf(why, "group %lu does not answer: its shards wait", s->holder);
+    else
+        buf_printf(why, "waiting until group %lu reports that it serves the shard", s->holder);
+}
+
+static const char *const abort_words[] = {
+    [PLAN_ABORT_NONE] = "none", [PLAN_ABORT_ROWS] = "invalid_rows", [PLAN_ABORT_CHECKSUM] = "wrong_checksum", [PLAN_ABORT_DISK_FULL] = "disk_full",
+    [PLAN_ABORT_TARGET_SILENT] = "destination_silent", [PLAN_ABORT_SOURCE_SILENT] = "source_silent", [PLAN_ABORT_STALLED] = "no_progress",
+};
+
+static void say_abort_reason(const struct plan_track *t, struct buf *out)
+{
+    uint64_t to = t->aborts.target;
+    switch (t->aborts.reason) {
+    case PLAN_ABORT_ROWS: buf_printf(out, "group %lu refused rows of the shard as invalid", to); break;
+    case PLAN_ABORT_CHECKSUM: buf_printf(out, "the copy in group %lu had a wrong checksum", to); break;
+    case PLAN_ABORT_DISK_FULL: buf_printf(out, "the disk of group %lu's leader was full", to); break;
+    case PLAN_ABORT_TARGET_SILENT: buf_printf(out, "group %lu did not answer", to); break;
+    case PLAN_ABORT_SOURCE_SILENT: buf_printf(out, "group %lu did not answer", t->holder); break;
+    case PLAN_ABORT_STALLED: buf_printf(out, "the copy made no progress for %u s", MOVE_STALLED_US / 1000000); break;
+    case PLAN_ABORT_NONE: break;
+    }
+}
+
+/* The planner forgets the aborts of a move that has ended only in its next round. */
+static unsigned aborts_of(const struct ctrl_view *v, const struct ctrl_plan *p, uint32_t shard)
+{
+    const struct plan_track *t = p && shard < p->n_tracks ? &p->tracks[shard] : NULL;
+    return t && t->holder == v->shards[shard].holder && t->aborts.target == v->shards[shard].wanted ? t->aborts.count : 0;
+}
+
+void status_move_init(struct status_move *m, const struct ctrl_view *v, const struct ctrl_plan *p, uint32_t shard,
+                      uint64_t now_us)
+{
+    const struct ctrl_shard *s = &v->shards[shard];
+    const struct plan_track *t = p && shard < p->n_tracks ? &p->tracks[shard] : NULL;
+    *m = (struct status_move){.shard = shard, .from = s->holder, .to = s->target ? s->target : s->wanted};
+    if (s->target) {
+        m->state = say_moving(v, p, shard, now_us, &m->why);
+    } else if (s->holder && !s->active) {
+        m->state = "activating";
+        say_activating(v, p, shard, now_us, &m->why);
+    } else {
+        m->state = "waiting";
+        say_waiting(v, p, shard, now_us, &m->why);
+    }
+    if (t && t->epoch == s->epoch && t->target == s->target) {
+        m->bytes = t->bytes;
+        m->age_us = now_us - MIN(now_us, t->since_us);
+    }
+    m->aborts = aborts_of(v, p, shard);
+    m->reason = abort_words[t && m->aborts ? t->aborts.reason : PLAN_ABORT_NONE];
+    m->has_progress = plan_progress_of_shard(p, v, shard, &m->progress);
+}
+
+void status_move_release(struct status_move *m) { buf_release(&m->why); }
+
+void judge_moves(struct status *s)
+{
+    unsigned stuck = 0;
+    for (uint32_t i = 0; i < s->view->nshards; i++) {
+        const struct ctrl_shard *shard = &s->view->shards[i];
+        unsigned aborts = aborts_of(s->view, s->plan, i);
+        if (aborts < ABORTS_ALARM || ++stuck > STUCK_NAMED_MAX)
+            continue;
+        struct problem *p =
+            problem_add(&s->problems, PROBLEM_MOVE_STUCK, NULL,
+                        "shard %u: its move from group %lu to group %lu was aborted %u times, the last time because ", i,
+                        shard->holder, shard->wanted, aborts);
+        say_abort_reason(&s->plan->tracks[i], &p->text);
+        if (!shard->holder || !ctrl_view_group(s->view, shard->holder)->in_config)
+            continue;
+        buf_printf(&p->advice, "The move is tried again. To leave the shard where it is:");
+        buf_printf(&p->commands, "echo \"%u %lu\" > .ctrl/move\n", i, shard->holder);
+    }
+    if (stuck > STUCK_NAMED_MAX)
+        problem_add(&s->problems, PROBLEM_MOVE_STUCK, NULL, "%u moves in all were aborted repeatedly (see .ctrl/moves)",
+                    stuck);
+}

@@ -1,0 +1,194 @@
+#include "ctrl/status/judge.h"
+#include "ctrl/status/members.h"
+#include "ctrl/status/moves.h"
+
+/* ---- machines ---- */
+
+static struct status_machine machine_of_report(const struct status *s, const struct plan_node *n, uint64_t new_secret)
+{
+    const struct ctrl_report *r = &n->report;
+    struct status_machine m = {
+        .node = r->node,
+        .report = r,
+        .up = plan_fresh(n, s->now_us),
+        .age_us = s->now_us - MIN(s->now_us, n->received_us),
+        .silent_us = plan_silent_us(s->plan, r->node, s->now_us),
+        .avoids_leading = plan_metric(n, CTRL_METRIC_AVOIDS_LEADING),
+        .secret = secret_word(n, new_secret),
+    };
+    memcpy(m.addr, r->addr, sizeof(m.addr));
+    for (unsigned i = 0; i < r->n_replicas; i++)
+        m.disk_used += r->replicas[i].disk_bytes + r->replicas[i].log_bytes;
+    return m;
+}
+
+static bool is_listed(const struct status *s, uint64_t node)
+{
+    if (s->plan && plan_node(s->plan, node))
+        return true;
+    for (unsigned i = s->plan ? s->plan->n_nodes : 0; i < s->n_machines; i++)
+        if (s->machines[i].node == node)
+            return true;
+    return false;
+}
+
+static void collect_machines(struct status *s)
+{
+    const struct ctrl_plan *p = s->plan;
+    uint64_t new_secret = p ? secret_being_introduced(p, s->now_us) : 0;
+    unsigned cap = 0;
+    for (unsigned i = 0; p && i < p->n_nodes; i++) {
+        ARRAY_RESERVE_ONE(s->machines, s->n_machines, cap);
+        s->machines[s->n_machines++] = machine_of_report(s, &p->nodes[i], new_secret);
+    }
+    for (const struct status_group *g = s->groups; g < s->groups + s->n_groups; g++)
+        for (const struct ctrl_member *m = g->group.members; m < g->group.members + g->group.n; m++) {
+            if (!m->node || is_listed(s, m->node))
+                continue;
+            ARRAY_RESERVE_ONE(s->machines, s->n_machines, cap);
+            struct status_machine *to = &s->machines[s->n_machines++];
+            *to = (struct status_machine){.node = m->node, .silent_us = p ? plan_silent_us(p, m->node, s->now_us) : 0};
+            memcpy(to->addr, m->addr, sizeof(to->addr));
+        }
+}
+
+/* ---- groups and shards ---- */
+
+static unsigned count_silent(const struct status *s, const struct ctrl_group *g)
+{
+    unsigned silent = 0;
+    for (unsigned i = 0; i < g->n; i++)
+        silent += plan_silent_us(s->plan, g->members[i].node, s->now_us) != 0;
+    return silent;
+}
+
+/* During an election or a transfer no member reports that it leads. That is no outage. */
+static enum group_state group_state(const struct status *s, const struct status_group *g)
+{
+    if (!g->group.founded)
+        return GROUP_FORMING;
+    if (!s->plan)
+        return GROUP_UNKNOWN;
+    if (!g->group.gid) /* The plan is that of the controller's leader. */
+        return GROUP_UP;
+    if (g->leader)
+        return g->group.in_config ? GROUP_UP : GROUP_LEAVING;
+    if (!ctrl_plan_settled_in(s->plan, s->now_us))
+        return GROUP_UNKNOWN;
+    return 2 * g->silent >= g->group.n || plan_stays_leaderless(s->plan, g->group.gid) ? GROUP_DOWN : GROUP_UNKNOWN;
+}
+
+static void collect_groups(struct status *s)
+{
+    s->n_groups = s->view->n_groups + 1;
+    s->groups = mem_zalloc(s->n_groups * sizeof(*s->groups));
+    for (unsigned i = 0; i < s->n_groups; i++) {
+        struct status_group *g = &s->groups[i];
+        ctrl_view_group_at(s->view, i, &g->group);
+        struct plan_leader l = status_leader(s, g);
+        struct plan_strength strength = plan_strength(&l);
+        g->leader = l.replica ? l.replica->member : 0;
+        g->voters = strength.voters;
+        g->spare = strength.spare;
+        g->silent = s->plan ? count_silent(s, &g->group) : 0;
+        g->state = group_state(s, g);
+    }
+}
+
+static struct status_group *group_of(const struct status *s, uint64_t gid)
+{
+    const struct ctrl_group *g = ctrl_view_group(s->view, gid);
+    return g ? &s->groups[g - s->view->groups + 1] : NULL;
+}
+
+static void collect_shard(struct status *s, uint32_t number)
+{
+    const struct ctrl_shard *shard = &s->view->shards[number];
+    struct status_group *holder = group_of(s, shard->holder), *target = group_of(s, shard->target);
+    s->shards_moving += !shard_settled(shard);
+    if (target)
+        target->arriving++;
+    if (!holder)
+        return;
+    struct plan_leader l = status_leader(s, holder);
+    const struct ctrl_report_shard *reported = plan_shard(&l, number);
+    s->shards_served += shard->active && holder->state != GROUP_DOWN;
+    holder->shards++;
+    holder->keys += reported ? reported->keys : 0;
+    holder->bytes += reported ? reported->bytes : 0;
+}
+
+const char *group_state_word(enum group_state state)
+{
+    static const char *const words[] = {
+        [GROUP_UNKNOWN] = "unknown", [GROUP_FORMING] = "forming", [GROUP_UP] = "up",
+        [GROUP_LEAVING] = "leaving", [GROUP_DOWN] = "down",
+    };
+    return words[state];
+}
+
+/* ---- the whole ---- */
+
+static void collect(struct status *s, const struct ctrl_view *v, const struct ctrl_plan *p, uint64_t now_us)
+{
+    *s = (struct status){.view = v, .plan = p, .now_us = now_us};
+    collect_groups(s);
+    for (uint32_t i = 0; i < v->nshards; i++)
+        collect_shard(s, i);
+    collect_machines(s);
+}
+
+void status_init(struct status *s, const struct ctrl_view *v, const struct ctrl_plan *p, uint64_t now_us)
+{
+    collect(s, v, p, now_us);
+    judge_groups(s);
+    if (!p) {
+        if (v->format < FORMAT_REPORTS)
+            problem_add(&s->problems, PROBLEM_UPGRADE, NULL,
+                        "lost machines and full disks show only in .ctrl/status until all nodes are upgraded");
+        return;
+    }
+    judge_machines(s);
+    judge_disks(s);
+    judge_moves(s);
+    judge_releases(s);
+    judge_secrets(s);
+}
+
+void problems_add_no_controller(struct problems *list, const struct ctrl_view *v,
+                                const char (*controllers)[ADDR_BYTES_MAX], unsigned n_controllers)
+{
+    bool known = v && v->n_controllers;
+    unsigned n = known ? v->n_controllers : n_controllers;
+    const char *addr = "";
+    struct buf all = {0};
+    for (unsigned i = 0; i < n; i++) {
+        addr = known ? v->controllers[i].addr : controllers[i];
+        buf_printf(&all, " %s", addr);
+    }
+    struct problem *p = problem_add(list, PROBLEM_NO_CONTROLLER, NULL,
+                                    "no controller answers at any of%s: a majority must run", buf_string(&all));
+    buf_printf(&p->advice,
+               "Start rgkvd on at least %u of these machines, and let them and this machine reach each other on TCP "
+               "port %s. If a majority is lost for ever, see rgkv-recovery(7). To see whether a node runs, type there:",
+               n / 2 + 1, port_of(addr));
+    buf_printf(&p->commands, "systemctl status rgkvd\n");
+    buf_release(&all);
+}
+
+void status_init_unreached(struct status *s, const struct ctrl_view *v, const char (*controllers)[ADDR_BYTES_MAX],
+                           unsigned n_controllers)
+{
+    static const struct ctrl_view no_view;
+    collect(s, v ? v : &no_view, NULL, 0);
+    s->groups[0].state = GROUP_DOWN;
+    s->shards_served = 0;
+    problems_add_no_controller(&s->problems, v, controllers, n_controllers);
+}
+
+void status_release(struct status *s)
+{
+    problems_release(&s->problems);
+    mem_free(s->machines);
+    mem_free(s->groups);
+}
