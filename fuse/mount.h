@@ -32,6 +32,7 @@ struct replaced;
 struct retained;
 struct root;
 struct session;
+struct snapshots;
 struct timeouts;
 
 struct mount_stats {
@@ -87,6 +88,7 @@ struct mount {
     uint32_t generation;           /* random: of the ids that are valid during this mount only (inode/inode.h) */
     bool request_clears_suid;      /* the kernel asks that the request being dispatched clear setuid and setgid */
     struct root *root;             /* the attributes of the root (call/root.h) */
+    struct snapshots *snapshots;   /* snapshot/snapshot.h; NULL until it is needed */
     struct replaced *replaced;     /* open/replaced.h; NULL until it is needed */
     struct call *calls;            /* under way; a list by call.h */
     struct buf invite;             /* the newest one's key file: /.ctrl/invite */

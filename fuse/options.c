@@ -30,6 +30,7 @@ const char options_usage[] =
     "  -o locks=local    locks hold on this mount only    -o locks=cluster  (default)\n"
     "  -o poll=off       never poll for the next request  -o poll=auto      (default)\n"
     "  -o ctrl=ro        .ctrl can only be read           -o ctrl=none      no .ctrl: for containers\n"
+    "  -o snapdir=NAME   another name for .snapshots      -o snapdir=none   only .ctrl/snapshots\n"
     "  -o nonempty       mount over a directory that is not empty\n"
     "  -o remount        change ro, rw, timeout, hard, cache, cache_size or commit of a mount\n";
 
@@ -165,6 +166,16 @@ MUST_USE static enum rgkv_err parse_control(struct options *o, const char *text,
     return RGKV_INVALID;
 }
 
+MUST_USE static enum rgkv_err parse_snapdir(struct options *o, const char *text, struct buf *why)
+{
+    if (kv_key_check(bytes_str(text)) || strchr(text, '/') || !strcmp(text, ".ctrl")) {
+        buf_printf(why, "snapdir=%s: it can be none, or one name other than .ctrl", text);
+        return RGKV_INVALID;
+    }
+    snprintf(o->snapdir, sizeof o->snapdir, "%s", strcmp(text, "none") ? text : "");
+    return RGKV_OK;
+}
+
 /* "/a/b/" as well as "a/b". */
 MUST_USE static enum rgkv_err parse_prefix(struct options *o, const char *text, struct buf *why)
 {
@@ -199,6 +210,8 @@ MUST_USE static enum rgkv_err parse_valued(struct options *o, const char *word, 
         return parse_poll(o, word + 5, why);
     if (starts(word, "ctrl="))
         return parse_control(o, word + 5, why);
+    if (starts(word, "snapdir="))
+        return parse_snapdir(o, word + 8, why);
     if (starts(word, "prefix="))
         return parse_prefix(o, word + 7, why);
     if (starts(word, "fsname="))
@@ -214,7 +227,7 @@ MUST_USE static enum rgkv_err parse_valued(struct options *o, const char *word, 
 
 static void suggest_option(const char *word, struct buf *why)
 {
-    static const char *const names[] = {"timeout", "cache", "cache_size", "commit", "locks", "poll", "prefix", "fsname", "data", "key", "ctrl",
+    static const char *const names[] = {"timeout", "cache", "cache_size", "commit", "locks", "poll", "prefix", "fsname", "data", "key", "ctrl", "snapdir",
                                         "hard", "remount", "allow_other", "nonempty", "nofail", "_netdev", "noauto", "defaults"};
     struct suggestion s = suggestion_for(bytes_of(word, strcspn(word, "=")));
     for (size_t i = 0; i < ARRAY_LEN(names); i++)
@@ -460,6 +473,7 @@ enum rgkv_err options_parse(int argc, char *const *argv, struct options *ret_o, 
     memset(ret_o, 0, sizeof *ret_o);
     ret_o->timeout_us = TIMEOUT_S_DEFAULT * 1000000u;
     ret_o->cache_bytes = CACHE_BYTES_DEFAULT;
+    strcpy(ret_o->snapdir, ".snapshots");
     struct words w = {.n = 0};
     enum rgkv_err err = RGKV_OK;
     for (int i = 1; i < argc && !err; i++)
@@ -496,6 +510,7 @@ void options_print(const struct options *o, struct buf *out)
     buf_printf(out, "locks %s\n", o->locks_local ? "local" : "cluster");
     buf_printf(out, "poll %s\n", o->poll_off ? "off" : "auto");
     buf_printf(out, "ctrl %s\n", control_names[o->control]);
+    print_name(out, "snapdir", *o->snapdir ? o->snapdir : "none");
     for (unsigned i = 0; i < o->n_controllers; i++)
         buf_printf(out, "controller %s\n", o->controllers[i]);
 }

@@ -33,6 +33,7 @@ struct options {
     char data_dir[OPTION_BYTES_MAX]; /* -o data=, "" if not given: of the embedded node */
     char key[OPTION_BYTES_MAX];    /* -o key=: the cluster's key file; "": where key files are */
     char prefix[KEY_BYTES_MAX + 1]; /* the directory of the cluster that is mounted: a key, "": all of it */
+    char snapdir[KEY_COMPONENT_BYTES_MAX + 1]; /* the name of the snapshots in the root; "": none */
     char kernel[OPTION_BYTES_MAX]; /* the options that the kernel and libfuse understand, comma before each */
     uint64_t timeout_us;           /* 0: hard */
     double cache_s;                /* how long the kernel may keep names and attributes, and contents while open; 0: never */

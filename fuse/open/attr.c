@@ -21,11 +21,13 @@ int64_t ns_of_timespec(struct timespec t)
     return ns;
 }
 
-void attr_stat(const struct kv_attr *a, const struct inode *n, struct stat *ret_st)
+void attr_stat(const struct kv_attr *a, const struct inode *n, struct stat *ret_st) { attr_stat_as(a, n->st_ino, ret_st); }
+
+void attr_stat_as(const struct kv_attr *a, uint64_t st_ino, struct stat *ret_st)
 {
     uint64_t size = mode_is_special(a) ? 0 : a->size;
     *ret_st = (struct stat){
-        .st_ino = n->st_ino,
+        .st_ino = st_ino,
         .st_mode = mode_shown(a),
         .st_nlink = MAX(a->links, 1), /* of a directory 1: "unknown", so that no program counts subdirectories by it */
         .st_uid = a->uid,

@@ -5,6 +5,7 @@
 #include "fuse/call/call.h"
 
 void attr_stat(const struct kv_attr *a, const struct inode *n, struct stat *ret_st);
+void attr_stat_as(const struct kv_attr *a, uint64_t st_ino, struct stat *ret_st);
 /* Notes what was seen of the node; an answer to a retried command knows only version, size and ino. */
 void attr_seen(struct mount *m, struct inode *n, const struct kv_attr *a);
 /* The reply to a change of the contents by this mount. A change in place must have had attr_in_place_flag. */

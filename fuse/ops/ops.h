@@ -1,6 +1,6 @@
 /* The operations of the file system, one adapter each: translate, ask, map the error, reply once.
  *
- *   ops_table.c  the table for libfuse
+ *   ops_table.c  the table for libfuse; it sends the calls for snapshots to snapshot/snapshot.h
  *   ops_name.c   what happens to names: lookup, mkdir, unlink, rename, symlink …
  *   ops_handle.c files that are opened by their number
  *   ops_attr.c   what is asked about nodes: getattr, access, statfs

@@ -5,6 +5,7 @@
 #include "fuse/open/writeback.h"
 #include "fuse/control/control.h"
 #include "fuse/ops/ops.h"
+#include "fuse/snapshot/snapshot.h"
 
 /* copy_file_range(2) of a whole file, as cp calls it: the store makes a copy that shares the rows (KV_CLONE). Any other
  * range, and any refusal of the store, gives EOPNOTSUPP. The kernel then copies through read and write. */
@@ -29,12 +30,32 @@ static bool is_blank(const struct handle *h)
 
 static bool has_its_name(const struct inode *n) { return !n->orphan && !inode_writeback_blocked(n); }
 
-static bool can_clone(const struct handle *from, const struct handle *to)
+/* False: this file is not cloned. */
+static bool live_source_of(fuse_req_t req, fuse_ino_t in, struct fuse_file_info *fi, struct clone_source *ret_s)
+{
+    struct handle *h = control_is(in) ? NULL : handle_of(fi);
+    if (!h)
+        return false;
+    refresh_before_read(h, fuse_req_ctx(req)->pid);
+    const struct pin *pin = &h->version.pin;
+    *ret_s = (struct clone_source){.clone = {.ino = h->node->ino, .version = pin->version}, .size = pin->size};
+    return has_its_name(h->node) && !h->node->dirty && pin->set && !pin->renew && pin->size >= CLONE_BYTES_MIN &&
+           !tree_key(h->node, &ret_s->key);
+}
+
+/* A restored file takes no space if it has rows to share. */
+static bool source_of(fuse_req_t req, fuse_ino_t in, struct fuse_file_info *fi, struct clone_source *ret_s)
+{
+    if (snap_is(in))
+        return snap_source_of(mount_of(req), in, ret_s) && ret_s->size > VALUE_INLINE_BYTES;
+    return live_source_of(req, in, fi, ret_s);
+}
+
+static bool can_clone(const struct clone_source *from, const struct handle *to)
 {
     const struct ctrl_view *v = client_view(net_client_engine(to->m->client));
-    return v && v->format >= FORMAT_CLONES && from->node != to->node && has_its_name(from->node) &&
-           has_its_name(to->node) && !from->node->dirty && from->version.pin.set && !from->version.pin.renew &&
-           from->version.pin.size >= CLONE_BYTES_MIN && is_blank(to);
+    bool itself = !from->snapshot && from->clone.ino == to->node->ino;
+    return v && v->format >= FORMAT_CLONES && !itself && has_its_name(to->node) && is_blank(to);
 }
 
 /* Each of these errors means that nothing was changed. */
@@ -61,12 +82,13 @@ static void copied(struct call *call, const struct client_effect *e)
     park_check(m); /* a removal may wait for it */
 }
 
-static void copy_send(struct copy_call *c, const struct handle *from, const struct key *source)
+static void copy_send(struct copy_call *c, const struct clone_source *from)
 {
     const struct handle *to = c->to;
     struct kv_request q = {.op = KV_PUT,
-                           .key2 = key_bytes_of(source),
-                           .clone = {.ino = from->node->ino, .version = from->version.pin.version},
+                           .key2 = key_bytes_of(&from->key),
+                           .clone = from->clone,
+                           .fs_snapshot = from->snapshot,
                            .mode = dirty_mode(to, &c->call),
                            .uid = to->dirty.uid,
                            .gid = to->dirty.gid,
@@ -77,7 +99,7 @@ static void copy_send(struct copy_call *c, const struct handle *from, const stru
         q.flags |= KV_CLEAR_SUID;
     if (handle_has_pending(to)) /* The clone carries the buffered truncation or creation. */
         c->call.stamp = MIN(c->call.stamp, to->pending.stamp);
-    c->size = from->version.pin.size;
+    c->size = from->size;
     c->call.appends = true;
     call_ask_node(&c->call, to->node, &q, copied);
 }
@@ -85,12 +107,9 @@ static void copy_send(struct copy_call *c, const struct handle *from, const stru
 void fs_copy_file_range(fuse_req_t req, fuse_ino_t in, off_t off_in, struct fuse_file_info *fi_in, fuse_ino_t out,
                         off_t off_out, struct fuse_file_info *fi_out, size_t len, int flags)
 {
-    struct key k;
-    struct handle *from = control_is(in) ? NULL : handle_of(fi_in), *to = control_is(out) ? NULL : handle_of(fi_out);
-    if (from)
-        refresh_before_read(from, fuse_req_ctx(req)->pid);
-    if (!from || !to || off_in || off_out || !can_clone(from, to) || len < from->version.pin.size ||
-        tree_key(from->node, &k)) {
+    struct clone_source from;
+    struct handle *to = control_is(out) ? NULL : handle_of(fi_out);
+    if (!source_of(req, in, fi_in, &from) || !to || off_in || off_out || !can_clone(&from, to) || len < from.size) {
         fuse_reply_err(req, EOPNOTSUPP);
         return;
     }
@@ -99,5 +118,5 @@ void fs_copy_file_range(fuse_req_t req, fuse_ino_t in, off_t off_in, struct fuse
     c->call.release = copy_release;
     c->call.changes = true;
     call_node(&c->call, to->node);
-    copy_send(c, from, &k);
+    copy_send(c, &from);
 }

@@ -9,6 +9,7 @@
 #include "fuse/ops/ops.h"
 #include "fuse/open/replaced.h"
 #include "fuse/open/siblings.h"
+#include "fuse/snapshot/snapshot.h"
 
 /* A name in a directory; the call's node is the directory. */
 struct name_call {
@@ -96,7 +97,10 @@ static void reply_buffered_entry(struct name_call *c)
     }
     if (n && n->ino) /* a creation that failed keeps its name: its next write tries again */
         inode_name_remove(t, c->call.node, c->name);
-    call_reply_errno(&c->call, ENOENT);
+    if (c->call.node == t->root && snap_entrance_has_name(&c->call, c->name))
+        snap_reply_entrance(&c->call, SNAP_IN_ROOT);
+    else
+        call_reply_errno(&c->call, ENOENT);
 }
 
 /* The kernel asks a second time, unless the errno is EINTR. */
@@ -181,7 +185,10 @@ void fs_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 static void forget(struct mount *m, fuse_ino_t ino, uint64_t lookups)
 {
     m->control_forgotten |= control_is(ino);
-    inode_forget(&m->inodes, ino, lookups);
+    if (snap_is(ino))
+        snap_forget(m, ino, lookups);
+    else
+        inode_forget(&m->inodes, ino, lookups);
 }
 
 void fs_forget(fuse_req_t req, fuse_ino_t ino, uint64_t nlookup)

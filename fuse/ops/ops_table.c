@@ -4,6 +4,7 @@
 #include "fuse/control/control.h"
 #include "fuse/ops/ops.h"
 #include "fuse/ops/ops_uring.h"
+#include "fuse/snapshot/snapshot.h"
 
 static void fs_init(void *userdata, struct fuse_conn_info *conn)
 {
@@ -44,45 +45,123 @@ static void fs_poll(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, s
 
 static void fs_bmap(fuse_req_t req, fuse_ino_t ino, size_t blocksize, uint64_t index) { fuse_reply_err(req, EINVAL); }
 
+/* ---- routes ----
+ *
+ * A call goes either to the snapshot tree or to the live one, by its node. So neither meets the other's nodes and file
+ * handles. A file of a snapshot is never open for writing, so writes need no route. */
+
+#define UNPACK(...) __VA_ARGS__
+#define ROUTE(op, parameters, arguments)                                                                               \
+    static void route_##op(fuse_req_t req, fuse_ino_t id, UNPACK parameters)                                           \
+    {                                                                                                                  \
+        (snap_is(id) ? snap_ops.op : fs_##op)(req, id, UNPACK arguments);                                              \
+    }
+
+// clang-format off
+ROUTE(getattr, (struct fuse_file_info *fi), (fi))
+ROUTE(setattr, (struct stat *attr, int to_set, struct fuse_file_info *fi), (attr, to_set, fi))
+ROUTE(mknod, (const char *name, mode_t mode, dev_t rdev), (name, mode, rdev))
+ROUTE(mkdir, (const char *name, mode_t mode), (name, mode))
+ROUTE(unlink, (const char *name), (name))
+ROUTE(rmdir, (const char *name), (name))
+ROUTE(open, (struct fuse_file_info *fi), (fi))
+ROUTE(read, (size_t size, off_t off, struct fuse_file_info *fi), (size, off, fi))
+ROUTE(flush, (struct fuse_file_info *fi), (fi))
+ROUTE(release, (struct fuse_file_info *fi), (fi))
+ROUTE(fsync, (int datasync, struct fuse_file_info *fi), (datasync, fi))
+ROUTE(opendir, (struct fuse_file_info *fi), (fi))
+ROUTE(readdir, (size_t size, off_t off, struct fuse_file_info *fi), (size, off, fi))
+ROUTE(releasedir, (struct fuse_file_info *fi), (fi))
+ROUTE(fsyncdir, (int datasync, struct fuse_file_info *fi), (datasync, fi))
+ROUTE(setxattr, (const char *name, const char *value, size_t size, int flags), (name, value, size, flags))
+ROUTE(getxattr, (const char *name, size_t size), (name, size))
+ROUTE(listxattr, (size_t size), (size))
+ROUTE(removexattr, (const char *name), (name))
+ROUTE(access, (int mask), (mask))
+ROUTE(create, (const char *name, mode_t mode, struct fuse_file_info *fi), (name, mode, fi))
+ROUTE(getlk, (struct fuse_file_info *fi, struct flock *lock), (fi, lock))
+ROUTE(setlk, (struct fuse_file_info *fi, struct flock *lock, int sleep), (fi, lock, sleep))
+ROUTE(flock, (struct fuse_file_info *fi, int op), (fi, op))
+ROUTE(poll, (struct fuse_file_info *fi, struct fuse_pollhandle *ph), (fi, ph))
+ROUTE(lseek, (off_t off, int whence, struct fuse_file_info *fi), (off, whence, fi))
+// clang-format on
+
+/* `.ctrl` does not list this name, so that programs which read all control files stay out of the snapshots. */
+static void route_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
+{
+    if (parent == control_id(CONTROL_TOP, 0) && !strcmp(name, SNAP_CTRL_NAME))
+        snap_reply_entrance(call_begin(mount_of(req), req, "lookup", sizeof(struct call)), SNAP_IN_CTRL);
+    else
+        (snap_is(parent) ? snap_ops.lookup : fs_lookup)(req, parent, name);
+}
+
+static void route_readlink(fuse_req_t req, fuse_ino_t id) { (snap_is(id) ? snap_ops.readlink : fs_readlink)(req, id); }
+
+static void route_symlink(fuse_req_t req, const char *target, fuse_ino_t parent, const char *name)
+{
+    if (snap_is(parent))
+        fuse_reply_err(req, EROFS);
+    else
+        fs_symlink(req, target, parent, name);
+}
+
+static void route_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_ino_t new_parent,
+                         const char *new_name, unsigned flags)
+{
+    if (snap_is(parent) || snap_is(new_parent))
+        fuse_reply_err(req, EROFS);
+    else
+        fs_rename(req, parent, name, new_parent, new_name, flags);
+}
+
+/* Programs copy a file that they cannot link because of EXDEV. */
+static void route_link(fuse_req_t req, fuse_ino_t id, fuse_ino_t parent, const char *name)
+{
+    if (snap_is(id) || snap_is(parent))
+        fuse_reply_err(req, snap_is(parent) ? EROFS : EXDEV);
+    else
+        fs_link(req, id, parent, name);
+}
+
 const struct fuse_lowlevel_ops ops_table = {
     .init = fs_init,
-    .lookup = fs_lookup,
+    .lookup = route_lookup,
     .forget = fs_forget,
     .forget_multi = fs_forget_multi,
-    .getattr = fs_getattr,
-    .setattr = fs_setattr,
-    .readlink = fs_readlink,
-    .mknod = fs_mknod,
-    .mkdir = fs_mkdir,
-    .unlink = fs_unlink,
-    .rmdir = fs_rmdir,
-    .symlink = fs_symlink,
-    .rename = fs_rename,
-    .link = fs_link,
-    .open = fs_open,
-    .read = fs_read,
+    .getattr = route_getattr,
+    .setattr = route_setattr,
+    .readlink = route_readlink,
+    .mknod = route_mknod,
+    .mkdir = route_mkdir,
+    .unlink = route_unlink,
+    .rmdir = route_rmdir,
+    .symlink = route_symlink,
+    .rename = route_rename,
+    .link = route_link,
+    .open = route_open,
+    .read = route_read,
     .write = fs_write,
-    .flush = fs_flush,
-    .release = fs_release,
-    .fsync = fs_fsync,
-    .opendir = fs_opendir,
-    .readdir = fs_readdir, /* readdirplus is useless: with timeouts of 0 the kernel repeats each lookup */
-    .releasedir = fs_releasedir,
-    .fsyncdir = fs_fsyncdir,
+    .flush = route_flush,
+    .release = route_release,
+    .fsync = route_fsync,
+    .opendir = route_opendir,
+    .readdir = route_readdir, /* readdirplus is useless: with timeouts of 0 the kernel repeats each lookup */
+    .releasedir = route_releasedir,
+    .fsyncdir = route_fsyncdir,
     .statfs = fs_statfs,
-    .setxattr = fs_setxattr,
-    .getxattr = fs_getxattr,
-    .listxattr = fs_listxattr,
-    .removexattr = fs_removexattr,
-    .access = fs_access,
-    .create = fs_create,
-    .getlk = fs_getlk,
-    .setlk = fs_setlk,
-    .flock = fs_flock,
+    .setxattr = route_setxattr,
+    .getxattr = route_getxattr,
+    .listxattr = route_listxattr,
+    .removexattr = route_removexattr,
+    .access = route_access,
+    .create = route_create,
+    .getlk = route_getlk,
+    .setlk = route_setlk,
+    .flock = route_flock,
     .bmap = fs_bmap,
     .ioctl = fs_ioctl,
-    .poll = fs_poll,
+    .poll = route_poll,
     .fallocate = fs_fallocate,
     .copy_file_range = fs_copy_file_range,
-    .lseek = fs_lseek,
+    .lseek = route_lseek,
 };

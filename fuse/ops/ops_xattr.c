@@ -1,6 +1,6 @@
 /* Extended attributes: user.* are the store's (kv/fs/xattr.c); user.rgkv.* are what the cluster knows of a file, only to be read and never
  * listed, so that copying programs do not try to set them. security.* and system.* are asked before every write and by every ls:
- * answered here, without the cluster. EOPNOTSUPP for lists of rights and labels tells ls(1) that no file here has any: it asks no further one. */
+ * answered here, without the cluster. */
 #include <stdlib.h>
 #include <sys/xattr.h>
 
@@ -10,6 +10,7 @@
 #include "fuse/open/handle.h"
 #include "fuse/ops/ops.h"
 #include "fuse/open/siblings.h"
+#include "fuse/open/xattr_reply.h"
 
 #define OWN "user.rgkv."
 
@@ -26,16 +27,7 @@ static bool starts(const char *name, const char *with) { return !strncmp(name, w
 
 static void xattr_release(struct call *c) { buf_release(&((struct xattr_call *)c)->value); }
 
-static void reply_value(struct xattr_call *c, struct bytes value)
-{
-    if (!c->size)
-        fuse_reply_xattr(c->call.req, value.len);
-    else if (c->size < value.len)
-        fuse_reply_err(c->call.req, ERANGE);
-    else
-        fuse_reply_buf(c->call.req, (const char *)value.data, value.len);
-    call_end(&c->call);
-}
+static void reply_value(struct xattr_call *c, struct bytes value) { xattr_reply(&c->call, c->size, value); }
 
 static void reply_number(struct xattr_call *c, uint64_t number)
 {
@@ -139,8 +131,6 @@ static struct xattr_call *begin(fuse_req_t req, fuse_ino_t ino, const char *op, 
 
 static bool no_store(fuse_req_t req, fuse_ino_t ino) { return control_is(ino) || (ino == INODE_ROOT && inode_is_top(mount_of(req)->inodes.root)); }
 
-static bool is_of_no_file(const char *name) { return starts(name, "system.") || !strcmp(name, "security.selinux"); }
-
 static void get_lock_state(fuse_req_t req, fuse_ino_t ino, size_t size)
 {
     struct xattr_call *c = begin(req, ino, "getxattr", KV_XATTR_GET, LOCK_STATE_XATTR);
@@ -157,7 +147,7 @@ void fs_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name, size_t size)
         get_lock_state(req, ino, size);
         return;
     }
-    if (is_of_no_file(name)) {
+    if (xattr_is_of_no_file(name)) {
         fuse_reply_err(req, EOPNOTSUPP);
         return;
     }

@@ -1,0 +1,336 @@
+/* The kernel's calls for the nodes of snapshots. Files are read through the page cache, so the kernel reads ahead and
+ * can map them. */
+#include <fcntl.h>
+#include <poll.h>
+#include <sys/file.h>
+#include <unistd.h>
+
+#include "fuse/open/xattr_reply.h"
+#include "fuse/snapshot/internal.h"
+
+static bool is_entrance(fuse_ino_t id) { return id < SNAP_ID_MIN + SNAP_ENTRANCES; }
+
+void snap_forget(struct mount *m, uint64_t id, uint64_t lookups)
+{
+    struct snap_node *n = snap_node_by_id(&m->snapshots->nodes, id);
+    if (n)
+        snap_node_forget(&m->snapshots->nodes, n, lookups);
+}
+
+/* ---- lookup ---- */
+
+struct lookup_call {
+    struct snap_scan scan;
+    struct kv_attr attr; /* Type 0: not found. */
+    uint32_t shard;
+};
+
+static void lookup_reply(struct snap_scan *s)
+{
+    struct lookup_call *c = (struct lookup_call *)s;
+    struct snap_node *dir = s->call.node;
+    const struct snap_key key = {dir->key.entrance, dir->key.snapshot, c->shard, c->attr.ino};
+    if (!c->attr.type) {
+        call_reply_errno(&s->call.call, ENOENT);
+        return;
+    }
+    struct snap_node *n = snap_node_by_key(snap_nodes_of(&s->call), &key);
+    if (!n) {
+        n = snap_node_add(snap_nodes_of(&s->call), 0, dir, s->call.name, &key);
+        n->attr = c->attr;
+    }
+    snap_reply_entry(&s->call.call, n);
+}
+
+static void lookup_visit(struct snap_scan *s, uint32_t shard, const struct kv_dirent *d)
+{
+    ((struct lookup_call *)s)->attr = d->attr;
+    ((struct lookup_call *)s)->shard = shard;
+}
+
+/* A top-level directory that had been renamed is not in the shard of its name. */
+static void looked_up(struct call *call, const struct client_effect *e)
+{
+    struct lookup_call *c = (struct lookup_call *)call;
+    if (e->err == RGKV_NOT_FOUND && snap_is_cluster_root(c->scan.call.node)) {
+        call->release = snap_scan_release;
+        c->scan.visit = lookup_visit;
+        c->scan.end = lookup_reply;
+        snap_scan_start(&c->scan);
+    } else if (!snap_failed(&c->scan.call, e)) {
+        c->attr = e->reply->attr;
+        c->shard = e->shard;
+        lookup_reply(&c->scan);
+    }
+}
+
+/* Only open_by_handle_at(2) looks these up, for a node that the kernel has forgotten. */
+static bool is_dots(const char *name) { return !strcmp(name, ".") || !strcmp(name, ".."); }
+
+static void lookup(fuse_req_t req, fuse_ino_t id, const char *name)
+{
+    if (is_dots(name)) {
+        fuse_reply_err(req, ESTALE);
+        return;
+    }
+    if (is_entrance(id)) {
+        entrance_lookup(req, id, name);
+        return;
+    }
+    struct lookup_call *c = snap_begin(req, id, name, "lookup", sizeof(*c));
+    if (c && snap_is_absent(c->scan.call.node))
+        lookup_reply(&c->scan);
+    else if (c)
+        snap_ask(&c->scan.call, (struct kv_request){.op = KV_STAT}, looked_up);
+}
+
+/* ---- attributes ---- */
+
+static void getattr(fuse_req_t req, fuse_ino_t id, struct fuse_file_info *fi)
+{
+    const struct snap_node *n = snap_node_of(req, id);
+    struct stat st;
+    if (!n)
+        return;
+    snap_stat(fuse_req_userdata(req), n, &st);
+    fuse_reply_attr(req, &st, snap_timeout_s(n));
+}
+
+/* The kernel sends this only on root's own mount. */
+static void check_access(fuse_req_t req, fuse_ino_t id, int mask)
+{
+    const struct snap_node *n = snap_node_of(req, id);
+    if (n && mask & W_OK && !snap_is_entrance(n))
+        fuse_reply_err(req, EROFS);
+    else if (n)
+        fuse_reply_err(req, mask & X_OK && n->attr.type == KV_FILE && !(n->attr.mode & 0111) ? EACCES : 0);
+}
+
+struct xattr_call {
+    struct snap_call head;
+    size_t size;
+};
+
+static void xattr_replied(struct call *call, const struct client_effect *e)
+{
+    if (!snap_failed((struct snap_call *)call, e))
+        xattr_reply(call, ((struct xattr_call *)call)->size, e->reply->data);
+}
+
+static void xattr_read(fuse_req_t req, fuse_ino_t id, const char *name, size_t size)
+{
+    struct xattr_call *c = snap_begin(req, id, NULL, name ? "getxattr" : "listxattr", sizeof(*c));
+    if (!c)
+        return;
+    const struct snap_node *n = c->head.node;
+    bool has_none = snap_is_entrance(n) || snap_is_cluster_root(n) || snap_is_absent(n);
+    c->size = size;
+    if (has_none && name)
+        call_reply_errno(&c->head.call, ENODATA);
+    else if (has_none)
+        xattr_reply(&c->head.call, size, BYTES_EMPTY);
+    else
+        snap_ask(&c->head,
+                 (struct kv_request){.op = name ? KV_XATTR_GET : KV_XATTR_LIST,
+                                     .xattr_name = name ? bytes_str(name) : BYTES_EMPTY},
+                 xattr_replied);
+}
+
+static void getxattr(fuse_req_t req, fuse_ino_t id, const char *name, size_t size)
+{
+    if (xattr_is_of_no_file(name))
+        fuse_reply_err(req, EOPNOTSUPP);
+    else if (!bytes_starts(bytes_str(name), bytes_str("user.")))
+        fuse_reply_err(req, ENODATA);
+    else
+        xattr_read(req, id, name, size);
+}
+
+static void listxattr(fuse_req_t req, fuse_ino_t id, size_t size) { xattr_read(req, id, NULL, size); }
+
+/* ---- contents ---- */
+
+static void link_replied(struct call *call, const struct client_effect *e)
+{
+    struct buf target = {0};
+    if (snap_failed((struct snap_call *)call, e))
+        return;
+    buf_put(&target, e->reply->data);
+    buf_put_u8(&target, 0);
+    fuse_reply_readlink(call->req, (const char *)target.data);
+    buf_release(&target);
+    call_end(call);
+}
+
+static void read_link(fuse_req_t req, fuse_ino_t id)
+{
+    struct snap_call *c = snap_begin(req, id, NULL, "readlink", sizeof(*c));
+    if (c)
+        snap_ask(c, (struct kv_request){.op = KV_GET, .length = SYMLINK_BYTES_MAX}, link_replied);
+}
+
+static void open_file(fuse_req_t req, fuse_ino_t id, struct fuse_file_info *fi)
+{
+    struct snap_call *c = snap_begin(req, id, NULL, "open", sizeof(*c));
+    fi->noflush = true;
+    if (c && ((fi->flags & O_ACCMODE) != O_RDONLY || fi->flags & O_TRUNC))
+        call_reply_errno(&c->call, EROFS);
+    else if (c)
+        (void)!call_reply_open(&c->call, fi);
+}
+
+static void read_replied(struct call *call, const struct client_effect *e)
+{
+    if (snap_failed((struct snap_call *)call, e))
+        return;
+    call->m->stats.reads++;
+    call->m->stats.read_bytes += e->reply->data.len;
+    call_reply_data(call, e->reply->data);
+}
+
+static void read_file(fuse_req_t req, fuse_ino_t id, size_t size, off_t off, struct fuse_file_info *fi)
+{
+    struct snap_call *c = snap_begin(req, id, NULL, "read", sizeof(*c));
+    if (c)
+        snap_ask(c, (struct kv_request){.op = KV_GET, .offset = (uint64_t)off, .length = size}, read_replied);
+}
+
+/* A value has no holes. */
+static void seek(fuse_req_t req, fuse_ino_t id, off_t off, int whence, struct fuse_file_info *fi)
+{
+    const struct snap_node *n = snap_node_of(req, id);
+    if (n && (off < 0 || (uint64_t)off >= n->attr.size))
+        fuse_reply_err(req, ENXIO);
+    else if (n)
+        fuse_reply_lseek(req, whence == SEEK_DATA ? off : (off_t)n->attr.size);
+}
+
+bool snap_source_of(const struct mount *m, uint64_t id, struct clone_source *ret_s)
+{
+    const struct snap_node *n = snap_node_by_id(&m->snapshots->nodes, id);
+    struct kv_request q = {.op = KV_GET};
+    struct buf path = {0};
+    if (!n || n->attr.type != KV_FILE)
+        return false;
+    snap_address(&m->snapshots->nodes, n, NULL, &path, &q);
+    bool fits = path.len <= KEY_BYTES_MAX;
+    if (fits) {
+        *ret_s = (struct clone_source){.key.len = path.len,
+                                       .clone = {.ino = n->attr.ino, .version = n->attr.version},
+                                       .snapshot = n->key.snapshot,
+                                       .size = n->attr.size};
+        memcpy(ret_s->key.text, path.data, path.len);
+    }
+    buf_release(&path);
+    return fits;
+}
+
+/* ---- directories ---- */
+
+static void open_dir(fuse_req_t req, fuse_ino_t id, struct fuse_file_info *fi)
+{
+    struct snap_call *c = snap_begin(req, id, NULL, "opendir", sizeof(*c));
+    struct snap_node *n = c ? c->node : NULL;
+    if (n && call_reply_open(&c->call, fi))
+        n->opens++;
+}
+
+static void read_dir(fuse_req_t req, fuse_ino_t id, size_t size, off_t off, struct fuse_file_info *fi)
+{
+    (is_entrance(id) ? entrance_readdir : snap_readdir)(req, id, size, off);
+}
+
+static void release_dir(fuse_req_t req, fuse_ino_t id, struct fuse_file_info *fi)
+{
+    struct snap_node *n = snap_node_of(req, id);
+    if (!n)
+        return;
+    if (--n->opens == 0)
+        snap_listing_release(&n->listing);
+    fuse_reply_err(req, 0);
+}
+
+static void make_dir(fuse_req_t req, fuse_ino_t id, const char *name, mode_t mode)
+{
+    if (is_entrance(id))
+        entrance_mkdir(req, id, name);
+    else
+        fuse_reply_err(req, EROFS);
+}
+
+static void remove_dir(fuse_req_t req, fuse_ino_t id, const char *name)
+{
+    if (is_entrance(id))
+        entrance_rmdir(req, id, name);
+    else
+        fuse_reply_err(req, EROFS);
+}
+
+/* ---- locks: nobody writes, so a shared lock is always free. An exclusive one is refused. ---- */
+
+static void get_lock(fuse_req_t req, fuse_ino_t id, struct fuse_file_info *fi, struct flock *lock)
+{
+    lock->l_type = F_UNLCK;
+    fuse_reply_lock(req, lock);
+}
+
+static void set_lock(fuse_req_t req, fuse_ino_t id, struct fuse_file_info *fi, struct flock *lock, int sleep)
+{
+    fuse_reply_err(req, lock->l_type == F_WRLCK ? EROFS : 0);
+}
+
+static void lock_file(fuse_req_t req, fuse_ino_t id, struct fuse_file_info *fi, int op)
+{
+    fuse_reply_err(req, op & LOCK_EX ? EROFS : 0);
+}
+
+/* ---- calls with a fixed reply ---- */
+
+#define REPLIES(name, number, ...)                                                                                     \
+    static void name(fuse_req_t req, fuse_ino_t id, __VA_ARGS__) { fuse_reply_err(req, number); }
+
+REPLIES(close_file, 0, struct fuse_file_info *fi)
+REPLIES(sync_nothing, 0, int datasync, struct fuse_file_info *fi)
+REPLIES(refuse_setattr, EROFS, struct stat *attr, int to_set, struct fuse_file_info *fi)
+REPLIES(refuse_mknod, EROFS, const char *name, mode_t mode, dev_t rdev)
+REPLIES(refuse_create, EROFS, const char *name, mode_t mode, struct fuse_file_info *fi)
+REPLIES(refuse_removal, EROFS, const char *name)
+REPLIES(refuse_setxattr, EROFS, const char *name, const char *value, size_t size, int flags)
+
+static void poll_file(fuse_req_t req, fuse_ino_t id, struct fuse_file_info *fi, struct fuse_pollhandle *ph)
+{
+    if (ph)
+        fuse_pollhandle_destroy(ph);
+    fuse_reply_poll(req, POLLIN | POLLRDNORM);
+}
+
+const struct fuse_lowlevel_ops snap_ops = {
+    .lookup = lookup,
+    .getattr = getattr,
+    .setattr = refuse_setattr,
+    .readlink = read_link,
+    .mknod = refuse_mknod,
+    .mkdir = make_dir,
+    .unlink = refuse_removal,
+    .rmdir = remove_dir,
+    .open = open_file,
+    .read = read_file,
+    .flush = close_file,
+    .release = close_file,
+    .fsync = sync_nothing,
+    .opendir = open_dir,
+    .readdir = read_dir,
+    .releasedir = release_dir,
+    .fsyncdir = sync_nothing,
+    .setxattr = refuse_setxattr,
+    .getxattr = getxattr,
+    .listxattr = listxattr,
+    .removexattr = refuse_removal,
+    .access = check_access,
+    .create = refuse_create,
+    .getlk = get_lock,
+    .setlk = set_lock,
+    .flock = lock_file,
+    .poll = poll_file,
+    .lseek = seek,
+};
