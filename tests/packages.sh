@@ -1,7 +1,9 @@
 #!/bin/sh
 # Installs what building and testing needs (Debian, Ubuntu; as root); does nothing if all of it is there. Elsewhere it says what is needed.
 #
-#   tests/packages.sh [--build-only | --unit | --vm]      only for building; for the unit tests as well; only for tests/vm.sh
+#   tests/packages.sh [--build-only | --unit | --vm | --arm64]
+#
+# The options: only for building; for the unit tests as well; only for tests/vm.sh; only for tests/arm64.sh.
 set -eu
 packages="gcc make autoconf automake pkg-config libc6-dev libfuse3-dev fuse3 libuv1-dev libtpl-dev librocksdb-dev
  uthash-dev libxxhash-dev libssl-dev libjansson-dev libmicrohttpd-dev lowdown"
@@ -12,6 +14,7 @@ case ${1:-} in
 --build-only) want=$packages ;;
 --unit) want="$packages $unit_packages" ;;
 --vm) want="qemu-system-x86 busybox-static cpio kmod xz-utils" ;;
+--arm64) want="gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user" ;;
 *) want="$packages $unit_packages $test_packages" ;;
 esac
 if ! command -v apt-get >/dev/null; then
