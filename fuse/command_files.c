@@ -4,6 +4,9 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "base/quote.h"
+#include "fuse/control/errlog.h"
+
 int command_try_file(const char *mount, const char *name, struct buf *out)
 {
     char path[4200], block[16384];
@@ -23,8 +26,13 @@ int command_try_file(const char *mount, const char *name, struct buf *out)
 
 void command_complain(const char *mount, const char *name, int number)
 {
-    fprintf(stderr, "rgkvfs: %s/.ctrl/%s: %s%s\n", mount, name, strerror(number),
-            number == EHOSTDOWN || number == EKEYREJECTED ? ". This says why: rgkvfs health" : "");
+    struct buf path = {0};
+    const char *advice = number == EHOSTDOWN || number == EKEYREJECTED ? ". This says why: rgkvfs health"
+                         : number == EACCES && geteuid() ? ". Run the command as the user who mounted, or with sudo"
+                                                         : "";
+    quote_text(&path, bytes_str(mount));
+    fprintf(stderr, "rgkvfs: %s/.ctrl/%s: %s%s\n", buf_string(&path), name, strerror(number), advice);
+    buf_release(&path);
 }
 
 bool command_read_file(const char *mount, const char *name, struct buf *out)
@@ -35,39 +43,66 @@ bool command_read_file(const char *mount, const char *name, struct buf *out)
     return !number;
 }
 
-/* Prints the message of the newest line of `error`, without its time, operation, path and errno. */
-static void print_last_error(const char *mount)
+/* Returns the sentence of a line of `error`: what follows its time, operation, path and errno. */
+static struct bytes sentence_of(struct bytes line, bool *ret_warning)
+{
+    struct buf field = {0};
+    for (unsigned i = 0; i < 4; i++) {
+        buf_clear(&field);
+        quote_take_name(&line, &field);
+    }
+    *ret_warning = bytes_eq(buf_bytes(&field), bytes_str(ERRLOG_WARNING));
+    buf_release(&field);
+    return bytes_from(line, line.len > 0);
+}
+
+/* Prints the warnings that `error` has got since it had the text `before`; after a failure, its last line. */
+static void print_outcome(const char *mount, struct bytes before, bool failed)
 {
     struct buf log = {0};
-    if (command_read_file(mount, "error", &log) && log.len > 1) {
-        log.data[log.len - 1] = '\0';
-        const char *last = strrchr((char *)log.data, '\n');
-        last = last ? last + 1 : (char *)log.data;
-        for (unsigned i = 0; i < 4 && strchr(last, ' '); i++)
-            last = strchr(last, ' ') + 1;
-        fprintf(stderr, "rgkvfs: %s\n", last);
+    (void)command_try_file(mount, "error", &log);
+    struct bytes rest = buf_bytes(&log);
+    for (struct bytes line; (line = bytes_take_word(&rest, "\n")).len;) {
+        bool warning, is_new = !before.len || !memmem(before.data, before.len, line.data, line.len);
+        struct bytes sentence = sentence_of(line, &warning);
+        if (failed ? rest.len <= 1 : warning && is_new)
+            fprintf(stderr, "rgkvfs: %s%.*s\n", warning ? "warning: " : "", (int)sentence.len,
+                    (const char *)sentence.data);
     }
     buf_release(&log);
+}
+
+static int code_of(int number)
+{
+    return number == EHOSTDOWN || number == ETIMEDOUT || number == EKEYREJECTED ? COMMAND_DOWN : COMMAND_REFUSED;
+}
+
+static int write_line(const char *mount, int fd, struct bytes line)
+{
+    struct buf before = {0};
+    (void)command_try_file(mount, "error", &before);
+    int number = write(fd, line.data, line.len) == (ssize_t)line.len ? 0 : errno;
+    print_outcome(mount, buf_bytes(&before), number != 0);
+    buf_release(&before);
+    return number ? code_of(number) : COMMAND_OK;
 }
 
 int command_write_file(const char *mount, const char *name, char *const *words, int n)
 {
     char path[4200];
+    snprintf(path, sizeof path, "%s/.ctrl/%s", mount, name);
+    int fd = open(path, O_WRONLY | O_CLOEXEC);
+    if (fd < 0) {
+        int number = errno;
+        command_complain(mount, name, number);
+        return code_of(number);
+    }
     struct buf text = {0};
     for (int i = 0; i < n; i++)
         buf_printf(&text, "%s%s", i ? " " : "", words[i]);
     buf_printf(&text, "\n");
-    snprintf(path, sizeof path, "%s/.ctrl/%s", mount, name);
-    int fd = open(path, O_WRONLY | O_CLOEXEC), code = COMMAND_OK;
-    if (fd < 0 || write(fd, text.data, text.len) != (ssize_t)text.len) {
-        code = errno == EHOSTDOWN || errno == ETIMEDOUT || errno == EKEYREJECTED ? COMMAND_DOWN : COMMAND_REFUSED;
-        if (fd < 0)
-            fprintf(stderr, "rgkvfs: %s: %s\n", path, strerror(errno));
-        else
-            print_last_error(mount);
-    }
-    if (fd >= 0)
-        close(fd);
+    int code = write_line(mount, fd, buf_bytes(&text));
+    close(fd);
     buf_release(&text);
     return code;
 }

@@ -3,6 +3,8 @@
 
 #include <stdio.h>
 
+#include "base/quote.h"
+
 static const struct help {
     enum control_kind kind;
     const char *write; /* an example; NULL: it is read */
@@ -48,13 +50,21 @@ static const struct help {
     {CONTROL_MOUNT_ABORT, "all", "ends waiting calls: the number of one, or all"},
 };
 
+/* People paste these paths into a shell. */
+static void put_path(const struct mount *m, const char *path, struct buf *out)
+{
+    quote_shell(out, bytes_str(m->options->mountpoint));
+    buf_printf(out, "/%s", path);
+}
+
 static void print_example(const struct mount *m, const struct help *h, struct buf *out)
 {
     const struct control_row *r = control_row(control_id(h->kind, 0));
     char path[CONTROL_PATH_BYTES_MAX];
     control_print_path(control_id(h->kind, r->parent == CONTROL_GROUP ? 101 : 0), path);
     buf_printf(out, r->directory ? "ls " : h->write ? "echo \"%s\" > " : "cat ", h->write);
-    buf_printf(out, "%s/%s\n", m->options->mountpoint, path);
+    put_path(m, path, out);
+    buf_put_u8(out, '\n');
 }
 
 void control_print_help(const struct mount *m, struct buf *out)
@@ -63,10 +73,9 @@ void control_print_help(const struct mount *m, struct buf *out)
         buf_printf(out, "# %s\n", helps[i].says);
         print_example(m, &helps[i], out);
     }
-    buf_printf(out,
-               "# A command ends with \"Invalid argument\"? The reason is the last line here:\ncat %s/.ctrl/error\n# "
-               "More: man rgkvfs-ctrl\n",
-               m->options->mountpoint);
+    buf_printf(out, "# A command ends with \"Invalid argument\"? The reason is the last line here:\ncat ");
+    put_path(m, ".ctrl/error", out);
+    buf_printf(out, "\n# More: man rgkvfs-ctrl\n");
 }
 
 bool control_print_syntax(const struct mount *m, enum control_kind kind, struct buf *out)
@@ -78,8 +87,9 @@ bool control_print_syntax(const struct mount *m, enum control_kind kind, struct 
         if (helps[i].kind == kind && helps[i].write) {
             buf_printf(out, "# %s:\n", helps[i].says);
             print_example(m, &helps[i], out);
-            buf_printf(out, "# If that is refused, the last line of %s/.ctrl/error says why.\n",
-                       m->options->mountpoint);
+            buf_printf(out, "# If that is refused, the last line of ");
+            put_path(m, ".ctrl/error", out);
+            buf_printf(out, " says why.\n");
             return true;
         }
     return false;
@@ -94,7 +104,7 @@ void control_put_paths(const struct mount *m, struct bytes text, struct buf *out
         size_t len = at ? (size_t)(at - text.data) + 1 : text.len;
         buf_put(out, bytes_first(text, len));
         if (at)
-            buf_printf(out, "%s/", m->options->mountpoint);
+            put_path(m, "", out);
         text = bytes_from(text, len);
     }
 }

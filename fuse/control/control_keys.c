@@ -8,6 +8,7 @@
 #include "fuse/control/control.h"
 #include "auth/key_dir.h"
 #include "auth/renewal.h"
+#include "base/quote.h"
 
 #define AGAIN_MAX 10u
 #define POLL_MS 200u
@@ -76,13 +77,25 @@ static void serve_invite(struct mount *m, struct keys_call *c)
     buf_release(&syntax);
 }
 
+/* An older release has accepted any bytes in a path. */
+static void serve_list(struct keys_call *c, struct bytes list)
+{
+    struct buf text = {0};
+    for (struct bytes line; (line = bytes_take_word(&list, "\n")).len;) {
+        quote_text(&text, line);
+        buf_put_u8(&text, '\n');
+    }
+    serve(c, buf_bytes(&text));
+    buf_release(&text);
+}
+
 static void list_read(struct call *call, const struct client_effect *e)
 {
     struct keys_call *c = (struct keys_call *)call;
     if (e->err && e->err != RGKV_NOT_FOUND)
         refuse(c, e->err, e->why);
     else
-        serve(c, e->err ? BYTES_EMPTY : e->reply->data);
+        serve_list(c, e->err ? BYTES_EMPTY : e->reply->data);
 }
 
 void control_keys_read(struct mount *m, fuse_req_t req, uint64_t id, size_t size, off_t off)

@@ -3,13 +3,9 @@
 #include <stdio.h>
 #include <time.h>
 
-void errlog_put_text(struct buf *out, const char *text)
-{
-    if (!*text)
-        buf_put_u8(out, '-');
-    for (; *text; text++)
-        buf_put_u8(out, (unsigned char)*text < ' ' || *text == 0x7f ? '?' : (uint8_t)*text);
-}
+#include "base/quote.h"
+
+void errlog_put_text(struct buf *out, const char *text) { quote_name(out, bytes_str(*text ? text : "-")); }
 
 void errlog_put_time(struct buf *out, int64_t time_ns)
 {
@@ -27,16 +23,16 @@ static char *line_of(const struct errlog_entry *e)
     errlog_put_text(&line, e->op);
     buf_put_u8(&line, ' ');
     errlog_put_text(&line, e->path);
-    const char *name = strerrorname_np(e->number);
+    const char *name = e->number ? strerrorname_np(e->number) : ERRLOG_WARNING;
     buf_printf(&line, " %s ", name ? name : "-");
-    errlog_put_text(&line, e->sentence);
+    quote_text(&line, bytes_str(*e->sentence ? e->sentence : "-"));
     buf_put(&line, bytes_of("\n", 2)); /* with its NUL */
     return (char *)line.data;
 }
 
 void errlog_record(struct errlog *l, const struct errlog_entry *e)
 {
-    l->total++;
+    l->total += e->number != 0;
     unsigned at = (l->first + l->n) % ERRLOG_LINES_MAX;
     if (l->n == ERRLOG_LINES_MAX) {
         mem_free(l->lines[at]);

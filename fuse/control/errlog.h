@@ -6,19 +6,20 @@
 #include "base/bytes.h"
 
 #define ERRLOG_LINES_MAX 128u
+#define ERRLOG_WARNING "WARNING" /* This word stands in place of the errno if the call has succeeded. */
 
 struct errlog_entry {
     int64_t time_ns;           /* wall clock */
     const char *op, *path;     /* copied */
-    int number;                /* errno */
+    int number;                /* errno; 0: a warning */
     const char *sentence;
 };
 struct errlog {
     char *lines[ERRLOG_LINES_MAX]; /* a ring */
     unsigned first, n;
-    uint64_t total;            /* ever recorded */
+    uint64_t total;            /* failures ever recorded */
 };
-/* For one line: control bytes, in names and in sentences, become '?'. "-" for "". */
+/* Appends one field of a line, quoted if necessary (base/quote.h). "-" for "". */
 void errlog_put_text(struct buf *out, const char *text);
 void errlog_put_time(struct buf *out, int64_t time_ns); /* "2026-11-22T21:00:00.123Z " */
 void errlog_record(struct errlog *l, const struct errlog_entry *e);

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/json.h"
+#include "base/quote.h"
 #include "ctrl/text/text.h"
 #include "kv/kv.h"
 
@@ -18,7 +19,7 @@ static const char *const states[] = {
 
 static const char *type_word(const struct lock_entry *e) { return e->range.type == LOCK_EXCLUSIVE ? "exclusive" : "shared"; }
 
-/* Names come from other machines. Escaped, they are one word of ASCII and cannot control a terminal. */
+/* A host name is one word of ASCII, so that `end HOST` accepts it as it is listed. */
 static void put_escaped(struct bytes name, struct buf *out)
 {
     for (size_t i = 0; i < name.len; i++) {
@@ -28,6 +29,15 @@ static void put_escaped(struct bytes name, struct buf *out)
         else
             buf_put_u8(out, c);
     }
+}
+
+static void put_path(struct bytes path, struct buf *out)
+{
+    struct buf absolute = {0};
+    buf_printf(&absolute, path.len ? "/" : "(removed)");
+    buf_put(&absolute, path);
+    quote_name(out, buf_bytes(&absolute));
+    buf_release(&absolute);
 }
 
 static void put_range(struct lock_range r, struct buf *out)
@@ -63,8 +73,7 @@ static void put_cell(const struct lock_entry *e, enum column column, struct buf 
 {
     switch (column) {
     case COL_PATH:
-        buf_printf(out, e->path.len ? "/" : "(removed)");
-        put_escaped(e->path, out);
+        put_path(e->path, out);
         break;
     case COL_RANGE:
         buf_printf(out, "range=");

@@ -3,8 +3,9 @@
 #include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <strings.h>
 
+#include "base/quote.h"
+#include "base/size.h"
 #include "client/no_change.h"
 #include "kv/lock/listing.h"
 
@@ -135,19 +136,12 @@ static const char *read_number(struct bytes w, const char *name, char text[32], 
     return errno ? NULL : end;
 }
 
-/* Parses "max=10G". G, GB and GiB are all powers of 1024. */
+/* Parses "max=10G". A stored list has a plain number, which may be larger than any size that size_parse() accepts. */
 static bool read_max(struct bytes w, uint64_t *ret_bytes)
 {
-    static const char units[] = "KMGT";
     char text[32];
     const char *unit = read_number(w, "max=", text, ret_bytes);
-    const char *at = unit && *unit ? strchr(units, toupper(*unit)) : NULL;
-    if (!unit || !*unit || !at)
-        return unit && !*unit && *ret_bytes;
-    unsigned shift = 10 * ((unsigned)(at - units) + 1);
-    bool fits = *ret_bytes && *ret_bytes <= UINT64_MAX >> shift;
-    *ret_bytes <<= shift;
-    return fits && (!unit[1] || strcasecmp(unit + 1, "B") == 0 || strcasecmp(unit + 1, "iB") == 0);
+    return unit && (!*unit || !size_parse(bytes_str(text), ret_bytes)) && *ret_bytes;
 }
 
 static enum rgkv_err check_max(const struct access_line *l, struct buf *why)
@@ -163,6 +157,8 @@ enum rgkv_err access_parse_invite(struct bytes text, struct access_line *ret_l, 
     struct bytes max = next_word(&text);
     if (!err && ((max.len && !read_max(max, &l.max_bytes)) || next_word(&text).len))
         err = refuse(why, "the end is not understood: write NAME read|write|admin [PATH] [max=10G]");
+    if (!err && !quote_is_safe(bytes_str(l.path)))
+        err = refuse(why, "the path has a control character, an invisible one, or bytes that are not UTF-8");
     if (!err && l.right == ACCESS_ADMIN && l.path[0])
         err = refuse(why, "admin is for the whole cluster: leave the path out");
     if (!err)

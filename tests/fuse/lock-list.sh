@@ -33,7 +33,7 @@ signal.pause()' "$@" &
     mount_pids+=("$pid") # The trap kills it.
     wait_until 20 grep -q "pid=$pid " "$locks" || die "the lock on $1 is not listed: $(cat "$locks")"
 }
-paths() { awk '{ print $1 }' "$work/$1/.ctrl/locks" | paste -s -d ' '; }
+paths() { sed 's/ *range=.*//' "$work/$1/.ctrl/locks" | paste -s -d ' '; }
 end() { env echo "$1" >"${2:-$locks}"; }
 # refused ERRNO LINE SENTENCE [MOUNT]
 refused() {
@@ -53,7 +53,7 @@ hold "$work/c/app/$odd" flock && odd_pid=$pid
 hold "$m/other/f" flock && waiter=$pid
 host=$(uname -n)
 check_same "the list" "$(sed 's/ *age_s=[0-9]* *mount=[0-9a-f]\{16\} ino=[0-9]*$//' "$locks" | tr -s ' ')" \
-    '/app/odd\x20\x1b[2J\x0a\x22\x5c\xc3\xa9\xff'" range=flock type=exclusive state=held host=$host pid=$odd_pid
+    '"/app/odd \x1b[2J\n\"\\é\xff"'" range=flock type=exclusive state=held host=$host pid=$odd_pid
 /app/sub/db range=0-9 type=exclusive state=held host=$host pid=$writer
 /app/sub/db range=100-end type=shared state=held host=bravo pid=$reader
 /other/f range=flock type=exclusive state=held host=bravo pid=$holder
@@ -73,10 +73,10 @@ check "waiting ones, too" metric a locks_waiting 1
 check "and requests" metric b lock_requests_total '[1-9][0-9]*'
 
 # ---- who sees what ----
-check_same "an invited key" "$(paths invited)" '/odd\x20\x1b[2J\x0a\x22\x5c\xc3\xa9\xff /sub/db /sub/db'
+check_same "an invited key" "$(paths invited)" '"/odd \x1b[2J\n\"\\é\xff" /sub/db /sub/db'
 check_same "a prefix" "$(paths prefix)" "/db /db"
 mv "$m/app" "$m/renamed"
-check_same "both follow a rename" "$(paths prefix) $(paths invited | cut -d ' ' -f 2-)" "/db /db /sub/db /sub/db"
+check_same "both follow a rename" "$(paths prefix) $(paths invited | sed 's/.*" //')" "/db /db /sub/db /sub/db"
 check_errno EACCES "another user reads" as 4444 cat "$locks"
 check_errno EACCES "another user writes" as 4444 tee "$locks" <<<"end bravo"
 as 4444 "$rgkvfs" locks "$m" 2>/dev/null

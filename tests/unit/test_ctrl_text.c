@@ -57,7 +57,11 @@ static void malformed_joins_are_refused_with_a_sentence(void **state)
     join_refuses("99999999999999999999999 a:1", RGKV_RANGE, "the group id 99999999999999999999999 is too large");
     join_refuses("18446744073709551616 a:1", RGKV_RANGE, "the group id 18446744073709551616 is too large");
     join_refuses("1 a:0", RGKV_INVALID, "'a:0' is not an address: write HOST:PORT (a port is 1 to 65535)");
-    join_refuses("1 a:1 b:2 c/d", RGKV_INVALID, "'c/d' is not an address: write HOST:PORT (a port is 1 to 65535)");
+    join_refuses("1 a:1 b:2 c/d", RGKV_INVALID, "'c/d' is not an address: a host name has only letters, digits, dots and hyphens");
+    join_refuses("1 10.0.0.300", RGKV_INVALID, "'10.0.0.300' is not an address: an IPv4 address is four numbers from 0 to 255, without leading zeros");
+    join_refuses("1 10.0.0.l:1", RGKV_INVALID, "'10.0.0.l:1' is not an address: it is an IPv4 address with a character that is no digit");
+    join_refuses("1 http://a:1", RGKV_INVALID, "'http://a:1' is not an address: write HOST:PORT, without a scheme such as http://");
+    join_refuses("1 a AND b", RGKV_INVALID, "'and' is not a host: write only addresses, with spaces or commas between them");
     join_refuses("1 ::1", RGKV_INVALID, "'::1' is not an address: write HOST:PORT, IPv6 in brackets");
     join_refuses("1 a:1 a:2 a:3 a:4 a:5 a:6 a:7 a:8 a:9 a:10", RGKV_INVALID, "group 1 has more than 9 members");
     join_refuses("1 a:\xc3\xa4", RGKV_INVALID, "only plain text is taken here");
@@ -233,7 +237,7 @@ static void what_is_no_text_is_refused_by_name(void **state)
     NOT_PLAIN("1 a:1\0", "0x00");
     NOT_PLAIN("1 \xe4:1", "0xE4 is not a valid character");
     NOT_PLAIN("1 \xe2\x80", "0xE2 is not a valid character");
-    NOT_PLAIN("\xff\xfe\x3d\xd8\x00\xde", "U+D83D");
+    NOT_PLAIN("\xff\xfe\x3d\xd8\x00\xde", "U+1F600");
 }
 
 /* Exactly sized heap copies, so that a read past the end is seen. */

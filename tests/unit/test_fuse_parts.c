@@ -32,7 +32,7 @@ static void a_failure_is_one_line_with_its_errno_by_name(void **state)
     struct errlog_entry e = entry("/a\nb", "no leader");
     errlog_record(&l, &e);
     errlog_print(&l, &out);
-    assert_true(bytes_eq(buf_bytes(&out), bytes_str("1970-01-02T00:00:00.005Z write /a?b EHOSTDOWN no leader\n")));
+    assert_true(bytes_eq(buf_bytes(&out), bytes_str("1970-01-02T00:00:00.005Z write \"/a\\nb\" EHOSTDOWN no leader\n")));
     buf_release(&out);
     errlog_clear(&l);
 }

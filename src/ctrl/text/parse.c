@@ -4,6 +4,9 @@
 #include <arpa/inet.h>
 #include <ctype.h>
 #include <stdio.h>
+#include <strings.h>
+
+#include "base/suggest.h"
 
 #define SAY(why, ...) ((why) ? buf_printf((why), __VA_ARGS__) : (void)0)
 #define INVALID(why, ...) (SAY(why, __VA_ARGS__), RGKV_INVALID)
@@ -18,15 +21,6 @@ enum parse {
 
 #define BLANKS " \t\r,"
 #define SPACES BLANKS "\n"
-
-static struct bytes line_next(struct bytes *rest)
-{
-    const uint8_t *end = rest->len ? memchr(rest->data, '\n', rest->len) : NULL;
-    size_t len = end ? (size_t)(end - rest->data) : rest->len;
-    struct bytes line = bytes_first(*rest, len);
-    *rest = bytes_from(*rest, end ? len + 1 : len);
-    return line;
-}
 
 static bool is_text(struct bytes text)
 {
@@ -187,20 +181,67 @@ static bool bare_ipv6(struct bytes word)
     return word.len < sizeof(text) && inet_pton(AF_INET6, text, &parsed) == 1;
 }
 
+static struct bytes host_of(struct bytes word)
+{
+    const uint8_t *colon = memrchr(word.data, ':', word.len);
+    return colon && word.data[word.len - 1] != ']' ? bytes_first(word, (size_t)(colon - word.data)) : word;
+}
+
+/* 10.0.0.l and 1O.0.0.1 are valid host names by their syntax, but three of their four parts are numbers. */
+static bool resembles_ipv4(struct bytes host)
+{
+    unsigned parts = 0, numbers = 0;
+    for (struct bytes part; (part = bytes_take_word(&host, ".")).len; parts++) {
+        if (part.len > 3)
+            return false;
+        numbers += looks_numeric(part);
+    }
+    return parts == 4 && numbers == 3;
+}
+
+static const char *fault_of(struct bytes word)
+{
+    struct bytes host = host_of(word);
+    if (bare_ipv6(word))
+        return "write HOST:PORT, IPv6 in brackets";
+    if (memmem(word.data, word.len, "://", 3))
+        return "write HOST:PORT, without a scheme such as http://";
+    if (word.len >= ADDR_BYTES_MAX)
+        return "it is too long";
+    if (!host.len)
+        return "the host before the colon is missing";
+    if (resembles_ipv4(host))
+        return "it is an IPv4 address with a character that is no digit";
+    if (host_valid(host))
+        return "write HOST:PORT (a port is 1 to 65535)";
+    if (looks_numeric(host))
+        return "an IPv4 address is four numbers from 0 to 255, without leading zeros";
+    return host.data[0] == '[' ? "the text in brackets is no IPv6 address" : "a host name has only letters, digits, dots and hyphens";
+}
+
 enum rgkv_err ctrl_parse_addr(struct bytes word, char ret_addr[ADDR_BYTES_MAX], struct buf *why)
 {
     char addr[ADDR_BYTES_MAX] = "";
-    if (word.len && addr_complete(word, addr) && ctrl_addr_valid(bytes_str(addr))) {
+    if (word.len && addr_complete(word, addr) && ctrl_addr_valid(bytes_str(addr)) && !resembles_ipv4(host_of(word))) {
         memset(ret_addr, 0, ADDR_BYTES_MAX);
         memcpy(ret_addr, addr, strlen(addr));
         return RGKV_OK;
     }
     if (word.len)
-        SAY(why, "'%.*s' is not an address: write HOST:PORT%s", (int)MIN(word.len, 64u), (const char *)word.data,
-            bare_ipv6(word) ? ", IPv6 in brackets" : " (a port is 1 to 65535)");
+        SAY(why, "'%.*s' is not an address: %s", (int)MIN(word.len, 64u), (const char *)word.data, fault_of(word));
     else
         SAY(why, "the address is missing: write HOST:PORT");
     return RGKV_INVALID;
+}
+
+/* A word of a sentence would become a member that never answers. A machine with such a name needs its port. */
+static enum rgkv_err list_addr_take(struct bytes word, char ret_addr[ADDR_BYTES_MAX], struct buf *why)
+{
+    static const char *const fillers[] = {"and", "or", "with", "plus", "on", "at", "to", "group", "join"};
+    for (size_t i = 0; i < ARRAY_LEN(fillers); i++)
+        if (word.len == strlen(fillers[i]) && !strncasecmp((const char *)word.data, fillers[i], word.len))
+            return INVALID(why, "'%s' is not a host: write only addresses, with spaces or commas between them", fillers[i]);
+    return ctrl_parse_addr(word, ret_addr, why);
 }
 
 enum rgkv_err ctrl_parse_addrs(struct bytes text, char addrs[][ADDR_BYTES_MAX], unsigned max, unsigned *ret_n, struct buf *why)
@@ -211,7 +252,7 @@ enum rgkv_err ctrl_parse_addrs(struct bytes text, char addrs[][ADDR_BYTES_MAX], 
     while (!err && (word = bytes_take_word(&text, SPACES)).len) {
         if (n == max)
             return INVALID(why, "more than %u addresses", max);
-        err = ctrl_parse_addr(word, addrs[n++], why);
+        err = list_addr_take(word, addrs[n++], why);
     }
     if (!err && n == 0)
         err = INVALID(why, "there is no address");
@@ -239,7 +280,7 @@ static enum rgkv_err join_line(struct bytes line, struct ctrl_join_group *ret_gr
     while (!err && (word = bytes_take_word(&line, BLANKS)).len) {
         if (g.n == MEMBERS_MAX)
             return INVALID(why, "group %lu has more than %u members", g.gid, MEMBERS_MAX);
-        err = ctrl_parse_addr(word, g.addrs[g.n++], why);
+        err = list_addr_take(word, g.addrs[g.n++], why);
     }
     if (!err && g.n == 0)
         err = INVALID(why, "group %lu has no addresses: write %lu HOST:PORT HOST:PORT HOST:PORT", g.gid, g.gid);
@@ -264,7 +305,7 @@ enum rgkv_err ctrl_parse_join(struct bytes text, struct ctrl_join_group *groups,
     unsigned n = 0;
     enum rgkv_err err = text_check(text, why);
     while (!err && text.len) {
-        struct bytes line = line_next(&text);
+        struct bytes line = bytes_take_word(&text, "\r\n");
         if (line_empty(line))
             continue;
         if (n == max)
@@ -364,6 +405,8 @@ enum rgkv_err ctrl_parse_member(struct bytes text, struct ctrl_command *ret_c, s
         err = err ? err : addr_last(text, c.addr, why);
     } else {
         err = INVALID(why, "write `add HOST:PORT`, `remove ID`, `keep ID` or `replace ID HOST:PORT`");
+        if (why)
+            suggest(word, (const char *[]){"add", "remove", "keep", "replace"}, 4, why);
     }
     if (!err)
         *ret_c = c;

@@ -2,46 +2,9 @@
  * equivalent, dropped, or refused with a message that names it. */
 #include "ctrl/text/text.h"
 
-enum encoding { ENCODING_8, ENCODING_16LE, ENCODING_16BE };
+#include "base/utf8.h"
 
-#define NO_CHARACTER UINT32_MAX /* The bytes are not a valid character. */
-#define DROPPED 0u              /* The character is invisible and has no meaning. */
-
-/* ---- decoding ---- */
-
-static enum encoding encoding_of(struct bytes t)
-{
-    if (t.len >= 2 && ((t.data[0] == 0xff && t.data[1] == 0xfe) || (t.data[0] && t.data[0] < 0x80 && !t.data[1])))
-        return t.len % 2 ? ENCODING_8 : ENCODING_16LE;
-    if (t.len >= 2 && ((t.data[0] == 0xfe && t.data[1] == 0xff) || (!t.data[0] && t.data[1] && t.data[1] < 0x80)))
-        return t.len % 2 ? ENCODING_8 : ENCODING_16BE;
-    return ENCODING_8;
-}
-
-static uint32_t take_utf16(struct bytes *t, bool big)
-{
-    uint32_t c = big ? (uint32_t)t->data[0] << 8 | t->data[1] : (uint32_t)t->data[1] << 8 | t->data[0];
-    *t = bytes_from(*t, 2);
-    return c; /* Surrogate pairs are not combined, because they are refused anyway. */
-}
-
-static uint32_t take_utf8(struct bytes *t)
-{
-    uint8_t first = t->data[0];
-    unsigned more = first < 0x80 ? 0 : first >= 0xf0 ? 3 : first >= 0xe0 ? 2 : 1;
-    uint32_t c = more ? first & (0x3fu >> more) : first;
-    if ((first >= 0x80 && first < 0xc2) || first > 0xf4 || more >= t->len)
-        return NO_CHARACTER;
-    for (unsigned i = 1; i <= more; i++) {
-        if ((t->data[i] & 0xc0) != 0x80)
-            return NO_CHARACTER;
-        c = c << 6 | (t->data[i] & 0x3f);
-    }
-    *t = bytes_from(*t, more + 1);
-    return c;
-}
-
-/* ---- normalizing ---- */
+#define DROPPED 0u /* The character is invisible and has no meaning. */
 
 static bool within(uint32_t c, uint32_t first, uint32_t last) { return c >= first && c <= last; }
 
@@ -67,7 +30,7 @@ static bool is_plain(uint32_t c) { return within(c, ' ', '~') || c == '\n' || c 
 
 static void refuse(uint32_t c, struct bytes at, struct buf *why)
 {
-    if (c == NO_CHARACTER)
+    if (c == UTF8_INVALID)
         buf_printf(why, "the byte 0x%02X is not a valid character: write plain text", at.data[0]);
     else if (c < ' ' || c == 0x7f)
         buf_printf(why, "it has a control character (0x%02X): write plain text", c);
@@ -75,16 +38,15 @@ static void refuse(uint32_t c, struct bytes at, struct buf *why)
         buf_printf(why, "the character U+%04X is not understood: write plain text", c);
 }
 
-enum rgkv_err ctrl_plain_text(struct bytes typed, struct buf *out, struct buf *why)
+static enum rgkv_err normalize_all(struct bytes typed, struct buf *out, struct buf *why)
 {
-    enum encoding encoding = encoding_of(typed);
     size_t before = out->len;
     bool comment = false;
     while (typed.len) {
         struct bytes at = typed;
-        uint32_t c = encoding == ENCODING_8 ? take_utf8(&typed) : take_utf16(&typed, encoding == ENCODING_16BE);
-        uint32_t m = c == NO_CHARACTER ? c : normalize(c);
-        comment = m == '#' || (comment && (m != '\n' || c == ';') && c != NO_CHARACTER);
+        uint32_t c = utf8_take(&typed);
+        uint32_t m = c == UTF8_INVALID ? c : normalize(c);
+        comment = m == '#' || (comment && ((m != '\n' && m != '\r') || c == ';') && c != UTF8_INVALID);
         if (comment || (m == DROPPED && c))
             continue;
         if (!is_plain(m)) {
@@ -95,4 +57,13 @@ enum rgkv_err ctrl_plain_text(struct bytes typed, struct buf *out, struct buf *w
         buf_put_u8(out, (uint8_t)m);
     }
     return RGKV_OK;
+}
+
+enum rgkv_err ctrl_plain_text(struct bytes typed, struct buf *out, struct buf *why)
+{
+    struct buf utf8 = {0};
+    utf8_convert(typed, &utf8);
+    enum rgkv_err err = normalize_all(buf_bytes(&utf8), out, why);
+    buf_release(&utf8);
+    return err;
 }
