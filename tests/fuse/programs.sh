@@ -5,7 +5,7 @@
 #     tests/fuse/programs.sh [PROGRAM…]     all of them: only with RGKVFS_FULL=1
 #
 # SYSTEM=DIR keeps what was installed there for the next time. NODES=3 runs them on so many nodes.
-programs="postgresql mariadb restic borg nginx rsyslog redis git"
+programs="postgresql mariadb restic borg nginx rsyslog redis git snapshot_postgresql snapshot_restic snapshot_borg"
 [ $# != 0 ] || [ -n "${RGKVFS_FULL:-}" ] ||
     { echo "SKIP: only in the long form (RGKVFS_FULL=1), for it installs packages"; exit 77; }
 if [ -z "${IN_NAMESPACE:-}" ] && [ "$(id -u)" = 0 ]; then
@@ -262,6 +262,73 @@ test_git() {
     step "git gc" git gc -q --prune=now
     check_same "git status" "$(git status --porcelain)" ""
     step "git fsck" git fsck --full --strict
+}
+
+# ---- programs and snapshots ----
+
+# The snapshot is taken under load, and the server starts from its restored copy as after a power cut.
+test_snapshot_postgresql() {
+    rm -rf "$mnt/pg" "$root/tmp/pg.log"
+    install -d -o "$(inside id -u postgres)" "$mnt/pg"
+    pg initdb -D /kv/pg >/dev/null && pg_start && pg createdb -h /tmp bench &&
+        pg pgbench -h /tmp -i -q -s 1 bench 2>/dev/null || fail "PostgreSQL does not start"
+    pg pgbench -h /tmp -c 4 -T 8 bench >/dev/null 2>&1 &
+    has_history() { [ "$(pg_says "select count(*) from pgbench_history")" -ge "$1" ]; }
+    wait_until 30 has_history 100
+    pg_says checkpoint >/dev/null
+    local committed
+    committed=$(pg_says "select count(*) from pgbench_history")
+    step "a snapshot under load" mkdir "$mnt/.snapshots/pg"
+    wait $!
+    pg pg_ctl -D /kv/pg -w stop >/dev/null
+    rm -r "$mnt/pg"
+    step "cp -a restores it" cp -a "$mnt/.snapshots/pg/pg" "$mnt/"
+    step "it starts" pg_start
+    check "after a recovery" grep -q "redo done" "$root/tmp/pg.log"
+    check "with all that was committed before the snapshot" has_history "$committed"
+    check_same "and only whole transactions" "$(pg_says "$balance")" t
+    step "pg_amcheck" pg pg_amcheck -h /tmp --install-missing --heapallindexed bench
+    step "it stops" pg pg_ctl -D /kv/pg -w stop >/dev/null
+    rmdir "$mnt/.snapshots/pg"
+}
+
+# in_snapshot COMMAND…: runs it in a new snapshot on a new mount, and notes how many bytes it read from the files there.
+in_snapshot() {
+    local status
+    mounted_again
+    mkdir "$mnt/.snapshots/backup"
+    inside env -C /kv/.snapshots/backup/source RESTIC_PASSWORD=x XDG_CACHE_HOME=/tmp BORG_BASE_DIR=/tmp/borg \
+        BORG_UNKNOWN_UNENCRYPTED_REPO_ACCESS_IS_OK=yes "$@"
+    status=$?
+    bytes_read=$(sed -n 's/^read_bytes //p' "$mnt/.ctrl/mount/stats")
+    rmdir "$mnt/.snapshots/backup"
+    return $status
+}
+
+test_snapshot_restic() {
+    make_source
+    inside env RESTIC_PASSWORD=x restic -r /tmp/restic init >/dev/null
+    step "restic backup" in_snapshot restic -r /tmp/restic backup -q .
+    check "it reads everything" test "$bytes_read" -gt 20000000
+    echo changed >"$mnt/source/newest"
+    step "a second run" in_snapshot restic -r /tmp/restic backup -q .
+    check_same "it reads only the changed file" "$bytes_read" 8
+    step "restic restore" in_snapshot restic -r /tmp/restic restore -q latest --target /kv/from-snapshot
+    step "all is as it was" same_files "$mnt/source" "$mnt/from-snapshot"
+}
+
+test_snapshot_borg() {
+    make_source
+    echo newest >"$mnt/source/newest" # Borg never trusts the newest file.
+    in_snapshot borg init -e none /tmp/borg-repository
+    step "borg create" in_snapshot borg create /tmp/borg-repository::one .
+    check "it reads everything" test "$bytes_read" -gt 20000000
+    echo changed >"$mnt/source/newest"
+    step "a second run" in_snapshot borg create /tmp/borg-repository::two .
+    check_same "it reads only the changed file" "$bytes_read" 8
+    mkdir "$mnt/from-borg"
+    step "borg extract" in_snapshot env -C /kv/from-borg borg extract /tmp/borg-repository::two
+    step "all is as it was" same_files "$mnt/source" "$mnt/from-borg"
 }
 
 # ---- all of them ----
