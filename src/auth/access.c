@@ -346,6 +346,8 @@ static bool allows_kv(const struct access_line *l, const struct access_scope *s,
         return false;
     if (names_list(s, q) || (access_by_number(q) && !s->numbers))
         return false;
+    if (q->fs_snapshot && !s->numbers) /* In a snapshot the key's path may lead to an earlier tenant's directory. */
+        return false;
     /* A client settles a refused request with an empty change, so a read-only key may send that, too. */
     if (client_is_no_change(q))
         return own && within(l, q->key);

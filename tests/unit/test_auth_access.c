@@ -84,6 +84,7 @@ static void numbers_need_a_state_machine_that_confines_them(void **state)
     const struct kv_request requests[] = {
         {.op = KV_PUT, .key = bytes_str(DIR "/a")},
         {.op = KV_NUMBERS, .key = bytes_str("web")},
+        {.op = KV_GET, .fs_snapshot = 1, .key = bytes_str("web/a")},
         {.op = KV_PUT, .flags = KV_AS_INO, .key = bytes_str("web/a")},
         {.op = KV_PUT, .flags = KV_CLONE, .key = bytes_str("web/a"), .key2 = bytes_str("web/b")},
         {.op = KV_STAT, .flags = KV_PARENT, .key = bytes_str("web/a")},
