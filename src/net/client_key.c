@@ -85,6 +85,16 @@ static bool identity(void *arg, struct tls_identity **ret_i)
 
 const struct conns_handshake client_key_handshake = {identity};
 
+void client_key_archive(struct archive *a, struct client_key *k)
+{
+    struct tls_identity *loaded = NULL;
+    archive_text(a, 1, k->path, sizeof(k->path));
+    ARCHIVE_NUMBER(a, 2, k->named);
+    ARCHIVE_NUMBER(a, 3, k->keyed);
+    if (archive_number(a, 4, k->identity != NULL) && archive_is_loading(a))
+        archive_check(a, identity(k, &loaded) && loaded, "the mount's key file cannot be read any more");
+}
+
 /* ---- messages from nodes ---- */
 
 /* Stores the cluster's new public key in the file. The mount's own key stays. */

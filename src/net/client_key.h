@@ -7,6 +7,7 @@
 #ifndef RGKV_NET_CLIENT_KEY_H
 #define RGKV_NET_CLIENT_KEY_H
 
+#include "base/archive.h"
 #include "net/conn.h"
 #include "auth/key_file.h"
 #include "net/refusals.h"
@@ -30,6 +31,8 @@ MUST_USE enum rgkv_err client_key_pin(const struct client_key *k, uint8_t ret_pi
 void client_key_received(struct client_key *k, const char *addr, const struct conn *c, const struct msg *m);
 /* Handles a failed connection. True: the cluster may have no keys, so the caller tries clear text. */
 bool client_key_trouble(struct client_key *k, const char *addr, enum conn_trouble what);
+/* Saves no secret. Loading reads the file, and fails if a key that was in use cannot be read any more. */
+void client_key_archive(struct archive *a, struct client_key *k);
 extern const struct conns_handshake client_key_handshake; /* its argument is a struct client_key */
 
 #endif

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <utlist.h>
 
+#include "client/handover.h"
 #include "net/client_key.h"
 #include "loop/clock.h"
 #include "net/link.h"
@@ -302,6 +303,13 @@ const char *net_client_key_file(const struct net_client *c) { return c->key.path
 enum rgkv_err net_client_pin(const struct net_client *c, uint8_t ret_pin[ED25519_BYTES], struct buf *why) { return client_key_pin(&c->key, ret_pin, why); }
 bool net_client_has_own_key(const struct net_client *n) { return n->key.text.has_own && !n->key.text.has_cluster; }
 const struct client *net_client_engine(const struct net_client *c) { return c->engine; }
+
+void net_client_archive(struct archive *a, struct net_client *c)
+{
+    ARCHIVE_PART(a, 1, client_archive, c->engine);
+    ARCHIVE_PART(a, 2, client_key_archive, &c->key);
+    c->id = client_id(c->engine);
+}
 
 /* ---- the end ---- */
 

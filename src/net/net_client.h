@@ -6,6 +6,7 @@
 
 #include <uv.h>
 
+#include "base/archive.h"
 #include "client/cache/caching.h"
 #include "client/client.h"
 #include "tls/key.h"
@@ -55,5 +56,7 @@ bool net_client_has_own_key(const struct net_client *n); /* not that of the clus
 const struct client *net_client_engine(const struct net_client *c);
 /* What the node at an address calls itself: by that name the cluster knows it. NULL: it has not said so yet. It is asked, so ask again. */
 const char *net_client_name(struct net_client *c, const char *addr);
+/* client_archive (client/handover.h), before the loop has run. Loading fails if a key file that was in use is gone. */
+void net_client_archive(struct archive *a, struct net_client *c);
 
 #endif

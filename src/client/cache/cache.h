@@ -8,6 +8,7 @@
 #ifndef RGKV_CLIENT_CACHE_CACHE_H
 #define RGKV_CLIENT_CACHE_CACHE_H
 
+#include "base/archive.h"
 #include "client/cache/caching.h"
 #include "ctrl/ctrl.h"
 #include "kv/cache/read_lease.h"
@@ -18,6 +19,7 @@ struct cache *cache_new(void); /* Switched off. */
 void cache_free(struct cache *k);
 void cache_configure(struct cache *k, const struct cache_options *o);
 bool cache_is_idle(const struct cache *k);
+void cache_archive(struct archive *a, struct cache *k); /* For client_archive: only the streams. */
 struct cache_stats cache_stats(const struct cache *k);
 
 /* ---- a request ---- */

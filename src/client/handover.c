@@ -1,0 +1,140 @@
+#include "client/handover.h"
+
+#include "client/engine.h"
+
+/* ---- the placement: with it the successor works while the controllers are down ---- */
+
+static void member_archive(struct archive *a, struct ctrl_member *m)
+{
+    ARCHIVE_NUMBER(a, 1, m->id);
+    ARCHIVE_NUMBER(a, 2, m->node);
+    ARCHIVE_NUMBER(a, 3, m->founding);
+    ARCHIVE_NUMBER(a, 4, m->state);
+    ARCHIVE_NUMBER(a, 5, m->replaces);
+    archive_text(a, 6, m->addr, sizeof m->addr);
+}
+
+static void members_archive(struct archive *a, struct ctrl_member *members, unsigned *n)
+{
+    if (archive_is_loading(a))
+        *n = MIN(archive_count(a, 1), MEMBERS_MAX);
+    ARCHIVE_ARRAY(a, 1, member_archive, members, *n);
+}
+
+static void placed_group_archive(struct archive *a, struct ctrl_group *g)
+{
+    ARCHIVE_NUMBER(a, 1, g->gid);
+    ARCHIVE_NUMBER(a, 2, g->incarnation);
+    ARCHIVE_NUMBER(a, 3, g->in_config);
+    ARCHIVE_NUMBER(a, 4, g->founded);
+    ARCHIVE_PART(a, 5, members_archive, g->members, &g->n);
+}
+
+static void shard_archive(struct archive *a, struct ctrl_shard *s)
+{
+    ARCHIVE_NUMBER(a, 1, s->holder);
+    ARCHIVE_NUMBER(a, 2, s->epoch);
+    ARCHIVE_NUMBER(a, 3, s->target);
+    ARCHIVE_NUMBER(a, 4, s->active);
+    ARCHIVE_NUMBER(a, 5, s->wanted);
+}
+
+/* Only nodes need the tombstones. */
+static void view_archive(struct archive *a, struct ctrl_view *v)
+{
+    ARCHIVE_NUMBER(a, 1, v->cluster);
+    ARCHIVE_NUMBER(a, 2, v->version);
+    ARCHIVE_NUMBER(a, 3, v->config_num);
+    ARCHIVE_NUMBER(a, 4, v->format);
+    ARCHIVE_VECTOR(a, 5, shard_archive, v->shards, v->nshards);
+    ARCHIVE_VECTOR(a, 6, placed_group_archive, v->groups, v->n_groups);
+    ARCHIVE_PART(a, 7, members_archive, v->controllers, &v->n_controllers);
+}
+
+static void view_load(struct archive *a, struct client *c)
+{
+    struct msg *m = mem_zalloc(sizeof *m);
+    m->view.changed = true;
+    view_archive(a, &m->view.view);
+    if (!archive_has_failed(a))
+        archive_check(a, !view_take(c, m), "the saved placement is invalid");
+    c->takes_delta = false; /* The next view brings what was not saved. */
+    ctrl_view_release(&m->view.view);
+    mem_free(m);
+}
+
+/* ---- sessions and routes ---- */
+
+/* The successor's first request has a floor above all of these numbers, so a late copy is refused (P12). */
+static void session_archive(struct archive *a, struct client *c, uint32_t shard)
+{
+    ARCHIVE_COVERS(struct session, 72);
+    ARCHIVE_NUMBER(a, 1, shard);
+    if (!archive_check(a, shard < c->view.nshards, "a saved session has no shard"))
+        return;
+    struct session *s = session_of(c, shard);
+    ARCHIVE_NUMBER(a, 2, s->next_seq);
+    ARCHIVE_NUMBER(a, 3, s->time_us);
+    ARCHIVE_NUMBER(a, 4, s->heard_us);
+}
+
+static void route_save(struct archive *a, const struct group *g)
+{
+    archive_number(a, 1, g->gid);
+    archive_number(a, 2, g->reached_us);
+    archive_number(a, 3, g->asked_us);
+    archive_bytes(a, 4, g->target ? bytes_str(g->target->addr) : BYTES_EMPTY);
+}
+
+static void route_load(struct archive *a, struct client *c)
+{
+    char leader[ADDR_BYTES_MAX];
+    struct group *g = group_of(c, archive_number(a, 1, 0));
+    uint64_t reached_us = archive_number(a, 2, 0), asked_us = archive_number(a, 3, 0);
+    archive_text(a, 4, leader, sizeof leader);
+    if (!g)
+        return;
+    g->reached_us = reached_us;
+    g->asked_us = asked_us;
+    if (leader[0])
+        (void)group_hint(c, g, NULL, leader);
+}
+
+/* ---- the client ---- */
+
+static void client_save(struct archive *a, struct client *c)
+{
+    if (c->has_view)
+        ARCHIVE_PART(a, 5, view_archive, &c->view);
+    for (uint32_t i = 0; i < c->view.nshards; i++)
+        if (c->sessions[i])
+            ARCHIVE_PART(a, 6, session_archive, c, i);
+    for (const struct group *g = c->groups; g; g = g->hh.next)
+        ARCHIVE_PART(a, 7, route_save, g);
+}
+
+static void client_load(struct archive *a, struct client *c)
+{
+    if (archive_has(a, 5))
+        ARCHIVE_PART(a, 5, view_load, c);
+    while (archive_has(a, 6))
+        ARCHIVE_PART(a, 6, session_archive, c, 0);
+    while (archive_has(a, 7))
+        ARCHIVE_PART(a, 7, route_load, c);
+    if (archive_has(a, 8))
+        c->cache = cache_new();
+}
+
+void client_archive(struct archive *a, struct client *c)
+{
+    ARCHIVE_NUMBER(a, 1, c->client);
+    ARCHIVE_NUMBER(a, 2, c->next_id);
+    ARCHIVE_NUMBER(a, 3, c->admin.next_seq);
+    ARCHIVE_NUMBER(a, 4, c->controller_time_us);
+    if (archive_is_loading(a))
+        client_load(a, c);
+    else
+        client_save(a, c);
+    if (c->cache)
+        ARCHIVE_PART(a, 8, cache_archive, c->cache);
+}

@@ -1,0 +1,15 @@
+/* Hands a client's identity to a successor in another process. The predecessor must send nothing afterwards, unless
+ * the successor never runs. Saving changes nothing. */
+#ifndef RGKV_CLIENT_HANDOVER_H
+#define RGKV_CLIENT_HANDOVER_H
+
+#include "base/archive.h"
+#include "client/client.h"
+
+/* Saves the id, the sequence numbers and the placement, or loads them into a client that has had no input.
+ *
+ * Requests in flight are given up, as by client_cancel. The cache is dropped, and the successor gives its leases back:
+ * the user's own cache (cache/caching.h) must be empty by then. */
+void client_archive(struct archive *a, struct client *c);
+
+#endif
