@@ -7,8 +7,7 @@
 #include "base/quote.h"
 #include "fuse/mountpoint.h"
 
-/* Decodes the octal escapes of /proc/self/mountinfo. */
-static void unescape(char *path)
+void command_mount_unescape(char *path)
 {
     char *to = path;
     for (const char *at = path; *at; at++)
@@ -54,7 +53,7 @@ static void scan_mounts(bool needs_ctrl, char ret_path[PATH_MAX], struct found_m
     while (f && !found->inside && getline(&line, &room, f) > 0) {
         if (!strstr(line, " - fuse.rgkvfs ") || sscanf(line, "%*d %*d %*s %*s %4095s", path) != 1)
             continue;
-        unescape(path);
+        command_mount_unescape(path);
         if (needs_ctrl && probe_control_files(path) == ENOENT)
             continue;
         buf_printf(&found->names, "%s", found->n++ ? ", " : "");

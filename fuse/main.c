@@ -18,6 +18,9 @@
 #include "fuse/control/events.h"
 #include "fuse/control/health.h"
 #include "fuse/call/interrupt.h"
+#include "fuse/handover/handover.h"
+#include "fuse/handover/state.h"
+#include "fuse/handover/successor.h"
 #include "fuse/invited.h"
 #include "fuse/kernel/timeouts.h"
 #include "fuse/lock/driver.h"
@@ -37,6 +40,9 @@ struct program {
     struct daemon daemon;
     struct embedded embedded;
     struct invited invited;
+    struct handover *handover;
+    char **argv;                   /* the next program gets it, too */
+    bool taking_over;
     uv_loop_t loop;
     struct mount mount;
     uv_timer_t idle, retain;
@@ -53,7 +59,6 @@ _Noreturn static void fail(struct program *p, int code, struct buf *why)
 static void parse(struct program *p, int argc, char **argv)
 {
     struct buf why = {0};
-    p->daemon.pipe = -1;
     if (options_parse(argc, argv, &p->options, &why)) {
         command_meant(argc, argv, &why);
         buf_printf(&why, "; see rgkvfs --help");
@@ -121,13 +126,18 @@ static enum rgkv_err first_contact(struct program *p, struct buf *why)
     return err;
 }
 
-static enum rgkv_err reach(struct program *p, struct buf *why)
+static enum rgkv_err new_client(struct program *p)
 {
     bool named = p->options.key[0] || !strcmp(p->invited.path, p->embedded.key);
     struct net_client_options o = {.n_controllers = p->options.n_controllers, .key = named ? p->invited.path : NULL};
     o.locks_local = p->options.locks_local;
     memcpy(o.controllers, p->options.controllers, sizeof o.controllers);
-    enum rgkv_err err = net_client_new(&p->loop, &o, &p->mount.client);
+    return net_client_new(&p->loop, &o, &p->mount.client);
+}
+
+static enum rgkv_err reach(struct program *p, struct buf *why)
+{
+    enum rgkv_err err = new_client(p);
     return err ? err : first_contact(p, why);
 }
 
@@ -227,16 +237,28 @@ static void print_notes(const struct mount *m)
 static void tell_ready(struct mount *m)
 {
     print_notes(m);
+    handover_listen(program_of(m)->handover);
     daemon_ready(&program_of(m)->daemon);
 }
 static void ready(struct mount *m) { kernel_learn_names(m, tell_ready); }
 
-static void tell_event(struct mount *m, const char *line) { events_add(m->events, line); }
-
-static void begin_watching(struct program *p)
+/* After an upgrade the first check finds what the old program has reported already. */
+static void tell_event(struct mount *m, const char *line)
 {
-    p->mount.events = events_new(&p->mount);
-    p->mount.health = health_new(&p->mount, tell_event);
+    if (!program_of(m)->taking_over)
+        events_add(m->events, line);
+}
+
+/* Nothing is sent before the loop runs. */
+static void start_parts(struct mount *m)
+{
+    m->inodes.nshards = m->nshards;
+    lock_driver_start(m);
+    timeouts_start(m);
+    mount_configure_cache(m);
+    m->root = root_new(m);
+    numbers_init(&m->numbers, m->nshards);
+    m->events = events_new(m);
 }
 
 /* ---- the end: in the order of who needs whom, until the loop has nothing left ---- */
@@ -248,6 +270,7 @@ static void client_gone(void *loop) { uv_stop(loop); }
 static void ended(struct mount *m)
 {
     struct program *p = program_of(m);
+    handover_close(p->handover);
     call_abort_all(m);
     lock_driver_close(m);
     timeouts_close(m);
@@ -273,6 +296,7 @@ static void release(struct program *p)
     uv_walk(&p->loop, close_left, NULL); /* of files that were open when the mount was torn away */
     uv_run(&p->loop, UV_RUN_DEFAULT);
     kernel_free(p->mount.session);
+    handover_free(p->handover);
     errlog_clear(&p->mount.errors);
     lock_driver_free(&p->mount);
     kernel_cache_release(&p->mount.cache);
@@ -303,9 +327,13 @@ static void watch_signals(struct program *p)
     }
 }
 
+static void save_program(struct archive *a, struct mount *m);
+
 static void init_mount(struct program *p)
 {
     struct mount *m = &p->mount;
+    uv_loop_init(&p->loop);
+    p->loop.data = p;
     m->loop = &p->loop;
     m->options = &p->options;
     m->started_us = mount_now_us(m);
@@ -314,7 +342,6 @@ static void init_mount(struct program *p)
     m->gid = getgid();
     m->generation = (uint32_t)hash64(bytes_of(&m->started_ns, sizeof m->started_ns)) | 2; /* 0 and 1 are taken */
     dir_offsets_init(&m->dir_offsets, m->generation);
-    m->retain_dir = retain_open_dir();
     inodes_init(&m->inodes);
     m->inodes.gone = orphan_free;
     uv_timer_init(&p->loop, &p->idle);
@@ -324,6 +351,7 @@ static void init_mount(struct program *p)
     p->retain.data = m;
     m->retain_timer = &p->retain;
     m->interrupts = interrupts_new(m);
+    p->handover = handover_new(m, &(struct handover_hooks){p->argv, save_program, kernel_pause, kernel_repeat});
 }
 
 static void mount_session(struct program *p)
@@ -342,38 +370,132 @@ _Noreturn static void change_mount(struct program *p)
     exit(0);
 }
 
-int main(int argc, char **argv)
+/* False: there is nothing to serve. */
+static bool start(struct program *p, int argc, char **argv)
 {
-    if (command_is(argc, argv))
-        return command_run(argc, argv);
-    struct program *p = mem_zalloc(sizeof *p);
     parse(p, argc, argv);
     if (p->options.remount)
         change_mount(p);
     check_mountpoint(p);
-    if (p->options.fake) {
-        mem_free(p);
-        return 0;
-    }
+    if (p->options.fake)
+        return false;
     daemon_begin(&p->daemon, p->options.foreground);
     signal(SIGPIPE, SIG_IGN);
     start_embedded(p);
-    uv_loop_init(&p->loop);
-    p->loop.data = p;
     init_mount(p);
+    p->mount.retain_dir = retain_open_dir();
+    handover_prepare(p->handover);
     connect_cluster(p);
     check_prefix(p);
-    p->mount.inodes.nshards = p->mount.nshards;
-    lock_driver_start(&p->mount);
-    timeouts_start(&p->mount);
-    mount_configure_cache(&p->mount);
-    p->mount.root = root_new(&p->mount);
-    numbers_init(&p->mount.numbers, p->mount.nshards);
-    begin_watching(p);
+    start_parts(&p->mount);
+    p->mount.health = health_new(&p->mount, tell_event);
     mount_session(p);
+    return true;
+}
+
+/* ---- an upgrade in place ---- */
+
+/* The sections of the saved state, in the order in which they are loaded. */
+enum { SECTION_WORDS = 1, SECTION_OPTIONS, SECTION_EMBEDDED, SECTION_BASE, SECTION_PARTS, SECTION_KERNEL, SECTION_HANDOVER };
+
+static void embedded_archive(struct archive *a, struct embedded *e)
+{
+    ARCHIVE_NUMBER(a, 1, e->child);
+    archive_text(a, 2, e->addr, sizeof e->addr);
+    if (e->addr[0])
+        archive_descriptor(a, 3, &e->lock);
+}
+
+static void save_program(struct archive *a, struct mount *m)
+{
+    struct program *p = program_of(m);
+    struct buf words = {0};
+    for (char **word = p->argv; *word; word++)
+        buf_put(&words, bytes_of(*word, strlen(*word) + 1));
+    archive_buf(a, SECTION_WORDS, &words);
+    buf_release(&words);
+    ARCHIVE_PART(a, SECTION_OPTIONS, state_options_archive, &p->options);
+    ARCHIVE_PART(a, SECTION_EMBEDDED, embedded_archive, &p->embedded);
+    ARCHIVE_PART(a, SECTION_BASE, state_base_archive, m);
+    ARCHIVE_PART(a, SECTION_PARTS, state_parts_archive, m);
+    ARCHIVE_PART(a, SECTION_KERNEL, kernel_archive, m, ended);
+    ARCHIVE_PART(a, SECTION_HANDOVER, handover_archive, p->handover);
+}
+
+/* A trial has another command line, so the mount's own is part of the state. */
+static void load_options(struct archive *a, struct options *o)
+{
+    struct buf words = {0}, argv = {0}, why = {0};
+    archive_buf(a, SECTION_WORDS, &words);
+    char *word = buf_string(&words), *end = word + words.len - 1;
+    int argc = 0;
+    for (; word < end; word += strlen(word) + 1, argc++)
+        buf_put(&argv, bytes_of(&word, sizeof word));
+    buf_put(&argv, bytes_of(&(char *){NULL}, sizeof word));
+    if (!argc || options_parse(argc, (char **)argv.data, o, &why))
+        successor_fail(argc ? buf_string(&why) : "the saved state has no command line");
+    ARCHIVE_PART(a, SECTION_OPTIONS, state_options_archive, o);
+    buf_release(&words);
+    buf_release(&argv);
+}
+
+static void load_program(struct archive *a, struct program *p)
+{
+    struct mount *m = &p->mount;
+    load_options(a, &p->options);
+    ARCHIVE_PART(a, SECTION_EMBEDDED, embedded_archive, &p->embedded);
+    init_mount(p);
+    if (archive_check(a, !new_client(p), "the saved state has no controllers"))
+        ARCHIVE_PART(a, SECTION_BASE, state_base_archive, m);
+    if (archive_has_failed(a))
+        return;
+    start_parts(m);
+    ARCHIVE_PART(a, SECTION_PARTS, state_parts_archive, m);
+    ARCHIVE_PART(a, SECTION_KERNEL, kernel_archive, m, ended);
+    ARCHIVE_PART(a, SECTION_HANDOVER, handover_archive, p->handover);
+    archive_leave(a);
+}
+
+/* False: the process is not the successor of a mount. */
+static bool take_over(struct program *p, int argc, char **argv)
+{
+    struct buf state = {0};
+    struct archive_pass pass;
+    struct archive a;
+    if (!successor_begin(&state))
+        return false;
+    archive_load(&pass, buf_bytes(&state), &a);
+    load_program(&a, p);
+    successor_loaded(&pass, argc, argv);
+    archive_pass_release(&pass);
+    buf_release(&state);
+    p->taking_over = true;
+    p->mount.health = health_new(&p->mount, tell_event);
+    p->taking_over = false;
+    watch_signals(p);
+    handover_complete(p->handover);
+    return true;
+}
+
+static void serve(struct program *p)
+{
     uv_run(&p->loop, UV_RUN_DEFAULT);
     release(p);
     embedded_stop(&p->embedded);
+}
+
+int main(int argc, char **argv)
+{
+    struct program *p = mem_zalloc(sizeof *p);
+    int code = 0;
+    p->argv = argv;
+    p->daemon.pipe = -1;
+    if (take_over(p, argc, argv))
+        serve(p);
+    else if (command_is(argc, argv))
+        code = command_run(argc, argv);
+    else if (start(p, argc, argv))
+        serve(p);
     mem_free(p);
-    return 0;
+    return code;
 }

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "fuse/call/call.h"
+#include "fuse/handover/quiet.h"
 #include "fuse/lock/driver.h"
 #include "fuse/open/handle.h"
 #include "fuse/mountpoint.h"
@@ -21,13 +22,14 @@
 #define DRAIN_LOOK_MS 10u
 #define UNLOCK_WAIT_US 1000000u /* After this the leases expire instead. */
 
-enum session_state { SESSION_OPENING, SESSION_OPEN, SESSION_DRAINING, SESSION_ENDED };
+enum session_state { SESSION_OPENING, SESSION_ADOPTING, SESSION_OPEN, SESSION_DRAINING, SESSION_ENDED };
 
 struct session {
     struct mount *m;
     struct fuse_session *fuse;
     struct mounted mounted;        /* what this is in the kernel's eyes */
     struct fuse_buf request;       /* one block, used again for every request */
+    struct buf init;               /* the kernel's first request, which it does not send again */
     uv_poll_t poll;
     struct polling *polling;       /* until it drains */
     uv_timer_t drain;
@@ -277,6 +279,14 @@ static bool clears_suid(const struct fuse_buf *request)
     return head->opcode == FUSE_SETATTR && ((const struct fuse_setattr_in *)body)->valid & FATTR_KILL_SUIDGID;
 }
 
+static void dispatch(struct session *s, const struct fuse_buf *request)
+{
+    uint64_t last_call = s->m->last_call;
+    s->m->request_clears_suid = clears_suid(request);
+    fuse_session_process_buf(s->fuse, request);
+    quiet_note_request(s->m, last_call, bytes_of(request->mem, request->size));
+}
+
 static void readable(uv_poll_t *poll, int status, int events)
 {
     struct session *s = poll->data;
@@ -292,9 +302,9 @@ static void readable(uv_poll_t *poll, int status, int events)
         }
         s->m->stats.kernel_requests++;
         polling_received(s->polling);
-        s->m->request_clears_suid = clears_suid(&s->request);
-        fuse_session_process_buf(s->fuse, &s->request);
+        dispatch(s, &s->request);
         if (s->state == SESSION_OPENING) {
+            buf_put(&s->init, bytes_of(s->request.mem, (size_t)bytes));
             s->state = SESSION_OPEN;
             s->ready(s->m);
         }
@@ -347,6 +357,8 @@ static ssize_t kernel_writev(int fd, struct iovec *iov, int count, void *userdat
     if (is_init_reply(userdata, iov, count))
         init_says_more(userdata, iov[1].iov_base, iov[1].iov_len);
     const struct session *s = ((struct mount *)userdata)->session;
+    if (s && s->state == SESSION_ADOPTING) /* the kernel has its reply to INIT already */
+        return ((const struct fuse_out_header *)iov[0].iov_base)->len;
     ssize_t written = writev(fd, iov, count);
     if (written > 0 && s && s->polling)
         polling_replied(s->polling);
@@ -355,10 +367,10 @@ static ssize_t kernel_writev(int fd, struct iovec *iov, int count, void *userdat
 
 static ssize_t kernel_read(int fd, void *out, size_t bytes, void *userdata) { return read(fd, out, bytes); }
 
-MUST_USE static bool watch_replies(struct fuse_session *fuse)
+MUST_USE static bool watch_replies(struct fuse_session *fuse, int fd)
 {
     static const struct fuse_custom_io io = {.writev = kernel_writev, .read = kernel_read};
-    return !fuse_session_custom_io(fuse, &io, fuse_session_fd(fuse));
+    return !fuse_session_custom_io(fuse, &io, fd);
 }
 
 /* ---- mounting ---- */
@@ -402,14 +414,13 @@ static void watch(struct session *s)
     s->poll.data = s->drain.data = s->names.data = s;
     s->handles = 3;
     s->polling = polling_new(m);
-    uv_poll_start(&s->poll, UV_READABLE | UV_DISCONNECT, readable);
 }
 
 enum rgkv_err kernel_mount(struct mount *m, void (*ready)(struct mount *), void (*ended)(struct mount *), struct session **ret_s,
                             struct buf *why)
 {
     struct fuse_session *fuse = fuse_new(m);
-    if (!fuse || fuse_session_mount(fuse, m->options->mountpoint) || !watch_replies(fuse)) {
+    if (!fuse || fuse_session_mount(fuse, m->options->mountpoint) || !watch_replies(fuse, fuse_session_fd(fuse))) {
         buf_printf(why, "%s could not be mounted: %s", m->options->mountpoint, fuse ? strerror(errno) : "libfuse refuses the options");
         if (fuse) {
             fuse_session_unmount(fuse);
@@ -426,6 +437,7 @@ enum rgkv_err kernel_mount(struct mount *m, void (*ready)(struct mount *), void 
     m->device = device_of(&s->mounted);
     m->fuse = fuse;
     watch(s);
+    uv_poll_start(&s->poll, UV_READABLE | UV_DISCONNECT, readable);
     *ret_s = s;
     return RGKV_OK;
 }
@@ -439,5 +451,52 @@ void kernel_free(struct session *s)
         fuse_session_unmount(s->fuse);
     fuse_session_destroy(s->fuse);
     free(s->request.mem); /* libfuse's own */
+    buf_release(&s->init);
     mem_free(s);
+}
+
+/* ---- an upgrade in place ---- */
+
+void kernel_pause(struct mount *m, bool paused)
+{
+    struct session *s = m->session;
+    if (s->state != SESSION_OPEN)
+        return;
+    if (paused)
+        uv_poll_stop(&s->poll);
+    else
+        uv_poll_start(&s->poll, UV_READABLE | UV_DISCONNECT, readable);
+}
+
+void kernel_repeat(struct mount *m, struct bytes request)
+{
+    dispatch(m->session, &(struct fuse_buf){.mem = (void *)request.data, .size = request.len});
+}
+
+/* libfuse serves nothing before it has seen INIT. */
+static void adopt(struct archive *a, struct session *s, int fd)
+{
+    s->m->fuse = s->fuse = fuse_new(s->m);
+    if (!archive_check(a, s->fuse && s->init.len && watch_replies(s->fuse, fd), "libfuse refuses the connection"))
+        return;
+    kernel_repeat(s->m, buf_bytes(&s->init));
+    archive_check(a, !fuse_session_exited(s->fuse), "libfuse refuses the kernel's protocol");
+    s->state = SESSION_OPEN;
+    watch(s);
+}
+
+void kernel_archive(struct archive *a, struct mount *m, void (*ended)(struct mount *))
+{
+    if (archive_is_loading(a)) {
+        m->session = mem_alloc(sizeof *m->session);
+        *m->session = (struct session){.m = m, .state = SESSION_ADOPTING, .ended = ended};
+    }
+    struct session *s = m->session;
+    int fd = s->fuse ? fuse_session_fd(s->fuse) : -1;
+    archive_descriptor(a, 1, &fd);
+    archive_buf(a, 2, &s->init);
+    archive_text(a, 3, s->mounted.device, sizeof s->mounted.device);
+    ARCHIVE_NUMBER(a, 4, m->control_forgotten);
+    if (archive_is_loading(a) && !archive_has_failed(a))
+        adopt(a, s, fd);
 }

@@ -5,6 +5,7 @@
 #ifndef RGKV_FUSE_SESSION_H
 #define RGKV_FUSE_SESSION_H
 
+#include "base/archive.h"
 #include "fuse/mount.h"
 
 struct session;
@@ -16,5 +17,12 @@ MUST_USE enum rgkv_err kernel_mount(struct mount *m, void (*ready)(struct mount 
 void kernel_learn_names(struct mount *m, void (*done)(struct mount *m));
 void kernel_stop(struct session *s);  /* a signal; a second one does not wait for the cluster */
 void kernel_free(struct session *s);  /* after `ended` */
+
+/* ---- an upgrade in place (handover/handover.h) ---- */
+
+void kernel_pause(struct mount *m, bool paused); /* New requests wait in the kernel meanwhile. */
+/* Loading sets m->session, which is paused, and writes nothing to the kernel. */
+void kernel_archive(struct archive *a, struct mount *m, void (*ended)(struct mount *));
+void kernel_repeat(struct mount *m, struct bytes request); /* Dispatches one that the old program has read. */
 
 #endif

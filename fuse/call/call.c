@@ -269,6 +269,7 @@ void call_end(struct call *c)
         c->release(c);
     inode_unref(&m->inodes, c->node);
     inode_unref(&m->inodes, c->node2);
+    buf_release(&c->request);
     mem_free(c->path);
     mem_free(c);
 }

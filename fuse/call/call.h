@@ -21,6 +21,7 @@ typedef void call_then(struct call *c, enum rgkv_err err, const char *why); /* s
 struct call {
     struct mount *m;
     fuse_req_t req;                /* NULL: nobody waits */
+    struct buf request;            /* a copy of it, if an upgrade may have to repeat it (handover/quiet.h) */
     const char *op;
     char *path;                    /* for people; owned */
     uint64_t id, started_us;

@@ -3,6 +3,7 @@
 #include <utlist.h>
 
 #include "fuse/call/later.h"
+#include "fuse/inode/attr_archive.h"
 #include "kv/root.h"
 
 #define AGE_MAX_US 1000000u    /* of the attributes of the cluster's root */
@@ -433,4 +434,36 @@ void root_free(struct root *r)
     }
     kv_root_release(&r->stored);
     mem_free(r);
+}
+
+/* ---- an upgrade: the times stay, and so does the mode while a group is down ---- */
+
+static void shard_changes_archive(struct archive *a, uint64_t *changes) { ARCHIVE_NUMBER(a, 1, *changes); }
+
+static void stored_archive(struct archive *a, struct kv_root *stored)
+{
+    ARCHIVE_ARRAY(a, 1, shard_changes_archive, stored->shard_changes, stored->nshards);
+    ARCHIVE_NUMBER(a, 2, stored->changes);
+    ARCHIVE_NUMBER(a, 3, stored->changed_ns);
+    ARCHIVE_NUMBER(a, 4, stored->attrs.version);
+    ARCHIVE_NUMBER(a, 5, stored->attrs.set);
+    ARCHIVE_NUMBER(a, 6, stored->attrs.mode);
+    ARCHIVE_NUMBER(a, 7, stored->attrs.uid);
+    ARCHIVE_NUMBER(a, 8, stored->attrs.gid);
+    ARCHIVE_NUMBER(a, 9, stored->attrs.atime_ns);
+    ARCHIVE_NUMBER(a, 10, stored->attrs.mtime_ns);
+    ARCHIVE_NUMBER(a, 11, stored->attrs.ctime_ns);
+    ARCHIVE_NUMBER(a, 12, stored->attrs.changes);
+}
+
+void root_archive(struct archive *a, struct root *r)
+{
+    ARCHIVE_PART(a, 1, attr_archive, &r->defaults);
+    ARCHIVE_PART(a, 2, stored_archive, &r->stored);
+    ARCHIVE_NUMBER(a, 3, r->own.total);
+    ARCHIVE_NUMBER(a, 4, r->own.newest_ns);
+    ARCHIVE_NUMBER(a, 5, r->own.newest_us);
+    ARCHIVE_NUMBER(a, 6, r->was_read);
+    if (archive_is_loading(a) && is_top(r))
+        show_top(r);
 }

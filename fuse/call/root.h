@@ -7,12 +7,14 @@
 #ifndef RGKV_FUSE_ROOT_H
 #define RGKV_FUSE_ROOT_H
 
+#include "base/archive.h"
 #include "fuse/call/call.h"
 
 /* For a prefix, call inodes_prefix first. The cluster's root begins with mode 755 and belongs to the user who
  * mounted. */
 struct root *root_new(struct mount *m);
 void root_free(struct root *r); /* after all calls have ended; NULL is fine */
+void root_archive(struct archive *a, struct root *r);
 
 /* Updates the attributes and calls `then`, perhaps at once. After a failure or a cancellation the last known attributes
  * remain. */

@@ -2,6 +2,8 @@
 
 #include <stdlib.h>
 
+#include "fuse/call/fh.h"
+
 #define SIZE_US 200000u
 
 /* ---- attributes ---- */
@@ -172,7 +174,7 @@ void control_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 /* ---- listings ---- */
 
 struct control_dir {
-    uint64_t id;
+    uint64_t id, fh;
     unsigned n;
     uint64_t *children;
 };
@@ -185,6 +187,7 @@ struct opendir_call {
 
 static void dir_free(struct control_dir *d)
 {
+    fh_free(d->fh);
     mem_free(d->children);
     mem_free(d);
 }
@@ -200,6 +203,7 @@ static struct control_dir *dir_new(uint64_t id)
     struct control_dir *d = mem_zalloc(sizeof *d);
     uint64_t child;
     d->id = id;
+    d->fh = fh_new(FH_CONTROL_DIR, d);
     for (unsigned i = 0; (child = control_fixed_child(id, i)); i++)
         dir_add(d, child);
     return d;
@@ -238,7 +242,7 @@ void control_opendir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
     struct opendir_call *c = call_begin(fuse_req_userdata(req), req, "opendir", sizeof *c);
     struct control_dir *d = c->dir = dir_new(ino);
     c->fi = *fi;
-    c->fi.fh = (uint64_t)(uintptr_t)d;
+    c->fi.fh = d->fh;
     if (kind == CONTROL_CONFIGS || kind == CONTROL_GROUPS)
         call_ask_any(&c->call, &(struct client_request){.kind = CLIENT_VIEW}, opendir_done);
     else if (!call_reply_open(&c->call, &c->fi))
@@ -261,7 +265,7 @@ static size_t put_child(fuse_req_t req, const struct control_dir *d, uint64_t i,
 
 void control_readdir(fuse_req_t req, size_t size, off_t off, struct fuse_file_info *fi)
 {
-    const struct control_dir *d = (struct control_dir *)(uintptr_t)fi->fh;
+    const struct control_dir *d = fh_object(fi->fh);
     char *page = mem_alloc(size);
     size_t used = 0;
     for (uint64_t i = (uint64_t)off; i < d->n + 2u; i++) {
@@ -274,4 +278,16 @@ void control_readdir(fuse_req_t req, size_t size, off_t off, struct fuse_file_in
     mem_free(page);
 }
 
-void control_releasedir(struct fuse_file_info *fi) { dir_free((struct control_dir *)(uintptr_t)fi->fh); }
+void control_releasedir(struct fuse_file_info *fi) { dir_free(fh_object(fi->fh)); }
+
+static void child_archive(struct archive *a, uint64_t *id) { ARCHIVE_NUMBER(a, 1, *id); }
+
+void control_dir_archive(struct archive *a, struct control_dir *d)
+{
+    if (!d) {
+        d = mem_zalloc(sizeof *d);
+        d->fh = fh_new(FH_CONTROL_DIR, d);
+    }
+    ARCHIVE_NUMBER(a, 1, d->id);
+    ARCHIVE_VECTOR(a, 2, child_archive, d->children, d->n);
+}

@@ -8,6 +8,7 @@
 #ifndef RGKV_FUSE_CONTROL_H
 #define RGKV_FUSE_CONTROL_H
 
+#include "base/archive.h"
 #include "fuse/call/call.h"
 #include "fuse/control/control_tree.h"
 
@@ -18,8 +19,11 @@ void control_setattr(fuse_req_t req, fuse_ino_t ino, const struct stat *attr, in
 void control_opendir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi);
 void control_readdir(fuse_req_t req, size_t size, off_t off, struct fuse_file_info *fi);
 void control_releasedir(struct fuse_file_info *fi);
+struct control_dir;
+void control_dir_archive(struct archive *a, struct control_dir *d); /* NULL for loading */
 
 /* control_file.c */
+void control_file_archive(struct archive *a, struct mount *m, struct control_file *f); /* NULL for loading */
 void control_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi);
 void control_read(fuse_req_t req, size_t size, off_t off, struct fuse_file_info *fi);
 void control_write(fuse_req_t req, fuse_ino_t ino, struct bytes text, struct fuse_file_info *fi);

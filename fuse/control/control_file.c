@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <utlist.h>
 
+#include "fuse/call/fh.h"
 #include "fuse/control/control.h"
 #include "fuse/control/events.h"
 
@@ -16,7 +17,7 @@
 /* An open control file: the text that is being read. */
 struct control_file {
     struct mount *m;
-    uint64_t id;
+    uint64_t id, fh;
     bool ready;                    /* `text` is there: of the last read at 0, or the result of a write */
     bool written;                  /* and not read since: the next read is of the beginning, for the write moved the position */
     uint64_t base;                 /* the position of the beginning */
@@ -38,8 +39,16 @@ struct file_call {
     struct control_written *command; /* it; or NULL */
 };
 
-static struct control_file *file_of(const struct fuse_file_info *fi) { return (struct control_file *)(uintptr_t)fi->fh; }
+static struct control_file *file_of(const struct fuse_file_info *fi) { return fh_object(fi->fh); }
 static enum control_kind kind_of(const struct control_file *f) { return control_row(f->id)->kind; }
+
+static struct control_file *file_new(struct mount *m, uint64_t id)
+{
+    struct control_file *f = mem_zalloc(sizeof *f);
+    *f = (struct control_file){.m = m, .id = id, .fh = fh_new(FH_CONTROL_FILE, f)};
+    DL_APPEND(m->control_files, f);
+    return f;
+}
 
 static void file_collect(struct control_file *f)
 {
@@ -48,6 +57,7 @@ static void file_collect(struct control_file *f)
     DL_DELETE(f->m->control_files, f);
     buf_release(&f->text);
     event_reader_free(f->events);
+    fh_free(f->fh);
     mem_free(f);
 }
 
@@ -127,11 +137,8 @@ void control_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
         return;
     if (control_row(ino)->kind == CONTROL_ERROR && fi->flags & O_TRUNC)
         errlog_clear(&m->errors); /* `: > error` */
-    struct control_file *f = mem_zalloc(sizeof *f);
-    f->m = m;
-    f->id = ino;
-    DL_APPEND(m->control_files, f);
-    fi->fh = (uint64_t)(uintptr_t)f;
+    struct control_file *f = file_new(m, ino);
+    fi->fh = f->fh;
     fi->noflush = 1;
     fi->direct_io = 1; /* so that st_size does not matter */
     if (kind_of(f) == CONTROL_EVENTS) {
@@ -158,6 +165,22 @@ void control_release_all(struct mount *m)
         f->released = true;
         file_collect(f);
     }
+}
+
+void control_file_archive(struct archive *a, struct mount *m, struct control_file *f)
+{
+    ARCHIVE_COVERS(struct control_file, 96);
+    if (!f)
+        f = file_new(m, 0);
+    ARCHIVE_NUMBER(a, 1, f->id);
+    ARCHIVE_NUMBER(a, 2, f->ready);
+    ARCHIVE_NUMBER(a, 3, f->written);
+    ARCHIVE_NUMBER(a, 4, f->base);
+    archive_buf(a, 5, &f->text);
+    if (archive_has(a, 6))
+        f->events = event_reader_new(m->events);
+    if (f->events)
+        ARCHIVE_PART(a, 6, event_reader_archive, f->events);
 }
 
 /* ---- read ---- */

@@ -188,6 +188,22 @@ static void on_check(uv_check_t *check)
         health_look(e->m->health);
 }
 
+/* ---- an upgrade ---- */
+
+void events_archive(struct archive *a, struct events *e)
+{
+    ARCHIVE_NUMBER(a, 1, e->next);
+    for (uint64_t n = oldest(e); n < e->next; n++)
+        archive_string(a, 2, &e->lines[n % EVENTS_KEPT_MAX]);
+}
+
+void event_reader_archive(struct archive *a, struct event_reader *r)
+{
+    ARCHIVE_NUMBER(a, 1, r->next);
+    if (r->poll)
+        fuse_lowlevel_notify_poll(r->poll);
+}
+
 /* ---- beginning and end ---- */
 
 struct events *events_new(struct mount *m)

@@ -5,6 +5,7 @@
 #ifndef RGKV_FUSE_EVENTS_H
 #define RGKV_FUSE_EVENTS_H
 
+#include "base/archive.h"
 #include "fuse/call/call.h"
 
 #define EVENTS_KEPT_MAX 1024u
@@ -23,5 +24,9 @@ void event_reader_free(struct event_reader *r);
 void event_reader_read(struct event_reader *r, struct call *c, size_t size, bool nonblock);
 /* Takes the handle (NULL: nobody wants to be woken). True: there is something to read. */
 bool event_reader_poll(struct event_reader *r, struct fuse_pollhandle *ph);
+
+void events_archive(struct archive *a, struct events *e);
+/* Saving wakes a poll, so that the kernel repeats it for the next program. */
+void event_reader_archive(struct archive *a, struct event_reader *r);
 
 #endif

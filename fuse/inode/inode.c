@@ -472,3 +472,40 @@ unsigned inodes_old(struct inodes *t, uint64_t *ret_ids, unsigned max)
     }
     return n;
 }
+
+/* ---- loading ---- */
+
+struct inode *inode_restore(struct inodes *t, const struct inode *fields)
+{
+    struct inode *n = fields->id == INODE_ROOT ? t->root : mem_alloc(sizeof *n);
+    if (n == t->root)
+        table_remove(t, BY_ID, n);
+    *n = *fields;
+    table_add(t, BY_ID, n);
+    if (n != t->root && n->ino && n->ino != n->id)
+        table_add(t, BY_INO, n);
+    return n;
+}
+
+void inode_restore_alias(struct inodes *t, struct inode *n, const struct alias *fields)
+{
+    struct alias *s = mem_alloc(sizeof *s);
+    *s = *fields;
+    s->n = inode_ref(n);
+    HASH_ADD(hh, t->aliases, id, sizeof s->id, s);
+    LL_APPEND(n->aliases, s);
+}
+
+void inode_restore_name(struct inodes *t, struct inode *n, struct inode *parent, const char *text, bool stale)
+{
+    struct name *name = name_new(n, parent, text);
+    LL_DELETE(n->names, name);
+    LL_APPEND(n->names, name);
+    name->stale = stale;
+    if (!parent)
+        return;
+    inode_ref(parent);
+    name->hash = hash_of_name(parent, text);
+    if (!stale)
+        table_add(t, BY_NAME, name);
+}

@@ -141,4 +141,9 @@ bool inode_is_top(const struct inode *n);                             /* the roo
 bool inode_below(const struct inode *n, const struct inode *top);     /* n is top, or was last seen below it */
 bool inode_writeback_blocked(const struct inode *n);                  /* for n or a directory above it (open/writeback.h) */
 
+/* For loading a saved table. `fields` has no pointers and no references. Aliases and names come in the order of their lists. */
+struct inode *inode_restore(struct inodes *t, const struct inode *fields);
+void inode_restore_alias(struct inodes *t, struct inode *n, const struct alias *fields);
+void inode_restore_name(struct inodes *t, struct inode *n, struct inode *parent, const char *text, bool stale); /* the root's has no parent */
+
 #endif

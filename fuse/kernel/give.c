@@ -8,7 +8,7 @@
 /* A removal in progress has checked its names already, so they must not get a new timeout. */
 static bool may_give(struct timeouts *t, uint64_t now_us)
 {
-    return !t->recalls.newest_id && !t->removals && !t->closed && grants_have_room(&t->grants, now_us);
+    return !t->recalls.newest_id && !t->removals && !t->suspended && !t->closed && grants_have_room(&t->grants, now_us);
 }
 
 /* Otherwise the node id or the attributes depend on the calling process (open/version.h). */

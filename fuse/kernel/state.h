@@ -22,7 +22,7 @@ struct timeouts {
     struct open_recalls recalls;
     unsigned removals; /* Calls in progress that remove names. */
     uint64_t moved_us; /* The last timeouts_directory_moved(). */
-    bool closed;
+    bool suspended, closed;
 };
 
 /* The lease that covers a name. */

@@ -3,12 +3,14 @@
  *   give.c      which replies get a timeout
  *   recall.c    another mount changes something: the kernel drops it, and then the recall is acknowledged
  *   own.c       this mount changes something: the kernel drops it before the change is sent
+ *   handover.c  an upgrade in place
  *
  * Absent names, listings and contents are never cached in the kernel. Without the option these functions give no
  * timeout, but they still take back those from before a remount. */
 #ifndef RGKV_FUSE_KERNEL_TIMEOUTS_H
 #define RGKV_FUSE_KERNEL_TIMEOUTS_H
 
+#include "base/archive.h"
 #include "fuse/call/call.h"
 
 void timeouts_start(struct mount *m); /* Sets m->timeouts, and takes the client's recalls. */
@@ -33,5 +35,12 @@ struct removed_name {
  * as soon as the kernel has no timeout for the names. Or it ends the call: with ESTALE, which the kernel retries. */
 void timeouts_before_removal(struct call *c, const struct removed_name *names, unsigned n, void (*then)(struct call *));
 void timeouts_removal_ended(struct mount *m);
+
+/* For an upgrade: no timeout is given while they are suspended, and the state is saved after the last one has lapsed. */
+void timeouts_suspend(struct mount *m, bool suspended);
+bool timeouts_have_lapsed(const struct mount *m);
+bool timeouts_are_notifying(const struct mount *m); /* notifier_is_busy */
+MUST_USE bool timeouts_end_helper(struct mount *m); /* notifier_end_helper */
+void timeouts_archive(struct archive *a, struct mount *m);
 
 #endif

@@ -175,6 +175,8 @@ void lock_driver_wait(struct lock_wait *w, struct call *c, lock_then *then)
     c->waits = w;
 }
 
+bool lock_driver_is_waiting(const struct call *c) { return c->cancel == wait_cancel; }
+
 void lock_driver_refresh(struct handle *holder, int tid, struct call *c, call_then *then)
 {
     struct notifier *notifier = holder->m->lock_driver->notifier;
@@ -217,7 +219,9 @@ void lock_driver_start(struct mount *m)
     net_client_on_notice(m->client, noticed, d);
 }
 
-static bool waits_for_lock(struct call *c) { return c->cancel == wait_cancel; }
+bool lock_driver_end_helper(struct mount *m) { return notifier_end_helper(m->lock_driver->notifier); }
+
+static bool waits_for_lock(struct call *c) { return lock_driver_is_waiting(c); }
 
 /* A program that still holds a lock may still be running. Its lease must expire, which gives it time to stop. */
 void lock_driver_stop(struct mount *m)

@@ -11,8 +11,9 @@ void lock_driver_start(struct mount *m);
  * leases to expire. */
 void lock_driver_stop(struct mount *m);
 bool lock_driver_has_stopped(const struct mount *m);
-void lock_driver_close(struct mount *m); /* After call_abort_all and before net_client_close. */
-void lock_driver_free(struct mount *m);  /* After the loop has ended. */
+void lock_driver_close(struct mount *m);               /* After call_abort_all and before net_client_close. */
+void lock_driver_free(struct mount *m);                /* After the loop has ended. */
+MUST_USE bool lock_driver_end_helper(struct mount *m); /* notifier_end_helper */
 
 struct lock_wait;
 typedef void lock_then(struct call *c, const struct lock_result *r);
@@ -21,6 +22,7 @@ typedef void lock_then(struct call *c, const struct lock_result *r);
 MUST_USE struct lock_wait *lock_driver_call(struct mount *m, struct lock_call *q, struct lock_result *ret_r);
 /* `then` is called from the loop. A cancelled call gets EINTR. */
 void lock_driver_wait(struct lock_wait *w, struct call *c, lock_then *then);
+bool lock_driver_is_waiting(const struct call *c); /* It is in lock_driver_wait. */
 /* After a result with `from_cluster` (refresh.h). `then` may be called at once. Without `c` nothing waits. */
 void lock_driver_refresh(struct handle *holder, int tid, struct call *c, call_then *then);
 /* A second lock must not be granted before the kernel has dropped its cache for the first. */

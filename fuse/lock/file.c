@@ -8,11 +8,11 @@ bool lock_cluster_is_used(const struct mount *m)
     return !m->options->locks_local && v && v->format >= FORMAT_LOCKS;
 }
 
-/* No control file's id is an address. */
+/* No control file has the id of a node. */
 struct lock_file lock_file_of(const struct inode *n)
 {
     if (n->locks.local || !n->ino)
-        return (struct lock_file){.id = (uintptr_t)n, .local = true};
+        return (struct lock_file){.id = n->id, .local = true};
     return (struct lock_file){.id = n->ino};
 }
 

@@ -17,6 +17,7 @@
 #include <unistd.h>
 #include <utlist.h>
 
+#define HELPER_END_MS 1000
 #define HELPER_FAILED "the kernel's cache could not be dropped, because the mount's helper process has failed"
 
 struct batch_wait {
@@ -264,6 +265,19 @@ struct notifier *notifier_new(struct mount *m)
     struct notifier *n = mem_zalloc(sizeof *n);
     n->m = m;
     return n;
+}
+
+/* After half a shutdown the helper exits, and its watcher sees no hangup. */
+bool notifier_end_helper(struct notifier *n)
+{
+    ASSERT(!notifier_is_busy(n));
+    if (!n->helper)
+        return true;
+    (void)shutdown(n->helper->fd, SHUT_WR);
+    if (poll(&(struct pollfd){.fd = n->helper->fd, .events = POLLIN}, 1, HELPER_END_MS) <= 0)
+        return false;
+    helper_stop(n);
+    return true;
 }
 
 void notifier_close(struct notifier *n)

@@ -11,6 +11,9 @@ struct notifier;
 
 struct notifier *notifier_new(struct mount *m);
 void notifier_close(struct notifier *n); /* Ends all waits with an error. It is freed from the loop. */
+/* Ends the helper of a notifier that is not busy, and blocks until it is gone. A helper that survived an exec would
+ * take the mount for dead, and fail its requests. False: it is still there after a second. */
+MUST_USE bool notifier_end_helper(struct notifier *n);
 
 /* These collect notifications for the next notifier_send. `id` and `parent_id` are the kernel's. */
 void notifier_drop_attributes(struct notifier *n, uint64_t id);

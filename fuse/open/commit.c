@@ -448,6 +448,13 @@ static void commit_idle(uv_timer_t *timer)
     }
 }
 
+void commit_when_idle(struct handle *h)
+{
+    dirty_update_lists(h);
+    if (h->m->dirty && !uv_is_active((uv_handle_t *)h->m->idle))
+        uv_timer_start(h->m->idle, commit_idle, IDLE_CHECK_MS, IDLE_CHECK_MS);
+}
+
 void commit_schedule(struct handle *h, const struct call *c)
 {
     users_set_writer(&h->users, call_thread(c));
@@ -460,9 +467,7 @@ void commit_schedule(struct handle *h, const struct call *c)
     if (!h->pending.since_us)
         h->pending.since_us = h->dirty.touched_us;
     h->commit.failed = RGKV_OK;
-    dirty_update_lists(h);
-    if (h->m->dirty && !uv_is_active((uv_handle_t *)h->m->idle))
-        uv_timer_start(h->m->idle, commit_idle, IDLE_CHECK_MS, IDLE_CHECK_MS);
+    commit_when_idle(h);
 }
 
 /* ---- outcomes without a commit ---- */

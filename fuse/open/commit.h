@@ -23,6 +23,8 @@ struct commit {
 
 /* Records that the call has changed the pending batch. Written data is committed after a second without changes. */
 void commit_schedule(struct handle *h, const struct call *c);
+/* Starts the timer for that, if the handle has writes. */
+void commit_when_idle(struct handle *h);
 /* For a call through this handle: commits all that is dirty now. `then` is called exactly once, perhaps at once. An
  * interrupt ends the wait but not the commit: with UNKNOWN for a write whose data is in flight, else with CANCELLED. */
 void commit_own(struct handle *h, struct call *c, call_then *then);

@@ -6,6 +6,7 @@ struct handle *handle_new(struct mount *m, struct inode *n, const struct fuse_fi
 {
     struct handle *h = mem_zalloc(sizeof *h);
     *h = (struct handle){.m = m, .node = inode_ref(n), .node_id = n->id, .flags = fi->flags};
+    h->fh = fh_new(FH_FILE, h);
     h->users.opener = who->pid;
     h->refreshes = m->lock_takers.refreshes;
     h->dirty = (struct dirty){.uid = who->uid, .gid = who->gid};
@@ -39,6 +40,7 @@ static void handle_free(struct handle *h)
     retain_release(h->retained);
     ahead_release(&h->ahead);
     inode_unref(&h->m->inodes, h->node);
+    fh_free(h->fh);
     mem_free(h);
 }
 

@@ -4,6 +4,7 @@
 
 #include <fcntl.h>
 
+#include "fuse/call/fh.h"
 #include "fuse/caller/uring.h"
 #include "fuse/caller/users.h"
 #include "fuse/open/ahead.h"
@@ -16,6 +17,7 @@ struct handle {
     struct mount *m;
     struct inode *node;                   /* A reference. */
     uint64_t node_id;                     /* The kernel's id through which the file was opened. */
+    uint64_t fh;                          /* The kernel's file handle (call/fh.h). */
     int flags;                            /* The flags of open(2). */
     unsigned refs;                        /* Calls and functions that still use the handle. */
     bool is_creator;                      /* The open(2) was to create the file. */
@@ -44,7 +46,7 @@ struct handle *handle_ref(struct handle *h);
 void handle_unref(struct handle *h);
 void handle_note_mapped(struct handle *h); /* Sets may_be_mapped. */
 
-static inline struct handle *handle_of(const struct fuse_file_info *fi) { return (struct handle *)(uintptr_t)fi->fh; }
+static inline struct handle *handle_of(const struct fuse_file_info *fi) { return fh_object(fi->fh); }
 static inline bool handle_may_write(const struct handle *h) { return (h->flags & O_ACCMODE) != O_RDONLY; }
 static inline bool handle_is_rdwr(const struct handle *h) { return (h->flags & O_ACCMODE) == O_RDWR; }
 static inline bool handle_committing(const struct handle *h) { return h->commit.call != NULL; }

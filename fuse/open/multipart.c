@@ -311,3 +311,19 @@ void multipart_abandon(struct multipart *u)
     else
         collect(u); /* opened() retries. */
 }
+
+void multipart_archive(struct archive *a, struct mount *m, struct inode *n, struct multipart **u)
+{
+    ARCHIVE_COVERS(struct multipart, 256);
+    if (archive_is_loading(a)) {
+        *u = mem_alloc(sizeof **u);
+        **u = (struct multipart){.m = m, .node = inode_ref(n)};
+    }
+    ASSERT(!(*u)->n && !(*u)->refs);
+    ARCHIVE_NUMBER(a, 1, (*u)->upload.id);
+    ARCHIVE_NUMBER(a, 2, (*u)->upload.pieces);
+    ARCHIVE_NUMBER(a, 3, (*u)->upload.hash);
+    ARCHIVE_NUMBER(a, 4, (*u)->size);
+    ARCHIVE_NUMBER(a, 5, (*u)->err);
+    archive_text(a, 6, (*u)->why, sizeof(*u)->why);
+}

@@ -9,6 +9,7 @@
 #ifndef RGKV_FUSE_MULTIPART_H
 #define RGKV_FUSE_MULTIPART_H
 
+#include "base/archive.h"
 #include "fuse/call/call.h"
 #include "fuse/open/write_buffer.h"
 
@@ -32,5 +33,7 @@ void multipart_wait(struct multipart *u, bool all, struct call *c, call_then *th
 void multipart_request(const struct multipart *u, struct kv_request *q);
 void multipart_free(struct multipart *u);    /* After the commit. */
 void multipart_abandon(struct multipart *u); /* Drops the upload in the background. NULL is fine. */
+/* No piece is unacknowledged. Loading sets *u. */
+void multipart_archive(struct archive *a, struct mount *m, struct inode *n, struct multipart **u);
 
 #endif

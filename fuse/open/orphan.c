@@ -1,5 +1,6 @@
 #include "fuse/open/orphan.h"
 
+#include "fuse/inode/attr_archive.h"
 #include "fuse/open/write_buffer.h"
 
 struct orphan {
@@ -152,4 +153,16 @@ void orphan_free(struct inode *n)
         return;
     release(n->orphan);
     n->orphan = NULL;
+}
+
+void orphan_archive(struct archive *a, struct mount *m, struct inode *n)
+{
+    if (archive_is_loading(a)) {
+        n->orphan = mem_zalloc(sizeof *n->orphan);
+        n->orphan->m = m;
+    }
+    archive_buf(a, 1, &n->orphan->content);
+    ARCHIVE_PART(a, 2, attr_archive, &n->orphan->attr);
+    if (archive_is_loading(a))
+        m->orphan_bytes += n->orphan->content.len;
 }

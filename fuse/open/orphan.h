@@ -4,6 +4,7 @@
 #ifndef RGKV_FUSE_ORPHAN_H
 #define RGKV_FUSE_ORPHAN_H
 
+#include "base/archive.h"
 #include "fuse/call/call.h"
 
 #define ORPHAN_BYTES_MAX (64u << 20)   /* of one file */
@@ -38,5 +39,6 @@ struct bytes orphan_read(const struct inode *n, uint64_t offset, size_t size);
 uint64_t orphan_size(const struct inode *n);
 const struct kv_attr *orphan_attr(const struct inode *n); /* of the version that was fetched */
 void orphan_free(struct inode *n);
+void orphan_archive(struct archive *a, struct mount *m, struct inode *n); /* loading sets n->orphan */
 
 #endif

@@ -132,26 +132,48 @@ static void check_all(uv_timer_t *timer)
     if (!m->retained || m->stopping)
         uv_timer_stop(timer);
     for (struct retained *r = m->retained; r && !m->stopping; r = r->next) {
-        if (r->replaced || r->busy)
+        bool resumes = r->fd >= 0 && r->copied < r->size; /* After an upgrade. */
+        if ((r->replaced && !resumes) || r->busy)
             continue;
         struct retain_call *c = call_begin(m, NULL, "keep", sizeof *c);
         c->r = r;
         r->busy = true;
         call_node(&c->call, r->node);
-        call_ask_node(&c->call, r->node, &(struct kv_request){.op = KV_STAT}, checked);
+        if (resumes)
+            next_piece(c);
+        else
+            call_ask_node(&c->call, r->node, &(struct kv_request){.op = KV_STAT}, checked);
     }
+}
+
+static struct retained *watch(struct mount *m, struct inode *n, const struct read_version *v, uint64_t first_check_ms)
+{
+    struct retained *r = mem_zalloc(sizeof *r);
+    *r = (struct retained){.m = m, .node = n, .reader = v, .fd = -1};
+    DL_APPEND(m->retained, r);
+    if (!uv_is_active((uv_handle_t *)m->retain_timer))
+        uv_timer_start(m->retain_timer, check_all, first_check_ms, CHECK_MS);
+    return r;
 }
 
 struct retained *retain_new(struct mount *m, struct inode *n, const struct read_version *v)
 {
     if (v->pin.may_write || v->pin.size <= PIN_HEAD_BYTES_MAX || m->options->cache_s > 0)
         return NULL;
-    struct retained *r = mem_zalloc(sizeof *r);
-    *r = (struct retained){.m = m, .node = n, .reader = v, .fd = -1};
-    DL_APPEND(m->retained, r);
-    if (!uv_is_active((uv_handle_t *)m->retain_timer))
-        uv_timer_start(m->retain_timer, check_all, CHECK_MS, CHECK_MS);
-    return r;
+    return watch(m, n, v, CHECK_MS);
+}
+
+void retain_archive(struct archive *a, struct mount *m, struct inode *n, const struct read_version *v,
+                    struct retained **r)
+{
+    ARCHIVE_COVERS(struct retained, 72);
+    if (archive_is_loading(a))
+        *r = watch(m, n, v, 0);
+    ARCHIVE_NUMBER(a, 1, (*r)->replaced);
+    archive_descriptor(a, 2, &(*r)->fd);
+    ARCHIVE_NUMBER(a, 3, (*r)->version);
+    ARCHIVE_NUMBER(a, 4, (*r)->size);
+    ARCHIVE_NUMBER(a, 5, (*r)->copied);
 }
 
 bool retain_read(const struct retained *r, uint64_t offset, uint64_t length, struct buf *out)

@@ -7,6 +7,7 @@
 #ifndef RGKV_FUSE_RETAIN_H
 #define RGKV_FUSE_RETAIN_H
 
+#include "base/archive.h"
 #include "fuse/open/version.h"
 
 /* Opens $TMPDIR, or else /var/tmp or /tmp; -1 if none supports unnamed files. Call it before mounting: a path below the
@@ -17,5 +18,8 @@ struct retained *retain_new(struct mount *m, struct inode *n, const struct read_
 /* Appends a range of the pinned version to `out`. False if the range is not retained. `r` may be NULL. */
 MUST_USE bool retain_read(const struct retained *r, uint64_t offset, uint64_t length, struct buf *out);
 void retain_release(struct retained *r); /* NULL is fine. */
+/* Loading sets *r as retain_new does. A copy that is incomplete continues. */
+void retain_archive(struct archive *a, struct mount *m, struct inode *n, const struct read_version *v,
+                    struct retained **r);
 
 #endif

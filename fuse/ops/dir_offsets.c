@@ -87,3 +87,25 @@ bool dir_offsets_find(const struct dir_offsets *t, uint64_t dir, uint64_t offset
         }
     return false;
 }
+
+static void run_archive(struct archive *a, struct dir_run *run)
+{
+    ARCHIVE_NUMBER(a, 1, run->dir);
+    ARCHIVE_NUMBER(a, 2, run->first);
+    ARCHIVE_NUMBER(a, 3, run->count);
+    archive_buf(a, 4, &run->names);
+}
+
+void dir_offsets_archive(struct archive *a, struct dir_offsets *t)
+{
+    ARCHIVE_NUMBER(a, 1, t->last);
+    archive_buf(a, 2, &t->last_name);
+    for (struct dir_run *run = t->runs; run; run = run->next)
+        ARCHIVE_PART(a, 3, run_archive, run);
+    while (archive_has(a, 3)) {
+        struct dir_run *run = mem_zalloc(sizeof *run);
+        ARCHIVE_PART(a, 3, run_archive, run);
+        DL_APPEND(t->runs, run);
+        t->bytes += sizeof *run + run->names.cap;
+    }
+}

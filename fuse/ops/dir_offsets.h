@@ -6,7 +6,7 @@
 #ifndef RGKV_FUSE_DIR_OFFSETS_H
 #define RGKV_FUSE_DIR_OFFSETS_H
 
-#include "base/bytes.h"
+#include "base/archive.h"
 
 #define DIR_OFFSET_START 2u /* follows "." (0) and ".." (1); larger offsets follow a name */
 #define DIR_OFFSET_MAX 0x7ffffffeu
@@ -28,5 +28,6 @@ uint32_t dir_offsets_add(struct dir_offsets *t, uint64_t dir, const char *name);
 /* Replaces the contents of `ret_name` by the name of that offset, without a NUL. False: the offset is forgotten, or is
  * not one of this directory. */
 MUST_USE bool dir_offsets_find(const struct dir_offsets *t, uint64_t dir, uint64_t offset, struct buf *ret_name);
+void dir_offsets_archive(struct archive *a, struct dir_offsets *t);
 
 #endif

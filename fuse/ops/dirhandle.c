@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "fuse/call/fh.h"
 #include "fuse/open/mode.h"
 
 #define REQUESTS_MAX 64u          /* at once */
@@ -36,6 +37,7 @@ struct dirhandle *dirhandle_new(struct mount *m, struct inode *n)
 {
     struct dirhandle *d = mem_zalloc(sizeof *d);
     d->m = m;
+    d->fh = fh_new(FH_DIR, d);
     d->node = inode_ref(n);
     d->after_offset = DIR_OFFSET_START;
     d->n_parts = is_root(d) ? m->nshards : 1;
@@ -43,7 +45,7 @@ struct dirhandle *dirhandle_new(struct mount *m, struct inode *n)
     return d;
 }
 
-struct dirhandle *dirhandle_of(const struct fuse_file_info *fi) { return (struct dirhandle *)(uintptr_t)fi->fh; }
+struct dirhandle *dirhandle_of(const struct fuse_file_info *fi) { return fh_object(fi->fh); }
 
 static bool part_is_due(const struct dir_part *p)
 {
@@ -68,6 +70,7 @@ static void collect(struct dirhandle *d)
     buf_release(&d->after);
     buf_release(&d->names);
     mem_free(d->entries);
+    fh_free(d->fh);
     mem_free(d);
 }
 

@@ -22,6 +22,7 @@ struct dir_part;
 struct dirhandle {
     struct mount *m;
     struct inode *node;    /* a reference */
+    uint64_t fh;           /* the kernel's file handle (call/fh.h) */
     struct buf after;      /* the round follows this name; empty: it is the first */
     uint64_t after_offset; /* the offset of that place */
     struct dir_entry *entries;

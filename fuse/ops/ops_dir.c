@@ -22,7 +22,7 @@ void fs_opendir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
     if (!n)
         return;
     struct dirhandle *d = dirhandle_new(mount_of(req), n);
-    fi->fh = (uint64_t)(uintptr_t)d;
+    fi->fh = d->fh;
     if (fuse_reply_open(req, fi) == -ENOENT)
         dirhandle_released(d);
 }

@@ -34,7 +34,7 @@ static void forget_handle(struct handle *h)
 static struct handle *open_handle(struct open_call *c, struct inode *n, const struct kv_attr *a)
 {
     struct handle *h = handle_new(c->call.m, n, &c->fi, fuse_req_ctx(c->call.req));
-    c->fi.fh = (uint64_t)(uintptr_t)h;
+    c->fi.fh = h->fh;
     replaced_end_attempts(c->call.m, call_thread(&c->call));
     if (handle_may_write(h))
         timeouts_writer_opened(c->call.m, n);

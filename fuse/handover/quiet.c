@@ -1,0 +1,55 @@
+#include "fuse/handover/quiet.h"
+
+#include <linux/fuse.h>
+
+#include "client/lock/locker_archive.h"
+#include "fuse/control/control_tree.h"
+#include "fuse/kernel/timeouts.h"
+#include "fuse/lock/driver.h"
+
+static uint32_t opcode_of(struct bytes request) { return ((const struct fuse_in_header *)request.data)->opcode; }
+
+static bool is_lock(uint32_t opcode) { return opcode == FUSE_SETLKW || opcode == FUSE_SETLK || opcode == FUSE_GETLK; }
+
+void quiet_note_request(struct mount *m, uint64_t last_call, struct bytes request)
+{
+    const struct fuse_in_header *head = (const void *)request.data;
+    if (!is_lock(head->opcode) && !(head->opcode == FUSE_READ && control_is(head->nodeid)))
+        return;
+    for (struct call *c = m->calls ? m->calls->prev : NULL; c && c->id > last_call; c = c == m->calls ? NULL : c->prev)
+        if (c->id == last_call + 1 && c->req)
+            buf_put(&c->request, request);
+}
+
+/* A lock call has had no effect while it waits for the locker. A read of a control file never has one. */
+static bool can_be_repeated(const struct call *c)
+{
+    return c->request.len && (!is_lock(opcode_of(buf_bytes(&c->request))) || lock_driver_is_waiting(c));
+}
+
+/* These background reads fill caches, or continue from the saved state. */
+static bool can_be_dropped(const struct call *c)
+{
+    static const char *const reads[] = {"getattr", "readahead", "keep"};
+    for (size_t i = 0; i < ARRAY_LEN(reads) && !c->req; i++)
+        if (!strcmp(c->op, reads[i]))
+            return true;
+    return false;
+}
+
+bool quiet_needs_requests(const struct mount *m) { return lock_driver_is_refreshing(m) || timeouts_are_notifying(m); }
+
+bool quiet_is_reached(const struct mount *m, struct buf *why)
+{
+    const struct call *c = m->calls;
+    while (c && (can_be_repeated(c) || can_be_dropped(c)))
+        c = c->next;
+    bool quiet = !c && !quiet_needs_requests(m) && locker_can_save(m->locker);
+    if (c && why) {
+        buf_printf(why, "a call still waits: %s ", c->op);
+        errlog_put_text(why, c->path ? c->path : "");
+    } else if (!quiet && why) {
+        buf_printf(why, "locks are being passed on");
+    }
+    return quiet;
+}

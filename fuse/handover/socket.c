@@ -1,0 +1,102 @@
+#include "fuse/handover/socket.h"
+
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/sysmacros.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#include "fuse/caller/proc.h"
+
+#define BACKLOG 8
+
+static int close_with(int fd, int number)
+{
+    if (fd >= 0)
+        close(fd);
+    errno = number;
+    return -1;
+}
+
+int upgrade_socket_dir(uid_t owner, bool create)
+{
+    char path[64] = "/run/rgkvfs";
+    struct stat st;
+    if (owner)
+        (void)snprintf(path, sizeof path, "/tmp/rgkvfs-%u", owner);
+    if (create && mkdir(path, 0700) && errno != EEXIST)
+        return -1;
+    int dir = open(path, O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+    if (dir < 0 || fstat(dir, &st))
+        return close_with(dir, errno);
+    return st.st_uid == owner && !(st.st_mode & 0022) ? dir : close_with(dir, EPERM);
+}
+
+/* The path leads through the descriptor, because a mount must not walk a path that may lead into itself. */
+static struct sockaddr_un address_of(int dir, dev_t device)
+{
+    struct sockaddr_un a = {.sun_family = AF_UNIX};
+    (void)snprintf(a.sun_path, sizeof a.sun_path, "/proc/self/fd/%d/%u:%u", dir, major(device), minor(device));
+    return a;
+}
+
+static int socket_new(void) { return socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK, 0); }
+
+int upgrade_socket_listen(int dir, dev_t device)
+{
+    struct sockaddr_un a = address_of(dir, device);
+    int fd = socket_new();
+    (void)unlink(a.sun_path);
+    if (fd < 0 || bind(fd, (struct sockaddr *)&a, sizeof a) || listen(fd, BACKLOG))
+        return close_with(fd, errno);
+    return fd;
+}
+
+int upgrade_socket_connect(int dir, dev_t device)
+{
+    struct sockaddr_un a = address_of(dir, device);
+    int fd = socket_new();
+    return fd < 0 || connect(fd, (struct sockaddr *)&a, sizeof a) ? close_with(fd, errno) : fd;
+}
+
+void upgrade_socket_remove(int dir, dev_t device)
+{
+    int fd = upgrade_socket_connect(dir, device);
+    if (fd >= 0)
+        close(fd);
+    else if (errno == ECONNREFUSED)
+        (void)unlink(address_of(dir, device).sun_path);
+}
+
+/* Mount ids differ between namespaces, and a process lists only the mounts below its root. Unlike /proc/PID/ns, this
+ * file is readable for an ordinary user when the peer is root. -1: it cannot be read. */
+static long first_mount_id(int pid)
+{
+    struct buf text = {0};
+    long id = proc_read(pid, "mountinfo", &text) && text.len > 1 ? strtol((char *)text.data, NULL, 10) : -1;
+    buf_release(&text);
+    return id;
+}
+
+static struct ucred peer_of(int connection)
+{
+    struct ucred peer = {.uid = (uid_t)-1};
+    socklen_t len = sizeof peer;
+    (void)getsockopt(connection, SOL_SOCKET, SO_PEERCRED, &peer, &len);
+    return peer;
+}
+
+bool upgrade_socket_is_of(int connection, uid_t user) { return peer_of(connection).uid == user; }
+
+/* The namespace keeps out a container that was given /run or /tmp. */
+bool upgrade_socket_trusts(int connection)
+{
+    struct ucred peer = peer_of(connection);
+    if (peer.uid && peer.uid != getuid())
+        return false;
+    long id = peer.pid ? first_mount_id(peer.pid) : -1;
+    return id >= 0 && id == first_mount_id(getpid());
+}

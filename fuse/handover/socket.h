@@ -1,0 +1,27 @@
+/* The socket on which a mount takes the order to upgrade: /run/rgkvfs/DEVICE, or /tmp/rgkvfs-UID/DEVICE for the mount
+ * of an ordinary user. It is not in the mount, so a container that has the mount cannot reach it.
+ *
+ * The order is one packet: a byte of enum upgrade_scope, then the path of the new program. The reply is one packet: a
+ * byte of enum upgrade_outcome, then a sentence. All releases must understand each other here. */
+#ifndef RGKV_FUSE_HANDOVER_SOCKET_H
+#define RGKV_FUSE_HANDOVER_SOCKET_H
+
+#include <sys/types.h>
+
+#include "base/bytes.h"
+
+enum upgrade_scope { UPGRADE_ANY = 'a', UPGRADE_SAME_PATH = 's' };
+enum upgrade_outcome { UPGRADE_DONE = '0', UPGRADE_REFUSED = '1', UPGRADE_SKIPPED = '2' };
+
+/* Opens the directory of that user's sockets, which only the user may enter. -1 with errno. */
+int upgrade_socket_dir(uid_t owner, bool create);
+/* These return a descriptor, or -1 with errno. Listening replaces the socket of a mount that has ended. */
+int upgrade_socket_listen(int dir, dev_t device);
+int upgrade_socket_connect(int dir, dev_t device);
+/* Removes the socket, unless a newer mount listens there. The caller has closed its own. */
+void upgrade_socket_remove(int dir, dev_t device);
+bool upgrade_socket_is_of(int connection, uid_t user); /* The peer is that user. */
+/* True if the peer is root or this user, and has this process's mount namespace and root directory. */
+bool upgrade_socket_trusts(int connection);
+
+#endif

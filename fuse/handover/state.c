@@ -1,0 +1,133 @@
+#include "fuse/handover/state.h"
+
+#include "client/lock/locker_archive.h"
+#include "fuse/call/root.h"
+#include "fuse/control/control_tree.h"
+#include "fuse/control/events.h"
+#include "fuse/kernel/timeouts.h"
+
+/* ---- options ---- */
+
+static void address_archive(struct archive *a, char (*address)[ADDR_BYTES_MAX])
+{
+    archive_text(a, 1, *address, sizeof *address);
+}
+
+void state_options_archive(struct archive *a, struct options *o)
+{
+    archive_text(a, 1, o->mountpoint, sizeof o->mountpoint);
+    archive_text(a, 2, o->key, sizeof o->key);
+    archive_text(a, 3, o->prefix, sizeof o->prefix);
+    if (archive_is_loading(a))
+        o->n_controllers = MIN(archive_count(a, 4), MEMBERS_MAX);
+    ARCHIVE_ARRAY(a, 4, address_archive, o->controllers, o->n_controllers);
+    ARCHIVE_NUMBER(a, 5, o->timeout_us);
+    ARCHIVE_NUMBER(a, 6, o->cache_kernel);
+    ARCHIVE_NUMBER(a, 7, o->cache_none);
+    ARCHIVE_NUMBER(a, 8, o->cache_bytes);
+    ARCHIVE_NUMBER(a, 9, o->commit);
+    uint64_t cache_s_bits;
+    static_assert(sizeof cache_s_bits == sizeof o->cache_s, "a double is saved by its bits");
+    memcpy(&cache_s_bits, &o->cache_s, sizeof cache_s_bits);
+    ARCHIVE_NUMBER(a, 10, cache_s_bits);
+    memcpy(&o->cache_s, &cache_s_bits, sizeof cache_s_bits);
+}
+
+/* ---- the base ---- */
+
+/* The kernel keeps the ids of control files, so the next program must know them all. */
+static void control_kinds_archive(struct archive *a, unsigned tag)
+{
+    uint64_t count = archive_number(a, tag, CONTROL_KIND_COUNT);
+    archive_check(a, count <= CONTROL_KIND_COUNT, "the mount has control files that this program lacks");
+}
+
+void state_base_archive(struct archive *a, struct mount *m)
+{
+    ARCHIVE_PART(a, 1, net_client_archive, m->client);
+    ARCHIVE_NUMBER(a, 2, m->nshards);
+    ARCHIVE_NUMBER(a, 3, m->started_ns);
+    ARCHIVE_NUMBER(a, 4, m->device);
+    ARCHIVE_NUMBER(a, 5, m->generation);
+    archive_descriptor(a, 6, &m->retain_dir);
+    control_kinds_archive(a, 7);
+    ARCHIVE_PART(a, 8, nodes_archive, m);
+}
+
+/* ---- the parts ---- */
+
+static void numbers_range_archive(struct archive *a, struct numbers_range *r)
+{
+    ARCHIVE_NUMBER(a, 1, r->next);
+    ARCHIVE_NUMBER(a, 2, r->left);
+}
+
+static void estale_retry_archive(struct archive *a, struct estale_retry *r)
+{
+    ARCHIVE_NUMBER(a, 1, r->user);
+    ARCHIVE_NUMBER(a, 2, r->at_us);
+}
+
+static void moved_archive(struct archive *a, struct moved *s)
+{
+    ARCHIVE_COVERS(struct moved, 32);
+    ARCHIVE_NUMBER(a, 1, s->tid);
+    ARCHIVE_NUMBER(a, 2, s->dir);
+    ARCHIVE_NUMBER(a, 3, s->replaces);
+    ARCHIVE_NUMBER(a, 4, s->failed);
+    ARCHIVE_NUMBER(a, 5, s->at_us);
+}
+
+static void lock_taker_archive(struct archive *a, struct lock_taker *t)
+{
+    ARCHIVE_NUMBER(a, 1, t->tid);
+    ARCHIVE_NUMBER(a, 2, t->refreshes);
+}
+
+/* The facts about threads that are in the middle of a system call, or have taken a lock. */
+static void threads_archive(struct archive *a, struct mount *m)
+{
+    ARCHIVE_ARRAY(a, 1, estale_retry_archive, m->estale_retry, ESTALE_RETRY_SLOTS);
+    ARCHIVE_ARRAY(a, 2, moved_archive, m->moved, MOVED_SLOTS);
+    ARCHIVE_ARRAY(a, 3, lock_taker_archive, m->lock_takers.slots, LOCK_TAKER_SLOTS);
+    ARCHIVE_NUMBER(a, 4, m->lock_takers.refreshes);
+    ARCHIVE_NUMBER(a, 5, m->killed);
+}
+
+static void space_archive(struct archive *a, struct space *s)
+{
+    ARCHIVE_NUMBER(a, 1, s->total);
+    ARCHIVE_NUMBER(a, 2, s->free);
+    ARCHIVE_NUMBER(a, 3, s->max);
+    ARCHIVE_NUMBER(a, 4, s->used);
+    ARCHIVE_NUMBER(a, 5, s->heard_us);
+}
+
+static void errors_archive(struct archive *a, struct errlog *l)
+{
+    ARCHIVE_NUMBER(a, 1, l->total);
+    if (archive_is_loading(a))
+        l->n = MIN(archive_count(a, 2), ERRLOG_LINES_MAX);
+    for (unsigned i = 0; i < l->n; i++)
+        archive_string(a, 2, &l->lines[(l->first + i) % ERRLOG_LINES_MAX]);
+}
+
+void state_parts_archive(struct archive *a, struct mount *m)
+{
+    ARCHIVE_PART(a, 1, locker_archive, m->locker);
+    ARCHIVE_PART(a, 2, timeouts_archive, m);
+    ARCHIVE_PART(a, 3, root_archive, m->root);
+    ARCHIVE_ARRAY(a, 4, numbers_range_archive, m->numbers.of_shard, m->numbers.nshards);
+    ARCHIVE_PART(a, 5, dir_offsets_archive, &m->dir_offsets);
+    ARCHIVE_PART(a, 6, threads_archive, m);
+    ARCHIVE_PART(a, 7, events_archive, m->events);
+    ARCHIVE_PART(a, 8, open_files_archive, m);
+    ARCHIVE_PART(a, 9, errors_archive, &m->errors);
+    ARCHIVE_PART(a, 10, space_archive, &m->space);
+    archive_buf(a, 11, &m->invite);
+    ARCHIVE_NUMBER(a, 12, m->cache.has_names);
+    if (!archive_is_loading(a))
+        return;
+    m->cache.overflowed = true; /* The nodes say which of them the kernel has cached. */
+    nodes_loaded(m);
+}
