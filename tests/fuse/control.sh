@@ -120,6 +120,7 @@ open(sys.argv[4], "w").close()
 time.sleep(600)' "$work/a/staged" "$work/opened" "$work/dead" "$work/written" &
 stager=$!
 check "a file is open" wait_until 10 test -e "$work/opened"
+echo cache=none >"$c/mount/options" # A read lease would answer the read below for another second.
 node_kill 1; node_kill 2
 touch "$work/dead"
 check "blocks are staged without the cluster" wait_until 5 test -e "$work/written"
