@@ -2,8 +2,6 @@
 
 #include <unistd.h>
 
-#include "loop/config_file.h"
-
 static bool is_given(const struct config_value *v) { return v->text && v->text[0]; }
 
 /* Parses one value alone, so that an error can name its line. */
@@ -46,17 +44,15 @@ static void note_private_store(struct config *c)
                           "To mount a cluster, write RGKVFS_CONTROLLERS=HOST,HOST,HOST there\n");
 }
 
-enum rgkv_err config_parse_options(int argc, char **argv, struct options *ret_o, struct buf *why)
+enum rgkv_err config_parse_options(struct config *c, int argc, char **argv, struct options *ret_o, struct buf *why)
 {
-    struct config c;
-    enum rgkv_err err = config_read(&c, argc, argv, CONFIG_CONTROLLERS, why);
+    enum rgkv_err err = config_read(c, argc, argv, CONFIG_CONTROLLERS, why);
     if (!err)
-        err = insert_values(&c, why);
+        err = insert_values(c, why);
     if (!err)
-        err = options_parse(c.argc, c.argv, ret_o, why);
-    if (!err && c.first_path && ret_o->embedded)
-        note_private_store(&c);
-    config_print_notes(&c, "rgkvfs");
-    config_release(&c);
+        err = options_parse(c->argc, c->argv, ret_o, why);
+    if (!err && c->first_path && ret_o->embedded)
+        note_private_store(c);
+    config_print_notes(c, "rgkvfs");
     return err;
 }

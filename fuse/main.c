@@ -1,6 +1,6 @@
 /* rgkvfs: the mount. What the folders are for: README.md. In this one:
  *
- *   command.c    `rgkvfs status` and its kin            json.c       their --json
+ *   command.c    `rgkvfs status` and its kin            config.c     the files in /etc/default
  *   options.c    the command line                       daemon.c     going to the background
  *   embedded.c   the node of a mount without one        contact.c    the first contact; invited.c a key that is exchanged
  *   session.c    the kernel's descriptor on the loop, mounting, unmounting
@@ -12,6 +12,7 @@
 
 #include "ctrl/text/text.h"
 #include "fuse/command.h"
+#include "fuse/config.h"
 #include "fuse/contact.h"
 #include "fuse/control/control.h"
 #include "fuse/daemon.h"
@@ -37,6 +38,7 @@
 
 struct program {
     struct options options;
+    struct config config;
     struct daemon daemon;
     struct embedded embedded;
     struct invited invited;
@@ -59,11 +61,13 @@ _Noreturn static void fail(struct program *p, int code, struct buf *why)
 static void parse(struct program *p, int argc, char **argv)
 {
     struct buf why = {0};
-    if (options_parse(argc, argv, &p->options, &why)) {
+    if (config_parse_options(&p->config, argc, argv, &p->options, &why)) {
         command_meant(argc, argv, &why);
-        buf_printf(&why, "; see rgkvfs --help");
+        if (why.data[why.len - 1] != '?') /* A suggestion is the better advice. */
+            buf_printf(&why, "; see rgkvfs --help");
         fail(p, EXIT_USAGE, &why);
     }
+    p->argv = p->config.argv; /* An upgrade in place keeps the options, even if the files have changed. */
     if (p->options.help)
         command_print_usage();
     else if (p->options.version)
@@ -115,11 +119,11 @@ static enum rgkv_err first_contact(struct program *p, struct buf *why)
     const struct options *o = &p->options;
     uint64_t timeout_us = patience_us(p);
     enum rgkv_err err = contact(&p->loop, p->mount.client, &p->embedded, MIN(timeout_us, FIRST_WORD_US), &p->mount.nshards, why);
-    if (err == RGKV_UNREACHABLE && !p->embedded.child && waits_for_cluster(o)) {
+    if (err == RGKV_UNREACHABLE && !p->options.embedded && waits_for_cluster(o)) {
         fprintf(stderr, "rgkvfs: %.*s; still trying, because of the options nofail and _netdev\n", (int)why->len, (const char *)why->data);
         while (err == RGKV_UNREACHABLE)
             err = contact(&p->loop, p->mount.client, &p->embedded, timeout_us, &p->mount.nshards, why);
-    } else if (err == RGKV_UNREACHABLE && timeout_us > FIRST_WORD_US && !p->embedded.child) {
+    } else if (err == RGKV_UNREACHABLE && timeout_us > FIRST_WORD_US && !p->options.embedded) {
         fprintf(stderr, "rgkvfs: %.*s; trying for %llu s\n", (int)why->len, (const char *)why->data, (unsigned long long)(timeout_us / 1000000u));
         err = contact(&p->loop, p->mount.client, &p->embedded, timeout_us - FIRST_WORD_US, &p->mount.nshards, why);
     }
@@ -190,7 +194,7 @@ static void connect_cluster(struct program *p)
     buf_printf(&sentence, "%.*s", (int)why.len, why.len ? (const char *)why.data : "");
     if (!why.len)
         buf_printf(&sentence, "%s", rgkv_err_sentence(err));
-    if (err == RGKV_UNREACHABLE && !p->embedded.child && !net_client_trouble(p->mount.client))
+    if (err == RGKV_UNREACHABLE && !p->options.embedded && !net_client_trouble(p->mount.client))
         buf_printf(&sentence, ": a majority of them must run rgkvd, and this machine must reach them");
     fail(p, EXIT_MOUNT, &sentence);
 }
@@ -496,6 +500,7 @@ int main(int argc, char **argv)
         code = command_run(argc, argv);
     else if (start(p, argc, argv))
         serve(p);
+    config_release(&p->config);
     mem_free(p);
     return code;
 }

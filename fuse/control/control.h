@@ -56,6 +56,9 @@ MUST_USE enum rgkv_err control_understand(uint64_t id, struct bytes text, struct
 void control_written_release(struct control_written *w);
 /* Nodes get the names that they have in the cluster: a person may have written another one. False: some have not said theirs yet. */
 bool control_name_nodes(const struct mount *m, struct control_written *w);
+/* Returns true for a comment, and for an empty line if `continued`: a shell writes each line of a text by itself. An empty
+ * first line is more likely a variable that was not set. */
+bool control_is_filler(struct bytes typed, bool continued);
 /* Writes that this mount obeys by itself: error, mount/abort. */
 MUST_USE enum rgkv_err control_obey(struct mount *m, enum control_kind kind, struct bytes text, struct buf *why);
 

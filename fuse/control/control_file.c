@@ -8,6 +8,7 @@
 #include "fuse/call/fh.h"
 #include "fuse/control/control.h"
 #include "fuse/control/events.h"
+#include "fuse/control/join_check.h"
 
 #define SETTLED_LOOK_MS_MAX 100u /* each pause is 1 ms longer than the last: a small shard moves in a few */
 #define NAMES_US 1000000u   /* as long as a command waits for its nodes to say their names */
@@ -20,6 +21,7 @@ struct control_file {
     uint64_t id, fh;
     bool ready;                    /* `text` is there: of the last read at 0, or the result of a write */
     bool written;                  /* and not read since: the next read is of the beginning, for the write moved the position */
+    bool continued;                /* An earlier write has come through this descriptor. */
     uint64_t base;                 /* the position of the beginning */
     struct buf text;
     struct event_reader *events;   /* of the file `events` */
@@ -357,6 +359,7 @@ static void admin_done(struct call *call, const struct client_effect *e)
         call_reply_errno(call, rgkv_err_errno(err));
         return;
     }
+    join_warn(call, &c->command->command);
     reply_written(c);
 }
 
@@ -378,10 +381,14 @@ static void name_and_send(uv_timer_t *timer);
 static void name_nodes(struct file_call *c)
 {
     bool patient = mount_now_us(c->call.m) < c->call.started_us + NAMES_US;
+    struct buf why = {0};
     if (!control_name_nodes(c->call.m, c->command) && patient)
         look_later(c, name_and_send, NAMES_LOOK_MS);
+    else if (join_check(c->call.m, &c->command->command, &why))
+        refuse(c, RGKV_INVALID, &why);
     else
         send_command(c);
+    buf_release(&why);
 }
 
 static void name_and_send(uv_timer_t *timer)
@@ -420,6 +427,12 @@ static void obey_written(struct file_call *c, struct bytes text)
 void control_write(fuse_req_t req, fuse_ino_t ino, struct bytes text, struct fuse_file_info *fi)
 {
     struct control_file *f = file_of(fi);
+    bool ignored = kind_of(f) != CONTROL_ERROR && control_is_filler(text, f->continued);
+    f->continued = true;
+    if (ignored) {
+        call_reply_write(&begin(req, "ctrl-write", f)->call, text.len);
+        return;
+    }
     if (kind_of(f) == CONTROL_KEYS || kind_of(f) == CONTROL_INVITE) {
         control_keys_write(f->m, req, f->id, text);
         return;

@@ -87,6 +87,17 @@ enum rgkv_err control_understand(uint64_t id, struct bytes typed, struct control
     return err;
 }
 
+bool control_is_filler(struct bytes typed, bool continued)
+{
+    struct buf text = {0}, why = {0};
+    bool plain = !ctrl_plain_text(typed, &text, &why);
+    struct bytes rest = buf_bytes(&text);
+    bool blank = plain && !bytes_take_word(&rest, " \t\r\n").len;
+    buf_release(&text);
+    buf_release(&why);
+    return blank && (continued || (typed.len && memchr(typed.data, '#', typed.len)));
+}
+
 static bool name_node(const struct mount *m, char addr[ADDR_BYTES_MAX])
 {
     const char *own = net_client_name(m->client, addr);

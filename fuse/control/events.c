@@ -2,6 +2,7 @@
 
 #include <utlist.h>
 
+#include "base/quote.h"
 #include "ctrl/text/text.h"
 #include "fuse/control/health.h"
 
@@ -140,7 +141,7 @@ static void keep(struct events *e, struct bytes text)
 {
     struct buf line = {0};
     errlog_put_time(&line, mount_wall_ns());
-    buf_put(&line, text);
+    quote_text(&line, text);
     buf_put(&line, bytes_of("\n", 2)); /* with its NUL */
     char **place = &e->lines[e->next++ % EVENTS_KEPT_MAX];
     mem_free(*place);
