@@ -7,6 +7,7 @@
 #include "fuse/command_files.h"
 #include "fuse/command_status.h"
 #include "fuse/guard/lock_command.h"
+#include "fuse/verify_command.h"
 
 static int unmount(const struct invocation *in)
 {
@@ -85,6 +86,19 @@ const struct command commands[] = {
         .summary = "move one shard to a group",
         .details = "  rgkvfs move 7 101\n",
         .run = command_write,
+    },
+    {
+        .name = "verify",
+        .operands = "[RATE]",
+        .summary = "compare the copies, and read their checksums from disk",
+        .details = "RATE limits the bytes per second that each machine reads, such as 20M.\n"
+                   "Exit status: 0 all agree, 1 a copy is faulty, 2 not all were checked. See rgkv-verify(7).\n",
+        .run = verify_command_run,
+    },
+    {
+        .name = "repair",
+        .summary = "rebuild the copies that verify has found faulty",
+        .run = repair_command_run,
     },
     {
         .name = "locks",

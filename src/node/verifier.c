@@ -49,6 +49,8 @@ static void begin_attempt(struct node *n, struct replica *r)
     const struct ctrl_group *g = ctrl_view_group(view, view->shards[record->next_shard].holder);
     bool repeats = v->run == record->run && v->check.first == record->next_shard && g && v->gid == g->gid;
     v->attempts = repeats ? v->attempts + 1 : 1;
+    if (v->run != record->run)
+        v->meter = (struct progress_meter){0};
     v->run = record->run;
     v->gid = g ? g->gid : 0;
     v->incarnation = g ? g->incarnation : 0;
@@ -147,6 +149,27 @@ void verifier_reply(struct node *n, const struct msg_verify_reply *m)
     verifier_tick(n, r);
 }
 
+/* The slowest member that is reading decides how far the check is. */
+static uint64_t check_bytes_done(const struct verifier *v, uint64_t check_bytes)
+{
+    uint64_t done = UINT64_MAX;
+    for (unsigned i = 0; i < v->readings.n; i++)
+        if (v->readings.of[i].state == READING_RUNS || v->readings.of[i].state == READING_DONE)
+            done = MIN(done, v->readings.of[i].bytes);
+    return done == UINT64_MAX ? 0 : MIN(done, check_bytes);
+}
+
+static void measure(struct node *n, struct replica *r)
+{
+    struct verifier *v = &n->verifier;
+    const struct ctrl_view *view = ctrl_view(r->ctrl);
+    uint64_t done = verify_bytes(r->plan, view, 0, v->check.first, n->now_us) +
+                    check_bytes_done(v, verify_bytes(r->plan, view, v->check.first, v->check.count, n->now_us));
+    uint64_t total = verify_bytes(r->plan, view, 0, view->nshards, n->now_us);
+    progress_meter_update(&v->meter, done, n->now_us);
+    ctrl_plan_verification(r->plan)->progress = progress_of(done, total, v->meter.bytes_per_second);
+}
+
 /* ---- faulty members ---- */
 
 static bool is_up(const struct node *n, const struct replica *r, uint64_t gid, uint64_t member)
@@ -220,4 +243,5 @@ void verifier_tick(struct node *n, struct replica *r)
         return;
     }
     send_requests(n, r);
+    measure(n, r);
 }

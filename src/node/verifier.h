@@ -2,6 +2,7 @@
 #ifndef RGKV_NODE_VERIFIER_H
 #define RGKV_NODE_VERIFIER_H
 
+#include "base/progress.h"
 #include "ctrl/verify/compare.h"
 #include "node/node.h"
 
@@ -13,6 +14,7 @@ struct verifier {
     uint64_t advanced_us;    /* Start of the attempt, or the last time that a reading changed. */
     uint64_t next_us;        /* Next round of requests. */
     uint64_t proposed_index; /* Of the last command. Nothing is decided until it is applied. */
+    struct progress_meter meter;
 };
 
 void verifier_tick(struct node *n, struct replica *r); /* For group 0; also after it has applied entries. */

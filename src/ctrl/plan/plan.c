@@ -106,6 +106,8 @@ struct ctrl_plan *ctrl_plan_new(uint64_t now_us)
     return p;
 }
 
+struct plan_verification *ctrl_plan_verification(struct ctrl_plan *p) { return &p->verification; }
+
 void ctrl_plan_free(struct ctrl_plan *p)
 {
     if (!p)

@@ -5,6 +5,7 @@
 #ifndef RGKV_CTRL_PLAN_H
 #define RGKV_CTRL_PLAN_H
 
+#include "base/progress.h"
 #include "ctrl/ctrl.h"
 #include "ctrl/metric.h"
 #include "kv/kv.h"
@@ -52,9 +53,16 @@ struct ctrl_report {
     const struct ctrl_report_metric *metrics;
 };
 
+/* What the status texts show of verification. The node's verifier keeps it current. */
+struct plan_verification {
+    const struct verify_record *record; /* Borrowed from the controller's machine. NULL: not known. */
+    struct progress progress;           /* Of the run in progress. */
+};
+
 struct ctrl_plan;
 struct ctrl_plan *ctrl_plan_new(uint64_t now_us);
 void ctrl_plan_free(struct ctrl_plan *p);
+struct plan_verification *ctrl_plan_verification(struct ctrl_plan *p);
 /* Copies what it keeps. A newer report of a node replaces the older. One without node id or beyond the limits is ignored. */
 void ctrl_plan_report(struct ctrl_plan *p, const struct ctrl_report *r, uint64_t now_us);
 /* The commands that are due now, at most `max`; none is repeated within 1 s unless the state changed. Called after reports, after applies

@@ -96,6 +96,7 @@ struct ctrl_plan {
     struct ctrl_unreachable *unreachable;           /* as ctrl_unreachable has them */
     unsigned n_unreachable;
     struct plan_paces paces;
+    struct plan_verification verification;
 };
 
 /* A group's leader as reported: NULL replica if none is known to answer. */

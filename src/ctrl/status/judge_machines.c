@@ -3,6 +3,7 @@
 #include "ctrl/plan/plan_progress.h"
 #include "ctrl/status/judge.h"
 #include "ctrl/status/members.h"
+#include "ctrl/status/verification.h"
 
 #define STALL_SLOW_US 1000000u /* A node whose loop stood still for so long is missed for that reason. */
 
@@ -57,6 +58,8 @@ struct suspect {
 static void add_old_copy(struct status *s, const struct suspect *x)
 {
     const struct ctrl_member *m = x->member, *next = ctrl_member_successor(x->group->members, x->group->n, m->id);
+    if (verification_retired(s, m->id))
+        return;
     struct problem *p = problem_add(&s->problems, PROBLEM_OLD_COPY, m->addr,
                                     "%s: the disk of member %lu at %s was set back to an older copy, so it is ignored",
                                     x->group_name, m->id, m->addr);

@@ -1,6 +1,7 @@
 #include "ctrl/status/judge.h"
 #include "ctrl/status/members.h"
 #include "ctrl/status/moves.h"
+#include "ctrl/status/verification.h"
 
 /* ---- machines ---- */
 
@@ -153,6 +154,7 @@ void status_init(struct status *s, const struct ctrl_view *v, const struct ctrl_
     judge_moves(s);
     judge_releases(s);
     judge_secrets(s);
+    judge_verification(s);
 }
 
 void problems_add_no_controller(struct problems *list, const struct ctrl_view *v,

@@ -37,6 +37,7 @@ const char *cluster_state_word(enum cluster_state state);
     X(LOST, "machine_lost", DEGRADED)                                                                                  \
     X(ONE_WAY, "machine_one_way", DEGRADED)                                                                            \
     X(DISK_FULL, "disk_full", DEGRADED)                                                                                \
+    X(REPLICA_FAULTY, "replica_faulty", DEGRADED)                                                                      \
     X(OLD_COPY, "replica_old", DEGRADED)                                                                               \
     X(REPLICA_LOST, "replica_lost", DEGRADED)                                                                          \
     X(SLOW, "machine_slow", DEGRADED)                                                                                  \

@@ -3,7 +3,9 @@
 #include "ctrl/plan/plan_progress.h"
 #include "ctrl/status/members.h"
 #include "ctrl/status/moves.h"
+#include "ctrl/status/verification.h"
 #include "ctrl/traffic.h"
+#include "ctrl/verify/record.h"
 
 /* Returns the buffer's text as a string, and releases the buffer. */
 static json_t *take_text(struct buf *text)
@@ -281,11 +283,20 @@ static json_t *state_json(const struct status *s)
     return o;
 }
 
+static void put_verification(const struct status *s, json_t *o)
+{
+    json_t *v = verification_json(s);
+    if (json_is_object(v))
+        json_put(v, "progress", progress_json(s->plan->verification.record->running, &s->plan->verification.progress));
+    json_put(o, "verify", v);
+}
+
 static json_t *all_json(const struct status *s, unsigned waiting_max)
 {
     struct progress progress = {0};
     json_t *o = state_json(s);
     put_placement(s, o);
+    put_verification(s, o);
     json_put(o, "nodes", nodes_json(s, true));
     json_put(o, "moves", moves_json(s, waiting_max));
     json_put(o, "progress", progress_json(plan_progress_of_moves(s->plan, &progress), &progress));

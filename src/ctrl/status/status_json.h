@@ -15,7 +15,9 @@
  *                                       "behind": entries or null, "change": null | "joining" | "leaving",
  *                                       "why": what a change waits for, or null, "progress"}]}],
  *      "nodes": STATUS_JSON_NODES with "traffic": {"read" | "write": {"requests", "sum_us", "buckets": [number]}},
- *      "moves": STATUS_JSON_MOVES, "progress": of all moves
+ *      "moves": STATUS_JSON_MOVES, "progress": of all moves,
+ *      "verify": null or {"running": boolean, "run", "result": as in the file `verify`, "progress",
+ *                         "ended_s", "next_s": seconds since 1970, or null}
  *
  * A "progress" is null or {"done_bytes", "total_bytes", "bytes_per_second", "left_us": number or null}.
  *

@@ -4,6 +4,7 @@
 #include "ctrl/status/phrase.h"
 #include "ctrl/plan/plan_progress.h"
 #include "ctrl/status/members.h"
+#include "ctrl/status/verification.h"
 #include "ctrl/text/text.h"
 
 #define GROUP_ROW "%-8s %-8s %8s %8s %12s %10s "
@@ -126,6 +127,7 @@ void ctrl_print_status(const struct ctrl_view *v, const struct ctrl_plan *p, uin
     print_placement(&s, out);
     print_releases(&s, out);
     print_roles(&s, out);
+    verification_print_line(&s, out);
     print_groups(&s, out);
     status_release(&s);
 }

@@ -115,14 +115,17 @@ static void print_time_field(const char *name, uint64_t wall_s, struct buf *out)
     verify_print_time(wall_s, out);
 }
 
-void verify_print(const struct verify_record *r, const struct ctrl_view *v, struct buf *out)
+void verify_print(const struct verify_record *r, const struct ctrl_view *v, const struct progress *progress,
+                  struct buf *out)
 {
     buf_printf(out, "%s run=%" PRIu64 " result=%s", r->running ? "running" : "idle", r->run,
                verify_result_word(r->result));
     print_time_field("ended", r->ended_s, out);
     print_time_field(r->running ? "started" : "next", r->running ? r->started_s : r->due_s, out);
+    buf_printf(out, " total_shards=%" PRIu32, v->nshards);
     if (r->running) {
-        buf_printf(out, " done_shards=%" PRIu32 " total_shards=%" PRIu32, r->next_shard, v->nshards);
+        buf_printf(out, " done_shards=%" PRIu32, r->next_shard);
+        progress_print_fields(progress, out);
     }
     buf_printf(out, "\n");
     for (unsigned i = 0; i < r->n_findings; i++)

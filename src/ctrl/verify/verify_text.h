@@ -2,12 +2,14 @@
 #ifndef RGKV_CTRL_VERIFY_TEXT_H
 #define RGKV_CTRL_VERIFY_TEXT_H
 
+#include "base/progress.h"
 #include "ctrl/verify/record.h"
 
 /* "start [RATE]", "stop" or "repair". INVALID with a sentence. */
 MUST_USE enum rgkv_err verify_parse(struct bytes text, struct verify_command *ret_c, struct buf *why);
 /* A line for the run, then one for each finding. `progress` counts only during a run. */
-void verify_print(const struct verify_record *r, const struct ctrl_view *v, struct buf *out);
+void verify_print(const struct verify_record *r, const struct ctrl_view *v, const struct progress *progress,
+                  struct buf *out);
 
 const char *verify_result_word(enum verify_result result);
 const char *verify_fault_word(enum verify_fault fault);

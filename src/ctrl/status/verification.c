@@ -1,0 +1,102 @@
+#include "ctrl/status/verification.h"
+
+#include <inttypes.h>
+
+#include "ctrl/plan/plan_state.h"
+#include "ctrl/verify/verify_text.h"
+
+static const struct verify_record *record_of(const struct status *s)
+{
+    return s->plan && s->view->format >= FORMAT_SNAPSHOTS ? s->plan->verification.record : NULL;
+}
+
+static void add_finding(struct status *s, const struct verify_record *r, const struct verify_finding *f)
+{
+    const struct ctrl_member *m = verify_finding_member(s->view, f);
+    if (!m || f->fault == FAULT_UNCHECKED)
+        return;
+    struct problem *p = problem_add(&s->problems, PROBLEM_REPLICA_FAULTY, m->addr, "%s", "");
+    verify_print_finding(f, s->view, &p->text);
+    if (f->repair)
+        return;
+    if (verify_is_faulty(r, f->member) && verify_can_repair(r, ctrl_view_group(s->view, f->gid)))
+        buf_printf(&p->commands, "rgkvfs repair\n");
+    else
+        buf_printf(&p->advice, "The group has no majority of sound members to repair from: see rgkv-verify(7).");
+}
+
+void judge_verification(struct status *s)
+{
+    const struct verify_record *r = record_of(s);
+    for (unsigned i = 0; r && i < r->n_findings; i++)
+        add_finding(s, r, &r->findings[i]);
+}
+
+bool verification_retired(const struct status *s, uint64_t member)
+{
+    const struct verify_record *r = record_of(s);
+    for (unsigned i = 0; r && i < r->n_findings; i++)
+        if (r->findings[i].member == member && r->findings[i].repair)
+            return true;
+    return false;
+}
+
+static void print_result(const struct status *s, const struct verify_record *r, struct buf *out)
+{
+    static const char *const says[RESULT_COUNT] = {
+        [RESULT_NONE] = "not run yet",
+        [RESULT_AGREE] = "all replicas agreed",
+        [RESULT_DIFFER] = "faulty replicas were found",
+        [RESULT_INCOMPLETE] = "some members could not be checked",
+        [RESULT_STOPPED] = "stopped",
+    };
+    buf_printf(out, "%s", says[r->result]);
+    if (r->result != RESULT_NONE) {
+        buf_printf(out, " at ");
+        verify_print_time(r->ended_s, out);
+    }
+    if (r->result == RESULT_DIFFER && !problem_find(&s->problems, PROBLEM_REPLICA_FAULTY))
+        buf_printf(out, ", and have been replaced");
+}
+
+void verification_print_line(const struct status *s, struct buf *out)
+{
+    const struct verify_record *r = record_of(s);
+    if (!r)
+        return;
+    buf_printf(out, "verify  %s", r->running ? "running, " : "");
+    if (r->running)
+        progress_print(&s->plan->verification.progress, out);
+    else
+        print_result(s, r, out);
+    buf_printf(out, "\n");
+}
+
+static void print_head(const char *name, const char *help, struct buf *out)
+{
+    buf_printf(out, "# HELP %s %s\n# TYPE %s gauge\n", name, help, name);
+}
+
+void verification_print_metrics(const struct status *s, struct buf *out)
+{
+    const struct verify_record *r = record_of(s);
+    if (!r)
+        return;
+    print_head("rgkv_verify_running", "1: the replicas are being verified.", out);
+    buf_printf(out, "rgkv_verify_running %d\n", r->running);
+    print_head("rgkv_verify_result", "1 for the result of the last verification.", out);
+    for (enum verify_result result = 0; result < RESULT_COUNT; result++)
+        buf_printf(out, "rgkv_verify_result{result=\"%s\"} %d\n", verify_result_word(result), r->result == result);
+    print_head("rgkv_verify_end_timestamp_seconds", "End of the last verification. 0: there was none.", out);
+    buf_printf(out, "rgkv_verify_end_timestamp_seconds %" PRIu64 "\n", r->ended_s);
+}
+
+json_t *verification_json(const struct status *s)
+{
+    const struct verify_record *r = record_of(s);
+    if (!r)
+        return json_null();
+    return json_pack("{s:b, s:o, s:s, s:o, s:o}", "running", r->running, "run", json_count(r->run), "result",
+                     verify_result_word(r->result), "ended_s", r->ended_s ? json_count(r->ended_s) : json_null(),
+                     "next_s", r->due_s && !r->running ? json_count(r->due_s) : json_null());
+}
