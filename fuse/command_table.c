@@ -7,6 +7,7 @@
 #include "fuse/command_files.h"
 #include "fuse/command_status.h"
 #include "fuse/guard/lock_command.h"
+#include "fuse/handover/upgrade_command.h"
 #include "fuse/verify_command.h"
 
 static int unmount(const struct invocation *in)
@@ -111,6 +112,17 @@ const struct command commands[] = {
         .operands = "[-n] [-w SECONDS] FILE -- COMMAND...",
         .summary = "run a command on one machine at a time",
         .main = lock_command_run,
+    },
+    {
+        .name = "upgrade",
+        .operands = "[--program FILE] [--same-path] [MOUNTPOINT]",
+        .summary = "let running mounts continue with this version",
+        .details = "Programs keep their open files, unsent writes and locks. Without MOUNTPOINT all mounts are upgraded.\n"
+                   "If the new program fails, the old one goes on. See rgkv-upgrade(7).\n\n"
+                   "  --program FILE   continue with FILE instead of this program\n"
+                   "  --same-path      leave mounts alone that run a program from another path\n\n"
+                   "Exit status: 0 upgraded, 1 a mount was not upgraded, 3 wrong usage or no such mount.\n",
+        .main = upgrade_command_run,
     },
     {
         .name = "umount",
