@@ -1,7 +1,51 @@
-# Alerts of an rgkvfs cluster, for Prometheus (rule_files:). They are about what .ctrl/metrics of a mount says: rgkvfs-ctrl(5).
+# Alerts of an rgkvfs cluster, for Prometheus (rule_files:). rgkv-monitoring(7) has the scrape configuration.
+#
+# Each node's /metrics, like .ctrl/metrics of a mount, describes the whole cluster. The rules aggregate `instance` and
+# `job` away, so that one fault fires once. Give the targets of each cluster a label of your own to keep clusters apart.
 groups:
   - name: rgkvfs
     rules:
+      - alert: RgkvfsMetricsAbsent
+        expr: absent(rgkv_cluster_state) and absent(rgkv_shards)
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: Prometheus gets no metrics of the cluster
+          description: No other alert of rgkvfs can fire. See whether the nodes run, and have the option --http.
+      - alert: RgkvfsNodeAbsent
+        expr: up{job="rgkvd"} == 0
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: Prometheus cannot scrape the node at {{ $labels.instance }}
+          description: See whether rgkvd runs there with the option --http, and whether a firewall blocks that port.
+      - alert: RgkvfsMountAbsent
+        expr: max_over_time(rgkv_mount_cluster_reached[1d]) unless rgkv_mount_cluster_reached
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: The metrics of the mount on {{ $labels.instance }} have stopped
+          description: See whether the cluster is still mounted there. This alert ends after a day.
+      # A node that is cut off reports "down" by itself, so the best report counts.
+      - alert: RgkvfsDown
+        expr: min without (instance, job) (rgkv_cluster_state) == 2
+        for: 30s
+        labels:
+          severity: critical
+        annotations:
+          summary: The cluster is down
+          description: Some or all files cannot be used. `rgkvfs status` and the page of a node say why, and what to do.
+      - alert: RgkvfsDegraded
+        expr: min without (instance, job) (rgkv_cluster_state) == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: The cluster is degraded
+          description: Something needs repair. `rgkvfs status` and the page of a node say what, and what to do.
       - alert: RgkvfsClusterUnreachable
         expr: rgkv_mount_cluster_reached == 0
         for: 1m
@@ -11,7 +55,7 @@ groups:
           summary: A mount reaches no controller of the cluster
           description: Files cannot be opened there. `cat .ctrl/health` on the mount says which addresses do not answer.
       - alert: RgkvfsGroupDown
-        expr: rgkv_group_up == 0
+        expr: max without (instance, job) (rgkv_group_up) == 0
         for: 30s
         labels:
           severity: critical
@@ -19,7 +63,7 @@ groups:
           summary: Group {{ $labels.group }} has no leader
           description: Its files wait until a majority of its members is back. `cat .ctrl/status` on a mount names those that are silent.
       - alert: RgkvfsNoSpareMember
-        expr: rgkv_group_spare_members == 0 and rgkv_group_voters > 1
+        expr: max without (instance, job) (rgkv_group_spare_members) == 0 and max without (instance, job) (rgkv_group_voters) > 1
         for: 2m
         labels:
           severity: critical
@@ -27,7 +71,7 @@ groups:
           summary: Group {{ $labels.group }} stops when one more machine fails
           description: Replace the member that is lost. `cat .ctrl/status` on a mount has the command.
       - alert: RgkvfsMachineLost
-        expr: rgkv_node_up == 0
+        expr: max without (instance, job) (rgkv_node_up) == 0
         for: 2m
         labels:
           severity: warning
@@ -35,7 +79,7 @@ groups:
           summary: The node at {{ $labels.node }} is silent
           description: If the machine does not come back, replace its members. `cat .ctrl/status` on a mount has the commands.
       - alert: RgkvfsDiskNearlyFull
-        expr: rgkv_node_disk_free_bytes / rgkv_node_disk_total_bytes < 0.1
+        expr: max without (instance, job) (rgkv_node_disk_free_bytes / rgkv_node_disk_total_bytes) < 0.1
         for: 5m
         labels:
           severity: warning
@@ -43,7 +87,7 @@ groups:
           summary: The disk of {{ $labels.node }} is nearly full
           description: Below 64 MiB the groups that it leads refuse writes. Delete files on the mount, or make room on the machine.
       - alert: RgkvfsOlderDisk
-        expr: rgkv_replica_old_copy == 1
+        expr: max without (instance, job) (rgkv_replica_old_copy) == 1
         for: 10m
         labels:
           severity: warning

@@ -38,7 +38,7 @@ check "and the command" health_says "^do echo \"replace [0-9]+ HOST:PORT\" > $c/
 check_same "its first line only says that all groups answer" "$(head -n 1 "$c/health")" ok
 advice="See whether rgkvd runs there .* If that machine is lost for ever"
 check "status says it for people" status_says "^- $lost has been silent for [0-9]+ s\\. $advice"
-check "alerts fire" wait_until 20 fires "RgkvfsMachineLost RgkvfsNoSpareMember "
+check "alerts fire" wait_until 20 fires "RgkvfsDegraded RgkvfsMachineLost RgkvfsNoSpareMember "
 
 # The controller logs that a node is unreachable, so its next leader knows it, too (see also test_ctrl_plan).
 if [ -n "${RGKVFS_FULL:-}" ]; then
