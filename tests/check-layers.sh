@@ -40,7 +40,8 @@ src/loop base loop
 src/auth base kv/cache kv kv/lock ctrl wire node/list_guard.h client/no_change.h tls auth
 src/net base client/cache ctrl wire client tls loop auth net
 src/server base raft kv ctrl wire store node client loop auth net server
-src/rgkvd base ctrl ctrl/text ctrl/status wire store node tls loop auth net server rgkvd
+src/http base ctrl ctrl/status ctrl/text loop net http
+src/rgkvd base http ctrl ctrl/text ctrl/status wire store node tls loop auth net server rgkvd
 fuse/caller base fuse/caller
 fuse/inode base kv fuse/caller fuse/inode
 fuse/call base kv fuse/mount.h fuse/caller fuse/inode fuse/call
@@ -59,12 +60,13 @@ only() { # header, folders
         case "$f" in $2) ;; *) complain "$f includes $1: that is not its place" ;; esac
     done
 }
+only 'microhttpd\.h' "$src/src/http/*"
 only 'tpl\.h' "$src/src/wire/*"
 only 'rocksdb/c\.h' "$src/src/store/*"
 only 'openssl/.*\.h' "$src/src/tls/*"
 
 for f in $(grep -lrE '# *include *<uv\.h>' "$src/src" --include='*.[ch]'); do
-    case "$f" in "$src"/src/loop/*|"$src"/src/net/*|"$src"/src/server/*|"$src"/src/rgkvd/*) ;; *) complain "$f includes uv.h: that is not its place" ;; esac
+    case "$f" in "$src"/src/loop/*|"$src"/src/net/*|"$src"/src/server/*|"$src"/src/http/*|"$src"/src/rgkvd/*) ;; *) complain "$f includes uv.h: that is not its place" ;; esac
 done
 
 # Pure layers: no clock, no randomness, no files, no sockets, no printing.

@@ -1,0 +1,146 @@
+/* One round:
+ *
+ *     the view, unless the cluster is known to have FORMAT_REPORTS ──▶ the status ──▶ the metrics ──▶ publish
+ *
+ * The leader of a cluster in an older format cannot send the status, so the view alone is judged here. */
+#include "http/monitor.h"
+
+#include "ctrl/status/status_json.h"
+#include "loop/clock.h"
+
+#define PAUSE_MS 2000u
+#define TIMEOUT_US 3000000u /* Of each step. An election takes less. */
+#define STALE_US 15000000u  /* No round takes so long. */
+
+struct monitor {
+    struct net_client *client;
+    unsigned n_controllers;
+    char controllers[MEMBERS_MAX][ADDR_BYTES_MAX];
+    uv_timer_t pause;
+    json_t *status; /* Of the current round. */
+    struct documents documents;
+    uint64_t published_us; /* 0: never. */
+    bool closing;
+};
+
+static void begin_round(uv_timer_t *timer);
+
+static const struct ctrl_view *view_of(const struct monitor *m) { return client_view(net_client_engine(m->client)); }
+static bool has_reports(const struct ctrl_view *v) { return v && v->format >= FORMAT_REPORTS; }
+
+static void submit(struct monitor *m, struct client_request q, net_client_done *done)
+{
+    net_client_submit(m->client, &q, TIMEOUT_US, done, m);
+}
+
+static void publish(struct monitor *m, struct bytes metrics)
+{
+    m->published_us = clock_now_us();
+    documents_update(&m->documents, m->status, metrics, m->published_us);
+    m->status = NULL;
+    uv_timer_start(&m->pause, begin_round, PAUSE_MS, 0);
+}
+
+static void take_judgement(struct monitor *m, struct status *s)
+{
+    json_decref(m->status);
+    m->status = status_json(s, STATUS_JSON_ALL);
+    status_release(s);
+}
+
+static void publish_unreached(struct monitor *m)
+{
+    struct status s;
+    if (m->closing)
+        return;
+    status_init_unreached(&s, view_of(m), m->controllers, m->n_controllers);
+    take_judgement(m, &s);
+    publish(m, BYTES_EMPTY);
+}
+
+static void on_metrics(void *arg, const struct client_effect *e)
+{
+    struct monitor *m = arg;
+    if (e->err || m->closing)
+        publish_unreached(m);
+    else
+        publish(m, e->text);
+}
+
+static void fetch_metrics(struct monitor *m)
+{
+    submit(m, (struct client_request){.kind = CLIENT_READ, .read = CTRL_READ_METRICS}, on_metrics);
+}
+
+static void on_status(void *arg, const struct client_effect *e)
+{
+    struct monitor *m = arg;
+    m->status = e->err || m->closing ? NULL : json_parse(e->text);
+    if (json_is_object(m->status))
+        fetch_metrics(m);
+    else
+        publish_unreached(m);
+}
+
+static void fetch_status(struct monitor *m)
+{
+    submit(m, (struct client_request){.kind = CLIENT_READ, .read = CTRL_READ_JSON, .number = STATUS_JSON_ALL},
+           on_status);
+}
+
+static void on_view(void *arg, const struct client_effect *e)
+{
+    struct monitor *m = arg;
+    struct status s;
+    if (e->err || m->closing) {
+        publish_unreached(m);
+    } else if (has_reports(e->view)) {
+        fetch_status(m);
+    } else {
+        status_init(&s, e->view, NULL, 0);
+        take_judgement(m, &s);
+        fetch_metrics(m);
+    }
+}
+
+static void begin_round(uv_timer_t *timer)
+{
+    struct monitor *m = timer->data;
+    if (has_reports(view_of(m)))
+        fetch_status(m);
+    else
+        submit(m, (struct client_request){.kind = CLIENT_VIEW}, on_view);
+}
+
+struct monitor *monitor_new(uv_loop_t *loop, const struct net_client_options *o)
+{
+    struct monitor *m = mem_zalloc(sizeof(*m));
+    enum rgkv_err err = net_client_new(loop, o, &m->client);
+    ASSERT(!err);
+    m->n_controllers = o->n_controllers;
+    memcpy(m->controllers, o->controllers, sizeof(m->controllers));
+    uv_timer_init(loop, &m->pause);
+    m->pause.data = m;
+    uv_timer_start(&m->pause, begin_round, 0, 0);
+    return m;
+}
+
+const struct documents *monitor_documents(const struct monitor *m)
+{
+    return m->published_us && clock_now_us() - m->published_us < STALE_US ? &m->documents : NULL;
+}
+
+static void on_closed(uv_handle_t *pause)
+{
+    struct monitor *m = pause->data;
+    json_decref(m->status);
+    documents_release(&m->documents);
+    mem_free(m);
+}
+
+void monitor_close(struct monitor *m)
+{
+    m->closing = true;
+    net_client_close(m->client, NULL, NULL);
+    uv_close((uv_handle_t *)&m->pause, on_closed);
+}

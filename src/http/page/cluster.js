@@ -1,0 +1,195 @@
+// The parts of the page that come from status.json (ctrl/status/status_json.h). Each function returns elements.
+
+import { html } from "./dom.js";
+import * as format from "./format.js";
+
+const MOVES_SHOWN = 6;
+const COLOURS = 8; // --group-0 and so on, in page.css
+const UNKNOWN = "–";
+
+// A sentence that begins with an address keeps its spelling.
+const sentence = text => text.replace(/^[a-z](?=[a-z]* )/, letter => letter.toUpperCase()) + ".";
+const groupName = gid => (gid ? `Group ${gid}` : "Controller");
+const sum = (items, key) => items.reduce((total, item) => total + item[key], 0);
+const known = (value, print) => (value == null ? UNKNOWN : print(value));
+const badge = (tone, text) => html("span", { class: `badge ${tone}` }, text);
+const address = addr => html("bdi", { class: "address" }, addr);
+const bar = (value, max, label) => html("progress", { value, max: max || 1, "aria-label": label });
+
+const dataGroups = status => (status.replica_groups ?? []).filter(group => group.gid);
+// Without a controller the node only has the placement that it saw last.
+const isCurrent = status => !status.problems.some(problem => problem.kind === "no_controller");
+const hasReports = status => status.nodes.some(node => node.state === "up");
+
+function colourOf(status, gid) {
+    const index = dataGroups(status).findIndex(group => group.gid === gid);
+    return index < 0 ? "unassigned" : `group-${index % COLOURS}`;
+}
+
+// ---- the state ----
+
+// The problems follow directly, so the headline says what they mean for the files.
+export function headline(status) {
+    if (status.state === "sound" && !hasReports(status))
+        return "The controller answers. The machines and groups are not judged until all nodes are upgraded.";
+    if (status.state === "sound")
+        return "All files can be read and written, and nothing needs repair.";
+    if (status.state === "down")
+        return isCurrent(status) ? "Some or all files cannot be used." : "This node reaches no controller.";
+    return status.serves ? "All files can be read and written, but something needs repair."
+                         : "All files can be read, but writes fail.";
+}
+
+function problem({ state, text, advice, commands }) {
+    return html("article", { class: `card problem ${state}` },
+        html("h3", {}, sentence(text)),
+        advice && html("p", {}, advice),
+        commands.length > 0 && html("div", { class: "commands" }, commands.map(line => html("code", {}, line))),
+        commands.some(line => line.includes(".ctrl/")) &&
+            html("small", {}, ".ctrl is in the top directory of any mount."));
+}
+
+export const problems = status => status.problems.map(problem);
+
+export function figures(status) {
+    if (!isCurrent(status))
+        return [];
+    const figure = (name, value, total) =>
+        html("div", { class: "card" }, html("dt", {}, name),
+            html("dd", {}, value, total != null && html("small", {}, ` of ${format.count(total)}`)));
+    const total = key => (dataGroups(status).some(group => group[key] == null) ? null : sum(dataGroups(status), key));
+    const spares = status.replica_groups.filter(group => group.state !== "forming").map(group => group.can_lose);
+    const up = status.nodes.filter(node => node.state === "up").length;
+    return [
+        hasReports(status) && figure("Machines up", up, status.nodes.length),
+        figure("Failures it survives", spares.includes(null) ? UNKNOWN : Math.min(...spares)),
+        figure("Shards served", format.count(status.shards.served), status.shards.total),
+        figure("Files", known(total("files"), format.count)),
+        figure("Data", known(total("bytes"), format.bytes)),
+    ];
+}
+
+// ---- work in progress ----
+
+function progressText({ done_bytes, total_bytes, bytes_per_second, left_us }) {
+    return [
+        `${format.bytes(done_bytes)} of ${format.bytes(total_bytes)}`,
+        bytes_per_second > 0 && `${format.bytes(bytes_per_second)}/s`,
+        left_us != null && `${format.duration(left_us)} left`,
+    ].filter(Boolean).join(" · ");
+}
+
+function task(title, { progress, why }) {
+    const measured = progress?.total_bytes > 0;
+    return html("li", {},
+        html("span", {}, title),
+        html("small", {}, measured ? progressText(progress) : why),
+        measured && bar(progress.done_bytes, progress.total_bytes, "progress"));
+}
+
+function memberTasks(group) {
+    const verb = member => ({ joining: "joins", leaving: "leaves" }[member.change] ?? "catches up with");
+    const name = group.gid ? `group ${group.gid}` : "the controller";
+    return group.members
+        .filter(member => member.change || (member.progress && member.state === "follower"))
+        .map(member => task([address(member.addr), ` ${verb(member)} ${name}`], member));
+}
+
+function moveTasks(status) {
+    const active = status.moves.filter(move => move.state !== "waiting");
+    const moves = active.length > 0 ? active : status.moves.slice(0, 1); // One says what they all wait for.
+    const title = move => `Shard ${move.shard}: ${move.from ? `group ${move.from} ` : ""}→ group ${move.to}`;
+    return [
+        status.shards.moving > 1 && task(html("b", {}, `${format.count(status.shards.moving)} shards to move`), status),
+        ...moves.slice(0, MOVES_SHOWN).map(move => task(title(move), move)),
+    ].filter(Boolean);
+}
+
+export function work(status) {
+    const tasks = isCurrent(status) ? [...status.replica_groups.flatMap(memberTasks), ...moveTasks(status)] : [];
+    return tasks.length > 0 && [html("h2", {}, "Work in progress"), html("ul", { class: "card tasks" }, tasks)];
+}
+
+// ---- machines and groups ----
+
+function machineBadge(status, node) {
+    if (node.state !== "up")
+        return badge("down", node.state);
+    const fault = status.problems.find(problem => problem.machine === node.addr && problem.state !== "sound");
+    return fault ? badge("degraded", fault.kind.replace("machine_", "").replaceAll("_", " ")) : badge("sound", "up");
+}
+
+function machine(status, node) {
+    const up = node.state === "up";
+    const cell = (label, ...content) => html("td", { "data-label": label }, content);
+    const groups = status.replica_groups.filter(group => group.members.some(member => member.addr === node.addr));
+    const disk = () => [`${format.bytes(node.disk_free)} free`,
+                        bar(node.disk_total - node.disk_free, node.disk_total, "share of the disk in use")];
+    return html("tr", {},
+        html("th", { scope: "row" }, address(node.addr)),
+        html("td", {}, machineBadge(status, node)),
+        cell("Groups", groups.map(group => group.gid || "ctl").join(", ") || "none"),
+        cell("Disk", up && node.disk_total ? disk() : UNKNOWN),
+        cell("Memory", up ? format.bytes(node.memory) : UNKNOWN),
+        cell("Uptime", up ? format.duration(node.uptime_us) : UNKNOWN),
+        cell("Version", node.version || UNKNOWN));
+}
+
+export function machines(status) {
+    if (!hasReports(status))
+        return [];
+    const nodes = [...status.nodes].sort((a, b) => a.addr.localeCompare(b.addr, "en", { numeric: true }));
+    const heads = ["Address", "State", "Groups", "Disk", "Memory", "Uptime", "Version"];
+    return [html("h2", {}, "Machines"), html("div", { class: "card" }, html("table", {},
+        html("thead", {}, html("tr", {}, heads.map(head => html("th", { scope: "col" }, head)))),
+        html("tbody", {}, nodes.map(node => machine(status, node)))))];
+}
+
+function member({ addr, leader, state, behind, change }) {
+    const healthy = leader || state === "follower";
+    const words = [state, change, behind > 100 && `${format.count(behind)} entries behind`].filter(Boolean);
+    const tone = healthy ? "sound" : change ? "degraded" : "down";
+    return html("li", { class: leader ? `${tone} leader` : tone }, address(addr), html("small", {}, words.join(", ")));
+}
+
+function group(status, g) {
+    const isAtRisk = g.state === "up" && g.can_lose === 0 && g.members.length > 1;
+    const tone = isAtRisk ? "degraded" : { up: "sound", down: "down" }[g.state] ?? "";
+    const facts = [
+        g.gid ? format.plural(g.shards, "shard") : "Keeps the configuration",
+        g.gid && g.files != null && `${format.plural(g.files, "file")} · ${format.bytes(g.bytes)}`,
+    ];
+    return html("article", { class: "card" },
+        html("h3", {}, g.gid > 0 && html("i", { class: `swatch ${colourOf(status, g.gid)}` }), groupName(g.gid),
+            badge(tone, g.state === "up" && g.can_lose != null ? `can lose ${g.can_lose}` : g.state)),
+        html("p", {}, facts.filter(Boolean).join(" · ")),
+        html("ul", { class: "members" }, g.members.map(member)));
+}
+
+export const groups = status => hasReports(status) &&
+    [html("h2", {}, "Groups"), html("div", { class: "groups" }, status.replica_groups.map(g => group(status, g)))];
+
+// ---- the map of the shards ----
+
+export function shards(status) {
+    if (!isCurrent(status))
+        return [];
+    const holders = status.shards.holders;
+    const targets = new Map(status.moves.filter(move => move.state !== "waiting").map(move => [move.shard, move.to]));
+    const looks = new Map(dataGroups(status).map(g =>
+        [g.gid, g.state === "down" ? "unserved" : colourOf(status, g.gid)]));
+    const cell = (gid, shard) => html("i", {
+        class: `${looks.get(gid) ?? "unassigned"}${targets.has(shard) ? " moving" : ""}`,
+        title: `Shard ${shard}: ${gid ? `group ${gid}` : "no group"}` +
+               (targets.has(shard) ? `, moving to group ${targets.get(shard)}` : ""),
+    });
+    const key = (look, text) => html("span", {}, html("i", { class: `swatch ${look}` }), text);
+    const size = holders.length > 1024 ? "tiny" : holders.length > 256 ? "small" : "large";
+    return [html("h2", {}, "Shards"), html("div", { class: "card" },
+        html("div", { class: "legend" },
+            dataGroups(status).map(g => key(looks.get(g.gid), groupName(g.gid) + (g.state === "down" ? ", down" : ""))),
+            holders.includes(0) && key("unassigned", "No group"),
+            targets.size > 0 && key("unassigned moving", "Moving")),
+        html("div", { class: `map ${size}`, role: "img", "aria-label": "The group of each shard" },
+            holders.map(cell)))];
+}

@@ -1,0 +1,99 @@
+"""page.py URL WORK OWN_PID OTHER_PID OTHER_ADDR: watches the page of one node, while first another node and then
+its own is killed. The cluster has three nodes, and is mounted at WORK/a."""
+import json
+import os
+import signal
+import sys
+
+from browser import Browser
+
+url, work, own_pid, other_pid, other_addr = sys.argv[1:]
+
+# The cluster accepts no such address, so the reply is changed on its way. It also gets 4,096 shards and a move.
+HOSTILE = '"><img src=x onerror=alert(1)><script>alert(1)</script>\u202e' + "W" * 100
+TAMPER = """
+    window.realFetch = fetch;
+    window.fetch = async (path, options) => {
+        const text = await (await realFetch(path, options)).text();
+        const hostile = (key, value) => (/^(addr|text|advice|version|id)$/.test(key) && value?.at ? value + %s : value);
+        const reply = JSON.parse(text, hostile);
+        if (path === "status.json") {
+            reply.shards.holders = Array(4096).fill(101);
+            reply.moves = [{ shard: 7, from: 101, to: 102, progress: { done_bytes: 1, total_bytes: 4 } }];
+        }
+        return new Response(JSON.stringify(reply));
+    }""" % json.dumps(HOSTILE)
+
+
+def text(selector):
+    return f"(document.querySelector('{selector}')?.textContent ?? '')"
+
+
+def count(selector):
+    return f"document.querySelectorAll('{selector}').length"
+
+
+def write():
+    with open(f"{work}/a/file", "w") as f:
+        f.write("some traffic\n")
+
+
+def check_layout(browser, name):
+    backgrounds = set()
+    for width, scheme in (360, "dark"), (1100, "light"):
+        browser.resize(width, scheme)
+        root = "document.documentElement"
+        assert browser.evaluate(f"{root}.scrollWidth <= {root}.clientWidth"), f"{name}: wider than {width} pixels"
+        backgrounds.add(browser.evaluate(f"getComputedStyle({root}).backgroundColor"))
+        if "SCREENSHOTS" in os.environ:
+            browser.screenshot(f"{os.environ['SCREENSHOTS']}/{name}-{width}.png")
+    assert len(backgrounds) == 2, "the page ignores the colour scheme"
+
+
+def a_sound_cluster_is_shown_whole(browser):
+    browser.wait_until(f"{text('h1')} === 'sound'")
+    assert browser.evaluate(count("#machines tbody tr")) == 3
+    assert browser.evaluate(count("#groups article")) == 2
+    assert browser.evaluate(count(".map .group-0")) == int(os.environ.get("SHARDS", 256))
+    browser.wait_until(f"{count('#rates .write polyline')} && {count('#latency .write polyline')}", write)
+    check_layout(browser, "sound")
+
+
+def a_dead_machine_is_named_with_a_command(browser):
+    os.kill(int(other_pid), signal.SIGKILL)
+    browser.wait_until(f"{text('h1')} === 'degraded' && {text('.problem h3')}.includes('{other_addr}')")
+    browser.wait_until(f"{text('.problem code')}.includes('replace') && {count('#machines .badge.down')} === 1")
+    check_layout(browser, "degraded")
+
+
+def hostile_text_stays_text(browser):
+    browser.evaluate(TAMPER)
+    browser.wait_until(f"{text('#machines .address')}.endsWith({json.dumps(HOSTILE)})")
+    assert browser.evaluate(count("body img, body script")) == 0
+    assert browser.evaluate(count(".map i")) == 4096
+    assert browser.evaluate("[...document.querySelectorAll('#work progress')].some(bar => bar.position === 0.25)")
+    check_layout(browser, "hostile")
+    browser.evaluate("window.fetch = realFetch")
+    browser.wait_until(f"!{text('#machines')}.includes('script')")
+
+
+def nothing_failed_and_nothing_came_from_elsewhere(browser):
+    assert not browser.seen("Runtime.exceptionThrown"), browser.seen("Runtime.exceptionThrown")
+    assert not [log for log in browser.seen("Log.entryAdded") if log["entry"]["source"] == "security"], browser.events
+    requests = [event["request"]["url"] for event in browser.seen("Network.requestWillBeSent")]
+    assert requests and all(request.startswith((f"{url}/", "data:")) for request in requests), requests
+
+
+def the_page_says_when_it_loses_its_node(browser):
+    os.kill(int(own_pid), signal.SIGKILL)
+    browser.wait_until(f"{text('h1')} === 'unknown' && {text('#state')}.includes('lost its node')")
+    check_layout(browser, "lost")
+
+
+with Browser(f"{work}/chromium") as tab:
+    tab.call("Page.navigate", url=url)
+    a_sound_cluster_is_shown_whole(tab)
+    a_dead_machine_is_named_with_a_command(tab)
+    hostile_text_stays_text(tab)
+    the_page_says_when_it_loses_its_node(tab)
+    nothing_failed_and_nothing_came_from_elsewhere(tab)
