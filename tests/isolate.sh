@@ -4,7 +4,7 @@
 #
 #   tests/isolate.sh TEST [ARGUMENT…]
 case $1 in
-*tests/fuse/programs.sh) exec "$@" ;; # It installs packages.
+*tests/fuse/programs.sh | *tests/cluster/recipes-programs.sh) exec "$@" ;; # They install packages.
 *tests/cluster/*.sh | *tests/fuse/*.sh | *tests/bench/*.sh) ;;
 *) exec "$@" ;;
 esac

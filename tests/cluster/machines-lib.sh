@@ -6,6 +6,7 @@
 #     on 2 systemctl is-system-running          # a command on the second machine
 #     step "what is done" COMMAND…              # prints how long it took; ends the test if it fails
 #     types 2 README.md /etc/default/rgkvd      # runs the line of that page that contains the text, on machine 2
+#     types_block 2 "PAGE#SECTION" 1            # runs the first code block of that section
 
 skip() { echo "SKIP: $*"; exit 77; }
 [ "$(id -u)" = 0 ] || skip "wants root"
@@ -21,6 +22,17 @@ mount -t tmpfs tmpfs $work
 mount -t tmpfs tmpfs /run/netns 2>/dev/null || { mkdir -p /run/netns && mount -t tmpfs tmpfs /run/netns; }
 source=$(cd "$(dirname "$0")/../.." && pwd)
 declare -A pid
+
+# Each system gets a cgroup of its own: systemd ends a service by its cgroup, whose name is the same on all three.
+mkdir $work/cgroups
+mount -t cgroup2 none $work/cgroups
+cgroups=$(mktemp -d $work/cgroups/rgkvfs-machines.XXXXXX)
+remove_cgroups() { find "$1" -depth -type d -delete; }
+machines_end() {
+    kill -KILL "${pid[@]}" 2>/dev/null || true
+    wait_until 20 remove_cgroups "$cgroups" || echo "the cgroup ${cgroups##*/} is left"
+}
+trap machines_end EXIT
 
 step() {
     local what=$1 from=${EPOCHREALTIME/./} status=0
@@ -75,7 +87,10 @@ disk() {
 
 # shellcheck disable=SC2016 # the inner shell expands it
 boot() {
-    ip netns exec "m$1" unshare --mount --pid --uts --ipc --cgroup --fork --kill-child --propagation private bash -c '
+    local cgroup
+    cgroup=$(mktemp -d "$cgroups/$1.XXXXXX")
+    sh -c 'echo $$ >"$0/cgroup.procs" && exec "$@"' "$cgroup" ip netns exec "m$1" \
+        unshare --mount --pid --uts --ipc --cgroup --fork --kill-child --propagation private bash -c '
         set -e
         mount --bind "$1" "$1"
         cd "$1"
@@ -91,6 +106,7 @@ boot() {
         ln -s pts/ptmx dev/ptmx
         pivot_root . mnt
         umount -l /mnt
+        mount --make-rshared / # systemd does this itself, except in a container
         exec env -i container=other PATH=/usr/sbin:/usr/bin:/sbin:/bin /lib/systemd/systemd
     ' boot "$work/$1/root" </dev/null >"$work/$1/console" 2>&1 &
     wait_until 10 pgrep -P $! || return 1
@@ -121,6 +137,22 @@ typed() {
 types() {
     local command
     command=$(typed "$2" "$3") && on "$1" bash -ec "$command"
+}
+# block PAGE#SECTION N: prints the Nth code block of a section.
+block() {
+    section=${1#*#} awk -v n="$2" '
+        !fenced && /^##+ / { heading = $0; sub(/^[^ ]* /, "", heading) }
+        /^ *```/ { fenced = !fenced; seen += fenced && heading == ENVIRON["section"]; next }
+        fenced && seen == n && heading == ENVIRON["section"] { print; found = 1 }
+        END { exit !found }' "$source/${1%%#*}" || { echo "$1 has no block $2" >&2; return 1; }
+}
+types_block() {
+    local commands
+    commands=$(block "$2" "$3") && on "$1" bash -ec "$commands"
+}
+# Installs the programs of a build directory on one machine.
+install_build() {
+    env -u MAKEFLAGS make -s -C "$1" install DESTDIR="$work/$2/root" >/dev/null && on "$2" systemctl daemon-reload
 }
 # The others get what `scp -pr /etc/rgkvfs HOST:/etc/` would bring them.
 copy_key() { cp -a "$work/1/root/etc/rgkvfs" "$work/$1/root/etc/"; }
