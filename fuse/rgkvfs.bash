@@ -22,7 +22,7 @@ _rgkvfs_options() {
 }
 
 _rgkvfs() {
-    local cur=${COMP_WORDS[COMP_CWORD]} before=${COMP_LINE:0:${COMP_POINT:-0}} verbs='status health nodes shards moves locks lock settled help join leave move umount'
+    local cur=${COMP_WORDS[COMP_CWORD]} before=${COMP_LINE:0:${COMP_POINT:-0}} verbs='status health nodes shards moves verify repair locks lock settled help join leave move umount'
     COMPREPLY=()
     [ -n "$before" ] || before=${COMP_WORDS[*]}
     [ "$cur" != = ] || cur=

@@ -93,7 +93,7 @@ repairs "an altered row"
 appends_stop
 check_same "no append failed" "$(cat "$work/appends.failed")" ""
 check "none was lost or doubled" lines_are "$kv/log" "$(appends_done)"
-mount_start b -o cache=none || exit 1
+mount_start b cache=none || exit 1
 for member in $(cut -d ' ' -f 1 "$kv/.ctrl/groups/101/members"); do
     echo "$member" >"$kv/.ctrl/groups/101/leader"
     check "member $member has the large file" cmp "$work/large" "$work/b/data/large"

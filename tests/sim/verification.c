@@ -76,7 +76,7 @@ void verification_digested(struct sim *s, struct sim_machine *m, const struct si
     enum rgkv_err err = e->up ? RGKV_OK : RGKV_IO;
     if (disk_stored(m, e->replica)->member == s->damaged_member)
         err = RGKV_DAMAGED;
-    machine_step(s, m,
-                 &(struct node_input){
-                     .kind = NODE_DIGESTED, .replica = e->replica, .err = err, .why = rgkv_err_sentence(err)});
+    machine_step(
+        s, m,
+        &(struct node_input){.kind = NODE_DIGESTED, .replica = e->replica, .err = err, .why = rgkv_err_sentence(err)});
 }

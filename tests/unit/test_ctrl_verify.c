@@ -79,7 +79,8 @@ static void equal_digests_agree(void **state)
     struct fixture *f = *state;
     assert_string_equal(printed(f), "idle run=0 result=none total_shards=20\n");
     assert_int_equal(run(f), RESULT_AGREE);
-    assert_string_equal(printed(f), "idle run=1 result=agree ended=2027-01-15T08:00:00Z next=2027-02-14T08:00:00Z total_shards=20\n");
+    assert_string_equal(
+        printed(f), "idle run=1 result=agree ended=2027-01-15T08:00:00Z next=2027-02-14T08:00:00Z total_shards=20\n");
     assert_int_equal(apply(f, VERIFY_REPAIR, NOW_S), RGKV_NOT_FOUND);
 }
 
