@@ -9,7 +9,7 @@
 #   # NAME(SECTION): what it is       the first line; it becomes the section NAME, for whatis(1)
 #   ## Heading, ### Heading           a section and a subsection
 #   * TERM\                           an item of a definition list; its text follows, indented by two spaces
-#   [text](PAGE.7.md#heading)         becomes "text (PAGE(7))"; other links become their text, images are left out
+#   [text](PAGE.7.md#heading)         becomes text and page; other links become their text, images are left out
 set -eu
 page=$1
 name=$(basename "$page" .md)
@@ -19,12 +19,16 @@ date=$(date -u +%F -d "@${SOURCE_DATE_EPOCH:-$(stat -c %Y "$page")}")
 # Rewrites the conventions above as lowdown's dialect.
 prepare() {
     awk '
-    function link(text, target,    page) {
-        if (target !~ /^[a-z-]+\.[1-8]\.md/) return target ~ /^#/ && text ~ /^[A-Z]/ ? "\"" text "\"" : text
-        split(target, page, ".")
+    function link(text, target,    page, anchor, is_heading) {
+        anchor = tolower(text)
+        gsub(/[^a-z0-9_ -]/, "", anchor)
+        gsub(/ /, "-", anchor)
+        split(target, page, /[.#]/)
+        is_heading = text ~ /^[A-Z]/ && substr(target, index(target, "#") + 1) == anchor
+        if (target !~ /^[a-z-]+\.[1-8]\.md/) return is_heading ? "\"" text "\"" : text
         target = "**" page[1] "**(" page[2] ")"
         if (text == page[1] "(" page[2] ")") return target
-        return text ~ /^[A-Z]/ ? "\"" text "\" in " target : text " (see " target ")"
+        return is_heading ? "\"" text "\" in " target : text " (see " target ")"
     }
     function links(line,    done, part) {
         gsub(/!\[[^]]*\]\([^)]*\)/, "", line)
@@ -56,8 +60,10 @@ finish() {
     { gsub(/\\f(C|\(C[RB]|\[C[RB]\])/, "\\fB") }
     /^\.TH / { print; print ".nr HY 0\n.nh\n.ds AD l\n.ad l"; next }
     /^\.if n / { getline; getline; getline; getline; print ".PD 0\n" $0 "\n.PD"; next }
+    /^\.IP "[0-9]+\. *"$/ { sub(/ *"$/, "\" 3") }
     /^\.EX/ { print ".RS 4"; example = 1 }
     example || /\\fB/ { gsub(/\\-/, "-"); gsub(/-/, "\\-") }
+    example { gsub(/\047/, "\\(aq") }
     /^\.EE/ { print; print ".RE"; example = 0; next }
     /^\.TS/ {
         print ".PP\n.TS\ntab(|) nokeep;"

@@ -1,4 +1,4 @@
-/* The one decision of which version a read shows: "The exact rules" of rgkvfs(8), as a table in read_rule.c. Pure. */
+/* The one decision of which version a read shows: "Reading" in rgkv-calls(7), as a table in read_rule.c. Pure. */
 #ifndef RGKV_FUSE_READ_RULE_H
 #define RGKV_FUSE_READ_RULE_H
 

@@ -140,7 +140,8 @@ static enum rgkv_err check_contradictions(const struct options *o, const struct 
 {
     if (created_with_key(m) && !found)
         buf_printf(why,
-                   "%s/key is missing, and the cluster is encrypted: put it back, or replace this node (see rgkv(7))",
+                   "%s/key is missing, and the cluster is encrypted: put it back, or replace this node "
+                   "(see rgkv-recovery(7))",
                    o->data);
     else if (created_with_key(m) && o->insecure && !o->key)
         buf_printf(why, "%s belongs to a cluster that is encrypted: start the node without --insecure", o->data);

@@ -1,5 +1,5 @@
 #!/bin/bash
-# Disasters (P33 to P35), with the recipes of rgkv(7). A disk that is restored from an older copy loses no acknowledged
+# Disasters (P33 to P35), as in rgkv-recovery(7). A disk that is restored from an older copy loses no acknowledged
 # write. All addresses change at once. Two of three machines are declared lost, and return later.
 . "${top_srcdir:-.}/tests/cluster/lib.sh" || exit 1
 limit 120

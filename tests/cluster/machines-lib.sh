@@ -150,9 +150,14 @@ types_block() {
     local commands
     commands=$(block "$2" "$3") && on "$1" bash -ec "$commands"
 }
-# Installs the programs of a build directory on one machine.
+# Installs the programs of a build directory on all machines.
 install_build() {
-    env -u MAKEFLAGS make -s -C "$1" install DESTDIR="$work/$2/root" >/dev/null && on "$2" systemctl daemon-reload
+    local i
+    env -u MAKEFLAGS make -s -C "$1" install DESTDIR="$work/installed" >/dev/null || return 1
+    for i in 1 2 3; do
+        tar -C "$work/installed" -c . | tar -C "$work/$i/root" -x --keep-directory-symlink --no-overwrite-dir &&
+            on $i systemctl daemon-reload || return 1
+    done
 }
 # The others get what `scp -pr /etc/rgkvfs HOST:/etc/` would bring them.
 copy_key() { cp -a "$work/1/root/etc/rgkvfs" "$work/$1/root/etc/"; }

@@ -15,7 +15,7 @@ fi
 . "$(dirname "$0")/machines-lib.sh"
 setup=man/rgkv-setup.7.md containers=man/rgkv-containers.7.md
 machines_start
-step "make install" all install_build "$build"
+step "make install" install_build "$build"
 install_packages() {
     cp -r "$RGKVFS_DEBS" "$work/$1/root/root/debs"
     on "$1" find /root/debs -name '*.deb' -exec dpkg --no-triggers -i {} + >"$work/dpkg" 2>&1 ||

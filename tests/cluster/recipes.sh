@@ -15,7 +15,7 @@ short_recipes() {
 }
 step "no recipe has more than ten lines of commands" short_recipes
 machines_start
-step "make install" all install_build "$build"
+step "make install" install_build "$build"
 
 # ---- from one machine to three ----
 
