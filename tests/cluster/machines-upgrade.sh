@@ -90,6 +90,12 @@ no_append_was_missed() {
     on 3 sh -c 'seq "$(cat /run/done)" | cmp - /mnt/kv/log && wc -l /mnt/kv/log'
 }
 step "no append failed or was lost" no_append_was_missed
+asks_for_remount() {
+    local said
+    ! said=$(types "$1" "$page" 'rgkvfs upgrade' 2>&1) && [[ $said == *"needs a remount"* ]] &&
+        ! on "$1" systemctl reload rgkvfs@mnt-kv 2>/dev/null && on "$1" grep -q hello /mnt/kv/greeting
+}
+step "the old mounts ask for a remount, and go on" all asks_for_remount
 mount_again() {
     types "$1" "$page" 'systemctl restart rgkvfs@mnt-kv' && [ "$(on "$1" cat /mnt/kv/greeting)" = hello ] &&
         on "$1" test -e /mnt/kv/.ctrl/help

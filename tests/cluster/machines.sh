@@ -45,6 +45,32 @@ step "a file is written on one" on 1 sh -c 'echo hello >/mnt/kv/greeting'
 reads_it() { [ "$(on "$1" cat /mnt/kv/greeting)" = hello ]; }
 step "and read on all" all reads_it
 
+# ---- mounts are upgraded in place, under a program that keeps a file open ----
+
+recipe='man/rgkv-upgrade.7.md#Upgrade without downtime'
+# shellcheck disable=SC2016 # the machine's shell expands it
+appends='exec >>/mnt/kv/log$0; i=0; while [ ! -e /run/stop ]; do i=$((i + 1)); echo $i || exit; sleep 0.05; done
+    seq $i | cmp - /mnt/kv/log$0 >&2'
+appenders=()
+for i in 1 2 3; do
+    on $i sh -c "$appends" $i </dev/null &
+    appenders+=($!)
+done
+main_pid() { on "$1" systemctl show -p MainPID -p ActiveState -p NRestarts rgkvfs@mnt-kv; }
+before=$(main_pid 1)
+reload() { on 1 sh -ec "$(typed "$recipe" 'systemctl reload' | sed 's/.*: //')"; }
+step "systemctl reload" reload
+step "has upgraded the mount" wait_until 20 on 1 sh -c 'journalctl -u rgkvfs@mnt-kv | grep "upgraded from"'
+step "rgkvfs upgrade, of the mount in fstab" types 3 "$recipe" 'rgkvfs upgrade'
+upgrade_package() {
+    on "$1" sh -c "dpkg -i $packages/rgkvfs_*.deb" | grep '/mnt/kv: upgraded from' &&
+        ! on "$1" sh -c 'readlink /proc/[0-9]*/exe' | grep 'rgkvfs (deleted)'
+}
+step "dpkg -i upgrades the mounts" all upgrade_package
+step "the unit has noticed nothing" [ "$(main_pid 1)" = "$before" ]
+stop_appending() { on "$1" touch /run/stop && wait "${appenders[$1 - 1]}"; }
+step "nor have the programs" all stop_appending
+
 # restart I…: a power cut on all machines, which then boot in this order.
 restart() { local i; for i in 1 2 3; do halt $i; done; for i in "$@"; do boot "$i"; done; }
 for order in "3 1 2" "2 3 1"; do

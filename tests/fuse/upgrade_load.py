@@ -34,5 +34,5 @@ def churn():
 while not os.path.exists(stop):
     globals()[kind]()
     count += 1
-    if count % 5 == 1: print(count, flush=True)
+    print(count, flush=True)
 print(count)
