@@ -22,7 +22,7 @@ _rgkvfs_options() {
 }
 
 _rgkvfs() {
-    local cur=${COMP_WORDS[COMP_CWORD]} before=${COMP_LINE:0:${COMP_POINT:-0}} verbs='status health nodes shards moves verify repair locks lock settled help join leave move umount'
+    local cur=${COMP_WORDS[COMP_CWORD]} before=${COMP_LINE:0:${COMP_POINT:-0}} verbs
     COMPREPLY=()
     [ -n "$before" ] || before=${COMP_WORDS[*]}
     [ "$cur" != = ] || cur=
@@ -31,8 +31,9 @@ _rgkvfs() {
     elif [[ ${before% *} == *" -o" ]]; then
         _rgkvfs_options "$cur" "${before##* }"
     elif [[ $cur == -* ]]; then
-        mapfile -t COMPREPLY < <(compgen -W "-o -f -d --help --version --json" -- "$cur")
+        mapfile -t COMPREPLY < <(compgen -W "-o -f -d --help --version --json --config" -- "$cur")
     elif [ "$COMP_CWORD" = 1 ]; then
+        verbs=$("${COMP_WORDS[0]}" --help 2>/dev/null | sed -n 's/^  rgkvfs \([a-z]*\) .*/\1/p')
         mapfile -t COMPREPLY < <(compgen -W "$verbs" -- "$cur"; compgen -d -- "$cur")
     else
         mapfile -t COMPREPLY < <(compgen -d -- "$cur")

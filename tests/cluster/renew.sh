@@ -60,6 +60,9 @@ check "with the file there it has both" wait_until 10 status_says 'echo "renew e
 check "the thief still reads" test -d "$work/t/web"
 echo "renew end" >"$c/keys" || cat "$c/error"
 check_fails "the old key is refused as soon as that returns" timeout 1 ls "$work/t/web"
+check "its mount names the cause" \
+    wait_until 10 grep -q "^why the key of this mount is refused: .*another cluster key" "$work/t/.ctrl/health"
+check_errno EKEYREJECTED "and its calls fail before their timeout" timeout 4 ls "$work/t/web"
 check "the old key is forgotten" wait_until 5 \
     bash -c "! grep -q before= '$RGKVFS_KEY' '$work/machine2/key' '$work/node1/key' '$work/node2/key'"
 check "status says nothing more of it" wait_until 5 bash -c "! grep -q 'key of the cluster' '$c/status'"

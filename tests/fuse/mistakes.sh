@@ -76,7 +76,6 @@ check "comments and empty lines may be written one by one" eval 'comments >"$c/j
 printf '103 %s\r104 %s\r' "${node_addr[@]}" >"$c/join"
 check "CR ends a line" grep -q "^group 104" "$c/config"
 settled a
-read -r unused < <(free_ports 1)
 
 # ---- /etc/default/rgkvfs ----
 
@@ -88,7 +87,8 @@ configured() {
     umount "$work/m"
     grep -qx "controller $controllers" <<<"$options" && grep -qx "$1" <<<"$options"
 }
-printf '\xef\xbb\xbfexport RGKVFS_CONTROLLERS="%s" # one\r\nRGKVFS_OPTIONS = ro, timeout=7\r\nTZ=UTC\n' "$controllers" >"$file"
+printf '\xef\xbb\xbfexport RGKVFS_CONTROLLERS="%s" # one\r\nRGKVFS_OPTIONS = ro, timeout=7\r\nTZ=UTC\n' \
+    "$controllers" >"$file"
 check "a mark, export, a comment, spaces and CRLF are understood" configured "timeout 7"
 check "also if systemd has misread them" configured "timeout 7" env "RGKVFS_CONTROLLERS=$controllers# one"
 check "a drop-in overrides the file" configured "timeout 8" env RGKVFS_OPTIONS=timeout=8
@@ -127,7 +127,8 @@ service() {
     rm -rf "$work/service.key" "$work/spare/key"
     says "$2" "$3" "$rgkvd" --make-key --data "$work/spare" --key "$work/service.key" --config "$file"
 }
-check "the node understands the same" service '\xef\xbb\xbfexport RGKVD_OPTIONS=“--controllers a:1, b:1 ,c:1” # three' 0 ""
+check "the node understands the same" \
+    service '\xef\xbb\xbfexport RGKVD_OPTIONS=“--controllers a:1, b:1 ,c:1” # three' 0 ""
 check "all of it" grep -q " at=a:1,b:1,c:1$" "$work/service.key"
 check "and refuses the same" service "RGKVD_OPTION=x" 2 "$file:1: RGKVD_OPTION is not a variable of this file; did you"
 check "spaces for commas" service "RGKVD_OPTIONS='--controllers a:1 b:1'" 2 "$file:1: b:1 is not an option: addresses"
@@ -150,6 +151,7 @@ mounted[$odd]=1
 o=$work/$odd/.ctrl
 check "mount/options quotes it" grep -qxF "mountpoint \"$work/$quoted\"" "$o/mount/options"
 check "the commands in help can be pasted" bash -c "$(grep -m 1 '^cat .*/version' "$o/help") >/dev/null"
+read -r unused < <(free_ports 1)
 check "a machine that does not answer is a warning" joins 0 "127.0.0.1:$unused does not answer" 105 \
     "${node_addr[@]}" "127.0.0.1:$unused"
 node_stop 1
