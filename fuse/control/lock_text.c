@@ -17,7 +17,10 @@ enum column { COL_PATH, COL_RANGE, COL_TYPE, COL_STATE, COL_HOST, COL_PID, COL_A
 static const char *const states[] = {
     [LOCK_ENTRY_HELD] = "held", [LOCK_ENTRY_WAITING] = "waiting", [LOCK_ENTRY_HOLDINGS] = "unreported"};
 
-static const char *type_word(const struct lock_entry *e) { return e->range.type == LOCK_EXCLUSIVE ? "exclusive" : "shared"; }
+static const char *type_word(const struct lock_entry *e)
+{
+    return e->range.type == LOCK_EXCLUSIVE ? "exclusive" : "shared";
+}
 
 /* A host name is one word of ASCII, so that `end HOST` accepts it as it is listed. */
 static void put_escaped(struct bytes name, struct buf *out)

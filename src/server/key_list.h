@@ -1,5 +1,6 @@
 /* A node's copy of the list of keys (access.h). The node reads the list when a mount with a key of its own connects,
- * and four times a second while such a mount is connected. It then disconnects mounts whose key was removed. In a cluster without such keys it reads nothing.
+ * and four times a second while such a mount is connected. It then disconnects mounts whose key was removed. In a
+ * cluster without such keys it reads nothing.
  *
  * Each message of such a mount passes key_list_admits before the node gets it. */
 #ifndef RGKV_SERVER_KEY_LIST_H
