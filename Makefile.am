@@ -46,7 +46,6 @@ include src/server/module.am
 include src/rgkvd/module.am
 include fuse/module.am
 include fuse/handover/module.am
-include fuse/control/module.am
 include man/module.am
 include .package/module.am
 include tests/module.am

@@ -1,4 +1,6 @@
+#include "ctrl/text/text.h"
 #include "fuse/control/control.h"
+#include "fuse/control/health.h"
 
 static void put(struct buf *out, const char *name, const char *type, const char *help, uint64_t value)
 {
@@ -45,6 +47,15 @@ static void put_cache(const struct cache_stats *s, struct buf *out)
     put_counter(out, "cache_evictions_total", "Entries that were dropped for lack of room.", s->evictions);
 }
 
+/* These metrics usually come from the controller. */
+static void put_down(const struct mount *m, struct buf *out)
+{
+    struct problems list = {0};
+    problems_add_no_controller(&list, NULL, m->options->controllers, m->options->n_controllers);
+    ctrl_print_state_metrics(&list, out);
+    problems_release(&list);
+}
+
 void control_print_metrics(const struct mount *m, bool reached, struct buf *out)
 {
     struct cache_stats cache = mount_cache_stats(m);
@@ -68,4 +79,6 @@ void control_print_metrics(const struct mount *m, bool reached, struct buf *out)
     put_locks(m, out);
     put_cache(&cache, out);
     opstats_print(&m->opstats, out);
+    if (!reached && !health_reaches_controller(m->health))
+        put_down(m, out);
 }

@@ -1,5 +1,6 @@
 #include "fuse/ops/space.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 /* The text behind ` NAME=` of a line, or NULL. */
@@ -19,38 +20,56 @@ static bool holds_data(const char *line)
     return groups && *groups != '-' && (groups[0] != '0' || groups[1] == ',');
 }
 
-static void add_line(const char *line, struct space *s)
+struct disk {
+    uint64_t free, total;
+};
+
+/* A node keeps the last bytes of its disk for deletions. */
+static bool parse_disk(const char *line, struct disk *ret_d)
 {
     const char *free_bytes = field(line, "disk_free"), *total = field(line, "disk_total");
     if (!holds_data(line) || !free_bytes || !total)
-        return;
-    s->free += strtoull(free_bytes, NULL, 10);
-    s->total += strtoull(total, NULL, 10);
+        return false;
+    *ret_d = (struct disk){strtoull(free_bytes, NULL, 10), strtoull(total, NULL, 10)};
+    ret_d->free -= MIN(ret_d->free, DISK_LOW_WATER_BYTES);
+    return ret_d->total != 0;
+}
+
+static int by_free_descending(const void *left, const void *right)
+{
+    const struct disk *a = left, *b = right;
+    return (a->free < b->free) - (a->free > b->free);
 }
 
 void space_seen(const struct space *s, uint64_t *ret_total, uint64_t *ret_free)
 {
     const uint64_t unknown = (uint64_t)1 << 40;
-    uint64_t total = s->total ? s->total : unknown, free = s->total ? s->free : unknown, left = s->max - MIN(s->used, s->max);
+    uint64_t total = s->total ? s->total : unknown, free = s->total ? s->free : unknown,
+             left = s->max - MIN(s->used, s->max);
     *ret_total = s->max ? s->max : total;
     *ret_free = s->max ? MIN(left, free) : free;
 }
 
 bool space_parse(struct bytes nodes, unsigned copies, struct space *ret_s)
 {
-    struct space s = {0};
-    char line[512];
-    while (nodes.len) {
-        const uint8_t *end = memchr(nodes.data, '\n', nodes.len);
-        size_t len = end ? (size_t)(end - nodes.data) : nodes.len, kept = MIN(len, sizeof line - 1);
-        memcpy(line, nodes.data, kept);
-        line[kept] = '\0';
-        add_line(line, &s);
-        nodes = bytes_from(nodes, len + (end != NULL));
+    struct disk first[MEMBERS_MAX], d, room = {0};
+    unsigned n = 0;
+    for (struct bytes text; (text = bytes_take_word(&nodes, "\n")).len;) {
+        char line[512];
+        snprintf(line, sizeof line, "%.*s", (int)MIN(text.len, sizeof line - 1), (const char *)text.data);
+        if (!parse_disk(line, &d))
+            continue;
+        first[n++ % MEMBERS_MAX] = d;
+        room.free += d.free / copies;
+        room.total += d.total / copies;
     }
-    if (!s.total)
+    if (!n)
         return false;
-    ret_s->total = s.total / copies;
-    ret_s->free = MIN(s.free, s.total) / copies;
+    if (n <= MIN(copies, MEMBERS_MAX)) {
+        qsort(first, n, sizeof *first, by_free_descending);
+        room = first[MIN(copies / 2, n - 1)];
+    }
+    ret_s->total = room.total;
+    ret_s->free = MIN(room.free, room.total);
     return true;
 }

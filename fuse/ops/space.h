@@ -13,7 +13,9 @@ struct space {
 };
 /* What statfs tells: the smaller of both rooms. */
 void space_seen(const struct space *s, uint64_t *ret_total, uint64_t *ret_free);
-/* Of the nodes that hold data, divided by the number of copies (members of a group, at least 1). False: no node told, nothing is changed. */
+/* `copies` is the number of a group's members, at least 1. If each node that holds data has all of it, writes end when
+ * a majority is full, so the disk that completes that majority counts. With more nodes, the sum is divided by `copies`.
+ * False: no node has reported its disk, and nothing is changed. */
 bool space_parse(struct bytes nodes, unsigned copies, struct space *ret_s);
 
 #endif

@@ -8,10 +8,20 @@
 
 #include <stdio.h>
 
+#include "ctrl/status/phrase.h"
+
 #define ASK_US 100000u
 #define ANSWER_FRESH_US 1000000u
 #define SEND_RECORD_US 1000000u /* who has not acknowledged the record by then may never do so: it asks for it as long as it is blank */
+#define LOG_TROUBLE_US 3000000u /* Nodes are seldom started at the same moment. */
 
+/* Whether connections to and from another controller work. */
+struct contact {
+    uint64_t asked_us; /* Time of its last request. */
+    bool answers, asks;
+    uint64_t since_us; /* Time at which one of those two changed. */
+    bool logged;
+};
 struct answer {
     uint64_t node, at_us, list_hash;
 };
@@ -22,6 +32,7 @@ struct founder {
     unsigned n, me;                       /* of the sorted list */
     char addrs[MEMBERS_MAX][ADDR_BYTES_MAX];
     struct answer answers[MEMBERS_MAX];
+    struct contact contacts[MEMBERS_MAX];
     bool acked[MEMBERS_MAX];
     bool recorded;                        /* the record is being saved or is saved */
     bool logged;                            /* one event for each trouble */
@@ -137,6 +148,44 @@ static bool names_us(const struct node *n, const struct founding *record)
     return false;
 }
 
+/* ---- controllers that cannot be reached ---- */
+
+static void log_contact(struct node *n, const char *addr, const struct contact *c)
+{
+    if (c->answers)
+        node_event(n, "%s answers this node, but does not reach it: open TCP port %s on this machine", addr,
+                   addr_port(n->manifest.addr));
+    else if (c->asks)
+        node_event(n, "%s reaches this node, but does not answer it: open TCP port %s there", addr, addr_port(addr));
+    else
+        node_event(n, "%s does not answer, and a new cluster needs it: start rgkvd there, and open TCP port %s", addr,
+                   addr_port(addr));
+}
+
+static void check_contact(struct node *n, unsigned i)
+{
+    struct founder *f = n->founder;
+    struct contact *c = &f->contacts[i];
+    bool answers = f->answers[i].node && f->answers[i].at_us + ANSWER_FRESH_US >= n->now_us;
+    bool asks = c->asked_us && c->asked_us + ANSWER_FRESH_US >= n->now_us;
+    if (answers && f->answers[i].list_hash != f->list_hash) /* Its list may lack this node; take_state() logs that. */
+        asks = true;
+    if (!c->since_us || answers != c->answers || asks != c->asks)
+        *c = (struct contact){c->asked_us, answers, asks, n->now_us};
+    if ((answers && asks) || c->logged || n->now_us < c->since_us + LOG_TROUBLE_US)
+        return;
+    c->logged = true;
+    log_contact(n, f->addrs[i], c);
+}
+
+static void note_request(struct node *n, const char *addr)
+{
+    struct founder *f = n->founder;
+    for (unsigned i = 0; f && i < f->n; i++)
+        if (strcmp(f->addrs[i], addr) == 0)
+            f->contacts[i].asked_us = n->now_us;
+}
+
 /* ---- asking, telling ---- */
 
 static void ask(struct node *n)
@@ -149,6 +198,7 @@ static void ask(struct node *n)
                         .found_ask = {.node = n->manifest.node, .list_hash = f->list_hash}};
         memcpy(m.found_ask.addr, n->manifest.addr, ADDR_BYTES_MAX);
         node_send(n, f->addrs[i], &m);
+        check_contact(n, i);
     }
 }
 
@@ -213,6 +263,7 @@ void founding_manifest_saved(struct node *n)
 
 static void answer_ask(struct node *n, uint64_t conn, const struct msg *m)
 {
+    note_request(n, m->found_ask.addr);
     if (n->manifest_saving)
         return; /* what it would say is not durable yet; it is asked again */
     /* Our list's hash is made here and not kept: a founded node answers for ever. */
@@ -240,7 +291,7 @@ static void once(struct node *n, const char *what, const char *addr)
 static void stay_out(struct node *n, const struct msg_found_state *s)
 {
     once(n, "the cluster of that controller does not know this data directory: this node will not vote. Start it with its old "
-            "directory, or replace its member: see \"A machine died\" in rgkv(7)", s->addr);
+            "directory, or replace its member: see \"A machine died\" in rgkv-recovery(7)", s->addr);
     founding_end(n);
 }
 
@@ -291,7 +342,10 @@ void founding_receive(struct node *n, uint64_t conn, const struct msg *m)
 {
     switch (m->kind) {
     case MSG_FOUND_ASK: answer_ask(n, conn, m); break;
-    case MSG_FOUND_STATE: take_state(n, &m->found_state); break;
+    case MSG_FOUND_STATE:
+        admin_probe_replied(n, m->found_state.node);
+        take_state(n, &m->found_state);
+        break;
     case MSG_FOUND: take_record(n, conn, m); break;
     case MSG_FOUND_ACK: take_ack(n, &m->found_ack); break;
     default: break;

@@ -324,13 +324,17 @@ static void numbers_are_names_only_in_their_one_form(void **state)
 static void room_is_that_of_the_nodes_that_hold_data_by_the_number_of_copies(void **state)
 {
     struct space s = {0};
-    assert_true(space_parse(bytes_str("a:1 node=1 state=up groups=0 disk_used=1 disk_free=7 disk_total=9\n"
-                                      "b:1 node=2 state=up groups=0,101 disk_used=1 disk_free=100 disk_total=300\n"
-                                      "c:1 node=3 state=up groups=101 disk_used=1 disk_free=50 disk_total=300\n"
-                                      "d:1 node=4 state=unheard\ne:1 groups=- disk_free=9 disk_total=9"),
-                            2, &s));
+    const char *nodes = "a:1 node=1 state=up groups=0 disk_used=1 disk_free=7 disk_total=9\n"
+                        "b:1 node=2 state=up groups=0,101 disk_used=1 disk_free=900000000 disk_total=3000000000\n"
+                        "c:1 node=3 state=up groups=101 disk_used=1 disk_free=50 disk_total=300\n"
+                        "d:1 node=4 state=unheard\ne:1 groups=- disk_free=9 disk_total=9\n"
+                        "f:1 groups=101 disk_free=60 disk_total=300";
+    assert_true(space_parse(bytes_str(nodes), 2, &s));
+    assert_int_equal(s.total, 1500000300);
+    assert_int_equal(s.free, (900000000 - DISK_LOW_WATER_BYTES) / 2);
+    assert_true(space_parse(bytes_str(nodes), 3, &s)); /* One large disk does not help two full ones. */
     assert_int_equal(s.total, 300);
-    assert_int_equal(s.free, 75);
+    assert_int_equal(s.free, 0);
     assert_false(space_parse(bytes_str("d:1 node=4 state=unheard\n"), 3, &s));
     assert_false(space_parse(BYTES_EMPTY, 3, &s));
     assert_int_equal(s.total, 300);

@@ -6,6 +6,7 @@
 #define CUT_OFF_SAMPLES 10u
 static_assert(CUT_OFF_SAMPLES * PACE_SAMPLE_US > REPORT_FRESH_US + 2 * PACE_SAMPLE_US, "a dead node is not cut off");
 #define SLOW_SAMPLES 10u
+#define SLOW_OUTAGES 3u
 #define LEADERLESS_SAMPLES 5u
 /* The gap between these two keeps a member near the limit from flapping. */
 #define LAG_BEGINS_US 6000000u
@@ -60,15 +61,18 @@ static void forget_unsampled(struct plan_paces *paces)
 
 static unsigned count_bits(uint32_t bits) { return (unsigned)__builtin_popcount(bits); }
 
-/* A single outage, such as a restart, is not slowness. */
+/* A restart or one long outage is not slowness. */
 static void sample_replies(struct plan_pace *pace, bool heard, bool reports)
 {
+    const uint32_t latest = (1u << SLOW_SAMPLES) - 1;
+    if (heard && !pace->slow && (pace->misses & latest) == latest)
+        pace->misses = 0;
     pace->cut_off = !heard && reports ? pace->cut_off + 1 : 0;
     pace->misses = (pace->misses << 1 | !heard) & ((1u << PACE_WINDOW_SAMPLES) - 1);
     unsigned outages = count_bits(pace->misses & ~(pace->misses >> 1));
-    if (outages > 1 && count_bits(pace->misses) >= SLOW_SAMPLES)
+    if (outages >= SLOW_OUTAGES && count_bits(pace->misses) >= SLOW_SAMPLES)
         pace->slow = true;
-    if (!(pace->misses & ((1u << SLOW_SAMPLES) - 1)))
+    if (!(pace->misses & latest))
         pace->slow = false;
 }
 

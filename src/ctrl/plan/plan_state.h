@@ -7,6 +7,7 @@
  *   plan_format.c    the format that all nodes know
  *   plan_unreachable.c  nodes that are silent, and what their groups can still bear
  *   plan_pace.c      how well each member keeps up with its leader
+ *   plan_probe.c     silent nodes that still reply
  *   plan_reports.c   what nodes said, and whom to believe
  *   plan_memory.c    what was asked lately, and since when something is seen */
 #ifndef RGKV_CTRL_PLAN_STATE_H
@@ -15,6 +16,7 @@
 #include "ctrl/plan/plan.h"
 #include "ctrl/plan/plan_progress.h"
 #include "ctrl/plan/plan_pace.h"
+#include "ctrl/plan/plan_probe.h"
 
 #define uthash_malloc(bytes) mem_alloc(bytes)
 #define uthash_free(p, bytes) mem_free(p)
@@ -96,6 +98,7 @@ struct ctrl_plan {
     struct ctrl_unreachable *unreachable;           /* as ctrl_unreachable has them */
     unsigned n_unreachable;
     struct plan_paces paces;
+    struct plan_probes probes;
     struct plan_verification verification;
 };
 

@@ -3,6 +3,7 @@
 #define RGKV_CTRL_STATUS_JUDGE_H
 
 #include "ctrl/plan/plan_state.h"
+#include "ctrl/status/phrase.h"
 #include "ctrl/status/status.h"
 
 void judge_groups(struct status *s); /* The plan may be NULL; the others need it. */
@@ -15,11 +16,5 @@ void judge_secrets(struct status *s);
 /* "old" or "new": which cluster secret the node has while that is renewed. NULL: no renewal is in progress. */
 const char *secret_word(const struct plan_node *n, uint64_t new_secret);
 uint64_t secret_being_introduced(const struct ctrl_plan *p, uint64_t now_us); /* Its number, or 0. */
-
-static inline const char *port_of(const char *addr)
-{
-    const char *colon = strrchr(addr, ':');
-    return colon ? colon + 1 : "";
-}
 
 #endif

@@ -57,16 +57,16 @@ static void judge_founding(struct status *s, const struct ctrl_group *g)
         buf_printf(&p->advice,
                    "Start rgkvd there, and open TCP port %s in both directions. If the address is wrong, let the group "
                    "leave, and join it again with the right one:",
-                   port_of(m->addr));
+                   addr_port(m->addr));
         buf_printf(&p->commands, "echo %lu > .ctrl/leave\n", g->gid);
     }
 }
 
 static void judge_leaderless(struct status *s, const struct status_group *g)
 {
-    struct problem *p = problem_add(&s->problems, g->shards ? PROBLEM_GROUP_DOWN : PROBLEM_GROUP_IDLE, NULL,
-                                    "group %lu has no leader: %u of %u members are silent", g->group.gid, g->silent,
-                                    g->group.n);
+    struct problem *p =
+        problem_add(&s->problems, g->shards ? PROBLEM_GROUP_DOWN : PROBLEM_GROUP_IDLE, NULL,
+                    "group %lu has no leader: %u of %u members are silent", g->group.gid, g->silent, g->group.n);
     if (g->shards)
         buf_printf(&p->advice, "The files in its %u shards cannot be used. ", g->shards);
     if (2 * g->silent >= g->group.n)
@@ -74,7 +74,7 @@ static void judge_leaderless(struct status *s, const struct status_group *g)
     else
         buf_printf(&p->advice,
                    "A majority runs, so its members probably cannot reach each other: open TCP port %s between them.",
-                   port_of(g->group.members[0].addr));
+                   addr_port(g->group.members[0].addr));
 }
 
 static void note_changes(struct status *s, const struct status_group *g)

@@ -24,10 +24,32 @@ static void add_lost(struct status *s, const struct status_machine *m)
                                     phrase_duration(m->silent_us).text);
     machine_print_replacements(s, m, &p->commands);
     buf_printf(&p->advice, "See whether rgkvd runs there and can be reached: TCP port %s must be open both ways.",
-               port_of(m->addr));
+               addr_port(m->addr));
     if (p->commands.len)
         buf_printf(&p->advice,
                    " If that machine is lost for ever, start rgkvd on another one, and type, with its HOST:PORT:");
+}
+
+static void add_mute(struct status *s, const struct status_machine *m)
+{
+    const struct ctrl_group *controllers = &s->groups[0].group;
+    const struct ctrl_member *leader = ctrl_member_find(controllers->members, controllers->n, s->groups[0].leader);
+    const char *to = leader ? leader->addr : m->addr;
+    struct problem *p = problem_add(&s->problems, PROBLEM_ONE_WAY, m->addr,
+                                    "%s is reachable in one direction only: it replies, but cannot connect to TCP port "
+                                    "%s of %s",
+                                    m->addr, addr_port(to), leader ? to : "the controller");
+    buf_printf(&p->advice, "Let the firewalls pass its connections to all nodes. If they do, see its log.");
+}
+
+static void judge_silent(struct status *s, const struct status_machine *m)
+{
+    if (machine_is_reinstalled(s, m))
+        add_reinstalled(s, m);
+    else if (plan_answers_probes(s->plan, m->node, s->now_us))
+        add_mute(s, m);
+    else
+        add_lost(s, m);
 }
 
 /* A new leader of the controller cannot tell a lost machine from one that has not found it yet. */
@@ -89,7 +111,7 @@ static void add_one_way(struct status *s, const struct suspect *x)
     const char *from = hears ? addr : leader, *to = hears ? leader : addr;
     struct problem *p = problem_add(&s->problems, PROBLEM_ONE_WAY, addr,
                                     "%s is reachable in one direction only: %s cannot connect to TCP port %s of %s",
-                                    addr, from, port_of(to), to);
+                                    addr, from, addr_port(to), to);
     buf_printf(&p->advice, "Open that port in the firewalls, for all nodes and mounts. Until then %s stores nothing.",
                addr);
 }
@@ -161,7 +183,7 @@ void judge_machines(struct status *s)
     judge_new_leader(s);
     for (const struct status_machine *m = s->machines; m < s->machines + s->n_machines; m++)
         if (machine_is_lost(s, m))
-            (machine_is_reinstalled(s, m) ? add_reinstalled : add_lost)(s, m);
+            judge_silent(s, m);
     for (const struct status_group *g = s->groups; g < s->groups + s->n_groups; g++)
         for (unsigned i = 0; i < g->group.n; i++)
             judge_member(s, g, &g->group.members[i]);

@@ -46,7 +46,8 @@ static unsigned slots_taken(const struct ctrl_group *g)
 }
 
 /* The conditions are those of the planner, in its order. */
-static void say_waiting(const struct ctrl_view *v, const struct ctrl_plan *p, uint32_t shard, uint64_t now_us, struct buf *why)
+static void say_waiting(const struct ctrl_view *v, const struct ctrl_plan *p, uint32_t shard, uint64_t now_us,
+                        struct buf *why)
 {
     const struct ctrl_shard *s = &v->shards[shard];
     const struct ctrl_group *to = ctrl_view_group(v, s->wanted);
@@ -61,12 +62,15 @@ static void say_waiting(const struct ctrl_view *v, const struct ctrl_plan *p, ui
     else if (s->holder && plan_disk_full(&leader))
         buf_printf(why, "the disk of group %lu's leader is full", s->wanted);
     else if (t && t->aborts.retry_us > now_us)
-        buf_printf(why, "aborted %u times: the next try is in %lu s", t->aborts.count, (t->aborts.retry_us - now_us + 999999) / 1000000);
+        buf_printf(why, "aborted %u times: the next try is in %lu s", t->aborts.count,
+                   (t->aborts.retry_us - now_us + 999999) / 1000000);
     else
-        buf_printf(why, "group %lu copies %u shards at a time: this one waits for its turn", s->wanted, MOVES_PER_GROUP_MAX);
+        buf_printf(why, "group %lu copies %u shards at a time: this one waits for its turn", s->wanted,
+                   MOVES_PER_GROUP_MAX);
 }
 
-static const char *say_moving(const struct ctrl_view *v, const struct ctrl_plan *p, uint32_t shard, uint64_t now_us, struct buf *why)
+static const char *say_moving(const struct ctrl_view *v, const struct ctrl_plan *p, uint32_t shard, uint64_t now_us,
+                              struct buf *why)
 {
     const struct ctrl_shard *s = &v->shards[shard];
     struct plan_leader to = leader_of(v, p, s->target, now_us);
@@ -89,7 +93,8 @@ static const char *say_moving(const struct ctrl_view *v, const struct ctrl_plan 
     return copying && reported->state == KV_PREPARED ? "prepared" : "copying";
 }
 
-static void say_activating(const struct ctrl_view *v, const struct ctrl_plan *p, uint32_t shard, uint64_t now_us, struct buf *why)
+static void say_activating(const struct ctrl_view *v, const struct ctrl_plan *p, uint32_t shard, uint64_t now_us,
+                           struct buf *why)
 {
     const struct ctrl_shard *s = &v->shards[shard];
     if (p && !leader_of(v, p, s->holder, now_us).replica)
@@ -99,21 +104,39 @@ static void say_activating(const struct ctrl_view *v, const struct ctrl_plan *p,
 }
 
 static const char *const abort_words[] = {
-    [PLAN_ABORT_NONE] = "none", [PLAN_ABORT_ROWS] = "invalid_rows", [PLAN_ABORT_CHECKSUM] = "wrong_checksum", [PLAN_ABORT_DISK_FULL] = "disk_full",
-    [PLAN_ABORT_TARGET_SILENT] = "destination_silent", [PLAN_ABORT_SOURCE_SILENT] = "source_silent", [PLAN_ABORT_STALLED] = "no_progress",
+    [PLAN_ABORT_NONE] = "none",
+    [PLAN_ABORT_ROWS] = "invalid_rows",
+    [PLAN_ABORT_CHECKSUM] = "wrong_checksum",
+    [PLAN_ABORT_DISK_FULL] = "disk_full",
+    [PLAN_ABORT_TARGET_SILENT] = "destination_silent",
+    [PLAN_ABORT_SOURCE_SILENT] = "source_silent",
+    [PLAN_ABORT_STALLED] = "no_progress",
 };
 
 static void say_abort_reason(const struct plan_track *t, struct buf *out)
 {
     uint64_t to = t->aborts.target;
     switch (t->aborts.reason) {
-    case PLAN_ABORT_ROWS: buf_printf(out, "group %lu refused rows of the shard as invalid", to); break;
-    case PLAN_ABORT_CHECKSUM: buf_printf(out, "the copy in group %lu had a wrong checksum", to); break;
-    case PLAN_ABORT_DISK_FULL: buf_printf(out, "the disk of group %lu's leader was full", to); break;
-    case PLAN_ABORT_TARGET_SILENT: buf_printf(out, "group %lu did not answer", to); break;
-    case PLAN_ABORT_SOURCE_SILENT: buf_printf(out, "group %lu did not answer", t->holder); break;
-    case PLAN_ABORT_STALLED: buf_printf(out, "the copy made no progress for %u s", MOVE_STALLED_US / 1000000); break;
-    case PLAN_ABORT_NONE: break;
+    case PLAN_ABORT_ROWS:
+        buf_printf(out, "group %lu refused rows of the shard as invalid", to);
+        break;
+    case PLAN_ABORT_CHECKSUM:
+        buf_printf(out, "the copy in group %lu had a wrong checksum", to);
+        break;
+    case PLAN_ABORT_DISK_FULL:
+        buf_printf(out, "the disk of group %lu's leader was full", to);
+        break;
+    case PLAN_ABORT_TARGET_SILENT:
+        buf_printf(out, "group %lu did not answer", to);
+        break;
+    case PLAN_ABORT_SOURCE_SILENT:
+        buf_printf(out, "group %lu did not answer", t->holder);
+        break;
+    case PLAN_ABORT_STALLED:
+        buf_printf(out, "the copy made no progress for %u s", MOVE_STALLED_US / 1000000);
+        break;
+    case PLAN_ABORT_NONE:
+        break;
     }
 }
 
@@ -121,7 +144,8 @@ static void say_abort_reason(const struct plan_track *t, struct buf *out)
 static unsigned aborts_of(const struct ctrl_view *v, const struct ctrl_plan *p, uint32_t shard)
 {
     const struct plan_track *t = p && shard < p->n_tracks ? &p->tracks[shard] : NULL;
-    return t && t->holder == v->shards[shard].holder && t->aborts.target == v->shards[shard].wanted ? t->aborts.count : 0;
+    return t && t->holder == v->shards[shard].holder && t->aborts.target == v->shards[shard].wanted ? t->aborts.count
+                                                                                                    : 0;
 }
 
 void status_move_init(struct status_move *m, const struct ctrl_view *v, const struct ctrl_plan *p, uint32_t shard,
@@ -160,8 +184,8 @@ void judge_moves(struct status *s)
             continue;
         struct problem *p =
             problem_add(&s->problems, PROBLEM_MOVE_STUCK, NULL,
-                        "shard %u: its move from group %lu to group %lu was aborted %u times, the last time because ", i,
-                        shard->holder, shard->wanted, aborts);
+                        "shard %u: its move from group %lu to group %lu was aborted %u times, the last time because ",
+                        i, shard->holder, shard->wanted, aborts);
         say_abort_reason(&s->plan->tracks[i], &p->text);
         if (!shard->holder || !ctrl_view_group(s->view, shard->holder)->in_config)
             continue;

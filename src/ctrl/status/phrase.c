@@ -41,3 +41,9 @@ struct phrase phrase_duration(uint64_t us)
     snprintf(p.text, sizeof(p.text), "%lu %s", seconds / units[i].seconds, units[i].name);
     return p;
 }
+
+const char *addr_port(const char *addr)
+{
+    const char *colon = strrchr(addr, ':');
+    return colon ? colon + 1 : "";
+}

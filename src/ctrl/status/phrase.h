@@ -11,4 +11,6 @@ struct phrase phrase_count(uint64_t n);     /* "1,600" */
 struct phrase phrase_bytes(uint64_t bytes); /* "1.5 GiB" */
 struct phrase phrase_duration(uint64_t us); /* "36 s", "5 minutes" */
 
+const char *addr_port(const char *addr); /* "7400" of "host:7400". It points into `addr`. */
+
 #endif

@@ -173,7 +173,7 @@ void problems_add_no_controller(struct problems *list, const struct ctrl_view *v
     buf_printf(&p->advice,
                "Start rgkvd on at least %u of these machines, and let them and this machine reach each other on TCP "
                "port %s. If a majority is lost for ever, see rgkv-recovery(7). To see whether a node runs, type there:",
-               n / 2 + 1, port_of(addr));
+               n / 2 + 1, addr_port(addr));
     buf_printf(&p->commands, "systemctl status rgkvd\n");
     buf_release(&all);
 }

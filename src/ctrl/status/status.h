@@ -31,7 +31,7 @@ const char *cluster_state_word(enum cluster_state state);
     X(GROUP_DOWN, "group_down", DOWN)                                                                                  \
     X(GROUP_UNREACHABLE, "group_unreachable", DOWN)                                                                    \
     X(UNSERVED, "unserved_shards", DOWN)                                                                               \
-    X(OTHER_OUTAGE, "other_outage", DOWN) \
+    X(OTHER_OUTAGE, "other_outage", DOWN)                                                                              \
     X(WRITES_REFUSED, "writes_refused", DEGRADED)                                                                      \
     X(REINSTALLED, "machine_reinstalled", DEGRADED)                                                                    \
     X(LOST, "machine_lost", DEGRADED)                                                                                  \
@@ -47,11 +47,11 @@ const char *cluster_state_word(enum cluster_state state);
     X(GROUP_IDLE, "group_without_leader", DEGRADED)                                                                    \
     X(MOVE_STUCK, "move_stuck", DEGRADED)                                                                              \
     X(NEW_LEADER, "new_leader", DEGRADED)                                                                              \
-    X(OTHER_FAULT, "other_fault", DEGRADED) \
+    X(OTHER_FAULT, "other_fault", DEGRADED)                                                                            \
     X(MEMBER_CHANGE, "member_change", SOUND)                                                                           \
-    X(STALE_CREDENTIALS, "stale_credentials", SOUND) \
+    X(STALE_CREDENTIALS, "stale_credentials", SOUND)                                                                   \
     X(UPGRADE, "upgrade", SOUND)                                                                                       \
-    X(RENEWAL, "secret_renewal", SOUND) \
+    X(RENEWAL, "secret_renewal", SOUND)                                                                                \
     X(OTHER_NOTICE, "other_notice", SOUND)
 
 enum problem_kind {
@@ -103,7 +103,7 @@ struct status_machine {
     uint64_t silent_us;               /* Length of the outage. 0: it is up, or the leader is too new to know. */
     uint64_t disk_used;               /* Bytes of its replicas. */
     bool avoids_leading;
-    const char *secret;               /* "old" or "new" while the cluster secret is renewed, else NULL. */
+    const char *secret; /* "old" or "new" while the cluster secret is renewed, else NULL. */
 };
 
 enum group_state { GROUP_UNKNOWN, GROUP_FORMING, GROUP_UP, GROUP_LEAVING, GROUP_DOWN };

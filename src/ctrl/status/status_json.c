@@ -217,8 +217,9 @@ static json_t *shards_json(const struct ctrl_view *v)
 {
     json_t *all = json_array();
     for (uint32_t i = 0; i < v->nshards; i++)
-        json_add(all, json_pack("{s:o, s:o, s:s, s:o}", "shard", json_count(i), "group", json_count(v->shards[i].holder),
-                                "state", shard_state_word(&v->shards[i]), "epoch", json_count(v->shards[i].epoch)));
+        json_add(all,
+                 json_pack("{s:o, s:o, s:s, s:o}", "shard", json_count(i), "group", json_count(v->shards[i].holder),
+                           "state", shard_state_word(&v->shards[i]), "epoch", json_count(v->shards[i].epoch)));
     return all;
 }
 

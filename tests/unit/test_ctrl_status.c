@@ -1,0 +1,374 @@
+/* The judgement of a cluster of three machines with one group, over simulated time. */
+#include "tests/unit/unit.h"
+
+#include <stdio.h>
+
+#include "ctrl/plan/plan_state.h"
+#include "ctrl/status/status_json.h"
+#include "ctrl/text/text.h"
+#include "tests/unit/ctrl_world.h"
+
+#define GID 101
+#define FIRST_NODE 50
+#define FIRST_MEMBER 1000
+#define STEP_US 250000u
+#define SECOND_US 1000000u
+#define GIB (1ull << 30)
+
+struct machine {
+    uint64_t node, disk_free, stall_us, match;
+    bool silent, missed, deaf, lost_replica; /* Missed: the leader has no reply. Deaf: it does not hear the leader. */
+    unsigned speed;                          /* Entries that it stores in a step. */
+};
+
+struct cluster {
+    struct world w;
+    struct ctrl_plan *plan;
+    struct machine machines[3];
+    bool leaderless;
+    uint64_t now_us, last;
+    unsigned load; /* Entries that the leader appends in a step. */
+    struct buf text;
+};
+
+static void report(struct cluster *c, unsigned i)
+{
+    const struct machine *m = &c->machines[i];
+    struct ctrl_report_replica replica = {.gid = GID, .incarnation = 1, .member = FIRST_MEMBER + i, .term = 2};
+    struct ctrl_report_metric metrics[] = {{0, CTRL_METRIC_FORMAT, 0, FORMAT_NEWEST},
+                                           {1, CTRL_METRIC_LAST, 0, c->last}};
+    struct ctrl_report r = {.node = m->node, .disk_free = m->disk_free, .disk_total = 1000 * GIB};
+    replica.leader = i == 0 && !c->leaderless;
+    replica.leader_member = m->deaf ? 0 : FIRST_MEMBER;
+    replica.lost = m->lost_replica;
+    for (unsigned k = 0; replica.leader && k < 3; k++) {
+        const struct machine *peer = &c->machines[k];
+        replica.members[replica.n_members++] =
+            (struct ctrl_report_member){FIRST_MEMBER + k, true, !peer->missed && !peer->silent, c->last - peer->match};
+    }
+    snprintf(r.addr, sizeof(r.addr), "%c:740%u", 'a' + i, i);
+    r.stall_us = m->stall_us;
+    r.replicas = &replica;
+    r.n_replicas = m->node == FIRST_NODE + i;
+    r.metrics = metrics;
+    r.n_metrics = ARRAY_LEN(metrics);
+    ctrl_plan_report(c->plan, &r, c->now_us);
+}
+
+static void step(struct cluster *c)
+{
+    struct ctrl_command commands[64];
+    c->now_us += STEP_US;
+    for (struct machine *m = c->machines; m < c->machines + 3; m++)
+        if (!m->silent && !m->missed)
+            m->match = MIN(c->last, m->match + m->speed);
+    c->last += c->load;
+    for (unsigned i = 0; i < 3; i++)
+        if (!c->machines[i].silent)
+            report(c, i);
+    ctrl_plan_next(c->plan, c->w.c, c->now_us, commands, ARRAY_LEN(commands));
+}
+
+static void run(struct cluster *c, unsigned seconds)
+{
+    for (unsigned i = 0; i < seconds * SECOND_US / STEP_US; i++)
+        step(c);
+}
+
+static const char *printed(struct cluster *c,
+                           void (*print)(const struct ctrl_view *, const struct ctrl_plan *, uint64_t, struct buf *))
+{
+    buf_clear(&c->text);
+    print(ctrl_view(c->w.c), c->plan, c->now_us, &c->text);
+    return buf_string(&c->text);
+}
+
+static void assert_begins(const char *text, const char *wanted)
+{
+    if (strncmp(text, wanted, strlen(wanted)) != 0)
+        fail_msg("wanted \"%s\" at the beginning of\n%s", wanted, text);
+}
+
+/* The page, the JSON and the metrics must all agree. */
+static void assert_says(struct cluster *c, const char *summary)
+{
+    struct status s;
+    char metric[32];
+    status_init(&s, ctrl_view(c->w.c), c->plan, c->now_us);
+    json_t *json = status_json(&s, STATUS_JSON_ALL);
+    assert_begins(printed(c, ctrl_print_status), summary);
+    assert_begins(json_string_value(json_object_get(json, "summary")), summary);
+    assert_begins(summary, json_string_value(json_object_get(json, "state")));
+    snprintf(metric, sizeof(metric), "\nrgkv_cluster_state %d\n", problems_state(&s.problems));
+    assert_non_null(strstr(printed(c, ctrl_print_metrics), metric));
+    json_decref(json);
+    status_release(&s);
+}
+
+static void assert_stays(struct cluster *c, unsigned seconds, const char *summary)
+{
+    for (unsigned i = 0; i < seconds * SECOND_US / STEP_US; i++) {
+        step(c);
+        assert_says(c, summary);
+    }
+}
+
+static bool serves(struct cluster *c) { return strstr(printed(c, ctrl_print_metrics), "\nrgkv_cluster_serves 1\n"); }
+
+static int set_up_empty(void **state)
+{
+    struct cluster *c = *state = mem_zalloc(sizeof(*c));
+    world_init(&c->w, 4);
+    c->plan = ctrl_plan_new(0);
+    for (unsigned i = 0; i < 3; i++)
+        c->machines[i] = (struct machine){.node = FIRST_NODE + i, .disk_free = 10 * GIB, .speed = 1000};
+    return 0;
+}
+
+static int set_up(void **state)
+{
+    set_up_empty(state);
+    struct cluster *c = *state;
+    world_join(&c->w, GID, "a:7400 b:7401 c:7402");
+    world_bind(&c->w, GID, FIRST_NODE);
+    world_do(&c->w, (struct ctrl_command){.op = CTRL_FORMAT, .epoch = FORMAT_NEWEST});
+    world_give_wanted(&c->w);
+    run(c, 4);
+    assert_says(c, "sound: ");
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    struct cluster *c = *state;
+    ctrl_plan_free(c->plan);
+    world_release(&c->w);
+    buf_release(&c->text);
+    mem_free(c);
+    return 0;
+}
+
+static void a_cluster_is_down_until_its_first_group_serves(void **state)
+{
+    struct cluster *c = *state;
+    assert_says(c, "down: no group stores files yet");
+    assert_int_equal(ctrl_print_settled(ctrl_view(c->w.c), &c->text), RGKV_NO_GROUP);
+    world_join(&c->w, GID, "a:7400 b:7401 c:7402");
+    assert_says(c, "down: 4 of 4 shards are not served, because group 101 waits for a node at a:7400");
+    assert_non_null(strstr(printed(c, ctrl_print_metrics), "rgkv_group_up{group=\"101\"} 0\n"));
+    assert_int_equal(ctrl_print_settled(ctrl_view(c->w.c), &c->text), RGKV_MOVING);
+    assert_false(serves(c));
+}
+
+static void a_second_group_that_never_starts_stops_nothing(void **state)
+{
+    struct cluster *c = *state;
+    world_join(&c->w, 102, "typo:7400");
+    assert_says(c, "degraded: group 102 waits for a node at typo:7400");
+    assert_true(serves(c));
+}
+
+static void a_dead_machine_is_lost_and_never_blamed_on_a_firewall(void **state)
+{
+    struct cluster *c = *state;
+    c->machines[2].silent = true;
+    assert_stays(c, 3, "sound: ");
+    assert_stays(c, 20, "degraded: c:7402 has been silent for ");
+    assert_true(serves(c));
+    c->machines[2].silent = false;
+    assert_stays(c, 20, "sound: ");
+}
+
+static void a_reinstalled_machine_is_replaced_at_its_own_address(void **state)
+{
+    struct cluster *c = *state;
+    c->machines[2].node = 99;
+    run(c, 4);
+    assert_says(c, "degraded: c:7402 runs with a new data directory");
+    assert_non_null(strstr(printed(c, ctrl_print_status), "echo \"replace 1002 c:7402\" > .ctrl/groups/101/members\n"));
+    assert_null(strstr(printed(c, ctrl_print_metrics), "rgkv_node_up{node=\"c:7402\"} 0"));
+}
+
+static void a_replica_without_its_data_is_named(void **state)
+{
+    struct cluster *c = *state;
+    c->machines[1].lost_replica = c->machines[1].missed = true;
+    assert_stays(c, 10, "degraded: group 101: member 1001 at b:7401 takes no part");
+}
+
+static void a_firewall_is_named_with_the_port_to_open(void **state)
+{
+    struct cluster *c = *state;
+    c->machines[2].missed = c->machines[2].deaf = true;
+    run(c, 6);
+    assert_says(c, "degraded: c:7402 is reachable in one direction only: a:7400 cannot connect to TCP port 7402 of c:");
+    c->machines[2].deaf = false;
+    step(c);
+    assert_says(c, "degraded: c:7402 is reachable in one direction only: c:7402 cannot connect to TCP port 7400 of a:");
+    c->machines[2].stall_us = 2500000;
+    step(c);
+    assert_says(c, "degraded: c:7402 is slow: its process stood still for 2 s");
+    for (unsigned i = 0; i < 5; i++) { /* The outage must not count towards slowness. */
+        c->machines[2].missed = i % 2;
+        run(c, 1);
+        assert_says(c, "sound: ");
+    }
+}
+
+static void a_silent_node_that_replies_to_probes_is_behind_a_firewall(void **state)
+{
+    struct cluster *c = *state;
+    c->machines[2].silent = true;
+    run(c, 4);
+    for (unsigned i = 0; i < 3; i++) {
+        assert_says(c, "degraded: c:7402 has been silent");
+        const struct plan_probes *probes = plan_probes_due(c->plan, ctrl_view(c->w.c), c->now_us);
+        assert_int_equal(probes->n, 1);
+        assert_null(plan_probes_due(c->plan, ctrl_view(c->w.c), c->now_us));
+        plan_probe_replied(c->plan, probes->all[0].node, c->now_us);
+        run(c, 1);
+    }
+    assert_says(c, "degraded: c:7402 is reachable in one direction only: it replies, but cannot connect to TCP port");
+    run(c, 2);
+    assert_says(c, "degraded: c:7402 has been silent");
+}
+
+static void a_busy_member_that_keeps_up_is_sound(void **state)
+{
+    struct cluster *c = *state;
+    c->load = 700;
+    for (unsigned i = 0; i < 10; i++) {
+        c->machines[2].missed = true;
+        assert_stays(c, 1, "sound: ");
+        c->machines[2].missed = false;
+        assert_stays(c, 4, "sound: ");
+    }
+}
+
+static void a_member_that_is_often_missed_is_slow_without_flapping(void **state)
+{
+    struct cluster *c = *state;
+    for (unsigned i = 0; i < 20; i++) {
+        c->machines[2].missed = i % 2;
+        if (i < 6)
+            run(c, 2);
+        else
+            assert_stays(c, 2, "degraded: c:7402 is slow: the leader of group 101 missed its replies ");
+    }
+    c->machines[2].missed = false;
+    run(c, 6);
+    assert_stays(c, 20, "sound: ");
+}
+
+static void a_member_that_falls_behind_lags_until_it_has_caught_up(void **state)
+{
+    struct cluster *c = *state;
+    c->load = 100;
+    c->machines[2].speed = 10;
+    run(c, 12);
+    assert_stays(c, 30, "degraded: c:7402 lags ");
+    c->machines[2].speed = 1000;
+    assert_stays(c, 3, "degraded: c:7402 lags ");
+    run(c, 4);
+    assert_stays(c, 10, "sound: ");
+}
+
+static void a_member_that_returns_lags_at_once(void **state)
+{
+    struct cluster *c = *state;
+    c->load = 500;
+    c->machines[2].silent = true;
+    run(c, 20);
+    c->machines[2].silent = false;
+    assert_stays(c, 10, "degraded: c:7402 lags ");
+}
+
+static void an_election_is_no_outage_unless_it_lasts(void **state)
+{
+    struct cluster *c = *state;
+    c->leaderless = true;
+    assert_stays(c, 1, "sound: ");
+    run(c, 2);
+    assert_says(c, "down: group 101 has no leader: 0 of 3 members are silent");
+    assert_non_null(strstr(printed(c, ctrl_print_status), "\nshards  0 of 4 served\n"));
+    assert_false(serves(c));
+}
+
+static void a_new_leader_of_the_controller_does_not_guess(void **state)
+{
+    struct cluster *c = *state;
+    ctrl_plan_free(c->plan);
+    c->plan = ctrl_plan_new(c->now_us);
+    c->machines[1].silent = true;
+    assert_stays(c, 2, "degraded: the controller has just got a new leader, which has not heard of b:7401 yet");
+    c->machines[1].silent = false;
+    assert_stays(c, 2, "sound: ");
+}
+
+static void writes_are_refused_when_a_majority_of_the_disks_is_full(void **state)
+{
+    struct cluster *c = *state;
+    c->machines[1].disk_free = GIB;
+    assert_stays(c, 1, "degraded: b:7401: the disk is nearly full (1 GiB of 1000 GiB free)");
+    c->machines[1].disk_free = DISK_LOW_WATER_BYTES - 1;
+    assert_stays(c, 1, "degraded: b:7401: the disk is full");
+    assert_true(serves(c));
+    c->machines[2].disk_free = 0;
+    assert_stays(c, 1,
+                 "degraded: group 101 refuses writes (ENOSPC): the disk is full on 2 of its 3 machines (and 2 more");
+    assert_false(serves(c));
+}
+
+static void without_a_controller_the_state_is_down(void **state)
+{
+    static const char controllers[][ADDR_BYTES_MAX] = {"a:1", "b:1", "c:1"};
+    struct status s;
+    status_init_unreached(&s, NULL, controllers, 3);
+    json_t *json = status_json(&s, STATUS_JSON_ALL);
+    assert_string_equal(json_string_value(json_object_get(json, "summary")),
+                        "down: no controller answers at any of a:1 b:1 c:1: a majority must run");
+    assert_true(json_is_false(json_object_get(json, "serves")));
+    json_decref(json);
+    status_release(&s);
+}
+
+static void a_problem_of_a_newer_release_keeps_its_state_and_texts(void **state)
+{
+    struct cluster *c = *state;
+    struct problems list = {0};
+    json_t *json =
+        json_parse(bytes_str("{\"problems\": [{\"kind\": \"upgrade\", \"text\": \"later\"}, {\"kind\": \"new\", "
+                             "\"state\": \"down\", \"text\": \"100%s\", \"advice\": \"Do:\", \"machine\": 1, "
+                             "\"commands\": [\"x\", 2]}]}"));
+    problems_from_json(json, &list);
+    ctrl_print_problems(&list, &c->text);
+    assert_string_equal(buf_string(&c->text), "down: 100%s\n\nneeds attention\n- 100%s. Do:\n    x\n- later\n");
+    problems_release(&list);
+    json_decref(json);
+}
+
+#define ON_SOUND(test) cmocka_unit_test_setup_teardown(test, set_up, tear_down)
+#define ON_EMPTY(test) cmocka_unit_test_setup_teardown(test, set_up_empty, tear_down)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        ON_EMPTY(a_cluster_is_down_until_its_first_group_serves),
+        ON_SOUND(a_second_group_that_never_starts_stops_nothing),
+        ON_SOUND(a_dead_machine_is_lost_and_never_blamed_on_a_firewall),
+        ON_SOUND(a_reinstalled_machine_is_replaced_at_its_own_address),
+        ON_SOUND(a_replica_without_its_data_is_named),
+        ON_SOUND(a_firewall_is_named_with_the_port_to_open),
+        ON_SOUND(a_silent_node_that_replies_to_probes_is_behind_a_firewall),
+        ON_SOUND(a_busy_member_that_keeps_up_is_sound),
+        ON_SOUND(a_member_that_is_often_missed_is_slow_without_flapping),
+        ON_SOUND(a_member_that_falls_behind_lags_until_it_has_caught_up),
+        ON_SOUND(a_member_that_returns_lags_at_once),
+        ON_SOUND(an_election_is_no_outage_unless_it_lasts),
+        ON_SOUND(a_new_leader_of_the_controller_does_not_guess),
+        ON_SOUND(writes_are_refused_when_a_majority_of_the_disks_is_full),
+        cmocka_unit_test(without_a_controller_the_state_is_down),
+        ON_EMPTY(a_problem_of_a_newer_release_keeps_its_state_and_texts),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
