@@ -96,9 +96,10 @@ function memberTasks(group) {
 }
 
 function moveTasks(status) {
-    const active = status.moves.filter(move => move.state !== "waiting");
+    const active = status.moves.filter(move => move.state !== "waiting" && move.from !== move.to);
     const moves = active.length > 0 ? active : status.moves.slice(0, 1); // One says what they all wait for.
-    const title = move => `Shard ${move.shard}: ${move.from ? `group ${move.from} ` : ""}→ group ${move.to}`;
+    const title = move =>
+        `Shard ${move.shard}: ${move.from && move.from !== move.to ? `group ${move.from} ` : ""}→ group ${move.to}`;
     return [
         status.shards.moving > 1 && task(html("b", {}, `${format.count(status.shards.moving)} shards to move`), status),
         ...moves.slice(0, MOVES_SHOWN).map(move => task(title(move), move)),
