@@ -43,6 +43,7 @@ include src/net/module.am
 include src/loop/module.am
 include src/auth/module.am
 include src/server/module.am
+include src/http/module.am
 include src/rgkvd/module.am
 include fuse/module.am
 include fuse/handover/module.am
