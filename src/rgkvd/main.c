@@ -8,6 +8,7 @@
  *     keys.c      its key and its cluster's; dissent.c finds the machine that has the wrong one
  *     lost.c      it is told, while it is down, that others are lost for ever
  *     log.c       lines to standard error that never block
+ *     ../http     the status page and the metrics
  *     ../net      the loop: sockets, disks, time      ../node  what the node does
  *
  * Exit status: 0 stopped by a signal; 1 it could not start, or must not go on; 2 the command line is wrong. */
@@ -17,6 +18,7 @@
 #include <unistd.h>
 
 #include "base/quote.h"
+#include "http/site.h"
 #include "loop/clock.h"
 #include "loop/notify.h"
 #include "server/server.h"
@@ -44,6 +46,7 @@ struct daemon {
     struct log *log;
     uv_loop_t loop;
     struct server *server;
+    struct site *site;           /* NULL without --http */
     uv_signal_t on_term, on_int;
     uv_timer_t patience;         /* with a node that does not stop */
     uv_timer_t key_look;
@@ -69,6 +72,7 @@ static void sentence(struct buf *why)
 
 static void close_everything(struct daemon *d)
 {
+    site_close(d->site);
     server_close(d->server);
     uv_close((uv_handle_t *)&d->on_term, NULL);
     uv_close((uv_handle_t *)&d->on_int, NULL);
@@ -206,10 +210,16 @@ static int64_t snapshot_bytes(const struct options *o)
 }
 
 /* Half of the descriptors are for files: a log or table that cannot open its next one ends the process. */
-static unsigned conns_max(void)
+static unsigned conns_budget(void)
 {
     struct rlimit files;
     return getrlimit(RLIMIT_NOFILE, &files) == 0 ? (unsigned)MIN(files.rlim_cur / 2, CONNS_MAX) : CONNS_MAX;
+}
+
+static unsigned conns_max(const struct options *o)
+{
+    unsigned budget = conns_budget();
+    return o->http[0] ? budget - MIN(site_descriptors(budget), budget / 2) : budget;
 }
 
 /* Compactions are behind the loop, but no further: it may wait for one that has RocksDB's lock. */
@@ -220,7 +230,7 @@ static struct server_options server_options(struct daemon *d)
     const struct options *o = &d->options;
     struct server_options s = {
         .loop = &d->loop, .vfs = d->vfs, .data_dir = o->data, .listen = o->listen, .advertise = o->advertise[0] ? o->advertise : NULL,
-        .beyond_loopback = o->insecure, .table_budget_bytes = o->memory_bytes / 2, .compaction_nice = compaction_nice(o), .conns_max = conns_max(),
+        .beyond_loopback = o->insecure, .table_budget_bytes = o->memory_bytes / 2, .compaction_nice = compaction_nice(o), .conns_max = conns_max(o),
         .conns_bytes = o->memory_bytes / 4, /* of each direction; both are full at once only when somebody means it */
         .events = {on_line, on_stopped, on_failed, on_trouble, on_renewed, on_again, on_greeted}, .arg = d,
         .node = {.n_controllers = o->n_controllers, .nshards = o->nshards, .snapshot_bytes = snapshot_bytes(o),
@@ -249,6 +259,30 @@ static enum rgkv_err find_self(struct daemon *d, struct buf *why)
     return err;
 }
 
+/* The site is a client of the cluster, with the node's key file and the controllers that the node knows. */
+static enum rgkv_err start_site(struct daemon *d, struct buf *why)
+{
+    const struct options *o = &d->options;
+    const struct manifest *m = &d->manifest;
+    struct site_options s = {.loop = &d->loop, .addr = o->http, .descriptors = site_descriptors(conns_budget())};
+    struct buf text = {0};
+    bool moved = strcmp(m->addr, o->advertise[0] ? o->advertise : server_addr(d->server)) != 0;
+    bool remembers = !o->n_controllers || (m->cluster && m->n_controllers && !moved);
+    s.client.key = d->keys.own;
+    s.client.key_optional = !d->keyed || o->insecure;
+    s.client.n_controllers = remembers ? m->n_controllers : o->n_controllers;
+    memcpy(s.client.controllers, remembers ? m->controllers : o->controllers, sizeof(s.client.controllers));
+    enum rgkv_err err = site_new(&s, &d->site, &text);
+    if (err) {
+        buf_printf(why, "--http: %s", buf_string(&text));
+        buf_release(&text);
+        return err;
+    }
+    buf_printf(&text, "the status page is at http://%s/", site_addr(d->site));
+    tell(d, &text);
+    return RGKV_OK;
+}
+
 static enum rgkv_err daemon_start(struct daemon *d, struct buf *why)
 {
     struct tls_identity *identity = NULL;
@@ -265,7 +299,8 @@ static enum rgkv_err daemon_start(struct daemon *d, struct buf *why)
     s.identity = identity;
     s.both = identity && d->options.insecure;
     d->keyed = identity != NULL;
-    return server_new(&s, &d->server, why);
+    err = server_new(&s, &d->server, why);
+    return err || !d->options.http[0] ? err : start_site(d, why);
 }
 
 /* Of the loop: the other threads have begun, but for libuv's, which resolve names: they have it too, and should (pool.h says why). A node
