@@ -5,6 +5,7 @@
 
 #include "fuse/command_check.h"
 #include "fuse/command_files.h"
+#include "fuse/command_snapshots.h"
 #include "fuse/command_status.h"
 #include "fuse/guard/lock_command.h"
 #include "fuse/handover/upgrade_command.h"
@@ -100,6 +101,14 @@ const struct command commands[] = {
         .name = "repair",
         .summary = "rebuild the copies that verify has found faulty",
         .run = repair_command_run,
+    },
+    {
+        .name = "snapshots",
+        .summary = "list the snapshots with their time and the space that they hold",
+        .details = "mkdir takes a snapshot, and rmdir drops it. More is in rgkv-backup(7).\n\n"
+                   "  mkdir /mnt/kv/.snapshots/before-upgrade\n",
+        .json = true,
+        .run = command_snapshots,
     },
     {
         .name = "locks",

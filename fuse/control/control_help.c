@@ -37,10 +37,11 @@ static const struct help {
     {CONTROL_KEYS, "remove web", "removes the key with that name; `renew` replaces the key of the cluster"},
     {CONTROL_LOCKS, NULL, "the locks of all mounts: path, range, host, pid, age and mount"},
     {CONTROL_LOCKS, "end MOUNT", "takes all locks away from that mount or host"},
+    {CONTROL_SCHEDULE, "every 1h keep 24, every 1d keep 30", "takes and drops snapshots by itself; also `off`"},
     {CONTROL_VERIFY, NULL, "progress and findings of the comparison of the replicas"},
     {CONTROL_VERIFY, "start", "compares the replicas and reads their checksums; also `start RATE`, `stop`, `repair`"},
     {CONTROL_EVENTS, NULL, "changes from now on, a line each"},
-    {CONTROL_JSON, NULL, "the state, status, health, nodes, shards, moves and locks as JSON"},
+    {CONTROL_JSON, NULL, "the state, status, health, nodes, shards, moves, snapshots and locks as JSON"},
     {CONTROL_METRICS, NULL, "metrics for Prometheus"},
     {CONTROL_VERSION, NULL, "the release of this mount"},
     {CONTROL_MOUNT_OPTIONS, NULL,
@@ -81,7 +82,8 @@ void control_print_help(const struct mount *m, struct buf *out)
 bool control_print_syntax(const struct mount *m, enum control_kind kind, struct buf *out)
 {
     const struct control_row *r = control_row(control_id(kind, 0));
-    if (r->parent != CONTROL_TOP || kind == CONTROL_QUERY || kind == CONTROL_LOCKS || kind == CONTROL_VERIFY)
+    if (r->parent != CONTROL_TOP || kind == CONTROL_QUERY || kind == CONTROL_LOCKS || kind == CONTROL_VERIFY ||
+        kind == CONTROL_SCHEDULE)
         return false;
     for (size_t i = 0; i < ARRAY_LEN(helps); i++)
         if (helps[i].kind == kind && helps[i].write) {

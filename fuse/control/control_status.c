@@ -1,5 +1,6 @@
 /* /.ctrl/status and the files in /.ctrl/json, except locks. The controller's leader judges the cluster. The mount adds
  * what only it can know: that no controller answers, or that it cannot reach a group. */
+#include "ctrl/snapshot/list_json.h"
 #include "ctrl/status/status_json.h"
 #include "ctrl/text/text.h"
 #include "fuse/control/control.h"
@@ -158,6 +159,19 @@ static void rows_replied(struct call *call, const struct client_effect *e)
     serve(c);
 }
 
+static void snapshots_replied(struct call *call, const struct client_effect *e)
+{
+    struct status_call *c = status_call_of(call);
+    json_t *list = e->err ? NULL : fs_snapshot_list_json(e->text);
+    if (!list) {
+        call_reply_err(call, e->err ? e->err : RGKV_PROTOCOL, e->err ? e->why : NULL);
+        return;
+    }
+    buf_clear(c->text);
+    json_print(list, c->text);
+    serve(c);
+}
+
 static void read_json(struct status_call *c)
 {
     struct client_request q = {.kind = CLIENT_READ, .read = CTRL_READ_JSON};
@@ -194,6 +208,9 @@ void control_status_read(struct mount *m, fuse_req_t req, uint64_t id, struct bu
         serve(c);
     else if (c->kind == CONTROL_STATUS)
         call_ask_within(&c->call, &page, DOWN_AFTER_US, page_replied);
+    else if (c->kind == CONTROL_JSON_SNAPSHOTS)
+        call_ask_any(&c->call, &(struct client_request){.kind = CLIENT_READ, .read = CTRL_READ_SNAPSHOTS},
+                     snapshots_replied);
     else if (call_format(&c->call) < FORMAT_REPORTS)
         call_reply_errno(&c->call, EOPNOTSUPP);
     else

@@ -1,6 +1,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "ctrl/snapshot/schedule.h"
 #include "ctrl/text/text.h"
 #include "ctrl/verify/verify_text.h"
 #include "fuse/control/control.h"
@@ -54,6 +55,12 @@ static enum rgkv_err understand_verify(struct bytes text, struct control_written
     return verify_parse(text, &w->command.verify, why);
 }
 
+static enum rgkv_err understand_schedule(struct bytes text, struct control_written *w, struct buf *why)
+{
+    w->command.op = CTRL_SNAPSHOT_SCHEDULE;
+    return fs_schedule_parse(text, &w->command.snapshot.schedule, why);
+}
+
 static enum rgkv_err understand(uint64_t id, struct bytes text, struct control_written *ret_w, struct buf *why)
 {
     enum control_kind kind = control_row(id)->kind;
@@ -71,6 +78,8 @@ static enum rgkv_err understand(uint64_t id, struct bytes text, struct control_w
         return understand_leader(control_number(id), text, ret_w, why);
     if (kind == CONTROL_VERIFY)
         return understand_verify(text, ret_w, why);
+    if (kind == CONTROL_SCHEDULE)
+        return understand_schedule(text, ret_w, why);
     if (kind == CONTROL_QUERY)
         return ctrl_parse_query(text, &ret_w->query, why);
     return RGKV_NOT_PERMITTED;

@@ -172,7 +172,6 @@ void ctrl_apply_admin(struct ctrl *c, const struct ctrl_command *k, struct ctrl_
         return;
     }
     admin_execute(c, k, r);
-    bool undecided = k->op == CTRL_SNAPSHOT_TAKE && (r->err == RGKV_PENDING || r->err == RGKV_BUSY);
-    if (!undecided)
+    if (r->err != RGKV_PENDING)
         ctrl_results_record(c, k, r);
 }

@@ -99,7 +99,8 @@ void fs_snapshot_sync_reply(struct node *n, const struct msg *m)
     }
 }
 
-uint64_t *fs_snapshot_sync_held(const struct fs_snapshot_sync *s, const struct fs_snapshots *all)
+/* Returns the held bytes of each complete snapshot, in their order. The caller frees the array. */
+static uint64_t *held_bytes_new(const struct fs_snapshot_sync *s, const struct fs_snapshots *all)
 {
     uint64_t *held = mem_zalloc(all->n * sizeof(*held));
     for (unsigned i = 0; i < s->n_groups; i++) {
@@ -116,10 +117,20 @@ uint64_t *fs_snapshot_sync_held(const struct fs_snapshot_sync *s, const struct f
 
 void fs_snapshot_sync_put_list(const struct fs_snapshot_sync *s, const struct fs_snapshots *all, struct buf *out)
 {
-    uint64_t *held = fs_snapshot_sync_held(s, all);
+    uint64_t *held = held_bytes_new(s, all);
     for (unsigned i = 0; i < all->n; i++)
         fs_snapshot_list_put(out, &(struct fs_snapshot_entry){all->complete[i], held[i]});
     mem_free(held);
+}
+
+struct plan_snapshots fs_snapshot_sync_summary(const struct fs_snapshot_sync *s, const struct fs_snapshots *all)
+{
+    struct plan_snapshots summary = {.all = all};
+    uint64_t *held = held_bytes_new(s, all);
+    for (unsigned i = 0; i < all->n; i++)
+        summary.held_bytes += held[i];
+    mem_free(held);
+    return summary;
 }
 
 uint64_t fs_snapshot_sync_deadline_us(const struct node *n, const struct replica *r)

@@ -14,8 +14,7 @@ struct fs_snapshot_sync {
 
 void fs_snapshot_sync_tick(struct node *n, struct replica *r); /* Also called after each run of entries. */
 void fs_snapshot_sync_reply(struct node *n, const struct msg *m);
-/* Returns the held bytes of each complete snapshot, in their order. The caller frees the array. */
-uint64_t *fs_snapshot_sync_held(const struct fs_snapshot_sync *s, const struct fs_snapshots *all);
+struct plan_snapshots fs_snapshot_sync_summary(const struct fs_snapshot_sync *s, const struct fs_snapshots *all);
 void fs_snapshot_sync_put_list(const struct fs_snapshot_sync *s, const struct fs_snapshots *all, struct buf *out);
 uint64_t fs_snapshot_sync_deadline_us(const struct node *n, const struct replica *r);
 void fs_snapshot_sync_release(struct fs_snapshot_sync *s); /* Leaves it empty and usable. */

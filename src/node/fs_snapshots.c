@@ -22,7 +22,8 @@
 #include "node/internal.h"
 #include "node/remote.h"
 
-#define GIVE_UP_US 15000000u /* Half of a mount's default timeout. */
+#define GIVE_UP_US 15000000u       /* Half of a mount's default timeout. */
+#define GIVE_UP_SILENT_US 8000000u /* A group that no probe has reached for so long is down, and not just slow. */
 #define PAUSE_US_FIRST 100000u
 #define PHASE_US_MIN 1000000u
 #define RESEND_US 50000u
@@ -146,6 +147,12 @@ static void end_snapshot(struct node *n, struct replica *r, enum rgkv_err err, c
     log_outcome(n, r);
 }
 
+static bool is_hopeless(const struct node *n, const struct fs_snapshot_take *t)
+{
+    return n->now_us >= t->began_us + GIVE_UP_US ||
+           (t->phase == TAKE_PROBING && n->now_us >= t->all_replied_us + GIVE_UP_SILENT_US);
+}
+
 /* The sentence is for the case that no time is left for another attempt. */
 static PRINTF(3, 4) void fail_attempt(struct node *n, struct replica *r, const char *format, ...)
 {
@@ -153,7 +160,7 @@ static PRINTF(3, 4) void fail_attempt(struct node *n, struct replica *r, const c
     bool paused = t->phase != TAKE_PROBING;
     for (unsigned i = 0; paused && i < t->n_groups; i++)
         send_step(n, &t->groups[i], t->groups[i].leader_addr, FS_SNAPSHOT_CANCEL);
-    if (n->now_us >= t->give_up_us) {
+    if (is_hopeless(n, t)) {
         char why[FS_SNAPSHOT_WHY_BYTES];
         va_list args;
         va_start(args, format);
@@ -198,6 +205,7 @@ static void end_phase(struct node *n, struct replica *r)
     struct fs_snapshot_take *t = take_of(n);
     const struct ctrl_view *v = ctrl_view(r->ctrl);
     uint32_t shard = missing_shard(t, v->nshards);
+    t->all_replied_us = n->now_us;
     t->delays_moves |= shard < v->nshards;
     if (shard < v->nshards && v->shards[shard].holder)
         fail_attempt(n, r, "shard %u of group %llu is moving and was not served in time: see .ctrl/moves", shard,
@@ -322,7 +330,7 @@ static void follow_pending(struct node *n, struct replica *r, uint64_t id)
     if (!is_retry) {
         t->failures = t->waits = 0;
         t->delays_moves = false;
-        t->give_up_us = n->now_us + GIVE_UP_US;
+        t->began_us = t->all_replied_us = n->now_us;
     }
     if (id)
         begin_probe(n, r);

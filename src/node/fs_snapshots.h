@@ -13,10 +13,11 @@ struct take_waiter { /* The administrator's request for the pending snapshot. */
 
 struct fs_snapshot_take {
     enum take_phase phase;
-    uint64_t id;         /* Of this attempt. */
-    unsigned failures;   /* Attempts that have paused the groups in vain. */
-    unsigned waits;      /* Probes that have found a shard missing. */
-    uint64_t give_up_us; /* No attempt begins after this time. */
+    uint64_t id;             /* Of this attempt. */
+    unsigned failures;       /* Attempts that have paused the groups in vain. */
+    unsigned waits;          /* Probes that have found a shard missing. */
+    uint64_t began_us;       /* Of the first attempt under this leader. */
+    uint64_t all_replied_us; /* The last time that all groups ended a phase. */
     uint64_t phase_end_us;
     bool delays_moves; /* A moving shard was in the way. */
     struct take_group *groups;

@@ -5,6 +5,7 @@
 # `make check-upgrades` builds the old release and runs this. RGKVFS_OLD names another directory with that build.
 . "${top_srcdir:-.}/tests/cluster/lib.sh" || exit 1
 . "${top_srcdir:-.}/tests/cluster/upgrade-locks-lib.sh" || exit 1
+. "${top_srcdir:-.}/tests/cluster/upgrade-snapshots-lib.sh" || exit 1
 old=$(realpath -m "${RGKVFS_OLD:-$builddir/releases/0.1.0}")
 [ -x "$old/rgkvd" ] || skip "release 0.1.0 is not built in $old"
 limit 120
@@ -45,9 +46,11 @@ check "and which releases run" status_says "0.1.0 on 1 node"
 check "and what waits" status_says "waits until all nodes are upgraded"
 for i in 1 2; do check_fails "node $i could still go back" is_upgraded "$i"; done
 check_locks_before_format
+check_snapshots_before_format
 node_becomes 3 "$new"
 for i in 1 2 3; do check "node $i has the new format" wait_until 20 is_upgraded "$i"; done
 check_fails "nothing waits any more" status_says "upgrade"
+check_snapshots_after_format d/numbers
 check_locks_after_format 1
 hits() { sed -n 's/^cache_hits //p' "$work/b/.ctrl/mount/stats"; }
 is_cached() {

@@ -8,6 +8,7 @@
 . "${top_srcdir:-.}/tests/cluster/netns-lib.sh" || exit 1
 . "${top_srcdir:-.}/tests/cluster/history-lib.sh" || exit 1
 . "${top_srcdir:-.}/tests/cluster/upgrade-locks-lib.sh" || exit 1
+. "${top_srcdir:-.}/tests/cluster/upgrade-snapshots-lib.sh" || exit 1
 . "${top_srcdir:-.}/tests/cluster/never-stale-lib.sh" || exit 1
 old=$(realpath -m "${RGKVFS_OLD:-$builddir/releases/0.4.1}")
 [ -x "$old/rgkvd" ] || skip "release 0.4.1 is not built in $old"
@@ -99,12 +100,14 @@ replace_node 1 new
 replace_node 2 new
 check_moved_files
 check_locks_before_format
+check_snapshots_before_format
 check_same "before the format, a new mount caches nothing" "$(cache_count b hits)" 0
 for i in 1 2; do check_fails "node $i can still be rolled back" has_new_format "$i"; done
 replace_node 3 new
 for i in 1 2 3; do check "node $i has the new format" wait_until 20 has_new_format "$i"; done
 check_fails "status reports no upgrade any more" status_says upgrade
 check_service "the format is new"
+check_snapshots_after_format d/sub/numbers
 check_locks_after_format 2
 check "status names an old mount's key" status_says ", key web: "
 

@@ -107,6 +107,7 @@ struct ctrl_plan *ctrl_plan_new(uint64_t now_us)
 }
 
 struct plan_verification *ctrl_plan_verification(struct ctrl_plan *p) { return &p->verification; }
+struct plan_snapshots *ctrl_plan_snapshots(struct ctrl_plan *p) { return &p->snapshots; }
 
 void ctrl_plan_free(struct ctrl_plan *p)
 {

@@ -59,10 +59,17 @@ struct plan_verification {
     struct progress progress;           /* Of the run in progress. */
 };
 
+/* What the status texts show of the file system's snapshots. */
+struct plan_snapshots {
+    const struct fs_snapshots *all; /* Borrowed from the controller's machine. NULL: not known. */
+    uint64_t held_bytes;
+};
+
 struct ctrl_plan;
 struct ctrl_plan *ctrl_plan_new(uint64_t now_us);
 void ctrl_plan_free(struct ctrl_plan *p);
 struct plan_verification *ctrl_plan_verification(struct ctrl_plan *p);
+struct plan_snapshots *ctrl_plan_snapshots(struct ctrl_plan *p);
 /* Copies what it keeps. A newer report of a node replaces the older. One without node id or beyond the limits is ignored. */
 void ctrl_plan_report(struct ctrl_plan *p, const struct ctrl_report *r, uint64_t now_us);
 /* The commands that are due now, at most `max`; none is repeated within 1 s unless the state changed. Called after reports, after applies

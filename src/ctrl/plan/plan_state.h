@@ -100,6 +100,7 @@ struct ctrl_plan {
     struct plan_paces paces;
     struct plan_probes probes;
     struct plan_verification verification;
+    struct plan_snapshots snapshots;
 };
 
 /* A group's leader as reported: NULL replica if none is known to answer. */

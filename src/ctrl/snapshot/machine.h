@@ -6,8 +6,8 @@
 
 /* ---- snapshot_apply.c ---- */
 
-/* Applies a checked command for which ctrl_op_snapshot() is true. A TAKE that is accepted gives PENDING, and its result
- * is recorded when the snapshot ends. A TAKE that must wait for another one gives BUSY without a sentence. */
+/* Applies a checked command for which ctrl_op_snapshot() is true. PENDING is not a result to record: this TAKE has
+ * begun, or must wait for another one. The result of a TAKE is recorded when its snapshot ends. */
 void ctrl_apply_snapshot(struct ctrl *c, const struct ctrl_command *k, struct ctrl_result *r);
 void ctrl_snapshots_lose_shards(struct ctrl *c); /* Marks all snapshots as incomplete. */
 

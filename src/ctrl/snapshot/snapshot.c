@@ -1,5 +1,7 @@
 #include "ctrl/snapshot/snapshot.h"
 
+#include "base/utf8.h"
+
 enum rgkv_err fs_snapshot_name_check(struct bytes name, struct buf *why)
 {
     if (name.len > FS_SNAPSHOT_NAME_BYTES_MAX)
@@ -8,10 +10,13 @@ enum rgkv_err fs_snapshot_name_check(struct bytes name, struct buf *why)
         return FAILURE(why, RGKV_INVALID, "a snapshot needs a name");
     if (bytes_eq(name, bytes_str(".")) || bytes_eq(name, bytes_str("..")))
         return FAILURE(why, RGKV_INVALID, "a snapshot cannot be named . or ..");
-    for (size_t i = 0; i < name.len; i++) {
-        if (name.data[i] == '/')
+    while (name.len) {
+        uint32_t c = utf8_take(&name);
+        if (c == UTF8_INVALID)
+            return FAILURE(why, RGKV_INVALID, "a snapshot's name must be text in UTF-8");
+        if (c == '/')
             return FAILURE(why, RGKV_INVALID, "a snapshot's name cannot contain a slash");
-        if (name.data[i] < ' ' || name.data[i] == 0x7f)
+        if (c < ' ' || (c >= 0x7f && c < 0xa0))
             return FAILURE(why, RGKV_INVALID, "a snapshot's name cannot contain a newline or other control character");
     }
     return RGKV_OK;

@@ -38,7 +38,7 @@ static void begin(struct ctrl *c, const struct fs_snapshot *s, struct ctrl_resul
     } else {
         all->pending = *s;
         all->pending.id = ++all->last_id;
-        r->err = RGKV_PENDING;
+        ctrl_refuse(r, RGKV_PENDING, "the snapshot is being taken");
     }
 }
 
@@ -46,7 +46,7 @@ static void apply_take(struct ctrl *c, const struct ctrl_command *k, struct ctrl
 {
     struct fs_snapshots *all = &c->snapshots;
     if (all->pending.id) {
-        r->err = all->pending_client == k->client && all->pending_seq == k->seq ? RGKV_PENDING : RGKV_BUSY;
+        ctrl_refuse(r, RGKV_PENDING, "a snapshot is being taken");
         return;
     }
     struct fs_snapshot s = {.time_s = k->snapshot.time_s};

@@ -1,6 +1,7 @@
 #include "ctrl/status/judge.h"
 #include "ctrl/status/members.h"
 #include "ctrl/status/moves.h"
+#include "ctrl/status/snapshots.h"
 #include "ctrl/status/verification.h"
 
 /* ---- machines ---- */
@@ -155,6 +156,7 @@ void status_init(struct status *s, const struct ctrl_view *v, const struct ctrl_
     judge_releases(s);
     judge_secrets(s);
     judge_verification(s);
+    judge_snapshots(s);
 }
 
 void problems_add_no_controller(struct problems *list, const struct ctrl_view *v,

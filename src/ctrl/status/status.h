@@ -46,10 +46,12 @@ const char *cluster_state_word(enum cluster_state state);
     X(NODE_MISSING, "node_missing", DEGRADED)                                                                          \
     X(GROUP_IDLE, "group_without_leader", DEGRADED)                                                                    \
     X(MOVE_STUCK, "move_stuck", DEGRADED)                                                                              \
+    X(SNAPSHOT_FAILED, "snapshot_failed", DEGRADED)                                                                    \
     X(NEW_LEADER, "new_leader", DEGRADED)                                                                              \
     X(OTHER_FAULT, "other_fault", DEGRADED)                                                                            \
     X(MEMBER_CHANGE, "member_change", SOUND)                                                                           \
     X(STALE_CREDENTIALS, "stale_credentials", SOUND)                                                                   \
+    X(SNAPSHOT_INCOMPLETE, "snapshot_incomplete", SOUND)                                                               \
     X(UPGRADE, "upgrade", SOUND)                                                                                       \
     X(RENEWAL, "secret_renewal", SOUND)                                                                                \
     X(OTHER_NOTICE, "other_notice", SOUND)

@@ -1,6 +1,7 @@
 /* `metrics`: what all nodes reported last, in Prometheus' text format (0.0.4): all samples of one name together, below its HELP and TYPE.
  * A silent node's samples are left out: an old number would pass for a new one. */
 #include "ctrl/plan/plan_state.h"
+#include "ctrl/status/snapshots.h"
 #include "ctrl/status/verification.h"
 #include "ctrl/text/text.h"
 #include "ctrl/traffic.h"
@@ -299,6 +300,7 @@ void ctrl_print_metrics(const struct ctrl_view *v, const struct ctrl_plan *p, ui
 {
     struct status s;
     status_init(&s, v, p, now_us);
+    snapshots_print_metrics(&s, out);
     verification_print_metrics(&s, out);
     ctrl_print_state_metrics(&s.problems, out);
     print_placement(&s, out);

@@ -4,6 +4,7 @@
 #include "ctrl/status/phrase.h"
 #include "ctrl/plan/plan_progress.h"
 #include "ctrl/status/members.h"
+#include "ctrl/status/snapshots.h"
 #include "ctrl/status/verification.h"
 #include "ctrl/text/text.h"
 
@@ -127,6 +128,7 @@ void ctrl_print_status(const struct ctrl_view *v, const struct ctrl_plan *p, uin
     print_placement(&s, out);
     print_releases(&s, out);
     print_roles(&s, out);
+    snapshots_print_line(&s, out);
     verification_print_line(&s, out);
     print_groups(&s, out);
     status_release(&s);

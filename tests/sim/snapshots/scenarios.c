@@ -132,9 +132,9 @@ static void deposed_leader(struct sim *s)
     take_begin(s, 0);
     await_barrier(s, 2 * FIRST_PAUSE_US); /* The second attempt leaves time for an election. */
     pass(s, 15);
+    machine_seems_ended(s, &s->machines[leader]);
     for (unsigned i = s->n_controllers; i < ARRAY_LEN(s->network.cut); i++)
         s->network.cut[i][leader] = s->network.cut[leader][i] = i != leader;
-    machine_seems_ended(s, &s->machines[leader]);
     caller_link_lost(s, z->caller, leader);
     pass(s, 130);
     z->script.blocked_gid = 0;

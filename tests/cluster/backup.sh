@@ -1,0 +1,54 @@
+#!/bin/bash
+# Types the recipes of rgkv-backup(7): snapshots, a schedule, undoing rm -r, and backups that are restored into new
+# clusters.
+. "${top_srcdir:-.}/tests/cluster/backup-lib.sh" || exit 1
+limit 180
+
+# describe DIRECTORY: all that a restore must bring back.
+describe() {
+    (cd "$1" && find . -mindepth 1 -printf '%p %y %m %U:%G %Ts %l\n' | sort && find . -type f | sort | xargs sha256sum &&
+        python3 -c 'import os; print(os.getxattr("app/conf/settings", "user.note"))')
+}
+is_restored() { describe /mnt/kv | diff "$work/original" -; }
+printed() { grep -qE -- "$1" "$work/typed"; }
+has_scheduled() { ls -d /mnt/kv/.snapshots/@GMT-*; }
+
+new_cluster
+mkdir -p /mnt/kv/app/conf /mnt/kv/docs
+echo old >/mnt/kv/app/conf/settings
+python3 -c 'import os; os.setxattr("/mnt/kv/app/conf/settings", "user.note", b"kept")'
+head -c 3M /dev/urandom >/mnt/kv/app/data
+ln /mnt/kv/app/data /mnt/kv/app/link
+ln -s conf/settings /mnt/kv/app/symlink
+echo text >/mnt/kv/docs/note && chown 7:8 /mnt/kv/docs/note && chmod 640 /mnt/kv/docs/note
+
+check "a snapshot is taken and dropped" types Snapshots 1
+check "it was listed" printed '^before-upgrade +20[0-9-]+ [0-9:]+ +0 B$'
+check "a schedule is set" types "Snapshots on a schedule" 1
+check "and read" printed '^every 1h keep 24, every 1d keep 30$'
+check "its first snapshot comes at once" wait_until 20 has_scheduled
+echo off >/mnt/kv/.ctrl/schedule
+
+echo new >/mnt/kv/app/conf/settings
+describe /mnt/kv >"$work/original"
+mkdir /mnt/kv/.snapshots/before-upgrade
+rm -r /mnt/kv/app
+check "a deleted directory is copied back" types "I deleted something" 1
+check "as it was last" is_restored
+
+check "tar makes a backup" types "With tar" 1
+if has restic "the recipe for restic"; then
+    check "restic makes a repository" types "With restic" 1
+    eval "$(block "With restic" 1 | grep ^export)"
+    check "and a backup" types "With restic" 2
+    mkdir /mnt/kv/.snapshots/backup
+    check "and another after an interrupted one" types "With restic" 2
+    check "in which no file is new or changed" printed '^Files: +0 new, +0 changed, +[1-9][0-9]* unmodified'
+    new_cluster
+    check "restic restores into a new cluster" types "With restic" 3
+    check "all that was there" is_restored
+fi
+new_cluster
+check "tar restores into a new cluster" types "With tar" 2
+check "all that was there" is_restored
+done_testing
