@@ -1,6 +1,6 @@
 #!/bin/sh
 # Every page renders without a warning or left-over markup, has a whatis line, is installed and is listed in rgkv(7).
-# Every option that a program knows is in its page, and every link of every Markdown file resolves.
+# Every option and command of a program is in its page, and every link of every Markdown file resolves.
 set -eu
 for tool in man lexgrog lowdown python3; do
     command -v $tool >/dev/null || { echo "skipped: $tool is not installed"; exit 77; }
@@ -30,6 +30,9 @@ done
 for option in $(sed -n '/options_usage/,/;$/p' fuse/options.c | grep -oE -- '-o [a-z_]+' | cut -c 4- | sort -u); do
     [ "$option" = options ] || grep -q -- "-o $option" man/rgkvfs.8.md ||
         complain "man/rgkvfs.8.md does not name -o $option"
+done
+for command in $(sed -n 's/^ *\.name = "\(.*\)",$/\1/p' fuse/command_table.c); do
+    grep -q "^| .*\`$command\`.* | " man/rgkvfs.8.md || complain "man/rgkvfs.8.md does not list the command $command"
 done
 
 find README.md man src fuse tests -name '*.md' -exec python3 man/check_links.py {} + || bad=1

@@ -29,7 +29,7 @@ static bool refuse_if_log_lost(struct node *n, struct replica *r, const struct w
     r->state = REPLICA_REFUSED;
     node_event(n,
                "group %llu: the log of member %llu is missing: it will not vote again. Replace it: see \"A machine "
-               "died\" in rgkv(7)",
+               "died\" in rgkv-recovery(7)",
                (unsigned long long)r->desc.gid, (unsigned long long)r->desc.member);
     return true;
 }
