@@ -19,13 +19,18 @@ static struct client *engine_new(struct sim *s)
     return client_new(&o);
 }
 
-void caller_restart(struct sim *s, struct sim_caller *c)
+void caller_renew(struct sim *s, struct sim_caller *c)
 {
-    ASSERT(caller_quiet(c));
     client_free(c->client);
     memset(c->links, 0, sizeof(c->links));
     memset(c->wanted, 0, sizeof(c->wanted));
     c->client = engine_new(s);
+}
+
+void caller_restart(struct sim *s, struct sim_caller *c)
+{
+    ASSERT(caller_quiet(c));
+    caller_renew(s, c);
     caller_drain(s, c);
 }
 

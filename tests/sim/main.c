@@ -112,7 +112,7 @@ static const char *print_summary(const struct sim_counts *c, uint64_t seeds, uin
         {"frames_1_12", c->frames_1_12}, {"frames_1_newest", c->frames_1_newest}, {"frames_12_newest", c->frames_12_newest},
         {"probes_guarded", c->probes_guarded}, {"disk_reads_excepted", c->disk_reads_excepted},
         {"lock_grants", c->lock_grants}, {"lock_handovers", c->lock_handovers}, {"lock_losses", c->lock_losses},
-        {"fenced_writes", c->fenced_writes}, {"outages", c->outages},
+        {"fenced_writes", c->fenced_writes}, {"mount_upgrades", c->mount_upgrades}, {"outages", c->outages},
         {"cache_hits", c->cache_hits}, {"kernel_hits", c->kernel_hits}, {"recalls", c->recalls},
         {"snapshots_taken", c->snapshots_taken}, {"snapshots_dropped", c->snapshots_dropped},
         {"snapshots_read", c->snapshots_read}, {"snapshot_files", c->snapshot_files},

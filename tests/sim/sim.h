@@ -308,6 +308,7 @@ struct sim_caller {
 };
 void caller_init(struct sim *s, unsigned index, bool admin);
 struct sim_caller *caller_add(struct sim *s);               /* It starts nothing by itself. */
+void caller_renew(struct sim *s, struct sim_caller *c);    /* a new engine without links; the old one's requests are forgotten */
 void caller_restart(struct sim *s, struct sim_caller *c);  /* nothing is under way: it begins anew, with the controllers' addresses of now */
 void caller_release(struct sim_caller *c);
 void caller_event(struct sim *s, const struct sim_event *e);
@@ -510,7 +511,7 @@ struct sim_counts {
     uint64_t upgrades, downgrades, switches_to_12, switches_to_newest; /* Only those during the faults count. */
     uint64_t frames_1_12, frames_1_newest, frames_12_newest;           /* Frames between the releases of two formats. */
     uint64_t probes_guarded, disk_reads_excepted;
-    uint64_t lock_grants, lock_handovers, lock_losses, fenced_writes;
+    uint64_t lock_grants, lock_handovers, lock_losses, fenced_writes, mount_upgrades;
     uint64_t cache_hits, kernel_hits, recalls, outages;
     uint64_t snapshots_taken, snapshots_dropped, snapshots_read, snapshot_files;
     uint64_t virtual_us;

@@ -4,6 +4,7 @@
  *   mount.c         the layer around the locker: requests, write buffers, flushes
  *   program.c       the calls of programs
  *   workload.c      random programs and faults, and the phases of a run
+ *   upgrade.c       an upgrade of a mount in place
  *   scenarios.c     directed runs, K1 and so on
  *   check_sessions.c  sessions: when they may end, and which failures their loss explains
  *   check_calls.c   lock calls: exclusion, needless refusals, waiting times

@@ -213,7 +213,16 @@ struct sim_locks {
 };
 
 /* `replica` of a SIM_LOCKS event. The first ones belong to a mount, and wait while it is frozen. */
-enum mounts_event { EVENT_TICK, EVENT_FREEZE, EVENT_BUFFER, EVENT_STEP, EVENT_FAULT, EVENT_RECONNECT, EVENT_WATCH };
+enum mounts_event {
+    EVENT_TICK,
+    EVENT_FREEZE,
+    EVENT_BUFFER,
+    EVENT_STEP,
+    EVENT_FAULT,
+    EVENT_RECONNECT,
+    EVENT_WATCH,
+    EVENT_UPGRADE
+};
 
 static inline uint64_t locks_draw(struct sim *s, uint64_t below) { return prng_below(&s->locks->prng, below); }
 static inline bool locks_chance(struct sim *s, unsigned one_in) { return locks_draw(s, one_in) == 0; }
@@ -235,6 +244,8 @@ void mount_buffer(struct sim_mount *m, struct write *w, struct name name, uint64
 void mount_send_buffers(struct sim_mount *m);
 void mount_end_locks_of(struct sim_mount *m, const struct sim_mount *other); /* As an operator does. */
 
+void mount_renew(struct sim_mount *m);   /* A new client and locker replace the old ones and their requests. */
+void mount_upgrade(struct sim_mount *m); /* upgrade.c. It does nothing while a program's request is in flight. */
 void mount_freeze(struct sim_mount *m, uint64_t us);
 bool mount_is_running(const struct sim_mount *m);
 bool mount_is_healthy_since(const struct sim_mount *m, uint64_t us); /* The cluster is, too. */
@@ -247,6 +258,7 @@ bool program_is_busy(const struct program *p);
 bool program_holds(const struct program *p);
 void program_open(struct program *p, struct name name); /* Creates the file if necessary. It may fail. */
 void program_call(struct program *p, enum lock_call_kind kind, struct span span);
+void program_submit_call(struct program *p); /* Gives p->call to the locker. */
 void program_interrupt(struct program *p);
 void program_read(struct program *p);
 /* A write with a delay is buffered for so long, unless the locker has it flushed. */

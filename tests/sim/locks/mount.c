@@ -12,6 +12,12 @@ static unsigned entity(const struct sim_mount *m) { return SIM_MACHINES_MAX + m-
 uint64_t mount_clock_us(const struct sim_mount *m) { return m->sim->now_us + CLOCK_OFFSET_US; }
 void mount_drain(struct sim_mount *m) { caller_drain(m->sim, m->caller); }
 
+static struct locker *locker_for(const struct sim_mount *m)
+{
+    return locker_new(
+        &(struct locker_options){.engine = m->caller->client, .host = "sim", .timeout_us = m->timeout_us});
+}
+
 struct sim_mount *mount_new(struct sim *s, uint64_t timeout_us)
 {
     ASSERT(s->locks->n_mounts < MOUNTS_MAX);
@@ -22,8 +28,7 @@ struct sim_mount *mount_new(struct sim *s, uint64_t timeout_us)
     if (s->caches)
         caching_give_cache(s, m->caller);
     sim_trace(s, "m%u is client %u", m->index, m->caller->index);
-    m->locker =
-        locker_new(&(struct locker_options){.engine = m->caller->client, .host = "sim", .timeout_us = timeout_us});
+    m->locker = locker_for(m);
     m->caller->outage.until_us = s->now_us;
     for (unsigned i = 0; i < PROGRAMS; i++)
         m->programs[i] = (struct program){.mount = m, .index = i};
@@ -46,6 +51,17 @@ void mount_release(struct sim_mount *m)
         mem_free(f);
     }
     locker_free(m->locker);
+}
+
+void mount_renew(struct sim_mount *m)
+{
+    struct request *r, *next;
+    DL_FOREACH_SAFE(m->requests, r, next)
+        if (r->sent)
+            request_free(m, r);
+    locker_free(m->locker);
+    caller_renew(m->sim, m->caller);
+    m->locker = locker_for(m);
 }
 
 void mount_later(struct sim_mount *m, uint64_t delay_us, enum mounts_event what, unsigned number, unsigned step)

@@ -120,18 +120,27 @@ static struct lock_range range_of(struct span span)
 
 static struct lock_file file_id(const struct program *p) { return (struct lock_file){p->file->ino, p->local}; }
 
+void program_submit_call(struct program *p)
+{
+    struct sim_mount *m = p->mount;
+    struct lock_result result;
+    char key[PATH_BYTES];
+    struct lock_call call = {
+        .kind = p->call.kind,
+        .file = file_id(p),
+        .key = name_path(m->sim->locks, p->name, false, key),
+        .mapped = p->mapped,
+        .want = {.range = range_of(p->call.span), .owner = p->owner, .handle = p->owner, .pid = p->index},
+        .tag = p};
+    p->call.id = locker_call(m->locker, &call, mount_clock_us(m), &result);
+    if (!p->call.id)
+        program_call_ended(p, &result);
+}
+
 void program_call(struct program *p, enum lock_call_kind kind, struct span span)
 {
     static const char *const kinds[] = {"tries", "waits for", "tests", "maps"};
     struct sim_mount *m = p->mount;
-    struct lock_result result;
-    char key[PATH_BYTES];
-    struct lock_call call = {.kind = kind,
-                             .file = file_id(p),
-                             .key = name_path(m->sim->locks, p->name, false, key),
-                             .mapped = p->mapped,
-                             .want = {.range = range_of(span), .owner = p->owner, .handle = p->owner, .pid = p->index},
-                             .tag = p};
     TRACE(p, "%s %u..%u of %llx, type %u%s", kinds[kind], span.first, span.last, (unsigned long long)p->file->ino,
           span.type, p->mapped ? ", mapped" : "");
     p->call = (struct call){
@@ -139,9 +148,7 @@ void program_call(struct program *p, enum lock_call_kind kind, struct span span)
     /* flock(2) releases a lock of another type first. */
     if (span.first == POSITION_FLOCK && kind != LOCK_CALL_TEST && p->holds[POSITION_FLOCK].type != span.type)
         calls_release(p, (struct span){POSITION_FLOCK, POSITION_FLOCK, LOCK_NONE});
-    p->call.id = locker_call(m->locker, &call, mount_clock_us(m), &result);
-    if (!p->call.id)
-        program_call_ended(p, &result);
+    program_submit_call(p);
 }
 
 void program_call_ended(struct program *p, const struct lock_result *r)

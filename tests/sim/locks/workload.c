@@ -12,6 +12,8 @@
 #define HOLDING_STEP_US 60000u
 #define WATCH_US 100000u
 #define FAULT_GAP_US (5 * SECOND_US)
+#define UPGRADE_GAP_US SECOND_US
+#define UPGRADES_SALT 39u           /* Chooses the seeds with upgrades of mounts. */
 #define OUTAGE_US (13 * SECOND_US) /* The longest fault of a mount. Most of the long ones outlast a lease. */
 #define MORE_FAULTS_US (6 * SECOND_US)
 #define CALM_FAULTS_US (3 * SECOND_US)
@@ -279,6 +281,12 @@ void mounts_event(struct sim *s, const struct sim_event *e)
         fault(s);
         event_later(s, locks_draw(s, FAULT_GAP_US), EVENT_FAULT, 0);
         break;
+    case EVENT_UPGRADE:
+        if (!l->workload.faults_on)
+            break;
+        mount_upgrade(&l->mounts[locks_draw(s, l->n_mounts)]);
+        event_later(s, locks_draw(s, UPGRADE_GAP_US), EVENT_UPGRADE, 0);
+        break;
     case EVENT_RECONNECT:
         outage_cut(s, l->mounts[e->from].caller, 0, 0);
         break;
@@ -310,6 +318,8 @@ void mounts_begin(struct sim *s)
         mount_start(s);
     event_later(s, SECOND_US + locks_draw(s, FAULT_GAP_US), EVENT_FAULT, 0);
     event_later(s, WATCH_US, EVENT_WATCH, 0);
+    if (hash64_seeded(bytes_of(&s->seed, sizeof(s->seed)), UPGRADES_SALT) % 2)
+        event_later(s, SECOND_US, EVENT_UPGRADE, 0);
 }
 
 void mounts_run_faults(struct sim *s)
