@@ -34,7 +34,7 @@ node 2 "HOST:PORT" --listen 127.0.0.1:70000 --data "$work/none"
 node 2 "controllers.*non/sense" --listen 127.0.0.1:0 --data "$work/none" --controllers non/sense
 node 2 "number from 1" "${some[@]}" --shards 0
 node 2 "number from 1" "${some[@]}" --shards 1e9
-node 2 "number from -1" "${some[@]}" --snapshot-bytes=-2
+node 2 "-1 means never" "${some[@]}" --snapshot-bytes=-2
 node 2 "half of --election-ms" "${some[@]}" --election-ms 50
 node 1 "no controllers are known" --listen 127.0.0.1:0 --data "$work/blank"
 node 1 "cannot listen on 192.0.2.1:7400" --listen 192.0.2.1:7400 --data "$work/none" --controllers 127.0.0.1:1
