@@ -6,17 +6,6 @@
 #define FAR_BYTES (2 * INFLIGHT_BYTES_MAX) /* A voter of a busy group always lacks less than this. */
 #define NEAR_BYTES (INFLIGHT_BYTES_MAX / 4)
 
-static uint64_t table_bytes(const struct replica *r)
-{
-    uint64_t bytes = 0;
-    for (uint32_t i = 0; r->kv && i < r->desc.nshards; i++) {
-        struct kv_shard_status st;
-        kv_shard_status(r->kv, i, &st);
-        bytes += ctrl_row_bytes(st.keys, st.bytes);
-    }
-    return bytes;
-}
-
 /* Entries that are only in the log's files are taken to be of equal size. */
 static uint64_t log_bytes_after(const struct replica *r, const struct raft_status *s, uint64_t index)
 {
@@ -35,7 +24,7 @@ static uint64_t lacking_bytes(const struct replica *r, uint64_t member, const st
         return log_bytes_after(r, &s, peer->match);
     struct transfer_status snapshot = {.index = save_index(r)};
     transfer_status(r, member, &snapshot);
-    uint64_t table = table_bytes(r);
+    uint64_t table = compact_table_bytes(r);
     return table - MIN(table, snapshot.sent_bytes) + log_bytes_after(r, &s, snapshot.index);
 }
 

@@ -39,7 +39,7 @@ static uint64_t needed_after(const struct replica *r, const struct raft_status *
     const struct raft_config *c = raft_config(r->raft);
     for (unsigned i = 0; i < c->n; i++) {
         struct raft_peer_status peer;
-        if (c->members[i].id == s->id || !raft_peer_status(r->raft, c->members[i].id, &peer) || !peer.recent || peer.snapshotting)
+        if (c->members[i].id == s->id || !raft_peer_status(r->raft, c->members[i].id, &peer) || !peer.expected || peer.snapshotting)
             continue;
         if (peer.match == 0 || peer.match >= s->kept_index) /* 0: it has not said yet */
             index = MIN(index, peer.match);
@@ -74,24 +74,25 @@ static uint64_t eviction_index(const struct node *n, const struct replica *r, co
     return needed_after(r, s, index);
 }
 
-static uint64_t table_bytes(const struct replica *r)
+uint64_t compact_table_bytes(const struct replica *r)
 {
     struct kv_shard_status st;
     uint64_t bytes = 0;
     for (uint32_t i = 0; r->kv && i < r->desc.nshards; i++) {
         kv_shard_status(r->kv, i, &st);
-        bytes += st.bytes;
+        bytes += ctrl_row_bytes(st.keys, st.bytes);
     }
     return bytes;
 }
 
-/* Sending entries is cheaper than sending the table as long as they are fewer bytes; and the disk is for the data. */
+/* Sending entries is cheaper than sending the table as long as they are fewer bytes; and the disk is for the data. But a member that got the
+ * table needs all that was written meanwhile, however much that is. It gets as much time again to catch up. */
 static bool log_is_too_long(const struct node *n, const struct replica *r)
 {
     uint64_t bytes = r->disk_bytes;
     if (r->pipeline.disk_full || (n->disk_total && n->disk_free < bytes))
         return true;
-    return bytes > 16 * (uint64_t)n->options.snapshot_bytes && bytes > table_bytes(r);
+    return bytes > 16 * (uint64_t)n->options.snapshot_bytes && bytes > 2 * r->compact.transfer_log_bytes && bytes > compact_table_bytes(r);
 }
 
 /* Up to where the disk may forget: at most `evicted`. */
@@ -116,7 +117,11 @@ static void compact_files(struct node *n, struct replica *r)
 {
     struct raft_status s;
     raft_status(r->raft, &s);
+    if (transfer_index(r) != UINT64_MAX)
+        r->compact.transfer_log_bytes = r->disk_bytes;
     uint64_t index = compaction_index(n, r, &s, s.first_index - 1);
+    if (index == s.first_index - 1)
+        r->compact.transfer_log_bytes = 0;
     r->compact.next_us = n->now_us + COMPACT_GAP_US;
     if (index <= s.kept_index && !r->compact.retry)
         return;

@@ -4,6 +4,8 @@
 
 #include <stdio.h>
 
+#include "ctrl/plan/plan_state.h"
+
 #define WAIT_US 2000000u
 #define HANDOVERS_MAX 64u
 
@@ -22,6 +24,21 @@ static void refuse(struct ctrl_result *result, enum rgkv_err err, const char *be
 {
     result->err = err;
     snprintf(result->why, sizeof(result->why), "%s%llu%s", before, (unsigned long long)number, after);
+}
+
+/* True if the member's node avoids leading, and another member's node is up and does not. */
+static bool would_hand_back(const struct ctrl_plan *p, const struct ctrl_group *g, uint64_t member, uint64_t now_us)
+{
+    bool avoids = false, another_is_willing = false;
+    for (unsigned i = 0; i < g->n; i++) {
+        const struct plan_node *node = plan_node_fresh(p, g->members[i].node, now_us);
+        bool willing = node && !plan_metric(node, CTRL_METRIC_AVOIDS_LEADING);
+        if (g->members[i].id == member)
+            avoids = node && !willing;
+        else
+            another_is_willing |= willing && g->members[i].state == CTRL_MEMBER_IN;
+    }
+    return avoids && another_is_willing;
 }
 
 /* OK: it leads already. BUSY without a sentence: it is to be waited for; a new leader of the controller hears of the others
@@ -46,6 +63,8 @@ static void check(const struct node *n, const struct replica *r, const struct ha
         result->err = RGKV_OK;
     else if (ctrl_plan_member(r->plan, v, h->gid, h->member, n->now_us, &reported) && !reported.voter)
         refuse(result, RGKV_BUSY, "member ", h->member, " does not vote yet");
+    else if (would_hand_back(r->plan, g, h->member, n->now_us))
+        refuse(result, RGKV_BUSY, "member ", h->member, " runs with --avoid-leading, and would hand leadership back");
     else
         result->err = RGKV_BUSY;
 }

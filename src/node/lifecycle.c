@@ -83,6 +83,7 @@ static void start_raft(struct node *n, struct replica *r, const struct wal_recov
         .now_us = n->now_us,
         .append_entries_max = n->options.append_entries_max,
         .first = is_first_founder(r, w),
+        .campaigns_last = n->options.avoid_leading,
     };
     r->raft = raft_new(&options, &restored);
     r->state = REPLICA_RUNNING;

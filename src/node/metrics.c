@@ -93,6 +93,7 @@ static void put_latency(const struct node *n, struct rows *to)
 static void put_node(const struct node *n, struct rows *to)
 {
     const struct metrics *m = &n->metrics;
+    put(to, 0, CTRL_METRIC_AVOIDS_LEADING, 0, n->options.avoid_leading);
     put(to, 0, CTRL_METRIC_DROPPED, 0, n->dropped);
     put(to, 0, CTRL_METRIC_START, 0, n->epochs.tag ? n->manifest.epochs[0].number : 0);
     for (unsigned i = 0; i < m->n_outside; i++)

@@ -16,7 +16,8 @@ static void encode_message(struct node *n, struct replica *r, const struct raft_
     struct msg wire = {
         .kind = MSG_RAFT, .cluster = n->manifest.cluster,
         .raft = {.envelope = {r->desc.gid, r->desc.incarnation, r->desc.member, m->to}, .epoch_tag = n->epochs.tag,
-                 .full = n->epochs.tag && replica_disk_full(n, r), .message = *m},
+                 .full = n->epochs.tag && replica_disk_full(n, r), .message = *m,
+                 .avoids_leading = (n->options.avoid_leading || n->stopping) && n->manifest.format >= FORMAT_REPORTS},
     };
     msg_encode(&wire, to);
 }
@@ -132,7 +133,7 @@ static void yield_lead(struct node *n, struct replica *r, uint64_t member, uint6
 
 /* ---- full disks (P29) ---- */
 
-static bool is_full(const struct replica *r, uint64_t member)
+bool pipeline_member_is_full(const struct replica *r, uint64_t member)
 {
     for (unsigned i = 0; i < r->pipeline.n_full_members; i++)
         if (r->pipeline.full_members[i] == member)
@@ -142,7 +143,7 @@ static bool is_full(const struct replica *r, uint64_t member)
 
 void pipeline_set_member_full(struct replica *r, uint64_t member, bool full)
 {
-    if (full == is_full(r, member))
+    if (full == pipeline_member_is_full(r, member))
         return;
     if (full && r->pipeline.n_full_members < MEMBERS_MAX)
         r->pipeline.full_members[r->pipeline.n_full_members++] = member;
@@ -161,7 +162,7 @@ static uint64_t heir(const struct replica *r, unsigned *ret_n)
     for (unsigned i = 0; i < c->n; i++) {
         const struct raft_member *m = &c->members[i];
         struct raft_peer_status p;
-        if (!m->voter || m->id == r->desc.member || is_full(r, m->id))
+        if (!m->voter || m->id == r->desc.member || pipeline_member_is_full(r, m->id))
             continue;
         ++*ret_n;
         if (raft_peer_status(r->raft, m->id, &p) && p.answers && (!best || p.match > match)) {

@@ -29,6 +29,7 @@ void pipeline_commit(struct node *n, struct replica *r); /* Writes the filling b
 void pipeline_committed(struct node *n, struct replica *r, const struct node_input *i);
 bool pipeline_is_idle(const struct replica *r); /* True if no write is in flight or due. */
 void pipeline_tick(struct node *n, struct replica *r, bool apply_stalled);
+bool pipeline_member_is_full(const struct replica *r, uint64_t member);
 void pipeline_set_member_full(struct replica *r, uint64_t member, bool full);
 /* Checks a proposal that needs space. NO_SPACE: no majority could store it. BUSY: this disk is full, and another
  * member is about to lead. */

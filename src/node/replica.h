@@ -3,6 +3,7 @@
 #define RGKV_NODE_REPLICA_H
 
 #include "node/apply.h"
+#include "node/avoid_leading.h"
 #include "node/backlog.h"
 #include "node/bars.h"
 #include "node/compact.h"
@@ -71,6 +72,7 @@ struct replica {
     struct reads reads;
     struct members members;
     struct backlogs backlogs;
+    struct avoid_leading avoid_leading;
     struct moves moves;
     struct intents intents;
     struct leases leases;

@@ -10,6 +10,7 @@
 #include "node/internal.h"
 
 #define CHUNK_TIMEOUT_US 500000u
+#define CHUNK_TIMEOUT_US_MAX 10000000u /* Then a chunk is sent again without proof that it was lost. */
 #define FAST_RETRY_US 20000u
 #define REFUSED_US 2000000u /* a member that cannot store a snapshot (a full disk) waits so long for the next */
 
@@ -24,6 +25,7 @@ struct outgoing {
     uint64_t number;                   /* of the chunk under way */
     uint64_t sent_bytes;               /* Size of the chunks before it. */
     uint64_t sent_us, progress_us;
+    uint64_t sent_round;               /* The newest round of heartbeats when the chunk was sent. */
     uint64_t refused_us;               /* when it was refused; 0: it was not. It stays until then, so that no other one begins */
 };
 
@@ -92,6 +94,7 @@ static void send(struct node *n, struct replica *r, struct outgoing *o)
     const char *addr = replica_member_addr(n, r, o->peer);
     raft_status(r->raft, &s);
     o->sent_us = n->now_us;
+    o->sent_round = s.round;
     if (!addr || o->broken || o->refused_us || (s.role != RAFT_LEADER && !MUTANT(snapshot_in_next_term)))
         return;
     struct msg m = {.kind = MSG_SNAPSHOT_CHUNK, .snapshot_chunk = {
@@ -101,6 +104,18 @@ static void send(struct node *n, struct replica *r, struct outgoing *o)
         .snapshot_id = o->id, .boot = n->options.boot, .number = o->number, .done = o->source.done,
         .rows_total = o->source.n_rows, .hash = o->source.hash, .rows = buf_bytes(&o->source.rows)}};
     node_send(n, addr, &m);
+}
+
+/* On a thin link a chunk may just be slow, and each copy would delay the next chunks. */
+static bool was_overtaken(const struct replica *r, const struct outgoing *o)
+{
+    struct raft_peer_status peer;
+    return raft_peer_status(r->raft, o->peer, &peer) && peer.round > o->sent_round;
+}
+
+static uint64_t resend_us(const struct replica *r, const struct outgoing *o)
+{
+    return o->sent_us + (was_overtaken(r, o) ? CHUNK_TIMEOUT_US : CHUNK_TIMEOUT_US_MAX);
 }
 
 static void mark_broken(struct node *n, struct replica *r, struct outgoing *o, enum rgkv_err err)
@@ -194,7 +209,7 @@ void transfer_ack(struct node *n, struct replica *r, const struct msg *m)
         o->sent_bytes += o->source.rows.len;
         o->progress_us = n->now_us;
         read_next(n, r, o);
-    } else if (a->next == o->number && n->now_us >= o->sent_us + FAST_RETRY_US / 4) {
+    } else if (a->next == o->number && n->now_us >= o->sent_us + FAST_RETRY_US / 4 && (o->number == 0 || was_overtaken(r, o))) {
         send(n, r, o);
     }
 }
@@ -213,7 +228,7 @@ static void tick_one(struct node *n, struct replica *r, struct outgoing *o)
         drop(r, o);
     else if (is_hopeless(n, o))
         give_up(n, r, o);
-    else if (!o->refused_us && !o->reading && n->now_us >= o->sent_us + CHUNK_TIMEOUT_US)
+    else if (!o->refused_us && !o->reading && n->now_us >= resend_us(r, o))
         send(n, r, o);
 }
 
@@ -225,18 +240,18 @@ void transfer_tick(struct node *n, struct replica *r)
     }
 }
 
-static uint64_t deadline_us(const struct outgoing *o)
+static uint64_t deadline_us(const struct replica *r, const struct outgoing *o)
 {
     if (o->dropped || o->reading)
         return UINT64_MAX;
-    return o->refused_us ? o->refused_us + REFUSED_US : o->sent_us + CHUNK_TIMEOUT_US;
+    return o->refused_us ? o->refused_us + REFUSED_US : resend_us(r, o);
 }
 
 uint64_t transfer_deadline_us(const struct replica *r)
 {
     uint64_t at = UINT64_MAX;
     for (const struct outgoing *o = r->outgoing; o; o = o->next)
-        at = MIN(at, deadline_us(o));
+        at = MIN(at, deadline_us(r, o));
     return at;
 }
 

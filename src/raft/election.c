@@ -64,7 +64,7 @@ static uint64_t rank_of(const struct raft *r, uint64_t member)
 static unsigned turn_after(const struct raft *r, uint64_t leader)
 {
     uint64_t mine = rank_of(r, r->options.id);
-    unsigned turn = 0;
+    unsigned turn = r->options.campaigns_last ? r->n_peers : 0;
     for (unsigned i = 0; i < r->n_peers; i++)
         turn += r->peers[i].voter && r->peers[i].id != leader && rank_of(r, r->peers[i].id) < mine;
     return turn;
@@ -252,7 +252,7 @@ static bool goes_before(const struct raft *r, const struct raft_message *m)
 {
     bool asks = r->role == RAFT_PRE_CANDIDATE && r->ended && r->now_us < r->ended_us + r->options.election_us;
     bool equal = m->term == r->hard.term + 1 && m->log_term == raft_log_last_term(&r->log) && m->log_index == raft_log_last(&r->log);
-    return asks && equal && rank_of(r, r->options.id) < rank_of(r, m->from);
+    return asks && equal && !r->options.campaigns_last && rank_of(r, r->options.id) < rank_of(r, m->from);
 }
 
 void raft_receive_pre_vote(struct raft *r, const struct raft_message *m)

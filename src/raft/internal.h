@@ -29,6 +29,7 @@
 #define READS_WAITING_MAX 65536u
 #define LOST_HEARTBEATS 2u                 /* entries unseen for so long are sent again */
 #define SLOW_HEARTBEATS 16u                /* entries seen but not acknowledged for so long, too */
+#define EXPECTED_US_MAX 30000000u          /* A slow peer counts as gone after so long a silence. */
 
 /* log.c: entries base_index + 1 … as one array with a gap in front, so that any run of them is a pointer.
  * The gap is closed when it is half of the array: amortised O(1). */
@@ -64,6 +65,11 @@ uint64_t raft_log_find(const struct raft_log *log, uint64_t max, uint64_t term);
  * PROBE: one message at a time until one fits; REPLICATE: a pipeline; SNAPSHOT: the outside sends one. */
 enum raft_peer_state { PEER_PROBE, PEER_REPLICATE, PEER_SNAPSHOT };
 
+struct raft_inflight {           /* A message that is not acknowledged. */
+    uint64_t last;               /* Index of its last entry. */
+    uint64_t round;              /* The newest round when it was sent. */
+};
+
 struct raft_peer {
     uint64_t id;
     bool voter;
@@ -74,15 +80,17 @@ struct raft_peer {
     uint64_t applied;            /* there, as it told last */
     uint64_t sent;               /* last index sent: the probe's end, or next - 1 */
     bool probe_sent;             /* wait for an answer, or for a sign of life */
+    uint64_t probe_round;        /* The newest round when the probe was sent. */
     bool snapshot_named;
     bool fetches;                /* entries were asked for from the outside, or are here */
     uint64_t contact_us;         /* last word from it in this term, or when this leader began */
     bool heard;                  /* there was one */
     uint64_t progress_us;        /* last time match moved, or sending began */
-    uint64_t round;              /* newest read round it has answered */
+    uint64_t ack_us;             /* The longest wait for one of its last acknowledgements. */
+    uint64_t round;              /* newest round it has answered */
     bool quick;                  /* it is asked for read rounds: read.c */
     unsigned inflight_head, inflight_n;
-    uint64_t inflight[INFLIGHT_MESSAGES_MAX]; /* last index of each message not acknowledged */
+    struct raft_inflight inflight[INFLIGHT_MESSAGES_MAX];
 };
 
 /* Entries read from the outside's disk for one peer. They stay until the next ones come, as messages may point at them. */
@@ -235,6 +243,7 @@ void raft_fetch_forget(struct raft *r); /* all that is here, and what was asked 
 
 /* transfer.c */
 enum rgkv_err raft_transfer(struct raft *r, uint64_t peer);
+bool raft_peer_could_lead(const struct raft *r, const struct raft_peer *p);
 void raft_transfer_tick(struct raft *r);
 void raft_transfer_collect(struct raft *r);
 void raft_transfer_away(struct raft *r); /* this leader was removed: name a successor */

@@ -46,18 +46,29 @@ uint64_t raft_peer_inflight_bytes(const struct raft *r, const struct raft_peer *
     return p->inflight_n ? raft_log_bytes(&r->log, p->match, p->sent) : 0;
 }
 
-static void inflight_add(struct raft_peer *p, uint64_t last)
+static void inflight_add(const struct raft *r, struct raft_peer *p)
 {
     ASSERT(p->inflight_n < INFLIGHT_MESSAGES_MAX);
-    p->inflight[(p->inflight_head + p->inflight_n++) % INFLIGHT_MESSAGES_MAX] = last;
+    p->inflight[(p->inflight_head + p->inflight_n++) % INFLIGHT_MESSAGES_MAX] = (struct raft_inflight){p->sent, r->reads.round};
 }
 
 static void inflight_acknowledged(struct raft_peer *p, uint64_t index)
 {
-    while (p->inflight_n && p->inflight[p->inflight_head] <= index) {
+    while (p->inflight_n && p->inflight[p->inflight_head].last <= index) {
         p->inflight_head = (p->inflight_head + 1) % INFLIGHT_MESSAGES_MAX;
         p->inflight_n--;
     }
+}
+
+/* Returns the oldest message with entries after `seen`, or NULL. */
+static const struct raft_inflight *inflight_unseen(const struct raft_peer *p, uint64_t seen)
+{
+    for (unsigned i = 0; i < p->inflight_n; i++) {
+        const struct raft_inflight *m = &p->inflight[(p->inflight_head + i) % INFLIGHT_MESSAGES_MAX];
+        if (m->last > seen)
+            return m;
+    }
+    return NULL;
 }
 
 static void peer_probe_from(struct raft_peer *p, uint64_t next)
@@ -109,6 +120,7 @@ static void append_send_of_log(struct raft *r, struct raft_peer *p, unsigned n)
 static void probe_sent(struct raft *r, struct raft_peer *p)
 {
     p->probe_sent = true;
+    p->probe_round = r->reads.round;
     p->progress_us = r->now_us;
 }
 
@@ -131,7 +143,7 @@ static void pipeline_send(struct raft *r, struct raft_peer *p)
             p->progress_us = r->now_us;
         append_send_of_log(r, p, n);
         p->next += n;
-        inflight_add(p, p->sent);
+        inflight_add(r, p);
     }
 }
 
@@ -149,7 +161,7 @@ static void fetched_send(struct raft *r, struct raft_peer *p)
         append_send(r, p, f->before_term, f->entries, f->n);
         p->progress_us = r->now_us;
         p->next += f->n;
-        inflight_add(p, p->sent);
+        inflight_add(r, p);
         f = NULL;
     }
     if (!f && p->next <= r->log.base_index)
@@ -202,6 +214,7 @@ void raft_lead_collect(struct raft *r)
 {
     enum raft_asked asked = raft_reads_begin_round(r);
     if (r->heartbeat_due) {
+        r->reads.round += asked == ASK_NOBODY; /* A reply then names the heartbeat that it answers. */
         asked = ASK_EVERYBODY;
         raft_reads_choose(r);
     }
@@ -264,6 +277,8 @@ static void peer_acknowledged(struct raft *r, struct raft_peer *p, const struct 
     }
     bool moved = m->log_index > p->match;
     if (moved) {
+        if (p->state == PEER_REPLICATE)
+            p->ack_us = MAX(r->now_us - p->progress_us, p->ack_us / 4 * 3);
         p->match = m->log_index;
         p->progress_us = r->now_us;
     }
@@ -311,15 +326,18 @@ void raft_receive_append_reply(struct raft *r, const struct raft_message *m)
     }
 }
 
-/* The peer lives; if what was sent does not show, send it again. `seen` is the last entry that it holds, durable
- * or not: a slow disk is no reason to send anything twice, a lost acknowledgement is one in the end. */
+/* A message counts as lost only if a later heartbeat has arrived without it. On a thin link it may just be slow, and copies would take the
+ * place of new entries. `seen` is the last entry that the peer holds, durable or not: a slow disk is no reason to send anything twice, a
+ * lost acknowledgement is one in the end. */
 static void peer_recover(struct raft *r, struct raft_peer *p, uint64_t seen)
 {
     uint64_t silent_us = r->now_us - p->progress_us, beat_us = r->options.heartbeat_us;
-    if (p->state == PEER_PROBE && silent_us >= beat_us)
+    if (p->state == PEER_PROBE && silent_us >= beat_us && p->round > p->probe_round)
         p->probe_sent = false;
-    else if (p->state == PEER_REPLICATE && p->sent > p->match && !MUTANT(lost_not_resent) &&
-             silent_us >= beat_us * (seen >= p->sent ? SLOW_HEARTBEATS : LOST_HEARTBEATS))
+    if (p->state != PEER_REPLICATE || p->sent <= p->match || MUTANT(lost_not_resent))
+        return;
+    const struct raft_inflight *unseen = inflight_unseen(p, seen);
+    if (unseen ? p->round > unseen->round && silent_us >= LOST_HEARTBEATS * beat_us : silent_us >= SLOW_HEARTBEATS * beat_us)
         peer_probe_from(p, p->match + 1);
 }
 
@@ -341,6 +359,7 @@ void raft_snapshot_sent(struct raft *r, uint64_t peer, uint64_t index)
     if (!p || p->state != PEER_SNAPSHOT)
         return;
     p->match = MAX(p->match, MIN(index, raft_log_last(&r->log)));
+    p->ack_us = EXPECTED_US_MAX; /* Its pace is not known yet, and it must not need the next snapshot at once. */
     peer_probe_from(p, p->match + 1);
 }
 

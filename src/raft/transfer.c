@@ -25,6 +25,8 @@ static bool stays(const struct raft *r, const struct raft_peer *p)
     return p->voter && p->id != r->options.id && raft_peer_recent(r, p);
 }
 
+bool raft_peer_could_lead(const struct raft *r, const struct raft_peer *p) { return stays(r, p) && could_lead(r, p); }
+
 bool raft_may_leave(const struct raft *r)
 {
     unsigned n = 0, with_log = 0, leaders = 0;

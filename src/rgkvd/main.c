@@ -235,7 +235,8 @@ static struct server_options server_options(struct daemon *d)
         .events = {on_line, on_stopped, on_failed, on_trouble, on_renewed, on_again, on_greeted}, .arg = d,
         .node = {.n_controllers = o->n_controllers, .nshards = o->nshards, .snapshot_bytes = snapshot_bytes(o),
                  .logs_bytes = o->memory_bytes / 6, .rows_bytes = o->memory_bytes / 8,
-                 .election_us = o->election_us, .heartbeat_us = o->heartbeat_us, .manifest = &d->manifest},
+                 .election_us = o->election_us, .heartbeat_us = o->heartbeat_us, .avoid_leading = o->avoid_leading,
+                 .manifest = &d->manifest},
     };
     memcpy(s.node.controllers, o->controllers, sizeof(o->controllers));
     snprintf(s.node.version, sizeof(s.node.version), "%s", PACKAGE_VERSION);

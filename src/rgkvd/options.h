@@ -21,6 +21,7 @@ struct options {
     uint32_t nshards;
     int64_t snapshot_bytes;     /* -1: never */
     uint64_t memory_bytes;
+    bool avoid_leading;
     bool prefault;              /* memory is touched at the start, and not when it is needed */
     int nice;                   /* of the loop's thread; 0: as the process */
     uint64_t election_us, heartbeat_us;

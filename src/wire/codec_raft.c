@@ -9,6 +9,12 @@
 #define RAFT_MESSAGE_NUMBERS 10
 enum { TABLE_ENTRIES };
 enum { FLAG_REJECTED = 1, FLAG_TRANSFER = 2, FLAG_BITS = 2 };
+#define KIND_AVOIDS_LEADING 0x10000u /* The word of flags is full, so this bit shares the word of the kind. */
+
+struct sender { /* The state of the sender's node. Release 0.1.0 wants zeros. */
+    uint32_t above_flags;
+    bool avoids_leading;
+};
 
 static void put_envelope(struct body_out *o, const struct msg_envelope *e)
 {
@@ -26,10 +32,10 @@ static void take_envelope(struct body_in *in, struct msg_envelope *e)
     e->to = take_number(in);
 }
 
-/* What the sender tells of its node is above the flags, where release 0.1.0 wants zeros. */
-static void put_raft_message(struct body_out *o, const struct raft_message *m, uint32_t above)
+static void put_raft_message(struct body_out *o, const struct raft_message *m, struct sender sender)
 {
-    put_pair(o, m->kind, (m->rejected ? FLAG_REJECTED : 0) | (m->transfer ? FLAG_TRANSFER : 0) | above << FLAG_BITS);
+    put_pair(o, m->kind | (sender.avoids_leading ? KIND_AVOIDS_LEADING : 0),
+             (m->rejected ? FLAG_REJECTED : 0) | (m->transfer ? FLAG_TRANSFER : 0) | sender.above_flags << FLAG_BITS);
     put_number(o, m->from);
     put_number(o, m->to);
     put_number(o, m->term);
@@ -41,11 +47,11 @@ static void put_raft_message(struct body_out *o, const struct raft_message *m, u
     put_number(o, m->hint_term);
 }
 
-static uint32_t take_raft_message(struct body_in *in, struct raft_message *m)
+static struct sender take_raft_message(struct body_in *in, struct raft_message *m)
 {
     uint32_t kind, flags;
     take_pair(in, &kind, &flags);
-    m->kind = in_range(in, kind, RAFT_PRE_VOTE, RAFT_TIMEOUT_NOW);
+    m->kind = in_range(in, kind & ~KIND_AVOIDS_LEADING, RAFT_PRE_VOTE, RAFT_TIMEOUT_NOW);
     m->rejected = flags & FLAG_REJECTED;
     m->transfer = flags & FLAG_TRANSFER;
     m->from = take_number(in);
@@ -57,7 +63,7 @@ static uint32_t take_raft_message(struct body_in *in, struct raft_message *m)
     m->round = take_number(in);
     m->hint_index = take_number(in);
     m->hint_term = take_number(in);
-    return flags >> FLAG_BITS;
+    return (struct sender){flags >> FLAG_BITS, kind & KIND_AVOIDS_LEADING};
 }
 
 /* ---- RAFT ---- */
@@ -80,7 +86,7 @@ static void raft_encode(const struct msg *m, struct body_out *o)
     ASSERT(r->n_entries == 0 || r->kind == RAFT_APPEND);
     put_envelope(o, &m->raft.envelope);
     ASSERT(m->raft.epoch_tag <= EPOCH_TAG_MAX);
-    put_raft_message(o, r, m->raft.full | m->raft.epoch_tag << 1);
+    put_raft_message(o, r, (struct sender){m->raft.full | m->raft.epoch_tag << 1, m->raft.avoids_leading});
     for (unsigned i = 0; i < r->n_entries; i++) {
         ASSERT(r->entries[i].index == r->log_index + 1 + i);
         put_entry(o, &r->entries[i]);
@@ -105,9 +111,10 @@ static void raft_decode(struct body_in *in, struct msg *m)
 {
     struct raft_message *r = &m->raft.message;
     take_envelope(in, &m->raft.envelope);
-    uint32_t above = take_raft_message(in, r);
-    m->raft.full = above & 1;
-    m->raft.epoch_tag = above >> 1;
+    struct sender sender = take_raft_message(in, r);
+    m->raft.full = sender.above_flags & 1;
+    m->raft.epoch_tag = sender.above_flags >> 1;
+    m->raft.avoids_leading = sender.avoids_leading;
     unsigned n = in->rows[TABLE_ENTRIES];
     in_refuse(in, n != 0 && r->kind != RAFT_APPEND);
     in_refuse(in, r->log_index > UINT64_MAX - n);
@@ -148,7 +155,7 @@ static void snapshot_chunk_encode(const struct msg *m, struct body_out *o)
     const struct msg_snapshot_chunk *c = &m->snapshot_chunk;
     ASSERT(c->header.kind == RAFT_SNAPSHOT && c->header.n_entries == 0);
     put_envelope(o, &c->envelope);
-    put_raft_message(o, &c->header, 0);
+    put_raft_message(o, &c->header, (struct sender){0});
     put_number(o, c->snapshot_id);
     put_number(o, c->boot);
     put_number(o, c->number);
@@ -162,8 +169,8 @@ static void snapshot_chunk_decode(struct body_in *in, struct msg *m)
 {
     struct msg_snapshot_chunk *c = &m->snapshot_chunk;
     take_envelope(in, &c->envelope);
-    uint32_t above = take_raft_message(in, &c->header);
-    in_refuse(in, above || c->header.kind != RAFT_SNAPSHOT);
+    struct sender sender = take_raft_message(in, &c->header);
+    in_refuse(in, sender.above_flags || sender.avoids_leading || c->header.kind != RAFT_SNAPSHOT);
     c->snapshot_id = take_number(in);
     c->boot = take_number(in);
     c->number = take_number(in);

@@ -81,6 +81,7 @@ struct msg_raft {
     struct msg_envelope envelope;
     uint32_t epoch_tag;           /* Tag of the sender's boot epoch, at most EPOCH_TAG_MAX. 0 before FORMAT_BOOT_EPOCHS. */
     bool full;                    /* the sender's disk: it should not lead. Since FORMAT_BOOT_EPOCHS */
+    bool avoids_leading;          /* The sender would hand leadership on, or is stopping. Since FORMAT_REPORTS. */
     struct raft_message message;
 };
 

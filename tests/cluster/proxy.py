@@ -9,6 +9,7 @@ Nodes listen on REAL and are named by PUBLIC (--advertise), so everything betwee
     faults [delay_ms=N] [request_lost=P] [reply_lost=P] [reset=P]   P in percent; what is not given is 0
                       a frame is delayed by 0 … N ms, by itself: frames overtake each other; a request is lost before it is
                       seen, a reply after the request was carried out; a reset ends both connections after a frame
+    thin N RATE       frames to node N share a link of RATE bytes a second, in order; 0: no limit
     cut A B           nothing passes between A and B (each a node's number, c, or * for all), both ways
     cut_one A B       nothing from A to B
     heal              no cuts; connections that lost something in one are reset
@@ -30,6 +31,7 @@ class Net:
         self.faults = {}
         self.cuts = set()
         self.routes = {}
+        self.rates, self.busy_until = {}, {}     # of thin links, by node
         self.pairs = set()
         self.stats = dict.fromkeys(("passed", "delayed", "requests_lost", "replies_lost", "resets", "cut", "connections"), 0)
 
@@ -112,6 +114,10 @@ class Pair:
         reply = kind in REPLIES
         if net.happens("reply_lost" if reply else "request_lost"):
             return net.count("replies_lost" if reply else "requests_lost")
+        loop, busy_until, rate = asyncio.get_running_loop(), net.busy_until.get(ends[1], 0), net.rates.get(ends[1])
+        if rate or busy_until > loop.time():
+            net.busy_until[ends[1]] = max(busy_until, loop.time()) + (len(data) / rate if rate else 1e-6)
+            return loop.call_at(net.busy_until[ends[1]], self.deliver, target, data)
         delay = net.random.uniform(0, net.faults.get("delay_ms", 0)) / 1000
         if delay:
             net.count("delayed")
@@ -127,6 +133,7 @@ def command(net, words):
         net.faults = {k: float(v) for k, v in (a.split("=") for a in args)}
         unknown = set(net.faults) - {"delay_ms", "request_lost", "reply_lost", "reset"}
         if unknown: raise ValueError(f"no such fault: {unknown}")
+    elif name == "thin": net.rates[args[0]] = float(args[1])
     elif name == "cut": net.cuts |= {(args[0], args[1]), (args[1], args[0])}
     elif name == "cut_one": net.cuts.add((args[0], args[1]))
     elif name == "heal":

@@ -124,6 +124,13 @@ enum rgkv_err bed_command(struct sim *s, const struct ctrl_command *command)
     return s->bed->admins[0].err;
 }
 
+enum rgkv_err transfer(struct sim *s, uint64_t gid, uint64_t member)
+{
+    admin_begin(s, 0, &(struct ctrl_command){.op = CTRL_TRANSFER, .gid = gid, .member = member});
+    bed_await(s, &s->bed->admins[0].op, "transfer");
+    return s->bed->admins[0].err;
+}
+
 enum rgkv_err abandon(struct sim *s, uint64_t gid)
 {
     if (!replicas_of(s, gid))
@@ -487,7 +494,7 @@ static unsigned run_seeds(const struct scenario *what, uint64_t first, uint64_t 
 unsigned scenarios_run(const char *which, uint64_t first, uint64_t last, bool verbose, bool only_first)
 {
     const struct scenario *tables[] = {scenarios_ctrl, scenarios_shard, scenarios_rule, scenarios_time, scenarios_refusal, scenarios_late, scenarios_locks,
-                                       scenarios_caching, scenarios_snapshots, scenarios_verify};
+                                       scenarios_third, scenarios_caching, scenarios_snapshots, scenarios_verify};
     unsigned failed = 0, found = 0;
     for (unsigned t = 0; t < ARRAY_LEN(tables); t++)
         for (const struct scenario *one = tables[t]; one->number && !(failed && only_first); one++)

@@ -10,6 +10,8 @@ void machine_init(struct sim *s, unsigned index, bool controller)
     struct sim_machine *m = &s->machines[index];
     *m = (struct sim_machine){.index = index, .controller = controller, .disk = vfs_mem_new()};
     snprintf(m->addr, sizeof(m->addr), "n%u:7000", index);
+    /* In one seed of four, half of the machines avoid leading. */
+    m->avoids_leading = !s->bed && s->seed % 4 == 3 && hash64_seeded(bytes_str(m->addr), s->seed) % 2;
 }
 
 /* ---- its clock: began anywhere, a few percent fast or slow ---- */
@@ -375,6 +377,7 @@ void machine_boot(struct sim *s, struct sim_machine *m)
                              .chunk_bytes = s->chunk_bytes, .save_bytes = save_bytes(s, m), .append_entries_max = s->append_entries_max, .manifest = &manifest};
     o.wall_us = 1800000000ull * 1000000 + s->now_us; /* in 2027 */
     memcpy(o.addr, m->addr, sizeof(o.addr));
+    o.avoid_leading = m->avoids_leading && format >= FORMAT_REPORTS;
     for (unsigned i = 0; i < s->n_controllers; i++)
         memcpy(o.controllers[i], s->machines[i].addr, ADDR_BYTES_MAX);
     if (m->told[0]) {

@@ -113,6 +113,16 @@ static void raft_message_sent(struct sim *s, const struct sim_machine *m, const 
         durable_check_promise(s, m, msg);
 }
 
+/* Returns the delay of a frame that queues for its receiver's link. */
+static uint64_t link_delay(struct sim *s, unsigned to, size_t bytes, uint64_t us)
+{
+    struct sim_link *link = to < s->n_machines ? &s->machines[to].link : NULL;
+    if (!link || !link->bytes_per_second)
+        return us;
+    link->busy_until_us = MAX(link->busy_until_us, s->now_us + us) + 1 + bytes * 1000000 / link->bytes_per_second;
+    return link->busy_until_us - s->now_us;
+}
+
 static void send_one(struct sim *s, unsigned from, unsigned to, struct bytes frame)
 {
     unsigned copies = copies_of(s, from, to);
@@ -135,6 +145,8 @@ static void send_one(struct sim *s, unsigned from, unsigned to, struct bytes fra
         uint64_t us = from == to ? 5 : delay(s) + s->network.slow_us[from][to], stalled_us = s->network.stalled_until_us[from][to];
         if (s->now_us + us < stalled_us)
             us = stalled_us - s->now_us + prng_below(&s->prng, 50);
+        if (from != to)
+            us = link_delay(s, to, frame.len, us);
         p->refs++;
         sim_at(s, us, (struct sim_event){.kind = SIM_FRAME, .who = to, .from = from, .parcel = p});
     }

@@ -25,6 +25,7 @@ struct scenario {
     bool caches;               /* As in struct sim. */
 };
 extern const struct scenario scenarios_ctrl[], scenarios_shard[], scenarios_rule[], scenarios_time[], scenarios_refusal[], scenarios_late[], scenarios_locks[], scenarios_caching[], scenarios_snapshots[], scenarios_verify[]; /* ended by a row without number */
+extern const struct scenario scenarios_third[];
 
 /* ---- the administrator ---- */
 
@@ -42,6 +43,7 @@ struct bed_admin {             /* one of ten, each with a command of its own und
 void join(struct sim *s, const uint64_t *gids);
 void leave(struct sim *s, const uint64_t *gids);
 void move(struct sim *s, uint32_t shard, uint64_t gid);
+enum rgkv_err transfer(struct sim *s, uint64_t gid, uint64_t member); /* Of leadership. */
 enum rgkv_err abandon(struct sim *s, uint64_t gid);
 enum rgkv_err bed_command(struct sim *s, const struct ctrl_command *command); /* Any other one. Waits for its result. */
 /* Without waiting; `admin` 0 … BED_ADMINS - 1. */

@@ -130,9 +130,9 @@ static void repair_waits_for_a_majority(struct sim *s)
 }
 
 const struct scenario scenarios_verify[] = {
-    {"V1", "Equal replicas agree during moves and restarts", 9, -1, equal_replicas},
+    {"V1", "Equal replicas agree during moves and restarts", 9, 2000, equal_replicas},
     {"V2", "A silent member makes a run incomplete", 6, -1, silent_member},
-    {"V3", "A damaged leader steps down and is replaced", 6, -1, damaged_leader},
+    {"V3", "A damaged leader steps down and is replaced", 6, 2000, damaged_leader},
     {"V4", "A repair waits until the sound members are a majority", 6, -1, repair_waits_for_a_majority},
     {0},
 };

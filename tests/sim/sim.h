@@ -147,6 +147,11 @@ struct sim_machine {
     struct sim_read *reads;    /* under way */
     uint64_t tick_at_us;
     bool collect_due, slow_disk, ending;
+    bool avoids_leading;       /* The option of its next start. */
+    struct sim_link {          /* The link that all frames to this machine share, in order. */
+        uint64_t bytes_per_second; /* 0: it has no limit. */
+        uint64_t busy_until_us;
+    } link;
     bool tables_behind;        /* a write to a table would wait */
     bool tables_full;          /* as RocksDB after it met a full disk, until it finds out that there is space */
     bool hurt;                 /* its disk fails: its process may end with a sentence */

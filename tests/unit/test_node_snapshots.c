@@ -319,11 +319,18 @@ static void two_of_three_commit(struct outside *w, uint64_t *last, unsigned n)
     collect(w);
 }
 
+static void both_answer_heartbeat(struct outside *w)
+{
+    struct raft_status s;
+    raft_status(w->n->replicas[0]->raft, &s);
+    other_says(w, (struct raft_message){.kind = RAFT_HEARTBEAT_REPLY, .term = 2, .round = s.round});
+    member_says(w, 3, (struct raft_message){.kind = RAFT_HEARTBEAT_REPLY, .term = 2, .round = s.round});
+}
+
 static void third_lives(struct outside *w)
 {
     tick(w, 50000);
-    other_says(w, (struct raft_message){.kind = RAFT_HEARTBEAT_REPLY, .term = 2});
-    member_says(w, 3, (struct raft_message){.kind = RAFT_HEARTBEAT_REPLY, .term = 2});
+    both_answer_heartbeat(w);
 }
 
 /* Of three, the third is far behind, and what it lacks is longer than its table. With a bound of 0 for the logs any entry is a
@@ -407,10 +414,8 @@ static void who_has_no_place_for_a_snapshot_is_not_asked_all_the_time(void **sta
     struct outside w = leads_and_has_forgotten_its_log();
     for (unsigned i = 0; i < 1000; i++) { /* 10 s */
         tick(&w, 10000);
-        if (i % 5 == 0) {
-            other_says(&w, (struct raft_message){.kind = RAFT_HEARTBEAT_REPLY, .term = 2});
-            member_says(&w, 3, (struct raft_message){.kind = RAFT_HEARTBEAT_REPLY, .term = 2});
-        }
+        if (i % 5 == 0)
+            both_answer_heartbeat(&w);
         if (w.snapshot)
             refuse_snapshot(&w, 3);
     }

@@ -29,7 +29,7 @@ static void second_comes(struct one *o, uint64_t last)
 {
     one_tick(o, HEARTBEAT_US);
     third_heard(o);
-    one_hear(o, (struct raft_message){.kind = RAFT_HEARTBEAT_REPLY, .from = 2, .term = 1});
+    one_hear(o, (struct raft_message){.kind = RAFT_HEARTBEAT_REPLY, .from = 2, .term = 1, .round = one_status(o).round});
     if (last)
         one_ack(o, 2, last, 1);
 }
@@ -119,7 +119,7 @@ TEST(what_was_lost_is_sent_again)
     for (unsigned i = 0; i < 6; i++) {
         one_tick(&o, HEARTBEAT_US);
         third_heard(&o);
-        one_hear(&o, (struct raft_message){.kind = RAFT_HEARTBEAT_REPLY, .from = 2, .term = 1, .hint_index = 3});
+        one_hear(&o, (struct raft_message){.kind = RAFT_HEARTBEAT_REPLY, .from = 2, .term = 1, .hint_index = 3, .round = one_status(&o).round});
         if (o.ready.n_fetches) {
             assert_true(asks(&o, 4));
             fetched(&o, 4, 2);

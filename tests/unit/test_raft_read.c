@@ -57,8 +57,9 @@ TEST(a_round_goes_to_the_fastest_members_of_the_last_heartbeat)
     confirmed(&o, 2);
     one_tick(&o, HEARTBEAT_US);
     assert_true(one_said(&o, RAFT_HEARTBEAT, 2) && one_said(&o, RAFT_HEARTBEAT, 3));
-    reply(&o, 2, round);
-    reply(&o, 3, round);
+    reply(&o, 3, round); /* A late reply to an earlier heartbeat does not make a member the fastest. */
+    reply(&o, 2, round + 1);
+    reply(&o, 3, round + 1);
     (void)begin_read(&o, 3, &recipients);
     assert_int_equal(recipients, 1u << 2);
     raft_free(o.r);
@@ -89,8 +90,8 @@ TEST(a_round_goes_to_all_members_when_the_fastest_is_silent)
     one_time_out(&o);
     assert_in_range(o.now_us - before_us, 1, HEARTBEAT_US / 2);
     const struct raft_message *m = one_said(&o, RAFT_HEARTBEAT, 2);
-    assert_true(m && m->round == round && one_said(&o, RAFT_HEARTBEAT, 3));
-    reply(&o, 2, round);
+    assert_true(m && m->round == round + 1 && one_said(&o, RAFT_HEARTBEAT, 3));
+    reply(&o, 2, round + 1);
     confirmed(&o, 2);
     (void)begin_read(&o, 3, &recipients);
     assert_int_equal(recipients, 1u << 2);
@@ -103,7 +104,7 @@ TEST(a_slow_network_gets_more_time)
     unsigned recipients;
     one_tick(&o, HEARTBEAT_US);
     o.now_us += HEARTBEAT_US / 4;
-    reply(&o, 3, 0);
+    reply(&o, 3, one_status(&o).round);
     (void)begin_read(&o, 1, &recipients);
     assert_int_equal(recipients, 1u << 3);
     uint64_t before_us = o.now_us;

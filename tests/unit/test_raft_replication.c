@@ -376,7 +376,25 @@ TEST(a_lost_append_in_the_pipeline_is_sent_again_from_the_match)
 
 static void heartbeat_answered(struct one *o, uint64_t seen)
 {
-    one_hear(o, (struct raft_message){.kind = RAFT_HEARTBEAT_REPLY, .from = 2, .term = 1, .hint_index = seen});
+    one_hear(o, (struct raft_message){.kind = RAFT_HEARTBEAT_REPLY, .from = 2, .term = 1, .hint_index = seen, .round = one_status(o).round});
+}
+
+TEST(entries_that_travel_behind_an_answered_heartbeat_are_not_sent_again)
+{
+    struct one o = leader(3);
+    one_ack(&o, 2, 1, 1);
+    one_tick(&o, HEARTBEAT_US);
+    uint64_t round = one_status(&o).round;
+    assert_int_equal(one_propose(&o, "x"), RGKV_OK);
+    one_collect(&o);
+    for (unsigned i = 0; i < 2 * 16; i++) {
+        one_tick(&o, HEARTBEAT_US);
+        one_hear(&o, (struct raft_message){.kind = RAFT_HEARTBEAT_REPLY, .from = 2, .term = 1, .hint_index = 1, .round = round});
+        assert_null(one_said(&o, RAFT_APPEND, 2));
+    }
+    heartbeat_answered(&o, 1);
+    assert_non_null(one_said(&o, RAFT_APPEND, 2));
+    raft_free(o.r);
 }
 
 TEST(a_lost_tail_is_sent_again_but_a_slow_disk_is_left_alone)
@@ -634,6 +652,7 @@ int main(void)
         T(B41_a_leader_whose_table_is_slow_does_not_take_proposals_without_end),
         T(a_leader_that_contradicts_what_it_said_itself_is_ignored),
         T(a_lost_append_in_the_pipeline_is_sent_again_from_the_match),
+        T(entries_that_travel_behind_an_answered_heartbeat_are_not_sent_again),
         T(a_lost_tail_is_sent_again_but_a_slow_disk_is_left_alone),
         T(a_lost_acknowledgement_is_made_up_for_by_the_next_heartbeat),
         T(R12_backing_up_skips_whole_terms),
