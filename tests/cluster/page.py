@@ -1,5 +1,5 @@
-"""page.py URL WORK OWN_PID OTHER_PID OTHER_ADDR: watches the page of one node, while first another node and then
-its own is killed. The cluster has three nodes, and is mounted at WORK/a."""
+"""page.py URL WORK PID1 PID2 PID3 ADDR3: watches the page of node 1, while nodes 3, 2 and 1 are killed in turn.
+The cluster is mounted at WORK/a."""
 import json
 import os
 import signal
@@ -7,7 +7,7 @@ import sys
 
 from browser import Browser
 
-url, work, own_pid, other_pid, other_addr = sys.argv[1:]
+url, work, pid1, pid2, pid3, addr3 = sys.argv[1:]
 
 # The cluster accepts no such address, so the reply is changed on its way. It also gets 4,096 shards and a move.
 HOSTILE = '"><img src=x onerror=alert(1)><script>alert(1)</script>\u202e' + "W" * 100
@@ -60,8 +60,8 @@ def a_sound_cluster_is_shown_whole(browser):
 
 
 def a_dead_machine_is_named_with_a_command(browser):
-    os.kill(int(other_pid), signal.SIGKILL)
-    browser.wait_until(f"{text('h1')} === 'degraded' && {text('.problem h3')}.includes('{other_addr}')")
+    os.kill(int(pid3), signal.SIGKILL)
+    browser.wait_until(f"{text('h1')} === 'degraded' && {text('.problem h3')}.includes('{addr3}')")
     browser.wait_until(f"{text('.problem code')}.includes('replace') && {count('#machines .badge.down')} === 1")
     check_layout(browser, "degraded")
 
@@ -77,6 +77,12 @@ def hostile_text_stays_text(browser):
     browser.wait_until(f"!{text('#machines')}.includes('script')")
 
 
+def without_a_majority_no_old_figure_is_shown(browser):
+    os.kill(int(pid2), signal.SIGKILL)
+    browser.wait_until(f"{text('h1')} === 'down' && {text('.problem h3')}.includes('No controller answers')")
+    assert browser.evaluate(count("#figures .card, #machines tr, #groups article, .map")) == 0
+
+
 def nothing_failed_and_nothing_came_from_elsewhere(browser):
     assert not browser.seen("Runtime.exceptionThrown"), browser.seen("Runtime.exceptionThrown")
     assert not [log for log in browser.seen("Log.entryAdded") if log["entry"]["source"] == "security"], browser.events
@@ -85,7 +91,7 @@ def nothing_failed_and_nothing_came_from_elsewhere(browser):
 
 
 def the_page_says_when_it_loses_its_node(browser):
-    os.kill(int(own_pid), signal.SIGKILL)
+    os.kill(int(pid1), signal.SIGKILL)
     browser.wait_until(f"{text('h1')} === 'unknown' && {text('#state')}.includes('lost its node')")
     check_layout(browser, "lost")
 
@@ -95,5 +101,6 @@ with Browser(f"{work}/chromium") as tab:
     a_sound_cluster_is_shown_whole(tab)
     a_dead_machine_is_named_with_a_command(tab)
     hostile_text_stays_text(tab)
+    without_a_majority_no_old_figure_is_shown(tab)
     the_page_says_when_it_loses_its_node(tab)
     nothing_failed_and_nothing_came_from_elsewhere(tab)

@@ -9,5 +9,5 @@ serves_http 1
 mount_start a || exit 1
 join_all 101 || exit 1
 check "the page shows the cluster" python3 -B "$top_srcdir/tests/cluster/page.py" "$(url_of 1)" "$work" \
-    "${node_pid[1]}" "${node_pid[3]}" "${node_addr[3]}"
+    "${node_pid[1]}" "${node_pid[2]}" "${node_pid[3]}" "${node_addr[3]}"
 done_testing

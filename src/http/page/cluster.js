@@ -51,21 +51,32 @@ function problem({ state, text, advice, commands }) {
 
 export const problems = status => status.problems.map(problem);
 
+const figure = (name, value, note) =>
+    html("div", { class: "card" }, html("dt", {}, name), html("dd", {}, value, note && html("small", {}, ` ${note}`)));
+
+function verifyFigure({ result, ended_s }) {
+    const age = format.duration(Math.max(0, Date.now() / 1000 - ended_s) * 1e6);
+    const note = { agree: "ago", differ: "ago, with faults" }[result] ?? `ago, ${result}`;
+    return ended_s ? figure("Verified", age, note) : figure("Verified", "never");
+}
+
+const snapshotsFigure = ({ count, held_bytes }) =>
+    figure("Snapshots", format.count(count), count > 0 && `hold ${format.bytes(held_bytes)}`);
+
 export function figures(status) {
     if (!isCurrent(status))
         return [];
-    const figure = (name, value, total) =>
-        html("div", { class: "card" }, html("dt", {}, name),
-            html("dd", {}, value, total != null && html("small", {}, ` of ${format.count(total)}`)));
     const total = key => (dataGroups(status).some(group => group[key] == null) ? null : sum(dataGroups(status), key));
     const spares = status.replica_groups.filter(group => group.state !== "forming").map(group => group.can_lose);
     const up = status.nodes.filter(node => node.state === "up").length;
     return [
-        hasReports(status) && figure("Machines up", up, status.nodes.length),
+        hasReports(status) && figure("Machines up", up, `of ${status.nodes.length}`),
         figure("Failures it survives", spares.includes(null) ? UNKNOWN : Math.min(...spares)),
-        figure("Shards served", format.count(status.shards.served), status.shards.total),
+        figure("Shards served", format.count(status.shards.served), `of ${format.count(status.shards.total)}`),
         figure("Files", known(total("files"), format.count)),
         figure("Data", known(total("bytes"), format.bytes)),
+        status.snapshots && snapshotsFigure(status.snapshots),
+        status.verify && verifyFigure(status.verify),
     ];
 }
 
@@ -107,7 +118,11 @@ function moveTasks(status) {
 }
 
 export function work(status) {
-    const tasks = isCurrent(status) ? [...status.replica_groups.flatMap(memberTasks), ...moveTasks(status)] : [];
+    if (!isCurrent(status))
+        return [];
+    const tasks = [...status.replica_groups.flatMap(memberTasks), ...moveTasks(status)];
+    if (status.verify?.running)
+        tasks.push(task("Verifying the replicas", status.verify));
     return tasks.length > 0 && [html("h2", {}, "Work in progress"), html("ul", { class: "card tasks" }, tasks)];
 }
 
