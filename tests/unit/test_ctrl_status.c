@@ -260,6 +260,19 @@ static void a_member_that_is_often_missed_is_slow_without_flapping(void **state)
     assert_stays(c, 20, "sound: ");
 }
 
+static void a_node_that_stutters_in_step_with_the_reports_is_slow_and_not_cut_off(void **state)
+{
+    struct cluster *c = *state;
+    c->machines[2].missed = true;
+    for (unsigned i = 0; i < 160; i++) {
+        c->machines[2].silent = i % 8 != 7;
+        step(c);
+        assert_null(strstr(printed(c, ctrl_print_status), "one direction"));
+        if (i >= 32)
+            assert_says(c, "degraded: c:7402 is slow");
+    }
+}
+
 static void a_member_that_falls_behind_lags_until_it_has_caught_up(void **state)
 {
     struct cluster *c = *state;
@@ -362,6 +375,7 @@ int main(void)
         ON_SOUND(a_silent_node_that_replies_to_probes_is_behind_a_firewall),
         ON_SOUND(a_busy_member_that_keeps_up_is_sound),
         ON_SOUND(a_member_that_is_often_missed_is_slow_without_flapping),
+        ON_SOUND(a_node_that_stutters_in_step_with_the_reports_is_slow_and_not_cut_off),
         ON_SOUND(a_member_that_falls_behind_lags_until_it_has_caught_up),
         ON_SOUND(a_member_that_returns_lags_at_once),
         ON_SOUND(an_election_is_no_outage_unless_it_lasts),

@@ -7,6 +7,7 @@
 static_assert(CUT_OFF_SAMPLES * PACE_SAMPLE_US > REPORT_FRESH_US + 2 * PACE_SAMPLE_US, "a dead node is not cut off");
 #define SLOW_SAMPLES 10u
 #define SLOW_OUTAGES 3u
+#define REPORT_LATE_US 1400000u /* A node reports at least once a second. */
 #define LEADERLESS_SAMPLES 5u
 /* The gap between these two keeps a member near the limit from flapping. */
 #define LAG_BEGINS_US 6000000u
@@ -19,9 +20,11 @@ struct pace_key {
 struct plan_pace {
     struct pace_key key;
     uint64_t sampled_us;
-    unsigned leaderless; /* Samples in a row without a leader. */
-    unsigned cut_off;    /* Samples in a row in which the node reported and the leader missed the member. */
-    uint32_t misses;     /* A bit for each sample in which the leader missed it; the lowest is the newest. */
+    unsigned leaderless;   /* Samples in a row without a leader. */
+    unsigned cut_off;      /* Samples in a row in which the node reported and the leader missed the member. */
+    uint32_t misses;       /* A bit for each sample in which the leader missed it; the lowest is the newest. */
+    uint32_t late_reports; /* A bit for each sample with a report of its node that came late. */
+    uint64_t report_us;    /* Arrival of its last report. 0: the node is silent. */
     bool slow, lagging;
     uint64_t goal, goal_us; /* The leader's last index at that time. The member has not reached it yet. */
     uint64_t lag_us;
@@ -61,15 +64,27 @@ static void forget_unsampled(struct plan_paces *paces)
 
 static unsigned count_bits(uint32_t bits) { return (unsigned)__builtin_popcount(bits); }
 
+static uint32_t shifted(uint32_t window, bool bit) { return (window << 1 | bit) & ((1u << PACE_WINDOW_SAMPLES) - 1); }
+
+/* The leader's reports can all fall into the pauses of a node that stutters, and then it seems cut off. Its own late
+ * reports show the difference. `n` is NULL if the node is silent. */
+static void sample_reports(struct plan_pace *pace, const struct plan_node *n)
+{
+    bool late = n && pace->report_us && n->received_us > pace->report_us + REPORT_LATE_US;
+    pace->late_reports = shifted(pace->late_reports, late);
+    pace->report_us = n ? n->received_us : 0;
+}
+
 /* A restart or one long outage is not slowness. */
-static void sample_replies(struct plan_pace *pace, bool heard, bool reports)
+static void sample_replies(struct plan_pace *pace, bool heard)
 {
     const uint32_t latest = (1u << SLOW_SAMPLES) - 1;
-    if (heard && !pace->slow && (pace->misses & latest) == latest)
+    bool reports_in_time = pace->report_us && !(pace->late_reports & 1);
+    if (heard && !pace->slow && !pace->late_reports && (pace->misses & latest) == latest)
         pace->misses = 0;
-    pace->cut_off = !heard && reports ? pace->cut_off + 1 : 0;
-    pace->misses = (pace->misses << 1 | !heard) & ((1u << PACE_WINDOW_SAMPLES) - 1);
-    unsigned outages = count_bits(pace->misses & ~(pace->misses >> 1));
+    pace->cut_off = !heard && reports_in_time ? pace->cut_off + 1 : 0;
+    pace->misses = shifted(pace->misses, !heard);
+    unsigned outages = MAX(count_bits(pace->misses & ~(pace->misses >> 1)), count_bits(pace->late_reports));
     if (outages >= SLOW_OUTAGES && count_bits(pace->misses) >= SLOW_SAMPLES)
         pace->slow = true;
     if (!(pace->misses & latest))
@@ -104,7 +119,8 @@ static void sample_group(struct plan_round *r, const struct ctrl_group *g)
         if (!reported || m->state != CTRL_MEMBER_IN)
             continue;
         pace = find_for_sample(&r->p->paces, g->gid, m->id);
-        sample_replies(pace, reported->recent, plan_node_fresh(r->p, m->node, r->now_us) != NULL);
+        sample_reports(pace, plan_node_fresh(r->p, m->node, r->now_us));
+        sample_replies(pace, reported->recent);
         sample_lag(pace, &l, reported->behind);
     }
 }

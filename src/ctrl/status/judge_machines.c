@@ -102,18 +102,22 @@ static void add_lost_replica(struct status *s, const struct suspect *x)
     member_print_replacement(x->group->gid, m->id, "HOST:PORT", &p->commands);
 }
 
+static bool hears_leader(const struct suspect *x)
+{
+    return x->replica->leader_member == x->leader.replica->member && x->replica->term == x->leader.replica->term;
+}
+
 /* A node sends only on connections that it has opened. So a member that knows its leader accepts connections, and it
  * is its own that fail. */
 static void add_one_way(struct status *s, const struct suspect *x)
 {
     const char *addr = x->member->addr, *leader = x->leader.node->report.addr;
-    bool hears = x->replica->leader_member == x->leader.replica->member && x->replica->term == x->leader.replica->term;
-    const char *from = hears ? addr : leader, *to = hears ? leader : addr;
+    const char *from = hears_leader(x) ? addr : leader, *to = hears_leader(x) ? leader : addr;
     struct problem *p = problem_add(&s->problems, PROBLEM_ONE_WAY, addr,
                                     "%s is reachable in one direction only: %s cannot connect to TCP port %s of %s",
                                     addr, from, addr_port(to), to);
-    buf_printf(&p->advice, "Open that port in the firewalls, for all nodes and mounts. Until then %s stores nothing.",
-               addr);
+    buf_printf(&p->advice,
+               "Open that port in the firewalls, for all nodes and mounts. If it is open, check the load of %s.", addr);
 }
 
 static void add_slow(struct status *s, const struct suspect *x)
@@ -153,7 +157,8 @@ static bool pace_is_named(const struct problems *list, const char *addr)
 
 static void judge_pace(struct status *s, const struct suspect *x)
 {
-    if (x->pace.cut_off_us && x->node->report.stall_us < STALL_SLOW_US)
+    bool stutters = x->node->report.stall_us >= STALL_SLOW_US || (x->pace.missed_percent && hears_leader(x));
+    if (x->pace.cut_off_us && !stutters)
         add_one_way(s, x);
     else if (x->pace.cut_off_us || x->pace.missed_percent)
         add_slow(s, x);
