@@ -24,7 +24,7 @@ done_is() { check_same "the number after $1" "$(config_num)" "$2"; }
 
 refused ENOENT "group 100 is not in the cluster" leave 100
 refused ENOENT "group 100 is not in the cluster" move "0 100"
-check_same "nothing is settled wrongly" "$(timeout 20 cat "$c/settled")" ok
+check_errno EHOSTDOWN "nothing is settled before the first join" timeout 20 cat "$c/settled"
 admin join "100 ${node_addr[4]}" || fail "join 100"
 done_is "the first join" 1
 settled a

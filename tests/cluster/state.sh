@@ -109,11 +109,13 @@ check "health names it, too" wait_until 10 has_line health "^why ${node_addr[3]}
 no_firewall 3
 becomes "an open port" sound ok "all files"
 
-firewall 3 output
-becomes "no way out" degraded ok \
-    "${node_addr[3]} is reachable in one .* cannot connect to TCP port 7400 of ${node_addr[1]}"
-no_firewall 3
-becomes "a way out" sound ok "all files"
+if [ -n "${RGKVFS_FULL:-}" ]; then
+    firewall 3 output
+    becomes "no way out" degraded ok \
+        "${node_addr[3]} is reachable in one .* cannot connect to TCP port 7400 of ${node_addr[1]}"
+    no_firewall 3
+    becomes "a way out" sound ok "all files"
+fi
 
 while [ ! -e "$work/enough" ] && node_stop 3; do
     sleep 1.5

@@ -2,7 +2,7 @@
 # Fuzzes with clang's libFuzzer, address and undefined-behaviour sanitizers, from the corpora in the tree; what is found is left in
 # fuzz-new/NAME, what fails in fuzz-new/. `make check-fuzz TIME=60` calls it; by hand, in a build directory:
 #
-#     srcdir=../.. CPPFLAGS="-I../../src -I../.. -D_GNU_SOURCE" LIBS="-ltpl -luv -lssl -lcrypto" sh ../../tests/fuzz/check-fuzz.sh -runs=10000000 wal text
+#     srcdir=../.. CPPFLAGS="-I../../src -I../.. -D_GNU_SOURCE" LIBS="-ltpl -luv -lssl -lcrypto -ljansson" sh ../../tests/fuzz/check-fuzz.sh -runs=10000000 wal text
 #
 # With "merge" in the place of the amount it does not fuzz, but copies the inputs of fuzz-new/NAME that reach new code into the corpus.
 set -eu
@@ -28,6 +28,7 @@ sources_of() {
     case $1 in
     options) echo "$srcdir/tests/fuzz/fuzz_options.c $srcdir/src/rgkvd/options.c" ;;
     mount_options) echo "-DFUZZ_MOUNT $srcdir/tests/fuzz/fuzz_options.c $srcdir/fuse/options.c" ;;
+    text) echo "$srcdir/tests/fuzz/fuzz_text.c $srcdir/fuse/old_texts.c" ;;
     *) echo "$srcdir/tests/fuzz/fuzz_$1.c" ;;
     esac
 }

@@ -1,6 +1,8 @@
 /* Input: u8 {which parser}, then what somebody wrote to a control file or gave as --controllers. What is let in is within its
  * bounds, and whoever is refused hears why. */
+#include "ctrl/status/status_json.h"
 #include "ctrl/text/text.h"
+#include "fuse/old_texts.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/unit/wire_frame.h"
 
@@ -107,6 +109,24 @@ static void typed(struct bytes text)
     buf_release(&plain);
 }
 
+/* Any input as the text of an old release, as a name, and as the controller's judgement. */
+static void as_json(struct bytes text)
+{
+    struct problems list = {0};
+    struct buf out = {0};
+    json_t *judgement = json_parse(text), *all = old_health_json(text);
+    problems_from_json(judgement, &list);
+    problems_to_json(&list, all);
+    json_put(all, "moves", old_rows_json("moves", text));
+    json_put(all, "name", json_name(text));
+    json_print(all, &out);
+    for (size_t i = 0; i + 1 < out.len; i++)
+        ASSERT(out.data[i] >= ' ' && out.data[i] < 128);
+    json_decref(judgement);
+    problems_release(&list);
+    buf_release(&out);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static void (*const parsers[])(struct bytes) = {join, leave, move, query, addrs, abandon, member, leader, typed};
@@ -115,6 +135,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct bytes input = bytes_of(data + 1, size - 1);
     uint8_t *copy = exact_copy(input);
     parsers[data[0] % ARRAY_LEN(parsers)](bytes_of(copy, input.len));
+    as_json(bytes_of(copy, input.len));
     free(copy);
     return 0;
 }
