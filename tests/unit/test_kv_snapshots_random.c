@@ -182,10 +182,12 @@ static void do_step(struct run *u)
     struct buf out = {0};
     struct kv_range range;
     struct kv_request q;
-    const struct kv_intent *open = kv_intent_at(r->kv, 0);
-    if (!open)
+    unsigned n_open = 0;
+    while (kv_intent_at(r->kv, n_open))
+        n_open++;
+    if (!n_open)
         return;
-    open = kv_intent_at(r->kv, 1) && below(u, 2) ? kv_intent_at(r->kv, 1) : open;
+    const struct kv_intent *open = kv_intent_at(r->kv, (unsigned)below(u, n_open));
     assert_int_equal(kv_rename_target_request(r->kv, open, 0, DATA_BYTES_MAX / 2, &out, &range, &q), RGKV_OK);
     enum rgkv_err err = between(r, q);
     const struct kv_reply *said = &r->last.reply;
