@@ -33,6 +33,7 @@
 #include "fuse/open/replaced.h"
 #include "fuse/remount.h"
 #include "fuse/session.h"
+#include "fuse/snapshot/snapshot.h"
 
 #define FIRST_WORD_US 5000000u /* a terminal is not silent for longer */
 
@@ -307,6 +308,7 @@ static void release(struct program *p)
     timeouts_free(&p->mount);
     inodes_release(&p->mount.inodes);
     root_free(p->mount.root);
+    snapshots_free(p->mount.snapshots);
     dir_offsets_release(&p->mount.dir_offsets);
     replaced_free(p->mount.replaced);
     numbers_release(&p->mount.numbers);

@@ -49,10 +49,11 @@ fuse/open base kv fuse/mount.h fuse/caller fuse/inode fuse/call fuse/open
 fuse/lock base kv kv/lock loop fuse/caller fuse/inode fuse/call fuse/open fuse/lock
 fuse/control base kv kv/lock ctrl ctrl/text ctrl/status auth fuse/mount.h fuse/caller fuse/inode fuse/call fuse/control ctrl/snapshot ctrl/verify
 fuse/kernel base kv/cache client/cache fuse/call fuse/open fuse/lock fuse/kernel
-fuse/ops base kv auth fuse/mount.h fuse/caller fuse/inode fuse/call fuse/open fuse/lock fuse/control fuse/ops fuse/kernel
-fuse/handover base loop client/lock fuse/mount.h fuse/mountpoint.h fuse/command.h fuse/command_mount.h fuse/caller fuse/inode fuse/call fuse/open fuse/lock fuse/control fuse/ops fuse/kernel fuse/snapshot fuse/handover
+fuse/snapshot base kv ctrl/snapshot fuse/inode fuse/call fuse/open fuse/snapshot
+fuse/ops base kv auth fuse/mount.h fuse/caller fuse/inode fuse/call fuse/open fuse/lock fuse/control fuse/ops fuse/kernel fuse/snapshot/snapshot.h
+fuse/handover base loop client/lock fuse/mount.h fuse/mountpoint.h fuse/command.h fuse/command_mount.h fuse/caller fuse/inode fuse/call fuse/open fuse/lock fuse/control fuse/ops fuse/kernel fuse/snapshot fuse/handover fuse/snapshot/snapshot.h
 fuse/guard base kv/lock fuse/lock/state.h fuse/guard
-fuse base fuse/handover kv client/lock ctrl/text ctrl/status loop auth net fuse fuse/caller fuse/inode fuse/call fuse/open fuse/lock fuse/control fuse/ops fuse/guard fuse/kernel ctrl/snapshot
+fuse base fuse/handover kv client/lock ctrl/text ctrl/status loop auth net fuse fuse/caller fuse/inode fuse/call fuse/open fuse/lock fuse/control fuse/ops fuse/guard fuse/kernel ctrl/snapshot fuse/snapshot/snapshot.h
 TABLE
 
 only() { # header, folders

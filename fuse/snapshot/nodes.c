@@ -66,12 +66,7 @@ void snap_node_forget(struct snap_nodes *t, struct snap_node *n, uint64_t lookup
     }
 }
 
-void snap_nodes_init(struct snap_nodes *t)
-{
-    *t = (struct snap_nodes){.last_id = SNAP_ID_MIN - 1, .prefix = ""};
-    for (uint64_t entrance = 0; entrance < SNAP_ENTRANCES; entrance++)
-        snap_node_add(t, 0, NULL, "", &(struct snap_key){.entrance = entrance})->attr.type = KV_DIR;
-}
+void snap_nodes_init(struct snap_nodes *t) { *t = (struct snap_nodes){.last_id = SNAP_ID_MIN - 1, .prefix = ""}; }
 
 void snap_nodes_release(struct snap_nodes *t)
 {

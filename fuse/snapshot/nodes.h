@@ -66,7 +66,7 @@ struct snap_nodes {
     uint32_t dir_shard;
 };
 
-void snap_nodes_init(struct snap_nodes *t);
+void snap_nodes_init(struct snap_nodes *t); /* The caller adds the entrances first. */
 void snap_nodes_release(struct snap_nodes *t);
 struct snap_node *snap_node_by_id(const struct snap_nodes *t, uint64_t id);               /* Or NULL. */
 struct snap_node *snap_node_by_key(const struct snap_nodes *t, const struct snap_key *k); /* Or NULL. */

@@ -11,6 +11,8 @@ struct snapshots *snapshots_of(struct mount *m)
     struct snapshots *s = m->snapshots = mem_zalloc(sizeof(*s));
     const struct inode *root = m->inodes.root;
     snap_nodes_init(&s->nodes);
+    for (uint64_t entrance = 0; entrance < SNAP_ENTRANCES; entrance++)
+        snap_node_add(&s->nodes, 0, NULL, "", &(struct snap_key){.entrance = entrance})->attr.type = KV_DIR;
     if (!inode_is_top(root)) {
         s->nodes.prefix = m->options->prefix;
         s->nodes.dir = root->ino;

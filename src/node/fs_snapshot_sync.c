@@ -115,11 +115,13 @@ static uint64_t *held_bytes_new(const struct fs_snapshot_sync *s, const struct f
     return held;
 }
 
-void fs_snapshot_sync_put_list(const struct fs_snapshot_sync *s, const struct fs_snapshots *all, struct buf *out)
+void fs_snapshot_sync_put_list(const struct fs_snapshot_sync *s, const struct fs_snapshots *all, uint64_t only_id,
+                               struct buf *out)
 {
-    uint64_t *held = held_bytes_new(s, all);
+    uint64_t *held = only_id ? NULL : held_bytes_new(s, all);
     for (unsigned i = 0; i < all->n; i++)
-        fs_snapshot_list_put(out, &(struct fs_snapshot_entry){all->complete[i], held[i]});
+        if (!only_id || all->complete[i].id == only_id)
+            fs_snapshot_list_put(out, &(struct fs_snapshot_entry){all->complete[i], held ? held[i] : 0});
     mem_free(held);
 }
 

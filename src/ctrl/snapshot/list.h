@@ -1,5 +1,5 @@
 /* The reply to CTRL_READ_SNAPSHOTS: the complete snapshots, oldest first. The read is linearizable, and every
- * credential may make it.
+ * credential may make it. If its `number` is not 0, the list has only the snapshot of that id, without `held_bytes`.
  *
  *     struct reader r = reader_of(text);
  *     for (struct fs_snapshot_entry e; fs_snapshot_list_next(&r, &e);)
