@@ -1,16 +1,18 @@
 /* One round:
  *
- *     the view, unless the cluster is known to have FORMAT_REPORTS ──▶ the status ──▶ the metrics ──▶ publish
+ *     the view ──▶ the status ──▶ the metrics ──▶ publish
  *
- * The leader of a cluster in an older format cannot send the status, so the view alone is judged here. */
+ * The view is skipped once the cluster is known to have FORMAT_REPORTS. Before that format the leader cannot send the
+ * status, so the view and the leader's losses are judged here. */
 #include "http/monitor.h"
 
 #include "ctrl/status/status_json.h"
+#include "http/old_losses.h"
 #include "loop/clock.h"
 
 #define PAUSE_MS 2000u
 #define TIMEOUT_US 3000000u /* Of each step. An election takes less. */
-#define STALE_US 15000000u  /* No round takes so long. */
+#define STALE_US 20000000u  /* No round takes so long. */
 
 struct monitor {
     struct net_client *client;
@@ -88,19 +90,35 @@ static void fetch_status(struct monitor *m)
            on_status);
 }
 
+static void judge_old_cluster(struct monitor *m, struct bytes losses)
+{
+    struct status s;
+    status_init(&s, view_of(m), NULL, 0);
+    old_losses_judge(&s, losses);
+    take_judgement(m, &s);
+    fetch_metrics(m);
+}
+
+static void on_losses(void *arg, const struct client_effect *e)
+{
+    struct monitor *m = arg;
+    if (e->err || m->closing)
+        publish_unreached(m);
+    else
+        judge_old_cluster(m, e->text);
+}
+
 static void on_view(void *arg, const struct client_effect *e)
 {
     struct monitor *m = arg;
-    struct status s;
-    if (e->err || m->closing) {
+    if (e->err || m->closing)
         publish_unreached(m);
-    } else if (has_reports(e->view)) {
+    else if (has_reports(e->view))
         fetch_status(m);
-    } else {
-        status_init(&s, e->view, NULL, 0);
-        take_judgement(m, &s);
-        fetch_metrics(m);
-    }
+    else if (e->view->format >= FORMAT_BOOT_EPOCHS)
+        submit(m, (struct client_request){.kind = CLIENT_READ, .read = CTRL_READ_LOSSES}, on_losses);
+    else
+        judge_old_cluster(m, BYTES_EMPTY);
 }
 
 static void begin_round(uv_timer_t *timer)

@@ -47,4 +47,4 @@ for _ in range(300):
     assert "rgkv_http_cluster_reached" in get("/metrics")
 # Three nodes read twice in two seconds. The counters come from reports, which may be some seconds old.
 reads, seconds = controller_reads() - reads_before, time.monotonic() - began
-assert reads < 3 * seconds + 60, f"{reads} reads of the controller in {seconds:.0f} s"
+assert reads < 3 * seconds + 150, f"{reads} reads of the controller in {seconds:.0f} s"

@@ -31,7 +31,7 @@ function colourOf(status, gid) {
 // The problems follow directly, so the headline says what they mean for the files.
 export function headline(status) {
     if (status.state === "sound" && !hasReports(status))
-        return "The controller answers. The machines and groups are not judged until all nodes are upgraded.";
+        return "No fault is known. This page shows less until all nodes are upgraded.";
     if (status.state === "sound")
         return "All files can be read and written, and nothing needs repair.";
     if (status.state === "down")
@@ -64,13 +64,13 @@ const snapshotsFigure = ({ count, held_bytes }) =>
     figure("Snapshots", format.count(count), count > 0 && `hold ${format.bytes(held_bytes)}`);
 
 export function figures(status) {
-    if (!isCurrent(status))
+    if (!hasReports(status))
         return [];
     const total = key => (dataGroups(status).some(group => group[key] == null) ? null : sum(dataGroups(status), key));
     const spares = status.replica_groups.filter(group => group.state !== "forming").map(group => group.can_lose);
     const up = status.nodes.filter(node => node.state === "up").length;
     return [
-        hasReports(status) && figure("Machines up", up, `of ${status.nodes.length}`),
+        figure("Machines up", up, `of ${status.nodes.length}`),
         figure("Failures it survives", spares.includes(null) ? UNKNOWN : Math.min(...spares)),
         figure("Shards served", format.count(status.shards.served), `of ${format.count(status.shards.total)}`),
         figure("Files", known(total("files"), format.count)),

@@ -1,0 +1,27 @@
+#include "http/old_losses.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+static bool has_line(struct bytes text, const char *start)
+{
+    while (text.len)
+        if (bytes_starts(bytes_take_word(&text, "\n"), bytes_str(start)))
+            return true;
+    return false;
+}
+
+void old_losses_judge(struct status *s, struct bytes text)
+{
+    char line[ADDR_BYTES_MAX + 16];
+    for (const struct status_group *g = s->groups; g < s->groups + s->n_groups; g++) {
+        snprintf(line, sizeof(line), "survives %" PRIu64 " down", g->group.gid);
+        if (g->shards && has_line(text, line))
+            problem_add(&s->problems, PROBLEM_GROUP_DOWN, NULL, "group %" PRIu64 " has no leader", g->group.gid);
+    }
+    for (const struct status_machine *m = s->machines; m < s->machines + s->n_machines; m++) {
+        snprintf(line, sizeof(line), "lost %s ", m->addr);
+        if (has_line(text, line))
+            problem_add(&s->problems, PROBLEM_LOST, m->addr, "%s is silent", m->addr);
+    }
+}
