@@ -60,7 +60,7 @@ include tests/bench/module.am
 src/rgkvd/rgkvd-main.$(OBJEXT) fuse/rgkvfs-main.$(OBJEXT) fuse/control/rgkvfs-control_text.$(OBJEXT): $(srcdir)/configure.ac
 
 # These build an older release, install programs for their time, or boot other kernels.
-LONG_TESTS = $(UPGRADE_TESTS) tests/fuse/programs.sh tests/cluster/recipes-programs.sh tests/vm.sh
+LONG_TESTS = $(UPGRADE_TESTS) tests/fuse/programs.sh tests/cluster/recipes-programs.sh tests/cluster/samba.sh tests/vm.sh
 EXTRA_DIST += $(LONG_TESTS)
 check-long: $(old_releases)
 	RGKVFS_FULL=1 $(MAKE) check TESTS='$(TESTS) $(LONG_TESTS)'

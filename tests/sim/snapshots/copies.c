@@ -167,6 +167,19 @@ void copies_compare(struct sim *s, uint64_t id, uint32_t shard)
     buf_release(&seen);
 }
 
+struct kv_reply copies_read(struct sim *s, uint64_t id, const char *path, struct buf *room)
+{
+    struct kv_request q = {.op = KV_GET, .key = bytes_str(path), .length = DATA_BYTES_MAX, .fs_snapshot = id};
+    struct kv_reply reply = {.err = RGKV_WRONG_GROUP};
+    struct node_replica_info r;
+    q.shard = kv_key_shard(q.key, s->nshards);
+    for (unsigned i = 0; i < s->n_machines; i++)
+        for (unsigned k = 0; s->machines[i].node && node_replica_info(s->machines[i].node, k, &r); k++)
+            if (r.kv && reply.err == RGKV_WRONG_GROUP && machine_leads(&s->machines[i], r.gid))
+                reply.err = kv_read(r.kv, &q, room, &reply) ? RGKV_IO : reply.err;
+    return reply;
+}
+
 void copies_release(struct sim_snapshots *z)
 {
     for (unsigned i = 0; i < z->n_copies; i++)

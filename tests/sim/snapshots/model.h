@@ -92,6 +92,8 @@ void writers_check(struct sim *s, const char *snapshot, const struct writers_see
 
 void copies_compare(struct sim *s, uint64_t id, uint32_t shard); /* A replica must have that snapshot. */
 bool copies_only_live_rows(struct sim *s, struct buf *why);      /* In all served shards. */
+/* Reads a whole file in a snapshot, or with id 0 the live one, from its leader. The data is in `room`. */
+struct kv_reply copies_read(struct sim *s, uint64_t id, const char *path, struct buf *room);
 void copies_release(struct sim_snapshots *z);
 
 #endif

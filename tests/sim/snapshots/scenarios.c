@@ -275,6 +275,67 @@ static void late_messages(struct sim *s)
     snapshots_end(s);
 }
 
+/* ---- garbage collection ---- */
+
+static enum rgkv_err change(struct sim *s, const char *path, struct kv_request q)
+{
+    q.key = bytes_str(path);
+    q.mode = 0755;
+    return bed_request(s, 1, &q);
+}
+
+/* A put or a patch of the file's first two chunks. */
+static void fill(struct sim *s, enum kv_op op, const char *path, char letter)
+{
+    static char data[2 * VALUE_CHUNK_BYTES];
+    struct kv_range all = {.len = sizeof(data)};
+    struct kv_request q = {.op = op, .n_ranges = op == KV_PATCH, .ranges = &all};
+    q.data = bytes_of(memset(data, letter, sizeof(data)), sizeof(data));
+    check(s, !change(s, path, q), "a file is written");
+}
+
+/* A clone from a snapshot may be refused, but never has other content. */
+static void check_restore(struct sim *s, uint64_t id, const char *path)
+{
+    struct buf wanted = {0}, seen = {0};
+    struct kv_reply source = copies_read(s, id, path, &wanted);
+    struct kv_request q = {.op = KV_PUT, .flags = KV_CLONE, .fs_snapshot = id, .key2 = bytes_str(path)};
+    q.clone = (struct kv_clone){source.attr.ino, source.attr.version};
+    enum rgkv_err err = change(s, "d/restored", q);
+    check(s, !source.err && (err == RGKV_STALE || bytes_eq(copies_read(s, 0, "d/restored", &seen).data, source.data)),
+          "a restored file has the snapshot's content");
+    buf_release(&wanted);
+    buf_release(&seen);
+}
+
+/* Ordinary runs end before the garbage collector gets to their old data. */
+static void old_data(struct sim *s)
+{
+    struct sim_snapshots *z = begin(s);
+    struct buf room = {0};
+    check(s, !change(s, "d", (struct kv_request){.op = KV_MKDIR}), "a directory is made");
+    fill(s, KV_PUT, "d/patched", 'a');
+    fill(s, KV_PUT, "d/replaced", 'b');
+    take(s, 0);
+    take(s, 1);
+    uint64_t older = z->listed[0].snapshot.id, newer = z->listed[1].snapshot.id;
+    fill(s, KV_PATCH, "d/patched", 'c');
+    fill(s, KV_PUT, "d/replaced", 'd');
+    check_restore(s, older, "d/patched");
+    check_restore(s, older, "d/replaced");
+    drop(s, 1);
+    take(s, 2); /* It needs the rows that the clone shares, also when the oldest snapshot is gone. */
+    check(s, !change(s, "d/restored", (struct kv_request){.op = KV_DELETE}), "the clone is removed");
+    z->caller->idle = true;
+    pass(s, OLD_VERSION_TTL_US / 1000 + 3000);
+    check(s, copies_read(s, newer, "d/replaced", &room).err == RGKV_STALE, "a dropped snapshot cannot be read");
+    buf_release(&room);
+    snapshots_inspect_all(s);
+    drop(s, 0);
+    pass(s, 2000);
+    snapshots_end(s);
+}
+
 /* ---- refusals and losses ---- */
 
 static void group_down(struct sim *s)
@@ -360,5 +421,6 @@ const struct scenario scenarios_snapshots[] = {
     {"N10", "A full disk refuses new snapshots, and drops old ones", 9, -1, full_disk, true},
     {"N11", "Snapshots are incomplete after their group is abandoned", 9, -1, abandoned, true},
     {"N12", "A schedule goes on under a new leader, and keeps what it should", 9, -1, schedule, true},
+    {"N13", "A snapshot outlives the collection of old data, and the drop of a newer one", 9, -1, old_data, true},
     {0},
 };
