@@ -171,7 +171,6 @@ void control_release_all(struct mount *m)
 
 void control_file_archive(struct archive *a, struct mount *m, struct control_file *f)
 {
-    ARCHIVE_COVERS(struct control_file, 96);
     if (!f)
         f = file_new(m, 0);
     ARCHIVE_NUMBER(a, 1, f->id);
@@ -179,6 +178,7 @@ void control_file_archive(struct archive *a, struct mount *m, struct control_fil
     ARCHIVE_NUMBER(a, 3, f->written);
     ARCHIVE_NUMBER(a, 4, f->base);
     archive_buf(a, 5, &f->text);
+    ARCHIVE_NUMBER(a, 7, f->continued);
     if (archive_has(a, 6))
         f->events = event_reader_new(m->events);
     if (f->events)

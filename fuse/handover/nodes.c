@@ -17,7 +17,6 @@ struct inode *node_reference_archive(struct archive *a, unsigned tag, struct mou
 
 static void fields_archive(struct archive *a, struct inode *n)
 {
-    ARCHIVE_COVERS(struct inode, 248);
     ARCHIVE_NUMBER(a, 1, n->id);
     ARCHIVE_NUMBER(a, 2, n->ino);
     ARCHIVE_NUMBER(a, 3, n->st_ino);
@@ -43,7 +42,6 @@ static void fields_archive(struct archive *a, struct inode *n)
 
 static void alias_archive(struct archive *a, struct alias *s)
 {
-    ARCHIVE_COVERS(struct alias, 104);
     ARCHIVE_NUMBER(a, 1, s->id);
     ARCHIVE_NUMBER(a, 2, s->lookups);
     ARCHIVE_NUMBER(a, 3, s->kernel_size);

@@ -161,7 +161,6 @@ static void uring_archive(struct archive *a, struct uring_file *u)
 
 void open_file_archive(struct archive *a, struct mount *m, struct handle *h)
 {
-    ARCHIVE_COVERS(struct handle, 1224);
     struct inode *n = node_reference_archive(a, 1, m, h ? h->node : NULL);
     int flags = (int)archive_number(a, 2, h ? (unsigned)h->flags : 0);
     if (!n)

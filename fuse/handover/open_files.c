@@ -16,7 +16,6 @@ static void dir_entry_archive(struct archive *a, struct dir_entry *e)
 /* The current round is saved, since the mount may have forgotten its offsets. The next one reads all shards. */
 static void open_dir_archive(struct archive *a, struct mount *m, struct dirhandle *d)
 {
-    ARCHIVE_COVERS(struct dirhandle, 312);
     struct inode *n = node_reference_archive(a, 1, m, d ? d->node : NULL);
     if (!n)
         return;

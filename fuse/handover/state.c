@@ -35,11 +35,23 @@ void state_options_archive(struct archive *a, struct options *o)
 
 /* ---- the base ---- */
 
-/* The kernel keeps the ids of control files, so the next program must know them all. */
-static void control_kinds_archive(struct archive *a, unsigned tag)
+/* Of the names of the kinds below `count`, in their order. */
+static uint64_t control_kinds_hash(uint64_t count)
 {
-    uint64_t count = archive_number(a, tag, CONTROL_KIND_COUNT);
-    archive_check(a, count <= CONTROL_KIND_COUNT, "the mount has control files that this program lacks");
+    uint64_t hash = 0;
+    for (enum control_kind kind = CONTROL_TOP; kind < MIN(count, CONTROL_KIND_COUNT); kind++) {
+        const struct control_row *row = control_row(control_id(kind, 0));
+        hash = hash64_seeded(bytes_str(row && row->name ? row->name : "/"), hash);
+    }
+    return hash;
+}
+
+/* The kernel keeps the ids of control files, so they must mean the same to the next program. */
+static void control_kinds_archive(struct archive *a, uint64_t count)
+{
+    ARCHIVE_NUMBER(a, 1, count);
+    uint64_t hash = control_kinds_hash(count);
+    archive_check(a, archive_number(a, 2, hash) == hash, "the mount has other control files than this program");
 }
 
 void state_base_archive(struct archive *a, struct mount *m)
@@ -50,7 +62,7 @@ void state_base_archive(struct archive *a, struct mount *m)
     ARCHIVE_NUMBER(a, 4, m->device);
     ARCHIVE_NUMBER(a, 5, m->generation);
     archive_descriptor(a, 6, &m->retain_dir);
-    control_kinds_archive(a, 7);
+    ARCHIVE_PART(a, 7, control_kinds_archive, CONTROL_KIND_COUNT);
     ARCHIVE_PART(a, 8, nodes_archive, m);
 }
 
@@ -70,7 +82,6 @@ static void estale_retry_archive(struct archive *a, struct estale_retry *r)
 
 static void moved_archive(struct archive *a, struct moved *s)
 {
-    ARCHIVE_COVERS(struct moved, 32);
     ARCHIVE_NUMBER(a, 1, s->tid);
     ARCHIVE_NUMBER(a, 2, s->dir);
     ARCHIVE_NUMBER(a, 3, s->replaces);
@@ -126,6 +137,8 @@ void state_parts_archive(struct archive *a, struct mount *m)
     ARCHIVE_PART(a, 10, space_archive, &m->space);
     archive_buf(a, 11, &m->invite);
     ARCHIVE_NUMBER(a, 12, m->cache.has_names);
+    if (m->snapshots || archive_has(a, 13))
+        ARCHIVE_PART(a, 13, snapshots_archive, m);
     if (!archive_is_loading(a))
         return;
     m->cache.overflowed = true; /* The nodes say which of them the kernel has cached. */

@@ -8,7 +8,6 @@
 /* The fields that a client never receives are left out. */
 static inline void attr_archive(struct archive *a, struct kv_attr *attr)
 {
-    ARCHIVE_COVERS(struct kv_attr, 80);
     ARCHIVE_NUMBER(a, 1, attr->type);
     ARCHIVE_NUMBER(a, 2, attr->mode);
     ARCHIVE_NUMBER(a, 3, attr->uid);

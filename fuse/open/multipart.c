@@ -314,7 +314,6 @@ void multipart_abandon(struct multipart *u)
 
 void multipart_archive(struct archive *a, struct mount *m, struct inode *n, struct multipart **u)
 {
-    ARCHIVE_COVERS(struct multipart, 256);
     if (archive_is_loading(a)) {
         *u = mem_alloc(sizeof **u);
         **u = (struct multipart){.m = m, .node = inode_ref(n)};

@@ -166,7 +166,6 @@ struct retained *retain_new(struct mount *m, struct inode *n, const struct read_
 void retain_archive(struct archive *a, struct mount *m, struct inode *n, const struct read_version *v,
                     struct retained **r)
 {
-    ARCHIVE_COVERS(struct retained, 72);
     if (archive_is_loading(a))
         *r = watch(m, n, v, 0);
     ARCHIVE_NUMBER(a, 1, (*r)->replaced);

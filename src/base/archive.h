@@ -3,7 +3,6 @@
  *
  *     static void range_archive(struct archive *a, struct range *r)
  *     {
- *         ARCHIVE_COVERS(struct range, 16);
  *         ARCHIVE_NUMBER(a, 1, r->first);
  *         ARCHIVE_NUMBER(a, 2, r->last);
  *     }
@@ -86,10 +85,5 @@ bool archive_has(const struct archive *a, unsigned tag); /* Loading, and such a 
         ARCHIVE_ARRAY(a, tag, describe, array, n);                                                                     \
     } while (0)
 unsigned archive_count(const struct archive *a, unsigned tag); /* The records of a list that are left to load. */
-
-/* Stops the build when a struct changes its size: save the new field or decide not to, then correct the number. */
-#define ARCHIVE_COVERS(type, bytes)                                                                                    \
-    _Static_assert(sizeof(void *) != 8 || sizeof(type) == (bytes),                                                     \
-                   #type " has changed: see \"Upgrading in place\" in fuse/README.md")
 
 #endif

@@ -68,7 +68,6 @@ static void view_load(struct archive *a, struct client *c)
 /* The successor's first request has a floor above all of these numbers, so a late copy is refused (P12). */
 static void session_archive(struct archive *a, struct client *c, uint32_t shard)
 {
-    ARCHIVE_COVERS(struct session, 72);
     ARCHIVE_NUMBER(a, 1, shard);
     if (!archive_check(a, shard < c->view.nshards, "a saved session has no shard"))
         return;

@@ -263,6 +263,23 @@ def control_files_stay_open(a, b):
 
 
 @case
+def a_snapshot_stays_open(a, b):
+    upgrade = upgrader()
+    names = [f"{n:03}" + "x" * 240 for n in range(200)]
+    put(f"{a}/{names[0]}", b"before")
+    for name in names[1:]: os.link(f"{a}/{names[0]}", f"{a}/{name}")
+    case = os.path.basename(a)
+    os.mkdir(f"{top_a}/.snapshots/{case}")
+    put(f"{a}/{names[0]}", b"after")
+    os.chdir(f"{top_a}/.snapshots/{case}/{case}")
+    f, listing, number = open(names[0], "rb", 0), os.scandir("."), os.stat(".").st_ino
+    first = next(listing).name
+    upgrade()
+    equal(([first] + [e.name for e in listing], os.stat(".").st_ino), (names, number))
+    equal((f.readall(), read(names[-1])), (b"before", b"before"))
+
+
+@case
 def no_read_is_stale_afterwards(a, b):
     if KEEPS_PAGES: return
     upgrade = upgrader()

@@ -53,6 +53,7 @@ check "but follows a replaced file" says 0 "upgraded from" "$work/newer" upgrade
 check "the replaced file is not in use" runs "$pid" "$work/newer"
 check_same "changed options stay" "$(cat "$m/.ctrl/mount/options")" "$options"
 check_same "no descriptor leaks" "$(descriptors "$pid")" "$before"
+check "rgkvfs lock lets its command finish" "$rgkvfs" lock "$m/job" -- "$work/newer" upgrade "$m" >/dev/null
 check "a directory is no mount" says 3 "not an rgkvfs mount" "$rgkvfs" upgrade "$work"
 check "an unknown option" says 3 usage "$rgkvfs" upgrade --now
 

@@ -8,7 +8,6 @@ bool locker_can_save(const struct locker *l) { return !l->effects && !l->woken &
 
 static void session_archive(struct archive *a, struct own_session *s)
 {
-    ARCHIVE_COVERS(struct own_session, 232);
     ARCHIVE_NUMBER(a, 1, s->key.shard);
     ARCHIVE_NUMBER(a, 2, s->key.token);
     ARCHIVE_NUMBER(a, 3, s->dir);
@@ -40,7 +39,6 @@ static void session_load(struct archive *a, struct locker *l)
 
 static void unsettled_archive(struct archive *a, struct unsettled *u)
 {
-    ARCHIVE_COVERS(struct unsettled, 40);
     ARCHIVE_NUMBER(a, 1, u->shard);
     ARCHIVE_NUMBER(a, 2, u->id);
     ARCHIVE_NUMBER(a, 3, u->spreads);
@@ -57,7 +55,6 @@ static void range_archive(struct archive *a, struct lock_range *r)
 
 static void lock_archive(struct archive *a, struct lock *lock)
 {
-    ARCHIVE_COVERS(struct lock, 56);
     ARCHIVE_PART(a, 1, range_archive, &lock->range);
     ARCHIVE_NUMBER(a, 2, lock->owner);
     ARCHIVE_NUMBER(a, 3, lock->handle);
@@ -107,7 +104,6 @@ static void claim_archive(struct archive *a, struct claim *c)
 /* The tags 1 to 5 are in file_save. */
 static void file_archive(struct archive *a, struct own_file *f)
 {
-    ARCHIVE_COVERS(struct own_file, 360);
     archive_buf(a, 6, &f->route);
     ARCHIVE_PART(a, 7, table_archive, f->table);
     ARCHIVE_NUMBER(a, 8, f->gone);
@@ -177,7 +173,6 @@ static void lists_load(struct archive *a, struct locker *l)
 
 void locker_archive(struct archive *a, struct locker *l)
 {
-    ARCHIVE_COVERS(struct locker, 304);
     ASSERT(locker_can_save(l));
     ARCHIVE_NUMBER(a, 1, l->now_us);
     ARCHIVE_NUMBER(a, 2, l->last_id);

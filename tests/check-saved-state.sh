@@ -1,0 +1,124 @@
+#!/bin/sh
+# Each member of a struct that outlives an upgrade in place is saved, or is listed here as not saved. So a new member
+# needs a decision: see "Upgrading in place" in fuse/README.md.
+cd "${top_srcdir:-.}" && exec python3 - <<'PY'
+import re, sys
+
+# The file that saves; then for each struct its file, its name, and the members that loading rebuilds or drops.
+TABLE = """
+fuse/handover/state.c
+    fuse/mount.h mount loop options session fuse inodes stats opstats health lookup_failures fail_fast started_us uid
+        gid request_clears_suid replaced calls control_files last_call interrupts lock_driver timeouts parked dirty
+        idle mapped retained retain_timer ahead_bytes orphan_bytes multipart_bytes background control_forgotten
+        stopping
+    fuse/options.h options help version foreground debug fake sloppy remount embedded fsname data_dir snapdir kernel
+        read_only allow_other nonempty poll_off locks_local control given
+    fuse/inode/moved.h moved
+    fuse/inode/numbers.h numbers
+    fuse/ops/space.h space
+    fuse/control/errlog.h errlog
+    fuse/mount.h lock_takers
+    fuse/mount.h estale_retry
+    fuse/call/kernel_cache.h kernel_cache ids stale_call
+fuse/handover/nodes.c
+    fuse/inode/inode.h inodes by_id by_name by_ino nshards old_at old_until gone
+    fuse/inode/inode.h inode names refs writeback_blocks handles dirty chain
+    fuse/inode/inode.h alias n hh
+    fuse/inode/inode.h name chain hash
+    fuse/inode/inode.h inode_locks
+    fuse/inode/inode.h lineage
+    fuse/inode/inode.h kept_pages
+fuse/inode/attr_archive.h
+    src/rows/attr.h kv_attr xattrs alias
+fuse/handover/open_file.c
+    fuse/open/handle.h handle fh refs node_prev node_next mapped_prev mapped_next ahead
+    fuse/open/dirty.h batch marker
+    fuse/open/dirty.h dirty listed prev node_prev node_next
+    fuse/open/commit.h commit batch waking
+    fuse/open/write_buffer.h write_buffer packed
+    fuse/open/write_buffer.h truncated_file
+    fuse/open/write_buffer.h write_buffer_mark
+    fuse/open/deferred.h deferred
+    fuse/open/deferred.h deferred_attrs
+    fuse/open/pin.h pin
+    fuse/open/version.h read_version
+    fuse/caller/users.h users
+    fuse/caller/uring.h uring_file resuming
+    fuse/caller/uring.h uring_stream
+    fuse/caller/uring.h uring_write
+fuse/handover/open_files.c
+    fuse/ops/dirhandle.h dirhandle m fh released generation n_parts next_part parts in_flight failed why waiter then
+    fuse/ops/dirhandle.h dir_entry
+fuse/handover/snapshots.c
+    fuse/snapshot/snapshot.h snapshots list
+    fuse/snapshot/nodes.h snap_nodes by_key prefix
+    fuse/snapshot/nodes.h snap_node top children by_key
+    fuse/snapshot/nodes.h snap_listing
+    fuse/snapshot/nodes.h snap_key
+fuse/kernel/handover.c
+    fuse/kernel/state.h timeouts m notifier batches recalls removals suspended closed
+fuse/open/multipart.c
+    fuse/open/multipart.c multipart queue in_flight ended dropped waiters
+fuse/open/retain.c
+    fuse/open/retain.c retained m node reader busy prev next
+fuse/open/orphan.c
+    fuse/open/orphan.c orphan
+fuse/call/root.c
+    fuse/call/root.c root m sources view_version waiters
+fuse/control/control_file.c
+    fuse/control/control_file.c control_file m fh held released prev next
+fuse/control/events.c
+    fuse/control/events.c event_reader events waiting size prev next_reader
+src/client/handover.c
+    src/client/engine.h client now_us prng timers requests ready waiting done handed n_hints hints locked_out poll
+        polled_us contacts names links link_effects n_link_effects link_effects_given link_effects_cap message fence
+        lease notices stats
+    src/client/engine.h session shard window queue contact_wait contact
+    src/ctrl/ctrl.h ctrl_view n_tombstones tombstones
+    src/ctrl/ctrl.h ctrl_group
+    src/ctrl/ctrl.h ctrl_member
+    src/ctrl/ctrl.h ctrl_shard
+src/client/lock/locker_archive.c
+    src/client/lock/internal.h locker engine host timeout_us stopping woken timers waiters waiters_by_owner sweep_us
+        fence barriers requests effects
+    src/client/lock/internal.h own_session renewing awaited renew_us prev
+    src/client/lock/internal.h own_file waiters reservation timer woken next_woken prev
+    src/client/lock/internal.h claim
+    src/client/lock/internal.h unsettled prev
+    src/client/lock/table.h lock
+"""
+
+
+def code_of(path):
+    return re.sub(r"/\*.*?\*/", "", open(path).read(), flags=re.S)
+
+
+def members_of(path, struct):
+    """The names that the struct declares, those of structs inside it included."""
+    code = code_of(path)
+    start = end = re.search(rf"struct {struct} \{{", code).end()
+    while code.count("}", start, end) <= code.count("{", start, end): end = code.index("}", end) + 1
+    body = re.sub(r"\[[^]]*\]|: *\d+|enum \{[^}]*\}", "", code[start:end])
+    body = re.sub(r"\(\*(\w+)\)\([^)]*\)", r"\1", body)
+    return set(re.findall(r"(\w+) *[,;]", body))
+
+
+def saved_by(path):
+    """The members that the functions with an archive name."""
+    functions = re.findall(r"^\w[^;{}]*struct archive \*a\b[^;{}]*(?:\{[^\n]*\}$|^\{.*?^\})", code_of(path), re.S | re.M)
+    return set(re.findall(r"(?:->|\.)(\w+)", "".join(functions)))
+
+
+complaints = []
+for line in re.sub(r"\n {8}", " ", TABLE).strip().split("\n"):
+    if not line.startswith(" "):
+        saver = line
+        continue
+    path, struct, *unsaved = line.split()
+    members = members_of(path, struct)
+    complaints += [f"{path}: {saver} does not save `{name}` of struct {struct}"
+                   for name in sorted(members - saved_by(saver) - set(unsaved))]
+    complaints += [f"{path}: struct {struct} has no `{name}` any more" for name in sorted(set(unsaved) - members)]
+print("\n".join(complaints) or "all state is saved, or listed as not saved")
+sys.exit(bool(complaints))
+PY
