@@ -65,6 +65,19 @@ else
 fi
 check "locks work" "$rgkvfs" lock -n "$none/lock" -- true
 
+# ---- snapshots and upgrades ----
+
+check "an ordinary mount takes a snapshot" wait_until 30 mkdir "$m/.snapshots/kept"
+for snapshots in "$ro/.snapshots" "$ro/.ctrl/snapshots" "$none/.snapshots"; do
+    check_errno EROFS "taking one in $snapshots" mkdir "$snapshots/new"
+    check_errno EROFS "dropping one" rmdir "$snapshots/kept"
+done
+check_same "a volume reads its own directory in it" "$(cat "$none/.snapshots/kept/file")" one
+for mount in "$ro" "$none"; do check "the host upgrades $mount" "$rgkvfs" upgrade "$mount"; done
+check_errno EROFS "ctrl=ro outlasts that" writes "$ro/.ctrl/invite" "x admin"
+check_errno ENOENT "and so does ctrl=none" stat "$none/.ctrl"
+check_fails "another mount namespace cannot upgrade" unshare -m "$rgkvfs" upgrade "$none"
+
 # ---- remounts ----
 
 for mount in "$ro" "$none"; do
