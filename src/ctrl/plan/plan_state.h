@@ -1,4 +1,4 @@
-/* The inside of the planner, for plan*.c and the status texts.
+/* The inside of the planner, for plan*.c and ctrl/status.
  *
  *   plan.c           one round: state and reports in, commands out
  *   plan_moves.c     the rules of shards on the way
@@ -161,11 +161,6 @@ bool plan_said_after(const struct plan_node *n, const struct plan_since *since);
 /* What the group's leader says of a member of its configuration, or NULL. */
 const struct ctrl_report_member *plan_member(const struct plan_leader *l, uint64_t id);
 
-/* Keys (print_keys.c): what a node's line says during a renewal of the cluster's key, and what the administrator has to do. */
-void ctrl_print_lost(const struct ctrl_view *v, const struct ctrl_plan *p, uint64_t now_us, struct buf *out); /* machines, for people */
-void ctrl_print_key_of(const struct ctrl_plan *p, const struct plan_node *n, uint64_t now_us, struct buf *out);
-void ctrl_print_key_alarms(const struct ctrl_plan *p, uint64_t now_us, struct buf *out);
-
 void plan_format(struct plan_round *r);
 uint32_t plan_newest_format(const struct ctrl_plan *p, const struct ctrl_view *v, uint64_t now_us); /* of the cluster, or that a node knows */
 
@@ -177,9 +172,6 @@ struct plan_strength {
     unsigned spare;                /* so many more may fail, and the group goes on */
 };
 struct plan_strength plan_strength(const struct plan_leader *l);
-
-/* Appends the lines of `status` about moves that were aborted ABORTS_ALARM times or more (print.c). */
-void ctrl_print_abort_alarms(const struct ctrl_view *v, const struct ctrl_plan *p, struct buf *out);
 
 void plan_tracks_follow(struct plan_round *r);
 void plan_moves_end(struct plan_round *r);    /* commit, abort, active */
