@@ -5,6 +5,7 @@
 
 #include "fuse/command_check.h"
 #include "fuse/command_files.h"
+#include "fuse/command_settled.h"
 #include "fuse/command_snapshots.h"
 #include "fuse/command_status.h"
 #include "fuse/guard/lock_command.h"
@@ -63,7 +64,9 @@ const struct command commands[] = {
     {
         .name = "settled",
         .summary = "wait until every shard is where it should be",
-        .run = command_show,
+        .details = "On a terminal it shows what it waits for, and a progress bar.\n",
+        .json = true,
+        .run = command_settled,
     },
     {
         .name = "join",

@@ -33,6 +33,13 @@ static void print_catching_up(const struct plan_leader *l, const struct ctrl_rep
         buf_printf(out, "%lu entries behind", m->behind);
 }
 
+/* Behind a thin link a member is silent while each large message travels. */
+static bool gains(const struct plan_leader *l, uint64_t member)
+{
+    struct progress progress;
+    return plan_progress_of_member(l, member, &progress) && progress.bytes_per_second;
+}
+
 void member_print_wait(const struct ctrl_member *m, const struct plan_leader *l, struct buf *out)
 {
     const struct ctrl_report_member *reported = plan_member(l, m->id);
@@ -44,7 +51,7 @@ void member_print_wait(const struct ctrl_member *m, const struct plan_leader *l,
         buf_printf(out, reported ? "leaves when a majority of the other members is up" : "has left");
     else if (!reported)
         buf_printf(out, "waits until the group's leader adds it");
-    else if (!reported->recent)
+    else if (!reported->recent && !gains(l, m->id))
         buf_printf(out, "waits for the node at %s, which is silent", m->addr);
     else if (!reported->voter)
         print_catching_up(l, reported, out);

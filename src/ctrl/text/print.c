@@ -42,10 +42,10 @@ static void print_move(const struct ctrl_view *v, const struct ctrl_plan *p, uin
     status_move_init(&m, v, p, shard, now_us);
     buf_printf(out, "%u from=%lu to=%lu state=%s bytes=%lu age_us=%lu why=\"%s\"", shard, m.from, m.to, m.state, m.bytes,
                m.age_us, buf_string(&m.why));
-    if (m.aborts)
-        buf_printf(out, " aborts=%u reason=%s", m.aborts, m.reason);
     if (m.has_progress)
         progress_print_fields(&m.progress, out);
+    if (m.aborts)
+        buf_printf(out, " aborts=%u reason=%s", m.aborts, m.reason);
     buf_printf(out, "\n");
     status_move_release(&m);
 }
@@ -77,6 +77,9 @@ static void print_member(const struct ctrl_group *g, const struct ctrl_member *m
         member_print_wait(m, l, out);
         buf_printf(out, "\"");
     }
+    struct progress progress;
+    if (plan_progress_of_member(l, m->id, &progress))
+        progress_print_fields(&progress, out);
     buf_printf(out, "\n");
 }
 
