@@ -3,7 +3,7 @@
 
 AM_CPPFLAGS = -I$(top_srcdir)/src -I$(top_srcdir) -D_GNU_SOURCE
 AM_CFLAGS = -std=gnu17 -O2 -g -Wall -Wextra -Wshadow -Wstrict-prototypes -Wmissing-prototypes -Wvla \
-	-Werror=implicit-function-declaration -Wno-unused-parameter -Wno-missing-field-initializers $(COPY_CFLAGS) $(SANITIZER_CFLAGS)
+	-Werror=implicit-function-declaration -Wno-unused-parameter -Wno-missing-field-initializers $(CHAR_CFLAGS) $(COPY_CFLAGS) $(SANITIZER_CFLAGS)
 AM_LDFLAGS = $(SANITIZER_CFLAGS)
 # Automake's default is "cru". An ar that writes no time stamps warns about the "u" for each library.
 ARFLAGS = cr
@@ -59,15 +59,15 @@ include tests/bench/module.am
 # They hold the version.
 src/rgkvd/rgkvd-main.$(OBJEXT) fuse/rgkvfs-main.$(OBJEXT) fuse/control/rgkvfs-control_text.$(OBJEXT): $(srcdir)/configure.ac
 
-# These build an older release, install programs for their time, or boot other kernels.
-LONG_TESTS = $(UPGRADE_TESTS) tests/fuse/programs.sh tests/cluster/recipes-programs.sh tests/cluster/samba.sh tests/vm.sh
+# These build an older release, install programs for their time, boot other kernels, or build for arm64.
+LONG_TESTS = $(UPGRADE_TESTS) tests/fuse/programs.sh tests/cluster/recipes-programs.sh tests/cluster/samba.sh tests/vm.sh tests/arm64.sh
 EXTRA_DIST += $(LONG_TESTS)
 check-long: $(old_releases)
 	RGKVFS_FULL=1 $(MAKE) check TESTS='$(TESTS) $(LONG_TESTS)'
 .PHONY: check-long
-# The kernels of tests/vm.sh, the old releases, and the builds with sanitizers.
+# The kernels of tests/vm.sh, the old releases, and the builds for arm64 and with sanitizers.
 distclean-local:
-	rm -rf vm releases asan sanitizers
+	rm -rf vm arm64 releases asan sanitizers
 
 help:
 	@echo 'make                             rgkvd, rgkvfs and the tools'
@@ -78,7 +78,7 @@ help:
 	@echo 'make check TESTS=test_kv_ops     one of them; its output is in test_kv_ops.log'
 	@echo 'make check-upgrades              rolling upgrades from releases 0.1.0 and 0.4.1, built from the git history'
 	@echo 'make check-sanitizers            unit tests, simulator seeds and the fuzz corpus with sanitizers'
-	@echo 'make check-long                  every test in its long form, and on Linux 6.1 and 6.12: hours, with a network'
+	@echo 'make check-long                  every test in its long form, on Linux 6.1 and 6.12, and on arm64: hours, with a network'
 	@echo 'make check-sim SEEDS=1..9        the simulator with these seeds'
 	@echo 'make check-mutants               does the simulator catch every known bug?'
 	@echo 'make check-fuzz TIME=60          every parser, 60 s each, with clang'

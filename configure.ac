@@ -35,6 +35,9 @@ CFLAGS="$CFLAGS -Werror -mstringop-strategy=libcall"
 AC_COMPILE_IFELSE([AC_LANG_PROGRAM()], [AC_SUBST([COPY_CFLAGS], [-mstringop-strategy=libcall])])
 CFLAGS=$given_CFLAGS
 
+# Replicas on different processors must parse and compare text alike, and on arm64 `char` is unsigned.
+AC_COMPILE_IFELSE([AC_LANG_PROGRAM([[_Static_assert((char)-1 < 0, "");]])], [], [AC_SUBST([CHAR_CFLAGS], [-fsigned-char])])
+
 AS_IF([test "x$enable_sanitizers" = xyes],
   [SANITIZER_CFLAGS="-fsanitize=address,undefined -fno-sanitize-recover=undefined -fno-omit-frame-pointer"])
 AC_SUBST([SANITIZER_CFLAGS])

@@ -5,7 +5,15 @@
 #
 # Both are compiled anew with Debian's flags and paths. What is installed where is what `make install` does.
 set -euo pipefail
-source=$(realpath "$1") version=$2 output=$3
+
+# The packages need the libraries of the system that built them, so the version names it: 0.7.0+deb12, +ubuntu24.04.
+distribution() (
+    # shellcheck source=/dev/null
+    . /etc/os-release
+    echo "${ID/#debian/deb}${VERSION_ID:-${VERSION_CODENAME:-}}" | tr -cd 'a-z0-9.'
+)
+
+source=$(realpath "$1") version=$2+$(distribution) output=$3
 command -v dpkg-shlibdeps >/dev/null || { echo "make deb needs dpkg-dev" >&2; exit 1; }
 mkdir -p "$output"
 output=$(realpath "$output")
@@ -40,7 +48,7 @@ take rgkvd usr/sbin/rgkvd usr/lib/systemd/system/rgkvd.service usr/share/man/man
 take rgkvfs usr/sbin/{rgkvfs,mount.rgkvfs,mount.fuse.rgkvfs} usr/lib/systemd/system/rgkvfs@.service usr/share/man/man8/{rgkvfs,mount.rgkvfs,mount.fuse.rgkvfs}.8 \
     usr/share/man/man5/rgkvfs-ctrl.5 usr/share/bash-completion/completions/rgkvfs \
     usr/share/rgkvfs/alerts.yml usr/share/rgkvfs/dashboard.json
-take rgkvfs usr/share/man/man7
+take rgkvfs usr/bin/rgkvfs usr/share/man/man7
 ln -sfn rgkvfs "$build/rgkvfs.pkg/usr/sbin/mount.rgkvfs"
 ln -sfn rgkvfs "$build/rgkvfs.pkg/usr/sbin/mount.fuse.rgkvfs"
 left=$(find "$all" ! -type d)

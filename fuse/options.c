@@ -31,6 +31,7 @@ const char options_usage[] =
     "  -o poll=off       never poll for the next request  -o poll=auto      (default)\n"
     "  -o ctrl=ro        .ctrl can only be read           -o ctrl=none      no .ctrl: for containers\n"
     "  -o snapdir=NAME   another name for .snapshots      -o snapdir=none   only .ctrl/snapshots\n"
+    "  -o context=LABEL  the SELinux label of all files; also fscontext, defcontext, rootcontext\n"
     "  -o nonempty       mount over a directory that is not empty\n"
     "  -o remount        change ro, rw, timeout, hard, cache, cache_size or commit of a mount\n";
 
@@ -39,7 +40,7 @@ const char options_usage[] =
 static const char *const ignored[] = {
     "exec", "dev", "suid", "atime", "diratime", "nodiratime", "relatime", "norelatime", "strictatime", "nostrictatime", "async", "auto", "noauto", "user", "users",
     "nouser", "owner", "group", "nofail", "_netdev", "defaults", "lazytime", "nolazytime", "silent", "loud", "mand", "nomand", "iversion", "noiversion",
-    "symfollow", "reconnect", "auto_unmount",
+    "symfollow", "seclabel", "reconnect", "auto_unmount",
 };
 /* Options of other file systems that people try here, and why they are refused. */
 static const struct {
@@ -88,6 +89,40 @@ static void add_kernel(struct options *o, const char *word)
 {
     size_t used = strlen(o->kernel);
     snprintf(o->kernel + used, sizeof o->kernel - used, ",%s", word);
+}
+
+static bool is_selinux_label(const char *word)
+{
+    return starts(word, "context=") || starts(word, "fscontext=") || starts(word, "defcontext=") || starts(word, "rootcontext=");
+}
+
+/* Finds the next word of a list of options. It ends at a comma, unless that is between the quotes of an SELinux label. */
+static const char *next_word(const char *at, size_t *ret_len)
+{
+    bool quoted = false;
+    at += *at == ',';
+    for (*ret_len = 0; at[*ret_len] && (quoted || at[*ret_len] != ','); ++*ret_len)
+        quoted ^= at[*ret_len] == '"' && is_selinux_label(at);
+    return at;
+}
+
+/* The kernel gets the quotes as they are. libfuse knows no quotes, so its commas and backslashes are escaped. */
+MUST_USE static enum rgkv_err parse_selinux_label(struct options *o, const char *word, struct buf *why)
+{
+    const char *label = strchr(word, '=') + 1;
+    bool quoted = *label == '"';
+    size_t len = strcspn(label + quoted, "\"");
+    if (!len || strcmp(label + quoted + len, quoted ? "\"" : ""))
+        return FAILURE(why, RGKV_INVALID, "%.*s needs an SELinux label, in double quotes if it has a comma: \"user:role:type:s0:c1,c2\"",
+                       (int)(label - word), word);
+    struct buf escaped = {0};
+    for (const char *at = word; *at; at++)
+        buf_printf(&escaped, "%s%c", *at == ',' || *at == '\\' ? "\\" : "", *at);
+    bool fits = strlen(o->kernel) + escaped.len + 1 < sizeof o->kernel;
+    if (fits)
+        add_kernel(o, buf_string(&escaped));
+    buf_release(&escaped);
+    return fits ? RGKV_OK : FAILURE(why, RGKV_INVALID, "the options are too long");
 }
 
 MUST_USE static enum rgkv_err parse_timeout(struct options *o, const char *text, struct buf *why)
@@ -172,7 +207,7 @@ MUST_USE static enum rgkv_err parse_snapdir(struct options *o, const char *text,
         buf_printf(why, "snapdir=%s: it can be none, or one name other than .ctrl", text);
         return RGKV_INVALID;
     }
-    snprintf(o->snapdir, sizeof o->snapdir, "%s", strcmp(text, "none") ? text : "");
+    snprintf(o->snapdir, sizeof o->snapdir, "%.*s", (int)sizeof o->snapdir - 1, strcmp(text, "none") ? text : "");
     return RGKV_OK;
 }
 
@@ -196,6 +231,8 @@ MUST_USE static enum rgkv_err parse_prefix(struct options *o, const char *text, 
 MUST_USE static enum rgkv_err parse_valued(struct options *o, const char *word, bool *ret_known, struct buf *why)
 {
     *ret_known = true;
+    if (is_selinux_label(word))
+        return parse_selinux_label(o, word, why);
     if (starts(word, "timeout="))
         return parse_timeout(o, word + 8, why);
     if (starts(word, "cache="))
@@ -292,22 +329,17 @@ MUST_USE static enum rgkv_err parse_options(struct options *o, const char *list,
     words[len] = '\0';
     o->given[before] = ',';
     memcpy(o->given + before + 1, words, len + 1);
-    char *save = NULL;
     enum rgkv_err err = RGKV_OK;
-    for (char *w = strtok_r(words, ",", &save); w && !err; w = strtok_r(NULL, ",", &save))
-        err = parse_option(o, w, why);
+    for (const char *at = words; *at && !err; at += len) {
+        char word[OPTION_BYTES_MAX];
+        at = next_word(at, &len);
+        snprintf(word, sizeof word, "%.*s", (int)len, at);
+        err = len ? parse_option(o, word, why) : RGKV_OK;
+    }
     return err;
 }
 
 /* ---- what can change while mounted ---- */
-
-/* The next word of `given`; its end is the next comma. */
-static const char *next_word(const char *at, size_t *ret_len)
-{
-    at += *at == ',';
-    *ret_len = strcspn(at, ",");
-    return at;
-}
 
 static bool is_word(const char *at, size_t len, const char *word) { return word && strlen(word) == len && !memcmp(at, word, len); }
 

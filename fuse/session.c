@@ -422,6 +422,8 @@ enum rgkv_err kernel_mount(struct mount *m, void (*ready)(struct mount *), void 
     struct fuse_session *fuse = fuse_new(m);
     if (!fuse || fuse_session_mount(fuse, m->options->mountpoint) || !watch_replies(fuse, fuse_session_fd(fuse))) {
         buf_printf(why, "%s could not be mounted: %s", m->options->mountpoint, fuse ? strerror(errno) : "libfuse refuses the options");
+        if (strstr(m->options->kernel, "context="))
+            buf_printf(why, ". A label needs root, a kernel with SELinux enabled, and a policy that knows it");
         if (fuse) {
             fuse_session_unmount(fuse);
             fuse_session_destroy(fuse);

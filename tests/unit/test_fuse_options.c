@@ -39,6 +39,19 @@ static void controllers_come_before_the_mount_point(void **state)
     assert_false(o.foreground);
 }
 
+static void selinux_labels_reach_the_kernel_with_their_commas(void **state)
+{
+    struct options o;
+    struct buf why = {0};
+    assert_int_equal(parse(&o, &why, "rgkvfs /m -o context=\"u:r:t:s0:c1,ro,hard\",nodev,fscontext=u:r:t:s0,fsname=a\"b,nosuid"), RGKV_OK);
+    assert_string_equal(o.kernel, ",context=\"u:r:t:s0:c1\\,ro\\,hard\",nodev,fscontext=u:r:t:s0,nosuid");
+    assert_int_equal(options_choice(&o, "ro", "rw"), 0);
+    assert_false(o.read_only);
+    assert_refused("rgkvfs /m -o context=\"u:r:t:s0,ro", "context= needs an SELinux label");
+    assert_refused("rgkvfs /m -o rootcontext=", "rootcontext= needs");
+    assert_refused("rgkvfs /m -o defcontext=\"a\"b", "defcontext= needs");
+}
+
 static void a_mount_point_alone_means_the_embedded_node(void **state)
 {
     struct options o;
@@ -233,6 +246,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(controllers_come_before_the_mount_point),
+        cmocka_unit_test(selinux_labels_reach_the_kernel_with_their_commas),
         cmocka_unit_test(a_mount_point_alone_means_the_embedded_node),
         cmocka_unit_test(a_prefix_is_a_key_with_or_without_slashes),
         cmocka_unit_test(as_mounts_helper_minus_f_means_not_to_mount),
