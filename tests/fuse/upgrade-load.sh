@@ -35,9 +35,16 @@ count_of() { tail -n 1 "$work/$1.out"; }
 has_passed() { [ "$(count_of "$1")" -gt "$2" ]; }
 for name in "${!programs[@]}"; do check "$name begins" wait_until 60 has_passed "$name" 0; done
 
+# A disk that stalls for 2 s is a fair reason to refuse, but not often.
+refusals=0
+upgrade() {
+    until "$rgkvfs" upgrade "$work/a" >>"$work/upgrades" 2>"$work/refusal"; do
+        grep "a call still waits" "$work/refusal" && [ $((++refusals)) -le 3 ] || { cat "$work/refusal"; return 1; }
+    done
+}
 for ((i = 1; i <= upgrades; i++)); do
     lines=$(count_of append)
-    check "upgrade $i" "$rgkvfs" upgrade "$work/a" >>"$work/upgrades"
+    check "upgrade $i" upgrade
     check "the appender goes on" wait_until 30 has_passed append "$lines"
     [ "$failures" = 0 ] || break
 done

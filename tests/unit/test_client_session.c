@@ -1,4 +1,5 @@
 /* Exactly once, as the client sees it: first contact, births, sequences, floors, windows, and B10-B13. */
+#include "client/handover.h"
 #include "tests/unit/client_fake.h"
 
 static struct kv_request *request(struct fake *f, unsigned i) { return &f->sent[i].m.kv_request.request; }
@@ -342,12 +343,42 @@ static void one_question_brings_the_times_of_all_shards_of_a_group(void **state)
     fake_free(f);
 }
 
+static void a_successor_continues_the_sequence_without_the_controllers(void **state)
+{
+    struct fake *f = fake_connected();
+    struct archive_pass saved, loaded;
+    struct archive a;
+    fake_know_shard(f, 0);
+    fake_append(f, 0, "in flight", 0);
+    struct kv_request before = fake_last(f)->m.kv_request.request;
+    archive_save(&saved, &a);
+    client_archive(&a, f->c);
+    client_free(f->c);
+    f->c = client_new(&(struct client_options){.client = 1, .now_us = f->now, .n_controllers = 1, .controllers = {"c:1"}});
+    archive_load(&loaded, buf_bytes(&saved.out), &a);
+    client_archive(&a, f->c);
+    archive_leave(&a);
+    assert_string_equal(loaded.failure, "");
+    f->answers_polls = false;
+    fake_forget(f);
+    fake_append(f, 0, "next", 0);
+    assert_int_equal(f->n_sent, 1);
+    assert_int_equal(request(f, 0)->client, before.client);
+    assert_int_equal(request(f, 0)->born_us, before.born_us);
+    assert_int_equal(request(f, 0)->seq, before.seq + 1);
+    assert_int_equal(request(f, 0)->floor, before.seq + 1);
+    archive_pass_release(&saved);
+    archive_pass_release(&loaded);
+    fake_free(f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_first_change_of_a_shard_waits_for_its_time_and_is_born_with_it),
         cmocka_unit_test(a_read_needs_no_contact_and_has_no_sequence),
         cmocka_unit_test(each_shard_has_its_own_sequence),
+        cmocka_unit_test(a_successor_continues_the_sequence_without_the_controllers),
         cmocka_unit_test(the_floor_is_the_oldest_unanswered_and_moves_when_that_is_answered),
         cmocka_unit_test(B10_a_retry_keeps_sequence_and_birth_though_the_shards_time_has_moved_on),
         cmocka_unit_test(B10_the_reply_to_an_older_copy_answers_the_request_and_the_next_one_is_dropped),
