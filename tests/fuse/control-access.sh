@@ -73,6 +73,9 @@ for snapshots in "$ro/.snapshots" "$ro/.ctrl/snapshots" "$none/.snapshots"; do
     check_errno EROFS "dropping one" rmdir "$snapshots/kept"
 done
 check_same "a volume reads its own directory in it" "$(cat "$none/.snapshots/kept/file")" one
+mount_start bare ctrl=none,snapdir=none
+for name in .snapshots .ctrl/snapshots; do check_errno ENOENT "snapdir=none hides $name" ls "$work/bare/$name"; done
+mount_stop bare
 for mount in "$ro" "$none"; do check "the host upgrades $mount" "$rgkvfs" upgrade "$mount"; done
 check_errno EROFS "ctrl=ro outlasts that" writes "$ro/.ctrl/invite" "x admin"
 check_errno ENOENT "and so does ctrl=none" stat "$none/.ctrl"
