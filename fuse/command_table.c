@@ -129,7 +129,7 @@ const struct command commands[] = {
         .name = "upgrade",
         .operands = "[--program FILE] [--same-path] [MOUNTPOINT]",
         .summary = "let running mounts continue with this version",
-        .details = "Programs keep their open files, unsent writes and locks. Without MOUNTPOINT all mounts are upgraded.\n"
+        .details = "Programs keep open files, unsent writes and locks. Without MOUNTPOINT all mounts are upgraded.\n"
                    "If the new program fails, the old one goes on. See rgkv-upgrade(7).\n\n"
                    "  --program FILE   continue with FILE instead of this program\n"
                    "  --same-path      leave mounts alone that run a program from another path\n\n"

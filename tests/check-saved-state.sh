@@ -105,7 +105,8 @@ def members_of(path, struct):
 
 def saved_by(path):
     """The members that the functions with an archive name."""
-    functions = re.findall(r"^\w[^;{}]*struct archive \*a\b[^;{}]*(?:\{[^\n]*\}$|^\{.*?^\})", code_of(path), re.S | re.M)
+    function = r"^\w[^;{}]*struct archive \*a\b[^;{}]*(?:\{[^\n]*\}$|^\{.*?^\})"
+    functions = re.findall(function, code_of(path), re.S | re.M)
     return set(re.findall(r"(?:->|\.)(\w+)", "".join(functions)))
 
 

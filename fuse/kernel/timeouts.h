@@ -36,7 +36,7 @@ struct removed_name {
 void timeouts_before_removal(struct call *c, const struct removed_name *names, unsigned n, void (*then)(struct call *));
 void timeouts_removal_ended(struct mount *m);
 
-/* For an upgrade: no timeout is given while they are suspended, and the state is saved after the last one has lapsed. */
+/* For an upgrade: no timeout is given while they are suspended, and the state is saved once all have lapsed. */
 void timeouts_suspend(struct mount *m, bool suspended);
 bool timeouts_have_lapsed(const struct mount *m);
 bool timeouts_are_notifying(const struct mount *m); /* notifier_is_busy */

@@ -11,7 +11,9 @@ cluster_start 3
 mount_start a "${OPTIONS:-}" && join_all 101 && mount_start b || exit 1
 mkdir "$work/a/volume" "$work/a/other" "$work/inside"
 : >"$work/a/volume/log"
-sql() { python3 -c 'import sqlite3, sys; print(*sqlite3.connect(sys.argv[1]).execute(sys.argv[2]).fetchone() or [])' "$@"; }
+sql() {
+    python3 -c 'import sqlite3, sys; print(*sqlite3.connect(sys.argv[1]).execute(sys.argv[2]).fetchone() or [])' "$@"
+}
 sql "$work/a/volume/db" 'create table t (n integer)' >/dev/null
 load=$(realpath "$top_srcdir/tests/fuse/upgrade_load.py")
 declare -A programs

@@ -6,10 +6,9 @@ bool locker_can_save(const struct locker *l) { return !l->effects && !l->woken &
 
 /* ---- sessions ---- */
 
+/* The tags 1 and 2 are in session_save. */
 static void session_archive(struct archive *a, struct own_session *s)
 {
-    ARCHIVE_NUMBER(a, 1, s->key.shard);
-    ARCHIVE_NUMBER(a, 2, s->key.token);
     ARCHIVE_NUMBER(a, 3, s->dir);
     ARCHIVE_NUMBER(a, 4, s->n_locks);
     ARCHIVE_NUMBER(a, 5, s->used_us);
@@ -23,12 +22,21 @@ static void session_archive(struct archive *a, struct own_session *s)
     ARCHIVE_NUMBER(a, 13, s->released_stamp);
 }
 
+static void session_save(struct archive *a, struct own_session *s)
+{
+    archive_number(a, 1, s->key.shard);
+    archive_number(a, 2, s->key.token);
+    session_archive(a, s);
+}
+
 /* The session is renewed at once. That reply also has the notices that were sent to the predecessor. */
 static void session_load(struct archive *a, struct locker *l)
 {
-    struct own_session *s = mem_zalloc(sizeof *s);
+    struct lock_status named = {.shard = (uint32_t)archive_number(a, 1, 0), .token = archive_number(a, 2, 0)};
+    struct own_session *s = own_session_join(l, &named, l->root_epoch);
+    if (!archive_check(a, s != NULL, "a session is saved twice"))
+        return;
     session_archive(a, s);
-    HASH_ADD(hh, l->sessions, key, sizeof s->key, s);
     if (s->fencing)
         DL_APPEND(l->fencing, s);
     if (s->close == CLOSE_SENT)
@@ -152,7 +160,7 @@ static void lists_save(struct archive *a, struct locker *l)
     for (struct unsettled *u = l->unsettled; u; u = u->next)
         ARCHIVE_PART(a, 12, unsettled_archive, u);
     for (struct own_session *s = l->sessions; s; s = s->hh.next)
-        ARCHIVE_PART(a, 13, session_archive, s);
+        ARCHIVE_PART(a, 13, session_save, s);
     for (struct own_file *f = l->files; f; f = f->hh.next)
         ARCHIVE_PART(a, 14, file_save, f);
 }
