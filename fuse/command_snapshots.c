@@ -2,8 +2,8 @@
 
 #include <stdio.h>
 
-#include "ctrl/ctrl.h"
 #include "ctrl/snapshot/list_json.h"
+#include "ctrl/snapshot/snapshot.h"
 #include "fuse/command_files.h"
 
 #define LIST_FILE "json/snapshots"

@@ -27,7 +27,7 @@ src/ctrl base rows/table.h kv/request.h ctrl ctrl/snapshot ctrl/verify
 src/ctrl/snapshot base ctrl ctrl/snapshot
 src/ctrl/verify base ctrl ctrl/plan ctrl/verify
 src/ctrl/plan base kv/kv.h ctrl ctrl/plan
-src/ctrl/status base ctrl ctrl/plan ctrl/verify ctrl/status
+src/ctrl/status base ctrl ctrl/plan ctrl/verify ctrl/status ctrl/snapshot
 src/ctrl/text base ctrl ctrl/plan ctrl/text ctrl/status ctrl/snapshot
 src/wire base kv/cache raft kv kv/lock ctrl ctrl/plan wire
 src/store base raft rows store

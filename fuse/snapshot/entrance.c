@@ -13,10 +13,9 @@ struct entrance_call {
     off_t off;
 };
 
-bool snap_entrance_has_name(const struct call *c, const char *name)
-{
-    return !strcmp(name, c->m->options->snapdir) && call_format(c) >= FORMAT_SNAPSHOTS;
-}
+/* Also before FORMAT_SNAPSHOTS. A take then says what is missing, and `mkdir -p` makes no directory of this name, which
+ * would hide the snapshots for ever. */
+bool snap_entrance_has_name(const struct call *c, const char *name) { return !strcmp(name, c->m->options->snapdir); }
 
 void snap_reply_entrance(struct call *c, enum snap_entrance entrance)
 {

@@ -147,7 +147,6 @@ enum ctrl_op {
 static inline bool ctrl_op_snapshot(enum ctrl_op op) { return op >= CTRL_SNAPSHOT_TAKE && op <= CTRL_SNAPSHOT_END; }
 static inline bool ctrl_op_verify(enum ctrl_op op) { return op == CTRL_VERIFY || op == CTRL_VERIFY_STEP; }
 #define VERIFY_NEEDS_UPGRADE "verification needs release 0.7.0 on every node: .ctrl/status names the nodes to upgrade"
-#define SNAPSHOTS_NEED_UPGRADE "snapshots need release 0.7.0 on every node: .ctrl/status names the nodes to upgrade"
 bool ctrl_op_admin(enum ctrl_op op); /* JOIN, LEAVE, MOVE, ABANDON, those of members and of snapshots: logged, exactly once */
 
 struct ctrl_join_group {

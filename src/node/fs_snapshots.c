@@ -339,13 +339,14 @@ static void follow_pending(struct node *n, struct replica *r, uint64_t id)
 static void phase_timed_out(struct node *n, struct replica *r)
 {
     struct fs_snapshot_take *t = take_of(n);
+    const struct take_group *silent = silent_group(t);
     if (t->phase == TAKE_LOGGING)
         log_outcome(n, r);
-    else if (t->phase == TAKE_WAITING)
+    else if (t->phase == TAKE_WAITING || !silent)
         begin_probe(n, r);
     else
         fail_attempt(n, r, "group %llu did not answer in time, and a snapshot needs all groups: see .ctrl/status",
-                     (unsigned long long)silent_group(t)->gid);
+                     (unsigned long long)silent->gid);
 }
 
 void fs_snapshots_tick(struct node *n, struct replica *r)

@@ -6,7 +6,8 @@ limit 180
 
 # describe DIRECTORY: all that a restore must bring back.
 describe() {
-    (cd "$1" && find . -mindepth 1 -printf '%p %y %m %U:%G %Ts %l\n' | sort && find . -type f | sort | xargs sha256sum &&
+    (cd "$1" && find . -mindepth 1 -printf '%p %y %m %U:%G %Ts %l\n' | sort &&
+        find . -type f | sort | xargs sha256sum &&
         python3 -c 'import os; print(os.getxattr("app/conf/settings", "user.note"))')
 }
 is_restored() { describe /mnt/kv | diff "$work/original" -; }

@@ -8,16 +8,17 @@ limit 120
 
 new_cluster
 mkdir -p /mnt/kv/projects/sub "$work/samba"
-# scheduled_snapshot: prints the name of one that the schedule takes now.
-is_newer() { [ "$(ls /mnt/kv/.snapshots | grep ^@ | tail -n 1)" != "$1" ]; }
+scheduled() { find /mnt/kv/.snapshots -maxdepth 1 -name "@*" -printf "%f\n" | sort; }
+is_newer() { [ "$(scheduled | tail -n 1)" != "$1" ]; }
+# Prints the name of a snapshot that the schedule takes now.
 scheduled_snapshot() {
     local before
-    before=$(ls /mnt/kv/.snapshots | grep ^@ | tail -n 1)
+    before=$(scheduled | tail -n 1)
     echo "every 1s keep 100" >/mnt/kv/.ctrl/schedule
     wait_until 20 is_newer "$before"
     echo off >/mnt/kv/.ctrl/schedule
     mkdir /mnt/kv/.snapshots/wait && rmdir /mnt/kv/.snapshots/wait # It waits for a snapshot that is pending.
-    ls /mnt/kv/.snapshots | grep ^@ | tail -n 1
+    scheduled | tail -n 1
 }
 echo first >/mnt/kv/projects/sub/file
 echo deleted >/mnt/kv/projects/gone
@@ -47,7 +48,7 @@ wait_until 30 smb ls || die "Samba does not answer: $(cat "$work/smb.out" "$work
 check_same "Samba serves the live file" "$(content sub/file)" live
 smb "allinfo sub/file"
 check_same "it lists the scheduled snapshots as versions" "$(grep -o '^@GMT.*' "$work/smb.out" | sort)" \
-    "$(ls /mnt/kv/.snapshots | grep ^@)"
+    "$(scheduled)"
 check_same "it serves the first version" "$(content "$first/sub/file")" first
 check_same "and the second" "$(content "$second/sub/file")" second
 check_same "and a file that was deleted" "$(content "$first/gone")" deleted

@@ -13,7 +13,8 @@ nodes_start 3
 mount_start a timeout=30 || exit 1
 mount_start b timeout=30 || exit 1
 m=$work/a snapshots=$work/a/.snapshots
-echo "101 ${controllers//,/ }" >"$m/.ctrl/join" && echo "102 ${controllers//,/ }" >"$m/.ctrl/join" && settled a || exit 1
+join() { echo "$1 ${controllers//,/ }" >"$m/.ctrl/join"; }
+join 101 && join 102 && settled a || exit 1
 
 order() { python3 -B "$top_srcdir/tests/cluster/snapshot_order.py" "$@"; }
 written() { cat "$m/chain0"; }
@@ -21,7 +22,9 @@ has_written() { [ "$(written)" -ge "$1" ]; }
 error_says() { tail -n 1 "$m/.ctrl/error" | grep -qF -- "$1"; }
 status_says() { grep -qE -- "$1" "$m/.ctrl/status"; }
 # listed EXPRESSION: prints a Python expression of `all`, the JSON list of the snapshots.
-listed() { "$rgkvfs" snapshots --json "$m" | python3 -c "import json, sys; all = json.load(sys.stdin); print($1)"; }
+listed() { "$rgkvfs" snapshots --json "$m" | python3 -c "import json, sys, time
+all = json.load(sys.stdin)
+print($1)"; }
 list_has() { [ "$(listed "$1")" = True ]; }
 
 # take NAME: mount a takes it, and mount b reads it at once.
@@ -50,7 +53,7 @@ done
 echo 102 >"$m/.ctrl/leave"
 for i in 1 2 3; do take "moving$i"; done
 settled a
-echo "103 ${controllers//,/ }" >"$m/.ctrl/join"
+join 103
 for i in 4 5 6; do take "moving$i"; done
 settled a
 : >"$work/stop"
@@ -77,7 +80,7 @@ check_same "the other mount reads it" "$(cat "$work/b/.ctrl/schedule")" "every 1
 check "it takes a snapshot" wait_until 20 list_has 'len(all) > 1'
 first=$(listed 'all[1]["name"]')
 check "whose name is its time" list_has \
-    'all[-1]["name"] == __import__("time").strftime("@GMT-%Y.%m.%d-%H.%M.%S", __import__("time").gmtime(all[-1]["time_s"]))'
+    'all[-1]["name"] == time.strftime("@GMT-%Y.%m.%d-%H.%M.%S", time.gmtime(all[-1]["time_s"]))'
 check "by the wall clock" list_has "abs(all[-1]['time_s'] - $(date +%s)) < 60"
 check "and drops it later" wait_until 20 test ! -e "$snapshots/$first"
 schedule off

@@ -1,5 +1,5 @@
-# Snapshots in a rolling upgrade. Mount `a` is of the old release, and mount `b` of the new one. The functions are called
-# while appends to `log` run. Bash.
+# Snapshots in a rolling upgrade. Mount `a` is of the old release, and mount `b` of the new one. The functions are
+# called while appends to `log` run. Bash.
 
 check_snapshots_before_format() {
     check_errno EPERM "before the format, a snapshot is refused" mkdir "$work/b/.snapshots/early"

@@ -12,7 +12,7 @@
 #define TIME_S_MAX 253402300799u /* The end of the year 9999. */
 
 static const struct {
-    char letter;
+    uint8_t letter;
     uint32_t seconds;
 } units[] = {{'w', 7 * 86400}, {'d', 86400}, {'h', 3600}, {'m', 60}, {'s', 1}};
 

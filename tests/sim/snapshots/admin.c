@@ -1,4 +1,4 @@
-/* No request has a deadline, so each has an outcome, and the administrator always knows which of its snapshots exist. */
+/* No request has a deadline, so each has an outcome, and the administrator knows which of its snapshots exist. */
 #include <stdio.h>
 
 #include "ctrl/snapshot/schedule.h"
