@@ -26,7 +26,8 @@ class Cluster:
 
     def memory_mib(self):
         """Of the largest node."""
-        return max(int(re.search(r"RssAnon:\s*(\d+)", open(f"/proc/{pid}/status").read())[1]) for pid in self.pids) / 1024
+        texts = (open(f"/proc/{pid}/status").read() for pid in self.pids)
+        return max(int(re.search(r"RssAnon:\s*(\d+)", text)[1]) for text in texts) / 1024
 
 
 before, plain, with_snapshots = map(Cluster, sys.argv[4:7])
@@ -41,7 +42,7 @@ def result_of(bench):
 # ---- puts ----
 
 def put_rate(cluster):
-    """A round stands for one minute in which 100,000 keys are overwritten: it has one snapshot, and its share of keys."""
+    """A round stands for a minute of puts to 100,000 keys: it has one snapshot, and its share of the keys."""
     bench = cluster.start_puts(int(100000 * SECONDS / 60), 100, SECONDS)
     if cluster is with_snapshots:
         time.sleep(0.3 + SECONDS / 4)  # The keys have been written once, and the clock runs.
@@ -98,10 +99,11 @@ def time_uncached(work, top):
 
 def compare_reads(name):
     for work in list_names, list_long, read_small, read_large:
-        live, old = take_turns(lambda: time_uncached(work, "tree"), lambda: time_uncached(work, f".snapshots/{name}/tree"))
+        live, old = take_turns(*(lambda top=top: time_uncached(work, top + "tree")
+                                 for top in ("", f".snapshots/{name}/")))
         ratio = median_ratio(old, live)
-        report(f"{work.__name__} in {name} of {len(with_snapshots.snapshots)} snapshots takes {ratio:.2f} times as long as "
-               f"live: {1000 * statistics.median(old):.0f} ms", "at most 2", ratio <= 2)
+        report(f"{work.__name__} in {name} of {len(with_snapshots.snapshots)} snapshots takes {ratio:.2f} times "
+               f"as long as live: {1000 * statistics.median(old):.0f} ms", "at most 2", ratio <= 2)
 
 
 def reads():

@@ -9,8 +9,6 @@
 RGKVFS_OLD=${BEFORE:?names a build without snapshots}
 set -- "${1:-7}" "${2:-3}"
 . "${top_srcdir:-.}/tests/bench/figures-lib.sh" || exit 1
-kill "$watchdog"
-limit $((900 + BENCH_ROUNDS * (${BENCH_SECONDS%.*} + 2) * 3))
 
 # describe FIRST_NODE MOUNT: the controllers, the mount and the processes of a cluster.
 describe() { echo "$controllers $work/$2 ${node_pid[$1]} ${node_pid[$(($1 + 1))]} ${node_pid[$(($1 + 2))]}"; }

@@ -66,7 +66,7 @@ mkdir "$s/two"
 
 check "it has all contents, links, attributes, owners and times" diff "$work/then" <(describe "$s/one")
 check "another mount sees the same, also below .ctrl" diff "$work/then" <(describe "$work/b/.ctrl/snapshots/one")
-check_same "the snapshots are listed" "$(ls "$s" | xargs)" "one two"
+check_same "the snapshots are listed" "$(ls -m "$s")" "one, two"
 check_same "their directory is not" "$(find "$m" "$m/.ctrl" -maxdepth 1 -name '*snapshots')" ""
 check "diff -r finds no change" diff -r --no-dereference -x pipe "$work/copy" "$s/one"
 check_same "diff -r finds the changes between snapshots" \
@@ -190,8 +190,7 @@ mount_start prefix prefix=renamed3/tenant,ctrl=none || exit 1
 for name in writer reader prefix; do
     own=$work/$name/.snapshots
     check "$name sees its directory" diff -r "$tenant" "$own/now"
-    check_same "$name does not see an earlier directory of that name" "$(ls -A "$own/earlier" "$own/one" | xargs)" \
-        "$own/earlier: $own/one:"
+    check_same "$name does not see an earlier directory of that name" "$(ls -A "$own/earlier" && ls -A "$own/one")" ""
     check_errno ENOENT "nor a file in it" cat "$own/earlier/f"
     check_fails "$name takes no snapshot" mkdir "$own/x"
     check_fails "$name drops none" rmdir "$own/now"

@@ -152,6 +152,7 @@ void catalog_charge(struct kv *k, uint32_t shard, struct shard_snapshot *s, uint
     if (!c->sums_valid || !is_served(k, shard))
         return;
     struct kv_fs_snapshot *sum = bsearch(&s->id, c->sums, c->n_sums, sizeof(*c->sums), by_id);
+    ASSERT(sum);
     sum->held_bytes += bytes;
 }
 
