@@ -247,6 +247,22 @@ static void a_top_level_name_is_found_in_whichever_shard_had_it(void **state)
     rig_free(r);
 }
 
+/* Its bytes would select the old rows of the name before the NUL, past the node's guard of the list of credentials. */
+static void a_name_with_a_nul_finds_nothing(void **state)
+{
+    struct rig *r = rig_new(1);
+    struct kv_request q = {
+        .op = KV_LIST, .fs_snapshot = 1, .flags = KV_ALL_SHARDS | KV_ONLY_NAME, .list_after = bytes_of("f\0\0", 3)};
+    struct kv_part part;
+    put(r, "f", "old");
+    take(r, 1);
+    put(r, "f", "new");
+    assert_int_equal(rig_read(r, q), RGKV_OK);
+    struct reader parts = reader_of(r->reply.data);
+    assert_true(kv_part_next(&parts, &part) && !part.names.len);
+    rig_free(r);
+}
+
 static void a_path_continues_in_the_data_and_may_begin_with_a_number(void **state)
 {
     struct rig *r = with_dir();
@@ -393,6 +409,7 @@ int main(void)
         cmocka_unit_test(names_of_other_snapshots_end_a_page),
         cmocka_unit_test(each_of_many_snapshots_has_its_own_version),
         cmocka_unit_test(a_top_level_name_is_found_in_whichever_shard_had_it),
+        cmocka_unit_test(a_name_with_a_nul_finds_nothing),
         cmocka_unit_test(a_path_continues_in_the_data_and_may_begin_with_a_number),
         cmocka_unit_test(a_confined_read_sees_only_the_directory_that_has_the_number_today),
         cmocka_unit_test(a_snapshot_keeps_the_attributes_of_the_root),

@@ -134,7 +134,7 @@ static bool list_only_name(const struct op *o, const struct snapshot_view *v, st
     struct meta m;
     if (!has_room(out))
         return true;
-    if (name.len && !memchr(name.data, '/', name.len) && old_row_find(v, name, &m, NULL))
+    if (!kv_key_check(name) && !memchr(name.data, '/', name.len) && old_row_find(v, name, &m, NULL))
         entry_add(o, v, name, &m, out);
     return false;
 }
