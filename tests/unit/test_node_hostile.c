@@ -132,6 +132,27 @@ static void a_leader_that_names_no_address_is_not_told_to_hand_over(void **state
     stop(&w);
 }
 
+/* A member of an older release stops at an entry that it cannot decode. */
+static void a_new_command_is_not_logged_before_its_format(void **state)
+{
+    const struct ctrl_command commands[] = {{.op = CTRL_SNAPSHOT_TAKE, .snapshot.name = "a"},
+                                            {.op = CTRL_SNAPSHOT_DROP, .snapshot.name = "a"},
+                                            {.op = CTRL_SNAPSHOT_SCHEDULE},
+                                            {.op = CTRL_VERIFY, .verify.action = VERIFY_START}};
+    struct outside w = lone_controller();
+    start(&w);
+    w.n->options.format = FORMAT_SNAPSHOTS - 1;
+    ticks_for(&w, 1000000);
+    uint64_t applied = w.n->replicas[0]->applied.index;
+    for (unsigned i = 0; i < ARRAY_LEN(commands); i++) {
+        assert_int_equal(admin(&w, i + 1, commands[i]), RGKV_NOT_LEADER);
+        assert_int_equal(w.n->replicas[0]->applied.index, applied);
+    }
+    struct ctrl_join_group g = {.gid = 101, .n = 1, .addrs = {OTHER}};
+    assert_int_equal(admin(&w, 5, (struct ctrl_command){.op = CTRL_JOIN, .n_groups = 1, .groups = &g}), RGKV_OK);
+    stop(&w);
+}
+
 /* ---- what other groups ask ---- */
 
 static void pull_at(struct outside *w, uint64_t epoch, uint64_t round)
@@ -384,6 +405,7 @@ int main(void)
         cmocka_unit_test(a_blank_node_answers_a_change_with_no_leader),
         cmocka_unit_test(a_view_that_makes_no_sense_is_not_obeyed),
         cmocka_unit_test(a_leader_that_names_no_address_is_not_told_to_hand_over),
+        cmocka_unit_test(a_new_command_is_not_logged_before_its_format),
         cmocka_unit_test(a_shard_is_copied_and_frozen_only_for_a_move_that_the_controller_ordered),
         cmocka_unit_test(a_pipeline_of_large_reads_is_answered_piece_by_piece),
         cmocka_unit_test(a_full_connection_gets_no_large_answers_and_the_others_do),
