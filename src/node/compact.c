@@ -2,6 +2,7 @@
  * disk when no member needs them any more. A member that gets a table would else need the next one when it has it, and never
  * end, if others write much meanwhile (B42); what they write during the copy is read from the log's files and sent. */
 #include "base/mutant.h"
+#include "kv/snapshot/fs_snapshot.h"
 #include "node/internal.h"
 
 #define FLUSH_RETRY_US 1000000u
@@ -82,6 +83,9 @@ uint64_t compact_table_bytes(const struct replica *r)
         kv_shard_status(r->kv, i, &st);
         bytes += ctrl_row_bytes(st.keys, st.bytes);
     }
+    const struct kv_fs_snapshot *s;
+    for (unsigned i = 0; r->kv && (s = kv_fs_snapshot_at(r->kv, i)); i++)
+        bytes += s->held_bytes;
     return bytes;
 }
 

@@ -680,6 +680,30 @@ static void an_idle_leader_frees_its_log_when_a_late_follower_has_it(void **stat
     stop(&w);
 }
 
+static void apply_command(struct outside *w, struct kv_command c)
+{
+    c.time_us = replica_time_us(w->n, w->n->replicas[0]);
+    assert_int_equal(replica_propose(w->n, w->n->replicas[0], kv_command_encode(&c), 0, 0), RGKV_OK);
+    collect(w);
+}
+
+/* The estimate decides whether a lagging member gets the log or the table, and is the total of its progress. */
+static void the_size_of_a_table_includes_what_snapshots_of_the_file_system_hold(void **state)
+{
+    struct outside w = with_large_value();
+    const struct bytes key = bytes_str("k");
+    uint32_t shard = kv_key_shard(key, 4);
+    apply_command(&w, (struct kv_command){.kind = KV_FORMAT, .epoch = FORMAT_SNAPSHOTS});
+    apply_command(&w, (struct kv_command){.kind = KV_BARRIER, .fs_snapshot = 1});
+    apply_command(&w, (struct kv_command){.kind = KV_REQUEST, .request = {
+        .op = KV_DELETE, .client = 1, .seq = 2, .floor = 2, .shard = shard, .key = key}});
+    assert_int_equal(status_of(&w, shard).bytes, 0);
+    assert_in_range(compact_table_bytes(w.n->replicas[0]), DATA_BYTES_MAX, 2 * DATA_BYTES_MAX);
+    apply_command(&w, (struct kv_command){.kind = KV_DROP_SNAPSHOT, .fs_snapshot = 1});
+    assert_int_equal(compact_table_bytes(w.n->replicas[0]), 0);
+    stop(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -710,6 +734,7 @@ int main(void)
         cmocka_unit_test(B41_a_compaction_without_space_is_tried_again),
         cmocka_unit_test(who_has_no_place_for_a_snapshot_is_not_asked_all_the_time),
         cmocka_unit_test(an_idle_leader_frees_its_log_when_a_late_follower_has_it),
+        cmocka_unit_test(the_size_of_a_table_includes_what_snapshots_of_the_file_system_hold),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
