@@ -143,7 +143,7 @@ static enum rgkv_err digest_work(struct job *j)
     struct digest *d = j->digest;
     enum rgkv_err read = digest_step(d);
     enum rgkv_err scrubbed = table_rocks_scrub(d->table, buf_bytes(&d->from), buf_bytes(&d->to), &j->why);
-    return scrubbed ? scrubbed : read;
+    return scrubbed && read != RGKV_DAMAGED ? scrubbed : read;
 }
 
 static enum rgkv_err unlink_work(struct job *j)
