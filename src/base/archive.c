@@ -4,6 +4,8 @@
 
 #include <stdio.h>
 
+#define NUMBER_BYTES_MAX 10u
+
 struct field {
     unsigned tag;
     bool is_bytes;
@@ -26,17 +28,30 @@ bool archive_check(struct archive *a, bool holds, const char *what)
 
 /* ---- loading ---- */
 
-static struct field field_read(struct reader *r)
+/* A large mount has millions of numbers, so this loop works on the bytes directly. */
+static inline uint64_t number_read(struct reader *r)
 {
-    uint8_t head = read_u8(r), group = 0x80;
+    uint64_t number = 0;
+    for (size_t i = 0, max = MIN(r->rest.len, NUMBER_BYTES_MAX); i < max; i++) {
+        number |= (uint64_t)(r->rest.data[i] & 0x7f) << (7 * i);
+        if (r->rest.data[i] < 0x80) {
+            r->rest = bytes_from(r->rest, i + 1);
+            return number;
+        }
+    }
+    r->ok = false;
+    return 0;
+}
+
+static inline struct field field_read(struct reader *r)
+{
+    uint8_t head = read_u8(r);
     struct field f = {.tag = head / 2, .is_bytes = head % 2};
     if (f.is_bytes)
         f.bytes = read_bytes(r, read_le32(r));
-    for (unsigned shift = 0; !f.is_bytes && group & 0x80 && shift < 64; shift += 7) {
-        group = read_u8(r);
-        f.number |= (uint64_t)(group & 0x7f) << shift;
-    }
-    r->ok &= f.tag < ARCHIVE_TAGS && (f.is_bytes || group < 0x80);
+    else
+        f.number = number_read(r);
+    r->ok &= f.tag < ARCHIVE_TAGS;
     return f;
 }
 
@@ -76,7 +91,7 @@ unsigned archive_count(const struct archive *a, unsigned tag)
     return n;
 }
 
-static struct field take(struct archive *a, unsigned tag, bool is_bytes)
+static inline struct field take(struct archive *a, unsigned tag, bool is_bytes)
 {
     if (!archive_has(a, tag))
         return (struct field){0};
@@ -111,10 +126,12 @@ uint64_t archive_number(struct archive *a, unsigned tag, uint64_t value)
 {
     if (archive_is_loading(a))
         return take(a, tag, false).number;
-    if (value)
-        put_head(a, tag, false);
+    if (!value)
+        return 0;
+    put_head(a, tag, false);
+    uint8_t *at = buf_grow(&a->pass->out, (size_t)(64 - __builtin_clzll(value) + 6) / 7);
     for (uint64_t rest = value; rest; rest >>= 7)
-        buf_put_u8(&a->pass->out, (uint8_t)((rest & 0x7f) | (rest > 0x7f ? 0x80 : 0)));
+        *at++ = (uint8_t)((rest & 0x7f) | (rest > 0x7f ? 0x80 : 0));
     return value;
 }
 

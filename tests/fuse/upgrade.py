@@ -180,7 +180,8 @@ def held_locks_still_exclude_both_mounts(a, b):
     upgrade()
     for top in a, b:
         equal([try_flock(f"{top}/flock"), try_range(f"{top}/range", 5)], ["EAGAIN", "EAGAIN"])
-        wait_until(20, lambda: try_range(f"{top}/range", 20) is None, "another range is free")
+        if top == a or not KEEPS_PAGES:  # A file that may be mapped is locked by one mount at a time.
+            wait_until(20, lambda: try_range(f"{top}/range", 20) is None, "another range is free")
     assert os.getxattr(whole.fileno(), "system.rgkvfs.lock").startswith(b"leased")
     put(f"{a}/fenced", b"x")
     whole.close(), part.close()
