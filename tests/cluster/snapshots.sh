@@ -94,14 +94,23 @@ check "the list has the space that a snapshot holds" wait_until 20 list_has 'all
 check "the table too" grep -qE '^holder +20[0-9-]+ [0-9:]+ +40(\.[0-9])? MiB$' <("$rgkvfs" snapshots "$m")
 check "and the metrics" grep -qE '^rgkv_fs_snapshot_held_bytes 4[0-9]{7}$' "$m/.ctrl/metrics"
 used_mb() { df -m --output=used "$work/node$1" | tail -n 1; }
-tables_mb() { du -cm --exclude=wal "$work/node1/replicas" | tail -n 1 | cut -f 1; }
-is_stored() { [ "$(tables_mb)" -ge 40 ] && [ "$(used_mb 1)" -lt $(($(tables_mb) + 30)) ]; }
+# The file is in each table, and the logs have no more space to give back.
+is_stored() {
+    local i mb
+    for i in 1 2 3; do
+        mb=$(du -cm --exclude=wal "$work/node$i/replicas" | tail -n 1 | cut -f 1)
+        [ "$mb" -ge 40 ] && [ "$(used_mb $i)" -lt $((mb + 15)) ] || return 1
+    done
+}
 check "the file reaches the table" wait_until 60 is_stored
-for i in 1 2 3; do mount -o "remount,size=$(($(used_mb $i) + 55))m" "$work/node$i"; done
+for i in 1 2 3; do mount -o "remount,size=$(($(used_mb $i) + 40))m" "$work/node$i"; done
 check "the disks are full" wait_until 20 status_says "refuses writes"
 check_errno ENOSPC "a new snapshot is refused" mkdir "$snapshots/more"
 check "with the cause" error_says "nearly full"
 check "status says how much snapshots hold" status_says "napshots hold 40(\.[0-9])? MiB"
+schedule "every 1s keep 2"
+check "and why the schedule fails" wait_until 20 status_says "scheduled snapshot failed: .* nearly full"
+schedule off
 check "the old one can be read" cmp "$work/large" "$snapshots/holder/large"
 check "dropping works" rmdir "$snapshots/holder"
 check "and makes room for a new snapshot" wait_until 90 mkdir "$snapshots/more"

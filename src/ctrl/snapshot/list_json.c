@@ -4,6 +4,7 @@
 
 #include "base/quote.h"
 #include "base/size.h"
+#include "base/utf8.h"
 #include "ctrl/snapshot/list.h"
 
 #define NAME_COLUMNS 24 /* As wide as the name of a scheduled snapshot. */
@@ -32,19 +33,28 @@ json_t *fs_snapshot_list_json(struct bytes list)
     return NULL;
 }
 
+static void print_name(struct bytes name, struct buf *out)
+{
+    size_t from = out->len;
+    int columns = 0;
+    quote_name(out, name);
+    for (struct bytes rest = bytes_from(buf_bytes(out), from); rest.len; columns++)
+        utf8_take(&rest);
+    buf_printf(out, "%*s", MAX(NAME_COLUMNS - columns, 0), "");
+}
+
 static void print_entry(const json_t *entry, struct buf *out)
 {
-    struct buf name = {0}, held = {0};
+    struct buf held = {0};
     time_t time_s = json_integer_value(json_object_get(entry, "time_s"));
     struct tm utc;
     char when[32] = "-";
     if (gmtime_r(&time_s, &utc))
         strftime(when, sizeof(when), "%Y-%m-%d %H:%M:%S", &utc);
-    quote_name(&name, json_get_text(entry, "name"));
+    print_name(json_get_text(entry, "name"), out);
     size_print(&held, (uint64_t)json_integer_value(json_object_get(entry, "held_bytes")));
-    buf_printf(out, "%-*s  %-19s  %10s%s\n", NAME_COLUMNS, buf_string(&name), when, buf_string(&held),
+    buf_printf(out, "  %-19s  %10s%s\n", when, buf_string(&held),
                json_is_true(json_object_get(entry, "incomplete")) ? "  incomplete" : "");
-    buf_release(&name);
     buf_release(&held);
 }
 

@@ -384,6 +384,7 @@ static void abandoned(struct sim *s)
     keys_put(s, 3000);
     check(s, z->n_listed == 2 && z->listed[0].snapshot.incomplete && !z->listed[1].snapshot.incomplete,
           "only the older snapshot is incomplete");
+    check(s, text_has(s, CTRL_READ_STATUS, "1 of 2 snapshots is incomplete"), "status says so");
     snapshots_end(s);
 }
 
