@@ -49,4 +49,5 @@ measure "a slow disk" "touch $work/slow" true
 rm "$work/slow"
 measure "a stopped process" "node_stop 3" "node_continue 3"
 measure "a thin link" "net_quiet thin 1 1000000" true
+measure "an equal third again" "net_quiet thin 1 0" true
 done_testing

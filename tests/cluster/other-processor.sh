@@ -14,8 +14,8 @@ head -c 1500000 /dev/urandom >"$work/large"
 change() {
     mkdir -p "$1/round$2/sub" "$1/größe" &&
         cp "$work/large" "$1/round$2/large" &&
-        echo "$2" | tee "$1/größe/"{a,é,$'\xff'}"$2" >>"$1/log" &&
-        ln "$1/log" "$1/log$2" &&
+        echo "$2" | tee "$1/größe/a$2" "$1/größe/é$2" "$1/größe/"$'\xff'"$2" >>"$1/log" &&
+        ln "$1/round$2/large" "$1/round$2/second-name" &&
         ln -s "../log" "$1/round$2/link" &&
         mv "$1/round$2/sub" "$1/größe/sub$2" &&
         rm -f "$1/größe/a$(($2 - 1))"
@@ -32,10 +32,12 @@ travel() {
     for round in 1 2; do
         change "$want" "$round"
         check "$1: changes of round $round" change "$m" "$round"
-        check "$1: the table has a file" wait_until 60 compgen -G "$work/node1/*/*/*.sst"
+        check "$1: the table has a file" wait_until 60 compgen -G "$work/node1/replicas/101-*/table.*/*.sst"
+        mount_stop a
         node_kill 1
         rgkvd=${programs[round % 2]}
         node_again 1
+        mount_start a timeout=120,cache=none || exit 1
         check "$1: the contents after round $round" diff -r --no-dereference -x .ctrl -x .snapshots "$want" "$m"
     done
     mount_stop a

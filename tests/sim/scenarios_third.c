@@ -169,15 +169,19 @@ static void catches_up_under_load(struct sim *s, unsigned seconds_max)
     check(s, small_caught_up(s), "the small machine catches up by itself");
 }
 
-/* The link needs 30 s for the burst, and 45 s beside the further writes. */
+/* The burst is more than raft keeps in flight. The link needs 45 s for it, and 68 s beside the further writes. */
 static void A4(struct sim *s)
 {
     small_third(s);
     uint64_t term = term_of(s, GROUP), installs = s->counts.installs;
     s->machines[SMALL].link.bytes_per_second = THIN_BYTES_PER_SECOND;
-    for (unsigned i = 0; i < 30; i++)
+    write_and_read(s, 0, VALUE_BYTES);
+    pass(s, 2000); /* The leader learns how slow the link is. */
+    for (unsigned i = 0; i < 45; i++)
         write_and_read(s, i, VALUE_BYTES);
-    catches_up_under_load(s, 66);
+    uint64_t queued_bytes = (s->machines[SMALL].link.busy_until_us - s->now_us) * THIN_BYTES_PER_SECOND / 1000000;
+    check(s, queued_bytes < INFLIGHT_BYTES_MAX + VALUE_BYTES, "the bytes in flight are bounded");
+    catches_up_under_load(s, 90);
     check(s, s->counts.installs == installs, "the log was kept for it");
     check(s, term_of(s, GROUP) == term, "there was no election");
 }
@@ -217,7 +221,7 @@ const struct scenario scenarios_third[] = {
     {"A1", "a node that avoids leading leads only until another one can", 6, -1, A1, true},
     {"A2", "nodes that avoid leading do not pass leadership around", 6, -1, A2, true},
     {"A3", "a leader that stops passes over the node that avoids leading", 6, -1, A3, true},
-    {"A4", "a member behind a thin link slows nobody, and catches up from the log", 6, 500000, A4, true},
+    {"A4", "a member behind a thin link slows nobody, and catches up from the log", 6, 1000000, A4, true},
     {"A5", "a member behind a thin link needs only one snapshot", 6, 500000, A5, true},
     {"A6", "a member with a slow disk and a stopped process slows nobody", 6, 500000, A6, true},
     {0},
