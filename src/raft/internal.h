@@ -29,7 +29,8 @@
 #define READS_WAITING_MAX 65536u
 #define LOST_HEARTBEATS 2u                 /* entries unseen for so long are sent again */
 #define SLOW_HEARTBEATS 16u                /* entries seen but not acknowledged for so long, too */
-#define EXPECTED_US_MAX 30000000u          /* A slow peer counts as gone after so long a silence. */
+#define EXPECTED_ACKS 16u                  /* A slow peer is gone after a silence of so many of its acknowledgements, … */
+#define EXPECTED_US_MAX 30000000u          /* … or of this time. */
 
 /* log.c: entries base_index + 1 … as one array with a gap in front, so that any run of them is a pointer.
  * The gap is closed when it is half of the array: amortised O(1). */

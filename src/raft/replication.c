@@ -133,6 +133,8 @@ static void probe_send(struct raft *r, struct raft_peer *p)
 
 static void pipeline_send(struct raft *r, struct raft_peer *p)
 {
+    if (p->inflight_n && p->match < r->log.base_index)
+        return; /* Entries in flight have left the memory, so their bytes cannot be counted against the limit. */
     while (p->next <= raft_log_last(&r->log) && p->inflight_n < INFLIGHT_MESSAGES_MAX) {
         uint64_t used = raft_peer_inflight_bytes(r, p);
         uint64_t room = INFLIGHT_BYTES_MAX - MIN(INFLIGHT_BYTES_MAX, used);
@@ -359,7 +361,7 @@ void raft_snapshot_sent(struct raft *r, uint64_t peer, uint64_t index)
     if (!p || p->state != PEER_SNAPSHOT)
         return;
     p->match = MAX(p->match, MIN(index, raft_log_last(&r->log)));
-    p->ack_us = EXPECTED_US_MAX; /* Its pace is not known yet, and it must not need the next snapshot at once. */
+    p->ack_us = EXPECTED_US_MAX / EXPECTED_ACKS; /* Its pace is not known yet, and it must not need the next snapshot at once. */
     peer_probe_from(p, p->match + 1);
 }
 
