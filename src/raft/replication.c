@@ -133,7 +133,7 @@ static void probe_send(struct raft *r, struct raft_peer *p)
 
 static void pipeline_send(struct raft *r, struct raft_peer *p)
 {
-    if (p->inflight_n && p->match < r->log.base_index)
+    if (p->inflight_n > 1 && p->match < r->log.base_index)
         return; /* Entries in flight have left the memory, so their bytes cannot be counted against the limit. */
     while (p->next <= raft_log_last(&r->log) && p->inflight_n < INFLIGHT_MESSAGES_MAX) {
         uint64_t used = raft_peer_inflight_bytes(r, p);
