@@ -73,7 +73,12 @@ step_data() {
     OTHER_RGKVD=$cross/rgkvd top_srcdir=$source top_builddir=$native bash "$source/tests/cluster/other-processor.sh"
 }
 
-step_unit() { cross_make check-unit LOG_COMPILER=qemu-aarch64; }
+# test_rgkvd_process executes itself again, which the emulator cannot do without binfmt_misc.
+step_unit() {
+    # shellcheck disable=SC2016 # make expands it.
+    cross_make check-unit LOG_COMPILER=qemu-aarch64 \
+        'unit_tests=$(filter-out test_rgkvd_process,$(filter test_%,$(check_PROGRAMS)))'
+}
 
 [ $# != 0 ] || set -- sysroot build sim data unit
 for step; do
