@@ -22,7 +22,7 @@ root=$cross/sysroot
 triplet=aarch64-linux-gnu
 libraries="libc6-dev libfuse3-dev libuv1-dev libtpl-dev librocksdb-dev uthash-dev libxxhash-dev libssl-dev
  libjansson-dev libmicrohttpd-dev libcmocka-dev"
-export QEMU_LD_PREFIX=$root
+export QEMU_LD_PREFIX=$root QEMU_CPU=cortex-a72 # The processor of a Raspberry Pi 4.
 unset MAKEFLAGS MFLAGS TESTS # Those of `make check` are not meant for the other build directory.
 
 [ "$(uname -m)" = x86_64 ] || skip "this machine is no x86-64"

@@ -260,19 +260,22 @@ static void step(struct prng *p, struct write_buffer *s, uint8_t *v, uint64_t *s
     model_write(v, size, offset, len, fill[0]);
 }
 
+static void pad_with_zeros(struct buf *value, uint64_t size)
+{
+    while (value->len < size)
+        buf_put_u8(value, 0);
+}
+
 /* A Patch as the store does it: the size first, then the ranges. */
 static void apply_patch(const struct kv_request *q, struct buf *value)
 {
     const uint8_t *data = q->data.data;
     if (q->flags & KV_TRUNCATE) {
-        if (q->new_size > value->len)
-            memset(buf_grow(value, q->new_size - value->len), 0, q->new_size - value->len);
+        pad_with_zeros(value, q->new_size);
         value->len = q->new_size;
     }
     for (unsigned i = 0; i < q->n_ranges; i++) {
-        uint64_t end = q->ranges[i].offset + q->ranges[i].len;
-        if (end > value->len)
-            memset(buf_grow(value, end - value->len), 0, end - value->len);
+        pad_with_zeros(value, q->ranges[i].offset + q->ranges[i].len);
         memcpy(value->data + q->ranges[i].offset, data, q->ranges[i].len);
         data += q->ranges[i].len;
     }
