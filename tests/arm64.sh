@@ -74,10 +74,11 @@ step_data() {
 }
 
 # test_rgkvd_process executes itself again, which the emulator cannot do without binfmt_misc.
+# test_fuse_parts reads /proc, which shows the system calls of the emulator.
 step_unit() {
     # shellcheck disable=SC2016 # make expands it.
     cross_make check-unit LOG_COMPILER=qemu-aarch64 \
-        'unit_tests=$(filter-out test_rgkvd_process,$(filter test_%,$(check_PROGRAMS)))'
+        'unit_tests=$(filter-out test_rgkvd_process test_fuse_parts,$(filter test_%,$(check_PROGRAMS)))'
 }
 
 [ $# != 0 ] || set -- sysroot build sim data unit
