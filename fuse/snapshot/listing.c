@@ -2,6 +2,7 @@
  * offset is the place in their order, and stays valid when the names are read again. */
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "fuse/open/mode.h"
 #include "fuse/snapshot/internal.h"
 
@@ -113,19 +114,6 @@ void snap_listing_add(struct snap_listing *l, struct bytes name, struct snap_ent
     buf_put_u8(&l->names, 0);
 }
 
-static unsigned first_after(const struct snap_listing *l, uint64_t offset)
-{
-    unsigned first = 0, end = l->n;
-    while (first < end) {
-        unsigned middle = first + (end - first) / 2;
-        if (l->entries[middle].offset <= offset)
-            first = middle + 1;
-        else
-            end = middle;
-    }
-    return first;
-}
-
 /* False: the entry does not fit. */
 static bool put_entry(fuse_req_t req, struct buf *page, const char *name, const struct snap_entry *e)
 {
@@ -146,7 +134,7 @@ void snap_listing_reply(struct snap_call *c, size_t size, off_t off)
     bool room = true;
     for (off_t i = off; i < (off_t)DIR_OFFSET_START && room; i++)
         room = put_entry(c->call.req, &page, i ? ".." : ".", &dots[i]);
-    for (unsigned i = first_after(l, (uint64_t)off); i < l->n && room; i++)
+    for (unsigned i = ARRAY_SEARCH(l->entries, l->n, offset, (uint64_t)off + 1); i < l->n && room; i++)
         room = put_entry(c->call.req, &page, (const char *)l->names.data + l->entries[i].name_at, &l->entries[i]);
     call_reply_data(&c->call, buf_bytes(&page));
     mem_free(page.data);

@@ -5,10 +5,10 @@
  * One wish at a time: with an even number of members, or with two that come and go at once, the loss of one machine more would
  * stop the group. A member that joins may always be given up: it may be a machine that never comes. One that leaves may be
  * kept: it may turn out that the group cannot do without it. */
+#include "base/array.h"
 #include "base/mutant.h"
 #include "ctrl/state.h"
 
-#include "ctrl/array.h"
 
 /* ---- what is wanted ---- */
 

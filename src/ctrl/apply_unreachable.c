@@ -1,6 +1,6 @@
 /* The list of unreachable nodes, each with the time at which it fell silent. Reports live only in the leader's memory,
  * so without this list a new leader would not know that a machine died weeks ago. */
-#include "ctrl/array.h"
+#include "base/array.h"
 #include "ctrl/state.h"
 
 static unsigned index_of(const struct ctrl *c, uint64_t node)

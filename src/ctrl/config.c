@@ -1,7 +1,7 @@
 /* Configs as values: copied, released, searched, and the next one made from the newest. */
+#include "base/array.h"
 #include "ctrl/state.h"
 
-#include "ctrl/array.h"
 #include "ctrl/balance.h"
 
 void ctrl_config_release(struct ctrl_config *c)
@@ -26,7 +26,7 @@ void ctrl_config_next(const struct ctrl *c, struct ctrl_config *ret_next)
 
 unsigned ctrl_config_group_at(const struct ctrl_config *c, uint64_t gid)
 {
-    return array_search(c->groups, c->n_groups, sizeof(*c->groups), offsetof(struct ctrl_config_group, gid), gid);
+    return ARRAY_SEARCH(c->groups, c->n_groups, gid, gid);
 }
 
 bool ctrl_config_has(const struct ctrl_config *c, uint64_t gid)

@@ -1,9 +1,9 @@
 /* What groups still have to throw away: an old holder its frozen copy, an aborted destination what it had imported. A list of
  * its own that blocks no move (P15); it only keeps a group that left known until it is clean (P3). A new import of the same
  * shard clears the range anyway, so prepare removes the entry (P10). */
+#include "base/array.h"
 #include "ctrl/state.h"
 
-#include "ctrl/array.h"
 
 static unsigned drops_at(const struct ctrl *c, uint64_t gid, uint32_t shard)
 {

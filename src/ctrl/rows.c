@@ -17,10 +17,10 @@
  *
  * Numbers in keys are big-endian, so rows sort as the arrays in memory do. Addresses and sentences are a length byte and
  * bytes. A row that does not decode exactly, or speaks of what is not there, is DAMAGED. */
+#include "base/array.h"
 #include "ctrl/state.h"
 #include "ctrl/verify/verify_apply.h"
 
-#include "ctrl/array.h"
 #include "ctrl/snapshot/machine.h"
 
 /* ---- keys ---- */

@@ -1,8 +1,8 @@
 /* Views as values, and the groups and tombstones in them. The machine's own view is its state: what nodes are told
  * cannot differ from what is decided on. */
+#include "base/array.h"
 #include "ctrl/state.h"
 
-#include "ctrl/array.h"
 
 #include <stdio.h>
 
@@ -24,7 +24,7 @@ void ctrl_view_copy(const struct ctrl_view *from, struct ctrl_view *ret_to)
 
 static unsigned group_at(const struct ctrl_view *v, uint64_t gid)
 {
-    return array_search(v->groups, v->n_groups, sizeof(*v->groups), offsetof(struct ctrl_group, gid), gid);
+    return ARRAY_SEARCH(v->groups, v->n_groups, gid, gid);
 }
 
 const struct ctrl_group *ctrl_view_group(const struct ctrl_view *v, uint64_t gid)

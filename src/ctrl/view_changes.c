@@ -1,6 +1,6 @@
 #include "ctrl/view_changes.h"
 
-#include "ctrl/array.h"
+#include "base/array.h"
 
 /* The digest is part of the protocol: sender and receiver must compute the same one. */
 static uint64_t digest_of(const struct ctrl_view *v)

@@ -1,6 +1,6 @@
 /* Nothing is acknowledged or retried: the next round makes up for a lost message, a new leader, and a shard that has
  * arrived with a snapshot that is gone. */
-#include "ctrl/array.h"
+#include "base/array.h"
 #include "ctrl/snapshot/list.h"
 #include "node/internal.h"
 
@@ -25,7 +25,7 @@ static void follow_view(struct fs_snapshot_sync *s, const struct ctrl_view *v)
     struct sync_group *groups = mem_zalloc(v->n_groups * sizeof(*groups));
     for (unsigned i = 0; i < v->n_groups; i++) {
         uint64_t gid = v->groups[i].gid;
-        unsigned at = array_search(s->groups, s->n_groups, sizeof(*groups), offsetof(struct sync_group, gid), gid);
+        unsigned at = ARRAY_SEARCH(s->groups, s->n_groups, gid, gid);
         groups[i].gid = gid;
         if (at < s->n_groups && s->groups[at].gid == gid) {
             groups[i] = s->groups[at];
@@ -106,8 +106,7 @@ static uint64_t *held_bytes_new(const struct fs_snapshot_sync *s, const struct f
     for (unsigned i = 0; i < s->n_groups; i++) {
         for (unsigned k = 0; k < s->groups[i].n_usage; k++) {
             const struct fs_snapshot_usage *u = &s->groups[i].usage[k];
-            unsigned at =
-                array_search(all->complete, all->n, sizeof(*all->complete), offsetof(struct fs_snapshot, id), u->id);
+            unsigned at = ARRAY_SEARCH(all->complete, all->n, id, u->id);
             if (at < all->n && all->complete[at].id == u->id)
                 held[at] += u->held_bytes;
         }

@@ -1,5 +1,6 @@
 #include "node/leases.h"
 
+#include "base/array.h"
 #include "base/mutant.h"
 #include "node/internal.h"
 
@@ -22,15 +23,8 @@ static struct lease *find(const struct leases *l, uint32_t shard, uint64_t token
     if (shard >= l->nshards)
         return NULL;
     const struct shard_leases *of = &l->shards[shard];
-    unsigned low = 0, high = of->n;
-    while (low < high) {
-        unsigned middle = low + (high - low) / 2;
-        if (of->leases[middle].token < token)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low < of->n && of->leases[low].token == token ? &of->leases[low] : NULL;
+    unsigned at = ARRAY_SEARCH(of->leases, of->n, token, token);
+    return at < of->n && of->leases[at].token == token ? &of->leases[at] : NULL;
 }
 
 const struct lease *leases_find(const struct leases *l, uint32_t shard, uint64_t token)

@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "node/internal.h"
 
 #define LISTENERS_MAX CONNS_MAX
@@ -16,15 +17,7 @@ struct listener {
 
 static unsigned position_of(const struct notices *q, uint64_t client)
 {
-    unsigned low = 0, high = q->n_listeners;
-    while (low < high) {
-        unsigned middle = low + (high - low) / 2;
-        if (q->listeners[middle].client < client)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
+    return ARRAY_SEARCH(q->listeners, q->n_listeners, client, client);
 }
 
 static uint64_t conn_of(const struct notices *q, uint64_t client)

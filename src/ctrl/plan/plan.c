@@ -1,5 +1,5 @@
 /* One round of planning: follow the nodes' format, bind slots, follow addresses, end moves, begin moves, forget what is over. */
-#include "ctrl/array.h"
+#include "base/array.h"
 #include "ctrl/plan/plan_state.h"
 
 /* ---- what is over ---- */

@@ -1,6 +1,6 @@
 /* The destination of a move reports the bytes that it has received, and the source the size of the shard. A member's
  * progress is measured by its group's leader (node/backlog.c), and only passed on here. */
-#include "ctrl/array.h"
+#include "base/array.h"
 #include "ctrl/plan/plan_state.h"
 
 struct plan_copy {
@@ -12,7 +12,7 @@ struct plan_copy {
 
 static unsigned copy_index(const struct plan_progress *p, uint32_t shard)
 {
-    return array_search(p->copies, p->n_copies, sizeof(*p->copies), offsetof(struct plan_copy, shard), shard);
+    return ARRAY_SEARCH(p->copies, p->n_copies, shard, shard);
 }
 
 /* Returns 0 if the holder does not report the shard. */

@@ -1,5 +1,5 @@
 /* What the nodes said last, and whom of them to believe. */
-#include "ctrl/array.h"
+#include "base/array.h"
 #include "ctrl/plan/plan_state.h"
 
 #include <stdlib.h>
@@ -84,7 +84,7 @@ static uint32_t format_told(const struct plan_node *n)
 
 static unsigned node_at(const struct ctrl_plan *p, uint64_t id)
 {
-    return array_search(p->nodes, p->n_nodes, sizeof(*p->nodes), offsetof(struct plan_node, report.node), id);
+    return ARRAY_SEARCH(p->nodes, p->n_nodes, report.node, id);
 }
 
 static void make_room(struct ctrl_plan *p, uint64_t now_us)

@@ -1,7 +1,7 @@
 /* The commands of snapshots, as drawn in snapshot.h. */
 #include <stdio.h>
 
-#include "ctrl/array.h"
+#include "base/array.h"
 #include "ctrl/snapshot/machine.h"
 #include "ctrl/snapshot/schedule.h"
 #include "ctrl/state.h"

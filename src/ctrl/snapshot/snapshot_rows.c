@@ -3,7 +3,7 @@
  *   "n" be64 id    a complete snapshot (snapshot_list.c)
  *   "p"            last id, time of the last scheduled snapshot, the schedule's failure, its rules, and, if one is
  *                  pending: client, seq, the snapshot */
-#include "ctrl/array.h"
+#include "base/array.h"
 #include "ctrl/snapshot/list.h"
 #include "ctrl/snapshot/machine.h"
 #include "ctrl/snapshot/schedule.h"

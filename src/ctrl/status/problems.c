@@ -1,7 +1,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#include "ctrl/array.h"
+#include "base/array.h"
 #include "ctrl/status/status.h"
 
 static const struct {

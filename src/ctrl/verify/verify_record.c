@@ -2,11 +2,10 @@
  *
  *     le64 run, rate, started, ended, due; le32 next shard; u8 running, result
  *     for each finding: le64 gid, member, run; u8 fault, repair; le32 number of shards; le32 each of the first 8 */
+#include "base/array.h"
 #include "ctrl/verify/record.h"
 
 #include <inttypes.h>
-
-#include "ctrl/array.h"
 
 void verify_record_release(struct verify_record *r) { mem_free(r->findings); }
 

@@ -1,5 +1,7 @@
 #include "kv/cache/holders.h"
 
+#include "base/array.h"
+
 struct lease_holders *lease_holders_new(void) { return mem_zalloc(sizeof(struct lease_holders)); }
 
 void lease_holders_free(struct lease_holders *h)
@@ -11,15 +13,7 @@ void lease_holders_free(struct lease_holders *h)
 /* The index of the first holder with this or a higher id. */
 static unsigned position(const struct lease_holders *h, uint64_t client)
 {
-    unsigned low = 0, high = h->n;
-    while (low < high) {
-        unsigned middle = low + (high - low) / 2;
-        if (h->by_client[middle].client < client)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
+    return ARRAY_SEARCH(h->by_client, h->n, client, client);
 }
 
 const struct lease_holder *kv_lease_holder_at(const struct kv *k, unsigned i)

@@ -1,5 +1,7 @@
 #include "kv/lock/range_set.h"
 
+#include "base/array.h"
+
 void lock_range_put(struct buf *out, struct lock_range range)
 {
     buf_put_le64(out, range.first);
@@ -62,15 +64,7 @@ bool range_set_equal(const struct range_set *a, const struct range_set *b)
 /* The index of the first range that ends at or behind `position`. */
 static unsigned search(const struct range_set *s, uint64_t position)
 {
-    unsigned low = 0, high = s->n;
-    while (low < high) {
-        unsigned middle = low + (high - low) / 2;
-        if (s->ranges[middle].last < position)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
+    return ARRAY_SEARCH(s->ranges, s->n, last, position);
 }
 
 /* The range or gap that begins at `position`. Positions must grow from call to call with the same `cursor`. */

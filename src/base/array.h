@@ -1,10 +1,16 @@
-/* Sorted arrays of plain structs: make or close a gap at an index. The memory is the array's owner's. */
-#ifndef RGKV_CTRL_ARRAY_H
-#define RGKV_CTRL_ARRAY_H
+/* Sorted arrays of plain structs: searching, inserting and removing. The caller owns the memory. */
+#ifndef RGKV_BASE_ARRAY_H
+#define RGKV_BASE_ARRAY_H
 
 #include "base/base.h"
 
-/* Returns the index of the first element whose key is not below `key`. Each element has its key at byte `key_at`. */
+/* Returns the index of the first element whose `member` is not below `key`, or `n`. The member must be a uint64_t. */
+#define ARRAY_SEARCH(array, n, member, key)                                                                            \
+    array_search(array, n, sizeof *(array),                                                                            \
+                 _Generic((array)->member, uint64_t                                                                    \
+                          : offsetof(__typeof__(*(array)), member)),                                                   \
+                 key)
+
 static inline unsigned array_search(const void *array, unsigned n, size_t size, size_t key_at, uint64_t key)
 {
     unsigned low = 0, high = n;
