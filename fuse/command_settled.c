@@ -25,11 +25,6 @@ static void *wait_for_file(void *arg)
     return NULL;
 }
 
-static uint64_t count_of(const json_t *object, const char *key)
-{
-    return (uint64_t)json_integer_value(json_object_get(object, key));
-}
-
 /* A move that has begun says more than the many that wait for their turn. */
 static const json_t *move_to_show(const json_t *moves)
 {
@@ -42,12 +37,12 @@ static const json_t *move_to_show(const json_t *moves)
 static void print_title(const json_t *status, struct buf *out)
 {
     const json_t *move = move_to_show(json_object_get(status, "moves"));
-    uint64_t shards = count_of(json_object_get(status, "shards"), "moving");
+    uint64_t shards = json_get_count(json_object_get(status, "shards"), "moving");
     if (!move) {
         buf_printf(out, "waiting for the cluster; see rgkvfs status");
         return;
     }
-    buf_printf(out, "%lu shard%s to go; shard %lu: ", shards, shards == 1 ? "" : "s", count_of(move, "shard"));
+    buf_printf(out, "%lu shard%s to go; shard %lu: ", shards, shards == 1 ? "" : "s", json_get_count(move, "shard"));
     buf_put(out, json_get_text(move, "why"));
 }
 
@@ -57,8 +52,8 @@ static void draw(struct progress_bar *bar, const char *mount)
     struct buf text = {0}, title = {0};
     json_t *status = command_try_file(mount, "json/status", &text) ? NULL : json_parse(buf_bytes(&text));
     const json_t *all = json_object_get(status, "progress");
-    struct progress p =
-        progress_of(count_of(all, "done_bytes"), count_of(all, "total_bytes"), count_of(all, "bytes_per_second"));
+    struct progress p = progress_of(json_get_count(all, "done_bytes"), json_get_count(all, "total_bytes"),
+                                    json_get_count(all, "bytes_per_second"));
     print_title(status, &title);
     progress_bar_draw(bar, buf_string(&title), p.total_bytes ? &p : NULL);
     json_decref(status);

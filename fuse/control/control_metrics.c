@@ -1,10 +1,15 @@
+#include <stdio.h>
+
+#include "base/prometheus.h"
 #include "ctrl/text/text.h"
 #include "fuse/control/control.h"
 #include "fuse/control/health.h"
 
 static void put(struct buf *out, const char *name, const char *type, const char *help, uint64_t value)
 {
-    buf_printf(out, "# HELP rgkv_mount_%s %s\n# TYPE rgkv_mount_%s %s\nrgkv_mount_%s %lu\n", name, help, name, type, name, value);
+    char whole[64];
+    snprintf(whole, sizeof whole, "rgkv_mount_%s", name);
+    prometheus_single(whole, type, help, value, out);
 }
 
 static void put_counter(struct buf *out, const char *name, const char *help, uint64_t value) { put(out, name, "counter", help, value); }
@@ -12,8 +17,8 @@ static void put_gauge(struct buf *out, const char *name, const char *help, uint6
 
 static void put_uptime(struct buf *out, uint64_t us)
 {
-    buf_printf(out, "# HELP rgkv_mount_uptime_seconds Time since the mount was made.\n# TYPE rgkv_mount_uptime_seconds gauge\n"
-                    "rgkv_mount_uptime_seconds %lu.%06lu\n", us / 1000000u, us % 1000000u);
+    prometheus_head("rgkv_mount_uptime_seconds", "gauge", "Time since the mount was made.", out);
+    buf_printf(out, "rgkv_mount_uptime_seconds %lu.%06lu\n", us / 1000000u, us % 1000000u);
 }
 
 static unsigned calls_waiting(const struct mount *m)

@@ -144,7 +144,7 @@ static json_t *copy_or(const json_t *state, const char *key, json_t *(*empty)(vo
 static void put_since(json_t *machine, uint64_t age_us)
 {
     struct buf time = {0};
-    uint64_t silent_us = (uint64_t)json_integer_value(json_object_get(machine, "silent_us")) + age_us;
+    uint64_t silent_us = json_get_count(machine, "silent_us") + age_us;
     int64_t now_ns = mount_wall_ns();
     errlog_put_time(&time, now_ns - (int64_t)MIN(silent_us, (uint64_t)now_ns / 1000) * 1000);
     json_put(machine, "since", json_text(bytes_first(buf_bytes(&time), time.len - 1))); /* A space ends the time. */

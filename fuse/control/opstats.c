@@ -1,5 +1,7 @@
 #include "fuse/control/opstats.h"
 
+#include "base/prometheus.h"
+
 static const uint64_t bounds_us[] = {50,    100,    200,    500,    1000,    2000,    5000,     10000,
                                      20000, 50000, 100000, 200000, 500000, 1000000, 10000000, 30000000};
 static_assert(ARRAY_LEN(bounds_us) == OPSTATS_BOUNDS, "one count each");
@@ -52,16 +54,13 @@ static void print_histogram(const struct opstat *o, struct buf *out)
 
 void opstats_print(const struct opstats *s, struct buf *out)
 {
-    buf_printf(out, "# HELP rgkv_mount_operation_seconds Time from an operation to its answer.\n"
-                    "# TYPE rgkv_mount_operation_seconds histogram\n");
+    prometheus_head("rgkv_mount_operation_seconds", "histogram", "Time from an operation to its answer.", out);
     for (unsigned i = 0; i < s->n; i++)
         print_histogram(&s->ops[i], out);
-    buf_printf(out, "# HELP rgkv_mount_operation_failures_total Operations that were answered with an errno.\n"
-                    "# TYPE rgkv_mount_operation_failures_total counter\n");
+    prometheus_head("rgkv_mount_operation_failures_total", "counter", "Operations that were answered with an errno.", out);
     for (unsigned i = 0; i < s->n; i++)
         buf_printf(out, "rgkv_mount_operation_failures_total{op=\"%s\"} %lu\n", s->ops[i].op, s->ops[i].failed);
-    buf_printf(out, "# HELP rgkv_mount_operation_round_trips_total Questions to the cluster on behalf of operations.\n"
-                    "# TYPE rgkv_mount_operation_round_trips_total counter\n");
+    prometheus_head("rgkv_mount_operation_round_trips_total", "counter", "Questions to the cluster on behalf of operations.", out);
     for (unsigned i = 0; i < s->n; i++)
         buf_printf(out, "rgkv_mount_operation_round_trips_total{op=\"%s\"} %lu\n", s->ops[i].op, s->ops[i].asked);
 }

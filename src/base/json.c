@@ -80,6 +80,12 @@ struct bytes json_get_text(const json_t *object, const char *key)
     return bytes_of(json_string_value(string), json_string_length(string));
 }
 
+uint64_t json_get_count(const json_t *object, const char *key)
+{
+    json_int_t n = json_integer_value(json_object_get(object, key));
+    return n > 0 ? (uint64_t)n : 0;
+}
+
 static int append(const char *text, size_t len, void *out)
 {
     buf_put(out, bytes_of(text, len));

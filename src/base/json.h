@@ -21,6 +21,7 @@ void json_put(json_t *object, const char *key, json_t *value); /* Takes the valu
 void json_add(json_t *array, json_t *value);                   /* Takes the value. */
 /* The string under `key`, borrowed. It is empty if there is none. */
 struct bytes json_get_text(const json_t *object, const char *key);
+uint64_t json_get_count(const json_t *object, const char *key); /* 0 if it is missing, negative or no integer. */
 
 /* Takes the value, and appends it as one line of ASCII. */
 void json_print(json_t *value, struct buf *out);

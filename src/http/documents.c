@@ -1,21 +1,21 @@
 #include "http/documents.h"
 
+#include "base/prometheus.h"
 #include "ctrl/status/status_json.h"
 #include "ctrl/text/text.h"
 
-static uint64_t number(const json_t *value) { return (uint64_t)MAX(json_integer_value(value), 0); }
-
 static struct history_counters counters_of(const json_t *node)
 {
-    struct history_counters c = {.uptime_us = number(json_object_get(node, "uptime_us"))};
+    struct history_counters c = {.uptime_us = json_get_count(node, "uptime_us")};
     struct bytes addr = json_get_text(node, "addr");
     if (addr.len)
         memcpy(c.addr, addr.data, MIN(addr.len, sizeof(c.addr) - 1));
     for (int kind = 0; kind < TRAFFIC_KINDS; kind++) {
         const json_t *counts = json_object_get(json_object_get(node, "traffic"), traffic_kind_names[kind]);
-        c.traffic.requests[kind] = number(json_object_get(counts, "requests"));
+        const json_t *buckets = json_object_get(counts, "buckets");
+        c.traffic.requests[kind] = json_get_count(counts, "requests");
         for (unsigned i = 0; i < TRAFFIC_BUCKETS; i++)
-            c.traffic.latency[kind].buckets[i] = number(json_array_get(json_object_get(counts, "buckets"), i));
+            c.traffic.latency[kind].buckets[i] = (uint64_t)MAX(json_integer_value(json_array_get(buckets, i)), 0);
     }
     return c;
 }
@@ -33,10 +33,8 @@ static void add_to_history(struct history *h, const json_t *nodes, uint64_t now_
 
 static void print_metrics(const json_t *status, struct bytes from_controller, struct buf *out)
 {
-    buf_printf(out,
-               "# HELP rgkv_http_cluster_reached 1: the node that serves these metrics reaches the controller.\n"
-               "# TYPE rgkv_http_cluster_reached gauge\nrgkv_http_cluster_reached %d\n",
-               from_controller.len != 0);
+    prometheus_gauge("rgkv_http_cluster_reached", "1: the node that serves these metrics reaches the controller.",
+                     from_controller.len != 0, out);
     if (from_controller.len) {
         buf_put(out, from_controller);
         return;

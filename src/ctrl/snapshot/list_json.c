@@ -52,7 +52,7 @@ static void print_entry(const json_t *entry, struct buf *out)
     if (gmtime_r(&time_s, &utc))
         strftime(when, sizeof(when), "%Y-%m-%d %H:%M:%S", &utc);
     print_name(json_get_text(entry, "name"), out);
-    size_print(&held, (uint64_t)json_integer_value(json_object_get(entry, "held_bytes")));
+    size_print(&held, json_get_count(entry, "held_bytes"));
     buf_printf(out, "  %-19s  %10s%s\n", when, buf_string(&held),
                json_is_true(json_object_get(entry, "incomplete")) ? "  incomplete" : "");
     buf_release(&held);

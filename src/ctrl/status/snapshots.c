@@ -1,5 +1,6 @@
 #include "ctrl/status/snapshots.h"
 
+#include "base/prometheus.h"
 #include "ctrl/plan/plan_state.h"
 #include "ctrl/snapshot/schedule.h"
 #include "ctrl/status/phrase.h"
@@ -59,21 +60,16 @@ void snapshots_print_line(const struct status *s, struct buf *out)
         fs_schedule_print(&all->schedule, out);
 }
 
-static void print_gauge(const char *name, const char *help, uint64_t value, struct buf *out)
-{
-    buf_printf(out, "# HELP %s %s\n# TYPE %s gauge\n%s %lu\n", name, help, name, name, value);
-}
-
 void snapshots_print_metrics(const struct status *s, struct buf *out)
 {
     const struct fs_snapshots *all = snapshots_of(s);
     if (!all)
         return;
-    print_gauge("rgkv_fs_snapshots", "Snapshots of the files.", all->n, out);
-    print_gauge("rgkv_fs_snapshot_held_bytes", "Removed and replaced data that snapshots keep, in one copy.",
-                s->plan->snapshots.held_bytes, out);
-    print_gauge("rgkv_fs_snapshot_newest_timestamp_seconds", "Time of the newest snapshot. 0: there is none.",
-                newest_s(all), out);
+    prometheus_gauge("rgkv_fs_snapshots", "Snapshots of the files.", all->n, out);
+    prometheus_gauge("rgkv_fs_snapshot_held_bytes", "Removed and replaced data that snapshots keep, in one copy.",
+                     s->plan->snapshots.held_bytes, out);
+    prometheus_gauge("rgkv_fs_snapshot_newest_timestamp_seconds", "Time of the newest snapshot. 0: there is none.",
+                     newest_s(all), out);
 }
 
 json_t *snapshots_json(const struct status *s)

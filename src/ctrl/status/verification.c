@@ -1,7 +1,6 @@
 #include "ctrl/status/verification.h"
 
-#include <inttypes.h>
-
+#include "base/prometheus.h"
 #include "ctrl/plan/plan_state.h"
 #include "ctrl/verify/verify_text.h"
 
@@ -72,23 +71,17 @@ void verification_print_line(const struct status *s, struct buf *out)
     buf_printf(out, "\n");
 }
 
-static void print_head(const char *name, const char *help, struct buf *out)
-{
-    buf_printf(out, "# HELP %s %s\n# TYPE %s gauge\n", name, help, name);
-}
-
 void verification_print_metrics(const struct status *s, struct buf *out)
 {
     const struct verify_record *r = record_of(s);
     if (!r)
         return;
-    print_head("rgkv_verify_running", "1: the replicas are being verified.", out);
-    buf_printf(out, "rgkv_verify_running %d\n", r->running);
-    print_head("rgkv_verify_result", "1 for the result of the last verification.", out);
+    prometheus_gauge("rgkv_verify_running", "1: the replicas are being verified.", r->running, out);
+    prometheus_head("rgkv_verify_result", "gauge", "1 for the result of the last verification.", out);
     for (enum verify_result result = 0; result < RESULT_COUNT; result++)
         buf_printf(out, "rgkv_verify_result{result=\"%s\"} %d\n", verify_result_word(result), r->result == result);
-    print_head("rgkv_verify_end_timestamp_seconds", "End of the last verification. 0: there was none.", out);
-    buf_printf(out, "rgkv_verify_end_timestamp_seconds %" PRIu64 "\n", r->ended_s);
+    prometheus_gauge("rgkv_verify_end_timestamp_seconds", "End of the last verification. 0: there was none.",
+                     r->ended_s, out);
 }
 
 json_t *verification_json(const struct status *s)

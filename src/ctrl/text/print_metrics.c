@@ -1,5 +1,6 @@
 /* `metrics`: what all nodes reported last, in Prometheus' text format (0.0.4): all samples of one name together, below its HELP and TYPE.
  * A silent node's samples are left out: an old number would pass for a new one. */
+#include "base/prometheus.h"
 #include "ctrl/plan/plan_state.h"
 #include "ctrl/status/snapshots.h"
 #include "ctrl/status/verification.h"
@@ -19,11 +20,6 @@ static const struct metric_row rows[CTRL_METRIC_COUNT] = {
     CTRL_METRICS(X)
 #undef X
 };
-
-static void head(const char *name, const char *type, const char *help, struct buf *out)
-{
-    buf_printf(out, "# HELP %s %s\n# TYPE %s %s\n", name, help, name, type);
-}
 
 /* ---- labels ---- */
 
@@ -132,7 +128,7 @@ static void print_latency(const struct ctrl_report *r, struct buf *out)
 /* Metrics without samples are listed, too: so alerts can be written before they have any. */
 static void print_metric(const struct ctrl_plan *p, enum ctrl_metric id, uint64_t now_us, struct buf *out)
 {
-    head(rows[id].name, rows[id].type, rows[id].help, out);
+    prometheus_head(rows[id].name, rows[id].type, rows[id].help, out);
     for (unsigned i = 0; i < p->n_nodes; i++) {
         const struct ctrl_report *r = &p->nodes[i].report;
         if (id == CTRL_METRIC_LATENCY && plan_fresh(&p->nodes[i], now_us))
@@ -156,7 +152,7 @@ static bool speaks_for_address(const struct status *s, const struct status_machi
 
 static void print_up(const struct status *s, struct buf *out)
 {
-    head("rgkv_node_up", "gauge", "1: the node reported within the last 3 s.", out);
+    prometheus_head("rgkv_node_up", "gauge", "1: the node reported within the last 3 s.", out);
     for (const struct status_machine *m = s->machines; m < s->machines + s->n_machines; m++)
         if ((m->report || m->silent_us) && speaks_for_address(s, m))
             buf_printf(out, "rgkv_node_up{node=\"%s\"} %d\n", m->addr, m->up);
@@ -173,15 +169,15 @@ static void print_group_row(const char *name, const struct status_group *g, uint
 static void print_groups(const struct status *s, struct buf *out)
 {
     const struct status_group *g, *end = s->groups + s->n_groups;
-    head("rgkv_group_up", "gauge", "1: the group has a leader that reaches a majority.", out);
+    prometheus_head("rgkv_group_up", "gauge", "1: the group has a leader that reaches a majority.", out);
     for (g = s->groups; g < end; g++)
         if (g->state != GROUP_UNKNOWN)
             print_group_row("rgkv_group_up", g, g->state == GROUP_UP || g->state == GROUP_LEAVING, out);
-    head("rgkv_group_spare_members", "gauge", "How many more members can fail before the group stops.", out);
+    prometheus_head("rgkv_group_spare_members", "gauge", "How many more members can fail before the group stops.", out);
     for (g = s->groups; g < end; g++)
         if (g->voters)
             print_group_row("rgkv_group_spare_members", g, g->spare, out);
-    head("rgkv_group_voters", "gauge", "Members that vote: three can bear one failure, five two.", out);
+    prometheus_head("rgkv_group_voters", "gauge", "Members that vote: three can bear one failure, five two.", out);
     for (g = s->groups; g < end; g++)
         if (g->voters)
             print_group_row("rgkv_group_voters", g, g->voters, out);
@@ -215,7 +211,7 @@ static uint64_t field(const void *of, size_t at)
 
 static void print_node_field(const struct ctrl_plan *p, const struct node_field *f, uint64_t now_us, struct buf *out)
 {
-    head(f->name, "gauge", f->help, out);
+    prometheus_head(f->name, "gauge", f->help, out);
     for (unsigned i = 0; i < p->n_nodes; i++)
         if (plan_fresh(&p->nodes[i], now_us)) {
             buf_printf(out, "%s{node=\"%s\"} ", f->name, p->nodes[i].report.addr);
@@ -225,7 +221,7 @@ static void print_node_field(const struct ctrl_plan *p, const struct node_field 
 
 static void print_replica_field(const struct ctrl_plan *p, const struct node_field *f, uint64_t now_us, struct buf *out)
 {
-    head(f->name, "gauge", f->help, out);
+    prometheus_head(f->name, "gauge", f->help, out);
     for (unsigned i = 0; i < p->n_nodes; i++) {
         const struct ctrl_report *r = &p->nodes[i].report;
         for (uint32_t k = 0; plan_fresh(&p->nodes[i], now_us) && k < r->n_replicas; k++) {
@@ -242,19 +238,12 @@ static void print_placement(const struct status *s, struct buf *out)
     unsigned served = s->shards_served, moving = 0;
     for (unsigned i = 0; i < s->n_groups; i++)
         moving += s->groups[i].arriving;
-    head("rgkv_config_number", "gauge", "Number of the newest config.", out);
+    prometheus_head("rgkv_config_number", "gauge", "Number of the newest config.", out);
     buf_printf(out, "rgkv_config_number %lu\n", v->config_num);
-    head("rgkv_shards", "gauge", "Shards of the cluster, by state.", out);
+    prometheus_head("rgkv_shards", "gauge", "Shards of the cluster, by state.", out);
     buf_printf(out, "rgkv_shards{state=\"all\"} %u\nrgkv_shards{state=\"served\"} %u\nrgkv_shards{state=\"moving\"} %u\n", v->nshards, served,
                moving);
-    head("rgkv_settled", "gauge", "1: the placement is what the config says.", out);
-    buf_printf(out, "rgkv_settled %d\n", ctrl_settled(v));
-}
-
-static void print_gauge(const char *name, const char *help, uint64_t value, struct buf *out)
-{
-    head(name, "gauge", help, out);
-    buf_printf(out, "%s %lu\n", name, value);
+    prometheus_gauge("rgkv_settled", "1: the placement is what the config says.", ctrl_settled(v), out);
 }
 
 static void print_moves(const struct ctrl_plan *p, struct buf *out)
@@ -262,10 +251,10 @@ static void print_moves(const struct ctrl_plan *p, struct buf *out)
     struct progress all = {0};
     uint64_t left_us;
     plan_progress_of_moves(p, &all);
-    print_gauge("rgkv_moves_done_bytes", "Bytes that were moved since the placement was last settled.", all.done_bytes, out);
-    print_gauge("rgkv_moves_total_bytes", "Estimate of the bytes to move in all.", all.total_bytes, out);
-    print_gauge("rgkv_moves_bytes_per_second", "Rate of all moves in the last seconds.", all.bytes_per_second, out);
-    head("rgkv_moves_left_seconds", "gauge", "Estimate of the time until the moves end, while they have a rate.", out);
+    prometheus_gauge("rgkv_moves_done_bytes", "Bytes that were moved since the placement was last settled.", all.done_bytes, out);
+    prometheus_gauge("rgkv_moves_total_bytes", "Estimate of the bytes to move in all.", all.total_bytes, out);
+    prometheus_gauge("rgkv_moves_bytes_per_second", "Rate of all moves in the last seconds.", all.bytes_per_second, out);
+    prometheus_head("rgkv_moves_left_seconds", "gauge", "Estimate of the time until the moves end, while they have a rate.", out);
     if (progress_left_us(&all, &left_us)) {
         buf_printf(out, "rgkv_moves_left_seconds ");
         print_value(left_us, true, out);
@@ -274,9 +263,9 @@ static void print_moves(const struct ctrl_plan *p, struct buf *out)
 
 void ctrl_print_state_metrics(const struct problems *list, struct buf *out)
 {
-    print_gauge("rgkv_cluster_state", "0: sound, 1: degraded, 2: down. It is the exit status of rgkvfs check.", problems_state(list), out);
-    print_gauge("rgkv_cluster_serves", "1: all files can be read and written.", problems_allow_service(list), out);
-    head("rgkv_problems", "gauge", "The items of status that need attention, by kind.", out);
+    prometheus_gauge("rgkv_cluster_state", "0: sound, 1: degraded, 2: down. It is the exit status of rgkvfs check.", problems_state(list), out);
+    prometheus_gauge("rgkv_cluster_serves", "1: all files can be read and written.", problems_allow_service(list), out);
+    prometheus_head("rgkv_problems", "gauge", "The items of status that need attention, by kind.", out);
     for (enum problem_kind kind = 0; kind < PROBLEM_KIND_COUNT; kind++) {
         unsigned n = 0;
         for (unsigned i = 0; i < list->n; i++)
