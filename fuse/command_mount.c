@@ -1,24 +1,10 @@
 #include "fuse/command_mount.h"
 
-#include <stdio.h>
-#include <stdlib.h>
 #include <unistd.h>
 
 #include "base/quote.h"
+#include "fuse/mount_table.h"
 #include "fuse/mountpoint.h"
-
-void command_mount_unescape(char *path)
-{
-    char *to = path;
-    for (const char *at = path; *at; at++)
-        if (*at == '\\' && at[1] && at[2] && at[3]) {
-            *to++ = (char)((at[1] - '0') << 6 | (at[2] - '0') << 3 | (at[3] - '0'));
-            at += 3;
-        } else {
-            *to++ = *at;
-        }
-    *to = '\0';
-}
 
 static bool below(const char *path, const char *mountpoint)
 {
@@ -45,25 +31,19 @@ struct found_mounts {
 /* Leaves the last mount in `ret_path`. With `needs_ctrl` the function asks each mount, which may hang. */
 static void scan_mounts(bool needs_ctrl, char ret_path[PATH_MAX], struct found_mounts *found)
 {
-    char *line = NULL, here[PATH_MAX] = "", path[PATH_MAX];
-    size_t room = 0;
-    FILE *f = fopen("/proc/self/mountinfo", "re");
+    char here[PATH_MAX];
+    struct mount_table table = mount_table_open();
     if (!getcwd(here, sizeof here))
         here[0] = '\0';
-    while (f && !found->inside && getline(&line, &room, f) > 0) {
-        if (!strstr(line, " - fuse.rgkvfs ") || sscanf(line, "%*d %*d %*s %*s %4095s", path) != 1)
-            continue;
-        command_mount_unescape(path);
-        if (needs_ctrl && probe_control_files(path) == ENOENT)
+    for (struct mount_entry e; !found->inside && mount_table_next(&table, &e);) {
+        if (!e.rgkvfs || (needs_ctrl && probe_control_files(e.path) == ENOENT))
             continue;
         buf_printf(&found->names, "%s", found->n++ ? ", " : "");
-        quote_name(&found->names, bytes_str(path));
-        found->inside = below(here, path);
-        memcpy(ret_path, path, strlen(path) + 1);
+        quote_name(&found->names, bytes_str(e.path));
+        found->inside = below(here, e.path);
+        memcpy(ret_path, e.path, strlen(e.path) + 1);
     }
-    if (f)
-        fclose(f);
-    free(line);
+    mount_table_close(&table);
 }
 
 bool command_mount_find(char ret_path[PATH_MAX], bool needs_ctrl, struct buf *why)

@@ -12,7 +12,5 @@ bool command_mount_find(char ret_path[PATH_MAX], bool needs_ctrl, struct buf *wh
 /* Returns 0 if `path` has control files. Otherwise the function returns an errno, and `why` gets the cause.
  * ENOTSUP: the path is on an rgkvfs mount, but has no control files. */
 int command_mount_check(const char *path, struct buf *why);
-/* Decodes the octal escapes of a path in /proc/self/mountinfo. */
-void command_mount_unescape(char *path);
 
 #endif

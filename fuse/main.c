@@ -4,7 +4,8 @@
  *   options.c    the command line                       daemon.c     going to the background
  *   embedded.c   the node of a mount without one        contact.c    the first contact; invited.c a key that is exchanged
  *   session.c    the kernel's descriptor on the loop, mounting, unmounting
- *   mountpoint.c what is mounted at a path              remount.c    mount -o remount */
+ *   mountpoint.c what is mounted at a path              remount.c    mount -o remount
+ *   mount_table.c the lines of /proc/self/mountinfo */
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -9,6 +9,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "fuse/mount_table.h"
+
 /* ---- what is there ---- */
 
 /* An O_PATH descriptor ends at the topmost mount, whatever the table of mounts says of paths; what it ends at is not asked for anything.
@@ -29,30 +31,21 @@ static bool mount_id(const char *path, int *ret_id)
     return found;
 }
 
-/* A line of /proc/self/mountinfo: "ID PARENT DEVICE ROOT PATH OPTIONS… - TYPE SOURCE OPTIONS", no blanks in between. */
-MUST_USE static bool understand(const char *line, int wanted, struct mounted *ret_mounted)
-{
-    struct mounted is;
-    int id;
-    if (sscanf(line, "%d %*d %23s", &id, is.device) != 2 || id != wanted)
-        return false;
-    is.rgkvfs = strstr(line, " - fuse.rgkvfs ") != NULL;
-    *ret_mounted = is;
-    return true;
-}
-
 bool mountpoint_probe(const char *path, struct mounted *ret_mounted)
 {
     int id;
-    char *line = NULL;
-    size_t room = 0;
+    struct mount_entry e;
     bool found = false;
-    FILE *f = mount_id(path, &id) ? fopen("/proc/self/mountinfo", "re") : NULL;
-    while (f && !found && getline(&line, &room, f) > 0)
-        found = understand(line, id, ret_mounted);
-    if (f)
-        fclose(f);
-    free(line);
+    if (!mount_id(path, &id))
+        return false;
+    struct mount_table table = mount_table_open();
+    while (!found && mount_table_next(&table, &e))
+        found = e.id == id;
+    mount_table_close(&table);
+    if (found) {
+        memcpy(ret_mounted->device, e.device, sizeof ret_mounted->device);
+        ret_mounted->rgkvfs = e.rgkvfs;
+    }
     return found;
 }
 

@@ -13,8 +13,8 @@
 
 #include "base/quote.h"
 #include "fuse/command.h"
-#include "fuse/command_mount.h"
 #include "fuse/handover/socket.h"
+#include "fuse/mount_table.h"
 #include "fuse/mountpoint.h"
 
 #define REPLY_MS 30000
@@ -40,21 +40,6 @@ static bool parse_device(const char *text, dev_t *ret_device)
     return *end == ':';
 }
 
-/* A line of /proc/self/mountinfo: "ID PARENT DEVICE ROOT PATH OPTIONS… - TYPE SOURCE OPTIONS". */
-static bool parse_mount(const char *line, struct target *ret_t)
-{
-    struct bytes rest = bytes_str(line), fields[5];
-    const char *options = strrchr(line, ' '), *owner = options ? strstr(options, ",user_id=") : NULL;
-    if (!owner || !strstr(line, " - fuse.rgkvfs "))
-        return false;
-    for (size_t i = 0; i < ARRAY_LEN(fields); i++)
-        fields[i] = bytes_take_word(&rest, " ");
-    ret_t->owner = (uid_t)strtoul(owner + strlen(",user_id="), NULL, 10);
-    (void)snprintf(ret_t->path, sizeof ret_t->path, "%.*s", (int)fields[4].len, (const char *)fields[4].data);
-    command_mount_unescape(ret_t->path);
-    return parse_device((const char *)fields[2].data, &ret_t->device);
-}
-
 static struct target *find(struct target *all, size_t n, dev_t device)
 {
     for (size_t i = 0; i < n; i++)
@@ -67,17 +52,16 @@ static struct target *find(struct target *all, size_t n, dev_t device)
 static struct target *list_mounts(size_t *ret_n)
 {
     struct target *all = NULL, t;
-    size_t n = 0, cap = 0, room = 0;
-    char *line = NULL;
-    FILE *f = fopen("/proc/self/mountinfo", "re");
-    while (f && getline(&line, &room, f) > 0)
-        if (parse_mount(line, &t) && !find(all, n, t.device)) {
+    size_t n = 0, cap = 0;
+    struct mount_table table = mount_table_open();
+    for (struct mount_entry e; mount_table_next(&table, &e);)
+        if (e.rgkvfs && parse_device(e.device, &t.device) && !find(all, n, t.device)) {
+            t.owner = e.owner;
+            memcpy(t.path, e.path, sizeof t.path);
             ARRAY_RESERVE_ONE(all, n, cap);
             all[n++] = t;
         }
-    if (f)
-        (void)fclose(f);
-    free(line);
+    mount_table_close(&table);
     *ret_n = n;
     return all;
 }

@@ -1,0 +1,29 @@
+/* Reads /proc/self/mountinfo. No mounted file system gets a request, so one that hangs does no harm. */
+#ifndef RGKV_FUSE_MOUNT_TABLE_H
+#define RGKV_FUSE_MOUNT_TABLE_H
+
+#include <limits.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <sys/types.h>
+
+/* A file system that is bound to several places has an entry for each. */
+struct mount_entry {
+    int id;
+    char device[24]; /* "0:57" */
+    bool rgkvfs;
+    uid_t owner; /* Only of a FUSE mount. */
+    char path[PATH_MAX];
+};
+
+struct mount_table {
+    FILE *file; /* NULL: the table cannot be read, and looks empty. */
+    char *line;
+    size_t room;
+};
+
+struct mount_table mount_table_open(void);
+bool mount_table_next(struct mount_table *t, struct mount_entry *ret_e); /* False at the end. */
+void mount_table_close(struct mount_table *t);
+
+#endif
