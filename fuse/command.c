@@ -4,6 +4,7 @@
 #include <sys/stat.h>
 
 #include "base/quote.h"
+#include "base/size.h"
 #include "base/suggest.h"
 #include "fuse/command_mount.h"
 #include "fuse/command_table.h"
@@ -137,11 +138,19 @@ static bool take_options(const struct command *c, char *const *args, char **word
     return true;
 }
 
-/* The last word is the mount point if it has a slash, or if the command takes no other words. */
+/* A rate such as 20M/s is the only operand that has a slash. */
+static bool is_path(const char *word)
+{
+    uint64_t unused;
+    const char *slash = strchr(word, '/');
+    return slash && (strcmp(slash, "/s") != 0 || size_parse(bytes_of(word, (size_t)(slash - word)), &unused));
+}
+
+/* The last word is the mount point if it is a path, or if the command takes no other words. */
 static bool take_mount(const struct command *c, struct invocation *in, struct buf *why)
 {
     const char *last = in->n_words ? in->words[in->n_words - 1] : NULL;
-    if (!last || (c->operands && !strchr(last, '/')))
+    if (!last || (c->operands && !is_path(last)))
         return true;
     int number = command_mount_check(last, why);
     in->mount = last;

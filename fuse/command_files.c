@@ -24,14 +24,21 @@ int command_try_file(const char *mount, const char *name, struct buf *out)
     return errno = number;
 }
 
+/* The mount has control files, so it lacks one only if it is older than this program. */
+static const char *advice_for(int number)
+{
+    if (number == ENOENT)
+        return ". The running mount is of an older release: restart it";
+    if (number == EHOSTDOWN || number == EKEYREJECTED)
+        return ". This says why: rgkvfs health";
+    return number == EACCES && geteuid() ? ". Run the command as the user who mounted, or with sudo" : "";
+}
+
 void command_complain(const char *mount, const char *name, int number)
 {
     struct buf path = {0};
-    const char *advice = number == EHOSTDOWN || number == EKEYREJECTED ? ". This says why: rgkvfs health"
-                         : number == EACCES && geteuid() ? ". Run the command as the user who mounted, or with sudo"
-                                                         : "";
     quote_text(&path, bytes_str(mount));
-    fprintf(stderr, "rgkvfs: %s/.ctrl/%s: %s%s\n", buf_string(&path), name, strerror(number), advice);
+    fprintf(stderr, "rgkvfs: %s/.ctrl/%s: %s%s\n", buf_string(&path), name, strerror(number), advice_for(number));
     buf_release(&path);
 }
 

@@ -10,9 +10,7 @@
 
 static int complain(const char *mount, int number)
 {
-    if (number == ENOENT)
-        fprintf(stderr, "rgkvfs: the running mount is of an older release: restart it\n");
-    else if (number == EPERM)
+    if (number == EPERM)
         fprintf(stderr, "rgkvfs: " SNAPSHOTS_NEED_UPGRADE "\n");
     else
         command_complain(mount, LIST_FILE, number);

@@ -194,9 +194,7 @@ int command_locks(const struct invocation *in)
     const char *name = in->json ? "json/locks" : "locks";
     struct buf text = {0};
     int number = command_try_file(in->mount, name, &text), code = number == EACCES ? COMMAND_REFUSED : COMMAND_DOWN;
-    if (number == ENOENT)
-        fprintf(stderr, "rgkvfs: the running mount is of an older release: restart it\n");
-    else if (number)
+    if (number)
         command_complain(in->mount, name, number);
     else
         code = (in->json ? print_locks_json : print_locks_text)(buf_bytes(&text));

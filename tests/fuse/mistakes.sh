@@ -29,6 +29,11 @@ check "also before a mount point" says 3 "did you mean health?" "$rgkvfs" helth 
 check "a control file as a command" says 3 "the file MOUNTPOINT/.ctrl/invite" "$rgkvfs" invite x read
 check "a misspelt option of a command" says 3 "did you mean --json?" "$rgkvfs" status --jsno "$work/a"
 check "--json comes anywhere" says 0 '"' "$rgkvfs" nodes "$work/a" --json
+mkdir -p "$work/old/.ctrl" && touch "$work/old/.ctrl/version"
+for command in verify repair locks; do
+    check "$command names an older mount" says 2 "of an older release" "$rgkvfs" $command "$work/old"
+done
+check "a rate per second is no mount point" says 3 "at least 64K" env -C "$work/a" "$rgkvfs" verify 1K/s
 commands=$("$rgkvfs" --help | sed -n '/^Commands/,$s/^  rgkvfs \([a-z]*\) .*/\1/p')
 check "the usage lists the commands" grep -qx settled <<<"$commands"
 for command in $commands; do
