@@ -74,6 +74,8 @@ void control_print_help(const struct mount *m, struct buf *out)
         buf_printf(out, "# %s\n", helps[i].says);
         print_example(m, &helps[i], out);
     }
+    buf_printf(out, "# takes a snapshot of all files; `rmdir` drops it, and `cp -a` restores from it\nmkdir ");
+    put_path(m, ".ctrl/snapshots/NAME\n", out);
     buf_printf(out, "# A command ends with \"Invalid argument\"? The reason is the last line here:\ncat ");
     put_path(m, ".ctrl/error", out);
     buf_printf(out, "\n# More: man rgkvfs-ctrl\n");

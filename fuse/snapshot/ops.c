@@ -67,6 +67,11 @@ static void looked_up(struct call *call, const struct client_effect *e)
 /* Only open_by_handle_at(2) looks these up, for a node that the kernel has forgotten. */
 static bool is_dots(const char *name) { return !strcmp(name, ".") || !strcmp(name, ".."); }
 
+static bool cannot_have(const struct snap_node *dir, const char *name)
+{
+    return snap_is_absent(dir) || (snap_is_cluster_root(dir) && !strcmp(name, CONTROL_DIR));
+}
+
 static void lookup(fuse_req_t req, fuse_ino_t id, const char *name)
 {
     if (is_dots(name)) {
@@ -78,7 +83,7 @@ static void lookup(fuse_req_t req, fuse_ino_t id, const char *name)
         return;
     }
     struct lookup_call *c = snap_begin(req, id, name, "lookup", sizeof(*c));
-    if (c && snap_is_absent(c->scan.call.node))
+    if (c && cannot_have(c->scan.call.node, name))
         lookup_reply(&c->scan);
     else if (c)
         snap_ask(&c->scan.call, (struct kv_request){.op = KV_STAT}, looked_up);

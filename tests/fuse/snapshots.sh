@@ -35,6 +35,7 @@ for name in large replaced patched; do cp "$work/large" "$m/app/$name"; done
 head -c 10000 /dev/urandom >"$m/app/medium"
 echo one >"$m/app/conf/a"
 echo top >"$m/top"
+echo ordinary | tee "$m/app/.ctrl" >"$m/app/.snapshots"
 echo inner >"$m/was/inner/f"
 ln "$m/app/conf/a" "$m/app/hard"
 ln -s conf/a "$m/app/soft"
@@ -68,6 +69,7 @@ check "it has all contents, links, attributes, owners and times" diff "$work/the
 check "another mount sees the same, also below .ctrl" diff "$work/then" <(describe "$work/b/.ctrl/snapshots/one")
 check_same "the snapshots are listed" "$(ls -m "$s")" "one, two"
 check_same "their directory is not" "$(find "$m" "$m/.ctrl" -maxdepth 1 -name '*snapshots')" ""
+check_errno ENOENT "a snapshot has no control files" stat "$s/one/.ctrl"
 check "diff -r finds no change" diff -r --no-dereference -x pipe "$work/copy" "$s/one"
 check_same "diff -r finds the changes between snapshots" \
     "$(diff -rq --no-dereference -x pipe "$s/one/app" "$s/two/app" | wc -l)" 5

@@ -42,7 +42,8 @@ static enum rgkv_err visit(const struct snapshot_view *v, struct found *f)
 static enum rgkv_err descend(const struct snapshot_view *v, struct bytes name, struct found *f)
 {
     struct buf dentry = {.data = f->room, .cap = sizeof(f->room)};
-    enum rgkv_err err = kv_key_check(name);
+    /* No key begins with ".ctrl", but a directory may have that name in it. */
+    enum rgkv_err err = bytes_eq(name, bytes_str(".ctrl")) ? RGKV_OK : kv_key_check(name);
     if (err)
         return err;
     if (f->dentry.len && f->meta.attr.type != KV_DIR)
