@@ -499,9 +499,11 @@ void access_narrow(const struct access_line *l, const struct access_scope *s, st
         rebase(l, s->dir, &q->key2, &room[1]);
 }
 
-bool access_redeems(const struct access_line *l, const struct msg *m)
+bool access_is_exchange(const struct msg *m)
 {
     const struct kv_request *q = &m->kv_request.request;
-    return l->once && m->kind == MSG_KV_REQUEST && q->op == KV_XATTR_SET && is_list(q->key) &&
+    return m->kind == MSG_KV_REQUEST && q->op == KV_XATTR_SET && is_list(q->key) &&
            bytes_eq(q->xattr_name, bytes_str(ACCESS_REDEEM)) && q->data.len == ED25519_BYTES;
 }
+
+bool access_redeems(const struct access_line *l, const struct msg *m) { return l->once && access_is_exchange(m); }

@@ -89,6 +89,7 @@ bool access_by_number(const struct kv_request *q);
 /* True if the request concerns lock sessions or read leases, and names no file. It needs only access_scope.client and
  * is not confined, so a mount can release its locks even if its directory is gone. */
 bool access_names_sessions(const struct kv_request *q);
+bool access_is_exchange(const struct msg *m); /* From whomever it comes. */
 /* True if the message is an invite's request for its exchange. */
 bool access_redeems(const struct access_line *l, const struct msg *m);
 

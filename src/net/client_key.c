@@ -1,6 +1,7 @@
 #include "net/client_key.h"
 
 #include <stdio.h>
+#include <unistd.h>
 
 #include "ctrl/metric.h"
 #include "auth/renewal.h"
@@ -83,7 +84,22 @@ static bool identity(void *arg, struct tls_identity **ret_i)
     return true;
 }
 
-const struct conns_handshake client_key_handshake = {identity};
+static bool is_credential(const struct key_text *t) { return t->has_own && !t->has_cluster; }
+
+/* A mount must not gain rights because its file was removed, or because the named file cannot be used. */
+static bool has_credential(void *arg)
+{
+    const struct client_key *k = arg;
+    struct key_text now;
+    struct buf why = {0};
+    enum rgkv_err err = key_file_read(k->path, &now, &why);
+    bool has = !err ? is_credential(&now) : is_credential(&k->text) || (k->named && !access(k->path, F_OK));
+    key_text_forget(&now);
+    buf_release(&why);
+    return has;
+}
+
+const struct conns_handshake client_key_handshake = {.identity = identity, .has_credential = has_credential};
 
 void client_key_archive(struct archive *a, struct client_key *k)
 {
@@ -138,16 +154,17 @@ void client_key_received(struct client_key *k, const char *addr, const struct co
         set_trouble(k, &why);
         refusals_add(&k->refusals, addr);
         /* An invite leaves the list during its exchange, whose reply may still come from another node. */
-        k->refusals.revoked |= k->keyed && k->text.has_own && !k->text.has_cluster && !k->text.once;
+        k->refusals.revoked |= k->keyed && is_credential(&k->text) && !k->text.once;
     }
 }
 
 bool client_key_trouble(struct client_key *k, const char *addr, enum conn_trouble what)
 {
     struct buf sentence = {0};
-    if (!k->keyed && !k->named && !addr_listed(k->text.at, k->text.n_at, addr))
+    bool meant = k->named || addr_listed(k->text.at, k->text.n_at, addr);
+    if (what == CONN_LOCAL_SPEAKS_CLEAR || (!meant && (!k->keyed || what == CONN_LOCAL_OTHER_KEY)))
         return true;
-    if (what == CONN_OTHER_KEY)
+    if (what == CONN_OTHER_KEY || what == CONN_LOCAL_OTHER_KEY)
         buf_printf(&sentence,
                    "%s has another cluster key than %s: copy the key file of one of its nodes, and give -o key=FILE",
                    addr, k->path);

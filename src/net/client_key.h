@@ -3,7 +3,11 @@
  *
  * A mount with a key uses clear text only with processes of the same user, and with clusters without keys. If the key
  * does not fit a node, the mount falls back to clear text only if all of these hold: the user has not named the file,
- * the file does not list that node, and no node of this cluster has reported a key. */
+ * the file does not list that node, and no node of this cluster has reported a key.
+ *
+ * A credential limits the mount, so nodes of the same user get it, too. The mount falls back to clear text with such a
+ * node if the node answers in clear text, as those before 0.7.0 do, or if it has another cluster's key and the first
+ * two conditions hold. */
 #ifndef RGKV_NET_CLIENT_KEY_H
 #define RGKV_NET_CLIENT_KEY_H
 

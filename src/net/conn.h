@@ -38,6 +38,8 @@ enum conn_trouble {           /* why a connection of ours cannot be used */
     CONN_OTHER_KEY = 1,       /* the peer has another cluster's key */
     CONN_SPEAKS_CLEAR,        /* the peer has none */
     CONN_WANTS_KEY,           /* a process of our user listens here, but only forwards what we send: the peer cannot know us without a key */
+    CONN_LOCAL_OTHER_KEY,     /* as the first two, but the peer runs as our user, and so admits us without a key */
+    CONN_LOCAL_SPEAKS_CLEAR,
 };
 
 enum conn_mode { CONN_MODE_AUTO, CONN_MODE_CLEAR, CONN_MODE_KEY }; /* as handshake.c finds best; in clear text; with the key, if there is one */
@@ -61,6 +63,8 @@ struct conns_handshake {
     void (*authorize)(void *arg, struct conn *c);
     bool strict;               /* processes of our own user need a key, too */
     bool open;                 /* peers in clear text are accepted, too: a cluster gets its keys while it runs */
+    /* May be NULL. True: our key limits our rights, so peers that run as our user get it, too. */
+    bool (*has_credential)(void *arg);
 };
 
 struct conn_counters {

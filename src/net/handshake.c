@@ -1,12 +1,13 @@
 /* Identifies the peer of a connection, and encrypts what is sent.
  *
- *     accepted ──of our user──────────────────────────▶ CLEAR
+ *     accepted
  *         │
- *     FIRST_BYTE ──a frame, by root──────────────────▶ CLEAR
+ *     FIRST_BYTE ──a frame, by our user or by root───▶ CLEAR
  *         ├────────a frame, by anybody else──────────▶ CLEAR, rejected: each request gets a refusal
  *         └────────TLS──▶ HANDSHAKE ──the cluster's key──▶ ENCRYPTED
  *                             └──────a key of its own──▶ ENCRYPTED, pending ──conn_admit──▶ ENCRYPTED, or rejected
- *     connected ──by our user, or we have no key─────▶ CLEAR
+ *     connected ──we have no key─────────────────────▶ CLEAR
+ *         ├───────to our user, without a credential──▶ CLEAR
  *         └───────else──▶ HANDSHAKE ──────────────────▶ ENCRYPTED
  *
  * A handshake costs a third of a millisecond. So each turn of the loop advances only STEPS_MAX handshakes, and the
@@ -95,18 +96,21 @@ static void start_tls(struct conn *c, struct tls_identity *i, enum tls_side side
     conn_dirty(c);
 }
 
+/* Our own user needs no key, but may present a credential, and then has only its rights. */
 static void begin_accepted(struct conn *c)
 {
     c->peer_user = c->set->handshake->strict ? OWNER_UNKNOWN : owner_of_client(&c->set->owners, &c->tcp);
-    if (c->peer_user == OWNER_SAME) {
-        start_clear(c);
-        return;
-    }
     c->stage = CONN_FIRST_BYTE;
-    track_unauthenticated(c);
+    if (c->peer_user != OWNER_SAME)
+        track_unauthenticated(c);
 }
 
 void conn_set_mode(struct conn *c, enum conn_mode mode) { c->mode = mode; }
+
+static bool has_credential(const struct conns *s)
+{
+    return s->handshake->has_credential && s->handshake->has_credential(s->handshake_arg);
+}
 
 static void begin_outgoing(struct conn *c)
 {
@@ -114,7 +118,7 @@ static void begin_outgoing(struct conn *c)
     struct tls_identity *i = NULL;
     c->same_user =
         c->mode == CONN_MODE_AUTO && !s->handshake->strict && owner_of_server(&s->owners, &c->tcp) == OWNER_SAME;
-    if (c->same_user || c->mode == CONN_MODE_CLEAR)
+    if ((c->same_user && !has_credential(s)) || c->mode == CONN_MODE_CLEAR)
         start_clear(c);
     else if (!s->handshake->identity(s->handshake_arg, &i))
         conn_close(c, NULL);
@@ -164,7 +168,7 @@ static void close_on_tls_error(struct conn *c, enum rgkv_err err)
     if (last->len && !c->writing_now)
         (void)uv_try_write((uv_stream_t *)&c->tcp, &alert, 1);
     if (err == RGKV_NOT_PERMITTED)
-        report_trouble(c, CONN_OTHER_KEY);
+        report_trouble(c, c->same_user ? CONN_LOCAL_OTHER_KEY : CONN_OTHER_KEY);
     const char *why = err == RGKV_NOT_PERMITTED ? "it has another cluster's key"
                       : c->connected            ? "its data was changed on the way"
                                                 : "it ended the handshake: its key may be of another cluster";
@@ -267,11 +271,13 @@ static void take_first(struct conn *c, struct bytes in)
     if (in.data[0] == TLS_FIRST_BYTE) {
         bool have = c->set->handshake->identity(c->set->handshake_arg, &i);
         ASSERT(have && i);
+        if (!c->unauthenticated)
+            track_unauthenticated(c);
         start_tls(c, i, TLS_ACCEPTS);
         take_records(c, in);
         return;
     }
-    c->rejected = c->peer_user != OWNER_ROOT && !c->set->handshake->open;
+    c->rejected = c->peer_user != OWNER_SAME && c->peer_user != OWNER_ROOT && !c->set->handshake->open;
     if (c->rejected) {
         c->stage = CONN_CLEAR;
         c->connected = true;
@@ -293,7 +299,7 @@ void handshake_read(struct conn *c, size_t n)
     if (c->stage == CONN_FIRST_BYTE) {
         take_first(c, in);
     } else if (clear) {
-        report_trouble(c, CONN_SPEAKS_CLEAR);
+        report_trouble(c, c->same_user ? CONN_LOCAL_SPEAKS_CLEAR : CONN_SPEAKS_CLEAR);
         conn_close(c, NULL);
     } else {
         take_records(c, in);
@@ -331,7 +337,7 @@ bool handshake_admits(struct conn *c, const struct msg *m)
 {
     if (c->rejected)
         send_refusal(c, m);
-    else if (m->kind == MSG_HELLO && c->same_user && !m->hello.node)
+    else if (m->kind == MSG_HELLO && c->same_user && !c->tls && !m->hello.node)
         wants_key(c);
     else if (m->kind == MSG_HELLO && c->tls && m->hello.node && m->hello.node != tls_peer_id(c->tls))
         conn_refuse(c, &c->set->counters.unproven, "its node id does not match its key");

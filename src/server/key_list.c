@@ -289,6 +289,14 @@ static void redeem(struct key_list *k, struct conn *c, const struct msg *m, uint
     exchange_begin(x);
 }
 
+/* Mounts before 0.7.0 show no key to a node of their own user. */
+static void refuse_exchange(struct conn *c, const struct msg *m, uint64_t cluster)
+{
+    struct msg reply = {.kind = MSG_REFUSED, .id = m->id, .cluster = cluster, .refused.err = RGKV_NOT_PERMITTED};
+    snprintf(reply.refused.why, sizeof(reply.refused.why), "on a node's machine an invite needs rgkvfs 0.7.0 or later");
+    conn_send_msg(c, &reply);
+}
+
 /* ---- the gate ---- */
 
 const char *key_list_name(const struct key_list *k, const struct conn *c)
@@ -301,9 +309,11 @@ const struct msg *key_list_admits(struct key_list *k, struct conn *c, const stru
 {
     const uint8_t *key = conn_key(c);
     const struct access_line *l = key ? access_by_key(&k->list, key) : NULL;
-    if (!key)
+    if (!key && !access_is_exchange(m))
         return m;
-    if (!l || (m->kind == MSG_HELLO && !access_allows(l, &(struct access_scope){0}, m)))
+    if (!key)
+        refuse_exchange(c, m, node_cluster(n));
+    else if (!l || (m->kind == MSG_HELLO && !access_allows(l, &(struct access_scope){0}, m)))
         conn_close(c, "its key was removed");
     else if (access_redeems(l, m))
         redeem(k, c, m, node_cluster(n));

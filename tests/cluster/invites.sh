@@ -1,7 +1,7 @@
 #!/bin/bash
 # Keys of mounts. An invite is written, copied and exchanged for a key. Its mount shows one directory and has the key's
-# rights. A removed key loses access within two seconds. The node has its own network namespace, so that its own user
-# needs a key, too.
+# rights. A removed key loses access within two seconds. The node has its own network namespace, as on another
+# machine.
 . "${top_srcdir:-.}/tests/cluster/own-net.sh"
 . "${top_srcdir:-.}/tests/cluster/fault-lib.sh" || exit 1
 . "${top_srcdir:-.}/tests/cluster/netns-lib.sh" || exit 1
@@ -91,6 +91,26 @@ check "the machine is invited again" invited "$work/next.key" x
 cp "$work/next.key" "$work/web.key"
 check "the running mount takes the new credential from its file" wait_until 10 cat "$work/w/sub/page"
 check_same "the others are not" "$(cat "$work/r/mail/letter")" other
+
+# ---- on the node's machine, where its user needs no key ----
+
+echo "local read projects/mail" >"$c/invite"
+(umask 77; cat "$c/invite" >"$work/local.key")
+mkdir "$work/l"
+beside_node() {
+    nsenter --net=/run/netns/n1 "$rgkvfs" "$controllers" "$work/l" -o "key=$work/local.key,timeout=$1" &&
+        mounted[l]=1
+}
+chmod 644 "$work/local.key"
+check_fails "a key file that cannot be used is not ignored" beside_node 1
+chmod 600 "$work/local.key"
+check "an invite is exchanged on the node's machine" beside_node 5
+check "the list has its credential" grep -q "^local read /projects/mail key=[0-9a-f]*$" "$c/keys"
+check_same "it reads" "$(cat "$work/l/letter")" other
+check_fails "its right counts there, too" bash -c "echo x >'$work/l/letter'"
+check_fails "it takes no snapshot" mkdir "$work/l/.snapshots/s"
+echo "remove local" >"$c/keys"
+check "and it can be revoked" wait_until 10 rejected cat "$work/l/letter"
 
 for text in "web" "web own" "web read /../x" "ann admin" "bob admin projects" "bob write projects/web two"; do
     check_fails "no invite: $text" bash -c "echo '$text' >'$c/invite'"

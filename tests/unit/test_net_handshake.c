@@ -289,9 +289,10 @@ static void processes_of_one_user_need_no_key(void **state)
     conns_guard(w->in.conns, &lenient, &w->in);
     conns_guard(w->out.conns, &lenient, &w->out);
     int fd = connect_raw(w);
-    assert_int_equal(w->in.ready, 1);
+    assert_int_equal(w->in.ready, 0); /* It may still present a credential. */
     send_raw(fd, &(struct msg){.kind = MSG_HELLO, .hello = {.client = 1}});
     UNTIL(w, w->in.hellos == 1);
+    assert_int_equal(w->in.ready, 1);
     connect_out(w);
     UNTIL(w, w->in.hellos == 2);
     assert_int_equal(conns_counters(w->in.conns)->unproven, 0);
