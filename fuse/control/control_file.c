@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <utlist.h>
 
+#include "ctrl/snapshot/schedule.h"
 #include "fuse/call/fh.h"
 #include "fuse/control/control.h"
 #include "fuse/control/events.h"
@@ -24,6 +25,7 @@ struct control_file {
     bool continued;                /* An earlier write has come through this descriptor. */
     uint64_t base;                 /* the position of the beginning */
     struct buf text;
+    struct buf rules;              /* What this descriptor has set in `schedule`. Its next write adds to it. */
     struct event_reader *events;   /* of the file `events` */
     unsigned held;
     bool released;
@@ -58,6 +60,7 @@ static void file_collect(struct control_file *f)
         return;
     DL_DELETE(f->m->control_files, f);
     buf_release(&f->text);
+    buf_release(&f->rules);
     event_reader_free(f->events);
     fh_free(f->fh);
     mem_free(f);
@@ -179,6 +182,7 @@ void control_file_archive(struct archive *a, struct mount *m, struct control_fil
     ARCHIVE_NUMBER(a, 4, f->base);
     archive_buf(a, 5, &f->text);
     ARCHIVE_NUMBER(a, 7, f->continued);
+    archive_buf(a, 8, &f->rules);
     if (archive_has(a, 6))
         f->events = event_reader_new(m->events);
     if (f->events)
@@ -349,6 +353,13 @@ static void refuse(struct file_call *c, enum rgkv_err err, const struct buf *why
     call_reply_errno(&c->call, rgkv_err_errno(err));
 }
 
+static void remember_rules(struct control_file *f, const struct fs_schedule *s)
+{
+    buf_clear(&f->rules);
+    if (s->n)
+        fs_schedule_print(s, &f->rules);
+}
+
 static void admin_done(struct call *call, const struct client_effect *e)
 {
     struct file_call *c = (struct file_call *)call;
@@ -360,6 +371,8 @@ static void admin_done(struct call *call, const struct client_effect *e)
         return;
     }
     join_warn(call, &c->command->command);
+    if (kind_of(c->file) == CONTROL_SCHEDULE)
+        remember_rules(c->file, &c->command->command.snapshot.schedule);
     reply_written(c);
 }
 
@@ -413,6 +426,16 @@ static void send_written(struct file_call *c, struct bytes text)
     buf_release(&why);
 }
 
+/* Shells write line by line, and a lost rule would drop its snapshots. */
+static void send_with_rules(struct file_call *c, struct bytes text)
+{
+    struct buf all = {0};
+    buf_put(&all, buf_bytes(&c->file->rules));
+    buf_put(&all, text);
+    send_written(c, buf_bytes(&all));
+    buf_release(&all);
+}
+
 static void obey_written(struct file_call *c, struct bytes text)
 {
     struct buf why = {0};
@@ -445,6 +468,8 @@ void control_write(fuse_req_t req, fuse_ino_t ino, struct bytes text, struct fus
     c->written = text.len;
     if (control_row(ino)->local)
         obey_written(c, text);
+    else if (f->rules.len)
+        send_with_rules(c, text);
     else
         send_written(c, text);
 }
