@@ -51,7 +51,7 @@ fuse/handover/open_files.c
     fuse/ops/dirhandle.h dir_entry
 fuse/handover/snapshots.c
     fuse/snapshot/snapshot.h snapshots list
-    fuse/snapshot/nodes.h snap_nodes by_key prefix
+    fuse/snapshot/nodes.h snap_nodes by_key prefix dir dir_shard
     fuse/snapshot/nodes.h snap_node top children by_key
     fuse/snapshot/nodes.h snap_listing
     fuse/snapshot/nodes.h snap_key

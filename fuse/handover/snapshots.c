@@ -26,6 +26,7 @@ static void key_archive(struct archive *a, struct snap_key *k)
     ARCHIVE_NUMBER(a, 2, k->snapshot);
     ARCHIVE_NUMBER(a, 3, k->shard);
     ARCHIVE_NUMBER(a, 4, k->ino);
+    ARCHIVE_NUMBER(a, 5, k->dir);
 }
 
 /* The tags 1 to 4 are in node_save. */
@@ -67,8 +68,6 @@ void snapshots_archive(struct archive *a, struct mount *m)
 {
     struct snap_nodes *t = &snapshots_of(m)->nodes;
     ARCHIVE_NUMBER(a, 1, t->last_id);
-    ARCHIVE_NUMBER(a, 2, t->dir);
-    ARCHIVE_NUMBER(a, 3, t->dir_shard);
     for (struct snap_node *n = t->by_id; n && !archive_is_loading(a); n = n->by_id.next)
         ARCHIVE_PART(a, 4, node_save, n);
     while (archive_has(a, 4))

@@ -1,5 +1,6 @@
 /* The directory of the snapshots. The controller has their names, so each lookup and listing is a read there. */
 #include "ctrl/snapshot/list.h"
+#include "fuse/call/root.h"
 #include "fuse/snapshot/internal.h"
 #include "kv/root.h"
 
@@ -52,7 +53,9 @@ static void list_remember(struct mount *m, struct bytes list)
 
 static struct snap_key top_key(const struct entrance_call *c)
 {
-    return (struct snap_key){.entrance = c->head.node->key.entrance, .snapshot = c->snapshot.id};
+    return (struct snap_key){.entrance = c->head.node->key.entrance,
+                             .snapshot = c->snapshot.id,
+                             .dir = snap_nodes_of(&c->head)->dir};
 }
 
 static void top_reply(struct entrance_call *c, enum snap_top reach, const struct kv_attr *a)
@@ -106,7 +109,6 @@ static void top_request(struct entrance_call *c, enum snap_top reach);
 static void directory_found(struct call *call, const struct client_effect *e)
 {
     struct entrance_call *c = (struct entrance_call *)call;
-    const struct kv_attr *now = &call->m->inodes.root->last;
     bool missing = e->err == RGKV_NOT_FOUND || e->err == RGKV_NOT_DIR;
     if (!missing && top_failed(c, e))
         return;
@@ -115,8 +117,9 @@ static void directory_found(struct call *call, const struct client_effect *e)
     } else if (c->reach == TOP_BY_PATH) {
         top_request(c, TOP_BY_NUMBER);
     } else {
-        struct kv_attr empty = made_up_dir(c, now->mode, now->uid, now->gid);
-        top_reply(c, TOP_ABSENT, &empty);
+        /* An empty directory would pass for a complete backup. */
+        call_record(call, ENOENT, "the mount's directory cannot be found in this snapshot");
+        call_reply_errno(call, ENOENT);
     }
 }
 
@@ -130,8 +133,9 @@ static void top_request(struct entrance_call *c, enum snap_top reach)
     buf_release(&room);
 }
 
-static void top_find(struct entrance_call *c)
+static void top_find_for_root(struct call *call)
 {
+    struct entrance_call *c = (struct entrance_call *)call;
     const struct snap_nodes *t = snap_nodes_of(&c->head);
     const struct snap_key key = top_key(c);
     struct snap_node *n = snap_node_by_key(t, &key);
@@ -139,6 +143,15 @@ static void top_find(struct entrance_call *c)
         snap_reply_entry(&c->head.call, n);
     else
         top_request(c, t->dir ? TOP_BY_PATH : TOP_CLUSTER);
+}
+
+/* The mount's directory may have been replaced, and the kernel does not always ask for the root on its way here. */
+static void top_find(struct entrance_call *c)
+{
+    if (snap_nodes_of(&c->head)->dir)
+        root_refresh(&c->head.call, top_find_for_root);
+    else
+        top_find_for_root(&c->head.call);
 }
 
 /* ---- lookup ---- */

@@ -99,7 +99,6 @@ void snap_scan_release(struct call *call)
 void snap_scan_start(struct snap_scan *s)
 {
     s->shard_done = mem_zalloc(snap_is_cluster_root(s->call.node) ? s->call.call.m->nshards : 1);
-    s->shard_done[0] = snap_is_absent(s->call.node);
     scan_request(s);
 }
 

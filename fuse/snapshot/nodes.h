@@ -21,14 +21,14 @@ static inline bool snap_is(uint64_t id) { return id >= SNAP_ID_MIN; }
 /* What makes a node unique. The top of a snapshot has shard and inode number 0, an entrance also snapshot 0. */
 struct snap_key {
     uint64_t entrance, snapshot, shard, ino;
+    uint64_t dir; /* The mount's directory when the node was found; 0 for an entrance, and for the whole cluster. */
 };
 
 /* How requests reach the top of a snapshot. */
 enum snap_top {
     TOP_CLUSTER,   /* The cluster's root, which is spread over all shards. */
     TOP_BY_PATH,   /* The mount's directory, by its prefix. */
-    TOP_BY_NUMBER, /* The mount's directory, which has been renamed since the mount began. */
-    TOP_ABSENT,    /* The snapshot does not have the mount's directory, and looks empty. */
+    TOP_BY_NUMBER, /* The mount's directory, which the snapshot does not have at that path. */
 };
 
 /* The names of an open directory. An entry's offset is that of the place after it, and they rise. */
@@ -62,7 +62,7 @@ struct snap_nodes {
     struct snap_node *by_id, *by_key;
     uint64_t last_id;
     const char *prefix; /* The path of the mount's directory, or "". Borrowed. */
-    uint64_t dir;       /* Its inode number. */
+    uint64_t dir;       /* Its inode number, which changes when it is removed and made again. */
     uint32_t dir_shard;
 };
 
@@ -77,7 +77,6 @@ void snap_node_forget(struct snap_nodes *t, struct snap_node *n, uint64_t lookup
 
 static inline bool snap_is_entrance(const struct snap_node *n) { return !n->parent; }
 static inline bool snap_is_cluster_root(const struct snap_node *n) { return n == n->top && n->reach == TOP_CLUSTER; }
-static inline bool snap_is_absent(const struct snap_node *n) { return n == n->top && n->reach == TOP_ABSENT; }
 
 /* The number that stat shows, in [2^52, 2^53). A file's stays the same in all snapshots while the file is unchanged, so
  * backup programs skip it. A directory's differs, because diff takes equal numbers for equal trees. */

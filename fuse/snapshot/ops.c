@@ -29,7 +29,7 @@ static void lookup_reply(struct snap_scan *s)
 {
     struct lookup_call *c = (struct lookup_call *)s;
     struct snap_node *dir = s->call.node;
-    const struct snap_key key = {dir->key.entrance, dir->key.snapshot, c->shard, c->attr.ino};
+    const struct snap_key key = {dir->key.entrance, dir->key.snapshot, c->shard, c->attr.ino, dir->key.dir};
     if (!c->attr.type) {
         call_reply_errno(&s->call.call, ENOENT);
         return;
@@ -69,7 +69,7 @@ static bool is_dots(const char *name) { return !strcmp(name, ".") || !strcmp(nam
 
 static bool cannot_have(const struct snap_node *dir, const char *name)
 {
-    return snap_is_absent(dir) || (snap_is_cluster_root(dir) && !strcmp(name, CONTROL_DIR));
+    return snap_is_cluster_root(dir) && !strcmp(name, CONTROL_DIR);
 }
 
 static void lookup(fuse_req_t req, fuse_ino_t id, const char *name)
@@ -128,7 +128,7 @@ static void xattr_read(fuse_req_t req, fuse_ino_t id, const char *name, size_t s
     if (!c)
         return;
     const struct snap_node *n = c->head.node;
-    bool has_none = snap_is_entrance(n) || snap_is_cluster_root(n) || snap_is_absent(n);
+    bool has_none = snap_is_entrance(n) || snap_is_cluster_root(n);
     c->size = size;
     if (has_none && name)
         call_reply_errno(&c->head.call, ENODATA);

@@ -4,15 +4,19 @@
 #define KEPT_S 86400.0
 #define DROPPED "the snapshot was dropped"
 
-struct snapshots *snapshots_of(struct mount *m)
+static struct snapshots *snapshots_new(void)
 {
-    if (m->snapshots)
-        return m->snapshots;
-    struct snapshots *s = m->snapshots = mem_zalloc(sizeof(*s));
-    const struct inode *root = m->inodes.root;
+    struct snapshots *s = mem_zalloc(sizeof(*s));
     snap_nodes_init(&s->nodes);
     for (uint64_t entrance = 0; entrance < SNAP_ENTRANCES; entrance++)
         snap_node_add(&s->nodes, 0, NULL, "", &(struct snap_key){.entrance = entrance})->attr.type = KV_DIR;
+    return s;
+}
+
+struct snapshots *snapshots_of(struct mount *m)
+{
+    struct snapshots *s = m->snapshots = m->snapshots ? m->snapshots : snapshots_new();
+    const struct inode *root = m->inodes.root;
     if (!inode_is_top(root)) {
         s->nodes.prefix = m->options->prefix;
         s->nodes.dir = root->ino;
@@ -32,7 +36,7 @@ void snapshots_free(struct snapshots *s)
 
 /* ---- calls ---- */
 
-struct snap_nodes *snap_nodes_of(const struct snap_call *c) { return &c->call.m->snapshots->nodes; }
+struct snap_nodes *snap_nodes_of(const struct snap_call *c) { return &snapshots_of(c->call.m)->nodes; }
 
 struct snap_node *snap_node_of(fuse_req_t req, fuse_ino_t id)
 {
@@ -67,9 +71,9 @@ void *snap_begin(fuse_req_t req, fuse_ino_t id, const char *name, const char *op
     if (name)
         memcpy(c->name, name, strlen(name) + 1);
     note_path(c, n->key.entrance);
-    if (!n->top || !n->top->dropped)
+    if (!n->top || (!n->top->dropped && n->key.dir == snap_nodes_of(c)->dir))
         return c;
-    call_reply_err(&c->call, RGKV_STALE, DROPPED);
+    call_reply_err(&c->call, RGKV_STALE, n->top->dropped ? DROPPED : "the mount's directory was replaced");
     return NULL;
 }
 
@@ -91,8 +95,9 @@ void snap_ask(struct snap_call *c, struct kv_request q, call_done *done)
 
 void snap_note_dropped(struct mount *m, uint64_t snapshot)
 {
+    const struct snap_nodes *t = &snapshots_of(m)->nodes;
     for (uint64_t entrance = 0; entrance < SNAP_ENTRANCES; entrance++) {
-        struct snap_node *top = snap_node_by_key(&m->snapshots->nodes, &(struct snap_key){entrance, snapshot});
+        struct snap_node *top = snap_node_by_key(t, &(struct snap_key){entrance, snapshot, .dir = t->dir});
         if (top)
             top->dropped = true;
     }

@@ -210,4 +210,29 @@ check_errno EDQUOT "clones count against its limit" restore_often
 mv "$m/renamed3" "$m/moved3" && mkdir "$s/moved"
 check "a prefix mount follows a rename of its directory" diff -r "$work/prefix/" "$work/prefix/.snapshots/moved"
 check "and still has its older snapshots" cmp "$work/large" "$work/prefix/.snapshots/now/f"
+mv "$m/moved3/tenant" "$m/moved3/lodger"
+tenant=$m/moved3/lodger
+mount_start late prefix=moved3/lodger || exit 1
+mount_start latest "prefix=moved3/lodger,key=$work/keys/everywhere" || exit 1
+for name in writer late latest; do
+    check "$name has a snapshot from before a rename" cmp "$work/large" "$work/$name/.snapshots/invited/f"
+done
+
+mkdir "$m/volume" && echo first >"$m/volume/old"
+mount_start volume prefix=volume || exit 1
+mount_with guest write volume
+mkdir "$s/first"
+exec 3<"$work/volume/.snapshots/first"
+check "a tenant has its files" test -e "$work/volume/.snapshots/first/old" -a -e "$work/guest/.snapshots/first/old"
+rm -r "$m/volume"
+check_errno ENOENT "a credential without its directory gets an error, and no empty snapshot" \
+    ls "$work/guest/.snapshots/now"
+mkdir "$m/volume" && echo second >"$m/volume/new" && mkdir "$s/second"
+check_errno ENOENT "the next tenant of a running mount does not see them" cat "$work/volume/.snapshots/first/old"
+check_errno ESTALE "nor through an open directory" py 'os.open("old", os.O_RDONLY, dir_fd=3)'
+exec 3<&-
+for name in volume guest; do
+    check "$name has the new directory in a snapshot" wait_until 10 grep -qs second "$work/$name/.snapshots/second/new"
+    check_same "and nothing in the older one" "$(ls -A "$work/$name/.snapshots/first" 2>&1)" ""
+done
 done_testing

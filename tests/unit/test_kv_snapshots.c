@@ -251,8 +251,10 @@ static void a_top_level_name_is_found_in_whichever_shard_had_it(void **state)
 static void a_name_with_a_nul_finds_nothing(void **state)
 {
     struct rig *r = rig_new(1);
-    struct kv_request q = {
-        .op = KV_LIST, .fs_snapshot = 1, .flags = KV_ALL_SHARDS | KV_ONLY_NAME, .list_after = bytes_of("f\0\0", 3)};
+    struct kv_request q = {.op = KV_LIST,
+                           .fs_snapshot = 1,
+                           .flags = KV_ALL_SHARDS | KV_ONLY_NAME,
+                           .list_after = bytes_of("f\0\0", 3)};
     struct kv_part part;
     put(r, "f", "old");
     take(r, 1);
@@ -312,6 +314,13 @@ static void a_confined_read_sees_only_the_directory_that_has_the_number_today(vo
     uint64_t second = entry_of(r, 0, path(A, "t")).attr.ino;
     assert_int_equal(stat_within(r, 1, second, second, "f"), RGKV_NOT_FOUND);
     assert_int_equal(stat_within(r, 1, second, first, "f"), RGKV_NOT_FOUND);
+    assert_int_equal(stat_within(r, 1, first, first, "f"), RGKV_NOT_FOUND);
+    write_to(r, path(A, "t/g"), "second tenant");
+    take(r, 2);
+    renamed(r, path(A, "t"), path(A, "renamed"), 0);
+    assert_int_equal(stat_within(r, 2, second, second, "g"), RGKV_OK);
+    assert_int_equal(stat_within(r, 1, second, second, "g"), RGKV_NOT_FOUND);
+    assert_true(stat_within(r, 1, second, second, "") == RGKV_OK && r->reply.attr.ino == second);
     rig_free(r);
 }
 

@@ -13,7 +13,8 @@
  *   - The path is `key`, continued by `data`, so it may be longer than a key.
  *   - The key may begin with the number of a directory whose attributes in the snapshot say `indexed`. The number then
  *     stands for that directory's contents, and needs a path after it, except in KV_LIST. With `within` it must be that
- *     directory, and the directory must have had its present name and parent in the snapshot.
+ *     directory, needs no path, and is NOT_FOUND once the directory is removed. A directory that had another name or
+ *     parent in the snapshot has its contents of then and its attributes of today; a newer one is empty.
  *   - KV_STAT of the empty key, in KV_ROOT_SHARD, has the stored attributes of the root as its data (kv/root.h).
  *   - A listing may have entries with inode number 0. They are no files, but the next page may begin after them.
  *

@@ -70,14 +70,26 @@ static enum rgkv_err descend_path(const struct snapshot_view *v, struct bytes pa
     return err;
 }
 
-/* An earlier directory of that name may have been another tenant's, so the number must be the same. */
+/* True if the directory with this number has its present name and parent in the view. */
+static bool visit_number(struct op *o, const struct snapshot_view *v, uint64_t ino, struct found *f)
+{
+    f->dentry = dentry_of_ino(o, ino, f->room);
+    return !visit(v, f) && f->meta.attr.ino == ino && f->meta.attr.type == KV_DIR;
+}
+
+/* An earlier directory of that name may have been another tenant's, so the number must be the same. Otherwise only the
+ * live row can be found. That has the same prefix, under which no other directory ever had rows. */
 static enum rgkv_err begin_confined(struct op *o, const struct snapshot_view *v, uint64_t ino, struct found *f)
 {
     if (ino != o->q->within)
         return RGKV_NOT_FOUND;
-    f->dentry = dentry_of_ino(o, ino, f->room);
-    enum rgkv_err err = visit(v, f);
-    return !err && f->meta.attr.ino != ino ? RGKV_NOT_FOUND : err;
+    if (visit_number(o, v, ino, f))
+        return RGKV_OK;
+    const struct snapshot_view live = {.k = v->k, .shard = v->shard, .revision = v->k->shards[v->shard].revision};
+    if (!visit_number(o, &live, ino, f))
+        return RGKV_NOT_FOUND;
+    f->meta.attr.xattrs = false; /* They would be read in the snapshot, from the row of another directory. */
+    return RGKV_OK;
 }
 
 enum rgkv_err snapshot_walk(struct op *o, const struct snapshot_view *v, struct bytes key, struct bytes more,
