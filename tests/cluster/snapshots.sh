@@ -84,7 +84,8 @@ check "whose name is its time" list_has \
 check "by the wall clock" list_has "abs(all[-1]['time_s'] - $(date +%s)) < 60"
 check "and drops it later" wait_until 20 test ! -e "$snapshots/$first"
 schedule off
-check "it keeps two, and the one that was taken by hand" list_has '[s["scheduled"] for s in all] == [False, True, True]'
+check "it keeps two, and the one that was taken by hand" \
+    wait_until 20 list_has '[s["scheduled"] for s in all] == [False, True, True]'
 { echo "every 1w keep 30" && echo "every 52w keep 24"; } >"$m/.ctrl/schedule"
 check_same "the writes of one open file add up" "$(cat "$m/.ctrl/schedule")" "every 1w keep 30, every 52w keep 24"
 schedule off
