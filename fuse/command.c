@@ -1,5 +1,6 @@
 #include "fuse/command.h"
 
+#include <ctype.h>
 #include <stdio.h>
 #include <sys/stat.h>
 
@@ -26,8 +27,8 @@ void command_print_usage(void)
     printf("%s\nCommands for a mounted cluster: rgkvfs COMMAND [ARGUMENT...] [MOUNTPOINT]\n\n", options_usage);
     for (size_t i = 0; i < n_commands; i++)
         printf("  rgkvfs %-10s %s\n", commands[i].name, commands[i].summary);
-    printf("\nExit status: 0 success, 1 refused or degraded, 2 the cluster does not answer, 3 wrong usage or no\n"
-           "mount. More: rgkvfs COMMAND --help, man rgkvfs\n");
+    printf("\nExit status: 0 success, 1 refused, 2 the cluster does not answer, 3 wrong usage or no mount.\n"
+           "Only check follows the state of the cluster. More: rgkvfs COMMAND --help, man rgkvfs\n");
 }
 
 static int print_help(const struct command *c)
@@ -146,11 +147,21 @@ static bool is_path(const char *word)
     return slash && (strcmp(slash, "/s") != 0 || size_parse(bytes_of(word, (size_t)(slash - word)), &unused));
 }
 
+/* Where all operands are optional, a plain name is a mount point if there is such a mount. */
+static bool names_mount(const struct command *c, const char *word)
+{
+    struct buf unused = {0};
+    bool is_operand = c->operands[0] != '[' || isdigit((uint8_t)word[0]) || command_named(word);
+    bool found = !is_operand && !command_mount_check(word, &unused);
+    buf_release(&unused);
+    return found;
+}
+
 /* The last word is the mount point if it is a path, or if the command takes no other words. */
 static bool take_mount(const struct command *c, struct invocation *in, struct buf *why)
 {
     const char *last = in->n_words ? in->words[in->n_words - 1] : NULL;
-    if (!last || (c->operands && !is_path(last)))
+    if (!last || (c->operands && !is_path(last) && !names_mount(c, last)))
         return true;
     int number = command_mount_check(last, why);
     in->mount = last;
@@ -194,6 +205,8 @@ static int parse_and_run(const struct command *c, char *const *args, char **word
         in.mount = found;
     if (!strcmp(c->name, "help") && (in.n_words || !in.mount))
         return help_without_mount(&in, why);
+    if (!in.mount && in.n_words)
+        buf_printf(why, "; after other arguments a mount point needs a slash, as in ./kv");
     if (!in.mount)
         return COMMAND_WRONG;
     buf_clear(why);

@@ -57,6 +57,21 @@ static json_t *state_from_health(const json_t *health)
     return state_json(CLUSTER_DEGRADED, text);
 }
 
+/* An old mount passes on the page of a new controller, whose first line is the summary. Returns NULL for an old page. */
+static json_t *state_from_page(const char *mount)
+{
+    struct buf text = {0};
+    json_t *state = NULL;
+    (void)command_try_file(mount, "status", &text);
+    struct bytes rest = buf_bytes(&text), line = bytes_take_word(&rest, "\n"), tail = line;
+    struct bytes word = bytes_take_word(&tail, ":");
+    for (enum cluster_state s = CLUSTER_SOUND; s <= CLUSTER_DOWN; s++)
+        if (bytes_eq(word, bytes_str(cluster_state_word(s))))
+            state = json_pack("{s:s, s:o}", "state", cluster_state_word(s), "summary", json_text(line));
+    buf_release(&text);
+    return state;
+}
+
 static json_t *read_state(const char *mount)
 {
     struct buf text = {0};
@@ -69,7 +84,10 @@ static json_t *read_state(const char *mount)
         return state_json(CLUSTER_DOWN, errno == ENOTCONN ? "the process of the mount has ended: unmount it, and mount "
                                                             "it again"
                                                           : strerror(errno));
-    state = state_from_health(health);
+    if (bytes_eq(json_get_text(health, "health"), bytes_str("ok")))
+        state = state_from_page(mount);
+    if (!state)
+        state = state_from_health(health);
     json_decref(health);
     return state;
 }

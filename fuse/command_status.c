@@ -3,8 +3,11 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "ctrl/status/status_json.h"
+#include "ctrl/text/text.h"
 #include "fuse/command_files.h"
 #include "fuse/control/lock_text.h"
+#include "fuse/json_layout.h"
 #include "fuse/old_texts.h"
 
 static void print_bytes(struct bytes text, FILE *to) { fwrite(text.data, 1, text.len, to); }
@@ -16,6 +19,25 @@ static void print_json(json_t *value)
     json_print(value, &out);
     print_bytes(buf_bytes(&out), stdout);
     buf_release(&out);
+}
+
+/* Takes the value. */
+static void print_lines(json_t *value, void (*layout)(const json_t *, struct buf *))
+{
+    struct buf out = {0};
+    layout(value, &out);
+    print_bytes(buf_bytes(&out), stdout);
+    buf_release(&out);
+    json_decref(value);
+}
+
+/* Returns NULL if the file cannot be read. */
+static json_t *try_json(const char *mount, const char *name)
+{
+    struct buf text = {0};
+    json_t *value = command_try_file(mount, name, &text) ? NULL : json_parse(buf_bytes(&text));
+    buf_release(&text);
+    return value;
 }
 
 /* The mount or the cluster is of an older release, the credential may read only the text, or the JSON is too long. */
@@ -48,10 +70,7 @@ int command_rows(const struct invocation *in)
         command_complain(in->mount, name, number);
         code = COMMAND_DOWN;
     }
-    if (number)
-        print_json(rows_from_text(in->mount, in->name, &code));
-    else
-        print_bytes(buf_bytes(&text), stdout);
+    print_lines(number ? rows_from_text(in->mount, in->name, &code) : json_parse(buf_bytes(&text)), json_layout_rows);
     buf_release(&text);
     return code;
 }
@@ -61,8 +80,7 @@ int command_rows(const struct invocation *in)
 json_t *command_health_json(const char *mount)
 {
     struct buf text = {0};
-    json_t *health = command_try_file(mount, "json/health", &text) ? NULL : json_parse(buf_bytes(&text));
-    buf_clear(&text);
+    json_t *health = try_json(mount, "json/health");
     if (!health && command_try_file(mount, "health", &text) == 0)
         health = old_health_json(buf_bytes(&text));
     int number = errno;
@@ -111,21 +129,50 @@ static int code_of_status(const json_t *health)
     return code_of_health(json_get_text(health, "health")) == COMMAND_DOWN ? COMMAND_DOWN : COMMAND_OK;
 }
 
-static int status_as_json(const char *mount)
+/* A credential for one directory may read the state, but not all lists. Those stay empty, which is no failure. */
+static void put_rows_from_text(const char *mount, const char *name, json_t *status, int *code)
 {
     struct buf text = {0};
-    json_t *status = command_try_file(mount, "json/status", &text) ? NULL : json_parse(buf_bytes(&text));
-    bool from_text = !status;
+    int number = *code == COMMAND_DOWN ? 0 : command_try_file(mount, name, &text);
+    if (number)
+        command_complain(mount, name, number);
+    if (number && number != EPERM)
+        *code = COMMAND_DOWN;
+    json_put(status, name, old_rows_json(name, buf_bytes(&text)));
     buf_release(&text);
-    if (from_text)
+}
+
+static int status_as_json(const char *mount)
+{
+    json_t *status = try_json(mount, "json/status");
+    bool in_parts = !status;
+    if (in_parts)
         status = health_or_complain(mount);
     int code = code_of_status(status);
-    if (from_text) {
-        json_put(status, "nodes", rows_from_text(mount, "nodes", &code));
-        json_put(status, "moves", rows_from_text(mount, "moves", &code));
+    if (in_parts) {
+        json_t *state = try_json(mount, "json/state");
+        json_object_update_missing(status, state);
+        json_decref(state);
+        put_rows_from_text(mount, "nodes", status, &code);
+        put_rows_from_text(mount, "moves", status, &code);
     }
-    print_json(status);
+    print_lines(status, json_layout_status);
     return code;
+}
+
+/* A credential for one directory may not read the page, but the problems at its top. Returns false if that fails. */
+static bool read_problems(const char *mount, struct buf *out)
+{
+    struct problems list = {0};
+    json_t *state = try_json(mount, "json/state");
+    if (!state)
+        return false;
+    problems_from_json(state, &list);
+    ctrl_print_problems(&list, out);
+    buf_printf(out, "\nThe credential of this mount may not see the groups and machines.\n");
+    problems_release(&list);
+    json_decref(state);
+    return true;
 }
 
 /* An old mount would wait for the controller, and a refused credential gets no page. */
@@ -151,6 +198,8 @@ int command_status(const struct invocation *in)
         return COMMAND_DOWN;
     }
     int number = command_try_file(in->mount, "status", &text);
+    if (number == EPERM && read_problems(in->mount, &text))
+        number = 0;
     if (number && !explain_down(in->mount))
         command_complain(in->mount, "status", number);
     print_bytes(buf_bytes(&text), stdout);

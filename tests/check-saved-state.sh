@@ -64,7 +64,7 @@ fuse/open/retain.c
 fuse/open/orphan.c
     fuse/open/orphan.c orphan
 fuse/call/root.c
-    fuse/call/root.c root m sources view_version waiters
+    fuse/call/root.c root m sources view_version waiters missing
 fuse/control/control_file.c
     fuse/control/control_file.c control_file m fh held released prev next
 fuse/control/events.c

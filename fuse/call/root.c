@@ -55,12 +55,15 @@ struct root {
     uint64_t view_version; /* of the view that `sources` follows */
     struct waiter *waiters;
     bool was_read; /* a call has waited for the attributes before */
+    bool missing;  /* the last read of a prefix found no directory */
     struct kv_attr defaults;
     struct kv_root stored;
     struct own_changes own;
 };
 
 static bool is_top(const struct root *r) { return inode_is_top(r->m->inodes.root); }
+
+bool root_is_missing(const struct root *r) { return r && r->missing; }
 
 static const struct ctrl_view *view_of(const struct root *r) { return client_view(net_client_engine(r->m->client)); }
 
@@ -250,6 +253,8 @@ static void read_done(struct call *call, const struct client_effect *e)
     s->silent = unanswered && !call->aborted && mount_now_us(r->m) - call->started_us >= REPEAT_MIN_US;
     if (!e->err)
         take_reply(r, e->reply);
+    if (!is_top(r) && (!e->err || e->err == RGKV_NOT_FOUND || e->err == RGKV_NOT_DIR))
+        r->missing = e->err || (e->reply->has_attr && e->reply->attr.type != KV_DIR);
     struct inode *n = r->m->inodes.root;
     bool removed = e->err == RGKV_NOT_FOUND && n->numbered; /* the path of the prefix finds the next directory */
     if (removed)

@@ -27,5 +27,6 @@ void root_set(struct call *c, const struct kv_request *setattr, call_then *then)
 void root_names_changed(struct root *r, int64_t now_ns);
 /* A request in the root found nothing. A prefix may have been removed, and a background read finds that out. */
 void root_name_missed(struct root *r);
+bool root_is_missing(const struct root *r); /* The last read found no directory at the prefix. NULL is fine. */
 
 #endif

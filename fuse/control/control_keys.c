@@ -146,6 +146,8 @@ static void dir_replied(struct call *call, const struct client_effect *e)
 {
     struct keys_call *c = (struct keys_call *)call;
     key_dir_replied(&c->dir, e->err, e->reply);
+    if (c->dir.step == KEY_DIR_DONE && !c->dir.err && !c->dir.number)
+        call_record(call, 0, "the directory of this invite does not exist: create it before the other machine mounts");
     find_dir(c);
 }
 

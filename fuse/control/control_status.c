@@ -1,8 +1,9 @@
 /* /.ctrl/status and the files in /.ctrl/json, except locks. The controller's leader judges the cluster. The mount adds
- * what only it can know: that no controller answers, or that it cannot reach a group. */
+ * what only it can know: that no controller answers, that it cannot reach a group, or that its prefix is gone. */
 #include "ctrl/snapshot/list_json.h"
 #include "ctrl/status/status_json.h"
 #include "ctrl/text/text.h"
+#include "fuse/call/root.h"
 #include "fuse/control/control.h"
 #include "fuse/control/health.h"
 #include "fuse/control/health_report.h"
@@ -12,6 +13,7 @@
 struct status_call {
     struct call call;
     enum control_kind kind;
+    uint64_t id;
     struct buf *text; /* The open file's. */
     size_t size;
     uint64_t offset;
@@ -36,6 +38,8 @@ static void judge_unreached(const struct mount *m, struct status *ret_s)
 {
     status_init_unreached(ret_s, client_view(net_client_engine(m->client)), m->options->controllers,
                           m->options->n_controllers);
+    problems_explain_no_controller(&ret_s->problems, client_unreached_leader(net_client_engine(m->client)),
+                                   net_client_refusing_controller(m->client));
 }
 
 /* ---- text ---- */
@@ -52,7 +56,7 @@ static void print_page(const struct mount *m, struct bytes page, struct buf *out
 {
     struct problems own = {0};
     if (!bytes_starts(page, bytes_str(cluster_state_word(CLUSTER_DOWN))))
-        health_report_unreachable(m, &own);
+        health_report_add_own(m, &own);
     if (own.n) {
         ctrl_print_problems(&own, out);
         buf_printf(out, "\nthe controller says\n");
@@ -111,9 +115,10 @@ static void add_own_problems(const struct mount *m, json_t *state)
 {
     struct problems list = {0};
     problems_from_json(state, &list);
+    unsigned before = list.n;
     if (problems_state(&list) != CLUSTER_DOWN)
-        health_report_unreachable(m, &list);
-    if (problem_find(&list, PROBLEM_GROUP_UNREACHABLE))
+        health_report_add_own(m, &list);
+    if (list.n > before)
         problems_to_json(&list, state);
     problems_release(&list);
 }
@@ -172,6 +177,26 @@ static void snapshots_replied(struct call *call, const struct client_effect *e)
     serve(c);
 }
 
+static void ask_state(struct call *call)
+{
+    struct status_call *c = status_call_of(call);
+    struct client_request q = {.kind = CLIENT_READ, .read = CTRL_READ_STATE};
+    if (c->kind == CONTROL_STATUS)
+        q = control_question(c->id);
+    else if (c->kind == CONTROL_JSON_STATUS)
+        q = (struct client_request){.kind = CLIENT_READ, .read = CTRL_READ_JSON, .number = STATUS_JSON_ALL_MOVES};
+    call_ask_within(call, &q, DOWN_AFTER_US, c->kind == CONTROL_STATUS ? page_replied : state_replied);
+}
+
+/* An idle mount would not notice that the directory of its prefix is gone. */
+static void read_state(struct status_call *c)
+{
+    if (c->call.m->options->prefix[0])
+        root_refresh(&c->call, ask_state);
+    else
+        ask_state(&c->call);
+}
+
 static void read_json(struct status_call *c)
 {
     struct client_request q = {.kind = CLIENT_READ, .read = CTRL_READ_JSON};
@@ -179,12 +204,8 @@ static void read_json(struct status_call *c)
     if (c->kind == CONTROL_JSON_HEALTH) {
         const json_t *state = health_verdict(c->call.m->health, &age_us);
         serve_json(c, health_report_json(c->call.m, state, age_us));
-    } else if (c->kind == CONTROL_JSON_STATE) {
-        q.read = CTRL_READ_STATE;
-        call_ask_within(&c->call, &q, DOWN_AFTER_US, state_replied);
-    } else if (c->kind == CONTROL_JSON_STATUS) {
-        q.number = STATUS_JSON_ALL_MOVES;
-        call_ask_within(&c->call, &q, DOWN_AFTER_US, state_replied);
+    } else if (c->kind == CONTROL_JSON_STATE || c->kind == CONTROL_JSON_STATUS) {
+        read_state(c);
     } else {
         q.number = c->kind == CONTROL_JSON_NODES    ? STATUS_JSON_NODES
                    : c->kind == CONTROL_JSON_SHARDS ? STATUS_JSON_SHARDS
@@ -196,18 +217,18 @@ static void read_json(struct status_call *c)
 void control_status_read(struct mount *m, fuse_req_t req, uint64_t id, struct buf *text, size_t size, off_t off)
 {
     struct status_call *c = call_begin(m, req, "ctrl-read", sizeof *c);
-    struct client_request page = control_question(id);
     char path[CONTROL_PATH_BYTES_MAX];
     control_print_path(id, path);
     call_path(&c->call, bytes_str(path));
     c->kind = control_row(id)->kind;
+    c->id = id;
     c->text = text;
     c->size = size;
     c->offset = (uint64_t)off;
     if (off && text->len)
         serve(c);
     else if (c->kind == CONTROL_STATUS)
-        call_ask_within(&c->call, &page, DOWN_AFTER_US, page_replied);
+        read_state(c);
     else if (c->kind == CONTROL_JSON_SNAPSHOTS)
         call_ask_any(&c->call, &(struct client_request){.kind = CLIENT_READ, .read = CTRL_READ_SNAPSHOTS},
                      snapshots_replied);

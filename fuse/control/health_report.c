@@ -2,8 +2,11 @@
 
 #include "ctrl/status/status_json.h"
 #include "ctrl/text/text.h"
+#include "fuse/call/root.h"
 #include "fuse/control/control.h"
 #include "fuse/control/health.h"
+
+#define DIRECTORY_MISSING "the directory of this mount has been removed"
 
 static const char *const group_words[] = {
     [HEALTH_UNKNOWN] = "unknown", [HEALTH_OK] = "ok", [HEALTH_DOWN] = "down", [HEALTH_EMPTY] = "empty"};
@@ -29,6 +32,8 @@ static void check_controller(struct report *r)
     if (r->reached)
         return;
     problems_add_no_controller(&list, r->view, o->controllers, o->n_controllers);
+    problems_explain_no_controller(&list, client_unreached_leader(net_client_engine(r->m->client)),
+                                   net_client_refusing_controller(r->m->client));
     add_why(r, &list.all[0]);
     problems_release(&list);
 }
@@ -73,11 +78,22 @@ static void check_verdict(struct report *r, const json_t *state)
 {
     struct problems list = {0};
     problems_from_json(state, &list);
-    r->serves &= !problem_find(&list, PROBLEM_WRITES_REFUSED);
+    r->serves &= !problem_find(&list, PROBLEM_WRITES_REFUSED) && !problem_find(&list, PROBLEM_WRITES_HANG);
     for (unsigned i = 0; i < list.n; i++)
         if (is_news(list.all[i].kind))
             add_why(r, &list.all[i]);
     problems_release(&list);
+}
+
+/* `health` never waits, so the read that begins here serves the next report. */
+static void check_directory(struct report *r)
+{
+    if (r->m->root)
+        root_name_missed(r->m->root);
+    if (!root_is_missing(r->m->root))
+        return;
+    r->serves = false;
+    buf_printf(&r->why, DIRECTORY_MISSING "\n");
 }
 
 static void check_early_locks(struct report *r)
@@ -102,6 +118,7 @@ static struct report report_of(const struct mount *m, const json_t *state)
     }
     check_controller(&r);
     check_placement(&r);
+    check_directory(&r);
     for (unsigned i = 0; i < r.n_groups; i++)
         check_group(&r, &v->groups[i]);
     if (state && r.reached)
@@ -140,7 +157,14 @@ static json_t *copy_or(const json_t *state, const char *key, json_t *(*empty)(vo
     return value ? json_deep_copy(value) : empty();
 }
 
-/* The controller reports durations, because its clock may differ from ours. */
+static void move_to_end(json_t *object, const char *key)
+{
+    json_t *value = json_incref(json_object_get(object, key));
+    if (json_object_del(object, key) == 0)
+        json_put(object, key, value);
+}
+
+/* The controller reports durations, because its clock may differ from ours. Scripts rely on the order of the keys. */
 static void put_since(json_t *machine, uint64_t age_us)
 {
     struct buf time = {0};
@@ -148,6 +172,8 @@ static void put_since(json_t *machine, uint64_t age_us)
     int64_t now_ns = mount_wall_ns();
     errlog_put_time(&time, now_ns - (int64_t)MIN(silent_us, (uint64_t)now_ns / 1000) * 1000);
     json_put(machine, "since", json_text(bytes_first(buf_bytes(&time), time.len - 1))); /* A space ends the time. */
+    move_to_end(machine, "groups");
+    move_to_end(machine, "silent_us");
     buf_release(&time);
 }
 
@@ -174,9 +200,12 @@ json_t *health_report_json(const struct mount *m, const json_t *state, uint64_t 
     return o;
 }
 
-void health_report_unreachable(const struct mount *m, struct problems *list)
+void health_report_add_own(const struct mount *m, struct problems *list)
 {
     const struct ctrl_view *v = client_view(net_client_engine(m->client));
+    if (root_is_missing(m->root))
+        buf_printf(&problem_add(list, PROBLEM_DIRECTORY_MISSING, NULL, DIRECTORY_MISSING)->advice,
+                   "Create it again in a mount of the whole cluster. Its path is the prefix in .ctrl/mount/options");
     for (unsigned i = 0; v && i < v->n_groups; i++) {
         const struct ctrl_group *g = &v->groups[i];
         if (health_of_group(m->health, g->gid) != HEALTH_DOWN)

@@ -12,7 +12,7 @@ void health_report_print(const struct mount *m, struct buf *out);
  * `state`, a STATUS_JSON_STATE of this age, which may be NULL. Paths of control files are left relative. */
 json_t *health_report_json(const struct mount *m, const json_t *state, uint64_t age_us);
 
-/* Adds a problem for each group that holds shards and does not answer this mount. */
-void health_report_unreachable(const struct mount *m, struct problems *list);
+/* Adds a problem for each group that holds shards and does not answer this mount, and one for a missing prefix. */
+void health_report_add_own(const struct mount *m, struct problems *list);
 
 #endif

@@ -1,6 +1,8 @@
 #include "fuse/guard/guard.h"
 
+#include <limits.h>
 #include <poll.h>
+#include <stdarg.h>
 #include <stdio.h>
 #include <sys/prctl.h>
 #include <sys/signalfd.h>
@@ -10,6 +12,7 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "base/quote.h"
 #include "fuse/guard/descendants.h"
 
 #define KILL_AGAIN_US 100000u
@@ -33,7 +36,7 @@ _Noreturn static void exec_command(const struct guard_options *o, pid_t guard)
     sigprocmask(SIG_SETMASK, &o->command_mask, NULL);
     execvp(o->command[0], o->command);
     int error = errno;
-    fprintf(stderr, "rgkvfs lock: cannot run %s: %s\n", o->command[0], strerror(error));
+    guard_complain("cannot run %s: %s", o->command[0], strerror(error));
     _exit(error == ENOMEM ? EX_OSERR : EX_UNAVAILABLE);
 }
 
@@ -154,4 +157,17 @@ void guard_run(const struct guard_options *o)
     }
     send_report(&g);
     _exit(0);
+}
+
+void guard_complain(const char *format, ...)
+{
+    char text[2 * PATH_MAX];
+    struct buf safe = {0};
+    va_list args;
+    va_start(args, format);
+    vsnprintf(text, sizeof text, format, args);
+    va_end(args);
+    quote_text(&safe, bytes_str(text));
+    fprintf(stderr, "rgkvfs lock: %s\n", buf_string(&safe));
+    buf_release(&safe);
 }

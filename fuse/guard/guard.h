@@ -5,6 +5,7 @@
 
 #include <signal.h>
 
+#include "base/base.h"
 #include "fuse/guard/deadline.h"
 
 struct guard_options {
@@ -17,6 +18,9 @@ struct guard_options {
      * report when it starts to end the command, and one before it exits. */
     int parent;
 };
+
+/* Prints "rgkvfs lock: " and a line to the standard error, with unsafe characters escaped. */
+void guard_complain(const char *format, ...) PRINTF(1, 2);
 
 struct guard_report {
     enum stop_cause cause;

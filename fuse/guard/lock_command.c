@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "fuse/guard/descendants.h"
+#include "fuse/guard/guard.h"
 #include "fuse/guard/lease.h"
 #include "fuse/guard/lock_args.h"
 #include "fuse/guard/supervise.h"
@@ -24,13 +25,13 @@ static volatile sig_atomic_t timed_out;
 
 _Noreturn static void fail(const struct lock_args *a, int status, const char *what, const char *why)
 {
-    fprintf(stderr, "rgkvfs lock: %s %s: %s\n", what, a->path, why);
+    guard_complain("%s %s: %s", what, a->path, why);
     exit(status);
 }
 
 _Noreturn static void refuse(const struct lock_args *a, const char *why)
 {
-    fprintf(stderr, "rgkvfs lock: a lock on %s would not hold across machines: %s\n", a->path, why);
+    guard_complain("a lock on %s would not hold across machines: %s", a->path, why);
     exit(EX_CONFIG);
 }
 
@@ -148,7 +149,7 @@ int lock_command_run(int argc, char *const *argv)
     struct lease lease;
     struct buf why = {0};
     if (lock_args_parse(argc, argv, &a, &why)) {
-        fprintf(stderr, "rgkvfs lock: %s; see rgkvfs lock --help\n", buf_string(&why));
+        guard_complain("%s; see rgkvfs lock --help", buf_string(&why));
         buf_release(&why);
         return EX_USAGE;
     }

@@ -25,7 +25,7 @@ struct supervisor {
 
 static int cannot_start(int error)
 {
-    fprintf(stderr, "rgkvfs lock: cannot start the command: %s\n", strerror(error));
+    guard_complain("cannot start the command: %s", strerror(error));
     return EX_OSERR;
 }
 
@@ -121,7 +121,7 @@ static bool read_report(struct supervisor *s)
     if (len != sizeof report)
         return len < 0 && errno == ECONNRESET; /* The guard has left a signal unread. Its report follows. */
     if (report.cause && !s->report.cause)
-        fprintf(stderr, "rgkvfs lock: %s: %s\n", s->path, explain(report.cause));
+        guard_complain("%s: %s", s->path, explain(report.cause));
     s->report = report;
     return !report.finished;
 }
@@ -196,7 +196,7 @@ int supervise(const char *path, int fd, uint64_t confirmed_us, char *const *comm
     follow_guard(&s);
     if (!s.report.finished) {
         kill_orphans();
-        fprintf(stderr, "rgkvfs lock: %s: the process rgkvfs-guard was killed, so the command was killed\n", path);
+        guard_complain("%s: the process rgkvfs-guard was killed, so the command was killed", path);
         return EX_TEMPFAIL;
     }
     reap_helpers(&s);

@@ -9,7 +9,7 @@
 #include "client/no_change.h"
 #include "kv/lock/listing.h"
 
-#define NEW_INVITE "an administrator gives a new one: echo \"NAME write\" > .ctrl/invite"
+#define NEW_INVITE "an administrator gives a new one, through the file invite of a mount of the whole cluster"
 
 /* ---- the list ---- */
 
@@ -150,7 +150,24 @@ static enum rgkv_err check_max(const struct access_line *l, struct buf *why)
     return fits ? RGKV_OK : refuse(why, "max= is for a key that may write in one directory: NAME write PATH max=10G");
 }
 
-enum rgkv_err access_parse_invite(struct bytes text, struct access_line *ret_l, struct buf *why)
+/* Other control files print odd paths in quotes, so an invite may have them. The stored list has none. */
+static enum rgkv_err unquote(struct bytes typed, struct buf *out, struct buf *why)
+{
+    for (struct bytes word; (word = next_word(&typed)).len; buf_put_u8(out, ' ')) {
+        size_t start = out->len;
+        if (word.data[0] != '"') {
+            buf_put(out, word);
+            continue;
+        }
+        bool closed = quote_take_name(&word, out) && !word.len;
+        struct bytes name = bytes_from(buf_bytes(out), start);
+        if (!closed || !name.len || next_word(&name).len != out->len - start)
+            return refuse(why, "a credential's path cannot have spaces: rename the directory, or invite its parent");
+    }
+    return RGKV_OK;
+}
+
+static enum rgkv_err parse_invite(struct bytes text, struct access_line *ret_l, struct buf *why)
 {
     struct access_line l = {0};
     enum rgkv_err err = read_name_right_path(&text, &l, why);
@@ -165,6 +182,16 @@ enum rgkv_err access_parse_invite(struct bytes text, struct access_line *ret_l, 
         err = check_max(&l, why);
     if (!err)
         *ret_l = l;
+    return err;
+}
+
+enum rgkv_err access_parse_invite(struct bytes text, struct access_line *ret_l, struct buf *why)
+{
+    struct buf plain = {0};
+    enum rgkv_err err = unquote(text, &plain, why);
+    if (!err)
+        err = parse_invite(buf_bytes(&plain), ret_l, why);
+    buf_release(&plain);
     return err;
 }
 

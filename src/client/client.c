@@ -319,6 +319,13 @@ static bool group_is_reached(const struct client *c, const struct group *g) { re
 
 bool client_group_heard(const struct client *c, uint64_t gid, uint64_t within_us) { return group_is_heard(c, group_known(c, gid), within_us); }
 
+const char *client_unreached_leader(const struct client *c)
+{
+    const struct group *g = group_known(c, 0);
+    bool lasts = g && g->named.addr[0] && g->named.last_us - g->named.first_us >= CLIENT_NAMED_US;
+    return lasts && c->now_us - g->named.last_us < CLIENT_REACHED_US ? g->named.addr : NULL;
+}
+
 void client_stats(const struct client *c, struct client_stats *ret_s)
 {
     *ret_s = c->stats;

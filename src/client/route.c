@@ -293,6 +293,7 @@ void group_reached(struct client *c, struct group *g, struct link *l)
     g->target = l;
     g->reached_us = MAX(c->now_us, 1);
     g->asked_us = 0;
+    g->named.addr[0] = 0;
     if (g->led)
         return;
     g->led = true;

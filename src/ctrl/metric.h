@@ -53,7 +53,8 @@ enum ctrl_metric_label {
     X(CATCH_UP_TOTAL,  gauge,   PEER,    "rgkv_member_catch_up_total_bytes", "Estimate of the bytes that a new or lagging member has to catch up in all.") \
     X(CATCH_UP_RATE,   gauge,   PEER,    "rgkv_member_catch_up_bytes_per_second", "How fast a new or lagging member gains on the others.") \
     X(AVOIDS_LEADING,  gauge,   NONE,    "rgkv_node_avoids_leading", "1: the node hands leadership to other members (rgkvd --avoid-leading).") \
-    X(DISK_FULL,       gauge,   NONE,    "rgkv_node_disk_full", "1: the node takes no writes that need space.")
+    X(DISK_FULL,       gauge,   NONE,    "rgkv_node_disk_full", "1: the node takes no writes that need space.") \
+    X(DISK_WAIT,       gauge,   NONE,    "rgkv_node_disk_wait_seconds", "Age of the oldest write of a log that the disk has not finished, in whole seconds.")
 
 enum ctrl_metric {
     CTRL_METRIC_NONE,

@@ -56,6 +56,8 @@ static void publish_unreached(struct monitor *m)
     if (m->closing)
         return;
     status_init_unreached(&s, view_of(m), m->controllers, m->n_controllers);
+    problems_explain_no_controller(&s.problems, client_unreached_leader(net_client_engine(m->client)),
+                                   net_client_refusing_controller(m->client));
     take_judgement(m, &s);
     publish(m, BYTES_EMPTY);
 }

@@ -23,7 +23,8 @@ struct file {
     const char *path;
     struct buf content;
     enum config_variable required;
-    bool sets[CONFIG_VARIABLES];
+    bool assigns[CONFIG_VARIABLES];
+    bool sets[CONFIG_VARIABLES]; /* The last assignment has a value, which can make up for a doubtful line. */
 };
 
 /* Returns CONFIG_VARIABLES for another name. */
@@ -82,7 +83,8 @@ static void assign(struct config *c, struct file *f, const struct config_line *l
     buf_printf(&origin, "%s:%u", f->path, line->number);
     set_value(&c->values[v], line->value, &origin);
     c->values[v].in_environment |= inherited && is_same_text(bytes_str(inherited), line->raw);
-    f->sets[v] = true;
+    f->assigns[v] = true;
+    f->sets[v] = line->value.len > 0;
 }
 
 static void apply_environment(struct config *c)
@@ -138,7 +140,7 @@ static bool judge(const struct file *f, const struct config_line *line, struct b
         return false;
     if (line->kind == CONFIG_ASSIGNMENT && meant == CONFIG_VARIABLES && is_foreign(line->name))
         return false;
-    if (!assigns && named != CONFIG_VARIABLES && f->sets[named]) /* The line is `export NAME`. */
+    if (!assigns && named != CONFIG_VARIABLES && f->assigns[named]) /* The line is `export NAME`. */
         return false;
     buf_printf(out, "%s:%u: ", f->path, line->number);
     quote_name(out, bytes_first(line->name, MIN(line->name.len, CITED_BYTES_MAX)));

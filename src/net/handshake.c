@@ -316,8 +316,7 @@ static void send_refusal(struct conn *c, const struct msg *m)
         answer.refused.err = RGKV_NOT_PERMITTED;
         snprintf(answer.refused.why, sizeof(answer.refused.why), "%s",
                  conn_key(c) ? "this cluster does not know the key: it was removed or renewed, or is a used invite. An "
-                               "administrator gives a new one: "
-                               "echo \"NAME write\" > .ctrl/invite"
+                               "administrator gives a new one, through the file invite of another mount"
                              : "this cluster wants a key: copy the key file of one of its nodes (/etc/rgkvfs/key), or "
                                "give -o key=FILE");
         c->set->counters.unproven++;

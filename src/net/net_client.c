@@ -299,6 +299,20 @@ const char *net_client_locked_out(const struct net_client *c)
     return refusals_lock_out(&c->key.refusals, v, stats.controller_reached) ? net_client_trouble(c) : NULL;
 }
 
+const char *net_client_refusing_controller(const struct net_client *c)
+{
+    const struct ctrl_view *v = client_view(c->engine);
+    for (unsigned i = 0; i < c->key.refusals.n; i++) {
+        const char *addr = c->key.refusals.addrs[i];
+        bool is_controller = !v;
+        for (unsigned k = 0; v && k < v->n_controllers; k++)
+            is_controller |= !strcmp(v->controllers[k].addr, addr);
+        if (is_controller)
+            return addr;
+    }
+    return NULL;
+}
+
 const char *net_client_key_file(const struct net_client *c) { return c->key.path; }
 enum rgkv_err net_client_pin(const struct net_client *c, uint8_t ret_pin[ED25519_BYTES], struct buf *why) { return client_key_pin(&c->key, ret_pin, why); }
 bool net_client_has_own_key(const struct net_client *n) { return n->key.text.has_own && !n->key.text.has_cluster; }

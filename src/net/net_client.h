@@ -49,6 +49,7 @@ const char *net_client_trouble(const struct net_client *c);
 /* The same sentence while the whole cluster refuses our key (refusals.h), else NULL. The cache answers nothing then, and requests with a
  * timeout fail at once. The key file is read again each second. */
 const char *net_client_locked_out(const struct net_client *c);
+const char *net_client_refusing_controller(const struct net_client *c); /* The address of one that refuses our key, or NULL. */
 const char *net_client_key_file(const struct net_client *c);
 /* The public half of the cluster's key, as our key file has it; else a sentence. */
 MUST_USE enum rgkv_err net_client_pin(const struct net_client *c, uint8_t ret_pin[ED25519_BYTES], struct buf *why);

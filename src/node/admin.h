@@ -33,6 +33,7 @@ void admin_conn_closed(struct admin *a, uint64_t conn);
 void admin_role_changed(struct node *n, struct replica *r);
 void admin_view_changed(struct node *n, struct replica *r);
 void admin_probe_replied(struct node *n, uint64_t node); /* See ctrl/plan/plan_probe.h. */
+void admin_probe_refused(struct node *n, const char *addr);
 void admin_polls_tick(struct node *n, struct replica *r);
 void admin_plan_tick(struct node *n, struct replica *r);
 uint64_t admin_deadline_us(const struct node *n, const struct replica *r);

@@ -19,7 +19,7 @@
 struct contact {
     uint64_t asked_us; /* Time of its last request. */
     bool answers, asks;
-    uint64_t since_us; /* Time at which one of those two changed. */
+    uint64_t since_us; /* Time at which one of those two changed, or at which it last refused our secret. */
     bool logged;
 };
 struct answer {
@@ -184,6 +184,15 @@ static void note_request(struct node *n, const char *addr)
     for (unsigned i = 0; f && i < f->n; i++)
         if (strcmp(f->addrs[i], addr) == 0)
             f->contacts[i].asked_us = n->now_us;
+}
+
+/* The daemon logs the other secret. While the refusals go on, that node must not be called absent. */
+void founding_peer_refused(struct node *n, const char *addr)
+{
+    struct founder *f = n->founder;
+    for (unsigned i = 0; f && i < f->n; i++)
+        if (strcmp(f->addrs[i], addr) == 0)
+            f->contacts[i].since_us = n->now_us;
 }
 
 /* ---- asking, telling ---- */

@@ -129,11 +129,24 @@ static void put_replica(const struct replica *r, uint32_t scope, struct rows *to
     }
 }
 
+/* A write that waits for space is a full disk, and not a hanging one. */
+static uint64_t disk_wait_us(const struct node *n)
+{
+    uint64_t wait_us = 0;
+    for (unsigned i = 0; i < n->n_replicas; i++) {
+        const struct pipeline *p = &n->replicas[i]->pipeline;
+        if (n->replicas[i]->state == REPLICA_RUNNING && p->committing && !p->disk_full)
+            wait_us = MAX(wait_us, n->now_us - p->committing_us);
+    }
+    return wait_us;
+}
+
 void metrics_report(const struct node *n, bool disk_full, struct arena *a, struct ctrl_report *to)
 {
     struct rows rows = {.rows = arena_alloc(a, METRICS_PER_REPORT_MAX * sizeof(*rows.rows))};
     put(&rows, 0, CTRL_METRIC_FORMAT, 0, n->options.format); /* first: it must not be among those that do not fit */
     put(&rows, 0, CTRL_METRIC_DISK_FULL, 0, disk_full);
+    put(&rows, 0, CTRL_METRIC_DISK_WAIT, 0, disk_wait_us(n) / 1000000);
     for (uint32_t i = 0; i < n->n_replicas; i++)
         if (n->replicas[i]->desc.old && n->replicas[i]->state == REPLICA_REFUSED)
             put(&rows, i + 1, CTRL_METRIC_OLD, 0, 1);

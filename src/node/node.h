@@ -59,6 +59,7 @@ enum node_input_kind {
     NODE_RECEIVED,            /* conn, message (borrowed). conn: an accepted or an own connection; replies go there */
     NODE_CONN_CLOSED,         /* conn: pending replies are forgotten */
     NODE_PEER_ENDED,          /* addr: the process there seems to have ended. A hint, which may be wrong */
+    NODE_PEER_OTHER_SECRET,   /* addr: a handshake failed, because the process there has another cluster secret */
     NODE_CONN_FULL,           /* conn, full: much waits on it to be written: reads of it are served when it is not full any more */
     NODE_MANIFEST_SAVED,      /* err */
     NODE_REPLICA_OPENED,      /* replica, err, why, recovered (borrowed), table, kv */

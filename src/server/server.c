@@ -152,6 +152,8 @@ static bool on_link_trouble(void *arg, const char *addr, enum conn_trouble what)
     struct server *s = arg;
     if (s->events.trouble)
         s->events.trouble(s->arg, addr, what);
+    if (what == CONN_OTHER_KEY)
+        step(s, &(struct node_input){.kind = NODE_PEER_OTHER_SECRET, .addr = addr});
     return s->both;
 }
 static const struct links_events links_events = {

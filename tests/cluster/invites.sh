@@ -38,6 +38,8 @@ cp "$work/large" "$work/w/large"
 check "large files too" cmp "$work/large" "$work/a/projects/web/large"
 check_fails "it does not administer" bash -c "echo 101 >'$work/w/.ctrl/leave'"
 check_fails "it sees no status" cat "$work/w/.ctrl/status"
+out=$("$rgkvfs" status "$work/w" && "$rgkvfs" status --json "$work/w")
+check_same "but the command shows the state" "$? $(grep -cE '^(sound|degraded): |"summary": ' <<<"$out")" "0 2"
 check_fails "nor the keys" cat "$work/w/.ctrl/keys"
 check_fails "its file is no invite any more" grep -q once "$work/web.key"
 check "nor is the line" grep -q "^web write /projects/web key=[0-9a-f]*$" "$c/keys"

@@ -31,7 +31,7 @@ checks() {
 all_say() {
     checks "$1" "$3" && [[ $("$rgkvfs" status "$m") =~ ^$1:\ $3 ]] && [ "$(head -n 1 "$c/health")" = "$2" ] &&
         has_line metrics "^rgkv_cluster_state ${code_of[$1]}\$" &&
-        "$rgkvfs" status --json "$m" | grep -q "\"state\": \"$1\", \"summary\".*\"health\": \"$2\""
+        "$rgkvfs" status --json "$m" | grep -q "^{\"health\": \"$2\".*\"state\": \"$1\", \"summary\""
 }
 
 # becomes WHAT STATE HEALTH PATTERN
@@ -109,6 +109,14 @@ check "health names it, too" wait_until 10 has_line health "^why ${node_addr[3]}
 no_firewall 3
 becomes "an open port" sound ok "all files"
 
+check "node 1 leads again" wait_until 20 lead_at_1
+ip netns exec n1 nft "add table ip wall; add chain ip wall c { type filter hook input priority 0; };
+    add rule ip wall c ip saddr 10.77.1.1 tcp dport 7400 drop"
+check "a mount that cannot reach the controller's leader names it" \
+    wait_until 40 checks down "${node_addr[1]} leads the controller, and this machine cannot reach it"
+no_firewall 1
+becomes "a way to the leader" sound ok "all files"
+
 if [ -n "${RGKVFS_FULL:-}" ]; then
     firewall 3 output
     becomes "no way out" degraded ok \
@@ -159,7 +167,7 @@ check_same "status does not wait for the mount's timeout" $? 2
 check "it says down, and what to do" grep -qz "^down: no controller answers.*Start rgkvd on at least 2" "$work/status"
 check "check says down" wait "$down_check"
 wait "$json"
-check_same "the JSON says down" "$? $(grep -c '^{"state": "down".*"health": "down"' "$work/json")" "2 1"
+check_same "the JSON says down" "$? $(grep -c '^{"health": "down".*"state": "down"' "$work/json")" "2 1"
 check "so do the metrics" has_line metrics '^rgkv_cluster_state 2$'
 check "a mount that hangs is down" wait "$hung_check"
 kill -KILL "$hung"

@@ -1,4 +1,4 @@
-"""state_json.py RGKVFS MOUNT [KEY]: each --json output has the keys and types that release 0.4.1 made of the texts.
+"""state_json.py RGKVFS MOUNT [KEY]: each --json output has the keys, types and lines that 0.4.1 made of the texts.
 
 The list KEY of `status --json` must not be empty. The cluster must be at rest."""
 import json
@@ -45,6 +45,7 @@ def health():
 def assert_contains(got, wanted, key):
     assert type(got) is type(wanted), (key, got, wanted)
     if isinstance(wanted, dict):
+        assert list(got)[:len(wanted)] == list(wanted) or key == "status", (key, got, wanted)
         for name, value in wanted.items():
             assert_contains(got[name], value, name)
     elif isinstance(wanted, list):
@@ -56,12 +57,29 @@ def assert_contains(got, wanted, key):
 
 
 def command(name):
-    return json.loads(subprocess.run([rgkvfs, name, "--json", mount], stdout=subprocess.PIPE, check=False).stdout)
+    return subprocess.run([rgkvfs, name, "--json", mount], stdout=subprocess.PIPE, check=False, text=True).stdout
+
+
+def rows_text(rows):
+    return "[" + ",".join("\n  " + json.dumps(one) for one in rows) + "]"
+
+
+def assert_lines(name, text):
+    got = json.loads(text)
+    if name == "status":
+        first, rest = text.split("\n", 1)
+        assert first.startswith(json.dumps({key: got[key] for key in texts["health"]})[:-1]), first
+        assert '"state": "up"' not in first, first
+        assert rest == f'"nodes": {rows_text(got["nodes"])},\n"moves": {rows_text(got["moves"])}}}\n', rest
+    else:
+        assert text == (json.dumps(got) if name == "health" else rows_text(got)) + "\n", text
 
 
 texts = {name: [row(name, line) for line in lines(name)] for name in ("nodes", "shards", "moves")}
 texts["health"] = health()
 texts["status"] = {**texts["health"], "nodes": texts["nodes"], "moves": texts["moves"]}
 for name, wanted in texts.items():
-    assert_contains(command(name), wanted, name)
+    output = command(name)
+    assert_contains(json.loads(output), wanted, name)
+    assert_lines(name, output)
 assert all(texts["status"][key] for key in sys.argv[3:]) and texts["nodes"] and texts["shards"]

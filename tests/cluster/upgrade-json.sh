@@ -53,6 +53,7 @@ done
 check "the cluster gets the new format" wait_until 30 cat "$work/b/.ctrl/json/nodes"
 node_kill 3
 check_mounts "new nodes"
+check "check on the old mount has the judgement" exits 1 check a "degraded: ${node_addr[3]} has been silent"
 
 node_kill 2
 check "the old mount notices that the majority is gone" wait_until 10 exits 2 health a down

@@ -33,6 +33,7 @@ mkdir -p "$work/old/.ctrl" && touch "$work/old/.ctrl/version"
 for command in verify repair locks; do
     check "$command names an older mount" says 2 "of an older release" "$rgkvfs" $command "$work/old"
 done
+check "so does locks --json" says 2 "of an older release" "$rgkvfs" locks --json "$work/old"
 check "a rate per second is no mount point" says 3 "at least 64K" env -C "$work/a" "$rgkvfs" verify 1K/s
 commands=$("$rgkvfs" --help | sed -n '/^Commands/,$s/^  rgkvfs \([a-z]*\) .*/\1/p')
 check "the usage lists the commands" grep -qx settled <<<"$commands"
@@ -113,6 +114,8 @@ check "a misspelt variable" refuses "# ours\nRGKVFS_CONTROLLER=a:1" \
 check "half of its name" refuses "controllers=a:1" "1: controllers is not a variable"
 check "the node's variable" refuses "RGKVD_OPTIONS='--controllers a:1'" "1: RGKVD_OPTIONS is not a variable"
 check "addresses alone" refuses "a:1,b:1" "1: a:1,b:1 is not an assignment"
+check "addresses on the next line" refuses "RGKVFS_CONTROLLERS=\na:1,b:1" "2: a:1,b:1 is not an assignment"
+check "a misspelling beside an empty value" refuses "RGKVFS_CONTROLLERS=\nRGKVFS_CONTROLER=a:1" "2: RGKVFS_CONTROLER is"
 check "an open quote" refuses 'RGKVFS_CONTROLLERS="a:1\nRGKVFS_OPTIONS=ro' "1: RGKVFS_CONTROLLERS has a quote that"
 check "a wrong value" refuses "RGKVFS_CONTROLLERS=a:1\nRGKVFS_OPTIONS=alow_other" "2: unknown option: alow_other"
 
@@ -143,13 +146,30 @@ check "a line that is commented out" service "#RGKVD_OPTIONS=x" 2 "no RGKVD_OPTI
 
 check "a directory that does not exist" mounts 32 "no such directory: create it with mkdir -p" prefix=projects/web
 echo "web write projects/web max=1.5G" >"$c/invite"
+check "an invite for such a directory is a warning" grep -q "WARNING the directory of this invite does not" "$c/error"
 check "a quota is a size like any other" grep -q " max=1610612736 " "$c/keys"
+echo 'quoted write "projects/web"' >"$c/invite"
+check "a path may stand in quotes" grep -q "^quoted write /projects/web " "$c/keys"
+check_fails "but has no spaces" eval 'echo "spaced write \"my dir\"" >"$c/invite"'
+check "which is explained" grep -q "path cannot have spaces" "$c/error"
 check_fails "a path with a control character" eval 'printf "esc write a\033[31m\n" >"$c/invite"'
+
+mkdir "$work/a/gone"
+mount_start gone prefix=gone || exit 1
+check "one of several mounts, by a relative name" says 0 "agree" env -C "$work" "$rgkvfs" verify a
+rmdir "$work/a/gone"
+check "a mount whose directory was removed is down" \
+    wait_until 10 says 2 "down: the directory of this mount has been removed" "$rgkvfs" check "$work/gone"
+check "health says that, too" says 1 "why the directory of this mount" "$rgkvfs" health "$work/gone"
+mkdir "$work/a/gone"
+check "a new directory ends that" wait_until 10 says 0 "sound: " "$rgkvfs" check "$work/gone"
+mount_stop gone
 
 # ---- odd names ----
 
 odd=$'a\nb "q" \e[31m\xff\xc2\x9b\xe2\x80\xae'
 quoted='a\nb \"q\" \x1b[31m\xff\xc2\x9b\xe2\x80\xae'
+check "lock escapes a path" says 66 'a/\x1b[31m/x: ' "$rgkvfs" lock -n "$work/a/"$'\e[31m/x' -- true
 mkdir "$work/$odd"
 check "a mount point may have any name" "$rgkvfs" "$controllers" "$work/$odd" -o timeout=2
 mounted[$odd]=1

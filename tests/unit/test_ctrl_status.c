@@ -16,7 +16,7 @@
 #define GIB (1ull << 30)
 
 struct machine {
-    uint64_t node, disk_free, stall_us, match;
+    uint64_t node, disk_free, stall_us, match, disk_wait_s;
     bool silent, missed, deaf, lost_replica; /* Missed: the leader has no reply. Deaf: it does not hear the leader. */
     unsigned speed;                          /* Entries that it stores in a step. */
 };
@@ -26,6 +26,7 @@ struct cluster {
     struct ctrl_plan *plan;
     struct machine machines[3];
     bool leaderless;
+    bool leader_runs; /* The followers still hear the leader while its node is silent. */
     uint64_t now_us, last;
     unsigned load; /* Entries that the leader appends in a step. */
     struct buf text;
@@ -36,10 +37,11 @@ static void report(struct cluster *c, unsigned i)
     const struct machine *m = &c->machines[i];
     struct ctrl_report_replica replica = {.gid = GID, .incarnation = 1, .member = FIRST_MEMBER + i, .term = 2};
     struct ctrl_report_metric metrics[] = {{0, CTRL_METRIC_FORMAT, 0, FORMAT_NEWEST},
+                                           {0, CTRL_METRIC_DISK_WAIT, 0, m->disk_wait_s},
                                            {1, CTRL_METRIC_LAST, 0, c->last}};
     struct ctrl_report r = {.node = m->node, .disk_free = m->disk_free, .disk_total = 1000 * GIB};
     replica.leader = i == 0 && !c->leaderless;
-    replica.leader_member = m->deaf ? 0 : FIRST_MEMBER;
+    replica.leader_member = m->deaf || (c->machines[0].silent && !c->leader_runs) ? 0 : FIRST_MEMBER;
     replica.lost = m->lost_replica;
     for (unsigned k = 0; replica.leader && k < 3; k++) {
         const struct machine *peer = &c->machines[k];
@@ -233,6 +235,53 @@ static void a_silent_node_that_replies_to_probes_is_behind_a_firewall(void **sta
     assert_says(c, "degraded: c:7402 has been silent");
 }
 
+static void a_silent_leader_that_a_majority_follows_still_serves(void **state)
+{
+    struct cluster *c = *state;
+    c->machines[0].silent = c->leader_runs = c->machines[1].deaf = true;
+    assert_stays(c, 3, "sound: ");
+    assert_stays(c, 10, "degraded: a:7400 runs and leads a group, but it and ");
+    assert_true(serves(c));
+    assert_non_null(strstr(printed(c, ctrl_print_metrics), "rgkv_group_spare_members{group=\"101\"} 0\n"));
+    c->machines[2].deaf = true;
+    step(c);
+    assert_says(c, "down: group 101 has no leader");
+}
+
+static void a_node_that_refuses_the_secret_is_not_called_silent(void **state)
+{
+    struct cluster *c = *state;
+    c->machines[2].silent = true;
+    run(c, 4);
+    plan_probe_refused(c->plan, plan_probes_due(c->plan, ctrl_view(c->w.c), c->now_us)->all[0].addr, c->now_us);
+    assert_stays(c, 4, "degraded: c:7402 runs with another cluster secret");
+    run(c, 2);
+    assert_says(c, "degraded: c:7402 has been silent");
+}
+
+static void hanging_disks_are_named_and_stop_a_group_without_a_majority(void **state)
+{
+    struct cluster *c = *state;
+    c->machines[2].disk_wait_s = 4;
+    assert_stays(c, 1, "sound: ");
+    c->machines[2].disk_wait_s = 6;
+    c->machines[2].missed = true;
+    assert_stays(c, 10, "degraded: c:7402: the disk has not finished a write for 6 s");
+    c->machines[1].disk_wait_s = 6;
+    c->leaderless = true;
+    assert_stays(c, 10, "down: the writes of group 101 wait: the disk hangs on 2 of its 3 machines");
+    assert_null(strstr(printed(c, ctrl_print_status), "port 7400"));
+}
+
+static void a_silent_node_without_members_is_not_reported_as_down(void **state)
+{
+    struct cluster *c = *state;
+    ctrl_plan_report(c->plan, &(struct ctrl_report){.node = 99, .addr = "d:7403"}, c->now_us);
+    assert_non_null(strstr(printed(c, ctrl_print_metrics), "rgkv_node_up{node=\"d:7403\"} 1"));
+    run(c, 4);
+    assert_null(strstr(printed(c, ctrl_print_metrics), "rgkv_node_up{node=\"d:7403\"}"));
+}
+
 static void a_busy_member_that_keeps_up_is_sound(void **state)
 {
     struct cluster *c = *state;
@@ -339,7 +388,8 @@ static void without_a_controller_the_state_is_down(void **state)
     status_init_unreached(&s, NULL, controllers, 3);
     json_t *json = status_json(&s, STATUS_JSON_ALL);
     assert_string_equal(json_string_value(json_object_get(json, "summary")),
-                        "down: no controller answers at any of a:1 b:1 c:1: a majority must run");
+                        "down: no controller answers at any of a:1 b:1 c:1: a majority must run, and all of them for a "
+                        "new cluster");
     assert_true(json_is_false(json_object_get(json, "serves")));
     json_decref(json);
     status_release(&s);
@@ -373,6 +423,10 @@ int main(void)
         ON_SOUND(a_replica_without_its_data_is_named),
         ON_SOUND(a_firewall_is_named_with_the_port_to_open),
         ON_SOUND(a_silent_node_that_replies_to_probes_is_behind_a_firewall),
+        ON_SOUND(a_silent_leader_that_a_majority_follows_still_serves),
+        ON_SOUND(a_node_that_refuses_the_secret_is_not_called_silent),
+        ON_SOUND(hanging_disks_are_named_and_stop_a_group_without_a_majority),
+        ON_SOUND(a_silent_node_without_members_is_not_reported_as_down),
         ON_SOUND(a_busy_member_that_keeps_up_is_sound),
         ON_SOUND(a_member_that_is_often_missed_is_slow_without_flapping),
         ON_SOUND(a_node_that_stutters_in_step_with_the_reports_is_slow_and_not_cut_off),

@@ -4,6 +4,7 @@
 
 #define PROBE_GAP_US 1000000u
 #define REPLY_FRESH_US 2500000u
+#define REFUSAL_FRESH_US 5000000u
 #define SERIES_US_MIN 1500000u /* A node that has just come back may reply a moment before it reports. */
 
 static unsigned find(const struct plan_probes *probes, uint64_t node)
@@ -59,4 +60,18 @@ bool plan_answers_probes(const struct ctrl_plan *p, uint64_t node, uint64_t now_
     const struct plan_probe *probe = p->probes.all + find(&p->probes, node);
     return probe < p->probes.all + p->probes.n && replied_lately(probe, now_us) &&
            probe->last_reply_us >= probe->first_reply_us + SERIES_US_MIN;
+}
+
+void plan_probe_refused(struct ctrl_plan *p, const char *addr, uint64_t now_us)
+{
+    for (struct plan_probe *probe = p->probes.all; probe < p->probes.all + p->probes.n; probe++)
+        if (!strcmp(probe->addr, addr))
+            probe->other_secret_us = now_us;
+}
+
+bool plan_has_other_secret(const struct ctrl_plan *p, uint64_t node, uint64_t now_us)
+{
+    const struct plan_probe *probe = p->probes.all + find(&p->probes, node);
+    return probe < p->probes.all + p->probes.n && probe->other_secret_us &&
+           probe->other_secret_us + REFUSAL_FRESH_US >= now_us;
 }

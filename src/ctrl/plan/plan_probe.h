@@ -12,6 +12,7 @@ struct plan_probes {
         uint64_t node;
         char addr[ADDR_BYTES_MAX];
         uint64_t first_reply_us, last_reply_us; /* Of an unbroken series. 0: there is none. */
+        uint64_t other_secret_us;               /* Time of the last handshake that failed for that reason, or 0. */
     } all[PROBES_MAX];
     unsigned n;
     uint64_t next_us;
@@ -21,5 +22,8 @@ struct plan_probes {
 const struct plan_probes *plan_probes_due(struct ctrl_plan *p, const struct ctrl_view *v, uint64_t now_us);
 void plan_probe_replied(struct ctrl_plan *p, uint64_t node, uint64_t now_us);
 bool plan_answers_probes(const struct ctrl_plan *p, uint64_t node, uint64_t now_us);
+/* A handshake has shown that the process at this address has another cluster secret. */
+void plan_probe_refused(struct ctrl_plan *p, const char *addr, uint64_t now_us);
+bool plan_has_other_secret(const struct ctrl_plan *p, uint64_t node, uint64_t now_us);
 
 #endif

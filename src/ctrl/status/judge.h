@@ -13,6 +13,8 @@ void judge_moves(struct status *s);
 void judge_releases(struct status *s);
 void judge_secrets(struct status *s);
 
+unsigned count_hanging_disks(const struct status *s, const struct status_group *g); /* Of its members that report. */
+
 /* "old" or "new": which cluster secret the node has while that is renewed. NULL: no renewal is in progress. */
 const char *secret_word(const struct plan_node *n, uint64_t new_secret);
 uint64_t secret_being_introduced(const struct ctrl_plan *p, uint64_t now_us); /* Its number, or 0. */

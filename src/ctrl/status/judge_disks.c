@@ -1,4 +1,4 @@
-/* Full disks, and the groups that refuse writes because of them (P29). */
+/* Full and hanging disks, and the groups that take no writes because of them (P29). */
 #include "ctrl/status/phrase.h"
 #include "ctrl/status/judge.h"
 #include "ctrl/status/members.h"
@@ -6,6 +6,7 @@
 /* A disk is nearly full below a twentieth of its size, within these bounds. */
 #define NEARLY_FULL_BYTES_MIN (2 * DISK_LOW_WATER_BYTES)
 #define NEARLY_FULL_BYTES_MAX (4ull << 30)
+#define HANGS_US 5000000u
 
 /* A quota or a lack of inodes shows only in the metric, which releases before 0.7.0 do not report. */
 static bool is_full(const struct plan_node *n)
@@ -52,12 +53,50 @@ static void judge_room(struct status *s, const struct status_group *g)
     buf_printf(&p->advice, "Reads and deletions still work.");
 }
 
+/* Returns 0 unless the disk hangs. The time in which the process stood still is not the disk's fault. */
+static uint64_t hanging_us(const struct plan_node *n)
+{
+    uint64_t wait_us = n ? MIN(plan_metric(n, CTRL_METRIC_DISK_WAIT), UINT32_MAX) * 1000000 : 0;
+    return wait_us >= HANGS_US && wait_us - HANGS_US >= n->report.stall_us / 1000000 * 1000000 ? wait_us : 0;
+}
+
+static void judge_wait(struct status *s, const struct plan_node *n)
+{
+    if (!hanging_us(n))
+        return;
+    struct problem *p =
+        problem_add(&s->problems, PROBLEM_DISK_HANGS, n->report.addr, "%s: the disk has not finished a write for %s",
+                    n->report.addr, phrase_duration(hanging_us(n)).text);
+    buf_printf(&p->advice, "See the kernel's log there: the disk may be failing, frozen, overloaded or cut off.");
+}
+
+unsigned count_hanging_disks(const struct status *s, const struct status_group *g)
+{
+    unsigned hanging = 0;
+    for (const struct ctrl_member *m = g->group.members; m < g->group.members + g->group.n; m++)
+        hanging += m->state != CTRL_MEMBER_JOINING && hanging_us(plan_node_fresh(s->plan, m->node, s->now_us));
+    return hanging;
+}
+
+static void judge_writes(struct status *s, const struct status_group *g)
+{
+    unsigned hanging = count_hanging_disks(s, g);
+    if (hanging && 2 * (hanging + g->silent) >= (g->voters ? g->voters : g->group.n))
+        problem_add(&s->problems, PROBLEM_WRITES_HANG, NULL,
+                    "the writes of group %lu wait: the disk hangs on %u of its %u machines", g->group.gid, hanging,
+                    g->group.n);
+}
+
 void judge_disks(struct status *s)
 {
     for (const struct plan_node *n = s->plan->nodes; n < s->plan->nodes + s->plan->n_nodes; n++)
-        if (plan_fresh(n, s->now_us) && n->report.n_replicas)
+        if (plan_fresh(n, s->now_us) && n->report.n_replicas) {
             judge_disk(s, n);
+            judge_wait(s, n);
+        }
     for (unsigned i = 0; i < s->n_groups; i++)
-        if (s->groups[i].shards)
+        if (s->groups[i].shards) {
             judge_room(s, &s->groups[i]);
+            judge_writes(s, &s->groups[i]);
+        }
 }

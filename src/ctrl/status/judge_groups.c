@@ -71,6 +71,8 @@ static void judge_leaderless(struct status *s, const struct status_group *g)
         buf_printf(&p->advice, "The files in its %u shards cannot be used. ", g->shards);
     if (2 * g->silent >= g->group.n)
         buf_printf(&p->advice, "Bring a majority of its machines back. If it is lost for ever, see rgkv-recovery(7).");
+    else if (count_hanging_disks(s, g))
+        buf_printf(&p->advice, "A member whose disk hangs cannot vote.");
     else
         buf_printf(&p->advice,
                    "A majority runs, so its members probably cannot reach each other: open TCP port %s between them.",

@@ -30,10 +30,43 @@ static void add_lost(struct status *s, const struct status_machine *m)
                    " If that machine is lost for ever, start rgkvd on another one, and type, with its HOST:PORT:");
 }
 
-static void add_mute(struct status *s, const struct status_machine *m)
+static void add_other_secret(struct status *s, const struct status_machine *m)
+{
+    struct problem *p =
+        problem_add(&s->problems, PROBLEM_OTHER_SECRET, m->addr, "%s runs with another cluster secret", m->addr);
+    buf_printf(&p->advice, "Copy the key file of another node there, and restart rgkvd on that machine.");
+}
+
+/* Returns NULL until the controller's leader has reported to itself. */
+static const struct ctrl_member *controller_leader(const struct status *s)
 {
     const struct ctrl_group *controllers = &s->groups[0].group;
-    const struct ctrl_member *leader = ctrl_member_find(controllers->members, controllers->n, s->groups[0].leader);
+    return ctrl_member_find(controllers->members, controllers->n, s->groups[0].leader);
+}
+
+static bool leads_silently(const struct status *s, const struct status_machine *m)
+{
+    for (const struct status_group *g = s->groups; g < s->groups + s->n_groups; g++) {
+        const struct ctrl_member *member = member_at(&g->group, m->node);
+        if (member && member->id == g->silent_leader)
+            return true;
+    }
+    return false;
+}
+
+static void add_cut_off(struct status *s, const struct status_machine *m)
+{
+    const struct ctrl_member *leader = controller_leader(s);
+    struct problem *p = problem_add(&s->problems, PROBLEM_CUT_OFF, m->addr,
+                                    "%s runs and leads a group, but it and %s cannot reach each other", m->addr,
+                                    leader ? leader->addr : "the controller's leader");
+    buf_printf(&p->advice, "Check the network between these two machines: TCP port %s must be open both ways.",
+               addr_port(m->addr));
+}
+
+static void add_mute(struct status *s, const struct status_machine *m)
+{
+    const struct ctrl_member *leader = controller_leader(s);
     const char *to = leader ? leader->addr : m->addr;
     struct problem *p = problem_add(&s->problems, PROBLEM_ONE_WAY, m->addr,
                                     "%s is reachable in one direction only: it replies, but cannot connect to TCP port "
@@ -48,6 +81,10 @@ static void judge_silent(struct status *s, const struct status_machine *m)
         add_reinstalled(s, m);
     else if (plan_answers_probes(s->plan, m->node, s->now_us))
         add_mute(s, m);
+    else if (leads_silently(s, m))
+        add_cut_off(s, m);
+    else if (plan_has_other_secret(s->plan, m->node, s->now_us))
+        add_other_secret(s, m);
     else
         add_lost(s, m);
 }
@@ -149,7 +186,8 @@ static void add_lagging(struct status *s, const struct suspect *x)
 static bool pace_is_named(const struct problems *list, const char *addr)
 {
     for (const struct problem *p = list->all; p < list->all + list->n; p++)
-        if ((p->kind == PROBLEM_ONE_WAY || p->kind == PROBLEM_SLOW || p->kind == PROBLEM_LAGGING) &&
+        if ((p->kind == PROBLEM_ONE_WAY || p->kind == PROBLEM_SLOW || p->kind == PROBLEM_LAGGING ||
+             p->kind == PROBLEM_DISK_HANGS) &&
             !strcmp(p->machine, addr))
             return true;
     return false;

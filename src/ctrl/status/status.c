@@ -1,3 +1,5 @@
+#include <stdio.h>
+
 #include "ctrl/status/judge.h"
 #include "ctrl/status/members.h"
 #include "ctrl/status/moves.h"
@@ -64,6 +66,36 @@ static unsigned count_silent(const struct status *s, const struct ctrl_group *g)
     return silent;
 }
 
+/* A follower forgets a dead leader after an election timeout, so only a report from well after that counts. */
+static bool follows_silent(const struct status *s, const struct ctrl_group *g, const struct ctrl_member *m,
+                           const struct ctrl_member *leader)
+{
+    const struct plan_node *n = plan_node_fresh(s->plan, m->node, s->now_us);
+    const struct ctrl_report_replica *r = n ? plan_replica(n, g->gid, g->incarnation, m->id) : NULL;
+    return r && r->leader_member == leader->id &&
+           n->received_us + plan_silent_us(s->plan, leader->node, s->now_us) >= s->now_us + REPORT_FRESH_US / 2;
+}
+
+/* A leader that is cut off only from the controller's leader still serves. Its followers' reports show that. */
+static void find_silent_leader(const struct status *s, struct status_group *g)
+{
+    const struct ctrl_member *members = g->group.members, *end = members + g->group.n;
+    for (const struct ctrl_member *leader = members; leader < end; leader++) {
+        unsigned voters = 0, up = 0;
+        if (!plan_silent_us(s->plan, leader->node, s->now_us))
+            continue;
+        for (const struct ctrl_member *m = members; m < end; m++) {
+            voters += m->state != CTRL_MEMBER_JOINING;
+            up += m->state != CTRL_MEMBER_JOINING && (m == leader || follows_silent(s, &g->group, m, leader));
+        }
+        if (up < 2 || 2 * up <= voters)
+            continue;
+        g->silent_leader = leader->id;
+        g->voters = voters;
+        g->spare = up - (voters / 2 + 1);
+    }
+}
+
 /* During an election or a transfer no member reports that it leads. That is no outage. */
 static enum group_state group_state(const struct status *s, const struct status_group *g)
 {
@@ -73,7 +105,7 @@ static enum group_state group_state(const struct status *s, const struct status_
         return GROUP_UNKNOWN;
     if (!g->group.gid) /* The plan is that of the controller's leader. */
         return GROUP_UP;
-    if (g->leader)
+    if (g->leader || g->silent_leader)
         return g->group.in_config ? GROUP_UP : GROUP_LEAVING;
     if (!ctrl_plan_settled_in(s->plan, s->now_us))
         return GROUP_UNKNOWN;
@@ -93,6 +125,8 @@ static void collect_groups(struct status *s)
         g->voters = strength.voters;
         g->spare = strength.spare;
         g->silent = s->plan ? count_silent(s, &g->group) : 0;
+        if (s->plan && !g->leader)
+            find_silent_leader(s, g);
         g->state = group_state(s, g);
     }
 }
@@ -150,8 +184,8 @@ void status_init(struct status *s, const struct ctrl_view *v, const struct ctrl_
                         "lost machines and full disks show only in .ctrl/status until all nodes are upgraded");
         return;
     }
+    judge_disks(s); /* A hanging disk explains a machine's pace. */
     judge_machines(s);
-    judge_disks(s);
     judge_moves(s);
     judge_releases(s);
     judge_secrets(s);
@@ -172,12 +206,40 @@ void problems_add_no_controller(struct problems *list, const struct ctrl_view *v
     }
     struct problem *p = problem_add(list, PROBLEM_NO_CONTROLLER, NULL,
                                     "no controller answers at any of%s: a majority must run", buf_string(&all));
+    if (!known && n > 1) {
+        buf_printf(&p->text, ", and all of them for a new cluster");
+        buf_printf(&p->advice, "If they do, their logs say what they wait for. ");
+    }
     buf_printf(&p->advice,
                "Start rgkvd on at least %u of these machines, and let them and this machine reach each other on TCP "
                "port %s. If a majority is lost for ever, see rgkv-recovery(7). To see whether a node runs, type there:",
                n / 2 + 1, addr_port(addr));
     buf_printf(&p->commands, "systemctl status rgkvd\n");
     buf_release(&all);
+}
+
+void problems_explain_no_controller(struct problems *list, const char *leader, const char *refusing)
+{
+    ASSERT(list->n && list->all[0].kind == PROBLEM_NO_CONTROLLER);
+    if (!leader && !refusing)
+        return;
+    struct problem *p = &list->all[0];
+    bool refuses = refusing && (!leader || !strcmp(leader, refusing));
+    snprintf(p->machine, sizeof(p->machine), "%s", refuses ? refusing : leader);
+    buf_clear(&p->text);
+    buf_clear(&p->advice);
+    buf_clear(&p->commands);
+    if (refuses) {
+        buf_printf(&p->text, "no controller answers: %s and this machine have different cluster secrets", refusing);
+        buf_printf(&p->advice, "Copy the key file of the majority to each machine that has another. Then a majority of "
+                               "the controllers must run, and for a new cluster all of them.");
+    } else {
+        buf_printf(&p->text, "%s leads the controller, and this machine cannot reach it", leader);
+        buf_printf(&p->advice,
+                   "The other controllers follow it, and files may still work. Let the firewalls pass connections from "
+                   "this machine to TCP port %s there.",
+                   addr_port(leader));
+    }
 }
 
 void status_init_unreached(struct status *s, const struct ctrl_view *v, const char (*controllers)[ADDR_BYTES_MAX],

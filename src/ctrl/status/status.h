@@ -28,14 +28,19 @@ const char *cluster_state_word(enum cluster_state state);
 #define PROBLEM_KINDS(X)                                                                                               \
     X(NO_CONTROLLER, "no_controller", DOWN)                                                                            \
     X(NO_GROUP, "no_group", DOWN)                                                                                      \
+    X(WRITES_HANG, "writes_hang", DOWN)                                                                                \
     X(GROUP_DOWN, "group_down", DOWN)                                                                                  \
     X(GROUP_UNREACHABLE, "group_unreachable", DOWN)                                                                    \
     X(UNSERVED, "unserved_shards", DOWN)                                                                               \
+    X(DIRECTORY_MISSING, "directory_missing", DOWN)                                                                    \
     X(OTHER_OUTAGE, "other_outage", DOWN)                                                                              \
     X(WRITES_REFUSED, "writes_refused", DEGRADED)                                                                      \
     X(REINSTALLED, "machine_reinstalled", DEGRADED)                                                                    \
+    X(OTHER_SECRET, "machine_other_secret", DEGRADED)                                                                  \
     X(LOST, "machine_lost", DEGRADED)                                                                                  \
+    X(CUT_OFF, "machine_cut_off", DEGRADED)                                                                            \
     X(ONE_WAY, "machine_one_way", DEGRADED)                                                                            \
+    X(DISK_HANGS, "disk_hangs", DEGRADED)                                                                              \
     X(DISK_FULL, "disk_full", DEGRADED)                                                                                \
     X(REPLICA_FAULTY, "replica_faulty", DEGRADED)                                                                      \
     X(OLD_COPY, "replica_old", DEGRADED)                                                                               \
@@ -88,6 +93,9 @@ void problems_add_placement(struct problems *list, const struct ctrl_view *v);
 /* The arguments are those of status_init_unreached(). */
 void problems_add_no_controller(struct problems *list, const struct ctrl_view *v,
                                 const char (*controllers)[ADDR_BYTES_MAX], unsigned n_controllers);
+/* Rewrites the problem that problems_add_no_controller() has added, if a better cause than a lost majority is known.
+ * `leader` is the one that other controllers name, and `refusing` a controller with another secret. NULL: none. */
+void problems_explain_no_controller(struct problems *list, const char *leader, const char *refusing);
 const struct problem *problem_find(const struct problems *list, enum problem_kind kind); /* The first, or NULL. */
 enum cluster_state problems_state(const struct problems *list);
 bool problems_allow_service(const struct problems *list); /* True if all files can be read and written. */
@@ -116,8 +124,9 @@ struct status_group {
     enum group_state state;
     unsigned silent;           /* Members whose node is known to be silent. */
     unsigned shards, arriving; /* Shards that it holds, and that move to it. */
-    uint64_t leader;           /* Member id. 0: none is known, and the numbers below are 0. */
-    unsigned voters, spare;    /* Spare: how many more members may fail. */
+    uint64_t leader;           /* Member id. 0: none reports, and `keys` and `bytes` are 0. */
+    uint64_t silent_leader;    /* The id of a member that does not report, but that a majority follows; or 0. */
+    unsigned voters, spare;    /* Spare: how many more members may fail. Both are 0 without either leader. */
     uint64_t keys, bytes;
 };
 

@@ -99,7 +99,7 @@ static json_t *survives_json(const struct status *s)
     for (const struct status_group *g = s->groups; status_knows_losses(s) && g < s->groups + s->n_groups; g++) {
         struct buf id = {0};
         group_print_id(g->group.gid, &id);
-        json_put(o, buf_string(&id), g->leader ? json_count(g->spare) : json_string("down"));
+        json_put(o, buf_string(&id), g->leader || g->silent_leader ? json_count(g->spare) : json_string("down"));
         buf_release(&id);
     }
     return o;

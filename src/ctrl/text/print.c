@@ -123,7 +123,7 @@ static void print_survival(const struct status_group *g, struct buf *out)
 {
     buf_printf(out, "survives ");
     group_print_id(g->group.gid, out);
-    if (g->leader)
+    if (g->leader || g->silent_leader)
         buf_printf(out, " %u\n", g->spare);
     else
         buf_printf(out, " down\n");

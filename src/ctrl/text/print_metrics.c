@@ -2,6 +2,7 @@
  * A silent node's samples are left out: an old number would pass for a new one. */
 #include "base/prometheus.h"
 #include "ctrl/plan/plan_state.h"
+#include "ctrl/status/members.h"
 #include "ctrl/status/snapshots.h"
 #include "ctrl/status/verification.h"
 #include "ctrl/text/text.h"
@@ -150,11 +151,12 @@ static bool speaks_for_address(const struct status *s, const struct status_machi
     return true;
 }
 
+/* A node that has been replaced is no loss. */
 static void print_up(const struct status *s, struct buf *out)
 {
     prometheus_head("rgkv_node_up", "gauge", "1: the node reported within the last 3 s.", out);
     for (const struct status_machine *m = s->machines; m < s->machines + s->n_machines; m++)
-        if ((m->report || m->silent_us) && speaks_for_address(s, m))
+        if ((m->up || machine_is_lost(s, m)) && speaks_for_address(s, m))
             buf_printf(out, "rgkv_node_up{node=\"%s\"} %d\n", m->addr, m->up);
 }
 
