@@ -10,6 +10,7 @@
  *     fuzz_stream     frames in pieces
  *     fuzz_options    command lines, of rgkvd and (FUZZ_MOUNT) rgkvfs
  *     fuzz_key        key files, and handshakes
+ *     fuzz_archive    the state that a mount saves for its next program
  *     fuzz_locks      lock requests and fences, and the machine that applies them
  *
  * Each repairs what would stop nearly every input at the door (checksums, lengths, tpl's preamble), unless the first
