@@ -91,6 +91,13 @@ static void above_found(struct call *call, const struct client_effect *e)
         found(call, &e->reply->attr);
 }
 
+/* A number may be that of any file in the cluster, so the store checks that the file is below the prefix. */
+static uint64_t visible_directory(const struct call *call)
+{
+    const struct inode *root = call->m->inodes.root;
+    return inode_is_top(root) || call_format(call) < FORMAT_INODES ? 0 : root->ino;
+}
+
 void fs_lookup_handle(fuse_req_t req, fuse_ino_t ino, bool above)
 {
     struct handle_call *c = call_begin(mount_of(req), req, "lookup", sizeof *c);
@@ -105,6 +112,7 @@ void fs_lookup_handle(fuse_req_t req, fuse_ino_t ino, bool above)
     struct bytes key =
         bytes_of(number, (size_t)snprintf(number, sizeof number, "/%016llx", (unsigned long long)c->ino));
     call_path(&c->call, key);
-    call_ask(&c->call, &(struct kv_request){.op = KV_STAT, .flags = above ? KV_PARENT : 0, .key = key},
-             above ? above_found : self_found);
+    struct kv_request q = {.op = KV_STAT, .flags = above ? KV_PARENT : 0, .key = key};
+    q.within = visible_directory(&c->call);
+    call_ask(&c->call, &q, above ? above_found : self_found);
 }

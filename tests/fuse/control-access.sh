@@ -53,6 +53,9 @@ check_errno EPERM "the name cannot be a directory" mkdir "$none/.ctrl"
 check_errno EPERM "nor a file" writes "$none/.ctrl" x
 check_errno EPERM "nor the target of a rename" mv "$none/file" "$none/.ctrl"
 check_errno ESTALE "a handle from another mount opens nothing" by_handle "$m/.ctrl/invite" "$none"
+mkdir "$m/other" "$m/volume/deep" && touch "$m/other/file" "$m/volume/deep/file"
+check_errno ESTALE "nor does that of a file outside the prefix" by_handle "$m/other/file" "$none"
+check "but that of a file inside does" by_handle "$m/volume/deep/file" "$none"
 check "a command names the option" says ctrl=none "$rgkvfs" status "$none"
 check "also inside the mount" says ctrl=none env -C "$none" "$rgkvfs" status
 alone() { unshare -m sh -c 'umount "$1" && shift && exec "$@"' - "$ro" "$@"; }
