@@ -173,13 +173,22 @@ static void on_timer(uv_timer_t *timer)
 
 static void wake(uv_timer_t *timer) { (void)timer; }
 
+/* After an upgrade in place the client knows already who is down, and programs must not wait for those again. */
+static bool awaits_news(const struct health *h)
+{
+    for (unsigned i = 0; i < h->n; i++)
+        if (h->groups[i]->asked && h->groups[i]->word == HEALTH_UNKNOWN)
+            return true;
+    return verdict_in_flight(h->verdict) && client_group_health(engine(h), 0) != CLIENT_GROUP_DOWN;
+}
+
 static void first_look(struct health *h)
 {
     uint64_t until = mount_now_us(h->m) + FIRST_LOOK_MS * 1000u;
     health_look(h);
     verdict_poll(h->verdict);
     uv_timer_start(&h->timer, wake, FIRST_LOOK_MS, 0);
-    while ((h->asked || verdict_in_flight(h->verdict)) && mount_now_us(h->m) < until)
+    while (awaits_news(h) && mount_now_us(h->m) < until)
         uv_run(h->m->loop, UV_RUN_ONCE);
 }
 

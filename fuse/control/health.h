@@ -8,7 +8,7 @@
 
 struct health;
 
-/* Asks every group, and runs the loop until all have answered or a moment has passed. `changed` is called with a line's worth of
+/* Asks every group, and runs the loop until all are known or a moment has passed. `changed` is called with a line's worth of
  * text, `NAME KEY=VALUE …`, when a group or the controller becomes reachable or stops being so. */
 struct health *health_new(struct mount *m, void (*changed)(struct mount *m, const char *line));
 void health_look(struct health *h);    /* the placement has changed: do not wait for the next round */

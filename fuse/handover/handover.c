@@ -6,18 +6,25 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "client/lock/locker_archive.h"
 #include "fuse/call/interrupt.h"
 #include "fuse/handover/quiet.h"
 #include "fuse/handover/socket.h"
 #include "fuse/handover/successor.h"
 #include "fuse/kernel/timeouts.h"
 #include "fuse/lock/driver.h"
+#include "kv/lock/protocol.h"
 
 #define STEP_MS 1u
 #define ORDER_US 5000000u /* From the connection to the order. */
 #define QUIET_US 2000000u
-/* Includes the trial. `rgkvfs lock` stops its command after 4 s without news of the lease. */
-#define PAUSE_US_MAX 3000000u
+#define PAUSE_US_MAX 3000000u /* Includes the trial and the real start. */
+#define ACCEPT_AGAIN_MS 100u
+
+#define FRESH_AGE_US (LEASE_RENEW_US * 3 / 2)
+#define FRESH_FOR_US 200000u /* `rgkvfs lock` polls the lease twice in this time. */
+#define FRESH_WAIT_US_MAX 2000000u
+static_assert(FRESH_AGE_US + FRESH_FOR_US + PAUSE_US_MAX < LEASE_TRUST_US, "rgkvfs lock sits out the longest pause");
 
 enum stage { STAGE_IDLE, STAGE_ORDER, STAGE_LAPSE, STAGE_PAUSE };
 
@@ -36,6 +43,7 @@ struct handover {
 
     enum stage stage;
     uint64_t stage_us; /* When it began. */
+    uint64_t stale_us; /* When a lease was last older than FRESH_AGE_US. */
     int connection;    /* Of the command; -1 in STAGE_IDLE. */
     char program[PATH_MAX];
 
@@ -117,7 +125,19 @@ static void take_order(struct handover *h)
     }
 }
 
-/* Returns only after a failure. */
+/* `rgkvfs lock` gets no news during the pause, and ends its command when its last news is too old. So it needs time to
+ * see a fresh lease first, also between two pauses. A cluster that is down must not prevent the upgrade. */
+static bool leases_are_fresh(struct handover *h)
+{
+    uint64_t confirmed_us = locker_oldest_confirmed_us(h->m->locker), now_us = mount_now_us(h->m);
+    if (confirmed_us == UINT64_MAX || stage_age_us(h) >= FRESH_WAIT_US_MAX)
+        return true;
+    if (mount_boot_us() > confirmed_us + FRESH_AGE_US)
+        h->stale_us = now_us;
+    return now_us >= MAX(h->stale_us, h->stage_us) + FRESH_FOR_US;
+}
+
+/* Returns only after a failure. The trial gets half of the time that is left, because the real start takes as long. */
 static void hand_over(struct handover *h, struct buf *why)
 {
     struct archive_pass pass;
@@ -128,7 +148,7 @@ static void hand_over(struct handover *h, struct buf *why)
     }
     archive_save(&pass, &a);
     h->hooks.save(&a, h->m);
-    uint64_t trial_us = PAUSE_US_MAX - MIN(stage_age_us(h), QUIET_US);
+    uint64_t trial_us = (PAUSE_US_MAX - MIN(stage_age_us(h), QUIET_US)) / 2;
     if (pass.failure[0])
         buf_printf(why, "%s", pass.failure);
     else
@@ -157,21 +177,29 @@ static void step(uv_timer_t *timer)
         take_order(h);
     } else if (h->stage == STAGE_PAUSE) {
         await_quiet(h);
-    } else if (timeouts_have_lapsed(h->m)) {
+    } else if (leases_are_fresh(h) && timeouts_have_lapsed(h->m)) {
         block_signals(true);
         h->hooks.pause(h->m, true);
         enter(h, STAGE_PAUSE);
     }
 }
 
-/* Further commands wait in the socket's backlog. */
+static void accept_again(uv_timer_t *timer)
+{
+    struct handover *h = timer->data;
+    uv_poll_start(&h->poll, UV_READABLE, on_connection);
+}
+
+/* Further commands wait in the socket's backlog. So does this one, while the process has no free descriptor. */
 static void on_connection(uv_poll_t *poll, int status, int events)
 {
     struct handover *h = poll->data;
     h->connection = accept4(h->listener, NULL, NULL, SOCK_CLOEXEC);
-    if (h->connection < 0)
-        return;
     uv_poll_stop(poll);
+    if (h->connection < 0) {
+        uv_timer_start(&h->timer, accept_again, ACCEPT_AGAIN_MS, 0);
+        return;
+    }
     enter(h, STAGE_ORDER);
     uv_timer_start(&h->timer, step, STEP_MS, STEP_MS);
 }

@@ -2,7 +2,7 @@
  * embedded node and the kernel's connection.
  *
  *     order   arrives on a socket (socket.h)
- *     lapse   the kernel gets no new timeouts, and the last ones end; the mount still serves
+ *     lapse   the kernel gets no new timeouts, and the last ones end; the mount still serves, and renews its leases
  *     pause   no request is read, until the mount is quiet (quiet.h); new calls wait in the kernel
  *     save    the state goes into a file in memory (state.h)
  *     trial   a child runs the new program, which loads the state and exits (successor.h)

@@ -31,9 +31,20 @@ static void set_inherited(const struct archive_pass *pass, bool inherited)
 
 /* ---- the trial ---- */
 
-_Noreturn static void trial_run(const char *program, int output)
+/* A trial that outlived a killed mount would keep the kernel's connection open, and all calls would hang. So the kernel
+ * kills this process group when the pipe's other end is closed. PR_SET_PDEATHSIG would miss a script's children. */
+static void die_with_writer(int lifeline)
+{
+    (void)fcntl(lifeline, F_SETOWN, -getpid());
+    (void)fcntl(lifeline, F_SETSIG, SIGKILL);
+    (void)fcntl(lifeline, F_SETFL, O_ASYNC);
+    (void)fcntl(lifeline, F_SETFD, 0);
+}
+
+_Noreturn static void trial_run(const char *program, int output, int lifeline)
 {
     (void)setpgid(0, 0);
+    die_with_writer(lifeline);
     if (dup2(output, STDOUT_FILENO) >= 0 && dup2(output, STDERR_FILENO) >= 0)
         execl(program, "rgkvfs", TRIAL_OPTION, (char *)NULL);
     const char *error = strerror(errno);
@@ -68,7 +79,7 @@ static void explain(bool ended, int status, struct bytes output, struct buf *why
 {
     struct bytes line = bytes_take_word(&output, "\n");
     if (!ended)
-        buf_printf(why, "the new program was not ready in time");
+        buf_printf(why, "the new program was not ready in time (a second try may find it in the page cache)");
     else if (WIFSIGNALED(status) && WTERMSIG(status) != SIGKILL)
         buf_printf(why, "the new program has crashed (%s)", strsignal(WTERMSIG(status)));
     else if (memmem(line.data ? line.data : (const uint8_t *)"", line.len, TRIAL_OPTION, strlen(TRIAL_OPTION)))
@@ -82,7 +93,7 @@ static void explain(bool ended, int status, struct bytes output, struct buf *why
 }
 
 /* The whole process group is killed, because a script's children would keep the mount's descriptors. */
-static bool trial_passes(const char *program, unsigned trial_ms, struct buf *why)
+static bool trial_passes(const char *program, unsigned trial_ms, int lifeline, struct buf *why)
 {
     struct buf output = {0};
     int fds[2], status = 0;
@@ -90,7 +101,7 @@ static bool trial_passes(const char *program, unsigned trial_ms, struct buf *why
         return FAILURE(why, false, "the new program cannot be started: %s", strerror(errno));
     pid_t child = fork();
     if (!child)
-        trial_run(program, fds[1]);
+        trial_run(program, fds[1], lifeline);
     if (child < 0)
         buf_printf(&output, "%s", strerror(errno));
     close(fds[1]);
@@ -135,8 +146,16 @@ static bool is_unchanged(const char *program, const struct stat *before)
 static void try_and_run(const char *program, char *const *argv, unsigned trial_ms, struct buf *why)
 {
     struct stat tried = {0};
+    int lifeline[2];
+    if (pipe2(lifeline, O_CLOEXEC)) {
+        buf_printf(why, "the new program cannot be started: %s", strerror(errno));
+        return;
+    }
     (void)stat(program, &tried);
-    if (!trial_passes(program, trial_ms, why))
+    bool passed = trial_passes(program, trial_ms, lifeline[0], why);
+    close(lifeline[0]);
+    close(lifeline[1]);
+    if (!passed)
         return;
     if (!is_unchanged(program, &tried)) {
         buf_printf(why, "the new program has changed during its trial");

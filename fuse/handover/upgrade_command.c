@@ -1,6 +1,7 @@
 /* The command never sends a request to a mount, so it also works on one that hangs or has no control files. */
 #include "fuse/handover/upgrade_command.h"
 
+#include <dirent.h>
 #include <getopt.h>
 #include <limits.h>
 #include <poll.h>
@@ -63,6 +64,39 @@ static struct target *list_mounts(size_t *ret_n)
         }
     mount_table_close(&table);
     *ret_n = n;
+    return all;
+}
+
+/* False for the socket of a mount that has ended, or that was started in another mount namespace. */
+static bool runs_here(int dir, dev_t device)
+{
+    int fd = upgrade_socket_connect(dir, device);
+    if (fd < 0)
+        return false;
+    bool here = upgrade_socket_trusts(fd);
+    close(fd);
+    return here;
+}
+
+/* Adds this user's mounts that were unmounted here, but still serve a container or an open file. */
+static struct target *add_detached(struct target *all, size_t *n)
+{
+    struct target t = {.owner = getuid()};
+    struct dirent **names = NULL;
+    size_t cap = *n;
+    int dir = upgrade_socket_dir(t.owner, false);
+    if (dir < 0)
+        return all;
+    for (int i = 0, count = scandirat(dir, ".", &names, NULL, alphasort); i < count; i++) {
+        if (parse_device(names[i]->d_name, &t.device) && !find(all, *n, t.device) && runs_here(dir, t.device)) {
+            (void)snprintf(t.path, sizeof t.path, "detached mount %s", names[i]->d_name);
+            ARRAY_RESERVE_ONE(all, *n, cap);
+            all[(*n)++] = t;
+        }
+        free(names[i]);
+    }
+    free(names);
+    close(dir);
     return all;
 }
 
@@ -198,6 +232,8 @@ int upgrade_command_run(int argc, char *const *argv)
     if (!parse(argc, argv, &o))
         return COMMAND_WRONG;
     struct target *all = list_mounts(&n);
+    if (optind == argc)
+        all = add_detached(all, &n);
     int code = optind < argc ? upgrade_one(&o, all, n, argv[optind]) : upgrade_all(&o, all, n);
     mem_free(all);
     return code;

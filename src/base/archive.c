@@ -26,6 +26,12 @@ bool archive_check(struct archive *a, bool holds, const char *what)
     return holds;
 }
 
+void archive_fail(struct archive *a, const char *sentence)
+{
+    if (!archive_has_failed(a))
+        (void)snprintf(a->pass->failure, sizeof a->pass->failure, "%s", sentence);
+}
+
 /* ---- loading ---- */
 
 /* A large mount has millions of numbers, so this loop works on the bytes directly. */

@@ -22,7 +22,7 @@ struct archive_pass {
     bool loading;
     struct buf out;         /* The result of saving. */
     struct buf descriptors; /* An int for each archive_descriptor. */
-    char failure[160];      /* The first failure as a sentence, or "". */
+    char failure[512];      /* The first failure as a sentence, or "". */
 };
 
 /* One record: the fields of a struct. */
@@ -44,6 +44,8 @@ static inline bool archive_is_loading(const struct archive *a) { return a->pass-
 static inline bool archive_has_failed(const struct archive *a) { return a->pass->failure[0] != '\0'; }
 /* Returns `holds`, and fails the pass if it is false. After a failure all fields load as missing. */
 bool archive_check(struct archive *a, bool holds, const char *what);
+/* Fails the pass for a cause that the user can mend, so the sentence gets no record's name. */
+void archive_fail(struct archive *a, const char *sentence);
 
 /* Saving writes `value` and returns it. Loading ignores it and returns the field; bytes are borrowed. */
 uint64_t archive_number(struct archive *a, unsigned tag, uint64_t value);

@@ -87,9 +87,8 @@ static bool identity(void *arg, struct tls_identity **ret_i)
 static bool is_credential(const struct key_text *t) { return t->has_own && !t->has_cluster; }
 
 /* A mount must not gain rights because its file was removed, or because the named file cannot be used. */
-static bool has_credential(void *arg)
+static bool file_has_credential(const struct client_key *k)
 {
-    const struct client_key *k = arg;
     struct key_text now;
     struct buf why = {0};
     enum rgkv_err err = key_file_read(k->path, &now, &why);
@@ -99,16 +98,61 @@ static bool has_credential(void *arg)
     return has;
 }
 
+static bool has_credential(void *arg) { return file_has_credential(arg); }
+
 const struct conns_handshake client_key_handshake = {.identity = identity, .has_credential = has_credential};
+
+/* ---- an upgrade in place ---- */
+
+static void note_accepted(struct client_key *k)
+{
+    k->has_accepted = true;
+    key_public(k->text.has_cluster ? &k->text.cluster : &k->text.own, k->accepted);
+}
+
+static bool is_accepted(const struct client_key *k, const struct key_secret *secret)
+{
+    uint8_t public_half[ED25519_BYTES];
+    key_public(secret, public_half);
+    return memcmp(public_half, k->accepted, ED25519_BYTES) == 0;
+}
+
+static bool continues_accepted(const struct client_key *k, const struct key_text *t)
+{
+    return is_accepted(k, t->has_cluster ? &t->cluster : &t->own) || (t->has_before && is_accepted(k, &t->before)) ||
+           (t->has_replaces && memcmp(t->replaces, k->accepted, ED25519_BYTES) == 0);
+}
+
+static bool file_is_unchanged(const struct client_key *k, struct buf *why)
+{
+    struct key_text now;
+    if (!k->identity && !file_has_credential(k)) /* The nodes admit this mount without a key. */
+        return true;
+    if (key_file_read(k->path, &now, why))
+        return false;
+    bool same = k->identity && (!k->has_accepted || continues_accepted(k, &now));
+    key_text_forget(&now);
+    if (!same)
+        buf_printf(why, "%s has another secret or credential than the mount uses: put the old file back, or remount",
+                   k->path);
+    return same;
+}
 
 void client_key_archive(struct archive *a, struct client_key *k)
 {
     struct tls_identity *loaded = NULL;
+    struct buf why = {0};
+    buf_printf(&why, "the key file is unfit: ");
+    if (!archive_is_loading(a) && !file_is_unchanged(k, &why))
+        archive_fail(a, buf_string(&why));
+    buf_release(&why);
     archive_text(a, 1, k->path, sizeof(k->path));
     ARCHIVE_NUMBER(a, 2, k->named);
     ARCHIVE_NUMBER(a, 3, k->keyed);
     if (archive_number(a, 4, k->identity != NULL) && archive_is_loading(a))
         archive_check(a, identity(k, &loaded) && loaded, "the mount's key file cannot be read any more");
+    if (loaded && k->keyed)
+        note_accepted(k);
 }
 
 /* ---- messages from nodes ---- */
@@ -146,6 +190,8 @@ void client_key_received(struct client_key *k, const char *addr, const struct co
     struct buf why = {0};
     if (m->kind == MSG_HELLO && m->hello.node) {
         k->keyed |= m->hello.client != 0;
+        if (k->identity && conn_node(c))
+            note_accepted(k);
         buf_release(&k->trouble);
         refusals_accepted(&k->refusals, addr);
         note_renewal(k, c, m);

@@ -24,6 +24,8 @@ struct client_key {
     struct tls_identity *identity; /* made from `text` */
     struct buf trouble;            /* NUL-terminated error message; empty: none */
     struct refusals refusals;
+    bool has_accepted;
+    uint8_t accepted[ED25519_BYTES]; /* the public half of the last secret or credential that a node has accepted */
 };
 
 void client_key_init(struct client_key *k, const char *path); /* NULL: key_file_default */
@@ -35,7 +37,8 @@ MUST_USE enum rgkv_err client_key_pin(const struct client_key *k, uint8_t ret_pi
 void client_key_received(struct client_key *k, const char *addr, const struct conn *c, const struct msg *m);
 /* Handles a failed connection. True: the cluster may have no keys, so the caller tries clear text. */
 bool client_key_trouble(struct client_key *k, const char *addr, enum conn_trouble what);
-/* Saves no secret. Loading reads the file, and fails if a key that was in use cannot be read any more. */
+/* Saves no secret: loading reads the file. So saving fails if the file cannot be read, or has another secret or
+ * credential than the mount uses. The renewal of a secret is no such change. */
 void client_key_archive(struct archive *a, struct client_key *k);
 extern const struct conns_handshake client_key_handshake; /* its argument is a struct client_key */
 

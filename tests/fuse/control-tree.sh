@@ -171,6 +171,10 @@ waiting=$!
 says_why() { grep -qE '^[0-7] from=101 to=102 state=waiting bytes=[0-9]+ .*age_us=[0-9]+ why="group 102 waits for its nodes: 0 of 3 are there"$' "$c/moves"; }
 check "moves say why" wait_until 10 says_why
 check "status says it, too" grep -q 'group 102 waits for a node at' "$c/status"
+reads_settled() { grep -q "op=ctrl-read .*settled" "$c/mount/inflight"; }
+check "the read of settled is in flight" wait_until 10 reads_settled
+check "the mount is upgraded meanwhile" "$rgkvfs" upgrade "${c%/.ctrl}"
+check "the read is still in flight" reads_settled
 check_same "settled waits" "$(cat "$work/settled.out")" ""
 check_same "health is not ok of the group alone that is served" "$(grep -c '^102 empty' "$c/health")" 1
 node_start 4; node_start 5; node_start 6

@@ -54,6 +54,18 @@ check "the replaced file is not in use" runs "$pid" "$work/newer"
 check_same "changed options stay" "$(cat "$m/.ctrl/mount/options")" "$options"
 check_same "no descriptor leaks" "$(descriptors "$pid")" "$before"
 check "rgkvfs lock lets its command finish" "$rgkvfs" lock "$m/job" -- "$work/newer" upgrade "$m" >/dev/null
+
+sleeps() { grep -q '^State:.S' "/proc/$1/status"; }
+awaits_reply() { runs "$1" "$work/newer" && find "/proc/$1/fd" -lname '/run/rgkvfs' | grep -q . && sleeps "$1"; }
+files_max=$(prlimit --pid "$pid" --nofile --output SOFT --noheadings --raw)
+prlimit --pid "$pid" --nofile=3:
+"$work/newer" upgrade "$m" >/dev/null &
+order=$!
+check "an order waits while the mount has no free descriptor" wait_until 20 awaits_reply "$order"
+check "the mount does not spin meanwhile" wait_until 10 sleeps "$pid"
+prlimit --pid "$pid" --nofile="$files_max:"
+check "and takes the order later" wait "$order"
+
 check "a directory is no mount" says 3 "not an rgkvfs mount" "$rgkvfs" upgrade "$work"
 check "an unknown option" says 3 usage "$rgkvfs" upgrade --now
 
@@ -66,6 +78,7 @@ with_field() { script "$1" "printf '$2' >>/proc/self/fd/\$RGKVFS_HANDOVER; exec 
 script crashes 'ulimit -c 0; kill -SEGV $$'
 script complains 'echo a library is missing >&2; exit 1'
 script silent 'exec sleep 600'
+script slow "sleep 1.6; exec $rgkvfs \"\$@\""
 script old 'echo "rgkvfs: unknown option $1" >&2; exit 1'
 with_field required '\x50\x01'
 with_field optional '\x64\x01'
@@ -74,7 +87,12 @@ head -c 100000 /dev/zero >&7
 flock 8
 check "a crash" refused "$work/crashes" "crashed (Segmentation fault)"
 check "a failure" refused "$work/complains" "a library is missing"
-check "silence" refused "$work/silent" "not ready in time"
+check "a program that would make the pause too long" refused "$work/slow" "not ready in time"
+# The orders queue up, so that their pauses follow each other.
+"$rgkvfs" lock "$m/job" -- bash -c 'for _ in 1 2 3; do "$0" upgrade --program "$1" "$2" & done; wait' \
+    "$rgkvfs" "$work/silent" "$m" 2>"$work/refusals"
+check_same "rgkvfs lock sits out several refused upgrades" $? 0
+check_same "silence" "$(grep -c "not ready in time" "$work/refusals")" 3
 check "another program" refused /bin/true "has failed"
 check "a file that is no program" refused /etc/passwd "Permission denied"
 check "an old release" refused "$work/old" "cannot take a mount over"
@@ -87,6 +105,15 @@ check_fails "the lock is still held" flock -n "$work/b/lock" true
 echo end >&7
 exec 7>&-
 check_same "the open file is whole" "$(stat -c %s "$work/b/half")" 100004
+
+mount_start killed || exit 1
+script hangs "sleep 60 & echo \$! >$work/trial; wait"
+"$rgkvfs" upgrade --program "$work/hangs" "$work/killed" 2>/dev/null &
+killed_pid=$(mount_pid killed)
+check "a trial runs" wait_until 20 test -s "$work/trial"
+kill -KILL "$killed_pid"
+check "it ends with a killed mount" wait_until 20 process_gone "$(cat "$work/trial")"
+umount -l "$work/killed" && unset 'mounted[killed]'
 
 # ---- who may order it ----
 
@@ -104,7 +131,15 @@ check "a mount with a credential" upgrades "$work/invited"
 check "keeps its directory and its access" sh -c 'cp "$0/f" "$0/g"' "$work/invited"
 mv "$work/keys/app" "$work/keys/gone"
 check "and is not upgraded without that file" says 1 "key file" "$rgkvfs" upgrade "$work/invited"
-check_same "but goes on" "$(cat "$work/invited/g")" inside
+install -m 644 "$work/keys/gone" "$work/keys/app"
+check "the refusal names a file that others may read" says 1 "$work/keys/app" "$rgkvfs" upgrade "$work/invited"
+mkdir "$m/other"
+invite other other
+mv "$work/keys/other" "$work/keys/app"
+check "another credential is refused" says 1 "another secret or credential" "$rgkvfs" upgrade "$work/invited"
+mv "$work/keys/gone" "$work/keys/app"
+check_same "the mount goes on" "$(cat "$work/invited/g")" inside
+check "and is upgraded with its own file" upgrades "$work/invited"
 
 if has fusermount3 "the mount of a user"; then
     user=65534
@@ -135,11 +170,18 @@ check "a mount with an embedded node, in the foreground" wait_until 60 has_socke
 node=$(children_of "$embedded_pid")
 echo kept >"$work/embedded/f"
 rm "$(socket_of "$work/none")"
+mount_start detached || exit 1
+device=$(mountpoint -d "$work/detached")
+exec 6<"$work/detached/app/f"
+umount -l "$work/detached" && unset 'mounted[detached]'
 all=$("$rgkvfs" upgrade --same-path 2>&1) # Other mounts of this machine run another path.
 check_same "without a name the command fails for one mount" $? 1
 check "it asks for a remount there" grep -q "$work/none: not upgraded: it needs a remount" <<<"$all"
 check "and upgrades the later ones" grep -q "$work/embedded: upgraded" <<<"$all"
-check_same "that mount goes on" "$(cat "$work/none/app/f")" inside
+check "and one that only an open file keeps" grep -q "^detached mount $device: upgraded" <<<"$all"
+check_same "which stays open" "$(cat <&6)" inside
+exec 6<&-
+check_same "the refused mount goes on" "$(cat "$work/none/app/f")" inside
 check_same "the node goes on" "$(children_of "$embedded_pid") $(cat "$work/embedded/f")" "$node kept"
 check_fails "its directory stays locked" flock -n "$work/data" true
 socket=$(socket_of "$work/embedded")
@@ -155,6 +197,8 @@ check_fails "it is unmounted" mountpoint -q "$work/embedded"
 echo timeout=60 >"$m/.ctrl/mount/options"
 node_stop 1
 check "an idle mount is upgraded, with its lock" upgrades "$m"
+pauses_briefly() { [[ $("$rgkvfs" upgrade "$m") =~ pause\ of\ ([0-9]+) ]] && [ "${BASH_REMATCH[1]}" -lt 300 ]; }
+check "the pause does not wait for a group that is known to be down" wait_until 20 pauses_briefly
 mkdir "$m/waits" &
 waiting=$!
 check "a call waits" wait_until 20 grep -q "/waits" "$m/.ctrl/mount/inflight"

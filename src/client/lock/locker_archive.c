@@ -4,6 +4,15 @@
 
 bool locker_can_save(const struct locker *l) { return !l->effects && !l->woken && !l->stopping; }
 
+uint64_t locker_oldest_confirmed_us(const struct locker *l)
+{
+    uint64_t oldest_us = UINT64_MAX;
+    for (const struct own_session *s = l->sessions; s; s = s->hh.next)
+        if (s->n_locks && !s->lost && own_session_is_trusted(l, s))
+            oldest_us = MIN(oldest_us, s->confirmed_us);
+    return oldest_us;
+}
+
 /* ---- sessions ---- */
 
 /* The tags 1 and 2 are in session_save. */

@@ -7,6 +7,9 @@
 
 /* True if no effect is left to take. */
 bool locker_can_save(const struct locker *l);
+/* When the oldest confirmed renewal was sent, among the leases that protect held locks and are still trusted.
+ * UINT64_MAX: there is no such lease. */
+uint64_t locker_oldest_confirmed_us(const struct locker *l);
 /* Saves locks, claims, sessions and stamps, and changes nothing; or loads them into a locker that has had no input.
  *
  * Waiting calls are not saved: the caller repeats them. Requests in flight count as having no outcome, and flushes
