@@ -11,6 +11,7 @@
 
 #define FILE_NAME "verify"
 #define POLL_US 100000u
+#define SILENT_POLLS 50u /* A repair that can begin has done so by then. */
 #define WHY " why=\""
 
 /* Returns the value of " NAME=" in the first line that has it, or 0. */
@@ -117,8 +118,15 @@ static const char *await_repair(const struct invocation *in, struct buf *text)
 {
     struct progress_bar bar = {0};
     const char *state;
-    while ((state = read_state(in, text)) && strstr(state, " repair=running")) {
-        progress_bar_draw(&bar, "a new member copies the data; rgkvfs status shows how far it is", NULL);
+    for (unsigned polls = 0; (state = read_state(in, text)) && strstr(state, " repair=running");) {
+        if (!strstr(state, VERIFY_REPAIR_WAITS)) {
+            progress_bar_draw(&bar, "a new member copies the data; rgkvfs status shows how far it is", NULL);
+        } else if (++polls == SILENT_POLLS) {
+            progress_bar_clear(&bar);
+            print_findings(state, VERIFY_REPAIR_WAITS);
+            puts("rgkvfs status names the silent machines. The repair goes on without this command, too.");
+            fflush(stdout);
+        }
         usleep(POLL_US);
     }
     progress_bar_clear(&bar);

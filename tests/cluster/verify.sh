@@ -100,7 +100,23 @@ for member in $(cut -d ' ' -f 1 "$kv/.ctrl/groups/101/members"); do
     check_same "and the small one" "$(cat "$work/b/data/canary")" "the canary sings"
 done
 
-node_kill "$(a_follower)"
+follower=$(a_follower)
+node_kill "$follower"
 run verify
 check "a dead machine makes the result incomplete" ended_with 2 "could not be checked"
+
+node_again "$follower"
+check "it comes back" wait_until 30 is_sound
+follower=$(a_follower)
+check "a row is altered again" restart "$follower" "$tools/alter-row" "$(table_of "$follower")" canary
+run verify
+sound=$((6 - follower - $(leader_of 101)))
+node_kill "$sound"
+check "a sound machine is down" wait_until 30 status_has "${node_addr[$sound]} has been silent"
+timeout 100 "$rgkvfs" repair "$kv" >"$work/repair" 2>&1 &
+repair=$!
+check "a repair says that it waits" wait_until 30 grep -q "waits until the sound members are up" "$work/repair"
+check "so does status" status_has "waits until the sound members are up"
+node_again "$sound"
+check "and it ends when that is back" wait "$repair"
 done_testing

@@ -86,8 +86,11 @@ void verify_print_finding(const struct verify_finding *f, const struct ctrl_view
                verify_finding_member(v, f)->addr, says[f->fault]);
     if (f->n_shards)
         print_shards(f, out);
-    if (f->repair)
+    const struct ctrl_group *g = ctrl_view_group(v, f->gid);
+    if (f->repair && ctrl_member_successor(g->members, g->n, f->member))
         buf_printf(out, "; it is being replaced");
+    else if (f->repair)
+        buf_printf(out, "; " VERIFY_REPAIR_WAITS);
 }
 
 static void print_finding_line(const struct verify_record *r, const struct ctrl_view *v, const struct verify_finding *f,

@@ -5,6 +5,8 @@
 #include "base/progress.h"
 #include "ctrl/verify/record.h"
 
+#define VERIFY_REPAIR_WAITS "its repair waits until the sound members are up" /* Ends the sentence of a finding. */
+
 /* "start [RATE]", "stop" or "repair". INVALID with a sentence. */
 MUST_USE enum rgkv_err verify_parse(struct bytes text, struct verify_command *ret_c, struct buf *why);
 /* A line for the run, then one for each finding. `progress` counts only during a run. */
