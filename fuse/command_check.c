@@ -7,18 +7,25 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "ctrl/status/status.h"
+#include "ctrl/status/status_json.h"
 #include "fuse/command_files.h"
 #include "fuse/command_status.h"
 
 #define DEADLINE_S 7 /* The mount gives up on the controller sooner, and Nagios on a plugin after 10 s. */
 
+/* Returns an object like that of the file json/state, for a state that no controller has judged. */
 static json_t *state_json(enum cluster_state state, const char *why)
 {
+    struct problems list = {0};
     struct buf summary = {0};
+    json_t *o = json_object();
+    if (state != CLUSTER_SOUND)
+        problem_add(&list, state == CLUSTER_DOWN ? PROBLEM_OTHER_OUTAGE : PROBLEM_OTHER_FAULT, NULL, "%s", why);
+    problems_to_json(&list, o);
     buf_printf(&summary, "%s: %s", cluster_state_word(state), why);
-    json_t *o = json_pack("{s:s, s:o}", "state", cluster_state_word(state), "summary", json_text(buf_bytes(&summary)));
+    json_put(o, "summary", json_text(buf_bytes(&summary)));
     buf_release(&summary);
+    problems_release(&list);
     return o;
 }
 
@@ -63,11 +70,12 @@ static json_t *state_from_page(const char *mount)
     struct buf text = {0};
     json_t *state = NULL;
     (void)command_try_file(mount, "status", &text);
-    struct bytes rest = buf_bytes(&text), line = bytes_take_word(&rest, "\n"), tail = line;
-    struct bytes word = bytes_take_word(&tail, ":");
-    for (enum cluster_state s = CLUSTER_SOUND; s <= CLUSTER_DOWN; s++)
-        if (bytes_eq(word, bytes_str(cluster_state_word(s))))
-            state = json_pack("{s:s, s:o}", "state", cluster_state_word(s), "summary", json_text(line));
+    char *line = buf_string(&text);
+    line[strcspn(line, "\n")] = '\0';
+    const char *colon = strstr(line, ": ");
+    for (enum cluster_state s = CLUSTER_SOUND; colon && s <= CLUSTER_DOWN; s++)
+        if (bytes_eq(bytes_of(line, (size_t)(colon - line)), bytes_str(cluster_state_word(s))))
+            state = state_json(s, colon + 2);
     buf_release(&text);
     return state;
 }

@@ -172,4 +172,6 @@ check "so do the metrics" has_line metrics '^rgkv_cluster_state 2$'
 check "a mount that hangs is down" wait "$hung_check"
 kill -KILL "$hung"
 check "so is one that has ended" wait_until 10 checks down "the process of the mount has ended" "$work/b"
+check "its JSON has a problem, too" \
+    grep -q '"serves": false, "problems": \[{"kind": "other_outage"' <<<"$("$rgkvfs" check --json "$work/b")"
 done_testing
