@@ -86,6 +86,8 @@ bool control_local_text(const struct mount *m, enum control_kind kind, struct bu
         print_stats(m, out);
     else if (kind == CONTROL_MOUNT_INFLIGHT)
         call_print(m, out);
+    else if (kind == CONTROL_INVITE && m->invite.len)
+        buf_put(out, buf_bytes(&m->invite));
     else
         return control_print_syntax(m, kind, out);
     return true;
