@@ -140,20 +140,16 @@ static bool leases_are_fresh(struct handover *h)
 /* Returns only after a failure. The trial gets half of the time that is left, because the real start takes as long. */
 static void hand_over(struct handover *h, struct buf *why)
 {
-    struct archive_pass pass;
-    struct archive a;
+    struct saved_state saved;
     if (!lock_driver_end_helper(h->m) || !timeouts_end_helper(h->m)) {
         buf_printf(why, "a helper process of the mount does not end");
         return;
     }
-    archive_save(&pass, &a);
-    h->hooks.save(&a, h->m);
-    uint64_t trial_us = (PAUSE_US_MAX - MIN(stage_age_us(h), QUIET_US)) / 2;
-    if (pass.failure[0])
-        buf_printf(why, "%s", pass.failure);
-    else
-        successor_run(h->program, h->hooks.argv, &pass, (unsigned)(trial_us / 1000), why);
-    archive_pass_release(&pass);
+    if (saver_run(h->hooks.save, h->m, &saved, why)) {
+        uint64_t trial_us = (PAUSE_US_MAX - MIN(stage_age_us(h), QUIET_US)) / 2;
+        successor_run(h->program, h->hooks.argv, &saved, (unsigned)(trial_us / 1000), why);
+    }
+    saved_state_release(&saved);
 }
 
 static void await_quiet(struct handover *h)

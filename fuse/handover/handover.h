@@ -4,7 +4,7 @@
  *     order   arrives on a socket (socket.h)
  *     lapse   the kernel gets no new timeouts, and the last ones end; the mount still serves, and renews its leases
  *     pause   no request is read, until the mount is quiet (quiet.h); new calls wait in the kernel
- *     save    the state goes into a file in memory (state.h)
+ *     save    a child writes the state into a file in memory (saver.h, state.h)
  *     trial   a child runs the new program, which loads the state and exits (successor.h)
  *     exec    the new program loads the same state, repeats the calls that wait, and reports the outcome
  *

@@ -5,7 +5,6 @@
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/mman.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -20,11 +19,11 @@
 
 #define TRIAL_OUTPUT_BYTES_MAX 4096u
 
-static void set_inherited(const struct archive_pass *pass, bool inherited)
+static void set_inherited(const struct buf *descriptors, bool inherited)
 {
-    for (size_t at = 0; at < pass->descriptors.len; at += sizeof(int)) {
+    for (size_t at = 0; at < descriptors->len; at += sizeof(int)) {
         int fd;
-        memcpy(&fd, pass->descriptors.data + at, sizeof fd);
+        memcpy(&fd, descriptors->data + at, sizeof fd);
         (void)fcntl(fd, F_SETFD, inherited ? 0 : FD_CLOEXEC);
     }
 }
@@ -45,6 +44,7 @@ _Noreturn static void trial_run(const char *program, int output, int lifeline)
 {
     (void)setpgid(0, 0);
     die_with_writer(lifeline);
+    offer_to_oom_killer();
     if (dup2(output, STDOUT_FILENO) >= 0 && dup2(output, STDERR_FILENO) >= 0)
         execl(program, "rgkvfs", TRIAL_OPTION, (char *)NULL);
     const char *error = strerror(errno);
@@ -121,21 +121,6 @@ static bool trial_passes(const char *program, unsigned trial_ms, int lifeline, s
 
 /* ---- the old program ---- */
 
-/* -1 with errno. */
-static int state_file(struct bytes state)
-{
-    int fd = memfd_create("rgkvfs-handover", 0);
-    while (fd >= 0 && state.len) {
-        ssize_t n = write(fd, state.data, state.len);
-        if (n < 0) {
-            close(fd);
-            return -1;
-        }
-        state = bytes_from(state, (size_t)n);
-    }
-    return fd;
-}
-
 static bool is_unchanged(const char *program, const struct stat *before)
 {
     struct stat now;
@@ -165,22 +150,16 @@ static void try_and_run(const char *program, char *const *argv, unsigned trial_m
     buf_printf(why, "the new program cannot be started: %s", strerror(errno));
 }
 
-void successor_run(const char *program, char *const *argv, const struct archive_pass *saved, unsigned trial_ms,
+void successor_run(const char *program, char *const *argv, const struct saved_state *saved, unsigned trial_ms,
                    struct buf *why)
 {
     char number[16];
-    int state = state_file(buf_bytes(&saved->out));
-    if (state < 0) {
-        buf_printf(why, "the state cannot be saved: %s", strerror(errno));
-        return;
-    }
-    (void)snprintf(number, sizeof number, "%d", state);
+    (void)snprintf(number, sizeof number, "%d", saved->file);
     (void)setenv(STATE_VARIABLE, number, 1);
-    set_inherited(saved, true);
+    set_inherited(&saved->descriptors, true);
     try_and_run(program, argv, trial_ms, why);
-    set_inherited(saved, false);
+    set_inherited(&saved->descriptors, false);
     (void)unsetenv(STATE_VARIABLE);
-    close(state);
 }
 
 /* ---- the new program ---- */
@@ -215,5 +194,5 @@ void successor_loaded(const struct archive_pass *loaded, int argc, char *const *
         successor_fail(loaded->failure);
     if (argc == 2 && !strcmp(argv[1], TRIAL_OPTION))
         _exit(write(STDOUT_FILENO, TRIAL_PASSED, strlen(TRIAL_PASSED)) < 0);
-    set_inherited(loaded, false);
+    set_inherited(&loaded->descriptors, false);
 }

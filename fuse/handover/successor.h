@@ -2,13 +2,13 @@
 #ifndef RGKV_FUSE_HANDOVER_SUCCESSOR_H
 #define RGKV_FUSE_HANDOVER_SUCCESSOR_H
 
-#include "base/archive.h"
+#include "fuse/handover/saver.h"
 
 /* ---- the old program ---- */
 
-/* `saved` is a finished pass, whose descriptors the successor inherits. The function blocks for at most `trial_ms`. It
- * returns only after a failure, with a sentence in `why`; nothing has changed then. */
-void successor_run(const char *program, char *const *argv, const struct archive_pass *saved, unsigned trial_ms,
+/* The successor inherits the descriptors of `saved`. The function blocks for at most `trial_ms`. It returns only
+ * after a failure, with a sentence in `why`; nothing has changed then. */
+void successor_run(const char *program, char *const *argv, const struct saved_state *saved, unsigned trial_ms,
                    struct buf *why);
 
 /* ---- the new program ---- */

@@ -19,6 +19,8 @@
 #include "fuse/mountpoint.h"
 
 #define REPLY_MS 30000
+#define CONNECT_AGAIN_US 50000u
+#define CONNECT_TRIES 40u
 
 struct order {
     enum upgrade_scope scope;
@@ -156,8 +158,8 @@ static const char *sentence_of(int number)
     switch (number) {
     case ENOENT:
     case ECONNREFUSED:
-        return "not upgraded: it needs a remount. It is of release 0.4.1 or older, has ended, or was started in "
-               "another container; see rgkv-upgrade(7)";
+        return "not upgraded: it needs a remount. It is of a release before 0.7.0, has ended, has lost its socket, or "
+               "was started in another container; see rgkv-upgrade(7)";
     case EACCES:
         return "not upgraded: only root and the mount's owner may upgrade it";
     case EPERM:
@@ -167,11 +169,22 @@ static const char *sentence_of(int number)
     }
 }
 
+/* The socket is named after the device, so a new mount can make it only a moment after it has appeared. */
+static int connect_patiently(int dir, dev_t device)
+{
+    for (unsigned tries = 1;; tries++) {
+        int fd = upgrade_socket_connect(dir, device);
+        if (fd >= 0 || (errno != ENOENT && errno != ECONNREFUSED) || tries == CONNECT_TRIES)
+            return fd;
+        (void)usleep(CONNECT_AGAIN_US);
+    }
+}
+
 static int upgrade(const struct order *o, const struct target *t)
 {
     if (leads_through(o->program, t->device))
         return report(t->path, COMMAND_REFUSED, "not upgraded: the new program is on this very mount");
-    int dir = upgrade_socket_dir(t->owner, false), fd = dir >= 0 ? upgrade_socket_connect(dir, t->device) : -1;
+    int dir = upgrade_socket_dir(t->owner, false), fd = dir >= 0 ? connect_patiently(dir, t->device) : -1;
     int code = fd >= 0 ? exchange(fd, o, t) : report(t->path, COMMAND_REFUSED, sentence_of(errno));
     if (fd >= 0)
         close(fd);

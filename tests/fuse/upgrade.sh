@@ -99,6 +99,17 @@ check "an old release" refused "$work/old" "cannot take a mount over"
 check "a program that lacks a section" refused "$work/required" "unknown field 40"
 cp /bin/true "$m/program"
 check "a program on the mount itself" refused "$m/program" "on this very mount"
+exec 9>"$m/removed" && rm "$m/removed"
+head -c 20M /dev/zero >&9
+prlimit --pid "$pid" --fsize=1000000:
+check "a state above the limit of file size" refused "$rgkvfs" "cannot be saved: File too large"
+prlimit --pid "$pid" --fsize=unlimited:
+if ! sanitized; then
+    prlimit --pid "$pid" --as="$(awk '/^VmSize/ { print ($2 + 8192) "K" }' "/proc/$pid/status" | numfmt --from=iec):"
+    check "a state above the limit of memory" refused "$rgkvfs" "out of memory"
+    prlimit --pid "$pid" --as=unlimited:
+fi
+exec 9>&-
 check "the old program goes on" runs "$pid" "$work/newer"
 check "an optional section is passed over" upgrades --program "$work/optional" "$m"
 check_fails "the lock is still held" flock -n "$work/b/lock" true
@@ -165,11 +176,18 @@ embedded_pid=$!
 mount_pids+=("$embedded_pid")
 mounted[embedded]=1
 socket_of() { echo "/run/rgkvfs/$(mountpoint -d "$1")"; }
-has_socket() { mountpoint -q "$1" && test -S "$(socket_of "$1")" && upgrades "$1"; }
-check "a mount with an embedded node, in the foreground" wait_until 60 has_socket "$work/embedded"
+check "a mount with an embedded node, in the foreground" wait_until 60 mountpoint -q "$work/embedded"
+check "can be upgraded at once" upgrades "$work/embedded"
 node=$(children_of "$embedded_pid")
 echo kept >"$work/embedded/f"
-rm "$(socket_of "$work/none")"
+socket=$(socket_of "$work/none")
+mv "$socket" "$socket.late"
+"$work/newer" upgrade --program "$rgkvfs" "$work/none" >/dev/null &
+order=$!
+check "the command waits for a socket" wait_until 20 awaits_reply "$order"
+mv "$socket.late" "$socket"
+check "that comes late" wait "$order"
+rm "$socket"
 mount_start detached || exit 1
 device=$(mountpoint -d "$work/detached")
 exec 6<"$work/detached/app/f"
