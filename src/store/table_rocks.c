@@ -152,6 +152,9 @@ static void batch_add(rocksdb_writebatch_t *b, const struct table_change *c)
         break;
     case TABLE_DELETE_RANGE:
         rocksdb_writebatch_delete_range(b, key, c->key.len, end, c->end.len);
+        /* RocksDB ends a file only at a key. Without this one, a small file could reach from the range over many live
+         * rows, and its compaction would need room for them all. */
+        rocksdb_writebatch_delete(b, key, c->key.len);
         break;
     }
 }
@@ -189,8 +192,11 @@ enum rgkv_err table_rocks_write_buffered(struct table_rocks *t, const struct tab
     if (text)
         return table_rocks_failed(text, NULL);
     for (size_t i = 0; i < n; i++) {
-        if (!is_empty_range(&changes[i]))
-            table_rocks_unflushed_add(t, &changes[i]);
+        if (is_empty_range(&changes[i]))
+            continue;
+        table_rocks_unflushed_add(t, &changes[i]);
+        if (changes[i].kind == TABLE_DELETE_RANGE) /* The list needs a record for each entry of batch_add. */
+            table_rocks_unflushed_add(t, &(struct table_change){TABLE_DELETE, changes[i].key});
         t->deletions += changes[i].kind == TABLE_DELETE;
     }
     return RGKV_OK;
@@ -363,10 +369,6 @@ enum rgkv_err table_rocks_trim(struct table *table, struct bytes from, struct by
         err = job_begin(t, &j);
     if (err)
         return err;
-    rocksdb_compactoptions_t *o = rocksdb_compactoptions_create();
-    rocksdb_compactoptions_set_exclusive_manual_compaction(o, 0);
-    rocksdb_compactoptions_set_bottommost_level_compaction(o, 3 /* what this run has not written itself */);
-    rocksdb_compact_range_opt(t->db, o, (const char *)from.data, from.len, (const char *)to.data, to.len);
-    rocksdb_compactoptions_destroy(o);
+    table_rocks_compact(t, from, to);
     return job_end(t, &j, NULL, 0);
 }

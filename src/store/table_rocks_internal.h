@@ -108,6 +108,10 @@ struct bytes table_rocks_iter_value(const struct table_iter *i);
 enum rgkv_err table_rocks_iter_error(const struct table_iter *i);
 void table_rocks_iter_free(struct table_iter *i);
 
+/* ---- table_rocks_compact.c: the caller holds `in_use`, and then looks for errors with table_rocks_check ---- */
+
+void table_rocks_compact(struct table_rocks *t, struct bytes from, struct bytes to);
+
 /* ---- table_rocks_files.c ---- */
 
 #define TABLE_ROCKS_RESERVE "reserve" /* The file that holds the space for opening the database again. */
