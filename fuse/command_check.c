@@ -64,7 +64,7 @@ static json_t *state_from_health(const json_t *health)
     return state_json(CLUSTER_DEGRADED, text);
 }
 
-/* An old mount passes on the page of a new controller, whose first line is the summary. Returns NULL for an old page. */
+/* An old mount passes on the page of a new controller, whose first line is the summary. NULL: the page is old. */
 static json_t *state_from_page(const char *mount)
 {
     struct buf text = {0};

@@ -40,6 +40,7 @@ static void adopt(struct client_key *k, const struct key_text *now)
         return;
     tls_identity_unref(k->identity);
     refusals_release(&k->refusals); /* They were about the previous key. */
+    k->accepted_by[0] = 0;
     key_new(&own);
     k->identity = !now->has_cluster ? tls_identity_of_mount(now->pin, &now->own)
                   : now->has_before ? tls_identity_renewing(&now->cluster, &now->before, &own, 0)
@@ -194,6 +195,8 @@ void client_key_received(struct client_key *k, const char *addr, const struct co
             note_accepted(k);
         buf_release(&k->trouble);
         refusals_accepted(&k->refusals, addr);
+        if (m->hello.client)
+            snprintf(k->accepted_by, sizeof(k->accepted_by), "%s", addr);
         note_renewal(k, c, m);
     } else if (m->kind == MSG_REFUSED && m->refused.err == RGKV_NOT_PERMITTED && !m->cluster) {
         buf_printf(&why, "%s", m->refused.why);
@@ -210,7 +213,15 @@ bool client_key_trouble(struct client_key *k, const char *addr, enum conn_troubl
     bool meant = k->named || addr_listed(k->text.at, k->text.n_at, addr);
     if (what == CONN_LOCAL_SPEAKS_CLEAR || (!meant && (!k->keyed || what == CONN_LOCAL_OTHER_KEY)))
         return true;
-    if (what == CONN_OTHER_KEY || what == CONN_LOCAL_OTHER_KEY)
+    bool other_key = what == CONN_OTHER_KEY || what == CONN_LOCAL_OTHER_KEY;
+    if (!strcmp(k->accepted_by, addr))
+        k->accepted_by[0] = 0;
+    if (other_key && k->accepted_by[0])
+        buf_printf(&sentence,
+                   "%s has another cluster key than %s, which %s accepts: copy the key file of the majority to each "
+                   "machine that has another",
+                   addr, k->path, k->accepted_by);
+    else if (other_key)
         buf_printf(&sentence,
                    "%s has another cluster key than %s: copy the key file of one of its nodes, and give -o key=FILE",
                    addr, k->path);

@@ -24,6 +24,7 @@ struct client_key {
     struct tls_identity *identity; /* made from `text` */
     struct buf trouble;            /* NUL-terminated error message; empty: none */
     struct refusals refusals;
+    char accepted_by[ADDR_BYTES_MAX]; /* the last node that has accepted the key, or "" */
     bool has_accepted;
     uint8_t accepted[ED25519_BYTES]; /* the public half of the last secret or credential that a node has accepted */
 };

@@ -52,6 +52,11 @@ check "two that agree name the third as the one to correct" \
     wait_until 10 said 2 "10.77.3.2:7400 has another cluster key than most controllers: copy"
 sleep 4 # A founder would call a silent node absent after three seconds.
 check_fails "it is not called absent" grep "10.77.3.2:7400 does not answer" "$work/node1.log"
+mkdir "$work/early"
+blames_the_minority() {
+    "$rgkvfs" "$controllers" "$work/early" -o "key=$work/machine1/key,timeout=5" 2>&1 | grep "accepts: copy the key"
+}
+check "a mount with the good secret is not told to change it" wait_until 20 blames_the_minority
 cp "$work/machine1/key" "$work/machine3/key"
 for i in 2 3; do
     check "node $i takes the right one" wait_until 10 said $i "$work/machine$i/key has another key now"
