@@ -1,6 +1,7 @@
 /* The open database answers from its block cache and from the kernel's page cache, which hide a disk that rots. So a
  * scrub opens the same files a second time, read-only, with an empty cache and with O_DIRECT. RocksDB then verifies
- * the checksums of the manifest, and of each footer, index, filter and data block that it reads. */
+ * the checksums of the manifest, and of each index and data block that it reads. Bloom filters are not read: RocksDB
+ * does without a damaged one, and reports nothing. */
 #include "store/table_rocks_internal.h"
 
 #define SCRUB_CACHE_BYTES (8u << 20)
@@ -13,8 +14,6 @@ static rocksdb_options_t *options_new(const struct table_rocks *t, bool direct)
     rocksdb_block_based_table_options_t *blocks = rocksdb_block_based_options_create();
     rocksdb_cache_t *cache = rocksdb_cache_create_lru(SCRUB_CACHE_BYTES);
     rocksdb_block_based_options_set_block_cache(blocks, cache);
-    /* Without a policy the filters would not be read. Its number of bits matters only for writing. */
-    rocksdb_block_based_options_set_filter_policy(blocks, rocksdb_filterpolicy_create_bloom_full(1));
     rocksdb_options_set_block_based_table_factory(o, blocks);
     rocksdb_block_based_options_destroy(blocks);
     rocksdb_cache_destroy(cache);
