@@ -58,6 +58,7 @@ progress 20; progress 20 web
 copy_to 2
 check "with the file there it has both" wait_until 10 status_says 'echo "renew end" >'
 check "the thief still reads" test -d "$work/t/web"
+for name in a w; do check "the renewal is no obstacle to an upgrade of $name" "$rgkvfs" upgrade "$work/$name"; done
 echo "renew end" >"$c/keys" || cat "$c/error"
 check_fails "the old key is refused as soon as that returns" timeout 1 ls "$work/t/web"
 check "its mount names the cause" \
