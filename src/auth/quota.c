@@ -174,8 +174,7 @@ static bool clone_size(const struct quota_leader *w, const struct kv_request *r,
                                        .within = r->within,
                                        .flags = r->flags & (KV_FOLLOWS_REDIRECTS | KV_NAME_REDIRECTED)};
     struct kv_attr a;
-    if (!stat_key(w, &by_name, r->key2, r->fs_snapshot, &a) || a.ino != r->clone.ino ||
-        a.version != r->clone.version)
+    if (!stat_key(w, &by_name, r->key2, r->fs_snapshot, &a) || a.ino != r->clone.ino || a.version != r->clone.version)
         return false;
     *ret_bytes = a.size;
     return true;

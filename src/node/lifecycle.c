@@ -120,8 +120,9 @@ static bool refuse_if_old(struct node *n, struct replica *r, const struct wal_re
         return false;
     replica_close_machine(r);
     r->state = REPLICA_REFUSED;
-    node_event(n, "group %llu: member %llu has an older copy of its data, or has failed verification: it is ignored "
-                  "until a new member replaces it",
+    node_event(n,
+               "group %llu: member %llu has an older copy of its data, or has failed verification: it is ignored "
+               "until a new member replaces it",
                (unsigned long long)r->desc.gid, (unsigned long long)r->desc.member);
     return true;
 }
