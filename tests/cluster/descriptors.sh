@@ -4,7 +4,7 @@
 . "${top_srcdir:-.}/tests/cluster/lib.sh" || exit 1
 limit 120
 
-# Says to each connection what the daemon said first, its hello, and holds as many as it gets until it is killed.
+# Says to each connection the daemon's own hello, and holds as many as it gets until it is killed.
 cat >"$work/hold.py" <<'P'
 import signal, socket, sys
 host, port = sys.argv[1].rsplit(":", 1)
@@ -12,8 +12,9 @@ held = []
 for _ in range(int(sys.argv[2])):
     try:
         s = socket.create_connection((host, int(port)), timeout=1)
+        s.sendall(b"R")  # The daemon greets when the first byte has shown a frame.
         hello = s.recv(4096)
-        s.sendall(hello)
+        s.sendall(hello[1:])
         held.append(s) if hello else s.close()
     except OSError:
         pass

@@ -43,7 +43,9 @@ def header(kind=1, version=1, flags=0, body=0, bulk=0, magic=b"RGKV", reserved=0
     return magic + struct.pack("<BBHQQIIQQ", version, kind, flags, 1, 0, body, bulk, 0, reserved)
 
 def garbage(to):
-    with connect(to) as s: greeting = read_frame(s)
+    with connect(to) as s:
+        say(s, b"R")                             # The node greets when the first byte has shown a frame.
+        greeting = read_frame(s)
     kind, version = greeting[5], greeting[4]
     wrong = {
         "HTTP": b"GET / HTTP/1.1\r\nHost: x\r\n\r\n" + b"x" * 100,
@@ -67,7 +69,6 @@ def garbage(to):
     }
     for what, data in wrong.items():
         with connect(to) as s:
-            read_frame(s)
             say(s, data)
             if not hung_up(s): sys.exit(f"{what}: the connection stays open")
     for n in range(0, len(greeting), 7):         # cut off anywhere, then gone
