@@ -12,7 +12,7 @@ a=$work/a b=$work/b
 
 # Calls in threads, that a signal may interrupt, while the node hangs.
 cat >"$work/held.py" <<'PY'
-import ctypes, errno, os, signal, sys, threading, time
+import ctypes, errno, os, re, signal, sys, threading, time
 libc = ctypes.CDLL(None, use_errno=True)  # os.* would ask again after EINTR
 libc.pwrite.argtypes = [ctypes.c_int, ctypes.c_char_p, ctypes.c_size_t, ctypes.c_int64]
 libc.pread.argtypes = [ctypes.c_int, ctypes.c_char_p, ctypes.c_size_t, ctypes.c_int64]
@@ -23,6 +23,10 @@ name = lambda r: r if isinstance(r, int) and r >= 0 else errno.errorcode.get(-r,
 def hang(): os.kill(node, signal.SIGSTOP)
 def go_on(): os.kill(node, signal.SIGCONT)
 def inflight(): return open(mount + "/.ctrl/mount/inflight").read()
+def commit_failure(on, path):
+    """A commit times out, unless a health probe has found the node silent first: then it is not even sent."""
+    found = re.search(f" commit {path} (ETIMEDOUT|EHOSTDOWN) ", open(on + "/.ctrl/error").read())
+    return found and found[1]
 def ops(what): return sum(("op=%s " % what) in l for l in inflight().splitlines())
 def wait_ops(what, n):
     end = time.monotonic() + 5
@@ -98,7 +102,7 @@ for who in ("looks", "ends"):
     hang()
     if looker: looker.communicate(b"\n")
     end = time.monotonic() + 10
-    while "ETIMEDOUT" not in open(c + "/.ctrl/error").read() and time.monotonic() < end: time.sleep(0.01)
+    while not commit_failure(c, "/told") and time.monotonic() < end: time.sleep(0.01)
     if not looker and os.fork() == 0: os._exit(0)  # a child that has it open: what its end is told nobody hears
     if not looker: os.wait()
     n = libc.pwrite(fd, b"C" * 4096, 4096, 4096)
@@ -106,13 +110,12 @@ for who in ("looks", "ends"):
     go_on()
     log = open(c + "/.ctrl/error").read()
     print(who, "write:", e, "close:", libc.close(fd), "log:", log)
-    bad += e != "ETIMEDOUT" or " commit /told ETIMEDOUT" not in log
+    bad += e != commit_failure(c, "/told")
 sys.exit(bad)
 PY
 
 check "who asks for attributes of a file is not told of what its writer's commit came to" held <<'PY'
 from held import *
-import re
 c = sys.argv[3]
 open(mount + "/asked", "wb").write(b"." * 8192)
 os.setxattr(mount + "/asked", "user.x", b"value")
@@ -120,7 +123,6 @@ fd, rd = os.open(c + "/asked", os.O_WRONLY), os.open(c + "/asked", os.O_RDONLY)
 open(c + "/.ctrl/error", "w").write("\n")
 os.pwrite(fd, b"C" * 4096, 0)                      # staged; after 1 s of silence it is sent
 hang()
-def logged(words): return words in open(c + "/.ctrl/error").read()
 def wait_for(f, *args):
     end = time.monotonic() + 10
     while not f(*args): assert time.monotonic() < end; time.sleep(0.01)
@@ -129,7 +131,7 @@ wait_for(lambda: re.search("op=commit path=/asked age_us=1[2-9].{5} ", open(c + 
 value, names = ctypes.create_string_buffer(16), ctypes.create_string_buffer(100)
 get, listed = Call("fgetxattr", rd, b"user.x", value, 16), Call("flistxattr", rd, names, 100)
 wait_for(lambda: "op=listxattr" in open(c + "/.ctrl/mount/inflight").read())
-wait_for(logged, " commit /asked ETIMEDOUT")
+wait_for(commit_failure, c, "/asked")
 go_on()
 r = get.end(), listed.end()
 print("fgetxattr, flistxattr:", r, value.value, names.value, open(c + "/.ctrl/error").read())
