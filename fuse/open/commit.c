@@ -285,8 +285,10 @@ static void commit_done(struct call *c, const struct client_effect *e)
         commit_send(h);
         return;
     }
+    /* A creation without writes loses nothing if another mount has created the file and removed it again. */
+    bool needless = again || (gone && write_buffer_only_creates(&h->commit.batch.buffer));
     char *why = mem_strdup(gone ? FILE_GONE : e->why); /* A waiter's request would free the effect. */
-    commit_finish(h, again ? RGKV_OK : err, why, again ? NULL : e->reply);
+    commit_finish(h, needless ? RGKV_OK : err, why, needless ? NULL : e->reply);
     mem_free(why);
 }
 

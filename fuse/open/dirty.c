@@ -156,8 +156,7 @@ void dirty_apply_attrs(const struct handle *h, struct kv_attr *a)
 
 bool dirty_only_creates(const struct handle *h)
 {
-    const struct write_buffer *b = &h->pending.buffer;
-    return !handle_committing(h) && b->whole && b->fresh && !b->written;
+    return !handle_committing(h) && write_buffer_only_creates(&h->pending.buffer);
 }
 
 bool dirty_is_blocked(const struct handle *h) { return inode_writeback_blocked(h->node) && handle_has_pending(h); }

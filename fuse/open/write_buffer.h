@@ -37,6 +37,10 @@ struct write_buffer {
     struct buf packed; /* Scratch space of write_buffer_request. */
     unsigned packs;    /* The number of times the log was packed, which invalidates older marks. */
 };
+static inline bool write_buffer_only_creates(const struct write_buffer *b)
+{
+    return b->whole && b->fresh && !b->written;
+}
 static inline bool write_buffer_empty(const struct write_buffer *b)
 {
     return !b->whole && !b->multipart && !b->resized && !b->n;

@@ -430,6 +430,14 @@ def an_open_that_creates_never_fails(a, b):
     for p in removers: p.start(open_and_remove, f"{b}/lock")
     for p in openers: p.start(open_often, f"{a}/lock")
     equal([p.result(90) for p in openers + removers], [{None}, {None}, None, None])
+
+@case
+def a_close_without_writes_succeeds_after_another_mount_created_and_removed_the_file(a, b):
+    fd = os.open(f"{a}/lock", os.O_RDWR | os.O_CREAT)
+    os.close(os.open(f"{b}/lock", os.O_RDONLY | os.O_CREAT))
+    os.stat(f"{a}/lock")
+    os.unlink(f"{b}/lock")
+    equal((outcome(os.close, fd), os.listdir(b)), (None, []))
 PY
 
 check "-o locks=local" cases "$work/local" "$work/a" <<'PY'
