@@ -283,6 +283,21 @@ static void the_wants_of_an_ending_session_delay_nobody(void **state)
     assert_int_equal(state_now(c), WANT_GRANTED);
 }
 
+static void an_opening_in_a_later_epoch_ends_the_session_whose_reply_was_lost(void **state)
+{
+    use_file("top");
+    want(a, exclusive(0, 0), 0);
+    struct lock_target target = {a->client, {a->update.token}};
+    a->update.token = 0;
+    a->update.root_epoch = 2;
+    assert_int_equal(try_want(a, shared(0, 0), 0), RGKV_MOVING);
+    rig_reopen(r);
+    assert_true(kv_lock_session(r->kv, 0, target.token)->ending);
+    on_target(r, KV_LOCK_BARRED, 0, target);
+    assert_int_equal(try_want(a, shared(0, 0), 0), RGKV_OK);
+    assert_int_equal(session_of(a)->root_epoch, 2);
+}
+
 static void a_bar_marks_root_sessions_and_refuses_new_claims_of_its_epoch(void **state)
 {
     use_file("top");
@@ -463,6 +478,7 @@ int main(void)
         TEST(an_update_with_a_token_creates_no_claim),
         TEST(an_ending_root_session_keeps_its_holdings_until_it_is_barred),
         TEST(the_wants_of_an_ending_session_delay_nobody),
+        TEST(an_opening_in_a_later_epoch_ends_the_session_whose_reply_was_lost),
         TEST(a_bar_marks_root_sessions_and_refuses_new_claims_of_its_epoch),
         TEST(a_removed_file_can_be_claimed_while_it_has_claims),
         TEST(a_confined_client_cannot_claim_a_file_that_has_left_its_directory),

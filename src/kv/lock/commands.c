@@ -122,6 +122,18 @@ static enum rgkv_err claim_create(struct op *o, const struct locked_file *f, con
     return RGKV_OK;
 }
 
+static void holder_expire(struct op *o, struct holder *h);
+
+/* The mount may never have received the reply that named this session, so it may never close it. It opens a claim in
+ * a later epoch only when no program holds a lost lock. The session ends through a bar, which stops its late writes. */
+static void expire_if_superseded(struct op *o, struct holder *h, const struct lock_update *u)
+{
+    if (h->session.ending || h->session.root_epoch > u->root_epoch)
+        return;
+    holder_expire(o, h);
+    lock_revision_advance(o);
+}
+
 static enum rgkv_err open_apply(struct op *o, const struct lock_update *u)
 {
     struct locked_file *f = locked_file_find(o->k->locks, o->q->shard, u->ino);
@@ -130,8 +142,10 @@ static enum rgkv_err open_apply(struct op *o, const struct lock_update *u)
         return claim_create(o, f, u);
     if (c->holder->session.dir == LOCK_ROOT && bar_covers(o->k, o->q->shard, o->q->client, u->root_epoch))
         return RGKV_STALE;
-    if (!is_current(&c->holder->session, u))
+    if (!is_current(&c->holder->session, u)) {
+        expire_if_superseded(o, c->holder, u);
         return RGKV_MOVING;
+    }
     update_apply(o, c, u);
     return RGKV_OK;
 }
