@@ -45,7 +45,8 @@
     X(LOCKS, "locks that hold across machines")                                                                        \
     X(READ_LEASES, "caches in mounts that are never stale")                                                            \
     X(REPORTS, "progress of moves; naming machines that are slow or behind a firewall")                                \
-    X(SNAPSHOTS, "snapshots; verifying the replicas")
+    X(SNAPSHOTS, "snapshots; verifying the replicas")                                                                  \
+    X(WATCHES, "watches; files that expire or end with their mount; transactions")
 
 enum format {
     FORMAT_NONE, /* not known yet */
