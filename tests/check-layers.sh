@@ -18,7 +18,8 @@ src/raft base raft
 src/rows base rows
 src/kv/cache base rows kv/kv.h kv/machine.h kv/cache
 src/kv/lock base rows kv/kv.h kv/fs kv/lock
-src/kv/fs base kv/cache rows kv/machine.h kv/snapshot kv/fs
+src/kv/watch base rows kv/kv.h kv/machine.h kv/fs kv/watch
+src/kv/fs base kv/cache kv/watch rows kv/machine.h kv/snapshot kv/fs
 src/kv/snapshot base rows kv/kv.h kv/machine.h kv/fs kv/snapshot
 src/kv/cross base kv/cache rows kv/fs kv/lock kv/cross
 src/kv/move base kv/cache rows kv/lock kv/cross kv/snapshot kv/move
@@ -35,10 +36,11 @@ src/node base kv/cache kv/snapshot/fs_snapshot.h raft rows kv kv/lock ctrl ctrl/
 src/client base client/cache kv/cache kv kv/lock ctrl wire client
 src/client/cache base rows kv kv/cache ctrl client/cache
 src/client/lock base kv kv/lock client/client.h client/timers.h client/lock
+src/client/watch base rows kv kv/watch client/client.h client/watch
 src/tls base tls
 src/loop base loop
 src/auth base kv/cache kv kv/lock ctrl wire node/list_guard.h client/no_change.h tls auth
-src/net base client/cache ctrl wire client tls loop auth net
+src/net base client/cache client/watch ctrl wire client tls loop auth net
 src/server base raft kv ctrl wire store node client loop auth net server
 src/http base ctrl ctrl/status ctrl/text loop net http
 src/rgkvd base http ctrl ctrl/text ctrl/status wire store node tls loop auth net server rgkvd
