@@ -72,15 +72,6 @@ void attr_changed(struct mount *m, struct inode *n, const struct kv_reply *r, en
     attr_seen(m, n, &r->attr);
 }
 
-static const struct handle *creator_of(const struct inode *n)
-{
-    const struct handle *h;
-    for (h = n->dirty; h; h = h->dirty.node_next)
-        if (h->dirty.created && !h->commit.failed)
-            return h;
-    return NULL;
-}
-
 static const struct handle *writer_of(const struct inode *n, int tid)
 {
     const struct handle *h;
@@ -100,7 +91,7 @@ static struct kv_attr created_attr(const struct handle *h)
 
 bool attr_seen_by(struct inode *n, const struct kv_attr *a, int tid, struct stat *ret_st)
 {
-    const struct handle *h = a ? writer_of(n, tid) : creator_of(n);
+    const struct handle *h = a ? writer_of(n, tid) : handle_creating(n);
     if (!a && !h)
         return false;
     struct kv_attr shown = a ? *a : created_attr(h);

@@ -62,6 +62,14 @@ void handle_unref(struct handle *h)
 
 bool handle_updates(const struct handle *h) { return handle_is_rdwr(h) && !h->dirty.created && !(h->flags & O_TRUNC); }
 
+struct handle *handle_creating(const struct inode *n)
+{
+    for (struct handle *h = n->dirty; h; h = h->dirty.node_next)
+        if (h->dirty.created && !h->commit.failed)
+            return h;
+    return NULL;
+}
+
 bool handles_include_creator(const struct inode *n)
 {
     for (const struct handle *h = n->handles; h; h = h->node_next)

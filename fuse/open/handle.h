@@ -57,7 +57,8 @@ static inline bool handle_is_dirty(const struct handle *h) { return handle_commi
  * start of a new value that others see only when it is complete. */
 bool handle_updates(const struct handle *h);
 
-bool handles_include_creator(const struct inode *n); /* The descriptor that created the file is still open. */
+struct handle *handle_creating(const struct inode *n); /* It buffers the file's creation; or NULL. */
+bool handles_include_creator(const struct inode *n);   /* The descriptor that created the file is still open. */
 
 /* users_is_writer, users_include and users_still_open for this file. */
 bool handle_written_by(const struct handle *h, int user);

@@ -35,7 +35,7 @@ static struct handle *open_handle(struct open_call *c, struct inode *n, const st
 {
     struct handle *h = handle_new(c->call.m, n, &c->fi, fuse_req_ctx(c->call.req));
     c->fi.fh = h->fh;
-    replaced_end_attempts(c->call.m, call_thread(&c->call));
+    replaced_retry_end(c->call.m, call_thread(&c->call));
     if (handle_may_write(h))
         timeouts_writer_opened(c->call.m, n);
     c->fi.direct_io = c->call.m->options->cache_s == 0; /* else through the kernel's pages, which shared maps need */
@@ -80,15 +80,18 @@ static void open_judge(struct open_call *c, const struct kv_attr *a, struct byte
 static void open_gone(struct open_call *c)
 {
     struct call *call = &c->call;
-    struct kv_attr a;
-    struct bytes head;
-    replaced_missed(call->m, call->node);
-    bool is_last = replaced_note_attempt(call->m, call_thread(call));
-    bool settles = !(c->fi.flags & O_TRUNC) && (is_last || (c->fi.flags & O_ACCMODE) == O_RDONLY);
-    if (settles && replaced_find(call->m, call->node->ino, &a, &head))
-        open_judge(c, &a, head);
-    else
-        call_reply_errno(call, ESTALE);
+    const struct inode *n = call->node;
+    const struct replaced_retry *retry = replaced_retry_of(call->m, call_thread(call), inode_parent(n), inode_name(n));
+    const struct replaced_version *v = retry ? replaced_retry_find(retry, n->ino) : NULL;
+    if (!v && (c->fi.flags & O_ACCMODE) == O_RDONLY)
+        v = replaced_find(call->m, n->ino);
+    replaced_missed(call->m, n);
+    if (v && !(c->fi.flags & O_TRUNC)) {
+        open_judge(c, &v->attr, buf_bytes(&v->head));
+        return;
+    }
+    replaced_retry_begin(call->m, call_thread(call), n);
+    call_reply_errno(call, ESTALE);
 }
 
 static void open_done(struct call *call, const struct client_effect *e)

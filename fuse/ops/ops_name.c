@@ -132,12 +132,28 @@ static void lookup_ask(struct name_call *c, enum kv_op op, call_done *done)
         call_ask(&c->call, &(struct kv_request){.op = op, .key = key_bytes_of(&k), .length = op == KV_GET ? PIN_HEAD_BYTES_MAX : 0}, done);
 }
 
+static struct replaced_retry *retry_of(const struct name_call *c)
+{
+    return replaced_retry_of(c->call.m, call_thread(&c->call), c->call.node, c->name);
+}
+
+static void lookup_closed(struct call *call, enum rgkv_err err, const char *why);
+
+/* The retry of an open needs a fetched version. So a buffered creation is stored first, as the open would do anyway. */
 static void lookup_fetched(struct call *call, const struct client_effect *e)
 {
+    struct name_call *c = (struct name_call *)call;
+    struct replaced_retry *retry = retry_of(c);
+    const struct inode *n = inode_child(&call->m->inodes, call->node, c->name);
+    struct handle *creator = retry && n && e->err == RGKV_NOT_FOUND ? handle_creating(n) : NULL;
     if (!e->err)
         replaced_remember(call->m, &e->reply->attr, e->reply->data);
-    if (e->err == RGKV_IS_DIR)
-        lookup_ask((struct name_call *)call, KV_STAT, lookup_done);
+    if (!e->err && retry)
+        replaced_retry_remember(retry, &e->reply->attr, e->reply->data);
+    if (creator)
+        commit_await(creator, call, lookup_closed);
+    else if (e->err == RGKV_IS_DIR)
+        lookup_ask(c, KV_STAT, lookup_done);
     else
         lookup_done(call, e);
 }
@@ -152,7 +168,7 @@ static void lookup_closed(struct call *call, enum rgkv_err err, const char *why)
         call_reply_err(call, err, why);
     else if (h)
         commit_await(h, call, lookup_closed);
-    else if (replaced_expected(call->m, call->node))
+    else if (replaced_expected(call->m, call->node) || retry_of(c))
         lookup_ask(c, KV_GET, lookup_fetched);
     else
         lookup_ask(c, KV_STAT, lookup_done);
@@ -323,14 +339,16 @@ void fs_link(fuse_req_t req, fuse_ino_t ino, fuse_ino_t parent, const char *name
 
 static void readlink_done(struct call *c, const struct client_effect *e)
 {
-    struct kv_attr a;
-    struct bytes text = e->err ? BYTES_EMPTY : e->reply->data;
-    if (e->err == RGKV_NOT_FOUND)
+    const struct replaced_version *v = NULL;
+    if (e->err == RGKV_NOT_FOUND) {
         replaced_missed(c->m, c->node);
-    if (e->err && !(e->err == RGKV_NOT_FOUND && replaced_find(c->m, c->node->ino, &a, &text))) {
+        v = replaced_find(c->m, c->node->ino);
+    }
+    if (e->err && !v) {
         call_reply_err(c, e->err, e->why);
         return;
     }
+    struct bytes text = v ? buf_bytes(&v->head) : e->reply->data;
     char target[SYMLINK_BYTES_MAX + 1];
     size_t len = MIN(text.len, SYMLINK_BYTES_MAX);
     memcpy(target, len ? (const char *)text.data : "", len);

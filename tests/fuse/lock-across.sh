@@ -431,6 +431,29 @@ def an_open_that_creates_never_fails(a, b):
     for p in openers: p.start(open_often, f"{a}/lock")
     equal([p.result(90) for p in openers + removers], [{None}, {None}, None, None])
 
+def lease(fd):
+    """Other opens of the file then wait between their LOOKUP and their OPEN."""
+    signal.signal(signal.SIGIO, signal.SIG_IGN)
+    fcntl.fcntl(fd, fcntl.F_SETLEASE, fcntl.F_WRLCK)
+
+def has_waiter(fd): return fcntl.fcntl(fd, fcntl.F_GETLEASE) != fcntl.F_WRLCK
+def end_lease(fd): fcntl.fcntl(fd, fcntl.F_SETLEASE, fcntl.F_UNLCK)
+def open_once(fd, path): return outcome(lambda: os.close(os.open(path, os.O_RDWR | os.O_CREAT)))
+
+@case
+def an_open_succeeds_if_its_retry_finds_a_buffered_creation_that_is_then_removed(a, b):
+    put(f"{a}/lock")
+    opener, first = Program(f"{a}/unused"), Program(f"{a}/lock")
+    first.must(lease)
+    opener.start(open_once, f"{a}/lock")
+    wait_until(20, lambda: first.do(has_waiter), "the first attempt")
+    os.unlink(f"{b}/lock")
+    second = Program(f"{a}/lock")
+    second.must(lease), first.must(end_lease)
+    wait_until(20, lambda: second.do(has_waiter), "the retry")
+    second.must(os.fsync), os.unlink(f"{b}/lock"), second.must(end_lease)
+    equal(opener.result(), None)
+
 @case
 def a_close_without_writes_succeeds_after_another_mount_created_and_removed_the_file(a, b):
     fd = os.open(f"{a}/lock", os.O_RDWR | os.O_CREAT)
