@@ -58,6 +58,7 @@ leader_killed() {
     cut_victim
     kill -KILL "${node_pid[$first]}"
     round_go
+    wait_until 20 node_gone "$first" || die "node $first does not end"
     wait_until 30 leader_now oracle 101 || die "group 101 has no new leader"
     node_again "$first"
     node_kill "$leader"
