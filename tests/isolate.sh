@@ -1,6 +1,7 @@
 #!/bin/sh
-# Runs one test for `make check`. A test of daemons or mounts gets a network and a mount namespace of its own, so that
-# it can run beside others: no other test takes the port of a node that is down, or keeps a copy of one of its mounts.
+# Runs one test for `make check`. A test of daemons or mounts gets network, mount and pid namespaces of its own, so
+# that it can run beside others: no other test takes the port of a node that is down, keeps a copy of one of its mounts,
+# or gets the id of a process that it has ended and will signal again.
 #
 #   tests/isolate.sh TEST [ARGUMENT…]
 case $1 in
@@ -8,7 +9,11 @@ case $1 in
 *tests/cluster/*.sh | *tests/fuse/*.sh | *tests/bench/*.sh) ;;
 *) exec "$@" ;;
 esac
-unshare --net --mount ip link set lo up 2>/dev/null || exec "$@"
+namespaces="--net --mount --propagation private --pid --fork --kill-child --mount-proc"
+# shellcheck disable=SC2086
+unshare $namespaces ip link set lo up 2>/dev/null || exec "$@"
 # The new namespace drops its copies of the machine's rgkvfs mounts: a copy keeps the daemon alive after an unmount.
-exec unshare --net --mount --propagation private sh -c \
-    'umount --all --lazy --no-canonicalize --types fuse.rgkvfs; ip link set lo up && exec "$@"' sh "$@"
+# The shell stays as process 1, to reap the daemons.
+# shellcheck disable=SC2086
+exec unshare $namespaces sh -c \
+    'umount --all --lazy --no-canonicalize --types fuse.rgkvfs; ip link set lo up && "$@"; exit' sh "$@"
