@@ -7,6 +7,7 @@
 #include "base/quote.h"
 #include "base/size.h"
 #include "client/no_change.h"
+#include "kv/lifetime.h"
 #include "kv/lock/listing.h"
 
 #define NEW_INVITE "an administrator gives a new one, through the file invite of a mount of the whole cluster"
@@ -390,10 +391,11 @@ static bool allows_kv(const struct access_line *l, const struct access_scope *s,
         return q->flags & KV_PARENT ? below(l, s, q->key) : within(l, q->key);
     case KV_PUT:
         return writes && within(l, q->key) && (!(q->flags & KV_CLONE) || within(l, q->key2));
+    case KV_XATTR_SET: /* A lifetime removes the file. */
+        return writes && (lifetime_is_xattr(q->xattr_name) ? below(l, s, q->key) : within(l, q->key));
     case KV_APPEND:
     case KV_PATCH:
     case KV_SETATTR:
-    case KV_XATTR_SET:
     case KV_XATTR_REMOVE:
     case KV_UPLOAD_OPEN:
     case KV_UPLOAD_WRITE:
@@ -415,6 +417,7 @@ static bool allows_kv(const struct access_line *l, const struct access_scope *s,
         return own && closes_own_session(s, q);
     case KV_LOCK_RENEW:
     case KV_CACHE_RENEW:
+    case KV_OWNER_RENEW:
         return own && !q->key.len;
     case KV_LOCK_LIST: /* Only the directory's number can confine it. */
         return own && (!l->path[0] || s->dir) && is_valid_listing(q);
@@ -426,6 +429,7 @@ static bool allows_kv(const struct access_line *l, const struct access_scope *s,
     case KV_LOCK_EXPIRE:
     case KV_LOCK_BARRED:
     case KV_LOCK_BAR:
+    case KV_EXPIRE:
         return false;
     }
     return false;
@@ -437,7 +441,7 @@ static bool allows_read(const struct access_line *l, enum ctrl_read what)
            what == CTRL_READ_SNAPSHOTS;
 }
 
-static bool is_for_nodes(enum kv_op op) { return kv_op_between_shards(op) || kv_op_ends_lease(op); }
+static bool is_for_nodes(enum kv_op op) { return kv_op_between_shards(op) || kv_op_ends_lease(op) || op == KV_EXPIRE; }
 
 bool access_allows(const struct access_line *l, const struct access_scope *s, const struct msg *m)
 {

@@ -36,6 +36,7 @@ const char *kv_op_name(uint32_t op)
         [KV_LOCK_RENEW] = "lock_renew",
         [KV_LOCK_LIST] = "lock_list",
         [KV_CACHE_RENEW] = "cache_renew",
+        [KV_OWNER_RENEW] = "owner_renew",
     };
     return op < ARRAY_LEN(names) ? names[op] : NULL;
 }
@@ -66,7 +67,7 @@ static bool may_name_ino(const struct kv_request *q)
         return !(q->set & KV_SET_ATIME); /* the wire has one number for both */
     if (names_ino_since_inodes(q->op) || q->op == KV_LOCK)
         return kv_by_number(q);
-    return q->op == KV_GET || q->op == KV_STAT || (q->op == KV_SETATTR && q->key.len) || is_xattr(q->op);
+    return q->op == KV_GET || q->op == KV_STAT || (q->op == KV_SETATTR && q->key.len) || is_xattr(q->op) || q->op == KV_EXPIRE;
 }
 
 static bool reads_file(enum kv_op op)
@@ -101,6 +102,8 @@ static enum rgkv_err shape_check(const struct kv_request *q, uint32_t nshards)
         return RGKV_INVALID;
     if (q->flags & KV_CHOWN && q->op != KV_SETATTR)
         return RGKV_INVALID;
+    if (q->flags & KV_LIFETIMES && q->op != KV_RENAME_TARGET && q->op != KV_LOCK_LIST)
+        return RGKV_INVALID;
     if (q->flags & KV_IF_INO && !may_name_ino(q))
         return RGKV_INVALID;
     if (q->flags & KV_PARENT && q->op != KV_STAT)
@@ -111,7 +114,7 @@ static enum rgkv_err shape_check(const struct kv_request *q, uint32_t nshards)
     if (q->op == KV_NUMBERS && (q->n_numbers == 0 || q->n_numbers > KV_NUMBERS_MAX))
         return RGKV_INVALID;
     bool numbered = kv_op_between_shards(q->op) ? q->intent.number && q->intent.floor <= q->intent.number : q->seq && q->floor <= q->seq;
-    if (!kv_op_reads(q->op) && !kv_op_ends_lease(q->op) && !numbered)
+    if (!kv_op_reads(q->op) && !kv_op_ends_lease(q->op) && q->op != KV_EXPIRE && !numbered)
         return RGKV_INVALID;
     struct lease_request lease;
     if (!lease_request_parse(q->lease, &lease))
@@ -124,7 +127,7 @@ static enum rgkv_err shape_check(const struct kv_request *q, uint32_t nshards)
 
 static bool needs_no_key(const struct kv_request *q)
 {
-    return q->op == KV_TIME || q->op == KV_CACHE_RENEW || ((q->op == KV_LIST || kv_op_is_lock(q->op)) && q->key.len == 0) || is_of_root(q);
+    return q->op == KV_TIME || q->op == KV_CACHE_RENEW || q->op == KV_EXPIRE || ((q->op == KV_LIST || kv_op_is_lock(q->op)) && q->key.len == 0) || is_of_root(q);
 }
 
 static bool by_number(struct bytes key) { return key.len && key.data[0] == '/'; }
@@ -260,7 +263,10 @@ static enum rgkv_err op_check(const struct kv_request *q, uint32_t nshards)
     case KV_LOCK_BAR:
     case KV_LOCK_RENEW:
     case KV_LOCK_LIST:
+    case KV_OWNER_RENEW:
         return lock_check(q);
+    case KV_EXPIRE:
+        return q->flags == KV_IF_INO && !q->key.len && !q->within ? RGKV_OK : RGKV_INVALID;
     case KV_CACHE_RENEW:
         return !q->key.len && stream_renewal_parse(q->data, &(struct stream_renewal){0}) ? RGKV_OK : RGKV_INVALID;
     case KV_APPEND:
@@ -292,6 +298,8 @@ enum rgkv_err kv_request_check(const struct kv_request *q, uint32_t nshards)
 
 uint32_t kv_request_format(const struct kv_request *q)
 {
+    if (q->op == KV_EXPIRE || q->op == KV_OWNER_RENEW || q->flags & KV_LIFETIMES)
+        return FORMAT_WATCHES;
     if (q->fs_snapshot)
         return FORMAT_SNAPSHOTS;
     if (q->op == KV_CACHE_RENEW || q->lease.len)

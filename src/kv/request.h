@@ -54,20 +54,24 @@ enum kv_op {
     KV_LOCK_BARRED, /* … all shards have barred its epoch. */
     KV_LOCK_BAR,    /* At each shard: bars an epoch (lock/fence.h). */
 
+    /* A step of a leader, without a key: removes one name of the file `ino` if its lifetime is over (lifetime.h). */
+    KV_EXPIRE,
+
     /* Reads are never logged. */
     KV_STAT = 32,
     /* Attributes, and the bytes [offset, offset + length) or a symlink's target. With KV_IF_VERSION it reads that
      * version or is STALE; if the value has only grown since, the bytes may go beyond that version's end. */
     KV_GET,
-    KV_LIST,       /* Children of `key` after `list_after`. An empty key lists this shard's part of the root. */
-    KV_TIME,       /* Only the shard's logged time: a client's first request (P5). */
-    KV_XATTR_GET,  /* The value of `xattr_name`, or NO_DATA. */
-    KV_XATTR_LIST, /* The names in byte order, each with its NUL. */
-    KV_LOCK_RENEW, /* Renews the client's lease with the group of `shard`. */
-    KV_LOCK_LIST,  /* For operators: the locks in the shards of that group. */
+    KV_LIST,        /* Children of `key` after `list_after`. An empty key lists this shard's part of the root. */
+    KV_TIME,        /* Only the shard's logged time: a client's first request (P5). */
+    KV_XATTR_GET,   /* The value of `xattr_name`, or NO_DATA. */
+    KV_XATTR_LIST,  /* The names in byte order, each with its NUL. */
+    KV_LOCK_RENEW,  /* Renews the client's lease with the group of `shard`. */
+    KV_LOCK_LIST,   /* For operators: the locks in the shards of that group. */
     KV_CACHE_RENEW, /* Renews the client's read leases in that group (cache/read_lease.h; FORMAT_READ_LEASES). */
+    KV_OWNER_RENEW, /* Renews the client's owner sessions in that group (lifetime.h). */
 };
-enum { KV_WRITE_LAST = KV_LOCK_BAR, KV_READ_LAST = KV_CACHE_RENEW };
+enum { KV_WRITE_LAST = KV_EXPIRE, KV_READ_LAST = KV_OWNER_RENEW };
 
 enum kv_flag {
     KV_CREATE_ONLY = 1 << 0, /* EXISTS if the key exists. */
@@ -103,7 +107,9 @@ enum kv_flag {
     KV_NUMBER_REDIRECTED = 1 << 18,
     KV_SHARED_ONLY = 1 << 19, /* LOCK: the claim gets no exclusive holdings. The node adds it for a read-only key. */
     KV_ONLY_NAME = 1 << 20,   /* LIST with KV_ALL_SHARDS in a snapshot: lists only the name `list_after`. */
-    KV_FLAGS_ALL = (1 << 21) - 1,
+    /* RENAME_TARGET: the data ends with the file's lifetime. LOCK_LIST: ephemeral files are listed, too. */
+    KV_LIFETIMES = 1 << 21,
+    KV_FLAGS_ALL = (1 << 22) - 1,
 };
 enum { KV_SET_MODE = 1, KV_SET_UID = 2, KV_SET_GID = 4, KV_SET_ATIME = 8, KV_SET_MTIME = 16, KV_SET_ALL = 31 };
 
@@ -160,11 +166,11 @@ struct kv_request {
         struct bytes key2, xattr_name, list_after;
     };
     struct bytes data;
-    struct bytes lease; /* The client caches (cache/read_lease.h). Empty: it does not. */
-    struct bytes fence; /* The locks under which it was made (lock/fence.h). Empty: none. */
-    uint64_t within; /* Inode number of a directory; all outside it is NOT_FOUND (FORMAT_INODES). 0: no limit. */
+    struct bytes lease;   /* The client caches (cache/read_lease.h). Empty: it does not. */
+    struct bytes fence;   /* The locks under which it was made (lock/fence.h). Empty: none. */
+    uint64_t within;      /* Inode number of a directory; all outside it is NOT_FOUND (FORMAT_INODES). 0: no limit. */
     uint64_t fs_snapshot; /* Id of the snapshot that is read or cloned from (snapshot/fs_snapshot.h). 0: none. */
-    int64_t now_ns;  /* The client's wall clock: the ctime, and the mtime of a write. */
+    int64_t now_ns;       /* The client's wall clock: the ctime, and the mtime of a write. */
 
     uint32_t mode, uid, gid; /* The mode has permission bits only (07777). */
     int64_t atime_ns, mtime_ns;
@@ -200,7 +206,7 @@ static inline bool kv_op_ends_lease(enum kv_op op)
 }
 static inline bool kv_op_is_lock(enum kv_op op)
 {
-    return (op >= KV_LOCK && op <= KV_LOCK_BAR) || op == KV_LOCK_RENEW || op == KV_LOCK_LIST;
+    return (op >= KV_LOCK && op <= KV_LOCK_BAR) || op == KV_LOCK_RENEW || op == KV_LOCK_LIST || op == KV_OWNER_RENEW;
 }
 static inline bool kv_op_known(uint32_t op)
 {

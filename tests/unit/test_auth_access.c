@@ -34,7 +34,8 @@ static const struct row {
     {KV_STAT, "rr...."},        {KV_GET, "rr...."},           {KV_LIST, "rr...."},         {KV_TIME, "rrrrrr"},
     {KV_XATTR_GET, "rr...."},   {KV_XATTR_LIST, "rr...."},    {KV_LOCK, "......"},         {KV_LOCK_CLOSE, "......"},
     {KV_LOCK_END, "......"},    {KV_LOCK_EXPIRE, "......"},   {KV_LOCK_BARRED, "......"},  {KV_LOCK_BAR, "......"},
-    {KV_LOCK_RENEW, "......"},  {KV_CACHE_RENEW, "......"},   {KV_LOCK_LIST, "......"},
+    {KV_LOCK_RENEW, "......"},  {KV_CACHE_RENEW, "......"},   {KV_LOCK_LIST, "......"},    {KV_EXPIRE, "......"},
+    {KV_OWNER_RENEW, "......"},
 };
 
 static struct access_line line_of(const char *text)

@@ -300,6 +300,8 @@ enum rgkv_err op_execute(struct op *o)
     case KV_LOCK_EXPIRE:
     case KV_LOCK_BARRED:
     case KV_LOCK_BAR:
+    case KV_EXPIRE:
+    case KV_OWNER_RENEW:
     case KV_LOCK_RENEW:
     case KV_LOCK_LIST:
     case KV_CACHE_RENEW:

@@ -1,0 +1,55 @@
+#include "kv/lifetime.h"
+
+/* Most shards have no session, and take three bytes. */
+enum { OWNER_NONE, OWNER_IDLE, OWNER_WITH_FILES };
+
+bool lifetime_is_owner_xattr(struct bytes name) { return bytes_eq(name, bytes_str(LIFETIME_OWNER_XATTR)); }
+
+bool lifetime_is_xattr(struct bytes name)
+{
+    return bytes_eq(name, bytes_str(LIFETIME_TTL_XATTR)) || lifetime_is_owner_xattr(name);
+}
+
+bool lifetime_ttl_parse(struct bytes value, uint32_t *ret_s)
+{
+    uint64_t seconds = 0;
+    for (size_t i = 0; i < value.len; i++) {
+        if (value.data[i] < '0' || value.data[i] > '9')
+            return false;
+        seconds = seconds * 10 + (value.data[i] - '0');
+        if (seconds > LIFETIME_TTL_S_MAX)
+            return false;
+    }
+    if (seconds)
+        *ret_s = (uint32_t)seconds;
+    return seconds != 0;
+}
+
+bool lifetime_value_valid(struct bytes name, struct bytes value)
+{
+    uint32_t seconds;
+    return lifetime_is_owner_xattr(name) ? bytes_eq(value, bytes_str(LIFETIME_OWNER_VALUE))
+                                         : lifetime_ttl_parse(value, &seconds);
+}
+
+void owner_status_put(struct buf *out, const struct owner_status *s)
+{
+    buf_put_le16(out, (uint16_t)s->shard);
+    buf_put_u8(out, !s->token ? OWNER_NONE : s->has_files ? OWNER_WITH_FILES : OWNER_IDLE);
+    if (s->token)
+        buf_put_le64(out, s->token);
+}
+
+bool owner_status_next(struct reader *r, struct owner_status *ret_s)
+{
+    if (!r->ok || !r->rest.len)
+        return false;
+    struct owner_status s = {.shard = read_le16(r)};
+    uint8_t state = read_u8(r);
+    s.token = state == OWNER_NONE ? 0 : read_le64(r);
+    s.has_files = state == OWNER_WITH_FILES;
+    r->ok &= state <= OWNER_WITH_FILES && (state == OWNER_NONE || s.token);
+    if (r->ok)
+        *ret_s = s;
+    return r->ok;
+}
