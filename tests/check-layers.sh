@@ -21,9 +21,10 @@ src/kv/lock base rows kv/kv.h kv/fs kv/lock
 src/kv/watch base rows kv/kv.h kv/machine.h kv/fs kv/watch
 src/kv/fs base kv/cache kv/watch rows kv/machine.h kv/snapshot kv/fs
 src/kv/snapshot base rows kv/kv.h kv/machine.h kv/fs kv/snapshot
-src/kv/cross base kv/cache rows kv/fs kv/lock kv/cross
-src/kv/move base kv/cache rows kv/lock kv/cross kv/snapshot kv/move
-src/kv base kv/cache rows kv kv/lock kv/cross kv/snapshot kv/move
+src/kv/txn base rows kv/kv.h kv/cache kv/fs kv/lock kv/cross kv/expiry kv/watch kv/txn
+src/kv/cross base kv/cache rows kv/fs kv/lock kv/cross kv/txn
+src/kv/move base kv/cache rows kv/lock kv/cross kv/snapshot kv/move kv/txn
+src/kv base kv/cache rows kv kv/lock kv/cross kv/snapshot kv/move kv/txn
 src/ctrl base rows/table.h kv/request.h ctrl ctrl/snapshot ctrl/verify
 src/ctrl/snapshot base ctrl ctrl/snapshot
 src/ctrl/verify base ctrl ctrl/plan ctrl/verify
@@ -32,14 +33,14 @@ src/ctrl/status base ctrl ctrl/plan ctrl/verify ctrl/status ctrl/snapshot
 src/ctrl/text base ctrl ctrl/plan ctrl/text ctrl/status ctrl/snapshot
 src/wire base kv/cache raft kv kv/lock ctrl ctrl/plan wire
 src/store base raft rows store
-src/node base kv/cache kv/snapshot/fs_snapshot.h raft rows kv kv/lock ctrl ctrl/plan ctrl/text ctrl/status wire store node ctrl/snapshot ctrl/verify
-src/client base client/cache kv/cache kv kv/lock ctrl wire client
+src/node base kv/cache kv/snapshot/fs_snapshot.h raft rows kv kv/lock ctrl ctrl/plan ctrl/text ctrl/status wire store node ctrl/snapshot ctrl/verify kv/txn
+src/client base client/cache kv/cache kv kv/lock ctrl wire client kv/txn
 src/client/cache base rows kv kv/cache ctrl client/cache
 src/client/lock base kv kv/lock client/client.h client/timers.h client/lock
 src/client/watch base rows kv kv/watch client/client.h client/watch
 src/tls base tls
 src/loop base loop
-src/auth base kv/cache kv kv/lock ctrl wire node/list_guard.h client/no_change.h tls auth
+src/auth base kv/cache kv kv/lock ctrl wire node/list_guard.h client/no_change.h tls auth kv/txn
 src/net base client/cache client/watch ctrl wire client tls loop auth net
 src/server base raft kv ctrl wire store node client loop auth net server
 src/http base ctrl ctrl/status ctrl/text loop net http
@@ -55,7 +56,7 @@ fuse/snapshot base kv ctrl/snapshot fuse/inode fuse/call fuse/open fuse/snapshot
 fuse/ops base kv auth fuse/mount.h fuse/caller fuse/inode fuse/call fuse/open fuse/lock fuse/control fuse/ops fuse/kernel fuse/snapshot/snapshot.h
 fuse/handover base loop kv/lock/protocol.h client/lock fuse/mount.h fuse/mountpoint.h fuse/mount_table.h fuse/command.h fuse/caller fuse/inode fuse/call fuse/open fuse/lock fuse/control fuse/ops fuse/kernel fuse/snapshot fuse/handover
 fuse/guard base kv/lock fuse/lock/state.h fuse/guard
-fuse base fuse/handover kv client/lock ctrl/text ctrl/status loop auth net fuse fuse/caller fuse/inode fuse/call fuse/open fuse/lock fuse/control fuse/ops fuse/guard fuse/kernel ctrl/snapshot ctrl/verify fuse/snapshot/snapshot.h
+fuse base fuse/handover kv client/lock ctrl/text ctrl/status loop auth net fuse fuse/caller fuse/inode fuse/call fuse/open fuse/lock fuse/control fuse/ops fuse/guard fuse/kernel ctrl/snapshot ctrl/verify fuse/snapshot/snapshot.h kv/txn
 TABLE
 
 only() { # header, folders

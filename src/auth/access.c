@@ -429,6 +429,8 @@ static bool allows_kv(const struct access_line *l, const struct access_scope *s,
     case KV_LOCK_EXPIRE:
     case KV_LOCK_BARRED:
     case KV_LOCK_BAR:
+    case KV_TXN:
+    case KV_TXN_STEP:
     case KV_EXPIRE:
         return false;
     }
@@ -441,7 +443,7 @@ static bool allows_read(const struct access_line *l, enum ctrl_read what)
            what == CTRL_READ_SNAPSHOTS;
 }
 
-static bool is_for_nodes(enum kv_op op) { return kv_op_between_shards(op) || kv_op_ends_lease(op) || op == KV_EXPIRE; }
+static bool is_for_nodes(enum kv_op op) { return op == KV_TXN_STEP || kv_op_between_shards(op) || kv_op_ends_lease(op) || op == KV_EXPIRE; }
 
 bool access_allows(const struct access_line *l, const struct access_scope *s, const struct msg *m)
 {

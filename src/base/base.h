@@ -69,7 +69,11 @@ extern void (*base_fail_hook)(void);
     X(QUOTA,              EDQUOT,       "the directory has reached the size limit of this mount's key")  \
     X(ELSEWHERE,          EHOSTDOWN,    "that top-level name is in another shard")                       \
     X(FENCED,             EIO,          "a lock was lost; the programs that hold it must release it")    \
-    X(NO_LOCKS,           ENOLCK,       "too many files are locked")
+    X(NO_LOCKS,           ENOLCK,       "too many files are locked")                                     \
+    X(CONDITION,          ECANCELED,    "the condition does not hold")                                   \
+    X(DENIED,             EACCES,       "the mode of the file or of a directory forbids it")             \
+    X(REPEATED,           EINVAL,       "an earlier line changes the same file")                         \
+    X(ABORTED,            EAGAIN,       "another change was in the way, or a shard did not reply")
 
 enum rgkv_err {
 #define X(name, number, sentence) RGKV_##name,

@@ -3,6 +3,7 @@
 #include "kv/cache/read_lease.h"
 #include "kv/lock/fence.h"
 #include "kv/root.h"
+#include "kv/txn/steps.h"
 
 const char *kv_op_name(uint32_t op)
 {
@@ -27,6 +28,7 @@ const char *kv_op_name(uint32_t op)
         [KV_LOCK] = "lock",
         [KV_LOCK_CLOSE] = "lock_close",
         [KV_LOCK_END] = "lock_end",
+        [KV_TXN] = "txn",
         [KV_STAT] = "stat",
         [KV_GET] = "get",
         [KV_LIST] = "list",
@@ -41,6 +43,7 @@ const char *kv_op_name(uint32_t op)
     return op < ARRAY_LEN(names) ? names[op] : NULL;
 }
 
+static bool is_txn(enum kv_op op) { return op == KV_TXN || op == KV_TXN_STEP; }
 static bool is_xattr(enum kv_op op) { return op == KV_XATTR_SET || op == KV_XATTR_REMOVE || op == KV_XATTR_GET || op == KV_XATTR_LIST; }
 
 static bool names_ino_since_inodes(enum kv_op op)
@@ -114,7 +117,7 @@ static enum rgkv_err shape_check(const struct kv_request *q, uint32_t nshards)
     if (q->op == KV_NUMBERS && (q->n_numbers == 0 || q->n_numbers > KV_NUMBERS_MAX))
         return RGKV_INVALID;
     bool numbered = kv_op_between_shards(q->op) ? q->intent.number && q->intent.floor <= q->intent.number : q->seq && q->floor <= q->seq;
-    if (!kv_op_reads(q->op) && !kv_op_ends_lease(q->op) && q->op != KV_EXPIRE && !numbered)
+    if (!kv_op_reads(q->op) && !kv_op_ends_lease(q->op) && q->op != KV_EXPIRE && q->op != KV_TXN_STEP && !numbered)
         return RGKV_INVALID;
     struct lease_request lease;
     if (!lease_request_parse(q->lease, &lease))
@@ -137,7 +140,7 @@ static bool may_be_here(uint32_t flag, const struct kv_request *q, struct bytes 
 
 static enum rgkv_err key_check(const struct kv_request *q, uint32_t nshards)
 {
-    if (needs_no_key(q) || (reads_snapshot(q) && q->op == KV_STAT && !q->key.len && q->shard == KV_ROOT_SHARD))
+    if (is_txn(q->op) || needs_no_key(q) || (reads_snapshot(q) && q->op == KV_STAT && !q->key.len && q->shard == KV_ROOT_SHARD))
         return RGKV_OK;
     enum rgkv_err err = kv_key_check(q->key);
     if (err || reads_snapshot(q))
@@ -267,6 +270,9 @@ static enum rgkv_err op_check(const struct kv_request *q, uint32_t nshards)
         return lock_check(q);
     case KV_EXPIRE:
         return q->flags == KV_IF_INO && !q->key.len && !q->within ? RGKV_OK : RGKV_INVALID;
+    case KV_TXN:
+    case KV_TXN_STEP:
+        return txn_request_valid(q, nshards) ? RGKV_OK : RGKV_INVALID;
     case KV_CACHE_RENEW:
         return !q->key.len && stream_renewal_parse(q->data, &(struct stream_renewal){0}) ? RGKV_OK : RGKV_INVALID;
     case KV_APPEND:
@@ -298,7 +304,7 @@ enum rgkv_err kv_request_check(const struct kv_request *q, uint32_t nshards)
 
 uint32_t kv_request_format(const struct kv_request *q)
 {
-    if (q->op == KV_EXPIRE || q->op == KV_OWNER_RENEW || q->flags & KV_LIFETIMES)
+    if (is_txn(q->op) || q->op == KV_EXPIRE || q->op == KV_OWNER_RENEW || q->flags & KV_LIFETIMES)
         return FORMAT_WATCHES;
     if (q->fs_snapshot)
         return FORMAT_SNAPSHOTS;

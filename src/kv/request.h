@@ -57,6 +57,10 @@ enum kv_op {
     /* A step of a leader, without a key: removes one name of the file `ino` if its lifetime is over (lifetime.h). */
     KV_EXPIRE,
 
+    /* Transactions (FORMAT_WATCHES). All their fields are in `data`. */
+    KV_TXN,      /* txn/txn.h. With lines in several shards it is PENDING until it is decided. */
+    KV_TXN_STEP, /* A step of two-phase commit (txn/steps.h). It comes from a leader, and belongs to no session. */
+
     /* Reads are never logged. */
     KV_STAT = 32,
     /* Attributes, and the bytes [offset, offset + length) or a symlink's target. With KV_IF_VERSION it reads that
@@ -71,7 +75,7 @@ enum kv_op {
     KV_CACHE_RENEW, /* Renews the client's read leases in that group (cache/read_lease.h; FORMAT_READ_LEASES). */
     KV_OWNER_RENEW, /* Renews the client's owner sessions in that group (lifetime.h). */
 };
-enum { KV_WRITE_LAST = KV_EXPIRE, KV_READ_LAST = KV_OWNER_RENEW };
+enum { KV_WRITE_LAST = KV_TXN_STEP, KV_READ_LAST = KV_OWNER_RENEW };
 
 enum kv_flag {
     KV_CREATE_ONLY = 1 << 0, /* EXISTS if the key exists. */

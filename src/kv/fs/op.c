@@ -300,6 +300,8 @@ enum rgkv_err op_execute(struct op *o)
     case KV_LOCK_EXPIRE:
     case KV_LOCK_BARRED:
     case KV_LOCK_BAR:
+    case KV_TXN:
+    case KV_TXN_STEP:
     case KV_EXPIRE:
     case KV_OWNER_RENEW:
     case KV_LOCK_RENEW:
