@@ -122,6 +122,8 @@ static void say_not_done(const struct client *c, const struct request *r, struct
         buf_printf(b, "no group holds shard %u yet", r->kv.shard);
     else if (r->trouble == RGKV_MOVING)
         buf_printf(b, "shard %u was still moving to another group", r->kv.shard);
+    else if (r->trouble == RGKV_ABORTED)
+        buf_printf(b, "other changes held its files, or the group of one of them did not answer");
     else if (r->trouble == RGKV_ELSEWHERE)
         buf_printf(b, "its top-level directory is being renamed");
     else if (r->trouble == RGKV_SESSION_EXPIRED)

@@ -2,6 +2,8 @@
  * group that says WRONG_GROUP knows better at once, and the poll is repeated without being held. */
 #include "client/engine.h"
 
+#define TXN_NEEDS_UPGRADE "transactions need release 0.8.0 on every node: .ctrl/status names the nodes to upgrade"
+
 void view_poll_start(struct client *c)
 {
     struct client_request q = {.kind = CLIENT_VIEW};
@@ -66,6 +68,12 @@ void view_no_group_yet(struct client *c)
 
 void view_start_kv(struct client *c, struct request *r)
 {
+    if (r->kv.op == KV_TXN && c->view.format < FORMAT_WATCHES) {
+        outcome_finish(c, r, RGKV_NOT_PERMITTED, mem_strdup(TXN_NEEDS_UPGRADE));
+        return;
+    }
+    if (r->kv.op == KV_TXN)
+        txn_route(c, r);
     if (r->kv.key.len && !(r->kv.fs_snapshot && kv_op_reads(r->kv.op))) {
         r->kv.flags &= ~(uint32_t)KV_NAME_REDIRECTED;
         r->kv.flags |= c->view.format >= FORMAT_REDIRECTS ? KV_FOLLOWS_REDIRECTS : 0;
