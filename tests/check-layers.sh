@@ -42,7 +42,7 @@ src/tls base tls
 src/loop base loop
 src/auth base kv/cache kv kv/lock ctrl wire node/list_guard.h client/no_change.h tls auth kv/txn
 src/net base client/cache client/watch ctrl wire client tls loop auth net
-src/server base raft kv ctrl wire store node client loop auth net server
+src/server base raft kv ctrl wire store node client loop auth net server kv/txn
 src/http base ctrl ctrl/status ctrl/text loop net http
 src/rgkvd base http ctrl ctrl/text ctrl/status wire store node tls loop auth net server rgkvd
 fuse/caller base fuse/caller

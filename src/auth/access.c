@@ -9,6 +9,7 @@
 #include "client/no_change.h"
 #include "kv/lifetime.h"
 #include "kv/lock/listing.h"
+#include "kv/txn/map_keys.h"
 
 #define NEW_INVITE "an administrator gives a new one, through the file invite of a mount of the whole cluster"
 
@@ -316,8 +317,20 @@ static bool has_two_keys(const struct kv_request *q)
     return q->op == KV_RENAME || q->op == KV_EXCHANGE || q->op == KV_HARD_LINK || q->flags & KV_CLONE;
 }
 
+static bool txn_by_number(struct bytes data)
+{
+    struct txn t;
+    struct txn_line line;
+    for (bool valid = txn_parse(data, &t); valid && txn_next(&t.lines, &line);)
+        if (is_number(line.key) || (line.verb == TXN_RENAME && is_number(line.key2)))
+            return true;
+    return false;
+}
+
 bool access_by_number(const struct kv_request *q)
 {
+    if (q->op == KV_TXN)
+        return txn_by_number(q->data);
     if (q->op == KV_TIME)
         return false;
     return is_number(q->key) || (has_two_keys(q) && is_number(q->key2)) || q->op == KV_NUMBERS ||
@@ -437,6 +450,32 @@ static bool allows_kv(const struct access_line *l, const struct access_scope *s,
     return false;
 }
 
+/* Until the directory's number is known, only the request's own shard has passed the gate. */
+uint32_t access_refused_line(const struct access_line *l, const struct access_scope *s, const struct kv_request *q)
+{
+    struct txn t;
+    struct txn_line line;
+    for (bool valid = txn_parse(q->data, &t); valid && txn_next(&t.lines, &line);) {
+        struct kv_request call = txn_line_request(q, &line);
+        if (!allows_kv(l, s, &call) || (l->path[0] && !s->dir && line.shard != q->shard))
+            return line.number;
+    }
+    return 0;
+}
+
+/* Conditions alone reserve names, too, so they need the right to write. */
+static bool allows_txn(const struct access_line *l, const struct access_scope *s, const struct kv_request *q)
+{
+    struct txn t;
+    return q->client == s->client && l->right == ACCESS_WRITE && txn_parse(q->data, &t) &&
+           !access_refused_line(l, s, q);
+}
+
+static bool allows_request(const struct access_line *l, const struct access_scope *s, const struct kv_request *q)
+{
+    return q->op == KV_TXN ? allows_txn(l, s, q) : allows_kv(l, s, q);
+}
+
 static bool allows_read(const struct access_line *l, enum ctrl_read what)
 {
     return !l->path[0] || what == CTRL_READ_NODES /* for df */ || what == CTRL_READ_STATE /* for health */ ||
@@ -459,7 +498,7 @@ bool access_allows(const struct access_line *l, const struct access_scope *s, co
     case MSG_CTRL_READ:
         return admin || allows_read(l, m->ctrl_read.what);
     case MSG_KV_REQUEST:
-        return admin ? !is_for_nodes(m->kv_request.request.op) : allows_kv(l, s, &m->kv_request.request);
+        return admin ? !is_for_nodes(m->kv_request.request.op) : allows_request(l, s, &m->kv_request.request);
     case MSG_ADMIN_REQUEST:
         return admin;
     case MSG_RAFT:
@@ -515,6 +554,17 @@ static void narrow_listing(const struct access_line *l, struct kv_request *q, st
     q->data = buf_bytes(room);
 }
 
+struct confinement {
+    const struct access_line *line;
+    uint64_t dir;
+};
+
+static void rebase_line_key(const void *arg, struct bytes *key, struct buf *room)
+{
+    const struct confinement *to = arg;
+    rebase(to->line, to->dir, key, room);
+}
+
 void access_narrow(const struct access_line *l, const struct access_scope *s, struct kv_request *q,
                    struct buf room[static 2])
 {
@@ -527,7 +577,9 @@ void access_narrow(const struct access_line *l, const struct access_scope *s, st
     q->within = access_names_sessions(q) ? 0 : s->dir;
     if (q->op == KV_LOCK_LIST)
         narrow_listing(l, q, &room[0]);
-    if (!q->within || q->op == KV_TIME || q->op == KV_LOCK_LIST)
+    if (q->op == KV_TXN && q->within)
+        txn_map_keys(q, rebase_line_key, &(struct confinement){l, s->dir}, &room[0]);
+    if (!q->within || q->op == KV_TXN || q->op == KV_TIME || q->op == KV_LOCK_LIST)
         return;
     rebase(l, s->dir, &q->key, &room[0]);
     if (has_two_keys(q))

@@ -80,6 +80,8 @@ struct access_scope {
 };
 /* True if a mount with this line may send this message. Everything that is not explicitly allowed is refused. */
 bool access_allows(const struct access_line *l, const struct access_scope *s, const struct msg *m);
+/* The number of the first line of a KV_TXN that would be refused as an ordinary request, or 0. */
+uint32_t access_refused_line(const struct access_line *l, const struct access_scope *s, const struct kv_request *q);
 /* Confines an allowed request to the key's directory. A path below the line's path becomes a path below the directory's
  * number. The request then borrows from `room`, which the caller releases. */
 void access_narrow(const struct access_line *l, const struct access_scope *s, struct kv_request *q,

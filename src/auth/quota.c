@@ -1,5 +1,7 @@
 #include "auth/quota.h"
 
+#include "kv/txn/txn.h"
+
 #define STALE_US 10000000u  /* Other mounts may have changed the directory after this time. */
 #define CURRENT_US 1000000u /* A count up to this age may refuse a request without a new count. */
 #define PAUSE_FACTOR 4u     /* Pause after each count, in multiples of its duration. */
@@ -150,6 +152,7 @@ struct cost {
     uint64_t most;  /* Growth if the file is missing when the request is applied. */
     uint64_t least; /* Growth if the file is as it is now. */
     bool frees;     /* The request may shrink a file or take its name away. */
+    bool moves;     /* The request may give a file another name. */
     bool by_number; /* The request can only change the file that was found, whatever happens to its name. */
 };
 
@@ -195,7 +198,7 @@ static bool length_of(const struct quota *q, const struct kv_request *r, const s
 
 static struct cost cost_at_most(const struct kv_request *r, uint64_t length)
 {
-    struct cost c = {0};
+    struct cost c = {.moves = moves_files(r->op)};
     if (r->op == KV_PUT || r->op == KV_APPEND || r->op == KV_MKDIR || r->op == KV_SYMLINK || r->op == KV_HARD_LINK)
         c.most = length + QUOTA_NAME_BYTES;
     else if (r->op == KV_PATCH || r->op == KV_UPLOAD_WRITE)
@@ -217,6 +220,27 @@ static void cost_refine(struct cost *c, const struct kv_request *r, uint64_t len
     c->by_number = r->op != KV_APPEND && r->flags & KV_IF_INO;
 }
 
+/* The sum of the lines. Without a leader it is a rough bound. */
+static struct cost txn_cost(const struct kv_request *r, const struct quota_leader *w)
+{
+    struct cost sum = {0};
+    struct txn t;
+    struct txn_line line;
+    bool frees_name = false;
+    for (bool valid = txn_parse(r->data, &t); valid && txn_next(&t.lines, &line);) {
+        struct kv_request call = txn_line_request(r, &line);
+        struct cost c = cost_at_most(&call, call.data.len);
+        if (w && !frees_name) /* Else the file that is found may live on under another name. */
+            cost_refine(&c, &call, call.data.len, w);
+        frees_name |= line.verb == TXN_REMOVE || line.verb == TXN_RENAME;
+        sum.most += c.most;
+        sum.least += c.least;
+        sum.frees |= c.frees;
+        sum.moves |= c.moves;
+    }
+    return sum;
+}
+
 /* An entry that is not applied yet may replace the file at the name. If the entry only shrinks the file, the account
  * still includes the old size, unless a count sees the new one. */
 static uint64_t cost_now(const struct quota *q, const struct cost *c, const struct kv_request *r,
@@ -236,7 +260,7 @@ static enum quota_verdict admit(struct quota *q, const struct kv_request *r, con
         return QUOTA_FITS;
     q->added += bytes;
     q->count.added += bytes;
-    q->count.disturbed |= moves_files(r->op);
+    q->count.disturbed |= c->moves;
     q->freed |= c->frees;
     if (c->frees)
         q->unsettled_index = w->last_index + 1;
@@ -246,16 +270,19 @@ static enum quota_verdict admit(struct quota *q, const struct kv_request *r, con
 enum quota_verdict quota_charge(struct quota *q, uint64_t max, const struct kv_request *r, const struct quota_leader *w)
 {
     uint64_t length;
-    if (moves_files(r->op) && q->count.runs && q->count.urgent)
-        return QUOTA_WAIT;
     if (!length_of(q, r, w, &length))
         return QUOTA_STALE;
-    struct cost c = cost_at_most(r, length);
+    struct cost c = r->op == KV_TXN ? txn_cost(r, NULL) : cost_at_most(r, length);
+    if (c.moves && q->count.runs && q->count.urgent)
+        return QUOTA_WAIT;
     if (c.most && !q->known)
         return count_soon(q, w->now_us);
     if (r->op == KV_UPLOAD_WRITE && !uploads_fit(q, max, r, w->now_us))
         return QUOTA_OVER;
-    if (r->op == KV_PATCH || quota_used(q) + c.most > max / 2) /* Far from the limit a rough bound saves the lookup. */
+    bool near_limit = quota_used(q) + c.most > max / 2; /* Else a rough bound saves the lookup. */
+    if (r->op == KV_TXN && near_limit)
+        c = txn_cost(r, w);
+    else if (r->op == KV_PATCH || near_limit)
         cost_refine(&c, r, length, w);
     uint64_t bytes = cost_now(q, &c, r, w);
     if (!bytes || quota_used(q) + bytes <= max)

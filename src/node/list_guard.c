@@ -1,5 +1,7 @@
 #include "node/list_guard.h"
 
+#include "kv/txn/map_keys.h"
+
 /* No other name sorts between the list and its substitute, so a listing stays in order. */
 #define SUBSTITUTE_PREFIX KEY_LIST_FILE "\001"
 
@@ -25,12 +27,26 @@ static void translate(struct bytes *key, uint32_t nshards, struct buf *room)
     *key = buf_bytes(room);
 }
 
+static void translate_line_key(const void *nshards, struct bytes *key, struct buf *room)
+{
+    translate(key, *(const uint32_t *)nshards, room);
+}
+
+/* No line of a transaction is meant for the list. */
+static void translate_txn(struct kv_request *q, uint32_t nshards, struct buf *room)
+{
+    if (q->data.len && memmem(q->data.data, q->data.len, KEY_LIST_FILE, strlen(KEY_LIST_FILE)))
+        txn_map_keys(q, translate_line_key, &nshards, room);
+}
+
 static bool lists_root(const struct kv_request *q) { return q->op == KV_LIST && !q->key.len; }
 
 void list_guard_translate(struct kv_request *q, uint32_t nshards, struct buf room[static 2])
 {
     bool two_keys = q->op == KV_RENAME || q->op == KV_EXCHANGE || q->op == KV_HARD_LINK || q->flags & KV_CLONE;
-    if (list_guard_is_for_list(q))
+    if (q->op == KV_TXN)
+        translate_txn(q, nshards, &room[0]);
+    if (q->op == KV_TXN || list_guard_is_for_list(q))
         return;
     translate(&q->key, nshards, &room[0]);
     if (two_keys || lists_root(q))

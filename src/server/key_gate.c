@@ -2,6 +2,8 @@
 
 #include <stdio.h>
 
+#include "kv/txn/txn.h"
+
 /* One message on its way through the gate. */
 struct admission {
     struct key_gate *gate;
@@ -41,6 +43,15 @@ static bool retry_later(const struct admission *p, enum rgkv_err err)
     return answer(p, &(struct kv_reply){.err = err});
 }
 
+/* Writes "line N: " for a transaction with a refused line, and returns the length. */
+static size_t name_refused_line(const struct admission *p, char *why, size_t bytes_max)
+{
+    const struct kv_request *q = &p->message->kv_request.request;
+    bool is_txn = p->message->kind == MSG_KV_REQUEST && q->op == KV_TXN;
+    uint32_t line = is_txn ? access_refused_line(p->line, &p->scope, q) : 0;
+    return line ? (size_t)snprintf(why, bytes_max, "line %u: ", line) : 0;
+}
+
 /* Sends MSG_REFUSED, which covers only this copy of the request. A reply would claim that no copy was applied. */
 static bool refuse(const struct admission *p, enum rgkv_err err)
 {
@@ -49,13 +60,15 @@ static bool refuse(const struct admission *p, enum rgkv_err err)
                      .id = p->message->id,
                      .cluster = node_cluster(p->target.node),
                      .refused.err = err};
+    size_t at = name_refused_line(p, no.refused.why, sizeof(no.refused.why));
     if (err == RGKV_QUOTA)
         snprintf(no.refused.why, sizeof(no.refused.why),
                  "the key %s may fill /%.40s up to %llu bytes, and that is full", l->name, l->path,
                  (unsigned long long)l->max_bytes);
     else if (err == RGKV_NOT_PERMITTED)
-        snprintf(no.refused.why, sizeof(no.refused.why), "the key %s may not do that: its right is %s, below /%.40s",
-                 l->name, l->right == ACCESS_WRITE ? "write" : "read", l->path);
+        snprintf(no.refused.why + at, sizeof(no.refused.why) - at,
+                 "the key %s may not do that: its right is %s, below /%.40s", l->name,
+                 l->right == ACCESS_WRITE ? "write" : "read", l->path);
     conn_send_msg(p->conn, &no);
     return false;
 }
@@ -88,6 +101,20 @@ static bool find_scope(struct admission *p, const struct kv_request *q)
     return !(key_dirs_search(p->gate->dirs, p->line) || by_number) || retry_later(p, RGKV_BUSY);
 }
 
+static bool lines_are_in_shard(const struct admission *p, const struct kv_request *q, uint32_t shard)
+{
+    struct kv_reply reply = {0};
+    struct txn t;
+    struct txn_line line;
+    for (bool valid = txn_parse(q->data, &t); valid && txn_next(&t.lines, &line);) {
+        if (line.shard == shard)
+            continue;
+        txn_result_reply(&(struct txn_result){RGKV_ELSEWHERE, line.number, shard}, &reply);
+        return answer(p, &reply);
+    }
+    return true;
+}
+
 /* All files of a directory are in its shard. No copy of the request passes the gate of another shard, so this reply
  * needs no deduplication record. */
 static bool is_in_shard(const struct admission *p, const struct kv_request *q)
@@ -95,6 +122,8 @@ static bool is_in_shard(const struct admission *p, const struct kv_request *q)
     char room[ACCESS_NUMBER_BYTES];
     uint32_t shard =
         p->scope.dir ? kv_key_shard(access_number_key(p->scope.dir, room), p->target.group.nshards) : q->shard;
+    if (q->op == KV_TXN)
+        return !p->scope.dir || lines_are_in_shard(p, q, shard);
     if (shard == q->shard || q->op == KV_LOCK_LIST) /* Other shards list nothing. */
         return true;
     if (!(q->flags & KV_FOLLOWS_REDIRECTS))
