@@ -160,6 +160,9 @@
     X(chunkall,              "overwritten chunks are deleted although a snapshot needs them")                    \
     X(sharedearly,           "shared rows go when the last sharer to be collected needs no hold")                \
     X(restoreany,            "a file is cloned from a snapshot although its rows changed since")                 \
+    X(txn_noyes,             "P51: a coordinator commits after the first yes")                                   \
+    X(txn_finish_early,      "P52: participants finish before the coordinator's recalls have ended")             \
+    X(txn_nodrain,           "P53: transactions go on committing while a snapshot waits for them")               \
     X(verify_early,          "P50: a member digests its table before the check's entry is saved")                \
     X(retry_renumbered,      "B11: a retry goes out under a new sequence number")                                \
     X(refusal_is_final,      "B6: one refused copy means not done, whatever other copies are out")               \

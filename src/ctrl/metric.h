@@ -54,7 +54,9 @@ enum ctrl_metric_label {
     X(CATCH_UP_RATE,   gauge,   PEER,    "rgkv_member_catch_up_bytes_per_second", "How fast a new or lagging member gains on the others.") \
     X(AVOIDS_LEADING,  gauge,   NONE,    "rgkv_node_avoids_leading", "1: the node hands leadership to other members (rgkvd --avoid-leading).") \
     X(DISK_FULL,       gauge,   NONE,    "rgkv_node_disk_full", "1: the node takes no writes that need space.") \
-    X(DISK_WAIT,       gauge,   NONE,    "rgkv_node_disk_wait_seconds", "Age of the oldest write of a log that the disk has not finished, in whole seconds.")
+    X(DISK_WAIT,       gauge,   NONE,    "rgkv_node_disk_wait_seconds", "Age of the oldest write of a log that the disk has not finished, in whole seconds.") \
+    X(TXN_PARTS,       gauge,   NONE,    "rgkv_node_txn_open_parts", "Unfinished transactions over several shards, counted once for each of their shards that the node leads.") \
+    X(TXN_TIMEOUTS,    counter, NONE,    "rgkv_node_txn_timeouts_total", "Transactions that were aborted because one of their shards did not reply in time.")
 
 enum ctrl_metric {
     CTRL_METRIC_NONE,

@@ -82,6 +82,7 @@ struct answer {                /* An entry's outcome. The reply goes out when th
     bool lost;
     uint32_t shard;
     struct facts_range facts;
+    struct txn_request pending_txn;
     struct lock_change claim;  /* KV_LOCK: the reply has its status. Else its inode number is 0. */
     union {
         struct kv_result kv;
@@ -97,6 +98,8 @@ static void reply_kv(struct node *n, struct replica *r, const struct answer *a)
         serve_kv_refuse(n, r, a->waiter.conn, a->waiter.request_id, RGKV_UNKNOWN);
         return;
     }
+    if (txns_hold_reply(n, r, &a->pending_txn, a->waiter.conn, a->waiter.request_id))
+        return;
     m.kind = MSG_KV_REPLY;
     m.kv_reply = a->kv.reply;
     m.kv_reply.err = a->kv.err;
@@ -136,6 +139,7 @@ static void follow_command(struct node *n, struct replica *r, const struct kv_co
     a->shard = c->kind == KV_REQUEST ? c->request.shard : EVERY_SHARD;
     a->claim = notices_applied(r, c);
     a->facts = grants_applied(n, r, c, &a->kv);
+    a->pending_txn = txns_applied(r, c, &a->kv);
     leases_applied(n, r, c);
     if (c->kind == KV_BARRIER)
         fs_barrier_applied(n, r, a->kv.err);

@@ -5,6 +5,7 @@
 #include "node/internal.h"
 
 #define RESERVE_BYTES_MAX (1ull << 30) /* New snapshots need a tenth of the disk free, or this much. */
+#define DRAIN_US_MAX 3000000u          /* Commits go on if neither the barrier nor a CANCEL comes. */
 #define DROPS_AT_ONCE_MAX 32u
 
 static void reply(struct node *n, uint64_t conn, uint64_t request_id, const struct msg_fs_snapshot_reply *a)
@@ -67,6 +68,25 @@ static void probe(struct node *n, struct replica *r, uint64_t conn, uint64_t req
     reply(n, conn, request_id, &a);
 }
 
+static enum rgkv_err drain(struct node *n, struct replica *r, uint64_t id)
+{
+    struct fs_barrier *b = &r->fs_barrier;
+    if (id > b->id) {
+        b->id = id;
+        b->state = BARRIER_DRAINING;
+        txns_hold_commits(&r->txns, MUTANT(txn_nodrain) ? 0 : n->now_us + DRAIN_US_MAX);
+    }
+    if (id != b->id || b->state != BARRIER_DRAINING)
+        return RGKV_STALE;
+    return txns_are_drained(r) ? RGKV_OK : RGKV_PENDING;
+}
+
+void fs_barrier_check_drained(struct node *n, struct replica *r)
+{
+    if (r->fs_barrier.state == BARRIER_DRAINING && r->fs_barrier.conn && txns_are_drained(r))
+        reply_to_waiter(n, &r->fs_barrier, RGKV_OK);
+}
+
 static void begin(struct node *n, struct replica *r, const struct msg_fs_snapshot *q)
 {
     struct fs_barrier *b = &r->fs_barrier;
@@ -75,12 +95,13 @@ static void begin(struct node *n, struct replica *r, const struct msg_fs_snapsho
     b->pause_us = q->pause_us;
     bool logged = kv_format(r->kv) >= FORMAT_SNAPSHOTS && !propose(n, r, KV_BARRIER, q->id, &b->index);
     b->state = logged ? BARRIER_LOGGING : BARRIER_FAILED;
+    txns_hold_commits(&r->txns, 0);
 }
 
 static enum rgkv_err log_barrier(struct node *n, struct replica *r, const struct msg_fs_snapshot *q)
 {
     struct fs_barrier *b = &r->fs_barrier;
-    if (q->id > b->id)
+    if (q->id > b->id || (q->id == b->id && b->state == BARRIER_DRAINING))
         begin(n, r, q);
     if (q->id != b->id)
         return RGKV_STALE;
@@ -122,10 +143,13 @@ void fs_barrier_reads_served(struct node *n, struct replica *r)
     reply_to_waiter(n, b, RGKV_OK);
 }
 
-static void cancel(struct fs_barrier *b, uint64_t id)
+static void cancel(struct replica *r, uint64_t id)
 {
-    if (id == b->id && b->state != BARRIER_CONFIRMED)
-        b->state = BARRIER_FAILED;
+    struct fs_barrier *b = &r->fs_barrier;
+    if (id != b->id || b->state == BARRIER_CONFIRMED)
+        return;
+    b->state = BARRIER_FAILED;
+    txns_hold_commits(&r->txns, 0);
 }
 
 /* ---- dropping ---- */
@@ -192,6 +216,9 @@ void fs_barrier_request(struct node *n, uint64_t conn, const struct msg *m)
     case FS_SNAPSHOT_PROBE:
         probe(n, r, conn, m->id);
         break;
+    case FS_SNAPSHOT_DRAIN:
+        reply_or_wait(n, b, conn, m->id, drain(n, r, q->id));
+        break;
     case FS_SNAPSHOT_BARRIER:
         reply_or_wait(n, b, conn, m->id, log_barrier(n, r, q));
         break;
@@ -199,7 +226,7 @@ void fs_barrier_request(struct node *n, uint64_t conn, const struct msg *m)
         reply_or_wait(n, b, conn, m->id, confirm(n, r, q->id));
         break;
     case FS_SNAPSHOT_CANCEL:
-        cancel(b, q->id);
+        cancel(r, q->id);
         break;
     case FS_SNAPSHOT_SYNC:
         sync_snapshots(n, r, conn, m);

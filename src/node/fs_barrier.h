@@ -6,9 +6,16 @@
 
 #define BARRIER_PAUSE_US_MAX 1600000u
 
-/*     LOGGING ──applied──▶ PAUSED ──CONFIRM──▶ CONFIRMING ──read round──▶ CONFIRMED
- *        └────────────────────┴──refused, CANCEL, or the pause is over──▶ FAILED */
-enum fs_barrier_state { BARRIER_FAILED, BARRIER_LOGGING, BARRIER_PAUSED, BARRIER_CONFIRMING, BARRIER_CONFIRMED };
+/*     [DRAINING ──BARRIER──▶] LOGGING ──applied──▶ PAUSED ──CONFIRM──▶ CONFIRMING ──read round──▶ CONFIRMED
+ *         └──────────────────────┴────────────────────┴──refused, CANCEL, or the pause is over──▶ FAILED */
+enum fs_barrier_state {
+    BARRIER_FAILED,
+    BARRIER_DRAINING,
+    BARRIER_LOGGING,
+    BARRIER_PAUSED,
+    BARRIER_CONFIRMING,
+    BARRIER_CONFIRMED,
+};
 
 struct fs_barrier { /* The newest barrier that this leader has proposed in its term. {0}: none. */
     enum fs_barrier_state state;
@@ -24,6 +31,7 @@ void fs_barrier_request(struct node *n, uint64_t conn, const struct msg *m);
 /* Called for each KV_BARRIER, before `applied` moves on. The run must end after it. */
 void fs_barrier_applied(struct node *n, struct replica *r, enum rgkv_err result);
 bool fs_barrier_pauses(const struct fs_barrier *b); /* True if no entry may be applied now. */
+void fs_barrier_check_drained(struct node *n, struct replica *r); /* Called after txns_tick. */
 void fs_barrier_reads_served(struct node *n, struct replica *r);
 void fs_barrier_tick(struct node *n, struct replica *r);
 uint64_t fs_barrier_deadline_us(const struct fs_barrier *b);

@@ -3,6 +3,7 @@
  *     controller's leader                                 leader of each group that holds shards
  *     logs TAKE: the snapshot is pending
  *     PROBING      ──PROBE──▶                             has it a quorum and space? Which shards does it serve?
+ *     DRAINING     ──DRAIN──▶    after a failed attempt   holds back commits of transactions, finishes the others
  *     PAUSING      ──BARRIER──▶  if each shard is served  logs the barrier, reports its shards, applies nothing more
  *     CONFIRMING   ──CONFIRM──▶  when all have reported   resumes; a read round shows that it has led until now
  *     logs END: the snapshot is complete
@@ -13,7 +14,11 @@
  *
  * The probe pauses nobody, so a group that is down does not slow down the others. An attempt that fails after it gets a
  * new id (RETRY), and a longer pause. A new leader of the controller may go on with its predecessor's id: a group logs
- * each id once, and confirms only if it has paused ever since. */
+ * each id once, and confirms only if it has paused ever since.
+ *
+ * A barrier fails while a committed transaction has not reached all its participants (P53). The groups must drain
+ * before any of them pauses, because a paused group finishes nothing. A cluster without such transactions succeeds at
+ * the first attempt, and saves that round. */
 #include <stdarg.h>
 #include <stdio.h>
 
@@ -66,6 +71,13 @@ static void send_step(struct node *n, const struct take_group *g, const char *ad
     node_send(n, addr, &m);
 }
 
+static enum fs_snapshot_step step_of(enum take_phase phase)
+{
+    if (phase == TAKE_DRAINING)
+        return FS_SNAPSHOT_DRAIN;
+    return phase == TAKE_PAUSING ? FS_SNAPSHOT_BARRIER : FS_SNAPSHOT_CONFIRM;
+}
+
 static void send_if_due(struct node *n, struct replica *r, struct take_group *g)
 {
     enum take_phase phase = take_of(n)->phase;
@@ -73,7 +85,7 @@ static void send_if_due(struct node *n, struct replica *r, struct take_group *g)
         return;
     if (phase != TAKE_PROBING) {
         g->call.deadline_us = n->now_us + RESEND_US;
-        send_step(n, g, g->leader_addr, phase == TAKE_PAUSING ? FS_SNAPSHOT_BARRIER : FS_SNAPSHOT_CONFIRM);
+        send_step(n, g, g->leader_addr, step_of(phase));
         return;
     }
     const char *addr = remote_attempt_group(n, &g->call, ctrl_view_group(ctrl_view(r->ctrl), g->gid), RESEND_US);
@@ -83,7 +95,7 @@ static void send_if_due(struct node *n, struct replica *r, struct take_group *g)
 
 static bool is_asking(const struct fs_snapshot_take *t)
 {
-    return t->phase == TAKE_PROBING || t->phase == TAKE_PAUSING || t->phase == TAKE_CONFIRMING;
+    return t->phase >= TAKE_PROBING && t->phase <= TAKE_CONFIRMING;
 }
 
 static void begin_phase(struct node *n, struct replica *r, enum take_phase phase)
@@ -214,8 +226,10 @@ static void end_phase(struct node *n, struct replica *r)
         fail_attempt(n, r, "no group holds shard %u yet: see .ctrl/status", shard);
     else if (t->phase == TAKE_CONFIRMING)
         end_snapshot(n, r, RGKV_OK, "");
+    else if (t->phase == TAKE_PROBING && t->failures && v->format >= FORMAT_WATCHES)
+        begin_phase(n, r, TAKE_DRAINING);
     else
-        begin_phase(n, r, t->phase == TAKE_PROBING ? TAKE_PAUSING : TAKE_CONFIRMING);
+        begin_phase(n, r, t->phase == TAKE_PAUSING ? TAKE_CONFIRMING : TAKE_PAUSING);
 }
 
 /* ---- replies ---- */
@@ -249,7 +263,7 @@ static void take_report(struct node *n, struct take_group *g, const struct msg_f
     g->request_id = 0;
     if (phase == TAKE_PROBING)
         memcpy(g->leader_addr, a->leader_addr, sizeof(g->leader_addr));
-    if (phase == TAKE_CONFIRMING)
+    if (phase == TAKE_DRAINING || phase == TAKE_CONFIRMING)
         return;
     memset(g->shards, 0, sizeof(g->shards));
     if (a->shards.len)

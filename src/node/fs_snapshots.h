@@ -5,7 +5,7 @@
 
 #include "node/node.h"
 
-enum take_phase { TAKE_IDLE, TAKE_PROBING, TAKE_PAUSING, TAKE_CONFIRMING, TAKE_WAITING, TAKE_LOGGING };
+enum take_phase { TAKE_IDLE, TAKE_PROBING, TAKE_DRAINING, TAKE_PAUSING, TAKE_CONFIRMING, TAKE_WAITING, TAKE_LOGGING };
 
 struct take_waiter { /* The administrator's request for the pending snapshot. */
     uint64_t conn, request_id, client, seq;

@@ -258,6 +258,7 @@ static bool may_be_deleted(const struct replica *r)
 static void release_leadership(struct replica *r)
 {
     intents_free_renames(&r->intents);
+    txns_release(&r->txns);
     leases_release(&r->leases);
     bars_release(&r->bars);
     notices_release(&r->notices);
@@ -271,6 +272,7 @@ static void release_leadership(struct replica *r)
 void lifecycle_step_down(struct node *n, struct replica *r)
 {
     serve_drop_reads(n, r);
+    txns_step_down(n, r);
     streams_step_down(n, r);
     holdback_refuse_all(n, r);
     release_leadership(r);

@@ -25,6 +25,7 @@ void metrics_count_reply(struct node *n, const struct msg *m)
 void metrics_count_lost_session(struct node *n) { n->metrics.lost_sessions++; }
 void metrics_count_recall(struct node *n) { n->metrics.recalls++; }
 void metrics_count_lapsed_recalls(struct node *n, unsigned count) { n->metrics.lapsed_recalls += count; }
+void metrics_count_txn_timeout(struct node *n) { n->metrics.txn_timeouts++; }
 
 void metrics_outside(struct node *n, const struct ctrl_report_metric *rows, unsigned count)
 {
@@ -84,6 +85,15 @@ static void put_read_leases(const struct node *n, struct rows *to)
     put(to, 0, CTRL_METRIC_RECALLS_LAPSED, 0, n->metrics.lapsed_recalls);
 }
 
+static void put_txns(const struct node *n, struct rows *to)
+{
+    uint64_t parts = 0;
+    for (unsigned i = 0; i < n->n_replicas; i++)
+        parts += n->replicas[i]->txns.n;
+    put(to, 0, CTRL_METRIC_TXN_PARTS, 0, parts);
+    put(to, 0, CTRL_METRIC_TXN_TIMEOUTS, 0, n->metrics.txn_timeouts);
+}
+
 static void put_latency(const struct node *n, struct rows *to)
 {
     for (int kind = 0; kind < TRAFFIC_KINDS && to->n + LATENCY_ROWS_MAX <= METRICS_PER_REPORT_MAX; kind++)
@@ -100,6 +110,7 @@ static void put_node(const struct node *n, struct rows *to)
         put(to, 0, m->outside[i].id, m->outside[i].label, m->outside[i].value);
     put_locks(n, to);
     put_read_leases(n, to);
+    put_txns(n, to);
     for (unsigned op = 0; op < METRICS_OPS; op++)
         put_counted(to, CTRL_METRIC_REQUESTS, op, m->requests[op]);
     for (int kind = 0; kind < CTRL_REPLY_COUNT; kind++)

@@ -46,3 +46,45 @@ const char *remote_attempt(const struct node *n, struct remote_call *c, uint32_t
     *ret_gid = remote_holder(n, shard);
     return remote_attempt_group(n, c, ctrl_view_group(&n->view, *ret_gid), timeout_us);
 }
+
+/* ---- known leaders ---- */
+
+struct remote_leader {
+    uint64_t gid;
+    char addr[ADDR_BYTES_MAX];
+};
+
+static struct remote_leader *leader_of(const struct remote_leaders *all, uint64_t gid)
+{
+    for (unsigned i = 0; i < all->n; i++)
+        if (all->items[i].gid == gid)
+            return &all->items[i];
+    return NULL;
+}
+
+void remote_leaders_note(const struct node *n, struct remote_leaders *all, uint64_t gid, const struct remote_call *c)
+{
+    const struct ctrl_group *g = ctrl_view_group(&n->view, gid);
+    struct remote_leader *leader = leader_of(all, gid);
+    if (!g || !g->n)
+        return;
+    if (!leader) {
+        ARRAY_RESERVE_ONE(all->items, all->n, all->cap);
+        leader = &all->items[all->n++];
+        leader->gid = gid;
+    }
+    memcpy(leader->addr, c->addr[0] ? c->addr : g->members[c->member % g->n].addr, sizeof(leader->addr));
+}
+
+void remote_leaders_suggest(const struct remote_leaders *all, uint64_t gid, struct remote_call *c)
+{
+    const struct remote_leader *leader = leader_of(all, gid);
+    if (leader && !c->refusals && !c->waiting)
+        memcpy(c->addr, leader->addr, sizeof(c->addr));
+}
+
+void remote_leaders_release(struct remote_leaders *all)
+{
+    mem_free(all->items);
+    *all = (struct remote_leaders){0};
+}

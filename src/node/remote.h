@@ -25,4 +25,14 @@ const char *remote_attempt_group(const struct node *n, struct remote_call *c, co
 /* Schedules the next attempt, after a failed one. `hint` is the leader's address, or "". */
 void remote_retry(const struct node *n, struct remote_call *c, const char *hint);
 
+struct remote_leaders { /* The members that have served the last requests. {0}: none. */
+    struct remote_leader *items;
+    unsigned n, cap;
+};
+/* The last attempt of `c` has succeeded. */
+void remote_leaders_note(const struct node *n, struct remote_leaders *all, uint64_t gid, const struct remote_call *c);
+/* Directs the first attempt of `c` to the noted member. */
+void remote_leaders_suggest(const struct remote_leaders *all, uint64_t gid, struct remote_call *c);
+void remote_leaders_release(struct remote_leaders *all);
+
 #endif

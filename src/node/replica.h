@@ -25,6 +25,7 @@
 #include "node/streams.h"
 #include "node/transfer.h"
 #include "node/trim.h"
+#include "node/txns.h"
 #include "node/waiters.h"
 
 enum replica_state {
@@ -75,6 +76,7 @@ struct replica {
     struct avoid_leading avoid_leading;
     struct moves moves;
     struct intents intents;
+    struct txns txns;
     struct leases leases;
     struct expiry expiry;
     struct bars bars;

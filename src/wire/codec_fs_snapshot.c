@@ -26,7 +26,7 @@ static void request_decode(struct body_in *in, struct msg *m)
     struct msg_fs_snapshot *q = &m->fs_snapshot;
     q->gid = take_number(in);
     q->incarnation = take_number(in);
-    q->step = in_range(in, take_number(in), FS_SNAPSHOT_PROBE, FS_SNAPSHOT_SYNC);
+    q->step = in_range(in, take_number(in), FS_SNAPSHOT_PROBE, FS_SNAPSHOT_DRAIN);
     q->id = take_number(in);
     q->pause_us = take_number(in);
     uint64_t *kept = take_array(in, in->rows[0], sizeof(*kept));

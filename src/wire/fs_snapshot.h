@@ -11,6 +11,8 @@ enum fs_snapshot_step {
     FS_SNAPSHOT_CONFIRM,   /* It resumes, and confirms that it has led and paused until now. */
     FS_SNAPSHOT_CANCEL,    /* It resumes. There is no reply. */
     FS_SNAPSHOT_SYNC,      /* It drops the snapshots that are gone, and reports what the others hold. */
+    FS_SNAPSHOT_DRAIN,     /* It holds back commits of transactions, and replies when the earlier ones have finished.
+                              Since FORMAT_WATCHES. */
 };
 
 struct msg_fs_snapshot {

@@ -332,7 +332,7 @@ static void random_verify_reply(struct prng *p, struct msg_verify_reply *r)
 static void random_fs_snapshot(struct prng *p, struct arena *a, struct msg_fs_snapshot *q)
 {
     *q = (struct msg_fs_snapshot){.gid = random_number(p), .incarnation = random_number(p), .id = random_number(p),
-                                  .step = prng_between(p, FS_SNAPSHOT_PROBE, FS_SNAPSHOT_SYNC), .pause_us = random_number(p),
+                                  .step = prng_between(p, FS_SNAPSHOT_PROBE, FS_SNAPSHOT_DRAIN), .pause_us = random_number(p),
                                   .n_kept = random_count(p, FS_SNAPSHOT_COUNT_MAX)};
     q->kept = random_gids(p, a, q->n_kept);
 }

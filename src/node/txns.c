@@ -1,0 +1,372 @@
+/* Nothing here must outlive the leader's term. A new leader finds the transactions in the state machine and repeats the
+ * step that each one is at, and the participants repeat their replies.
+ *
+ * A job has two halves: it sends a step to some shards until each has replied, and then logs a step in its own shard.
+ *
+ *     state                 sends               logs
+ *     OPEN                  PREPARE to each     DECIDE, already after the first no or the timeout
+ *     COMMITTED, ABORTED    FINISH to each      FORGET
+ *     PREPARED              QUERY, from time    FINISH as aborted, if the coordinator does not have the transaction
+ *                           to time */
+#include "base/mutant.h"
+#include "kv/txn/steps.h"
+#include "node/internal.h"
+
+#define STEP_TIMEOUT_US 300000u /* Plus a microsecond for each byte. The reply to an earlier copy still counts. */
+#define REPLY_HOLD_US 100000u   /* A client suspects a node that is silent for twice as long. */
+
+struct step_call {
+    uint32_t shard;
+    uint64_t request_id; /* 0: the shard has replied. */
+    struct remote_call call;
+};
+
+struct held_reply {
+    uint64_t conn, request_id; /* conn 0: none is held. */
+    uint64_t until_us;
+    struct txn_result result; /* PENDING until the decision is applied. */
+    uint64_t shard_time_us;
+};
+
+struct txn_job {
+    uint32_t shard;
+    struct txn_id id;
+    enum txn_state state;
+    uint64_t timeout_us;    /* OPEN: the time at which it is aborted. */
+    uint64_t recall_serial; /* Participants learn no decision before the recalls up to this one have ended. */
+    struct step_call *calls;
+    unsigned n_calls;
+    bool logs;                /* The first half is over. */
+    struct txn_result result; /* Of the step that is logged. */
+    uint64_t log_index;       /* Position of the last proposal. */
+    uint64_t log_again_us;
+    struct held_reply reply;
+};
+
+static bool is_coordinator(const struct txn_job *j) { return j->state != TXN_PREPARED; }
+static bool is_committing(const struct txn_job *j) { return j->state == TXN_OPEN && j->logs && !j->result.err; }
+
+/* ---- the client's reply ---- */
+
+static void send_held_reply(struct node *n, struct replica *r, struct txn_job *j)
+{
+    struct held_reply *held = &j->reply;
+    if (!held->conn)
+        return;
+    struct msg m = {.kind = MSG_KV_REPLY, .kv_reply.err = RGKV_PENDING};
+    if (held->result.err != RGKV_PENDING && replica_is_leader(r)) {
+        txn_result_reply(&held->result, &m.kv_reply);
+        m.kv_reply.shard_time_us = held->shard_time_us;
+        holdback_send(n, r, j->shard, HELD_CHANGE, held->conn, held->request_id, &m);
+    } else {
+        node_reply(n, held->conn, held->request_id, &m);
+    }
+    held->conn = 0;
+}
+
+/* ---- jobs ---- */
+
+static void begin_state(struct node *n, struct replica *r, struct txn_job *j, const struct kv_txn *t)
+{
+    mem_free(j->calls);
+    *j = (struct txn_job){.shard = t->shard, .id = t->id, .state = t->state, .reply = j->reply};
+    j->timeout_us = n->now_us + TXN_TIMEOUT_US;
+    j->recall_serial = r->holdback.serial;
+    j->n_calls = is_coordinator(j) ? t->n_participants : 1;
+    j->calls = mem_zalloc(j->n_calls * sizeof(*j->calls));
+    for (unsigned i = 0; i < j->n_calls; i++) {
+        j->calls[i].shard = is_coordinator(j) ? t->participants[i] : t->id.coordinator;
+        j->calls[i].request_id = n->next_request++;
+        j->calls[i].call.deadline_us = is_coordinator(j) ? 0 : j->timeout_us;
+    }
+}
+
+static struct txn_job *find_job(const struct txns *all, unsigned from, uint32_t shard, struct txn_id id)
+{
+    for (struct txn_job *j = all->jobs + from; j < all->jobs + all->n; j++)
+        if (j->id.number == id.number && j->id.coordinator == id.coordinator && j->shard == shard)
+            return j;
+    return NULL;
+}
+
+static struct txn_job *add_job(struct txns *all)
+{
+    ARRAY_RESERVE_ONE(all->jobs, all->n, all->cap);
+    all->jobs[all->n] = (struct txn_job){0};
+    return &all->jobs[all->n++];
+}
+
+static void drop_jobs(struct node *n, struct replica *r, unsigned from)
+{
+    for (unsigned i = from; i < r->txns.n; i++) {
+        send_held_reply(n, r, &r->txns.jobs[i]);
+        mem_free(r->txns.jobs[i].calls);
+    }
+    r->txns.n = from;
+}
+
+/* Afterwards job i belongs to kv_txn_at(i). The order hardly changes between calls, so each search is short. */
+static void sync_jobs(struct node *n, struct replica *r)
+{
+    struct txns *all = &r->txns;
+    unsigned i = 0;
+    for (const struct kv_txn *t; (t = kv_txn_at(r->kv, i)); i++) {
+        struct txn_job *found = all->n > i ? find_job(all, i, t->shard, t->id) : NULL;
+        found = found ? found : add_job(all);
+        if (found != &all->jobs[i]) {
+            struct txn_job other = all->jobs[i];
+            all->jobs[i] = *found;
+            *found = other;
+        }
+        if (all->jobs[i].state != t->state)
+            begin_state(n, r, &all->jobs[i], t);
+    }
+    drop_jobs(n, r, i);
+}
+
+static void begin_logging(struct txn_job *j, struct txn_result result)
+{
+    j->logs = true;
+    j->result = result;
+}
+
+/* ---- steps for other shards ---- */
+
+static bool may_send(const struct replica *r, const struct txn_job *j)
+{
+    return j->state != TXN_COMMITTED || holdback_has_passed(&r->holdback, j->shard, j->recall_serial) ||
+           MUTANT(txn_finish_early);
+}
+
+static void send_step(struct node *n, struct replica *r, const struct kv_txn *t, struct step_call *c)
+{
+    if (!c->request_id || n->now_us < c->call.deadline_us)
+        return;
+    struct msg m = {.kind = MSG_KV_REQUEST, .id = c->request_id};
+    struct kv_request *q = &m.kv_request.request;
+    if (t->state == TXN_PREPARED)
+        *q = txn_step_request(c->shard, &(struct txn_step){.kind = TXN_QUERY, .id = t->id}, &n->scratch);
+    else
+        *q = kv_txn_step_for(r->kv, t, c->shard, &n->scratch);
+    remote_leaders_suggest(&r->txns.leaders, remote_holder(n, c->shard), &c->call);
+    const char *addr = remote_attempt(n, &c->call, c->shard, STEP_TIMEOUT_US + q->data.len, &m.kv_request.gid);
+    if (addr)
+        node_send(n, addr, &m);
+}
+
+/* True if the error is about this copy or this node, so that another copy may succeed. */
+static bool is_transient(enum rgkv_err err)
+{
+    return err == RGKV_NOT_LEADER || err == RGKV_WRONG_GROUP || err == RGKV_MOVING || err == RGKV_BUSY ||
+           err == RGKV_UNKNOWN || err == RGKV_IO || err == RGKV_DAMAGED || err == RGKV_NO_MEMORY;
+}
+
+static void take_success(struct txn_job *j, struct step_call *c)
+{
+    c->request_id = 0;
+    for (unsigned i = 0; i < j->n_calls && !(MUTANT(txn_noyes) && j->state == TXN_OPEN); i++)
+        if (j->calls[i].request_id)
+            return;
+    begin_logging(j, (struct txn_result){0});
+}
+
+static void take_orphan(struct node *n, struct txn_job *j)
+{
+    node_event(n, "shard %u discards its part of a transaction, because shard %u was abandoned", j->shard,
+               j->id.coordinator);
+    begin_logging(j, (struct txn_result){.err = RGKV_ABORTED});
+}
+
+static void take_reply(struct node *n, struct txn_job *j, struct step_call *c, const struct kv_reply *a)
+{
+    if (!a->err && is_coordinator(j))
+        take_success(j, c);
+    else if (!a->err)
+        c->call = (struct remote_call){.deadline_us = n->now_us + TXN_TIMEOUT_US};
+    else if (a->err == RGKV_NOT_FOUND && !is_coordinator(j))
+        take_orphan(n, j);
+    else if (a->err == RGKV_NO_SPACE && j->state == TXN_OPEN) /* A client would take NO_SPACE for a refused copy. */
+        begin_logging(j, (struct txn_result){.err = RGKV_FULL});
+    else if (!is_transient(a->err) && j->state == TXN_OPEN)
+        begin_logging(j, txn_result_of(a));
+    else if (c->call.waiting)
+        remote_retry(n, &c->call, a->err == RGKV_NOT_LEADER ? a->leader_addr : "");
+}
+
+static struct step_call *call_of_request(const struct txn_job *j, uint64_t request_id)
+{
+    for (unsigned i = 0; !j->logs && request_id && i < j->n_calls; i++)
+        if (j->calls[i].request_id == request_id)
+            return &j->calls[i];
+    return NULL;
+}
+
+void txns_reply(struct node *n, const struct msg *m)
+{
+    for (unsigned i = 0; i < n->n_replicas; i++) {
+        struct replica *r = n->replicas[i];
+        for (unsigned k = 0; r->state == REPLICA_RUNNING && k < r->txns.n; k++) {
+            struct step_call *c = call_of_request(&r->txns.jobs[k], m->id);
+            if (!c)
+                continue;
+            if (!m->kv_reply.err)
+                remote_leaders_note(n, &r->txns.leaders, remote_holder(n, c->shard), &c->call);
+            take_reply(n, &r->txns.jobs[k], c, &m->kv_reply);
+            txns_tick(n, r);
+            return;
+        }
+    }
+}
+
+/* ---- steps of the own shard ---- */
+
+static uint64_t log_due_us(const struct replica *r, const struct txn_job *j)
+{
+    if (r->applied.index < j->log_index)
+        return UINT64_MAX;
+    return MAX(j->log_again_us, is_committing(j) ? r->txns.commits_held_until_us : 0);
+}
+
+static void log_step(struct node *n, struct replica *r, struct txn_job *j)
+{
+    if (n->now_us < log_due_us(r, j))
+        return;
+    struct txn_step step = {.id = j->id, .result = j->result};
+    step.kind = j->state == TXN_OPEN ? TXN_DECIDE : is_coordinator(j) ? TXN_FORGET : TXN_FINISH;
+    struct kv_command c = {.kind = KV_REQUEST, .time_us = replica_time_us(n, r)};
+    c.request = txn_step_request(j->shard, &step, &n->scratch);
+    j->log_again_us = n->now_us + TICK_US;
+    if (replica_propose(n, r, kv_command_encode(&c), 0, 0))
+        return;
+    struct raft_status raft;
+    raft_status(r->raft, &raft);
+    j->log_index = raft.last_index;
+}
+
+struct txn_request txns_applied(struct replica *r, const struct kv_command *c, const struct kv_result *result)
+{
+    const struct kv_request *q = &c->request;
+    struct txn_step step;
+    if (c->kind != KV_REQUEST)
+        return (struct txn_request){0};
+    if (q->op == KV_TXN && result->err == RGKV_PENDING)
+        return (struct txn_request){q->shard, q->client, q->seq};
+    bool decides = q->op == KV_TXN_STEP && r->txns.n && !is_transient(result->err) && result->err != RGKV_STALE &&
+                   txn_step_parse(q->data, &step) && step.kind == TXN_DECIDE;
+    struct txn_job *j = decides ? find_job(&r->txns, 0, q->shard, step.id) : NULL;
+    if (j) {
+        j->reply.result = step.result;
+        j->reply.shard_time_us = result->reply.shard_time_us;
+    }
+    return (struct txn_request){0};
+}
+
+bool txns_hold_reply(struct node *n, struct replica *r, const struct txn_request *q, uint64_t conn, uint64_t request_id)
+{
+    if (!q->client || !replica_is_leader(r))
+        return false;
+    sync_jobs(n, r);
+    for (unsigned i = 0; i < r->txns.n; i++) {
+        const struct kv_txn *t = kv_txn_at(r->kv, i);
+        if (t->state != TXN_OPEN || t->shard != q->shard || t->client != q->client || t->seq != q->seq)
+            continue;
+        send_held_reply(n, r, &r->txns.jobs[i]);
+        r->txns.jobs[i].reply = (struct held_reply){conn, request_id, n->now_us + REPLY_HOLD_US, {.err = RGKV_PENDING}};
+        return true;
+    }
+    return false;
+}
+
+/* ---- time ---- */
+
+static void work_on(struct node *n, struct replica *r, struct txn_job *j, const struct kv_txn *t)
+{
+    if (!j->logs && j->state == TXN_OPEN && n->now_us >= j->timeout_us) {
+        metrics_count_txn_timeout(n);
+        begin_logging(j, (struct txn_result){.err = RGKV_ABORTED});
+    }
+    if (j->logs)
+        log_step(n, r, j);
+    for (unsigned i = 0; !j->logs && may_send(r, j) && i < j->n_calls; i++)
+        send_step(n, r, t, &j->calls[i]);
+}
+
+void txns_tick(struct node *n, struct replica *r)
+{
+    if (!replica_is_leader(r)) {
+        drop_jobs(n, r, 0);
+        return;
+    }
+    sync_jobs(n, r);
+    for (unsigned i = 0; i < r->txns.n; i++) {
+        struct txn_job *j = &r->txns.jobs[i];
+        if (j->state != TXN_OPEN || n->now_us >= j->reply.until_us)
+            send_held_reply(n, r, j);
+        if (replica_serves_shard(r, j->shard))
+            work_on(n, r, j, kv_txn_at(r->kv, i));
+    }
+}
+
+/* UINT64_MAX: an event comes first. */
+static uint64_t work_due_us(const struct replica *r, const struct txn_job *j)
+{
+    if (!replica_serves_shard(r, j->shard))
+        return UINT64_MAX;
+    if (j->logs)
+        return log_due_us(r, j);
+    uint64_t at = j->state == TXN_OPEN ? j->timeout_us : UINT64_MAX;
+    for (unsigned i = 0; may_send(r, j) && i < j->n_calls; i++)
+        if (j->calls[i].request_id)
+            at = MIN(at, j->calls[i].call.deadline_us);
+    return at;
+}
+
+uint64_t txns_deadline_us(const struct replica *r)
+{
+    uint64_t at = UINT64_MAX;
+    for (unsigned i = 0; i < r->txns.n; i++) {
+        const struct txn_job *j = &r->txns.jobs[i];
+        at = MIN(at, MIN(work_due_us(r, j), j->reply.conn ? j->reply.until_us : UINT64_MAX));
+    }
+    return at;
+}
+
+/* ---- snapshots ---- */
+
+void txns_hold_commits(struct txns *t, uint64_t until_us) { t->commits_held_until_us = until_us; }
+
+bool txns_are_drained(const struct replica *r)
+{
+    for (unsigned i = 0; i < r->txns.n; i++) {
+        const struct txn_job *j = &r->txns.jobs[i];
+        if (j->state == TXN_COMMITTED ? replica_serves_shard(r, j->shard)
+                                      : is_committing(j) && r->applied.index < j->log_index)
+            return false;
+    }
+    return true;
+}
+
+/* ---- the end ---- */
+
+void txns_conn_closed(struct txns *t, uint64_t conn)
+{
+    for (unsigned i = 0; i < t->n; i++)
+        if (t->jobs[i].reply.conn == conn)
+            t->jobs[i].reply.conn = 0;
+}
+
+void txns_step_down(struct node *n, struct replica *r)
+{
+    for (unsigned i = 0; i < r->txns.n; i++)
+        r->txns.jobs[i].reply.result.err = RGKV_PENDING;
+    drop_jobs(n, r, 0);
+}
+
+void txns_release(struct txns *t)
+{
+    for (unsigned i = 0; i < t->n; i++)
+        mem_free(t->jobs[i].calls);
+    mem_free(t->jobs);
+    remote_leaders_release(&t->leaders);
+    *t = (struct txns){0};
+}
