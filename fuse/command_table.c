@@ -8,6 +8,7 @@
 #include "fuse/command_settled.h"
 #include "fuse/command_snapshots.h"
 #include "fuse/command_status.h"
+#include "fuse/command_txn.h"
 #include "fuse/guard/lock_command.h"
 #include "fuse/handover/upgrade_command.h"
 #include "fuse/verify_command.h"
@@ -124,6 +125,15 @@ const struct command commands[] = {
         .operands = "[-n] [-w SECONDS] FILE -- COMMAND...",
         .summary = "run a command on one machine at a time",
         .main = lock_command_run,
+    },
+    {
+        .name = "txn",
+        .summary = "run the transactions on the standard input",
+        .details = "All changes before the line commit happen together, or none does. See rgkv-txn(7).\n\n"
+                   "  printf 'if app/owner absent\\nput app/owner = me\\ncommit\\n' | rgkvfs txn\n\n"
+                   "Exit status: 0 committed, 1 a condition is false, 2 the cluster does not answer,\n"
+                   "3 any other error, 4 the outcome is unknown.\n",
+        .run = command_txn,
     },
     {
         .name = "upgrade",

@@ -35,6 +35,7 @@
 #include "fuse/remount.h"
 #include "fuse/session.h"
 #include "fuse/snapshot/snapshot.h"
+#include "fuse/txn/file.h"
 
 #define FIRST_WORD_US 5000000u /* a terminal is not silent for longer */
 
@@ -284,6 +285,7 @@ static void ended(struct mount *m)
     health_close(m->health);
     net_client_close(m->client, client_gone, m->loop);
     control_release_all(m);
+    txn_files_release();
     events_close(m->events);
     interrupts_close(m->interrupts);
     uv_close((uv_handle_t *)m->idle, NULL);

@@ -69,6 +69,12 @@ fuse/control/control_file.c
     fuse/control/control_file.c control_file m fh held released prev next
 fuse/control/events.c
     fuse/control/events.c event_reader events waiting size prev next_reader
+fuse/txn/file.c
+    fuse/txn/file.c txn_file fh writing overlapped released
+fuse/txn/text.c
+    fuse/txn/text.h txn_text
+fuse/caller/identity.c
+    fuse/caller/identity.h identity
 src/client/handover.c
     src/client/engine.h client now_us prng timers requests ready waiting done handed n_hints hints locked_out poll
         polled_us contacts names links link_effects n_link_effects link_effects_given link_effects_cap message fence

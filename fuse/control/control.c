@@ -13,7 +13,7 @@ static mode_t mode_of(const struct mount *m, const struct control_row *r)
 {
     if (m->options->control == CONTROL_RW)
         return r->mode;
-    return r->mode & S_IROTH ? r->mode & ~(mode_t)S_IWUSR : 0;
+    return r->mode & S_IROTH ? r->mode & ~(mode_t)0222 : 0;
 }
 
 static void stat_of(const struct mount *m, uint64_t id, struct stat *ret_st)
@@ -22,7 +22,7 @@ static void stat_of(const struct mount *m, uint64_t id, struct stat *ret_st)
     struct buf text = {0};
     struct timespec started = {.tv_sec = m->started_ns / 1000000000, .tv_nsec = m->started_ns % 1000000000};
     *ret_st = (struct stat){.st_nlink = 1, .st_atim = started, .st_mtim = started, .st_ctim = started};
-    ret_st->st_ino = id;
+    ret_st->st_ino = control_id(r->kind, control_number(id));
     ret_st->st_uid = m->uid;
     ret_st->st_gid = m->gid;
     ret_st->st_mode = (r->directory ? S_IFDIR : S_IFREG) | mode_of(m, r);
@@ -120,7 +120,10 @@ struct lookup_call {
 static void reply_entry(fuse_req_t req, uint64_t id)
 {
     struct fuse_entry_param e = {.ino = id, .generation = 1, .entry_timeout = control_row(id)->name ? NAME_KEPT_S : 0};
-    stat_of(fuse_req_userdata(req), id, &e.attr);
+    const struct mount *m = fuse_req_userdata(req);
+    if (control_is_txn(id))
+        e = (struct fuse_entry_param){.ino = control_txn_id(m->stats.kernel_requests), .generation = 1};
+    stat_of(m, id, &e.attr);
     fuse_reply_entry(req, &e);
 }
 

@@ -40,6 +40,8 @@ static const struct help {
     {CONTROL_SCHEDULE, "every 1h keep 24, every 1d keep 30", "takes and drops snapshots by itself; also `off`"},
     {CONTROL_VERIFY, NULL, "progress and findings of the comparison of the replicas"},
     {CONTROL_VERIFY, "start", "compares the replicas and reads their checksums; also `start RATE`, `stop`, `repair`"},
+    {CONTROL_TXN, "if app/owner absent\nput app/owner = me\ncommit",
+     "changes several files together, if the conditions hold; see rgkv-txn(7)"},
     {CONTROL_EVENTS, NULL, "changes from now on, a line each"},
     {CONTROL_JSON, NULL, "the state, status, health, nodes, shards, moves, snapshots and locks as JSON"},
     {CONTROL_METRICS, NULL, "metrics for Prometheus"},

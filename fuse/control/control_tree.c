@@ -6,6 +6,8 @@
 #include "fuse/inode/inode.h"
 
 #define KIND_SHIFT 48
+#define TXN_ID_MIN (9ull << 60)
+#define TXN_IDS (1ull << 60)
 
 static const struct control_row rows[] = {
     /* kind               parent        name        directory mode  local */
@@ -37,6 +39,7 @@ static const struct control_row rows[] = {
     {CONTROL_LOCKS,          CONTROL_TOP,     "locks",    false, 0600, false},
     {CONTROL_SCHEDULE,       CONTROL_TOP,     "schedule", false, 0644, false},
     {CONTROL_VERIFY,         CONTROL_TOP,     "verify",   false, 0644, false},
+    {CONTROL_TXN,            CONTROL_TOP,     "txn",      false, 0666, false},
     {CONTROL_JSON,           CONTROL_TOP,     "json",     true,  0555, true},
     {CONTROL_JSON_STATE,     CONTROL_JSON,    "state",    false, 0444, false},
     {CONTROL_JSON_STATUS,    CONTROL_JSON,    "status",   false, 0444, false},
@@ -61,8 +64,12 @@ static const enum control_kind numbered[] = {CONTROL_CONFIG_N,     CONTROL_GROUP
                                              CONTROL_GROUP_SHARDS, CONTROL_GROUP_KEYS, CONTROL_GROUP_BYTES};
 static_assert(INODE_ROOT + CONTROL_KIND_COUNT <= INODE_MADE_MIN, "fixed files have the ids after the root's");
 static_assert(INODE_MADE_END == 1ull << KIND_SHIFT && (ARRAY_LEN(numbered) + 1ull) << KIND_SHIFT <= INODE_STORED_MIN, "numbered ids have their own range");
+static_assert((NSHARDS_MAX + 1ull) << INO_SHARD_BIT < TXN_ID_MIN, "no file of the store has an id of `txn`");
 
-bool control_is(uint64_t id) { return (id > INODE_ROOT && id < INODE_MADE_MIN) || (id >= INODE_MADE_END && id < INODE_STORED_MIN); }
+static bool is_numbered(uint64_t id) { return id >= INODE_MADE_END && id < INODE_STORED_MIN; }
+uint64_t control_txn_id(uint64_t serial) { return TXN_ID_MIN + serial % TXN_IDS; }
+bool control_is_txn(uint64_t id) { return id - TXN_ID_MIN < TXN_IDS || id == INODE_ROOT + CONTROL_TXN; }
+bool control_is(uint64_t id) { return (id > INODE_ROOT && id < INODE_MADE_MIN) || is_numbered(id) || control_is_txn(id); }
 
 uint64_t control_id(enum control_kind kind, uint64_t number)
 {
@@ -73,13 +80,15 @@ uint64_t control_id(enum control_kind kind, uint64_t number)
     return INODE_ROOT + kind;
 }
 
-uint64_t control_number(uint64_t id) { return id >= INODE_MADE_END ? id & CONTROL_NUMBER_MAX : 0; }
+uint64_t control_number(uint64_t id) { return is_numbered(id) ? id & CONTROL_NUMBER_MAX : 0; }
 
 static enum control_kind kind_of(uint64_t id)
 {
     if (!control_is(id))
         return 0;
-    return id >= INODE_MADE_END ? numbered[(id >> KIND_SHIFT) - 1] : (enum control_kind)(id - INODE_ROOT);
+    if (control_is_txn(id))
+        return CONTROL_TXN;
+    return is_numbered(id) ? numbered[(id >> KIND_SHIFT) - 1] : (enum control_kind)(id - INODE_ROOT);
 }
 
 const struct control_row *control_row(uint64_t id)

@@ -17,6 +17,7 @@ enum control_kind {
     CONTROL_JSON, CONTROL_JSON_STATE, CONTROL_JSON_STATUS, CONTROL_JSON_HEALTH, CONTROL_JSON_NODES, CONTROL_JSON_SHARDS,
     CONTROL_JSON_MOVES, CONTROL_JSON_LOCKS,
     CONTROL_SCHEDULE, CONTROL_JSON_SNAPSHOTS,
+    CONTROL_TXN,
     CONTROL_KIND_COUNT
 };
 struct control_row {
@@ -30,6 +31,9 @@ struct control_row {
 #define CONTROL_NUMBER_MAX ((1ull << 48) - 1)
 bool control_is(uint64_t id);
 uint64_t control_id(enum control_kind kind, uint64_t number);
+/* The kernel lets one write(2) into an inode at a time. So each lookup of `txn` gets an id of its own, by any serial number. */
+uint64_t control_txn_id(uint64_t serial);
+bool control_is_txn(uint64_t id);
 uint64_t control_number(uint64_t id);
 const struct control_row *control_row(uint64_t id);                  /* NULL: there is no such kind */
 /* A name in a directory; 0: none. Whether a configs/N or groups/G exists is another question. */

@@ -200,7 +200,7 @@ void fs_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 
 static void forget(struct mount *m, fuse_ino_t ino, uint64_t lookups)
 {
-    m->control_forgotten |= control_is(ino);
+    m->control_forgotten |= control_is(ino) && !control_is_txn(ino);
     if (snap_is(ino))
         snap_forget(m, ino, lookups);
     else

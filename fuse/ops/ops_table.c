@@ -5,6 +5,7 @@
 #include "fuse/ops/ops.h"
 #include "fuse/ops/ops_uring.h"
 #include "fuse/snapshot/snapshot.h"
+#include "fuse/txn/file.h"
 
 static void fs_init(void *userdata, struct fuse_conn_info *conn)
 {
@@ -48,13 +49,16 @@ static void fs_bmap(fuse_req_t req, fuse_ino_t ino, size_t blocksize, uint64_t i
 /* ---- routes ----
  *
  * A call goes either to the snapshot tree or to the live one, by its node. So neither meets the other's nodes and file
- * handles. A file of a snapshot is never open for writing, so writes need no route. */
+ * handles. A file of a snapshot is never open for writing. The open files of `.ctrl/txn` have operations of their own. */
 
 #define UNPACK(...) __VA_ARGS__
 #define ROUTE(op, parameters, arguments)                                                                               \
     static void route_##op(fuse_req_t req, fuse_ino_t id, UNPACK parameters)                                           \
     {                                                                                                                  \
-        (snap_is(id) ? snap_ops.op : fs_##op)(req, id, UNPACK arguments);                                              \
+        if (control_is_txn(id) && txn_ops.op)                                                                          \
+            txn_ops.op(req, id, UNPACK arguments);                                                                     \
+        else                                                                                                           \
+            (snap_is(id) ? snap_ops.op : fs_##op)(req, id, UNPACK arguments);                                          \
     }
 
 // clang-format off
@@ -66,6 +70,7 @@ ROUTE(unlink, (const char *name), (name))
 ROUTE(rmdir, (const char *name), (name))
 ROUTE(open, (struct fuse_file_info *fi), (fi))
 ROUTE(read, (size_t size, off_t off, struct fuse_file_info *fi), (size, off, fi))
+ROUTE(write, (const char *data, size_t size, off_t off, struct fuse_file_info *fi), (data, size, off, fi))
 ROUTE(flush, (struct fuse_file_info *fi), (fi))
 ROUTE(release, (struct fuse_file_info *fi), (fi))
 ROUTE(fsync, (int datasync, struct fuse_file_info *fi), (datasync, fi))
@@ -140,7 +145,7 @@ const struct fuse_lowlevel_ops ops_table = {
     .link = route_link,
     .open = route_open,
     .read = route_read,
-    .write = fs_write,
+    .write = route_write,
     .flush = route_flush,
     .release = route_release,
     .fsync = route_fsync,

@@ -1,0 +1,76 @@
+#include "fuse/caller/identity.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+
+#include "fuse/caller/proc.h"
+
+static const char *field_of(const char *status, const char *name)
+{
+    const char *at = strstr(status, name);
+    return at ? at + strlen(name) : "";
+}
+
+static void parse_groups(const char *list, struct buf *groups)
+{
+    struct bytes rest = bytes_of(list, strcspn(list, "\n"));
+    for (struct bytes word; (word = bytes_take_word(&rest, " \t")).len;)
+        buf_put_le32(groups, (uint32_t)strtoul((const char *)word.data, NULL, 10));
+}
+
+/* The fourth id of a line is the one for file access. */
+bool identity_parse(const char *status, struct identity *ret_id)
+{
+    struct identity id = {0};
+    unsigned long long capabilities;
+    if (sscanf(field_of(status, "\nUid:"), "%*u %*u %*u %u", &id.uid) != 1 ||
+        sscanf(field_of(status, "\nGid:"), "%*u %*u %*u %u", &id.gid) != 1 ||
+        sscanf(field_of(status, "\nUmask:"), "%o", &id.umask) != 1 ||
+        sscanf(field_of(status, "\nCapEff:"), "%llx", &capabilities) != 1)
+        return false;
+    id.capabilities = capabilities;
+    parse_groups(field_of(status, "\nGroups:"), &id.groups);
+    *ret_id = id;
+    return true;
+}
+
+/* Any user can make a user namespace, and has all capabilities in it. */
+static bool shares_user_namespace(int tid)
+{
+    char path[64];
+    struct stat ours, theirs;
+    snprintf(path, sizeof path, "/proc/%d/ns/user", tid);
+    if (stat("/proc/self/ns/user", &ours))
+        return errno == ENOENT; /* The kernel has no user namespaces. */
+    return !stat(path, &theirs) && ours.st_dev == theirs.st_dev && ours.st_ino == theirs.st_ino;
+}
+
+bool identity_of_thread(int tid, struct identity *ret_id)
+{
+    struct buf status = {0};
+    bool seen = tid > 0 && proc_read(tid, "status", &status) && identity_parse((const char *)status.data, ret_id);
+    buf_release(&status);
+    if (seen && ret_id->capabilities && !shares_user_namespace(tid))
+        ret_id->capabilities = 0;
+    return seen;
+}
+
+void identity_release(struct identity *id) { buf_release(&id->groups); }
+
+void identity_archive(struct archive *a, struct identity *id)
+{
+    ARCHIVE_NUMBER(a, 1, id->uid);
+    ARCHIVE_NUMBER(a, 2, id->gid);
+    ARCHIVE_NUMBER(a, 3, id->umask);
+    ARCHIVE_NUMBER(a, 4, id->capabilities);
+    archive_buf(a, 5, &id->groups);
+}
+
+bool identity_in_group(const struct identity *id, uint32_t gid)
+{
+    for (struct reader r = reader_of(buf_bytes(&id->groups)); r.ok && r.rest.len;)
+        if (read_le32(&r) == gid && r.ok)
+            return true;
+    return gid == id->gid;
+}

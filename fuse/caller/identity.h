@@ -1,0 +1,27 @@
+/* The user, groups, umask and capabilities of a caller, for permission checks that the kernel cannot make. */
+#ifndef RGKV_FUSE_IDENTITY_H
+#define RGKV_FUSE_IDENTITY_H
+
+#include "base/archive.h"
+
+struct identity {
+    uint32_t uid, gid; /* The ids for file access. */
+    uint32_t umask;
+    uint64_t capabilities; /* The effective ones, a bit for each CAP_…. */
+    struct buf groups;     /* The supplementary groups, a le32 each. */
+};
+
+/* Reads a /proc/TID/status. Pure. False: a field is missing, and *ret_id is unchanged. */
+MUST_USE bool identity_parse(const char *status, struct identity *ret_id);
+/* Capabilities count only in this process's user namespace. False: the thread cannot be seen. */
+MUST_USE bool identity_of_thread(int tid, struct identity *ret_id);
+void identity_release(struct identity *id);
+void identity_archive(struct archive *a, struct identity *id);
+
+bool identity_in_group(const struct identity *id, uint32_t gid);
+static inline bool identity_can(const struct identity *id, unsigned capability)
+{
+    return id->capabilities >> capability & 1;
+}
+
+#endif

@@ -1,0 +1,82 @@
+#include "fuse/command_txn.h"
+
+#include <fcntl.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#include "fuse/command_files.h"
+
+#define TXN_UNKNOWN 4
+#define STATE_BYTES_MAX 16384u /* A sentence may cite two quoted paths. */
+
+/* ENOTCONN and ECONNABORTED come from the kernel, when the mount has died. */
+static int exit_code_of(int number)
+{
+    if (number == ECANCELED)
+        return COMMAND_REFUSED;
+    if (number == ETIMEDOUT || number == ENOTCONN || number == ECONNABORTED)
+        return TXN_UNKNOWN;
+    return number == EHOSTDOWN || number == EKEYREJECTED ? COMMAND_DOWN : COMMAND_WRONG;
+}
+
+static int write_all(int fd, struct bytes text)
+{
+    while (text.len) {
+        ssize_t n = write(fd, text.data, text.len);
+        if (n < 0 && errno != EINTR)
+            return errno;
+        text = bytes_from(text, (size_t)MAX(n, 0));
+    }
+    return 0;
+}
+
+/* Prints the mount's sentence, unless all has gone well. `number` is the errno of the last write, or 0. */
+static int report(int fd, int number)
+{
+    char state[STATE_BYTES_MAX] = "";
+    const char *sentence = pread(fd, state, sizeof state - 1, 0) > 0 ? strchr(state, ' ') : NULL;
+    bool is_ok = !strncmp(state, "ok ", 3);
+    if (!sentence) {
+        fprintf(stderr, "rgkvfs: the mount has ended; the transaction may or may not be applied\n");
+        return TXN_UNKNOWN;
+    }
+    if (is_ok && number)
+        fprintf(stderr, "rgkvfs: %s\n", strerror(number));
+    else if (!strcmp(state, "ok 0\n"))
+        fprintf(stderr, "rgkvfs: the standard input has no transaction; see man rgkv-txn\n");
+    else if (!is_ok)
+        fprintf(stderr, "rgkvfs:%s", sentence);
+    else
+        return COMMAND_OK;
+    return exit_code_of(number);
+}
+
+static int copy_input(int fd)
+{
+    char block[65536];
+    for (;;) {
+        ssize_t n = read(STDIN_FILENO, block, sizeof block);
+        if (n < 0 && errno != EINTR) {
+            fprintf(stderr, "rgkvfs: standard input: %s\n", strerror(errno));
+            return COMMAND_WRONG;
+        }
+        int number = n > 0 ? write_all(fd, bytes_of(block, (size_t)n)) : 0;
+        if (number || !n)
+            return report(fd, number);
+    }
+}
+
+int command_txn(const struct invocation *in)
+{
+    struct buf path = {0};
+    buf_printf(&path, "%s/.ctrl/txn", in->mount);
+    int fd = open(buf_string(&path), O_RDWR | O_CLOEXEC), number = errno;
+    buf_release(&path);
+    if (fd < 0) {
+        command_complain(in->mount, "txn", number);
+        return COMMAND_WRONG;
+    }
+    int code = copy_input(fd);
+    close(fd);
+    return code;
+}

@@ -1,0 +1,256 @@
+#include "fuse/txn/commit.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "fuse/call/root.h"
+#include "fuse/kernel/outdated.h"
+#include "fuse/open/siblings.h"
+#include "fuse/txn/request.h"
+
+static struct call *call_of(struct txn_commit *c) { return &c->victims.orphan.call; }
+static struct bytes lines_of(const struct txn_commit *c) { return buf_bytes(&c->text->lines); }
+
+/* ---- the nodes that this mount has for a path ---- */
+
+struct dentry {
+    struct inode *dir, *node; /* NULL: the kernel does not know it. */
+    char name[KEY_COMPONENT_BYTES_MAX + 1];
+};
+
+static struct dentry dentry_at(struct mount *m, struct bytes path)
+{
+    struct dentry d = {.node = m->inodes.root};
+    for (struct bytes name; (name = bytes_take_word(&path, "/")).len;) {
+        memcpy(d.name, name.data, name.len);
+        d.name[name.len] = '\0';
+        d.dir = d.node;
+        d.node = d.dir ? inode_child(&m->inodes, d.dir, d.name) : NULL;
+    }
+    return d;
+}
+
+static struct inode *node_at(struct mount *m, struct bytes path) { return dentry_at(m, path).node; }
+static struct inode *target_of(struct mount *m, const struct txn_line *l)
+{
+    return l->verb == TXN_RENAME ? node_at(m, l->key2) : NULL;
+}
+
+/* ---- the end ---- */
+
+static void finish(struct txn_commit *c, int number, const char *why)
+{
+    victims_release(&c->victims);
+    c->then(c, number, why);
+}
+
+static void fail_with(struct txn_commit *c, int number, uint32_t line, const char *sentence)
+{
+    struct buf why = {0};
+    txn_text_cite(c->text, line, &why);
+    buf_printf(&why, "%s", sentence);
+    finish(c, number, buf_string(&why));
+    buf_release(&why);
+}
+
+static const char *sentence_of(enum rgkv_err err)
+{
+    if (err == RGKV_NOT_FOUND)
+        return "no such file or directory";
+    if (err == RGKV_NOT_DIR)
+        return "a name in the path is not a directory; symbolic links are not followed";
+    if (err == RGKV_NOT_PERMITTED)
+        return "the operation is not permitted for this user, or for this kind of file";
+    return err == RGKV_CANCELLED ? "interrupted; nothing was applied" : rgkv_err_sentence(err);
+}
+
+/* `why` may be NULL. After EINTR a program would repeat its write, but the descriptor keeps its error. */
+static void fail(struct txn_commit *c, enum rgkv_err err, uint32_t line, const char *why)
+{
+    bool has_own_sentence = why && *why && strcmp(why, rgkv_err_sentence(err)) != 0;
+    int number = err == RGKV_CANCELLED ? EHOSTDOWN : rgkv_err_errno(err);
+    fail_with(c, number, line, has_own_sentence ? why : sentence_of(err));
+}
+
+/* ---- after the commit ---- */
+
+static void kernel_has_forgotten(struct call *call, enum rgkv_err err, const char *why)
+{
+    if (err)
+        call_record(call, 0, why);
+    finish((struct txn_commit *)call, 0, "");
+}
+
+static void await_kernel(struct call *call) { outdated_send(call, kernel_has_forgotten); }
+
+static void forget_entry(struct txn_commit *c, struct bytes path, enum txn_verb verb)
+{
+    struct mount *m = call_of(c)->m;
+    struct dentry d = dentry_at(m, path);
+    bool may_change_name = verb != TXN_SET_XATTR && (!d.node || (verb != TXN_PUT && verb != TXN_APPEND));
+    if (!d.dir)
+        return;
+    if (may_change_name && inode_is_top(d.dir))
+        root_names_changed(m->root, c->now_ns);
+    outdated_entry(m, d.dir, d.name);
+}
+
+/* The same as after rename(2) and unlink(2), so that open files are found under their new names. */
+static void update_names(struct mount *m, const struct txn_line *l)
+{
+    struct dentry from = dentry_at(m, l->key), to = {0};
+    if (l->verb == TXN_RENAME)
+        to = dentry_at(m, l->key2);
+    if (!from.node || from.node->type == KV_DIR || from.node == to.node)
+        return;
+    inode_ref(from.node);
+    inode_ref(from.dir);
+    if (to.dir)
+        inode_name_add(&m->inodes, from.node, to.dir, to.name);
+    inode_name_remove(&m->inodes, from.dir, from.name);
+    inode_unref(&m->inodes, from.dir);
+    inode_unref(&m->inodes, from.node);
+}
+
+/* The leader has recalled the read leases. These are the caches that have none. */
+static void forget_changed(struct txn_commit *c)
+{
+    struct bytes rest = lines_of(c);
+    for (struct txn_line l; txn_next(&rest, &l);) {
+        if (txn_verb_changes(l.verb))
+            forget_entry(c, l.key, l.verb);
+        if (l.verb == TXN_RENAME)
+            forget_entry(c, l.key2, l.verb);
+        if (l.verb == TXN_RENAME || l.verb == TXN_REMOVE)
+            update_names(call_of(c)->m, &l);
+    }
+}
+
+/* A node's gate has no reply to name the line in, so its sentence begins with that. */
+static void refused(struct txn_commit *c, const struct client_effect *e)
+{
+    uint32_t line = 0;
+    int skipped = 0;
+    if (e->reply)
+        line = txn_result_of(e->reply).line;
+    else if (sscanf(e->why, "line %" SCNu32 ": %n", &line, &skipped) != 1)
+        line = 0;
+    fail(c, e->err, line, e->why + skipped);
+}
+
+static void replied(struct call *call, const struct client_effect *e)
+{
+    struct txn_commit *c = (struct txn_commit *)call;
+    if (e->err) {
+        refused(c, e);
+        return;
+    }
+    forget_changed(c);
+    victims_orphan(&c->victims, await_kernel);
+}
+
+/* ---- before it ---- */
+
+/* The fence of the request covers directories. The locker also knows which files have lost their own lock. */
+static uint32_t line_with_lost_lock(struct txn_commit *c)
+{
+    struct call *call = call_of(c);
+    struct bytes rest = lines_of(c);
+    for (struct txn_line l; txn_next(&rest, &l);) {
+        const struct inode *n = node_at(call->m, l.key);
+        struct kv_request q = {.op = txn_verb_changes(l.verb) ? KV_PUT : KV_GET};
+        if (locker_fence(call->m->locker, call->stamp, n ? n->ino : 0, &q))
+            return l.number;
+    }
+    return 0;
+}
+
+static void send_request(struct call *call)
+{
+    struct txn_commit *c = (struct txn_commit *)call;
+    struct buf data = {0};
+    struct txn_result result = {.err = RGKV_FENCED, .line = line_with_lost_lock(c)};
+    if (!result.line)
+        result = txn_request_data(call->m, c->text, c->caller, &data);
+    c->now_ns = mount_wall_ns();
+    if (result.err)
+        fail(c, result.err, result.line, NULL);
+    else
+        call_ask(call, &(struct kv_request){.op = KV_TXN, .data = buf_bytes(&data), .now_ns = c->now_ns}, replied);
+    buf_release(&data);
+}
+
+static void fetch_victims(struct txn_commit *c)
+{
+    struct mount *m = call_of(c)->m;
+    struct bytes rest = lines_of(c);
+    for (struct txn_line l; txn_next(&rest, &l);)
+        victims_add(&c->victims, l.verb == TXN_REMOVE ? node_at(m, l.key) : target_of(m, &l));
+    victims_fetch(&c->victims, send_request);
+}
+
+static struct handle *unsynced_handle(struct txn_commit *c)
+{
+    struct call *call = call_of(c);
+    struct bytes rest = lines_of(c);
+    struct handle *h = NULL;
+    for (struct txn_line l; !h && call->m->dirty && txn_next(&rest, &l);) {
+        const struct inode *n = node_at(call->m, l.key), *target = target_of(call->m, &l);
+        h = n ? handle_unsynced(n, call) : NULL;
+        if (!h && target)
+            h = handle_unsynced(target, call);
+    }
+    return h;
+}
+
+/* The transaction comes after the writes that its caller can see. If those fail, it must not move or test the old
+ * contents instead. */
+static void store_buffered_writes(struct call *call, enum rgkv_err err, const char *why)
+{
+    struct txn_commit *c = (struct txn_commit *)call;
+    struct handle *h = err ? NULL : unsynced_handle(c);
+    if (err == RGKV_CANCELLED)
+        fail(c, err, 0, NULL);
+    else if (err)
+        fail_with(c, EIO, 0, "an earlier write to one of the files has failed; nothing was applied");
+    else if (h)
+        commit_await(h, call, store_buffered_writes);
+    else
+        fetch_victims(c);
+}
+
+static void root_is_known(struct call *call) { store_buffered_writes(call, RGKV_OK, ""); }
+
+/* The path tells `mount/inflight` and the signal handling which group the call waits for. */
+static void note_first_path(struct txn_commit *c)
+{
+    struct bytes rest = lines_of(c);
+    struct txn_line first = {0};
+    struct buf path = {0};
+    const char *prefix = inode_name(call_of(c)->m->inodes.root);
+    (void)txn_next(&rest, &first);
+    buf_printf(&path, "%s%s", prefix, *prefix ? "/" : "");
+    buf_put(&path, first.key);
+    call_path(call_of(c), buf_bytes(&path));
+    buf_release(&path);
+}
+
+void txn_commit(struct txn_commit *c, const struct txn_text *text, const struct identity *caller, txn_commit_then *then)
+{
+    struct call *call = call_of(c);
+    bool checks_modes = txn_checks_modes(call->m, caller);
+    c->text = text;
+    c->caller = caller;
+    c->then = then;
+    call->changes = true;
+    call->since_us = mount_now_us(call->m);
+    note_first_path(c);
+    if (checks_modes && caller->groups.len > TXN_GROUPS_MAX * sizeof(uint32_t))
+        fail_with(c, E2BIG, 0, "the caller is in too many groups");
+    else if (checks_modes && inode_is_top(call->node))
+        root_refresh(call, root_is_known);
+    else
+        root_is_known(call);
+}
+
+void txn_commit_release(struct txn_commit *c) { victims_release(&c->victims); }

@@ -1,0 +1,75 @@
+#include "fuse/txn/request.h"
+
+#include <linux/capability.h>
+
+#include "fuse/inode/tree.h"
+
+bool txn_checks_modes(const struct mount *m, const struct identity *caller)
+{
+    bool kernel_checks = m->options->allow_other || m->uid || strstr(m->options->kernel, ",default_permissions");
+    return kernel_checks && !(identity_can(caller, CAP_DAC_OVERRIDE) && identity_can(caller, CAP_FOWNER));
+}
+
+static uint32_t depth_of(struct bytes path)
+{
+    uint32_t names = 0;
+    while (bytes_take_word(&path, "/").len)
+        names++;
+    return names;
+}
+
+static void put_caller(const struct mount *m, const struct identity *caller, struct bytes top, struct buf *out)
+{
+    const struct kv_attr *root = &m->inodes.root->last;
+    struct txn_caller c = {.uid = caller->uid, .gid = caller->gid, .umask = caller->umask};
+    c.checks_modes = txn_checks_modes(m, caller);
+    c.groups = c.checks_modes ? buf_bytes(&caller->groups) : BYTES_EMPTY;
+    c.mount_depth = depth_of(top);
+    if (!top.len) {
+        c.root_mode = root->mode;
+        c.root_uid = root->uid;
+        c.root_gid = root->gid;
+    }
+    txn_caller_put(out, &c);
+}
+
+/* The key borrows from `room`. */
+static struct bytes key_in(struct bytes top, struct bytes path, struct buf *room)
+{
+    if (!top.len)
+        return path;
+    buf_clear(room);
+    buf_put(room, top);
+    buf_put_u8(room, '/');
+    buf_put(room, path);
+    return buf_bytes(room);
+}
+
+static struct txn_result put_lines(struct bytes lines, struct bytes top, struct buf *out)
+{
+    struct buf room = {0}, room2 = {0};
+    struct txn_result result = {0};
+    for (struct txn_line l; !result.err && txn_next(&lines, &l);) {
+        l.key = key_in(top, l.key, &room);
+        if (l.verb == TXN_RENAME)
+            l.key2 = key_in(top, l.key2, &room2);
+        result = (struct txn_result){.err = txn_line_check(&l), .line = l.number};
+        if (!result.err)
+            txn_line_put(out, &l);
+    }
+    buf_release(&room);
+    buf_release(&room2);
+    return result;
+}
+
+struct txn_result txn_request_data(const struct mount *m, const struct txn_text *text, const struct identity *caller,
+                                   struct buf *out)
+{
+    struct key top;
+    enum rgkv_err err = tree_key(m->inodes.root, &top);
+    if (err)
+        return (struct txn_result){.err = err};
+    put_caller(m, caller, key_bytes_of(&top), out);
+    struct txn_result result = put_lines(buf_bytes(&text->lines), key_bytes_of(&top), out);
+    return result.err ? result : (struct txn_result){.err = out->len > TXN_BYTES_MAX ? RGKV_TOO_LARGE : RGKV_OK};
+}

@@ -1,0 +1,15 @@
+/* Turns a parsed text into the data of a KV_TXN: adds the caller, and puts the mount's directory before each path. */
+#ifndef RGKV_FUSE_TXN_REQUEST_H
+#define RGKV_FUSE_TXN_REQUEST_H
+
+#include "fuse/caller/identity.h"
+#include "fuse/mount.h"
+#include "fuse/txn/text.h"
+
+/* True if the kernel would check modes for the caller's ordinary calls. */
+bool txn_checks_modes(const struct mount *m, const struct identity *caller);
+/* Appends the data. NAME_TOO_LONG with its line, TOO_LARGE, STALE. */
+MUST_USE struct txn_result txn_request_data(const struct mount *m, const struct txn_text *text,
+                                            const struct identity *caller, struct buf *out);
+
+#endif

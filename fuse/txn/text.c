@@ -1,0 +1,188 @@
+#include "fuse/txn/text.h"
+
+#define BYTE_ORDER_MARK "\xef\xbb\xbf"
+#define COMMIT_BYTES_MAX 64u /* A longer line is not compared with `commit` after every piece. */
+
+static_assert(TXN_PAYLOAD_BYTES_MAX + TXN_LINES_MAX * (TXN_LINE_HEAD_BYTES + 2 * (KEY_NUMBER_BYTES + 1)) +
+                      TXN_GROUPS_MAX * sizeof(uint32_t) + KEY_BYTES_MAX <=
+                  TXN_BYTES_MAX,
+              "the largest transaction fits into a request, also with a directory's number before each path");
+
+static uint64_t current_line(const struct txn_text *t) { return t->lines_read + 1; }
+
+static struct bytes bare_line(const struct txn_text *t)
+{
+    struct bytes line = buf_bytes(&t->line);
+    if (bytes_starts(line, bytes_str(BYTE_ORDER_MARK)))
+        line = bytes_from(line, strlen(BYTE_ORDER_MARK));
+    return line.len && line.data[line.len - 1] == '\r' ? bytes_first(line, line.len - 1) : line;
+}
+
+static bool line_is_commit(const struct txn_text *t)
+{
+    struct bytes line = bare_line(t);
+    return line.len <= COMMIT_BYTES_MAX && bytes_eq(bytes_take_word(&line, " \t"), bytes_str("commit")) &&
+           !bytes_take_word(&line, " \t").len;
+}
+
+static void next_line(struct txn_text *t)
+{
+    t->lines_read++;
+    for (size_t i = 0; i < t->value.len; i++)
+        t->lines_read += t->value.data[i] == '\n';
+    buf_clear(&t->line);
+    buf_release(&t->value);
+    t->committed_early = false;
+}
+
+/* ---- statements ---- */
+
+static uint64_t payload_of(const struct parsed_line *l) { return l->path.len + l->operand.len + l->value.len; }
+
+static enum rgkv_err check_limits(const struct txn_text *t, const struct parsed_line *l, struct buf *why)
+{
+    if (t->n_lines == TXN_LINES_MAX || (t->n_lines && current_line(t) - t->lines_before > UINT32_MAX))
+        return FAILURE(why, RGKV_TOO_LARGE, "a transaction has at most %u conditions and changes", TXN_LINES_MAX);
+    uint64_t room = TXN_PAYLOAD_BYTES_MAX - t->payload_bytes;
+    if (payload_of(l) > room || l->value_bytes > room - payload_of(l))
+        return FAILURE(why, RGKV_TOO_LARGE, "a transaction has at most %u bytes of paths and values",
+                       TXN_PAYLOAD_BYTES_MAX);
+    return RGKV_OK;
+}
+
+static enum rgkv_err add_statement(struct txn_text *t, const struct parsed_line *l, struct buf *why)
+{
+    if (!t->n_lines)
+        t->lines_before = t->lines_read;
+    struct txn_line line = {.verb = l->verb,
+                            .number = (uint32_t)(current_line(t) - t->lines_before),
+                            .version = l->version,
+                            .key = buf_bytes(&l->path),
+                            .key2 = buf_bytes(&l->operand),
+                            .data = buf_bytes(l->value_bytes ? &t->value : &l->value)};
+    enum rgkv_err err = txn_line_check(&line);
+    if (err)
+        return FAILURE(why, err, "%s", rgkv_err_sentence(err));
+    txn_line_put(&t->lines, &line);
+    t->n_lines++;
+    t->payload_bytes += payload_of(l) + l->value_bytes;
+    return RGKV_OK;
+}
+
+/* A line with a count is parsed twice: before its value, and after it. The results are those of txn_text_feed. */
+static enum rgkv_err end_line(struct txn_text *t, const struct mount_names *names, struct buf *why)
+{
+    struct parsed_line l;
+    enum rgkv_err err = line_parse(bare_line(t), names, &l, why);
+    if (err)
+        return err;
+    bool commits = l.kind == LINE_COMMIT && !t->committed_early;
+    if (l.kind == LINE_STATEMENT)
+        err = check_limits(t, &l, why);
+    if (l.kind == LINE_STATEMENT && !err) {
+        t->value_missing = l.value_bytes - t->value.len;
+        if (!t->value_missing)
+            err = add_statement(t, &l, why);
+    }
+    parsed_line_release(&l);
+    if (!err && !t->value_missing)
+        next_line(t);
+    return err ? err : commits ? RGKV_OK : RGKV_PENDING;
+}
+
+/* ---- pieces ---- */
+
+static enum rgkv_err feed_value(struct txn_text *t, const struct mount_names *names, struct bytes *rest,
+                                struct buf *why)
+{
+    size_t len = MIN(rest->len, t->value_missing);
+    buf_put(&t->value, bytes_first(*rest, len));
+    *rest = bytes_from(*rest, len);
+    t->value_missing -= len;
+    return t->value_missing ? RGKV_PENDING : end_line(t, names, why);
+}
+
+static enum rgkv_err feed_line(struct txn_text *t, const struct mount_names *names, struct bytes *rest, struct buf *why)
+{
+    const uint8_t *end = memchr(rest->data, '\n', rest->len);
+    size_t len = end ? (size_t)(end - rest->data) : rest->len;
+    if (len > TXN_TEXT_LINE_BYTES_MAX - t->line.len)
+        return FAILURE(why, RGKV_TOO_LARGE, "a line has at most %u bytes", TXN_TEXT_LINE_BYTES_MAX);
+    buf_put(&t->line, bytes_first(*rest, len));
+    *rest = bytes_from(*rest, len + (end != NULL));
+    if (end)
+        return end_line(t, names, why);
+    if (t->committed_early || !line_is_commit(t))
+        return RGKV_PENDING;
+    t->committed_early = true;
+    return RGKV_OK;
+}
+
+enum rgkv_err txn_text_feed(struct txn_text *t, const struct mount_names *names, struct bytes *rest, struct buf *why)
+{
+    struct buf reason = {0};
+    enum rgkv_err err = RGKV_PENDING;
+    while (rest->len && err == RGKV_PENDING)
+        err = t->value_missing ? feed_value(t, names, rest, &reason) : feed_line(t, names, rest, &reason);
+    if (reason.len)
+        buf_printf(why, "line %llu: %s", (unsigned long long)current_line(t), buf_string(&reason));
+    buf_release(&reason);
+    return err;
+}
+
+void txn_text_clear(struct txn_text *t)
+{
+    buf_release(&t->lines);
+    t->n_lines = 0;
+    t->payload_bytes = 0;
+}
+
+void txn_text_release(struct txn_text *t)
+{
+    buf_release(&t->lines);
+    buf_release(&t->line);
+    buf_release(&t->value);
+    *t = (struct txn_text){0};
+}
+
+void txn_text_archive(struct archive *a, struct txn_text *t)
+{
+    archive_buf(a, 1, &t->lines);
+    ARCHIVE_NUMBER(a, 2, t->n_lines);
+    ARCHIVE_NUMBER(a, 3, t->payload_bytes);
+    ARCHIVE_NUMBER(a, 4, t->lines_before);
+    ARCHIVE_NUMBER(a, 5, t->lines_read);
+    archive_buf(a, 6, &t->line);
+    archive_buf(a, 7, &t->value);
+    ARCHIVE_NUMBER(a, 8, t->value_missing);
+    ARCHIVE_NUMBER(a, 9, t->committed_early);
+}
+
+/* ---- messages ---- */
+
+bool txn_text_is_unfinished(const struct txn_text *t, struct buf *why)
+{
+    struct bytes line = bare_line(t), word = bytes_take_word(&line, " \t");
+    bool in_line = word.len && word.data[0] != '#' && !t->committed_early;
+    if (t->value_missing)
+        buf_printf(why, "line %llu: the text ends after %zu of the %llu counted bytes",
+                   (unsigned long long)current_line(t), t->value.len,
+                   (unsigned long long)t->value.len + t->value_missing);
+    else if (t->n_lines || in_line)
+        buf_printf(why, "line %llu: the text ends without the line commit", (unsigned long long)current_line(t));
+    return t->n_lines || in_line;
+}
+
+void txn_text_cite(const struct txn_text *t, uint32_t number, struct buf *out)
+{
+    struct txn_line l;
+    for (struct bytes rest = buf_bytes(&t->lines); txn_next(&rest, &l);) {
+        if (l.number != number)
+            continue;
+        buf_printf(out, "line %llu: ", (unsigned long long)t->lines_before + number);
+        line_print(&l, out);
+        buf_printf(out, ": ");
+        return;
+    }
+    buf_printf(out, "line %llu: commit: ", (unsigned long long)t->lines_read + t->committed_early);
+}
