@@ -19,9 +19,9 @@ src/rows base rows
 src/kv/cache base rows kv/kv.h kv/machine.h kv/cache
 src/kv/lock base rows kv/kv.h kv/fs kv/lock
 src/kv/watch base rows kv/kv.h kv/machine.h kv/fs kv/watch
-src/kv/fs base kv/cache kv/watch rows kv/machine.h kv/snapshot kv/fs
+src/kv/fs base kv/txn/reserve.h kv/cache kv/watch rows kv/machine.h kv/snapshot kv/fs
 src/kv/snapshot base rows kv/kv.h kv/machine.h kv/fs kv/snapshot
-src/kv/txn base rows kv/kv.h kv/cache kv/fs kv/lock kv/cross kv/expiry kv/watch kv/txn
+src/kv/txn base rows kv/kv.h kv/machine.h kv/cache kv/fs kv/lock kv/cross kv/expiry kv/watch kv/txn
 src/kv/cross base kv/cache rows kv/fs kv/lock kv/cross kv/txn
 src/kv/move base kv/cache rows kv/lock kv/cross kv/snapshot kv/move kv/txn
 src/kv base kv/cache rows kv kv/lock kv/cross kv/snapshot kv/move kv/txn

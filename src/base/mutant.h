@@ -163,6 +163,13 @@
     X(txn_noyes,             "P51: a coordinator commits after the first yes")                                   \
     X(txn_finish_early,      "P52: participants finish before the coordinator's recalls have ended")             \
     X(txn_nodrain,           "P53: transactions go on committing while a snapshot waits for them")               \
+    X(txn_noout,             "a participant does not record that it has finished a transaction")                 \
+    X(txn_nofloor,           "a prepare below the coordinator's floor is accepted")                              \
+    X(txn_nocancel,          "an abort that overtakes its prepare is not recorded")                              \
+    X(txn_rowstay,           "a prepared transaction is lost when its shard moves or restarts")                  \
+    X(txn_readold,           "a name that a participant is prepared to change is read")                          \
+    X(txn_unclean,           "a snapshot is taken while a commit has not reached its participants")              \
+    X(txn_unreserved,        "a reserved name is changed by another request")                                    \
     X(verify_early,          "P50: a member digests its table before the check's entry is saved")                \
     X(retry_renumbered,      "B11: a retry goes out under a new sequence number")                                \
     X(refusal_is_final,      "B6: one refused copy means not done, whatever other copies are out")               \

@@ -5,6 +5,7 @@
 #include "base/mutant.h"
 #include "kv/cross/cross.h"
 #include "kv/snapshot/read.h"
+#include "kv/txn/commit.h"
 
 static bool may_replace_chunk(const struct kv_range *r, uint64_t size)
 {
@@ -147,6 +148,7 @@ static void probe_request(struct kv *k, const struct kv_request *q)
     probe_old_rows(&o, &o.at2);
     numbers_prefetch(&o);
     intent_locks_out(&o);
+    txn_blocks_change(&o);
     probe_fence(&o);
     if (q->op == KV_LOCK && q->key.len)
         bar_read(k, q->shard, q->client);
@@ -172,6 +174,19 @@ static void probe_request(struct kv *k, const struct kv_request *q)
         link_same_top(&o, m);
 }
 
+static void probe_txn(struct kv *k, const struct kv_request *q)
+{
+    struct kv_request txn;
+    struct txn_line l;
+    if (q->shard >= k->nshards || kv_serving(&k->shards[q->shard]) || !txn_probe(k, q, &txn))
+        return;
+    for (struct txn t = txn_of(txn.data); txn_next(&t.lines, &l);) {
+        struct kv_request line = txn_line_request(&txn, &l);
+        if (l.shard == q->shard)
+            probe_request(k, &line);
+    }
+}
+
 /* Between these nothing waits for a disk. */
 static void probe_begin(struct kv *k, struct buf *cold)
 {
@@ -192,7 +207,9 @@ bool kv_is_cached(struct kv *k, const struct kv_command *c, unsigned attempts, s
 {
     enum rgkv_err before = k->rows.err;
     probe_begin(k, cold);
-    if (c->kind == KV_REQUEST)
+    if (c->kind == KV_REQUEST && (c->request.op == KV_TXN || c->request.op == KV_TXN_STEP))
+        probe_txn(k, &c->request);
+    else if (c->kind == KV_REQUEST)
         probe_request(k, &c->request);
     else if (c->kind == KV_CLOCK)
         gc_probe(k, c->time_us, attempts == 0);

@@ -4,6 +4,7 @@
 #include "kv/read_facts.h"
 
 #include "kv/cache/recorder.h"
+#include "kv/txn/reserve.h"
 
 struct fact_walk {
     struct op *op;
@@ -140,7 +141,7 @@ enum rgkv_err read_with_facts(struct op *o, struct buf *out, struct kv_reply *r)
 {
     const struct kv_request *q = o->q;
     struct recorder *recorder = o->k->recorder;
-    bool wanted = q->lease.len && q->key.len && q->op != KV_TIME;
+    bool wanted = q->lease.len && q->key.len && q->op != KV_TIME && !txn_blocks_leases(o->k, q->shard);
     buf_clear(&recorder->children);
     recorder->notes_children = wanted && !(q->flags & KV_PATH_LOOKUP);
     enum rgkv_err err = op_redirect_if_moved(o, read_execute(o, out, r));

@@ -194,6 +194,22 @@ struct rowkey row_outcome(uint32_t shard, uint32_t source, uint64_t number)
 
 struct rowkey row_outcome_floor(uint32_t shard, uint32_t source) { return row_from(shard, ROW_OUTCOME, source); }
 
+struct rowkey row_txn(uint32_t shard, uint32_t coordinator, uint64_t number)
+{
+    struct rowkey k = row_from(shard, ROW_TXN, coordinator);
+    key64(&k, number);
+    return k;
+}
+
+struct rowkey row_txn_floor(uint32_t shard, uint32_t coordinator) { return row_from(shard, ROW_TXN_OUTCOME, coordinator); }
+
+struct rowkey row_txn_outcome(uint32_t shard, uint32_t coordinator, uint64_t number)
+{
+    struct rowkey k = row_txn_floor(shard, coordinator);
+    key64(&k, number);
+    return k;
+}
+
 struct rowkey row_bar(uint32_t shard, uint64_t client) { return row_number(shard, ROW_BAR, client); }
 struct rowkey row_lock_session(uint32_t shard, uint64_t token) { return row_number(shard, ROW_LOCK_SESSION, token); }
 

@@ -3,6 +3,8 @@
  * Key format. Integers in keys are big-endian, so that rows sort by number; `~r` is the complement of r, so that the
  * newest comes first. Every row of a shard begins with the shard's number, so that a shard is one range (P10).
  *
+ *   be16 shard 'T' be16 coordinator be64 number         transaction: this shard's part in it (kv/txn/parts.c has the value)
+ *   be16 shard 'U' be16 coordinator [be64 number]       outcome: it has finished here; no value. Without a number: le64 floor
  *   be16 shard 'm' directory 00 name                    meta: one key. A directory's children are one range, and so are its
  *                                                       deeper descendants ("directory/" …)
  *                                                       Since FORMAT_DIR_PREFIXES `directory` is its prefix: see dentry.c. Without a name: a file with
@@ -102,6 +104,7 @@ enum { ROW_DATA = 'd', ROW_HISTORY = 'h', ROW_META = 'm', ROW_QUEUE = 'q', ROW_S
        ROW_INTENT = 'i', ROW_INCOMING = 'l', ROW_OUTCOME = 'o', ROW_INDEX = 'n', ROW_PREFIX = 'b', ROW_CHANGED = 'c', ROW_REDIRECT = 'p', ROW_SHARED = 'w' };
 enum { ROW_ALIAS = 'a', ROW_GRANT = 'g', ROW_TOTALS = 'z' };
 enum { ROW_HOLD = 'f', ROW_FS_SNAPSHOT = 'r', ROW_OLD = 'u', ROW_OLD_ROOT = 'v' };
+enum { ROW_TXN = 'T', ROW_TXN_OUTCOME = 'U' };
 enum { ROW_BAR = 'e', ROW_LOCK_SESSION = 'j', ROW_CLAIM = 'k' };
 enum { QUEUE_CHUNK = 'c', QUEUE_GENERATION = 'g', QUEUE_HISTORY = 'a', QUEUE_SESSION = 's', QUEUE_UPLOAD = 't', QUEUE_VALUE = 'v', QUEUE_CUT = 'x',
        QUEUE_BACKFILL = 'p', QUEUE_MOVED = 'm', QUEUE_SHARED = 'w', QUEUE_RELEASE = 'r' };
@@ -150,6 +153,9 @@ struct rowkey row_intents(uint32_t shard);                       /* what they be
 struct rowkey row_incoming(uint32_t shard, uint32_t source, uint64_t number);
 struct rowkey row_outcome(uint32_t shard, uint32_t source, uint64_t number);
 struct rowkey row_outcome_floor(uint32_t shard, uint32_t source);
+struct rowkey row_txn(uint32_t shard, uint32_t coordinator, uint64_t number);
+struct rowkey row_txn_outcome(uint32_t shard, uint32_t coordinator, uint64_t number);
+struct rowkey row_txn_floor(uint32_t shard, uint32_t coordinator);
 struct rowkey row_bar(uint32_t shard, uint64_t client);
 struct rowkey row_lock_session(uint32_t shard, uint64_t token);
 struct rowkey row_claim(uint32_t shard, uint64_t token, uint64_t ino);
@@ -252,6 +258,7 @@ struct xattr {
     struct bytes name, value;
 };
 /* Names and values count together, and five bytes of each attribute's head. */
+#define XATTR_HEAD_BYTES 5u
 #define XATTR_ROW_BYTES_MAX XATTR_BYTES_MAX
 bool xattr_next(struct reader *r, struct xattr *ret_x);          /* false: at the end, or r->ok is false */
 void xattr_append(struct buf *out, const struct xattr *x);

@@ -18,6 +18,7 @@
  *
  * A redirect that must be removed after a rename is an intent too, without a lock or a client. */
 #include "kv/cross/cross.h"
+#include "kv/txn/reserve.h"
 
 #define INTENTS_PER_SHARD_MAX 64u
 
@@ -92,7 +93,7 @@ static void source_goes(struct op *o, const struct kv_intent *i, struct meta *m)
 static enum rgkv_err rename_anew(struct op *o)
 {
     path_lookup(o, o->q->key2, &o->k->rooms[1], &o->at2);
-    if (intent_locks_out(o))
+    if (intent_locks_out(o) || txn_blocks_change(o))
         return RGKV_CONFLICT;
     enum rgkv_err err = fencing_check_names(o);
     if (!err)

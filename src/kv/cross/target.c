@@ -12,6 +12,7 @@
  *   floor row    o source          le64 floor */
 #include "base/mutant.h"
 #include "kv/cross/cross.h"
+#include "kv/txn/reserve.h"
 
 struct incoming {
     struct op op;
@@ -250,8 +251,10 @@ enum rgkv_err rename_target(struct kv *k, const struct kv_request *q, struct kv_
         return RGKV_MOVING; /* the file comes back before its rename away from here is settled, which would take its rows along */
     if (keeps_versions(&l.op) && !MUTANT(versions_restart))
         l.op.revision = MAX(l.op.revision, q->target.version + 1);
-    floor_raise(&l);
     op_lookup(&l.op);
+    if (q->n_ranges && txn_blocks_change(&l.op))
+        return RGKV_MOVING;
+    floor_raise(&l);
     err = q->n_ranges ? take_piece(&l, r) : take_abort(&l);
     s->revision = l.op.revision;
     kv_shard_changed(k, q->shard);

@@ -12,6 +12,14 @@ struct dentry {
     struct bytes key;    /* Empty if the name cannot exist. */
     struct bytes parent; /* Dentry key of the directory; empty for the root. */
     enum rgkv_err err;   /* Why the name cannot exist: NOT_FOUND, NOT_DIR, NAME_TOO_LONG. */
+    struct bytes failed; /* NOT_FOUND, NOT_DIR: dentry key of the name on the path that is missing or no directory. */
+};
+
+/* A transaction checks all its requests before it executes any. PUT, APPEND, MKDIR and RENAME support OP_CHECK. */
+enum op_phase {
+    OP_WHOLE,
+    OP_CHECK,   /* Nothing is changed. */
+    OP_EXECUTE, /* The check has passed, so no limit of the shard may refuse the request any more. */
 };
 
 /* One request that is being executed. */
@@ -20,6 +28,7 @@ struct op {
     struct overlay *rows; /* k->rows */
     struct shard *shard;
     const struct kv_request *q;
+    enum op_phase phase;
     struct dentry at, at2;  /* Of key and key2. */
     uint64_t revision;      /* The shard's next revision, if the request changes anything. */
     struct kv_attr attr;    /* For the reply; type 0 if there are none. */
@@ -151,6 +160,8 @@ void clone_share_own_rows(struct meta *m); /* Its own generation becomes its new
 
 /* ---- xattr.c ---- */
 enum rgkv_err op_xattr(struct op *o); /* Set, remove. */
+/* Checks a KV_XATTR_SET of the file `m`, whose attributes will have grown by `pending_bytes` before. */
+enum rgkv_err xattr_check_after(struct op *o, const struct meta *m, size_t pending_bytes);
 enum rgkv_err read_xattr(struct op *o, struct buf *out);
 enum rgkv_err xattrs_reply(const struct kv_request *q, struct bytes all, struct buf *out); /* From an xattr row. */
 void xattrs_drop(struct op *o, struct meta *m);                                            /* Must follow op_remove. */

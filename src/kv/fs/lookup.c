@@ -87,6 +87,8 @@ void path_lookup(struct op *o, struct bytes path, struct dentry_room *room, stru
     ret_p->err = walk(&w, path);
     ret_p->key = bytes_of(room->key, ret_p->err ? 0 : w.dentry);
     ret_p->parent = bytes_of(room->parent, w.parent);
+    if (ret_p->err == RGKV_NOT_FOUND || ret_p->err == RGKV_NOT_DIR)
+        ret_p->failed = bytes_of(room->key, w.dentry);
     if (!ret_p->err && !w.parent)
         dentry_find_parent(o, ret_p, room); /* The path is only a number. */
 }

@@ -148,7 +148,7 @@ static enum rgkv_err op_write(struct op *o)
         err = upload_find(o, &upload);
     else if (cloned)
         err = (o->q->fs_snapshot ? restore_find : clone_find)(o, found ? &m : NULL, &source);
-    if (err)
+    if (err || o->phase == OP_CHECK)
         return err;
     uint64_t size_before = m.attr.size;
     if (found && o->q->flags & KV_BASE_BEFORE)
@@ -195,7 +195,7 @@ static enum rgkv_err name_is_free(struct op *o)
 static enum rgkv_err op_mkdir(struct op *o)
 {
     enum rgkv_err err = name_is_free(o);
-    if (err)
+    if (err || o->phase == OP_CHECK)
         return err;
     struct meta m;
     meta_new(o, KV_DIR, &m);

@@ -1,5 +1,6 @@
 /* Reads: between runs of commands, in one go, so that what is seen together was true together (P24). */
 #include "kv/fs/fs.h"
+#include "kv/txn/reserve.h"
 
 #include <endian.h>
 
@@ -118,7 +119,7 @@ void list_parts(const struct op *o, bool (*page)(struct op *part, struct buf *ou
 {
     bool room = true;
     for (uint32_t s = o->q->shard; s < o->k->nshards && room; s++)
-        if (kv_serving(&o->k->shards[s]) == RGKV_OK)
+        if (kv_serving(&o->k->shards[s]) == RGKV_OK && (o->q->fs_snapshot || !txn_blocks_root_listing(o->k, s)))
             room = list_part(o, s, page, out);
 }
 

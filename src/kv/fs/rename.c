@@ -70,7 +70,7 @@ enum rgkv_err op_rename(struct op *o)
     struct meta from, to;
     bool replaces = false;
     enum rgkv_err err = rename_check(o, &from, &to, &replaces);
-    if (err)
+    if (err || o->phase == OP_CHECK)
         return err;
     if (!bytes_eq(o->at.key, o->at2.key) && !(replaces && same_file(&from, &to))) {
         if (o->k->format < FORMAT_DIR_PREFIXES)

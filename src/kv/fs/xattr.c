@@ -67,27 +67,37 @@ static enum rgkv_err xattr_may(const struct op *o, bool found)
     return o->q->op == KV_XATTR_REMOVE || o->q->flags & KV_MUST_EXIST ? RGKV_NO_DATA : RGKV_OK;
 }
 
-enum rgkv_err op_xattr(struct op *o)
+/* Leaves the new row in k->chunk. */
+static enum rgkv_err xattrs_change(struct op *o, const struct meta *m, size_t pending_bytes)
 {
     const struct kv_request *q = o->q;
     struct buf *all = &o->k->data, *changed = &o->k->chunk;
-    struct meta m;
     struct xattr x;
-    enum rgkv_err err = xattrs_file(o, &m);
-    if (err)
-        return err;
-    xattrs_read(o, &m, all);
-    err = xattr_may(o, xattrs_find(buf_bytes(all), q->xattr_name, &x));
+    xattrs_read(o, m, all);
+    enum rgkv_err err = xattr_may(o, xattrs_find(buf_bytes(all), q->xattr_name, &x));
     if (err)
         return err;
     if (q->data.len > XATTR_BYTES_MAX)
         return RGKV_FULL;
     buf_clear(changed);
     xattrs_with(buf_bytes(all), q->xattr_name, q->op == KV_XATTR_SET ? &q->data : NULL, changed);
-    if (changed->len > XATTR_ROW_BYTES_MAX)
-        return RGKV_FULL;
-    xattrs_store(o, &m, buf_bytes(changed));
-    return RGKV_OK;
+    return changed->len + pending_bytes > XATTR_ROW_BYTES_MAX ? RGKV_FULL : RGKV_OK;
+}
+
+enum rgkv_err xattr_check_after(struct op *o, const struct meta *m, size_t pending_bytes)
+{
+    return xattrs_change(o, m, pending_bytes);
+}
+
+enum rgkv_err op_xattr(struct op *o)
+{
+    struct meta m;
+    enum rgkv_err err = xattrs_file(o, &m);
+    if (!err)
+        err = xattrs_change(o, &m, 0);
+    if (!err)
+        xattrs_store(o, &m, buf_bytes(&o->k->chunk));
+    return err;
 }
 
 void xattrs_drop(struct op *o, struct meta *m)

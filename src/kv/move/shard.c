@@ -17,11 +17,13 @@
 #include "base/mutant.h"
 #include "kv/move/move.h"
 #include "kv/snapshot/keep.h"
+#include "kv/txn/parts.h"
 
 void shard_load(struct kv *k, uint32_t shard, struct scan *s)
 {
     gc_find_due(k, shard, s);
     intents_find(k, shard, s);
+    txn_parts_load(k, shard, s);
     redirects_find(k, shard, s);
     locks_load(k, shard, s);
     catalog_load(k, shard, s);
@@ -63,6 +65,7 @@ static void shard_clear(struct kv *k, uint32_t shard)
     trim_note(k, shard, s->bytes);
     copy_end(k, shard);
     intents_forget_shard(k, shard);
+    txn_parts_forget_shard(k->txns, shard);
     locks_forget_shard(k->locks, shard);
     catalog_forget_shard(k->catalog, shard);
     s->has_redirects = false;

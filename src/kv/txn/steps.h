@@ -65,7 +65,7 @@ struct kv_txn {
     uint32_t shard;
     struct txn_id id;
     enum txn_state state;
-    uint64_t client, seq; /* Of the KV_TXN. */
+    uint64_t client, seq;    /* Of the KV_TXN. */
     unsigned n_participants; /* 0 if PREPARED. */
     const uint32_t *participants;
 };

@@ -119,6 +119,16 @@ bool txn_parse(struct bytes in, struct txn *ret_t)
     return true;
 }
 
+struct txn txn_of(struct bytes valid)
+{
+    struct reader r = reader_of(valid);
+    struct txn t;
+    bool parsed = caller_read(&r, &t.caller);
+    ASSERT(parsed);
+    t.lines = r.rest;
+    return t;
+}
+
 struct kv_request txn_line_request(const struct kv_request *txn, const struct txn_line *l)
 {
     static const enum kv_op ops[] = {

@@ -70,6 +70,7 @@ void txn_line_put(struct buf *out, const struct txn_line *l);
 /* False: malformed, without a line, or beyond the limits. The lines of a parsed transaction pass txn_line_check, and
  * their shards are not checked. */
 MUST_USE bool txn_parse(struct bytes in, struct txn *ret_t);
+struct txn txn_of(struct bytes valid);                           /* Of bytes that txn_parse has accepted. */
 bool txn_next(struct bytes *lines, struct txn_line *ret_l);      /* Takes the first line. False: none is left. */
 MUST_USE enum rgkv_err txn_line_check(const struct txn_line *l); /* OK, INVALID, NAME_TOO_LONG, RANGE */
 /* The ordinary request that a line stands for, with the session of `txn`. A condition is a KV_STAT or a KV_GET. */

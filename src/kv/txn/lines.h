@@ -1,0 +1,21 @@
+/* Checks and executes the lines that one shard has of a transaction. `q` is a valid KV_TXN, or stands for one. */
+#ifndef RGKV_KV_TXN_LINES_H
+#define RGKV_KV_TXN_LINES_H
+
+#include "kv/txn/reserve.h"
+
+enum txn_role {
+    TXN_ALONE,       /* The lines are executed in the same command. */
+    TXN_COORDINATOR, /* They are executed later, so the check fills `reserved`. */
+    TXN_PARTICIPANT, /* The same, and the check reports change facts for what they will change. */
+};
+
+/* If the result is OK, txn_execute cannot fail while the reservations hold. ABORTED: a reservation or an open rename is
+ * in the way. MOVING: the claims on a renamed file are being recalled. The caller frees `reserved` in any case. During
+ * a probe (kv/cold.c) it changes nothing, and its result has no meaning. */
+struct txn_result txn_check(struct kv *k, const struct kv_request *q, enum txn_role role,
+                            struct reservations *reserved);
+struct txn_result txn_check_fence(struct kv *k, const struct kv_request *q); /* OK or FENCED. */
+void txn_execute(struct kv *k, const struct kv_request *q);
+
+#endif
