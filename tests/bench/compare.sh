@@ -12,36 +12,15 @@
 #
 #     apt-get install etcd-server nghttp2-client zookeeper redis-server redis-tools
 . "${top_srcdir:-.}/tests/cluster/fault-lib.sh" || exit 1
+. "$top_srcdir/tests/bench/peers-lib.sh" || exit 1
 rounds=${1:-3}
 seconds=${2:-5}
 limit $((rounds * (seconds + 8) * 24 + 240))
 clients=(1 64 256)
 value_bytes=256
 
-spawn() { # SYSTEM COMMAND…
-    local system=$1
-    shift
-    "$@" >>"$work/$system.log" 2>&1 </dev/null &
-    mount_pids+=($!) # killed at the end, whatever happens
-    disown $!
-}
-wants() { # SYSTEM PROGRAM…
-    local program
-    for program in "${@:2}"; do
-        command -v "$program" >/dev/null || { not_tried "$1: no $program"; return 1; }
-    done
-}
-# etcd_metric ADDRESS NAME: the value of that member's metric. NAME is a pattern.
-etcd_metric() { curl -s "http://$1/metrics" | sed -n "s/^$2 //p"; }
-
 # ---- each system: its start; its figure for OP (put or get) with N clients ----
 
-etcd_leads() { [ "$(etcd_metric "$1" etcd_server_is_leader)" = 1 ]; }
-etcd_leader_is_known() {
-    local a
-    for a in "${etcd_addrs[@]}"; do etcd_leads "$a" && etcd_leader=$a && return; done
-    return 1
-}
 # A gRPC request with the fields of a Put or a Range: key, value.
 etcd_request() {
     python3 - "$1" "$value_bytes" >"$work/etcd.$1" <<'PY'
@@ -52,37 +31,11 @@ body = b"\x0a\x05bench" + (b"\x12" + length + value if sys.argv[1] == "put" else
 sys.stdout.buffer.write(struct.pack(">BI", 0, len(body)) + body)
 PY
 }
-etcd_start() {
-    local ports i cluster=
-    wants etcd etcd h2load curl || return 1
-    read -ra ports < <(free_ports 6)
-    for i in 0 1 2; do cluster=$cluster${cluster:+,}e$i=http://127.0.0.1:${ports[i + 3]}; done
-    for i in 0 1 2; do
-        etcd_addrs[i]=127.0.0.1:${ports[i]}
-        spawn etcd etcd --name "e$i" --data-dir "$work/etcd$i" --initial-cluster "$cluster" --log-level error \
-            --listen-client-urls "http://${etcd_addrs[i]}" --advertise-client-urls "http://${etcd_addrs[i]}" \
-            --listen-peer-urls "http://127.0.0.1:${ports[i + 3]}" \
-                --initial-advertise-peer-urls "http://127.0.0.1:${ports[i + 3]}"
-    done
-    wait_until 30 etcd_leader_is_known || die "etcd has no leader: $(tail -n 5 "$work/etcd.log")"
-    etcd_leader_is_known
-    etcd_request put
-    etcd_request get
-}
+etcd_start() { etcd_begin && etcd_request put && etcd_request get; }
 etcd_load() {
-    local method=Put before after rate
+    local method=Put
     [ "$1" = put ] || method=Range
-    local labels="grpc_code=\"OK\",grpc_method=\"$method\",grpc_service=\"etcdserverpb.KV\",grpc_type=\"unary\""
-    local answered="grpc_server_handled_total{$labels}"
-    before=$(etcd_metric "$etcd_leader" "$answered")
-    rate=$(h2load -c "$2" -D "$seconds" --warm-up-time 1 -d "$work/etcd.$1" \
-        -H "content-type: application/grpc" -H "te: trailers" "http://$etcd_leader/etcdserverpb.KV/$method" |
-        sed -n 's/^finished in .*, \([0-9.]*\) req\/s.*/\1/p')
-    after=$(etcd_metric "$etcd_leader" "$answered")
-    # h2load counts failed requests, too. etcd's own count of successes must confirm the rate.
-    awk -v r="$rate" -v s="$seconds" -v n="$((${after%.*} - ${before:-0}))" \
-        'BEGIN { exit !(r > 0 && n >= r * s * 0.9) }' || { fail "etcd: $1 with $2 clients"; return; }
-    echo "$rate"
+    etcd_rate $method "$work/etcd.$1" "$2" "$seconds"
 }
 
 zookeeper_leads() {
@@ -161,7 +114,6 @@ cells() { # OP
 }
 
 systems=()
-declare -a etcd_addrs
 declare -A title
 etcd_start && systems+=(etcd) && title[etcd]="etcd $(etcd --version | sed -n 's/etcd Version: //p')"
 zookeeper_start && systems+=(zookeeper) &&
