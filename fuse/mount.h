@@ -25,6 +25,7 @@ struct control_file;
 struct events;
 struct handle;
 struct health;
+struct inotify;
 struct interrupts;
 struct lock_driver;
 struct parked;
@@ -119,6 +120,13 @@ struct mount {
 uint64_t mount_now_us(const struct mount *m);  /* monotonic */
 uint64_t mount_boot_us(void);                  /* for the locker: it also runs while the machine is suspended */
 int64_t mount_wall_ns(void);
+
+/* The generation that goes with a node id in replies. An id that was made here means another file after a remount, so
+ * the generation keeps old file handles from matching it. */
+static inline uint64_t mount_generation_of(const struct mount *m, uint64_t id)
+{
+    return id == INODE_ROOT ? 0 : id >= INODE_STORED_MIN ? 1 : m->generation;
+}
 
 /* Makes the client's cache follow the options. A mount that is stopping gives its read leases back. */
 void mount_configure_cache(struct mount *m);

@@ -371,12 +371,11 @@ void call_reply_data(struct call *c, struct bytes data)
     call_end(c);
 }
 
-/* Timeouts are 0 unless the mount may cache; a file that the store does not have yet is never cached. An id that was made here means another file after a
- * remount, so the generation keeps old file handles from matching it. */
+/* Timeouts are 0 unless the mount may cache; a file that the store does not have yet is never cached. */
 static struct fuse_entry_param entry_of(const struct call *c, struct inode *n, uint64_t number, const struct stat *st)
 {
     double keep_s = n->ino ? grant_cache_s(c, n) : 0;
-    uint64_t generation = number == INODE_ROOT ? 0 : number >= INODE_STORED_MIN ? 1 : c->m->generation;
+    uint64_t generation = mount_generation_of(c->m, number);
     *inode_kernel_size(n, number) = (uint64_t)st->st_size;
     return (struct fuse_entry_param){.ino = number, .generation = generation, .attr = *st,
                                      .attr_timeout = c->timeouts.attr_s + keep_s, .entry_timeout = c->timeouts.name_s + keep_s};

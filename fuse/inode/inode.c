@@ -119,7 +119,7 @@ static struct name *name_find(const struct inodes *t, const struct inode *parent
 
 /* ---- the life of a node ---- */
 
-static uint64_t id_new(struct inodes *t)
+uint64_t inodes_new_id(struct inodes *t)
 {
     ASSERT(t->made + 1 < INODE_MADE_END);
     return ++t->made;
@@ -129,7 +129,7 @@ static uint64_t id_new(struct inodes *t)
 static struct inode *node_new(struct inodes *t, uint64_t number, enum kv_type type)
 {
     struct inode *n = mem_zalloc(sizeof *n);
-    uint64_t made = id_new(t);
+    uint64_t made = inodes_new_id(t);
     n->id = number >= INODE_STORED_MIN && !node_by_id(t, number) ? number : made;
     n->st_ino = number ? kv_ino_shown(number, t->nshards) : INODE_STORED_MIN - made;
     n->type = type;
@@ -254,7 +254,7 @@ static struct alias *alias_find(const struct inodes *t, uint64_t id)
 uint64_t inode_alias_new(struct inodes *t, struct inode *n)
 {
     struct alias *s = mem_zalloc(sizeof *s);
-    *s = (struct alias){.id = id_new(t), .n = inode_ref(n), .next = n->aliases};
+    *s = (struct alias){.id = inodes_new_id(t), .n = inode_ref(n), .next = n->aliases};
     HASH_ADD(hh, t->aliases, id, sizeof s->id, s);
     n->aliases = s;
     return s->id;

@@ -121,6 +121,7 @@ struct inode *inode_by_number(struct inodes *t, uint64_t ino, enum kv_type type)
 struct inode *inode_create(struct inodes *t, struct inode *parent, const char *name, uint64_t number);
 uint64_t inode_reserved(const struct inode *n);                       /* that number, until the file is stored; 0: none */
 void inode_is(struct inodes *t, struct inode *n, uint64_t ino);       /* a buffered creation was stored as `ino` */
+uint64_t inodes_new_id(struct inodes *t);                             /* an id that no node has or gets */
 uint64_t inode_alias_new(struct inodes *t, struct inode *n);               /* makes an alias */
 void inode_alias_lookup(struct inodes *t, struct inode *n, uint64_t id); /* the last lookup of n counts for that id instead */
 uint64_t *inode_kernel_size(struct inode *n, uint64_t id);            /* `id` is one of n's */

@@ -2,22 +2,19 @@
  * ends a batch, and the helper acknowledges it with one byte.
  *
  * The helper has a clone of the mount's descriptor. If the mount is killed, the kernel fails the requests that were
- * read through the original, and so releases the locks for which the helper may be waiting. A thread would keep the
- * original open. */
+ * read through the original, and so releases the locks for which the helper may be waiting. */
 #include "fuse/lock/notifier.h"
 
 #include <fcntl.h>
 #include <linux/fuse.h>
 #include <poll.h>
 #include <pthread.h>
-#include <signal.h>
 #include <sys/ioctl.h>
-#include <sys/socket.h>
-#include <sys/wait.h>
 #include <unistd.h>
 #include <utlist.h>
 
-#define HELPER_END_MS 1000
+#include "fuse/helper/helper.h"
+
 #define HELPER_FAILED "the kernel's cache could not be dropped, because the mount's helper process has failed"
 
 struct batch_wait {
@@ -26,41 +23,20 @@ struct batch_wait {
     struct batch_wait *prev, *next;
 };
 
-struct helper {
-    uv_poll_t poll;
-    int fd;
-};
-
 struct notifier {
     struct mount *m;
-    struct helper *helper; /* NULL: none is running. */
-    struct buf collected;  /* The messages of the next batch. */
-    struct buf unsent;
-    size_t sent_bytes;          /* Of `unsent`. */
+    struct helper *helper;
+    struct buf collected;       /* The messages of the next batch. */
     struct batch_wait *batches; /* Those that are not acknowledged, the oldest first. */
 };
 
 /* ---- the helper process ---- */
-
-static bool receive(int fd, void *out, size_t bytes)
-{
-    return !bytes || recv(fd, out, bytes, MSG_WAITALL) == (ssize_t)bytes;
-}
 
 static int clone_of(int fuse)
 {
     uint32_t original = (uint32_t)fuse;
     int clone = open("/dev/fuse", O_RDWR);
     return clone >= 0 && !ioctl(clone, FUSE_DEV_IOC_CLONE, &original) ? clone : fuse;
-}
-
-static void close_between(int after, int before)
-{
-    if (after + 1 >= before || !close_range((unsigned)after + 1, (unsigned)before - 1, 0))
-        return;
-    long end = MIN(before, sysconf(_SC_OPEN_MAX));
-    for (int fd = after + 1; fd < end; fd++)
-        close(fd);
 }
 
 struct helper_fds {
@@ -89,25 +65,21 @@ static void *refuse_after_death(void *arg)
     return NULL;
 }
 
-_Noreturn static void helper_run(int fd, int original)
+static void pass_on(void *arg, int fd)
 {
+    const struct notifier *n = arg;
     struct {
         struct fuse_out_header head;
         char body[sizeof(struct fuse_notify_inval_entry_out) + KEY_COMPONENT_BYTES_MAX + 1];
     } message;
-    int fuse = clone_of(original);
-    (void)signal(SIGTERM, SIG_IGN);
-    (void)signal(SIGINT, SIG_IGN);
-    (void)signal(SIGHUP, SIG_IGN);
-    close_between(-1, MIN(fd, fuse));
-    close_between(MIN(fd, fuse), MAX(fd, fuse));
-    close_between(MAX(fd, fuse), INT32_MAX);
+    int fuse = clone_of(fuse_session_fd(n->m->fuse));
+    helper_close_others(fd, fuse);
     struct helper_fds fds = {fd, fuse};
     pthread_t watcher;
     if (pthread_create(&watcher, NULL, refuse_after_death, &fds))
         _exit(1);
-    while (receive(fd, &message.head, sizeof message.head) && message.head.len <= sizeof message &&
-           receive(fd, message.body, message.head.len - sizeof message.head)) {
+    while (helper_receive(fd, &message.head, sizeof message.head) && message.head.len <= sizeof message &&
+           helper_receive(fd, message.body, message.head.len - sizeof message.head)) {
         /* The kernel refuses a notification if it has nothing cached. */
         if (message.head.error)
             (void)!write(fuse, &message, message.head.len);
@@ -115,28 +87,6 @@ _Noreturn static void helper_run(int fd, int original)
             (void)!write(fd, "", 1);
     }
     _exit(0);
-}
-
-/* The helper is a grandchild, so that the mount need not wait for its end. */
-static bool helper_start(struct notifier *n)
-{
-    int fds[2];
-    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, fds))
-        return false;
-    pid_t pid = fork();
-    if (!pid) {
-        if (!fork())
-            helper_run(fds[1], fuse_session_fd(n->m->fuse));
-        _exit(0);
-    }
-    if (pid > 0)
-        waitpid(pid, NULL, 0);
-    close(fds[1]); /* If a fork has failed, the socket reports its end. */
-    n->helper = mem_zalloc(sizeof *n->helper);
-    n->helper->fd = fds[0];
-    uv_poll_init(n->m->loop, &n->helper->poll, fds[0]);
-    n->helper->poll.data = n;
-    return true;
 }
 
 /* ---- the loop's side ---- */
@@ -150,54 +100,20 @@ static void batch_end(struct batch_wait **list, enum rgkv_err err)
         w.then(w.call, err, err ? HELPER_FAILED : "");
 }
 
-static void helper_closed(uv_handle_t *handle)
+static void acknowledged(void *arg, uint8_t byte)
 {
-    struct helper *h = (struct helper *)handle;
-    close(h->fd);
-    mem_free(h);
+    struct notifier *n = arg;
+    batch_end(&n->batches, RGKV_OK);
 }
 
 /* The next batch starts another helper. */
-static void helper_stop(struct notifier *n)
+static void fail_batches(void *arg)
 {
+    struct notifier *n = arg;
     struct batch_wait *failed = n->batches;
-    if (n->helper)
-        uv_close((uv_handle_t *)&n->helper->poll, helper_closed);
-    n->helper = NULL;
     n->batches = NULL;
-    n->sent_bytes = 0;
-    buf_release(&n->unsent);
     while (failed)
         batch_end(&failed, RGKV_IO);
-}
-
-static void helper_ready(uv_poll_t *poll, int status, int events);
-
-/* A broken socket is noticed when it is read. */
-static void send_some(struct notifier *n)
-{
-    struct bytes rest = bytes_from(buf_bytes(&n->unsent), n->sent_bytes);
-    ssize_t sent = rest.len ? send(n->helper->fd, rest.data, rest.len, MSG_DONTWAIT | MSG_NOSIGNAL) : 0;
-    n->sent_bytes += sent > 0 ? (size_t)sent : 0;
-    if (n->sent_bytes == n->unsent.len) {
-        buf_release(&n->unsent);
-        n->sent_bytes = 0;
-    }
-    uv_poll_start(&n->helper->poll, UV_READABLE | (n->unsent.len ? UV_WRITABLE : 0), helper_ready);
-}
-
-static void helper_ready(uv_poll_t *poll, int status, int events)
-{
-    struct notifier *n = poll->data;
-    char acks[64];
-    ssize_t count = recv(n->helper->fd, acks, sizeof acks, MSG_DONTWAIT);
-    if (status < 0 || !count || (count < 0 && errno != EAGAIN)) {
-        helper_stop(n);
-        return;
-    }
-    send_some(n);
-    for (ssize_t i = 0; i < count && n->batches; i++)
-        batch_end(&n->batches, RGKV_OK);
 }
 
 static void put_head(struct buf *out, int32_t code, size_t body_bytes)
@@ -219,12 +135,10 @@ void notifier_send(struct notifier *n, struct call *c, call_then *then)
     *w = (struct batch_wait){.call = c, .then = then};
     DL_APPEND(n->batches, w);
     put_head(&n->collected, 0, 0);
-    buf_put(&n->unsent, buf_bytes(&n->collected));
-    buf_release(&n->collected);
-    if (n->helper || helper_start(n))
-        send_some(n);
-    else
-        helper_stop(n);
+    struct buf batch = n->collected;
+    n->collected = (struct buf){0};
+    helper_send(n->helper, buf_bytes(&batch));
+    buf_release(&batch);
 }
 
 static void drop_inode(struct notifier *n, uint64_t id, int64_t offset)
@@ -264,25 +178,21 @@ struct notifier *notifier_new(struct mount *m)
 {
     struct notifier *n = mem_zalloc(sizeof *n);
     n->m = m;
+    n->helper = helper_new(m->loop, &(struct helper_hooks){pass_on, acknowledged, fail_batches, n});
     return n;
 }
 
-/* After half a shutdown the helper exits, and its watcher sees no hangup. */
 bool notifier_end_helper(struct notifier *n)
 {
     ASSERT(!notifier_is_busy(n));
-    if (!n->helper)
-        return true;
-    (void)shutdown(n->helper->fd, SHUT_WR);
-    if (poll(&(struct pollfd){.fd = n->helper->fd, .events = POLLIN}, 1, HELPER_END_MS) <= 0)
-        return false;
-    helper_stop(n);
-    return true;
+    return helper_end(n->helper);
 }
 
 void notifier_close(struct notifier *n)
 {
-    helper_stop(n);
+    helper_stop(n->helper);
+    fail_batches(n);
+    helper_free(n->helper);
     buf_release(&n->collected);
     mem_free(n);
 }

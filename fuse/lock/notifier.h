@@ -1,7 +1,7 @@
 /* Makes the kernel drop cached names, attributes and pages.
  *
- * Such a notification may wait in the kernel for a request that the loop has yet to answer. So a helper process sends
- * them, in order. It starts at the first use, and ends with the mount. */
+ * Such a notification may wait in the kernel for a request that the loop has yet to answer. So a helper process
+ * (helper/helper.h) sends them, in order. */
 #ifndef RGKV_FUSE_LOCK_NOTIFIER_H
 #define RGKV_FUSE_LOCK_NOTIFIER_H
 
