@@ -255,7 +255,9 @@ struct txn_request txns_applied(struct replica *r, const struct kv_command *c, c
                    txn_step_parse(q->data, &step) && step.kind == TXN_DECIDE;
     struct txn_job *j = decides ? find_job(&r->txns, 0, q->shard, step.id) : NULL;
     if (j) {
-        j->reply.result = step.result;
+        struct kv_reply reply = result->reply; /* A commit may still be fenced, so the step's result does not count. */
+        reply.err = result->err;
+        j->reply.result = txn_result_of(&reply);
         j->reply.shard_time_us = result->reply.shard_time_us;
     }
     return (struct txn_request){0};
