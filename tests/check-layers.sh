@@ -22,9 +22,9 @@ src/kv/watch base rows kv/kv.h kv/machine.h kv/fs kv/watch
 src/kv/fs base kv/txn/reserve.h kv/cache kv/watch rows kv/machine.h kv/snapshot kv/fs
 src/kv/snapshot base rows kv/kv.h kv/machine.h kv/fs kv/snapshot
 src/kv/txn base rows kv/kv.h kv/machine.h kv/cache kv/fs kv/lock kv/cross kv/expiry kv/watch kv/txn
-src/kv/cross base kv/cache rows kv/fs kv/lock kv/cross kv/txn
-src/kv/move base kv/cache rows kv/lock kv/cross kv/snapshot kv/move kv/txn
-src/kv base kv/cache rows kv kv/lock kv/cross kv/snapshot kv/move kv/txn
+src/kv/cross base kv/watch kv/cache rows kv/fs kv/lock kv/cross kv/txn
+src/kv/move base kv/watch kv/cache rows kv/lock kv/cross kv/snapshot kv/move kv/txn
+src/kv base kv/watch kv/cache rows kv kv/lock kv/cross kv/snapshot kv/move kv/txn
 src/ctrl base rows/table.h kv/request.h ctrl ctrl/snapshot ctrl/verify
 src/ctrl/snapshot base ctrl ctrl/snapshot
 src/ctrl/verify base ctrl ctrl/plan ctrl/verify
@@ -33,8 +33,8 @@ src/ctrl/status base ctrl ctrl/plan ctrl/verify ctrl/status ctrl/snapshot
 src/ctrl/text base ctrl ctrl/plan ctrl/text ctrl/status ctrl/snapshot
 src/wire base kv/cache raft kv kv/lock ctrl ctrl/plan wire
 src/store base raft rows store
-src/node base kv/cache kv/snapshot/fs_snapshot.h raft rows kv kv/lock ctrl ctrl/plan ctrl/text ctrl/status wire store node ctrl/snapshot ctrl/verify kv/txn
-src/client base client/cache kv/cache kv kv/lock ctrl wire client kv/txn
+src/node base kv/watch kv/cache kv/snapshot/fs_snapshot.h raft rows kv kv/lock ctrl ctrl/plan ctrl/text ctrl/status wire store node ctrl/snapshot ctrl/verify kv/txn
+src/client base kv/watch client/cache kv/cache kv kv/lock ctrl wire client kv/txn
 src/client/cache base rows kv kv/cache ctrl client/cache
 src/client/lock base kv kv/lock client/client.h client/timers.h client/lock
 src/client/watch base rows kv kv/watch client/client.h client/watch

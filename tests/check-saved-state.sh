@@ -84,6 +84,12 @@ src/client/handover.c
     src/ctrl/ctrl.h ctrl_group
     src/ctrl/ctrl.h ctrl_member
     src/ctrl/ctrl.h ctrl_shard
+src/client/watch/watcher_archive.c
+    src/client/watch/watcher.h watch_spec
+    src/client/watch/internal.h watcher streams n_streams awake pending cancelled reports reports_cap records serial
+        room request number data path guards at to event why
+    src/client/watch/internal.h watch state prev end err why
+    src/client/watch/internal.h subscription watch start anchor prev visited
 src/client/lock/locker_archive.c
     src/client/lock/internal.h locker engine host timeout_us stopping woken timers waiters waiters_by_owner sweep_us
         fence barriers requests effects

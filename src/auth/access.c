@@ -333,7 +333,7 @@ bool access_by_number(const struct kv_request *q)
         return txn_by_number(q->data);
     if (q->op == KV_TIME)
         return false;
-    return is_number(q->key) || (has_two_keys(q) && is_number(q->key2)) || q->op == KV_NUMBERS ||
+    return is_number(q->key) || (has_two_keys(q) && is_number(q->key2)) || q->op == KV_NUMBERS || kv_op_is_watch(q->op) ||
            (q->op == KV_LOCK && q->key.len) || q->flags & (KV_AS_INO | KV_PARENT | KV_CLONE | KV_PATH_LOOKUP);
 }
 
@@ -434,6 +434,9 @@ static bool allows_kv(const struct access_line *l, const struct access_scope *s,
         return own && !q->key.len;
     case KV_LOCK_LIST: /* Only the directory's number can confine it. */
         return own && (!l->path[0] || s->dir) && is_valid_listing(q);
+    case KV_WATCH: /* The same holds for events. */
+    case KV_WATCH_POLL:
+        return own && (!l->path[0] || s->dir) && (!q->key.len || within(l, q->key));
     case KV_LOCK_END:
         return own && writes_everywhere(l);
     case KV_RENAME_TARGET:
@@ -579,7 +582,7 @@ void access_narrow(const struct access_line *l, const struct access_scope *s, st
         narrow_listing(l, q, &room[0]);
     if (q->op == KV_TXN && q->within)
         txn_map_keys(q, rebase_line_key, &(struct confinement){l, s->dir}, &room[0]);
-    if (!q->within || q->op == KV_TXN || q->op == KV_TIME || q->op == KV_LOCK_LIST)
+    if (!q->within || q->op == KV_TXN || q->op == KV_TIME || q->op == KV_LOCK_LIST || (kv_op_is_watch(q->op) && !q->key.len))
         return;
     rebase(l, s->dir, &q->key, &room[0]);
     if (has_two_keys(q))

@@ -171,6 +171,13 @@
     X(txn_unclean,           "a snapshot is taken while a commit has not reached its participants")              \
     X(txn_unreserved,        "a reserved name is changed by another request")                                    \
     X(verify_early,          "P50: a member digests its table before the check's entry is saved")                \
+    X(watch_skips_copy,      "a shard records no events while it is copied")                                     \
+    X(watch_skips_crossing,  "a rename to another shard has no events")                                          \
+    X(watch_repeats,         "a poll gets the events of its own position again")                                 \
+    X(watch_before_recall,   "an event leaves before the recalls of its change have ended")                      \
+    X(watch_unconfined,      "a watcher gets paths from outside its directory")                                  \
+    X(watch_rewinds_all,     "a watch that resumes takes the other watches of its stream back")                  \
+    X(watch_old_filter,      "a new watch relies on a poll whose filter lacks it")                               \
     X(retry_renumbered,      "B11: a retry goes out under a new sequence number")                                \
     X(refusal_is_final,      "B6: one refused copy means not done, whatever other copies are out")               \
     X(silence_is_not_done,   "B13: no answer in time means not done")

@@ -109,8 +109,10 @@ uint64_t client_submit(struct client *c, const struct client_request *q, uint64_
     client_advance(c, now_us);
     struct request *r = request_new(c, q);
     uint64_t id = r->id;
-    c->stats.submitted++;
-    c->stats.inflight++;
+    if (!request_is_watch_poll(r)) { /* A poll waits by design, so it would look like a slow request. */
+        c->stats.submitted++;
+        c->stats.inflight++;
+    }
     if (c->locked_out && shorten_deadline(c, r, UINT64_MAX))
         return id;
     if (q->kind == CLIENT_KV && has_read_leases(c)) {

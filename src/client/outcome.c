@@ -28,7 +28,7 @@ void outcome_finish(struct client *c, struct request *r, enum rgkv_err err, char
     group_probe_over(c, r);
     session_leave(c, r);
     request_move(c, r, REQUEST_DONE, &c->done);
-    if (r->purpose == PURPOSE_CALLER)
+    if (r->purpose == PURPOSE_CALLER && !request_is_watch_poll(r))
         count_outcome(c, err, r->answered);
 }
 

@@ -1,6 +1,7 @@
 /* One request's life: copied in one block with all that it points to, and in one list at a time. */
 #include "base/mutant.h"
 #include "client/engine.h"
+#include "kv/watch/protocol.h"
 
 static size_t kv_content_bytes(const struct kv_request *q)
 {
@@ -66,6 +67,8 @@ struct request *request_new(struct client *c, const struct client_request *q)
     r->number = q->number;
     if (q->kind == CLIENT_KV)
         kv_copy(r, q->kv);
+    if (request_is_watch_poll(r))
+        r->hold_us = WATCH_HOLD_US;
     if (q->kind == CLIENT_ADMIN)
         admin_copy(r, q->admin);
     HASH_ADD(hh, c->requests, id, sizeof(r->id), r);

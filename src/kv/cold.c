@@ -6,6 +6,7 @@
 #include "kv/cross/cross.h"
 #include "kv/snapshot/read.h"
 #include "kv/txn/commit.h"
+#include "kv/watch/record.h"
 
 static bool may_replace_chunk(const struct kv_range *r, uint64_t size)
 {
@@ -146,6 +147,7 @@ static void probe_request(struct kv *k, const struct kv_request *q)
     op_lookup(&o);
     probe_old_rows(&o, &o.at);
     probe_old_rows(&o, &o.at2);
+    watch_probe_request(&o);
     numbers_prefetch(&o);
     intent_locks_out(&o);
     txn_blocks_change(&o);

@@ -4,6 +4,7 @@
 #include "kv/lock/fence.h"
 #include "kv/root.h"
 #include "kv/txn/steps.h"
+#include "kv/watch/protocol.h"
 
 const char *kv_op_name(uint32_t op)
 {
@@ -29,6 +30,7 @@ const char *kv_op_name(uint32_t op)
         [KV_LOCK_CLOSE] = "lock_close",
         [KV_LOCK_END] = "lock_end",
         [KV_TXN] = "txn",
+        [KV_WATCH] = "watch",
         [KV_STAT] = "stat",
         [KV_GET] = "get",
         [KV_LIST] = "list",
@@ -39,6 +41,7 @@ const char *kv_op_name(uint32_t op)
         [KV_LOCK_LIST] = "lock_list",
         [KV_CACHE_RENEW] = "cache_renew",
         [KV_OWNER_RENEW] = "owner_renew",
+        [KV_WATCH_POLL] = "watch_poll",
     };
     return op < ARRAY_LEN(names) ? names[op] : NULL;
 }
@@ -68,7 +71,7 @@ static bool may_name_ino(const struct kv_request *q)
 {
     if (q->op == KV_PATCH || q->op == KV_APPEND)
         return !(q->set & KV_SET_ATIME); /* the wire has one number for both */
-    if (names_ino_since_inodes(q->op) || q->op == KV_LOCK)
+    if (names_ino_since_inodes(q->op) || q->op == KV_LOCK || (q->op == KV_WATCH && q->key.len))
         return kv_by_number(q);
     return q->op == KV_GET || q->op == KV_STAT || (q->op == KV_SETATTR && q->key.len) || is_xattr(q->op) || q->op == KV_EXPIRE;
 }
@@ -107,6 +110,8 @@ static enum rgkv_err shape_check(const struct kv_request *q, uint32_t nshards)
         return RGKV_INVALID;
     if (q->flags & KV_LIFETIMES && q->op != KV_RENAME_TARGET && q->op != KV_LOCK_LIST)
         return RGKV_INVALID;
+    if (q->flags & KV_MAY_WAIT && q->op != KV_WATCH_POLL)
+        return RGKV_INVALID;
     if (q->flags & KV_IF_INO && !may_name_ino(q))
         return RGKV_INVALID;
     if (q->flags & KV_PARENT && q->op != KV_STAT)
@@ -130,7 +135,8 @@ static enum rgkv_err shape_check(const struct kv_request *q, uint32_t nshards)
 
 static bool needs_no_key(const struct kv_request *q)
 {
-    return q->op == KV_TIME || q->op == KV_CACHE_RENEW || q->op == KV_EXPIRE || ((q->op == KV_LIST || kv_op_is_lock(q->op)) && q->key.len == 0) || is_of_root(q);
+    return q->op == KV_TIME || q->op == KV_CACHE_RENEW || q->op == KV_EXPIRE || is_of_root(q) ||
+           ((q->op == KV_LIST || kv_op_is_lock(q->op) || kv_op_is_watch(q->op)) && q->key.len == 0);
 }
 
 static bool by_number(struct bytes key) { return key.len && key.data[0] == '/'; }
@@ -273,6 +279,10 @@ static enum rgkv_err op_check(const struct kv_request *q, uint32_t nshards)
     case KV_TXN:
     case KV_TXN_STEP:
         return txn_request_valid(q, nshards) ? RGKV_OK : RGKV_INVALID;
+    case KV_WATCH:
+        return !q->data.len || q->data.len == sizeof(uint64_t) ? RGKV_OK : RGKV_INVALID;
+    case KV_WATCH_POLL:
+        return !q->key.len && watch_poll_parse(q->data, &(struct watch_poll){0}) ? RGKV_OK : RGKV_INVALID;
     case KV_CACHE_RENEW:
         return !q->key.len && stream_renewal_parse(q->data, &(struct stream_renewal){0}) ? RGKV_OK : RGKV_INVALID;
     case KV_APPEND:
@@ -304,7 +314,7 @@ enum rgkv_err kv_request_check(const struct kv_request *q, uint32_t nshards)
 
 uint32_t kv_request_format(const struct kv_request *q)
 {
-    if (is_txn(q->op) || q->op == KV_EXPIRE || q->op == KV_OWNER_RENEW || q->flags & KV_LIFETIMES)
+    if (is_txn(q->op) || q->op == KV_EXPIRE || q->op == KV_OWNER_RENEW || q->flags & KV_LIFETIMES || kv_op_is_watch(q->op))
         return FORMAT_WATCHES;
     if (q->fs_snapshot)
         return FORMAT_SNAPSHOTS;

@@ -61,6 +61,8 @@ enum kv_op {
     KV_TXN,      /* txn/txn.h. With lines in several shards it is PENDING until it is decided. */
     KV_TXN_STEP, /* A step of two-phase commit (txn/steps.h). It comes from a leader, and belongs to no session. */
 
+    KV_WATCH, /* Makes the shard keep a history of its changes (watch/protocol.h; FORMAT_WATCHES). */
+
     /* Reads are never logged. */
     KV_STAT = 32,
     /* Attributes, and the bytes [offset, offset + length) or a symlink's target. With KV_IF_VERSION it reads that
@@ -74,8 +76,9 @@ enum kv_op {
     KV_LOCK_LIST,   /* For operators: the locks in the shards of that group. */
     KV_CACHE_RENEW, /* Renews the client's read leases in that group (cache/read_lease.h; FORMAT_READ_LEASES). */
     KV_OWNER_RENEW, /* Renews the client's owner sessions in that group (lifetime.h). */
+    KV_WATCH_POLL,  /* The next events of that history. It has no key. */
 };
-enum { KV_WRITE_LAST = KV_TXN_STEP, KV_READ_LAST = KV_OWNER_RENEW };
+enum { KV_WRITE_LAST = KV_WATCH, KV_READ_LAST = KV_WATCH_POLL };
 
 enum kv_flag {
     KV_CREATE_ONLY = 1 << 0, /* EXISTS if the key exists. */
@@ -113,7 +116,8 @@ enum kv_flag {
     KV_ONLY_NAME = 1 << 20,   /* LIST with KV_ALL_SHARDS in a snapshot: lists only the name `list_after`. */
     /* RENAME_TARGET: the data ends with the file's lifetime. LOCK_LIST: ephemeral files are listed, too. */
     KV_LIFETIMES = 1 << 21,
-    KV_FLAGS_ALL = (1 << 22) - 1,
+    KV_MAY_WAIT = 1 << 22, /* WATCH_POLL: the leader may hold it until there are events. */
+    KV_FLAGS_ALL = (1 << 23) - 1,
 };
 enum { KV_SET_MODE = 1, KV_SET_UID = 2, KV_SET_GID = 4, KV_SET_ATIME = 8, KV_SET_MTIME = 16, KV_SET_ALL = 31 };
 
@@ -155,6 +159,7 @@ struct kv_target {
     uint64_t type; /* An enum kv_type. */
     uint64_t ino, size;
     uint64_t version, base; /* In the old shard. 0 before FORMAT_INODES. */
+    uint64_t client;        /* It has asked for the rename. 0 before FORMAT_WATCHES. */
 };
 
 /* Bytes and ranges are borrowed. Numbers come from outside: only kv_request_check makes them trustworthy. */
@@ -212,6 +217,7 @@ static inline bool kv_op_is_lock(enum kv_op op)
 {
     return (op >= KV_LOCK && op <= KV_LOCK_BAR) || op == KV_LOCK_RENEW || op == KV_LOCK_LIST || op == KV_OWNER_RENEW;
 }
+static inline bool kv_op_is_watch(enum kv_op op) { return op == KV_WATCH || op == KV_WATCH_POLL; }
 static inline bool kv_op_known(uint32_t op)
 {
     return (op >= KV_PUT && op <= KV_WRITE_LAST) || (op >= KV_STAT && op <= KV_READ_LAST);

@@ -7,6 +7,7 @@
 #include "net/client_key.h"
 #include "loop/clock.h"
 #include "net/link.h"
+#include "net/net_watches.h"
 
 #define SWEEP_MS 1000u
 #define WAIT_MS 2u
@@ -43,6 +44,7 @@ struct net_client {
     void *notice_arg;
     net_client_done *recall;
     void *recall_arg;
+    struct net_watches *watches;  /* or NULL */
     bool closing;
     unsigned n_handles;           /* of the three that close before `sweep` */
     void (*closed)(void *arg);
@@ -186,7 +188,9 @@ static void round_end(struct net_client *c)
     if (c->closing)
         return;
     client_lock_out(c->engine, net_client_locked_out(c) != NULL);
-    drain(c);
+    do
+        drain(c);
+    while (c->watches && net_watches_turn(c->watches));
     ticker_set(&c->ticker, timer_time_us(client_deadline_us(c->engine)));
     conns_flush(c->conns);
 }
@@ -318,10 +322,19 @@ enum rgkv_err net_client_pin(const struct net_client *c, uint8_t ret_pin[ED25519
 bool net_client_has_own_key(const struct net_client *n) { return n->key.text.has_own && !n->key.text.has_cluster; }
 const struct client *net_client_engine(const struct net_client *c) { return c->engine; }
 
+struct net_watches *net_client_watches(struct net_client *c)
+{
+    if (!c->watches)
+        c->watches = net_watches_new(c);
+    return c->watches;
+}
+
 void net_client_archive(struct archive *a, struct net_client *c)
 {
     ARCHIVE_PART(a, 1, client_archive, c->engine);
     ARCHIVE_PART(a, 2, client_key_archive, &c->key);
+    if (c->watches || archive_has(a, 3))
+        ARCHIVE_PART(a, 3, net_watches_archive, net_client_watches(c));
     c->id = client_id(c->engine);
 }
 
@@ -333,6 +346,7 @@ static void on_gone(uv_handle_t *handle)
     links_free(c->links);
     links_free(c->asked);
     conns_free(c->conns);
+    net_watches_free(c->watches);
     client_free(c->engine);
     client_key_release(&c->key);
     struct named *n, *next;
@@ -388,6 +402,7 @@ void net_client_close(struct net_client *c, void (*closed)(void *arg), void *arg
 {
     c->closed = closed;
     c->closed_arg = arg;
+    net_watches_close(net_client_watches(c));
     cancel_all(c);
     c->closing = true;
     conns_flush(c->conns);

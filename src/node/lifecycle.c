@@ -391,6 +391,7 @@ void lifecycle_free(struct replica *r)
     apply_release(r);
     prefetch_release(&r->prefetch);
     serve_release(&r->reads);
+    watch_polls_release(&r->watch_polls);
     moves_release(&r->moves);
     release_leadership(r);
     mem_free(r);

@@ -27,6 +27,7 @@
 #include "node/trim.h"
 #include "node/txns.h"
 #include "node/waiters.h"
+#include "node/watch_polls.h"
 
 enum replica_state {
     REPLICA_NEW, /* It waits until the manifest that names it is durable. */
@@ -84,6 +85,7 @@ struct replica {
     struct streams streams;
     struct grants grants;
     struct holdback holdback;
+    struct watch_polls watch_polls;
     struct fs_barrier fs_barrier;
     struct install install;
     struct reading reading;

@@ -5,6 +5,7 @@
  *
  *   be16 shard 'T' be16 coordinator be64 number         transaction: this shard's part in it (kv/txn/parts.c has the value)
  *   be16 shard 'U' be16 coordinator [be64 number]       outcome: it has finished here; no value. Without a number: le64 floor
+ *   be16 shard 'W' [be32 slot]                          watch: the history of events (kv/watch/history.h has the values)
  *   be16 shard 'm' directory 00 name                    meta: one key. A directory's children are one range, and so are its
  *                                                       deeper descendants ("directory/" …)
  *                                                       Since FORMAT_DIR_PREFIXES `directory` is its prefix: see dentry.c. Without a name: a file with
@@ -104,7 +105,7 @@ enum { ROW_DATA = 'd', ROW_HISTORY = 'h', ROW_META = 'm', ROW_QUEUE = 'q', ROW_S
        ROW_INTENT = 'i', ROW_INCOMING = 'l', ROW_OUTCOME = 'o', ROW_INDEX = 'n', ROW_PREFIX = 'b', ROW_CHANGED = 'c', ROW_REDIRECT = 'p', ROW_SHARED = 'w' };
 enum { ROW_ALIAS = 'a', ROW_GRANT = 'g', ROW_TOTALS = 'z' };
 enum { ROW_HOLD = 'f', ROW_FS_SNAPSHOT = 'r', ROW_OLD = 'u', ROW_OLD_ROOT = 'v' };
-enum { ROW_TXN = 'T', ROW_TXN_OUTCOME = 'U' };
+enum { ROW_TXN = 'T', ROW_TXN_OUTCOME = 'U', ROW_WATCH = 'W' };
 enum { ROW_BAR = 'e', ROW_LOCK_SESSION = 'j', ROW_CLAIM = 'k' };
 enum { QUEUE_CHUNK = 'c', QUEUE_GENERATION = 'g', QUEUE_HISTORY = 'a', QUEUE_SESSION = 's', QUEUE_UPLOAD = 't', QUEUE_VALUE = 'v', QUEUE_CUT = 'x',
        QUEUE_BACKFILL = 'p', QUEUE_MOVED = 'm', QUEUE_SHARED = 'w', QUEUE_RELEASE = 'r' };

@@ -35,7 +35,7 @@ void take_tail(struct body_in *in, bool announced, uint64_t *ret_numbers, unsign
 /* The image has fewer numbers than a request has fields, so the operation and its flags select the fields. A number that an operation does not use still
  * has a field, so that a request is encoded again exactly as it came. */
 struct slots {
-    uint64_t *client, *seq, *floor, *version, *offset, *length, *atime;
+    uint64_t *client, *seq, *floor, *born, *version, *offset, *length, *atime;
 };
 
 static bool has_hint(enum kv_op op) { return op == KV_RENAME || op == KV_SETTLE; }
@@ -46,7 +46,7 @@ static bool ino_is_in_length(const struct kv_request *q) { return q->flags & KV_
 
 static struct slots slots_of(struct kv_request *q)
 {
-    struct slots s = {&q->client, &q->seq, &q->floor, &q->version, &q->offset, &q->length, (uint64_t *)&q->atime_ns};
+    struct slots s = {&q->client, &q->seq, &q->floor, &q->born_us, &q->version, &q->offset, &q->length, (uint64_t *)&q->atime_ns};
     if (q->flags & KV_AS_INO)
         s.length = &q->new_ino;
     else if (q->op == KV_PATCH || q->op == KV_UPLOAD_WRITE)
@@ -71,6 +71,7 @@ static struct slots slots_of(struct kv_request *q)
         s.length = &q->list.names_max;
     } else if (q->op == KV_RENAME_TARGET) {
         s.version = q->n_ranges ? &q->target.ino : s.version;
+        s.born = &q->target.client;
         s.offset = &q->target.type;
         s.length = &q->target.size;
     }
@@ -157,7 +158,7 @@ void put_kv_request(struct body_out *o, const struct kv_request *q, unsigned tab
     put_number(o, *s.client + has_source(q->op)); /* A shard travels as its number plus one. */
     put_number(o, *s.seq);
     put_number(o, *s.floor);
-    put_number(o, q->born_us);
+    put_number(o, *s.born);
     put_pair(o, q->shard, q->op | (has_tail(q) ? HAS_TAIL : 0) | (q->fence.len ? HAS_FENCE : 0) | (q->lease.len ? HAS_LEASE : 0) |
                               (q->fs_snapshot ? HAS_SNAPSHOT : 0));
     put_pair(o, q->flags, q->set);
@@ -203,9 +204,8 @@ static void take_ranges(struct body_in *in, struct kv_request *q, unsigned table
 void take_kv_request(struct body_in *in, struct kv_request *q, unsigned table)
 {
     uint32_t op, key_len, key2_len, data_len;
-    uint64_t client = take_number(in), seq = take_number(in), floor = take_number(in);
+    uint64_t client = take_number(in), seq = take_number(in), floor = take_number(in), born = take_number(in);
     *q = (struct kv_request){0};
-    q->born_us = take_number(in);
     take_pair(in, &q->shard, &op);
     q->op = in_op(in, op & ~(HAS_TAIL | HAS_FENCE | HAS_LEASE | HAS_SNAPSHOT));
     take_pair(in, &q->flags, &q->set);
@@ -235,6 +235,7 @@ void take_kv_request(struct body_in *in, struct kv_request *q, unsigned table)
     *s.client = client - has_source(q->op);
     *s.seq = seq;
     *s.floor = floor;
+    *s.born = born;
     *s.version = version;
     *s.offset = offset - q->key2_hint.known;
     *s.length = length;

@@ -151,6 +151,8 @@ static void random_op_fields(struct prng *p, struct kv_request *q)
     q->length = q->op == KV_GET ? random_number(p) : 0;
     q->list.names_max = q->op == KV_LIST ? random_number(p) : 0;
     q->target.size = target ? random_number(p) : 0;
+    q->target.client = target ? q->born_us : 0;
+    q->born_us = target ? 0 : q->born_us;
     if (q->op != KV_PUT || !(q->flags & (KV_UPLOADED | KV_CLONE)))
         return;
     q->data = BYTES_EMPTY;

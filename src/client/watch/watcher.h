@@ -35,19 +35,27 @@ struct watch_spec {
     uint64_t timeout_us; /* For the start. 0: none. A watch that has started outlasts any outage. */
 };
 
+/* A directory on a path that not everybody may list and enter, as it was at the event. Never the cluster's root. */
+struct watch_guard {
+    uint32_t mode, uid, gid;
+    bool watched; /* It is the watched directory, or below it. */
+};
+
 struct watch_place {
     struct bytes path; /* From the spec's root, without a leading slash. Empty for that root itself. */
     struct bytes name; /* Its last component. */
     uint64_t parent;   /* Inode number of its directory. 0: the cluster's root, or the path is empty. */
     bool watched;      /* The watch covers it. A rename may have one place that is not watched. */
     bool shortened;    /* The path was too long, and `...` stands for the directories that were left out. */
+    unsigned n_guards;
+    const struct watch_guard *guards;
 };
 
 struct watch_event {
     enum watch_op op;
     uint32_t shard;
     uint64_t revision; /* The events of one transaction share it, and so do those for the names of one file. */
-    bool own;          /* This client has made the change. */
+    bool own;          /* This client has made the change, and not by a transaction. */
     struct watch_file file;
     uint64_t size;           /* Of `file`. */
     struct watch_file other; /* The file that a RENAME or MOVED_IN has replaced; the second file of an EXCHANGE. */
@@ -56,12 +64,12 @@ struct watch_event {
 };
 
 enum watch_end {
-    WATCH_END_FAILED = 1,   /* `err` says why: NOT_FOUND, NOT_DIR, NOT_PERMITTED, UNREACHABLE and so on. */
-    WATCH_END_OLD_FORMAT,   /* The cluster lacks FORMAT_WATCHES. */
+    WATCH_END_FAILED = 1,    /* `err` says why: NOT_FOUND, NOT_DIR, NOT_PERMITTED, UNREACHABLE and so on. */
+    WATCH_END_OLD_FORMAT,    /* The cluster lacks FORMAT_WATCHES. */
     WATCH_END_NOT_RESUMABLE, /* The shard does not have the events after that revision. The root never has. */
-    WATCH_END_LOST,         /* The watch fell so far behind that the shard no longer has its next events. */
-    WATCH_END_GONE,         /* `ino` was removed, or has left the spec's root. That event came before. */
-    WATCH_END_MOVED,        /* The file of a WATCH_FILE went to another shard, where a new watch can follow it. */
+    WATCH_END_LOST,          /* The watch fell so far behind that the shard no longer has its next events. */
+    WATCH_END_GONE,          /* `ino` was removed, or has left the spec's root. That event came before. */
+    WATCH_END_MOVED,         /* The file of a WATCH_FILE went to another shard, where a new watch can follow it. */
 };
 
 enum watch_report_kind { WATCH_STARTED = 1, WATCH_EVENT, WATCH_ENDED };

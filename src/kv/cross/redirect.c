@@ -21,6 +21,7 @@
  * a newer redirect. */
 #include "base/mutant.h"
 #include "kv/cross/cross.h"
+#include "kv/watch/record.h"
 
 struct redirect {
     uint32_t shard;  /* Of the contents. */
@@ -170,6 +171,18 @@ static bool is_released(const struct redirect *p, const struct kv_request *q)
     return p->shard == i->source && (i->redirect ? p->number == i->redirect : p->number < i->number);
 }
 
+/* Only an event needs a new revision, and older formats have none. */
+static void redirect_delete(struct op *o)
+{
+    o->at.key = key_top(o->q->key);
+    row_delete(o->k, row_redirect(o->q->shard, o->at.key));
+    if (!shard_is_watched(o->k, o->q->shard))
+        return;
+    watch_note_crossing(o, WATCH_MOVED_OUT, &(struct kv_attr){.type = KV_DIR}, NULL);
+    o->shard->revision = o->revision;
+    kv_shard_changed(o->k, o->q->shard);
+}
+
 void redirect_release(struct kv *k, const struct kv_request *q)
 {
     struct shard *s = &k->shards[q->shard];
@@ -179,5 +192,5 @@ void redirect_release(struct kv *k, const struct kv_request *q)
     if (!found && kv_redirect_dangles(k, q))
         release_older(&o);
     else if (found && p.shard != q->shard && (is_released(&p, q) || MUTANT(pointer_any)))
-        row_delete(k, row_redirect(q->shard, key_top(q->key)));
+        redirect_delete(&o);
 }

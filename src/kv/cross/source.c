@@ -19,6 +19,7 @@
  * A redirect that must be removed after a rename is an intent too, without a lock or a client. */
 #include "kv/cross/cross.h"
 #include "kv/txn/reserve.h"
+#include "kv/watch/record.h"
 
 #define INTENTS_PER_SHARD_MAX 64u
 
@@ -77,11 +78,13 @@ static void source_goes(struct op *o, const struct kv_intent *i, struct meta *m)
     if (m->attr.type == KV_DIR) {
         o->at2 = (struct dentry){.key = i->key2};
         lock_before_local_rename(o);
+        watch_note_rename(o, WATCH_RENAME, &m->attr, NULL);
         op_move(o, m);
         redirect_arrive(o, i->key2, i->number);
         op_touch_parent(o, &o->at2);
     } else {
         uint64_t ino = m->attr.ino;
+        watch_note_crossing(o, WATCH_MOVED_OUT, &m->attr, NULL);
         op_drop(o, i->key, m);
         index_put_moved(o, ino, i->target);
     }
@@ -206,6 +209,7 @@ enum rgkv_err kv_rename_target_request(struct kv *k, const struct kv_intent *i, 
         return err ? err : RGKV_NOT_FOUND;
     }
     describe_file(&m.attr, &q);
+    q.target.client = k->format >= FORMAT_WATCHES ? i->client : 0;
     *ret_range = (struct kv_range){offset, (uint32_t)MIN(m.attr.size - MIN(offset, m.attr.size), bytes_max)};
     if (m.attr.type == KV_DIR) { /* Its contents stay here. */
         *ret_q = q;

@@ -13,6 +13,7 @@
 #include "base/mutant.h"
 #include "kv/cross/cross.h"
 #include "kv/txn/reserve.h"
+#include "kv/watch/record.h"
 
 struct incoming {
     struct op op;
@@ -159,9 +160,10 @@ static void take_attrs(struct op *o, struct meta *m)
 static void replace(struct incoming *l, struct meta *old, bool found)
 {
     struct op *o = &l->op;
+    take_attrs(o, &l->file);
+    watch_note_crossing(o, WATCH_MOVED_IN, &l->file.attr, found ? &old->attr : NULL);
     if (found)
         op_drop(o, o->at.key, old);
-    take_attrs(o, &l->file);
     take_xattrs(o, &l->file);
     index_put(o, o->at.key, &l->file);
     op_store(o, o->at.key, &l->file);
@@ -174,6 +176,8 @@ static void replace(struct incoming *l, struct meta *old, bool found)
 /* Of a directory only the name is here. */
 static void take_name(struct op *o, struct meta *old, bool found)
 {
+    const struct kv_attr dir = {.type = KV_DIR, .ino = o->q->target.ino};
+    watch_note_crossing(o, WATCH_MOVED_IN, &dir, found ? &old->attr : NULL);
     if (found)
         op_drop(o, o->at.key, old);
     redirect_make(o);

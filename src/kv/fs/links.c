@@ -1,5 +1,6 @@
 /* Adds a name to a file, and removes names. alias.c describes the rows of a file with several names. */
 #include "kv/fs/fs.h"
+#include "kv/watch/record.h"
 
 static void alias_store(struct op *o, struct bytes dentry, const struct kv_attr *file)
 {
@@ -58,6 +59,7 @@ enum rgkv_err op_link(struct op *o)
     file_store(o, dentry, &m);
     alias_store(o, o->at2.key, &m.attr);
     op_touch_parent(o, &o->at2);
+    watch_note(o, WATCH_LINK, o->at2.key, &m.attr);
     o->attr = m.attr;
     return RGKV_OK;
 }

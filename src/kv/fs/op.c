@@ -1,6 +1,7 @@
 /* One request is executed. Whatever can refuse it is asked before anything is changed: an error leaves all as it was. */
 #include "kv/fs/fs.h"
 #include "kv/snapshot/read.h"
+#include "kv/watch/record.h"
 
 #define LINK_MODE 0777u
 
@@ -60,6 +61,7 @@ static void op_created(struct op *o, struct meta *m)
         index_put(o, o->at.key, m);
     op_store(o, o->at.key, m);
     recorder_created(o->k->recorder, &m->attr);
+    watch_note(o, m->attr.type == KV_DIR ? WATCH_MKDIR : WATCH_CREATE, o->at.key, &m->attr);
     op_touch_parent(o, &o->at);
     o->shard->keys++;
     count(o, 0, m->attr.size);
@@ -104,6 +106,7 @@ static void file_written(struct op *o, struct meta *m, uint64_t size_before)
 {
     written(o, &m->attr);
     op_store(o, o->at.key, m);
+    watch_note(o, WATCH_WRITE, o->at.key, &m->attr);
     count(o, size_before, m->attr.size);
     o->attr = m->attr;
 }
@@ -176,8 +179,17 @@ static enum rgkv_err op_setattr(struct op *o)
     m.attr.ctime_ns = o->q->now_ns;
     m.attr.version = o->revision;
     op_store(o, o->at.key, &m);
+    watch_note(o, WATCH_ATTR, o->at.key, &m.attr);
     o->attr = m.attr;
     return RGKV_OK;
+}
+
+static enum rgkv_err op_setattr_root(struct op *o)
+{
+    enum rgkv_err err = root_setattr(o);
+    if (!err)
+        watch_note(o, WATCH_ATTR, BYTES_EMPTY, &(struct kv_attr){.type = KV_DIR});
+    return err;
 }
 
 /* ---- names come and go ---- */
@@ -233,6 +245,7 @@ static enum rgkv_err op_delete(struct op *o)
         return err;
     if (m.attr.type == KV_DIR)
         return RGKV_IS_DIR;
+    watch_note(o, WATCH_REMOVE, o->at.key, &m.attr);
     op_drop(o, o->at.key, &m);
     op_touch_parent(o, &o->at);
     return RGKV_OK;
@@ -248,6 +261,7 @@ static enum rgkv_err op_rmdir(struct op *o)
         return RGKV_NOT_DIR;
     if (!op_dir_empty(o, o->at.key, &m))
         return RGKV_NOT_EMPTY;
+    watch_note(o, WATCH_RMDIR, o->at.key, &m.attr);
     op_drop(o, o->at.key, &m);
     op_touch_parent(o, &o->at);
     return RGKV_OK;
@@ -263,7 +277,7 @@ enum rgkv_err op_execute(struct op *o)
     case KV_DELETE:
         return op_delete(o);
     case KV_SETATTR:
-        return o->q->key.len ? op_setattr(o) : root_setattr(o);
+        return o->q->key.len ? op_setattr(o) : op_setattr_root(o);
     case KV_MKDIR:
         return op_mkdir(o);
     case KV_RMDIR:
@@ -285,6 +299,9 @@ enum rgkv_err op_execute(struct op *o)
     case KV_XATTR_SET:
     case KV_XATTR_REMOVE:
         return op_xattr(o);
+    case KV_WATCH:
+        return op_watch(o);
+    case KV_WATCH_POLL:
     case KV_RENAME_TARGET:
     case KV_SETTLE:
     case KV_RELEASE:

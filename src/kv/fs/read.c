@@ -272,6 +272,8 @@ enum rgkv_err read_execute(struct op *o, struct buf *out, struct kv_reply *r)
     case KV_LOCK_EXPIRE:
     case KV_LOCK_BARRED:
     case KV_LOCK_BAR:
+    case KV_WATCH:
+    case KV_WATCH_POLL:
     case KV_TXN:
     case KV_TXN_STEP:
     case KV_EXPIRE:

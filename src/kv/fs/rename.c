@@ -1,5 +1,6 @@
 /* Two names at once: rename and exchange. One row moves for each name: what is below a directory keeps its dentry key (dentry.c). */
 #include "kv/fs/fs.h"
+#include "kv/watch/record.h"
 
 static void name_leaves(struct op *o, struct bytes dentry, struct meta *m)
 {
@@ -57,6 +58,7 @@ void op_move(struct op *o, struct meta *m)
 
 static void rename_do(struct op *o, struct meta *from, struct meta *to, bool replaces)
 {
+    watch_note_rename(o, WATCH_RENAME, &from->attr, replaces ? &to->attr : NULL);
     if (replaces)
         op_drop(o, o->at2.key, to);
     op_move(o, from);
@@ -107,6 +109,7 @@ static enum rgkv_err exchange_check(struct op *o, struct meta *ret_a, struct met
 
 static void exchange_do(struct op *o, struct meta *a, struct meta *b)
 {
+    watch_note_rename(o, WATCH_EXCHANGE, &a->attr, &b->attr);
     name_leaves(o, o->at.key, a);
     name_leaves(o, o->at2.key, b);
     name_comes(o, o->at2.key, a);

@@ -3,6 +3,7 @@
  * user.* through); sorted, so that equal attributes are equal bytes. Together at most XATTR_ROW_BYTES_MAX: FULL beyond, as
  * setxattr(2) has it. */
 #include "kv/fs/fs.h"
+#include "kv/watch/record.h"
 
 static enum rgkv_err xattrs_file(struct op *o, struct meta *ret_m)
 {
@@ -57,6 +58,7 @@ static void xattrs_store(struct op *o, struct meta *m, struct bytes all)
         memcpy(overlay_put(o->rows, rowkey_bytes(&key), all.len), all.data, all.len);
     else
         overlay_delete(o->rows, rowkey_bytes(&key));
+    watch_note(o, WATCH_ATTR, o->at.key, &m->attr);
     o->attr = m->attr;
 }
 

@@ -2,6 +2,7 @@
 #include "base/mutant.h"
 #include "kv/move/move.h"
 #include "kv/txn/parts.h"
+#include "kv/watch/history.h"
 
 static bool key_of_shard(uint32_t shard, uint32_t nshards, struct bytes key)
 {
@@ -177,6 +178,8 @@ bool row_valid(uint32_t format, uint32_t shard, uint32_t nshards, struct bytes k
     case ROW_TXN:
     case ROW_TXN_OUTCOME:
         return format >= FORMAT_WATCHES && txn_row_valid(nshards, key, value);
+    case ROW_WATCH:
+        return format >= FORMAT_WATCHES && watch_row_valid(key, value);
     case ROW_TOTALS:
         return format >= FORMAT_INODES && key.len == 3 && totals_row_valid(value);
     case ROW_PREFIX:

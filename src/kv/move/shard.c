@@ -18,6 +18,7 @@
 #include "kv/move/move.h"
 #include "kv/snapshot/keep.h"
 #include "kv/txn/parts.h"
+#include "kv/watch/history.h"
 
 void shard_load(struct kv *k, uint32_t shard, struct scan *s)
 {
@@ -27,6 +28,7 @@ void shard_load(struct kv *k, uint32_t shard, struct scan *s)
     redirects_find(k, shard, s);
     locks_load(k, shard, s);
     catalog_load(k, shard, s);
+    watch_history_load(k, shard, s);
 }
 
 static void shard_reload(struct kv *k, uint32_t shard)
@@ -68,6 +70,7 @@ static void shard_clear(struct kv *k, uint32_t shard)
     txn_parts_forget_shard(k->txns, shard);
     locks_forget_shard(k->locks, shard);
     catalog_forget_shard(k->catalog, shard);
+    watch_history_forget(k, shard);
     s->has_redirects = false;
     s->totals = (struct shard_totals){0};
     s->from = s->clock_us = s->offset_us = s->revision = s->keys = s->bytes = s->sessions = 0;
