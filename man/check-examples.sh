@@ -66,6 +66,9 @@ for block in "$work"/blocks/rgkvfs.8.?; do
 done
 check "rgkv(7)" run_block "$work/blocks/rgkv.7.1"
 check_same "rgkv(7) did what it says" "$(cat /mnt/kv/greeting /mnt/kv/log /mnt/kv/app/old/config | tr '\n' ' ')" "hello line v1 "
+check "rgkv-txn.7 has EXAMPLES" blocks rgkv-txn.7
+for block in "$work"/blocks/rgkv-txn.7.?; do check "rgkv-txn(7): ${block##*.}" run_block "$block"; done
+check_same "rgkv-txn(7) did what it says" "$(cd /mnt/kv/shop && cat log config orders owner | tr '\n' ' ')" "order 1 blue 1 1me"
 for n in 2 3 4; do check "rgkvfs-ctrl(5): block $n" run_block "$work/blocks/rgkvfs-ctrl.5.$n"; done
 replaced() { grep -q "127.0.0.1:7404" /mnt/kv/.ctrl/groups/101/members && ! grep -q "127.0.0.1:7403" /mnt/kv/.ctrl/groups/101/members; }
 check "the member is replaced" wait_until 30 replaced

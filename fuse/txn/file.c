@@ -209,13 +209,6 @@ static void write_fail(struct write_call *w, int number, const char *why)
         call_reply_errno(c, number);
 }
 
-static void note_commit(struct write_call *w)
-{
-    txn_text_clear(&w->file->text);
-    w->file->commits++;
-    w->committed = w->size - w->rest.len;
-}
-
 static void parse_rest(struct write_call *w);
 
 static void commit_ended(struct txn_commit *commit, int number, const char *why)
@@ -226,7 +219,9 @@ static void commit_ended(struct txn_commit *commit, int number, const char *why)
         write_fail(w, number, why);
         return;
     }
-    note_commit(w);
+    txn_text_clear(&w->file->text);
+    w->file->commits++;
+    w->committed = w->size - w->rest.len;
     parse_rest(w);
 }
 
@@ -244,11 +239,8 @@ static void parse_rest(struct write_call *w)
 {
     const struct options *o = call_of(w)->m->options;
     struct mount_names names = {o->mountpoint, o->snapdir};
-    struct txn_text *text = &w->file->text;
     struct buf why = {0};
-    enum rgkv_err err;
-    while (!(err = txn_text_feed(text, &names, &w->rest, &why)) && !text->n_lines)
-        note_commit(w);
+    enum rgkv_err err = txn_text_feed(&w->file->text, &names, &w->rest, &why);
     if (!err)
         start_commit(w);
     else if (err == RGKV_PENDING)

@@ -69,6 +69,14 @@ static enum rgkv_err add_statement(struct txn_text *t, const struct parsed_line 
     return RGKV_OK;
 }
 
+/* A `commit` alone usually comes from a script that opens the file anew for each line, and so has lost them. */
+static enum rgkv_err check_commit(const struct txn_text *t, struct buf *why)
+{
+    if (t->n_lines)
+        return RGKV_OK;
+    return FAILURE(why, RGKV_INVALID, "the transaction is empty; write all its lines to one open file");
+}
+
 /* A line with a count is parsed twice: before its value, and after it. The results are those of txn_text_feed. */
 static enum rgkv_err end_line(struct txn_text *t, const struct mount_names *names, struct buf *why)
 {
@@ -77,6 +85,8 @@ static enum rgkv_err end_line(struct txn_text *t, const struct mount_names *name
     if (err)
         return err;
     bool commits = l.kind == LINE_COMMIT && !t->committed_early;
+    if (commits)
+        err = check_commit(t, why);
     if (l.kind == LINE_STATEMENT)
         err = check_limits(t, &l, why);
     if (l.kind == LINE_STATEMENT && !err) {
@@ -115,7 +125,7 @@ static enum rgkv_err feed_line(struct txn_text *t, const struct mount_names *nam
     if (t->committed_early || !line_is_commit(t))
         return RGKV_PENDING;
     t->committed_early = true;
-    return RGKV_OK;
+    return check_commit(t, why);
 }
 
 enum rgkv_err txn_text_feed(struct txn_text *t, const struct mount_names *names, struct bytes *rest, struct buf *why)

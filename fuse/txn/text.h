@@ -29,7 +29,7 @@ struct txn_text {
 
 /* Takes bytes from the front of `rest`.
  *
- *   OK        A `commit` was taken. `lines` has the transaction, perhaps an empty one, until txn_text_clear.
+ *   OK        A `commit` was taken. `lines` has the transaction, which is not empty, until txn_text_clear.
  *   PENDING   All of `rest` was taken.
  *   others    The text is wrong; `why` names the line. Only txn_text_release may follow.
  *

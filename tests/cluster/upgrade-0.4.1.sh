@@ -101,6 +101,8 @@ replace_node 2 new
 check_moved_files
 check_locks_before_format
 check_snapshots_before_format
+run_txn() { printf 'if d exists\nput by-txn = done\ncommit\n' | "$rgkvfs" txn "$work/b"; }
+check "before the format, a transaction says what is missing" grep -q "0.8.0 on every node" <(run_txn 2>&1)
 check_same "before the format, a new mount caches nothing" "$(cache_count b hits)" 0
 for i in 1 2; do check_fails "node $i can still be rolled back" has_new_format "$i"; done
 replace_node 3 new
@@ -108,6 +110,8 @@ for i in 1 2 3; do check "node $i has the new format" wait_until 20 has_new_form
 check_fails "status reports no upgrade any more" status_says upgrade
 check_service "the format is new"
 check_snapshots_after_format d/sub/numbers
+check "after the format, a transaction commits" wait_until 20 run_txn
+check_same "and the old mount sees it" "$(cat "$work/a/by-txn")" "done"
 check_locks_after_format 2
 check "status names an old mount's key" status_says ", key web: "
 

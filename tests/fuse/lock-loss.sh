@@ -22,6 +22,11 @@ OLD, LATE, NEW = b"o" * 8192, b"l" * 4096, b"n" * 4096
 def on(name, path): return f"{work}/{name}{path.removeprefix(top_a)}"
 def shard(path): return os.getxattr(path, "user.rgkv.shard")
 
+def txn(*paths):
+    """Writes the files in one transaction."""
+    top = mount_of(paths[0])
+    put(f"{top}/.ctrl/txn", "".join(f"put {path} = x\n" for path in paths).encode() + b"commit\n")
+
 def directory(prefix, fits):
     """A new top-level directory whose shard fits."""
     for i in range(999):
@@ -49,10 +54,11 @@ def check_directory(holder, d, same, far):
     for words in f"/{top}/f ", "bytes 0-9 ", f"pid {holder.pid} (python", f"/{top} fail":
         assert words in line, line
     put(f"{same}/other", b"works"), put(f"{far}/other", b"works")
+    txn(f"{same}/unfenced", f"{far}/unfenced")
     changes = ((os.mkdir, f"{d}/new"), (os.unlink, f"{d}/value"), (os.chmod, f"{d}/value", 0o600),
                (put, f"{d}/g", b"x"), (os.setxattr, f"{d}/value", "user.x", b""), (os.link, f"{d}/value", f"{d}/link"),
                (os.rename, f"{same}/other", f"{d}/in"), (os.rename, f"{far}/other", f"{d}/in"),
-               (os.rename, f"{d}/value", f"{far}/out"))
+               (os.rename, f"{d}/value", f"{far}/out"), (txn, f"{d}/value"), (txn, f"{far}/other", f"{d}/value"))
     equal([outcome(*change) for change in changes], ["EIO"] * len(changes))
     equal((read(f"{d}/value"), Program(f"{d}/value").do(flock, SH)), (OLD, "EIO"))
     Program(f"{same}/other").must(flock, EX)
@@ -64,7 +70,7 @@ def check_root(holder, far):
     wait_until(20, lambda: holder.do(state) == "lost", "the loss is known")
     equal([holder.do(os.fsync), holder.call(os.fsync, holder.value)], ["EIO"] * 2)
     assert "in this mount fail" in control(far, "error"), control(far, "error")
-    equal([outcome(os.mkdir, f"{far}/new"), outcome(os.mkdir, f"{far}-new")], ["EIO"] * 2)
+    equal([outcome(os.mkdir, f"{far}/new"), outcome(os.mkdir, f"{far}-new"), outcome(txn, f"{far}/new")], ["EIO"] * 3)
     holder.must(posix, UN)
     os.mkdir(f"{far}/new")
 

@@ -283,6 +283,21 @@ def a_snapshot_stays_open(a, b):
 
 
 @case
+def a_half_written_transaction_continues(a, b):
+    upgrade, d = upgrader(), os.path.basename(a)
+    os.umask(0o077)
+    half, failed = (os.open(f"{top_a}/.ctrl/txn", os.O_RDWR) for _ in range(2))
+    equal(outcome(os.write, failed, b"wrong\n"), "EINVAL")
+    for piece in f"if {d}/f absent\nput {d}", "/f 6\nval", f"ue\ncommit\nif {d}/f absent\n":
+        equal(os.listdir(b), [])
+        os.write(half, piece.encode())
+        upgrade()
+    equal((read(f"{b}/f"), os.stat(f"{b}/f").st_mode & 0o777), (b"value\n", 0o600))
+    equal([outcome(os.write, fd, f"rm {d}/f\ncommit\n".encode()) for fd in (half, failed)], ["ECANCELED", "EINVAL"])
+    assert os.read(half, 999).startswith(b"ECANCELED line 5: ")
+
+
+@case
 def no_read_is_stale_afterwards(a, b):
     if KEEPS_PAGES: return
     upgrade = upgrader()

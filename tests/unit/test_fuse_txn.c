@@ -119,6 +119,7 @@ static void a_wrong_line_is_named_and_explained(void **state)
 {
     expect("\nmkdri a\n", "line 2: mkdri is not a command; did you mean mkdir? (INVALID)");
     expect("rm my file\n", "too many words (a word with spaces needs double quotes); write: rm PATH");
+    expect("rm a\ncommit\ncommit\n", "line 3: the transaction is empty");
     expect("mv a\n", "the line is incomplete; write: mv PATH PATH");
     expect("put a hello\n", "neither = nor a byte count");
     expect("put a -1\n", "neither = nor a byte count");

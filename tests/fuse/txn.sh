@@ -1,0 +1,80 @@
+#!/bin/bash
+# Transactions through .ctrl/txn and rgkvfs txn: the cases of txn.py on two groups, shells, and each kind of mount.
+. "${top_srcdir:-.}/tests/fuse/cases-lib.sh" || exit 1
+limit 180
+install -m 755 "$rgkvfs" "$work/rgkvfs" # The build directory may be closed to other users.
+rgkvfs=$work/rgkvfs
+nodes_as_another_user
+cluster_start 2 1
+mount_start a allow_other && join_group 101 1 && join_group 102 2 && mount_start b || exit 1
+m=$work/a
+
+# txn MOUNT LINE…: prints the exit status and the error.
+txn() {
+    local output status=0
+    output=$(printf '%s\n' "${@:2}" | "$rgkvfs" txn "$work/$1" 2>&1) || status=$?
+    echo "$status${output:+ ${output#rgkvfs: }}"
+}
+says() { [[ $2 == $1 ]] || { echo "  is: $2"; return 1; }; }
+has_format() { [ "$(txn a "if nothing absent" commit)" = 0 ]; }
+wait_until 30 has_format || die "the cluster has no transactions: $(txn a "if nothing absent" commit)"
+
+# run_cases MOUNT PATTERN
+run_cases() {
+    ONLY=${ONLY:-$2} NODES="${node_pid[1]} ${node_pid[2]}" check "cases on $1" cases "$work/$1" "$work/b" \
+        <"$top_srcdir/tests/fuse/txn.py"
+}
+run_cases a '*'
+for options in cache=600 cache=kernel commit=close; do
+    mount_start $options $options || exit 1
+    run_cases $options 'this_mount_*'
+done
+
+# ---- shells ----
+
+check_same "a transaction" "$(txn a "mkdir app" "put app/n = 1" commit) $(cat "$work/b/app/n")" "0 1"
+check_same "a false condition" "$(txn a "# why" "if app/n absent" "rm app/n" commit)" \
+    "1 line 2: if app/n absent: the condition does not hold"
+check_same "a failed change" "$(txn a "rm app/n" "rm app/none" commit)" "3 line 2: rm app/none: no such file or directory"
+check_same "a wrong line" "$(txn a "rm app/n" "mkdri x" commit)" "3 line 2: mkdri is not a command; did you mean mkdir?"
+check_same "no commit" "$(txn a "rm app/n")" "3 line 2: the text ends without the line commit"
+check "no input" says "3 *no transaction*" "$(txn a)"
+check "an endless line" says "*line 1: a line has at most*" "$("$rgkvfs" txn "$m" </dev/zero 2>&1)"
+line_by_line() { for line in "$@"; do echo "$line"; done >"$m/.ctrl/txn"; }
+check_errno EINVAL "a shell goes on after a wrong line" line_by_line "iff app/n absent" "rm app/n" commit
+check "the log names the line" grep -q " txn /.ctrl/txn EINVAL line 1: iff " "$m/.ctrl/error"
+echo "rm app/n" >"$m/.ctrl/txn"
+check_errno EINVAL "a commit through another open" line_by_line commit
+check "the log has the lost line" wait_until 10 grep -q "WARNING line 2: .* without the line commit" "$m/.ctrl/error"
+check_same "none of these has changed anything" "$(cat "$work/b/app/n")" 1
+printf 'put %s = 2\ncommit\n' "$m/app/n" >"$work/text"
+check "cp, and an absolute path" cp "$work/text" "$m/.ctrl/txn"
+check_same "has worked" "$(cat "$work/b/app/n")" 2
+check "reading explains the file" grep -q rgkv-txn "$m/.ctrl/txn"
+
+# ---- kinds of mounts ----
+
+mkdir -p "$m/closed/inner" "$m/small" && chmod 700 "$m/closed" && chmod 777 "$m/closed/inner"
+mount_start prefix prefix=closed/inner,allow_other || exit 1
+echo $'put f = 1\ncommit' | check "a user needs no permission above a prefix" as 1000 "$rgkvfs" txn "$work/prefix"
+mv "$m/closed" "$m/renamed"
+check_same "a prefix follows its directory" "$(txn prefix "mv f g" commit) $(cat "$m/renamed/inner/g")" "0 1"
+check "and cannot be left" says "3 line 1: ../x has a ..*" "$(txn prefix "put ../x = 1" commit)"
+
+invite writer app
+echo "reader read app" >"$m/.ctrl/invite" && (umask 077 && cat "$m/.ctrl/invite" >"$work/keys/reader")
+echo "small write small max=64K" >"$m/.ctrl/invite" && (umask 077 && cat "$m/.ctrl/invite" >"$work/keys/small")
+for name in writer reader small; do mount_start $name "key=$work/keys/$name" || exit 1; done
+check_same "a credential writes" "$(txn writer "if n = 2" "put n = 3" commit) $(cat "$m/app/n")" "0 3"
+check "one for reading does not" says "3 *" "$(txn reader "if n = 3" "rm n" commit)"
+fills() { txn small "put f$((++n)) = $(printf '%40000s' '' | tr ' ' x)" commit >"$work/filled"; ! grep -qx 0 "$work/filled"; }
+n=0
+check "a quota ends" wait_until 30 fills
+check "with its error" grep -q " txn /.ctrl/txn EDQUOT " "$work/small/.ctrl/error"
+
+for options in ro ctrl=ro ctrl=none; do mount_start $options $options || exit 1; done
+check "a read-only mount" says "3 *Read-only file system" "$(txn ro "rm app/n" commit)"
+check "read-only control files" says "3 *Read-only file system" "$(txn ctrl=ro "rm app/n" commit)"
+check "no control files" says "3 *ctrl=none*" "$(txn ctrl=none "rm app/n" commit)"
+check_same "the file is still there" "$(cat "$m/app/n")" 3
+done_testing
