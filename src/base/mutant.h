@@ -178,6 +178,14 @@
     X(watch_unconfined,      "a watcher gets paths from outside its directory")                                  \
     X(watch_rewinds_all,     "a watch that resumes takes the other watches of its stream back")                  \
     X(watch_old_filter,      "a new watch relies on a poll whose filter lacks it")                               \
+    X(ttl_unrenewed,         "a change does not renew a TTL")                                                    \
+    X(expire_unchecked,      "a file is removed although it was renewed after the leader proposed that")         \
+    X(jump_counts,           "a jump of the leader's clock counts for a TTL")                                    \
+    X(time_unlogged,         "an idle group with a TTL does not log its time, so a new leader loses it")         \
+    X(lifetimes_unloaded,    "a restart or a move forgets the lifetimes of files")                               \
+    X(lifetime_left_behind,  "a rename to another shard drops the lifetime")                                     \
+    X(orphans_stay,          "ephemeral files stay after their owner session has ended")                         \
+    X(owner_unheard,         "a renewal does not extend an owner session")                                       \
     X(retry_renumbered,      "B11: a retry goes out under a new sequence number")                                \
     X(refusal_is_final,      "B6: one refused copy means not done, whatever other copies are out")               \
     X(silence_is_not_done,   "B13: no answer in time means not done")

@@ -4,6 +4,7 @@
 
 #include "base/mutant.h"
 #include "kv/cross/cross.h"
+#include "kv/expiry/lifetimes.h"
 #include "kv/snapshot/read.h"
 #include "kv/txn/commit.h"
 #include "kv/watch/record.h"
@@ -129,6 +130,19 @@ static void probe_leader_step(struct kv *k, const struct kv_request *q)
     }
 }
 
+static void probe_expire(struct kv *k, const struct kv_request *q)
+{
+    struct op o = {.k = k, .rows = &k->rows, .q = q};
+    struct meta *m = &k->import_scratch;
+    if (!expire_lookup(&o, m))
+        return;
+    link_attr(&o, m);
+    watch_probe_request(&o);
+    txn_blocks_change(&o);
+    op_find(&o, o.at.parent, m);
+    probe_old_rows(&o, &o.at);
+}
+
 /* The probe leaves out the rows that node/prefetch.c lists. */
 static void probe_request(struct kv *k, const struct kv_request *q)
 {
@@ -136,6 +150,10 @@ static void probe_request(struct kv *k, const struct kv_request *q)
         return;
     if (kv_op_between_shards(q->op) || kv_op_ends_lease(q->op)) {
         probe_leader_step(k, q);
+        return;
+    }
+    if (q->op == KV_EXPIRE) {
+        probe_expire(k, q);
         return;
     }
     if (!MUTANT(session_unprobed))

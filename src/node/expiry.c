@@ -11,9 +11,9 @@ static void log_expiry(struct node *n, const struct replica *r, const struct loc
     for (size_t i = 0; i < MIN(s->host.len, LOCK_HOST_BYTES_MAX); i++)
         host[i] = isgraph(s->host.data[i]) ? (char)s->host.data[i] : '?';
     uint64_t silence_us = r->leases.clock_us - leases_find(&r->leases, s->shard, s->token)->heard_us;
-    node_event(n, "group %llu: mount %016llx on %s was silent for %llu s: its locks in shard %u expire",
+    node_event(n, "group %llu: mount %016llx on %s was silent for %llu s: its %s in shard %u expire",
                (unsigned long long)r->desc.gid, (unsigned long long)s->client, host,
-               (unsigned long long)silence_us / 1000000u, s->shard);
+               (unsigned long long)silence_us / 1000000u, s->dir == LOCK_OWNER ? "ephemeral files" : "locks", s->shard);
 }
 
 /* A session whose entry is refused stays due, so the steps begin again. */

@@ -105,7 +105,7 @@ static uint64_t expiry_us(const struct replica *r, const struct lock_session *s,
     uint64_t recalled_us = MUTANT(margin) ? LEASE_TRUST_US / 4 : LEASE_EXPIRY_US;
     if (!lease || s->ending || leases_is_expiring(r, s))
         return UINT64_MAX;
-    return lease->heard_us + (s->n_recalled ? recalled_us : LEASE_ABANDONED_US);
+    return lease->heard_us + (s->n_recalled || lease->owns_files ? recalled_us : LEASE_ABANDONED_US);
 }
 
 uint64_t leases_expiry_us(const struct replica *r, const struct lock_session *s)
@@ -146,7 +146,10 @@ static void update_shard(struct node *n, struct replica *r, uint32_t shard, uint
     for (unsigned i = 0; s; i++, s = kv_lock_session_after(r->kv, shard, s->token)) {
         if (i == of->n) {
             ARRAY_RESERVE_ONE(of->leases, of->n, of->cap);
-            of->leases[of->n++] = (struct lease){.token = s->token, .client = s->client, .heard_us = heard_us};
+            of->leases[of->n++] = (struct lease){.token = s->token,
+                                                 .client = s->client,
+                                                 .heard_us = heard_us,
+                                                 .owns_files = s->dir == LOCK_OWNER};
             l->n_leases++;
         }
         struct lease *lease = &of->leases[i];
@@ -181,6 +184,13 @@ static void mark_stale(const struct node *n, struct replica *r, uint32_t shard)
     l->stale_shards[l->n_stale++] = shard;
 }
 
+void leases_follow_all(struct node *n, struct replica *r)
+{
+    uint32_t shard;
+    for (unsigned i = 0; kv_lock_shard_at(r->kv, i, &shard); i++)
+        update_shard(n, r, shard, 0);
+}
+
 /* The leases still show the sessions before the command. */
 static void count_losses(struct node *n, struct replica *r, const struct kv_request *q)
 {
@@ -190,7 +200,7 @@ static void count_losses(struct node *n, struct replica *r, const struct kv_requ
     const struct shard_leases *of = &r->leases.shards[q->shard];
     for (unsigned i = 0; i < of->n; i++) {
         const struct lease *lease = &of->leases[i];
-        if (lease->client != target.client || lease->ending)
+        if (lease->client != target.client || lease->ending || lease->owns_files)
             continue;
         const struct lock_session *s = kv_lock_session(r->kv, q->shard, lease->token);
         if (!s || s->ending)

@@ -24,6 +24,7 @@ struct lease_report { /* From the last confirmed renewal. */
 struct lease {
     uint64_t token, client;
     uint64_t heard_us; /* Start of the silence, on the lease clock. */
+    bool owns_files;   /* It is of an owner session (kv/lifetime.h). */
     bool ending;       /* The session was ending at the last update. */
     struct lease_report report;
 };
@@ -55,8 +56,9 @@ struct leases {
 
 const struct lease *leases_find(const struct leases *l, uint32_t shard, uint64_t token); /* Or NULL. */
 
-void leases_begin(struct node *n, struct replica *r); /* After an election, when leases_release() has run. */
-void leases_release(struct leases *l);                /* Leaves it empty and usable. */
+void leases_begin(struct node *n, struct replica *r);      /* After an election, when leases_release() has run. */
+void leases_follow_all(struct node *n, struct replica *r); /* Sessions were opened without KV_LOCK. */
+void leases_release(struct leases *l);                     /* Leaves it empty and usable. */
 void leases_applied(struct node *n, struct replica *r, const struct kv_command *c); /* After each command. */
 void leases_update(struct node *n, struct replica *r); /* After a run of commands, and at each tick. */
 uint64_t leases_deadline_us(const struct leases *l);   /* The next tick that the lease clock needs. */

@@ -14,6 +14,7 @@ struct page { /* One that is being made. */
     struct buf *misses;
     struct lock_cursor next;
     unsigned steps;
+    bool lists_files; /* KV_LIFETIMES */
     bool full;
     enum rgkv_err err; /* PENDING, or the disk's error. The page goes on, so that one prefetch gets many rows. */
     struct buf shards, entries, path;
@@ -104,6 +105,17 @@ static void list_holdings(struct page *p, const struct lock_session *s)
                                           .range = span_of(&claim->holdings)});
 }
 
+static void list_files(struct page *p, const struct lock_session *s)
+{
+    const struct kv *kv = p->replica->kv;
+    uint64_t ino = p->lists_files ? kv_owned_file_after(kv, s, 0) : 0;
+    for (uint32_t i = 0; ino && i < p->next.entry; i++)
+        ino = kv_owned_file_after(kv, s, ino);
+    for (; ino && take_step(p); p->next.entry++, ino = kv_owned_file_after(kv, s, ino))
+        put_entry(p, s,
+                  (struct lock_entry){.kind = LOCK_ENTRY_OWNED, .ino = ino, .range = lock_everything(LOCK_EXCLUSIVE)});
+}
+
 static void list_shard(struct page *p)
 {
     const struct replica *r = p->replica;
@@ -114,7 +126,9 @@ static void list_shard(struct page *p)
         if (!take_step(p))
             return;
         const struct lease *lease = leases_find(&r->leases, s->shard, s->token);
-        if (lease && lease->report.known)
+        if (s->dir == LOCK_OWNER)
+            list_files(p, s);
+        else if (lease && lease->report.known)
             list_reports(p, s, &lease->report);
         else
             list_holdings(p, s);
@@ -139,7 +153,12 @@ static void list_shards(struct page *p)
 enum rgkv_err lock_list_read(struct node *n, struct replica *r, const struct kv_request *q, struct kv_reply *ret_reply,
                              struct buf *misses)
 {
-    struct page p = {.node = n, .replica = r, .client = q->client, .within = q->within, .misses = misses};
+    struct page p = {.node = n,
+                     .replica = r,
+                     .client = q->client,
+                     .within = q->within,
+                     .misses = misses,
+                     .lists_files = q->flags & KV_LIFETIMES};
     struct kv_reply reply; /* The reply to KV_TIME says whether the group serves the shard. */
     enum rgkv_err err = kv_read(r->kv, &(struct kv_request){.op = KV_TIME, .shard = q->shard}, &n->scratch, &reply);
     if (err)

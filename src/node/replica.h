@@ -20,6 +20,7 @@
 #include "node/pipeline.h"
 #include "node/prefetch.h"
 #include "node/reading.h"
+#include "node/reaper.h"
 #include "node/save.h"
 #include "node/serve.h"
 #include "node/streams.h"
@@ -80,6 +81,7 @@ struct replica {
     struct txns txns;
     struct leases leases;
     struct expiry expiry;
+    struct reaper reaper;
     struct bars bars;
     struct notices notices;
     struct streams streams;

@@ -210,6 +210,7 @@ struct rowkey row_txn_outcome(uint32_t shard, uint32_t coordinator, uint64_t num
     return k;
 }
 
+struct rowkey row_lifetime(uint32_t shard, uint64_t ino) { return row_number(shard, ROW_LIFETIME, ino); }
 struct rowkey row_bar(uint32_t shard, uint64_t client) { return row_number(shard, ROW_BAR, client); }
 struct rowkey row_lock_session(uint32_t shard, uint64_t token) { return row_number(shard, ROW_LOCK_SESSION, token); }
 

@@ -10,6 +10,7 @@
  *                                                       deeper descendants ("directory/" …)
  *                                                       Since FORMAT_DIR_PREFIXES `directory` is its prefix: see dentry.c. Without a name: a file with
  *                                                       several names, each of which has a row that tells its number (links.c)
+ *   be16 shard 'E' be64 ino                             lifetime of a file (kv/lifetime.h)
  *   be16 shard 'a' be64 ino dentry                      alias index: a name of a file with several names (links.c); no value
  *   be16 shard 'b' prefix                                 prefix: the number of the directory that has it, which was renamed (dentry.c). Without a prefix: all
  *                                                       that was made before FORMAT_DIR_PREFIXES gets index rows, or has them
@@ -77,6 +78,7 @@
  *   xattr          per attribute, by name: u8 name length, le32 value length, name, value
  *   intent         le64 client, seq, floor, now, le32 target shard, flags, le16 key length, key, key2
  *                  If the flags have bit 30, then le32 length and the request's fence come before the key length
+ *   lifetime       le32 TTL in seconds, le64 the shard's time when it runs out, le64 token of the owner session
  *   bar            le64 highest barred epoch
  *   lock session   le64 client, directory, root epoch, u8 ending, barred, then the host
  *   claim          le64 serial, seen, revision of the last gain, u8 shared only; le32 count and the holdings (le64 first, last, u8 type);
@@ -106,6 +108,7 @@ enum { ROW_DATA = 'd', ROW_HISTORY = 'h', ROW_META = 'm', ROW_QUEUE = 'q', ROW_S
 enum { ROW_ALIAS = 'a', ROW_GRANT = 'g', ROW_TOTALS = 'z' };
 enum { ROW_HOLD = 'f', ROW_FS_SNAPSHOT = 'r', ROW_OLD = 'u', ROW_OLD_ROOT = 'v' };
 enum { ROW_TXN = 'T', ROW_TXN_OUTCOME = 'U', ROW_WATCH = 'W' };
+enum { ROW_LIFETIME = 'E' };
 enum { ROW_BAR = 'e', ROW_LOCK_SESSION = 'j', ROW_CLAIM = 'k' };
 enum { QUEUE_CHUNK = 'c', QUEUE_GENERATION = 'g', QUEUE_HISTORY = 'a', QUEUE_SESSION = 's', QUEUE_UPLOAD = 't', QUEUE_VALUE = 'v', QUEUE_CUT = 'x',
        QUEUE_BACKFILL = 'p', QUEUE_MOVED = 'm', QUEUE_SHARED = 'w', QUEUE_RELEASE = 'r' };
@@ -157,6 +160,7 @@ struct rowkey row_outcome_floor(uint32_t shard, uint32_t source);
 struct rowkey row_txn(uint32_t shard, uint32_t coordinator, uint64_t number);
 struct rowkey row_txn_outcome(uint32_t shard, uint32_t coordinator, uint64_t number);
 struct rowkey row_txn_floor(uint32_t shard, uint32_t coordinator);
+struct rowkey row_lifetime(uint32_t shard, uint64_t ino);
 struct rowkey row_bar(uint32_t shard, uint64_t client);
 struct rowkey row_lock_session(uint32_t shard, uint64_t token);
 struct rowkey row_claim(uint32_t shard, uint64_t token, uint64_t ino);

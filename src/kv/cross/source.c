@@ -18,6 +18,7 @@
  *
  * A redirect that must be removed after a rename is an intent too, without a lock or a client. */
 #include "kv/cross/cross.h"
+#include "kv/expiry/lifetimes.h"
 #include "kv/txn/reserve.h"
 #include "kv/watch/record.h"
 
@@ -224,6 +225,8 @@ enum rgkv_err kv_rename_target_request(struct kv *k, const struct kv_intent *i, 
         if (row_get(k, row_xattr(i->shard, m.attr.ino)))
             buf_put(out, buf_bytes(&k->row));
     }
+    if (offset + ret_range->len == m.attr.size)
+        lifetime_carry_put(k, i->shard, m.attr.ino, out, &q);
     q.data = buf_bytes(out);
     enum rgkv_err err = kv_take_read_error(k);
     if (!err)

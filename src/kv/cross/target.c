@@ -12,6 +12,7 @@
  *   floor row    o source          le64 floor */
 #include "base/mutant.h"
 #include "kv/cross/cross.h"
+#include "kv/expiry/lifetimes.h"
 #include "kv/txn/reserve.h"
 #include "kv/watch/record.h"
 
@@ -111,7 +112,11 @@ static void incoming_end(struct incoming *l)
 }
 
 static struct bytes piece_data(const struct kv_request *q) { return bytes_first(q->data, q->ranges[0].len); }
-static struct bytes piece_xattrs(const struct kv_request *q) { return bytes_from(q->data, q->ranges[0].len); }
+
+static struct bytes piece_xattrs(const struct kv_request *q)
+{
+    return bytes_from(bytes_first(q->data, q->data.len - lifetime_carry_bytes(q)), q->ranges[0].len);
+}
 
 static void incoming_add(struct incoming *l)
 {
@@ -165,6 +170,7 @@ static void replace(struct incoming *l, struct meta *old, bool found)
     if (found)
         op_drop(o, o->at.key, old);
     take_xattrs(o, &l->file);
+    lifetime_carry_take(o, l->file.attr.ino);
     index_put(o, o->at.key, &l->file);
     op_store(o, o->at.key, &l->file);
     op_touch_parent(o, &o->at);

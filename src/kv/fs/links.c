@@ -1,4 +1,5 @@
 /* Adds a name to a file, and removes names. alias.c describes the rows of a file with several names. */
+#include "kv/expiry/lifetimes.h"
 #include "kv/fs/fs.h"
 #include "kv/watch/record.h"
 
@@ -75,6 +76,7 @@ static void file_drop(struct op *o, struct bytes dentry, struct meta *m)
     index_remove(o, dentry, m);
     op_remove(o, dentry);
     xattrs_drop(o, m);
+    lifetime_drop(o->k, o->q->shard, m->attr.ino);
     recorder_gone(o->k->recorder, m->attr.ino);
     o->shard->keys--;
     o->shard->bytes -= m->attr.size;

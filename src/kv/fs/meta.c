@@ -1,4 +1,5 @@
 /* Meta rows, and the conditions that a request sets on them: the base of all operations. */
+#include "kv/expiry/lifetimes.h"
 #include "kv/fs/fs.h"
 
 struct value op_value(struct op *o, struct meta *m) { return (struct value){o->k, o->q->shard, o->revision, m}; }
@@ -23,6 +24,8 @@ void op_store(struct op *o, struct bytes dentry, const struct meta *m)
         old_row_save(o->k, o->q->shard, dentry, o->revision, m->attr.version);
     meta_encode(m, row_put(o->k, row_meta(o->q->shard, dentry), meta_size(m)));
     recorder_attr(o->k->recorder, &m->attr);
+    if (m->attr.version == o->revision)
+        lifetime_renew(o->k, o->q->shard, m->attr.ino);
 }
 
 void op_remove(struct op *o, struct bytes dentry)

@@ -2,6 +2,7 @@
  * The file's meta row says whether there is such a row; without it nothing is looked for. Names are the user's (the mount lets only
  * user.* through); sorted, so that equal attributes are equal bytes. Together at most XATTR_ROW_BYTES_MAX: FULL beyond, as
  * setxattr(2) has it. */
+#include "kv/expiry/lifetimes.h"
 #include "kv/fs/fs.h"
 #include "kv/watch/record.h"
 
@@ -88,13 +89,25 @@ static enum rgkv_err xattrs_change(struct op *o, const struct meta *m, size_t pe
 
 enum rgkv_err xattr_check_after(struct op *o, const struct meta *m, size_t pending_bytes)
 {
-    return xattrs_change(o, m, pending_bytes);
+    return op_is_about_lifetime(o) ? lifetime_xattr_check(o, m) : xattrs_change(o, m, pending_bytes);
+}
+
+static enum rgkv_err lifetime_xattr(struct op *o, struct meta *m)
+{
+    enum rgkv_err err = o->phase == OP_EXECUTE ? RGKV_OK : lifetime_xattr_check(o, m);
+    if (err)
+        return err;
+    lifetime_xattr_execute(o, m);
+    watch_note(o, WATCH_ATTR, o->at.key, &m->attr);
+    return RGKV_OK;
 }
 
 enum rgkv_err op_xattr(struct op *o)
 {
     struct meta m;
     enum rgkv_err err = xattrs_file(o, &m);
+    if (!err && op_is_about_lifetime(o))
+        return lifetime_xattr(o, &m);
     if (!err)
         err = xattrs_change(o, &m, 0);
     if (!err)
@@ -140,6 +153,8 @@ enum rgkv_err read_xattr(struct op *o, struct buf *out)
     enum rgkv_err err = xattrs_file(o, &m);
     if (err)
         return err;
+    if (op_is_about_lifetime(o))
+        return lifetime_xattr_read(o, &m, out);
     xattrs_read(o, &m, &o->k->data);
     return xattrs_reply(o->q, buf_bytes(&o->k->data), out);
 }

@@ -1,4 +1,5 @@
 /* The logged operations on sessions and claims. Each changes some claims, and then settles their files. */
+#include "kv/expiry/lifetimes.h"
 #include "kv/lock/locks.h"
 
 /* ---- after a change ---- */
@@ -178,6 +179,7 @@ static void holder_delete(struct op *o, struct holder *h)
 {
     while (h->claims)
         claim_drop(o, CONTAINER_OF(h->claims, claim, in_claims));
+    owner_session_ended(o->k, o->q->shard, h->session.token);
     row_delete(o->k, row_lock_session(o->q->shard, h->session.token));
     holder_remove(o->k->locks, h);
 }

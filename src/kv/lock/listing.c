@@ -27,7 +27,7 @@ bool lock_entry_next(struct reader *r, struct lock_entry *ret_e)
     if (!r->ok || r->rest.len == 0)
         return false;
     uint8_t kind = read_u8(r);
-    r->ok &= kind <= LOCK_ENTRY_OMITTED;
+    r->ok &= kind <= LOCK_ENTRY_OWNED;
     *ret_e = (struct lock_entry){.kind = r->ok ? (enum lock_entry_kind)kind : LOCK_ENTRY_OMITTED};
     ret_e->shard = read_le32(r);
     ret_e->client = read_le64(r);

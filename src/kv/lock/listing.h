@@ -17,6 +17,7 @@ enum lock_entry_kind {
     /* The leader has no report of the mount, which may be dead. The range spans the holdings. No pid and no age. */
     LOCK_ENTRY_HOLDINGS,
     LOCK_ENTRY_OMITTED, /* The session has `n_omitted` more locks than the mount has reported. No path and no range. */
+    LOCK_ENTRY_OWNED,   /* With KV_LIFETIMES: the file is ephemeral, and this is its mount. The range is everything. */
 };
 
 struct lock_entry {

@@ -1,8 +1,7 @@
 /* Where a locked file is: its top-level directory and its path. */
 #include "kv/lock/locks.h"
 
-/* The first name of a file with several names that the request may see. It is empty if the alias index has none. */
-static struct bytes first_name(struct op *o, uint64_t ino, uint8_t room[KEY_BYTES_MAX])
+struct bytes location_first_name(struct op *o, uint64_t ino, uint8_t room[KEY_BYTES_MAX])
 {
     struct rowkey from = row_alias(o->q->shard, ino, BYTES_EMPTY), to = rowkey_end(from);
     struct scan s;
@@ -24,7 +23,7 @@ static struct bytes top_find(struct op *o, const struct meta *file, uint8_t room
     uint8_t name_room[KEY_BYTES_MAX];
     struct bytes below = o->at.parent;
     if (!below.len)
-        below = dentry_is_shared(o->at.key) ? first_name(o, file->attr.ino, name_room) : o->at.key;
+        below = dentry_is_shared(o->at.key) ? location_first_name(o, file->attr.ino, name_room) : o->at.key;
     struct bytes top = bytes_of(room, dentry_top(o, below, room));
     return op_find(o, top, ret_top) && ret_top->attr.type == KV_DIR ? top : BYTES_EMPTY;
 }
@@ -84,7 +83,7 @@ bool location_path(struct op *o, uint64_t ino, struct buf *out)
     struct dentry_room *room = &o->k->rooms[0];
     struct dentry at = {.key = dentry_of_ino(o, ino, room->key)};
     if (dentry_is_shared(at.key))
-        at.key = first_name(o, ino, room->key);
+        at.key = location_first_name(o, ino, room->key);
     if (!at.key.len || !confine_allows(o, at.key))
         return false;
     struct bytes base = o->q->within ? dentry_of_ino(o, o->q->within, o->k->rooms[1].key) : BYTES_EMPTY;

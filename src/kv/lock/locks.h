@@ -131,6 +131,8 @@ void bar_raise(struct kv *k, uint32_t shard, uint64_t client, uint64_t root_epoc
 void locks_load(struct kv *k, uint32_t shard, struct scan *s); /* With any scan of this shard. */
 
 /* ---- location.c: where a locked file is ---- */
+/* The first name of a file with several names that the request may see. It is empty if the alias index has none. */
+struct bytes location_first_name(struct op *o, uint64_t ino, uint8_t room[KEY_BYTES_MAX]);
 /* After op_find_file: the number of its top-level directory, or LOCK_ROOT. */
 uint64_t location_top(struct op *o, const struct meta *file);
 /* Gives the file and that directory index rows, so that both are found by number. */

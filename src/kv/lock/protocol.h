@@ -36,7 +36,8 @@ static_assert(2 * LEASE_TRUST_US < LEASE_EXPIRY_US, "a holder has time to stop b
 #define LOCK_REPORTS_MAX 4096u  /* Reported locks in one renewal. */
 #define LOCK_SESSIONS_MAX 1024u /* Sessions of one mount in directories. */
 #define LOCK_HOST_BYTES_MAX 255u
-#define LOCK_ROOT 0u /* In place of a directory's inode number. */
+#define LOCK_ROOT 0u          /* In place of a directory's inode number. */
+#define LOCK_OWNER UINT64_MAX /* The same for an owner session, which has no claims (kv/lifetime.h). */
 
 /* ---- KV_LOCK ---- */
 

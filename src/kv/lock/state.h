@@ -22,7 +22,7 @@ const struct lock_change *kv_lock_change_at(const struct kv *k, size_t i);
 struct lock_session {
     uint32_t shard;
     uint64_t client, token;
-    uint64_t dir;        /* A top-level directory, or LOCK_ROOT. */
+    uint64_t dir;        /* A top-level directory, LOCK_ROOT or LOCK_OWNER. */
     uint64_t root_epoch; /* LOCK_ROOT */
     struct bytes host;
     bool ending; /* It is in the root and lost, and waits for KV_LOCK_BARRED. */

@@ -1,5 +1,6 @@
 /* Checks the rows that another group sent. */
 #include "base/mutant.h"
+#include "kv/expiry/lifetimes.h"
 #include "kv/move/move.h"
 #include "kv/txn/parts.h"
 #include "kv/watch/history.h"
@@ -180,6 +181,8 @@ bool row_valid(uint32_t format, uint32_t shard, uint32_t nshards, struct bytes k
         return format >= FORMAT_WATCHES && txn_row_valid(nshards, key, value);
     case ROW_WATCH:
         return format >= FORMAT_WATCHES && watch_row_valid(key, value);
+    case ROW_LIFETIME:
+        return format >= FORMAT_WATCHES && lifetime_row_valid(key, value);
     case ROW_TOTALS:
         return format >= FORMAT_INODES && key.len == 3 && totals_row_valid(value);
     case ROW_PREFIX:

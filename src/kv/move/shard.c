@@ -15,6 +15,7 @@
  * IMPORT with a higher epoch is taken in every state but SERVING. It and DROP clear the shard's whole range themselves
  * (P10). A frozen shard's clock stands (P9); ACTIVATE and THAW let it go on from there (P18). */
 #include "base/mutant.h"
+#include "kv/expiry/lifetimes.h"
 #include "kv/move/move.h"
 #include "kv/snapshot/keep.h"
 #include "kv/txn/parts.h"
@@ -27,6 +28,7 @@ void shard_load(struct kv *k, uint32_t shard, struct scan *s)
     txn_parts_load(k, shard, s);
     redirects_find(k, shard, s);
     locks_load(k, shard, s);
+    lifetimes_load(k, shard, s);
     catalog_load(k, shard, s);
     watch_history_load(k, shard, s);
 }
@@ -69,6 +71,7 @@ static void shard_clear(struct kv *k, uint32_t shard)
     intents_forget_shard(k, shard);
     txn_parts_forget_shard(k->txns, shard);
     locks_forget_shard(k->locks, shard);
+    lifetimes_forget_shard(k->lifetimes, shard);
     catalog_forget_shard(k->catalog, shard);
     watch_history_forget(k, shard);
     s->has_redirects = false;

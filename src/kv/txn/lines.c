@@ -5,6 +5,7 @@
 
 #include "base/mutant.h"
 #include "kv/cross/cross.h"
+#include "kv/lifetime.h"
 #include "kv/txn/modes.h"
 
 enum effect { WRITES, MAKES_DIR, SETS_XATTR, FREES_NAME, REPLACES };
@@ -229,6 +230,8 @@ static enum rgkv_err xattr_line_check(struct check *c, struct op *o, struct name
         n->file = (struct meta){.attr.type = n->effects & 1u << MAKES_DIR ? KV_DIR : KV_FILE};
     else
         err = RGKV_NOT_FOUND;
+    if (!err && n->stored && lifetime_is_xattr(o->q->xattr_name)) /* It will remove the name. */
+        err = entry_check(c, o, n);
     return err ? err : xattr_check_after(o, &n->file, n->xattr_bytes);
 }
 
