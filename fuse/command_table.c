@@ -8,6 +8,7 @@
 #include "fuse/command_settled.h"
 #include "fuse/command_snapshots.h"
 #include "fuse/command_status.h"
+#include "fuse/command_watch.h"
 #include "fuse/command_txn.h"
 #include "fuse/guard/lock_command.h"
 #include "fuse/handover/upgrade_command.h"
@@ -134,6 +135,18 @@ const struct command commands[] = {
                    "Exit status: 0 committed, 1 a condition is false, 2 the cluster does not answer,\n"
                    "3 any other error, 4 the outcome is unknown.\n",
         .run = command_txn,
+    },
+    {
+        .name = "watch",
+        .operands = "[--json] [--ready] [--list | --after REVISION] PATH",
+        .summary = "print a line for each change at or below a path, from any mount",
+        .details = "A line has the operation, the revision and the path. See rgkv-watch(7).\n\n"
+                   "  --json             print each line as an object\n"
+                   "  --ready            print the line ready when the watch has begun\n"
+                   "  --list             print the line exists for each present path, and then ready\n"
+                   "  --after REVISION   resume after that revision\n\n"
+                   "  rgkvfs watch /mnt/kv/jobs\n",
+        .main = command_watch,
     },
     {
         .name = "upgrade",

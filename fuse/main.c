@@ -35,6 +35,7 @@
 #include "fuse/remount.h"
 #include "fuse/session.h"
 #include "fuse/snapshot/snapshot.h"
+#include "fuse/watch/watch.h"
 #include "fuse/txn/file.h"
 
 #define FIRST_WORD_US 5000000u /* a terminal is not silent for longer */
@@ -283,6 +284,7 @@ static void ended(struct mount *m)
     lock_driver_close(m);
     timeouts_close(m);
     health_close(m->health);
+    watch_release_all(m);
     net_client_close(m->client, client_gone, m->loop);
     control_release_all(m);
     txn_files_release();

@@ -35,6 +35,7 @@ struct root;
 struct session;
 struct snapshots;
 struct timeouts;
+struct watch_nodes;
 
 struct mount_stats {
     uint64_t requests, replies, errors, interrupted;
@@ -90,6 +91,7 @@ struct mount {
     bool request_clears_suid;      /* the kernel asks that the request being dispatched clear setuid and setgid */
     struct root *root;             /* the attributes of the root (call/root.h) */
     struct snapshots *snapshots;   /* snapshot/snapshot.h; NULL until it is needed */
+    struct watch_nodes *watch_nodes; /* watch/watch.h; NULL until it is needed */
     struct replaced *replaced;     /* open/replaced.h; NULL until it is needed */
     struct call *calls;            /* under way; a list by call.h */
     struct buf invite;             /* the newest one's key file: /.ctrl/invite */

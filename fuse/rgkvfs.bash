@@ -28,6 +28,8 @@ _rgkvfs() {
     [ "$cur" != = ] || cur=
     if [ "${COMP_WORDS[1]}" = lock ] && [ "$COMP_CWORD" -gt 1 ]; then
         mapfile -t COMPREPLY < <(compgen -f -- "$cur")
+    elif [ "${COMP_WORDS[1]}" = watch ] && [ "$COMP_CWORD" -gt 1 ]; then
+        mapfile -t COMPREPLY < <(compgen -f -W "${cur:+--json --ready --list --after}" -- "$cur")
     elif [[ ${before% *} == *" -o" ]]; then
         _rgkvfs_options "$cur" "${before##* }"
     elif [[ $cur == -* ]]; then

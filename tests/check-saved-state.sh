@@ -55,6 +55,14 @@ fuse/handover/snapshots.c
     fuse/snapshot/nodes.h snap_node top children by_key
     fuse/snapshot/nodes.h snap_listing
     fuse/snapshot/nodes.h snap_key
+fuse/handover/watches.c
+    fuse/watch/nodes.h watch_nodes dirs files
+    fuse/watch/nodes.h watch_node by_path
+    fuse/watch/nodes.h watch_target
+    fuse/watch/nodes.h watch_retry
+    fuse/watch/line.h watch_position
+fuse/watch/reader.c
+    fuse/watch/reader.c watch_reader m fh opening reading
 fuse/kernel/handover.c
     fuse/kernel/state.h timeouts m notifier batches recalls removals suspended closed
 fuse/open/multipart.c

@@ -6,7 +6,7 @@
 #include "base/base.h"
 
 /* Each kind has a case in handover/open_files.c. The values are saved, so a new one goes last. */
-enum fh_kind { FH_FILE = 1, FH_DIR, FH_CONTROL_FILE, FH_CONTROL_DIR, FH_TXN_FILE };
+enum fh_kind { FH_FILE = 1, FH_DIR, FH_CONTROL_FILE, FH_CONTROL_DIR, FH_TXN_FILE, FH_WATCH };
 
 /* Returns a number for the object, never 0. It is used again after fh_free. */
 uint64_t fh_new(enum fh_kind kind, void *object);

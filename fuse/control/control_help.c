@@ -78,6 +78,8 @@ void control_print_help(const struct mount *m, struct buf *out)
     }
     buf_printf(out, "# takes a snapshot of all files; `rmdir` drops it, and `cp -a` restores from it\nmkdir ");
     put_path(m, ".ctrl/snapshots/NAME\n", out);
+    buf_printf(out, "# a line for each change at or below DIR, from any mount; DIR@REVISION resumes\ncat ");
+    put_path(m, ".ctrl/watch/DIR\n", out);
     buf_printf(out, "# A command ends with \"Invalid argument\"? The reason is the last line here:\ncat ");
     put_path(m, ".ctrl/error", out);
     buf_printf(out, "\n# More: man rgkvfs-ctrl\n");

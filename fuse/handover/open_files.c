@@ -4,6 +4,7 @@
 #include "fuse/call/fh.h"
 #include "fuse/control/control.h"
 #include "fuse/ops/dirhandle.h"
+#include "fuse/watch/reader.h"
 #include "fuse/txn/file.h"
 
 static void dir_entry_archive(struct archive *a, struct dir_entry *e)
@@ -49,6 +50,9 @@ static void object_archive(struct archive *a, struct mount *m, enum fh_kind kind
         return;
     case FH_TXN_FILE:
         txn_file_archive(a, object);
+        return;
+    case FH_WATCH:
+        watch_reader_archive(a, m, object);
         return;
     }
     archive_check(a, false, "a file of an unknown kind is open");

@@ -6,6 +6,7 @@
 #include "fuse/control/control_tree.h"
 #include "fuse/kernel/timeouts.h"
 #include "fuse/lock/driver.h"
+#include "fuse/watch/nodes.h"
 
 static uint32_t opcode_of(struct bytes request) { return ((const struct fuse_in_header *)request.data)->opcode; }
 
@@ -14,14 +15,14 @@ static bool is_lock(uint32_t opcode) { return opcode == FUSE_SETLKW || opcode ==
 void quiet_note_request(struct mount *m, uint64_t last_call, struct bytes request)
 {
     const struct fuse_in_header *head = (const void *)request.data;
-    if (!is_lock(head->opcode) && !(head->opcode == FUSE_READ && control_is(head->nodeid)))
+    if (!is_lock(head->opcode) && !(head->opcode == FUSE_READ && (control_is(head->nodeid) || watch_is(head->nodeid))))
         return;
     for (struct call *c = m->calls ? m->calls->prev : NULL; c && c->id > last_call; c = c == m->calls ? NULL : c->prev)
         if (c->id == last_call + 1 && c->req)
             buf_put(&c->request, request);
 }
 
-/* A lock call has had no effect while it waits for the locker. A read of a control file never has one. */
+/* A lock call has had no effect while it waits for the locker. Nor has a read of a control file or a watch. */
 static bool can_be_repeated(const struct call *c)
 {
     return c->request.len && (!is_lock(opcode_of(buf_bytes(&c->request))) || lock_driver_is_waiting(c));

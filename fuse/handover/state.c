@@ -139,6 +139,8 @@ void state_parts_archive(struct archive *a, struct mount *m)
     ARCHIVE_NUMBER(a, 12, m->cache.has_names);
     if (m->snapshots || archive_has(a, 13))
         ARCHIVE_PART(a, 13, snapshots_archive, m);
+    if (m->watch_nodes || archive_has(a, 14))
+        ARCHIVE_PART(a, 14, watch_nodes_archive, m);
     if (!archive_is_loading(a))
         return;
     m->cache.overflowed = true; /* The nodes say which of them the kernel has cached. */

@@ -26,6 +26,9 @@ struct inode *node_reference_archive(struct archive *a, unsigned tag, struct mou
 /* snapshots.c */
 void snapshots_archive(struct archive *a, struct mount *m);
 
+/* watches.c */
+void watch_nodes_archive(struct archive *a, struct mount *m);
+
 /* open_files.c: all that has a file handle. */
 void open_files_archive(struct archive *a, struct mount *m);
 

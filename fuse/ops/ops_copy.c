@@ -6,6 +6,7 @@
 #include "fuse/control/control.h"
 #include "fuse/ops/ops.h"
 #include "fuse/snapshot/snapshot.h"
+#include "fuse/watch/nodes.h"
 
 /* copy_file_range(2) of a whole file, as cp calls it: the store makes a copy that shares the rows (KV_CLONE). Any other
  * range, and any refusal of the store, gives EOPNOTSUPP. The kernel then copies through read and write. */
@@ -33,7 +34,7 @@ static bool has_its_name(const struct inode *n) { return !n->orphan && !inode_wr
 /* False: this file is not cloned. */
 static bool live_source_of(fuse_req_t req, fuse_ino_t in, struct fuse_file_info *fi, struct clone_source *ret_s)
 {
-    struct handle *h = control_is(in) ? NULL : handle_of(fi);
+    struct handle *h = control_is(in) || watch_is(in) ? NULL : handle_of(fi);
     if (!h)
         return false;
     refresh_before_read(h, fuse_req_ctx(req)->pid);

@@ -10,6 +10,7 @@
 #include "fuse/open/replaced.h"
 #include "fuse/open/siblings.h"
 #include "fuse/snapshot/snapshot.h"
+#include "fuse/watch/watch.h"
 
 /* A name in a directory; the call's node is the directory. */
 struct name_call {
@@ -203,6 +204,8 @@ static void forget(struct mount *m, fuse_ino_t ino, uint64_t lookups)
     m->control_forgotten |= control_is(ino) && !control_is_txn(ino);
     if (snap_is(ino))
         snap_forget(m, ino, lookups);
+    else if (watch_is(ino))
+        watch_forget(m, ino, lookups);
     else
         inode_forget(&m->inodes, ino, lookups);
 }

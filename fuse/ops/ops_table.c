@@ -5,6 +5,7 @@
 #include "fuse/ops/ops.h"
 #include "fuse/ops/ops_uring.h"
 #include "fuse/snapshot/snapshot.h"
+#include "fuse/watch/watch.h"
 #include "fuse/txn/file.h"
 
 static void fs_init(void *userdata, struct fuse_conn_info *conn)
@@ -48,17 +49,20 @@ static void fs_bmap(fuse_req_t req, fuse_ino_t ino, size_t blocksize, uint64_t i
 
 /* ---- routes ----
  *
- * A call goes either to the snapshot tree or to the live one, by its node. So neither meets the other's nodes and file
- * handles. A file of a snapshot is never open for writing. The open files of `.ctrl/txn` have operations of their own. */
+ * Snapshots, watches and the open files of `.ctrl/txn` have operations of their own, which a call's node selects. So
+ * the live tree meets none of their nodes and file handles. Snapshots and watches are never open for writing. */
+
+static const struct fuse_lowlevel_ops *own_ops_of(fuse_ino_t id)
+{
+    return snap_is(id) ? &snap_ops : watch_is(id) ? &watch_ops : control_is_txn(id) ? &txn_ops : NULL;
+}
 
 #define UNPACK(...) __VA_ARGS__
 #define ROUTE(op, parameters, arguments)                                                                               \
     static void route_##op(fuse_req_t req, fuse_ino_t id, UNPACK parameters)                                           \
     {                                                                                                                  \
-        if (control_is_txn(id) && txn_ops.op)                                                                          \
-            txn_ops.op(req, id, UNPACK arguments);                                                                     \
-        else                                                                                                           \
-            (snap_is(id) ? snap_ops.op : fs_##op)(req, id, UNPACK arguments);                                          \
+        const struct fuse_lowlevel_ops *own = own_ops_of(id);                                                          \
+        (own && own->op ? own->op : fs_##op)(req, id, UNPACK arguments);                                               \
     }
 
 // clang-format off
@@ -91,13 +95,15 @@ ROUTE(poll, (struct fuse_file_info *fi, struct fuse_pollhandle *ph), (fi, ph))
 ROUTE(lseek, (off_t off, int whence, struct fuse_file_info *fi), (off, whence, fi))
 // clang-format on
 
-/* `.ctrl` does not list this name, so that programs which read all control files stay out of the snapshots. */
+/* `.ctrl` does not list these two names, so that programs which read all control files stay out of them. */
 static void route_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 {
     if (parent == control_id(CONTROL_TOP, 0) && !strcmp(name, SNAP_CTRL_NAME))
         snap_reply_entrance(call_begin(mount_of(req), req, "lookup", sizeof(struct call)), SNAP_IN_CTRL);
+    else if (parent == control_id(CONTROL_TOP, 0) && !strcmp(name, WATCH_CTRL_NAME))
+        watch_lookup_entrance(req);
     else
-        (snap_is(parent) ? snap_ops.lookup : fs_lookup)(req, parent, name);
+        (snap_is(parent) ? snap_ops.lookup : watch_is(parent) ? watch_ops.lookup : fs_lookup)(req, parent, name);
 }
 
 static void route_readlink(fuse_req_t req, fuse_ino_t id) { (snap_is(id) ? snap_ops.readlink : fs_readlink)(req, id); }
@@ -106,6 +112,8 @@ static void route_symlink(fuse_req_t req, const char *target, fuse_ino_t parent,
 {
     if (snap_is(parent))
         fuse_reply_err(req, EROFS);
+    else if (watch_is(parent))
+        fuse_reply_err(req, EPERM);
     else
         fs_symlink(req, target, parent, name);
 }
@@ -115,6 +123,8 @@ static void route_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fu
 {
     if (snap_is(parent) || snap_is(new_parent))
         fuse_reply_err(req, EROFS);
+    else if (watch_is(parent) || watch_is(new_parent))
+        fuse_reply_err(req, EPERM);
     else
         fs_rename(req, parent, name, new_parent, new_name, flags);
 }
@@ -124,6 +134,8 @@ static void route_link(fuse_req_t req, fuse_ino_t id, fuse_ino_t parent, const c
 {
     if (snap_is(id) || snap_is(parent))
         fuse_reply_err(req, snap_is(parent) ? EROFS : EXDEV);
+    else if (watch_is(id) || watch_is(parent))
+        fuse_reply_err(req, EPERM);
     else
         fs_link(req, id, parent, name);
 }

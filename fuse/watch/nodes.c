@@ -1,0 +1,133 @@
+#include "fuse/watch/nodes.h"
+
+#include "base/array.h"
+
+/* The second walk may wait for the cluster. */
+#define RETRY_WALK_US (600 * 1000000ull)
+/* The kernel repeats the last lookup, more often if other threads interfere. It may then fail the open without a
+ * request, as for a trailing slash. The next walk ends such a retry with its first lookup, that of .ctrl/watch. A retry
+ * for that very name can only end by time. */
+#define RETRY_ENTRANCE_US 1000000ull
+
+struct watch_target watch_target_copy(const struct watch_target *t)
+{
+    struct watch_target copy = {.attr = t->attr, .parent = t->parent};
+    buf_put(&copy.path, buf_bytes(&t->path));
+    buf_put(&copy.key, buf_bytes(&t->key));
+    return copy;
+}
+
+void watch_target_release(struct watch_target *t)
+{
+    buf_release(&t->path);
+    buf_release(&t->key);
+}
+
+/* ---- nodes ---- */
+
+struct watch_node *watch_node_by_id(const struct watch_nodes *t, uint64_t id)
+{
+    struct watch_node *n;
+    HASH_FIND(by_id, t->by_id, &id, sizeof(id), n);
+    return n;
+}
+
+struct watch_node *watch_node_get(struct watch_nodes *t, uint64_t id, const char *path, bool is_file)
+{
+    struct watch_node *n, **table = is_file ? &t->files : &t->dirs;
+    size_t size = strlen(path) + 1;
+    HASH_FIND(by_path, *table, path, size, n);
+    if (n)
+        return n;
+    n = mem_zalloc(sizeof(*n) + size);
+    n->id = id ? id : WATCH_ID_MIN + t->n_made++;
+    n->is_file = is_file;
+    memcpy(n->path, path, size);
+    HASH_ADD(by_id, t->by_id, id, sizeof(n->id), n);
+    HASH_ADD_KEYPTR(by_path, *table, n->path, size, n);
+    return n;
+}
+
+static void node_free(struct watch_node *n)
+{
+    watch_target_release(&n->target);
+    mem_free(n);
+}
+
+void watch_node_forget(struct watch_nodes *t, struct watch_node *n, uint64_t lookups)
+{
+    struct watch_node **table = n->is_file ? &t->files : &t->dirs;
+    n->lookups -= MIN(n->lookups, lookups);
+    if (n->lookups)
+        return;
+    ASSERT(t->by_id && *table);
+    HASH_DELETE(by_id, t->by_id, n);
+    HASH_DELETE(by_path, *table, n);
+    node_free(n);
+}
+
+void watch_nodes_release(struct watch_nodes *t)
+{
+    struct watch_node *n = t->by_id;
+    HASH_CLEAR(by_path, t->dirs);
+    HASH_CLEAR(by_path, t->files);
+    HASH_CLEAR(by_id, t->by_id);
+    while (n) {
+        struct watch_node *next = n->by_id.next;
+        node_free(n);
+        n = next;
+    }
+    for (unsigned i = 0; i < t->n_retries; i++)
+        buf_release(&t->retries[i].path);
+    mem_free(t->retries);
+}
+
+/* ---- retries ---- */
+
+static void retry_remove(struct watch_nodes *t, unsigned i)
+{
+    buf_release(&t->retries[i].path);
+    array_remove(t->retries, &t->n_retries, sizeof *t->retries, i);
+}
+
+static struct watch_retry *retry_of(const struct watch_nodes *t, int tid)
+{
+    for (unsigned i = 0; i < t->n_retries; i++)
+        if (t->retries[i].tid == tid)
+            return &t->retries[i];
+    return NULL;
+}
+
+void watch_retry_end(struct watch_nodes *t, int tid)
+{
+    const struct watch_retry *r = retry_of(t, tid);
+    if (r)
+        retry_remove(t, (unsigned)(r - t->retries));
+}
+
+void watch_retry_begin(struct watch_nodes *t, int tid, const char *path, uint64_t now_us)
+{
+    for (unsigned i = t->n_retries; i-- > 0;)
+        if (t->retries[i].tid == tid || t->retries[i].until_us < now_us)
+            retry_remove(t, i);
+    t->retries = array_insert(t->retries, &t->n_retries, sizeof *t->retries, t->n_retries);
+    struct watch_retry *r = &t->retries[t->n_retries - 1];
+    *r = (struct watch_retry){.tid = tid, .until_us = now_us + RETRY_WALK_US};
+    buf_put(&r->path, bytes_str(path));
+}
+
+bool watch_retry_wants_file(struct watch_nodes *t, int tid, const char *path, uint64_t now_us)
+{
+    struct watch_retry *r = retry_of(t, tid);
+    if (!r)
+        return false;
+    bool same = bytes_eq(buf_bytes(&r->path), bytes_str(path));
+    if (r->until_us < now_us || (r->reached && !same)) {
+        watch_retry_end(t, tid);
+        return false;
+    }
+    if (same && !r->reached && !*path)
+        r->until_us = now_us + RETRY_ENTRANCE_US;
+    r->reached = same;
+    return same;
+}

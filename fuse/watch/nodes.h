@@ -1,0 +1,67 @@
+/* The nodes below .ctrl/watch that the kernel knows. Pure.
+ *
+ * The tree mirrors the store, with owners and modes, so the kernel checks the way to a watch like any other path.
+ * A directory of the store has two nodes: a directory for paths that lead through it, and a file that is read.
+ * Nothing tells a lookup whether its name is the last of the path, so it takes two walks to open such a file:
+ *
+ *     lookup a ─▶ directory    opendir without O_DIRECTORY ─▶ ESTALE, and the thread gets a `retry`
+ *     lookup a ─▶ file         open                           the kernel repeats the walk by itself
+ *
+ * The kernel keeps no name of this tree, so each thread gets its own answers. */
+#ifndef RGKV_FUSE_WATCH_NODES_H
+#define RGKV_FUSE_WATCH_NODES_H
+
+#include <uthash.h>
+
+#include "fuse/watch/line.h"
+
+#define WATCH_ID_MIN (5ull << 61) /* Between the store's inode numbers and the ids of snapshots. */
+#define WATCH_ID_END (6ull << 61)
+
+static inline bool watch_is(uint64_t id) { return id >= WATCH_ID_MIN && id < WATCH_ID_END; }
+
+/* The file or directory of the store that a node stood for at its last lookup. */
+struct watch_target {
+    struct buf path; /* From the mount's root. */
+    struct buf key;  /* A directory's key in requests. */
+    struct kv_attr attr;
+    uint64_t parent; /* Inode number of its directory. 0: the cluster's root. */
+};
+struct watch_target watch_target_copy(const struct watch_target *t);
+void watch_target_release(struct watch_target *t);
+
+struct watch_node {
+    uint64_t id, lookups;
+    bool is_file;
+    struct watch_target target;
+    struct watch_position position;
+    UT_hash_handle by_id, by_path;
+    char path[]; /* Below .ctrl/watch, as it was typed. */
+};
+
+struct watch_retry {
+    int tid;
+    struct buf path;   /* Of the directory that the thread wants as a file. */
+    uint64_t until_us; /* The thread has given up if no open has come by then. */
+    bool reached;      /* The second walk has come to that name. */
+};
+
+struct watch_nodes {
+    struct watch_node *by_id, *dirs, *files;
+    uint64_t n_made;
+    struct watch_retry *retries;
+    unsigned n_retries;
+};
+
+void watch_nodes_release(struct watch_nodes *t);
+struct watch_node *watch_node_by_id(const struct watch_nodes *t, uint64_t id); /* Or NULL. */
+/* Finds a node, or makes one without lookups, which the caller must count or forget. id: 0, except for loading. */
+struct watch_node *watch_node_get(struct watch_nodes *t, uint64_t id, const char *path, bool is_file);
+void watch_node_forget(struct watch_nodes *t, struct watch_node *n, uint64_t lookups);
+
+void watch_retry_begin(struct watch_nodes *t, int tid, const char *path, uint64_t now_us);
+/* Call it for each lookup. True: the thread wants the file of this path. */
+bool watch_retry_wants_file(struct watch_nodes *t, int tid, const char *path, uint64_t now_us);
+void watch_retry_end(struct watch_nodes *t, int tid);
+
+#endif

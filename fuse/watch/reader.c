@@ -1,0 +1,350 @@
+#include "fuse/watch/reader.h"
+
+#include <linux/capability.h>
+#include <poll.h>
+#include <unistd.h>
+
+#include "fuse/call/fh.h"
+#include "fuse/caller/identity.h"
+#include "net/net_watch.h"
+
+/* A reader that never reads costs little. The limit of one that catches up doubles, so that it pauses less often. */
+#define UNREAD_BYTES_MIN 4096u
+#define UNREAD_BYTES_MAX (256u << 10)
+#define NO_ID UINT32_MAX
+
+struct watch_reader {
+    struct mount *m;
+    uint64_t fh;
+    uint64_t watch;    /* 0: it has ended. */
+    int error;         /* The errno after the last line of a watch that has ended. 0: end of file. */
+    uint64_t revision; /* Of the last event, or of the start. */
+    struct buf path;   /* Of the target when the watch began. */
+    struct identity user;
+
+    struct buf lines;
+    size_t taken;      /* The bytes at the front of `lines` that were read. */
+    size_t unread_max; /* With more unread bytes the watch pauses. */
+    bool paused;
+
+    struct open_call *opening; /* These three wait, or are NULL. */
+    struct read_call *reading;
+    struct fuse_pollhandle *poll;
+};
+
+struct open_call {
+    struct call call;
+    struct fuse_file_info fi;
+    bool announces; /* The first line is WATCH_LINE_READY. */
+};
+
+struct read_call {
+    struct call call;
+    size_t size;
+};
+
+uint64_t watch_root_of(const struct mount *m) { return inode_is_top(m->inodes.root) ? 0 : m->inodes.root->ino; }
+
+void watch_note_path(struct call *c, struct bytes path)
+{
+    struct buf whole = {0};
+    buf_printf(&whole, CONTROL_DIR "/watch%s", path.len ? "/" : "");
+    buf_put(&whole, path);
+    call_path(c, buf_bytes(&whole));
+    buf_release(&whole);
+}
+
+static struct watch_reader *reader_new(struct mount *m)
+{
+    struct watch_reader *r = mem_alloc(sizeof *r);
+    *r = (struct watch_reader){.m = m, .fh = fh_new(FH_WATCH, r), .unread_max = UNREAD_BYTES_MIN};
+    return r;
+}
+
+void watch_reader_free(struct watch_reader *r)
+{
+    ASSERT(!r->opening && !r->reading);
+    net_watch_stop(r->m->client, r->watch);
+    if (r->poll)
+        fuse_pollhandle_destroy(r->poll);
+    identity_release(&r->user);
+    buf_release(&r->path);
+    buf_release(&r->lines);
+    fh_free(r->fh);
+    mem_free(r);
+}
+
+/* ---- reading ---- */
+
+static struct bytes unread(const struct watch_reader *r) { return bytes_from(buf_bytes(&r->lines), r->taken); }
+static bool is_readable(const struct watch_reader *r) { return unread(r).len || !r->watch; }
+
+/* A line is split only if it alone is too long for the read. Shells read single bytes. */
+static struct bytes lines_within(struct bytes text, size_t size)
+{
+    if (text.len <= size)
+        return text;
+    const uint8_t *newline = memrchr(text.data, '\n', size);
+    return bytes_first(text, newline ? (size_t)(newline + 1 - text.data) : size);
+}
+
+static void consume(struct watch_reader *r, size_t len)
+{
+    r->taken += len;
+    struct bytes rest = unread(r);
+    if (rest.len >= r->taken)
+        return;
+    memmove(r->lines.data, rest.data, rest.len);
+    r->lines.len = rest.len;
+    r->taken = 0;
+    if (r->paused && rest.len <= r->unread_max / 2) {
+        r->paused = false;
+        r->unread_max = MIN(2 * r->unread_max, UNREAD_BYTES_MAX);
+        net_watch_pause(r->m->client, r->watch, false);
+    }
+}
+
+static void reply_lines(struct watch_reader *r, struct read_call *c)
+{
+    struct bytes text = lines_within(unread(r), c->size);
+    if (!text.len && r->error) {
+        call_reply_errno(&c->call, r->error);
+        return;
+    }
+    call_reply_data(&c->call, text);
+    consume(r, text.len);
+}
+
+static void stop_reading(struct call *c)
+{
+    ((struct watch_reader *)c->waits)->reading = NULL;
+    call_reply_err(c, RGKV_CANCELLED, NULL);
+}
+
+void watch_reader_read(struct watch_reader *r, fuse_req_t req, size_t size, bool nonblock)
+{
+    struct read_call *c = call_begin(r->m, req, "watch-read", sizeof *c);
+    c->size = size;
+    if (is_readable(r)) {
+        reply_lines(r, c);
+    } else if (nonblock || r->reading) { /* The kernel serializes read(2) on a descriptor, but not io_uring. */
+        call_reply_errno(&c->call, EAGAIN);
+    } else {
+        watch_note_path(&c->call, buf_bytes(&r->path));
+        c->call.by_design = true;
+        c->call.cancel = stop_reading;
+        c->call.waits = r;
+        r->reading = c;
+    }
+}
+
+void watch_reader_poll(struct watch_reader *r, fuse_req_t req, struct fuse_pollhandle *ph)
+{
+    if (ph && r->poll)
+        fuse_pollhandle_destroy(r->poll);
+    if (ph)
+        r->poll = ph;
+    fuse_reply_poll(req, (is_readable(r) ? POLLIN | POLLRDNORM : 0) | (r->watch ? 0 : POLLHUP));
+}
+
+static void wake(struct watch_reader *r)
+{
+    struct read_call *c = r->reading;
+    struct fuse_pollhandle *ph = r->poll;
+    r->reading = NULL;
+    r->poll = NULL;
+    if (c)
+        reply_lines(r, c);
+    if (ph) {
+        fuse_lowlevel_notify_poll(ph);
+        fuse_pollhandle_destroy(ph);
+    }
+}
+
+/* ---- events ---- */
+
+static bool may_pass(const struct identity *user, const struct watch_guard *dir)
+{
+    unsigned wanted = dir->watched ? R_OK | X_OK : X_OK;
+    unsigned granted = dir->mode >> (user->uid == dir->uid ? 6 : identity_in_group(user, dir->gid) ? 3 : 0);
+    return (granted & wanted) == wanted || identity_can(user, CAP_DAC_READ_SEARCH) ||
+           identity_can(user, CAP_DAC_OVERRIDE);
+}
+
+/* The user could have found the name by listing, from the watched directory on, when the change was made. */
+static bool is_visible(const struct watch_reader *r, const struct watch_place *p)
+{
+    for (unsigned i = 0; i < p->n_guards; i++)
+        if (!may_pass(&r->user, &p->guards[i]))
+            return false;
+    return p->watched;
+}
+
+/* False: the user sees nothing of the event. */
+static bool print_event(struct watch_reader *r, const struct watch_event *e)
+{
+    bool has_two = e->op == WATCH_RENAME || e->op == WATCH_EXCHANGE;
+    bool at = is_visible(r, &e->at), to = has_two && is_visible(r, &e->to);
+    enum watch_op op = e->op;
+    if (!at && !to)
+        return false;
+    if (has_two && at != to)
+        op = at && op == WATCH_RENAME ? WATCH_MOVED_OUT : WATCH_MOVED_IN;
+    watch_line_print(watch_op_word(op), e->revision, at ? e->at.path : e->to.path, at && to ? &e->to.path : NULL,
+                     &r->lines);
+    return true;
+}
+
+static void changed(struct watch_reader *r, const struct watch_event *e)
+{
+    r->revision = e->revision;
+    if (!print_event(r, e))
+        return;
+    wake(r);
+    if (!r->paused && unread(r).len > r->unread_max) {
+        r->paused = true;
+        net_watch_pause(r->m->client, r->watch, true);
+    }
+}
+
+static int errno_of(const struct watch_report *end)
+{
+    switch (end->end) {
+    case WATCH_END_FAILED:
+        return rgkv_err_errno(end->err);
+    case WATCH_END_OLD_FORMAT:
+        return EOPNOTSUPP;
+    case WATCH_END_NOT_RESUMABLE: /* After ESTALE the kernel would repeat the open. */
+        return ERANGE;
+    case WATCH_END_LOST:
+        return ENOBUFS;
+    case WATCH_END_GONE:
+    case WATCH_END_MOVED:
+        break;
+    }
+    return 0;
+}
+
+static void ended(struct watch_reader *r, const struct watch_report *end)
+{
+    r->watch = 0;
+    r->error = errno_of(end);
+    if (end->end == WATCH_END_LOST)
+        watch_line_print(WATCH_LINE_LOST, r->revision, buf_bytes(&r->path), NULL, &r->lines);
+    if (r->error) {
+        struct call *note = call_begin(r->m, NULL, "watch", sizeof *note);
+        watch_note_path(note, buf_bytes(&r->path));
+        call_record(note, r->error, end->why);
+        call_end(note);
+    }
+    wake(r);
+}
+
+/* ---- opening ---- */
+
+static void started(struct watch_reader *r, uint64_t revision)
+{
+    struct open_call *c = r->opening;
+    r->opening = NULL;
+    r->revision = revision;
+    if (c->announces)
+        watch_line_print(WATCH_LINE_READY, revision, buf_bytes(&r->path), NULL, &r->lines);
+    if (!call_reply_open(&c->call, &c->fi))
+        watch_reader_free(r);
+}
+
+static void fail_open(struct watch_reader *r, int number)
+{
+    call_reply_errno(&r->opening->call, number);
+    r->opening = NULL;
+    watch_reader_free(r);
+}
+
+static void stop_opening(struct call *c) { fail_open(c->waits, EINTR); }
+
+static void refused(struct watch_reader *r, const struct watch_report *end)
+{
+    int number = errno_of(end) ? errno_of(end) : ENOENT;
+    if (number != ENOENT)
+        call_record(&r->opening->call, number, end->why);
+    fail_open(r, number);
+}
+
+static void reported(void *arg, const struct watch_report *report)
+{
+    struct watch_reader *r = arg;
+    switch (report->kind) {
+    case WATCH_STARTED:
+        started(r, report->revision);
+        break;
+    case WATCH_EVENT:
+        changed(r, report->event);
+        break;
+    case WATCH_ENDED:
+        (r->opening ? refused : ended)(r, report);
+        break;
+    }
+}
+
+/* A file is watched by its name, because programs replace files. */
+static struct watch_spec spec_of(const struct mount *m, const struct watch_node *n)
+{
+    struct bytes path = buf_bytes(&n->target.path);
+    const uint8_t *slash = path.len ? memrchr(path.data, '/', path.len) : NULL;
+    bool is_dir = n->target.attr.type == KV_DIR;
+    return (struct watch_spec){.scope = is_dir ? WATCH_TREE : WATCH_NAME,
+                               .ino = is_dir ? n->target.attr.ino : n->target.parent,
+                               .name = is_dir ? BYTES_EMPTY : bytes_from(path, slash ? slash + 1 - path.data : 0),
+                               .root = watch_root_of(m),
+                               .resumes = n->position.from == WATCH_FROM_REVISION,
+                               .after = n->position.after,
+                               .timeout_us = m->options->timeout_us};
+}
+
+/* The request names no groups, and on a mount that allows idmapping no user either. A caller that /proc does not show
+ * has the rights of everybody. */
+static struct identity user_of(const struct call *c)
+{
+    struct identity user;
+    if (!c->m->options->allow_other && c->m->uid == 0) /* Nothing checks modes on root's own mount. */
+        return (struct identity){.capabilities = 1u << CAP_DAC_READ_SEARCH};
+    return identity_of_thread(call_thread(c), &user) ? user : (struct identity){.uid = NO_ID, .gid = NO_ID};
+}
+
+void watch_reader_open(fuse_req_t req, const struct watch_node *n, const struct fuse_file_info *fi)
+{
+    struct watch_reader *r = reader_new(fuse_req_userdata(req));
+    struct open_call *c = r->opening = call_begin(r->m, req, "watch-open", sizeof *c);
+    struct watch_spec spec = spec_of(r->m, n);
+    watch_note_path(&c->call, bytes_str(n->path));
+    c->call.cancel = stop_opening;
+    c->call.waits = r;
+    c->announces = n->position.from == WATCH_FROM_READY;
+    c->fi = *fi;
+    c->fi.fh = r->fh;
+    c->fi.direct_io = c->fi.nonseekable = c->fi.noflush = true;
+    buf_put(&r->path, buf_bytes(&n->target.path));
+    r->user = user_of(&c->call);
+    r->watch = net_watch_start(r->m->client, &spec, reported, r);
+}
+
+/* ---- an upgrade ---- */
+
+void watch_reader_archive(struct archive *a, struct mount *m, struct watch_reader *r)
+{
+    if (!r)
+        r = reader_new(m);
+    ARCHIVE_NUMBER(a, 1, r->watch);
+    ARCHIVE_NUMBER(a, 2, r->error);
+    ARCHIVE_NUMBER(a, 3, r->revision);
+    archive_buf(a, 4, &r->path);
+    ARCHIVE_PART(a, 5, identity_archive, &r->user);
+    archive_buf(a, 6, &r->lines);
+    ARCHIVE_NUMBER(a, 7, r->taken);
+    ARCHIVE_NUMBER(a, 8, r->unread_max);
+    ARCHIVE_NUMBER(a, 9, r->paused);
+    if (r->poll)
+        fuse_lowlevel_notify_poll(r->poll);
+    if (archive_is_loading(a) && r->watch)
+        archive_check(a, net_watch_attach(m->client, r->watch, reported, r), "an open watch was not saved");
+}
