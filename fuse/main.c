@@ -26,6 +26,7 @@
 #include "fuse/invited.h"
 #include "fuse/kernel/timeouts.h"
 #include "fuse/lock/driver.h"
+#include "fuse/owner/driver.h"
 #include "fuse/mount.h"
 #include "fuse/mountpoint.h"
 #include "fuse/call/root.h"
@@ -263,6 +264,7 @@ static void start_parts(struct mount *m)
 {
     m->inodes.nshards = m->nshards;
     lock_driver_start(m);
+    owner_driver_start(m);
     timeouts_start(m);
     mount_configure_cache(m);
     m->root = root_new(m);
@@ -282,6 +284,7 @@ static void ended(struct mount *m)
     handover_close(p->handover);
     call_abort_all(m);
     lock_driver_close(m);
+    owner_driver_close(m);
     timeouts_close(m);
     health_close(m->health);
     watch_release_all(m);
@@ -310,6 +313,7 @@ static void release(struct program *p)
     handover_free(p->handover);
     errlog_clear(&p->mount.errors);
     lock_driver_free(&p->mount);
+    owner_driver_free(&p->mount);
     kernel_cache_release(&p->mount.cache);
     timeouts_free(&p->mount);
     inodes_release(&p->mount.inodes);

@@ -101,6 +101,7 @@ struct mount {
     struct interrupts *interrupts;
     struct locker *locker;         /* flock and fcntl, of all files */
     struct lock_driver *lock_driver;
+    struct owner_driver *owner_driver; /* owner/driver.h */
     struct kernel_cache cache;
     struct timeouts *timeouts;     /* -o cache=kernel (kernel/timeouts.h) */
     struct lock_takers lock_takers;

@@ -13,6 +13,7 @@
 #include "fuse/call/call.h"
 #include "fuse/handover/quiet.h"
 #include "fuse/lock/driver.h"
+#include "fuse/owner/driver.h"
 #include "fuse/open/handle.h"
 #include "fuse/mountpoint.h"
 #include "fuse/ops/ops.h"
@@ -189,8 +190,11 @@ static bool drained(const struct session *s)
     return s->hurry || !m->background || mount_now_us(m) >= s->drain_until_us;
 }
 
-/* Others need not wait for the mount's locks or read leases. */
-static bool holds_nothing(struct mount *m) { return lock_driver_has_stopped(m) && client_cache_is_idle(net_client_engine(m->client)); }
+/* Others need not wait for the mount's locks, ephemeral files or read leases. */
+static bool holds_nothing(struct mount *m)
+{
+    return lock_driver_has_stopped(m) && owner_driver_has_stopped(m) && client_cache_is_idle(net_client_engine(m->client));
+}
 
 static void drain_look(uv_timer_t *timer)
 {
@@ -198,6 +202,7 @@ static void drain_look(uv_timer_t *timer)
     if (!s->unlock_until_us && drained(s)) {
         s->unlock_until_us = mount_now_us(s->m) + UNLOCK_WAIT_US;
         lock_driver_stop(s->m);
+        owner_driver_stop(s->m);
     }
     if (s->unlock_until_us && (s->hurry || holds_nothing(s->m) || mount_now_us(s->m) >= s->unlock_until_us))
         finish(s);

@@ -17,14 +17,15 @@ src/base base
 src/raft base raft
 src/rows base rows
 src/kv/cache base rows kv/kv.h kv/machine.h kv/cache
-src/kv/lock base rows kv/kv.h kv/fs kv/lock
+src/kv/lock base rows kv/kv.h kv/fs kv/lock kv/expiry
 src/kv/watch base rows kv/kv.h kv/machine.h kv/fs kv/watch
-src/kv/fs base kv/txn/reserve.h kv/cache kv/watch rows kv/machine.h kv/snapshot kv/fs
+src/kv/fs base kv/txn/reserve.h kv/cache kv/watch rows kv/machine.h kv/snapshot kv/fs kv/expiry
 src/kv/snapshot base rows kv/kv.h kv/machine.h kv/fs kv/snapshot
 src/kv/txn base rows kv/kv.h kv/machine.h kv/cache kv/fs kv/lock kv/cross kv/expiry kv/watch kv/txn
-src/kv/cross base kv/watch kv/cache rows kv/fs kv/lock kv/cross kv/txn
-src/kv/move base kv/watch kv/cache rows kv/lock kv/cross kv/snapshot kv/move kv/txn
-src/kv base kv/watch kv/cache rows kv kv/lock kv/cross kv/snapshot kv/move kv/txn
+src/kv/expiry base kv/lifetime.h kv/fs kv/lock kv/cross kv/txn kv/expiry
+src/kv/cross base kv/watch kv/cache rows kv/fs kv/lock kv/cross kv/txn kv/expiry
+src/kv/move base kv/watch kv/cache rows kv/lock kv/cross kv/snapshot kv/move kv/txn kv/expiry
+src/kv base kv/watch kv/cache rows kv kv/lock kv/cross kv/snapshot kv/move kv/txn kv/expiry
 src/ctrl base rows/table.h kv/request.h ctrl ctrl/snapshot ctrl/verify
 src/ctrl/snapshot base ctrl ctrl/snapshot
 src/ctrl/verify base ctrl ctrl/plan ctrl/verify
@@ -33,11 +34,12 @@ src/ctrl/status base ctrl ctrl/plan ctrl/verify ctrl/status ctrl/snapshot
 src/ctrl/text base ctrl ctrl/plan ctrl/text ctrl/status ctrl/snapshot
 src/wire base kv/cache raft kv kv/lock ctrl ctrl/plan wire
 src/store base raft rows store
-src/node base kv/watch kv/cache kv/snapshot/fs_snapshot.h raft rows kv kv/lock ctrl ctrl/plan ctrl/text ctrl/status wire store node ctrl/snapshot ctrl/verify kv/txn
+src/node base kv/watch kv/cache kv/snapshot/fs_snapshot.h raft rows kv kv/lock ctrl ctrl/plan ctrl/text ctrl/status wire store node ctrl/snapshot ctrl/verify kv/txn kv/expiry/state.h
 src/client base kv/watch client/cache kv/cache kv kv/lock ctrl wire client kv/txn
 src/client/cache base rows kv kv/cache ctrl client/cache
 src/client/lock base kv kv/lock client/client.h client/timers.h client/lock
 src/client/watch base rows kv kv/watch client/client.h client/watch
+src/client/owner base kv kv/lock client/client.h client/owner
 src/tls base tls
 src/loop base loop
 src/auth base kv/cache kv kv/lock ctrl wire node/list_guard.h client/no_change.h tls auth kv/txn
@@ -50,14 +52,15 @@ fuse/inode base kv fuse/caller fuse/inode
 fuse/call base kv fuse/mount.h fuse/caller fuse/inode fuse/call
 fuse/open base kv fuse/mount.h fuse/caller fuse/inode fuse/call fuse/open
 fuse/lock base kv kv/lock loop fuse/caller fuse/inode fuse/call fuse/open fuse/lock
+fuse/owner base loop client/owner fuse/mount.h fuse/owner
 fuse/control base kv kv/lock ctrl ctrl/text ctrl/status auth fuse/mount.h fuse/caller fuse/inode fuse/call fuse/control ctrl/snapshot ctrl/verify
 fuse/kernel base kv/cache client/cache fuse/call fuse/open fuse/lock fuse/kernel
 fuse/snapshot base kv ctrl/snapshot fuse/inode fuse/call fuse/open fuse/snapshot
 fuse/watch base kv/watch net/net_watch.h fuse/caller fuse/call fuse/watch
-fuse/ops base kv auth fuse/mount.h fuse/caller fuse/inode fuse/call fuse/open fuse/lock fuse/control fuse/ops fuse/kernel fuse/snapshot/snapshot.h fuse/watch
-fuse/handover base loop kv/lock/protocol.h client/lock fuse/mount.h fuse/mountpoint.h fuse/mount_table.h fuse/command.h fuse/caller fuse/inode fuse/call fuse/open fuse/lock fuse/control fuse/ops fuse/kernel fuse/snapshot fuse/handover fuse/watch
+fuse/ops base kv auth fuse/mount.h fuse/caller fuse/inode fuse/call fuse/open fuse/lock fuse/control fuse/ops fuse/kernel fuse/snapshot/snapshot.h fuse/watch fuse/owner kv/lock/protocol.h
+fuse/handover base loop kv/lock/protocol.h client/lock fuse/mount.h fuse/mountpoint.h fuse/mount_table.h fuse/command.h fuse/caller fuse/inode fuse/call fuse/open fuse/lock fuse/control fuse/ops fuse/kernel fuse/snapshot fuse/handover fuse/watch fuse/owner
 fuse/guard base kv/lock fuse/lock/state.h fuse/guard
-fuse base fuse/handover kv client/lock ctrl/text ctrl/status loop auth net fuse fuse/caller fuse/inode fuse/call fuse/open fuse/lock fuse/control fuse/ops fuse/guard fuse/kernel ctrl/snapshot ctrl/verify fuse/snapshot/snapshot.h kv/txn fuse/watch
+fuse base fuse/handover kv client/lock ctrl/text ctrl/status loop auth net fuse fuse/caller fuse/inode fuse/call fuse/open fuse/lock fuse/control fuse/ops fuse/guard fuse/kernel ctrl/snapshot ctrl/verify fuse/snapshot/snapshot.h kv/txn fuse/watch fuse/owner
 TABLE
 
 only() { # header, folders

@@ -10,7 +10,7 @@ fuse/handover/state.c
     fuse/mount.h mount loop options session fuse inodes stats opstats health lookup_failures fail_fast started_us uid
         gid request_clears_suid replaced calls control_files last_call interrupts lock_driver timeouts parked dirty
         idle mapped retained retain_timer ahead_bytes orphan_bytes multipart_bytes background control_forgotten
-        stopping
+        stopping owner_driver
     fuse/options.h options help version foreground debug fake sloppy remount embedded fsname data_dir snapdir kernel
         read_only allow_other nonempty poll_off locks_local control given
     fuse/inode/moved.h moved
@@ -98,6 +98,9 @@ src/client/watch/watcher_archive.c
         room request number data path guards at to event why
     src/client/watch/internal.h watch state prev end err why
     src/client/watch/internal.h subscription watch start anchor prev visited
+src/client/owner/owner.c
+    src/client/owner/owner.c owner engine stopping round_us last_id calls n_calls calls_room data
+    src/client/owner/owner.c owned_shard last_id closed
 src/client/lock/locker_archive.c
     src/client/lock/internal.h locker engine host timeout_us stopping woken timers waiters waiters_by_owner sweep_us
         fence barriers requests effects

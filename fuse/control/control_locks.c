@@ -142,6 +142,7 @@ static void request_page(struct locks_call *c)
         return;
     }
     q.data = buf_bytes(&data);
+    q.flags = call_format(&c->call) >= FORMAT_WATCHES ? KV_LIFETIMES : 0;
     send_request(c, &q, page_replied);
     buf_release(&data);
 }

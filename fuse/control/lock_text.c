@@ -14,11 +14,20 @@
 
 enum column { COL_PATH, COL_RANGE, COL_TYPE, COL_STATE, COL_HOST, COL_PID, COL_AGE, COL_MOUNT, COL_INO, COL_COUNT };
 
-static const char *const states[] = {
-    [LOCK_ENTRY_HELD] = "held", [LOCK_ENTRY_WAITING] = "waiting", [LOCK_ENTRY_HOLDINGS] = "unreported"};
+static const char *const states[] = {[LOCK_ENTRY_HELD] = "held",
+                                     [LOCK_ENTRY_WAITING] = "waiting",
+                                     [LOCK_ENTRY_HOLDINGS] = "unreported",
+                                     [LOCK_ENTRY_OWNED] = "owned"};
+
+static bool is_reported(const struct lock_entry *e)
+{
+    return e->kind != LOCK_ENTRY_HOLDINGS && e->kind != LOCK_ENTRY_OWNED;
+}
 
 static const char *type_word(const struct lock_entry *e)
 {
+    if (e->kind == LOCK_ENTRY_OWNED)
+        return "ephemeral";
     return e->range.type == LOCK_EXCLUSIVE ? "exclusive" : "shared";
 }
 
@@ -57,7 +66,7 @@ static void put_range(struct lock_range r, struct buf *out)
 
 static void put_reported(const struct lock_entry *e, const char *key, uint64_t value, struct buf *out)
 {
-    if (e->kind == LOCK_ENTRY_HOLDINGS)
+    if (!is_reported(e))
         buf_printf(out, "%s=-", key);
     else
         buf_printf(out, "%s=%" PRIu64, key, value);
@@ -202,7 +211,7 @@ void lock_text_print(struct bytes entries, uint32_t nshards, struct bytes notes,
 /* The inode number is a string: JSON's numbers are exact only up to 2^53. */
 static json_t *entry_json(const struct lock_entry *e)
 {
-    bool reported = e->kind != LOCK_ENTRY_HOLDINGS;
+    bool reported = is_reported(e);
     struct buf path = {0}, range = {0};
     json_t *o = json_object();
     buf_put_u8(&path, '/');

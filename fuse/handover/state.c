@@ -5,6 +5,7 @@
 #include "fuse/control/control_tree.h"
 #include "fuse/control/events.h"
 #include "fuse/kernel/timeouts.h"
+#include "fuse/owner/driver.h"
 
 /* ---- options ---- */
 
@@ -141,6 +142,7 @@ void state_parts_archive(struct archive *a, struct mount *m)
         ARCHIVE_PART(a, 13, snapshots_archive, m);
     if (m->watch_nodes || archive_has(a, 14))
         ARCHIVE_PART(a, 14, watch_nodes_archive, m);
+    owner_driver_archive(a, 15, m);
     if (!archive_is_loading(a))
         return;
     m->cache.overflowed = true; /* The nodes say which of them the kernel has cached. */

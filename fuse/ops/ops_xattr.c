@@ -1,5 +1,6 @@
-/* Extended attributes: user.* are the store's (kv/fs/xattr.c); user.rgkv.* are what the cluster knows of a file, only to be read and never
- * listed, so that copying programs do not try to set them. security.* and system.* are asked before every write and by every ls:
+/* Extended attributes: user.* are the store's (kv/fs/xattr.c); user.rgkv.* are what the cluster knows of a file, and its lifetime (lifetime.h).
+ * They are never listed, so that copying programs do not try to set them.
+ * security.* and system.* are asked before every write and by every ls:
  * answered here, without the cluster. */
 #include <stdlib.h>
 #include <sys/xattr.h>
@@ -8,6 +9,7 @@
 #include "fuse/lock/file.h"
 #include "fuse/lock/state.h"
 #include "fuse/open/handle.h"
+#include "fuse/ops/lifetime.h"
 #include "fuse/ops/ops.h"
 #include "fuse/open/siblings.h"
 #include "fuse/open/xattr_reply.h"
@@ -24,6 +26,8 @@ struct xattr_call {
 };
 
 static bool starts(const char *name, const char *with) { return !strncmp(name, with, strlen(with)); }
+
+static bool is_read_only(const char *name) { return starts(name, OWN) && !lifetime_is_xattr(bytes_str(name)); }
 
 static void xattr_release(struct call *c) { buf_release(&((struct xattr_call *)c)->value); }
 
@@ -85,6 +89,8 @@ static void reply_none(struct xattr_call *c)
 static void asked(struct call *call, const struct client_effect *e)
 {
     struct xattr_call *c = (struct xattr_call *)call;
+    if (!e->err && c->op == KV_XATTR_SET)
+        lifetime_set_succeeded(call, c->name, e);
     if (e->err == RGKV_NOT_FOUND && kv_op_reads(c->op)) /* the attributes went with the file */
         reply_none(c);
     else if (e->err || !kv_op_reads(c->op))
@@ -106,8 +112,10 @@ static void settled(struct call *call, enum rgkv_err err, const char *why)
     bool matters = err == RGKV_CANCELLED || !call->node->ino; /* else it is the writer's own trouble */
     if (err && matters)
         call_reply_err(call, err, why);
-    else if (starts(c->name, OWN))
+    else if (is_read_only(c->name))
         get_own(c);
+    else if (starts(c->name, OWN) && call_format(call) < FORMAT_WATCHES)
+        call_reply_errno(call, ENODATA);
     else
         ask(c);
 }
@@ -183,7 +191,7 @@ static int may_change(fuse_req_t req, fuse_ino_t ino, const char *name)
 {
     if (no_store(req, ino) || !starts(name, "user."))
         return EOPNOTSUPP;
-    return starts(name, OWN) ? EPERM : 0;
+    return is_read_only(name) ? EPERM : 0;
 }
 
 void fs_setxattr(fuse_req_t req, fuse_ino_t ino, const char *name, const char *value, size_t size, int flags)
@@ -198,7 +206,11 @@ void fs_setxattr(fuse_req_t req, fuse_ino_t ino, const char *name, const char *v
         return;
     buf_put(&c->value, bytes_of(value, size));
     c->flags = (flags & XATTR_CREATE ? KV_CREATE_ONLY : 0) | (flags & XATTR_REPLACE ? KV_MUST_EXIST : 0);
-    handles_settle(c->call.node, &c->call, settled);
+    no = lifetime_is_xattr(bytes_str(name)) ? lifetime_prepare_set(&c->call, name, &c->value) : 0;
+    if (no)
+        call_reply_errno(&c->call, no);
+    else
+        handles_settle(c->call.node, &c->call, settled);
 }
 
 void fs_removexattr(fuse_req_t req, fuse_ino_t ino, const char *name)

@@ -6,7 +6,9 @@
 #include "fuse/call/root.h"
 #include "fuse/kernel/outdated.h"
 #include "fuse/open/siblings.h"
+#include "fuse/owner/driver.h"
 #include "fuse/txn/request.h"
+#include "kv/lifetime.h"
 
 static struct call *call_of(struct txn_commit *c) { return &c->victims.orphan.call; }
 static struct bytes lines_of(const struct txn_commit *c) { return buf_bytes(&c->text->lines); }
@@ -165,6 +167,14 @@ static uint32_t line_with_lost_lock(struct txn_commit *c)
     return 0;
 }
 
+static void arm_owner_if_needed(struct txn_commit *c)
+{
+    struct bytes rest = lines_of(c);
+    for (struct txn_line l; txn_next(&rest, &l);)
+        if (l.verb == TXN_SET_XATTR && lifetime_is_owner_xattr(l.xattr_name))
+            owner_driver_arm(call_of(c)->m);
+}
+
 static void send_request(struct call *call)
 {
     struct txn_commit *c = (struct txn_commit *)call;
@@ -173,6 +183,7 @@ static void send_request(struct call *call)
     if (!result.line)
         result = txn_request_data(call->m, c->text, c->caller, &data);
     c->now_ns = mount_wall_ns();
+    arm_owner_if_needed(c);
     if (result.err)
         fail(c, result.err, result.line, NULL);
     else
