@@ -7,6 +7,7 @@
  * The table cannot know on whose behalf it is read. So the linker sends the node's calls of a few functions through
  * the wrappers at the end of this file (--wrap, in module.am). */
 #include "kv/machine.h"
+#include "kv/txn/parts.h"
 #include "tests/sim/caching/caching.h"
 #include "tests/sim/locks/locks.h"
 #include "tests/sim/snapshots/snapshots.h"
@@ -97,12 +98,27 @@ static void key_after(struct bytes key, struct buf *out)
 /* Every save writes this row, so the table has it in memory. */
 static bool is_cached_always(struct bytes key) { return bytes_eq(key, bytes_str(TABLE_APPLIED_KEY)); }
 
+static bool txn_makes_directory(const struct kv *k, const struct kv_request *q)
+{
+    struct txn_step step;
+    struct txn t;
+    struct txn_line l;
+    bool is_step = q->op == KV_TXN_STEP && txn_step_parse(q->data, &step);
+    const struct txn_part *p = is_step ? txn_part_find(k, q->shard, step.id) : NULL;
+    for (bool valid = txn_parse(p ? buf_bytes(&p->txn) : q->data, &t); valid && txn_next(&t.lines, &l);)
+        if (l.verb == TXN_MKDIR && l.shard == q->shard)
+            return true;
+    return false;
+}
+
 /* The entries whose rows node/prefetch.c leaves to the loop. */
 static bool entry_is_excepted(const struct kv *k, const struct kv_command *c)
 {
     const struct kv_request *q = &c->request;
     if (c->kind != KV_REQUEST || kv_op_between_shards(q->op))
         return true;
+    if (q->op == KV_TXN || q->op == KV_TXN_STEP)
+        return txn_makes_directory(k, q);
     return (q->op == KV_RENAME || q->op == KV_EXCHANGE) && kv_format(k) < FORMAT_DIR_PREFIXES;
 }
 

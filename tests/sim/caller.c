@@ -4,6 +4,7 @@
 #include "tests/sim/locks/locks.h"
 #include "tests/sim/outages.h"
 #include "tests/sim/snapshots/snapshots.h"
+#include "tests/sim/txns/bank.h"
 
 #include <limits.h>
 #include <stdio.h>
@@ -120,6 +121,10 @@ static void op_done(struct sim *s, struct sim_caller *c, struct sim_op *o, const
     }
     if (c->of_snapshots) {
         snapshots_done(s, o, e);
+        return;
+    }
+    if (c->of_bank) {
+        bank_done(s, c, o, e);
         return;
     }
     if (o->of_top_dirs) {

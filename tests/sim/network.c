@@ -1,5 +1,5 @@
 /* Frames between machines and callers: each frame is delayed, lost, doubled and so reordered on its own. */
-#include "tests/sim/sim.h"
+#include "tests/sim/txns/bank.h"
 
 #include <limits.h>
 #include <stdio.h>
@@ -133,6 +133,8 @@ static void send_one(struct sim *s, unsigned from, unsigned to, struct bytes fra
     if (s->bed && !bed_passes(s, from, to, p))
         copies = 0;
     watch_message(s, &p->msg);
+    if (s->bank)
+        bank_frame_sent(s, from, to, p);
     if (p->msg.kind == MSG_SNAPSHOT_CHUNK && from < SIM_MACHINES_MAX)
         durable_check_leads(s, &s->machines[from], &p->msg.snapshot_chunk.envelope, &p->msg.snapshot_chunk.header);
     if (p->msg.kind == MSG_RAFT && from < SIM_MACHINES_MAX)

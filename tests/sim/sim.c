@@ -5,6 +5,7 @@
 #include "tests/sim/verification.h"
 #include "tests/sim/outages.h"
 #include "tests/sim/snapshots/snapshots.h"
+#include "tests/sim/txns/bank.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -14,6 +15,7 @@
 #define LIVENESS_US 60000000u  /* … and everything that waits, after healing */
 #define MOUNTS_ONE_IN 6u
 #define SNAPSHOTS_ONE_IN 3u
+#define BANK_ONE_IN 4u
 
 void sim_fail(struct sim *s, const char *format, ...)
 {
@@ -161,6 +163,7 @@ void sim_free(struct sim *s)
     mounts_free(s->locks);
     readers_free(s->readers);
     snapshots_free(s->snapshots);
+    bank_free(s->bank);
     for (unsigned i = 0; i < s->n_callers; i++)
         caller_release(&s->callers[i]);
     ghosts_end(s);
@@ -200,6 +203,7 @@ static void happen(struct sim *s, const struct sim_event *e)
     case SIM_UPGRADE: upgrades_event(s); break;
     case SIM_LOCKS: mounts_event(s, e); break;
     case SIM_READERS: readers_event(s, e); break;
+    case SIM_BANK: bank_event(s, e); break;
     case SIM_SNAPSHOTS: snapshots_event(s, e); break;
     }
 }
@@ -382,6 +386,8 @@ static bool has_readers(const struct sim *s) { return s->caches && hash64_seeded
 
 static bool has_snapshots(const struct sim *s) { return hash64_seeded(bytes_of(&s->seed, sizeof(s->seed)), 40) % SNAPSHOTS_ONE_IN == 0; }
 
+static bool has_bank(const struct sim *s) { return hash64_seeded(bytes_of(&s->seed, sizeof(s->seed)), 1550) % BANK_ONE_IN == 0; }
+
 bool sim_run(struct sim *s, uint64_t fault_us)
 {
     if (sim_found(s)) {
@@ -391,6 +397,8 @@ bool sim_run(struct sim *s, uint64_t fault_us)
             readers_begin(s);
         if (has_snapshots(s))
             snapshots_begin(s);
+        if (has_bank(s))
+            bank_begin(s);
         faults_begin(s);
         sim_until(s, s->now_us + fault_us, NULL);
     }
@@ -402,9 +410,13 @@ bool sim_run(struct sim *s, uint64_t fault_us)
         mounts_run_calm(s);
     if (s->readers)
         readers_run_calm(s);
+    if (s->bank)
+        bank_run_calm(s);
     if (s->snapshots)
         snapshots_run_calm(s);
     last_moves_run(s);
+    if (s->bank)
+        bank_end(s);
     if (s->readers)
         readers_end(s);
     if (s->locks)

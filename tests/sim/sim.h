@@ -11,6 +11,7 @@
  *   locks/        mounts whose programs lock files (locks.h)
  *   caching/      clients that cache (caching.h)   outages.c   one client is frozen, killed or cut off
  *   snapshots/    snapshots of the file system (snapshots.h)
+ *   txns/         transactions between accounts in several shards (bank.h)
  *   promises.c    nothing before it is durable  rot.c       bits that turn over
  *   imports.c     a shard's copy is whole       row_check.c every row could be moved; last_moves.c every shard is moved
  *   invariants.c  raft's, at every step         history.c   what clients saw: linearizability
@@ -35,7 +36,7 @@
 
 #define SIM_MACHINES_MAX 12u
 #define SIM_MACHINES_DRAWN 9u  /* so many get a share of what a seed draws, there or not: old seeds are to replay */
-#define SIM_CALLERS_MAX 14u
+#define SIM_CALLERS_MAX 24u
 #define SIM_WORKERS_MAX 8u     /* The callers of work.c are among the first so many. */
 #define SIM_STORED_MAX 16u
 #define SIM_RELEASES 3u
@@ -49,7 +50,8 @@ struct sim;
 
 enum sim_event_kind {
     SIM_TICK, SIM_COLLECT, SIM_DISK, SIM_SAVED, SIM_FLUSHED, SIM_TRIMMED, SIM_WARMED, SIM_CHUNK, SIM_MANIFEST, SIM_END, SIM_FRAME, SIM_LINK, SIM_CALLER_TICK, SIM_CALLER_OP, SIM_FAULT,
-    SIM_DIRECTED, SIM_MEMBERS, SIM_CLOSED, SIM_RESTART, SIM_ENDED, SIM_UPGRADE, SIM_LOCKS, SIM_READERS, SIM_SNAPSHOTS, SIM_VERIFY, SIM_DIGESTED
+    SIM_DIRECTED, SIM_MEMBERS, SIM_CLOSED, SIM_RESTART, SIM_ENDED, SIM_UPGRADE, SIM_LOCKS, SIM_READERS, SIM_SNAPSHOTS, SIM_VERIFY, SIM_DIGESTED,
+    SIM_BANK,
 };
 struct sim_parcel {            /* a frame on its way, as its receivers will see it */
     unsigned refs;
@@ -305,6 +307,7 @@ struct sim_caller {
     bool admin, idle;          /* admin: the administrator; idle: starts nothing new */
     bool of_files;             /* It works for files.c alone. */
     bool of_snapshots;         /* Likewise for snapshots/. */
+    bool of_bank;              /* Likewise for txns/. */
     struct sim_mount *mount;   /* It is the engine of this mount; or NULL. */
     struct sim_reader *reader; /* Likewise. */
     struct sim_outage outage;
@@ -519,6 +522,7 @@ struct sim_counts {
     uint64_t lock_grants, lock_handovers, lock_losses, fenced_writes, mount_upgrades;
     uint64_t cache_hits, kernel_hits, recalls, outages;
     uint64_t snapshots_taken, snapshots_dropped, snapshots_read, snapshot_files;
+    uint64_t txns_committed, txns_refused, txns_unknown, txn_steps, bank_reads_cached, books_in_snapshots;
     uint64_t virtual_us;
 };
 struct sim {
@@ -547,6 +551,7 @@ struct sim {
     struct sim_locks *locks;   /* NULL: this run has no mounts. */
     struct sim_readers *readers; /* NULL: it has no readers. */
     struct sim_snapshots *snapshots; /* NULL: it takes no snapshots. */
+    struct sim_bank *bank;     /* NULL: it runs no transactions. */
     bool caches;               /* Its clients may cache, so clocks keep to what read leases assume. */
     struct sim_counts counts;
     uint32_t nshards, chunk_bytes, big_bytes; /* big: of some values of registers; 0: none */

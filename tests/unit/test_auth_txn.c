@@ -24,10 +24,10 @@ static const uint8_t zeros[LIMIT];
 #define LINE(what, path, ...) ((struct txn_line){.verb = TXN_##what, .key = bytes_str(path), __VA_ARGS__})
 #define RENAME(from, to) LINE(RENAME, from, .key2 = bytes_str(to))
 #define WRITE(what, path, bytes) LINE(what, path, .data = bytes_of(zeros, bytes))
-#define TXN(...) txn_of((struct txn_line[]){__VA_ARGS__, {0}})
+#define TXN(...) request_of((struct txn_line[]){__VA_ARGS__, {0}})
 
 /* The lines are numbered from 1. The request is valid until the next call. */
-static struct kv_request txn_of(struct txn_line *lines)
+static struct kv_request request_of(struct txn_line *lines)
 {
     buf_clear(&data);
     txn_caller_put(&data, &(struct txn_caller){0});
@@ -66,9 +66,15 @@ static bool passes(const char *text, const struct access_scope *s, struct kv_req
 static void one_line_outside_the_directory_refuses_the_transaction(void **state)
 {
     const struct txn_line outside[] = {
-        LINE(IF_EXISTS, "mail/a"), LINE(IF_VALUE, "webx"),    LINE(PUT, "mail/a"),
-        LINE(APPEND, "mail/a"),    LINE(REMOVE, "web"),       LINE(MKDIR, "web"),
-        RENAME("web/b", "mail/b"), RENAME("mail/b", "web/b"), LINE(SET_XATTR, "mail", .xattr_name = bytes_str("user.a")),
+        LINE(IF_EXISTS, "mail/a"),
+        LINE(IF_VALUE, "webx"),
+        LINE(PUT, "mail/a"),
+        LINE(APPEND, "mail/a"),
+        LINE(REMOVE, "web"),
+        LINE(MKDIR, "web"),
+        RENAME("web/b", "mail/b"),
+        RENAME("mail/b", "web/b"),
+        LINE(SET_XATTR, "mail", .xattr_name = bytes_str("user.a")),
     };
     struct access_line l = credential(WEB);
     assert_true(passes(WEB, &by_number, TXN(LINE(IF_EXISTS, "web"), LINE(PUT, "web/a"), RENAME("web/b", "web/c"))));

@@ -3,6 +3,7 @@
 
 #include "ctrl/snapshot/schedule.h"
 #include "tests/sim/snapshots/model.h"
+#include "tests/sim/txns/bank.h"
 
 #define PAUSE_US 300000u
 #define HURRIED_CHANGES 16u
@@ -32,6 +33,8 @@ static void inspect_next(struct sim *s)
     if (in->step == s->nshards + CHAIN_FILES + MOVER_NAMES) {
         if (!in->snapshot.incomplete)
             writers_check(s, in->snapshot.name, &in->seen, name < SNAPSHOT_NAMES ? z->names[name].acknowledged : 0);
+        if (!in->snapshot.incomplete && s->bank)
+            bank_check_snapshot(s, in->snapshot.id);
         s->counts.snapshots_read++;
         become_idle(s);
         return;

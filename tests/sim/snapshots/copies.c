@@ -2,6 +2,7 @@
  * barrier. The same reads in the snapshot must give the same text, at any later time and in any group. */
 #include "kv/machine.h"
 #include "kv/snapshot/fs_snapshot.h"
+#include "kv/txn/parts.h"
 #include "tests/sim/snapshots/model.h"
 
 struct shard_copy {
@@ -103,7 +104,10 @@ static struct buf shard_text(struct kv *k, uint32_t shard, uint64_t fs_snapshot)
     struct walk w = {.kv = k, .shard = shard, .fs_snapshot = fs_snapshot};
     bool finished = k->finished;
     k->finished = true; /* A barrier is applied in the middle of a run. */
+    unsigned parts = k->txns->n_in_shard[shard];
+    k->txns->n_in_shard[shard] = 0; /* Live reads would wait for prepared transactions. */
     print_directory(&w, BYTES_EMPTY);
+    k->txns->n_in_shard[shard] = parts;
     k->finished = finished;
     return w.text;
 }
