@@ -90,6 +90,16 @@ static void a_value_in_several_rows_is_compared_to_its_end(void **state)
     assert_result(r, s, RGKV_CONDITION, 1);
 }
 
+static void a_name_behind_a_symlink_is_not_called_absent(void **state)
+{
+    struct kv_request link = ask(KV_SYMLINK, a("here"));
+    link.data = bytes_str(".");
+    assert_int_equal(follow(r, link), RGKV_OK);
+    add(s, TXN_IF_ABSENT, a("f/x"), "");
+    add(s, TXN_IF_ABSENT, a("here/f"), "");
+    assert_result(r, s, RGKV_NOT_DIR, 2);
+}
+
 static void a_retry_gets_the_recorded_result(void **state)
 {
     add(s, TXN_APPEND, a("f"), "+");
@@ -292,6 +302,7 @@ int main(void)
         TEST(every_change_is_made_in_order_with_its_own_revision),
         TEST(a_failed_line_is_named_and_nothing_changes),
         TEST(a_value_in_several_rows_is_compared_to_its_end),
+        TEST(a_name_behind_a_symlink_is_not_called_absent),
         TEST(a_retry_gets_the_recorded_result),
         TEST(a_freed_name_can_be_used_again),
         TEST(attributes_of_one_file_count_together),

@@ -1,6 +1,6 @@
 /* Random transactions on few names, while other requests interfere between the steps. A second machine executes the
- * same history one ordinary request at a time, each transaction at the moment of its decision. Every committed line must
- * succeed there, and both must agree on every other request that does not wait. */
+ * same history one ordinary request at a time, each transaction at the moment of its decision. Every committed line
+ * must succeed there, and both must agree on every other request that does not wait. */
 #include "tests/unit/kv_txn_help.h"
 
 #define SEEDS 20u

@@ -1,6 +1,7 @@
 /* Two-phase commit: its steps in any order, and what may happen between them. A is the coordinator's directory, and B
  * the participant's. */
 #include "kv/cache/facts.h"
+#include "kv/expiry/state.h"
 #include "tests/unit/kv_snapshot_help.h"
 #include "tests/unit/kv_txn_help.h"
 
@@ -325,6 +326,35 @@ static void a_rename_out_of_its_top_directory_recalls_the_claims(void **state)
     mount_free(m);
 }
 
+static void set_ttl(const char *key, const char *seconds)
+{
+    add_line(s, (struct txn_line){TXN_SET_XATTR, .key = bytes_str(key), .xattr_name = bytes_str(LIFETIME_TTL_XATTR),
+                                  .data = bytes_str(seconds)});
+}
+
+static void expire_after(uint64_t seconds, uint64_t ino)
+{
+    r->time_us += seconds * SECOND;
+    between(r, (struct kv_request){.op = KV_EXPIRE, .flags = KV_IF_INO, .shard = 2, .ino = ino});
+}
+
+static void a_reserved_file_outlives_its_ttl(void **state)
+{
+    add(s, TXN_PUT, b("new"), "");
+    set_ttl(b("new"), "soon");
+    assert_result(r, s, RGKV_INVALID, 2);
+    add(s, TXN_PUT, b("new"), "");
+    set_ttl(b("new"), "5");
+    assert_result(r, s, RGKV_OK, 0);
+    const uint64_t ino = ino_of(r, b("new"));
+    prepare_line(TXN_IF_EXISTS, b("new"), "");
+    expire_after(6, ino);
+    assert_int_equal(stat_of(r, b("new")), RGKV_OK);
+    commit_prepared(r, s);
+    expire_after(1, ino);
+    assert_int_equal(stat_of(r, b("new")), RGKV_NOT_FOUND);
+}
+
 /* Shard 0 goes to another machine and comes back. */
 static void move_away_and_back(uint64_t epoch)
 {
@@ -394,6 +424,7 @@ int main(void)
         TEST(a_snapshot_waits_until_a_commit_has_reached_everyone),
         TEST(a_lost_lock_fences_a_line_while_its_name_can_be_read),
         TEST(a_rename_out_of_its_top_directory_recalls_the_claims),
+        TEST(a_reserved_file_outlives_its_ttl),
         TEST(every_state_survives_a_move_and_a_restart),
         TEST(a_participant_frees_the_names_of_an_abandoned_coordinator),
     };

@@ -116,10 +116,19 @@ static bool has_value(struct op *o, const struct meta *m, struct bytes value)
     return bytes_eq(buf_bytes(&o->k->data), value);
 }
 
+/* The store follows no symlink, so it cannot tell whether a name behind one is absent. */
+static bool is_behind_symlink(struct op *o)
+{
+    struct meta m;
+    return o->at.err == RGKV_NOT_DIR && op_find(o, o->at.failed, &m) && m.attr.type == KV_LINK;
+}
+
 static enum rgkv_err condition_check(struct check *c, struct op *o, const struct txn_line *l)
 {
     struct meta m;
     bool found = file_find(o, &o->at, &m), holds;
+    if (is_behind_symlink(o))
+        return RGKV_NOT_DIR;
     if (l->verb == TXN_IF_ABSENT || l->verb == TXN_IF_EXISTS)
         holds = found == (l->verb == TXN_IF_EXISTS);
     else if (found && modes_allow(&c->caller, &m.attr, MAY_READ))

@@ -16,7 +16,7 @@
  *   - It sends FINISH to every participant, also to one that has refused, and logs FORGET after all have replied OK.
  *   - A PREPARE has change facts (cache/facts.h) for all that it will change, and its reply waits for those recalls.
  *     A DECIDE has the facts of its changes, and FINISH and the client's reply wait for those recalls.
- *   - A snapshot's barrier does not count while its group serves a shard with a COMMITTED transaction.
+ *   - It lets commits finish before a snapshot: KV_BARRIER is BUSY while a served shard has a COMMITTED transaction.
  *   - A participant's leader sends QUERY for a transaction that has been PREPARED for TXN_TIMEOUT_US. After NOT_FOUND
  *     it logs a FINISH with ABORTED itself. Only an abandoned coordinator leaves such a transaction behind.
  *
@@ -32,7 +32,7 @@
 /* Any step may also be WRONG_GROUP or MOVING, and is then sent again. */
 enum txn_step_kind {
     TXN_PREPARE = 1, /* OK is a yes. Any other txn_result_of the reply is a no, and is the result for DECIDE. */
-    TXN_DECIDE,      /* `result` OK commits. The reply is the client's result; STALE if it was decided before. */
+    TXN_DECIDE,      /* `result` OK commits, unless it is FENCED by now. The reply is the client's result, or STALE. */
     TXN_FINISH,      /* `result` OK commits. The reply is OK. */
     TXN_FORGET,      /* The reply is OK. An OPEN transaction stays. */
     TXN_QUERY,       /* At the coordinator: OK, or NOT_FOUND if it does not have the transaction. */
@@ -71,8 +71,8 @@ struct kv_txn {
 };
 /* Those of all shards that serve or are frozen. NULL: no more. Valid until the next apply. */
 const struct kv_txn *kv_txn_at(const struct kv *k, unsigned i);
-/* The step that the coordinator owes a participant: PREPARE while `t` is OPEN, and then FINISH. The request borrows from
- * `t`, and its data replaces the contents of `out`. */
+/* The step that the coordinator owes a participant: PREPARE while `t` is OPEN, and then FINISH. The request borrows
+ * from `t`, and its data replaces the contents of `out`. */
 struct kv_request kv_txn_step_for(const struct kv *k, const struct kv_txn *t, uint32_t participant, struct buf *out);
 
 #endif

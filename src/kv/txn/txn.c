@@ -220,7 +220,7 @@ struct kv_request txn_step_request(uint32_t shard, const struct txn_step *s, str
 
 /* ---- requests ---- */
 
-/* The number of lines in the request's shard; 0 if the transaction is malformed or names a shard that does not exist. */
+/* The number of lines in the request's shard; 0 if the transaction is malformed or names an unknown shard. */
 static unsigned own_lines(struct bytes txn, uint32_t shard, uint32_t nshards, bool *ret_others)
 {
     struct txn t;
