@@ -33,7 +33,7 @@ static void open_file(fuse_req_t req, fuse_ino_t id, struct fuse_file_info *fi)
 
 static void read_file(fuse_req_t req, fuse_ino_t id, size_t size, off_t off, struct fuse_file_info *fi)
 {
-    watch_reader_read(fh_object(fi->fh), req, size, fi->flags & O_NONBLOCK);
+    watch_reader_read(fh_object(fi->fh), req, size, (uint64_t)off, fi->flags & O_NONBLOCK);
 }
 
 static void poll_file(fuse_req_t req, fuse_ino_t id, struct fuse_file_info *fi, struct fuse_pollhandle *ph)

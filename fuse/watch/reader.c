@@ -11,6 +11,7 @@
 /* A reader that never reads costs little. The limit of one that catches up doubles, so that it pauses less often. */
 #define UNREAD_BYTES_MIN 4096u
 #define UNREAD_BYTES_MAX (256u << 10)
+#define SMALL_READ_BYTES 8192u
 #define NO_ID UINT32_MAX
 
 struct watch_reader {
@@ -23,6 +24,7 @@ struct watch_reader {
     struct identity user;
 
     struct buf lines;
+    uint64_t offset;   /* The position of their first byte in the file. */
     size_t taken;      /* The bytes at the front of `lines` that were read. */
     size_t unread_max; /* With more unread bytes the watch pauses. */
     bool paused;
@@ -79,29 +81,32 @@ void watch_reader_free(struct watch_reader *r)
 static struct bytes unread(const struct watch_reader *r) { return bytes_from(buf_bytes(&r->lines), r->taken); }
 static bool is_readable(const struct watch_reader *r) { return unread(r).len || !r->watch; }
 
-/* A line is split only if it alone is too long for the read. Shells read single bytes. */
+/* A line is split only if it alone is too long. A small read gets one line: it comes from a shell or from a stream's
+ * buffer, and poll(2) would not report further lines that wait there. */
 static struct bytes lines_within(struct bytes text, size_t size)
 {
-    if (text.len <= size)
-        return text;
-    const uint8_t *newline = memrchr(text.data, '\n', size);
-    return bytes_first(text, newline ? (size_t)(newline + 1 - text.data) : size);
+    struct bytes part = bytes_first(text, MIN(text.len, size));
+    const uint8_t *newline = !part.len                  ? NULL
+                             : size <= SMALL_READ_BYTES ? memchr(part.data, '\n', part.len)
+                                                        : memrchr(part.data, '\n', part.len);
+    return newline ? bytes_first(part, (size_t)(newline + 1 - part.data)) : part;
 }
 
-static void consume(struct watch_reader *r, size_t len)
+/* Programs such as head(1) seek back over what they have read too much. So the lines of a read are dropped only when
+ * a later read begins behind them. False: the position is not within the last read. */
+static bool seek(struct watch_reader *r, uint64_t offset)
 {
-    r->taken += len;
+    if (offset < r->offset || offset - r->offset > r->taken)
+        return false;
+    r->taken = offset - r->offset;
     struct bytes rest = unread(r);
-    if (rest.len >= r->taken)
-        return;
-    memmove(r->lines.data, rest.data, rest.len);
-    r->lines.len = rest.len;
-    r->taken = 0;
-    if (r->paused && rest.len <= r->unread_max / 2) {
-        r->paused = false;
-        r->unread_max = MIN(2 * r->unread_max, UNREAD_BYTES_MAX);
-        net_watch_pause(r->m->client, r->watch, false);
+    if (rest.len < r->taken) {
+        memmove(r->lines.data, rest.data, rest.len);
+        r->lines.len = rest.len;
+        r->offset = offset;
+        r->taken = 0;
     }
+    return true;
 }
 
 static void reply_lines(struct watch_reader *r, struct read_call *c)
@@ -112,7 +117,12 @@ static void reply_lines(struct watch_reader *r, struct read_call *c)
         return;
     }
     call_reply_data(&c->call, text);
-    consume(r, text.len);
+    r->taken += text.len;
+    if (r->paused && unread(r).len <= r->unread_max / 2) {
+        r->paused = false;
+        r->unread_max = MIN(2 * r->unread_max, UNREAD_BYTES_MAX);
+        net_watch_pause(r->m->client, r->watch, false);
+    }
 }
 
 static void stop_reading(struct call *c)
@@ -121,13 +131,15 @@ static void stop_reading(struct call *c)
     call_reply_err(c, RGKV_CANCELLED, NULL);
 }
 
-void watch_reader_read(struct watch_reader *r, fuse_req_t req, size_t size, bool nonblock)
+void watch_reader_read(struct watch_reader *r, fuse_req_t req, size_t size, uint64_t offset, bool nonblock)
 {
     struct read_call *c = call_begin(r->m, req, "watch-read", sizeof *c);
     c->size = size;
-    if (is_readable(r)) {
+    if (!r->reading && !seek(r, offset)) {
+        call_reply_errno(&c->call, ESPIPE);
+    } else if (is_readable(r)) {
         reply_lines(r, c);
-    } else if (nonblock || r->reading) { /* The kernel serializes read(2) on a descriptor, but not io_uring. */
+    } else if (nonblock || r->reading) { /* The kernel serializes read(2) on a descriptor, but not pread(2). */
         call_reply_errno(&c->call, EAGAIN);
     } else {
         watch_note_path(&c->call, buf_bytes(&r->path));
@@ -322,7 +334,7 @@ void watch_reader_open(fuse_req_t req, const struct watch_node *n, const struct 
     c->announces = n->position.from == WATCH_FROM_READY;
     c->fi = *fi;
     c->fi.fh = r->fh;
-    c->fi.direct_io = c->fi.nonseekable = c->fi.noflush = true;
+    c->fi.direct_io = c->fi.noflush = true;
     buf_put(&r->path, buf_bytes(&n->target.path));
     r->user = user_of(&c->call);
     r->watch = net_watch_start(r->m->client, &spec, reported, r);
@@ -343,6 +355,7 @@ void watch_reader_archive(struct archive *a, struct mount *m, struct watch_reade
     ARCHIVE_NUMBER(a, 7, r->taken);
     ARCHIVE_NUMBER(a, 8, r->unread_max);
     ARCHIVE_NUMBER(a, 9, r->paused);
+    ARCHIVE_NUMBER(a, 10, r->offset);
     if (r->poll)
         fuse_lowlevel_notify_poll(r->poll);
     if (archive_is_loading(a) && r->watch)

@@ -12,7 +12,7 @@ struct watch_reader;
 
 /* Each of these three answers the request, now or later. */
 void watch_reader_open(fuse_req_t req, const struct watch_node *n, const struct fuse_file_info *fi);
-void watch_reader_read(struct watch_reader *r, fuse_req_t req, size_t size, bool nonblock);
+void watch_reader_read(struct watch_reader *r, fuse_req_t req, size_t size, uint64_t offset, bool nonblock);
 void watch_reader_poll(struct watch_reader *r, fuse_req_t req, struct fuse_pollhandle *ph); /* Takes `ph`. */
 void watch_reader_free(struct watch_reader *r);                                             /* No read of it waits. */
 /* `r` is NULL for loading. Saving wakes a poll, so that the kernel repeats it for the next program. */
