@@ -8,6 +8,7 @@
 . "${top_srcdir:-.}/tests/cluster/netns-lib.sh" || exit 1
 . "${top_srcdir:-.}/tests/cluster/history-lib.sh" || exit 1
 . "${top_srcdir:-.}/tests/cluster/upgrade-locks-lib.sh" || exit 1
+. "$top_srcdir/tests/cluster/upgrade-watch-lib.sh" || exit 1
 . "${top_srcdir:-.}/tests/cluster/upgrade-snapshots-lib.sh" || exit 1
 . "${top_srcdir:-.}/tests/cluster/never-stale-lib.sh" || exit 1
 old=$(realpath -m "${RGKVFS_OLD:-$builddir/releases/0.4.1}")
@@ -101,6 +102,7 @@ replace_node 2 new
 check_moved_files
 check_locks_before_format
 check_snapshots_before_format
+check_watches_before_format
 run_txn() { printf 'if d exists\nput by-txn = done\ncommit\n' | "$rgkvfs" txn "$work/b"; }
 check "before the format, a transaction says what is missing" grep -q "0.8.0 on every node" <(run_txn 2>&1)
 check_same "before the format, a new mount caches nothing" "$(cache_count b hits)" 0
@@ -113,6 +115,7 @@ check_snapshots_after_format d/sub/numbers
 check "after the format, a transaction commits" wait_until 20 run_txn
 check_same "and the old mount sees it" "$(cat "$work/a/by-txn")" "done"
 check_locks_after_format 2
+check_watches_after_format
 check "status names an old mount's key" status_says ", key web: "
 
 history_stop

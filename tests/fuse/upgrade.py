@@ -307,3 +307,28 @@ def no_read_is_stale_afterwards(a, b):
         upgrade()
         put(f"{b}/f{n}", b"longer")
         equal((os.stat(f"{a}/f{n}").st_size, read(f"{a}/f{n}")), (6, b"longer"))
+
+
+@case
+def a_watch_has_each_line_once(a, b):
+    upgrade = upgrader()
+    path, names = f"{top_a}/.ctrl/watch/{os.path.basename(a)}", [f"{n:0200}" for n in range(40)]
+    paused, waiting, polled = (os.open(path, os.O_RDONLY) for _ in range(3))
+
+    def lines_of(fd, count, text=b""):
+        while text.count(b"\n") < count:
+            assert select.select([fd], [], [], 30 * TIME_FACTOR)[0], "no line comes"
+            text += os.read(fd, 1 << 16)
+        return [(line.split()[0], line.split("/")[-1]) for line in text.decode().splitlines()]
+
+    for name in names: os.mkdir(f"{b}/{name}")
+    for fd in waiting, polled: equal(len(lines_of(fd, len(names))), len(names))
+    begun = os.read(paused, 3)
+    reader = in_child(lambda: equal(lines_of(waiting, 1, os.read(waiting, 100)), [("mkdir", "last")]))[1]
+    poller = in_child(lambda: equal(lines_of(polled, 1), [("mkdir", "last")]))[1]
+    wait_until(10, lambda: waits("watch-read"), "the read waits")
+    upgrade()
+    os.mkdir(f"{b}/last")
+    equal((reader(), poller()), (0, 0))
+    equal(lines_of(paused, len(names) + 1, begun), [("mkdir", name) for name in names + ["last"]])
+    os.close(os.open(path, os.O_RDONLY))

@@ -1,0 +1,60 @@
+#!/bin/bash
+# .ctrl/watch and rgkvfs watch: the lines and who gets them (watch.py), other mounts, and the manual's examples.
+. "${top_srcdir:-.}/tests/fuse/cases-lib.sh" || exit 1
+limit 240
+nodes_as_another_user
+one_group
+mount_start b allow_other || exit 1
+RGKVFS=$rgkvfs check "the cases" cases "$m" "$work/b" <"$top_srcdir/tests/fuse/watch.py"
+
+next_line() { timeout 60 head -n 1 <&3 | cut -d ' ' -f 1,3-; }
+
+# ---- mounts of one directory ----
+
+mkdir -p "$m/apps/web" "$m/apps/other"
+invite web apps/web
+mount_start prefix prefix=apps/web,ro || exit 1
+mount_start invited "key=$work/keys/web,ctrl=ro" || exit 1
+for name in prefix invited; do
+    exec 3<"$work/$name/.ctrl/watch/@"
+    read -r _ revision _ <&3
+    ln -s target "$m/apps/other/$name"
+    mv "$m/apps/other/$name" "$m/apps/web/"
+    check_same "$name: paths begin at the mount, and nothing outside shows" "$(next_line)" "moved-in $name"
+    exec 3<"$work/$name/.ctrl/watch/@$revision"
+    check_same "$name: its root resumes" "$(next_line)" "moved-in $name"
+    exec 3<&-
+    check_errno ENOENT "$name: other directories are not there" cat "$work/$name/.ctrl/watch/apps"
+done
+
+mount_start none ctrl=none || exit 1
+check_errno ENOENT "ctrl=none has no watches" cat "$work/none/.ctrl/watch/apps"
+check "and the command says why" grep -q "ctrl=none" <("$rgkvfs" watch "$work/none/apps" 2>&1)
+
+# ---- programs that visit everything ----
+
+check_same "find meets no watch" "$(timeout 60 find "$m/.ctrl" "$m/.ctrl/watch/apps" | grep watch)" \
+    "$m/.ctrl/watch/apps"
+check "du ends" timeout 60 du -s "$m/.ctrl" "$m/.ctrl/watch" >/dev/null
+timeout 60 grep -rq "no such text" "$m/.ctrl" 2>/dev/null
+check "grep -r ends" test $? != 124
+
+# ---- the manual ----
+
+awk '/^## / { on = $0 == "## Examples" } on && /^```/ { code = !code; next } code' "$top_srcdir/man/rgkv-watch.7.md" |
+    sed "s|/mnt/kv|$m|g" >"$work/examples"
+without_revisions() { sed -E 's/[0-9]+([ ,])/N\1/'; }
+check_same "the examples print what their comments say" \
+    "$(PATH=${rgkvfs%/*}:$PATH timeout 60 bash -e "$work/examples" | without_revisions)" \
+    "$(sed -nE 's/.*# ((create|rename|\{).*)/\1/p' "$work/examples" | without_revisions)"
+
+# ---- the end of a mount ----
+
+"$rgkvfs" watch --ready "$work/b/apps" >"$work/lines" 2>"$work/complaint" &
+reader=$!
+check "a watch begins" wait_until 30 test -s "$work/lines"
+pid=$(mount_pid b)
+kill -TERM "$pid"
+check "a signal ends the mount beside it" wait_until 30 process_gone "$pid"
+check_fails "and the command fails" wait "$reader"
+done_testing
