@@ -214,6 +214,13 @@ static void write_locks(struct kv *k)
     buf_release(&fence);
 }
 
+static void write_history(struct kv *k)
+{
+    REQUEST(k, KV_WATCH, DIR);
+    REQUEST(k, KV_PUT, DIR "/a");
+    REQUEST(k, KV_RENAME, DIR "/a", .key2 = bytes_str(DIR "/b"));
+}
+
 /* DIR is older than the format. The rows are written as a snapshot has them, and as a move sends them. */
 static void newest_seeds(const char *dir, const char *name, void (*write)(struct kv *k))
 {
@@ -290,6 +297,7 @@ void store_seeds(const char *wal_dir, const char *rows_dir)
     newest_seeds(rows_dir, "numbers", write_numbers);
     newest_seeds(rows_dir, "renames", write_renames);
     newest_seeds(rows_dir, "locks", write_locks);
+    newest_seeds(rows_dir, "watch", write_history);
     ctrl_seeds(rows_dir);
     config_seeds(rows_dir);
 }

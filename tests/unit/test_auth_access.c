@@ -185,6 +185,20 @@ static void only_a_key_that_writes_everywhere_touches_the_locks_of_other_mounts(
     buf_release(&data);
 }
 
+static void a_credential_watches_only_within_the_number_of_its_directory(void **state)
+{
+    struct buf room[2] = {0};
+    const struct access_scope dir_is_missing = {.client = CLIENT, .numbers = true};
+    for (unsigned i = 0; i < 2; i++) {
+        const struct kv_request q = {.op = i ? KV_WATCH : KV_WATCH_POLL};
+        assert_int_equal(narrowed("web read projects/web", &by_number, q, room).within, by_number.dir);
+        assert_false(passes("web read projects/web", &dir_is_missing, q));
+        assert_true(passes("all read", &whole, q));
+    }
+    assert_false(passes("web read projects/web", &by_number,
+                        (struct kv_request){.op = KV_WATCH, .key = bytes_str("projects/mail")}));
+}
+
 static void a_key_has_read_leases_only_as_its_own_client(void **state)
 {
     struct buf room[2] = {0};
@@ -399,6 +413,7 @@ int main(void)
         cmocka_unit_test(a_claim_is_confined_and_a_key_that_reads_gets_only_shared_locks),
         cmocka_unit_test(only_a_key_that_writes_everywhere_touches_the_locks_of_other_mounts),
         cmocka_unit_test(a_key_has_read_leases_only_as_its_own_client),
+        cmocka_unit_test(a_credential_watches_only_within_the_number_of_its_directory),
         cmocka_unit_test(a_listing_of_locks_shows_a_key_its_directory_and_no_client_ids),
         cmocka_unit_test(a_key_for_all_files_does_not_reach_the_list),
         cmocka_unit_test(a_key_that_reads_can_settle_a_refused_change),

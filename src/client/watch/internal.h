@@ -4,7 +4,7 @@
  *   watcher.c          the calls of watcher.h: starts, replies and effects
  *   dispatch.c         gives the events of a page to the watches that they concern
  *   watches.c          the life of a watch, and its reports
- *   streams.c          the position, filter and poll of each shard
+ *   shard_streams.c    the position, filter and poll of each shard
  *
  * A watch has one subscription, or one for each shard if it watches the root. A stream polls from the lowest position
  * of its subscriptions. So one that resumes takes the stream back, and the others skip the events that they have had. */
@@ -107,7 +107,7 @@ struct watcher {
     } room;
 };
 
-/* ---- streams.c ---- */
+/* ---- shard_streams.c ---- */
 uint64_t pending_begin(struct watcher *w, struct pending *p, enum pending_kind kind); /* Returns the new id. */
 void pending_end(struct watcher *w, struct pending *p);
 void pending_cancel(struct watcher *w, struct pending *p); /* It may have no request. */
