@@ -1,10 +1,8 @@
 #include "fuse/ops/lifetime.h"
 
 #include <sys/stat.h>
-#include <unistd.h>
 
 #include "fuse/owner/driver.h"
-#include "kv/lock/protocol.h"
 
 static bool is_in_group(fuse_req_t req, uint32_t gid)
 {
@@ -42,13 +40,6 @@ static int refuse(struct call *c, int number, const char *sentence)
     return number;
 }
 
-static void host_append(struct buf *value)
-{
-    char host[LOCK_HOST_BYTES_MAX + 1] = "";
-    (void)gethostname(host, sizeof host - 1);
-    buf_printf(value, " %s", host);
-}
-
 int lifetime_prepare_set(struct call *c, const char *name, struct buf *value)
 {
     bool owner = lifetime_is_owner_xattr(bytes_str(name));
@@ -65,7 +56,7 @@ int lifetime_prepare_set(struct call *c, const char *name, struct buf *value)
     if (denied)
         return refuse(c, denied, "only a user who may remove a file can let it expire");
     if (owner) {
-        host_append(value);
+        owner_value_add_host(value);
         owner_driver_arm(c->m);
     }
     return 0;

@@ -1,7 +1,10 @@
 #include "fuse/owner/driver.h"
 
+#include <unistd.h>
+
 #include <stdio.h>
 
+#include "kv/lock/protocol.h"
 #include "loop/clock.h"
 
 #define REPORT_GAP_US 3000000u /* Each group tells of the same loss. */
@@ -106,4 +109,11 @@ void owner_driver_archive(struct archive *a, unsigned tag, struct mount *m)
         return;
     ARCHIVE_PART(a, tag, owner_archive, d->owner);
     wake(d);
+}
+
+void owner_value_add_host(struct buf *value)
+{
+    char host[LOCK_HOST_BYTES_MAX + 1] = "";
+    (void)gethostname(host, sizeof host - 1);
+    buf_printf(value, " %s", host);
 }

@@ -15,4 +15,6 @@ void owner_driver_free(struct mount *m);  /* After the loop has ended. */
 /* A mount that never had such a file saves nothing, so that an older program can take over from it. */
 void owner_driver_archive(struct archive *a, unsigned tag, struct mount *m);
 
+void owner_value_add_host(struct buf *value); /* Completes a user's value of the owner attribute. */
+
 #endif

@@ -61,6 +61,8 @@ static const char *sentence_of(enum rgkv_err err)
         return "no such file or directory";
     if (err == RGKV_NOT_DIR)
         return "a name in the path is not a directory; symbolic links are not followed";
+    if (err == RGKV_CROSS_SHARD)
+        return "the paths are in different shards; use put and rm, or stay below one top-level directory";
     if (err == RGKV_NOT_PERMITTED)
         return "the operation is not permitted for this user, or for this kind of file";
     return err == RGKV_CANCELLED ? "interrupted; nothing was applied" : rgkv_err_sentence(err);
@@ -256,7 +258,9 @@ void txn_commit(struct txn_commit *c, const struct txn_text *text, const struct 
     call->changes = true;
     call->since_us = mount_now_us(call->m);
     note_first_path(c);
-    if (checks_modes && caller->groups.len > TXN_GROUPS_MAX * sizeof(uint32_t))
+    if (call->m->stopping) /* A write may have further transactions. */
+        fail(c, RGKV_STOPPED, 0, NULL);
+    else if (checks_modes && caller->groups.len > TXN_GROUPS_MAX * sizeof(uint32_t))
         fail_with(c, E2BIG, 0, "the caller is in too many groups");
     else if (checks_modes && inode_is_top(call->node))
         root_refresh(call, root_is_known);

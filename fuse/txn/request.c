@@ -3,6 +3,8 @@
 #include <linux/capability.h>
 
 #include "fuse/inode/tree.h"
+#include "fuse/owner/driver.h"
+#include "kv/lifetime.h"
 
 bool txn_checks_modes(const struct mount *m, const struct identity *caller)
 {
@@ -45,6 +47,14 @@ static struct bytes key_in(struct bytes top, struct bytes path, struct buf *room
     return buf_bytes(room);
 }
 
+static struct bytes with_host(struct bytes value, struct buf *room)
+{
+    buf_clear(room);
+    buf_put(room, value);
+    owner_value_add_host(room);
+    return buf_bytes(room);
+}
+
 static struct txn_result put_lines(struct bytes lines, struct bytes top, struct buf *out)
 {
     struct buf room = {0}, room2 = {0};
@@ -53,6 +63,8 @@ static struct txn_result put_lines(struct bytes lines, struct bytes top, struct 
         l.key = key_in(top, l.key, &room);
         if (l.verb == TXN_RENAME)
             l.key2 = key_in(top, l.key2, &room2);
+        if (l.verb == TXN_SET_XATTR && lifetime_is_owner_xattr(l.xattr_name))
+            l.data = with_host(l.data, &room2);
         result = (struct txn_result){.err = txn_line_check(&l), .line = l.number};
         if (!result.err)
             txn_line_put(out, &l);
