@@ -9,6 +9,7 @@
 #include "kv/machine.h"
 #include "kv/txn/parts.h"
 #include "tests/sim/caching/caching.h"
+#include "tests/sim/lifetimes/lifetimes.h"
 #include "tests/sim/locks/locks.h"
 #include "tests/sim/snapshots/snapshots.h"
 
@@ -345,6 +346,8 @@ enum rgkv_err __wrap_kv_apply(struct kv *k, const struct kv_command *c, struct k
         readers_applied(loop.sim, k, &c->request, ret_r);
     if (!err && c->kind == KV_BARRIER && !ret_r->err && loop.sim && loop.sim->snapshots)
         snapshots_barrier_applied(loop.sim, k, c->fs_snapshot);
+    if (!err && c->kind == KV_REQUEST && c->request.op == KV_EXPIRE && !ret_r->err && loop.sim && loop.sim->lifetimes)
+        lifetimes_sim_removed(loop.sim, c->request.ino);
     loop.excepted = loop.prefetch_failed = false;
     if (!err && c->kind == KV_REQUEST && loop.sim && loop.sim->locks)
         mounts_applied(loop.sim, k, &c->request, ret_r);

@@ -1,6 +1,7 @@
 /* One client engine with a few logical clients, whose work is work.c's; one of the callers is the administrator. */
 #include "tests/sim/caching/caching.h"
 #include "tests/sim/files.h"
+#include "tests/sim/lifetimes/lifetimes.h"
 #include "tests/sim/locks/locks.h"
 #include "tests/sim/outages.h"
 #include "tests/sim/snapshots/snapshots.h"
@@ -188,6 +189,8 @@ static void effect(struct sim *s, struct sim_caller *c, const struct client_effe
         s->counts.cache_hits += e->kind == CLIENT_DONE && e->cached;
         if (c->mount)
             mount_effect(c->mount, e);
+        else if (c->owner)
+            lifetimes_sim_effect(c->owner, e);
         else if (c->reader)
             reader_effect(c->reader, e);
         else if (e->kind == CLIENT_DONE)

@@ -1,6 +1,7 @@
 /* One run: found a cluster, join a group, let faults and clients loose, heal, and see that all is right and goes on. */
 #include "tests/sim/caching/caching.h"
 #include "tests/sim/files.h"
+#include "tests/sim/lifetimes/lifetimes.h"
 #include "tests/sim/locks/locks.h"
 #include "tests/sim/verification.h"
 #include "tests/sim/outages.h"
@@ -162,6 +163,7 @@ void sim_free(struct sim *s)
         machine_release(s, &s->machines[i]);
     mounts_free(s->locks);
     readers_free(s->readers);
+    lifetimes_sim_free(s->lifetimes);
     snapshots_free(s->snapshots);
     bank_free(s->bank);
     for (unsigned i = 0; i < s->n_callers; i++)
@@ -202,6 +204,7 @@ static void happen(struct sim *s, const struct sim_event *e)
     case SIM_VERIFY: verification_event(s); break;
     case SIM_UPGRADE: upgrades_event(s); break;
     case SIM_LOCKS: mounts_event(s, e); break;
+    case SIM_LIFETIMES: lifetimes_sim_event(s, e); break;
     case SIM_READERS: readers_event(s, e); break;
     case SIM_BANK: bank_event(s, e); break;
     case SIM_SNAPSHOTS: snapshots_event(s, e); break;
@@ -388,6 +391,8 @@ static bool has_snapshots(const struct sim *s) { return hash64_seeded(bytes_of(&
 
 static bool has_bank(const struct sim *s) { return hash64_seeded(bytes_of(&s->seed, sizeof(s->seed)), 1550) % BANK_ONE_IN == 0; }
 
+static bool has_lifetimes(const struct sim *s) { return hash64_seeded(bytes_of(&s->seed, sizeof(s->seed)), 43) % 5 == 0; }
+
 bool sim_run(struct sim *s, uint64_t fault_us)
 {
     if (sim_found(s)) {
@@ -395,6 +400,8 @@ bool sim_run(struct sim *s, uint64_t fault_us)
             mounts_begin(s);
         else if (has_readers(s))
             readers_begin(s);
+        else if (has_lifetimes(s))
+            lifetimes_sim_begin(s);
         if (has_snapshots(s))
             snapshots_begin(s);
         if (has_bank(s))
@@ -414,7 +421,11 @@ bool sim_run(struct sim *s, uint64_t fault_us)
         bank_run_calm(s);
     if (s->snapshots)
         snapshots_run_calm(s);
+    if (s->lifetimes)
+        lifetimes_sim_run_calm(s);
     last_moves_run(s);
+    if (s->lifetimes)
+        lifetimes_sim_end(s);
     if (s->bank)
         bank_end(s);
     if (s->readers)

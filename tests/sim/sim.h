@@ -12,6 +12,7 @@
  *   caching/      clients that cache (caching.h)   outages.c   one client is frozen, killed or cut off
  *   snapshots/    snapshots of the file system (snapshots.h)
  *   txns/         transactions between accounts in several shards (bank.h)
+ *   lifetimes/    mounts whose files expire or end with them (lifetimes.h)
  *   promises.c    nothing before it is durable  rot.c       bits that turn over
  *   imports.c     a shard's copy is whole       row_check.c every row could be moved; last_moves.c every shard is moved
  *   invariants.c  raft's, at every step         history.c   what clients saw: linearizability
@@ -50,7 +51,7 @@ struct sim;
 
 enum sim_event_kind {
     SIM_TICK, SIM_COLLECT, SIM_DISK, SIM_SAVED, SIM_FLUSHED, SIM_TRIMMED, SIM_WARMED, SIM_CHUNK, SIM_MANIFEST, SIM_END, SIM_FRAME, SIM_LINK, SIM_CALLER_TICK, SIM_CALLER_OP, SIM_FAULT,
-    SIM_DIRECTED, SIM_MEMBERS, SIM_CLOSED, SIM_RESTART, SIM_ENDED, SIM_UPGRADE, SIM_LOCKS, SIM_READERS, SIM_SNAPSHOTS, SIM_VERIFY, SIM_DIGESTED,
+    SIM_DIRECTED, SIM_MEMBERS, SIM_CLOSED, SIM_RESTART, SIM_ENDED, SIM_UPGRADE, SIM_LOCKS, SIM_READERS, SIM_SNAPSHOTS, SIM_VERIFY, SIM_DIGESTED, SIM_LIFETIMES,
     SIM_BANK,
 };
 struct sim_parcel {            /* a frame on its way, as its receivers will see it */
@@ -310,6 +311,7 @@ struct sim_caller {
     bool of_bank;              /* Likewise for txns/. */
     struct sim_mount *mount;   /* It is the engine of this mount; or NULL. */
     struct sim_reader *reader; /* Likewise. */
+    struct sim_owner *owner;   /* Likewise. */
     struct sim_outage outage;
     unsigned done, element, patches;
     bool patching;             /* its place in the slots is being written, or may still be */
@@ -523,6 +525,7 @@ struct sim_counts {
     uint64_t cache_hits, kernel_hits, recalls, outages;
     uint64_t snapshots_taken, snapshots_dropped, snapshots_read, snapshot_files;
     uint64_t txns_committed, txns_refused, txns_unknown, txn_steps, bank_reads_cached, books_in_snapshots;
+    uint64_t expired_files, ephemeral_files;
     uint64_t virtual_us;
 };
 struct sim {
@@ -552,6 +555,7 @@ struct sim {
     struct sim_readers *readers; /* NULL: it has no readers. */
     struct sim_snapshots *snapshots; /* NULL: it takes no snapshots. */
     struct sim_bank *bank;     /* NULL: it runs no transactions. */
+    struct sim_lifetimes *lifetimes; /* NULL: no file has a lifetime. */
     bool caches;               /* Its clients may cache, so clocks keep to what read leases assume. */
     struct sim_counts counts;
     uint32_t nshards, chunk_bytes, big_bytes; /* big: of some values of registers; 0: none */

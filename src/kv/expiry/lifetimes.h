@@ -14,7 +14,7 @@ struct lifetime {    /* {0}: the file stays. */
     uint64_t owner;  /* The token of an owner session, which may have ended. 0: none. */
 };
 
-/* ---- registry.c: rows, and their indexes in memory ---- */
+/* ---- lifetime_rows.c: rows, and their indexes in memory ---- */
 struct lifetimes *lifetimes_new(uint32_t nshards);
 void lifetimes_free(struct lifetimes *l);
 void lifetimes_forget_shard(struct lifetimes *l, uint32_t shard);
