@@ -23,6 +23,7 @@
 #include "fuse/handover/handover.h"
 #include "fuse/handover/state.h"
 #include "fuse/handover/successor.h"
+#include "fuse/inotify/inotify.h"
 #include "fuse/invited.h"
 #include "fuse/kernel/timeouts.h"
 #include "fuse/lock/driver.h"
@@ -266,6 +267,7 @@ static void start_parts(struct mount *m)
     lock_driver_start(m);
     owner_driver_start(m);
     timeouts_start(m);
+    inotify_start(m, kernel_repeat);
     mount_configure_cache(m);
     m->root = root_new(m);
     numbers_init(&m->numbers, m->nshards);
@@ -286,6 +288,7 @@ static void ended(struct mount *m)
     lock_driver_close(m);
     owner_driver_close(m);
     timeouts_close(m);
+    inotify_close(m);
     health_close(m->health);
     watch_release_all(m);
     net_client_close(m->client, client_gone, m->loop);
@@ -316,6 +319,7 @@ static void release(struct program *p)
     owner_driver_free(&p->mount);
     kernel_cache_release(&p->mount.cache);
     timeouts_free(&p->mount);
+    inotify_free(&p->mount);
     inodes_release(&p->mount.inodes);
     root_free(p->mount.root);
     snapshots_free(p->mount.snapshots);

@@ -104,6 +104,7 @@ struct mount {
     struct owner_driver *owner_driver; /* owner/driver.h */
     struct kernel_cache cache;
     struct timeouts *timeouts;     /* -o cache=kernel (kernel/timeouts.h) */
+    struct inotify *inotify;       /* inotify/inotify.h */
     struct lock_takers lock_takers;
     struct parked *parked;         /* calls that wait for what others do (park.h) */
     struct handle *dirty;          /* open files with writes that are buffered or in flight (open/dirty.h) */

@@ -29,6 +29,7 @@ const char options_usage[] =
     "  -o key=FILE       the cluster's key (default /etc/rgkvfs/key for root)\n"
     "  -o locks=local    locks hold on this mount only    -o locks=cluster  (default)\n"
     "  -o poll=off       never poll for the next request  -o poll=auto      (default)\n"
+    "  -o inotify=off    no events from other machines    -o inotify=on     (default)\n"
     "  -o ctrl=ro        .ctrl can only be read           -o ctrl=none      no .ctrl: for containers\n"
     "  -o snapdir=NAME   another name for .snapshots      -o snapdir=none   only .ctrl/snapshots\n"
     "  -o context=LABEL  the SELinux label of all files; also fscontext, defcontext, rootcontext\n"
@@ -188,6 +189,14 @@ MUST_USE static enum rgkv_err parse_poll(struct options *o, const char *text, st
     return RGKV_INVALID;
 }
 
+MUST_USE static enum rgkv_err parse_inotify(struct options *o, const char *text, struct buf *why)
+{
+    o->inotify_off = !strcmp(text, "off");
+    if (o->inotify_off || !strcmp(text, "on"))
+        return RGKV_OK;
+    return FAILURE(why, RGKV_INVALID, "inotify=%s: it can be on or off", text);
+}
+
 const char *options_control_name(enum control_access access) { return control_names[access]; }
 
 MUST_USE static enum rgkv_err parse_control(struct options *o, const char *text, struct buf *why)
@@ -245,6 +254,8 @@ MUST_USE static enum rgkv_err parse_valued(struct options *o, const char *word, 
         return parse_locks(o, word + 6, why);
     if (starts(word, "poll="))
         return parse_poll(o, word + 5, why);
+    if (starts(word, "inotify="))
+        return parse_inotify(o, word + 8, why);
     if (starts(word, "ctrl="))
         return parse_control(o, word + 5, why);
     if (starts(word, "snapdir="))
@@ -265,7 +276,7 @@ MUST_USE static enum rgkv_err parse_valued(struct options *o, const char *word, 
 static void suggest_option(const char *word, struct buf *why)
 {
     static const char *const names[] = {"timeout", "cache", "cache_size", "commit", "locks", "poll", "prefix", "fsname", "data", "key", "ctrl", "snapdir",
-                                        "hard", "remount", "allow_other", "nonempty", "nofail", "_netdev", "noauto", "defaults"};
+                                        "inotify", "hard", "remount", "allow_other", "nonempty", "nofail", "_netdev", "noauto", "defaults"};
     struct suggestion s = suggestion_for(bytes_of(word, strcspn(word, "=")));
     for (size_t i = 0; i < ARRAY_LEN(names); i++)
         suggestion_consider(&s, names[i]);
@@ -541,6 +552,7 @@ void options_print(const struct options *o, struct buf *out)
     buf_printf(out, "commit %s\nro %d\nallow_other %d\n", commit_names[o->commit], o->read_only, o->allow_other);
     buf_printf(out, "locks %s\n", o->locks_local ? "local" : "cluster");
     buf_printf(out, "poll %s\n", o->poll_off ? "off" : "auto");
+    buf_printf(out, "inotify %s\n", o->inotify_off ? "off" : "on");
     buf_printf(out, "ctrl %s\n", control_names[o->control]);
     print_name(out, "snapdir", *o->snapdir ? o->snapdir : "none");
     for (unsigned i = 0; i < o->n_controllers; i++)

@@ -43,6 +43,7 @@ struct options {
     bool read_only, allow_other, nonempty;
     enum commit_mode commit;
     bool poll_off;                 /* -o poll=off: the mount sleeps at once after a reply */
+    bool inotify_off;              /* -o inotify=off: watchers get no events for the changes of other mounts */
     bool locks_local;              /* -o locks=local: locks exclude only the programs of this mount */
     enum control_access control;   /* -o ctrl= */
     char given[OPTION_BYTES_MAX];  /* every word after -o, a comma before each */

@@ -12,6 +12,8 @@ _rgkvfs_options() {
         mapfile -t COMPREPLY < <(compgen -W "rw ro none" -- "${last#*=}")
     elif [[ $last == poll=* ]]; then
         mapfile -t COMPREPLY < <(compgen -W "auto off" -- "${last#*=}")
+    elif [[ $last == inotify=* ]]; then
+        mapfile -t COMPREPLY < <(compgen -W "on off" -- "${last#*=}")
     elif [[ $last == data=* || $last == key=* ]]; then
         mapfile -t COMPREPLY < <(compgen -f -- "${last#*=}")
     elif [[ $last != *=* ]]; then

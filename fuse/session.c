@@ -12,6 +12,7 @@
 
 #include "fuse/call/call.h"
 #include "fuse/handover/quiet.h"
+#include "fuse/inotify/inotify.h"
 #include "fuse/lock/driver.h"
 #include "fuse/owner/driver.h"
 #include "fuse/open/handle.h"
@@ -307,7 +308,8 @@ static void readable(uv_poll_t *poll, int status, int events)
         }
         s->m->stats.kernel_requests++;
         polling_received(s->polling);
-        dispatch(s, &s->request);
+        if (!inotify_takes(s->m, bytes_of(s->request.mem, (size_t)bytes)))
+            dispatch(s, &s->request);
         if (s->state == SESSION_OPENING) {
             buf_put(&s->init, bytes_of(s->request.mem, (size_t)bytes));
             s->state = SESSION_OPEN;

@@ -23,6 +23,6 @@ void kernel_free(struct session *s);  /* after `ended` */
 void kernel_pause(struct mount *m, bool paused); /* New requests wait in the kernel meanwhile. */
 /* Loading sets m->session, which is paused, and writes nothing to the kernel. */
 void kernel_archive(struct archive *a, struct mount *m, void (*ended)(struct mount *));
-void kernel_repeat(struct mount *m, struct bytes request); /* Dispatches one that the old program has read. */
+void kernel_repeat(struct mount *m, struct bytes request); /* Dispatches one that was read earlier. */
 
 #endif

@@ -10,9 +10,9 @@ fuse/handover/state.c
     fuse/mount.h mount loop options session fuse inodes stats opstats health lookup_failures fail_fast started_us uid
         gid request_clears_suid replaced calls control_files last_call interrupts lock_driver timeouts parked dirty
         idle mapped retained retain_timer ahead_bytes orphan_bytes multipart_bytes background control_forgotten
-        stopping owner_driver
+        inotify stopping owner_driver
     fuse/options.h options help version foreground debug fake sloppy remount embedded fsname data_dir snapdir kernel
-        read_only allow_other nonempty poll_off locks_local control given
+        read_only allow_other nonempty poll_off inotify_off locks_local control given
     fuse/inode/moved.h moved
     fuse/inode/numbers.h numbers
     fuse/ops/space.h space
@@ -63,6 +63,13 @@ fuse/handover/watches.c
     fuse/watch/line.h watch_position
 fuse/watch/reader.c
     fuse/watch/reader.c watch_reader m fh opening reading
+fuse/inotify/subscriptions.c
+    fuse/inotify/subscriptions.c subscriptions replay told_refusal settled arg
+    fuse/inotify/subscriptions.c subscription all started_us seen_us
+fuse/inotify/steps.c
+    fuse/inotify/steps.h steps count
+    fuse/inotify/steps.h step prev
+    fuse/inotify/steps.h step_place
 fuse/kernel/handover.c
     fuse/kernel/state.h timeouts m notifier batches recalls removals suspended closed
 fuse/open/multipart.c

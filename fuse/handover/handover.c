@@ -11,6 +11,7 @@
 #include "fuse/handover/quiet.h"
 #include "fuse/handover/socket.h"
 #include "fuse/handover/successor.h"
+#include "fuse/inotify/inotify.h"
 #include "fuse/kernel/timeouts.h"
 #include "fuse/lock/driver.h"
 #include "kv/lock/protocol.h"
@@ -82,6 +83,7 @@ static void finish(struct handover *h, enum upgrade_outcome outcome, struct buf 
         block_signals(false);
     }
     timeouts_suspend(h->m, false);
+    inotify_resume(h->m);
     buf_put_u8(&reply, (uint8_t)outcome);
     buf_put(&reply, buf_bytes(sentence));
     (void)send(h->connection, reply.data, reply.len, MSG_DONTWAIT | MSG_NOSIGNAL);
@@ -121,6 +123,7 @@ static void take_order(struct handover *h)
         finish(h, UPGRADE_SKIPPED, &sentence);
     } else {
         timeouts_suspend(h->m, true);
+        inotify_suspend(h->m);
         enter(h, STAGE_LAPSE);
     }
 }

@@ -4,6 +4,7 @@
 
 #include "client/lock/locker_archive.h"
 #include "fuse/control/control_tree.h"
+#include "fuse/inotify/inotify.h"
 #include "fuse/kernel/timeouts.h"
 #include "fuse/lock/driver.h"
 #include "fuse/watch/nodes.h"
@@ -38,7 +39,10 @@ static bool can_be_dropped(const struct call *c)
     return false;
 }
 
-bool quiet_needs_requests(const struct mount *m) { return lock_driver_is_refreshing(m) || timeouts_are_notifying(m); }
+bool quiet_needs_requests(const struct mount *m)
+{
+    return lock_driver_is_refreshing(m) || timeouts_are_notifying(m) || inotify_is_replaying(m);
+}
 
 bool quiet_is_reached(const struct mount *m, struct buf *why)
 {
@@ -50,7 +54,7 @@ bool quiet_is_reached(const struct mount *m, struct buf *why)
         buf_printf(why, "a call still waits: %s ", c->op);
         errlog_put_text(why, c->path ? c->path : "");
     } else if (!quiet && why) {
-        buf_printf(why, "locks are being passed on");
+        buf_printf(why, inotify_is_replaying(m) ? "an inotify event is being reported" : "locks are being passed on");
     }
     return quiet;
 }

@@ -4,6 +4,7 @@
 #include "fuse/call/root.h"
 #include "fuse/control/control_tree.h"
 #include "fuse/control/events.h"
+#include "fuse/inotify/inotify.h"
 #include "fuse/kernel/timeouts.h"
 #include "fuse/owner/driver.h"
 
@@ -143,6 +144,7 @@ void state_parts_archive(struct archive *a, struct mount *m)
     if (m->watch_nodes || archive_has(a, 14))
         ARCHIVE_PART(a, 14, watch_nodes_archive, m);
     owner_driver_archive(a, 15, m);
+    ARCHIVE_PART(a, 16, inotify_archive, m);
     if (!archive_is_loading(a))
         return;
     m->cache.overflowed = true; /* The nodes say which of them the kernel has cached. */

@@ -1,0 +1,167 @@
+#include "fuse/inotify/finder.h"
+
+#include "fuse/caller/proc.h"
+#include "fuse/inotify/scan.h"
+
+#define SOON_US 10000u
+#define RESCAN_US 1000000u
+#define AUDIT_US 5000000u
+#define EXPECT_US 2000000u /* From a probe until its watch must show in /proc. */
+#define REST_FACTOR 100u   /* Each kind of scan takes at most 1 % of a processor. */
+#define NEVER UINT64_MAX
+
+enum scan_kind { SCAN_SOON, SCAN_TICK, SCAN_AUDIT, SCAN_FULL, SCAN_KINDS };
+
+struct finder {
+    uv_timer_t timer;
+    struct mount *m;
+    struct subscriptions *subscriptions;
+    struct callers callers;
+    struct tid_set watchers; /* Processes. */
+    uint64_t due_us[SCAN_KINDS], rested_us[SCAN_KINDS];
+    struct scan *scan; /* Under way; or NULL. */
+    enum scan_kind kind;
+    uint64_t began_us;
+};
+
+static uint64_t start_of(const struct finder *f, enum scan_kind kind)
+{
+    return MAX(f->due_us[kind], f->rested_us[kind]);
+}
+
+static enum scan_kind next_kind(const struct finder *f)
+{
+    enum scan_kind next = SCAN_SOON;
+    for (enum scan_kind kind = SCAN_SOON; kind < SCAN_KINDS; kind++)
+        if (start_of(f, kind) < start_of(f, next))
+            next = kind;
+    return next;
+}
+
+static void begin_scan(uv_timer_t *timer);
+
+static void set_timer(struct finder *f)
+{
+    uint64_t at_us = start_of(f, next_kind(f)), now_us = mount_now_us(f->m);
+    if (!f->scan && at_us != NEVER)
+        uv_timer_start(&f->timer, begin_scan, (at_us - MIN(at_us, now_us) + 999) / 1000, 0);
+}
+
+static void request(struct finder *f, enum scan_kind kind, uint64_t delay_us)
+{
+    uint64_t at_us = mount_now_us(f->m) + delay_us;
+    if (at_us >= f->due_us[kind])
+        return;
+    f->due_us[kind] = at_us;
+    set_timer(f);
+}
+
+static void take_marks(struct finder *f, const struct scan_result *result)
+{
+    for (size_t i = 0; i < result->count; i++) {
+        const struct inode *n = inode_find(&f->m->inodes, result->marks[i].node_id);
+        if (!n)
+            continue;
+        tid_set_add(&f->watchers, (int)result->marks[i].process);
+        subscriptions_confirm(f->subscriptions, n);
+    }
+}
+
+static void scanned(void *arg, const struct scan_result *result)
+{
+    struct finder *f = arg;
+    uint64_t missed_before_us = f->began_us - MIN(f->began_us, EXPECT_US);
+    f->scan = NULL;
+    f->rested_us[f->kind] = mount_now_us(f->m) + result->cpu_us * REST_FACTOR;
+    if (f->kind >= SCAN_AUDIT && result->complete)
+        f->watchers = (struct tid_set){0};
+    take_marks(f, result);
+    if (!result->complete)
+        request(f, SCAN_FULL, AUDIT_US);
+    else if (f->kind == SCAN_FULL)
+        subscriptions_drop_older(f->subscriptions, missed_before_us);
+    else if (f->kind == SCAN_AUDIT && subscriptions_have_older(f->subscriptions, missed_before_us))
+        request(f, SCAN_FULL, 0);
+    if (f->watchers.count || subscriptions_have_older(f->subscriptions, NEVER))
+        request(f, SCAN_AUDIT, AUDIT_US);
+    set_timer(f);
+}
+
+/* Most callers have ended by now, and then no scan is needed. */
+static void collect_callers(struct finder *f, struct tid_set *processes)
+{
+    struct tid_set threads = {0};
+    if (f->kind == SCAN_SOON)
+        callers_take_soon(&f->callers, &threads);
+    else
+        callers_tick(&f->callers, &threads);
+    if (callers_need_tick(&f->callers))
+        request(f, SCAN_TICK, RESCAN_US);
+    if (threads.overflowed)
+        request(f, SCAN_FULL, 0);
+    for (unsigned i = 0; i < threads.count; i++) {
+        int process = (int)task_process(threads.tids[i]);
+        if (process)
+            tid_set_add(processes, process);
+    }
+}
+
+static void begin_scan(uv_timer_t *timer)
+{
+    struct finder *f = (struct finder *)timer;
+    struct tid_set processes = {0};
+    f->kind = next_kind(f);
+    f->due_us[f->kind] = NEVER;
+    f->began_us = mount_now_us(f->m);
+    if (f->kind == SCAN_AUDIT)
+        processes = f->watchers;
+    else if (f->kind != SCAN_FULL)
+        collect_callers(f, &processes);
+    bool needed = f->kind == SCAN_FULL || processes.count;
+    uv_timer_stop(timer);
+    if (needed)
+        f->scan = scan_start(f->m->loop, f->m->device, f->kind == SCAN_FULL ? NULL : &processes, scanned, f);
+    if (!f->scan)
+        scanned(f, &(struct scan_result){.complete = !needed});
+}
+
+void finder_note_caller(struct finder *f, int tid)
+{
+    if (!callers_note(&f->callers, tid, uv_now(f->m->loop)))
+        return;
+    if (f->callers.soon.count)
+        request(f, SCAN_SOON, SOON_US);
+    request(f, SCAN_TICK, RESCAN_US);
+}
+
+bool finder_probe(struct finder *f, int tid)
+{
+    if (!callers_take_probe(&f->callers, tid, uv_now(f->m->loop)) || !scan_thread_adds_watch(tid))
+        return false;
+    callers_saw_watch(&f->callers, tid);
+    request(f, SCAN_SOON, SOON_US);
+    request(f, SCAN_AUDIT, AUDIT_US);
+    return true;
+}
+
+void finder_scan_all(struct finder *f) { request(f, SCAN_FULL, 0); }
+
+struct finder *finder_new(struct mount *m, struct subscriptions *subscriptions)
+{
+    struct finder *f = mem_zalloc(sizeof *f);
+    f->m = m;
+    f->subscriptions = subscriptions;
+    for (enum scan_kind kind = SCAN_SOON; kind < SCAN_KINDS; kind++)
+        f->due_us[kind] = NEVER;
+    uv_timer_init(m->loop, &f->timer);
+    return f;
+}
+
+static void closed(uv_handle_t *handle) { mem_free(handle); }
+
+void finder_close(struct finder *f)
+{
+    if (f->scan)
+        scan_cancel(f->scan);
+    uv_close((uv_handle_t *)&f->timer, closed);
+}

@@ -1,0 +1,35 @@
+/* Reads from /proc which files of the mount have inotify watches. The kernel does not tell a file system. */
+#ifndef RGKV_FUSE_INOTIFY_SCAN_H
+#define RGKV_FUSE_INOTIFY_SCAN_H
+
+#include <uv.h>
+
+#include "fuse/inotify/callers.h"
+
+struct mark {
+    uint64_t process;
+    uint64_t node_id;
+};
+
+struct scan_result {
+    const struct mark *marks;
+    size_t count;
+    bool complete; /* False: the scan has failed, and may have missed any watch. */
+    uint64_t cpu_us;
+};
+
+struct scan;
+
+/* Scans the processes, or all if that is NULL. `done` is called once, from the loop. NULL: no scan could be started. */
+struct scan *scan_start(uv_loop_t *loop, dev_t device, const struct tid_set *processes,
+                        void (*done)(void *arg, const struct scan_result *result), void *arg);
+void scan_cancel(struct scan *s); /* Before `done`, which is then not called. */
+
+/* True if a thread that waits for a LOOKUP, or for the GETATTR of a directory, is or may be in inotify_add_watch(2).
+ * Other requests can come from execve(2) with a lock for which this function would wait. */
+bool scan_thread_adds_watch(int tid);
+
+/* Pure: the node id in a line of /proc/PID/fdinfo/N, or 0 if the line is not a watch on that device. */
+uint64_t scan_parse_mark(const char *line, dev_t device);
+
+#endif

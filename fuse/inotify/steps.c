@@ -1,0 +1,192 @@
+#include "fuse/inotify/steps.h"
+
+#include <utlist.h>
+
+#define MERGE_DISTANCE 64u
+
+static const struct watch_place nowhere;
+
+void step_free(struct step *s)
+{
+    mem_free(s->at.name);
+    mem_free(s->to.name);
+    mem_free(s);
+}
+
+struct step *steps_take(struct steps *q)
+{
+    struct step *s = q->list;
+    if (s) {
+        DL_DELETE(q->list, s);
+        q->count--;
+    }
+    return s;
+}
+
+void steps_put_first(struct steps *q, struct step *s)
+{
+    DL_PREPEND(q->list, s);
+    q->count++;
+}
+
+static struct step *append(struct steps *q, const struct step *fields)
+{
+    struct step *s = mem_alloc(sizeof *s);
+    *s = *fields;
+    DL_APPEND(q->list, s);
+    q->count++;
+    return s;
+}
+
+void steps_release(struct steps *q)
+{
+    while (q->list)
+        step_free(steps_take(q));
+}
+
+/* ---- from events to steps ---- */
+
+static char *text_of(struct bytes b) { return b.len ? memcpy(mem_zalloc(b.len + 1), b.data, b.len) : NULL; }
+
+static struct step_place place_of(const struct watch_place *p)
+{
+    return (struct step_place){p->parent, text_of(p->name)};
+}
+
+static void add(struct steps *q, enum step_kind kind, const struct watch_event *e, const struct watch_place *at,
+                const struct watch_place *to)
+{
+    append(q, &(struct step){.kind = kind, .file = e->file, .other = e->other, .at = place_of(at), .to = place_of(to)});
+}
+
+static void add_lookup(struct steps *q, struct watch_file file, const struct watch_place *p, size_t path_len)
+{
+    if (file.type == KV_DIR && path_len && !p->shortened)
+        append(q, &(struct step){.kind = STEP_LOOKUP, .at.name = text_of(bytes_of(p->path.data, path_len))});
+}
+
+/* The kernel merges equal events, too. Here that keeps a fast writer from filling the queue. */
+static bool is_queued(const struct steps *q, enum step_kind kind, const struct watch_event *e)
+{
+    const struct step *s = q->list ? q->list->prev : NULL;
+    for (unsigned i = 0; i < MIN(q->count, MERGE_DISTANCE); i++, s = s->prev) {
+        if (s->kind != STEP_WRITE && s->kind != STEP_ATTR)
+            return false;
+        if (s->kind == kind && s->file.ino == e->file.ino && s->at.name && s->at.dir == e->at.parent &&
+            bytes_eq(bytes_str(s->at.name), e->at.name))
+            return true;
+    }
+    return false;
+}
+
+static void add_merged(struct steps *q, enum step_kind kind, const struct watch_event *e)
+{
+    if (!is_queued(q, kind, e))
+        add(q, kind, e, &e->at, &nowhere);
+}
+
+/* A directory keeps its dentry only if the kernel knows the new parent before the rename. */
+static void add_rename(struct steps *q, const struct watch_event *e, const struct watch_place *from,
+                       const struct watch_place *to)
+{
+    if (!to->watched && to->path.len > to->name.len)
+        add_lookup(q, e->file, to, to->path.len - to->name.len - 1);
+    add(q, e->op == WATCH_EXCHANGE ? STEP_EXCHANGE : STEP_RENAME, e, from, to);
+    add_lookup(q, e->file, to, to->path.len);
+    if (e->op == WATCH_EXCHANGE)
+        add_lookup(q, e->other, from, from->path.len);
+}
+
+static void expand(struct steps *q, const struct watch_event *e)
+{
+    switch (e->op) {
+    case WATCH_CREATE:
+    case WATCH_MKDIR:
+    case WATCH_LINK:
+        add(q, STEP_CREATE, e, &e->at, &nowhere);
+        if (e->op == WATCH_CREATE && e->file.type == KV_FILE)
+            add(q, STEP_WRITE, e, &e->at, &nowhere);
+        break;
+    case WATCH_WRITE:
+        add_merged(q, STEP_WRITE, e);
+        break;
+    case WATCH_ATTR:
+        add_merged(q, STEP_ATTR, e);
+        break;
+    case WATCH_REMOVE:
+    case WATCH_RMDIR:
+        add(q, STEP_REMOVE, e, &e->at, &nowhere);
+        break;
+    case WATCH_RENAME:
+    case WATCH_EXCHANGE:
+        add_rename(q, e, &e->at, &e->to);
+        break;
+    case WATCH_MOVED_IN:
+        add_rename(q, e, &nowhere, &e->at);
+        break;
+    case WATCH_MOVED_OUT:
+        add_rename(q, e, &e->at, &nowhere);
+        break;
+    }
+}
+
+static uint64_t hash_of(const struct watch_event *e)
+{
+    uint64_t numbers[] = {e->op, e->shard, e->revision, e->file.ino, e->at.parent, e->to.parent};
+    return hash64_seeded(e->to.name, hash64_seeded(e->at.name, hash64(bytes_of(numbers, sizeof numbers))));
+}
+
+bool steps_add_event(struct steps *q, const struct watch_event *e)
+{
+    uint64_t hash = hash_of(e);
+    if (e->own || hash == q->last_event)
+        return true;
+    if (q->count >= STEPS_MAX)
+        return false;
+    q->last_event = hash;
+    expand(q, e);
+    return true;
+}
+
+void steps_add_touch(struct steps *q, struct watch_file file, bool if_changed)
+{
+    enum step_kind kind = file.type == KV_FILE ? STEP_WRITE : STEP_ATTR;
+    append(q, &(struct step){.kind = kind, .file = file, .if_changed = if_changed});
+}
+
+/* ---- an upgrade in place ---- */
+
+static void file_archive(struct archive *a, struct watch_file *f)
+{
+    ARCHIVE_NUMBER(a, 1, f->ino);
+    ARCHIVE_NUMBER(a, 2, f->type);
+    ARCHIVE_NUMBER(a, 3, f->gone);
+}
+
+static void place_archive(struct archive *a, struct step_place *p)
+{
+    ARCHIVE_NUMBER(a, 1, p->dir);
+    struct bytes name = archive_bytes(a, 2, p->name ? bytes_str(p->name) : BYTES_EMPTY);
+    if (archive_is_loading(a))
+        p->name = text_of(name);
+}
+
+static void step_archive(struct archive *a, struct step *s)
+{
+    ARCHIVE_NUMBER(a, 1, s->kind);
+    ARCHIVE_PART(a, 2, file_archive, &s->file);
+    ARCHIVE_PART(a, 3, file_archive, &s->other);
+    ARCHIVE_PART(a, 4, place_archive, &s->at);
+    ARCHIVE_PART(a, 5, place_archive, &s->to);
+    ARCHIVE_NUMBER(a, 6, s->node_id);
+    ARCHIVE_NUMBER(a, 7, s->if_changed);
+}
+
+void steps_archive(struct archive *a, struct steps *q)
+{
+    for (struct step *s = q->list; s; s = s->next)
+        ARCHIVE_PART(a, 1, step_archive, s);
+    while (archive_has(a, 1))
+        ARCHIVE_PART(a, 1, step_archive, append(q, &(struct step){0}));
+    ARCHIVE_NUMBER(a, 2, q->last_event);
+}

@@ -1,0 +1,27 @@
+/* One watch in the store for each file or directory that programs on this machine watch. Its events become steps. */
+#ifndef RGKV_FUSE_INOTIFY_SUBSCRIPTIONS_H
+#define RGKV_FUSE_INOTIFY_SUBSCRIPTIONS_H
+
+#include "fuse/inotify/replay.h"
+
+struct subscriptions;
+
+/* `settled` is called from the loop when a subscription has started or failed. */
+struct subscriptions *subscriptions_new(struct mount *m, void (*settled)(void *arg, uint64_t ino), void *arg);
+void subscriptions_free(struct subscriptions *all); /* After the loop has ended. */
+struct replay *subscriptions_replay(const struct subscriptions *all);
+
+bool subscriptions_are_possible(const struct mount *m);
+/* For a file that a program is about to watch. `key` is its address for a request by number. True: the subscription is
+ * still starting, and worth waiting for. */
+bool subscriptions_expect(struct subscriptions *all, struct watch_file file, struct bytes key);
+/* A scan has found a watch on the node. */
+void subscriptions_confirm(struct subscriptions *all, const struct inode *n);
+
+/* These concern the subscriptions that were last expected or confirmed before that time of mount_now_us(). */
+bool subscriptions_have_older(const struct subscriptions *all, uint64_t time_us);
+void subscriptions_drop_older(struct subscriptions *all, uint64_t time_us);
+
+void subscriptions_archive(struct archive *a, struct subscriptions *all);
+
+#endif
