@@ -109,6 +109,7 @@ def silent_mounts_lose_their_locks_and_are_fenced(a, b):
     for name in "frozen", "in_root", "idle": # The descriptor works again, and never sends its old writes.
         holders[name].must(posix, EX, True), holders[name].must(os.pwrite, b"x", 8191)
         holders[name].kill()
+        Program(files[name]).must(posix, SH, True) # The exit of a killed program does not wait for its writes.
         equal((name, read(files[name])), (name, NEW + OLD[4097:] + b"x"))
     equal([read(path) for path in values.values()], [OLD, OLD])
 PY
