@@ -123,7 +123,7 @@ def a_renamed_top_level_directory_is_found(a, b):
 @case
 def a_file_is_created_with_its_lifetime(a, b):
     d = os.path.basename(a)
-    put(f"{a}/ordinary"), os.setxattr(f"{a}/ordinary", "user.rgkv.owner", b"mount")
+    put(f"{b}/ordinary"), os.setxattr(f"{b}/ordinary", "user.rgkv.owner", b"mount")
     equal(txn(f"put {d}/short = 1", f"setfattr {d}/short user.rgkv.ttl 1",
               f"put {d}/mine = 1", f"setfattr {d}/mine user.rgkv.owner mount"), "ok")
     equal(os.getxattr(f"{b}/mine", "user.rgkv.owner"), os.getxattr(f"{b}/ordinary", "user.rgkv.owner"))
