@@ -9,7 +9,8 @@ packages="gcc make autoconf automake pkg-config libc6-dev libfuse3-dev fuse3 lib
  uthash-dev libxxhash-dev libssl-dev libjansson-dev libmicrohttpd-dev lowdown"
 unit_packages="libcmocka-dev"
 test_packages="python3 procps man-db xz-utils iproute2 git rsync vim sqlite3 patch perl nftables systemd e2fsprogs
- restic strace subversion python3-certbot python3-lmdb clang-format clang-tidy shellcheck curl chromium attr"
+ restic strace subversion python3-certbot python3-lmdb clang-format clang-tidy shellcheck curl chromium
+ inotify-tools attr"
 case ${1:-} in
 --build-only) want=$packages ;;
 --unit) want="$packages $unit_packages" ;;

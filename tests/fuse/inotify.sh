@@ -1,0 +1,256 @@
+#!/bin/bash
+# inotify(7) on one mount reports the changes of another, as a local disk would report them. The replay changes nothing
+# in the store, and goes on across kills and upgrades. RGKVFS_FULL=1 tries more options of the watching mount.
+. "${top_srcdir:-.}/tests/fuse/cases-lib.sh" || exit 1
+limit 240
+one_group
+PYTHONPATH=$(realpath "$top_srcdir/tests/fuse")
+export PYTHONPATH PYTHONDONTWRITEBYTECODE=1 work rgkvfs
+
+cat >"$work/events.py" <<'PY'
+from inotify_help import *
+import subprocess, tempfile
+
+def append(path):
+    with open(path, "ab") as f: f.write(b"more")
+
+def exchange(one, other): checked(libc.renameat2(-100, one.encode(), -100, other.encode(), 2))
+
+CHANGES = {
+    "create": lambda: put("new", b"x"),
+    "append": lambda: append("new"),
+    "overwrite": lambda: put("new", b"y"),
+    "chmod": lambda: os.chmod("new", 0o600),
+    "setxattr": lambda: os.setxattr("new", "user.colour", b"red"),
+    "rename": lambda: os.rename("new", "newer"),
+    "rename to a watched directory": lambda: os.rename("newer", "sub/newer"),
+    "rename to another directory": lambda: os.rename("sub/newer", "unwatched/newer"),
+    "rename from it": lambda: os.rename("unwatched/newer", "new"),
+    "symlink": lambda: os.symlink("new", "symlink"),
+    "link": lambda: os.link("new", "link"),
+    "unlink": lambda: os.unlink("link"),
+    "exchange": lambda: exchange("new", "symlink"),
+    "mkdir": lambda: os.mkdir("dir"),
+    "rename a directory": lambda: os.rename("dir", "dir2"),
+    "rmdir": lambda: os.rmdir("dir2"),
+    "append to a watched file": lambda: append("file"),
+    "chmod it": lambda: os.chmod("file", 0o600),
+    "rename it": lambda: os.rename("file", "file2"),
+    "replace it": lambda: os.rename("symlink", "file2"),
+    "chmod a watched directory": lambda: os.chmod("sub", 0o700),
+    "move it": lambda: os.rename("sub", "unwatched/sub"),
+    "create in it": lambda: put("unwatched/sub/f", b"x"),
+    "unlink in it": lambda: os.unlink("unwatched/sub/f"),
+    "remove it": lambda: os.rmdir("unwatched/sub"),
+}
+
+def events_of_changes(written, watched):
+    os.chdir(written)
+    os.mkdir("sub"), os.mkdir("unwatched"), put("file", b"x")
+    w = Watcher().watch(watched).watch(f"{watched}/sub", "sub:").watch(f"{watched}/file", "file:")
+    return {name: (change(), w.so_far(written))[1] for name, change in CHANGES.items()}
+
+@case
+def the_events_are_those_of_a_local_disk(a, b):
+    local = tempfile.mkdtemp(dir=os.environ["work"])
+    wanted, got = events_of_changes(local, local), events_of_changes(a, b)
+    wrong = {name: (got[name], wanted[name]) for name in CHANGES if got[name] != wanted[name]}
+    assert all(wanted.values()) and not wrong, wrong
+
+@case
+def no_change_after_inotify_add_watch_is_missed(a, b):
+    for i in range(20):
+        os.mkdir(f"{a}/{i}")
+        w = Watcher().watch(f"{b}/{i}")
+        os.mkdir(f"{a}/{i}/first")
+        equal(w.until("CREATE first/"), [])
+        os.close(w.fd)
+
+@case
+def a_change_by_the_watchers_own_mount_is_reported_once(a, b):
+    w = Watcher().watch(b)
+    put(f"{b}/f", b"x"), os.rename(f"{b}/f", f"{b}/g"), os.unlink(f"{b}/g")
+    equal(w.so_far(a), ["CREATE f", "MODIFY f", "CLOSE_WRITE f", "MOVED_FROM f", "MOVED_TO g", "DELETE g"])
+
+@case
+def a_read_after_the_event_sees_the_change(a, b):
+    put(f"{a}/f")
+    w = Watcher().watch(b)
+    for size in range(1, 20):
+        put(f"{a}/f", b"x" * size)
+        assert "CLOSE_WRITE f" in w.so_far(a)
+        equal((os.stat(f"{b}/f").st_size, read(f"{b}/f")), (size, b"x" * size))
+
+@case
+def a_reader_of_an_old_version_keeps_its_pages_and_gets_events(a, b):
+    import mmap
+    put(f"{a}/f", b"o" * 20000)
+    w = Watcher().watch(b).watch(f"{b}/f", "file:")
+    pages = mmap.mmap(os.open(f"{b}/f", os.O_RDONLY), 0, mmap.MAP_PRIVATE, mmap.PROT_READ)
+    for value in b"new", b"newer":
+        put(f"{a}/f", value)
+        w.until("MODIFY file:")
+        w.so_far(a)
+        equal(read(f"{b}/f"), value)
+    if "cache" not in sys.argv[3]: equal(pages[:], b"o" * 20000)
+
+@case
+def a_working_directory_follows_a_rename(a, b):
+    os.mkdir(f"{a}/old")
+    w = Watcher().watch(b)
+    os.chdir(f"{b}/old")
+    os.rename(f"{a}/old", f"{a}/new")
+    w.so_far(a)
+    equal(os.getcwd(), f"{b}/new")
+
+@case
+def a_watch_in_a_container_gets_events(a, b):
+    code = ("import os, sys; from inotify_help import *; os.stat('/mnt'); w = Watcher().watch('/mnt');"
+            "w.await_subscription(sys.argv[1]); os.mkdir(sys.argv[1] + '/d'); w.until('CREATE d/')")
+    subprocess.run(["unshare", "--mount", "--pid", "--fork", "--mount-proc", "sh", "-ec",
+                    'mount --bind -o ro "$1" /mnt; exec python3 -c "$2" "$3"', "-", b, code, a], check=True)
+PY
+
+variants="rw allow_other,cache=kernel"
+[ -z "${RGKVFS_FULL:-}" ] || variants+=" allow_other cache=60 cache=none prefix=top"
+mkdir "$m/top"
+for options in $variants; do
+    mount_start b "$options" || exit 1
+    [[ $options == prefix* ]] && same_dir=$m/top || same_dir=$m
+    check "events with -o $options" cases "$same_dir" "$work/b" "$options" <"$work/events.py"
+    check_same "no error is recorded" "$(grep inotify "$work/b/.ctrl/error")" ""
+    mount_stop b
+done
+
+cat >"$work/faults.py" <<'PY'
+from inotify_help import *
+import signal, subprocess
+
+mount_pid = int(sys.argv[3])
+
+def helpers():
+    """The other processes with the mount's command line."""
+    own = read(f"/proc/{mount_pid}/cmdline")
+    return [int(p) for p in os.listdir("/proc") if p.isdigit() and outcome(read, f"/proc/{p}/cmdline") == own
+            and int(p) != mount_pid]
+
+def churn(a, i):
+    """A replay of any of these in the store would leave other files."""
+    put(f"{a}/f", b"old"), os.unlink(f"{a}/f"), put(f"{a}/f", b"%d" % i), os.rename(f"{a}/f", f"{a}/kept{i}")
+    os.mkdir(f"{a}/d{i}"), os.rmdir(f"{a}/d{i}"), os.mkdir(f"{a}/d{i}"), put(f"{a}/gone{i}"), os.unlink(f"{a}/gone{i}")
+
+def is_as_churned(top, rounds):
+    equal({n for n in os.listdir(top) if not n.startswith("fence")},
+          {f"{kind}{i}" for kind in ("kept", "d") for i in range(rounds)})
+    for i in range(rounds):
+        equal((read(f"{top}/kept{i}"), os.path.lexists(f"{top}/gone{i}")), (b"%d" % i, False))
+
+def behind_a_stopped_helper(a, w, rounds):
+    """Queues the events of that many rounds, and lets their replay begin."""
+    w.so_far(a)
+    stopped = helpers()
+    assert stopped
+    for pid in stopped: os.kill(pid, signal.SIGSTOP)
+    for i in range(rounds): churn(a, i)
+    for pid in stopped: os.kill(pid, signal.SIGCONT)
+
+@case
+def late_events_change_nothing_and_give_no_false_reply(a, b):
+    w = Watcher().watch(b)
+    behind_a_stopped_helper(a, w, 30)
+    os.chdir(f"{b}/d29")
+    while "DELETE gone29" not in w.unread and w.take(PATIENCE_S): is_as_churned(b, 30)
+    equal(w.so_far(a).count("MOVED_FROM f"), 30)
+    equal(os.getcwd(), f"{b}/d29")
+    put("in the working directory")
+    is_as_churned(a, 30)
+
+@case
+def a_killed_helper_is_replaced(a, b):
+    w = Watcher().watch(b)
+    behind_a_stopped_helper(a, w, 30)
+    for i in range(0, 30, 6):
+        w.until(f"DELETE gone{i}")
+        for pid in helpers(): outcome(os.kill, pid, signal.SIGKILL)
+    w.so_far(a)
+    is_as_churned(a, 30), is_as_churned(b, 30)
+
+@case
+def an_upgrade_loses_and_repeats_no_event(a, b):
+    w = Watcher().watch(b)
+    behind_a_stopped_helper(a, w, 60)
+    subprocess.run([os.environ["rgkvfs"], "upgrade", os.path.dirname(b)], check=True, stdout=subprocess.DEVNULL)
+    churn(a, 60)
+    equal([e for e in w.so_far(a) if e.startswith("MOVED_TO")], [f"MOVED_TO kept{i}" for i in range(61)])
+    is_as_churned(a, 61)
+
+@case
+def a_watch_that_passes_to_a_child_goes_on_and_one_that_ends_frees_the_helper(a, b):
+    if not FULL: return
+    (done, tell) = os.pipe()
+    if not os.fork():
+        w = Watcher().watch(b)
+        if os.fork(): os._exit(0)
+        time.sleep(12)  # Two audits have missed the first process by then.
+        w.so_far(a)
+        os.write(tell, b".")
+        os._exit(0)
+    os.close(tell)
+    equal(os.read(done, 1), b".")
+    wait_until(60, lambda: not helpers(), "the helper ends")
+
+@case
+def the_end_of_the_mount_during_a_replay_changes_nothing(a, b):
+    w = Watcher().watch(b)
+    behind_a_stopped_helper(a, w, 60)
+    w.until("DELETE gone1")
+    left = helpers() + [mount_pid]
+    if sys.argv[4] == "kill": os.kill(mount_pid, signal.SIGKILL)
+    else: checked(libc.umount(os.path.dirname(b).encode()))
+    wait_until(20, lambda: all(outcome(read, f"/proc/{p}/cmdline") in (b"", "ENOENT") for p in left), "all have ended")
+    is_as_churned(a, 60)
+PY
+mount_start b || exit 1
+check "faults, and umount" cases "$m" "$work/b" "$(mount_pid b)" umount <"$work/faults.py"
+mount_start b || exit 1
+ONLY='the_end*' check "kill -9" cases "$m" "$work/b" "$(mount_pid b)" kill <"$work/faults.py"
+
+mount_start b || exit 1
+mount_start off inotify=off || exit 1
+check "the root, and the option" cases "$m" "$work/b" "$work/off" <<'PY'
+from inotify_help import *
+
+@case
+def the_clusters_root_can_be_watched(a, b):
+    w = Watcher().watch(top_b)
+    os.stat(top_b)
+    w.await_subscription(top_a)
+    for i in range(8):
+        put(f"{top_a}/top{i}", b"x")
+        w.until(f"CLOSE_WRITE top{i}")
+        os.rename(f"{top_a}/top{i}", f"{top_a}/renamed{i}")
+        w.until(f"MOVED_TO renamed{i}")
+
+@case
+def inotify_off_reports_only_the_own_mount(a, b):
+    off = f"{sys.argv[3]}/{os.path.basename(a)}"
+    silent, control = Watcher().watch(off), Watcher().watch(b)
+    for _ in range(5): control.so_far(a)
+    os.mkdir(f"{off}/own")
+    equal(silent.until("CREATE own/"), [])
+PY
+
+# The example of the manual, with two mounts for its two machines.
+example() { awk -v n="$1" '/^```/ { seen += code = !code; next } code && seen == n' "$top_srcdir/man/rgkv-inotify.7.md"; }
+if has inotifywait "the manual's example"; then
+    example 1 | sed "s|/mnt/kv|$work/b|g; s|^inotifywait|exec &|" >"$work/example"
+    bash -e "$work/example" >"$work/said" 2>&1 &
+    echo $! >>"$work/pids"
+    check "inotifywait begins" wait_until 30 grep -q established "$work/said"
+    check "the other machine writes" bash -ec "$(example 2 | sed "s|/mnt/kv|$m|g")"
+    said_all() { same "$(sed "1,/established/d; s|$work/b|/mnt/kv|" "$work/said")" "$(example 3)"; }
+    wait_until 30 said_all
+    check "inotifywait prints what the manual shows" said_all
+    kill $!
+fi
+done_testing
