@@ -6,6 +6,7 @@
 #include "tests/sim/outages.h"
 #include "tests/sim/snapshots/snapshots.h"
 #include "tests/sim/txns/bank.h"
+#include "tests/sim/watches/watches.h"
 
 #include <limits.h>
 #include <stdio.h>
@@ -193,6 +194,8 @@ static void effect(struct sim *s, struct sim_caller *c, const struct client_effe
             lifetimes_sim_effect(c->owner, e);
         else if (c->reader)
             reader_effect(c->reader, e);
+        else if (e->kind == CLIENT_DONE && c->of_watches)
+            watches_done(s, e);
         else if (e->kind == CLIENT_DONE)
             op_done(s, c, e->tag, e);
         break;
@@ -219,7 +222,7 @@ void caller_drain(struct sim *s, struct sim_caller *c)
     do {
         while (client_next(c->client, &e))
             effect(s, c, &e);
-    } while (c->mount && mount_take_effects(c->mount));
+    } while ((c->mount && mount_take_effects(c->mount)) || (c->of_watches && watches_take_effects(s)));
     tick_at(s, c);
 }
 

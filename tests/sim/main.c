@@ -119,6 +119,7 @@ static const char *print_summary(const struct sim_counts *c, uint64_t seeds, uin
         {"snapshots_read", c->snapshots_read}, {"snapshot_files", c->snapshot_files},
         {"txns_committed", c->txns_committed}, {"txns_refused", c->txns_refused}, {"txns_unknown", c->txns_unknown},
         {"txn_steps", c->txn_steps}, {"bank_reads_cached", c->bank_reads_cached}, {"books_in_snapshots", c->books_in_snapshots},
+        {"watch_events", c->watch_events}, {"watch_resumes", c->watch_resumes}, {"watch_upgrades", c->watch_upgrades},
         {"frames", c->frames},
     };
     printf("%llu seeds, %llu failed: %.0f simulated seconds", (unsigned long long)seeds, (unsigned long long)failed, (double)c->virtual_us / 1e6);

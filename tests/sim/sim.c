@@ -7,6 +7,7 @@
 #include "tests/sim/outages.h"
 #include "tests/sim/snapshots/snapshots.h"
 #include "tests/sim/txns/bank.h"
+#include "tests/sim/watches/watches.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -17,6 +18,7 @@
 #define MOUNTS_ONE_IN 6u
 #define SNAPSHOTS_ONE_IN 3u
 #define BANK_ONE_IN 4u
+#define WATCHES_ONE_IN 4u
 
 void sim_fail(struct sim *s, const char *format, ...)
 {
@@ -166,6 +168,7 @@ void sim_free(struct sim *s)
     lifetimes_sim_free(s->lifetimes);
     snapshots_free(s->snapshots);
     bank_free(s->bank);
+    watches_free(s->watches);
     for (unsigned i = 0; i < s->n_callers; i++)
         caller_release(&s->callers[i]);
     ghosts_end(s);
@@ -206,6 +209,7 @@ static void happen(struct sim *s, const struct sim_event *e)
     case SIM_LOCKS: mounts_event(s, e); break;
     case SIM_LIFETIMES: lifetimes_sim_event(s, e); break;
     case SIM_READERS: readers_event(s, e); break;
+    case SIM_WATCHES: watches_event(s); break;
     case SIM_BANK: bank_event(s, e); break;
     case SIM_SNAPSHOTS: snapshots_event(s, e); break;
     }
@@ -393,8 +397,12 @@ static bool has_bank(const struct sim *s) { return hash64_seeded(bytes_of(&s->se
 
 static bool has_lifetimes(const struct sim *s) { return hash64_seeded(bytes_of(&s->seed, sizeof(s->seed)), 43) % 5 == 0; }
 
+static bool has_watches(const struct sim *s) { return hash64_seeded(bytes_of(&s->seed, sizeof(s->seed)), 41) % WATCHES_ONE_IN == 0; }
+
 bool sim_run(struct sim *s, uint64_t fault_us)
 {
+    if (has_watches(s))
+        s->watches = watches_new(s);
     if (sim_found(s)) {
         if (has_mounts(s))
             mounts_begin(s);
@@ -406,6 +414,8 @@ bool sim_run(struct sim *s, uint64_t fault_us)
             snapshots_begin(s);
         if (has_bank(s))
             bank_begin(s);
+        if (s->watches)
+            watches_begin(s);
         faults_begin(s);
         sim_until(s, s->now_us + fault_us, NULL);
     }
@@ -424,6 +434,8 @@ bool sim_run(struct sim *s, uint64_t fault_us)
     if (s->lifetimes)
         lifetimes_sim_run_calm(s);
     last_moves_run(s);
+    if (s->watches)
+        watches_finish(s);
     if (s->lifetimes)
         lifetimes_sim_end(s);
     if (s->bank)

@@ -13,6 +13,7 @@
  *   snapshots/    snapshots of the file system (snapshots.h)
  *   txns/         transactions between accounts in several shards (bank.h)
  *   lifetimes/    mounts whose files expire or end with them (lifetimes.h)
+ *   watches/      a mount that watches the changes of all others (watches.h)
  *   promises.c    nothing before it is durable  rot.c       bits that turn over
  *   imports.c     a shard's copy is whole       row_check.c every row could be moved; last_moves.c every shard is moved
  *   invariants.c  raft's, at every step         history.c   what clients saw: linearizability
@@ -52,7 +53,7 @@ struct sim;
 enum sim_event_kind {
     SIM_TICK, SIM_COLLECT, SIM_DISK, SIM_SAVED, SIM_FLUSHED, SIM_TRIMMED, SIM_WARMED, SIM_CHUNK, SIM_MANIFEST, SIM_END, SIM_FRAME, SIM_LINK, SIM_CALLER_TICK, SIM_CALLER_OP, SIM_FAULT,
     SIM_DIRECTED, SIM_MEMBERS, SIM_CLOSED, SIM_RESTART, SIM_ENDED, SIM_UPGRADE, SIM_LOCKS, SIM_READERS, SIM_SNAPSHOTS, SIM_VERIFY, SIM_DIGESTED, SIM_LIFETIMES,
-    SIM_BANK,
+    SIM_BANK, SIM_WATCHES,
 };
 struct sim_parcel {            /* a frame on its way, as its receivers will see it */
     unsigned refs;
@@ -309,6 +310,7 @@ struct sim_caller {
     bool of_files;             /* It works for files.c alone. */
     bool of_snapshots;         /* Likewise for snapshots/. */
     bool of_bank;              /* Likewise for txns/. */
+    bool of_watches;           /* Likewise for watches/. */
     struct sim_mount *mount;   /* It is the engine of this mount; or NULL. */
     struct sim_reader *reader; /* Likewise. */
     struct sim_owner *owner;   /* Likewise. */
@@ -526,6 +528,7 @@ struct sim_counts {
     uint64_t snapshots_taken, snapshots_dropped, snapshots_read, snapshot_files;
     uint64_t txns_committed, txns_refused, txns_unknown, txn_steps, bank_reads_cached, books_in_snapshots;
     uint64_t expired_files, ephemeral_files;
+    uint64_t watch_events, watch_resumes, watch_upgrades;
     uint64_t virtual_us;
 };
 struct sim {
@@ -556,6 +559,7 @@ struct sim {
     struct sim_snapshots *snapshots; /* NULL: it takes no snapshots. */
     struct sim_bank *bank;     /* NULL: it runs no transactions. */
     struct sim_lifetimes *lifetimes; /* NULL: no file has a lifetime. */
+    struct sim_watches *watches; /* NULL: nobody watches. */
     bool caches;               /* Its clients may cache, so clocks keep to what read leases assume. */
     struct sim_counts counts;
     uint32_t nshards, chunk_bytes, big_bytes; /* big: of some values of registers; 0: none */
