@@ -1,7 +1,7 @@
 """The measurements of coordination.sh:  coordination.py WORK ETCD_LEADER FUNCTION ARGUMENT…
 
 WORK has the mounts `a` and `b`. Programs write on `a`, and watch on `b`."""
-import contextlib, ctypes, multiprocessing, os, resource, select, statistics, sys, threading, time
+import contextlib, ctypes, itertools, multiprocessing.pool, os, resource, select, statistics, sys, threading, time
 import etcd_client
 from figures import median_ratio, missed, rate, report, take_turns
 
@@ -48,7 +48,7 @@ def delays_ms(begin, change):
     delays = []
     with beside(note_times, begin) as times:
         def one():
-            time.sleep(0.002)
+            time.sleep(0.005)
             while times.poll(): times.recv()  # One change may cause several inotify events.
             start = time.monotonic()
             change()
@@ -134,7 +134,8 @@ def follow(pipe, paths, reading):
         os._exit(1)
 
     resource.setrlimit(resource.RLIMIT_NOFILE, (len(paths) + 100,) * 2)
-    watches = [os.open(f"b/.ctrl/watch/{path}", os.O_RDONLY) for path in paths]
+    with multiprocessing.pool.ThreadPool(16) as pool:
+        watches = pool.map(lambda path: os.open(f"b/.ctrl/watch/{path}@", os.O_RDONLY), paths)
     for fd in watches[:reading]: threading.Thread(target=read_all, args=(fd,)).start()
     pipe.send(None)
     pipe.recv()
@@ -145,22 +146,31 @@ def write_rate(path):
     return rate(lambda: write(path))
 
 
+def unwatched_directory():
+    """A shard records events for an hour after its last watch, which would hide that cost."""
+    shard_of = lambda name: os.getxattr(f"a/{name}", "user.rgkv.shard")
+    watched = {shard_of(name) for name in os.listdir("a")}
+    for n in itertools.count():
+        os.mkdir(f"a/unwatched{n}")
+        if shard_of(f"unwatched{n}") not in watched: return f"unwatched{n}"
+
+
 def watchers(count):
-    def writers():
-        return sum(pool.map(write_rate, [f"a/many/{n}/f" for n in range(WRITERS)], 1))
+    def writers(top):
+        return sum(pool.map(write_rate, [f"a/{top}/{n}/f" for n in range(WRITERS)], 1))
 
     def writers_beside(paths, reading):
         with beside(follow, paths, reading) as pipe:
-            result = writers()
+            result = writers("many")
             assert not pipe.poll(), "a watch has ended"
         return result
 
     count = int(count)
-    own = [f"many/{n}" for n in range(count)]
     os.mkdir("a/many")
+    own, unwatched = [f"many/{n}" for n in range(count)], unwatched_directory()
     with multiprocessing.Pool(WRITERS) as pool:
-        pool.map(os.mkdir, [f"a/{path}" for path in own])
-        alone, spread, idle = take_turns(writers, lambda: writers_beside(own, count),
+        pool.map(os.mkdir, [f"a/{path}" for path in own + [f"{unwatched}/{n}" for n in range(WRITERS)]])
+        alone, spread, idle = take_turns(lambda: writers(unwatched), lambda: writers_beside(own, count),
                                          lambda: writers_beside(["many"] * count, 0))
     for rates, who in (spread, f"of a directory each, {WRITERS} of which change"), \
                       (idle, "of the changing directory that do not read"):
