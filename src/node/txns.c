@@ -4,7 +4,7 @@
  * A job has two halves: it sends a step to some shards until each has replied, and then logs a step in its own shard.
  *
  *     state                 sends               logs
- *     OPEN                  PREPARE to each     DECIDE, already after the first no or the timeout
+ *     OPEN                  PREPARE to each     DECIDE, already after a no that suffices, or the timeout
  *     COMMITTED, ABORTED    FINISH to each      FORGET
  *     PREPARED              QUERY, from time    FINISH as aborted, if the coordinator does not have the transaction
  *                           to time */
@@ -37,7 +37,7 @@ struct txn_job {
     struct step_call *calls;
     unsigned n_calls;
     bool logs;                /* The first half is over. */
-    struct txn_result result; /* Of the step that is logged. */
+    struct txn_result result; /* The votes so far; then the result of the step that is logged. */
     uint64_t log_index;       /* Position of the last proposal. */
     uint64_t log_again_us;
     struct held_reply reply;
@@ -161,13 +161,16 @@ static bool is_transient(enum rgkv_err err)
            err == RGKV_UNKNOWN || err == RGKV_IO || err == RGKV_DAMAGED || err == RGKV_NO_MEMORY;
 }
 
-static void take_success(struct txn_job *j, struct step_call *c)
+/* The reply to a FINISH counts as a yes. */
+static void take_vote(struct txn_job *j, struct step_call *c, struct txn_result vote)
 {
+    bool suffices = txn_vote_suffices(vote) || (MUTANT(txn_noyes) && j->state == TXN_OPEN);
     c->request_id = 0;
-    for (unsigned i = 0; i < j->n_calls && !(MUTANT(txn_noyes) && j->state == TXN_OPEN); i++)
+    j->result = txn_votes_merge(j->result, vote);
+    for (unsigned i = 0; i < j->n_calls && !suffices; i++)
         if (j->calls[i].request_id)
             return;
-    begin_logging(j, (struct txn_result){0});
+    j->logs = true;
 }
 
 static void take_orphan(struct node *n, struct txn_job *j)
@@ -180,15 +183,15 @@ static void take_orphan(struct node *n, struct txn_job *j)
 static void take_reply(struct node *n, struct txn_job *j, struct step_call *c, const struct kv_reply *a)
 {
     if (!a->err && is_coordinator(j))
-        take_success(j, c);
+        take_vote(j, c, (struct txn_result){0});
     else if (!a->err)
         c->call = (struct remote_call){.deadline_us = n->now_us + TXN_TIMEOUT_US};
     else if (a->err == RGKV_NOT_FOUND && !is_coordinator(j))
         take_orphan(n, j);
     else if (a->err == RGKV_NO_SPACE && j->state == TXN_OPEN) /* A client would take NO_SPACE for a refused copy. */
-        begin_logging(j, (struct txn_result){.err = RGKV_FULL});
+        take_vote(j, c, (struct txn_result){.err = RGKV_FULL});
     else if (!is_transient(a->err) && j->state == TXN_OPEN)
-        begin_logging(j, txn_result_of(a));
+        take_vote(j, c, txn_result_of(a));
     else if (c->call.waiting)
         remote_retry(n, &c->call, a->err == RGKV_NOT_LEADER ? a->leader_addr : "");
 }

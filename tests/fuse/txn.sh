@@ -36,6 +36,10 @@ check_same "a transaction" "$(txn a "mkdir app" "put app/n = 1" commit) $(cat "$
 check_same "a false condition" "$(txn a "# why" "if app/n absent" "rm app/n" commit)" \
     "1 line 2: if app/n absent: the condition does not hold"
 check_same "a failed change" "$(txn a "rm app/n" "rm app/none" commit)" "3 line 2: rm app/none: no such file or directory"
+for top in a b c d e f; do # The shards of these names come in every order.
+    check "a false condition goes before failed changes" says "1 line 3: *" \
+        "$(txn a "rm ${top}1" "rm ${top}2" "if ${top}3 exists" commit)"
+done
 check_same "a wrong line" "$(txn a "rm app/n" "mkdri x" commit)" "3 line 2: mkdri is not a command; did you mean mkdir?"
 check_same "no commit" "$(txn a "rm app/n")" "3 line 2: the text ends without the line commit"
 check "no input" says "3 *no transaction*" "$(txn a)"

@@ -90,14 +90,14 @@ static inline void message_release(struct message *m)
     buf_release(&m->fence);
 }
 
-/* Delivers the step that is due to each participant, and returns the first error. */
+/* Delivers the step that is due to each participant, and merges their votes. */
 static inline struct txn_result tell_participants(struct rig *r, const struct script *s)
 {
     struct txn_result result = {0};
     for (unsigned i = 0; i < part_of(r, s)->n_participants; i++) {
         struct message m = message_for(r, s, part_of(r, s)->participants[i]);
-        if (between(r, m.request) && !result.err)
-            result = txn_result_of(&r->last.reply);
+        between(r, m.request);
+        result = txn_votes_merge(result, txn_result_of(&r->last.reply));
         message_release(&m);
     }
     return result;

@@ -79,6 +79,30 @@ static void one_no_discards_all_lines(void **state)
     assert_holds(r, b("f"), "b");
 }
 
+static void a_false_condition_is_reported_rather_than_a_failed_change(void **state)
+{
+    const char *const tops[] = {A, B, C};
+    go(r, KV_MKDIR, C);
+    for (unsigned i = 0; i < 18; i++) {
+        bool holds = i % 2;
+        add(s, TXN_APPEND, a("f"), "+");
+        add(s, TXN_REMOVE, path(tops[i / 2 % 3], "none"), "");
+        add(s, holds ? TXN_IF_ABSENT : TXN_IF_EXISTS, path(tops[i / 6], "other"), "");
+        assert_result(r, s, holds ? RGKV_NOT_FOUND : RGKV_CONDITION, holds ? 2 : 3);
+    }
+    assert_holds(r, a("f"), "a");
+}
+
+static void the_own_no_of_a_coordinator_survives_a_restart(void **state)
+{
+    add(s, TXN_REMOVE, a("none"), "");
+    add(s, TXN_IF_EXISTS, b("f"), "");
+    begin_and_prepare(r, s);
+    rig_reopen(r);
+    assert_int_equal(decide(r, s, (struct txn_result){0}), RGKV_NOT_FOUND);
+    assert_int_equal(part_of(r, s)->state, TXN_ABORTED);
+}
+
 static void late_copies_of_the_steps_do_nothing(void **state)
 {
     append_to_both(s);
@@ -409,6 +433,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(the_client_waits_for_the_decision_and_readers_for_the_finish),
         TEST(one_no_discards_all_lines),
+        TEST(a_false_condition_is_reported_rather_than_a_failed_change),
+        TEST(the_own_no_of_a_coordinator_survives_a_restart),
         TEST(late_copies_of_the_steps_do_nothing),
         TEST(an_abort_may_overtake_its_prepare),
         TEST(the_floor_stays_below_an_older_open_transaction),

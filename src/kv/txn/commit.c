@@ -42,14 +42,27 @@ static enum txn_role role_of(const struct kv_request *q)
     return TXN_ALONE;
 }
 
-static enum rgkv_err coordinate(struct kv *k, const struct kv_request *q, struct reservations *reserved)
+static bool has_conditions_elsewhere(const struct kv_request *q)
 {
+    struct txn t = txn_of(q->data);
+    for (struct txn_line l; txn_next(&t.lines, &l);)
+        if (l.shard != q->shard && !txn_verb_changes(l.verb))
+            return true;
+    return false;
+}
+
+/* Returns PENDING if the participants must vote. */
+static struct txn_result coordinate(struct kv *k, const struct kv_request *q, struct txn_result vote,
+                                    struct reservations *reserved)
+{
+    if (vote.err && (vote.err == RGKV_MOVING || txn_vote_suffices(vote) || !has_conditions_elsewhere(q)))
+        return vote;
     if (q->data.len + q->fence.len + (size_t)reserved->n * RESERVATION_BYTES > PART_BYTES_MAX)
-        return RGKV_TOO_LARGE;
+        return (struct txn_result){.err = RGKV_TOO_LARGE};
     struct txn_id id = {.coordinator = q->shard, .number = ++k->shards[q->shard].revision};
     kv_shard_changed(k, q->shard);
-    txn_part_add(k, q, id, q->data, reserved);
-    return RGKV_PENDING;
+    txn_part_add(k, q, id, vote, reserved);
+    return (struct txn_result){.err = RGKV_PENDING};
 }
 
 enum rgkv_err txn_begin(struct kv *k, const struct kv_request *q, struct kv_reply *r)
@@ -59,8 +72,8 @@ enum rgkv_err txn_begin(struct kv *k, const struct kv_request *q, struct kv_repl
     if (role == TXN_COORDINATOR && !has_room(k, q->shard))
         return RGKV_BUSY;
     struct txn_result result = txn_check(k, q, role, &reserved);
-    if (!result.err && role == TXN_COORDINATOR)
-        result.err = coordinate(k, q, &reserved);
+    if (role == TXN_COORDINATOR)
+        result = coordinate(k, q, result, &reserved);
     mem_free(reserved.all);
     if (result.err == RGKV_ABORTED || result.err == RGKV_MOVING)
         return RGKV_MOVING; /* It holds nothing yet, so it may wait. */
@@ -80,6 +93,7 @@ static enum rgkv_err decide(struct kv *k, struct txn_part *p, struct txn_result 
     if (!p || p->head.state != TXN_OPEN)
         return RGKV_STALE;
     struct kv_request txn = txn_part_request(p);
+    result = txn_votes_merge(result, p->result);
     if (!result.err)
         result = txn_check_fence(k, &txn);
     if (!result.err)
@@ -186,7 +200,7 @@ static struct txn_result prepare(struct kv *k, const struct kv_request *q, const
     struct reservations reserved = {0};
     struct txn_result result = txn_check(k, &txn, TXN_PARTICIPANT, &reserved);
     if (!result.err)
-        txn_part_add(k, q, step->id, step->txn, &reserved);
+        txn_part_add(k, &txn, step->id, result, &reserved);
     mem_free(reserved.all);
     return result;
 }

@@ -331,22 +331,35 @@ static bool own_line_next(struct txn *t, uint32_t shard, struct txn_line *ret_l)
     return false;
 }
 
-struct txn_result txn_check(struct kv *k, const struct kv_request *q, enum txn_role role, struct reservations *reserved)
+/* Checks either the conditions or the changes. */
+static struct txn_result lines_check(struct check *c, struct kv *k, const struct kv_request *q, bool changes)
 {
     struct txn t = txn_of(q->data);
-    struct check c; /* It is large, and `changes` needs no zeros. */
-    c.caller = t.caller;
-    c.role = role;
-    c.reserved = reserved;
-    c.n_changes = 0;
     for (struct txn_line l; own_line_next(&t, q->shard, &l);) {
+        if (txn_verb_changes(l.verb) != changes)
+            continue;
         struct kv_request line = txn_line_request(q, &l);
         struct op o = line_op(k, &line, OP_CHECK);
-        enum rgkv_err err = line_check(&c, &o, &l);
+        enum rgkv_err err = line_check(c, &o, &l);
         if (err && !is_probe(&o))
             return (struct txn_result){err, l.number, err == RGKV_ELSEWHERE ? (uint32_t)o.attr.size : 0};
     }
-    return (struct txn_result){role != TXN_ALONE && meets_open_rename(k, q->shard, reserved) ? RGKV_ABORTED : RGKV_OK};
+    return (struct txn_result){0};
+}
+
+struct txn_result txn_check(struct kv *k, const struct kv_request *q, enum txn_role role, struct reservations *reserved)
+{
+    struct check c; /* It is large, and `changes` needs no zeros. */
+    c.caller = txn_of(q->data).caller;
+    c.role = role;
+    c.reserved = reserved;
+    c.n_changes = 0;
+    struct txn_result result = lines_check(&c, k, q, false);
+    if (!result.err)
+        result = lines_check(&c, k, q, true);
+    if (!result.err && role != TXN_ALONE && meets_open_rename(k, q->shard, reserved))
+        result.err = RGKV_ABORTED;
+    return result;
 }
 
 struct txn_result txn_check_fence(struct kv *k, const struct kv_request *q)

@@ -75,11 +75,11 @@ static bool state_fits(const struct txn_part *p)
 {
     struct txn t;
     enum txn_state state = p->head.state;
-    if ((state == TXN_PREPARED) == (p->head.shard == p->head.id.coordinator))
+    if ((state == TXN_PREPARED) == (p->head.shard == p->head.id.coordinator) || p->result.err >= RGKV_ERR_COUNT)
         return false;
     if (state == TXN_OPEN || state == TXN_PREPARED)
         return txn_parse(buf_bytes(&p->txn), &t);
-    return state == (p->result.err ? TXN_ABORTED : TXN_COMMITTED) && p->result.err < RGKV_ERR_COUNT;
+    return state == (p->result.err ? TXN_ABORTED : TXN_COMMITTED);
 }
 
 /* NULL: the row is malformed. */
@@ -236,7 +236,7 @@ static void participants_find(struct bytes txn, struct kv_txn *head)
     head->participants = shards;
 }
 
-void txn_part_add(struct kv *k, const struct kv_request *q, struct txn_id id, struct bytes txn,
+void txn_part_add(struct kv *k, const struct kv_request *q, struct txn_id id, struct txn_result vote,
                   struct reservations *reserved)
 {
     struct txn_part *p = mem_zalloc(sizeof(*p));
@@ -245,12 +245,13 @@ void txn_part_add(struct kv *k, const struct kv_request *q, struct txn_id id, st
     *reserved = (struct reservations){0};
     p->within = q->within;
     p->now_ns = q->now_ns;
-    buf_put(&p->txn, txn);
+    p->result = vote;
+    buf_put(&p->txn, q->data);
     if (q->shard == id.coordinator) {
         p->head.state = TXN_OPEN;
         p->session_floor = dedup_floor(k, q); /* The session may have expired when the result is recorded. */
         buf_put(&p->fence, q->fence);
-        participants_find(txn, &p->head);
+        participants_find(q->data, &p->head);
     }
     list_add(k->txns, p);
     if (!MUTANT(txn_rowstay) || p->head.state != TXN_PREPARED)

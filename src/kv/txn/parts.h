@@ -26,7 +26,7 @@ struct reservations {
 
 struct txn_part {
     struct kv_txn head;
-    struct txn_result result; /* COMMITTED, ABORTED */
+    struct txn_result result; /* OPEN: the coordinator's own vote. COMMITTED, ABORTED: the decision. */
     /* The rest is empty once the coordinator has decided. */
     struct reservations reserved;
     uint64_t session_floor, within;
@@ -52,8 +52,8 @@ struct txn_part *txn_part_find(const struct kv *k, uint32_t shard, struct txn_id
 /* The KV_TXN that the part belongs to. It borrows from the part. */
 struct kv_request txn_part_request(const struct txn_part *p);
 
-/* Takes `reserved`, and copies the rest. `txn` is the part's lines, and `q` the request that has brought them. */
-void txn_part_add(struct kv *k, const struct kv_request *q, struct txn_id id, struct bytes txn,
+/* Takes `reserved`, and copies the rest. `q` is the KV_TXN, or at a participant stands for it. */
+void txn_part_add(struct kv *k, const struct kv_request *q, struct txn_id id, struct txn_result vote,
                   struct reservations *reserved);
 void txn_part_decide(struct kv *k, struct txn_part *p, const struct txn_result *result); /* Frees its names. */
 void txn_part_remove(struct kv *k, struct txn_part *p);

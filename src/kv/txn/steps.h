@@ -31,8 +31,8 @@
 
 /* Any step may also be WRONG_GROUP or MOVING, and is then sent again. */
 enum txn_step_kind {
-    TXN_PREPARE = 1, /* OK is a yes. Any other txn_result_of the reply is a no, and is the result for DECIDE. */
-    TXN_DECIDE,      /* `result` OK commits, unless it is FENCED by now. The reply is the client's result, or STALE. */
+    TXN_PREPARE = 1, /* OK is a yes. Any other txn_result_of the reply is a no. */
+    TXN_DECIDE,      /* `result` has the votes. The reply is the client's result, or STALE if it was decided before. */
     TXN_FINISH,      /* `result` OK commits. The reply is OK. */
     TXN_FORGET,      /* The reply is OK. An OPEN transaction stays. */
     TXN_QUERY,       /* At the coordinator: OK, or NOT_FOUND if it does not have the transaction. */
@@ -55,6 +55,11 @@ void txn_step_put(struct buf *out, const struct txn_step *s);
 MUST_USE bool txn_step_parse(struct bytes in, struct txn_step *ret_s);
 /* The request for a step at `shard`. Its data replaces the contents of `out`. */
 struct kv_request txn_step_request(uint32_t shard, const struct txn_step *s, struct buf *out);
+
+/* Combines two votes. The coordinator's DECIDE adds its own, so even OK may end as an abort. */
+struct txn_result txn_votes_merge(struct txn_result a, struct txn_result b);
+/* True if the other votes need not be awaited. A failed change does not suffice: a condition elsewhere may be false. */
+bool txn_vote_suffices(struct txn_result vote);
 
 bool txn_request_valid(const struct kv_request *q, uint32_t nshards); /* For kv_request_check, of both operations. */
 

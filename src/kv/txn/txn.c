@@ -176,6 +176,27 @@ void txn_result_reply(const struct txn_result *result, struct kv_reply *r)
     r->attr = (struct kv_attr){.version = r->has_attr, .size = result->shard, .ino = result->line};
 }
 
+/* The higher rank is reported. After ABORTED and ELSEWHERE a condition may be unchecked. */
+enum rank { RANK_YES, RANK_FAILURE, RANK_RETRY, RANK_CONDITION };
+
+static enum rank rank_of(enum rgkv_err err)
+{
+    if (err == RGKV_CONDITION)
+        return RANK_CONDITION;
+    if (err == RGKV_ABORTED || err == RGKV_ELSEWHERE)
+        return RANK_RETRY;
+    return err ? RANK_FAILURE : RANK_YES;
+}
+
+struct txn_result txn_votes_merge(struct txn_result a, struct txn_result b)
+{
+    if (rank_of(a.err) != rank_of(b.err))
+        return rank_of(a.err) > rank_of(b.err) ? a : b;
+    return a.line <= b.line ? a : b;
+}
+
+bool txn_vote_suffices(struct txn_result vote) { return rank_of(vote.err) > RANK_FAILURE; }
+
 /* ---- steps ---- */
 
 void txn_step_put(struct buf *out, const struct txn_step *s)

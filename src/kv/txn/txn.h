@@ -85,6 +85,7 @@ bool txn_grows(struct bytes txn); /* A line needs disk space. */
  *   ABORTED     The transaction met another one or an open rename, or a shard did not reply in time.
  *   ELSEWHERE   The top-level name of the key in `line` is in `shard`.
  *
+ * A condition that does not hold is reported rather than a failed change, wherever the two lines are.
  * After the last two the client sends it again as a new request; after ABORTED it first waits for a random time.
  * PENDING is no result: the same request is sent again. */
 struct txn_result {
