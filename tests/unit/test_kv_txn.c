@@ -230,6 +230,8 @@ static void modes_count_as_for_the_ordinary_call(void **state)
     assert_int_equal(try_line(TXN_IF_VALUE, a("f"), "old"), RGKV_DENIED);
     s->caller.groups = bytes_of("\2\0\0\0", 4);
     assert_int_equal(try_line(TXN_PUT, a("f"), ""), RGKV_OK);
+    assert_int_equal(try_line(TXN_SET_XATTR, a("f"), "user.a"), RGKV_OK);
+    assert_int_equal(try_line(TXN_SET_XATTR, a("f"), "user.rgkv.ttl"), RGKV_DENIED);
     set_mode(A, 0700);
     assert_int_equal(try_line(TXN_IF_ABSENT, a("none/x"), ""), RGKV_DENIED);
     set_mode(A, 01777);

@@ -379,6 +379,24 @@ static void a_reserved_file_outlives_its_ttl(void **state)
     assert_int_equal(stat_of(r, b("new")), RGKV_NOT_FOUND);
 }
 
+static void a_finish_opens_a_new_owner_session_if_the_old_one_has_ended(void **state)
+{
+    add(s, TXN_IF_EXISTS, A, "");
+    add(s, TXN_PUT, b("new"), "");
+    add_line(s, (struct txn_line){TXN_SET_XATTR, .key = bytes_str(b("new")),
+                                  .xattr_name = bytes_str(LIFETIME_OWNER_XATTR), .data = bytes_str("mount")});
+    begin_and_prepare(r, s);
+    const struct lock_target mount = {.client = s->request.client};
+    assert_int_equal(on_target(r, KV_LOCK_END, 2, mount), RGKV_OK);
+    commit_prepared(r, s);
+    const uint64_t ino = ino_of(r, b("new"));
+    expire_after(1, ino);
+    assert_int_equal(stat_of(r, b("new")), RGKV_OK);
+    assert_int_equal(on_target(r, KV_LOCK_END, 2, mount), RGKV_OK);
+    expire_after(1, ino);
+    assert_int_equal(stat_of(r, b("new")), RGKV_NOT_FOUND);
+}
+
 /* Shard 0 goes to another machine and comes back. */
 static void move_away_and_back(uint64_t epoch)
 {
@@ -451,6 +469,7 @@ int main(void)
         TEST(a_lost_lock_fences_a_line_while_its_name_can_be_read),
         TEST(a_rename_out_of_its_top_directory_recalls_the_claims),
         TEST(a_reserved_file_outlives_its_ttl),
+        TEST(a_finish_opens_a_new_owner_session_if_the_old_one_has_ended),
         TEST(every_state_survives_a_move_and_a_restart),
         TEST(a_participant_frees_the_names_of_an_abandoned_coordinator),
     };
