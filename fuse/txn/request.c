@@ -41,16 +41,14 @@ static struct bytes key_in(struct bytes top, struct bytes path, struct buf *room
     if (!top.len)
         return path;
     buf_clear(room);
-    buf_put(room, top);
-    buf_put_u8(room, '/');
-    buf_put(room, path);
+    buf_printf(room, "%.*s/%.*s", (int)top.len, (const char *)top.data, (int)path.len, (const char *)path.data);
     return buf_bytes(room);
 }
 
-static struct bytes with_host(struct bytes value, struct buf *room)
+static struct bytes owner_value(struct buf *room)
 {
     buf_clear(room);
-    buf_put(room, value);
+    buf_printf(room, LIFETIME_OWNER_VALUE);
     owner_value_add_host(room);
     return buf_bytes(room);
 }
@@ -64,7 +62,7 @@ static struct txn_result put_lines(struct bytes lines, struct bytes top, struct 
         if (l.verb == TXN_RENAME)
             l.key2 = key_in(top, l.key2, &room2);
         if (l.verb == TXN_SET_XATTR && lifetime_is_owner_xattr(l.xattr_name))
-            l.data = with_host(l.data, &room2);
+            l.data = owner_value(&room2);
         result = (struct txn_result){.err = txn_line_check(&l), .line = l.number};
         if (!result.err)
             txn_line_put(out, &l);

@@ -1,5 +1,5 @@
 """The cases of txn.sh: transactions on the mount `a`. cases.py runs them."""
-import signal, stat, threading
+import signal, stat, struct, threading
 
 NODES = [int(pid) for pid in os.environ["NODES"].split()]
 USER, GROUP = 1000, 2000
@@ -71,8 +71,9 @@ def a_failure_names_its_line_and_changes_nothing(a, b):
     put(f"{a}/f", b"1"), os.link(f"{a}/f", f"{a}/link"), os.symlink(".", f"{a}/here")
     for line, wanted in ((f"if {d}/f version 1", "ECANCELED"), (f"if {d}/f = 2", "ECANCELED"),
                          (f"if {d}/x exists", "ECANCELED"), (f"mkdir {d}/here", "EEXIST"), (f"rm {d}/x", "ENOENT"),
-                         (f"put {d} = 1", "EISDIR"), (f"put {d}/here/x = 1", "ENOTDIR"), (f"put {d}/link = 3", "EINVAL"),
-                         (f"put {d}/x 1000000", "EFBIG"), (f"rm {d}/{'x' * 256}", "ENAMETOOLONG")):
+                         (f"put {d} = 1", "EISDIR"), (f"put {d}/here/x = 1", "ENOTDIR"),
+                         (f"put {d}/link = 3", "EINVAL"), (f"put {d}/x 1000000", "EFBIG"),
+                         (f"rm {d}/{'x' * 256}", "ENAMETOOLONG")):
         equal((line, txn("", f"put {d}/f = 2", "# comment", line)), (line, f"{wanted} 4"))
     equal(read(f"{b}/f"), b"1")
 
@@ -210,8 +211,29 @@ def this_mount_sees_the_changes_at_once(a, b):
     equal([outcome(lambda: os.stat(f"{a}/{name}").st_size) for name in ("put", "gone", "from", "to")],
           [6, "ENOENT", "ENOENT", 4])
     gone = ("ENOENT", "ENOENT")
-    wanted = {"put": (b"longer", 6), "log": (b"log+", 4), "gone": gone, "from": gone, "to": (b"from", 4), "new": (b"n", 1)}
+    wanted = {"put": (b"longer", 6), "log": (b"log+", 4), "gone": gone, "from": gone, "to": (b"from", 4),
+              "new": (b"n", 1)}
     equal([look(a), look(b)], [(wanted, ["log", "new", "put", "to"])] * 2)
+
+
+@case
+def this_mount_reports_the_changes_to_inotify(a, b):
+    IN_CLOSE_WRITE, IN_MOVED_TO, IN_CREATE, IN_DELETE = 0x8, 0x80, 0x100, 0x200
+    d, seen = os.path.basename(a), set()
+    for name in "put", "gone", "from", "probe": put(f"{b}/{name}")
+    fd = checked(libc.inotify_init1(os.O_NONBLOCK))
+    checked(libc.inotify_add_watch(fd, a.encode(), IN_CLOSE_WRITE | IN_MOVED_TO | IN_CREATE | IN_DELETE))
+    def has_seen(*wanted):
+        events = outcome(os.read, fd, 65536)
+        while events and events != "EAGAIN":
+            _, mask, _, length = struct.unpack_from("iIII", events)
+            seen.add((events[16:16 + length].rstrip(b"\0").decode(), mask))
+            events = events[16 + length:]
+        return seen >= set(wanted)
+    wait_until(20, lambda: put(f"{b}/probe", b"x") or has_seen(("probe", IN_CLOSE_WRITE)), "the watch is found")
+    equal(txn(f"put {d}/put = 1", f"put {d}/new = 1", f"rm {d}/gone", f"mv {d}/from {d}/to"), "ok")
+    wanted = ("put", IN_CLOSE_WRITE), ("new", IN_CREATE), ("gone", IN_DELETE), ("to", IN_MOVED_TO)
+    wait_until(20, lambda: has_seen(*wanted), seen)
 
 
 @case

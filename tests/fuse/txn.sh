@@ -15,6 +15,8 @@ txn() {
     output=$(printf '%s\n' "${@:2}" | "$rgkvfs" txn "$work/$1" 2>&1) || status=$?
     echo "$status${output:+ ${output#rgkvfs: }}"
 }
+# says PATTERN TEXT
+# shellcheck disable=SC2053
 says() { [[ $2 == $1 ]] || { echo "  is: $2"; return 1; }; }
 has_format() { [ "$(txn a "if nothing absent" commit)" = 0 ]; }
 wait_until 30 has_format || die "the cluster has no transactions: $(txn a "if nothing absent" commit)"
@@ -35,7 +37,8 @@ done
 check_same "a transaction" "$(txn a "mkdir app" "put app/n = 1" commit) $(cat "$work/b/app/n")" "0 1"
 check_same "a false condition" "$(txn a "# why" "if app/n absent" "rm app/n" commit)" \
     "1 line 2: if app/n absent: the condition does not hold"
-check_same "a failed change" "$(txn a "rm app/n" "rm app/none" commit)" "3 line 2: rm app/none: no such file or directory"
+check_same "a failed change" "$(txn a "rm app/n" "rm app/none" commit)" \
+    "3 line 2: rm app/none: no such file or directory"
 for top in a b c d e f; do # The shards of these names come in every order.
     check "a false condition goes before failed changes" says "1 line 3: *" \
         "$(txn a "rm ${top}1" "rm ${top}2" "if ${top}3 exists" commit)"
@@ -71,8 +74,7 @@ echo "small write small max=64K" >"$m/.ctrl/invite" && (umask 077 && cat "$m/.ct
 for name in writer reader small; do mount_start $name "key=$work/keys/$name" || exit 1; done
 check_same "a credential writes" "$(txn writer "if n = 2" "put n = 3" commit) $(cat "$m/app/n")" "0 3"
 check "one for reading does not" says "3 *" "$(txn reader "if n = 3" "rm n" commit)"
-fills() { txn small "put f$((++n)) = $(printf '%40000s' '' | tr ' ' x)" commit >"$work/filled"; ! grep -qx 0 "$work/filled"; }
-n=0
+fills() { [ "$(txn small "append log = $(printf '%040000d' 0)" commit)" != 0 ]; }
 check "a quota ends" wait_until 30 fills
 check "with its error" grep -q " txn /.ctrl/txn EDQUOT " "$work/small/.ctrl/error"
 
@@ -81,4 +83,19 @@ check "a read-only mount" says "3 *Read-only file system" "$(txn ro "rm app/n" c
 check "read-only control files" says "3 *Read-only file system" "$(txn ctrl=ro "rm app/n" commit)"
 check "no control files" says "3 *ctrl=none*" "$(txn ctrl=none "rm app/n" commit)"
 check_same "the file is still there" "$(cat "$m/app/n")" 3
+
+# ---- a cluster that does not answer, and a mount that dies ----
+
+node_stop 1 && node_stop 2
+txn b "append app/log = x" commit >"$work/outcome" &
+check "a transaction waits" wait_until 20 grep -q "op=txn path=/app/log " "$work/b/.ctrl/mount/inflight"
+kill -KILL "$(mount_pid b)"
+wait $!
+check "its outcome is unknown" says "4 *may or may not be applied" "$(cat "$work/outcome")"
+node_kill 1 && node_kill 2
+mount_is_down() { [ "$(head -n 1 "$m/.ctrl/health")" = down ]; }
+check "the mount notices" wait_until 30 mount_is_down
+echo timeout=1 >"$m/.ctrl/mount/options"
+check "a transaction that was not sent is not done" says "2 line 2: commit: *nothing was applied" \
+    "$(txn a "rm app/n" commit)"
 done_testing
