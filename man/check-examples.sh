@@ -69,6 +69,23 @@ check_same "rgkv(7) did what it says" "$(cat /mnt/kv/greeting /mnt/kv/log /mnt/k
 check "rgkv-txn.7 has EXAMPLES" blocks rgkv-txn.7
 for block in "$work"/blocks/rgkv-txn.7.?; do check "rgkv-txn(7): ${block##*.}" run_block "$block"; done
 check_same "rgkv-txn(7) did what it says" "$(cd /mnt/kv/shop && cat log config orders owner | tr '\n' ' ')" "order 1 blue 1 1me"
+check "rgkv-expiry.7 has EXAMPLES" blocks rgkv-expiry.7
+check "rgkv-expiry(7): a TTL" run_block "$work/blocks/rgkv-expiry.7.1"
+check "rgkv-expiry(7) has read it" grep -qx 'user.rgkv.ttl="30"' "$work/blocks/rgkv-expiry.7.1.out"
+timeout 60 bash -e "$work/blocks/rgkv-expiry.7.2" & # It ends only by a signal.
+discovery=$!
+servers_are() { [ "$(sort ~/servers | xargs)" = "$1" ]; }
+check "rgkv-expiry(7): a server is found" wait_until 30 servers_are 10.0.0.5:8080
+mkdir /mnt/other && rgkvfs 127.0.0.1:7401 /mnt/other
+sed -i s,/mnt/kv,/mnt/other, "$work/blocks/rgkv-expiry.7.3"
+check "rgkv-expiry(7): another mount registers" run_block "$work/blocks/rgkv-expiry.7.3"
+check "rgkv-expiry(7): its server is found" wait_until 30 servers_are "10.0.0.5:8080 10.0.0.6:8080"
+umount /mnt/other
+check "rgkv-expiry(7): and goes with its mount" wait_until 30 servers_are 10.0.0.5:8080
+kill $discovery
+wait $discovery
+watch_has_ended() { ! pgrep -g $discovery -r D,R,S; }
+check "rgkv-expiry(7): the watch ends" wait_until 10 watch_has_ended
 for n in 2 3 4; do check "rgkvfs-ctrl(5): block $n" run_block "$work/blocks/rgkvfs-ctrl.5.$n"; done
 replaced() { grep -q "127.0.0.1:7404" /mnt/kv/.ctrl/groups/101/members && ! grep -q "127.0.0.1:7403" /mnt/kv/.ctrl/groups/101/members; }
 check "the member is replaced" wait_until 30 replaced

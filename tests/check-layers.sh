@@ -21,7 +21,7 @@ src/kv/lock base rows kv/kv.h kv/fs kv/lock kv/expiry
 src/kv/watch base rows kv/kv.h kv/machine.h kv/fs kv/watch
 src/kv/fs base kv/txn/reserve.h kv/cache kv/watch rows kv/machine.h kv/snapshot kv/fs kv/expiry
 src/kv/snapshot base rows kv/kv.h kv/machine.h kv/fs kv/snapshot
-src/kv/txn base rows kv/kv.h kv/machine.h kv/cache kv/fs kv/lock kv/cross kv/expiry kv/watch kv/txn
+src/kv/txn base rows kv/kv.h kv/machine.h kv/cache kv/fs kv/lock kv/cross kv/expiry kv/watch kv/txn kv/lifetime.h
 src/kv/expiry base kv/lifetime.h kv/fs kv/lock kv/cross kv/txn kv/expiry
 src/kv/cross base kv/watch kv/cache rows kv/fs kv/lock kv/cross kv/txn kv/expiry
 src/kv/move base kv/watch kv/cache rows kv/lock kv/cross kv/snapshot kv/move kv/txn kv/expiry
@@ -58,7 +58,7 @@ fuse/control base kv kv/lock ctrl ctrl/text ctrl/status auth fuse/mount.h fuse/c
 fuse/kernel base kv/cache client/cache fuse/call fuse/open fuse/lock fuse/kernel
 fuse/snapshot base kv ctrl/snapshot fuse/inode fuse/call fuse/open fuse/snapshot
 fuse/watch base kv/watch net/net_watch.h fuse/caller fuse/call fuse/watch
-fuse/ops base kv auth fuse/mount.h fuse/caller fuse/inode fuse/call fuse/open fuse/lock fuse/control fuse/ops fuse/kernel fuse/snapshot/snapshot.h fuse/watch fuse/owner kv/lock/protocol.h
+fuse/ops base kv auth fuse/mount.h fuse/caller fuse/inode fuse/call fuse/open fuse/lock fuse/control fuse/ops fuse/kernel fuse/snapshot/snapshot.h fuse/watch fuse/owner
 fuse/inotify base client/watch net/net_watch.h fuse/mount.h fuse/helper fuse/caller fuse/call fuse/inode fuse/open fuse/inotify
 fuse/handover base loop kv/lock/protocol.h client/lock fuse/mount.h fuse/mountpoint.h fuse/mount_table.h fuse/command.h fuse/caller fuse/inode fuse/call fuse/open fuse/lock fuse/control fuse/ops fuse/kernel fuse/snapshot fuse/handover fuse/watch fuse/owner fuse/inotify/inotify.h
 fuse/guard base kv/lock fuse/lock/state.h fuse/guard

@@ -36,7 +36,7 @@ static const struct help {
      "Also `read`, `admin`"},
     {CONTROL_KEYS, "remove web", "removes the key with that name; `renew` replaces the key of the cluster"},
     {CONTROL_LOCKS, NULL, "the locks of all mounts: path, range, host, pid, age and mount"},
-    {CONTROL_LOCKS, "end MOUNT", "takes all locks away from that mount or host"},
+    {CONTROL_LOCKS, "end MOUNT", "takes all locks and ephemeral files away from that mount or host"},
     {CONTROL_SCHEDULE, "every 1h keep 24, every 1d keep 30", "takes and drops snapshots by itself; also `off`"},
     {CONTROL_VERIFY, NULL, "progress and findings of the comparison of the replicas"},
     {CONTROL_VERIFY, "start", "compares the replicas and reads their checksums; also `start RATE`, `stop`, `repair`"},

@@ -1,37 +1,33 @@
 #include "fuse/ops/lifetime.h"
 
+#include <linux/capability.h>
 #include <sys/stat.h>
 
+#include "fuse/caller/identity.h"
 #include "fuse/owner/driver.h"
 
-static bool is_in_group(fuse_req_t req, uint32_t gid)
+static int check_directory(const struct identity *user, const struct kv_attr *dir, const struct kv_attr *file)
 {
-    if (fuse_req_ctx(req)->gid == gid)
-        return true;
-    int room = MAX(fuse_req_getgroups(req, 0, NULL), 1);
-    gid_t *groups = mem_zalloc((size_t)room * sizeof *groups);
-    int count = fuse_req_getgroups(req, room, groups);
-    bool found = false;
-    for (int i = 0; i < MIN(count, room); i++)
-        found |= groups[i] == gid;
-    mem_free(groups);
-    return found;
+    uint32_t needed = user->uid == dir->uid ? S_IWUSR : identity_in_group(user, dir->gid) ? S_IWGRP : S_IWOTH;
+    if (!(dir->mode & needed) && !identity_can(user, CAP_DAC_OVERRIDE))
+        return EACCES;
+    bool owns = user->uid == dir->uid || user->uid == file->uid || identity_can(user, CAP_FOWNER);
+    return dir->mode & S_ISVTX && !owns ? EPERM : 0;
 }
 
-/* The kernel has checked only that the caller may write the file. It has just read the attributes for its path walk. */
+/* The kernel has checked only that the caller may write the file. It has read the attributes for its path walk. */
 static int check_may_unlink(const struct call *c)
 {
+    const struct fuse_ctx *who = fuse_req_ctx(c->req);
     const struct inode *parent = inode_parent(c->node);
-    uint32_t uid = fuse_req_ctx(c->req)->uid;
-    if (uid == 0)
-        return 0;
-    if (!parent)
-        return EACCES;
-    const struct kv_attr *dir = &parent->last;
-    uint32_t needed = uid == dir->uid ? S_IWUSR : is_in_group(c->req, dir->gid) ? S_IWGRP : S_IWOTH;
-    if (!(dir->mode & needed))
-        return EACCES;
-    return dir->mode & S_ISVTX && uid != dir->uid && uid != c->node->last.uid ? EPERM : 0;
+    struct identity user;
+    if (!c->m->options->allow_other && c->m->uid == 0)
+        return 0; /* Only root can use this mount. */
+    if (!identity_of_thread(call_thread(c), &user))
+        user = (struct identity){.uid = who->uid, .gid = who->gid};
+    int number = parent ? check_directory(&user, &parent->last, &c->node->last) : EACCES;
+    identity_release(&user);
+    return number;
 }
 
 static int refuse(struct call *c, int number, const char *sentence)

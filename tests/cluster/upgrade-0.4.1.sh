@@ -103,6 +103,10 @@ check_moved_files
 check_locks_before_format
 check_snapshots_before_format
 check_watches_before_format
+set_ttl() { setfattr -n user.rgkv.ttl -v 1 "$work/$1/short-lived"; }
+echo x >"$work/b/short-lived"
+check_errno EOPNOTSUPP "before the format, a TTL is refused" set_ttl b
+check "and the error says what is missing" grep -q "cannot expire until all nodes" "$work/b/.ctrl/error"
 run_txn() { printf 'if d exists\nput by-txn = done\ncommit\n' | "$rgkvfs" txn "$work/b"; }
 check "before the format, a transaction says what is missing" grep -q "0.8.0 on every node" <(run_txn 2>&1)
 check_same "before the format, a new mount caches nothing" "$(cache_count b hits)" 0
@@ -116,6 +120,9 @@ check "after the format, a transaction commits" wait_until 20 run_txn
 check_same "and the old mount sees it" "$(cat "$work/a/by-txn")" "done"
 check_locks_after_format 2
 check_watches_after_format
+check_errno EPERM "the old mount cannot set a TTL" set_ttl a
+check "after the format, a new mount can" wait_until 20 set_ttl b
+check "and the old mount sees the file go" wait_until 30 test ! -e "$work/a/short-lived"
 check "status names an old mount's key" status_says ", key web: "
 
 history_stop

@@ -128,8 +128,10 @@ void sim_owner_tick(struct sim_owner *m)
             ASSERT(++slot < OWNER_CALLS_MAX);
         m->calls[slot] = r.id;
         m->call_sent_us[slot] = now_us;
-        struct client_request q = {
-            .kind = CLIENT_KV, .tag = &m->calls[slot], .kv = &r.kv, .deadline_us = now_us + OWNER_TIMEOUT_US};
+        struct client_request q = {.kind = CLIENT_KV,
+                                   .tag = &m->calls[slot],
+                                   .kv = &r.kv,
+                                   .deadline_us = now_us + OWNER_TIMEOUT_US};
         client_submit(m->caller->client, &q, now_us);
     }
 }
