@@ -207,6 +207,6 @@ void watch_lookup_entrance(fuse_req_t req)
     }
     target.attr.type = KV_DIR;
     target.attr.ino = watch_root_of(c->call.m);
-    buf_put(&target.key, key_bytes_of(&key));
+    buf_printf(&target.key, "%s", key.text);
     reply(c, target, (struct watch_position){0});
 }
