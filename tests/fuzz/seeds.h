@@ -8,6 +8,7 @@
 void seed_write(const char *dir, const char *name, unsigned number, uint8_t choice, struct bytes content);
 void store_seeds(const char *wal_dir, const char *rows_dir);
 void lock_seeds(const char *dir);
+void txn_step_seeds(const char *dir);
 void watch_seeds(const char *dir);
 
 #endif

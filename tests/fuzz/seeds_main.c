@@ -116,6 +116,7 @@ int main(int argc, char **argv)
     snprintf(wal_dir, sizeof(wal_dir), "%s", subdir(argv[1], "wal"));
     store_seeds(wal_dir, subdir(argv[1], "rows"));
     lock_seeds(subdir(argv[1], "locks"));
+    txn_step_seeds(subdir(argv[1], "txn_steps"));
     watch_seeds(subdir(argv[1], "watch"));
     arena_release(&a);
     return 0;

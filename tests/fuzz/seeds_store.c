@@ -4,6 +4,7 @@
 #include "ctrl/ctrl.h"
 #include "kv/kv.h"
 #include "kv/lock/fence.h"
+#include "kv/txn/steps.h"
 #include "rows/rows.h"
 #include "store/table_mem.h"
 #include "store/wal_format.h"
@@ -221,6 +222,20 @@ static void write_history(struct kv *k)
     REQUEST(k, KV_RENAME, DIR "/a", .key2 = bytes_str(DIR "/b"));
 }
 
+/* Shard 0 coordinates one transaction, has prepared another, and has finished a third. */
+static void write_txns(struct kv *k)
+{
+    struct buf txn = {0}, step = {0};
+    txn_caller_put(&txn, &(struct txn_caller){0});
+    txn_line_put(&txn, &(struct txn_line){.verb = TXN_IF_ABSENT, .number = 1, .key = bytes_str(DIR "/a")});
+    request(k, txn_step_request(0, &(struct txn_step){TXN_FINISH, {1, 1}, .floor = 1}, &step));
+    request(k, txn_step_request(0, &(struct txn_step){TXN_PREPARE, {1, 2}, .txn = buf_bytes(&txn)}, &step));
+    txn_line_put(&txn, &(struct txn_line){.verb = TXN_PUT, .number = 2, .shard = 1, .key = bytes_str(FOREIGN)});
+    REQUEST(k, KV_TXN, "", .data = buf_bytes(&txn));
+    buf_release(&txn);
+    buf_release(&step);
+}
+
 /* DIR is older than the format. The rows are written as a snapshot has them, and as a move sends them. */
 static void newest_seeds(const char *dir, const char *name, void (*write)(struct kv *k))
 {
@@ -298,6 +313,7 @@ void store_seeds(const char *wal_dir, const char *rows_dir)
     newest_seeds(rows_dir, "renames", write_renames);
     newest_seeds(rows_dir, "locks", write_locks);
     newest_seeds(rows_dir, "watch", write_history);
+    newest_seeds(rows_dir, "txns", write_txns);
     ctrl_seeds(rows_dir);
     config_seeds(rows_dir);
 }
