@@ -77,7 +77,7 @@ struct mount {
     struct health *health;
     struct lookup_failures lookup_failures;
     struct fail_fast fail_fast;
-    struct estale_retry estale_retry[ESTALE_RETRY_SLOTS]; /* another one with the same slot simply wins */
+    struct estale_retry estale_retry[ESTALE_RETRY_SLOTS]; /* A new one replaces the oldest. */
     struct moved moved[MOVED_SLOTS];
     struct space space;
     struct dir_offsets dir_offsets;

@@ -3,7 +3,9 @@
 #include "fuse/open/attr.h"
 #include "fuse/open/handle.h"
 
-#define ESTALE_RETRY_US 1000000u /* The most time from an ESTALE to the kernel's retry. */
+/* The most time from an ESTALE to the OPEN of the kernel's retry. The lookups between may wait for the cluster. */
+#define ESTALE_RETRY_US 60000000u
+#define ESTALE_RETRY_UNKNOWN_THREAD_US 1000000u /* No successful open ends this one. */
 
 /* ---- the version that an open file shows ---- */
 
@@ -98,13 +100,27 @@ static int retry_user(const struct call *c, const struct inode *n) { return proc
 
 static struct estale_retry *retry_of(const struct call *c, const struct inode *n)
 {
-    return &c->m->estale_retry[(unsigned)retry_user(c, n) % ESTALE_RETRY_SLOTS];
+    int user = retry_user(c, n);
+    for (unsigned i = 0; i < ESTALE_RETRY_SLOTS; i++)
+        if (c->m->estale_retry[i].user == user)
+            return &c->m->estale_retry[i];
+    return NULL;
+}
+
+/* A free slot has the time 0. */
+static struct estale_retry *oldest_retry(struct mount *m)
+{
+    struct estale_retry *oldest = m->estale_retry;
+    for (unsigned i = 1; i < ESTALE_RETRY_SLOTS; i++)
+        if (m->estale_retry[i].at_us < oldest->at_us)
+            oldest = &m->estale_retry[i];
+    return oldest;
 }
 
 static bool may_be_retry(const struct call *c, const struct inode *n)
 {
     const struct estale_retry *s = retry_of(c, n);
-    return s->user == retry_user(c, n) && mount_now_us(c->m) - s->at_us < ESTALE_RETRY_US;
+    return s && mount_now_us(c->m) - s->at_us < (call_thread(c) ? ESTALE_RETRY_US : ESTALE_RETRY_UNKNOWN_THREAD_US);
 }
 
 static bool is_unused_alias(const struct call *c)
@@ -172,10 +188,12 @@ bool version_fits(const struct call *c, int flags, const struct kv_attr *a)
     bool again = is_retry(c), ok = again || fits(c, flags, a);
     if (again && !(flags & O_TRUNC))
         raise_kernel_size(c, a->size);
+    struct estale_retry *retry = retry_of(c, c->node);
     if (!ok)
-        *retry_of(c, c->node) = (struct estale_retry){.user = retry_user(c, c->node), .at_us = mount_now_us(c->m)};
-    else if (call_thread(c))
-        *retry_of(c, c->node) = (struct estale_retry){0};
+        *(retry ? retry : oldest_retry(c->m)) =
+            (struct estale_retry){.user = retry_user(c, c->node), .at_us = mount_now_us(c->m)};
+    else if (retry && call_thread(c))
+        *retry = (struct estale_retry){0};
     return ok;
 }
 
