@@ -333,8 +333,9 @@ bool access_by_number(const struct kv_request *q)
         return txn_by_number(q->data);
     if (q->op == KV_TIME)
         return false;
-    return is_number(q->key) || (has_two_keys(q) && is_number(q->key2)) || q->op == KV_NUMBERS || kv_op_is_watch(q->op) ||
-           (q->op == KV_LOCK && q->key.len) || q->flags & (KV_AS_INO | KV_PARENT | KV_CLONE | KV_PATH_LOOKUP);
+    return is_number(q->key) || (has_two_keys(q) && is_number(q->key2)) || q->op == KV_NUMBERS ||
+           kv_op_is_watch(q->op) || (q->op == KV_LOCK && q->key.len) ||
+           q->flags & (KV_AS_INO | KV_PARENT | KV_CLONE | KV_PATH_LOOKUP);
 }
 
 bool access_names_sessions(const struct kv_request *q)
@@ -485,7 +486,10 @@ static bool allows_read(const struct access_line *l, enum ctrl_read what)
            what == CTRL_READ_SNAPSHOTS;
 }
 
-static bool is_for_nodes(enum kv_op op) { return op == KV_TXN_STEP || kv_op_between_shards(op) || kv_op_ends_lease(op) || op == KV_EXPIRE; }
+static bool is_for_nodes(enum kv_op op)
+{
+    return op == KV_TXN_STEP || kv_op_between_shards(op) || kv_op_ends_lease(op) || op == KV_EXPIRE;
+}
 
 bool access_allows(const struct access_line *l, const struct access_scope *s, const struct msg *m)
 {
@@ -582,7 +586,8 @@ void access_narrow(const struct access_line *l, const struct access_scope *s, st
         narrow_listing(l, q, &room[0]);
     if (q->op == KV_TXN && q->within)
         txn_map_keys(q, rebase_line_key, &(struct confinement){l, s->dir}, &room[0]);
-    if (!q->within || q->op == KV_TXN || q->op == KV_TIME || q->op == KV_LOCK_LIST || (kv_op_is_watch(q->op) && !q->key.len))
+    if (!q->within || q->op == KV_TXN || q->op == KV_TIME || q->op == KV_LOCK_LIST ||
+        (kv_op_is_watch(q->op) && !q->key.len))
         return;
     rebase(l, s->dir, &q->key, &room[0]);
     if (has_two_keys(q))

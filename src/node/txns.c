@@ -13,6 +13,7 @@
 #include "node/internal.h"
 
 #define STEP_TIMEOUT_US 300000u /* Plus a microsecond for each byte. The reply to an earlier copy still counts. */
+#define STALLED_US 3000000u     /* Longer than an election, or a recall that nobody acknowledges. */
 #define REPLY_HOLD_US 100000u   /* A client suspects a node that is silent for twice as long. */
 
 struct step_call {
@@ -32,7 +33,7 @@ struct txn_job {
     uint32_t shard;
     struct txn_id id;
     enum txn_state state;
-    uint64_t timeout_us;    /* OPEN: the time at which it is aborted. */
+    uint64_t began_us;      /* The time when this leader found it. */
     uint64_t recall_serial; /* Participants learn no decision before the recalls up to this one have ended. */
     struct step_call *calls;
     unsigned n_calls;
@@ -44,6 +45,7 @@ struct txn_job {
 };
 
 static bool is_coordinator(const struct txn_job *j) { return j->state != TXN_PREPARED; }
+static uint64_t timeout_us(const struct txn_job *j) { return j->began_us + TXN_TIMEOUT_US; }
 static bool is_committing(const struct txn_job *j) { return j->state == TXN_OPEN && j->logs && !j->result.err; }
 
 /* ---- the client's reply ---- */
@@ -69,15 +71,15 @@ static void send_held_reply(struct node *n, struct replica *r, struct txn_job *j
 static void begin_state(struct node *n, struct replica *r, struct txn_job *j, const struct kv_txn *t)
 {
     mem_free(j->calls);
-    *j = (struct txn_job){.shard = t->shard, .id = t->id, .state = t->state, .reply = j->reply};
-    j->timeout_us = n->now_us + TXN_TIMEOUT_US;
+    *j =
+        (struct txn_job){.shard = t->shard, .id = t->id, .state = t->state, .began_us = j->began_us, .reply = j->reply};
     j->recall_serial = r->holdback.serial;
     j->n_calls = is_coordinator(j) ? t->n_participants : 1;
     j->calls = mem_zalloc(j->n_calls * sizeof(*j->calls));
     for (unsigned i = 0; i < j->n_calls; i++) {
         j->calls[i].shard = is_coordinator(j) ? t->participants[i] : t->id.coordinator;
         j->calls[i].request_id = n->next_request++;
-        j->calls[i].call.deadline_us = is_coordinator(j) ? 0 : j->timeout_us;
+        j->calls[i].call.deadline_us = is_coordinator(j) ? 0 : timeout_us(j);
     }
 }
 
@@ -89,10 +91,10 @@ static struct txn_job *find_job(const struct txns *all, unsigned from, uint32_t 
     return NULL;
 }
 
-static struct txn_job *add_job(struct txns *all)
+static struct txn_job *add_job(struct txns *all, uint64_t now_us)
 {
     ARRAY_RESERVE_ONE(all->jobs, all->n, all->cap);
-    all->jobs[all->n] = (struct txn_job){0};
+    all->jobs[all->n] = (struct txn_job){.began_us = now_us};
     return &all->jobs[all->n++];
 }
 
@@ -112,7 +114,7 @@ static void sync_jobs(struct node *n, struct replica *r)
     unsigned i = 0;
     for (const struct kv_txn *t; (t = kv_txn_at(r->kv, i)); i++) {
         struct txn_job *found = all->n > i ? find_job(all, i, t->shard, t->id) : NULL;
-        found = found ? found : add_job(all);
+        found = found ? found : add_job(all, n->now_us);
         if (found != &all->jobs[i]) {
             struct txn_job other = all->jobs[i];
             all->jobs[i] = *found;
@@ -282,11 +284,44 @@ bool txns_hold_reply(struct node *n, struct replica *r, const struct txn_request
     return false;
 }
 
+/* ---- shards that do not reply ---- */
+
+static bool has_line_in(struct bytes txn, uint32_t shard)
+{
+    struct txn t;
+    struct txn_line l;
+    for (bool valid = txn_parse(txn, &t); valid && txn_next(&t.lines, &l);)
+        if (l.shard == shard)
+            return true;
+    return false;
+}
+
+static bool has_begun(const struct replica *r, const struct kv_request *q)
+{
+    const struct kv_txn *t;
+    for (unsigned i = 0; (t = kv_txn_at(r->kv, i)); i++)
+        if (t->id.coordinator == q->shard && t->client == q->client && t->seq == q->seq)
+            return true;
+    return false;
+}
+
+bool txns_would_stall(const struct node *n, const struct replica *r, const struct kv_request *q)
+{
+    for (unsigned i = 0; q->op == KV_TXN && i < r->txns.n; i++) {
+        const struct txn_job *j = &r->txns.jobs[i];
+        bool stalled = is_coordinator(j) && n->now_us >= j->began_us + STALLED_US;
+        for (unsigned k = 0; stalled && k < j->n_calls; k++)
+            if (j->calls[k].request_id && j->calls[k].shard != q->shard && has_line_in(q->data, j->calls[k].shard))
+                return !has_begun(r, q);
+    }
+    return false;
+}
+
 /* ---- time ---- */
 
 static void work_on(struct node *n, struct replica *r, struct txn_job *j, const struct kv_txn *t)
 {
-    if (!j->logs && j->state == TXN_OPEN && n->now_us >= j->timeout_us) {
+    if (!j->logs && j->state == TXN_OPEN && n->now_us >= timeout_us(j)) {
         metrics_count_txn_timeout(n);
         begin_logging(j, (struct txn_result){.err = RGKV_ABORTED});
     }
@@ -319,7 +354,7 @@ static uint64_t work_due_us(const struct replica *r, const struct txn_job *j)
         return UINT64_MAX;
     if (j->logs)
         return log_due_us(r, j);
-    uint64_t at = j->state == TXN_OPEN ? j->timeout_us : UINT64_MAX;
+    uint64_t at = j->state == TXN_OPEN ? timeout_us(j) : UINT64_MAX;
     for (unsigned i = 0; may_send(r, j) && i < j->n_calls; i++)
         if (j->calls[i].request_id)
             at = MIN(at, j->calls[i].call.deadline_us);

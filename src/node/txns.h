@@ -21,6 +21,9 @@ void txns_tick(struct node *n, struct replica *r); /* Also called after each run
 void txns_reply(struct node *n, const struct msg *m);
 uint64_t txns_deadline_us(const struct replica *r);
 
+/* True for a new KV_TXN with a participant that has left an earlier step without a reply for seconds. It is refused
+ * for now, because it would block its files in the other shards until its timeout, and again at each retry. */
+bool txns_would_stall(const struct node *n, const struct replica *r, const struct kv_request *q);
 /* Called after each command. Returns the request if it is a transaction that is PENDING. */
 struct txn_request txns_applied(struct replica *r, const struct kv_command *c, const struct kv_result *result);
 /* Keeps the reply to such a request for a moment, so that the client gets the result without asking again.

@@ -210,8 +210,13 @@ static void silent_participant(struct sim *s)
     transfer_now(s, 1u << 0);
     transfer_now(s, 1u << 1);
     check(s, s->now_us < began_us + TXN_TIMEOUT_US + 1000000, "the names are free soon after the timeout");
+    transfer_begin(s, THREE, 0, 1000);
+    pass(s, 500);
+    check(s, !open_parts(s, 1), "the next one reserves nothing while the participant is down");
+    expect(s, RGKV_UNREACHABLE);
     unblock(s);
     group_start(s, GIDS(GROUP_OF(2)));
+    transfer_now(s, THREE);
     bank_end(s);
     check(s, !book->transfers[1].seen_at, "the transaction was aborted");
 }
@@ -353,6 +358,7 @@ static void snapshot_between_steps(struct sim *s)
     check(s, s->counts.books_in_snapshots == 2, "both snapshots were checked");
 }
 
+/* The links between groups are slow, so that a commit is on its way for most of the time. */
 static void snapshot_under_load(struct sim *s)
 {
     begin_with_snapshots(s);
@@ -360,11 +366,15 @@ static void snapshot_under_load(struct sim *s)
     b->transfers_on = true;
     b->books_max = UINT_MAX;
     b->gap_us = 1000;
+    for (unsigned from = 0; from < s->n_machines; from++)
+        for (unsigned to = 0; to < s->n_machines; to++)
+            s->network.slow_us[from][to] = from / 3 == to / 3 ? 0 : 15000;
     for (unsigned i = 0; i < SNAPSHOT_NAMES; i++) {
         pass(s, 300);
         snapshot_begin(s, i);
         expect_snapshot(s);
-        check(s, s->snapshots->took_us < 300000, "a snapshot needs at most two attempts");
+        uint64_t previous_id = i ? s->snapshots->listed[i - 1].snapshot.id : 0; /* Each attempt has a new id. */
+        check(s, s->snapshots->listed[i].snapshot.id <= previous_id + 2, "a snapshot needs at most two attempts");
     }
     bank_end(s);
     snapshots_end(s);
