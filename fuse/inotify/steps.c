@@ -69,7 +69,7 @@ static void add_lookup(struct steps *q, struct watch_file file, const struct wat
 static bool is_queued(const struct steps *q, enum step_kind kind, const struct watch_event *e)
 {
     const struct step *s = q->list ? q->list->prev : NULL;
-    for (unsigned i = 0; i < MIN(q->count, MERGE_DISTANCE); i++, s = s->prev) {
+    for (unsigned i = 0; s && i < MIN(q->count, MERGE_DISTANCE); i++, s = s->prev) {
         if (s->kind != STEP_WRITE && s->kind != STEP_ATTR)
             return false;
         if (s->kind == kind && s->file.ino == e->file.ino && s->at.name && s->at.dir == e->at.parent &&

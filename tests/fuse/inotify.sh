@@ -1,7 +1,9 @@
 #!/bin/bash
 # inotify(7) on one mount reports the changes of another, as a local disk would report them. The replay changes nothing
 # in the store, and goes on across kills and upgrades. RGKVFS_FULL=1 tries more options of the watching mount.
+. "${top_srcdir:-.}/tests/cluster/own-net.sh"
 . "${top_srcdir:-.}/tests/fuse/cases-lib.sh" || exit 1
+ip link set lo up
 limit 240
 one_group
 PYTHONPATH=$(realpath "$top_srcdir/tests/fuse")
@@ -93,6 +95,27 @@ def a_reader_of_an_old_version_keeps_its_pages_and_gets_events(a, b):
         w.so_far(a)
         equal(read(f"{b}/f"), value)
     if "cache" not in sys.argv[3]: equal(pages[:], b"o" * 20000)
+
+@case
+def readers_get_whole_versions_during_a_replay(a, b):
+    def version(i): return bytes([i]) * (100 * i)
+    def by_sendfile(fd):
+        with open(os.memfd_create("copy"), "rb", 0) as out:
+            return os.pread(out.fileno(), os.sendfile(out.fileno(), fd, 0, 1 << 20), 0)
+    if "cache=60" in sys.argv[3]: return
+    put(f"{a}/overwritten", version(1)), put(f"{a}/replaced", version(1))
+    w = Watcher().watch(b).watch(f"{b}/overwritten", "file:")
+    if not os.fork():
+        for i in range(1000 if FULL else 20):
+            put(f"{a}/overwritten", version(1 + i * 37 % 250)), replace(f"{a}/replaced", version(1 + i * 37 % 250))
+        os._exit(0)
+    os.chdir(b)
+    while not os.waitpid(-1, os.WNOHANG)[0]:
+        for name in "overwritten", "replaced":
+            with open(name, "rb", 0) as f: got = by_sendfile(f.fileno())
+            equal((got, os.getcwd()), (version(got[0]), b))
+        w.take(0)
+    assert "MOVED_TO replaced" in w.so_far(a)
 
 @case
 def a_working_directory_follows_a_rename(a, b):
@@ -241,7 +264,8 @@ def inotify_off_reports_only_the_own_mount(a, b):
 PY
 
 # The example of the manual, with two mounts for its two machines.
-example() { awk -v n="$1" '/^```/ { seen += code = !code; next } code && seen == n' "$top_srcdir/man/rgkv-inotify.7.md"; }
+page=$top_srcdir/man/rgkv-inotify.7.md
+example() { awk -v n="$1" '/^```/ { seen += code = !code; next } code && seen == n' "$page"; }
 if has inotifywait "the manual's example"; then
     example 1 | sed "s|/mnt/kv|$work/b|g; s|^inotifywait|exec &|" >"$work/example"
     bash -e "$work/example" >"$work/said" 2>&1 &
@@ -251,6 +275,29 @@ if has inotifywait "the manual's example"; then
     said_all() { same "$(sed "1,/established/d; s|$work/b|/mnt/kv|" "$work/said")" "$(example 3)"; }
     wait_until 30 said_all
     check "inotifywait prints what the manual shows" said_all
+    kill $!
+
+    mount_start ro ro || exit 1
+    inotifywait -qm "$work/ro/conf" >/dev/null &
+    echo $! >>"$work/pids"
+    check "a read-only mount says that it reports nothing" wait_until 30 grep -q "with -o ro" "$work/ro/.ctrl/error"
+    kill $!
+fi
+
+# An ordinary user's helper has no copy of the mount, and the kernel checks its permissions.
+user=65534
+if has fusermount3 "the mount of a user" && has inotifywait "the mount of a user"; then
+    install -d -o $user "$m/own" "$work/user"
+    install -o $user -m 600 "$RGKVFS_KEY" "$work/user.key"
+    install -m 755 "$rgkvfs" "$work/rgkvfs" # The build directory may be closed to others,
+    mknod -m 666 "$work/fuse" c 10 229 && mount --bind "$work/fuse" /dev/fuse # and so may the system's device.
+    rgkvfs=$work/rgkvfs mount_by user "key=$work/user.key,timeout=10" as $user
+    setpriv --reuid $user --regid $user --clear-groups inotifywait -qm --format '%e %f' "$work/user"/{own,conf} \
+        >"$work/said" &
+    echo $! >>"$work/pids"
+    knock() { mkdir "$m/$1/$RANDOM$RANDOM" && as $user grep -q "$2" "$3"; }
+    check "a user's mount reports changes" wait_until 30 knock own CREATE "$work/said"
+    check "and says where it may not" wait_until 30 knock conf "may not write" "$work/user/.ctrl/error"
     kill $!
 fi
 done_testing
