@@ -13,7 +13,9 @@ struct held_poll {
     uint32_t shard;
     uint64_t after;       /* It advances over the events that do not pass the filter. */
     uint64_t deadline_us; /* Then it gets a reply, even an empty one. */
-    uint64_t conn;        /* 0: it has closed. */
+    uint64_t arrived_us;
+    bool batches;
+    uint64_t conn; /* 0: it has closed. */
     uint64_t request_id, client, within;
     struct prefetch_wait prefetch;
     struct buf filter;
@@ -63,6 +65,8 @@ void watch_polls_hold(struct node *n, struct replica *r, uint64_t conn, uint64_t
     *h = (struct held_poll){.shard = q->shard,
                             .after = p.after,
                             .deadline_us = n->now_us + (watch_poll_needs_round(r, q) ? 0 : WATCH_HOLD_US),
+                            .arrived_us = n->now_us,
+                            .batches = p.batches,
                             .conn = conn,
                             .request_id = request_id,
                             .client = q->client,
@@ -133,12 +137,13 @@ static bool complete_page(struct node *n, struct replica *r, struct held_poll *h
     hide_list(&n->scratch, kv_nshards(r->kv));
     struct reader records = reader_of(buf_bytes(&n->scratch));
     watch_page_read(&records, &page);
-    if (!page.lost && !records.rest.len && n->now_us < h->deadline_us &&
-        kv_watch_is_quiet(r->kv, h->shard, page.position)) {
+    bool is_newest = !page.lost && kv_watch_is_quiet(r->kv, h->shard, page.position);
+    if (is_newest && !records.rest.len && n->now_us < h->deadline_us) {
         h->after = page.position;
         h->prefetch = (struct prefetch_wait){0};
         return false;
     }
+    page.prompt = is_newest && (h->batches || n->now_us - h->arrived_us < WATCH_BATCH_US / 2);
     page.renew = !page.lost && kv_watch_needs_renewal(r->kv, h->shard, replica_time_us(n, r));
     watch_page_write(n->scratch.data, &page);
     return true;
@@ -164,8 +169,20 @@ static bool reply_to(struct node *n, struct replica *r, struct held_poll *h)
     return true;
 }
 
-static bool is_ready(const struct node *n, const struct replica *r, const struct held_poll *h)
+/* True if the poll still collects events. The node's deadline then covers the end of its batch. */
+static bool awaits_batch(const struct node *n, struct watch_polls *w, const struct held_poll *h)
 {
+    uint64_t end_us = h->arrived_us + WATCH_BATCH_US;
+    if (!h->batches || n->now_us >= MIN(end_us, h->deadline_us))
+        return false;
+    w->batch_end_us = w->batch_end_us ? MIN(w->batch_end_us, end_us) : end_us;
+    return true;
+}
+
+static bool is_ready(const struct node *n, struct replica *r, const struct held_poll *h)
+{
+    if (awaits_batch(n, &r->watch_polls, h))
+        return false;
     if (n->now_us < h->deadline_us && kv_watch_is_quiet(r->kv, h->shard, h->after))
         return false;
     return !h->prefetch.job && !out_is_full(&n->out, h->conn) && !holdback_is_full(&r->holdback, h->shard);
@@ -175,6 +192,7 @@ void watch_polls_serve(struct node *n, struct replica *r)
 {
     struct watch_polls *w = &r->watch_polls;
     w->deferred = false;
+    w->batch_end_us = 0;
     if (!w->n)
         return;
     bool serves = node_kv_leader(n, r->desc.gid) == r;
@@ -196,6 +214,8 @@ void watch_polls_serve(struct node *n, struct replica *r)
 /* Any turn ends the polls that are due. A client allows for that delay. */
 uint64_t watch_polls_deadline_us(const struct watch_polls *w, uint64_t now_us)
 {
+    if (w->batch_end_us)
+        return w->batch_end_us;
     return w->n ? now_us + IDLE_TURN_US : UINT64_MAX;
 }
 

@@ -11,6 +11,7 @@ struct watch_polls {
     struct held_poll *held;
     unsigned n, cap;
     bool deferred;           /* Some polls may be ready, so the node needs another turn. */
+    uint64_t batch_end_us;   /* The earliest one of the polls that batch. 0: there is none. */
     struct buf request_data; /* Scratch. */
 };
 

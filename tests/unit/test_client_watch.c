@@ -29,6 +29,7 @@ struct world {
     struct poll_in_flight polls[FAKE_SHARDS];
     unsigned n_polls, n_watches;
     size_t page_bytes;
+    bool replies_promptly;
     struct seen watches[WATCHES];
 };
 
@@ -144,6 +145,11 @@ static void reply_to_poll(struct world *w, uint32_t shard)
                            .within = w->within,
                            .data = buf_bytes(&w->polls[shard].data)};
     assert_int_equal(rig_read(w->rig, q), RGKV_OK);
+    struct reader r = reader_of(w->rig->reply.data);
+    struct watch_page page;
+    watch_page_read(&r, &page);
+    page.prompt = w->replies_promptly;
+    watch_page_write(w->rig->out.data, &page);
     reply_with(w, shard, w->rig->reply.data);
 }
 
@@ -506,6 +512,28 @@ static void a_thousand_watches_share_one_poll_which_brings_only_their_events(voi
     assert_int_equal(w->page_bytes, WATCH_PAGE_HEAD_BYTES);
 }
 
+/* Returns how many of the polls have asked for a batch. */
+static unsigned write_for_prompt_pages(struct world *w, unsigned pages, unsigned writes_in_batch)
+{
+    uint32_t shard = kv_key_shard(bytes_str("d"), FAKE_SHARDS);
+    unsigned batches = 0;
+    w->replies_promptly = true;
+    for (struct watch_poll p; pages--; batches += p.batches) {
+        assert_true(watch_poll_parse(buf_bytes(&w->polls[shard].data), &p));
+        write_often(w, p.batches ? writes_in_batch : 1);
+        run(w);
+    }
+    return batches;
+}
+
+static void steady_writes_come_in_batches_unless_the_writer_waits_for_its_events(void **state)
+{
+    struct world *w = *state;
+    watch(w, WATCH_TREE, "d");
+    assert_in_range(write_for_prompt_pages(w, 200, 6), 180, 190);
+    assert_in_range(write_for_prompt_pages(w, 1000, 1), 1, 4);
+}
+
 static void a_malformed_page_ends_the_watch(void **state)
 {
     struct world *w = *state;
@@ -544,6 +572,7 @@ int main(void)
         TEST(a_history_exists_only_while_it_is_renewed),
         TEST(an_upgrade_keeps_each_position),
         TEST(a_thousand_watches_share_one_poll_which_brings_only_their_events),
+        TEST(steady_writes_come_in_batches_unless_the_writer_waits_for_its_events),
         TEST(a_malformed_page_ends_the_watch),
         TEST(an_older_cluster_is_not_asked),
     };

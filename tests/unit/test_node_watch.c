@@ -74,6 +74,21 @@ static void a_poll_outwaits_the_events_that_its_filter_rejects(void **state)
     buf_release(&filter);
 }
 
+static void a_poll_that_batches_gets_its_reply_when_the_batch_ends(void **state)
+{
+    struct site *s = *state;
+    struct watch_poll p = {.after = begin_watch(s, "f"), .batches = true};
+    assert_int_equal(poll_for(s, "f", p, KV_MAY_WAIT), NO_REPLY);
+    bob_writes(s, KV_PUT, "f", 0644);
+    assert_int_equal(s->mounts[ALICE].err, NO_REPLY);
+    site_wait(s, WATCH_BATCH_US);
+    assert_true(expect_page(s, "f").prompt);
+    hold_poll(s, "f", s->mounts[BOB].attr.version);
+    site_wait(s, WATCH_BATCH_US);
+    bob_writes(s, KV_PUT, "f", 0644);
+    assert_false(expect_page(s, "f").prompt);
+}
+
 static void a_probe_and_a_poll_from_the_future_wait_for_a_read_round(void **state)
 {
     struct site *s = *state;
@@ -129,6 +144,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(a_held_poll_gets_a_change_in_the_turn_that_applies_it_without_a_read_round),
         TEST(a_poll_outwaits_the_events_that_its_filter_rejects),
+        TEST(a_poll_that_batches_gets_its_reply_when_the_batch_ends),
         TEST(a_probe_and_a_poll_from_the_future_wait_for_a_read_round),
         TEST(a_held_poll_ends_when_its_leader_or_its_shard_goes),
         TEST(an_idle_leader_asks_for_a_renewal_by_its_own_clock),

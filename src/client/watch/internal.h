@@ -14,6 +14,7 @@
 #include <uthash.h>
 #include <utlist.h>
 
+#include "client/watch/pace.h"
 #include "client/watch/watcher.h"
 #include "kv/watch/protocol.h"
 
@@ -66,6 +67,7 @@ struct stream {
     bool changed;      /* Subscriptions have come or gone since the filter was made. */
     bool renews;       /* A KV_WATCH is to be submitted. */
     struct pending poll, renewal;
+    struct pace pace;
     bool has_page;
     struct buf page;            /* The records of the last reply, */
     size_t page_read;           /* the bytes of them that were dispatched, */

@@ -143,14 +143,16 @@ static void start_replied(struct watcher *w, struct subscription *sub, const str
 
 /* ---- polls ---- */
 
-static bool records_are_valid(struct bytes records, uint64_t after, uint64_t end)
+/* Returns the number of revisions that have records. Clears r->ok unless they are in order, and within the bounds. */
+static unsigned count_revisions(struct reader *r, uint64_t after, uint64_t end)
 {
-    struct reader r = reader_of(records);
-    uint64_t lowest = after + 1;
-    for (struct watch_record e; watch_record_next(&r, &e); lowest = e.revision)
-        if (e.revision < lowest || e.revision > end)
-            return false;
-    return r.ok;
+    unsigned n = 0;
+    uint64_t last = after;
+    for (struct watch_record e; watch_record_next(r, &e); last = e.revision) {
+        r->ok &= e.revision > after && e.revision >= last && e.revision <= end;
+        n += e.revision > last;
+    }
+    return n;
 }
 
 static void page_arrived(struct watcher *w, struct stream *s, struct bytes data)
@@ -158,13 +160,15 @@ static void page_arrived(struct watcher *w, struct stream *s, struct bytes data)
     struct reader r = reader_of(data);
     struct watch_page page;
     watch_page_read(&r, &page);
-    if (!r.ok || (page.lost && page.position <= s->position) || !records_are_valid(r.rest, s->position, page.position))
+    struct bytes records = r.rest;
+    pace_note_page(&s->pace, page.prompt, count_revisions(&r, s->position, page.position));
+    if (!r.ok || (page.lost && page.position <= s->position))
         watches_end_behind(w, s, UINT64_MAX, WATCH_END_FAILED, RGKV_PROTOCOL, "a node has sent malformed events");
     else if (page.lost)
         watches_end_behind(w, s, page.position, WATCH_END_LOST, RGKV_STALE, LOST);
     else {
         buf_clear(&s->page);
-        buf_put(&s->page, r.rest);
+        buf_put(&s->page, records);
         s->has_page = true;
         s->page_read = 0;
         s->page_end = page.position;

@@ -54,7 +54,7 @@ struct watch_place {
 struct watch_event {
     enum watch_op op;
     uint32_t shard;
-    uint64_t revision; /* The events of one transaction share it, and so do those for the names of one file. */
+    uint64_t revision; /* The file's version after the change. The events for the names of one file share it. */
     bool own;          /* This client has made the change, and not by a transaction. */
     struct watch_file file;
     uint64_t size;           /* Of `file`. */

@@ -3,14 +3,14 @@
  *   step     le64 directory, u8 length, name, u8 guarded; if so, then le16 mode, le32 uid, le32 gid
  *   record   u8 operation, flags, type, the other file's type; le64 revision, client, inode number, size; if there is
  *            another file, its le64 inode number and size; le16 length and the path; with two places, the second path
- *   poll     le64 after, filter
+ *   poll     le64 after, u8 batches, filter
  *   page     le64 position, u8 flags */
 #include "kv/watch/protocol.h"
 
 #include "base/mutant.h"
 
 enum { RECORD_GONE = 1, RECORD_OTHER_GONE = 2, RECORD_REDIRECT = 4, RECORD_CROSSES = 8, RECORD_FLAGS_ALL = 15 };
-enum { PAGE_LOST = 1, PAGE_RENEW = 2, PAGE_FLAGS_ALL = 3 };
+enum { PAGE_LOST = 1, PAGE_RENEW = 2, PAGE_PROMPT = 4, PAGE_FLAGS_ALL = 7 };
 
 #define FILTER_BYTES_MIN 32u
 #define FILTER_BYTES_PER_KEY 2u
@@ -248,6 +248,7 @@ bool watch_filter_passes(struct bytes filter, const struct watch_record *e)
 void watch_poll_put(struct buf *out, const struct watch_poll *p)
 {
     buf_put_le64(out, p->after);
+    buf_put_u8(out, p->batches);
     buf_put(out, p->filter);
 }
 
@@ -255,6 +256,7 @@ bool watch_poll_parse(struct bytes in, struct watch_poll *ret_p)
 {
     struct reader r = reader_of(in);
     ret_p->after = read_le64(&r);
+    ret_p->batches = read_u8(&r);
     ret_p->filter = r.rest;
     return r.ok && r.rest.len <= WATCH_FILTER_BYTES_MAX;
 }
@@ -262,7 +264,7 @@ bool watch_poll_parse(struct bytes in, struct watch_poll *ret_p)
 void watch_page_write(uint8_t to[WATCH_PAGE_HEAD_BYTES], const struct watch_page *p)
 {
     le_write(to, p->position, 8);
-    to[8] = (p->lost ? PAGE_LOST : 0) | (p->renew ? PAGE_RENEW : 0);
+    to[8] = (p->lost ? PAGE_LOST : 0) | (p->renew ? PAGE_RENEW : 0) | (p->prompt ? PAGE_PROMPT : 0);
 }
 
 void watch_page_read(struct reader *r, struct watch_page *ret_p)
@@ -271,5 +273,6 @@ void watch_page_read(struct reader *r, struct watch_page *ret_p)
     uint8_t flags = read_u8(r);
     ret_p->lost = flags & PAGE_LOST;
     ret_p->renew = flags & PAGE_RENEW;
+    ret_p->prompt = flags & PAGE_PROMPT;
     r->ok &= flags <= PAGE_FLAGS_ALL;
 }

@@ -22,6 +22,7 @@
 #define WATCH_RESUME_US (3600ull * 1000000u)                /* A history outlives its last poll by so long. */
 #define WATCH_KEEP_US (WATCH_RESUME_US + 600ull * 1000000u) /* So a client renews it every ten minutes. */
 #define WATCH_HOLD_US 2000000u
+#define WATCH_BATCH_US 4000u
 #define WATCH_NAMES_MAX 256u /* A change of a file with more names has events for so many. */
 
 /* ---- paths ---- */
@@ -77,6 +78,7 @@ bool watch_filter_passes(struct bytes filter, const struct watch_record *e);
 struct watch_poll {
     uint64_t after;
     struct bytes filter;
+    bool batches; /* The leader collects events for WATCH_BATCH_US before it replies. */
 };
 void watch_poll_put(struct buf *out, const struct watch_poll *p);
 MUST_USE bool watch_poll_parse(struct bytes in, struct watch_poll *ret_p);
@@ -87,6 +89,8 @@ struct watch_page {
     uint64_t position;
     bool lost;  /* The history lacks events that the poll asks for. No record follows. */
     bool renew; /* The client should send another KV_WATCH, which needs no key. */
+    /* The page is no backlog, and the poll has batched or has waited less than half of WATCH_BATCH_US. */
+    bool prompt;
 };
 #define WATCH_PAGE_HEAD_BYTES 9u
 void watch_page_write(uint8_t to[WATCH_PAGE_HEAD_BYTES], const struct watch_page *p);
