@@ -1,15 +1,16 @@
 """The measurements of coordination.sh:  coordination.py WORK ETCD_LEADER FUNCTION ARGUMENT…
 
 WORK has the mounts `a` and `b`. Programs write on `a`, and watch on `b`."""
-import contextlib, ctypes, itertools, multiprocessing.pool, os, resource, select, statistics, sys, threading, time
+import contextlib, ctypes, itertools, multiprocessing.pool, os, resource, statistics, sys, threading, time
 import etcd_client
-from figures import median_ratio, missed, rate, report, take_turns
+from figures import SECONDS, median_ratio, missed, rate, report, take_turns
 
 os.chdir(sys.argv[1])
 ETCD = sys.argv[2]
 VALUE = b"v" * 256
 IN_MODIFY = 2
 WRITERS = 4
+SLICES = 4
 
 
 def write(path):
@@ -85,8 +86,6 @@ def inotify_delay():
         libc = ctypes.CDLL(None)
         fd = libc.inotify_init()
         assert libc.inotify_add_watch(fd, b"b/notified", IN_MODIFY) > 0
-        while not select.select([fd], [], [], 0.1)[0]: write("a/notified/f")  # The mount has to notice the watch.
-        while select.select([fd], [], [], 0.1)[0]: os.read(fd, 4096)
         return lambda: os.read(fd, 4096)
 
     os.mkdir("a/notified")
@@ -142,8 +141,7 @@ def follow(pipe, paths, reading):
 
 
 def write_rate(path):
-    rate(lambda: write(path), 0.3)
-    return rate(lambda: write(path))
+    return rate(lambda: write(path), SECONDS / SLICES)
 
 
 def unwatched_directory():
@@ -156,27 +154,28 @@ def unwatched_directory():
 
 
 def watchers(count):
+    """The writers change between a watched shard and another in short turns, because a disk's speed drifts."""
     def writers(top):
         return sum(pool.map(write_rate, [f"a/{top}/{n}/f" for n in range(WRITERS)], 1))
 
-    def writers_beside(paths, reading):
+    def measure(paths, reading, who):
         with beside(follow, paths, reading) as pipe:
-            result = writers("many")
+            for _ in range(SLICES): writers("many")
+            turns = [take_turns(lambda: writers("many"), lambda: writers(unwatched)) for _ in range(SLICES)]
             assert not pipe.poll(), "a watch has ended"
-        return result
+        watched, alone = (sum(rates, []) for rates in zip(*turns))
+        cost = 100 - 100 * median_ratio(watched, alone)
+        report(f"{count} watchers {who}: {WRITERS} writers do {statistics.median(watched):.0f}/s, "
+               f"in a shard without watchers {statistics.median(alone):.0f}/s; cost {cost:.0f} %", "under 10 %",
+               cost < 10)
 
     count = int(count)
     os.mkdir("a/many")
     own, unwatched = [f"many/{n}" for n in range(count)], unwatched_directory()
     with multiprocessing.Pool(WRITERS) as pool:
         pool.map(os.mkdir, [f"a/{path}" for path in own + [f"{unwatched}/{n}" for n in range(WRITERS)]])
-        alone, spread, idle = take_turns(lambda: writers(unwatched), lambda: writers_beside(own, count),
-                                         lambda: writers_beside(["many"] * count, 0))
-    for rates, who in (spread, f"of a directory each, {WRITERS} of which change"), \
-                      (idle, "of the changing directory that do not read"):
-        cost = 100 - 100 * median_ratio(rates, alone)
-        report(f"{count} watchers {who}: {WRITERS} writers do {statistics.median(rates):.0f}/s, "
-               f"without watchers {statistics.median(alone):.0f}/s; cost {cost:.0f} %", "under 10 %", cost < 10)
+        measure(own, count, f"of a directory each, {WRITERS} of which change")
+        measure(["many"] * count, 0, "of the changing directory that do not read")
 
 
 globals()[sys.argv[3]](*sys.argv[4:])
