@@ -69,6 +69,7 @@ void watch_getattr(fuse_req_t req, fuse_ino_t id, struct fuse_file_info *fi)
 
 struct lookup_call {
     struct call call;
+    uint64_t parent;
     struct watch_target dir;
     struct buf typed;               /* The path below .ctrl/watch, with a NUL. */
     struct bytes name;              /* Its last component. */
@@ -154,13 +155,23 @@ static void stat_child(struct lookup_call *c, struct bytes name, call_done *done
     buf_release(&key);
 }
 
+/* The kernel repeats the lookup of a name that it knew, and that must not take a second timeout. */
+static void reply_failure(struct lookup_call *c, const struct client_effect *e)
+{
+    struct mount *m = c->call.m;
+    if (rgkv_err_errno(e->err) == EHOSTDOWN || rgkv_err_errno(e->err) == ETIMEDOUT)
+        lookup_failures_add(&m->lookup_failures, call_thread(&c->call), c->parent, (const char *)c->name.data, e->err,
+                            mount_now_us(m));
+    call_reply_err(&c->call, e->err, e->why);
+}
+
 static void bare_found(struct call *call, const struct client_effect *e)
 {
     struct lookup_call *c = (struct lookup_call *)call;
     if (e->err == RGKV_NOT_FOUND)
         reply_literal(c);
     else if (e->err)
-        call_reply_err(call, e->err, e->why);
+        reply_failure(c, e);
     else
         reply_child(c, c->bare, &e->reply->attr, c->position);
 }
@@ -171,7 +182,7 @@ static void literal_found(struct call *call, const struct client_effect *e)
     if (!e->err)
         c->literal = e->reply->attr;
     if (e->err && e->err != RGKV_NOT_FOUND)
-        call_reply_err(call, e->err, e->why);
+        reply_failure(c, e);
     else if ((c->literal.type == KV_DIR && !c->wants_file) || !watch_position_split(c->name, &c->bare, &c->position))
         reply_literal(c);
     else if (c->bare.len)
@@ -191,7 +202,13 @@ void watch_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
     }
     struct lookup_call *c = begin(req, dir->path, name);
     c->dir = watch_target_copy(&dir->target);
-    stat_child(c, c->name, literal_found);
+    c->parent = parent;
+    enum rgkv_err again =
+        lookup_failures_take(&c->call.m->lookup_failures, call_thread(&c->call), parent, name, c->call.started_us);
+    if (again)
+        call_reply_errno(&c->call, rgkv_err_errno(again));
+    else
+        stat_child(c, c->name, literal_found);
 }
 
 /* The walk to this name has just refreshed the attributes of the mount's root. */

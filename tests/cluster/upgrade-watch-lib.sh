@@ -2,7 +2,7 @@
 
 check_watches_before_format() {
     mkdir "$work/b/watched"
-    check_errno EOPNOTSUPP "before the format, a watch is refused" cat "$work/b/.ctrl/watch/watched"
+    check_errno ENOTSUP "before the format, a watch is refused" cat "$work/b/.ctrl/watch/watched"
     check "and the error says what is missing" grep -q "watch/watched .*0\.8\.0" "$work/b/.ctrl/error"
     check "so does the command" grep -q "0\.8\.0" <("$rgkvfs" watch "$work/b/watched" 2>&1)
     check "which names an old mount" grep -q "older release" <("$rgkvfs" watch "$work/a/watched" 2>&1)

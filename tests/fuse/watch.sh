@@ -48,6 +48,21 @@ check_same "the examples print what their comments say" \
     "$(PATH=${rgkvfs%/*}:$PATH timeout 60 bash -e "$work/examples" | without_revisions)" \
     "$(sed -nE 's/.*# ((create|rename|\{).*)/\1/p' "$work/examples" | without_revisions)"
 
+# ---- a cluster that does not answer ----
+
+mount_start hasty cache=none || exit 1
+exec 3<"$work/hasty/.ctrl/watch/apps" 4<"$work/hasty/.ctrl/watch/apps/web"
+echo timeout=1 >"$work/hasty/.ctrl/mount/options"
+node_stop 1
+check_errno EHOSTDOWN "an open fails" cat "$work/hasty/.ctrl/watch/apps/web"
+check_same "after one timeout" "$(grep -c "lookup /.ctrl/watch/apps " "$work/hasty/.ctrl/error")" 1
+"$rgkvfs" watch "$work/hasty/apps" 2>/dev/null
+check_same "the command has its status for that" $? 2
+node_continue 1
+mkdir "$m/apps/later"
+check_same "a watch that has begun outlasts the timeout" "$(next_line)" "mkdir apps/later"
+exec 3<&- 4<&-
+
 # ---- the end of a mount ----
 
 "$rgkvfs" watch --ready "$work/b/apps" >"$work/lines" 2>"$work/complaint" &
