@@ -139,6 +139,7 @@ static void probe_expire(struct kv *k, const struct kv_request *q)
     link_attr(&o, m);
     watch_probe_request(&o);
     txn_blocks_change(&o);
+    redirect_shard(&o, o.at.key);
     op_find(&o, o.at.parent, m);
     probe_old_rows(&o, &o.at);
 }

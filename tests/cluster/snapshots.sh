@@ -107,6 +107,7 @@ is_stored() {
     done
 }
 check "the file reaches the table" wait_until 60 is_stored
+touch "$work/b/ephemeral" && setfattr -n user.rgkv.owner -v mount "$work/b/ephemeral"
 for i in 1 2 3; do mount -o "remount,size=$(($(used_mb $i) + 40))m" "$work/node$i"; done
 check "the disks are full" wait_until 20 status_says "refuses writes"
 check_errno ENOSPC "a new snapshot is refused" mkdir "$snapshots/more"
@@ -116,6 +117,9 @@ schedule "every 1s keep 2"
 check "and why the schedule fails" wait_until 20 status_says "scheduled snapshot failed: .* nearly full"
 schedule off
 check "the old one can be read" cmp "$work/large" "$snapshots/holder/large"
+check_errno ENOSPC "a TTL cannot be set" setfattr -n user.rgkv.ttl -v 100 "$m/ephemeral"
+mount_stop b
+check "but files still end with their mount" wait_until 30 test ! -e "$m/ephemeral"
 check "dropping works" rmdir "$snapshots/holder"
 check "and makes room for a new snapshot" wait_until 90 mkdir "$snapshots/more"
 done_testing

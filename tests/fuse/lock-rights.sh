@@ -66,6 +66,15 @@ check "the directory is full" wait_until 20 sh -c "! mkdir '$work/limited/'\$\$"
 check "the key still locks" flock -n "$work/limited/f" true
 check "and gives the lock back" flock -n "$m/small/f" true
 
+# ---- files that expire, or end with their mount ----
+check_fails "a key that reads sets no TTL" setfattr -n user.rgkv.ttl -v 1 "$work/reader/f"
+check "a key with a full quota sets one" setfattr -n user.rgkv.ttl -v 1 "$work/limited/f"
+check "and the file goes" wait_until 30 test ! -e "$m/small/f"
+touch "$m/small/mine"
+check "the key makes a file ephemeral" setfattr -n user.rgkv.owner -v mount "$work/limited/mine"
+check "it sees that in the list" grep -q "^/mine .*type=ephemeral" "$work/limited/.ctrl/locks"
+check_fails "a key for another directory does not" grep -q ephemeral "$work/writer/.ctrl/locks"
+
 # ---- the key's directory is renamed, and removed ----
 mv "$m/app/web" "$m/app/site"
 check "the key locks there" wait_until 20 flock -n "$work/writer/g" true
@@ -74,6 +83,8 @@ check_fails "the lock excludes others" flock -n "$m/app/site/g" true
 rm -r "$m/app/site"
 kill "$pid"
 for name in writer reader limited everywhere; do mount_stop $name; done
+check "the ephemeral file goes with its mount" wait_until 30 test ! -e "$m/small/mine"
+check_fails "which did not have to expire" grep -q "ephemeral files" "$work"/node?.log
 only_a_has_sessions() { [ "$(node_sum lock_sessions)" -le 2 ]; }
 check "unmounting closes the sessions" wait_until 20 only_a_has_sessions
 done_testing
