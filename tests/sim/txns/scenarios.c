@@ -1,6 +1,7 @@
 /* The hard cases of transactions. Account i is in shard i. The shards 0, 1 and 2 begin in three different groups, and
  * the lowest shard of a transaction coordinates it. The tellers read all the time. */
 #include <limits.h>
+#include <stdio.h>
 
 #include "tests/sim/bed.h"
 #include "tests/sim/outages.h"
@@ -186,6 +187,28 @@ static void abort_before_prepare(struct sim *s)
     bank_end(s);
 }
 
+static void forged_decision(struct sim *s)
+{
+    struct buf data = {0};
+    struct txn_step step = {0};
+    begin(s);
+    s->bank->script.records = true;
+    prepare_one_of_two(s, 0);
+    const struct sim_parcel *prepare = s->bank->script.recorded[0].parcel;
+    check(s, prepare && txn_step_parse(prepare->msg.kv_request.request.data, &step), "a PREPARE is recorded");
+    if (s->failed)
+        return;
+    struct msg m = {.kind = MSG_KV_REQUEST, .id = 1, .cluster = prepare->msg.cluster, .kv_request.gid = GROUP_OF(0)};
+    m.kv_request.request = txn_step_request(0, &(struct txn_step){.kind = TXN_DECIDE, .id = step.id}, &data);
+    network_forge(s, 0, leader_machine(s, GROUP_OF(0)), &m);
+    buf_release(&data);
+    audit(s, 300);
+    check(s, !transfers_have_outcomes(s), "the transaction is still open");
+    unblock(s);
+    expect(s, RGKV_OK);
+    bank_end(s);
+}
+
 static void circle(struct sim *s)
 {
     static const unsigned accounts[TELLERS] = {1u << 0 | 1u << 1, 1u << 1 | 1u << 2, 1u << 2 | 1u << 0};
@@ -198,6 +221,17 @@ static void circle(struct sim *s)
             check(s, !s->bank->errands[i][SLOT_TRANSFER].err, "all three commit");
     }
     bank_end(s);
+}
+
+static bool timeout_is_counted(struct sim *s)
+{
+    char line[ADDR_BYTES_MAX + 64];
+    unsigned leader = leader_machine(s, GROUP_OF(0));
+    if (leader == UINT_MAX)
+        return false;
+    snprintf(line, sizeof(line), "rgkv_node_txn_timeouts_total{node=\"%s\"} 1", s->machines[leader].addr);
+    pass(s, 2500);
+    return text_has(s, CTRL_READ_METRICS, line);
 }
 
 static void silent_participant(struct sim *s)
@@ -217,6 +251,7 @@ static void silent_participant(struct sim *s)
     unblock(s);
     group_start(s, GIDS(GROUP_OF(2)));
     transfer_now(s, THREE);
+    check(s, timeout_is_counted(s), "a metric counts the timeout");
     bank_end(s);
     check(s, !book->transfers[1].seen_at, "the transaction was aborted");
 }
@@ -416,5 +451,6 @@ const struct scenario scenarios_txns[] = {
     {"X11", "Constant transactions do not keep a snapshot from being taken", 12, -1, snapshot_under_load, true},
     {"X12", "Participants free their names after the coordinator is abandoned", 12, -1, abandoned_coordinator},
     {"X13", "A transaction ends after a participant is abandoned", 12, -1, abandoned_participant},
+    {"X14", "Only the coordinator's leader decides", 12, -1, forged_decision},
     {0},
 };
