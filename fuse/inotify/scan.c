@@ -4,6 +4,7 @@
 #include "fuse/inotify/scan.h"
 
 #include <dirent.h>
+#include <malloc.h>
 #include <pthread.h>
 #include <signal.h>
 #include <stdio.h>
@@ -156,11 +157,15 @@ static void *run(void *arg)
     return NULL;
 }
 
-/* The thread must not take the signals that an upgrade keeps pending. */
+/* The thread must not take the signals that an upgrade keeps pending. A heap of its own would take 64 MiB of the
+ * mount's address space for good. */
 static bool start_thread(struct job *j)
 {
     sigset_t all, before;
     pthread_t thread;
+#ifdef M_ARENA_MAX
+    (void)mallopt(M_ARENA_MAX, 1);
+#endif
     sigfillset(&all);
     (void)pthread_sigmask(SIG_SETMASK, &all, &before);
     bool started = !pthread_create(&thread, NULL, run, j);
