@@ -437,6 +437,7 @@ static bool allows_kv(const struct access_line *l, const struct access_scope *s,
         return own && (!l->path[0] || s->dir) && is_valid_listing(q);
     case KV_WATCH: /* The same holds for events. */
     case KV_WATCH_POLL:
+    case KV_WATCH_JOIN:
         return own && (!l->path[0] || s->dir) && (!q->key.len || within(l, q->key));
     case KV_LOCK_END:
         return own && writes_everywhere(l);

@@ -42,6 +42,7 @@ const char *kv_op_name(uint32_t op)
         [KV_CACHE_RENEW] = "cache_renew",
         [KV_OWNER_RENEW] = "owner_renew",
         [KV_WATCH_POLL] = "watch_poll",
+        [KV_WATCH_JOIN] = "watch_join",
     };
     return op < ARRAY_LEN(names) ? names[op] : NULL;
 }
@@ -71,7 +72,7 @@ static bool may_name_ino(const struct kv_request *q)
 {
     if (q->op == KV_PATCH || q->op == KV_APPEND)
         return !(q->set & KV_SET_ATIME); /* the wire has one number for both */
-    if (names_ino_since_inodes(q->op) || q->op == KV_LOCK || (q->op == KV_WATCH && q->key.len))
+    if (names_ino_since_inodes(q->op) || q->op == KV_LOCK || (kv_op_is_watch(q->op) && q->key.len))
         return kv_by_number(q);
     return q->op == KV_GET || q->op == KV_STAT || (q->op == KV_SETATTR && q->key.len) || is_xattr(q->op) || q->op == KV_EXPIRE;
 }
@@ -280,6 +281,7 @@ static enum rgkv_err op_check(const struct kv_request *q, uint32_t nshards)
     case KV_TXN_STEP:
         return txn_request_valid(q, nshards) ? RGKV_OK : RGKV_INVALID;
     case KV_WATCH:
+    case KV_WATCH_JOIN:
         return !q->data.len || q->data.len == sizeof(uint64_t) ? RGKV_OK : RGKV_INVALID;
     case KV_WATCH_POLL:
         return !q->key.len && watch_poll_parse(q->data, &(struct watch_poll){0}) ? RGKV_OK : RGKV_INVALID;

@@ -77,8 +77,9 @@ enum kv_op {
     KV_CACHE_RENEW, /* Renews the client's read leases in that group (cache/read_lease.h; FORMAT_READ_LEASES). */
     KV_OWNER_RENEW, /* Renews the client's owner sessions in that group (lifetime.h). */
     KV_WATCH_POLL,  /* The next events of that history. It has no key. */
+    KV_WATCH_JOIN,  /* As KV_WATCH, for a shard that has a history. NO_DATA: it has none. */
 };
-enum { KV_WRITE_LAST = KV_WATCH, KV_READ_LAST = KV_WATCH_POLL };
+enum { KV_WRITE_LAST = KV_WATCH, KV_READ_LAST = KV_WATCH_JOIN };
 
 enum kv_flag {
     KV_CREATE_ONLY = 1 << 0, /* EXISTS if the key exists. */
@@ -217,7 +218,7 @@ static inline bool kv_op_is_lock(enum kv_op op)
 {
     return (op >= KV_LOCK && op <= KV_LOCK_BAR) || op == KV_LOCK_RENEW || op == KV_LOCK_LIST || op == KV_OWNER_RENEW;
 }
-static inline bool kv_op_is_watch(enum kv_op op) { return op == KV_WATCH || op == KV_WATCH_POLL; }
+static inline bool kv_op_is_watch(enum kv_op op) { return op == KV_WATCH || op == KV_WATCH_POLL || op == KV_WATCH_JOIN; }
 static inline bool kv_op_known(uint32_t op)
 {
     return (op >= KV_PUT && op <= KV_WRITE_LAST) || (op >= KV_STAT && op <= KV_READ_LAST);

@@ -1,4 +1,8 @@
+/* A mount that watches the root has a poll for each shard, and most of them wait. So a turn visits only the polls that
+ * are awake: the new ones, those that batch or wait for a prefetch or for room, and those whose shard has changed. */
 #include "node/watch_polls.h"
+
+#include <utlist.h>
 
 #include "base/mutant.h"
 #include "kv/watch/poll.h"
@@ -6,20 +10,61 @@
 #include "node/internal.h"
 #include "node/list_guard.h"
 
-#define POLLS_MAX 262144u /* Of one replica. One connection has at most one for each shard. */
-#define IDLE_TURN_US 100000u
+#define SWEEP_US 100000u /* A poll ends at most so long after its deadline. The client allows for that. */
 
 struct held_poll {
     uint32_t shard;
-    uint64_t after;       /* It advances over the events that do not pass the filter. */
-    uint64_t deadline_us; /* Then it gets a reply, even an empty one. */
+    uint64_t after; /* It advances over the events that do not pass the filter. */
     uint64_t arrived_us;
+    uint64_t deadline_us; /* Then it gets a reply, even an empty one. */
     bool batches;
-    uint64_t conn; /* 0: it has closed. */
-    uint64_t request_id, client, within;
+    uint64_t conn, request_id, client, within;
     struct prefetch_wait prefetch;
     struct buf filter;
+    struct held_poll *prev, *next;             /* Of its shard. */
+    struct held_poll *prev_awake, *next_awake; /* prev_awake is NULL while it sleeps. */
 };
+
+/* ---- the lists ---- */
+
+static void poll_wake(struct watch_polls *w, struct held_poll *h)
+{
+    if (!h->prev_awake)
+        DL_APPEND2(w->awake, h, prev_awake, next_awake);
+}
+
+static void poll_sleep(struct watch_polls *w, struct held_poll *h)
+{
+    if (h->prev_awake)
+        DL_DELETE2(w->awake, h, prev_awake, next_awake);
+    h->prev_awake = NULL;
+}
+
+static void poll_free(struct watch_polls *w, struct held_poll *h)
+{
+    poll_sleep(w, h);
+    DL_DELETE(w->of_shard[h->shard], h);
+    w->n--;
+    buf_release(&h->filter);
+    mem_free(h);
+}
+
+static void poll_refuse(struct node *n, struct replica *r, struct held_poll *h, enum rgkv_err err)
+{
+    struct msg m = {.kind = MSG_KV_REPLY, .kv_reply.err = err};
+    if (err == RGKV_NOT_LEADER && r->state == REPLICA_RUNNING)
+        strncpy(m.kv_reply.leader_addr, replica_leader_addr(n, r, NULL), sizeof m.kv_reply.leader_addr - 1);
+    node_reply(n, h->conn, h->request_id, &m);
+    poll_free(&r->watch_polls, h);
+}
+
+static struct held_poll *poll_find(const struct watch_polls *w, uint32_t shard, uint64_t conn)
+{
+    struct held_poll *h = w->of_shard[shard];
+    while (h && h->conn != conn)
+        h = h->next;
+    return h;
+}
 
 /* ---- arrival ---- */
 
@@ -39,40 +84,31 @@ bool watch_poll_needs_round(const struct replica *r, const struct kv_request *q)
 }
 
 /* The client has usually cancelled the earlier poll. If it has not, BUSY makes it ask again. */
-static struct held_poll *place_for(struct node *n, struct replica *r, uint64_t conn, uint32_t shard)
-{
-    struct watch_polls *w = &r->watch_polls;
-    for (struct held_poll *h = w->held; h < w->held + w->n; h++)
-        if (h->conn == conn && h->shard == shard) {
-            serve_kv_refuse(n, r, conn, h->request_id, RGKV_BUSY);
-            buf_release(&h->filter);
-            return h;
-        }
-    if (w->n == POLLS_MAX)
-        return NULL;
-    ARRAY_RESERVE_ONE(w->held, w->n, w->cap);
-    return &w->held[w->n++];
-}
-
 void watch_polls_hold(struct node *n, struct replica *r, uint64_t conn, uint64_t request_id, const struct kv_request *q)
 {
-    struct watch_poll p = poll_of(q);
-    struct held_poll *h = place_for(n, r, conn, q->shard);
-    if (!h) {
-        serve_kv_refuse(n, r, conn, request_id, RGKV_BUSY);
-        return;
+    struct watch_polls *w = &r->watch_polls;
+    if (!w->of_shard) {
+        w->nshards = kv_nshards(r->kv);
+        w->of_shard = mem_zalloc(w->nshards * sizeof(struct held_poll *));
     }
+    struct watch_poll p = poll_of(q);
+    struct held_poll *earlier = poll_find(w, q->shard, conn), *h = mem_alloc(sizeof *h);
+    if (earlier)
+        poll_refuse(n, r, earlier, RGKV_BUSY);
     *h = (struct held_poll){.shard = q->shard,
                             .after = p.after,
-                            .deadline_us = n->now_us + (watch_poll_needs_round(r, q) ? 0 : WATCH_HOLD_US),
                             .arrived_us = n->now_us,
+                            .deadline_us = n->now_us + (watch_poll_needs_round(r, q) ? 0 : WATCH_HOLD_US),
                             .batches = p.batches,
                             .conn = conn,
                             .request_id = request_id,
                             .client = q->client,
                             .within = q->within};
     buf_put(&h->filter, p.filter);
-    r->watch_polls.deferred = true;
+    DL_APPEND(w->of_shard[h->shard], h);
+    w->n++;
+    poll_wake(w, h);
+    w->deferred = true;
 }
 
 /* ---- the list of credentials is no file (list_guard.h) ---- */
@@ -175,67 +211,104 @@ static bool awaits_batch(const struct node *n, struct watch_polls *w, const stru
     uint64_t end_us = h->arrived_us + WATCH_BATCH_US;
     if (!h->batches || n->now_us >= MIN(end_us, h->deadline_us))
         return false;
-    w->batch_end_us = w->batch_end_us ? MIN(w->batch_end_us, end_us) : end_us;
+    w->batch_end_us = MIN(w->batch_end_us, end_us);
     return true;
 }
 
-static bool is_ready(const struct node *n, struct replica *r, const struct held_poll *h)
+static void serve_awake(struct node *n, struct replica *r, struct held_poll *h)
 {
-    if (awaits_batch(n, &r->watch_polls, h))
-        return false;
-    if (n->now_us < h->deadline_us && kv_watch_is_quiet(r->kv, h->shard, h->after))
-        return false;
-    return !h->prefetch.job && !out_is_full(&n->out, h->conn) && !holdback_is_full(&r->holdback, h->shard);
+    struct watch_polls *w = &r->watch_polls;
+    if (awaits_batch(n, w, h))
+        return;
+    if (n->now_us < h->deadline_us && kv_watch_is_quiet(r->kv, h->shard, h->after)) {
+        poll_sleep(w, h);
+        return;
+    }
+    if (h->prefetch.job || out_is_full(&n->out, h->conn) || holdback_is_full(&r->holdback, h->shard))
+        return;
+    if (n->out.replied_bytes >= TURN_BYTES_MAX)
+        w->deferred = true;
+    else if (reply_to(n, r, h))
+        poll_free(w, h);
+}
+
+/* ---- the turn ---- */
+
+static void wake_changed(struct replica *r)
+{
+    struct watch_polls *w = &r->watch_polls;
+    w->applied_index = r->applied.index;
+    for (uint32_t shard = 0; shard < w->nshards; shard++) {
+        struct held_poll *h = w->of_shard[shard];
+        while (h && h->prev_awake)
+            h = h->next;
+        if (!h || kv_watch_is_quiet(r->kv, shard, h->after))
+            continue; /* All sleeping polls of a shard have had the same events. */
+        for (; h; h = h->next)
+            poll_wake(w, h);
+    }
+}
+
+static void wake_due(struct watch_polls *w, uint64_t now_us)
+{
+    w->sweep_us = now_us + SWEEP_US;
+    for (uint32_t shard = 0; shard < w->nshards; shard++)
+        for (struct held_poll *h = w->of_shard[shard]; h; h = h->next)
+            if (now_us >= h->deadline_us)
+                poll_wake(w, h);
+}
+
+static void refuse_all(struct node *n, struct replica *r)
+{
+    for (uint32_t shard = 0; shard < r->watch_polls.nshards; shard++)
+        while (r->watch_polls.of_shard[shard])
+            poll_refuse(n, r, r->watch_polls.of_shard[shard], RGKV_NOT_LEADER);
 }
 
 void watch_polls_serve(struct node *n, struct replica *r)
 {
     struct watch_polls *w = &r->watch_polls;
     w->deferred = false;
-    w->batch_end_us = 0;
+    w->batch_end_us = UINT64_MAX;
+    if (w->n && node_kv_leader(n, r->desc.gid) != r)
+        refuse_all(n, r);
     if (!w->n)
         return;
-    bool serves = node_kv_leader(n, r->desc.gid) == r;
-    for (unsigned i = 0; i < w->n;) {
-        struct held_poll *h = &w->held[i];
-        bool ready = serves && h->conn && is_ready(n, r, h), has_room = n->out.replied_bytes < TURN_BYTES_MAX;
-        w->deferred |= ready && !has_room;
-        if (serves && h->conn && !(ready && has_room && reply_to(n, r, h))) {
-            i++;
-            continue;
-        }
-        if (!serves)
-            serve_kv_refuse(n, r->kv ? r : NULL, h->conn, h->request_id, RGKV_NOT_LEADER);
-        buf_release(&h->filter);
-        *h = w->held[--w->n];
+    if (w->applied_index != r->applied.index)
+        wake_changed(r);
+    if (n->now_us >= w->sweep_us)
+        wake_due(w, n->now_us);
+    for (struct held_poll *h = w->awake, *next; h; h = next) {
+        next = h->next_awake;
+        serve_awake(n, r, h);
     }
 }
 
-/* Any turn ends the polls that are due. A client allows for that delay. */
 uint64_t watch_polls_deadline_us(const struct watch_polls *w, uint64_t now_us)
 {
-    if (w->batch_end_us)
-        return w->batch_end_us;
-    return w->n ? now_us + IDLE_TURN_US : UINT64_MAX;
+    return w->n ? MAX(MIN(w->batch_end_us, w->sweep_us), now_us) : UINT64_MAX;
 }
 
 void watch_polls_prefetched(struct watch_polls *w, uint64_t job)
 {
-    for (unsigned i = 0; i < w->n; i++)
-        prefetch_wake(&w->held[i].prefetch, job);
+    for (struct held_poll *h = w->awake; h; h = h->next_awake)
+        prefetch_wake(&h->prefetch, job);
 }
 
 void watch_polls_conn_closed(struct watch_polls *w, uint64_t conn)
 {
-    for (unsigned i = 0; i < w->n; i++)
-        if (w->held[i].conn == conn)
-            w->held[i].conn = 0;
+    for (uint32_t shard = 0; w->n && shard < w->nshards; shard++) {
+        struct held_poll *h = poll_find(w, shard, conn);
+        if (h)
+            poll_free(w, h);
+    }
 }
 
 void watch_polls_release(struct watch_polls *w)
 {
-    for (unsigned i = 0; i < w->n; i++)
-        buf_release(&w->held[i].filter);
-    mem_free(w->held);
+    for (uint32_t shard = 0; shard < w->nshards; shard++)
+        while (w->of_shard[shard])
+            poll_free(w, w->of_shard[shard]);
+    mem_free(w->of_shard);
     buf_release(&w->request_data);
 }

@@ -8,10 +8,14 @@
 #include "node/node.h"
 
 struct watch_polls {
-    struct held_poll *held;
-    unsigned n, cap;
+    struct held_poll **of_shard; /* A list for each, with at most one poll of a connection. NULL before the first. */
+    uint32_t nshards;
+    unsigned n;
+    struct held_poll *awake;
+    uint64_t applied_index;  /* The sleeping polls have no events up to this entry. */
+    uint64_t sweep_us;       /* Then the polls that are due are woken. */
+    uint64_t batch_end_us;   /* The earliest one of the polls that batch, or UINT64_MAX. */
     bool deferred;           /* Some polls may be ready, so the node needs another turn. */
-    uint64_t batch_end_us;   /* The earliest one of the polls that batch. 0: there is none. */
     struct buf request_data; /* Scratch. */
 };
 

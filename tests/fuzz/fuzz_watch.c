@@ -9,12 +9,13 @@
 #define INODES 4u
 #define STARTED_AT 1u
 
-/* The watcher needs only these two of the engine. */
+/* The watcher needs only these of the engine. */
 const struct ctrl_view *client_view(const struct client *c)
 {
     static const struct ctrl_view view = {.nshards = 1, .format = FORMAT_WATCHES};
     return &view;
 }
+uint32_t client_key_shard(const struct client *c, struct bytes key) { return 0; }
 uint64_t client_id(const struct client *c) { return 1; }
 
 static void store_again(const struct watch_record *e)
@@ -49,7 +50,7 @@ static uint64_t take_effects(struct watcher *w)
     const struct client_effect started = {.reply = &(struct kv_reply){.attr.version = STARTED_AT}};
     uint64_t poll = 0, revision = STARTED_AT + 1;
     for (struct watcher_effect e; watcher_next(w, &e);) {
-        if (e.kind == WATCHER_SUBMIT && e.request->op == KV_WATCH)
+        if (e.kind == WATCHER_SUBMIT && e.request->op != KV_WATCH_POLL)
             watcher_replied(w, e.id, &started);
         else if (e.kind == WATCHER_SUBMIT)
             poll = e.id;

@@ -100,11 +100,12 @@ static void submit(struct world *w, const struct watcher_effect *e)
 {
     struct kv_request q = *e->request;
     q.within = w->within;
-    if (q.op == KV_WATCH) {
-        enum rgkv_err err = rig_do(w->rig, q);
+    if (q.op != KV_WATCH_POLL) {
+        enum rgkv_err err = q.op == KV_WATCH ? rig_do(w->rig, q) : rig_read(w->rig, q);
+        const struct kv_reply *reply = q.op == KV_WATCH ? &w->rig->last.reply : &w->rig->reply;
         uint32_t shard = q.key.len ? kv_key_shard(q.key, FAKE_SHARDS) : q.shard;
         watcher_replied(w->watcher, e->id,
-                        &(struct client_effect){.err = err, .why = "", .reply = &w->rig->last.reply, .shard = shard});
+                        &(struct client_effect){.err = err, .why = "", .reply = reply, .shard = shard});
         return;
     }
     struct poll_in_flight *p = &w->polls[q.shard];
@@ -456,7 +457,10 @@ static void a_history_exists_only_while_it_is_renewed(void **state)
     w->rig->time_us += HOUR;
     does(w, KV_PUT, "d/f", "");
     assert_int_equal(history_rows(w), 0);
+    struct seen *next = watch(w, WATCH_TREE, "d");
+    does(w, KV_PUT, "d/g", "");
     expect(w, s, "LOST;");
+    expect(w, next, "create d/g;");
 }
 
 static void an_upgrade_keeps_each_position(void **state)
@@ -499,8 +503,10 @@ static void an_upgrade_keeps_each_position(void **state)
 static void a_thousand_watches_share_one_poll_which_brings_only_their_events(void **state)
 {
     struct world *w = *state;
+    uint64_t applied = w->rig->applied;
     for (unsigned i = 0; i < 1000; i++)
         watch(w, WATCH_TREE, "d/in");
+    assert_int_equal(w->rig->applied, applied + 1);
     does(w, KV_PUT, "d/in/f", "");
     run(w);
     assert_int_equal(w->n_polls, 2);

@@ -30,7 +30,7 @@ struct subscription {
     struct watch *watch;
     uint32_t shard;
     uint64_t after;        /* It has had the events up to this revision, and up to the position of its stream. */
-    struct pending start;  /* Its KV_WATCH. */
+    struct pending start;  /* Its KV_WATCH or KV_WATCH_JOIN. */
     struct anchor *anchor; /* NULL: it is in no stream, because its watch is starting or paused. */
     struct subscription *prev, *next;
     uint64_t visited; /* The serial of the last event that was compared with it. */
@@ -44,7 +44,8 @@ struct watch {
     struct watch_spec spec; /* Its bytes are in `key` and `name`. */
     struct buf key, name;
     enum watch_state state;
-    bool pauses; /* It is paused, or will be when it has started. */
+    bool must_log; /* A KV_WATCH_JOIN has found no history, so the watch starts again with KV_WATCH. */
+    bool pauses;   /* It is paused, or will be when it has started. */
     struct subscription *subscriptions;
     unsigned n_subscriptions, n_submitted, n_started;
     struct watch *prev, *next; /* In watcher.to_start, while it has requests to submit. */
@@ -117,6 +118,7 @@ void pending_cancel(struct watcher *w, struct pending *p); /* It may have no req
 void stream_join(struct watcher *w, struct subscription *s);
 void stream_leave(struct watcher *w, struct subscription *s); /* It may be in no stream. */
 uint64_t subscription_position(const struct watcher *w, const struct subscription *s);
+bool stream_is_polled(const struct watcher *w, uint32_t shard);
 void stream_wake(struct watcher *w, struct stream *s);
 /* Makes the stream's next request. False: it has none, and is no longer awake. It must have no page. */
 bool stream_next_request(struct watcher *w, struct stream *s, struct watcher_effect *ret_e);
@@ -126,8 +128,9 @@ void streams_free(struct watcher *w);
 struct watch *watch_new(struct watcher *w, uint64_t id, const struct watch_spec *spec);
 struct watch *watch_find(const struct watcher *w, uint64_t id);
 bool watch_spans_shards(const struct watch_spec *spec);
-void watch_subscribe(struct watch *t, unsigned n);  /* Makes its subscriptions. */
-void watch_run(struct watcher *w, struct watch *t); /* All subscriptions have started. It runs, or is paused. */
+void watch_subscribe(struct watch *t, unsigned n);         /* Makes its subscriptions. */
+void watch_start_anew(struct watcher *w, struct watch *t); /* It forgets them, and their requests. */
+void watch_run(struct watcher *w, struct watch *t);        /* All subscriptions have started. It runs, or is paused. */
 void watch_report(struct watcher *w, struct queued_report r);
 void watch_end(struct watcher *w, struct watch *t, enum watch_end end, enum rgkv_err err, const char *why);
 /* Ends the watches of the stream that lack events up to this revision. */

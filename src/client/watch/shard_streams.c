@@ -42,6 +42,11 @@ static struct stream *stream_of(struct watcher *w, uint32_t shard)
     return w->streams[shard];
 }
 
+bool stream_is_polled(const struct watcher *w, uint32_t shard)
+{
+    return shard < w->n_streams && w->streams[shard] && w->streams[shard]->anchors;
+}
+
 void stream_wake(struct watcher *w, struct stream *s)
 {
     if (!s->prev)

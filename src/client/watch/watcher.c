@@ -33,7 +33,7 @@ uint64_t watcher_start(struct watcher *w, const struct watch_spec *spec)
 {
     ASSERT(spec->scope >= WATCH_TREE && spec->scope <= WATCH_NAME);
     struct watch *t = watch_new(w, ++w->last_id, spec);
-    DL_APPEND(w->to_start, t);
+    watch_start_anew(w, t);
     return t->id;
 }
 
@@ -88,6 +88,9 @@ static void start_request(struct watcher *w, const struct subscription *sub)
         q->flags = KV_IF_INO;
         q->ino = spec->ino;
     }
+    uint32_t likely_shard = spec->ino ? client_key_shard(w->engine, q->key) : q->shard;
+    if (stream_is_polled(w, likely_shard) && !sub->watch->must_log)
+        q->op = KV_WATCH_JOIN;
     buf_clear(&w->room.data);
     if (spec->resumes)
         buf_put_le64(&w->room.data, spec->after);
@@ -117,7 +120,10 @@ static bool submit_start(struct watcher *w, struct watch *t, struct watcher_effe
 /* A start that may or may not have been applied has changed nothing that a user can see. */
 static void start_failed(struct watcher *w, struct watch *t, const struct client_effect *done)
 {
-    if (done->err == RGKV_STALE)
+    if (done->err == RGKV_NO_DATA && !t->must_log) {
+        t->must_log = true;
+        watch_start_anew(w, t);
+    } else if (done->err == RGKV_STALE)
         watch_end(w, t, WATCH_END_NOT_RESUMABLE, RGKV_STALE, NOT_RESUMABLE);
     else if (done->err == RGKV_UNKNOWN)
         watch_end(w, t, WATCH_END_FAILED, RGKV_UNREACHABLE, "the cluster did not reply in time");
@@ -128,10 +134,12 @@ static void start_failed(struct watcher *w, struct watch *t, const struct client
 static void start_replied(struct watcher *w, struct subscription *sub, const struct client_effect *done)
 {
     struct watch *t = sub->watch;
-    if (done->err)
-        start_failed(w, t, done);
     if (t->state == WATCH_OVER)
         return;
+    if (done->err) {
+        start_failed(w, t, done);
+        return;
+    }
     sub->shard = done->shard;
     sub->after = t->spec.resumes ? t->spec.after : done->reply->attr.version;
     if (++t->n_started < t->n_subscriptions)

@@ -41,7 +41,7 @@ static void watch_load(struct archive *a, struct watcher *w)
     struct watch *t = watch_new(w, id, &spec);
     t->pauses = archive_number(a, 3, 0);
     if (!archive_has(a, 4)) {
-        DL_APPEND(w->to_start, t);
+        watch_start_anew(w, t);
         return;
     }
     watch_subscribe(t, archive_count(a, 4));

@@ -58,6 +58,16 @@ static void watch_detach(struct watcher *w, struct watch *t)
     }
 }
 
+void watch_start_anew(struct watcher *w, struct watch *t)
+{
+    watch_detach(w, t);
+    mem_free(t->subscriptions);
+    t->subscriptions = NULL;
+    t->n_subscriptions = t->n_submitted = t->n_started = 0;
+    t->state = WATCH_NEW;
+    DL_APPEND(w->to_start, t);
+}
+
 /* The watch stays in its streams until the report is given out, because a walk over them may have called this. */
 void watch_end(struct watcher *w, struct watch *t, enum watch_end end, enum rgkv_err err, const char *why)
 {

@@ -302,6 +302,7 @@ enum rgkv_err op_execute(struct op *o)
     case KV_WATCH:
         return op_watch(o);
     case KV_WATCH_POLL:
+    case KV_WATCH_JOIN:
     case KV_RENAME_TARGET:
     case KV_SETTLE:
     case KV_RELEASE:

@@ -1,6 +1,7 @@
 /* Reads: between runs of commands, in one go, so that what is seen together was true together (P24). */
 #include "kv/fs/fs.h"
 #include "kv/txn/reserve.h"
+#include "kv/watch/record.h"
 
 #include <endian.h>
 
@@ -258,6 +259,8 @@ enum rgkv_err read_execute(struct op *o, struct buf *out, struct kv_reply *r)
     case KV_XATTR_GET:
     case KV_XATTR_LIST:
         return read_xattr(o, out);
+    case KV_WATCH_JOIN:
+        return read_watch_join(o, r);
     case KV_UPLOAD_OPEN:
     case KV_UPLOAD_WRITE:
     case KV_UPLOAD_DROP:

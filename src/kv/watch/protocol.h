@@ -12,7 +12,8 @@
  *
  * KV_WATCH with a key fails unless that directory exists, or with KV_IF_INO that file. Its data is empty, or the le64
  * revision after which the client resumes; it is STALE if the history lacks events after that one. The version in the
- * reply is the shard's revision. */
+ * reply is the shard's revision. A client that polls the shard already starts further watches with KV_WATCH_JOIN, which
+ * is the same as a read. */
 #ifndef RGKV_KV_WATCH_PROTOCOL_H
 #define RGKV_KV_WATCH_PROTOCOL_H
 

@@ -148,7 +148,7 @@ void watch_note_crossing(struct op *o, enum watch_op op, const struct kv_attr *a
     append(o, &e, o->at.key, BYTES_EMPTY);
 }
 
-/* ---- KV_WATCH ---- */
+/* ---- KV_WATCH, KV_WATCH_JOIN ---- */
 
 /* The revision at which the watched directory was made is *ret_made. Before it, its path meant another directory. */
 static enum rgkv_err watched_find(struct op *o, uint64_t *ret_made)
@@ -173,14 +173,28 @@ static bool can_resume(struct op *o, uint64_t made)
     return after == revision || watch_history_reaches(o->k, o->q->shard, after, &oldest);
 }
 
-enum rgkv_err op_watch(struct op *o)
+static enum rgkv_err start_check(struct op *o)
 {
     uint64_t made;
     enum rgkv_err err = watched_find(o, &made);
+    return !err && o->q->data.len && !can_resume(o, made) ? RGKV_STALE : err;
+}
+
+enum rgkv_err read_watch_join(struct op *o, struct kv_reply *r)
+{
+    enum rgkv_err err = shard_is_watched(o->k, o->q->shard) ? start_check(o) : RGKV_NO_DATA;
     if (err)
         return err;
-    if (o->q->data.len && !can_resume(o, made))
-        return RGKV_STALE;
+    r->attr.version = o->k->shards[o->q->shard].revision;
+    r->has_attr = true;
+    return RGKV_OK;
+}
+
+enum rgkv_err op_watch(struct op *o)
+{
+    enum rgkv_err err = start_check(o);
+    if (err)
+        return err;
     watch_history_keep(o->k, o->q->shard);
     o->attr = (struct kv_attr){.version = o->revision};
     return RGKV_OK;

@@ -12,7 +12,7 @@
 struct sent_request {
     uint64_t id, engine_id; /* `id` is the watcher's; 0 for the read after an event. */
     uint64_t ino, revision; /* Of that event. */
-    uint64_t watch;         /* KV_WATCH: the watch that it starts. */
+    uint64_t watch;         /* The watch that it starts, or 0. */
     struct sent_request *prev, *next;
 };
 
@@ -62,7 +62,11 @@ void watches_done(struct sim *s, const struct client_effect *e)
     else if (!e->err && e->reply->attr.ino == r->ino && e->reply->attr.version < r->revision)
         sim_fail(s, "a read after the event of revision %lu has found version %lu", r->revision,
                  e->reply->attr.version);
+    z->starting = e->err == RGKV_NO_DATA ? r->watch : 0; /* It starts again. */
     request_free(z, r);
+    if (z->starting)
+        watches_take_effects(s);
+    z->starting = 0;
 }
 
 /* ---- the watcher's effects ---- */
@@ -71,7 +75,7 @@ static void submit_for_watcher(struct sim *s, const struct watcher_effect *e)
 {
     struct kv_request q = *e->request;
     q.within = s->watches->within;
-    submit(s, (struct sent_request){.id = e->id, .watch = q.op == KV_WATCH ? s->watches->starting : 0}, &q);
+    submit(s, (struct sent_request){.id = e->id, .watch = q.op != KV_WATCH_POLL ? s->watches->starting : 0}, &q);
 }
 
 static void cancel(struct sim *s, uint64_t id)
