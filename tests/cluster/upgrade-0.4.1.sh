@@ -105,7 +105,7 @@ check_snapshots_before_format
 check_watches_before_format
 set_ttl() { setfattr -n user.rgkv.ttl -v 1 "$work/$1/short-lived"; }
 echo x >"$work/b/short-lived"
-check_errno EOPNOTSUPP "before the format, a TTL is refused" set_ttl b
+check_errno ENOTSUP "before the format, a TTL is refused" set_ttl b
 check "and the error says what is missing" grep -q "cannot expire until all nodes" "$work/b/.ctrl/error"
 run_txn() { printf 'if d exists\nput by-txn = done\ncommit\n' | "$rgkvfs" txn "$work/b"; }
 check "before the format, a transaction says what is missing" grep -q "0.8.0 on every node" <(run_txn 2>&1)
