@@ -7,7 +7,9 @@
 #define RESCAN_US 1000000u
 #define AUDIT_US 5000000u
 #define EXPECT_US 2000000u /* From a probe until its watch must show in /proc. */
-#define REST_FACTOR 100u   /* Each kind of scan takes at most 1 % of a processor. */
+#define SWEEP_US 2000000u
+#define SWEEP_SPAN_US 60000000u
+#define REST_FACTOR 100u /* Each kind of scan takes at most 1 % of a processor. */
 #define NEVER UINT64_MAX
 
 enum scan_kind { SCAN_SOON, SCAN_TICK, SCAN_AUDIT, SCAN_FULL, SCAN_KINDS };
@@ -22,6 +24,7 @@ struct finder {
     struct scan *scan; /* Under way; or NULL. */
     enum scan_kind kind;
     uint64_t began_us;
+    uint64_t used_us; /* About the time of the last request. */
 };
 
 static uint64_t start_of(const struct finder *f, enum scan_kind kind)
@@ -56,6 +59,21 @@ static void request(struct finder *f, enum scan_kind kind, uint64_t delay_us)
     set_timer(f);
 }
 
+/* The kernel sends no request for a path that it has cached. Unless it checks modes, it sends none for the directory in
+ * which a path begins. */
+static bool hides_watches(const struct mount *m)
+{
+    return m->options->cache_kernel || m->options->cache_s > 0 || (!m->uid && !m->options->allow_other);
+}
+
+/* The intervals grow while the mount is unused. */
+static void sweep(struct finder *f)
+{
+    uint64_t unused_us = mount_now_us(f->m) - f->used_us;
+    if (hides_watches(f->m) && unused_us < SWEEP_SPAN_US + (uint64_t)(f->m->options->cache_s * 1e6))
+        request(f, SCAN_FULL, MAX(SWEEP_US, unused_us / 2));
+}
+
 static void take_marks(struct finder *f, const struct scan_result *result)
 {
     for (size_t i = 0; i < result->count; i++) {
@@ -82,6 +100,8 @@ static void scanned(void *arg, const struct scan_result *result)
         subscriptions_drop_older(f->subscriptions, missed_before_us);
     else if (f->kind == SCAN_AUDIT && subscriptions_have_older(f->subscriptions, missed_before_us))
         request(f, SCAN_FULL, 0);
+    if (f->kind == SCAN_FULL)
+        sweep(f);
     if (f->watchers.count || subscriptions_have_older(f->subscriptions, NEVER))
         request(f, SCAN_AUDIT, AUDIT_US);
     set_timer(f);
@@ -129,6 +149,8 @@ void finder_note_caller(struct finder *f, int tid)
 {
     if (!callers_note(&f->callers, tid, uv_now(f->m->loop)))
         return;
+    f->used_us = mount_now_us(f->m);
+    sweep(f);
     if (f->callers.soon.count)
         request(f, SCAN_SOON, SOON_US);
     request(f, SCAN_TICK, RESCAN_US);

@@ -42,7 +42,7 @@ static bool root_open(struct root *r)
 {
     if (r->fd >= 0)
         return true;
-    r->fd = (int)syscall(SYS_open_tree, AT_FDCWD, r->mountpoint, OPEN_TREE_CLONE);
+    r->fd = (int)syscall(SYS_open_tree, AT_FDCWD, r->mountpoint, OPEN_TREE_CLONE | AT_NO_AUTOMOUNT);
     r->is_copy = r->fd >= 0;
     if (!r->is_copy)
         r->fd = open(r->mountpoint, O_PATH);

@@ -32,8 +32,9 @@ struct subscriptions {
     struct subscription *by_ino;
     struct steps queue;
     struct replay *replay;
-    bool overflowed;   /* Some have CATCH_UP_ALWAYS because the queue was full. */
-    bool told_refusal; /* .ctrl/error has said why no subscription is possible. */
+    bool overflowed;            /* Some have CATCH_UP_ALWAYS because the queue was full. */
+    bool told_refusal;          /* .ctrl/error has said why no subscription is possible. */
+    enum rgkv_err recorded_err; /* The last failure in .ctrl/error. */
     void (*settled)(void *arg, uint64_t ino);
     void *arg;
 };
@@ -106,6 +107,10 @@ static void take_end(struct subscription *s, const struct watch_report *r)
 {
     s->watch_id = 0;
     s->phase = r->end == WATCH_END_GONE ? PHASE_GONE : PHASE_FAILED;
+    if (r->end == WATCH_END_FAILED && r->err != RGKV_NOT_FOUND && r->err != s->all->recorded_err) {
+        s->all->recorded_err = r->err;
+        replay_record(s->all->m, rgkv_err_errno(r->err), *r->why ? r->why : rgkv_err_sentence(r->err));
+    }
     if (r->end == WATCH_END_LOST)
         record_loss(s->all->m);
     if (r->end == WATCH_END_LOST || r->end == WATCH_END_MOVED)
@@ -153,7 +158,7 @@ bool subscriptions_are_possible(const struct mount *m)
 
 static void tell_refusal(struct subscriptions *all)
 {
-    if (all->told_refusal)
+    if (all->told_refusal || all->m->stopping)
         return;
     all->told_refusal = true;
     if (all->m->options->read_only)

@@ -126,9 +126,10 @@ def a_working_directory_follows_a_rename(a, b):
     w.so_far(a)
     equal(os.getcwd(), f"{b}/new")
 
+# On most of these mounts the kernel sends no request for this watch.
 @case
 def a_watch_in_a_container_gets_events(a, b):
-    code = ("import os, sys; from inotify_help import *; os.stat('/mnt'); w = Watcher().watch('/mnt');"
+    code = ("import os, sys; from inotify_help import *; w = Watcher().watch('/mnt');"
             "w.await_subscription(sys.argv[1]); os.mkdir(sys.argv[1] + '/d'); w.until('CREATE d/')")
     subprocess.run(["unshare", "--mount", "--pid", "--fork", "--mount-proc", "sh", "-ec",
                     'mount --bind -o ro "$1" /mnt; exec python3 -c "$2" "$3"', "-", b, code, a], check=True)
@@ -253,6 +254,28 @@ def the_clusters_root_can_be_watched(a, b):
         w.until(f"CLOSE_WRITE top{i}")
         os.rename(f"{top_a}/top{i}", f"{top_a}/renamed{i}")
         w.until(f"MOVED_TO renamed{i}")
+
+@case
+def a_watch_follows_a_top_level_directory_through_renames(a, b):
+    w, root = Watcher().watch(b), Watcher().watch(top_b)
+    root.await_subscription(top_a)
+    for i in range(4):
+        os.rename(a, a := f"{top_a}/place{i}")
+        root.until(f"MOVED_TO place{i}/")
+        w.so_far(a)
+    for name in os.listdir(a): os.unlink(f"{a}/{name}")
+    os.rmdir(a)
+    w.until("DELETE_SELF "), root.until("DELETE place3/")
+
+@case
+def the_own_mount_reports_its_transactions_and_expired_files(a, b):
+    import subprocess
+    w = Watcher().watch(b)
+    subprocess.run([os.environ["rgkvfs"], "txn", top_b], check=True, stdout=subprocess.DEVNULL,
+                   input=f"put {os.path.basename(b)}/f = x\ncommit\n".encode())
+    equal(w.until("CLOSE_WRITE f"), ["CREATE f", "MODIFY f"])
+    os.setxattr(f"{b}/f", "user.rgkv.ttl", b"1")
+    w.until("DELETE f")
 
 @case
 def inotify_off_reports_only_the_own_mount(a, b):

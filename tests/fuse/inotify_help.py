@@ -12,7 +12,7 @@ class Watcher:
     """An event is a text such as "CREATE name/": its kind, the watch's label, the name, and a slash for a directory."""
 
     def __init__(self):
-        self.fd, self.labels, self.unread, self.fences = libc.inotify_init1(os.O_CLOEXEC), {}, [], 0
+        self.fd, self.labels, self.unread = libc.inotify_init1(os.O_CLOEXEC), {}, []
 
     def watch(self, path, label=""):
         wd = libc.inotify_add_watch(self.fd, path.encode(), sum(BITS.values()))
@@ -41,9 +41,9 @@ class Watcher:
 
     def so_far(self, directory):
         """All events of the changes so far in a directory that has the empty label. Repetitions count once."""
-        self.fences += 1
-        os.symlink("-", f"{directory}/fence{self.fences}")
-        events = self.until(f"CREATE fence{self.fences}")
+        fence = f"fence{time.monotonic_ns()}"
+        os.symlink("-", f"{directory}/{fence}")
+        events = self.until(f"CREATE {fence}")
         return [e for i, e in enumerate(events) if events[i - 1:i] != [e]]
 
     def await_subscription(self, directory):
