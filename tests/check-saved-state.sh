@@ -101,8 +101,8 @@ src/client/handover.c
     src/ctrl/ctrl.h ctrl_shard
 src/client/watch/watcher_archive.c
     src/client/watch/watcher.h watch_spec
-    src/client/watch/internal.h watcher streams n_streams awake pending cancelled reports reports_cap records serial
-        room request number data path guards at to event why
+    src/client/watch/internal.h watcher to_start streams n_streams awake pending cancelled reports reports_cap records
+        serial room request number data path guards at to event why
     src/client/watch/internal.h watch state must_log prev end err why
     src/client/watch/internal.h subscription watch start anchor prev visited
 src/client/owner/owner.c

@@ -1,4 +1,4 @@
-/* What clients and shards send each other about watches (FORMAT_WATCHES).
+/* What clients and shards send each other about watches (FORMAT_WATCHES; P54).
  *
  *     client                                  shard
  *       ── KV_WATCH ───────────────────────────▶  logged: the shard keeps a history of its events for WATCH_KEEP_US
