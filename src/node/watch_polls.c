@@ -78,9 +78,7 @@ static struct watch_poll poll_of(const struct kv_request *q)
 
 bool watch_poll_needs_round(const struct replica *r, const struct kv_request *q)
 {
-    struct kv_shard_status shard;
-    kv_shard_status(r->kv, q->shard, &shard);
-    return !(q->flags & KV_MAY_WAIT) || poll_of(q).after > shard.revision;
+    return !(q->flags & KV_MAY_WAIT) || !kv_watch_has_reached(r->kv, q->shard, poll_of(q).after);
 }
 
 /* The client has usually cancelled the earlier poll. If it has not, BUSY makes it ask again. */

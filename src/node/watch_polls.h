@@ -1,7 +1,7 @@
 /* The leader holds each KV_WATCH_POLL until its shard has events for it (kv/watch/protocol.h).
  *
  * Applied events are committed, so a held poll needs no round of heartbeats. A poll gets one first if the client is
- * looking for the leader, or if it is ahead of this replica. */
+ * looking for the leader, or if this replica may be behind the watch: it lacks that revision, or the history. */
 #ifndef RGKV_NODE_WATCH_POLLS_H
 #define RGKV_NODE_WATCH_POLLS_H
 

@@ -102,6 +102,17 @@ static void a_probe_and_a_poll_from_the_future_wait_for_a_read_round(void **stat
     }
 }
 
+/* A deposed leader has not applied the KV_WATCH, but has reached the revision after which that one resumes. */
+static void only_a_confirmed_leader_says_that_a_shard_has_no_history(void **state)
+{
+    struct site *s = *state;
+    s->holds_rounds = true;
+    hold_poll(s, "f", 0);
+    s->holds_rounds = false;
+    site_wait(s, WATCH_HOLD_US / 4);
+    assert_true(expect_page(s, NULL).lost);
+}
+
 static void a_held_poll_ends_when_its_leader_or_its_shard_goes(void **state)
 {
     struct site *s = *state;
@@ -146,6 +157,7 @@ int main(void)
         TEST(a_poll_outwaits_the_events_that_its_filter_rejects),
         TEST(a_poll_that_batches_gets_its_reply_when_the_batch_ends),
         TEST(a_probe_and_a_poll_from_the_future_wait_for_a_read_round),
+        TEST(only_a_confirmed_leader_says_that_a_shard_has_no_history),
         TEST(a_held_poll_ends_when_its_leader_or_its_shard_goes),
         TEST(an_idle_leader_asks_for_a_renewal_by_its_own_clock),
         TEST(the_list_of_credentials_has_no_events_and_a_file_of_its_name_has),

@@ -55,6 +55,11 @@ void watch_poll_read(struct kv *k, const struct kv_request *q, struct buf *out)
     watch_page_write(out->data + head, &page);
 }
 
+bool kv_watch_has_reached(const struct kv *k, uint32_t shard, uint64_t revision)
+{
+    return shard_is_watched(k, shard) && revision <= k->shards[shard].revision;
+}
+
 bool kv_watch_is_quiet(const struct kv *k, uint32_t shard, uint64_t after)
 {
     const struct watch_history *h = watch_history_of(k, shard);

@@ -1,5 +1,5 @@
 /* A mount that watches whatever the other workloads change. It starts, pauses, stops and resumes watches of each scope,
- * and is frozen, cut off, killed and upgraded (workload.c). The model knows nothing of recorded events: it compares the
+ * and is frozen, cut off and upgraded (workload.c). The model knows nothing of recorded events: it compares the
  * files of a shard before and after each command (changes.c). Each event must match such a change, and each change
  * that a watch covers must get its event once (check.c). */
 #ifndef RGKV_TESTS_SIM_WATCHES_H

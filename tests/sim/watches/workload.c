@@ -244,21 +244,32 @@ static void upgrade(struct sim *s)
     mount_archive(&a, s->watches);
     archive_pass_release(&saved);
     archive_pass_release(&loaded);
+    if (s->caches)
+        caching_give_cache(s, s->watches->caller);
     s->counts.watch_upgrades++;
 }
 
-/* The next mount may have a credential for one directory. */
-static void kill_and_mount(struct sim *s)
+static void stop_all(struct sim *s)
+{
+    struct sim_watches *z = s->watches;
+    for (struct watch_model *w = z->watches; w < z->watches + WATCHES_MAX; w++) {
+        watcher_stop(z->watcher, w->id);
+        check_release(w);
+    }
+    caller_drain(s, z->caller);
+}
+
+/* The next watches may be confined to one directory. The process stays, because the simulator's connections outlive
+ * it: a new engine would take the replies to the old one's polls for its own. */
+static void change_credential(struct sim *s)
 {
     struct sim_watches *z = s->watches;
     uint32_t shard;
-    process_renew(s);
-    for (struct watch_model *w = z->watches; w < z->watches + WATCHES_MAX; w++)
-        check_release(w);
+    stop_all(s);
     z->within = 0;
     const struct name_entry *dir = prng_chance(&z->prng, 1, 3) ? draw_entry(s, true, &shard) : NULL;
     z->within = dir ? dir->attr.ino : 0;
-    sim_trace(s, "the watching mount is killed; the next one is within %lx", z->within);
+    sim_trace(s, "all watches are stopped; the next ones are within %lx", z->within);
 }
 
 static void disturb(struct sim *s)
@@ -270,11 +281,9 @@ static void disturb(struct sim *s)
     else if (what < 4)
         outage_cut(s, z->caller, what == 2 ? outage_draw_machines(s, &z->prng) : 0, outage_draw_machines(s, &z->prng));
     else if (what == 4)
-        kill_and_mount(s);
+        change_credential(s);
     else if (may_upgrade(z))
         upgrade(s);
-    if (what >= 4 && s->caches)
-        caching_give_cache(s, z->caller);
 }
 
 void watches_event(struct sim *s)
@@ -338,11 +347,7 @@ void watches_finish(struct sim *s)
     if (late)
         sim_fail(s, "without any fault watch %lu still waits for %s", late->id,
                  late->started ? check_missing(s, late)->entry.path : "its start");
-    for (struct watch_model *w = z->watches; w < z->watches + WATCHES_MAX; w++) {
-        watcher_stop(z->watcher, w->id);
-        check_release(w);
-    }
-    caller_drain(s, z->caller);
+    stop_all(s);
 }
 
 void watches_free(struct sim_watches *z)
