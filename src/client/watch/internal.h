@@ -7,7 +7,7 @@
  *   shard_streams.c    the position, filter and poll of each shard
  *
  * A watch has one subscription, or one for each shard if it watches the root. A stream polls from the lowest position
- * of its subscriptions. So one that resumes takes the stream back, and the others skip the events that they have had. */
+ * of its subscriptions. So one that resumes takes the stream back, and the others skip what they have had. */
 #ifndef RGKV_CLIENT_WATCH_INTERNAL_H
 #define RGKV_CLIENT_WATCH_INTERNAL_H
 

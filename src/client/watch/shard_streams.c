@@ -32,7 +32,7 @@ static struct stream *stream_of(struct watcher *w, uint32_t shard)
 {
     if (!w->streams) {
         w->n_streams = client_view(w->engine)->nshards;
-        w->streams = mem_zalloc(w->n_streams * sizeof *w->streams);
+        w->streams = mem_zalloc(w->n_streams * sizeof(struct stream *));
     }
     ASSERT(shard < w->n_streams);
     if (!w->streams[shard]) {
