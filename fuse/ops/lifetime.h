@@ -7,6 +7,6 @@
 
 /* For a setxattr of c->node. Returns 0 and completes `value`; or an errno, which .ctrl/error explains. */
 int lifetime_prepare_set(struct call *c, const char *name, struct buf *value);
-void lifetime_set_succeeded(struct call *c, const char *name, const struct client_effect *e);
+void lifetime_set_replied(struct call *c, const char *name, const struct client_effect *e);
 
 #endif

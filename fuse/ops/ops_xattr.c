@@ -89,8 +89,8 @@ static void reply_none(struct xattr_call *c)
 static void asked(struct call *call, const struct client_effect *e)
 {
     struct xattr_call *c = (struct xattr_call *)call;
-    if (!e->err && c->op == KV_XATTR_SET)
-        lifetime_set_succeeded(call, c->name, e);
+    if (c->op == KV_XATTR_SET && lifetime_is_xattr(bytes_str(c->name)))
+        lifetime_set_replied(call, c->name, e);
     if (e->err == RGKV_NOT_FOUND && kv_op_reads(c->op)) /* the attributes went with the file */
         reply_none(c);
     else if (e->err || !kv_op_reads(c->op))

@@ -20,7 +20,7 @@ static uint32_t depth_of(struct bytes path)
     return names;
 }
 
-static void put_caller(const struct mount *m, const struct identity *caller, struct bytes top, struct buf *out)
+void txn_request_caller(const struct mount *m, const struct identity *caller, struct bytes top, struct buf *out)
 {
     const struct kv_attr *root = &m->inodes.root->last;
     struct txn_caller c = {.uid = caller->uid, .gid = caller->gid, .umask = caller->umask};
@@ -79,7 +79,7 @@ struct txn_result txn_request_data(const struct mount *m, const struct txn_text 
     enum rgkv_err err = tree_key(m->inodes.root, &top);
     if (err)
         return (struct txn_result){.err = err};
-    put_caller(m, caller, key_bytes_of(&top), out);
+    txn_request_caller(m, caller, key_bytes_of(&top), out);
     struct txn_result result = put_lines(buf_bytes(&text->lines), key_bytes_of(&top), out);
     return result.err ? result : (struct txn_result){.err = out->len > TXN_BYTES_MAX ? RGKV_TOO_LARGE : RGKV_OK};
 }

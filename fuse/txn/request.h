@@ -8,6 +8,9 @@
 
 /* True if the kernel would check modes for the caller's ordinary calls. */
 bool txn_checks_modes(const struct mount *m, const struct identity *caller);
+/* Appends a struct txn_caller. `top` is the key of the mount's root. If modes are checked, the caller must have at most
+ * TXN_GROUPS_MAX groups. */
+void txn_request_caller(const struct mount *m, const struct identity *caller, struct bytes top, struct buf *out);
 /* Appends the data. NAME_TOO_LONG with its line, TOO_LARGE, STALE. */
 MUST_USE struct txn_result txn_request_data(const struct mount *m, const struct txn_text *text,
                                             const struct identity *caller, struct buf *out);

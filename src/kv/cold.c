@@ -185,6 +185,8 @@ static void probe_request(struct kv *k, const struct kv_request *q)
         probe_old_rows(&o, &o.at);
     if (q->op == KV_PATCH)
         probe_patch(k, q, m);
+    else if (q->op == KV_XATTR_SET && op_is_about_lifetime(&o))
+        lifetime_request_check(&o, &m->attr);
     else if ((q->op == KV_XATTR_SET || q->op == KV_XATTR_REMOVE) && m->attr.xattrs)
         row_get(k, row_xattr(q->shard, m->attr.ino));
     else if (q->op == KV_RMDIR && m->attr.type == KV_DIR)

@@ -4,6 +4,7 @@
  *     user.rgkv.owner    `mount`. The file is *ephemeral*: it is removed when the sender's *owner session* ends
  *
  * They are no part of the file's xattr row, so they are never listed, and neither copies nor snapshots have them.
+ * In a KV_XATTR_SET the value may be followed by a NUL and a struct txn_caller, for whom the shard checks modes.
  *
  * An owner session is a lock session (lock/protocol.h) with the directory LOCK_OWNER and without claims. The first
  * ephemeral file of a mount in a shard opens it. It ends by KV_LOCK_CLOSE, by KV_LOCK_END, or after LEASE_EXPIRY_US

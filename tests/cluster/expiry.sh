@@ -55,6 +55,16 @@ chmod 1777 "$a/dir"
 check_errno EPERM "another's file in a sticky directory" as_nobody setfattr -n user.rgkv.ttl -v 1 "$a/dir/f"
 chmod 777 "$a/dir"
 check "a user who may remove the file" as_nobody setfattr -n user.rgkv.ttl -v 3600 "$a/dir/f"
+mkdir "$a/dir/closed"
+ln "$a/dir/f" "$a/dir/closed/f"
+check_errno EACCES "but not one of its other names" as_nobody setfattr -n user.rgkv.ttl -v 1 "$a/dir/f"
+check "the mount says that" error_says a "remove all names"
+exec 3<"$a/dir/f"
+rm "$b/dir/f"
+check_fails "nor through a descriptor of the removed name" \
+    as_nobody python3 -c "import os; os.setxattr(3, 'user.rgkv.ttl', b'1')" 2>/dev/null
+exec 3<&-
+check_same "and the file keeps its TTL" "$(value ttl "$b/dir/closed/f")" 3600
 
 # ---- a removal is like rm ----
 

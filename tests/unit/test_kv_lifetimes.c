@@ -1,5 +1,6 @@
 /* Files with a TTL or an owner, in the state machine. */
 #include "kv/expiry/state.h"
+#include "kv/txn/txn.h"
 #include "tests/unit/kv_help.h"
 
 #define TTL LIFETIME_TTL_XATTR
@@ -104,6 +105,79 @@ static void all_names_of_a_file_go_together(void **state)
     rig_free(r);
 }
 
+static const struct txn_caller user = {.uid = 1000, .gid = 1000, .checks_modes = true, .root_mode = 0755};
+
+static void set_mode(struct rig *r, const char *key, uint32_t mode)
+{
+    struct kv_request q = ask(KV_SETATTR, key);
+    q.set = KV_SET_MODE;
+    q.mode = mode;
+    assert_int_equal(rig_do(r, q), RGKV_OK);
+}
+
+/* Everybody may change d/f, d/a/b/g and their directories. The two are one file. */
+static struct rig *rig_with_link(void)
+{
+    static const char *const keys[] = {"d", "d/a", "d/a/b", "d/f"};
+    struct rig *r = rig_with(TTL, "1000");
+    assert_int_equal(on(r, KV_MKDIR, "d/a"), RGKV_OK);
+    assert_int_equal(on(r, KV_MKDIR, "d/a/b"), RGKV_OK);
+    for (unsigned i = 0; i < ARRAY_LEN(keys); i++)
+        set_mode(r, keys[i], 0777);
+    assert_int_equal(rename_to(r, KV_HARD_LINK, "d/f", "d/a/b/g", 0), RGKV_OK);
+    return r;
+}
+
+/* An ordinary request and a transaction must both have this outcome. */
+static void user_sets_ttl(struct rig *r, enum rgkv_err outcome)
+{
+    struct buf data = {0};
+    struct kv_request q = attribute(KV_XATTR_SET, "d/f", TTL);
+    buf_put(&data, bytes_of("5", 2));
+    txn_caller_put(&data, &user);
+    q.data = buf_bytes(&data);
+    assert_int_equal(rig_do(r, q), outcome);
+    buf_clear(&data);
+    txn_caller_put(&data, &user);
+    struct txn_line line = {.verb = TXN_SET_XATTR, .number = 1, .key = q.key, .data = bytes_str("5")};
+    line.xattr_name = q.xattr_name;
+    txn_line_put(&data, &line);
+    q = (struct kv_request){.op = KV_TXN, .key = bytes_str(""), .data = buf_bytes(&data)};
+    assert_int_equal(rig_do(r, q), outcome);
+    buf_release(&data);
+}
+
+static void a_user_must_be_able_to_remove_each_name(void **state)
+{
+    struct rig *r = rig_with_link();
+    set_mode(r, "d/a/b", 0755);
+    user_sets_ttl(r, RGKV_DENIED);
+    set_mode(r, "d/a/b", 01777);
+    user_sets_ttl(r, RGKV_NOT_PERMITTED);
+    set_mode(r, "d/a/b", 0777);
+    set_mode(r, "d/a", 0700);
+    user_sets_ttl(r, RGKV_DENIED);
+    pass(r, 10 * SECOND);
+    set_mode(r, "d/a", 0711);
+    user_sets_ttl(r, RGKV_OK);
+    pass(r, 10 * SECOND);
+    assert_int_equal(stat_of(r, "d/a/b/g"), RGKV_NOT_FOUND);
+    rig_free(r);
+}
+
+static void a_credential_must_reach_each_name(void **state)
+{
+    struct rig *r = rig_with_link();
+    struct kv_request q = attribute(KV_XATTR_SET, "d/a/b/g", OWNER);
+    assert_int_equal(stat_of(r, "d/a"), RGKV_OK);
+    q.within = r->reply.attr.ino;
+    q.data = bytes_str("mount");
+    assert_int_equal(rig_do(r, q), RGKV_NOT_PERMITTED);
+    assert_int_equal(rename_to(r, KV_RENAME, "d/f", "d/a/f", 0), RGKV_OK);
+    assert_int_equal(rig_do(r, q), RGKV_OK);
+    rig_free(r);
+}
+
 static void a_shard_that_is_copied_removes_files_and_takes_the_others_along(void **state)
 {
     struct rig *from = rig_with(TTL, "1"), *to = rig_new_blank(1);
@@ -195,6 +269,8 @@ int main(void)
         cmocka_unit_test(a_change_overtakes_a_proposed_removal),
         cmocka_unit_test(a_file_that_replaces_another_does_not_inherit_its_lifetime),
         cmocka_unit_test(all_names_of_a_file_go_together),
+        cmocka_unit_test(a_user_must_be_able_to_remove_each_name),
+        cmocka_unit_test(a_credential_must_reach_each_name),
         cmocka_unit_test(a_shard_that_is_copied_removes_files_and_takes_the_others_along),
         cmocka_unit_test(the_files_of_an_ended_session_go_also_after_a_restart),
         cmocka_unit_test(each_attribute_is_removed_by_itself),

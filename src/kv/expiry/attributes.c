@@ -30,9 +30,9 @@ static bool owner_parse(struct bytes value, struct bytes *ret_host)
 static enum rgkv_err set_check(const struct op *o, const struct meta *m)
 {
     const struct kv_request *q = o->q;
-    struct bytes host;
+    struct bytes value = lifetime_value_of(q->data), host;
     uint32_t ttl_s;
-    if (!(is_about_owner(o) ? owner_parse(q->data, &host) : lifetime_ttl_parse(q->data, &ttl_s)))
+    if (!(is_about_owner(o) ? owner_parse(value, &host) : lifetime_ttl_parse(value, &ttl_s)))
         return RGKV_INVALID;
     if (m->attr.type == KV_DIR)
         return RGKV_IS_DIR;
@@ -57,10 +57,10 @@ static void lifetime_change(struct op *o, struct lifetime *life)
 {
     const struct kv_request *q = o->q;
     bool sets = q->op == KV_XATTR_SET;
-    struct bytes host;
+    struct bytes value = lifetime_value_of(q->data), host;
     if (is_about_owner(o))
-        life->owner = sets && owner_parse(q->data, &host) ? owner_session_open(o, q->client, host) : 0;
-    else if (!sets || !lifetime_ttl_parse(q->data, &life->ttl_s))
+        life->owner = sets && owner_parse(value, &host) ? owner_session_open(o, q->client, host) : 0;
+    else if (!sets || !lifetime_ttl_parse(value, &life->ttl_s))
         life->ttl_s = 0;
 }
 

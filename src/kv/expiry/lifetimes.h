@@ -34,6 +34,14 @@ bool owner_session_fits(const struct kv *k, uint32_t shard, uint64_t client);  /
 uint64_t owner_session_open(struct op *o, uint64_t client, struct bytes host); /* If needed. Returns its token. */
 void owner_session_ended(struct kv *k, uint32_t shard, uint64_t token);        /* Its files become due. */
 
+/* ---- rights.c: only a caller who may remove all names of a file can give it a lifetime ---- */
+struct txn_caller;
+/* For the file at o->at. DENIED; NOT_PERMITTED, a sticky directory or a name outside `within`. */
+enum rgkv_err lifetime_caller_check(struct op *o, const struct txn_caller *caller, const struct kv_attr *file);
+/* The same for the caller in the request's data, or for root if it has none. INVALID: that is malformed. */
+enum rgkv_err lifetime_request_check(struct op *o, const struct kv_attr *file);
+struct bytes lifetime_value_of(struct bytes data); /* The data of a KV_XATTR_SET without its caller. */
+
 /* ---- attributes.c ---- */
 bool op_is_about_lifetime(const struct op *o); /* For an operation on an extended attribute. */
 /* For KV_XATTR_SET and KV_XATTR_REMOVE of the file `m`. The check changes nothing. Its errors: INVALID, a bad value;

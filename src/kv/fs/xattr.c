@@ -92,9 +92,15 @@ enum rgkv_err xattr_check_after(struct op *o, const struct meta *m, size_t pendi
     return op_is_about_lifetime(o) ? lifetime_xattr_check(o, m) : xattrs_change(o, m, pending_bytes);
 }
 
+static enum rgkv_err lifetime_check(struct op *o, const struct meta *m)
+{
+    enum rgkv_err err = lifetime_request_check(o, &m->attr);
+    return err ? err : lifetime_xattr_check(o, m);
+}
+
 static enum rgkv_err lifetime_xattr(struct op *o, struct meta *m)
 {
-    enum rgkv_err err = o->phase == OP_EXECUTE ? RGKV_OK : lifetime_xattr_check(o, m);
+    enum rgkv_err err = o->phase == OP_EXECUTE ? RGKV_OK : lifetime_check(o, m);
     if (err)
         return err;
     lifetime_xattr_execute(o, m);

@@ -5,7 +5,7 @@
 
 #include "base/mutant.h"
 #include "kv/cross/cross.h"
-#include "kv/lifetime.h"
+#include "kv/expiry/lifetimes.h"
 #include "kv/txn/modes.h"
 
 enum effect { WRITES, MAKES_DIR, SETS_XATTR, FREES_NAME, REPLACES };
@@ -226,6 +226,13 @@ static enum rgkv_err removal_check(struct check *c, struct op *o, const struct n
     return n->file.attr.type == KV_DIR ? RGKV_IS_DIR : entry_check(c, o, n);
 }
 
+/* A lifetime will remove this name, and all others of the file. */
+static enum rgkv_err lifetime_line_check(struct check *c, struct op *o, const struct name *n)
+{
+    enum rgkv_err err = entry_check(c, o, n);
+    return err ? err : lifetime_caller_check(o, &c->caller, &n->file.attr);
+}
+
 /* Earlier lines are taken to add their attributes, although they may replace some. */
 static enum rgkv_err xattr_line_check(struct check *c, struct op *o, struct name *n)
 {
@@ -239,8 +246,8 @@ static enum rgkv_err xattr_line_check(struct check *c, struct op *o, struct name
         n->file = (struct meta){.attr.type = n->effects & 1u << MAKES_DIR ? KV_DIR : KV_FILE};
     else
         err = RGKV_NOT_FOUND;
-    if (!err && n->stored && lifetime_is_xattr(o->q->xattr_name)) /* It will remove the name. */
-        err = entry_check(c, o, n);
+    if (!err && n->stored && lifetime_is_xattr(o->q->xattr_name))
+        err = lifetime_line_check(c, o, n);
     return err ? err : xattr_check_after(o, &n->file, n->xattr_bytes);
 }
 

@@ -23,7 +23,7 @@ void txn_caller_put(struct buf *out, const struct txn_caller *c)
     buf_put(out, c->groups);
 }
 
-static bool caller_read(struct reader *r, struct txn_caller *ret_c)
+bool txn_caller_read(struct reader *r, struct txn_caller *ret_c)
 {
     ret_c->uid = read_le32(r);
     ret_c->gid = read_le32(r);
@@ -107,7 +107,7 @@ bool txn_parse(struct bytes in, struct txn *ret_t)
     struct txn t;
     struct txn_line l;
     unsigned n = 0;
-    if (in.len > TXN_BYTES_MAX || !caller_read(&r, &t.caller))
+    if (in.len > TXN_BYTES_MAX || !txn_caller_read(&r, &t.caller))
         return false;
     t.lines = r.rest;
     while (txn_next(&r.rest, &l))
@@ -123,7 +123,7 @@ struct txn txn_of(struct bytes valid)
 {
     struct reader r = reader_of(valid);
     struct txn t;
-    bool parsed = caller_read(&r, &t.caller);
+    bool parsed = txn_caller_read(&r, &t.caller);
     ASSERT(parsed);
     t.lines = r.rest;
     return t;

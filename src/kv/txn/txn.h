@@ -66,6 +66,7 @@ struct txn {
 
 /* A transaction is its caller, followed by its lines. Keys and names must not be longer than KEY_BYTES_MAX. */
 void txn_caller_put(struct buf *out, const struct txn_caller *c);
+MUST_USE bool txn_caller_read(struct reader *r, struct txn_caller *ret_c); /* False: malformed. */
 void txn_line_put(struct buf *out, const struct txn_line *l);
 /* False: malformed, without a line, or beyond the limits. The lines of a parsed transaction pass txn_line_check, and
  * their shards are not checked. */
