@@ -52,8 +52,10 @@ static int fail(const struct watch_command *w, int number)
                         COMMAND_REFUSED);
     case EHOSTDOWN:
     case ETIMEDOUT:
-    case EKEYREJECTED:
         return complain(w->path, "the cluster does not answer. This says why: rgkvfs health", COMMAND_DOWN);
+    case EKEYREJECTED:
+        return complain(w->path, "the cluster refuses this machine's credential or secret: see rgkvfs health",
+                        COMMAND_DOWN);
     case ENOTCONN:
     case ECONNABORTED:
         return complain(w->path, "the mount has ended", COMMAND_WRONG);

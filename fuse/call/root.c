@@ -341,6 +341,13 @@ static void refresh_over(struct waiter *w)
     over.refreshed(over.call);
 }
 
+bool root_is_current(struct root *r)
+{
+    follow_view(r);
+    read_older(r, ago(r, REFRESH_AGE_US));
+    return may_go_on(r, ago(r, AGE_MAX_US));
+}
+
 void root_refresh(struct call *c, void (*then)(struct call *c))
 {
     struct root *r = c->m->root;

@@ -19,6 +19,8 @@ void root_archive(struct archive *a, struct root *r);
 /* Updates the attributes and calls `then`, perhaps at once. After a failure or a cancellation the last known attributes
  * remain. */
 void root_refresh(struct call *c, void (*then)(struct call *c));
+/* True: root_refresh would not wait for the cluster's root. It may start a background read. */
+bool root_is_current(struct root *r);
 /* Stores the attributes that `setattr` sets for the cluster's root; `then` may be called at once. Before FORMAT_INODES
  * only this mount sees them. */
 void root_set(struct call *c, const struct kv_request *setattr, call_then *then);

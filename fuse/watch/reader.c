@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "fuse/call/fh.h"
+#include "fuse/call/root.h"
 #include "fuse/caller/identity.h"
 #include "net/net_watch.h"
 
@@ -22,6 +23,10 @@ struct watch_reader {
     uint64_t revision; /* Of the last event, or of the start. */
     struct buf path;   /* Of the target when the watch began. */
     struct identity user;
+    bool lists_root; /* It reports the names in the cluster's root. */
+
+    struct buf held;        /* Lines that wait for the check of the root's mode. */
+    struct root_call *root; /* That check, or NULL. */
 
     struct buf lines;
     uint64_t offset;   /* The position of their first byte in the file. */
@@ -43,6 +48,11 @@ struct open_call {
 struct read_call {
     struct call call;
     size_t size;
+};
+
+struct root_call {
+    struct call call;
+    struct watch_reader *reader; /* NULL: it was closed. */
 };
 
 uint64_t watch_root_of(const struct mount *m) { return inode_is_top(m->inodes.root) ? 0 : m->inodes.root->ino; }
@@ -69,7 +79,10 @@ void watch_reader_free(struct watch_reader *r)
     net_watch_stop(r->m->client, r->watch);
     if (r->poll)
         fuse_pollhandle_destroy(r->poll);
+    if (r->root)
+        r->root->reader = NULL;
     identity_release(&r->user);
+    buf_release(&r->held);
     buf_release(&r->path);
     buf_release(&r->lines);
     fh_free(r->fh);
@@ -79,7 +92,8 @@ void watch_reader_free(struct watch_reader *r)
 /* ---- reading ---- */
 
 static struct bytes unread(const struct watch_reader *r) { return bytes_from(buf_bytes(&r->lines), r->taken); }
-static bool is_readable(const struct watch_reader *r) { return unread(r).len || !r->watch; }
+static bool is_over(const struct watch_reader *r) { return !r->watch && !r->root; }
+static bool is_readable(const struct watch_reader *r) { return unread(r).len || is_over(r); }
 
 /* A line is split only if it alone is too long. A small read gets one line: it comes from a shell or from a stream's
  * buffer, and poll(2) would not report further lines that wait there. */
@@ -109,6 +123,18 @@ static bool seek(struct watch_reader *r, uint64_t offset)
     return true;
 }
 
+static void pace(struct watch_reader *r)
+{
+    size_t waiting = unread(r).len + r->held.len;
+    bool pauses = waiting > (r->paused ? r->unread_max / 2 : r->unread_max);
+    if (pauses == r->paused)
+        return;
+    if (!pauses)
+        r->unread_max = MIN(2 * r->unread_max, UNREAD_BYTES_MAX);
+    r->paused = pauses;
+    net_watch_pause(r->m->client, r->watch, pauses);
+}
+
 static void reply_lines(struct watch_reader *r, struct read_call *c)
 {
     struct bytes text = lines_within(unread(r), c->size);
@@ -118,11 +144,7 @@ static void reply_lines(struct watch_reader *r, struct read_call *c)
     }
     call_reply_data(&c->call, text);
     r->taken += text.len;
-    if (r->paused && unread(r).len <= r->unread_max / 2) {
-        r->paused = false;
-        r->unread_max = MIN(2 * r->unread_max, UNREAD_BYTES_MAX);
-        net_watch_pause(r->m->client, r->watch, false);
-    }
+    pace(r);
 }
 
 static void stop_reading(struct call *c)
@@ -156,13 +178,15 @@ void watch_reader_poll(struct watch_reader *r, fuse_req_t req, struct fuse_pollh
         fuse_pollhandle_destroy(r->poll);
     if (ph)
         r->poll = ph;
-    fuse_reply_poll(req, (is_readable(r) ? POLLIN | POLLRDNORM : 0) | (r->watch ? 0 : POLLHUP));
+    fuse_reply_poll(req, (is_readable(r) ? POLLIN | POLLRDNORM : 0) | (is_over(r) ? POLLHUP : 0));
 }
 
 static void wake(struct watch_reader *r)
 {
     struct read_call *c = r->reading;
     struct fuse_pollhandle *ph = r->poll;
+    if (!is_readable(r))
+        return;
     r->reading = NULL;
     r->poll = NULL;
     if (c)
@@ -175,12 +199,16 @@ static void wake(struct watch_reader *r)
 
 /* ---- events ---- */
 
+static bool passes_all(const struct identity *user)
+{
+    return identity_can(user, CAP_DAC_READ_SEARCH) || identity_can(user, CAP_DAC_OVERRIDE);
+}
+
 static bool may_pass(const struct identity *user, const struct watch_guard *dir)
 {
     unsigned wanted = dir->watched ? R_OK | X_OK : X_OK;
     unsigned granted = dir->mode >> (user->uid == dir->uid ? 6 : identity_in_group(user, dir->gid) ? 3 : 0);
-    return (granted & wanted) == wanted || identity_can(user, CAP_DAC_READ_SEARCH) ||
-           identity_can(user, CAP_DAC_OVERRIDE);
+    return (granted & wanted) == wanted || passes_all(user);
 }
 
 /* The user could have found the name by listing, from the watched directory on, when the change was made. */
@@ -203,8 +231,34 @@ static bool print_event(struct watch_reader *r, const struct watch_event *e)
     if (has_two && at != to)
         op = at && op == WATCH_RENAME ? WATCH_MOVED_OUT : WATCH_MOVED_IN;
     watch_line_print(watch_op_word(op), e->revision, at ? e->at.path : e->to.path, at && to ? &e->to.path : NULL,
-                     &r->lines);
+                     &r->held);
     return true;
+}
+
+/* The events of a prefix have the mode of its directory. No shard but one knows that of the cluster's root. */
+static bool needs_root_mode(const struct watch_reader *r) { return !watch_root_of(r->m) && !passes_all(&r->user); }
+
+static void release_held(struct watch_reader *r)
+{
+    const struct kv_attr *root = &r->m->inodes.root->last;
+    struct watch_guard guard = {root->mode, root->uid, root->gid, r->lists_root};
+    if (!needs_root_mode(r) || may_pass(&r->user, &guard))
+        buf_put(&r->lines, buf_bytes(&r->held));
+    buf_clear(&r->held);
+    if (r->error == ENOBUFS)
+        watch_line_print(WATCH_LINE_LOST, r->revision, buf_bytes(&r->path), NULL, &r->lines);
+    wake(r);
+    pace(r);
+}
+
+static void root_refreshed(struct call *call)
+{
+    struct watch_reader *r = ((struct root_call *)call)->reader;
+    call_end(call);
+    if (!r)
+        return;
+    r->root = NULL;
+    release_held(r);
 }
 
 static void changed(struct watch_reader *r, const struct watch_event *e)
@@ -212,10 +266,14 @@ static void changed(struct watch_reader *r, const struct watch_event *e)
     r->revision = e->revision;
     if (!print_event(r, e))
         return;
-    wake(r);
-    if (!r->paused && unread(r).len > r->unread_max) {
-        r->paused = true;
-        net_watch_pause(r->m->client, r->watch, true);
+    if (r->root) {
+        pace(r);
+    } else if (!needs_root_mode(r) || root_is_current(r->m->root)) {
+        release_held(r);
+    } else {
+        r->root = call_begin(r->m, NULL, "watch", sizeof *r->root);
+        r->root->reader = r;
+        root_refresh(&r->root->call, root_refreshed);
     }
 }
 
@@ -240,16 +298,15 @@ static int errno_of(const struct watch_report *end)
 static void ended(struct watch_reader *r, const struct watch_report *end)
 {
     r->watch = 0;
-    r->error = errno_of(end);
-    if (end->end == WATCH_END_LOST)
-        watch_line_print(WATCH_LINE_LOST, r->revision, buf_bytes(&r->path), NULL, &r->lines);
+    r->error = call_errno(r->m, errno_of(end));
     if (r->error) {
         struct call *note = call_begin(r->m, NULL, "watch", sizeof *note);
         watch_note_path(note, buf_bytes(&r->path));
         call_record(note, r->error, end->why);
         call_end(note);
     }
-    wake(r);
+    if (!r->root)
+        release_held(r);
 }
 
 /* ---- opening ---- */
@@ -336,6 +393,7 @@ void watch_reader_open(fuse_req_t req, const struct watch_node *n, const struct 
     c->fi.fh = r->fh;
     c->fi.direct_io = c->fi.noflush = true;
     buf_put(&r->path, buf_bytes(&n->target.path));
+    r->lists_root = !spec.ino;
     r->user = user_of(&c->call);
     r->watch = net_watch_start(r->m->client, &spec, reported, r);
 }
@@ -346,6 +404,7 @@ void watch_reader_archive(struct archive *a, struct mount *m, struct watch_reade
 {
     if (!r)
         r = reader_new(m);
+    ASSERT(!r->root); /* An upgrade waits for that call. */
     ARCHIVE_NUMBER(a, 1, r->watch);
     ARCHIVE_NUMBER(a, 2, r->error);
     ARCHIVE_NUMBER(a, 3, r->revision);
@@ -356,6 +415,7 @@ void watch_reader_archive(struct archive *a, struct mount *m, struct watch_reade
     ARCHIVE_NUMBER(a, 8, r->unread_max);
     ARCHIVE_NUMBER(a, 9, r->paused);
     ARCHIVE_NUMBER(a, 10, r->offset);
+    ARCHIVE_NUMBER(a, 11, r->lists_root);
     if (r->poll)
         fuse_lowlevel_notify_poll(r->poll);
     if (archive_is_loading(a) && r->watch)

@@ -1,5 +1,7 @@
 #include "net/net_watch.h"
 
+#define uthash_malloc(bytes) mem_alloc(bytes)
+#define uthash_free(p, bytes) mem_free(p)
 #include <uthash.h>
 
 #include "net/net_watches.h"
@@ -22,7 +24,7 @@ struct net_watches {
     struct watcher *watcher;
     struct listener *listeners;
     struct submission *submissions;
-    bool closed;
+    bool closed, locked_out;
 };
 
 struct net_watches *net_watches_new(struct net_client *c)
@@ -146,6 +148,10 @@ static void report(struct net_watches *n, const struct watch_report *r)
 bool net_watches_turn(struct net_watches *n)
 {
     bool any = false;
+    const char *refusal = net_client_locked_out(n->client);
+    if (refusal && !n->locked_out)
+        watcher_lock_out(n->watcher, refusal);
+    n->locked_out = refusal != NULL;
     for (struct watcher_effect e; !n->closed && watcher_next(n->watcher, &e); any = true) {
         switch (e.kind) {
         case WATCHER_SUBMIT:

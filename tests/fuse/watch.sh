@@ -8,6 +8,7 @@ mount_start b allow_other || exit 1
 RGKVFS=$rgkvfs check "the cases" cases "$m" "$work/b" <"$top_srcdir/tests/fuse/watch.py"
 
 next_line() { timeout 60 head -n 1 <&3 | cut -d ' ' -f 1,3-; }
+has_root_mode() { [ "$(stat -c %a "$work/b")" = "$1" ]; }
 
 # ---- mounts of one directory ----
 
@@ -27,9 +28,37 @@ for name in prefix invited; do
     check_errno ENOENT "$name: other directories are not there" cat "$work/$name/.ctrl/watch/apps"
 done
 
+"$rgkvfs" watch --ready "$work/invited" >"$work/revoked" 2>&1 &
+reader=$!
+wait_until 30 test -s "$work/revoked"
+echo "remove web" >"$m/.ctrl/keys"
+check "a revoked credential ends a watch" wait_until 30 grep -q "refuses this machine's credential" "$work/revoked"
+check "and the mount says so" grep -q "watch /.ctrl/watch" "$work/invited/.ctrl/error"
+wait_until 10 process_gone "$reader" || kill "$reader"
+wait "$reader"
+check_same "the command has its status for that" $? 2
+
 mount_start none ctrl=none || exit 1
 check_errno ENOENT "ctrl=none has no watches" cat "$work/none/.ctrl/watch/apps"
 check "and the command says why" grep -q "ctrl=none" <("$rgkvfs" watch "$work/none/apps" 2>&1)
+
+# ---- the mode of the cluster's root ----
+
+setpriv --reuid 4444 --regid 4444 --clear-groups cat "$work/b/.ctrl/watch/@" >"$work/user" &
+reader=$!
+wait_until 30 test -s "$work/user"
+exec 3<"$work/b/.ctrl/watch/@"
+for mode in 700 711 755; do
+    chmod "$mode" "$m"
+    wait_until 30 has_root_mode "$mode"
+    mkdir "$m/apps/under$mode"
+    timeout 60 grep -q "under$mode" <&3
+    has_root_mode "$mode" # The user's line may wait for the same read of the root.
+done
+exec 3<&-
+wait_until 30 grep -q under755 "$work/user"
+check_same "a user gets no lines while he cannot list the root" "$(grep -o 'under.*' "$work/user")" under755
+kill "$reader"
 
 # ---- programs that visit everything ----
 

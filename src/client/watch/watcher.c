@@ -56,6 +56,13 @@ void watcher_pause(struct watcher *w, uint64_t id, bool paused)
 
 bool watcher_has(const struct watcher *w, uint64_t id) { return watch_find(w, id); }
 
+void watcher_lock_out(struct watcher *w, const char *why)
+{
+    for (struct watch *t = w->watches; t; t = t->hh.next)
+        if (t->spec.timeout_us && (t->state == WATCH_RUNNING || t->state == WATCH_PAUSED))
+            watch_end(w, t, WATCH_END_FAILED, RGKV_UNREACHABLE, why);
+}
+
 /* ---- the start of a watch ---- */
 
 static void watch_begin(struct watcher *w, struct watch *t)
@@ -184,7 +191,7 @@ static void page_arrived(struct watcher *w, struct stream *s, struct bytes data)
     }
 }
 
-/* The engine repeats a poll through all outages, so an error is final: the mount's credential was revoked, say. */
+/* The engine repeats a poll through all outages, so an error is final. */
 static void poll_replied(struct watcher *w, struct stream *s, const struct client_effect *done)
 {
     if (done->err)

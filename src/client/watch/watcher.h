@@ -96,6 +96,9 @@ void watcher_stop(struct watcher *w, uint64_t id); /* Nothing more is reported. 
  * meanwhile, as far as their history goes; if that is not enough, it ends with WATCH_END_LOST when it continues. */
 void watcher_pause(struct watcher *w, uint64_t id, bool paused);
 bool watcher_has(const struct watcher *w, uint64_t id);
+/* The cluster has begun to refuse the client's key. As with client_lock_out(), the watches that have a timeout end, as
+ * WATCH_END_FAILED and UNREACHABLE, and the others keep trying. */
+void watcher_lock_out(struct watcher *w, const char *why);
 
 enum watcher_effect_kind {
     WATCHER_SUBMIT = 1, /* Submit `request` with `timeout_us` (0: none). Then call watcher_replied(`id`). */
