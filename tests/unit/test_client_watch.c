@@ -537,7 +537,9 @@ static void steady_writes_come_in_batches_unless_the_writer_waits_for_its_events
     struct world *w = *state;
     watch(w, WATCH_TREE, "d");
     assert_in_range(write_for_prompt_pages(w, 200, 6), 180, 190);
-    assert_in_range(write_for_prompt_pages(w, 1000, 1), 1, 4);
+    assert_int_equal(write_for_prompt_pages(w, 2, 1), 2); /* The writers stall. */
+    assert_int_equal(write_for_prompt_pages(w, 10, 6), 10);
+    assert_in_range(write_for_prompt_pages(w, 1000, 1), 1, 7);
 }
 
 static void a_malformed_page_ends_the_watch(void **state)

@@ -11,6 +11,10 @@
 #ifndef RGKV_CLIENT_WATCH_INTERNAL_H
 #define RGKV_CLIENT_WATCH_INTERNAL_H
 
+#include "base/base.h"
+
+#define uthash_malloc(bytes) mem_alloc(bytes)
+#define uthash_free(p, bytes) mem_free(p)
 #include <uthash.h>
 #include <utlist.h>
 
