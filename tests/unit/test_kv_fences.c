@@ -51,13 +51,15 @@ static struct kv_request fenced(enum kv_op op, const char *key, const char *key2
 
 static enum rgkv_err try(enum kv_op op, const char *key) { return follow(r, fenced(op, key, "")); }
 
-static enum rgkv_err try_by_number(enum kv_op op, const char *hint)
+static enum rgkv_err try_on_file(enum kv_op op, const char *hint, uint64_t ino)
 {
     struct kv_request q = fenced(op, hint, "");
     q.flags = KV_IF_INO | KV_MUST_EXIST;
-    q.ino = a->update.ino;
+    q.ino = ino;
     return follow(r, q);
 }
+
+static enum rgkv_err try_by_number(enum kv_op op, const char *hint) { return try_on_file(op, hint, a->update.ino); }
 
 /* The same `seq` is a retry. */
 static enum rgkv_err rename_as(uint64_t client, uint64_t seq, const char *from, const char *to)
@@ -109,6 +111,21 @@ static void a_fence_covers_every_name_of_a_linked_file(void **state)
     on_session(a, KV_LOCK_EXPIRE);
     assert_int_equal(try(KV_PUT, path(neighbour, "link")), RGKV_FENCED);
     assert_int_equal(try_by_number(KV_SETATTR, neighbour), RGKV_FENCED);
+}
+
+static void a_request_by_number_is_not_fenced_by_the_file_that_has_taken_its_key(void **state)
+{
+    give_up(a);
+    write_to(r, path(neighbour, "old"), "x");
+    uint64_t ino = ino_of(r, path(neighbour, "old"));
+    assert_int_equal(renamed(r, path(neighbour, "old"), path(neighbour, "new"), 0), RGKV_OK);
+    assert_int_equal(follow(r, fenced(KV_HARD_LINK, path(A, "f"), path(A, "link"))), RGKV_OK);
+    assert_int_equal(renamed(r, path(A, "link"), path(neighbour, "old"), 0), RGKV_OK);
+    want(a, shared(0, 0), 0);
+    fence_set((struct fence){0}, a);
+    on_session(a, KV_LOCK_EXPIRE);
+    assert_int_equal(try_on_file(KV_SETATTR, path(neighbour, "old"), ino), RGKV_OK);
+    assert_int_equal(try_by_number(KV_SETATTR, path(neighbour, "old")), RGKV_FENCED);
 }
 
 static void a_fence_follows_its_directory_to_another_name(void **state)
@@ -357,6 +374,7 @@ int main(void)
         TEST(a_lost_session_fences_its_directory_and_no_other),
         TEST(a_new_session_does_not_revive_an_old_fence),
         TEST(a_fence_covers_every_name_of_a_linked_file),
+        TEST(a_request_by_number_is_not_fenced_by_the_file_that_has_taken_its_key),
         TEST(a_fence_follows_its_directory_to_another_name),
         TEST(a_recorded_result_wins_over_the_fence),
         TEST(a_file_token_counts_only_in_the_shard_of_the_file),

@@ -65,6 +65,16 @@ static bool is_in(struct op *o, struct bytes dentry, struct bytes dir)
 
 static struct bytes deepest_found(const struct dentry *p) { return p->err ? p->parent : p->key; }
 
+/* The key of a request by number may lead to another file by now. The other names of that file do not count. */
+static bool key_is_in(struct op *o, struct bytes dir)
+{
+    struct bytes dentry = deepest_found(&o->at);
+    struct meta m;
+    if (o->k->format >= FORMAT_WATCHES && op_by_number(o) && op_find(o, dentry, &m) && m.attr.ino != o->q->ino)
+        return dentry_below(o, dentry, dir);
+    return is_in(o, dentry, dir);
+}
+
 bool location_concerns(const struct op *o, uint64_t dir)
 {
     uint8_t dir_room[KEY_BYTES_MAX], file_room[KEY_BYTES_MAX];
@@ -72,7 +82,7 @@ bool location_concerns(const struct op *o, uint64_t dir)
     struct bytes dentry = dentry_of_ino(&copy, dir, dir_room);
     if (!dentry.len)
         return false;
-    return is_in(&copy, deepest_found(&o->at), dentry) || is_in(&copy, deepest_found(&o->at2), dentry) ||
+    return key_is_in(&copy, dentry) || is_in(&copy, deepest_found(&o->at2), dentry) ||
            (o->q->flags & KV_IF_INO && is_in(&copy, dentry_of_ino(&copy, o->q->ino, file_room), dentry));
 }
 
