@@ -34,6 +34,7 @@ struct call {
     int64_t root_changed_ns;       /* the last request changes a name in the cluster's root at this time; 0: it does not */
     bool clears_suid;              /* a write by this caller clears setuid and setgid */
     bool changes;                  /* it may change the store: a lock passes on only after its end (lock/flush.h) */
+    bool renames;                  /* it may rename a file, and then waits for the claims on that file */
     uint64_t stamp;                /* locker_stamp() when its change was accepted */
     bool fenced;                   /* the request in flight has a fence */
     struct {

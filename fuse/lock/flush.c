@@ -13,6 +13,7 @@ struct lock_flush {
     enum flush_step step;
     uint64_t last_call; /* Later calls are not waited for, */
     uint64_t until_us;  /* nor are batches that begin later. */
+    bool awaits_rename; /* The locker has been told so. */
     struct lock_flush *prev, *next;
 };
 
@@ -64,12 +65,27 @@ void lock_flush_begin(struct mount *m, struct notifier *notifier, struct lock_fl
         pages_written(&f->call, RGKV_OK, "");
 }
 
-static bool calls_are_over(const struct lock_flush *f)
+/* The first call from `c` on that the flush waits for, or NULL. */
+static const struct call *awaited_call(const struct lock_flush *f, const struct call *c)
 {
-    for (const struct call *c = f->call.m->calls; c && c->id <= f->last_call; c = c->next)
+    for (; c && c->id <= f->last_call; c = c->next)
         if (c->changes && c->stamp <= f->stamp)
-            return false;
-    return true;
+            return c;
+    return NULL;
+}
+
+static bool calls_are_over(const struct lock_flush *f) { return !awaited_call(f, f->call.m->calls); }
+
+/* True if the locker has got an input. */
+static bool report_rename(struct lock_flush *f)
+{
+    if (f->step != FLUSH_CALLS || f->awaits_rename)
+        return false;
+    for (const struct call *c = f->call.m->calls; (c = awaited_call(f, c)); c = c->next)
+        f->awaits_rename |= c->renames;
+    if (f->awaits_rename)
+        locker_flush_awaits_rename(f->call.m->locker, f->id, mount_boot_us());
+    return f->awaits_rename;
 }
 
 static bool is_of_file(const struct lock_flush *f, const struct handle *h) { return f->ino && h->node->ino == f->ino; }
@@ -126,8 +142,10 @@ bool lock_flush_advance(struct lock_flush **list)
     bool any = false;
     for (struct lock_flush *f = *list, *next; f; f = next) {
         next = f->next;
-        if (!flush_is_over(f))
+        if (!flush_is_over(f)) {
+            any |= report_rename(f);
             continue;
+        }
         locker_flushed(f->call.m->locker, f->id, mount_boot_us());
         flush_free(list, f);
         any = true;

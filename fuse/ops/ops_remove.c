@@ -327,6 +327,7 @@ static void rename_begin(fuse_req_t req, fuse_ino_t parent, const char *name, fu
     c->newdir_id = newparent;
     c->flags = flags;
     c->crosses = across;
+    call->renames = true;
     call->changes = !across; /* A rename to another shard may itself wait for a recall. */
     memcpy(c->name, name, strlen(name) + 1);
     memcpy(c->newname, newname, strlen(newname) + 1);

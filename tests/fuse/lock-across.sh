@@ -176,6 +176,23 @@ def only_a_held_lock_prevents_a_rename_to_another_shard(a, b):
         holder.kill()
 
 @case
+def a_rename_and_an_unlock_do_not_wait_for_each_other(a, b):
+    """The unlock's flush waits for the rename, and the rename for the claim. The shard would end that after 12 s."""
+    import threading
+    shard = lambda path: os.getxattr(path, "user.rgkv.shard")
+    near = next(d for d in (f"{top_a}/near{i}" for i in range(999)) if not os.mkdir(d) and shard(d) == shard(a))
+    for i in range(5):
+        put(f"{a}/f{i}", b"x")
+        holder, results = Program(f"{a}/f{i}"), []
+        renamer = threading.Thread(target=lambda: results.append(outcome(os.rename, f"{a}/f{i}", f"{near}/f{i}")))
+        holder.must(flock, EX)
+        renamer.start(), renamer.join(0.005 * i)
+        holder.must(flock, UN)
+        wait_until(10, lambda: results, "the end of the rename")
+        assert results[0] in (None, "EXDEV"), results
+        holder.kill()
+
+@case
 def too_many_locks_fail_at_once(a, b):
     fd, count = os.open(f"{a}/f", os.O_RDWR | os.O_CREAT), 0
     while (err := outcome(posix, fd, EX, True, 2 * count, 1)) is None and count < 70000: count += 1

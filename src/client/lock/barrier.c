@@ -11,6 +11,7 @@ static void flush(struct locker *l, struct barrier *b, uint64_t stamp)
 {
     b->state = BARRIER_FLUSHING;
     b->id = ++l->last_id;
+    b->awaits_rename = false;
     uint64_t ino = b->file ? b->file->key.id : 0;
     effect_push(l, &(struct locker_effect){.kind = LOCKER_FLUSH, .id = b->id, .ino = ino, .stamp = stamp});
 }
@@ -72,7 +73,18 @@ void barrier_flushed(struct locker *l, uint64_t id)
     if (!b)
         return; /* Its session was lost meanwhile. */
     b->state = BARRIER_SETTLING;
+    b->awaits_rename = false;
     advance(l, b);
+}
+
+void barrier_note_rename(struct locker *l, uint64_t id)
+{
+    struct barrier *b;
+    DL_SEARCH_SCALAR(l->barriers, b, id, id);
+    if (!b || !b->file)
+        return;
+    b->awaits_rename = true;
+    own_file_wake(l, b->file);
 }
 
 void barriers_advance(struct locker *l)

@@ -1,6 +1,9 @@
 /* A claim has at most one update in flight, and each update states the whole claim. Holdings shrink in three steps:
  * the mount stops using them, a barrier passes, and the update goes out. From the first step on, statuses that do not
- * answer that update are ignored, because they would bring the holdings back. */
+ * answer that update are ignored, because they would bring the holdings back.
+ *
+ * A rename waits for the claims on its file, and a barrier may wait for a rename. To break that cycle the mount
+ * acknowledges the rename's recall during such a barrier, and keeps all holdings. The shard then refuses the rename. */
 #include "base/mutant.h"
 #include "client/lock/internal.h"
 
@@ -46,16 +49,17 @@ static void list_wants(struct own_file *f, struct lock_update *u)
         u->wants[u->n_wants++] = (struct lock_want){0, lock_everything(LOCK_SHARED), WANT_TEST};
 }
 
-static void send_update(struct locker *l, struct own_file *f, struct bytes fence)
+/* Returns the update's serial. */
+static uint64_t submit_update(struct locker *l, struct own_file *f, struct range_set keep, struct bytes fence)
 {
     struct claim *c = &f->claim;
     struct lock_request *r = lock_request_new(l, REQUEST_UPDATE, KV_LOCK, c->session ? c->session->key.shard : 0);
     struct lock_update u;
     u.ino = f->key.id;
     u.token = r->token = c->session ? c->session->key.token : 0;
-    u.serial = c->serial = r->id;
+    u.serial = r->id;
     u.seen = c->seen;
-    u.holdings = c->holdings;
+    u.holdings = keep;
     u.root_epoch = r->root_epoch = l->root_epoch;
     u.host = c->session ? BYTES_EMPTY : buf_bytes(&l->host);
     list_wants(f, &u);
@@ -67,13 +71,29 @@ static void send_update(struct locker *l, struct own_file *f, struct bytes fence
         buf_put(&r->fence, fence);
     }
     r->file = f;
-    r->keeps_holdings = c->holdings.n > 0;
+    r->keeps_holdings = keep.n > 0;
     r->repeats = c->due;
     c->n_open_wants = u.n_wants;
     c->in_flight = true;
-    c->due = false;
     l->stats.updates++;
     lock_request_submit(l, r, 0);
+    return u.serial;
+}
+
+static void send_update(struct locker *l, struct own_file *f, struct bytes fence)
+{
+    f->claim.serial = submit_update(l, f, f->claim.holdings, fence);
+    f->claim.due = false;
+}
+
+static bool must_refuse_rename(const struct claim *c) { return c->barrier.awaits_rename && c->renaming; }
+
+/* The claim's own serial stays, so the reply brings no holdings back. */
+static void refuse_rename(struct locker *l, struct own_file *f)
+{
+    struct lock_range all = lock_everything(LOCK_EXCLUSIVE);
+    f->claim.seen = f->claim.revision;
+    submit_update(l, f, (struct range_set){.ranges = &all, .n = 1}, BYTES_EMPTY);
 }
 
 /* A new lock is a change like any other: it fails where programs still hold lost locks. */
@@ -137,10 +157,15 @@ uint64_t claim_advance(struct locker *l, struct own_file *f)
         own_session_detach(l, f);
         l->leases_us = 0;
     }
-    if (file_is_local(f) || file_is_lost(f) || l->stopping || c->in_flight || c->barrier.state != BARRIER_NONE)
+    if (file_is_local(f) || file_is_lost(f) || l->stopping || c->in_flight)
         return UINT64_MAX;
     if (l->now_us < c->retry_us)
         return c->retry_us;
+    if (c->barrier.state != BARRIER_NONE) {
+        if (must_refuse_rename(c))
+            refuse_rename(l, f);
+        return UINT64_MAX;
+    }
     if (c->session && !c->due)
         next_us = plan_update(l, f);
     if (c->session && c->due && c->barrier.state == BARRIER_NONE)
@@ -172,7 +197,14 @@ static void take_want_statuses(struct locker *l, struct own_file *f, const struc
 static void take_status(struct locker *l, struct own_file *f, const struct lock_status *status)
 {
     struct claim *c = &f->claim;
-    if (status->serial != c->serial || status->revision < c->revision)
+    if (status->revision < c->revision)
+        return;
+    if (c->barrier.state != BARRIER_NONE) {
+        c->revision = status->revision;
+        c->renaming = status->renaming;
+        own_file_wake(l, f);
+    }
+    if (status->serial != c->serial)
         return;
     for (unsigned i = 0; i < status->holdings.n; i++)
         if (!range_set_covers(&c->holdings, status->holdings.ranges[i])) {

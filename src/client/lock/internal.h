@@ -30,6 +30,7 @@ struct barrier {
     uint64_t id;           /* Of its LOCKER_FLUSH. */
     uint32_t shard;        /* The changes that count; ANY_SHARD for a session in the root. */
     struct own_file *file; /* It is woken at the end. NULL: the leases are. */
+    bool awaits_rename;    /* Its flush waits for a rename of this mount. */
     struct barrier *prev, *next;
 };
 
@@ -200,6 +201,7 @@ void own_file_count(struct locker *l, struct own_file *f, unsigned count_before,
 void barrier_begin(struct locker *l, struct barrier *b, const struct own_session *s, struct own_file *f);
 void barrier_cancel(struct locker *l, struct barrier *b);
 void barrier_flushed(struct locker *l, uint64_t id);
+void barrier_note_rename(struct locker *l, uint64_t id);
 void barrier_note_unknown(struct locker *l, uint32_t shard, bool spreads);
 void barrier_settled(struct locker *l, struct unsettled *u, enum rgkv_err err);
 void barriers_advance(struct locker *l);

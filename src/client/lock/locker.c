@@ -250,6 +250,13 @@ void locker_flushed(struct locker *l, uint64_t id, uint64_t now_us)
     advance(l);
 }
 
+void locker_flush_awaits_rename(struct locker *l, uint64_t id, uint64_t now_us)
+{
+    set_time(l, now_us);
+    barrier_note_rename(l, id);
+    advance(l);
+}
+
 void locker_drained(struct locker *l, uint64_t oldest_stamp)
 {
     l->oldest_stamp = oldest_stamp;

@@ -110,6 +110,8 @@ bool locker_next(struct locker *l, struct locker_effect *ret_e);
 
 void locker_replied(struct locker *l, uint64_t id, const struct client_effect *done, uint64_t now_us);
 void locker_flushed(struct locker *l, uint64_t id, uint64_t now_us);
+/* The flush `id` waits for a rename, which may in turn wait for the holdings that the flush is to give back. */
+void locker_flush_awaits_rename(struct locker *l, uint64_t id, uint64_t now_us);
 void locker_drained(struct locker *l, uint64_t oldest_stamp);
 void locker_notice(struct locker *l, struct bytes statuses, uint64_t now_us); /* Of a CLIENT_NOTICE. */
 void locker_tick(struct locker *l, uint64_t now_us);

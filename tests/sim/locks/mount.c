@@ -213,6 +213,11 @@ void mount_end_locks_of(struct sim_mount *m, const struct sim_mount *other)
 
 /* ---- the locker's effects ---- */
 
+static bool flush_awaits(const struct flush *f, const struct request *r)
+{
+    return r->write && r->sent && r->write->serial <= f->serial && r->stamp <= f->stamp;
+}
+
 static void flush_begin(struct sim_mount *m, const struct locker_effect *e)
 {
     struct flush *f = mem_alloc(sizeof(*f));
@@ -223,18 +228,28 @@ static void flush_begin(struct sim_mount *m, const struct locker_effect *e)
     DL_FOREACH_SAFE(m->requests, r, next)
         if (!r->sent && (r->write->change.kind != WRITE_SLOT || r->write->file->ino == ino))
             write_send(m, r);
+    DL_FOREACH(m->requests, r)
+        if (flush_awaits(f, r) && r->write->change.kind == WRITE_RENAME)
+            locker_flush_awaits_rename(m->locker, f->id, mount_clock_us(m));
+}
+
+static bool flush_is_over(const struct sim_mount *m, const struct flush *f)
+{
+    const struct request *r;
+    DL_FOREACH(m->requests, r)
+        if (flush_awaits(f, r))
+            return false;
+    return true;
 }
 
 static bool flush_end(struct sim_mount *m)
 {
     struct flush *f = m->flushes;
-    struct request *r;
+    while (f && !flush_is_over(m, f))
+        f = f->next;
     if (!f)
         return false;
-    DL_FOREACH(m->requests, r)
-        if (r->write && r->sent && r->write->serial <= f->serial && r->stamp <= f->stamp)
-            return false;
-    m->flushes = f->next;
+    LL_DELETE(m->flushes, f);
     locker_flushed(m->locker, f->id, mount_clock_us(m));
     mem_free(f);
     return true;

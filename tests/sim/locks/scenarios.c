@@ -432,12 +432,13 @@ static void rename_of_locked_file(struct sim *s)
     struct change rename = {WRITE_RENAME, c.name, {draw(s, 2) ? DIR_B : DIR_C, 0}};
     write_ends(c.rival, rename, RGKV_CROSS_SHARD, "a locked file stays in its directory");
     write_ends(c.holder, rename, RGKV_CROSS_SHARD, "its holder cannot move it either");
-    /* The recall waits for a flush, and the flush for the rename, which was accepted under the lock. */
-    write_begin(c.holder, rename, 1);
+    /* The recall waits for a flush, and the flush for the rename, which was accepted under the lock. The flush begins
+     * after the rename's recall, or before it. */
+    write_begin(c.holder, rename, draw(s, 2) ? 1 : NEVER_US);
     unlock(c.holder);
     pass(s, 100);
     call_begin(c.rival, LOCK_CALL_WAIT, FLOCK);
-    call_ends(c.rival, 2 * TAKEOVER_MS, 0, "a rename and a recall do not wait for each other");
+    call_ends(c.rival, PROMPT_MS, 0, "a rename and a recall do not wait for each other");
     mounts_end(s);
 }
 
