@@ -468,12 +468,10 @@ uint32_t access_refused_line(const struct access_line *l, const struct access_sc
     return 0;
 }
 
-/* Conditions alone reserve names, too, so they need the right to write. */
 static bool allows_txn(const struct access_line *l, const struct access_scope *s, const struct kv_request *q)
 {
     struct txn t;
-    return q->client == s->client && l->right == ACCESS_WRITE && txn_parse(q->data, &t) &&
-           !access_refused_line(l, s, q);
+    return q->client == s->client && txn_parse(q->data, &t) && !access_refused_line(l, s, q);
 }
 
 static bool allows_request(const struct access_line *l, const struct access_scope *s, const struct kv_request *q)

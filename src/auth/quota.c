@@ -220,26 +220,95 @@ static void cost_refine(struct cost *c, const struct kv_request *r, uint64_t len
     c->by_number = r->op != KV_APPEND && r->flags & KV_IF_INO;
 }
 
-/* The sum of the lines. Without a leader it is a rough bound. */
-static struct cost txn_cost(const struct kv_request *r, const struct quota_leader *w)
+/* ---- the cost of a transaction ---- */
+
+/* The files that earlier lines have met. Such a file may live on under another name, so it gives no second credit. */
+struct met_files {
+    unsigned n;
+    uint64_t inos[2 * TXN_LINES_MAX];
+};
+
+static bool meet_file(struct met_files *met, const struct quota_leader *w, const struct kv_request *r, struct bytes key,
+                      struct kv_attr *ret_a)
+{
+    if (!stat_key(w, r, key, 0, ret_a))
+        return false;
+    for (unsigned i = 0; i < met->n; i++)
+        if (met->inos[i] == ret_a->ino)
+            return false;
+    met->inos[met->n++] = ret_a->ino;
+    return true;
+}
+
+/* The growth by one line if its files are as they are now. Negative: the line frees space. */
+static int64_t line_growth(struct met_files *met, const struct quota_leader *w, const struct kv_request *r)
+{
+    struct kv_attr a;
+    bool writes = r->op == KV_PUT || r->op == KV_APPEND;
+    bool found = (writes || r->op == KV_DELETE || r->op == KV_RENAME) && meet_file(met, w, r, r->key, &a);
+    if (r->op == KV_RENAME)
+        found = meet_file(met, w, r, r->key2, &a);
+    if (!found)
+        return (int64_t)cost_at_most(r, r->data.len).most;
+    if (writes)
+        return (int64_t)r->data.len - (int64_t)(r->op == KV_PUT ? a.size : 0);
+    return -(int64_t)(QUOTA_NAME_BYTES + (a.links > 1 ? 0 : a.size));
+}
+
+struct txn_growth {
+    uint64_t added, freed;
+    uint32_t line_over; /* The first line with which `added` exceeds `room`, or 0. */
+};
+
+static struct txn_growth txn_growth(const struct kv_request *r, const struct quota_leader *w, uint64_t room)
+{
+    struct txn_growth sum = {0};
+    struct met_files met = {0};
+    struct txn t;
+    struct txn_line line;
+    for (bool valid = txn_parse(r->data, &t); valid && txn_next(&t.lines, &line);) {
+        struct kv_request call = txn_line_request(r, &line);
+        int64_t bytes = line_growth(&met, w, &call);
+        sum.added += (uint64_t)MAX(bytes, 0);
+        sum.freed += (uint64_t)MAX(-bytes, 0);
+        if (sum.added > room && !sum.line_over)
+            sum.line_over = line.number;
+    }
+    return sum;
+}
+
+static struct cost txn_cost_at_most(const struct kv_request *r)
 {
     struct cost sum = {0};
     struct txn t;
     struct txn_line line;
-    bool frees_name = false;
     for (bool valid = txn_parse(r->data, &t); valid && txn_next(&t.lines, &line);) {
         struct kv_request call = txn_line_request(r, &line);
         struct cost c = cost_at_most(&call, call.data.len);
-        if (w && !frees_name) /* Else the file that is found may live on under another name. */
-            cost_refine(&c, &call, call.data.len, w);
-        frees_name |= line.verb == TXN_REMOVE || line.verb == TXN_RENAME;
         sum.most += c.most;
-        sum.least += c.least;
         sum.frees |= c.frees;
         sum.moves |= c.moves;
     }
+    sum.least = sum.most;
     return sum;
 }
+
+/* Space that goes from one name to another may hide from a count, as in a rename. */
+static void txn_cost_refine(struct cost *c, const struct kv_request *r, const struct quota_leader *w)
+{
+    struct txn_growth g = txn_growth(r, w, UINT64_MAX);
+    c->least = g.added - MIN(g.added, g.freed);
+    c->moves |= g.added && g.freed;
+}
+
+uint32_t quota_refused_line(const struct quota *q, uint64_t max, const struct kv_request *r,
+                            const struct quota_leader *w)
+{
+    uint64_t room = max - MIN(max, q->used) + txn_growth(r, w, UINT64_MAX).freed;
+    return txn_growth(r, w, room).line_over;
+}
+
+/* ---- the decision ---- */
 
 /* An entry that is not applied yet may replace the file at the name. If the entry only shrinks the file, the account
  * still includes the old size, unless a count sees the new one. */
@@ -250,7 +319,10 @@ static uint64_t cost_now(const struct quota *q, const struct cost *c, const stru
     return settled || r->op == KV_UPLOAD_WRITE || (c->by_number && !q->count.runs) ? c->least : c->most;
 }
 
-/* ---- the decision ---- */
+static bool waits_for_count(const struct quota *q, const struct cost *c)
+{
+    return c->moves && q->count.runs && q->count.urgent;
+}
 
 static enum quota_verdict admit(struct quota *q, const struct kv_request *r, const struct cost *c, uint64_t bytes,
                                 const struct quota_leader *w)
@@ -262,7 +334,7 @@ static enum quota_verdict admit(struct quota *q, const struct kv_request *r, con
     q->count.added += bytes;
     q->count.disturbed |= c->moves;
     q->freed |= c->frees;
-    if (c->frees)
+    if (c->frees || c->moves)
         q->unsettled_index = w->last_index + 1;
     return QUOTA_FITS;
 }
@@ -272,8 +344,8 @@ enum quota_verdict quota_charge(struct quota *q, uint64_t max, const struct kv_r
     uint64_t length;
     if (!length_of(q, r, w, &length))
         return QUOTA_STALE;
-    struct cost c = r->op == KV_TXN ? txn_cost(r, NULL) : cost_at_most(r, length);
-    if (c.moves && q->count.runs && q->count.urgent)
+    struct cost c = r->op == KV_TXN ? txn_cost_at_most(r) : cost_at_most(r, length);
+    if (waits_for_count(q, &c))
         return QUOTA_WAIT;
     if (c.most && !q->known)
         return count_soon(q, w->now_us);
@@ -281,9 +353,11 @@ enum quota_verdict quota_charge(struct quota *q, uint64_t max, const struct kv_r
         return QUOTA_OVER;
     bool near_limit = quota_used(q) + c.most > max / 2; /* Else a rough bound saves the lookup. */
     if (r->op == KV_TXN && near_limit)
-        c = txn_cost(r, w);
+        txn_cost_refine(&c, r, w);
     else if (r->op == KV_PATCH || near_limit)
         cost_refine(&c, r, length, w);
+    if (waits_for_count(q, &c))
+        return QUOTA_WAIT;
     uint64_t bytes = cost_now(q, &c, r, w);
     if (!bytes || quota_used(q) + bytes <= max)
         return admit(q, r, &c, bytes, w);

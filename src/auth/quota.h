@@ -7,7 +7,7 @@
  *
  * A file counts once with its size, holes included, and each name counts QUOTA_NAME_BYTES. Extended attributes do not
  * count. An upload is charged when it is committed. Until then it must fit in place of the file that it names, and all
- * uploads together must fit the limit. */
+ * uploads together must fit the limit. A transaction is charged what its lines add, less what they free. */
 #ifndef RGKV_AUTH_QUOTA_H
 #define RGKV_AUTH_QUOTA_H
 
@@ -23,7 +23,7 @@ struct quota {
     bool known; /* A count has ended. */
     bool freed; /* A request may have freed space since the last count began. */
     uint64_t used, added;
-    uint64_t unsettled_index; /* Log index of the last request that may shrink a file or take its name away. */
+    uint64_t unsettled_index; /* Log index of the last request that may shrink a file or change its names. */
     uint64_t began_us, counted_us, took_us;
     struct {
         bool runs;
@@ -54,6 +54,9 @@ enum quota_verdict {
 };
 enum quota_verdict quota_charge(struct quota *q, uint64_t max, const struct kv_request *r,
                                 const struct quota_leader *w);
+/* For a KV_TXN that is QUOTA_OVER: the number of the first line that does not fit. */
+uint32_t quota_refused_line(const struct quota *q, uint64_t max, const struct kv_request *r,
+                            const struct quota_leader *w);
 
 /* A count must see every request that was admitted before quota_begin. It ends with quota_counted or quota_failed. */
 void quota_begin(struct quota *q, bool urgent, uint64_t now_us);

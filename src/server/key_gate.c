@@ -43,26 +43,24 @@ static bool retry_later(const struct admission *p, enum rgkv_err err)
     return answer(p, &(struct kv_reply){.err = err});
 }
 
-/* Writes "line N: " for a transaction with a refused line, and returns the length. */
-static size_t name_refused_line(const struct admission *p, char *why, size_t bytes_max)
+static uint32_t forbidden_line(const struct admission *p)
 {
     const struct kv_request *q = &p->message->kv_request.request;
-    bool is_txn = p->message->kind == MSG_KV_REQUEST && q->op == KV_TXN;
-    uint32_t line = is_txn ? access_refused_line(p->line, &p->scope, q) : 0;
-    return line ? (size_t)snprintf(why, bytes_max, "line %u: ", line) : 0;
+    return p->message->kind == MSG_KV_REQUEST && q->op == KV_TXN ? access_refused_line(p->line, &p->scope, q) : 0;
 }
 
-/* Sends MSG_REFUSED, which covers only this copy of the request. A reply would claim that no copy was applied. */
-static bool refuse(const struct admission *p, enum rgkv_err err)
+/* Sends MSG_REFUSED, which covers only this copy of the request. A reply would claim that no copy was applied.
+ * `txn_line` is the line of a transaction that is the reason, or 0. */
+static bool refuse(const struct admission *p, enum rgkv_err err, uint32_t txn_line)
 {
     const struct access_line *l = p->line;
     struct msg no = {.kind = MSG_REFUSED,
                      .id = p->message->id,
                      .cluster = node_cluster(p->target.node),
                      .refused.err = err};
-    size_t at = name_refused_line(p, no.refused.why, sizeof(no.refused.why));
+    size_t at = txn_line ? (size_t)snprintf(no.refused.why, sizeof(no.refused.why), "line %u: ", txn_line) : 0;
     if (err == RGKV_QUOTA)
-        snprintf(no.refused.why, sizeof(no.refused.why),
+        snprintf(no.refused.why + at, sizeof(no.refused.why) - at,
                  "the key %s may fill /%.40s up to %llu bytes, and that is full", l->name, l->path,
                  (unsigned long long)l->max_bytes);
     else if (err == RGKV_NOT_PERMITTED)
@@ -127,7 +125,7 @@ static bool is_in_shard(const struct admission *p, const struct kv_request *q)
     if (shard == q->shard || q->op == KV_LOCK_LIST) /* Other shards list nothing. */
         return true;
     if (!(q->flags & KV_FOLLOWS_REDIRECTS))
-        return refuse(p, RGKV_NOT_FOUND);
+        return refuse(p, RGKV_NOT_FOUND, forbidden_line(p));
     return answer(p,
                   &(struct kv_reply){.err = RGKV_ELSEWHERE, .has_attr = true, .attr = {.version = 1, .size = shard}});
 }
@@ -155,8 +153,9 @@ static bool fits_quota(struct admission *p, const struct kv_request *q, char roo
     p->target.max_bytes = p->line->max_bytes;
     if (q->op == KV_XATTR_GET && bytes_eq(q->xattr_name, bytes_str(ACCESS_QUOTA)))
         return reply_with_quota(p);
-    enum rgkv_err err = kv_op_reads(q->op) ? RGKV_OK : quotas_charge(p->gate->quotas, &p->target, q);
-    return !err || (err == RGKV_BUSY ? retry_later(p, err) : refuse(p, err));
+    uint32_t txn_line = 0;
+    enum rgkv_err err = kv_op_reads(q->op) ? RGKV_OK : quotas_charge(p->gate->quotas, &p->target, q, &txn_line);
+    return !err || (err == RGKV_BUSY ? retry_later(p, err) : refuse(p, err, txn_line));
 }
 
 /* ---- the gate ---- */
@@ -168,7 +167,7 @@ static bool is_allowed(const struct admission *p)
         return true;
     bool unknown_number =
         m->kind == MSG_KV_REQUEST && !p->scope.numbers && bytes_starts(m->kv_request.request.key, bytes_str("/"));
-    return refuse(p, unknown_number ? RGKV_NOT_FOUND : RGKV_NOT_PERMITTED);
+    return refuse(p, unknown_number ? RGKV_NOT_FOUND : RGKV_NOT_PERMITTED, forbidden_line(p));
 }
 
 const struct msg *key_gate_admit(struct key_gate *g, struct conn *c, const struct access_line *l, const struct msg *m,

@@ -214,7 +214,8 @@ static bool stat_applied(void *arg, const struct kv_request *q, struct kv_attr *
     return peek_stat(p->node, p->gid, q, ret_a) == RGKV_OK;
 }
 
-enum rgkv_err quotas_charge(struct quotas *s, const struct quotas_target *p, const struct kv_request *r)
+enum rgkv_err quotas_charge(struct quotas *s, const struct quotas_target *p, const struct kv_request *r,
+                            uint32_t *ret_line)
 {
     struct quotas_target target = *p;
     struct directory *d = directory_of(s, p);
@@ -227,6 +228,8 @@ enum rgkv_err quotas_charge(struct quotas *s, const struct quotas_target *p, con
     case QUOTA_FITS:
         return RGKV_OK;
     case QUOTA_OVER:
+        if (r->op == KV_TXN)
+            *ret_line = quota_refused_line(&d->quota, p->max_bytes, r, &w);
         return RGKV_QUOTA;
     case QUOTA_STALE:
         return RGKV_STALE;

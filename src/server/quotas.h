@@ -18,8 +18,10 @@ struct quotas_target {
     uint64_t gid;
     struct peek_group group;
 };
-/* OK: charged. QUOTA. STALE: as for KV_CLONE. BUSY: not known yet, retry. The request has passed kv_request_check. */
-MUST_USE enum rgkv_err quotas_charge(struct quotas *s, const struct quotas_target *p, const struct kv_request *r);
+/* OK: charged. QUOTA, which for a transaction sets `ret_line`. STALE: as for KV_CLONE. BUSY: not known yet, retry.
+ * The request has passed kv_request_check. */
+MUST_USE enum rgkv_err quotas_charge(struct quotas *s, const struct quotas_target *p, const struct kv_request *r,
+                                     uint32_t *ret_line);
 /* BUSY: not known yet. */
 MUST_USE enum rgkv_err quotas_used(struct quotas *s, const struct quotas_target *p, uint64_t *ret_bytes);
 

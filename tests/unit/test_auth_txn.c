@@ -86,13 +86,15 @@ static void one_line_outside_the_directory_refuses_the_transaction(void **state)
     }
 }
 
-static void a_transaction_needs_the_right_to_write_and_the_own_session(void **state)
+static void only_changes_need_the_right_to_write(void **state)
 {
     struct kv_request q = TXN(LINE(IF_EXISTS, "web/a"));
     assert_true(passes(WEB, &by_number, q));
-    assert_false(passes("web read web", &by_number, q));
+    assert_true(passes("web read web", &by_number, q));
     q.client++;
     assert_false(passes(WEB, &by_number, q));
+    assert_false(passes("web read web", &by_number, TXN(LINE(IF_VALUE, "mail/a"))));
+    assert_false(passes("web read web", &by_number, TXN(LINE(IF_EXISTS, "web/a"), LINE(REMOVE, "web/b"))));
 }
 
 static void without_its_directory_a_credential_has_one_shard_and_no_numbers(void **state)
@@ -150,12 +152,13 @@ static void no_line_reaches_the_list_of_credentials(void **state)
     buf_release(&names[0]);
 }
 
-/* ---- quotas. The directory has FREE_BYTES left, and the file "old". ---- */
+/* ---- quotas. The directory has FREE_BYTES left, the file "old", and the hard link "linked". ---- */
 
 static bool stat_old(void *arg, const struct kv_request *q, struct kv_attr *ret_a)
 {
-    *ret_a = (struct kv_attr){.type = KV_FILE, .ino = 7, .size = OLD_BYTES};
-    return bytes_eq(q->key, bytes_str("old"));
+    bool linked = bytes_eq(q->key, bytes_str("linked"));
+    *ret_a = (struct kv_attr){.type = KV_FILE, .ino = 7 + linked, .size = OLD_BYTES, .links = 1 + linked};
+    return linked || bytes_eq(q->key, bytes_str("old"));
 }
 
 static enum quota_verdict charge(struct kv_request q, bool counting)
@@ -182,8 +185,44 @@ static void a_put_gets_credit_only_for_a_file_that_it_replaces(void **state)
     assert_int_equal(charge(TXN(RENAME("old", "kept"), WRITE(PUT, "old", OLD_BYTES)), false), QUOTA_OVER);
 }
 
+static void space_that_one_line_frees_counts_for_the_others(void **state)
+{
+    size_t all = OLD_BYTES + FREE_BYTES;
+    assert_int_equal(charge(TXN(LINE(REMOVE, "old"), WRITE(PUT, "old", all)), false), QUOTA_FITS);
+    assert_int_equal(charge(TXN(WRITE(PUT, "new", all), LINE(REMOVE, "old")), false), QUOTA_FITS);
+    assert_int_equal(charge(TXN(RENAME("a", "old"), WRITE(PUT, "new", all)), false), QUOTA_FITS);
+    assert_int_equal(charge(TXN(WRITE(PUT, "old", 0), WRITE(PUT, "new", OLD_BYTES)), false), QUOTA_FITS);
+    assert_int_equal(charge(TXN(LINE(REMOVE, "old"), WRITE(PUT, "old", all + 1)), false), QUOTA_OVER);
+}
+
+static void a_file_that_keeps_a_name_frees_nothing(void **state)
+{
+    const struct txn_line big = WRITE(PUT, "new", OLD_BYTES);
+    assert_int_equal(charge(TXN(LINE(REMOVE, "linked"), big), false), QUOTA_OVER);
+    assert_int_equal(charge(TXN(RENAME("old", "kept"), RENAME("a", "old"), big), false), QUOTA_OVER);
+    assert_int_equal(charge(TXN(RENAME("old", "old"), big), false), QUOTA_OVER);
+}
+
+static void a_removal_frees_nothing_while_a_link_is_in_the_log(void **state)
+{
+    struct quota quota = {.known = true, .used = LIMIT - FREE_BYTES};
+    const struct quota_leader leader = {.stat = stat_old};
+    assert_int_equal(quota_charge(&quota, LIMIT, &(struct kv_request){.op = KV_HARD_LINK}, &leader), QUOTA_FITS);
+    struct kv_request q = TXN(LINE(REMOVE, "old"), WRITE(PUT, "new", OLD_BYTES));
+    assert_int_equal(quota_charge(&quota, LIMIT, &q, &leader), QUOTA_WAIT);
+}
+
+static void the_refusal_names_the_first_line_that_does_not_fit(void **state)
+{
+    const struct quota quota = {.known = true, .used = LIMIT - FREE_BYTES};
+    struct kv_request q =
+        TXN(WRITE(PUT, "a", OLD_BYTES), WRITE(PUT, "b", 2 * FREE_BYTES), WRITE(PUT, "c", 1), LINE(REMOVE, "old"));
+    assert_int_equal(quota_refused_line(&quota, LIMIT, &q, &(struct quota_leader){.stat = stat_old}), 2);
+}
+
 static void a_rename_waits_for_an_urgent_count(void **state)
 {
+    assert_int_equal(charge(TXN(LINE(REMOVE, "old"), WRITE(PUT, "new", OLD_BYTES)), true), QUOTA_WAIT);
     assert_int_equal(charge(TXN(LINE(REMOVE, "old")), true), QUOTA_FITS);
     assert_int_equal(charge(TXN(RENAME("old", "kept")), true), QUOTA_WAIT);
 }
@@ -200,7 +239,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(one_line_outside_the_directory_refuses_the_transaction),
-        cmocka_unit_test(a_transaction_needs_the_right_to_write_and_the_own_session),
+        cmocka_unit_test(only_changes_need_the_right_to_write),
         cmocka_unit_test(without_its_directory_a_credential_has_one_shard_and_no_numbers),
         cmocka_unit_test(no_credential_may_send_a_step),
         cmocka_unit_test(every_line_is_confined_to_the_directory),
@@ -208,6 +247,10 @@ int main(void)
         cmocka_unit_test(no_line_reaches_the_list_of_credentials),
         cmocka_unit_test(the_lines_must_fit_together),
         cmocka_unit_test(a_put_gets_credit_only_for_a_file_that_it_replaces),
+        cmocka_unit_test(space_that_one_line_frees_counts_for_the_others),
+        cmocka_unit_test(a_file_that_keeps_a_name_frees_nothing),
+        cmocka_unit_test(a_removal_frees_nothing_while_a_link_is_in_the_log),
+        cmocka_unit_test(the_refusal_names_the_first_line_that_does_not_fit),
         cmocka_unit_test(a_rename_waits_for_an_urgent_count),
     };
     return cmocka_run_group_tests(tests, NULL, teardown);
