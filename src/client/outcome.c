@@ -2,6 +2,8 @@
 #include "base/mutant.h"
 #include "client/engine.h"
 
+#define SILENT_US 1500000u /* A mount asks each group for its time once a second. */
+
 static void count_outcome(struct client *c, enum rgkv_err err, bool answered)
 {
     c->stats.inflight--;
@@ -99,6 +101,45 @@ static void say_addresses(const struct client *c, struct buf *b, uint64_t gid)
         buf_printf(b, "%s%s", i ? " " : " at any of ", g->addrs[i]);
 }
 
+static bool holds_a_shard(const struct client *c, uint64_t gid)
+{
+    for (uint32_t shard = 0; shard < c->view.nshards; shard++)
+        if (c->view.shards[shard].holder == gid)
+            return true;
+    return false;
+}
+
+/* The request's own group answers, but waits for another. Its replies do not say for which. */
+static void say_silent_groups(const struct client *c, const struct request *r, struct buf *b)
+{
+    char name[32];
+    for (unsigned i = 0; i < c->view.n_groups; i++) {
+        uint64_t gid = c->view.groups[i].gid;
+        if (gid == meant_gid(c, r) || !holds_a_shard(c, gid) || client_group_heard(c, gid, SILENT_US))
+            continue;
+        buf_printf(b, "; %s does not answer", ctrl_group_name(gid, name));
+        say_addresses(c, b, gid);
+    }
+}
+
+/* A shard replies MOVING also for a file that is reserved. */
+static void say_moving(const struct client *c, const struct request *r, struct buf *b)
+{
+    const struct ctrl_shard *s = route_shard(c, r->kv.shard);
+    if (r->kind != CLIENT_KV || !s || s->target || !s->active) {
+        buf_printf(b, "shard %u was still moving to another group", r->kv.shard);
+        return;
+    }
+    buf_printf(b, "an unfinished transaction or rename held the file");
+    say_silent_groups(c, r, b);
+}
+
+static void say_held_back(const struct client *c, const struct request *r, struct buf *b)
+{
+    buf_printf(b, "other changes held its files, or the group of one of them did not answer");
+    say_silent_groups(c, r, b);
+}
+
 static void say_unreachable(const struct client *c, const struct request *r, struct buf *b)
 {
     uint64_t gid = meant_gid(c, r);
@@ -121,9 +162,9 @@ static void say_not_done(const struct client *c, const struct request *r, struct
     else if (r->trouble == RGKV_NO_GROUP)
         buf_printf(b, "no group holds shard %u yet", r->kv.shard);
     else if (r->trouble == RGKV_MOVING)
-        buf_printf(b, "shard %u was still moving to another group", r->kv.shard);
-    else if (r->trouble == RGKV_ABORTED)
-        buf_printf(b, "other changes held its files, or the group of one of them did not answer");
+        say_moving(c, r, b);
+    else if (r->trouble == RGKV_ABORTED || (r->trouble == RGKV_BUSY && r->kind == CLIENT_KV && r->kv.op == KV_TXN))
+        say_held_back(c, r, b);
     else if (r->trouble == RGKV_ELSEWHERE)
         buf_printf(b, "its top-level directory is being renamed");
     else if (r->trouble == RGKV_SESSION_EXPIRED)
@@ -137,8 +178,13 @@ static void say_not_done(const struct client *c, const struct request *r, struct
 static void say_unknown(const struct client *c, const struct request *r, struct buf *b)
 {
     char name[32];
-    buf_printf(b, "%s did not answer in time", ctrl_group_name(meant_gid(c, r), name));
-    say_addresses(c, b, meant_gid(c, r));
+    if (r->trouble == RGKV_PENDING && client_group_heard(c, meant_gid(c, r), SILENT_US)) {
+        buf_printf(b, "the change was still waiting for another shard");
+        say_silent_groups(c, r, b);
+    } else {
+        buf_printf(b, "%s did not answer in time", ctrl_group_name(meant_gid(c, r), name));
+        say_addresses(c, b, meant_gid(c, r));
+    }
     if (request_mutates(r))
         buf_printf(b, "; the change may or may not be applied");
 }

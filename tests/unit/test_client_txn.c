@@ -160,6 +160,32 @@ static void a_refusal_of_the_gate_is_settled_at_the_coordinator(void **state)
     assert_int_equal(fake_outcome(f, id)->err, RGKV_OK);
 }
 
+/* The coordinator's group gives this reply to each copy, and the other group is silent. */
+static const char *sentence_after(struct fake *f, enum rgkv_err err)
+{
+    uint64_t id = submit(f, f->now + 2 * FAKE_SECOND);
+    for (unsigned answered = 0; !fake_is_done(f, id); fake_to(f, f->now + 1000)) {
+        if (answered == f->n_sent)
+            continue;
+        answered = f->n_sent;
+        reply(f, (struct txn_result){.err = err});
+    }
+    return fake_outcome(f, id)->why;
+}
+
+static void a_timeout_blames_the_silent_group_and_no_move(void **state)
+{
+    const enum rgkv_err replies[] = {RGKV_PENDING, RGKV_MOVING, RGKV_BUSY};
+    struct fake *f = *state;
+    for (unsigned i = 0; i < ARRAY_LEN(replies); i++) {
+        char own[32];
+        const char *why = sentence_after(f, replies[i]);
+        if (!strstr(why, "does not answer") || strstr(why, "moving") ||
+            strstr(why, ctrl_group_name(f->view.shards[2].holder, own)))
+            fail_msg("%s", why);
+    }
+}
+
 static void the_fence_keeps_the_entries_of_other_shards(void **state)
 {
     struct fake *f = *state;
@@ -193,6 +219,7 @@ int main(void)
         TEST(an_interrupt_after_an_abort_is_not_done),
         TEST(a_pending_transaction_stays_unknown_when_later_copies_are_refused),
         TEST(a_refusal_of_the_gate_is_settled_at_the_coordinator),
+        TEST(a_timeout_blames_the_silent_group_and_no_move),
         TEST(the_fence_keeps_the_entries_of_other_shards),
         cmocka_unit_test(an_older_cluster_is_not_asked),
     };
