@@ -7,6 +7,7 @@
 #include "fuse/command_files.h"
 
 #define TXN_UNKNOWN 4
+#define BLOCK_BYTES 65536u
 #define STATE_BYTES_MAX 16384u /* A sentence may cite two quoted paths. */
 
 /* ENOTCONN and ECONNABORTED come from the kernel, when the mount has died. */
@@ -51,18 +52,29 @@ static int report(int fd, int number)
     return exit_code_of(number);
 }
 
+/* A write that ends with the word `commit` commits, so a line waits for its end unless it fills the block. */
+static size_t ready_bytes(const char *block, size_t len)
+{
+    const char *last = memrchr(block, '\n', len);
+    return last ? (size_t)(last + 1 - block) : len == BLOCK_BYTES ? len : 0;
+}
+
 static int copy_input(int fd)
 {
-    char block[65536];
-    for (;;) {
-        ssize_t n = read(STDIN_FILENO, block, sizeof block);
+    char block[BLOCK_BYTES];
+    for (size_t len = 0;;) {
+        ssize_t n = read(STDIN_FILENO, block + len, sizeof block - len);
         if (n < 0 && errno != EINTR) {
             fprintf(stderr, "rgkvfs: standard input: %s\n", strerror(errno));
             return COMMAND_WRONG;
         }
-        int number = n > 0 ? write_all(fd, bytes_of(block, (size_t)n)) : 0;
+        len += (size_t)MAX(n, 0);
+        size_t ready = n ? ready_bytes(block, len) : len;
+        int number = write_all(fd, bytes_of(block, ready));
         if (number || !n)
             return report(fd, number);
+        len -= ready;
+        memmove(block, block + ready, len);
     }
 }
 

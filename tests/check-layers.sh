@@ -58,8 +58,8 @@ fuse/control base kv kv/lock ctrl ctrl/text ctrl/status auth fuse/mount.h fuse/c
 fuse/kernel base kv/cache client/cache fuse/call fuse/open fuse/lock fuse/kernel
 fuse/snapshot base kv ctrl/snapshot fuse/inode fuse/call fuse/open fuse/snapshot
 fuse/watch base kv/watch net/net_watch.h fuse/caller fuse/call fuse/watch
-fuse/txn base kv kv/txn fuse/mount.h fuse/caller fuse/inode fuse/call fuse/open fuse/control fuse/kernel fuse/owner fuse/txn
-fuse/ops base kv auth fuse/mount.h fuse/caller fuse/inode fuse/call fuse/open fuse/lock fuse/control fuse/ops fuse/kernel fuse/snapshot/snapshot.h fuse/watch fuse/owner fuse/txn/file.h fuse/txn/request.h
+fuse/txn base kv kv/txn kv/lock/fence.h fuse/mount.h fuse/caller fuse/inode fuse/call fuse/open fuse/control fuse/kernel fuse/owner fuse/txn
+fuse/ops base kv kv/txn/txn.h auth fuse/mount.h fuse/caller fuse/inode fuse/call fuse/open fuse/lock fuse/control fuse/ops fuse/kernel fuse/snapshot/snapshot.h fuse/watch fuse/owner fuse/txn/file.h fuse/txn/request.h
 fuse/inotify base client/watch net/net_watch.h fuse/mount.h fuse/helper fuse/caller fuse/call fuse/inode fuse/open fuse/inotify
 fuse/handover base loop kv/lock/protocol.h client/lock fuse/mount.h fuse/mountpoint.h fuse/mount_table.h fuse/command.h fuse/caller fuse/inode fuse/call fuse/open fuse/lock fuse/control fuse/ops fuse/kernel fuse/snapshot fuse/handover fuse/watch fuse/owner fuse/inotify/inotify.h fuse/txn/file.h
 fuse/guard base kv/lock fuse/lock/state.h fuse/guard

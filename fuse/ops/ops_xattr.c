@@ -13,6 +13,7 @@
 #include "fuse/ops/ops.h"
 #include "fuse/open/siblings.h"
 #include "fuse/open/xattr_reply.h"
+#include "kv/txn/txn.h"
 
 #define OWN "user.rgkv."
 
@@ -51,10 +52,14 @@ static uint64_t group_of_shard(const struct mount *m, uint32_t shard)
 
 static void own_done(struct call *call, const struct client_effect *e)
 {
+    struct xattr_call *c = (struct xattr_call *)call;
+    char etag[TXN_ETAG_BYTES_MAX];
     if (e->err)
         call_reply_err(call, e->err, e->why);
+    else if (!strcmp(c->name, OWN "etag"))
+        reply_value(c, txn_etag(&e->reply->attr, etag));
     else
-        reply_number((struct xattr_call *)call, e->reply->attr.version);
+        reply_number(c, e->reply->attr.version);
 }
 
 static void get_own(struct xattr_call *c)
@@ -70,7 +75,7 @@ static void get_own(struct xattr_call *c)
         reply_number(c, shard);
     else if (!strcmp(what, "group"))
         reply_number(c, group_of_shard(c->call.m, shard));
-    else if (!strcmp(what, "version"))
+    else if (!strcmp(what, "version") || !strcmp(what, "etag"))
         call_ask_node(&c->call, c->call.node, &(struct kv_request){.op = KV_STAT}, own_done);
     else
         call_reply_errno(&c->call, ENODATA);

@@ -9,6 +9,7 @@
 #include "fuse/owner/driver.h"
 #include "fuse/txn/request.h"
 #include "kv/lifetime.h"
+#include "kv/lock/fence.h"
 
 static struct call *call_of(struct txn_commit *c) { return &c->victims.orphan.call; }
 static struct bytes lines_of(const struct txn_commit *c) { return buf_bytes(&c->text->lines); }
@@ -32,17 +33,11 @@ static struct dentry dentry_at(struct mount *m, struct bytes path)
     return d;
 }
 
-static struct inode *node_at(struct mount *m, struct bytes path) { return dentry_at(m, path).node; }
-static struct inode *target_of(struct mount *m, const struct txn_line *l)
-{
-    return l->verb == TXN_RENAME ? node_at(m, l->key2) : NULL;
-}
-
 /* ---- the end ---- */
 
 static void finish(struct txn_commit *c, int number, const char *why)
 {
-    victims_release(&c->victims);
+    txn_commit_release(c);
     c->then(c, number, why);
 }
 
@@ -63,6 +58,8 @@ static const char *sentence_of(enum rgkv_err err)
         return "a name in the path is not a directory; symbolic links are not followed";
     if (err == RGKV_CROSS_SHARD)
         return "the paths are in different shards; use put and rm, or stay below one top-level directory";
+    if (err == RGKV_CONFLICT)
+        return "the file is locked, and cannot leave its top-level directory until the lock is released";
     if (err == RGKV_NOT_PERMITTED)
         return "the operation is not permitted for this user, or for this kind of file";
     return err == RGKV_CANCELLED ? "interrupted; nothing was applied" : rgkv_err_sentence(err);
@@ -72,7 +69,7 @@ static const char *sentence_of(enum rgkv_err err)
 static void fail(struct txn_commit *c, enum rgkv_err err, uint32_t line, const char *why)
 {
     bool has_own_sentence = why && *why && strcmp(why, rgkv_err_sentence(err)) != 0;
-    int number = err == RGKV_CANCELLED ? EHOSTDOWN : rgkv_err_errno(err);
+    int number = err == RGKV_CANCELLED ? EHOSTDOWN : err == RGKV_CONFLICT ? EXDEV : rgkv_err_errno(err);
     fail_with(c, number, line, has_own_sentence ? why : sentence_of(err));
 }
 
@@ -155,18 +152,28 @@ static void replied(struct call *call, const struct client_effect *e)
 
 /* ---- before it ---- */
 
-/* The fence of the request covers directories. The locker also knows which files have lost their own lock. */
-static uint32_t line_with_lost_lock(struct txn_commit *c)
+/* The fence of the request covers directories. A locked file may have left its own, so its line gets a token. */
+static enum rgkv_err fence_line(struct call *call, const struct inode *n, struct txn_line *l)
 {
-    struct call *call = call_of(c);
+    struct kv_request q = {.op = txn_verb_changes(l->verb) ? KV_PUT : KV_GET};
+    struct fence f;
+    if (locker_fence(call->m->locker, call->stamp, n ? n->ino : 0, &q))
+        return RGKV_FENCED;
+    if ((txn_verb_changes(l->verb) || l->verb == TXN_IF_VALUE) && fence_parse(q.fence, &f))
+        l->file_token = f.file_token;
+    return RGKV_OK;
+}
+
+static struct txn_result fence_lines(struct txn_commit *c, struct buf *out)
+{
     struct bytes rest = lines_of(c);
-    for (struct txn_line l; txn_next(&rest, &l);) {
-        const struct inode *n = node_at(call->m, l.key);
-        struct kv_request q = {.op = txn_verb_changes(l.verb) ? KV_PUT : KV_GET};
-        if (locker_fence(call->m->locker, call->stamp, n ? n->ino : 0, &q))
-            return l.number;
+    const struct txn_path *p = c->nodes.paths;
+    for (struct txn_line l; txn_next(&rest, &l); p += l.verb == TXN_RENAME ? 2 : 1) {
+        if (fence_line(call_of(c), p->node, &l))
+            return (struct txn_result){.err = RGKV_FENCED, .line = l.number};
+        txn_line_put(out, &l);
     }
-    return 0;
+    return (struct txn_result){0};
 }
 
 static void arm_owner_if_needed(struct txn_commit *c)
@@ -180,10 +187,11 @@ static void arm_owner_if_needed(struct txn_commit *c)
 static void send_request(struct call *call)
 {
     struct txn_commit *c = (struct txn_commit *)call;
-    struct buf data = {0};
-    struct txn_result result = {.err = RGKV_FENCED, .line = line_with_lost_lock(c)};
-    if (!result.line)
-        result = txn_request_data(call->m, c->text, c->caller, &data);
+    struct buf lines = {0}, data = {0};
+    struct txn_result result = fence_lines(c, &lines);
+    if (!result.err)
+        result = txn_request_data(call->m, buf_bytes(&lines), c->caller, &data);
+    buf_release(&lines);
     c->now_ns = mount_wall_ns();
     arm_owner_if_needed(c);
     if (result.err)
@@ -195,24 +203,18 @@ static void send_request(struct call *call)
 
 static void fetch_victims(struct txn_commit *c)
 {
-    struct mount *m = call_of(c)->m;
-    struct bytes rest = lines_of(c);
-    for (struct txn_line l; txn_next(&rest, &l);)
-        victims_add(&c->victims, l.verb == TXN_REMOVE ? node_at(m, l.key) : target_of(m, &l));
+    for (unsigned i = 0; i < c->nodes.n; i++)
+        if (c->nodes.paths[i].loses_file)
+            victims_add(&c->victims, c->nodes.paths[i].node);
     victims_fetch(&c->victims, send_request);
 }
 
 static struct handle *unsynced_handle(struct txn_commit *c)
 {
-    struct call *call = call_of(c);
-    struct bytes rest = lines_of(c);
     struct handle *h = NULL;
-    for (struct txn_line l; !h && call->m->dirty && txn_next(&rest, &l);) {
-        const struct inode *n = node_at(call->m, l.key), *target = target_of(call->m, &l);
-        h = n ? handle_unsynced(n, call) : NULL;
-        if (!h && target)
-            h = handle_unsynced(target, call);
-    }
+    for (unsigned i = 0; !h && i < c->nodes.n; i++)
+        if (c->nodes.paths[i].node)
+            h = handle_unsynced(c->nodes.paths[i].node, call_of(c));
     return h;
 }
 
@@ -232,7 +234,19 @@ static void store_buffered_writes(struct call *call, enum rgkv_err err, const ch
         fetch_victims(c);
 }
 
-static void root_is_known(struct call *call) { store_buffered_writes(call, RGKV_OK, ""); }
+static void nodes_are_known(struct call *call, enum rgkv_err err, const char *why)
+{
+    struct buf sentence = {0};
+    if (!err) {
+        store_buffered_writes(call, RGKV_OK, "");
+        return;
+    }
+    buf_printf(&sentence, "%s; nothing was applied", why);
+    fail((struct txn_commit *)call, err, 0, buf_string(&sentence));
+    buf_release(&sentence);
+}
+
+static void root_is_known(struct call *call) { txn_nodes_find((struct txn_commit *)call, nodes_are_known); }
 
 /* The path tells `mount/inflight` and the signal handling which group the call waits for. */
 static void note_first_path(struct txn_commit *c)
@@ -268,4 +282,8 @@ void txn_commit(struct txn_commit *c, const struct txn_text *text, const struct 
         root_is_known(call);
 }
 
-void txn_commit_release(struct txn_commit *c) { victims_release(&c->victims); }
+void txn_commit_release(struct txn_commit *c)
+{
+    victims_release(&c->victims);
+    txn_nodes_release(&c->nodes, call_of(c)->m);
+}

@@ -1,11 +1,13 @@
 /* Runs one complete transaction for a call of the kernel.
  *
- *     buffered writes to its files are stored ──▶ open files that may lose their name are fetched (victims.h)
+ *     its files are looked up (nodes.h) ──▶ their buffered writes are stored
+ *         ──▶ open files that may lose their name are fetched (victims.h)
  *         ──▶ KV_TXN ──▶ the mount and the kernel forget what has changed ──▶ `then` */
 #ifndef RGKV_FUSE_TXN_COMMIT_H
 #define RGKV_FUSE_TXN_COMMIT_H
 
 #include "fuse/caller/identity.h"
+#include "fuse/txn/nodes.h"
 #include "fuse/txn/text.h"
 #include "fuse/txn/victims.h"
 
@@ -16,6 +18,7 @@ typedef void txn_commit_then(struct txn_commit *c, int number, const char *why);
 /* The first member of a call. Its node is the mount's root. */
 struct txn_commit {
     struct victims victims; /* It begins with the struct call. */
+    struct txn_nodes nodes;
     const struct txn_text *text;
     const struct identity *caller;
     txn_commit_then *then;

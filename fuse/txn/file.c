@@ -9,6 +9,8 @@
 
 #define FILE_PATH CONTROL_DIR "/txn"
 #define UNSEEN_UMASK 022u
+#define TEXTS_BYTES_MAX (128u << 20) /* Of all open files together. */
+#define SMALL_TEXT_BYTES 16384u      /* Such a text is always accepted, so that no user can stop all others. */
 
 struct txn_file {
     uint64_t fh;
@@ -209,6 +211,30 @@ static void write_fail(struct write_call *w, int number, const char *why)
         call_reply_errno(c, number);
 }
 
+static size_t all_texts_bytes(void)
+{
+    enum fh_kind kind;
+    size_t bytes = 0;
+    for (uint64_t fh = 0; (fh = fh_next(fh, &kind));)
+        if (kind == FH_TXN_FILE)
+            bytes += txn_text_bytes(&((const struct txn_file *)fh_object(fh))->text);
+    return bytes;
+}
+
+static void keep_unfinished(struct write_call *w)
+{
+    const struct txn_text *t = &w->file->text;
+    struct buf why = {0};
+    if (txn_text_bytes(t) <= SMALL_TEXT_BYTES || all_texts_bytes() <= TEXTS_BYTES_MAX) {
+        call_reply_write(call_of(w), w->size);
+        return;
+    }
+    buf_printf(&why, "line %llu: the unfinished transactions of this mount have more than %u MiB; nothing was applied",
+               (unsigned long long)t->lines_read + 1, TEXTS_BYTES_MAX >> 20);
+    write_fail(w, ENOMEM, buf_string(&why));
+    buf_release(&why);
+}
+
 static void parse_rest(struct write_call *w);
 
 static void commit_ended(struct txn_commit *commit, int number, const char *why)
@@ -244,7 +270,7 @@ static void parse_rest(struct write_call *w)
     if (!err)
         start_commit(w);
     else if (err == RGKV_PENDING)
-        call_reply_write(call_of(w), w->size);
+        keep_unfinished(w);
     else
         write_fail(w, rgkv_err_errno(err), buf_string(&why));
     buf_release(&why);

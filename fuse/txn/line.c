@@ -127,13 +127,21 @@ static void normalize_path(struct cursor *c, struct bytes typed, struct buf *out
         refuse_word(c, RGKV_INVALID, typed, "has a .. or a NUL byte");
 }
 
-static void take_path(struct cursor *c, struct buf *out)
+static bool ends_with(struct bytes text, const char *end)
+{
+    return text.len >= strlen(end) && is(bytes_from(text, text.len - strlen(end)), end);
+}
+
+/* Returns true if only a directory can have the path as it is written. */
+static bool take_path(struct cursor *c, struct buf *out)
 {
     struct buf typed = {0};
     take_word(c, &typed);
     if (!c->err)
         normalize_path(c, buf_bytes(&typed), out);
+    bool names_dir = ends_with(buf_bytes(&typed), "/") || ends_with(buf_bytes(&typed), "/.");
     buf_release(&typed);
+    return names_dir;
 }
 
 /* ---- what follows the first path ---- */
@@ -142,6 +150,11 @@ static void parse_condition(struct cursor *c, struct parsed_line *l)
 {
     if (accept(c, "version")) {
         l->version = take_number(c, "the version is not a number");
+    } else if (accept(c, "etag")) {
+        l->verb = TXN_IF_ETAG;
+        take_word(c, &l->value);
+        if (!txn_etag_valid(buf_bytes(&l->value)))
+            refuse(c, "the tag is not a value of user.rgkv.etag");
     } else if (accept(c, "absent")) {
         l->verb = TXN_IF_ABSENT;
     } else if (accept(c, "exists")) {
@@ -162,7 +175,11 @@ static void parse_value(struct cursor *c, struct parsed_line *l)
         l->value_bytes = take_number(c, "the path is followed by neither = nor a byte count");
 }
 
-static void parse_target(struct cursor *c, struct parsed_line *l) { take_path(c, &l->operand); }
+static void parse_target(struct cursor *c, struct parsed_line *l)
+{
+    if (take_path(c, &l->operand) && !c->err)
+        c->err = FAILURE(c->why, RGKV_NOT_DIR, "the target of mv ends with a slash; write the new path of the file");
+}
 
 static void check_attribute(struct cursor *c, struct bytes name, struct bytes value)
 {
@@ -192,7 +209,7 @@ static const struct form {
     void (*parse_rest)(struct cursor *c, struct parsed_line *l); /* NULL: the path is all. */
     const char *usage;
 } forms[] = {
-    {"if", TXN_IF_VERSION, parse_condition, "if PATH version N, if PATH absent, if PATH exists, or if PATH = VALUE"},
+    {"if", TXN_IF_VERSION, parse_condition, "if PATH and then etag TAG, version N, absent, exists, or = VALUE"},
     {"put", TXN_PUT, parse_value, "put PATH = VALUE, or put PATH COUNT and then the bytes"},
     {"append", TXN_APPEND, parse_value, "append PATH = VALUE, or append PATH COUNT and then the bytes"},
     {"rm", TXN_REMOVE, NULL, "rm PATH"},
@@ -222,7 +239,7 @@ static void parse_statement(struct cursor *c, struct parsed_line *l)
         c->usage = f->usage;
         l->kind = LINE_STATEMENT;
         l->verb = f->verb;
-        take_path(c, &l->path);
+        l->names_dir = take_path(c, &l->path);
         if (f->parse_rest)
             f->parse_rest(c, l);
         return;
@@ -269,11 +286,15 @@ void line_print(const struct txn_line *l, struct buf *out)
 {
     buf_printf(out, "%s ", name_of(l->verb));
     quote_name(out, l->key);
+    if (l->names_dir)
+        buf_put_u8(out, '/');
     if (l->verb == TXN_RENAME || l->verb == TXN_SET_XATTR) {
         buf_put_u8(out, ' ');
         quote_name(out, l->key2);
     } else if (l->verb == TXN_IF_VERSION) {
         buf_printf(out, " version %llu", (unsigned long long)l->version);
+    } else if (l->verb == TXN_IF_ETAG) {
+        buf_printf(out, " etag %.*s", (int)l->data.len, (const char *)l->data.data);
     } else if (!txn_verb_changes(l->verb)) {
         buf_printf(out, l->verb == TXN_IF_ABSENT ? " absent" : l->verb == TXN_IF_EXISTS ? " exists" : " = ...");
     }

@@ -1,6 +1,6 @@
 /* The grammar of one line of a transaction; rgkv-txn(7) describes it for users. Pure.
  *
- *     if PATH version N | absent | exists | = VALUE
+ *     if PATH etag TAG | version N | absent | exists | = VALUE
  *     put PATH = VALUE | put PATH COUNT          and the same for append
  *     rm PATH | mkdir PATH | mv PATH PATH | setfattr PATH NAME [=] VALUE
  *     commit
@@ -20,6 +20,7 @@ struct parsed_line {
     enum { LINE_EMPTY, LINE_STATEMENT, LINE_COMMIT } kind;
     enum txn_verb verb;
     struct buf path;    /* A valid key, relative to the mount's root. */
+    bool names_dir;     /* It was written with a slash at its end. */
     struct buf operand; /* The target of a rename, in the same form; or the name of an attribute. */
     struct buf value;
     uint64_t value_bytes; /* The COUNT: a value of this length follows the line. */

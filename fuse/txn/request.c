@@ -35,8 +35,7 @@ void txn_request_caller(const struct mount *m, const struct identity *caller, st
     txn_caller_put(out, &c);
 }
 
-/* The key borrows from `room`. */
-static struct bytes key_in(struct bytes top, struct bytes path, struct buf *room)
+struct bytes txn_key_in(struct bytes top, struct bytes path, struct buf *room)
 {
     if (!top.len)
         return path;
@@ -58,9 +57,9 @@ static struct txn_result put_lines(struct bytes lines, struct bytes top, struct 
     struct buf room = {0}, room2 = {0};
     struct txn_result result = {0};
     for (struct txn_line l; !result.err && txn_next(&lines, &l);) {
-        l.key = key_in(top, l.key, &room);
+        l.key = txn_key_in(top, l.key, &room);
         if (l.verb == TXN_RENAME)
-            l.key2 = key_in(top, l.key2, &room2);
+            l.key2 = txn_key_in(top, l.key2, &room2);
         if (l.verb == TXN_SET_XATTR && lifetime_is_owner_xattr(l.xattr_name))
             l.data = owner_value(&room2);
         result = (struct txn_result){.err = txn_line_check(&l), .line = l.number};
@@ -72,7 +71,7 @@ static struct txn_result put_lines(struct bytes lines, struct bytes top, struct 
     return result;
 }
 
-struct txn_result txn_request_data(const struct mount *m, const struct txn_text *text, const struct identity *caller,
+struct txn_result txn_request_data(const struct mount *m, struct bytes lines, const struct identity *caller,
                                    struct buf *out)
 {
     struct key top;
@@ -80,6 +79,6 @@ struct txn_result txn_request_data(const struct mount *m, const struct txn_text 
     if (err)
         return (struct txn_result){.err = err};
     txn_request_caller(m, caller, key_bytes_of(&top), out);
-    struct txn_result result = put_lines(buf_bytes(&text->lines), key_bytes_of(&top), out);
+    struct txn_result result = put_lines(lines, key_bytes_of(&top), out);
     return result.err ? result : (struct txn_result){.err = out->len > TXN_BYTES_MAX ? RGKV_TOO_LARGE : RGKV_OK};
 }

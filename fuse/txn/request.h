@@ -11,8 +11,10 @@ bool txn_checks_modes(const struct mount *m, const struct identity *caller);
 /* Appends a struct txn_caller. `top` is the key of the mount's root. If modes are checked, the caller must have at most
  * TXN_GROUPS_MAX groups. */
 void txn_request_caller(const struct mount *m, const struct identity *caller, struct bytes top, struct buf *out);
+/* The key of a line's path. It may borrow from `room`. */
+struct bytes txn_key_in(struct bytes top, struct bytes path, struct buf *room);
 /* Appends the data. NAME_TOO_LONG with its line, TOO_LARGE, STALE. */
-MUST_USE struct txn_result txn_request_data(const struct mount *m, const struct txn_text *text,
-                                            const struct identity *caller, struct buf *out);
+MUST_USE struct txn_result txn_request_data(const struct mount *m, struct bytes lines, const struct identity *caller,
+                                            struct buf *out);
 
 #endif

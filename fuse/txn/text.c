@@ -30,7 +30,7 @@ static void next_line(struct txn_text *t)
     t->lines_read++;
     for (size_t i = 0; i < t->value.len; i++)
         t->lines_read += t->value.data[i] == '\n';
-    buf_clear(&t->line);
+    buf_release(&t->line);
     buf_release(&t->value);
     t->committed_early = false;
 }
@@ -56,6 +56,7 @@ static enum rgkv_err add_statement(struct txn_text *t, const struct parsed_line 
         t->lines_before = t->lines_read;
     struct txn_line line = {.verb = l->verb,
                             .number = (uint32_t)(current_line(t) - t->lines_before),
+                            .names_dir = l->names_dir,
                             .version = l->version,
                             .key = buf_bytes(&l->path),
                             .key2 = buf_bytes(&l->operand),
@@ -124,7 +125,7 @@ static enum rgkv_err feed_line(struct txn_text *t, const struct mount_names *nam
         return end_line(t, names, why);
     if (t->committed_early || !line_is_commit(t))
         return RGKV_PENDING;
-    t->committed_early = true;
+    t->committed_early = t->n_lines > 0;
     return check_commit(t, why);
 }
 
@@ -136,6 +137,8 @@ enum rgkv_err txn_text_feed(struct txn_text *t, const struct mount_names *names,
         err = t->value_missing ? feed_value(t, names, rest, &reason) : feed_line(t, names, rest, &reason);
     if (reason.len)
         buf_printf(why, "line %llu: %s", (unsigned long long)current_line(t), buf_string(&reason));
+    if (reason.len && t->committed_early)
+        buf_printf(why, "; the transaction is committed, because a write ended with the word commit");
     buf_release(&reason);
     return err;
 }
@@ -146,6 +149,8 @@ void txn_text_clear(struct txn_text *t)
     t->n_lines = 0;
     t->payload_bytes = 0;
 }
+
+size_t txn_text_bytes(const struct txn_text *t) { return t->lines.len + t->line.len + t->value.len; }
 
 void txn_text_release(struct txn_text *t)
 {

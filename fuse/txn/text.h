@@ -38,6 +38,7 @@ MUST_USE enum rgkv_err txn_text_feed(struct txn_text *t, const struct mount_name
                                      struct buf *why);
 void txn_text_clear(struct txn_text *t); /* Begins the next transaction of the same text. */
 void txn_text_release(struct txn_text *t);
+size_t txn_text_bytes(const struct txn_text *t); /* The memory that it holds. */
 void txn_text_archive(struct archive *a, struct txn_text *t);
 
 /* Returns true and a sentence if an end of the text would discard something. */

@@ -1,5 +1,5 @@
 """The cases of txn.sh: transactions on the mount `a`. cases.py runs them."""
-import signal, stat, struct, threading
+import fcntl, select, signal, stat, struct, threading
 
 NODES = [int(pid) for pid in os.environ["NODES"].split()]
 USER, GROUP = 1000, 2000
@@ -9,6 +9,8 @@ def open_txn(top=top_a): return os.open(f"{top}/.ctrl/txn", os.O_RDWR)
 def text_of(*lines): return "".join(f"{line}\n" for line in (*lines, "commit")).encode()
 def state(fd): return os.pread(fd, 9999, 0).decode().strip()
 def version(path): return int(os.getxattr(path, "user.rgkv.version"))
+def etag(path): return os.getxattr(path, "user.rgkv.etag").decode()
+def shard(path): return os.getxattr(path, "user.rgkv.shard")
 def owner(path): return (st := os.lstat(path)).st_uid, st.st_gid, stat.S_IMODE(st.st_mode)
 def waiting(): return read(f"{top_a}/.ctrl/mount/inflight").count(b"op=txn ")
 
@@ -73,9 +75,87 @@ def a_failure_names_its_line_and_changes_nothing(a, b):
                          (f"if {d}/x exists", "ECANCELED"), (f"mkdir {d}/here", "EEXIST"), (f"rm {d}/x", "ENOENT"),
                          (f"put {d} = 1", "EISDIR"), (f"put {d}/here/x = 1", "ENOTDIR"),
                          (f"put {d}/link = 3", "EINVAL"), (f"put {d}/x 1000000", "EFBIG"),
-                         (f"rm {d}/{'x' * 256}", "ENAMETOOLONG")):
+                         (f"rm {d}/{'x' * 256}", "ENAMETOOLONG"), (f"if {d}/f etag {etag(a)}", "ECANCELED")):
         equal((line, txn("", f"put {d}/f = 2", "# comment", line)), (line, f"{wanted} 4"))
     equal(read(f"{b}/f"), b"1")
+
+
+@case
+def a_slash_at_the_end_of_a_path_needs_a_directory(a, b):
+    d = os.path.basename(a)
+    put(f"{a}/f", b"1"), put(f"{a}/g", b"2")
+    for line in (f"rm {d}/f/", f"rm {d}/f/.", f"mv {d}/f {d}/g/", f"mv {d}/f/ {d}/g", f"put {d}/new/ = 1",
+                 f"append {d}/f/ = 1", f"if {d}/f/ exists", f"setfattr {d}/f/ user.k v"):
+        equal((line, txn(line)), (line, "ENOTDIR 1"))
+    equal((txn(f"rm {d}/"), txn(f"put {d}/new = 1", f"setfattr {d}/new/ user.k v")), ("EISDIR 1", "ENOTDIR 2"))
+    equal(txn(f"if {d}/ exists", f"if {d}/sub/ absent", f"mkdir {d}/sub/", f"setfattr {d}/sub/ user.k v"), "ok")
+    equal((sorted(os.listdir(b)), read(f"{b}/f"), read(f"{b}/g")), (["f", "g", "sub"], b"1", b"2"))
+
+
+@case
+def an_etag_does_not_hold_for_another_file_with_the_same_version(a, b):
+    live, following = in_group(101, a), in_group(102, a)
+    files = [f"{top_a}/{top}/config" for top in (live, following)]
+    for path in files: put(path, b"1")
+    while version(files[0]) != version(files[1]): os.chmod(min(files, key=version), 0o644)
+    old = etag(files[0])
+    os.rename(f"{top_b}/{live}", f"{b}-old"), os.rename(f"{top_b}/{following}", f"{top_b}/{live}")
+    def replace(tag): return txn(f"if {live}/config etag {tag}", f"put {live}/config = 2")
+    new = etag(files[0])
+    equal([replace(old), replace(new), replace(new)], ["ECANCELED 1", "ok", "ECANCELED 1"])
+
+
+@case
+def a_locked_file_is_written_but_stays_in_its_top_level_directory(a, b):
+    d = os.path.basename(a)
+    other = next(name for name in iter(lambda: in_group(int(os.getxattr(a, "user.rgkv.group")), a), None)
+                 if shard(f"{top_a}/{name}") == shard(a))
+    put(f"{a}/f")
+    fcntl.flock(os.open(f"{a}/f", os.O_RDWR), fcntl.LOCK_EX)
+    equal(txn(f'if {d}/f = ""', f"put {d}/f = 1"), "ok")
+    fd = open_txn(top_b)
+    equal(outcome(os.write, fd, text_of(f"mv {d}/f {other}/f")), "EXDEV")
+    assert "the file is locked" in state(fd), state(fd)
+
+
+@case
+def watches_get_each_change_of_a_commit_and_none_of_a_failure(a, b):
+    tops = [in_group(101, a), in_group(102, a)]
+    watches = {top: os.open(f"{top_b}/.ctrl/watch/{top}", os.O_RDONLY) for top in tops}
+    def changes(d): return (f"mkdir {d}", f"put {d}/f = 1", f"append {d}.log = 1", f"mv {d}.old {d}/g", f"rm {d}.gone",
+                            f"setfattr {d}/f user.k v")
+    def events(d): return [f"mkdir {d}", f"create {d}/f", f"write {d}.log", f"rename {d}.old {d}/g", f"remove {d}.gone",
+                           f"attr {d}/f"]
+    def expect(top, wanted):
+        text = b""
+        while text.count(b"\n") < len(wanted):
+            assert select.select([watches[top]], [], [], 30 * TIME_FACTOR)[0], text
+            text += os.read(watches[top], 65536)
+        lines = [line.split(" ", 2) for line in text.decode().splitlines()]
+        equal([f"{operation} {paths}" for operation, _, paths in lines], wanted)
+        revisions = [int(line[1]) for line in lines]
+        equal(revisions, sorted(set(revisions)))
+    for dirs in [f"{tops[0]}/one"], [f"{top}/several" for top in tops]:
+        files = {d: [f"{d}.{end}" for end in ("log", "old", "gone")] for d in dirs}
+        equal(txn(*(f"put {path} = 0" for d in dirs for path in files[d])), "ok")
+        lines = [line for d in dirs for line in changes(d)]
+        for d in dirs: equal(txn(f"if {d} exists", *lines), "ECANCELED 1")
+        equal(txn(*lines), "ok")
+        for top, d in zip(tops, dirs):
+            os.mkdir(f"{top_a}/{d}/end")
+            expect(top, [f"create {path}" for path in files[d]] + events(d) + [f"mkdir {d}/end"])
+
+
+@case
+def unfinished_transactions_take_bounded_memory(a, b):
+    large = [open_txn() for _ in range(140)]
+    for fd in large: outcome(os.write, fd, b"put f 990000\n" + bytes(980000))
+    equal(sum(state(fd).startswith("ENOMEM line 1: ") for fd in large), 140 - (128 << 20) // 980012)
+    outcome(os.write, last := open_txn(), b"put f 990000\n" + bytes((128 << 20) % 980012 - 12))  # No byte is left.
+    small, d = open_txn(), os.path.basename(a)
+    os.write(small, f"put {d}/f = {'x' * 9000}\n".encode()), os.write(small, b"commit\n")
+    equal((state(last).split()[0], len(read(f"{b}/f"))), ("unfinished", 9000))
+    for fd in *large, last: outcome(os.write, fd, bytes(99999) + b"\n")  # Unlike a close, an error frees at once.
 
 
 @case
@@ -245,6 +325,33 @@ def this_mount_stores_buffered_writes_first(a, b):
     equal(read(f"{b}/cur"), b"x" * 65536)
     os.write(fd, b"y"), os.close(fd)
     equal((os.listdir(b), read(f"{b}/cur")), (["cur"], b"x" * 65536 + b"y"))
+
+
+def renamed_elsewhere(a, b, opened):
+    """Yields a descriptor from `opened` and a path of its file that only the mount `b` has seen."""
+    for case, change, old, new in (("file", os.rename, "d/f", "d/g"), ("link", os.link, "d/f", "d/g"),
+                                   ("directory", os.rename, "d", "e")):
+        os.makedirs(f"{a}/{case}/d"), put(f"{a}/{case}/d/f", b"old")
+        os.fsync(fd := os.open(f"{a}/{case}/d/f", os.O_RDWR))
+        opened(fd)
+        change(f"{b}/{case}/{old}", f"{b}/{case}/{new}")
+        yield fd, f"{os.path.basename(a)}/{case}/{'e/f' if case == 'directory' else new}"
+
+
+@case
+def this_mount_stores_buffered_writes_of_a_file_with_a_new_path(a, b):
+    for fd, path in renamed_elsewhere(a, b, lambda fd: os.write(fd, b"z" * 4096)):
+        equal((path, txn(f"if {path} = old"), txn(f"put {path} = new")), (path, "ECANCELED 1", "ok"))
+        os.close(fd)
+        equal(read(f"{top_b}/{path}"), b"new")
+
+
+@case
+def this_mount_keeps_an_open_file_that_loses_a_new_path(a, b):
+    for fd, path in renamed_elsewhere(a, b, lambda fd: None):
+        equal(txn(f"rm {path}"), "ok")
+        os.pwrite(fd, b"O", 0), os.fsync(fd)
+        equal((path, os.pread(fd, 9, 0)), (path, b"Old"))
 
 
 @case

@@ -46,6 +46,10 @@ done
 check_same "a wrong line" "$(txn a "rm app/n" "mkdri x" commit)" "3 line 2: mkdri is not a command; did you mean mkdir?"
 check_same "no commit" "$(txn a "rm app/n")" "3 line 2: the text ends without the line commit"
 check "no input" says "3 *no transaction*" "$(txn a)"
+# The command reads 65,536 bytes at once, and the last of them are the word commit.
+printf 'rm app/n\n#%065519d\ncommit later\n' 0 >"$work/split"
+check "a wrong line is not cut into a commit" says "*line 3: *too many words*" \
+    "$("$rgkvfs" txn "$m" <"$work/split" 2>&1)"
 check "an endless line" says "*line 1: a line has at most*" "$("$rgkvfs" txn "$m" </dev/zero 2>&1)"
 line_by_line() { for line in "$@"; do echo "$line"; done >"$m/.ctrl/txn"; }
 check_errno EINVAL "a shell goes on after a wrong line" line_by_line "iff app/n absent" "rm app/n" commit
@@ -73,10 +77,12 @@ echo "reader read app" >"$m/.ctrl/invite" && (umask 077 && cat "$m/.ctrl/invite"
 echo "small write small max=64K" >"$m/.ctrl/invite" && (umask 077 && cat "$m/.ctrl/invite" >"$work/keys/small")
 for name in writer reader small; do mount_start $name "key=$work/keys/$name" || exit 1; done
 check_same "a credential writes" "$(txn writer "if n = 2" "put n = 3" commit) $(cat "$m/app/n")" "0 3"
-check "one for reading does not" says "3 *" "$(txn reader "if n = 3" "rm n" commit)"
+check "one for reading does not" says "3 line 2: *" "$(txn reader "if n = 3" "rm n" commit)"
+check_same "but checks conditions" "$(txn reader "if n = 3" "if none absent" commit)" 0
 fills() { [ "$(txn small "append log = $(printf '%040000d' 0)" commit)" != 0 ]; }
 check "a quota ends" wait_until 30 fills
-check "with its error" grep -q " txn /.ctrl/txn EDQUOT " "$work/small/.ctrl/error"
+check "with its error" grep -q " txn /.ctrl/txn EDQUOT line 1: append log: " "$work/small/.ctrl/error"
+check_same "a removal makes room" "$(txn small "rm log" "put new = $(printf '%040000d' 0)" commit)" 0
 
 for options in ro ctrl=ro ctrl=none; do mount_start $options $options || exit 1; done
 check "a read-only mount" says "3 *Read-only file system" "$(txn ro "rm app/n" commit)"

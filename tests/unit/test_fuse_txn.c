@@ -1,4 +1,4 @@
-/* The text of transactions, and the identity of their caller. Each text is fed whole, and in pieces of several sizes. */
+/* The text of transactions, and the identity of their caller. Each text is fed whole, and in pieces. */
 #include "tests/unit/unit.h"
 
 #include <linux/capability.h>
@@ -88,6 +88,14 @@ static void the_last_commit_needs_no_line_ending_and_counts_once(void **state)
     expect("rm a\ncommi", "line 2: the text ends without the line commit");
 }
 
+static void an_error_after_an_early_commit_says_that_it_has_happened(void **state)
+{
+    struct buf out = {0};
+    parse(bytes_str("rm a\ncommit later\n"), strlen("rm a\ncommit"), &out);
+    assert_non_null(strstr(buf_string(&out), "; the transaction is committed"));
+    buf_release(&out);
+}
+
 static void every_name_that_is_printed_can_be_read(void **state)
 {
     for (unsigned c = 1; c < 256; c++) {
@@ -105,7 +113,9 @@ static void every_name_that_is_printed_can_be_read(void **state)
 
 static void paths_are_normalized_and_stay_in_the_mount(void **state)
 {
-    expect("mv ./a//b/ /mnt/kv/c\ncommit\n", "line 1: mv a/b c: ");
+    expect("mv ./a//b /mnt/kv/c\ncommit\n", "line 1: mv a/b c: ");
+    expect("mkdir a//\nrm b/.\ncommit\n", "line 1: mkdir a/: \"\"|line 2: rm b/: ");
+    expect("mv a b/\n", "the target of mv ends with a slash; write the new path of the file (NOT_DIR)");
     expect("rm /mnt/kvx/c\n", "line 1: /mnt/kvx/c is not below the mount point");
     expect("rm /0008000000000001/x\n", "is not below the mount point");
     expect("rm a/../b\n", "line 1: a/../b has a .. or a NUL byte (INVALID)");
@@ -125,6 +135,8 @@ static void a_wrong_line_is_named_and_explained(void **state)
     expect("put a -1\n", "neither = nor a byte count");
     expect("if a version 18446744073709551616\n", "the version is not a number");
     expect("if a version\n", "the version is not a number");
+    expect("if a etag 812\n", "the tag is not a value of user.rgkv.etag");
+    expect("if a etag 1f-\n", "the tag is not a value of user.rgkv.etag");
     expect("if a there\n", "the condition is not known");
     expect("rm \"a\n", "a quote is not closed");
     expect("mv \"a\"b\n", "a closing quote must be followed by a space");
@@ -170,6 +182,7 @@ int main(void)
         cmocka_unit_test(editors_may_add_comments_a_byte_order_mark_and_crlf),
         cmocka_unit_test(counted_bytes_are_never_commands),
         cmocka_unit_test(the_last_commit_needs_no_line_ending_and_counts_once),
+        cmocka_unit_test(an_error_after_an_early_commit_says_that_it_has_happened),
         cmocka_unit_test(every_name_that_is_printed_can_be_read),
         cmocka_unit_test(paths_are_normalized_and_stay_in_the_mount),
         cmocka_unit_test(a_wrong_line_is_named_and_explained),

@@ -333,6 +333,29 @@ static void a_lost_lock_fences_a_line_while_its_name_can_be_read(void **state)
     assert_holds(r, b("f"), "b+");
 }
 
+/* No entry of a fence covers the file, as if it had left the directory of its session. */
+static void the_token_of_a_line_fences_its_file(void **state)
+{
+    const char *const tops[] = {A, B};
+    for (unsigned i = 0; i < 3; i++) {
+        const char *top = tops[i % 2];
+        struct mount *m = mount_new(r, 1, path(top, "f"));
+        want(m, exclusive(0, 0), 0);
+        for (unsigned lost = 0; lost < 2; lost++) {
+            add(s, TXN_PUT, a("other"), "");
+            add(s, TXN_PUT, b("other"), "");
+            add_line(s, (struct txn_line){TXN_APPEND, .key = bytes_str(path(top, "f")), .file_token = m->status.token});
+            s->request.client = m->client;
+            if (i == 2) /* The coordinator loses the lock after its first check. */
+                assert_int_equal(submit(r, s), RGKV_PENDING);
+            if (lost)
+                on_session(m, KV_LOCK_EXPIRE);
+            assert_result(r, s, lost ? RGKV_FENCED : RGKV_OK, lost ? 3 : 0);
+        }
+        mount_free(m);
+    }
+}
+
 static void a_rename_out_of_its_top_directory_recalls_the_claims(void **state)
 {
     char top[16];
@@ -346,7 +369,7 @@ static void a_rename_out_of_its_top_directory_recalls_the_claims(void **state)
     add(s, TXN_RENAME, a("f"), path(top, "f"));
     assert_int_equal(submit(r, s), RGKV_MOVING);
     keep(m, exclusive(0, 0));
-    assert_result(r, s, RGKV_CROSS_SHARD, 2);
+    assert_result(r, s, RGKV_CONFLICT, 2);
     mount_free(m);
 }
 
@@ -467,6 +490,7 @@ int main(void)
         TEST(a_prepare_recalls_leases_and_none_is_granted_until_the_finish),
         TEST(a_snapshot_waits_until_a_commit_has_reached_everyone),
         TEST(a_lost_lock_fences_a_line_while_its_name_can_be_read),
+        TEST(the_token_of_a_line_fences_its_file),
         TEST(a_rename_out_of_its_top_directory_recalls_the_claims),
         TEST(a_reserved_file_outlives_its_ttl),
         TEST(a_finish_opens_a_new_owner_session_if_the_old_one_has_ended),

@@ -25,6 +25,11 @@ enum rgkv_err fencing_check_names(struct op *o)
     return RGKV_OK;
 }
 
+enum rgkv_err fencing_check_token(const struct op *o, uint64_t file_token)
+{
+    return !file_token || is_live(o, o->q->client, file_token) ? RGKV_OK : RGKV_FENCED;
+}
+
 /* Only the shard that has the file knows its token. A file that was locked is in the inode index. */
 static enum rgkv_err file_token_check(struct op *o)
 {

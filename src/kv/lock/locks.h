@@ -144,6 +144,7 @@ bool location_path(struct op *o, uint64_t ino, struct buf *out);
 /* ---- fencing.c ---- */
 /* After op_lookup: OK or FENCED; ELSEWHERE or NOT_FOUND if the locked file is not here. It changes no row. */
 enum rgkv_err fencing_check(struct op *o);
+enum rgkv_err fencing_check_token(const struct op *o, uint64_t file_token); /* Of the request's client; 0 passes. */
 enum rgkv_err fencing_check_names(struct op *o); /* The same without `file_token`, for later steps of a rename. */
 
 /* ---- commands.c ---- */

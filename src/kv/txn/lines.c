@@ -125,9 +125,10 @@ static bool is_behind_symlink(struct op *o)
 
 static enum rgkv_err condition_check(struct check *c, struct op *o, const struct txn_line *l)
 {
+    char etag[TXN_ETAG_BYTES_MAX];
     struct meta m;
     bool found = file_find(o, &o->at, &m), holds;
-    if (is_behind_symlink(o))
+    if (is_behind_symlink(o) || (l->names_dir && found && m.attr.type != KV_DIR))
         return RGKV_NOT_DIR;
     if (l->verb == TXN_IF_ABSENT || l->verb == TXN_IF_EXISTS)
         holds = found == (l->verb == TXN_IF_EXISTS);
@@ -135,6 +136,8 @@ static enum rgkv_err condition_check(struct check *c, struct op *o, const struct
         return RGKV_DENIED;
     else if (l->verb == TXN_IF_VERSION)
         holds = (found ? m.attr.version : 0) == l->version;
+    else if (l->verb == TXN_IF_ETAG)
+        holds = found && bytes_eq(txn_etag(&m.attr, etag), l->data);
     else
         holds = found && has_value(o, &m, l->data);
     return holds ? RGKV_OK : RGKV_CONDITION;
@@ -256,7 +259,8 @@ static enum rgkv_err claims_recall(struct op *o, const struct name *from, const 
     if (is_probe(o))
         return RGKV_OK;
     bool to_new_top = to->in_new_dir && !to->at->parent.len;
-    return to_new_top ? lock_recall_for_rename(o, from->file.attr.ino) : lock_before_local_rename(o);
+    enum rgkv_err err = to_new_top ? lock_recall_for_rename(o, from->file.attr.ino) : lock_before_local_rename(o);
+    return err == RGKV_CROSS_SHARD ? RGKV_CONFLICT : err;
 }
 
 static enum rgkv_err rename_line_check(struct check *c, struct op *o, const struct name *from)
@@ -274,12 +278,22 @@ static enum rgkv_err rename_line_check(struct check *c, struct op *o, const stru
     return err ? err : claims_recall(o, from, &to);
 }
 
-static enum rgkv_err change_check(struct check *c, struct op *o)
+/* True if the line would change something that is no directory. */
+static bool changes_file(enum kv_op op, const struct name *n)
+{
+    if (op == KV_MKDIR)
+        return false;
+    return n->stored ? n->file.attr.type != KV_DIR : op == KV_PUT || op == KV_APPEND || n->effects & 1u << WRITES;
+}
+
+static enum rgkv_err change_check(struct check *c, struct op *o, const struct txn_line *l)
 {
     struct name n;
     enum rgkv_err err = name_find(c, o, &o->at, o->q->key, &n);
     if (err)
         return err;
+    if (l->names_dir && changes_file(o->q->op, &n))
+        return RGKV_NOT_DIR;
     if (o->q->op == KV_RENAME)
         return rename_line_check(c, o, &n);
     if (o->q->op == KV_XATTR_SET)
@@ -308,6 +322,14 @@ static enum rgkv_err path_check(struct check *c, struct op *o, const struct dent
     return err || outside ? err : modes_allow_path(o, &c->caller, key);
 }
 
+static uint64_t file_token_of(const struct txn_line *l) { return l->verb == TXN_IF_VERSION ? 0 : l->file_token; }
+
+static enum rgkv_err line_fence_check(struct op *o, const struct txn_line *l)
+{
+    enum rgkv_err err = fencing_check_names(o);
+    return err ? err : fencing_check_token(o, file_token_of(l));
+}
+
 static enum rgkv_err line_check(struct check *c, struct op *o, const struct txn_line *l)
 {
     enum rgkv_err err = route_check(o);
@@ -318,14 +340,14 @@ static enum rgkv_err line_check(struct check *c, struct op *o, const struct txn_
         return RGKV_ABORTED;
     err = confine_check(o);
     if (!err)
-        err = fencing_check_names(o);
+        err = line_fence_check(o, l);
     if (!err)
         err = path_check(c, o, &o->at, l->key);
     if (!err && l->verb == TXN_RENAME)
         err = path_check(c, o, &o->at2, l->key2);
     if (err)
         return err;
-    return txn_verb_changes(l->verb) ? change_check(c, o) : condition_check(c, o, l);
+    return txn_verb_changes(l->verb) ? change_check(c, o, l) : condition_check(c, o, l);
 }
 
 /* ---- all lines ---- */
@@ -372,11 +394,13 @@ struct txn_result txn_check(struct kv *k, const struct kv_request *q, enum txn_r
 struct txn_result txn_check_fence(struct kv *k, const struct kv_request *q)
 {
     struct txn t = txn_of(q->data);
-    for (struct txn_line l; q->fence.len && own_line_next(&t, q->shard, &l);) {
+    for (struct txn_line l; own_line_next(&t, q->shard, &l);) {
+        if (!q->fence.len && !file_token_of(&l))
+            continue;
         struct kv_request line = txn_line_request(q, &l);
         struct op o = line_op(k, &line, OP_CHECK);
         op_lookup(&o);
-        if (fencing_check_names(&o))
+        if (line_fence_check(&o, &l))
             return (struct txn_result){.err = RGKV_FENCED, .line = l.number};
     }
     return (struct txn_result){0};

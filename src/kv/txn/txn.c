@@ -2,11 +2,36 @@
  *
  *   caller   le32 uid, gid, umask, u8 checks modes, le32 mount depth, root mode, root uid, root gid,
  *            le16 bytes of the groups, the groups
- *   line     u8 verb, le32 number, shard, le64 version, le16 key length, key2 length, le32 data length, key, key2, data
+ *   line     u8 verb and NAMES_DIR, le32 number, shard, le64 version or file token, le16 key length, key2 length,
+ *            le32 data length, key, key2, data
  *   step     u8 kind, le32 coordinator, le64 number, floor, u8 error, le32 line, shard, then the transaction */
 #include "kv/txn/steps.h"
 
+#include <inttypes.h>
+#include <stdio.h>
+
 #define MODE_BITS 07777u
+#define NAMES_DIR 0x80u
+
+struct bytes txn_etag(const struct kv_attr *a, char room[static TXN_ETAG_BYTES_MAX])
+{
+    return bytes_of(room, (size_t)snprintf(room, TXN_ETAG_BYTES_MAX, "%" PRIx64 "-%" PRIu64, a->ino, a->version));
+}
+
+static size_t span(struct bytes text, const char *digits)
+{
+    size_t n = 0;
+    while (n < text.len && text.data[n] && strchr(digits, text.data[n]))
+        n++;
+    return n;
+}
+
+bool txn_etag_valid(struct bytes text)
+{
+    size_t dash = span(text, "0123456789abcdef");
+    return dash && dash + 1 < text.len && text.len < TXN_ETAG_BYTES_MAX && text.data[dash] == '-' &&
+           dash + 1 + span(bytes_from(text, dash + 1), "0123456789") == text.len;
+}
 
 void txn_caller_put(struct buf *out, const struct txn_caller *c)
 {
@@ -40,7 +65,7 @@ bool txn_caller_read(struct reader *r, struct txn_caller *ret_c)
 void txn_line_put(struct buf *out, const struct txn_line *l)
 {
     ASSERT(l->key.len <= KEY_BYTES_MAX && l->key2.len <= KEY_BYTES_MAX && l->data.len <= UINT32_MAX);
-    buf_put_u8(out, (uint8_t)l->verb);
+    buf_put_u8(out, (uint8_t)(l->verb | (l->names_dir ? NAMES_DIR : 0)));
     buf_put_le32(out, l->number);
     buf_put_le32(out, l->shard);
     buf_put_le64(out, l->version);
@@ -56,7 +81,9 @@ bool txn_next(struct bytes *lines, struct txn_line *ret_l)
 {
     struct reader r = reader_of(*lines);
     struct txn_line l;
-    l.verb = read_u8(&r);
+    uint8_t verb = read_u8(&r);
+    l.verb = verb & ~NAMES_DIR;
+    l.names_dir = verb & NAMES_DIR;
     l.number = read_le32(&r);
     l.shard = read_le32(&r);
     l.version = read_le64(&r);
@@ -89,7 +116,7 @@ static enum rgkv_err xattr_name_check(struct bytes name)
 
 enum rgkv_err txn_line_check(const struct txn_line *l)
 {
-    if (l->verb < TXN_IF_VERSION || l->verb > TXN_RENAME || !l->number)
+    if (l->verb < TXN_IF_VERSION || l->verb > TXN_IF_ETAG || !l->number)
         return RGKV_INVALID;
     enum rgkv_err err = name_check(l->key);
     if (err)
@@ -135,7 +162,7 @@ struct kv_request txn_line_request(const struct kv_request *txn, const struct tx
         [TXN_IF_VERSION] = KV_STAT, [TXN_IF_ABSENT] = KV_STAT, [TXN_IF_EXISTS] = KV_STAT,
         [TXN_IF_VALUE] = KV_GET,    [TXN_PUT] = KV_PUT,        [TXN_APPEND] = KV_APPEND,
         [TXN_REMOVE] = KV_DELETE,   [TXN_MKDIR] = KV_MKDIR,    [TXN_SET_XATTR] = KV_XATTR_SET,
-        [TXN_RENAME] = KV_RENAME,
+        [TXN_RENAME] = KV_RENAME,   [TXN_IF_ETAG] = KV_STAT,
     };
     return (struct kv_request){.client = txn->client,
                                .seq = txn->seq,

@@ -31,15 +31,26 @@ enum txn_verb {
     TXN_MKDIR,
     TXN_SET_XATTR, /* `xattr_name` gets the value `data`. */
     TXN_RENAME,    /* To `key2`. IS_DIR for a directory; CROSS_SHARD if the names are in different shards. */
+    TXN_IF_ETAG,   /* `data` is the txn_etag of the file or directory. */
 };
-static inline bool txn_verb_changes(enum txn_verb verb) { return verb >= TXN_PUT; }
+static inline bool txn_verb_changes(enum txn_verb verb) { return verb >= TXN_PUT && verb <= TXN_RENAME; }
+
+/* A version counts the changes of one shard, so a file in another shard may have the same. An etag is a text that also
+ * has the inode number. The result borrows from `room`. */
+#define TXN_ETAG_BYTES_MAX 40u
+struct bytes txn_etag(const struct kv_attr *a, char room[static TXN_ETAG_BYTES_MAX]);
+bool txn_etag_valid(struct bytes text);
 
 /* Bytes are borrowed. A key is a path, or a directory's number and a path below it (rows/key.h). */
 struct txn_line {
     enum txn_verb verb;
     uint32_t number; /* The line's number in the user's text, for the result. Not 0. */
     uint32_t shard;  /* Of `key`: kv_key_shard, or the shard that an ELSEWHERE has named. */
-    uint64_t version;
+    bool names_dir;  /* The path ended with a slash, so anything but a directory is NOT_DIR. */
+    union {
+        uint64_t version;    /* TXN_IF_VERSION */
+        uint64_t file_token; /* All other verbs: as in a fence (lock/fence.h), for the file at `key`. */
+    };
     struct bytes key;
     union {
         struct bytes key2, xattr_name;
@@ -82,6 +93,7 @@ bool txn_grows(struct bytes txn); /* A line needs disk space. */
  * ordinary calls:
  *
  *   CONDITION   The condition in `line` does not hold.
+ *   CONFLICT    A rename would take a locked file out of its top-level directory.
  *   REPEATED    An earlier line changes the same name or inode.
  *   ABORTED     The transaction met another one or an open rename, or a shard did not reply in time.
  *   ELSEWHERE   The top-level name of the key in `line` is in `shard`.
