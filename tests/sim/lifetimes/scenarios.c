@@ -1,8 +1,8 @@
 /* The moments that seeds rarely meet. The checks of lifetimes.h hold throughout. */
 #include "kv/lock/protocol.h"
+#include "tests/sim/bed.h"
 #include "tests/sim/lifetimes/model.h"
 #include "tests/sim/outages.h"
-#include "tests/sim/scenario.h"
 
 static struct sim_owner *begin(struct sim *s)
 {
@@ -74,6 +74,36 @@ static void clocks_jump(struct sim *s)
     lifetimes_sim_end(s);
 }
 
+static void set_wall_clocks(struct sim *s, uint64_t wall_s)
+{
+    for (unsigned machine = 0; machine < s->n_machines; machine++)
+        machine_step(s, &s->machines[machine],
+                     &(struct node_input){.kind = NODE_WALL_CLOCK, .wall_us = wall_s * US_PER_S});
+}
+
+/* No kernel sets a monotonic clock back, but a process that is restored on another machine sees that. */
+static void clocks_jump_back(struct sim *s)
+{
+    struct sim_owner *m = begin(s);
+    struct mortal_file *f = create(m, 6), *ephemeral = create(m, 0);
+    for (unsigned round = 0; round < 4; round++) {
+        set_wall_clocks(s, round == 2 ? 1900000000 : 1000000 + draw(s, 1700000000));
+        pass(s, 2100);
+    }
+    check(s, f->removed_us, "the file goes in time while the wall clocks jump");
+    s->lifetimes->calm_us = UINT64_MAX;
+    f = create(m, 6);
+    pass(s, 2000);
+    unsigned leader = leader_machine(s, 100);
+    check(s, leader < s->n_machines, "the group has a leader");
+    if (!s->failed)
+        s->machines[leader].clock_zero_us -= (1 + draw(s, 10)) * US_PER_S;
+    pass(s, 10000);
+    check(s, f->removed_us, "the file goes although the leader's monotonic clock was set back");
+    check(s, !ephemeral->removed_us, "the ephemeral file stays");
+    lifetimes_sim_end(s);
+}
+
 static void shards_move(struct sim *s)
 {
     struct sim_owner *m = begin(s);
@@ -133,6 +163,42 @@ static void mount_is_lost(struct sim *s)
     lifetimes_sim_end(s);
 }
 
+/* The model excuses the loss of files only for a mount that was silent. */
+static void operator_ends(struct sim_owner *m)
+{
+    struct sim *s = m->sim;
+    struct buf data = {0};
+    lock_target_put(&data, &(struct lock_target){.client = client_id(m->caller->client)});
+    m->silent_us = s->now_us;
+    for (uint32_t shard = 0; shard < s->nshards; shard++) {
+        struct kv_request q = {.op = KV_LOCK_END, .shard = shard, .data = buf_bytes(&data)};
+        check(s, !bed_request(s, 1, &q), "the operator's request succeeds");
+    }
+    buf_release(&data);
+}
+
+static void mount_is_ended(struct sim *s)
+{
+    struct sim_owner *m = begin(s);
+    struct mortal_file *first = create(m, 0), *second = create(m, 0), *timed = create(m, 30), *kept = create(m + 1, 0);
+    operator_ends(m);
+    pass(s, 500);
+    check(s, first->removed_us && second->removed_us, "the mount's files go at once");
+    pass(s, 3000);
+    check(s, m->reported_us, "the mount reports its loss");
+    struct mortal_file *again = create(m, 0);
+    pass(s, 12000);
+    check(s, !again->removed_us, "its new file stays");
+    operator_ends(m);
+    unsigned leader = leader_machine(s, 100);
+    machine_down(s, leader);
+    pass(s, 4000);
+    check(s, again->removed_us, "the end counts although the leader dies");
+    check(s, !timed->removed_us && !kept->removed_us, "a file with a TTL stays, and so does another mount's");
+    machine_up(s, leader);
+    lifetimes_sim_end(s);
+}
+
 static void idle_group(struct sim *s)
 {
     struct sim_owner *m = begin(s);
@@ -153,5 +219,7 @@ const struct scenario scenarios_lifetimes[] = {
     {"E5", "lifetimes follow renames to other shards", 6, -1, renamed},
     {"E6", "a mount is lost, comes back and ends", 6, -1, mount_is_lost},
     {"E7", "ephemeral files and ended TTLs cost no entries", 6, -1, idle_group},
+    {"E8", "a TTL ignores clocks that jump back", 6, -1, clocks_jump_back},
+    {"E9", "an operator ends a mount", 6, -1, mount_is_ended},
     {0},
 };

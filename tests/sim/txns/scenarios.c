@@ -3,6 +3,8 @@
 #include <limits.h>
 #include <stdio.h>
 
+#include "kv/lifetime.h"
+#include "kv/lock/protocol.h"
 #include "tests/sim/bed.h"
 #include "tests/sim/outages.h"
 #include "tests/sim/snapshots/model.h"
@@ -307,6 +309,71 @@ static void reserved_names(struct sim *s)
     bank_end(s);
 }
 
+static void create_with(struct sim *s, struct bytes path, const char *attribute, const char *value)
+{
+    struct kv_request set = {.op = KV_XATTR_SET, .key = path, .data = bytes_str(value)};
+    set.xattr_name = bytes_str(attribute);
+    check(s, !bed_request(s, 1, &(struct kv_request){.op = KV_PUT, .key = path}) && !bed_request(s, 1, &set),
+          "a file gets a lifetime");
+}
+
+static void end_mount(struct sim *s, uint32_t shard)
+{
+    struct buf data = {0};
+    lock_target_put(&data, &(struct lock_target){.client = client_id(s->callers[1].client)});
+    check(s, !bed_request(s, 2, &(struct kv_request){.op = KV_LOCK_END, .shard = shard, .data = buf_bytes(&data)}),
+          "an operator's end does not wait for a transaction");
+    buf_release(&data);
+}
+
+/* A transaction sets an attribute of each file in shard 1, and shard 0 coordinates it. */
+static void mark_files(struct sim *s, const struct book *book, const struct bytes *paths, unsigned n)
+{
+    struct buf data = {0};
+    txn_caller_put(&data, &(struct txn_caller){0});
+    for (unsigned i = 0; i <= n; i++) {
+        struct txn_line l = {.verb = TXN_SET_XATTR, .number = i + 1, .shard = i > 0};
+        l.key = i ? paths[i - 1] : bytes_str(book->accounts[0]);
+        l.xattr_name = bytes_str("user.mark");
+        txn_line_put(&data, &l);
+    }
+    if (!s->failed)
+        teller_submit(s, UNCACHED, SLOT_TRANSFER, &(struct kv_request){.op = KV_TXN, .data = buf_bytes(&data)}, 0);
+    expect(s, RGKV_OK);
+    buf_release(&data);
+}
+
+static bool exists(struct sim *s, struct bytes path)
+{
+    return bed_request(s, 2, &(struct kv_request){.op = KV_STAT, .key = path}) != RGKV_NOT_FOUND;
+}
+
+static void reserved_files_expire(struct sim *s)
+{
+    enum { TIMED, OWNED, UNRESERVED, FILES };
+    struct book *book = begin(s);
+    char names[FILES][2 * BANK_PATH_BYTES];
+    struct bytes paths[FILES];
+    for (unsigned i = 0; i < FILES; i++) {
+        snprintf(names[i], sizeof(names[i]), "%s/mortal%u", book->dirs[1], i);
+        paths[i] = bytes_str(names[i]);
+        create_with(s, paths[i], i == TIMED ? LIFETIME_TTL_XATTR : LIFETIME_OWNER_XATTR, i == TIMED ? "2" : "mount");
+    }
+    block(s, TXN_FINISH, THREE);
+    mark_files(s, book, paths, UNRESERVED);
+    end_mount(s, 1);
+    pass(s, 4000);
+    check(s, open_parts(s, 1) && !exists(s, paths[UNRESERVED]), "a file beside the reserved ones goes");
+    unblock(s);
+    all_end(s);
+    pass(s, 500);
+    check(s, exists(s, paths[TIMED]), "the removal has waited, and the transaction has renewed the TTL");
+    check(s, !exists(s, paths[OWNED]), "the ephemeral file goes after the finish");
+    pass(s, 4000);
+    check(s, !exists(s, paths[TIMED]), "the renewed TTL runs out");
+    bank_end(s);
+}
+
 static void full_disk(struct sim *s)
 {
     begin(s);
@@ -452,5 +519,6 @@ const struct scenario scenarios_txns[] = {
     {"X12", "Participants free their names after the coordinator is abandoned", 12, -1, abandoned_coordinator},
     {"X13", "A transaction ends after a participant is abandoned", 12, -1, abandoned_participant},
     {"X14", "Only the coordinator's leader decides", 12, -1, forged_decision},
+    {"X15", "A file that is due to expire waits for its reservation", 12, -1, reserved_files_expire},
     {0},
 };
