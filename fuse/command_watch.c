@@ -44,8 +44,8 @@ static int fail(const struct watch_command *w, int number)
                         COMMAND_REFUSED);
     case ERANGE:
         return complain(w->path,
-                        "the watch cannot resume: the cluster does not have the changes after that revision, and never "
-                        "has them for its root. Start again with --list",
+                        "the watch cannot resume: the cluster does not have the changes of this path after that "
+                        "revision, and never has them for its root. Start again with --list",
                         COMMAND_REFUSED);
     case ENOBUFS:
         return complain(w->path, "the watch fell behind and has lost changes. Start again with --list",

@@ -7,7 +7,7 @@
 #include "fuse/call/fh.h"
 #include "fuse/call/root.h"
 #include "fuse/caller/identity.h"
-#include "net/net_watch.h"
+#include "fuse/watch/track.h"
 
 /* A reader that never reads costs little. The limit of one that catches up doubles, so that it pauses less often. */
 #define UNREAD_BYTES_MIN 4096u
@@ -22,6 +22,7 @@ struct watch_reader {
     int error;         /* The errno after the last line of a watch that has ended. 0: end of file. */
     uint64_t revision; /* Of the last event, or of the start. */
     struct buf path;   /* Of the target when the watch began. */
+    struct watch_track track;
     struct identity user;
     bool lists_root; /* It reports the names in the cluster's root. */
 
@@ -82,6 +83,7 @@ void watch_reader_free(struct watch_reader *r)
     if (r->root)
         r->root->reader = NULL;
     identity_release(&r->user);
+    watch_track_release(&r->track);
     buf_release(&r->held);
     buf_release(&r->path);
     buf_release(&r->lines);
@@ -261,7 +263,7 @@ static void root_refreshed(struct call *call)
     release_held(r);
 }
 
-static void changed(struct watch_reader *r, const struct watch_event *e)
+static void show(struct watch_reader *r, const struct watch_event *e)
 {
     r->revision = e->revision;
     if (!print_event(r, e))
@@ -309,6 +311,24 @@ static void ended(struct watch_reader *r, const struct watch_report *end)
         release_held(r);
 }
 
+static void stop(struct watch_reader *r, enum watch_end end, const char *why)
+{
+    net_watch_stop(r->m->client, r->watch);
+    ended(r, &(struct watch_report){.end = end, .why = why});
+}
+
+static void changed(struct watch_reader *r, struct watch_event e)
+{
+    enum track_verdict verdict = watch_track_event(&r->track, &e);
+    if (verdict == TRACK_FOREIGN) {
+        stop(r, WATCH_END_NOT_RESUMABLE, "a directory of that path was renamed after that revision");
+        return;
+    }
+    show(r, &e);
+    if (verdict == TRACK_ENDS)
+        stop(r, WATCH_END_GONE, "");
+}
+
 /* ---- opening ---- */
 
 static void started(struct watch_reader *r, uint64_t revision)
@@ -344,10 +364,11 @@ static void reported(void *arg, const struct watch_report *report)
     struct watch_reader *r = arg;
     switch (report->kind) {
     case WATCH_STARTED:
+        r->track.opened = report->present;
         started(r, report->revision);
         break;
     case WATCH_EVENT:
-        changed(r, report->event);
+        changed(r, *report->event);
         break;
     case WATCH_ENDED:
         (r->opening ? refused : ended)(r, report);
@@ -365,6 +386,7 @@ static struct watch_spec spec_of(const struct mount *m, const struct watch_node 
                                .ino = is_dir ? n->target.attr.ino : n->target.parent,
                                .name = is_dir ? BYTES_EMPTY : bytes_from(path, slash ? slash + 1 - path.data : 0),
                                .root = watch_root_of(m),
+                               .all_dir_moves = path.len > 0,
                                .resumes = n->position.from == WATCH_FROM_REVISION,
                                .after = n->position.after,
                                .timeout_us = m->options->timeout_us};
@@ -393,6 +415,8 @@ void watch_reader_open(fuse_req_t req, const struct watch_node *n, const struct 
     c->fi.fh = r->fh;
     c->fi.direct_io = c->fi.noflush = true;
     buf_put(&r->path, buf_bytes(&n->target.path));
+    buf_put(&r->track.path, buf_bytes(&r->path));
+    r->track.is_dir = spec.scope == WATCH_TREE;
     r->lists_root = !spec.ino;
     r->user = user_of(&c->call);
     r->watch = net_watch_start(r->m->client, &spec, reported, r);
@@ -416,6 +440,7 @@ void watch_reader_archive(struct archive *a, struct mount *m, struct watch_reade
     ARCHIVE_NUMBER(a, 9, r->paused);
     ARCHIVE_NUMBER(a, 10, r->offset);
     ARCHIVE_NUMBER(a, 11, r->lists_root);
+    ARCHIVE_PART(a, 12, watch_track_archive, &r->track);
     if (r->poll)
         fuse_lowlevel_notify_poll(r->poll);
     if (archive_is_loading(a) && r->watch)

@@ -84,7 +84,7 @@ def a_watch_shows_only_its_directory_and_ends_with_it(a, b):
     os.rename(f"{a}/d", f"{a}/e")
     os.rename(f"{a}/e/in/f", f"{a}/f")
     os.rmdir(f"{a}/e/in")
-    lines.take("moved-in d/in/f", "moved-out e/in/f", "rmdir e/in")
+    lines.take("moved-in d/in/f", "rename d/in e/in", "moved-out e/in/f", "rmdir e/in")
     equal(lines.next(), None)
 
 
@@ -96,6 +96,37 @@ def the_watch_of_a_file_follows_its_name(a, b):
     os.unlink(f"{a}/f")
     make(f"{a}/f")
     lines.take("moved-in f", "remove f", "create f")
+
+
+@case
+def a_watch_reports_that_a_directory_above_it_is_renamed(a, b):
+    os.makedirs(f"{a}/app/conf/sub"), os.makedirs(f"{a}/app/con"), os.mkdir(f"{a}/other"), put(f"{a}/app/conf/sub/f")
+    file, tree = watch(f"{b}/app/conf/sub/f"), watch(f"{b}/app/conf/sub")
+    os.rename(f"{a}/app/con", f"{a}/app/c")
+    os.rename(f"{a}/app/conf", f"{a}/app/old")
+    os.rename(f"{a}/app/old/sub", f"{a}/app/old/dir")
+    checked(libc.renameat2(AT_FDCWD, f"{a}/other".encode(), AT_FDCWD, f"{a}/app".encode(), RENAME_EXCHANGE))
+    os.rename(f"{a}/app", f"{a}/unrelated")
+    os.unlink(f"{a}/other/old/dir/f")
+    file.take("moved-out app/conf/sub/f")
+    equal(file.next(), None)
+    tree.take("rename app/conf/sub app/old/sub", "rename app/old/sub app/old/dir", "rename app/old/dir other/old/dir",
+              "remove other/old/dir/f")
+
+
+@case
+def a_watch_does_not_resume_in_a_directory_that_has_taken_its_path(a, b):
+    for name in "conf", "new", "same": os.makedirs(f"{a}/{name}/sub"), put(f"{a}/{name}/sub/f")
+    everything = watch(f"{b}@")
+    make(f"{a}/new/g")
+    os.rename(f"{a}/conf", f"{a}/old"), os.rename(f"{a}/new", f"{a}/conf")
+    make(f"{a}/conf/h"), make(f"{a}/same/h")
+    everything.take("ready .", "create new/g", "rename conf old", "rename new conf")
+    before, after = everything.revisions[0], everything.revisions[-1]
+    for path in "conf", "conf/sub", "conf/sub/f":
+        equal((path, outcome(watch(f"{b}/{path}@{before}").next)), (path, "ERANGE"))
+    watch(f"{b}/conf@{after}").take("create conf/h")
+    watch(f"{b}/same@{before}").take("create same/h")
 
 
 @case

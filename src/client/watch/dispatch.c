@@ -1,4 +1,5 @@
-/* An event finds its watches by the inode numbers in it, so the other watches cost nothing. */
+/* An event finds its watches by the inode numbers in it, so the other watches cost nothing. Only the move of a
+ * directory is compared with all of them. */
 #include "client/watch/internal.h"
 
 /* ---- which watch an event concerns ---- */
@@ -6,6 +7,11 @@
 static bool is_about(const struct watch_record *e, uint64_t ino)
 {
     return (e->file.ino == ino && !e->redirect) || (e->other.type && e->other.ino == ino);
+}
+
+static bool moves_dir(const struct watch_record *e)
+{
+    return watch_moves_dir(e->op, &e->file, &e->other) && !e->redirect;
 }
 
 static bool covers(const struct watch_spec *spec, const struct watch_record *e, struct bytes path)
@@ -47,7 +53,7 @@ static void deliver(const struct delivery *d, struct subscription *sub)
     struct watch_record e = d->event;
     if (!watch_record_confine(&e, t->spec.root))
         return;
-    if (covers(&t->spec, &e, e.at) || covers(&t->spec, &e, e.to))
+    if (covers(&t->spec, &e, e.at) || covers(&t->spec, &e, e.to) || (t->spec.all_dir_moves && moves_dir(&e)))
         watch_report(d->w, (struct queued_report){WATCH_EVENT, t->id, sub->shard, d->offset});
     end_if_gone(d->w, t, &e);
 }
@@ -78,6 +84,8 @@ static void dispatch(const struct delivery *d)
     visit_anchor(d, d->event.file.ino);
     if (d->event.other.type)
         visit_anchor(d, d->event.other.ino);
+    for (struct anchor *a = d->stream->anchors; a && moves_dir(&d->event); a = a->hh.next)
+        visit_anchor(d, a->ino);
 }
 
 /* A whole revision is dispatched at once, so that a position never lies within one. */

@@ -50,6 +50,7 @@ struct watch {
     enum watch_state state;
     bool must_log; /* A KV_WATCH_JOIN has found no history, so the watch starts again with KV_WATCH. */
     bool pauses;   /* It is paused, or will be when it has started. */
+    uint64_t present; /* The shard's revision at the start. */
     struct subscription *subscriptions;
     unsigned n_subscriptions, n_submitted, n_started;
     struct watch *prev, *next; /* In watcher.to_start, while it has requests to submit. */

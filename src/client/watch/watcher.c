@@ -152,6 +152,7 @@ static void start_replied(struct watcher *w, struct subscription *sub, const str
     if (++t->n_started < t->n_subscriptions)
         return;
     t->spec.after = watch_spans_shards(&t->spec) ? 0 : sub->after;
+    t->present = watch_spans_shards(&t->spec) ? 0 : done->reply->attr.version;
     watch_report(w, (struct queued_report){.kind = WATCH_STARTED, .id = t->id});
     watch_run(w, t);
 }
@@ -223,6 +224,7 @@ static struct watch_report report_of(struct watcher *w, struct watch *t, const s
     switch (q->kind) {
     case WATCH_STARTED:
         r.revision = t->spec.after;
+        r.present = t->present;
         break;
     case WATCH_EVENT:
         r.event = dispatch_event(w, t, q);

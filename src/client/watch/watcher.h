@@ -30,6 +30,8 @@ struct watch_spec {
     struct bytes name; /* WATCH_NAME. Copied. */
     /* The directory that the mount shows as its root. Paths begin there, and nothing outside is reported. 0: none. */
     uint64_t root;
+    /* Every move of a directory in the shard is reported too, perhaps without a watched place. */
+    bool all_dir_moves;
     bool resumes;        /* The watch begins after the revision `after`, and not now. */
     uint64_t after;      /* Revisions count in each shard, as the versions of files do. */
     uint64_t timeout_us; /* For the start. 0: none. A watch that has started outlasts any outage. */
@@ -79,6 +81,7 @@ struct watch_report {
     enum watch_report_kind kind;
     uint64_t id;
     uint64_t revision;               /* STARTED: the events after it follow. 0 if the watch spans all shards. */
+    uint64_t present;                /* STARTED: the shard's revision, which is higher if the watch resumes. */
     const struct watch_event *event; /* EVENT */
     enum watch_end end;              /* ENDED */
     enum rgkv_err err;               /* ENDED: for an errno. STALE for NOT_RESUMABLE and LOST. */

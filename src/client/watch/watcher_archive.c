@@ -11,6 +11,7 @@ static void spec_archive(struct archive *a, struct watch_spec *spec)
     ARCHIVE_NUMBER(a, 6, spec->resumes);
     ARCHIVE_NUMBER(a, 7, spec->after);
     ARCHIVE_NUMBER(a, 8, spec->timeout_us);
+    ARCHIVE_NUMBER(a, 9, spec->all_dir_moves);
     archive_check(a, spec->scope >= WATCH_TREE && spec->scope <= WATCH_NAME, "a saved watch has an unknown scope");
 }
 

@@ -27,4 +27,11 @@ struct watch_file {
     bool gone;         /* The change has removed its last name. */
 };
 
+/* The change gives a directory another path, and so everything below it. */
+static inline bool watch_moves_dir(enum watch_op op, const struct watch_file *file, const struct watch_file *other)
+{
+    bool moves = op == WATCH_RENAME || op == WATCH_EXCHANGE || op == WATCH_MOVED_IN || op == WATCH_MOVED_OUT;
+    return moves && (file->type == KV_DIR || other->type == KV_DIR);
+}
+
 #endif

@@ -238,7 +238,7 @@ static bool filter_passes_path(struct bytes filter, struct bytes path)
 
 bool watch_filter_passes(struct bytes filter, const struct watch_record *e)
 {
-    return watch_filter_has(filter, e->file.ino, WATCH_NEAR) ||
+    return watch_moves_dir(e->op, &e->file, &e->other) || watch_filter_has(filter, e->file.ino, WATCH_NEAR) ||
            (e->other.type && watch_filter_has(filter, e->other.ino, WATCH_NEAR)) || filter_passes_path(filter, e->at) ||
            filter_passes_path(filter, e->to);
 }

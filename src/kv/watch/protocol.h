@@ -65,7 +65,8 @@ MUST_USE bool watch_record_confine(struct watch_record *e, uint64_t dir);
 
 /* ---- KV_WATCH_POLL ---- */
 
-/* A Bloom filter of what the client watches, so that the leader sends few other events. An empty one passes all. */
+/* A Bloom filter of what the client watches, so that the leader sends few other events. An empty one passes all.
+ * The move of a directory always passes, because the client does not know what is above its watches. */
 #define WATCH_FILTER_BYTES_MAX 4096u
 enum watch_reach {
     WATCH_NEAR, /* The inode, and the names in it. */
