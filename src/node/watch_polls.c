@@ -11,10 +11,14 @@
 #include "node/list_guard.h"
 
 #define SWEEP_US 100000u /* A poll ends at most so long after its deadline. The client allows for that. */
+/* A client that repeats a poll at another leader, or after an upgrade, begins at its old position. So it gets the new
+ * one long before the history has lost that. */
+#define SKIPPED_REVISIONS_MAX (WATCH_HISTORY_EVENTS / 64)
 
 struct held_poll {
     uint32_t shard;
     uint64_t after; /* It advances over the events that do not pass the filter. */
+    uint64_t asked; /* The first value of `after`. */
     uint64_t arrived_us;
     uint64_t deadline_us; /* Then it gets a reply, even an empty one. */
     bool batches;
@@ -95,6 +99,7 @@ void watch_polls_hold(struct node *n, struct replica *r, uint64_t conn, uint64_t
         poll_refuse(n, r, earlier, RGKV_BUSY);
     *h = (struct held_poll){.shard = q->shard,
                             .after = p.after,
+                            .asked = p.after,
                             .arrived_us = n->now_us,
                             .deadline_us = n->now_us + (watch_poll_needs_round(r, q) ? 0 : WATCH_HOLD_US),
                             .batches = p.batches,
@@ -172,7 +177,8 @@ static bool complete_page(struct node *n, struct replica *r, struct held_poll *h
     struct reader records = reader_of(buf_bytes(&n->scratch));
     watch_page_read(&records, &page);
     bool is_newest = !page.lost && kv_watch_is_quiet(r->kv, h->shard, page.position);
-    if (is_newest && !records.rest.len && n->now_us < h->deadline_us) {
+    bool is_due = n->now_us >= h->deadline_us || page.position - h->asked >= SKIPPED_REVISIONS_MAX;
+    if (is_newest && !records.rest.len && !is_due) {
         h->after = page.position;
         h->prefetch = (struct prefetch_wait){0};
         return false;

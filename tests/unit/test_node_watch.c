@@ -74,6 +74,21 @@ static void a_poll_outwaits_the_events_that_its_filter_rejects(void **state)
     buf_release(&filter);
 }
 
+static void a_poll_learns_its_position_long_before_the_history_loses_it(void **state)
+{
+    struct site *s = *state;
+    struct buf filter = {0};
+    mount_create(s, KV_MKDIR, "d");
+    watch_filter_init(&filter, 1);
+    watch_filter_add(&filter, mount_create(s, KV_MKDIR, "d/in").ino, WATCH_DEEP);
+    struct watch_poll p = {begin_watch(s, "d"), buf_bytes(&filter)};
+    assert_int_equal(poll_for(s, "d", p, KV_MAY_WAIT), NO_REPLY);
+    for (unsigned i = 0; i < WATCH_HISTORY_EVENTS / 32 && s->mounts[ALICE].err == NO_REPLY; i++)
+        bob_writes(s, KV_PUT, "d/other", 0644);
+    assert_int_equal(expect_page(s, NULL).position, s->mounts[BOB].attr.version);
+    buf_release(&filter);
+}
+
 static void a_poll_that_batches_gets_its_reply_when_the_batch_ends(void **state)
 {
     struct site *s = *state;
@@ -155,6 +170,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(a_held_poll_gets_a_change_in_the_turn_that_applies_it_without_a_read_round),
         TEST(a_poll_outwaits_the_events_that_its_filter_rejects),
+        TEST(a_poll_learns_its_position_long_before_the_history_loses_it),
         TEST(a_poll_that_batches_gets_its_reply_when_the_batch_ends),
         TEST(a_probe_and_a_poll_from_the_future_wait_for_a_read_round),
         TEST(only_a_confirmed_leader_says_that_a_shard_has_no_history),
