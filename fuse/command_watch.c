@@ -24,6 +24,7 @@ struct watch_command {
     char *real;       /* The path without symbolic links. Owned. */
     size_t mount_len; /* The mount point is so many of its bytes. */
     int fd;
+    uint64_t listed;  /* The revision after the last listing. A rename up to it may have hidden files from that. */
     struct buf input; /* The beginning of a line. */
 };
 
@@ -48,7 +49,9 @@ static int fail(const struct watch_command *w, int number)
                         "revision, and never has them for its root. Start again with --list",
                         COMMAND_REFUSED);
     case ENOBUFS:
-        return complain(w->path, "the watch fell behind and has lost changes. Start again with --list",
+        return complain(w->path,
+                        "the watch fell behind or its shard was abandoned, and it has lost changes. Start again with "
+                        "--list",
                         COMMAND_REFUSED);
     case EHOSTDOWN:
     case ETIMEDOUT:
@@ -118,14 +121,27 @@ static const char *within_mount(const struct watch_command *w, const char *real)
     return real + w->mount_len + (real[w->mount_len] == '/');
 }
 
+/* Returns a descriptor, or -1 and errno. */
+static int open_after(const struct watch_command *w, const char *after)
+{
+    struct buf path = {0};
+    buf_printf(&path, "%.*s/.ctrl/watch/%s@%s", (int)w->mount_len, w->real, within_mount(w, w->real), after);
+    int fd = open(buf_string(&path), O_RDONLY | O_CLOEXEC), number = errno;
+    buf_release(&path);
+    errno = number;
+    return fd;
+}
+
 /* Returns an exit code. */
 static int open_watch(struct watch_command *w)
 {
-    struct stat st;
+    struct stat st, typed;
     struct buf path = {0}, why = {0};
     w->real = realpath(w->path, NULL);
-    if (!w->real || stat(w->real, &st))
+    if (!w->real || stat(w->real, &st) || stat(w->path, &typed))
         return fail(w, errno);
+    if (S_ISDIR(st.st_mode) && st.st_ino != typed.st_ino) /* The kernel still has the old path of a directory. */
+        return complain(w->path, "the working directory was renamed: change to it again", COMMAND_REFUSED);
     w->mount_len = mount_len_of(w->real, st.st_dev);
     buf_printf(&path, "%.*s", (int)w->mount_len, w->real);
     int code = COMMAND_OK;
@@ -135,9 +151,7 @@ static int open_watch(struct watch_command *w)
     buf_printf(&path, "/.ctrl/watch");
     if (!code && access(buf_string(&path), F_OK) && errno == ENOENT)
         code = complain(w->path, "the mount is of an older release: run rgkvfs upgrade", COMMAND_REFUSED);
-    path.len--;
-    buf_printf(&path, "/%s@%s", within_mount(w, w->real), w->after);
-    if (!code && (w->fd = open(buf_string(&path), O_RDONLY | O_CLOEXEC)) < 0)
+    if (!code && (w->fd = open_after(w, w->after)) < 0)
         code = fail(w, errno);
     buf_release(&path);
     buf_release(&why);
@@ -172,29 +186,66 @@ static bool may_be_left_out(int number)
     return number == ENOENT || number == ESTALE || number == ENOTDIR || number == EACCES;
 }
 
+/* The shard's revision now. It is 0 for the root, which has none, and UINT64_MAX if the path has gone. */
+static uint64_t present_revision(const struct watch_command *w)
+{
+    char line[64] = "";
+    int fd = open_after(w, "");
+    if (fd < 0)
+        return UINT64_MAX;
+    ssize_t n = read(fd, line, sizeof line - 1);
+    close(fd);
+    return n > 0 ? strtoull(line + strlen(WATCH_LINE_READY), NULL, 10) : UINT64_MAX;
+}
+
 /* Returns 0 or an errno. */
-static int list(const struct watch_command *w, uint64_t revision)
+static int list(struct watch_command *w, char *top, uint64_t revision)
 {
     int number = 0;
-    FTS *tree = fts_open((char *[]){w->real, NULL}, FTS_PHYSICAL | FTS_NOCHDIR | FTS_NOSTAT | FTS_XDEV, NULL);
+    FTS *tree = fts_open((char *[]){top, NULL}, FTS_PHYSICAL | FTS_NOCHDIR | FTS_NOSTAT | FTS_XDEV, NULL);
     if (!tree)
         return errno;
-    for (const FTSENT *e; !number && (e = fts_read(tree));) {
+    for (FTSENT *e; !number && (e = fts_read(tree));) {
         bool failed = e->fts_info == FTS_DNR || e->fts_info == FTS_ERR || e->fts_info == FTS_NS;
+        if (e->fts_info == FTS_D && faccessat(AT_FDCWD, e->fts_path, X_OK, AT_EACCESS) && errno == EACCES)
+            fts_set(tree, e, FTS_SKIP);
         if (failed && !may_be_left_out(e->fts_errno))
             number = e->fts_errno;
         else if (!failed && e->fts_info != FTS_DP && (e->fts_level > 0 || e->fts_info != FTS_D))
             print_word(w, WATCH_LINE_EXISTS, revision, e->fts_path);
     }
     fts_close(tree);
+    w->listed = present_revision(w);
+    return number;
+}
+
+/* A rename during a listing may have taken files from the part that was still to come to the part that was done. So its
+ * targets are listed again. Returns 0 or an errno. */
+static int list_renamed(struct watch_command *w, struct bytes line)
+{
+    struct bytes word = bytes_take_word(&line, " ");
+    bool exchanges = bytes_eq(word, bytes_str(watch_op_word(WATCH_EXCHANGE)));
+    if (!w->listed || (!exchanges && !bytes_eq(word, bytes_str(watch_op_word(WATCH_RENAME)))))
+        return 0;
+    uint64_t revision = strtoull((const char *)bytes_take_word(&line, " ").data, NULL, 10);
+    struct buf name = {0}, path = {0};
+    int number = 0;
+    for (unsigned i = 0; !number && revision <= w->listed && quote_take_name(&line, &name); i++, buf_clear(&name)) {
+        buf_clear(&path);
+        buf_printf(&path, "%.*s/%s", (int)w->mount_len, w->real, buf_string(&name));
+        if (i || exchanges)
+            number = list(w, (char *)buf_string(&path), revision);
+    }
+    buf_release(&name);
+    buf_release(&path);
     return number;
 }
 
 /* The watch runs already, so no change falls between the listing and the lines that follow. Returns 0 or an errno. */
-static int announce(const struct watch_command *w, const char *revision_text)
+static int announce(struct watch_command *w, const char *revision_text)
 {
     uint64_t revision = strtoull(revision_text, NULL, 10);
-    int number = w->list ? list(w, revision) : 0;
+    int number = w->list ? list(w, w->real, revision) : 0;
     if (w->ready && !number)
         print_word(w, WATCH_LINE_READY, revision, w->real);
     return number;
@@ -209,10 +260,12 @@ static int print_input(struct watch_command *w)
     while (!number && memchr(rest.data, '\n', rest.len)) {
         struct bytes line = bytes_take_word(&rest, "\n");
         rest = bytes_from(rest, rest.len && rest.data[0] == '\n');
-        if (bytes_starts(line, bytes_str(ready)))
+        if (bytes_starts(line, bytes_str(ready))) {
             number = announce(w, (const char *)line.data + strlen(ready));
-        else
+        } else {
             print_line(w, line);
+            number = list_renamed(w, line);
+        }
     }
     memmove(w->input.data, rest.data, rest.len);
     w->input.len = rest.len;

@@ -1,5 +1,5 @@
 """The cases of watch.sh: programs change files on the mount `a`, and watch them on `b`. cases.py runs them."""
-import json, select, signal, subprocess, threading
+import fcntl, json, select, signal, subprocess, threading
 
 RGKVFS = os.environ["RGKVFS"]
 RENAME_EXCHANGE, AT_FDCWD = 2, -100
@@ -284,6 +284,40 @@ def list_prints_the_present_and_then_the_changes(a, b):
     for remove, name in (os.unlink, "d/f"), (os.rmdir, "d"), (os.rmdir, ""): remove(f"{a}/{name}")
     lines.take("remove d/f", "rmdir d", "rmdir .")
     equal(process.wait(60), 0)
+
+
+@case
+def list_finds_the_files_that_a_rename_hides_from_it(a, b):
+    os.mkdir(f"{a}/a"), os.mkdir(f"{a}/m"), os.makedirs(f"{a}/z/d"), make(f"{a}/z/d/f"), os.makedirs(f"{a}/a/e")
+    make(f"{a}/a/e/g")
+    for n in range(100): make(f"{a}/m/{n:0250}")  # These lines do not fit into the pipe.
+    out, into = os.pipe()
+    fcntl.fcntl(into, fcntl.F_SETPIPE_SZ, 4096)
+    process, lines = subprocess.Popen([RGKVFS, "watch", "--list", b], stdout=into), Lines(out)
+    seen = [lines.next()]
+    os.rename(f"{a}/z/d", f"{a}/a/d"), os.rename(f"{a}/a/e", f"{a}/z/e"), make(f"{a}/last")
+    while not (seen[-1].startswith("create") and seen[-1].endswith("/last")): seen.append(lines.next())
+    process.kill()
+    for path in "/a/d/f", "/z/e/g":
+        assert any(line.startswith("exists") and line.endswith(path) for line in seen), f"{path} is missing"
+
+
+@case
+def list_leaves_out_the_names_that_the_watch_hides(a, b):
+    os.mkdir(f"{a}/unsearched", 0o744), make(f"{a}/unsearched/f")
+    program = os.open(RGKVFS, os.O_RDONLY)  # The user may be unable to reach it by its path.
+    process = subprocess.Popen([f"/proc/self/fd/{program}", "watch", "--list", b], user=4444, group=4444,
+                               extra_groups=[], pass_fds=[program], stdout=subprocess.PIPE)
+    Lines(process.stdout.fileno()).take("exists unsearched", "ready .")
+    process.kill()
+
+
+@case
+def the_command_refuses_the_old_path_of_a_renamed_working_directory(a, b):
+    os.mkdir(f"{a}/d"), os.chdir(f"{b}/d")
+    os.rename(f"{a}/d", f"{a}/e"), os.mkdir(f"{a}/d")
+    status, message = refusal(".")
+    assert status == 1, message
 
 
 @case
