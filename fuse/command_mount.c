@@ -1,5 +1,6 @@
 #include "fuse/command_mount.h"
 
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/quote.h"
@@ -81,6 +82,8 @@ int command_mount_check(const char *path, struct buf *why)
         buf_printf(why, " is a mount whose process has ended: run rgkvfs umount, and mount it again");
     else if (number == ENOTSUP)
         buf_printf(why, " has no control files: it is below the mount point, or the mount has the option ctrl=none");
+    else if (number == EACCES && !stat(path, &(struct stat){0}))
+        buf_printf(why, " is not accessible: the mode of the directory forbids it");
     else if (number == EACCES)
         buf_printf(why, " is not accessible: a mount without -o allow_other serves only the user who made it");
     else

@@ -50,8 +50,12 @@ static void fail_with(struct txn_commit *c, int number, uint32_t line, const cha
     buf_release(&why);
 }
 
-static const char *sentence_of(enum rgkv_err err)
+static const char *sentence_of(enum rgkv_err err, uint32_t line)
 {
+    if (err == RGKV_FULL && line)
+        return "the extended attributes of a file may have 64 KiB";
+    if (err == RGKV_FULL)
+        return "the disk of a group with one of the files is full; .ctrl/status names it";
     if (err == RGKV_NOT_FOUND)
         return "no such file or directory";
     if (err == RGKV_NOT_DIR)
@@ -70,7 +74,7 @@ static void fail(struct txn_commit *c, enum rgkv_err err, uint32_t line, const c
 {
     bool has_own_sentence = why && *why && strcmp(why, rgkv_err_sentence(err)) != 0;
     int number = err == RGKV_CANCELLED ? EHOSTDOWN : err == RGKV_CONFLICT ? EXDEV : rgkv_err_errno(err);
-    fail_with(c, number, line, has_own_sentence ? why : sentence_of(err));
+    fail_with(c, number, line, has_own_sentence ? why : sentence_of(err, line));
 }
 
 /* ---- after the commit ---- */
@@ -269,7 +273,7 @@ void txn_commit(struct txn_commit *c, const struct txn_text *text, const struct 
     c->text = text;
     c->caller = caller;
     c->then = then;
-    call->changes = true;
+    call->changes = call->renames = true;
     call->since_us = mount_now_us(call->m);
     note_first_path(c);
     if (call->m->stopping) /* A write may have further transactions. */

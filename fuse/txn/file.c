@@ -34,6 +34,7 @@ struct write_call {
     size_t size;       /* Of the whole write. */
     size_t committed;  /* The bytes up to the end of the last transaction that has succeeded. */
     bool awaits_commit;
+    bool can_read; /* The writer can read the error from its descriptor. */
 };
 
 static struct txn_file *file_of(const struct fuse_file_info *fi) { return fh_object(fi->fh); }
@@ -59,11 +60,16 @@ static void record(struct mount *m, int number, const char *why)
     errlog_record(&m->errors, &(struct errlog_entry){mount_wall_ns(), "txn", "/" FILE_PATH, number, why});
 }
 
-static void file_fail(struct mount *m, struct txn_file *f, int number, const char *why)
+static void keep_error(struct mount *m, struct txn_file *f, int number, const char *why)
 {
     f->error = call_errno(m, number);
     buf_printf(&f->why, "%s", why);
     txn_text_release(&f->text);
+}
+
+static void file_fail(struct mount *m, struct txn_file *f, int number, const char *why)
+{
+    keep_error(m, f, number, why);
     record(m, f->error, why);
 }
 
@@ -203,7 +209,10 @@ static void write_release(struct call *c)
 static void write_fail(struct write_call *w, int number, const char *why)
 {
     struct call *c = call_of(w);
-    file_fail(c->m, w->file, number, why);
+    if (number == ECANCELED && w->can_read) /* A compare-and-swap loop would flood the log. */
+        keep_error(c->m, w->file, number, why);
+    else
+        file_fail(c->m, w->file, number, why);
     c->aborted = false; /* Its ECANCELED would mean a false condition. */
     if (w->committed)
         call_reply_write(c, w->committed);
@@ -293,6 +302,7 @@ static void txn_write(fuse_req_t req, fuse_ino_t id, const char *data, size_t si
     w->file = f;
     w->rest = bytes_of(data, size);
     w->size = size;
+    w->can_read = (fi->flags & O_ACCMODE) == O_RDWR;
     f->writing = true;
     parse_rest(w);
 }

@@ -112,7 +112,9 @@ static void normalize_path(struct cursor *c, struct bytes typed, struct buf *out
 {
     struct bytes path = typed;
     if (path.len && path.data[0] == '/' && !strip_mountpoint(&path, c->names->mountpoint)) {
-        refuse_word(c, RGKV_INVALID, typed, "is not below the mount point; write a path relative to that");
+        refuse_word(c, RGKV_INVALID, typed, "is not below the mount point ");
+        quote_name(c->why, bytes_str(c->names->mountpoint));
+        buf_printf(c->why, "; write a path relative to that");
         return;
     }
     join_names(path, out);

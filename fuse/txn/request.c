@@ -12,6 +12,13 @@ bool txn_checks_modes(const struct mount *m, const struct identity *caller)
     return kernel_checks && !(identity_can(caller, CAP_DAC_OVERRIDE) && identity_can(caller, CAP_FOWNER));
 }
 
+static uint8_t powers_of(const struct identity *caller)
+{
+    return (identity_can(caller, CAP_DAC_OVERRIDE) ? TXN_DAC_OVERRIDE : 0) |
+           (identity_can(caller, CAP_DAC_READ_SEARCH) ? TXN_DAC_READ_SEARCH : 0) |
+           (identity_can(caller, CAP_FOWNER) ? TXN_FOWNER : 0);
+}
+
 static uint32_t depth_of(struct bytes path)
 {
     uint32_t names = 0;
@@ -25,6 +32,7 @@ void txn_request_caller(const struct mount *m, const struct identity *caller, st
     const struct kv_attr *root = &m->inodes.root->last;
     struct txn_caller c = {.uid = caller->uid, .gid = caller->gid, .umask = caller->umask};
     c.checks_modes = txn_checks_modes(m, caller);
+    c.powers = powers_of(caller);
     c.groups = c.checks_modes ? buf_bytes(&caller->groups) : BYTES_EMPTY;
     c.mount_depth = depth_of(top);
     if (!top.len) {

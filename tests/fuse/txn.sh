@@ -37,6 +37,10 @@ done
 check_same "a transaction" "$(txn a "mkdir app" "put app/n = 1" commit) $(cat "$work/b/app/n")" "0 1"
 check_same "a false condition" "$(txn a "# why" "if app/n absent" "rm app/n" commit)" \
     "1 line 2: if app/n absent: the condition does not hold"
+condition_is_logged() { grep -q " ECANCELED line 2: if app/n absent" "$m/.ctrl/error"; }
+check_same "which the command has printed, is not logged" "$(condition_is_logged && echo logged)" ""
+printf '\nif app/n absent\ncommit\n' 2>/dev/null >"$m/.ctrl/txn"
+check "but that of a redirection is" condition_is_logged
 check_same "a failed change" "$(txn a "rm app/n" "rm app/none" commit)" \
     "3 line 2: rm app/none: no such file or directory"
 for top in a b c d e f; do # The shards of these names come in every order.
@@ -70,7 +74,23 @@ mount_start prefix prefix=closed/inner,allow_other || exit 1
 echo $'put f = 1\ncommit' | check "a user needs no permission above a prefix" as 1000 "$rgkvfs" txn "$work/prefix"
 mv "$m/closed" "$m/renamed"
 check_same "a prefix follows its directory" "$(txn prefix "mv f g" commit) $(cat "$m/renamed/inner/g")" "0 1"
-check "and cannot be left" says "3 line 1: ../x has a ..*" "$(txn prefix "put ../x = 1" commit)"
+# with_capability NAME LINE: prints the exit status for a user with that capability.
+with_capability() {
+    printf '%s\ncommit\n' "$2" | setpriv --reuid 1000 --regid 1000 --clear-groups --inh-caps "+$1" \
+        --ambient-caps "+$1" "$rgkvfs" txn "$m" 2>/dev/null
+    echo $?
+}
+mkdir -m 1777 "$m/sticky" && touch "$m/sticky/f"
+for row in "dac_read_search 0 if renamed/inner/g = 1" "dac_read_search 3 put renamed/f = 1" \
+    "dac_override 0 put renamed/f = 1" "dac_override 3 rm sticky/f" "fowner 3 rm renamed/f" "fowner 0 rm sticky/f"; do
+    read -r name status line <<<"$row"
+    check_same "with $name: $line" "$(with_capability "$name" "$line")" "$status"
+done
+check "a prefix cannot be left" says "3 line 1: ../x has a ..*" "$(txn prefix "put ../x = 1" commit)"
+
+chmod 700 "$work/prefix"
+check "a closed root is named as such" says "*the mode of the directory forbids it" \
+    "$(as 1000 "$rgkvfs" txn "$work/prefix" 2>&1 </dev/null)"
 
 invite writer app
 echo "reader read app" >"$m/.ctrl/invite" && (umask 077 && cat "$m/.ctrl/invite" >"$work/keys/reader")

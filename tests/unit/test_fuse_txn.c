@@ -116,7 +116,7 @@ static void paths_are_normalized_and_stay_in_the_mount(void **state)
     expect("mv ./a//b /mnt/kv/c\ncommit\n", "line 1: mv a/b c: ");
     expect("mkdir a//\nrm b/.\ncommit\n", "line 1: mkdir a/: \"\"|line 2: rm b/: ");
     expect("mv a b/\n", "the target of mv ends with a slash; write the new path of the file (NOT_DIR)");
-    expect("rm /mnt/kvx/c\n", "line 1: /mnt/kvx/c is not below the mount point");
+    expect("rm /mnt/kvx/c\n", "line 1: /mnt/kvx/c is not below the mount point /mnt/kv; ");
     expect("rm /0008000000000001/x\n", "is not below the mount point");
     expect("rm a/../b\n", "line 1: a/../b has a .. or a NUL byte (INVALID)");
     expect("rm \"a\\x00\"\n", "has a .. or a NUL byte");

@@ -13,7 +13,7 @@ static bool is_member(const struct txn_caller *c, uint32_t gid)
 
 enum rgkv_err modes_allow(const struct txn_caller *c, const struct kv_attr *a, uint32_t wanted)
 {
-    if (!c->checks_modes)
+    if (!c->checks_modes || c->powers & TXN_DAC_OVERRIDE || (c->powers & TXN_DAC_READ_SEARCH && !(wanted & MAY_WRITE)))
         return RGKV_OK;
     uint32_t granted = a->mode;
     if (c->uid == a->uid)
@@ -21,6 +21,11 @@ enum rgkv_err modes_allow(const struct txn_caller *c, const struct kv_attr *a, u
     else if (is_member(c, a->gid))
         granted >>= 3;
     return (granted & wanted) == wanted ? RGKV_OK : RGKV_DENIED;
+}
+
+static bool acts_as_owner(const struct txn_caller *c, const struct kv_attr *a)
+{
+    return !c->checks_modes || c->powers & TXN_FOWNER || c->uid == a->uid;
 }
 
 static struct kv_attr root_of(const struct txn_caller *c)
@@ -71,15 +76,15 @@ enum rgkv_err modes_allow_path(struct op *o, const struct txn_caller *c, struct 
 enum rgkv_err modes_allow_name(const struct txn_caller *c, const struct kv_attr *dir, const struct kv_attr *old)
 {
     enum rgkv_err err = modes_allow(c, dir, MAY_WRITE | MAY_SEARCH);
-    if (err || !old || !c->checks_modes || !(dir->mode & MODE_STICKY))
+    if (err || !old || !(dir->mode & MODE_STICKY))
         return err;
-    return c->uid == dir->uid || c->uid == old->uid ? RGKV_OK : RGKV_NOT_PERMITTED;
+    return acts_as_owner(c, dir) || acts_as_owner(c, old) ? RGKV_OK : RGKV_NOT_PERMITTED;
 }
 
 /* These are the rules of xattr(7) for the namespace `user`. */
 enum rgkv_err modes_allow_xattr(const struct txn_caller *c, const struct kv_attr *a)
 {
-    if (a->type == KV_LINK || (c->checks_modes && a->type == KV_DIR && a->mode & MODE_STICKY && c->uid != a->uid))
+    if (a->type == KV_LINK || (a->type == KV_DIR && a->mode & MODE_STICKY && !acts_as_owner(c, a)))
         return RGKV_NOT_PERMITTED;
     return modes_allow(c, a, MAY_WRITE);
 }

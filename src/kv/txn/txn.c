@@ -1,6 +1,6 @@
 /* The encodings, little-endian:
  *
- *   caller   le32 uid, gid, umask, u8 checks modes, le32 mount depth, root mode, root uid, root gid,
+ *   caller   le32 uid, gid, umask, u8 powers << 1 | checks modes, le32 mount depth, root mode, root uid, root gid,
  *            le16 bytes of the groups, the groups
  *   line     u8 verb and NAMES_DIR, le32 number, shard, le64 version or file token, le16 key length, key2 length,
  *            le32 data length, key, key2, data
@@ -39,7 +39,7 @@ void txn_caller_put(struct buf *out, const struct txn_caller *c)
     buf_put_le32(out, c->uid);
     buf_put_le32(out, c->gid);
     buf_put_le32(out, c->umask);
-    buf_put_u8(out, c->checks_modes);
+    buf_put_u8(out, (uint8_t)(c->powers << 1 | c->checks_modes));
     buf_put_le32(out, c->mount_depth);
     buf_put_le32(out, c->root_mode);
     buf_put_le32(out, c->root_uid);
@@ -53,7 +53,9 @@ bool txn_caller_read(struct reader *r, struct txn_caller *ret_c)
     ret_c->uid = read_le32(r);
     ret_c->gid = read_le32(r);
     ret_c->umask = read_le32(r) & MODE_BITS;
-    ret_c->checks_modes = read_u8(r);
+    uint8_t checks = read_u8(r);
+    ret_c->checks_modes = checks & 1;
+    ret_c->powers = checks >> 1;
     ret_c->mount_depth = read_le32(r);
     ret_c->root_mode = read_le32(r) & MODE_BITS;
     ret_c->root_uid = read_le32(r);

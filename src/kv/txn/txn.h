@@ -58,11 +58,18 @@ struct txn_line {
     struct bytes data;
 };
 
+enum txn_power {
+    TXN_DAC_OVERRIDE = 1 << 0,
+    TXN_DAC_READ_SEARCH = 1 << 1,
+    TXN_FOWNER = 1 << 2,
+};
+
 /* The process that runs the transaction. A shard checks modes for it as the kernel does for an ordinary call (DENIED,
  * or NOT_PERMITTED in a sticky directory). New files belong to it; they get 0666 or 0777 without the umask. */
 struct txn_caller {
     uint32_t uid, gid, umask;
     bool checks_modes; /* False for root, and where the kernel checks no modes. */
+    uint8_t powers;    /* The capabilities that relax those checks: enum txn_power. */
     /* The number of leading names of each path that lead to the mount's directory. The directories above that one need
      * no permission. It does not count for a key that begins with a number. */
     uint32_t mount_depth;
