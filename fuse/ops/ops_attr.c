@@ -129,6 +129,8 @@ static void access_ask(struct call *c, enum rgkv_err err, const char *why)
 void fs_access(fuse_req_t req, fuse_ino_t ino, int mask)
 {
     const struct inode *n = inode_find(&mount_of(req)->inodes, ino);
+    if (n) /* This is the only request of chdir(2) for its directory. */
+        moved_used(mount_of(req)->moved, fuse_req_ctx(req)->pid, n);
     if (!n || n->type == KV_DIR || !(mask & X_OK)) {
         fuse_reply_err(req, 0);
         return;

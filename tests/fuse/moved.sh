@@ -19,6 +19,7 @@ def renameat2(x, y, flags):
         raise OSError(e, os.strerror(e), x)
 def chdir(path):
     os.chdir(path)
+    os.stat(path)  # This lookup is no second attempt, and must not give an alias.
     where = os.getcwd()
     os.chdir("/")
     assert where == path, where
