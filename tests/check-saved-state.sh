@@ -68,7 +68,7 @@ fuse/inotify/subscriptions.c
     fuse/inotify/subscriptions.c subscription all started_us seen_us
 fuse/inotify/steps.c
     fuse/inotify/steps.h steps count
-    fuse/inotify/steps.h step prev
+    fuse/inotify/steps.h step came_back prev
     fuse/inotify/steps.h step_place
 fuse/kernel/handover.c
     fuse/kernel/state.h timeouts m notifier batches recalls removals suspended closed

@@ -11,6 +11,13 @@ void moved_used(struct moved *all, int tid, const struct inode *n)
         s->dir = 0;
 }
 
+void moved_call_ended(struct moved *all, int tid)
+{
+    struct moved *s = slot_of(all, tid);
+    if (s->tid == tid)
+        *s = (struct moved){0};
+}
+
 /* True if the kernel may still have `n` above the place where it was found. */
 static bool may_be_cycle(const struct inode *n)
 {

@@ -29,5 +29,7 @@ uint64_t moved_node_id(struct moved *all, struct inodes *t, int tid, struct inod
                        uint64_t now_us);
 /* Records a request of the thread for that node, which proves that the kernel has its dentry. */
 void moved_used(struct moved *all, int tid, const struct inode *n);
+/* The thread's system call has succeeded, so its next LOOKUP is no second attempt. */
+void moved_call_ended(struct moved *all, int tid);
 
 #endif

@@ -115,6 +115,8 @@ bool inotify_takes(struct mount *m, struct bytes request)
     if (head->opcode != FUSE_LOOKUP && head->opcode != FUSE_GETATTR)
         return false;
     struct inode *dir = inode_find(&m->inodes, head->nodeid);
+    if (dir && head->opcode == FUSE_LOOKUP)
+        replay_note_lookup(replay_of(m), (int)head->pid, dir, name_in(request));
     return dir && dir->type == KV_DIR && subscriptions_are_possible(m) &&
            finder_probe(m->inotify->finder, (int)head->pid) && hold(m, dir, request, head->opcode == FUSE_LOOKUP);
 }

@@ -8,7 +8,8 @@
  *     inotify.c         holds inotify_add_watch(2) until its subscription runs, so that no change is missed
  *     subscriptions.h   the watches in the store
  *     steps.h           an event as system calls
- *     replay.h          runs them: order.h is the helper's side, and script.h decides the replies */
+ *     replay.h          runs them: order.h is the helper's side, and script.h decides the replies
+ *     entered.h         working directories, which a replay must spare */
 #ifndef RGKV_FUSE_INOTIFY_INOTIFY_H
 #define RGKV_FUSE_INOTIFY_INOTIFY_H
 

@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "fuse/helper/helper.h"
+#include "fuse/inotify/entered.h"
 
 /* A descriptor of the mount point would make umount(2) fail with EBUSY, but one of a detached copy does not. The helper
  * drops its copy whenever the mount table changes, so that an unmount ends the mount. Only root may make copies. */
@@ -142,10 +143,17 @@ static int change(const struct root *r, const struct order *o, int dir)
     return 0;
 }
 
+static bool is_entered(const struct root *r, const struct order_place *p)
+{
+    return p->displaced && directory_is_entered(r->fd, p->displaced);
+}
+
 static int carry_out(struct root *r, const struct order *o)
 {
     if (!root_open(r))
         return EXDEV;
+    if (is_entered(r, &o->at) || is_entered(r, &o->to))
+        return ORDER_ENTERED;
     int dir = checked(r, walk(r, o->at.dir));
     if (dir < 0)
         return -dir;

@@ -6,9 +6,12 @@
 
 #include "fuse/inotify/steps.h"
 
+#define ORDER_ENTERED 255 /* Not an errno. Nothing was done, because a displaced directory is a working directory. */
+
 struct order_place {
     char dir[PATH_MAX];                     /* From the mount's root; "" is that root. */
     char name[KEY_COMPONENT_BYTES_MAX + 1]; /* "": the directory itself. */
+    uint64_t displaced;                     /* The st_ino of a directory that loses its dentry meanwhile; or 0. */
 };
 
 struct order {

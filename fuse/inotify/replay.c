@@ -1,9 +1,12 @@
 #include "fuse/inotify/replay.h"
 
 #include <linux/fuse.h>
+#include <sys/syscall.h>
 #include <sys/uio.h>
 
+#include "fuse/caller/proc.h"
 #include "fuse/helper/helper.h"
+#include "fuse/inotify/entered.h"
 #include "fuse/inotify/script.h"
 #include "fuse/open/attr.h"
 #include "fuse/open/version.h"
@@ -20,6 +23,8 @@ struct replay {
     uint32_t cookie;
     struct step *step; /* Under way; or NULL. */
     struct script script;
+    struct entering entering;
+    bool at_entered;    /* A chdir(2) has looked up the step's first name since the step began. */
     uv_timer_t restart; /* Runs after the helper has failed. */
     int recorded_error;
     bool suspended, closed;
@@ -103,6 +108,8 @@ static bool answer(struct replay *r, const struct fuse_in_header *head)
     struct script_reply reply = script_answer(&r->script, &request);
     struct fuse_open_out opened = {.fh = HELPER_FH, .open_flags = FOPEN_DIRECT_IO | FOPEN_KEEP_CACHE | FOPEN_NOFLUSH};
     struct fuse_statfs_out space = {.st.files = r->cookie};
+    if (request.opcode == FUSE_STATFS) /* It follows each walk, so the next lookup is not the kernel's retry. */
+        moved_call_ended(r->m->moved, (int)head->pid);
     switch (reply.verdict) {
     case SCRIPT_PASS:
         return false;
@@ -144,6 +151,21 @@ bool replay_takes(struct replay *r, struct bytes request)
     return true;
 }
 
+/* A probe takes some microseconds. So it is spent only where a step may be due: on a name that is new to the mount, or
+ * on a directory while steps wait. */
+void replay_note_lookup(struct replay *r, int tid, const struct inode *dir, const char *name)
+{
+    if (!r->hooks.is_watched(r->hooks.arg, script_stored_number(&r->m->inodes, dir)))
+        return;
+    const struct inode *n = inode_child(&r->m->inodes, dir, name);
+    if ((n && (n->type != KV_DIR || !(r->step || r->queue->list))) || task_syscall(tid) != SYS_chdir)
+        return;
+    entering_add(&r->entering, dir->id, name, mount_now_us(r->m));
+    script_note_chdir(&r->script, dir->id, name);
+    if (r->step && r->step->at.name && script_node(&r->m->inodes, r->step->at.dir) == dir)
+        r->at_entered |= !strcmp(r->step->at.name, name);
+}
+
 /* ---- steps ---- */
 
 static void end_step(struct replay *r)
@@ -151,6 +173,25 @@ static void end_step(struct replay *r)
     script_end(&r->script);
     step_free(r->step);
     r->step = NULL;
+}
+
+static void repeat_step(struct replay *r)
+{
+    script_end(&r->script);
+    r->step->if_changed = false;
+    steps_put_first(r->queue, r->step);
+    r->step = NULL;
+}
+
+static void repeat_step_plainer(struct replay *r)
+{
+    script_spare_displaced(&r->script, r->step, r->queue);
+    repeat_step(r);
+}
+
+static bool is_being_entered(const struct replay *r, const struct script_place *p)
+{
+    return p->displaced_id && entering_has(&r->entering, p->dir_id, p->name, mount_now_us(r->m));
 }
 
 /* With -o cache=SECONDS a watcher would otherwise still see the old attributes. */
@@ -164,7 +205,12 @@ static void drop_cached_attributes(const struct replay *r)
 static void send_order(struct replay *r)
 {
     struct order order;
+    r->step->came_back |= r->at_entered;
     bool reports = script_begin(&r->script, r->step, &order);
+    if (is_being_entered(r, &r->script.at) || is_being_entered(r, &r->script.to)) {
+        repeat_step_plainer(r);
+        return;
+    }
     script_fan_out(&r->script, r->queue, r->hooks.is_watched, r->hooks.arg);
     drop_cached_attributes(r);
     if (reports)
@@ -192,21 +238,52 @@ static void refreshed(struct call *c, const struct client_effect *e)
     replay_run(r);
 }
 
+static void ask(struct replay *r, struct inode *n, struct bytes key, call_done *done)
+{
+    struct refresh_call *c = call_begin(r->m, NULL, "inotify", sizeof *c);
+    c->replay = r;
+    c->call.patience_us = REFRESH_US;
+    call_node(&c->call, n);
+    if (key.len)
+        call_ask(&c->call, &(struct kv_request){.op = KV_STAT, .key = key}, done);
+    else
+        call_ask_node(&c->call, n, &(struct kv_request){.op = KV_STAT}, done);
+}
+
+static void old_name_checked(struct call *c, const struct client_effect *e)
+{
+    struct replay *r = ((struct refresh_call *)c)->replay;
+    r->step->came_back = e->err ? e->err != RGKV_NOT_FOUND : e->reply->attr.ino == r->step->file.ino;
+    if (r->closed || c->m->stopping)
+        end_step(r);
+    else
+        ask(r, c->node, BYTES_EMPTY, refreshed);
+    call_end(c);
+}
+
+/* The helper's rename moves the working directories of programs. That is wrong if the old name is valid again. */
+static bool check_old_name(struct replay *r, struct inode *n)
+{
+    const struct step_place *at = &r->step->at;
+    const struct inode *dir = at->name ? script_node(&r->m->inodes, at->dir) : NULL;
+    struct key key;
+    if (r->step->kind != STEP_RENAME || n->type != KV_DIR || !dir || tree_child_key(dir, at->name, &key))
+        return false;
+    ask(r, n, key_bytes_of(&key), old_name_checked);
+    return true;
+}
+
 /* The kernel takes the attributes in a reply to the helper, and then ignores those of other requests in flight. So they
  * must be as new as those of a stat(2) at that moment. */
 static void begin_step(struct replay *r)
 {
     enum step_kind kind = r->step->kind;
     struct inode *n = script_node(&r->m->inodes, r->step->file.ino);
-    if (!n || n == r->m->inodes.root || r->step->node_id || kind == STEP_REMOVE || kind == STEP_LOOKUP) {
+    r->at_entered = false;
+    if (!n || n == r->m->inodes.root || r->step->node_id || kind == STEP_REMOVE || kind == STEP_LOOKUP)
         send_order(r);
-        return;
-    }
-    struct refresh_call *c = call_begin(r->m, NULL, "inotify", sizeof *c);
-    c->replay = r;
-    c->call.patience_us = REFRESH_US;
-    call_node(&c->call, n);
-    call_ask_node(&c->call, n, &(struct kv_request){.op = KV_STAT}, refreshed);
+    else if (!check_old_name(r, n))
+        ask(r, n, BYTES_EMPTY, refreshed);
 }
 
 void replay_run(struct replay *r)
@@ -238,7 +315,12 @@ static void acknowledged(void *arg, uint8_t error)
     struct replay *r = arg;
     if (r->step->kind != STEP_LOOKUP)
         record_error(r, error);
-    end_step(r);
+    if (error == ORDER_ENTERED)
+        repeat_step_plainer(r);
+    else if (r->script.outdated)
+        repeat_step(r);
+    else
+        end_step(r);
     replay_run(r);
 }
 
@@ -249,14 +331,10 @@ static void helper_failed(void *arg)
     struct replay *r = arg;
     if (!r->script.step)
         return;
-    if (r->script.done) {
+    if (r->script.done && !r->script.outdated)
         end_step(r);
-    } else {
-        script_end(&r->script);
-        r->step->if_changed = false;
-        steps_put_first(r->queue, r->step);
-        r->step = NULL;
-    }
+    else
+        repeat_step(r);
     uv_timer_start(&r->restart, restart, RESTART_MS, 0);
 }
 

@@ -22,6 +22,8 @@ void replay_free(struct replay *r); /* After the loop has ended. */
 void replay_run(struct replay *r); /* Call it after adding steps. */
 /* True: the request was the helper's, and has its reply. */
 MUST_USE bool replay_takes(struct replay *r, struct bytes request);
+/* Sees each LOOKUP of a program. */
+void replay_note_lookup(struct replay *r, int tid, const struct inode *dir, const char *name);
 bool replay_has_pid(const struct replay *r, uint32_t pid); /* It is the helper's. */
 void replay_suspend(struct replay *r, bool suspended);     /* No step begins meanwhile. */
 bool replay_is_busy(const struct replay *r);               /* A step is under way. */

@@ -39,11 +39,16 @@ static bool is_at(const struct script *s, const struct script_place *p, struct w
     return n && n == known(s, file);
 }
 
+/* True if the mount has the renamed file under its old name, and that name is outdated. */
+static bool leaves(const struct script *s)
+{
+    return s->step->kind == STEP_RENAME && !s->step->came_back && is_at(s, &s->at, s->step->file);
+}
+
 /* True if the mount has both names as they were before the rename. */
 static bool can_move(const struct script *s)
 {
-    return s->step->kind == STEP_RENAME && is_real(s, &s->to) && is_at(s, &s->at, s->step->file) &&
-           (!occupant(s, &s->to) || is_at(s, &s->to, s->step->other));
+    return leaves(s) && is_real(s, &s->to) && (!occupant(s, &s->to) || is_at(s, &s->to, s->step->other));
 }
 
 /* NULL: a ghost. A change of contents goes to whichever file has the name now, so that no dentry is displaced. */
@@ -65,8 +70,22 @@ static struct inode *replaced(const struct script *s)
     return s->step->kind == STEP_RENAME ? known(s, s->step->other) : NULL;
 }
 
-/* The newest alias of a file is most likely the one that has the dentry. */
-static uint64_t id_of(const struct inode *n) { return n->type != KV_DIR && n->aliases ? n->aliases->id : n->id; }
+/* The directory that has the name rightly, and that the step's reply for this name would hide; or NULL. */
+static struct inode *displaced(const struct script *s, const struct script_place *p)
+{
+    struct inode *n = occupant(s, p);
+    bool plays = p == &s->at ? n == source(s) || leaves(s) : n == replaced(s);
+    return n && n->type == KV_DIR && !plays ? n : NULL;
+}
+
+/* The id that most likely has the dentry: a file's newest alias, or what the last lookup of a directory returned. */
+static uint64_t id_of(const struct inode *n)
+{
+    const struct alias *a = n->type != KV_DIR || n->stale_dentry ? n->aliases : NULL;
+    while (a && a->stale)
+        a = a->next;
+    return a ? a->id : n->id;
+}
 
 /* ---- the order ---- */
 
@@ -111,6 +130,13 @@ static bool begin_at_directory(struct script *s, struct order *o)
     return true;
 }
 
+static void name_displaced(const struct script *s, struct script_place *p, struct order_place *o)
+{
+    const struct inode *n = displaced(s, p);
+    p->displaced_id = n ? n->id : 0;
+    o->displaced = n ? n->st_ino : 0;
+}
+
 bool script_begin(struct script *s, const struct step *step, struct order *ret_order)
 {
     if (!s->ghost_dir_id)
@@ -123,6 +149,8 @@ bool script_begin(struct script *s, const struct step *step, struct order *ret_o
         return true;
     s->at = place_begin(s, &step->at, "from", &ret_order->at);
     s->to = place_begin(s, &step->to, "to", &ret_order->to);
+    name_displaced(s, &s->at, &ret_order->at);
+    name_displaced(s, &s->to, &ret_order->to);
     ret_order->tidy = (step->kind != STEP_WRITE && step->kind != STEP_ATTR) || !occupant(s, &s->at);
     return is_real(s, &s->at) || is_real(s, &s->to) || known(s, step->file);
 }
@@ -134,6 +162,22 @@ static void add_for_id(struct steps *q, enum step_kind kind, struct watch_file f
     struct step *step = mem_alloc(sizeof *step);
     *step = (struct step){.kind = kind, .file = file, .node_id = id};
     steps_put_first(q, step);
+}
+
+static void spare(const struct script *s, const struct script_place *p, struct step_place *place, struct steps *q)
+{
+    const struct inode *n = inode_find(s->inodes, p->displaced_id);
+    if (!n)
+        return;
+    add_for_id(q, STEP_ATTR, (struct watch_file){n->ino, KV_DIR}, 0);
+    mem_free(place->name);
+    place->name = NULL;
+}
+
+void script_spare_displaced(const struct script *s, struct step *step, struct steps *q)
+{
+    spare(s, &s->at, &step->at, q);
+    spare(s, &s->to, &step->to, q);
 }
 
 static void fan_out(const struct script *s, struct steps *q, enum step_kind kind, struct watch_file file,
@@ -219,9 +263,28 @@ static bool names(const struct script_place *p, uint64_t dir_id, const char *nam
     return p->dir_id == dir_id && !strcmp(p->name, name);
 }
 
+void script_note_chdir(struct script *s, uint64_t dir_id, const char *name)
+{
+    s->at.entering |= s->step && names(&s->at, dir_id, name);
+    s->to.entering |= s->step && names(&s->to, dir_id, name);
+}
+
+/* True if a program has found a directory at the place since the step began, or is entering it. */
+static bool is_outdated(const struct script *s, const struct script_place *p)
+{
+    const struct inode *n = displaced(s, p);
+    if (n)
+        return n->id != p->displaced_id || p->entering;
+    return p->entering && p == &s->at && !p->looked_up && s->step->file.type == KV_DIR && leaves(s);
+}
+
 static struct script_reply look_up(struct script *s, const struct script_request *r)
 {
     bool at = names(&s->at, r->node_id, r->name), to = names(&s->to, r->node_id, r->name);
+    if (!s->done && (at || to) && is_outdated(s, at ? &s->at : &s->to)) {
+        s->done = s->outdated = true;
+        return error(KEEP_DENTRY);
+    }
     if (!s->done && (at || to))
         return at ? look_up_source(s) : look_up_target(s);
     if (r->node_id == INODE_ROOT && strlen(r->name) == GHOST_DIR_NAME_BYTES)
@@ -276,9 +339,23 @@ static struct script_reply change_name(struct script *s, const struct script_req
     return error(0);
 }
 
+/* A real lookup would return the first id again, and so take the dentry from the programs that work in the alias. */
+static struct inode *aliased_directory(const struct script *s, const struct script_request *r)
+{
+    struct inode *n = occupant(s, &(struct script_place){.dir_id = r->node_id, .name = r->name});
+    return r->opcode == FUSE_LOOKUP && n && n->type == KV_DIR && id_of(n) != n->id ? n : NULL;
+}
+
+static struct script_reply pass_if_it_reads(struct script *s, const struct script_request *r)
+{
+    struct inode *n = aliased_directory(s, r);
+    if (n)
+        return entry(s, n, id_of(n));
+    return r->opcode == FUSE_LOOKUP || r->opcode == FUSE_GETATTR ? (struct script_reply){SCRIPT_PASS} : error(EPERM);
+}
+
 struct script_reply script_answer(struct script *s, const struct script_request *r)
 {
-    bool reads = r->opcode == FUSE_LOOKUP || r->opcode == FUSE_GETATTR;
     switch (r->opcode) {
     case FUSE_FORGET: /* The helper never calls for these. The kernel sends them in the name of any thread. */
     case FUSE_BATCH_FORGET:
@@ -293,7 +370,7 @@ struct script_reply script_answer(struct script *s, const struct script_request 
         return error(ENODATA);
     }
     if (!s->step || s->step->kind == STEP_LOOKUP)
-        return reads ? (struct script_reply){SCRIPT_PASS} : error(EPERM);
+        return pass_if_it_reads(s, r);
     switch (r->opcode) {
     case FUSE_LOOKUP:
         return look_up(s, r);

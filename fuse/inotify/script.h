@@ -8,6 +8,7 @@
  *   - A directory has one dentry, so its real id appears only where the mount has it, or when the directory is gone.
  *   - A removal or a rename succeeds only on a dentry that this step has looked up. A cached one may be another file's.
  *   - Afterwards the helper looks the names up again, which drops the ghosts and restores displaced directories.
+ *   - A working directory is not displaced even for that instant (entered.h). Its name gets IN_ATTRIB instead.
  *
  * A ghost directory stands for places that the kernel does not know. Its name is too long for a real file. */
 #ifndef RGKV_FUSE_INOTIFY_SCRIPT_H
@@ -20,7 +21,9 @@ struct script_place {
     uint64_t dir_id;
     const char *name; /* "": the step is about the directory itself. */
     uint64_t ghost_id;
+    uint64_t displaced_id; /* The directory that the order names as displaced; or 0. */
     bool looked_up;
+    bool entering; /* See script_note_chdir(). */
 };
 
 struct script {
@@ -28,7 +31,8 @@ struct script {
     uint64_t ghost_dir_id;
     const struct step *step; /* NULL between steps. */
     struct script_place at, to;
-    bool done; /* The call that makes the event has its reply. */
+    bool done;     /* The call that makes the event has its reply. */
+    bool outdated; /* That call was refused, because a program has looked a name up since. The step must begin again. */
 };
 
 struct script_request {
@@ -63,6 +67,11 @@ MUST_USE bool script_begin(struct script *s, const struct step *step, struct ord
 /* Queues steps for those node ids of the step's files that the step itself does not reach. `is_watched` selects the
  * files. A file has several ids while its readers see different versions (open/version.h). */
 void script_fan_out(const struct script *s, struct steps *q, bool (*is_watched)(void *arg, uint64_t ino), void *arg);
+/* Takes the step's event away from the names whose directories it would displace, and queues IN_ATTRIB for those. The
+ * step must then begin again. */
+void script_spare_displaced(const struct script *s, struct step *step, struct steps *q);
+/* A program is in chdir(2), and looks this name up. */
+void script_note_chdir(struct script *s, uint64_t dir_id, const char *name);
 struct script_reply script_answer(struct script *s, const struct script_request *r);
 void script_end(struct script *s);
 

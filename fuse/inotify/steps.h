@@ -28,6 +28,7 @@ struct step {
     struct step_place at, to;
     uint64_t node_id; /* Not 0: the step is only for the watchers of this node id of `file`, and has no places. */
     bool if_changed;  /* The step is dropped if the file has the version that this mount saw last. */
+    bool came_back;   /* A renamed directory is at `at` again, or may be. It is found anew before each attempt. */
     struct step *prev, *next;
 };
 

@@ -16,6 +16,11 @@ import subprocess, tempfile
 def append(path):
     with open(path, "ab") as f: f.write(b"more")
 
+def set_attribute(path):
+    """The local disk may be a tmpfs, which has no `user` attributes before Linux 6.6."""
+    local = os.getcwd().startswith(os.environ["work"] + "/tmp")
+    os.setxattr(path, "trusted.colour" if local else "user.colour", b"red")
+
 def exchange(one, other): checked(libc.renameat2(-100, one.encode(), -100, other.encode(), 2))
 
 CHANGES = {
@@ -23,7 +28,7 @@ CHANGES = {
     "append": lambda: append("new"),
     "overwrite": lambda: put("new", b"y"),
     "chmod": lambda: os.chmod("new", 0o600),
-    "setxattr": lambda: os.setxattr("new", "user.colour", b"red"),
+    "setxattr": lambda: set_attribute("new"),
     "rename": lambda: os.rename("new", "newer"),
     "rename to a watched directory": lambda: os.rename("newer", "sub/newer"),
     "rename to another directory": lambda: os.rename("sub/newer", "unwatched/newer"),
@@ -129,10 +134,11 @@ def a_working_directory_follows_a_rename(a, b):
 # On most of these mounts the kernel sends no request for this watch.
 @case
 def a_watch_in_a_container_gets_events(a, b):
-    code = ("import os, sys; from inotify_help import *; w = Watcher().watch('/mnt');"
+    code = ("import os, sys; from inotify_help import *; w = Watcher().watch(sys.argv[2]);"
             "w.await_subscription(sys.argv[1]); os.mkdir(sys.argv[1] + '/d'); w.until('CREATE d/')")
     subprocess.run(["unshare", "--mount", "--pid", "--fork", "--mount-proc", "sh", "-ec",
-                    'mount --bind -o ro "$1" /mnt; exec python3 -c "$2" "$3"', "-", b, code, a], check=True)
+                    'mount --bind -o ro "$1" "$4"; exec python3 -c "$2" "$3" "$4"', "-", b, code, a,
+                    tempfile.mkdtemp(dir=os.environ["work"])], check=True)
 PY
 
 variants="rw allow_other,cache=kernel"
@@ -148,7 +154,7 @@ done
 
 cat >"$work/faults.py" <<'PY'
 from inotify_help import *
-import signal, subprocess
+import contextlib, signal, subprocess
 
 mount_pid = int(sys.argv[3])
 
@@ -169,14 +175,62 @@ def is_as_churned(top, rounds):
     for i in range(rounds):
         equal((read(f"{top}/kept{i}"), os.path.lexists(f"{top}/gone{i}")), (b"%d" % i, False))
 
-def behind_a_stopped_helper(a, w, rounds):
-    """Queues the events of that many rounds, and lets their replay begin."""
+@contextlib.contextmanager
+def backlog(a, w):
+    """The events of the changes in this block are replayed after it."""
     w.so_far(a)
     stopped = helpers()
     assert stopped
     for pid in stopped: os.kill(pid, signal.SIGSTOP)
-    for i in range(rounds): churn(a, i)
-    for pid in stopped: os.kill(pid, signal.SIGCONT)
+    try:
+        os.symlink("-", f"{a}/fence{time.monotonic_ns()}")
+        yield
+    finally:
+        for pid in stopped: os.kill(pid, signal.SIGCONT)
+
+def behind_a_stopped_helper(a, w, rounds):
+    with backlog(a, w):
+        for i in range(rounds): churn(a, i)
+
+def events_while_working_in(path, a, w):
+    fence = f"fence{time.monotonic_ns()}"
+    os.symlink("-", f"{a}/{fence}")
+    while f"CREATE {fence}" not in w.unread:
+        equal(os.getcwd(), path)
+        w.take(0)
+    equal(os.getcwd(), path)
+    return [e for e in w.until(f"CREATE {fence}") if "fence" not in e]
+
+@case
+def a_directory_that_is_entered_before_its_event_keeps_its_path(a, b):
+    w = Watcher().watch(b)
+    for i in range(3):
+        os.mkdir(f"{a}/old{i}"), w.so_far(a), os.stat(f"{b}/old{i}")
+        with backlog(a, w):
+            os.rename(f"{a}/old{i}", f"{a}/new{i}")
+            os.chdir(f"{b}/new{i}")
+        equal(events_while_working_in(f"{b}/new{i}", a, w), [f"MOVED_FROM old{i}/", f"ATTRIB new{i}/"])
+        os.stat(f"{b}/new{i}")
+
+@case
+def only_a_working_directory_gets_a_plainer_event(a, b):
+    w = Watcher().watch(b)
+    with backlog(a, w):
+        os.mkdir(f"{a}/seen"), os.mkdir(f"{a}/entered")
+        os.stat(f"{b}/seen"), os.fchdir(os.open(f"{b}/entered", os.O_RDONLY))
+    equal(events_while_working_in(f"{b}/entered", a, w), ["CREATE seen/", "ATTRIB entered/"])
+
+@case
+def late_renames_do_not_move_a_directory_that_has_come_back(a, b):
+    os.makedirs(f"{a}/x/below")
+    w = Watcher().watch(b)
+    for path in f"{b}/x", f"{b}/x/below":
+        with backlog(a, w):
+            os.rename(f"{a}/x", f"{a}/y")
+            for i in range(20): put(f"{a}/f{i}", b"x")
+            os.rename(f"{a}/y", f"{a}/x")
+            os.chdir(path)
+        assert {"MOVED_TO y/", "MOVED_FROM y/"} <= set(events_while_working_in(path, a, w))
 
 @case
 def late_events_change_nothing_and_give_no_false_reply(a, b):
