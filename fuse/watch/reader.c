@@ -428,7 +428,7 @@ void watch_reader_archive(struct archive *a, struct mount *m, struct watch_reade
 {
     if (!r)
         r = reader_new(m);
-    ASSERT(!r->root); /* An upgrade waits for that call. */
+    archive_check(a, !r->root, "a watch waits for the mode of the root");
     ARCHIVE_NUMBER(a, 1, r->watch);
     ARCHIVE_NUMBER(a, 2, r->error);
     ARCHIVE_NUMBER(a, 3, r->revision);
