@@ -61,8 +61,10 @@ fuse/handover/watches.c
     fuse/watch/nodes.h watch_target
     fuse/watch/nodes.h watch_retry
     fuse/watch/line.h watch_position
+fuse/watch/track.c
+    fuse/watch/track.h watch_track before
 fuse/watch/reader.c
-    fuse/watch/reader.c watch_reader m fh opening reading
+    fuse/watch/reader.c watch_reader m fh opening reading held root
 fuse/inotify/subscriptions.c
     fuse/inotify/subscriptions.c subscriptions replay told_refusal recorded_err settled arg
     fuse/inotify/subscriptions.c subscription all started_us seen_us
@@ -103,7 +105,7 @@ src/client/watch/watcher_archive.c
     src/client/watch/watcher.h watch_spec
     src/client/watch/internal.h watcher to_start streams n_streams awake pending cancelled reports reports_cap records
         serial room request number data path guards at to event why
-    src/client/watch/internal.h watch state must_log prev end err why
+    src/client/watch/internal.h watch present state must_log prev end err why
     src/client/watch/internal.h subscription watch start anchor prev visited
 src/client/owner/owner.c
     src/client/owner/owner.c owner engine stopping round_us last_id calls n_calls calls_room data
