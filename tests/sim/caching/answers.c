@@ -106,6 +106,16 @@ static void query_evaluate(struct query *q, struct kv *k, uint64_t revision)
     buf_release(&data);
 }
 
+/* Before the change that is being applied. */
+static bool was_absent(const struct tree *t, enum path path)
+{
+    const struct query *q = t->queries;
+    while (q->op != KV_STAT || q->path != path)
+        q++;
+    return q->answers[q->n_answers - 1].hash == answer_hash(q, RGKV_NOT_FOUND, NULL);
+}
+
+/* The answers of a new query begin with NOT_FOUND, so only a new file gets queries by number. */
 static void note_created(struct tree *t, const struct kv_request *q, const struct kv_attr *attr)
 {
     enum path path = 0;
@@ -116,7 +126,7 @@ static void note_created(struct tree *t, const struct kv_request *q, const struc
             return;
     if (q->op == KV_MKDIR && path < PATH_S)
         t->dir_inos[path] = attr->ino;
-    if (q->op == KV_PUT && !q->ino) {
+    if (q->op == KV_PUT && !q->ino && path < PATHS && was_absent(t, path)) {
         query_add(t, KV_STAT, path, attr->ino, q->shard);
         query_add(t, KV_GET, path, attr->ino, q->shard);
     }
