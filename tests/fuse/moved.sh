@@ -19,7 +19,6 @@ def renameat2(x, y, flags):
         raise OSError(e, os.strerror(e), x)
 def chdir(path):
     os.chdir(path)
-    os.stat(path)  # This lookup is no second attempt, and must not give an alias.
     where = os.getcwd()
     os.chdir("/")
     assert where == path, where
@@ -126,6 +125,17 @@ os.mkdir(a + "/w")
 d = make(a, b, "/w")
 for i in range(20): renameat2((a, b)[i % 2] + d + "/p/x", (a, b)[i % 2] + d + "/q/y", EXCHANGE)
 assert os.listdir(b + d + "/p/x") == ["f"]
+PY
+
+check "a second lookup leaves a working directory its path" moved <<'PY'
+from moved import *
+a, b = sys.argv[1:]
+os.mkdir(a + "/y")
+d = make(a, b, "/y")
+x = b + d + "/" + to_new_names(a + d)[0]
+os.chdir(x)
+os.stat(x)
+assert os.getcwd() == x
 PY
 
 check "a former parent can be found below the working directory" moved <<'PY'
