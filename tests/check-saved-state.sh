@@ -66,7 +66,7 @@ fuse/watch/track.c
 fuse/watch/reader.c
     fuse/watch/reader.c watch_reader m fh opening reading held root
 fuse/inotify/subscriptions.c
-    fuse/inotify/subscriptions.c subscriptions replay told_refusal recorded_err settled arg
+    fuse/inotify/subscriptions.c subscriptions replay told_refusal recorded_err hooks
     fuse/inotify/subscriptions.c subscription all started_us seen_us
 fuse/inotify/steps.c
     fuse/inotify/steps.h steps count

@@ -106,7 +106,7 @@ enum proc_closing task_closing(int tid)
 }
 
 /* The file says "running" until the thread has gone to sleep, and this process may have taken its processor. */
-long task_syscall(int tid)
+static long read_syscall(int tid, uint64_t *ret_hash)
 {
     struct buf text = {0};
     long number = -1;
@@ -116,11 +116,19 @@ long task_syscall(int tid)
         buf_clear(&text);
         usleep(20); /* sched_yield would not let a thread of another session run */
     }
+    *ret_hash = number < 0 ? 0 : hash64(buf_bytes(&text));
     buf_release(&text);
     return number;
 }
 
-bool task_renames(int tid) { return syscall_renames(task_syscall(tid)); }
+long task_syscall(int tid) { return read_syscall(tid, &(uint64_t){0}); }
+
+struct task_call task_call(int tid)
+{
+    struct task_call call;
+    call.renames = syscall_renames(read_syscall(tid, &call.hash));
+    return call;
+}
 
 enum proc_signal task_signal(int tid)
 {

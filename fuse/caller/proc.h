@@ -35,7 +35,11 @@ enum proc_closing task_closing(int tid);
 long task_syscall(int tid);
 bool syscall_renames(long number);
 bool syscall_copies(long number);  /* sendfile, splice, copy_file_range */
-bool task_renames(int tid);        /* false also if it cannot be seen */
+struct task_call {
+    uint64_t hash; /* Of the call's number, arguments and place in the program. 0: it cannot be seen. */
+    bool renames;
+};
+struct task_call task_call(int tid);
 /* Pure: is a /proc/PID/fdinfo/N of the file with this st_ino, opened to read, write or both (O_ACCMODE)? */
 bool proc_opened(const char *fdinfo, uint64_t st_ino, int access);
 /* Does the process have such a descriptor of a file on `device`? Not for a thread in execve(2). */

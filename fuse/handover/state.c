@@ -89,6 +89,7 @@ static void moved_archive(struct archive *a, struct moved *s)
     ARCHIVE_NUMBER(a, 3, s->replaces);
     ARCHIVE_NUMBER(a, 4, s->failed);
     ARCHIVE_NUMBER(a, 5, s->at_us);
+    ARCHIVE_NUMBER(a, ARCHIVE_OPTIONAL, s->call);
 }
 
 static void lock_taker_archive(struct archive *a, struct lock_taker *t)

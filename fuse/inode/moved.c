@@ -32,13 +32,21 @@ static bool needs_alias(struct moved *all, int tid, struct inode *n, bool elsewh
     bool recent = s->tid == tid && now_us - s->at_us <= MOVED_AGAIN_US, repeated = recent && s->dir == n->id;
     if (!elsewhere && !n->stale_dentry && !repeated)
         return false;
+    struct task_call call = task_call(tid);
+    if (call.hash && s->call && call.hash != s->call)
+        recent = repeated = false;
+    if (!elsewhere && !n->stale_dentry && !repeated) {
+        s->dir = 0;
+        return false;
+    }
     bool failed = recent && (s->failed || (repeated && !s->replaces));
     replaces = (replaces || (n->stale_dentry && !elsewhere)) && !repeated;
-    n->stale_dentry = failed || may_be_cycle(n) || task_renames(tid);
+    n->stale_dentry = failed || may_be_cycle(n) || call.renames;
     *s = (struct moved){.tid = tid,
                         .dir = n->stale_dentry ? 0 : n->id,
                         .replaces = replaces,
                         .failed = failed,
+                        .call = call.hash,
                         .at_us = failed && s->failed ? s->at_us : now_us};
     return n->stale_dentry;
 }

@@ -21,6 +21,7 @@ struct moved {
     bool replaces; /* the kernel had another dentry there, and repeats the LOOKUP after dropping it */
     bool failed;   /* the thread is at its second attempt */
     uint64_t at_us;
+    uint64_t call; /* task_call().hash: a second attempt belongs to the same system call */
 };
 
 /* The node id for the reply to a LOOKUP of the directory `n`. The counted lookup moves to that id. `elsewhere`: `n` had

@@ -8,16 +8,16 @@
 
 #include "base/bytes.h"
 
-void entering_add(struct entering *e, uint64_t dir_id, const char *name, uint64_t now_us)
+void entering_add(struct entering *e, uint64_t id, const char *name, uint64_t until_us)
 {
-    e->slots[e->next].hash = hash64_seeded(bytes_str(name), dir_id);
-    e->slots[e->next].until_us = now_us + ENTERING_US;
+    e->slots[e->next].hash = hash64_seeded(bytes_str(name), id);
+    e->slots[e->next].until_us = until_us;
     e->next = (e->next + 1) % ENTERING_SLOTS;
 }
 
-bool entering_has(const struct entering *e, uint64_t dir_id, const char *name, uint64_t now_us)
+bool entering_has(const struct entering *e, uint64_t id, const char *name, uint64_t now_us)
 {
-    uint64_t hash = hash64_seeded(bytes_str(name), dir_id);
+    uint64_t hash = hash64_seeded(bytes_str(name), id);
     for (unsigned i = 0; i < ENTERING_SLOTS; i++)
         if (e->slots[i].hash == hash && now_us < e->slots[i].until_us)
             return true;

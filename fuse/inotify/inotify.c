@@ -8,12 +8,15 @@
 
 #define HOLD_MS 500u /* For the lookup, and again for the subscription. An upgrade waits longer for a call. */
 
-/* A request of inotify_add_watch(2). The kernel adds the watch only after the reply. */
+#define OPEN_FOR_EXEC 0x20u /* The kernel's __FMODE_EXEC. */
+
+/* A request of inotify_add_watch(2) or execve(2). The kernel adds the watch, or checks for writers, after the reply. */
 struct hold {
     struct call call;
     struct buf request;
     uint64_t ino;
-    struct later *limit; /* Not NULL while it waits for the subscription. */
+    bool executes;       /* It waits for the helper to close a file, and not for the subscription of `ino`. */
+    struct later *limit; /* Not NULL while it waits. */
     struct hold *prev, *next;
 };
 
@@ -56,8 +59,24 @@ static void settled(void *arg, uint64_t ino)
     const struct inotify *all = arg;
     struct hold *h, *next;
     DL_FOREACH_SAFE(all->waiting, h, next)
-        if (h->ino == ino)
+        if (!h->executes && h->ino == ino)
             stop_waiting(&h->call);
+}
+
+static void write_ended(void *arg)
+{
+    const struct inotify *all = arg;
+    struct hold *h, *next;
+    DL_FOREACH_SAFE(all->waiting, h, next)
+        if (h->executes)
+            stop_waiting(&h->call);
+}
+
+static void start_waiting(struct hold *h)
+{
+    h->limit = later(&h->call, HOLD_MS, time_is_over);
+    h->call.cancel = stop_waiting;
+    DL_APPEND(h->call.m->inotify->waiting, h);
 }
 
 static void await_subscription(struct hold *h, struct watch_file file, struct bytes key)
@@ -68,9 +87,7 @@ static void await_subscription(struct hold *h, struct watch_file file, struct by
         return;
     }
     h->ino = file.ino;
-    h->limit = later(&h->call, HOLD_MS, time_is_over);
-    h->call.cancel = stop_waiting;
-    DL_APPEND(all->waiting, h);
+    start_waiting(h);
 }
 
 static const char *name_in(struct bytes lookup) { return (const char *)lookup.data + sizeof(struct fuse_in_header); }
@@ -104,6 +121,20 @@ static bool hold(struct mount *m, struct inode *dir, struct bytes request, bool 
     return true;
 }
 
+static bool hold_exec(struct mount *m, struct bytes request)
+{
+    const struct fuse_in_header *head = (const void *)request.data;
+    const struct fuse_open_in *body = (const void *)(head + 1);
+    const struct inode *n = body->flags & OPEN_FOR_EXEC ? inode_find(&m->inodes, head->nodeid) : NULL;
+    if (!n || m->stopping || !replay_note_exec(replay_of(m), n))
+        return false;
+    struct hold *h = call_begin(m, NULL, "inotify", sizeof *h);
+    h->executes = true;
+    buf_put(&h->request, request);
+    start_waiting(h);
+    return true;
+}
+
 bool inotify_takes(struct mount *m, struct bytes request)
 {
     const struct fuse_in_header *head = (const void *)request.data;
@@ -112,6 +143,8 @@ bool inotify_takes(struct mount *m, struct bytes request)
     if (!head->pid || m->options->inotify_off || replay_has_pid(replay_of(m), head->pid))
         return false;
     finder_note_caller(m->inotify->finder, (int)head->pid);
+    if (head->opcode == FUSE_OPEN)
+        return hold_exec(m, request);
     if (head->opcode != FUSE_LOOKUP && head->opcode != FUSE_GETATTR)
         return false;
     struct inode *dir = inode_find(&m->inodes, head->nodeid);
@@ -127,7 +160,7 @@ void inotify_start(struct mount *m, void (*serve)(struct mount *m, struct bytes 
 {
     struct inotify *all = m->inotify = mem_zalloc(sizeof *all);
     all->serve = serve;
-    all->subscriptions = subscriptions_new(m, settled, all);
+    all->subscriptions = subscriptions_new(m, &(struct subscription_hooks){settled, write_ended, all});
     all->finder = finder_new(m, all->subscriptions);
 }
 

@@ -14,6 +14,8 @@
 #define HELPER_FH UINT64_MAX /* No real file has it (call/fh.h). */
 #define REFRESH_US 1000000u
 #define RESTART_MS 100u
+#define CHDIR_US 1000000u /* From a lookup until its chdir(2) has returned. */
+#define EXEC_MS 100u      /* From an OPEN until its execve(2) has checked for writers. */
 
 struct replay {
     struct mount *m;
@@ -25,7 +27,8 @@ struct replay {
     struct script script;
     struct entering entering;
     bool at_entered;    /* A chdir(2) has looked up the step's first name since the step began. */
-    uv_timer_t restart; /* Runs after the helper has failed. */
+    uv_timer_t restart; /* Runs after the helper has failed, and while a step waits for an execve(2). */
+    bool postponed;     /* The first step has waited so. */
     int recorded_error;
     bool suspended, closed;
 };
@@ -160,10 +163,16 @@ void replay_note_lookup(struct replay *r, int tid, const struct inode *dir, cons
     const struct inode *n = inode_child(&r->m->inodes, dir, name);
     if ((n && (n->type != KV_DIR || !(r->step || r->queue->list))) || task_syscall(tid) != SYS_chdir)
         return;
-    entering_add(&r->entering, dir->id, name, mount_now_us(r->m));
+    entering_add(&r->entering, dir->id, name, mount_now_us(r->m) + CHDIR_US);
     script_note_chdir(&r->script, dir->id, name);
     if (r->step && r->step->at.name && script_node(&r->m->inodes, r->step->at.dir) == dir)
         r->at_entered |= !strcmp(r->step->at.name, name);
+}
+
+bool replay_note_exec(struct replay *r, const struct inode *n)
+{
+    entering_add(&r->entering, n->id, "", mount_now_us(r->m) + EXEC_MS * 1000ull);
+    return r->script.step && r->step->kind == STEP_WRITE;
 }
 
 /* ---- steps ---- */
@@ -194,6 +203,21 @@ static bool is_being_entered(const struct replay *r, const struct script_place *
     return p->displaced_id && entering_has(&r->entering, p->dir_id, p->name, mount_now_us(r->m));
 }
 
+static void restart(uv_timer_t *timer) { replay_run(timer->data); }
+
+/* A file that is executed all the time is treated as a running program. */
+static bool yields_to_exec(struct replay *r)
+{
+    const struct inode *n = r->step->kind == STEP_WRITE ? script_source(&r->script) : NULL;
+    bool yields = n && entering_has(&r->entering, n->id, "", mount_now_us(r->m));
+    r->postponed = yields && !(r->postponed && step_make_plainer(r->step, ETXTBSY));
+    if (r->postponed)
+        uv_timer_start(&r->restart, restart, EXEC_MS + 1, 0);
+    if (yields)
+        repeat_step(r);
+    return yields;
+}
+
 /* With -o cache=SECONDS a watcher would otherwise still see the old attributes. */
 static void drop_cached_attributes(const struct replay *r)
 {
@@ -211,6 +235,8 @@ static void send_order(struct replay *r)
         repeat_step_plainer(r);
         return;
     }
+    if (yields_to_exec(r))
+        return;
     script_fan_out(&r->script, r->queue, r->hooks.is_watched, r->hooks.arg);
     drop_cached_attributes(r);
     if (reports)
@@ -317,14 +343,13 @@ static void acknowledged(void *arg, uint8_t error)
         record_error(r, error);
     if (error == ORDER_ENTERED)
         repeat_step_plainer(r);
-    else if (r->script.outdated)
+    else if (r->script.outdated || step_make_plainer(r->step, error))
         repeat_step(r);
     else
         end_step(r);
+    r->hooks.write_ended(r->hooks.arg);
     replay_run(r);
 }
-
-static void restart(uv_timer_t *timer) { replay_run(timer->data); }
 
 static void helper_failed(void *arg)
 {

@@ -11,6 +11,7 @@ struct replay;
 struct replay_hooks {
     bool (*is_watched)(void *arg, uint64_t ino);
     void (*drained)(void *arg); /* The queue has become empty. It may add steps. */
+    void (*write_ended)(void *arg);
     void *arg;
 };
 
@@ -24,6 +25,8 @@ void replay_run(struct replay *r); /* Call it after adding steps. */
 MUST_USE bool replay_takes(struct replay *r, struct bytes request);
 /* Sees each LOOKUP of a program. */
 void replay_note_lookup(struct replay *r, int tid, const struct inode *dir, const char *name);
+/* Sees each OPEN of execve(2). True: the helper may have the file open, so the request must wait for `write_ended`. */
+MUST_USE bool replay_note_exec(struct replay *r, const struct inode *n);
 bool replay_has_pid(const struct replay *r, uint32_t pid); /* It is the helper's. */
 void replay_suspend(struct replay *r, bool suspended);     /* No step begins meanwhile. */
 bool replay_is_busy(const struct replay *r);               /* A step is under way. */

@@ -65,6 +65,8 @@ static struct inode *source(const struct script *s)
     return can_move(s) ? n : file;
 }
 
+struct inode *script_source(const struct script *s) { return source(s); }
+
 static struct inode *replaced(const struct script *s)
 {
     return s->step->kind == STEP_RENAME ? known(s, s->step->other) : NULL;

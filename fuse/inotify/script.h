@@ -67,6 +67,7 @@ MUST_USE bool script_begin(struct script *s, const struct step *step, struct ord
 /* Queues steps for those node ids of the step's files that the step itself does not reach. `is_watched` selects the
  * files. A file has several ids while its readers see different versions (open/version.h). */
 void script_fan_out(const struct script *s, struct steps *q, bool (*is_watched)(void *arg, uint64_t ino), void *arg);
+struct inode *script_source(const struct script *s); /* The node that the step's call goes to. NULL: a ghost. */
 /* Takes the step's event away from the names whose directories it would displace, and queues IN_ATTRIB for those. The
  * step must then begin again. */
 void script_spare_displaced(const struct script *s, struct step *step, struct steps *q);

@@ -1,5 +1,6 @@
 #include "fuse/inotify/steps.h"
 
+#include <errno.h>
 #include <utlist.h>
 
 #define MERGE_DISTANCE 64u
@@ -11,6 +12,19 @@ void step_free(struct step *s)
     mem_free(s->at.name);
     mem_free(s->to.name);
     mem_free(s);
+}
+
+bool step_make_plainer(struct step *s, int error)
+{
+    if (s->kind == STEP_WRITE && (error == ETXTBSY || error == EWOULDBLOCK)) {
+        s->kind = STEP_ATTR;
+        return true;
+    }
+    if (s->kind != STEP_RENAME || error != EBUSY || !s->at.name)
+        return false;
+    mem_free(s->at.name);
+    s->at.name = NULL;
+    return true;
 }
 
 struct step *steps_take(struct steps *q)
@@ -100,9 +114,12 @@ static void add_rename(struct steps *q, const struct watch_event *e, const struc
 static void expand(struct steps *q, const struct watch_event *e)
 {
     switch (e->op) {
+    case WATCH_LINK:
+        add(q, STEP_ATTR, e, &nowhere, &nowhere); /* The file's own watchers see its count of links change. */
+        add(q, STEP_CREATE, e, &e->at, &nowhere);
+        break;
     case WATCH_CREATE:
     case WATCH_MKDIR:
-    case WATCH_LINK:
         add(q, STEP_CREATE, e, &e->at, &nowhere);
         if (e->op == WATCH_CREATE && e->file.type == KV_FILE)
             add(q, STEP_WRITE, e, &e->at, &nowhere);

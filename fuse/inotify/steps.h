@@ -45,6 +45,9 @@ void steps_add_touch(struct steps *q, struct watch_file file, bool if_changed);
 
 struct step *steps_take(struct steps *q);              /* The caller owns the step. NULL: the queue is empty. */
 void steps_put_first(struct steps *q, struct step *s); /* Takes it. */
+/* For a call that the kernel has refused with `error`: a write to a running program or under a lease, or the rename of
+ * a mount point. True: the step has become one that can succeed. */
+MUST_USE bool step_make_plainer(struct step *s, int error);
 void step_free(struct step *s);
 void steps_release(struct steps *q);
 void steps_archive(struct archive *a, struct steps *q);

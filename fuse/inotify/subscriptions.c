@@ -35,8 +35,7 @@ struct subscriptions {
     bool overflowed;            /* Some have CATCH_UP_ALWAYS because the queue was full. */
     bool told_refusal;          /* .ctrl/error has said why no subscription is possible. */
     enum rgkv_err recorded_err; /* The last failure in .ctrl/error. */
-    void (*settled)(void *arg, uint64_t ino);
-    void *arg;
+    struct subscription_hooks hooks;
 };
 
 static struct subscription *find(const struct subscriptions *all, uint64_t ino)
@@ -133,7 +132,7 @@ static void reported(void *arg, const struct watch_report *r)
         break;
     }
     if (r->kind != WATCH_EVENT)
-        s->all->settled(s->all->arg, s->ino);
+        s->all->hooks.settled(s->all->hooks.arg, s->ino);
     replay_run(s->all->replay);
 }
 
@@ -146,6 +145,12 @@ static void drained(void *arg)
         if (s->phase == PHASE_RUNNING)
             catch_up(s);
     all->overflowed = false;
+}
+
+static void write_ended(void *arg)
+{
+    const struct subscriptions *all = arg;
+    all->hooks.write_ended(all->hooks.arg);
 }
 
 /* ---- the watches of programs ---- */
@@ -225,11 +230,11 @@ void subscriptions_drop_older(struct subscriptions *all, uint64_t time_us)
 
 /* ---- start and end ---- */
 
-struct subscriptions *subscriptions_new(struct mount *m, void (*settled)(void *arg, uint64_t ino), void *arg)
+struct subscriptions *subscriptions_new(struct mount *m, const struct subscription_hooks *hooks)
 {
     struct subscriptions *all = mem_alloc(sizeof *all);
-    *all = (struct subscriptions){.m = m, .settled = settled, .arg = arg};
-    all->replay = replay_new(m, &all->queue, &(struct replay_hooks){is_watched, drained, all});
+    *all = (struct subscriptions){.m = m, .hooks = *hooks};
+    all->replay = replay_new(m, &all->queue, &(struct replay_hooks){is_watched, drained, write_ended, all});
     return all;
 }
 

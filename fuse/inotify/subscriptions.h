@@ -6,8 +6,13 @@
 
 struct subscriptions;
 
-/* `settled` is called from the loop when a subscription has started or failed. */
-struct subscriptions *subscriptions_new(struct mount *m, void (*settled)(void *arg, uint64_t ino), void *arg);
+struct subscription_hooks {
+    void (*settled)(void *arg, uint64_t ino); /* A subscription has started or failed. */
+    void (*write_ended)(void *arg);           /* See replay_note_exec(). */
+    void *arg;
+};
+
+struct subscriptions *subscriptions_new(struct mount *m, const struct subscription_hooks *hooks);
 void subscriptions_free(struct subscriptions *all); /* After the loop has ended. */
 struct replay *subscriptions_replay(const struct subscriptions *all);
 

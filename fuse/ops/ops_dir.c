@@ -21,6 +21,7 @@ void fs_opendir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
     struct inode *n = ops_node(req, ino);
     if (!n)
         return;
+    moved_used(mount_of(req)->moved, fuse_req_ctx(req)->pid, n);
     struct dirhandle *d = dirhandle_new(mount_of(req), n);
     fi->fh = d->fh;
     if (fuse_reply_open(req, fi) == -ENOENT)

@@ -42,6 +42,8 @@ CHANGES = {
     "rmdir": lambda: os.rmdir("dir2"),
     "append to a watched file": lambda: append("file"),
     "chmod it": lambda: os.chmod("file", 0o600),
+    "link it": lambda: os.link("file", "second"),
+    "unlink that": lambda: os.unlink("second"),
     "rename it": lambda: os.rename("file", "file2"),
     "replace it": lambda: os.rename("symlink", "file2"),
     "chmod a watched directory": lambda: os.chmod("sub", 0o700),
@@ -130,6 +132,31 @@ def a_working_directory_follows_a_rename(a, b):
     os.rename(f"{a}/old", f"{a}/new")
     w.so_far(a)
     equal(os.getcwd(), f"{b}/new")
+
+@case
+def a_script_can_be_executed_during_the_replay_of_its_changes(a, b):
+    put(f"{a}/script", b"#!/bin/true\n"), os.chmod(f"{a}/script", 0o755)
+    w = Watcher().watch(b)
+    if not (writer := os.fork()):
+        for _ in range(1000 if FULL else 100): append(f"{a}/script")
+        os._exit(0)
+    while not os.waitpid(writer, os.WNOHANG)[0]: subprocess.run([f"{b}/script"], check=True)
+    assert {"ATTRIB script", "CLOSE_WRITE script"} & set(w.so_far(a))
+
+@case
+def what_the_kernel_refuses_gets_a_plainer_event(a, b):
+    import fcntl, signal
+    put(f"{a}/leased"), os.mkdir(f"{a}/covered")
+    w = Watcher().watch(b)
+    signal.signal(signal.SIGIO, signal.SIG_IGN)
+    fcntl.fcntl(os.open(f"{b}/leased", os.O_RDONLY), fcntl.F_SETLEASE, fcntl.F_RDLCK)
+    append(f"{a}/leased")
+    equal(w.so_far(a), ["ATTRIB leased"])
+    checked(libc.mount(b"none", f"{b}/covered".encode(), b"tmpfs", 0, None))
+    os.rename(f"{a}/covered", f"{a}/moved")
+    events = w.so_far(a)
+    checked(libc.umount(f"{b}/moved".encode()))
+    equal(events, ["MOVED_TO moved/"])
 
 # On most of these mounts the kernel sends no request for this watch.
 @case

@@ -118,6 +118,19 @@ for line in sorted(set(bad)): print("  ", *line, bad.count(line))
 sys.exit(len(bad))
 PY
 
+check "a directory stays one inode after the first call on its new name" moved <<'PY'
+from moved import *
+a, b = sys.argv[1:]
+os.mkdir(a + "/x")
+for flags in os.O_RDONLY, os.O_RDONLY, os.O_PATH:
+    d = make(a, b, "/x")
+    x = b + d + "/" + to_new_names(a + d)[0]
+    fd = os.open(x, flags)
+    if flags == os.O_PATH: os.stat(x)
+    else: os.close(os.open(x, flags))
+    assert os.readlink("/proc/self/fd/%d" % fd) == x
+PY
+
 check "two mounts exchange directories in turns" moved <<'PY'
 from moved import *
 a, b = sys.argv[1:]

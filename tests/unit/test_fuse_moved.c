@@ -5,7 +5,9 @@
 
 static bool in_rename; /* what /proc would say of every thread */
 
-bool task_renames(int tid) { return in_rename; }
+static uint64_t call_hash;
+
+struct task_call task_call(int tid) { return (struct task_call){call_hash, in_rename}; }
 
 #define THREAD 7
 #define STORED(i) (INODE_STORED_MIN + (i))
@@ -16,6 +18,7 @@ static struct inode *a;
 static void begin(void)
 {
     in_rename = false;
+    call_hash = 1;
     memset(moved, 0, sizeof moved);
     inodes_init(&t);
     a = inode_lookup(&t, t.root, "a", STORED(100), KV_DIR);
@@ -49,6 +52,16 @@ static void a_second_attempt_gets_an_alias(void **state)
     assert_true(gets_alias(THREAD, a, false, false, 1001));
     assert_true(gets_alias(THREAD, b, true, false, 1001)); /* there is no third */
     assert_false(gets_alias(THREAD, a, false, false, 1001 + MOVED_AGAIN_US + 1));
+    end();
+}
+
+static void another_system_call_is_no_second_attempt(void **state)
+{
+    begin();
+    assert_false(gets_alias(THREAD, a, true, false, 1000));
+    call_hash++;
+    assert_false(gets_alias(THREAD, a, false, false, 1001));
+    assert_false(gets_alias(THREAD, a, false, false, 1002));
     end();
 }
 
@@ -118,6 +131,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_kernel_moves_its_entry_and_then_all_is_as_before),
         cmocka_unit_test(a_second_attempt_gets_an_alias),
+        cmocka_unit_test(another_system_call_is_no_second_attempt),
         cmocka_unit_test(it_is_no_second_attempt_while_the_old_entry_goes),
         cmocka_unit_test(a_rename_gets_aliases_until_another_call_looks_the_name_up),
         cmocka_unit_test(an_alias_is_reused_until_the_directory_moves_again),
