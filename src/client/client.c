@@ -312,14 +312,7 @@ uint32_t client_key_shard(const struct client *c, struct bytes key)
     return names_shard(c, key);
 }
 
-static bool group_is_heard(const struct client *c, const struct group *g, uint64_t within_us)
-{
-    return g && g->reached_us && c->now_us - g->reached_us < within_us;
-}
-
 static bool group_is_reached(const struct client *c, const struct group *g) { return group_is_heard(c, g, CLIENT_REACHED_US); }
-
-bool client_group_heard(const struct client *c, uint64_t gid, uint64_t within_us) { return group_is_heard(c, group_known(c, gid), within_us); }
 
 const char *client_unreached_leader(const struct client *c)
 {

@@ -143,6 +143,16 @@ struct group *group_known(const struct client *c, uint64_t gid)
     return g;
 }
 
+bool group_is_heard(const struct client *c, const struct group *g, uint64_t within_us)
+{
+    return g && g->reached_us && c->now_us - g->reached_us < within_us;
+}
+
+bool client_group_heard(const struct client *c, uint64_t gid, uint64_t within_us)
+{
+    return group_is_heard(c, group_known(c, gid), within_us);
+}
+
 static void group_add(struct group *g, const char *addr)
 {
     if (addr[0] && g->n < ARRAY_LEN(g->addrs) && !group_has(g, addr))
