@@ -218,7 +218,10 @@ static inline bool kv_op_is_lock(enum kv_op op)
 {
     return (op >= KV_LOCK && op <= KV_LOCK_BAR) || op == KV_LOCK_RENEW || op == KV_LOCK_LIST || op == KV_OWNER_RENEW;
 }
-static inline bool kv_op_is_watch(enum kv_op op) { return op == KV_WATCH || op == KV_WATCH_POLL || op == KV_WATCH_JOIN; }
+static inline bool kv_op_is_watch(enum kv_op op)
+{
+    return op == KV_WATCH || op == KV_WATCH_POLL || op == KV_WATCH_JOIN;
+}
 static inline bool kv_op_known(uint32_t op)
 {
     return (op >= KV_PUT && op <= KV_WRITE_LAST) || (op >= KV_STAT && op <= KV_READ_LAST);

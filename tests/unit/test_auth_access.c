@@ -35,7 +35,7 @@ static const struct row {
     {KV_XATTR_GET, "rr...."},   {KV_XATTR_LIST, "rr...."},    {KV_LOCK, "......"},         {KV_LOCK_CLOSE, "......"},
     {KV_LOCK_END, "......"},    {KV_LOCK_EXPIRE, "......"},   {KV_LOCK_BARRED, "......"},  {KV_LOCK_BAR, "......"},
     {KV_LOCK_RENEW, "......"},  {KV_CACHE_RENEW, "......"},   {KV_LOCK_LIST, "......"},    {KV_EXPIRE, "......"},
-    {KV_OWNER_RENEW, "......"}, {KV_TXN, "......"},           {KV_TXN_STEP, "......"},   {KV_WATCH, "......"},
+    {KV_OWNER_RENEW, "......"}, {KV_TXN, "......"},           {KV_TXN_STEP, "......"},     {KV_WATCH, "......"},
     {KV_WATCH_POLL, "......"},  {KV_WATCH_JOIN, "......"},
 };
 

@@ -1,4 +1,4 @@
-/* The text of transactions, and the identity of their caller. Each text is fed whole, and in pieces. */
+/* The text of transactions, and the identity of their caller. Each text is fed whole, and in pieces of many sizes. */
 #include "tests/unit/unit.h"
 
 #include <linux/capability.h>

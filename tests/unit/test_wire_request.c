@@ -61,7 +61,10 @@ static void assert_layout(const struct layout *l)
     struct msg m = {.kind = MSG_KV_REQUEST, .kv_request.request = l->request};
     struct buf frame = {0};
     const uint64_t mark = htole64(BORN_US);
-    m.kv_request.request.born_us = BORN_US;
+    if (l->request.op == KV_RENAME_TARGET) /* It has no session, so the releases send 0 in that position. */
+        m.kv_request.request.target.client = BORN_US;
+    else
+        m.kv_request.request.born_us = BORN_US;
     msg_encode(&m, &frame);
     const uint8_t *born = memmem(frame.data, frame.len, &mark, sizeof(mark));
     assert_non_null(born);
