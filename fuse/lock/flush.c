@@ -13,7 +13,7 @@ struct lock_flush {
     enum flush_step step;
     uint64_t last_call; /* Later calls are not waited for, */
     uint64_t until_us;  /* nor are batches that begin later. */
-    bool awaits_rename; /* The locker has been told so. */
+    bool awaits_rename; /* The locker knows of that. */
     struct lock_flush *prev, *next;
 };
 

@@ -7,7 +7,7 @@
 #include "kv/lock/protocol.h"
 #include "loop/clock.h"
 
-#define REPORT_GAP_US 3000000u /* Each group tells of the same loss. */
+#define REPORT_GAP_US 3000000u /* Each group reports the same loss. */
 
 struct owner_driver {
     struct mount *m;

@@ -252,7 +252,7 @@ static void nodes_are_known(struct call *call, enum rgkv_err err, const char *wh
 
 static void root_is_known(struct call *call) { txn_nodes_find((struct txn_commit *)call, nodes_are_known); }
 
-/* The path tells `mount/inflight` and the signal handling which group the call waits for. */
+/* `mount/inflight` and the signal handling find the call's group by its path. */
 static void note_first_path(struct txn_commit *c)
 {
     struct bytes rest = lines_of(c);

@@ -2,7 +2,7 @@
  *
  * The tree mirrors the store, with owners and modes, so the kernel checks the way to a watch like any other path.
  * A directory of the store has two nodes: a directory for paths that lead through it, and a file that is read.
- * Nothing tells a lookup whether its name is the last of the path, so it takes two walks to open such a file:
+ * A lookup cannot know whether its name is the last of the path, so it takes two walks to open such a file:
  *
  *     lookup a ─▶ directory    opendir without O_DIRECTORY ─▶ ESTALE, and the thread gets a `retry`
  *     lookup a ─▶ file         open                           the kernel repeats the walk by itself

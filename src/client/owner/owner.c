@@ -61,7 +61,7 @@ static struct owned_shard *shard_of(struct owner *o, uint32_t shard)
 void owner_arm(struct owner *o) { o->armed = true; }
 bool owner_is_armed(const struct owner *o) { return o->armed; }
 
-/* The request opened the session at the latest. An older bound stays, because it tells the loss of older files. */
+/* The request opened the session at the latest. An older bound stays, because it reveals the loss of older files. */
 void owner_note_file(struct owner *o, uint32_t shard, uint64_t version)
 {
     struct owned_shard *s = shard_of(o, shard);
