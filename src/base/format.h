@@ -46,7 +46,8 @@
     X(READ_LEASES, "caches in mounts that are never stale")                                                            \
     X(REPORTS, "progress of moves; naming machines that are slow or behind a firewall")                                \
     X(SNAPSHOTS, "snapshots; verifying the replicas")                                                                  \
-    X(WATCHES, "watches; files that expire or end with their mount; transactions")
+    X(WATCHES, "watches; files that expire or end with their mount; transactions")                                     \
+    X(RECOVERY, "complete recovery after a lost majority; recognising cloned machines; events for closed files")
 
 enum format {
     FORMAT_NONE, /* not known yet */
