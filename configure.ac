@@ -17,8 +17,24 @@ AC_ARG_ENABLE([sanitizers],
 
 PKG_CHECK_MODULES([FUSE], [fuse3 >= 3.14])
 PKG_CHECK_MODULES([UV], [libuv >= 1.44])
-PKG_CHECK_MODULES([ROCKSDB], [rocksdb >= 7.8], [],
+PKG_CHECK_MODULES([ROCKSDB], [rocksdb], [],
   [AC_CHECK_LIB([rocksdb], [rocksdb_open], [ROCKSDB_LIBS=-lrocksdb], [AC_MSG_ERROR([librocksdb-dev is missing])])])
+
+# Not every installation has a file for pkg-config, so the version comes from the headers that the compiler will use.
+# version.h is C++, and lies beside c.h.
+AC_MSG_CHECKING([the version of RocksDB])
+rocksdb_headers=$(echo '#include <rocksdb/c.h>' | $CC -E $CPPFLAGS $ROCKSDB_CFLAGS - 2>/dev/null |
+  sed -n 's|^@%:@ 1 "\(.*rocksdb\)/c\.h".*|\1|p' | head -n 1)
+rocksdb_version=$(sed -nE 's/^@%:@define ROCKSDB_(MAJOR|MINOR|PATCH) +//p' "$rocksdb_headers/version.h" | paste -sd.)
+AC_MSG_RESULT([$rocksdb_version])
+# Verification opens a table a second time, read-only. Releases from 11.1.0 on delete live files when such an instance
+# closes; RocksDB's pull request 14881 mended each branch.
+AS_CASE([$rocksdb_version],
+  [''], [AC_MSG_ERROR([the headers of RocksDB are missing: install librocksdb-dev])],
+  [[[0-6].* | 7.[0-7].*]], [AC_MSG_ERROR([RocksDB $rocksdb_version is too old: 7.8 or later is needed])],
+  [[11.1.[01] | 11.2.[0-3] | 11.3.[01] | 11.4.[0-2] | 11.5.0]],
+  [AC_MSG_ERROR([RocksDB $rocksdb_version can delete live files: use 11.1.2, 11.2.4, 11.3.2, 11.4.3, 11.5.1 or later])],
+  [[[78].*]], [ROCKSDB_CFLAGS="$ROCKSDB_CFLAGS -DROCKSDB_CAN_FORCE_DELETIONS"])
 PKG_CHECK_MODULES([OPENSSL], [openssl >= 3.0])
 PKG_CHECK_MODULES([XXHASH], [libxxhash >= 0.8])
 PKG_CHECK_MODULES([JANSSON], [jansson >= 2.14])

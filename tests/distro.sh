@@ -2,12 +2,13 @@
 # Runs the README's two commands, quickstart.sh and run.sh, on another release of Debian or Ubuntu, in a chroot from
 # debootstrap. It needs root and a network. Its process and mount namespaces end with it.
 #
-#   tests/distro.sh [--build] NAME [DIRECTORY]     NAME: trixie, noble, …   --build: only packages, build and unit tests
+#   tests/distro.sh [--basic] NAME [DIRECTORY]     NAME: trixie, noble, …
 #
+# With --basic, the unit tests and a few scripts with mounts take the place of run.sh.
 # DIRECTORY keeps the system for the next run; the default is a temporary one. Each step prints its duration.
 set -euo pipefail
-build_only=false
-[ "${1:-}" != --build ] || { build_only=true; shift; }
+basic=false
+[ "${1:-}" != --basic ] || { basic=true; shift; }
 if [ $# = 0 ] || [ $# -gt 2 ]; then
     sed -n 's/^#   tests/tests/p' "$0" >&2
     exit 2
@@ -79,12 +80,14 @@ inside() {
 [ -e "$system/.made" ] || step "debootstrap" bootstrap
 cp -L /etc/resolv.conf "$system/etc/resolv.conf"
 copy_source
-if $build_only; then
-    step "packages" inside sh /src/tests/packages.sh --unit
-    step "build and unit tests" inside sh -c 'cd /src && autoreconf -fi >/dev/null 2>&1 &&
-        mkdir -p .build/dev && cd .build/dev && ../../configure -q &&
-        make -s -j"$(nproc)" && make -s -j"$(nproc)" check TESTS= >/dev/null && make -s check-unit'
+step "quickstart.sh" inside sh -exc 'sh /src/fuse/quickstart.sh /mnt/kv
+    echo one >/mnt/kv/file && echo two >>/mnt/kv/file
+    test "$(paste -s /mnt/kv/file)" = "$(printf "one\ttwo")"
+    umount /mnt/kv'
+if ! $basic; then
+    step "run.sh" inside sh /src/tests/run.sh
     exit
 fi
-step "quickstart.sh" inside sh -c 'sh /src/fuse/quickstart.sh /mnt/kv && cat /mnt/kv/greeting && umount /mnt/kv'
-step "run.sh" inside sh /src/tests/run.sh
+step "packages" inside sh /src/tests/packages.sh --basic
+step "unit tests and mounts" inside sh -c 'cd /src/.build/quickstart && ../../configure -q && status=0 &&
+    { make -s -k -j"$(nproc)" check-basic || status=$?; } && sh /src/tests/summary.sh . "$status"'

@@ -1,22 +1,22 @@
 #!/bin/sh
 # Installs what building and testing needs (Debian, Ubuntu; as root); does nothing if all of it is there. Elsewhere it says what is needed.
 #
-#   tests/packages.sh [--build-only | --unit | --vm | --arm64]
+#   tests/packages.sh [--build-only | --basic | --vm | --arm64]
 #
-# The options: only for building; for the unit tests as well; only for tests/vm.sh; only for tests/arm64.sh.
+# The options: only for building; for unit tests and plain mounts as well; only for tests/vm.sh; only for tests/arm64.sh.
 set -eu
 packages="gcc make autoconf automake pkg-config libc6-dev libfuse3-dev fuse3 libuv1-dev libtpl-dev librocksdb-dev
  uthash-dev libxxhash-dev libssl-dev libjansson-dev libmicrohttpd-dev lowdown"
-unit_packages="libcmocka-dev"
-test_packages="python3 procps man-db xz-utils iproute2 git rsync vim sqlite3 patch perl nftables systemd e2fsprogs
+basic_packages="libcmocka-dev python3 procps iproute2"
+test_packages="man-db xz-utils debootstrap git rsync vim sqlite3 patch perl nftables systemd e2fsprogs
  restic strace subversion python3-certbot python3-lmdb clang-format clang-tidy shellcheck curl chromium
  inotify-tools attr"
 case ${1:-} in
 --build-only) want=$packages ;;
---unit) want="$packages $unit_packages" ;;
+--basic) want="$packages $basic_packages" ;;
 --vm) want="qemu-system-x86 busybox-static cpio kmod xz-utils" ;;
 --arm64) want="gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user" ;;
-*) want="$packages $unit_packages $test_packages" ;;
+*) want="$packages $basic_packages $test_packages" ;;
 esac
 if ! command -v apt-get >/dev/null; then
     command -v gcc >/dev/null && command -v pkg-config >/dev/null && pkg-config --exists fuse3 libuv libxxhash openssl && exit 0

@@ -68,6 +68,16 @@ static enum rgkv_err read_twice(const struct table_rocks *t, struct bytes from, 
     return err ? read_files(t, from, to, err == RGKV_DAMAGED, why) : RGKV_OK;
 }
 
+/* RocksDB counts the calls, so that deletions begin again only after the last scrub. */
+static void enable_file_deletions(rocksdb_t *db, char **ret_error)
+{
+#ifdef ROCKSDB_CAN_FORCE_DELETIONS
+    rocksdb_enable_file_deletions(db, 0, ret_error);
+#else
+    rocksdb_enable_file_deletions(db, ret_error);
+#endif
+}
+
 /* A compaction must not delete the files that the second database is about to read. */
 enum rgkv_err table_rocks_scrub(struct table *table, struct bytes from, struct bytes to, struct buf *why)
 {
@@ -82,7 +92,7 @@ enum rgkv_err table_rocks_scrub(struct table *table, struct bytes from, struct b
     }
     if (!err) {
         err = read_twice(t, from, to, why);
-        rocksdb_enable_file_deletions(t->db, 0, &error);
+        enable_file_deletions(t->db, &error);
         enum rgkv_err enabled = table_rocks_failed(error, why);
         err = err ? err : enabled;
     }
