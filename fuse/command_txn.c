@@ -2,9 +2,11 @@
 
 #include <fcntl.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <unistd.h>
 
 #include "fuse/command_files.h"
+#include "fuse/txn/text.h"
 
 #define TXN_UNKNOWN 4
 #define BLOCK_BYTES 65536u
@@ -59,7 +61,28 @@ static size_t ready_bytes(const char *block, size_t len)
     return last ? (size_t)(last + 1 - block) : len == BLOCK_BYTES ? len : 0;
 }
 
-static int copy_input(int fd)
+/* The mount's reply has no place for a warning, so the command parses the text, too. */
+struct checker {
+    struct txn_text text;
+    struct mount_names names;
+    bool ended; /* By a wrong line, which the mount will report. */
+};
+
+static void print_warning(struct checker *c, struct bytes piece)
+{
+    struct buf why = {0};
+    while (piece.len && !c->ended && !c->text.has_warned) {
+        enum rgkv_err err = txn_text_feed(&c->text, &c->names, &piece, &why);
+        c->ended = err && err != RGKV_PENDING;
+        if (!err)
+            txn_text_clear(&c->text);
+        if (c->text.warning.len)
+            fprintf(stderr, "rgkvfs: warning: %s\n", buf_string(&c->text.warning));
+    }
+    buf_release(&why);
+}
+
+static int copy_input(int fd, struct checker *checker)
 {
     char block[BLOCK_BYTES];
     for (size_t len = 0;;) {
@@ -70,6 +93,7 @@ static int copy_input(int fd)
         }
         len += (size_t)MAX(n, 0);
         size_t ready = n ? ready_bytes(block, len) : len;
+        print_warning(checker, bytes_of(block, ready));
         int number = write_all(fd, bytes_of(block, ready));
         if (number || !n)
             return report(fd, number);
@@ -88,7 +112,11 @@ int command_txn(const struct invocation *in)
         command_complain(in->mount, "txn", number);
         return COMMAND_WRONG;
     }
-    int code = copy_input(fd);
+    char *mountpoint = realpath(in->mount, NULL);
+    struct checker checker = {.names = {.mountpoint = mountpoint ? mountpoint : "", .snapdir = ""}};
+    int code = copy_input(fd, &checker);
+    txn_text_release(&checker.text);
+    free(mountpoint);
     close(fd);
     return code;
 }

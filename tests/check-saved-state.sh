@@ -90,6 +90,8 @@ fuse/txn/file.c
     fuse/txn/file.c txn_file fh writing overlapped released
 fuse/txn/text.c
     fuse/txn/text.h txn_text
+fuse/txn/encoding.c
+    fuse/txn/encoding.h txn_encoding
 fuse/caller/identity.c
     fuse/caller/identity.h identity
 src/client/handover.c

@@ -11,9 +11,8 @@ bad=0
 
 # expect VERSION TEXT: configure's error has that text. An empty one means success.
 expect() {
-    # shellcheck disable=SC2046 # the three numbers
-    printf '#define ROCKSDB_MAJOR %s\n#define ROCKSDB_MINOR %s\n#define ROCKSDB_PATCH %s\n' $(echo "$1" | tr . ' ') \
-        >rocksdb/version.h
+    echo "$1" | awk -F. '{ print "#define ROCKSDB_MAJOR", $1; print "#define ROCKSDB_MINOR", $2
+                           print "#define ROCKSDB_PATCH", $3 }' >rocksdb/version.h
     if "$source/configure" -q -C --no-create ROCKSDB_CFLAGS="-I$work" ROCKSDB_LIBS=-lrocksdb >out 2>&1; then
         [ -n "$2" ] || return 0
     elif [ -n "$2" ] && grep -qF "RocksDB $1 $2" out; then

@@ -101,11 +101,18 @@ static void txn_open(fuse_req_t req, fuse_ino_t id, struct fuse_file_info *fi)
     struct txn_file *f = file_new();
     int number = (fi->flags & O_ACCMODE) != O_RDONLY ? admit_writer(req, f) : 0;
     fi->fh = f->fh;
-    fi->direct_io = fi->noflush = 1;
+    fi->direct_io = 1;
     if (number)
         fuse_reply_err(req, number);
     if (number || fuse_reply_open(req, fi) == -ENOENT)
         file_free(f);
+}
+
+/* The write could not refuse `put a 42` and `commit`, because the rest of the 42 bytes might have followed. Another
+ * descriptor of this open file can still send them, so the text stays. */
+static void txn_flush(fuse_req_t req, fuse_ino_t id, struct fuse_file_info *fi)
+{
+    fuse_reply_err(req, txn_text_has_swallowed_commit(&file_of(fi)->text) ? EINVAL : 0);
 }
 
 static void txn_release(fuse_req_t req, fuse_ino_t id, struct fuse_file_info *fi)
@@ -276,6 +283,10 @@ static void parse_rest(struct write_call *w)
     struct mount_names names = {o->mountpoint, o->snapdir};
     struct buf why = {0};
     enum rgkv_err err = txn_text_feed(&w->file->text, &names, &w->rest, &why);
+    struct buf *warning = &w->file->text.warning;
+    if (warning->len)
+        record(call_of(w)->m, 0, buf_string(warning));
+    buf_release(warning);
     if (!err)
         start_commit(w);
     else if (err == RGKV_PENDING)
@@ -312,5 +323,6 @@ const struct fuse_lowlevel_ops txn_ops = {
     .read = txn_read,
     .write = txn_write,
     .poll = txn_poll,
+    .flush = txn_flush,
     .release = txn_release,
 };

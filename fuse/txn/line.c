@@ -276,6 +276,14 @@ void parsed_line_release(struct parsed_line *l)
     buf_release(&l->value);
 }
 
+bool line_is_command(struct bytes word)
+{
+    for (size_t i = 0; i < ARRAY_LEN(forms); i++)
+        if (is(word, forms[i].name))
+            return true;
+    return is(word, "commit");
+}
+
 static const char *name_of(enum txn_verb verb)
 {
     for (size_t i = 0; i < ARRAY_LEN(forms); i++)

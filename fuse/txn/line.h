@@ -31,8 +31,9 @@ struct parsed_line {
 MUST_USE enum rgkv_err line_parse(struct bytes text, const struct mount_names *names, struct parsed_line *ret_line,
                                   struct buf *why);
 void parsed_line_release(struct parsed_line *l);
+bool line_is_command(struct bytes word); /* Can a line begin with this word? */
 
-/* Appends the line for an error message. The value is left out, because all users can read the error log. */
+/* Appends the line for an error message. The value is left out, because it may be a secret. */
 void line_print(const struct txn_line *l, struct buf *out);
 
 #endif

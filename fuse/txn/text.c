@@ -1,5 +1,7 @@
 #include "fuse/txn/text.h"
 
+#include "fuse/txn/doubts.h"
+
 #define BYTE_ORDER_MARK "\xef\xbb\xbf"
 #define COMMIT_BYTES_MAX 64u /* A longer line is not compared with `commit` after every piece. */
 
@@ -30,9 +32,36 @@ static void next_line(struct txn_text *t)
     t->lines_read++;
     for (size_t i = 0; i < t->value.len; i++)
         t->lines_read += t->value.data[i] == '\n';
+    t->follows_value = t->value.len && t->value.data[t->value.len - 1] != '\n';
     buf_release(&t->line);
     buf_release(&t->value);
     t->committed_early = false;
+}
+
+/* ---- doubts ---- */
+
+static const char *doubt_about(const struct txn_text *t)
+{
+    struct bytes line = bare_line(t), words = line;
+    if (t->follows_value && bytes_take_word(&words, " \t").len && !line_is_commit(t))
+        return "this is the rest of a line of counted bytes: raise the count, or add a newline after them";
+    const char *doubt = doubt_about_line(line);
+    return doubt || !t->value.len ? doubt
+                                  : doubt_about_counted(buf_bytes(&t->value), t->line.data[t->line.len - 1] == '\r');
+}
+
+static void warn_once(struct txn_text *t)
+{
+    const char *doubt = t->has_warned ? NULL : doubt_about(t);
+    if (doubt)
+        buf_printf(&t->warning, "line %llu: %s", (unsigned long long)current_line(t), doubt);
+    t->has_warned |= doubt != NULL;
+}
+
+/* A text whose lines end with CR is one line without an end, so nothing else would refuse it. */
+static bool has_cr_endings(const struct txn_text *t)
+{
+    return ends_with_commit(buf_bytes(&t->line), '\r') && doubt_about_line(bare_line(t));
 }
 
 /* ---- statements ---- */
@@ -84,7 +113,7 @@ static enum rgkv_err end_line(struct txn_text *t, const struct mount_names *name
     struct parsed_line l;
     enum rgkv_err err = line_parse(bare_line(t), names, &l, why);
     if (err)
-        return err;
+        return doubt_about(t) ? FAILURE(why, err, "; %s", doubt_about(t)) : err;
     bool commits = l.kind == LINE_COMMIT && !t->committed_early;
     if (commits)
         err = check_commit(t, why);
@@ -96,8 +125,10 @@ static enum rgkv_err end_line(struct txn_text *t, const struct mount_names *name
             err = add_statement(t, &l, why);
     }
     parsed_line_release(&l);
-    if (!err && !t->value_missing)
+    if (!err && !t->value_missing) {
+        warn_once(t);
         next_line(t);
+    }
     return err ? err : commits ? RGKV_OK : RGKV_PENDING;
 }
 
@@ -123,18 +154,33 @@ static enum rgkv_err feed_line(struct txn_text *t, const struct mount_names *nam
     *rest = bytes_from(*rest, len + (end != NULL));
     if (end)
         return end_line(t, names, why);
+    if (has_cr_endings(t))
+        return FAILURE(why, RGKV_INVALID, "the lines end with CR alone; use LF or CRLF");
     if (t->committed_early || !line_is_commit(t))
         return RGKV_PENDING;
     t->committed_early = t->n_lines > 0;
     return check_commit(t, why);
 }
 
+/* `part` has at most one line that is not empty, so a commit is at its end. */
+static enum rgkv_err feed_part(struct txn_text *t, const struct mount_names *names, struct bytes part, struct buf *why)
+{
+    enum rgkv_err err = RGKV_PENDING;
+    while (part.len && err == RGKV_PENDING)
+        err = t->value_missing ? feed_value(t, names, &part, why) : feed_line(t, names, &part, why);
+    return err;
+}
+
 enum rgkv_err txn_text_feed(struct txn_text *t, const struct mount_names *names, struct bytes *rest, struct buf *why)
 {
-    struct buf reason = {0};
+    struct buf reason = {0}, part = {0};
     enum rgkv_err err = RGKV_PENDING;
-    while (rest->len && err == RGKV_PENDING)
-        err = t->value_missing ? feed_value(t, names, rest, &reason) : feed_line(t, names, rest, &reason);
+    while (rest->len && err == RGKV_PENDING) {
+        buf_clear(&part);
+        txn_encoding_take(&t->encoding, rest, &part);
+        err = feed_part(t, names, buf_bytes(&part), &reason);
+    }
+    buf_release(&part);
     if (reason.len)
         buf_printf(why, "line %llu: %s", (unsigned long long)current_line(t), buf_string(&reason));
     if (reason.len && t->committed_early)
@@ -157,6 +203,8 @@ void txn_text_release(struct txn_text *t)
     buf_release(&t->lines);
     buf_release(&t->line);
     buf_release(&t->value);
+    buf_release(&t->encoding.pending);
+    buf_release(&t->warning);
     *t = (struct txn_text){0};
 }
 
@@ -171,9 +219,20 @@ void txn_text_archive(struct archive *a, struct txn_text *t)
     archive_buf(a, 7, &t->value);
     ARCHIVE_NUMBER(a, 8, t->value_missing);
     ARCHIVE_NUMBER(a, 9, t->committed_early);
+    ARCHIVE_PART(a, 10, txn_encoding_archive, &t->encoding);
+    ARCHIVE_NUMBER(a, ARCHIVE_OPTIONAL, t->follows_value);
+    ARCHIVE_NUMBER(a, ARCHIVE_OPTIONAL + 1, t->has_warned);
+    archive_buf(a, ARCHIVE_OPTIONAL + 2, &t->warning);
+    if (!t->encoding.kind && (t->lines_read || t->line.len)) /* Release 0.8.0 knew no other. */
+        t->encoding.kind = ENCODING_UTF8;
 }
 
 /* ---- messages ---- */
+
+bool txn_text_has_swallowed_commit(const struct txn_text *t)
+{
+    return t->value_missing && ends_with_commit(buf_bytes(&t->value), '\n');
+}
 
 bool txn_text_is_unfinished(const struct txn_text *t, struct buf *why)
 {
@@ -185,6 +244,8 @@ bool txn_text_is_unfinished(const struct txn_text *t, struct buf *why)
                    (unsigned long long)t->value.len + t->value_missing);
     else if (t->n_lines || in_line)
         buf_printf(why, "line %llu: the text ends without the line commit", (unsigned long long)current_line(t));
+    if (txn_text_has_swallowed_commit(t))
+        buf_printf(why, ", which include the line commit; to store the number, write = before it");
     return t->n_lines || in_line;
 }
 

@@ -1,11 +1,11 @@
 /* Collects transactions from a text that arrives in pieces of any size. Pure.
  *
- * Lines end with LF or CRLF, and may begin with a byte order mark. They are counted from the beginning of the text, as
- * an editor counts them. A limit is refused as soon as a byte or a count exceeds it. */
+ * The text is UTF-8 or UTF-16. Lines end with LF or CRLF, and may begin with a byte order mark. They are counted from
+ * the beginning of the text, as an editor counts them. A limit is refused as soon as a byte or a count exceeds it. */
 #ifndef RGKV_FUSE_TXN_TEXT_H
 #define RGKV_FUSE_TXN_TEXT_H
 
-#include "base/archive.h"
+#include "fuse/txn/encoding.h"
 #include "fuse/txn/line.h"
 
 /* Paths, attribute names and values of one transaction. The rest of a request is for the caller and the prefix. */
@@ -25,6 +25,12 @@ struct txn_text {
     struct buf value;       /* The counted bytes that have followed it. */
     uint64_t value_missing; /* Those that have not. */
     bool committed_early;   /* `line` is a `commit` that has been reported without its ending. */
+    bool follows_value;     /* `line` has begun right after counted bytes, and not at the beginning of a line. */
+    struct txn_encoding encoding;
+
+    /* The first doubt of the text (doubts.h), with its line. The caller reports and clears it after each feed. */
+    struct buf warning;
+    bool has_warned;
 };
 
 /* Takes bytes from the front of `rest`.
@@ -43,6 +49,8 @@ void txn_text_archive(struct archive *a, struct txn_text *t);
 
 /* Returns true and a sentence if an end of the text would discard something. */
 bool txn_text_is_unfinished(const struct txn_text *t, struct buf *why);
+/* Returns true if a COUNT has taken the last line for bytes of its value, and that line is `commit`. */
+bool txn_text_has_swallowed_commit(const struct txn_text *t);
 /* Appends "line 3: rm a: " for the line with that txn_line.number, or "line 7: commit: " if there is none. */
 void txn_text_cite(const struct txn_text *t, uint32_t number, struct buf *out);
 

@@ -35,30 +35,46 @@ static void put_character(struct buf *out, uint32_t c)
 /* `high` and `low` are the halves of the first unit. */
 static bool begins_utf16(uint8_t high, uint8_t low) { return high ? high == 0xfe && low == 0xff : low && low < 0x80; }
 
-/* A lone surrogate becomes invalid UTF-8. */
-static void convert_utf16(struct bytes file, uint16_t (*read_unit)(struct reader *), struct buf *out)
+enum encoding encoding_detect(uint8_t first, uint8_t second)
 {
-    for (struct reader r = reader_of(file); r.rest.len;) {
-        bool first = r.rest.len == file.len;
-        uint32_t c = read_unit(&r);
+    if (begins_utf16(second, first))
+        return ENCODING_UTF16_LE;
+    return begins_utf16(first, second) ? ENCODING_UTF16_BE : ENCODING_UTF8;
+}
+
+static uint32_t read_unit(struct reader *r, enum encoding e)
+{
+    return e == ENCODING_UTF16_LE ? read_le16(r) : read_be16(r);
+}
+
+static bool is_high_surrogate(uint32_t unit) { return unit >> 10 == 0xd800 >> 10; }
+
+bool utf16_is_complete(struct bytes units, enum encoding e)
+{
+    struct reader r = reader_of(units);
+    return units.len == (is_high_surrogate(read_unit(&r, e)) ? 4 : 2);
+}
+
+void utf16_convert(struct bytes units, enum encoding e, struct buf *out)
+{
+    for (struct reader r = reader_of(units); r.rest.len >= 2;) {
+        uint32_t c = read_unit(&r, e);
         struct reader after = r;
-        uint32_t next = read_unit(&after);
-        if (c >> 10 == 0xd800 >> 10 && next >> 10 == 0xdc00 >> 10) {
+        uint32_t next = read_unit(&after, e);
+        if (is_high_surrogate(c) && next >> 10 == 0xdc00 >> 10) {
             c = 0x10000 + ((c & 0x3ff) << 10 | (next & 0x3ff));
             r = after;
         }
-        if (!first || c != 0xfeff)
-            put_character(out, c);
+        put_character(out, c);
     }
 }
 
 void utf8_convert(struct bytes file, struct buf *out)
 {
-    bool even = file.len && file.len % 2 == 0;
-    if (even && begins_utf16(file.data[1], file.data[0]))
-        convert_utf16(file, read_le16, out);
-    else if (even && begins_utf16(file.data[0], file.data[1]))
-        convert_utf16(file, read_be16, out);
-    else
+    enum encoding e = file.len && file.len % 2 == 0 ? encoding_detect(file.data[0], file.data[1]) : ENCODING_UTF8;
+    struct reader after_mark = reader_of(file);
+    if (e == ENCODING_UTF8)
         buf_put(out, bytes_starts(file, bytes_str("\xef\xbb\xbf")) ? bytes_from(file, 3) : file);
+    else
+        utf16_convert(read_unit(&after_mark, e) == 0xfeff ? after_mark.rest : file, e, out);
 }

@@ -65,6 +65,14 @@ check_same "none of these has changed anything" "$(cat "$work/b/app/n")" 1
 printf 'put %s = 2\ncommit\n' "$m/app/n" >"$work/text"
 check "cp, and an absolute path" cp "$work/text" "$m/.ctrl/txn"
 check_same "has worked" "$(cat "$work/b/app/n")" 2
+check "the command prints a warning" says "0 warning: line 1: the quotation marks *" "$(txn a "put app/q = 'x'" commit)"
+check "and the log has it" grep -q " txn /.ctrl/txn WARNING line 1: the quotation marks " "$m/.ctrl/error"
+printf 'put app/q = 3\r\ncommit\r\n' | iconv -t UTF-16 | check "UTF-16" "$rgkvfs" txn "$m"
+check_same "is stored as UTF-8" "$(cat "$work/b/app/q")" 3
+for text in 'put app/q 42\ncommit\n' 'put app/q = 4\rcommit\r'; do
+    printf '%b' "$text" >"$work/text"
+    check_errno EINVAL "cp fails for $text" cp "$work/text" "$m/.ctrl/txn"
+done
 check "reading explains the file" grep -q rgkv-txn "$m/.ctrl/txn"
 
 # ---- kinds of mounts ----

@@ -37,6 +37,8 @@ static void parse(struct bytes text, size_t piece_bytes, struct buf *out)
         txn_text_is_unfinished(&t, out);
     else
         buf_printf(out, " (%s)", rgkv_err_name(err));
+    if (t.warning.len)
+        buf_printf(out, " warning: %s", buf_string(&t.warning));
     txn_text_release(&t);
 }
 
@@ -79,6 +81,57 @@ static void counted_bytes_are_never_commands(void **state)
     expect("put a 2\nokput b 0\ncommit\n", "line 1: put a: ok|line 2: put b: \"\"|line 3: commit: ");
     expect("put a 9\nok\ncommit", "line 3: the text ends without the line commit");
     expect("put a 99\nok\ncommit\n", "line 1: the text ends after 10 of the 99 counted bytes");
+}
+
+static void expect_no_warning(const char *text)
+{
+    struct buf out = {0};
+    parse(bytes_str(text), SIZE_MAX, &out);
+    if (!strstr(buf_string(&out), "commit: ") || strstr((char *)out.data, "warning"))
+        fail_msg("is: %s", out.data);
+    buf_release(&out);
+}
+
+static void a_valid_text_that_looks_like_a_mistake_keeps_its_meaning_and_gets_a_warning(void **state)
+{
+    expect("put a = 'x'\ncommit\n", "put a: 'x'|line 2: commit:  warning: line 1: the quotation marks are part");
+    expect("rm a\nif b = \xe2\x80\x9cx\xe2\x80\x9d\ncommit\n", "warning: line 2: the quotation marks");
+    expect("put a = x\\n\ncommit\n", "warning: line 1: the backslash is part of the word");
+    expect("put a = 1;\ncommit\n", "put a: 1;|line 2: commit:  warning: line 1: a semicolon");
+    expect("mkdir a\xc2\xa0\ncommit\n", "warning: line 1: a no-break space");
+    expect("rm a # b\rrm c\ncommit\n", "warning: line 1: a CR alone");
+    expect("put a 4\r\nred\r\ncommit\r\n", "put a: \"red\\r\"|line 3: commit:  warning: line 1: the text has CRLF");
+    expect("put a 4\nconfirm b\ncommit\n", "mv or commit; this is the rest of a line");
+    expect("put a 5\nconfirm b\ncommit\n", "rm b: \"\"|line 3: commit:  warning: line 2: this is the rest of a line");
+    expect("put a 2\nab#cd\ncommit\n", "warning: line 2: this is the rest of a line");
+    expect("put a 5\nrm b\ncommit\n", "warning: line 1: the number counts the bytes that follow");
+    expect_no_warning("put it's = \"'x';\\n\" # 'y';\r\nput b 2\nok\nput c 2\n\r\nput d 2\nokcommit\n");
+}
+
+static void a_typing_mistake_is_refused_with_its_cause(void **state)
+{
+    expect("put a = 1\rput b = 2\rcommit\r", "line 1: the lines end with CR alone; use LF or CRLF (INVALID)");
+    expect("put a = 1\rcommit", "the lines end with CR alone");
+    expect("put a = 1; put b = 2\n", "; a semicolon does not end a line");
+    expect("put\xc2\xa0"
+           "a = 1\n",
+           "; a no-break space is part of a word");
+    expect("put a = 'x y'\n", "; the quotation marks are part of the word");
+    expect("put a 42\ncommit\n", "7 of the 42 counted bytes, which include the line commit; to store the number");
+    expect_no_warning("put a = \"x\rcommit\"\ncommit\n");
+}
+
+static void utf16_is_understood_in_both_byte_orders(void **state)
+{
+    static const uint16_t text[] = u"\ufeffput \u010a\U0001f600 = \u0a0a\r\nput b 3\nok\ncommit\r\nrm c\ncommit";
+    for (unsigned form = 0; form < 4; form++) {
+        struct buf file = {0};
+        for (size_t i = form & 1; text[i]; i++)
+            buf_put_le16(&file, form & 2 ? __builtin_bswap16(text[i]) : text[i]);
+        expect_bytes(buf_bytes(&file), "line 1: put \u010a\U0001f600: \u0a0a|line 2: put b: \"ok\\n\"|line 4: commit: "
+                                       "line 5: rm c: \"\"|line 6: commit: ");
+        buf_release(&file);
+    }
 }
 
 static void the_last_commit_needs_no_line_ending_and_counts_once(void **state)
@@ -181,6 +234,9 @@ int main(void)
         cmocka_unit_test(every_kind_of_line_is_understood),
         cmocka_unit_test(editors_may_add_comments_a_byte_order_mark_and_crlf),
         cmocka_unit_test(counted_bytes_are_never_commands),
+        cmocka_unit_test(a_valid_text_that_looks_like_a_mistake_keeps_its_meaning_and_gets_a_warning),
+        cmocka_unit_test(a_typing_mistake_is_refused_with_its_cause),
+        cmocka_unit_test(utf16_is_understood_in_both_byte_orders),
         cmocka_unit_test(the_last_commit_needs_no_line_ending_and_counts_once),
         cmocka_unit_test(an_error_after_an_early_commit_says_that_it_has_happened),
         cmocka_unit_test(every_name_that_is_printed_can_be_read),

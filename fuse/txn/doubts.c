@@ -1,0 +1,70 @@
+#include "fuse/txn/doubts.h"
+
+#include "base/quote.h"
+#include "base/utf8.h"
+#include "fuse/txn/line.h"
+
+#define COMMAND_BYTES_MAX 16u
+
+static bool has(struct bytes text, const char *part)
+{
+    return text.len && memmem(text.data, text.len, part, strlen(part));
+}
+
+static bool begins_with_other_quote(struct bytes word)
+{
+    uint32_t c = utf8_take(&word);
+    return c == '\'' || c == '`' || c == 0xab || c == 0xbb || (c >= 0x2018 && c <= 0x201f);
+}
+
+static const char *doubt_about_word(struct bytes word)
+{
+    if (has(word, "\r"))
+        return "a CR alone does not end a line: use LF or CRLF";
+    if (has(word, "\xc2\xa0") || has(word, "\xe2\x80\xaf"))
+        return "a no-break space is part of a word: use plain spaces";
+    if (begins_with_other_quote(word))
+        return "the quotation marks are part of the word: only \" quotes";
+    if (has(word, "\\n") || has(word, "\\t") || has(word, "\\r") || has(word, "\\x"))
+        return "the backslash is part of the word: escapes need double quotes";
+    if (word.data[word.len - 1] == ';')
+        return "a semicolon does not end a line: write each command on a line of its own";
+    return NULL;
+}
+
+const char *doubt_about_line(struct bytes line)
+{
+    struct buf name = {0};
+    const char *doubt = NULL;
+    while (!doubt) {
+        struct bytes after = line, word = bytes_take_word(&after, " \t");
+        if (word.len && word.data[0] == '#' && has(line, "\r"))
+            doubt = doubt_about_word(line);
+        if (!word.len || word.data[0] == '#' || !quote_take_name(&line, &name))
+            break;
+        if (word.data[0] != '"')
+            doubt = doubt_about_word(word);
+    }
+    buf_release(&name);
+    return doubt;
+}
+
+const char *doubt_about_counted(struct bytes value, bool crlf)
+{
+    struct bytes start = bytes_first(value, MIN(value.len, COMMAND_BYTES_MAX));
+    if (crlf && has(value, "\r"))
+        return "the text has CRLF, and the count takes each CR as a byte of the value";
+    if (line_is_command(bytes_take_word(&start, " \t\r\n")))
+        return "the number counts the bytes that follow, and they begin with a command: to store it, write = before it";
+    return NULL;
+}
+
+bool ends_with_commit(struct bytes text, uint8_t ending)
+{
+    struct bytes word = bytes_str("commit");
+    while (text.len && (text.data[text.len - 1] == '\n' || text.data[text.len - 1] == '\r'))
+        text.len--;
+    if (text.len < word.len || !bytes_eq(bytes_from(text, text.len - word.len), word))
+        return false;
+    return text.len == word.len ? ending == '\n' : text.data[text.len - word.len - 1] == ending;
+}
