@@ -39,6 +39,7 @@
 #include "fuse/snapshot/snapshot.h"
 #include "fuse/watch/watch.h"
 #include "fuse/txn/file.h"
+#include "loop/clock.h"
 
 #define FIRST_WORD_US 5000000u /* a terminal is not silent for longer */
 
@@ -508,6 +509,7 @@ int main(int argc, char **argv)
 {
     struct program *p = mem_zalloc(sizeof *p);
     int code = 0;
+    clock_seed_hash_tables();
     p->argv = argv;
     p->daemon.pipe = -1;
     if (take_over(p, argc, argv))

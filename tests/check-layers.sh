@@ -72,6 +72,7 @@ only() { # header, folders
     done
 }
 only 'microhttpd\.h' "$src/src/http/*"
+only 'uthash\.h' "$src/src/base/hash_table.h"
 only 'tpl\.h' "$src/src/wire/*"
 only 'rocksdb/c\.h' "$src/src/store/*"
 only 'openssl/.*\.h' "$src/src/tls/*"

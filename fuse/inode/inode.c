@@ -3,12 +3,6 @@
 #include <stdlib.h>
 #include <utlist.h>
 
-/* uthash must not call exit() behind our back: mem_alloc never returns NULL. */
-#undef uthash_malloc
-#undef uthash_free
-#define uthash_malloc(bytes) mem_alloc(bytes)
-#define uthash_free(p, bytes) mem_free(p)
-
 /* ---- the tables. An item has one pointer for each, where uthash would take seven ---- */
 
 enum table_kind { BY_ID, BY_INO, BY_NAME };
@@ -16,7 +10,10 @@ enum table_kind { BY_ID, BY_INO, BY_NAME };
 
 static struct inode_table *table_of(struct inodes *t, enum table_kind by) { return by == BY_ID ? &t->by_id : by == BY_INO ? &t->by_ino : &t->by_name; }
 
-static uint32_t hash_of_name(const struct inode *parent, const char *name) { return (uint32_t)hash64_seeded(bytes_str(name), parent->id); }
+static uint32_t hash_of_name(const struct inode *parent, const char *name)
+{
+    return (uint32_t)(secret_hash(bytes_str(name)) ^ secret_hash(bytes_of(&parent->id, sizeof parent->id)));
+}
 
 /* Numbers of the store are equal in their lower bits, from shard to shard. */
 static uint64_t hash_of_number(uint64_t number) { return number ^ number >> 51; }

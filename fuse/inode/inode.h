@@ -6,8 +6,7 @@
 #ifndef RGKV_FUSE_INODE_H
 #define RGKV_FUSE_INODE_H
 
-#include <uthash.h>
-
+#include "base/hash_table.h"
 #include "kv/kv.h"
 
 /* The kernel's ids: the root; the control tree (control_tree.h) has those up to INODE_MADE_MIN and from INODE_MADE_END on; the store's numbers. */

@@ -11,7 +11,8 @@
 
 struct lookup_failure {
     int tid;
-    uint64_t parent, name_hash; /* parent 0: the slot is free */
+    uint64_t parent; /* 0: the slot is free */
+    char name[KEY_COMPONENT_BYTES_MAX + 1];
     enum rgkv_err err;
     uint64_t at_us;
 };

@@ -6,20 +6,18 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
-#include "base/bytes.h"
-
 void entering_add(struct entering *e, uint64_t id, const char *name, uint64_t until_us)
 {
-    e->slots[e->next].hash = hash64_seeded(bytes_str(name), id);
+    (void)snprintf(e->slots[e->next].name, sizeof e->slots[e->next].name, "%s", name);
+    e->slots[e->next].id = id;
     e->slots[e->next].until_us = until_us;
     e->next = (e->next + 1) % ENTERING_SLOTS;
 }
 
 bool entering_has(const struct entering *e, uint64_t id, const char *name, uint64_t now_us)
 {
-    uint64_t hash = hash64_seeded(bytes_str(name), id);
     for (unsigned i = 0; i < ENTERING_SLOTS; i++)
-        if (e->slots[i].hash == hash && now_us < e->slots[i].until_us)
+        if (e->slots[i].id == id && now_us < e->slots[i].until_us && !strcmp(e->slots[i].name, name))
             return true;
     return false;
 }

@@ -11,7 +11,8 @@
 /* The latest names that chdir(2) has looked up, or files that execve(2) has opened (with the name ""). Pure. */
 struct entering {
     struct {
-        uint64_t hash, until_us;
+        uint64_t id, until_us;
+        char name[KEY_COMPONENT_BYTES_MAX + 1];
     } slots[ENTERING_SLOTS];
     unsigned next;
 };

@@ -4,11 +4,6 @@
 #include "fuse/inotify/script.h"
 #include "net/net_watch.h"
 
-#undef uthash_malloc
-#undef uthash_free
-#define uthash_malloc(bytes) mem_alloc(bytes)
-#define uthash_free(p, bytes) mem_free(p)
-
 #define START_WAIT_US 1000000u
 
 /* The values are saved. A scan that finds the watch again restarts a subscription that has failed. */

@@ -3,9 +3,8 @@
 #ifndef RGKV_FUSE_KERNEL_GRANTS_H
 #define RGKV_FUSE_KERNEL_GRANTS_H
 
-#include <uthash.h>
-
 #include "base/bytes.h"
+#include "base/hash_table.h"
 
 #define GRANTS_MAX 200000u
 #define GRANT_KEPT_US 10000000u       /* After the last timeout was given. */

@@ -9,8 +9,7 @@
 #ifndef RGKV_FUSE_SNAPSHOT_NODES_H
 #define RGKV_FUSE_SNAPSHOT_NODES_H
 
-#include <uthash.h>
-
+#include "base/hash_table.h"
 #include "kv/kv.h"
 
 #define SNAP_ID_MIN (3ull << 62) /* Above the store's inode numbers. The entrances have the first ids. */

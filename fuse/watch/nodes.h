@@ -11,8 +11,7 @@
 #ifndef RGKV_FUSE_WATCH_NODES_H
 #define RGKV_FUSE_WATCH_NODES_H
 
-#include <uthash.h>
-
+#include "base/hash_table.h"
 #include "fuse/watch/line.h"
 
 #define WATCH_ID_MIN (5ull << 61) /* Between the store's inode numbers and the ids of snapshots. */

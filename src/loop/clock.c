@@ -2,6 +2,8 @@
 
 #include <time.h>
 
+#include "base/secret_hash.h"
+
 uint64_t clock_wall_us(void)
 {
     struct timespec now;
@@ -33,6 +35,14 @@ uint64_t clock_random(void)
         ASSERT(rc == 0);
     }
     return value;
+}
+
+void clock_seed_hash_tables(void)
+{
+    static struct hash_secret secret;
+    for (size_t at = 0; at < sizeof(secret.random); at += sizeof(uint64_t))
+        le_write(secret.random + at, clock_random(), sizeof(uint64_t));
+    secret_hash_use(&secret);
 }
 
 static void on_ticker(uv_timer_t *timer);

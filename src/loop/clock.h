@@ -14,6 +14,8 @@ uint64_t clock_wall_us(void); /* Since 1970. It may jump. */
 void clock_arm(uv_timer_t *timer, uv_timer_cb fired, uint64_t due_us);
 /* Random numbers from the system: identities and seeds. Never 0. */
 uint64_t clock_random(void);
+/* Gives base/secret_hash.h a random secret. A program calls it first. */
+void clock_seed_hash_tables(void);
 
 /* Calls an engine's tick no more often than every millisecond (a loop's timers know no less), and not at all while nothing is
  * due. After a loop stood still, its timers may run before it has read its sockets (always in libuv before 1.45): a tick would take peers

@@ -2,13 +2,10 @@
 #ifndef RGKV_NET_CONN_INTERNAL_H
 #define RGKV_NET_CONN_INTERNAL_H
 
+#include "base/hash_table.h"
 #include "net/conn.h"
 #include "net/frame_in.h"
 #include "net/owner.h"
-
-#define uthash_malloc(bytes) mem_alloc(bytes)
-#define uthash_free(p, bytes) mem_free(p)
-#include <uthash.h>
 
 enum conn_stage {
     CONN_CLEAR,      /* frames in clear text */

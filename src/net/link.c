@@ -1,12 +1,9 @@
 #include "net/link.h"
 
+#include "base/hash_table.h"
 #include "base/prng.h"
 #include "net/addr.h"
 #include "loop/clock.h"
-
-#define uthash_malloc(bytes) mem_alloc(bytes)
-#define uthash_free(p, bytes) mem_free(p)
-#include <uthash.h>
 
 #define LINKS_MAX (2u * NODES_MAX) /* addresses come from views: a bound on what a wrong one can cost */
 

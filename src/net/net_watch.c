@@ -1,9 +1,6 @@
 #include "net/net_watch.h"
 
-#define uthash_malloc(bytes) mem_alloc(bytes)
-#define uthash_free(p, bytes) mem_free(p)
-#include <uthash.h>
-
+#include "base/hash_table.h"
 #include "net/net_watches.h"
 
 struct listener {

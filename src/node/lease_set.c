@@ -1,12 +1,13 @@
 /* Open addressing with linear probing. A removal moves later slots back, so there are no tombstones. */
 #include "node/lease_set.h"
 
+#include "base/secret_hash.h"
+
 #define SLOTS_MIN 64u
 
 static uint32_t home_of(const struct lease_set *s, uint64_t key)
 {
-    /* Inode numbers count up, and differ in their high bits between shards. */
-    return (uint32_t)(((key ^ key >> 32) * 0x9e3779b97f4a7c15ull) >> 32) & (s->cap - 1);
+    return (uint32_t)secret_hash(bytes_of(&key, sizeof(key))) & (s->cap - 1); /* A user's name may decide the key. */
 }
 
 /* The key's slot, or the free one that it would get. */

@@ -19,6 +19,7 @@
  *       - rows of the garbage collection that its probe leaves out
  *       - the ancestors of a renamed directory's target; before FORMAT_DIR_PREFIXES, everything below the directory
  *       - the chunk at the old end of a value that a patch truncates or extends */
+#include "base/secret_hash.h"
 #include "node/internal.h"
 
 #define JOBS_MAX 4u         /* For one node. These and the long jobs must leave threads of the pool for the logs. */
@@ -43,7 +44,7 @@ static bool is_full(const struct prefetch_list *list) { return list->rows.len >=
  * prefetch would not help. */
 static bool count_attempt(struct prefetch_wait *wait, struct prefetch_list *list, size_t before)
 {
-    uint64_t rows_hash = hash64(bytes_from(buf_bytes(&list->rows), before));
+    uint64_t rows_hash = secret_hash(bytes_from(buf_bytes(&list->rows), before));
     if (wait->attempts == ATTEMPTS_MAX || (wait->attempts && rows_hash == wait->rows_hash)) {
         list->rows.len = before;
         return false;

@@ -391,6 +391,7 @@ int main(int argc, char **argv)
 {
     static struct daemon d;
     struct buf why = {0};
+    clock_seed_hash_tables();
     if (config_parse_options(&d.config, argc, argv, &d.options, &why)) {
         sentence(&why);
         return 2;

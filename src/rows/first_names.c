@@ -1,8 +1,10 @@
 #include "rows/first_names.h"
 
+#include "base/secret_hash.h"
+
 static struct dir_note *slot_of(struct first_names *f, struct bytes dir)
 {
-    return &f->slots[hash64(dir) % FIRST_NAMES_SLOTS];
+    return &f->slots[secret_hash(dir) % FIRST_NAMES_SLOTS];
 }
 
 void first_names_release(struct first_names *f)

@@ -11,6 +11,7 @@
 #include <utlist.h>
 
 #include "base/mutant.h"
+#include "base/secret_hash.h"
 #include "rows/rows.h"
 
 #define ROWS_FULL 65536u
@@ -340,7 +341,7 @@ static bool is_unseen(const struct overlay *o, const struct overlay_row *r)
 
 bool overlay_get(struct overlay *o, struct bytes key, struct buf *out)
 {
-    uint64_t hash = hash64(key);
+    uint64_t hash = secret_hash(key);
     struct overlay_row *r = *row_at(o, key, hash);
     buf_clear(out);
     if (r && !is_unseen(o, r)) {
@@ -360,7 +361,7 @@ bool overlay_get(struct overlay *o, struct bytes key, struct buf *out)
 
 struct bytes overlay_peek(const struct overlay *o, struct bytes key)
 {
-    const struct overlay_row *r = *row_at(o, key, hash64(key));
+    const struct overlay_row *r = *row_at(o, key, secret_hash(key));
     return r && overlay_has(o, r) ? bytes_of(r->value, r->len) : BYTES_EMPTY;
 }
 
@@ -433,7 +434,7 @@ static bool is_name(struct bytes key) { return key.len > 2 && key.data[2] == ROW
 /* What is being written stays as it is. */
 static struct overlay_row *row_of(struct overlay *o, struct bytes key, size_t room)
 {
-    uint64_t hash = hash64(key);
+    uint64_t hash = secret_hash(key);
     struct overlay_row **at = row_at(o, key, hash), *r = *at;
     if (r && is_saving(o, r)) {
         *at = r->next;

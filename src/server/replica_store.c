@@ -2,14 +2,11 @@
 
 #include <stdio.h>
 
+#include "base/hash_table.h"
 #include "kv/kv.h"
 #include "loop/clock.h"
 #include "server/disk.h"
 #include "server/replica_files.h"
-
-#define uthash_malloc(bytes) mem_alloc(bytes)
-#define uthash_free(p, bytes) mem_free(p)
-#include <uthash.h>
 
 #define SPACE_CHECK_BYTES (1u << 20) /* A fast writer would pass the low-water mark between two of the periodic checks. */
 

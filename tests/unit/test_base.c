@@ -2,7 +2,9 @@
 #include "tests/unit/unit.h"
 
 #include "base/bytes.h"
+#include "base/hash_table.h"
 #include "base/prng.h"
+#include "tests/unit/colliding_names.h"
 
 static void numbers_survive_a_round_trip_in_both_byte_orders(void **state)
 {
@@ -75,6 +77,39 @@ static void the_same_seed_gives_the_same_numbers(void **state)
     }
 }
 
+#define N_NAMES 1000u
+
+static unsigned longest_chain_of_colliding_names(void)
+{
+    static struct item {
+        char name[COLLIDING_NAME_BYTES];
+        UT_hash_handle hh;
+    } items[N_NAMES];
+    struct item *table = NULL;
+    unsigned longest = 0;
+    for (unsigned i = 0; i < N_NAMES; i++) {
+        colliding_name(i, items[i].name);
+        HASH_ADD_STR(table, name, &items[i]);
+    }
+    for (unsigned i = 0; i < table->hh.tbl->num_buckets; i++)
+        longest = MAX(longest, table->hh.tbl->buckets[i].count);
+    HASH_CLEAR(hh, table);
+    return longest;
+}
+
+static void a_secret_spreads_colliding_names_over_a_table(void **state)
+{
+    struct hash_secret secret;
+    struct prng prng;
+    prng_init(&prng, 1);
+    for (size_t i = 0; i < sizeof(secret.random); i++)
+        secret.random[i] = (uint8_t)prng_between(&prng, 0, UINT8_MAX);
+    assert_int_equal(longest_chain_of_colliding_names(), N_NAMES);
+    secret_hash_use(&secret);
+    assert_in_range(longest_chain_of_colliding_names(), 1, 20);
+    secret_hash_use(NULL);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -84,6 +119,7 @@ int main(void)
         cmocka_unit_test(text_is_appended_without_its_nul),
         cmocka_unit_test(every_error_has_a_name_and_a_sentence),
         cmocka_unit_test(the_same_seed_gives_the_same_numbers),
+        cmocka_unit_test(a_secret_spreads_colliding_names_over_a_table),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -2,9 +2,9 @@
 #ifndef RGKV_CLIENT_CACHE_CACHE_INTERNAL_H
 #define RGKV_CLIENT_CACHE_CACHE_INTERNAL_H
 
-#include <uthash.h>
 #include <utlist.h>
 
+#include "base/hash_table.h"
 #include "client/cache/cache.h"
 
 #define CACHE_PAGE_BYTES 4096u

@@ -15,9 +15,9 @@
 #ifndef RGKV_CLIENT_LOCK_INTERNAL_H
 #define RGKV_CLIENT_LOCK_INTERNAL_H
 
-#include <uthash.h>
 #include <utlist.h>
 
+#include "base/hash_table.h"
 #include "client/lock/locker.h"
 #include "client/timers.h"
 #include "kv/lock/fence.h"

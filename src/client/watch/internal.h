@@ -13,11 +13,9 @@
 
 #include "base/base.h"
 
-#define uthash_malloc(bytes) mem_alloc(bytes)
-#define uthash_free(p, bytes) mem_free(p)
-#include <uthash.h>
 #include <utlist.h>
 
+#include "base/hash_table.h"
 #include "client/watch/pace.h"
 #include "client/watch/watcher.h"
 #include "kv/watch/protocol.h"

@@ -13,14 +13,11 @@
 #ifndef RGKV_CTRL_PLAN_STATE_H
 #define RGKV_CTRL_PLAN_STATE_H
 
+#include "base/hash_table.h"
 #include "ctrl/plan/plan.h"
 #include "ctrl/plan/plan_progress.h"
 #include "ctrl/plan/plan_pace.h"
 #include "ctrl/plan/plan_probe.h"
-
-#define uthash_malloc(bytes) mem_alloc(bytes)
-#define uthash_free(p, bytes) mem_free(p)
-#include <uthash.h>
 
 #define REPORT_FRESH_US 3000000u      /* a leader or node that said nothing for longer does not answer */
 #define SOURCE_SILENT_US 1500000u     /* a move whose source said nothing for longer takes no other's turn */

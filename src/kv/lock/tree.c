@@ -1,5 +1,7 @@
-/* A treap: a search tree by key, and a heap by the hash of the key. Its shape depends only on its keys. */
+/* A treap: a search tree by key, and a heap by the hash of the key. */
 #include "kv/lock/tree.h"
+
+#include "base/secret_hash.h"
 
 static bool is_before(struct tree_key a, struct tree_key b)
 {
@@ -13,7 +15,7 @@ static struct tree_node **child_towards(struct tree_node *node, struct tree_key 
 
 void tree_insert(struct tree_node **root, struct tree_node *node, struct tree_key key)
 {
-    *node = (struct tree_node){.key = key, .priority = hash64(bytes_of(&key, sizeof(key)))};
+    *node = (struct tree_node){.key = key, .priority = secret_hash(bytes_of(&key, sizeof(key)))};
     while (*root && (*root)->priority > node->priority)
         root = child_towards(*root, key);
     struct tree_node *rest = *root, **lower = &node->left, **higher = &node->right;
