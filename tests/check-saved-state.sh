@@ -35,6 +35,7 @@ fuse/handover/open_file.c
     fuse/open/dirty.h batch marker
     fuse/open/dirty.h dirty listed prev node_prev node_next
     fuse/open/commit.h commit batch waking
+    fuse/open/close_notice.h close_notice
     fuse/open/write_buffer.h write_buffer packed
     fuse/open/write_buffer.h truncated_file
     fuse/open/write_buffer.h write_buffer_mark

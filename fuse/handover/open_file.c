@@ -90,6 +90,14 @@ static void commit_archive(struct archive *a, struct commit *c)
     archive_check(a, c->failed < RGKV_ERR_COUNT, "a saved error is unknown");
 }
 
+static void close_notice_archive(struct archive *a, struct close_notice *n)
+{
+    ASSERT(!n->closed && !n->in_last_commit);
+    ARCHIVE_NUMBER(a, 1, n->due);
+    ARCHIVE_NUMBER(a, 2, n->unwatched_us);
+    ARCHIVE_NUMBER(a, 3, n->name_hash);
+}
+
 /* ---- reads ---- */
 
 static void pin_archive(struct archive *a, struct pin *p)
@@ -180,6 +188,8 @@ void open_file_archive(struct archive *a, struct mount *m, struct handle *h)
     ARCHIVE_PART(a, 11, commit_archive, &h->commit);
     ARCHIVE_PART(a, 12, version_archive, h);
     ARCHIVE_PART(a, 13, uring_archive, &h->uring);
+    if (h->notice.due || archive_has(a, 14))
+        ARCHIVE_PART(a, 14, close_notice_archive, &h->notice);
     if (archive_is_loading(a))
         commit_when_idle(h);
 }

@@ -76,15 +76,24 @@ static int checked(const struct root *r, int fd)
     return -EBUSY;
 }
 
-/* Unlike write(2) and utimensat(2), this gives IN_MODIFY without a change of the kernel's size or pages. */
-static int report_write(const char *path)
+/* Unlike write(2), fallocate(2) gives IN_MODIFY without a change of the kernel's size or pages. */
+static int report_close(const char *path, bool modifies)
 {
     int fd = open(path, O_WRONLY | O_NONBLOCK);
     if (fd < 0)
         return errno;
-    int error = outcome(fallocate(fd, FALLOC_FL_KEEP_SIZE, 0, 1));
+    int error = modifies ? outcome(fallocate(fd, FALLOC_FL_KEEP_SIZE, 0, 1)) : 0;
     close(fd);
     return error;
+}
+
+/* Only these two calls give IN_MODIFY without a descriptor, whose close would give IN_CLOSE_WRITE. The kernel takes the
+ * size from the mount's reply. Only an owner may make the first, and the second waits for leases. */
+static int report_modify(const char *path)
+{
+    const struct timespec times[] = {{.tv_nsec = UTIME_OMIT}, {.tv_nsec = UTIME_NOW}};
+    int error = outcome(utimensat(AT_FDCWD, path, times, 0));
+    return error == EPERM ? outcome(truncate(path, 0)) : error;
 }
 
 /* Unlike chmod(2), this has no attributes in its reply. Symbolic links have no `user` attributes. */
@@ -101,7 +110,9 @@ static int change_file(const struct root *r, const struct order *o, int dir)
     if (fd < 0)
         return -fd;
     (void)snprintf(path, sizeof path, "/proc/self/fd/%d", fd);
-    int error = o->kind == STEP_WRITE ? report_write(path) : report_attributes(path);
+    int error = o->kind == STEP_ATTR     ? report_attributes(path)
+                : o->kind == STEP_MODIFY ? report_modify(path)
+                                         : report_close(path, o->kind == STEP_WRITE);
     close(fd);
     return error;
 }
@@ -130,6 +141,8 @@ static int change(const struct root *r, const struct order *o, int dir)
     case STEP_CREATE:
         return outcome(o->is_dir ? mkdirat(dir, o->at.name, 0700) : mknodat(dir, o->at.name, S_IFREG | 0600, 0));
     case STEP_WRITE:
+    case STEP_MODIFY:
+    case STEP_CLOSE:
     case STEP_ATTR:
         return change_file(r, o, dir);
     case STEP_REMOVE:

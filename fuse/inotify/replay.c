@@ -172,7 +172,7 @@ void replay_note_lookup(struct replay *r, int tid, const struct inode *dir, cons
 bool replay_note_exec(struct replay *r, const struct inode *n)
 {
     entering_add(&r->entering, n->id, "", mount_now_us(r->m) + EXEC_MS * 1000ull);
-    return r->script.step && r->step->kind == STEP_WRITE;
+    return r->script.step && step_writes(r->step->kind);
 }
 
 /* ---- steps ---- */
@@ -208,7 +208,7 @@ static void restart(uv_timer_t *timer) { replay_run(timer->data); }
 /* A file that is executed all the time is treated as a running program. */
 static bool yields_to_exec(struct replay *r)
 {
-    const struct inode *n = r->step->kind == STEP_WRITE ? script_source(&r->script) : NULL;
+    const struct inode *n = step_writes(r->step->kind) ? script_source(&r->script) : NULL;
     bool yields = n && entering_has(&r->entering, n->id, "", mount_now_us(r->m));
     r->postponed = yields && !(r->postponed && step_make_plainer(r->step, ETXTBSY));
     if (r->postponed)

@@ -58,7 +58,7 @@ static struct inode *source(const struct script *s)
     struct inode *n = known(s, step->file), *file = step->file.type == KV_DIR ? NULL : n;
     if (step->node_id || step->kind == STEP_REMOVE)
         return n;
-    if (step->kind == STEP_WRITE || step->kind == STEP_ATTR)
+    if (step_keeps_names(step->kind))
         return occupant(s, &s->at) ? occupant(s, &s->at) : file;
     if (step->kind != STEP_RENAME || !is_real(s, &s->at) || !is_real(s, &s->to))
         return NULL;
@@ -153,7 +153,7 @@ bool script_begin(struct script *s, const struct step *step, struct order *ret_o
     s->to = place_begin(s, &step->to, "to", &ret_order->to);
     name_displaced(s, &s->at, &ret_order->at);
     name_displaced(s, &s->to, &ret_order->to);
-    ret_order->tidy = (step->kind != STEP_WRITE && step->kind != STEP_ATTR) || !occupant(s, &s->at);
+    ret_order->tidy = !step_keeps_names(step->kind) || !occupant(s, &s->at);
     return is_real(s, &s->at) || is_real(s, &s->to) || known(s, step->file);
 }
 
@@ -245,7 +245,7 @@ static struct script_reply look_up_source(struct script *s)
         return error(ENOENT);
     if (!n)
         return ghost(s->at.ghost_id, step->file.type);
-    if (step->kind == STEP_WRITE && n->type != KV_FILE)
+    if (step_writes(step->kind) && n->type != KV_FILE)
         return error(KEEP_DENTRY);
     struct script_reply reply = entry(s, n, step->node_id ? step->node_id : id_of(n));
     return step->kind == STEP_REMOVE ? losing_a_name(reply, step->file) : reply;
@@ -386,7 +386,11 @@ struct script_reply script_answer(struct script *s, const struct script_request 
     case FUSE_RENAME2:
         return change_name(s, r);
     case FUSE_OPEN:
+        s->done |= s->step->kind == STEP_CLOSE;
         return (struct script_reply){SCRIPT_OPEN};
+    case FUSE_SETATTR:
+        s->done = true;
+        return attributes(s, r->node_id);
     case FUSE_FALLOCATE:
     case FUSE_REMOVEXATTR:
         s->done = true;

@@ -16,7 +16,7 @@ void step_free(struct step *s)
 
 bool step_make_plainer(struct step *s, int error)
 {
-    if (s->kind == STEP_WRITE && (error == ETXTBSY || error == EWOULDBLOCK)) {
+    if (step_writes(s->kind) && (error == ETXTBSY || error == EWOULDBLOCK)) {
         s->kind = STEP_ATTR;
         return true;
     }
@@ -79,24 +79,43 @@ static void add_lookup(struct steps *q, struct watch_file file, const struct wat
         append(q, &(struct step){.kind = STEP_LOOKUP, .at.name = text_of(bytes_of(p->path.data, path_len))});
 }
 
-/* The kernel merges equal events, too. Here that keeps a fast writer from filling the queue. */
-static bool is_queued(const struct steps *q, enum step_kind kind, const struct watch_event *e)
+static bool is_for(const struct step *s, const struct watch_event *e)
 {
-    const struct step *s = q->list ? q->list->prev : NULL;
-    for (unsigned i = 0; s && i < MIN(q->count, MERGE_DISTANCE); i++, s = s->prev) {
-        if (s->kind != STEP_WRITE && s->kind != STEP_ATTR)
-            return false;
-        if (s->kind == kind && s->file.ino == e->file.ino && s->at.name && s->at.dir == e->at.parent &&
-            bytes_eq(bytes_str(s->at.name), e->at.name))
-            return true;
-    }
-    return false;
+    return s->file.ino == e->file.ino && s->at.name && s->at.dir == e->at.parent &&
+           bytes_eq(bytes_str(s->at.name), e->at.name);
 }
 
+/* The newest step for the event's file that `selects` accepts, unless a change of names follows it; or NULL. */
+static struct step *newest(const struct steps *q, const struct watch_event *e, bool (*selects)(enum step_kind))
+{
+    struct step *s = q->list ? q->list->prev : NULL;
+    for (unsigned i = 0; s && i < MIN(q->count, MERGE_DISTANCE) && step_keeps_names(s->kind); i++, s = s->prev)
+        if (selects(s->kind) && is_for(s, e))
+            return s;
+    return NULL;
+}
+
+static bool is_attr(enum step_kind kind) { return kind == STEP_ATTR; }
+
+/* The kernel merges equal events, too. Here that keeps a fast writer from filling the queue. */
 static void add_merged(struct steps *q, enum step_kind kind, const struct watch_event *e)
 {
-    if (!is_queued(q, kind, e))
+    const struct step *before = newest(q, e, step_writes(kind) ? step_writes : is_attr);
+    if (!before || before->kind != kind)
         add(q, kind, e, &e->at, &nowhere);
+}
+
+/* A write that is still queued joins its close, so that a loop of open, write and close has equal steps. */
+static void add_close(struct steps *q, const struct watch_event *e)
+{
+    struct step *before = newest(q, e, step_keeps_names);
+    bool joins = before && before->kind == STEP_MODIFY;
+    if (joins) {
+        DL_DELETE(q->list, before);
+        q->count--;
+        step_free(before);
+    }
+    add_merged(q, joins ? STEP_WRITE : STEP_CLOSE, e);
 }
 
 /* A directory keeps its dentry only if the kernel knows the new parent before the rename. */
@@ -121,11 +140,14 @@ static void expand(struct steps *q, const struct watch_event *e)
     case WATCH_CREATE:
     case WATCH_MKDIR:
         add(q, STEP_CREATE, e, &e->at, &nowhere);
-        if (e->op == WATCH_CREATE && e->file.type == KV_FILE)
-            add(q, STEP_WRITE, e, &e->at, &nowhere);
+        if (e->op == WATCH_CREATE && e->file.type == KV_FILE && (e->size || !e->unclosed))
+            add(q, e->unclosed ? STEP_MODIFY : STEP_WRITE, e, &e->at, &nowhere);
         break;
     case WATCH_WRITE:
-        add_merged(q, STEP_WRITE, e);
+        add_merged(q, e->unclosed ? STEP_MODIFY : STEP_WRITE, e);
+        break;
+    case WATCH_CLOSE:
+        add_close(q, e);
         break;
     case WATCH_ATTR:
         add_merged(q, STEP_ATTR, e);

@@ -15,7 +15,17 @@ enum step_kind {
     STEP_RENAME,     /* IN_MOVED_FROM, IN_MOVED_TO, IN_MOVE_SELF */
     STEP_EXCHANGE,   /* IN_MOVED_FROM and IN_MOVED_TO for both names */
     STEP_LOOKUP,     /* No event: a real lookup of the path `at.name`, which shows the kernel where a directory is. */
+    STEP_MODIFY,     /* IN_MODIFY */
+    STEP_CLOSE,      /* IN_OPEN, IN_CLOSE_WRITE */
 };
+
+/* The helper needs write access to the file, which excludes execve(2). */
+static inline bool step_writes(enum step_kind kind)
+{
+    return kind == STEP_WRITE || kind == STEP_MODIFY || kind == STEP_CLOSE;
+}
+
+static inline bool step_keeps_names(enum step_kind kind) { return step_writes(kind) || kind == STEP_ATTR; }
 
 struct step_place {
     uint64_t dir; /* The stored number. 0: the cluster's root. */

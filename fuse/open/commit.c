@@ -100,6 +100,7 @@ static void commit_request(struct handle *h, struct kv_request *ret_q)
     } else
         write_buffer_request(&h->commit.batch.buffer, ret_q);
     deferred_request(&h->commit.batch.deferred, ret_q);
+    ret_q->flags |= close_notice_commit_flag(&h->notice, h->commit.call, !handle_has_pending(h));
 }
 
 /* `r` is NULL if nothing had to be sent. */
@@ -275,6 +276,8 @@ static void commit_done(struct call *c, const struct client_effect *e)
         reconcile(c);
         return;
     }
+    if (!e->err)
+        close_notice_stored(&h->notice, c, h->node, e->reply);
     bool again = retry_as_patch(h, e->err);
     bool gone = e->err == RGKV_NOT_FOUND && (h->node->ino || !h->commit.batch.buffer.whole);
     bool beaten = e->err == RGKV_VERSION; /* Another mount has begun the value first. */

@@ -27,6 +27,7 @@ void handle_note_mapped(struct handle *h)
 
 static void handle_free(struct handle *h)
 {
+    close_notice_send(&h->notice, h->m, h->node);
     if (h->may_be_mapped)
         DL_DELETE2(h->m->mapped, h, mapped_prev, mapped_next);
     dirty_release(h);

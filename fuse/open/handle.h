@@ -8,6 +8,7 @@
 #include "fuse/caller/uring.h"
 #include "fuse/caller/users.h"
 #include "fuse/open/ahead.h"
+#include "fuse/open/close_notice.h"
 #include "fuse/open/commit.h"
 #include "fuse/open/dirty.h"
 #include "fuse/open/retain.h"
@@ -33,6 +34,7 @@ struct handle {
     struct batch pending;        /* The writes that are not sent yet (dirty.h). */
     struct dirty dirty;          /* The attributes that go with them. */
     struct commit commit;        /* The commit in flight, and the calls that wait for it. */
+    struct close_notice notice;  /* The report of its close to other mounts. */
     struct read_version version; /* The version being read. */
     struct retained *retained;   /* Its copy, in case it is replaced; NULL if none can be needed. */
     struct ahead ahead;          /* Prefetched blocks. */

@@ -77,6 +77,7 @@ static void copied(struct call *call, const struct client_effect *e)
         call_reply_err(call, e->err, e->why);
     } else {
         commit_cloned(c->to);
+        close_notice_stored(&c->to->notice, call, c->to->node, e->reply);
         attr_changed(m, c->to->node, e->reply, ATTR_REPLACED);
         call_reply_write(call, c->size);
     }
@@ -93,7 +94,7 @@ static void copy_send(struct copy_call *c, const struct clone_source *from)
                            .mode = dirty_mode(to, &c->call),
                            .uid = to->dirty.uid,
                            .gid = to->dirty.gid,
-                           .flags = KV_CLONE};
+                           .flags = KV_CLONE | close_notice_flag(&c->call)};
     if (to->pending.buffer.fresh || !to->pending.buffer.whole)
         q.flags |= KV_IF_EMPTY;
     if (c->call.clears_suid)

@@ -215,6 +215,7 @@ static void create_excl_done(struct call *call, const struct client_effect *e)
     attr_seen(call->m, n, &a);
     struct handle *h = create_handle(c, n);
     h->dirty.empty = true;
+    close_notice_stored(&h->notice, call, n, e->reply);
     create_reply(c, n, h);
 }
 
@@ -265,8 +266,8 @@ void fs_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode,
     memcpy(c->name, name, strlen(name) + 1);
     if (fi->flags & O_EXCL)
         call_ask(&c->call,
-                 &(struct kv_request){.op = KV_PUT, .flags = KV_CREATE_ONLY, .key = key_bytes_of(&k), .mode = mode & 07777, .uid = who->uid,
-                                      .gid = attr_new_gid(c->call.node, who)},
+                 &(struct kv_request){.op = KV_PUT, .flags = KV_CREATE_ONLY | close_notice_flag(&c->call), .key = key_bytes_of(&k),
+                                      .mode = mode & 07777, .uid = who->uid, .gid = attr_new_gid(c->call.node, who)},
                  create_excl_done);
     else
         create_numbered(c, &k);
@@ -433,8 +434,10 @@ void fs_release(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
     lock_released(mount_of(req), ino, fi);
     fuse_reply_err(req, 0); /* nobody waits for it */
-    if (control_is(ino))
+    if (control_is(ino)) {
         control_release(fi);
-    else
-        commit_and_release(handle_of(fi));
+        return;
+    }
+    handle_of(fi)->notice.closed = true;
+    commit_and_release(handle_of(fi));
 }

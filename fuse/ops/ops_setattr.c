@@ -366,9 +366,9 @@ static void resize_path_send(struct call *call, enum rgkv_err err, const char *w
         call_reply_err(call, err, why);
         return;
     }
-    uint32_t clears = c->clears ? KV_CLEAR_SUID : 0;
-    struct kv_request put = {.op = KV_PUT, .flags = KV_MUST_EXIST | clears};
-    struct kv_request cut = {.op = KV_PATCH, .flags = KV_TRUNCATE | clears | attr_in_place_flag(call), .new_size = c->size};
+    uint32_t flags = (c->clears ? KV_CLEAR_SUID : 0) | close_notice_flag(call); /* truncate(2) closes no file */
+    struct kv_request put = {.op = KV_PUT, .flags = KV_MUST_EXIST | flags};
+    struct kv_request cut = {.op = KV_PATCH, .flags = KV_TRUNCATE | flags | attr_in_place_flag(call), .new_size = c->size};
     call_ask_node(call, call->node, c->size ? &cut : &put, resize_done);
 }
 

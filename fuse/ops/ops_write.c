@@ -72,6 +72,7 @@ static void append_answer(struct write_call *c, const struct client_effect *e)
         return;
     }
     commit_appended(c->h);
+    close_notice_stored(&c->h->notice, call, c->h->node, e->reply);
     attr_changed(call->m, c->h->node, e->reply, ATTR_APPENDED);
     write_reply(c);
 }
@@ -108,6 +109,7 @@ static void write_append(struct call *call, enum rgkv_err err, const char *why)
     }
     struct kv_request q = {.op = KV_APPEND, .flags = call->clears_suid ? KV_CLEAR_SUID : 0, .data = data_of(c), .mode = dirty_mode(c->h, call),
                            .uid = c->h->dirty.uid, .gid = c->h->dirty.gid};
+    q.flags |= close_notice_flag(call);
     if (handle_has_pending(c->h)) /* The append carries the buffered creation. */
         call->stamp = MIN(call->stamp, c->h->pending.stamp);
     call->appends = true;

@@ -13,7 +13,7 @@ const char *watch_op_word(enum watch_op op)
         [WATCH_LINK] = "link",         [WATCH_RENAME] = "rename",       [WATCH_EXCHANGE] = "exchange",
         [WATCH_MOVED_IN] = "moved-in", [WATCH_MOVED_OUT] = "moved-out",
     };
-    static_assert(ARRAY_LEN(words) == WATCH_OP_LAST + 1, "each operation has a word");
+    static_assert(ARRAY_LEN(words) == WATCH_OP_LAST, "each operation but WATCH_CLOSE has a word");
     ASSERT(op && (size_t)op < ARRAY_LEN(words));
     return words[op];
 }

@@ -368,7 +368,8 @@ static void reported(void *arg, const struct watch_report *report)
         started(r, report->revision);
         break;
     case WATCH_EVENT:
-        changed(r, *report->event);
+        if (report->event->op != WATCH_CLOSE) /* A line stands for a change. */
+            changed(r, *report->event);
         break;
     case WATCH_ENDED:
         (r->opening ? refused : ended)(r, report);

@@ -95,11 +95,18 @@ static bool snapshot_fields_fit(const struct kv_request *q)
     return !flags || (q->op == KV_LIST && (flags & ~(uint32_t)KV_ONLY_NAME) == KV_ALL_SHARDS);
 }
 
+static bool close_flags_fit(const struct kv_request *q)
+{
+    if (q->flags & KV_UNCLOSED && q->op != KV_PUT && q->op != KV_APPEND && q->op != KV_PATCH)
+        return false;
+    return !(q->flags & KV_CLOSED) || (q->op == KV_SETATTR && q->key.len && !q->set && !(q->flags & KV_CHOWN));
+}
+
 static enum rgkv_err shape_check(const struct kv_request *q, uint32_t nshards)
 {
     if (!kv_op_known(q->op) || q->flags & ~(uint32_t)KV_FLAGS_ALL || q->set & ~(uint32_t)KV_SET_ALL || q->mode > 07777)
         return RGKV_INVALID;
-    if (q->shard >= nshards || !inodes_fields_fit(q) || !snapshot_fields_fit(q))
+    if (q->shard >= nshards || !inodes_fields_fit(q) || !snapshot_fields_fit(q) || !close_flags_fit(q))
         return RGKV_INVALID;
     if (q->flags & (KV_UPLOADED | KV_CLONE | KV_IF_EMPTY) && q->op != KV_PUT)
         return RGKV_INVALID;
@@ -316,6 +323,8 @@ enum rgkv_err kv_request_check(const struct kv_request *q, uint32_t nshards)
 
 uint32_t kv_request_format(const struct kv_request *q)
 {
+    if (q->flags & (KV_UNCLOSED | KV_CLOSED))
+        return FORMAT_RECOVERY;
     if (is_txn(q->op) || q->op == KV_EXPIRE || q->op == KV_OWNER_RENEW || q->flags & KV_LIFETIMES || kv_op_is_watch(q->op))
         return FORMAT_WATCHES;
     if (q->fs_snapshot)

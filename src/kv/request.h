@@ -118,7 +118,10 @@ enum kv_flag {
     /* RENAME_TARGET: the data ends with the file's lifetime. LOCK_LIST: ephemeral files are listed, too. */
     KV_LIFETIMES = 1 << 21,
     KV_MAY_WAIT = 1 << 22, /* WATCH_POLL: the leader may hold it until there are events. */
-    KV_FLAGS_ALL = (1 << 23) - 1,
+    /* For watchers (watch/protocol.h; FORMAT_RECOVERY). */
+    KV_UNCLOSED = 1 << 23, /* PUT, APPEND, PATCH: no close of the file comes with this write. */
+    KV_CLOSED = 1 << 24,   /* SETATTR without `set`: a writer has closed the file, which does not change. */
+    KV_FLAGS_ALL = (1 << 25) - 1,
 };
 enum { KV_SET_MODE = 1, KV_SET_UID = 2, KV_SET_GID = 4, KV_SET_ATIME = 8, KV_SET_MTIME = 16, KV_SET_ALL = 31 };
 

@@ -21,7 +21,7 @@ struct held_poll {
     uint64_t asked; /* The first value of `after`. */
     uint64_t arrived_us;
     uint64_t deadline_us; /* Then it gets a reply, even an empty one. */
-    bool batches;
+    bool batches, closes;
     uint64_t conn, request_id, client, within;
     struct prefetch_wait prefetch;
     struct buf filter;
@@ -103,6 +103,7 @@ void watch_polls_hold(struct node *n, struct replica *r, uint64_t conn, uint64_t
                             .arrived_us = n->now_us,
                             .deadline_us = n->now_us + (watch_poll_needs_round(r, q) ? 0 : WATCH_HOLD_US),
                             .batches = p.batches,
+                            .closes = p.closes,
                             .conn = conn,
                             .request_id = request_id,
                             .client = q->client,
@@ -163,7 +164,7 @@ static enum rgkv_err read_page(struct node *n, struct replica *r, struct held_po
 {
     struct buf *data = &r->watch_polls.request_data;
     buf_clear(data);
-    watch_poll_put(data, &(struct watch_poll){h->after, buf_bytes(&h->filter)});
+    watch_poll_put(data, &(struct watch_poll){h->after, buf_bytes(&h->filter), .closes = h->closes});
     const struct kv_request q = {
         .op = KV_WATCH_POLL, .shard = h->shard, .client = h->client, .within = h->within, .data = buf_bytes(data)};
     return prefetch_read(n, r, read_events, &q, &h->prefetch, ret_reply);

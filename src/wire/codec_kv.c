@@ -63,13 +63,16 @@ static void take_attr(struct body_in *in, struct kv_attr *a)
     a->ctime_ns = (int64_t)take_number(in);
 }
 
+#define IS_UNWATCHED 2u /* Beside `more`. Only the reply to a request of FORMAT_RECOVERY has it. */
+
 static void kv_reply_encode(const struct msg *m, struct body_out *o)
 {
     const struct kv_reply *r = &m->kv_reply;
     put_number(o, r->err);
     put_number(o, r->shard_time_us);
     put_attr(o, &r->attr);
-    put_pair(o, r->has_attr, r->more | (r->base_before ? HAS_TAIL : 0) | (r->facts.len ? HAS_LEASE : 0));
+    put_pair(o, r->has_attr,
+             r->more | (r->unwatched ? IS_UNWATCHED : 0) | (r->base_before ? HAS_TAIL : 0) | (r->facts.len ? HAS_LEASE : 0));
     put_number(o, r->err ? r->leader_member : r->attr.links | (uint64_t)r->attr.indexed << 32); /* release 0.1.0 reads it of NOT_LEADER alone */
     put_bytes(o, r->data);
     put_text(o, r->leader_addr);
@@ -87,7 +90,8 @@ static void kv_reply_decode(struct body_in *in, struct msg *m)
     take_attr(in, &r->attr);
     take_pair(in, &has_attr, &more);
     r->has_attr = in_bool(in, has_attr);
-    r->more = in_bool(in, more & ~(HAS_TAIL | HAS_LEASE));
+    r->more = in_bool(in, more & ~(IS_UNWATCHED | HAS_TAIL | HAS_LEASE));
+    r->unwatched = more & IS_UNWATCHED;
     uint64_t number = take_number(in);
     r->leader_member = r->err ? number : 0;
     r->attr.links = r->err ? 0 : (uint32_t)number;

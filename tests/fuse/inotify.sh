@@ -9,6 +9,31 @@ one_group
 PYTHONPATH=$(realpath "$top_srcdir/tests/fuse")
 export PYTHONPATH PYTHONDONTWRITEBYTECODE=1 work rgkvfs
 
+# These cases come first, because a shard stays watched for an hour.
+mount_start b || exit 1
+check "closes in shards that nobody watches" cases "$m" "$work/b" <<'PY'
+from inotify_help import *
+
+def revision(path): return int(os.getxattr(path, "user.rgkv.version"))
+
+@case
+def they_cost_no_commit_and_a_later_watch_or_a_rename_still_reports_them(a, b):
+    for i in range(5): put(f"{a}/{i}", b"x")
+    equal(min(revision(f"{a}/{i + 1}") - revision(f"{a}/{i}") for i in range(4)), 1)
+    early = open(f"{a}/early", "wb", 0)
+    early.write(b"x")
+    time.sleep(1)  # The writer's mount relies so long on the reply that nobody watches.
+    w = Watcher().watch(b)
+    early.close()
+    equal(w.so_far(a), ["CLOSE_WRITE early"])
+    for i in range(4):
+        with open(f"{top_a}/moved{i}", "wb", 0) as f:
+            f.write(b"x")
+            os.rename(f.name, f"{a}/moved{i}")
+        w.until(f"CLOSE_WRITE moved{i}")
+PY
+mount_stop b
+
 cat >"$work/events.py" <<'PY'
 from inotify_help import *
 import subprocess, tempfile
@@ -27,6 +52,7 @@ CHANGES = {
     "create": lambda: put("new", b"x"),
     "append": lambda: append("new"),
     "overwrite": lambda: put("new", b"y"),
+    "truncate": lambda: os.truncate("new", 3),
     "chmod": lambda: os.chmod("new", 0o600),
     "setxattr": lambda: set_attribute("new"),
     "rename": lambda: os.rename("new", "newer"),
@@ -151,7 +177,7 @@ def what_the_kernel_refuses_gets_a_plainer_event(a, b):
     signal.signal(signal.SIGIO, signal.SIG_IGN)
     fcntl.fcntl(os.open(f"{b}/leased", os.O_RDONLY), fcntl.F_SETLEASE, fcntl.F_RDLCK)
     append(f"{a}/leased")
-    equal(w.so_far(a), ["ATTRIB leased"])
+    equal([e for e in w.so_far(a) if e != "MODIFY leased"], ["ATTRIB leased"])
     checked(libc.mount(b"none", f"{b}/covered".encode(), b"tmpfs", 0, None))
     os.rename(f"{a}/covered", f"{a}/moved")
     events = w.so_far(a)
@@ -178,6 +204,135 @@ for options in $variants; do
     check_same "no error is recorded" "$(grep inotify "$work/b/.ctrl/error")" ""
     mount_stop b
 done
+
+cat >"$work/closes.py" <<'PY'
+from inotify_help import *
+import fcntl, mmap, signal, subprocess
+
+PAGE = bytes(65536)
+
+def closes(w, a): return [e for e in w.so_far(a) if e.startswith("CLOSE_WRITE")]
+
+def is_reported_at_the_last_close(w, a, close, name="f"):
+    equal(closes(w, a), [])
+    close()
+    equal(w.so_far(a), [f"CLOSE_WRITE {name}"])
+    equal(w.so_far(a), [])
+
+def stored(path, data=PAGE, flags=os.O_WRONLY):
+    fd = os.open(path, flags | os.O_CREAT)
+    os.write(fd, data), os.fsync(fd)
+    return fd
+
+@case
+def a_slow_upload_is_closed_once_and_whole(a, b):
+    w = Watcher().watch(b)
+    with open(f"{a}/f", "wb", 0) as upload:
+        upload.write(PAGE)
+        equal(w.until("MODIFY f"), ["CREATE f"])
+        equal(closes(w, a), [])
+        upload.write(PAGE)
+    equal(w.until("CLOSE_WRITE f"), ["MODIFY f"])
+    equal((read(f"{b}/f"), w.so_far(a)), (PAGE * 2, []))
+
+@case
+def each_kind_of_stored_write_gives_only_modify(a, b):
+    w = Watcher().watch(b)
+    for flags in os.O_EXCL, os.O_APPEND, os.O_TRUNC, os.O_SYNC:
+        fd = os.open(f"{a}/f", os.O_WRONLY | os.O_CREAT | flags)
+        for data in b"short", PAGE:
+            os.write(fd, data), os.fsync(fd)
+            equal([e for e in w.so_far(a) if e != "CREATE f"], ["MODIFY f"])
+        os.ftruncate(fd, 3)
+        is_reported_at_the_last_close(w, a, lambda: os.close(fd))
+
+@case
+def an_empty_file_is_closed_too(a, b):
+    w = Watcher().watch(b)
+    fd = os.open(f"{a}/f", os.O_WRONLY | os.O_CREAT | os.O_EXCL)
+    is_reported_at_the_last_close(w, a, lambda: os.close(fd))
+    put(f"{a}/g")
+    w.until("CLOSE_WRITE g")
+    equal(w.so_far(a), [])
+
+@case
+def copies_of_the_descriptor_and_children_close_nothing(a, b):
+    w = Watcher().watch(b)
+    fd = stored(f"{a}/f")
+    copy = os.dup(fd)
+    subprocess.run(["head", "-c", "70000", "/dev/zero"], stdout=fd, check=True)
+    os.write(fd, PAGE), os.close(fd), os.fsync(copy)
+    is_reported_at_the_last_close(w, a, lambda: os.close(copy))
+
+@case
+def each_of_two_writers_has_its_close(a, b):
+    w = Watcher().watch(b)
+    for fd in [stored(f"{a}/f", flags=os.O_WRONLY | os.O_APPEND) for _ in range(2)]:
+        is_reported_at_the_last_close(w, a, lambda: os.close(fd))
+
+@case
+def a_mapping_keeps_the_file_open(a, b):
+    w = Watcher().watch(b)
+    fd = stored(f"{a}/f", flags=os.O_RDWR)
+    pages = outcome(mmap.mmap, fd, len(PAGE))
+    if pages == "ENODEV": return  # Shared mappings need Linux 6.6, or the option cache=SECONDS.
+    os.close(fd)
+    pages[:3] = b"new"
+    pages.flush()
+    is_reported_at_the_last_close(w, a, pages.close)
+
+@case
+def a_close_that_ends_a_lock_is_reported(a, b):
+    w = Watcher().watch(b)
+    fd = stored(f"{a}/f")
+    fcntl.flock(fd, fcntl.LOCK_EX), os.write(fd, b"x"), os.fsync(fd)
+    is_reported_at_the_last_close(w, a, lambda: os.close(fd))
+
+@case
+def copies_are_closed_once(a, b):
+    put(f"{a}/source", os.urandom(9 << 20))
+    w = Watcher().watch(b)
+    for program in ["cp"], ["cp", "-p", "--reflink=never"]:
+        subprocess.run([*program, f"{a}/source", f"{a}/f"], check=True)
+        events = w.so_far(a)
+        equal((events[-1], events.count("CLOSE_WRITE f")), ("CLOSE_WRITE f", 1))
+        assert read(f"{b}/f") == read(f"{a}/source")
+
+@case
+def a_close_and_a_rename_keep_their_order(a, b):
+    w = Watcher().watch(b)
+    for _ in range(10):
+        replace(f"{a}/f", b"x")
+        equal(w.so_far(a), ["CREATE f.new", "MODIFY f.new", "CLOSE_WRITE f.new", "MOVED_FROM f.new", "MOVED_TO f"])
+    fd = stored(f"{a}/f")
+    os.rename(f"{a}/f", f"{a}/g")
+    is_reported_at_the_last_close(w, a, lambda: os.close(fd), "g")
+
+@case
+def an_upgrade_of_the_writers_mount_closes_nothing(a, b):
+    w = Watcher().watch(b)
+    fd = stored(f"{a}/f")
+    subprocess.run([os.environ["rgkvfs"], "upgrade", top_a], check=True, stdout=subprocess.DEVNULL)
+    is_reported_at_the_last_close(w, a, lambda: os.close(fd))
+
+@case
+def the_end_of_the_writers_mount_closes_nothing(a, b):
+    w, pid = Watcher().watch(b), int(sys.argv[3])
+    fd = stored(f"{a}/f")
+    os.write(fd, PAGE)
+    os.kill(pid, signal.Signals[sys.argv[4]])
+    wait_until(30, lambda: outcome(read, f"/proc/{pid}/cmdline") in (b"", "ENOENT", "ESRCH"), "the mount ends")
+    equal(closes(w, f"{os.environ['m']}/{os.path.basename(b)}"), [])
+PY
+export m
+mount_start b || exit 1
+for writer in auto:SIGKILL close:SIGTERM; do
+    name=${writer%:*}
+    mount_start "$name" "commit=$name" || exit 1
+    check "closes on a mount with commit=$name" \
+        cases "$work/$name" "$work/b" "$(mount_pid "$name")" "${writer#*:}" <"$work/closes.py"
+done
+mount_stop b
 
 cat >"$work/faults.py" <<'PY'
 from inotify_help import *
@@ -401,6 +556,9 @@ if has fusermount3 "the mount of a user" && has inotifywait "the mount of a user
     echo $! >>"$work/pids"
     knock() { mkdir "$m/$1/$RANDOM$RANDOM" && as $user grep -q "$2" "$3"; }
     check "a user's mount reports changes" wait_until 30 knock own CREATE "$work/said"
+    install -m 666 /dev/null "$m/own/foreign"
+    append_to_foreign() { echo x >&3 && grep -q "MODIFY foreign" "$work/said"; }
+    check "and writes to an open file of another owner" wait_until 30 append_to_foreign 3>>"$m/own/foreign"
     check "and says where it may not" wait_until 30 knock conf "may not write" "$work/user/.ctrl/error"
     kill $!
 fi

@@ -72,9 +72,9 @@ static void print_place(struct buf *out, const struct watch_place *p)
 
 static void print_event(struct buf *out, const struct watch_event *e)
 {
-    static const char *const ops[] = {"",      "create", "write",  "attr",     "remove", "mkdir",
-                                      "rmdir", "link",   "rename", "exchange", "in",     "out"};
-    buf_printf(out, "%s%s", e->own ? "own " : "", ops[e->op]);
+    static const char *const ops[] = {"",     "create", "write",    "attr", "remove", "mkdir", "rmdir",
+                                      "link", "rename", "exchange", "in",   "out",    "close"};
+    buf_printf(out, "%s%s%s", e->own ? "own " : "", e->unclosed ? "unclosed " : "", ops[e->op]);
     print_place(out, &e->at);
     if (e->to.path.len)
         print_place(out, &e->to);
@@ -391,6 +391,57 @@ static void a_shard_sends_a_credential_nothing_from_outside(void **state)
     buf_release(&all);
 }
 
+/* ---- closes ---- */
+
+static enum rgkv_err with_flag(struct world *w, enum kv_op op, const char *key, uint32_t flag)
+{
+    return rig_do(w->rig, (struct kv_request){.op = op, .key = bytes_str(key), .flags = flag});
+}
+
+static void write_twice_and_close(struct world *w, const char *key)
+{
+    assert_int_equal(with_flag(w, KV_PUT, key, KV_UNCLOSED), RGKV_OK);
+    assert_int_equal(with_flag(w, KV_APPEND, key, KV_UNCLOSED), RGKV_OK);
+    uint64_t version = version_of(w->rig, key);
+    assert_int_equal(with_flag(w, KV_SETATTR, key, KV_CLOSED), RGKV_OK);
+    assert_int_equal(version_of(w->rig, key), version);
+}
+
+static void a_close_has_an_event_and_changes_nothing(void **state)
+{
+    struct world *w = *state;
+    w->engine->view.format = FORMAT_RECOVERY;
+    fake_view_newer(w->engine);
+    struct seen *s = watch(w, WATCH_TREE, "d");
+    write_twice_and_close(w, "d/f");
+    expect(w, s, "unclosed create d/f;unclosed write d/f;close d/f;");
+    assert_int_equal(with_flag(w, KV_SETATTR, "d/none", KV_CLOSED), RGKV_NOT_FOUND);
+    assert_int_equal(with_flag(w, KV_SETATTR, "d/in", KV_CLOSED), RGKV_IS_DIR);
+    assert_int_equal(with_flag(w, KV_PUT, "d/f", KV_CLOSED), RGKV_INVALID);
+    assert_int_equal(with_flag(w, KV_DELETE, "d/f", KV_UNCLOSED), RGKV_INVALID);
+    expect(w, s, "");
+}
+
+static void an_older_watcher_gets_the_events_that_it_knows(void **state)
+{
+    struct world *w = *state;
+    struct seen *s = watch(w, WATCH_TREE, "d");
+    write_twice_and_close(w, "d/f");
+    expect(w, s, "create d/f;write d/f;");
+}
+
+static void only_an_unclosed_write_learns_that_nobody_watches(void **state)
+{
+    struct world *w = *state;
+    assert_int_equal(with_flag(w, KV_PUT, "d/f", 0), RGKV_OK);
+    assert_false(w->rig->last.reply.unwatched);
+    assert_int_equal(with_flag(w, KV_PUT, "d/f", KV_UNCLOSED), RGKV_OK);
+    assert_true(w->rig->last.reply.unwatched);
+    watch(w, WATCH_TREE, "d");
+    assert_int_equal(with_flag(w, KV_PUT, "d/f", KV_UNCLOSED), RGKV_OK);
+    assert_false(w->rig->last.reply.unwatched);
+}
+
 /* ---- positions ---- */
 
 static void a_watch_resumes_without_disturbing_the_others_of_its_shard(void **state)
@@ -575,6 +626,9 @@ int main(void)
         TEST(a_path_that_is_too_long_is_shortened_and_still_found),
         TEST(a_mount_of_a_directory_sees_nothing_outside),
         TEST(a_shard_sends_a_credential_nothing_from_outside),
+        TEST(a_close_has_an_event_and_changes_nothing),
+        TEST(an_older_watcher_gets_the_events_that_it_knows),
+        TEST(only_an_unclosed_write_learns_that_nobody_watches),
         TEST(a_watch_resumes_without_disturbing_the_others_of_its_shard),
         TEST(a_paused_watch_loses_events_only_beyond_the_history_and_is_told),
         TEST(a_history_exists_only_while_it_is_renewed),

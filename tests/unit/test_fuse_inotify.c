@@ -107,6 +107,53 @@ static void writes_merge_but_not_across_a_change_of_names(void **state)
     assert_int_equal(queue.count, 4);
 }
 
+static void add_unclosed(enum watch_op op, uint64_t size)
+{
+    struct watch_event e = event(op, STORED(2), KV_FILE, "f", "");
+    e.unclosed = true;
+    e.size = size;
+    add(e);
+}
+
+static void add_close(void) { add(event(WATCH_CLOSE, STORED(2), KV_FILE, "f", "")); }
+
+/* The list ends with 0. */
+static void take_steps(const enum step_kind *kinds)
+{
+    for (; *kinds; kinds++) {
+        struct step *s = steps_take(&queue);
+        assert_non_null(s);
+        assert_int_equal(s->kind, *kinds);
+        step_free(s);
+    }
+    assert_int_equal(queue.count, 0);
+}
+
+static void only_a_close_gives_a_step_that_closes(void **state)
+{
+    add_unclosed(WATCH_CREATE, 0);
+    take_steps((enum step_kind[]){STEP_CREATE, 0});
+    add_unclosed(WATCH_CREATE, 1);
+    add_unclosed(WATCH_WRITE, 2);
+    take_steps((enum step_kind[]){STEP_CREATE, STEP_MODIFY, 0});
+    add_close();
+    take_steps((enum step_kind[]){STEP_CLOSE, 0});
+}
+
+static void queued_closes_merge_and_keep_their_order_with_other_steps(void **state)
+{
+    for (unsigned i = 0; i < 10; i++) {
+        add_unclosed(WATCH_WRITE, 1);
+        add_close();
+    }
+    add_unclosed(WATCH_WRITE, 1);
+    add(event(WATCH_ATTR, STORED(2), KV_FILE, "f", ""));
+    add_close();
+    add_unclosed(WATCH_WRITE, 1);
+    add_close();
+    take_steps((enum step_kind[]){STEP_WRITE, STEP_MODIFY, STEP_ATTR, STEP_CLOSE, STEP_WRITE, 0});
+}
+
 static void a_full_queue_refuses_events(void **state)
 {
     for (unsigned i = 0; i < STEPS_MAX; i++)
@@ -123,7 +170,7 @@ static void no_call_that_changes_anything_is_passed_on(void **state)
     static const uint32_t changes[] = {FUSE_SETATTR,  FUSE_SYMLINK,     FUSE_MKNOD,     FUSE_MKDIR,  FUSE_UNLINK,
                                        FUSE_RMDIR,    FUSE_RENAME,      FUSE_RENAME2,   FUSE_LINK,   FUSE_OPEN,
                                        FUSE_SETXATTR, FUSE_REMOVEXATTR, FUSE_FALLOCATE, FUSE_CREATE, 4000};
-    for (enum step_kind kind = 0; kind <= STEP_LOOKUP; kind++) {
+    for (enum step_kind kind = 0; kind <= STEP_CLOSE; kind++) {
         struct step any = {kind, {STORED(2), KV_FILE}, .at = {DIR_INO, "f"}, .to = {DIR_INO, "g"}};
         if (kind)
             assert_true(script_begin(&script, &any, &order));
@@ -267,6 +314,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(an_own_change_and_a_second_report_give_no_step),
         TEST(writes_merge_but_not_across_a_change_of_names),
+        TEST(only_a_close_gives_a_step_that_closes),
+        TEST(queued_closes_merge_and_keep_their_order_with_other_steps),
         TEST(a_full_queue_refuses_events),
         TEST(no_call_that_changes_anything_is_passed_on),
         TEST(a_creation_leaves_no_name_behind),

@@ -66,7 +66,7 @@ static bool attr_eq(const struct kv_attr *a, const struct kv_attr *b)
 static bool kv_reply_eq(const struct kv_reply *a, const struct kv_reply *b)
 {
     return EQ(err) && EQ(shard_time_us) && attr_eq(&a->attr, &b->attr) && EQ(has_attr) && EQ(more) && EQ_BYTES(data) &&
-           EQ(leader_member) && EQ_TEXT(leader_addr) && EQ(base_before) && EQ_BYTES(facts);
+           EQ(leader_member) && EQ_TEXT(leader_addr) && EQ(base_before) && EQ_BYTES(facts) && EQ(unwatched);
 }
 
 static bool pull_eq(const struct msg_pull *a, const struct msg_pull *b)

@@ -213,6 +213,7 @@ static void random_kv_reply(struct prng *p, struct arena *a, struct kv_reply *r)
     if (random_bool(p))
         r->facts = random_bytes(p, a, FACTS_BYTES_MAX);
     r->base_before = r->more ? r->shard_time_us : 0;
+    r->unwatched = r->shard_time_us & 1;
 }
 
 static void random_pull(struct prng *p, struct arena *a, struct msg_pull *u)

@@ -158,6 +158,7 @@ const struct watch_event *dispatch_event(struct watcher *w, const struct watch *
         .shard = q->shard,
         .revision = e.revision,
         .own = e.client == client_id(w->engine),
+        .unclosed = e.unclosed,
         .file = e.file,
         .size = e.size,
         .other = e.other,

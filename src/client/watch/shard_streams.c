@@ -143,7 +143,10 @@ static uint64_t poll_begin(struct watcher *w, struct stream *s)
     if (s->changed)
         stream_refresh(s);
     buf_clear(&w->room.data);
-    watch_poll_put(&w->room.data, &(struct watch_poll){s->position, buf_bytes(&s->filter), pace_batches(&s->pace)});
+    watch_poll_put(&w->room.data, &(struct watch_poll){.after = s->position,
+                                                       .filter = buf_bytes(&s->filter),
+                                                       .batches = pace_batches(&s->pace),
+                                                       .closes = client_view(w->engine)->format >= FORMAT_RECOVERY});
     w->room.request = (struct kv_request){.op = KV_WATCH_POLL,
                                           .shard = s->shard,
                                           .flags = KV_MAY_WAIT,

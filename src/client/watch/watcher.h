@@ -58,6 +58,7 @@ struct watch_event {
     uint32_t shard;
     uint64_t revision; /* The file's version after the change. The events for the names of one file share it. */
     bool own;          /* This client has made the change, and not by a transaction. */
+    bool unclosed;     /* CREATE, WRITE: no close came with the change. A later event reports it, if there is one. */
     struct watch_file file;
     uint64_t size;           /* Of `file`. */
     struct watch_file other; /* The file that a RENAME or MOVED_IN has replaced; the second file of an EXCHANGE. */

@@ -184,6 +184,19 @@ static enum rgkv_err op_setattr(struct op *o)
     return RGKV_OK;
 }
 
+/* The event takes a revision of the shard, but the file keeps its version. */
+static enum rgkv_err op_closed(struct op *o)
+{
+    struct meta m;
+    bool found = op_find_file(o, &m);
+    enum rgkv_err err = op_conditions(o, found, &m);
+    if (!err)
+        err = found ? file_only(&m) : op_missing(&o->at);
+    if (!err)
+        watch_note(o, WATCH_CLOSE, o->at.key, &m.attr);
+    return err;
+}
+
 static enum rgkv_err op_setattr_root(struct op *o)
 {
     enum rgkv_err err = root_setattr(o);
@@ -277,6 +290,8 @@ enum rgkv_err op_execute(struct op *o)
     case KV_DELETE:
         return op_delete(o);
     case KV_SETATTR:
+        if (o->q->flags & KV_CLOSED)
+            return op_closed(o);
         return o->q->key.len ? op_setattr(o) : op_setattr_root(o);
     case KV_MKDIR:
         return op_mkdir(o);

@@ -180,7 +180,7 @@ bool row_valid(uint32_t format, uint32_t shard, uint32_t nshards, struct bytes k
     case ROW_TXN_OUTCOME:
         return format >= FORMAT_WATCHES && txn_row_valid(nshards, key, value);
     case ROW_WATCH:
-        return format >= FORMAT_WATCHES && watch_row_valid(key, value);
+        return format >= FORMAT_WATCHES && watch_row_valid(format, key, value);
     case ROW_LIFETIME:
         return format >= FORMAT_WATCHES && lifetime_row_valid(key, value);
     case ROW_TOTALS:

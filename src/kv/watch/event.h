@@ -18,8 +18,9 @@ enum watch_op {
     /* One half of a rename. The other name is in another shard, or outside of what the watcher may see. */
     WATCH_MOVED_IN,
     WATCH_MOVED_OUT,
+    WATCH_CLOSE, /* No change: a writer has closed the file after `unclosed` writes. Each name has an event. */
 };
-enum { WATCH_OP_LAST = WATCH_MOVED_OUT };
+enum { WATCH_OP_LAST = WATCH_CLOSE };
 
 struct watch_file {
     uint64_t ino;      /* The stored number, as in struct kv_attr. 0: the cluster's root, or no file. */

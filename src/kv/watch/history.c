@@ -53,13 +53,14 @@ static bool record_decode(struct bytes in, struct watch_record *ret_e)
     return watch_record_next(&r, ret_e) && !r.rest.len;
 }
 
-bool watch_row_valid(struct bytes key, struct bytes value)
+bool watch_row_valid(uint32_t format, struct bytes key, struct bytes value)
 {
     struct reader slot = reader_of(bytes_from(key, 3));
+    struct watch_record e;
     if (!slot.rest.len)
         return head_decode(value, &(struct watch_history){0});
-    return read_be32(&slot) < WATCH_HISTORY_EVENTS && slot.ok && !slot.rest.len &&
-           record_decode(value, &(struct watch_record){0});
+    return read_be32(&slot) < WATCH_HISTORY_EVENTS && slot.ok && !slot.rest.len && record_decode(value, &e) &&
+           (format >= FORMAT_RECOVERY || (e.op != WATCH_CLOSE && !e.unclosed));
 }
 
 void watch_history_forget(struct kv *k, uint32_t shard) { *watch_history_of(k, shard) = (struct watch_history){0}; }

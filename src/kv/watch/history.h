@@ -34,7 +34,7 @@ static inline bool shard_is_watched(const struct kv *k, uint32_t shard) { return
 
 void watch_history_load(struct kv *k, uint32_t shard, struct scan *s); /* With any scan of this shard. */
 void watch_history_forget(struct kv *k, uint32_t shard);               /* Its rows are gone already. */
-bool watch_row_valid(struct bytes key, struct bytes value);
+bool watch_row_valid(uint32_t format, struct bytes key, struct bytes value);
 
 void watch_history_keep(struct kv *k, uint32_t shard); /* Begins it, or keeps it for longer. */
 /* Ends the history if nobody has renewed it. True: it goes on, and takes the events of this command. */

@@ -8,10 +8,13 @@
 #define PAGE_BYTES (64u << 10)
 #define PAGE_BYTES_MAX (FRAME_BULK_BYTES_MAX / 2) /* The events of a revision that needs more count as lost. */
 
-static void record_reply(const struct kv_request *q, struct bytes filter, struct watch_record *e, struct buf *out)
+static void record_reply(const struct kv_request *q, const struct watch_poll *p, struct watch_record *e,
+                         struct buf *out)
 {
-    if (!watch_record_confine(e, q->within) || !watch_filter_passes(filter, e))
+    if ((e->op == WATCH_CLOSE && !p->closes) || !watch_record_confine(e, q->within) ||
+        !watch_filter_passes(p->filter, e))
         return;
+    e->unclosed &= p->closes;
     e->client = e->client == q->client ? e->client : 0;
     watch_record_put(out, e);
 }
@@ -32,7 +35,7 @@ static struct watch_page records_read(struct kv *k, const struct kv_request *q, 
         if (!found)
             continue;
         reached = e.revision;
-        record_reply(q, p->filter, &e, out);
+        record_reply(q, p, &e, out);
         if (out->len - start > PAGE_BYTES_MAX) {
             out->len = start;
             return (struct watch_page){.position = reached, .lost = true};

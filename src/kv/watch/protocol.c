@@ -3,13 +3,21 @@
  *   step     le64 directory, u8 length, name, u8 guarded; if so, then le16 mode, le32 uid, le32 gid
  *   record   u8 operation, flags, type, the other file's type; le64 revision, client, inode number, size; if there is
  *            another file, its le64 inode number and size; le16 length and the path; with two places, the second path
- *   poll     le64 after, u8 batches, filter
+ *   poll     le64 after, u8 flags, filter
  *   page     le64 position, u8 flags */
 #include "kv/watch/protocol.h"
 
 #include "base/mutant.h"
 
-enum { RECORD_GONE = 1, RECORD_OTHER_GONE = 2, RECORD_REDIRECT = 4, RECORD_CROSSES = 8, RECORD_FLAGS_ALL = 15 };
+enum {
+    RECORD_GONE = 1,
+    RECORD_OTHER_GONE = 2,
+    RECORD_REDIRECT = 4,
+    RECORD_CROSSES = 8,
+    RECORD_UNCLOSED = 16,
+    RECORD_FLAGS_ALL = 31,
+};
+enum { POLL_BATCHES = 1, POLL_CLOSES = 2 };
 enum { PAGE_LOST = 1, PAGE_RENEW = 2, PAGE_PROMPT = 4, PAGE_FLAGS_ALL = 7 };
 
 #define FILTER_BYTES_MIN 32u
@@ -89,7 +97,8 @@ void watch_record_put(struct buf *out, const struct watch_record *e)
 {
     buf_put_u8(out, (uint8_t)e->op);
     buf_put_u8(out, (e->file.gone ? RECORD_GONE : 0) | (e->other.gone ? RECORD_OTHER_GONE : 0) |
-                        (e->redirect ? RECORD_REDIRECT : 0) | (e->crosses ? RECORD_CROSSES : 0));
+                        (e->redirect ? RECORD_REDIRECT : 0) | (e->crosses ? RECORD_CROSSES : 0) |
+                        (e->unclosed ? RECORD_UNCLOSED : 0));
     buf_put_u8(out, (uint8_t)e->file.type);
     buf_put_u8(out, (uint8_t)e->other.type);
     buf_put_le64(out, e->revision);
@@ -118,7 +127,8 @@ bool watch_record_next(struct reader *r, struct watch_record *ret_e)
                              .file = {.type = type, .gone = flags & RECORD_GONE},
                              .other = {.type = other_type, .gone = flags & RECORD_OTHER_GONE},
                              .redirect = flags & RECORD_REDIRECT,
-                             .crosses = flags & RECORD_CROSSES};
+                             .crosses = flags & RECORD_CROSSES,
+                             .unclosed = flags & RECORD_UNCLOSED};
     e.revision = read_le64(r);
     e.client = read_le64(r);
     e.file.ino = read_le64(r);
@@ -248,7 +258,7 @@ bool watch_filter_passes(struct bytes filter, const struct watch_record *e)
 void watch_poll_put(struct buf *out, const struct watch_poll *p)
 {
     buf_put_le64(out, p->after);
-    buf_put_u8(out, p->batches);
+    buf_put_u8(out, (p->batches ? POLL_BATCHES : 0) | (p->closes ? POLL_CLOSES : 0));
     buf_put(out, p->filter);
 }
 
@@ -256,7 +266,9 @@ bool watch_poll_parse(struct bytes in, struct watch_poll *ret_p)
 {
     struct reader r = reader_of(in);
     ret_p->after = read_le64(&r);
-    ret_p->batches = read_u8(&r);
+    uint8_t flags = read_u8(&r);
+    ret_p->batches = flags & POLL_BATCHES;
+    ret_p->closes = flags & POLL_CLOSES;
     ret_p->filter = r.rest;
     return r.ok && r.rest.len <= WATCH_FILTER_BYTES_MAX;
 }

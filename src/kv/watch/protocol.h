@@ -13,7 +13,10 @@
  * KV_WATCH with a key fails unless that directory exists, or with KV_IF_INO that file. Its data is empty, or the le64
  * revision after which the client resumes; it is STALE if the history lacks events after that one. The version in the
  * reply is the shard's revision. A client that polls the shard already starts further watches with KV_WATCH_JOIN, which
- * is the same as a read. */
+ * is the same as a read.
+ *
+ * A write counts as the close of its file, too, unless it has KV_UNCLOSED (FORMAT_RECOVERY). Then a later write without
+ * that flag, or a KV_CLOSED, reports the close. A poll without `closes` gets the events as older releases know them. */
 #ifndef RGKV_KV_WATCH_PROTOCOL_H
 #define RGKV_KV_WATCH_PROTOCOL_H
 
@@ -55,6 +58,7 @@ struct watch_record {
     /* Only the redirect of a top-level name has changed. The directory's own shard has the event of the rename. */
     bool redirect;
     bool crosses;        /* MOVED_IN, MOVED_OUT: the other name is in another shard. */
+    bool unclosed;       /* CREATE, WRITE: the request had KV_UNCLOSED. */
     struct bytes at, to; /* Borrowed paths. An empty one is the root, or the directory of watch_record_confine(). */
 };
 static inline bool watch_op_has_two_places(enum watch_op op) { return op == WATCH_RENAME || op == WATCH_EXCHANGE; }
@@ -81,6 +85,7 @@ struct watch_poll {
     uint64_t after;
     struct bytes filter;
     bool batches; /* The leader collects events for WATCH_BATCH_US before it replies. */
+    bool closes;  /* The client understands WATCH_CLOSE and `unclosed`. A node of an older format would misread it. */
 };
 void watch_poll_put(struct buf *out, const struct watch_poll *p);
 MUST_USE bool watch_poll_parse(struct bytes in, struct watch_poll *ret_p);

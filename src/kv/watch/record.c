@@ -87,6 +87,7 @@ static struct watch_record record_of(struct op *o, enum watch_op op, const struc
         .other = {b.ino, b.type, .gone = other && op != WATCH_EXCHANGE && b.links <= 1},
         .size = a.size,
         .other_size = b.size,
+        .unclosed = o->q->flags & KV_UNCLOSED,
     };
 }
 

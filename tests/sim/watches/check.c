@@ -74,6 +74,8 @@ static bool kind_fits(const struct watch_event *e, bool is_target, enum change_k
     case WATCH_RMDIR:
     case WATCH_MOVED_OUT:
         return kind == NAME_REMOVED;
+    case WATCH_CLOSE: /* The workload closes no file. */
+        return false;
     case WATCH_RENAME:
     case WATCH_EXCHANGE:
         break;
