@@ -24,6 +24,8 @@ struct call {
     struct buf request;            /* a copy of it, if an upgrade may have to repeat it (handover/quiet.h) */
     const char *op;
     char *path;                    /* for people; owned */
+    enum { PATH_PRIVATE, PATH_OF_NODE, PATH_PUBLIC } path_kind; /* who may learn it, besides the caller (inode/audience.h) */
+    uint32_t uid;                  /* of the caller; UID_UNKNOWN in the background, and on mounts that allow idmapping */
     uint64_t id, started_us;
     uint64_t since_us;             /* the timeout counts from here: one for all that the call asks */
     uint64_t patience_us;          /* 0: the mount's timeout */
@@ -35,6 +37,8 @@ struct call {
     bool clears_suid;              /* a write by this caller clears setuid and setgid */
     bool changes;                  /* it may change the store: a lock passes on only after its end (lock/flush.h) */
     bool renames;                  /* it may rename a file, and then waits for the claims on that file */
+    bool is_getattr;               /* the kernel's GETATTR, whose reply may carry a timeout */
+    bool droppable;                /* a background read that an upgrade need not wait for (handover/quiet.h) */
     uint64_t stamp;                /* locker_stamp() when its change was accepted */
     bool fenced;                   /* the request in flight has a fence */
     struct {
@@ -60,7 +64,7 @@ struct call {
 void *call_begin(struct mount *m, fuse_req_t req, const char *op, size_t bytes);
 void call_node(struct call *c, struct inode *n);   /* takes a reference and notes the path */
 void call_node2(struct call *c, struct inode *n);
-void call_path(struct call *c, struct bytes key);
+void call_path(struct call *c, struct bytes key);  /* a private one; a later call_node says that it lies in that directory */
 
 /* Asks the cluster. `done` is called from the loop, never from inside. Client, fence and timeout are filled in, and the time if it is 0. */
 void call_ask(struct call *c, const struct kv_request *q, call_done *done);
@@ -100,7 +104,7 @@ void call_end(struct call *c);                     /* it was answered by other m
 
 /* Into /.ctrl/error. */
 void call_record(struct call *c, int number, const char *sentence);
-void call_print(const struct mount *m, struct buf *out); /* /.ctrl/mount/inflight */
+void call_print(const struct mount *m, const struct identity *reader, struct buf *out); /* /.ctrl/mount/inflight; NULL reads all */
 struct call *call_find(const struct mount *m, uint64_t id);
 /* The thread that asks; 0: it cannot be seen, and is nobody that has anything open. */
 int call_thread(const struct call *c);

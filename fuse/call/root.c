@@ -186,6 +186,7 @@ static void read_done(struct call *call, const struct client_effect *e);
 static void read_source(struct root *r, struct source *s)
 {
     struct read_call *c = call_begin(r->m, NULL, "getattr", sizeof *c);
+    c->call.droppable = true;
     struct kv_request q = kv_root_request(s->shard);
     struct key k;
     c->source = s;

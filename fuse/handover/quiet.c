@@ -29,16 +29,6 @@ static bool can_be_repeated(const struct call *c)
     return c->request.len && (!is_lock(opcode_of(buf_bytes(&c->request))) || lock_driver_is_waiting(c));
 }
 
-/* These background reads fill caches, or continue from the saved state. */
-static bool can_be_dropped(const struct call *c)
-{
-    static const char *const reads[] = {"getattr", "readahead", "keep"};
-    for (size_t i = 0; i < ARRAY_LEN(reads) && !c->req; i++)
-        if (!strcmp(c->op, reads[i]))
-            return true;
-    return false;
-}
-
 bool quiet_needs_requests(const struct mount *m)
 {
     return lock_driver_is_refreshing(m) || timeouts_are_notifying(m) || inotify_is_replaying(m);
@@ -47,7 +37,7 @@ bool quiet_needs_requests(const struct mount *m)
 bool quiet_is_reached(const struct mount *m, struct buf *why)
 {
     const struct call *c = m->calls;
-    while (c && (can_be_repeated(c) || can_be_dropped(c)))
+    while (c && (can_be_repeated(c) || c->droppable))
         c = c->next;
     bool quiet = !c && !quiet_needs_requests(m) && locker_can_save(m->locker);
     if (c && why) {

@@ -81,7 +81,7 @@ void timeouts_for_lookup(struct call *c, const char *name, const struct inode *n
 void timeouts_for_getattr(struct call *c, const struct kv_attr *a)
 {
     struct timeouts *t = c->m->timeouts;
-    if (!c->m->options->cache_kernel || strcmp(c->op, "getattr") != 0)
+    if (!c->m->options->cache_kernel || !c->is_getattr)
         return;
     uint64_t now_us = mount_boot_us();
     if (may_give(t, now_us) && is_same_for_all(c->node, c->node_id, a))

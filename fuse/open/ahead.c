@@ -147,6 +147,7 @@ static void block_done(struct call *call, const struct client_effect *e)
 static void block_fetch(struct ahead_cache *a, struct inode *n, struct block *b, uint64_t number)
 {
     struct block_call *c = call_begin(a->m, NULL, "readahead", sizeof *c);
+    c->call.droppable = true;
     block_clear(b);
     b->used = true;
     b->number = number;

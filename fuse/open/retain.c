@@ -136,6 +136,7 @@ static void check_all(uv_timer_t *timer)
         if ((r->replaced && !resumes) || r->busy)
             continue;
         struct retain_call *c = call_begin(m, NULL, "keep", sizeof *c);
+        c->call.droppable = true; /* The copy continues from the saved state. */
         c->r = r;
         r->busy = true;
         call_node(&c->call, r->node);

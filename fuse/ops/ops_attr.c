@@ -98,6 +98,7 @@ void fs_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
     struct call *c = ops_begin_node(req, ino, "getattr", sizeof *c);
     if (!c)
         return;
+    c->is_getattr = true;
     /* lseek to the end, also of somebody whose parent or child writes through the same descriptor */
     struct handle *h = fi && c->node->type == KV_FILE ? handle_of(fi) : NULL;
     if (h && handle_is_dirty(h) && !h->commit.failed && !handle_used_by(h, call_user(c)))

@@ -1,8 +1,5 @@
 #include "fuse/txn/commit.h"
 
-#include <inttypes.h>
-#include <stdio.h>
-
 #include "fuse/call/root.h"
 #include "fuse/kernel/outdated.h"
 #include "fuse/open/siblings.h"
@@ -131,16 +128,11 @@ static void forget_changed(struct txn_commit *c)
     }
 }
 
-/* A node's gate has no reply to name the line in, so its sentence begins with that. */
 static void refused(struct txn_commit *c, const struct client_effect *e)
 {
-    uint32_t line = 0;
-    int skipped = 0;
-    if (e->reply)
-        line = txn_result_of(e->reply).line;
-    else if (sscanf(e->why, "line %" SCNu32 ": %n", &line, &skipped) != 1)
-        line = 0;
-    fail(c, e->err, line, e->why + skipped);
+    const char *why = e->why;
+    uint32_t line = e->reply ? txn_result_of(e->reply).line : txn_refusal_take_line(&why);
+    fail(c, e->err, line, why);
 }
 
 static void replied(struct call *call, const struct client_effect *e)

@@ -58,7 +58,7 @@ static bool refuse(const struct admission *p, enum rgkv_err err, uint32_t txn_li
                      .id = p->message->id,
                      .cluster = node_cluster(p->target.node),
                      .refused.err = err};
-    size_t at = txn_line ? (size_t)snprintf(no.refused.why, sizeof(no.refused.why), "line %u: ", txn_line) : 0;
+    size_t at = txn_refusal_put_line(txn_line, no.refused.why, sizeof(no.refused.why));
     if (err == RGKV_QUOTA)
         snprintf(no.refused.why + at, sizeof(no.refused.why) - at,
                  "the key %s may fill /%.40s up to %llu bytes, and that is full", l->name, l->path,

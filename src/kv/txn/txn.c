@@ -5,6 +5,9 @@
  *   line     u8 verb and NAMES_DIR, le32 number, shard, le64 version or file token, le16 key length, key2 length,
  *            le32 data length, key, key2, data
  *   step     u8 kind, le32 coordinator, le64 number, floor, u8 error, le32 line, shard, then the transaction */
+#include <inttypes.h>
+#include <stdio.h>
+
 #include "kv/txn/steps.h"
 
 #include <inttypes.h>
@@ -300,4 +303,21 @@ bool txn_request_valid(const struct kv_request *q, uint32_t nshards)
     if (at_participant == (q->shard == s.id.coordinator))
         return false;
     return s.kind != TXN_PREPARE || (own_lines(s.txn, q->shard, nshards, &others) && !others);
+}
+
+#define REFUSAL_LINE "line %" PRIu32 ": "
+
+size_t txn_refusal_put_line(uint32_t line, char *text, size_t size)
+{
+    return line ? (size_t)snprintf(text, size, REFUSAL_LINE, line) : 0;
+}
+
+uint32_t txn_refusal_take_line(const char **text)
+{
+    uint32_t line;
+    int len = 0;
+    if (sscanf(*text, REFUSAL_LINE "%n", &line, &len) != 1 || !len)
+        return 0;
+    *text += len;
+    return line;
 }

@@ -117,4 +117,10 @@ struct txn_result {
 struct txn_result txn_result_of(const struct kv_reply *r);
 void txn_result_reply(const struct txn_result *result, struct kv_reply *r); /* Sets `err`, `attr` and `has_attr`. */
 
+/* A node's gate refuses a request without a reply. That message has had a fixed shape since release 0.1.0, so the line
+ * travels at the beginning of its text. The first function writes that, and returns its length; line 0 writes nothing.
+ * The second removes it from `*text`, and returns the line or 0. */
+size_t txn_refusal_put_line(uint32_t line, char *text, size_t size);
+uint32_t txn_refusal_take_line(const char **text);
+
 #endif
