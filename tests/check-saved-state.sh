@@ -16,7 +16,6 @@ fuse/handover/state.c
     fuse/inode/moved.h moved
     fuse/inode/numbers.h numbers
     fuse/ops/space.h space
-    fuse/control/errlog.h errlog
     fuse/mount.h lock_takers
     fuse/mount.h estale_retry
     fuse/call/kernel_cache.h kernel_cache ids stale_call
@@ -85,6 +84,11 @@ fuse/call/root.c
     fuse/call/root.c root m sources view_version waiters missing
 fuse/control/control_file.c
     fuse/control/control_file.c control_file m fh held released prev next
+fuse/control/errlog.c
+    fuse/control/errlog.h errlog
+    fuse/control/errlog.h errlog_line
+fuse/inode/audience.c
+    fuse/inode/audience.h audience
 fuse/control/events.c
     fuse/control/events.c event_reader events waiting size prev next_reader
 fuse/txn/file.c

@@ -26,9 +26,9 @@ void *call_begin(struct mount *m, fuse_req_t req, const char *op, size_t bytes)
     c->stamp = locker_stamp(m->locker);
     DL_APPEND(m->calls, c);
     m->stats.requests++;
+    c->uid = req ? fuse_req_ctx(req)->uid : UID_UNKNOWN;
     if (req) {
-        uid_t uid = fuse_req_ctx(req)->uid; /* -1 on mounts that allow idmapping */
-        c->clears_suid = uid == (uid_t)-1 ? m->request_clears_suid : uid != 0;
+        c->clears_suid = c->uid == UID_UNKNOWN ? m->request_clears_suid : c->uid != 0;
         fuse_req_interrupt_func(req, interrupted_callback, c);
     }
     return c;
@@ -41,6 +41,7 @@ void call_path(struct call *c, struct bytes key)
     c->path[0] = '/';
     memcpy(c->path + 1, key.data ? (const char *)key.data : "", key.len);
     c->path[key.len + 1] = '\0';
+    c->path_kind = PATH_PRIVATE;
 }
 
 /* The directory of a prefix is addressed by its number as soon as the cluster's format allows it. */
@@ -64,6 +65,7 @@ void call_node(struct call *c, struct inode *n)
     struct key k;
     if (!c->path && !tree_path(n, &k))
         call_path(c, key_bytes_of(&k));
+    c->path_kind = PATH_OF_NODE;
 }
 
 void call_node2(struct call *c, struct inode *n)
@@ -279,13 +281,23 @@ int call_errno(const struct mount *m, int number)
     return number == EHOSTDOWN && net_client_locked_out(m->client) ? EKEYREJECTED : number;
 }
 
+static struct audience audience_of_call(const struct call *c)
+{
+    if (!c->path || c->path_kind == PATH_PUBLIC)
+        return audience_of_everybody();
+    return audience_of(c->path_kind == PATH_OF_NODE ? c->node : NULL, c->uid);
+}
+
 void call_record(struct call *c, int number, const char *sentence)
 {
+    struct audience audience = audience_of_call(c);
     errlog_record(&c->m->errors, &(struct errlog_entry){.time_ns = mount_wall_ns(),
                                                          .op = c->op,
                                                          .path = c->path ? c->path : "-",
                                                          .number = call_errno(c->m, number),
-                                                         .sentence = sentence});
+                                                         .sentence = sentence,
+                                                         .audience = &audience});
+    audience_release(&audience);
 }
 
 void call_reply_errno(struct call *c, int number)
@@ -408,13 +420,15 @@ bool call_reply_create(struct call *c, struct inode *n, const struct stat *st, c
     return taken(c, n->id, fuse_reply_create(c->req, &entry, fi));
 }
 
-void call_print(const struct mount *m, struct buf *out)
+void call_print(const struct mount *m, const struct identity *reader, struct buf *out)
 {
     const struct call *c;
     uint64_t now = mount_now_us(m);
     DL_FOREACH(m->calls, c) {
         buf_printf(out, "%llu op=%s path=", (unsigned long long)c->id, c->op);
-        errlog_put_text(out, c->path ? c->path : "");
+        struct audience audience = audience_of_call(c);
+        errlog_put_text(out, c->path && (!reader || audience_includes(&audience, reader)) ? c->path : "");
+        audience_release(&audience);
         buf_printf(out, " age_us=%llu interrupted=%d\n", (unsigned long long)(now - c->started_us), c->interrupted);
     }
 }

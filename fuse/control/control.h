@@ -35,6 +35,9 @@ void control_release_all(struct mount *m); /* at the end: the kernel releases no
 struct client_request control_question(uint64_t id); /* whose answer is the text of a file that is neither local nor only written */
 /* False if the file is not local. */
 bool control_local_text(const struct mount *m, enum control_kind kind, struct buf *out);
+/* Some of those texts name users' files. `reader` gets only the names that modes do not hide; NULL gets all. */
+bool control_has_paths(enum control_kind kind);
+void control_print_paths(const struct mount *m, enum control_kind kind, const struct identity *reader, struct buf *out);
 
 /* control_help.c */
 void control_print_help(const struct mount *m, struct buf *out);

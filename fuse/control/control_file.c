@@ -27,6 +27,7 @@ struct control_file {
     struct buf text;
     struct buf rules;              /* What this descriptor has set in `schedule`. Its next write adds to it. */
     struct event_reader *events;   /* of the file `events` */
+    struct identity opener;        /* of a file that has paths (control_has_paths) */
     unsigned held;
     bool released;
     struct control_file *prev, *next; /* of the mount's */
@@ -61,6 +62,7 @@ static void file_collect(struct control_file *f)
     DL_DELETE(f->m->control_files, f);
     buf_release(&f->text);
     buf_release(&f->rules);
+    identity_release(&f->opener);
     event_reader_free(f->events);
     fh_free(f->fh);
     mem_free(f);
@@ -130,9 +132,21 @@ static bool open_refused(struct mount *m, fuse_req_t req, fuse_ino_t ino, int fl
         return false;
     struct call *c = call_begin(m, req, "ctrl-open", sizeof *c);
     note_path(c, ino);
+    c->path_kind = PATH_PUBLIC;
     call_record(c, number, why);
     call_reply_errno(c, number);
     return true;
+}
+
+/* A caller whom neither the request nor /proc names has the rights of everybody. */
+static struct identity opener_of(fuse_req_t req)
+{
+    const struct mount *m = fuse_req_userdata(req);
+    const struct fuse_ctx *who = fuse_req_ctx(req);
+    struct identity id = {.uid = who->uid, .gid = who->gid};
+    if (who->uid != 0 && who->uid != m->uid)
+        (void)!identity_of_thread(who->pid, &id);
+    return id;
 }
 
 void control_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
@@ -146,6 +160,8 @@ void control_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
     fi->fh = f->fh;
     fi->noflush = 1;
     fi->direct_io = 1; /* so that st_size does not matter */
+    if (control_has_paths(kind_of(f)))
+        f->opener = opener_of(req);
     if (kind_of(f) == CONTROL_EVENTS) {
         f->events = event_reader_new(m->events);
         fi->nonseekable = 1;
@@ -187,6 +203,7 @@ void control_file_archive(struct archive *a, struct mount *m, struct control_fil
         f->events = event_reader_new(m->events);
     if (f->events)
         ARCHIVE_PART(a, 6, event_reader_archive, f->events);
+    ARCHIVE_PART(a, ARCHIVE_OPTIONAL, identity_archive, &f->opener);
 }
 
 /* ---- read ---- */
@@ -292,6 +309,15 @@ static void ask_text(struct file_call *c)
         call_ask_any(&c->call, &q, text_done);
 }
 
+/* Root and the user who mounted have the key, so nothing is hidden from them. False: the text is the cluster's. */
+static bool print_local(struct control_file *f)
+{
+    if (!control_has_paths(kind_of(f)) || f->opener.uid == 0 || f->opener.uid == f->m->uid)
+        return control_local_text(f->m, kind_of(f), &f->text);
+    control_print_paths(f->m, kind_of(f), &f->opener, &f->text);
+    return true;
+}
+
 void control_read(fuse_req_t req, size_t size, off_t off, struct fuse_file_info *fi)
 {
     struct control_file *f = file_of(fi);
@@ -308,6 +334,7 @@ void control_read(fuse_req_t req, size_t size, off_t off, struct fuse_file_info 
         return;
     }
     struct file_call *c = begin(req, "ctrl-read", f);
+    c->call.path_kind = PATH_PUBLIC;
     c->size = size;
     if (f->events) {
         event_reader_read(f->events, &c->call, size, fi->flags & O_NONBLOCK);
@@ -323,7 +350,7 @@ void control_read(fuse_req_t req, size_t size, off_t off, struct fuse_file_info 
         return;
     }
     buf_clear(&f->text);
-    f->ready = control_local_text(f->m, kind_of(f), &f->text);
+    f->ready = print_local(f);
     if (f->ready)
         serve(c);
     else

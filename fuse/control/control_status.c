@@ -220,6 +220,7 @@ void control_status_read(struct mount *m, fuse_req_t req, uint64_t id, struct bu
     char path[CONTROL_PATH_BYTES_MAX];
     control_print_path(id, path);
     call_path(&c->call, bytes_str(path));
+    c->call.path_kind = PATH_PUBLIC;
     c->kind = control_row(id)->kind;
     c->id = id;
     c->text = text;

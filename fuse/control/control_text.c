@@ -70,12 +70,22 @@ struct client_request control_question(uint64_t id)
     return (struct client_request){.kind = CLIENT_READ, .read = what_to_read(r->kind), .number = numbered ? control_number(id) : UINT64_MAX};
 }
 
+bool control_has_paths(enum control_kind kind) { return kind == CONTROL_ERROR || kind == CONTROL_MOUNT_INFLIGHT; }
+
+void control_print_paths(const struct mount *m, enum control_kind kind, const struct identity *reader, struct buf *out)
+{
+    if (kind == CONTROL_ERROR)
+        errlog_print(&m->errors, reader, out);
+    else
+        call_print(m, reader, out);
+}
+
 bool control_local_text(const struct mount *m, enum control_kind kind, struct buf *out)
 {
     if (kind == CONTROL_HEALTH)
         health_report_print(m, out);
-    else if (kind == CONTROL_ERROR)
-        errlog_print(&m->errors, out);
+    else if (control_has_paths(kind))
+        control_print_paths(m, kind, NULL, out);
     else if (kind == CONTROL_HELP)
         control_print_help(m, out);
     else if (kind == CONTROL_VERSION)
@@ -84,8 +94,6 @@ bool control_local_text(const struct mount *m, enum control_kind kind, struct bu
         options_print(m->options, out);
     else if (kind == CONTROL_MOUNT_STATS)
         print_stats(m, out);
-    else if (kind == CONTROL_MOUNT_INFLIGHT)
-        call_print(m, out);
     else if (kind == CONTROL_INVITE && m->invite.len)
         buf_put(out, buf_bytes(&m->invite));
     else

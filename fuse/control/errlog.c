@@ -16,7 +16,7 @@ void errlog_put_time(struct buf *out, int64_t time_ns)
                tm.tm_sec, (int)(time_ns % 1000000000 / 1000000));
 }
 
-static char *line_of(const struct errlog_entry *e)
+static struct buf line_of(const struct errlog_entry *e)
 {
     struct buf line = {0};
     errlog_put_time(&line, e->time_ns);
@@ -26,8 +26,16 @@ static char *line_of(const struct errlog_entry *e)
     const char *name = e->number ? strerrorname_np(e->number) : ERRLOG_WARNING;
     buf_printf(&line, " %s ", name ? name : "-");
     quote_text(&line, bytes_str(*e->sentence ? e->sentence : "-"));
-    buf_put(&line, bytes_of("\n", 2)); /* with its NUL */
-    return (char *)line.data;
+    buf_put_u8(&line, '\n');
+    return line;
+}
+
+static void line_release(struct errlog_line *line)
+{
+    mem_free(line->text);
+    buf_release(&line->redacted);
+    audience_release(&line->audience);
+    *line = (struct errlog_line){0};
 }
 
 void errlog_record(struct errlog *l, const struct errlog_entry *e)
@@ -35,23 +43,47 @@ void errlog_record(struct errlog *l, const struct errlog_entry *e)
     l->total += e->number != 0;
     unsigned at = (l->first + l->n) % ERRLOG_LINES_MAX;
     if (l->n == ERRLOG_LINES_MAX) {
-        mem_free(l->lines[at]);
+        line_release(&l->lines[at]);
         l->first = (l->first + 1) % ERRLOG_LINES_MAX;
     } else {
         l->n++;
     }
-    l->lines[at] = line_of(e);
+    struct errlog_entry redacted = {e->time_ns, e->op, "-", e->number, "the path is hidden from this user"};
+    struct buf text = line_of(e);
+    l->lines[at] = (struct errlog_line){.text = buf_string(&text),
+                                        .redacted = line_of(&redacted),
+                                        .audience = e->audience ? audience_copy(e->audience) : audience_of_everybody()};
 }
 
-void errlog_print(const struct errlog *l, struct buf *out)
+void errlog_print(const struct errlog *l, const struct identity *reader, struct buf *out)
 {
-    for (unsigned i = 0; i < l->n; i++)
-        buf_put(out, bytes_str(l->lines[(l->first + i) % ERRLOG_LINES_MAX]));
+    for (unsigned i = 0; i < l->n; i++) {
+        const struct errlog_line *line = &l->lines[(l->first + i) % ERRLOG_LINES_MAX];
+        buf_put(out, !reader || audience_includes(&line->audience, reader) ? bytes_str(line->text) : buf_bytes(&line->redacted));
+    }
 }
 
 void errlog_clear(struct errlog *l)
 {
     for (unsigned i = 0; i < l->n; i++)
-        mem_free(l->lines[(l->first + i) % ERRLOG_LINES_MAX]);
+        line_release(&l->lines[(l->first + i) % ERRLOG_LINES_MAX]);
     l->first = l->n = 0;
+}
+
+static void privacy_archive(struct archive *a, struct errlog_line *line)
+{
+    archive_buf(a, 1, &line->redacted);
+    ARCHIVE_PART(a, 2, audience_archive, &line->audience);
+}
+
+/* The lines of release 0.8.0 have no audience, so only root reads them. */
+void errlog_archive(struct archive *a, struct errlog *l)
+{
+    ARCHIVE_NUMBER(a, 1, l->total);
+    if (archive_is_loading(a))
+        l->n = MIN(archive_count(a, 2), ERRLOG_LINES_MAX);
+    for (unsigned i = 0; i < l->n; i++)
+        archive_string(a, 2, &l->lines[(l->first + i) % ERRLOG_LINES_MAX].text);
+    for (unsigned i = 0; i < l->n; i++)
+        ARCHIVE_PART(a, ARCHIVE_OPTIONAL, privacy_archive, &l->lines[(l->first + i) % ERRLOG_LINES_MAX]);
 }

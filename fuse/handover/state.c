@@ -117,15 +117,6 @@ static void space_archive(struct archive *a, struct space *s)
     ARCHIVE_NUMBER(a, 5, s->heard_us);
 }
 
-static void errors_archive(struct archive *a, struct errlog *l)
-{
-    ARCHIVE_NUMBER(a, 1, l->total);
-    if (archive_is_loading(a))
-        l->n = MIN(archive_count(a, 2), ERRLOG_LINES_MAX);
-    for (unsigned i = 0; i < l->n; i++)
-        archive_string(a, 2, &l->lines[(l->first + i) % ERRLOG_LINES_MAX]);
-}
-
 void state_parts_archive(struct archive *a, struct mount *m)
 {
     ARCHIVE_PART(a, 1, locker_archive, m->locker);
@@ -136,7 +127,7 @@ void state_parts_archive(struct archive *a, struct mount *m)
     ARCHIVE_PART(a, 6, threads_archive, m);
     ARCHIVE_PART(a, 7, events_archive, m->events);
     ARCHIVE_PART(a, 8, open_files_archive, m);
-    ARCHIVE_PART(a, 9, errors_archive, &m->errors);
+    ARCHIVE_PART(a, 9, errlog_archive, &m->errors);
     ARCHIVE_PART(a, 10, space_archive, &m->space);
     archive_buf(a, 11, &m->invite);
     ARCHIVE_NUMBER(a, 12, m->cache.has_names);

@@ -14,15 +14,18 @@ static void path_of(const struct inode *n, struct buf *out)
     buf_put_u8(out, 0);
 }
 
-static void report(struct mount *m, const struct buf *path, int number, struct buf *sentence)
+static void report(struct mount *m, const struct inode *n, const struct buf *path, int number, struct buf *sentence)
 {
     buf_put_u8(sentence, 0);
+    struct audience audience = n ? audience_of(n, UID_UNKNOWN) : audience_of_everybody();
     struct errlog_entry e = {.time_ns = mount_wall_ns(),
                              .op = "lock",
                              .path = (const char *)path->data,
                              .number = number,
-                             .sentence = (const char *)sentence->data};
+                             .sentence = (const char *)sentence->data,
+                             .audience = &audience};
     errlog_record(&m->errors, &e);
+    audience_release(&audience);
     (void)fprintf(stderr, "rgkvfs: %s: %s\n", e.path, e.sentence);
 }
 
@@ -53,7 +56,8 @@ static void put_program(struct buf *out, uint32_t pid)
 void lock_report_loss(struct mount *m, const struct locker_effect *lost)
 {
     struct buf path = {0}, sentence = {0};
-    path_of(inode_of_file(&m->inodes, lost->ino), &path);
+    const struct inode *n = inode_of_file(&m->inodes, lost->ino);
+    path_of(n, &path);
     const char *text = (const char *)path.data;
     put_lock(&sentence, lost->lost.range);
     buf_printf(&sentence, " is lost; ");
@@ -65,7 +69,7 @@ void lock_report_loss(struct mount *m, const struct locker_effect *lost)
         buf_printf(&sentence, "%.*s fail", (int)(1 + strcspn(text + 1, "/")), text);
     else
         buf_printf(&sentence, "its top-level directory fail");
-    report(m, &path, EIO, &sentence);
+    report(m, n, &path, EIO, &sentence);
     buf_release(&path);
     buf_release(&sentence);
 }
@@ -75,7 +79,7 @@ void lock_report_old_format(struct mount *m, const struct inode *n)
     struct buf path = {0}, sentence = {0};
     path_of(n, &path);
     buf_printf(&sentence, "locks hold only on this mount until the cluster is upgraded to format %d", FORMAT_LOCKS);
-    report(m, &path, ENOLCK, &sentence);
+    report(m, n, &path, ENOLCK, &sentence);
     buf_release(&path);
     buf_release(&sentence);
 }

@@ -55,9 +55,11 @@ static void file_free(struct txn_file *f)
     mem_free(f);
 }
 
-static void record(struct mount *m, int number, const char *why)
+/* A sentence may cite any path of the text, so only the opener reads it. */
+static void record(struct mount *m, const struct txn_file *f, int number, const char *why)
 {
-    errlog_record(&m->errors, &(struct errlog_entry){mount_wall_ns(), "txn", "/" FILE_PATH, number, why});
+    struct audience opener = audience_of(NULL, f->opener.uid);
+    errlog_record(&m->errors, &(struct errlog_entry){mount_wall_ns(), "txn", "/" FILE_PATH, number, why, &opener});
 }
 
 static void keep_error(struct mount *m, struct txn_file *f, int number, const char *why)
@@ -70,7 +72,7 @@ static void keep_error(struct mount *m, struct txn_file *f, int number, const ch
 static void file_fail(struct mount *m, struct txn_file *f, int number, const char *why)
 {
     keep_error(m, f, number, why);
-    record(m, f->error, why);
+    record(m, f, f->error, why);
 }
 
 /* ---- open, release ---- */
@@ -85,15 +87,21 @@ static bool identify(fuse_req_t req, struct identity *ret_id)
     return who->uid != (uid_t)-1;
 }
 
+static int refuse_open(struct mount *m, int number, const char *why)
+{
+    errlog_record(&m->errors, &(struct errlog_entry){mount_wall_ns(), "txn", "/" FILE_PATH, number, why});
+    return number;
+}
+
 /* Returns 0, or an errno that it has recorded. */
 static int admit_writer(fuse_req_t req, struct txn_file *f)
 {
     struct mount *m = fuse_req_userdata(req);
     if (m->options->control != CONTROL_RW)
-        file_fail(m, f, EROFS, "this mount has the option ctrl=ro: use another mount for transactions");
-    else if (!identify(req, &f->opener))
-        file_fail(m, f, EACCES, "the mount cannot see the caller in /proc, so it cannot check permissions");
-    return f->error;
+        return refuse_open(m, EROFS, "this mount has the option ctrl=ro: use another mount for transactions");
+    if (!identify(req, &f->opener))
+        return refuse_open(m, EACCES, "the mount cannot see the caller in /proc, so it cannot check permissions");
+    return 0;
 }
 
 static void txn_open(fuse_req_t req, fuse_ino_t id, struct fuse_file_info *fi)
@@ -127,7 +135,7 @@ static void txn_release(fuse_req_t req, fuse_ino_t id, struct fuse_file_info *fi
         return;
     if (txn_text_is_unfinished(&f->text, &why)) {
         buf_printf(&why, "; nothing was applied");
-        record(m, 0, buf_string(&why));
+        record(m, f, 0, buf_string(&why));
     }
     buf_release(&why);
     file_free(f);
@@ -285,7 +293,7 @@ static void parse_rest(struct write_call *w)
     enum rgkv_err err = txn_text_feed(&w->file->text, &names, &w->rest, &why);
     struct buf *warning = &w->file->text.warning;
     if (warning->len)
-        record(call_of(w)->m, 0, buf_string(warning));
+        record(call_of(w)->m, w->file, 0, buf_string(warning));
     buf_release(warning);
     if (!err)
         start_commit(w);
@@ -310,6 +318,7 @@ static void txn_write(fuse_req_t req, fuse_ino_t id, const char *data, size_t si
     struct write_call *w = call_begin(m, req, "txn", sizeof *w);
     call_of(w)->release = write_release;
     call_node(call_of(w), m->inodes.root);
+    call_of(w)->uid = f->opener.uid;
     w->file = f;
     w->rest = bytes_of(data, size);
     w->size = size;

@@ -1,5 +1,6 @@
 #!/bin/bash
 # -o ctrl=ro and -o ctrl=none: root gets neither control over the cluster nor a secret through such a mount.
+# The control files that everybody may read show no name that modes hide.
 . "${top_srcdir:-.}/tests/fuse/lib.sh" || exit 1
 limit 90
 one_group
@@ -83,6 +84,35 @@ for mount in "$ro" "$none"; do check "the host upgrades $mount" "$rgkvfs" upgrad
 check_errno EROFS "ctrl=ro outlasts that" writes "$ro/.ctrl/invite" "x admin"
 check_errno ENOENT "and so does ctrl=none" stat "$none/.ctrl"
 check_fails "another mount namespace cannot upgrade" unshare -m "$rgkvfs" upgrade "$none"
+
+# ---- the names in `error` and `mount/inflight` ----
+
+mount_start shared allow_other || exit 1
+s=$work/shared
+chmod 755 "$work"
+# user UID COMMAND…: the user 1003 is in the group 1001.
+user() { setpriv --reuid "$1" --regid "$1" --groups $(($1 == 1003 ? 1001 : $1)) "${@:2}"; }
+# readers FILE TEXT: prints the users who find the text there.
+readers() { for id in 0 1001 1002 1003; do user $id grep -qF -- "$2" "$s/.ctrl/$1" && echo $id; done | xargs; }
+for mode in 700 750 711 755; do
+    install -d -m $mode -o 1001 -g 1001 "$s/d$mode" && user 1001 touch "$s/d$mode/name$mode"
+    user 1001 setfattr -n user.rgkv.ttl -v soon "$s/d$mode/name$mode" 2>/dev/null
+done
+check_same "a private name" "$(readers error name700)" "0 1001"
+check_same "a name of a group" "$(readers error name750)" "0 1001 1003"
+check_same "a name that cannot be listed" "$(readers error name711)" "0 1001"
+check_same "a public name" "$(readers error name755)" "0 1001 1002 1003"
+check_same "others see that a call has failed" "$(user 1002 grep -c ' setxattr - EINVAL ' "$s/.ctrl/error")" 3
+printf 'if d700/name700 absent\ncommit\n' | user 1001 tee "$s/.ctrl/txn" &>/dev/null
+check_same "the line of a transaction" "$(readers error "if d700/name700 absent")" "0 1001"
+check "an upgrade" "$rgkvfs" upgrade "$s"
+check_same "keeps who may read a line" "$(readers error name750)" "0 1001 1003"
+exec {held}<"$s/d700/name700" && flock "$held"
+user 1001 flock "$s/d700/name700" true {held}<&- &
+check "a call waits" wait_until 20 grep -q name700 "$s/.ctrl/mount/inflight"
+check_same "and its path is private, too" "$(readers mount/inflight name700)" "0 1001"
+exec {held}<&-
+wait $!
 
 # ---- remounts ----
 

@@ -31,7 +31,7 @@ static void a_failure_is_one_line_with_its_errno_by_name(void **state)
     struct buf out = {0};
     struct errlog_entry e = entry("/a\nb", "no leader");
     errlog_record(&l, &e);
-    errlog_print(&l, &out);
+    errlog_print(&l, NULL, &out);
     assert_true(bytes_eq(buf_bytes(&out), bytes_str("1970-01-02T00:00:00.005Z write \"/a\\nb\" EHOSTDOWN no leader\n")));
     buf_release(&out);
     errlog_clear(&l);
@@ -47,7 +47,7 @@ static void the_ring_keeps_the_newest_failures_in_order(void **state)
         struct errlog_entry e = entry(path, "x");
         errlog_record(&l, &e);
     }
-    errlog_print(&l, &out);
+    errlog_print(&l, NULL, &out);
     buf_put_u8(&out, 0);
     assert_null(strstr((char *)out.data, "/p2."));
     snprintf(path, sizeof path, "/p%u.", ERRLOG_LINES_MAX + 2);
@@ -55,7 +55,7 @@ static void the_ring_keeps_the_newest_failures_in_order(void **state)
     assert_int_equal(l.total, ERRLOG_LINES_MAX + 3);
     errlog_clear(&l);
     buf_clear(&out);
-    errlog_print(&l, &out);
+    errlog_print(&l, NULL, &out);
     assert_int_equal(out.len, 0);
     buf_release(&out);
 }
