@@ -251,6 +251,7 @@ void handover_complete(struct handover *h)
     struct buf sentence = {0};
     for (unsigned i = 0; i < h->n_waiting; i++)
         repeat(h, &h->waiting[i]);
+    locker_resume(h->m->locker);
     mem_free(h->waiting);
     h->waiting = NULL;
     h->n_waiting = 0;

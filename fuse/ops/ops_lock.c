@@ -2,6 +2,7 @@
 #include <fcntl.h>
 #include <sys/file.h>
 
+#include "fuse/call/park.h"
 #include "fuse/control/control.h"
 #include "fuse/lock/driver.h"
 #include "fuse/lock/file.h"
@@ -22,6 +23,7 @@ struct request {
 struct request_call {
     struct call call;
     struct request r;
+    bool repeated; /* The file was gone at the first decision. */
 };
 
 static const struct request *request_of(const struct call *c) { return &((const struct request_call *)c)->r; }
@@ -119,15 +121,42 @@ static const char *sentence_of(int err)
         return "the key of this mount does not allow this lock";
     case EHOSTDOWN:
         return "the cluster did not answer in time; no lock was taken";
+    case ESTALE:
+        return "the file was removed or replaced elsewhere, and no mount has a lock on it; open it again";
     default:
         return NULL;
     }
+}
+
+static void decide(const struct request *r, struct call *c);
+
+static bool no_removal_runs(const struct mount *m, const struct inode *n) { return !n->writeback_blocks; }
+
+static void removal_ended(struct call *c, enum rgkv_err err, const char *why)
+{
+    if (err)
+        call_reply_err(c, err, why);
+    else
+        decide(request_of(c), c);
+}
+
+/* A removal by this mount may have overtaken the request. The file can then be locked when that removal has ended. */
+static bool repeats_after_removal(struct call *c, int err)
+{
+    struct request_call *rc = (struct request_call *)c;
+    if (err != ESTALE || rc->repeated || (!c->node->orphan && !c->node->writeback_blocks))
+        return false;
+    rc->repeated = true;
+    park(c, c->node, no_removal_runs, removal_ended);
+    return true;
 }
 
 /* After EINTR the kernel restarts the call if the signal's handler has SA_RESTART. */
 static void decided(struct call *c, const struct lock_result *result)
 {
     const struct request *r = request_of(c);
+    if (repeats_after_removal(c, result->err))
+        return;
     if (result->err) {
         if (sentence_of(result->err))
             call_record(c, result->err, sentence_of(result->err));

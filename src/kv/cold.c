@@ -179,8 +179,11 @@ static void probe_request(struct kv *k, const struct kv_request *q)
         probe_second_key(&o, m);
     if (q->op == KV_UPLOAD_WRITE || q->op == KV_UPLOAD_DROP || q->flags & KV_UPLOADED)
         probe_upload(k, q);
-    if (!op_find_file(&o, m))
+    if (!op_find_file(&o, m)) {
+        if (q->op == KV_LOCK)
+            lock_probe_removed(&o);
         return;
+    }
     if (q->flags & KV_IF_INO)
         probe_old_rows(&o, &o.at);
     if (q->op == KV_PATCH)

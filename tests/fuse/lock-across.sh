@@ -30,6 +30,17 @@ def each_kind_excludes_in_a_directory_and_in_the_root(a, b):
             two.must(lock, UN)
 
 @case
+def waits_of_threads_for_ofd_locks_are_no_deadlock(a, b):
+    from concurrent.futures import ThreadPoolExecutor
+    fds = [os.open(f"{a}/f", os.O_RDWR | os.O_CREAT) for _ in range(2)]
+    for byte, fd in enumerate(fds): ofd(fd, EX, False, byte, 1)
+    with ThreadPoolExecutor() as threads:
+        waits = [threads.submit(outcome, ofd, fd, EX, True, 1 - byte, 1) for byte, fd in enumerate(fds)]
+        wait_until(20, lambda: metric(a, "rgkv_mount_locks_waiting") == 2 or any(w.done() for w in waits), "both wait")
+        for byte, fd in enumerate(fds): ofd(fd, UN, False, byte, 1)
+    equal([w.result() for w in waits], [None, None])
+
+@case
 def ranges_conflict_only_where_they_overlap(a, b):
     for here, there in places(a, b):
         one, two = Program(here), Program(there)
@@ -159,6 +170,27 @@ def a_file_that_was_removed_here_can_be_locked(a, b):
         one, two = Program(f"{a}/{name}"), Program(f"{a}/{name}")
         os.unlink(f"{a}/{name}")
         equal((one.do(flock, EX), two.do(flock, EX), one.do(os.write, b"x")), (None, "EAGAIN", 1))
+
+@case
+def a_removed_file_without_locks_can_be_locked_only_where_it_was_removed(a, b):
+    removals = os.unlink, lambda path: replace(path, b"new"), lambda path: os.unlink(f"{path}.link") or os.unlink(path)
+    for lock, remove, name in zip((flock, posix, ofd), removals, "fgh"):
+        put(f"{a}/{name}"), os.link(f"{a}/{name}", f"{a}/{name}.link")
+        if name != "h": os.unlink(f"{a}/{name}.link")
+        here, there = Program(f"{a}/{name}"), Program(f"{b}/{name}")
+        remove(f"{a}/{name}")
+        equal((there.do(lock, EX), here.do(lock, EX), there.do(lock, SH, True)), ("ESTALE", None, "ESTALE"))
+    assert "removed or replaced elsewhere" in control(b, "error")
+
+@case
+def a_lock_that_races_with_a_removal_on_its_own_mount_succeeds(a, b):
+    locker, remover = Program(f"{a}/unused"), Program(f"{a}/unused")
+    for i in range(30):
+        put(f"{a}/f{i}")
+        fd = locker.call(os.open, f"{a}/f{i}", os.O_RDWR)
+        remover.pipe.send((os.unlink, (f"{a}/f{i}",)))
+        time.sleep(i / 10000)
+        equal((locker.call(flock, fd, EX), remover.result()), (None, None))
 
 @case
 def only_a_held_lock_prevents_a_rename_to_another_shard(a, b):

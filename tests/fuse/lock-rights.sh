@@ -2,6 +2,7 @@
 # Locks of mounts with invited keys, and what the nodes report about locks.
 . "${top_srcdir:-.}/tests/cluster/own-net.sh"
 . "${top_srcdir:-.}/tests/fuse/cases-lib.sh" || exit 1
+export PYTHONDONTWRITEBYTECODE=1
 limit 120
 ip link set lo up
 nodes_as_another_user
@@ -59,6 +60,29 @@ kill "$pid"
 check_errno EACCES "it gets no exclusive lock" try_exclusive "$work/reader/g"
 check "also not after a shared one" flock -s "$work/reader/g" true
 check_errno EACCES "whose holdings it has kept" try_exclusive "$work/reader/g"
+
+# ---- a file that is replaced while it is locked ----
+check "a key for a deeper directory" cases "$m/app/web" "$work/writer" <<'PY'
+from lock_help import *
+
+@case
+def a_lock_on_a_replaced_file_excludes_its_mount(a, b):
+    for lock, replacer in (flock, a), (posix, b), (ofd, a):
+        put(f"{a}/f")
+        holder, other = Program(f"{a}/f"), Program(f"{b}/f")
+        holder.must(lock, EX)
+        replace(f"{replacer}/f", b"new")
+        equal(other.do(lock, EX), "EAGAIN")
+        holder.must(lock, UN), other.must(lock, EX, True)
+        equal(holder.do(lock, SH), "EAGAIN")
+
+@case
+def a_file_that_has_left_the_directory_cannot_be_locked(a, b):
+    put(f"{a}/f")
+    other = Program(f"{b}/f")
+    os.rename(f"{a}/f", f"{top_a}/../left")
+    equal(other.do(flock, EX), "ESTALE")
+PY
 
 # ---- a full quota ----
 head -c 200K /dev/zero >"$m/small/large"

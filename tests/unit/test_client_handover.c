@@ -16,7 +16,7 @@ static void mount_archive(struct archive *a, struct mount *m)
 }
 
 /* Requests and flushes that the rig holds back are lost with the old program. */
-static void upgrade(struct mount *m)
+static void replace_program(struct mount *m)
 {
     struct archive_pass saved, loaded;
     struct archive a;
@@ -31,6 +31,13 @@ static void upgrade(struct mount *m)
     mount_archive(&a, m);
     archive_pass_release(&saved);
     archive_pass_release(&loaded);
+    pass(m->w, 0);
+}
+
+static void upgrade(struct mount *m)
+{
+    replace_program(m);
+    locker_resume(m->locker);
     pass(m->w, 0);
 }
 
@@ -68,6 +75,27 @@ static void a_waiting_call_is_repeated_or_leaves_the_queue(void **state)
     assert_int_equal(wait_for(a, "d/f", 1, &at_a), WAITING);
     release(b, "d/f", 1);
     assert_true(at_a.err == 0 && at_a.result.from_cluster);
+}
+
+static void a_waiter_keeps_the_only_claim_on_a_removed_file(void **state)
+{
+    struct mount *a = mount_at(state, 0), *b = mount_at(state, 1);
+    struct lock_call call = call_of(a->w, "d/f", 1, FLOCK_EX);
+    struct outcome o;
+    assert_int_equal(try_lock(b, "d/f", 1, FLOCK_EX), 0);
+    assert_int_equal(begin(a, LOCK_CALL_WAIT, call, &o), WAITING);
+    pass(a->w, SECOND);
+    a->cut_off = true;
+    assert_int_equal(on(a->w->rig, KV_DELETE, "d/f"), RGKV_OK);
+    locker_released(b->locker, call.file, 1, a->w->now_us);
+    settle(a->w);
+    a->cut_off = false;
+    replace_program(a);
+    begin(a, LOCK_CALL_WAIT, call, &o);
+    locker_resume(a->locker);
+    pass(a->w, 0);
+    assert_true(o.err == 0 && o.result.from_cluster);
+    assert_int_equal(finish(b, LOCK_CALL_TRY, call, &o), EAGAIN);
 }
 
 static void a_flush_begins_again_before_the_lock_passes_on(void **state)
@@ -160,6 +188,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(locks_stay_with_their_owners),
         TEST(a_waiting_call_is_repeated_or_leaves_the_queue),
+        TEST(a_waiter_keeps_the_only_claim_on_a_removed_file),
         TEST(a_flush_begins_again_before_the_lock_passes_on),
         TEST(an_update_in_flight_is_repeated),
         TEST(a_change_without_an_outcome_is_still_settled),

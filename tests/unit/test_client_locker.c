@@ -49,6 +49,28 @@ static void a_cycle_over_two_files_is_refused(void **state)
     assert_int_equal(wait_for(a, "d/f", 2, exclusive(0, 0), &second), EDEADLK);
 }
 
+/* Owner i holds byte i, and waits for the next one. Returns the result of the last wait, which closes the cycle. */
+static int close_cycle(struct mount *m, const char *key, const uint32_t pids[3], uint64_t first_owner)
+{
+    static struct outcome outcomes[3];
+    for (unsigned step = 0; step < 6; step++) {
+        unsigned i = step % 3, byte = (i + step / 3) % 3;
+        struct lock_call call = call_of(m->w, key, first_owner + i, exclusive(byte, byte));
+        call.want.pid = pids[i];
+        begin(m, LOCK_CALL_WAIT, call, &outcomes[i]);
+    }
+    return outcomes[2].err;
+}
+
+static void a_cycle_with_two_owners_in_one_process_is_no_deadlock(void **state)
+{
+    struct mount *a = mount_at(state, 0);
+    assert_int_equal(close_cycle(a, "d/f", (uint32_t[]){7, 8, 9}, 10), EDEADLK);
+    assert_int_equal(close_cycle(a, "d/g", (uint32_t[]){7, 7, 9}, 20), WAITING);
+    assert_int_equal(close_cycle(a, "e/f", (uint32_t[]){7, 9, 9}, 30), WAITING);
+    assert_int_equal(close_cycle(a, "top", (uint32_t[]){0, 0, 0}, 40), EDEADLK);
+}
+
 static void a_failed_upgrade_keeps_a_range_but_not_a_flock(void **state)
 {
     struct mount *a = mount_at(state, 0);
@@ -78,21 +100,39 @@ static void the_limit_refuses_new_locks_and_lets_all_be_released(void **state)
     assert_int_equal(stats_of(a).held, 0);
 }
 
-static void a_local_file_and_a_removed_one_need_no_claim(void **state)
+static void a_local_file_and_one_that_was_removed_here_need_no_claim(void **state)
 {
     struct mount *a = mount_at(state, 0);
     struct lock_call local = call_of(a->w, "d/f", 1, FLOCK_EX), removed = call_of(a->w, "d/g", 1, FLOCK_EX);
     struct outcome o;
     uint64_t confirmed_us;
-    local.file.local = true;
+    local.file.local = removed.removed_here = true;
     assert_int_equal(on(a->w->rig, KV_DELETE, "d/g"), RGKV_OK);
     assert_int_equal(begin(a, LOCK_CALL_TRY, local, &o), 0);
     assert_int_equal(begin(a, LOCK_CALL_TRY, removed, &o), 0);
+    assert_true(o.result.from_cluster);
     assert_int_equal(locker_health(a->locker, removed.file, &confirmed_us), LOCK_LOCAL);
     assert_int_equal(kv_lock_counts(a->w->rig->kv).claims, 0);
 }
 
 /* ---- several mounts ---- */
+
+static void a_file_that_was_removed_elsewhere_is_locked_only_while_it_has_claims(void **state)
+{
+    struct mount *a = mount_at(state, 0), *b = mount_at(state, 1);
+    struct lock_call call = call_of(a->w, "d/f", 1, FLOCK_EX);
+    struct outcome o;
+    assert_int_equal(finish(a, LOCK_CALL_TRY, call, &o), 0);
+    assert_int_equal(on(a->w->rig, KV_DELETE, "d/f"), RGKV_OK);
+    assert_int_equal(finish(b, LOCK_CALL_TRY, call, &o), EAGAIN);
+    locker_released(a->locker, call.file, 1, a->w->now_us);
+    assert_int_equal(finish(b, LOCK_CALL_WAIT, call, &o), 0);
+    locker_released(b->locker, call.file, 1, a->w->now_us);
+    pass(a->w, LOCK_IDLE_US + SECOND);
+    for (enum lock_call_kind kind = LOCK_CALL_TRY; kind <= LOCK_CALL_TEST; kind++)
+        assert_int_equal(finish(b, kind, call, &o), ESTALE);
+    assert_int_equal(stats_of(b).held, 0);
+}
 
 static void only_the_first_lock_of_an_unwanted_file_needs_a_request(void **state)
 {
@@ -352,9 +392,11 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(a_downgrade_admits_readers_in_order_and_no_writer),
         TEST(a_cycle_over_two_files_is_refused),
+        TEST(a_cycle_with_two_owners_in_one_process_is_no_deadlock),
         TEST(a_failed_upgrade_keeps_a_range_but_not_a_flock),
         TEST(the_limit_refuses_new_locks_and_lets_all_be_released),
-        TEST(a_local_file_and_a_removed_one_need_no_claim),
+        TEST(a_local_file_and_one_that_was_removed_here_need_no_claim),
+        TEST(a_file_that_was_removed_elsewhere_is_locked_only_while_it_has_claims),
         TEST(only_the_first_lock_of_an_unwanted_file_needs_a_request),
         TEST(readers_on_two_mounts_soon_need_no_requests),
         TEST(ranges_conflict_across_mounts_and_a_test_names_the_lock),

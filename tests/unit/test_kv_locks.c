@@ -323,12 +323,28 @@ static void a_removed_file_can_be_claimed_while_it_has_claims(void **state)
     want(a, exclusive(0, 0), 0);
     on(r, KV_DELETE, a->key);
     c->within = ino_of(r, "e");
-    assert_int_equal(try_want(c, shared(0, 0), 0), RGKV_NOT_FOUND);
+    assert_int_equal(try_want(c, shared(0, 0), 0), RGKV_NOT_PERMITTED);
     assert_int_equal(want(b, shared(0, 0), 0), WANT_RECALLING);
     assert_int_equal(b->status.dir, ino_of(r, "d"));
     give_up(a);
     give_up(b);
     assert_int_equal(try_want(b, shared(0, 0), 0), RGKV_NOT_FOUND);
+}
+
+static void a_client_in_a_deeper_directory_claims_a_removed_file_only_if_it_was_there(void **state)
+{
+    want(a, exclusive(0, 0), 0);
+    on(r, KV_MKDIR, "d/other");
+    on(r, KV_DELETE, a->key);
+    rig_reopen(r);
+    b->within = ino_of(r, "d/sub");
+    c->within = ino_of(r, "d/other");
+    assert_int_equal(try_want(c, shared(0, 0), 0), RGKV_NOT_PERMITTED);
+    assert_int_equal(want(b, shared(0, 0), 0), WANT_RECALLING);
+    assert_int_equal(b->status.dir, ino_of(r, "d"));
+    give_up(a);
+    a->within = b->within;
+    assert_int_equal(want(a, exclusive(0, 0), 0), WANT_RECALLING);
 }
 
 static void a_confined_client_cannot_claim_a_file_that_has_left_its_directory(void **state)
@@ -481,6 +497,7 @@ int main(void)
         TEST(an_opening_in_a_later_epoch_ends_the_session_whose_reply_was_lost),
         TEST(a_bar_marks_root_sessions_and_refuses_new_claims_of_its_epoch),
         TEST(a_removed_file_can_be_claimed_while_it_has_claims),
+        TEST(a_client_in_a_deeper_directory_claims_a_removed_file_only_if_it_was_there),
         TEST(a_confined_client_cannot_claim_a_file_that_has_left_its_directory),
         TEST(the_path_of_a_locked_file_follows_renames_and_links),
         TEST(a_path_on_the_disk_is_prefetched),

@@ -17,18 +17,44 @@ static bool is_flock(const struct lock *lock) { return lock->range.first == LOCK
 
 static bool can_deadlock(const struct lock_call *c) { return c->kind == LOCK_CALL_WAIT && !is_flock(&c->want); }
 
+/* The lock for which the owner of `held` waits, or NULL. */
+static const struct lock *blocker_of(const struct locker *l, const struct lock *held)
+{
+    const struct waiter *w;
+    HASH_FIND(by_owner, l->waiters_by_owner, &held->owner, sizeof(held->owner), w);
+    return w ? lock_table_conflict(w->file->table, &w->call.want) : NULL;
+}
+
 /* Follows the chain of waiting owners. The steps are bounded, because the chain may run into another cycle: an owner
  * with several threads may wait for several locks. */
 static bool closes_cycle(const struct locker *l, const struct lock *want, const struct lock *other)
 {
     for (unsigned left = HASH_CNT(by_owner, l->waiters_by_owner); other && left; left--) {
-        const struct waiter *w;
-        HASH_FIND(by_owner, l->waiters_by_owner, &other->owner, sizeof(other->owner), w);
-        other = w ? lock_table_conflict(w->file->table, &w->call.want) : NULL;
+        other = blocker_of(l, other);
         if (other && other->owner == want->owner)
             return true;
     }
     return false;
+}
+
+/* The cycle must lead from `from` back to `owner`. Pid 0 stands for any process of another pid namespace. */
+static bool cycle_has_pid(const struct locker *l, const struct lock *from, uint64_t owner, uint32_t pid)
+{
+    while (from->owner != owner && from->pid != pid)
+        from = blocker_of(l, from);
+    return pid && from->owner != owner;
+}
+
+/* A cycle through an OFD lock is no deadlock, because any thread can release that lock. A request of the kernel does
+ * not mark such locks. But POSIX locks have one owner for each process, so two owners with one pid reveal them. */
+static bool is_deadlock(const struct locker *l, const struct lock *want, const struct lock *other)
+{
+    if (!closes_cycle(l, want, other) || cycle_has_pid(l, other, want->owner, want->pid))
+        return false;
+    for (const struct lock *held = other; held->owner != want->owner; held = blocker_of(l, held))
+        if (cycle_has_pid(l, blocker_of(l, held), want->owner, held->pid))
+            return false;
+    return true;
 }
 
 static bool is_full(const struct locker *l) { return l->stats.held + 2 > LOCKS_HELD_MAX; }
@@ -139,13 +165,15 @@ static int decide(struct locker *l, struct waiter *w, struct lock_result *r)
         return w->err;
     if (maps && !file_has_locks(f))
         return 0;
+    if (f->gone && !c->removed_here && !maps)
+        return ESTALE;
     if (!file_is_local(f) && ((file_is_lost(f) && file_has_locks(f)) || l->n_lost_in_root))
         return EIO;
     const struct lock *other = maps ? NULL : lock_table_conflict(f->table, &c->want);
     if (other) {
         w->waits_for = WAITS_FOR_PROGRAM;
         w->flags = 0;
-        return can_deadlock(c) && closes_cycle(l, &c->want, other) ? EDEADLK : meet_conflict(w, *other, r);
+        return can_deadlock(c) && is_deadlock(l, &c->want, other) ? EDEADLK : meet_conflict(w, *other, r);
     }
     if (!maps && c->kind != LOCK_CALL_TEST && is_full(l))
         return ENOLCK;

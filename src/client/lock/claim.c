@@ -269,6 +269,7 @@ static void open_failed(struct locker *l, const struct lock_request *r, enum rgk
     bool unknown = rgkv_err_errno(err) == ETIMEDOUT;
     if (err == RGKV_NOT_FOUND) {
         f->gone = true;
+        f->claim.grown = true; /* Another mount may have held a lock until the last claim ended. */
     } else if (err == RGKV_STALE) {
         if (r->root_epoch == l->root_epoch)
             own_session_lose_root(l);

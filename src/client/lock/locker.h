@@ -49,11 +49,15 @@ struct lock_call {
     bool old_format;  /* The file is local only because it was locked before the cluster had FORMAT_LOCKS. */
     struct lock want; /* `since_us` is ignored. */
     void *tag;        /* Comes back with the result. */
+    /* This mount has removed the file. Once a removed file has no claims, the shard opens no further one. From then on
+     * only this mount grants locks on it, and the calls of all others fail. */
+    bool removed_here;
 };
 
 struct lock_result {
     /* 0; EAGAIN: a conflict; EDEADLK: among this mount's programs; ENOLCK: too many; EIO: programs still hold lost
-     * locks there; EACCES: the mount's key may not lock so; EHOSTDOWN: the cluster did not reply in time. */
+     * locks there; EACCES: the mount's key may not lock so; EHOSTDOWN: the cluster did not reply in time;
+     * ESTALE: the file is gone and has no claims, and the call is not `removed_here`. */
     int err;
     struct lock conflict; /* LOCK_CALL_TEST. LOCK_NONE: there is none. Another mount's lock has pid 0. */
     /* The lock is granted, and another mount may have held a lock on the file since this mount last did. Whatever the

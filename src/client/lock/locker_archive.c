@@ -159,6 +159,7 @@ static void file_load(struct archive *a, struct locker *l)
         DL_APPEND(s->files, f);
     if (s && flushes)
         barrier_begin(l, &f->claim.barrier, s, f);
+    f->claim.retry_us = UINT64_MAX;
     own_file_wake(l, f);
 }
 
@@ -206,4 +207,13 @@ void locker_archive(struct archive *a, struct locker *l)
         lists_load(a, l);
     else
         lists_save(a, l);
+}
+
+void locker_resume(struct locker *l)
+{
+    for (struct own_file *f = l->files; f; f = f->hh.next) {
+        f->claim.retry_us = 0;
+        own_file_wake(l, f);
+    }
+    l->leases_us = 0; /* The next tick is due now, and advances the files. */
 }

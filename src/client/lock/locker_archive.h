@@ -15,5 +15,8 @@ uint64_t locker_oldest_confirmed_us(const struct locker *l);
  * Waiting calls are not saved: the caller repeats them. Requests in flight count as having no outcome, and flushes
  * begin again. So the cluster need not answer. */
 void locker_archive(struct archive *a, struct locker *l);
+/* Must follow loading, after the waiting calls were repeated. Until then no claim is updated: an update without their
+ * wants would end the claim, and the claim on a removed file cannot be opened again. */
+void locker_resume(struct locker *l);
 
 #endif

@@ -91,23 +91,32 @@ static struct holder *holder_open(struct op *o, const struct lock_update *u, uin
     return h;
 }
 
-/* Programs may still have a removed file open, so it can be locked for as long as it has claims. */
-static bool removed_file_dir(struct op *o, const struct locked_file *f, uint64_t *ret_dir)
+static bool is_removed(struct op *o, const struct locked_file *f)
 {
-    if (!f || index_has(o, o->q->ino) || o->moved.known)
-        return false;
-    *ret_dir = f->claims[0]->holder->session.dir;
-    return !o->q->within || o->q->within == *ret_dir;
+    return f && !index_has(o, o->q->ino) && !o->moved.known;
 }
 
+void lock_probe_removed(struct op *o)
+{
+    const struct locked_file *f = locked_file_find(o->k->locks, o->q->shard, o->q->ino);
+    if (is_removed(o, f))
+        location_witness(o, f);
+}
+
+/* Programs may still have a removed file open, so it can be locked for as long as it has claims. NOT_FOUND lets the
+ * mount that removed it grant locks on its own, so a file with claims must not give that result. */
 static enum rgkv_err claim_create(struct op *o, const struct locked_file *f, const struct lock_update *u)
 {
     struct locks *l = o->k->locks;
     struct meta m;
     bool found = op_find_file(o, &m);
-    uint64_t dir = found ? location_top(o, &m) : LOCK_ROOT;
-    if (!found && !removed_file_dir(o, f, &dir))
+    if (!found && !is_removed(o, f))
         return RGKV_NOT_FOUND;
+    const struct claim *witness = found ? NULL : location_witness(o, f);
+    if (!found && !witness)
+        return o->k->format >= FORMAT_RECOVERY ? RGKV_NOT_PERMITTED : RGKV_NOT_FOUND;
+    uint64_t dir = found ? location_top(o, &m) : witness->holder->session.dir;
+    uint64_t parent = found ? location_parent(o, &m) : witness->parent;
     if (dir == LOCK_ROOT && bar_covers(o->k, o->q->shard, o->q->client, u->root_epoch))
         return RGKV_STALE;
     if (u->n_wants == 0)
@@ -119,7 +128,9 @@ static enum rgkv_err claim_create(struct op *o, const struct locked_file *f, con
         return RGKV_NO_LOCKS;
     if (found)
         location_index(o, &m);
-    update_apply(o, claim_add(l, h, u->ino), u);
+    struct claim *c = claim_add(l, h, u->ino);
+    c->parent = parent;
+    update_apply(o, c, u);
     return RGKV_OK;
 }
 

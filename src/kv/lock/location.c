@@ -35,6 +35,28 @@ uint64_t location_top(struct op *o, const struct meta *file)
     return top_find(o, file, room, &top).len ? top.attr.ino : LOCK_ROOT;
 }
 
+uint64_t location_parent(struct op *o, const struct meta *file)
+{
+    uint8_t room[KEY_BYTES_MAX];
+    struct bytes below, name = dentry_is_shared(o->at.key) ? location_first_name(o, file->attr.ino, room) : o->at.key;
+    uint64_t dir;
+    return o->k->format >= FORMAT_RECOVERY && key_number(key_parent(name), &dir, &below) ? dir : 0;
+}
+
+const struct claim *location_witness(struct op *o, const struct locked_file *f)
+{
+    for (unsigned i = 0; i < f->n_claims; i++) {
+        const struct claim *c = f->claims[i];
+        if (!o->q->within || o->q->within == c->holder->session.dir)
+            return c;
+        if (o->k->format < FORMAT_RECOVERY)
+            return NULL;
+        if (c->parent && confine_allows_number(o, c->parent))
+            return c;
+    }
+    return NULL;
+}
+
 static void index_ensure(struct op *o, struct bytes dentry, struct meta *m)
 {
     if (m->attr.indexed)

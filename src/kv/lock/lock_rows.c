@@ -2,7 +2,7 @@
 #include "kv/lock/locks.h"
 
 #define ROW_KIND_BYTES 3u /* Of a key: the shard and the kind. */
-#define CLAIM_HEAD_BYTES 32u
+#define CLAIM_HEAD_BYTES 40u
 #define CLAIM_WANT_BYTES (18u + LOCK_RANGE_BYTES)
 #define CLAIM_RENAME_BYTES 32u
 static_assert(CLAIM_HEAD_BYTES + LOCK_HOLDINGS_MAX * LOCK_RANGE_BYTES + LOCK_WANTS_MAX * CLAIM_WANT_BYTES +
@@ -86,6 +86,8 @@ void claim_store(struct kv *k, struct claim *c)
         buf_put_le64(out, c->renames[i].revision);
         buf_put_le64(out, c->renames[i].since_us);
     }
+    if (c->parent)
+        buf_put_le64(out, c->parent);
     value_store(k, row_claim(c->holder->session.shard, c->holder->session.token, c->head.ino), out);
     c->dirty = false;
 }
@@ -129,6 +131,10 @@ static bool claim_decode(struct bytes value, struct claim *c)
     range_set_read(&r, LOCK_HOLDINGS_MAX, &c->head.holdings);
     wants_read(&r, c);
     renames_read(&r, c);
+    if (r.rest.len) {
+        c->parent = read_le64(&r);
+        r.ok &= c->parent != 0;
+    }
     return at_end(&r) && (c->head.holdings.n || c->n_wants);
 }
 

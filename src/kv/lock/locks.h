@@ -44,6 +44,9 @@ struct claim {
     struct lock_claim head;
     uint64_t serial, seen;
     uint64_t gained; /* The revision at which the holdings last grew. */
+    /* The directory that the file was in when the claim was opened, or that of the claim which a removed file had then.
+     * 0: it is the root, or not known. Since FORMAT_RECOVERY. */
+    uint64_t parent;
     bool shared_only;
     unsigned n_wants, n_renames;
     struct claim_want *wants;      /* By id. */
@@ -135,7 +138,11 @@ void locks_load(struct kv *k, uint32_t shard, struct scan *s); /* With any scan 
 struct bytes location_first_name(struct op *o, uint64_t ino, uint8_t room[KEY_BYTES_MAX]);
 /* After op_find_file: the number of its top-level directory, or LOCK_ROOT. */
 uint64_t location_top(struct op *o, const struct meta *file);
-/* Gives the file and that directory index rows, so that both are found by number. */
+uint64_t location_parent(struct op *o, const struct meta *file); /* After op_find_file: see claim.parent. */
+/* For a removed file: a claim which shows that it was in the request's `within`; any claim if there is no such limit.
+ * NULL: there is none. */
+const struct claim *location_witness(struct op *o, const struct locked_file *f);
+/* Gives the file and its top-level directory index rows, so that both are found by number. */
 void location_index(struct op *o, struct meta *file);
 bool location_concerns(const struct op *o, uint64_t dir); /* A key or the file of the request is in it, or is it. */
 /* Appends the path from the request's `within`. False: the file is gone, outside it, or too deep for a key. */
@@ -152,8 +159,10 @@ enum rgkv_err fencing_check_names(struct op *o); /* The same without `file_token
 void locked_file_publish(struct op *o, struct locked_file *f, const struct claim *replied);
 void lock_revision_advance(struct op *o); /* For a change whose request may not succeed. */
 /* KV_LOCK; one with a key needs op_lookup first. MOVING: the client's claim is in a session that has yet to end.
- * STALE: it opens a claim in the root with a barred epoch. */
+ * STALE: it opens a claim in the root with a barred epoch. NOT_PERMITTED: the file is removed and has claims, but no
+ * location_witness. */
 enum rgkv_err lock_update_execute(struct op *o);
+void lock_probe_removed(struct op *o); /* Only reads the rows for that, if op_find_file has found nothing. */
 enum rgkv_err lock_close(struct op *o); /* KV_LOCK_CLOSE. NOT_PERMITTED: it names another client. */
 void lock_end_client(struct op *o);     /* KV_LOCK_END */
 void lock_end_lease(struct kv *k, const struct kv_request *q); /* See kv_op_ends_lease. */

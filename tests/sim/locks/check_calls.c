@@ -51,6 +51,9 @@ void calls_release(struct program *p, struct span span)
 
 /* ---- grants ---- */
 
+/* A lock without a session is never lost. */
+static bool is_kept(const struct session *session) { return !session || !session->end; }
+
 static void check_exclusion(struct program *p, struct session *session)
 {
     struct span span = p->call.span;
@@ -61,6 +64,9 @@ static void check_exclusion(struct program *p, struct session *session)
             bool is_near = other->mount == p->mount;
             if (is_near && conflicts && other->local == p->local)
                 FAIL(p, "it is granted position %u, which m%u.%u holds", i, other->mount->index, other->index);
+            if (!is_near && conflicts && !p->local && !other->local && is_kept(session) && is_kept(h->session) &&
+                (!session || !h->session))
+                FAIL(p, "it shares position %u of a removed file with m%u.%u", i, other->mount->index, other->index);
             if (is_near || !session || session->end || !h->session || !(conflicts || p->mapped || other->mapped))
                 continue;
             if (!h->session->end)
@@ -69,7 +75,7 @@ static void check_exclusion(struct program *p, struct session *session)
         }
 }
 
-/* The locks of a file that is gone, and that no mount claims, are local. */
+/* The locks of a file that no mount claims are local on the mount that has removed it. */
 static struct session *session_of_grant(struct program *p)
 {
     struct file *f = p->file;
@@ -77,8 +83,8 @@ static struct session *session_of_grant(struct program *p)
     if (p->local)
         return NULL;
     if (locker_health(p->mount->locker, (struct lock_file){.id = f->ino}, &confirmed_us) == LOCK_LOCAL) {
-        if (f->n_names && !(f->is_old && f->n_renames))
-            FAIL(p, "its lock is local, but the file has %u names", f->n_names);
+        if (f->remover != p->mount)
+            FAIL(p, "its lock is local, but its mount has not removed the file, which has %u names", f->n_names);
         return NULL;
     }
     if (!f->claims[p->mount->index])
@@ -187,6 +193,17 @@ static void check_no_conflict(const struct program *p)
         }
 }
 
+static void check_gone(const struct program *p)
+{
+    const struct file *f = p->file;
+    if (f->n_names && !(f->is_old && f->n_renames))
+        FAIL(p, "its call fails with ESTALE, but the file has %u names", f->n_names);
+    for (const struct program *other = rival_after(p, NULL); other && !f->n_names; other = rival_after(p, other))
+        for (const struct hold *h = other->holds; h < other->holds + POSITIONS; h++)
+            if (h->session && !h->session->end && !f->n_renames)
+                FAIL(p, "its call fails with ESTALE, but m%u.%u holds a lock", other->mount->index, other->index);
+}
+
 static void check_error(const struct program *p, int err)
 {
     bool may_time_out = p->mount->timeout_us && !mount_is_healthy_since(p->mount, p->call.began_us - RECOVERY_US);
@@ -196,6 +213,8 @@ static void check_error(const struct program *p, int err)
                             "a lock call fails with EIO");
     else if (err == EAGAIN && p->call.kind != LOCK_CALL_WAIT && !is_unlock)
         check_refusal(p, strerror(err));
+    else if (err == ESTALE && !is_unlock)
+        check_gone(p);
     else if (err != EHOSTDOWN || !may_time_out)
         FAIL(p, "its call fails with \"%s\"", strerror(err));
 }

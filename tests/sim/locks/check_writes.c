@@ -107,6 +107,7 @@ static void change_applied(struct sim_locks *l, const struct write *w, const str
 {
     const struct change *c = &w->change;
     struct file *f = c->kind == WRITE_RENAME || c->kind == WRITE_LINK ? l->names[c->from.dir][c->from.number] : NULL;
+    struct file *victim = c->kind == WRITE_RENAME || c->kind == WRITE_REMOVE ? l->names[c->to.dir][c->to.number] : NULL;
     switch (c->kind) {
     case WRITE_SLOT:
         w->file->written[c->position][w->mount->index] = w->order;
@@ -138,6 +139,8 @@ static void change_applied(struct sim_locks *l, const struct write *w, const str
         name_set(l, c->to, f);
         break;
     }
+    if (victim && !victim->n_names)
+        victim->remover = w->mount;
 }
 
 /* A rename to another shard takes effect with the last piece at its target. */

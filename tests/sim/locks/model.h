@@ -66,6 +66,7 @@ struct file {
     bool is_old;                         /* It was created before FORMAT_LOCKS, so its number may not lead to it. */
     struct session *claims[MOUNTS_MAX];  /* The session of each mount's newest claim, or NULL. */
     const struct sim_mount *last_holder; /* NULL: it was never locked. */
+    const struct sim_mount *remover;     /* The mount that took its last name, or NULL. */
     /* For each slot and mount, the place of its newest write in the order of applying. */
     uint64_t written[POSITIONS][MOUNTS_MAX];
     uint64_t wanted_us[POSITIONS][LOCK_EXCLUSIVE + 1]; /* The end of the last call or lock of that type. */

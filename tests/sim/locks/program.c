@@ -130,6 +130,7 @@ void program_submit_call(struct program *p)
         .file = file_id(p),
         .key = name_path(m->sim->locks, p->name, false, key),
         .mapped = p->mapped,
+        .removed_here = p->file->remover == m,
         .want = {.range = range_of(p->call.span), .owner = p->owner, .handle = p->owner, .pid = p->index},
         .tag = p};
     p->call.id = locker_call(m->locker, &call, mount_clock_us(m), &result);

@@ -39,9 +39,11 @@ void mount_upgrade(struct sim_mount *m)
         caching_give_cache(m->sim, m->caller);
     archive_pass_release(&saved);
     archive_pass_release(&loaded);
+    locker_tick(m->locker, mount_clock_us(m));
     for (struct program *p = m->programs; p < m->programs + PROGRAMS; p++)
         if (p->call.active)
             program_submit_call(p);
+    locker_resume(m->locker);
     m->sim->counts.mount_upgrades++;
     mount_drain(m);
 }
