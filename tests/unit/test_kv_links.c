@@ -175,6 +175,23 @@ static void stat_finds_the_directory_of_a_number(void **state)
     rig_free(r);
 }
 
+static void a_rename_of_one_name_is_a_change_of_the_file(void **state)
+{
+    struct rig *r = with_two_names();
+    put(r, "d/other", "two");
+    for (enum kv_op op = KV_RENAME; op <= KV_EXCHANGE; op++) {
+        struct kv_request q = ask(op, op == KV_RENAME ? "d/a" : "d/other");
+        q.key2 = bytes_str("d/c");
+        q.now_ns = 5000 + op;
+        assert_int_equal(rig_do(r, q), RGKV_OK);
+        assert_int_equal(r->last.reply.attr.version, status(r).revision);
+        assert_int_equal(version_of(r, "d/e/b"), status(r).revision);
+        assert_int_equal(r->reply.attr.ctime_ns, q.now_ns);
+        assert_value(r, "d/e/b", "one");
+    }
+    rig_free(r);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -186,6 +203,7 @@ int main(void)
         cmocka_unit_test(a_shard_moves_with_its_links),
         cmocka_unit_test(a_new_file_has_the_number_that_was_kept_for_it),
         cmocka_unit_test(stat_finds_the_directory_of_a_number),
+        cmocka_unit_test(a_rename_of_one_name_is_a_change_of_the_file),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -10,14 +10,31 @@ static void name_leaves(struct op *o, struct bytes dentry, struct meta *m)
         link_index_remove(o, m->attr.ino, dentry);
 }
 
+/* Programs see the version and the ctime in the file's own row, and not those of its names. */
+static void shared_file_renamed(struct op *o, const struct meta *name)
+{
+    uint8_t room[KEY_BYTES_MAX];
+    struct bytes dentry;
+    struct meta file;
+    file.attr = name->attr;
+    if (!link_follow(o, room, &dentry, &file))
+        return;
+    file.attr.version = o->revision;
+    file.attr.ctime_ns = o->q->now_ns;
+    op_store(o, dentry, &file);
+}
+
 static void name_comes(struct op *o, struct bytes dentry, struct meta *m)
 {
     m->attr.version = o->revision;
     m->attr.ctime_ns = o->q->now_ns;
     index_put(o, dentry, m);
     op_store(o, dentry, m);
-    if (m->attr.alias)
-        link_index_add(o->k, o->q->shard, m->attr.ino, dentry);
+    if (!m->attr.alias)
+        return;
+    link_index_add(o->k, o->q->shard, m->attr.ino, dentry);
+    if (o->k->format >= FORMAT_RECOVERY)
+        shared_file_renamed(o, m);
 }
 
 /* ---- rename ---- */
