@@ -4,6 +4,7 @@
 #include <endian.h>
 
 #include "base/mutant.h"
+#include "kv/txn/steps.h"
 #include "node/internal.h"
 #include "node/lease_holders.h"
 
@@ -147,6 +148,13 @@ static void follow_command(struct node *n, struct replica *r, const struct kv_co
         lease_holders_changed(n, r);
 }
 
+static void log_txn_failure(struct node *n, const struct replica *r, const struct txn_failure *f)
+{
+    node_event(n, "group %llu: line %u of a transaction passed its check in shard %u, and then failed: %s; %s",
+               (unsigned long long)r->desc.gid, f->result.line, f->shard, rgkv_err_sentence(f->result.err),
+               f->left_out ? "the transaction had been committed, so its other lines were executed" : "the transaction changed nothing");
+}
+
 /* PENDING: what it needs must be read or saved first; it is not applied. `behind`: how many come after it. *ret_long: it may have taken as long as
  * hundreds of others. */
 static enum rgkv_err apply_command(struct node *n, struct replica *r, const struct raft_entry *e, unsigned behind, struct answer *a, bool *ret_long)
@@ -165,7 +173,11 @@ static enum rgkv_err apply_command(struct node *n, struct replica *r, const stru
         if (save_must_precede(r, &c))
             return RGKV_PENDING;
         *ret_long = c.kind == KV_CLOCK || c.kind == KV_VERIFY || c.kind == KV_BARRIER; /* All but a clock must end their run. */
+        const struct txn_failures *failures = kv_txn_failures(r->kv);
+        uint64_t failures_before = failures->count;
         err = kv_apply(r->kv, &c, &a->kv);
+        if (!err && failures->count != failures_before)
+            log_txn_failure(n, r, &failures->last);
         moves_applied(n, r, &c, err ? RGKV_OK : a->kv.err);
         if (err)
             return err;

@@ -74,15 +74,28 @@ static void name_change(struct dir_note *d, struct bytes name, bool there)
 }
 
 /* The key of a directory ends with a NUL, and a name has none. */
-void first_names_change(struct first_names *f, struct bytes key, bool there)
+static struct dir_note *note_covering(struct first_names *f, struct bytes key)
 {
     const uint8_t *end = memrchr(key.data, 0, key.len);
     if (!end)
-        return;
+        return NULL;
     struct bytes dir = bytes_first(key, (size_t)(end - key.data) + 1);
     struct dir_note *d = slot_of(f, dir);
-    if (bytes_eq(buf_bytes(&d->dir), dir) && bytes_cmp(key, buf_bytes(&d->rest)) < 0)
-        name_change(d, bytes_from(key, dir.len), there);
+    return bytes_eq(buf_bytes(&d->dir), dir) && bytes_cmp(key, buf_bytes(&d->rest)) < 0 ? d : NULL;
+}
+
+void first_names_change(struct first_names *f, struct bytes key, bool there)
+{
+    struct dir_note *d = note_covering(f, key);
+    if (d)
+        name_change(d, bytes_from(key, d->dir.len), there);
+}
+
+void first_names_forget(struct first_names *f, struct bytes key)
+{
+    struct dir_note *d = note_covering(f, key);
+    if (d)
+        buf_clear(&d->dir);
 }
 
 bool dir_note_extend(struct dir_note *d, struct bytes key, bool is_row)

@@ -27,6 +27,7 @@ void first_names_release(struct first_names *f);
 struct dir_note *first_names_of(struct first_names *f, struct bytes dir);
 /* Must be called for every meta row that is written or deleted. */
 void first_names_change(struct first_names *f, struct bytes key, bool there);
+void first_names_forget(struct first_names *f, struct bytes key); /* For a meta row that may have come or gone. */
 
 /* Records that a scan from `rest` found nothing before `key`, which is a row or the end of the directory. True: the
  * note has room for more. */

@@ -431,9 +431,35 @@ bool overlay_changed(struct overlay *o, struct bytes prefix)
 
 static bool is_name(struct bytes key) { return key.len > 2 && key.data[2] == ROW_META; }
 
+/* The end of a change in a journal. */
+struct old_state {
+    enum { WAS_UNKNOWN, WAS_STORED, WAS_UNSAVED, WAS_SAVING } place; /* WAS_UNKNOWN: only the table knew */
+    bool there;
+    size_t key_len, value_len;
+    struct overlay_row *saving; /* WAS_SAVING: that row stays as it is, so its value is not copied */
+};
+
+static void journal_add(struct overlay *o, struct bytes key)
+{
+    struct overlay_row *r = *row_at(o, key, secret_hash(key));
+    struct old_state old = {.key_len = key.len, .there = r && overlay_has(o, r)};
+    buf_put(&o->journal->changes, key);
+    if (r && is_saving(o, r)) {
+        old.place = WAS_SAVING;
+        old.saving = r;
+    } else if (r) {
+        old.place = r->layer == o->layer ? WAS_UNSAVED : WAS_STORED;
+        old.value_len = old.there ? r->len : 0;
+        buf_put(&o->journal->changes, bytes_of(r->value, old.value_len));
+    }
+    buf_put(&o->journal->changes, bytes_of(&old, sizeof(old)));
+}
+
 /* What is being written stays as it is. */
 static struct overlay_row *row_of(struct overlay *o, struct bytes key, size_t room)
 {
+    if (o->journal)
+        journal_add(o, key);
     uint64_t hash = secret_hash(key);
     struct overlay_row **at = row_at(o, key, hash), *r = *at;
     if (r && is_saving(o, r)) {
@@ -528,6 +554,72 @@ void overlay_delete_range(struct overlay *o, struct bytes from, struct bytes to)
     o->changes++;
 }
 
+/* ---- taking changes back ---- */
+
+void overlay_journal_begin(struct overlay *o, struct overlay_journal *j)
+{
+    ASSERT(!o->journal);
+    *j = (struct overlay_journal){.n_ranges = o->top.gone.n, .names_deleted = o->top.names_deleted};
+    o->journal = j;
+}
+
+static void row_restore(struct overlay *o, struct bytes key, struct bytes value, const struct old_state *old)
+{
+    uint8_t *to = old->there ? overlay_put(o, key, value.len) : NULL;
+    if (value.len)
+        memcpy(to, value.data, value.len);
+    if (!old->there)
+        overlay_delete(o, key);
+    struct overlay_row *r = *row_at(o, key, secret_hash(key));
+    if (old->place == WAS_STORED && r->layer == o->layer)
+        row_unlist(o, r);
+}
+
+/* The row that is being written counts again, or else the table's. */
+static void row_withdraw(struct overlay *o, struct bytes key, const struct old_state *old)
+{
+    struct overlay_row **at = row_at(o, key, secret_hash(key));
+    if (*at && (*at)->layer == o->layer)
+        row_unlist(o, *at);
+    if (*at)
+        row_drop(o, at);
+    if (is_name(key))
+        first_names_forget(&o->first_names, key);
+    if (old->place != WAS_SAVING)
+        return;
+    old->saving->replaced = false;
+    old->saving->next = *at;
+    *at = old->saving;
+    o->n_rows++;
+}
+
+void overlay_journal_rollback(struct overlay *o)
+{
+    struct overlay_journal *j = o->journal;
+    o->journal = NULL;
+    while (o->top.gone.n > j->n_ranges)
+        range_release(&o->top.gone.ranges[--o->top.gone.n]);
+    while (j->changes.len) {
+        struct old_state old;
+        memcpy(&old, j->changes.data + j->changes.len - sizeof(old), sizeof(old));
+        j->changes.len -= old.key_len + old.value_len + sizeof(old);
+        struct bytes key = bytes_of(j->changes.data + j->changes.len, old.key_len);
+        if (old.place == WAS_STORED || old.place == WAS_UNSAVED)
+            row_restore(o, key, bytes_of(key.data + key.len, old.value_len), &old);
+        else
+            row_withdraw(o, key, &old);
+    }
+    o->top.names_deleted = j->names_deleted;
+    o->changes++;
+    o->journal = j;
+}
+
+void overlay_journal_end(struct overlay *o)
+{
+    buf_release(&o->journal->changes);
+    o->journal = NULL;
+}
+
 /* ---- into the table ---- */
 
 /* Ranges first; a row that one of them took later is gone with it. */
@@ -557,7 +649,7 @@ static void layers_swap(struct overlay *o)
 
 void overlay_freeze(struct overlay *o)
 {
-    ASSERT(!o->frozen);
+    ASSERT(!o->frozen && !o->journal);
     layer_sort(&o->top); /* nobody moves them while they are written */
     layers_swap(o);
     o->layer++;

@@ -53,6 +53,12 @@ struct overlay_layer {
     unsigned names_deleted;    /* a listing steps over each of them */
 };
 
+/* What the rows were before their changes, so that those can be taken back. */
+struct overlay_journal {
+    struct buf changes;        /* of each the key, the old value and a trailer */
+    unsigned n_ranges, names_deleted;
+};
+
 struct overlay {
     struct table *table;
     enum rgkv_err err;
@@ -77,6 +83,7 @@ struct overlay {
     unsigned swept;
     uint64_t changes;          /* how often a row came or went: tells a scan that its place may have moved */
     struct first_names first_names;
+    struct overlay_journal *journal; /* or NULL */
 };
 
 void overlay_init(struct overlay *o, struct table *t);
@@ -94,6 +101,11 @@ bool overlay_below(struct overlay *o, struct bytes key, struct buf *out);
 uint8_t *overlay_put(struct overlay *o, struct bytes key, size_t len);
 void overlay_delete(struct overlay *o, struct bytes key);
 void overlay_delete_range(struct overlay *o, struct bytes from, struct bytes to);
+
+/* A journal lasts for a part of one command, so nothing is frozen or written meanwhile. It reads no row from the table. */
+void overlay_journal_begin(struct overlay *o, struct overlay_journal *j); /* `j` is borrowed until the end */
+void overlay_journal_rollback(struct overlay *o);                         /* takes back all changes since the beginning */
+void overlay_journal_end(struct overlay *o);
 
 void overlay_freeze(struct overlay *o);                  /* nothing is frozen yet */
 MUST_USE enum rgkv_err overlay_layer_write(const struct overlay_layer *l, struct table *t); /* on any thread; the layer does not change */

@@ -265,6 +265,13 @@ void value_notes_forget(struct kv *k)
         memset(k->notes, 0, CHUNK_NOTES * sizeof(*k->notes));
 }
 
+void value_notes_forget_after(struct kv *k, uint32_t shard, uint64_t revision)
+{
+    for (unsigned i = 0; k->notes && i < CHUNK_NOTES; i++)
+        if (k->notes[i].shard == shard && k->notes[i].revision > revision)
+            k->notes[i].rows = 0;
+}
+
 static void note_row(struct value *v, uint32_t chunk, bool whole)
 {
     struct chunk_note *n = note_of(v->k, v->shard, v->meta->generation, chunk);

@@ -80,7 +80,7 @@ enum rgkv_err txn_begin(struct kv *k, const struct kv_request *q, struct kv_repl
     if (result.err == RGKV_PENDING)
         return RGKV_PENDING;
     if (!result.err)
-        txn_execute(k, q);
+        result = txn_execute(k, q);
     txn_result_reply(&result, r);
     dedup_record(k, q, result.err, &r->attr, 0);
     return result.err;
@@ -97,7 +97,7 @@ static enum rgkv_err decide(struct kv *k, struct txn_part *p, struct txn_result 
     if (!result.err)
         result = txn_check_fence(k, &txn);
     if (!result.err)
-        txn_execute(k, &txn);
+        result = txn_execute(k, &txn);
     txn_result_reply(&result, r);
     if (dedup_floor(k, &txn) <= txn.seq) /* Else the client has given it up. */
         dedup_record(k, &txn, result.err, &r->attr, 0);
@@ -191,6 +191,7 @@ static struct kv_request prepared_request(const struct kv_request *q, const stru
     return txn;
 }
 
+/* A yes cannot be taken back, so it rests on a rehearsal of the lines, and not on their check alone. */
 static struct txn_result prepare(struct kv *k, const struct kv_request *q, const struct txn_step *step)
 {
     bool below_floor = step->id.number < floor_raise(k, q->shard, step) && !MUTANT(txn_nofloor);
@@ -199,6 +200,8 @@ static struct txn_result prepare(struct kv *k, const struct kv_request *q, const
     struct kv_request txn = prepared_request(q, step);
     struct reservations reserved = {0};
     struct txn_result result = txn_check(k, &txn, TXN_PARTICIPANT, &reserved);
+    if (!result.err && k->format >= FORMAT_RECOVERY)
+        result = txn_rehearse(k, &txn);
     if (!result.err)
         txn_part_add(k, &txn, step->id, result, &reserved);
     mem_free(reserved.all);
@@ -214,7 +217,7 @@ static void finish(struct kv *k, uint32_t shard, struct txn_part *p, const struc
         return;
     struct kv_request txn = txn_part_request(p);
     if (!step->result.err)
-        txn_execute(k, &txn);
+        txn_execute_committed(k, &txn);
     txn_part_remove(k, p);
 }
 
@@ -264,6 +267,8 @@ bool txn_is_half_done(const struct kv *k)
             return true;
     return false;
 }
+
+const struct txn_failures *kv_txn_failures(const struct kv *k) { return &k->txns->failures; }
 
 /* ---- probes ---- */
 

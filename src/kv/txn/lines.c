@@ -1,19 +1,23 @@
-/* Rows cannot be rolled back, so every line is checked before the first one is executed. The check of a line is that of
- * the ordinary operation, against the state before the transaction. That is right because lines are independent, but
- * for the cases that txn.h lists. In those the operation is shown a free name instead of the stored one. */
+/* Every line is checked before the first one is executed. The check of a line is that of the ordinary operation,
+ * against the state before the transaction. That is right because lines are independent, but for the cases that txn.h
+ * lists. In those the operation is shown a free name instead of the stored one.
+ *
+ * The entry is in the log of every replica, so a wrong check must not stop the node. If a line fails all the same, the
+ * lines before it are undone. */
 #include "kv/txn/lines.h"
 
-#include "base/mutant.h"
 #include "kv/cross/cross.h"
 #include "kv/expiry/lifetimes.h"
 #include "kv/txn/modes.h"
+#include "kv/txn/undo.h"
 
 enum effect { WRITES, MAKES_DIR, SETS_XATTR, FREES_NAME, REPLACES };
 
 /* What an earlier line does to a name. */
 struct change {
     enum effect effect;
-    uint64_t name, ino;
+    uint64_t name; /* See name_id(). */
+    uint64_t ino;
     struct bytes key;
     size_t xattr_bytes;
 };
@@ -22,6 +26,7 @@ struct check {
     struct txn_caller caller;
     enum txn_role role;
     struct reservations *reserved;
+    struct buf names; /* Of each name that has an id: u8 in a new directory, le16 length, its key. */
     unsigned n_changes;
     struct change changes[2 * TXN_LINES_MAX];
 };
@@ -66,7 +71,7 @@ static enum rgkv_err reserve(struct check *c, struct op *o, const struct dentry 
     if (c->role == TXN_ALONE)
         return RGKV_OK;
     bool found = file_find(o, p, &m);
-    reservations_add(c->reserved, r, found && m.attr.links > 1);
+    reservations_add(o, c->reserved, r, found && m.attr.links > 1);
     if (found && use != RESERVED_TO_CHECK && c->role == TXN_PARTICIPANT && !is_probe(o))
         recorder_attr(o->k->recorder, &m.attr);
     return RGKV_OK;
@@ -166,13 +171,32 @@ static void name_follow_changes(const struct check *c, struct name *n)
     }
 }
 
-/* A name in a new directory has no dentry key yet, so its path identifies it. */
-static enum rgkv_err name_find(const struct check *c, struct op *o, struct dentry *at, struct bytes key, struct name *n)
+/* Equal names get equal ids. A name in a new directory has no dentry key yet, so its path identifies it.
+ *
+ * Release 0.8.0 takes names with equal hashes for one name, and the replicas of its groups must decide alike. */
+static uint64_t name_id(struct check *c, const struct op *o, const struct name *n)
+{
+    struct bytes key = n->in_new_dir ? n->key : n->at->key;
+    uint64_t id = 0;
+    if (o->k->format < FORMAT_RECOVERY)
+        return n->in_new_dir ? hash64_seeded(key, 1) : hash64(key);
+    for (struct reader r = reader_of(buf_bytes(&c->names)); r.rest.len; id++) {
+        bool in_new_dir = read_u8(&r);
+        if (bytes_eq(read_bytes(&r, read_le16(&r)), key) && in_new_dir == n->in_new_dir)
+            return id;
+    }
+    buf_put_u8(&c->names, n->in_new_dir);
+    buf_put_le16(&c->names, (uint16_t)key.len);
+    buf_put(&c->names, key);
+    return id;
+}
+
+static enum rgkv_err name_find(struct check *c, struct op *o, struct dentry *at, struct bytes key, struct name *n)
 {
     n->at = at;
     n->key = key;
     n->in_new_dir = at->err && makes_dir(c, key_parent(key));
-    n->id = n->in_new_dir ? hash64_seeded(key, 1) : hash64(at->key);
+    n->id = name_id(c, o, n);
     n->stored = file_find(o, at, &n->file);
     n->effects = 0;
     n->xattr_bytes = 0;
@@ -382,12 +406,14 @@ struct txn_result txn_check(struct kv *k, const struct kv_request *q, enum txn_r
     c.caller = txn_of(q->data).caller;
     c.role = role;
     c.reserved = reserved;
+    c.names = (struct buf){0};
     c.n_changes = 0;
     struct txn_result result = lines_check(&c, k, q, false);
     if (!result.err)
         result = lines_check(&c, k, q, true);
     if (!result.err && role != TXN_ALONE && meets_open_rename(k, q->shard, reserved))
         result.err = RGKV_ABORTED;
+    buf_release(&c.names);
     return result;
 }
 
@@ -406,20 +432,68 @@ struct txn_result txn_check_fence(struct kv *k, const struct kv_request *q)
     return (struct txn_result){0};
 }
 
-void txn_execute(struct kv *k, const struct kv_request *q)
+/* ---- execution ---- */
+
+/* An error leaves all as it was before the line. `undo` may be NULL. */
+static enum rgkv_err line_execute(struct kv *k, const struct kv_request *q, const struct txn_caller *caller,
+                                  const struct txn_line *l, struct txn_undo *undo)
+{
+    struct kv_request line = txn_line_request(q, l);
+    struct op o = line_op(k, &line, OP_EXECUTE);
+    op_lookup(&o);
+    struct kv_attr dir = modes_parent(&o, caller, &o.at);
+    modes_for_request(caller, &dir, &line);
+    if (undo)
+        txn_undo_note_line(undo, &o);
+    enum rgkv_err err = op_execute(&o);
+    if (err)
+        return err;
+    o.shard->revision = o.revision;
+    kv_shard_changed(k, q->shard);
+    return RGKV_OK;
+}
+
+/* Returns the first failure. With `undo` that ends the execution; without, the line is left out. */
+static struct txn_result lines_execute(struct kv *k, const struct kv_request *q, struct txn_undo *undo)
 {
     struct txn t = txn_of(q->data);
-    for (struct txn_line l; !k->rows.err && own_line_next(&t, q->shard, &l);) {
-        if (!txn_verb_changes(l.verb))
-            continue;
-        struct kv_request line = txn_line_request(q, &l);
-        struct op o = line_op(k, &line, OP_EXECUTE);
-        op_lookup(&o);
-        struct kv_attr dir = modes_parent(&o, &t.caller, &o.at);
-        modes_for_request(&t.caller, &dir, &line);
-        enum rgkv_err err = op_execute(&o);
-        ASSERT(!err || k->rows.err || MUTANT(txn_unreserved) || MUTANT(txn_noout) || MUTANT(txn_nofloor));
-        o.shard->revision = o.revision;
-        kv_shard_changed(k, q->shard);
+    struct txn_result first = {0};
+    for (struct txn_line l; !k->rows.err && !(first.err && undo) && own_line_next(&t, q->shard, &l);) {
+        enum rgkv_err err = txn_verb_changes(l.verb) ? line_execute(k, q, &t.caller, &l, undo) : RGKV_OK;
+        if (err && !first.err)
+            first = (struct txn_result){.err = err, .line = l.number};
     }
+    if (first.err) {
+        k->txns->failures.count++;
+        k->txns->failures.last = (struct txn_failure){q->shard, first, .left_out = !undo};
+    }
+    return first;
 }
+
+struct txn_result txn_execute(struct kv *k, const struct kv_request *q)
+{
+    struct txn_undo undo;
+    txn_undo_begin(&undo, k, q);
+    struct txn_result result = lines_execute(k, q, &undo);
+    if (!result.err) {
+        txn_undo_release(&undo, k);
+        return result;
+    }
+    txn_undo_rollback(&undo, k);
+    recorder_begin_command(k->recorder);
+    return result;
+}
+
+struct txn_result txn_rehearse(struct kv *k, const struct kv_request *q)
+{
+    struct txn_undo undo;
+    bool reports_changes = k->recorder->reports_changes;
+    kv_report_changes(k, false);
+    txn_undo_begin(&undo, k, q);
+    struct txn_result result = lines_execute(k, q, &undo);
+    txn_undo_rollback(&undo, k);
+    kv_report_changes(k, reports_changes);
+    return result;
+}
+
+void txn_execute_committed(struct kv *k, const struct kv_request *q) { lines_execute(k, q, NULL); }

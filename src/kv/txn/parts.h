@@ -38,6 +38,7 @@ struct txn_part {
 struct txn_parts {
     unsigned n, room;
     struct txn_part **all;
+    struct txn_failures failures;
     unsigned n_in_shard[];
 };
 struct txn_parts *txn_parts_new(uint32_t nshards);

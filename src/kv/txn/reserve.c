@@ -16,21 +16,25 @@ struct reservation reservation_of(struct op *o, const struct dentry *p, enum res
     return (struct reservation){.use = use, .name = hash64(name), .parent = hash64(p->parent), .ino = ino_at(o, name)};
 }
 
-static void add_once(struct reservations *set, const struct reservation *r)
+/* Two files may have names with equal hashes. Before FORMAT_RECOVERY only the number of the first one is reserved. */
+static void add_once(const struct op *o, struct reservations *set, const struct reservation *r)
 {
-    for (unsigned i = 0; i < set->n; i++)
-        if (set->all[i].name == r->name && set->all[i].parent == r->parent && set->all[i].use == r->use)
+    for (unsigned i = 0; i < set->n; i++) {
+        const struct reservation *held = &set->all[i];
+        bool same_ino = held->ino == r->ino || o->k->format < FORMAT_RECOVERY;
+        if (held->name == r->name && held->parent == r->parent && held->use == r->use && same_ino)
             return;
+    }
     ARRAY_RESERVE_ONE(set->all, set->n, set->room);
     set->all[set->n++] = *r;
 }
 
-void reservations_add(struct reservations *set, struct reservation r, bool linked)
+void reservations_add(const struct op *o, struct reservations *set, struct reservation r, bool linked)
 {
-    add_once(set, &r);
+    add_once(o, set, &r);
     r.parent = ANY_PARENT;
     if (linked && r.use == RESERVED_TO_CHANGE)
-        add_once(set, &r);
+        add_once(o, set, &r);
 }
 
 static bool same_file(const struct reservation *a, const struct reservation *b)

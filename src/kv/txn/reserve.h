@@ -9,7 +9,7 @@
 /* For the name, or for the directory at which its lookup has failed. */
 struct reservation reservation_of(struct op *o, const struct dentry *p, enum reservation_use use);
 /* Adds `r` unless the set has it. `linked`: the file has several names, so any listing may show it. */
-void reservations_add(struct reservations *set, struct reservation r, bool linked);
+void reservations_add(const struct op *o, struct reservations *set, struct reservation r, bool linked);
 bool reservation_is_taken(const struct op *o,
                           const struct reservation *r); /* A transaction of the shard is in its way. */
 bool reservations_meet_change(const struct reservations *set, struct op *o);

@@ -4,7 +4,7 @@
  *
  *     coordinator                                        each participant
  *     KV_TXN    checks and reserves; PENDING; OPEN
- *                      ── PREPARE ──────────────────▶    checks and reserves; PREPARED. The reply is its vote
+ *                      ── PREPARE ──────────────────▶    checks, rehearses, reserves; PREPARED. It replies its vote
  *     DECIDE    executes or discards its lines, and records the client's result; COMMITTED or ABORTED
  *                      ── FINISH ───────────────────▶    executes or discards its lines, and records the outcome
  *     FORGET    deletes its row
@@ -79,5 +79,18 @@ const struct kv_txn *kv_txn_at(const struct kv *k, unsigned i);
 /* The step that the coordinator owes a participant: PREPARE while `t` is OPEN, and then FINISH. The request borrows
  * from `t`, and its data replaces the contents of `out`. */
 struct kv_request kv_txn_step_for(const struct kv *k, const struct kv_txn *t, uint32_t participant, struct buf *out);
+
+/* A line that has passed its check, and then failed. That takes a bug, or names with equal hashes in a group without
+ * FORMAT_RECOVERY. */
+struct txn_failure {
+    uint32_t shard;
+    struct txn_result result;
+    bool left_out; /* The transaction had been committed, and its other lines were executed. Else it was undone. */
+};
+struct txn_failures {
+    uint64_t count; /* Since the machine was opened. */
+    struct txn_failure last;
+};
+const struct txn_failures *kv_txn_failures(const struct kv *k);
 
 #endif
