@@ -3,52 +3,112 @@
  * An invalidation of a name waits for the lock of its directory, so a helper process sends it. If a call that waits for
  * the cluster holds that lock, the mount stays silent, and the leader waits until the lease and its margin are over. */
 #include "client/cache/caching.h"
+#include "fuse/call/later.h"
 #include "fuse/kernel/state.h"
 
 /* An invalidation of this impossible name only takes the directory's lock once. */
 #define BARRIER_NAME "/"
+#define REPEAT_MS 2u
 
 static void settle(struct timeouts *t);
+static void batch_done(struct call *c, enum rgkv_err err, const char *why);
 
-/* ---- what the kernel must drop. True: a notification was collected for the helper. ---- */
+/* ---- replies that the kernel has not installed yet ----
+ *
+ * A LOOKUP reply has no dentry and no inode to invalidate until its thread runs again. That thread holds the lock of
+ * the directory, and fuse_reverse_inval_entry() up to Linux 6.18 takes that lock first. Some later kernels take it only
+ * for a name that they have found. There an invalidation is repeated until the kernel finds its object, or has
+ * forgotten the node, or the timeout has lapsed. */
 
-/* The name is removed, not only expired: a revalidation in flight would make it valid again. */
-static bool drop_name(struct timeouts *t, struct grant *g, struct bytes name)
+struct invalidation {
+    struct call call;
+    uint64_t node_id; /* As in struct grant. */
+    uint64_t lapse_us;
+    char name[KEY_COMPONENT_BYTES_MAX + 1]; /* "": the attributes. */
+};
+
+/* A lookup counts from its reply on, so a node without lookups has no reply on its way. */
+static bool may_be_installed_later(const struct invalidation *v)
 {
-    char text[KEY_COMPONENT_BYTES_MAX + 1] = "";
-    if (!g || !g->timed)
-        return false;
-    memcpy(text, name.data, name.len);
-    notifier_remove_name(t->notifier, g->node_id, text);
-    g->timed = false;
-    return true;
+    struct inodes *inodes = &v->call.m->inodes;
+    const struct inode *n = inode_find(inodes, v->node_id);
+    if (n && *v->name)
+        n = inode_child(inodes, n, v->name);
+    return n && n->lookups && mount_boot_us() < v->lapse_us;
 }
 
-/* A LOOKUP reply that the kernel has not installed yet has no inode to invalidate. Its thread holds the directory's
- * lock until then. */
-static bool drop_attributes(struct timeouts *t, uint64_t ino)
+static void invalidate(struct call *c);
+
+static void repeat(struct call *c)
+{
+    if (!c->m->timeouts->closed && may_be_installed_later((struct invalidation *)c))
+        invalidate(c);
+    else
+        batch_done(c, RGKV_OK, "");
+}
+
+static void invalidated(struct call *c, enum rgkv_err err, const char *why)
+{
+    if (err != RGKV_NOT_FOUND)
+        batch_done(c, err, why);
+    else if (linux_is_at_least("6.19") && may_be_installed_later((struct invalidation *)c))
+        later(c, REPEAT_MS, repeat);
+    else
+        batch_done(c, RGKV_OK, "");
+}
+
+/* A name is removed, not only expired: a revalidation in flight would make it valid again. */
+static void invalidate(struct call *c)
+{
+    const struct invalidation *v = (struct invalidation *)c;
+    struct notifier *notifier = c->m->timeouts->notifier;
+    if (*v->name)
+        notifier_remove_name(notifier, v->node_id, v->name);
+    else
+        notifier_drop_attributes(notifier, v->node_id);
+    notifier_confirm(notifier, c, invalidated);
+}
+
+/* An empty name stands for the attributes. */
+static void take_back(struct timeouts *t, struct grant *g, struct bytes name)
+{
+    struct invalidation *v = call_begin(t->m, NULL, "invalidate", sizeof *v);
+    v->node_id = g->node_id;
+    v->lapse_us = lapse_of(g->until_us);
+    if (name.len)
+        memcpy(v->name, name.data, name.len);
+    g->timed = false;
+    t->batches++;
+    invalidate(&v->call);
+}
+
+/* ---- what the kernel must drop ---- */
+
+static void drop_name(struct timeouts *t, struct grant *g, struct bytes name)
+{
+    if (g && g->timed)
+        take_back(t, g, name);
+}
+
+static void drop_attributes(struct timeouts *t, uint64_t ino)
 {
     struct grant *g = grants_find(&t->grants, ino, BYTES_EMPTY);
     if (!g || !g->lookup_dir) {
         drop_attributes_now(t, ino);
-        return false;
+        return;
     }
     notifier_remove_name(t->notifier, g->lookup_dir, BARRIER_NAME);
-    notifier_drop_attributes(t->notifier, g->node_id);
-    g->timed = false;
     g->lookup_dir = 0;
-    return true;
+    take_back(t, g, BYTES_EMPTY);
 }
 
 /* The node id of a file that is being read keeps showing the old version, so its names must lead to a new lookup. That
  * also holds for a later reader, because the next change may come without a recall. */
-static bool drop_names_of_file(struct timeouts *t, uint64_t ino)
+static void drop_names_of_file(struct timeouts *t, uint64_t ino)
 {
     const struct inode *n = inode_of_file(&t->m->inodes, ino);
-    bool any = false;
     for (const struct name *name = n && n->type == KV_FILE ? n->names : NULL; name && name->parent; name = name->next)
-        any |= drop_name(t, grant_of_name(t, name->parent, name->text), bytes_str(name->text));
-    return any;
+        drop_name(t, grant_of_name(t, name->parent, name->text), bytes_str(name->text));
 }
 
 /* ---- the acknowledgement ---- */
@@ -89,18 +149,16 @@ static void settle(struct timeouts *t)
 
 /* A recall that does not say which names change cannot be carried out: invalidating an unchanged name would detach
  * what is mounted on it. The timeouts lapse instead. */
-static bool carry_out(struct timeouts *t, const struct read_recall *recall)
+static void carry_out(struct timeouts *t, const struct read_recall *recall)
 {
-    bool collected = false;
     if (recall->kind == RECALL_NAME && recall->name.len) {
-        collected = drop_name(t, grants_find(&t->grants, recall->key, recall->name), recall->name);
+        drop_name(t, grants_find(&t->grants, recall->key, recall->name), recall->name);
     } else if (recall->kind != RECALL_KEY || recall->key < INODE_STORED_MIN) {
         t->recalls.lapse_us = lapse_of(t->until_us);
-        return false;
+        return;
     }
-    collected |= drop_names_of_file(t, recall->key);
-    collected |= drop_attributes(t, recall->key);
-    return collected;
+    drop_attributes(t, recall->key); /* First, because the inode may leave the kernel with its names. */
+    drop_names_of_file(t, recall->key);
 }
 
 /* The id 0 names what a change of this mount is about to alter. It is not acknowledged. */
@@ -108,23 +166,19 @@ static void recalled(void *arg, const struct client_effect *e)
 {
     struct timeouts *t = arg;
     struct read_recall recall;
-    bool collected = false;
     for (struct reader r = reader_of(e->recalls); r.rest.len && r.ok && !t->closed;) {
         read_recall_read(&r, &recall);
         if (!r.ok)
             t->recalls.lapse_us = lapse_of(t->until_us);
         else if (e->id)
-            collected |= carry_out(t, &recall);
+            carry_out(t, &recall);
         else
             drop_attributes_now(t, recall.key);
     }
     if (!e->id)
         return;
     t->recalls.newest_id = e->id;
-    if (collected)
-        recall_send_batch(t);
-    else
-        settle(t);
+    settle(t);
 }
 
 void timeouts_start(struct mount *m)

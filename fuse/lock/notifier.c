@@ -1,5 +1,5 @@
 /* The loop writes messages in the kernel's format to a socket, and the helper passes them on. A message without a code
- * ends a batch, and the helper acknowledges it with one byte.
+ * ends a batch, and the helper acknowledges it with one byte: 1 if the kernel lacked the object of its last message.
  *
  * The helper has a clone of the mount's descriptor. If the mount is killed, the kernel fails the requests that were
  * read through the original, and so releases the locks for which the helper may be waiting. */
@@ -10,6 +10,7 @@
 #include <poll.h>
 #include <pthread.h>
 #include <sys/ioctl.h>
+#include <sys/utsname.h>
 #include <unistd.h>
 #include <utlist.h>
 
@@ -20,6 +21,7 @@
 struct batch_wait {
     struct call *call; /* NULL: nothing waits. */
     call_then *then;
+    bool confirms; /* notifier_confirm */
     struct batch_wait *prev, *next;
 };
 
@@ -29,6 +31,14 @@ struct notifier {
     struct buf collected;       /* The messages of the next batch. */
     struct batch_wait *batches; /* Those that are not acknowledged, the oldest first. */
 };
+
+bool linux_is_at_least(const char *release)
+{
+    static struct utsname system;
+    if (!system.release[0])
+        (void)uname(&system);
+    return strverscmp(system.release, release) >= 0;
+}
 
 /* ---- the helper process ---- */
 
@@ -78,13 +88,13 @@ static void pass_on(void *arg, int fd)
     pthread_t watcher;
     if (pthread_create(&watcher, NULL, refuse_after_death, &fds))
         _exit(1);
+    uint8_t missed = 0;
     while (helper_receive(fd, &message.head, sizeof message.head) && message.head.len <= sizeof message &&
            helper_receive(fd, message.body, message.head.len - sizeof message.head)) {
-        /* The kernel refuses a notification if it has nothing cached. */
         if (message.head.error)
-            (void)!write(fuse, &message, message.head.len);
+            missed = write(fuse, &message, message.head.len) < 0;
         else
-            (void)!write(fd, "", 1);
+            (void)!write(fd, &missed, 1);
     }
     _exit(0);
 }
@@ -97,13 +107,13 @@ static void batch_end(struct batch_wait **list, enum rgkv_err err)
     DL_DELETE(*list, first);
     mem_free(first);
     if (w.call)
-        w.then(w.call, err, err ? HELPER_FAILED : "");
+        w.then(w.call, err, err == RGKV_IO ? HELPER_FAILED : "");
 }
 
-static void acknowledged(void *arg, uint8_t byte)
+static void acknowledged(void *arg, uint8_t missed)
 {
     struct notifier *n = arg;
-    batch_end(&n->batches, RGKV_OK);
+    batch_end(&n->batches, missed && n->batches->confirms ? RGKV_NOT_FOUND : RGKV_OK);
 }
 
 /* The next batch starts another helper. */
@@ -124,21 +134,30 @@ static void put_head(struct buf *out, int32_t code, size_t body_bytes)
 
 bool notifier_is_busy(const struct notifier *n) { return n->batches != NULL; }
 
-void notifier_send(struct notifier *n, struct call *c, call_then *then)
+static void send_batch(struct notifier *n, struct batch_wait wait)
 {
-    if (!n->collected.len && !n->batches) {
-        if (c)
-            then(c, RGKV_OK, "");
-        return;
-    }
-    struct batch_wait *w = mem_zalloc(sizeof *w);
-    *w = (struct batch_wait){.call = c, .then = then};
+    struct batch_wait *w = mem_alloc(sizeof *w);
+    *w = wait;
     DL_APPEND(n->batches, w);
     put_head(&n->collected, 0, 0);
     struct buf batch = n->collected;
     n->collected = (struct buf){0};
     helper_send(n->helper, buf_bytes(&batch));
     buf_release(&batch);
+}
+
+void notifier_send(struct notifier *n, struct call *c, call_then *then)
+{
+    if (n->collected.len || n->batches)
+        send_batch(n, (struct batch_wait){.call = c, .then = then});
+    else if (c)
+        then(c, RGKV_OK, "");
+}
+
+void notifier_confirm(struct notifier *n, struct call *c, call_then *then)
+{
+    ASSERT(n->collected.len);
+    send_batch(n, (struct batch_wait){.call = c, .then = then, .confirms = true});
 }
 
 static void drop_inode(struct notifier *n, uint64_t id, int64_t offset)

@@ -9,6 +9,9 @@
 
 struct notifier;
 
+/* What a notification does differs between kernels. `release` is like "6.19". */
+bool linux_is_at_least(const char *release);
+
 struct notifier *notifier_new(struct mount *m);
 void notifier_close(struct notifier *n); /* Ends all waits with an error. It is freed from the loop. */
 /* Ends the helper of a notifier that is not busy, and blocks until it is gone. A helper that survived an exec would
@@ -26,5 +29,7 @@ bool notifier_is_busy(const struct notifier *n); /* The kernel has not taken all
 /* Calls `then` when the kernel has taken all notifications so far, perhaps at once. IO: the helper has failed. The wait
  * cannot be cancelled. Without a call nothing waits. */
 void notifier_send(struct notifier *n, struct call *c, call_then *then);
+/* The same, but NOT_FOUND if the kernel lacked the name or inode of the last notification. There must be one. */
+void notifier_confirm(struct notifier *n, struct call *c, call_then *then);
 
 #endif
