@@ -323,6 +323,8 @@ enum rgkv_err kv_request_check(const struct kv_request *q, uint32_t nshards)
 
 uint32_t kv_request_format(const struct kv_request *q)
 {
+    if (q->op == KV_LOCK && lock_update_has_mapping(q->data))
+        return FORMAT_RECOVERY;
     if (q->flags & (KV_UNCLOSED | KV_CLOSED))
         return FORMAT_RECOVERY;
     if (is_txn(q->op) || q->op == KV_EXPIRE || q->op == KV_OWNER_RENEW || q->flags & KV_LIFETIMES || kv_op_is_watch(q->op))

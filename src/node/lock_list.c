@@ -84,10 +84,14 @@ static void list_reports(struct page *p, const struct lock_session *s, const str
         put_entry(p, s, (struct lock_entry){.kind = LOCK_ENTRY_OMITTED, .n_omitted = report->n_omitted});
 }
 
+/* Older mounts cannot read LOCK_MAPPING, and no program has locked it. */
+static unsigned count_listed(const struct range_set *holdings) { return holdings->n - range_set_has_mapping(holdings); }
+
 static struct lock_range span_of(const struct range_set *holdings)
 {
-    struct lock_range span = {holdings->ranges[0].first, holdings->ranges[holdings->n - 1].last, LOCK_SHARED};
-    for (unsigned i = 0; i < holdings->n; i++)
+    unsigned n = count_listed(holdings);
+    struct lock_range span = {holdings->ranges[0].first, holdings->ranges[n - 1].last, LOCK_SHARED};
+    for (unsigned i = 0; i < n; i++)
         span.type = MAX(span.type, holdings->ranges[i].type);
     return span;
 }
@@ -98,7 +102,7 @@ static void list_holdings(struct page *p, const struct lock_session *s)
     for (uint32_t i = 0; claim && i < p->next.entry; i++)
         claim = kv_lock_claim_after(s, claim->ino);
     for (; claim && take_step(p); p->next.entry++, claim = kv_lock_claim_after(s, claim->ino))
-        if (claim->holdings.n)
+        if (count_listed(&claim->holdings))
             put_entry(p, s,
                       (struct lock_entry){.kind = LOCK_ENTRY_HOLDINGS,
                                           .ino = claim->ino,

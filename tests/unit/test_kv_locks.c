@@ -454,21 +454,61 @@ static void a_client_has_a_limited_number_of_sessions(void **state)
     assert_int_equal(want(b, shared(0, 0), 0), WANT_GRANTED);
 }
 
-static void a_group_of_an_older_format_takes_no_lock_rows(void **state)
+static void the_position_of_mappings_has_one_holder_and_is_no_part_of_a_delegation(void **state)
+{
+    assert_int_equal(want(a, lock_mapping(LOCK_EXCLUSIVE), 0), WANT_GRANTED);
+    assert_true(range_set_has_mapping(&a->status.holdings));
+    keep(a, lock_mapping(LOCK_EXCLUSIVE));
+    assert_int_equal(want(b, lock_mapping(LOCK_EXCLUSIVE), 0), WANT_RECALLING);
+    keep(a, lock_mapping(LOCK_EXCLUSIVE));
+    assert_int_equal(want(c, exclusive(0, 0), WANT_WHOLE), WANT_GRANTED);
+    assert_true(is_delegated(c));
+    assert_int_equal(state_now(b), WANT_BLOCKED);
+    give_up(a);
+    assert_int_equal(state_now(b), WANT_GRANTED);
+}
+
+static void an_update_with_the_position_of_mappings_needs_its_format(void **state)
+{
+    struct lock_range ranges[] = {lock_everything(LOCK_EXCLUSIVE), lock_mapping(LOCK_EXCLUSIVE)};
+    for (unsigned i = 0; i < 2; i++) {
+        struct lock_update wanting = {.n_wants = 1, .wants = {{.range = ranges[i]}}};
+        struct lock_update keeping = {.holdings = {ranges, i + 1}};
+        for (unsigned keeps = 0; keeps < 2; keeps++) {
+            struct buf data = {0};
+            lock_update_put(&data, keeps ? &keeping : &wanting);
+            struct kv_request q = {.op = KV_LOCK, .data = buf_bytes(&data)};
+            assert_int_equal(kv_request_format(&q), i ? FORMAT_RECOVERY : FORMAT_LOCKS);
+            buf_release(&data);
+        }
+    }
+}
+
+static void assert_rows_need(struct lock_range range, uint32_t format)
 {
     struct rig *to = rig_new_first(1);
     struct buf rows = {0};
     struct kv_pulled pulled;
-    want(a, shared(0, 0), 0);
+    want(a, range, 0);
     rig_shard(r, KV_FREEZE, 0, 2, 0);
     pull_all(r, 2, &rows, &pulled);
-    rig_apply(to, &(struct kv_command){.kind = KV_FORMAT, .epoch = FORMAT_LOCKS - 1});
+    rig_apply(to, &(struct kv_command){.kind = KV_FORMAT, .epoch = format - 1});
     rig_shard(to, KV_IMPORT, 0, 2, 1);
     assert_int_equal(import_rows(to, 2, BYTES_EMPTY, buf_bytes(&rows)), RGKV_INVALID);
     rig_format(to);
     assert_int_equal(import_rows(to, 2, BYTES_EMPTY, buf_bytes(&rows)), RGKV_OK);
     buf_release(&rows);
     rig_free(to);
+}
+
+static void a_group_of_an_older_format_takes_no_lock_rows(void **state)
+{
+    assert_rows_need(shared(0, 0), FORMAT_LOCKS);
+}
+
+static void a_group_of_an_older_format_takes_no_claim_on_a_mapping(void **state)
+{
+    assert_rows_need(lock_mapping(LOCK_EXCLUSIVE), FORMAT_RECOVERY);
 }
 
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
@@ -504,7 +544,10 @@ int main(void)
         TEST(a_session_lists_all_claims_in_order_and_renews_only_the_contended),
         TEST(a_full_session_refuses_only_new_claims),
         TEST(a_client_has_a_limited_number_of_sessions),
+        TEST(the_position_of_mappings_has_one_holder_and_is_no_part_of_a_delegation),
+        TEST(an_update_with_the_position_of_mappings_needs_its_format),
         TEST(a_group_of_an_older_format_takes_no_lock_rows),
+        TEST(a_group_of_an_older_format_takes_no_claim_on_a_mapping),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -132,6 +132,8 @@ static struct lock_range delegation_of(const struct claim *c)
 static struct lock_range expanded(const struct claim *c, struct lock_range range)
 {
     struct lock_range all_shared = lock_everything(LOCK_SHARED);
+    if (lock_range_is_mapping(range))
+        return range;
     if (!others_conflict(c, lock_everything(LOCK_EXCLUSIVE)))
         return delegation_of(c);
     if (range.type == LOCK_SHARED && !others_conflict(c, all_shared) && !exclusive_want_waits(c->file))

@@ -174,7 +174,15 @@ void bar_raise(struct kv *k, uint32_t shard, uint64_t client, uint64_t root_epoc
 
 /* ---- all of a shard ---- */
 
-bool lock_row_valid(struct bytes key, struct bytes value)
+static bool claim_has_mapping(const struct claim *c)
+{
+    bool has = range_set_has_mapping(&c->head.holdings);
+    for (unsigned i = 0; i < c->n_wants; i++)
+        has |= lock_range_is_mapping(c->wants[i].want.range);
+    return has;
+}
+
+bool lock_row_valid(uint32_t format, struct bytes key, struct bytes value)
 {
     struct lock_session session;
     struct claim c = {0};
@@ -183,7 +191,8 @@ bool lock_row_valid(struct bytes key, struct bytes value)
         return key.len == ROW_KIND_BYTES + sizeof(uint64_t) && value.len == sizeof(uint64_t);
     if (key.data[2] == ROW_LOCK_SESSION)
         return session_decode(key, value, &session);
-    bool valid = claim_key_decode(key, &token, &ino) && claim_decode(value, &c);
+    bool valid = claim_key_decode(key, &token, &ino) && claim_decode(value, &c) &&
+                 (format >= FORMAT_RECOVERY || !claim_has_mapping(&c));
     claim_release(&c);
     return valid;
 }

@@ -125,7 +125,7 @@ void claim_status_put(const struct claim *c, uint64_t revision, struct buf *out)
 bool claim_refresh(struct locks *l, struct claim *c); /* Follows any change of its file. True: its status changed. */
 
 /* ---- lock_rows.c ---- */
-bool lock_row_valid(struct bytes key, struct bytes value); /* A session, a claim or a bar. */
+bool lock_row_valid(uint32_t format, struct bytes key, struct bytes value); /* A session, a claim or a bar. */
 void holder_store(struct kv *k, const struct holder *h);
 void claim_store(struct kv *k, struct claim *c);
 uint64_t bar_read(struct kv *k, uint32_t shard, uint64_t client); /* The highest barred epoch, or 0. */

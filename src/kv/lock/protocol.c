@@ -57,6 +57,16 @@ bool lock_update_parse(struct bytes in, struct lock_update *ret_u)
     return at_end(&r);
 }
 
+bool lock_update_has_mapping(struct bytes in)
+{
+    struct lock_update u;
+    bool valid = lock_update_parse(in, &u), has = valid && range_set_has_mapping(&u.holdings);
+    for (unsigned i = 0; valid && i < u.n_wants; i++)
+        has |= lock_range_is_mapping(u.wants[i].range);
+    range_set_release(&u.holdings);
+    return has;
+}
+
 void lock_status_put(struct buf *out, const struct lock_status *s)
 {
     ASSERT(s->n_wants <= LOCK_WANTS_MAX && s->n_recalls <= LOCK_RECALLS_MAX);

@@ -77,6 +77,8 @@ struct lock_update {
 void lock_update_put(struct buf *out, const struct lock_update *u);
 /* The caller releases ret_u->holdings, also after a failure. */
 MUST_USE bool lock_update_parse(struct bytes in, struct lock_update *ret_u);
+/* True if the encoded update names LOCK_MAPPING. */
+bool lock_update_has_mapping(struct bytes in);
 
 enum want_state {
     WANT_GRANTED,   /* The holdings cover it. Of WANT_TEST: nothing conflicts. */

@@ -14,7 +14,9 @@ struct lock_range lock_range_read(struct reader *r)
     struct lock_range range = {.first = read_le64(r)};
     range.last = read_le64(r);
     uint8_t type = read_u8(r);
-    r->ok &= range.first <= range.last && range.last <= LOCK_FLOCK && type >= LOCK_SHARED && type <= LOCK_EXCLUSIVE;
+    bool is_mapping = lock_range_is_mapping(range) && range.last == LOCK_MAPPING;
+    r->ok &= range.first <= range.last && (range.last <= LOCK_FLOCK || is_mapping);
+    r->ok &= type >= LOCK_SHARED && type <= LOCK_EXCLUSIVE;
     range.type = r->ok ? (enum lock_type)type : LOCK_NONE;
     return range;
 }
@@ -73,7 +75,7 @@ static struct lock_range stretch_at(const struct range_set *s, unsigned *cursor,
     while (*cursor < s->n && s->ranges[*cursor].last < position)
         ++*cursor;
     if (*cursor == s->n)
-        return (struct lock_range){position, LOCK_FLOCK, LOCK_NONE};
+        return (struct lock_range){position, LOCK_MAPPING, LOCK_NONE};
     const struct lock_range *next = &s->ranges[*cursor];
     if (next->first > position)
         return (struct lock_range){position, next->first - 1, LOCK_NONE};
@@ -85,7 +87,7 @@ static void combine(struct range_set *s, const struct range_set *other, bool str
     struct range_set result = {0};
     unsigned cursor = 0, other_cursor = 0;
     reserve(&result, 2 * ((size_t)s->n + other->n));
-    for (uint64_t position = 0; position <= LOCK_FLOCK;) {
+    for (uint64_t position = 0; position <= LOCK_MAPPING;) {
         struct lock_range a = stretch_at(s, &cursor, position), b = stretch_at(other, &other_cursor, position);
         uint64_t last = MIN(a.last, b.last);
         append(&result, (struct lock_range){position, last, stronger ? MAX(a.type, b.type) : MIN(a.type, b.type)});
@@ -106,8 +108,8 @@ void range_set_lower(struct range_set *s, struct lock_range range)
     if (range.first > 0)
         append(&limit, (struct lock_range){0, range.first - 1, LOCK_EXCLUSIVE});
     append(&limit, range);
-    if (range.last < LOCK_FLOCK)
-        append(&limit, (struct lock_range){range.last + 1, LOCK_FLOCK, LOCK_EXCLUSIVE});
+    if (range.last < LOCK_MAPPING)
+        append(&limit, (struct lock_range){range.last + 1, LOCK_MAPPING, LOCK_EXCLUSIVE});
     combine(s, &limit, false);
 }
 

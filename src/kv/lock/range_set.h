@@ -1,7 +1,8 @@
 /* A set of locked positions in one file: sorted, disjoint ranges, each shared or exclusive.
  *
  * Positions 0 to LOCK_BYTE_LAST are the bytes that fcntl(2) locks. flock(2) locks the single position LOCK_FLOCK, so
- * the two kinds never conflict. */
+ * the two kinds never conflict. A mount holds LOCK_MAPPING (FORMAT_RECOVERY) while it maps a file that other mounts
+ * lock, too. That position is no part of lock_everything and has no neighbour, so older mounts never get it. */
 #ifndef RGKV_KV_LOCK_RANGE_SET_H
 #define RGKV_KV_LOCK_RANGE_SET_H
 
@@ -9,6 +10,7 @@
 
 #define LOCK_BYTE_LAST ((uint64_t)INT64_MAX)
 #define LOCK_FLOCK (LOCK_BYTE_LAST + 1)
+#define LOCK_MAPPING (LOCK_FLOCK + 2)
 
 /* A stronger type is a larger number. */
 enum lock_type { LOCK_NONE, LOCK_SHARED, LOCK_EXCLUSIVE };
@@ -23,6 +25,11 @@ static inline struct lock_range lock_everything(enum lock_type type)
 {
     return (struct lock_range){0, LOCK_FLOCK, type};
 }
+static inline struct lock_range lock_mapping(enum lock_type type)
+{
+    return (struct lock_range){LOCK_MAPPING, LOCK_MAPPING, type};
+}
+static inline bool lock_range_is_mapping(struct lock_range range) { return range.first == LOCK_MAPPING; }
 static inline bool lock_ranges_overlap(struct lock_range a, struct lock_range b)
 {
     return a.first <= b.last && b.first <= a.last;
@@ -48,6 +55,10 @@ void range_set_lower(struct range_set *s, struct lock_range range); /* Those pos
 void range_set_intersect(struct range_set *s, const struct range_set *limit); /* Each position gets the weaker type. */
 
 bool range_set_covers(const struct range_set *s, struct lock_range range); /* All positions have at least that type. */
+static inline bool range_set_has_mapping(const struct range_set *s)
+{
+    return s->n && lock_range_is_mapping(s->ranges[s->n - 1]);
+}
 /* The first range that conflicts, valid until the next change; or NULL. */
 const struct lock_range *range_set_conflict(const struct range_set *s, struct lock_range range);
 

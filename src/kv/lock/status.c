@@ -24,6 +24,8 @@ static struct want_status want_status_of(const struct claim *c, const struct cla
 
 static struct lock_range spanning(struct lock_range a, struct lock_range b)
 {
+    if (lock_range_is_mapping(a) || lock_range_is_mapping(b)) /* It is given up with the last lock anyway. */
+        return lock_range_is_mapping(a) ? b : a;
     return (struct lock_range){MIN(a.first, b.first), MAX(a.last, b.last), MAX(a.type, b.type)};
 }
 

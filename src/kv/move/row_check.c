@@ -175,7 +175,7 @@ bool row_valid(uint32_t format, uint32_t shard, uint32_t nshards, struct bytes k
     case ROW_BAR:
     case ROW_LOCK_SESSION:
     case ROW_CLAIM:
-        return format >= FORMAT_LOCKS && lock_row_valid(key, value);
+        return format >= FORMAT_LOCKS && lock_row_valid(format, key, value);
     case ROW_TXN:
     case ROW_TXN_OUTCOME:
         return format >= FORMAT_WATCHES && txn_row_valid(nshards, key, value);
