@@ -40,6 +40,7 @@ node_again 1
 check "with it the group goes on" wait_until 20 can_write on
 check_same "and has the write" "$(cat "$m/acknowledged")" acknowledged
 check "node 2 is a new member by itself" wait_until 30 all_whole
+check_same "it has restarted itself under its old name" "$(cat "/proc/${node_pid[2]}/comm")" rgkvd
 node_kill 1
 check "its vote counts" wait_until 20 can_write counts
 check_same "and has the write" "$(cat "$m/acknowledged")" acknowledged
