@@ -72,7 +72,9 @@ enum rgkv_err tree_address(const struct inode *n, uint32_t format, struct key *r
 {
     enum rgkv_err err = tree_key(n, room);
     bool by_flag = n->ino && format >= format_for_number(q), stale = err == RGKV_STALE || (n->names && n->names->stale);
-    bool by_key = n->ino && format >= FORMAT_DIR_PREFIXES && (err == RGKV_STALE || (!by_flag && (stale || n->last.indexed)));
+    /* Without the flag, a node finds the top-level directory of a link's source only by its path, once it has had two names. */
+    bool prefers_number = n->last.indexed && q->op != KV_HARD_LINK;
+    bool by_key = n->ino && format >= FORMAT_DIR_PREFIXES && (err == RGKV_STALE || (!by_flag && (stale || prefers_number)));
     if (by_key)
         key_of_number(n->ino, room);
     else if (err || (stale && !by_flag))

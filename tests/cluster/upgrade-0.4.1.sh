@@ -100,6 +100,8 @@ replace_node 1 old
 replace_node 1 new
 replace_node 2 new
 check_moved_files
+for name in third fourth; do check "the new mount gives a file a $name name" ln "$work/b/d/link" "$work/b/d/$name"; done
+rm "$work/b/d/third" "$work/b/d/fourth"
 check_locks_before_format
 check_snapshots_before_format
 check_watches_before_format

@@ -278,6 +278,21 @@ static void every_request_for_a_file_is_by_its_number_also_when_another_has_its_
     inodes_release(&t);
 }
 
+static void an_old_cluster_gets_the_source_of_a_link_by_its_path(void **state)
+{
+    struct inodes t;
+    struct kv_request q;
+    inodes_init(&t);
+    struct inode *d = node(&t, t.root, "d", STORE_INO(1), KV_DIR), *f = node(&t, d, "f", STORE_INO(2), KV_FILE);
+    f->last.indexed = true;
+    assert_int_equal(address(f, FORMAT_INODES - 1, &q, KV_HARD_LINK), RGKV_OK);
+    assert_true(bytes_eq(q.key, bytes_str("d/f")));
+    node(&t, d, "f", STORE_INO(3), KV_FILE); /* The path leads to another file now. */
+    assert_int_equal(address(f, FORMAT_INODES - 1, &q, KV_HARD_LINK), RGKV_OK);
+    assert_true(bytes_eq(q.key, bytes_str("/0018000000000002")));
+    inodes_release(&t);
+}
+
 static void a_creation_that_met_another_file_is_found_by_that_number(void **state)
 {
     struct inodes t;
@@ -324,6 +339,7 @@ int main(void)
         cmocka_unit_test(only_the_roots_ctrl_is_the_control_tree),
         cmocka_unit_test(a_file_has_all_the_names_of_its_links_and_no_others),
         cmocka_unit_test(every_request_for_a_file_is_by_its_number_also_when_another_has_its_name),
+        cmocka_unit_test(an_old_cluster_gets_the_source_of_a_link_by_its_path),
         cmocka_unit_test(a_creation_that_met_another_file_is_found_by_that_number),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
