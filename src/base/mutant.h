@@ -34,6 +34,8 @@
     X(config_when_committed, "a configuration counts only once it is committed")                                 \
     X(config_old_wish,       "a leader with an old view undoes what a newer one did")                            \
     X(bound_again,           "B29: a wiped machine takes its old place as if it remembered")                     \
+    X(clone_accepted,        "P60: a copy of a node is accepted while the original runs")                        \
+    X(clone_reports,         "P60: the controller believes the reports of a copy that no node has accepted")     \
     X(set_back_counts,       "B8: a member whose disk was set back to an older copy votes as if it remembered")  \
     X(lost_counts,           "a node that was given up as lost for ever takes part again when it comes back")    \
     X(old_address_stays,     "a node that has a new address is looked for at its old one")                       \

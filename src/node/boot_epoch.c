@@ -14,6 +14,9 @@
  * Two cases go unnoticed: a copy that was made during the last epoch (hence a new epoch every RENEW_US), and a copy
  * whose later epochs no surviving node knows.
  *
+ * A second process with the same node id would answer each such restart with its own. identity.c prevents that: it
+ * decides whether the epoch of an unknown process is accepted.
+ *
  * An epoch also carries the node's address, so nodes find each other even if all their addresses have changed. */
 #include "base/mutant.h"
 #include "node/internal.h"
@@ -22,7 +25,8 @@
 #define PREVIOUS_TAG_US 10000000u /* The old tag outlives a renewal: messages may wait for a disk. */
 #define QUERY_GAP_US 20000u
 #define ANNOUNCE_GAP_US 500000u
-#define SILENT_US 2500000u /* Silence of the controllers. It exceeds the hold time of a poll. */
+#define RESTART_WAIT_US 10000000u /* It exceeds the time for which a peer probes an address (identity.c). */
+#define SILENT_US 2500000u        /* Silence of the controllers. It exceeds the hold time of a poll. */
 
 static uint32_t tag_of(const struct boot_epoch *s)
 {
@@ -41,7 +45,15 @@ static unsigned index_of(const struct node *n, uint64_t node)
     return i;
 }
 
+const struct boot_epoch *boot_epoch_of(const struct node *n, uint64_t node)
+{
+    unsigned at = index_of(n, node);
+    return at < n->manifest.n_epochs ? &n->manifest.epochs[at] : NULL;
+}
+
 /* ---- this node's epoch ---- */
+
+uint64_t boot_epoch_boot(const struct node *n) { return n->options.boot | 1; }
 
 static void advance(struct node *n, uint64_t above)
 {
@@ -49,7 +61,7 @@ static void advance(struct node *n, uint64_t above)
     struct boot_epoch *s = &m->epochs[0];
     *s = (struct boot_epoch){.node = m->node,
                              .number = MAX(m->n_epochs ? s->number : 0, above) + 1,
-                             .boot = n->options.boot | 1};
+                             .boot = boot_epoch_boot(n)};
     memcpy(s->addr, m->addr, sizeof(s->addr));
     m->n_epochs = MAX(m->n_epochs, 1u);
     n->epochs.peers[0].node = m->node;
@@ -77,9 +89,9 @@ static struct msg message(const struct node *n)
                         .epochs = {.node = n->manifest.node, .n = n->manifest.n_epochs, .epochs = n->manifest.epochs}};
 }
 
-static bool may_announce(const struct node *n) { return n->epochs.tag && !n->epochs.saving; }
+static bool may_announce(const struct node *n) { return (n->epochs.tag || n->epochs.set_back) && !n->epochs.saving; }
 
-static void announce_on_conn(struct node *n, uint64_t conn)
+void boot_epoch_announce_on(struct node *n, uint64_t conn)
 {
     struct msg m = message(n);
     if (may_announce(n))
@@ -102,7 +114,8 @@ static void announce_to_unknown(struct node *n, const struct raft_config *c)
             announce_to(n, c->members[i].addr);
 }
 
-/* Followers exchange no raft messages, so the announcement is repeated until every peer has acknowledged it. */
+/* Followers exchange no raft messages, so the announcement is repeated until every peer has acknowledged it. The
+ * controllers need each node's epoch to tell its reports from those of a copy. */
 static void announce_to_all(struct node *n)
 {
     n->epochs.announce_next_us = n->now_us + ANNOUNCE_GAP_US;
@@ -112,6 +125,9 @@ static void announce_to_all(struct node *n)
     for (unsigned i = 0; i < n->n_replicas; i++)
         if (n->replicas[i]->state == REPLICA_RUNNING)
             announce_to_unknown(n, raft_config(n->replicas[i]->raft));
+    for (unsigned i = 0; n->manifest.format >= FORMAT_RECOVERY && i < n->view.n_controllers; i++)
+        if (n->view.controllers[i].node && !boot_epoch_of(n, n->view.controllers[i].node))
+            announce_to(n, n->view.controllers[i].addr);
 }
 
 /* If no controller replies, addresses may have changed. The controllers of the command line are tried then. */
@@ -122,25 +138,41 @@ static void search_controllers(struct node *n)
         announce_to(n, n->options.controllers[i]);
 }
 
+static void restart(struct node *n)
+{
+    node_event(n, n->epochs.given_up
+                      ? "an administrator gave this node up as lost for ever: its replicas take no part any more"
+                      : "this disk was set back to an older copy: others have seen a newer start of this node. Its "
+                        "replicas take no part any more; new ones are made from the other members");
+    out_effect(&n->out, &(struct node_effect){.kind = NODE_AGAIN});
+    n->failed = true;
+}
+
+/* A node that was set back keeps its old tag, so that no peer admits a message of its replicas. It restarts only when
+ * it knows that no other process holds its id. */
 void boot_epoch_manifest_saved(struct node *n)
 {
     if (!n->epochs.saving)
         return;
     n->epochs.saving = false;
-    if (n->epochs.set_back) {
-        out_effect(&n->out, &(struct node_effect){.kind = NODE_AGAIN});
-        n->failed = true;
+    if (n->epochs.set_back && n->manifest.format < FORMAT_RECOVERY) {
+        restart(n);
         return;
     }
-    n->epochs.tag = tag_of(own_epoch(n));
+    if (!n->epochs.set_back)
+        n->epochs.tag = tag_of(own_epoch(n));
     announce_to_all(n);
     search_controllers(n);
 }
 
 void boot_epoch_tick(struct node *n)
 {
-    if (!own_epoch(n))
+    if (!own_epoch(n) || n->identity.misplaced || n->identity.holder[0])
         return;
+    if (n->epochs.set_back && !n->epochs.saving && n->now_us >= n->epochs.restart_us) {
+        restart(n);
+        return;
+    }
     if (n->now_us >= n->epochs.renew_us && !n->epochs.saving)
         advance(n, 0);
     if (!may_announce(n) || n->now_us < n->epochs.announce_next_us)
@@ -207,6 +239,21 @@ static void learn(struct node *n, const struct boot_epoch *s, bool first_hand)
     n->epochs.peers[at].addr_fresh |= first_hand && k->number == s->number && k->boot == s->boot;
 }
 
+void boot_epoch_accept(struct node *n, uint64_t conn, const struct boot_epoch *e)
+{
+    if (is_recovering(n))
+        return;
+    learn(n, e, true);
+    boot_epoch_announce_on(n, conn);
+}
+
+void boot_epoch_mark_old(struct node *n)
+{
+    for (unsigned i = 0; i < n->manifest.n_replicas; i++)
+        n->manifest.replicas[i].old = true;
+    node_save_manifest(n);
+}
+
 /* This node's replicas may have lost acknowledged entries and votes. They never send again, although the other nodes
  * accept the node's next epoch. */
 static void set_back(struct node *n, const struct boot_epoch *newer)
@@ -214,16 +261,13 @@ static void set_back(struct node *n, const struct boot_epoch *newer)
     struct manifest *m = &n->manifest;
     if (n->epochs.set_back)
         return;
-    if (m->n_replicas)
-        node_event(n, newer->boot
-                          ? "this disk was set back to an older copy: others have seen a newer start of this node. Its "
-                            "replicas take no part any more; "
-                            "new ones are made from the other members"
-                          : "an administrator gave this node up as lost for ever: its replicas take no part any more");
-    for (unsigned i = 0; i < m->n_replicas; i++)
-        m->replicas[i].old = true;
     m->format = MAX(m->format, (uint32_t)FORMAT_BOOT_EPOCHS);
     n->epochs.set_back = m->n_replicas > 0;
+    n->epochs.given_up = !newer->boot;
+    n->epochs.accepted = false;
+    n->epochs.outdated = true;
+    n->epochs.restart_us = n->now_us + RESTART_WAIT_US;
+    boot_epoch_mark_old(n);
     advance(n, newer->number);
 }
 
@@ -236,7 +280,9 @@ static bool is_newer(const struct boot_epoch *s, const struct boot_epoch *mine)
     return s->number > mine->number || (s->number == mine->number && s->boot != mine->boot);
 }
 
-void boot_epoch_receive(struct node *n, uint64_t conn, const struct msg *msg)
+/* Two nodes that wait to accept each other would exchange replies without end, so an untrusted sender gets one only on
+ * request. */
+void boot_epoch_receive(struct node *n, uint64_t conn, const struct msg *msg, bool trusted)
 {
     const struct msg_boot_epochs *m = &msg->epochs;
     const struct boot_epoch *mine = own_epoch(n);
@@ -246,7 +292,7 @@ void boot_epoch_receive(struct node *n, uint64_t conn, const struct msg *msg)
     for (unsigned i = 0; i < m->n; i++) {
         const struct boot_epoch *s = &m->epochs[i];
         if (s->node != n->manifest.node) {
-            if (mine && s->node)
+            if (mine && s->node && (trusted || s->node != m->node))
                 learn(n, s, s->node == m->node);
             continue;
         }
@@ -256,10 +302,14 @@ void boot_epoch_receive(struct node *n, uint64_t conn, const struct msg *msg)
         }
         known = mine && s->number == mine->number;
     }
-    if (known && mine)
+    if (known) {
+        n->epochs.accepted = !n->epochs.outdated;
+        n->epochs.restart_us = n->now_us;
+    }
+    if (known && trusted)
         n->epochs.peers[index_of(n, m->node)].acked = mine->number;
-    if (msg->id || !known)
-        announce_on_conn(n, conn);
+    if (msg->id || (!known && trusted))
+        boot_epoch_announce_on(n, conn);
 }
 
 /* ---- nodes that are lost for ever ---- */
@@ -322,7 +372,7 @@ bool boot_epoch_admit(struct node *n, uint64_t node, uint64_t conn, uint32_t tag
     uint64_t *next_us = known ? &k->query_next_us : &n->epochs.query_next_us;
     if (n->now_us >= *next_us) {
         *next_us = n->now_us + QUERY_GAP_US;
-        announce_on_conn(n, conn);
+        boot_epoch_announce_on(n, conn);
     }
     return !known; /* An unknown node has no epoch to compare with. */
 }

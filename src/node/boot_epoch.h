@@ -15,7 +15,11 @@ struct peer_epoch { /* The volatile state for the entry of manifest.epochs with 
 struct boot_epochs {
     uint32_t tag;  /* This node's tag. 0: the epoch is not durable yet, or the cluster's format has none. */
     bool saving;   /* This node's next epoch is being saved. */
-    bool set_back; /* The process restarts after that save. */
+    bool set_back; /* The process restarts after that save: once a peer has accepted the epoch, or at restart_us. */
+    bool given_up; /* The reason is that an administrator has declared this node lost. */
+    bool accepted; /* A peer has accepted this process, and none has known a newer epoch of this node. */
+    bool outdated; /* A peer has known a newer epoch of this node. */
+    uint64_t restart_us;
     uint64_t renew_us, announce_next_us, query_next_us;
     struct peer_epoch peers[BOOT_EPOCHS_MAX + 1]; /* The entry after the last peer absorbs writes for unknown nodes. */
 };
@@ -23,7 +27,13 @@ struct boot_epochs {
 void boot_epoch_begin(struct node *n); /* Does nothing if the manifest's format has no boot epochs. */
 void boot_epoch_manifest_saved(struct node *n);
 void boot_epoch_tick(struct node *n);
-void boot_epoch_receive(struct node *n, uint64_t conn, const struct msg *m);
+/* The sender's own epoch counts only if it is `trusted`. Otherwise boot_epoch_accept() may follow (identity.c). */
+void boot_epoch_receive(struct node *n, uint64_t conn, const struct msg *m, bool trusted);
+void boot_epoch_accept(struct node *n, uint64_t conn, const struct boot_epoch *e); /* Confirms it on `conn`. */
+void boot_epoch_announce_on(struct node *n, uint64_t conn);
+void boot_epoch_mark_old(struct node *n);       /* Marks all replicas as old in the manifest, and saves it. */
+uint64_t boot_epoch_boot(const struct node *n); /* The `boot` of this process's epochs. */
+const struct boot_epoch *boot_epoch_of(const struct node *n, uint64_t node); /* The newest accepted one, or NULL. */
 /* False if a raft message with this tag must be ignored. An unknown tag makes this node query the sender's epoch.
  * `node` is 0 if the sender is not known. */
 bool boot_epoch_admit(struct node *n, uint64_t node, uint64_t conn, uint32_t tag);

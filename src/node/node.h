@@ -91,7 +91,7 @@ struct node_input {
     uint64_t conn;
     uint64_t peer;            /* RECEIVED: the node that the sender has proven to be; 0: it has proven nothing, as on one machine */
     const char *addr;
-    const char *key_name;     /* RECEIVED HELLO: of the sender's own key, or NULL. `addr` is the sender's, or NULL */
+    const char *key_name;     /* RECEIVED HELLO: of the sender's own key, or NULL. `addr` is the sender's, or NULL; also for BOOT_EPOCHS */
     bool full;
     const struct msg *message;
     uint32_t replica;
@@ -134,6 +134,7 @@ enum node_effect_kind {
     NODE_EVENT,               /* why: a line for the log of the program */
     NODE_FAILED,              /* why: the process must end with this sentence (a failed sync, damage) */
     NODE_AGAIN,               /* the process must end now and begin anew: its disk was set back (boot_epoch.c). Nothing is stepped any more */
+    NODE_DUPLICATE,           /* why, is_copy: the process must end, and not be restarted: another one has its node id (identity.c) */
     NODE_STOPPED,
 };
 
@@ -156,6 +157,7 @@ struct node_effect {
     uint64_t number;          /* PREFETCH, SNAPSHOT_READ, SNAPSHOT_WRITE: comes back. TRIM */
     struct buf from, to;      /* TRIM, PREFETCH: the outside's from here on */
     const char *why;
+    bool is_copy;             /* DUPLICATE: the data directory came from another address. Later starts from it must be refused */
 };
 
 void node_step(struct node *n, const struct node_input *i);

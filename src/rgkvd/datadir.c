@@ -6,6 +6,9 @@
 #include <unistd.h>
 
 #include "server/server.h"
+#include "store/smallfile.h"
+
+#define CLONED_NAME "cloned"
 
 /* Somebody else's directory: whatever is written there, its owner could change. */
 static enum rgkv_err check_owner(const char *dir, struct buf *why)
@@ -82,6 +85,27 @@ enum rgkv_err datadir_open(struct vfs *v, const char *dir, struct manifest *ret_
 {
     enum rgkv_err err = make_and_lock(v, dir, why);
     return err ? err : load(v, dir, ret_m, why);
+}
+
+enum rgkv_err datadir_mark_cloned(struct vfs *v, const char *dir, struct buf *why)
+{
+    char path[VFS_PATH_BYTES];
+    vfs_path(path, dir, CLONED_NAME);
+    return small_file_write(v, path, BYTES_EMPTY, why);
+}
+
+bool datadir_is_cloned(const char *dir, struct buf *why)
+{
+    char path[VFS_PATH_BYTES];
+    vfs_path(path, dir, CLONED_NAME);
+    if (access(path, F_OK) != 0)
+        return false;
+    buf_printf(why,
+               "%s is a copy of another node's data directory, and the cluster has refused it. To use this machine as "
+               "a new node, start it with an empty data directory. If the other node is gone for ever, remove %s: see "
+               "\"A machine was cloned\" in rgkv-recovery(7)",
+               dir, path);
+    return true;
 }
 
 /* No chown helps the service: systemd makes its user, and lets it write only to STATE_DIRECTORY. */

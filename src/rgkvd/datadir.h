@@ -2,6 +2,7 @@
  *
  *     lock        held as long as a daemon runs
  *     manifest    who this node is and which replicas it has (a small file)
+ *     cloned      the cluster has refused this directory as a copy: no node starts while this file exists
  *     replicas/   one directory each (server/replica_files.h)
  *     key         its keys; none: the node is open (rgkvd/keys.h)
  *
@@ -15,6 +16,9 @@
 /* Locks it until the process ends. A blank one gives a manifest of zeros. CONFLICT (locked, or not ours), DAMAGED, NOT_FOUND
  * (no parent), IO, NO_SPACE; always with a sentence. */
 MUST_USE enum rgkv_err datadir_open(struct vfs *v, const char *dir, struct manifest *ret_m, struct buf *why);
+/* Creates the file `cloned` durably. A failure has a sentence. */
+MUST_USE enum rgkv_err datadir_mark_cloned(struct vfs *v, const char *dir, struct buf *why);
+bool datadir_is_cloned(const char *dir, struct buf *why); /* True if that file exists, and then with a sentence. */
 /* Adds advice to the sentence of a failed start, if that is about a directory outside of the systemd service's own. */
 void datadir_advise(const char *dir, struct buf *why);
 

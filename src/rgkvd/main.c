@@ -11,7 +11,8 @@
  *     ../http     the status page and the metrics
  *     ../net      the loop: sockets, disks, time      ../node  what the node does
  *
- * Exit status: 0 stopped by a signal; 1 it could not start, or must not go on; 2 the command line is wrong. */
+ * Exit status: 0 stopped by a signal; 1 it could not start, or must not go on; 2 the command line is wrong;
+ * 3 another node has its identity. */
 #include <signal.h>
 #include <stdio.h>
 #include <sys/resource.h>
@@ -31,6 +32,7 @@
 #include "rgkvd/process.h"
 #include "rgkvd/self.h"
 
+#define EXIT_DUPLICATE 3
 #define STOP_MS_MAX 5000u
 #define LOG_WAIT_MS 500u
 #define KEY_LOOK_MS 1000u
@@ -118,6 +120,17 @@ static void tell(struct daemon *d, struct buf *line)
         log_line(d->log, buf_string(line));
     }
     buf_release(line);
+}
+
+/* A copy that was started again while its original restarts would pass for a machine that has moved. */
+static void on_duplicate(void *arg, const char *why, bool is_copy)
+{
+    struct daemon *d = arg;
+    struct buf trouble = {0};
+    if (is_copy && datadir_mark_cloned(d->vfs, d->options.data, &trouble))
+        tell(d, &trouble);
+    log_line(d->log, why);
+    quit(d, EXIT_DUPLICATE);
 }
 
 static void reset_dissent(struct daemon *d)
@@ -232,7 +245,7 @@ static struct server_options server_options(struct daemon *d)
         .loop = &d->loop, .vfs = d->vfs, .data_dir = o->data, .listen = o->listen, .advertise = o->advertise[0] ? o->advertise : NULL,
         .beyond_loopback = o->insecure, .table_budget_bytes = o->memory_bytes / 2, .compaction_nice = compaction_nice(o), .conns_max = conns_max(o),
         .conns_bytes = o->memory_bytes / 4, /* of each direction; both are full at once only when somebody means it */
-        .events = {on_line, on_stopped, on_failed, on_trouble, on_renewed, on_again, on_greeted}, .arg = d,
+        .events = {on_line, on_stopped, on_failed, on_trouble, on_renewed, on_again, on_greeted, on_duplicate}, .arg = d,
         .node = {.n_controllers = o->n_controllers, .nshards = o->nshards, .snapshot_bytes = snapshot_bytes(o),
                  .logs_bytes = o->memory_bytes / 6, .rows_bytes = o->memory_bytes / 8,
                  .election_us = o->election_us, .heartbeat_us = o->heartbeat_us, .avoid_leading = o->avoid_leading,
@@ -368,6 +381,10 @@ static int daemon_run(struct daemon *d)
     d->log = log_new(STDERR_FILENO);
     int rc = uv_loop_init(&d->loop);
     ASSERT(rc == 0);
+    if (datadir_is_cloned(d->options.data, &why)) {
+        sentence(&why);
+        quit(d, EXIT_DUPLICATE);
+    }
     if (daemon_start(d, &why)) {
         datadir_advise(d->options.data, &why);
         sentence(&why);

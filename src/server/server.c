@@ -87,10 +87,10 @@ static void fail(struct server *s, const char *why)
 static void received(struct server *s, struct conn *c, const struct msg *m)
 {
     struct node_input in = {.kind = NODE_RECEIVED, .conn = conn_id(c), .peer = conn_node(c), .message = m};
-    if (m->kind == MSG_HELLO) {
+    if (m->kind == MSG_HELLO || m->kind == MSG_BOOT_EPOCHS)
         in.addr = conn_peer(c);
+    if (m->kind == MSG_HELLO)
         in.key_name = s->keys ? key_list_name(s->keys, c) : NULL;
-    }
     step(s, &in);
 }
 
@@ -305,6 +305,14 @@ static void again(struct server *s)
         fail(s, "this node must be restarted");
 }
 
+static void duplicate(struct server *s, const struct node_effect *e)
+{
+    if (s->events.duplicate)
+        s->events.duplicate(s->arg, e->why, e->is_copy);
+    else
+        fail(s, e->why);
+}
+
 static void carry_out(struct server *s, struct node_effect *e)
 {
     switch (e->kind) {
@@ -315,6 +323,7 @@ static void carry_out(struct server *s, struct node_effect *e)
     case NODE_FAILED: fail(s, e->why); break;
     case NODE_STOPPED: s->events.stopped(s->arg); break;
     case NODE_AGAIN: again(s); break;
+    case NODE_DUPLICATE: duplicate(s, e); break;
     case NODE_OPEN_REPLICA: case NODE_COMMIT: case NODE_SAVE: case NODE_FLUSH: case NODE_TRIM: case NODE_PREFETCH: case NODE_COMPACT: case NODE_READ_LOG: case NODE_RESET_LOG:
     case NODE_SNAPSHOT_READ: case NODE_SNAPSHOT_OPEN: case NODE_SNAPSHOT_WRITE: case NODE_SNAPSHOT_INSTALL: case NODE_SNAPSHOT_DISCARD: case NODE_DELETE_REPLICA:
     case NODE_DIGEST: {

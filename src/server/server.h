@@ -27,6 +27,7 @@ struct server_events {
     void (*renewed)(void *arg);                   /* the key before counts no more: give server_rekey one without it. May be NULL */
     void (*again)(void *arg);                     /* the process must end now and begin anew (NODE_AGAIN). NULL: it fails */
     void (*greeted)(void *arg, const char *addr); /* A peer that we called has accepted our key. May be NULL. */
+    void (*duplicate)(void *arg, const char *why, bool is_copy); /* The process must end (NODE_DUPLICATE). NULL: it fails. */
 };
 
 struct server_options {

@@ -1,4 +1,4 @@
-/* HELLO, REFUSED, TRANSFER and STARTS. */
+/* HELLO, REFUSED, TRANSFER, STARTS and IDENTITY. */
 #include "wire/codec.h"
 #include "wire/fields.h"
 
@@ -98,4 +98,35 @@ const struct codec codec_boot_epochs = {
     .rows = epochs_rows,
     .encode = epochs_encode,
     .decode = epochs_decode,
+};
+
+#define IDENTITY_ROWS 2u /* The holder and the claimant. */
+
+static void identity_rows(const struct msg *m, unsigned ret_rows[SHAPE_TABLES_MAX]) { ret_rows[0] = IDENTITY_ROWS; }
+
+static void identity_encode(const struct msg *m, struct body_out *o)
+{
+    put_number(o, m->identity.step);
+    put_boot_epoch(o, 0, &m->identity.holder);
+    put_boot_epoch(o, 0, &m->identity.claimant);
+}
+
+static void identity_decode(struct body_in *in, struct msg *m)
+{
+    m->identity.step = (enum identity_step)in_range(in, take_number(in), 0, IDENTITY_STEP_LAST);
+    in_refuse(in, in->rows[0] != IDENTITY_ROWS);
+    if (!in->ok)
+        return;
+    take_boot_epoch(in, 0, &m->identity.holder);
+    take_boot_epoch(in, 0, &m->identity.claimant);
+}
+
+const struct codec codec_identity = {
+    .name = "IDENTITY",
+    .struct_bytes = sizeof(struct msg_identity),
+    .shape = {.numbers = 1, .n_tables = 1, .tables = {{.columns = START_COLUMNS, .rows_max = IDENTITY_ROWS}}},
+    .bulk_max = IDENTITY_ROWS * ADDR_BYTES_MAX,
+    .rows = identity_rows,
+    .encode = identity_encode,
+    .decode = identity_decode,
 };

@@ -30,6 +30,7 @@ static const struct codec *const codecs[MSG_KIND_COUNT] = {
     [MSG_VERIFY] = &codec_verify,
     [MSG_VERIFY_REPLY] = &codec_verify_reply,
     [MSG_RETIRE] = &codec_retire,
+    [MSG_IDENTITY] = &codec_identity,
 };
 
 static const struct codec *codec_of(unsigned kind) { return kind < MSG_KIND_COUNT ? codecs[kind] : NULL; }

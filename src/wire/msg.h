@@ -62,6 +62,7 @@ enum msg_kind {
     MSG_VERIFY,         /* controller's leader -> member, since FORMAT_SNAPSHOTS (ctrl/verify/verify.h) */
     MSG_VERIFY_REPLY,   /* also when the reading ends */
     MSG_RETIRE,         /* controller's leader -> member that is to be repaired; no reply, the next report shows it */
+    MSG_IDENTITY,       /* node -> node, since FORMAT_RECOVERY: which of two processes keeps a node id (node/identity.c) */
     MSG_KIND_COUNT
 };
 
@@ -241,6 +242,19 @@ struct msg_boot_epochs {
     const struct boot_epoch *epochs;
 };
 
+enum identity_step {
+    IDENTITY_PROBE,               /* Request: which process listens here? */
+    IDENTITY_ANSWER,              /* Its reply, with `holder`. */
+    IDENTITY_REFUSE,              /* To the claimant: the holder is alive. */
+    IDENTITY_YIELD,               /* Its reply: the claimant stops. */
+    IDENTITY_NOTICE,              /* To the controllers: the claimant has stopped. */
+    IDENTITY_STEP_LAST = IDENTITY_NOTICE,
+};
+struct msg_identity {
+    enum identity_step step;
+    struct boot_epoch holder, claimant; /* Their `number` has no meaning. */
+};
+
 struct msg {
     enum msg_kind kind;
     uint64_t id, cluster;
@@ -273,6 +287,7 @@ struct msg {
         struct msg_verify verify;
         struct msg_verify_reply verify_reply;
         struct msg_retire retire;
+        struct msg_identity identity;
     };
 };
 const char *msg_kind_name(enum msg_kind kind);

@@ -162,6 +162,19 @@ static void gave_up(struct sim *s, struct sim_machine *m, const char *why)
         sim_fail(s, "%s gave up: %s", m->addr, why);
 }
 
+/* Nothing restarts such a process. Of two machines with different node ids, none may end so. */
+static void refused_as_duplicate(struct sim *s, struct sim_machine *m, const struct node_effect *e)
+{
+    unsigned same = 0;
+    for (unsigned i = 0; i < s->n_machines; i++)
+        same += s->machines[i].id == m->id;
+    sim_trace(s, "%s: %s", m->addr, e->why);
+    if (same < 2)
+        sim_fail(s, "%s has no copy, but stops: %s", m->addr, e->why);
+    m->duplicate = e->is_copy ? SIM_REFUSED_COPY : SIM_REFUSED;
+    machine_end_soon(s, m, false);
+}
+
 bool machine_leads(const struct sim_machine *m, uint64_t gid)
 {
     struct node_replica_info i;
@@ -320,6 +333,7 @@ static void effect(struct sim *s, struct sim_machine *m, const struct node_effec
     case NODE_SAVE_MANIFEST: save_manifest(s, m, e); break;
     case NODE_EVENT: sim_trace(s, "%s: %s", m->addr, e->why); break;
     case NODE_FAILED: gave_up(s, m, e->why); break;
+    case NODE_DUPLICATE: refused_as_duplicate(s, m, e); break;
     case NODE_STOPPED: case NODE_AGAIN: machine_end_soon(s, m, false); break;
     default: ASSERT(false);
     }
@@ -364,6 +378,7 @@ void machine_boot(struct sim *s, struct sim_machine *m)
     if (s->caches) /* The margin of a read lease is 3 %. */
         m->clock_ppm = m->clock_ppm * 2 / 5;
     m->collect_due = m->ending = m->hurt = false;
+    m->duplicate = SIM_NOT_REFUSED;
     m->tick_at_us = 0;
     if (m->has_manifest) {
         enum rgkv_err err = manifest_decode(buf_bytes(&m->manifest), &manifest);
@@ -450,6 +465,8 @@ static void ended(struct sim *s, struct sim_machine *m, bool power)
         machine_crash(s, m);
     else
         machine_kill(s, m);
+    if (m->duplicate)
+        return;
     sim_at(s, prng_between(&s->prng, 1000, 2500000), (struct sim_event){.kind = SIM_RESTART, .who = m->index});
 }
 

@@ -181,11 +181,20 @@ static bool replica_of(const struct sim_machine *m, const struct sim_stored *st,
     return false;
 }
 
+static bool is_newer(const struct sim_durable *a, const struct sim_durable *b)
+{
+    return a->term != b->term ? a->term > b->term : a->base + a->n > b->base + b->n;
+}
+
+/* A cloned machine and its original both have the member. The copy with the newer log is the one that takes part. */
 static const struct sim_stored *stored_by(const struct sim *s, const struct node_replica_info *i, uint64_t member)
 {
     const struct sim_stored *st = NULL;
-    for (unsigned k = 0; !st && k < s->n_machines; k++)
-        st = promising(&s->machines[k], &(struct msg_envelope){i->gid, i->incarnation, member, 0});
+    for (unsigned k = 0; k < s->n_machines; k++) {
+        const struct sim_stored *copy = promising(&s->machines[k], &(struct msg_envelope){i->gid, i->incarnation, member, 0});
+        if (copy && (!st || is_newer(&copy->durable, &st->durable)))
+            st = copy;
+    }
     return st;
 }
 

@@ -25,7 +25,7 @@ struct scenario {
     bool caches;               /* As in struct sim. */
 };
 extern const struct scenario scenarios_ctrl[], scenarios_shard[], scenarios_rule[], scenarios_time[], scenarios_refusal[], scenarios_late[], scenarios_locks[], scenarios_caching[], scenarios_snapshots[], scenarios_verify[]; /* ended by a row without number */
-extern const struct scenario scenarios_third[], scenarios_lifetimes[], scenarios_txns[];
+extern const struct scenario scenarios_third[], scenarios_lifetimes[], scenarios_txns[], scenarios_clone[];
 
 /* ---- the administrator ---- */
 

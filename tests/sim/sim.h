@@ -133,6 +133,7 @@ struct sim_rot {               /* a bit that has turned over */
     uint64_t offset;
     unsigned bit;
 };
+enum sim_duplicate { SIM_NOT_REFUSED, SIM_REFUSED, SIM_REFUSED_COPY }; /* By NODE_DUPLICATE and its `is_copy`. */
 struct sim_machine {
     unsigned index, boot;
     char addr[ADDR_BYTES_MAX];
@@ -151,6 +152,7 @@ struct sim_machine {
     struct sim_read *reads;    /* under way */
     uint64_t tick_at_us;
     bool collect_due, slow_disk, ending;
+    enum sim_duplicate duplicate; /* How its last process ended. */
     bool avoids_leading;       /* The option of its next start. */
     struct sim_link {          /* The link that all frames to this machine share, in order. */
         uint64_t bytes_per_second; /* 0: it has no limit. */

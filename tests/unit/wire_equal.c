@@ -292,6 +292,9 @@ bool msg_eq(const struct msg *a, const struct msg *b)
     case MSG_FS_SNAPSHOT_REPLY: return fs_snapshot_reply_eq(&a->fs_snapshot_reply, &b->fs_snapshot_reply);
     case MSG_VERIFY: return verify_eq(&a->verify, &b->verify);
     case MSG_VERIFY_REPLY: return verify_reply_eq(&a->verify_reply, &b->verify_reply);
+    case MSG_IDENTITY:
+        return EQ(identity.step) && starts_eq(&a->identity.holder, &b->identity.holder, 1) &&
+               starts_eq(&a->identity.claimant, &b->identity.claimant, 1);
     case MSG_RETIRE: return EQ(retire.gid) && EQ(retire.incarnation) && EQ(retire.member);
     case MSG_KIND_COUNT: break;
     }

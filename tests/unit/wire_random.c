@@ -627,6 +627,11 @@ void random_msg(struct prng *p, enum msg_kind kind, struct arena *a, struct msg 
     case MSG_VERIFY: random_verify(p, &m->verify); break;
     case MSG_VERIFY_REPLY: random_verify_reply(p, &m->verify_reply); break;
     case MSG_RETIRE: m->retire = (struct msg_retire){random_number(p), random_number(p), random_number(p)}; break;
+    case MSG_IDENTITY:
+        m->identity.step = (enum identity_step)prng_below(p, IDENTITY_STEP_LAST + 1);
+        random_starts(p, 1, &m->identity.holder);
+        random_starts(p, 1, &m->identity.claimant);
+        break;
     case MSG_KIND_COUNT: ASSERT(false);
     }
 }

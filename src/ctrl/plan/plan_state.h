@@ -15,6 +15,7 @@
 
 #include "base/hash_table.h"
 #include "ctrl/plan/plan.h"
+#include "ctrl/plan/plan_duplicates.h"
 #include "ctrl/plan/plan_progress.h"
 #include "ctrl/plan/plan_pace.h"
 #include "ctrl/plan/plan_probe.h"
@@ -98,6 +99,7 @@ struct ctrl_plan {
     struct plan_probes probes;
     struct plan_verification verification;
     struct plan_snapshots snapshots;
+    const struct plan_duplicates *duplicates; /* Borrowed from the node, or NULL. */
 };
 
 /* A group's leader as reported: NULL replica if none is known to answer. */

@@ -1,4 +1,4 @@
-/* Machines that are lost, cut off, slow or behind, and replicas that take no part. */
+/* Machines that are lost, cut off, slow, behind or cloned, and replicas that take no part. */
 #include "ctrl/status/phrase.h"
 #include "ctrl/plan/plan_progress.h"
 #include "ctrl/status/judge.h"
@@ -221,9 +221,35 @@ static void judge_member(struct status *s, const struct status_group *g, const s
         judge_pace(s, &x);
 }
 
+/* ---- cloned machines ---- */
+
+static bool is_replaced(const struct status *s, const struct plan_duplicate *d)
+{
+    for (const struct status_machine *m = s->machines; m < s->machines + s->n_machines; m++)
+        if (m->report && m->age_us < s->now_us - d->stopped_us && !strcmp(m->addr, d->stopped))
+            return true;
+    return false;
+}
+
+/* The copy has stopped and harms nothing, so this is only a notice. It ends once a node runs at the copy's address. */
+static void judge_duplicate(struct status *s, const struct plan_duplicate *d)
+{
+    if (s->now_us >= d->stopped_us + DUPLICATE_SHOWN_US || is_replaced(s, d))
+        return;
+    struct problem *p = problem_add(&s->problems, PROBLEM_CLONED, d->stopped,
+                                    "%s had the same identity as the node at %s, and stopped %s ago", d->stopped,
+                                    d->holder, phrase_duration(s->now_us - d->stopped_us).text);
+    buf_printf(&p->advice,
+               "One data directory is a copy of the other. To use %s as a new node, start rgkvd there with an empty "
+               "data directory.",
+               d->stopped);
+}
+
 void judge_machines(struct status *s)
 {
     judge_new_leader(s);
+    for (unsigned i = 0; s->plan->duplicates && i < s->plan->duplicates->n; i++)
+        judge_duplicate(s, &s->plan->duplicates->all[i]);
     for (const struct status_machine *m = s->machines; m < s->machines + s->n_machines; m++)
         if (machine_is_lost(s, m))
             judge_silent(s, m);

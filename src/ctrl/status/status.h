@@ -54,6 +54,7 @@ const char *cluster_state_word(enum cluster_state state);
     X(SNAPSHOT_FAILED, "snapshot_failed", DEGRADED)                                                                    \
     X(NEW_LEADER, "new_leader", DEGRADED)                                                                              \
     X(OTHER_FAULT, "other_fault", DEGRADED)                                                                            \
+    X(CLONED, "machine_cloned", SOUND)                                                                                 \
     X(MEMBER_CHANGE, "member_change", SOUND)                                                                           \
     X(STALE_CREDENTIALS, "stale_credentials", SOUND)                                                                   \
     X(SNAPSHOT_INCOMPLETE, "snapshot_incomplete", SOUND)                                                               \
