@@ -73,7 +73,7 @@ inside() {
         umount -l /mnt
         cd /
         exec env -i PATH=/usr/sbin:/usr/bin:/sbin:/bin HOME=/root LANG=C.UTF-8 \
-            CI="${CI:-}" RGKVFS_FULL="${RGKVFS_FULL:-}" "$@"
+            CI="${CI:-}" ${RGKVFS_FULL:+RGKVFS_FULL=1} "$@"
     ' inside "$system" "$@"
 }
 

@@ -94,13 +94,20 @@ static void learn_read(uint32_t shard, bool from_start)
             model_put(&f, shard);
 }
 
+/* The leader gives no lease on such a fact (node/grants.c). */
+static bool is_absent_elsewhere(const struct fact *f, uint32_t shard)
+{
+    return f->kind == FACT_NAME && !f->ino && f->key == lease_key_of_root_name(f->name) &&
+           kv_key_shard(f->name, SHARDS) != shard;
+}
+
 /* A step between shards is no client's own change, so its facts are recalls. */
 static void learn_change(uint32_t shard, bool own)
 {
     struct change_facts change = kv_change_facts(r->kv);
     struct fact f;
     for (struct reader facts = reader_of(change.facts); fact_next(&facts, &f);)
-        if (f.kind == FACT_GONE || !own)
+        if (f.kind == FACT_GONE || !own || is_absent_elsewhere(&f, shard))
             model_drop(f.key, shard);
         else if (f.key == change.created || model_has_lease(f.key, shard))
             model_put(&f, shard);
