@@ -14,7 +14,7 @@ int command_try_file(const char *mount, const char *name, struct buf *out)
     size_t before = out->len;
     snprintf(path, sizeof path, "%s/.ctrl/%s", mount, name);
     int fd = open(path, O_RDONLY | O_CLOEXEC);
-    while (fd >= 0 && (n = read(fd, block, sizeof block)) > 0)
+    while (fd >= 0 && (n = TEMP_FAILURE_RETRY(read(fd, block, sizeof block))) > 0) /* EINTR follows a Ctrl-Z. */
         buf_put(out, bytes_of(block, (size_t)n));
     int number = n < 0 ? errno : 0;
     if (fd >= 0)

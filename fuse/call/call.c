@@ -9,9 +9,7 @@
 
 static void interrupted_callback(fuse_req_t req, void *arg)
 {
-    struct call *c = arg;
-    c->interrupted = true;
-    interrupt_watch(c->m->interrupts); /* only noted: an answer from here would deadlock in libfuse */
+    interrupt_note(arg); /* only noted: an answer from here would deadlock in libfuse */
 }
 
 void *call_begin(struct mount *m, fuse_req_t req, const char *op, size_t bytes)

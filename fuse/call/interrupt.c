@@ -10,6 +10,7 @@
 struct interrupts {
     struct mount *m;
     uv_timer_t timer;
+    uv_timer_t at_once; /* For the waits by design. */
     bool watching;
 };
 
@@ -29,6 +30,12 @@ static bool fails_fast(struct call *c)
     return c->given_up;
 }
 
+/* A program that gets signals all the time must still be able to get a free lock from the cluster. */
+static bool wait_by_design_ends(struct call *c)
+{
+    return c->by_design && c->interrupted && mount_now_us(c->m) - c->started_us >= LOOK_MS * 1000ull;
+}
+
 static bool signal_ends(struct call *c)
 {
     enum proc_signal s = task_signal(fuse_req_ctx(c->req)->pid);
@@ -36,7 +43,7 @@ static bool signal_ends(struct call *c)
         c->signalled_us = 0;
     if (s == PROC_SIGNAL_KILLS)
         c->m->killed = fuse_req_ctx(c->req)->pid;
-    return s == PROC_SIGNAL_KILLS || (c->by_design && s != PROC_SIGNAL_NONE) || (s == PROC_SIGNAL_ENDS && hangs_since_signal(c));
+    return s == PROC_SIGNAL_KILLS || wait_by_design_ends(c) || (s == PROC_SIGNAL_ENDS && hangs_since_signal(c));
 }
 
 static bool watched(const struct call *c) { return c->interrupted || c->fail_fast; }
@@ -79,14 +86,33 @@ void interrupt_watch(struct interrupts *i)
     i->watching = true;
 }
 
+static bool should_end_at_once(struct call *c) { return c->by_design && should_end(c); }
+
+static void end_waits(uv_timer_t *timer) { calls_end(((struct interrupts *)timer->data)->m, should_end_at_once, end); }
+
+void interrupt_note(struct call *c)
+{
+    c->interrupted = true;
+    interrupt_watch(c->m->interrupts);
+    if (c->by_design)
+        uv_timer_start(&c->m->interrupts->at_once, end_waits, 0, 0);
+}
+
 struct interrupts *interrupts_new(struct mount *m)
 {
     struct interrupts *i = mem_zalloc(sizeof *i);
     i->m = m;
-    i->timer.data = i;
+    i->timer.data = i->at_once.data = i;
     uv_timer_init(m->loop, &i->timer);
+    uv_timer_init(m->loop, &i->at_once);
     return i;
 }
 
 static void closed(uv_handle_t *h) { mem_free(h->data); }
-void interrupts_close(struct interrupts *i) { uv_close((uv_handle_t *)&i->timer, closed); }
+static void close_timer(uv_handle_t *h) { uv_close((uv_handle_t *)&((struct interrupts *)h->data)->timer, closed); }
+
+void interrupts_close(struct interrupts *i)
+{
+    uv_timer_stop(&i->timer);
+    uv_close((uv_handle_t *)&i->at_once, close_timer);
+}
