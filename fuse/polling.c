@@ -4,7 +4,9 @@
 #include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
+#include "fuse/caller/reader.h"
 #include "loop/clock.h"
 
 #define CROWDED_US 1000u /* A time slice is at least this long; a node or a program that answers needs less. */
@@ -84,14 +86,21 @@ bool poll_quota_allows(const char *root, const char *cgroups)
     return true;
 }
 
+/* The file can make its reader wait (caller/procfs.h). */
+static bool own_quota_allows(const void *arg, struct buf *out)
+{
+    char cgroups[8192];
+    read_text("/proc/self/cgroup", cgroups, sizeof cgroups);
+    return poll_quota_allows("/sys/fs/cgroup", cgroups);
+}
+
 static bool has_two_cores(void)
 {
     cpu_set_t cores;
-    char cgroups[8192];
+    struct buf nothing = {0};
     if (!sched_getaffinity(0, sizeof cores, &cores) && CPU_COUNT(&cores) < 2) /* It fails with very many cores. */
         return false;
-    read_text("/proc/self/cgroup", cgroups, sizeof cgroups);
-    return poll_quota_allows("/sys/fs/cgroup", cgroups);
+    return reader_run(getpid(), own_quota_allows, bytes_str(""), &nothing);
 }
 
 /* ---- on the loop ---- */

@@ -2,9 +2,8 @@
 
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/stat.h>
 
-#include "fuse/caller/proc.h"
+#include "fuse/caller/procfs.h"
 
 static const char *field_of(const char *status, const char *name)
 {
@@ -36,22 +35,12 @@ bool identity_parse(const char *status, struct identity *ret_id)
 }
 
 /* Any user can make a user namespace, and has all capabilities in it. */
-static bool shares_user_namespace(int tid)
-{
-    char path[64];
-    struct stat ours, theirs;
-    snprintf(path, sizeof path, "/proc/%d/ns/user", tid);
-    if (stat("/proc/self/ns/user", &ours))
-        return errno == ENOENT; /* The kernel has no user namespaces. */
-    return !stat(path, &theirs) && ours.st_dev == theirs.st_dev && ours.st_ino == theirs.st_ino;
-}
-
 bool identity_of_thread(int tid, struct identity *ret_id)
 {
     struct buf status = {0};
-    bool seen = tid > 0 && proc_read(tid, "status", &status) && identity_parse((const char *)status.data, ret_id);
+    bool seen = procfs_read_waiter_status(tid, &status) && identity_parse((const char *)status.data, ret_id);
     buf_release(&status);
-    if (seen && ret_id->capabilities && !shares_user_namespace(tid))
+    if (seen && ret_id->capabilities && !procfs_waiter_shares_user_namespace(tid))
         ret_id->capabilities = 0;
     return seen;
 }

@@ -13,7 +13,7 @@ struct identity {
 
 /* Reads a /proc/TID/status. Pure. False: a field is missing, and *ret_id is unchanged. */
 MUST_USE bool identity_parse(const char *status, struct identity *ret_id);
-/* Capabilities count only in this process's user namespace. False: the thread cannot be seen. */
+/* Only for a waiter (procfs.h). Capabilities count only in this process's user namespace. False: it cannot be seen. */
 MUST_USE bool identity_of_thread(int tid, struct identity *ret_id);
 void identity_release(struct identity *id);
 void identity_archive(struct archive *a, struct identity *id);

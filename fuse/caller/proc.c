@@ -1,14 +1,14 @@
 #include "fuse/caller/proc.h"
 
-#include <dirent.h>
 #include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/stat.h>
 #include <sys/syscall.h>
-#include <sys/sysmacros.h>
 #include <unistd.h>
+
+#include "fuse/caller/procfs.h"
+#include "fuse/caller/reader.h"
 
 #define DESCRIPTORS_LOOKED_AT 1024u
 #define PROCESSES_KEPT 64u
@@ -72,50 +72,64 @@ bool syscall_renames(long number)
     return number == SYS_renameat2;
 }
 
-MUST_USE static bool read_all(int fd, struct buf *out)
+struct file_query {
+    int tid;
+    char file[32];
+};
+
+static bool read_file(const void *arg, struct buf *out)
 {
-    char piece[4096];
-    ssize_t n = 1;
-    while (n > 0 && out->len < PROC_BYTES_MAX) {
-        n = read(fd, piece, sizeof piece);
-        if (n > 0)
-            buf_put(out, bytes_of(piece, (size_t)n));
-    }
-    return n >= 0 && out->len;
+    const struct file_query *q = arg;
+    return procfs_read(q->tid, q->file, out);
 }
 
 bool proc_read(int tid, const char *file, struct buf *out)
 {
-    char path[64];
-    snprintf(path, sizeof path, "/proc/%d/%s", tid, file);
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0)
-        return false;
-    bool all = read_all(fd, out);
-    close(fd);
-    buf_put_u8(out, 0);
-    return all;
+    struct file_query q = {.tid = tid};
+    snprintf(q.file, sizeof q.file, "%s", file);
+    return reader_run((int)task_process(tid), read_file, bytes_of(&q, sizeof q), out);
+}
+
+static bool read_mounts(const void *arg, struct buf *out) { return procfs_read_mounts(*(const int *)arg, out); }
+
+bool process_mounts(int process, struct buf *out)
+{
+    return reader_run(process, read_mounts, bytes_of(&process, sizeof process), out);
 }
 
 enum proc_closing task_closing(int tid)
 {
     struct buf text = {0};
-    enum proc_closing why = proc_read(tid, "status", &text) ? proc_closing((const char *)text.data) : PROC_CLOSES;
+    enum proc_closing why = procfs_read_waiter_status(tid, &text) ? proc_closing((const char *)text.data) : PROC_CLOSES;
     buf_release(&text);
     return why;
 }
 
 /* The file says "running" until the thread has gone to sleep, and this process may have taken its processor. */
+static bool read_when_asleep(const void *arg, struct buf *out)
+{
+    for (unsigned i = 0; i < RUNNING_TRIES && procfs_read(*(const int *)arg, "syscall", out); i++) {
+        if (out->data[0] != 'r')
+            return true;
+        buf_clear(out);
+        usleep(20); /* sched_yield would not let a thread of another session run */
+    }
+    return false;
+}
+
+long proc_syscall(int tid)
+{
+    struct buf text = {0};
+    long number = read_when_asleep(&tid, &text) ? strtol((const char *)text.data, NULL, 10) : -1;
+    buf_release(&text);
+    return number;
+}
+
 static long read_syscall(int tid, uint64_t *ret_hash)
 {
     struct buf text = {0};
-    long number = -1;
-    for (unsigned i = 0; tid > 0 && i < RUNNING_TRIES && proc_read(tid, "syscall", &text); i++) {
-        if (sscanf((const char *)text.data, "%ld ", &number) == 1)
-            break;
-        buf_clear(&text);
-        usleep(20); /* sched_yield would not let a thread of another session run */
-    }
+    bool seen = reader_run((int)task_process(tid), read_when_asleep, bytes_of(&tid, sizeof tid), &text);
+    long number = seen ? strtol((const char *)text.data, NULL, 10) : -1;
     *ret_hash = number < 0 ? 0 : hash64(buf_bytes(&text));
     buf_release(&text);
     return number;
@@ -133,7 +147,7 @@ struct task_call task_call(int tid)
 enum proc_signal task_signal(int tid)
 {
     struct buf text = {0};
-    enum proc_signal s = tid > 0 && proc_read(tid, "status", &text) ? proc_signal((const char *)text.data) : PROC_SIGNAL_ENDS;
+    enum proc_signal s = procfs_read_waiter_status(tid, &text) ? proc_signal((const char *)text.data) : PROC_SIGNAL_ENDS;
     buf_release(&text);
     return s;
 }
@@ -144,59 +158,63 @@ bool proc_opened(const char *fdinfo, uint64_t st_ino, int access)
     return flags && ino && strtoull(ino + 5, NULL, 10) == st_ino && (int)(strtoul(flags + 7, NULL, 8) & O_ACCMODE) == access;
 }
 
-/* Small inode numbers occur on other file systems, too. AT_STATX_DONT_SYNC keeps the kernel from asking this very process. */
-static enum proc_open is_on_device(long process, const char *name, dev_t device)
+struct open_query {
+    int process, access;
+    dev_t device;
+    uint64_t st_ino;
+};
+
+/* Small inode numbers occur on other file systems, too. */
+static enum proc_open is_on_device(const struct open_query *q, const char *name)
 {
-    char path[64];
-    struct statx st;
-    snprintf(path, sizeof path, "/proc/%ld/fd/%.20s", process, name);
-    if (!device || statx(AT_FDCWD, path, AT_STATX_DONT_SYNC, 0, &st))
+    dev_t device;
+    if (!q->device || !procfs_descriptor_device(q->process, name, &device))
         return PROC_OPEN_UNKNOWN;
-    return makedev(st.stx_dev_major, st.stx_dev_minor) == device ? PROC_OPEN_YES : PROC_OPEN_NO;
+    return device == q->device ? PROC_OPEN_YES : PROC_OPEN_NO;
 }
 
-static enum proc_open is_descriptor_of(long process, const char *name, dev_t device, uint64_t st_ino, int access)
+static enum proc_open is_descriptor_of(const struct open_query *q, const char *name)
 {
     char file[32];
     struct buf text = {0};
     enum proc_open is = PROC_OPEN_NO;
     snprintf(file, sizeof file, "fdinfo/%.20s", name);
-    if (!proc_read((int)process, file, &text))
+    if (!procfs_read(q->process, file, &text))
         is = errno == ENOENT ? PROC_OPEN_NO : PROC_OPEN_UNKNOWN; /* ENOENT: another thread has closed it */
-    else if (proc_opened((const char *)text.data, st_ino, access))
-        is = is_on_device(process, name, device);
+    else if (proc_opened((const char *)text.data, q->st_ino, q->access))
+        is = is_on_device(q, name);
     buf_release(&text);
     return is;
 }
 
-enum proc_open process_has_open(long process, dev_t device, uint64_t st_ino, int access)
+static bool search_descriptors(const void *arg, struct buf *out)
 {
-    char path[64];
-    snprintf(path, sizeof path, "/proc/%ld/fdinfo", process);
-    DIR *all = opendir(path);
+    const struct open_query *q = arg;
+    DIR *all = procfs_open_dir(q->process, "fdinfo");
     if (!all)
-        return PROC_OPEN_UNKNOWN;
+        return false;
     const struct dirent *d;
     enum proc_open found = PROC_OPEN_NO;
     for (unsigned n = 0; found == PROC_OPEN_NO && (d = readdir(all)); n++)
         if (d->d_name[0] != '.')
-            found = n < DESCRIPTORS_LOOKED_AT ? is_descriptor_of(process, d->d_name, device, st_ino, access) : PROC_OPEN_UNKNOWN;
+            found = n < DESCRIPTORS_LOOKED_AT ? is_descriptor_of(q, d->d_name) : PROC_OPEN_UNKNOWN;
     closedir(all);
+    buf_put_u8(out, (uint8_t)found);
+    return true;
+}
+
+enum proc_open process_has_open(long process, dev_t device, uint64_t st_ino, int access)
+{
+    struct open_query q = {.process = (int)process, .access = access, .device = device, .st_ino = st_ino};
+    struct buf result = {0};
+    bool searched = reader_run(q.process, search_descriptors, bytes_of(&q, sizeof q), &result);
+    enum proc_open found = searched ? (enum proc_open)result.data[0] : PROC_OPEN_UNKNOWN;
+    buf_release(&result);
     return found;
 }
 
 /* Signal 0 sends nothing. It is one system call, and reading /proc takes four. */
 static bool is_thread_of(int process, int tid) { return process > 0 && (tgkill(process, tid, 0) == 0 || errno == EPERM); }
-
-/* `field` as it stands behind a line's end: "\nTgid:". */
-static long status_number(int tid, const char *field)
-{
-    struct buf text = {0};
-    const char *at = proc_read(tid, "status", &text) ? strstr((const char *)text.data, field) : NULL;
-    long number = at ? strtol(at + strlen(field), NULL, 10) : 0;
-    buf_release(&text);
-    return number;
-}
 
 long task_process(int tid)
 {
@@ -205,10 +223,18 @@ long task_process(int tid)
     if (tid <= 0)
         return 0;
     if (!is_thread_of(*process, tid))
-        *process = is_thread_of(tid, tid) ? tid : (int)status_number(tid, "\nTgid:");
+        *process = is_thread_of(tid, tid) ? tid : procfs_process_of(tid);
     return *process;
 }
 
-long process_parent(long process) { return status_number((int)process, "\nPPid:"); }
+bool process_is_running_child(long process, long parent)
+{
+    struct buf text = {0};
+    const char *status = proc_read((int)process, "status", &text) ? (const char *)text.data : "";
+    const char *field = strstr(status, "\nPPid:");
+    bool is = field && strtol(field + strlen("\nPPid:"), NULL, 10) == parent && proc_closing(status) == PROC_CLOSES;
+    buf_release(&text);
+    return is;
+}
 
 int proc_user(int tid, uint64_t number) { return tid ? tid : -1 - (int)(number % INT32_MAX); }

@@ -1,6 +1,5 @@
 #include "fuse/caller/uring.h"
 
-#include <fcntl.h>
 #include <linux/io_uring.h>
 #include <poll.h>
 #include <stdio.h>
@@ -9,6 +8,8 @@
 #include <sys/uio.h>
 #include <sys/utsname.h>
 #include <unistd.h>
+
+#include "fuse/caller/procfs.h"
 
 #define AT_POSITION UINT64_MAX
 #define QUEUE_BYTES_MAX (32768u * 128u) /* the kernel's limit: IORING_MAX_ENTRIES of the larger size */
@@ -29,20 +30,6 @@ bool uring_is_poll(uint32_t events, bool *ret_write)
 {
     *ret_write = events == POLLOUT;
     return events == POLLIN || events == POLLOUT;
-}
-
-/* Reads the beginning of /proc/TID/FILE as a string. */
-static bool read_start(int tid, const char *file, char *out, size_t bytes)
-{
-    char path[64];
-    snprintf(path, sizeof path, "/proc/%d/%s", tid, file);
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0)
-        return false;
-    ssize_t n = read(fd, out, bytes - 1);
-    close(fd);
-    out[n < 0 ? 0 : n] = 0;
-    return n > 0;
 }
 
 /* ---- the search ---- */
@@ -85,15 +72,15 @@ static bool names_the_file(struct search *s, const struct io_uring_sqe *e)
         return false;
     s->examined[s->n_examined++] = e->fd;
 
-    char file[32], info[256];
+    char file[32];
+    struct buf text = {0};
     snprintf(file, sizeof file, "fdinfo/%d", e->fd);
-    if (!read_start(s->tid, file, info, sizeof info))
-        return false;
-    const char *ino = strstr(info, "\nino:");
-    if (!ino || strtoull(ino + strlen("\nino:"), NULL, 10) != s->st_ino)
-        return false;
-    s->position = strtoull(info + strlen("pos:"), NULL, 10);
-    return true;
+    const char *info = procfs_read(s->tid, file, &text) ? (const char *)text.data : "", *ino = strstr(info, "\nino:");
+    bool names = ino && strtoull(ino + strlen("\nino:"), NULL, 10) == s->st_ino;
+    if (names)
+        s->position = strtoull(info + strlen("pos:"), NULL, 10);
+    buf_release(&text);
+    return names;
 }
 
 /* A queue also holds the entries of calls that have ended, perhaps on an earlier file with the same descriptor. So an
@@ -134,9 +121,8 @@ static bool search_mapping(struct search *s, const char *line)
 struct uring_finding uring_search(int tid, uint64_t st_ino, bool write)
 {
     struct search s = {.tid = tid, .st_ino = st_ino, .write = write};
-    char path[64], line[256];
-    snprintf(path, sizeof path, "/proc/%d/maps", tid);
-    FILE *maps = fopen(path, "re");
+    char line[256];
+    FILE *maps = procfs_open(tid, "maps");
     if (!maps)
         return (struct uring_finding){URING_UNSURE};
     bool has_queue = false;
@@ -160,8 +146,10 @@ void uring_announce(struct uring_stream *s, int tid, struct uring_finding findin
 /* A call that the polling thread does not make itself, as most writes, comes from one of these threads. */
 static bool is_worker(int tid)
 {
-    char name[32];
-    return read_start(tid, "comm", name, sizeof name) && !strncmp(name, "iou-wrk-", strlen("iou-wrk-"));
+    struct buf name = {0};
+    bool is = procfs_read_name(tid, &name) && bytes_starts(buf_bytes(&name), bytes_str("iou-wrk-"));
+    buf_release(&name);
+    return is;
 }
 
 bool uring_refuses(struct uring_stream *s, int tid, uint64_t offset)

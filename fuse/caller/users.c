@@ -10,7 +10,7 @@ void users_set_writer(struct users *u, int tid)
 /* dash opens the file of `command >file` itself, and the command inherits it. */
 static bool has_inherited(struct users_file f, long process, long from)
 {
-    return process_parent(process) == from && task_closing((int)process) == PROC_CLOSES && /* not in execve(2) */
+    return process_is_running_child(process, from) &&
            process_has_open(process, f.device, f.st_ino, f.access) == PROC_OPEN_YES;
 }
 

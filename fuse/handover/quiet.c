@@ -3,6 +3,7 @@
 #include <linux/fuse.h>
 
 #include "client/lock/locker_archive.h"
+#include "fuse/caller/reader.h"
 #include "fuse/control/control_tree.h"
 #include "fuse/inotify/inotify.h"
 #include "fuse/kernel/timeouts.h"
@@ -31,7 +32,8 @@ static bool can_be_repeated(const struct call *c)
 
 bool quiet_needs_requests(const struct mount *m)
 {
-    return lock_driver_is_refreshing(m) || timeouts_are_notifying(m) || inotify_is_replaying(m);
+    return lock_driver_is_refreshing(m) || timeouts_are_notifying(m) || inotify_is_replaying(m) ||
+           readers_are_blocked();
 }
 
 bool quiet_is_reached(const struct mount *m, struct buf *why)
@@ -43,6 +45,8 @@ bool quiet_is_reached(const struct mount *m, struct buf *why)
     if (c && why) {
         buf_printf(why, "a call still waits: %s ", c->op);
         errlog_put_text(why, c->path ? c->path : "");
+    } else if (why && readers_are_blocked()) {
+        buf_printf(why, "a read of /proc still waits for a program that hangs");
     } else if (!quiet && why) {
         buf_printf(why, inotify_is_replaying(m) ? "an inotify event is being reported" : "locks are being passed on");
     }

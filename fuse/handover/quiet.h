@@ -8,7 +8,7 @@
  * `last_call` is m->last_call from before the dispatch. */
 void quiet_note_request(struct mount *m, uint64_t last_call, struct bytes request);
 
-/* True if a helper process waits for the kernel, which in turn may wait for requests that are not read yet. */
+/* True if a helper or a reader waits for the kernel, which in turn may wait for requests that are not read yet. */
 bool quiet_needs_requests(const struct mount *m);
 /* True if the mount is quiet. Otherwise `why`, which may be NULL, names an obstacle. */
 bool quiet_is_reached(const struct mount *m, struct buf *why);

@@ -2,11 +2,18 @@
 
 #define SECOND_MS 1000u
 
-void tid_set_add(struct tid_set *set, int tid)
+bool tid_set_has(const struct tid_set *set, int tid)
 {
     for (unsigned i = set->count; i--;)
         if (set->tids[i] == tid)
-            return;
+            return true;
+    return false;
+}
+
+void tid_set_add(struct tid_set *set, int tid)
+{
+    if (tid_set_has(set, tid))
+        return;
     if (set->count < TID_SET_MAX)
         set->tids[set->count++] = tid;
     else
@@ -35,6 +42,8 @@ bool callers_note(struct callers *c, int tid, uint64_t now_ms)
         tid_set_add(&c->soon, tid);
     }
     s->tick = c->tick;
+    c->visits[c->next_visit] = (struct visit){tid, c->tick, now_ms};
+    c->next_visit = (c->next_visit + 1) % VISITS_KEPT;
     tid_set_add(&c->recent, tid);
     return true;
 }
@@ -64,6 +73,22 @@ void callers_saw_watch(struct callers *c, int tid)
     s->adds_watches = true;
     s->probes = 0;
     tid_set_add(&c->soon, tid);
+}
+
+void callers_saw_instance(struct callers *c, int tid)
+{
+    struct caller *s = slot_of(c, tid);
+    s->adds_watches |= s->tid == tid;
+}
+
+uint64_t callers_first_request_ms(const struct callers *c, unsigned ticks, long process, long (*process_of)(int tid))
+{
+    for (unsigned i = 0; i < VISITS_KEPT; i++) {
+        const struct visit *v = &c->visits[(c->next_visit + i) % VISITS_KEPT];
+        if (v->tid && v->tick + ticks >= c->tick && process_of(v->tid) == process)
+            return v->at_ms;
+    }
+    return 0;
 }
 
 void callers_take_soon(struct callers *c, struct tid_set *due) { move_all(&c->soon, due); }

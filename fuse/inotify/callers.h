@@ -1,8 +1,9 @@
 /* The threads that have used the mount lately. Any of them may have added a watch. Pure.
  *
  * A probe reads which system call a thread is in, and takes some microseconds. So each thread gets a few probes in a
- * second, and all threads share a budget. A thread that was seen to add a watch is exempt from that budget. Scans find
- * the watches that no probe has seen: one scan follows soon after a thread appears, and two more at the next ticks. */
+ * second, and all threads share a budget. A thread is exempt from that budget if it was seen to add a watch, or if its
+ * process has an inotify instance. Scans find the watches that no probe has seen: one scan follows soon after a thread
+ * appears, and two more at the next ticks. */
 #ifndef RGKV_FUSE_INOTIFY_CALLERS_H
 #define RGKV_FUSE_INOTIFY_CALLERS_H
 
@@ -10,6 +11,7 @@
 
 #define CALLER_SLOTS 256u
 #define TID_SET_MAX 1024u
+#define VISITS_KEPT 1024u
 #define PROBES_PER_THREAD 64u /* In a second. */
 #define PROBES_PER_WATCHER 4096u
 #define PROBE_INTERVAL_MS 5u /* The shared budget gains one probe in this time. */
@@ -29,13 +31,22 @@ struct caller {
     bool adds_watches;
 };
 
+/* The first request of a thread after a tick. */
+struct visit {
+    int tid;
+    uint64_t tick, at_ms;
+};
+
 struct callers {
     struct caller slots[CALLER_SLOTS]; /* The last thread with the same slot wins. */
     struct tid_set soon, recent, earlier;
+    struct visit visits[VISITS_KEPT]; /* A ring. */
+    unsigned next_visit;
     uint64_t tick;
     uint64_t budget_from_ms; /* The shared budget is what has accrued since. */
 };
 
+bool tid_set_has(const struct tid_set *set, int tid);
 void tid_set_add(struct tid_set *set, int tid);
 
 /* Records a request. True: a set has a new member. */
@@ -43,6 +54,10 @@ bool callers_note(struct callers *c, int tid, uint64_t now_ms);
 /* After callers_note. True: the thread may be probed, and the probe is counted. */
 bool callers_take_probe(struct callers *c, int tid, uint64_t now_ms);
 void callers_saw_watch(struct callers *c, int tid);
+void callers_saw_instance(struct callers *c, int tid);
+/* The time of the first request that a process has made since the tick that was `ticks` before the last one; 0: it has
+ * made none. */
+uint64_t callers_first_request_ms(const struct callers *c, unsigned ticks, long process, long (*process_of)(int tid));
 /* These add the threads that are due for a scan to `due`. */
 void callers_take_soon(struct callers *c, struct tid_set *due);
 void callers_tick(struct callers *c, struct tid_set *due);

@@ -1,6 +1,10 @@
 #include "fuse/inotify/finder.h"
 
+#include <signal.h>
+#include <stdio.h>
+
 #include "fuse/caller/proc.h"
+#include "fuse/caller/procfs.h"
 #include "fuse/inotify/scan.h"
 
 #define SOON_US 10000u
@@ -21,10 +25,12 @@ struct finder {
     struct callers callers;
     struct tid_set watchers; /* Processes. */
     uint64_t due_us[SCAN_KINDS], rested_us[SCAN_KINDS];
-    struct scan *scan; /* Under way; or NULL. */
+    struct scan *scan;      /* Under way; or NULL. */
+    struct tid_set threads; /* The callers that it is for. */
     enum scan_kind kind;
     uint64_t began_us;
     uint64_t used_us; /* About the time of the last request. */
+    bool warned;      /* .ctrl/error has said that some watches cannot be found. */
 };
 
 static uint64_t start_of(const struct finder *f, enum scan_kind kind)
@@ -74,15 +80,68 @@ static void sweep(struct finder *f)
         request(f, SCAN_FULL, MAX(SWEEP_US, unused_us / 2));
 }
 
-static void take_marks(struct finder *f, const struct scan_result *result)
+static void warn_once(struct finder *f, const char *cause)
 {
-    for (size_t i = 0; i < result->count; i++) {
-        const struct inode *n = inode_find(&f->m->inodes, result->marks[i].node_id);
+    char sentence[320];
+    if (f->warned)
+        return;
+    f->warned = true;
+    (void)snprintf(sentence, sizeof sentence, "%s inotify watches get no events for other mounts' changes", cause);
+    replay_record(f->m, 0, sentence);
+}
+
+static void warn_of_refusal(struct finder *f)
+{
+    if (!procfs_is_usable())
+        warn_once(f, "the mount has no /proc of its own pid namespace, so");
+    else
+        warn_once(f, "the mount may not read the descriptors of a program in /proc (that needs CAP_SYS_PTRACE if the "
+                     "program is of another user or setuid), so such a program's");
+}
+
+void finder_note_outsider(struct finder *f)
+{
+    warn_once(f, "the mount cannot see programs outside its pid namespace, so their");
+}
+
+/* The earliest time at which the process can have added a watch that the earlier scans have missed, by the wall clock.
+ * 0: it has made no request. Two ticks look for the watch of each request, and this scan may be the second one. */
+static int64_t gap_start_ns(const struct finder *f, long process)
+{
+    uint64_t at_ms = callers_first_request_ms(&f->callers, f->kind == SCAN_TICK ? 2 : 1, process, task_process);
+    uv_update_time(f->m->loop);
+    return at_ms ? mount_wall_ns() - (int64_t)(uv_now(f->m->loop) - at_ms) * 1000000 : 0;
+}
+
+/* The marks are those of one process. */
+static void take_watches(struct finder *f, const struct mark *marks, size_t count)
+{
+    int64_t from_ns = -1;
+    for (const struct mark *mark = marks; mark < marks + count; mark++) {
+        const struct inode *n = mark->node_id ? inode_find(&f->m->inodes, mark->node_id) : NULL;
         if (!n)
             continue;
-        tid_set_add(&f->watchers, (int)result->marks[i].process);
-        subscriptions_confirm(f->subscriptions, n);
+        tid_set_add(&f->watchers, (int)mark->process);
+        if (!subscriptions_confirm(f->subscriptions, n) || n->type != KV_DIR)
+            continue;
+        if (from_ns < 0)
+            from_ns = gap_start_ns(f, (long)mark->process);
+        subscriptions_note_gap(f->subscriptions, n, from_ns);
     }
+}
+
+static void take_marks(struct finder *f, const struct scan_result *result)
+{
+    struct tid_set owners = {0};
+    for (size_t first = 0, end = 0; first < result->count; first = end) {
+        while (end < result->count && result->marks[end].process == result->marks[first].process)
+            end++;
+        take_watches(f, result->marks + first, end - first);
+        tid_set_add(&owners, (int)result->marks[first].process);
+    }
+    for (unsigned i = 0; owners.count && i < f->threads.count; i++)
+        if (tid_set_has(&owners, (int)task_process(f->threads.tids[i])))
+            callers_saw_instance(&f->callers, f->threads.tids[i]);
 }
 
 static void scanned(void *arg, const struct scan_result *result)
@@ -94,6 +153,8 @@ static void scanned(void *arg, const struct scan_result *result)
     if (f->kind >= SCAN_AUDIT && result->complete)
         f->watchers = (struct tid_set){0};
     take_marks(f, result);
+    if (result->refused)
+        warn_of_refusal(f);
     if (!result->complete)
         request(f, SCAN_FULL, AUDIT_US);
     else if (f->kind == SCAN_FULL)
@@ -107,20 +168,26 @@ static void scanned(void *arg, const struct scan_result *result)
     set_timer(f);
 }
 
+/* A thread that /proc hides stands for its process, so that the scan reports the refusal. 0: it has ended. */
+static int process_to_scan(int tid)
+{
+    int process = (int)task_process(tid);
+    return process ? process : !kill(tid, 0) || errno == EPERM ? tid : 0;
+}
+
 /* Most callers have ended by now, and then no scan is needed. */
 static void collect_callers(struct finder *f, struct tid_set *processes)
 {
-    struct tid_set threads = {0};
     if (f->kind == SCAN_SOON)
-        callers_take_soon(&f->callers, &threads);
+        callers_take_soon(&f->callers, &f->threads);
     else
-        callers_tick(&f->callers, &threads);
+        callers_tick(&f->callers, &f->threads);
     if (callers_need_tick(&f->callers))
         request(f, SCAN_TICK, RESCAN_US);
-    if (threads.overflowed)
+    if (f->threads.overflowed)
         request(f, SCAN_FULL, 0);
-    for (unsigned i = 0; i < threads.count; i++) {
-        int process = (int)task_process(threads.tids[i]);
+    for (unsigned i = 0; i < f->threads.count; i++) {
+        int process = process_to_scan(f->threads.tids[i]);
         if (process)
             tid_set_add(processes, process);
     }
@@ -130,6 +197,7 @@ static void begin_scan(uv_timer_t *timer)
 {
     struct finder *f = (struct finder *)timer;
     struct tid_set processes = {0};
+    f->threads = (struct tid_set){0};
     f->kind = next_kind(f);
     f->due_us[f->kind] = NEVER;
     f->began_us = mount_now_us(f->m);
@@ -139,6 +207,10 @@ static void begin_scan(uv_timer_t *timer)
         collect_callers(f, &processes);
     bool needed = f->kind == SCAN_FULL || processes.count;
     uv_timer_stop(timer);
+    if (!procfs_is_usable()) {
+        warn_of_refusal(f);
+        needed = false;
+    }
     if (needed)
         f->scan = scan_start(f->m->loop, f->m->device, f->kind == SCAN_FULL ? NULL : &processes, scanned, f);
     if (!f->scan)

@@ -140,6 +140,8 @@ bool inotify_takes(struct mount *m, struct bytes request)
     const struct fuse_in_header *head = (const void *)request.data;
     if (replay_takes(replay_of(m), request))
         return true;
+    if (!head->pid && head->opcode == FUSE_LOOKUP && !m->options->inotify_off)
+        finder_note_outsider(m->inotify->finder);
     if (!head->pid || m->options->inotify_off || replay_has_pid(replay_of(m), head->pid))
         return false;
     finder_note_caller(m->inotify->finder, (int)head->pid);

@@ -7,6 +7,7 @@
  *     finder.h          when to read /proc: callers.h chooses the processes, scan.h reads them
  *     inotify.c         holds inotify_add_watch(2) until its subscription runs, so that no change is missed
  *     subscriptions.h   the watches in the store
+ *     gap.h             whether a directory has changed before its watch was found
  *     steps.h           an event as system calls
  *     replay.h          runs them: order.h is the helper's side, and script.h decides the replies
  *     entered.h         working directories, which a replay must spare */

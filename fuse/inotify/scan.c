@@ -1,6 +1,5 @@
-/* A scan runs in a thread, because a process may have very many descriptors, and because /proc makes a reader wait for
- * an execve(2) that may itself wait for the mount. The thread shares nothing with the loop but a socket, and never
- * calls into the mount. */
+/* A scan runs in a thread, because a process may have very many descriptors, and because /proc can make its reader wait
+ * (caller/procfs.h). The thread shares nothing with the loop but a socket, and never calls into the mount. */
 #include "fuse/inotify/scan.h"
 
 #include <dirent.h>
@@ -15,6 +14,8 @@
 #include <unistd.h>
 
 #include "fuse/caller/proc.h"
+#include "fuse/caller/procfs.h"
+#include "fuse/caller/reader.h"
 
 #define KERNEL_MINOR_BITS 20
 #define PROBED_DESCRIPTORS_MAX 64u
@@ -34,51 +35,62 @@ uint64_t scan_parse_mark(const char *line, dev_t device)
     return (uint64_t)be32toh((uint32_t)(bytes >> 32)) << 32 | be32toh((uint32_t)bytes);
 }
 
-static DIR *open_descriptors(int process)
-{
-    char path[32];
-    (void)snprintf(path, sizeof path, "/proc/%d/fd", process);
-    return opendir(path);
-}
+enum descriptor { DESCRIPTOR_OTHER, DESCRIPTOR_INOTIFY, DESCRIPTOR_REFUSED };
 
-static bool is_inotify(DIR *descriptors, const char *name)
+static enum descriptor kind_of(DIR *descriptors, const char *name)
 {
     static const char wanted[] = "anon_inode:inotify";
     char target[sizeof wanted];
-    return *name != '.' && readlinkat(dirfd(descriptors), name, target, sizeof target) == sizeof wanted - 1 &&
-           !memcmp(target, wanted, sizeof wanted - 1);
+    ssize_t bytes = *name == '.' ? 0 : readlinkat(dirfd(descriptors), name, target, sizeof target);
+    if (bytes < 0 && (errno == EACCES || errno == EPERM))
+        return DESCRIPTOR_REFUSED;
+    return bytes == sizeof wanted - 1 && !memcmp(target, wanted, (size_t)bytes) ? DESCRIPTOR_INOTIFY : DESCRIPTOR_OTHER;
 }
 
 /* ---- a probe ---- */
 
 static bool may_have_inotify(int tid)
 {
-    DIR *all = open_descriptors(tid);
+    DIR *all = procfs_open_dir(tid, "fd");
     bool found = false;
     const struct dirent *d;
     for (unsigned n = 0; all && !found && (d = readdir(all)); n++)
-        found = n == PROBED_DESCRIPTORS_MAX || is_inotify(all, d->d_name);
+        found = n == PROBED_DESCRIPTORS_MAX || kind_of(all, d->d_name) == DESCRIPTOR_INOTIFY;
     if (all)
         closedir(all);
     return found;
 }
 
 /* The file says "running" until the thread has gone to sleep, and only a likely watcher is worth waiting for. */
-bool scan_thread_adds_watch(int tid)
+static bool adds_watch(const void *arg, struct buf *out)
 {
+    int tid = *(const int *)arg;
     struct buf text = {0};
-    bool readable = proc_read(tid, "syscall", &text), running = readable && text.data[0] == 'r';
+    bool readable = procfs_read(tid, "syscall", &text), running = readable && text.data[0] == 'r';
     long number = readable ? strtol((const char *)text.data, NULL, 10) : -1;
     buf_release(&text);
     if (!running)
         return number == SYS_inotify_add_watch;
     if (!may_have_inotify(tid))
         return false;
-    number = task_syscall(tid);
+    number = proc_syscall(tid);
     return number < 0 || number == SYS_inotify_add_watch;
 }
 
+bool scan_thread_adds_watch(int tid)
+{
+    struct buf nothing = {0};
+    return reader_run((int)task_process(tid), adds_watch, bytes_of(&tid, sizeof tid), &nothing);
+}
+
 /* ---- the thread ---- */
+
+/* The end of the thread's message, after the marks. */
+struct summary {
+    uint64_t cpu_us;
+    int refused;
+    bool failed;
+};
 
 struct job {
     int socket;
@@ -86,46 +98,76 @@ struct job {
     bool all;
     struct tid_set processes;
     struct buf marks;
-    bool failed;
+    struct summary summary;
 };
 
-/* A process that has ended, or that belongs to another user, is no failure. */
-static void note_failure(struct job *j) { j->failed |= errno == EMFILE || errno == ENFILE || errno == ENOMEM; }
+/* A process that is ending has no address space, and its files in /proc then belong to root. hidepid hides them all. */
+static bool is_alive(int process)
+{
+    struct buf status = {0};
+    bool alive = procfs_read(process, "status", &status) ? strstr((const char *)status.data, "\nVmSize:") != NULL
+                                                         : !kill(process, 0) || errno == EPERM;
+    buf_release(&status);
+    return alive;
+}
+
+/* A scan of all processes meets many that have nothing to do with the mount. */
+static void note_refusal(struct job *j, int process)
+{
+    if (!j->all && !j->summary.refused && is_alive(process))
+        j->summary.refused = process;
+}
+
+static bool lacks_resources(void) { return errno == EMFILE || errno == ENFILE || errno == ENOMEM; }
+
+static void add_mark(struct job *j, int process, uint64_t node_id)
+{
+    buf_put(&j->marks, bytes_of(&(struct mark){(uint64_t)process, node_id}, sizeof(struct mark)));
+}
 
 static void scan_descriptor(struct job *j, int process, const char *name)
 {
-    char path[64], line[512];
-    (void)snprintf(path, sizeof path, "/proc/%d/fdinfo/%.20s", process, name);
-    FILE *info = fopen(path, "re");
+    char file[32], line[512];
+    (void)snprintf(file, sizeof file, "fdinfo/%.20s", name);
+    FILE *info = procfs_open(process, file);
     if (!info) {
-        note_failure(j);
+        j->summary.failed |= lacks_resources();
         return;
     }
+    add_mark(j, process, 0);
     while (fgets(line, sizeof line, info)) {
-        struct mark mark = {(uint64_t)process, scan_parse_mark(line, j->device)};
-        if (mark.node_id)
-            buf_put(&j->marks, bytes_of(&mark, sizeof mark));
+        uint64_t node_id = scan_parse_mark(line, j->device);
+        if (node_id)
+            add_mark(j, process, node_id);
     }
     (void)fclose(info);
 }
 
 static void scan_process(struct job *j, int process)
 {
-    DIR *all = open_descriptors(process);
+    DIR *all = procfs_open_dir(process, "fd");
     if (!all) {
-        note_failure(j);
+        if (lacks_resources())
+            j->summary.failed = true;
+        else
+            note_refusal(j, process);
         return;
     }
-    for (const struct dirent *d; (d = readdir(all));)
-        if (is_inotify(all, d->d_name))
+    enum descriptor kind = DESCRIPTOR_OTHER;
+    for (const struct dirent *d; kind != DESCRIPTOR_REFUSED && (d = readdir(all));) {
+        kind = kind_of(all, d->d_name);
+        if (kind == DESCRIPTOR_INOTIFY)
             scan_descriptor(j, process, d->d_name);
+    }
     closedir(all);
+    if (kind == DESCRIPTOR_REFUSED)
+        note_refusal(j, process);
 }
 
 static void scan_all(struct job *j)
 {
-    DIR *all = opendir("/proc");
-    j->failed = !all;
+    DIR *all = procfs_open_processes();
+    j->summary.failed = !all && lacks_resources();
     if (!all)
         return;
     for (const struct dirent *d; (d = readdir(all));) {
@@ -136,7 +178,6 @@ static void scan_all(struct job *j)
     closedir(all);
 }
 
-/* A complete result ends with a record that has no process, and the processor time in place of a node id. */
 static void *run(void *arg)
 {
     struct job *j = arg;
@@ -146,9 +187,9 @@ static void *run(void *arg)
     for (unsigned i = 0; i < j->processes.count; i++)
         scan_process(j, j->processes.tids[i]);
     clock_gettime(CLOCK_THREAD_CPUTIME_ID, &cpu);
-    struct mark last = {0, (uint64_t)cpu.tv_sec * 1000000 + (uint64_t)cpu.tv_nsec / 1000};
-    if (!j->failed)
-        buf_put(&j->marks, bytes_of(&last, sizeof last));
+    j->summary.cpu_us = (uint64_t)cpu.tv_sec * 1000000 + (uint64_t)cpu.tv_nsec / 1000;
+    buf_put(&j->marks, bytes_of(&j->summary, sizeof j->summary));
+    buf_put_u8(&j->marks, 0); /* A message that was cut after a mark has another length. */
     (void)send(j->socket, j->marks.data, j->marks.len, MSG_NOSIGNAL);
     (void)shutdown(j->socket, SHUT_WR); /* A child of the mount may have a copy of the descriptor. */
     close(j->socket);
@@ -195,6 +236,20 @@ static void closed(uv_handle_t *handle)
 
 void scan_cancel(struct scan *s) { uv_close((uv_handle_t *)&s->poll, closed); }
 
+static struct scan_result result_of(struct bytes message)
+{
+    struct summary summary;
+    if (message.len <= sizeof summary || (message.len - sizeof summary) % sizeof(struct mark) != 1)
+        return (struct scan_result){0};
+    size_t marks_bytes = message.len - sizeof summary - 1;
+    memcpy(&summary, message.data + marks_bytes, sizeof summary);
+    return (struct scan_result){.marks = (const void *)message.data,
+                                .count = marks_bytes / sizeof(struct mark),
+                                .complete = !summary.failed,
+                                .cpu_us = summary.cpu_us,
+                                .refused = summary.refused};
+}
+
 static void readable(uv_poll_t *poll, int status, int events)
 {
     struct scan *s = (struct scan *)poll;
@@ -204,10 +259,7 @@ static void readable(uv_poll_t *poll, int status, int events)
         buf_put(&s->received, bytes_of(piece, (size_t)bytes));
     if (bytes < 0 && errno == EAGAIN && status >= 0)
         return;
-    struct scan_result result = {(const void *)s->received.data, s->received.len / sizeof(struct mark)};
-    result.complete = result.count && !result.marks[result.count - 1].process;
-    if (result.complete)
-        result.cpu_us = result.marks[--result.count].node_id;
+    struct scan_result result = result_of(buf_bytes(&s->received));
     scan_cancel(s);
     s->done(s->arg, &result);
 }

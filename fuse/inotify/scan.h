@@ -8,14 +8,15 @@
 
 struct mark {
     uint64_t process;
-    uint64_t node_id;
+    uint64_t node_id; /* 0: this mark says only that the process has an inotify instance. */
 };
 
 struct scan_result {
-    const struct mark *marks;
+    const struct mark *marks; /* Those of one process follow each other. */
     size_t count;
     bool complete; /* False: the scan has failed, and may have missed any watch. */
     uint64_t cpu_us;
+    int refused; /* One of the given processes, whose descriptors the mount may not read; or 0. */
 };
 
 struct scan;
@@ -25,8 +26,7 @@ struct scan *scan_start(uv_loop_t *loop, dev_t device, const struct tid_set *pro
                         void (*done)(void *arg, const struct scan_result *result), void *arg);
 void scan_cancel(struct scan *s); /* Before `done`, which is then not called. */
 
-/* True if a thread that waits for a LOOKUP, or for the GETATTR of a directory, is or may be in inotify_add_watch(2).
- * Other requests can come from execve(2) with a lock for which this function would wait. */
+/* True if a thread that waits for a LOOKUP, or for the GETATTR of a directory, is or may be in inotify_add_watch(2). */
 bool scan_thread_adds_watch(int tid);
 
 /* Pure: the node id in a line of /proc/PID/fdinfo/N, or 0 if the line is not a watch on that device. */

@@ -1,6 +1,7 @@
 #include "fuse/inotify/subscriptions.h"
 
 #include "fuse/call/call.h"
+#include "fuse/inotify/gap.h"
 #include "fuse/inotify/script.h"
 #include "net/net_watch.h"
 
@@ -17,6 +18,7 @@ struct subscription {
     enum kv_type type;
     enum phase phase;
     enum catch_up catch_up;
+    int64_t gap_from_ns; /* Not 0: the directory is checked for changes since then, once the subscription runs. */
     uint64_t watch_id;
     uint64_t started_us, seen_us;
     UT_hash_handle hh;
@@ -29,6 +31,7 @@ struct subscriptions {
     struct replay *replay;
     bool overflowed;            /* Some have CATCH_UP_ALWAYS because the queue was full. */
     bool told_refusal;          /* .ctrl/error has said why no subscription is possible. */
+    bool gap_recorded;          /* .ctrl/error has said that a watch was found late. */
     enum rgkv_err recorded_err; /* The last failure in .ctrl/error. */
     struct subscription_hooks hooks;
 };
@@ -82,6 +85,26 @@ static void catch_up(struct subscription *s)
     s->catch_up = CATCH_UP_NONE;
 }
 
+static void changed_in_gap(void *arg, uint64_t ino)
+{
+    struct subscriptions *all = arg;
+    if (!find(all, ino))
+        return;
+    if (!all->gap_recorded)
+        replay_record(all->m, 0, "a directory has changed before the mount found its new watch, which gets IN_ATTRIB");
+    all->gap_recorded = true;
+    steps_add_touch(&all->queue, (struct watch_file){ino, KV_DIR}, false);
+    replay_run(all->replay);
+}
+
+static void check_gap(struct subscription *s)
+{
+    struct inode *dir = s->gap_from_ns ? script_node(&s->all->m->inodes, s->ino) : NULL;
+    if (dir && !s->all->m->stopping)
+        gap_check(s->all->m, dir, s->gap_from_ns, changed_in_gap, s->all, s->ino);
+    s->gap_from_ns = 0;
+}
+
 static void record_loss(struct mount *m)
 {
     replay_record(m, EOVERFLOW, "changes came faster than they could be reported; watchers get one event for them all");
@@ -118,6 +141,7 @@ static void reported(void *arg, const struct watch_report *r)
     case WATCH_STARTED:
         s->phase = PHASE_RUNNING;
         catch_up(s);
+        check_gap(s);
         break;
     case WATCH_EVENT:
         take_event(s, r->event);
@@ -179,19 +203,30 @@ bool subscriptions_expect(struct subscriptions *all, struct watch_file file, str
     return s->phase == PHASE_STARTING && s->seen_us < s->started_us + START_WAIT_US;
 }
 
-void subscriptions_confirm(struct subscriptions *all, const struct inode *n)
+bool subscriptions_confirm(struct subscriptions *all, const struct inode *n)
 {
     if (!n->ino)
-        return;
+        return false;
     uint64_t ino = script_stored_number(&all->m->inodes, n);
     struct subscription *s = find(all, ino);
     if (!s)
         s = add(all, ino, n->type);
     s->seen_us = mount_now_us(all->m);
-    if (!subscriptions_are_possible(all->m))
+    if (!subscriptions_are_possible(all->m)) {
         tell_refusal(all);
-    else if (s->phase == PHASE_FAILED)
-        start_for_node(s, CATCH_UP_IF_CHANGED);
+        return false;
+    }
+    if (s->phase != PHASE_FAILED)
+        return false;
+    start_for_node(s, CATCH_UP_IF_CHANGED);
+    return true;
+}
+
+void subscriptions_note_gap(struct subscriptions *all, const struct inode *n, int64_t from_ns)
+{
+    struct subscription *s = find(all, script_stored_number(&all->m->inodes, n));
+    if (!s->gap_from_ns) /* An earlier start may have failed. */
+        s->gap_from_ns = from_ns;
 }
 
 bool subscriptions_have_older(const struct subscriptions *all, uint64_t time_us)
@@ -254,6 +289,7 @@ static void subscription_archive(struct archive *a, struct subscriptions *all, s
     ARCHIVE_NUMBER(a, 3, s->phase);
     ARCHIVE_NUMBER(a, 4, s->catch_up);
     ARCHIVE_NUMBER(a, 5, s->watch_id);
+    ARCHIVE_NUMBER(a, ARCHIVE_OPTIONAL, s->gap_from_ns);
     if (archive_is_loading(a) && s->watch_id)
         archive_check(a, net_watch_attach(all->m->client, s->watch_id, reported, s), "a watch is missing");
 }
@@ -267,4 +303,5 @@ void subscriptions_archive(struct archive *a, struct subscriptions *all)
     if (all->queue.list || archive_has(a, 2))
         ARCHIVE_PART(a, 2, steps_archive, &all->queue);
     ARCHIVE_NUMBER(a, 3, all->overflowed);
+    ARCHIVE_NUMBER(a, ARCHIVE_OPTIONAL, all->gap_recorded);
 }
