@@ -1,0 +1,109 @@
+#!/bin/bash
+# A cluster of release 0.8.0 is upgraded node by node under load, and one node is rolled back on the way. The mount `a`
+# stays old, `b` is new, and `u` is upgraded in place with a lock, a watch, an unsent write and half a transaction.
+#
+# `make check-upgrades` builds the old release and runs this. RGKVFS_OLD names another directory with that build.
+. "${top_srcdir:-.}/tests/cluster/lib.sh" || exit 1
+. "$top_srcdir/tests/cluster/history-lib.sh" || exit 1
+. "$top_srcdir/tests/cluster/upgrade-locks-lib.sh" || exit 1
+old=$(realpath -m "${RGKVFS_OLD:-$builddir/releases/0.8.0}")
+[ -x "$old/rgkvd" ] || skip "release 0.8.0 is not built in $old"
+limit 300
+declare -A node_program=([old]=$old/rgkvd [new]=$rgkvd) mount_program=([old]=$old/rgkvfs [new]=$rgkvfs)
+
+format_of() { od -An -tu1 -j29 -N1 "$work/node$1/manifest" | tr -d ' '; }
+has_new_format() { [ "$(format_of "$1")" -gt 18 ]; }
+caught_up() { [ "$(cat "$work"/a/.ctrl/groups/*/members | grep -cE 'state=(leader|follower) ')" = 9 ]; }
+# make_leader I GROUP
+make_leader() {
+    sed -n "s/^\([0-9]*\) addr=${node_addr[$1]} .*/\1/p" "$work/a/.ctrl/groups/$2/members" \
+        >"$work/a/.ctrl/groups/$2/leader"
+    leader_now a "$2" && [ "$leader" = "$1" ]
+}
+commits() { printf '%s\n' "${@:2}" commit | "$rgkvfs" txn "$work/$1"; }
+is_watched() { grep -q " d/$1\$" "$work/watch.out"; }
+
+# use MOUNT OTHER NAME: the operations whose results differ between the formats. All replicas must decide them alike.
+use() {
+    local here=$work/$1/d/$3 there=$work/$2/d/$3
+    mkdir "$here" && echo one >"$here/f" && echo two >>"$here/f" && ln "$here/f" "$here/g" && mv "$here/g" "$here/h"
+    check_same "$3: a linked file" "$(stat -c %h "$there/h") $(paste -s "$there/h")" $'2 one\ttwo'
+    check "$3: a transaction over shards" commits "$1" "put d/$3/t = 1" "put $3-1 = 1" "put $3-2 = 1" "put $3-3 = 1"
+    check "$3: is watched" wait_until 20 is_watched "$3/t"
+    hold "$1/d/$3/t"
+    check "$3: a lock excludes the other mount" is_refused "$2/d/$3/t"
+    rm "$here/t"
+    release "$1/d/$3/t"
+    setfattr -n user.rgkv.ttl -v 1 "$here/f"
+    check "$3: a linked file expires" wait_until 30 test ! -e "$there/f" -a ! -e "$there/h"
+}
+
+# check_service NAME
+check_service() {
+    progress 20
+    history_progress 20 old
+    history_progress 20 new
+    use a b "$1-by-old"
+    use b a "$1-by-new"
+}
+
+# replace_node I old|new NAME
+replace_node() {
+    node_kill "$1" TERM
+    rgkvd=${node_program[$2]} node_again "$1"
+    check "$3: the node joins its groups again" wait_until 30 caught_up
+    for group in 101 102; do check "$3: it can lead $group" wait_until 30 make_leader "$1" $group; done
+    check_service "$3"
+}
+
+rgkvd=${node_program[old]} nodes_start 3 3 8
+for name in a u; do rgkvfs=${mount_program[old]} mount_start $name timeout=30 || exit 1; done
+mount_start b timeout=30 || exit 1
+join_all 101 && join_all 102 || exit 1
+mkdir "$work/a/d" && seq 50000 >"$work/a/d/numbers"
+check "a snapshot of the old release" wait_until 30 mkdir "$work/a/.snapshots/old"
+exec {watch}<"$work/u/.ctrl/watch/d"
+cat <&"$watch" >"$work/watch.out" &
+mount_pids+=($!)
+appends_start "$work/a/log" 1000000
+history_start old --mount "$work/a" --clients 2 --keys 4 --pause-ms 5
+history_start new --mount "$work/b" --clients 2 --keys 4 --pause-ms 5 --first-client 2
+check_service all-old
+
+hold u/d/locked
+exec {txn}>"$work/u/.ctrl/txn" {unsent}>"$work/u/d/unsent"
+printf 'put d/halves 6\nhal' >&"$txn"
+printf 'before ' >&"$unsent"
+check "the old mount is upgraded in place" wait_until 30 "$rgkvfs" upgrade "$work/u"
+check_same "it runs the new release" "$(cat "$work/u/.ctrl/version")" "$(cat "$work/b/.ctrl/version")"
+printf 'vescommit\n' >&"$txn"
+printf after >&"$unsent"
+exec {txn}>&- {unsent}>&-
+check_same "its transaction goes on" "$(cat "$work/a/d/halves")" halves
+check_same "and its file" "$(cat "$work/a/d/unsent")" "before after"
+
+replace_node 1 new one-new
+replace_node 1 old rolled-back
+replace_node 1 new one-new-again
+replace_node 2 new two-new
+check "old and new replicas agree" "$rgkvfs" verify "$work/b"
+for i in 1 2; do check_fails "node $i can still be rolled back" has_new_format "$i"; done
+replace_node 3 new all-new
+for i in 1 2 3; do check "node $i has the new format" wait_until 20 has_new_format "$i"; done
+check_service new-format
+attribute() { getfattr --absolute-names --only-values -n "user.rgkv.$1" "$work/b/d"; }
+echo "$(attribute shard) $(($(attribute group) == 101 ? 102 : 101))" >"$work/b/.ctrl/move"
+check "the shard with the old rows moves" settled b
+check_service moved
+
+check "the lock of the upgraded mount has lasted" is_refused a/d/locked
+release u/d/locked
+check "and passes on to the old mount" wait_until 20 can_lock a/d/locked
+check_fails "its watch has lost nothing" grep -q '^lost' "$work/watch.out"
+history_stop
+appends_stop
+check_linearizable
+appends_check "$work/b/log" "$(appends_done)"
+check "the old snapshot is whole" cmp "$work/b/.snapshots/old/d/numbers" <(seq 50000)
+check "the replicas agree" "$rgkvfs" verify "$work/b"
+done_testing
