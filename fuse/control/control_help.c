@@ -31,6 +31,7 @@ static const struct help {
     {CONTROL_CONFIGS, NULL, "all configs until now, by their numbers"},
     {CONTROL_QUERY, "-1", "a config by its number, read through the same descriptor"},
     {CONTROL_ABANDONS, "101 101", "gives up a group whose machines never come back: all its files are lost"},
+    {CONTROL_ACKNOWLEDGE, "recovery", "ends the notice in status about what a recovery may have lost"},
     {CONTROL_INVITE, "web write projects/web",
      "lets another machine mount that directory: then read the key file here, and copy it to /etc/rgkvfs/key there. "
      "Also `read`, `admin`"},

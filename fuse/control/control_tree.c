@@ -20,6 +20,7 @@ static const struct control_row rows[] = {
     {CONTROL_LEAVES,         CONTROL_TOP,     "leave",    false, 0644, false},
     {CONTROL_MOVE_TO,        CONTROL_TOP,     "move",     false, 0644, false},
     {CONTROL_ABANDONS,       CONTROL_TOP,     "abandon",  false, 0644, false},
+    {CONTROL_ACKNOWLEDGE,    CONTROL_TOP,     "acknowledge", false, 0644, false},
     {CONTROL_SHARDS,         CONTROL_TOP,     "shards",   false, 0444, false},
     {CONTROL_MOVES,          CONTROL_TOP,     "moves",    false, 0444, false},
     {CONTROL_SETTLED,        CONTROL_TOP,     "settled",  false, 0444, false},

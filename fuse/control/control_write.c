@@ -35,6 +35,14 @@ static enum rgkv_err understand_abandon(struct bytes text, struct control_writte
     return ctrl_parse_abandon(text, &w->command.gid, why);
 }
 
+static enum rgkv_err understand_acknowledge(struct bytes text, struct control_written *w, struct buf *why)
+{
+    w->command.op = CTRL_ACKNOWLEDGE;
+    if (bytes_eq(bytes_take_word(&text, " \t\r\n"), bytes_str("recovery")) && !bytes_take_word(&text, " \t\r\n").len)
+        return RGKV_OK;
+    return FAILURE(why, RGKV_INVALID, "write the word recovery to end the notice about a recovery");
+}
+
 static enum rgkv_err understand_member(uint64_t gid, struct bytes text, struct control_written *w, struct buf *why)
 {
     enum rgkv_err err = ctrl_parse_member(text, &w->command, why);
@@ -72,6 +80,8 @@ static enum rgkv_err understand(uint64_t id, struct bytes text, struct control_w
         return understand_move(text, ret_w, why);
     if (kind == CONTROL_ABANDONS)
         return understand_abandon(text, ret_w, why);
+    if (kind == CONTROL_ACKNOWLEDGE)
+        return understand_acknowledge(text, ret_w, why);
     if (kind == CONTROL_GROUP_MEMBERS)
         return understand_member(control_number(id), text, ret_w, why);
     if (kind == CONTROL_GROUP_LEADER)

@@ -188,6 +188,15 @@
     X(lifetime_left_behind,  "a rename to another shard drops the lifetime")                                     \
     X(orphans_stay,          "ephemeral files stay after their owner session has ended")                         \
     X(owner_unheard,         "a renewal does not extend an owner session")                                       \
+    X(lost_revisions_reused, "a revived shard gives out the revisions of its lost changes again")                \
+    X(lost_sessions_stay,    "a revived shard executes a request whose result it has lost")                      \
+    X(lost_numbers_twice,    "a file whose rename was missed has one inode number in two shards")                \
+    X(lost_redirects_missing, "a directory stays hidden if a recovery has lost its redirect")                    \
+    X(lost_any_copy,         "a recovery takes the first copy of a shard, and not the newest")                   \
+    X(lost_discards_early,   "a survivor deletes a copy that the recovery may still need")                       \
+    X(lost_placement_believed, "a recovered controller believes its old placement")                              \
+    X(lost_members_unadopted, "a recovered controller ignores the groups that it has missed")                    \
+    X(lost_snapshot_ids,     "a recovered controller gives out the ids of lost snapshots again")                 \
     X(retry_renumbered,      "B11: a retry goes out under a new sequence number")                                \
     X(refusal_is_final,      "B6: one refused copy means not done, whatever other copies are out")               \
     X(silence_is_not_done,   "B13: no answer in time means not done")

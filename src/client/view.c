@@ -120,7 +120,8 @@ static bool needs_snapshots(const struct request *r)
 
 void view_start(struct client *c, struct request *r)
 {
-    if ((r->kind == CLIENT_KV || needs_snapshots(r)) && !c->has_view) {
+    bool acknowledges = r->kind == CLIENT_ADMIN && r->admin.op == CTRL_ACKNOWLEDGE;
+    if ((r->kind == CLIENT_KV || needs_snapshots(r) || acknowledges) && !c->has_view) {
         view_wait(c, r, UINT64_MAX);
         return;
     }
@@ -129,6 +130,8 @@ void view_start(struct client *c, struct request *r)
         view_start_kv(c, r);
     else if (needs_snapshots(r) && c->view.format < FORMAT_SNAPSHOTS)
         outcome_finish(c, r, RGKV_NOT_PERMITTED, mem_strdup(is_verify(r) ? VERIFY_NEEDS_UPGRADE : SNAPSHOTS_NEED_UPGRADE));
+    else if (acknowledges && c->view.format < FORMAT_RECOVERY)
+        outcome_finish(c, r, RGKV_NOT_PERMITTED, mem_strdup(RECOVERY_NEEDS_UPGRADE));
     else if (r->kind == CLIENT_ADMIN)
         start_admin(c, r);
     else if (r->kind == CLIENT_READ && (r->read < 1 || r->read >= CTRL_READ_COUNT))

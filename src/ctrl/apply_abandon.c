@@ -22,7 +22,7 @@ static void give_up(struct ctrl *c, uint32_t shard)
 static void call_off(struct ctrl *c, uint32_t shard)
 {
     struct ctrl_shard *s = &c->view.shards[shard];
-    s->epoch++;
+    s->epoch += !s->recovery.in_doubt; /* The holder must not thaw a shard that the lost group may have served. */
     s->target = 0;
     s->active = false;
     ctrl_rows_put_shard(c, shard);

@@ -62,7 +62,8 @@ static void join_check_room(const struct ctrl *c, const struct ctrl_command *k, 
                             k->groups[i].addrs[m], REPLICAS_MAX);
 }
 
-/* The incarnation that the group gets (P3): its old one if it still holds something, else the new config's number. */
+/* The incarnation that the group gets (P3): its old one if it still holds something, else the new config's number. A recovered
+ * controller gives out config numbers again, so it adds the version of its recovery. */
 static uint64_t join_group(struct ctrl *c, const struct ctrl_join_group *join, uint64_t config_num)
 {
     const struct ctrl_group *known = ctrl_view_group(&c->view, join->gid);
@@ -70,8 +71,9 @@ static uint64_t join_group(struct ctrl *c, const struct ctrl_join_group *join, u
         return known->incarnation;
     if (known)
         ctrl_group_retire(c, join->gid);
-    ctrl_group_found(c, join, config_num);
-    return config_num;
+    uint64_t incarnation = config_num + c->view.recovery.version;
+    ctrl_group_found(c, join, incarnation);
+    return incarnation;
 }
 
 /* Parked shards (P21) are best wanted where they are: the first join after the last leave then moves the fewest. */
@@ -156,6 +158,8 @@ static void admin_execute(struct ctrl *c, const struct ctrl_command *k, struct c
         ctrl_apply_add_member(c, k, r);
     else if (k->op == CTRL_REMOVE_MEMBER)
         ctrl_apply_remove_member(c, k, r);
+    else if (k->op == CTRL_ACKNOWLEDGE)
+        ctrl_apply_recovery(c, k, r);
     else if (k->op == CTRL_ABANDON)
         ctrl_apply_abandon(c, k, r);
     else

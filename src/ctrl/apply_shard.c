@@ -66,7 +66,7 @@ void ctrl_apply_commit(struct ctrl *c, const struct ctrl_command *k, struct ctrl
     struct ctrl_shard *s = shard_moving(c, k, r);
     if (!s)
         return;
-    if (s->holder)
+    if (s->holder && !ctrl_shard_revives(s))
         ctrl_drops_add(c, s->holder, k->shard, s->epoch);
     s->holder = s->target;
     s->target = 0;

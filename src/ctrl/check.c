@@ -5,7 +5,7 @@
 bool ctrl_op_admin(enum ctrl_op op)
 {
     return op == CTRL_JOIN || op == CTRL_LEAVE || op == CTRL_MOVE || op == CTRL_ADD_MEMBER || op == CTRL_REMOVE_MEMBER ||
-           op == CTRL_KEEP_MEMBER || op == CTRL_ABANDON || op == CTRL_VERIFY ||
+           op == CTRL_KEEP_MEMBER || op == CTRL_ABANDON || op == CTRL_VERIFY || op == CTRL_ACKNOWLEDGE ||
            (op >= CTRL_SNAPSHOT_TAKE && op <= CTRL_SNAPSHOT_SCHEDULE);
 }
 
@@ -126,6 +126,7 @@ static enum rgkv_err check_op(const struct ctrl_command *c, struct buf *why)
     case CTRL_JOIN: return check_join(c, why);
     case CTRL_LEAVE: return check_leave(c, why);
     case CTRL_BIND:
+    case CTRL_ADOPT:
     case CTRL_ADDR: return check_node(c, why);
     case CTRL_ADD_MEMBER: return check_add_member(c, why);
     case CTRL_SNAPSHOT_TAKE:
@@ -151,6 +152,11 @@ static enum rgkv_err check_op(const struct ctrl_command *c, struct buf *why)
     case CTRL_RETIRE:
     case CTRL_BURIED:
     case CTRL_FORMAT:
+    case CTRL_RECOVER:
+    case CTRL_KEEP_SHARD:
+    case CTRL_REVIVE_SHARD:
+    case CTRL_RECOVERED:
+    case CTRL_ACKNOWLEDGE:
     case CTRL_RENEW:
     case CTRL_UNREACHABLE: return RGKV_OK;
     }

@@ -88,6 +88,7 @@ static void apply_known(struct ctrl *c, const struct ctrl_command *k, struct ctr
     case CTRL_SNAPSHOT_DROP:
     case CTRL_SNAPSHOT_SCHEDULE:
     case CTRL_VERIFY:
+    case CTRL_ACKNOWLEDGE:
     case CTRL_ABANDON: ctrl_apply_admin(c, k, r); break;
     case CTRL_BIND: ctrl_apply_bind(c, k, r); break;
     case CTRL_ADDR: ctrl_apply_addr(c, k, r); break;
@@ -108,6 +109,11 @@ static void apply_known(struct ctrl *c, const struct ctrl_command *k, struct ctr
     case CTRL_SNAPSHOT_RETRY:
     case CTRL_SNAPSHOT_END: ctrl_apply_snapshot(c, k, r); break;
     case CTRL_VERIFY_STEP: ctrl_apply_verify(c, k, r); break;
+    case CTRL_RECOVER:
+    case CTRL_ADOPT:
+    case CTRL_KEEP_SHARD:
+    case CTRL_REVIVE_SHARD:
+    case CTRL_RECOVERED: ctrl_apply_recovery(c, k, r); break;
     }
 }
 
@@ -120,6 +126,8 @@ static void apply_any(struct ctrl *c, const struct ctrl_command *k, struct ctrl_
         ctrl_refuse(r, err, "%.*s", (int)why.len, (const char *)why.data);
     else if (k->op != CTRL_INIT && !ctrl_initialised(c))
         ctrl_refuse(r, RGKV_BUSY, "the cluster is not founded yet");
+    else if (ctrl_recovery_defers(&c->view, k))
+        ctrl_refuse(r, RGKV_BUSY, "a recovery has not ended");
     else
         apply_known(c, k, r);
     buf_release(&why);

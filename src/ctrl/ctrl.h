@@ -21,6 +21,7 @@
 
 #include "base/bytes.h"
 #include "base/format.h"
+#include "ctrl/recovery.h"
 #include "ctrl/snapshot/snapshot.h"
 #include "ctrl/verify/verify.h"
 #include "rows/table.h"
@@ -65,6 +66,7 @@ struct ctrl_group {
     bool founded;                  /* all founding slots were bound: members may create their replicas */
     unsigned n;
     struct ctrl_member members[MEMBERS_MAX];
+    struct ctrl_recovery recovery;
 };
 struct ctrl_shard {
     uint64_t holder;               /* gid, 0: never assigned */
@@ -72,7 +74,10 @@ struct ctrl_shard {
     uint64_t target;               /* gid, 0: not moving */
     bool active;                   /* the holder reported serving(epoch) */
     uint64_t wanted;               /* what the newest config says */
+    struct shard_recovery recovery;
 };
+/* True if the shard moves from its holder to that same group (recovery.h). */
+static inline bool ctrl_shard_revives(const struct ctrl_shard *s) { return s->target && s->target == s->holder; }
 struct ctrl_tombstone {            /* a replica that is to be deleted (P4): by committed decision only */
     uint64_t gid, incarnation, member, node;
 };
@@ -89,6 +94,7 @@ struct ctrl_view {
     struct ctrl_member controllers[MEMBERS_MAX];
     unsigned n_tombstones;
     struct ctrl_tombstone *tombstones;
+    struct ctrl_recovery recovery; /* of the controller */
 };
 void ctrl_view_release(struct ctrl_view *v);
 void ctrl_view_copy(const struct ctrl_view *from, struct ctrl_view *ret_to);
@@ -142,7 +148,14 @@ enum ctrl_op {
     /* Since FORMAT_SNAPSHOTS, with their fields in `verify` (verify/verify.h): */
     CTRL_VERIFY,      /* admin */
     CTRL_VERIFY_STEP, /* of the controller's leader */
-    CTRL_OP_LAST = CTRL_VERIFY_STEP
+    /* Since FORMAT_RECOVERY (recovery.h): */
+    CTRL_RECOVER,      /* gid (0: the controller), incarnation, recovery_id */
+    CTRL_ADOPT,        /* gid, incarnation, member, node, addr */
+    CTRL_KEEP_SHARD,   /* shard, epoch, next_epoch, gid: the group that serves it */
+    CTRL_REVIVE_SHARD, /* shard, epoch, next_epoch, gid: the group with the newest copy; 0: there is none */
+    CTRL_RECOVERED,    /* gid, incarnation, recovery_id */
+    CTRL_ACKNOWLEDGE,  /* admin: `status` no longer shows the losses of recoveries */
+    CTRL_OP_LAST = CTRL_ACKNOWLEDGE
 };
 static inline bool ctrl_op_snapshot(enum ctrl_op op) { return op >= CTRL_SNAPSHOT_TAKE && op <= CTRL_SNAPSHOT_END; }
 static inline bool ctrl_op_verify(enum ctrl_op op) { return op == CTRL_VERIFY || op == CTRL_VERIFY_STEP; }
@@ -162,7 +175,13 @@ struct ctrl_command {
     const struct ctrl_join_group *groups;
     unsigned n_gids;
     const uint64_t *gids;
-    uint64_t gid, incarnation, member, node, epoch, cluster;
+    uint64_t gid, member, node, cluster;
+    union { /* The operation selects one member of each union. */
+        uint64_t incarnation, next_epoch;
+    };
+    union {
+        uint64_t epoch, recovery_id;
+    };
     uint32_t shard, nshards;
     char addr[ADDR_BYTES_MAX];
     struct fs_snapshot_command snapshot;

@@ -5,12 +5,12 @@
  *   "c" num                            config: num, shards: n, gid…; groups: n, {gid, incarnation, addresses}…
  *   "d" gid shard                      pending drop: epoch
  *   "g" gid                            group (0: the controller): incarnation, founded, members {id, node, flags, the
- *                                      member that it replaces if flagged so, address}…
+ *                                      member that it replaces if flagged so, address}…; after a recovery its id, version, running, acknowledged
  *   "m"                                format (base/format.h), cluster, nshards, time, next member id, placement version, newest config's
  *                                      number, results first, next, evicted time
  *   "n", "p"                           snapshots: snapshot/snapshot_rows.c
  *   "r" ordinal                        admin result: client, seq, time, config number, error, sentence
- *   "s" shard                          placement: holder, epoch, target, active
+ *   "s" shard                          placement: holder, epoch, target, active; after a recovery: in doubt, loss
  *   "t" gid incarnation member         tombstone: node
  *   "v"                                verification: verify/verify_record.c
  *   TABLE_APPLIED_KEY                  the log position
@@ -198,6 +198,10 @@ void ctrl_rows_put_shard(struct ctrl *c, uint32_t shard)
     buf_put_le64(&b, s->epoch);
     buf_put_le64(&b, s->target);
     buf_put_u8(&b, s->active);
+    if (s->recovery.in_doubt || s->recovery.loss) {
+        buf_put_u8(&b, s->recovery.in_doubt);
+        buf_put_u8(&b, (uint8_t)s->recovery.loss);
+    }
     row_put(c, key_shard(shard), &b);
 }
 
@@ -213,6 +217,11 @@ static void load_shard(struct ctrl *c, struct reader *key, struct reader *value)
     s->epoch = read_le64(value);
     s->target = read_le64(value);
     s->active = read_u8(value) != 0;
+    if (value->rest.len && c->view.format >= FORMAT_RECOVERY) {
+        s->recovery.in_doubt = read_u8(value) != 0;
+        s->recovery.loss = read_u8(value);
+        value->ok &= s->recovery.loss < SHARD_LOSS_COUNT;
+    }
     if ((s->holder && !ctrl_view_group(&c->view, s->holder)) || (s->target && !ctrl_view_group(&c->view, s->target)))
         value->ok = false;
 }
@@ -245,6 +254,12 @@ void ctrl_rows_put_group(struct ctrl *c, const struct ctrl_group *g)
     buf_put_u8(&b, (uint8_t)g->n);
     for (unsigned i = 0; i < g->n; i++)
         encode_member(&b, &g->members[i]);
+    if (g->recovery.id) {
+        buf_put_le64(&b, g->recovery.id);
+        buf_put_le64(&b, g->recovery.version);
+        buf_put_u8(&b, g->recovery.running);
+        buf_put_u8(&b, g->recovery.acknowledged);
+    }
     row_put(c, key_one('g', g->gid), &b);
 }
 
@@ -281,6 +296,12 @@ static void decode_group(struct reader *r, struct ctrl_group *g)
     }
     for (unsigned i = 0; i < g->n; i++)
         decode_member(r, &g->members[i]);
+    if (!r->rest.len)
+        return;
+    g->recovery.id = read_le64(r);
+    g->recovery.version = read_le64(r);
+    g->recovery.running = read_u8(r) != 0;
+    g->recovery.acknowledged = read_u8(r) != 0;
 }
 
 static void load_controllers(struct ctrl *c, struct reader *value)
@@ -288,6 +309,7 @@ static void load_controllers(struct ctrl *c, struct reader *value)
     struct ctrl_group g = {0};
     decode_group(value, &g);
     c->view.n_controllers = g.n;
+    c->view.recovery = g.recovery;
     memcpy(c->view.controllers, g.members, sizeof(g.members));
 }
 

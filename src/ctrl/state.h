@@ -3,6 +3,7 @@
  *   ctrl.c          open, apply, finish, query
  *   apply_admin.c   JOIN, LEAVE, MOVE: a new config, or a sentence why not
  *   apply_abandon.c a group that is gone for ever
+ *   apply_recovery.c  a group, or the controller, that has lost its majority
  *   apply_unreachable.c  nodes that are silent, since when
  *   apply_group.c   lists of members, slots, addresses, retired groups
  *   apply_members.c members of a group, or of the controller, come and go
@@ -69,6 +70,7 @@ void ctrl_refuse(struct ctrl_result *r, enum rgkv_err err, const char *format, .
 
 void ctrl_apply_admin(struct ctrl *c, const struct ctrl_command *k, struct ctrl_result *r);
 void ctrl_apply_abandon(struct ctrl *c, const struct ctrl_command *k, struct ctrl_result *r);
+void ctrl_apply_recovery(struct ctrl *c, const struct ctrl_command *k, struct ctrl_result *r);
 void ctrl_apply_bind(struct ctrl *c, const struct ctrl_command *k, struct ctrl_result *r);
 void ctrl_apply_addr(struct ctrl *c, const struct ctrl_command *k, struct ctrl_result *r);
 void ctrl_apply_add_member(struct ctrl *c, const struct ctrl_command *k, struct ctrl_result *r);

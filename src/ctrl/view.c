@@ -65,7 +65,7 @@ void ctrl_view_follow_config(struct ctrl *c)
 
 void ctrl_view_controllers(const struct ctrl_view *v, struct ctrl_group *ret_g)
 {
-    *ret_g = (struct ctrl_group){.founded = true, .n = v->n_controllers};
+    *ret_g = (struct ctrl_group){.founded = true, .n = v->n_controllers, .recovery = v->recovery};
     memcpy(ret_g->members, v->controllers, sizeof(ret_g->members));
 }
 

@@ -30,7 +30,7 @@ static bool wish_of(const struct node *n, const struct replica *r, struct wish *
     const struct ctrl_group *g = r->ctrl || !v->version ? NULL : ctrl_view_group(v, r->desc.gid);
     if (r->ctrl)
         *ret_w = (struct wish){v->version, v->n_controllers, v->controllers};
-    else if (g && g->incarnation == r->desc.incarnation)
+    else if (g && g->incarnation == r->desc.incarnation && !v->recovery.running) /* Else it may lack members. */
         *ret_w = (struct wish){v->version, g->n, g->members};
     else
         return false;

@@ -94,7 +94,7 @@ static void create_replicas(struct node *n)
         if (ctl.members[i].founding)
             ctl.members[i].node = 0;
     create_in_group(n, &ctl);
-    for (unsigned i = 0; i < n->view.n_groups; i++)
+    for (unsigned i = 0; i < n->view.n_groups && !n->view.recovery.running; i++) /* Else it may name removed members. */
         create_in_group(n, &n->view.groups[i]);
 }
 

@@ -169,7 +169,7 @@ void raft_campaign(struct raft *r, bool transfer)
 
 /* No rule of the protocol allows it: whatever only the others had is lost. As with a single voter, it leads when its entry, hence its vote, is
  * durable. */
-void raft_go_on_alone(struct raft *r)
+void raft_go_on_alone(struct raft *r, const struct raft_input *input)
 {
     const struct raft_member *me = raft_config_member(&r->config, r->options.id);
     ASSERT(me);
@@ -179,6 +179,8 @@ void raft_go_on_alone(struct raft *r)
     r->role = RAFT_CANDIDATE;
     term_set(r, r->hard.term + 1, r->options.id);
     raft_election_timer_reset(r);
+    for (unsigned i = 0; i < input->n_payloads; i++)
+        raft_append_own(r, RAFT_COMMAND, input->payloads[i]);
     raft_append_config(r, &c);
 }
 

@@ -210,7 +210,7 @@ void raft_follow(struct raft *r, uint64_t leader); /* heard of the leader of thi
 void raft_vote_persisted(struct raft *r, uint64_t term);
 bool raft_is_sticky(const struct raft *r);
 void raft_peer_ended(struct raft *r, uint64_t peer);
-void raft_go_on_alone(struct raft *r);
+void raft_go_on_alone(struct raft *r, const struct raft_input *input);
 void raft_receive_pre_vote(struct raft *r, const struct raft_message *m);
 void raft_receive_pre_vote_reply(struct raft *r, const struct raft_message *m);
 void raft_receive_vote(struct raft *r, const struct raft_message *m);

@@ -200,8 +200,21 @@ static const struct ctrl_view no_view;
 
 static const struct ctrl_view *view_of(const struct msg *m) { return m->view.changed ? &m->view.view : &no_view; }
 
+/* A recovery travels like the format below, as a tombstone for no node: the group, one of these marks, and the id. */
+#define MARK_RECOVERY_RUNS 0x7265636f76657230ull
+#define MARK_RECOVERY_ENDED (MARK_RECOVERY_RUNS + 1)
+static_assert(GROUPS_MAX + 1 < VIEW_TOMBSTONES_MAX, "the recoveries of all groups leave room for tombstones");
+
+static unsigned recoveries_sent(const struct ctrl_view *v)
+{
+    unsigned n = v->recovery.id != 0;
+    for (unsigned i = 0; i < v->n_groups; i++)
+        n += v->groups[i].recovery.id != 0;
+    return n;
+}
+
 /* Tombstones over the limit wait until earlier ones were buried: nothing relies on seeing all. */
-static unsigned tombstones_sent(const struct ctrl_view *v) { return MIN(v->n_tombstones, VIEW_TOMBSTONES_MAX); }
+static unsigned tombstones_sent(const struct ctrl_view *v) { return MIN(v->n_tombstones, VIEW_TOMBSTONES_MAX - recoveries_sent(v)); }
 
 /* The format travels before them as the tombstone of member 0, which nobody is: clients of release 0.1.0 want a view to have the shape that
  * they know, and ignore tombstones. */
@@ -219,7 +232,7 @@ static void view_rows(const struct msg *m, unsigned ret_rows[SHAPE_TABLES_MAX])
     ret_rows[TABLE_MEMBERS] = v->n_controllers;
     for (unsigned i = 0; i < v->n_groups; i++)
         ret_rows[TABLE_MEMBERS] += v->groups[i].n;
-    ret_rows[TABLE_TOMBSTONES] = tombstones_sent(v) + format_sent(v);
+    ret_rows[TABLE_TOMBSTONES] = tombstones_sent(v) + format_sent(v) + recoveries_sent(v);
 }
 
 static void put_member(struct body_out *o, const struct ctrl_member *m)
@@ -246,6 +259,12 @@ static void put_tombstone(struct body_out *o, const struct ctrl_tombstone *t)
     put_row(o, TABLE_TOMBSTONES, (uint64_t[]){t->gid, t->incarnation, t->member, t->node});
 }
 
+static void put_recovery(struct body_out *o, uint64_t gid, const struct ctrl_recovery *r)
+{
+    if (r->id)
+        put_row(o, TABLE_TOMBSTONES, (uint64_t[]){gid, r->running ? MARK_RECOVERY_RUNS : MARK_RECOVERY_ENDED, r->id, 0});
+}
+
 static void put_view(struct body_out *o, const struct ctrl_view *v, const struct view_changes *changes)
 {
     put_number(o, v->cluster);
@@ -260,7 +279,10 @@ static void put_view(struct body_out *o, const struct ctrl_view *v, const struct
         put_group(o, &v->groups[i]);
     if (format_sent(v))
         put_tombstone(o, &(struct ctrl_tombstone){.incarnation = v->format});
-    for (unsigned i = 0; i < tombstones_sent(v); i++)
+    put_recovery(o, 0, &v->recovery);
+    for (unsigned i = 0; i < v->n_groups; i++)
+        put_recovery(o, v->groups[i].gid, &v->groups[i].recovery);
+    for (unsigned i = 0, n = tombstones_sent(v); i < n; i++)
         put_tombstone(o, &v->tombstones[i]);
 }
 
@@ -337,6 +359,20 @@ static void take_groups(struct body_in *in, struct ctrl_view *v)
     }
 }
 
+/* False: it is a real tombstone. */
+static bool take_recovery(struct body_in *in, struct ctrl_view *v, const struct ctrl_tombstone *t)
+{
+    struct ctrl_recovery *r = t->gid ? NULL : &v->recovery;
+    if (t->node || (t->incarnation != MARK_RECOVERY_RUNS && t->incarnation != MARK_RECOVERY_ENDED))
+        return false;
+    for (unsigned i = 0; !r && i < v->n_groups; i++)
+        r = v->groups[i].gid == t->gid ? &v->groups[i].recovery : NULL;
+    in_refuse(in, !r || r->id || !t->member);
+    if (r)
+        *r = (struct ctrl_recovery){.id = t->member, .running = t->incarnation == MARK_RECOVERY_RUNS};
+    return true;
+}
+
 static void take_tombstones(struct body_in *in, struct ctrl_view *v)
 {
     unsigned n = in->rows[TABLE_TOMBSTONES];
@@ -347,8 +383,10 @@ static void take_tombstones(struct body_in *in, struct ctrl_view *v)
     if (!v->n_tombstones || !is_format(&v->tombstones[0]))
         return;
     v->format = (uint32_t)v->tombstones[0].incarnation;
-    v->tombstones++;
-    v->n_tombstones--;
+    do {
+        v->tombstones++;
+        v->n_tombstones--;
+    } while (v->n_tombstones && take_recovery(in, v, &v->tombstones[0]));
 }
 
 static void take_view(struct body_in *in, struct ctrl_view *v, struct view_changes *changes)

@@ -1,5 +1,6 @@
 /* One round of planning: follow the nodes' format, bind slots, follow addresses, end moves, begin moves, forget what is over. */
 #include "base/array.h"
+#include "ctrl/plan/plan_recovery.h"
 #include "ctrl/plan/plan_state.h"
 
 /* ---- what is over ---- */
@@ -85,6 +86,7 @@ unsigned ctrl_plan_next(struct ctrl_plan *p, const struct ctrl *c, uint64_t now_
     unreachable_copy(p, c);
     round_begin(&r);
     plan_format(&r);
+    plan_recovery(&r);
     plan_slots(&r);
     plan_moves_end(&r);
     plan_moves_begin(&r);

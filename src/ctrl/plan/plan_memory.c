@@ -13,7 +13,7 @@ bool plan_ask(struct plan_round *r, const struct ctrl_command *k)
     struct plan_key key = key_of(k);
     struct plan_asked *a;
     HASH_FIND(hh, r->p->asked, &key, sizeof(key), a);
-    if (a || r->n == r->max || HASH_COUNT(r->p->asked) >= ASKED_MAX)
+    if (a || r->n == r->max || HASH_COUNT(r->p->asked) >= ASKED_MAX || ctrl_recovery_defers(r->v, k))
         return false;
     a = mem_zalloc(sizeof(*a));
     a->key = key;

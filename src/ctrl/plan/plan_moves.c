@@ -110,11 +110,11 @@ static void moving_end(struct plan_round *r, uint32_t shard)
     const struct ctrl_shard *s = &r->v->shards[shard];
     const struct ctrl_report_shard *told = plan_shard(&plan_round_group(r, s->target)->leader, shard);
     enum plan_abort_reason reason = abort_reason(r, shard);
-    if (s->wanted != s->target) {
+    if (s->wanted != s->target && !ctrl_shard_revives(s)) {
         ask_shard(r, CTRL_ABORT, shard);
     } else if (told && told->state == KV_PREPARED && (told->epoch == s->epoch || MUTANT(commit_unprepared))) {
         ask_shard(r, CTRL_COMMIT, shard);
-    } else if (reason) {
+    } else if (reason && !ctrl_shard_revives(s) && !s->recovery.in_doubt) {
         back_off(&r->p->tracks[shard], reason, r->now_us);
         ask_shard(r, CTRL_ABORT, shard);
     }

@@ -21,7 +21,7 @@ struct fs_snapshot {
     uint64_t id;
     uint64_t time_s; /* Seconds since 1970, by the clock of the controller's leader. */
     bool scheduled;  /* The schedule took it, and will drop it. */
-    bool incomplete; /* A group was abandoned since, so some of its shards are empty. */
+    bool incomplete; /* A group was abandoned or recovered since, so some of its shards may be empty. */
     char name[FS_SNAPSHOT_NAME_BYTES_MAX + 1];
 };
 

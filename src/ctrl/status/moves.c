@@ -76,7 +76,11 @@ static const char *say_moving(const struct ctrl_view *v, const struct ctrl_plan 
     struct plan_leader to = leader_of(v, p, s->target, now_us);
     const struct ctrl_report_shard *reported = plan_shard(&to, shard);
     bool copying = reported && reported->epoch == s->epoch;
-    if (s->wanted != s->target)
+    if (s->recovery.in_doubt)
+        buf_printf(why, "it waits for the recovery");
+    else if (ctrl_shard_revives(s))
+        buf_printf(why, "group %lu takes up its copy after a recovery", s->target);
+    else if (s->wanted != s->target)
         buf_printf(why, "the config does not want it in group %lu any more: it stays where it is", s->target);
     else if (p && !to.replica)
         buf_printf(why, "group %lu does not answer", s->target);

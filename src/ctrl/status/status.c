@@ -3,6 +3,7 @@
 #include "ctrl/status/judge.h"
 #include "ctrl/status/members.h"
 #include "ctrl/status/moves.h"
+#include "ctrl/status/recovery.h"
 #include "ctrl/status/snapshots.h"
 #include "ctrl/status/verification.h"
 
@@ -190,6 +191,7 @@ void status_init(struct status *s, const struct ctrl_view *v, const struct ctrl_
     judge_releases(s);
     judge_secrets(s);
     judge_verification(s);
+    judge_recovery(s);
     judge_snapshots(s);
 }
 

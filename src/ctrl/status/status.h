@@ -31,6 +31,7 @@ const char *cluster_state_word(enum cluster_state state);
     X(WRITES_HANG, "writes_hang", DOWN)                                                                                \
     X(GROUP_DOWN, "group_down", DOWN)                                                                                  \
     X(GROUP_UNREACHABLE, "group_unreachable", DOWN)                                                                    \
+    X(RECOVERING, "recovering", DOWN)                                                                                  \
     X(UNSERVED, "unserved_shards", DOWN)                                                                               \
     X(DIRECTORY_MISSING, "directory_missing", DOWN)                                                                    \
     X(OTHER_OUTAGE, "other_outage", DOWN)                                                                              \
@@ -50,11 +51,13 @@ const char *cluster_state_word(enum cluster_state state);
     X(DISK_LOW, "disk_nearly_full", DEGRADED)                                                                          \
     X(NODE_MISSING, "node_missing", DEGRADED)                                                                          \
     X(GROUP_IDLE, "group_without_leader", DEGRADED)                                                                    \
+    X(RECOVERY_OPEN, "recovery_open", DEGRADED)                                                                        \
     X(MOVE_STUCK, "move_stuck", DEGRADED)                                                                              \
     X(SNAPSHOT_FAILED, "snapshot_failed", DEGRADED)                                                                    \
     X(NEW_LEADER, "new_leader", DEGRADED)                                                                              \
     X(OTHER_FAULT, "other_fault", DEGRADED)                                                                            \
     X(CLONED, "machine_cloned", SOUND)                                                                                 \
+    X(RECOVERED, "recovered", SOUND)                                                                                   \
     X(MEMBER_CHANGE, "member_change", SOUND)                                                                           \
     X(STALE_CREDENTIALS, "stale_credentials", SOUND)                                                                   \
     X(SNAPSHOT_INCOMPLETE, "snapshot_incomplete", SOUND)                                                               \

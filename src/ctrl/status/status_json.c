@@ -3,6 +3,7 @@
 #include "ctrl/plan/plan_progress.h"
 #include "ctrl/status/members.h"
 #include "ctrl/status/moves.h"
+#include "ctrl/status/recovery.h"
 #include "ctrl/status/snapshots.h"
 #include "ctrl/status/verification.h"
 #include "ctrl/traffic.h"
@@ -299,6 +300,7 @@ static json_t *all_json(const struct status *s, unsigned waiting_max)
     json_t *o = state_json(s);
     put_placement(s, o);
     put_verification(s, o);
+    json_put(o, "recovery", recovery_json(s));
     json_put(o, "snapshots", snapshots_json(s));
     json_put(o, "nodes", nodes_json(s, true));
     json_put(o, "moves", moves_json(s, waiting_max));

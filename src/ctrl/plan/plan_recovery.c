@@ -1,0 +1,164 @@
+#include "ctrl/plan/plan_recovery.h"
+
+#include "base/mutant.h"
+
+/* An epoch numbers a shard's revisions only when the shard is abandoned or revived. The reports show the epochs that the
+ * remaining groups know, and this margin covers those that only lost machines knew. It is small because each epoch uses
+ * up one of the 2,048 ranges of inode numbers. */
+#define LOST_EPOCHS_MAX 64u
+
+/* ---- reports ---- */
+
+static uint64_t reported(const struct plan_leader *l, enum ctrl_metric id)
+{
+    return l->replica ? plan_replica_metric(l->node, l->replica, id) : 0;
+}
+
+static uint64_t newest_beginning(const struct ctrl_view *v)
+{
+    uint64_t version = v->recovery.version;
+    for (unsigned i = 0; i < v->n_groups; i++)
+        version = MAX(version, v->groups[i].recovery.version);
+    return version;
+}
+
+/* The shards of such a report change only by later decisions of this controller. */
+static bool is_reliable(const struct plan_leader *l, const struct ctrl_group *g, uint64_t version)
+{
+    return reported(l, CTRL_METRIC_SHARDS_EXACT) && reported(l, CTRL_METRIC_RECOVERED) == g->recovery.id &&
+           l->node->report.view >= version;
+}
+
+/* An abandoned group is outside the config and holds nothing. */
+static bool may_have_shards(const struct ctrl_view *v, const struct ctrl_group *g)
+{
+    for (uint32_t i = 0; !g->in_config && i < v->nshards; i++)
+        if (v->shards[i].holder == g->gid || v->shards[i].target == g->gid)
+            return true;
+    return g->in_config && g->founded;
+}
+
+bool plan_recovery_awaits(const struct ctrl_plan *p, const struct ctrl_view *v, const struct ctrl_group *g,
+                          uint64_t now_us)
+{
+    struct plan_leader l = plan_leader(p, g, now_us);
+    return !is_reliable(&l, g, newest_beginning(v)) && (l.replica || may_have_shards(v, g));
+}
+
+static void begin_reported(struct plan_round *r)
+{
+    for (unsigned i = 0; i < r->v->n_groups; i++) {
+        const struct ctrl_group *g = &r->v->groups[i];
+        uint64_t id = reported(&r->groups[i].leader, CTRL_METRIC_RECOVERED);
+        if (id && id != g->recovery.id)
+            plan_ask(r, &(struct ctrl_command){
+                            .op = CTRL_RECOVER, .gid = g->gid, .incarnation = g->incarnation, .recovery_id = id});
+    }
+}
+
+/* True if some member has yet to be adopted. */
+static bool adopt_members(struct plan_round *r)
+{
+    bool due = false;
+    for (const struct plan_node *n = r->p->nodes; n < r->p->nodes + r->p->n_nodes; n++) {
+        for (unsigned i = 0; plan_fresh(n, r->now_us) && i < n->report.n_replicas; i++) {
+            const struct ctrl_report_replica *replica = &n->report.replicas[i];
+            struct ctrl_command k = {.op = CTRL_ADOPT,
+                                     .gid = replica->gid,
+                                     .incarnation = replica->incarnation,
+                                     .member = replica->member,
+                                     .node = n->report.node};
+            memcpy(k.addr, n->report.addr, sizeof(k.addr));
+            if (!ctrl_recovery_adopts(r->v, &k) || ctrl_command_check(&k, NULL) || MUTANT(lost_members_unadopted))
+                continue;
+            plan_ask(r, &k);
+            due = true;
+        }
+    }
+    return due;
+}
+
+/* ---- one shard ---- */
+
+struct copy {
+    uint64_t gid; /* 0: no group has one. */
+    enum kv_shard_state state;
+    uint64_t epoch; /* Of its contents. A frozen copy has those of the epoch before its move. */
+};
+
+static struct copy copy_of(uint64_t gid, const struct ctrl_report_shard *s)
+{
+    if (s->state == KV_NONE || s->state == KV_IMPORTING)
+        return (struct copy){0};
+    return (struct copy){gid, s->state, s->epoch - (s->state == KV_FROZEN)};
+}
+
+static bool is_better(struct copy a, struct copy b)
+{
+    if ((a.state == KV_SERVING) != (b.state == KV_SERVING))
+        return a.state == KV_SERVING;
+    return a.gid && (!b.gid || (a.epoch > b.epoch && !MUTANT(lost_any_copy)));
+}
+
+/* True if no silent group can have a better copy. */
+static bool is_newest(const struct ctrl_view *v, const struct ctrl_shard *s, struct copy c)
+{
+    return c.state == KV_SERVING || (!v->recovery.running && c.gid && c.gid == s->holder && c.epoch >= s->epoch);
+}
+
+static void place(struct plan_round *r, uint32_t shard, const bool *reliable, bool all_reported)
+{
+    const struct ctrl_shard *s = &r->v->shards[shard];
+    struct copy best = {0};
+    uint64_t epoch = s->epoch;
+    for (unsigned i = 0; i < r->v->n_groups; i++) {
+        const struct ctrl_report_shard *found = reliable[i] ? plan_shard(&r->groups[i].leader, shard) : NULL;
+        if (!found)
+            continue;
+        epoch = MAX(epoch, found->epoch);
+        if (is_better(copy_of(r->v->groups[i].gid, found), best))
+            best = copy_of(r->v->groups[i].gid, found);
+    }
+    if (all_reported || is_newest(r->v, s, best))
+        plan_ask(r, &(struct ctrl_command){.op = best.state == KV_SERVING ? CTRL_KEEP_SHARD : CTRL_REVIVE_SHARD,
+                                           .shard = shard,
+                                           .epoch = s->epoch,
+                                           .gid = best.gid,
+                                           .next_epoch = epoch + 1 + (r->v->recovery.running ? LOST_EPOCHS_MAX : 0)});
+}
+
+/* ---- the round ---- */
+
+static void end_all(struct plan_round *r)
+{
+    struct ctrl_group g;
+    for (unsigned i = 0; ctrl_view_group_at(r->v, i, &g); i++)
+        if (g.recovery.running)
+            plan_ask(r, &(struct ctrl_command){.op = CTRL_RECOVERED,
+                                               .gid = g.gid,
+                                               .incarnation = g.incarnation,
+                                               .recovery_id = g.recovery.id});
+}
+
+void plan_recovery(struct plan_round *r)
+{
+    const struct ctrl_view *v = r->v;
+    begin_reported(r);
+    if (!ctrl_recovery_runs(v))
+        return;
+    /* A node of an unknown group needs some time to find this leader. */
+    bool all_reported = !adopt_members(r) && ctrl_plan_settled_in(r->p, r->now_us), in_doubt = false;
+    bool reliable[GROUPS_MAX];
+    uint64_t version = newest_beginning(v);
+    for (unsigned i = 0; i < v->n_groups; i++) {
+        reliable[i] = is_reliable(&r->groups[i].leader, &v->groups[i], version);
+        all_reported &= reliable[i] || !plan_recovery_awaits(r->p, v, &v->groups[i], r->now_us);
+    }
+    for (uint32_t s = 0; s < v->nshards; s++) {
+        in_doubt |= v->shards[s].recovery.in_doubt;
+        if (v->shards[s].recovery.in_doubt)
+            place(r, s, reliable, all_reported);
+    }
+    if (all_reported && !in_doubt)
+        end_all(r);
+}

@@ -1,0 +1,12 @@
+/* The planner's part of a recovery after a lost majority; ctrl/recovery.h draws it. */
+#ifndef RGKV_CTRL_PLAN_RECOVERY_H
+#define RGKV_CTRL_PLAN_RECOVERY_H
+
+#include "ctrl/plan/plan_state.h"
+
+void plan_recovery(struct plan_round *r);
+/* True if a running recovery lacks a report of this group's shards. */
+bool plan_recovery_awaits(const struct ctrl_plan *p, const struct ctrl_view *v, const struct ctrl_group *g,
+                          uint64_t now_us);
+
+#endif
