@@ -255,6 +255,7 @@ void handover_complete(struct handover *h)
     mem_free(h->waiting);
     h->waiting = NULL;
     h->n_waiting = 0;
+    upgrade_socket_keep(h->dir, h->m->device);
     watch_listener(h);
     h->stage = STAGE_PAUSE;
     buf_printf(&sentence, "upgraded from %s to %s, with a pause of %llu ms", h->old_version, PACKAGE_VERSION,

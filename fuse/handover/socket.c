@@ -45,6 +45,10 @@ static struct sockaddr_un address_of(int dir, dev_t device)
 
 static int socket_new(void) { return socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK, 0); }
 
+/* systemd-tmpfiles removes old sockets from /tmp, unless /proc/net/unix lists their paths, which address_of() prevents.
+ * It spares files with the sticky bit, as the XDG Base Directory Specification demands. */
+void upgrade_socket_keep(int dir, dev_t device) { (void)chmod(address_of(dir, device).sun_path, S_ISVTX | S_IRWXU); }
+
 int upgrade_socket_listen(int dir, dev_t device)
 {
     struct sockaddr_un a = address_of(dir, device);
@@ -52,6 +56,7 @@ int upgrade_socket_listen(int dir, dev_t device)
     (void)unlink(a.sun_path);
     if (fd < 0 || bind(fd, (struct sockaddr *)&a, sizeof a) || listen(fd, BACKLOG))
         return close_with(fd, errno);
+    upgrade_socket_keep(dir, device);
     return fd;
 }
 

@@ -16,6 +16,10 @@ says() {
 }
 upgrades() { says 0 "upgraded from" "$rgkvfs" upgrade "$@"; }
 runs() { [ "$(readlink "/proc/$1/exe")" = "$2" ]; }
+# names_of MOUNTPOINT: the distinct names of the processes of that mount. Helpers have its command line.
+names_of() {
+    grep -lszxF -- "$1" /proc/[0-9]*/cmdline | sed 's/cmdline$/comm/' | xargs grep -hsvxE 'grep|fusermount3' | sort -u
+}
 descriptors() { find "/proc/$1/fd" -mindepth 1 ! -lname 'socket:*' | wc -l; }
 
 # ---- what programs hold ----
@@ -159,9 +163,16 @@ if has fusermount3 "the mount of a user"; then
     mknod -m 666 "$work/fuse" c 10 229 && mount --bind "$work/fuse" /dev/fuse # The system's may be for root alone.
     mount_by user "key=$work/user.key,timeout=10" as $user
     check "the owner upgrades" says 0 "$work/user: upgraded" as $user "$rgkvfs" upgrade --same-path
-    check "and so does root" upgrades "$work/user"
+    if has systemd-tmpfiles "the cleaning of /tmp"; then
+        touch "/tmp/rgkvfs-$user/unused"
+        systemd-tmpfiles --clean - <<<"e /tmp/rgkvfs-$user - - - 0"
+        check "a cleaning of /tmp removes files" test ! -e "/tmp/rgkvfs-$user/unused"
+        check "but not the socket" upgrades "$work/user"
+    fi
+    check "root upgrades it, too" upgrades "$work/user"
     check_same "the mount works" "$(as $user cat "$work/user/app/f")" inside
     user_pid=$(mount_pid user)
+    check_same "the mount and its helpers have kept their names" "$(names_of "$work/user")" rgkvfs
     check "the owner unmounts" as $user fusermount3 -u "$work/user"
     check "and the process ends" wait_until 20 process_gone "$user_pid"
     umount -l /dev/fuse
