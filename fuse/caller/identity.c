@@ -54,6 +54,7 @@ void identity_archive(struct archive *a, struct identity *id)
     ARCHIVE_NUMBER(a, 3, id->umask);
     ARCHIVE_NUMBER(a, 4, id->capabilities);
     archive_buf(a, 5, &id->groups);
+    ARCHIVE_NUMBER(a, ARCHIVE_OPTIONAL, id->groups_unknown);
 }
 
 bool identity_in_group(const struct identity *id, uint32_t gid)

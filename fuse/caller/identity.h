@@ -9,6 +9,7 @@ struct identity {
     uint32_t umask;
     uint64_t capabilities; /* The effective ones, a bit for each CAP_…. */
     struct buf groups;     /* The supplementary groups, a le32 each. */
+    bool groups_unknown;   /* /proc does not show the caller, which may be in any group. */
 };
 
 /* Reads a /proc/TID/status. Pure. False: a field is missing, and *ret_id is unchanged. */

@@ -18,7 +18,7 @@ static int add_caller(struct call *c, struct buf *value)
     if (tree_key(c->m->inodes.root, &top))
         return ESTALE;
     if (!identity_of_thread(call_thread(c), &user))
-        user = (struct identity){.uid = who->uid, .gid = who->gid};
+        user = (struct identity){.uid = who->uid, .gid = who->gid, .groups_unknown = true};
     bool checks = txn_checks_modes(c->m, &user), fits = user.groups.len <= TXN_GROUPS_MAX * sizeof(uint32_t);
     if (checks && fits) {
         buf_put_u8(value, '\0');

@@ -83,7 +83,7 @@ static bool identify(fuse_req_t req, struct identity *ret_id)
     const struct fuse_ctx *who = fuse_req_ctx(req);
     if (identity_of_thread(who->pid, ret_id))
         return true;
-    *ret_id = (struct identity){.uid = who->uid, .gid = who->gid, .umask = UNSEEN_UMASK};
+    *ret_id = (struct identity){.uid = who->uid, .gid = who->gid, .umask = UNSEEN_UMASK, .groups_unknown = true};
     return who->uid != (uid_t)-1;
 }
 

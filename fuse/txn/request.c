@@ -34,6 +34,7 @@ void txn_request_caller(const struct mount *m, const struct identity *caller, st
     c.checks_modes = txn_checks_modes(m, caller);
     c.powers = powers_of(caller);
     c.groups = c.checks_modes ? buf_bytes(&caller->groups) : BYTES_EMPTY;
+    c.groups_unknown = caller->groups_unknown;
     c.mount_depth = depth_of(top);
     if (!top.len) {
         c.root_mode = root->mode;

@@ -1,4 +1,5 @@
 /* The lines of a transaction within one shard. */
+#include "kv/machine.h"
 #include "tests/unit/kv_snapshot_help.h"
 #include "tests/unit/kv_txn_help.h"
 
@@ -241,6 +242,21 @@ static void modes_count_as_for_the_ordinary_call(void **state)
     assert_int_equal(try_line(TXN_REMOVE, a("mine"), ""), RGKV_OK);
 }
 
+static void a_caller_whose_groups_are_unknown_needs_the_rights_of_the_group_and_of_others(void **state)
+{
+    s->caller = (struct txn_caller){.uid = 7, .gid = 7, .checks_modes = true, .root_mode = 0755};
+    s->caller.groups_unknown = true;
+    set_mode(A, 0755);
+    set_mode(a("f"), 0666);
+    assert_int_equal(try_line(TXN_PUT, a("f"), ""), RGKV_OK);
+    set_mode(a("f"), 0664);
+    assert_int_equal(try_line(TXN_PUT, a("f"), ""), RGKV_DENIED);
+    set_mode(a("f"), 0646);
+    assert_int_equal(try_line(TXN_PUT, a("f"), ""), RGKV_DENIED);
+    r->kv->format = FORMAT_RECOVERY - 1; /* As a replica of 0.8.0 decides. */
+    assert_int_equal(try_line(TXN_PUT, a("f"), ""), RGKV_OK);
+}
+
 static void the_directories_above_a_mount_need_no_permission(void **state)
 {
     s->caller = (struct txn_caller){.uid = 1, .checks_modes = true, .root_mode = 0700};
@@ -312,6 +328,7 @@ int main(void)
         TEST(a_renamed_top_directory_redirects_its_line),
         TEST(a_confined_transaction_reaches_nothing_outside),
         TEST(modes_count_as_for_the_ordinary_call),
+        TEST(a_caller_whose_groups_are_unknown_needs_the_rights_of_the_group_and_of_others),
         TEST(the_directories_above_a_mount_need_no_permission),
         TEST(new_files_get_their_owner_and_a_write_clears_setuid),
         TEST(a_snapshot_keeps_the_state_before_the_transaction),

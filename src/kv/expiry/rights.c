@@ -101,5 +101,6 @@ enum rgkv_err lifetime_request_check(struct op *o, const struct kv_attr *file)
         return RGKV_OK;
     if (value.len < data.len && (!txn_caller_read(&r, &caller) || r.rest.len))
         return RGKV_INVALID;
+    caller.groups_unknown &= o->k->format >= FORMAT_RECOVERY;
     return lifetime_caller_check(o, &caller, file);
 }

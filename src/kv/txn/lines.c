@@ -404,6 +404,7 @@ struct txn_result txn_check(struct kv *k, const struct kv_request *q, enum txn_r
 {
     struct check c; /* It is large, and `changes` needs no zeros. */
     c.caller = txn_of(q->data).caller;
+    c.caller.groups_unknown &= k->format >= FORMAT_RECOVERY;
     c.role = role;
     c.reserved = reserved;
     c.names = (struct buf){0};

@@ -20,6 +20,8 @@ enum rgkv_err modes_allow(const struct txn_caller *c, const struct kv_attr *a, u
         granted >>= 6;
     else if (is_member(c, a->gid))
         granted >>= 3;
+    else if (c->groups_unknown)
+        granted &= granted >> 3;
     return (granted & wanted) == wanted ? RGKV_OK : RGKV_DENIED;
 }
 

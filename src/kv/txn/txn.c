@@ -1,7 +1,7 @@
 /* The encodings, little-endian:
  *
- *   caller   le32 uid, gid, umask, u8 powers << 1 | checks modes, le32 mount depth, root mode, root uid, root gid,
- *            le16 bytes of the groups, the groups
+ *   caller   le32 uid, gid, umask, u8 groups unknown << 7 | powers << 1 | checks modes,
+ *            le32 mount depth, root mode, root uid, root gid, le16 bytes of the groups, the groups
  *   line     u8 verb and NAMES_DIR, le32 number, shard, le64 version or file token, le16 key length, key2 length,
  *            le32 data length, key, key2, data
  *   step     u8 kind, le32 coordinator, le64 number, floor, u8 error, le32 line, shard, then the transaction */
@@ -42,7 +42,7 @@ void txn_caller_put(struct buf *out, const struct txn_caller *c)
     buf_put_le32(out, c->uid);
     buf_put_le32(out, c->gid);
     buf_put_le32(out, c->umask);
-    buf_put_u8(out, (uint8_t)(c->powers << 1 | c->checks_modes));
+    buf_put_u8(out, (uint8_t)(c->groups_unknown << 7 | c->powers << 1 | c->checks_modes));
     buf_put_le32(out, c->mount_depth);
     buf_put_le32(out, c->root_mode);
     buf_put_le32(out, c->root_uid);
@@ -58,7 +58,8 @@ bool txn_caller_read(struct reader *r, struct txn_caller *ret_c)
     ret_c->umask = read_le32(r) & MODE_BITS;
     uint8_t checks = read_u8(r);
     ret_c->checks_modes = checks & 1;
-    ret_c->powers = checks >> 1;
+    ret_c->powers = (checks & 0x7f) >> 1;
+    ret_c->groups_unknown = checks >> 7;
     ret_c->mount_depth = read_le32(r);
     ret_c->root_mode = read_le32(r) & MODE_BITS;
     ret_c->root_uid = read_le32(r);

@@ -75,6 +75,9 @@ struct txn_caller {
     uint32_t mount_depth;
     uint32_t root_mode, root_uid, root_gid; /* The store's root as the mount shows it, because one shard has these. */
     struct bytes groups;                    /* Supplementary groups, a le32 each. Borrowed. */
+    /* The mount does not know those groups, so a right needs both the group's bit and that of others. Shards ignore
+     * this before FORMAT_RECOVERY. */
+    bool groups_unknown;
 };
 
 struct txn {
