@@ -114,6 +114,7 @@ write_job() {
     cat <<'JOB'
 export HOME=/root PATH=/usr/sbin:/usr/bin LANG=C.UTF-8 top_srcdir=/src top_builddir=/build
 export RGKVD=/job/rgkvd RGKVFS=/job/rgkvfs PYTHONPYCACHEPREFIX=/run/python
+export RGKVFS_GUEST=1 # A test may change the settings of this kernel.
 cd /src
 failed=0
 for test in "${tests[@]}"; do

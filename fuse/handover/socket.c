@@ -81,7 +81,7 @@ void upgrade_socket_remove(int dir, dev_t device)
 static long first_mount_id(int pid)
 {
     struct buf text = {0};
-    long id = proc_read(pid, "mountinfo", &text) && text.len > 1 ? strtol((char *)text.data, NULL, 10) : -1;
+    long id = process_mounts(pid, &text) && text.len > 1 ? strtol((char *)text.data, NULL, 10) : -1;
     buf_release(&text);
     return id;
 }

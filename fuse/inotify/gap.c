@@ -1,6 +1,7 @@
 #include "fuse/inotify/gap.h"
 
 #include "fuse/call/call.h"
+#include "kv/root.h"
 
 struct gap_call {
     struct call call;
@@ -36,9 +37,10 @@ static bool page_has_change(struct gap_call *c, const struct kv_reply *page)
         buf_clear(&c->after);
         buf_put(&c->after, d.name);
     }
-    return page->has_attr && page->attr.ctime_ns >= c->from_ns;
+    return false;
 }
 
+static void read_times(struct gap_call *c);
 static void list_page(struct gap_call *c);
 
 /* A directory that cannot be listed may have changed. */
@@ -51,7 +53,7 @@ static void listed(struct call *call, const struct client_effect *e)
         list_page(c);
     } else if (inode_is_top(call->node) && ++c->shard < call->m->nshards) {
         buf_clear(&c->after);
-        list_page(c);
+        read_times(c);
     } else {
         finish(c, false);
     }
@@ -74,6 +76,36 @@ static void list_page(struct gap_call *c)
              listed);
 }
 
+static bool root_has_changed(const struct gap_call *c, struct bytes times)
+{
+    struct kv_root root;
+    kv_root_init(&root, c->call.m->nshards);
+    bool changed = !kv_root_add(&root, times) || root.changed_ns >= c->from_ns;
+    kv_root_release(&root);
+    return changed;
+}
+
+static void times_read(struct call *call, const struct client_effect *e)
+{
+    struct gap_call *c = (struct gap_call *)call;
+    if (e->err ||
+        (inode_is_top(call->node) ? root_has_changed(c, e->reply->data) : e->reply->attr.ctime_ns >= c->from_ns))
+        finish(c, true);
+    else
+        list_page(c);
+}
+
+/* Only the directory's own time shows that a name has gone. */
+static void read_times(struct gap_call *c)
+{
+    if (inode_is_top(c->call.node)) {
+        struct kv_request q = kv_root_request(c->shard);
+        call_ask(&c->call, &q, times_read);
+    } else {
+        call_ask_node(&c->call, c->call.node, &(struct kv_request){.op = KV_STAT}, times_read);
+    }
+}
+
 void gap_check(struct mount *m, struct inode *dir, int64_t from_ns, gap_changed *changed, void *arg, uint64_t ino)
 {
     struct gap_call *c = call_begin(m, NULL, "inotify", sizeof *c);
@@ -83,5 +115,5 @@ void gap_check(struct mount *m, struct inode *dir, int64_t from_ns, gap_changed 
     c->changed = changed;
     c->arg = arg;
     c->ino = ino;
-    list_page(c);
+    read_times(c);
 }

@@ -225,7 +225,7 @@ bool subscriptions_confirm(struct subscriptions *all, const struct inode *n)
 void subscriptions_note_gap(struct subscriptions *all, const struct inode *n, int64_t from_ns)
 {
     struct subscription *s = find(all, script_stored_number(&all->m->inodes, n));
-    if (!s->gap_from_ns) /* An earlier start may have failed. */
+    if (s && !s->gap_from_ns) /* An earlier start may have failed. */
         s->gap_from_ns = from_ns;
 }
 

@@ -307,6 +307,23 @@ static void a_caller_is_scanned_three_times_and_then_no_tick_is_needed(void **st
         assert_int_equal(due[i].count, i < 3);
 }
 
+static long tens(int tid) { return tid / 10; }
+
+static void a_gap_begins_at_the_first_request_of_any_thread_since_the_last_ticks(void **state)
+{
+    static struct callers c;
+    static struct tid_set due;
+    callers_note(&c, 20, 900);
+    callers_note(&c, 11, 1000);
+    callers_tick(&c, &due);
+    callers_note(&c, 12, 2000);
+    assert_int_equal(callers_first_request_ms(&c, 1, 1, tens), 1000);
+    callers_tick(&c, &due);
+    assert_int_equal(callers_first_request_ms(&c, 2, 1, tens), 1000);
+    assert_int_equal(callers_first_request_ms(&c, 1, 1, tens), 2000);
+    assert_int_equal(callers_first_request_ms(&c, 1, 2, tens), 0);
+}
+
 #define TEST(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
 
 int main(void)
@@ -328,6 +345,7 @@ int main(void)
         TEST(a_mark_names_its_node_on_this_device_only),
         TEST(busy_threads_use_up_the_probes_but_not_those_of_a_watcher),
         TEST(a_caller_is_scanned_three_times_and_then_no_tick_is_needed),
+        TEST(a_gap_begins_at_the_first_request_of_any_thread_since_the_last_ticks),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

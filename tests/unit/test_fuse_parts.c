@@ -3,6 +3,7 @@
 
 #include <fcntl.h>
 #include <pthread.h>
+#include <semaphore.h>
 #include <signal.h>
 #include <stdio.h>
 #include <sys/stat.h>
@@ -14,6 +15,8 @@
 #include "fuse/control/errlog.h"
 #include "fuse/inode/inode.h"
 #include "fuse/caller/proc.h"
+#include "fuse/caller/procfs.h"
+#include "fuse/caller/reader.h"
 #include "fuse/control/opstats.h"
 #include "fuse/call/fail_fast.h"
 #include "fuse/ops/space.h"
@@ -159,6 +162,47 @@ static void *opens_fifo(void *arg)
     o->tid = (int)syscall(SYS_gettid);
     close(open(o->fifo, O_RDONLY | O_CLOEXEC)); /* waits for a writer */
     return NULL;
+}
+
+static void a_proc_of_an_outer_pid_namespace_is_not_local(void **state)
+{
+    assert_true(procfs_status_is_local("Pid:\t7\nNSpid:\t7\nNSpgid:\t7\n"));
+    assert_true(procfs_status_is_local("Pid:\t7\nVmPeak:\t1 kB\n"));
+    assert_false(procfs_status_is_local("Pid:\t7\nNSpid:\t7\t7\nNSpgid:\t7\t7\n"));
+}
+
+static sem_t woken;
+
+static bool sleep_until_woken(const void *arg, struct buf *out)
+{
+    buf_put_u8(out, 's');
+    return !sem_wait(&woken);
+}
+
+static bool work_for_long(const void *arg, struct buf *out)
+{
+    struct timespec used = {0};
+    while (!used.tv_sec && used.tv_nsec < 50000000)
+        clock_gettime(CLOCK_THREAD_CPUTIME_ID, &used);
+    buf_put_u8(out, 'w');
+    return true;
+}
+
+static void a_reader_that_sleeps_is_given_up_and_one_that_works_is_not(void **state)
+{
+    enum { HANGS = 1 << 30, OTHER };
+    struct buf out = {0};
+    assert_int_equal(sem_init(&woken, 0, 0), 0);
+    assert_false(reader_run(HANGS, sleep_until_woken, bytes_str(""), &out));
+    assert_true(readers_are_blocked());
+    assert_false(reader_run(HANGS, work_for_long, bytes_str(""), &out));
+    assert_true(reader_run(OTHER, work_for_long, bytes_str(""), &out));
+    sem_post(&woken);
+    while (readers_are_blocked())
+        sched_yield();
+    assert_true(reader_run(OTHER, work_for_long, bytes_str(""), &out));
+    assert_string_equal(buf_string(&out), "ww");
+    buf_release(&out);
 }
 
 static void a_waiting_thread_shows_its_call_and_its_process(void **state)
@@ -363,6 +407,8 @@ int main(void)
         cmocka_unit_test(a_control_file_has_a_path_for_people),
         cmocka_unit_test(renames_and_copies_are_told_from_other_calls),
         cmocka_unit_test(a_descriptor_with_the_same_number_on_another_device_does_not_count),
+        cmocka_unit_test(a_proc_of_an_outer_pid_namespace_is_not_local),
+        cmocka_unit_test(a_reader_that_sleeps_is_given_up_and_one_that_works_is_not),
         cmocka_unit_test(a_waiting_thread_shows_its_call_and_its_process),
         cmocka_unit_test(no_number_of_the_store_is_a_control_file),
     };
