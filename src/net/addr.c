@@ -59,6 +59,16 @@ bool addr_is_loopback(const struct sockaddr *sa)
     return sa->sa_family == AF_INET6 && IN6_IS_ADDR_LOOPBACK(&((const struct sockaddr_in6 *)sa)->sin6_addr);
 }
 
+/* No name is resolved: Debian maps a machine's own name to 127.0.1.1, but other machines reach it by that name. */
+bool addr_names_loopback(const char *text)
+{
+    struct addr_parts parts;
+    struct sockaddr_storage sa;
+    if (addr_split(text, &parts))
+        return false;
+    return addr_numeric(&parts, &sa) ? !strcmp(parts.host, "localhost") : addr_is_loopback((struct sockaddr *)&sa);
+}
+
 bool addr_is_wildcard(const struct sockaddr *sa)
 {
     if (sa->sa_family == AF_INET)

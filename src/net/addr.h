@@ -15,6 +15,7 @@ MUST_USE enum rgkv_err addr_split(const char *text, struct addr_parts *ret_parts
 /* Of a numeric host, without asking anybody. INVALID: it is a name. */
 MUST_USE enum rgkv_err addr_numeric(const struct addr_parts *parts, struct sockaddr_storage *ret_sa);
 bool addr_is_loopback(const struct sockaddr *sa);
+bool addr_names_loopback(const char *text); /* "host:port" with a numeric loopback host, or "localhost" */
 bool addr_is_wildcard(const struct sockaddr *sa);
 void addr_print(const struct sockaddr *sa, char text[static ADDR_BYTES_MAX]);
 

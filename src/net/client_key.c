@@ -5,6 +5,7 @@
 
 #include "ctrl/metric.h"
 #include "auth/renewal.h"
+#include "net/addr.h"
 
 void client_key_init(struct client_key *k, const char *path)
 {
@@ -101,7 +102,22 @@ static bool file_has_credential(const struct client_key *k)
 
 static bool has_credential(void *arg) { return file_has_credential(arg); }
 
-const struct conns_handshake client_key_handshake = {.identity = identity, .has_credential = has_credential};
+static bool misses_key(void *arg)
+{
+    const struct client_key *k = arg;
+    return (k->named || k->keyed) && access(k->path, F_OK) != 0 && errno == ENOENT;
+}
+
+static bool needs_proof(void *arg, const char *addr)
+{
+    const struct client_key *k = arg;
+    return k->distrusts_forwarders || (k->keyed && k->nodes_give_proof && !addr_names_loopback(addr));
+}
+
+const struct conns_handshake client_key_handshake = {.identity = identity,
+                                                     .needs_proof = needs_proof,
+                                                     .has_credential = has_credential,
+                                                     .misses_key = misses_key};
 
 /* ---- an upgrade in place ---- */
 

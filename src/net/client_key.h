@@ -7,7 +7,10 @@
  *
  * A credential limits the mount, so nodes of the same user get it, too. The mount falls back to clear text with such a
  * node if the node answers in clear text, as those before 0.7.0 do, or if it has another cluster's key and the first
- * two conditions hold. */
+ * two conditions hold.
+ *
+ * A TCP listener of the same user may be a forwarder to anywhere, but older nodes and those without keys have no better
+ * proof. So the mount demands one only beyond loopback, and once it knows that the cluster has neither. */
 #ifndef RGKV_NET_CLIENT_KEY_H
 #define RGKV_NET_CLIENT_KEY_H
 
@@ -20,6 +23,8 @@ struct client_key {
     char path[KEY_PATH_BYTES];
     bool named;                    /* the user has named the file */
     bool keyed;                    /* a node has shown a key: this cluster has one */
+    bool distrusts_forwarders;     /* see net_client_options */
+    bool nodes_give_proof;         /* the cluster has FORMAT_RECOVERY */
     struct key_text text;          /* the file's content at the last read */
     struct tls_identity *identity; /* made from `text` */
     struct buf trouble;            /* NUL-terminated error message; empty: none */

@@ -2,6 +2,7 @@
 
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <unistd.h>
 
 #include "net/addr.h"
 #include "loop/clock.h"
@@ -118,7 +119,7 @@ void conn_close(struct conn *c, const char *why)
     c->closing = true;
     undirty(c);
     handshake_end(c);
-    uv_close((uv_handle_t *)&c->tcp, on_closed);
+    uv_close(&c->handle, on_closed);
 }
 
 void conn_abandon(struct conn *c)
@@ -184,7 +185,7 @@ static void write_later(struct conn *c, struct buf *out, size_t from)
     c->writing_now = true;
     c->write.data = c;
     uv_buf_t rest = uv_buf_init((char *)c->writing.data + from, (unsigned)(c->writing.len - from));
-    if (uv_write(&c->write, (uv_stream_t *)&c->tcp, &rest, 1, on_written) < 0) {
+    if (uv_write(&c->write, &c->stream, &rest, 1, on_written) < 0) {
         c->writing_now = false;
         conn_close(c, NULL);
     }
@@ -194,7 +195,7 @@ static void write_later(struct conn *c, struct buf *out, size_t from)
 static void write_now(struct conn *c, struct buf *out)
 {
     uv_buf_t all = uv_buf_init((char *)out->data, (unsigned)out->len);
-    int n = uv_try_write((uv_stream_t *)&c->tcp, &all, 1);
+    int n = uv_try_write(&c->stream, &all, 1);
     if (n >= 0 && n < (int)out->len)
         write_later(c, out, (size_t)n);
     else if (n == UV_EAGAIN)
@@ -291,7 +292,7 @@ static void queued(struct conn *c, size_t len)
 }
 
 /* Frames to a peer that is not there yet are worth little; they are dropped when there are many. */
-static bool takes(const struct conn *c) { return !c->closing && (c->connected || c->out.len <= OUT_UNCONNECTED_BYTES); }
+static bool takes(const struct conn *c) { return !c->closing && !c->probing && (c->connected || c->out.len <= OUT_UNCONNECTED_BYTES); }
 
 /* How much went out at once. An error is met again by the flush of what is queued then, which is all. */
 static size_t write_direct(struct conn *c, struct bytes frames)
@@ -299,7 +300,7 @@ static size_t write_direct(struct conn *c, struct bytes frames)
     if (frames.len < DIRECT_BYTES_MIN || !c->connected || c->tls || c->writing_now || c->out.len)
         return 0;
     uv_buf_t all = uv_buf_init((char *)(uintptr_t)frames.data, (unsigned)frames.len);
-    int n = uv_try_write((uv_stream_t *)&c->tcp, &all, 1);
+    int n = uv_try_write(&c->stream, &all, 1);
     return n > 0 ? (size_t)n : 0;
 }
 
@@ -436,7 +437,7 @@ static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
 
 /* ---- the beginning of a connection ---- */
 
-static struct conn *conn_new(struct conns *s, const struct conn_events *events, void *owner)
+static struct conn *conn_new(struct conns *s, uv_handle_type type, const struct conn_events *events, void *owner)
 {
     struct conn *c = mem_zalloc(sizeof(*c));
     c->set = s;
@@ -444,9 +445,9 @@ static struct conn *conn_new(struct conns *s, const struct conn_events *events, 
     c->events = events;
     c->owner = owner;
     c->born_us = clock_now_us();
-    int rc = uv_tcp_init(s->loop, &c->tcp);
+    int rc = type == UV_TCP ? uv_tcp_init(s->loop, &c->tcp) : uv_pipe_init(s->loop, &c->pipe, 0);
     ASSERT(rc == 0);
-    c->tcp.data = c;
+    c->handle.data = c;
     HASH_ADD(hh, s->by_id, id, sizeof(c->id), c);
     return c;
 }
@@ -458,7 +459,7 @@ static void tune(struct conn *c)
     unsigned dead_ms = CONN_DEAD_MS;
     uv_tcp_nodelay(&c->tcp, 1);
     uv_tcp_keepalive(&c->tcp, 1, 1);
-    if (uv_fileno((uv_handle_t *)&c->tcp, &fd) == 0) {
+    if (uv_fileno(&c->handle, &fd) == 0) {
         (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &one, sizeof(one));
         (void)setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &dead_ms, sizeof(dead_ms));
     }
@@ -474,9 +475,11 @@ static void note_peer(struct conn *c)
 
 static void start(struct conn *c)
 {
-    note_peer(c);
-    tune(c);
-    if (uv_read_start((uv_stream_t *)&c->tcp, on_room, on_read) < 0)
+    if (!conn_is_local(c)) {
+        note_peer(c);
+        tune(c);
+    }
+    if (uv_read_start(&c->stream, on_room, on_read) < 0)
         conn_close(c, NULL);
     else
         handshake_begin(c);
@@ -492,9 +495,9 @@ void conn_ready(struct conn *c)
 
 struct conn *conns_accept(struct conns *s, uv_stream_t *listener, const struct conn_events *events, void *owner)
 {
-    struct conn *c = conn_new(s, events, owner);
+    struct conn *c = conn_new(s, listener->type, events, owner);
     bool full = conns_count(s) > s->max;
-    bool taken = uv_accept(listener, (uv_stream_t *)&c->tcp) == 0;
+    bool taken = uv_accept(listener, &c->stream) == 0;
     if (!taken || full) {
         s->counters.refused_full += full;
         conn_abandon(c);
@@ -523,7 +526,7 @@ bool conn_refused(const struct conn *c) { return c->refused; }
 
 struct conn *conns_connect(struct conns *s, const struct sockaddr *to, const struct conn_events *events, void *owner)
 {
-    struct conn *c = conn_new(s, events, owner);
+    struct conn *c = conn_new(s, UV_TCP, events, owner);
     addr_print(to, c->peer);
     c->own = true;
     c->connect.data = c;
@@ -532,6 +535,22 @@ struct conn *conns_connect(struct conns *s, const struct sockaddr *to, const str
         return NULL;
     }
     return c;
+}
+
+void conn_move(struct conn *c, int fd, enum conn_mode mode)
+{
+    struct conn *local = conn_new(c->set, UV_NAMED_PIPE, c->events, c->owner);
+    memcpy(local->peer, c->peer, sizeof(local->peer));
+    local->own = true;
+    local->mode = mode;
+    conn_abandon(c);
+    local->events->moved(local->owner, c, local);
+    if (uv_pipe_open(&local->pipe, fd) == 0) {
+        start(local);
+    } else {
+        close(fd);
+        conn_close(local, NULL);
+    }
 }
 
 /* ---- the impatient ---- */
@@ -547,7 +566,7 @@ static void idle_release(struct conn *c)
 /* It answers the kernel's probes, so TCP believes in it for ever. */
 static bool never_reads(struct conn *c, uint64_t now_us)
 {
-    size_t left = c->writing_now ? uv_stream_get_write_queue_size((const uv_stream_t *)&c->tcp) : 0;
+    size_t left = c->writing_now ? uv_stream_get_write_queue_size(&c->stream) : 0;
     if (left == 0 || left != c->stuck_bytes) {
         c->stuck_bytes = left;
         c->stuck_since_us = now_us;

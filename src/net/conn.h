@@ -1,4 +1,4 @@
-/* Framed TCP connections, accepted and own, of one loop.
+/* Framed connections, accepted and own, of one loop: by TCP, or through a node's local socket (local.h).
  *
  * Frames that are sent during one round of the loop leave together at conns_flush. Each connection's queue is bounded:
  * a peer that does not read is closed. The queues of all accepted connections together are bounded, too; peers that say that they are nodes are closed
@@ -37,7 +37,7 @@ struct conn;
 enum conn_trouble {           /* why a connection of ours cannot be used */
     CONN_OTHER_KEY = 1,       /* the peer has another cluster's key */
     CONN_SPEAKS_CLEAR,        /* the peer has none */
-    CONN_WANTS_KEY,           /* a process of our user listens here, but only forwards what we send: the peer cannot know us without a key */
+    CONN_WANTS_KEY,           /* a process of our user listens here, but may only forward what we send: the peers need keys to know each other */
     CONN_LOCAL_OTHER_KEY,     /* as the first two, but the peer runs as our user, and so admits us without a key */
     CONN_LOCAL_SPEAKS_CLEAR,
 };
@@ -51,6 +51,8 @@ struct conn_events {
     void (*full)(void *owner, struct conn *c, bool full); /* may be NULL: much is queued on it, or little again */
     void (*ready)(void *owner, struct conn *c);        /* may be NULL: the peer is known, and what is sent goes out. Before conns_accept returns, or later */
     void (*trouble)(void *owner, struct conn *c, enum conn_trouble what); /* may be NULL; `closed` follows */
+    /* May be NULL. `local` takes the place of `c`, with the same events and owner; nothing has been sent on it. Nothing is called for `c` any more. */
+    void (*moved)(void *owner, struct conn *c, struct conn *local);
 };
 
 /* Our identity for peers that do not run as our user. */
@@ -61,10 +63,14 @@ struct conns_handshake {
     /* A mount has connected with a key of its own (conn_key), which the cluster's has not signed. Answered by conn_admit, now or later; until then
      * the mount is a stranger. NULL: such mounts are refused. */
     void (*authorize)(void *arg, struct conn *c);
-    bool strict;               /* processes of our own user need a key, too */
+    /* May be NULL. Over TCP our own user and root need a key, too. Their refusal names this local socket, unless it is "". Borrowed. */
+    const char *local_addr;
+    /* May be NULL. True: our user's TCP listener at `addr` may be a forwarder. The peer must prove itself, by its local socket or by its key. */
+    bool (*needs_proof)(void *arg, const char *addr);
     bool open;                 /* peers in clear text are accepted, too: a cluster gets its keys while it runs */
     /* May be NULL. True: our key limits our rights, so peers that run as our user get it, too. */
     bool (*has_credential)(void *arg);
+    bool (*misses_key)(void *arg); /* May be NULL. True: `identity` would fail, because there is no key file. */
 };
 
 struct conn_counters {
@@ -102,7 +108,7 @@ const uint8_t *conn_successor(const struct conn *c);
 uint64_t conn_node(const struct conn *c);          /* the id that its key proves, signed by the cluster's; 0: none */
 bool conn_pending(const struct conn *c);           /* conn_admit is waited for */
 uint64_t conn_client(const struct conn *c);        /* as its HELLO named itself; 0: it has not */
-const char *conn_peer(const struct conn *c);       /* "address:port" of the other end */
+const char *conn_peer(const struct conn *c);       /* "address:port" of the other end; "localhost: process N" of an accepted local one */
 void conns_each(struct conns *s, void (*each)(void *arg, struct conn *c), void *arg); /* that is not closing; `each` may close it */
 /* Of a connection that conns_connect has just given. */
 void conn_set_mode(struct conn *c, enum conn_mode mode);

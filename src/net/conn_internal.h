@@ -37,7 +37,12 @@ struct conns {
 };
 
 struct conn {
-    uv_tcp_t tcp;
+    union {
+        uv_handle_t handle;
+        uv_stream_t stream;
+        uv_tcp_t tcp;
+        uv_pipe_t pipe; /* see conn_is_local */
+    };
     struct conns *set;
     uint64_t id;
     UT_hash_handle hh;
@@ -71,12 +76,18 @@ struct conn {
     uint64_t client;              /* client id from the peer's HELLO */
     enum conn_mode mode;
     bool same_user;           /* outgoing, and the kernel says that our user listens there */
+    bool probing;             /* outgoing: only our HELLO is sent, to learn the peer's local socket */
+    bool mute;                /* the log gets no more lines about refusals */
     bool received;            /* the peer has sent at least one byte */
     struct conn *prev, *next; /* links of the set's `unauthenticated` list */
 };
 
+static inline bool conn_is_local(const struct conn *c) { return c->handle.type == UV_NAMED_PIPE; }
+
 /* ---- conn.c ---- */
 
+/* Replaces an outgoing connection by one through the connected Unix socket `fd`, which is taken. */
+void conn_move(struct conn *c, int fd, enum conn_mode mode);
 void conn_refuse(struct conn *c, uint64_t *counter, const char *why); /* counts and closes */
 void conn_ready(struct conn *c);                                      /* frames may go out from now on */
 void conn_dirty(struct conn *c);                                      /* marks it for the next flush */
@@ -87,7 +98,7 @@ void conn_filled(struct conn *c, size_t n);
 /* ---- handshake.c ---- */
 
 void handshake_release(struct conns *s);
-void handshake_begin(struct conn *c); /* TCP is connected */
+void handshake_begin(struct conn *c); /* the socket is connected */
 void handshake_end(struct conn *c);   /* the connection is closing */
 /* The read buffer for all stages but CONN_CLEAR. A length of 0 postpones the read. */
 uint8_t *handshake_buffer(struct conn *c, size_t *ret_len);

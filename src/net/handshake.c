@@ -10,6 +10,9 @@
  *         ├───────to our user, without a credential──▶ CLEAR
  *         └───────else──▶ HANDSHAKE ──────────────────▶ ENCRYPTED
  *
+ * A set with a local socket (local.h) believes the user only there. Its refusal of a HELLO over TCP names that socket,
+ * and a peer on the same machine moves to it.
+ *
  * A handshake costs a third of a millisecond. So each turn of the loop advances only STEPS_MAX handshakes, and the
  * others wait for the next turn. */
 #include "net/conn_internal.h"
@@ -17,8 +20,12 @@
 #include <stdio.h>
 #include <utlist.h>
 
+#include "loop/clock.h"
+#include "net/local.h"
+
 #define INPUT_BYTES FRAME_SCRATCH_BYTES
 #define STEPS_MAX 4u
+#define LOCAL_SOCKET_RELEASE "0.9.0" /* the first whose mounts move to a local socket */
 
 void conns_guard(struct conns *s, const struct conns_handshake *handshake, void *arg)
 {
@@ -96,12 +103,38 @@ static void start_tls(struct conn *c, struct tls_identity *i, enum tls_side side
     conn_dirty(c);
 }
 
+static enum owner local_peer(struct conn *c, struct ucred *ret_peer)
+{
+    int fd = -1;
+    (void)uv_fileno(&c->handle, &fd);
+    return owner_of_local(fd, ret_peer);
+}
+
+static enum owner client_user(struct conn *c)
+{
+    struct ucred peer;
+    if (!conn_is_local(c))
+        return owner_of_client(&c->set->owners, &c->tcp);
+    enum owner user = local_peer(c, &peer);
+    snprintf(c->peer, sizeof(c->peer), "localhost: process %d", peer.pid);
+    return user;
+}
+
+static enum owner server_user(struct conn *c)
+{
+    struct ucred peer;
+    return conn_is_local(c) ? local_peer(c, &peer) : owner_of_server(&c->set->owners, &c->tcp);
+}
+
+static bool is_privileged(enum owner user) { return user == OWNER_SAME || user == OWNER_ROOT; }
+static bool believes_user(const struct conn *c) { return conn_is_local(c) || !c->set->handshake->local_addr; }
+
 /* Our own user needs no key, but may present a credential, and then has only its rights. */
 static void begin_accepted(struct conn *c)
 {
-    c->peer_user = c->set->handshake->strict ? OWNER_UNKNOWN : owner_of_client(&c->set->owners, &c->tcp);
+    c->peer_user = client_user(c);
     c->stage = CONN_FIRST_BYTE;
-    if (c->peer_user != OWNER_SAME)
+    if (c->peer_user != OWNER_SAME || !believes_user(c))
         track_unauthenticated(c);
 }
 
@@ -112,13 +145,40 @@ static bool has_credential(const struct conns *s)
     return s->handshake->has_credential && s->handshake->has_credential(s->handshake_arg);
 }
 
+static bool needs_proof(const struct conn *c)
+{
+    const struct conns *s = c->set;
+    return !conn_is_local(c) && s->handshake->needs_proof && s->handshake->needs_proof(s->handshake_arg, c->peer);
+}
+
+/* A node queues frames behind its HELLO. They are dropped, because a forwarder would pass them on in clear text. */
+static void start_probe(struct conn *c)
+{
+    size_t hello_bytes = 0;
+    if (c->out.len >= FRAME_HEADER_BYTES && frame_size(c->out.data, &hello_bytes) == RGKV_OK)
+        c->out.len = hello_bytes;
+    c->probing = true;
+    start_clear(c);
+}
+
+/* Root's listener may be a forwarder to a node of our own user. */
+static bool may_lead_to_own_user(const struct conn *c, enum owner listener)
+{
+    const struct conns *s = c->set;
+    return listener == OWNER_ROOT && !conn_is_local(c) && s->handshake->misses_key &&
+           s->handshake->misses_key(s->handshake_arg);
+}
+
 static void begin_outgoing(struct conn *c)
 {
     struct conns *s = c->set;
     struct tls_identity *i = NULL;
-    c->same_user =
-        c->mode == CONN_MODE_AUTO && !s->handshake->strict && owner_of_server(&s->owners, &c->tcp) == OWNER_SAME;
-    if ((c->same_user && !has_credential(s)) || c->mode == CONN_MODE_CLEAR)
+    enum owner listener = c->mode == CONN_MODE_AUTO ? server_user(c) : OWNER_UNKNOWN;
+    c->same_user = listener == OWNER_SAME;
+    bool keyless = c->same_user && !has_credential(s);
+    if (keyless ? needs_proof(c) : may_lead_to_own_user(c, listener))
+        start_probe(c);
+    else if (keyless || c->mode == CONN_MODE_CLEAR)
         start_clear(c);
     else if (!s->handshake->identity(s->handshake_arg, &i))
         conn_close(c, NULL);
@@ -166,7 +226,7 @@ static void close_on_tls_error(struct conn *c, enum rgkv_err err)
     struct buf *last = tls_out(c->tls);
     uv_buf_t alert = uv_buf_init((char *)last->data, (unsigned)last->len);
     if (last->len && !c->writing_now)
-        (void)uv_try_write((uv_stream_t *)&c->tcp, &alert, 1);
+        (void)uv_try_write(&c->stream, &alert, 1);
     if (err == RGKV_NOT_PERMITTED)
         report_trouble(c, c->same_user ? CONN_LOCAL_OTHER_KEY : CONN_OTHER_KEY);
     const char *why = err == RGKV_NOT_PERMITTED ? "it has another cluster's key"
@@ -277,7 +337,7 @@ static void take_first(struct conn *c, struct bytes in)
         take_records(c, in);
         return;
     }
-    c->rejected = c->peer_user != OWNER_SAME && c->peer_user != OWNER_ROOT && !c->set->handshake->open;
+    c->rejected = !(is_privileged(c->peer_user) && believes_user(c)) && !c->set->handshake->open;
     if (c->rejected) {
         c->stage = CONN_CLEAR;
         c->connected = true;
@@ -308,36 +368,92 @@ void handshake_read(struct conn *c, size_t n)
 
 /* ---- the first messages ---- */
 
+/* The cause of a refusal, for the peer's user and for our log. */
+struct refusal {
+    const char *to_peer, *to_log;
+};
+
+static struct refusal refusal_of(const struct conn *c)
+{
+    if (conn_key(c))
+        return (
+            struct refusal){"this cluster does not know the key: it was removed or renewed, or is a used invite. An "
+                            "administrator gives a new one, through the file invite of another mount",
+                            "its key was removed or renewed, or is a used invite"};
+    if (is_privileged(c->peer_user))
+        return (struct refusal){
+            "this cluster wants a key from a mount behind a forwarder, or older than " LOCAL_SOCKET_RELEASE
+            ": copy the key file of one of its nodes (/etc/rgkvfs/key), or "
+            "give -o key=FILE",
+            "it has shown no key, and is a forwarder or a mount older than " LOCAL_SOCKET_RELEASE};
+    return (
+        struct refusal){"this cluster wants a key: copy the key file of one of its nodes (/etc/rgkvfs/key), or give "
+                        "-o key=FILE",
+                        "it has shown no key"};
+}
+
+/* A HELLO in clear text is no fault: its sender may move to the local socket, or come back with its key. But an older
+ * mount that has lost its place without a key sends nothing else. */
+static bool is_worth_logging(const struct conn *c, const struct msg *m)
+{
+    return m->kind != MSG_HELLO ||
+           (is_privileged(c->peer_user) && strverscmp(m->hello.version, LOCAL_SOCKET_RELEASE) < 0);
+}
+
+static void log_refusal(struct conn *c, const struct msg *m)
+{
+    c->mute |= m->kind == MSG_HELLO && m->hello.node; /* A node does not wait for our HELLO before it sends more. */
+    if (c->mute || !is_worth_logging(c, m))
+        return;
+    c->mute = true;
+    line_limit_printf(&c->set->log, clock_now_us(), "refused %s: %s", c->peer, refusal_of(c).to_log);
+}
+
 /* Older mounts wait for a HELLO before they send a request. They show the text of its refusal to the user. */
 static void send_refusal(struct conn *c, const struct msg *m)
 {
     struct msg answer = {.kind = m->kind == MSG_HELLO ? MSG_HELLO : MSG_REFUSED, .id = m->id};
     if (answer.kind == MSG_REFUSED) {
         answer.refused.err = RGKV_NOT_PERMITTED;
-        snprintf(answer.refused.why, sizeof(answer.refused.why), "%s",
-                 conn_key(c) ? "this cluster does not know the key: it was removed or renewed, or is a used invite. An "
-                               "administrator gives a new one, through the file invite of another mount"
-                             : "this cluster wants a key: copy the key file of one of its nodes (/etc/rgkvfs/key), or "
-                               "give -o key=FILE");
+        snprintf(answer.refused.why, sizeof(answer.refused.why), "%s", refusal_of(c).to_peer);
         c->set->counters.unproven++;
+    } else if (!c->tls && !believes_user(c)) {
+        snprintf(answer.hello.addr, sizeof(answer.hello.addr), "%s", c->set->handshake->local_addr);
     }
+    log_refusal(c, m);
     conn_send_msg(c, &answer);
 }
 
-/* Our user listens at the address, but the HELLO names no node. So the listener is a tunnel, and the node needs our
- * key. */
-static void wants_key(struct conn *c)
+/* A peer that was trusted as our own user is judged again, by the user of its local socket. */
+static bool move_to_local_socket(struct conn *c, const char *addr)
 {
+    if (conn_is_local(c) || !c->events->moved || server_user(c) == OWNER_UNKNOWN)
+        return false;
+    int fd = local_connect(addr);
+    if (fd >= 0)
+        conn_move(c, fd, c->same_user || c->probing ? CONN_MODE_AUTO : CONN_MODE_CLEAR);
+    return fd >= 0;
+}
+
+/* The HELLO of a refusal names no node. If our user listens at the address, the listener is a tunnel, and the node
+ * needs our key. Without a key we stay, to get the text of the refusal. */
+static bool admits_clear_hello(struct conn *c, const struct msg_hello *hello)
+{
+    if (!hello->node && move_to_local_socket(c, hello->addr))
+        return false;
+    if (!c->probing && (hello->node || !c->same_user))
+        return true;
     report_trouble(c, CONN_WANTS_KEY);
     conn_close(c, NULL);
+    return false;
 }
 
 bool handshake_admits(struct conn *c, const struct msg *m)
 {
     if (c->rejected)
         send_refusal(c, m);
-    else if (m->kind == MSG_HELLO && c->same_user && !c->tls && !m->hello.node)
-        wants_key(c);
+    else if (m->kind == MSG_HELLO && c->own && !c->tls && !c->greeted)
+        return admits_clear_hello(c, &m->hello);
     else if (m->kind == MSG_HELLO && c->tls && m->hello.node && m->hello.node != tls_peer_id(c->tls))
         conn_refuse(c, &c->set->counters.unproven, "its node id does not match its key");
     else

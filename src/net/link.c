@@ -107,10 +107,25 @@ static void on_trouble(void *owner, struct conn *c, enum conn_trouble what)
     struct links *s = l->set;
     bool clear = what != CONN_WANTS_KEY && s->events->trouble && s->events->trouble(s->arg, l->addr, what);
     l->mode = clear ? CONN_MODE_CLEAR : what == CONN_WANTS_KEY ? CONN_MODE_KEY : l->mode;
-    l->backoff_us = clear || what == CONN_WANTS_KEY ? LINK_BACKOFF_MIN_US : LINK_TROUBLE_US;
+    l->backoff_us = clear ? LINK_BACKOFF_MIN_US : what == CONN_WANTS_KEY ? MIN(l->backoff_us, LINK_BACKOFF_MAX_US) : LINK_TROUBLE_US;
 }
 
-static const struct conn_events conn_events = {.hello = on_hello, .message = on_message, .closed = on_conn_closed, .trouble = on_trouble};
+static void say_hello(struct link *l)
+{
+    struct msg m = {.kind = MSG_HELLO};
+    l->set->events->hello(l->set->arg, &m);
+    conn_send_msg(l->conn, &m);
+}
+
+static void on_moved(void *owner, struct conn *c, struct conn *local)
+{
+    struct link *l = owner;
+    l->conn = local;
+    say_hello(l);
+}
+
+static const struct conn_events conn_events = {
+    .hello = on_hello, .message = on_message, .closed = on_conn_closed, .trouble = on_trouble, .moved = on_moved};
 
 /* ---- an attempt ---- */
 
@@ -121,13 +136,6 @@ static void on_too_slow(uv_timer_t *timer)
         conn_close(l->conn, NULL);
 }
 
-static void say_hello(struct link *l)
-{
-    struct msg m = {.kind = MSG_HELLO};
-    l->set->events->hello(l->set->arg, &m);
-    conn_send_msg(l->conn, &m);
-}
-
 static void connect_to(struct link *l, const struct sockaddr *to)
 {
     l->conn = conns_connect(l->set->conns, to, &conn_events, l);
@@ -136,8 +144,7 @@ static void connect_to(struct link *l, const struct sockaddr *to)
         return;
     }
     conn_set_mode(l->conn, l->mode);
-    if (l->mode == CONN_MODE_CLEAR)
-        l->mode = CONN_MODE_AUTO; /* it may have a key after the next loss */
+    l->mode = CONN_MODE_AUTO; /* after the next loss the peer may have a key, or a local socket */
     l->state = LINK_CONNECTING;
     clock_arm(&l->timer, on_too_slow, clock_now_us() + LINK_CONNECT_US);
     say_hello(l);

@@ -94,8 +94,8 @@ const char *net_client_name(struct net_client *c, const char *addr)
 
 static void on_name(void *arg, const char *addr, struct conn *conn, const struct msg *m)
 {
-    if (m->kind == MSG_HELLO)
-        learn_name(arg, addr, m->hello.addr);
+    if (m->kind == MSG_HELLO) /* The address in a refusal is that of a local socket. */
+        learn_name(arg, addr, m->hello.node ? m->hello.addr : "");
 }
 
 static void on_message(void *arg, const char *addr, struct conn *conn, const struct msg *m)
@@ -187,6 +187,8 @@ static void round_end(struct net_client *c)
 {
     if (c->closing)
         return;
+    const struct ctrl_view *view = client_view(c->engine);
+    c->key.nodes_give_proof = view && view->format >= FORMAT_RECOVERY;
     client_lock_out(c->engine, net_client_locked_out(c) != NULL);
     do
         drain(c);
@@ -256,6 +258,7 @@ enum rgkv_err net_client_new(uv_loop_t *loop, const struct net_client_options *o
     c->engine = client_new(&options);
     c->conns = conns_new(loop);
     client_key_init(&c->key, o->key);
+    c->key.distrusts_forwarders = o->distrusts_forwarders;
     c->key.named &= !o->key_optional;
     conns_guard(c->conns, &client_key_handshake, &c->key);
     c->links = links_new(loop, c->conns, &links_events, c);

@@ -19,6 +19,7 @@ struct net_client_options {
     const char *key;              /* the cluster's key file; NULL: where key files are (auth/key_file.h). Copied. It need not be there: it is read when a
                                    * node of another user or machine is called */
     bool key_optional;            /* As without `key`: a missing file is no error, and open nodes are spoken to in clear text. */
+    bool distrusts_forwarders;    /* Nodes of our user must always prove themselves (client_key.h). */
     bool locks_local;             /* The client is a mount with -o locks=local. `status` then names it. */
 };
 /* The client id is drawn from the system's randomness. */

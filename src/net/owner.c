@@ -105,11 +105,21 @@ static bool send_query(struct owners *o, struct query *q, struct inet_diag_msg *
     return true;
 }
 
+static enum owner classify_user(uid_t uid)
+{
+    return uid == OVERFLOW_UID ? OWNER_UNKNOWN : uid == geteuid() ? OWNER_SAME : uid == 0 ? OWNER_ROOT : OWNER_OTHER;
+}
+
 static enum owner classify(const struct inet_diag_msg *m)
 {
-    if (m->idiag_inode == 0 || m->idiag_uid == OVERFLOW_UID)
-        return OWNER_UNKNOWN;
-    return m->idiag_uid == geteuid() ? OWNER_SAME : m->idiag_uid == 0 ? OWNER_ROOT : OWNER_OTHER;
+    return m->idiag_inode ? classify_user(m->idiag_uid) : OWNER_UNKNOWN;
+}
+
+enum owner owner_of_local(int fd, struct ucred *ret_peer)
+{
+    socklen_t len = sizeof(*ret_peer);
+    *ret_peer = (struct ucred){.uid = (uid_t)-1};
+    return getsockopt(fd, SOL_SOCKET, SO_PEERCRED, ret_peer, &len) == 0 ? classify_user(ret_peer->uid) : OWNER_UNKNOWN;
 }
 
 /* After a reset another process may reuse the peer's addresses. Our socket is then no longer established. */

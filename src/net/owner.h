@@ -1,8 +1,9 @@
-/* Finds the user at the other end of a connection within this machine, by sock_diag(7). So processes of one user need
- * no keys among themselves. */
+/* Finds the user at the other end of a connection within this machine, so that processes of one user need no keys
+ * among themselves. For TCP it uses sock_diag(7), and the process that it finds may be a forwarder (local.h). */
 #ifndef RGKV_NET_OWNER_H
 #define RGKV_NET_OWNER_H
 
+#include <sys/socket.h>
 #include <uv.h>
 
 #include "base/bytes.h"
@@ -24,5 +25,7 @@ void owners_release(struct owners *o);
 enum owner owner_of_client(struct owners *o, const uv_tcp_t *accepted);
 /* The user of the process that has accepted our connection, or else of the one that listens at its address. */
 enum owner owner_of_server(struct owners *o, const uv_tcp_t *connected);
+/* The user at the other end of a Unix socket. Without an answer *ret_peer has the user id -1. */
+enum owner owner_of_local(int fd, struct ucred *ret_peer);
 
 #endif

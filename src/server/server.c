@@ -7,8 +7,10 @@
 #include "server/key_list.h"
 #include "loop/lag.h"
 #include "loop/line_limit.h"
+#include "net/addr.h"
 #include "net/link.h"
 #include "net/listener.h"
+#include "net/local.h"
 #include "loop/pool.h"
 #include "server/replica_store.h"
 #include "store/smallfile.h"
@@ -36,6 +38,10 @@ struct server {
     bool closing, failed;
 
     uv_tcp_t listener;
+    uv_pipe_t local;              /* listens only if handshake.local_addr is set */
+    char local_addr[ADDR_BYTES_MAX];
+    bool peers_give_proof;        /* the cluster is new, or has FORMAT_RECOVERY */
+    struct conns_handshake handshake;
     struct conns *conns;
     struct links *links;
     struct replica_stores *stores;
@@ -172,7 +178,18 @@ static void on_renewed(void *arg)
         s->events.renewed(s->arg);
 }
 static void authorize_key(void *arg, struct conn *c) { key_list_authorize(((struct server *)arg)->keys, c); }
-static const struct conns_handshake handshake = {own_identity, authorize_key}, open_handshake = {own_identity, authorize_key, .open = true};
+
+/* Older nodes of our user have no local socket, and may have different secrets. */
+static void note_format(struct server *s, const struct manifest *m)
+{
+    s->peers_give_proof |= !m->cluster || m->format >= FORMAT_RECOVERY;
+}
+
+static bool needs_proof(void *arg, const char *addr)
+{
+    const struct server *s = arg;
+    return s->handshake.local_addr && s->peers_give_proof;
+}
 
 void server_rekey(struct server *s, struct tls_identity *identity)
 {
@@ -258,6 +275,7 @@ static void save_run(struct server *s)
 
 static void save_manifest(struct server *s, const struct manifest *m)
 {
+    note_format(s, m);
     buf_clear(&s->manifest);
     manifest_encode(m, &s->manifest);
     save_run(s);
@@ -497,6 +515,24 @@ static enum rgkv_err start_listener(struct server *s, const struct server_option
     return listener_start(&s->listener, s->addr, on_connection, why);
 }
 
+static bool stays_on_loopback(const struct server *s, const struct server_options *o)
+{
+    struct sockaddr_storage sa;
+    int len = sizeof(sa);
+    if (uv_tcp_getsockname(&s->listener, (struct sockaddr *)&sa, &len) != 0)
+        return false;
+    return addr_is_loopback((struct sockaddr *)&sa) && (!o->advertise || addr_names_loopback(o->advertise));
+}
+
+/* Mounts before 0.9.0 cannot use a local socket, so a node on loopback does without one. */
+static enum rgkv_err start_local(struct server *s, const struct server_options *o, struct buf *why)
+{
+    if (!s->identity || s->both || (!o->tcp_needs_key && stays_on_loopback(s, o)))
+        return RGKV_OK;
+    s->handshake.local_addr = s->local_addr;
+    return local_listen(&s->local, on_connection, s->local_addr, why);
+}
+
 /* The controllers that the node knows, or was told. */
 static void start_keys(struct server *s, const struct server_options *o)
 {
@@ -504,6 +540,7 @@ static void start_keys(struct server *s, const struct server_options *o)
     const struct manifest *m = o->node.manifest;
     struct key_list_options k = {.loop = s->loop, .conns = s->conns, .client = {.key = key, .n_controllers = o->node.n_controllers},
                                  .renewed = on_renewed, .arg = s};
+    k.client.distrusts_forwarders = needs_proof(s, NULL);
     vfs_path(key, s->data_dir, "key");
     memcpy(k.client.controllers, o->node.controllers, sizeof(k.client.controllers));
     if (m->n_controllers) {
@@ -533,10 +570,12 @@ static void start_loop(struct server *s, const struct server_options *o)
     s->conns = conns_new(s->loop);
     s->links = links_new(s->loop, s->conns, &links_events, s);
     conns_log(s->conns, s->events.line, s->arg);
+    uv_pipe_init(s->loop, &s->local, 0);
+    s->local.data = s;
+    s->handshake = (struct conns_handshake){own_identity, authorize_key, .needs_proof = needs_proof, .open = s->both};
+    note_format(s, o->node.manifest);
     if (s->identity)
-        start_keys(s, o);
-    if (s->identity)
-        conns_guard(s->conns, s->both ? &open_handshake : &handshake, s);
+        conns_guard(s->conns, &s->handshake, s);
     conns_limit(s->conns, o->conns_max ? o->conns_max : CONNS_MAX, o->conns_bytes ? o->conns_bytes : CONNS_BYTES_MAX);
 }
 
@@ -556,6 +595,10 @@ static enum rgkv_err server_prepare(const struct server_options *o, struct serve
 static enum rgkv_err start(struct server *s, const struct server_options *o, struct buf *why)
 {
     enum rgkv_err err = start_listener(s, o, why);
+    if (!err)
+        err = start_local(s, o, why);
+    if (!err && s->identity)
+        start_keys(s, o);
     if (!err)
         err = start_stores(s, o, why);
     return err ? err : start_node(s, o, why);
@@ -601,6 +644,7 @@ void server_close(struct server *s)
     s->closing = true;
     conns_flush(s->conns); /* the last words: votes for a successor */
     close_handle(&s->listener);
+    close_handle(&s->local);
     close_handle(&s->prepare);
     close_handle(&s->check);
     close_handle(&s->again);

@@ -8,6 +8,7 @@
 #include "net/addr.h"
 #include "net/conn.h"
 #include "net/listener.h"
+#include "net/local.h"
 
 #define LARGE (DATA_BYTES_MAX)
 
@@ -15,7 +16,8 @@ struct end {
     struct conns *conns;
     struct tls_identity *identity;
     struct conn *conn;
-    unsigned ready, hellos, messages, closed;
+    bool keyed; /* It connects as to another machine. */
+    unsigned ready, hellos, messages, closed, moves;
     uint64_t last_id, bytes;
     enum conn_trouble trouble;
     struct buf why; /* text of the refusals received */
@@ -24,6 +26,9 @@ struct end {
 struct world {
     uv_loop_t loop;
     uv_tcp_t listener;
+    uv_pipe_t local;
+    char local_addr[ADDR_BYTES_MAX];
+    struct conns_handshake with_local;
     char addr[ADDR_BYTES_MAX];
     struct sockaddr_storage sa;
     struct key_secret cluster;
@@ -46,14 +51,30 @@ static void on_message(void *owner, struct conn *c, const struct msg *m)
         buf_printf(&e->why, "%s", m->refused.why);
 }
 
-static const struct conn_events events = {on_hello, on_message, on_closed, NULL, on_ready, on_trouble};
+static void send_hello(struct conn *c, uint64_t node)
+{
+    conn_send_msg(c, &(struct msg){.kind = MSG_HELLO, .hello = {.node = node, .client = 1}});
+}
+
+static void on_moved(void *owner, struct conn *c, struct conn *local)
+{
+    struct end *e = owner;
+    e->moves++;
+    e->conn = local;
+    send_hello(local, 0);
+}
+
+static const struct conn_events events = {on_hello, on_message, on_closed, NULL, on_ready, on_trouble, on_moved};
 
 static bool identity(void *arg, struct tls_identity **ret_i)
 {
     *ret_i = ((struct end *)arg)->identity;
     return true;
 }
-static const struct conns_handshake strict = {identity, .strict = true}, lenient = {identity};
+
+static bool needs_proof(void *arg, const char *addr) { return true; }
+static const struct conns_handshake strict = {identity, .local_addr = ""};
+static const struct conns_handshake lenient = {identity}, wary = {identity, .needs_proof = needs_proof};
 
 static void on_connection(uv_stream_t *listener, int status)
 {
@@ -68,6 +89,7 @@ static void end_init(struct world *w, struct end *e)
     key_new(&own);
     e->conns = conns_new(&w->loop);
     e->identity = tls_identity_new(&w->cluster, &own, 0);
+    e->keyed = true;
     conns_guard(e->conns, &strict, e);
 }
 
@@ -87,6 +109,10 @@ static int setup(void **state)
     assert_int_equal(listener_start(&w->listener, w->addr, on_connection, &why), RGKV_OK);
     assert_int_equal(addr_split(w->addr, &parts), RGKV_OK);
     assert_int_equal(addr_numeric(&parts, &w->sa), RGKV_OK);
+    uv_pipe_init(&w->loop, &w->local, 0);
+    w->local.data = w;
+    assert_int_equal(local_listen(&w->local, on_connection, w->local_addr, &why), RGKV_OK);
+    w->with_local = (struct conns_handshake){identity, .local_addr = w->local_addr};
     *state = w;
     return 0;
 }
@@ -97,6 +123,7 @@ static int teardown(void **state)
     conns_close_all(w->in.conns);
     conns_close_all(w->out.conns);
     uv_close((uv_handle_t *)&w->listener, NULL);
+    uv_close((uv_handle_t *)&w->local, NULL);
     uv_run(&w->loop, UV_RUN_DEFAULT);
     conns_free(w->in.conns);
     conns_free(w->out.conns);
@@ -120,21 +147,23 @@ static void round_of(struct world *w)
     while (!(condition))                                                                                               \
     round_of(w)
 
-static void send_hello(struct conn *c, uint64_t node)
-{
-    conn_send_msg(c, &(struct msg){.kind = MSG_HELLO, .hello = {.node = node, .client = 1}});
-}
-
 static void send_large(struct conn *c, uint64_t id)
 {
     static uint8_t data[LARGE];
     conn_send_msg(c, &(struct msg){.kind = MSG_KV_REPLY, .id = id, .kv_reply = {.data = bytes_of(data, sizeof(data))}});
 }
 
-static void connect_out(struct world *w)
+static void connect_silently(struct world *w)
 {
     w->out.conn = conns_connect(w->out.conns, (struct sockaddr *)&w->sa, &events, &w->out);
     assert_non_null(w->out.conn);
+    if (w->out.keyed)
+        conn_set_mode(w->out.conn, CONN_MODE_KEY);
+}
+
+static void connect_out(struct world *w)
+{
+    connect_silently(w);
     send_hello(w->out.conn, 0);
 }
 
@@ -204,10 +233,10 @@ static void frames_right_behind_the_handshake_do_not_count_as_unauthenticated(vo
 static void a_node_id_must_match_the_key(void **state)
 {
     struct world *w = *state;
-    w->out.conn = conns_connect(w->out.conns, (struct sockaddr *)&w->sa, &events, &w->out);
+    connect_silently(w);
     send_hello(w->out.conn, tls_identity_id(w->out.identity));
     UNTIL(w, w->in.hellos == 1);
-    w->out.conn = conns_connect(w->out.conns, (struct sockaddr *)&w->sa, &events, &w->out);
+    connect_silently(w);
     send_hello(w->out.conn, tls_identity_id(w->in.identity));
     UNTIL(w, w->in.closed == 1);
     assert_int_equal(w->in.hellos, 1);
@@ -283,11 +312,17 @@ static void unauthenticated_peers_are_limited_in_number_bytes_and_time(void **st
 
 /* ---- the same user ---- */
 
+static void connect_as_same_user(struct world *w, const struct conns_handshake *handshake)
+{
+    w->out.keyed = false;
+    conns_guard(w->out.conns, handshake, &w->out);
+}
+
 static void processes_of_one_user_need_no_key(void **state)
 {
     struct world *w = *state;
     conns_guard(w->in.conns, &lenient, &w->in);
-    conns_guard(w->out.conns, &lenient, &w->out);
+    connect_as_same_user(w, &lenient);
     int fd = connect_raw(w);
     assert_int_equal(w->in.ready, 0); /* It may still present a credential. */
     send_raw(fd, &(struct msg){.kind = MSG_HELLO, .hello = {.client = 1}});
@@ -303,13 +338,71 @@ static void processes_of_one_user_need_no_key(void **state)
 static void a_node_behind_a_tunnel_is_reached_with_the_key(void **state)
 {
     struct world *w = *state;
-    conns_guard(w->out.conns, &lenient, &w->out);
+    connect_as_same_user(w, &lenient);
     connect_out(w);
     UNTIL(w, w->out.closed == 1);
     assert_int_equal(w->out.trouble, CONN_WANTS_KEY);
     connect_out(w);
     conn_set_mode(w->out.conn, CONN_MODE_KEY);
     UNTIL(w, w->in.hellos == 1);
+}
+
+/* ---- the local socket ---- */
+
+static void our_user_moves_to_the_local_socket_and_needs_no_key_there(void **state)
+{
+    struct world *w = *state;
+    conns_guard(w->in.conns, &w->with_local, &w->in);
+    connect_as_same_user(w, &wary);
+    tls_identity_unref(w->out.identity);
+    w->out.identity = NULL;
+    connect_out(w);
+    UNTIL(w, w->in.hellos == 1);
+    assert_int_equal(w->out.moves, 1);
+    send_hello(w->in.conn, 7);
+    send_large(w->in.conn, 1);
+    send_large(w->out.conn, 2);
+    UNTIL(w, w->in.bytes == LARGE && w->out.bytes == LARGE);
+    assert_int_equal(w->out.closed + conns_counters(w->in.conns)->unproven, 0);
+}
+
+static void a_node_with_a_local_socket_refuses_our_user_over_tcp(void **state)
+{
+    struct world *w = *state;
+    conns_guard(w->in.conns, &w->with_local, &w->in);
+    int fd = connect_raw(w);
+    send_raw(fd, &(struct msg){.kind = MSG_HELLO, .hello = {.client = 1}});
+    send_raw(fd, &(struct msg){.kind = MSG_CTRL_READ, .ctrl_read = {.what = CTRL_READ_STATUS}});
+    UNTIL(w, conns_counters(w->in.conns)->unproven || w->in.messages);
+    assert_int_equal(w->in.hellos + w->in.messages + w->in.ready, 0);
+    close(fd);
+}
+
+static void a_far_end_without_proof_gets_only_a_hello_and_is_not_believed(void **state)
+{
+    struct world *w = *state;
+    conns_guard(w->in.conns, &lenient, &w->in);
+    connect_as_same_user(w, &wary);
+    connect_out(w);
+    send_large(w->out.conn, 1);
+    UNTIL(w, w->in.hellos == 1);
+    send_large(w->out.conn, 2);
+    send_hello(w->in.conn, 7);
+    UNTIL(w, w->in.closed || w->out.hellos);
+    assert_int_equal(w->out.trouble, CONN_WANTS_KEY);
+    assert_int_equal(w->out.hellos + w->in.messages, 0);
+}
+
+/* As behind a tunnel to another machine. */
+static void a_local_socket_that_is_not_here_leads_to_the_key(void **state)
+{
+    struct world *w = *state;
+    w->local_addr[strlen(w->local_addr) - 1] = 'x';
+    conns_guard(w->in.conns, &w->with_local, &w->in);
+    connect_as_same_user(w, &lenient);
+    connect_out(w);
+    UNTIL(w, w->out.closed == 1);
+    assert_true(w->out.trouble == CONN_WANTS_KEY && w->out.moves == 0);
 }
 
 int main(void)
@@ -325,6 +418,10 @@ int main(void)
         TEST(unauthenticated_peers_are_limited_in_number_bytes_and_time),
         TEST(processes_of_one_user_need_no_key),
         TEST(a_node_behind_a_tunnel_is_reached_with_the_key),
+        TEST(our_user_moves_to_the_local_socket_and_needs_no_key_there),
+        TEST(a_node_with_a_local_socket_refuses_our_user_over_tcp),
+        TEST(a_far_end_without_proof_gets_only_a_hello_and_is_not_believed),
+        TEST(a_local_socket_that_is_not_here_leads_to_the_key),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
