@@ -316,7 +316,7 @@ bool group_may_ask(struct group *g, const struct request *r)
     if (!g->led && !g->probe)
         g->probe = r->id;
     /* A new leader holds the probe's reply until all clients have renewed their read leases, this one included. */
-    bool renews = r->kind == CLIENT_KV && (r->kv.op == KV_CACHE_RENEW || r->kv.op == KV_LOCK_RENEW || r->kv.op == KV_OWNER_RENEW);
+    bool renews = r->kind == CLIENT_KV && op_is_renewal(r->kv.op);
     return g->led || g->probe == r->id || renews;
 }
 

@@ -54,7 +54,8 @@ static bool session_admit(struct client *c, struct session *s, struct request *r
 void session_enter(struct client *c, struct session *s, struct request *r)
 {
     r->session = s;
-    if (s->queue || !session_admit(c, s, r)) {
+    bool renews = r->kind == CLIENT_KV && op_is_renewal(r->kv.op);
+    if ((s->queue && !renews) || !session_admit(c, s, r)) {
         request_move(c, r, REQUEST_QUEUED, &s->queue);
         request_wake_at(c, r, UINT64_MAX);
     }

@@ -13,6 +13,7 @@
 #define OUT_UNCONNECTED_BYTES (1u << 20)
 #define SEAL_BYTES (256u << 10)        /* in one go: a tenth of a millisecond */
 #define DIRECT_BYTES_MIN (64u << 10)   /* frames of so many together are offered to the socket before they are copied */
+#define BULK_BYTES (64u << 10)         /* so many sent bytes wake the pacer */
 
 /* ---- the set ---- */
 
@@ -46,6 +47,7 @@ void conns_limit(struct conns *s, unsigned max, size_t bytes)
     s->full_bytes = MIN(MAX(bytes / 16, CONN_FAIR_BYTES), CONN_FULL_BYTES);
 }
 
+void conns_pace_own(struct conns *s) { s->paces_own = true; }
 const struct conn_counters *conns_counters(const struct conns *s) { return &s->counters; }
 unsigned conns_count(const struct conns *s) { return HASH_COUNT(s->by_id); }
 
@@ -96,6 +98,7 @@ static void on_closed(uv_handle_t *handle)
     buf_release(&c->writing);
     buf_release(&c->early);
     tls_free(c->tls);
+    tls_identity_unref(c->identity);
     mem_free(c);
 }
 
@@ -119,6 +122,7 @@ void conn_close(struct conn *c, const char *why)
     c->closing = true;
     undirty(c);
     handshake_end(c);
+    pacer_close(c->pacer);
     uv_close(&c->handle, on_closed);
 }
 
@@ -132,6 +136,29 @@ void conns_close_all(struct conns *s)
 {
     for (struct conn *c = s->by_id; c; c = c->hh.next)
         conn_close(c, NULL);
+}
+
+/* ---- bulk data ---- */
+
+static void tell_busy(void *arg)
+{
+    struct conn *c = arg;
+    if (c->closing || !c->events->busy || clock_now_us() < c->busy_us + PACER_SAMPLE_MS * 1000)
+        return;
+    c->busy_us = clock_now_us();
+    c->events->busy(c->owner, c);
+}
+
+/* Nodes do not pace each other: they have no leases with each other, and a slower log would delay every write. */
+static void note_written(struct conn *c, size_t len)
+{
+    bool paces = !conn_is_local(c) && (c->own ? c->set->paces_own : !c->node);
+    if (!paces || (c->unpaced_bytes += len) < BULK_BYTES)
+        return;
+    c->unpaced_bytes = 0;
+    if (!c->pacer)
+        c->pacer = pacer_new(&c->tcp, tell_busy, c);
+    pacer_wake(c->pacer);
 }
 
 /* ---- out ---- */
@@ -195,6 +222,7 @@ static void write_later(struct conn *c, struct buf *out, size_t from)
 static void write_now(struct conn *c, struct buf *out)
 {
     uv_buf_t all = uv_buf_init((char *)out->data, (unsigned)out->len);
+    note_written(c, out->len);
     int n = uv_try_write(&c->stream, &all, 1);
     if (n >= 0 && n < (int)out->len)
         write_later(c, out, (size_t)n);
@@ -292,7 +320,10 @@ static void queued(struct conn *c, size_t len)
 }
 
 /* Frames to a peer that is not there yet are worth little; they are dropped when there are many. */
-static bool takes(const struct conn *c) { return !c->closing && !c->probing && (c->connected || c->out.len <= OUT_UNCONNECTED_BYTES); }
+static bool takes(const struct conn *c)
+{
+    return !c->closing && !c->probing && (c->connected || c->out.len <= OUT_UNCONNECTED_BYTES);
+}
 
 /* How much went out at once. An error is met again by the flush of what is queued then, which is all. */
 static size_t write_direct(struct conn *c, struct bytes frames)
@@ -301,7 +332,9 @@ static size_t write_direct(struct conn *c, struct bytes frames)
         return 0;
     uv_buf_t all = uv_buf_init((char *)(uintptr_t)frames.data, (unsigned)frames.len);
     int n = uv_try_write(&c->stream, &all, 1);
-    return n > 0 ? (size_t)n : 0;
+    size_t written = n > 0 ? (size_t)n : 0;
+    note_written(c, written);
+    return written;
 }
 
 void conn_send(struct conn *c, struct bytes frames)
@@ -412,6 +445,8 @@ void conn_filled(struct conn *c, size_t n)
         c->frame_since_us = 0; /* conns_sweep starts the clock of the next one */
     if (!c->closing)
         note_held(c);
+    if (frame_in_started(&c->in))
+        tell_busy(c);
 }
 
 static void on_room(uv_handle_t *handle, size_t suggested, uv_buf_t *ret_buf)
@@ -535,6 +570,20 @@ struct conn *conns_connect(struct conns *s, const struct sockaddr *to, const str
         return NULL;
     }
     return c;
+}
+
+struct conn *conn_connect_twin(struct conn *c, const struct conn_events *events, void *owner)
+{
+    struct sockaddr_storage sa;
+    int len = sizeof(sa);
+    if (conn_is_local(c) || c->closing || uv_tcp_getpeername(&c->tcp, (struct sockaddr *)&sa, &len) != 0)
+        return NULL;
+    struct conn *twin = conns_connect(c->set, (const struct sockaddr *)&sa, events, owner);
+    if (twin && c->identity)
+        twin->identity = tls_identity_ref(c->identity);
+    else if (twin)
+        twin->mode = CONN_MODE_CLEAR;
+    return twin;
 }
 
 void conn_move(struct conn *c, int fd, enum conn_mode mode)

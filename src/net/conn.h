@@ -37,7 +37,7 @@ struct conn;
 enum conn_trouble {           /* why a connection of ours cannot be used */
     CONN_OTHER_KEY = 1,       /* the peer has another cluster's key */
     CONN_SPEAKS_CLEAR,        /* the peer has none */
-    CONN_WANTS_KEY,           /* a process of our user listens here, but may only forward what we send: the peers need keys to know each other */
+    CONN_WANTS_KEY,           /* our user listens here, but may only forward what we send: keys are needed */
     CONN_LOCAL_OTHER_KEY,     /* as the first two, but the peer runs as our user, and so admits us without a key */
     CONN_LOCAL_SPEAKS_CLEAR,
 };
@@ -51,8 +51,11 @@ struct conn_events {
     void (*full)(void *owner, struct conn *c, bool full); /* may be NULL: much is queued on it, or little again */
     void (*ready)(void *owner, struct conn *c);        /* may be NULL: the peer is known, and what is sent goes out. Before conns_accept returns, or later */
     void (*trouble)(void *owner, struct conn *c, enum conn_trouble what); /* may be NULL; `closed` follows */
-    /* May be NULL. `local` takes the place of `c`, with the same events and owner; nothing has been sent on it. Nothing is called for `c` any more. */
+    /* May be NULL. `local` takes the place of `c`, with the same events and owner; nothing has been sent on it.
+     * Nothing is called for `c` any more. */
     void (*moved)(void *owner, struct conn *c, struct conn *local);
+    /* May be NULL. A long transfer in either direction has advanced; called at most every 50 ms. */
+    void (*busy)(void *owner, struct conn *c);
 };
 
 /* Our identity for peers that do not run as our user. */
@@ -63,9 +66,11 @@ struct conns_handshake {
     /* A mount has connected with a key of its own (conn_key), which the cluster's has not signed. Answered by conn_admit, now or later; until then
      * the mount is a stranger. NULL: such mounts are refused. */
     void (*authorize)(void *arg, struct conn *c);
-    /* May be NULL. Over TCP our own user and root need a key, too. Their refusal names this local socket, unless it is "". Borrowed. */
+    /* May be NULL. Over TCP our own user and root need a key, too. Their refusal names this local socket,
+     * unless it is "". Borrowed. */
     const char *local_addr;
-    /* May be NULL. True: our user's TCP listener at `addr` may be a forwarder. The peer must prove itself, by its local socket or by its key. */
+    /* May be NULL. True: our user's TCP listener at `addr` may be a forwarder. The peer must prove itself, by
+     * its local socket or by its key. */
     bool (*needs_proof)(void *arg, const char *addr);
     bool open;                 /* peers in clear text are accepted, too: a cluster gets its keys while it runs */
     /* May be NULL. True: our key limits our rights, so peers that run as our user get it, too. */
@@ -85,6 +90,8 @@ void conns_log(struct conns *s, void (*line)(void *arg, const char *text), void 
 /* How many there may be, and the bytes of both directions, each; defaults CONNS_MAX, CONNS_BYTES_MAX. A sixteenth of the places is for peers
  * whose hello names a node, and for those that have not said theirs yet. */
 void conns_limit(struct conns *s, unsigned max, size_t bytes);
+/* What is sent to clients is paced (pacer.h). A client's set calls this, to pace what it sends to nodes. */
+void conns_pace_own(struct conns *s);
 /* From then on, for new connections. `handshake` is borrowed for as long as the set is there. */
 void conns_guard(struct conns *s, const struct conns_handshake *handshake, void *arg);
 /* The set has another identity now. Closes connections to peers whose cluster key it does not know, and, while the cluster's key is renewed, those
@@ -108,12 +115,15 @@ const uint8_t *conn_successor(const struct conn *c);
 uint64_t conn_node(const struct conn *c);          /* the id that its key proves, signed by the cluster's; 0: none */
 bool conn_pending(const struct conn *c);           /* conn_admit is waited for */
 uint64_t conn_client(const struct conn *c);        /* as its HELLO named itself; 0: it has not */
-const char *conn_peer(const struct conn *c);       /* "address:port" of the other end; "localhost: process N" of an accepted local one */
+const char *conn_peer(const struct conn *c);       /* "address:port" of the other end, or "localhost: process N" */
 void conns_each(struct conns *s, void (*each)(void *arg, struct conn *c), void *arg); /* that is not closing; `each` may close it */
 /* Of a connection that conns_connect has just given. */
 void conn_set_mode(struct conn *c, enum conn_mode mode);
 /* NULL: the system refuses even to try. What is sent before TCP is connected waits, within bounds. */
 struct conn *conns_connect(struct conns *s, const struct sockaddr *to, const struct conn_events *events, void *owner);
+/* A second connection to the peer of one that is ready, with the same key or none. NULL also for a local one,
+ * which has no line to share. */
+struct conn *conn_connect_twin(struct conn *c, const struct conn_events *events, void *owner);
 struct conn *conns_find(const struct conns *s, uint64_t id); /* NULL: gone */
 
 uint64_t conn_id(const struct conn *c);            /* never used twice; not 0 */

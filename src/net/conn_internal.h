@@ -6,6 +6,7 @@
 #include "net/conn.h"
 #include "net/frame_in.h"
 #include "net/owner.h"
+#include "net/pacer.h"
 
 enum conn_stage {
     CONN_CLEAR,      /* frames in clear text */
@@ -20,6 +21,7 @@ struct conns {
     struct conn *dirty; /* connections with output queued since the last flush */
     unsigned max;
     size_t bytes_max, full_bytes;
+    bool paces_own;
     uint64_t last_id;
     size_t out_bytes, in_bytes; /* out_bytes counts only accepted connections that are not closing */
     struct conn_counters counters;
@@ -63,17 +65,21 @@ struct conn {
     size_t stuck_bytes;
     size_t in_held; /* its share of in_bytes */
     struct frame_in in;
+    struct pacer *pacer;  /* NULL until it has sent bulk data */
+    size_t unpaced_bytes; /* sent since the pacer was last woken */
+    uint64_t busy_us;     /* of the last `busy` event */
     char peer[ADDR_BYTES_MAX];
 
     enum conn_stage stage;
-    struct tls *tls;              /* in CONN_HANDSHAKE and CONN_ENCRYPTED */
-    bool unauthenticated;         /* the connection is in the set's list of that name */
-    bool rejected;                /* the peer has no valid key, and gets only refusals */
-    enum owner peer_user;         /* the user of the process that connected to us */
-    size_t unauthenticated_bytes; /* bytes received before authentication */
-    bool pending;                 /* conn_admit has not been called yet */
-    struct buf early;             /* decrypted input received while pending */
-    uint64_t client;              /* client id from the peer's HELLO */
+    struct tls *tls;               /* in CONN_HANDSHAKE and CONN_ENCRYPTED */
+    struct tls_identity *identity; /* ours in `tls`; a twin has it from the start */
+    bool unauthenticated;          /* the connection is in the set's list of that name */
+    bool rejected;                 /* the peer has no valid key, and gets only refusals */
+    enum owner peer_user;          /* the user of the process that connected to us */
+    size_t unauthenticated_bytes;  /* bytes received before authentication */
+    bool pending;                  /* conn_admit has not been called yet */
+    struct buf early;              /* decrypted input received while pending */
+    uint64_t client;               /* client id from the peer's HELLO */
     enum conn_mode mode;
     bool same_user;           /* outgoing, and the kernel says that our user listens there */
     bool probing;             /* outgoing: only our HELLO is sent, to learn the peer's local socket */

@@ -100,6 +100,8 @@ static void start_tls(struct conn *c, struct tls_identity *i, enum tls_side side
 {
     c->stage = CONN_HANDSHAKE;
     c->tls = tls_new(i, side);
+    if (!c->identity)
+        c->identity = tls_identity_ref(i);
     conn_dirty(c);
 }
 
@@ -192,6 +194,8 @@ void handshake_begin(struct conn *c)
 {
     if (!c->set->handshake)
         start_clear(c);
+    else if (c->identity)
+        start_tls(c, c->identity, TLS_CONNECTS);
     else if (c->own)
         begin_outgoing(c);
     else

@@ -107,7 +107,8 @@ static void on_trouble(void *owner, struct conn *c, enum conn_trouble what)
     struct links *s = l->set;
     bool clear = what != CONN_WANTS_KEY && s->events->trouble && s->events->trouble(s->arg, l->addr, what);
     l->mode = clear ? CONN_MODE_CLEAR : what == CONN_WANTS_KEY ? CONN_MODE_KEY : l->mode;
-    l->backoff_us = clear ? LINK_BACKOFF_MIN_US : what == CONN_WANTS_KEY ? MIN(l->backoff_us, LINK_BACKOFF_MAX_US) : LINK_TROUBLE_US;
+    if (what != CONN_WANTS_KEY) /* That one recurs while the key is missing, so its back-off must grow. */
+        l->backoff_us = clear ? LINK_BACKOFF_MIN_US : LINK_TROUBLE_US;
 }
 
 static void say_hello(struct link *l)
@@ -124,8 +125,16 @@ static void on_moved(void *owner, struct conn *c, struct conn *local)
     say_hello(l);
 }
 
+static void on_busy(void *owner, struct conn *c)
+{
+    struct link *l = owner;
+    if (l->set->events->busy)
+        l->set->events->busy(l->set->arg, l->addr);
+}
+
 static const struct conn_events conn_events = {
-    .hello = on_hello, .message = on_message, .closed = on_conn_closed, .trouble = on_trouble, .moved = on_moved};
+    .hello = on_hello, .message = on_message, .closed = on_conn_closed, .trouble = on_trouble,
+    .moved = on_moved, .busy = on_busy};
 
 /* ---- an attempt ---- */
 

@@ -37,6 +37,7 @@ struct links_events {
     void (*ended)(void *arg, const char *addr);         /* may be NULL: the peer was there, and now nobody listens */
     /* May be NULL; `down` follows. Not of CONN_WANTS_KEY, which the link knows how to mend. True: it may be spoken with in clear text, next time. */
     bool (*trouble)(void *arg, const char *addr, enum conn_trouble what);
+    void (*busy)(void *arg, const char *addr);          /* may be NULL: see conn_events */
 };
 
 /* Uses the set's loop and flush. */

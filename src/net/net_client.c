@@ -4,7 +4,9 @@
 #include <utlist.h>
 
 #include "client/handover.h"
+#include "client/urgent.h"
 #include "net/client_key.h"
+#include "net/express.h"
 #include "loop/clock.h"
 #include "net/link.h"
 #include "net/net_watches.h"
@@ -32,6 +34,7 @@ struct net_client {
     bool locks_local;
     struct conns *conns;
     struct links *links;
+    struct express_conns express;
     struct client_key key;
     struct links *asked;          /* for names only: what the engine has not asked for it must not hear of */
     uv_prepare_t prepare;
@@ -63,7 +66,19 @@ static void step(struct net_client *c, struct client_input in)
 
 static void on_tick(void *arg) { step(arg, (struct client_input){.kind = CLIENT_TICK}); }
 static void on_up(void *arg, const char *addr) { step(arg, (struct client_input){.kind = CLIENT_LINK_UP, .addr = addr}); }
-static void on_down(void *arg, const char *addr) { step(arg, (struct client_input){.kind = CLIENT_LINK_DOWN, .addr = addr}); }
+
+static void on_down(void *arg, const char *addr)
+{
+    struct net_client *c = arg;
+    express_drop(&c->express, addr);
+    step(c, (struct client_input){.kind = CLIENT_LINK_DOWN, .addr = addr});
+}
+
+static void on_busy(void *arg, const char *addr)
+{
+    struct net_client *c = arg;
+    client_link_busy(c->engine, addr, clock_boot_us());
+}
 
 static struct named *name_of(struct net_client *c, const char *addr)
 {
@@ -122,7 +137,7 @@ static bool on_trouble(void *arg, const char *addr, enum conn_trouble what)
 }
 
 static const struct links_events links_events = {
-    .hello = fill_hello, .up = on_up, .down = on_down, .message = on_message, .trouble = on_trouble};
+    .hello = fill_hello, .up = on_up, .down = on_down, .message = on_message, .trouble = on_trouble, .busy = on_busy};
 static const struct links_events asked_events = {.hello = fill_hello, .message = on_name, .trouble = on_trouble};
 
 /* ---- effects ---- */
@@ -145,14 +160,20 @@ static void send_to(struct net_client *c, const struct client_effect *e)
 {
     struct conn *conn = links_conn(c->links, e->addr);
     if (conn)
-        conn_send_msg(conn, e->message);
+        conn_send_msg(express_choose(&c->express, e->addr, conn, e->message), e->message);
+}
+
+static void disconnect(struct net_client *c, const char *addr)
+{
+    express_drop(&c->express, addr);
+    links_drop(c->links, addr);
 }
 
 static void carry_out(struct net_client *c, const struct client_effect *e)
 {
     switch (e->kind) {
     case CLIENT_CONNECT: links_want(c->links, e->addr); break;
-    case CLIENT_DISCONNECT: links_drop(c->links, e->addr); break;
+    case CLIENT_DISCONNECT: disconnect(c, e->addr); break;
     case CLIENT_SEND: send_to(c, e); break;
     case CLIENT_DONE: finish(c, e); break;
     case CLIENT_RECALL:
@@ -262,6 +283,8 @@ enum rgkv_err net_client_new(uv_loop_t *loop, const struct net_client_options *o
     c->key.named &= !o->key_optional;
     conns_guard(c->conns, &client_key_handshake, &c->key);
     c->links = links_new(loop, c->conns, &links_events, c);
+    c->express = (struct express_conns){.events = &links_events, .arg = c};
+    conns_pace_own(c->conns);
     c->asked = links_new(loop, c->conns, &asked_events, c);
     uv_prepare_init(loop, &c->prepare);
     uv_check_init(loop, &c->check);
@@ -413,6 +436,7 @@ void net_client_close(struct net_client *c, void (*closed)(void *arg), void *arg
     uv_close((uv_handle_t *)&c->prepare, on_handle_closed);
     uv_close((uv_handle_t *)&c->check, on_handle_closed);
     ticker_close(&c->ticker, on_ticker_closed);
+    express_drop_all(&c->express);
     links_close(c->links);
     links_close(c->asked);
     conns_close_all(c->conns);

@@ -1,6 +1,8 @@
 /* Finding leaders and placements: hints, rotation, refusals, moves, links, strangers, deadlines. */
 #include "tests/unit/client_fake.h"
 
+#include "client/urgent.h"
+
 #include <stdio.h>
 
 static const char *gid_102_first(const struct fake *f) { return f->groups[1].members[0].addr; }
@@ -124,6 +126,57 @@ static void a_silent_member_is_passed_over(void **state)
     fake_to(f, f->now + FAKE_SECOND * 7 / 10);
     assert_int_equal(f->n_sent, 2);
     assert_string_not_equal(f->sent[0].addr, f->sent[1].addr);
+    fake_free(f);
+}
+
+/* Time passes while bulk data moves on the link of the first request. */
+static void busy_for(struct fake *f, uint64_t us)
+{
+    for (uint64_t end_us = f->now + us; f->now < end_us;) {
+        fake_to(f, f->now + 50000);
+        client_link_busy(f->c, f->sent[0].addr, f->now);
+    }
+}
+
+static void no_second_copy_is_sent_while_bulk_data_moves(void **state)
+{
+    struct fake *f = fake_connected();
+    fake_know_shard(f, 0);
+    fake_get(f, 0, 0);
+    busy_for(f, 10 * FAKE_SECOND);
+    assert_int_equal(f->n_sent, 1);
+    fake_to(f, f->now + FAKE_SECOND * 6 / 10);
+    assert_int_equal(f->n_sent, 2);
+    fake_free(f);
+}
+
+static void a_lost_request_is_repeated_on_a_busy_link_once_a_later_one_is_answered(void **state)
+{
+    struct fake *f = fake_connected();
+    fake_know_shard(f, 0);
+    fake_get(f, 0, 0);
+    busy_for(f, FAKE_SECOND);
+    fake_get(f, 0, 0);
+    fake_reply(f, fake_last(f), RGKV_OK, NULL);
+    assert_int_equal(f->n_sent, 2);
+    busy_for(f, FAKE_SECOND * 6 / 10);
+    assert_int_equal(f->n_sent, 3);
+    fake_free(f);
+}
+
+static void a_renewal_is_repeated_on_a_busy_link_and_its_reply_proves_no_loss(void **state)
+{
+    struct fake *f = fake_connected();
+    fake_know_shard(f, 0);
+    fake_get(f, 0, 0);
+    busy_for(f, FAKE_SECOND);
+    fake_kv(f, &(struct kv_request){.op = KV_OWNER_RENEW}, 0);
+    busy_for(f, FAKE_SECOND);
+    assert_int_equal(fake_count(f, KV_OWNER_RENEW), 2);
+    assert_int_equal(client_urgency(&fake_last(f)->m), URGENCY_LEASE);
+    fake_reply(f, fake_last(f), RGKV_OK, NULL);
+    busy_for(f, FAKE_SECOND);
+    assert_int_equal(fake_count(f, KV_GET), 1);
     fake_free(f);
 }
 
@@ -862,6 +915,9 @@ int main(void)
         cmocka_unit_test(a_hint_is_followed_at_once_and_the_leader_is_remembered),
         cmocka_unit_test(without_a_hint_the_members_are_tried_in_turn_after_a_pause),
         cmocka_unit_test(a_silent_member_is_passed_over),
+        cmocka_unit_test(no_second_copy_is_sent_while_bulk_data_moves),
+        cmocka_unit_test(a_lost_request_is_repeated_on_a_busy_link_once_a_later_one_is_answered),
+        cmocka_unit_test(a_renewal_is_repeated_on_a_busy_link_and_its_reply_proves_no_loss),
         cmocka_unit_test(a_slow_leader_that_answers_others_is_asked_again),
         cmocka_unit_test(copies_grow_rarer_while_nobody_answers),
         cmocka_unit_test(a_link_that_goes_down_sends_one_request_to_look_for_the_leader_and_then_the_rest_in_order),

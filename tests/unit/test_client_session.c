@@ -222,6 +222,17 @@ static void a_full_disk_is_an_answer_unless_an_earlier_copy_may_have_been_applie
     fake_free(f);
 }
 
+static void a_renewal_passes_a_full_window(void **state)
+{
+    struct fake *f = fake_connected();
+    fake_know_shard(f, 0);
+    for (unsigned i = 0; i <= SESSION_WINDOW; i++)
+        fake_append(f, 0, "x", 0);
+    fake_kv(f, &(struct kv_request){.op = KV_OWNER_RENEW}, 0);
+    assert_int_equal(fake_count(f, KV_OWNER_RENEW), 1);
+    fake_free(f);
+}
+
 static void a_full_window_waits_in_order_and_moves_up_as_the_floor_does(void **state)
 {
     struct fake *f = fake_connected();
@@ -390,6 +401,7 @@ int main(void)
         cmocka_unit_test(B13_one_silent_copy_among_refused_ones_is_still_unknown),
         cmocka_unit_test(a_refusal_told_twice_closes_one_copy_only),
         cmocka_unit_test(a_full_disk_is_an_answer_unless_an_earlier_copy_may_have_been_applied),
+        cmocka_unit_test(a_renewal_passes_a_full_window),
         cmocka_unit_test(a_full_window_waits_in_order_and_moves_up_as_the_floor_does),
         cmocka_unit_test(a_read_does_not_overtake_the_queue_of_its_shard),
         cmocka_unit_test(a_cancelled_request_lets_the_floor_pass_and_is_answered_at_once),

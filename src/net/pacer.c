@@ -1,0 +1,71 @@
+#include "net/pacer.h"
+
+#include <sys/socket.h>
+
+#define LIMIT_MIN (8u << 10)
+#define UNUSED_FACTOR 8u /* A limit so far above the delivered rate is lifted. */
+
+struct pacer {
+    uv_timer_t timer;
+    int fd;
+    uint64_t limit, acked_bytes;
+    void (*moved)(void *arg);
+    void *arg;
+};
+
+/* The window is what the line holds with the allowed queue. A sender beyond it slows down in proportion. */
+uint64_t pacer_next_limit(uint64_t limit, const struct tcp_stats *s)
+{
+    uint64_t allowed_us = s->rtt_min_us + PACER_QUEUE_US;
+    uint64_t window = MAX(s->delivered_bytes_per_s * allowed_us / 1000000, PACER_FLIGHT_BYTES_MIN);
+    if (s->rtt_us > allowed_us && s->flight_bytes > window)
+        return MAX(s->delivered_bytes_per_s * window / s->flight_bytes, LIMIT_MIN);
+    limit += limit / 4;
+    return limit / UNUSED_FACTOR > s->delivered_bytes_per_s ? 0 : limit;
+}
+
+static void set_limit(struct pacer *p, uint64_t limit)
+{
+    uint32_t rate = limit ? (uint32_t)MIN(limit, UINT32_MAX) : UINT32_MAX;
+    if (limit != p->limit)
+        (void)setsockopt(p->fd, SOL_SOCKET, SO_MAX_PACING_RATE, &rate, sizeof(rate));
+    p->limit = limit;
+}
+
+static void on_sample(uv_timer_t *timer)
+{
+    struct pacer *p = timer->data;
+    struct tcp_stats stats = tcp_stats_of(p->fd);
+    bool moved = stats.acked_bytes > p->acked_bytes;
+    p->acked_bytes = stats.acked_bytes;
+    set_limit(p, pacer_next_limit(p->limit, &stats));
+    if (!stats.waiting && !p->limit)
+        uv_timer_stop(timer);
+    if (stats.waiting && moved)
+        p->moved(p->arg);
+}
+
+struct pacer *pacer_new(uv_tcp_t *tcp, void (*moved)(void *arg), void *arg)
+{
+    struct pacer *p = mem_alloc(sizeof(*p));
+    *p = (struct pacer){.fd = -1, .moved = moved, .arg = arg};
+    (void)uv_fileno((uv_handle_t *)tcp, &p->fd);
+    int rc = uv_timer_init(tcp->loop, &p->timer);
+    ASSERT(rc == 0);
+    p->timer.data = p;
+    return p;
+}
+
+void pacer_wake(struct pacer *p)
+{
+    if (!uv_is_active((uv_handle_t *)&p->timer))
+        uv_timer_start(&p->timer, on_sample, PACER_SAMPLE_MS, PACER_SAMPLE_MS);
+}
+
+static void on_closed(uv_handle_t *handle) { mem_free(handle->data); }
+
+void pacer_close(struct pacer *p)
+{
+    if (p)
+        uv_close((uv_handle_t *)&p->timer, on_closed);
+}
