@@ -19,7 +19,10 @@ static void node_archive(struct archive *a, struct watch_nodes *t, struct watch_
     uint64_t id = archive_number(a, 1, n ? n->id : 0);
     bool is_file = archive_number(a, 2, n && n->is_file);
     buf_put(&path, archive_bytes(a, 3, n ? bytes_str(n->path) : BYTES_EMPTY));
-    n = watch_node_get(t, id, buf_string(&path), is_file);
+    if (!n)
+        n = watch_node_new(t, id, buf_string(&path), is_file);
+    if (archive_number(a, ARCHIVE_OPTIONAL, n->displaced))
+        watch_node_displace(t, n);
     ARCHIVE_NUMBER(a, 4, n->lookups);
     ARCHIVE_PART(a, 5, target_archive, &n->target);
     ARCHIVE_NUMBER(a, 6, n->position.from);

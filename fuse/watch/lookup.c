@@ -7,6 +7,7 @@
  * So nobody can divert the watch of NAME by making a file NAME@5. */
 #include "fuse/watch/lookup.h"
 
+#include "fuse/call/root.h"
 #include "fuse/watch/reader.h"
 
 struct watch_nodes *watch_nodes_of(struct mount *m)
@@ -56,13 +57,57 @@ static struct stat stat_of(const struct mount *m, const struct watch_node *n)
                          .st_ctim = started};
 }
 
+struct getattr_call {
+    struct call call;
+    uint64_t id;
+};
+
+/* `a` is NULL for the attributes of the last lookup. */
+static void reply_attr(struct getattr_call *c, const struct kv_attr *a)
+{
+    struct watch_node *n = watch_node_by_id(c->call.m->watch_nodes, c->id);
+    if (!n || (a && n->target.path.len && a->ino != n->target.attr.ino)) {
+        call_reply_errno(&c->call, ESTALE);
+        return;
+    }
+    if (a) {
+        n->target.attr.mode = a->mode;
+        n->target.attr.uid = a->uid;
+        n->target.attr.gid = a->gid;
+    }
+    struct stat st = stat_of(c->call.m, n);
+    fuse_reply_attr(c->call.req, &st, 0);
+    call_end(&c->call);
+}
+
+static void root_found(struct call *call) { reply_attr((struct getattr_call *)call, &call->m->inodes.root->last); }
+
+static void dir_found(struct call *call, const struct client_effect *e)
+{
+    if (e->err == RGKV_NOT_FOUND || e->err == RGKV_NOT_DIR)
+        call_reply_errno(call, ESTALE);
+    else if (e->err)
+        call_reply_err(call, e->err, e->why);
+    else
+        reply_attr((struct getattr_call *)call, &e->reply->attr);
+}
+
+/* The kernel checks each lookup in a directory by this reply, and a program may have held the directory for long. So
+ * the store is read anew. The lines of a file are checked one by one, and its fstat(2) must work in an outage. */
 void watch_getattr(fuse_req_t req, fuse_ino_t id, struct fuse_file_info *fi)
 {
     const struct watch_node *n = watch_node_of(req, id);
     if (!n)
         return;
-    struct stat st = stat_of(fuse_req_userdata(req), n);
-    fuse_reply_attr(req, &st, 0);
+    struct getattr_call *c = call_begin(fuse_req_userdata(req), req, "getattr", sizeof *c);
+    c->id = id;
+    watch_note_path(&c->call, bytes_str(n->path));
+    if (n->is_file)
+        reply_attr(c, NULL);
+    else if (!n->target.path.len)
+        root_refresh(&c->call, root_found);
+    else
+        call_ask(&c->call, &(struct kv_request){.op = KV_STAT, .key = buf_bytes(&n->target.key)}, dir_found);
 }
 
 /* ---- names ---- */
@@ -112,7 +157,9 @@ static void reply(struct lookup_call *c, struct watch_target target, struct watc
 {
     struct mount *m = c->call.m;
     bool is_file = c->wants_file || target.attr.type != KV_DIR || position.from != WATCH_FROM_NOW;
-    struct watch_node *n = watch_node_get(m->watch_nodes, 0, (const char *)c->typed.data, is_file);
+    struct watch_node *n = watch_node_by_path(m->watch_nodes, (const char *)c->typed.data, is_file);
+    if (!n || (!is_file && n->target.attr.ino != target.attr.ino)) /* A held directory must not become another one. */
+        n = watch_node_new(m->watch_nodes, 0, (const char *)c->typed.data, is_file);
     watch_target_release(&n->target);
     n->target = target;
     n->position = position;

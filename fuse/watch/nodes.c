@@ -32,13 +32,29 @@ struct watch_node *watch_node_by_id(const struct watch_nodes *t, uint64_t id)
     return n;
 }
 
-struct watch_node *watch_node_get(struct watch_nodes *t, uint64_t id, const char *path, bool is_file)
+struct watch_node *watch_node_by_path(const struct watch_nodes *t, const char *path, bool is_file)
 {
-    struct watch_node *n, **table = is_file ? &t->files : &t->dirs;
+    struct watch_node *n, *table = is_file ? t->files : t->dirs;
+    HASH_FIND(by_path, table, path, strlen(path) + 1, n);
+    return n;
+}
+
+void watch_node_displace(struct watch_nodes *t, struct watch_node *n)
+{
+    struct watch_node **table = n->is_file ? &t->files : &t->dirs;
+    if (n->displaced)
+        return;
+    ASSERT(*table);
+    HASH_DELETE(by_path, *table, n);
+    n->displaced = true;
+}
+
+struct watch_node *watch_node_new(struct watch_nodes *t, uint64_t id, const char *path, bool is_file)
+{
+    struct watch_node *n = watch_node_by_path(t, path, is_file), **table = is_file ? &t->files : &t->dirs;
     size_t size = strlen(path) + 1;
-    HASH_FIND(by_path, *table, path, size, n);
     if (n)
-        return n;
+        watch_node_displace(t, n);
     n = mem_zalloc(sizeof(*n) + size);
     n->id = id ? id : WATCH_ID_MIN + t->n_made++;
     n->is_file = is_file;
@@ -56,13 +72,12 @@ static void node_free(struct watch_node *n)
 
 void watch_node_forget(struct watch_nodes *t, struct watch_node *n, uint64_t lookups)
 {
-    struct watch_node **table = n->is_file ? &t->files : &t->dirs;
     n->lookups -= MIN(n->lookups, lookups);
     if (n->lookups)
         return;
-    ASSERT(t->by_id && *table);
+    ASSERT(t->by_id);
     HASH_DELETE(by_id, t->by_id, n);
-    HASH_DELETE(by_path, *table, n);
+    watch_node_displace(t, n);
     node_free(n);
 }
 

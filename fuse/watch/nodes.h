@@ -32,6 +32,7 @@ void watch_target_release(struct watch_target *t);
 struct watch_node {
     uint64_t id, lookups;
     bool is_file;
+    bool displaced; /* A newer node has its path, so only its id finds it. */
     struct watch_target target;
     struct watch_position position;
     UT_hash_handle by_id, by_path;
@@ -53,9 +54,12 @@ struct watch_nodes {
 };
 
 void watch_nodes_release(struct watch_nodes *t);
-struct watch_node *watch_node_by_id(const struct watch_nodes *t, uint64_t id); /* Or NULL. */
-/* Finds a node, or makes one without lookups, which the caller must count or forget. id: 0, except for loading. */
-struct watch_node *watch_node_get(struct watch_nodes *t, uint64_t id, const char *path, bool is_file);
+struct watch_node *watch_node_by_id(const struct watch_nodes *t, uint64_t id);                      /* Or NULL. */
+struct watch_node *watch_node_by_path(const struct watch_nodes *t, const char *path, bool is_file); /* Or NULL. */
+/* Makes a node without lookups, which the caller must count or forget. It displaces any node of that path and kind.
+ * id: 0, except for loading. */
+struct watch_node *watch_node_new(struct watch_nodes *t, uint64_t id, const char *path, bool is_file);
+void watch_node_displace(struct watch_nodes *t, struct watch_node *n);
 void watch_node_forget(struct watch_nodes *t, struct watch_node *n, uint64_t lookups);
 
 void watch_retry_begin(struct watch_nodes *t, int tid, const char *path, uint64_t now_us);

@@ -206,20 +206,27 @@ static bool passes_all(const struct identity *user)
     return identity_can(user, CAP_DAC_READ_SEARCH) || identity_can(user, CAP_DAC_OVERRIDE);
 }
 
-static bool may_pass(const struct identity *user, const struct watch_guard *dir)
+/* The watch of a file shows only the name that its user has given, so it needs no right to list the directory. */
+static bool may_pass(const struct watch_reader *r, const struct watch_guard *dir)
 {
-    unsigned wanted = dir->watched ? R_OK | X_OK : X_OK;
+    const struct identity *user = &r->user;
+    unsigned wanted = dir->watched && r->track.is_dir ? R_OK | X_OK : X_OK;
     unsigned granted = dir->mode >> (user->uid == dir->uid ? 6 : identity_in_group(user, dir->gid) ? 3 : 0);
     return (granted & wanted) == wanted || passes_all(user);
 }
 
 /* The user could have found the name by listing, from the watched directory on, when the change was made. */
-static bool is_visible(const struct watch_reader *r, const struct watch_place *p)
+static bool may_reach(const void *reader, const struct watch_place *p)
 {
     for (unsigned i = 0; i < p->n_guards; i++)
-        if (!may_pass(&r->user, &p->guards[i]))
+        if (!may_pass(reader, &p->guards[i]))
             return false;
-    return p->watched;
+    return true;
+}
+
+static bool is_visible(const struct watch_reader *r, const struct watch_place *p)
+{
+    return p->watched && may_reach(r, p);
 }
 
 /* False: the user sees nothing of the event. */
@@ -244,7 +251,7 @@ static void release_held(struct watch_reader *r)
 {
     const struct kv_attr *root = &r->m->inodes.root->last;
     struct watch_guard guard = {root->mode, root->uid, root->gid, r->lists_root};
-    if (!needs_root_mode(r) || may_pass(&r->user, &guard))
+    if (!needs_root_mode(r) || may_pass(r, &guard))
         buf_put(&r->lines, buf_bytes(&r->held));
     buf_clear(&r->held);
     if (r->error == ENOBUFS)
@@ -319,7 +326,7 @@ static void stop(struct watch_reader *r, enum watch_end end, const char *why)
 
 static void changed(struct watch_reader *r, struct watch_event e)
 {
-    enum track_verdict verdict = watch_track_event(&r->track, &e);
+    enum track_verdict verdict = watch_track_event(&r->track, &e, may_reach, r);
     if (verdict == TRACK_FOREIGN) {
         stop(r, WATCH_END_NOT_RESUMABLE, "a directory of that path was renamed after that revision");
         return;

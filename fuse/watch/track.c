@@ -38,7 +38,8 @@ static struct watch_place watched_at(struct watch_place p, const struct buf *pat
     return p;
 }
 
-enum track_verdict watch_track_event(struct watch_track *t, struct watch_event *e)
+enum track_verdict watch_track_event(struct watch_track *t, struct watch_event *e,
+                                     bool (*may_reach)(const void *arg, const struct watch_place *p), const void *arg)
 {
     if (!t->path.len)
         return TRACK_GOES_ON;
@@ -50,8 +51,13 @@ enum track_verdict watch_track_event(struct watch_track *t, struct watch_event *
         return TRACK_GOES_ON;
     struct watch_place from = forth ? e->at : e->to, to = forth ? e->to : e->at;
     bool above = is_above(t, &from), goes_on = t->is_dir && to.path.len;
-    if (goes_on)
+    size_t hidden_below = t->hidden - MIN(t->hidden, from.path.len);
+    if (goes_on) {
         follow(t, &from, &to);
+        t->hidden = hidden_below || !may_reach(arg, &to) ? to.path.len + hidden_below : 0;
+    }
+    if (above && hidden_below) /* The line would show names below the renamed directory. */
+        return goes_on ? TRACK_GOES_ON : TRACK_ENDS;
     if (!above)
         return TRACK_GOES_ON;
     e->op = goes_on ? WATCH_RENAME : WATCH_MOVED_OUT;
@@ -65,6 +71,7 @@ void watch_track_archive(struct archive *a, struct watch_track *t)
     archive_buf(a, 1, &t->path);
     ARCHIVE_NUMBER(a, 2, t->is_dir);
     ARCHIVE_NUMBER(a, 3, t->opened);
+    ARCHIVE_NUMBER(a, 4, t->hidden);
 }
 
 void watch_track_release(struct watch_track *t)

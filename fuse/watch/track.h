@@ -11,6 +11,7 @@ struct watch_track {
     struct buf path; /* From the mount's root, after the last event. */
     bool is_dir;
     uint64_t opened;   /* The shard's revision at the start. A watch that resumes gets older events. */
+    size_t hidden;     /* So many bytes of the path come from a rename to a place that the user may not reach. */
     struct buf before; /* The previous path, which the last event may borrow. */
 };
 
@@ -21,7 +22,8 @@ enum track_verdict {
 };
 
 /* For a watch with `all_dir_moves`. Changes *e to the event that the program gets; it may have no watched place. */
-enum track_verdict watch_track_event(struct watch_track *t, struct watch_event *e);
+enum track_verdict watch_track_event(struct watch_track *t, struct watch_event *e,
+                                     bool (*may_reach)(const void *arg, const struct watch_place *p), const void *arg);
 void watch_track_archive(struct archive *a, struct watch_track *t);
 void watch_track_release(struct watch_track *t);
 
