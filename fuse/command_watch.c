@@ -1,7 +1,6 @@
 #include "fuse/command_watch.h"
 
 #include <fcntl.h>
-#include <fts.h>
 #include <getopt.h>
 #include <poll.h>
 #include <stdio.h>
@@ -12,6 +11,7 @@
 #include "base/quote.h"
 #include "fuse/command.h"
 #include "fuse/command_mount.h"
+#include "fuse/command_watch_list.h"
 #include "fuse/watch/line.h"
 
 #define READ_BYTES 65536u
@@ -24,8 +24,9 @@ struct watch_command {
     char *real;       /* The path without symbolic links. Owned. */
     size_t mount_len; /* The mount point is so many of its bytes. */
     int fd;
-    uint64_t listed;  /* The revision after the last listing. A rename up to it may have hidden files from that. */
-    struct buf input; /* The beginning of a line. */
+    struct stat st;          /* Of `real`. */
+    struct listing *listing; /* NULL without --list. */
+    struct buf input;        /* The beginning of a line. */
 };
 
 static int complain(const char *path, const char *sentence, int code)
@@ -116,16 +117,16 @@ static size_t mount_len_of(char *real, dev_t device)
 }
 
 /* From the mount's root. */
-static const char *within_mount(const struct watch_command *w, const char *real)
+static const char *within_mount(const struct watch_command *w)
 {
-    return real + w->mount_len + (real[w->mount_len] == '/');
+    return w->real + w->mount_len + (w->real[w->mount_len] == '/');
 }
 
 /* Returns a descriptor, or -1 and errno. */
-static int open_after(const struct watch_command *w, const char *after)
+static int open_after(const struct watch_command *w, const char *watched, const char *after)
 {
     struct buf path = {0};
-    buf_printf(&path, "%.*s/.ctrl/watch/%s@%s", (int)w->mount_len, w->real, within_mount(w, w->real), after);
+    buf_printf(&path, "%.*s/.ctrl/watch/%s@%s", (int)w->mount_len, w->real, watched, after);
     int fd = open(buf_string(&path), O_RDONLY | O_CLOEXEC), number = errno;
     buf_release(&path);
     errno = number;
@@ -135,14 +136,14 @@ static int open_after(const struct watch_command *w, const char *after)
 /* Returns an exit code. */
 static int open_watch(struct watch_command *w)
 {
-    struct stat st, typed;
+    struct stat typed;
     struct buf path = {0}, why = {0};
     w->real = realpath(w->path, NULL);
-    if (!w->real || stat(w->real, &st) || stat(w->path, &typed))
+    if (!w->real || stat(w->real, &w->st) || stat(w->path, &typed))
         return fail(w, errno);
-    if (S_ISDIR(st.st_mode) && st.st_ino != typed.st_ino) /* The kernel still has the old path of a directory. */
+    if (S_ISDIR(w->st.st_mode) && w->st.st_ino != typed.st_ino) /* The kernel still has its old path. */
         return complain(w->path, "the working directory was renamed: change to it again", COMMAND_REFUSED);
-    w->mount_len = mount_len_of(w->real, st.st_dev);
+    w->mount_len = mount_len_of(w->real, w->st.st_dev);
     buf_printf(&path, "%.*s", (int)w->mount_len, w->real);
     int code = COMMAND_OK;
     if (command_mount_check(buf_string(&path), &why))
@@ -151,7 +152,7 @@ static int open_watch(struct watch_command *w)
     buf_printf(&path, "/.ctrl/watch");
     if (!code && access(buf_string(&path), F_OK) && errno == ENOENT)
         code = complain(w->path, "the mount is of an older release: run rgkvfs upgrade", COMMAND_REFUSED);
-    if (!code && (w->fd = open_after(w, w->after)) < 0)
+    if (!code && (w->fd = open_after(w, within_mount(w), w->after)) < 0)
         code = fail(w, errno);
     buf_release(&path);
     buf_release(&why);
@@ -161,8 +162,9 @@ static int open_watch(struct watch_command *w)
 /* ---- lines ---- */
 
 /* `line` has no newline. */
-static void print_line(const struct watch_command *w, struct bytes line)
+static void print_line(void *arg, struct bytes line)
 {
+    const struct watch_command *w = arg;
     struct buf text = {0};
     if (!w->json || !watch_line_print_json(line, &text)) {
         buf_put(&text, line);
@@ -172,82 +174,25 @@ static void print_line(const struct watch_command *w, struct bytes line)
     buf_release(&text);
 }
 
-static void print_word(const struct watch_command *w, const char *word, uint64_t revision, const char *real)
-{
-    struct buf line = {0};
-    watch_line_print(word, revision, bytes_str(within_mount(w, real)), NULL, &line);
-    print_line(w, bytes_of(line.data, line.len - 1));
-    buf_release(&line);
-}
+static int open_now(void *arg, const char *path) { return open_after(arg, path, ""); }
 
-/* The watch reports a file that goes away meanwhile, and hides the directories that the user may not read. */
-static bool may_be_left_out(int number)
+static int list(struct watch_command *w, uint64_t revision)
 {
-    return number == ENOENT || number == ESTALE || number == ENOTDIR || number == EACCES;
-}
-
-/* The shard's revision now. It is 0 for the root, which has none, and UINT64_MAX if the path has gone. */
-static uint64_t present_revision(const struct watch_command *w)
-{
-    char line[64] = "";
-    int fd = open_after(w, "");
-    if (fd < 0)
-        return UINT64_MAX;
-    ssize_t n = read(fd, line, sizeof line - 1);
-    close(fd);
-    return n > 0 ? strtoull(line + strlen(WATCH_LINE_READY), NULL, 10) : UINT64_MAX;
-}
-
-/* Returns 0 or an errno. */
-static int list(struct watch_command *w, char *top, uint64_t revision)
-{
-    int number = 0;
-    FTS *tree = fts_open((char *[]){top, NULL}, FTS_PHYSICAL | FTS_NOCHDIR | FTS_NOSTAT | FTS_XDEV, NULL);
-    if (!tree)
-        return errno;
-    for (FTSENT *e; !number && (e = fts_read(tree));) {
-        bool failed = e->fts_info == FTS_DNR || e->fts_info == FTS_ERR || e->fts_info == FTS_NS;
-        if (e->fts_info == FTS_D && faccessat(AT_FDCWD, e->fts_path, X_OK, AT_EACCESS) && errno == EACCES)
-            fts_set(tree, e, FTS_SKIP);
-        if (failed && !may_be_left_out(e->fts_errno))
-            number = e->fts_errno;
-        else if (!failed && e->fts_info != FTS_DP && (e->fts_level > 0 || e->fts_info != FTS_D))
-            print_word(w, WATCH_LINE_EXISTS, revision, e->fts_path);
-    }
-    fts_close(tree);
-    w->listed = present_revision(w);
-    return number;
-}
-
-/* A rename during a listing may have taken files from the part that was still to come to the part that was done. So its
- * targets are listed again. Returns 0 or an errno. */
-static int list_renamed(struct watch_command *w, struct bytes line)
-{
-    struct bytes word = bytes_take_word(&line, " ");
-    bool exchanges = bytes_eq(word, bytes_str(watch_op_word(WATCH_EXCHANGE)));
-    if (!w->listed || (!exchanges && !bytes_eq(word, bytes_str(watch_op_word(WATCH_RENAME)))))
-        return 0;
-    uint64_t revision = strtoull((const char *)bytes_take_word(&line, " ").data, NULL, 10);
-    struct buf name = {0}, path = {0};
-    int number = 0;
-    for (unsigned i = 0; !number && revision <= w->listed && quote_take_name(&line, &name); i++, buf_clear(&name)) {
-        buf_clear(&path);
-        buf_printf(&path, "%.*s/%s", (int)w->mount_len, w->real, buf_string(&name));
-        if (i || exchanges)
-            number = list(w, (char *)buf_string(&path), revision);
-    }
-    buf_release(&name);
-    buf_release(&path);
-    return number;
+    w->listing = listing_new(bytes_of(w->real, w->mount_len), within_mount(w), &w->st,
+                             &(struct listing_hooks){print_line, open_now, w});
+    return listing_begin(w->listing, revision);
 }
 
 /* The watch runs already, so no change falls between the listing and the lines that follow. Returns 0 or an errno. */
 static int announce(struct watch_command *w, const char *revision_text)
 {
     uint64_t revision = strtoull(revision_text, NULL, 10);
-    int number = w->list ? list(w, w->real, revision) : 0;
+    int number = w->list ? list(w, revision) : 0;
+    struct buf line = {0};
+    watch_line_print(WATCH_LINE_READY, revision, bytes_str(within_mount(w)), NULL, &line);
     if (w->ready && !number)
-        print_word(w, WATCH_LINE_READY, revision, w->real);
+        print_line(w, bytes_of(line.data, line.len - 1));
+    buf_release(&line);
     return number;
 }
 
@@ -264,7 +209,7 @@ static int print_input(struct watch_command *w)
             number = announce(w, (const char *)line.data + strlen(ready));
         } else {
             print_line(w, line);
-            number = list_renamed(w, line);
+            number = w->listing ? listing_follow(w->listing, line) : 0;
         }
     }
     memmove(w->input.data, rest.data, rest.len);
@@ -284,6 +229,8 @@ static int follow(struct watch_command *w)
     uint8_t block[READ_BYTES];
     int number = *w->after ? announce(w, w->after) : 0;
     while (!number) {
+        if (w->listing)
+            listing_settle(w->listing);
         if (fflush(stdout))
             return complain("standard output", strerror(errno), COMMAND_REFUSED);
         ssize_t n = output_is_closed(w) ? 0 : read(w->fd, block, sizeof block);
@@ -307,6 +254,7 @@ int command_watch(int argc, char *const *argv)
         code = follow(&w);
     if (w.fd >= 0)
         close(w.fd);
+    listing_free(w.listing);
     free(w.real);
     buf_release(&w.input);
     return code;

@@ -1,5 +1,6 @@
 """The cases of watch.sh: programs change files on the mount `a`, and watch them on `b`. cases.py runs them."""
-import fcntl, json, select, signal, subprocess, threading
+import fcntl, json, random, select, signal, subprocess, threading
+from collections.abc import Callable
 
 RGKVFS = os.environ["RGKVFS"]
 RENAME_EXCHANGE, AT_FDCWD = 2, -100
@@ -302,6 +303,131 @@ def list_finds_the_files_that_a_rename_hides_from_it(a, b):
         assert any(line.startswith("exists") and line.endswith(path) for line in seen), f"{path} is missing"
 
 
+class Copy:
+    """The paths that a program gets from the lines of --list. With `anew` it empties a directory at its `exists`, and
+    ignores removals; else it only adds at `exists`."""
+
+    def __init__(self, anew: bool) -> None:
+        self.anew, self.paths = anew, set()
+
+    def take(self, path: str) -> set[str]:
+        below = {p for p in self.paths if p == path or p.startswith(path + "/")}
+        self.paths -= below
+        return {p[len(path):] for p in below} | {""}
+
+    def apply(self, op: str, path: str, to: str = "") -> None:
+        if op in ("moved-in", "moved-out") or (op == "exists" and self.anew): self.take(path)
+        if op in ("exists", "create", "mkdir", "moved-in"): self.paths.add(path)
+        if op in ("remove", "rmdir") and not self.anew: self.paths.discard(path)
+        if op in ("rename", "exchange"):
+            forth, back = self.take(path), self.take(to)
+            self.paths |= {to + p for p in forth} | {path + p for p in back if op == "exchange"}
+
+
+def exchange(one: str, other: str) -> None:
+    checked(libc.renameat2(AT_FDCWD, one.encode(), AT_FDCWD, other.encode(), RENAME_EXCHANGE))
+
+
+def paths_below(top: str) -> set[str]:
+    return {os.path.relpath(f"{at}/{name}", top_a) for at, dirs, files in os.walk(top) for name in dirs + files}
+
+
+def copies_after(watched: str, disturb: Callable[[], str], styles: tuple[bool, ...] = (False, True)) -> None:
+    """Calls `disturb` while the listing waits for room in its pipe. It returns the directory to compare, on `a`."""
+    out, into = os.pipe()
+    fcntl.fcntl(into, fcntl.F_SETPIPE_SZ, 4096)
+    process, lines = subprocess.Popen([RGKVFS, "watch", "--list", "--json", watched], stdout=into), Lines(out)
+    events = [json.loads(lines.next())]
+    top = disturb()
+    for fence in "one", "two":  # A listing may find the first.
+        make(f"{top}/{fence}")
+        while (events[-1]["op"], events[-1]["path"]) != ("create", os.path.relpath(f"{top}/{fence}", top_a)):
+            events.append(json.loads(lines.next()))
+    process.kill()
+    for anew in styles:
+        copy = Copy(anew)
+        for e in events: copy.apply(e["op"], e["path"], e.get("to", ""))
+        inner = os.path.relpath(top, top_a) + "/"
+        equal((anew, {p for p in copy.paths if p.startswith(inner)} ^ paths_below(top)), (anew, set()))
+
+
+def site(top: str) -> None:
+    """The lines for the directory `m` do not fit into the pipe. The listing has passed `a` then, and not `z`."""
+    for name in "a/live", "a/next", "z/live", "z/next":
+        os.makedirs(f"{top}/{name}/sub"), make(f"{top}/{name}/sub/{name.replace('/', '-')}")
+    os.mkdir(f"{top}/m")
+    for n in range(60): make(f"{top}/m/{n:0250}")
+
+
+@case
+def list_gives_a_true_copy_whatever_is_renamed_meanwhile(a, b):
+    site(f"{a}/site")
+    for name in "spare", "other": os.makedirs(f"{a}/{name}/d"), make(f"{a}/{name}/d/{name}")
+    rounds = [
+        [(os.rename, "site/z/live", "site/z/old"), (os.rename, "site/z/next", "site/z/live")],
+        [(exchange, "site/z/live", "site/z/old")],
+        [(exchange, "site/a/live", "site/z/live"), (os.rename, "site/z/live", "site/a/new")],
+        [(os.rename, "site/z/old", "out"), (os.rename, "spare", "site/z/old"), (os.rename, "out", "site/a/in")],
+        [(exchange, "other", "site/a/in"), (os.rename, "site/a/in", "site/z/in"), (os.rename, "other", "site/a/in")],
+        [(os.rename, "site/z/in/d/other", "site/z/file"), (os.rename, "site/z/file", "site/z/moved"),
+         (os.rename, "site/z/old", "site/z/file")],
+    ]
+    for changes in rounds:
+        copies_after(f"{b}/site", lambda: [[call(f"{a}/{x}", f"{a}/{y}") for call, x, y in changes], f"{a}/site"][1])
+        os.unlink(f"{a}/site/one"), os.unlink(f"{a}/site/two")
+
+
+@case
+def list_follows_the_watched_directory_when_another_takes_its_name(a, b):
+    live, successor = f"{a}.live", f"{a}.next"  # Top-level directories have their own revisions.
+    site(live), os.makedirs(f"{successor}/z/live/foreign")
+
+    def disturb() -> str:
+        os.rename(live, f"{a}.old"), os.rename(successor, live), os.rename(f"{a}.old/z/live", f"{a}.old/z/old")
+        return f"{a}.old"
+    copies_after(f"{b}.live", disturb)
+
+
+@case
+def list_of_the_root_gives_a_true_copy(a, b):
+    site(a)
+    copies_after(top_b, lambda: (os.rename(f"{a}/z/live", f"{a}/z/old"), os.rename(f"{a}/z/next", f"{a}/z/live"), a)[2])
+
+
+@case
+def list_gives_a_true_copy_under_random_changes(a, b):
+    top, seed = f"{a}/site", random.randrange(1 << 32)
+    dice = random.Random(seed)
+    os.mkdir(f"{a}/out"), site(top)
+
+    def any_path() -> str:
+        path = dice.choice([f"{a}/out", f"{top}/a", f"{top}/z"]) + "/" + dice.choice(["live", "next"])
+        while os.path.isdir(path) and dice.random() < 0.5: path += "/" + dice.choice(["live", "sub"])
+        return path
+
+    def disturb() -> str:
+        for _ in range(40):
+            call = dice.choice([os.mkdir, os.mkdir, make, os.unlink, os.rmdir, os.rename, os.rename, exchange])
+            outcome(call, *(any_path() for _ in range(2 if call in (os.rename, exchange) else 1)))
+        return top
+    for _ in range(15 if FULL else 3):
+        try: copies_after(f"{b}/site", disturb, (False,))
+        except AssertionError as e: raise AssertionError(f"seed {seed}: {e}")
+        os.unlink(f"{top}/one"), os.unlink(f"{top}/two")
+
+
+@case
+def list_shows_a_directory_that_moves_in_later_and_no_more(a, b):
+    os.mkdir(f"{a}/in"), os.makedirs(f"{a}/out/d"), make(f"{a}/out/d/f"), make(f"{a}/out/g")
+    process, lines = command("--list", f"{b}/in")
+    lines.take("ready in")
+    os.rename(f"{a}/out/g", f"{a}/in/g"), os.rename(f"{a}/out/d", f"{a}/in/d")
+    lines.take("moved-in in/g", "moved-in in/d", "exists in/d", "exists in/d/f")
+    os.rename(f"{a}/in/d", f"{a}/in/e"), make(f"{a}/in/h")
+    lines.take("rename in/d in/e", "create in/h")
+    process.kill()
+
+
 @case
 def list_leaves_out_the_names_that_the_watch_hides(a, b):
     os.mkdir(f"{a}/unsearched", 0o744), make(f"{a}/unsearched/f")
@@ -341,6 +467,61 @@ def a_user_sees_only_the_names_that_he_could_list(a, b):
     lines.take("create group/f", "create own/f", "moved-in f", "moved-out f", "attr private", "remove private/g")
     below.take("create unlisted/open/f")
     everything.take("create private/f")
+
+
+@case
+def a_file_can_be_watched_in_a_directory_that_its_user_cannot_list(a, b):
+    os.mkdir(f"{a}/home", 0o711), put(f"{a}/home/f")
+    become(4444)
+    lines = watch(f"{b}/home/f")
+    os.seteuid(0), os.setegid(0)
+    put(f"{a}/home/f", b"x"), make(f"{a}/home/other"), os.rename(f"{a}/home/f", f"{a}/home/secret")
+    os.chmod(f"{a}/home", 0o700), make(f"{a}/home/f"), os.chmod(f"{a}/home", 0o711), os.unlink(f"{a}/home/f")
+    lines.take("write home/f", "moved-out home/f", "remove home/f")
+
+
+def names_found(directory: int, *names: str) -> list[str]:
+    """For each name "found", or the errno that a user gets below a descriptor."""
+    become(4444)
+    results = [outcome(lambda: os.stat(name, dir_fd=directory) and "found") for name in names]
+    os.seteuid(0), os.setegid(0)
+    return results
+
+
+@case
+def a_held_directory_follows_later_modes_and_owners(a, b):
+    os.mkdir(f"{a}/d"), make(f"{a}/d/f")
+    held = os.open(watch_path(f"{b}/d"), os.O_RDONLY | os.O_DIRECTORY)
+    os.chdir(watch_path(f"{b}/d"))
+    for mode, owner, wanted in [(0o755, 0, ["found", "ENOENT"]), (0o700, 0, ["EACCES"] * 2),
+                                (0o700, 4444, ["found", "ENOENT"]), (0o700, 0, ["EACCES"] * 2)]:
+        os.chmod(f"{a}/d", mode), os.chown(f"{a}/d", owner, 0)
+        for directory in held, AT_FDCWD: equal(names_found(directory, "f", "none"), wanted)
+
+
+@case
+def a_held_directory_does_not_become_the_one_that_takes_its_path(a, b):
+    os.makedirs(f"{a}/x/d"), make(f"{a}/x/d/f")
+    held = os.open(watch_path(f"{b}/x/d"), os.O_PATH | os.O_DIRECTORY)
+    os.rename(f"{a}/x", f"{a}/old")
+    os.mkdir(f"{a}/x", 0o700), os.mkdir(f"{a}/x/d"), make(f"{a}/x/d/secret")
+    os.stat(watch_path(f"{b}/x/d/secret"))
+    equal(names_found(held, "f", "secret"), ["found", "ENOENT"])
+    subprocess.run([RGKVFS, "upgrade", top_b], check=True, stdout=subprocess.DEVNULL)
+    os.stat(watch_path(f"{b}/x/d/secret"))
+    equal(names_found(held, "f", "secret"), ["found", "ENOENT"])
+
+
+@case
+def an_open_watch_does_not_show_where_its_directory_was_hidden(a, b):
+    os.mkdir(f"{a}/d"), os.mkdir(f"{a}/private", 0o700)
+    become(4444)
+    lines = watch(f"{b}/d")
+    os.seteuid(0), os.setegid(0)
+    os.rename(f"{a}/d", f"{a}/private/secret"), make(f"{a}/private/secret/f")
+    os.rename(f"{a}/private", f"{a}/renamed"), os.rename(f"{a}/renamed", f"{a}/again")
+    os.rename(f"{a}/again/secret", f"{a}/back")
+    lines.take("moved-out d", "moved-in back")
 
 
 @case
