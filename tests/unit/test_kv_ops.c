@@ -1,6 +1,8 @@
 /* What each command does, and what it refuses. */
 #include "tests/unit/kv_help.h"
 
+#include "kv/watch/history.h"
+
 static void a_put_is_read_back_with_its_attributes(void **state)
 {
     struct rig *r = rig_new(1);
@@ -757,6 +759,35 @@ static void a_page_does_not_go_on_behind_a_name_that_no_key_of_that_directory_ha
     rig_free(r);
 }
 
+static bool event_row_is_valid(uint32_t format, enum watch_op op, bool unclosed)
+{
+    static const uint8_t first_slot[] = {0, 0, 'W', 0, 0, 0, 0};
+    struct buf row = {0};
+    watch_record_put(&row, &(struct watch_record){.op = op, .file = {2, KV_FILE}, .unclosed = unclosed});
+    bool valid = watch_row_valid(format, bytes_of(first_slot, sizeof first_slot), buf_bytes(&row));
+    buf_release(&row);
+    return valid;
+}
+
+static void closes_and_their_rows_need_their_format(void **state)
+{
+    struct rig *r = rig_new_first(1);
+    for (uint32_t format = FORMAT_WATCHES; format <= FORMAT_RECOVERY; format++) {
+        bool known = format == FORMAT_RECOVERY;
+        struct kv_request unclosed = {.op = KV_PUT, .key = bytes_str("f"), .flags = KV_UNCLOSED};
+        struct kv_request closed = {.op = KV_SETATTR, .key = bytes_str("f"), .flags = KV_CLOSED};
+        assert_int_equal(rig_apply(r, &(struct kv_command){.kind = KV_FORMAT, .epoch = format}), RGKV_OK);
+        if (!known)
+            rig_serve_all(r);
+        assert_int_equal(rig_do(r, unclosed), known ? RGKV_OK : RGKV_INVALID);
+        assert_int_equal(rig_do(r, closed), known ? RGKV_OK : RGKV_INVALID);
+        assert_true(event_row_is_valid(format, WATCH_WRITE, false));
+        assert_int_equal(event_row_is_valid(format, WATCH_WRITE, true), known);
+        assert_int_equal(event_row_is_valid(format, WATCH_CLOSE, false), known);
+    }
+    rig_free(r);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -794,6 +825,7 @@ int main(void)
         cmocka_unit_test(the_applied_row_is_what_the_last_finish_before_the_save_said),
         cmocka_unit_test(what_was_not_saved_is_read_but_not_in_the_table),
         cmocka_unit_test(a_row_that_changes_often_is_written_once),
+        cmocka_unit_test(closes_and_their_rows_need_their_format),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
