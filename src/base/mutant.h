@@ -117,6 +117,7 @@
     X(frozenrenew,           "a group confirms lock sessions in a shard that it does not serve")                 \
     X(hot,                   "a new leader takes all leases for expired")                                        \
     X(hotmove,               "the new group of a shard takes all its leases for expired")                        \
+    X(silence_kept,          "P42: a renewal is confirmed while the log has its session as silent")              \
     X(margin,                "a lease expires while its mount still trusts it")                                  \
     X(norecall,              "a change recalls no read lease")                                                   \
     X(pending,               "a read is answered while its shard has open recalls")                              \

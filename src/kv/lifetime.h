@@ -15,6 +15,7 @@
 
 #include "base/bytes.h"
 
+#define OWNER_RENEW_US 1000000u /* Between two renewals of an owner session. */
 #define LIFETIME_TTL_XATTR "user.rgkv.ttl"
 #define LIFETIME_OWNER_XATTR "user.rgkv.owner"
 #define LIFETIME_OWNER_VALUE "mount"  /* A mount adds a space and its host, for operators. */

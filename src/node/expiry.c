@@ -3,6 +3,7 @@
 #include <ctype.h>
 
 #include "node/internal.h"
+#include "node/silences.h"
 
 /* The host comes from a mount, and must not break the line. */
 static void log_expiry(struct node *n, const struct replica *r, const struct lock_session *s)
@@ -48,6 +49,7 @@ static void notice(const struct node *n, struct replica *r)
 void expiry_tick(struct node *n, struct replica *r)
 {
     struct expiry *e = &r->expiry;
+    silences_tick(n, r);
     switch (e->step) {
     case EXPIRY_IDLE:
         if (is_due(&r->leases))
@@ -65,7 +67,7 @@ void expiry_tick(struct node *n, struct replica *r)
     }
 }
 
-uint64_t expiry_deadline_us(const struct replica *r)
+static uint64_t step_deadline_us(const struct replica *r)
 {
     const struct leases *l = &r->leases;
     if (r->expiry.step == EXPIRY_NOTICED)
@@ -74,3 +76,5 @@ uint64_t expiry_deadline_us(const struct replica *r)
         return UINT64_MAX;
     return l->clock_read_us + (l->due_us - MIN(l->due_us, l->clock_us));
 }
+
+uint64_t expiry_deadline_us(const struct replica *r) { return MIN(step_deadline_us(r), silences_deadline_us(r)); }

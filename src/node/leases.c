@@ -2,9 +2,12 @@
 
 #include "base/array.h"
 #include "base/mutant.h"
+#include "kv/lifetime.h"
+#include "kv/lock/silence.h"
 #include "node/internal.h"
 
 #define REPORT_BYTES_MAX (32u << 20) /* Of all leases of a replica. Further locks are only counted. */
+#define INTERVAL_MAX_US 2000000u     /* A mount gives a slower renewal up. */
 
 const struct lock_session *leases_next_session(const struct replica *r, const struct lock_session *s,
                                                unsigned *position)
@@ -129,7 +132,7 @@ static void drop_ended(struct replica *r, uint32_t shard)
     of->n = kept;
 }
 
-/* A new session begins with `silence_us`. Tokens grow, so it follows all sessions that have leases. */
+/* A new lease begins with its logged silence, or `silence_us`. Tokens grow, so it follows all other leases. */
 static void update_shard(struct node *n, struct replica *r, uint32_t shard, uint64_t silence_us)
 {
     struct leases *l = &r->leases;
@@ -141,16 +144,19 @@ static void update_shard(struct node *n, struct replica *r, uint32_t shard, uint
     }
     drop_ended(r, shard);
     struct shard_leases *of = &l->shards[shard];
-    uint64_t heard_us = read_clock_us(n, l) - silence_us;
+    uint64_t now_us = read_clock_us(n, l);
     const struct lock_session *s = kv_lock_session_after(r->kv, shard, 0);
     for (unsigned i = 0; s; i++, s = kv_lock_session_after(r->kv, shard, s->token)) {
         if (i == of->n) {
             ARRAY_RESERVE_ONE(of->leases, of->n, of->cap);
             of->leases[of->n++] = (struct lease){.token = s->token,
                                                  .client = s->client,
-                                                 .heard_us = heard_us,
+                                                 .heard_us = now_us - MAX(silence_us, s->silence_us),
+                                                 .renewed_us = now_us,
+                                                 .silence_index = l->silences_index,
                                                  .owns_files = s->dir == LOCK_OWNER};
             l->n_leases++;
+            l->silences_due_us = MIN(l->silences_due_us, now_us + LEASE_RENEW_US);
         }
         struct lease *lease = &of->leases[i];
         ASSERT(lease->token == s->token);
@@ -209,6 +215,38 @@ static void count_losses(struct node *n, struct replica *r, const struct kv_requ
     update_shard(n, r, q->shard, 0);
 }
 
+bool leases_are_own(const struct replica *r)
+{
+    struct raft_status raft;
+    raft_status(r->raft, &raft);
+    return raft.role == RAFT_LEADER && raft.term == r->applied.term;
+}
+
+/* An earlier leader has logged these, so this one has confirmed nothing yet. */
+static void inherit_silences(struct node *n, struct replica *r, struct bytes silences)
+{
+    struct reader in = reader_of(silences);
+    for (struct session_silence named; session_silence_next(&in, &named);) {
+        struct lease *lease = find(&r->leases, named.shard, named.token);
+        const struct lock_session *s = lease ? kv_lock_session(r->kv, named.shard, named.token) : NULL;
+        if (!s)
+            continue;
+        lease->heard_us = read_clock_us(n, &r->leases) - s->silence_us;
+        mark_stale(n, r, named.shard);
+    }
+}
+
+void leases_note_silences(struct leases *l, struct bytes silences, uint64_t index)
+{
+    struct reader in = reader_of(silences);
+    for (struct session_silence named; session_silence_next(&in, &named);) {
+        struct lease *lease = find(l, named.shard, named.token);
+        ASSERT(lease);
+        lease->silence_index = index;
+    }
+    l->silences_index = index;
+}
+
 void leases_applied(struct node *n, struct replica *r, const struct kv_command *c)
 {
     const struct lock_change *change;
@@ -216,6 +254,8 @@ void leases_applied(struct node *n, struct replica *r, const struct kv_command *
         return;
     for (size_t i = 0; (change = kv_lock_change_at(r->kv, i)); i++)
         mark_stale(n, r, change->shard);
+    if (c->kind == KV_SILENCES && !leases_are_own(r))
+        inherit_silences(n, r, c->silences);
     if (c->kind != KV_REQUEST) {
         /* One run may freeze and thaw a shard, so its state is followed at once. */
         if (c->kind >= KV_IMPORT && c->kind <= KV_COPY_SUM)
@@ -276,8 +316,26 @@ void leases_confirm(struct node *n, struct replica *r, const struct lock_renewal
     struct lease *lease = find(&r->leases, renewal->shard, renewal->token);
     if (!lease) /* Its silence will begin later than now. */
         return;
-    lease->heard_us = read_clock_us(n, &r->leases);
+    uint64_t now_us = read_clock_us(n, &r->leases);
+    lease->gaps_us[0] = lease->gaps_us[1];
+    lease->gaps_us[1] = now_us - lease->renewed_us;
+    lease->heard_us = lease->renewed_us = now_us;
+    r->leases.silences_due_us = MIN(r->leases.silences_due_us, now_us + lease_interval_us(lease));
     keep_report(&r->leases, lease, renewal, n->now_us);
+}
+
+void leases_end_silence(struct node *n, struct replica *r, const struct lock_session *s)
+{
+    struct lease *lease = find(&r->leases, s->shard, s->token);
+    if (lease)
+        lease->heard_us = read_clock_us(n, &r->leases);
+}
+
+/* A mount behind a slow link renews less often. One late renewal does not show that. */
+uint64_t lease_interval_us(const struct lease *lease)
+{
+    uint64_t seen_us = MIN(MIN(lease->gaps_us[0], lease->gaps_us[1]), INTERVAL_MAX_US);
+    return MAX(seen_us, lease->owns_files ? OWNER_RENEW_US : LEASE_RENEW_US);
 }
 
 /* ---- entries ---- */

@@ -1,6 +1,6 @@
-/* What a leader knows about the lock sessions of the shards that it serves (kv/lock/protocol.h). Nothing here is
- * logged: a lease begins when the leader first sees its session, and goes with the session, the shard or the
- * leadership. So silence counts from the election or the shard's activation at the earliest.
+/* What a leader knows about the lock sessions of the shards that it serves (kv/lock/protocol.h). A lease begins
+ * when the leader first sees its session, and goes with the session, the shard or the leadership. Its silence then
+ * begins with the session's logged one (silences.h), so the time without a leader does not count.
  *
  * Silence is measured on the *lease clock*, which leaves out stalls of the node. A node that was frozen could not
  * confirm renewals, and its mounts need time to connect again. */
@@ -23,9 +23,12 @@ struct lease_report { /* From the last confirmed renewal. */
 
 struct lease {
     uint64_t token, client;
-    uint64_t heard_us; /* Start of the silence, on the lease clock. */
-    bool owns_files;   /* It is of an owner session (kv/lifetime.h). */
-    bool ending;       /* The session was ending at the last update. */
+    uint64_t heard_us;      /* Start of the silence, on the lease clock. */
+    uint64_t renewed_us;    /* The last confirmation, or the start of the lease. */
+    uint64_t gaps_us[2];    /* Between the last three of those times. */
+    uint64_t silence_index; /* Of the last KV_SILENCES that may name the session. */
+    bool owns_files;        /* It is of an owner session (kv/lifetime.h). */
+    bool ending;            /* The session was ending at the last update. */
     struct lease_report report;
 };
 
@@ -49,6 +52,8 @@ struct leases {
     uint64_t n_held, n_waiting, report_bytes; /* Sums over the reports. */
     uint64_t clock_us, clock_read_us;         /* The lease clock, and the node's time when it had that value. */
     uint64_t due_us;                          /* No lease expires before this time on the lease clock. */
+    uint64_t silences_due_us;                 /* No KV_SILENCES is needed before this time on the lease clock. */
+    uint64_t silences_index;                  /* Of the last one that this leader has proposed. */
     uint64_t endings;                         /* Grows when a session is first seen to be ending. */
     struct proposed_expiry expiries[EXPIRIES_MAX];
     unsigned n_expiries;
@@ -65,6 +70,11 @@ uint64_t leases_deadline_us(const struct leases *l);   /* The next tick that the
 
 /* Ends the silence of a live session, and keeps its reports. These must be valid. */
 void leases_confirm(struct node *n, struct replica *r, const struct lock_renewal *renewal);
+
+void leases_end_silence(struct node *n, struct replica *r, const struct lock_session *s); /* Without a confirmation. */
+uint64_t lease_interval_us(const struct lease *lease); /* At which its renewals are expected. */
+bool leases_are_own(const struct replica *r);          /* It leads, and has applied all entries of earlier leaders. */
+void leases_note_silences(struct leases *l, struct bytes silences, uint64_t index); /* They were proposed there. */
 
 /* The time on the lease clock at which the session expires. UINT64_MAX: it is ending, or about to. */
 uint64_t leases_expiry_us(const struct replica *r, const struct lock_session *s);

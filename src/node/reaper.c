@@ -2,6 +2,7 @@
 
 #include "base/mutant.h"
 #include "node/internal.h"
+#include "node/silences.h"
 
 #define BATCH_MAX 256u        /* Entries that are proposed at once. */
 #define LOG_TIME_US 500000u   /* A change of leader loses at most so much time, and that of the election. */
@@ -79,8 +80,24 @@ void reaper_tick(struct node *n, struct replica *r)
 
 /* ---- owners ---- */
 
-void reaper_renew_owner(struct node *n, struct replica *r, uint64_t client, struct kv_reply *ret_reply)
+static bool is_admitted(struct node *n, struct replica *r, uint64_t client)
 {
+    bool admitted = true;
+    uint32_t shard;
+    for (unsigned i = 0; kv_lock_shard_at(r->kv, i, &shard); i++) {
+        const struct lock_session *s = replica_serves_shard(r, shard) ? kv_owner_session(r->kv, shard, client) : NULL;
+        if (s && !MUTANT(owner_unheard))
+            admitted &= silences_admit(n, r, s);
+    }
+    if (!admitted)
+        silences_tick(n, r);
+    return admitted;
+}
+
+bool reaper_renew_owner(struct node *n, struct replica *r, uint64_t client, struct kv_reply *ret_reply)
+{
+    if (!is_admitted(n, r, client))
+        return false;
     buf_clear(&n->scratch);
     for (uint32_t shard = 0; shard < kv_nshards(r->kv); shard++) {
         if (!replica_serves_shard(r, shard))
@@ -92,4 +109,5 @@ void reaper_renew_owner(struct node *n, struct replica *r, uint64_t client, stru
         owner_status_put(&n->scratch, &status);
     }
     *ret_reply = (struct kv_reply){.data = buf_bytes(&n->scratch)};
+    return true;
 }

@@ -16,7 +16,7 @@ struct reaper {
 void reaper_tick(struct node *n, struct replica *r); /* At each tick, and after a run of entries. */
 /* The node's clock has advanced by `step_us` at once, and nothing was logged with the new time yet. */
 void reaper_clock_stepped(struct node *n, uint64_t step_us);
-/* KV_OWNER_RENEW, after its read round. The reply's data borrows from n->scratch. */
-void reaper_renew_owner(struct node *n, struct replica *r, uint64_t client, struct kv_reply *ret_reply);
+/* KV_OWNER_RENEW, after its read round. The reply's data borrows from n->scratch. False: as renew_serve(). */
+MUST_USE bool reaper_renew_owner(struct node *n, struct replica *r, uint64_t client, struct kv_reply *ret_reply);
 
 #endif

@@ -2,6 +2,7 @@
 
 #include "base/mutant.h"
 #include "node/internal.h"
+#include "node/silences.h"
 
 #define RENEWALS_MAX (LOCK_SESSIONS_MAX + NSHARDS_MAX) /* In one request: in directories, and in the root. */
 
@@ -50,14 +51,31 @@ static size_t fitting_bytes(struct bytes statuses, size_t bytes_max)
     }
 }
 
-void renew_serve(struct node *n, struct replica *r, const struct kv_request *q, struct kv_reply *ret_reply)
+/* All sessions are visited, so that one entry can end their silences. */
+static bool is_admitted(struct node *n, struct replica *r, const struct kv_request *q)
+{
+    bool admitted = true;
+    for (struct reader in = reader_of(q->data); in.rest.len;) {
+        struct lock_renewal renewal;
+        lock_renewal_read(&in, &renewal);
+        if (replica_serves_shard(r, renewal.shard) && verdict_of(r, q->client, &renewal) == SESSION_CONFIRMED)
+            admitted &= silences_admit(n, r, kv_lock_session(r->kv, renewal.shard, renewal.token));
+    }
+    if (!admitted)
+        silences_tick(n, r);
+    return admitted;
+}
+
+bool renew_serve(struct node *n, struct replica *r, const struct kv_request *q, struct kv_reply *ret_reply)
 {
     struct buf *out = &n->scratch;
     struct buf statuses = {0};
     if (!is_valid(q->data)) {
         *ret_reply = (struct kv_reply){.err = RGKV_INVALID};
-        return;
+        return true;
     }
+    if (!is_admitted(n, r, q))
+        return false;
     buf_clear(out);
     for (struct reader in = reader_of(q->data); in.rest.len;) {
         struct lock_renewal renewal;
@@ -75,4 +93,5 @@ void renew_serve(struct node *n, struct replica *r, const struct kv_request *q, 
     buf_put(out, bytes_of(statuses.data, fitting_bytes(buf_bytes(&statuses), DATA_BYTES_MAX - out->len)));
     buf_release(&statuses);
     *ret_reply = (struct kv_reply){.data = buf_bytes(out)};
+    return true;
 }

@@ -80,10 +80,10 @@
  *                  If the flags have bit 30, then le32 length and the request's fence come before the key length
  *   lifetime       le32 TTL in seconds, le64 the shard's time when it runs out, le64 token of the owner session
  *   bar            le64 highest barred epoch
- *   lock session   le64 client, directory, root epoch, u8 ending, barred, then the host
+ *   lock session   le64 client, directory, root epoch, u8 ending, u8 (1: barred | 2: le32 silence follows; FORMAT_RECOVERY), then the host
  *   claim          le64 serial, seen, revision of the last gain, u8 shared only; le32 count and the holdings (le64 first, last, u8 type);
  *                  le16 count and the wants (le64 id, a range, u8 flags, le64 ticket, u8 state); u8 count and the recalls by renames
- *                  (le64 client, seq, revision, time)
+ *                  (le64 client, seq, revision, time); since FORMAT_RECOVERY perhaps le64 the directory of the file
  *   redirect        le32 shard of the directory, le64 number of the intent that made it
  *   index          the dentry key; or a zero and le32 shard. prefix: le64 number
  *   incoming        as meta. outcome: u8 error; without a number le64 floor

@@ -2,6 +2,7 @@
 #include "tests/unit/kv_save.h"
 #include "tests/unit/node_site.h"
 
+#include "kv/lifetime.h"
 #include "node/list_guard.h"
 
 #define SECOND 1000000ull
@@ -200,24 +201,129 @@ static void an_abandoned_session_ends_without_a_recall(void **state)
     assert_int_equal(site_sessions(s), 0);
 }
 
-static void silence_begins_again_with_an_election(void **state)
+#define UNLOGGED_US 600000u /* A change of leader or a move loses at most so much of a silence. */
+
+static void serve_again(struct site *s, uint32_t shard)
+{
+    site_propose(s, (struct kv_command){.kind = KV_FREEZE, .shard = shard, .epoch = 2});
+    site_propose(s, (struct kv_command){.kind = KV_THAW, .shard = shard, .epoch = 3});
+    site_settle(s);
+}
+
+static void assert_bob_gets_it_a_little_after(struct site *s, uint64_t us)
+{
+    bob_waits(s, us);
+    assert_false(bob_has_it(s));
+    bob_waits(s, UNLOGGED_US + PROMPTLY_US);
+    assert_true(bob_has_it(s));
+}
+
+static void silence_goes_on_after_an_election(void **state)
 {
     struct site *s = *state;
     contend_for(s, file_in_dir(s));
-    bob_waits(s, 8 * SECOND);
+    bob_waits(s, 7 * SECOND);
+    site_reelect(s);
+    assert_bob_gets_it_a_little_after(s, LEASE_EXPIRY_US - 7 * SECOND);
+}
+
+static void silence_goes_on_when_the_shard_is_served_again(void **state)
+{
+    struct site *s = *state;
+    struct test_file f = contend_for(s, file_in_dir(s));
+    bob_waits(s, 7 * SECOND);
+    serve_again(s, f.shard);
+    assert_bob_gets_it_a_little_after(s, LEASE_EXPIRY_US - 7 * SECOND);
+}
+
+static void a_new_leader_ends_a_long_silent_session_at_its_first_recall(void **state)
+{
+    struct site *s = *state;
+    struct test_file f = file_in_dir(s);
+    mount_lock(s, ALICE, f);
+    site_wait(s, 20 * SECOND);
+    uint64_t index = site_replica(s)->applied.index;
+    site_wait(s, 20 * SECOND);
+    assert_int_equal(site_replica(s)->applied.index, index);
+    site_reelect(s);
+    mount_lock(s, BOB, f);
+    assert_bob_gets_it_after(s, 0);
+}
+
+static void a_renewal_after_a_silence_is_confirmed_when_the_log_says_so(void **state)
+{
+    struct site *s = *state;
+    contend_for(s, file_in_dir(s));
+    bob_waits(s, 7 * SECOND);
+    s->holds_entries = true;
+    mount_send_renewal(s, ALICE, 0, 0, (struct lock_report){0});
+    assert_int_equal(s->mounts[ALICE].err, NO_REPLY);
+    s->holds_entries = false;
+    site_settle(s);
+    assert_true(s->mounts[ALICE].err == RGKV_OK && s->mounts[ALICE].data.data[0] == SESSION_CONFIRMED);
     site_reelect(s);
     assert_bob_gets_it_after(s, LEASE_EXPIRY_US);
 }
 
-static void silence_begins_again_when_the_shard_is_served_again(void **state)
+static void a_renewal_is_not_confirmed_while_its_silence_is_only_proposed(void **state)
 {
     struct site *s = *state;
-    struct test_file f = contend_for(s, file_in_dir(s));
-    bob_waits(s, 8 * SECOND);
-    site_propose(s, (struct kv_command){.kind = KV_FREEZE, .shard = f.shard, .epoch = 2});
-    site_propose(s, (struct kv_command){.kind = KV_THAW, .shard = f.shard, .epoch = 3});
+    mount_lock(s, ALICE, file_in_dir(s));
+    s->holds_entries = true;
+    site_wait(s, SECOND);
+    mount_send_renewal(s, ALICE, 0, 0, (struct lock_report){0});
+    assert_int_equal(s->mounts[ALICE].err, NO_REPLY);
+    s->holds_entries = false;
+    site_settle(s);
+    assert_int_equal(s->mounts[ALICE].err, RGKV_OK);
+}
+
+static void a_new_leader_takes_over_the_end_of_a_silence_from_the_log(void **state)
+{
+    struct site *s = *state;
+    contend_for(s, file_in_dir(s));
+    bob_waits(s, 7 * SECOND);
+    s->holds_entries = true;
+    mount_send_renewal(s, ALICE, 0, 0, (struct lock_report){0});
+    site_reelect(s);
+    s->holds_entries = false;
     site_settle(s);
     assert_bob_gets_it_after(s, LEASE_EXPIRY_US);
+}
+
+static void regular_renewals_log_nothing_even_over_a_slow_link(void **state)
+{
+    struct site *s = *state;
+    mount_lock(s, ALICE, file_in_dir(s));
+    for (uint64_t gap_us = LEASE_RENEW_US; gap_us < 2 * SECOND; gap_us *= 2) {
+        uint64_t index = 0;
+        for (unsigned i = 0; i < 20; i++) {
+            index = i == 2 ? site_replica(s)->applied.index : index;
+            site_wait(s, gap_us);
+            assert_int_equal(mount_renew(s, ALICE), SESSION_CONFIRMED);
+        }
+        assert_int_equal(site_replica(s)->applied.index, index);
+    }
+}
+
+static void the_silence_of_an_owner_goes_on_after_an_election(void **state)
+{
+    struct site *s = *state;
+    struct test_file f = file_in_dir(s);
+    struct kv_request own = {.op = KV_XATTR_SET,
+                             .shard = f.shard,
+                             .key = bytes_str(f.key),
+                             .xattr_name = bytes_str(LIFETIME_OWNER_XATTR),
+                             .data = bytes_str(LIFETIME_OWNER_VALUE)};
+    assert_int_equal(mount_request(s, ALICE, own), RGKV_OK);
+    site_wait(s, 5 * SECOND);
+    assert_int_equal(mount_request(s, ALICE, (struct kv_request){.op = KV_OWNER_RENEW, .shard = f.shard}), RGKV_OK);
+    site_wait(s, 7 * SECOND);
+    site_reelect(s);
+    site_wait(s, LEASE_EXPIRY_US - 7 * SECOND);
+    assert_int_equal(site_sessions(s), 1);
+    site_wait(s, UNLOGGED_US + PROMPTLY_US);
+    assert_int_equal(site_sessions(s), 0);
 }
 
 static void a_stall_of_the_leader_is_no_silence_of_a_mount(void **state)
@@ -476,8 +582,14 @@ int main(void)
         TEST(a_recalled_session_expires_after_its_silence),
         TEST(a_silent_session_stays_until_it_is_recalled),
         TEST(an_abandoned_session_ends_without_a_recall),
-        TEST(silence_begins_again_with_an_election),
-        TEST(silence_begins_again_when_the_shard_is_served_again),
+        TEST(silence_goes_on_after_an_election),
+        TEST(silence_goes_on_when_the_shard_is_served_again),
+        TEST(a_new_leader_ends_a_long_silent_session_at_its_first_recall),
+        TEST(a_renewal_after_a_silence_is_confirmed_when_the_log_says_so),
+        TEST(a_renewal_is_not_confirmed_while_its_silence_is_only_proposed),
+        TEST(a_new_leader_takes_over_the_end_of_a_silence_from_the_log),
+        TEST(regular_renewals_log_nothing_even_over_a_slow_link),
+        TEST(the_silence_of_an_owner_goes_on_after_an_election),
         TEST(a_stall_of_the_leader_is_no_silence_of_a_mount),
         TEST(a_renewal_that_arrives_as_the_silence_is_noticed_saves_the_session),
         TEST(a_session_whose_expiry_is_proposed_is_not_confirmed),

@@ -84,7 +84,8 @@ bool kv_command_eq(const struct kv_command *a, const struct kv_command *b)
 {
     return EQ(kind) && EQ(time_us) && request_eq(&a->request, &b->request) && EQ(shard) && EQ(epoch) && EQ(from) && EQ(round) && EQ(done) &&
            EQ(reclaim) && EQ_BYTES(after) && EQ_BYTES(rows) && EQ(count) && EQ(hash) && EQ(revision) && EQ(clock_us) &&
-           EQ(holder.client) && EQ(holder.kernel) && EQ(listed) && EQ(fs_snapshot) && EQ(check_id);
+           EQ(holder.client) && EQ(holder.kernel) && EQ(listed) && EQ(fs_snapshot) && EQ(check_id) &&
+           EQ_BYTES(silences);
 }
 
 static bool join_group_eq(const struct ctrl_join_group *a, const struct ctrl_join_group *b)

@@ -7,8 +7,8 @@
 
 #include "base/archive.h"
 #include "client/client.h"
+#include "kv/lifetime.h"
 
-#define OWNER_RENEW_US 1000000u
 #define OWNER_TIMEOUT_US 2000000u /* Of each request. */
 
 struct owner;

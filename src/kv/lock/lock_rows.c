@@ -2,6 +2,8 @@
 #include "kv/lock/locks.h"
 
 #define ROW_KIND_BYTES 3u /* Of a key: the shard and the kind. */
+#define SESSION_BARRED 1u
+#define SESSION_HAS_SILENCE 2u
 #define CLAIM_HEAD_BYTES 40u
 #define CLAIM_WANT_BYTES (18u + LOCK_RANGE_BYTES)
 #define CLAIM_RENAME_BYTES 32u
@@ -40,7 +42,9 @@ void holder_store(struct kv *k, const struct holder *h)
     buf_put_le64(out, s->dir);
     buf_put_le64(out, s->root_epoch);
     buf_put_u8(out, s->ending);
-    buf_put_u8(out, s->barred);
+    buf_put_u8(out, (s->barred ? SESSION_BARRED : 0) | (s->silence_us ? SESSION_HAS_SILENCE : 0));
+    if (s->silence_us)
+        buf_put_le32(out, s->silence_us);
     buf_put(out, s->host);
     value_store(k, row_lock_session(s->shard, s->token), out);
 }
@@ -56,7 +60,13 @@ static bool session_decode(struct bytes key, struct bytes value, struct lock_ses
     ret_s->dir = read_le64(&r);
     ret_s->root_epoch = read_le64(&r);
     ret_s->ending = read_at_most(&r, 1, ret_s->dir == LOCK_ROOT);
-    ret_s->barred = read_at_most(&r, 1, ret_s->dir == LOCK_ROOT);
+    unsigned flags = read_at_most(&r, 1, SESSION_BARRED | SESSION_HAS_SILENCE);
+    ret_s->barred = flags & SESSION_BARRED;
+    r.ok &= !ret_s->barred || ret_s->dir == LOCK_ROOT;
+    if (flags & SESSION_HAS_SILENCE) {
+        ret_s->silence_us = read_at_most(&r, 4, LEASE_EXPIRY_US);
+        r.ok &= ret_s->silence_us > 0;
+    }
     ret_s->host = r.rest;
     return at_end(&name) && ret_s->token && r.ok && r.rest.len <= LOCK_HOST_BYTES_MAX;
 }
@@ -190,9 +200,9 @@ bool lock_row_valid(uint32_t format, struct bytes key, struct bytes value)
     if (key.data[2] == ROW_BAR)
         return key.len == ROW_KIND_BYTES + sizeof(uint64_t) && value.len == sizeof(uint64_t);
     if (key.data[2] == ROW_LOCK_SESSION)
-        return session_decode(key, value, &session);
+        return session_decode(key, value, &session) && (format >= FORMAT_RECOVERY || !session.silence_us);
     bool valid = claim_key_decode(key, &token, &ino) && claim_decode(value, &c) &&
-                 (format >= FORMAT_RECOVERY || !claim_has_mapping(&c));
+                 (format >= FORMAT_RECOVERY || (!claim_has_mapping(&c) && !c.parent));
     claim_release(&c);
     return valid;
 }

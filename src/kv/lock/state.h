@@ -25,8 +25,9 @@ struct lock_session {
     uint64_t dir;        /* A top-level directory, LOCK_ROOT or LOCK_OWNER. */
     uint64_t root_epoch; /* LOCK_ROOT */
     struct bytes host;
-    bool ending; /* It is in the root and lost, and waits for KV_LOCK_BARRED. */
-    bool barred; /* It is in the root, and this shard has barred its epoch. Renewals report it as lost. */
+    bool ending;         /* It is in the root and lost, and waits for KV_LOCK_BARRED. */
+    bool barred;         /* It is in the root, and this shard has barred its epoch. Renewals report it as lost. */
+    uint32_t silence_us; /* No renewal was confirmed for at least so long (silence.h). At most LEASE_EXPIRY_US. */
     uint32_t n_claims;
     uint32_t n_recalled; /* Its claims that conflict with a waiting want, or that a rename has recalled. */
 };

@@ -352,6 +352,7 @@ enum rgkv_err shard_command(struct kv *k, const struct kv_command *c)
     case KV_BARRIER:
     case KV_DROP_SNAPSHOT:
     case KV_VERIFY:
+    case KV_SILENCES:
         break;
     }
     return RGKV_INVALID;
