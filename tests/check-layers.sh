@@ -37,7 +37,7 @@ src/store base raft rows store
 src/node base kv/watch kv/cache kv/snapshot/fs_snapshot.h raft rows kv kv/lock ctrl ctrl/plan ctrl/text ctrl/status wire store node ctrl/snapshot ctrl/verify kv/txn kv/expiry/state.h
 src/client base kv/watch client/cache kv/cache kv kv/lock ctrl wire client kv/txn
 src/client/cache base rows kv kv/cache ctrl client/cache
-src/client/lock base kv kv/lock client/client.h client/timers.h client/lock
+src/client/lock base kv kv/lock kv/txn/txn.h client/client.h client/timers.h client/lock
 src/client/watch base rows kv kv/watch client/client.h client/watch
 src/client/owner base kv kv/lock client/client.h client/owner
 src/tls base tls

@@ -36,6 +36,7 @@ struct call {
     int64_t root_changed_ns;       /* the last request changes a name in the cluster's root at this time; 0: it does not */
     bool clears_suid;              /* a write by this caller clears setuid and setgid */
     bool changes;                  /* it may change the store: a lock passes on only after its end (lock/flush.h) */
+    bool (*has_shard)(struct call *c, uint32_t shard); /* may it change that shard? NULL: only that of `node` */
     bool renames;                  /* it may rename a file, and then waits for the claims on that file */
     bool is_getattr;               /* the kernel's GETATTR, whose reply may carry a timeout */
     bool droppable;                /* a background read that an upgrade need not wait for (handover/quiet.h) */

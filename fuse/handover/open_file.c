@@ -190,6 +190,7 @@ void open_file_archive(struct archive *a, struct mount *m, struct handle *h)
     ARCHIVE_PART(a, 13, uring_archive, &h->uring);
     if (h->notice.due || archive_has(a, 14))
         ARCHIVE_PART(a, 14, close_notice_archive, &h->notice);
+    ARCHIVE_NUMBER(a, ARCHIVE_OPTIONAL, h->guard_ino);
     if (archive_is_loading(a))
         commit_when_idle(h);
 }

@@ -9,13 +9,106 @@ enum flush_step { FLUSH_PAGES, FLUSH_CALLS, FLUSH_BUFFERS };
 
 struct lock_flush {
     struct call call;
-    uint64_t id, ino, stamp;
+    uint64_t id, ino;
+    struct flush_scope scope;
     enum flush_step step;
     uint64_t last_call; /* Later calls are not waited for, */
     uint64_t until_us;  /* nor are batches that begin later. */
     bool awaits_rename; /* The locker knows of that. */
     struct lock_flush *prev, *next;
 };
+
+#define SEVERAL_GUARDS UINT64_MAX
+
+/* ---- the scope ---- */
+
+static uint32_t shard_of_key(const struct mount *m, struct bytes key)
+{
+    const struct client *engine = net_client_engine(m->client);
+    return key.len && client_view(engine) ? client_key_shard(engine, key) : ANY_SHARD;
+}
+
+static uint32_t shard_of_node(const struct mount *m, const struct inode *n)
+{
+    struct key k;
+    return n && !tree_key(n, &k) ? shard_of_key(m, key_bytes_of(&k)) : ANY_SHARD;
+}
+
+static bool is_of_file(const struct lock_flush *f, const struct inode *n) { return f->ino && n && n->ino == f->ino; }
+static bool is_lock_shard(const struct lock_flush *f, uint32_t shard)
+{
+    return shard == ANY_SHARD || shard == f->scope.shard;
+}
+
+/* A call in the cluster's root has its name only in its path. */
+static bool call_is_in_shard(const struct lock_flush *f, struct call *c)
+{
+    if (c->has_shard)
+        return c->has_shard(c, f->scope.shard);
+    if (c->node && inode_is_top(c->node) && c->path)
+        return is_lock_shard(f, shard_of_key(c->m, bytes_str(c->path + 1)));
+    return is_of_file(f, c->node) || is_lock_shard(f, shard_of_node(c->m, c->node));
+}
+
+/* A program of another pid namespace may be any holder. */
+static bool may_be_of_holder(const struct lock_flush *f, const struct handle *h)
+{
+    if (!h->users.opener || (h->users.writer && !h->users.writer_process))
+        return true;
+    return h->guard_ino && (!f->ino || h->guard_ino == f->ino || h->guard_ino == SEVERAL_GUARDS);
+}
+
+static bool awaits_handle(const struct lock_flush *f, const struct handle *h)
+{
+    uint32_t shard = shard_of_node(h->m, h->node);
+    struct buffered_writes w = {.in_shard = is_of_file(f, h->node) || is_lock_shard(f, shard),
+                                .of_holder = may_be_of_holder(f, h),
+                                .group_is_down = locker_group_is_down(h->m->locker, shard)};
+    return flush_awaits_writes(&f->scope, w);
+}
+
+struct holder {
+    struct handle *locked;
+    long process; /* It gives up the lock. 0: it is not known. */
+};
+
+static bool is_holder(const struct holder *holder, long process)
+{
+    return process > 0 && (process == holder->process || process == users_opener_process(&holder->locked->users));
+}
+
+static void note_guard(const struct holder *holder, struct handle *h)
+{
+    const struct inode *locked = holder->locked->node;
+    if (h->node == locked || h->guard_ino == locked->ino || h->guard_ino == SEVERAL_GUARDS)
+        return;
+    bool belongs = !holder->process || is_holder(holder, h->users.writer_process) ||
+                   is_holder(holder, users_opener_process(&h->users));
+    if (belongs && shard_of_node(h->m, h->node) != shard_of_node(h->m, locked))
+        h->guard_ino = h->guard_ino ? SEVERAL_GUARDS : locked->ino;
+}
+
+static void include_values(struct mount *m, int tid)
+{
+    for (struct handle *h = m->dirty; h; h = h->dirty.next)
+        if (handle_has_pending(h) && !handle_is_visible(h) && (tid ? handle_written_by(h, tid) : !h->users.writer))
+            h->pending.unlocked = true;
+}
+
+void lock_flush_note_holder(struct handle *locked, int tid)
+{
+    struct mount *m = locked->m;
+    if (!m->dirty && !m->mapped)
+        return;
+    include_values(m, tid);
+    const struct holder holder = {locked, task_process(tid)};
+    for (struct handle *h = m->dirty; h; h = h->dirty.next)
+        note_guard(&holder, h);
+    for (struct handle *h = m->mapped; h; h = h->mapped_next)
+        note_guard(&holder, h);
+}
+
+/* ---- the steps ---- */
 
 static void pages_written(struct call *c, enum rgkv_err err, const char *why)
 {
@@ -37,11 +130,11 @@ static bool may_have_dirty_pages(const struct handle *h)
 }
 
 /* The lock may stand for any mapped file. False: there is none. */
-static bool collect_pages(const struct mount *m, struct notifier *notifier)
+static bool collect_pages(const struct lock_flush *f, struct notifier *notifier)
 {
     bool any = false;
-    for (const struct handle *h = m->mapped; h; h = h->mapped_next)
-        if (may_have_dirty_pages(h)) {
+    for (const struct handle *h = f->call.m->mapped; h; h = h->mapped_next)
+        if (may_have_dirty_pages(h) && awaits_handle(f, h)) {
             notifier_drop_pages(notifier, h->node_id);
             any = true;
         }
@@ -55,21 +148,21 @@ void lock_flush_begin(struct mount *m, struct notifier *notifier, struct lock_fl
     struct inode *n = e->ino ? inode_of_file(&m->inodes, e->ino) : NULL;
     f->id = e->id;
     f->ino = e->ino;
-    f->stamp = e->stamp;
+    f->scope = e->scope;
     DL_APPEND(*list, f);
     if (n)
         call_node(&f->call, n);
-    if (!m->stopping && collect_pages(m, notifier))
+    if (!m->stopping && collect_pages(f, notifier))
         notifier_send(notifier, &f->call, pages_written);
     else
         pages_written(&f->call, RGKV_OK, "");
 }
 
 /* The first call from `c` on that the flush waits for, or NULL. */
-static const struct call *awaited_call(const struct lock_flush *f, const struct call *c)
+static struct call *awaited_call(const struct lock_flush *f, struct call *c)
 {
     for (; c && c->id <= f->last_call; c = c->next)
-        if (c->changes && c->stamp <= f->stamp)
+        if (c->changes && flush_awaits_call(&f->scope, c->stamp, call_is_in_shard(f, c)))
             return c;
     return NULL;
 }
@@ -81,26 +174,24 @@ static bool report_rename(struct lock_flush *f)
 {
     if (f->step != FLUSH_CALLS || f->awaits_rename)
         return false;
-    for (const struct call *c = f->call.m->calls; (c = awaited_call(f, c)); c = c->next)
+    for (struct call *c = f->call.m->calls; (c = awaited_call(f, c)); c = c->next)
         f->awaits_rename |= c->renames;
     if (f->awaits_rename)
         locker_flush_awaits_rename(f->call.m->locker, f->id, mount_boot_us());
     return f->awaits_rename;
 }
 
-static bool is_of_file(const struct lock_flush *f, const struct handle *h) { return f->ino && h->node->ino == f->ino; }
-
 static bool must_commit(const struct lock_flush *f, const struct handle *h)
 {
     if (!handle_has_pending(h) || h->commit.failed || h->node->orphan || h->pending.since_us > f->until_us)
         return false;
-    return is_of_file(f, h) || handle_is_visible(h);
+    return is_of_file(f, h->node) || handle_is_visible(h);
 }
 
 /* The next write would send a failed batch again, over the changes of the next holder. */
 static bool must_discard(const struct lock_flush *f, const struct handle *h)
 {
-    return is_of_file(f, h) && h->commit.failed && !handle_committing(h) && handle_has_pending(h);
+    return is_of_file(f, h->node) && h->commit.failed && !handle_committing(h) && handle_has_pending(h);
 }
 
 /* True if no commit is left to wait for. */
@@ -109,6 +200,8 @@ static bool commit_buffers(const struct lock_flush *f)
     bool over = true;
     for (struct handle *h = f->call.m->dirty, *next; h; h = next) {
         next = h->dirty.next;
+        if (!awaits_handle(f, h))
+            continue;
         if (must_discard(f, h)) {
             commit_discard(h);
         } else if (must_commit(f, h)) {
@@ -157,13 +250,6 @@ void lock_flush_forget(struct lock_flush **list)
 {
     while (*list)
         flush_free(list, *list);
-}
-
-void lock_flush_include_values(struct mount *m, int tid)
-{
-    for (struct handle *h = m->dirty; h; h = h->dirty.next)
-        if (handle_has_pending(h) && !handle_is_visible(h) && (tid ? handle_written_by(h, tid) : !h->users.writer))
-            h->pending.unlocked = true;
 }
 
 uint64_t lock_flush_oldest_stamp(const struct mount *m)

@@ -4,7 +4,8 @@
  *     calls    the changes that were accepted under the lock end
  *     buffers  the writes that are buffered until then are committed
  *
- * No step waits for work that begins after the step itself, so a busy writer cannot delay the flush for long. */
+ * No step waits for work that begins after the step itself, so a busy writer cannot delay the flush for long. Of the
+ * changes in other shards than the lock's, each step leaves out those that the flush's scope does not await. */
 #ifndef RGKV_FUSE_LOCK_FLUSH_H
 #define RGKV_FUSE_LOCK_FLUSH_H
 
@@ -21,8 +22,9 @@ bool lock_flush_advance(struct lock_flush **list);
 void lock_flush_forget(struct lock_flush **list); /* After notifier_close. */
 
 /* The thread gives up a lock. Its program's unfinished values then count as visible to the next holder. All
- * threads of other pid namespaces count as one program. */
-void lock_flush_include_values(struct mount *m, int tid);
+ * threads of other pid namespaces count as one program. The buffers and mappings of that program, and of the one that
+ * opened `locked`, are awaited even while their group is down. */
+void lock_flush_note_holder(struct handle *locked, int tid);
 /* The answer to LOCKER_DRAIN. */
 uint64_t lock_flush_oldest_stamp(const struct mount *m);
 

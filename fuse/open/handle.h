@@ -29,6 +29,9 @@ struct handle {
     struct handle *mapped_prev, *mapped_next; /* The list m->mapped. */
     uint64_t refreshes;          /* m->lock_takers.refreshes when its version was last opened or renewed. */
     uint64_t drops_pages_before; /* its open made the kernel drop the pages, at this version (kept_pages.h); or 0 */
+    /* The file in another shard on which a program of this handle has given up a lock (lock/flush.h). 0: there is none.
+     * UINT64_MAX: there are several. */
+    uint64_t guard_ino;
 
     struct users users;          /* The programs that opened and wrote the file. */
     struct batch pending;        /* The writes that are not sent yet (dirty.h). */

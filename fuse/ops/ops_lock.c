@@ -54,7 +54,8 @@ static bool lets_others_in(const struct request *r)
 {
     if (!r->h || r->kind == LOCK_CALL_TEST)
         return false;
-    return unlocks(r) || (r->h->m->dirty && locker_downgrades(r->h->m->locker, lock_file_of(r->h->node), &r->want));
+    const struct mount *m = r->h->m;
+    return unlocks(r) || ((m->dirty || m->mapped) && locker_downgrades(m->locker, lock_file_of(r->h->node), &r->want));
 }
 
 /* ---- replies ---- */
@@ -197,7 +198,7 @@ static void decide(const struct request *r, struct call *c)
         return;
     }
     if (!q.file.local && lets_others_in(r))
-        lock_flush_include_values(m, fuse_req_ctx(r->req)->pid);
+        lock_flush_note_holder(r->h, fuse_req_ctx(r->req)->pid);
     struct lock_wait *w = lock_driver_call(m, &q, &result);
     if (w) {
         c = c ? c : request_begin(r);
@@ -326,8 +327,8 @@ void lock_closed(struct handle *h, uint64_t owner, int tid)
 {
     if (!h->node->locks.used)
         return;
-    if (h->m->dirty && lock_file_health(h->m, h->node) == LOCK_LEASED)
-        lock_flush_include_values(h->m, tid);
+    if (lock_file_health(h->m, h->node) == LOCK_LEASED)
+        lock_flush_note_holder(h, tid);
     locker_closed(h->m->locker, lock_file_of(h->node), owner, mount_boot_us());
 }
 

@@ -258,6 +258,21 @@ static void note_first_path(struct txn_commit *c)
     buf_release(&path);
 }
 
+static bool has_shard(struct call *call, uint32_t shard)
+{
+    const struct client *engine = net_client_engine(call->m->client);
+    struct bytes rest = lines_of((struct txn_commit *)call);
+    struct buf room = {0};
+    struct key top;
+    bool found = tree_key(call->node, &top) || !client_view(engine);
+    for (struct txn_line l; !found && txn_next(&rest, &l);) {
+        struct bytes key = txn_key_in(key_bytes_of(&top), l.key, &room);
+        found = !key.len || client_key_shard(engine, key) == shard;
+    }
+    buf_release(&room);
+    return found;
+}
+
 void txn_commit(struct txn_commit *c, const struct txn_text *text, const struct identity *caller, txn_commit_then *then)
 {
     struct call *call = call_of(c);
@@ -266,6 +281,7 @@ void txn_commit(struct txn_commit *c, const struct txn_text *text, const struct 
     c->caller = caller;
     c->then = then;
     call->changes = call->renames = true;
+    call->has_shard = has_shard;
     call->since_us = mount_now_us(call->m);
     note_first_path(c);
     if (call->m->stopping) /* A write may have further transactions. */

@@ -74,6 +74,7 @@ struct client_effect {
     const struct kv_reply *reply; /* CLIENT_KV; NULL if no answer came */
     const struct ctrl_result *result; /* CLIENT_ADMIN */
     enum kv_op op;                /* CLIENT_KV */
+    const struct kv_request *request; /* CLIENT_KV: as it was routed last */
     uint32_t shard;               /* CLIENT_KV: the one that was asked last */
     struct bytes text;            /* CLIENT_READ */
     struct bytes recalls;         /* RECALL, with `id`: what the user's own cache must drop (cache/caching.h, kv/cache/read_lease.h) */

@@ -1,15 +1,55 @@
 #!/bin/bash
 # A mount that is frozen or killed loses its locks, and the store refuses its late writes. A mount that ends gives its
-# claims back. All losses share one wait for the leases to expire.
+# claims back. All losses share one wait for the leases to expire. A frozen group holds back only its own locks.
 . "${top_srcdir:-.}/tests/fuse/cases-lib.sh" || exit 1
 export PYTHONDONTWRITEBYTECODE=1
 limit 120
 cluster_start 2 1
 for name in a frozen in_root idle killed stopped unmounted terminated; do mount_start $name || exit 1; done
-mount_start cached cache=600 || exit 1
+mount_start cached cache=600 && mount_start hard hard || exit 1
 join_group 101 1 && join_group 102 2 || exit 1
 pids=()
 for name in "${!mounted[@]}"; do pids+=("$name=$(mount_pid "$name")"); done
+
+check "a frozen group" cases "$work/hard" "$work/a" "${node_pid[2]}" <<'PY'
+from lock_help import *
+
+def group(path): return int(os.getxattr(path, "user.rgkv.group"))
+def pending(op): return f"op={op} " in control(top_a, "mount/inflight")
+def pwrite_block(fd): return os.pwrite(fd, b"n" * 4096, 0)
+
+def make_in_group(gid, make, prefix):
+    paths = (f"/{prefix}{i}" for i in range(999))
+    return next(path for path in paths if not make(top_a + path) and group(top_a + path) == gid)
+
+def pass_on(path):
+    """A program locks the file and unlocks it. Returns another one that waits for it on the other mount."""
+    holder, rival = Program(top_a + path), Program(top_b + path)
+    holder.must(flock, EX, True), holder.must(flock, UN)
+    rival.start(flock, EX, True)
+    return rival
+
+@case
+def holds_back_only_the_locks_of_programs_that_wrote_to_it(a, b):
+    near, far = (make_in_group(gid, os.mkdir, f"dir{gid}-") for gid in (101, 102))
+    in_root = make_in_group(101, put, "lock")
+    for name in "log", "block", "own", "old": put(f"{top_a}{far}/{name}", b"o" * 8192)
+    logger, writer = Program(f"{top_a}{far}/log", os.O_WRONLY | os.O_APPEND), Program(f"{top_a}{far}/block")
+    committer, owner = Program(f"{top_a}/.ctrl/txn", os.O_WRONLY), Program(f"{top_a}{near}/guard")
+    own = owner.call(os.open, f"{top_a}{far}/own", os.O_RDWR)
+    rival = Program(f"{top_b}{near}/guard")
+    owner.must(flock, EX)
+    os.kill(int(sys.argv[3]), signal.SIGSTOP)
+    try:
+        equal((writer.do(pwrite_block), owner.call(pwrite_block, own)), (4096, 4096))
+        logger.start(os.write, b"line"), committer.start(os.write, f"put {far[1:]}/old = x\ncommit\n".encode())
+        wait_until(20, lambda: pending("write") and pending("txn"), "the calls wait")
+        owner.must(flock, UN), rival.start(flock, EX, True)
+        for path in f"{near}/free", in_root: equal(pass_on(path).result(), None)
+        assert not rival.pipe.poll(1), "the lock passed on before the write of its holder"
+    finally: os.kill(int(sys.argv[3]), signal.SIGCONT)
+    equal((rival.result(), read(f"{top_b}{far}/own")[:1]), (None, b"n"))
+PY
 
 check "losses" cases "$work/a" "$work/frozen" "${pids[@]}" <<'PY'
 from lock_help import *

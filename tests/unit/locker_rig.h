@@ -23,6 +23,7 @@ struct mount {
     bool cut_off, flushes_wait;
     unsigned n_held_back, n_flushes, n_lost, n_closes;
     struct locker_effect held_back[HELD_BACK_MAX];
+    struct flush_scope scope; /* Of the last flush. */
 };
 
 struct world {
@@ -114,7 +115,7 @@ static inline void submit(struct mount *m, const struct locker_effect *e)
     struct kv_reply reply = {0};
     if (q->op == KV_LOCK_RENEW)
         renew(m->w->rig->kv, q->data, &data);
-    else
+    else if (q->shard == 0) /* The rig has no other shard, and lets the requests for one succeed. */
         reply.err = mount_apply(m, *q);
     if (q->op == KV_LOCK)
         kv_lock_status(m->w->rig->kv, 0, mount_id(m), le_read(q->data.data, 8), &data);
@@ -140,6 +141,7 @@ static inline void carry_out(struct mount *m, const struct locker_effect *e)
         break;
     case LOCKER_FLUSH:
         m->n_flushes++;
+        m->scope = e->scope;
         locker_flushed(m->locker, e->id, m->w->now_us);
         break;
     case LOCKER_LOST:

@@ -1,6 +1,8 @@
 /* The locker against the real state machine. The simulator adds lost messages, elections and moves. */
 #include "tests/unit/locker_rig.h"
 
+#include "kv/txn/txn.h"
+
 static struct lock_range shared(uint64_t first, uint64_t last) { return (struct lock_range){first, last, LOCK_SHARED}; }
 
 static struct lock_range exclusive(uint64_t first, uint64_t last)
@@ -197,6 +199,84 @@ static void a_change_without_an_outcome_is_settled_before_the_lock_passes_on(voi
     release(a, "top", 1);
     assert_int_equal(try_lock(mount_at(state, 1), "top", 1, FLOCK_EX), 0);
     assert_int_equal(a->n_closes, 1);
+}
+
+static void pass_on(struct mount *a, const char *key)
+{
+    struct mount *b = a + 1;
+    release(a, key, 1);
+    assert_int_equal(try_lock(b, key, 1, FLOCK_EX), 0);
+    release(b, key, 1);
+}
+
+static void a_lock_in_a_directory_waits_for_no_call_in_another_shard(void **state)
+{
+    struct mount *a = mount_at(state, 0);
+    assert_int_equal(try_lock(a, "d/f", 1, FLOCK_EX), 0);
+    uint64_t held = locker_stamp(a->locker);
+    pass_on(a, "d/f");
+    assert_true(flush_awaits_call(&a->scope, held, true));
+    assert_false(flush_awaits_call(&a->scope, held, false));
+    assert_false(flush_awaits_call(&a->scope, locker_stamp(a->locker), true));
+}
+
+static void a_lock_in_the_root_waits_for_all_calls_that_began_under_it(void **state)
+{
+    struct mount *a = mount_at(state, 0);
+    uint64_t before = locker_stamp(a->locker);
+    assert_int_equal(try_lock(a, "top", 1, FLOCK_EX), 0);
+    uint64_t held = locker_stamp(a->locker);
+    release(a, "top", 1);
+    assert_int_equal(try_lock(a, "top", 1, FLOCK_EX), 0);
+    pass_on(a, "top");
+    assert_true(flush_awaits_call(&a->scope, held, false));
+    assert_false(flush_awaits_call(&a->scope, before, false));
+}
+
+static void only_the_writes_of_others_to_a_dead_group_are_left_behind(void **state)
+{
+    struct mount *a = mount_at(state, 0);
+    assert_int_equal(try_lock(a, "d/f", 1, FLOCK_EX), 0);
+    pass_on(a, "d/f");
+    for (unsigned bits = 0; bits < 8; bits++) {
+        struct buffered_writes w = {.in_shard = bits & 1, .of_holder = bits & 2, .group_is_down = bits & 4};
+        assert_int_equal(flush_awaits_writes(&a->scope, w), bits != 4);
+    }
+}
+
+/* The request times out in shard 1, and the lock is in shard 0. True if the hand-over waits for it. */
+static bool delays_hand_over(struct mount *a, const struct kv_request *q)
+{
+    struct outcome o;
+    assert_int_equal(try_lock(a, "d/f", 1, FLOCK_EX), 0);
+    struct client_effect done = {.err = RGKV_UNKNOWN, .op = q->op, .shard = 1, .request = q};
+    locker_fenced_done(a->locker, &done, a->w->now_us);
+    release(a, "d/f", 1);
+    wait_for(a + 1, "d/f", 1, FLOCK_EX, &o);
+    locker_cancel(a[1].locker, o.id, a->w->now_us);
+    release(a + 1, "d/f", 1);
+    return a->n_closes > 0;
+}
+
+static void a_timed_out_rename_delays_only_the_shards_that_it_may_reach(void **state)
+{
+    struct kv_request q = {.op = KV_RENAME, .key = bytes_str("far/a"), .key2 = bytes_str("far/b")};
+    assert_false(delays_hand_over(mount_at(state, 0), &q));
+    q.key2 = bytes_str("d/b");
+    assert_true(delays_hand_over(mount_at(state, 0), &q));
+}
+
+static void a_timed_out_transaction_delays_the_shards_of_its_lines(void **state)
+{
+    struct buf data = {0};
+    txn_caller_put(&data, &(struct txn_caller){0});
+    for (uint32_t shard = 2; shard-- > 0;) {
+        txn_line_put(&data,
+                     &(struct txn_line){.verb = TXN_PUT, .number = 2 - shard, .shard = shard, .key = bytes_str("x")});
+        struct kv_request q = {.op = KV_TXN, .data = buf_bytes(&data)};
+        assert_int_equal(delays_hand_over(mount_at(state, 0), &q), shard == 0);
+    }
+    buf_release(&data);
 }
 
 static void a_mount_with_old_waiters_does_not_keep_the_lock(void **state)
@@ -402,6 +482,11 @@ int main(void)
         TEST(ranges_conflict_across_mounts_and_a_test_names_the_lock),
         TEST(a_lock_passes_on_only_after_the_flush),
         TEST(a_change_without_an_outcome_is_settled_before_the_lock_passes_on),
+        TEST(a_lock_in_a_directory_waits_for_no_call_in_another_shard),
+        TEST(a_lock_in_the_root_waits_for_all_calls_that_began_under_it),
+        TEST(only_the_writes_of_others_to_a_dead_group_are_left_behind),
+        TEST(a_timed_out_rename_delays_only_the_shards_that_it_may_reach),
+        TEST(a_timed_out_transaction_delays_the_shards_of_its_lines),
         TEST(a_mount_with_old_waiters_does_not_keep_the_lock),
         TEST(a_reader_queues_behind_a_writer_but_not_for_ever),
         TEST(a_program_that_polls_gets_its_turn),

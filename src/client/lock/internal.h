@@ -22,13 +22,12 @@
 #include "client/timers.h"
 #include "kv/lock/fence.h"
 
-#define ANY_SHARD UINT32_MAX
-
 enum barrier_state { BARRIER_NONE, BARRIER_FLUSHING, BARRIER_SETTLING };
 struct barrier {
     enum barrier_state state;
     uint64_t id;           /* Of its LOCKER_FLUSH. */
-    uint32_t shard;        /* The changes that count; ANY_SHARD for a session in the root. */
+    uint32_t shard;        /* Of the session. */
+    bool in_root;          /* The session is, so the changes of all shards count. */
     struct own_file *file; /* It is woken at the end. NULL: the leases are. */
     bool awaits_rename;    /* Its flush waits for a rename of this mount. */
     struct barrier *prev, *next;
@@ -37,9 +36,9 @@ struct barrier {
 /* A shard in which a fenced change ended without an outcome. */
 struct unsettled {
     uint32_t shard;
-    uint64_t id;    /* Barriers and requests with lower ids are older than that end. */
-    bool in_flight; /* The request that settles it. */
-    bool spreads;   /* It was a rename, which may still change any other shard. */
+    uint64_t id;     /* Barriers and requests with lower ids are older than that end. */
+    bool in_flight;  /* The request that settles it. */
+    uint32_t target; /* The shard that it may still change: another one for a rename or a transaction; or ANY_SHARD. */
     struct unsettled *prev, *next;
 };
 
@@ -104,6 +103,7 @@ struct claim {
     bool used_exclusive;      /* An exclusive lock was granted since they last grew. */
     bool unflushed;           /* A lock was released or weakened since the last barrier began. */
     uint64_t unflushed_stamp; /* When that last happened. */
+    uint64_t locked_stamp;    /* When the oldest lock was granted that no barrier has followed yet. */
 };
 
 struct file_key {
@@ -202,7 +202,7 @@ void barrier_begin(struct locker *l, struct barrier *b, const struct own_session
 void barrier_cancel(struct locker *l, struct barrier *b);
 void barrier_flushed(struct locker *l, uint64_t id);
 void barrier_note_rename(struct locker *l, uint64_t id);
-void barrier_note_unknown(struct locker *l, uint32_t shard, bool spreads);
+void barrier_note_unknown(struct locker *l, const struct client_effect *done);
 void barrier_settled(struct locker *l, struct unsettled *u, enum rgkv_err err);
 void barriers_advance(struct locker *l);
 

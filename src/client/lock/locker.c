@@ -240,7 +240,7 @@ void locker_fenced_done(struct locker *l, const struct client_effect *done, uint
 {
     set_time(l, now_us);
     if (rgkv_err_errno(done->err) == ETIMEDOUT)
-        barrier_note_unknown(l, done->shard, done->op == KV_RENAME);
+        barrier_note_unknown(l, done);
 }
 
 void locker_flushed(struct locker *l, uint64_t id, uint64_t now_us)

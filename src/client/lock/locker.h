@@ -87,14 +87,35 @@ MUST_USE enum rgkv_err locker_fence(struct locker *l, uint64_t stamp, uint64_t i
 /* Takes the outcome of each request that had a fence. */
 void locker_fenced_done(struct locker *l, const struct client_effect *done, uint64_t now_us);
 
+/* ---- what a hand-over waits for (P41) ---- */
+
+#define ANY_SHARD UINT32_MAX
+
+struct flush_scope {
+    uint64_t stamp; /* No later call is awaited: it may be a rename that waits for this very flush. */
+    uint32_t shard; /* Of the lock. ANY_SHARD: every change counts as being in it. */
+    /* A lock in the root covers all shards, from this stamp on. UINT64_MAX: the lock is in a directory. */
+    uint64_t root_stamp;
+};
+/* For a call that has not returned yet, so that no program can rely on its change. */
+bool flush_awaits_call(const struct flush_scope *s, uint64_t stamp, bool in_shard);
+
+/* Writes that have returned, and are still in a buffer or a mapping. */
+struct buffered_writes {
+    bool in_shard;
+    bool of_holder;     /* They may be from a program that has held the lock. */
+    bool group_is_down; /* locker_group_is_down() */
+};
+bool flush_awaits_writes(const struct flush_scope *s, struct buffered_writes w);
+bool locker_group_is_down(const struct locker *l, uint32_t shard); /* It has not replied for some seconds. */
+
 /* ---- effects and their results ---- */
 
 enum locker_effect_kind {
     LOCKER_DONE = 1, /* A waiting call has ended: `tag`, `result`. */
     LOCKER_SUBMIT,   /* Submit `request` as it is, with `timeout_us` (0: none). Then call locker_replied(`id`). */
-    /* Send the buffered writes to the file `ino`, and all other buffered writes that programs regard as visible. Call
-     * locker_flushed(`id`) when these, and the changes in flight that were accepted up to `stamp`, have ended. A later
-     * change may be a rename that waits for this very flush. `ino` may be 0. */
+    /* Send the buffered writes to the file `ino`, and the other buffered writes in `scope` that programs regard as
+     * visible. Call locker_flushed(`id`) when these, and the calls in `scope`, have ended. `ino` may be 0. */
     LOCKER_FLUSH,
     LOCKER_LOST, /* For the error log: `lost` on the file `ino` is lost, and its program must release it. */
     /* Call locker_drained() with the oldest stamp of all buffers and calls, or with locker_stamp() if there is none. */
@@ -103,7 +124,8 @@ enum locker_effect_kind {
 
 struct locker_effect { /* It borrows until the next call on the locker. */
     enum locker_effect_kind kind;
-    uint64_t id, ino, stamp, timeout_us;
+    uint64_t id, ino, timeout_us;
+    struct flush_scope scope;
     void *tag;
     struct lock_result result;
     const struct kv_request *request;

@@ -54,11 +54,15 @@ static void session_load(struct archive *a, struct locker *l)
         barrier_begin(l, &s->barrier, s, NULL);
 }
 
+/* A predecessor before 0.9.0 has saved no other target than ANY_SHARD. */
 static void unsettled_archive(struct archive *a, struct unsettled *u)
 {
     ARCHIVE_NUMBER(a, 1, u->shard);
     ARCHIVE_NUMBER(a, 2, u->id);
-    ARCHIVE_NUMBER(a, 3, u->spreads);
+    bool spreads = archive_number(a, 3, u->target != u->shard);
+    uint64_t known = archive_number(a, ARCHIVE_OPTIONAL, u->target == ANY_SHARD ? 0 : u->target + 1);
+    if (archive_is_loading(a))
+        u->target = known ? (uint32_t)known - 1 : spreads ? ANY_SHARD : u->shard;
 }
 
 /* ---- files ---- */
@@ -114,6 +118,7 @@ static void claim_archive(struct archive *a, struct claim *c)
     ARCHIVE_NUMBER(a, 12, c->unflushed);
     ARCHIVE_NUMBER(a, 13, c->unflushed_stamp);
     bool due = archive_number(a, 14, c->due || c->in_flight);
+    ARCHIVE_NUMBER(a, ARCHIVE_OPTIONAL, c->locked_stamp);
     if (archive_is_loading(a))
         c->due = due;
 }

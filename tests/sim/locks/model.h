@@ -101,6 +101,7 @@ struct write {
     uint64_t serial; /* From 1 on. */
     struct sim_mount *mount;
     uint64_t accepted_us;
+    bool is_buffered;                /* Its call has returned before it was sent. */
     struct file *file;               /* The program's open file, or NULL. */
     enum lock_type locks[POSITIONS]; /* The program's locks on that file, as far as they protect the write. */
     bool overtaken;                  /* Another mount has been granted a conflicting lock. */
@@ -166,7 +167,9 @@ struct request {
 
 struct flush {
     uint64_t id;
-    uint64_t serial, stamp; /* It waits for the writes in flight that exceed neither. */
+    uint64_t serial; /* It waits for no later write. */
+    uint64_t ino;
+    struct flush_scope scope;
     struct flush *next;
 };
 

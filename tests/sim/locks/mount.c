@@ -189,6 +189,7 @@ void mount_buffer(struct sim_mount *m, struct write *w, struct name name, uint64
     struct request *r = request_new(m, REQUEST_WRITE, NULL);
     r->write = w;
     r->name = name;
+    w->is_buffered = true;
     mount_later(m, delay_us, EVENT_BUFFER, (unsigned)w->serial, 0);
 }
 
@@ -213,9 +214,31 @@ void mount_end_locks_of(struct sim_mount *m, const struct sim_mount *other)
 
 /* ---- the locker's effects ---- */
 
+/* A mount addresses directories by number, so it knows their shards also after they were renamed. */
+static uint32_t shard_of_name(const struct sim *s, struct name name, bool is_neighbour)
+{
+    char path[PATH_BYTES];
+    name.dir_renames = 0;
+    return kv_key_shard(name_path(s->locks, name, is_neighbour, path), s->nshards);
+}
+
 static bool flush_awaits(const struct flush *f, const struct request *r)
 {
-    return r->write && r->sent && r->write->serial <= f->serial && r->stamp <= f->stamp;
+    const struct write *w = r->write;
+    if (!w || !r->sent || w->serial > f->serial || r->stamp > f->scope.stamp)
+        return false;
+    const struct change *c = &w->change;
+    const struct sim *s = w->mount->sim;
+    bool is_neighbour = c->kind == WRITE_NEIGHBOUR || c->kind == WRITE_PUBLISH;
+    bool has_source = c->kind == WRITE_PUBLISH || c->kind == WRITE_RENAME || c->kind == WRITE_LINK;
+    bool of_holder = w->file && w->file->ino == f->ino;
+    uint32_t shard = shard_of_name(s, c->to, is_neighbour);
+    bool in_shard = shard == f->scope.shard || (c->kind == WRITE_SLOT && of_holder) ||
+                    (has_source && shard_of_name(s, c->from, is_neighbour) == f->scope.shard);
+    if (!w->is_buffered)
+        return flush_awaits_call(&f->scope, r->stamp, in_shard);
+    bool is_down = locker_group_is_down(w->mount->locker, shard);
+    return flush_awaits_writes(&f->scope, (struct buffered_writes){in_shard, of_holder, is_down});
 }
 
 static void flush_begin(struct sim_mount *m, const struct locker_effect *e)
@@ -223,7 +246,7 @@ static void flush_begin(struct sim_mount *m, const struct locker_effect *e)
     struct flush *f = mem_alloc(sizeof(*f));
     struct request *r, *next;
     uint64_t ino = e->ino;
-    *f = (struct flush){.id = e->id, .stamp = e->stamp, .serial = m->sim->locks->n_writes};
+    *f = (struct flush){.id = e->id, .ino = ino, .scope = e->scope, .serial = m->sim->locks->n_writes};
     LL_APPEND(m->flushes, f);
     DL_FOREACH_SAFE(m->requests, r, next)
         if (!r->sent && (r->write->change.kind != WRITE_SLOT || r->write->file->ino == ino))

@@ -297,6 +297,35 @@ static void lock_survives(struct sim *s, void (*change)(struct sim *s, const str
 static void new_leader(struct sim *s) { lock_survives(s, replace_leader); }
 static void new_group(struct sim *s) { lock_survives(s, move_shard); }
 
+static void dead_holder_and(struct sim *s, void (*change)(struct sim *s, const struct cast *c))
+{
+    struct cast c = begin(s, DIR_A, 0);
+    uint64_t died_us = s->now_us;
+    outage_kill(s, c.holder->mount->caller);
+    pass(s, draw(s, 7000));
+    change(s, &c);
+    call_begin(c.rival, LOCK_CALL_WAIT, FLOCK);
+    call_ends(c.rival, TAKEOVER_MS - MIN(TAKEOVER_MS, (s->now_us - died_us) / 1000), 0, "the lock passes on in time");
+    mounts_end(s);
+}
+
+static void dead_holder_and_leader(struct sim *s) { dead_holder_and(s, replace_leader); }
+static void dead_holder_and_move(struct sim *s) { dead_holder_and(s, move_shard); }
+
+/* The log has the silence, and then its end. The lease that is confirmed afterwards must last under the next leader. */
+static void ended_silence(struct sim *s)
+{
+    struct cast c = begin(s, DIR_A, 0);
+    call_begin(c.rival, LOCK_CALL_WAIT, FLOCK);
+    mount_freeze(c.holder->mount, 7 * SECOND_US);
+    pass(s, 7000 + draw(s, 300));
+    outage_cut(s, c.holder->mount->caller, ALL_MACHINES, ALL_MACHINES);
+    (draw(s, 2) ? replace_leader : move_shard)(s, &c);
+    call_ends(c.rival, TAKEOVER_MS, 0, "the lock passes on");
+    outage_cut(s, c.holder->mount->caller, 0, 0);
+    mounts_end(s);
+}
+
 /* The old leader stands still through a whole lease, and wakes up to the holder's renewals and nothing else. */
 static void deposed_leader(struct sim *s)
 {
@@ -389,6 +418,55 @@ static void timed_out_rename(struct sim *s)
     mounts_end(s);
 }
 
+static void cut_off_far_group(struct sim *s, const struct cast *c, bool is_cut)
+{
+    uint32_t machines = is_cut ? machines_of(other_group(locked_group(c))) : 0;
+    outage_cut(s, c->holder->mount->caller, machines, machines);
+}
+
+/* The bystander's changes wait for the other group: a call, a buffered write, and a rename that has timed out. */
+static void dead_group(struct sim *s)
+{
+    bool times_out = draw(s, 2);
+    struct cast c = begin(s, times_out ? DIR_A : draw_dir(s), times_out ? SOFT_TIMEOUT_US : 0);
+    write_ends(c.bystander, neighbour(DIR_C, 0), RGKV_OK, "a file in another group is written");
+    if (times_out) {
+        cut_off_far_group(s, &c, true);
+        write_ends(c.bystander, (struct change){WRITE_PUBLISH, {DIR_C, 0}, {DIR_C, 1}}, RGKV_UNKNOWN,
+                   "a rename times out");
+    }
+    unlock(c.holder);
+    if (!times_out) {
+        lock(c.rival, FLOCK);
+        unlock(c.rival);
+        cut_off_far_group(s, &c, true);
+        write_begin(c.bystander, neighbour(DIR_C, 1), 1);
+        pass(s, 4000);
+    }
+    write_begin(c.bystander, neighbour(DIR_C, 2), 0);
+    lock(c.holder, FLOCK);
+    unlock(c.holder);
+    call_begin(c.rival, LOCK_CALL_WAIT, FLOCK);
+    call_ends(c.rival, PROMPT_MS / 2, 0, "the lock passes on without the other group");
+    cut_off_far_group(s, &c, false);
+    mounts_end(s);
+}
+
+static void holder_writes_to_dead_group(struct sim *s)
+{
+    struct cast c = begin(s, draw_dir(s), 0);
+    cut_off_far_group(s, &c, true);
+    const struct write *w = write_begin(c.holder, neighbour(DIR_C, 0), 1);
+    unlock(c.holder);
+    call_begin(c.rival, LOCK_CALL_WAIT, FLOCK);
+    pass(s, 6000);
+    check(s, program_is_busy(c.rival), "the lock waits for the write of its holder");
+    cut_off_far_group(s, &c, false);
+    call_ends(c.rival, TAKEOVER_MS, 0, "the lock passes on");
+    check(s, w->order, "the write is applied by then");
+    mounts_end(s);
+}
+
 /* Two programs of one mount overlap their shared locks, so the file is never free. */
 static void busy_mount(struct sim *s)
 {
@@ -472,5 +550,10 @@ const struct scenario scenarios_locks[] = {
     {"K15", "A lock on a renamed file fences its new directory", 9, -1, renamed_file, true},
     {"K16", "A locked file does not leave its top-level directory", 9, -1, rename_of_locked_file, true},
     {"K17", "A lock follows its renamed top-level directory", 9, -1, renamed_directory, true},
+    {"K18", "Another program's write to a dead group holds back no lock", 9, -1, dead_group, true},
+    {"K19", "The holder's write to a dead group precedes a hand-over", 9, -1, holder_writes_to_dead_group, true},
+    {"K20", "The lock of a dead mount passes on within 10 s under a new leader", 9, -1, dead_holder_and_leader, true},
+    {"K21", "The lock of a dead mount passes on within 10 s in a new group", 9, -1, dead_holder_and_move, true},
+    {"K22", "A silence that has ended shortens no later lease", 9, -1, ended_silence, true},
     {0},
 };
