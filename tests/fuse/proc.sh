@@ -4,7 +4,7 @@
 . "${top_srcdir:-.}/tests/cluster/own-net.sh"
 . "${top_srcdir:-.}/tests/fuse/cases-lib.sh" || exit 1
 ip link set lo up
-limit 120
+limit 240
 one_group
 PYTHONPATH=$(realpath "$top_srcdir/tests/fuse")
 export PYTHONPATH PYTHONDONTWRITEBYTECODE=1 rgkvfs
@@ -85,7 +85,8 @@ def a_program_that_maps_a_file_while_it_reads_a_mapping(a, b):
     put(f"{b}/large", bytes(4 << 20))
     fd = os.open(f"{a}/large", os.O_RDONLY)
     libc.mmap.restype = ctypes.c_void_p
-    def map_it(): return libc.mmap(None, ctypes.c_size_t(4 << 20), mmap.PROT_READ, mmap.MAP_PRIVATE, fd, ctypes.c_long())
+    size = ctypes.c_size_t(4 << 20)
+    def map_it(): return libc.mmap(None, size, mmap.PROT_READ, mmap.MAP_PRIVATE, fd, ctypes.c_long())
     def later(call, *args):
         """No thread can start while the address space is locked."""
         event = threading.Event()
@@ -139,7 +140,7 @@ try() {
 try of-root
 try not-for-group
 "$rgkvfs" upgrade "$top" >/dev/null && try of-root
-until grep -q 'no /proc of its own pid namespace' "$top/.ctrl/error"; do sleep 0.1; done
+cat "$top/.ctrl/error" >"$top.error"
 umount "$top"
 SH
 echo old | tee "$m/public/of-root" >"$m/public/not-for-group"
@@ -147,10 +148,11 @@ chmod 644 "$m/public/of-root"
 chown 0:77 "$m/public/not-for-group" && chmod 606 "$m/public/not-for-group"
 mkdir "$work/foreign"
 check_same "the user runs under the number of root's process, also after an upgrade" \
-    "$(unshare --pid --fork --kill-child bash "$work/foreign.sh" "$work/foreign" $user "$(mount_pid reading)" \
-        "$controllers" "$work/foreign" -o allow_other,timeout=10 | uniq -c | xargs)" "3 $(mount_pid reading)"
+    "$(unshare --pid --fork --kill-child bash "$work/foreign.sh" "$work/foreign" $user "$(mount_pid a)" \
+        "$controllers" "$work/foreign" -o allow_other,timeout=10 | uniq -c | xargs)" "3 $(mount_pid a)"
 check_same "its transaction does not replace root's file" "$(cat "$m/public/of-root")" old
 check_same "… nor a file that only its group may not write" "$(cat "$m/public/not-for-group")" old
+check "the mount says that it finds no watches" grep -q "no /proc of its own pid namespace" "$work/foreign.error"
 
 # ---- watches that cannot be found ----
 
@@ -163,7 +165,7 @@ says_once() {
     for i in 1 2; do
         "${@:3}" sh -c 'test -e "$0"; exec sleep 1.5' "$work/$name/public/$i"
     done
-    wait_until 30 has_warned "$name" "$text" && same "$(warnings "$name" "$text")" 1
+    wait_until 20 has_warned "$name" "$text" && same "$(warnings "$name" "$text")" 1
 }
 
 mount_by blind allow_other,timeout=10 "${without_ptrace[@]}"

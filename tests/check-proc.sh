@@ -1,0 +1,30 @@
+#!/bin/sh
+# The mount's loop never waits for /proc. fuse/caller/procfs.c asserts that for its reads, so nothing may go around it.
+set -eu
+cd "${top_srcdir:-.}/fuse"
+bad=0
+unless='^$'
+
+# only PATTERN WHY FILE…: no other file has a line of code that matches, and does not match $unless.
+only() {
+    pattern=$1 why=$2
+    shift 2
+    found=$(grep -rnE --include='*.c' "$pattern" . | sed 's|^\./||' |
+        grep -vE -e '^[^:]*:[0-9]+: *(/?\*|//)' -e "$unless" || true)
+    for file; do found=$(echo "$found" | grep -v "^$file:" || true); done
+    [ -z "$found" ] || { printf '%s\n    %s\n' "$found" "$why"; bad=1; }
+}
+
+# entered.c runs in a helper process, and guard/ is no part of the mount.
+only '"/proc(/?"|/%|/[0-9])' "another process is read only through caller/procfs.h" \
+    caller/procfs.c inotify/entered.c guard/descendants.c
+# Of the mount's own files these take no lock that a program can hold. polling.c reads `cgroup` in a reader.
+unless='"/proc/self(/(exe|fd|fdinfo|mountinfo|oom_score_adj)\b|")'
+only '"/proc/[a-z]' "can this read wait? See caller/procfs.h" caller/procfs.c polling.c
+unless='^$'
+only '\b(fuse_req_getgroups|process_vm_readv|ptrace)\(' "this call can wait for the program" caller/uring.c
+only '\b(procfs_[a-z_]*waiter[a-z_]*|task_signal|task_closing|identity_of_thread)\(' \
+    "add the file to this check if the thread surely waits for a reply: see caller/procfs.h" \
+    caller/procfs.c caller/proc.c caller/identity.c call/interrupt.c control/control_file.c ops/lifetime.c \
+    ops/ops_file.c txn/file.c watch/reader.c
+exit $bad
