@@ -107,7 +107,8 @@ static bool txn_makes_directory(const struct kv *k, const struct kv_request *q)
     struct txn_line l;
     bool is_step = q->op == KV_TXN_STEP && txn_step_parse(q->data, &step);
     const struct txn_part *p = is_step ? txn_part_find(k, q->shard, step.id) : NULL;
-    for (bool valid = txn_parse(p ? buf_bytes(&p->txn) : q->data, &t); valid && txn_next(&t.lines, &l);)
+    struct bytes lines = p ? buf_bytes(&p->txn) : is_step ? step.txn : q->data; /* A PREPARE rehearses its lines. */
+    for (bool valid = txn_parse(lines, &t); valid && txn_next(&t.lines, &l);)
         if (l.verb == TXN_MKDIR && l.shard == q->shard)
             return true;
     return false;

@@ -88,15 +88,31 @@ static bool needs_event(const struct name_entry *before, const struct name_entry
     return a->type != KV_DIR && before->shared == after->shared && MAX(a->links, 1) == MAX(b->links, 1);
 }
 
-/* An empty directory that a redirect replaces has its event in the shard of the renamed one. */
-static void compare(struct shard_model *m, const struct tree *now, bool takes_redirect)
+/* So it does when another name is renamed. The event is that of the rename. */
+static bool has_new_name(const struct shard_model *m, const struct tree *now, uint64_t ino)
 {
+    for (const struct name_entry *e = now->entries; e < now->entries + now->n; e++) {
+        const struct name_entry *old = bsearch(e, m->entries, m->n_entries, sizeof *e, entry_cmp);
+        if (e->attr.ino == ino && (!old || old->attr.ino != ino))
+            return true;
+    }
+    return false;
+}
+
+/* An empty directory that a redirect replaces has its event in the shard of the renamed one. */
+static void compare(struct shard_model *m, const struct tree *now, const struct kv_command *c)
+{
+    bool takes_redirect =
+        c->kind == KV_REQUEST && c->request.op == KV_RENAME_TARGET && c->request.target.type == KV_DIR;
+    bool exchanges = c->kind == KV_REQUEST && c->request.op == KV_EXCHANGE; /* Both names may be of one file. */
     const struct name_entry *a = m->entries, *b = now->entries;
     for (unsigned i = 0, k = 0; i < m->n_entries || k < now->n;) {
         int order = i == m->n_entries ? 1 : k == now->n ? -1 : entry_cmp(&a[i], &b[k]);
         bool same = !order && a[i].attr.ino == b[k].attr.ino;
-        if (same && a[i].attr.version != b[k].attr.version)
-            change_add(m, FILE_CHANGED, &b[k], needs_event(&a[i], &b[k]));
+        if (same && a[i].attr.version != b[k].attr.version) {
+            bool renamed = b[k].shared && (exchanges || has_new_name(m, now, b[k].attr.ino));
+            change_add(m, FILE_CHANGED, &b[k], !renamed && needs_event(&a[i], &b[k]));
+        }
         if (!same && order <= 0)
             change_add(m, NAME_REMOVED, &a[i], !takes_redirect);
         if (!same && order >= 0)
@@ -108,8 +124,6 @@ static void compare(struct shard_model *m, const struct tree *now, bool takes_re
 
 void watches_applied(struct sim *s, struct kv *k, const struct kv_command *c)
 {
-    bool takes_redirect =
-        c->kind == KV_REQUEST && c->request.op == KV_RENAME_TARGET && c->request.target.type == KV_DIR;
     for (uint32_t shard = 0; shard < k->nshards; shard++) {
         struct shard_model *m = &s->watches->shards[shard];
         if (k->shards[shard].state != KV_SERVING || k->shards[shard].revision <= m->revision)
@@ -120,7 +134,7 @@ void watches_applied(struct sim *s, struct kv *k, const struct kv_command *c)
             qsort(now.entries, now.n, sizeof *now.entries, entry_cmp);
         m->since = m->revision;
         m->revision = k->shards[shard].revision;
-        compare(m, &now, takes_redirect);
+        compare(m, &now, c);
         mem_free(m->entries);
         m->entries = now.entries;
         m->n_entries = now.n;
