@@ -130,18 +130,27 @@ static void probe_leader_step(struct kv *k, const struct kv_request *q)
     }
 }
 
+static void probe_expiring_name(struct op *o, struct reader *names)
+{
+    struct meta *m = &o->k->import_scratch;
+    if (!expire_next_name(o, names, m))
+        return;
+    link_attr(o, m);
+    watch_probe(o, o->at.key);
+    txn_blocks_change(o);
+    redirect_shard(o, o->at.key);
+    op_find(o, o->at.parent, m);
+    probe_old_rows(o, &o->at);
+}
+
 static void probe_expire(struct kv *k, const struct kv_request *q)
 {
     struct op o = {.k = k, .rows = &k->rows, .q = q};
-    struct meta *m = &k->import_scratch;
-    if (!expire_lookup(&o, m))
-        return;
-    link_attr(&o, m);
-    watch_probe_request(&o);
-    txn_blocks_change(&o);
-    redirect_shard(&o, o.at.key);
-    op_find(&o, o.at.parent, m);
-    probe_old_rows(&o, &o.at);
+    struct buf list = {0};
+    expire_list_names(&o, &list);
+    for (struct reader names = reader_of(buf_bytes(&list)); names.rest.len;)
+        probe_expiring_name(&o, &names);
+    buf_release(&list);
 }
 
 /* The probe leaves out the rows that node/prefetch.c lists. */

@@ -100,7 +100,29 @@ static void all_names_of_a_file_go_together(void **state)
     struct rig *r = rig_with(TTL, "1");
     assert_int_equal(rename_to(r, KV_HARD_LINK, "d/f", "d/g", 0), RGKV_OK);
     assert_int_equal(rename_to(r, KV_HARD_LINK, "d/f", "d/h", 0), RGKV_OK);
-    pass(r, 2 * SECOND);
+    struct due_file file = {.ino = r->last.reply.attr.ino};
+    r->time_us += 2 * SECOND;
+    assert_int_equal(expire(r, file), RGKV_OK);
+    assert_int_equal(set(r, "d/h", TTL, "3600"), RGKV_NOT_FOUND);
+    assert_int_equal(on(r, KV_RMDIR, "d"), RGKV_OK);
+    assert_false(kv_has_ttl(r->kv));
+    rig_free(r);
+}
+
+static void a_group_of_0_8_0_removes_one_name_with_each_entry(void **state)
+{
+    struct rig *r = rig_new_first(1);
+    assert_int_equal(rig_apply(r, &(struct kv_command){.kind = KV_FORMAT, .epoch = FORMAT_WATCHES}), RGKV_OK);
+    rig_serve_all(r);
+    assert_int_equal(on(r, KV_MKDIR, "d"), RGKV_OK);
+    assert_int_equal(put(r, "d/f", "x"), RGKV_OK);
+    assert_int_equal(rename_to(r, KV_HARD_LINK, "d/f", "d/g", 0), RGKV_OK);
+    assert_int_equal(set(r, "d/f", TTL, "1"), RGKV_OK);
+    r->time_us += 2 * SECOND;
+    assert_int_equal(expire(r, (struct due_file){.ino = r->last.reply.attr.ino}), RGKV_OK);
+    assert_int_equal(stat_of(r, "d/f"), RGKV_NOT_FOUND);
+    assert_int_equal(stat_of(r, "d/g"), RGKV_OK);
+    pass(r, 0);
     assert_int_equal(on(r, KV_RMDIR, "d"), RGKV_OK);
     rig_free(r);
 }
@@ -269,6 +291,7 @@ int main(void)
         cmocka_unit_test(a_change_overtakes_a_proposed_removal),
         cmocka_unit_test(a_file_that_replaces_another_does_not_inherit_its_lifetime),
         cmocka_unit_test(all_names_of_a_file_go_together),
+        cmocka_unit_test(a_group_of_0_8_0_removes_one_name_with_each_entry),
         cmocka_unit_test(a_user_must_be_able_to_remove_each_name),
         cmocka_unit_test(a_credential_must_reach_each_name),
         cmocka_unit_test(a_shard_that_is_copied_removes_files_and_takes_the_others_along),

@@ -1,44 +1,81 @@
-/* KV_EXPIRE removes a name as KV_DELETE does. The leader's proposal may be out of date, so the lifetime is checked
- * here. A file with several names needs one entry for each. */
+/* KV_EXPIRE removes the names of a file as KV_DELETE does, each with its own revision. The leader's proposal may be out
+ * of date, so the lifetime is checked here. Before FORMAT_RECOVERY an entry removes only the first name. */
 #include "kv/cross/cross.h"
 #include "kv/expiry/lifetimes.h"
 #include "kv/txn/reserve.h"
 
-bool expire_lookup(struct op *o, struct meta *ret_name)
+static void name_put(struct buf *names, struct bytes dentry)
 {
-    struct dentry_room *room = &o->k->rooms[0];
-    o->at = (struct dentry){.key = dentry_of_ino(o, o->q->ino, room->key)};
-    if (dentry_is_shared(o->at.key))
-        o->at.key = location_first_name(o, o->q->ino, room->key);
+    buf_put_le16(names, (uint16_t)dentry.len);
+    buf_put(names, dentry);
+}
+
+void expire_list_names(struct op *o, struct buf *names)
+{
+    struct rowkey from = row_alias(o->q->shard, o->q->ino, BYTES_EMPTY), to = rowkey_end(from);
+    struct bytes dentry = dentry_of_ino(o, o->q->ino, o->k->rooms[0].key);
+    struct scan s;
+    if (!dentry_is_shared(dentry)) {
+        name_put(names, dentry);
+        return;
+    }
+    scan_open(&s, o->rows, rowkey_bytes(&from), rowkey_bytes(&to));
+    while ((!names->len || o->k->format >= FORMAT_RECOVERY) && scan_next(&s))
+        name_put(names, bytes_from(s.key, from.len));
+    scan_close(&s);
+}
+
+bool expire_next_name(struct op *o, struct reader *names, struct meta *ret_name)
+{
+    o->at = (struct dentry){.key = read_bytes(names, read_le16(names))};
     if (!op_find(o, o->at.key, ret_name))
         return false;
-    dentry_find_parent(o, &o->at, room);
+    dentry_find_parent(o, &o->at, &o->k->rooms[0]);
     return true;
 }
 
-/* A rename to another shard or a transaction may have reserved the name. */
-static bool name_remove(struct op *o)
+/* A rename to another shard or a transaction may have reserved a name. */
+static bool names_are_free(struct op *o, struct reader names)
 {
     struct meta name;
-    return expire_lookup(o, &name) && !intent_locks_out(o) && !txn_blocks_change(o) && !op_execute(o);
+    do {
+        if (!expire_next_name(o, &names, &name) || intent_locks_out(o) || txn_blocks_change(o))
+            return false;
+    } while (names.rest.len);
+    return true;
+}
+
+/* False: it has stayed. */
+static bool name_remove(struct op *o, struct reader *names)
+{
+    struct lifetime life = lifetime_of(o->k, o->q->shard, o->q->ino);
+    struct meta name;
+    o->revision = o->shard->revision + 1;
+    o->attr = (struct kv_attr){0};
+    if (!expire_next_name(o, names, &name) || op_execute(o))
+        return false;
+    if (o->attr.type) /* The file has other names, and losing one must not renew it. */
+        lifetime_store(o->k, o->q->shard, o->q->ino, life);
+    redirect_name_removed(o, o->at.key);
+    o->shard->revision = o->revision;
+    kv_shard_changed(o->k, o->q->shard);
+    return true;
 }
 
 enum rgkv_err expire_apply(struct kv *k, const struct kv_request *q)
 {
-    struct shard *s = &k->shards[q->shard];
     const struct kv_request removal = {.op = KV_DELETE, .shard = q->shard, .ino = q->ino, .now_ns = q->now_ns};
-    struct op o = {.k = k, .rows = &k->rows, .shard = s, .q = &removal, .revision = s->revision + 1};
+    struct op o = {.k = k, .rows = &k->rows, .shard = &k->shards[q->shard], .q = &removal};
+    struct buf list = {0};
     if (!lifetime_is_over(k, q->shard, q->ino))
         return RGKV_STALE;
-    struct lifetime life = lifetime_of(k, q->shard, q->ino);
-    if (!name_remove(&o)) {
+    expire_list_names(&o, &list);
+    struct reader names = reader_of(buf_bytes(&list));
+    bool removes = names_are_free(&o, names);
+    while (removes && names.rest.len)
+        removes = name_remove(&o, &names);
+    buf_release(&list);
+    if (!removes)
         lifetime_postpone(k, q->shard, q->ino);
-        return RGKV_BUSY;
-    }
-    if (o.attr.type) /* The file has other names, and losing one must not renew it. */
-        lifetime_store(k, q->shard, q->ino, life);
-    redirect_name_removed(&o, o.at.key);
-    s->revision = o.revision;
-    kv_shard_changed(k, q->shard);
-    return RGKV_OK;
+    return removes ? RGKV_OK : RGKV_BUSY;
 }
