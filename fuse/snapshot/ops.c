@@ -48,6 +48,29 @@ static void lookup_visit(struct snap_scan *s, uint32_t shard, const struct kv_di
     ((struct lookup_call *)s)->shard = shard;
 }
 
+static void counted(struct call *call, const struct client_effect *e)
+{
+    struct lookup_call *c = (struct lookup_call *)call;
+    if (snap_failed(&c->scan.call, e))
+        return;
+    c->attr = e->reply->attr;
+    lookup_reply(&c->scan);
+}
+
+/* A listing says only that a file has several names. */
+static void lookup_scanned(struct snap_scan *s)
+{
+    struct lookup_call *c = (struct lookup_call *)s;
+    const struct kv_request q = {.op = KV_STAT,
+                                 .fs_snapshot = s->call.node->key.snapshot,
+                                 .shard = c->shard,
+                                 .key = bytes_str(s->call.name)};
+    if (c->attr.links == KV_LINKS_SOME)
+        snap_send(&s->call, &q, counted);
+    else
+        lookup_reply(s);
+}
+
 /* A top-level directory that had been renamed is not in the shard of its name. */
 static void looked_up(struct call *call, const struct client_effect *e)
 {
@@ -55,7 +78,7 @@ static void looked_up(struct call *call, const struct client_effect *e)
     if (e->err == RGKV_NOT_FOUND && snap_is_cluster_root(c->scan.call.node)) {
         call->release = snap_scan_release;
         c->scan.visit = lookup_visit;
-        c->scan.end = lookup_reply;
+        c->scan.end = lookup_scanned;
         snap_scan_start(&c->scan);
     } else if (!snap_failed(&c->scan.call, e)) {
         c->attr = e->reply->attr;

@@ -47,6 +47,15 @@ touch -d '2001-02-03 04:05:06.789' "$m/app/medium"
 py 'for path in sys.argv[1:]: os.setxattr(path, "user.colour", b"red")' "$m/app/conf/a" "$m/app/conf"
 py 'for i in range(1100): os.symlink("x", "%s/%d" % (sys.argv[1], i))' "$m/app/many"
 for i in 1 2 3 4; do mkdir "$m/old$i" && echo $i >"$m/old$i/f" && mv "$m/old$i" "$m/renamed$i"; done
+# The exchange with a renamed directory brings a hard link into the root, while it stays in the shard of "links".
+mkdir "$m/links"
+for i in 1 2 3 4; do
+    mkdir "$m/links/dir$i" && mv "$m/links/dir$i" "$m/exchanged$i" && touch "$m/links/$i.0"
+    for name in 1 2 3 4; do ln "$m/links/$i.0" "$m/links/$i.$name"; done
+    py 'import ctypes
+sys.exit(ctypes.CDLL(None).renameat2(-100, os.fsencode(sys.argv[1]), -100, os.fsencode(sys.argv[2]), 2))' \
+        "$m/links/$i.4" "$m/exchanged$i" || exit 1
+done
 describe "$m" >"$work/then"
 rsync -aHX "$m/" "$work/copy/"
 
@@ -65,6 +74,8 @@ mkdir "$s/two"
 
 # ---- it is an ordinary tree ----
 
+check_same "a top-level name in another shard shows how many links its file has" \
+    "$(stat -c %h "$work/b/.snapshots/one"/exchanged{1..4} | xargs)" "5 5 5 5"
 check "it has all contents, links, attributes, owners and times" diff "$work/then" <(describe "$s/one")
 check "another mount sees the same, also below .ctrl" diff "$work/then" <(describe "$work/b/.ctrl/snapshots/one")
 check_same "the snapshots are listed" "$(ls -m "$s")" "one, two"
