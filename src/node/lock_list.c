@@ -5,6 +5,11 @@
 #include "node/list_guard.h"
 
 #define PAGE_STEPS_MAX 512u /* Sessions and locks that one page looks at. Each lock may need rows. */
+/* A path has the client's key for its directory, and the rest. */
+#define LOCK_ENTRY_BYTES_MAX (sizeof(struct lock_entry) + LOCK_HOST_BYTES_MAX + 2 * (size_t)KEY_BYTES_MAX + 1)
+static_assert(sizeof(struct lock_page) + NSHARDS_MAX * sizeof(uint32_t) + LIST_BYTES_MAX + 2 * LOCK_ENTRY_BYTES_MAX <=
+                  DATA_BYTES_MAX,
+              "a full page and the entries of its last step fit into a reply");
 
 struct page { /* One that is being made. */
     const struct node *node;

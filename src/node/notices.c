@@ -8,6 +8,7 @@
 #define LISTENERS_MAX CONNS_MAX
 #define CHANGES_MAX 65536u            /* In one run. */
 #define NOTICE_BYTES_MAX (256u << 10) /* One more status may follow. */
+static_assert(NOTICE_BYTES_MAX + LOCK_STATUS_BYTES_MAX <= DATA_BYTES_MAX, "statuses fit into a notice or a reply");
 
 struct listener {
     uint64_t client, conn;

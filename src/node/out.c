@@ -224,8 +224,19 @@ void node_send(struct node *n, const char *addr, struct msg *m)
     msg_encode(m, out_to_addr(&n->out, addr));
 }
 
+/* Each kind of reply is bounded where it is made. A client cannot decode a longer one, and would ask again for ever. */
+static void refuse_if_too_long(struct node *n, struct kv_reply *reply)
+{
+    if (reply->data.len <= DATA_BYTES_MAX)
+        return;
+    node_event(n, "a reply has %zu bytes, and clients take %u: its request fails", reply->data.len, DATA_BYTES_MAX);
+    *reply = (struct kv_reply){.err = RGKV_TOO_LARGE};
+}
+
 void node_encode_reply(struct node *n, uint64_t request_id, struct msg *m, struct buf *out)
 {
+    if (m->kind == MSG_KV_REPLY)
+        refuse_if_too_long(n, &m->kv_reply);
     m->id = request_id;
     m->cluster = n->manifest.cluster;
     metrics_count_reply(n, m);

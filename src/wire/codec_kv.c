@@ -96,10 +96,13 @@ static void kv_reply_decode(struct body_in *in, struct msg *m)
     r->leader_member = r->err ? number : 0;
     r->attr.links = r->err ? 0 : (uint32_t)number;
     r->attr.indexed = !r->err && in_bool(in, number >> 32);
-    r->data = take_bytes(in, DATA_BYTES_MAX);
+    r->data = take_bytes(in, FRAME_BULK_BYTES_MAX);
     take_text(in, r->leader_addr, sizeof(r->leader_addr));
     take_tail(in, more & HAS_TAIL, &r->base_before, 1);
     r->facts = take_trailer(in, more & HAS_LEASE, FACTS_BYTES_MAX);
+    /* A watch page of release 0.8.0 can be longer. A refused frame would only make the client ask for it again. */
+    if (r->data.len > DATA_BYTES_MAX)
+        *r = (struct kv_reply){.err = RGKV_TOO_LARGE};
 }
 
 const struct codec codec_kv_reply = {

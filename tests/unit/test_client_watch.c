@@ -601,6 +601,18 @@ static void a_malformed_page_ends_the_watch(void **state)
     expect(w, s, "FAILED;");
 }
 
+static void a_page_that_was_too_long_loses_the_watch(void **state)
+{
+    struct world *w = *state;
+    struct seen *s = watch(w, WATCH_TREE, "d");
+    uint32_t shard = kv_key_shard(bytes_str("d"), FAKE_SHARDS);
+    uint64_t id = w->polls[shard].id;
+    w->polls[shard].id = 0;
+    watcher_replied(w->watcher, id, &(struct client_effect){.err = RGKV_TOO_LARGE, .why = ""});
+    take_effects(w);
+    expect(w, s, "LOST;");
+}
+
 static void an_older_cluster_is_not_asked(void **state)
 {
     struct world *w = *state;
@@ -636,6 +648,7 @@ int main(void)
         TEST(a_thousand_watches_share_one_poll_which_brings_only_their_events),
         TEST(steady_writes_come_in_batches_unless_the_writer_waits_for_its_events),
         TEST(a_malformed_page_ends_the_watch),
+        TEST(a_page_that_was_too_long_loses_the_watch),
         TEST(an_older_cluster_is_not_asked),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

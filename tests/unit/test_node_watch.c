@@ -1,6 +1,8 @@
 /* A leader's part in watches: when it replies to a poll, and what it leaves out. */
 #include "tests/unit/node_site.h"
 
+#include <stdio.h>
+
 #include "kv/watch/protocol.h"
 #include "node/list_guard.h"
 
@@ -163,6 +165,39 @@ static void the_list_of_credentials_has_no_events_and_a_file_of_its_name_has(voi
     expect_page(s, KEY_LIST_FILE);
 }
 
+#define DEEP_LEVELS 220u
+
+/* Each event has the path, with the owner and the mode of each private directory. */
+static void a_change_with_more_events_than_a_reply_holds_is_reported_as_lost(void **state)
+{
+    struct site *s = *state;
+    struct buf dir = {0};
+    char file[KEY_BYTES_MAX], link[KEY_BYTES_MAX];
+    for (unsigned i = 0; i < DEEP_LEVELS; i++) {
+        buf_printf(&dir, i ? "/d" : "d");
+        bob_writes(s, KV_MKDIR, buf_string(&dir), 0700);
+        dir.len--;
+    }
+    (void)snprintf(file, sizeof(file), "%.500s/f", (const char *)dir.data);
+    bob_writes(s, KV_PUT, file, 0644);
+    for (unsigned i = 1; i < WATCH_NAMES_MAX; i++) {
+        (void)snprintf(link, sizeof(link), "%.500s/%u", (const char *)dir.data, i);
+        struct kv_request q = {.op = KV_HARD_LINK, .key = bytes_str(file), .shard = shard_of("d")};
+        q.key2 = bytes_str(link);
+        assert_int_equal(mount_request(s, BOB, q), RGKV_OK);
+    }
+    struct watch_poll p = {.after = begin_watch(s, "d")};
+    bob_writes(s, KV_PUT, "d/before", 0644);
+    bob_writes(s, KV_PUT, file, 0644);
+    uint64_t large = s->mounts[BOB].attr.version;
+    poll_for(s, "d", p, 0);
+    p.after = expect_page(s, "before").position;
+    poll_for(s, "d", p, 0);
+    struct watch_page page = expect_page(s, NULL);
+    assert_true(page.lost && page.position == large);
+    buf_release(&dir);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, site_setup, site_teardown)
 
 int main(void)
@@ -175,6 +210,7 @@ int main(void)
         TEST(a_probe_and_a_poll_from_the_future_wait_for_a_read_round),
         TEST(only_a_confirmed_leader_says_that_a_shard_has_no_history),
         TEST(a_held_poll_ends_when_its_leader_or_its_shard_goes),
+        TEST(a_change_with_more_events_than_a_reply_holds_is_reported_as_lost),
         TEST(an_idle_leader_asks_for_a_renewal_by_its_own_clock),
         TEST(the_list_of_credentials_has_no_events_and_a_file_of_its_name_has),
     };

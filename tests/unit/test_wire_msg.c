@@ -248,6 +248,23 @@ static void the_body_of_one_kind_is_no_other_kinds(void **state)
     }
 }
 
+/* Release 0.8.0 sends such pages to a watch. */
+static void a_reply_with_too_much_data_fails_only_its_request(void **state)
+{
+    struct fixture *f = *state;
+    uint8_t *data = mem_zalloc(2 * DATA_BYTES_MAX);
+    for (size_t len = DATA_BYTES_MAX; len <= 2 * DATA_BYTES_MAX; len *= 2) {
+        struct msg m;
+        buf_clear(&f->frame);
+        msg_encode(&(struct msg){.kind = MSG_KV_REPLY, .id = 7, .kv_reply.data = {data, len}}, &f->frame);
+        assert_int_equal(msg_decode(buf_bytes(&f->frame), &f->got, &m), RGKV_OK);
+        assert_int_equal(m.id, 7);
+        assert_int_equal(m.kv_reply.err, len == DATA_BYTES_MAX ? RGKV_OK : RGKV_TOO_LARGE);
+        assert_int_equal(m.kv_reply.data.len, len == DATA_BYTES_MAX ? len : 0);
+    }
+    mem_free(data);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -263,6 +280,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_sealed_flipped_bit_is_refused_or_means_what_it_says, setup, teardown),
         cmocka_unit_test_setup_teardown(sealed_random_damage_is_refused_or_means_what_it_says, setup, teardown),
         cmocka_unit_test_setup_teardown(the_body_of_one_kind_is_no_other_kinds, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_reply_with_too_much_data_fails_only_its_request, setup, teardown),
     };
     return cmocka_run_group_tests_name("wire messages", tests, NULL, NULL);
 }

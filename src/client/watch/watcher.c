@@ -195,7 +195,9 @@ static void page_arrived(struct watcher *w, struct stream *s, struct bytes data)
 /* The engine repeats a poll through all outages, so an error is final. */
 static void poll_replied(struct watcher *w, struct stream *s, const struct client_effect *done)
 {
-    if (done->err)
+    if (done->err == RGKV_TOO_LARGE)
+        watches_end_behind(w, s, UINT64_MAX, WATCH_END_LOST, RGKV_STALE, "events were lost: a reply was too long");
+    else if (done->err)
         watches_end_behind(w, s, UINT64_MAX, WATCH_END_FAILED, done->err, done->why);
     else
         page_arrived(w, s, done->reply->data);

@@ -6,6 +6,12 @@
 #include <endian.h>
 
 #define PART_HEAD_BYTES 9u
+#define SHARD_TIME_BYTES 12u
+
+static_assert(LIST_BYTES_MAX + NSHARDS_MAX * PART_HEAD_BYTES <= DATA_BYTES_MAX, "a page of the root fits into a reply");
+static_assert(KEY_BYTES_MAX / 2 * DIRENT_BYTES_MAX <= LIST_BYTES_MAX, "a page holds the directories of a path");
+static_assert(NSHARDS_MAX * SHARD_TIME_BYTES <= DATA_BYTES_MAX, "the times of all shards fit into a reply");
+static_assert(XATTR_ROW_BYTES_MAX <= DATA_BYTES_MAX, "extended attributes fit into a reply");
 
 static enum rgkv_err list_prefix(struct op *o, struct bytes *ret_prefix)
 {

@@ -34,6 +34,10 @@ enum rgkv_err root_setattr(struct op *o)
     return RGKV_OK;
 }
 
+#define ROOT_CHANGES_BYTES 20u
+static_assert(sizeof(struct kv_root_attrs) + (size_t)NSHARDS_MAX * ROOT_CHANGES_BYTES <= DATA_BYTES_MAX,
+              "the root's attributes fit into a reply");
+
 /* Moving shards count too, or a change would be hidden for as long as a move takes. */
 void root_read(const struct kv *k, struct buf *out)
 {

@@ -112,6 +112,8 @@ struct lock_status {
      * spans the rest. */
     struct lock_range recalls[LOCK_RECALLS_MAX];
 };
+/* A bound of its encoding, in which no field is larger than in memory. */
+#define LOCK_STATUS_BYTES_MAX (sizeof(struct lock_status) + (size_t)LOCK_HOLDINGS_MAX * LOCK_RANGE_BYTES)
 void lock_status_put(struct buf *out, const struct lock_status *s);
 /* The caller releases ret_s->holdings, also after a failure. */
 void lock_status_read(struct reader *r, struct lock_status *ret_s);

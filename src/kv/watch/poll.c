@@ -6,7 +6,9 @@
 /* A page ends with the first revision after either of these. */
 #define PAGE_EVENTS 512u /* That were read, whether they pass or not. */
 #define PAGE_BYTES (64u << 10)
-#define PAGE_BYTES_MAX (FRAME_BULK_BYTES_MAX / 2) /* The events of a revision that needs more count as lost. */
+/* A revision is never split. If its events alone need more than a reply holds, they count as lost. */
+#define PAGE_BYTES_MAX (DATA_BYTES_MAX - WATCH_PAGE_HEAD_BYTES)
+static_assert(PAGE_BYTES < PAGE_BYTES_MAX, "a page ends before it has to");
 
 static void record_reply(const struct kv_request *q, const struct watch_poll *p, struct watch_record *e,
                          struct buf *out)
@@ -25,7 +27,7 @@ static struct watch_page records_read(struct kv *k, const struct kv_request *q, 
 {
     const struct watch_history *h = watch_history_of(k, q->shard);
     uint64_t first = watch_history_find(k, q->shard, p->after - MUTANT(watch_repeats)), reached = p->after;
-    size_t start = out->len;
+    size_t start = out->len, revision_start = start;
     for (uint64_t n = first; n < h->count; n++) {
         struct watch_record e;
         bool found = watch_history_get(k, q->shard, n, &e);
@@ -34,11 +36,14 @@ static struct watch_page records_read(struct kv *k, const struct kv_request *q, 
             return (struct watch_page){.position = reached};
         if (!found)
             continue;
+        if (e.revision != reached)
+            revision_start = out->len;
         reached = e.revision;
         record_reply(q, p, &e, out);
         if (out->len - start > PAGE_BYTES_MAX) {
-            out->len = start;
-            return (struct watch_page){.position = reached, .lost = true};
+            bool alone = revision_start == start;
+            out->len = revision_start;
+            return (struct watch_page){.position = alone ? reached : reached - 1, .lost = alone};
         }
     }
     return (struct watch_page){.position = k->shards[q->shard].revision};
