@@ -206,7 +206,7 @@ static void probe_request(struct kv *k, const struct kv_request *q)
     else if (q->op == KV_LOCK)
         location_top(&o, m);
     else if (q->op == KV_HARD_LINK && !o.at2.err)
-        link_same_top(&o, m);
+        link_probe(&o, m);
 }
 
 static void probe_txn(struct kv *k, const struct kv_request *q)

@@ -231,7 +231,8 @@ void session_row_encode(const struct session_row *s, uint8_t *to)
     }
 }
 
-/* The head is there and the results are whole, sorted, at or above the floor, within the window. */
+/* The head is there and the results are whole, sorted, at or above the floor, within the window. Before FORMAT_RECOVERY
+ * the late end of a rename could leave a first result below the floor, which the next use of the session drops. */
 bool session_row_shaped(uint32_t format, struct bytes in)
 {
     if (in.len < SESSION_HEAD_BYTES)
@@ -242,9 +243,11 @@ bool session_row_shaped(uint32_t format, struct bytes in)
         const uint8_t *from = in.data + at;
         uint64_t seq = get64(&from);
         bool has_base = format >= FORMAT_INODES && *from & RESULT_HAS_BASE;
-        if (seq < least || seq - floor >= SESSION_WINDOW || *from - (has_base ? RESULT_HAS_BASE : 0) >= RGKV_ERR_COUNT)
+        bool is_late = format >= FORMAT_RECOVERY && at == SESSION_HEAD_BYTES && seq < floor;
+        bool in_order = is_late || (seq >= least && seq - floor < SESSION_WINDOW);
+        if (!in_order || *from - (has_base ? RESULT_HAS_BASE : 0) >= RGKV_ERR_COUNT)
             return false;
-        least = seq + 1;
+        least = is_late ? floor : seq + 1;
         at += SESSION_RESULT_BYTES + (has_base ? 8 : 0);
     }
     return at == in.len;

@@ -389,6 +389,66 @@ static void every_success_raises_the_number_by_one_and_every_failure_by_none(voi
     world_release(&w);
 }
 
+static uint64_t any_member(struct prng *p, const struct ctrl_group *g, const struct ctrl_member **ret_m)
+{
+    *ret_m = g->n ? &g->members[prng_between(p, 0, g->n - 1)] : NULL;
+    return *ret_m && prng_between(p, 0, 4) ? (*ret_m)->id : 0;
+}
+
+/* Most fields fit the state, so that the command gets past its first refusals. */
+static struct ctrl_command any_command(struct prng *p, const struct ctrl_view *v, struct ctrl_join_group *join)
+{
+    static const char *const addrs[] = {"a:1", "b:1", "c:1", "a:1 b:1 c:1", "a:1 a:1", "a b c d e f g h i", ""};
+    struct ctrl_command k = {.op = (enum ctrl_op)prng_between(p, CTRL_INIT, CTRL_OP_LAST)};
+    const struct ctrl_member *m;
+    struct ctrl_group g;
+    assert_true(ctrl_view_group_at(v, (unsigned)prng_between(p, 0, v->n_groups), &g));
+    join_group(join, prng_between(p, 0, 4), addrs[prng_between(p, 0, ARRAY_LEN(addrs) - 1)]);
+    k.groups = join;
+    k.gids = &join->gid;
+    k.n_groups = k.n_gids = prng_between(p, 0, 9) != 0;
+    k.gid = prng_between(p, 0, 9) ? g.gid : join->gid;
+    k.incarnation = g.incarnation;
+    k.member = any_member(p, &g, &m);
+    k.node = prng_between(p, 0, 12);
+    k.shard = (uint32_t)prng_between(p, 0, v->nshards);
+    bool about_shard = k.shard < v->nshards && k.op != CTRL_FORMAT && k.op != CTRL_BIND;
+    k.epoch = about_shard ? v->shards[k.shard].epoch : FORMAT_NEWEST;
+    strcpy(k.addr, m && k.op == CTRL_BIND ? m->addr : addrs[prng_between(p, 0, ARRAY_LEN(addrs) - 1)]);
+    k.snapshot.id = prng_between(p, 0, 9);
+    k.snapshot.time_s = prng_next(p) >> prng_between(p, 0, 63);
+    struct fs_schedule_rule rule = {(uint32_t)prng_between(p, 0, 2) * 3600, (uint32_t)prng_between(p, 0, 3)};
+    if (k.op == CTRL_SNAPSHOT_SCHEDULE)
+        k.snapshot.schedule = (struct fs_schedule){1, {rule}};
+    else
+        k.snapshot.name[0] = (char)prng_between(p, '.', '2');
+    k.verify = (struct verify_command){.wall_s = k.snapshot.time_s, .rate = prng_next(p)};
+    k.verify.action = (enum verify_action)prng_between(p, VERIFY_START, VERIFY_DUE);
+    return k;
+}
+
+static void arbitrary_commands_stop_no_controller_and_leave_rows_that_say_the_same(void **state)
+{
+    for (unsigned seed = 1; seed <= (getenv("RGKVFS_FULL") ? 3000 : 30); seed++) {
+        struct ctrl_join_group join;
+        struct buf before = {0}, after = {0};
+        struct world w;
+        struct prng p;
+        prng_init(&p, seed);
+        world_init(&w, 3);
+        for (unsigned i = 0; i < 2000; i++)
+            world_do(&w, any_command(&p, ctrl_view(w.c), &join));
+        assert_true(ctrl_view(w.c)->config_num > 0);
+        world_dump(&w, &before);
+        world_restart(&w);
+        world_dump(&w, &after);
+        assert_string_equal(buf_string(&before), buf_string(&after));
+        buf_release(&before);
+        buf_release(&after);
+        world_release(&w);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -411,6 +471,7 @@ int main(void)
         cmocka_unit_test(p28_a_failure_is_recorded_too),
         cmocka_unit_test(p28_a_retry_whose_result_may_be_gone_is_refused_and_not_executed),
         cmocka_unit_test(every_success_raises_the_number_by_one_and_every_failure_by_none),
+        cmocka_unit_test(arbitrary_commands_stop_no_controller_and_leave_rows_that_say_the_same),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -348,6 +348,53 @@ static void a_root_change_moves_with_its_shard(void **state)
     rig_free(other);
 }
 
+static enum rgkv_err put_with_number(struct rig *r, const char *key, uint64_t ino)
+{
+    struct kv_request q = ask(KV_PUT, key);
+    q.flags = KV_AS_INO;
+    q.new_ino = ino;
+    return follow(r, q);
+}
+
+static enum rgkv_err link_as(struct rig *r, const char *key, const char *key2)
+{
+    return rename_to(r, KV_HARD_LINK, key, key2, 0);
+}
+
+static void a_new_file_does_not_get_the_number_of_a_directory(void **state)
+{
+    struct rig *r = rig_with_names();
+    go(r, KV_MKDIR, A);
+    assert_int_equal(put_with_number(r, path(A, "f"), ino_of(r, A)), RGKV_OK);
+    assert_int_not_equal(ino_of(r, path(A, "f")), ino_of(r, A));
+    rig_free(r);
+}
+
+static void an_arriving_file_does_not_keep_a_number_that_is_taken(void **state)
+{
+    struct rig *r = rig_with_names();
+    go(r, KV_MKDIR, A);
+    go(r, KV_MKDIR, B);
+    assert_int_equal(put_with_number(r, path(B, "f"), ino_of(r, A)), RGKV_OK);
+    assert_int_equal(renamed(r, path(B, "f"), path(A, "f"), 0), RGKV_OK);
+    assert_int_not_equal(ino_of(r, path(A, "f")), ino_of(r, A));
+    rig_free(r);
+}
+
+static void a_rename_from_another_shard_cannot_replace_the_row_of_hard_links(void **state)
+{
+    struct rig *r = rig_with_names();
+    char number[KEY_NUMBER_BYTES + 1] = "";
+    go(r, KV_MKDIR, A);
+    write_to(r, path(A, "f"), "linked");
+    write_to(r, B, "other");
+    assert_int_equal(link_as(r, path(A, "f"), path(A, "g")), RGKV_OK);
+    key_for_ino(ino_of(r, path(A, "f")), (uint8_t *)number);
+    assert_int_equal(renamed(r, B, number, 0), RGKV_INVALID);
+    assert_holds(r, path(A, "g"), "linked");
+    rig_free(r);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -365,6 +412,9 @@ int main(void)
         cmocka_unit_test(a_confined_client_uses_each_of_its_numbers_once_and_no_others),
         cmocka_unit_test(the_root_keeps_its_attributes_and_every_change_of_a_name_shows),
         cmocka_unit_test(a_root_change_moves_with_its_shard),
+        cmocka_unit_test(a_new_file_does_not_get_the_number_of_a_directory),
+        cmocka_unit_test(an_arriving_file_does_not_keep_a_number_that_is_taken),
+        cmocka_unit_test(a_rename_from_another_shard_cannot_replace_the_row_of_hard_links),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -385,6 +385,28 @@ static void renames_at_random_with_late_and_lost_messages_lose_nothing(void **st
     }
 }
 
+/* The rename goes on to a third shard after its client has given it up, and ends after the session has expired. */
+static void a_rename_that_outlives_its_session_leaves_a_sound_one(void **state)
+{
+    rig_free(rig_with_names());
+    for (uint32_t format = FORMAT_WATCHES; format <= FORMAT_RECOVERY; format++) {
+        struct rig *r = rig_new_first(SHARDS);
+        assert_int_equal(rig_apply(r, &(struct kv_command){.kind = KV_FORMAT, .epoch = format}), RGKV_OK);
+        rig_serve_all(r);
+        make(r, A, "a");
+        assert_int_equal(renamed(r, A, B, 0), RGKV_OK);
+        make(r, C, "c");
+        assert_int_equal(begin_rename(r, path(C, "in"), path(B, "f"), 0), RGKV_PENDING);
+        assert_int_equal(write_to(r, path(C, "later"), ""), RGKV_OK);
+        step(r, 0);
+        clock_to(r, r->time_us + 2 * SESSION_TTL_US);
+        carry_out(r);
+        assert_int_equal(write_to(r, path(C, "last"), ""), RGKV_OK);
+        assert_holds(r, path(B, "f"), "c");
+        rig_free(r);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -400,6 +422,7 @@ int main(void)
         cmocka_unit_test(a_renamed_directory_moves_with_its_shard_and_so_do_redirects),
         cmocka_unit_test(the_names_of_directories_that_were_given_up_can_be_used_again),
         cmocka_unit_test(renames_at_random_with_late_and_lost_messages_lose_nothing),
+        cmocka_unit_test(a_rename_that_outlives_its_session_leaves_a_sound_one),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -133,6 +133,8 @@ static enum rgkv_err may_replace(struct op *o, struct meta *ret_old, bool *ret_f
         return RGKV_CONFLICT;
     if (!*ret_found)
         return o->at.err;
+    if (o->k->format >= FORMAT_RECOVERY && dentry_is_shared(o->at.key))
+        return RGKV_INVALID; /* The key is the number of a file with several names, and all of them lead to this row. */
     if (o->q->flags & KV_CREATE_ONLY)
         return RGKV_EXISTS;
     if (o->q->target.type == KV_DIR)
@@ -152,12 +154,12 @@ static void take_xattrs(struct op *o, struct meta *m)
  * would begin if it were given up (shard.c); only the versions of a shard that was given up itself can be that high. */
 static bool keeps_versions(const struct op *o) { return o->q->target.version && o->q->target.version >> LIFE_SHIFT < o->shard->epoch; }
 
-static void take_attrs(struct op *o, struct meta *m)
+static void take_attrs(struct op *o, struct meta *m, uint64_t ino)
 {
     const struct kv_request *q = o->q;
     m->attr = (struct kv_attr){
         .type = (enum kv_type)q->target.type, .mode = q->mode, .uid = q->uid, .gid = q->gid, .size = m->attr.size,
-        .version = o->revision, .base = keeps_versions(o) ? q->target.base : o->revision, .ino = q->target.ino,
+        .version = o->revision, .base = keeps_versions(o) ? q->target.base : o->revision, .ino = ino,
         .atime_ns = q->atime_ns, .mtime_ns = q->mtime_ns, .ctime_ns = q->now_ns,
     };
 }
@@ -165,7 +167,7 @@ static void take_attrs(struct op *o, struct meta *m)
 static void replace(struct incoming *l, struct meta *old, bool found)
 {
     struct op *o = &l->op;
-    take_attrs(o, &l->file);
+    take_attrs(o, &l->file, number_take_arriving(o, found ? old : NULL));
     watch_note_crossing(o, WATCH_MOVED_IN, &l->file.attr, found ? &old->attr : NULL);
     if (found)
         op_drop(o, o->at.key, old);

@@ -79,6 +79,9 @@ void root_read(const struct kv *k, struct buf *out); /* Appends the data that kv
 /* ---- numbers.c: inode numbers ---- */
 uint64_t number_take(struct op *o);              /* For the file that the request creates. Nothing may fail after it. */
 bool number_was_never_given(const struct op *o); /* KV_AS_INO names a number that this shard has yet to give out. */
+/* For the file that a KV_RENAME_TARGET brings. It keeps its number, unless another file here has it or will get it.
+ * `replaced` is the file at its new name, or NULL. */
+uint64_t number_take_arriving(struct op *o, const struct meta *replaced);
 enum rgkv_err op_numbers(struct op *o);
 void numbers_forget_grants(struct op *o, uint64_t dir); /* For a directory that is removed. */
 void numbers_prefetch(struct op *o);
@@ -168,7 +171,7 @@ enum rgkv_err xattrs_reply(const struct kv_request *q, struct bytes all, struct 
 void xattrs_drop(struct op *o, struct meta *m);                                            /* Must follow op_remove. */
 
 /* ---- links.c ---- */
-bool link_same_top(struct op *o, const struct meta *file); /* It and `at2` are in one top-level directory. */
+void link_probe(struct op *o, const struct meta *file); /* Reads the rows that op_link checks. */
 enum rgkv_err op_link(struct op *o);
 void op_drop(struct op *o, struct bytes name, struct meta *m); /* Removes a name, and the file with its last one. */
 

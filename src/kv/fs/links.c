@@ -19,7 +19,8 @@ static void file_store(struct op *o, struct bytes dentry, struct meta *m)
 
 /* ---- adding a name ---- */
 
-bool link_same_top(struct op *o, const struct meta *file)
+/* True if the file and `at2` are in one top-level directory. */
+static bool link_same_top(struct op *o, const struct meta *file)
 {
     uint8_t a[KEY_BYTES_MAX], b[KEY_BYTES_MAX];
     struct bytes top = bytes_of(a, dentry_top(o, o->at2.parent, a));
@@ -27,6 +28,21 @@ bool link_same_top(struct op *o, const struct meta *file)
         return false;
     return bytes_eq(top, bytes_of(b, dentry_top(o, o->at.parent, b))) ||
            (dentry_is_shared(o->at.key) && link_has_name_below(o, file->attr.ino, top));
+}
+
+/* A file in the root has no index row, so a request may have given its number to another file (numbers.c). */
+static bool other_file_has_shared_row(struct op *o, const struct meta *file)
+{
+    uint8_t room[KEY_NUMBER_BYTES + 1];
+    struct meta other;
+    return o->k->format >= FORMAT_RECOVERY && !dentry_is_shared(o->at.key) &&
+           op_find(o, shared_dentry(file->attr.ino, room), &other);
+}
+
+void link_probe(struct op *o, const struct meta *file)
+{
+    other_file_has_shared_row(o, file);
+    link_same_top(o, file);
 }
 
 /* `at` then leads to the file's own row. */
@@ -41,6 +57,8 @@ static enum rgkv_err link_check(struct op *o, struct meta *ret_file)
         return o->at2.err;
     if (op_find(o, o->at2.key, &there))
         return RGKV_EXISTS;
+    if (other_file_has_shared_row(o, ret_file))
+        return RGKV_CONFLICT;
     return link_same_top(o, ret_file) ? RGKV_OK : RGKV_CROSS_SHARD;
 }
 

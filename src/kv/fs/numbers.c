@@ -44,13 +44,25 @@ static uint64_t next_number(const struct op *o)
     return shard ^ (o->k->format >= FORMAT_DIR_PREFIXES ? o->revision & INO_REVISION : o->revision);
 }
 
-bool number_was_never_given(const struct op *o)
+static bool is_yet_to_come(const struct op *o, uint64_t ino)
 {
-    uint64_t low = o->q->new_ino & INO_REVISION;
-    if (!(o->q->flags & KV_AS_INO) || o->q->within || kv_ino_shard(o->q->new_ino, o->k->nshards) != o->q->shard)
+    uint64_t low = ino & INO_REVISION;
+    if (kv_ino_shard(ino, o->k->nshards) != o->q->shard)
         return false;
     return o->k->format >= FORMAT_INODES && low & INO_MARKER ? low >= next_of(o->shard)
                                                              : low > (o->shard->revision & INO_REVISION);
+}
+
+bool number_was_never_given(const struct op *o)
+{
+    return o->q->flags & KV_AS_INO && !o->q->within && is_yet_to_come(o, o->q->new_ino);
+}
+
+/* The inode index and the rows of hard links are named by number, so two files with one number would damage them. */
+static bool is_taken(const struct op *o, uint64_t ino)
+{
+    struct op copy = *o; /* The lookup may set `moved`. */
+    return o->k->format >= FORMAT_RECOVERY && (!ino || index_has(&copy, ino));
 }
 
 /* ---- grants: the numbers that confined clients may still use ----
@@ -145,6 +157,8 @@ void numbers_prefetch(struct op *o)
     struct rowkey key;
     if (o->q->within && o->q->flags & KV_AS_INO)
         grant_find(o, &key);
+    if (o->q->flags & KV_AS_INO)
+        is_taken(o, o->q->new_ino);
 }
 
 /* ---- requests ---- */
@@ -159,10 +173,21 @@ static uint64_t numbers_take(struct op *o, uint64_t count)
     return first;
 }
 
-/* An old grant may have been dropped. The file then gets a new number, because a refusal would lose its data. */
+/* An old grant may have been dropped, or another file may have the number. The file then gets a new one, because a
+ * refusal would lose its data. */
 uint64_t number_take(struct op *o)
 {
-    return o->q->flags & KV_AS_INO && (!o->q->within || grant_use(o)) ? o->q->new_ino : numbers_take(o, 1);
+    bool granted = o->q->flags & KV_AS_INO && (!o->q->within || grant_use(o));
+    return granted && !is_taken(o, o->q->new_ino) ? o->q->new_ino : numbers_take(o, 1);
+}
+
+uint64_t number_take_arriving(struct op *o, const struct meta *replaced)
+{
+    uint64_t ino = o->q->target.ino;
+    bool gets_free = replaced && replaced->attr.ino == ino && !replaced->attr.alias && replaced->attr.indexed;
+    if (o->k->format < FORMAT_RECOVERY || gets_free)
+        return ino;
+    return is_taken(o, ino) || is_yet_to_come(o, ino) ? numbers_take(o, 1) : ino;
 }
 
 enum rgkv_err op_numbers(struct op *o)
