@@ -311,6 +311,7 @@ static void ended(struct watch_reader *r, const struct watch_report *end)
     if (r->error) {
         struct call *note = call_begin(r->m, NULL, "watch", sizeof *note);
         watch_note_path(note, buf_bytes(&r->path));
+        note->uid = r->user.uid;
         call_record(note, r->error, end->why);
         call_end(note);
     }
@@ -427,6 +428,7 @@ void watch_reader_open(fuse_req_t req, const struct watch_node *n, const struct 
     r->track.is_dir = spec.scope == WATCH_TREE;
     r->lists_root = !spec.ino;
     r->user = user_of(&c->call);
+    c->call.uid = r->user.uid;
     r->watch = net_watch_start(r->m->client, &spec, reported, r);
 }
 
