@@ -28,6 +28,7 @@ struct health;
 struct inotify;
 struct interrupts;
 struct lock_driver;
+struct lock_takers;
 struct parked;
 struct replaced;
 struct retained;
@@ -52,14 +53,13 @@ struct estale_retry {
     uint64_t at_us;
 };
 
-/* The threads and processes that have taken locks, for their reads of other files (lock/refresh.h). */
-#define LOCK_TAKER_SLOTS 256u
-struct lock_takers {
-    uint64_t refreshes;            /* The number of locks that have come from the cluster. */
-    struct lock_taker {
-        int tid;
-        uint64_t refreshes;        /* That number at its last lock. */
-    } slots[LOCK_TAKER_SLOTS];     /* The last thread with the same slot wins. */
+/* What open files need in order to follow the locks of their programs (lock/refresh.h). */
+struct refresh_state {
+    uint64_t locks;                /* The number of locks that were granted, */
+    uint64_t cluster_locks;        /* and of those that came from the cluster. */
+    uint64_t checked_at;           /* `cluster_locks` when the last complete check of `paged` began. */
+    struct lock_takers *takers;
+    struct handle *paged;          /* Open files through which the kernel may have pages; the buffered ones last. */
 };
 
 struct mount {
@@ -105,7 +105,7 @@ struct mount {
     struct kernel_cache cache;
     struct timeouts *timeouts;     /* -o cache=kernel (kernel/timeouts.h) */
     struct inotify *inotify;       /* inotify/inotify.h */
-    struct lock_takers lock_takers;
+    struct refresh_state refresh;
     struct parked *parked;         /* calls that wait for what others do (park.h) */
     struct handle *dirty;          /* open files with writes that are buffered or in flight (open/dirty.h) */
     uv_timer_t *idle;              /* runs while `dirty` is not empty */

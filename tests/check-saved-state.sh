@@ -16,12 +16,12 @@ fuse/handover/state.c
     fuse/inode/moved.h moved
     fuse/inode/numbers.h numbers
     fuse/ops/space.h space
-    fuse/mount.h lock_takers
+    fuse/mount.h refresh_state cluster_locks checked_at paged
     fuse/mount.h estale_retry
     fuse/call/kernel_cache.h kernel_cache ids stale_call
 fuse/handover/nodes.c
     fuse/inode/inode.h inodes by_id by_name by_ino nshards old_at old_until gone
-    fuse/inode/inode.h inode names refs writeback_blocks handles dirty chain
+    fuse/inode/inode.h inode names cached_ctime_ns refs writeback_blocks handles dirty chain
     fuse/inode/inode.h alias n hh
     fuse/inode/inode.h name chain hash
     fuse/inode/inode.h inode_locks
@@ -41,6 +41,8 @@ fuse/handover/open_file.c
     fuse/open/deferred.h deferred
     fuse/open/deferred.h deferred_attrs
     fuse/open/pin.h pin
+    fuse/open/freshness.h freshness checking_at checked_at reader_process next
+    fuse/open/freshness.h file_state
     fuse/open/version.h read_version
     fuse/caller/users.h users
     fuse/caller/uring.h uring_file resuming
@@ -74,6 +76,9 @@ fuse/inotify/steps.c
     fuse/inotify/steps.h step_place
 fuse/kernel/handover.c
     fuse/kernel/state.h timeouts m notifier batches recalls removals suspended closed
+fuse/lock/takers.c
+    fuse/lock/takers.c lock_takers survivors
+    fuse/lock/takers.c lock_taker
 fuse/open/multipart.c
     fuse/open/multipart.c multipart queue in_flight ended dropped waiters
 fuse/open/retain.c

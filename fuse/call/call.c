@@ -352,10 +352,17 @@ void call_reply_err(struct call *c, enum rgkv_err err, const char *why)
     call_reply_errno(c, number);
 }
 
+/* Each read of such a file must begin with a GETATTR, which refuses it (ops_attr.c). */
+static bool has_lost_lock(const struct mount *m, const struct inode *n)
+{
+    uint64_t confirmed_us;
+    return n->locks.used && locker_health(m->locker, (struct lock_file){.id = n->ino}, &confirmed_us) == LOCK_LOST;
+}
+
 /* How long the kernel may keep what this reply says about the node. */
 static double grant_cache_s(const struct call *c, struct inode *n)
 {
-    if (c->m->options->cache_s == 0 || c->id <= c->m->cache.stale_call)
+    if (c->m->options->cache_s == 0 || c->id <= c->m->cache.stale_call || has_lost_lock(c->m, n))
         return 0;
     c->m->cache.has_names = true;
     kernel_cache_add(&c->m->cache, &c->m->inodes, n);

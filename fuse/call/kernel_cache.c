@@ -10,6 +10,7 @@ void kernel_cache_add(struct kernel_cache *k, const struct inodes *t, struct ino
     if (n->locks.cached)
         return;
     n->locks.cached = true;
+    n->cached_ctime_ns = n->last.ctime_ns;
     k->overflowed |= k->ids.len / sizeof n->id > 2 * t->by_id.count + SPARE_IDS;
     if (k->overflowed)
         buf_release(&k->ids);

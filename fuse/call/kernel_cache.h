@@ -1,4 +1,4 @@
-/* The nodes of which the kernel may have cached names, attributes or pages. A lock from the cluster drops those
+/* The nodes of which the kernel may have cached names or attributes. A lock from the cluster drops those
  * (lock/refresh.h), at a cost that grows only with what was cached since the last time. */
 #ifndef RGKV_FUSE_KERNEL_CACHE_H
 #define RGKV_FUSE_KERNEL_CACHE_H

@@ -129,6 +129,28 @@ static void version_archive(struct archive *a, struct handle *h)
         ARCHIVE_PART(a, 4, retain_archive, h->m, h->node, &h->version, &h->retained);
 }
 
+/* Releases up to 0.8.0 save none of this. The next lock then takes the kernel's pages for outdated. */
+static void freshness_archive(struct archive *a, struct handle *h)
+{
+    struct freshness *f = &h->fresh;
+    ARCHIVE_NUMBER(a, 1, f->locked_at);
+    ARCHIVE_NUMBER(a, 2, f->pages_at);
+    ARCHIVE_NUMBER(a, 3, f->seen.version);
+    ARCHIVE_NUMBER(a, 4, f->seen.size);
+    ARCHIVE_NUMBER(a, 5, f->seen.ctime_ns);
+    ARCHIVE_NUMBER(a, 6, f->reader);
+    ARCHIVE_NUMBER(a, 7, f->buffered);
+    ARCHIVE_NUMBER(a, 8, f->has_descriptor);
+    bool paged = archive_number(a, 9, f->prev != NULL);
+    if (!archive_number(a, 10, true)) {
+        f->pages_at = f->read_at;
+        f->buffered = h->m->options->cache_s > 0;
+        paged = f->buffered || h->may_be_mapped || h->version.paged;
+    }
+    if (paged)
+        handle_note_paged(h);
+}
+
 /* ---- the programs ---- */
 
 static void users_archive(struct archive *a, struct users *u)
@@ -180,7 +202,7 @@ void open_file_archive(struct archive *a, struct mount *m, struct handle *h)
     ARCHIVE_NUMBER(a, 4, h->is_creator);
     if (archive_number(a, 5, h->may_be_mapped))
         handle_note_mapped(h);
-    ARCHIVE_NUMBER(a, 6, h->refreshes);
+    ARCHIVE_NUMBER(a, 6, h->fresh.read_at);
     ARCHIVE_NUMBER(a, 7, h->drops_pages_before);
     ARCHIVE_PART(a, 8, users_archive, &h->users);
     ARCHIVE_PART(a, 9, pending_archive, h);
@@ -191,6 +213,7 @@ void open_file_archive(struct archive *a, struct mount *m, struct handle *h)
     if (h->notice.due || archive_has(a, 14))
         ARCHIVE_PART(a, 14, close_notice_archive, &h->notice);
     ARCHIVE_NUMBER(a, ARCHIVE_OPTIONAL, h->guard_ino);
+    ARCHIVE_PART(a, ARCHIVE_OPTIONAL + 1, freshness_archive, h);
     if (archive_is_loading(a))
         commit_when_idle(h);
 }

@@ -6,6 +6,7 @@
 #include "fuse/control/events.h"
 #include "fuse/inotify/inotify.h"
 #include "fuse/kernel/timeouts.h"
+#include "fuse/lock/takers.h"
 #include "fuse/owner/driver.h"
 
 /* ---- options ---- */
@@ -92,19 +93,13 @@ static void moved_archive(struct archive *a, struct moved *s)
     ARCHIVE_NUMBER(a, ARCHIVE_OPTIONAL, s->call);
 }
 
-static void lock_taker_archive(struct archive *a, struct lock_taker *t)
-{
-    ARCHIVE_NUMBER(a, 1, t->tid);
-    ARCHIVE_NUMBER(a, 2, t->refreshes);
-}
-
 /* The facts about threads that are in the middle of a system call, or have taken a lock. */
 static void threads_archive(struct archive *a, struct mount *m)
 {
     ARCHIVE_ARRAY(a, 1, estale_retry_archive, m->estale_retry, ESTALE_RETRY_SLOTS);
     ARCHIVE_ARRAY(a, 2, moved_archive, m->moved, MOVED_SLOTS);
-    ARCHIVE_ARRAY(a, 3, lock_taker_archive, m->lock_takers.slots, LOCK_TAKER_SLOTS);
-    ARCHIVE_NUMBER(a, 4, m->lock_takers.refreshes);
+    lock_takers_archive(a, 3, &m->refresh.takers);
+    ARCHIVE_NUMBER(a, 4, m->refresh.locks);
     ARCHIVE_NUMBER(a, 5, m->killed);
 }
 

@@ -66,6 +66,7 @@ struct inode {                 /* small: the kernel may know millions */
     uint64_t st_ino;           /* the number that stat shows */
     uint64_t lookups;          /* counted by the kernel */
     uint64_t kernel_size;      /* the size in the last reply for `id` */
+    int64_t cached_ctime_ns;   /* with `locks.cached`: of the oldest attributes that the kernel may have; 0: not known */
     uint64_t kernel_parent;    /* a directory: the id of the parent under which the kernel saw it last (moved.h) */
     struct name *names;        /* a directory has at most one; NULL: the root, or no name is known */
     enum kv_type type;

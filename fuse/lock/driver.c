@@ -6,6 +6,7 @@
 #include "fuse/lock/flush.h"
 #include "fuse/lock/refresh.h"
 #include "fuse/lock/report.h"
+#include "fuse/lock/takers.h"
 #include "kv/lock/protocol.h"
 #include "loop/clock.h"
 
@@ -177,15 +178,12 @@ void lock_driver_wait(struct lock_wait *w, struct call *c, lock_then *then)
 
 bool lock_driver_is_waiting(const struct call *c) { return c->cancel == wait_cancel; }
 
-void lock_driver_refresh(struct handle *holder, int tid, struct call *c, call_then *then)
+struct notifier *lock_driver_notifier(const struct mount *m)
 {
-    struct notifier *notifier = holder->m->lock_driver->notifier;
-    refresh_after_lock(notifier, holder, tid);
-    notifier_send(notifier, c, then);
+    return m->lock_driver->closed ? NULL : m->lock_driver->notifier;
 }
 
 bool lock_driver_is_refreshing(const struct mount *m) { return notifier_is_busy(m->lock_driver->notifier); }
-void lock_driver_await_refresh(struct call *c, call_then *then) { notifier_send(c->m->lock_driver->notifier, c, then); }
 
 void lock_driver_note_local(struct mount *m, const struct inode *n)
 {
@@ -250,6 +248,7 @@ void lock_driver_close(struct mount *m)
 void lock_driver_free(struct mount *m)
 {
     locker_free(m->locker);
+    lock_takers_free(m->refresh.takers);
     mem_free(m->lock_driver->spare);
     mem_free(m->lock_driver);
 }

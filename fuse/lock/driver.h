@@ -23,11 +23,8 @@ MUST_USE struct lock_wait *lock_driver_call(struct mount *m, struct lock_call *q
 /* `then` is called from the loop. A cancelled call gets EINTR. */
 void lock_driver_wait(struct lock_wait *w, struct call *c, lock_then *then);
 bool lock_driver_is_waiting(const struct call *c); /* It is in lock_driver_wait. */
-/* After a result with `from_cluster` (refresh.h). `then` may be called at once. Without `c` nothing waits. */
-void lock_driver_refresh(struct handle *holder, int tid, struct call *c, call_then *then);
-/* A second lock must not be granted before the kernel has dropped its cache for the first. */
-bool lock_driver_is_refreshing(const struct mount *m);
-void lock_driver_await_refresh(struct call *c, call_then *then);
+struct notifier *lock_driver_notifier(const struct mount *m); /* NULL after lock_driver_close. */
+bool lock_driver_is_refreshing(const struct mount *m);        /* notifier_is_busy */
 /* A program locks `n` locally. The mount says once that the cluster is too old, if that is the reason. */
 void lock_driver_note_local(struct mount *m, const struct inode *n);
 

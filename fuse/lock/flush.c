@@ -126,7 +126,7 @@ static bool may_have_dirty_pages(const struct handle *h)
 {
     enum lock_delegation delegation = lock_file_delegation(h->m, h->node);
     return !h->released && h->node->locks.has_pages &&
-           (delegation == DELEGATION_NEEDLESS || delegation == DELEGATION_HELD);
+           delegation != DELEGATION_MISSING && delegation != DELEGATION_REFUSED;
 }
 
 /* The lock may stand for any mapped file. False: there is none. */

@@ -133,6 +133,7 @@ static void put_head(struct buf *out, int32_t code, size_t body_bytes)
 }
 
 bool notifier_is_busy(const struct notifier *n) { return n->batches != NULL; }
+bool notifier_has_work(const struct notifier *n) { return n->collected.len || n->batches; }
 
 static void send_batch(struct notifier *n, struct batch_wait wait)
 {
@@ -148,7 +149,7 @@ static void send_batch(struct notifier *n, struct batch_wait wait)
 
 void notifier_send(struct notifier *n, struct call *c, call_then *then)
 {
-    if (n->collected.len || n->batches)
+    if (notifier_has_work(n))
         send_batch(n, (struct batch_wait){.call = c, .then = then});
     else if (c)
         then(c, RGKV_OK, "");
@@ -169,6 +170,14 @@ static void drop_inode(struct notifier *n, uint64_t id, int64_t offset)
 
 void notifier_drop_attributes(struct notifier *n, uint64_t id) { drop_inode(n, id, -1); }
 void notifier_drop_pages(struct notifier *n, uint64_t id) { drop_inode(n, id, 0); }
+
+void notifier_store_last_byte(struct notifier *n, uint64_t id, uint64_t size, uint8_t byte)
+{
+    struct fuse_notify_store_out body = {.nodeid = id, .offset = size - 1, .size = 1};
+    put_head(&n->collected, FUSE_NOTIFY_STORE, sizeof body + 1);
+    buf_put(&n->collected, bytes_of(&body, sizeof body));
+    buf_put_u8(&n->collected, byte);
+}
 
 static void invalidate_entry(struct notifier *n, uint64_t parent_id, const char *name, bool expire_only)
 {

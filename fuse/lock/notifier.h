@@ -21,11 +21,14 @@ MUST_USE bool notifier_end_helper(struct notifier *n);
 /* These collect notifications for the next notifier_send. `id` and `parent_id` are the kernel's. */
 void notifier_drop_attributes(struct notifier *n, uint64_t id);
 void notifier_drop_pages(struct notifier *n, uint64_t id); /* The kernel writes dirty pages first. */
+/* Raises the kernel's size of a file to `size`, which is not 0. An empty store would not. */
+void notifier_store_last_byte(struct notifier *n, uint64_t id, uint64_t size, uint8_t byte);
 void notifier_drop_name(struct notifier *n, uint64_t parent_id, const char *name);
 /* The same for certain, but it detaches what is mounted on the name. */
 void notifier_remove_name(struct notifier *n, uint64_t parent_id, const char *name);
 
 bool notifier_is_busy(const struct notifier *n); /* The kernel has not taken all that was sent. */
+bool notifier_has_work(const struct notifier *n); /* That, or something was collected. */
 /* Calls `then` when the kernel has taken all notifications so far, perhaps at once. IO: the helper has failed. The wait
  * cannot be cancelled. Without a call nothing waits. */
 void notifier_send(struct notifier *n, struct call *c, call_then *then);

@@ -1,5 +1,12 @@
 #include "fuse/lock/refresh.h"
 
+#include "fuse/lock/driver.h"
+#include "fuse/lock/file.h"
+#include "fuse/lock/takers.h"
+#include "fuse/open/read_rule.h"
+
+#define OPENED_BY_EXECVE 040 /* The kernel's __FMODE_EXEC, among the flags of an open. */
+
 void refresh_pages(struct notifier *notifier, const struct inode *n)
 {
     uint64_t last_id = 0;
@@ -10,54 +17,112 @@ void refresh_pages(struct notifier *notifier, const struct inode *n)
         }
 }
 
-/* Pages exist once for each node id, so all their readers move to the newest version together. */
-static void renew_locked_file(struct notifier *notifier, const struct handle *holder)
-{
-    for (struct handle *h = holder->node->handles; h; h = h->node_next) {
-        if (h->node_id == holder->node_id)
-            h->version.paged = false;
-        version_renew(h);
-    }
-    if (holder->node->locks.has_pages)
-        notifier_drop_pages(notifier, holder->node_id);
-}
-
-static struct lock_taker *slot_of(struct mount *m, int tid)
-{
-    return &m->lock_takers.slots[(unsigned)tid % LOCK_TAKER_SLOTS];
-}
-
-void refresh_note_taker(struct mount *m, int tid)
-{
-    *slot_of(m, tid) = (struct lock_taker){tid, m->lock_takers.refreshes};
-}
-
-static bool has_locked_since(const struct handle *h, int tid)
-{
-    const struct lock_taker *t = slot_of(h->m, tid);
-    return t->tid == tid && t->refreshes > h->refreshes;
-}
-
-/* With -o cache the kernel's pages hide who reads, and no reader keeps its version anyway. */
-static bool follows_every_lock(const struct handle *h) { return handle_is_rdwr(h) || h->m->options->cache_s > 0; }
-
-void refresh_before_read(struct handle *h, int tid)
-{
-    if (h->refreshes == h->m->lock_takers.refreshes)
-        return;
-    if (follows_every_lock(h) || has_locked_since(h, tid) ||
-        has_locked_since(h, (int)users_opener_process(&h->users))) {
-        h->refreshes = h->m->lock_takers.refreshes;
-        version_renew(h);
-    }
-}
-
 void refresh_note_pages(struct handle *h)
 {
     h->node->locks.has_pages = true;
-    if (follows_every_lock(h))
-        kernel_cache_add(&h->m->cache, &h->m->inodes, h->node);
+    handle_note_paged(h);
 }
+
+void refresh_note_close(struct handle *h, int tid) { h->fresh.has_descriptor &= tid != h->users.opener; }
+
+/* ---- the programs of an open file, with the ids of takers.h ---- */
+
+static long opener_of(struct handle *h)
+{
+    long process = users_opener_process(&h->users);
+    return process > 0 ? process : h->users.opener;
+}
+
+static long reader_of_file(struct handle *h)
+{
+    struct freshness *f = &h->fresh;
+    if (!f->reader_process)
+        f->reader_process = f->reader == h->users.opener ? opener_of(h) : task_process(f->reader);
+    if (!f->reader_process)
+        f->reader_process = f->reader;
+    return f->reader_process;
+}
+
+static void note_reader(struct handle *h, int tid)
+{
+    if (h->fresh.reader != tid)
+        h->fresh.reader_process = 0;
+    h->fresh.reader = tid;
+}
+
+/* True if the handle's last reader must follow a lock after the lock `since`. A descriptor with O_RDWR that another
+ * process has opened may stand for a lock of any process in between, as with `flock FILE COMMAND <>DATA`. */
+static bool has_locked_since(struct handle *h, uint64_t since)
+{
+    const struct refresh_state *s = &h->m->refresh;
+    if (since >= s->locks)
+        return false;
+    long opener = opener_of(h), reader = reader_of_file(h);
+    return h->fresh.locked_at > since || lock_takers_last(s->takers, opener) > since ||
+           lock_takers_last(s->takers, reader) > since || (handle_is_rdwr(h) && reader != opener);
+}
+
+static bool is_only_mapped(const struct handle *h)
+{
+    return h->version.paged && (!h->fresh.has_descriptor || h->flags & OPENED_BY_EXECVE);
+}
+
+/* ---- requests of the kernel ---- */
+
+unsigned refresh_facts(struct handle *h, int tid, bool of_page)
+{
+    note_reader(h, tid);
+    h->fresh.has_descriptor |= !of_page;
+    if (!has_locked_since(h, of_page || h->version.paged ? h->fresh.pages_at : h->fresh.read_at))
+        return 0;
+    return READ_LOCKED | (is_only_mapped(h) ? READ_ONLY_MAPPED : 0);
+}
+
+struct kernel_checks *refresh_before_read(struct handle *h, int tid)
+{
+    struct kernel_checks *checks = NULL;
+    if (h->version.paged && refresh_facts(h, tid, false) == READ_LOCKED && lock_driver_notifier(h->m))
+        kernel_check(&checks, h, true, false);
+    return checks;
+}
+
+/* A plain read leaves the pages of other readers alone. */
+bool refresh_read_done(struct handle *h, bool of_page, uint64_t last_lock, const struct kv_attr *a, struct bytes head)
+{
+    h->fresh.read_at = last_lock;
+    if (!of_page && !h->version.paged && version_has_other_readers(h))
+        return false;
+    h->fresh.pages_at = last_lock;
+    return version_move_pages(h, a, head);
+}
+
+static bool is_stat_of(const struct call *c, const struct handle *h)
+{
+    return !h->released && h->node_id == c->node_id && !handle_may_write(h) && !(h->flags & OPENED_BY_EXECVE);
+}
+
+/* The kernel does not name the open file. A caller that has opened none has inherited one. */
+void refresh_before_stat(const struct call *c, const struct kv_attr *a)
+{
+    bool has_opened = false;
+    for (const struct handle *h = c->node->handles; h && !has_opened; h = h->node_next)
+        has_opened = is_stat_of(c, h) && handle_used_by(h, call_user(c));
+    for (struct handle *h = c->node->handles; h; h = h->node_next) {
+        if (!is_stat_of(c, h) || (has_opened && !handle_used_by(h, call_user(c))))
+            continue;
+        note_reader(h, call_thread(c));
+        if (h->version.paged || version_has_foreign_pages(h)) {
+            if (has_locked_since(h, h->fresh.pages_at)) {
+                h->fresh.has_descriptor = true;
+                (void)version_move_pages(h, a, BYTES_EMPTY);
+            }
+        } else if (has_locked_since(h, h->fresh.read_at)) {
+            version_renew(h);
+        }
+    }
+}
+
+/* ---- -o cache=S ---- */
 
 static void drop_names(struct notifier *notifier, const struct inode *n)
 {
@@ -68,42 +133,74 @@ static void drop_names(struct notifier *notifier, const struct inode *n)
     }
 }
 
-static void drop_pages(struct notifier *notifier, const struct inode *n)
+/* The attributes of an open file are checked instead. */
+static void drop_cached(struct inode *n, void *notifier)
 {
-    uint64_t last_id = 0;
-    for (const struct handle *h = n->handles; h && n->locks.has_pages; h = h->node_next)
-        if (!h->released && h->node_id != last_id && follows_every_lock(h) && !version_has_foreign_pages(h)) {
-            notifier_drop_pages(notifier, h->node_id);
-            last_id = h->node_id;
-        }
-}
-
-struct sweep {
-    struct notifier *notifier;
-    bool has_names; /* The kernel may have names and attributes, not only pages. */
-};
-
-static void drop_cached(struct inode *n, void *arg)
-{
-    const struct sweep *s = arg;
-    drop_pages(s->notifier, n);
-    if (!s->has_names)
+    drop_names(notifier, n);
+    if (n->handles && n->handles->fresh.buffered)
         return;
-    drop_names(s->notifier, n);
-    notifier_drop_attributes(s->notifier, n->id);
+    notifier_drop_attributes(notifier, n->id);
     for (const struct alias *a = n->aliases; a; a = a->next)
-        notifier_drop_attributes(s->notifier, a->id);
+        notifier_drop_attributes(notifier, a->id);
 }
 
-/* A process's id is also that of its first thread, so the same slots serve both. */
-void refresh_after_lock(struct notifier *notifier, struct handle *holder, int tid)
+/* ---- the lock ---- */
+
+/* A shell opens the file, and flock(1) locks it. */
+static void note_takers(struct handle *holder, int tid)
+{
+    struct refresh_state *s = &holder->m->refresh;
+    holder->fresh.locked_at = ++s->locks;
+    note_reader(holder, tid);
+    lock_takers_note(&s->takers, reader_of_file(holder), s->locks);
+    lock_takers_note(&s->takers, opener_of(holder), s->locks);
+}
+
+/* A value that was unfinished at its writer's unlock belongs to the next holder, on this mount as on another. */
+static void publish_values(struct mount *m, int tid)
+{
+    for (struct handle *h = m->dirty, *next; h; h = next) {
+        next = h->dirty.next;
+        if (h->pending.unlocked && handle_has_pending(h) && !h->commit.failed && !handle_written_by(h, tid))
+            commit_soon(h);
+    }
+}
+
+static bool follows_last_lock(struct handle *h)
+{
+    const struct refresh_state *s = &h->m->refresh;
+    return !is_only_mapped(h) && (lock_takers_last(s->takers, opener_of(h)) == s->locks ||
+                                  (h->fresh.reader && lock_takers_last(s->takers, reader_of_file(h)) == s->locks));
+}
+
+/* Such a file has no pages yet, and a read that waits for the other mount may keep one locked. */
+static bool waits_to_be_mapped(const struct handle *h)
+{
+    return lock_file_is_mapped(h->node) && lock_file_delegation(h->m, h->node) == DELEGATION_MISSING;
+}
+
+/* Buffered files are last in the list. The kernel keeps their pages in step with this mount's own changes. */
+static void check_paged(struct kernel_checks **checks, struct mount *m, bool from_cluster, bool own)
+{
+    bool all = m->refresh.checked_at != m->refresh.cluster_locks;
+    for (struct handle *h = m->refresh.paged; h && (all || !h->fresh.buffered); h = h->fresh.next)
+        if (!h->released && (own ? follows_last_lock(h) : version_is_shared(h)) && !waits_to_be_mapped(h))
+            kernel_check(checks, h, own, from_cluster);
+}
+
+struct kernel_checks *refresh_after_lock(struct handle *holder, int tid, bool from_cluster)
 {
     struct mount *m = holder->m;
-    struct sweep s = {notifier, m->cache.has_names};
-    m->lock_takers.refreshes++;
-    m->cache.stale_call = m->last_call;
-    refresh_note_taker(m, tid == holder->users.opener ? (int)users_opener_process(&holder->users)
-                                                      : (int)task_process(tid));
-    renew_locked_file(notifier, holder);
-    kernel_cache_take(&m->cache, &m->inodes, drop_cached, &s);
+    struct kernel_checks *checks = NULL;
+    note_takers(holder, tid);
+    publish_values(m, tid);
+    if (from_cluster) {
+        m->refresh.cluster_locks++;
+        m->cache.stale_call = m->last_call;
+        kernel_cache_take(&m->cache, &m->inodes, drop_cached, lock_driver_notifier(m));
+    }
+    kernel_check(&checks, holder, true, from_cluster);
+    check_paged(&checks, m, from_cluster, true);
+    check_paged(&checks, m, from_cluster, false);
+    return kernel_checks_end(checks, m);
 }

@@ -83,3 +83,9 @@ void lock_report_old_format(struct mount *m, const struct inode *n)
     buf_release(&path);
     buf_release(&sentence);
 }
+
+void lock_report_refused_read(struct call *c)
+{
+    call_record(c, ENOLCK, rgkv_err_sentence(RGKV_FENCED));
+    call_reply_errno(c, ENOLCK);
+}

@@ -7,5 +7,8 @@
 void lock_report_loss(struct mount *m, const struct locker_effect *lost);
 /* The file is locked locally because the cluster lacks FORMAT_LOCKS. */
 void lock_report_old_format(struct mount *m, const struct inode *n);
+/* Ends a read that fails because of a lost lock, with ENOLCK. SQLite's unixRead() takes EIO, ENXIO and ERANGE for a
+ * corrupt database, which many programs then delete. */
+void lock_report_refused_read(struct call *c);
 
 #endif

@@ -2,13 +2,25 @@
 
 #include <utlist.h>
 
+/* With -o cache=S the kernel may still have attributes from before the open. */
+static struct freshness freshness_at_open(const struct mount *m, const struct inode *n, int tid)
+{
+    bool is_current = !n->locks.cached || n->cached_ctime_ns == n->last.ctime_ns;
+    return (struct freshness){.read_at = m->refresh.locks,
+                              .pages_at = m->refresh.locks,
+                              .checked_at = m->refresh.cluster_locks,
+                              .seen = is_current ? file_state_of(&n->last) : (struct file_state){0},
+                              .reader = tid,
+                              .has_descriptor = true};
+}
+
 struct handle *handle_new(struct mount *m, struct inode *n, const struct fuse_file_info *fi, const struct fuse_ctx *who)
 {
     struct handle *h = mem_zalloc(sizeof *h);
     *h = (struct handle){.m = m, .node = inode_ref(n), .node_id = n->id, .flags = fi->flags};
     h->fh = fh_new(FH_FILE, h);
     h->users.opener = who->pid;
-    h->refreshes = m->lock_takers.refreshes;
+    h->fresh = freshness_at_open(m, n, who->pid);
     h->dirty = (struct dirty){.uid = who->uid, .gid = who->gid};
     h->version.pin.may_write = handle_may_write(h);
     if (handle_may_write(h))
@@ -25,8 +37,33 @@ void handle_note_mapped(struct handle *h)
     h->may_be_mapped = true;
 }
 
+void handle_note_paged(struct handle *h)
+{
+    if (h->fresh.prev)
+        return;
+    if (h->fresh.buffered)
+        DL_APPEND2(h->m->refresh.paged, h, fresh.prev, fresh.next);
+    else
+        DL_PREPEND2(h->m->refresh.paged, h, fresh.prev, fresh.next);
+}
+
+/* A lock spares the attributes of an open file, so the next one has to drop them. */
+static void forget_paged(struct handle *h)
+{
+    struct inode *n = h->node;
+    DL_DELETE2(h->m->refresh.paged, h, fresh.prev, fresh.next);
+    if (!h->fresh.buffered)
+        return;
+    kernel_cache_add(&h->m->cache, &h->m->inodes, n);
+    h->m->cache.has_names = true;
+    if (h->fresh.seen.ctime_ns != n->cached_ctime_ns)
+        n->cached_ctime_ns = 0;
+}
+
 static void handle_free(struct handle *h)
 {
+    if (h->fresh.prev)
+        forget_paged(h);
     close_notice_send(&h->notice, h->m, h->node);
     if (h->may_be_mapped)
         DL_DELETE2(h->m->mapped, h, mapped_prev, mapped_next);

@@ -11,6 +11,7 @@
 #include "fuse/open/close_notice.h"
 #include "fuse/open/commit.h"
 #include "fuse/open/dirty.h"
+#include "fuse/open/freshness.h"
 #include "fuse/open/retain.h"
 #include "fuse/open/version.h"
 
@@ -27,7 +28,6 @@ struct handle {
     /* A program may write through a mapping. Without direct I/O the mount cannot tell, and assumes it for O_RDWR. */
     bool may_be_mapped;
     struct handle *mapped_prev, *mapped_next; /* The list m->mapped. */
-    uint64_t refreshes;          /* m->lock_takers.refreshes when its version was last opened or renewed. */
     uint64_t drops_pages_before; /* its open made the kernel drop the pages, at this version (kept_pages.h); or 0 */
     /* The file in another shard on which a program of this handle has given up a lock (lock/flush.h). 0: there is none.
      * UINT64_MAX: there are several. */
@@ -39,6 +39,7 @@ struct handle {
     struct commit commit;        /* The commit in flight, and the calls that wait for it. */
     struct close_notice notice;  /* The report of its close to other mounts. */
     struct read_version version; /* The version being read. */
+    struct freshness fresh;      /* The locks that it has followed. */
     struct retained *retained;   /* Its copy, in case it is replaced; NULL if none can be needed. */
     struct ahead ahead;          /* Prefetched blocks. */
     struct uring_file uring;     /* Reads and writes through io_uring. */
@@ -50,6 +51,7 @@ struct handle *handle_new(struct mount *m, struct inode *n, const struct fuse_fi
 struct handle *handle_ref(struct handle *h);
 void handle_unref(struct handle *h);
 void handle_note_mapped(struct handle *h); /* Sets may_be_mapped. */
+void handle_note_paged(struct handle *h);  /* Adds it to m->refresh.paged. Set fresh.buffered first. */
 
 static inline struct handle *handle_of(const struct fuse_file_info *fi) { return fh_object(fi->fh); }
 static inline bool handle_may_write(const struct handle *h) { return (h->flags & O_ACCMODE) != O_RDONLY; }

@@ -9,7 +9,10 @@ static const struct read_case {
 } cases[] = {
     {READ_UNPINNED, READ_NEWEST},
     {READ_SHARED_PAGES_OUTDATED, READ_NEWEST},
-    /* A lock leads to the newest version, unless that would mix with pages in the kernel. */
+    /* A lock leads to the newest version, and the kernel's pages follow. Running code must stay as it is. */
+    {READ_LOCKED | READ_ONLY_MAPPED, READ_GROWN},
+    {READ_LOCKED, READ_NEWEST},
+    /* The size leads to its version, unless that would mix with pages in the kernel. */
     {READ_RENEWED | READ_FOREIGN_PAGES, READ_GROWN},
     {READ_RENEWED, READ_NEWEST},
     /* The kernel keeps pages, so their version cannot change. */

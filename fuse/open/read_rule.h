@@ -4,7 +4,7 @@
 
 enum read_fact {
     READ_UNPINNED = 1 << 0,      /* the descriptor has no version: it has just written */
-    READ_RENEWED = 1 << 1,       /* the program took a lock, or requested the size before it read anything */
+    READ_RENEWED = 1 << 1,       /* the program requested the size of the newest version */
     READ_FOREIGN_PAGES = 1 << 2, /* the kernel has pages of the pinned version through another descriptor */
     READ_PAGED = 1 << 3,         /* the kernel has or wants pages of the pinned version: a mapping, sendfile, splice */
     READ_PAST_PAGES = 1 << 4,    /* the read goes beyond the pinned version, which this mount has seen grow */
@@ -19,6 +19,8 @@ enum read_fact {
     READ_REPLACED_HERE = 1 << 12, /* this mount has replaced the whole value since */
     READ_NOTHING_READ = 1 << 13,  /* the program has no byte of the pinned version yet */
     READ_MAY_WRITE = 1 << 14,     /* O_RDWR */
+    READ_LOCKED = 1 << 15,        /* the program has taken a lock since the version was fetched (lock/refresh.h) */
+    READ_ONLY_MAPPED = 1 << 16,   /* the program has closed the descriptor and kept a mapping, or executes the file */
 };
 
 enum read_choice {

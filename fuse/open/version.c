@@ -213,9 +213,11 @@ static bool is_mid_read(const struct handle *h)
     return h->version.paged || (!h->version.pin.ended && !h->version.pin.renew);
 }
 
+/* The kernel has one size for a node id, and a lock may have moved that on (version_move_pages). */
 static const struct pin *being_read(const struct handle *h)
 {
-    return h->version.paged ? version_of_pages(&h->version) : &h->version.pin;
+    const struct pin *pages = version_of_pages(&h->version);
+    return h->version.paged || pages->version > h->version.pin.version ? pages : &h->version.pin;
 }
 
 static bool shows_old(const struct handle *h, const struct kv_attr *a)
@@ -257,6 +259,19 @@ bool version_has_foreign_pages(const struct handle *self)
     for (h = self->node->handles; h && !(h != self && is_open(h, self->node_id) && h->version.paged); h = h->node_next)
         ;
     return h;
+}
+
+bool version_has_other_readers(const struct handle *self)
+{
+    for (const struct handle *h = self->node->handles; h; h = h->node_next)
+        if (h != self && is_open(h, self->node_id) && !handle_may_write(h))
+            return true;
+    return false;
+}
+
+bool version_is_shared(const struct handle *h)
+{
+    return h->fresh.buffered || handle_may_write(h) || is_live(h->node, h->node_id);
 }
 
 bool version_caller_writes(const struct call *c)
@@ -303,6 +318,35 @@ static void restore_opened(struct handle *h)
     h->version.pin = h->version.opened;
     h->version.pin.next = next;
     h->version.opened = (struct pin){0};
+}
+
+static void move_pin(struct pin *p, const struct inode *n, const struct kv_attr *a, struct bytes head)
+{
+    if (p->set && p->version > a->version)
+        return;
+    if (p->set && !pin_replaced(p, &n->lineage, a))
+        pin_continue(p, a, 0, head);
+    else
+        pin_take(p, a, 0, head, 0);
+}
+
+bool version_move_pages(struct handle *self, const struct kv_attr *a, struct bytes head)
+{
+    struct inode *n = self->node;
+    bool outdates_pages = false;
+    for (struct handle *h = n->handles; h; h = h->node_next) {
+        struct read_version *v = &h->version;
+        if (!is_open(h, self->node_id) || handle_may_write(h) || h->m->options->cache_s > 0)
+            continue;
+        outdates_pages |= v->paged && version_of_pages(v)->version < a->version;
+        if (v->paged || h == self) {
+            pin_release(&v->opened);
+            move_pin(&v->pin, n, a, head);
+        } else if (version_of_pages(v)->set && pin_replaced(version_of_pages(v), &n->lineage, a)) {
+            move_pin(&v->opened, n, a, head);
+        }
+    }
+    return outdates_pages;
 }
 
 bool version_pin_pages(struct handle *h, bool of_page)

@@ -43,11 +43,17 @@ bool version_has_old_readers(const struct inode *n, const struct kv_attr *a);
 /* True if the caller writes through this id, and so needs the size of the newest version. */
 bool version_caller_writes(const struct call *c);
 
-/* The next read or page uses the newest version, unless the kernel has pages already. Call it when the program takes a
- * lock, or requests the size before it reads. */
+/* The next read or page uses the newest version, unless the kernel has pages already. Call it when the program gets
+ * the size of that version. */
 void version_renew(struct handle *h);
 /* True if the kernel has pages through another open file with the same node id. */
 bool version_has_foreign_pages(const struct handle *self);
+bool version_has_other_readers(const struct handle *self); /* The same, with or without pages. */
+/* True if the pages of the handle's node id have no version of their own: the file is live, or -o cache=S. */
+bool version_is_shared(const struct handle *h);
+/* The handle's node id moves to the version `a`, which begins with `head`, and so do all its readers with pages. The
+ * others go on reading their versions. True if one with pages has moved: the kernel must drop them. */
+bool version_move_pages(struct handle *h, const struct kv_attr *a, struct bytes head);
 /* True if a read must use the version of the handle's node id: a read of a page, and every read after that. The pin
  * then returns to that version. */
 bool version_pin_pages(struct handle *h, bool of_page);

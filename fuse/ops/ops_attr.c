@@ -4,7 +4,9 @@
 #include "fuse/kernel/timeouts.h"
 #include "fuse/open/attr.h"
 #include "fuse/control/control.h"
+#include "fuse/lock/file.h"
 #include "fuse/lock/refresh.h"
+#include "fuse/lock/report.h"
 #include "fuse/open/handle.h"
 #include "fuse/call/root.h"
 #include "fuse/ops/ops.h"
@@ -31,8 +33,7 @@ static void show_version(const struct call *c, const struct kv_attr *a, struct s
     version_shown(c, a, st);
     if (ns_of_timespec(newest.st_mtim) == ns_of_timespec(st->st_mtim) && newest.st_size == st->st_size)
         return;
-    for (struct handle *h = c->node->handles; h; h = h->node_next)
-        refresh_before_read(h, call_thread(c));
+    refresh_before_stat(c, a);
     *st = newest;
     version_shown(c, a, st);
 }
@@ -101,7 +102,10 @@ void fs_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
     c->is_getattr = true;
     /* lseek to the end, also of somebody whose parent or child writes through the same descriptor */
     struct handle *h = fi && c->node->type == KV_FILE ? handle_of(fi) : NULL;
-    if (h && handle_is_dirty(h) && !h->commit.failed && !handle_used_by(h, call_user(c)))
+    /* A buffered read also asks first. Newer kernels turn each error of a page into EIO. */
+    if (h && h->fresh.buffered && lock_file_health(c->m, c->node) == LOCK_LOST)
+        lock_report_refused_read(c);
+    else if (h && handle_is_dirty(h) && !h->commit.failed && !handle_used_by(h, call_user(c)))
         commit_await(h, c, getattr_closed);
     else
         getattr_closed(c, RGKV_OK, "");

@@ -35,9 +35,8 @@ static bool has_its_name(const struct inode *n) { return !n->orphan && !inode_wr
 static bool live_source_of(fuse_req_t req, fuse_ino_t in, struct fuse_file_info *fi, struct clone_source *ret_s)
 {
     struct handle *h = control_is(in) || watch_is(in) ? NULL : handle_of(fi);
-    if (!h)
+    if (!h || refresh_facts(h, fuse_req_ctx(req)->pid, false))
         return false;
-    refresh_before_read(h, fuse_req_ctx(req)->pid);
     const struct pin *pin = &h->version.pin;
     *ret_s = (struct clone_source){.clone = {.ino = h->node->ino, .version = pin->version}, .size = pin->size};
     return has_its_name(h->node) && !h->node->dirty && pin->set && !pin->renew && pin->size >= CLONE_BYTES_MIN &&

@@ -41,10 +41,10 @@ static struct handle *open_handle(struct open_call *c, struct inode *n, const st
     c->fi.direct_io = c->call.m->options->cache_s == 0; /* else through the kernel's pages, which shared maps need */
     if (!c->fi.direct_io && handle_is_rdwr(h))
         handle_note_mapped(h);
-    n->locks.has_pages |= !c->fi.direct_io;
-    c->fi.keep_cache = kept_pages_open(h, a);
-    if (c->fi.keep_cache)
+    h->fresh.buffered = !c->fi.direct_io;
+    if (h->fresh.buffered)
         refresh_note_pages(h);
+    c->fi.keep_cache = kept_pages_open(h, a);
     h->uring.loses_position = c->fi.direct_io && uring_loses_position();
     return h;
 }
@@ -385,6 +385,8 @@ static void flush_unseen(fuse_req_t req, struct handle *h, uint64_t closer)
 void fs_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
     struct handle *h = control_is(ino) ? NULL : handle_of(fi);
+    if (h)
+        refresh_note_close(h, fuse_req_ctx(req)->pid);
     if (!h || (!h->commit.failed && !handle_is_dirty(h))) {
         flush_done(req, h, fi);
         return;

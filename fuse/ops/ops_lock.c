@@ -72,29 +72,6 @@ static void reply_conflict(fuse_req_t req, const struct lock *held)
     fuse_reply_lock(req, &answer);
 }
 
-/* A program that gets a lock must see what others wrote before they unlocked. */
-static void granted(const struct request *r)
-{
-    version_renew(r->h);
-    refresh_note_taker(r->h->m, fuse_req_ctx(r->req)->pid);
-    refresh_note_taker(r->h->m, r->h->users.opener); /* A shell opens the file, and flock(1) locks it. */
-}
-
-static bool awaits_refresh(const struct request *r)
-{
-    return r->h && acquires(r) && lock_driver_is_refreshing(r->h->m);
-}
-
-static void reply_success(const struct request *r, const struct lock_result *result)
-{
-    if (r->h && acquires(r))
-        granted(r);
-    if (r->kind == LOCK_CALL_TEST)
-        reply_conflict(r->req, &result->conflict);
-    else
-        fuse_reply_err(r->req, 0);
-}
-
 /* The program must not work on old data, so it does not keep the lock if the kernel's cache could not be dropped. */
 static void refreshed(struct call *c, enum rgkv_err err, const char *why)
 {
@@ -105,9 +82,26 @@ static void refreshed(struct call *c, enum rgkv_err err, const char *why)
         undo.want.range.type = LOCK_NONE;
         struct lock_wait *w = lock_driver_call(c->m, &undo, &result);
         ASSERT(!w);
-    } else
-        granted(r);
+    }
     call_reply_err(c, err, why);
+}
+
+/* `c` is NULL if the request has no call yet. */
+static void reply_success(const struct request *r, struct call *c, const struct lock_result *result)
+{
+    struct kernel_checks *checks = NULL;
+    if (r->h && acquires(r))
+        checks = refresh_after_lock(r->h, fuse_req_ctx(r->req)->pid, result->from_cluster);
+    if (checks) {
+        kernel_checks_await(checks, c ? c : request_begin(r), refreshed);
+        return;
+    }
+    if (r->kind == LOCK_CALL_TEST)
+        reply_conflict(r->req, &result->conflict);
+    else
+        fuse_reply_err(r->req, 0);
+    if (c)
+        call_end(c);
 }
 
 /* NULL: the error is the ordinary result of a conflict or a signal. */
@@ -162,13 +156,8 @@ static void decided(struct call *c, const struct lock_result *result)
         if (sentence_of(result->err))
             call_record(c, result->err, sentence_of(result->err));
         call_reply_errno(c, result->err);
-    } else if (result->from_cluster && acquires(r)) {
-        lock_driver_refresh(r->h, call_thread(c), c, refreshed);
-    } else if (awaits_refresh(r)) {
-        lock_driver_await_refresh(c, refreshed);
     } else {
-        reply_success(r, result);
-        call_end(c);
+        reply_success(r, c, result);
     }
 }
 
@@ -197,19 +186,19 @@ static void decide(const struct request *r, struct call *c)
         call_reply_err(c ? c : request_begin(r), err, NULL);
         return;
     }
-    if (!q.file.local && lets_others_in(r))
+    if (lets_others_in(r))
         lock_flush_note_holder(r->h, fuse_req_ctx(r->req)->pid);
     struct lock_wait *w = lock_driver_call(m, &q, &result);
     if (w) {
         c = c ? c : request_begin(r);
         c->by_design = r->kind == LOCK_CALL_WAIT;
         lock_driver_wait(w, c, decided);
-    } else if (c || result.from_cluster || awaits_refresh(r) || (result.err && result.err != EAGAIN))
+    } else if (c || (result.err && result.err != EAGAIN))
         decided(c ? c : request_begin(r), &result);
     else if (result.err)
         fuse_reply_err(r->req, result.err);
     else
-        reply_success(r, &result);
+        reply_success(r, NULL, &result);
 }
 
 /* ---- commits that come first ---- */
@@ -327,7 +316,8 @@ void lock_closed(struct handle *h, uint64_t owner, int tid)
 {
     if (!h->node->locks.used)
         return;
-    if (lock_file_health(h->m, h->node) == LOCK_LEASED)
+    enum lock_health health = lock_file_health(h->m, h->node);
+    if (health == LOCK_LEASED || health == LOCK_LOCAL)
         lock_flush_note_holder(h, tid);
     locker_closed(h->m->locker, lock_file_of(h->node), owner, mount_boot_us());
 }

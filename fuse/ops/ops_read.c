@@ -4,6 +4,7 @@
 #include "fuse/lock/driver.h"
 #include "fuse/lock/file.h"
 #include "fuse/lock/refresh.h"
+#include "fuse/lock/report.h"
 #include "fuse/open/attr.h"
 #include "fuse/open/kept_pages.h"
 #include "fuse/open/lineage.h"
@@ -20,7 +21,10 @@ struct read_call {
     uint32_t size;
     bool of_page;    /* the kernel reads for its page cache */
     bool sequential; /* prefetching is worthwhile */
+    bool first_page; /* the kernel has requested no page through the handle before */
+    bool had_pages;  /* the kernel had pages of the node id's version; set only with `last_lock` */
     enum read_choice choice;
+    uint64_t last_lock;  /* the mount's, if the read follows a lock; else 0 */
     struct buf retained; /* bytes from retain.h */
 };
 
@@ -49,8 +53,18 @@ static void reply(struct read_call *c, struct bytes data)
     p->used_us = mount_now_us(c->call.m);
     if (c->of_page)
         kept_pages_read(c->h);
+    if (c->first_page && p->set)
+        c->h->fresh.seen = (struct file_state){p->version, p->size, p->ctime_ns};
     c->call.m->stats.read_bytes += data.len;
     call_reply_data(&c->call, data);
+}
+
+static void reply_error(struct call *c, enum rgkv_err err, const char *why)
+{
+    if (err == RGKV_FENCED)
+        lock_report_refused_read(c);
+    else
+        call_reply_err(c, err, why);
 }
 
 /* ---- the pinned version ---- */
@@ -68,7 +82,7 @@ static void pinned_done(struct call *call, const struct client_effect *e)
         c->choice = READ_NEWEST;
         read_newest(c);
     } else {
-        call_reply_err(call, e->err, e->why);
+        reply_error(call, e->err, e->why);
     }
 }
 
@@ -113,13 +127,26 @@ static void read_pinned(struct read_call *c)
 
 /* ---- the newest version ---- */
 
+/* A read of a page cannot wait until the kernel has dropped the old ones. */
+static void follow_lock(struct read_call *c, const struct kv_attr *a, struct bytes head)
+{
+    struct notifier *notifier = lock_driver_notifier(c->call.m);
+    if (refresh_read_done(c->h, c->of_page, c->last_lock, a, head) && c->had_pages && notifier) {
+        notifier_drop_pages(notifier, c->h->node_id);
+        notifier_send(notifier, NULL, NULL);
+    }
+}
+
 /* `data` begins at `from`. */
 static void use_newest(struct read_call *c, const struct kv_attr *a, uint64_t from, struct bytes data)
 {
     struct pin *p = &c->h->version.pin;
+    bool stays = c->choice == READ_GROWN && p->set && pin_replaced(p, &c->h->node->lineage, a);
+    if (c->last_lock && !stays)
+        follow_lock(c, a, from ? BYTES_EMPTY : data);
     if (p->set && !pin_replaced(p, &c->h->node->lineage, a)) {
         pin_continue(p, a, from, data);
-    } else if (p->set && c->choice == READ_GROWN) {
+    } else if (stays) {
         p->renew = false;
         read_pinned(c);
         return;
@@ -137,7 +164,7 @@ static void newest_done(struct call *call, const struct client_effect *e)
     if (e->err == RGKV_NOT_FOUND && c->h->version.pin.set) { /* the file is gone: its reader keeps its version */
         read_pinned(c);
     } else if (e->err) {
-        call_reply_err(call, e->err, e->why);
+        reply_error(call, e->err, e->why);
     } else {
         attr_seen(call->m, c->h->node, &e->reply->attr);
         use_newest(c, &e->reply->attr, pin_range(c->offset, c->size).offset, e->reply->data);
@@ -174,8 +201,11 @@ static unsigned facts_of(struct read_call *c)
     struct handle *h = c->h;
     const struct inode *n = h->node;
     const struct pin *p = &h->version.pin;
+    unsigned facts = refresh_facts(h, call_thread(&c->call), c->of_page);
+    c->last_lock = facts & READ_LOCKED ? h->m->refresh.locks : 0;
+    c->had_pages = c->last_lock && (h->version.paged || version_has_foreign_pages(h));
     bool paged = version_pin_pages(h, c->of_page);
-    unsigned facts = pin_facts(p, c->offset, mount_now_us(h->m));
+    facts |= pin_facts(p, c->offset, mount_now_us(h->m));
     if (!p->set)
         return facts;
     if (paged)
@@ -199,10 +229,14 @@ static void read_settled(struct call *call, enum rgkv_err err, const char *why)
 {
     struct read_call *c = (struct read_call *)call;
     if (err || lock_file_health(call->m, c->h->node) == LOCK_LOST) {
-        call_reply_err(call, err ? err : RGKV_FENCED, why);
+        reply_error(call, err ? err : RGKV_FENCED, why);
         return;
     }
-    refresh_before_read(c->h, call_thread(call));
+    struct kernel_checks *checks = c->of_page ? NULL : refresh_before_read(c->h, call_thread(call));
+    if (checks) {
+        kernel_checks_await(checks, call, read_settled);
+        return;
+    }
     c->choice = read_rule(facts_of(c));
     c->sequential = ahead_serves(&c->h->ahead, call->m, &c->h->version.pin, c->offset, c->size);
     if (c->choice == READ_PINNED && !c->h->node->orphan)
@@ -227,40 +261,65 @@ static void read_begin(struct call *call, enum rgkv_err err, const char *why)
 /* ---- mappings ---- */
 
 /* A mapping through a writable descriptor may still be only for reading, as SQLite's is. Without an exclusive lock on
- * the bytes it is taken for such a one, and survives a refusal. Its dirty pages are refused instead (ops_write.c). */
-static bool only_reads(const struct read_call *c)
+ * the bytes it may do without the delegation (LOCK_CALL_MAP_BESIDE). */
+static bool may_map_beside(const struct read_call *c)
 {
     return !lock_file_is_exclusive(c->call.m, c->h->node, c->offset, MAX(c->size, 1));
 }
 
 static bool needs_delegation(const struct read_call *c)
 {
-    return lock_file_health(c->call.m, c->h->node) == LOCK_LEASED &&
-           (lock_file_delegation(c->call.m, c->h->node) != DELEGATION_REFUSED || !only_reads(c));
+    enum lock_delegation delegation = lock_file_delegation(c->call.m, c->h->node);
+    bool is_beside = delegation == DELEGATION_SHARED || delegation == DELEGATION_REFUSED;
+    return lock_file_health(c->call.m, c->h->node) == LOCK_LEASED && !(is_beside && may_map_beside(c));
 }
+
+static void map_begin(struct read_call *c, enum lock_call_kind kind, lock_then *then);
 
 /* The kernel has locked the page, so the read cannot wait until the old pages are dropped. */
-static void delegated(struct call *call, const struct lock_result *r)
+static void map_end(struct read_call *c, int err, bool from_cluster)
 {
-    if (r->err == EINTR) {
-        call_reply_errno(call, EINTR);
+    if (err == EINTR) {
+        call_reply_errno(&c->call, EINTR);
         return;
     }
-    const struct read_call *c = (struct read_call *)call;
-    if (r->err && (r->err != EAGAIN || !only_reads(c))) {
-        call_reply_err(call, RGKV_IO, "a locked file cannot be mapped for writing while another mount has locks on it");
+    if (err == EIO) {
+        lock_report_refused_read(&c->call);
         return;
     }
-    if (r->from_cluster)
-        lock_driver_refresh(c->h, call_thread(call), NULL, NULL);
-    read_begin(call, RGKV_OK, "");
+    if (err) {
+        call_record(&c->call, ENOLCK,
+                    "a locked file cannot be mapped through a writable descriptor while another mount maps it, or "
+                    "under an exclusive lock while another mount has locks on it");
+        call_reply_errno(&c->call, ENOLCK);
+        return;
+    }
+    struct kernel_checks *checks = from_cluster ? refresh_after_lock(c->h, call_thread(&c->call), true) : NULL;
+    if (checks)
+        kernel_checks_await(checks, NULL, NULL);
+    read_begin(&c->call, RGKV_OK, "");
 }
 
-/* Two mounts never share a mapping, so the mount needs the delegation of a locked file that a program maps. */
-static void map_begin(struct read_call *c)
+/* After EAGAIN the dirty pages are refused instead (ops_write.c). */
+static void mapped_beside(struct call *call, const struct lock_result *r)
+{
+    map_end((struct read_call *)call, r->err == EAGAIN ? 0 : r->err, true);
+}
+
+static void delegated(struct call *call, const struct lock_result *r)
+{
+    struct read_call *c = (struct read_call *)call;
+    if (r->err == EAGAIN && may_map_beside(c))
+        map_begin(c, LOCK_CALL_MAP_BESIDE, mapped_beside);
+    else
+        map_end(c, r->err, r->from_cluster);
+}
+
+/* Two mounts never share a mapping, so only one of those that lock a file gets pages for a writable descriptor. */
+static void map_begin(struct read_call *c, enum lock_call_kind kind, lock_then *then)
 {
     struct key room;
-    struct lock_call q = {.kind = LOCK_CALL_MAP};
+    struct lock_call q = {.kind = kind, .format = call_format(&c->call)};
     struct lock_result r;
     enum rgkv_err err = lock_file_address(c->call.m, c->h->node, &room, &q);
     if (err) {
@@ -269,9 +328,9 @@ static void map_begin(struct read_call *c)
     }
     struct lock_wait *w = lock_driver_call(c->call.m, &q, &r);
     if (w)
-        lock_driver_wait(w, &c->call, delegated);
+        lock_driver_wait(w, &c->call, then);
     else
-        delegated(&c->call, &r);
+        then(&c->call, &r);
 }
 
 static void read_in_turn(fuse_req_t req, size_t size, off_t off, struct fuse_file_info *fi)
@@ -285,12 +344,13 @@ static void read_in_turn(fuse_req_t req, size_t size, off_t off, struct fuse_fil
     c->call.m->stats.reads++;
     call_node(&c->call, c->h->node);
     bool maps = c->of_page && handle_is_rdwr(c->h);
+    c->first_page = c->of_page && !c->h->fresh.prev;
     if (c->of_page)
         refresh_note_pages(c->h);
     if (maps)
         handle_note_mapped(c->h);
     if (maps && needs_delegation(c))
-        map_begin(c);
+        map_begin(c, LOCK_CALL_MAP, delegated);
     else
         read_begin(&c->call, RGKV_OK, "");
 }

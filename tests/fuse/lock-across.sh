@@ -423,14 +423,40 @@ def change_page(fd):
         pages.flush()
 
 @case
-def can_be_read_under_a_shared_lock_but_not_written(a, b):
+def can_be_read_but_not_written_beside_an_exclusive_lock(a, b):
     put(f"{a}/f", bytes(4096))
     one, two = Program(f"{a}/f"), Program(f"{b}/f")
-    one.must(ofd, SH), two.must(ofd, SH)
+    one.must(ofd, EX, False, 0, 1), two.must(ofd, SH, False, 1, 1)
     equal(two.do(touch_page), 4096)
     equal((two.do(change_page), read(f"{a}/f")[0]), ("EIO", 0))
-    one.must(ofd, UN), two.must(ofd, EX, True)
+    one.must(ofd, UN), two.must(ofd, UN), two.must(ofd, EX, True)
     equal((two.do(change_page), read(f"{a}/f")[0]), (None, 1))
+
+counter = None
+def count(fd):
+    """Adds 1 through a mapping that stays, as LMDB counts its transactions."""
+    global counter
+    counter = counter or mmap.mmap(fd, 4096)
+    counter[0] += 1
+    return counter[0]
+
+@case
+def is_used_by_one_mount_at_a_time_and_its_changes_pass_on(a, b):
+    for i, lock in enumerate((posix, flock)):
+        put(f"{a}/f{i}", bytes(4096))
+        one, two = Program(f"{a}/f{i}"), Program(f"{b}/f{i}")
+        one.must(lock, SH, True), two.must(lock, SH, True)
+        equal(one.do(count), 1)
+        two.start(count)
+        assert not two.pipe.poll(1.5), f"both mounts work on the mapping: {two.result()}"
+        Program(f"{b}/other{i}").must(flock, EX)
+        assert "/f" in control(b, "locks")
+        equal(one.do(count), 2)
+        one.must(lock, UN)
+        equal(two.result(), 3)
+        two.kill(), one.must(lock, SH, True)
+        equal(one.do(count), 4)
+        one.kill()
 
 def select_mapped(fd, path, begin):
     db = sqlite3.connect(path, timeout=20, isolation_level=None)

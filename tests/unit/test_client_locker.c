@@ -357,6 +357,41 @@ static void a_mapped_file_is_locked_by_one_mount_at_a_time(void **state)
     assert_int_equal(try_lock(b, "d/f", 1, shared(7, 7)), EAGAIN);
 }
 
+static void beside_other_locks_one_mount_at_a_time_maps_a_file(void **state)
+{
+    struct mount *a = mount_at(state, 0), *b = mount_at(state, 1);
+    struct lock_call map = call_of(a->w, "d/f", 1, shared(0, 0));
+    struct outcome first, second;
+    map.format = FORMAT_RECOVERY;
+    assert_int_equal(try_lock(a, "d/f", 1, shared(0, 0)), 0);
+    assert_int_equal(try_lock(b, "d/f", 1, shared(0, 0)), 0);
+    assert_int_equal(finish(a, LOCK_CALL_MAP, map, &first), EAGAIN);
+    assert_int_equal(finish(a, LOCK_CALL_MAP_BESIDE, map, &first), 0);
+    assert_int_equal(locker_delegation(a->locker, map.file), DELEGATION_SHARED);
+    assert_int_equal(try_lock(b, "d/f", 1, exclusive(9, 9)), EAGAIN);
+    assert_int_equal(begin(b, LOCK_CALL_MAP_BESIDE, map, &second), WAITING);
+    pass(a->w, 2 * LOCK_TRY_US);
+    assert_int_equal(second.err, WAITING);
+    assert_int_equal(locker_delegation(b->locker, map.file), DELEGATION_MISSING);
+    release(a, "d/f", 1);
+    pass(a->w, LOCK_TRY_US);
+    assert_int_equal(second.err, 0);
+}
+
+static void a_mapping_beside_an_exclusive_lock_or_in_an_older_cluster_is_only_read(void **state)
+{
+    struct mount *a = mount_at(state, 0), *b = mount_at(state, 1);
+    struct lock_call map = call_of(a->w, "d/f", 1, shared(0, 0));
+    struct outcome o;
+    for (map.format = FORMAT_RECOVERY - 1; map.format <= FORMAT_RECOVERY; map.format++) {
+        assert_int_equal(try_lock(a, "d/f", 1, shared(0, 0)), 0);
+        assert_int_equal(try_lock(b, "d/f", 1, map.format < FORMAT_RECOVERY ? shared(9, 9) : exclusive(9, 9)), 0);
+        assert_int_equal(finish(a, LOCK_CALL_MAP_BESIDE, map, &o), EAGAIN);
+        assert_int_equal(locker_delegation(a->locker, map.file), DELEGATION_REFUSED);
+        release(a, "d/f", 1);
+    }
+}
+
 /* Each record leaves a hole in the other mount's holdings. */
 static void record_locks_on_two_mounts_never_run_out_of_ranges(void **state)
 {
@@ -492,6 +527,8 @@ int main(void)
         TEST(a_program_that_polls_gets_its_turn),
         TEST(a_cancelled_call_leaves_the_queue),
         TEST(a_mapped_file_is_locked_by_one_mount_at_a_time),
+        TEST(beside_other_locks_one_mount_at_a_time_maps_a_file),
+        TEST(a_mapping_beside_an_exclusive_lock_or_in_an_older_cluster_is_only_read),
         TEST(record_locks_on_two_mounts_never_run_out_of_ranges),
         TEST(a_mount_that_is_cut_off_grants_nothing_after_its_lease),
         TEST(a_lost_lock_fails_its_directory_until_it_is_released),

@@ -5,7 +5,7 @@
 #include "fuse/open/pin.h"
 #include "fuse/open/read_rule.h"
 
-#define ALL_FACTS (2u * READ_MAY_WRITE)
+#define ALL_FACTS (2u * READ_ONLY_MAPPED)
 
 static void take(struct pin *p, uint64_t version, const char *head, uint64_t size, uint64_t since_us)
 {
@@ -27,7 +27,7 @@ static void assert_cached(const struct pin *p, uint64_t offset, uint32_t size, c
 
 static void no_other_event_than_those_of_the_manual_leaves_a_version(void **state)
 {
-    unsigned events = READ_UNPINNED | READ_RENEWED | READ_SHARED_PAGES_OUTDATED | READ_AT_START;
+    unsigned events = READ_UNPINNED | READ_RENEWED | READ_LOCKED | READ_SHARED_PAGES_OUTDATED | READ_AT_START;
     for (unsigned facts = 0; facts < ALL_FACTS; facts++) {
         bool follows = facts & READ_AT_END && facts & READ_END_SEEN;
         bool updates = facts & READ_MAY_WRITE && facts & (READ_SEEKS | READ_REPLACED_HERE);
@@ -40,9 +40,17 @@ static void no_other_event_than_those_of_the_manual_leaves_a_version(void **stat
 static void pages_in_the_kernel_never_get_another_version(void **state)
 {
     for (unsigned facts = 0; facts < ALL_FACTS; facts++)
-        if (facts & READ_PAGED && !(facts & (READ_UNPINNED | READ_RENEWED | READ_SHARED_PAGES_OUTDATED)))
+        if (facts & READ_PAGED && !(facts & (READ_UNPINNED | READ_RENEWED | READ_LOCKED | READ_SHARED_PAGES_OUTDATED)))
             assert_int_not_equal(read_rule(facts), READ_NEWEST);
     assert_int_equal(read_rule(READ_RENEWED | READ_FOREIGN_PAGES), READ_GROWN);
+}
+
+static void a_lock_leads_every_descriptor_to_the_newest_version(void **state)
+{
+    for (unsigned facts = 0; facts < ALL_FACTS; facts++)
+        if (!(facts & READ_ONLY_MAPPED))
+            assert_int_equal(read_rule(facts | READ_LOCKED), READ_NEWEST);
+    assert_int_equal(read_rule(READ_LOCKED | READ_ONLY_MAPPED | READ_PAGED), READ_GROWN);
 }
 
 static void a_change_in_place_is_never_hidden_by_the_pin(void **state)
@@ -152,6 +160,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(no_other_event_than_those_of_the_manual_leaves_a_version),
         cmocka_unit_test(pages_in_the_kernel_never_get_another_version),
+        cmocka_unit_test(a_lock_leads_every_descriptor_to_the_newest_version),
         cmocka_unit_test(a_change_in_place_is_never_hidden_by_the_pin),
         cmocka_unit_test(only_the_first_read_takes_what_came_with_the_open_and_only_soon),
         cmocka_unit_test(the_middle_is_read_from_the_pinned_version_until_a_lock),

@@ -15,6 +15,8 @@
 
 static bool is_flock(const struct lock *lock) { return lock->range.first == LOCK_FLOCK; }
 
+static bool is_map(const struct lock_call *c) { return c->kind == LOCK_CALL_MAP || c->kind == LOCK_CALL_MAP_BESIDE; }
+
 static bool can_deadlock(const struct lock_call *c) { return c->kind == LOCK_CALL_WAIT && !is_flock(&c->want); }
 
 /* The lock for which the owner of `held` waits, or NULL. */
@@ -82,7 +84,7 @@ static int grant(struct locker *l, const struct waiter *w, struct lock_result *r
     struct claim *c = &f->claim;
     if (w->call.kind == LOCK_CALL_TEST)
         return 0;
-    if (w->call.kind != LOCK_CALL_MAP) {
+    if (!is_map(&w->call)) {
         if (c->session && has_too_many_sessions(l, c->session))
             return ENOLCK;
         set_lock(l, f, w->call.want);
@@ -91,6 +93,7 @@ static int grant(struct locker *l, const struct waiter *w, struct lock_result *r
     if (f->reservation && lock_ranges_overlap(f->reservation->call.want.range, w->call.want.range))
         f->reservation->reserved_until_us = 0;
     f->mapped |= w->call.mapped;
+    f->bars_writers |= w->call.kind == LOCK_CALL_MAP_BESIDE;
     f->old_format |= w->call.old_format;
     r->from_cluster = c->grown;
     c->grown = false;
@@ -103,7 +106,9 @@ static int meet_conflict(const struct waiter *w, struct lock conflict, struct lo
 {
     if (w->call.kind == LOCK_CALL_TEST)
         r->conflict = conflict;
-    w->file->map_refused |= w->call.kind == LOCK_CALL_MAP;
+    if (lock_range_is_mapping(w->call.want.range))
+        return EINPROGRESS;
+    w->file->map_refused |= w->call.kind == LOCK_CALL_MAP_BESIDE;
     return w->call.kind == LOCK_CALL_TEST ? 0 : w->call.kind == LOCK_CALL_WAIT ? EINPROGRESS : EAGAIN;
 }
 
@@ -124,7 +129,8 @@ static int wait_for_holdings(struct locker *l, struct waiter *w, struct lock_res
         return ENOLCK;
     if (has_state(w, WANT_BLOCKED))
         return meet_conflict(w, (struct lock){.range = w->status.conflict}, r);
-    if (has_waited(l, w, WANT_RECALLING)) /* The holder does not reply, so it may hold anything. */
+    /* The holder does not reply, so it may hold anything. But a refusal would lose the changes of a mapping. */
+    if (has_waited(l, w, WANT_RECALLING) && w->call.kind != LOCK_CALL_MAP_BESIDE)
         return meet_conflict(w, (struct lock){.range = {range.first, range.last, LOCK_EXCLUSIVE}}, r);
     return has_state(w, WANT_GRANTED) && w->call.kind == LOCK_CALL_TEST ? 0 : EINPROGRESS;
 }
@@ -136,7 +142,7 @@ static uint8_t want_flags(const struct locker *l, const struct waiter *w)
         return WANT_TEST | WANT_OVERTAKES;
     bool reserved = w->file->reservation && w->file->reservation->waits_for == WAITS_FOR_RETRY;
     bool overtakes = reserved || w->flags & WANT_OVERTAKES || has_waited(l, w, WANT_QUEUED) || w->file->mapped ||
-                     c->kind == LOCK_CALL_MAP || lock_table_has_owner(w->file->table, c->want.owner);
+                     is_map(c) || lock_table_has_owner(w->file->table, c->want.owner);
     return (overtakes ? WANT_OVERTAKES : 0) | (c->mapped ? WANT_WHOLE : 0);
 }
 
@@ -156,11 +162,29 @@ static int decide_in_cluster(struct locker *l, struct waiter *w, struct lock_res
     return EINPROGRESS;
 }
 
+/* The call wants LOCK_MAPPING first, and then shared holdings of everything. While the mount has those, no other one
+ * changes the file under a lock, so a dirty page overwrites nothing. */
+static int map_beside(struct locker *l, struct waiter *w, struct lock_result *r)
+{
+    struct own_file *f = w->file;
+    struct lock_range *want = &w->call.want.range;
+    if (w->call.format < FORMAT_RECOVERY) {
+        f->map_refused = true;
+        return EAGAIN;
+    }
+    f->maps_alone = range_set_has_mapping(&f->claim.holdings);
+    if (lock_range_is_mapping(*want) == f->maps_alone) {
+        *want = f->maps_alone ? lock_everything(LOCK_SHARED) : lock_mapping(LOCK_EXCLUSIVE);
+        w->sent = w->answered = false;
+    }
+    return decide_in_cluster(l, w, r);
+}
+
 static int decide(struct locker *l, struct waiter *w, struct lock_result *r)
 {
     struct own_file *f = w->file;
     const struct lock_call *c = &w->call;
-    bool maps = c->kind == LOCK_CALL_MAP;
+    bool maps = is_map(c);
     if (w->err)
         return w->err;
     if (maps && !file_has_locks(f))
@@ -177,7 +201,9 @@ static int decide(struct locker *l, struct waiter *w, struct lock_result *r)
     }
     if (!maps && c->kind != LOCK_CALL_TEST && is_full(l))
         return ENOLCK;
-    return file_is_local(f) ? grant(l, w, r) : decide_in_cluster(l, w, r);
+    if (file_is_local(f))
+        return grant(l, w, r);
+    return c->kind == LOCK_CALL_MAP_BESIDE ? map_beside(l, w, r) : decide_in_cluster(l, w, r);
 }
 
 /* ---- waiting calls ---- */
@@ -296,9 +322,11 @@ uint64_t lock_call_begin(struct locker *l, struct own_file *f, const struct lock
     struct waiter call = {.file = f, .call = *c, .began_us = l->now_us};
     *ret_r = (struct lock_result){0};
     call.call.key = BYTES_EMPTY;
-    call.call.mapped = c->kind == LOCK_CALL_MAP || (c->mapped && c->kind != LOCK_CALL_TEST);
-    if (c->kind == LOCK_CALL_MAP)
+    call.call.mapped = c->kind == LOCK_CALL_MAP || (c->mapped && !is_map(c) && c->kind != LOCK_CALL_TEST);
+    if (is_map(c))
         call.call.want = (struct lock){.range = lock_everything(LOCK_EXCLUSIVE)};
+    if (c->kind == LOCK_CALL_MAP_BESIDE)
+        call.call.want.range = lock_mapping(LOCK_EXCLUSIVE);
     if (call.call.want.range.type == LOCK_NONE) {
         without_lock(l, f, c, ret_r);
         return 0;

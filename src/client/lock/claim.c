@@ -91,9 +91,10 @@ static bool must_refuse_rename(const struct claim *c) { return c->barrier.awaits
 /* The claim's own serial stays, so the reply brings no holdings back. */
 static void refuse_rename(struct locker *l, struct own_file *f)
 {
-    struct lock_range all = lock_everything(LOCK_EXCLUSIVE);
+    struct lock_range all[] = {lock_everything(LOCK_EXCLUSIVE), lock_mapping(LOCK_EXCLUSIVE)};
+    unsigned n = range_set_has_mapping(&f->claim.holdings) ? 2 : 1;
     f->claim.seen = f->claim.revision;
-    submit_update(l, f, (struct range_set){.ranges = &all, .n = 1}, BYTES_EMPTY);
+    submit_update(l, f, (struct range_set){.ranges = all, .n = n}, BYTES_EMPTY);
 }
 
 /* A new lock is a change like any other: it fails where programs still hold lost locks. */

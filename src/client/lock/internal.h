@@ -118,7 +118,9 @@ struct own_file {
     struct waiter *reservation; /* One of them whose call was refused, and is expected again; or NULL. */
     bool gone;                  /* The store has no such file, so its locks are local. */
     bool mapped;                /* lock_call.mapped of a lock that was granted since the file last had none. */
-    bool map_refused;           /* A LOCK_CALL_MAP has met a conflict since then. */
+    bool maps_alone;            /* A LOCK_CALL_MAP_BESIDE has got LOCK_MAPPING since then, */
+    bool bars_writers;          /* and shared holdings of everything, */
+    bool map_refused;           /* or has failed to get those. */
     bool old_format;            /* lock_call.old_format of a lock that was granted since then. */
     bool evicted;               /* Its claim is to be given back, unless it is used first. */
     uint64_t busy_us, used_us;  /* When it last got its first lock; when it last changed. */

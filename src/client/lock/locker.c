@@ -292,6 +292,8 @@ enum lock_delegation locker_delegation(const struct locker *l, struct lock_file 
         return DELEGATION_NEEDLESS;
     if (f->mapped)
         return DELEGATION_HELD;
+    if (f->bars_writers)
+        return DELEGATION_SHARED;
     return f->map_refused ? DELEGATION_REFUSED : DELEGATION_MISSING;
 }
 

@@ -39,6 +39,10 @@ enum lock_call_kind {
     /* The file is being mapped, so the mount needs the delegation if it holds a lock. `want` is ignored. From now on
      * the file counts as `mapped`, until its programs hold no lock. */
     LOCK_CALL_MAP,
+    /* Follows a LOCK_CALL_MAP that has failed with EAGAIN. It waits until no other mount maps the file, and keeps them
+     * from it until the programs hold no lock. So it does with their exclusive locks; EAGAIN: one is held already, or
+     * the cluster lacks FORMAT_RECOVERY. The mapping may then be read, but not written. */
+    LOCK_CALL_MAP_BESIDE,
 };
 
 struct lock_call {
@@ -52,6 +56,7 @@ struct lock_call {
     /* This mount has removed the file. Once a removed file has no claims, the shard opens no further one. From then on
      * only this mount grants locks on it, and the calls of all others fail. */
     bool removed_here;
+    uint32_t format; /* LOCK_CALL_MAP_BESIDE: the cluster's. */
 };
 
 struct lock_result {
@@ -153,7 +158,8 @@ enum lock_health locker_health(const struct locker *l, struct lock_file file, ui
 enum lock_delegation {
     DELEGATION_NEEDLESS, /* Programs hold no lock on the file in the cluster. */
     DELEGATION_MISSING,  /* They hold locks, and none was taken as `mapped`. */
-    DELEGATION_REFUSED,  /* The same, and a LOCK_CALL_MAP has failed with EAGAIN. */
+    DELEGATION_REFUSED,  /* The same, and a LOCK_CALL_MAP_BESIDE has failed with EAGAIN. */
+    DELEGATION_SHARED,   /* The same, and one has succeeded. */
     DELEGATION_HELD,
 };
 enum lock_delegation locker_delegation(const struct locker *l, struct lock_file file);

@@ -138,6 +138,8 @@ static void file_archive(struct archive *a, struct own_file *f)
     ARCHIVE_NUMBER(a, 15, f->fence_token);
     ARCHIVE_NUMBER(a, 16, f->released_stamp);
     ARCHIVE_PART(a, 17, claim_archive, &f->claim);
+    ARCHIVE_NUMBER(a, 18, f->maps_alone);
+    ARCHIVE_NUMBER(a, 19, f->bars_writers);
 }
 
 static void file_save(struct archive *a, struct own_file *f)

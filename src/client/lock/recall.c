@@ -22,11 +22,28 @@ static struct lock_range yielded(struct lock_range recall)
     return (struct lock_range){recall.first, recall.last, recall.type == LOCK_SHARED ? LOCK_SHARED : LOCK_NONE};
 }
 
+/* True if a mapping beside the locks of other mounts needs holdings that conflict with `range`. */
+static bool mapping_conflicts(const struct own_file *f, struct lock_range range)
+{
+    return (f->maps_alone && lock_range_is_mapping(range)) ||
+           (f->bars_writers && lock_ranges_conflict(lock_everything(LOCK_SHARED), range));
+}
+
+static void keep_for_mapping(const struct own_file *f, struct range_set *keep)
+{
+    if (f->maps_alone)
+        range_set_raise(keep, lock_mapping(LOCK_EXCLUSIVE));
+    else if (range_set_has_mapping(keep))
+        keep->n--;
+    if (f->bars_writers)
+        range_set_raise(keep, lock_everything(LOCK_SHARED));
+}
+
 /* A cut may split a range of the holdings at both ends. */
 static bool may_yield(const struct own_file *f, const struct range_set *holdings, struct lock_range recall)
 {
     return holdings->n + 2 <= LOCK_HOLDINGS_MAX && range_set_conflict(holdings, recall) &&
-           !lock_table_conflict_any(f->table, recall);
+           !lock_table_conflict_any(f->table, recall) && !mapping_conflicts(f, recall);
 }
 
 uint64_t recall_due_us(const struct own_file *f)
@@ -74,6 +91,7 @@ void recall_compact(const struct own_file *f, struct range_set *keep)
             keep->ranges[n++] = range;
     }
     keep->n = n;
+    keep_for_mapping(f, keep);
 }
 
 /* Mounts that only read may all keep shared holdings, and then need no more requests. */
@@ -98,4 +116,5 @@ void recall_keep(const struct own_file *f, struct range_set *ret_keep)
             if (may_yield(f, ret_keep, c->recalls[i]))
                 range_set_lower(ret_keep, yielded(c->recalls[i]));
     }
+    keep_for_mapping(f, ret_keep);
 }

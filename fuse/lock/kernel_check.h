@@ -1,0 +1,25 @@
+/* Brings the kernel's pages and size of an open file up to date for a lock, if the file has changed.
+ *
+ * An invalidation is never harmless. The kernel discards the reply to a GETATTR that it overtakes, and keeps its old
+ * size: lseek(SEEK_END) returns that, and a mapping ends there. So the mount first compares the file with the state
+ * that the kernel has. While a program holds the lock that protects a file, no other mount changes that file, and
+ * other locks invalidate nothing of it. */
+#ifndef RGKV_FUSE_LOCK_KERNEL_CHECK_H
+#define RGKV_FUSE_LOCK_KERNEL_CHECK_H
+
+#include "fuse/lock/notifier.h"
+#include "fuse/open/handle.h"
+
+struct kernel_checks; /* Those of one lock; NULL at first. */
+
+/* Begins a check of the handle's node id for the mount's last lock, unless none is needed. `own`: the file belongs to
+ * the program that has got the lock. Of two calls for one id, the first counts. */
+void kernel_check(struct kernel_checks **checks, struct handle *h, bool own, bool from_cluster);
+/* All files that the lock concerns were given to kernel_check. NULL: the kernel is up to date. Otherwise
+ * kernel_checks_await must follow at once. */
+MUST_USE struct kernel_checks *kernel_checks_end(struct kernel_checks *checks, struct mount *m);
+/* Calls `then` when the checks are over and the kernel has taken all notifications so far, perhaps at once. IO: the
+ * helper has failed. The wait cannot be cancelled. Without a call nothing waits. It frees `checks`. */
+void kernel_checks_await(struct kernel_checks *checks, struct call *c, call_then *then);
+
+#endif

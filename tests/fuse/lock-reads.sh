@@ -1,0 +1,204 @@
+#!/bin/bash
+# A program that gets a lock sees the size and the contents that the last holder left, through the files that it has
+# open, whichever mount that holder used. The locks of other programs change nothing for it.
+. "${top_srcdir:-.}/tests/fuse/cases-lib.sh" || exit 1
+export PYTHONDONTWRITEBYTECODE=1
+limit 400
+cluster_start 1
+mount_start a && mount_start b && mount_start seconds cache=600 && mount_start kernel cache=kernel || exit 1
+mount_start none cache=none || exit 1
+join_all 101 || exit 1
+
+cat >"$work/common.py" <<'PY'
+from lock_help import *
+import ctypes, mmap, sqlite3
+
+def by_read(fd): return os.pread(fd, 1 << 20, 1)
+def by_lseek(fd): return os.lseek(fd, 0, os.SEEK_END)
+def by_fstat(fd): return os.fstat(fd).st_size
+
+def by_sendfile(fd):
+    with open(os.memfd_create("copy"), "rb", 0) as out:
+        while os.sendfile(out.fileno(), fd, 1 + out.tell(), 1 << 20): pass
+        return os.pread(out.fileno(), 1 << 20, 0)
+
+def by_new_mapping(fd):
+    with mmap.mmap(fd, 0, mmap.MAP_PRIVATE, mmap.PROT_READ) as pages: return pages[1:]
+
+def map_once(fd):
+    """Maps more than the file has, as LMDB does. Python's mmap would call fstat, and keep a descriptor."""
+    libc.mmap.restype = ctypes.c_void_p
+    return libc.mmap(None, ctypes.c_size_t(1 << 20), mmap.PROT_READ, mmap.MAP_PRIVATE, fd, ctypes.c_long(0))
+
+def at(address, count):
+    """The kernel reads the mapping, so that a missing page gives too few bytes, and no signal."""
+    with open(os.memfd_create("copy"), "rb", 0) as out:
+        libc.write(out.fileno(), ctypes.c_void_p(address), count)
+        return os.pread(out.fileno(), count, 0)
+
+def write_under_lock(d, lock_name, value):
+    holder = Program(f"{d}/{lock_name}", os.O_RDONLY)
+    holder.must(flock, EX, True), holder.call(put, f"{d}/data", value), holder.must(flock, UN), holder.kill()
+
+def follows(a, b, prepare, look, wanted):
+    """The reader is on `b`. The file grows and shrinks, by writers on both mounts."""
+    for lock_name, flags in ("lock", os.O_RDONLY), ("data", os.O_RDONLY), ("lock", os.O_RDWR):
+        put(f"{a}/lock"), write_under_lock(a, "lock", b"0" * 5000)
+        reader = Program(f"{b}/{lock_name}", os.O_RDONLY)
+        reader.must(flock, SH, True)
+        fd = reader.fd if lock_name == "data" else reader.call(os.open, f"{b}/data", flags)
+        prepared = reader.call(prepare, fd) if prepare else fd
+        value = b"0" * 5000
+        for writer, size in (a, 5000), (a, 200000), (b, 300000), (b, 100), (a, 9000), (None, 0):
+            equal((lock_name, flags, look(reader, prepared, value) == wanted(value), len(value)),
+                  (lock_name, flags, True, len(value)))
+            reader.must(flock, UN)
+            if not writer: break
+            value = bytes([value[0] + 1]) * size
+            write_under_lock(writer, lock_name, value)
+            reader.must(flock, SH, True)
+        reader.kill()
+
+def through(function): return lambda reader, fd, value: reader.call(function, fd)
+def all_but_first(value): return value[1:]
+
+@case
+def read_follows(a, b): follows(a, b, None, through(by_read), all_but_first)
+
+@case
+def sendfile_follows(a, b): follows(a, b, None, through(by_sendfile), all_but_first)
+
+@case
+def a_new_mapping_follows(a, b): follows(a, b, None, through(by_new_mapping), all_but_first)
+
+@case
+def a_mapping_that_stays_follows(a, b):
+    follows(a, b, map_once, lambda reader, address, value: reader.call(at, address, len(value)), bytes)
+
+def sizes(fd): return by_lseek(fd), by_fstat(fd), len(by_sendfile(fd)) + 1
+
+@case
+def the_size_follows(a, b): follows(a, b, None, through(sizes), lambda value: (len(value),) * 3)
+
+@case
+def a_holder_on_the_same_mount_leaves_a_value_that_is_still_open(a, b):
+    put(f"{b}/data", b"old")
+    holder, reader = Program(f"{b}/lock"), Program(f"{b}/lock")
+    fds = [reader.call(os.open, f"{b}/data", os.O_RDONLY) for _ in range(2)]
+    equal((reader.call(by_read, fds[0]), reader.call(by_sendfile, fds[1])), (b"ld", b"ld"))
+    holder.must(flock, EX)
+    holder.call(os.write, holder.call(os.open, f"{b}/data", os.O_WRONLY | os.O_TRUNC), b"n" * 8192)
+    holder.must(flock, UN), reader.must(flock, SH)
+    equal((reader.call(by_read, fds[0]), reader.call(by_sendfile, fds[1])), (b"n" * 8191,) * 2)
+
+def is_cached(address):
+    """True if the kernel has the first page of the mapping."""
+    flag = ctypes.c_ubyte()
+    checked(libc.mincore(ctypes.c_void_p(address), 1, ctypes.byref(flag)))
+    return bool(flag.value & 1)
+
+@case
+def other_locks_invalidate_nothing_of_a_file_under_its_lock(a, b):
+    """An invalidation would also make the kernel discard the size that it is just being told."""
+    put(f"{a}/lock"), put(f"{a}/data", b"o" * 8192)
+    holder = Program(f"{b}/lock")
+    fd = holder.call(os.open, f"{b}/data", os.O_RDWR)
+    address = holder.call(map_once, fd)
+    for i in range(3):
+        write_under_lock(a, "lock", b"%d" % i * 8192 * (i + 2))
+        holder.must(flock, EX, True)
+        holder.call(os.pwrite, fd, b"x", 8191), holder.call(os.fsync, fd)
+        equal((holder.call(by_lseek, fd), holder.call(at, address, 1)), (8192 * (i + 2), b"%d" % i))
+        Program(f"{b}/other{i}").must(flock, EX)
+        assert holder.call(is_cached, address), "a lock on another file has dropped the pages"
+        holder.must(flock, UN)
+
+@case
+def a_change_of_the_mode_before_the_open_shows_after_the_lock(a, b):
+    put(f"{a}/data"), os.stat(f"{b}/data"), os.chmod(f"{a}/data", 0o600)
+    fd = os.open(f"{b}/data", os.O_RDONLY)
+    flock(os.open(f"{b}/lock", os.O_RDWR | os.O_CREAT), SH, True)
+    equal(os.fstat(fd).st_mode & 0o777, 0o600)
+
+@case
+def sqlite_does_not_take_a_lost_lock_for_a_corrupt_database(a, b):
+    sqlite3.connect(f"{a}/db").executescript("create table t (i int); insert into t values (1)").connection.close()
+    db, fd = sqlite3.connect(f"{b}/db", isolation_level=None), os.open(f"{b}/db", os.O_RDONLY)
+    db.execute("begin immediate")
+    listed = lambda: re.search(rf"state=held .*pid={os.getpid()} .*mount=(\w+)", control(a, "locks"))
+    wait_until(20, listed, "the lock is listed")
+    put(f"{top_a}/.ctrl/locks", f"end {listed()[1]}\n".encode())
+    wait_until(20, lambda: outcome(os.pread, fd, 1, 0) != b"S", "the loss is known")
+    os.stat(f"{b}/db")
+    equal(outcome(os.pread, fd, 1, 0), "ENOLCK")
+    try: db.execute("select * from t").fetchall()
+    except sqlite3.DatabaseError as e: equal(str(e), "disk I/O error")
+    else: assert False, "the table was read"
+PY
+for name in b seconds kernel none; do
+    check "the reader's mount is $name" cases "$work/a" "$work/$name" <"$work/common.py"
+done
+
+{
+    sed '/^@case/,$d' "$work/common.py"
+    cat <<'PY'
+@case
+def the_lock_of_another_program_leaves_each_reader_in_its_version(a, b):
+    for flags in os.O_RDONLY, os.O_RDWR:
+        put(f"{a}/data", b"o" * 8192)
+        reader, other = Program(f"{b}/data", flags), Program(f"{b}/data", os.O_RDONLY)
+        reader.must(os.read, 100), other.must(os.read, 100)
+        put(f"{a}/data", b"n" * 9000)
+        other.call(flock, other.call(os.open, f"{b}/lock{flags}", os.O_RDWR | os.O_CREAT), EX)
+        equal((other.do(by_fstat), other.do(os.read, 1)), (9000, b"n"))
+        equal(reader.do(os.read, 9000), b"o" * 8092)
+        reader.kill(), other.kill()
+
+@case
+def a_read_follows_beside_the_mapping_of_another_program(a, b):
+    put(f"{a}/data", b"o" * 8192)
+    mapper, reader = Program(f"{b}/data", os.O_RDONLY), Program(f"{b}/lock")
+    address, fd = mapper.do(map_once), reader.call(os.open, f"{b}/data", os.O_RDONLY)
+    equal((mapper.call(at, address, 1), reader.call(os.read, fd, 1)), (b"o", b"o"))
+    put(f"{a}/data", b"n" * 9000)
+    reader.must(flock, SH)
+    equal((reader.call(by_read, fd), mapper.call(at, address, 8192)), (b"n" * 8999, b"o" * 8192))
+    equal(reader.call(by_new_mapping, fd), b"n" * 8999)
+
+@case
+def a_mapping_without_a_descriptor_keeps_its_version(a, b):
+    put(f"{a}/library", b"o" * (1 << 20))
+    program = Program(f"{b}/lock")
+    fd = program.call(os.open, f"{b}/library", os.O_RDONLY)
+    address = program.call(map_once, fd)
+    program.call(os.close, fd), program.call(at, address, 1)
+    put(f"{a}/library", b"n" * 100)
+    program.must(flock, EX)
+    equal(set(program.call(at, address, 1 << 20)), set(b"o"))
+
+@case
+def a_second_descriptor_follows_after_the_first_was_closed(a, b):
+    for look in by_read, by_new_mapping:
+        put(f"{a}/data", b"o" * 8192)
+        reader = Program(f"{b}/lock")
+        fd = reader.call(os.open, f"{b}/data", os.O_RDONLY)
+        reader.call(by_new_mapping, fd) # It closes a duplicate.
+        put(f"{a}/data", b"n" * 9000)
+        reader.must(flock, SH)
+        equal((reader.call(look, fd), reader.call(by_sendfile, fd)), (b"n" * 8999,) * 2)
+        reader.kill()
+
+@case
+def many_other_programs_do_not_displace_the_holder(a, b):
+    put(f"{a}/data", b"o" * 100)
+    reader, other = Program(f"{b}/lock"), os.open(f"{b}/other", os.O_RDWR | os.O_CREAT)
+    fd = reader.call(os.open, f"{b}/data", os.O_RDONLY)
+    reader.call(os.read, fd, 1), put(f"{a}/data", b"n" * 100), reader.must(flock, SH)
+    for _ in range(1200):
+        if not (pid := os.fork()): posix(other, SH), os._exit(0)
+        os.waitpid(pid, 0)
+    equal(reader.call(os.read, fd, 1), b"n")
+PY
+} >"$work/versions.py"
+check "versions" cases "$work/a" "$work/b" <"$work/versions.py"
+done_testing
