@@ -6,6 +6,7 @@
 
 #include "net/addr.h"
 #include "loop/clock.h"
+#include "wire/frame.h"
 
 #define OUT_KEEP_BYTES (1u << 20)      /* memory that an empty queue may keep while its connection is busy */
 #define SMALL_BYTES (32u << 10)        /* a queue of CONN_FAIR_BYTES is not the reason for a full house, nor one this short for one twice as full */
@@ -394,12 +395,23 @@ static void take_message(struct conn *c, const struct msg *m)
         take_hello(c, m);
 }
 
+/* A frame that was damaged on its way may well come whole the next time. */
+static void report_undecodable_reply(struct conn *c, struct bytes frame)
+{
+    struct frame_header h;
+    bool intact = c->stage == CONN_ENCRYPTED || frame_sealed(frame);
+    if (c->greeted && c->events->undecodable_reply && intact && !frame_header_read(frame.data, &h) &&
+        h.kind == MSG_KV_REPLY)
+        c->events->undecodable_reply(c->owner, c, h.id, h.cluster);
+}
+
 static void take_frame(struct conn *c, struct bytes frame)
 {
     struct msg m;
     arena_reset(&c->set->arena);
     enum rgkv_err err = c->stage == CONN_ENCRYPTED ? msg_decode_proven(frame, &c->set->arena, &m) : msg_decode(frame, &c->set->arena, &m);
     if (err) {
+        report_undecodable_reply(c, frame);
         conn_refuse(c, &c->set->counters.bad_frames, "it sent a message that is damaged or unknown");
         return;
     }

@@ -56,6 +56,8 @@ struct conn_events {
     void (*moved)(void *owner, struct conn *c, struct conn *local);
     /* May be NULL. A long transfer in either direction has advanced; called at most every 50 ms. */
     void (*busy)(void *owner, struct conn *c);
+    /* May be NULL. A KV_REPLY has arrived intact, and cannot be decoded. `closed` follows. */
+    void (*undecodable_reply)(void *owner, struct conn *c, uint64_t request_id, uint64_t cluster);
 };
 
 /* Our identity for peers that do not run as our user. */

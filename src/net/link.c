@@ -132,9 +132,16 @@ static void on_busy(void *owner, struct conn *c)
         l->set->events->busy(l->set->arg, l->addr);
 }
 
+static void on_undecodable_reply(void *owner, struct conn *c, uint64_t request_id, uint64_t cluster)
+{
+    struct link *l = owner;
+    if (l->set->events->undecodable_reply)
+        l->set->events->undecodable_reply(l->set->arg, l->addr, request_id, cluster);
+}
+
 static const struct conn_events conn_events = {
     .hello = on_hello, .message = on_message, .closed = on_conn_closed, .trouble = on_trouble,
-    .moved = on_moved, .busy = on_busy};
+    .moved = on_moved, .busy = on_busy, .undecodable_reply = on_undecodable_reply};
 
 /* ---- an attempt ---- */
 

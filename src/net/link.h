@@ -38,6 +38,7 @@ struct links_events {
     /* May be NULL; `down` follows. Not of CONN_WANTS_KEY, which the link knows how to mend. True: it may be spoken with in clear text, next time. */
     bool (*trouble)(void *arg, const char *addr, enum conn_trouble what);
     void (*busy)(void *arg, const char *addr);          /* may be NULL: see conn_events */
+    void (*undecodable_reply)(void *arg, const char *addr, uint64_t request_id, uint64_t cluster); /* the same */
 };
 
 /* Uses the set's loop and flush. */

@@ -122,6 +122,13 @@ static void on_message(void *arg, const char *addr, struct conn *conn, const str
         step(arg, (struct client_input){.kind = CLIENT_RECEIVED, .addr = addr, .message = m});
 }
 
+/* The next copy of the request would get the same reply, and one without a timeout would be sent for ever. */
+static void on_undecodable_reply(void *arg, const char *addr, uint64_t request_id, uint64_t cluster)
+{
+    const struct msg m = {.kind = MSG_KV_REPLY, .id = request_id, .cluster = cluster, .kv_reply.err = RGKV_PROTOCOL};
+    step(arg, (struct client_input){.kind = CLIENT_RECEIVED, .addr = addr, .message = &m});
+}
+
 static void fill_hello(void *arg, struct msg *m)
 {
     const struct net_client *c = arg;
@@ -137,7 +144,8 @@ static bool on_trouble(void *arg, const char *addr, enum conn_trouble what)
 }
 
 static const struct links_events links_events = {
-    .hello = fill_hello, .up = on_up, .down = on_down, .message = on_message, .trouble = on_trouble, .busy = on_busy};
+    .hello = fill_hello, .up = on_up, .down = on_down, .message = on_message, .trouble = on_trouble, .busy = on_busy,
+    .undecodable_reply = on_undecodable_reply};
 static const struct links_events asked_events = {.hello = fill_hello, .message = on_name, .trouble = on_trouble};
 
 /* ---- effects ---- */

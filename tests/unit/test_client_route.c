@@ -904,6 +904,22 @@ static void a_leader_that_answers_late_gets_all_requests_again_and_more_time(voi
     fake_free(f);
 }
 
+static void a_reply_that_cannot_be_decoded_ends_a_read_and_leaves_a_change_open(void **state)
+{
+    struct fake *f = fake_connected();
+    fake_know_shard(f, 0);
+    uint64_t read = fake_get(f, 0, 0);
+    fake_reply(f, fake_last(f), RGKV_PROTOCOL, NULL);
+    assert_int_equal(fake_outcome(f, read)->err, RGKV_PROTOCOL);
+    uint64_t change = fake_append(f, 0, "x", f->now + FAKE_SECOND);
+    while (!fake_is_done(f, change)) {
+        fake_reply(f, fake_last(f), RGKV_PROTOCOL, NULL);
+        fake_to(f, f->now + 1000);
+    }
+    assert_int_equal(fake_outcome(f, change)->err, RGKV_UNKNOWN);
+    fake_free(f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -961,6 +977,7 @@ int main(void)
         cmocka_unit_test(a_leader_that_falls_silent_is_left_although_its_followers_still_name_it),
         cmocka_unit_test(a_brief_view_that_does_not_fit_is_asked_for_again_as_a_whole),
         cmocka_unit_test(a_leader_that_answers_late_gets_all_requests_again_and_more_time),
+        cmocka_unit_test(a_reply_that_cannot_be_decoded_ends_a_read_and_leaves_a_change_open),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -17,7 +17,7 @@ struct world {
     char addr[ADDR_BYTES_MAX];
     struct sockaddr_storage sa;
     unsigned accepted, hellos, messages, closed, lines, fulls, drains;
-    uint64_t last_id;
+    uint64_t last_id, undecodable_id;
     size_t full_bytes;           /* so much waits where it is told that much does */
     struct conn *newest;
     bool answers;                /* every message with a large one */
@@ -54,7 +54,13 @@ static void on_full(void *owner, struct conn *c, bool full)
     w->drains += !full;
 }
 
-static const struct conn_events events = {on_hello, on_message, on_closed, on_full};
+static void on_undecodable_reply(void *owner, struct conn *c, uint64_t request_id, uint64_t cluster)
+{
+    ((struct world *)owner)->undecodable_id = request_id;
+}
+
+static const struct conn_events events = {on_hello, on_message, on_closed, on_full,
+                                          .undecodable_reply = on_undecodable_reply};
 
 static void on_connection(uv_stream_t *listener, int status)
 {
@@ -170,6 +176,17 @@ static void a_message_before_hello_closes_the_connection(void **state)
     UNTIL(w, w->closed == 1);
     assert_int_equal(w->messages, 0);
     assert_int_equal(conns_counters(w->conns)->bad_frames, 1);
+    close(fd);
+}
+
+static void a_reply_that_cannot_be_decoded_names_its_request(void **state)
+{
+    struct world *w = *state;
+    int fd = stranger(w);
+    say_hello(fd);
+    say_msg(fd, &(struct msg){.kind = MSG_KV_REPLY, .id = 7, .kv_reply.err = RGKV_ERR_COUNT});
+    UNTIL(w, w->closed == 1);
+    assert_int_equal(w->undecodable_id, 7);
     close(fd);
 }
 
@@ -753,6 +770,7 @@ int main(void)
         T(what_is_said_after_hello_arrives_in_order),
         T(the_entries_of_a_message_are_given_back_when_it_was_heard),
         T(a_message_before_hello_closes_the_connection),
+        T(a_reply_that_cannot_be_decoded_names_its_request),
         T(garbage_closes_its_own_connection_and_no_other),
         T(a_damaged_frame_in_a_good_stream_closes_it_and_is_not_obeyed),
         T(many_bad_connections_make_one_line),
