@@ -32,6 +32,8 @@ bool lifetime_value_valid(struct bytes name, struct bytes value)
                                          : lifetime_ttl_parse(value, &seconds);
 }
 
+static_assert(NSHARDS_MAX * sizeof(struct owner_status) <= DATA_BYTES_MAX, "those of all shards fit into a reply");
+
 void owner_status_put(struct buf *out, const struct owner_status *s)
 {
     buf_put_le16(out, (uint16_t)s->shard);

@@ -224,6 +224,10 @@ void node_send(struct node *n, const char *addr, struct msg *m)
     msg_encode(m, out_to_addr(&n->out, addr));
 }
 
+#define RECALL_BYTES_MAX (sizeof(struct read_recall) + KEY_COMPONENT_BYTES_MAX)
+static_assert(1 + sizeof(struct recalls_head) + (STREAM_RECALLS_MAX + 2) * RECALL_BYTES_MAX <= DATA_BYTES_MAX,
+              "the open recalls of a stream, with the RECALL_ALL that ends them, fit into a reply or a MSG_RECALL");
+
 /* Each kind of reply is bounded where it is made. A client cannot decode a longer one, and would ask again for ever. */
 static void refuse_if_too_long(struct node *n, struct kv_reply *reply)
 {
