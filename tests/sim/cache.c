@@ -343,6 +343,8 @@ enum rgkv_err __wrap_kv_apply(struct kv *k, const struct kv_command *c, struct k
     loop.excepted = entry_is_excepted(k, c);
     enum rgkv_err err = __real_kv_apply(k, c, ret_r);
     loop.command = NULL;
+    if (!err && loop.sim && kv_txn_failures(k)->count)
+        sim_fail(loop.sim, "line %u of a transaction has failed after its check", kv_txn_failures(k)->last.result.line);
     loop.excepted = true; /* The readers' history is read from the machine. */
     if (!err && c->kind == KV_REQUEST && loop.sim && loop.sim->readers)
         readers_applied(loop.sim, k, &c->request, ret_r);
