@@ -54,7 +54,7 @@ enum kv_op {
     KV_LOCK_BARRED, /* … all shards have barred its epoch. */
     KV_LOCK_BAR,    /* At each shard: bars an epoch (lock/fence.h). */
 
-    /* A step of a leader, without a key: removes one name of the file `ino` if its lifetime is over (lifetime.h). */
+    /* A step of a leader, without a key: removes the file `ino` if its lifetime is over (lifetime.h). */
     KV_EXPIRE,
 
     /* Transactions (FORMAT_WATCHES). All their fields are in `data`. */
