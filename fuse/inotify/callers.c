@@ -38,7 +38,10 @@ bool callers_note(struct callers *c, int tid, uint64_t now_ms)
     if (!fresh && s->tick == c->tick)
         return false;
     if (fresh) {
-        *s = (struct caller){.tid = tid, .since_ms = now_ms, .adds_watches = same && s->adds_watches};
+        *s = (struct caller){.tid = tid,
+                             .since_ms = now_ms,
+                             .has_instance = same && s->has_instance,
+                             .adds_watches = same && s->adds_watches};
         tid_set_add(&c->soon, tid);
     }
     s->tick = c->tick;
@@ -61,8 +64,8 @@ static bool take_from_budget(struct callers *c, uint64_t now_ms)
 bool callers_take_probe(struct callers *c, int tid, uint64_t now_ms)
 {
     struct caller *s = slot_of(c, tid);
-    bool allowed =
-        s->adds_watches ? s->probes < PROBES_PER_WATCHER : s->probes < PROBES_PER_THREAD && take_from_budget(c, now_ms);
+    unsigned own = s->adds_watches ? PROBES_PER_WATCHER : s->has_instance ? PROBES_PER_OWNER : 0;
+    bool allowed = own ? s->probes < own : s->probes < PROBES_PER_THREAD && take_from_budget(c, now_ms);
     s->probes += allowed;
     return allowed;
 }
@@ -78,7 +81,7 @@ void callers_saw_watch(struct callers *c, int tid)
 void callers_saw_instance(struct callers *c, int tid)
 {
     struct caller *s = slot_of(c, tid);
-    s->adds_watches |= s->tid == tid;
+    s->has_instance |= s->tid == tid;
 }
 
 uint64_t callers_first_request_ms(const struct callers *c, unsigned ticks, long process, long (*process_of)(int tid))

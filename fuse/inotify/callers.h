@@ -12,7 +12,8 @@
 #define CALLER_SLOTS 256u
 #define TID_SET_MAX 1024u
 #define VISITS_KEPT 1024u
-#define PROBES_PER_THREAD 64u /* In a second. */
+#define PROBES_PER_THREAD 64u  /* In a second. */
+#define PROBES_PER_OWNER 1024u /* For a thread whose process has an inotify instance. */
 #define PROBES_PER_WATCHER 4096u
 #define PROBE_INTERVAL_MS 5u /* The shared budget gains one probe in this time. */
 #define PROBES_SAVED_MAX 2000u
@@ -28,6 +29,7 @@ struct caller {
     uint64_t since_ms; /* The start of its current second. */
     uint64_t tick;     /* It is in `recent` if this is the current one. */
     unsigned probes;   /* Since since_ms, or since its last watch. */
+    bool has_instance;
     bool adds_watches;
 };
 

@@ -192,7 +192,7 @@ from inotify_help import *
 
 def be_busy(b):
     """This uses up the probes of the thread."""
-    for _ in range(200): os.stat(b)
+    for _ in range(70): os.stat(b)
 
 CHANGES = {
     "create": lambda d: put(f"{d}/new"),

@@ -213,15 +213,19 @@ def awaited_locks_are_granted_later(a, b):
 
 
 @case
-def a_waiting_call_can_be_killed(a, b):
+def a_waiting_call_can_be_stopped_and_killed(a, b):
     upgrade = upgrader()
     put(f"{a}/f")
     held = open(f"{a}/f")
     fcntl.flock(held, fcntl.LOCK_EX)
     pid, status = in_child(lambda: fcntl.flock(os.open(f"{a}/f", os.O_RDONLY), fcntl.LOCK_EX))
     wait_until(20, lambda: waits("lock"), "the call waits")
-    os.kill(pid, signal.SIGSTOP)  # The kernel sends its only interrupt now, and the call goes on waiting.
-    wait_until(20, lambda: b"interrupted=1" in read(f"{top_a}/.ctrl/mount/inflight"), "the interrupt arrives")
+    upgrade()
+    os.kill(pid, signal.SIGSTOP)
+    wait_until(20, lambda: b") T " in read(f"/proc/{pid}/stat"), "the program stops")
+    upgrade()
+    os.kill(pid, signal.SIGCONT)
+    wait_until(20, lambda: waits("lock"), "the call waits again")
     upgrade()
     os.kill(pid, signal.SIGKILL)
     equal(status(), -signal.SIGKILL)
