@@ -34,6 +34,7 @@ enum rgkv_err kv_serving(const struct shard *s)
     case KV_IMPORTING:
     case KV_PREPARED:
     case KV_FROZEN:
+    case KV_SUSPENDED:
         return RGKV_MOVING;
     case KV_SERVING:
         break;

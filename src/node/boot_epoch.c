@@ -332,20 +332,18 @@ static void print_known(const struct manifest *m, struct buf *why)
 
 enum rgkv_err node_give_up(struct manifest *m, char addrs[][ADDR_BYTES_MAX], unsigned n, struct buf *why)
 {
-    struct boot_epoch *lost[MEMBERS_MAX];
-    ASSERT(n <= MEMBERS_MAX);
     for (unsigned i = 0; i < n; i++) {
-        lost[i] = epoch_at(m, addrs[i]);
-        if (lost[i])
+        if (epoch_at(m, addrs[i]))
             continue;
         buf_printf(why, "this node knows no machine at %s. It knows ", addrs[i]);
         print_known(m, why);
         return RGKV_NOT_FOUND;
     }
-    for (unsigned i = 0; i < n; i++)
-        if (lost[i]->boot && lost[i] != &m->epochs[0]) {
-            lost[i]->boot = 0;
-            lost[i]->number += MUTANT(lost_counts) ? 0 : LOST_INCREMENT;
+    /* A machine that was installed anew has been several nodes at one address. */
+    for (struct boot_epoch *e = m->epochs + 1; e < m->epochs + m->n_epochs; e++)
+        if (e->boot && addr_listed(addrs, n, e->addr)) {
+            e->boot = 0;
+            e->number += MUTANT(lost_counts) ? 0 : LOST_INCREMENT;
         }
     for (unsigned i = 0; i < m->n_replicas; i++)
         m->replicas[i].alone = true;

@@ -161,7 +161,6 @@ static void answered(struct node *n, struct cross_rename *c, const struct kv_rep
         c->call.deadline_us = n->now_us;
         return;
     case RGKV_WRONG_GROUP: case RGKV_MOVING: case RGKV_BUSY: case RGKV_UNKNOWN: case RGKV_IO: case RGKV_DAMAGED: case RGKV_NO_MEMORY:
-    case RGKV_STALE:
         remote_retry(n, &c->call, "");
         return;
     case RGKV_OK:
@@ -175,7 +174,8 @@ static void answered(struct node *n, struct cross_rename *c, const struct kv_rep
     }
     c->over = true;
     c->call.waiting = false;
-    c->outcome = a->err;
+    /* The target forgets only intents that were settled. One is open again if a recovery has lost that entry (P34). */
+    c->outcome = a->err == RGKV_STALE ? RGKV_SESSION_EXPIRED : a->err;
     c->settle_us = 0;
     if (a->err == RGKV_ELSEWHERE) { /* perhaps for some milliseconds only: another rename of that name is between its steps */
         c->elsewhere = (struct kv_shard_hint){.known = a->has_attr, .shard = a->has_attr ? a->attr.size : 0};

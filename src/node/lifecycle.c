@@ -8,6 +8,7 @@
 
 #include "base/mutant.h"
 #include "node/internal.h"
+#include "node/recovery.h"
 
 #define DELETE_RETRY_US 1000000u
 
@@ -149,22 +150,42 @@ void lifecycle_end_recovery(struct node *n, struct replica *r)
     save_flags(n, r);
 }
 
+/* Such a member may have committed entries that this one lacks, and would later join the group with them. */
+static bool refuse_if_others_survive(struct node *n, const struct replica *r, const struct raft_config *c)
+{
+    for (const struct raft_member *m = c->members; m < c->members + c->n; m++) {
+        if (!m->voter || m->id == r->desc.member || boot_epoch_is_lost(n, m->node))
+            continue;
+        node_event(n,
+                   "group %llu does not continue, because its member at %s is not declared lost, and only one member "
+                   "can continue. Stop both nodes, and run rgkvd --lost on one of them with the other's address too",
+                   (unsigned long long)r->desc.gid, m->addr);
+        return true;
+    }
+    return false;
+}
+
 static void recover_alone(struct node *n, struct replica *r)
 {
     const struct raft_config *c = raft_config(r->raft);
-    struct raft_input in = {.kind = RAFT_ALONE};
     if (!r->desc.alone)
         return;
     if ((surviving_voters(n, r, c) + 1) * 2 > raft_config_voters(c) || !raft_config_member(c, r->desc.member)) {
         lifecycle_end_recovery(n, r);
         return;
     }
+    if (refuse_if_others_survive(n, r, c)) {
+        lifecycle_end_recovery(n, r);
+        return;
+    }
+    struct raft_status status;
+    raft_status(r->raft, &status);
     node_event(n,
                "group %llu: most of its members were given up as lost for ever: it continues with the data of member "
                "%llu, up to entry %llu",
                (unsigned long long)r->desc.gid, (unsigned long long)r->desc.member,
-               (unsigned long long)r->applied.index);
-    replica_step(n, r, &in);
+               (unsigned long long)status.last_index);
+    recovery_go_on_alone(n, r);
 }
 
 static void start(struct node *n, struct replica *r, const struct wal_recovered *w)

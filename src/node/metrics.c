@@ -1,4 +1,5 @@
 /* What this node counts, and how it travels: as rows of the report that a poll carries (ctrl/metric.h). */
+#include "kv/lock/protocol.h"
 #include "node/internal.h"
 
 static_assert(KV_READ_LAST < METRICS_OPS, "every operation has a counter");
@@ -140,6 +141,24 @@ static void put_replica(const struct replica *r, uint32_t scope, struct rows *to
     }
 }
 
+/* Mounts trust the leases of a lost leader for so long, and the survivor may not know those mounts. */
+#define OLD_LEASES_US LEASE_TRUST_US
+static_assert(READ_LEASE_US + READ_LEASE_KERNEL_MARGIN_US <= OLD_LEASES_US, "read leases lapse before locks");
+
+/* A recovery relies on a leader's report of its shards only if no entry in flight changes them (ctrl/recovery.h). A
+ * survivor's KV_RECOVER is in its own term, and before its configuration. */
+static void put_recovery(const struct node *n, const struct replica *r, uint32_t scope, struct rows *to)
+{
+    if (!r->kv || r->role != RAFT_LEADER || r->applied.term != r->role_term ||
+        r->applied.index < raft_config_index(r->raft) || kv_format(r->kv) < FORMAT_RECOVERY)
+        return;
+    bool old_leases_may_hold = kv_recovery_id(r->kv) && n->now_us < n->options.now_us + OLD_LEASES_US;
+    if (kv_recovery_id(r->kv))
+        put(to, scope, CTRL_METRIC_RECOVERED, 0, kv_recovery_id(r->kv));
+    if (!old_leases_may_hold && r->applied.index >= r->moves.phase_index)
+        put(to, scope, CTRL_METRIC_SHARDS_EXACT, 0, 1);
+}
+
 /* A write that waits for space is a full disk, and not a hanging one. */
 static uint64_t disk_wait_us(const struct node *n)
 {
@@ -158,6 +177,9 @@ void metrics_report(const struct node *n, bool disk_full, struct arena *a, struc
     put(&rows, 0, CTRL_METRIC_FORMAT, 0, n->options.format); /* first: it must not be among those that do not fit */
     put(&rows, 0, CTRL_METRIC_DISK_FULL, 0, disk_full);
     put(&rows, 0, CTRL_METRIC_DISK_WAIT, 0, disk_wait_us(n) / 1000000);
+    for (uint32_t i = 0; i < n->n_replicas; i++)
+        if (n->replicas[i]->state == REPLICA_RUNNING)
+            put_recovery(n, n->replicas[i], i + 1, &rows);
     for (uint32_t i = 0; i < n->n_replicas; i++)
         if (n->replicas[i]->desc.old && n->replicas[i]->state == REPLICA_REFUSED)
             put(&rows, i + 1, CTRL_METRIC_OLD, 0, 1);

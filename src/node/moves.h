@@ -20,6 +20,7 @@ struct pulling { /* One shard that this group imports. */
 };
 struct moves {
     bool idle;                        /* No shard needs work until the view or a shard's state changes. */
+    uint64_t phase_index;             /* This leader's last entry that may change the state of a shard. */
     struct shard_proposal *proposals; /* One for each shard, or NULL. */
     struct pulling *pulls;
     struct held_pull *held_pulls;

@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 #include "net/addr.h"
-#include "node/node.h"
+#include "node/recovery.h"
 #include "rgkvd/datadir.h"
 #include "store/smallfile.h"
 
@@ -101,6 +101,16 @@ static void print_consequences(const struct options *o, const struct manifest *m
                     "later, use that one. If a lost machine comes back after all, the data on its disk is refused.\n");
 }
 
+static void warn_of_old_format(const struct manifest *m, struct buf *out)
+{
+    buf_printf(out, "WARNING: the cluster has not been upgraded to release 0.9.0, and this node knows other machines:");
+    for (unsigned i = 1; i < m->n_epochs; i++)
+        if (m->epochs[i].boot)
+            buf_printf(out, " %s", m->epochs[i].addr);
+    buf_printf(out, "\nSo the recovery changes only the members. If this node has missed changes, later ones can go wrong: see\n"
+                    "\"Before the upgrade to 0.9.0\" in rgkv-recovery(7). If those machines are gone too, add them to --lost.\n");
+}
+
 /* ---- changing the manifest ---- */
 
 /* Root runs this command, but the service's user must be able to read the file. */
@@ -147,6 +157,8 @@ enum rgkv_err lost_note(struct vfs *v, const struct options *o, struct buf *out,
         err = node_give_up(m, lost, o->n_lost, why);
     if (!err)
         print_consequences(o, m, out);
+    if (!err && !recovery_choose_format(m))
+        warn_of_old_format(m, out);
     if (!err && o->yes)
         err = save(v, o->data, m, why);
     if (!err)

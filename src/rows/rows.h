@@ -88,7 +88,7 @@
  *   index          the dentry key; or a zero and le32 shard. prefix: le64 number
  *   incoming        as meta. outcome: u8 error; without a number le64 floor
  *   session        le64 since, last, floor, then per result: le64 seq, u8 err, le64 version, size, ino; if err has 0x80, le64 base before
- *   machine        le32 nshards, le64 time; then le32 format, if it is newer than the first
+ *   machine        le32 nshards, le64 time; then le32 format, if it is newer than the first; after a recovery le64 its id, and the announced one
  *   changed        empty
  *   shard          u8 state, le64 epoch, from, clock, offset, revision, keys, bytes, sessions, import round, rows, hash,
  *                  copy epoch, round, summed, count, hash, then the totals if state has 0x80, then the cursor

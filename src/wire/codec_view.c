@@ -84,7 +84,7 @@ static void take_report_shard(struct body_in *in, struct ctrl_report_shard *s)
 {
     const uint64_t *row = take_row(in, TABLE_REPORT_SHARDS);
     s->shard = (uint32_t)row[0];
-    s->state = in_range(in, row[0] >> 32, KV_NONE, KV_FROZEN);
+    s->state = in_range(in, row[0] >> 32, KV_NONE, KV_SUSPENDED);
     s->epoch = row[1];
     s->keys = row[2];
     s->bytes = row[3];

@@ -71,7 +71,7 @@ static void put_kv_shard(struct body_out *o, const struct kv_command *c)
     put_number(o, c->epoch);
     put_number(o, c->from);
     put_number(o, c->round);
-    put_number(o, c->kind == KV_CLOCK ? c->reclaim : c->done); /* each kind has at most one flag */
+    put_number(o, c->kind == KV_CLOCK ? c->reclaim : c->kind == KV_REVIVE ? c->renumber : c->done); /* each kind has at most one flag */
     put_number(o, c->count);
     put_number(o, c->hash);
     put_number(o, c->revision);
@@ -82,13 +82,14 @@ static void put_kv_shard(struct body_out *o, const struct kv_command *c)
 
 static void take_kv_shard(struct body_in *in, struct kv_command *c)
 {
-    c->kind = in_range(in, take_number(in), KV_CLOCK, KV_FORMAT);
+    c->kind = in_range(in, take_number(in), KV_CLOCK, KV_DISCARD);
+    in_refuse(in, c->kind > KV_FORMAT && c->kind < KV_REVIVE);
     c->time_us = take_number(in);
     c->shard = in_u32(in, take_number(in));
     c->epoch = take_number(in);
     c->from = take_number(in);
     c->round = take_number(in);
-    *(c->kind == KV_CLOCK ? &c->reclaim : &c->done) = in_bool(in, take_number(in));
+    *(c->kind == KV_CLOCK ? &c->reclaim : c->kind == KV_REVIVE ? &c->renumber : &c->done) = in_bool(in, take_number(in));
     c->count = take_number(in);
     c->hash = take_number(in);
     c->revision = take_number(in);
@@ -151,7 +152,7 @@ static void kv_id_payload(struct payload_out *p, const struct kv_command *c)
     payload_begin(p, FAMILY_KV_ID, &shape_kv_id, rows, 0);
     put_number(&p->body, c->kind);
     put_number(&p->body, c->time_us);
-    put_number(&p->body, c->kind == KV_VERIFY ? c->check_id : c->fs_snapshot);
+    put_number(&p->body, c->kind == KV_VERIFY ? c->check_id : c->kind >= KV_RECOVER ? c->recovery_id : c->fs_snapshot);
 }
 
 static bool kv_id_decode(struct bytes image, struct bytes bulk, struct arena *a, struct kv_command *c)
@@ -159,9 +160,9 @@ static bool kv_id_decode(struct bytes image, struct bytes bulk, struct arena *a,
     struct body_in in;
     if (!body_in_begin(&in, &shape_kv_id, image, bulk, a))
         return false;
-    c->kind = in_range(&in, take_number(&in), KV_BARRIER, KV_VERIFY);
+    c->kind = in_range(&in, take_number(&in), KV_BARRIER, KV_ANNOUNCE);
     c->time_us = take_number(&in);
-    *(c->kind == KV_VERIFY ? &c->check_id : &c->fs_snapshot) = take_number(&in);
+    *(c->kind == KV_VERIFY ? &c->check_id : c->kind >= KV_RECOVER ? &c->recovery_id : &c->fs_snapshot) = take_number(&in);
     return body_in_end(&in);
 }
 
@@ -191,7 +192,7 @@ struct blob *kv_command_encode(const struct kv_command *c)
         kv_request_payload(&p, c);
     else if (c->kind == KV_LEASE_HOLDER)
         kv_holder_payload(&p, c);
-    else if (c->kind == KV_BARRIER || c->kind == KV_DROP_SNAPSHOT || c->kind == KV_VERIFY)
+    else if (c->kind >= KV_BARRIER && c->kind <= KV_ANNOUNCE)
         kv_id_payload(&p, c);
     else if (c->kind == KV_SILENCES)
         kv_silences_payload(&p, c);

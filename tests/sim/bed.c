@@ -431,7 +431,7 @@ static bool founded(struct sim *s)
 static void over(struct sim *s, const struct scenario *what)
 {
     struct buf why = {0};
-    if (s->now_us > LIMIT_US)
+    if (s->now_us > LIMIT_US + what->extra_s * 1000000ull)
         sim_fail(s, "it took %llu s", (unsigned long long)(s->now_us / 1000000));
     if (s->failed)
         return;
@@ -495,6 +495,7 @@ unsigned scenarios_run(const char *which, uint64_t first, uint64_t last, bool ve
 {
     const struct scenario *tables[] = {scenarios_ctrl, scenarios_shard, scenarios_rule, scenarios_time, scenarios_refusal, scenarios_late, scenarios_locks,
                                        scenarios_third, scenarios_lifetimes, scenarios_caching, scenarios_snapshots, scenarios_verify, scenarios_txns,
+                                       scenarios_recovery,
                                        scenarios_clone};
     unsigned failed = 0, found = 0;
     for (unsigned t = 0; t < ARRAY_LEN(tables); t++)

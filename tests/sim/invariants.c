@@ -43,6 +43,7 @@ struct group_truth {
     uint64_t committed;        /* the highest index known to be committed anywhere */
     uint64_t led_term;
     bool given_up;             /* its machines are gone for ever, or so it was said (P19) */
+    uint64_t rewound_s;        /* Wall time at which it last lost its majority, or 0. */
     uint64_t applied;          /* the highest index whose state was seen anywhere, and what was served then: */
     enum kv_shard_state states[SIM_NSHARDS_MAX];
     UT_hash_handle hh;
@@ -271,7 +272,7 @@ static void shard_served(struct sim *s, struct group_truth *g, uint32_t shard, u
 static void check_serving(struct sim *s, struct sim_machine *m, const struct node_replica_info *i, const struct raft_status *st)
 {
     struct group_truth *g = group_of(s->truth, i);
-    if (st->applied <= g->applied || g->given_up)
+    if (st->applied <= g->applied || g->given_up || kv_recovery_id(i->kv) < g->rewound_s)
         return;
     g->applied = st->applied;
     imports_applied(s, s->truth->imports, i, st->applied);
@@ -295,6 +296,37 @@ void truth_given_up(struct sim *s, uint64_t gid)
             g->given_up = true;
             memset(g->states, 0, sizeof(g->states));
         }
+}
+
+#define FORGET_GROUP(type, head, of)                \
+    do {                                            \
+        struct type *at, *next;                     \
+        HASH_ITER(hh, head, at, next)               \
+            if (at->key.gid == (of)) {              \
+                HASH_DEL(head, at);                 \
+                mem_free(at);                       \
+            }                                       \
+    } while (0)
+
+/* The survivor applies its old entries again, so its shards count only from its KV_RECOVER on. */
+void truth_rewind(struct sim *s, uint64_t gid)
+{
+    struct sim_truth *t = s->truth;
+    FORGET_GROUP(entry_truth, t->entries, gid);
+    FORGET_GROUP(term_truth, t->terms, gid);
+    FORGET_GROUP(state_truth, t->states, gid);
+    for (struct group_truth *g = t->groups; g; g = g->hh.next) {
+        if (g->key.gid != gid)
+            continue;
+        g->committed = g->led_term = g->applied = 0;
+        g->rewound_s = (SIM_WALL_START_US + s->now_us) / 1000000;
+        memset(g->states, 0, sizeof(g->states));
+    }
+    for (unsigned i = 0; i < s->members.n_configs; i++)
+        if (s->members.configs[i].gid == gid)
+            s->members.configs[i] = (struct sim_config){gid, s->members.configs[i].incarnation};
+    imports_free(t->imports);
+    t->imports = imports_new();
 }
 
 /* Nothing that the checks below look at is as it was. */

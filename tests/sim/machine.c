@@ -390,7 +390,7 @@ void machine_boot(struct sim *s, struct sim_machine *m)
                              .n_controllers = s->n_controllers, .nshards = s->nshards, .snapshot_bytes = s->snapshot_bytes,
                              .logs_bytes = 2 * (uint64_t)MAX(s->snapshot_bytes, 0),
                              .chunk_bytes = s->chunk_bytes, .save_bytes = save_bytes(s, m), .append_entries_max = s->append_entries_max, .manifest = &manifest};
-    o.wall_us = 1800000000ull * 1000000 + s->now_us; /* in 2027 */
+    o.wall_us = SIM_WALL_START_US + s->now_us;
     memcpy(o.addr, m->addr, sizeof(o.addr));
     o.avoid_leading = m->avoids_leading && format >= FORMAT_REPORTS;
     for (unsigned i = 0; i < s->n_controllers; i++)

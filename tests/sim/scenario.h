@@ -23,9 +23,10 @@ struct scenario {
     void (*run)(struct sim *s);
     bool as_daemons;           /* they save and send as much at once as daemons do */
     bool caches;               /* As in struct sim. */
+    unsigned extra_s;          /* It may take so much longer than others. */
 };
 extern const struct scenario scenarios_ctrl[], scenarios_shard[], scenarios_rule[], scenarios_time[], scenarios_refusal[], scenarios_late[], scenarios_locks[], scenarios_caching[], scenarios_snapshots[], scenarios_verify[]; /* ended by a row without number */
-extern const struct scenario scenarios_third[], scenarios_lifetimes[], scenarios_txns[], scenarios_clone[];
+extern const struct scenario scenarios_third[], scenarios_lifetimes[], scenarios_recovery[], scenarios_txns[], scenarios_clone[];
 
 /* ---- the administrator ---- */
 

@@ -42,6 +42,7 @@
 #define SIM_WORKERS_MAX 8u     /* The callers of work.c are among the first so many. */
 #define SIM_STORED_MAX 16u
 #define SIM_RELEASES 3u
+#define SIM_WALL_START_US (1800000000ull * 1000000) /* in 2027 */
 #define SIM_RING 64u
 #define SIM_NSHARDS_MAX 12u
 #define SIM_KEYS 18u           /* see work.c */
@@ -373,6 +374,7 @@ void truth_free(struct sim_truth *t);
 void truth_check_machine(struct sim *s, struct sim_machine *m);  /* after each step of its node */
 void truth_check_equal_state(struct sim *s);                     /* at the end */
 void truth_given_up(struct sim *s, uint64_t gid);                /* an administrator said that the group's machines are gone for ever */
+void truth_rewind(struct sim *s, uint64_t gid);                  /* The group's machines are down, and one that lags will go on alone. */
 bool truth_caught_up(struct sim *s);                             /* every replica has applied what its group committed */
 unsigned truth_elections(const struct sim_truth *t);
 

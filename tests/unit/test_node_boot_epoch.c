@@ -1,4 +1,5 @@
 /* Boot epochs (P33): which messages a node admits, and how it reacts to a newer epoch of itself. */
+#include "node/recovery.h"
 #include "tests/unit/node_outside.h"
 
 #define OTHER_NODE 6u
@@ -133,6 +134,20 @@ static void P34_only_a_known_node_can_be_given_up(void **state)
     stop(&w);
 }
 
+static void P34_only_the_last_node_raises_an_older_format(void **state)
+{
+    struct manifest *m = mem_zalloc(sizeof(*m));
+    m->format = FORMAT_WATCHES;
+    m->n_epochs = 3;
+    m->epochs[0].boot = m->epochs[2].boot = 1;
+    assert_false(recovery_choose_format(m));
+    assert_int_equal(m->format, FORMAT_WATCHES);
+    m->epochs[2].boot = 0;
+    assert_true(recovery_choose_format(m));
+    assert_int_equal(m->format, FORMAT_RECOVERY);
+    mem_free(m);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -142,6 +157,7 @@ int main(void)
         cmocka_unit_test(P33_a_node_that_was_set_back_restarts_and_marks_its_replicas_old),
         cmocka_unit_test(P33_epoch_0_is_ignored_before_the_cluster_has_epochs),
         cmocka_unit_test(P34_only_a_known_node_can_be_given_up),
+        cmocka_unit_test(P34_only_the_last_node_raises_an_older_format),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -83,7 +83,7 @@ static bool pull_reply_eq(const struct msg_pull_reply *a, const struct msg_pull_
 bool kv_command_eq(const struct kv_command *a, const struct kv_command *b)
 {
     return EQ(kind) && EQ(time_us) && request_eq(&a->request, &b->request) && EQ(shard) && EQ(epoch) && EQ(from) && EQ(round) && EQ(done) &&
-           EQ(reclaim) && EQ_BYTES(after) && EQ_BYTES(rows) && EQ(count) && EQ(hash) && EQ(revision) && EQ(clock_us) &&
+           EQ(reclaim) && EQ(renumber) && EQ(recovery_id) && EQ_BYTES(after) && EQ_BYTES(rows) && EQ(count) && EQ(hash) && EQ(revision) && EQ(clock_us) &&
            EQ(holder.client) && EQ(holder.kernel) && EQ(listed) && EQ(fs_snapshot) && EQ(check_id) &&
            EQ_BYTES(silences);
 }

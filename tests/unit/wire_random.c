@@ -245,6 +245,8 @@ void random_kv_command(struct prng *p, struct arena *a, struct kv_command *ret_c
         c.fs_snapshot = random_number(p);
     } else if (c.kind == KV_VERIFY) {
         c.check_id = random_number(p);
+    } else if (c.kind == KV_RECOVER || c.kind == KV_ANNOUNCE) {
+        c.recovery_id = random_number(p);
     } else if (c.kind == KV_SILENCES) {
         c.silences = random_bytes(p, a, KEY_BYTES_MAX);
     } else {
@@ -252,7 +254,7 @@ void random_kv_command(struct prng *p, struct arena *a, struct kv_command *ret_c
         c.epoch = random_number(p);
         c.from = random_number(p);
         c.round = random_number(p);
-        *(c.kind == KV_CLOCK ? &c.reclaim : &c.done) = random_bool(p);
+        *(c.kind == KV_CLOCK ? &c.reclaim : c.kind == KV_REVIVE ? &c.renumber : &c.done) = random_bool(p);
         c.after = random_bytes(p, a, KEY_BYTES_MAX);
         c.rows = random_bytes(p, a, PULL_CHUNK_BYTES);
         c.count = random_number(p);
@@ -407,7 +409,7 @@ static struct ctrl_report_shard *random_report_shards(struct prng *p, struct are
 {
     struct ctrl_report_shard *shards = n ? arena_alloc(a, n * sizeof(*shards)) : NULL;
     for (unsigned i = 0; i < n; i++)
-        shards[i] = (struct ctrl_report_shard){random_u32(p), prng_below(p, KV_FROZEN + 1), random_number(p),
+        shards[i] = (struct ctrl_report_shard){random_u32(p), prng_below(p, KV_SUSPENDED + 1), random_number(p),
                                                random_number(p), random_number(p), random_number(p)};
     return shards;
 }

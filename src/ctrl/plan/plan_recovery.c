@@ -50,7 +50,8 @@ static void begin_reported(struct plan_round *r)
     for (unsigned i = 0; i < r->v->n_groups; i++) {
         const struct ctrl_group *g = &r->v->groups[i];
         uint64_t id = reported(&r->groups[i].leader, CTRL_METRIC_RECOVERED);
-        if (id && id != g->recovery.id)
+        /* An older id comes from lost members that have returned, or from a survivor whose clock is behind. */
+        if (id > g->recovery.id || (id && id != g->recovery.id && plan_strength(&r->groups[i].leader).voters == 1))
             plan_ask(r, &(struct ctrl_command){
                             .op = CTRL_RECOVER, .gid = g->gid, .incarnation = g->incarnation, .recovery_id = id});
     }

@@ -30,6 +30,8 @@ void redirects_find(struct kv *k, uint32_t shard, struct scan *s); /* Notes whet
 enum rgkv_err redirect_check(struct op *o, struct bytes key);
 uint32_t redirect_shard(struct op *o, struct bytes key); /* The shard of a second key, as far as this one knows. */
 enum rgkv_err redirect_may_replace(struct op *o, const struct meta *old); /* OK, NOT_DIR, NOT_EMPTY */
+void redirects_announce(struct kv *k, uint32_t shard); /* Of a served shard. Nothing happens before a KV_ANNOUNCE. */
+enum rgkv_err redirects_announce_all(struct kv *k, uint64_t id); /* KV_ANNOUNCE */
 void redirect_make(struct op *o);                                         /* In the shard of the name. */
 void redirect_arrive(struct op *o, struct bytes name, uint64_t number);   /* In the shard of the directory. */
 void redirect_name_removed(struct op *o,

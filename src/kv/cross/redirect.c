@@ -125,6 +125,55 @@ void redirect_arrive(struct op *o, struct bytes name, uint64_t number)
     redirect_write(o, name, &p);
 }
 
+/* ---- after a recovery (P34) ----
+ *
+ * The shard of a name may lack its redirect, which would hide the directory. So the shard of the contents renames each
+ * such directory to the name that it has, without a client. The target refuses that if nothing is missing. */
+
+static void announce(struct kv *k, uint32_t shard, struct bytes name)
+{
+    struct shard *s = &k->shards[shard];
+    const struct kv_request q = {.shard = shard, .key2 = name, .flags = KV_CREATE_ONLY | KV_FOLLOWS_REDIRECTS};
+    struct op o = {.k = k, .rows = &k->rows, .shard = s, .q = &q, .at = {.key = name}, .revision = s->revision + 1};
+    struct redirect p;
+    struct meta m;
+    if (!redirect_read(&o, name, &p) || p.shard != shard || !op_find(&o, name, &m) || m.attr.type != KV_DIR ||
+        intent_locks(k, shard, name) || intent_is_about(k, shard, name))
+        return;
+    intent_begin(&o, kv_key_shard(name, k->nshards));
+    s->revision = o.revision;
+    kv_shard_changed(k, shard);
+}
+
+void redirects_announce(struct kv *k, uint32_t shard)
+{
+    struct rowkey from = row_redirect(shard, BYTES_EMPTY), to = rowkey_end(from);
+    struct buf names = {0};
+    struct scan s;
+    if (!k->announced_id || !k->shards[shard].has_redirects || MUTANT(lost_redirects_missing))
+        return;
+    for (scan_open(&s, &k->rows, rowkey_bytes(&from), rowkey_bytes(&to)); scan_next(&s);) {
+        buf_put_le16(&names, (uint16_t)(s.key.len - from.len));
+        buf_put(&names, bytes_from(s.key, from.len));
+    }
+    scan_close(&s);
+    for (struct reader r = reader_of(buf_bytes(&names)); r.rest.len;)
+        announce(k, shard, read_bytes(&r, read_le16(&r)));
+    buf_release(&names);
+}
+
+enum rgkv_err redirects_announce_all(struct kv *k, uint64_t id)
+{
+    if (k->format < FORMAT_RECOVERY)
+        return RGKV_INVALID;
+    k->announced_id = id;
+    k->time_dirty = true;
+    for (uint32_t i = 0; i < k->nshards; i++)
+        if (k->shards[i].state == KV_SERVING)
+            redirects_announce(k, i);
+    return RGKV_OK;
+}
+
 /* ---- release ---- */
 
 void redirect_name_removed(struct op *o, struct bytes dentry)
@@ -140,12 +189,12 @@ void redirect_name_removed(struct op *o, struct bytes dentry)
 
 /* An abandoned shard (P19) begins empty, at revisions that other shards never reach. Redirects to it stay and block
  * their names, so each is released when a request follows it. But while an intent has the name as its target, the
- * redirect may be valid. */
+ * redirect may be valid. After a recovery (P34) any shard may be the end of a redirect whose release was lost. */
 #define GIVEN_UP (1ull << LIFE_SHIFT)
 
 bool kv_redirect_dangles(const struct kv *k, const struct kv_request *q)
 {
-    return k->shards[q->shard].revision >= GIVEN_UP && is_path(q->key) &&
+    return (k->shards[q->shard].revision >= GIVEN_UP || k->announced_id) && is_path(q->key) &&
            kv_key_shard(q->key, k->nshards) != q->shard && !intent_is_about(k, q->shard, key_top(q->key));
 }
 

@@ -144,11 +144,14 @@ void intent_settle(struct kv *k, const struct kv_request *settle)
     struct op o = {
         .k = k, .rows = &k->rows, .shard = s, .q = &rename, .at = {.key = h->key}, .revision = s->revision + 1};
     enum rgkv_err err = settle->intent.outcome < RGKV_ERR_COUNT ? (enum rgkv_err)settle->intent.outcome : RGKV_DAMAGED;
-    if (!h->releases)
+    bool has_client = !h->releases && h->seq;
+    if (has_client)
         err = settled(&o, h, err);
+    else if (!h->releases && !err) /* The announcement has made a missing redirect. */
+        redirect_arrive(&o, h->key2, h->number);
     s->revision = o.revision;
     kv_shard_changed(k, settle->shard);
-    if (!h->releases && err != RGKV_PENDING)
+    if (has_client && err != RGKV_PENDING)
         dedup_record_late(k, &rename, err);
     buf_release(&i.keys);
 }

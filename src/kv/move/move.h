@@ -26,9 +26,17 @@ uint64_t copy_sum_steps(const struct shard *s);
 void copy_scan_free(struct kv *k, struct shard *s);
 void copy_release(struct kv *k); /* Must precede the closing of the table. */
 
+/* ---- life.c: numbers above all that the shard has given out before `epoch` ---- */
+void life_begin_empty(struct kv *k, uint32_t shard, uint64_t epoch);
+void life_begin_revived(struct kv *k, uint32_t shard, uint64_t epoch); /* The shard is suspended. */
+
+/* ---- renumber.c ---- */
+bool renumber_some(struct kv *k, uint32_t shard); /* From the suspended shard's cursor on. True: all files are done. */
+
 /* ---- shard.c ---- */
 void shard_load(struct kv *k, uint32_t shard,
-                struct scan *s); /* Reads what a serving or frozen shard keeps in memory. */
+                struct scan *s); /* Reads what a serving, frozen or suspended shard keeps in memory. */
 enum rgkv_err shard_command(struct kv *k, const struct kv_command *c);
+enum rgkv_err shards_suspend(struct kv *k, uint64_t recovery_id); /* KV_RECOVER */
 
 #endif

@@ -12,7 +12,12 @@
  *
  * While SERVING, COPY e > ours begins the copy of a move to epoch e (copy.c); what it recorded stays while FROZEN.
  *
- * IMPORT with a higher epoch is taken in every state but SERVING. It and DROP clear the shard's whole range themselves
+ * After a lost majority (ctrl/recovery.h):
+ *
+ *     PREPARED, SERVING, FROZEN ──RECOVER──▶ SUSPENDED ──DISCARD e > ours──▶ NONE
+ *     any state ──REVIVE e > ours──▶ SUSPENDED at e ──REVIVE e, until all files are renumbered──▶ PREPARED
+ *
+ * IMPORT with a higher epoch is taken in every state but SERVING and SUSPENDED. It and DROP clear the shard's whole range themselves
  * (P10). A frozen shard's clock stands (P9); ACTIVATE and THAW let it go on from there (P18). */
 #include "base/mutant.h"
 #include "kv/expiry/lifetimes.h"
@@ -56,8 +61,21 @@ const char *kv_shard_state_name(enum kv_shard_state s)
         return "serving";
     case KV_FROZEN:
         return "frozen";
+    case KV_SUSPENDED:
+        return "suspended";
     }
     return "?";
+}
+
+static void shard_unload(struct kv *k, uint32_t shard)
+{
+    intents_forget_shard(k, shard);
+    txn_parts_forget_shard(k->txns, shard);
+    locks_forget_shard(k->locks, shard);
+    lifetimes_forget_shard(k->lifetimes, shard);
+    catalog_forget_shard(k->catalog, shard);
+    watch_history_forget(k, shard);
+    k->shards[shard].has_redirects = false;
 }
 
 static void shard_clear(struct kv *k, uint32_t shard)
@@ -68,13 +86,7 @@ static void shard_clear(struct kv *k, uint32_t shard)
         overlay_delete_range(&k->rows, rowkey_bytes(&from), rowkey_bytes(&to));
     trim_note(k, shard, s->bytes);
     copy_end(k, shard);
-    intents_forget_shard(k, shard);
-    txn_parts_forget_shard(k->txns, shard);
-    locks_forget_shard(k->locks, shard);
-    lifetimes_forget_shard(k->lifetimes, shard);
-    catalog_forget_shard(k->catalog, shard);
-    watch_history_forget(k, shard);
-    s->has_redirects = false;
+    shard_unload(k, shard);
     s->totals = (struct shard_totals){0};
     s->from = s->clock_us = s->offset_us = s->revision = s->keys = s->bytes = s->sessions = 0;
     s->import_round = s->import_rows = s->import_hash = s->import_bytes = 0;
@@ -91,26 +103,15 @@ static void shard_enter(struct kv *k, uint32_t shard, enum kv_shard_state state,
     kv_shard_changed(k, shard);
 }
 
-/* A shard that begins empty once more was given up with its data (P19): its revisions begin above any old one. */
-static uint64_t first_revision(uint64_t epoch) { return MUTANT(revision_reused) ? 0 : (epoch - 1) << LIFE_SHIFT; }
-/* … and so does its time, by more than four years an epoch: a request that was born before is old and no newcomer's (P5). */
-static uint64_t first_time_us(uint64_t epoch) { return (epoch - 1) << 47; }
-
 static enum rgkv_err shard_import(struct kv *k, const struct kv_command *c)
 {
     struct shard *s = &k->shards[c->shard];
-    if (c->epoch <= s->epoch || s->state == KV_SERVING)
+    if (c->epoch <= s->epoch || s->state == KV_SERVING || s->state == KV_SUSPENDED)
         return RGKV_STALE;
     shard_clear(k, c->shard);
     s->from = c->from;
-    if (c->from == 0) {
-        s->revision = first_revision(c->epoch);
-        s->clock_us = first_time_us(c->epoch);
-        s->totals.root_changes = k->format >= FORMAT_INODES ? s->revision : 0; /* its names are gone, and the count must not go back */
-        index_backfill_begin(k, c->shard, true);
-        if (c->epoch > 1)
-            catalog_note_abandoned(k, c->shard);
-    }
+    if (c->from == 0)
+        life_begin_empty(k, c->shard, c->epoch);
     shard_enter(k, c->shard, c->from ? KV_IMPORTING : KV_PREPARED, c->epoch);
     return RGKV_OK;
 }
@@ -281,6 +282,7 @@ static enum rgkv_err shard_activate(struct kv *k, const struct kv_command *c)
     shard_reload(k, c->shard);
     shard_enter(k, c->shard, KV_SERVING, c->epoch);
     index_backfill_begin(k, c->shard, false);
+    redirects_announce(k, c->shard);
     return RGKV_OK;
 }
 
@@ -295,6 +297,7 @@ static enum rgkv_err shard_thaw(struct kv *k, const struct kv_command *c)
         copy_end(k, c->shard);
     shard_enter(k, c->shard, KV_SERVING, c->epoch);
     index_backfill_begin(k, c->shard, false);
+    redirects_announce(k, c->shard);
     return RGKV_OK;
 }
 
@@ -309,6 +312,7 @@ static bool may_drop(const struct shard *s, uint64_t epoch)
     case KV_SERVING:
         return MUTANT(drop_stale);
     case KV_NONE:
+    case KV_SUSPENDED:
         break;
     }
     return false;
@@ -320,6 +324,74 @@ static enum rgkv_err shard_drop(struct kv *k, const struct kv_command *c)
         return RGKV_STALE;
     shard_clear(k, c->shard);
     shard_enter(k, c->shard, KV_NONE, c->epoch);
+    return RGKV_OK;
+}
+
+/* ---- after a lost majority ---- */
+
+static bool is_whole(const struct shard *s) { return s->state != KV_NONE && s->state != KV_IMPORTING; }
+
+static void shard_suspend(struct kv *k, uint32_t shard, uint64_t epoch)
+{
+    struct shard *s = &k->shards[shard];
+    if (s->state == KV_PREPARED)
+        shard_reload(k, shard);
+    s->clock_us = kv_shard_time(k, s);
+    copy_end(k, shard);
+    shard_enter(k, shard, KV_SUSPENDED, epoch);
+}
+
+/* A frozen copy gets the epoch before its move, because the destination may have served the shard at that of the move.
+ * An import must not end, for the same reason. */
+enum rgkv_err shards_suspend(struct kv *k, uint64_t recovery_id)
+{
+    if (k->format < FORMAT_RECOVERY)
+        return RGKV_INVALID;
+    k->recovery_id = MAX(recovery_id, k->recovery_id + 1);
+    k->time_dirty = true;
+    for (uint32_t i = 0; i < k->nshards; i++) {
+        struct shard *s = &k->shards[i];
+        if (is_whole(s)) {
+            shard_suspend(k, i, s->epoch - (s->state == KV_FROZEN));
+        } else if (s->state == KV_IMPORTING) {
+            shard_clear(k, i);
+            shard_enter(k, i, KV_NONE, s->epoch);
+        }
+    }
+    return RGKV_OK;
+}
+
+static enum rgkv_err shard_revive(struct kv *k, const struct kv_command *c)
+{
+    struct shard *s = &k->shards[c->shard];
+    if (k->format < FORMAT_RECOVERY)
+        return RGKV_INVALID;
+    if (!is_whole(s))
+        return shard_import(k, &(struct kv_command){.shard = c->shard, .epoch = c->epoch});
+    if (c->epoch > s->epoch) {
+        shard_suspend(k, c->shard, c->epoch);
+        buf_clear(&s->cursor);
+        life_begin_revived(k, c->shard, c->epoch);
+    }
+    if (s->state != KV_SUSPENDED || c->epoch != s->epoch)
+        return RGKV_STALE;
+    kv_shard_changed(k, c->shard);
+    if (c->renumber && !MUTANT(lost_numbers_twice) && !renumber_some(k, c->shard))
+        return RGKV_OK;
+    buf_clear(&s->cursor);
+    shard_unload(k, c->shard);
+    shard_enter(k, c->shard, KV_PREPARED, c->epoch);
+    return RGKV_OK;
+}
+
+/* The epoch stays, because the shard may be about to arrive at the command's. */
+static enum rgkv_err shard_discard(struct kv *k, const struct kv_command *c)
+{
+    const struct shard *s = &k->shards[c->shard];
+    if (s->state != KV_SUSPENDED || c->epoch <= s->epoch)
+        return RGKV_STALE;
+    shard_clear(k, c->shard);
+    shard_enter(k, c->shard, KV_NONE, s->epoch);
     return RGKV_OK;
 }
 
@@ -345,6 +417,12 @@ enum rgkv_err shard_command(struct kv *k, const struct kv_command *c)
     case KV_COPY:
     case KV_COPY_SUM:
         return copy_command(k, c);
+    case KV_REVIVE:
+        return shard_revive(k, c);
+    case KV_DISCARD:
+        return shard_discard(k, c);
+    case KV_RECOVER:
+    case KV_ANNOUNCE:
     case KV_REQUEST:
     case KV_CLOCK:
     case KV_FORMAT:
