@@ -74,7 +74,7 @@ bool cache_renew_arrived(struct node *n, struct replica *r, uint64_t conn, const
     s->seen_us = n->now_us;
     if (!s->named)
         take_naming(n, r, c, renewal.flags & STREAM_KERNEL);
-    streams_acknowledge(n, r, s, renewal.acked);
+    streams_acknowledge(n, r, c, renewal.acked);
     if (MUTANT(extend))
         s->lapses_us = n->now_us + stream_term_us(s->kernel);
     if (s->n_recalls || (MUTANT(cache_noround) && lease_holders_lists(r, c)))

@@ -67,7 +67,7 @@ static bool may_grant(const struct node *n, const struct replica *r, const struc
         return false;
     if (s->n_recalls >= STREAM_RECALLS_MAX || (s->shards && n->now_us < s->shards[shard].blocked_until_us))
         return false;
-    return lease_holders_lists(r, c);
+    return lease_holders_lists(r, c) && !slow_readers_blocks(&r->streams.slow, c->client, shard, n->now_us);
 }
 
 static bool holds(const struct stream *s, uint32_t shard, uint64_t key)
@@ -183,6 +183,11 @@ static bool recall_fact(struct node *n, struct replica *r, struct lease_client *
 static void count_conflict(struct node *n, struct replica *r, struct lease_client *c, uint32_t shard)
 {
     struct stream_shard *in_shard = &c->stream.shards[shard];
+    struct read_recall block;
+    if (slow_readers_conflict(&r->streams.slow, c->client, shard, n->now_us, &block)) {
+        streams_recall(n, r, c, &block);
+        return;
+    }
     if (n->now_us >= in_shard->counted_from_us + STORM_US) {
         in_shard->counted_from_us = n->now_us;
         in_shard->n_conflicts = 0;

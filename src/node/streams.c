@@ -93,14 +93,19 @@ static void remove_all(struct replica *r, struct stream *s)
 
 /* ---- recalls ---- */
 
-static void append_recall(struct replica *r, struct stream *s, const struct read_recall *recall)
+static void append_recall(const struct node *n, struct replica *r, struct stream *s, const struct read_recall *recall)
 {
     uint32_t shard = recall->kind == RECALL_ALL ? EVERY_SHARD : recall->shard;
     size_t before = s->encoded.len;
     read_recall_put(&s->encoded, recall);
     ARRAY_RESERVE_ONE(s->recalls, s->n_recalls, s->recalls_cap);
-    s->recalls[s->n_recalls++] =
-        (struct open_recall){shard, (uint32_t)(s->encoded.len - before), holdback_open_recall(r, shard)};
+    s->recalls[s->n_recalls++] = (struct open_recall){
+        .shard = shard,
+        .bytes = (uint32_t)(s->encoded.len - before),
+        .serial = holdback_open_recall(r, shard),
+        .opened_us = n->now_us,
+        .of_key = recall->kind == RECALL_KEY || recall->kind == RECALL_NAME,
+    };
     r->streams.unsent = true;
 }
 
@@ -114,7 +119,7 @@ bool streams_recall(struct node *n, struct replica *r, struct lease_client *c, c
     }
     if (s->n_recalls >= STREAM_RECALLS_MAX)
         recall = &everything;
-    append_recall(r, s, recall);
+    append_recall(n, r, s, recall);
     if (recall->kind == RECALL_SHARD)
         remove_shard(r, s, recall->shard);
     if (recall->kind == RECALL_ALL)
@@ -165,10 +170,20 @@ static void recalls_ended(struct node *n, struct replica *r)
     holdback_flush(n, r);
 }
 
-void streams_acknowledge(struct node *n, struct replica *r, struct stream *s, uint64_t number)
+/* Recalls that end together have overlapped, so only the oldest counts. Those of whole shards do not count: a move or a
+ * block has caused them, and a kernel needs a whole timeout for them. */
+static void charge_oldest(const struct node *n, struct replica *r, const struct lease_client *c)
 {
+    if (c->stream.n_recalls && c->stream.recalls[0].of_key)
+        slow_readers_charge(&r->streams.slow, c->client, c->stream.recalls[0].opened_us, n->now_us);
+}
+
+void streams_acknowledge(struct node *n, struct replica *r, struct lease_client *c, uint64_t number)
+{
+    struct stream *s = &c->stream;
     if (number <= s->acked || number > stream_newest_recall(s))
         return;
+    charge_oldest(n, r, c);
     unsigned count = (unsigned)(number - s->acked);
     size_t bytes = bytes_up_to(s, number);
     s->encoded.len -= bytes;
@@ -194,6 +209,7 @@ static void stream_release(struct stream *s)
 void streams_end(struct node *n, struct replica *r, struct lease_client *c)
 {
     bool had_recalls = c->stream.n_recalls > 0;
+    charge_oldest(n, r, c);
     if (c->stream.named)
         c->stays_listed_us = n->now_us + STAYS_LISTED_US;
     streams_wake_at(&r->streams, c->stays_listed_us);
@@ -214,7 +230,7 @@ void streams_step_down(struct node *n, struct replica *r)
 {
     for (unsigned i = 0; i < r->streams.n; i++)
         if (r->streams.clients[i]->stream.named)
-            append_recall(r, &r->streams.clients[i]->stream, &(struct read_recall){.kind = RECALL_ALL});
+            append_recall(n, r, &r->streams.clients[i]->stream, &(struct read_recall){.kind = RECALL_ALL});
     streams_send_recalls(n, r);
 }
 
@@ -225,5 +241,6 @@ void streams_release(struct streams *all)
         mem_free(all->clients[i]);
     }
     mem_free(all->clients);
+    slow_readers_release(&all->slow);
     *all = (struct streams){0};
 }

@@ -11,6 +11,7 @@
 #include "kv/cache/facts.h"
 #include "node/lease_set.h"
 #include "node/node.h"
+#include "node/slow_readers.h"
 
 #define STREAM_SILENCE_US 10000000u
 #define STREAM_RECALLS_MAX                                                                                             \
@@ -27,6 +28,8 @@ struct open_recall {
     uint32_t shard; /* Or EVERY_SHARD. */
     uint32_t bytes; /* In `encoded`. */
     uint64_t serial;
+    uint64_t opened_us;
+    bool of_key; /* RECALL_KEY or RECALL_NAME. */
 };
 
 struct stream {
@@ -56,6 +59,7 @@ struct streams {
     struct lease_client **clients; /* Sorted by id. */
     unsigned n;
     uint64_t n_leases;
+    struct slow_readers slow;
     bool unsent;          /* A stream has recalls that streams_send_recalls() has not seen. */
     uint64_t deadline_us; /* lease_holders_tick() has no work before. */
 };
@@ -80,7 +84,7 @@ bool streams_recall(struct node *n, struct replica *r, struct lease_client *c, c
 void streams_send_recalls(struct node *n, struct replica *r);
 /* Appends a struct recalls_head, and the recalls after the number `after`. */
 void streams_put_recalls(const struct replica *r, const struct stream *s, uint64_t after, struct buf *out);
-void streams_acknowledge(struct node *n, struct replica *r, struct stream *s, uint64_t number);
+void streams_acknowledge(struct node *n, struct replica *r, struct lease_client *c, uint64_t number);
 void streams_end(struct node *n, struct replica *r, struct lease_client *c); /* With its leases and recalls. */
 
 void streams_conn_closed(struct streams *all, uint64_t conn);

@@ -358,6 +358,126 @@ static void a_storm_of_recalls_ends_the_leases_in_its_shard(void **state)
     assert_true(gets_lease(s, ALICE, t.file));
 }
 
+/* ---- slow readers ---- */
+
+#define N_FILES 60u
+
+static void create_files(struct site *s, const char *prefix, struct test_file ret_files[N_FILES])
+{
+    static char keys[N_FILES][16];
+    for (unsigned i = 0; i < N_FILES; i++) {
+        snprintf(keys[i], sizeof(keys[i]), "%s%u", prefix, i);
+        ret_files[i] = mount_create(s, KV_PUT, keys[i]);
+    }
+}
+
+static unsigned alice_lists(struct site *s, const struct test_file files[N_FILES])
+{
+    unsigned n_leased = 0;
+    if (renew(s, ALICE) != STREAM_CONFIRMED) /* Her stream has lapsed. */
+        assert_int_equal(renew(s, ALICE), STREAM_CONFIRMED);
+    for (unsigned i = 0; i < N_FILES; i++)
+        n_leased += gets_lease(s, ALICE, files[i]);
+    return n_leased;
+}
+
+/* Returns true if the write had to wait for Alice. */
+static bool bob_waits(struct site *s, struct test_file f, uint64_t round_trip_us)
+{
+    if (bob_writes(s, f.key) != NO_REPLY)
+        return false;
+    site_wait(s, round_trip_us);
+    acknowledge(s, ALICE);
+    assert_int_equal(s->mounts[BOB].err, RGKV_OK);
+    return true;
+}
+
+static unsigned count_waits(struct site *s, const char *prefix, uint64_t round_trip_us)
+{
+    struct test_file files[N_FILES];
+    unsigned n_waits = 0;
+    create_files(s, prefix, files);
+    assert_int_equal(alice_lists(s, files), N_FILES);
+    for (unsigned i = 0; i < N_FILES; i++)
+        n_waits += bob_waits(s, files[i], round_trip_us);
+    return n_waits;
+}
+
+static void a_slow_reader_costs_a_few_recalls_at_any_distance(void **state)
+{
+    static const struct {
+        const char *dir, *prefix;
+        uint64_t round_trip_us;
+        unsigned n_waits;
+    } cases[] = {{"a", "a/", 70000, 7}, {"b", "b/", 200000, 3}, {"c", "c/", 900000, 3}};
+    struct site *s = *state;
+    begin_caching(s, ALICE, 0);
+    for (unsigned i = 0; i < ARRAY_LEN(cases); i++) {
+        mount_create(s, KV_MKDIR, cases[i].dir);
+        assert_int_equal(count_waits(s, cases[i].prefix, cases[i].round_trip_us), cases[i].n_waits);
+        alice_renews_for(s, 2 * SLOW_BLOCK_US_MIN);
+    }
+}
+
+static void a_slow_reader_of_many_shards_loses_all_its_leases(void **state)
+{
+    struct site *s = *state;
+    begin_caching(s, ALICE, 0);
+    assert_int_equal(count_waits(s, "f", 200000), 4);
+    assert_int_equal(s->mounts[ALICE].recall.kind, RECALL_ALL);
+}
+
+static void a_slow_reader_keeps_its_other_shards_and_caches_again_later(void **state)
+{
+    struct site *s = *state;
+    struct test_file dir = mount_create(s, KV_MKDIR, "d"), same = mount_create(s, KV_PUT, "d/f");
+    struct test_file other = mount_create(s, KV_PUT, name_in_other_shard(dir.shard));
+    begin_caching(s, ALICE, 0);
+    count_waits(s, "d/", 200000);
+    assert_true(!gets_lease(s, ALICE, same) && gets_lease(s, ALICE, other));
+    alice_renews_for(s, SLOW_BLOCK_US_MIN);
+    assert_true(gets_lease(s, ALICE, same));
+}
+
+static void a_near_reader_keeps_its_leases_after_one_stall(void **state)
+{
+    struct site *s = *state;
+    struct test_file files[N_FILES];
+    create_files(s, "f", files);
+    begin_caching(s, ALICE, 0);
+    alice_lists(s, files);
+    for (unsigned i = 0; i < N_FILES; i++) {
+        assert_true(bob_waits(s, files[i], i == 0 ? 900000 : RECALL_FREE_US));
+        alice_renews_for(s, 100000);
+    }
+}
+
+/* Bob writes two files a second for two minutes, and Alice lists before each write. */
+static unsigned count_waits_for_relisting(struct site *s, uint64_t round_trip_us)
+{
+    struct test_file files[N_FILES];
+    unsigned n_waits = 0;
+    mount_create(s, KV_MKDIR, "d");
+    create_files(s, "d/", files);
+    begin_caching(s, ALICE, 0);
+    for (unsigned i = 0; i < 4 * N_FILES; i++) {
+        alice_lists(s, files);
+        n_waits += bob_waits(s, files[i % N_FILES], round_trip_us);
+        site_wait(s, 500000);
+    }
+    return n_waits;
+}
+
+static void a_slow_reader_that_lists_again_and_again_is_blocked_for_longer(void **state)
+{
+    assert_in_range(count_waits_for_relisting(*state, 200000), 3, 12);
+}
+
+static void a_reader_whose_stream_lapses_at_each_recall_is_blocked_too(void **state)
+{
+    assert_in_range(count_waits_for_relisting(*state, TERM_US), 3, 12);
+}
+
 static void the_name_of_the_key_list_is_not_leased(void **state)
 {
     struct site *s = *state;
@@ -560,6 +680,12 @@ int main(void)
         TEST(a_rename_reaches_its_target_shard_after_the_recall),
         TEST(a_key_that_another_client_changed_is_not_leased_for_a_while),
         TEST(a_storm_of_recalls_ends_the_leases_in_its_shard),
+        TEST(a_slow_reader_costs_a_few_recalls_at_any_distance),
+        TEST(a_slow_reader_of_many_shards_loses_all_its_leases),
+        TEST(a_slow_reader_keeps_its_other_shards_and_caches_again_later),
+        TEST(a_near_reader_keeps_its_leases_after_one_stall),
+        TEST(a_slow_reader_that_lists_again_and_again_is_blocked_for_longer),
+        TEST(a_reader_whose_stream_lapses_at_each_recall_is_blocked_too),
         TEST(the_name_of_the_key_list_is_not_leased),
         TEST(the_largest_stream_gives_way_when_the_leases_are_too_many),
         TEST(an_own_change_updates_the_suspended_leases),
