@@ -56,6 +56,7 @@ void steps_release(struct steps *q)
 {
     while (q->list)
         step_free(steps_take(q));
+    buf_release(&q->last_event);
 }
 
 /* ---- from events to steps ---- */
@@ -169,20 +170,26 @@ static void expand(struct steps *q, const struct watch_event *e)
     }
 }
 
-static uint64_t hash_of(const struct watch_event *e)
+static struct buf identity_of(const struct watch_event *e)
 {
-    uint64_t numbers[] = {e->op, e->shard, e->revision, e->file.ino, e->at.parent, e->to.parent};
-    return hash64_seeded(e->to.name, hash64_seeded(e->at.name, hash64(bytes_of(numbers, sizeof numbers))));
+    uint64_t numbers[] = {e->op, e->shard, e->revision, e->file.ino, e->at.parent, e->to.parent, e->at.name.len};
+    struct buf identity = {0};
+    buf_put(&identity, bytes_of(numbers, sizeof numbers));
+    buf_put(&identity, e->at.name);
+    buf_put(&identity, e->to.name);
+    return identity;
 }
 
 bool steps_add_event(struct steps *q, const struct watch_event *e)
 {
-    uint64_t hash = hash_of(e);
-    if (e->own || hash == q->last_event)
-        return true;
-    if (q->count >= STEPS_MAX)
-        return false;
-    q->last_event = hash;
+    struct buf identity = identity_of(e);
+    bool known = e->own || bytes_eq(buf_bytes(&identity), buf_bytes(&q->last_event));
+    if (known || q->count >= STEPS_MAX) {
+        buf_release(&identity);
+        return known;
+    }
+    buf_release(&q->last_event);
+    q->last_event = identity;
     expand(q, e);
     return true;
 }
@@ -227,5 +234,6 @@ void steps_archive(struct archive *a, struct steps *q)
         ARCHIVE_PART(a, 1, step_archive, s);
     while (archive_has(a, 1))
         ARCHIVE_PART(a, 1, step_archive, append(q, &(struct step){0}));
-    ARCHIVE_NUMBER(a, 2, q->last_event);
+    archive_number(a, 2, 0); /* Release 0.8.0 has saved a hash of the last event. */
+    archive_buf(a, ARCHIVE_OPTIONAL, &q->last_event);
 }

@@ -45,7 +45,7 @@ struct step {
 struct steps {
     struct step *list;
     unsigned count;
-    uint64_t last_event; /* A hash, because each watch that an event concerns reports it. */
+    struct buf last_event; /* What identifies it, because each watch that an event concerns reports it. */
 };
 
 /* Adds nothing for a change by this mount. False: the queue is full, and the event is dropped. */
