@@ -7,15 +7,13 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "fuse/caller/procfs.h"
+
 struct process {
     pid_t pid, parent;
 };
 
-bool descendants_visible(void)
-{
-    char self[32] = "";
-    return readlink("/proc/self", self, sizeof self - 1) > 0 && strtol(self, NULL, 10) == getpid();
-}
+bool descendants_visible(void) { return procfs_is_usable(); }
 
 /* 0: the process is gone. Reading `stat` instead would wait for a process whose execve() hangs in a frozen mount. */
 static pid_t parent_of(pid_t pid)
