@@ -60,7 +60,7 @@ fuse/snapshot base kv ctrl/snapshot fuse/inode fuse/call fuse/open fuse/snapshot
 fuse/watch base kv/watch net/net_watch.h fuse/caller fuse/call fuse/watch
 fuse/txn base kv kv/txn kv/lock/fence.h fuse/mount.h fuse/caller fuse/inode fuse/call fuse/open fuse/control fuse/kernel fuse/owner fuse/txn
 fuse/ops base kv kv/txn/txn.h auth fuse/mount.h fuse/caller fuse/inode fuse/call fuse/open fuse/lock fuse/control fuse/ops fuse/kernel fuse/snapshot/snapshot.h fuse/watch fuse/owner fuse/txn/file.h fuse/txn/request.h
-fuse/inotify base client/watch net/net_watch.h fuse/mount.h fuse/helper fuse/caller fuse/call fuse/inode fuse/open fuse/inotify
+fuse/inotify base kv/root.h client/watch net/net_watch.h fuse/mount.h fuse/helper fuse/caller fuse/call fuse/inode fuse/open fuse/inotify
 fuse/handover base loop kv/lock/protocol.h client/lock fuse/mount.h fuse/mountpoint.h fuse/mount_table.h fuse/command.h fuse/caller fuse/inode fuse/call fuse/open fuse/lock fuse/control fuse/ops fuse/kernel fuse/snapshot fuse/handover fuse/watch fuse/owner fuse/inotify/inotify.h fuse/txn/file.h
 fuse/guard base fuse/caller/procfs.h kv/lock fuse/lock/state.h fuse/guard
 fuse base fuse/handover kv client/lock ctrl/text ctrl/status loop auth net fuse fuse/caller fuse/inode fuse/call fuse/open fuse/lock fuse/control fuse/ops fuse/guard fuse/kernel ctrl/snapshot ctrl/verify fuse/snapshot/snapshot.h kv/txn fuse/watch fuse/owner fuse/inotify/inotify.h fuse/txn/file.h fuse/txn/text.h
