@@ -5,8 +5,9 @@
 
 A case gives each process a mount and one of PROGRAMS. Each interleaving of the programs runs on new files, one call at a time.
 Afterwards the readers read to the end and beyond, all descriptors are closed, and both mounts read every name.
-The call 2B.rename.a.c means that process 2 renames a to c on mount B."""
-import errno, itertools, multiprocessing, os, sys, time
+The call 2B.rename.a.c means that process 2 renames a to c on mount B. A process locks the file `common` or `other`, or its
+`own` descriptor. An order in which a lock would wait is not run."""
+import errno, fcntl, itertools, mmap, multiprocessing, os, sys, time
 
 sys.dont_write_bytecode = True
 import orders_rules as rules
@@ -43,6 +44,23 @@ BY_NAME = {
     "stat": "stat.a",
 }
 PROGRAMS = WITH_DESCRIPTOR | BY_NAME | {"patch-far": "open.x.write write", "patch-link": "open.c.write write"}
+LOCKED_READERS = {
+    "locked-read": "open.a.read read.some lock.common size read.all unlock",
+    "locked-map": "open.a.read mmap lock.common mmap size unlock",
+    "locked-update": "open.a.update read.some lock.common read.all mmap unlock",
+}
+LOCKED_WRITERS = {
+    "locked-overwrite": "lock.common open.a.trunc write unlock",
+    "locked-append": "lock.common open.a.append write unlock",
+    "locked-patch": "lock.common open.a.write write unlock",
+}
+ALL_PROGRAMS = PROGRAMS | LOCKED_READERS | LOCKED_WRITERS | {
+    "map-own": "open.a.read mmap lock.own mmap",
+    "map": "open.a.read mmap mmap",
+    "update-part": "open.a.update read.some read.some",
+    "lock-other": "lock.other",
+    "read-lock-other": "open.a.read lock.other read.some",
+}
 # The programs of processes 1 and 2 on mount A, and of process 3 on mount B.
 SHORT_TRIPLES = [
     ("read", "append", "overwrite"),
@@ -57,6 +75,9 @@ SHORT_TRIPLES = [
     ("read-part", "remove", "append"),
     ("read-part", "move-far", "patch-far"),
     ("read-part", "link", "patch-link"),
+    ("read-part", "lock-other", "overwrite"),
+    ("update-part", "lock-other", "overwrite"),
+    ("map", "lock-other", "overwrite"),
 ]
 
 
@@ -67,7 +88,7 @@ class Files:
 
     def __init__(self, directories):
         self.directories = directories  # By mount: the near and the far directory.
-        self.fd = self.mode = None
+        self.fd = self.mode = self.lock_fd = None
 
     def run(self, serial, unit, call):
         self.serial, self.unit, self.call = serial, unit, call
@@ -101,6 +122,24 @@ class Files:
 
     def close(self):
         os.close(self.fd)
+
+    def lock(self, name: str) -> None:
+        self.lock_fd = os.dup(self.fd) if name == "own" else os.open(self.path(name), os.O_RDONLY | os.O_CREAT)
+        fcntl.flock(self.lock_fd, fcntl.LOCK_EX)
+
+    def unlock(self) -> None:
+        fcntl.flock(self.lock_fd, fcntl.LOCK_UN)
+        os.close(self.lock_fd)
+
+    def mmap(self) -> str:
+        with mmap.mmap(self.fd, 0, mmap.MAP_PRIVATE, mmap.PROT_READ) as pages:
+            return self.decode(pages[:])
+
+    def size(self) -> str:
+        offset = os.lseek(self.fd, 0, os.SEEK_CUR)
+        size = os.lseek(self.fd, 0, os.SEEK_END)
+        os.lseek(self.fd, offset, os.SEEK_SET)
+        return f"size {size / self.unit:g}"
 
     def rename(self, name, new_name):
         os.rename(self.path(name), self.path(new_name))
@@ -180,7 +219,18 @@ def names_in(order):
 
 def with_ending(order):
     closes = [Call(call.process, call.mount, "close", ()) for call in sorted(order) if call.verb == "open"]
-    return [*order, *closes, *(Call(DRIVER, mount, "cat", (name,)) for name in names_in(order) for mount in "AB")]
+    unlocks = [Call(call.process, call.mount, "unlock", ()) for call in order if call.verb == "lock"]
+    return [*order, *unlocks, *closes, *(Call(DRIVER, mount, "cat", (name,)) for name in names_in(order) for mount in "AB")]
+
+
+def would_wait(order: list[Call]) -> bool:
+    held: dict[int, tuple[str, ...]] = {}
+    for call in order:
+        if call.verb == "lock" and call.args in held.values():
+            return True
+        if call.verb in ("lock", "unlock"):
+            held[call.process] = call.args
+    return False
 
 
 def run_once(processes, size, order):
@@ -191,11 +241,17 @@ def run_once(processes, size, order):
         if result != "ok":
             sys.exit(f"The file {name} cannot be made: {result}")
     states, trace, wanted, descriptors = [rules.State(size == "small")], [], None, {}
+    locks: dict[int, str] = {}
     for call in with_ending(order):
-        if call.verb in ("read", "write", "close") and call.process not in descriptors:
+        uses_descriptor = call.verb in ("read", "write", "close", "mmap", "size") or call.args == ("own",)
+        if uses_descriptor and call.process not in descriptors or call.verb == "unlock" and call.process not in locks:
             continue
         result = processes.run(size, call)
         trace.append((call, result))
+        if call.verb == "lock":
+            locks[call.process] = call.mount
+        elif call.verb == "unlock":
+            del locks[call.process]
         if call.verb == "open" and result == "ok":
             descriptors[call.process] = call.mount
         elif call.verb == "close":
@@ -205,6 +261,8 @@ def run_once(processes, size, order):
             wanted = sorted(results)
             break
         states = results[result]
+    for process, mount in locks.items():
+        processes.run(size, Call(process, mount, "unlock", ()))
     for process, mount in descriptors.items():
         processes.run(size, Call(process, mount, "close", ()))
     if size == "large":
@@ -231,7 +289,7 @@ def shorten(processes, size, trace, wanted):
     order, at = calls_of(trace), 0
     while at < len(order):
         shorter = order[:at] + order[at + 1:]
-        new_trace, new_wanted = run_order(processes, size, shorter)
+        new_trace, new_wanted = (None, None) if would_wait(shorter) else run_order(processes, size, shorter)
         if new_wanted:
             order, trace, wanted, at = shorter, new_trace, new_wanted, 0
         else:
@@ -262,14 +320,15 @@ def orders_of(size, roles):
     """Yields every order of the programs, each followed by the readers' last reads. A role is a mount and a program's name."""
     programs, last_reads = [], []
     for process, (mount, name) in enumerate(roles, 1):
-        program = [parse(f"{process}{mount}.{text}") for text in PROGRAMS[name].split()]
+        program = [parse(f"{process}{mount}.{text}") for text in ALL_PROGRAMS[name].split()]
         if size == "large" and program[-1].verb == "write" and name != "append":
             program.append(Call(process, mount, "close", ()))  # A buffered write takes effect here.
         elif program[0].verb == "open" and program[0].args[1] in rules.READING:
             last_reads += [Call(process, mount, "read", (amount,)) for amount in ("all", "all", "all", "again")]
         programs.append(program)
     for order in interleavings(programs):
-        yield order + last_reads
+        if not would_wait(order):
+            yield order + last_reads
 
 
 def cases(form):
@@ -282,10 +341,14 @@ def cases(form):
 
     found = pairs("small", "B", WITH_DESCRIPTOR, PROGRAMS) + pairs("small", "A", WITH_DESCRIPTOR, PROGRAMS)
     found += triples("small", SHORT_TRIPLES)
+    for mount in "AB":
+        found += pairs("small", mount, LOCKED_READERS, LOCKED_WRITERS) + pairs("small", mount, ["map-own"], ["overwrite", "append"])
+        found += pairs("large", mount, ["locked-map"] if form == "short" else LOCKED_READERS, LOCKED_WRITERS)
     if form == "short":
         return found + pairs("large", "B", ("read-part", "patch", "overwrite"), ("overwrite", "rotate", "move-far", "replace"))
     found += pairs("large", "B", WITH_DESCRIPTOR, PROGRAMS) + pairs("large", "A", WITH_DESCRIPTOR, PROGRAMS)
-    found += triples("large", SHORT_TRIPLES)
+    found += triples("large", SHORT_TRIPLES) + triples("small", [("read-part", "read-lock-other", "overwrite")])
+    found += triples("small", itertools.product(LOCKED_READERS, ["lock-other"], LOCKED_WRITERS))
     on_a = [pair for pair in itertools.combinations_with_replacement(PROGRAMS, 2) if pair[0] in WITH_DESCRIPTOR]
     on_b = [name for name in PROGRAMS if name not in ("read", "read-part", "stat")]
     return list(dict.fromkeys(found + triples("small", [(*pair, third) for pair in on_a for third in on_b])))

@@ -1,4 +1,4 @@
-"""The rules of rgkv-calls(7), and the errors of rgkvfs(8), for the calls of orders.py. Nothing here touches a file.
+"""The rules of rgkv-calls(7) and rgkv-locks(7), and the errors of rgkvfs(8), for the calls of orders.py. Nothing here touches a file.
 
 The manual leaves room in places, so a call has a list of outcomes: each is a result and the state that follows from it.
 Contents are strings with one letter per unit. Each process has at most one descriptor, and writes its own digit."""
@@ -59,6 +59,8 @@ class Descriptor:
         self.index = index  # The value that it reads.
         self.has_read = False
         self.wants_newest = False  # True after a read that found the end, and after its own write.
+        self.is_mapped = False
+        self.unlocked = False  # Its process has given up a lock since it wrote.
         self.truncated = index if mode in TRUNCATING else None  # The value that an unsent O_TRUNC removes.
         self.buffer = ()  # Unsent writes: (offset, data).
         self.hidden_name = None  # The name of a new file that is not stored yet.
@@ -162,19 +164,32 @@ def send_early(state, process):
     return [new for _, new in outcomes]
 
 
+def before_lock(state: State, call: Call) -> list[State]:
+    """The last holder's changes are sent. Its own mount may wait with those in place until somebody reads them."""
+    states = [state]
+    for process, fd in state.open.items():
+        if process == call.process or not fd.has_unsent() or fd.truncated is not None and not fd.unlocked:
+            continue
+        must = fd.unlocked and call.args == ("common",) and (fd.mount != call.mount or fd.truncated is not None)
+        states = [new for old in states for new in send_early(old, process)] + ([] if must else states)
+    return states
+
+
 def before(state, call):
     """The states in which the call may begin: it can make its mount send the changes of other processes."""
+    if call.verb == "lock":
+        return before_lock(state, call)
     states = [state]
     by_name = call.verb in ("open", "stat")
     own = state.open.get(call.process)
     number = state.names.get(call.args[0]) if by_name else own and own.file
-    only_looks = call.verb in ("read", "stat") or call.verb == "open" and call.args[1] == "read"
+    only_looks = call.verb in ("read", "stat", "mmap", "size") or call.verb == "open" and call.args[1] == "read"
     for process, fd in state.open.items():
         if process == call.process or fd.mount != call.mount or not fd.has_unsent():
             continue
-        if fd.truncated is not None and only_looks:
+        if fd.truncated is not None and only_looks and not fd.unlocked:
             continue  # The file "stays hidden from other processes".
-        must = fd.truncated is None and fd.file == number and (by_name or call.verb == "read")
+        must = fd.truncated is None and fd.file == number and (by_name or only_looks)
         states = [new for old in states for new in send_early(old, process)] + ([] if must else states)
     return states
 
@@ -224,11 +239,50 @@ def do_read(state, call, amount):
             if moves or not fd.has_read:
                 indexes = range(indexes[0], newest + 1)
         elif moves:
-            indexes = [newest]
+            indexes = [*indexes, newest] if fd.is_mapped else [newest]
         elif not fd.has_read:
             indexes = range(indexes[0], newest + 1)
         outcomes += [read_value(sent, call.process, index, amount) for index in indexes]
     return outcomes
+
+
+def do_lock(state: State, call: Call, name: str) -> list[tuple[str, State]]:
+    """The process's own descriptor shows nothing older from now on. All others stay as they are."""
+    fd = state.open.get(call.process)
+    if fd:
+        fd.index, fd.has_read, fd.wants_newest = state.files[fd.file].newest(fd.mount), False, False
+    return [("ok", state)]
+
+
+def do_unlock(state: State, call: Call) -> list[tuple[str, State]]:
+    if call.process in state.open:
+        state.open[call.process].unlocked = True
+    return [("ok", state)]
+
+
+def shown_without_read(state: State, fd: Descriptor) -> range:
+    """The values that a mapping or a size may be of. The pages of a file with O_RDWR have no version of their own."""
+    file = state.files[fd.file]
+    same = file.same_version(fd.index, fd.mount)
+    return same if fd.has_read and fd.mode == "read" else range(same[0], file.newest(fd.mount) + 1)
+
+
+def do_mmap(state: State, call: Call) -> list[tuple[str, State]]:
+    outcomes = []
+    for index in shown_without_read(state, state.open[call.process]):
+        new = state.clone()
+        fd = new.open[call.process]
+        if fd.mode == "read":
+            fd.index, fd.has_read, fd.is_mapped = index, True, True
+        else:
+            fd.has_read = False
+        outcomes.append((repr(new.files[fd.file].values[index].data), new))
+    return outcomes
+
+
+def do_size(state: State, call: Call) -> list[tuple[str, State]]:
+    fd = state.open[call.process]
+    return [(f"size {len(state.files[fd.file].values[index].data)}", state) for index in shown_without_read(state, fd)]
 
 
 def do_write(state, call):
@@ -311,7 +365,8 @@ def do_rename(state, call, name, new_name):
 
 
 VERBS = {"open": do_open, "read": do_read, "write": do_write, "close": do_close, "stat": do_stat, "cat": do_cat,
-         "unlink": do_unlink, "link": do_link, "rename": do_rename}
+         "unlink": do_unlink, "link": do_link, "rename": do_rename, "lock": do_lock, "unlock": do_unlock,
+         "mmap": do_mmap, "size": do_size}
 
 
 def allowed(states, call):
