@@ -41,7 +41,7 @@ fuse/handover/open_file.c
     fuse/open/deferred.h deferred
     fuse/open/deferred.h deferred_attrs
     fuse/open/pin.h pin
-    fuse/open/freshness.h freshness checking_at checked_at reader_process next
+    fuse/open/freshness.h freshness checking_at checked_at reader_process pages_dropped next
     fuse/open/freshness.h file_state
     fuse/open/version.h read_version
     fuse/caller/users.h users

@@ -3,6 +3,7 @@
 #include <utlist.h>
 
 #include "fuse/lock/file.h"
+#include "fuse/lock/kernel_check.h"
 #include "fuse/open/siblings.h"
 
 enum flush_step { FLUSH_PAGES, FLUSH_CALLS, FLUSH_BUFFERS };
@@ -130,12 +131,12 @@ static bool may_have_dirty_pages(const struct handle *h)
 }
 
 /* The lock may stand for any mapped file. False: there is none. */
-static bool collect_pages(const struct lock_flush *f, struct notifier *notifier)
+static bool collect_pages(const struct lock_flush *f)
 {
     bool any = false;
     for (const struct handle *h = f->call.m->mapped; h; h = h->mapped_next)
         if (may_have_dirty_pages(h) && awaits_handle(f, h)) {
-            notifier_drop_pages(notifier, h->node_id);
+            kernel_write_pages(h);
             any = true;
         }
     return any;
@@ -152,7 +153,7 @@ void lock_flush_begin(struct mount *m, struct notifier *notifier, struct lock_fl
     DL_APPEND(*list, f);
     if (n)
         call_node(&f->call, n);
-    if (!m->stopping && collect_pages(f, notifier))
+    if (!m->stopping && collect_pages(f))
         notifier_send(notifier, &f->call, pages_written);
     else
         pages_written(&f->call, RGKV_OK, "");

@@ -38,6 +38,22 @@ static bool has_same_id(const struct handle *a, const struct handle *b) { return
 
 static bool has_own_pages(const struct handle *h) { return h->version.paged || version_has_foreign_pages(h); }
 
+static void drop_pages(const struct handle *h)
+{
+    notifier_drop_pages(lock_driver_notifier(h->m), h->node_id);
+    for (struct handle *other = h->node->handles; other; other = other->node_next)
+        other->fresh.pages_dropped |= has_same_id(other, h);
+}
+
+void kernel_write_pages(const struct handle *h)
+{
+    for (const struct handle *other = h->node->handles; other; other = other->node_next)
+        if (has_same_id(other, h) && other->fresh.prev && !other->fresh.pages_dropped) {
+            drop_pages(h);
+            return;
+        }
+}
+
 /* ---- the comparison ---- */
 
 static bool changed_only_here(const struct lineage *l, uint64_t from, uint64_t to)
@@ -55,8 +71,10 @@ static bool misses_writes(const struct handle *h)
 static bool is_outdated(const struct handle *h, const struct kv_attr *a, bool own, bool from_cluster)
 {
     const struct file_state *seen = &h->fresh.seen;
-    if (a->version <= seen->version)
-        return h->fresh.buffered && a->version == seen->version && a->ctime_ns != seen->ctime_ns;
+    if (a->version < seen->version)
+        return false;
+    if (a->version == seen->version)
+        return (h->fresh.buffered && a->ctime_ns != seen->ctime_ns) || (own && a->size > seen->size);
     if (!version_is_shared(h) || !changed_only_here(&h->node->lineage, seen->version, a->version))
         return true;
     return own && (from_cluster || misses_writes(h));
@@ -108,7 +126,7 @@ static void check_end(struct check *c)
 static void invalidate(const struct handle *h)
 {
     if (h->node->locks.has_pages)
-        notifier_drop_pages(lock_driver_notifier(h->m), h->node_id);
+        drop_pages(h);
     else
         (void)fuse_lowlevel_notify_inval_inode(h->m->fuse, h->node_id, -1, 0);
 }
@@ -145,14 +163,17 @@ static void bring_up_to_date(struct check *c, const struct kv_attr *a, struct by
         (void)version_move_pages(h, a, c->offset ? BYTES_EMPTY : data);
     if (must_raise_size(c, a) && data.len && c->offset + data.len == a->size) {
         notifier_store_last_byte(lock_driver_notifier(h->m), h->node_id, a->size, data.data[data.len - 1]);
-        notifier_drop_pages(lock_driver_notifier(h->m), h->node_id);
+        drop_pages(h);
         *inode_kernel_size(h->node, h->node_id) = a->size;
     } else {
         invalidate(h);
     }
+    struct file_state seen = file_state_of(a);
+    if (!c->own) /* The size is raised at a lock of the file's own program. */
+        seen.size = MIN(seen.size, h->fresh.seen.size);
     for (struct handle *other = h->node->handles; other; other = other->node_next)
         if (has_same_id(other, h))
-            other->fresh.seen = file_state_of(a);
+            other->fresh.seen = seen;
 }
 
 /* ---- the steps ---- */
@@ -243,7 +264,7 @@ static void write_mappings(struct check *c)
     bool any = false;
     for (const struct handle *h = c->call.node->handles; h && handle_may_write(h); h = h->node_next)
         if (h->may_be_mapped && !h->released && !has_same_id(h, c->h) && has_own_pages(c->h)) {
-            notifier_drop_pages(notifier, h->node_id);
+            kernel_write_pages(h);
             any = true;
         }
     if (any)

@@ -3,12 +3,17 @@
  * An invalidation is never harmless. The kernel discards the reply to a GETATTR that it overtakes, and keeps its old
  * size: lseek(SEEK_END) returns that, and a mapping ends there. So the mount first compares the file with the state
  * that the kernel has. While a program holds the lock that protects a file, no other mount changes that file, and
- * other locks invalidate nothing of it. */
+ * other locks invalidate nothing of it, except to write back the pages of a mapping. */
 #ifndef RGKV_FUSE_LOCK_KERNEL_CHECK_H
 #define RGKV_FUSE_LOCK_KERNEL_CHECK_H
 
 #include "fuse/lock/notifier.h"
 #include "fuse/open/handle.h"
+
+/* Makes the kernel write the dirty pages of the handle's node id. That takes an invalidation, so it is left out if
+ * no page has come since the last one: the holder of another lock may be asking for the new size. notifier_send must
+ * follow in any case. */
+void kernel_write_pages(const struct handle *h);
 
 struct kernel_checks; /* Those of one lock; NULL at first. */
 

@@ -20,6 +20,7 @@ void refresh_pages(struct notifier *notifier, const struct inode *n)
 void refresh_note_pages(struct handle *h)
 {
     h->node->locks.has_pages = true;
+    h->fresh.pages_dropped = false;
     handle_note_paged(h);
 }
 

@@ -29,6 +29,7 @@ struct freshness {
     int reader;          /* The thread that read last, */
     long reader_process; /* and its process, once that was needed. */
     bool buffered;       /* Opened without direct I/O: the kernel serves read(2) from its pages. */
+    bool pages_dropped;  /* No page has come through this open file since their invalidation was queued. */
     bool has_descriptor; /* False once the opener has closed a descriptor, until another one is used. */
 
     struct handle *prev, *next; /* The list m->refresh.paged; NULL if the kernel has no pages through this file. */

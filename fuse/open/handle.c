@@ -47,11 +47,13 @@ void handle_note_paged(struct handle *h)
         DL_PREPEND2(h->m->refresh.paged, h, fresh.prev, fresh.next);
 }
 
-/* A lock spares the attributes of an open file, so the next one has to drop them. */
+/* A lock spares the cached attributes of an open file, so the next one has to drop them. */
 static void forget_paged(struct handle *h)
 {
     struct inode *n = h->node;
     DL_DELETE2(h->m->refresh.paged, h, fresh.prev, fresh.next);
+    for (struct handle *other = n->handles; other && handle_may_write(other); other = other->node_next)
+        other->fresh.pages_dropped &= h->fresh.pages_dropped; /* The pages outlive the open file. */
     if (!h->fresh.buffered)
         return;
     kernel_cache_add(&h->m->cache, &h->m->inodes, n);

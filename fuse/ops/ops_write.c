@@ -3,6 +3,7 @@
 #include "fuse/open/attr.h"
 #include "fuse/control/control.h"
 #include "fuse/lock/file.h"
+#include "fuse/lock/refresh.h"
 #include "fuse/open/handle.h"
 #include "fuse/open/writeback.h"
 #include "fuse/ops/ops.h"
@@ -205,6 +206,8 @@ void fs_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t size, off_
     c->of_map = fi->writepage;
     if (c->of_map)
         handle_note_mapped(c->h);
+    if (c->of_map || c->h->fresh.buffered) /* Without direct I/O the write also fills pages. */
+        refresh_note_pages(c->h);
     c->at_end = fi->flags & O_APPEND;
     c->synchronous = fi->flags & O_DSYNC; /* O_SYNC has this bit, too */
     c->call.m->stats.writes++;

@@ -114,6 +114,16 @@ def other_locks_invalidate_nothing_of_a_file_under_its_lock(a, b):
         holder.must(flock, UN)
 
 @case
+def the_size_is_right_after_another_lock_has_found_the_change(a, b):
+    put(f"{a}/lock"), put(f"{a}/data", b"o")
+    holder = Program(f"{b}/lock")
+    address = holder.call(map_once, holder.call(os.open, f"{b}/data", os.O_RDWR))
+    equal(holder.call(at, address, 1), b"o")
+    write_under_lock(a, "lock", b"n" * 50000)
+    Program(f"{b}/other").must(flock, EX), holder.must(flock, SH, True)
+    equal(len(holder.call(at, address, 50000)), 50000)
+
+@case
 def a_change_of_the_mode_before_the_open_shows_after_the_lock(a, b):
     put(f"{a}/data"), os.stat(f"{b}/data"), os.chmod(f"{a}/data", 0o600)
     fd = os.open(f"{b}/data", os.O_RDONLY)
