@@ -172,7 +172,8 @@ static enum rgkv_err apply_command(struct node *n, struct replica *r, const stru
             return MUTANT(entry_passed_over) ? RGKV_OK : RGKV_PENDING;
         if (save_must_precede(r, &c))
             return RGKV_PENDING;
-        *ret_long = c.kind == KV_CLOCK || c.kind == KV_VERIFY || c.kind == KV_BARRIER; /* All but a clock must end their run. */
+        /* The first two may take long, and the others must end their run. */
+        *ret_long = c.kind == KV_CLOCK || c.kind == KV_REVIVE || c.kind == KV_VERIFY || c.kind == KV_BARRIER;
         const struct txn_failures *failures = kv_txn_failures(r->kv);
         uint64_t failures_before = failures->count;
         err = kv_apply(r->kv, &c, &a->kv);

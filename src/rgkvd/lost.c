@@ -107,8 +107,9 @@ static void warn_of_old_format(const struct manifest *m, struct buf *out)
     for (unsigned i = 1; i < m->n_epochs; i++)
         if (m->epochs[i].boot)
             buf_printf(out, " %s", m->epochs[i].addr);
-    buf_printf(out, "\nSo the recovery changes only the members. If this node has missed changes, later ones can go wrong: see\n"
-                    "\"Before the upgrade to 0.9.0\" in rgkv-recovery(7). If those machines are gone too, add them to --lost.\n");
+    buf_printf(out, "\nSo the recovery changes only the members. If this node has missed changes, later ones can go "
+                    "wrong: see\n\"Before the upgrade to 0.9.0\" in rgkv-recovery(7). If those machines are gone too, "
+                    "add them to --lost.\n");
 }
 
 /* ---- changing the manifest ---- */

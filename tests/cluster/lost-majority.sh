@@ -118,7 +118,6 @@ check_same "group 101 has the survivor's files" "$(cat "$m/$healthy/second")" se
 echo after >"$m/$healthy/second"
 check "with new versions" test "$(xattr rgkv.version "$healthy/second")" -gt "$version"
 check "a snapshot can be taken" mkdir "$m/.snapshots/last"
-check_same "and has all groups" "$(cat "$m/.snapshots/last/$healthy/second" "$m/.snapshots/last/$leaves/file" | xargs)" \
-    "after newest"
+check_same "and has all groups" "$(cat "$m/.snapshots/last/"{"$healthy/second","$leaves/file"} | xargs)" "after newest"
 check_same "JSON names both survivors" "$(json status '[g["gid"] for g in j["recovery"]["groups"]]')" "[0, 101]"
 done_testing

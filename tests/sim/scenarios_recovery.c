@@ -507,11 +507,20 @@ static void missed_group(struct sim *s)
     stop_survivor(s, &d, CONTROLLER);
     join(s, GIDS(102));
     settled(s);
+    for (unsigned m = 3; m < 5 && !s->failed; m++) {
+        machine_down(s, m);
+        machine_lose_disk(&s->machines[m]);
+        machine_up(s, m);
+        replace_member(s, m);
+    }
     keys_check_append(s);
     lose_majorities(s, &d);
     start_survivor(s, &d, CONTROLLER);
     check_all(s, &d);
     check(s, shards_at(s, 102), "the group that the controller has missed keeps its place");
+    machine_down(s, 5);
+    keys_check_append(s); /* The two members that it has missed are a majority. */
+    machine_up(s, 5);
     replace_machines(s, &d);
 }
 
@@ -580,12 +589,40 @@ static void lost_redirects(struct sim *s)
     replace_machines(s, &d);
 }
 
+/* The survivor has a rename open that has ended since. A later rename has made the target forget its outcome. */
+static void reopened_rename(struct sim *s)
+{
+    struct disaster d;
+    char from[NAME_BYTES], to[NAME_BYTES];
+    begin(s, &d);
+    file_name(&d, 0, d.renames[0]++, from);
+    name_in(NSHARDS - 1, "r", 0, to);
+    group_crash(s, GIDS(101));
+    struct kv_request q = {.op = KV_RENAME, .key = bytes_str(from), .key2 = bytes_str(to)};
+    struct sim_op *o = &s->bed->request_op;
+    o->busy = true;
+    client_submit(s->callers[1].client, &(struct client_request){.kind = CLIENT_KV, .tag = o, .kv = &q}, s->now_us);
+    caller_drain(s, &s->callers[1]);
+    pass(s, 1000);
+    check(s, server_of(s, 0) && kv_intent_at(server_of(s, 0), 0), "the rename is open");
+    stop_survivor(s, &d, trio_of(100));
+    group_start(s, GIDS(101));
+    bed_await(s, o, "the rename");
+    rename_one(s, &d, 0, NSHARDS - 1);
+    lose_majorities(s, &d);
+    start_survivor(s, &d, trio_of(100));
+    check_all(s, &d);
+    put_file(s, from);
+    replace_machines(s, &d);
+}
+
 const struct scenario scenarios_recovery[] = {
     {"M1", "Survivors that lag recover, and later others", 12, 4000, twice_at_random, .extra_s = 180},
     {"M2", "A shard whose arrival was missed continues with the old holder's copy", 12, 4000, old_holders_copy},
     {"M3", "A recovery takes the newest copy of a shard", 12, 4000, newer_copy},
-    {"M4", "A recovered controller adopts a group that it has missed", 12, 4000, missed_group},
+    {"M4", "A recovered controller adopts a group and members that it has missed", 12, 4000, missed_group},
     {"M5", "A lost request is not executed again", 12, 4000, late_request},
     {"M6", "A renamed directory is found although its redirect was lost", 12, 4000, lost_redirects},
+    {"M7", "A rename that a recovery has opened again ends", 12, 4000, reopened_rename},
     {0},
 };

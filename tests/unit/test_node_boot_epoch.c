@@ -134,6 +134,24 @@ static void P34_only_a_known_node_can_be_given_up(void **state)
     stop(&w);
 }
 
+/* Members 2 and 3 of four are lost. Member 4 may have entries that this one lacks. */
+static void P34_a_member_does_not_go_on_alone_while_another_one_is_left(void **state)
+{
+    struct outside w = with_epochs();
+    struct raft_config *c = &w.manifest.replicas[0].founding;
+    char addrs[][ADDR_BYTES_MAX] = {OTHER, THIRD};
+    struct buf why = {0};
+    c->members[c->n++] = (struct raft_member){.id = 3, .node = 7, .voter = true, .addr = THIRD};
+    c->members[c->n++] = (struct raft_member){.id = 4, .node = 8, .voter = true, .addr = "fourth:1"};
+    w.manifest.epochs[w.manifest.n_epochs++] = (struct boot_epoch){.node = 7, .number = 1, .boot = 9, .addr = THIRD};
+    assert_int_equal(node_give_up(&w.manifest, addrs, 2, &why), RGKV_OK);
+    start(&w);
+    ticks_for(&w, 100000);
+    assert_false(replica_is_leader(w.n->replicas[0]));
+    assert_int_equal(raft_config(w.n->replicas[0]->raft)->n, 4);
+    stop(&w);
+}
+
 static void P34_only_the_last_node_raises_an_older_format(void **state)
 {
     struct manifest *m = mem_zalloc(sizeof(*m));
@@ -157,6 +175,7 @@ int main(void)
         cmocka_unit_test(P33_a_node_that_was_set_back_restarts_and_marks_its_replicas_old),
         cmocka_unit_test(P33_epoch_0_is_ignored_before_the_cluster_has_epochs),
         cmocka_unit_test(P34_only_a_known_node_can_be_given_up),
+        cmocka_unit_test(P34_a_member_does_not_go_on_alone_while_another_one_is_left),
         cmocka_unit_test(P34_only_the_last_node_raises_an_older_format),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -2,9 +2,9 @@
 
 #include "base/mutant.h"
 
-/* An epoch numbers a shard's revisions only when the shard is abandoned or revived. The reports show the epochs that the
- * remaining groups know, and this margin covers those that only lost machines knew. It is small because each epoch uses
- * up one of the 2,048 ranges of inode numbers. */
+/* An epoch numbers a shard's revisions only when the shard is abandoned or revived. The reports show the epochs that
+ * the remaining groups know, and this margin covers those that only lost machines knew. It is small because each epoch
+ * uses up one of the 2,048 ranges of inode numbers. */
 #define LOST_EPOCHS_MAX 64u
 
 /* ---- reports ---- */

@@ -44,7 +44,8 @@ void judge_snapshots(struct status *s)
     if (!incomplete)
         return;
     struct problem *p = problem_add(&s->problems, PROBLEM_SNAPSHOT_INCOMPLETE, NULL,
-                                    "%u of %u snapshots %s incomplete, because a group was abandoned since, or recovered",
+                                    "%u of %u snapshots %s incomplete, because a group was abandoned since, "
+                                    "or recovered",
                                     incomplete, all->n, incomplete == 1 ? "is" : "are");
     buf_printf(&p->commands, "rgkvfs snapshots\n");
 }

@@ -83,8 +83,6 @@ static void jump_time(struct kv *k, uint32_t shard, uint64_t epoch)
     uint64_t time_us = MAX(first_time_us(epoch), s->clock_us + SESSION_TTL_US);
     delay_lifetimes(k, shard, time_us - s->clock_us);
     s->clock_us = time_us;
-    if (MUTANT(lost_sessions_stay))
-        return;
     delete_kind(k, shard, ROW_SESSION);
     s->sessions = 0;
 }
@@ -108,7 +106,8 @@ void life_begin_revived(struct kv *k, uint32_t shard, uint64_t epoch)
 {
     jump_revision(k, &k->shards[shard], epoch);
     jump_inode_numbers(k, shard);
-    jump_time(k, shard, epoch);
+    if (!MUTANT(lost_sessions_stay))
+        jump_time(k, shard, epoch);
     delete_kind(k, shard, ROW_WATCH); /* A watch then learns that it has lost events. */
     watch_history_forget(k, shard);
     end_lock_sessions(k, shard);
