@@ -109,10 +109,10 @@ src/client/handover.c
         polled_us contacts names links link_effects n_link_effects link_effects_given link_effects_cap message fence
         lease notices stats
     src/client/engine.h session shard window queue contact_wait contact
-    src/ctrl/ctrl.h ctrl_view n_tombstones tombstones
-    src/ctrl/ctrl.h ctrl_group
+    src/ctrl/ctrl.h ctrl_view n_tombstones tombstones recovery
+    src/ctrl/ctrl.h ctrl_group recovery
     src/ctrl/ctrl.h ctrl_member
-    src/ctrl/ctrl.h ctrl_shard
+    src/ctrl/ctrl.h ctrl_shard recovery
 src/client/watch/watcher_archive.c
     src/client/watch/watcher.h watch_spec
     src/client/watch/internal.h watcher to_start streams n_streams awake pending cancelled reports reports_cap records
