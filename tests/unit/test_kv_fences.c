@@ -368,6 +368,26 @@ static void a_close_without_a_token_waits_for_the_earlier_renames_of_its_client(
 
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
+/* The check of a lost lock walks up from the key, and the number of a file with several names has no way up. */
+static void a_key_that_is_the_number_of_another_linked_file_does_not_hang_the_fence(void **state)
+{
+    struct rig *linked = rig_new(1);
+    struct buf lost = {0};
+    uint8_t number[KEY_NUMBER_BYTES];
+    on(linked, KV_MKDIR, "d");
+    put(linked, "d/f", "");
+    put(linked, "d/other", "");
+    assert_int_equal(rename_to(linked, KV_HARD_LINK, "d/f", "d/g", 0), RGKV_OK);
+    fence_put(&lost, &(struct fence){.client = linked->client});
+    fence_entry_put(&lost, &(struct fence_entry){.token = 1, .dir = ino_of(linked, "d")});
+    struct kv_request q = {.op = KV_SETATTR, .flags = KV_IF_INO, .fence = buf_bytes(&lost)};
+    q.key = key_for_ino(ino_of(linked, "d/f"), number);
+    q.ino = ino_of(linked, "d/other");
+    assert_int_equal(rig_do(linked, q), RGKV_FENCED);
+    buf_release(&lost);
+    rig_free(linked);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -394,6 +414,7 @@ int main(void)
         TEST(an_exchange_between_top_directories_recalls_the_claims_of_its_second_file),
         TEST(a_directory_that_leaves_its_top_directory_recalls_without_waiting),
         TEST(a_close_without_a_token_waits_for_the_earlier_renames_of_its_client),
+        cmocka_unit_test(a_key_that_is_the_number_of_another_linked_file_does_not_hang_the_fence),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

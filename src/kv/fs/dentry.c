@@ -181,10 +181,15 @@ static size_t dir_of_prefix(struct op *o, struct bytes prefix, uint8_t to[KEY_BY
     return prefix.len;
 }
 
+/* The same for the directory of a dentry. The row of a file with several names has none: its prefix leads to it. */
+static size_t dir_of(struct op *o, struct bytes dentry, uint8_t to[KEY_BYTES_MAX])
+{
+    return dentry_is_shared(dentry) ? 0 : dir_of_prefix(o, key_parent(dentry), to);
+}
+
 void dentry_find_parent(struct op *o, struct dentry *p, struct dentry_room *room)
 {
-    p->parent = dentry_is_shared(p->key) ? BYTES_EMPTY
-                                         : bytes_of(room->parent, dir_of_prefix(o, key_parent(p->key), room->parent));
+    p->parent = bytes_of(room->parent, dir_of(o, p->key, room->parent));
 }
 
 bool dentry_below(struct op *o, struct bytes dentry, struct bytes dir)
@@ -192,7 +197,7 @@ bool dentry_below(struct op *o, struct bytes dentry, struct bytes dir)
     uint8_t at[KEY_BYTES_MAX];
     if (dentry.len)
         memcpy(at, dentry.data, dentry.len);
-    for (size_t len = dentry.len; len; len = dir_of_prefix(o, key_parent(bytes_of(at, len)), at))
+    for (size_t len = dentry.len; len; len = dir_of(o, bytes_of(at, len), at))
         if (bytes_eq(bytes_of(at, len), dir))
             return true;
     return false;
@@ -206,7 +211,7 @@ size_t dentry_top(struct op *o, struct bytes dentry, uint8_t to[KEY_BYTES_MAX])
         return 0;
     memcpy(to, dentry.data, len);
     for (;;) {
-        size_t up = dir_of_prefix(o, key_parent(bytes_of(to, len)), above);
+        size_t up = dir_of(o, bytes_of(to, len), above);
         if (!up)
             return len;
         memcpy(to, above, up);
