@@ -64,3 +64,12 @@ bool identity_in_group(const struct identity *id, uint32_t gid)
             return true;
     return gid == id->gid;
 }
+
+unsigned identity_granted(const struct identity *id, uint32_t mode, uint32_t uid, uint32_t gid)
+{
+    if (id->uid == uid)
+        return mode >> 6 & 7;
+    if (identity_in_group(id, gid))
+        return mode >> 3 & 7;
+    return (id->groups_unknown ? mode & mode >> 3 : mode) & 7;
+}

@@ -20,6 +20,9 @@ void identity_release(struct identity *id);
 void identity_archive(struct archive *a, struct identity *id);
 
 bool identity_in_group(const struct identity *id, uint32_t gid);
+/* The bits R_OK, W_OK and X_OK that a file's mode grants, without capabilities. A caller with unknown groups gets only
+ * those that both the group and others have. */
+unsigned identity_granted(const struct identity *id, uint32_t mode, uint32_t uid, uint32_t gid);
 static inline bool identity_can(const struct identity *id, unsigned capability)
 {
     return id->capabilities >> capability & 1;

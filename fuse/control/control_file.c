@@ -143,7 +143,7 @@ static struct identity opener_of(fuse_req_t req)
 {
     const struct mount *m = fuse_req_userdata(req);
     const struct fuse_ctx *who = fuse_req_ctx(req);
-    struct identity id = {.uid = who->uid, .gid = who->gid};
+    struct identity id = {.uid = who->uid, .gid = who->gid, .groups_unknown = true};
     if (who->uid != 0 && who->uid != m->uid)
         (void)!identity_of_thread(who->pid, &id);
     return id;

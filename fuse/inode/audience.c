@@ -19,7 +19,7 @@ static void add_guard(struct audience *a, const struct kv_attr *dir, uint32_t ch
 static bool passes_guard(struct reader *guards, const struct identity *user)
 {
     uint32_t mode = read_le32(guards), uid = read_le32(guards), gid = read_le32(guards), child_uid = read_le32(guards);
-    unsigned granted = mode >> (user->uid == uid ? 6 : identity_in_group(user, gid) ? 3 : 0);
+    unsigned granted = identity_granted(user, mode, uid, gid);
     return guards->ok && granted & X_OK && (granted & R_OK || (child_uid != UID_UNKNOWN && user->uid == child_uid));
 }
 

@@ -211,7 +211,7 @@ static bool may_pass(const struct watch_reader *r, const struct watch_guard *dir
 {
     const struct identity *user = &r->user;
     unsigned wanted = dir->watched && r->track.is_dir ? R_OK | X_OK : X_OK;
-    unsigned granted = dir->mode >> (user->uid == dir->uid ? 6 : identity_in_group(user, dir->gid) ? 3 : 0);
+    unsigned granted = identity_granted(user, dir->mode, dir->uid, dir->gid);
     return (granted & wanted) == wanted || passes_all(user);
 }
 
@@ -408,7 +408,9 @@ static struct identity user_of(const struct call *c)
     struct identity user;
     if (!c->m->options->allow_other && c->m->uid == 0) /* Nothing checks modes on root's own mount. */
         return (struct identity){.capabilities = 1u << CAP_DAC_READ_SEARCH};
-    return identity_of_thread(call_thread(c), &user) ? user : (struct identity){.uid = NO_ID, .gid = NO_ID};
+    return identity_of_thread(call_thread(c), &user)
+               ? user
+               : (struct identity){.uid = NO_ID, .gid = NO_ID, .groups_unknown = true};
 }
 
 void watch_reader_open(fuse_req_t req, const struct watch_node *n, const struct fuse_file_info *fi)

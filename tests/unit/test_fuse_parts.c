@@ -23,6 +23,16 @@
 
 /* ---- errlog ---- */
 
+static void a_reader_with_unknown_groups_may_be_in_the_group_that_a_mode_shuts_out(void **state)
+{
+    struct inode root = {.id = INODE_ROOT, .type = KV_DIR, .last = {.type = KV_DIR, .mode = 0705, .uid = 1, .gid = 2}};
+    struct audience a = audience_of(&root, UID_UNKNOWN);
+    assert_true(audience_includes(&a, &(struct identity){.uid = 3, .gid = 3}));
+    assert_false(audience_includes(&a, &(struct identity){.uid = 3, .gid = 2}));
+    assert_false(audience_includes(&a, &(struct identity){.uid = 3, .gid = 3, .groups_unknown = true}));
+    audience_release(&a);
+}
+
 static struct errlog_entry entry(const char *path, const char *sentence)
 {
     return (struct errlog_entry){.time_ns = 1000000000ll * 86400 + 5000000, .op = "write", .path = path, .number = EHOSTDOWN, .sentence = sentence};
@@ -387,6 +397,7 @@ static void room_is_that_of_the_nodes_that_hold_data_by_the_number_of_copies(voi
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_reader_with_unknown_groups_may_be_in_the_group_that_a_mode_shuts_out),
         cmocka_unit_test(room_is_that_of_the_nodes_that_hold_data_by_the_number_of_copies),
         cmocka_unit_test(a_failure_is_one_line_with_its_errno_by_name),
         cmocka_unit_test(the_ring_keeps_the_newest_failures_in_order),
