@@ -10,7 +10,9 @@ const char *doubt_about_line(struct bytes line);
 /* For the bytes that follow a COUNT. `crlf`: the line with the count has ended with CRLF. */
 const char *doubt_about_counted(struct bytes value, bool crlf);
 
-/* Returns true if the last line of `text` is the word commit, and the line before it ends with `ending`. */
+/* Returns true for the word commit, perhaps with blanks and a comment. `line` has no line ending. */
+bool is_commit_line(struct bytes line);
+/* Returns true if the last line of `text` is such a line, and the line before it ends with `ending`. */
 bool ends_with_commit(struct bytes text, uint8_t ending);
 
 #endif

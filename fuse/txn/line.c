@@ -171,8 +171,11 @@ static void parse_condition(struct cursor *c, struct parsed_line *l)
 
 static void parse_value(struct cursor *c, struct parsed_line *l)
 {
+    bool has_joined_equals = at_end(c) ? l->path.len && memchr(l->path.data, '=', l->path.len) : peek(c).data[0] == '=';
     if (accept(c, "="))
         take_word(c, &l->value);
+    else if (has_joined_equals)
+        refuse(c, "the = must be a word of its own, with a space on each side");
     else
         l->value_bytes = take_number(c, "the path is followed by neither = nor a byte count");
 }

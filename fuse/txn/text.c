@@ -3,7 +3,6 @@
 #include "fuse/txn/doubts.h"
 
 #define BYTE_ORDER_MARK "\xef\xbb\xbf"
-#define COMMIT_BYTES_MAX 64u /* A longer line is not compared with `commit` after every piece. */
 
 static_assert(TXN_PAYLOAD_BYTES_MAX + TXN_LINES_MAX * (TXN_LINE_HEAD_BYTES + 2 * (KEY_NUMBER_BYTES + 1)) +
                       TXN_GROUPS_MAX * sizeof(uint32_t) + KEY_BYTES_MAX <=
@@ -18,13 +17,6 @@ static struct bytes bare_line(const struct txn_text *t)
     if (bytes_starts(line, bytes_str(BYTE_ORDER_MARK)))
         line = bytes_from(line, strlen(BYTE_ORDER_MARK));
     return line.len && line.data[line.len - 1] == '\r' ? bytes_first(line, line.len - 1) : line;
-}
-
-static bool line_is_commit(const struct txn_text *t)
-{
-    struct bytes line = bare_line(t);
-    return line.len <= COMMIT_BYTES_MAX && bytes_eq(bytes_take_word(&line, " \t"), bytes_str("commit")) &&
-           !bytes_take_word(&line, " \t").len;
 }
 
 static void next_line(struct txn_text *t)
@@ -43,7 +35,7 @@ static void next_line(struct txn_text *t)
 static const char *doubt_about(const struct txn_text *t)
 {
     struct bytes line = bare_line(t), words = line;
-    if (t->follows_value && bytes_take_word(&words, " \t").len && !line_is_commit(t))
+    if (t->follows_value && bytes_take_word(&words, " \t").len && !is_commit_line(line))
         return "this is the rest of a line of counted bytes: raise the count, or add a newline after them";
     const char *doubt = doubt_about_line(line);
     return doubt || !t->value.len ? doubt
@@ -156,7 +148,7 @@ static enum rgkv_err feed_line(struct txn_text *t, const struct mount_names *nam
         return end_line(t, names, why);
     if (has_cr_endings(t))
         return FAILURE(why, RGKV_INVALID, "the lines end with CR alone; use LF or CRLF");
-    if (t->committed_early || !line_is_commit(t))
+    if (t->committed_early || !is_commit_line(bare_line(t)))
         return RGKV_PENDING;
     t->committed_early = t->n_lines > 0;
     return check_commit(t, why);

@@ -97,6 +97,10 @@ static void a_valid_text_that_looks_like_a_mistake_keeps_its_meaning_and_gets_a_
     expect("put a = 'x'\ncommit\n", "put a: 'x'|line 2: commit:  warning: line 1: the quotation marks are part");
     expect("rm a\nif b = \xe2\x80\x9cx\xe2\x80\x9d\ncommit\n", "warning: line 2: the quotation marks");
     expect("put a = x\\n\ncommit\n", "warning: line 1: the backslash is part of the word");
+    expect("put dir\\a = 1\ncommit\n", "warning: line 1: the backslash is part of the word: a path has slashes");
+    expect("put a\xe2\x80\x8b = 1\ncommit\n", "warning: line 1: an invisible or wide space");
+    expect("put a= 1\n\ncommit\n", "put a=: \"\\n\"|line 3: commit:  warning: line 1: the = is part of the word");
+    expect_no_warning("put day=1/a = YQ==\nput \xff\xc3 = 2\ncommit\n");
     expect("put a = 1;\ncommit\n", "put a: 1;|line 2: commit:  warning: line 1: a semicolon");
     expect("mkdir a\xc2\xa0\ncommit\n", "warning: line 1: a no-break space");
     expect("rm a # b\rrm c\ncommit\n", "warning: line 1: a CR alone");
@@ -118,6 +122,9 @@ static void a_typing_mistake_is_refused_with_its_cause(void **state)
            "; a no-break space is part of a word");
     expect("put a = 'x y'\n", "; the quotation marks are part of the word");
     expect("put a 42\ncommit\n", "7 of the 42 counted bytes, which include the line commit; to store the number");
+    expect("  put a 42\n  commit # done\n", "counted bytes, which include the line commit");
+    expect("put a=1\n", "line 1: the = must be a word of its own");
+    expect("append a =1\n", "line 1: the = must be a word of its own");
     expect_no_warning("put a = \"x\rcommit\"\ncommit\n");
 }
 
@@ -138,6 +145,8 @@ static void the_last_commit_needs_no_line_ending_and_counts_once(void **state)
 {
     expect("rm a\ncommit", "line 1: rm a: \"\"|line 2: commit: ");
     expect("rm a\ncommit\nrm b\ncommit\n", "|line 2: commit: line 3: rm b: \"\"|line 4: commit: ");
+    expect("rm a\ncommit # done", "line 1: rm a: \"\"|line 2: commit: ");
+    expect("rm a\ncommit # one\nrm b\ncommit # two", "|line 2: commit: line 3: rm b: \"\"|line 4: commit: ");
     expect("rm a\ncommi", "line 2: the text ends without the line commit");
 }
 
