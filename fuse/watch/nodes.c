@@ -6,8 +6,8 @@
 #define RETRY_WALK_US (600 * 1000000ull)
 /* The kernel repeats the last lookup, more often if other threads interfere. It may then fail the open without a
  * request, as for a trailing slash. The next walk ends such a retry with its first lookup, that of .ctrl/watch. A retry
- * for that very name can only end by time. */
-#define RETRY_ENTRANCE_US 1000000ull
+ * for that very name can only end by time, and so can one of a thread without a number. */
+#define RETRY_REACHED_US 1000000ull
 
 struct watch_target watch_target_copy(const struct watch_target *t)
 {
@@ -105,26 +105,38 @@ static void retry_remove(struct watch_nodes *t, unsigned i)
     array_remove(t->retries, &t->n_retries, sizeof *t->retries, i);
 }
 
-static struct watch_retry *retry_of(const struct watch_nodes *t, int tid)
+static void retries_expire(struct watch_nodes *t, uint64_t now_us)
+{
+    for (unsigned i = t->n_retries; i-- > 0;)
+        if (t->retries[i].until_us < now_us)
+            retry_remove(t, i);
+}
+
+static bool is_for(const struct watch_retry *r, const char *path)
+{
+    return bytes_eq(buf_bytes(&r->path), bytes_str(path));
+}
+
+static struct watch_retry *retry_of(const struct watch_nodes *t, int tid, const char *path)
 {
     for (unsigned i = 0; i < t->n_retries; i++)
-        if (t->retries[i].tid == tid)
+        if (t->retries[i].tid == tid && (tid || is_for(&t->retries[i], path)))
             return &t->retries[i];
     return NULL;
 }
 
-void watch_retry_end(struct watch_nodes *t, int tid)
+void watch_retry_end(struct watch_nodes *t, int tid, const char *path)
 {
-    const struct watch_retry *r = retry_of(t, tid);
+    const struct watch_retry *r = retry_of(t, tid, path);
     if (r)
         retry_remove(t, (unsigned)(r - t->retries));
 }
 
 void watch_retry_begin(struct watch_nodes *t, int tid, const char *path, uint64_t now_us)
 {
-    for (unsigned i = t->n_retries; i-- > 0;)
-        if (t->retries[i].tid == tid || t->retries[i].until_us < now_us)
-            retry_remove(t, i);
+    retries_expire(t, now_us);
+    if (tid)
+        watch_retry_end(t, tid, path);
     t->retries = array_insert(t->retries, &t->n_retries, sizeof *t->retries, t->n_retries);
     struct watch_retry *r = &t->retries[t->n_retries - 1];
     *r = (struct watch_retry){.tid = tid, .until_us = now_us + RETRY_WALK_US};
@@ -133,16 +145,17 @@ void watch_retry_begin(struct watch_nodes *t, int tid, const char *path, uint64_
 
 bool watch_retry_wants_file(struct watch_nodes *t, int tid, const char *path, uint64_t now_us)
 {
-    struct watch_retry *r = retry_of(t, tid);
+    retries_expire(t, now_us);
+    struct watch_retry *r = retry_of(t, tid, path);
     if (!r)
         return false;
-    bool same = bytes_eq(buf_bytes(&r->path), bytes_str(path));
-    if (r->until_us < now_us || (r->reached && !same)) {
-        watch_retry_end(t, tid);
+    bool same = is_for(r, path);
+    if (r->reached && !same) {
+        watch_retry_end(t, tid, path);
         return false;
     }
-    if (same && !r->reached && !*path)
-        r->until_us = now_us + RETRY_ENTRANCE_US;
+    if (same && !r->reached && (!*path || !tid))
+        r->until_us = now_us + RETRY_REACHED_US;
     r->reached = same;
     return same;
 }

@@ -7,7 +7,9 @@
  *     lookup a ─▶ directory    opendir without O_DIRECTORY ─▶ ESTALE, and the thread gets a `retry`
  *     lookup a ─▶ file         open                           the kernel repeats the walk by itself
  *
- * The kernel keeps no name of this tree, so each thread gets its own answers. */
+ * The kernel keeps no name of this tree, so each thread gets its own answers. All threads outside the mount's pid
+ * namespace have the number 0. Their retries are told apart by the path, and a walk to or through that very path cannot
+ * be told from the second one. */
 #ifndef RGKV_FUSE_WATCH_NODES_H
 #define RGKV_FUSE_WATCH_NODES_H
 
@@ -65,6 +67,6 @@ void watch_node_forget(struct watch_nodes *t, struct watch_node *n, uint64_t loo
 void watch_retry_begin(struct watch_nodes *t, int tid, const char *path, uint64_t now_us);
 /* Call it for each lookup. True: the thread wants the file of this path. */
 bool watch_retry_wants_file(struct watch_nodes *t, int tid, const char *path, uint64_t now_us);
-void watch_retry_end(struct watch_nodes *t, int tid);
+void watch_retry_end(struct watch_nodes *t, int tid, const char *path);
 
 #endif

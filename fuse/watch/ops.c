@@ -24,7 +24,7 @@ static void open_file(fuse_req_t req, fuse_ino_t id, struct fuse_file_info *fi)
     const struct watch_node *n = watch_node_of(req, id);
     if (!n)
         return;
-    watch_retry_end(watch_nodes_of(fuse_req_userdata(req)), fuse_req_ctx(req)->pid);
+    watch_retry_end(watch_nodes_of(fuse_req_userdata(req)), fuse_req_ctx(req)->pid, n->path);
     if ((fi->flags & O_ACCMODE) != O_RDONLY || fi->flags & O_TRUNC)
         fuse_reply_err(req, EPERM);
     else

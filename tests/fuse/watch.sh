@@ -42,6 +42,22 @@ mount_start none ctrl=none || exit 1
 check_errno ENOENT "ctrl=none has no watches" cat "$work/none/.ctrl/watch/apps"
 check "and the command says why" grep -q "ctrl=none" <("$rgkvfs" watch "$work/none/apps" 2>&1)
 
+# ---- programs outside the mount's pid namespace ----
+
+mkdir "$work/contained"
+unshare --pid --fork --kill-child "$rgkvfs" "$controllers" "$work/contained" -f &
+container=$!
+echo $container >>"$work/pids"
+wait_until 30 test -e "$work/contained/.ctrl/version"
+open_often() { for _ in $(seq 20); do : <"$work/contained/.ctrl/watch/apps/$1"; done; }
+mkdir "$m"/apps/own{1..6}
+check_same "they open the watches of different directories at once" \
+    "$(for i in {1..6}; do open_often "own$i" & done 2>&1)" ""
+check_same "a finished open leaves the path through its directory free" \
+    "$({ : <"$work/contained/.ctrl/watch/apps" && open_often own1; } 2>&1)" ""
+umount "$work/contained"
+wait $container
+
 # ---- the mode of the cluster's root ----
 
 setpriv --reuid 4444 --regid 4444 --clear-groups cat "$work/b/.ctrl/watch/@" >"$work/user" &
