@@ -8,6 +8,7 @@
 #include "fuse/inotify/inotify.h"
 #include "fuse/kernel/timeouts.h"
 #include "fuse/lock/driver.h"
+#include "fuse/open/close_notice.h"
 #include "fuse/watch/nodes.h"
 
 static uint32_t opcode_of(struct bytes request) { return ((const struct fuse_in_header *)request.data)->opcode; }
@@ -39,7 +40,7 @@ bool quiet_needs_requests(const struct mount *m)
 bool quiet_is_reached(const struct mount *m, struct buf *why)
 {
     const struct call *c = m->calls;
-    while (c && (can_be_repeated(c) || c->droppable))
+    while (c && (can_be_repeated(c) || c->droppable || close_notice_is(c)))
         c = c->next;
     bool quiet = !c && !quiet_needs_requests(m) && locker_can_save(m->locker);
     if (c && why) {

@@ -114,6 +114,7 @@ static void space_archive(struct archive *a, struct space *s)
 
 void state_parts_archive(struct archive *a, struct mount *m)
 {
+    close_notices_archive(a, 17, m);
     ARCHIVE_PART(a, 1, locker_archive, m->locker);
     ARCHIVE_PART(a, 2, timeouts_archive, m);
     ARCHIVE_PART(a, 3, root_archive, m->root);

@@ -26,6 +26,9 @@ struct inode *node_reference_archive(struct archive *a, unsigned tag, struct mou
 /* snapshots.c */
 void snapshots_archive(struct archive *a, struct mount *m);
 
+/* close_notices.c. Loading submits them again, and must precede the mount's other changes. */
+void close_notices_archive(struct archive *a, unsigned tag, struct mount *m);
+
 /* watches.c */
 void watch_nodes_archive(struct archive *a, struct mount *m);
 

@@ -5,11 +5,6 @@
 #define WATCHED_PATIENCE_US (3600ull * 1000000u) /* A watch outlasts an outage, so its events have to. */
 #define UNWATCHED_PATIENCE_US 5000000u           /* A notice that is hardly needed does not hold up an unmount. */
 
-struct notice_call {
-    struct call call;
-    bool watched;
-};
-
 uint32_t close_notice_flag(const struct call *c) { return call_format(c) >= FORMAT_RECOVERY ? KV_UNCLOSED : 0; }
 
 uint32_t close_notice_commit_flag(struct close_notice *n, const struct call *c, bool is_last)
@@ -39,24 +34,33 @@ static bool is_unwatched(const struct close_notice *n, const struct mount *m, co
 
 static void sent(struct call *c, const struct client_effect *e)
 {
-    if (e->err && e->err != RGKV_NOT_FOUND && ((struct notice_call *)c)->watched)
+    if (e->err && e->err != RGKV_NOT_FOUND && ((struct close_notice_call *)c)->watched)
         call_record(c, rgkv_err_errno(e->err), "watchers on other mounts may get no event for the close of this file");
     c->m->background--;
     call_end(c);
 }
 
 /* The request changes no file, so it needs no fence. The close may have ended the lock that a fence would name. */
-void close_notice_send(const struct close_notice *n, struct mount *m, struct inode *file)
+struct close_notice_call *close_notice_submit(struct mount *m, struct inode *file, bool watched, uint64_t since_us)
 {
     struct kv_request q = {.op = KV_SETATTR, .flags = KV_CLOSED};
     struct key room;
-    if (!n->closed || !n->due || m->stopping || file->orphan || is_unwatched(n, m, file) ||
-        tree_address(file, FORMAT_RECOVERY, &room, &q))
-        return;
-    struct notice_call *c = call_begin(m, NULL, "release", sizeof *c);
-    c->watched = !n->unwatched_us;
-    c->call.patience_us = c->watched ? WATCHED_PATIENCE_US : UNWATCHED_PATIENCE_US;
+    if (file->orphan || tree_address(file, FORMAT_RECOVERY, &room, &q))
+        return NULL;
+    struct close_notice_call *c = call_begin(m, NULL, "release", sizeof *c);
+    c->watched = watched;
+    c->call.since_us = since_us;
+    c->call.patience_us = watched ? WATCHED_PATIENCE_US : UNWATCHED_PATIENCE_US;
     call_node(&c->call, file);
     m->background++;
     call_ask_any(&c->call, &(struct client_request){.kind = CLIENT_KV, .kv = &q}, sent);
+    return c;
 }
+
+void close_notice_send(const struct close_notice *n, struct mount *m, struct inode *file)
+{
+    if (n->closed && n->due && !m->stopping && !is_unwatched(n, m, file))
+        close_notice_submit(m, file, !n->unwatched_us, mount_now_us(m));
+}
+
+bool close_notice_is(const struct call *c) { return c->done == sent; }

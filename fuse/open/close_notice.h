@@ -26,4 +26,13 @@ void close_notice_stored(struct close_notice *n, const struct call *c, const str
 /* Call it when the handle is freed. It sends the notice if one is needed. */
 void close_notice_send(const struct close_notice *n, struct mount *m, struct inode *file);
 
+/* A notice that waits for the cluster. */
+struct close_notice_call {
+    struct call call;
+    bool watched; /* The shard may have a watch, so the notice outlasts an outage. */
+};
+/* The notice's patience counts from `since_us`. NULL: the file is gone. */
+struct close_notice_call *close_notice_submit(struct mount *m, struct inode *file, bool watched, uint64_t since_us);
+bool close_notice_is(const struct call *c); /* True: it is a close_notice_call. */
+
 #endif

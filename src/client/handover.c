@@ -65,7 +65,7 @@ static void view_load(struct archive *a, struct client *c)
 
 /* ---- sessions and routes ---- */
 
-/* The successor's first request has a floor above all of these numbers, so a late copy is refused (P12). */
+/* The successor's floor passes all of these numbers that it does not resume, so a late copy is refused (P12). */
 static void session_archive(struct archive *a, struct client *c, uint32_t shard)
 {
     ARCHIVE_NUMBER(a, 1, shard);
@@ -97,6 +97,33 @@ static void route_load(struct archive *a, struct client *c)
     g->asked_us = asked_us;
     if (leader[0])
         (void)group_hint(c, g, NULL, leader);
+}
+
+/* ---- changes in flight ---- */
+
+static struct request *request_of(const struct client *c, uint64_t id)
+{
+    struct request *r;
+    HASH_FIND(hh, c->requests, &id, sizeof id, r);
+    ASSERT(r);
+    return r;
+}
+
+bool client_change_was_sent(const struct client *c, uint64_t id) { return request_of(c, id)->born; }
+
+void client_change_archive(struct archive *a, struct client *c, uint64_t id)
+{
+    struct request *r = request_of(c, id);
+    uint64_t shard = archive_number(a, 1, r->kv.shard), seq = archive_number(a, 2, r->kv.seq);
+    uint64_t born_us = archive_number(a, 3, r->kv.born_us);
+    bool redirected = archive_number(a, 4, (r->kv.flags & KV_NAME_REDIRECTED) != 0);
+    if (!archive_is_loading(a) || !archive_check(a, shard < c->view.nshards, "a saved change has no shard") ||
+        r->state == REQUEST_DONE)
+        return;
+    r->kv.shard = (uint32_t)shard;
+    r->kv.born_us = born_us;
+    r->kv.flags = (r->kv.flags & ~(uint32_t)KV_NAME_REDIRECTED) | (redirected ? KV_NAME_REDIRECTED : 0);
+    session_resume(c, r, seq);
 }
 
 /* ---- the client ---- */

@@ -175,6 +175,22 @@ void session_contact_ended(struct client *c, struct request *contact)
     request_free(contact);
 }
 
+static int compare_sequences(const struct request *a, const struct request *b)
+{
+    return (a->kv.seq > b->kv.seq) - (a->kv.seq < b->kv.seq);
+}
+
+void session_resume(struct client *c, struct request *r, uint64_t seq)
+{
+    session_leave(c, r);
+    r->session = session_of(c, r->kv.shard);
+    r->kv.seq = seq;
+    r->numbered = r->born = true;
+    r->lost = true; /* The predecessor's copies may still be applied. */
+    DL_INSERT_INORDER2(r->session->active, r, compare_sequences, older, newer);
+    request_ready(c, r);
+}
+
 void session_renew(struct client *c, struct request *r)
 {
     ASSERT(request_surely_not_done(r));

@@ -372,6 +372,16 @@ void net_client_archive(struct archive *a, struct net_client *c)
     c->id = client_id(c->engine);
 }
 
+bool net_client_change_was_sent(const struct net_client *c, uint64_t id)
+{
+    return client_change_was_sent(c->engine, id);
+}
+
+void net_client_change_archive(struct archive *a, struct net_client *c, uint64_t id)
+{
+    client_change_archive(a, c->engine, id);
+}
+
 /* ---- the end ---- */
 
 static void on_gone(uv_handle_t *handle)

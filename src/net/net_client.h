@@ -60,5 +60,8 @@ const struct client *net_client_engine(const struct net_client *c);
 const char *net_client_name(struct net_client *c, const char *addr);
 /* client_archive (client/handover.h), before the loop has run. Loading fails if a key file that was in use is gone. */
 void net_client_archive(struct archive *a, struct net_client *c);
+/* client_change_was_sent and client_change_archive (client/handover.h), for an id of net_client_submit. */
+bool net_client_change_was_sent(const struct net_client *c, uint64_t id);
+void net_client_change_archive(struct archive *a, struct net_client *c, uint64_t id);
 
 #endif

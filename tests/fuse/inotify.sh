@@ -332,6 +332,31 @@ for writer in auto:SIGKILL close:SIGTERM; do
     check "closes on a mount with commit=$name" \
         cases "$work/$name" "$work/b" "$(mount_pid "$name")" "${writer#*:}" <"$work/closes.py"
 done
+
+check "closes in an outage" cases "$m" "$work/b" "${node_pid[1]}" <<'PY'
+from inotify_help import *
+import resource, signal, subprocess
+
+# The stopped node gets the reports of both programs afterwards. The long form overfills a session's window.
+@case
+def an_upgrade_is_not_held_up_and_each_close_is_reported_once(a, b):
+    w, node, names = Watcher().watch(b), int(sys.argv[3]), [f"f{i}" for i in range(1100 if FULL else 50)]
+    resource.setrlimit(resource.RLIMIT_NOFILE, (2048, 2048))
+    fds = [os.open(f"{a}/{name}", os.O_WRONLY | os.O_CREAT) for name in names]
+    for fd in fds: os.write(fd, b"x")
+    w.so_far(a)
+    inflight = os.open(f"{top_a}/.ctrl/mount/inflight", os.O_RDONLY)
+    os.kill(node, signal.SIGSTOP)
+    try:
+        for fd in fds: os.close(fd)
+        wait_until(20, lambda: os.pread(inflight, 1 << 20, 0).count(b"op=release") == len(fds), "the reports wait")
+        for _ in range(2):
+            subprocess.run([os.environ["rgkvfs"], "upgrade", top_a], check=True, stdout=subprocess.DEVNULL)
+    finally:
+        os.kill(node, signal.SIGCONT)
+    equal(sorted(w.so_far(a)), sorted(f"CLOSE_WRITE {name}" for name in names))
+    assert b" release " not in read(f"{top_a}/.ctrl/error")
+PY
 mount_stop b
 
 cat >"$work/faults.py" <<'PY'

@@ -383,6 +383,49 @@ static void a_successor_continues_the_sequence_without_the_controllers(void **st
     fake_free(f);
 }
 
+/* The successor submits the newer change first, and the floor must not pass the older one. */
+static void a_successor_resumes_changes_under_their_numbers(void **state)
+{
+    struct fake *f = fake_connected();
+    struct archive_pass saved, loaded;
+    struct archive a;
+    fake_know_shard(f, 0);
+    uint64_t older = fake_append(f, 0, "x", 0), newer = fake_append(f, 0, "x", 0);
+    struct kv_request before = fake_last(f)->m.kv_request.request;
+    struct buf key = {0};
+    buf_put(&key, before.key);
+    struct kv_request again = {.op = KV_APPEND, .key = buf_bytes(&key), .data = bytes_str("x")};
+    assert_true(client_change_was_sent(f->c, older));
+    archive_save(&saved, &a);
+    ARCHIVE_PART(&a, 1, client_archive, f->c);
+    ARCHIVE_PART(&a, 2, client_change_archive, f->c, newer);
+    ARCHIVE_PART(&a, 2, client_change_archive, f->c, older);
+    client_free(f->c);
+    f->c = client_new(&(struct client_options){.client = 1, .now_us = f->now, .n_controllers = 1, .controllers = {"c:1"}});
+    archive_load(&loaded, buf_bytes(&saved.out), &a);
+    ARCHIVE_PART(&a, 1, client_archive, f->c);
+    while (archive_has(&a, 2)) {
+        uint64_t id = client_submit(f->c, &(struct client_request){.kind = CLIENT_KV, .kv = &again}, f->now);
+        ARCHIVE_PART(&a, 2, client_change_archive, f->c, id);
+    }
+    assert_string_equal(loaded.failure, "");
+    f->answers_polls = false;
+    fake_forget(f);
+    fake_append(f, 0, "next", 0);
+    fake_reply(f, &f->sent[0], RGKV_OK, NULL);
+    assert_int_equal(f->n_sent, 3);
+    assert_int_equal(request(f, 0)->seq, before.seq);
+    assert_int_equal(request(f, 0)->born_us, before.born_us);
+    assert_int_equal(request(f, 1)->seq, before.seq - 1);
+    assert_true(request(f, 2)->seq > before.seq);
+    for (unsigned i = 0; i < 3; i++)
+        assert_int_equal(request(f, i)->floor, before.seq - 1);
+    buf_release(&key);
+    archive_pass_release(&saved);
+    archive_pass_release(&loaded);
+    fake_free(f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -390,6 +433,7 @@ int main(void)
         cmocka_unit_test(a_read_needs_no_contact_and_has_no_sequence),
         cmocka_unit_test(each_shard_has_its_own_sequence),
         cmocka_unit_test(a_successor_continues_the_sequence_without_the_controllers),
+        cmocka_unit_test(a_successor_resumes_changes_under_their_numbers),
         cmocka_unit_test(the_floor_is_the_oldest_unanswered_and_moves_when_that_is_answered),
         cmocka_unit_test(B10_a_retry_keeps_sequence_and_birth_though_the_shards_time_has_moved_on),
         cmocka_unit_test(B10_the_reply_to_an_older_copy_answers_the_request_and_the_next_one_is_dropped),
