@@ -299,7 +299,8 @@ static void fill_numbers(struct arbitrary *a, const struct known_file *f, struct
     q->upload = a->upload;
     q->upload.id = mostly(a, q->upload.id);
     q->key2_hint = (struct kv_shard_hint){one_in(a, 4), below(a, ARBITRARY_SHARDS + 1)};
-    q->within = one_in(a, 10) ? ANY(a, a->files).attr.ino : 0;
+    const struct kv_attr *top = &ANY(a, a->files).attr;
+    q->within = one_in(a, 5) && (top->type == KV_DIR || a->forges) ? top->ino : 0;
     q->fs_snapshot = one_in(a, 8) ? a->snapshot - below(a, 2) : 0;
     q->set = one_in(a, 4) ? (uint32_t)below(a, KV_SET_ALL + 1) : 0;
     q->mode = one_in(a, 4) ? (uint32_t)below(a, 010000) : 0777;

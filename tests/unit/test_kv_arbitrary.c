@@ -3,6 +3,7 @@
  * memory. The other has another hash secret and is opened again and again, so it knows only what the rows say.
  *
  * SEED=N runs one seed, and prints its requests. */
+#include <signal.h>
 #include <unistd.h>
 
 #include "base/secret_hash.h"
@@ -38,6 +39,15 @@ static struct rig *use(struct world *w, struct rig *r)
     return r;
 }
 
+static void print_lines(struct bytes txn)
+{
+    struct txn t;
+    struct txn_line l;
+    for (bool valid = txn_parse(txn, &t); valid && txn_next(&t.lines, &l);)
+        print_message("  verb %u, shard %u: %.*s %.*s\n", l.verb, l.shard, (int)l.key.len, (const char *)l.key.data,
+                      (int)l.key2.len, (const char *)l.key2.data);
+}
+
 static void print_request(const struct kv_request *q)
 {
     if (getenv("SEED"))
@@ -45,6 +55,8 @@ static void print_request(const struct kv_request *q)
                       q->flags, (unsigned long long)q->ino, (unsigned long long)(q->new_ino | q->target.ino),
                       (unsigned long long)q->within, (int)q->key.len, q->key.len ? (const char *)q->key.data : "",
                       (int)q->key2.len, q->key2.len ? (const char *)q->key2.data : "");
+    if (getenv("SEED") && q->op == KV_TXN)
+        print_lines(q->data);
 }
 
 static void assert_same_reply(const struct kv_reply *a, const struct kv_reply *b)
@@ -81,7 +93,12 @@ static const struct kv_reply *apply(struct world *w, struct kv_command c)
     apply_at(w, w->restarted, &c);
     apply_at(w, w->steady, &c);
     assert_same_reply(&w->steady->last.reply, &w->restarted->last.reply);
-    failures_after_check += kv_txn_failures(w->steady->kv)->count - failures;
+    failures = kv_txn_failures(w->steady->kv)->count - failures;
+    failures_after_check += failures;
+    if (failures && kv_format(w->steady->kv) >= FORMAT_RECOVERY && !w->requests.forges) {
+        const struct txn_result *last = &kv_txn_failures(w->steady->kv)->last.result;
+        fail_msg("line %u has failed after its check: %s", last->line, rgkv_err_name(last->err));
+    }
     if (c.kind == KV_REQUEST && !w->steady->last.duplicate)
         learn(w, &c.request, &w->steady->last.reply);
     blob_unref(entry);
@@ -110,7 +127,8 @@ static void send_request(struct world *w)
     print_request(&q);
     read_at(w, w->restarted, &q);
     read_at(w, w->steady, &q);
-    if (q.op != KV_TIME) /* Its key is not checked, so a shard may or may not know that it has no redirects. */
+    /* These reads may fail in two ways, by whether the shard knows that it has no redirects. */
+    if (q.op != KV_TIME && (!(q.flags & KV_IF_INO) || kv_by_number(&q)))
         assert_same_reply(&w->steady->reply, &w->restarted->reply);
     learn(w, &q, &w->steady->reply);
 }
@@ -262,6 +280,9 @@ static void print_seed(void)
         print_error("repeat it with SEED=%u\n", seed);
 }
 
+/* cmocka takes this signal for a failure of the test, and the teardown names the seed. */
+static void on_hang(int number) { (void)raise(SIGILL); }
+
 static int teardown(void **state)
 {
     print_seed();
@@ -271,7 +292,6 @@ static int teardown(void **state)
 static void every_change_succeeds_at_times_and_no_line_fails_after_its_check(void **state)
 {
     run_seeds(FORMAT_NEWEST, FORMAT_NEWEST, false);
-    assert_int_equal(failures_after_check, 0);
     for (unsigned op = KV_PUT; op <= KV_WRITE_LAST && !getenv("SEED"); op++)
         if (!succeeded[op])
             fail_msg("operation %u has never succeeded", op);
@@ -286,7 +306,6 @@ static void lines_that_fail_after_the_check_of_0_8_0_stop_no_replica(void **stat
 static void requests_on_the_rows_of_the_first_format_stop_no_replica(void **state)
 {
     run_seeds(FORMAT_FIRST, FORMAT_NEWEST, false);
-    assert_int_equal(failures_after_check, 0);
 }
 
 static void forged_steps_and_reused_numbers_stop_no_replica(void **state)
@@ -303,5 +322,6 @@ int main(void)
         cmocka_unit_test_teardown(forged_steps_and_reused_numbers_stop_no_replica, teardown),
     };
     base_fail_hook = print_seed;
+    (void)signal(SIGALRM, on_hang);
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -407,6 +407,27 @@ static void a_rename_that_outlives_its_session_leaves_a_sound_one(void **state)
     }
 }
 
+static void a_restart_does_not_change_what_becomes_of_an_append_to_a_moved_file(void **state)
+{
+    enum rgkv_err results[2];
+    for (unsigned restarts = 0; restarts < 2; restarts++) {
+        struct rig *r = rig_with_names();
+        make(r, B, "b");
+        assert_int_equal(renamed(r, B, A, 0), RGKV_OK);
+        assert_int_equal(renamed(r, A, C, 0), RGKV_OK); /* The shard of A has had a redirect. */
+        assert_int_equal(write_to(r, A, "a"), RGKV_OK);
+        struct kv_request q = ask(KV_APPEND, A);
+        q.flags = KV_IF_INO | KV_HERE;
+        q.ino = r->last.reply.attr.ino;
+        assert_int_equal(renamed(r, A, D, 0), RGKV_OK);
+        if (restarts)
+            rig_reopen(r);
+        results[restarts] = rig_do(r, q);
+        rig_free(r);
+    }
+    assert_int_equal(results[0], results[1]);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -423,6 +444,7 @@ int main(void)
         cmocka_unit_test(the_names_of_directories_that_were_given_up_can_be_used_again),
         cmocka_unit_test(renames_at_random_with_late_and_lost_messages_lose_nothing),
         cmocka_unit_test(a_rename_that_outlives_its_session_leaves_a_sound_one),
+        cmocka_unit_test(a_restart_does_not_change_what_becomes_of_an_append_to_a_moved_file),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

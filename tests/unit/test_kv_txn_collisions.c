@@ -102,6 +102,24 @@ static void both_files_are_reserved_under_all_their_names(void **state)
     assert_int_equal(write_to(r, in(B, "link"), "changed"), RGKV_MOVING);
 }
 
+/* The first line removes all that the request may see, which the check of the second one does not expect. */
+static void a_participant_says_no_to_a_line_that_fails_after_its_check(void **state)
+{
+    struct buf txn = {0}, data = {0};
+    add(s, TXN_REMOVE, in(B, "f"), "");
+    add(s, TXN_PUT, in(B, "f"), "new");
+    txn_caller_put(&txn, &s->caller);
+    buf_put(&txn, buf_bytes(&s->lines));
+    struct txn_step prepare = {TXN_PREPARE, {.number = 1}, .txn = buf_bytes(&txn)};
+    struct kv_request q = txn_step_request(s->request.shard, &prepare, &data);
+    q.within = ino_of(r, in(B, "f"));
+    assert_int_equal(between(r, q), RGKV_NOT_FOUND);
+    assert_int_equal(txn_result_of(&r->last.reply).line, 2);
+    assert_holds(r, in(B, "f"), "old");
+    buf_release(&txn);
+    buf_release(&data);
+}
+
 static void an_old_group_refuses_what_0_8_0_refuses(void **state)
 {
     add(s, TXN_PUT, in(A, ONE), "1");
@@ -192,6 +210,7 @@ int main(void)
         TEST(a_removal_opens_no_other_file_to_a_stranger),
         TEST(both_names_may_change_also_in_a_new_directory),
         TEST(both_files_are_reserved_under_all_their_names),
+        TEST(a_participant_says_no_to_a_line_that_fails_after_its_check),
         TEST_0_8_0(an_old_group_refuses_what_0_8_0_refuses),
         TEST_0_8_0(a_line_that_fails_after_its_check_undoes_the_earlier_ones),
         TEST_0_8_0(such_a_line_of_the_coordinator_aborts_all_shards),

@@ -62,13 +62,20 @@ static void redirect_write(struct op *o, struct bytes name, const struct redirec
 
 static bool is_path(struct bytes key) { return key.len && key.data[0] != '/'; }
 
+/* `has_redirects` stays set after the last redirect has gone, until the next start. So it differs between replicas, and
+ * must not decide whether a change notices that its file has moved. */
+static bool must_look_for_file(const struct op *o)
+{
+    return o->k->format >= FORMAT_RECOVERY && o->q->flags & KV_IF_INO && !op_by_number(o) && !kv_op_reads(o->q->op);
+}
+
 enum rgkv_err redirect_check(struct op *o, struct bytes key)
 {
     struct redirect p = {.number = 1};
     bool plain = !o->k->shards[o->q->shard].has_redirects && !(o->q->flags & KV_NAME_REDIRECTED); /* The common case. */
     if (o->q->within)
         return confine_route(o);
-    if (plain || !is_path(key) || (o->q->flags & KV_IF_INO && index_has(o, o->q->ino)))
+    if ((plain && !must_look_for_file(o)) || !is_path(key) || (o->q->flags & KV_IF_INO && index_has(o, o->q->ino)))
         return RGKV_OK;
     if (o->moved.known) /* The history of the file is still here. */
         return op_by_number(o) ? RGKV_OK : op_redirect_if_moved(o, RGKV_NOT_FOUND);

@@ -80,8 +80,8 @@ const struct kv_txn *kv_txn_at(const struct kv *k, unsigned i);
  * from `t`, and its data replaces the contents of `out`. */
 struct kv_request kv_txn_step_for(const struct kv *k, const struct kv_txn *t, uint32_t participant, struct buf *out);
 
-/* A line that has passed its check, and then failed. That takes a bug, or names with equal hashes in a group without
- * FORMAT_RECOVERY. */
+/* A line that has passed its check, and then failed. That takes a bug, names with equal hashes in a group without
+ * FORMAT_RECOVERY, or a `within` that is a file which an earlier line removes. */
 struct txn_failure {
     uint32_t shard;
     struct txn_result result;
