@@ -290,6 +290,8 @@ static void fill_numbers(struct arbitrary *a, const struct known_file *f, struct
     q->ino = mostly(a, f->attr.ino);
     q->version = mostly(a, f->attr.version);
     q->new_ino = a->forges && one_in(a, 2) ? any_number(a) : a->fresh_ino;
+    if (!q->new_ino && !a->forges)
+        q->flags &= ~(uint32_t)KV_AS_INO;
     q->new_size = any_number(a);
     q->n_numbers = mostly(a, 1);
     q->offset = mostly(a, 0);
