@@ -12,6 +12,7 @@
 #include "net/addr.h"
 #include "node/recovery.h"
 #include "rgkvd/datadir.h"
+#include "rgkvd/machines.h"
 #include "store/smallfile.h"
 
 #define ANSWER_MS 1000
@@ -101,18 +102,42 @@ static void print_consequences(const struct options *o, const struct manifest *m
                     "later, use that one. If a lost machine comes back after all, the data on its disk is refused.\n");
 }
 
-static void warn_of_old_format(const struct manifest *m, struct buf *out)
+/* ---- the format ---- */
+
+static void warn_of_old_format(const struct manifest *m, const struct machines *others, struct buf *out)
 {
     buf_printf(out, "WARNING: the cluster has not been upgraded to release 0.9.0, and this node knows other machines:");
     for (unsigned i = 1; i < m->n_epochs; i++)
         if (m->epochs[i].boot)
             buf_printf(out, " %s", m->epochs[i].addr);
+    for (unsigned i = 0; i < others->n; i++)
+        buf_printf(out, " %s", others->addrs[i]);
     buf_printf(out, "\nSo the recovery changes only the members. If this node has missed changes, later ones can go "
-                    "wrong: see\n\"Before the upgrade to 0.9.0\" in rgkv-recovery(7). If those machines are gone too, "
-                    "add them to --lost.\n");
+                    "wrong: see\n\"Before the upgrade to 0.9.0\" in rgkv-recovery(7). Better, install 0.9.0 on those "
+                    "machines, and add --upgraded.\nIf they are gone too, add them to --lost.\n");
+}
+
+/* A node of an older release stops when it meets the new format. */
+static void choose_format(const struct options *o, struct manifest *m, const struct machines *others, struct buf *out)
+{
+    if (o->upgraded)
+        m->format = MAX(m->format, (uint32_t)FORMAT_RECOVERY);
+    else if (others->n || !recovery_choose_format(m))
+        warn_of_old_format(m, others, out);
 }
 
 /* ---- changing the manifest ---- */
+
+/* The other machines share no group with this node, so the manifest has nothing to record about them. */
+static enum rgkv_err give_up(const struct options *o, struct manifest *m, struct machines *others, struct buf *why)
+{
+    char lost[MEMBERS_MAX][ADDR_BYTES_MAX];
+    unsigned n = 0;
+    for (unsigned i = 0; i < o->n_lost; i++)
+        if (!machines_remove(others, o->lost[i]))
+            memcpy(lost[n++], o->lost[i], ADDR_BYTES_MAX);
+    return node_give_up(m, lost, n, why);
+}
 
 /* Root runs this command, but the service's user must be able to read the file. */
 static bool chown_like_dir(const char *dir, const char *path)
@@ -143,8 +168,7 @@ enum rgkv_err lost_note(struct vfs *v, const struct options *o, struct buf *out,
         return FAILURE(why, RGKV_NOT_FOUND, "there is no directory %s: give the node's data directory with --data",
                        o->data);
     struct manifest *m = mem_zalloc(sizeof(*m));
-    char lost[MEMBERS_MAX][ADDR_BYTES_MAX];
-    memcpy(lost, o->lost, sizeof(lost));
+    struct machines others = {0};
     enum rgkv_err err = datadir_open(v, o->data, m, why);
     if (!err && !m->n_epochs) {
         buf_printf(why, "%s",
@@ -154,16 +178,19 @@ enum rgkv_err lost_note(struct vfs *v, const struct options *o, struct buf *out,
     }
     if (!err)
         err = check_gone(o, why);
+    if (!err && m->format < FORMAT_RECOVERY)
+        err = machines_find(v, o->data, m, &others, why);
     if (!err)
-        err = node_give_up(m, lost, o->n_lost, why);
+        err = give_up(o, m, &others, why);
     if (!err)
         print_consequences(o, m, out);
-    if (!err && !recovery_choose_format(m))
-        warn_of_old_format(m, out);
+    if (!err)
+        choose_format(o, m, &others, out);
     if (!err && o->yes)
         err = save(v, o->data, m, why);
     if (!err)
         buf_printf(out, o->yes ? "Noted. Start the node now.\n" : "Nothing was changed. To do it, add --yes.\n");
+    machines_release(&others);
     mem_free(m);
     return err;
 }

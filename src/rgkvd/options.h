@@ -18,6 +18,7 @@ struct options {
     unsigned n_lost;            /* of OPTIONS_LOST */
     char lost[MEMBERS_MAX][ADDR_BYTES_MAX];
     bool yes;
+    bool upgraded;              /* Of OPTIONS_LOST: all machines that are left know FORMAT_RECOVERY. */
     uint32_t nshards;
     int64_t snapshot_bytes;     /* -1: never */
     uint64_t memory_bytes;

@@ -2,12 +2,30 @@
  * members, because they may run an older release. */
 #include "ctrl/plan/plan_state.h"
 
+/* A group that has begun a recovery has FORMAT_RECOVERY already, and its shards wait until the cluster has it too. */
+static bool is_given_up(const struct plan_round *r, uint64_t node)
+{
+    for (unsigned i = 0; r->v->format < FORMAT_RECOVERY && i < r->v->n_groups; i++) {
+        const struct ctrl_group *g = &r->v->groups[i];
+        const struct plan_leader *l = &r->groups[i].leader;
+        if (!l->replica || !plan_replica_metric(l->node, l->replica, CTRL_METRIC_RECOVERED))
+            continue;
+        for (const struct ctrl_member *m = g->members; m < g->members + g->n; m++) {
+            const struct ctrl_report_member *reported = plan_member(l, m->id);
+            if (m->node == node && (!reported || !reported->voter))
+                return true;
+        }
+    }
+    return false;
+}
+
 static bool all_members_answer(const struct plan_round *r)
 {
     struct ctrl_group g;
     for (unsigned i = 0; ctrl_view_group_at(r->v, i, &g); i++)
         for (unsigned k = 0; k < g.n; k++)
-            if (g.members[k].node && !plan_node_fresh(r->p, g.members[k].node, r->now_us))
+            if (g.members[k].node && !plan_node_fresh(r->p, g.members[k].node, r->now_us) &&
+                !is_given_up(r, g.members[k].node))
                 return false;
     return true;
 }
