@@ -38,11 +38,40 @@ static bool may_have_shards(const struct ctrl_view *v, const struct ctrl_group *
     return g->in_config && g->founded;
 }
 
+/* A replica that is not open yet is reported without metrics. */
+static bool is_running(const struct plan_node *n, const struct ctrl_report_replica *r)
+{
+    for (unsigned i = 0; i < n->report.n_metrics; i++)
+        if (n->report.metrics[i].id == CTRL_METRIC_TERM && n->report.metrics[i].scope == r - n->report.replicas + 1)
+            return true;
+    return false;
+}
+
+/* After the recovery a node makes an empty replica for each member that the controller still lists. */
+static bool may_have_data(const struct plan_node *n, const struct ctrl_group *g, const struct ctrl_member *m)
+{
+    const struct ctrl_report_replica *r = plan_replica(n, g->gid, g->incarnation, m->id);
+    return r && (r->term || r->applied || !is_running(n, r));
+}
+
+bool plan_recovery_is_dissolved(const struct ctrl_plan *p, const struct ctrl_view *v, const struct ctrl_group *g,
+                                uint64_t now_us)
+{
+    for (const struct ctrl_member *m = g->members; m < g->members + g->n; m++) {
+        const struct plan_node *n = plan_node_fresh(p, m->node, now_us);
+        bool is_new = m->founding && !v->recovery.running;
+        if (is_new || !n || n->report.view < v->recovery.version || may_have_data(n, g, m))
+            return false;
+    }
+    return v->recovery.id && g->founded;
+}
+
 bool plan_recovery_awaits(const struct ctrl_plan *p, const struct ctrl_view *v, const struct ctrl_group *g,
                           uint64_t now_us)
 {
     struct plan_leader l = plan_leader(p, g, now_us);
-    return !is_reliable(&l, g, newest_beginning(v)) && (l.replica || may_have_shards(v, g));
+    return !is_reliable(&l, g, newest_beginning(v)) &&
+           (l.replica || (may_have_shards(v, g) && !plan_recovery_is_dissolved(p, v, g, now_us)));
 }
 
 static void begin_reported(struct plan_round *r)

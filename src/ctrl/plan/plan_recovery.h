@@ -8,5 +8,9 @@ void plan_recovery(struct plan_round *r);
 /* True if a running recovery lacks a report of this group's shards. */
 bool plan_recovery_awaits(const struct ctrl_plan *p, const struct ctrl_view *v, const struct ctrl_group *g,
                           uint64_t now_us);
+/* True if all nodes of the group answer, and none has data of it: the group has left in the lost part of the
+ * controller's log. */
+bool plan_recovery_is_dissolved(const struct ctrl_plan *p, const struct ctrl_view *v, const struct ctrl_group *g,
+                                uint64_t now_us);
 
 #endif

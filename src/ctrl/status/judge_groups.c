@@ -1,4 +1,5 @@
 /* Groups that are missing, have not started or have no leader, and the shards that wait for them. */
+#include "ctrl/plan/plan_recovery.h"
 #include "ctrl/status/judge.h"
 #include "ctrl/status/members.h"
 
@@ -69,6 +70,12 @@ static void judge_leaderless(struct status *s, const struct status_group *g)
                     "group %lu has no leader: %u of %u members are silent", g->group.gid, g->silent, g->group.n);
     if (g->shards)
         buf_printf(&p->advice, "The files in its %u shards cannot be used. ", g->shards);
+    if (plan_recovery_is_dissolved(s->plan, s->view, &g->group, s->now_us)) {
+        buf_printf(&p->advice, "Its nodes have no data of it: the group has left, and the controller has lost that in "
+                               "a recovery. Repeat the command:");
+        buf_printf(&p->commands, "echo %lu > .ctrl/leave\n", g->group.gid);
+        return;
+    }
     if (2 * g->silent >= g->group.n)
         buf_printf(&p->advice, "Bring a majority of its machines back. If it is lost for ever, see rgkv-recovery(7).");
     else if (count_hanging_disks(s, g))
