@@ -114,10 +114,23 @@ static bool needs_proof(void *arg, const char *addr)
     return k->distrusts_forwarders || (k->keyed && k->nodes_give_proof && !addr_names_loopback(addr));
 }
 
+/* Nodes of any user admit root without a key. A mount that knows of a secret distrusts other users, because they can
+ * listen on the port of a node that is down. So root keeps trusting only the user with whom it began. */
+static bool trusts_user(void *arg, uid_t user)
+{
+    struct client_key *k = arg;
+    if (geteuid() != 0 || k->named || k->identity)
+        return false;
+    if (!k->keyed)
+        k->node_user = user;
+    return k->keyed && user == k->node_user && misses_key(k);
+}
+
 const struct conns_handshake client_key_handshake = {.identity = identity,
                                                      .needs_proof = needs_proof,
                                                      .has_credential = has_credential,
-                                                     .misses_key = misses_key};
+                                                     .misses_key = misses_key,
+                                                     .trusts_user = trusts_user};
 
 /* ---- an upgrade in place ---- */
 
@@ -168,6 +181,7 @@ void client_key_archive(struct archive *a, struct client_key *k)
     ARCHIVE_NUMBER(a, 3, k->keyed);
     if (archive_number(a, 4, k->identity != NULL) && archive_is_loading(a))
         archive_check(a, identity(k, &loaded) && loaded, "the mount's key file cannot be read any more");
+    ARCHIVE_NUMBER(a, 5, k->node_user);
     if (loaded && k->keyed)
         note_accepted(k);
 }

@@ -25,6 +25,7 @@ struct client_key {
     bool keyed;                    /* a node has shown a key: this cluster has one */
     bool distrusts_forwarders;     /* see net_client_options */
     bool nodes_give_proof;         /* the cluster has FORMAT_RECOVERY */
+    uid_t node_user;               /* the other user whose node has admitted us without a key; 0: none */
     struct key_text text;          /* the file's content at the last read */
     struct tls_identity *identity; /* made from `text` */
     struct buf trouble;            /* NUL-terminated error message; empty: none */

@@ -78,6 +78,8 @@ struct conns_handshake {
     /* May be NULL. True: our key limits our rights, so peers that run as our user get it, too. */
     bool (*has_credential)(void *arg);
     bool (*misses_key)(void *arg); /* May be NULL. True: `identity` would fail, because there is no key file. */
+    /* May be NULL. Called whenever another user listens where we connect. True: that user counts as our own. */
+    bool (*trusts_user)(void *arg, uid_t user);
 };
 
 struct conn_counters {

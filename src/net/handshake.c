@@ -122,10 +122,14 @@ static enum owner client_user(struct conn *c)
     return user;
 }
 
-static enum owner server_user(struct conn *c)
+static enum owner server_user(struct conn *c, uid_t *ret_uid)
 {
     struct ucred peer;
-    return conn_is_local(c) ? local_peer(c, &peer) : owner_of_server(&c->set->owners, &c->tcp);
+    if (!conn_is_local(c))
+        return owner_of_server(&c->set->owners, &c->tcp, ret_uid);
+    enum owner user = local_peer(c, &peer);
+    *ret_uid = peer.uid;
+    return user;
 }
 
 static bool is_privileged(enum owner user) { return user == OWNER_SAME || user == OWNER_ROOT; }
@@ -145,6 +149,11 @@ void conn_set_mode(struct conn *c, enum conn_mode mode) { c->mode = mode; }
 static bool has_credential(const struct conns *s)
 {
     return s->handshake->has_credential && s->handshake->has_credential(s->handshake_arg);
+}
+
+static bool trusts_user(const struct conns *s, uid_t user)
+{
+    return s->handshake->trusts_user && s->handshake->trusts_user(s->handshake_arg, user);
 }
 
 static bool needs_proof(const struct conn *c)
@@ -175,8 +184,9 @@ static void begin_outgoing(struct conn *c)
 {
     struct conns *s = c->set;
     struct tls_identity *i = NULL;
-    enum owner listener = c->mode == CONN_MODE_AUTO ? server_user(c) : OWNER_UNKNOWN;
-    c->same_user = listener == OWNER_SAME;
+    uid_t uid = 0;
+    enum owner listener = c->mode == CONN_MODE_AUTO || conn_is_local(c) ? server_user(c, &uid) : OWNER_UNKNOWN;
+    c->same_user = listener == OWNER_SAME || (listener == OWNER_OTHER && trusts_user(s, uid));
     bool keyless = c->same_user && !has_credential(s);
     if (keyless ? needs_proof(c) : may_lead_to_own_user(c, listener))
         start_probe(c);
@@ -431,7 +441,8 @@ static void send_refusal(struct conn *c, const struct msg *m)
 /* A peer that was trusted as our own user is judged again, by the user of its local socket. */
 static bool move_to_local_socket(struct conn *c, const char *addr)
 {
-    if (conn_is_local(c) || !c->events->moved || server_user(c) == OWNER_UNKNOWN)
+    uid_t uid;
+    if (conn_is_local(c) || !c->events->moved || server_user(c, &uid) == OWNER_UNKNOWN)
         return false;
     int fd = local_connect(addr);
     if (fd >= 0)

@@ -145,7 +145,7 @@ enum owner owner_of_client(struct owners *o, const uv_tcp_t *accepted)
 
 /* The listening socket is queried before the accepted one. If another process accepted us and then closed its port, the
  * second reply shows that process's user. */
-enum owner owner_of_server(struct owners *o, const uv_tcp_t *connected)
+enum owner owner_of_server(struct owners *o, const uv_tcp_t *connected, uid_t *ret_uid)
 {
     struct endpoints e;
     struct inet_diag_msg listener, accepted;
@@ -155,5 +155,7 @@ enum owner owner_of_server(struct owners *o, const uv_tcp_t *connected)
     bool listens = send_query(o, &listener_query, &listener) && listener.idiag_state == TCP_LISTEN;
     if (!send_query(o, &accepted_query, &accepted) || accepted.idiag_state == TCP_LISTEN || !established(connected))
         return OWNER_UNKNOWN;
-    return accepted.idiag_inode ? classify(&accepted) : listens ? classify(&listener) : OWNER_UNKNOWN;
+    const struct inet_diag_msg *m = !accepted.idiag_inode && listens ? &listener : &accepted;
+    *ret_uid = m->idiag_uid;
+    return classify(m);
 }

@@ -23,8 +23,9 @@ void owners_release(struct owners *o);
 
 /* The user of the process that connected to us. */
 enum owner owner_of_client(struct owners *o, const uv_tcp_t *accepted);
-/* The user of the process that has accepted our connection, or else of the one that listens at its address. */
-enum owner owner_of_server(struct owners *o, const uv_tcp_t *connected);
+/* The user of the process that has accepted our connection, or else of the one that listens at its address.
+ * *ret_uid is meaningless with OWNER_UNKNOWN. */
+enum owner owner_of_server(struct owners *o, const uv_tcp_t *connected, uid_t *ret_uid);
 /* The user at the other end of a Unix socket. Without an answer *ret_peer has the user id -1. */
 enum owner owner_of_local(int fd, struct ucred *ret_peer);
 

@@ -14,9 +14,9 @@ make_other_machine() {
         ip -n other addr add 10.77.1.2/24 dev there && ip -n other link set there up
 }
 
-# forwarder_start USER ADDRESS
+# forwarder_start USER ADDRESS [TARGET]
 forwarder_start() {
-    setpriv --reuid "$1" --regid "$1" --clear-groups python3 - "$2" "$inner" <<'PY' &
+    setpriv --reuid "$1" --regid "$1" --clear-groups python3 - "$2" "${3:-$inner}" <<'PY' &
 import asyncio
 import sys
 
@@ -111,6 +111,25 @@ node_kill 1
 node_start 1 --advertise $looped --tcp-needs-key
 is_refused "with --tcp-needs-key that user" $looped by 4344
 check "but not the node's user" keyless $looped by $user
+
+# ---- a mount of root, and a node of another user ----
+
+forwarder_stop
+new_node $inner $inner --tcp-needs-key
+mount_by root timeout=10 env RGKVFS_KEY="$absent"
+check_same "root reads without a key" "$(cat "$work/root/f")" private
+check "its mount is upgraded in place" wait_until 30 "$rgkvfs" upgrade "$work/root"
+check_same "and still reads" "$(cat "$work/root/f")" private
+node_kill 1
+node_start 1 --advertise $inner
+check "and writes after a restart of the node" dd of="$work/root/g" status=none <<<text
+node_kill 1
+node_addr[1]=$looped
+node_start 1 --advertise $inner
+forwarder_start 4344 $inner $looped
+check "the mount distrusts a third user on that port" wait_until 30 \
+    bash -c "cat '$work/root/f'; grep -q '$absent' '$work/root/.ctrl/error'"
+mount_stop root
 
 # ---- a node that listens beyond loopback, and a mount of its user ----
 
