@@ -51,8 +51,8 @@ static int fail(const struct watch_command *w, int number)
                         COMMAND_REFUSED);
     case ENOBUFS:
         return complain(w->path,
-                        "the watch fell behind or its shard was abandoned, and it has lost changes. Start again with "
-                        "--list",
+                        "the watch fell behind or its shard was abandoned or recovered, and it has lost changes. Start "
+                        "again with --list",
                         COMMAND_REFUSED);
     case EHOSTDOWN:
     case ETIMEDOUT:

@@ -21,7 +21,7 @@ struct key_list {
     bool renews;              /* the cluster's key is being renewed to `renewed` */
     uint8_t renewed[ED25519_BYTES];
     bool has_mounts;  /* a mount with a key of its own is connected */
-    uint64_t read_us; /* time of the last read, or of the last sweep without such a mount */
+    uint64_t read_us; /* time of the start, of the last read, or of the last sweep without such a mount */
     uv_timer_t poll;  /* It runs while a mount with a key of its own is connected. */
     bool closing;
 };
@@ -51,6 +51,7 @@ struct key_list *key_list_new(const struct key_list_options *o)
     uv_timer_init(o->loop, &k->poll);
     k->poll.data = k;
     k->options = *o;
+    k->read_us = clock_now_us();
     k->options.client.key = o->client.key ? mem_strdup(o->client.key) : NULL;
     return k;
 }
