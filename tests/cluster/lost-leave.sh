@@ -38,6 +38,7 @@ check "the recovery ends without a report of that group" wait_until 40 has_recov
 check "no node's list of keys was older than the node" test "$(largest_keys_age)" -le $SECONDS
 check "status says which command to repeat" wait_until 20 status_says "echo 102 > $m/.ctrl/leave"
 check_fails "and blames no firewall" status_says "cannot reach each other"
+check "it warns of credentials" status_says "removed lately may be valid again"
 echo 102 >"$m/.ctrl/leave"
 check "all shards are served after that command" settled a
 check "the watch names the recovery as a cause" wait_until 30 grep -q recovered "$work/watch"

@@ -83,6 +83,7 @@ static void judge_losses(struct status *s)
         buf_printf(&p->advice, "The last snapshots and administrative commands may be missing. ");
     if (s->view->n_groups > 1)
         buf_printf(&p->advice, "Renames and transactions between groups may be half done. ");
+    buf_printf(&p->advice, "A credential that was removed lately may be valid again: read .ctrl/keys. ");
     buf_printf(&p->advice, "See rgkv-recovery(7). After checking the files, end this notice:");
     buf_printf(&p->commands, "echo recovery > .ctrl/acknowledge\n");
 }
