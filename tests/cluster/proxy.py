@@ -6,9 +6,10 @@
 Nodes listen on REAL and are named by PUBLIC (--advertise), so everything between processes passes here, frame by frame
 (src/wire/msg.h). Who dials is read from its HELLO: a node by its address, anybody else is a client, `c`.
 
-    faults [delay_ms=N] [request_lost=P] [reply_lost=P] [reset=P]   P in percent; what is not given is 0
+    faults [delay_ms=N] [request_lost=P] [reply_lost=P] [reset=P] [epochs_lost=P]   P in percent; what is not given is 0
                       a frame is delayed by 0 … N ms, by itself: frames overtake each other; a request is lost before it is
-                      seen, a reply after the request was carried out; a reset ends both connections after a frame
+                      seen, a reply after the request was carried out; a reset ends both connections after a frame;
+                      without boot epochs no node recognises a clone
     thin N RATE       frames to node N share a link of RATE bytes a second, in order; 0: no limit
     cut A B           nothing passes between A and B (each a node's number, c, or * for all), both ways
     cut_one A B       nothing from A to B
@@ -19,7 +20,7 @@ Nodes listen on REAL and are named by PUBLIC (--advertise), so everything betwee
 A HELLO is neither lost nor late (the connection would not be one), only cut."""
 import asyncio, random, socket, struct, sys
 
-HEADER, HELLO = 48, 1
+HEADER, HELLO, BOOT_EPOCHS = 48, 1, 21
 REPLIES = {4, 6, 8, 10, 12, 14, 16, 18, 19}      # of enum msg_kind
 FRAME_MAX = 32 << 20
 
@@ -111,6 +112,7 @@ class Pair:
             self.maimed = True
             return net.count("cut")
         if kind == HELLO: return self.deliver(target, data)
+        if kind == BOOT_EPOCHS and net.happens("epochs_lost"): return net.count("requests_lost")
         reply = kind in REPLIES
         if net.happens("reply_lost" if reply else "request_lost"):
             return net.count("replies_lost" if reply else "requests_lost")
@@ -131,7 +133,7 @@ def command(net, words):
     name, args = words[0], words[1:]
     if name == "faults":
         net.faults = {k: float(v) for k, v in (a.split("=") for a in args)}
-        unknown = set(net.faults) - {"delay_ms", "request_lost", "reply_lost", "reset"}
+        unknown = set(net.faults) - {"delay_ms", "request_lost", "reply_lost", "reset", "epochs_lost"}
         if unknown: raise ValueError(f"no such fault: {unknown}")
     elif name == "thin": net.rates[args[0]] = float(args[1])
     elif name == "cut": net.cuts |= {(args[0], args[1]), (args[1], args[0])}

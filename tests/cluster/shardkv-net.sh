@@ -134,6 +134,7 @@ S14() {
     check_same "half of the shards each" "$(shards_at 100), $(shards_at 101)" "0 1 2 3 4, 5 6 7 8 9"
 
     # The double has the same name and the same cluster; who is led to it sees that 100 has everything.
+    net_quiet faults epochs_lost=100 # Otherwise it stops as a clone.
     node_extra[2]="--listen ${node_real[2]} --advertise ${node_addr[1]}"
     node_again 2
     net_quiet route c 1 "${node_real[2]}"
@@ -151,6 +152,8 @@ S14() {
     real=${node_real[1]}
     net_quiet route c 1 "$real"
     for i in 4 5 6; do net_quiet route "$i" 1 "$real"; done
+    reliable
+    check "the liar is recognised as a clone" wait_until 30 said 2 "has the same identity"
     keys_check_append "with the true controller again"
     settled a
     keys_check "in the end"
