@@ -63,7 +63,7 @@ n_nodes=1
 shards=4
 node_extra[1]="--advertise $controllers"
 node_again 1
-mount_start a || exit 1
+mount_start a cache=none || exit 1 # Leases would have a second connection, which ends with the first.
 echo "101 $controllers" >"$work/a/.ctrl/join"
 settled a || exit 1
 appends_start "$work/a/log" 1000000
