@@ -81,6 +81,9 @@ static const struct handle *writer_of(const struct inode *n, int tid)
     return NULL;
 }
 
+/* Another mount has created the file first. The node is that file then, and is gone when the store lacks it. */
+static bool lost_creation(const struct inode *n) { return n->ino && n->ino != n->id; }
+
 static struct kv_attr created_attr(const struct handle *h)
 {
     return (struct kv_attr){
@@ -91,7 +94,7 @@ static struct kv_attr created_attr(const struct handle *h)
 
 bool attr_seen_by(struct inode *n, const struct kv_attr *a, int tid, struct stat *ret_st)
 {
-    const struct handle *h = a ? writer_of(n, tid) : handle_creating(n);
+    const struct handle *h = a ? writer_of(n, tid) : lost_creation(n) ? NULL : handle_creating(n);
     if (!a && !h)
         return false;
     struct kv_attr shown = a ? *a : created_attr(h);

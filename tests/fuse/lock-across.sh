@@ -183,6 +183,19 @@ def a_removed_file_without_locks_can_be_locked_only_where_it_was_removed(a, b):
     assert "removed or replaced elsewhere" in control(b, "error")
 
 @case
+def a_creation_that_lost_its_race_ends_with_the_winners_file(a, b):
+    """Programs that remove their lock file compare the inodes after the lock."""
+    loser = Program(f"{b}/lock")
+    winner = Program(f"{a}/lock")
+    winner.must(flock, EX)
+    equal(loser.do(os.fstat).st_ino, os.stat(f"{a}/lock").st_ino)
+    loser.queue(flock, EX)
+    os.unlink(f"{a}/lock"), winner.kill()
+    equal((loser.result(), loser.do(os.fstat).st_nlink, loser.call(os.stat, f"{b}/lock")), (None, 0, "ENOENT"))
+    loser.must(os.close)
+    equal(os.listdir(a), [])
+
+@case
 def a_lock_that_races_with_a_removal_on_its_own_mount_succeeds(a, b):
     locker, remover = Program(f"{a}/unused"), Program(f"{a}/unused")
     for i in range(30):
