@@ -4,6 +4,7 @@
 
 #include "fuse/lock/file.h"
 #include "fuse/lock/flush.h"
+#include "fuse/lock/lanes.h"
 #include "fuse/lock/refresh.h"
 #include "fuse/lock/report.h"
 #include "fuse/lock/takers.h"
@@ -73,8 +74,9 @@ static void lost(struct lock_driver *d, const struct locker_effect *e)
     const struct inode *n = inode_of_file(&d->m->inodes, e->ino);
     lock_report_loss(d->m, e);
     if (n && !d->m->stopping) {
-        refresh_pages(d->notifier, n);
-        notifier_send(d->notifier, NULL, NULL);
+        struct notifier *lane = notifier_lane(d->notifier, shard_of_node(d->m, n));
+        refresh_pages(lane, n);
+        notifier_send(lane, NULL, NULL);
     }
 }
 
@@ -88,7 +90,7 @@ static void carry_out(struct lock_driver *d, const struct locker_effect *e)
         submit(d, e);
         break;
     case LOCKER_FLUSH:
-        lock_flush_begin(d->m, d->notifier, &d->flushes, e);
+        lock_flush_begin(d->m, &d->flushes, e);
         break;
     case LOCKER_LOST:
         lost(d, e);

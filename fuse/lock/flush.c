@@ -4,6 +4,7 @@
 
 #include "fuse/lock/file.h"
 #include "fuse/lock/kernel_check.h"
+#include "fuse/lock/lanes.h"
 #include "fuse/open/siblings.h"
 
 enum flush_step { FLUSH_PAGES, FLUSH_CALLS, FLUSH_BUFFERS };
@@ -22,18 +23,6 @@ struct lock_flush {
 #define SEVERAL_GUARDS UINT64_MAX
 
 /* ---- the scope ---- */
-
-static uint32_t shard_of_key(const struct mount *m, struct bytes key)
-{
-    const struct client *engine = net_client_engine(m->client);
-    return key.len && client_view(engine) ? client_key_shard(engine, key) : ANY_SHARD;
-}
-
-static uint32_t shard_of_node(const struct mount *m, const struct inode *n)
-{
-    struct key k;
-    return n && !tree_key(n, &k) ? shard_of_key(m, key_bytes_of(&k)) : ANY_SHARD;
-}
 
 static bool is_of_file(const struct lock_flush *f, const struct inode *n) { return f->ino && n && n->ino == f->ino; }
 static bool is_lock_shard(const struct lock_flush *f, uint32_t shard)
@@ -59,12 +48,23 @@ static bool may_be_of_holder(const struct lock_flush *f, const struct handle *h)
     return h->guard_ino && (!f->ino || h->guard_ino == f->ino || h->guard_ino == SEVERAL_GUARDS);
 }
 
-static bool awaits_handle(const struct lock_flush *f, const struct handle *h)
+static struct buffered_writes writes_of(const struct lock_flush *f, const struct handle *h)
 {
     uint32_t shard = shard_of_node(h->m, h->node);
-    struct buffered_writes w = {.in_shard = is_of_file(f, h->node) || is_lock_shard(f, shard),
-                                .of_holder = may_be_of_holder(f, h),
-                                .group_is_down = locker_group_is_down(h->m->locker, shard)};
+    return (struct buffered_writes){.in_shard = is_of_file(f, h->node) || is_lock_shard(f, shard),
+                                    .of_holder = may_be_of_holder(f, h),
+                                    .group_is_down = locker_group_is_down(h->m->locker, shard)};
+}
+
+static bool awaits_handle(const struct lock_flush *f, const struct handle *h)
+{
+    return flush_awaits_writes(&f->scope, writes_of(f, h));
+}
+
+static bool awaits_despite_outage(const struct lock_flush *f, const struct handle *h)
+{
+    struct buffered_writes w = writes_of(f, h);
+    w.group_is_down = true;
     return flush_awaits_writes(&f->scope, w);
 }
 
@@ -131,19 +131,20 @@ static bool may_have_dirty_pages(const struct handle *h)
 }
 
 /* The lock may stand for any mapped file. False: there is none. */
-static bool collect_pages(const struct lock_flush *f)
+static bool collect_pages(const struct lock_flush *f, struct needed_lanes *needed)
 {
     bool any = false;
     for (const struct handle *h = f->call.m->mapped; h; h = h->mapped_next)
         if (may_have_dirty_pages(h) && awaits_handle(f, h)) {
             kernel_write_pages(h);
+            if (awaits_despite_outage(f, h))
+                lanes_need(needed, shard_of_node(h->m, h->node));
             any = true;
         }
     return any;
 }
 
-void lock_flush_begin(struct mount *m, struct notifier *notifier, struct lock_flush **list,
-                      const struct locker_effect *e)
+void lock_flush_begin(struct mount *m, struct lock_flush **list, const struct locker_effect *e)
 {
     struct lock_flush *f = call_begin(m, NULL, "recall", sizeof *f);
     struct inode *n = e->ino ? inode_of_file(&m->inodes, e->ino) : NULL;
@@ -153,8 +154,9 @@ void lock_flush_begin(struct mount *m, struct notifier *notifier, struct lock_fl
     DL_APPEND(*list, f);
     if (n)
         call_node(&f->call, n);
-    if (!m->stopping && collect_pages(f))
-        notifier_send(notifier, &f->call, pages_written);
+    struct needed_lanes needed = {0};
+    if (!m->stopping && collect_pages(f, &needed))
+        lanes_send(m, &needed, &f->call, pages_written);
     else
         pages_written(&f->call, RGKV_OK, "");
 }

@@ -14,8 +14,7 @@
 struct lock_flush;
 
 /* Adds a flush to the list, which is NULL at first. */
-void lock_flush_begin(struct mount *m, struct notifier *notifier, struct lock_flush **list,
-                      const struct locker_effect *e);
+void lock_flush_begin(struct mount *m, struct lock_flush **list, const struct locker_effect *e);
 /* Starts the commits that are due, and calls locker_flushed for the flushes that are over. True if the locker has got
  * an input. */
 bool lock_flush_advance(struct lock_flush **list);

@@ -11,6 +11,7 @@
 
 #include "fuse/call/later.h"
 #include "fuse/lock/driver.h"
+#include "fuse/lock/lanes.h"
 #include "fuse/open/attr.h"
 #include "fuse/open/siblings.h"
 
@@ -21,6 +22,7 @@ struct kernel_checks {
     unsigned running;
     uint64_t cluster_locks; /* The mount's count at the beginning. */
     bool is_complete;       /* They cover all files of the mount that such a lock concerns. */
+    struct needed_lanes needed;
     struct call *call;
     call_then *then;
 };
@@ -40,7 +42,7 @@ static bool has_own_pages(const struct handle *h) { return h->version.paged || v
 
 static void drop_pages(const struct handle *h)
 {
-    notifier_drop_pages(lock_driver_notifier(h->m), h->node_id);
+    notifier_drop_pages(lane_notifier(h->m, h->node), h->node_id);
     for (struct handle *other = h->node->handles; other; other = other->node_next)
         other->fresh.pages_dropped |= has_same_id(other, h);
 }
@@ -93,14 +95,10 @@ static bool any_is_outdated(const struct check *c, const struct kv_attr *a)
 static void checks_finish(struct kernel_checks *checks)
 {
     struct kernel_checks over = *checks;
-    struct notifier *notifier = lock_driver_notifier(over.m);
     mem_free(checks);
     if (over.is_complete)
         over.m->refresh.checked_at = MAX(over.m->refresh.checked_at, over.cluster_locks);
-    if (notifier)
-        notifier_send(notifier, over.call, over.then);
-    else if (over.call)
-        over.then(over.call, RGKV_IO, "the mount is ending");
+    lanes_send(over.m, &over.needed, over.call, over.then);
 }
 
 static void checks_release(struct kernel_checks *checks)
@@ -131,13 +129,15 @@ static void invalidate(const struct handle *h)
         (void)fuse_lowlevel_notify_inval_inode(h->m->fuse, h->node_id, -1, 0);
 }
 
-/* The next request for a page then fetches the newest version. */
+/* The next request for a page then fetches the newest version. The lock may go on before the pages are dropped. */
 static void check_fail(struct check *c, enum rgkv_err err)
 {
     struct handle *h = c->h;
     bool is_gone = err == RGKV_NOT_FOUND; /* Its readers keep their version. */
-    if (lock_driver_notifier(h->m) && (!is_gone || h->fresh.buffered))
+    if (lock_driver_notifier(h->m) && (!is_gone || h->fresh.buffered)) {
+        (void)fuse_lowlevel_notify_inval_inode(h->m->fuse, h->node_id, -1, 0);
         invalidate(h);
+    }
     for (struct handle *other = h->node->handles; other && !is_gone; other = other->node_next)
         if (other == h || (has_same_id(other, h) && other->fresh.prev)) {
             other->fresh.locked_at = h->m->refresh.locks;
@@ -162,7 +162,7 @@ static void bring_up_to_date(struct check *c, const struct kv_attr *a, struct by
     if (has_own_pages(h))
         (void)version_move_pages(h, a, c->offset ? BYTES_EMPTY : data);
     if (must_raise_size(c, a) && data.len && c->offset + data.len == a->size) {
-        notifier_store_last_byte(lock_driver_notifier(h->m), h->node_id, a->size, data.data[data.len - 1]);
+        notifier_store_last_byte(lane_notifier(h->m, h->node), h->node_id, a->size, data.data[data.len - 1]);
         drop_pages(h);
         *inode_kernel_size(h->node, h->node_id) = a->size;
     } else {
@@ -260,15 +260,17 @@ static void mappings_written(struct call *call, enum rgkv_err err, const char *w
 
 static void write_mappings(struct check *c)
 {
-    struct notifier *notifier = lock_driver_notifier(c->call.m);
+    struct needed_lanes needed = {0};
     bool any = false;
     for (const struct handle *h = c->call.node->handles; h && handle_may_write(h); h = h->node_next)
         if (h->may_be_mapped && !h->released && !has_same_id(h, c->h) && has_own_pages(c->h)) {
             kernel_write_pages(h);
             any = true;
         }
+    if (any && c->own)
+        lanes_need(&needed, shard_of_node(c->call.m, c->call.node));
     if (any)
-        notifier_send(notifier, &c->call, mappings_written);
+        lanes_send(c->call.m, &needed, &c->call, mappings_written);
     else
         mappings_written(&c->call, RGKV_OK, "");
 }
@@ -297,7 +299,13 @@ static struct kernel_checks *checks_new(struct mount *m)
 void kernel_check(struct kernel_checks **checks, struct handle *h, bool own, bool from_cluster)
 {
     struct mount *m = h->m;
-    if (!needs_check(h, own, from_cluster))
+    bool is_due = needs_check(h, own, from_cluster);
+    if (!is_due && !(own && notifier_is_busy(lock_driver_notifier(m))))
+        return;
+    *checks = *checks ? *checks : checks_new(m);
+    if (own)
+        lanes_need(&(*checks)->needed, shard_of_node(m, h->node));
+    if (!is_due)
         return;
     for (struct handle *other = h->node->handles; other; other = other->node_next)
         if (has_same_id(other, h)) {
@@ -305,7 +313,6 @@ void kernel_check(struct kernel_checks **checks, struct handle *h, bool own, boo
             if (other->version.paged)
                 other->fresh.pages_at = m->refresh.locks;
         }
-    *checks = *checks ? *checks : checks_new(m);
     (*checks)->running++;
     struct check *c = call_begin(m, NULL, "refresh", sizeof *c);
     c->checks = *checks;

@@ -11,7 +11,7 @@
 #include "fuse/open/handle.h"
 
 /* Makes the kernel write the dirty pages of the handle's node id. That takes an invalidation, so it is left out if
- * no page has come since the last one: the holder of another lock may be asking for the new size. notifier_send must
+ * no page has come since the last one: the holder of another lock may be asking for the new size. lanes_send must
  * follow in any case. */
 void kernel_write_pages(const struct handle *h);
 
@@ -23,8 +23,8 @@ void kernel_check(struct kernel_checks **checks, struct handle *h, bool own, boo
 /* All files that the lock concerns were given to kernel_check. NULL: the kernel is up to date. Otherwise
  * kernel_checks_await must follow at once. */
 MUST_USE struct kernel_checks *kernel_checks_end(struct kernel_checks *checks, struct mount *m);
-/* Calls `then` when the checks are over and the kernel has taken all notifications so far, perhaps at once. IO: the
- * helper has failed. The wait cannot be cancelled. Without a call nothing waits. It frees `checks`. */
+/* Calls `then` when the checks are over and the kernel has taken the notifications, as lanes_send does. The lanes of
+ * the program's own files are needed. It frees `checks`. */
 void kernel_checks_await(struct kernel_checks *checks, struct call *c, call_then *then);
 
 #endif

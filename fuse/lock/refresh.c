@@ -2,6 +2,7 @@
 
 #include "fuse/lock/driver.h"
 #include "fuse/lock/file.h"
+#include "fuse/lock/lanes.h"
 #include "fuse/lock/takers.h"
 #include "fuse/open/read_rule.h"
 
@@ -125,19 +126,22 @@ void refresh_before_stat(const struct call *c, const struct kv_attr *a)
 
 /* ---- -o cache=S ---- */
 
-static void drop_names(struct notifier *notifier, const struct inode *n)
+static void drop_names(const struct mount *m, const struct inode *n)
 {
     for (const struct name *name = n->names; name && name->parent; name = name->next) {
+        struct notifier *notifier = lane_notifier(m, name->parent);
         notifier_drop_name(notifier, name->parent->id, name->text);
         for (const struct alias *a = name->parent->aliases; a; a = a->next)
             notifier_drop_name(notifier, a->id, name->text);
     }
 }
 
-/* The attributes of an open file are checked instead. */
-static void drop_cached(struct inode *n, void *notifier)
+/* The attributes of an open file are checked instead. Those of other nodes never wait in the kernel, and use the lane
+ * that every lock awaits. Without them a name that a dead group's lane has yet to drop leads only to that group. */
+static void drop_cached(struct inode *n, void *mount)
 {
-    drop_names(notifier, n);
+    struct notifier *notifier = lock_driver_notifier(mount);
+    drop_names(mount, n);
     if (n->handles && n->handles->fresh.buffered)
         return;
     notifier_drop_attributes(notifier, n->id);
@@ -198,7 +202,7 @@ struct kernel_checks *refresh_after_lock(struct handle *holder, int tid, bool fr
     if (from_cluster) {
         m->refresh.cluster_locks++;
         m->cache.stale_call = m->last_call;
-        kernel_cache_take(&m->cache, &m->inodes, drop_cached, lock_driver_notifier(m));
+        kernel_cache_take(&m->cache, &m->inodes, drop_cached, m);
     }
     kernel_check(&checks, holder, true, from_cluster);
     check_paged(&checks, m, from_cluster, true);

@@ -3,6 +3,7 @@
 #include "fuse/control/control.h"
 #include "fuse/lock/driver.h"
 #include "fuse/lock/file.h"
+#include "fuse/lock/lanes.h"
 #include "fuse/lock/refresh.h"
 #include "fuse/lock/report.h"
 #include "fuse/open/attr.h"
@@ -130,7 +131,7 @@ static void read_pinned(struct read_call *c)
 /* A read of a page cannot wait until the kernel has dropped the old ones. */
 static void follow_lock(struct read_call *c, const struct kv_attr *a, struct bytes head)
 {
-    struct notifier *notifier = lock_driver_notifier(c->call.m);
+    struct notifier *notifier = lane_notifier(c->call.m, c->h->node);
     if (refresh_read_done(c->h, c->of_page, c->last_lock, a, head) && c->had_pages && notifier) {
         notifier_drop_pages(notifier, c->h->node_id);
         notifier_send(notifier, NULL, NULL);

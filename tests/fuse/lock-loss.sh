@@ -3,10 +3,10 @@
 # claims back. All losses share one wait for the leases to expire. A frozen group holds back only its own locks.
 . "${top_srcdir:-.}/tests/fuse/cases-lib.sh" || exit 1
 export PYTHONDONTWRITEBYTECODE=1
-limit 120
+limit 180
 cluster_start 2 1
 for name in a frozen in_root idle killed stopped unmounted terminated; do mount_start $name || exit 1; done
-mount_start cached cache=600 && mount_start hard hard || exit 1
+mount_start cached cache=600 && mount_start hard hard && mount_start hard_cached hard,cache=600 || exit 1
 join_group 101 1 && join_group 102 2 || exit 1
 pids=()
 for name in "${!mounted[@]}"; do pids+=("$name=$(mount_pid "$name")"); done
@@ -50,6 +50,46 @@ def holds_back_only_the_locks_of_programs_that_wrote_to_it(a, b):
     finally: os.kill(int(sys.argv[3]), signal.SIGCONT)
     equal((rival.result(), read(f"{top_b}{far}/own")[:1]), (None, b"n"))
 PY
+
+cat >"$work/kernel-waits.py" <<'PY'
+from lock_help import *
+import mmap
+
+def group(path): return int(os.getxattr(path, "user.rgkv.group"))
+
+def directory_in_group(gid):
+    paths = (f"/{os.getpid()}-{gid}-{i}" for i in range(999))
+    return next(path for path in paths if not os.mkdir(top_a + path) and group(top_a + path) == gid)
+
+def change_mapping(fd):
+    global pages
+    pages = mmap.mmap(fd, 0)
+    pages[:1] = b"n"
+
+@case
+def hold_back_no_lock_of_another_group(a, b):
+    near, far = directory_in_group(101), directory_in_group(102)
+    for name in "log", "mapped": put(f"{top_a}{far}/{name}", b"o" * 8192)
+    logger, mapper = Program(f"{top_a}{far}/log", os.O_RDWR | os.O_APPEND), Program(f"{top_a}{far}/mapped")
+    maker = Program(top_a + far, os.O_RDONLY)
+    here, there = Program(f"{top_a}{near}/lock"), Program(f"{top_b}{near}/lock")
+    here.must(flock, EX), here.must(flock, UN), mapper.must(change_mapping)
+    os.kill(int(sys.argv[3]), signal.SIGSTOP)
+    try:
+        logger.start(os.write, b"line"), maker.pipe.send((os.mkdir, (f"{top_a}{far}/new",)))
+        wait_until(20, lambda: "op=write " in control(top_a, "mount/inflight"), "the calls wait")
+        for turn in b"1", b"2":
+            there.must(flock, EX, True), there.call(put, f"{top_b}{near}/data", turn), there.must(flock, UN)
+            here.must(flock, EX, True)
+            equal(here.call(read, f"{top_a}{near}/data"), turn)
+            here.must(flock, UN)
+    finally: os.kill(int(sys.argv[3]), signal.SIGCONT)
+    equal((logger.result(), maker.result()), (4, None))
+    wait_until(20, lambda: read(f"{top_b}{far}/mapped")[:1] == b"n", "the changed page is stored")
+PY
+for name in hard hard_cached; do
+    check "calls that wait in the kernel of $name" cases "$work/$name" "$work/a" "${node_pid[2]}" <"$work/kernel-waits.py"
+done
 
 check "losses" cases "$work/a" "$work/frozen" "${pids[@]}" <<'PY'
 from lock_help import *
