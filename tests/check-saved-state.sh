@@ -78,7 +78,7 @@ fuse/kernel/handover.c
     fuse/kernel/state.h timeouts m notifier batches recalls removals suspended closed
 fuse/lock/takers.c
     fuse/lock/takers.c lock_takers survivors
-    fuse/lock/takers.c lock_taker
+    fuse/lock/takers.c lock_taker cluster_locks
 fuse/open/multipart.c
     fuse/open/multipart.c multipart queue in_flight ended dropped waiters
 fuse/open/retain.c

@@ -130,17 +130,26 @@ static bool may_have_dirty_pages(const struct handle *h)
            delegation != DELEGATION_MISSING && delegation != DELEGATION_REFUSED;
 }
 
-/* The lock may stand for any mapped file. False: there is none. */
+static bool collect_file(const struct lock_flush *f, const struct handle *h, struct needed_lanes *needed)
+{
+    if (!may_have_dirty_pages(h) || !awaits_handle(f, h))
+        return false;
+    kernel_write_pages(h);
+    if (awaits_despite_outage(f, h))
+        lanes_need(needed, shard_of_node(h->m, h->node));
+    return true;
+}
+
+/* The lock may stand for any mapped file, also for one whose pages came through another descriptor. False: there is
+ * none. */
 static bool collect_pages(const struct lock_flush *f, struct needed_lanes *needed)
 {
     bool any = false;
     for (const struct handle *h = f->call.m->mapped; h; h = h->mapped_next)
-        if (may_have_dirty_pages(h) && awaits_handle(f, h)) {
-            kernel_write_pages(h);
-            if (awaits_despite_outage(f, h))
-                lanes_need(needed, shard_of_node(h->m, h->node));
-            any = true;
-        }
+        any |= collect_file(f, h, needed);
+    for (const struct handle *h = f->call.m->refresh.paged; h && !h->fresh.buffered; h = h->fresh.next)
+        if (handle_is_rdwr(h) && !h->may_be_mapped)
+            any |= collect_file(f, h, needed);
     return any;
 }
 

@@ -56,6 +56,17 @@ void kernel_write_pages(const struct handle *h)
         }
 }
 
+bool kernel_write_other_pages(const struct inode *n, uint64_t id)
+{
+    bool any = false;
+    for (const struct handle *h = n->handles; h && handle_may_write(h); h = h->node_next)
+        if (handle_is_rdwr(h) && h->fresh.prev && !h->released && h->node_id != id) {
+            kernel_write_pages(h);
+            any = true;
+        }
+    return any;
+}
+
 /* ---- the comparison ---- */
 
 static bool changed_only_here(const struct lineage *l, uint64_t from, uint64_t to)
@@ -261,12 +272,7 @@ static void mappings_written(struct call *call, enum rgkv_err err, const char *w
 static void write_mappings(struct check *c)
 {
     struct needed_lanes needed = {0};
-    bool any = false;
-    for (const struct handle *h = c->call.node->handles; h && handle_may_write(h); h = h->node_next)
-        if (h->may_be_mapped && !h->released && !has_same_id(h, c->h) && has_own_pages(c->h)) {
-            kernel_write_pages(h);
-            any = true;
-        }
+    bool any = has_own_pages(c->h) && kernel_write_other_pages(c->call.node, c->h->node_id);
     if (any && c->own)
         lanes_need(&needed, shard_of_node(c->call.m, c->call.node));
     if (any)

@@ -15,6 +15,9 @@
  * follow in any case. */
 void kernel_write_pages(const struct handle *h);
 
+/* The same for the mappings that other node ids than `id` have of the file. False: there is none. */
+MUST_USE bool kernel_write_other_pages(const struct inode *n, uint64_t id);
+
 struct kernel_checks; /* Those of one lock; NULL at first. */
 
 /* Begins a check of the handle's node id for the mount's last lock, unless none is needed. `own`: the file belongs to

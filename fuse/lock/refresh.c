@@ -18,11 +18,39 @@ void refresh_pages(struct notifier *notifier, const struct inode *n)
         }
 }
 
+static void note_pages(struct handle *h)
+{
+    h->fresh.pages_dropped = false;
+    handle_note_paged(h);
+}
+
+/* A mapping through O_RDWR changes the pages that any descriptor has brought, without a request. */
 void refresh_note_pages(struct handle *h)
 {
     h->node->locks.has_pages = true;
-    h->fresh.pages_dropped = false;
-    handle_note_paged(h);
+    note_pages(h);
+    for (struct handle *other = h->node->handles; other && handle_may_write(other); other = other->node_next)
+        if (handle_is_rdwr(other) && !other->released && other->node_id == h->node_id)
+            note_pages(other);
+}
+
+static bool may_be_dirtied(const struct inode *n, uint64_t id)
+{
+    for (const struct handle *h = n->handles; h && handle_may_write(h); h = h->node_next)
+        if (handle_is_rdwr(h) && h->node_id == id)
+            return true;
+    return false;
+}
+
+/* The kernel writes no page of an id that it is truncating, so the lane could be waiting for this very call. */
+void refresh_before_truncate(struct call *c, call_then *then)
+{
+    bool waits = c->node->locks.has_pages && !may_be_dirtied(c->node, c->node_id);
+    struct notifier *lane = waits ? lane_notifier(c->m, c->node) : NULL;
+    if (lane && kernel_write_other_pages(c->node, c->node_id))
+        notifier_send(lane, c, then);
+    else
+        then(c, RGKV_OK, "");
 }
 
 void refresh_note_close(struct handle *h, int tid) { h->fresh.has_descriptor &= tid != h->users.opener; }
@@ -193,6 +221,29 @@ static void check_paged(struct kernel_checks **checks, struct mount *m, bool fro
             kernel_check(checks, h, own, from_cluster);
 }
 
+/* The mount learns of a mapping or a sendfile only by its first page, and the kernel ends both at the size that it has.
+ * The pages of other programs stay in their version until this one reads. */
+static bool may_get_pages(struct handle *h)
+{
+    bool is_readable = (h->flags & O_ACCMODE) != O_WRONLY && !(h->flags & OPENED_BY_EXECVE);
+    return !h->released && is_readable && (!h->fresh.prev || h->fresh.buffered) &&
+           follows_last_lock(h) && (version_is_shared(h) || !version_has_foreign_pages(h));
+}
+
+/* These files of a program are visited once after each lock from the cluster, whoever took that. */
+static void check_unpaged(struct kernel_checks **checks, struct handle *holder, bool from_cluster)
+{
+    struct refresh_state *s = &holder->m->refresh;
+    bool is_due = lock_takers_catch_up(s->takers, reader_of_file(holder), s->cluster_locks);
+    is_due |= lock_takers_catch_up(s->takers, opener_of(holder), s->cluster_locks);
+    enum fh_kind kind;
+    for (uint64_t fh = 0; is_due && (fh = fh_next(fh, &kind));) {
+        struct handle *h = kind == FH_FILE ? fh_object(fh) : NULL;
+        if (h && may_get_pages(h) && !waits_to_be_mapped(h))
+            kernel_check(checks, h, true, from_cluster);
+    }
+}
+
 struct kernel_checks *refresh_after_lock(struct handle *holder, int tid, bool from_cluster)
 {
     struct mount *m = holder->m;
@@ -206,6 +257,7 @@ struct kernel_checks *refresh_after_lock(struct handle *holder, int tid, bool fr
     }
     kernel_check(&checks, holder, true, from_cluster);
     check_paged(&checks, m, from_cluster, true);
+    check_unpaged(&checks, holder, from_cluster);
     check_paged(&checks, m, from_cluster, false);
     return kernel_checks_end(checks, m);
 }

@@ -30,6 +30,10 @@ bool refresh_read_done(struct handle *h, bool of_page, uint64_t last_lock, const
  * drops its pages by itself when it gets the new attributes. */
 void refresh_before_stat(const struct call *c, const struct kv_attr *a);
 
+/* For a call that is about to truncate its file. The kernel discards only the dirty pages of the call's node id, and
+ * would write those of other ids over the new contents. So they are written before `then`, which may run at once. */
+void refresh_before_truncate(struct call *c, call_then *then);
+
 void refresh_note_pages(struct handle *h);          /* The kernel reads or writes pages through the handle. */
 void refresh_note_close(struct handle *h, int tid); /* The thread closes a descriptor. */
 /* Drops the kernel's pages of one file, under each id through which it is open. notifier_send must follow. */

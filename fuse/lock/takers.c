@@ -9,7 +9,7 @@
 
 struct lock_taker {
     long program;
-    uint64_t lock;
+    uint64_t lock, cluster_locks;
     UT_hash_handle hh;
 };
 
@@ -61,6 +61,15 @@ uint64_t lock_takers_last(const struct lock_takers *t, long program)
 {
     const struct lock_taker *taker = find(t, program);
     return taker ? taker->lock : 0;
+}
+
+bool lock_takers_catch_up(struct lock_takers *t, long program, uint64_t cluster_locks)
+{
+    struct lock_taker *taker = find(t, program);
+    bool was_behind = taker && taker->cluster_locks != cluster_locks;
+    if (was_behind)
+        taker->cluster_locks = cluster_locks;
+    return was_behind;
 }
 
 void lock_takers_free(struct lock_takers *t)

@@ -167,6 +167,8 @@ void fs_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
     c->fi = *fi;
     if (c->call.node->orphan)
         open_orphan(c);
+    else if (fi->flags & O_TRUNC)
+        refresh_before_truncate(&c->call, open_begin);
     else
         open_begin(&c->call, RGKV_OK, "");
 }

@@ -6,6 +6,7 @@
 #include "fuse/open/mode.h"
 #include "fuse/control/control.h"
 #include "fuse/lock/file.h"
+#include "fuse/lock/refresh.h"
 #include "fuse/open/handle.h"
 #include "fuse/ops/ops.h"
 #include "fuse/ops/ops_uring.h"
@@ -396,7 +397,7 @@ static void resize(struct setattr_call *c)
     else if (!version_fits(&c->call, O_TRUNC, &n->last))
         call_reply_errno(&c->call, ESTALE); /* others read the file: the kernel looks again, and is given another number */
     else
-        resize_path(&c->call, RGKV_OK, "");
+        refresh_before_truncate(&c->call, resize_path);
 }
 
 void fs_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *attr, int to_set, struct fuse_file_info *fi)

@@ -124,6 +124,21 @@ def the_size_is_right_after_another_lock_has_found_the_change(a, b):
     equal(len(holder.call(at, address, 50000)), 50000)
 
 @case
+def the_first_use_of_pages_has_the_new_size(a, b):
+    for other_lock_first in False, True:
+        put(f"{a}/lock"), put(f"{a}/mapped", b"o"), put(f"{a}/sent", b"o")
+        holder = Program(f"{b}/lock")
+        address = holder.call(map_once, holder.call(os.open, f"{b}/mapped", os.O_RDWR))
+        sent = holder.call(os.open, f"{b}/sent", os.O_RDONLY)
+        put(f"{a}/mapped", b"n" * 50000), put(f"{a}/sent", b"n" * 50000), write_under_lock(a, "lock", b"")
+        if other_lock_first:
+            other = Program(f"{b}/lock")
+            other.must(flock, EX, True), other.must(flock, UN)
+        holder.must(flock, SH, True)
+        equal((len(holder.call(at, address, 50000)), len(holder.call(by_sendfile, sent))), (50000, 49999))
+        holder.kill()
+
+@case
 def a_change_of_the_mode_before_the_open_shows_after_the_lock(a, b):
     put(f"{a}/data"), os.stat(f"{b}/data"), os.chmod(f"{a}/data", 0o600)
     fd = os.open(f"{b}/data", os.O_RDONLY)
@@ -185,6 +200,39 @@ def a_mapping_without_a_descriptor_keeps_its_version(a, b):
     put(f"{a}/library", b"n" * 100)
     program.must(flock, EX)
     equal(set(program.call(at, address, 1 << 20)), set(b"o"))
+
+def map_shared(fd):
+    libc.mmap.restype = ctypes.c_void_p
+    return libc.mmap(None, ctypes.c_size_t(8192), mmap.PROT_READ | mmap.PROT_WRITE, mmap.MAP_SHARED, fd, ctypes.c_long(0))
+
+def poke(address): ctypes.memmove(address, b"new", 3)
+
+@case
+def a_mapping_hands_over_a_page_that_another_descriptor_has_brought(a, b):
+    put(f"{a}/lock"), put(f"{a}/data", b"o" * 8192)
+    holder, writer = Program(f"{b}/lock"), Program(f"{b}/data")
+    sender = Program(f"{b}/data", os.O_RDONLY)
+    address = writer.do(map_shared)
+    holder.must(flock, EX)
+    sender.must(by_sendfile), sender.kill(), writer.call(poke, address), holder.must(flock, UN)
+    Program(f"{a}/lock").must(flock, EX, True)
+    equal(read(f"{a}/data")[:4], b"newo")
+
+@case
+def a_changed_page_does_not_overwrite_the_next_holders_contents(a, b):
+    def by_truncate(path, value):
+        os.truncate(path, 0)
+        with open(path, "ab") as f: f.write(value)
+    for rewrite in put, by_truncate:
+        put(f"{a}/lock"), put(f"{a}/data", b"o" * 8192)
+        first, second, writer = Program(f"{b}/lock"), Program(f"{b}/lock"), Program(f"{b}/data")
+        reader = Program(f"{b}/data", os.O_RDONLY)
+        first.must(flock, EX, True), writer.call(poke, writer.do(map_shared)), first.must(flock, UN)
+        second.must(flock, EX), rewrite(f"{b}/data", b"second"), second.must(flock, UN)
+        third = Program(f"{a}/lock")
+        third.must(flock, EX, True)
+        equal((rewrite.__name__, read(f"{a}/data")[:9]), (rewrite.__name__, b"second"))
+        for program in first, second, third, writer, reader: program.kill()
 
 @case
 def a_second_descriptor_follows_after_the_first_was_closed(a, b):
