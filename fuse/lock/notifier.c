@@ -190,6 +190,7 @@ static void acknowledged(void *arg, uint8_t byte)
     memcpy(&ack, ch->acknowledgement.data, sizeof ack);
     buf_release(&ch->acknowledgement);
     struct notifier *n = lane_find(ch, ack.lane);
+    ASSERT(n && n->batches);
     struct batch_wait *w = n->batches;
     DL_DELETE(n->batches, w);
     ch->n_batches--;

@@ -88,7 +88,7 @@ def hold_back_no_lock_of_another_group(a, b):
     wait_until(20, lambda: read(f"{top_b}{far}/mapped")[:1] == b"n", "the changed page is stored")
 PY
 for name in hard hard_cached; do
-    check "calls that wait in the kernel of $name" cases "$work/$name" "$work/a" "${node_pid[2]}" <"$work/kernel-waits.py"
+    check "waiting calls on $name" cases "$work/$name" "$work/a" "${node_pid[2]}" <"$work/kernel-waits.py"
 done
 
 check "losses" cases "$work/a" "$work/frozen" "${pids[@]}" <<'PY'

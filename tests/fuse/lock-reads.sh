@@ -203,7 +203,8 @@ def a_mapping_without_a_descriptor_keeps_its_version(a, b):
 
 def map_shared(fd):
     libc.mmap.restype = ctypes.c_void_p
-    return libc.mmap(None, ctypes.c_size_t(8192), mmap.PROT_READ | mmap.PROT_WRITE, mmap.MAP_SHARED, fd, ctypes.c_long(0))
+    access = mmap.PROT_READ | mmap.PROT_WRITE
+    return libc.mmap(None, ctypes.c_size_t(8192), access, mmap.MAP_SHARED, fd, ctypes.c_long(0))
 
 def poke(address): ctypes.memmove(address, b"new", 3)
 
