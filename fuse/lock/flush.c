@@ -126,8 +126,8 @@ static void pages_written(struct call *c, enum rgkv_err err, const char *why)
 static bool may_have_dirty_pages(const struct handle *h)
 {
     enum lock_delegation delegation = lock_file_delegation(h->m, h->node);
-    return !h->released && h->node->locks.has_pages &&
-           delegation != DELEGATION_MISSING && delegation != DELEGATION_REFUSED;
+    return !h->released && h->node->locks.has_pages && delegation != DELEGATION_MISSING &&
+           delegation != DELEGATION_REFUSED;
 }
 
 static bool collect_file(const struct lock_flush *f, const struct handle *h, struct needed_lanes *needed)

@@ -12,6 +12,7 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <sys/ioctl.h>
+#include <sys/socket.h>
 #include <sys/utsname.h>
 #include <unistd.h>
 #include <utlist.h>
@@ -117,7 +118,7 @@ static void *pass_batch_on(void *arg)
         ack.missed = write(b->fds->fuse, b->messages + at, head.len) < 0;
     }
     atomic_fetch_sub(&b->fds->running, 1);
-    (void)!write(b->fds->socket, &ack, sizeof ack);
+    (void)send(b->fds->socket, &ack, sizeof ack, MSG_NOSIGNAL);
     free(b);
     return NULL;
 }

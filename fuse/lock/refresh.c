@@ -226,8 +226,8 @@ static void check_paged(struct kernel_checks **checks, struct mount *m, bool fro
 static bool may_get_pages(struct handle *h)
 {
     bool is_readable = (h->flags & O_ACCMODE) != O_WRONLY && !(h->flags & OPENED_BY_EXECVE);
-    return !h->released && is_readable && (!h->fresh.prev || h->fresh.buffered) &&
-           follows_last_lock(h) && (version_is_shared(h) || !version_has_foreign_pages(h));
+    return !h->released && is_readable && (!h->fresh.prev || h->fresh.buffered) && follows_last_lock(h) &&
+           (version_is_shared(h) || !version_has_foreign_pages(h));
 }
 
 /* These files of a program are visited once after each lock from the cluster, whoever took that. */

@@ -279,7 +279,7 @@ def the_barrier_waits_for_the_directory_and_ends_with_the_mount(k, a):
         holder = Background(lambda: os.mkdir("new", dir_fd=directory))
         wait_until(holder.waits_or_ended)
     try:
-        wait_until(lambda: "\nState:\tD" in read(f"/proc/{helper}/status"))
+        wait_until(lambda: "D" in subprocess.check_output(["ps", "-L", "-o", "s=", "-p", str(helper)], text=True))
     finally:
         os.kill(MOUNT, signal.SIGKILL)
     assert holder.result() in ("ENOTCONN", "ECONNABORTED") and change.result() is None

@@ -127,7 +127,8 @@ def a_mount_that_ends_passes_its_claims_on_at_once(a, b):
 def check_directory(holder, d, same, far):
     """`d` has the lost lock, `same` is in its shard, and `far` is in another."""
     wait_until(20, lambda: holder.do(state) == "lost", "the loss is known")
-    equal([holder.do(os.pread, 1, 0), holder.do(os.pwrite, LATE, 0), holder.do(os.ftruncate, 0)], ["ENOLCK", "EIO", "EIO"])
+    equal([holder.do(os.pread, 1, 0), holder.do(os.pwrite, LATE, 0), holder.do(os.ftruncate, 0)],
+          ["ENOLCK", "EIO", "EIO"])
     equal([holder.do(os.fsync), holder.call(os.fsync, holder.value)], ["EIO"] * 2)
     line = next(line for line in control(d, "error").splitlines() if " is lost; " in line)
     top = os.path.basename(d)
@@ -184,7 +185,8 @@ def silent_mounts_lose_their_locks_and_are_fenced(a, b):
     check_directory(holders["frozen"], b, on("frozen", same), on("frozen", far))
     check_root(holders["in_root"], on("in_root", far))
     equal(holders["idle"].do(os.fsync), "EIO")
-    wait_until(20, lambda: holders["cached"].do(os.pread, 1, 0) == "ENOLCK", "the kernel drops the pages of a lost file")
+    wait_until(20, lambda: holders["cached"].do(os.pread, 1, 0) == "ENOLCK",
+               "the kernel drops the pages of a lost file")
     for waiter in waiters.values(): waiter.kill()
     for name in "frozen", "in_root", "idle": # The descriptor works again, and never sends its old writes.
         holders[name].must(posix, EX, True), holders[name].must(os.pwrite, b"x", 8191)
