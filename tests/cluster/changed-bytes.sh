@@ -1,6 +1,7 @@
 #!/bin/bash
 # A relay between a mount and a node, each in its own network, corrupts the stream: it changes, drops or doubles a byte,
-# or repeats a whole chunk. That connection ends, no other one does, and appends to a file go on without an error.
+# or repeats a whole chunk. That connection ends, with its express connection (net/express.h) if it has one. No other
+# connection ends, and appends to a file go on without an error.
 . "${top_srcdir:-.}/tests/cluster/own-net.sh"
 . "${top_srcdir:-.}/tests/cluster/fault-lib.sh" || exit 1
 . "${top_srcdir:-.}/tests/cluster/netns-lib.sh" || exit 1
@@ -12,6 +13,8 @@ cat >"$work/relay.py" <<'P'
 import asyncio, os, sys
 listen, to, order = sys.argv[1:]
 number = 0
+sources = {}    # The client's IP address of each open TLS connection, by number.
+TLS_FIRST_BYTE = 0x16
 
 def change(data, direction):
     """The corrupted chunk, or None to leave it unchanged."""
@@ -32,12 +35,21 @@ async def relay_stream(n, reader, writer, direction):
         writer.write(changed or data)
         await writer.drain()
 
+def note_opened(n, source):
+    older = [first for first in sources if sources[first] == source]
+    if len(older) == 1: print("express-of", older[0], n, flush=True)
+    sources[n] = source
+
 async def serve(reader, writer):
     global number
     number += 1
     n = number
     try:
+        # A mount first greets a listener of its own user in clear text, and closes that connection itself.
+        start = await reader.read(1)
+        if start == bytes([TLS_FIRST_BYTE]): note_opened(n, writer.get_extra_info("peername")[0])
         far = await asyncio.open_connection(*to.rsplit(":", 1))
+        far[1].write(start)
         relays = [asyncio.ensure_future(relay_stream(n, reader, far[1], "up")),
                   asyncio.ensure_future(relay_stream(n, far[0], writer, "down"))]
         await asyncio.wait(relays, return_when=asyncio.FIRST_COMPLETED)
@@ -45,7 +57,7 @@ async def serve(reader, writer):
         far[1].close()
     except OSError: pass
     writer.close()
-    print("ended", n, flush=True)
+    if sources.pop(n, None): print("ended", n, flush=True)
 
 async def main():
     host, port = listen.rsplit(":", 1)
@@ -63,7 +75,7 @@ n_nodes=1
 shards=4
 node_extra[1]="--advertise $controllers"
 node_again 1
-mount_start a cache=none || exit 1 # Leases would have a second connection, which ends with the first.
+mount_start a || exit 1
 echo "101 $controllers" >"$work/a/.ctrl/join"
 settled a || exit 1
 appends_start "$work/a/log" 1000000
@@ -71,9 +83,10 @@ progress 20
 
 numbers() { sed -n "s/^$1 //p" "$work/relay" | sort -n; }
 before=$(numbers ended) # Connections that ended while the mount started.
+express_of_changed() { for n in $(numbers changed); do numbers "express-of $n"; done; }
 ended_as_changed() {
     [ "$(numbers changed | wc -l)" = "$1" ] &&
-        [ "$(printf '%s\n' "$before" "$(numbers changed)" | grep . | sort -n)" = "$(numbers ended)" ]
+        [ "$(printf '%s\n' "$before" "$(numbers changed)" "$(express_of_changed)" | grep . | sort -nu)" = "$(numbers ended)" ]
 }
 times=0
 for kind in flip drop double again; do
