@@ -84,10 +84,8 @@ progress 20
 numbers() { sed -n "s/^$1 //p" "$work/relay" | sort -n; }
 before=$(numbers ended) # Connections that ended while the mount started.
 express_of_changed() { for n in $(numbers changed); do numbers "express-of $n"; done; }
-ended_as_changed() {
-    [ "$(numbers changed | wc -l)" = "$1" ] &&
-        [ "$(printf '%s\n' "$before" "$(numbers changed)" "$(express_of_changed)" | grep . | sort -nu)" = "$(numbers ended)" ]
-}
+must_have_ended() { printf '%s\n' "$before" "$(numbers changed)" "$(express_of_changed)" | grep . | sort -nu; }
+ended_as_changed() { [ "$(numbers changed | wc -l)" = "$1" ] && [ "$(must_have_ended)" = "$(numbers ended)" ]; }
 times=0
 for kind in flip drop double again; do
     for direction in up down; do
