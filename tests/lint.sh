@@ -35,6 +35,7 @@ else
 fi
 
 printf '#define PACKAGE_VERSION "0"\n#define SBINDIR "/"\n' >"$work/config.h" # as configure says it
+pkg-config --atleast-version=9 rocksdb || echo '#define ROCKSDB_CAN_FORCE_DELETIONS' >>"$work/config.h"
 cflags="-std=gnu17 -D_GNU_SOURCE -Isrc -I. -include $work/config.h $(pkg-config --cflags fuse3 libuv cmocka)"
 # The analyser is for programs: tests need not check what calloc gives.
 analyse="-O1 -Wall -Wextra -Wno-unused-parameter -Wno-missing-field-initializers -fanalyzer -Werror -c -o /dev/null"
