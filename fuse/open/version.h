@@ -7,7 +7,8 @@
  *   LOOKUP              returns the first id through which no open file shows another value than the current one
  *   OPEN to read        fails with ESTALE if the value was replaced since the lookup, and has another size or still has
  *                       readers. The kernel looks the name up again, and gets an alias for this thread alone
- *   O_TRUNC, truncate   fail likewise if others read the file through this id, because the kernel drops its pages
+ *   O_TRUNC, truncate   fail likewise if others read the file through this id, because the kernel drops its pages. A
+ *                       truncation to another size than 0 is a change in place, so the readers get that size
  *
  * A value that only grew, or that this mount changed in place, counts as the same: its readers continue in the new
  * version, and the kernel drops the pages that a write changes. A file that is open with O_RDWR is "live": its open

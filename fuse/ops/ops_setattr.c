@@ -394,7 +394,7 @@ static void resize(struct setattr_call *c)
         resized(&c->call, orphan_resize(n, c->size), NULL);
     else if (c->h)
         resize_handle(&c->call, RGKV_OK, "");
-    else if (!version_fits(&c->call, O_TRUNC, &n->last))
+    else if (!version_fits(&c->call, c->size ? O_WRONLY : O_TRUNC, &n->last))
         call_reply_errno(&c->call, ESTALE); /* others read the file: the kernel looks again, and is given another number */
     else
         refresh_before_truncate(&c->call, resize_path);

@@ -139,6 +139,18 @@ def the_first_use_of_pages_has_the_new_size(a, b):
         holder.kill()
 
 @case
+def a_mapping_follows_truncations_by_path_on_its_mount(a, b):
+    put(f"{b}/lock"), put(f"{b}/data", b"o" * 70000)
+    reader, writer = Program(f"{b}/lock"), Program(f"{b}/lock")
+    address = reader.call(map_once, reader.call(os.open, f"{b}/data", os.O_RDONLY))
+    equal(len(reader.call(at, address, 70000)), 70000)
+    writer.must(flock, EX)
+    writer.call(os.truncate, f"{b}/data", 10000), writer.call(os.truncate, f"{b}/data", 90000)
+    equal(len(reader.call(at, address, 90000)), 90000)
+    writer.must(flock, UN), reader.must(flock, EX)
+    equal(reader.call(at, address, 90000) == b"o" * 10000 + bytes(80000), True)
+
+@case
 def a_change_of_the_mode_before_the_open_shows_after_the_lock(a, b):
     put(f"{a}/data"), os.stat(f"{b}/data"), os.chmod(f"{a}/data", 0o600)
     fd = os.open(f"{b}/data", os.O_RDONLY)
