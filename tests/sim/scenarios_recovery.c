@@ -549,6 +549,7 @@ static void late_request(struct sim *s)
     check(s, s->bed->late.parcel, "the request was recorded");
     if (s->failed)
         return;
+    s->bed->late.parcel->refs++;
     sim_at(s, 1,
            (struct sim_event){.kind = SIM_FRAME,
                               .who = d.survivor[trio_of(100)],
