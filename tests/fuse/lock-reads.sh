@@ -213,6 +213,8 @@ def a_mapping_without_a_descriptor_keeps_its_version(a, b):
     program.must(flock, EX)
     equal(set(program.call(at, address, 1 << 20)), set(b"o"))
 
+HAS_SHARED_MAPPINGS = tuple(map(int, os.uname().release.split(".")[:2])) >= (6, 6)
+
 def map_shared(fd):
     libc.mmap.restype = ctypes.c_void_p
     access = mmap.PROT_READ | mmap.PROT_WRITE
@@ -222,6 +224,7 @@ def poke(address): ctypes.memmove(address, b"new", 3)
 
 @case
 def a_mapping_hands_over_a_page_that_another_descriptor_has_brought(a, b):
+    if not HAS_SHARED_MAPPINGS: return
     put(f"{a}/lock"), put(f"{a}/data", b"o" * 8192)
     holder, writer = Program(f"{b}/lock"), Program(f"{b}/data")
     sender = Program(f"{b}/data", os.O_RDONLY)
@@ -233,6 +236,7 @@ def a_mapping_hands_over_a_page_that_another_descriptor_has_brought(a, b):
 
 @case
 def a_changed_page_does_not_overwrite_the_next_holders_contents(a, b):
+    if not HAS_SHARED_MAPPINGS: return
     def by_truncate(path, value):
         os.truncate(path, 0)
         with open(path, "ab") as f: f.write(value)
