@@ -1,4 +1,4 @@
-/* What /proc tells about a caller: the kernel's requests carry its thread id. No function here makes the loop
+/* Facts about a caller from /proc: the kernel's requests carry its thread id. No function here makes the loop
  * wait for the program (procfs.h). A program whose files would make it wait counts as one that cannot be seen. */
 #ifndef RGKV_FUSE_PROC_H
 #define RGKV_FUSE_PROC_H

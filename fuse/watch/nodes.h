@@ -8,8 +8,8 @@
  *     lookup a ─▶ file         open                           the kernel repeats the walk by itself
  *
  * The kernel keeps no name of this tree, so each thread gets its own answers. All threads outside the mount's pid
- * namespace have the number 0. Their retries are told apart by the path, and a walk to or through that very path cannot
- * be told from the second one. */
+ * namespace have the number 0. Only the path identifies their retries, so a walk to or through that very path
+ * looks like the second one. */
 #ifndef RGKV_FUSE_WATCH_NODES_H
 #define RGKV_FUSE_WATCH_NODES_H
 

@@ -1,5 +1,5 @@
 /* A revived shard may have missed the rename of a file to another group. Both shards then have a file with that inode
- * number, and a mount would take the two for one. Nothing tells which files these are, so all get new numbers before
+ * number, and a mount would take the two for one. No record names these files, so all get new numbers before
  * the shard is served. Directories never leave their shard, and neither do files with several names.
  *
  * The versions stay, so snapshots keep no further rows. */
