@@ -2,7 +2,7 @@
 #ifndef RGKV_FUSE_CONFIG_H
 #define RGKV_FUSE_CONFIG_H
 
-#include "fuse/options.h"
+#include "fuse/mount/options.h"
 #include "loop/config_file.h"
 
 /* Works like options_parse(). An error in a file is reported with its line. Notes go to the standard error, among

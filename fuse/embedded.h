@@ -5,7 +5,7 @@
 
 #include <uv.h>
 
-#include "fuse/options.h"
+#include "fuse/mount/options.h"
 
 #define EMBEDDED_GID 1u
 #define EMBEDDED_SHARDS 16u

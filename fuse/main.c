@@ -1,18 +1,16 @@
 /* rgkvfs: the mount. What the folders are for: README.md. In this one:
  *
- *   command.c    `rgkvfs status` and its kin            config.c     the files in /etc/default
- *   options.c    the command line                       daemon.c     going to the background
+ *   config.c     the files in /etc/default              daemon.c     going to the background
  *   embedded.c   the node of a mount without one        contact.c    the first contact; invited.c a key that is exchanged
  *   session.c    the kernel's descriptor on the loop, mounting, unmounting
- *   mountpoint.c what is mounted at a path              remount.c    mount -o remount
- *   mount_table.c the lines of /proc/self/mountinfo */
+ *   remount.c    mount -o remount */
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
 #include "ctrl/text/text.h"
-#include "fuse/command.h"
+#include "fuse/command/command.h"
 #include "fuse/config.h"
 #include "fuse/contact.h"
 #include "fuse/control/control.h"
@@ -28,8 +26,8 @@
 #include "fuse/kernel/timeouts.h"
 #include "fuse/lock/driver.h"
 #include "fuse/owner/driver.h"
-#include "fuse/mount.h"
-#include "fuse/mountpoint.h"
+#include "fuse/mount/mount.h"
+#include "fuse/mount/mountpoint.h"
 #include "fuse/call/root.h"
 #include "fuse/open/retain.h"
 #include "fuse/open/orphan.h"

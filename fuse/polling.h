@@ -4,7 +4,7 @@
 #ifndef RGKV_FUSE_POLLING_H
 #define RGKV_FUSE_POLLING_H
 
-#include "fuse/mount.h"
+#include "fuse/mount/mount.h"
 
 #define POLL_US 150u
 #define POLL_PAUSE_MIN_US 2000u

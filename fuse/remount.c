@@ -6,7 +6,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#include "fuse/mountpoint.h"
+#include "fuse/mount/mountpoint.h"
 
 static const struct flag {
     const char *set, *clear;

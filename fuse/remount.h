@@ -2,7 +2,7 @@
 #ifndef RGKV_FUSE_REMOUNT_H
 #define RGKV_FUSE_REMOUNT_H
 
-#include "fuse/options.h"
+#include "fuse/mount/options.h"
 
 /* Sets the kernel's flags (ro, noexec, …) by mount(2), and the other options through the control tree. `why` explains
  * the errors IO and NOT_FOUND. */

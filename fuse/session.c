@@ -16,7 +16,7 @@
 #include "fuse/lock/driver.h"
 #include "fuse/owner/driver.h"
 #include "fuse/open/handle.h"
-#include "fuse/mountpoint.h"
+#include "fuse/mount/mountpoint.h"
 #include "fuse/ops/ops.h"
 #include "fuse/polling.h"
 

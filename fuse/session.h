@@ -6,7 +6,7 @@
 #define RGKV_FUSE_SESSION_H
 
 #include "base/archive.h"
-#include "fuse/mount.h"
+#include "fuse/mount/mount.h"
 
 struct session;
 

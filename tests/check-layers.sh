@@ -5,7 +5,7 @@ src=${top_srcdir:-.}
 bad=0
 complain() { echo "$*"; bad=1; }
 
-# Folder, then the folders and headers that it may include. Every room of the mount knows fuse/mount.h, the state that they share.
+# Folder, then the folders and headers that it may include.
 while read -r folder allowed; do
     for f in "$src/$folder"/*.[ch]; do
         for included in $(sed -n 's/^ *# *include *"\([^"]*\)\.h".*/\1/p' "$f"); do
@@ -49,22 +49,28 @@ src/http base ctrl ctrl/status ctrl/text loop net http
 src/rgkvd base http ctrl ctrl/text ctrl/status wire store node tls loop auth net server rgkvd
 fuse/caller base fuse/caller
 fuse/inode base kv fuse/caller fuse/inode
-fuse/call base kv fuse/mount.h fuse/caller fuse/inode fuse/call
-fuse/open base kv fuse/mount.h fuse/caller fuse/inode fuse/call fuse/open
+fuse/mount base kv loop/clock.h ctrl/text client/lock/locker.h net/net_client.h fuse/caller fuse/inode fuse/mount
+fuse/call base kv fuse/mount fuse/caller fuse/inode fuse/call
+fuse/open base kv fuse/mount fuse/caller fuse/inode fuse/call fuse/open
 fuse/helper base fuse/helper
 fuse/lock base kv kv/lock loop fuse/helper fuse/caller fuse/inode fuse/call fuse/open fuse/lock
-fuse/owner base loop client/owner fuse/mount.h fuse/owner kv/lock/protocol.h
-fuse/control base kv kv/lock ctrl ctrl/text ctrl/status auth fuse/mount.h fuse/caller fuse/inode fuse/call fuse/control ctrl/snapshot ctrl/verify
+fuse/owner base loop client/owner fuse/mount fuse/owner kv/lock/protocol.h
+fuse/control base kv kv/lock ctrl ctrl/text ctrl/status auth fuse/mount fuse/caller fuse/inode fuse/call fuse/control ctrl/snapshot ctrl/verify
 fuse/kernel base kv/cache client/cache fuse/call fuse/open fuse/lock fuse/kernel
 fuse/snapshot base kv ctrl/snapshot fuse/inode fuse/call fuse/open fuse/snapshot
 fuse/watch base kv/watch net/net_watch.h fuse/caller fuse/call fuse/watch
-fuse/txn base kv kv/txn kv/lock/fence.h fuse/mount.h fuse/caller fuse/inode fuse/call fuse/open fuse/control fuse/kernel fuse/owner fuse/txn
-fuse/ops base kv kv/txn/txn.h auth fuse/mount.h fuse/caller fuse/inode fuse/call fuse/open fuse/lock fuse/control fuse/ops fuse/kernel fuse/snapshot/snapshot.h fuse/watch fuse/owner fuse/txn/file.h fuse/txn/request.h
-fuse/inotify base kv/root.h client/watch net/net_watch.h fuse/mount.h fuse/helper fuse/caller fuse/call fuse/inode fuse/open fuse/inotify
-fuse/handover base loop kv/lock/protocol.h client/lock fuse/mount.h fuse/mountpoint.h fuse/mount_table.h fuse/command.h fuse/caller fuse/inode fuse/call fuse/open fuse/lock fuse/control fuse/ops fuse/kernel fuse/snapshot fuse/handover fuse/watch fuse/owner fuse/inotify/inotify.h fuse/txn/file.h
+fuse/txn base kv kv/txn kv/lock/fence.h fuse/mount fuse/caller fuse/inode fuse/call fuse/open fuse/control fuse/kernel fuse/owner fuse/txn
+fuse/ops base kv kv/txn/txn.h auth fuse/mount fuse/caller fuse/inode fuse/call fuse/open fuse/lock fuse/control fuse/ops fuse/kernel fuse/snapshot/snapshot.h fuse/watch fuse/owner fuse/txn/file.h fuse/txn/request.h
+fuse/inotify base kv/root.h client/watch net/net_watch.h fuse/mount fuse/helper fuse/caller fuse/call fuse/inode fuse/open fuse/inotify
+fuse/handover base loop kv/lock/protocol.h client/lock fuse/mount fuse/caller fuse/inode fuse/call fuse/open fuse/lock fuse/control fuse/ops fuse/kernel fuse/snapshot fuse/handover fuse/watch fuse/owner fuse/inotify/inotify.h fuse/txn/file.h
 fuse/guard base fuse/caller/procfs.h kv/lock fuse/lock/state.h fuse/guard
-fuse base fuse/handover kv client/lock ctrl/text ctrl/status loop auth net fuse fuse/caller fuse/inode fuse/call fuse/open fuse/lock fuse/control fuse/ops fuse/guard fuse/kernel ctrl/snapshot ctrl/verify fuse/snapshot/snapshot.h kv/txn fuse/watch fuse/owner fuse/inotify/inotify.h fuse/txn/file.h fuse/txn/text.h
+fuse/command base kv kv/watch ctrl ctrl/text ctrl/status ctrl/snapshot ctrl/verify fuse/mount fuse/control fuse/txn/text.h fuse/watch fuse/handover/socket.h fuse/guard/lock_command.h fuse/command
+fuse base fuse/command/command.h fuse/mount fuse/handover kv client/lock ctrl/text ctrl/status loop auth net fuse fuse/caller fuse/inode fuse/call fuse/open fuse/lock fuse/control fuse/ops fuse/guard fuse/kernel ctrl/snapshot ctrl/verify fuse/snapshot/snapshot.h kv/txn fuse/watch fuse/owner fuse/inotify/inotify.h fuse/txn/file.h fuse/txn/text.h
 TABLE
+
+# Whatever the table allows, the folders of the mount include each other one way, its top folder too: tsort finds a cycle.
+cycle=$(cd "$src" && grep -rE '^ *# *include *"fuse/' fuse --include='*.[ch]' |
+    sed 's,/[^/:]*:[^"]*"\([^"]*\)/[^/"]*".*, \1,' | tsort 2>&1 >/dev/null) || complain "folders of fuse include each other: $cycle"
 
 only() { # header, folders
     for f in $(grep -lrE "# *include *[<\"]$1[>\"]" "$src/src" "$src/fuse" --include='*.[ch]' || true); do

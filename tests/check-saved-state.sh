@@ -7,18 +7,18 @@ import re, sys
 # The file that saves; then for each struct its file, its name, and the members that loading rebuilds or drops.
 TABLE = """
 fuse/handover/state.c
-    fuse/mount.h mount loop options session fuse inodes stats opstats health lookup_failures fail_fast started_us uid
+    fuse/mount/mount.h mount loop options session fuse inodes stats opstats health lookup_failures fail_fast started_us uid
         gid request_clears_suid replaced calls control_files last_call interrupts lock_driver timeouts parked dirty
         idle mapped retained retain_timer ahead_bytes orphan_bytes multipart_bytes background control_forgotten
         inotify stopping owner_driver
-    fuse/options.h options help version foreground debug fake sloppy remount embedded fsname data_dir snapdir kernel
+    fuse/mount/options.h options help version foreground debug fake sloppy remount embedded fsname data_dir snapdir kernel
         read_only allow_other nonempty poll_off inotify_off locks_local control given
     fuse/inode/moved.h moved
     fuse/inode/numbers.h numbers
-    fuse/ops/space.h space
-    fuse/mount.h refresh_state cluster_locks checked_at paged
-    fuse/mount.h estale_retry
-    fuse/call/kernel_cache.h kernel_cache ids stale_call
+    fuse/mount/space.h space
+    fuse/mount/mount.h refresh_state cluster_locks checked_at paged
+    fuse/mount/mount.h estale_retry
+    fuse/mount/kernel_cache.h kernel_cache ids stale_call
 fuse/handover/nodes.c
     fuse/inode/inode.h inodes by_id by_name by_ino nshards old_at old_until gone
     fuse/inode/inode.h inode names cached_ctime_ns refs writeback_blocks handles dirty chain
@@ -89,9 +89,9 @@ fuse/call/root.c
     fuse/call/root.c root m sources view_version waiters missing
 fuse/control/control_file.c
     fuse/control/control_file.c control_file m fh held released prev next
-fuse/control/errlog.c
-    fuse/control/errlog.h errlog
-    fuse/control/errlog.h errlog_line
+fuse/mount/errlog.c
+    fuse/mount/errlog.h errlog
+    fuse/mount/errlog.h errlog_line
 fuse/inode/audience.c
     fuse/inode/audience.h audience
 fuse/control/events.c

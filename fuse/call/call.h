@@ -11,7 +11,7 @@
 #ifndef RGKV_FUSE_CALL_H
 #define RGKV_FUSE_CALL_H
 
-#include "fuse/mount.h"
+#include "fuse/mount/mount.h"
 #include "fuse/inode/tree.h"
 
 struct call;

@@ -4,7 +4,7 @@
 #define RGKV_FUSE_HEALTH_H
 
 #include "base/json.h"
-#include "fuse/mount.h"
+#include "fuse/mount/mount.h"
 
 struct health;
 

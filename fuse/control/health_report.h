@@ -5,7 +5,7 @@
 
 #include "base/json.h"
 #include "ctrl/status/status.h"
-#include "fuse/mount.h"
+#include "fuse/mount/mount.h"
 
 void health_report_print(const struct mount *m, struct buf *out);
 /* Returns an object with "health", "groups", "why", "survives", "lost" and "do". The last three are taken from

@@ -3,7 +3,7 @@
 #ifndef RGKV_FUSE_LOSSES_H
 #define RGKV_FUSE_LOSSES_H
 
-#include "fuse/mount.h"
+#include "fuse/mount/mount.h"
 
 struct losses;
 struct losses *losses_new(struct mount *m, void (*changed)(struct mount *m, const char *line));

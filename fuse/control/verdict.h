@@ -4,7 +4,7 @@
 #define RGKV_FUSE_CONTROL_VERDICT_H
 
 #include "base/json.h"
-#include "fuse/mount.h"
+#include "fuse/mount/mount.h"
 
 struct verdict;
 struct verdict *verdict_new(struct mount *m);

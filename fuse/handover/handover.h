@@ -13,7 +13,7 @@
 #define RGKV_FUSE_HANDOVER_HANDOVER_H
 
 #include "base/archive.h"
-#include "fuse/mount.h"
+#include "fuse/mount/mount.h"
 
 struct handover;
 

@@ -6,7 +6,7 @@
 #define RGKV_FUSE_HANDOVER_STATE_H
 
 #include "base/archive.h"
-#include "fuse/mount.h"
+#include "fuse/mount/mount.h"
 
 /* The options that the command line does not give again: resolved paths, and changes since the start. */
 void state_options_archive(struct archive *a, struct options *o);

@@ -51,7 +51,7 @@ struct inode_locks {
     bool used : 1;             /* A program has made a lock call on it. */
     bool local : 1;            /* Its locks are not taken in the cluster. */
     bool has_pages : 1;        /* The kernel may have pages of it. */
-    bool cached : 1;           /* The kernel may have cached something of it since the last drop (call/kernel_cache.h). */
+    bool cached : 1;           /* The kernel may have cached something of it since the last drop (mount/kernel_cache.h). */
 };
 
 /* The kernel's pages of a file (open/kept_pages.h). */

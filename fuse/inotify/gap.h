@@ -3,7 +3,7 @@
 #ifndef RGKV_FUSE_INOTIFY_GAP_H
 #define RGKV_FUSE_INOTIFY_GAP_H
 
-#include "fuse/mount.h"
+#include "fuse/mount/mount.h"
 
 typedef void gap_changed(void *arg, uint64_t ino);
 

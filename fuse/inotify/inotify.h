@@ -15,7 +15,7 @@
 #define RGKV_FUSE_INOTIFY_INOTIFY_H
 
 #include "base/archive.h"
-#include "fuse/mount.h"
+#include "fuse/mount/mount.h"
 
 /* Sets m->inotify. `serve` dispatches a request that was held. */
 void inotify_start(struct mount *m, void (*serve)(struct mount *m, struct bytes request));

@@ -4,7 +4,7 @@
 #define RGKV_FUSE_INOTIFY_REPLAY_H
 
 #include "fuse/inotify/steps.h"
-#include "fuse/mount.h"
+#include "fuse/mount/mount.h"
 
 struct replay;
 

@@ -5,7 +5,7 @@
 #ifndef RGKV_FUSE_REPLACED_H
 #define RGKV_FUSE_REPLACED_H
 
-#include "fuse/mount.h"
+#include "fuse/mount/mount.h"
 
 /* The attributes and the first bytes of a file. */
 struct replaced_version {

@@ -10,7 +10,7 @@
 #define RGKV_FUSE_DIRHANDLE_H
 
 #include "fuse/call/call.h"
-#include "fuse/ops/dir_offsets.h"
+#include "fuse/mount/dir_offsets.h"
 
 struct dir_entry {
     size_t name_at; /* in `names`, ends with a NUL */

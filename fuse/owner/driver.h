@@ -3,7 +3,7 @@
 #define RGKV_FUSE_OWNER_DRIVER_H
 
 #include "client/owner/owner.h"
-#include "fuse/mount.h"
+#include "fuse/mount/mount.h"
 
 void owner_driver_start(struct mount *m); /* Sets m->owner_driver. The client must exist. */
 void owner_driver_arm(struct mount *m);   /* owner_arm */

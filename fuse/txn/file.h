@@ -14,7 +14,7 @@
 #define RGKV_FUSE_TXN_FILE_H
 
 #include "base/archive.h"
-#include "fuse/mount.h"
+#include "fuse/mount/mount.h"
 
 /* open, read, write, poll and release. */
 extern const struct fuse_lowlevel_ops txn_ops;

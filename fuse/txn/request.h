@@ -3,7 +3,7 @@
 #define RGKV_FUSE_TXN_REQUEST_H
 
 #include "fuse/caller/identity.h"
-#include "fuse/mount.h"
+#include "fuse/mount/mount.h"
 #include "fuse/txn/text.h"
 
 /* True if the kernel would check modes for the caller's ordinary calls. */

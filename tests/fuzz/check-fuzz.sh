@@ -27,8 +27,8 @@ ar rc fuzz-new/objects/all.a fuzz-new/objects/*.o
 sources_of() {
     case $1 in
     options) echo "$srcdir/tests/fuzz/fuzz_options.c $srcdir/src/rgkvd/options.c" ;;
-    mount_options) echo "-DFUZZ_MOUNT $srcdir/tests/fuzz/fuzz_options.c $srcdir/fuse/options.c" ;;
-    text) echo "$srcdir/tests/fuzz/fuzz_text.c $srcdir/fuse/old_texts.c $srcdir/fuse/watch/line.c" ;;
+    mount_options) echo "-DFUZZ_MOUNT $srcdir/tests/fuzz/fuzz_options.c $srcdir/fuse/mount/options.c" ;;
+    text) echo "$srcdir/tests/fuzz/fuzz_text.c $srcdir/fuse/command/old_texts.c $srcdir/fuse/watch/line.c" ;;
     txn) echo "$srcdir/tests/fuzz/fuzz_txn.c $srcdir/fuse/txn/line.c $srcdir/fuse/txn/text.c" ;;
     watch) echo "$srcdir/tests/fuzz/fuzz_watch.c" "$srcdir"/src/client/watch/*.c ;;
     *) echo "$srcdir/tests/fuzz/fuzz_$1.c" ;;

@@ -2,7 +2,7 @@
 #include "tests/fuzz/fuzz.h"
 
 #ifdef FUZZ_MOUNT
-#include "fuse/options.h"
+#include "fuse/mount/options.h"
 #else
 #include "loop/config_text.h"
 #include "rgkvd/options.h"

@@ -2,7 +2,7 @@
  * bounds, and whoever is refused hears why. */
 #include "ctrl/status/status_json.h"
 #include "ctrl/text/text.h"
-#include "fuse/old_texts.h"
+#include "fuse/command/old_texts.h"
 #include "fuse/watch/line.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/unit/wire_frame.h"

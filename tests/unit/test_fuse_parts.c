@@ -10,16 +10,16 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include "fuse/old_texts.h"
+#include "fuse/command/old_texts.h"
 #include "fuse/control/control_tree.h"
-#include "fuse/control/errlog.h"
+#include "fuse/mount/errlog.h"
 #include "fuse/inode/inode.h"
 #include "fuse/caller/proc.h"
 #include "fuse/caller/procfs.h"
 #include "fuse/caller/reader.h"
-#include "fuse/control/opstats.h"
-#include "fuse/call/fail_fast.h"
-#include "fuse/ops/space.h"
+#include "fuse/mount/opstats.h"
+#include "fuse/mount/fail_fast.h"
+#include "fuse/mount/space.h"
 
 /* ---- errlog ---- */
 

@@ -1,0 +1,177 @@
+#include "fuse/command/table.h"
+
+#include <stdio.h>
+#include <unistd.h>
+
+#include "fuse/command/check.h"
+#include "fuse/command/files.h"
+#include "fuse/command/settled.h"
+#include "fuse/command/snapshots.h"
+#include "fuse/command/status.h"
+#include "fuse/command/watch.h"
+#include "fuse/command/txn.h"
+#include "fuse/guard/lock_command.h"
+#include "fuse/command/upgrade.h"
+#include "fuse/command/verify.h"
+
+static int unmount(const struct invocation *in)
+{
+    execlp("fusermount3", "fusermount3", "-u", "--", in->mount, (char *)NULL);
+    fprintf(stderr, "rgkvfs: fusermount3: %s\n", strerror(errno));
+    return COMMAND_WRONG;
+}
+
+const struct command commands[] = {
+    {
+        .name = "status",
+        .summary = "show the state of the cluster, and what to do",
+        .json = true,
+        .run = command_status,
+    },
+    {
+        .name = "check",
+        .summary = "say in one line whether the cluster is sound, degraded or down",
+        .details = "For monitoring. Exit status: 0 sound, 1 degraded, 2 down, 3 wrong usage or no mount.\n"
+                   "It takes at most 7 s, also without a majority or if the mount hangs.\n",
+        .json = true,
+        .dead_mount = true,
+        .prepare = command_check_supervise,
+        .run = command_check,
+    },
+    {
+        .name = "health",
+        .summary = "say at once whether the cluster serves: ok, degraded or down",
+        .details = "Exit status: 0 ok, 1 degraded, 2 down.\n",
+        .json = true,
+        .run = command_health,
+    },
+    {
+        .name = "nodes",
+        .summary = "list the nodes with address, state and load",
+        .json = true,
+        .run = command_rows,
+    },
+    {
+        .name = "shards",
+        .summary = "list the shards with their groups",
+        .json = true,
+        .run = command_rows,
+    },
+    {
+        .name = "moves",
+        .summary = "list the shards that are moving",
+        .json = true,
+        .run = command_rows,
+    },
+    {
+        .name = "settled",
+        .summary = "wait until every shard is where it should be",
+        .details = "On a terminal it shows what it waits for, and a progress bar.\n",
+        .json = true,
+        .run = command_settled,
+    },
+    {
+        .name = "join",
+        .operands = "GROUP HOST[:PORT]...",
+        .summary = "add a group of nodes, which takes its share of the files",
+        .details = "GROUP is a new number of your choice. Name one, three or five machines that run rgkvd.\n"
+                   "The default port is 7400.\n\n"
+                   "  rgkvfs join 101 10.0.0.1 10.0.0.2 10.0.0.3\n",
+        .run = command_write,
+    },
+    {
+        .name = "leave",
+        .operands = "GROUP...",
+        .summary = "remove a group; its files move to the others",
+        .details = "Keep its machines running until rgkvfs settled returns.\n\n"
+                   "  rgkvfs leave 101\n",
+        .run = command_write,
+    },
+    {
+        .name = "move",
+        .operands = "SHARD GROUP",
+        .summary = "move one shard to a group",
+        .details = "  rgkvfs move 7 101\n",
+        .run = command_write,
+    },
+    {
+        .name = "verify",
+        .operands = "[RATE]",
+        .summary = "compare the copies, and read their checksums from disk",
+        .details = "RATE limits the bytes per second that each machine reads, such as 20M.\n"
+                   "Exit status: 0 all agree, 1 a copy is faulty, 2 not all were checked. See rgkv-verify(7).\n",
+        .run = verify_command_run,
+    },
+    {
+        .name = "repair",
+        .summary = "rebuild the copies that verify has found faulty",
+        .run = repair_command_run,
+    },
+    {
+        .name = "snapshots",
+        .summary = "list the snapshots with their time and the space that they hold",
+        .details = "mkdir takes a snapshot, and rmdir drops it. More is in rgkv-backup(7).\n\n"
+                   "  mkdir /mnt/kv/.snapshots/before-upgrade\n",
+        .json = true,
+        .run = command_snapshots,
+    },
+    {
+        .name = "locks",
+        .summary = "list the locks of all mounts",
+        .json = true,
+        .run = command_locks,
+    },
+    {
+        .name = "lock",
+        .operands = "[-n] [-w SECONDS] FILE -- COMMAND...",
+        .summary = "run a command on one machine at a time",
+        .main = lock_command_run,
+    },
+    {
+        .name = "txn",
+        .summary = "run the transactions on the standard input",
+        .details = "All changes before the line commit happen together, or none does. See rgkv-txn(7).\n\n"
+                   "  printf 'if app/owner absent\\nput app/owner = me\\ncommit\\n' | rgkvfs txn\n\n"
+                   "Exit status: 0 committed, 1 a condition is false, 2 the cluster does not answer,\n"
+                   "3 any other error, 4 the outcome is unknown.\n",
+        .run = command_txn,
+    },
+    {
+        .name = "watch",
+        .operands = "[--json] [--ready] [--list | --after REVISION] PATH",
+        .summary = "print a line for each change at or below a path, from any mount",
+        .details = "A line has the operation, the revision and the path. See rgkv-watch(7).\n\n"
+                   "  --json             print each line as an object\n"
+                   "  --ready            print the line ready when the watch has begun\n"
+                   "  --list             print the line exists for each present path, and then ready\n"
+                   "  --after REVISION   resume after that revision\n\n"
+                   "  rgkvfs watch /mnt/kv/jobs\n",
+        .main = command_watch,
+    },
+    {
+        .name = "upgrade",
+        .operands = "[--program FILE] [--same-path] [MOUNTPOINT]",
+        .summary = "let running mounts continue with this version",
+        .details = "Programs keep open files, unsent writes and locks. Without MOUNTPOINT all mounts are upgraded.\n"
+                   "If the new program fails, the old one goes on. See rgkv-upgrade(7).\n\n"
+                   "  --program FILE   continue with FILE instead of this program\n"
+                   "  --same-path      leave mounts alone that run a program from another path\n\n"
+                   "Exit status: 0 upgraded, 1 a mount was not upgraded, 3 wrong usage or no such mount.\n",
+        .main = upgrade_command_run,
+    },
+    {
+        .name = "umount",
+        .summary = "unmount",
+        .dead_mount = true,
+        .without_ctrl = true,
+        .run = unmount,
+    },
+    {
+        .name = "help",
+        .operands = "[COMMAND]",
+        .summary = "explain a command, or the control files in MOUNTPOINT/.ctrl",
+        .run = command_show,
+    },
+};
+
+const size_t n_commands = ARRAY_LEN(commands);

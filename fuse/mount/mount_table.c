@@ -1,0 +1,51 @@
+#include "fuse/mount/mount_table.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#define OWNER ",user_id="
+
+/* Decodes the octal escapes of blanks and backslashes. */
+static void unescape(char *path)
+{
+    char *to = path;
+    for (const char *at = path; *at; at++)
+        if (*at == '\\' && at[1] && at[2] && at[3]) {
+            *to++ = (char)((at[1] - '0') << 6 | (at[2] - '0') << 3 | (at[3] - '0'));
+            at += 3;
+        } else {
+            *to++ = *at;
+        }
+    *to = '\0';
+}
+
+/* A line is "ID PARENT DEVICE ROOT PATH OPTIONS… - TYPE SOURCE OPTIONS". */
+static bool parse(const char *line, struct mount_entry *ret_e)
+{
+    char *rest;
+    ret_e->id = (int)strtol(line, &rest, 10);
+    if (sscanf(rest, "%*s %23s %*[^ ] %4095[^ ]", ret_e->device, ret_e->path) != 2)
+        return false;
+    const char *options = strrchr(line, ' '), *owner = options ? strstr(options, OWNER) : NULL;
+    ret_e->owner = owner ? (uid_t)strtoul(owner + strlen(OWNER), NULL, 10) : 0;
+    ret_e->rgkvfs = strstr(line, " - fuse.rgkvfs ") != NULL;
+    unescape(ret_e->path);
+    return true;
+}
+
+struct mount_table mount_table_open(void) { return (struct mount_table){.file = fopen("/proc/self/mountinfo", "re")}; }
+
+bool mount_table_next(struct mount_table *t, struct mount_entry *ret_e)
+{
+    while (t->file && getline(&t->line, &t->room, t->file) > 0)
+        if (parse(t->line, ret_e))
+            return true;
+    return false;
+}
+
+void mount_table_close(struct mount_table *t)
+{
+    if (t->file)
+        (void)fclose(t->file);
+    free(t->line);
+}
