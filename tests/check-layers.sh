@@ -5,6 +5,11 @@ src=${top_srcdir:-.}
 bad=0
 complain() { echo "$*"; bad=1; }
 
+# The folders of the node, from the top down. All of them know node/internal.h, the state that they share.
+node_folders="node/log node/request node/ctrl node/verify node/member node/cross node/watch node/lock node/cache"
+node_folders="$node_folders node/disk node/core"
+node="base node/node.h node/internal.h node/core"
+
 # Folder, then the folders and headers that it may include.
 while read -r folder allowed; do
     for f in "$src/$folder"/*.[ch]; do
@@ -34,7 +39,18 @@ src/ctrl/status base ctrl ctrl/plan ctrl/verify ctrl/status ctrl/snapshot
 src/ctrl/text base ctrl ctrl/plan ctrl/text ctrl/status ctrl/snapshot
 src/wire base kv/cache raft kv kv/lock ctrl ctrl/plan wire
 src/store base raft rows store
-src/node base kv/watch kv/cache kv/snapshot/fs_snapshot.h raft rows kv kv/lock ctrl ctrl/plan ctrl/text ctrl/status wire store node ctrl/snapshot ctrl/verify kv/txn kv/expiry/state.h
+src/node/core $node ctrl ctrl/plan kv kv/lock kv/txn
+src/node/disk $node node/disk
+src/node/cache $node kv/cache node/cache
+src/node/lock $node kv kv/expiry/state.h kv/lock node/lock
+src/node/watch $node kv/watch node/watch
+src/node/cross $node kv/txn node/cross
+src/node/member $node node/member
+src/node/verify $node rows ctrl/verify node/verify
+src/node/ctrl $node ctrl/plan ctrl/snapshot ctrl/status ctrl/text ctrl/verify node/ctrl
+src/node/request $node kv/snapshot/fs_snapshot.h kv/txn node/cache node/lock node/request
+src/node/log $node rows kv kv/snapshot/fs_snapshot.h ctrl wire node/log
+src/node base wire store node $node_folders
 src/client base kv/watch client/cache kv/cache kv kv/lock ctrl wire client kv/txn
 src/client/cache base rows kv kv/cache ctrl client/cache
 src/client/lock base kv kv/lock kv/txn/txn.h client/client.h client/timers.h client/lock
@@ -42,11 +58,11 @@ src/client/watch base rows kv kv/watch client/client.h client/watch
 src/client/owner base kv kv/lock client/client.h client/owner
 src/tls base tls
 src/loop base loop
-src/auth base kv/cache kv kv/lock ctrl wire node/list_guard.h client/no_change.h tls auth kv/txn
+src/auth base kv/cache kv kv/lock ctrl wire node/core/list_guard.h client/no_change.h tls auth kv/txn
 src/net base client/cache client/watch ctrl wire client tls loop auth net
-src/server base raft kv ctrl wire store node client loop auth net server kv/txn
+src/server base raft kv ctrl wire store node node/request/peek.h client loop auth net server kv/txn
 src/http base ctrl ctrl/status ctrl/text loop net http
-src/rgkvd base http ctrl ctrl/text ctrl/status wire store node tls loop auth net server rgkvd
+src/rgkvd base http ctrl ctrl/text ctrl/status wire store node node/core/recovery.h tls loop auth net server rgkvd
 fuse/caller base fuse/caller
 fuse/inode base kv fuse/caller fuse/inode
 fuse/mount base kv loop/clock.h ctrl/text client/lock/locker.h net/net_client.h fuse/caller fuse/inode fuse/mount
@@ -102,13 +118,24 @@ for symbol in $(nm -u "$raft" | awk '$1 == "U" { print $2 }' | sort -u); do
     echo "$defined" | grep -qx "$symbol" || complain "libraft.a needs $symbol"
 done
 
-# Calls between the files of these libraries run one way: tsort finds a cycle.
-for library in libraft.a libkv.a libctrl.a libnode.a libclient.a; do
-    cycle=$(nm -g -A "${top_builddir:-.}/$library" | awk '
+calls() { # library: a line "caller.o callee.o" for each symbol that one of its files takes from another
+    nm -g -A "${top_builddir:-.}/$1" | awk '
         { split($1, name, ":") }
         $2 == "U" { uses[name[2], $3] }
-        $2 == "T" { file[$3] = name[2] }
-        END { for (use in uses) { split(use, u, SUBSEP); if (u[2] in file) print u[1], file[u[2]] } }' | tsort 2>&1 >/dev/null) ||
-        complain "files of $library call each other: $cycle"
+        $2 ~ /^[TDR]$/ { file[$3] = name[2] }
+        END { for (use in uses) { split(use, u, SUBSEP); if (u[2] in file) print u[1], file[u[2]] } }'
+}
+
+# Calls between the files of these libraries run one way: tsort finds a cycle.
+for library in libraft.a libkv.a libctrl.a libnode.a libclient.a; do
+    cycle=$(calls $library | tsort 2>&1 >/dev/null) || complain "files of $library call each other: $cycle"
 done
+
+# node/internal.h shows every part to every other, so only the calls can tell whether a folder uses one above it.
+upward=$({
+    for folder in node $node_folders; do (cd "$src/src/$folder" && echo folder ./*.c); done
+    calls libnode.a | grep -vx 'expiry.o serve.o'
+} | awk '$1 == "folder" { for (i = 2; i <= NF; i++) depth[substr($i, 3, length($i) - 3) "o"] = NR; next }
+         depth[$1] > depth[$2] { print $1, "calls", $2 }')
+[ -z "$upward" ] || complain "a folder of the node calls one above it: $upward"
 exit $bad

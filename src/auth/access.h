@@ -1,6 +1,6 @@
 /* The rights of mounts with keys of their own: the list of these keys, and the check of each message of such a mount.
  *
- * The list is a file of the cluster, ACCESS_FILE, hidden from programs on a mount (node/list_guard.h).
+ * The list is a file of the cluster, ACCESS_FILE, hidden from programs on a mount (node/core/list_guard.h).
  * Each line has one key:
  *
  *     [cluster=HEX]
@@ -14,7 +14,7 @@
 #ifndef RGKV_AUTH_ACCESS_H
 #define RGKV_AUTH_ACCESS_H
 
-#include "node/list_guard.h"
+#include "node/core/list_guard.h"
 #include "tls/key.h"
 #include "wire/msg.h"
 

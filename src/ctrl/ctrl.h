@@ -135,7 +135,7 @@ enum ctrl_op {
     CTRL_KEEP_MEMBER, /* admin: gid, member: it leaves no more */
     CTRL_ABANDON,    /* admin: gid is gone for ever: its shards begin empty (P19) */
     CTRL_FORMAT,     /* epoch: the format that all nodes know (base/format.h). Never one that this release does not know */
-    CTRL_RENEW,      /* gid, incarnation, member: its node has an older copy of its data (node/boot_epoch.c): a new member there takes its place.
+    CTRL_RENEW,      /* gid, incarnation, member: its node has an older copy of its data (node/core/boot_epoch.c): a new member there takes its place.
                         Since FORMAT_BOOT_EPOCHS */
     CTRL_UNREACHABLE,       /* node: it has been silent for UNREACHABLE_US (epoch 1), or is there again (0). Since FORMAT_BOOT_EPOCHS */
     /* Since FORMAT_SNAPSHOTS, with their fields in `snapshot` (snapshot/snapshot.h): */

@@ -153,7 +153,7 @@ static void probe_expire(struct kv *k, const struct kv_request *q)
     buf_release(&list);
 }
 
-/* The probe leaves out the rows that node/prefetch.c lists. */
+/* The probe leaves out the rows that node/disk/prefetch.c lists. */
 static void probe_request(struct kv *k, const struct kv_request *q)
 {
     if (q->shard >= k->nshards || kv_serving(&k->shards[q->shard]))

@@ -7,8 +7,8 @@
 #include "node/lifecycle.h"
 
 #include "base/mutant.h"
+#include "node/core/recovery.h"
 #include "node/internal.h"
-#include "node/recovery.h"
 
 #define DELETE_RETRY_US 1000000u
 

@@ -18,8 +18,8 @@
 #ifndef RGKV_NODE_NODE_H
 #define RGKV_NODE_NODE_H
 
-#include "node/chunk.h"
-#include "node/digest.h"
+#include "node/log/chunk.h"
+#include "node/verify/digest.h"
 #include "store/wal.h"
 #include "wire/msg.h"
 

@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 #include "net/addr.h"
-#include "node/recovery.h"
+#include "node/core/recovery.h"
 #include "rgkvd/datadir.h"
 #include "rgkvd/machines.h"
 #include "store/smallfile.h"

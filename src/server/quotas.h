@@ -3,7 +3,7 @@
 #define RGKV_SERVER_QUOTAS_H
 
 #include "net/net_client.h"
-#include "node/peek.h"
+#include "node/request/peek.h"
 
 struct quotas;
 

@@ -1,5 +1,5 @@
 /* The messages by which the controller's leader takes and drops snapshots of the file system (FORMAT_SNAPSHOTS).
- * node/fs_snapshots.c draws the protocol. Every request may be repeated. */
+ * node/ctrl/fs_snapshots.c draws the protocol. Every request may be repeated. */
 #ifndef RGKV_WIRE_FS_SNAPSHOT_H
 #define RGKV_WIRE_FS_SNAPSHOT_H
 

@@ -62,7 +62,7 @@ enum msg_kind {
     MSG_VERIFY,         /* controller's leader -> member, since FORMAT_SNAPSHOTS (ctrl/verify/verify.h) */
     MSG_VERIFY_REPLY,   /* also when the reading ends */
     MSG_RETIRE,         /* controller's leader -> member that is to be repaired; no reply, the next report shows it */
-    MSG_IDENTITY,       /* node -> node, since FORMAT_RECOVERY: which of two processes keeps a node id (node/identity.c) */
+    MSG_IDENTITY,       /* node -> node, since FORMAT_RECOVERY: which of two processes keeps a node id (node/core/identity.c) */
     MSG_KIND_COUNT
 };
 
@@ -230,7 +230,7 @@ struct msg_retire {
     uint64_t gid, incarnation, member;
 };
 
-/* A node takes a higher number at each start, and at intervals while it runs (node/boot_epoch.c). */
+/* A node takes a higher number at each start, and at intervals while it runs (node/core/boot_epoch.c). */
 struct boot_epoch {
     uint64_t node, number;
     uint64_t boot;                /* of its process; 0: the node is lost for ever, an administrator said so */

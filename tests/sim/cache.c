@@ -2,7 +2,7 @@
  *
  * A guarded table has a cache that begins empty. Only reads outside the loop fill it, and it forgets nothing until the
  * process ends. The fact that a row is absent has to be cached, too. A read of the loop that may wait and misses the
- * cache fails the run, unless node/prefetch.c names it as an exception.
+ * cache fails the run, unless node/disk/prefetch.c names it as an exception.
  *
  * The table cannot know on whose behalf it is read. So the linker sends the node's calls of a few functions through
  * the wrappers at the end of this file (--wrap, in module.am). */
@@ -114,7 +114,7 @@ static bool txn_makes_directory(const struct kv *k, const struct kv_request *q)
     return false;
 }
 
-/* The entries whose rows node/prefetch.c leaves to the loop. */
+/* The entries whose rows node/disk/prefetch.c leaves to the loop. */
 static bool entry_is_excepted(const struct kv *k, const struct kv_command *c)
 {
     const struct kv_request *q = &c->request;

@@ -6,7 +6,7 @@
 #include "http/documents.h"
 #include "http/old_losses.h"
 #include "kv/request.h"
-#include "node/stopwatch.h"
+#include "node/core/stopwatch.h"
 
 #define SECOND_US 1000000ull
 

@@ -94,7 +94,7 @@ static void learn_read(uint32_t shard, bool from_start)
             model_put(&f, shard);
 }
 
-/* The leader gives no lease on such a fact (node/grants.c). */
+/* The leader gives no lease on such a fact (node/cache/grants.c). */
 static bool is_absent_elsewhere(const struct fact *f, uint32_t shard)
 {
     return f->kind == FACT_NAME && !f->ino && f->key == lease_key_of_root_name(f->name) &&

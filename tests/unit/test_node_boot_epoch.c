@@ -1,5 +1,5 @@
 /* Boot epochs (P33): which messages a node admits, and how it reacts to a newer epoch of itself. */
-#include "node/recovery.h"
+#include "node/core/recovery.h"
 #include "tests/unit/node_outside.h"
 
 #define OTHER_NODE 6u

@@ -3,7 +3,7 @@
 #include "tests/unit/node_site.h"
 
 #include "kv/lifetime.h"
-#include "node/list_guard.h"
+#include "node/core/list_guard.h"
 
 #define SECOND 1000000ull
 #define PROMPTLY_US (3 * TICK_US)

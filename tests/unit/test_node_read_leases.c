@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-#include "node/list_guard.h"
+#include "node/core/list_guard.h"
 
 #define GID 3u
 #define TERM_US (READ_LEASE_US + READ_LEASE_MARGIN_US)

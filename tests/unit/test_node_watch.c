@@ -4,7 +4,7 @@
 #include <stdio.h>
 
 #include "kv/watch/protocol.h"
-#include "node/list_guard.h"
+#include "node/core/list_guard.h"
 
 static uint32_t shard_of(const char *key) { return kv_key_shard(bytes_str(key), SHARDS); }
 

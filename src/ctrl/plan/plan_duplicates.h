@@ -1,5 +1,5 @@
-/* Processes that stopped because another one had their node id (node/identity.c). Each controller keeps them in memory,
- * and `status` names them. */
+/* Processes that stopped because another one had their node id (node/core/identity.c). Each controller keeps them in
+ * memory, and `status` names them. */
 #ifndef RGKV_CTRL_PLAN_DUPLICATES_H
 #define RGKV_CTRL_PLAN_DUPLICATES_H
 

@@ -1,5 +1,5 @@
 /* The destination of a move reports the bytes that it has received, and the source the size of the shard. A member's
- * progress is measured by its group's leader (node/backlog.c), and only passed on here. */
+ * progress is measured by its group's leader (node/log/backlog.c), and only passed on here. */
 #include "base/array.h"
 #include "ctrl/plan/plan_state.h"
 

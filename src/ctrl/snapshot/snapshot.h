@@ -5,7 +5,7 @@
  *                   RETRY: the next attempt has a new id
  *
  * One snapshot is pending at a time, and an id is never used twice. So an id that is at most `last_id`, and neither
- * complete nor pending, is gone for ever, and a group may delete its rows. node/fs_snapshots.c takes the snapshot. */
+ * complete nor pending, is gone for ever, and a group may delete its rows. node/ctrl/fs_snapshots.c takes it. */
 #ifndef RGKV_CTRL_SNAPSHOT_SNAPSHOT_H
 #define RGKV_CTRL_SNAPSHOT_SNAPSHOT_H
 

@@ -1,5 +1,5 @@
 /* The logged silence of sessions (KV_SILENCES, since FORMAT_RECOVERY). It lets the next leader, or the next group of a
- * shard, go on counting where the last one stopped. node/silences.h says when it is logged. */
+ * shard, go on counting where the last one stopped. node/lock/silences.h says when it is logged. */
 #ifndef RGKV_KV_LOCK_SILENCE_H
 #define RGKV_KV_LOCK_SILENCE_H
 

@@ -1,4 +1,4 @@
-/* KV_WATCH_POLL in the machine. The leader decides when to read it (node/watch_polls.h). */
+/* KV_WATCH_POLL in the machine. The leader decides when to read it (node/watch/watch_polls.h). */
 #ifndef RGKV_KV_WATCH_POLL_H
 #define RGKV_KV_WATCH_POLL_H
 

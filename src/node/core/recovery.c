@@ -1,0 +1,46 @@
+#include "node/core/recovery.h"
+
+#include "node/internal.h"
+
+bool recovery_choose_format(struct manifest *m)
+{
+    bool alone = true;
+    for (unsigned i = 1; i < m->n_epochs; i++)
+        alone &= !m->epochs[i].boot;
+    if (alone)
+        m->format = MAX(m->format, (uint32_t)FORMAT_RECOVERY);
+    return m->format >= FORMAT_RECOVERY;
+}
+
+/* The survivor may have missed the entry of the format, so that comes first. */
+static unsigned encode_entries(const struct node *n, const struct replica *r, struct blob *ret_entries[static 2])
+{
+    uint64_t id = MAX(node_wall_us(n) / 1000000u, 1);
+    if (n->manifest.format < FORMAT_RECOVERY)
+        return 0;
+    if (r->kv) {
+        ret_entries[0] = kv_command_encode(&(struct kv_command){.kind = KV_FORMAT, .epoch = FORMAT_RECOVERY});
+        ret_entries[1] = kv_command_encode(&(struct kv_command){.kind = KV_RECOVER, .recovery_id = id});
+    } else {
+        ret_entries[0] = ctrl_command_encode(&(struct ctrl_command){.op = CTRL_FORMAT, .epoch = FORMAT_RECOVERY});
+        ret_entries[1] = ctrl_command_encode(&(struct ctrl_command){.op = CTRL_RECOVER, .recovery_id = id});
+    }
+    return 2;
+}
+
+void recovery_go_on_alone(struct node *n, struct replica *r)
+{
+    struct blob *entries[2];
+    unsigned count = encode_entries(n, r, entries);
+    replica_step(n, r, &(struct raft_input){.kind = RAFT_ALONE, .n_payloads = count, .payloads = entries});
+    for (unsigned i = 0; i < count; i++)
+        blob_unref(entries[i]);
+}
+
+uint64_t recovery_ids_sum(const struct ctrl_view *v)
+{
+    uint64_t sum = 0;
+    for (unsigned i = 0; i < v->n_groups; i++)
+        sum += v->groups[i].recovery.id;
+    return sum;
+}

@@ -1,0 +1,606 @@
+/* Shard moves, seen from a group: what the controller's view makes its leader log, and the pulling of rows.
+ *
+ *   view says (holder h, epoch e, target t)     ours: state st at epoch ep          the leader logs
+ *   ------------------------------------------  ----------------------------------  ------------------------------
+ *   t = us, h ≠ us                              e > ep                              import(e, from h; h = 0: empty)
+ *   h = us, t = none                            prepared at ep = e                  activate(e)
+ *                                               frozen or serving, e > ep           thaw(e)          (P14)
+ *   neither                                     frozen, e ≥ ep                      drop(e)          (P4)
+ *                                               importing or prepared, e > ep       drop(e)
+ *   h = t = us (ctrl/recovery.h)                e > ep, or suspended at ep = e      revive(e)
+ *   h ≠ us, and our recovery has ended          suspended, e > ep                   discard(e)
+ *
+ * and when the destination asks (MSG_PULL at the epoch e of the view's move) and we serve at ep < e: copy(e), and once only
+ * little is left freeze(e) (P16, kv/move/copy.c). Its first question waits here until the view or the entry that it needs has come.
+ * A destination that cannot take a piece reports that, and the controller aborts the move at once. The next attempt freezes the shard only
+ * after the destination has taken a first copy of it.
+ * All of it is level-triggered: the same view gives the same command until the state has changed; apply decides (P11, P17). */
+#include "base/mutant.h"
+#include "node/core/recovery.h"
+#include "node/internal.h"
+
+#define PROPOSE_AGAIN_US 300000u       /* a command that had no effect is proposed again after this */
+#define PULL_AGAIN_US 60000u   /* a question that is not answered is repeated after this, … */
+#define PULL_TIMEOUT_US 1000000u /* … then after twice as long, until this */
+#define PULL_HOLD_US 200000u   /* so long an answer waits for what is on its way into the log */
+#define PULL_RETRY_US 3000u
+#define REST_FACTOR 2u
+#define REST_US_MAX 500000u
+#define CALM_US 30000u         /* a round of a copy that took no longer says that nothing is held up */
+#define PULLS_PER_NODE_MAX 8u  /* under way at once in all replicas of a node; those whose source is silent do not count … */
+#define PULLS_MAX 64u          /* … but there are never more in one replica */
+#define SILENCES_MAX 4u
+#define TIME_STANDS_US (SESSION_TTL_US / 4) /* a client uses it as long again before it asks anew: that must not be near the TTL (P5) */
+#define HELD_PULLS_MAX 64u
+
+struct held_pull { /* The first request of a copy, which waits for a view or an entry. */
+    uint64_t conn, request_id, incarnation, epoch, until_us;
+    uint64_t seen; /* Hash of the state that the reply depends on. */
+    uint32_t shard;
+};
+
+struct shard_proposal { /* The last command proposed for a shard. It is not repeated before until_us. */
+    uint64_t epoch, until_us;
+    enum kv_command_kind kind;
+    uint64_t position; /* KV_CHUNK, KV_IMPORT_END, KV_COPY: hash of the round and the cursor. */
+    uint64_t round_us; /* Start of the copy's last round. */
+    uint64_t best_us;  /* Duration of its shortest round. 0: none has ended. */
+    bool thawed;       /* The last move of the shard away from this group was aborted. */
+};
+
+static bool view_is_of(const struct node *n, const struct replica *r)
+{
+    const struct ctrl_group *g = n->view.version ? ctrl_view_group(&n->view, r->desc.gid) : NULL;
+    return g && g->incarnation == r->desc.incarnation && n->view.nshards == kv_nshards(r->kv);
+}
+
+/* ---- commands ---- */
+
+static uint64_t position_of(uint64_t round, struct bytes cursor) { return hash64_seeded(cursor, round); }
+
+/* Notes it as the shard's last command. False: it is that already, and not for long. */
+static bool note_proposal(struct node *n, struct replica *r, const struct kv_command *c)
+{
+    if (!r->moves.proposals)
+        r->moves.proposals = mem_zalloc(kv_nshards(r->kv) * sizeof(*r->moves.proposals));
+    struct shard_proposal *g = &r->moves.proposals[c->shard];
+    uint64_t position = position_of(c->round, c->after), took_us = g->kind == KV_COPY && g->epoch == c->epoch ? n->now_us - g->round_us : 0;
+    if (g->kind == c->kind && g->epoch == c->epoch && g->position == position && n->now_us < g->until_us)
+        return false;
+    *g = (struct shard_proposal){.epoch = c->epoch, .until_us = n->now_us + PROPOSE_AGAIN_US, .kind = c->kind, .position = position,
+                         .thawed = c->kind == KV_THAW || (g->thawed && c->kind != KV_DROP),
+                         .round_us = c->kind == KV_COPY ? n->now_us : g->round_us,
+                         .best_us = c->epoch != g->epoch ? 0 : took_us && (!g->best_us || took_us < g->best_us) ? took_us : g->best_us};
+    return true;
+}
+
+/* What a full disk has no place for (P29); it is asked for again as long as the move lasts. */
+static bool grows(const struct kv_command *c) { return c->kind == KV_CHUNK || (c->kind == KV_IMPORT && c->from); }
+
+/* True: it was proposed now. False: it cannot be, or was not long ago. */
+static bool log_command(struct node *n, struct replica *r, struct kv_command *c)
+{
+    if ((grows(c) && replica_disk_full(n, r)) || !note_proposal(n, r, c))
+        return false;
+    c->time_us = replica_time_us(n, r);
+    enum rgkv_err err = replica_propose(n, r, kv_command_encode(c), 0, 0);
+    if (err)
+        r->moves.proposals[c->shard].until_us = n->now_us;
+    if (!err && c->kind != KV_CHUNK && c->kind != KV_COPY && c->kind != KV_COPY_SUM) {
+        struct raft_status s;
+        raft_status(r->raft, &s);
+        r->moves.phase_index = s.last_index;
+    }
+    return !err;
+}
+
+static void log_shard(struct node *n, struct replica *r, enum kv_command_kind kind, uint32_t shard, uint64_t epoch, uint64_t from)
+{
+    log_command(n, r, &(struct kv_command){.kind = kind, .shard = shard, .epoch = epoch, .from = from});
+}
+
+/* ---- the table at the head of this file ---- */
+
+/* True: something is to be done, and was logged unless that was just now. */
+static bool react_as_holder(struct node *n, struct replica *r, uint32_t s, const struct ctrl_shard *v, const struct kv_shard_status *st)
+{
+    if (v->target)
+        return false; /* the destination asks for what it needs */
+    if (st->state == KV_PREPARED && st->epoch == v->epoch)
+        log_shard(n, r, KV_ACTIVATE, s, v->epoch, 0);
+    else if ((st->state == KV_FROZEN || st->state == KV_SERVING) &&
+             (v->epoch > st->epoch || (MUTANT(thaw_stale) && st->state == KV_FROZEN)))
+        log_shard(n, r, KV_THAW, s, v->epoch, 0);
+    else
+        return false;
+    return true;
+}
+
+/* In a cluster of one group, both ends of a rename are in one log. */
+static bool revive(struct node *n, struct replica *r, uint32_t s, const struct ctrl_shard *v, const struct kv_shard_status *st)
+{
+    if (v->epoch < st->epoch || (v->epoch == st->epoch && st->state != KV_SUSPENDED))
+        return false;
+    log_command(n, r, &(struct kv_command){.kind = KV_REVIVE, .shard = s, .epoch = v->epoch, .after = kv_import_cursor(r->kv, s),
+                                           .renumber = n->view.n_groups > 1});
+    return true;
+}
+
+/* Until the recovery has ended, the controller may still choose this copy. */
+static bool discard(struct node *n, struct replica *r, uint32_t s, const struct ctrl_shard *v, const struct kv_shard_status *st)
+{
+    bool ended = ctrl_view_group(&n->view, r->desc.gid)->recovery.id == kv_recovery_id(r->kv) && !ctrl_recovery_runs(&n->view);
+    if (v->holder == r->desc.gid || v->epoch <= st->epoch || !(ended || MUTANT(lost_discards_early)))
+        return false;
+    log_shard(n, r, KV_DISCARD, s, v->epoch, 0);
+    return true;
+}
+
+static bool react(struct node *n, struct replica *r, uint32_t s)
+{
+    const struct ctrl_shard *v = &n->view.shards[s];
+    struct kv_shard_status st;
+    uint64_t us = r->desc.gid;
+    kv_shard_status(r->kv, s, &st);
+    if (v->holder == us && ctrl_shard_revives(v)) {
+        return revive(n, r, s, v, &st);
+    } else if (st.state == KV_SUSPENDED) {
+        return discard(n, r, s, v, &st);
+    } else if (v->holder == us) {
+        return react_as_holder(n, r, s, v, &st);
+    } else if (v->target == us) {
+        if (v->epoch <= st.epoch)
+            return false;
+        log_shard(n, r, KV_IMPORT, s, v->epoch, v->holder);
+    } else if ((st.state == KV_FROZEN && v->epoch >= st.epoch) ||
+               ((st.state == KV_FROZEN || st.state == KV_SERVING) && MUTANT(drop_stale)) ||
+               ((st.state == KV_IMPORTING || st.state == KV_PREPARED) && v->epoch > st.epoch)) {
+        log_shard(n, r, KV_DROP, s, v->epoch, 0);
+    } else {
+        return false;
+    }
+    return true;
+}
+
+/* ---- pulling ---- */
+
+static struct pulling *pulling_of(struct replica *r, uint32_t shard)
+{
+    for (unsigned i = 0; i < r->moves.n_pulls; i++)
+        if (r->moves.pulls[i].shard == shard)
+            return &r->moves.pulls[i];
+    return NULL;
+}
+
+static void pull_end(struct replica *r, struct pulling *p)
+{
+    *p = r->moves.pulls[--r->moves.n_pulls];
+}
+
+static unsigned pulls_of_node(const struct node *n)
+{
+    unsigned count = 0;
+    for (unsigned i = 0; i < n->n_replicas; i++)
+        for (unsigned k = 0; k < n->replicas[i]->moves.n_pulls; k++)
+            count += n->replicas[i]->moves.pulls[k].large && n->replicas[i]->moves.pulls[k].silences < SILENCES_MAX;
+    return count;
+}
+
+static struct pulling *pull_begin(struct node *n, struct replica *r, uint32_t shard, uint64_t epoch)
+{
+    if (r->moves.n_pulls == PULLS_MAX || pulls_of_node(n) >= PULLS_PER_NODE_MAX)
+        return NULL;
+    if (!r->moves.pulls)
+        r->moves.pulls = mem_alloc(PULLS_MAX * sizeof(*r->moves.pulls));
+    struct pulling *p = &r->moves.pulls[r->moves.n_pulls++];
+    *p = (struct pulling){.shard = shard, .epoch = epoch};
+    return p;
+}
+
+static void pull_ask(struct node *n, struct pulling *p, const struct ctrl_group *g, struct msg *m)
+{
+    p->all = !p->addr[0];
+    if (p->addr[0])
+        node_send(n, p->addr, m);
+    for (unsigned i = 0; !p->addr[0] && i < g->n; i++)
+        if (g->members[i].addr[0])
+            node_send(n, g->members[i].addr, m);
+}
+
+/* The same question keeps its number: any member's answer will do, also a late one (copy.c). */
+static void pull_send(struct node *n, struct replica *r, struct pulling *p, uint64_t source)
+{
+    const struct ctrl_group *g = ctrl_view_group(&n->view, source);
+    p->deadline_us = n->now_us + MIN((uint64_t)PULL_AGAIN_US << MIN(p->silences, 5), PULL_TIMEOUT_US);
+    if (!g || g->n == 0)
+        return;
+    struct kv_shard_status st;
+    kv_shard_status(r->kv, p->shard, &st);
+    struct msg m = {.kind = MSG_PULL, .pull = {.gid = g->gid, .incarnation = g->incarnation, .shard = p->shard, .epoch = p->epoch,
+                                               .round = st.import_round, .after = kv_import_cursor(r->kv, p->shard)}};
+    uint64_t position = position_of(st.import_round, m.pull.after);
+    if (!p->request_id || p->position != position) {
+        p->request_id = n->next_request++;
+        p->position = position;
+        p->sent_us = n->now_us;
+    }
+    m.id = p->request_id;
+    p->waiting = true;
+    pull_ask(n, p, g, &m);
+}
+
+/* If all members were asked, the leader's answer may still come. */
+static void pull_elsewhere(struct node *n, struct pulling *p, const char *hint)
+{
+    bool known = hint[0] && (p->all || strcmp(hint, p->addr) != 0);
+    p->heard = true;
+    memset(p->addr, 0, sizeof(p->addr));
+    if (known)
+        memcpy(p->addr, hint, strlen(hint) + 1);
+    if (p->all)
+        return;
+    p->waiting = false;
+    p->deadline_us = n->now_us + PULL_RETRY_US;
+}
+
+static void pull_silent(struct pulling *p)
+{
+    p->silences = p->heard ? 0 : p->silences + 1;
+    p->heard = false;
+    if (p->silences != 1)
+        memset(p->addr, 0, sizeof(p->addr));
+}
+
+static void pull(struct node *n, struct replica *r, uint32_t s, const struct kv_shard_status *st)
+{
+    struct pulling *p = pulling_of(r, s);
+    if (p && p->epoch != st->epoch) {
+        pull_end(r, p);
+        p = NULL;
+    }
+    if (!p && !(p = pull_begin(n, r, s, st->epoch)))
+        return;
+    if (n->now_us < p->deadline_us)
+        return;
+    if (p->waiting)
+        pull_silent(p);
+    pull_send(n, r, p, st->from);
+}
+
+/* Those that are not importing any more need nothing. */
+static void pulls_prune(struct replica *r)
+{
+    for (unsigned i = 0; i < r->moves.n_pulls;) {
+        struct kv_shard_status st;
+        kv_shard_status(r->kv, r->moves.pulls[i].shard, &st);
+        if (st.state != KV_IMPORTING || st.epoch != r->moves.pulls[i].epoch)
+            pull_end(r, &r->moves.pulls[i]);
+        else
+            i++;
+    }
+}
+
+static void refuse(struct node *n, struct pulling *p, enum ctrl_refusal why)
+{
+    if (p->refusal == why)
+        return;
+    p->refusal = why;
+    node_report_soon(n);
+}
+
+static bool ends_phase(const struct kv_command *c)
+{
+    switch (c->kind) {
+    case KV_IMPORT_END: case KV_ACTIVATE: case KV_THAW: case KV_DROP: case KV_RECOVER: case KV_REVIVE: case KV_DISCARD:
+        return true;
+    case KV_IMPORT: case KV_FREEZE: case KV_REQUEST: case KV_CLOCK: case KV_CHUNK: case KV_COPY: case KV_COPY_SUM: case KV_FORMAT:
+    case KV_LEASE_HOLDER: case KV_BARRIER: case KV_DROP_SNAPSHOT: case KV_VERIFY: case KV_ANNOUNCE: case KV_SILENCES:
+        break;
+    }
+    return false;
+}
+
+void moves_applied(struct node *n, struct replica *r, const struct kv_command *c, enum rgkv_err result)
+{
+    if (c->kind == KV_REQUEST || c->kind == KV_CLOCK || c->kind == KV_LEASE_HOLDER || c->kind == KV_SILENCES)
+        return;
+    moves_wake(r);
+    if (ends_phase(c) && replica_is_leader(r))
+        node_report_soon(n);
+    bool rows = c->kind == KV_CHUNK && result == RGKV_INVALID, checksum = c->kind == KV_IMPORT_END && result == RGKV_DAMAGED;
+    struct pulling *p = rows || checksum ? pulling_of(r, c->shard) : NULL;
+    if (p && p->epoch == c->epoch)
+        refuse(n, p, rows ? CTRL_REFUSAL_ROWS : CTRL_REFUSAL_CHECKSUM);
+}
+
+/* Both at once, if it was the last: they are applied one after the other. An end without the rows that it ends says nothing:
+ * it comes with them when they are asked for again. */
+static void log_pulled(struct node *n, struct replica *r, struct pulling *p, const struct msg_pull_reply *a)
+{
+    bool lost = MUTANT(chunk_lost) && a->pulled.last;
+    struct kv_command c = {.kind = KV_CHUNK, .shard = a->shard, .epoch = a->epoch, .round = a->round, .after = a->after,
+                           .rows = lost ? BYTES_EMPTY : a->rows, .done = a->pulled.done};
+    struct kv_command end = {.kind = KV_IMPORT_END, .shard = a->shard, .epoch = a->epoch, .round = a->round + 1,
+                             .count = a->pulled.count, .hash = a->pulled.hash, .revision = a->pulled.revision,
+                             .clock_us = a->pulled.clock_us};
+    if (p->refusal == CTRL_REFUSAL_DISK_FULL && !replica_disk_full(n, r))
+        refuse(n, p, CTRL_REFUSAL_NONE);
+    if (!kv_takes_rows(r->kv, &c)) {
+        if (kv_format(r->kv) >= n->view.format) /* Otherwise the rows may be of the format that the group is about to log. */
+            refuse(n, p, CTRL_REFUSAL_ROWS);
+    } else if (a->pulled.last && replica_disk_full(n, r)) {
+        refuse(n, p, CTRL_REFUSAL_DISK_FULL); /* Earlier pieces can wait for space, because the shard is still served. */
+    } else if (log_command(n, r, &c) && a->pulled.last) {
+        log_command(n, r, &end);
+    }
+}
+
+static void pull_later(struct node *n, struct pulling *p, const struct msg_pull_reply *a)
+{
+    p->waiting = false;
+    p->deadline_us = n->now_us + PULL_RETRY_US;
+    p->steps += a->pulled.count != p->source_steps;
+    p->source_steps = a->pulled.count;
+}
+
+void moves_pull_reply(struct node *n, const struct msg *m)
+{
+    const struct msg_pull_reply *a = &m->pull_reply;
+    for (unsigned i = 0; i < n->n_replicas; i++) {
+        struct replica *r = n->replicas[i];
+        struct pulling *p = r->state == REPLICA_RUNNING && r->kv ? pulling_of(r, a->shard) : NULL;
+        if (!p || !p->waiting || p->request_id != m->id)
+            continue;
+        p->silences = 0;
+        p->large |= !a->err && !a->pulled.last;
+        if (a->err == RGKV_MOVING) {
+            pull_later(n, p, a);
+        } else if (a->err || a->rows.len > DATA_BYTES_MAX) { /* more than an entry may hold: nobody of ours sends that */
+            pull_elsewhere(n, p, a->leader_addr);
+        } else if (replica_is_leader(r) && p->epoch == a->epoch) {
+            p->waiting = false;
+            p->logged = true;
+            if (a->round == 0 && a->after.len == 0)
+                p->sent_us = n->now_us; /* it waited for the copy to begin, which says nothing of how busy anybody is */
+            p->deadline_us = n->now_us + PULL_TIMEOUT_US; /* sooner if the chunk is applied: see moves_tick */
+            log_pulled(n, r, p, a);
+        }
+        return;
+    }
+}
+
+/* ---- the source's side ---- */
+
+/* Epochs come from the controller only (P14): a copy or freeze at one that it never gave would be for ever. */
+static bool move_is_known(const struct node *n, const struct replica *r, const struct msg_pull *q)
+{
+    return view_is_of(n, r) && n->view.shards[q->shard].epoch == q->epoch && n->view.shards[q->shard].target;
+}
+
+/* Or as little as any round took: where every message takes long, the next moment is no better. */
+static bool calm(const struct node *n, const struct replica *r, uint32_t shard)
+{
+    const struct shard_proposal *g = r->moves.proposals ? &r->moves.proposals[shard] : NULL;
+    return g && n->now_us < g->round_us + MAX(CALM_US, g->best_us + g->best_us / 4);
+}
+
+/* A small shard is frozen without a copy before, unless the destination may refuse it: after an abort, and while nodes may run a release that
+ * does not report refusals. */
+static void copy_first_if_in_doubt(const struct replica *r, struct kv_command *next)
+{
+    struct kv_shard_status st;
+    kv_shard_status(r->kv, next->shard, &st);
+    bool in_doubt = kv_format(r->kv) < FORMAT_INODES || (r->moves.proposals && r->moves.proposals[next->shard].thawed);
+    if (next->kind == KV_FREEZE && st.copy_epoch != next->epoch && in_doubt)
+        *next = (struct kv_command){.kind = KV_COPY, .shard = next->shard, .epoch = next->epoch, .round = 1};
+}
+
+/* *ret_later: what it waits for is on its way, a view or an entry of the log. */
+static enum rgkv_err answer_pull(struct node *n, struct replica *r, uint64_t conn, const struct msg_pull *q, struct msg_pull_reply *a, bool *ret_later)
+{
+    struct kv_command next;
+    uint64_t steps = 0;
+    if (!r || !r->kv || r->desc.incarnation != q->incarnation || q->shard >= kv_nshards(r->kv))
+        return RGKV_WRONG_GROUP;
+    if (!replica_is_leader(r))
+        return RGKV_NOT_LEADER;
+    struct kv_pull pull = {.shard = q->shard, .epoch = q->epoch, .round = q->round, .after = q->after,
+                           .bytes_max = n->options.chunk_bytes ? n->options.chunk_bytes : PULL_CHUNK_BYTES, .calm = calm(n, r, q->shard)};
+    buf_clear(&n->scratch);
+    /* It asks for a hundred thousand bytes with two hundred: when there is no place for them now, it asks again soon. */
+    bool room = !out_must_wait(&n->out, conn), known = move_is_known(n, r, q);
+    enum rgkv_err err = room ? kv_pull(r->kv, &pull, &n->scratch, &a->pulled) : RGKV_MOVING;
+    bool next_due = known && (err || !a->pulled.last) && kv_copy_next(r->kv, &pull, &next, &steps);
+    if (next_due) {
+        copy_first_if_in_doubt(r, &next);
+        if (next.kind != KV_FREEZE || grants_prepare_freeze(n, r, next.shard))
+            log_command(n, r, &next);
+    }
+    *ret_later = err == RGKV_MOVING && room && (next_due || !known);
+    if (err)
+        a->pulled = (struct kv_pulled){.count = steps};
+    a->rows = buf_bytes(&n->scratch);
+    return err;
+}
+
+/* False: not yet. */
+static bool pull_reply(struct node *n, struct replica *r, uint64_t conn, uint64_t request_id, const struct msg_pull *q, bool may_wait)
+{
+    struct msg reply = {.kind = MSG_PULL_REPLY, .pull_reply = {.shard = q->shard, .epoch = q->epoch, .round = q->round, .after = q->after}};
+    bool later = false;
+    reply.pull_reply.err = answer_pull(n, r, conn, q, &reply.pull_reply, &later);
+    if (later && may_wait)
+        return false;
+    if (reply.pull_reply.err)
+        reply.pull_reply.rows = BYTES_EMPTY;
+    if (reply.pull_reply.err == RGKV_NOT_LEADER)
+        strncpy(reply.pull_reply.leader_addr, replica_leader_addr(n, r, NULL), ADDR_BYTES_MAX - 1);
+    node_reply(n, conn, request_id, &reply);
+    return true;
+}
+
+/* What an answer to the first question of a copy depends on. */
+static uint64_t seen_of(const struct node *n, const struct replica *r, uint32_t shard)
+{
+    struct kv_shard_status st;
+    kv_shard_status(r->kv, shard, &st);
+    const uint64_t of[] = {st.state, st.epoch, st.copy_epoch, st.copy_round, n->view.version, r->role, holdback_is_closed(&r->holdback, shard), r->applied.term};
+    return hash64(bytes_of(of, sizeof(of)));
+}
+
+/* The same question, asked again, takes the place of the first. */
+static struct held_pull *held_pull_for(struct replica *r, const struct msg_pull *q)
+{
+    if (!r->moves.held_pulls)
+        r->moves.held_pulls = mem_alloc(HELD_PULLS_MAX * sizeof(*r->moves.held_pulls));
+    for (unsigned i = 0; i < r->moves.n_held_pulls; i++)
+        if (r->moves.held_pulls[i].shard == q->shard && r->moves.held_pulls[i].epoch == q->epoch)
+            return &r->moves.held_pulls[i];
+    return r->moves.n_held_pulls == HELD_PULLS_MAX ? NULL : &r->moves.held_pulls[r->moves.n_held_pulls++];
+}
+
+void moves_pull_request(struct node *n, uint64_t conn, const struct msg *m)
+{
+    struct replica *r = node_group(n, m->pull.gid);
+    const struct msg_pull *q = &m->pull;
+    bool first = q->round == 0 && q->after.len == 0;
+    if (pull_reply(n, r, conn, m->id, q, first))
+        return;
+    struct held_pull *h = held_pull_for(r, q);
+    if (h)
+        *h = (struct held_pull){conn, m->id, q->incarnation, q->epoch, n->now_us + PULL_HOLD_US, seen_of(n, r, q->shard), q->shard};
+}
+
+static void held_pulls_answer(struct node *n, struct replica *r)
+{
+    unsigned kept = 0;
+    for (unsigned i = 0; i < r->moves.n_held_pulls; i++) {
+        struct held_pull h = r->moves.held_pulls[i];
+        uint64_t seen = seen_of(n, r, h.shard);
+        bool over = n->now_us >= h.until_us || !replica_is_leader(r);
+        struct msg_pull q = {.gid = r->desc.gid, .incarnation = h.incarnation, .shard = h.shard, .epoch = h.epoch};
+        if ((!over && seen == h.seen) || !pull_reply(n, r, h.conn, h.request_id, &q, !over)) {
+            h.seen = seen;
+            r->moves.held_pulls[kept++] = h;
+        }
+    }
+    r->moves.n_held_pulls = kept;
+}
+
+/* ---- time, applies, new views ---- */
+
+/* While the shard is served nobody waits for its copy, and everybody else for the disks and processors that it uses: after each
+ * piece it rests, longer the longer the piece took (they are busy) and the more shards are on their way to this node. */
+static uint64_t rest_us(const struct node *n, const struct pulling *p, const struct kv_shard_status *st)
+{
+    uint64_t took_us = n->now_us - p->sent_us;
+    return st->import_round == 0 ? MIN(REST_FACTOR * took_us * pulls_of_node(n), REST_US_MAX) : 0;
+}
+
+static void cursor_moved(struct node *n, struct replica *r)
+{
+    for (unsigned i = 0; i < r->moves.n_pulls; i++) {
+        struct pulling *p = &r->moves.pulls[i];
+        struct kv_shard_status st;
+        kv_shard_status(r->kv, p->shard, &st);
+        if (!p->logged || p->position == position_of(st.import_round, kv_import_cursor(r->kv, p->shard)))
+            continue;
+        p->logged = false;
+        p->deadline_us = n->now_us + rest_us(n, p, &st);
+    }
+}
+
+uint64_t moves_steps(const struct replica *r, uint32_t shard)
+{
+    for (unsigned i = 0; i < r->moves.n_pulls; i++)
+        if (r->moves.pulls[i].shard == shard)
+            return r->moves.pulls[i].steps;
+    return 0;
+}
+
+#define CLOCK_LATE_US 250000u /* what is due is collected together with what becomes due soon after: each write in place leaves something */
+
+/* One at a time, and not only when nothing else is under way: writes may never stop. The group's format follows the cluster's first. */
+static void log_clock(struct node *n, struct replica *r, bool wanted)
+{
+    struct kv_command c = {.kind = KV_CLOCK, .time_us = replica_time_us(n, r)};
+    if (n->view.format > kv_format(r->kv)) {
+        c.kind = KV_FORMAT;
+        c.epoch = n->view.format;
+        wanted = true;
+    } else if (recovery_ids_sum(&n->view) && recovery_ids_sum(&n->view) != kv_announced_id(r->kv)) {
+        c.kind = KV_ANNOUNCE;
+        c.recovery_id = recovery_ids_sum(&n->view);
+        wanted = true;
+    }
+    if (wanted || kv_clock_due(r->kv, c.time_us, CLOCK_LATE_US))
+        replica_propose_clock(n, r, &c);
+}
+
+bool moves_renew_time(struct node *n, struct replica *r)
+{
+    bool stands = replica_time_us(n, r) > kv_time_us(r->kv) + TIME_STANDS_US;
+    if (stands)
+        log_clock(n, r, true);
+    return stands;
+}
+
+/* A new leader may have pieces in its log that it has not applied. If it asked for them again, the end of the new answer would be applied
+ * to the older pieces. */
+static bool knows_what_came(const struct replica *r)
+{
+    struct raft_status s;
+    raft_status(r->raft, &s);
+    return raft_term_at(r->raft, r->applied.index) == s.term;
+}
+
+/* False: nothing is to be done for any shard until a view or a command changes one. */
+static bool check_shards(struct node *n, struct replica *r)
+{
+    bool busy = false, may_pull = knows_what_came(r);
+    for (uint32_t s = 0; s < n->view.nshards; s++) {
+        struct kv_shard_status st;
+        busy |= react(n, r, s);
+        kv_shard_status(r->kv, s, &st);
+        if (st.state != KV_IMPORTING || !st.from)
+            continue;
+        if (may_pull)
+            pull(n, r, s, &st);
+        busy = true;
+    }
+    return busy;
+}
+
+void moves_tick(struct node *n, struct replica *r)
+{
+    held_pulls_answer(n, r);
+    if (!replica_is_leader(r) || !view_is_of(n, r) || n->stopping) {
+        r->moves.n_pulls = 0;
+        r->moves.phase_index = 0;
+        r->moves.idle = false;
+        return;
+    }
+    pulls_prune(r);
+    cursor_moved(n, r);
+    r->moves.idle = r->moves.idle || !check_shards(n, r);
+    log_clock(n, r, false);
+}
+
+void moves_wake(struct replica *r) { r->moves.idle = false; }
+
+uint64_t moves_deadline_us(const struct node *n, const struct replica *r)
+{
+    uint64_t at = UINT64_MAX;
+    for (unsigned i = 0; i < r->moves.n_pulls; i++)
+        at = MIN(at, r->moves.pulls[i].deadline_us);
+    for (unsigned i = 0; i < r->moves.n_held_pulls; i++)
+        at = MIN(at, r->moves.held_pulls[i].until_us);
+    return replica_is_leader(r) ? MIN(at, n->now_us + 200000) : at;
+}
+
+void moves_release(struct moves *m)
+{
+    mem_free(m->proposals);
+    mem_free(m->pulls);
+    mem_free(m->held_pulls);
+}

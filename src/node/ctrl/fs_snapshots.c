@@ -1,0 +1,413 @@
+/* One moment over all groups (P47, P48):
+ *
+ *     controller's leader                                 leader of each group that holds shards
+ *     logs TAKE: the snapshot is pending
+ *     PROBING      ──PROBE──▶                             has it a quorum and space? Which shards does it serve?
+ *     DRAINING     ──DRAIN──▶    after a failed attempt   holds back commits of transactions, finishes the others
+ *     PAUSING      ──BARRIER──▶  if each shard is served  logs the barrier, reports its shards, applies nothing more
+ *     CONFIRMING   ──CONFIRM──▶  when all have reported   resumes; a read round shows that it has led until now
+ *     logs END: the snapshot is complete
+ *
+ * A write behind one group's barrier is acknowledged only after all barriers are logged. So a write that begins after
+ * that acknowledgement is behind its own group's barrier, too. The same holds for the steps of a rename between shards,
+ * so the file is never in neither place.
+ *
+ * The probe pauses nobody, so a group that is down does not slow down the others. An attempt that fails after it gets a
+ * new id (RETRY), and a longer pause. A new leader of the controller may go on with its predecessor's id: a group logs
+ * each id once, and confirms only if it has paused ever since.
+ *
+ * A barrier fails while a committed transaction has not reached all its participants (P53). The groups must drain
+ * before any of them pauses, because a paused group finishes nothing. A cluster without such transactions succeeds at
+ * the first attempt, and saves that round. */
+#include <stdarg.h>
+#include <stdio.h>
+
+#include "base/mutant.h"
+#include "ctrl/snapshot/schedule.h"
+#include "node/core/remote.h"
+#include "node/internal.h"
+
+#define GIVE_UP_US 15000000u       /* Half of a mount's default timeout. */
+#define GIVE_UP_SILENT_US 8000000u /* A group that no probe has reached for so long is down, and not just slow. */
+#define PAUSE_US_FIRST 100000u
+#define PHASE_US_MIN 1000000u
+#define RESEND_US 50000u
+#define WAIT_US_MIN 2000u /* Between probes while a shard is frozen. */
+#define WAIT_US_MAX 100000u
+#define PROPOSE_AGAIN_US 1000000u
+#define SCHEDULE_CHECK_US 1000000u /* The wall clock may be set at any time. */
+#define SCHEDULE_RETRY_US 30000000u
+
+struct take_group {
+    uint64_t gid, incarnation;
+    struct remote_call call;
+    uint64_t request_id; /* Of this phase. 0: the group has replied. */
+    char leader_addr[ADDR_BYTES_MAX];
+    uint8_t shards[NSHARDS_MAX / 8];
+};
+
+static struct fs_snapshot_take *take_of(struct node *n) { return &n->admin.take; }
+
+static uint64_t pause_us(const struct fs_snapshot_take *t)
+{
+    return MIN((uint64_t)PAUSE_US_FIRST << 2 * MIN(t->failures, 4u), BARRIER_PAUSE_US_MAX);
+}
+
+static void propose(struct node *n, struct replica *r, struct ctrl_command *c)
+{
+    c->time_us = replica_time_us(n, r);
+    enum rgkv_err err = replica_propose(n, r, ctrl_command_encode(c), 0, 0);
+    (void)err; /* A timer repeats the command. */
+}
+
+/* ---- requests to the groups ---- */
+
+static void send_step(struct node *n, const struct take_group *g, const char *addr, enum fs_snapshot_step step)
+{
+    const struct fs_snapshot_take *t = take_of(n);
+    struct msg m = {.kind = MSG_FS_SNAPSHOT, .id = g->request_id};
+    m.fs_snapshot = (struct msg_fs_snapshot){
+        .gid = g->gid, .incarnation = g->incarnation, .step = step, .id = t->id, .pause_us = pause_us(t)};
+    node_send(n, addr, &m);
+}
+
+static enum fs_snapshot_step step_of(enum take_phase phase)
+{
+    if (phase == TAKE_DRAINING)
+        return FS_SNAPSHOT_DRAIN;
+    return phase == TAKE_PAUSING ? FS_SNAPSHOT_BARRIER : FS_SNAPSHOT_CONFIRM;
+}
+
+static void send_if_due(struct node *n, struct replica *r, struct take_group *g)
+{
+    enum take_phase phase = take_of(n)->phase;
+    if (!g->request_id || n->now_us < g->call.deadline_us)
+        return;
+    if (phase != TAKE_PROBING) {
+        g->call.deadline_us = n->now_us + RESEND_US;
+        send_step(n, g, g->leader_addr, step_of(phase));
+        return;
+    }
+    const char *addr = remote_attempt_group(n, &g->call, ctrl_view_group(ctrl_view(r->ctrl), g->gid), RESEND_US);
+    if (addr)
+        send_step(n, g, addr, FS_SNAPSHOT_PROBE);
+}
+
+static bool is_asking(const struct fs_snapshot_take *t)
+{
+    return t->phase >= TAKE_PROBING && t->phase <= TAKE_CONFIRMING;
+}
+
+static void begin_phase(struct node *n, struct replica *r, enum take_phase phase)
+{
+    struct fs_snapshot_take *t = take_of(n);
+    t->phase = phase;
+    t->phase_end_us = n->now_us + PHASE_US_MIN + 2 * pause_us(t);
+    for (unsigned i = 0; i < t->n_groups; i++) {
+        t->groups[i].request_id = n->next_request++;
+        t->groups[i].call.deadline_us = 0;
+        send_if_due(n, r, &t->groups[i]);
+    }
+}
+
+static bool holds_shards(const struct ctrl_view *v, uint64_t gid)
+{
+    for (uint32_t s = 0; s < v->nshards; s++)
+        if (v->shards[s].holder == gid)
+            return true;
+    return false;
+}
+
+static void begin_probe(struct node *n, struct replica *r)
+{
+    struct fs_snapshot_take *t = take_of(n);
+    const struct ctrl_view *v = ctrl_view(r->ctrl);
+    mem_free(t->groups);
+    t->groups = mem_zalloc(v->n_groups * sizeof(*t->groups));
+    t->n_groups = 0;
+    for (unsigned i = 0; i < v->n_groups; i++) {
+        if (!holds_shards(v, v->groups[i].gid))
+            continue;
+        struct take_group *g = &t->groups[t->n_groups++];
+        g->gid = v->groups[i].gid;
+        g->incarnation = v->groups[i].incarnation;
+        ctrl_plan_leader(r->plan, v, g->gid, n->now_us, g->call.addr);
+    }
+    begin_phase(n, r, TAKE_PROBING);
+}
+
+/* ---- the end of an attempt ---- */
+
+static void log_outcome(struct node *n, struct replica *r)
+{
+    struct fs_snapshot_take *t = take_of(n);
+    t->phase = TAKE_LOGGING;
+    t->phase_end_us = n->now_us + PROPOSE_AGAIN_US;
+    propose(n, r, &t->outcome);
+}
+
+static void end_snapshot(struct node *n, struct replica *r, enum rgkv_err err, const char *why)
+{
+    struct fs_snapshot_take *t = take_of(n);
+    const struct fs_snapshot *s = &ctrl_snapshots(r->ctrl)->pending;
+    t->outcome = (struct ctrl_command){.op = CTRL_SNAPSHOT_END, .snapshot = {.id = t->id, .err = err}};
+    snprintf(t->outcome.snapshot.why, sizeof(t->outcome.snapshot.why), "%s", why);
+    if (err)
+        node_event(n, "snapshot %s was not taken: %s", s->name, why);
+    if (s->scheduled)
+        t->schedule_next_us = n->now_us + (err ? SCHEDULE_RETRY_US : 0);
+    log_outcome(n, r);
+}
+
+static bool is_hopeless(const struct node *n, const struct fs_snapshot_take *t)
+{
+    return n->now_us >= t->began_us + GIVE_UP_US ||
+           (t->phase == TAKE_PROBING && n->now_us >= t->all_replied_us + GIVE_UP_SILENT_US);
+}
+
+/* The sentence is for the case that no time is left for another attempt. */
+static PRINTF(3, 4) void fail_attempt(struct node *n, struct replica *r, const char *format, ...)
+{
+    struct fs_snapshot_take *t = take_of(n);
+    bool paused = t->phase != TAKE_PROBING;
+    for (unsigned i = 0; paused && i < t->n_groups; i++)
+        send_step(n, &t->groups[i], t->groups[i].leader_addr, FS_SNAPSHOT_CANCEL);
+    if (is_hopeless(n, t)) {
+        char why[FS_SNAPSHOT_WHY_BYTES];
+        va_list args;
+        va_start(args, format);
+        vsnprintf(why, sizeof(why), format, args);
+        va_end(args);
+        end_snapshot(n, r, RGKV_NO_GROUP, why);
+    } else if (paused) {
+        t->failures++;
+        t->outcome = (struct ctrl_command){.op = CTRL_SNAPSHOT_RETRY, .snapshot.id = t->id};
+        log_outcome(n, r);
+    } else {
+        t->phase = TAKE_WAITING;
+        t->phase_end_us = n->now_us + MIN((uint64_t)WAIT_US_MIN << MIN(t->waits, 10u), WAIT_US_MAX);
+        t->waits++;
+    }
+}
+
+/* Returns a shard that was not reported by exactly one group, or `nshards`. */
+static uint32_t missing_shard(const struct fs_snapshot_take *t, uint32_t nshards)
+{
+    for (uint32_t s = 0; s < nshards && !MUTANT(movecommit); s++) {
+        unsigned reports = 0;
+        for (unsigned i = 0; i < t->n_groups; i++)
+            reports += t->groups[i].shards[s / 8] >> s % 8 & 1;
+        if (reports != 1)
+            return s;
+    }
+    return nshards;
+}
+
+static const struct take_group *silent_group(const struct fs_snapshot_take *t)
+{
+    for (unsigned i = 0; i < t->n_groups; i++)
+        if (t->groups[i].request_id)
+            return &t->groups[i];
+    return NULL;
+}
+
+/* All groups have replied. */
+static void end_phase(struct node *n, struct replica *r)
+{
+    struct fs_snapshot_take *t = take_of(n);
+    const struct ctrl_view *v = ctrl_view(r->ctrl);
+    uint32_t shard = missing_shard(t, v->nshards);
+    t->all_replied_us = n->now_us;
+    t->delays_moves |= shard < v->nshards;
+    if (shard < v->nshards && v->shards[shard].holder)
+        fail_attempt(n, r, "shard %u of group %llu is moving and was not served in time: see .ctrl/moves", shard,
+                     (unsigned long long)v->shards[shard].holder);
+    else if (shard < v->nshards)
+        fail_attempt(n, r, "no group holds shard %u yet: see .ctrl/status", shard);
+    else if (t->phase == TAKE_CONFIRMING)
+        end_snapshot(n, r, RGKV_OK, "");
+    else if (t->phase == TAKE_PROBING && t->failures && v->format >= FORMAT_WATCHES)
+        begin_phase(n, r, TAKE_DRAINING);
+    else
+        begin_phase(n, r, t->phase == TAKE_PAUSING ? TAKE_CONFIRMING : TAKE_PAUSING);
+}
+
+/* ---- replies ---- */
+
+static struct take_group *group_by_request(struct fs_snapshot_take *t, uint64_t request_id)
+{
+    for (unsigned i = 0; request_id && is_asking(t) && i < t->n_groups; i++)
+        if (t->groups[i].request_id == request_id)
+            return &t->groups[i];
+    return NULL;
+}
+
+static void take_refusal(struct node *n, struct replica *r, struct take_group *g, const struct msg_fs_snapshot_reply *a)
+{
+    char why[FS_SNAPSHOT_WHY_BYTES];
+    unsigned long long gid = g->gid;
+    if (take_of(n)->phase != TAKE_PROBING) {
+        fail_attempt(n, r, "group %llu changed its leader, or waited too long for a slower group: see .ctrl/status",
+                     gid);
+    } else if (a->err == RGKV_NO_SPACE) {
+        snprintf(why, sizeof(why), "a disk of group %llu is nearly full: drop snapshots or free space first", gid);
+        end_snapshot(n, r, RGKV_FULL, why);
+    } else {
+        remote_retry(n, &g->call, a->leader_addr);
+    }
+}
+
+static void take_report(struct node *n, struct take_group *g, const struct msg_fs_snapshot_reply *a)
+{
+    enum take_phase phase = take_of(n)->phase;
+    g->request_id = 0;
+    if (phase == TAKE_PROBING)
+        memcpy(g->leader_addr, a->leader_addr, sizeof(g->leader_addr));
+    if (phase == TAKE_DRAINING || phase == TAKE_CONFIRMING)
+        return;
+    memset(g->shards, 0, sizeof(g->shards));
+    if (a->shards.len)
+        memcpy(g->shards, a->shards.data, MIN(a->shards.len, sizeof(g->shards)));
+    if (MUTANT(barrier_early) && phase == TAKE_PAUSING)
+        send_step(n, g, g->leader_addr, FS_SNAPSHOT_CONFIRM);
+}
+
+void fs_snapshots_reply(struct node *n, const struct msg *m)
+{
+    struct take_group *g = group_by_request(take_of(n), m->id);
+    struct replica *r = node_group(n, 0);
+    if (!g || !r)
+        return;
+    if (m->fs_snapshot_reply.err)
+        take_refusal(n, r, g, &m->fs_snapshot_reply);
+    else
+        take_report(n, g, &m->fs_snapshot_reply);
+    fs_snapshots_tick(n, r);
+}
+
+/* ---- the administrator's request ---- */
+
+static void reply_to_admin(struct node *n, uint64_t conn, uint64_t request_id, const struct ctrl_result *result)
+{
+    node_reply(n, conn, request_id, &(struct msg){.kind = MSG_ADMIN_REPLY, .admin_reply.result = *result});
+}
+
+/* The first copy of the request gets PENDING from its log entry. The client repeats it, and that copy waits here. */
+bool fs_snapshots_intercept(struct node *n, struct replica *r, uint64_t conn, const struct msg *m)
+{
+    const struct ctrl_command *c = &m->admin_request.command;
+    const struct fs_snapshots *all = ctrl_snapshots(r->ctrl);
+    struct ctrl_result result = {.err = RGKV_BUSY};
+    if (!ctrl_recorded_result(r->ctrl, c->client, c->seq, &result) && !all->pending.id)
+        return false;
+    if (all->pending_client == c->client && all->pending_seq == c->seq)
+        take_of(n)->waiter = (struct take_waiter){conn, m->id, c->client, c->seq};
+    else
+        reply_to_admin(n, conn, m->id, &result);
+    return true;
+}
+
+static void reply_to_waiter(struct node *n, struct replica *r)
+{
+    struct take_waiter *w = &take_of(n)->waiter;
+    struct ctrl_result result;
+    if (!w->conn || !ctrl_recorded_result(r->ctrl, w->client, w->seq, &result))
+        return;
+    reply_to_admin(n, w->conn, w->request_id, &result);
+    w->conn = 0;
+}
+
+/* ---- time ---- */
+
+static void follow_schedule(struct node *n, struct replica *r)
+{
+    struct fs_snapshot_take *t = take_of(n);
+    const struct fs_snapshots *all = ctrl_snapshots(r->ctrl);
+    if (!all->schedule.n || n->now_us < t->schedule_next_us)
+        return;
+    uint64_t wall_us = node_wall_us(n), now_s = wall_us / 1000000, due_s = fs_schedule_due_s(all, now_s);
+    if (due_s > now_s) {
+        t->schedule_next_us = n->now_us + MIN(due_s * 1000000 - wall_us, SCHEDULE_CHECK_US);
+        return;
+    }
+    t->schedule_next_us = n->now_us + (all->schedule_failure[0] ? SCHEDULE_RETRY_US : SCHEDULE_CHECK_US);
+    propose(n, r, &(struct ctrl_command){.op = CTRL_SNAPSHOT_DUE, .snapshot.time_s = now_s});
+}
+
+static void follow_pending(struct node *n, struct replica *r, uint64_t id)
+{
+    struct fs_snapshot_take *t = take_of(n);
+    bool is_retry = id && t->phase == TAKE_LOGGING && t->outcome.op == CTRL_SNAPSHOT_RETRY;
+    t->id = id;
+    t->phase = TAKE_IDLE;
+    reply_to_waiter(n, r);
+    if (!is_retry) {
+        t->failures = t->waits = 0;
+        t->delays_moves = false;
+        t->began_us = t->all_replied_us = n->now_us;
+    }
+    if (id)
+        begin_probe(n, r);
+}
+
+static void phase_timed_out(struct node *n, struct replica *r)
+{
+    struct fs_snapshot_take *t = take_of(n);
+    const struct take_group *silent = silent_group(t);
+    if (t->phase == TAKE_LOGGING)
+        log_outcome(n, r);
+    else if (t->phase == TAKE_WAITING || !silent)
+        begin_probe(n, r);
+    else
+        fail_attempt(n, r, "group %llu did not answer in time, and a snapshot needs all groups: see .ctrl/status",
+                     (unsigned long long)silent->gid);
+}
+
+void fs_snapshots_tick(struct node *n, struct replica *r)
+{
+    struct fs_snapshot_take *t = take_of(n);
+    if (!r->plan)
+        return;
+    if (ctrl_snapshots(r->ctrl)->pending.id != t->id)
+        follow_pending(n, r, ctrl_snapshots(r->ctrl)->pending.id);
+    if (t->phase == TAKE_IDLE)
+        follow_schedule(n, r);
+    else if (is_asking(t) && !silent_group(t))
+        end_phase(n, r);
+    else if (n->now_us >= t->phase_end_us)
+        phase_timed_out(n, r);
+    for (unsigned i = 0; is_asking(t) && i < t->n_groups; i++)
+        send_if_due(n, r, &t->groups[i]);
+}
+
+uint64_t fs_snapshots_deadline_us(const struct node *n, const struct replica *r)
+{
+    const struct fs_snapshot_take *t = &n->admin.take;
+    if (!r->plan)
+        return UINT64_MAX;
+    if (t->phase == TAKE_IDLE)
+        return ctrl_snapshots(r->ctrl)->schedule.n ? t->schedule_next_us : UINT64_MAX;
+    uint64_t at = t->phase_end_us;
+    for (unsigned i = 0; is_asking(t) && i < t->n_groups; i++)
+        if (t->groups[i].request_id)
+            at = MIN(at, t->groups[i].call.deadline_us);
+    return at;
+}
+
+/* A move that is under way either ends soon, or serves its shard while it copies. A first assignment must go on. */
+bool fs_snapshots_delay(const struct node *n, const struct replica *r, const struct ctrl_command *c)
+{
+    return n->admin.take.delays_moves && c->op == CTRL_PREPARE && ctrl_view(r->ctrl)->shards[c->shard].holder;
+}
+
+void fs_snapshots_conn_closed(struct fs_snapshot_take *t, uint64_t conn)
+{
+    if (t->waiter.conn == conn)
+        t->waiter.conn = 0;
+}
+
+void fs_snapshots_release(struct fs_snapshot_take *t)
+{
+    mem_free(t->groups);
+    *t = (struct fs_snapshot_take){0};
+}

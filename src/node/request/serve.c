@@ -1,0 +1,441 @@
+/* Clients' requests for a group's keys: checked, proposed or read, answered.
+ *
+ * A refusal here speaks for this copy of the request only (P28): nothing of it was logged. */
+#include "base/array.h"
+#include "base/mutant.h"
+#include "kv/txn/steps.h"
+#include "node/cache/cache_renew.h"
+#include "node/core/list_guard.h"
+#include "node/internal.h"
+#include "node/lock/lock_list.h"
+#include "node/lock/renew.h"
+
+#define READS_MAX 65536u
+#define READS_OF_ONE_MAX 8192u    /* connection */
+#define DATA_BYTES_OF_ONE_MAX (4u << 20) /* in the reads of one connection */
+/* A turn replies with more bytes if many reads wait, because each turn scans all of them. */
+#define TURN_BYTES_MIN (15u << 10) /* with the last answer they fit into one record of TLS */
+#define TURN_BYTES_FOR_EACH 64u
+
+struct read_wait { /* A linearizable read waits for its round of heartbeats, then for its index (P24). */
+    uint64_t read_id;    /* The reads of one round share it. */
+    uint64_t index;      /* 0: the round is not confirmed yet. */
+    struct prefetch_wait prefetch;
+    uint64_t conn, request_id;
+    uint64_t arrived_us;
+    struct msg *request; /* An owned copy. NULL: this is a barrier. */
+};
+
+static enum rgkv_err queue_read(struct node *n, struct replica *r, uint64_t conn, const struct msg *m);
+
+void serve_kv_refuse(struct node *n, struct replica *r, uint64_t conn, uint64_t request_id, enum rgkv_err err)
+{
+    struct msg m = {.kind = MSG_KV_REPLY, .kv_reply = {.err = err}};
+    if (r && err == RGKV_NOT_LEADER)
+        strncpy(m.kv_reply.leader_addr, replica_leader_addr(n, r, &m.kv_reply.leader_member),
+                sizeof(m.kv_reply.leader_addr) - 1);
+    node_reply(n, conn, request_id, &m);
+}
+
+static bool grows(const struct kv_request *q)
+{
+    enum kv_op op = q->op;
+    struct txn_step step;
+    if (op == KV_TXN)
+        return txn_grows(q->data);
+    if (op == KV_TXN_STEP) /* Only a PREPARE has lines, so a full disk never stops a FINISH. */
+        return txn_step_parse(q->data, &step) && txn_grows(step.txn);
+    return op == KV_PUT || op == KV_APPEND || op == KV_PATCH || op == KV_MKDIR || op == KV_SYMLINK || op == KV_UPLOAD_OPEN ||
+           op == KV_UPLOAD_WRITE || op == KV_XATTR_SET || (op == KV_RENAME_TARGET && q->n_ranges);
+}
+
+static enum rgkv_err propose(struct node *n, struct replica *r, uint64_t conn, const struct msg *m)
+{
+    const struct kv_request *q = &m->kv_request.request;
+    enum rgkv_err err = kv_may_propose(r->kv, q);
+    if (err)
+        return err;
+    if (txns_would_stall(n, r, q))
+        return RGKV_BUSY;
+    if (grows(q) && (err = pipeline_room(n, r)))
+        return err;
+    struct kv_command c = {.kind = KV_REQUEST, .time_us = replica_time_us(n, r), .request = *q};
+    if (kv_format(r->kv) < FORMAT_DIR_PREFIXES)
+        c.request.flags &= ~(uint32_t)KV_HERE; /* release 0.1.0 does not know it, and follows nothing */
+    if (MUTANT(answer_uncommitted))
+        serve_kv_reply(n, conn, m->id, &(struct kv_reply){0});
+    return replica_propose(n, r, kv_command_encode(&c), conn, m->id);
+}
+
+static enum rgkv_err begin_cache_renewal(struct node *n, struct replica *r, uint64_t conn, const struct msg *m)
+{
+    struct kv_reply reply;
+    if (kv_format(r->kv) < FORMAT_READ_LEASES)
+        return RGKV_MOVING;
+    if (!cache_renew_arrived(n, r, conn, &m->kv_request.request, &reply))
+        return queue_read(n, r, conn, m);
+    serve_kv_reply(n, conn, m->id, &reply);
+    return RGKV_OK;
+}
+
+/* Whoever asks for the time is about to change something, and that would be refused if it was born at one that is long over. Where nothing can be
+ * logged he hears of that, instead of waiting for a time that is. */
+static enum rgkv_err begin_read(struct node *n, struct replica *r, uint64_t conn, const struct msg *m)
+{
+    const struct kv_request *q = &m->kv_request.request;
+    if (kv_op_is_lock(q->op) && kv_format(r->kv) < FORMAT_LOCKS)
+        return RGKV_MOVING;
+    if (q->op == KV_OWNER_RENEW && kv_format(r->kv) < FORMAT_WATCHES)
+        return RGKV_MOVING;
+    if (q->op == KV_CACHE_RENEW)
+        return begin_cache_renewal(n, r, conn, m);
+    if (q->op == KV_WATCH_POLL && !watch_poll_needs_round(r, q)) {
+        watch_polls_hold(n, r, conn, m->id, q);
+        return RGKV_OK;
+    }
+    if (MUTANT(noround) && q->op == KV_LOCK_RENEW) {
+        struct kv_reply reply;
+        if (!renew_serve(n, r, q, &reply))
+            return RGKV_BUSY;
+        serve_kv_reply(n, conn, m->id, &reply);
+        return RGKV_OK;
+    }
+    bool renewed = q->op == KV_TIME && !replica_disk_full(n, r) && moves_renew_time(n, r);
+    return renewed ? RGKV_BUSY : queue_read(n, r, conn, m);
+}
+
+static enum rgkv_err begin(struct node *n, struct replica *r, uint64_t conn, const struct msg *received)
+{
+    struct msg m; /* views make it large, so only the request is copied */
+    struct buf keys[2] = {0};
+    struct kv_request *q = &m.kv_request.request;
+    memcpy(&m, received, msg_bytes(received));
+    list_guard_translate(q, kv_nshards(r->kv), keys);
+    enum rgkv_err err = kv_request_check(q, kv_nshards(r->kv));
+    if (!err && (q->op == KV_LOCK || q->op == KV_LOCK_RENEW))
+        notices_listen(&r->notices, q->client, conn);
+    stopwatch_start(&n->metrics.stopwatch, conn, m.id, q->op, n->now_us);
+    if (!err)
+        err = kv_op_reads(q->op) ? begin_read(n, r, conn, &m) : propose(n, r, conn, &m);
+    buf_release(&keys[0]);
+    buf_release(&keys[1]);
+    return err;
+}
+
+static bool is_coordinators_step(const struct kv_request *q)
+{
+    struct txn_step step;
+    return q->op == KV_TXN_STEP && txn_step_parse(q->data, &step) && (step.kind == TXN_DECIDE || step.kind == TXN_FORGET);
+}
+
+void serve_kv(struct node *n, uint64_t conn, const struct msg *m)
+{
+    const struct kv_request *q = &m->kv_request.request;
+    struct replica *r = node_group(n, m->kv_request.gid);
+    enum rgkv_err err;
+    metrics_count_request(n, q->op);
+    if (!node_kv_leader(n, m->kv_request.gid))
+        err = RGKV_NOT_LEADER;
+    else if (is_coordinators_step(q) || q->op == KV_SETTLE || q->op == KV_LOCK_EXPIRE || q->op == KV_LOCK_BARRED || q->op == KV_EXPIRE)
+        err = RGKV_INVALID; /* Only the group's own leader proposes these. */
+    else
+        err = begin(n, r, conn, m);
+    if (err)
+        serve_kv_refuse(n, r && r->kv ? r : NULL, conn, m->id, err);
+}
+
+void serve_kv_reply(struct node *n, uint64_t conn, uint64_t request_id, const struct kv_reply *reply)
+{
+    struct msg m;
+    m.kind = MSG_KV_REPLY;
+    m.kv_reply = *reply;
+    node_reply(n, conn, request_id, &m);
+}
+
+/* ---- linearizable reads (6.4; P24) ---- */
+
+static struct bytes copy_bytes(uint8_t **to, struct bytes from)
+{
+    struct bytes copy = bytes_of(*to, from.len);
+    if (from.len)
+        memcpy(*to, from.data, from.len);
+    *to += from.len;
+    return copy;
+}
+
+static size_t data_bytes(const struct msg *m)
+{
+    return m && m->kind == MSG_KV_REQUEST ? m->kv_request.request.data.len + m->kv_request.request.fence.len : 0;
+}
+
+static void release_read(struct reads *q, struct read_wait *w)
+{
+    q->data_bytes -= data_bytes(w->request);
+    mem_free(w->request);
+}
+
+static struct msg *copy_request(const struct msg *m)
+{
+    if (m->kind != MSG_KV_REQUEST) {
+        struct msg *c = mem_alloc(sizeof(*c));
+        *c = *m;
+        return c;
+    }
+    const struct kv_request *q = &m->kv_request.request;
+    size_t len = msg_bytes(m);
+    struct msg *c = mem_alloc(len + q->key.len + q->key2.len + q->lease.len + data_bytes(m));
+    memcpy(c, m, len);
+    struct kv_request *to = &c->kv_request.request;
+    uint8_t *bytes = (uint8_t *)c + len;
+    to->key = copy_bytes(&bytes, q->key);
+    to->key2 = copy_bytes(&bytes, q->key2);
+    to->data = copy_bytes(&bytes, q->data);
+    to->lease = copy_bytes(&bytes, q->lease);
+    to->fence = copy_bytes(&bytes, q->fence);
+    to->n_ranges = 0;
+    to->ranges = NULL;
+    return c;
+}
+
+/* One that does not read its answers must not have all the places. */
+static bool has_too_many(const struct replica *r, uint64_t conn)
+{
+    unsigned count = 0;
+    uint64_t bytes = 0;
+    if (r->reads.n < READS_OF_ONE_MAX && r->reads.data_bytes < DATA_BYTES_OF_ONE_MAX)
+        return false;
+    for (unsigned i = 0; i < r->reads.n; i++) {
+        const struct read_wait *w = &r->reads.queue[i];
+        count += w->conn == conn;
+        bytes += w->conn == conn ? data_bytes(w->request) : 0;
+    }
+    return count >= READS_OF_ONE_MAX || bytes >= DATA_BYTES_OF_ONE_MAX;
+}
+
+/* Those that come before the next collect are one read to the core. */
+static enum rgkv_err join_round(struct node *n, struct replica *r)
+{
+    struct raft_input in = {.kind = RAFT_READ, .read_id = r->reads.last_id + 1};
+    enum rgkv_err err = r->reads.open_id ? RGKV_OK : replica_try_step(n, r, &in);
+    if (!err && !r->reads.open_id)
+        r->reads.open_id = ++r->reads.last_id;
+    return err;
+}
+
+static enum rgkv_err queue_read(struct node *n, struct replica *r, uint64_t conn, const struct msg *m)
+{
+    if (r->reads.n >= READS_MAX || has_too_many(r, conn))
+        return RGKV_BUSY;
+    enum rgkv_err err = join_round(n, r);
+    if (err)
+        return err;
+    ARRAY_RESERVE_ONE(r->reads.queue, r->reads.n, r->reads.cap);
+    r->reads.queue[r->reads.n++] = (struct read_wait){.read_id = r->reads.open_id, .conn = conn, .request_id = m->id, .arrived_us = n->now_us,
+                                                      .request = copy_request(m)};
+    r->reads.data_bytes += data_bytes(m);
+    return RGKV_OK;
+}
+
+enum rgkv_err serve_barrier(struct node *n, struct replica *r, uint64_t *ret_id)
+{
+    enum rgkv_err err = join_round(n, r);
+    if (err)
+        return err;
+    ARRAY_RESERVE_ONE(r->reads.queue, r->reads.n, r->reads.cap);
+    r->reads.queue[r->reads.n++] = (struct read_wait){.read_id = r->reads.open_id};
+    *ret_id = r->reads.open_id;
+    return RGKV_OK;
+}
+
+void serve_ctrl_read(struct node *n, uint64_t conn, const struct msg *m)
+{
+    struct replica *r = node_group(n, 0);
+    if (!r || !replica_serves(n, r) || queue_read(n, r, conn, m))
+        admin_redirect(n, r, conn, m->id, m->kind);
+}
+
+static void read_refused(struct node *n, struct replica *r, const struct read_wait *w)
+{
+    if (!w->request)
+        return;
+    switch (w->request->kind) {
+    case MSG_KV_REQUEST:
+        serve_kv_refuse(n, r, w->conn, w->request_id, RGKV_NOT_LEADER);
+        break;
+    case MSG_POLL: {
+        struct msg m = {.kind = MSG_VIEW, .view = {.err = RGKV_NOT_LEADER}};
+        strncpy(m.view.leader_addr, replica_leader_addr(n, r, NULL), sizeof(m.view.leader_addr) - 1);
+        node_reply(n, w->conn, w->request_id, &m);
+        break;
+    }
+    default: {
+        struct msg m = {.kind = MSG_CTRL_TEXT, .ctrl_text = {.err = RGKV_NOT_LEADER}};
+        strncpy(m.ctrl_text.leader_addr, replica_leader_addr(n, r, NULL), sizeof(m.ctrl_text.leader_addr) - 1);
+        node_reply(n, w->conn, w->request_id, &m);
+        break;
+    }
+    }
+}
+
+/* The client followed a redirect whose directory no longer exists. */
+static void release_redirect(struct node *n, struct replica *r, const struct kv_request *q)
+{
+    struct kv_command c = {.kind = KV_REQUEST, .time_us = replica_time_us(n, r),
+                           .request = {.op = KV_RELEASE, .intent = {.source = q->shard, .number = 1}, .shard = q->shard, .flags = KV_NAME_REDIRECTED, .key = q->key}};
+    enum rgkv_err err = replica_propose(n, r, kv_command_encode(&c), 0, 0);
+    (void)err; /* the client asks again */
+}
+
+static enum rgkv_err read_keys(struct node *n, struct replica *r, const struct kv_request *q, struct kv_reply *ret_reply, struct buf *misses)
+{
+    return misses ? kv_read_now(r->kv, q, &n->scratch, ret_reply, misses) : kv_read(r->kv, q, &n->scratch, ret_reply);
+}
+
+/* False: not yet. Renewals reveal no file, and must not wait for the recalls that they end. */
+static bool serve_renewal(struct node *n, struct replica *r, const struct read_wait *w)
+{
+    const struct kv_request *q = &w->request->kv_request.request;
+    struct kv_reply reply;
+    bool served = q->op == KV_LOCK_RENEW    ? renew_serve(n, r, q, &reply)
+                  : q->op == KV_OWNER_RENEW ? reaper_renew_owner(n, r, q->client, &reply)
+                                            : cache_renew_serve(n, r, q, w->arrived_us, &reply);
+    if (served)
+        serve_kv_reply(n, w->conn, w->request_id, &reply);
+    return served;
+}
+
+static uint32_t shard_read_by(const struct kv_request *q) { return q->flags & KV_ALL_SHARDS || q->op == KV_LOCK_LIST ? EVERY_SHARD : q->shard; }
+
+/* False: not yet. */
+static bool serve_one(struct node *n, struct replica *r, struct read_wait *w)
+{
+    if (r->ctrl) {
+        admin_serve_read(n, r, w->conn, w->request);
+        return true;
+    }
+    struct msg m; /* views make it large, and answers are many */
+    m.kind = MSG_KV_REPLY;
+    m.kv_reply = (struct kv_reply){0};
+    buf_clear(&n->scratch);
+    const struct kv_request *q = &w->request->kv_request.request;
+    if (q->op == KV_LOCK_RENEW || q->op == KV_CACHE_RENEW || q->op == KV_OWNER_RENEW)
+        return serve_renewal(n, r, w);
+    if (q->op == KV_WATCH_POLL) {
+        watch_polls_hold(n, r, w->conn, w->request_id, q);
+        return true;
+    }
+    if (q->op != KV_TIME && holdback_is_full(&r->holdback, shard_read_by(q)))
+        return false;
+    enum rgkv_err err = prefetch_read(n, r, q->op == KV_LOCK_LIST ? lock_list_read : read_keys, q, &w->prefetch, &m.kv_reply);
+    if (err == RGKV_PENDING)
+        return false;
+    if (err) {
+        node_event(n, "group %llu: a read failed: %s", (unsigned long long)r->desc.gid, rgkv_err_sentence(err));
+        m.kv_reply = (struct kv_reply){.err = err};
+    } else if (q->op != KV_LOCK_LIST) {
+        m.kv_reply.facts = grants_for_read(n, r, q);
+    }
+    if (m.kv_reply.err == RGKV_ELSEWHERE && kv_redirect_dangles(r->kv, q))
+        release_redirect(n, r, q);
+    struct buf names = {0};
+    list_guard_filter(q, kv_nshards(r->kv), &m.kv_reply, &names);
+    if (q->op == KV_TIME)
+        node_reply(n, w->conn, w->request_id, &m);
+    else
+        holdback_send(n, r, shard_read_by(q), HELD_READ, w->conn, w->request_id, &m);
+    buf_release(&names);
+    return true;
+}
+
+/* Waiting reads stand in the order of their ids. Returns the place of the first one that has this, or a later, id. */
+static unsigned first_read(const struct replica *r, uint64_t read_id)
+{
+    return ARRAY_SEARCH(r->reads.queue, r->reads.n, read_id, read_id);
+}
+
+static void confirm_round(struct node *n, struct replica *r, const struct raft_read_result *result)
+{
+    unsigned from = first_read(r, result->read_id), to = from;
+    for (; to < r->reads.n && r->reads.queue[to].read_id == result->read_id; to++) {
+        struct read_wait *w = &r->reads.queue[to];
+        w->index = result->index;
+        if (w->index)
+            continue;
+        read_refused(n, r, w);
+        release_read(&r->reads, w);
+    }
+    if (result->index)
+        return;
+    memmove(&r->reads.queue[from], &r->reads.queue[to], (r->reads.n - to) * sizeof(r->reads.queue[0]));
+    r->reads.n -= to - from;
+}
+
+void serve_confirm_reads(struct node *n, struct replica *r, const struct raft_ready *ready)
+{
+    r->reads.open_id = 0;
+    for (unsigned i = ready->n_reads; i-- > 0;) /* Backwards, so that refused reads leave at the end of the queue. */
+        confirm_round(n, r, &ready->reads[i]);
+}
+
+/* One request of a hundred bytes may ask for a megabyte: nobody gets more at once than is written at once. */
+static bool must_wait(const struct node *n, struct replica *r, const struct read_wait *w)
+{
+    if (w->index == 0 || w->prefetch.job || (w->index > r->applied.index && !MUTANT(read_unapplied)))
+        return true;
+    bool later = n->out.replied_bytes >= MIN(MAX(TURN_BYTES_MIN, r->reads.n * TURN_BYTES_FOR_EACH), TURN_BYTES_MAX);
+    r->reads.deferred |= later;
+    return later || out_is_full(&n->out, w->conn);
+}
+
+void serve_reads(struct node *n, struct replica *r)
+{
+    unsigned kept = 0;
+    r->reads.deferred = false;
+    if (r->reads.n == 0)
+        return;
+    /* A served read may make nobody read again here, so the array does not grow while we walk. */
+    for (unsigned i = 0; i < r->reads.n; i++) {
+        struct read_wait *w = &r->reads.queue[i];
+        if (must_wait(n, r, w) || (w->conn && !serve_one(n, r, w))) {
+            r->reads.queue[kept++] = *w;
+            continue;
+        }
+        if (!w->request)
+            r->reads.barrier_passed = w->read_id;
+        release_read(&r->reads, w);
+    }
+    r->reads.n = kept;
+}
+
+void serve_drop_reads(struct node *n, struct replica *r)
+{
+    for (unsigned i = 0; i < r->reads.n; i++) {
+        read_refused(n, r, &r->reads.queue[i]);
+        release_read(&r->reads, &r->reads.queue[i]);
+    }
+    r->reads.n = 0;
+    r->reads.deferred = false;
+}
+
+void serve_prefetched(struct reads *q, uint64_t job)
+{
+    for (unsigned i = 0; i < q->n; i++)
+        prefetch_wake(&q->queue[i].prefetch, job);
+    q->deferred = q->n > 0;
+}
+
+void serve_resume(struct reads *q) { q->deferred |= q->n > 0; }
+
+void serve_conn_closed(struct reads *q, uint64_t conn)
+{
+    for (unsigned i = 0; i < q->n; i++)
+        if (q->queue[i].conn == conn)
+            q->queue[i].conn = 0;
+}
+
+void serve_release(struct reads *q)
+{
+    for (unsigned i = 0; i < q->n; i++)
+        mem_free(q->queue[i].request);
+    mem_free(q->queue);
+}
