@@ -1,6 +1,6 @@
 #!/bin/sh
-# src/RULES.md defines every protocol rule (P…) and every class of bugs (B…) that code or tests cite. Every file and
-# function that the pages for contributors name exists.
+# src/RULES.md defines every protocol rule (P…) and every class of bugs (B…) that code or tests cite, and each rule names
+# a test. Every file, function and format that the pages for contributors name exists.
 set -eu
 src=${top_srcdir:-.}
 rules=$src/src/RULES.md
@@ -22,7 +22,12 @@ for rule in $cited; do
     esac
 done
 
-# The pages for contributors name files, below the top, src or fuse, and functions().
+for rule in $(awk '/^\* \*\*P/ { rule = substr($2, 3); untested[rule] } /`tests\// { delete untested[rule] }
+    END { for (rule in untested) print rule }' "$rules"); do
+    complain "$rule names no test in src/RULES.md"
+done
+
+# The pages for contributors name files, below the top, src or fuse, functions(), and "format NAME".
 for page in src/RULES.md src/README.md fuse/README.md tests/README.md; do
     for file in $(grep -oE '[a-z]+/[A-Za-z0-9_/-]+\.(c|h|sh|py)' "$src/$page" | sort -u); do
         [ -e "$src/$file" ] || [ -e "$src/src/$file" ] || [ -e "$src/fuse/$file" ] ||
@@ -31,6 +36,9 @@ for page in src/RULES.md src/README.md fuse/README.md tests/README.md; do
     for function in $(grep -oE '[a-z][a-z0-9_]*\(\)' "$src/$page" | tr -d '()' | sort -u); do
         grep -rqw --include='*.[ch]' "$function" "$src/src" "$src/fuse" ||
             complain "$page names $function(): there is no such function"
+    done
+    for format in $(grep -oE 'format [A-Z][A-Z_]+' "$src/$page" | cut -d ' ' -f 2 | sort -u); do
+        grep -qF "X($format," "$src/src/base/format.h" || complain "$page names format $format: there is no such format"
     done
 done
 exit $bad
