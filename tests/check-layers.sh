@@ -53,7 +53,7 @@ src/node/log $node rows kv kv/snapshot/fs_snapshot.h ctrl wire node/log
 src/node base wire store node $node_folders
 src/client base kv/watch client/cache kv/cache kv kv/lock ctrl wire client kv/txn
 src/client/cache base rows kv kv/cache ctrl client/cache
-src/client/lock base kv kv/lock kv/txn/txn.h client/client.h client/timers.h client/lock
+src/client/lock base kv kv/lock kv/txn/txn.h client/client.h client/lock
 src/client/watch base rows kv kv/watch client/client.h client/watch
 src/client/owner base kv kv/lock client/client.h client/owner
 src/tls base tls

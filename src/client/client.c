@@ -137,7 +137,7 @@ void client_cancel(struct client *c, uint64_t id, uint64_t now_us)
 static void timer_fired(struct client *c, struct timer *t)
 {
     timer_clear(&c->timers, t);
-    switch (t->owner) {
+    switch ((enum timer_owner)t->owner) {
     case TIMER_REQUEST:
         retry_timer(c, CONTAINER_OF(t, request, timer));
         break;

@@ -18,8 +18,8 @@
 #include <utlist.h>
 
 #include "base/hash_table.h"
+#include "base/timers.h"
 #include "client/lock/locker.h"
-#include "client/timers.h"
 #include "kv/lock/fence.h"
 
 enum barrier_state { BARRIER_NONE, BARRIER_FLUSHING, BARRIER_SETTLING };

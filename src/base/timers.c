@@ -1,4 +1,4 @@
-#include "client/timers.h"
+#include "base/timers.h"
 
 void timers_release(struct timers *ts)
 {
