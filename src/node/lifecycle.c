@@ -292,10 +292,9 @@ static void release_leadership(struct replica *r)
 
 void lifecycle_step_down(struct node *n, struct replica *r)
 {
-    serve_drop_reads(n, r);
-    txns_step_down(n, r);
+    r->role = RAFT_FOLLOWER;
+    pending_step_down(n, r);
     streams_step_down(n, r);
-    holdback_refuse_all(n, r);
     release_leadership(r);
 }
 
@@ -314,11 +313,8 @@ void lifecycle_delete(struct node *n, struct replica *r)
     node_event(n, "group %llu: member %llu was removed from it: deleting its files", (unsigned long long)r->desc.gid,
                (unsigned long long)r->desc.member);
     end_work(n, r);
-    if (r->ctrl) {
-        r->role = RAFT_FOLLOWER;
+    if (r->ctrl)
         admin_role_changed(n, r);
-        handover_role_changed(n, r);
-    }
     replica_close_machine(r);
     r->state = REPLICA_DELETING;
     out_effect(&n->out, &(struct node_effect){.kind = NODE_DELETE_REPLICA, .replica = r->id});
@@ -391,14 +387,15 @@ void lifecycle_drop_deleted(struct node *n)
     for (unsigned i = n->n_replicas; i-- > 0;) {
         if (n->replicas[i]->state != REPLICA_DELETED)
             continue;
-        lifecycle_free(n->replicas[i]);
+        lifecycle_free(n, n->replicas[i]);
         n->replicas[i] = n->replicas[--n->n_replicas];
         node_report_soon(n);
     }
 }
 
-void lifecycle_free(struct replica *r)
+void lifecycle_free(struct node *n, struct replica *r)
 {
+    pending_drop(n, r);
     transfer_free(r);
     install_free(r);
     reading_release(&r->reading);
@@ -407,11 +404,9 @@ void lifecycle_free(struct replica *r)
         ctrl_plan_free(r->plan);
     if (r->raft)
         raft_free(r->raft);
-    waiters_release(&r->waiters);
     pipeline_release(&r->pipeline);
     apply_release(r);
     prefetch_release(&r->prefetch);
-    serve_release(&r->reads);
     watch_polls_release(&r->watch_polls);
     moves_release(&r->moves);
     release_leadership(r);

@@ -16,6 +16,6 @@ bool lifecycle_is_retiring(const struct replica *r);
 void lifecycle_tick(struct node *n, struct replica *r);
 /* The replica no longer leads: it refuses what waits, and forgets its leases. */
 void lifecycle_step_down(struct node *n, struct replica *r);
-void lifecycle_free(struct replica *r);
+void lifecycle_free(struct node *n, struct replica *r);
 
 #endif

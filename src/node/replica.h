@@ -5,7 +5,7 @@
 #include "node/cache/grants.h"
 #include "node/cache/holdback.h"
 #include "node/cache/streams.h"
-#include "node/core/waiters.h"
+#include "node/core/reads.h"
 #include "node/cross/intents.h"
 #include "node/cross/moves.h"
 #include "node/cross/txns.h"
@@ -46,6 +46,11 @@ struct leader_clock {                    /* The source of the time in new entrie
     uint64_t index, term;                /* Position of the last proposed KV_CLOCK or KV_FORMAT. */
 };
 
+struct waiter { /* A request that waits for the outcome of a proposed entry, also under another leader. */
+    struct pending pending;
+    uint64_t index, term; /* Position of the entry. */
+};
+
 struct replica {
     uint32_t id;
     enum replica_state state;
@@ -62,9 +67,10 @@ struct replica {
     uint64_t delete_retry_us;         /* Time to repeat a failed deletion. 0: none has failed. */
     uint64_t stranger, stranger_conn; /* The last sender whose address is not known, and its connection. */
     struct leader_clock clock;
+    struct pending *pending;     /* All replies that the replica owes. */
+    struct pending_list waiters; /* Sorted by index. */
 
     /* The parts. Any file may read a part, but only its own file changes it. */
-    struct waiters waiters;
     struct pipeline pipeline;
     struct applied applied;
     struct apply_queue to_apply;
@@ -105,6 +111,8 @@ uint64_t replica_member_node(const struct node *n, const struct replica *r, uint
 const char *replica_member_addr(const struct node *n, const struct replica *r, uint64_t member); /* NULL: unknown. */
 const char *replica_leader_addr(const struct node *n, const struct replica *r, uint64_t *ret_member); /* "": unknown. */
 struct buf *replica_out_to(struct node *n, const struct replica *r, uint64_t member); /* NULL: it is unreachable. */
+/* Replies to a request for keys. NOT_LEADER comes with a hint, unless `r` is NULL. */
+void replica_refuse(struct node *n, struct replica *r, uint64_t conn, uint64_t request_id, enum rgkv_err err);
 
 bool replica_is_leader(const struct replica *r);
 bool replica_leads(const struct node *n, const struct replica *r);  /* It leads, and has heard from a quorum lately. */

@@ -189,7 +189,7 @@ static void who_is_gone_is_not_waited_for(void **state)
     ask(&w, KV_GET, 3, "k", 0);
     step(&w, (struct node_input){.kind = NODE_CONN_CLOSED, .conn = 9});
     rows_are_there(&w);
-    assert_int_equal(w.n->replicas[0]->reads.n, 0);
+    assert_int_equal(reads_count(&w.n->replicas[0]->reads), 0);
     assert_int_equal(w.asked[NODE_PREFETCH], 1);
     stop(&w);
 }

@@ -62,7 +62,7 @@ static void reads_that_wait_when_the_lead_is_lost_are_all_refused(void **state)
     other_says(&w, (struct raft_message){.kind = RAFT_HEARTBEAT, .term = 9});
     for (unsigned id = 3; id <= 5; id++)
         assert_true(w.n_answers[id] == 1 && w.answers[id] == RGKV_NOT_LEADER);
-    assert_int_equal(w.n->replicas[0]->reads.n, 0);
+    assert_int_equal(reads_count(&w.n->replicas[0]->reads), 0);
     stop(&w);
 }
 

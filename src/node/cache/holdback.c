@@ -6,10 +6,10 @@
 #define HELD_BYTES_MAX (16u << 20) /* Beyond this, reads stay in their queue. */
 
 struct held_message {
+    struct pending pending;
     enum held_kind kind;
     uint32_t shard;
-    uint64_t serial;           /* Of the newest recall when the message was made. */
-    uint64_t conn, request_id; /* conn is 0 once the connection has closed. */
+    uint64_t serial; /* Of the newest recall when the message was made. */
     struct buf frame;
 };
 
@@ -32,18 +32,42 @@ bool holdback_is_full(const struct holdback *h, uint32_t shard)
     return h->held_bytes >= HELD_BYTES_MAX && holdback_is_closed(h, shard);
 }
 
+/* A deposed leader cannot end its recalls. So changes get UNKNOWN, and reads NOT_LEADER. */
+static bool try_send(struct node *n, struct replica *r, struct pending *p)
+{
+    const struct held_message *held = CONTAINER_OF(p, held_message, pending);
+    if (replica_is_leader(r) && !holdback_has_passed(&r->holdback, held->shard, held->serial))
+        return false;
+    if (replica_is_leader(r) || MUTANT(deposed)) {
+        stopwatch_stop(&n->metrics.stopwatch, p->conn, p->request_id, n->now_us);
+        buf_put(out_to_conn(&n->out, p->conn), buf_bytes(&held->frame));
+    } else if (held->kind != HELD_NOTICE) {
+        replica_refuse(n, NULL, p->conn, p->request_id, held->kind == HELD_READ ? RGKV_NOT_LEADER : RGKV_UNKNOWN);
+    }
+    return true;
+}
+
+static void release_message(struct replica *r, struct pending *p)
+{
+    struct held_message *held = CONTAINER_OF(p, held_message, pending);
+    r->holdback.held_bytes -= held->frame.len;
+    buf_release(&held->frame);
+}
+
+static const struct pending_kind message_kind = {sizeof(struct held_message), try_send, release_message};
+
 void holdback_send(struct node *n, struct replica *r, uint32_t shard, enum held_kind kind, uint64_t conn,
                    uint64_t request_id, struct msg *m)
 {
     struct holdback *h = &r->holdback;
-    if (!conn || !holdback_is_closed(h, shard) || (MUTANT(pending) && kind == HELD_READ)) {
+    if (!holdback_is_closed(h, shard) || (MUTANT(pending) && kind == HELD_READ)) {
         node_reply(n, conn, request_id, m);
         return;
     }
-    ARRAY_RESERVE_ONE(h->held, h->n_held, h->held_cap);
-    struct held_message *held = &h->held[h->n_held++];
-    *held = (struct held_message){
-        .kind = kind, .shard = shard, .serial = h->serial, .conn = conn, .request_id = request_id};
+    struct held_message *held = pending_add(n, r, &h->held, &message_kind, conn, request_id);
+    held->kind = kind;
+    held->shard = shard;
+    held->serial = h->serial;
     node_encode_reply(n, request_id, m, &held->frame);
     h->held_bytes += held->frame.len;
 }
@@ -75,29 +99,10 @@ void holdback_forget_recalls(struct replica *r)
     h->oldest_for_every_shard = h->oldest_of_all = 0;
 }
 
-static void send_frame(struct node *n, const struct held_message *held)
-{
-    stopwatch_stop(&n->metrics.stopwatch, held->conn, held->request_id, n->now_us);
-    if (held->conn)
-        buf_put(out_to_conn(&n->out, held->conn), buf_bytes(&held->frame));
-}
-
 void holdback_flush(struct node *n, struct replica *r)
 {
-    struct holdback *h = &r->holdback;
-    unsigned kept = 0;
-    for (unsigned i = 0; i < h->n_held; i++) {
-        struct held_message *held = &h->held[i];
-        if (!holdback_has_passed(h, held->shard, held->serial)) {
-            h->held[kept++] = *held;
-            continue;
-        }
-        send_frame(n, held);
-        h->held_bytes -= held->frame.len;
-        buf_release(&held->frame);
-    }
-    h->n_held = kept;
-    h->released = true;
+    pending_try_all(n, &r->holdback.held);
+    r->holdback.released = true;
 }
 
 void holdback_set_taking_over(struct node *n, struct replica *r, bool taking_over)
@@ -115,33 +120,8 @@ bool holdback_take_released(struct holdback *h)
     return released;
 }
 
-/* ---- the end ---- */
-
-void holdback_conn_closed(struct holdback *h, uint64_t conn)
-{
-    for (unsigned i = 0; i < h->n_held; i++)
-        if (h->held[i].conn == conn)
-            h->held[i].conn = 0;
-}
-
-void holdback_refuse_all(struct node *n, struct replica *r)
-{
-    for (unsigned i = 0; i < r->holdback.n_held; i++) {
-        const struct held_message *held = &r->holdback.held[i];
-        struct msg m = {.kind = MSG_KV_REPLY, .kv_reply.err = held->kind == HELD_READ ? RGKV_NOT_LEADER : RGKV_UNKNOWN};
-        if (MUTANT(deposed))
-            send_frame(n, held);
-        else if (held->kind != HELD_NOTICE)
-            node_reply(n, held->conn, held->request_id, &m);
-    }
-    holdback_release(&r->holdback);
-}
-
 void holdback_release(struct holdback *h)
 {
-    for (unsigned i = 0; i < h->n_held; i++)
-        buf_release(&h->held[i].frame);
-    mem_free(h->held);
     mem_free(h->oldest);
     *h = (struct holdback){0};
 }

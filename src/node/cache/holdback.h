@@ -5,7 +5,7 @@
 #ifndef RGKV_NODE_HOLDBACK_H
 #define RGKV_NODE_HOLDBACK_H
 
-#include "node/node.h"
+#include "node/core/pending.h"
 
 #define EVERY_SHARD UINT32_MAX /* In place of a shard. */
 
@@ -15,9 +15,8 @@ struct holdback {
     uint64_t serial; /* Of the newest recall. */
     /* The serials of the oldest open recalls, or 0: for each shard, of those for every shard, and of all. */
     uint64_t *oldest, oldest_for_every_shard, oldest_of_all;
-    bool taking_over;          /* Clients may still use the leases of an earlier leader, so all shards wait. */
-    struct held_message *held; /* In the order in which they were made. */
-    unsigned n_held, held_cap;
+    bool taking_over;         /* Clients may still use the leases of an earlier leader, so all shards wait. */
+    struct pending_list held; /* In the order in which they were made. */
     uint64_t held_bytes;
     bool released; /* Recalls have ended, and node.c has not woken the other parts yet. */
 };
@@ -38,9 +37,6 @@ void holdback_flush(struct node *n, struct replica *r);
 void holdback_set_taking_over(struct node *n, struct replica *r, bool taking_over);
 bool holdback_take_released(struct holdback *h); /* Clears `released`. */
 
-void holdback_conn_closed(struct holdback *h, uint64_t conn);
-/* The leader is deposed, and cannot end its recalls. Changes get UNKNOWN, and reads NOT_LEADER. */
-void holdback_refuse_all(struct node *n, struct replica *r);
-void holdback_release(struct holdback *h); /* Sends nothing. Leaves it empty and usable. */
+void holdback_release(struct holdback *h); /* No message is held. Leaves it empty and usable. */
 
 #endif

@@ -95,6 +95,15 @@ const char *replica_leader_addr(const struct node *n, const struct replica *r, u
     return addr ? addr : "";
 }
 
+void replica_refuse(struct node *n, struct replica *r, uint64_t conn, uint64_t request_id, enum rgkv_err err)
+{
+    struct msg m = {.kind = MSG_KV_REPLY, .kv_reply = {.err = err}};
+    if (r && err == RGKV_NOT_LEADER)
+        strncpy(m.kv_reply.leader_addr, replica_leader_addr(n, r, &m.kv_reply.leader_member),
+                sizeof(m.kv_reply.leader_addr) - 1);
+    node_reply(n, conn, request_id, &m);
+}
+
 bool replica_is_leader(const struct replica *r) { return r->role == RAFT_LEADER; }
 
 bool replica_serves(const struct node *n, const struct replica *r)
@@ -148,6 +157,20 @@ void replica_step(struct node *n, struct replica *r, struct raft_input *in)
     ASSERT(err == RGKV_OK);
 }
 
+/* A leader that is elected again after its log was truncated still has waiters at this index and beyond. */
+static void add_waiter(struct node *n, struct replica *r, const struct raft_status *s, uint64_t conn, uint64_t request_id)
+{
+    static const struct pending_kind kind = {sizeof(struct waiter)};
+    struct waiter *w = pending_add(n, r, &r->waiters, &kind, conn, request_id);
+    struct pending *later = &w->pending;
+    w->index = s->last_index + 1;
+    w->term = s->term;
+    while (later != r->waiters.first && CONTAINER_OF(later->prev, waiter, pending)->index > w->index)
+        later = later->prev;
+    if (later != &w->pending)
+        pending_move(&w->pending, &r->waiters, later);
+}
+
 enum rgkv_err replica_propose(struct node *n, struct replica *r, struct blob *payload, uint64_t conn, uint64_t request_id)
 {
     struct raft_status s;
@@ -155,7 +178,7 @@ enum rgkv_err replica_propose(struct node *n, struct replica *r, struct blob *pa
     struct raft_input in = {.kind = RAFT_PROPOSED, .n_payloads = 1, .payloads = &payload};
     enum rgkv_err err = replica_try_step(n, r, &in);
     if (!err && conn)
-        waiters_add(&r->waiters, (struct waiter){s.last_index + 1, s.term, conn, request_id});
+        add_waiter(n, r, &s, conn, request_id);
     blob_unref(payload);
     return err;
 }

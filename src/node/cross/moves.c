@@ -34,7 +34,8 @@
 #define HELD_PULLS_MAX 64u
 
 struct held_pull { /* The first request of a copy, which waits for a view or an entry. */
-    uint64_t conn, request_id, incarnation, epoch, until_us;
+    struct pending pending;
+    uint64_t incarnation, epoch;
     uint64_t seen; /* Hash of the state that the reply depends on. */
     uint32_t shard;
 };
@@ -448,43 +449,36 @@ static uint64_t seen_of(const struct node *n, const struct replica *r, uint32_t 
     return hash64(bytes_of(of, sizeof(of)));
 }
 
-/* The same question, asked again, takes the place of the first. */
-static struct held_pull *held_pull_for(struct replica *r, const struct msg_pull *q)
+static bool try_held_pull(struct node *n, struct replica *r, struct pending *p)
 {
-    if (!r->moves.held_pulls)
-        r->moves.held_pulls = mem_alloc(HELD_PULLS_MAX * sizeof(*r->moves.held_pulls));
-    for (unsigned i = 0; i < r->moves.n_held_pulls; i++)
-        if (r->moves.held_pulls[i].shard == q->shard && r->moves.held_pulls[i].epoch == q->epoch)
-            return &r->moves.held_pulls[i];
-    return r->moves.n_held_pulls == HELD_PULLS_MAX ? NULL : &r->moves.held_pulls[r->moves.n_held_pulls++];
+    struct held_pull *h = CONTAINER_OF(p, held_pull, pending);
+    bool over = n->now_us >= p->deadline_us || !replica_is_leader(r);
+    uint64_t seen = h->seen;
+    struct msg_pull q = {.gid = r->desc.gid, .incarnation = h->incarnation, .shard = h->shard, .epoch = h->epoch};
+    h->seen = seen_of(n, r, h->shard);
+    return (over || seen != h->seen) && pull_reply(n, r, p->conn, p->request_id, &q, !over);
 }
 
 void moves_pull_request(struct node *n, uint64_t conn, const struct msg *m)
 {
+    static const struct pending_kind kind = {sizeof(struct held_pull), try_held_pull};
     struct replica *r = node_group(n, m->pull.gid);
     const struct msg_pull *q = &m->pull;
     bool first = q->round == 0 && q->after.len == 0;
     if (pull_reply(n, r, conn, m->id, q, first))
         return;
-    struct held_pull *h = held_pull_for(r, q);
-    if (h)
-        *h = (struct held_pull){conn, m->id, q->incarnation, q->epoch, n->now_us + PULL_HOLD_US, seen_of(n, r, q->shard), q->shard};
-}
-
-static void held_pulls_answer(struct node *n, struct replica *r)
-{
-    unsigned kept = 0;
-    for (unsigned i = 0; i < r->moves.n_held_pulls; i++) {
-        struct held_pull h = r->moves.held_pulls[i];
-        uint64_t seen = seen_of(n, r, h.shard);
-        bool over = n->now_us >= h.until_us || !replica_is_leader(r);
-        struct msg_pull q = {.gid = r->desc.gid, .incarnation = h.incarnation, .shard = h.shard, .epoch = h.epoch};
-        if ((!over && seen == h.seen) || !pull_reply(n, r, h.conn, h.request_id, &q, !over)) {
-            h.seen = seen;
-            r->moves.held_pulls[kept++] = h;
+    for (struct pending *p = r->moves.held_pulls.first; p; p = p->next) {
+        const struct held_pull *earlier = CONTAINER_OF(p, held_pull, pending);
+        if (earlier->shard == q->shard && earlier->epoch == q->epoch) { /* The same request takes its place. */
+            pending_free(n, p);
+            break;
         }
     }
-    r->moves.n_held_pulls = kept;
+    if (r->moves.held_pulls.n == HELD_PULLS_MAX)
+        return;
+    struct held_pull *h = pending_add(n, r, &r->moves.held_pulls, &kind, conn, m->id);
+    *h = (struct held_pull){h->pending, q->incarnation, q->epoch, seen_of(n, r, q->shard), q->shard};
+    pending_set_deadline(n, &h->pending, n->now_us + PULL_HOLD_US);
 }
 
 /* ---- time, applies, new views ---- */
@@ -573,7 +567,7 @@ static bool check_shards(struct node *n, struct replica *r)
 
 void moves_tick(struct node *n, struct replica *r)
 {
-    held_pulls_answer(n, r);
+    pending_try_all(n, &r->moves.held_pulls);
     if (!replica_is_leader(r) || !view_is_of(n, r) || n->stopping) {
         r->moves.n_pulls = 0;
         r->moves.phase_index = 0;
@@ -593,8 +587,6 @@ uint64_t moves_deadline_us(const struct node *n, const struct replica *r)
     uint64_t at = UINT64_MAX;
     for (unsigned i = 0; i < r->moves.n_pulls; i++)
         at = MIN(at, r->moves.pulls[i].deadline_us);
-    for (unsigned i = 0; i < r->moves.n_held_pulls; i++)
-        at = MIN(at, r->moves.held_pulls[i].until_us);
     return replica_is_leader(r) ? MIN(at, n->now_us + 200000) : at;
 }
 
@@ -602,5 +594,4 @@ void moves_release(struct moves *m)
 {
     mem_free(m->proposals);
     mem_free(m->pulls);
-    mem_free(m->held_pulls);
 }

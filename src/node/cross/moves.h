@@ -2,7 +2,7 @@
 #ifndef RGKV_NODE_MOVES_H
 #define RGKV_NODE_MOVES_H
 
-#include "node/node.h"
+#include "node/core/pending.h"
 
 struct pulling { /* One shard that this group imports. */
     uint32_t shard;
@@ -23,8 +23,8 @@ struct moves {
     uint64_t phase_index;             /* This leader's last entry that may change the state of a shard. */
     struct shard_proposal *proposals; /* One for each shard, or NULL. */
     struct pulling *pulls;
-    struct held_pull *held_pulls;
-    unsigned n_pulls, n_held_pulls;
+    unsigned n_pulls;
+    struct pending_list held_pulls;
 };
 
 void moves_tick(struct node *n, struct replica *r);

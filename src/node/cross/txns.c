@@ -23,8 +23,9 @@ struct step_call {
 };
 
 struct held_reply {
-    uint64_t conn, request_id; /* conn 0: none is held. */
-    uint64_t until_us;
+    struct pending pending;
+    uint32_t shard;
+    struct txn_id id;
     struct txn_result result; /* PENDING until the decision is applied. */
     uint64_t shard_time_us;
 };
@@ -41,7 +42,6 @@ struct txn_job {
     struct txn_result result; /* The votes so far; then the result of the step that is logged. */
     uint64_t log_index;       /* Position of the last proposal. */
     uint64_t log_again_us;
-    struct held_reply reply;
 };
 
 static bool is_coordinator(const struct txn_job *j) { return j->state != TXN_PREPARED; }
@@ -50,29 +50,31 @@ static bool is_committing(const struct txn_job *j) { return j->state == TXN_OPEN
 
 /* ---- the client's reply ---- */
 
-static void send_held_reply(struct node *n, struct replica *r, struct txn_job *j)
+static bool try_held_reply(struct node *n, struct replica *r, struct pending *p)
 {
-    struct held_reply *held = &j->reply;
-    if (!held->conn)
-        return;
+    const struct held_reply *held = CONTAINER_OF(p, held_reply, pending);
+    bool decided = held->result.err != RGKV_PENDING;
+    if (!decided && replica_is_leader(r) && n->now_us < p->deadline_us)
+        return false;
     struct msg m = {.kind = MSG_KV_REPLY, .kv_reply.err = RGKV_PENDING};
-    if (held->result.err != RGKV_PENDING && replica_is_leader(r)) {
+    if (decided && replica_is_leader(r)) {
         txn_result_reply(&held->result, &m.kv_reply);
         m.kv_reply.shard_time_us = held->shard_time_us;
-        holdback_send(n, r, j->shard, HELD_CHANGE, held->conn, held->request_id, &m);
+        holdback_send(n, r, held->shard, HELD_CHANGE, p->conn, p->request_id, &m);
     } else {
-        node_reply(n, held->conn, held->request_id, &m);
+        node_reply(n, p->conn, p->request_id, &m);
     }
-    held->conn = 0;
+    return true;
 }
+
+static const struct pending_kind reply_kind = {sizeof(struct held_reply), try_held_reply};
 
 /* ---- jobs ---- */
 
 static void begin_state(struct node *n, struct replica *r, struct txn_job *j, const struct kv_txn *t)
 {
     mem_free(j->calls);
-    *j =
-        (struct txn_job){.shard = t->shard, .id = t->id, .state = t->state, .began_us = j->began_us, .reply = j->reply};
+    *j = (struct txn_job){.shard = t->shard, .id = t->id, .state = t->state, .began_us = j->began_us};
     j->recall_serial = r->holdback.serial;
     j->n_calls = is_coordinator(j) ? t->n_participants : 1;
     j->calls = mem_zalloc(j->n_calls * sizeof(*j->calls));
@@ -98,13 +100,11 @@ static struct txn_job *add_job(struct txns *all, uint64_t now_us)
     return &all->jobs[all->n++];
 }
 
-static void drop_jobs(struct node *n, struct replica *r, unsigned from)
+static void drop_jobs(struct txns *all, unsigned from)
 {
-    for (unsigned i = from; i < r->txns.n; i++) {
-        send_held_reply(n, r, &r->txns.jobs[i]);
-        mem_free(r->txns.jobs[i].calls);
-    }
-    r->txns.n = from;
+    for (unsigned i = from; i < all->n; i++)
+        mem_free(all->jobs[i].calls);
+    all->n = from;
 }
 
 /* Afterwards job i belongs to kv_txn_at(i). The order hardly changes between calls, so each search is short. */
@@ -123,7 +123,7 @@ static void sync_jobs(struct node *n, struct replica *r)
         if (all->jobs[i].state != t->state)
             begin_state(n, r, &all->jobs[i], t);
     }
-    drop_jobs(n, r, i);
+    drop_jobs(all, i);
 }
 
 static void begin_logging(struct txn_job *j, struct txn_result result)
@@ -256,14 +256,16 @@ struct txn_request txns_applied(struct replica *r, const struct kv_command *c, c
         return (struct txn_request){0};
     if (q->op == KV_TXN && result->err == RGKV_PENDING)
         return (struct txn_request){q->shard, q->client, q->seq};
-    bool decides = q->op == KV_TXN_STEP && r->txns.n && !is_transient(result->err) && result->err != RGKV_STALE &&
-                   txn_step_parse(q->data, &step) && step.kind == TXN_DECIDE;
-    struct txn_job *j = decides ? find_job(&r->txns, 0, q->shard, step.id) : NULL;
-    if (j) {
+    bool decides = q->op == KV_TXN_STEP && r->txns.held_replies.n && !is_transient(result->err) &&
+                   result->err != RGKV_STALE && txn_step_parse(q->data, &step) && step.kind == TXN_DECIDE;
+    for (struct pending *p = r->txns.held_replies.first; decides && p; p = p->next) {
+        struct held_reply *held = CONTAINER_OF(p, held_reply, pending);
+        if (held->shard != q->shard || held->id.number != step.id.number || held->id.coordinator != step.id.coordinator)
+            continue;
         struct kv_reply reply = result->reply; /* A commit may still be fenced, so the step's result does not count. */
         reply.err = result->err;
-        j->reply.result = txn_result_of(&reply);
-        j->reply.shard_time_us = result->reply.shard_time_us;
+        held->result = txn_result_of(&reply);
+        held->shard_time_us = result->reply.shard_time_us;
     }
     return (struct txn_request){0};
 }
@@ -272,13 +274,13 @@ bool txns_hold_reply(struct node *n, struct replica *r, const struct txn_request
 {
     if (!q->client || !replica_is_leader(r))
         return false;
-    sync_jobs(n, r);
-    for (unsigned i = 0; i < r->txns.n; i++) {
-        const struct kv_txn *t = kv_txn_at(r->kv, i);
+    const struct kv_txn *t;
+    for (unsigned i = 0; (t = kv_txn_at(r->kv, i)); i++) {
         if (t->state != TXN_OPEN || t->shard != q->shard || t->client != q->client || t->seq != q->seq)
             continue;
-        send_held_reply(n, r, &r->txns.jobs[i]);
-        r->txns.jobs[i].reply = (struct held_reply){conn, request_id, n->now_us + REPLY_HOLD_US, {.err = RGKV_PENDING}};
+        struct held_reply *held = pending_add(n, r, &r->txns.held_replies, &reply_kind, conn, request_id);
+        *held = (struct held_reply){held->pending, t->shard, t->id, {.err = RGKV_PENDING}};
+        pending_set_deadline(n, &held->pending, n->now_us + REPLY_HOLD_US);
         return true;
     }
     return false;
@@ -333,18 +335,13 @@ static void work_on(struct node *n, struct replica *r, struct txn_job *j, const 
 
 void txns_tick(struct node *n, struct replica *r)
 {
-    if (!replica_is_leader(r)) {
-        drop_jobs(n, r, 0);
+    if (!replica_is_leader(r))
         return;
-    }
+    pending_try_all(n, &r->txns.held_replies);
     sync_jobs(n, r);
-    for (unsigned i = 0; i < r->txns.n; i++) {
-        struct txn_job *j = &r->txns.jobs[i];
-        if (j->state != TXN_OPEN || n->now_us >= j->reply.until_us)
-            send_held_reply(n, r, j);
-        if (replica_serves_shard(r, j->shard))
-            work_on(n, r, j, kv_txn_at(r->kv, i));
-    }
+    for (unsigned i = 0; i < r->txns.n; i++)
+        if (replica_serves_shard(r, r->txns.jobs[i].shard))
+            work_on(n, r, &r->txns.jobs[i], kv_txn_at(r->kv, i));
 }
 
 /* UINT64_MAX: an event comes first. */
@@ -364,10 +361,8 @@ static uint64_t work_due_us(const struct replica *r, const struct txn_job *j)
 uint64_t txns_deadline_us(const struct replica *r)
 {
     uint64_t at = UINT64_MAX;
-    for (unsigned i = 0; i < r->txns.n; i++) {
-        const struct txn_job *j = &r->txns.jobs[i];
-        at = MIN(at, MIN(work_due_us(r, j), j->reply.conn ? j->reply.until_us : UINT64_MAX));
-    }
+    for (unsigned i = 0; i < r->txns.n; i++)
+        at = MIN(at, work_due_us(r, &r->txns.jobs[i]));
     return at;
 }
 
@@ -388,24 +383,9 @@ bool txns_are_drained(const struct replica *r)
 
 /* ---- the end ---- */
 
-void txns_conn_closed(struct txns *t, uint64_t conn)
-{
-    for (unsigned i = 0; i < t->n; i++)
-        if (t->jobs[i].reply.conn == conn)
-            t->jobs[i].reply.conn = 0;
-}
-
-void txns_step_down(struct node *n, struct replica *r)
-{
-    for (unsigned i = 0; i < r->txns.n; i++)
-        r->txns.jobs[i].reply.result.err = RGKV_PENDING;
-    drop_jobs(n, r, 0);
-}
-
 void txns_release(struct txns *t)
 {
-    for (unsigned i = 0; i < t->n; i++)
-        mem_free(t->jobs[i].calls);
+    drop_jobs(t, 0);
     mem_free(t->jobs);
     remote_leaders_release(&t->leaders);
     *t = (struct txns){0};

@@ -2,12 +2,13 @@
 #ifndef RGKV_NODE_TXNS_H
 #define RGKV_NODE_TXNS_H
 
+#include "node/core/pending.h"
 #include "node/core/remote.h"
-#include "node/node.h"
 
 struct txns {
     struct txn_job *jobs; /* One for each struct kv_txn of the group. */
     unsigned n, cap;
+    struct pending_list held_replies;
     struct remote_leaders leaders;
     uint64_t commits_held_until_us;
 };
@@ -35,8 +36,6 @@ bool txns_hold_reply(struct node *n, struct replica *r, const struct txn_request
 void txns_hold_commits(struct txns *t, uint64_t until_us);
 bool txns_are_drained(const struct replica *r); /* True if every commit has reached all its participants. */
 
-void txns_conn_closed(struct txns *t, uint64_t conn);
-void txns_step_down(struct node *n, struct replica *r); /* The held replies go out as PENDING. */
-void txns_release(struct txns *t);                      /* Sends nothing. Leaves it empty and usable. */
+void txns_release(struct txns *t); /* No reply is held. Leaves it empty and usable. */
 
 #endif

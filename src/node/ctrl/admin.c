@@ -18,7 +18,8 @@
 #define RESENDS_MAX 4u      /* … so often */
 
 struct held_poll {
-    uint64_t conn, request_id, version, deadline_us;
+    struct pending pending;
+    uint64_t version;
     bool delta;       /* The sender accepts a delta view. */
     bool node;        /* The sender is a node, and the poll carried a report. */
     unsigned replies; /* How often a new view was sent for this poll. */
@@ -134,83 +135,73 @@ static bool owed_later(struct node *n, uint64_t conn)
 
 static bool still_held(struct node *n, struct replica *r, struct held_poll *p)
 {
-    bool due = p->replies ? n->now_us >= p->deadline_us : ctrl_view(r->ctrl)->version > p->version;
+    bool due = p->replies ? n->now_us >= p->pending.deadline_us : ctrl_view(r->ctrl)->version > p->version;
     if (!due)
-        return n->now_us < p->deadline_us;
-    p->deadline_us = p->replies ? n->now_us + RESEND_US : UINT64_MAX;
-    return owed_later(n, p->conn);
+        return n->now_us < p->pending.deadline_us;
+    pending_set_deadline(n, &p->pending, p->replies ? n->now_us + RESEND_US : UINT64_MAX);
+    return owed_later(n, p->pending.conn);
 }
 
 /* A new view may decide what its node waits for, and may be lost: it comes again until the node asks for the next one. True: the poll stays for that. */
 static bool answer_poll(struct node *n, struct replica *r, struct held_poll *p)
 {
     bool again = p->node && ctrl_view(r->ctrl)->version > p->version && p->replies < RESENDS_MAX;
-    send_view(n, r, p->conn, p->request_id, p->version, p->delta);
-    p->deadline_us = n->now_us + ((uint64_t)RESEND_US << p->replies++);
+    send_view(n, r, p->pending.conn, p->pending.request_id, p->version, p->delta);
+    pending_set_deadline(n, &p->pending, n->now_us + ((uint64_t)RESEND_US << p->replies++));
     return again;
 }
 
-static void release_polls(struct node *n, struct replica *r, bool all)
+static bool try_poll(struct node *n, struct replica *r, struct pending *pending)
 {
-    unsigned kept = 0;
-    n->admin.deferred = false;
-    for (unsigned i = 0; i < n->admin.n_polls; i++) {
-        struct held_poll p = n->admin.polls[i];
-        if (!replica_leads(n, r))
-            admin_redirect(n, r, p.conn, p.request_id, MSG_POLL);
-        else if ((!all && still_held(n, r, &p)) || answer_poll(n, r, &p))
-            n->admin.polls[kept++] = p;
-    }
-    n->admin.n_polls = kept;
+    struct held_poll *p = CONTAINER_OF(pending, held_poll, pending);
+    if (replica_leads(n, r))
+        return !still_held(n, r, p) && !answer_poll(n, r, p);
+    admin_redirect(n, r, pending->conn, pending->request_id, MSG_POLL);
+    return true;
 }
+
+static const struct pending_kind poll_kind = {sizeof(struct held_poll), try_poll};
 
 void admin_serve_deferred(struct node *n)
 {
-    struct replica *r = n->admin.deferred ? node_group(n, 0) : NULL;
-    n->admin.deferred = false;
-    if (r)
-        release_polls(n, r, !replica_leads(n, r));
-}
-
-/* A newer poll replaces the held one of its connection, so that nobody has more than one: all of them are looked at often, and who
- * would be answered at once for want of places would ask again at once. A node has forgotten its old one already; if a view is owed, the newer
- * one gets it. */
-static void held_poll_end(struct node *n, struct replica *r, uint64_t conn, bool reply)
-{
-    for (unsigned i = 0; i < n->admin.n_polls; i++) {
-        const struct held_poll p = n->admin.polls[i];
-        if (p.conn != conn)
-            continue;
-        n->admin.polls[i] = n->admin.polls[--n->admin.n_polls];
-        if (reply)
-            send_view(n, r, conn, p.request_id, UINT64_MAX, false);
+    if (!n->admin.deferred)
         return;
-    }
+    n->admin.deferred = false;
+    pending_try_all(n, &n->admin.polls);
 }
 
-static void hold_poll(struct node *n, struct replica *r, const struct held_poll *p)
+static struct held_poll *poll_of_conn(const struct node *n, uint64_t conn)
 {
-    held_poll_end(n, r, p->conn, !p->node);
-    ARRAY_RESERVE_ONE(n->admin.polls, n->admin.n_polls, n->admin.polls_cap);
-    n->admin.polls[n->admin.n_polls++] = *p;
+    for (struct pending *p = pending_of_conn(n, conn); p; p = p->next_of_conn)
+        if (p->kind == &poll_kind)
+            return CONTAINER_OF(p, held_poll, pending);
+    return NULL;
 }
 
-/* A network that changes the order: that node has asked for something newer since. */
-static bool overtaken(const struct node *n, uint64_t conn, const struct msg *m)
+/* A newer poll replaces the held one of its connection, so that no connection has more than one. A node has forgotten its
+ * old one already; if a view is owed, the newer one gets it. Polls that are owed a view come before a new one. */
+static void hold_poll(struct node *n, struct replica *r, uint64_t conn, const struct msg *m, struct held_poll *earlier)
 {
-    for (unsigned i = 0; i < n->admin.n_polls; i++)
-        if (n->admin.polls[i].conn == conn && n->admin.polls[i].node && n->admin.polls[i].request_id > m->id)
-            return true;
-    return false;
+    bool at_once = ctrl_view(r->ctrl)->version > m->poll.version && !n->admin.deferred && !owed_later(n, conn);
+    if (earlier && !at_once && !m->poll.has_report)
+        send_view(n, r, conn, earlier->pending.request_id, UINT64_MAX, false);
+    if (earlier)
+        pending_free(n, &earlier->pending);
+    struct held_poll *p = pending_add(n, r, &n->admin.polls, &poll_kind, conn, m->id);
+    *p = (struct held_poll){p->pending, .version = m->poll.version, .delta = m->poll.delta, .node = m->poll.has_report};
+    pending_set_deadline(n, &p->pending, n->now_us + MIN(m->poll.hold_us, HOLD_US_MAX));
+    if (at_once && !answer_poll(n, r, p))
+        pending_free(n, &p->pending);
+    else if (!at_once && p->node && ctrl_view(r->ctrl)->format >= FORMAT_GATE && !out_is_full(&n->out, conn)) /* it repeats a poll that nobody has heard of */
+        node_reply(n, conn, m->id, &(struct msg){.kind = MSG_VIEW, .view = {.err = RGKV_PENDING}});
 }
 
 bool admin_poll(struct node *n, uint64_t conn, const struct msg *m)
 {
     struct replica *r = node_group(n, 0);
-    struct held_poll p = {.conn = conn, .request_id = m->id, .version = m->poll.version, .deadline_us = n->now_us + MIN(m->poll.hold_us, HOLD_US_MAX),
-                          .delta = m->poll.delta, .node = m->poll.has_report};
-    if (overtaken(n, conn, m))
-        return false;
+    struct held_poll *earlier = poll_of_conn(n, conn);
+    if (earlier && earlier->node && earlier->pending.request_id > m->id)
+        return false; /* The network has changed the order. */
     if (!r || !replica_leads(n, r) || !ctrl_initialised(r->ctrl) || !replica_serves(n, r)) {
         admin_redirect(n, r, conn, m->id, MSG_POLL);
         return false;
@@ -221,32 +212,12 @@ bool admin_poll(struct node *n, uint64_t conn, const struct msg *m)
         ctrl_plan_report(r->plan, &report, n->now_us);
         n->admin.plan_next_us = n->now_us;
     }
-    if (m->poll.hold_us == 0)
-        return true;
-    if (ctrl_view(r->ctrl)->version > m->poll.version && !n->admin.deferred && !owed_later(n, conn)) {
-        held_poll_end(n, r, conn, false);
-        if (answer_poll(n, r, &p))
-            hold_poll(n, r, &p);
-    } else {
-        hold_poll(n, r, &p); /* those that are owed one already come first */
-        if (p.node && ctrl_view(r->ctrl)->format >= FORMAT_GATE && !out_is_full(&n->out, conn)) /* it repeats a poll that nobody has heard of */
-            node_reply(n, conn, m->id, &(struct msg){.kind = MSG_VIEW, .view = {.err = RGKV_PENDING}});
-    }
-    return false;
+    if (m->poll.hold_us)
+        hold_poll(n, r, conn, m, earlier);
+    return m->poll.hold_us == 0;
 }
 
-void admin_conn_drained(struct admin *a) { a->deferred |= a->n_polls > 0; }
-
-void admin_conn_closed(struct admin *a, uint64_t conn)
-{
-    unsigned kept = 0;
-    for (unsigned i = 0; i < a->n_polls; i++)
-        if (a->polls[i].conn != conn)
-            a->polls[kept++] = a->polls[i];
-    a->n_polls = kept;
-    local_lockers_conn_closed(&a->local_lockers, conn);
-    fs_snapshots_conn_closed(&a->take, conn);
-}
+void admin_conn_drained(struct admin *a) { a->deferred |= a->polls.n > 0; }
 
 /* ---- reads as text ---- */
 
@@ -363,7 +334,6 @@ void admin_role_changed(struct node *n, struct replica *r)
     r->plan = NULL;
     fs_snapshots_release(&n->admin.take);
     fs_snapshot_sync_release(&n->admin.sync);
-    release_polls(n, r, true);
 }
 
 static void propose(struct node *n, struct replica *r, struct ctrl_command *c)
@@ -427,7 +397,11 @@ void admin_probe_refused(struct node *n, const char *addr)
         plan_probe_refused(r->plan, addr, n->now_us);
 }
 
-void admin_polls_tick(struct node *n, struct replica *r) { release_polls(n, r, !replica_leads(n, r)); }
+void admin_polls_tick(struct node *n, struct replica *r)
+{
+    if (!replica_leads(n, r))
+        pending_try_all(n, &n->admin.polls);
+}
 
 void admin_plan_tick(struct node *n, struct replica *r)
 {
@@ -444,24 +418,21 @@ void admin_plan_tick(struct node *n, struct replica *r)
 
 void admin_view_changed(struct node *n, struct replica *r)
 {
-    if (n->admin.n_polls)
-        release_polls(n, r, false);
+    if (n->admin.polls_version != ctrl_view(r->ctrl)->version)
+        pending_try_all(n, &n->admin.polls);
+    n->admin.polls_version = ctrl_view(r->ctrl)->version;
     members_wake(r);
     n->admin.plan_next_us = MIN(n->admin.plan_next_us, n->now_us + PLAN_GAP_US);
 }
 
 uint64_t admin_deadline_us(const struct node *n, const struct replica *r)
 {
-    uint64_t at = replica_is_leader(r) ? n->admin.plan_next_us : UINT64_MAX;
-    for (unsigned i = 0; i < n->admin.n_polls; i++)
-        at = MIN(at, n->admin.polls[i].deadline_us);
-    return at;
+    return replica_is_leader(r) ? n->admin.plan_next_us : UINT64_MAX;
 }
 
 void admin_release(struct admin *a)
 {
     view_history_release(&a->views_sent);
-    mem_free(a->polls);
     local_lockers_release(&a->local_lockers);
     fs_snapshots_release(&a->take);
     fs_snapshot_sync_release(&a->sync);

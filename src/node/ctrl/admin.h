@@ -10,9 +10,9 @@
 
 struct admin {
     struct view_history views_sent;
-    struct held_poll *polls;
-    unsigned n_polls, polls_cap;
-    bool deferred; /* Some polls are owed a view for which the last turn had no room. */
+    struct pending_list polls;
+    uint64_t polls_version; /* The view with which all polls were last compared. */
+    bool deferred;          /* Some polls are owed a view for which the last turn had no room. */
     uint64_t plan_next_us;
     struct local_lockers local_lockers;
     struct fs_snapshot_take take;
@@ -29,7 +29,6 @@ bool admin_poll(struct node *n, uint64_t conn, const struct msg *m);
 void admin_serve_read(struct node *n, struct replica *r, uint64_t conn, const struct msg *request);
 void admin_serve_deferred(struct node *n);
 void admin_conn_drained(struct admin *a);
-void admin_conn_closed(struct admin *a, uint64_t conn);
 void admin_role_changed(struct node *n, struct replica *r);
 void admin_view_changed(struct node *n, struct replica *r);
 void admin_probe_replied(struct node *n, uint64_t node); /* See ctrl/plan/plan_probe.h. */

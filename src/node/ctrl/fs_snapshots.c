@@ -46,6 +46,11 @@ struct take_group {
     uint8_t shards[NSHARDS_MAX / 8];
 };
 
+struct take_waiter {
+    struct pending pending;
+    uint64_t client, seq;
+};
+
 static struct fs_snapshot_take *take_of(struct node *n) { return &n->admin.take; }
 
 static uint64_t pause_us(const struct fs_snapshot_take *t)
@@ -292,6 +297,18 @@ static void reply_to_admin(struct node *n, uint64_t conn, uint64_t request_id, c
     node_reply(n, conn, request_id, &(struct msg){.kind = MSG_ADMIN_REPLY, .admin_reply.result = *result});
 }
 
+static bool try_waiter(struct node *n, struct replica *r, struct pending *p)
+{
+    const struct take_waiter *w = CONTAINER_OF(p, take_waiter, pending);
+    struct ctrl_result result = {.err = RGKV_NOT_LEADER};
+    if (replica_is_leader(r) && !ctrl_recorded_result(r->ctrl, w->client, w->seq, &result))
+        return false;
+    reply_to_admin(n, p->conn, p->request_id, &result);
+    return true;
+}
+
+static const struct pending_kind waiter_kind = {sizeof(struct take_waiter), try_waiter};
+
 /* The first copy of the request gets PENDING from its log entry. The client repeats it, and that copy waits here. */
 bool fs_snapshots_intercept(struct node *n, struct replica *r, uint64_t conn, const struct msg *m)
 {
@@ -300,21 +317,17 @@ bool fs_snapshots_intercept(struct node *n, struct replica *r, uint64_t conn, co
     struct ctrl_result result = {.err = RGKV_BUSY};
     if (!ctrl_recorded_result(r->ctrl, c->client, c->seq, &result) && !all->pending.id)
         return false;
-    if (all->pending_client == c->client && all->pending_seq == c->seq)
-        take_of(n)->waiter = (struct take_waiter){conn, m->id, c->client, c->seq};
-    else
+    if (all->pending_client != c->client || all->pending_seq != c->seq) {
         reply_to_admin(n, conn, m->id, &result);
+        return true;
+    }
+    struct pending_list *list = &take_of(n)->waiter;
+    if (list->n)
+        pending_free(n, list->first);
+    struct take_waiter *w = pending_add(n, r, list, &waiter_kind, conn, m->id);
+    w->client = c->client;
+    w->seq = c->seq;
     return true;
-}
-
-static void reply_to_waiter(struct node *n, struct replica *r)
-{
-    struct take_waiter *w = &take_of(n)->waiter;
-    struct ctrl_result result;
-    if (!w->conn || !ctrl_recorded_result(r->ctrl, w->client, w->seq, &result))
-        return;
-    reply_to_admin(n, w->conn, w->request_id, &result);
-    w->conn = 0;
 }
 
 /* ---- time ---- */
@@ -340,7 +353,7 @@ static void follow_pending(struct node *n, struct replica *r, uint64_t id)
     bool is_retry = id && t->phase == TAKE_LOGGING && t->outcome.op == CTRL_SNAPSHOT_RETRY;
     t->id = id;
     t->phase = TAKE_IDLE;
-    reply_to_waiter(n, r);
+    pending_try_all(n, &t->waiter);
     if (!is_retry) {
         t->failures = t->waits = 0;
         t->delays_moves = false;
@@ -398,12 +411,6 @@ uint64_t fs_snapshots_deadline_us(const struct node *n, const struct replica *r)
 bool fs_snapshots_delay(const struct node *n, const struct replica *r, const struct ctrl_command *c)
 {
     return n->admin.take.delays_moves && c->op == CTRL_PREPARE && ctrl_view(r->ctrl)->shards[c->shard].holder;
-}
-
-void fs_snapshots_conn_closed(struct fs_snapshot_take *t, uint64_t conn)
-{
-    if (t->waiter.conn == conn)
-        t->waiter.conn = 0;
 }
 
 void fs_snapshots_release(struct fs_snapshot_take *t)

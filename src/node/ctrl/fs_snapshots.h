@@ -3,13 +3,9 @@
 #ifndef RGKV_NODE_FS_SNAPSHOTS_H
 #define RGKV_NODE_FS_SNAPSHOTS_H
 
-#include "node/node.h"
+#include "node/core/pending.h"
 
 enum take_phase { TAKE_IDLE, TAKE_PROBING, TAKE_DRAINING, TAKE_PAUSING, TAKE_CONFIRMING, TAKE_WAITING, TAKE_LOGGING };
-
-struct take_waiter { /* The administrator's request for the pending snapshot. */
-    uint64_t conn, request_id, client, seq;
-};
 
 struct fs_snapshot_take {
     enum take_phase phase;
@@ -23,8 +19,8 @@ struct fs_snapshot_take {
     struct take_group *groups;
     unsigned n_groups;
     struct ctrl_command outcome; /* TAKE_LOGGING: the CTRL_SNAPSHOT_RETRY or CTRL_SNAPSHOT_END. */
-    struct take_waiter waiter;
-    uint64_t schedule_next_us; /* The schedule is not checked before this time. */
+    struct pending_list waiter;  /* The administrator's last request for the pending snapshot. */
+    uint64_t schedule_next_us;   /* The schedule is not checked before this time. */
 };
 
 /* Deals with a CTRL_SNAPSHOT_TAKE that needs no new log entry. False: the caller proposes it. */
@@ -34,7 +30,6 @@ void fs_snapshots_tick(struct node *n, struct replica *r); /* Also called after 
 /* True if the plan's command must not be proposed now, because it begins a move. */
 bool fs_snapshots_delay(const struct node *n, const struct replica *r, const struct ctrl_command *c);
 uint64_t fs_snapshots_deadline_us(const struct node *n, const struct replica *r);
-void fs_snapshots_conn_closed(struct fs_snapshot_take *t, uint64_t conn);
 void fs_snapshots_release(struct fs_snapshot_take *t); /* Leaves it empty and usable. */
 
 #endif

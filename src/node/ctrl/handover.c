@@ -10,7 +10,8 @@
 #define HANDOVERS_MAX 64u
 
 struct handover { /* An administrator's request that waits until `member` leads. */
-    uint64_t conn, request_id, gid, member, deadline_us;
+    struct pending pending;
+    uint64_t gid, member, give_up_us;
 };
 
 struct aim {                   /* of one handover, as things are now */
@@ -92,68 +93,38 @@ static void request_transfer(struct node *n, struct replica *r, const struct han
         transfer(n, r, h->member);
 }
 
-/* True: it was answered. */
-static bool advance(struct node *n, struct replica *r, const struct handover *h)
+static bool advance(struct node *n, struct replica *r, struct pending *p)
 {
-    struct ctrl_result result = {0};
-    struct aim aim;
-    check(n, r, h, &aim, &result);
+    const struct handover *h = CONTAINER_OF(p, handover, pending);
+    struct ctrl_result result = {.err = RGKV_NOT_LEADER};
+    struct aim aim = {0};
+    if (replica_is_leader(r))
+        check(n, r, h, &aim, &result);
     bool waits = result.err == RGKV_BUSY && !result.why[0];
-    if (waits && n->now_us < h->deadline_us) {
+    if (waits && n->now_us < h->give_up_us) {
         request_transfer(n, r, h, &aim);
+        pending_set_deadline(n, p, n->now_us + TICK_US);
         return false;
     }
     if (waits && !aim.leader)
         refuse(&result, RGKV_BUSY, "group ", h->gid, " has no leader that could hand over");
     else if (waits)
         refuse(&result, RGKV_BUSY, "member ", h->member, " did not take over: it is silent or far behind");
-    admin_reply(n, r, h->conn, h->request_id, &result);
+    admin_reply(n, r, p->conn, p->request_id, &result);
     return true;
 }
 
 void handover_request(struct node *n, uint64_t conn, const struct msg *m)
 {
+    static const struct pending_kind kind = {sizeof(struct handover), advance};
     struct replica *r = node_group(n, 0);
     const struct ctrl_command *c = &m->admin_request.command;
-    struct handover h = {conn, m->id, c->gid, c->member, n->now_us + WAIT_US};
     if (!r || !replica_serves(n, r) || !r->plan || n->handovers.n == HANDOVERS_MAX) {
         admin_reply(n, r, conn, m->id, &(struct ctrl_result){.err = RGKV_NOT_LEADER});
         return;
     }
-    if (advance(n, r, &h))
-        return;
-    if (!n->handovers.list)
-        n->handovers.list = mem_alloc(HANDOVERS_MAX * sizeof(h));
-    n->handovers.list[n->handovers.n++] = h;
+    struct handover *h = pending_add(n, r, &n->handovers, &kind, conn, m->id);
+    *h = (struct handover){h->pending, c->gid, c->member, n->now_us + WAIT_US};
+    if (advance(n, r, &h->pending))
+        pending_free(n, &h->pending);
 }
-
-void handover_tick(struct node *n, struct replica *r)
-{
-    unsigned kept = 0;
-    for (unsigned i = 0; r->plan && i < n->handovers.n; i++) {
-        const struct handover h = n->handovers.list[i];
-        if (!advance(n, r, &h))
-            n->handovers.list[kept++] = h;
-    }
-    if (r->plan)
-        n->handovers.n = kept;
-}
-
-void handover_role_changed(struct node *n, struct replica *r)
-{
-    if (replica_is_leader(r))
-        return;
-    for (unsigned i = 0; i < n->handovers.n; i++)
-        admin_reply(n, r, n->handovers.list[i].conn, n->handovers.list[i].request_id, &(struct ctrl_result){.err = RGKV_NOT_LEADER});
-    n->handovers.n = 0;
-}
-
-void handover_conn_closed(struct handovers *h, uint64_t conn)
-{
-    for (unsigned i = 0; i < h->n; i++)
-        if (h->list[i].conn == conn)
-            h->list[i].conn = 0;
-}
-
-uint64_t handover_deadline_us(const struct node *n) { return n->handovers.n ? n->now_us + TICK_US : UINT64_MAX; }
-void handover_release(struct handovers *h) { mem_free(h->list); }

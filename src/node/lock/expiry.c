@@ -60,7 +60,7 @@ void expiry_tick(struct node *n, struct replica *r)
     case EXPIRY_NOTICED:
         if (n->now_us < e->deadline_us)
             return;
-        e->step = serve_barrier(n, r, &e->barrier) ? EXPIRY_IDLE : EXPIRY_CONFIRMING;
+        e->step = reads_barrier(n, r, &e->barrier) ? EXPIRY_IDLE : EXPIRY_CONFIRMING;
         return;
     case EXPIRY_CONFIRMING:
         return;

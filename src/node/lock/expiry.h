@@ -13,11 +13,11 @@ struct expiry { /* {0} at each change of role. */
     enum expiry_step step;
     uint64_t noticed_us;  /* On the lease clock. Only leases that were due then can expire. */
     uint64_t deadline_us; /* EXPIRY_NOTICED: the time of the later tick. */
-    uint64_t barrier;     /* EXPIRY_CONFIRMING: see serve_barrier(). */
+    uint64_t barrier;     /* EXPIRY_CONFIRMING: see reads_barrier(). */
 };
 
 void expiry_tick(struct node *n, struct replica *r);         /* After leases_update(). */
-void expiry_reads_served(struct node *n, struct replica *r); /* After serve_reads(). */
+void expiry_reads_served(struct node *n, struct replica *r); /* After reads_serve(). */
 uint64_t expiry_deadline_us(const struct replica *r);
 
 #endif

@@ -204,8 +204,7 @@ void install_try(struct node *n, struct replica *r)
     reading_release(&r->reading);
     r->state = REPLICA_INSTALLING;
     in->installing = true;
-    serve_drop_reads(n, r);
-    waiters_release(&r->waiters); /* without an answer: their writes may be in the snapshot, and that they are refused would say that they never are */
+    pending_drop(n, r); /* without an answer: their writes may be in the snapshot, and that they are refused would say that they never are */
     replica_close_machine(r);
     out_effect(&n->out, &(struct node_effect){.kind = NODE_SNAPSHOT_INSTALL, .replica = r->id, .index = in->index, .term = in->term});
 }

@@ -79,7 +79,7 @@ enum rgkv_err apply_open_machine(struct node *n, struct replica *r, struct kv *o
 /* ---- entries ---- */
 
 struct answer {                /* An entry's outcome. The reply goes out when the run has finished. */
-    struct waiter waiter;
+    uint64_t conn, request_id;
     bool lost;
     uint32_t shard;
     struct facts_range facts;
@@ -96,10 +96,10 @@ static void reply_kv(struct node *n, struct replica *r, const struct answer *a)
     struct msg m; /* Only the reply is filled in, because views make the struct large. */
     /* Only the next leader can tell when the clients have dropped what the entry has changed. */
     if (!replica_is_leader(r) && kv_lease_holder_at(r->kv, 0) && !MUTANT(deposed)) {
-        serve_kv_refuse(n, r, a->waiter.conn, a->waiter.request_id, RGKV_UNKNOWN);
+        replica_refuse(n, r, a->conn, a->request_id, RGKV_UNKNOWN);
         return;
     }
-    if (txns_hold_reply(n, r, &a->pending_txn, a->waiter.conn, a->waiter.request_id))
+    if (txns_hold_reply(n, r, &a->pending_txn, a->conn, a->request_id))
         return;
     m.kind = MSG_KV_REPLY;
     m.kv_reply = a->kv.reply;
@@ -108,16 +108,15 @@ static void reply_kv(struct node *n, struct replica *r, const struct answer *a)
     m.kv_reply.facts = grants_facts(&r->grants, a->facts);
     if (a->claim.ino && !a->kv.err)
         notices_fill_reply(n, r, &a->claim, &m.kv_reply);
-    holdback_send(n, r, a->shard, HELD_CHANGE, a->waiter.conn, a->waiter.request_id, &m);
+    holdback_send(n, r, a->shard, HELD_CHANGE, a->conn, a->request_id, &m);
 }
 
 static void reply(struct node *n, struct replica *r, const struct answer *a)
 {
-    const struct waiter *w = &a->waiter;
     if (r->ctrl)
-        admin_reply(n, r, w->conn, w->request_id, a->lost ? &(struct ctrl_result){.err = RGKV_NOT_LEADER} : &a->ctrl);
+        admin_reply(n, r, a->conn, a->request_id, a->lost ? &(struct ctrl_result){.err = RGKV_NOT_LEADER} : &a->ctrl);
     else if (a->lost)
-        serve_kv_refuse(n, r, w->conn, w->request_id, RGKV_NOT_LEADER);
+        replica_refuse(n, r, a->conn, a->request_id, RGKV_NOT_LEADER);
     else
         reply_kv(n, r, a);
 }
@@ -227,12 +226,19 @@ static enum rgkv_err finish(struct replica *r)
     return r->kv ? kv_finish(r->kv, buf_bytes(&r->applied.row)) : ctrl_finish(r->ctrl, buf_bytes(&r->applied.row));
 }
 
+static const struct waiter *waiter_up_to(struct pending *p, uint64_t index)
+{
+    return p && CONTAINER_OF(p, waiter, pending)->index <= index ? CONTAINER_OF(p, waiter, pending) : NULL;
+}
+
 /* Whoever waits for an entry of the run is answered after its end. Returns how many were applied: less than all when the next one
  * must wait (its rows are to be read first, or what was applied to be saved), one took long (the loop looks at the clock), or the node has failed. `behind`: how many more come after the run. */
 static unsigned apply_run(struct node *n, struct replica *r, const struct raft_entry *entries, unsigned count, unsigned behind)
 {
-    struct answer *answers = mem_alloc(waiters_up_to(&r->waiters, entries[count - 1].index) * sizeof(*answers));
-    unsigned n_answers = 0, done = 0;
+    unsigned n_waiters = 0, n_answers = 0, done = 0;
+    for (struct pending *p = r->waiters.first; waiter_up_to(p, entries[count - 1].index); p = p->next)
+        n_waiters++;
+    struct answer *answers = mem_alloc(n_waiters * sizeof(*answers));
     enum rgkv_err err = RGKV_OK;
     bool took_long = false;
     if (r->kv)
@@ -243,11 +249,14 @@ static unsigned apply_run(struct node *n, struct replica *r, const struct raft_e
         if (err)
             break;
         done++;
-        for (const struct waiter *w; (w = waiters_pop(&r->waiters, entries[i].index));) {
-            outcome.waiter = *w;
+        for (const struct waiter *w; (w = waiter_up_to(r->waiters.first, entries[i].index));) {
+            outcome.conn = w->pending.conn;
+            outcome.request_id = w->pending.request_id;
             /* Another leader's entry stands where ours would be: ours can never be committed. */
             outcome.lost = w->term != entries[i].term && !MUTANT(answer_any_term);
-            answers[n_answers++] = outcome;
+            if (w->index == entries[i].index)
+                answers[n_answers++] = outcome;
+            pending_free(n, r->waiters.first);
         }
     }
     if (!err || err == RGKV_PENDING)

@@ -15,9 +15,20 @@ static void reply(struct node *n, uint64_t conn, uint64_t request_id, const stru
 
 static void reply_to_waiter(struct node *n, struct fs_barrier *b, enum rgkv_err err)
 {
-    reply(n, b->conn, b->request_id, &(struct msg_fs_snapshot_reply){.err = err, .shards = buf_bytes(&b->shards)});
-    b->conn = 0;
+    struct pending *p = b->waiter.first;
+    if (!p)
+        return;
+    reply(n, p->conn, p->request_id, &(struct msg_fs_snapshot_reply){.err = err, .shards = buf_bytes(&b->shards)});
+    pending_free(n, p);
 }
+
+static bool refuse_waiter(struct node *n, struct replica *r, struct pending *p)
+{
+    reply(n, p->conn, p->request_id, &(struct msg_fs_snapshot_reply){.err = RGKV_NOT_LEADER});
+    return true;
+}
+
+static const struct pending_kind waiter_kind = {sizeof(struct pending), refuse_waiter};
 
 /* `id` 0 stands for the shards that are served. */
 static void put_shard_bits(const struct replica *r, uint64_t id, struct buf *out)
@@ -83,7 +94,7 @@ static enum rgkv_err drain(struct node *n, struct replica *r, uint64_t id)
 
 void fs_barrier_check_drained(struct node *n, struct replica *r)
 {
-    if (r->fs_barrier.state == BARRIER_DRAINING && r->fs_barrier.conn && txns_are_drained(r))
+    if (r->fs_barrier.state == BARRIER_DRAINING && r->fs_barrier.waiter.n && txns_are_drained(r))
         reply_to_waiter(n, &r->fs_barrier, RGKV_OK);
 }
 
@@ -130,7 +141,7 @@ static enum rgkv_err confirm(struct node *n, struct replica *r, uint64_t id)
     else if (id != b->id)
         return RGKV_STALE;
     if (b->state == BARRIER_PAUSED)
-        b->state = serve_barrier(n, r, &b->read_id) ? BARRIER_FAILED : BARRIER_CONFIRMING;
+        b->state = reads_barrier(n, r, &b->read_id) ? BARRIER_FAILED : BARRIER_CONFIRMING;
     return b->state == BARRIER_CONFIRMING ? RGKV_PENDING : b->state == BARRIER_CONFIRMED ? RGKV_OK : RGKV_STALE;
 }
 
@@ -184,14 +195,16 @@ static void sync_snapshots(struct node *n, struct replica *r, uint64_t conn, con
 
 /* ---- requests and time ---- */
 
-static void reply_or_wait(struct node *n, struct fs_barrier *b, uint64_t conn, uint64_t request_id, enum rgkv_err err)
+static void reply_or_wait(struct node *n, struct replica *r, uint64_t conn, uint64_t request_id, enum rgkv_err err)
 {
+    struct fs_barrier *b = &r->fs_barrier;
     if (err != RGKV_PENDING) {
         reply(n, conn, request_id, &(struct msg_fs_snapshot_reply){.err = err, .shards = buf_bytes(&b->shards)});
         return;
     }
-    b->conn = conn;
-    b->request_id = request_id;
+    if (b->waiter.n)
+        pending_free(n, b->waiter.first);
+    pending_add(n, r, &b->waiter, &waiter_kind, conn, request_id);
 }
 
 static void redirect(struct node *n, uint64_t conn, const struct msg *m)
@@ -211,19 +224,18 @@ void fs_barrier_request(struct node *n, uint64_t conn, const struct msg *m)
         redirect(n, conn, m);
         return;
     }
-    struct fs_barrier *b = &r->fs_barrier;
     switch (q->step) {
     case FS_SNAPSHOT_PROBE:
         probe(n, r, conn, m->id);
         break;
     case FS_SNAPSHOT_DRAIN:
-        reply_or_wait(n, b, conn, m->id, drain(n, r, q->id));
+        reply_or_wait(n, r, conn, m->id, drain(n, r, q->id));
         break;
     case FS_SNAPSHOT_BARRIER:
-        reply_or_wait(n, b, conn, m->id, log_barrier(n, r, q));
+        reply_or_wait(n, r, conn, m->id, log_barrier(n, r, q));
         break;
     case FS_SNAPSHOT_CONFIRM:
-        reply_or_wait(n, b, conn, m->id, confirm(n, r, q->id));
+        reply_or_wait(n, r, conn, m->id, confirm(n, r, q->id));
         break;
     case FS_SNAPSHOT_CANCEL:
         cancel(r, q->id);
@@ -245,12 +257,6 @@ void fs_barrier_tick(struct node *n, struct replica *r)
 {
     if (n->now_us >= fs_barrier_deadline_us(&r->fs_barrier))
         r->fs_barrier.state = BARRIER_FAILED;
-}
-
-void fs_barrier_conn_closed(struct fs_barrier *b, uint64_t conn)
-{
-    if (b->conn == conn)
-        b->conn = 0;
 }
 
 void fs_barrier_release(struct fs_barrier *b)

@@ -2,7 +2,7 @@
 #ifndef RGKV_NODE_FS_BARRIER_H
 #define RGKV_NODE_FS_BARRIER_H
 
-#include "node/node.h"
+#include "node/core/pending.h"
 
 #define BARRIER_PAUSE_US_MAX 1600000u
 
@@ -21,21 +21,20 @@ struct fs_barrier { /* The newest barrier that this leader has proposed in its t
     enum fs_barrier_state state;
     uint64_t id, index; /* The snapshot, and the barrier's position in the log. */
     uint64_t proposed_us, pause_us, resume_us;
-    uint64_t read_id;          /* CONFIRMING: the read round. */
-    uint64_t conn, request_id; /* The request that waits for the next state. */
-    struct buf shards;         /* A bit for each shard that has the snapshot. */
-    uint64_t drop_index;       /* Position of the last proposed KV_DROP_SNAPSHOT. */
+    uint64_t read_id;           /* CONFIRMING: the read round. */
+    struct pending_list waiter; /* The one request that waits for the next state. */
+    struct buf shards;          /* A bit for each shard that has the snapshot. */
+    uint64_t drop_index;        /* Position of the last proposed KV_DROP_SNAPSHOT. */
 };
 
 void fs_barrier_request(struct node *n, uint64_t conn, const struct msg *m);
 /* Called for each KV_BARRIER, before `applied` moves on. The run must end after it. */
 void fs_barrier_applied(struct node *n, struct replica *r, enum rgkv_err result);
-bool fs_barrier_pauses(const struct fs_barrier *b); /* True if no entry may be applied now. */
+bool fs_barrier_pauses(const struct fs_barrier *b);               /* True if no entry may be applied now. */
 void fs_barrier_check_drained(struct node *n, struct replica *r); /* Called after txns_tick. */
 void fs_barrier_reads_served(struct node *n, struct replica *r);
 void fs_barrier_tick(struct node *n, struct replica *r);
 uint64_t fs_barrier_deadline_us(const struct fs_barrier *b);
-void fs_barrier_conn_closed(struct fs_barrier *b, uint64_t conn);
 void fs_barrier_release(struct fs_barrier *b); /* The leader steps down. Leaves it empty and usable. */
 
 #endif

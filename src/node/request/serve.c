@@ -1,7 +1,6 @@
 /* Clients' requests for a group's keys: checked, proposed or read, answered.
  *
  * A refusal here speaks for this copy of the request only (P28): nothing of it was logged. */
-#include "base/array.h"
 #include "base/mutant.h"
 #include "kv/txn/steps.h"
 #include "node/cache/cache_renew.h"
@@ -13,29 +12,15 @@
 #define READS_MAX 65536u
 #define READS_OF_ONE_MAX 8192u    /* connection */
 #define DATA_BYTES_OF_ONE_MAX (4u << 20) /* in the reads of one connection */
-/* A turn replies with more bytes if many reads wait, because each turn scans all of them. */
-#define TURN_BYTES_MIN (15u << 10) /* with the last answer they fit into one record of TLS */
-#define TURN_BYTES_FOR_EACH 64u
 
-struct read_wait { /* A linearizable read waits for its round of heartbeats, then for its index (P24). */
-    uint64_t read_id;    /* The reads of one round share it. */
-    uint64_t index;      /* 0: the round is not confirmed yet. */
+struct queued_read {
+    struct read_wait wait;
     struct prefetch_wait prefetch;
-    uint64_t conn, request_id;
     uint64_t arrived_us;
-    struct msg *request; /* An owned copy. NULL: this is a barrier. */
+    struct msg *request; /* An owned copy. */
 };
 
 static enum rgkv_err queue_read(struct node *n, struct replica *r, uint64_t conn, const struct msg *m);
-
-void serve_kv_refuse(struct node *n, struct replica *r, uint64_t conn, uint64_t request_id, enum rgkv_err err)
-{
-    struct msg m = {.kind = MSG_KV_REPLY, .kv_reply = {.err = err}};
-    if (r && err == RGKV_NOT_LEADER)
-        strncpy(m.kv_reply.leader_addr, replica_leader_addr(n, r, &m.kv_reply.leader_member),
-                sizeof(m.kv_reply.leader_addr) - 1);
-    node_reply(n, conn, request_id, &m);
-}
 
 static bool grows(const struct kv_request *q)
 {
@@ -141,7 +126,7 @@ void serve_kv(struct node *n, uint64_t conn, const struct msg *m)
     else
         err = begin(n, r, conn, m);
     if (err)
-        serve_kv_refuse(n, r && r->kv ? r : NULL, conn, m->id, err);
+        replica_refuse(n, r && r->kv ? r : NULL, conn, m->id, err);
 }
 
 void serve_kv_reply(struct node *n, uint64_t conn, uint64_t request_id, const struct kv_reply *reply)
@@ -152,7 +137,7 @@ void serve_kv_reply(struct node *n, uint64_t conn, uint64_t request_id, const st
     node_reply(n, conn, request_id, &m);
 }
 
-/* ---- linearizable reads (6.4; P24) ---- */
+/* ---- linearizable reads (node/core/reads.h) ---- */
 
 static struct bytes copy_bytes(uint8_t **to, struct bytes from)
 {
@@ -165,13 +150,15 @@ static struct bytes copy_bytes(uint8_t **to, struct bytes from)
 
 static size_t data_bytes(const struct msg *m)
 {
-    return m && m->kind == MSG_KV_REQUEST ? m->kv_request.request.data.len + m->kv_request.request.fence.len : 0;
+    return m->kind == MSG_KV_REQUEST ? m->kv_request.request.data.len + m->kv_request.request.fence.len : 0;
 }
 
-static void release_read(struct reads *q, struct read_wait *w)
+static struct queued_read *read_of(struct pending *p) { return CONTAINER_OF(p, queued_read, wait.pending); }
+
+static void release_read(struct replica *r, struct pending *p)
 {
-    q->data_bytes -= data_bytes(w->request);
-    mem_free(w->request);
+    r->reads.data_bytes -= data_bytes(read_of(p)->request);
+    mem_free(read_of(p)->request);
 }
 
 static struct msg *copy_request(const struct msg *m)
@@ -197,84 +184,11 @@ static struct msg *copy_request(const struct msg *m)
     return c;
 }
 
-/* One that does not read its answers must not have all the places. */
-static bool has_too_many(const struct replica *r, uint64_t conn)
-{
-    unsigned count = 0;
-    uint64_t bytes = 0;
-    if (r->reads.n < READS_OF_ONE_MAX && r->reads.data_bytes < DATA_BYTES_OF_ONE_MAX)
-        return false;
-    for (unsigned i = 0; i < r->reads.n; i++) {
-        const struct read_wait *w = &r->reads.queue[i];
-        count += w->conn == conn;
-        bytes += w->conn == conn ? data_bytes(w->request) : 0;
-    }
-    return count >= READS_OF_ONE_MAX || bytes >= DATA_BYTES_OF_ONE_MAX;
-}
-
-/* Those that come before the next collect are one read to the core. */
-static enum rgkv_err join_round(struct node *n, struct replica *r)
-{
-    struct raft_input in = {.kind = RAFT_READ, .read_id = r->reads.last_id + 1};
-    enum rgkv_err err = r->reads.open_id ? RGKV_OK : replica_try_step(n, r, &in);
-    if (!err && !r->reads.open_id)
-        r->reads.open_id = ++r->reads.last_id;
-    return err;
-}
-
-static enum rgkv_err queue_read(struct node *n, struct replica *r, uint64_t conn, const struct msg *m)
-{
-    if (r->reads.n >= READS_MAX || has_too_many(r, conn))
-        return RGKV_BUSY;
-    enum rgkv_err err = join_round(n, r);
-    if (err)
-        return err;
-    ARRAY_RESERVE_ONE(r->reads.queue, r->reads.n, r->reads.cap);
-    r->reads.queue[r->reads.n++] = (struct read_wait){.read_id = r->reads.open_id, .conn = conn, .request_id = m->id, .arrived_us = n->now_us,
-                                                      .request = copy_request(m)};
-    r->reads.data_bytes += data_bytes(m);
-    return RGKV_OK;
-}
-
-enum rgkv_err serve_barrier(struct node *n, struct replica *r, uint64_t *ret_id)
-{
-    enum rgkv_err err = join_round(n, r);
-    if (err)
-        return err;
-    ARRAY_RESERVE_ONE(r->reads.queue, r->reads.n, r->reads.cap);
-    r->reads.queue[r->reads.n++] = (struct read_wait){.read_id = r->reads.open_id};
-    *ret_id = r->reads.open_id;
-    return RGKV_OK;
-}
-
 void serve_ctrl_read(struct node *n, uint64_t conn, const struct msg *m)
 {
     struct replica *r = node_group(n, 0);
     if (!r || !replica_serves(n, r) || queue_read(n, r, conn, m))
         admin_redirect(n, r, conn, m->id, m->kind);
-}
-
-static void read_refused(struct node *n, struct replica *r, const struct read_wait *w)
-{
-    if (!w->request)
-        return;
-    switch (w->request->kind) {
-    case MSG_KV_REQUEST:
-        serve_kv_refuse(n, r, w->conn, w->request_id, RGKV_NOT_LEADER);
-        break;
-    case MSG_POLL: {
-        struct msg m = {.kind = MSG_VIEW, .view = {.err = RGKV_NOT_LEADER}};
-        strncpy(m.view.leader_addr, replica_leader_addr(n, r, NULL), sizeof(m.view.leader_addr) - 1);
-        node_reply(n, w->conn, w->request_id, &m);
-        break;
-    }
-    default: {
-        struct msg m = {.kind = MSG_CTRL_TEXT, .ctrl_text = {.err = RGKV_NOT_LEADER}};
-        strncpy(m.ctrl_text.leader_addr, replica_leader_addr(n, r, NULL), sizeof(m.ctrl_text.leader_addr) - 1);
-        node_reply(n, w->conn, w->request_id, &m);
-        break;
-    }
-    }
 }
 
 /* The client followed a redirect whose directory no longer exists. */
@@ -292,7 +206,7 @@ static enum rgkv_err read_keys(struct node *n, struct replica *r, const struct k
 }
 
 /* False: not yet. Renewals reveal no file, and must not wait for the recalls that they end. */
-static bool serve_renewal(struct node *n, struct replica *r, const struct read_wait *w)
+static bool serve_renewal(struct node *n, struct replica *r, const struct queued_read *w)
 {
     const struct kv_request *q = &w->request->kv_request.request;
     struct kv_reply reply;
@@ -300,17 +214,27 @@ static bool serve_renewal(struct node *n, struct replica *r, const struct read_w
                   : q->op == KV_OWNER_RENEW ? reaper_renew_owner(n, r, q->client, &reply)
                                             : cache_renew_serve(n, r, q, w->arrived_us, &reply);
     if (served)
-        serve_kv_reply(n, w->conn, w->request_id, &reply);
+        serve_kv_reply(n, w->wait.pending.conn, w->wait.pending.request_id, &reply);
     return served;
 }
 
 static uint32_t shard_read_by(const struct kv_request *q) { return q->flags & KV_ALL_SHARDS || q->op == KV_LOCK_LIST ? EVERY_SHARD : q->shard; }
 
 /* False: not yet. */
-static bool serve_one(struct node *n, struct replica *r, struct read_wait *w)
+static bool serve_one(struct node *n, struct replica *r, struct pending *p)
 {
+    struct queued_read *w = read_of(p);
+    if (!replica_is_leader(r)) {
+        if (w->request->kind == MSG_KV_REQUEST)
+            replica_refuse(n, r, p->conn, p->request_id, RGKV_NOT_LEADER);
+        else
+            admin_redirect(n, r, p->conn, p->request_id, w->request->kind);
+        return true;
+    }
+    if (w->prefetch.job || reads_must_wait(n, r, &w->wait))
+        return false;
     if (r->ctrl) {
-        admin_serve_read(n, r, w->conn, w->request);
+        admin_serve_read(n, r, p->conn, w->request);
         return true;
     }
     struct msg m; /* views make it large, and answers are many */
@@ -321,7 +245,7 @@ static bool serve_one(struct node *n, struct replica *r, struct read_wait *w)
     if (q->op == KV_LOCK_RENEW || q->op == KV_CACHE_RENEW || q->op == KV_OWNER_RENEW)
         return serve_renewal(n, r, w);
     if (q->op == KV_WATCH_POLL) {
-        watch_polls_hold(n, r, w->conn, w->request_id, q);
+        watch_polls_hold(n, r, p->conn, p->request_id, q);
         return true;
     }
     if (q->op != KV_TIME && holdback_is_full(&r->holdback, shard_read_by(q)))
@@ -340,102 +264,49 @@ static bool serve_one(struct node *n, struct replica *r, struct read_wait *w)
     struct buf names = {0};
     list_guard_filter(q, kv_nshards(r->kv), &m.kv_reply, &names);
     if (q->op == KV_TIME)
-        node_reply(n, w->conn, w->request_id, &m);
+        node_reply(n, p->conn, p->request_id, &m);
     else
-        holdback_send(n, r, shard_read_by(q), HELD_READ, w->conn, w->request_id, &m);
+        holdback_send(n, r, shard_read_by(q), HELD_READ, p->conn, p->request_id, &m);
     buf_release(&names);
     return true;
 }
 
-/* Waiting reads stand in the order of their ids. Returns the place of the first one that has this, or a later, id. */
-static unsigned first_read(const struct replica *r, uint64_t read_id)
-{
-    return ARRAY_SEARCH(r->reads.queue, r->reads.n, read_id, read_id);
-}
+static const struct pending_kind read_kind = {sizeof(struct queued_read), serve_one, release_read};
 
-static void confirm_round(struct node *n, struct replica *r, const struct raft_read_result *result)
+/* One that does not read its answers must not have all the places. */
+static bool has_too_many(const struct node *n, const struct replica *r, uint64_t conn)
 {
-    unsigned from = first_read(r, result->read_id), to = from;
-    for (; to < r->reads.n && r->reads.queue[to].read_id == result->read_id; to++) {
-        struct read_wait *w = &r->reads.queue[to];
-        w->index = result->index;
-        if (w->index)
+    unsigned count = 0;
+    uint64_t bytes = 0;
+    if (reads_count(&r->reads) < READS_OF_ONE_MAX && r->reads.data_bytes < DATA_BYTES_OF_ONE_MAX)
+        return false;
+    for (struct pending *p = pending_of_conn(n, conn); p; p = p->next_of_conn) {
+        if (p->kind != &read_kind || p->replica != r)
             continue;
-        read_refused(n, r, w);
-        release_read(&r->reads, w);
+        count++;
+        bytes += data_bytes(read_of(p)->request);
     }
-    if (result->index)
-        return;
-    memmove(&r->reads.queue[from], &r->reads.queue[to], (r->reads.n - to) * sizeof(r->reads.queue[0]));
-    r->reads.n -= to - from;
+    return count >= READS_OF_ONE_MAX || bytes >= DATA_BYTES_OF_ONE_MAX;
 }
 
-void serve_confirm_reads(struct node *n, struct replica *r, const struct raft_ready *ready)
+static enum rgkv_err queue_read(struct node *n, struct replica *r, uint64_t conn, const struct msg *m)
 {
-    r->reads.open_id = 0;
-    for (unsigned i = ready->n_reads; i-- > 0;) /* Backwards, so that refused reads leave at the end of the queue. */
-        confirm_round(n, r, &ready->reads[i]);
+    struct read_wait *w;
+    if (reads_count(&r->reads) >= READS_MAX || has_too_many(n, r, conn))
+        return RGKV_BUSY;
+    enum rgkv_err err = reads_add(n, r, &read_kind, conn, m->id, &w);
+    if (err)
+        return err;
+    read_of(&w->pending)->arrived_us = n->now_us;
+    read_of(&w->pending)->request = copy_request(m);
+    r->reads.data_bytes += data_bytes(m);
+    return RGKV_OK;
 }
 
-/* One request of a hundred bytes may ask for a megabyte: nobody gets more at once than is written at once. */
-static bool must_wait(const struct node *n, struct replica *r, const struct read_wait *w)
+void serve_prefetched(struct replica *r, uint64_t job)
 {
-    if (w->index == 0 || w->prefetch.job || (w->index > r->applied.index && !MUTANT(read_unapplied)))
-        return true;
-    bool later = n->out.replied_bytes >= MIN(MAX(TURN_BYTES_MIN, r->reads.n * TURN_BYTES_FOR_EACH), TURN_BYTES_MAX);
-    r->reads.deferred |= later;
-    return later || out_is_full(&n->out, w->conn);
-}
-
-void serve_reads(struct node *n, struct replica *r)
-{
-    unsigned kept = 0;
-    r->reads.deferred = false;
-    if (r->reads.n == 0)
-        return;
-    /* A served read may make nobody read again here, so the array does not grow while we walk. */
-    for (unsigned i = 0; i < r->reads.n; i++) {
-        struct read_wait *w = &r->reads.queue[i];
-        if (must_wait(n, r, w) || (w->conn && !serve_one(n, r, w))) {
-            r->reads.queue[kept++] = *w;
-            continue;
-        }
-        if (!w->request)
-            r->reads.barrier_passed = w->read_id;
-        release_read(&r->reads, w);
-    }
-    r->reads.n = kept;
-}
-
-void serve_drop_reads(struct node *n, struct replica *r)
-{
-    for (unsigned i = 0; i < r->reads.n; i++) {
-        read_refused(n, r, &r->reads.queue[i]);
-        release_read(&r->reads, &r->reads.queue[i]);
-    }
-    r->reads.n = 0;
-    r->reads.deferred = false;
-}
-
-void serve_prefetched(struct reads *q, uint64_t job)
-{
-    for (unsigned i = 0; i < q->n; i++)
-        prefetch_wake(&q->queue[i].prefetch, job);
-    q->deferred = q->n > 0;
-}
-
-void serve_resume(struct reads *q) { q->deferred |= q->n > 0; }
-
-void serve_conn_closed(struct reads *q, uint64_t conn)
-{
-    for (unsigned i = 0; i < q->n; i++)
-        if (q->queue[i].conn == conn)
-            q->queue[i].conn = 0;
-}
-
-void serve_release(struct reads *q)
-{
-    for (unsigned i = 0; i < q->n; i++)
-        mem_free(q->queue[i].request);
-    mem_free(q->queue);
+    for (struct pending *p = r->reads.confirmed.first; p; p = p->next)
+        if (p->kind == &read_kind)
+            prefetch_wake(&read_of(p)->prefetch, job);
+    reads_resume(&r->reads);
 }

@@ -10,22 +10,21 @@
 #include "node/core/list_guard.h"
 #include "node/internal.h"
 
-#define SWEEP_US 100000u /* A poll ends at most so long after its deadline. The client allows for that. */
+#define DEADLINE_GRID_US 100000u /* Deadlines are rounded up, so that polls end together. The client allows for that. */
 /* A client that repeats a poll at another leader, or after an upgrade, begins at its old position. So it gets the new
  * one long before the history has lost that. */
 #define SKIPPED_REVISIONS_MAX (WATCH_HISTORY_EVENTS / 64)
 
 struct held_poll {
+    struct pending pending; /* In the list of its shard. At its deadline it gets a reply, even an empty one. */
     uint32_t shard;
     uint64_t after; /* It advances over the events that do not pass the filter. */
     uint64_t asked; /* The first value of `after`. */
     uint64_t arrived_us;
-    uint64_t deadline_us; /* Then it gets a reply, even an empty one. */
     bool batches, closes;
-    uint64_t conn, request_id, client, within;
+    uint64_t client, within;
     struct prefetch_wait prefetch;
     struct buf filter;
-    struct held_poll *prev, *next;             /* Of its shard. */
     struct held_poll *prev_awake, *next_awake; /* prev_awake is NULL while it sleeps. */
 };
 
@@ -44,31 +43,27 @@ static void poll_sleep(struct watch_polls *w, struct held_poll *h)
     h->prev_awake = NULL;
 }
 
-static void poll_free(struct watch_polls *w, struct held_poll *h)
+static struct held_poll *held_of(struct pending *p) { return CONTAINER_OF(p, held_poll, pending); }
+
+static void poll_release(struct replica *r, struct pending *p)
 {
-    poll_sleep(w, h);
-    DL_DELETE(w->of_shard[h->shard], h);
-    w->n--;
-    buf_release(&h->filter);
-    mem_free(h);
+    poll_sleep(&r->watch_polls, held_of(p));
+    r->watch_polls.n--;
+    buf_release(&held_of(p)->filter);
 }
 
-static void poll_refuse(struct node *n, struct replica *r, struct held_poll *h, enum rgkv_err err)
+/* The turn makes the reply, because it may need a prefetch, or room. */
+static bool poll_due(struct node *n, struct replica *r, struct pending *p)
 {
-    struct msg m = {.kind = MSG_KV_REPLY, .kv_reply.err = err};
-    if (err == RGKV_NOT_LEADER && r->state == REPLICA_RUNNING)
-        strncpy(m.kv_reply.leader_addr, replica_leader_addr(n, r, NULL), sizeof m.kv_reply.leader_addr - 1);
-    node_reply(n, h->conn, h->request_id, &m);
-    poll_free(&r->watch_polls, h);
+    bool serves = node_kv_leader(n, r->desc.gid) == r;
+    if (serves)
+        poll_wake(&r->watch_polls, held_of(p));
+    else
+        replica_refuse(n, r, p->conn, p->request_id, RGKV_NOT_LEADER);
+    return !serves;
 }
 
-static struct held_poll *poll_find(const struct watch_polls *w, uint32_t shard, uint64_t conn)
-{
-    struct held_poll *h = w->of_shard[shard];
-    while (h && h->conn != conn)
-        h = h->next;
-    return h;
-}
+static const struct pending_kind poll_kind = {sizeof(struct held_poll), poll_due, poll_release};
 
 /* ---- arrival ---- */
 
@@ -91,25 +86,26 @@ void watch_polls_hold(struct node *n, struct replica *r, uint64_t conn, uint64_t
     struct watch_polls *w = &r->watch_polls;
     if (!w->of_shard) {
         w->nshards = kv_nshards(r->kv);
-        w->of_shard = mem_zalloc(w->nshards * sizeof(struct held_poll *));
+        w->of_shard = mem_zalloc(w->nshards * sizeof(*w->of_shard));
+    }
+    struct pending *earlier;
+    LL_SEARCH_SCALAR(w->of_shard[q->shard].first, earlier, conn, conn);
+    if (earlier) {
+        replica_refuse(n, r, conn, earlier->request_id, RGKV_BUSY);
+        pending_free(n, earlier);
     }
     struct watch_poll p = poll_of(q);
-    struct held_poll *earlier = poll_find(w, q->shard, conn), *h = mem_alloc(sizeof *h);
-    if (earlier)
-        poll_refuse(n, r, earlier, RGKV_BUSY);
-    *h = (struct held_poll){.shard = q->shard,
-                            .after = p.after,
-                            .asked = p.after,
-                            .arrived_us = n->now_us,
-                            .deadline_us = n->now_us + (watch_poll_needs_round(r, q) ? 0 : WATCH_HOLD_US),
-                            .batches = p.batches,
-                            .closes = p.closes,
-                            .conn = conn,
-                            .request_id = request_id,
-                            .client = q->client,
-                            .within = q->within};
+    struct held_poll *h = pending_add(n, r, &w->of_shard[q->shard], &poll_kind, conn, request_id);
+    h->shard = q->shard;
+    h->after = h->asked = p.after;
+    h->arrived_us = n->now_us;
+    h->batches = p.batches;
+    h->closes = p.closes;
+    h->client = q->client;
+    h->within = q->within;
     buf_put(&h->filter, p.filter);
-    DL_APPEND(w->of_shard[h->shard], h);
+    uint64_t held_until_us = ((n->now_us + WATCH_HOLD_US) / DEADLINE_GRID_US + 1) * DEADLINE_GRID_US;
+    pending_set_deadline(n, &h->pending, watch_poll_needs_round(r, q) ? n->now_us : held_until_us);
     w->n++;
     poll_wake(w, h);
     w->deferred = true;
@@ -178,7 +174,7 @@ static bool complete_page(struct node *n, struct replica *r, struct held_poll *h
     struct reader records = reader_of(buf_bytes(&n->scratch));
     watch_page_read(&records, &page);
     bool is_newest = !page.lost && kv_watch_is_quiet(r->kv, h->shard, page.position);
-    bool is_due = n->now_us >= h->deadline_us || page.position - h->asked >= SKIPPED_REVISIONS_MAX;
+    bool is_due = n->now_us >= h->pending.deadline_us || page.position - h->asked >= SKIPPED_REVISIONS_MAX;
     if (is_newest && !records.rest.len && !is_due) {
         h->after = page.position;
         h->prefetch = (struct prefetch_wait){0};
@@ -204,9 +200,9 @@ static bool reply_to(struct node *n, struct replica *r, struct held_poll *h)
     }
     m.kv_reply.data = m.kv_reply.err ? BYTES_EMPTY : buf_bytes(&n->scratch);
     if (MUTANT(watch_before_recall))
-        node_reply(n, h->conn, h->request_id, &m);
+        node_reply(n, h->pending.conn, h->pending.request_id, &m);
     else
-        holdback_send(n, r, h->shard, HELD_READ, h->conn, h->request_id, &m);
+        holdback_send(n, r, h->shard, HELD_READ, h->pending.conn, h->pending.request_id, &m);
     return true;
 }
 
@@ -214,7 +210,7 @@ static bool reply_to(struct node *n, struct replica *r, struct held_poll *h)
 static bool awaits_batch(const struct node *n, struct watch_polls *w, const struct held_poll *h)
 {
     uint64_t end_us = h->arrived_us + WATCH_BATCH_US;
-    if (!h->batches || n->now_us >= MIN(end_us, h->deadline_us))
+    if (!h->batches || n->now_us >= MIN(end_us, h->pending.deadline_us))
         return false;
     w->batch_end_us = MIN(w->batch_end_us, end_us);
     return true;
@@ -225,16 +221,16 @@ static void serve_awake(struct node *n, struct replica *r, struct held_poll *h)
     struct watch_polls *w = &r->watch_polls;
     if (awaits_batch(n, w, h))
         return;
-    if (n->now_us < h->deadline_us && kv_watch_is_quiet(r->kv, h->shard, h->after)) {
+    if (n->now_us < h->pending.deadline_us && kv_watch_is_quiet(r->kv, h->shard, h->after)) {
         poll_sleep(w, h);
         return;
     }
-    if (h->prefetch.job || out_is_full(&n->out, h->conn) || holdback_is_full(&r->holdback, h->shard))
+    if (h->prefetch.job || out_is_full(&n->out, h->pending.conn) || holdback_is_full(&r->holdback, h->shard))
         return;
     if (n->out.replied_bytes >= TURN_BYTES_MAX)
         w->deferred = true;
     else if (reply_to(n, r, h))
-        poll_free(w, h);
+        pending_free(n, &h->pending);
 }
 
 /* ---- the turn ---- */
@@ -244,30 +240,14 @@ static void wake_changed(struct replica *r)
     struct watch_polls *w = &r->watch_polls;
     w->applied_index = r->applied.index;
     for (uint32_t shard = 0; shard < w->nshards; shard++) {
-        struct held_poll *h = w->of_shard[shard];
-        while (h && h->prev_awake)
-            h = h->next;
-        if (!h || kv_watch_is_quiet(r->kv, shard, h->after))
+        struct pending *p = w->of_shard[shard].first;
+        while (p && held_of(p)->prev_awake)
+            p = p->next;
+        if (!p || kv_watch_is_quiet(r->kv, shard, held_of(p)->after))
             continue; /* All sleeping polls of a shard have had the same events. */
-        for (; h; h = h->next)
-            poll_wake(w, h);
+        for (; p; p = p->next)
+            poll_wake(w, held_of(p));
     }
-}
-
-static void wake_due(struct watch_polls *w, uint64_t now_us)
-{
-    w->sweep_us = now_us + SWEEP_US;
-    for (uint32_t shard = 0; shard < w->nshards; shard++)
-        for (struct held_poll *h = w->of_shard[shard]; h; h = h->next)
-            if (now_us >= h->deadline_us)
-                poll_wake(w, h);
-}
-
-static void refuse_all(struct node *n, struct replica *r)
-{
-    for (uint32_t shard = 0; shard < r->watch_polls.nshards; shard++)
-        while (r->watch_polls.of_shard[shard])
-            poll_refuse(n, r, r->watch_polls.of_shard[shard], RGKV_NOT_LEADER);
 }
 
 void watch_polls_serve(struct node *n, struct replica *r)
@@ -276,13 +256,12 @@ void watch_polls_serve(struct node *n, struct replica *r)
     w->deferred = false;
     w->batch_end_us = UINT64_MAX;
     if (w->n && node_kv_leader(n, r->desc.gid) != r)
-        refuse_all(n, r);
+        for (uint32_t shard = 0; shard < w->nshards; shard++)
+            pending_try_all(n, &w->of_shard[shard]);
     if (!w->n)
         return;
     if (w->applied_index != r->applied.index)
         wake_changed(r);
-    if (n->now_us >= w->sweep_us)
-        wake_due(w, n->now_us);
     for (struct held_poll *h = w->awake, *next; h; h = next) {
         next = h->next_awake;
         serve_awake(n, r, h);
@@ -291,7 +270,7 @@ void watch_polls_serve(struct node *n, struct replica *r)
 
 uint64_t watch_polls_deadline_us(const struct watch_polls *w, uint64_t now_us)
 {
-    return w->n ? MAX(MIN(w->batch_end_us, w->sweep_us), now_us) : UINT64_MAX;
+    return w->n ? MAX(w->batch_end_us, now_us) : UINT64_MAX;
 }
 
 void watch_polls_prefetched(struct watch_polls *w, uint64_t job)
@@ -300,20 +279,8 @@ void watch_polls_prefetched(struct watch_polls *w, uint64_t job)
         prefetch_wake(&h->prefetch, job);
 }
 
-void watch_polls_conn_closed(struct watch_polls *w, uint64_t conn)
-{
-    for (uint32_t shard = 0; w->n && shard < w->nshards; shard++) {
-        struct held_poll *h = poll_find(w, shard, conn);
-        if (h)
-            poll_free(w, h);
-    }
-}
-
 void watch_polls_release(struct watch_polls *w)
 {
-    for (uint32_t shard = 0; shard < w->nshards; shard++)
-        while (w->of_shard[shard])
-            poll_free(w, w->of_shard[shard]);
     mem_free(w->of_shard);
     buf_release(&w->request_data);
 }

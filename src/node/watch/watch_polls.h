@@ -5,15 +5,14 @@
 #ifndef RGKV_NODE_WATCH_POLLS_H
 #define RGKV_NODE_WATCH_POLLS_H
 
-#include "node/node.h"
+#include "node/core/pending.h"
 
 struct watch_polls {
-    struct held_poll **of_shard; /* A list for each, with at most one poll of a connection. NULL before the first. */
+    struct pending_list *of_shard; /* Each has at most one poll of a connection. NULL before the first. */
     uint32_t nshards;
     unsigned n;
     struct held_poll *awake;
     uint64_t applied_index;  /* The sleeping polls have no events up to this entry. */
-    uint64_t sweep_us;       /* Then the polls that are due are woken. */
     uint64_t batch_end_us;   /* The earliest one of the polls that batch, or UINT64_MAX. */
     bool deferred;           /* Some polls may be ready, so the node needs another turn. */
     struct buf request_data; /* Scratch. */
@@ -27,7 +26,6 @@ void watch_polls_hold(struct node *n, struct replica *r, uint64_t conn, uint64_t
 void watch_polls_serve(struct node *n, struct replica *r);
 uint64_t watch_polls_deadline_us(const struct watch_polls *w, uint64_t now_us);
 void watch_polls_prefetched(struct watch_polls *w, uint64_t job);
-void watch_polls_conn_closed(struct watch_polls *w, uint64_t conn);
-void watch_polls_release(struct watch_polls *w); /* Sends nothing. */
+void watch_polls_release(struct watch_polls *w); /* No poll is held. */
 
 #endif
