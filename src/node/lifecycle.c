@@ -9,6 +9,7 @@
 #include "base/mutant.h"
 #include "node/core/recovery.h"
 #include "node/internal.h"
+#include "node/parts.h"
 
 #define DELETE_RETRY_US 1000000u
 
@@ -276,34 +277,12 @@ static bool may_be_deleted(const struct replica *r)
            (pipeline_is_idle(r) || r->pipeline.disk_full || r->compact.resetting);
 }
 
-static void release_leadership(struct replica *r)
-{
-    intents_free_renames(&r->intents);
-    txns_release(&r->txns);
-    leases_release(&r->leases);
-    bars_release(&r->bars);
-    notices_release(&r->notices);
-    r->expiry = (struct expiry){0};
-    streams_release(&r->streams);
-    grants_release(&r->grants);
-    holdback_release(&r->holdback);
-    fs_barrier_release(&r->fs_barrier);
-}
-
-void lifecycle_step_down(struct node *n, struct replica *r)
-{
-    r->role = RAFT_FOLLOWER;
-    pending_step_down(n, r);
-    streams_step_down(n, r);
-    release_leadership(r);
-}
-
 static void end_work(struct node *n, struct replica *r)
 {
-    lifecycle_step_down(n, r);
+    parts_step_down(n, r);
     transfer_free(r);
     install_free(r);
-    reading_release(&r->reading);
+    reading_release(r);
 }
 
 void lifecycle_delete(struct node *n, struct replica *r)
@@ -313,8 +292,6 @@ void lifecycle_delete(struct node *n, struct replica *r)
     node_event(n, "group %llu: member %llu was removed from it: deleting its files", (unsigned long long)r->desc.gid,
                (unsigned long long)r->desc.member);
     end_work(n, r);
-    if (r->ctrl)
-        admin_role_changed(n, r);
     replica_close_machine(r);
     r->state = REPLICA_DELETING;
     out_effect(&n->out, &(struct node_effect){.kind = NODE_DELETE_REPLICA, .replica = r->id});
@@ -395,20 +372,9 @@ void lifecycle_drop_deleted(struct node *n)
 
 void lifecycle_free(struct node *n, struct replica *r)
 {
-    pending_drop(n, r);
-    transfer_free(r);
-    install_free(r);
-    reading_release(&r->reading);
+    parts_release(n, r);
     replica_close_machine(r);
-    if (r->plan)
-        ctrl_plan_free(r->plan);
     if (r->raft)
         raft_free(r->raft);
-    pipeline_release(&r->pipeline);
-    apply_release(r);
-    prefetch_release(&r->prefetch);
-    watch_polls_release(&r->watch_polls);
-    moves_release(&r->moves);
-    release_leadership(r);
     mem_free(r);
 }

@@ -14,8 +14,6 @@ void lifecycle_deleted(struct node *n, struct replica *r, enum rgkv_err err);
 void lifecycle_retire(struct node *n, struct replica *r);
 bool lifecycle_is_retiring(const struct replica *r);
 void lifecycle_tick(struct node *n, struct replica *r);
-/* The replica no longer leads: it refuses what waits, and forgets its leases. */
-void lifecycle_step_down(struct node *n, struct replica *r);
 void lifecycle_free(struct node *n, struct replica *r);
 
 #endif

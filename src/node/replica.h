@@ -9,6 +9,9 @@
 #include "node/cross/intents.h"
 #include "node/cross/moves.h"
 #include "node/cross/txns.h"
+#include "node/ctrl/admin.h"
+#include "node/ctrl/fs_snapshot_sync.h"
+#include "node/ctrl/fs_snapshots.h"
 #include "node/disk/pipeline.h"
 #include "node/disk/prefetch.h"
 #include "node/disk/save.h"
@@ -28,6 +31,7 @@
 #include "node/request/fs_barrier.h"
 #include "node/request/serve.h"
 #include "node/verify/reading.h"
+#include "node/verify/verifier.h"
 #include "node/watch/watch_polls.h"
 
 enum replica_state {
@@ -70,7 +74,7 @@ struct replica {
     struct pending *pending;     /* All replies that the replica owes. */
     struct pending_list waiters; /* Sorted by index. */
 
-    /* The parts. Any file may read a part, but only its own file changes it. */
+    /* The parts (parts.c). Any file may read a part, but only its own file changes it. */
     struct pipeline pipeline;
     struct applied applied;
     struct apply_queue to_apply;
@@ -98,7 +102,12 @@ struct replica {
     struct install install;
     struct reading reading;
     struct outgoing *outgoing; /* transfer.c */
-    struct ctrl_plan *plan;    /* admin.c. NULL unless the replica leads group 0. */
+    struct admin admin;
+    struct pending_list handovers; /* handover.c */
+    struct fs_snapshot_take take;
+    struct fs_snapshot_sync sync;
+    struct verifier verifier;
+    struct ctrl_plan *plan; /* admin.c. NULL unless the replica leads group 0. */
 };
 
 struct replica *replica_create(struct node *n, const struct manifest_replica *desc);

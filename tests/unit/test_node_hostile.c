@@ -268,12 +268,12 @@ static void one_connection_does_not_hold_the_polls_of_all(void **state)
     poll.poll.version = ctrl_view(w.n->replicas[0]->ctrl)->version;
     for (poll.id = 1; poll.id <= 10000; poll.id++)
         receive(&w, &poll);
-    assert_int_equal(w.n->admin.polls.n, 1);
+    assert_int_equal(w.n->replicas[0]->admin.polls.n, 1);
     w.replies_bytes = 0;
     step(&w, (struct node_input){.kind = NODE_RECEIVED, .conn = 8, .message = &poll});
     collect(&w);
     assert_int_equal(w.replies_bytes, 0); /* held: who is answered at once asks again at once */
-    assert_int_equal(w.n->admin.polls.n, 2);
+    assert_int_equal(w.n->replicas[0]->admin.polls.n, 2);
     stop(&w);
 }
 
@@ -323,16 +323,16 @@ static void views_for_many_are_answered_piece_by_piece(void **state)
         poll_from(&w, 100 + i, &old);
     collect(&w);
     assert_true(w.turn_bytes_most < TURN_BYTES_MOST);
-    assert_true(w.replies_bytes == bytes * POLLERS && w.n->admin.polls.n == 0); /* without any time that had to pass */
+    assert_true(w.replies_bytes == bytes * POLLERS && w.n->replicas[0]->admin.polls.n == 0); /* without any time that had to pass */
     for (unsigned i = 0; i < POLLERS; i++)
         poll_from(&w, 100 + i, &news);
     collect(&w);
-    assert_int_equal(w.n->admin.polls.n, POLLERS);
+    assert_int_equal(w.n->replicas[0]->admin.polls.n, POLLERS);
     w.replies_bytes = w.turn_bytes_most = 0;
     struct ctrl_join_group g = {.gid = 101, .n = 1, .addrs = {OTHER}};
     assert_int_equal(admin(&w, 1, (struct ctrl_command){.op = CTRL_JOIN, .n_groups = 1, .groups = &g}), RGKV_OK);
     assert_true(w.turn_bytes_most < TURN_BYTES_MOST);
-    assert_true(w.replies_bytes >= bytes * POLLERS && w.n->admin.polls.n == 0);
+    assert_true(w.replies_bytes >= bytes * POLLERS && w.n->replicas[0]->admin.polls.n == 0);
     stop(&w);
 }
 

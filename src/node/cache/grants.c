@@ -325,8 +325,9 @@ bool grants_prepare_freeze(struct node *n, struct replica *r, uint32_t shard)
     return knows_holders && !holdback_is_closed(&r->holdback, shard);
 }
 
-void grants_release(struct grants *g)
+void grants_step_down(struct node *n, struct replica *r)
 {
+    struct grants *g = &r->grants;
     lease_set_release(&g->cooling[0]);
     lease_set_release(&g->cooling[1]);
     mem_free(g->freezes);

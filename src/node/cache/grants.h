@@ -33,6 +33,6 @@ struct bytes grants_facts(const struct grants *g, struct facts_range range);
 
 /* Stops the grants in a shard and recalls its leases. True: they have ended, and KV_FREEZE may be the next entry. */
 bool grants_prepare_freeze(struct node *n, struct replica *r, uint32_t shard);
-void grants_release(struct grants *g); /* Leaves it empty and usable. */
+void grants_step_down(struct node *n, struct replica *r);
 
 #endif

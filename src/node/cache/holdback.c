@@ -120,8 +120,8 @@ bool holdback_take_released(struct holdback *h)
     return released;
 }
 
-void holdback_release(struct holdback *h)
+void holdback_step_down(struct node *n, struct replica *r)
 {
-    mem_free(h->oldest);
-    *h = (struct holdback){0};
+    mem_free(r->holdback.oldest);
+    r->holdback = (struct holdback){0};
 }

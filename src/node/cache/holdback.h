@@ -37,6 +37,6 @@ void holdback_flush(struct node *n, struct replica *r);
 void holdback_set_taking_over(struct node *n, struct replica *r, bool taking_over);
 bool holdback_take_released(struct holdback *h); /* Clears `released`. */
 
-void holdback_release(struct holdback *h); /* No message is held. Leaves it empty and usable. */
+void holdback_step_down(struct node *n, struct replica *r);
 
 #endif

@@ -107,7 +107,7 @@ void lease_holders_tick(struct node *n, struct replica *r)
     }
 }
 
-uint64_t lease_holders_deadline_us(const struct replica *r)
+uint64_t lease_holders_deadline_us(const struct node *n, const struct replica *r)
 {
     return r->streams.n ? r->streams.deadline_us : UINT64_MAX;
 }

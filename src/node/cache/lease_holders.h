@@ -12,6 +12,6 @@ bool lease_holders_lists(const struct replica *r, const struct lease_client *c);
 /* After an election, after a KV_LEASE_HOLDER was applied, and when a client has named a stream. */
 void lease_holders_changed(struct node *n, struct replica *r);
 void lease_holders_tick(struct node *n, struct replica *r);
-uint64_t lease_holders_deadline_us(const struct replica *r);
+uint64_t lease_holders_deadline_us(const struct node *n, const struct replica *r);
 
 #endif

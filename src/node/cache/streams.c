@@ -219,23 +219,20 @@ void streams_end(struct node *n, struct replica *r, struct lease_client *c)
         recalls_ended(n, r);
 }
 
-void streams_conn_closed(struct streams *all, uint64_t conn)
+void streams_conn_closed(struct replica *r, uint64_t conn)
 {
-    for (unsigned i = 0; i < all->n; i++)
-        if (all->clients[i]->stream.conn == conn)
-            all->clients[i]->stream.conn = 0;
+    for (unsigned i = 0; i < r->streams.n; i++)
+        if (r->streams.clients[i]->stream.conn == conn)
+            r->streams.clients[i]->stream.conn = 0;
 }
 
 void streams_step_down(struct node *n, struct replica *r)
 {
-    for (unsigned i = 0; i < r->streams.n; i++)
-        if (r->streams.clients[i]->stream.named)
-            append_recall(n, r, &r->streams.clients[i]->stream, &(struct read_recall){.kind = RECALL_ALL});
+    struct streams *all = &r->streams;
+    for (unsigned i = 0; i < all->n; i++)
+        if (all->clients[i]->stream.named)
+            append_recall(n, r, &all->clients[i]->stream, &(struct read_recall){.kind = RECALL_ALL});
     streams_send_recalls(n, r);
-}
-
-void streams_release(struct streams *all)
-{
     for (unsigned i = 0; i < all->n; i++) {
         stream_release(&all->clients[i]->stream);
         mem_free(all->clients[i]);

@@ -87,8 +87,7 @@ void streams_put_recalls(const struct replica *r, const struct stream *s, uint64
 void streams_acknowledge(struct node *n, struct replica *r, struct lease_client *c, uint64_t number);
 void streams_end(struct node *n, struct replica *r, struct lease_client *c); /* With its leases and recalls. */
 
-void streams_conn_closed(struct streams *all, uint64_t conn);
+void streams_conn_closed(struct replica *r, uint64_t conn);
 void streams_step_down(struct node *n, struct replica *r); /* Sends RECALL_ALL, so that clients look for the leader. */
-void streams_release(struct streams *all);                 /* Leaves it empty and usable. */
 
 #endif

@@ -221,8 +221,8 @@ uint64_t intents_deadline_us(const struct node *n, const struct replica *r)
     return at;
 }
 
-void intents_free_renames(struct intents *i)
+void intents_step_down(struct node *n, struct replica *r)
 {
-    mem_free(i->renames);
-    *i = (struct intents){0};
+    mem_free(r->intents.renames);
+    r->intents = (struct intents){0};
 }

@@ -12,6 +12,6 @@ struct intents {
 void intents_tick(struct node *n, struct replica *r);
 void intents_reply(struct node *n, const struct msg *m);
 uint64_t intents_deadline_us(const struct node *n, const struct replica *r);
-void intents_free_renames(struct intents *i); /* Leaves it empty and usable. */
+void intents_step_down(struct node *n, struct replica *r);
 
 #endif

@@ -590,8 +590,8 @@ uint64_t moves_deadline_us(const struct node *n, const struct replica *r)
     return replica_is_leader(r) ? MIN(at, n->now_us + 200000) : at;
 }
 
-void moves_release(struct moves *m)
+void moves_release(struct replica *r)
 {
-    mem_free(m->proposals);
-    mem_free(m->pulls);
+    mem_free(r->moves.proposals);
+    mem_free(r->moves.pulls);
 }

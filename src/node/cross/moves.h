@@ -36,6 +36,6 @@ void moves_applied(struct node *n, struct replica *r, const struct kv_command *c
 /* True if the logged time is stale. A KV_CLOCK is then in flight, and a client must retry its KV_TIME (P5, P18). */
 bool moves_renew_time(struct node *n, struct replica *r);
 uint64_t moves_deadline_us(const struct node *n, const struct replica *r);
-void moves_release(struct moves *m);
+void moves_release(struct replica *r);
 
 #endif

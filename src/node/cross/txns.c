@@ -358,12 +358,12 @@ static uint64_t work_due_us(const struct replica *r, const struct txn_job *j)
     return at;
 }
 
-uint64_t txns_deadline_us(const struct replica *r)
+uint64_t txns_deadline_us(const struct node *n, const struct replica *r)
 {
     uint64_t at = UINT64_MAX;
     for (unsigned i = 0; i < r->txns.n; i++)
         at = MIN(at, work_due_us(r, &r->txns.jobs[i]));
-    return at;
+    return MAX(at, n->now_us);
 }
 
 /* ---- snapshots ---- */
@@ -383,10 +383,10 @@ bool txns_are_drained(const struct replica *r)
 
 /* ---- the end ---- */
 
-void txns_release(struct txns *t)
+void txns_step_down(struct node *n, struct replica *r)
 {
-    drop_jobs(t, 0);
-    mem_free(t->jobs);
-    remote_leaders_release(&t->leaders);
-    *t = (struct txns){0};
+    drop_jobs(&r->txns, 0);
+    mem_free(r->txns.jobs);
+    remote_leaders_release(&r->txns.leaders);
+    r->txns = (struct txns){0};
 }

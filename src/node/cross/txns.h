@@ -20,7 +20,7 @@ struct txn_request { /* A client's KV_TXN. */
 
 void txns_tick(struct node *n, struct replica *r); /* Also called after each run of entries. */
 void txns_reply(struct node *n, const struct msg *m);
-uint64_t txns_deadline_us(const struct replica *r);
+uint64_t txns_deadline_us(const struct node *n, const struct replica *r);
 
 /* True for a new KV_TXN with a participant that has left an earlier step without a reply for seconds. It is refused
  * for now, because it would block its files in the other shards until its timeout, and again at each retry. */
@@ -36,6 +36,6 @@ bool txns_hold_reply(struct node *n, struct replica *r, const struct txn_request
 void txns_hold_commits(struct txns *t, uint64_t until_us);
 bool txns_are_drained(const struct replica *r); /* True if every commit has reached all its participants. */
 
-void txns_release(struct txns *t); /* No reply is held. Leaves it empty and usable. */
+void txns_step_down(struct node *n, struct replica *r);
 
 #endif

@@ -119,17 +119,17 @@ static void send_view(struct node *n, struct replica *r, uint64_t conn, uint64_t
     if (m.view.changed)
         m.view.view = *v;
     if (m.view.changed && delta)
-        m.view.changes = view_make_delta(&n->admin.views_sent, &m.view.view, have);
+        m.view.changes = view_make_delta(&r->admin.views_sent, &m.view.view, have);
     node_reply(n, conn, request_id, &m);
 }
 
 /* A poll of two hundred bytes asks for a view of a hundred thousand: as with reads, nobody gets more at once than is written at once. A poll
  * that waits for that has no deadline: the next turn, or the connection's room, brings its view. */
-static bool owed_later(struct node *n, uint64_t conn)
+static bool owed_later(struct node *n, struct replica *r, uint64_t conn)
 {
     if (!out_must_wait(&n->out, conn))
         return false;
-    n->admin.deferred |= !out_is_full(&n->out, conn);
+    r->admin.deferred |= !out_is_full(&n->out, conn);
     return true;
 }
 
@@ -139,7 +139,7 @@ static bool still_held(struct node *n, struct replica *r, struct held_poll *p)
     if (!due)
         return n->now_us < p->pending.deadline_us;
     pending_set_deadline(n, &p->pending, p->replies ? n->now_us + RESEND_US : UINT64_MAX);
-    return owed_later(n, p->pending.conn);
+    return owed_later(n, r, p->pending.conn);
 }
 
 /* A new view may decide what its node waits for, and may be lost: it comes again until the node asks for the next one. True: the poll stays for that. */
@@ -162,12 +162,12 @@ static bool try_poll(struct node *n, struct replica *r, struct pending *pending)
 
 static const struct pending_kind poll_kind = {sizeof(struct held_poll), try_poll};
 
-void admin_serve_deferred(struct node *n)
+void admin_serve_deferred(struct node *n, struct replica *r)
 {
-    if (!n->admin.deferred)
+    if (!r->admin.deferred)
         return;
-    n->admin.deferred = false;
-    pending_try_all(n, &n->admin.polls);
+    r->admin.deferred = false;
+    pending_try_all(n, &r->admin.polls);
 }
 
 static struct held_poll *poll_of_conn(const struct node *n, uint64_t conn)
@@ -182,12 +182,12 @@ static struct held_poll *poll_of_conn(const struct node *n, uint64_t conn)
  * old one already; if a view is owed, the newer one gets it. Polls that are owed a view come before a new one. */
 static void hold_poll(struct node *n, struct replica *r, uint64_t conn, const struct msg *m, struct held_poll *earlier)
 {
-    bool at_once = ctrl_view(r->ctrl)->version > m->poll.version && !n->admin.deferred && !owed_later(n, conn);
+    bool at_once = ctrl_view(r->ctrl)->version > m->poll.version && !r->admin.deferred && !owed_later(n, r, conn);
     if (earlier && !at_once && !m->poll.has_report)
         send_view(n, r, conn, earlier->pending.request_id, UINT64_MAX, false);
     if (earlier)
         pending_free(n, &earlier->pending);
-    struct held_poll *p = pending_add(n, r, &n->admin.polls, &poll_kind, conn, m->id);
+    struct held_poll *p = pending_add(n, r, &r->admin.polls, &poll_kind, conn, m->id);
     *p = (struct held_poll){p->pending, .version = m->poll.version, .delta = m->poll.delta, .node = m->poll.has_report};
     pending_set_deadline(n, &p->pending, n->now_us + MIN(m->poll.hold_us, HOLD_US_MAX));
     if (at_once && !answer_poll(n, r, p))
@@ -210,7 +210,7 @@ bool admin_poll(struct node *n, uint64_t conn, const struct msg *m)
         struct ctrl_report report = m->poll.report;
         report.view = m->poll.version;
         ctrl_plan_report(r->plan, &report, n->now_us);
-        n->admin.plan_next_us = n->now_us;
+        r->admin.plan_next_us = n->now_us;
     }
     if (m->poll.hold_us)
         hold_poll(n, r, conn, m, earlier);
@@ -267,7 +267,7 @@ static enum rgkv_err print(struct node *n, struct replica *r, const struct msg_c
 {
     const struct ctrl_view *v = ctrl_view(r->ctrl);
     if (q->what != CTRL_READ_SNAPSHOTS) /* Mounts send that one for each path into a snapshot. */
-        *ctrl_plan_snapshots(r->plan) = fs_snapshot_sync_summary(&n->admin.sync, ctrl_snapshots(r->ctrl));
+        *ctrl_plan_snapshots(r->plan) = fs_snapshot_sync_summary(&r->sync, ctrl_snapshots(r->ctrl));
     switch (q->what) {
     case CTRL_READ_CONFIG: return print_config(r, q->number, out);
     case CTRL_READ_SHARDS: ctrl_print_shards(v, out); break;
@@ -278,14 +278,14 @@ static enum rgkv_err print(struct node *n, struct replica *r, const struct msg_c
     case CTRL_READ_STATUS:
         ctrl_print_status(v, r->plan, n->now_us, out);
         if (v->format >= FORMAT_LOCKS) /* Until then all mounts lock locally, and an old node's own client looks like an old mount. */
-            local_lockers_print(&n->admin.local_lockers, out);
+            local_lockers_print(&n->local_lockers, out);
         break;
     case CTRL_READ_NODES: ctrl_print_nodes(v, r->plan, n->now_us, out); break;
     case CTRL_READ_METRICS: ctrl_print_metrics(v, r->plan, n->now_us, out); break;
     case CTRL_READ_LOSSES: ctrl_print_losses(v, r->plan, n->now_us, out); break;
     case CTRL_READ_MEMBERS: case CTRL_READ_LEADER: case CTRL_READ_GROUP_SHARDS: case CTRL_READ_GROUP_KEYS: case CTRL_READ_GROUP_BYTES:
         return print_group(n, r, q, out);
-    case CTRL_READ_SNAPSHOTS: fs_snapshot_sync_put_list(&n->admin.sync, ctrl_snapshots(r->ctrl), q->number, out); break;
+    case CTRL_READ_SNAPSHOTS: fs_snapshot_sync_put_list(&r->sync, ctrl_snapshots(r->ctrl), q->number, out); break;
     case CTRL_READ_SCHEDULE: fs_schedule_print(&ctrl_snapshots(r->ctrl)->schedule, out); break;
     case CTRL_READ_VERIFY: verify_print(ctrl_verification(r->ctrl), v, &ctrl_plan_verification(r->plan)->progress, out); break;
     case CTRL_READ_COUNT: return RGKV_INVALID;
@@ -319,21 +319,19 @@ void admin_serve_read(struct node *n, struct replica *r, uint64_t conn, const st
 
 /* ---- leading ---- */
 
-void admin_role_changed(struct node *n, struct replica *r)
+void admin_elected(struct node *n, struct replica *r)
 {
-    bool leads = replica_is_leader(r);
-    if (leads && !r->plan) {
-        r->plan = ctrl_plan_new(n->now_us);
-        ctrl_plan_time(r->plan, replica_time_us(n, r), n->now_us);
-        ctrl_plan_verification(r->plan)->record = ctrl_verification(r->ctrl);
-    }
-    if (leads)
-        return;
+    r->plan = ctrl_plan_new(n->now_us);
+    ctrl_plan_time(r->plan, replica_time_us(n, r), n->now_us);
+    ctrl_plan_verification(r->plan)->record = ctrl_verification(r->ctrl);
+    ctrl_plan_borrow_duplicates(r->plan, &n->identity.duplicates);
+}
+
+void admin_step_down(struct node *n, struct replica *r)
+{
     if (r->plan)
         ctrl_plan_free(r->plan);
     r->plan = NULL;
-    fs_snapshots_release(&n->admin.take);
-    fs_snapshot_sync_release(&n->admin.sync);
 }
 
 static void propose(struct node *n, struct replica *r, struct ctrl_command *c)
@@ -367,7 +365,7 @@ static void run_plan(struct node *n, struct replica *r)
     struct ctrl_command *commands = mem_alloc(PLAN_COMMANDS_MAX * sizeof(*commands));
     unsigned count = ctrl_plan_next(r->plan, r->ctrl, n->now_us, commands, PLAN_COMMANDS_MAX);
     for (unsigned i = 0; i < count; i++)
-        if (!fs_snapshots_delay(n, r, &commands[i]))
+        if (!fs_snapshots_delay(r, &commands[i]))
             propose(n, r, &commands[i]);
     mem_free(commands);
 }
@@ -397,17 +395,13 @@ void admin_probe_refused(struct node *n, const char *addr)
         plan_probe_refused(r->plan, addr, n->now_us);
 }
 
-void admin_polls_tick(struct node *n, struct replica *r)
+void admin_tick(struct node *n, struct replica *r)
 {
     if (!replica_leads(n, r))
-        pending_try_all(n, &n->admin.polls);
-}
-
-void admin_plan_tick(struct node *n, struct replica *r)
-{
-    if (!replica_leads(n, r) || !r->plan || n->now_us < n->admin.plan_next_us || n->stopping)
+        pending_try_all(n, &r->admin.polls);
+    if (!replica_leads(n, r) || !r->plan || n->now_us < r->admin.plan_next_us || n->stopping)
         return;
-    n->admin.plan_next_us = n->now_us + 10 * PLAN_GAP_US;
+    r->admin.plan_next_us = n->now_us + 10 * PLAN_GAP_US;
     if (!ctrl_initialised(r->ctrl)) {
         initialise(n, r);
         return;
@@ -418,22 +412,16 @@ void admin_plan_tick(struct node *n, struct replica *r)
 
 void admin_view_changed(struct node *n, struct replica *r)
 {
-    if (n->admin.polls_version != ctrl_view(r->ctrl)->version)
-        pending_try_all(n, &n->admin.polls);
-    n->admin.polls_version = ctrl_view(r->ctrl)->version;
+    if (r->admin.polls_version != ctrl_view(r->ctrl)->version)
+        pending_try_all(n, &r->admin.polls);
+    r->admin.polls_version = ctrl_view(r->ctrl)->version;
     members_wake(r);
-    n->admin.plan_next_us = MIN(n->admin.plan_next_us, n->now_us + PLAN_GAP_US);
+    r->admin.plan_next_us = MIN(r->admin.plan_next_us, n->now_us + PLAN_GAP_US);
 }
 
 uint64_t admin_deadline_us(const struct node *n, const struct replica *r)
 {
-    return replica_is_leader(r) ? n->admin.plan_next_us : UINT64_MAX;
+    return replica_is_leader(r) ? r->admin.plan_next_us : UINT64_MAX;
 }
 
-void admin_release(struct admin *a)
-{
-    view_history_release(&a->views_sent);
-    local_lockers_release(&a->local_lockers);
-    fs_snapshots_release(&a->take);
-    fs_snapshot_sync_release(&a->sync);
-}
+void admin_release(struct replica *r) { view_history_release(&r->admin.views_sent); }

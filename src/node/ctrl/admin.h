@@ -3,10 +3,7 @@
 #ifndef RGKV_NODE_ADMIN_H
 #define RGKV_NODE_ADMIN_H
 
-#include "node/ctrl/fs_snapshot_sync.h"
-#include "node/ctrl/fs_snapshots.h"
-#include "node/ctrl/local_lockers.h"
-#include "node/node.h"
+#include "node/core/pending.h"
 
 struct admin {
     struct view_history views_sent;
@@ -14,9 +11,6 @@ struct admin {
     uint64_t polls_version; /* The view with which all polls were last compared. */
     bool deferred;          /* Some polls are owed a view for which the last turn had no room. */
     uint64_t plan_next_us;
-    struct local_lockers local_lockers;
-    struct fs_snapshot_take take;
-    struct fs_snapshot_sync sync;
 };
 
 void admin_request(struct node *n, uint64_t conn, const struct msg *m);
@@ -27,15 +21,15 @@ void admin_redirect(struct node *n, struct replica *r, uint64_t conn, uint64_t r
 /* True: the caller queues it as a linearizable read. */
 bool admin_poll(struct node *n, uint64_t conn, const struct msg *m);
 void admin_serve_read(struct node *n, struct replica *r, uint64_t conn, const struct msg *request);
-void admin_serve_deferred(struct node *n);
+void admin_serve_deferred(struct node *n, struct replica *r);
 void admin_conn_drained(struct admin *a);
-void admin_role_changed(struct node *n, struct replica *r);
+void admin_elected(struct node *n, struct replica *r);
 void admin_view_changed(struct node *n, struct replica *r);
 void admin_probe_replied(struct node *n, uint64_t node); /* See ctrl/plan/plan_probe.h. */
 void admin_probe_refused(struct node *n, const char *addr);
-void admin_polls_tick(struct node *n, struct replica *r);
-void admin_plan_tick(struct node *n, struct replica *r);
+void admin_tick(struct node *n, struct replica *r);
 uint64_t admin_deadline_us(const struct node *n, const struct replica *r);
-void admin_release(struct admin *a);
+void admin_step_down(struct node *n, struct replica *r);
+void admin_release(struct replica *r);
 
 #endif

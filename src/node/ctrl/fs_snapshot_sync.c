@@ -49,7 +49,7 @@ static unsigned list_kept(const struct fs_snapshots *all, uint64_t ret_ids[stati
 
 static void send_round(struct node *n, struct replica *r)
 {
-    struct fs_snapshot_sync *s = &n->admin.sync;
+    struct fs_snapshot_sync *s = &r->sync;
     const struct ctrl_view *v = ctrl_view(r->ctrl);
     const struct fs_snapshots *all = ctrl_snapshots(r->ctrl);
     uint64_t kept[FS_SNAPSHOT_COUNT_MAX];
@@ -72,7 +72,7 @@ static void send_round(struct node *n, struct replica *r)
 
 void fs_snapshot_sync_tick(struct node *n, struct replica *r)
 {
-    struct fs_snapshot_sync *s = &n->admin.sync;
+    struct fs_snapshot_sync *s = &r->sync;
     const struct fs_snapshots *all = ctrl_snapshots(r->ctrl);
     uint64_t gone = all->last_id - all->n - (all->pending.id != 0);
     if (!r->plan || !all->last_id || (n->now_us < s->next_us && gone == s->gone))
@@ -85,9 +85,10 @@ void fs_snapshot_sync_tick(struct node *n, struct replica *r)
 
 void fs_snapshot_sync_reply(struct node *n, const struct msg *m)
 {
-    struct fs_snapshot_sync *s = &n->admin.sync;
+    struct replica *r = node_group(n, 0);
+    struct fs_snapshot_sync *s = r ? &r->sync : NULL;
     const struct msg_fs_snapshot_reply *a = &m->fs_snapshot_reply;
-    for (unsigned i = 0; i < s->n_groups && m->id && !a->err; i++) {
+    for (unsigned i = 0; s && i < s->n_groups && m->id && !a->err; i++) {
         struct sync_group *g = &s->groups[i];
         if (g->request_id != m->id)
             continue;
@@ -136,11 +137,11 @@ struct plan_snapshots fs_snapshot_sync_summary(const struct fs_snapshot_sync *s,
 
 uint64_t fs_snapshot_sync_deadline_us(const struct node *n, const struct replica *r)
 {
-    return r->plan && ctrl_snapshots(r->ctrl)->last_id ? n->admin.sync.next_us : UINT64_MAX;
+    return r->plan && ctrl_snapshots(r->ctrl)->last_id ? r->sync.next_us : UINT64_MAX;
 }
 
-void fs_snapshot_sync_release(struct fs_snapshot_sync *s)
+void fs_snapshot_sync_step_down(struct node *n, struct replica *r)
 {
-    free_groups(s);
-    *s = (struct fs_snapshot_sync){0};
+    free_groups(&r->sync);
+    r->sync = (struct fs_snapshot_sync){0};
 }

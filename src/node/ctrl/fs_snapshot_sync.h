@@ -19,6 +19,6 @@ struct plan_snapshots fs_snapshot_sync_summary(const struct fs_snapshot_sync *s,
 void fs_snapshot_sync_put_list(const struct fs_snapshot_sync *s, const struct fs_snapshots *all, uint64_t only_id,
                                struct buf *out);
 uint64_t fs_snapshot_sync_deadline_us(const struct node *n, const struct replica *r);
-void fs_snapshot_sync_release(struct fs_snapshot_sync *s); /* Leaves it empty and usable. */
+void fs_snapshot_sync_step_down(struct node *n, struct replica *r);
 
 #endif

@@ -51,8 +51,6 @@ struct take_waiter {
     uint64_t client, seq;
 };
 
-static struct fs_snapshot_take *take_of(struct node *n) { return &n->admin.take; }
-
 static uint64_t pause_us(const struct fs_snapshot_take *t)
 {
     return MIN((uint64_t)PAUSE_US_FIRST << 2 * MIN(t->failures, 4u), BARRIER_PAUSE_US_MAX);
@@ -67,9 +65,10 @@ static void propose(struct node *n, struct replica *r, struct ctrl_command *c)
 
 /* ---- requests to the groups ---- */
 
-static void send_step(struct node *n, const struct take_group *g, const char *addr, enum fs_snapshot_step step)
+static void send_step(struct node *n, const struct replica *r, const struct take_group *g, const char *addr,
+                      enum fs_snapshot_step step)
 {
-    const struct fs_snapshot_take *t = take_of(n);
+    const struct fs_snapshot_take *t = &r->take;
     struct msg m = {.kind = MSG_FS_SNAPSHOT, .id = g->request_id};
     m.fs_snapshot = (struct msg_fs_snapshot){
         .gid = g->gid, .incarnation = g->incarnation, .step = step, .id = t->id, .pause_us = pause_us(t)};
@@ -85,17 +84,17 @@ static enum fs_snapshot_step step_of(enum take_phase phase)
 
 static void send_if_due(struct node *n, struct replica *r, struct take_group *g)
 {
-    enum take_phase phase = take_of(n)->phase;
+    enum take_phase phase = r->take.phase;
     if (!g->request_id || n->now_us < g->call.deadline_us)
         return;
     if (phase != TAKE_PROBING) {
         g->call.deadline_us = n->now_us + RESEND_US;
-        send_step(n, g, g->leader_addr, step_of(phase));
+        send_step(n, r, g, g->leader_addr, step_of(phase));
         return;
     }
     const char *addr = remote_attempt_group(n, &g->call, ctrl_view_group(ctrl_view(r->ctrl), g->gid), RESEND_US);
     if (addr)
-        send_step(n, g, addr, FS_SNAPSHOT_PROBE);
+        send_step(n, r, g, addr, FS_SNAPSHOT_PROBE);
 }
 
 static bool is_asking(const struct fs_snapshot_take *t)
@@ -105,7 +104,7 @@ static bool is_asking(const struct fs_snapshot_take *t)
 
 static void begin_phase(struct node *n, struct replica *r, enum take_phase phase)
 {
-    struct fs_snapshot_take *t = take_of(n);
+    struct fs_snapshot_take *t = &r->take;
     t->phase = phase;
     t->phase_end_us = n->now_us + PHASE_US_MIN + 2 * pause_us(t);
     for (unsigned i = 0; i < t->n_groups; i++) {
@@ -125,7 +124,7 @@ static bool holds_shards(const struct ctrl_view *v, uint64_t gid)
 
 static void begin_probe(struct node *n, struct replica *r)
 {
-    struct fs_snapshot_take *t = take_of(n);
+    struct fs_snapshot_take *t = &r->take;
     const struct ctrl_view *v = ctrl_view(r->ctrl);
     mem_free(t->groups);
     t->groups = mem_zalloc(v->n_groups * sizeof(*t->groups));
@@ -145,7 +144,7 @@ static void begin_probe(struct node *n, struct replica *r)
 
 static void log_outcome(struct node *n, struct replica *r)
 {
-    struct fs_snapshot_take *t = take_of(n);
+    struct fs_snapshot_take *t = &r->take;
     t->phase = TAKE_LOGGING;
     t->phase_end_us = n->now_us + PROPOSE_AGAIN_US;
     propose(n, r, &t->outcome);
@@ -153,7 +152,7 @@ static void log_outcome(struct node *n, struct replica *r)
 
 static void end_snapshot(struct node *n, struct replica *r, enum rgkv_err err, const char *why)
 {
-    struct fs_snapshot_take *t = take_of(n);
+    struct fs_snapshot_take *t = &r->take;
     const struct fs_snapshot *s = &ctrl_snapshots(r->ctrl)->pending;
     t->outcome = (struct ctrl_command){.op = CTRL_SNAPSHOT_END, .snapshot = {.id = t->id, .err = err}};
     snprintf(t->outcome.snapshot.why, sizeof(t->outcome.snapshot.why), "%s", why);
@@ -173,10 +172,10 @@ static bool is_hopeless(const struct node *n, const struct fs_snapshot_take *t)
 /* The sentence is for the case that no time is left for another attempt. */
 static PRINTF(3, 4) void fail_attempt(struct node *n, struct replica *r, const char *format, ...)
 {
-    struct fs_snapshot_take *t = take_of(n);
+    struct fs_snapshot_take *t = &r->take;
     bool paused = t->phase != TAKE_PROBING;
     for (unsigned i = 0; paused && i < t->n_groups; i++)
-        send_step(n, &t->groups[i], t->groups[i].leader_addr, FS_SNAPSHOT_CANCEL);
+        send_step(n, r, &t->groups[i], t->groups[i].leader_addr, FS_SNAPSHOT_CANCEL);
     if (is_hopeless(n, t)) {
         char why[FS_SNAPSHOT_WHY_BYTES];
         va_list args;
@@ -219,7 +218,7 @@ static const struct take_group *silent_group(const struct fs_snapshot_take *t)
 /* All groups have replied. */
 static void end_phase(struct node *n, struct replica *r)
 {
-    struct fs_snapshot_take *t = take_of(n);
+    struct fs_snapshot_take *t = &r->take;
     const struct ctrl_view *v = ctrl_view(r->ctrl);
     uint32_t shard = missing_shard(t, v->nshards);
     t->all_replied_us = n->now_us;
@@ -251,7 +250,7 @@ static void take_refusal(struct node *n, struct replica *r, struct take_group *g
 {
     char why[FS_SNAPSHOT_WHY_BYTES];
     unsigned long long gid = g->gid;
-    if (take_of(n)->phase != TAKE_PROBING) {
+    if (r->take.phase != TAKE_PROBING) {
         fail_attempt(n, r, "group %llu changed its leader, or waited too long for a slower group: see .ctrl/status",
                      gid);
     } else if (a->err == RGKV_NO_SPACE) {
@@ -262,9 +261,9 @@ static void take_refusal(struct node *n, struct replica *r, struct take_group *g
     }
 }
 
-static void take_report(struct node *n, struct take_group *g, const struct msg_fs_snapshot_reply *a)
+static void take_report(struct node *n, struct replica *r, struct take_group *g, const struct msg_fs_snapshot_reply *a)
 {
-    enum take_phase phase = take_of(n)->phase;
+    enum take_phase phase = r->take.phase;
     g->request_id = 0;
     if (phase == TAKE_PROBING)
         memcpy(g->leader_addr, a->leader_addr, sizeof(g->leader_addr));
@@ -274,19 +273,19 @@ static void take_report(struct node *n, struct take_group *g, const struct msg_f
     if (a->shards.len)
         memcpy(g->shards, a->shards.data, MIN(a->shards.len, sizeof(g->shards)));
     if (MUTANT(barrier_early) && phase == TAKE_PAUSING)
-        send_step(n, g, g->leader_addr, FS_SNAPSHOT_CONFIRM);
+        send_step(n, r, g, g->leader_addr, FS_SNAPSHOT_CONFIRM);
 }
 
 void fs_snapshots_reply(struct node *n, const struct msg *m)
 {
-    struct take_group *g = group_by_request(take_of(n), m->id);
     struct replica *r = node_group(n, 0);
-    if (!g || !r)
+    struct take_group *g = r ? group_by_request(&r->take, m->id) : NULL;
+    if (!g)
         return;
     if (m->fs_snapshot_reply.err)
         take_refusal(n, r, g, &m->fs_snapshot_reply);
     else
-        take_report(n, g, &m->fs_snapshot_reply);
+        take_report(n, r, g, &m->fs_snapshot_reply);
     fs_snapshots_tick(n, r);
 }
 
@@ -321,7 +320,7 @@ bool fs_snapshots_intercept(struct node *n, struct replica *r, uint64_t conn, co
         reply_to_admin(n, conn, m->id, &result);
         return true;
     }
-    struct pending_list *list = &take_of(n)->waiter;
+    struct pending_list *list = &r->take.waiter;
     if (list->n)
         pending_free(n, list->first);
     struct take_waiter *w = pending_add(n, r, list, &waiter_kind, conn, m->id);
@@ -334,7 +333,7 @@ bool fs_snapshots_intercept(struct node *n, struct replica *r, uint64_t conn, co
 
 static void follow_schedule(struct node *n, struct replica *r)
 {
-    struct fs_snapshot_take *t = take_of(n);
+    struct fs_snapshot_take *t = &r->take;
     const struct fs_snapshots *all = ctrl_snapshots(r->ctrl);
     if (!all->schedule.n || n->now_us < t->schedule_next_us)
         return;
@@ -349,7 +348,7 @@ static void follow_schedule(struct node *n, struct replica *r)
 
 static void follow_pending(struct node *n, struct replica *r, uint64_t id)
 {
-    struct fs_snapshot_take *t = take_of(n);
+    struct fs_snapshot_take *t = &r->take;
     bool is_retry = id && t->phase == TAKE_LOGGING && t->outcome.op == CTRL_SNAPSHOT_RETRY;
     t->id = id;
     t->phase = TAKE_IDLE;
@@ -365,7 +364,7 @@ static void follow_pending(struct node *n, struct replica *r, uint64_t id)
 
 static void phase_timed_out(struct node *n, struct replica *r)
 {
-    struct fs_snapshot_take *t = take_of(n);
+    struct fs_snapshot_take *t = &r->take;
     const struct take_group *silent = silent_group(t);
     if (t->phase == TAKE_LOGGING)
         log_outcome(n, r);
@@ -378,7 +377,7 @@ static void phase_timed_out(struct node *n, struct replica *r)
 
 void fs_snapshots_tick(struct node *n, struct replica *r)
 {
-    struct fs_snapshot_take *t = take_of(n);
+    struct fs_snapshot_take *t = &r->take;
     if (!r->plan)
         return;
     if (ctrl_snapshots(r->ctrl)->pending.id != t->id)
@@ -395,7 +394,7 @@ void fs_snapshots_tick(struct node *n, struct replica *r)
 
 uint64_t fs_snapshots_deadline_us(const struct node *n, const struct replica *r)
 {
-    const struct fs_snapshot_take *t = &n->admin.take;
+    const struct fs_snapshot_take *t = &r->take;
     if (!r->plan)
         return UINT64_MAX;
     if (t->phase == TAKE_IDLE)
@@ -408,13 +407,13 @@ uint64_t fs_snapshots_deadline_us(const struct node *n, const struct replica *r)
 }
 
 /* A move that is under way either ends soon, or serves its shard while it copies. A first assignment must go on. */
-bool fs_snapshots_delay(const struct node *n, const struct replica *r, const struct ctrl_command *c)
+bool fs_snapshots_delay(const struct replica *r, const struct ctrl_command *c)
 {
-    return n->admin.take.delays_moves && c->op == CTRL_PREPARE && ctrl_view(r->ctrl)->shards[c->shard].holder;
+    return r->take.delays_moves && c->op == CTRL_PREPARE && ctrl_view(r->ctrl)->shards[c->shard].holder;
 }
 
-void fs_snapshots_release(struct fs_snapshot_take *t)
+void fs_snapshots_step_down(struct node *n, struct replica *r)
 {
-    mem_free(t->groups);
-    *t = (struct fs_snapshot_take){0};
+    mem_free(r->take.groups);
+    r->take = (struct fs_snapshot_take){0};
 }

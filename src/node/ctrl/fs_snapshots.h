@@ -28,8 +28,8 @@ bool fs_snapshots_intercept(struct node *n, struct replica *r, uint64_t conn, co
 void fs_snapshots_reply(struct node *n, const struct msg *m);
 void fs_snapshots_tick(struct node *n, struct replica *r); /* Also called after each run of entries. */
 /* True if the plan's command must not be proposed now, because it begins a move. */
-bool fs_snapshots_delay(const struct node *n, const struct replica *r, const struct ctrl_command *c);
+bool fs_snapshots_delay(const struct replica *r, const struct ctrl_command *c);
 uint64_t fs_snapshots_deadline_us(const struct node *n, const struct replica *r);
-void fs_snapshots_release(struct fs_snapshot_take *t); /* Leaves it empty and usable. */
+void fs_snapshots_step_down(struct node *n, struct replica *r);
 
 #endif

@@ -119,11 +119,11 @@ void handover_request(struct node *n, uint64_t conn, const struct msg *m)
     static const struct pending_kind kind = {sizeof(struct handover), advance};
     struct replica *r = node_group(n, 0);
     const struct ctrl_command *c = &m->admin_request.command;
-    if (!r || !replica_serves(n, r) || !r->plan || n->handovers.n == HANDOVERS_MAX) {
+    if (!r || !replica_serves(n, r) || !r->plan || r->handovers.n == HANDOVERS_MAX) {
         admin_reply(n, r, conn, m->id, &(struct ctrl_result){.err = RGKV_NOT_LEADER});
         return;
     }
-    struct handover *h = pending_add(n, r, &n->handovers, &kind, conn, m->id);
+    struct handover *h = pending_add(n, r, &r->handovers, &kind, conn, m->id);
     *h = (struct handover){h->pending, c->gid, c->member, n->now_us + WAIT_US};
     if (advance(n, r, &h->pending))
         pending_free(n, &h->pending);

@@ -260,11 +260,11 @@ void pipeline_committed(struct node *n, struct replica *r, const struct node_inp
     pipeline_commit(n, r);
 }
 
-void pipeline_release(struct pipeline *p)
+void pipeline_release(struct replica *r)
 {
-    for (unsigned i = 0; i < ARRAY_LEN(p->batches); i++) {
-        wal_batch_release(&p->batches[i].wal);
-        buf_release(&p->batches[i].frames);
-        mem_free(p->batches[i].held);
+    for (unsigned i = 0; i < ARRAY_LEN(r->pipeline.batches); i++) {
+        wal_batch_release(&r->pipeline.batches[i].wal);
+        buf_release(&r->pipeline.batches[i].frames);
+        mem_free(r->pipeline.batches[i].held);
     }
 }

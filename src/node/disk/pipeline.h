@@ -35,6 +35,6 @@ void pipeline_set_member_full(struct replica *r, uint64_t member, bool full);
  * member is about to lead. */
 enum rgkv_err pipeline_room(struct node *n, struct replica *r);
 bool pipeline_majority_is_full(const struct node *n, const struct replica *r); /* As far as the leader knows. */
-void pipeline_release(struct pipeline *p);
+void pipeline_release(struct replica *r);
 
 #endif

@@ -161,8 +161,8 @@ void prefetch_done(struct prefetch *p, uint64_t job)
         p->entry.job = 0;
 }
 
-void prefetch_release(struct prefetch *p)
+void prefetch_release(struct replica *r)
 {
     for (unsigned k = 0; k < PREFETCH_KINDS; k++)
-        buf_release(&p->lists[k].rows);
+        buf_release(&r->prefetch.lists[k].rows);
 }

@@ -34,6 +34,6 @@ enum rgkv_err prefetch_read(struct node *n, struct replica *r, prefetch_reader *
 void prefetch_start(struct node *n); /* Starts jobs for the miss lists, within the limits. */
 void prefetch_done(struct prefetch *p, uint64_t job);
 void prefetch_wake(struct prefetch_wait *wait, uint64_t job); /* Clears wait->job if the read waited for this job. */
-void prefetch_release(struct prefetch *p);
+void prefetch_release(struct replica *r);
 
 #endif

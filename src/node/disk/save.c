@@ -92,7 +92,7 @@ void save_due(struct node *n, struct replica *r)
         begin(n, r);
 }
 
-uint64_t save_deadline_us(const struct replica *r) { return r->save.retry_us ? r->save.retry_us : UINT64_MAX; }
+uint64_t save_deadline_us(const struct node *n, const struct replica *r) { return r->save.retry_us ? r->save.retry_us : UINT64_MAX; }
 
 void save_ended(struct node *n, struct replica *r, enum rgkv_err err)
 {

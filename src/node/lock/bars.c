@@ -184,17 +184,17 @@ void bars_reply(struct node *n, const struct msg *m)
     }
 }
 
-uint64_t bars_deadline_us(const struct bars *b)
+uint64_t bars_deadline_us(const struct node *n, const struct replica *r)
 {
     uint64_t at_us = UINT64_MAX;
-    for (unsigned i = 0; i < b->n; i++)
-        at_us = MIN(at_us, b->jobs[i]->deadline_us);
+    for (unsigned i = 0; i < r->bars.n; i++)
+        at_us = MIN(at_us, r->bars.jobs[i]->deadline_us);
     return at_us;
 }
 
-void bars_release(struct bars *b)
+void bars_step_down(struct node *n, struct replica *r)
 {
-    for (unsigned i = 0; i < b->n; i++)
-        mem_free(b->jobs[i]);
-    *b = (struct bars){0};
+    for (unsigned i = 0; i < r->bars.n; i++)
+        mem_free(r->bars.jobs[i]);
+    r->bars = (struct bars){0};
 }

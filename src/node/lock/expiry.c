@@ -77,4 +77,9 @@ static uint64_t step_deadline_us(const struct replica *r)
     return l->clock_read_us + (l->due_us - MIN(l->due_us, l->clock_us));
 }
 
-uint64_t expiry_deadline_us(const struct replica *r) { return MIN(step_deadline_us(r), silences_deadline_us(r)); }
+uint64_t expiry_deadline_us(const struct node *n, const struct replica *r)
+{
+    return MIN(step_deadline_us(r), silences_deadline_us(r));
+}
+
+void expiry_step_down(struct node *n, struct replica *r) { r->expiry = (struct expiry){0}; }

@@ -18,6 +18,7 @@ struct expiry { /* {0} at each change of role. */
 
 void expiry_tick(struct node *n, struct replica *r);         /* After leases_update(). */
 void expiry_reads_served(struct node *n, struct replica *r); /* After reads_serve(). */
-uint64_t expiry_deadline_us(const struct replica *r);
+uint64_t expiry_deadline_us(const struct node *n, const struct replica *r);
+void expiry_step_down(struct node *n, struct replica *r);
 
 #endif

@@ -53,8 +53,9 @@ static void drop_shard(struct leases *l, uint32_t shard)
     *of = (struct shard_leases){.stale = of->stale};
 }
 
-void leases_release(struct leases *l)
+void leases_step_down(struct node *n, struct replica *r)
 {
+    struct leases *l = &r->leases;
     for (uint32_t shard = 0; shard < l->nshards; shard++)
         drop_shard(l, shard);
     mem_free(l->shards);
@@ -88,9 +89,9 @@ static uint64_t read_clock_us(const struct node *n, struct leases *l)
     return l->clock_us;
 }
 
-uint64_t leases_deadline_us(const struct leases *l)
+uint64_t leases_deadline_us(const struct node *n, const struct replica *r)
 {
-    return l->n_leases ? l->clock_read_us + LEASE_STALL_US / 2 : UINT64_MAX;
+    return r->leases.n_leases ? r->leases.clock_read_us + LEASE_STALL_US / 2 : UINT64_MAX;
 }
 
 bool leases_is_expiring(const struct replica *r, const struct lock_session *s)

@@ -61,12 +61,12 @@ struct leases {
 
 const struct lease *leases_find(const struct leases *l, uint32_t shard, uint64_t token); /* Or NULL. */
 
-void leases_begin(struct node *n, struct replica *r);      /* After an election, when leases_release() has run. */
+void leases_begin(struct node *n, struct replica *r);      /* After an election, when leases_step_down() has run. */
 void leases_follow_all(struct node *n, struct replica *r); /* Sessions were opened without KV_LOCK. */
-void leases_release(struct leases *l);                     /* Leaves it empty and usable. */
+void leases_step_down(struct node *n, struct replica *r);
 void leases_applied(struct node *n, struct replica *r, const struct kv_command *c); /* After each command. */
 void leases_update(struct node *n, struct replica *r); /* After a run of commands, and at each tick. */
-uint64_t leases_deadline_us(const struct leases *l);   /* The next tick that the lease clock needs. */
+uint64_t leases_deadline_us(const struct node *n, const struct replica *r); /* The lease clock needs ticks. */
 
 /* Ends the silence of a live session, and keeps its reports. These must be valid. */
 void leases_confirm(struct node *n, struct replica *r, const struct lock_renewal *renewal);

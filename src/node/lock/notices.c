@@ -39,8 +39,9 @@ void notices_listen(struct notices *q, uint64_t client, uint64_t conn)
     q->listeners[at] = (struct listener){client, conn};
 }
 
-void notices_conn_closed(struct notices *q, uint64_t conn)
+void notices_conn_closed(struct replica *r, uint64_t conn)
 {
+    struct notices *q = &r->notices;
     unsigned kept = 0;
     for (unsigned i = 0; i < q->n_listeners; i++)
         if (q->listeners[i].conn != conn)
@@ -48,11 +49,11 @@ void notices_conn_closed(struct notices *q, uint64_t conn)
     q->n_listeners = kept;
 }
 
-void notices_release(struct notices *q)
+void notices_step_down(struct node *n, struct replica *r)
 {
-    mem_free(q->listeners);
-    mem_free(q->changes);
-    *q = (struct notices){0};
+    mem_free(r->notices.listeners);
+    mem_free(r->notices.changes);
+    r->notices = (struct notices){0};
 }
 
 /* ---- replies ---- */

@@ -15,8 +15,8 @@ struct notices {
 
 /* The client has sent a KV_LOCK or a renewal, so it understands notices. They go to this connection from now on. */
 void notices_listen(struct notices *q, uint64_t client, uint64_t conn);
-void notices_conn_closed(struct notices *q, uint64_t conn);
-void notices_release(struct notices *q); /* Leaves it empty and usable. */
+void notices_conn_closed(struct replica *r, uint64_t conn);
+void notices_step_down(struct node *n, struct replica *r);
 
 /* After each command. Returns the claim that it has updated, or inode number 0 if it is no KV_LOCK. */
 struct lock_change notices_applied(struct replica *r, const struct kv_command *c);

@@ -201,7 +201,7 @@ void install_try(struct node *n, struct replica *r)
         return;
     }
     transfer_free(r); /* they read the table that goes away */
-    reading_release(&r->reading);
+    reading_release(r);
     r->state = REPLICA_INSTALLING;
     in->installing = true;
     pending_drop(n, r); /* without an answer: their writes may be in the snapshot, and that they are refused would say that they never are */
@@ -251,7 +251,7 @@ void install_tick(struct node *n, struct replica *r)
         write_again(n, r);
 }
 
-uint64_t install_deadline_us(const struct replica *r)
+uint64_t install_deadline_us(const struct node *n, const struct replica *r)
 {
     return r->install.incoming && r->install.incoming->again_us ? r->install.incoming->again_us : UINT64_MAX;
 }

@@ -15,7 +15,7 @@ void install_written(struct node *n, struct replica *r, const struct node_input 
 void install_try(struct node *n, struct replica *r); /* Installs a complete snapshot, if no other disk job runs. */
 void install_done(struct node *n, struct replica *r, const struct node_input *i);
 void install_tick(struct node *n, struct replica *r);
-uint64_t install_deadline_us(const struct replica *r);
+uint64_t install_deadline_us(const struct node *n, const struct replica *r);
 void install_free(struct replica *r);
 
 #endif

@@ -247,7 +247,7 @@ static uint64_t deadline_us(const struct replica *r, const struct outgoing *o)
     return o->refused_us ? o->refused_us + REFUSED_US : resend_us(r, o);
 }
 
-uint64_t transfer_deadline_us(const struct replica *r)
+uint64_t transfer_deadline_us(const struct node *n, const struct replica *r)
 {
     uint64_t at = UINT64_MAX;
     for (const struct outgoing *o = r->outgoing; o; o = o->next)

@@ -18,7 +18,7 @@ bool transfer_reads(const struct replica *r);     /* True if a job reads the tab
 bool transfer_read_done(struct node *n, struct replica *r, uint64_t job); /* True if that ended a dropped transfer. */
 void transfer_ack(struct node *n, struct replica *r, const struct msg *m);
 void transfer_tick(struct node *n, struct replica *r);
-uint64_t transfer_deadline_us(const struct replica *r);
+uint64_t transfer_deadline_us(const struct node *n, const struct replica *r);
 void transfer_free(struct replica *r); /* No job may be reading the table. */
 
 #endif

@@ -177,7 +177,7 @@ void members_tick(struct node *n, struct replica *r)
 
 void members_wake(struct replica *r) { r->members.next_us = 0; }
 
-uint64_t members_deadline_us(const struct replica *r)
+uint64_t members_deadline_us(const struct node *n, const struct replica *r)
 {
     return replica_is_leader(r) ? r->members.next_us : UINT64_MAX;
 }

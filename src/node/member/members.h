@@ -13,7 +13,7 @@ struct members {
 
 void members_tick(struct node *n, struct replica *r);
 void members_wake(struct replica *r); /* The view or the role has changed, so the next tick checks the members. */
-uint64_t members_deadline_us(const struct replica *r);
+uint64_t members_deadline_us(const struct node *n, const struct replica *r);
 void members_report(const struct replica *r, struct ctrl_report_replica *to);
 
 #endif

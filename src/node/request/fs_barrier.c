@@ -248,19 +248,19 @@ void fs_barrier_request(struct node *n, uint64_t conn, const struct msg *m)
 
 bool fs_barrier_pauses(const struct fs_barrier *b) { return b->state == BARRIER_PAUSED && !MUTANT(barrier_nohold); }
 
-uint64_t fs_barrier_deadline_us(const struct fs_barrier *b)
+uint64_t fs_barrier_deadline_us(const struct node *n, const struct replica *r)
 {
-    return b->state == BARRIER_PAUSED ? b->resume_us : UINT64_MAX;
+    return r->fs_barrier.state == BARRIER_PAUSED ? r->fs_barrier.resume_us : UINT64_MAX;
 }
 
 void fs_barrier_tick(struct node *n, struct replica *r)
 {
-    if (n->now_us >= fs_barrier_deadline_us(&r->fs_barrier))
+    if (n->now_us >= fs_barrier_deadline_us(n, r))
         r->fs_barrier.state = BARRIER_FAILED;
 }
 
-void fs_barrier_release(struct fs_barrier *b)
+void fs_barrier_step_down(struct node *n, struct replica *r)
 {
-    buf_release(&b->shards);
-    *b = (struct fs_barrier){0};
+    buf_release(&r->fs_barrier.shards);
+    r->fs_barrier = (struct fs_barrier){0};
 }

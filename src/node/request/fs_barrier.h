@@ -34,7 +34,7 @@ bool fs_barrier_pauses(const struct fs_barrier *b);               /* True if no 
 void fs_barrier_check_drained(struct node *n, struct replica *r); /* Called after txns_tick. */
 void fs_barrier_reads_served(struct node *n, struct replica *r);
 void fs_barrier_tick(struct node *n, struct replica *r);
-uint64_t fs_barrier_deadline_us(const struct fs_barrier *b);
-void fs_barrier_release(struct fs_barrier *b); /* The leader steps down. Leaves it empty and usable. */
+uint64_t fs_barrier_deadline_us(const struct node *n, const struct replica *r);
+void fs_barrier_step_down(struct node *n, struct replica *r);
 
 #endif

@@ -163,21 +163,23 @@ void reading_stepped(struct node *n, struct replica *r, const struct node_input 
     reading_tick(n, r);
 }
 
-uint64_t reading_deadline_us(const struct reading *g)
+uint64_t reading_deadline_us(const struct node *n, const struct replica *r)
 {
+    const struct reading *g = &r->reading;
     if (g->phase == PHASE_IDLE)
         return UINT64_MAX;
     return wants_step(g) ? MIN(g->next_step_us, g->expires_us) : g->expires_us;
 }
 
-void reading_conn_closed(struct reading *g, uint64_t conn)
+void reading_conn_closed(struct replica *r, uint64_t conn)
 {
-    if (g->conn == conn)
-        g->conn = 0;
+    if (r->reading.conn == conn)
+        r->reading.conn = 0;
 }
 
-void reading_release(struct reading *g)
+void reading_release(struct replica *r)
 {
+    struct reading *g = &r->reading;
     if (g->stepping != g->digest)
         digest_free(g->stepping);
     digest_free(g->digest);

@@ -30,8 +30,8 @@ void reading_applied(struct node *n, struct replica *r, uint64_t id, uint64_t in
 static inline bool reading_holds_apply(const struct reading *g) { return g->phase == PHASE_AWAITS_SAVE; }
 void reading_tick(struct node *n, struct replica *r); /* Also after a run of entries, and after a save. */
 void reading_stepped(struct node *n, struct replica *r, const struct node_input *i);
-uint64_t reading_deadline_us(const struct reading *g);
-void reading_conn_closed(struct reading *g, uint64_t conn);
-void reading_release(struct reading *g); /* Before the table is closed, and with no NODE_DIGEST in flight. */
+uint64_t reading_deadline_us(const struct node *n, const struct replica *r);
+void reading_conn_closed(struct replica *r, uint64_t conn);
+void reading_release(struct replica *r); /* Before the table is closed, and with no NODE_DIGEST in flight. */
 
 #endif

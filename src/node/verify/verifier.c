@@ -6,7 +6,7 @@
 #define STALLED_US 10000000u /* An attempt is abandoned after so long without progress. A restart takes less. */
 #define ATTEMPTS_MAX 3u
 
-void verifier_reset(struct verifier *v) { *v = (struct verifier){0}; }
+void verifier_step_down(struct node *n, struct replica *r) { r->verifier = (struct verifier){0}; }
 
 static uint64_t wall_s(const struct node *n) { return node_wall_us(n) / 1000000u; }
 
@@ -18,7 +18,7 @@ static void propose(struct node *n, struct replica *r, const struct verify_comma
     if (replica_propose(n, r, ctrl_command_encode(&c), 0, 0))
         return; /* The next round tries again. */
     raft_status(r->raft, &s);
-    n->verifier.proposed_index = s.last_index;
+    r->verifier.proposed_index = s.last_index;
 }
 
 /* ---- one check ---- */
@@ -43,7 +43,7 @@ static bool is_awaited(const struct ctrl *c, const struct ctrl_member *m)
 
 static void begin_attempt(struct node *n, struct replica *r)
 {
-    struct verifier *v = &n->verifier;
+    struct verifier *v = &r->verifier;
     const struct verify_record *record = ctrl_verification(r->ctrl);
     const struct ctrl_view *view = ctrl_view(r->ctrl);
     const struct ctrl_group *g = ctrl_view_group(view, view->shards[record->next_shard].holder);
@@ -89,7 +89,7 @@ static const struct ctrl_member *checked_member(const struct verifier *v, const 
 /* Finished members are asked too, because one of them may be the leader that must log the entry again. */
 static void send_requests(struct node *n, const struct replica *r)
 {
-    const struct verifier *v = &n->verifier;
+    const struct verifier *v = &r->verifier;
     for (unsigned i = 0; i < v->readings.n; i++) {
         const struct ctrl_member *member = checked_member(v, r->ctrl, i);
         struct msg m = {.kind = MSG_VERIFY, .verify = {v->gid, v->incarnation, member->id, v->check}};
@@ -108,7 +108,7 @@ static unsigned count_awaited(const struct verifier *v, const struct ctrl *c, en
 
 static void conclude(struct node *n, struct replica *r)
 {
-    const struct verifier *v = &n->verifier;
+    const struct verifier *v = &r->verifier;
     struct verify_command step = {
         .action = VERIFY_CHECKED, .run = v->run, .gid = v->gid, .first = v->check.first, .count = v->check.count};
     verify_compare(&v->readings, &step);
@@ -118,7 +118,7 @@ static void conclude(struct node *n, struct replica *r)
 /* An interrupted reading is repeated only after the attempt has stalled, so that its cause has time to pass. */
 static void advance_check(struct node *n, struct replica *r)
 {
-    struct verifier *v = &n->verifier;
+    struct verifier *v = &r->verifier;
     if (!check_is_current(v, r->ctrl))
         begin_attempt(n, r);
     bool waits = count_awaited(v, r->ctrl, READING_ABSENT) || count_awaited(v, r->ctrl, READING_RUNS) ||
@@ -133,9 +133,9 @@ static void advance_check(struct node *n, struct replica *r)
 
 void verifier_reply(struct node *n, const struct msg_verify_reply *m)
 {
-    struct verifier *v = &n->verifier;
     struct replica *r = node_group(n, 0);
-    if (!r || !v->check.id || m->id != v->check.id)
+    struct verifier *v = r ? &r->verifier : NULL;
+    if (!v || !v->check.id || m->id != v->check.id)
         return;
     for (unsigned i = 0; i < v->readings.n; i++) {
         struct verify_reading *known = &v->readings.of[i];
@@ -161,7 +161,7 @@ static uint64_t check_bytes_done(const struct verifier *v, uint64_t check_bytes)
 
 static void measure(struct node *n, struct replica *r)
 {
-    struct verifier *v = &n->verifier;
+    struct verifier *v = &r->verifier;
     const struct ctrl_view *view = ctrl_view(r->ctrl);
     uint64_t done = verify_bytes(r->plan, view, 0, v->check.first, n->now_us) +
                     check_bytes_done(v, verify_bytes(r->plan, view, v->check.first, v->check.count, n->now_us));
@@ -226,7 +226,7 @@ static void schedule(struct node *n, struct replica *r)
 
 void verifier_tick(struct node *n, struct replica *r)
 {
-    struct verifier *v = &n->verifier;
+    struct verifier *v = &r->verifier;
     if (!r->plan || !replica_leads(n, r) || !replica_serves(n, r) || ctrl_view(r->ctrl)->format < FORMAT_SNAPSHOTS ||
         r->applied.index < v->proposed_index)
         return;

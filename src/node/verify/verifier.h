@@ -19,6 +19,6 @@ struct verifier {
 
 void verifier_tick(struct node *n, struct replica *r); /* For group 0; also after it has applied entries. */
 void verifier_reply(struct node *n, const struct msg_verify_reply *m);
-void verifier_reset(struct verifier *v); /* The controller's role has changed. */
+void verifier_step_down(struct node *n, struct replica *r);
 
 #endif

@@ -268,9 +268,9 @@ void watch_polls_serve(struct node *n, struct replica *r)
     }
 }
 
-uint64_t watch_polls_deadline_us(const struct watch_polls *w, uint64_t now_us)
+uint64_t watch_polls_deadline_us(const struct node *n, const struct replica *r)
 {
-    return w->n ? MAX(w->batch_end_us, now_us) : UINT64_MAX;
+    return r->watch_polls.n ? MAX(r->watch_polls.batch_end_us, n->now_us) : UINT64_MAX;
 }
 
 void watch_polls_prefetched(struct watch_polls *w, uint64_t job)
@@ -279,8 +279,8 @@ void watch_polls_prefetched(struct watch_polls *w, uint64_t job)
         prefetch_wake(&h->prefetch, job);
 }
 
-void watch_polls_release(struct watch_polls *w)
+void watch_polls_release(struct replica *r)
 {
-    mem_free(w->of_shard);
-    buf_release(&w->request_data);
+    mem_free(r->watch_polls.of_shard);
+    buf_release(&r->watch_polls.request_data);
 }

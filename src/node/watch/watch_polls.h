@@ -24,8 +24,8 @@ void watch_polls_hold(struct node *n, struct replica *r, uint64_t conn, uint64_t
                       const struct kv_request *q);
 /* Call it in each turn, after entries were applied. A replica that no longer leads refuses all its polls. */
 void watch_polls_serve(struct node *n, struct replica *r);
-uint64_t watch_polls_deadline_us(const struct watch_polls *w, uint64_t now_us);
+uint64_t watch_polls_deadline_us(const struct node *n, const struct replica *r);
 void watch_polls_prefetched(struct watch_polls *w, uint64_t job);
-void watch_polls_release(struct watch_polls *w); /* No poll is held. */
+void watch_polls_release(struct replica *r); /* No poll is held. */
 
 #endif
