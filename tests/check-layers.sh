@@ -26,11 +26,11 @@ src/kv/lock base rows kv/kv.h kv/fs kv/lock kv/expiry
 src/kv/watch base rows kv/kv.h kv/machine.h kv/fs kv/watch
 src/kv/fs base kv/txn/reserve.h kv/cache kv/watch rows kv/machine.h kv/snapshot kv/fs kv/expiry
 src/kv/snapshot base rows kv/kv.h kv/machine.h kv/fs kv/snapshot
-src/kv/txn base rows kv/kv.h kv/machine.h kv/cache kv/fs kv/lock kv/cross kv/expiry kv/watch kv/txn kv/lifetime.h
-src/kv/expiry base kv/lifetime.h kv/fs kv/lock kv/cross kv/txn kv/expiry
-src/kv/cross base kv/watch kv/cache rows kv/fs kv/lock kv/cross kv/txn kv/expiry
+src/kv/txn base rows kv/kv.h kv/machine.h kv/cache kv/fs kv/lock kv/cross kv/expiry kv/watch kv/txn kv/lifetime.h kv/guard.h
+src/kv/expiry base kv/lifetime.h kv/fs kv/lock kv/cross kv/guard.h kv/txn/modes.h kv/expiry
+src/kv/cross base kv/watch kv/cache rows kv/fs kv/lock kv/cross kv/guard.h kv/expiry
 src/kv/move base kv/watch kv/cache rows kv/lock kv/cross kv/snapshot kv/move kv/txn kv/expiry
-src/kv base kv/watch kv/cache rows kv kv/lock kv/cross kv/snapshot kv/move kv/txn kv/expiry
+src/kv base kv/fs/fs.h kv/watch kv/cache rows kv kv/lock kv/cross kv/snapshot kv/move kv/txn kv/expiry
 src/ctrl base rows/table.h kv/request.h ctrl ctrl/snapshot ctrl/verify
 src/ctrl/snapshot base ctrl ctrl/snapshot
 src/ctrl/verify base ctrl ctrl/plan ctrl/verify

@@ -134,14 +134,10 @@ static bool in_root(struct bytes key) { return key.len && !memchr(key.data, '/',
 
 static bool changes_root(const struct kv_request *q)
 {
-    bool creates = (q->op == KV_PUT || q->op == KV_APPEND) && !(q->flags & KV_MUST_EXIST);
-    bool two_names = q->op == KV_RENAME || q->op == KV_EXCHANGE;
-    bool one_name = creates || q->op == KV_DELETE || q->op == KV_MKDIR || q->op == KV_RMDIR || q->op == KV_SYMLINK;
+    bool creates = kv_op_does(q->op, KV_DOES_CREATE) || (kv_op_does(q->op, KV_DOES_WRITE) && !(q->flags & KV_MUST_EXIST));
+    bool one_name = creates || kv_op_does(q->op, KV_DOES_REMOVE), two_names = kv_op_renames(q->op);
     return ((one_name || two_names) && in_root(q->key)) || (two_names && in_root(q->key2));
 }
-
-/* The attributes of a file with a lost lock stay readable, so that `ls -l` works. Dropping an upload changes no file. */
-static bool needs_fence(enum kv_op op) { return op == KV_GET || (!kv_op_reads(op) && !kv_op_is_lock(op) && op != KV_UPLOAD_DROP); }
 
 static void refused_by_fence(struct call *c)
 {
@@ -157,7 +153,7 @@ static void ask(struct call *c, const struct kv_request *q, uint64_t ino, call_d
     if (!c->path)
         call_path(c, q->key);
     c->about = 0;
-    if (needs_fence(q->op) && locker_fence(c->m->locker, c->stamp, ino, &copy)) {
+    if (kv_op_info(q->op)->fence && locker_fence(c->m->locker, c->stamp, ino, &copy)) {
         c->done = done;
         later(c, 0, refused_by_fence);
         return;

@@ -60,18 +60,10 @@ static void key_of_number(uint64_t ino, struct key *ret_k)
     ret_k->len = (size_t)snprintf(ret_k->text, sizeof ret_k->text, "/%016llx", (unsigned long long)ino);
 }
 
-/* The format that lets this request carry KV_IF_INO. */
-static uint32_t format_for_number(const struct kv_request *q)
-{
-    if (q->op == KV_PUT || q->op == KV_HARD_LINK || q->op == KV_UPLOAD_OPEN || q->op == KV_UPLOAD_WRITE || q->op == KV_UPLOAD_DROP)
-        return FORMAT_INODES;
-    return q->op == KV_STAT || q->op == KV_APPEND ? FORMAT_DIR_PREFIXES : FORMAT_FIRST;
-}
-
 enum rgkv_err tree_address(const struct inode *n, uint32_t format, struct key *room, struct kv_request *q)
 {
     enum rgkv_err err = tree_key(n, room);
-    bool by_flag = n->ino && format >= format_for_number(q), stale = err == RGKV_STALE || (n->names && n->names->stale);
+    bool by_flag = n->ino && format >= (uint32_t)kv_op_info(q->op)->ino, stale = err == RGKV_STALE || (n->names && n->names->stale);
     /* Without the flag, a node finds the top-level directory of a link's source only by its path, once it has had two names. */
     bool prefers_number = n->last.indexed && q->op != KV_HARD_LINK;
     bool by_key = n->ino && format >= FORMAT_DIR_PREFIXES && (err == RGKV_STALE || (!by_flag && (stale || prefers_number)));
@@ -80,12 +72,12 @@ enum rgkv_err tree_address(const struct inode *n, uint32_t format, struct key *r
     else if (err || (stale && !by_flag))
         return err ? err : RGKV_STALE;
     q->key = key_bytes_of(room);
-    if (n->ino && (q->op == KV_PUT || q->op == KV_APPEND || q->op == KV_GET || q->op == KV_STAT))
+    if (n->ino && (kv_op_does(q->op, KV_DOES_WRITE) || q->op == KV_GET || q->op == KV_STAT))
         q->flags |= KV_MUST_EXIST;
     if (by_flag) {
         q->flags |= KV_IF_INO;
         q->ino = n->ino;
-    } else if (inode_reserved(n) && (q->op == KV_PUT || q->op == KV_APPEND)) {
+    } else if (inode_reserved(n) && kv_op_does(q->op, KV_DOES_WRITE)) {
         q->flags |= KV_AS_INO;
         q->new_ino = inode_reserved(n);
     }

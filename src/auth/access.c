@@ -312,11 +312,6 @@ struct bytes access_number_key(uint64_t ino, char room[static ACCESS_NUMBER_BYTE
     return bytes_of(room, (size_t)snprintf(room, ACCESS_NUMBER_BYTES, "/%016llx", (unsigned long long)ino));
 }
 
-static bool has_two_keys(const struct kv_request *q)
-{
-    return q->op == KV_RENAME || q->op == KV_EXCHANGE || q->op == KV_HARD_LINK || q->flags & KV_CLONE;
-}
-
 static bool txn_by_number(struct bytes data)
 {
     struct txn t;
@@ -333,14 +328,14 @@ bool access_by_number(const struct kv_request *q)
         return txn_by_number(q->data);
     if (q->op == KV_TIME)
         return false;
-    return is_number(q->key) || (has_two_keys(q) && is_number(q->key2)) || q->op == KV_NUMBERS ||
+    return is_number(q->key) || (kv_has_key2(q) && is_number(q->key2)) || q->op == KV_NUMBERS ||
            kv_op_is_watch(q->op) || (q->op == KV_LOCK && q->key.len) ||
            q->flags & (KV_AS_INO | KV_PARENT | KV_CLONE | KV_PATH_LOOKUP);
 }
 
 bool access_names_sessions(const struct kv_request *q)
 {
-    return (q->op == KV_CACHE_RENEW || (kv_op_is_lock(q->op) && q->op != KV_LOCK_LIST)) && !q->key.len;
+    return (kv_op_does(q->op, KV_DOES_RENEW) || (kv_op_is_lock(q->op) && !kv_op_reads(q->op))) && !q->key.len;
 }
 
 static bool names_list(const struct access_scope *s, const struct kv_request *q)
@@ -348,7 +343,7 @@ static bool names_list(const struct access_scope *s, const struct kv_request *q)
     char room[ACCESS_NUMBER_BYTES];
     struct bytes number = access_number_key(s->list, room);
     return list_guard_is_for_list(q) || bytes_starts(q->key, number) ||
-           (has_two_keys(q) && bytes_starts(q->key2, number)) || (q->flags & KV_IF_INO && q->ino == s->list) ||
+           (kv_has_key2(q) && bytes_starts(q->key2, number)) || (q->flags & KV_IF_INO && q->ino == s->list) ||
            (q->flags & KV_AS_INO && q->new_ino == s->list);
 }
 
@@ -393,63 +388,29 @@ static bool allows_kv(const struct access_line *l, const struct access_scope *s,
     /* A client settles a refused request with an empty change, so a read-only key may send that, too. */
     if (client_is_no_change(q))
         return own && within(l, q->key);
-    switch (q->op) {
-    case KV_TIME:
+    switch (kv_op_info(q->op)->sender) {
+    case KV_BY_ANYONE:
         return true;
-    case KV_LIST:
-    case KV_GET:
-    case KV_XATTR_GET:
-    case KV_XATTR_LIST:
-        return within(l, q->key);
-    case KV_STAT:
+    case KV_BY_READER:
         return q->flags & KV_PARENT ? below(l, s, q->key) : within(l, q->key);
-    case KV_PUT:
-        return writes && within(l, q->key) && (!(q->flags & KV_CLONE) || within(l, q->key2));
-    case KV_XATTR_SET: /* A lifetime removes the file. */
-        return writes && (lifetime_is_xattr(q->xattr_name) ? below(l, s, q->key) : within(l, q->key));
-    case KV_APPEND:
-    case KV_PATCH:
-    case KV_SETATTR:
-    case KV_XATTR_REMOVE:
-    case KV_UPLOAD_OPEN:
-    case KV_UPLOAD_WRITE:
-    case KV_UPLOAD_DROP:
-    case KV_NUMBERS:
-        return writes && within(l, q->key);
-    case KV_DELETE:
-    case KV_MKDIR:
-    case KV_RMDIR:
-    case KV_SYMLINK:
-        return writes && below(l, s, q->key);
-    case KV_RENAME:
-    case KV_EXCHANGE:
-    case KV_HARD_LINK:
-        return writes && below(l, s, q->key) && below(l, s, q->key2);
-    case KV_LOCK: /* Without a key it changes a claim that has passed this check. */
-        return own && (!q->key.len || within(l, q->key));
-    case KV_LOCK_CLOSE:
-        return own && closes_own_session(s, q);
-    case KV_LOCK_RENEW:
-    case KV_CACHE_RENEW:
-    case KV_OWNER_RENEW:
-        return own && !q->key.len;
-    case KV_LOCK_LIST: /* Only the directory's number can confine it. */
-        return own && (!l->path[0] || s->dir) && is_valid_listing(q);
-    case KV_WATCH: /* The same holds for events. */
-    case KV_WATCH_POLL:
-    case KV_WATCH_JOIN:
-        return own && (!l->path[0] || s->dir) && (!q->key.len || within(l, q->key));
-    case KV_LOCK_END:
+    case KV_BY_WRITER:
+        if (q->op == KV_XATTR_SET && lifetime_is_xattr(q->xattr_name)) /* A lifetime removes the file. */
+            return writes && below(l, s, q->key);
+        return writes && within(l, q->key) && (!kv_has_key2(q) || within(l, q->key2));
+    case KV_BY_PARENT:
+        return writes && below(l, s, q->key) && (!kv_has_key2(q) || below(l, s, q->key2));
+    case KV_BY_HOLDER: /* A KV_LOCK without a key changes a claim that has passed this check. */
+        if (q->op == KV_LOCK_CLOSE)
+            return own && closes_own_session(s, q);
+        return own && (!q->key.len || (q->op == KV_LOCK && within(l, q->key)));
+    case KV_BY_OBSERVER:
+        return own && (!l->path[0] || s->dir) &&
+               (q->op == KV_LOCK_LIST ? is_valid_listing(q) : !q->key.len || within(l, q->key));
+    case KV_BY_OPERATOR:
         return own && writes_everywhere(l);
-    case KV_RENAME_TARGET:
-    case KV_SETTLE:
-    case KV_RELEASE:
-    case KV_LOCK_EXPIRE:
-    case KV_LOCK_BARRED:
-    case KV_LOCK_BAR:
-    case KV_TXN:
-    case KV_TXN_STEP:
-    case KV_EXPIRE:
+    case KV_BY_LINES: /* No line is a transaction. */
+    case KV_BY_PEER:
+    case KV_BY_LEADER:
         return false;
     }
     return false;
@@ -468,26 +429,18 @@ uint32_t access_refused_line(const struct access_line *l, const struct access_sc
     return 0;
 }
 
-static bool allows_txn(const struct access_line *l, const struct access_scope *s, const struct kv_request *q)
-{
-    struct txn t;
-    return q->client == s->client && txn_parse(q->data, &t) && !access_refused_line(l, s, q);
-}
-
 static bool allows_request(const struct access_line *l, const struct access_scope *s, const struct kv_request *q)
 {
-    return q->op == KV_TXN ? allows_txn(l, s, q) : allows_kv(l, s, q);
+    struct txn t;
+    if (kv_op_info(q->op)->sender != KV_BY_LINES)
+        return allows_kv(l, s, q);
+    return q->client == s->client && txn_parse(q->data, &t) && !access_refused_line(l, s, q);
 }
 
 static bool allows_read(const struct access_line *l, enum ctrl_read what)
 {
     return !l->path[0] || what == CTRL_READ_NODES /* for df */ || what == CTRL_READ_STATE /* for health */ ||
            what == CTRL_READ_SNAPSHOTS;
-}
-
-static bool is_for_nodes(enum kv_op op)
-{
-    return op == KV_TXN_STEP || kv_op_between_shards(op) || kv_op_ends_lease(op) || op == KV_EXPIRE;
 }
 
 bool access_allows(const struct access_line *l, const struct access_scope *s, const struct msg *m)
@@ -504,7 +457,7 @@ bool access_allows(const struct access_line *l, const struct access_scope *s, co
     case MSG_CTRL_READ:
         return admin || allows_read(l, m->ctrl_read.what);
     case MSG_KV_REQUEST:
-        return admin ? !is_for_nodes(m->kv_request.request.op) : allows_request(l, s, &m->kv_request.request);
+        return admin ? !kv_op_is_step(m->kv_request.request.op) : allows_request(l, s, &m->kv_request.request);
     case MSG_ADMIN_REQUEST:
         return admin;
     case MSG_RAFT:
@@ -590,7 +543,7 @@ void access_narrow(const struct access_line *l, const struct access_scope *s, st
         (kv_op_is_watch(q->op) && !q->key.len))
         return;
     rebase(l, s->dir, &q->key, &room[0]);
-    if (has_two_keys(q))
+    if (kv_has_key2(q))
         rebase(l, s->dir, &q->key2, &room[1]);
 }
 

@@ -156,8 +156,6 @@ struct cost {
     bool by_number; /* The request can only change the file that was found, whatever happens to its name. */
 };
 
-static bool moves_files(enum kv_op op) { return op == KV_RENAME || op == KV_EXCHANGE || op == KV_HARD_LINK; }
-
 static bool stat_key(const struct quota_leader *w, const struct kv_request *r, struct bytes key, uint64_t fs_snapshot,
                      struct kv_attr *ret_a)
 {
@@ -189,8 +187,8 @@ static bool length_of(const struct quota *q, const struct kv_request *r, const s
 {
     if (r->flags & KV_CLONE)
         return clone_size(w, r, ret_bytes);
-    if (r->op == KV_PATCH || r->op == KV_UPLOAD_WRITE)
-        *ret_bytes = r->op == KV_PATCH ? ranges_end(r) : upload_size(q, r);
+    if (kv_op_info(r->op)->quota == KV_QUOTA_PATCH)
+        *ret_bytes = r->op == KV_UPLOAD_WRITE ? upload_size(q, r) : ranges_end(r);
     else
         *ret_bytes = r->flags & KV_UPLOADED ? r->upload.length : r->data.len;
     return true;
@@ -198,14 +196,14 @@ static bool length_of(const struct quota *q, const struct kv_request *r, const s
 
 static struct cost cost_at_most(const struct kv_request *r, uint64_t length)
 {
-    struct cost c = {.moves = moves_files(r->op)};
-    if (r->op == KV_PUT || r->op == KV_APPEND || r->op == KV_MKDIR || r->op == KV_SYMLINK || r->op == KV_HARD_LINK)
+    enum kv_quota rule = kv_op_info(r->op)->quota;
+    struct cost c = {.moves = kv_op_info(r->op)->keys == KV_KEYS_TWO};
+    if (rule == KV_QUOTA_ADDS || rule == KV_QUOTA_PUTS)
         c.most = length + QUOTA_NAME_BYTES;
-    else if (r->op == KV_PATCH || r->op == KV_UPLOAD_WRITE)
+    else if (rule == KV_QUOTA_PATCH)
         c.most = length;
     c.least = c.most;
-    c.frees = r->op == KV_PUT || r->op == KV_DELETE || r->op == KV_RMDIR || r->op == KV_RENAME ||
-              r->op == KV_EXCHANGE || (r->op == KV_PATCH && r->flags & KV_TRUNCATE);
+    c.frees = rule == KV_QUOTA_PUTS || rule == KV_QUOTA_FREES || (rule == KV_QUOTA_PATCH && r->flags & KV_TRUNCATE);
     return c;
 }
 

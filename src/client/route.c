@@ -316,7 +316,7 @@ bool group_may_ask(struct group *g, const struct request *r)
     if (!g->led && !g->probe)
         g->probe = r->id;
     /* A new leader holds the probe's reply until all clients have renewed their read leases, this one included. */
-    bool renews = r->kind == CLIENT_KV && op_is_renewal(r->kv.op);
+    bool renews = r->kind == CLIENT_KV && kv_op_does(r->kv.op, KV_DOES_RENEW);
     return g->led || g->probe == r->id || renews;
 }
 

@@ -54,7 +54,7 @@ static bool session_admit(struct client *c, struct session *s, struct request *r
 void session_enter(struct client *c, struct session *s, struct request *r)
 {
     r->session = s;
-    bool renews = r->kind == CLIENT_KV && op_is_renewal(r->kv.op);
+    bool renews = r->kind == CLIENT_KV && kv_op_does(r->kv.op, KV_DOES_RENEW);
     if ((s->queue && !renews) || !session_admit(c, s, r)) {
         request_move(c, r, REQUEST_QUEUED, &s->queue);
         request_wake_at(c, r, UINT64_MAX);

@@ -4,7 +4,7 @@
 
 static enum urgency urgency_of(enum kv_op op)
 {
-    if (op_is_renewal(op) || op == KV_LOCK || op == KV_LOCK_CLOSE)
+    if (kv_op_info(op)->urgent)
         return URGENCY_LEASE;
     return op == KV_TIME ? URGENCY_SUPPORT : URGENCY_NONE;
 }

@@ -9,8 +9,7 @@ const char *const traffic_kind_names[TRAFFIC_KINDS] = {[TRAFFIC_READ] = "read", 
 
 bool traffic_kind_of(uint64_t op, enum traffic_kind *ret_kind)
 {
-    if (op > UINT32_MAX || !kv_op_known((uint32_t)op) || op == KV_TIME || op == KV_LOCK_RENEW || op == KV_CACHE_RENEW ||
-        op == KV_TXN_STEP || op == KV_OWNER_RENEW || kv_op_is_watch((enum kv_op)op))
+    if (op >= KV_OP_END || !kv_op_info((enum kv_op)op)->load)
         return false;
     *ret_kind = kv_op_reads((enum kv_op)op) ? TRAFFIC_READ : TRAFFIC_WRITE;
     return true;

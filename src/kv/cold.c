@@ -5,9 +5,12 @@
 #include "base/mutant.h"
 #include "kv/cross/cross.h"
 #include "kv/expiry/lifetimes.h"
+#include "kv/guard.h"
 #include "kv/snapshot/read.h"
 #include "kv/txn/commit.h"
 #include "kv/watch/record.h"
+
+static void probe_request(struct kv *k, const struct kv_request *q);
 
 static bool may_replace_chunk(const struct kv_range *r, uint64_t size)
 {
@@ -55,7 +58,7 @@ static void probe_ranges(struct kv *k, const struct kv_request *q, uint64_t size
 }
 
 /* A patch counts the rows of the value's own generation in every chunk that any generation has. */
-static void probe_patch(struct kv *k, const struct kv_request *q, const struct meta *m)
+static void probe_chunks(struct kv *k, const struct kv_request *q, const struct meta *m)
 {
     uint32_t high = m->high;
     for (uint32_t i = 0; i < m->n_shared; i++) {
@@ -65,20 +68,13 @@ static void probe_patch(struct kv *k, const struct kv_request *q, const struct m
     probe_ranges(k, q, m->attr.size, m->generation, high);
 }
 
-static void probe_upload(struct kv *k, const struct kv_request *q)
-{
-    struct upload_row s;
-    if (row_get(k, row_upload(q->shard, q->upload.id)) && q->op == KV_UPLOAD_WRITE && upload_row_decode(buf_bytes(&k->row), &s))
-        probe_patch(k, q, &s.meta);
-}
-
 static void probe_second_key(struct op *o, struct meta *m)
 {
     const struct kv_request *q = o->q;
     struct bytes dentry = o->at2.key;
     uint8_t room[KEY_BYTES_MAX];
     redirect_shard(o, q->key2);
-    if (q->op == KV_RENAME || q->op == KV_EXCHANGE)
+    if (kv_op_renames(q->op))
         lock_probe_local_rename(o);
     if (!op_find(o, dentry, m) || !link_follow(o, room, &dentry, m))
         return;
@@ -111,25 +107,6 @@ static void probe_restore(const struct op *o, struct meta *source)
         row_get(o->k, row_shared(o->q->shard, source->shared[i].generation));
 }
 
-/* The check may note that the file has moved, which must not steer the rest of the probe. */
-static void probe_fence(const struct op *o)
-{
-    struct op copy = *o;
-    fencing_check(&copy);
-}
-
-static void probe_leader_step(struct kv *k, const struct kv_request *q)
-{
-    struct op o = {.k = k, .rows = &k->rows, .q = q};
-    struct lock_target target;
-    if (q->op == KV_LOCK_BAR && lock_target_parse(q->data, &target))
-        bar_read(k, q->shard, target.client);
-    if (q->op == KV_RENAME_TARGET && q->fence.len) {
-        op_lookup(&o);
-        fencing_check_names(&o);
-    }
-}
-
 static void probe_expiring_name(struct op *o, struct reader *names)
 {
     struct meta *m = &o->k->import_scratch;
@@ -137,89 +114,149 @@ static void probe_expiring_name(struct op *o, struct reader *names)
         return;
     link_attr(o, m);
     watch_probe(o, o->at.key);
-    txn_blocks_change(o);
+    guard_probe(o);
     redirect_shard(o, o->at.key);
     op_find(o, o->at.parent, m);
     probe_old_rows(o, &o->at);
 }
 
-static void probe_expire(struct kv *k, const struct kv_request *q)
+/* The rows that each change of a client reads before its own work. */
+static void probe_keys(struct op *o)
 {
-    struct op o = {.k = k, .rows = &k->rows, .q = q};
-    struct buf list = {0};
-    expire_list_names(&o, &list);
-    for (struct reader names = reader_of(buf_bytes(&list)); names.rest.len;)
-        probe_expiring_name(&o, &names);
-    buf_release(&list);
-}
-
-/* The probe leaves out the rows that node/disk/prefetch.c lists. */
-static void probe_request(struct kv *k, const struct kv_request *q)
-{
-    if (q->shard >= k->nshards || kv_serving(&k->shards[q->shard]))
-        return;
-    if (kv_op_between_shards(q->op) || kv_op_ends_lease(q->op)) {
-        probe_leader_step(k, q);
-        return;
-    }
-    if (q->op == KV_EXPIRE) {
-        probe_expire(k, q);
-        return;
-    }
+    const struct kv_request *q = o->q;
     if (!MUTANT(session_unprobed))
-        row_get(k, row_session(q->shard, q->client));
-    struct op o = {.k = k, .rows = &k->rows, .q = q};
-    struct meta *m = &k->import_scratch;
-    enum rgkv_err elsewhere = redirect_check(&o, q->key);
+        row_get(o->k, row_session(q->shard, q->client));
+    enum rgkv_err elsewhere = redirect_check(o, q->key);
     (void)elsewhere;
-    op_lookup(&o);
-    probe_old_rows(&o, &o.at);
-    probe_old_rows(&o, &o.at2);
-    watch_probe_request(&o);
-    numbers_prefetch(&o);
-    intent_locks_out(&o);
-    txn_blocks_change(&o);
-    probe_fence(&o);
-    if (q->op == KV_LOCK && q->key.len)
-        bar_read(k, q->shard, q->client);
+    op_lookup(o);
+    probe_old_rows(o, &o->at);
+    probe_old_rows(o, &o->at2);
+    watch_probe_request(o);
+    numbers_prefetch(o);
+    guard_probe(o);
     if (q->fs_snapshot)
-        probe_restore(&o, m);
-    else if (q->op == KV_RENAME || q->op == KV_EXCHANGE || q->op == KV_HARD_LINK || q->flags & KV_CLONE)
-        probe_second_key(&o, m);
-    if (q->op == KV_UPLOAD_WRITE || q->op == KV_UPLOAD_DROP || q->flags & KV_UPLOADED)
-        probe_upload(k, q);
-    if (!op_find_file(&o, m)) {
-        if (q->op == KV_LOCK)
-            lock_probe_removed(&o);
-        return;
-    }
-    if (q->flags & KV_IF_INO)
-        probe_old_rows(&o, &o.at);
-    if (q->op == KV_PATCH)
-        probe_patch(k, q, m);
-    else if (q->op == KV_XATTR_SET && op_is_about_lifetime(&o))
-        lifetime_request_check(&o, &m->attr);
-    else if ((q->op == KV_XATTR_SET || q->op == KV_XATTR_REMOVE) && m->attr.xattrs)
-        row_get(k, row_xattr(q->shard, m->attr.ino));
-    else if (q->op == KV_RMDIR && m->attr.type == KV_DIR)
-        op_dir_empty(&o, o.at.key, m);
-    else if (q->op == KV_LOCK)
-        location_top(&o, m);
-    else if (q->op == KV_HARD_LINK && !o.at2.err)
-        link_probe(&o, m);
+        probe_restore(o, &o->k->import_scratch);
+    else if (kv_has_key2(q))
+        probe_second_key(o, &o->k->import_scratch);
 }
 
-static void probe_txn(struct kv *k, const struct kv_request *q)
+/* ---- the probes of ops.h. They leave out the rows that node/disk/prefetch.c lists. ---- */
+
+/* Returns the request's file, or NULL. */
+static struct meta *probe_file(struct op *o)
+{
+    struct meta *m = &o->k->import_scratch;
+    if (!op_find_file(o, m))
+        return NULL;
+    if (o->q->flags & KV_IF_INO)
+        probe_old_rows(o, &o->at);
+    return m;
+}
+
+static void probe_upload(struct op *o)
+{
+    const struct kv_request *q = o->q;
+    struct upload_row s;
+    bool found = (q->op != KV_PUT || q->flags & KV_UPLOADED) && row_get(o->k, row_upload(q->shard, q->upload.id));
+    if (found && q->op == KV_UPLOAD_WRITE && upload_row_decode(buf_bytes(&o->k->row), &s))
+        probe_chunks(o->k, q, &s.meta);
+    probe_file(o);
+}
+
+static void probe_patch(struct op *o)
+{
+    const struct meta *m = probe_file(o);
+    if (m)
+        probe_chunks(o->k, o->q, m);
+}
+
+static void probe_rmdir(struct op *o)
+{
+    const struct meta *m = probe_file(o);
+    if (m && m->attr.type == KV_DIR)
+        op_dir_empty(o, o->at.key, m);
+}
+
+static void probe_xattr(struct op *o)
+{
+    const struct meta *m = probe_file(o);
+    if (m && o->q->op == KV_XATTR_SET && op_is_about_lifetime(o))
+        lifetime_request_check(o, &m->attr);
+    else if (m && m->attr.xattrs)
+        row_get(o->k, row_xattr(o->q->shard, m->attr.ino));
+}
+
+static void probe_link(struct op *o)
+{
+    const struct meta *m = probe_file(o);
+    if (m && !o->at2.err)
+        link_probe(o, m);
+}
+
+static void probe_lock(struct op *o)
+{
+    if (o->q->key.len)
+        bar_read(o->k, o->q->shard, o->q->client);
+    const struct meta *m = probe_file(o);
+    if (m)
+        location_top(o, m);
+    else
+        lock_probe_removed(o);
+}
+
+static void probe_txn(struct op *o)
 {
     struct kv_request txn;
     struct txn_line l;
-    if (q->shard >= k->nshards || kv_serving(&k->shards[q->shard]) || !txn_probe(k, q, &txn))
+    if (!txn_probe(o->k, o->q, &txn))
         return;
     for (struct txn t = txn_of(txn.data); txn_next(&t.lines, &l);) {
         struct kv_request line = txn_line_request(&txn, &l);
-        if (l.shard == q->shard)
-            probe_request(k, &line);
+        if (l.shard == o->q->shard)
+            probe_request(o->k, &line);
     }
+}
+
+static void probe_rename_target(struct op *o)
+{
+    if (!o->q->fence.len)
+        return;
+    op_lookup(o);
+    fencing_check_names(o);
+}
+
+static void probe_bar(struct op *o)
+{
+    struct lock_target target;
+    if (lock_target_parse(o->q->data, &target))
+        bar_read(o->k, o->q->shard, target.client);
+}
+
+static void probe_expire(struct op *o)
+{
+    struct buf list = {0};
+    expire_list_names(o, &list);
+    for (struct reader names = reader_of(buf_bytes(&list)); names.rest.len;)
+        probe_expiring_name(o, &names);
+    buf_release(&list);
+}
+
+static void no_probe(struct op *o) {}
+
+static void probe_request(struct kv *k, const struct kv_request *q)
+{
+    struct op o = {.k = k, .rows = &k->rows, .q = q};
+    if (q->shard >= k->nshards || kv_serving(&k->shards[q->shard]))
+        return;
+    if (!kv_op_is_step(q->op) && !kv_op_is_on(q->op, KV_ON_TXN))
+        probe_keys(&o);
+#define X(op, check, work, probe) case KV_##op: probe(&o); break;
+    switch (q->op) {
+        KV_CHANGE_FUNCTIONS(X) KV_STEP_FUNCTIONS(X)
+    default: /* A condition of a transaction. */
+        probe_file(&o);
+    }
+#undef X
 }
 
 /* Between these nothing waits for a disk. */
@@ -242,9 +279,7 @@ bool kv_is_cached(struct kv *k, const struct kv_command *c, unsigned attempts, s
 {
     enum rgkv_err before = k->rows.err;
     probe_begin(k, cold);
-    if (c->kind == KV_REQUEST && (c->request.op == KV_TXN || c->request.op == KV_TXN_STEP))
-        probe_txn(k, &c->request);
-    else if (c->kind == KV_REQUEST)
+    if (c->kind == KV_REQUEST)
         probe_request(k, &c->request);
     else if (c->kind == KV_CLOCK)
         gc_probe(k, c->time_us, attempts == 0);

@@ -3,83 +3,9 @@
 #ifndef RGKV_KV_REQUEST_H
 #define RGKV_KV_REQUEST_H
 
+#include "kv/ops.h"
 #include "rows/attr.h"
 #include "rows/key.h"
-
-enum kv_op {
-    KV_PUT = 1, /* `data` becomes the value. An existing file keeps its mode and owner. */
-    KV_APPEND,  /* Adds `data` at the end; creates the file. */
-    KV_PATCH,   /* Writes `ranges`, whose bytes follow each other in `data`. The file must exist. */
-    KV_DELETE,  /* Removes a file or symlink. */
-    KV_SETATTR, /* Changes the attributes in `set`. An empty key means the root (root.h). */
-    KV_MKDIR,
-    KV_RMDIR,
-    KV_SYMLINK, /* `data` is the target. */
-    /* Renames `key` to `key2` like rename(2); KV_CREATE_ONLY is RENAME_NOREPLACE. A file or symlink may go to another
-     * shard, and so may a directory that gets a top-level name (cross/). Such a request is PENDING until a retry finds
-     * its result. CONFLICT: the target is being renamed itself. */
-    KV_RENAME,
-    KV_EXCHANGE, /* RENAME_EXCHANGE, within a shard. */
-
-    /* A multipart upload (P27) is invisible until a KV_PUT with KV_UPLOADED commits it. `key` is any of the shard. */
-    KV_UPLOAD_OPEN,  /* The version in the reply is the id of the new upload. */
-    KV_UPLOAD_WRITE, /* Like KV_PATCH, for `upload.id`. STALE: it is not open, or belongs to another client. */
-    KV_UPLOAD_DROP,  /* Aborts `upload.id`, if it is open. */
-
-    KV_XATTR_SET,    /* `xattr_name` gets the value `data`. KV_CREATE_ONLY: EXISTS; KV_MUST_EXIST: NO_DATA. */
-    KV_XATTR_REMOVE, /* NO_DATA: the file has no attribute `xattr_name`. */
-
-    /* Steps of a cross-shard rename (P6). They belong to `intent`, not to a session; so does KV_RELEASE. */
-    KV_RENAME_TARGET, /* At the target: one range of the file in `target`. Without a range it aborts the rename. */
-    KV_SETTLE,        /* At the source: the rename has ended with `intent.outcome`. */
-
-    /* `key2` becomes another name of the file. EXISTS; NOT_PERMITTED: it is a directory; CROSS_SHARD: the names are in
-     * different top-level directories. */
-    KV_HARD_LINK,
-    KV_NUMBERS, /* Reserves `n_numbers` inode numbers; the reply has the first. `key` is any of the shard. */
-    /* At the shard of a top-level name: removes the redirect `intent.redirect`. At the shard that a redirect leads to:
-     * see kv_redirect_dangles. */
-    KV_RELEASE,
-
-    /* Locks (FORMAT_LOCKS). Their data is in lock/protocol.h. Only a KV_LOCK that opens a claim has a key. */
-    /* The reply has the claim's status. Opening: NOT_FOUND if the file is gone and nobody claims it; NO_LOCKS;
-     * STALE if the file is in the root and the update's epoch is barred. */
-    KV_LOCK,
-    /* Deletes the client's own session with its claims, if it exists. With token 0 it is MOVING while an earlier rename
-     * of the client from this shard to another is open. */
-    KV_LOCK_CLOSE,
-    KV_LOCK_END, /* An operator ends all sessions of a client in the shard; the token is 0. */
-    /* Steps of a leader, which belong to no client's session. Each may be repeated. */
-    KV_LOCK_EXPIRE, /* Ends a session. One in the root is lost from now on, but keeps its holdings until … */
-    KV_LOCK_BARRED, /* … all shards have barred its epoch. */
-    KV_LOCK_BAR,    /* At each shard: bars an epoch (lock/fence.h). */
-
-    /* A step of a leader, without a key: removes the file `ino` if its lifetime is over (lifetime.h). */
-    KV_EXPIRE,
-
-    /* Transactions (FORMAT_WATCHES). All their fields are in `data`. */
-    KV_TXN,      /* txn/txn.h. With lines in several shards it is PENDING until it is decided. */
-    KV_TXN_STEP, /* A step of two-phase commit (txn/steps.h). It comes from a leader, and belongs to no session. */
-
-    KV_WATCH, /* Makes the shard keep a history of its changes (watch/protocol.h; FORMAT_WATCHES). */
-
-    /* Reads are never logged. */
-    KV_STAT = 32,
-    /* Attributes, and the bytes [offset, offset + length) or a symlink's target. With KV_IF_VERSION it reads that
-     * version or is STALE; if the value has only grown since, the bytes may go beyond that version's end. */
-    KV_GET,
-    KV_LIST,        /* Children of `key` after `list_after`. An empty key lists this shard's part of the root. */
-    KV_TIME,        /* Only the shard's logged time: a client's first request (P5). */
-    KV_XATTR_GET,   /* The value of `xattr_name`, or NO_DATA. */
-    KV_XATTR_LIST,  /* The names in byte order, each with its NUL. */
-    KV_LOCK_RENEW,  /* Renews the client's lease with the group of `shard`. */
-    KV_LOCK_LIST,   /* For operators: the locks in the shards of that group. */
-    KV_CACHE_RENEW, /* Renews the client's read leases in that group (cache/read_lease.h; FORMAT_READ_LEASES). */
-    KV_OWNER_RENEW, /* Renews the client's owner sessions in that group (lifetime.h). */
-    KV_WATCH_POLL,  /* The next events of that history. It has no key. */
-    KV_WATCH_JOIN,  /* As KV_WATCH, for a shard that has a history. NO_DATA: it has none. */
-};
-enum { KV_WRITE_LAST = KV_WATCH, KV_READ_LAST = KV_WATCH_JOIN };
 
 enum kv_flag {
     KV_CREATE_ONLY = 1 << 0, /* EXISTS if the key exists. */
@@ -121,7 +47,6 @@ enum kv_flag {
     /* For watchers (watch/protocol.h; FORMAT_RECOVERY). */
     KV_UNCLOSED = 1 << 23, /* PUT, APPEND, PATCH: no close of the file comes with this write. */
     KV_CLOSED = 1 << 24,   /* SETATTR without `set`: a writer has closed the file, which does not change. */
-    KV_FLAGS_ALL = (1 << 25) - 1,
 };
 enum { KV_SET_MODE = 1, KV_SET_UID = 2, KV_SET_GID = 4, KV_SET_ATIME = 8, KV_SET_MTIME = 16, KV_SET_ALL = 31 };
 
@@ -208,26 +133,9 @@ struct kv_request {
     struct kv_target target;        /* RENAME_TARGET */
 };
 
-static inline bool kv_op_reads(enum kv_op op) { return op >= KV_STAT; }
-static inline bool kv_op_between_shards(enum kv_op op)
+static inline bool kv_has_key2(const struct kv_request *q)
 {
-    return op == KV_RENAME_TARGET || op == KV_SETTLE || op == KV_RELEASE;
-}
-static inline bool kv_op_ends_lease(enum kv_op op)
-{
-    return op == KV_LOCK_EXPIRE || op == KV_LOCK_BARRED || op == KV_LOCK_BAR;
-}
-static inline bool kv_op_is_lock(enum kv_op op)
-{
-    return (op >= KV_LOCK && op <= KV_LOCK_BAR) || op == KV_LOCK_RENEW || op == KV_LOCK_LIST || op == KV_OWNER_RENEW;
-}
-static inline bool kv_op_is_watch(enum kv_op op)
-{
-    return op == KV_WATCH || op == KV_WATCH_POLL || op == KV_WATCH_JOIN;
-}
-static inline bool kv_op_known(uint32_t op)
-{
-    return (op >= KV_PUT && op <= KV_WRITE_LAST) || (op >= KV_STAT && op <= KV_READ_LAST);
+    return kv_op_info(q->op)->keys == KV_KEYS_TWO || q->flags & KV_CLONE;
 }
 const char *kv_op_name(uint32_t op); /* "put". NULL for an operation that clients do not send. */
 

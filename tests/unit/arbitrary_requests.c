@@ -270,7 +270,7 @@ static enum kv_op any_op(struct arbitrary *a, uint32_t format)
 {
     static const enum kv_op frequent[] = {KV_PUT, KV_MKDIR, KV_HARD_LINK, KV_RENAME, KV_STAT, KV_TXN, KV_TXN, KV_TXN};
     for (;;) {
-        enum kv_op op = one_in(a, 2) ? ANY(a, frequent) : (enum kv_op)below(a, KV_READ_LAST + 1);
+        enum kv_op op = one_in(a, 2) ? ANY(a, frequent) : (enum kv_op)below(a, KV_OP_END);
         bool has_format = kv_request_format(&(struct kv_request){.op = op, .key = bytes_str("a")}) <= format;
         if (kv_op_known(op) && has_format && op != KV_SETTLE && (a->forges || !is_forged(op)))
             return op;
@@ -281,7 +281,7 @@ static uint32_t any_flags(struct arbitrary *a)
 {
     uint32_t flags = one_in(a, 8) ? 0 : KV_FOLLOWS_REDIRECTS | KV_NAME_REDIRECTED;
     while (one_in(a, 2))
-        flags |= (one_in(a, 4) ? KV_IF_INO : 1u << below(a, 32)) & KV_FLAGS_ALL;
+        flags |= one_in(a, 4) ? KV_IF_INO : 1u << below(a, 32);
     return flags;
 }
 

@@ -145,7 +145,7 @@ static inline enum rgkv_err on_target(struct rig *r, enum kv_op op, uint32_t sha
     lock_target_put(&data, &target);
     struct kv_request q = {.op = op, .shard = shard, .data = buf_bytes(&data)};
     enum rgkv_err err =
-        kv_op_ends_lease(op) ? between(r, q) : send_as(r, op == KV_LOCK_CLOSE ? target.client : r->client, q);
+        kv_op_is_step(op) ? between(r, q) : send_as(r, op == KV_LOCK_CLOSE ? target.client : r->client, q);
     buf_release(&data);
     return err;
 }

@@ -58,7 +58,9 @@ static bool allows(const struct access_line *l, enum kv_op op, const char *key, 
 static void each_operation_is_allowed_where_the_table_says(void **state)
 {
     struct access_line reads = line_of("web read projects/web"), writes = line_of("web write /projects/web/\n");
-    unsigned seen = 0;
+    unsigned seen = 0, known = 0;
+    for (unsigned op = 0; op < KV_OP_END; op++)
+        known += kv_op_known(op);
     for (unsigned i = 0; i < ARRAY_LEN(rows); i++)
         for (unsigned w = 0; w < WHERE_COUNT; w++) {
             char allowed = rows[i].allowed[w];
@@ -70,8 +72,7 @@ static void each_operation_is_allowed_where_the_table_says(void **state)
                 assert_int_equal(allows(&writes, rows[i].op, "projects/web/b", names[w], CLIENT), allowed != '.');
             seen++;
         }
-    assert_int_equal(seen, ((KV_WRITE_LAST - KV_PUT + 1) + (KV_READ_LAST - KV_STAT + 1)) *
-                               WHERE_COUNT); /* no operation is missing */
+    assert_int_equal(seen, known * WHERE_COUNT); /* no operation is missing */
 }
 
 static bool passes(const char *line, const struct access_scope *s, struct kv_request q)

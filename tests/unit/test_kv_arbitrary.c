@@ -28,7 +28,7 @@ struct world {
 };
 
 static unsigned seed;
-static uint64_t succeeded[KV_READ_LAST + 1], failures_after_check;
+static uint64_t succeeded[KV_OP_END], failures_after_check;
 
 static bool one_in(struct world *w, uint64_t n) { return prng_between(&w->requests.prng, 1, n) == 1; }
 
@@ -292,8 +292,8 @@ static int teardown(void **state)
 static void every_change_succeeds_at_times_and_no_line_fails_after_its_check(void **state)
 {
     run_seeds(FORMAT_NEWEST, FORMAT_NEWEST, false);
-    for (unsigned op = KV_PUT; op <= KV_WRITE_LAST && !getenv("SEED"); op++)
-        if (!succeeded[op])
+    for (unsigned op = KV_PUT; op < KV_OP_END && !getenv("SEED"); op++)
+        if (kv_op_known(op) && !kv_op_reads(op) && !succeeded[op])
             fail_msg("operation %u has never succeeded", op);
 }
 

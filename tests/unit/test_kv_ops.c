@@ -422,7 +422,7 @@ static void malformed_requests_are_refused_without_state(void **state)
     struct kv_request q = ask(KV_PUT, "a");
     q.seq = q.client = 1;
     assert_int_equal(kv_request_check(&q, 1), RGKV_OK);
-    q.flags = KV_FLAGS_ALL + 1;
+    q.flags = 1u << 31;
     assert_int_equal(kv_request_check(&q, 1), RGKV_INVALID);
     q.flags = 0;
     q.seq = 0;
@@ -437,7 +437,7 @@ static void malformed_requests_are_refused_without_state(void **state)
     q.mode = 010000;
     assert_int_equal(kv_request_check(&q, 1), RGKV_INVALID);
     q.mode = 0;
-    q.op = KV_WRITE_LAST + 1;
+    q.op = KV_OP_END;
     assert_int_equal(kv_request_check(&q, 1), RGKV_INVALID);
     q.op = KV_PUT;
     q.data = (struct bytes){(const uint8_t *)"x", DATA_BYTES_MAX + 1};

@@ -118,7 +118,12 @@ static struct kv_range *random_ranges(struct prng *p, struct arena *a, unsigned 
 
 static enum kv_op random_op(struct prng *p, bool logged)
 {
-    return logged || random_bool(p) ? prng_between(p, KV_PUT, KV_WRITE_LAST) : prng_between(p, KV_STAT, KV_READ_LAST);
+    bool reads = !logged && random_bool(p);
+    for (;;) {
+        enum kv_op op = (enum kv_op)prng_between(p, KV_PUT, KV_OP_END - 1);
+        if (kv_op_known(op) && kv_op_reads(op) == reads)
+            return op;
+    }
 }
 
 /* Fills the fields that the operation and its flags use. */

@@ -17,10 +17,7 @@ static bool is_suspended_by(const struct cache_ticket *t, uint64_t key)
 
 /* ---- the start of a request ---- */
 
-static bool changes_files(enum kv_op op)
-{
-    return (op >= KV_PUT && op <= KV_EXCHANGE) || op == KV_XATTR_SET || op == KV_XATTR_REMOVE || op == KV_HARD_LINK;
-}
+static bool changes_files(enum kv_op op) { return kv_op_is_on(op, KV_ON_FILE) && !kv_op_reads(op); }
 
 static void suspend(struct cache *k, struct cache_ticket *t, uint64_t key)
 {
@@ -50,7 +47,7 @@ void cache_begin(struct cache *k, const struct kv_request *q, struct cache_ticke
         suspend(k, ret_t, first.parent);
         suspend(k, ret_t, first.ino);
     }
-    if (q->op == KV_RENAME || q->op == KV_EXCHANGE || q->op == KV_HARD_LINK || q->flags & KV_CLONE) {
+    if (kv_has_key2(q)) {
         struct resolved second = cache_resolve_key(k, q->key2);
         suspend(k, ret_t, q->flags & KV_CLONE ? 0 : second.parent);
         suspend(k, ret_t, second.ino);

@@ -37,11 +37,11 @@ void redirect_arrive(struct op *o, struct bytes name, uint64_t number);   /* In 
 void redirect_name_removed(struct op *o,
                            struct bytes dentry); /* After a name is removed: begins to release its redirect. */
 void redirect_sent(struct op *o);                /* After ELSEWHERE: begins to release a dangling redirect. */
-void redirect_release(struct kv *k, const struct kv_request *q); /* KV_RELEASE */
+enum rgkv_err redirect_release(struct kv *k, const struct kv_request *q, struct kv_reply *r); /* KV_RELEASE */
 
 /* ---- source.c, target.c ---- */
 enum rgkv_err intent_rename(struct op *o); /* Any KV_RENAME. PENDING: it goes to another shard, and has begun. */
-void intent_settle(struct kv *k, const struct kv_request *settle);                          /* KV_SETTLE */
-enum rgkv_err rename_target(struct kv *k, const struct kv_request *q, struct kv_result *r); /* KV_RENAME_TARGET */
+enum rgkv_err intent_settle(struct kv *k, const struct kv_request *settle, struct kv_reply *r); /* KV_SETTLE */
+enum rgkv_err rename_target(struct kv *k, const struct kv_request *q, struct kv_reply *r);      /* KV_RENAME_TARGET */
 
 #endif

@@ -136,8 +136,6 @@ void intents_find(struct kv *k, uint32_t shard, struct scan *s)
 
 /* ---- locks ---- */
 
-static bool changes_path(enum kv_op op) { return op == KV_RENAME || op == KV_EXCHANGE || op == KV_HARD_LINK; }
-
 /* Its key is a dentry key: a rename above does not change it. Before FORMAT_DIR_PREFIXES it does. */
 static bool locks_out(const struct kv_intent *i, const struct op *o)
 {
@@ -146,37 +144,28 @@ static bool locks_out(const struct kv_intent *i, const struct op *o)
         return false;
     if (bytes_eq(i->key, key))
         return true;
-    if (!changes_path(o->q->op) && !(o->q->flags & KV_CLONE))
+    if (!kv_has_key2(o->q))
         return false;
     return bytes_eq(i->key, key2) || (o->k->format < FORMAT_DIR_PREFIXES && (key_below(i->key, key) || key_below(i->key, key2)));
 }
 
-static bool beside_files(enum kv_op op) { return op == KV_UPLOAD_OPEN || op == KV_UPLOAD_WRITE || op == KV_UPLOAD_DROP || op == KV_NUMBERS || kv_op_between_shards(op); }
-
-/* Whatever it asks for: its outcome is recorded once. */
-bool intent_is(const struct kv *k, const struct kv_request *q)
-{
-    for (unsigned n = 0; n < k->n_intents && !kv_op_between_shards(q->op); n++) {
-        const struct kv_intent *i = &k->intents[n].head;
-        if (i->shard == q->shard && i->client == q->client && i->seq == q->seq && !i->releases)
-            return true;
-    }
-    return false;
-}
-
-bool intent_precedes(const struct kv *k, const struct kv_request *q)
+static bool has_open(const struct kv *k, const struct kv_request *q, uint64_t seq_from, uint64_t n_seqs)
 {
     for (unsigned n = 0; n < k->n_intents; n++) {
         const struct kv_intent *i = &k->intents[n].head;
-        if (i->shard == q->shard && i->client == q->client && i->seq < q->seq && !i->releases)
+        if (i->shard == q->shard && i->client == q->client && i->seq - seq_from < n_seqs && !i->releases)
             return true;
     }
     return false;
 }
 
+/* Whatever it asks for: its outcome is recorded once. */
+bool intent_is(const struct kv *k, const struct kv_request *q) { return has_open(k, q, q->seq, 1); }
+bool intent_precedes(const struct kv *k, const struct kv_request *q) { return has_open(k, q, 0, q->seq); }
+
 bool intent_locks_out(struct op *o)
 {
-    if (beside_files(o->q->op) || MUTANT(intent_unlocked))
+    if (MUTANT(intent_unlocked))
         return false;
     for (unsigned n = 0; n < o->k->n_intents; n++)
         if (o->k->intents[n].head.shard == o->q->shard && locks_out(&o->k->intents[n].head, o))

@@ -139,17 +139,16 @@ void redirect_arrive(struct op *o, struct bytes name, uint64_t number)
 
 static void announce(struct kv *k, uint32_t shard, struct bytes name)
 {
-    struct shard *s = &k->shards[shard];
     const struct kv_request q = {.shard = shard, .key2 = name, .flags = KV_CREATE_ONLY | KV_FOLLOWS_REDIRECTS};
-    struct op o = {.k = k, .rows = &k->rows, .shard = s, .q = &q, .at = {.key = name}, .revision = s->revision + 1};
+    struct op o = op_begin(k, &q);
+    o.at.key = name;
     struct redirect p;
     struct meta m;
     if (!redirect_read(&o, name, &p) || p.shard != shard || !op_find(&o, name, &m) || m.attr.type != KV_DIR ||
         intent_locks(k, shard, name) || intent_is_about(k, shard, name))
         return;
     intent_begin(&o, kv_key_shard(name, k->nshards));
-    s->revision = o.revision;
-    kv_shard_changed(k, shard);
+    op_advance(&o);
 }
 
 void redirects_announce(struct kv *k, uint32_t shard)
@@ -208,8 +207,7 @@ bool kv_redirect_dangles(const struct kv *k, const struct kv_request *q)
 static void release_older(struct op *o)
 {
     intent_release(o, key_top(o->q->key), 0);
-    o->shard->revision = o->revision;
-    kv_shard_changed(o->k, o->q->shard);
+    op_advance(o);
 }
 
 void redirect_sent(struct op *o)
@@ -235,18 +233,17 @@ static void redirect_delete(struct op *o)
     if (!shard_is_watched(o->k, o->q->shard))
         return;
     watch_note_crossing(o, WATCH_MOVED_OUT, &(struct kv_attr){.type = KV_DIR}, NULL);
-    o->shard->revision = o->revision;
-    kv_shard_changed(o->k, o->q->shard);
+    op_advance(o);
 }
 
-void redirect_release(struct kv *k, const struct kv_request *q)
+enum rgkv_err redirect_release(struct kv *k, const struct kv_request *q, struct kv_reply *r)
 {
-    struct shard *s = &k->shards[q->shard];
-    struct op o = {.k = k, .rows = &k->rows, .shard = s, .q = q, .revision = s->revision + 1};
+    struct op o = op_begin(k, q);
     struct redirect p;
     bool found = redirect_read(&o, key_top(q->key), &p);
     if (!found && kv_redirect_dangles(k, q))
         release_older(&o);
     else if (found && p.shard != q->shard && (is_released(&p, q) || MUTANT(pointer_any)))
         redirect_delete(&o);
+    return RGKV_OK;
 }

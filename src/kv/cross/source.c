@@ -19,7 +19,7 @@
  * A redirect that must be removed after a rename is an intent too, without a lock or a client. */
 #include "kv/cross/cross.h"
 #include "kv/expiry/lifetimes.h"
-#include "kv/txn/reserve.h"
+#include "kv/guard.h"
 #include "kv/watch/record.h"
 
 #define INTENTS_PER_SHARD_MAX 64u
@@ -97,9 +97,7 @@ static void source_goes(struct op *o, const struct kv_intent *i, struct meta *m)
 static enum rgkv_err rename_anew(struct op *o)
 {
     path_lookup(o, o->q->key2, &o->k->rooms[1], &o->at2);
-    if (intent_locks_out(o) || txn_blocks_change(o))
-        return RGKV_CONFLICT;
-    enum rgkv_err err = fencing_check_names(o);
+    enum rgkv_err err = guard_change(o, CHANGE_OWN);
     if (!err)
         err = intent_rename(o);
     if (!err)
@@ -116,19 +114,19 @@ static enum rgkv_err settled(struct op *o, const struct kv_intent *i, enum rgkv_
     dentry_find_parent(o, &o->at, &o->k->rooms[0]);
     if (err)
         return rename_anew(o);
-    if (op_find(o, i->key, &m)) /* The lock has kept it there. */
+    o->guarded = true; /* The rename has passed when it began, and its lock has kept the file there. */
+    if (op_find(o, i->key, &m))
         source_goes(o, i, &m);
     return RGKV_OK;
 }
 
 /* A KV_SETTLE whose intent is not open is a repeated one. */
-void intent_settle(struct kv *k, const struct kv_request *settle)
+enum rgkv_err intent_settle(struct kv *k, const struct kv_request *settle, struct kv_reply *r)
 {
     struct intent *found = intent_find(k, settle->shard, settle->intent.number);
     if (!found)
-        return;
+        return RGKV_OK;
     struct intent i = intent_take(k, found);
-    struct shard *s = &k->shards[settle->shard];
     const struct kv_intent *h = &i.head;
     struct kv_request rename = {.op = KV_RENAME,
                                 .client = h->client,
@@ -141,19 +139,19 @@ void intent_settle(struct kv *k, const struct kv_request *settle)
                                 .flags = h->flags,
                                 .now_ns = h->now_ns,
                                 .key2_hint = settle->key2_hint};
-    struct op o = {
-        .k = k, .rows = &k->rows, .shard = s, .q = &rename, .at = {.key = h->key}, .revision = s->revision + 1};
+    struct op o = op_begin(k, &rename);
+    o.at.key = h->key;
     enum rgkv_err err = settle->intent.outcome < RGKV_ERR_COUNT ? (enum rgkv_err)settle->intent.outcome : RGKV_DAMAGED;
     bool has_client = !h->releases && h->seq;
     if (has_client)
         err = settled(&o, h, err);
     else if (!h->releases && !err) /* The announcement has made a missing redirect. */
         redirect_arrive(&o, h->key2, h->number);
-    s->revision = o.revision;
-    kv_shard_changed(k, settle->shard);
+    op_advance(&o);
     if (has_client && err != RGKV_PENDING)
         dedup_record_late(k, &rename, err);
     buf_release(&i.keys);
+    return RGKV_OK;
 }
 
 /* ---- the requests that the leader sends ---- */

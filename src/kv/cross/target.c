@@ -13,7 +13,7 @@
 #include "base/mutant.h"
 #include "kv/cross/cross.h"
 #include "kv/expiry/lifetimes.h"
-#include "kv/txn/reserve.h"
+#include "kv/guard.h"
 #include "kv/watch/record.h"
 
 struct incoming {
@@ -203,24 +203,22 @@ static enum rgkv_err finish(struct incoming *l, enum rgkv_err err)
 }
 
 /* Told by `more`: it is not over, and this many bytes are here. */
-static enum rgkv_err reply_progress(struct incoming *l, struct kv_result *r)
+static enum rgkv_err reply_progress(struct incoming *l, struct kv_reply *r)
 {
-    r->reply.more = true;
-    r->reply.attr = (struct kv_attr){.type = KV_FILE, .version = l->op.revision, .size = l->file.attr.size};
-    r->reply.has_attr = true;
+    r->more = true;
+    r->attr = (struct kv_attr){.type = KV_FILE, .version = l->op.revision, .size = l->file.attr.size};
+    r->has_attr = true;
     return RGKV_OK;
 }
 
-static enum rgkv_err take_piece(struct incoming *l, struct kv_result *r)
+/* `err` is that of guard_change. */
+static enum rgkv_err take_piece(struct incoming *l, enum rgkv_err err, struct kv_reply *r)
 {
     const struct kv_request *q = l->op.q;
     struct meta old;
     bool found;
-    enum rgkv_err err = redirect_check(&l->op, q->key);
-    r->reply.attr = l->op.attr; /* says where */
-    r->reply.has_attr = err == RGKV_ELSEWHERE;
-    if (!err && !MUTANT(target_unfenced))
-        err = fencing_check_names(&l->op);
+    r->attr = l->op.attr; /* says where */
+    r->has_attr = err == RGKV_ELSEWHERE;
     if (!err)
         err = may_replace(&l->op, &old, &found);
     incoming_find(l);
@@ -249,26 +247,22 @@ static enum rgkv_err take_abort(struct incoming *l)
     return finish(l, why && why < RGKV_ERR_COUNT ? (enum rgkv_err)why : RGKV_CONFLICT);
 }
 
-enum rgkv_err rename_target(struct kv *k, const struct kv_request *q, struct kv_result *r)
+enum rgkv_err rename_target(struct kv *k, const struct kv_request *q, struct kv_reply *r)
 {
-    struct shard *s = &k->shards[q->shard];
-    struct incoming l = {.op = {.k = k, .rows = &k->rows, .shard = s, .q = q, .revision = s->revision + 1},
-                        .source = (uint32_t)q->intent.source, .number = q->intent.number};
+    struct incoming l = {.op = op_begin(k, q), .source = (uint32_t)q->intent.source, .number = q->intent.number};
     enum rgkv_err err;
     if (l.number < floor_of(&l))
         return RGKV_STALE;
     if (outcome_find(&l, &err) && !MUTANT(land_twice))
         return err;
-    if (q->n_ranges && q->target.type != KV_DIR && intent_locks_file(&l.op, q->target.ino))
-        return RGKV_MOVING; /* the file comes back before its rename away from here is settled, which would take its rows along */
     if (keeps_versions(&l.op) && !MUTANT(versions_restart))
         l.op.revision = MAX(l.op.revision, q->target.version + 1);
     op_lookup(&l.op);
-    if (q->n_ranges && txn_blocks_change(&l.op))
-        return RGKV_MOVING;
+    err = q->n_ranges ? guard_change(&l.op, CHANGE_ARRIVAL) : RGKV_OK;
+    if (err == RGKV_MOVING)
+        return err;
     floor_raise(&l);
-    err = q->n_ranges ? take_piece(&l, r) : take_abort(&l);
-    s->revision = l.op.revision;
-    kv_shard_changed(k, q->shard);
+    err = q->n_ranges ? take_piece(&l, err, r) : take_abort(&l);
+    op_advance(&l.op);
     return err;
 }

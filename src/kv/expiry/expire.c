@@ -2,7 +2,7 @@
  * of date, so the lifetime is checked here. Before FORMAT_RECOVERY an entry removes only the first name. */
 #include "kv/cross/cross.h"
 #include "kv/expiry/lifetimes.h"
-#include "kv/txn/reserve.h"
+#include "kv/guard.h"
 
 static void name_put(struct buf *names, struct bytes dentry)
 {
@@ -39,7 +39,7 @@ static bool names_are_free(struct op *o, struct reader names)
 {
     struct meta name;
     do {
-        if (!expire_next_name(o, &names, &name) || intent_locks_out(o) || txn_blocks_change(o))
+        if (!expire_next_name(o, &names, &name) || guard_change(o, CHANGE_OWN))
             return false;
     } while (names.rest.len);
     return true;
@@ -57,15 +57,14 @@ static bool name_remove(struct op *o, struct reader *names)
     if (o->attr.type) /* The file has other names, and losing one must not renew it. */
         lifetime_store(o->k, o->q->shard, o->q->ino, life);
     redirect_name_removed(o, o->at.key);
-    o->shard->revision = o->revision;
-    kv_shard_changed(o->k, o->q->shard);
+    op_advance(o);
     return true;
 }
 
-enum rgkv_err expire_apply(struct kv *k, const struct kv_request *q)
+enum rgkv_err expire_apply(struct kv *k, const struct kv_request *q, struct kv_reply *r)
 {
     const struct kv_request removal = {.op = KV_DELETE, .shard = q->shard, .ino = q->ino, .now_ns = q->now_ns};
-    struct op o = {.k = k, .rows = &k->rows, .shard = &k->shards[q->shard], .q = &removal};
+    struct op o = op_begin(k, &removal);
     struct buf list = {0};
     if (!lifetime_is_over(k, q->shard, q->ino))
         return RGKV_STALE;

@@ -57,7 +57,7 @@ void lifetime_carry_take(struct op *o, uint64_t ino);
 
 /* ---- expire.c ---- */
 /* KV_EXPIRE. STALE: the file is gone, or its lifetime is not over. BUSY: the leader will try again. */
-enum rgkv_err expire_apply(struct kv *k, const struct kv_request *q);
+enum rgkv_err expire_apply(struct kv *k, const struct kv_request *q, struct kv_reply *r);
 void expire_list_names(struct op *o, struct buf *names); /* Those that this KV_EXPIRE would remove. `names` is empty. */
 /* Takes the next name of that list: sets o->at, and reads its row. False: the row is missing. */
 bool expire_next_name(struct op *o, struct reader *names, struct meta *ret_name);

@@ -54,12 +54,11 @@ enum rgkv_err confine_check(struct op *o)
     if (!q->within)
         return RGKV_OK;
     struct bytes dir = dentry_of_ino(o, q->within, room);
-    bool two_names = q->op == KV_RENAME || q->op == KV_EXCHANGE;
     if (!dir.len)
         return q->op == KV_TIME ? RGKV_OK : RGKV_NOT_FOUND;
     if (q->flags & KV_PARENT && bytes_eq(o->at.key, dir))
         return RGKV_NOT_FOUND;
-    if ((two_names || q->op == KV_RMDIR) && (bytes_eq(o->at.key, dir) || bytes_eq(o->at2.key, dir)))
+    if ((kv_op_renames(q->op) || q->op == KV_RMDIR) && (bytes_eq(o->at.key, dir) || bytes_eq(o->at2.key, dir)))
         return RGKV_NOT_PERMITTED;
     return RGKV_OK;
 }

@@ -29,6 +29,7 @@ struct op {
     struct shard *shard;
     const struct kv_request *q;
     enum op_phase phase;
+    bool guarded;           /* It has passed guard_change (kv/guard.h), so it may store and remove meta rows. */
     struct dentry at, at2;  /* Of key and key2. */
     uint64_t revision;      /* The shard's next revision, if the request changes anything. */
     struct kv_attr attr;    /* For the reply; type 0 if there are none. */
@@ -87,6 +88,8 @@ void numbers_forget_grants(struct op *o, uint64_t dir); /* For a directory that 
 void numbers_prefetch(struct op *o);
 
 /* ---- meta.c: meta rows and conditions ---- */
+struct op op_begin(struct kv *k, const struct kv_request *q); /* For a change. */
+void op_advance(struct op *o);                                /* The shard gets o->revision. */
 bool op_find(struct op *o, struct bytes dentry, struct meta *ret_m);
 void op_store(struct op *o, struct bytes dentry, const struct meta *m);
 void op_remove(struct op *o, struct bytes dentry);
@@ -166,7 +169,7 @@ void clone_share_own_rows(struct meta *m); /* Its own generation becomes its new
 enum rgkv_err op_xattr(struct op *o); /* Set, remove. */
 /* Checks a KV_XATTR_SET of the file `m`, whose attributes will have grown by `pending_bytes` before. */
 enum rgkv_err xattr_check_after(struct op *o, const struct meta *m, size_t pending_bytes);
-enum rgkv_err read_xattr(struct op *o, struct buf *out);
+enum rgkv_err read_xattr(struct op *o, struct buf *out, struct kv_reply *r);
 enum rgkv_err xattrs_reply(const struct kv_request *q, struct bytes all, struct buf *out); /* From an xattr row. */
 void xattrs_drop(struct op *o, struct meta *m);                                            /* Must follow op_remove. */
 

@@ -110,7 +110,7 @@ void op_lookup(struct op *o)
     const struct kv_request *q = o->q;
     path_lookup(o, q->key, &o->k->rooms[0], &o->at);
     confine_dentry(o, &o->at);
-    if (q->op == KV_RENAME || q->op == KV_EXCHANGE || q->op == KV_HARD_LINK || q->flags & KV_CLONE) {
+    if (kv_has_key2(q)) {
         struct kv_shard_hint moved = o->moved;
         path_lookup(o, q->key2, &o->k->rooms[1], &o->at2);
         confine_dentry(o, &o->at2);

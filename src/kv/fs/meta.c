@@ -2,6 +2,18 @@
 #include "kv/expiry/lifetimes.h"
 #include "kv/fs/fs.h"
 
+struct op op_begin(struct kv *k, const struct kv_request *q)
+{
+    struct shard *s = &k->shards[q->shard];
+    return (struct op){.k = k, .rows = &k->rows, .shard = s, .q = q, .revision = s->revision + 1};
+}
+
+void op_advance(struct op *o)
+{
+    o->shard->revision = o->revision;
+    kv_shard_changed(o->k, o->q->shard);
+}
+
 struct value op_value(struct op *o, struct meta *m) { return (struct value){o->k, o->q->shard, o->revision, m}; }
 
 bool op_by_number(const struct op *o) { return o->k->format >= FORMAT_INODES && kv_by_number(o->q); }
@@ -20,6 +32,7 @@ bool op_find(struct op *o, struct bytes dentry, struct meta *ret_m)
 
 void op_store(struct op *o, struct bytes dentry, const struct meta *m)
 {
+    ASSERT(o->guarded);
     if (shard_has_snapshots(o->k, o->q->shard))
         old_row_save(o->k, o->q->shard, dentry, o->revision, m->attr.version);
     meta_encode(m, row_put(o->k, row_meta(o->q->shard, dentry), meta_size(m)));
@@ -30,6 +43,7 @@ void op_store(struct op *o, struct bytes dentry, const struct meta *m)
 
 void op_remove(struct op *o, struct bytes dentry)
 {
+    ASSERT(o->guarded);
     if (shard_has_snapshots(o->k, o->q->shard))
         old_row_save(o->k, o->q->shard, dentry, o->revision, 0);
     row_delete(o->k, row_meta(o->q->shard, dentry));

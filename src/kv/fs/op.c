@@ -164,7 +164,7 @@ static enum rgkv_err op_write(struct op *o)
     return RGKV_OK;
 }
 
-static enum rgkv_err op_setattr(struct op *o)
+static enum rgkv_err op_setattr_file(struct op *o)
 {
     struct meta m;
     bool found = op_find_file(o, &m);
@@ -203,6 +203,13 @@ static enum rgkv_err op_setattr_root(struct op *o)
     if (!err)
         watch_note(o, WATCH_ATTR, BYTES_EMPTY, &(struct kv_attr){.type = KV_DIR});
     return err;
+}
+
+static enum rgkv_err op_setattr(struct op *o)
+{
+    if (o->q->flags & KV_CLOSED)
+        return op_closed(o);
+    return o->q->key.len ? op_setattr_file(o) : op_setattr_root(o);
 }
 
 /* ---- names come and go ---- */
@@ -280,67 +287,12 @@ static enum rgkv_err op_rmdir(struct op *o)
     return RGKV_OK;
 }
 
+static enum rgkv_err done_above(struct op *o) { return RGKV_INVALID; }
+
 enum rgkv_err op_execute(struct op *o)
 {
-    switch (o->q->op) {
-    case KV_PUT:
-    case KV_APPEND:
-    case KV_PATCH:
-        return op_write(o);
-    case KV_DELETE:
-        return op_delete(o);
-    case KV_SETATTR:
-        if (o->q->flags & KV_CLOSED)
-            return op_closed(o);
-        return o->q->key.len ? op_setattr(o) : op_setattr_root(o);
-    case KV_MKDIR:
-        return op_mkdir(o);
-    case KV_RMDIR:
-        return op_rmdir(o);
-    case KV_SYMLINK:
-        return op_symlink(o);
-    case KV_RENAME:
-        return op_rename(o);
-    case KV_EXCHANGE:
-        return op_exchange(o);
-    case KV_HARD_LINK:
-        return op_link(o);
-    case KV_NUMBERS:
-        return op_numbers(o);
-    case KV_UPLOAD_OPEN:
-    case KV_UPLOAD_WRITE:
-    case KV_UPLOAD_DROP:
-        return op_upload(o);
-    case KV_XATTR_SET:
-    case KV_XATTR_REMOVE:
-        return op_xattr(o);
-    case KV_WATCH:
-        return op_watch(o);
-    case KV_WATCH_POLL:
-    case KV_WATCH_JOIN:
-    case KV_RENAME_TARGET:
-    case KV_SETTLE:
-    case KV_RELEASE:
-    case KV_STAT:
-    case KV_GET:
-    case KV_LIST:
-    case KV_TIME:
-    case KV_XATTR_GET:
-    case KV_XATTR_LIST:
-    case KV_LOCK:
-    case KV_LOCK_CLOSE:
-    case KV_LOCK_END:
-    case KV_LOCK_EXPIRE:
-    case KV_LOCK_BARRED:
-    case KV_LOCK_BAR:
-    case KV_TXN:
-    case KV_TXN_STEP:
-    case KV_EXPIRE:
-    case KV_OWNER_RENEW:
-    case KV_LOCK_RENEW:
-    case KV_LOCK_LIST:
-    case KV_CACHE_RENEW:
-        break;
-    }
-    return RGKV_INVALID;
+#define X(op, check, work, probe) [KV_##op] = work,
+    static enum rgkv_err (*const works[KV_OP_END])(struct op *) = {KV_CHANGE_FUNCTIONS(X)};
+#undef X
+    return works[o->q->op](o);
 }

@@ -222,9 +222,13 @@ static enum rgkv_err read_get(struct op *o, struct buf *out, struct kv_reply *r)
     return err ? err : read_value(o, &m, out, r);
 }
 
-static enum rgkv_err read_stat(struct op *o, struct kv_reply *r)
+static enum rgkv_err read_stat(struct op *o, struct buf *out, struct kv_reply *r)
 {
     struct meta m;
+    if (!o->q->key.len) {
+        root_read(o->k, out);
+        return RGKV_OK;
+    }
     if (o->q->flags & KV_PARENT)
         o->at.key = o->at.parent;
     if (o->q->flags & KV_PARENT && !o->at.err && !o->at.key.len)
@@ -236,73 +240,24 @@ static enum rgkv_err read_stat(struct op *o, struct kv_reply *r)
     return RGKV_OK;
 }
 
-static void read_times(const struct kv *k, struct buf *out)
+static enum rgkv_err read_times(struct op *o, struct buf *out, struct kv_reply *r)
 {
-    for (uint32_t s = 0; s < k->nshards; s++) {
+    const struct kv *k = o->k;
+    for (uint32_t s = 0; o->q->flags & KV_ALL_SHARDS && s < k->nshards; s++) {
         if (kv_serving(&k->shards[s]))
             continue;
         buf_put_le32(out, s);
         buf_put_le64(out, kv_shard_time(k, &k->shards[s]));
     }
+    return RGKV_OK;
 }
+
+static enum rgkv_err done_above(struct op *o, struct buf *out, struct kv_reply *r) { return RGKV_INVALID; }
 
 enum rgkv_err read_execute(struct op *o, struct buf *out, struct kv_reply *r)
 {
-    switch (o->q->op) {
-    case KV_STAT:
-        if (o->q->key.len)
-            return read_stat(o, r);
-        root_read(o->k, out);
-        return RGKV_OK;
-    case KV_GET:
-        return read_get(o, out, r);
-    case KV_LIST:
-        return read_list(o, out, r);
-    case KV_TIME:
-        if (o->q->flags & KV_ALL_SHARDS)
-            read_times(o->k, out);
-        return RGKV_OK;
-    case KV_XATTR_GET:
-    case KV_XATTR_LIST:
-        return read_xattr(o, out);
-    case KV_WATCH_JOIN:
-        return read_watch_join(o, r);
-    case KV_UPLOAD_OPEN:
-    case KV_UPLOAD_WRITE:
-    case KV_UPLOAD_DROP:
-    case KV_XATTR_SET:
-    case KV_XATTR_REMOVE:
-    case KV_RENAME_TARGET:
-    case KV_SETTLE:
-    case KV_RELEASE:
-    case KV_LOCK:
-    case KV_LOCK_CLOSE:
-    case KV_LOCK_END:
-    case KV_LOCK_EXPIRE:
-    case KV_LOCK_BARRED:
-    case KV_LOCK_BAR:
-    case KV_WATCH:
-    case KV_WATCH_POLL:
-    case KV_TXN:
-    case KV_TXN_STEP:
-    case KV_EXPIRE:
-    case KV_OWNER_RENEW:
-    case KV_LOCK_RENEW:
-    case KV_LOCK_LIST:
-    case KV_CACHE_RENEW:
-    case KV_PUT:
-    case KV_APPEND:
-    case KV_PATCH:
-    case KV_DELETE:
-    case KV_SETATTR:
-    case KV_MKDIR:
-    case KV_RMDIR:
-    case KV_SYMLINK:
-    case KV_RENAME:
-    case KV_EXCHANGE:
-    case KV_HARD_LINK:
-    case KV_NUMBERS:
-        break;
-    }
-    return RGKV_INVALID;
+#define X(op, check, work) [KV_##op] = work,
+    static enum rgkv_err (*const works[KV_OP_END])(struct op *, struct buf *, struct kv_reply *) = {KV_READ_FUNCTIONS(X)};
+#undef X
+    return works[o->q->op] ? works[o->q->op](o, out, r) : RGKV_INVALID;
 }

@@ -153,7 +153,7 @@ enum rgkv_err xattrs_reply(const struct kv_request *q, struct bytes all, struct 
     return RGKV_OK;
 }
 
-enum rgkv_err read_xattr(struct op *o, struct buf *out)
+enum rgkv_err read_xattr(struct op *o, struct buf *out, struct kv_reply *r)
 {
     struct meta m;
     enum rgkv_err err = xattrs_file(o, &m);

@@ -143,7 +143,7 @@ static void expire_if_superseded(struct op *o, struct holder *h, const struct lo
     if (h->session.ending || h->session.root_epoch > u->root_epoch)
         return;
     holder_expire(o, h);
-    lock_revision_advance(o);
+    op_advance(o);
 }
 
 static enum rgkv_err open_apply(struct op *o, const struct lock_update *u)
@@ -253,12 +253,6 @@ void lock_end_client(struct op *o)
     }
 }
 
-void lock_revision_advance(struct op *o)
-{
-    o->shard->revision = o->revision;
-    kv_shard_changed(o->k, o->q->shard);
-}
-
 /* A barred session keeps its holdings until it is closed or expires, so that its programs have time to stop. */
 static void epoch_bar(struct op *o, const struct lock_target *target)
 {
@@ -274,21 +268,21 @@ static void epoch_bar(struct op *o, const struct lock_target *target)
     }
 }
 
-void lock_end_lease(struct kv *k, const struct kv_request *q)
+enum rgkv_err lock_end_lease(struct kv *k, const struct kv_request *q, struct kv_reply *r)
 {
-    struct shard *s = &k->shards[q->shard];
-    struct op o = {.k = k, .rows = &k->rows, .shard = s, .q = q, .revision = s->revision + 1};
+    struct op o = op_begin(k, q);
     struct lock_target target = target_of(q);
     if (q->op == KV_LOCK_BAR) {
         epoch_bar(&o, &target);
-        return;
+        return RGKV_OK;
     }
     struct holder *h = holder_find(k->locks, q->shard, target.client, target.token);
     if (!h || h->session.ending != (q->op == KV_LOCK_BARRED))
-        return;
+        return RGKV_OK;
     if (h->session.ending)
         holder_delete(&o, h);
     else
         holder_expire(&o, h);
-    lock_revision_advance(&o);
+    op_advance(&o);
+    return RGKV_OK;
 }

@@ -157,7 +157,6 @@ enum rgkv_err fencing_check_names(struct op *o); /* The same without `file_token
 /* ---- commands.c ---- */
 /* Stores the file's dirty claims, and lists their new statuses but that of `replied`, which may be NULL. */
 void locked_file_publish(struct op *o, struct locked_file *f, const struct claim *replied);
-void lock_revision_advance(struct op *o); /* For a change whose request may not succeed. */
 /* KV_LOCK; one with a key needs op_lookup first. MOVING: the client's claim is in a session that has yet to end.
  * STALE: it opens a claim in the root with a barred epoch. NOT_PERMITTED: the file is removed and has claims, but no
  * location_witness. */
@@ -165,7 +164,8 @@ enum rgkv_err lock_update_execute(struct op *o);
 void lock_probe_removed(struct op *o); /* Only reads the rows for that, if op_find_file has found nothing. */
 enum rgkv_err lock_close(struct op *o); /* KV_LOCK_CLOSE. NOT_PERMITTED: it names another client. */
 void lock_end_client(struct op *o);     /* KV_LOCK_END */
-void lock_end_lease(struct kv *k, const struct kv_request *q); /* See kv_op_ends_lease. */
+/* KV_LOCK_EXPIRE, KV_LOCK_BARRED, KV_LOCK_BAR. It always succeeds, and `r` may be NULL. */
+enum rgkv_err lock_end_lease(struct kv *k, const struct kv_request *q, struct kv_reply *r);
 
 /* ---- renames.c ---- */
 /* Before a file leaves its top-level directory. OK: it has no claims. MOVING: they are recalled. CROSS_SHARD: it is

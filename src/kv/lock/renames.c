@@ -25,7 +25,7 @@ static void recall_add(struct op *o, struct claim *c)
     c->renames = mem_realloc(c->renames, (c->n_renames + 1) * sizeof(*c->renames));
     c->renames[c->n_renames++] = (struct rename_recall){o->q->client, o->q->seq, o->revision, since_us};
     c->dirty = true;
-    lock_revision_advance(o);
+    op_advance(o);
 }
 
 /* ---- a file ---- */

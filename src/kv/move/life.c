@@ -96,7 +96,7 @@ static void end_lock_sessions(struct kv *k, uint32_t shard)
         target = (struct lock_target){.client = s->client, .token = s->token};
         buf_clear(&data);
         lock_target_put(&data, &target);
-        lock_end_lease(k, &(struct kv_request){.op = KV_LOCK_EXPIRE, .shard = shard, .data = buf_bytes(&data)});
+        lock_end_lease(k, &(struct kv_request){.op = KV_LOCK_EXPIRE, .shard = shard, .data = buf_bytes(&data)}, NULL);
     }
     k->locks->n_changes = 0; /* A shard that is not served sends no notices. */
     buf_release(&data);

@@ -61,9 +61,9 @@ static bool list_dentries(struct kv *k, uint32_t shard, struct buf *out)
 
 bool renumber_some(struct kv *k, uint32_t shard)
 {
-    struct shard *s = &k->shards[shard];
     const struct kv_request q = {.shard = shard};
-    struct op o = {.k = k, .rows = &k->rows, .shard = s, .q = &q, .revision = s->revision + 1};
+    struct op o = op_begin(k, &q);
+    o.guarded = true; /* The shard serves no requests yet. */
     struct buf dentries = {0};
     bool done = list_dentries(k, shard, &dentries);
     for (struct reader r = reader_of(buf_bytes(&dentries)); r.rest.len;)

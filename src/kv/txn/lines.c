@@ -8,6 +8,7 @@
 
 #include "kv/cross/cross.h"
 #include "kv/expiry/lifetimes.h"
+#include "kv/guard.h"
 #include "kv/txn/modes.h"
 #include "kv/txn/undo.h"
 
@@ -47,8 +48,10 @@ static bool is_probe(const struct op *o) { return o->rows->cold != NULL; }
 
 static struct op line_op(struct kv *k, const struct kv_request *q, enum op_phase phase)
 {
-    struct shard *s = &k->shards[q->shard];
-    return (struct op){.k = k, .rows = &k->rows, .shard = s, .q = q, .revision = s->revision + 1, .phase = phase};
+    struct op o = op_begin(k, q);
+    o.phase = phase;
+    o.guarded = phase == OP_EXECUTE; /* The line has passed in its check, and reservations have kept that true. */
+    return o;
 }
 
 static bool file_find(struct op *o, const struct dentry *p, struct meta *ret_m)
@@ -348,23 +351,17 @@ static enum rgkv_err path_check(struct check *c, struct op *o, const struct dent
 
 static uint64_t file_token_of(const struct txn_line *l) { return l->verb == TXN_IF_VERSION ? 0 : l->file_token; }
 
-static enum rgkv_err line_fence_check(struct op *o, const struct txn_line *l)
-{
-    enum rgkv_err err = fencing_check_names(o);
-    return err ? err : fencing_check_token(o, file_token_of(l));
-}
-
 static enum rgkv_err line_check(struct check *c, struct op *o, const struct txn_line *l)
 {
     enum rgkv_err err = route_check(o);
     if (err)
         return err;
     op_lookup(o);
-    if (intent_locks_out(o))
+    err = guard_change(o, CHANGE_LINE);
+    if (err == RGKV_MOVING)
         return RGKV_ABORTED;
-    err = confine_check(o);
     if (!err)
-        err = line_fence_check(o, l);
+        err = fencing_check_token(o, file_token_of(l));
     if (!err)
         err = path_check(c, o, &o->at, l->key);
     if (!err && l->verb == TXN_RENAME)
@@ -427,7 +424,7 @@ struct txn_result txn_check_fence(struct kv *k, const struct kv_request *q)
         struct kv_request line = txn_line_request(q, &l);
         struct op o = line_op(k, &line, OP_CHECK);
         op_lookup(&o);
-        if (line_fence_check(&o, &l))
+        if (fencing_check_names(&o) || fencing_check_token(&o, file_token_of(&l)))
             return (struct txn_result){.err = RGKV_FENCED, .line = l.number};
     }
     return (struct txn_result){0};
@@ -449,8 +446,7 @@ static enum rgkv_err line_execute(struct kv *k, const struct kv_request *q, cons
     enum rgkv_err err = op_execute(&o);
     if (err)
         return err;
-    o.shard->revision = o.revision;
-    kv_shard_changed(k, q->shard);
+    op_advance(&o);
     return RGKV_OK;
 }
 

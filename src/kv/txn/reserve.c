@@ -94,8 +94,7 @@ static bool renames_dir(struct op *o)
     enum kv_op op = o->q->op;
     if (op == KV_RENAME_TARGET)
         return o->q->target.type == KV_DIR;
-    return ((op == KV_RENAME || op == KV_EXCHANGE) && is_dir(o, o->at.key)) ||
-           (op == KV_EXCHANGE && is_dir(o, o->at2.key));
+    return (kv_op_renames(op) && is_dir(o, o->at.key)) || (kv_op_does(op, KV_DOES_SWAP) && is_dir(o, o->at2.key));
 }
 
 bool reservations_meet_change(const struct reservations *set, struct op *o)
@@ -105,16 +104,11 @@ bool reservations_meet_change(const struct reservations *set, struct op *o)
                       (o->q->flags & KV_IF_INO && conflicts(set, &by_number)));
 }
 
-static bool changes_no_file(enum kv_op op)
-{
-    return op == KV_UPLOAD_OPEN || op == KV_UPLOAD_WRITE || op == KV_UPLOAD_DROP || op == KV_NUMBERS;
-}
-
 /* The order of the parts differs between replicas, so no decision may depend on it. */
 bool txn_blocks_change(struct op *o)
 {
     unsigned cursor = 0;
-    if (changes_no_file(o->q->op) || MUTANT(txn_unreserved))
+    if (MUTANT(txn_unreserved))
         return false;
     for (const struct txn_part *p; (p = txn_part_next(o->k, o->q->shard, &cursor));)
         if (reservations_meet_change(&p->reserved, o))

@@ -14,7 +14,7 @@ bool reservation_is_taken(const struct op *o,
                           const struct reservation *r); /* A transaction of the shard is in its way. */
 bool reservations_meet_change(const struct reservations *set, struct op *o);
 
-bool txn_blocks_change(struct op *o);
+bool txn_blocks_change(struct op *o); /* For guard_change. */
 bool txn_blocks_read(struct op *o);
 bool txn_blocks_root_listing(const struct kv *k, uint32_t shard);
 bool txn_blocks_leases(const struct kv *k, uint32_t shard);

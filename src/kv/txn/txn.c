@@ -188,7 +188,7 @@ bool txn_grows(struct bytes txn)
     struct txn t;
     struct txn_line l;
     for (bool valid = txn_parse(txn, &t); valid && txn_next(&t.lines, &l);)
-        if (txn_verb_changes(l.verb) && l.verb != TXN_REMOVE && l.verb != TXN_RENAME)
+        if (kv_op_info(txn_line_request(&(struct kv_request){0}, &l).op)->disk)
             return true;
     return false;
 }

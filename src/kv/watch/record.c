@@ -181,7 +181,7 @@ static enum rgkv_err start_check(struct op *o)
     return !err && o->q->data.len && !can_resume(o, made) ? RGKV_STALE : err;
 }
 
-enum rgkv_err read_watch_join(struct op *o, struct kv_reply *r)
+enum rgkv_err read_watch_join(struct op *o, struct buf *out, struct kv_reply *r)
 {
     enum rgkv_err err = shard_is_watched(o->k, o->q->shard) ? start_check(o) : RGKV_NO_DATA;
     if (err)

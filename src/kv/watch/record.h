@@ -15,7 +15,7 @@ void watch_note_rename(struct op *o, enum watch_op op, const struct kv_attr *att
 void watch_note_crossing(struct op *o, enum watch_op op, const struct kv_attr *attr, const struct kv_attr *replaced);
 
 enum rgkv_err op_watch(struct op *o); /* KV_WATCH */
-enum rgkv_err read_watch_join(struct op *o, struct kv_reply *r);
+enum rgkv_err read_watch_join(struct op *o, struct buf *out, struct kv_reply *r);
 
 /* These read the rows that the calls above would read (kv/cold.c). */
 void watch_probe(struct op *o, struct bytes dentry);

@@ -43,13 +43,12 @@ static bool lists_root(const struct kv_request *q) { return q->op == KV_LIST && 
 
 void list_guard_translate(struct kv_request *q, uint32_t nshards, struct buf room[static 2])
 {
-    bool two_keys = q->op == KV_RENAME || q->op == KV_EXCHANGE || q->op == KV_HARD_LINK || q->flags & KV_CLONE;
     if (q->op == KV_TXN)
         translate_txn(q, nshards, &room[0]);
     if (q->op == KV_TXN || list_guard_is_for_list(q))
         return;
     translate(&q->key, nshards, &room[0]);
-    if (two_keys || lists_root(q))
+    if (kv_has_key2(q) || lists_root(q))
         translate(&q->key2, nshards, &room[1]);
     if (lists_root(q) && q->list.names_max == 1)
         q->list.names_max = 2; /* A page of only the list would be empty, and the client could not go on. */

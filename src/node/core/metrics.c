@@ -2,8 +2,6 @@
 #include "kv/lock/protocol.h"
 #include "node/internal.h"
 
-static_assert(KV_READ_LAST < METRICS_OPS, "every operation has a counter");
-
 void metrics_count_request(struct node *n, enum kv_op op)
 {
     if (kv_op_known(op))
@@ -112,7 +110,7 @@ static void put_node(const struct node *n, struct rows *to)
     put_locks(n, to);
     put_read_leases(n, to);
     put_txns(n, to);
-    for (unsigned op = 0; op < METRICS_OPS; op++)
+    for (unsigned op = 0; op < KV_OP_END; op++)
         put_counted(to, CTRL_METRIC_REQUESTS, op, m->requests[op]);
     for (int kind = 0; kind < CTRL_REPLY_COUNT; kind++)
         for (int err = 0; err < RGKV_ERR_COUNT; err++)

@@ -5,10 +5,8 @@
 #include "node/core/stopwatch.h"
 #include "node/node.h"
 
-#define METRICS_OPS 64u /* Every enum kv_op is less. */
-
 struct metrics {
-    uint64_t requests[METRICS_OPS], replies[CTRL_REPLY_COUNT][RGKV_ERR_COUNT];
+    uint64_t requests[KV_OP_END], replies[CTRL_REPLY_COUNT][RGKV_ERR_COUNT];
     uint64_t lost_sessions, recalls, lapsed_recalls, txn_timeouts;
     struct ctrl_report_metric outside[NODE_METRICS_MAX];
     unsigned n_outside;
