@@ -379,7 +379,7 @@ static bool writes_everywhere(const struct access_line *l) { return l->right == 
 static bool allows_kv(const struct access_line *l, const struct access_scope *s, const struct kv_request *q)
 {
     bool own = q->client == s->client, writes = own && l->right == ACCESS_WRITE;
-    if (q->lease.len && !own)
+    if ((q->lease.len && !own) || (kv_has_key2(q) && !within(l, q->key2)))
         return false;
     if (names_list(s, q) || (access_by_number(q) && !s->numbers))
         return false;
@@ -396,7 +396,7 @@ static bool allows_kv(const struct access_line *l, const struct access_scope *s,
     case KV_BY_WRITER:
         if (q->op == KV_XATTR_SET && lifetime_is_xattr(q->xattr_name)) /* A lifetime removes the file. */
             return writes && below(l, s, q->key);
-        return writes && within(l, q->key) && (!kv_has_key2(q) || within(l, q->key2));
+        return writes && within(l, q->key);
     case KV_BY_PARENT:
         return writes && below(l, s, q->key) && (!kv_has_key2(q) || below(l, s, q->key2));
     case KV_BY_HOLDER: /* A KV_LOCK without a key changes a claim that has passed this check. */

@@ -123,6 +123,16 @@ static void the_gate_decides_the_confinement(void **state)
     buf_release(&room[0]);
 }
 
+/* The flag is malformed on all but a put. The gate runs before that check, and access_narrow rewrites the key. */
+static void a_second_key_outside_is_refused_for_every_operation(void **state)
+{
+    for (unsigned op = 0; op < KV_OP_END; op++) {
+        struct kv_request q = {.op = op, .flags = KV_CLONE, .key = bytes_str("web/a"), .key2 = bytes_str("b")};
+        assert_false(passes("web read web", &by_number, q));
+        assert_false(passes("web write web", &by_number, q));
+    }
+}
+
 static struct kv_request lock_of(const char *key, uint64_t ino)
 {
     return (struct kv_request){.op = KV_LOCK, .flags = KV_IF_INO, .ino = ino, .key = bytes_str(key)};
@@ -410,6 +420,7 @@ int main(void)
         cmocka_unit_test(each_operation_is_allowed_where_the_table_says),
         cmocka_unit_test(numbers_need_a_state_machine_that_confines_them),
         cmocka_unit_test(the_gate_decides_the_confinement),
+        cmocka_unit_test(a_second_key_outside_is_refused_for_every_operation),
         cmocka_unit_test(a_key_locks_what_it_may_read),
         cmocka_unit_test(a_claim_is_confined_and_a_key_that_reads_gets_only_shared_locks),
         cmocka_unit_test(only_a_key_that_writes_everywhere_touches_the_locks_of_other_mounts),
