@@ -30,8 +30,7 @@ static bool grows(const struct kv_request *q)
         return txn_grows(q->data);
     if (op == KV_TXN_STEP) /* Only a PREPARE has lines, so a full disk never stops a FINISH. */
         return txn_step_parse(q->data, &step) && txn_grows(step.txn);
-    return op == KV_PUT || op == KV_APPEND || op == KV_PATCH || op == KV_MKDIR || op == KV_SYMLINK || op == KV_UPLOAD_OPEN ||
-           op == KV_UPLOAD_WRITE || op == KV_XATTR_SET || (op == KV_RENAME_TARGET && q->n_ranges);
+    return kv_op_info(op)->disk && (op != KV_RENAME_TARGET || q->n_ranges);
 }
 
 static enum rgkv_err propose(struct node *n, struct replica *r, uint64_t conn, const struct msg *m)
@@ -55,8 +54,6 @@ static enum rgkv_err propose(struct node *n, struct replica *r, uint64_t conn, c
 static enum rgkv_err begin_cache_renewal(struct node *n, struct replica *r, uint64_t conn, const struct msg *m)
 {
     struct kv_reply reply;
-    if (kv_format(r->kv) < FORMAT_READ_LEASES)
-        return RGKV_MOVING;
     if (!cache_renew_arrived(n, r, conn, &m->kv_request.request, &reply))
         return queue_read(n, r, conn, m);
     serve_kv_reply(n, conn, m->id, &reply);
@@ -68,10 +65,8 @@ static enum rgkv_err begin_cache_renewal(struct node *n, struct replica *r, uint
 static enum rgkv_err begin_read(struct node *n, struct replica *r, uint64_t conn, const struct msg *m)
 {
     const struct kv_request *q = &m->kv_request.request;
-    if (kv_op_is_lock(q->op) && kv_format(r->kv) < FORMAT_LOCKS)
-        return RGKV_MOVING;
-    if (q->op == KV_OWNER_RENEW && kv_format(r->kv) < FORMAT_WATCHES)
-        return RGKV_MOVING;
+    if ((kv_op_is_lock(q->op) || kv_op_does(q->op, KV_DOES_RENEW)) && kv_format(r->kv) < kv_op_info(q->op)->format)
+        return RGKV_MOVING; /* The machine, which checks the format of other reads, never sees these. */
     if (q->op == KV_CACHE_RENEW)
         return begin_cache_renewal(n, r, conn, m);
     if (q->op == KV_WATCH_POLL && !watch_poll_needs_round(r, q)) {
@@ -121,7 +116,7 @@ void serve_kv(struct node *n, uint64_t conn, const struct msg *m)
     metrics_count_request(n, q->op);
     if (!node_kv_leader(n, m->kv_request.gid))
         err = RGKV_NOT_LEADER;
-    else if (is_coordinators_step(q) || q->op == KV_SETTLE || q->op == KV_LOCK_EXPIRE || q->op == KV_LOCK_BARRED || q->op == KV_EXPIRE)
+    else if (is_coordinators_step(q) || kv_op_info(q->op)->sender == KV_BY_LEADER)
         err = RGKV_INVALID; /* Only the group's own leader proposes these. */
     else
         err = begin(n, r, conn, m);
@@ -242,7 +237,7 @@ static bool serve_one(struct node *n, struct replica *r, struct pending *p)
     m.kv_reply = (struct kv_reply){0};
     buf_clear(&n->scratch);
     const struct kv_request *q = &w->request->kv_request.request;
-    if (q->op == KV_LOCK_RENEW || q->op == KV_CACHE_RENEW || q->op == KV_OWNER_RENEW)
+    if (kv_op_does(q->op, KV_DOES_RENEW))
         return serve_renewal(n, r, w);
     if (q->op == KV_WATCH_POLL) {
         watch_polls_hold(n, r, p->conn, p->request_id, q);
