@@ -67,18 +67,19 @@ static const struct part controller_parts[] = {
     DISK_PARTS,
 };
 
-#define FOR_HOOK(p, r, hook) \
+/* Points `p` to each part of the replica that has the hook. */
+#define FOR_HOOK(r, hook) \
     for (const struct part *p = (r)->desc.gid ? shard_group_parts : controller_parts, \
-         *end = (p) + ((r)->desc.gid ? ARRAY_LEN(shard_group_parts) : ARRAY_LEN(controller_parts)); (p) < end; (p)++) \
-        if ((p)->hook)
+         *end = p + ((r)->desc.gid ? ARRAY_LEN(shard_group_parts) : ARRAY_LEN(controller_parts)); p < end; p++) \
+        if (p->hook)
 
-void parts_elected(struct node *n, struct replica *r) { FOR_HOOK(p, r, elected) p->elected(n, r); }
-void parts_applied(struct node *n, struct replica *r) { FOR_HOOK(p, r, applied) p->applied(n, r); }
-void parts_conn_closed(struct replica *r, uint64_t conn) { FOR_HOOK(p, r, conn_closed) p->conn_closed(r, conn); }
+void parts_elected(struct node *n, struct replica *r) { FOR_HOOK(r, elected) p->elected(n, r); }
+void parts_applied(struct node *n, struct replica *r) { FOR_HOOK(r, applied) p->applied(n, r); }
+void parts_conn_closed(struct replica *r, uint64_t conn) { FOR_HOOK(r, conn_closed) p->conn_closed(r, conn); }
 
 void parts_tick(struct node *n, struct replica *r)
 {
-    FOR_HOOK(p, r, tick)
+    FOR_HOOK(r, tick)
         if (r->state == REPLICA_RUNNING) /* install_tick() may close the state machine. */
             p->tick(n, r);
 }
@@ -86,7 +87,7 @@ void parts_tick(struct node *n, struct replica *r)
 uint64_t parts_deadline_us(const struct node *n, const struct replica *r)
 {
     uint64_t at_us = UINT64_MAX;
-    FOR_HOOK(p, r, deadline_us) {
+    FOR_HOOK(r, deadline_us) {
         uint64_t part_us = p->deadline_us(n, r);
         at_us = MIN(at_us, part_us);
     }
@@ -97,13 +98,13 @@ void parts_step_down(struct node *n, struct replica *r)
 {
     r->role = RAFT_FOLLOWER;
     pending_step_down(n, r);
-    FOR_HOOK(p, r, step_down) p->step_down(n, r);
+    FOR_HOOK(r, step_down) p->step_down(n, r);
 }
 
 void parts_release(struct node *n, struct replica *r)
 {
     pending_drop(n, r);
     parts_step_down(n, r);
-    FOR_HOOK(p, r, release) p->release(r);
+    FOR_HOOK(r, release) p->release(r);
 }
 /* clang-format on */

@@ -69,7 +69,7 @@ static void try_reply(struct node *n, struct pending *p)
     if (p->kind->try_reply(n, p->replica, p))
         pending_free(n, p);
     else
-        ASSERT(replica_is_leader(p->replica));
+        ASSERT(p->replica->role == RAFT_LEADER);
 }
 
 void pending_try_all(struct node *n, struct pending_list *list)
