@@ -2,9 +2,9 @@
 # Makes tests/cluster/release-VERSION.tar.gz: the data directory of one node, written by that release's own programs.
 # release-VERSION.sh checks the contents. Run it as root, after build-release.sh.
 #
-#     make-release-data.sh 0.1.0|0.4.1 DIRECTORY_OF_THAT_RELEASE
+#     make-release-data.sh 0.1.0|0.4.1|0.8.0 DIRECTORY_OF_THAT_RELEASE
 . "${top_srcdir:-.}/tests/cluster/own-net.sh"
-[ $# = 2 ] || { echo "usage: $0 0.1.0|0.4.1 DIRECTORY_OF_THAT_RELEASE" >&2; exit 2; }
+[ $# = 2 ] || { echo "usage: $0 0.1.0|0.4.1|0.8.0 DIRECTORY_OF_THAT_RELEASE" >&2; exit 2; }
 version=$1 RGKVD=$2/rgkvd RGKVFS=$2/rgkvfs
 . "${top_srcdir:-.}/tests/fuse/cases-lib.sh" || exit 1
 limit 120
@@ -72,6 +72,29 @@ write_0.4.1() {
     echo "last" >>links/two # This entry is only in the log.
 }
 
+# The files of 0.4.1, and the rows of later formats. The node dies while a mount has a lock and an ephemeral file.
+write_0.8.0() {
+    write_0.4.1
+    chmod 751 .
+    mkdir later
+    for name in kept changed removed; do echo before >"later/$name"; done
+    mkdir .snapshots/dropped .snapshots/first
+    echo after >later/changed
+    rm later/removed
+    rmdir .snapshots/dropped
+    printf '%s\n' "put later/by-txn = 1" "put by-txn"{1..4}" = 1" commit >.ctrl/txn
+    for name in lasting expiring ephemeral locked; do echo "$name" >"later/$name"; done
+    stat -c %i later/kept | tr -d '\n' >later/kept.inode
+    getfattr --only-values -n user.rgkv.etag later/kept >later/kept.etag
+    set_xattr later/lasting user.rgkv.ttl 315360000
+    set_xattr later/ephemeral user.rgkv.owner mount
+    exec 9<later/locked
+    flock 9
+    set_xattr later/expiring user.rgkv.ttl 5
+    node_kill 1
+    kill -KILL "${mount_pids[0]}"
+}
+
 ip link set lo up
 nodes_as_another_user # A node asks its own user for no key.
 node_addr[1]=127.0.0.1:7461 controllers=127.0.0.1:7461 shards=4 n_nodes=1
@@ -80,8 +103,10 @@ mount_start a || exit 1
 join_all 101 || exit 1
 (set -e; cd "$work/a"; "write_$version")
 [ $? = 0 ] || die "the files were not written" # Within a condition, set -e would have no effect.
-mount_stop a
-node_kill 1
+if ! node_gone 1; then
+    mount_stop a
+    node_kill 1
+fi
 
 find "$work/node1" -name 'LOG*' -delete # RocksDB's messages name this machine's paths.
 [ "$version" = 0.1.0 ] || cp -p "$work/web.key" "$work/node1/web.key"

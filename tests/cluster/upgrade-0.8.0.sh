@@ -1,6 +1,7 @@
 #!/bin/bash
 # A cluster of release 0.8.0 is upgraded node by node under load, and one node is rolled back on the way. The mount `a`
-# stays old, `b` is new, and `u` is upgraded in place with a lock, a watch, an unsent write and half a transaction.
+# stays old, `b` is new, and `u` is upgraded in place with a held and an awaited lock, a watch, an open file and half a
+# transaction. Its locks and its watch last through the upgrade of the nodes. See also upgrade-mount-0.8.0.sh.
 #
 # `make check-upgrades` builds the old release and runs this. RGKVFS_OLD names another directory with that build.
 . "${top_srcdir:-.}/tests/cluster/lib.sh" || exit 1
@@ -71,16 +72,21 @@ history_start new --mount "$work/b" --clients 2 --keys 4 --pause-ms 5 --first-cl
 check_service all-old
 
 hold u/d/locked
-exec {txn}>"$work/u/.ctrl/txn" {unsent}>"$work/u/d/unsent"
+hold a/d/awaited
+flock "$work/u/d/awaited" touch "$work/granted" &
+mount_pids+=($!)
+waits_for_lock() { grep -q 'op=lock .*/d/awaited' "$work/u/.ctrl/mount/inflight"; }
+check "a program waits for a lock on the old mount" wait_until 20 waits_for_lock
+exec {txn}>"$work/u/.ctrl/txn" {file}>"$work/u/d/open"
 printf 'put d/halves 6\nhal' >&"$txn"
-printf 'before ' >&"$unsent"
+printf 'before ' >&"$file"
 check "the old mount is upgraded in place" wait_until 30 "$rgkvfs" upgrade "$work/u"
 check_same "it runs the new release" "$(cat "$work/u/.ctrl/version")" "$(cat "$work/b/.ctrl/version")"
 printf 'vescommit\n' >&"$txn"
-printf after >&"$unsent"
-exec {txn}>&- {unsent}>&-
+printf after >&"$file"
+exec {txn}>&- {file}>&-
 check_same "its transaction goes on" "$(cat "$work/a/d/halves")" halves
-check_same "and its file" "$(cat "$work/a/d/unsent")" "before after"
+check_same "and its file" "$(cat "$work/a/d/open")" "before after"
 
 replace_node 1 new one-new
 replace_node 1 old rolled-back
@@ -99,6 +105,10 @@ check_service moved
 check "the lock of the upgraded mount has lasted" is_refused a/d/locked
 release u/d/locked
 check "and passes on to the old mount" wait_until 20 can_lock a/d/locked
+check "its other program still waits" wait_until 20 waits_for_lock
+check_fails "and has not had the lock" test -e "$work/granted"
+release a/d/awaited
+check "it gets the lock from the old mount" wait_until 20 test -e "$work/granted"
 check_fails "its watch has lost nothing" grep -q '^lost' "$work/watch.out"
 history_stop
 appends_stop

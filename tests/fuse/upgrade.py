@@ -191,25 +191,27 @@ def held_locks_still_exclude_both_mounts(a, b):
 @case
 def awaited_locks_are_granted_later(a, b):
     upgrade = upgrader()
-    put(f"{a}/f")
+    pairs = []
     for holder_top in a, b:
         for lock in fcntl.flock, fcntl.lockf:
+            name = f"f{len(pairs)}"
             def holder():
-                with open(f"{holder_top}/f", "r+") as f:
+                with open(f"{holder_top}/{name}", "r+") as f:
                     lock(f, fcntl.LOCK_EX)
                     yield
-                    put(f"{holder_top}/result", b"written")
+                    put(f"{holder_top}/{name}.result", b"written")
             def waiter():
-                lock(os.open(f"{a}/f", os.O_RDWR), fcntl.LOCK_EX)
-                return read(f"{a}/result") != b"written"
-            put(f"{a}/result")
-            held = Process(holder)
-            pid, status = in_child(waiter)
-            wait_until(20, lambda: waits("lock"), "the call waits")
-            upgrade(), upgrade()
-            assert waits("lock")
-            held.step()
-            equal(status(), 0)
+                lock(os.open(f"{a}/{name}", os.O_RDWR), fcntl.LOCK_EX)
+                return read(f"{a}/{name}.result") != b"written"
+            put(f"{a}/{name}"), put(f"{a}/{name}.result")
+            pairs.append((Process(holder), in_child(waiter)[1]))
+    def all_wait(): return read(f"{top_a}/.ctrl/mount/inflight").count(b"op=lock ") == len(pairs)
+    wait_until(20, all_wait, "the calls wait")
+    upgrade(), upgrade()
+    wait_until(20, all_wait, "the calls still wait")
+    for held, status in pairs:
+        held.step()
+        equal(status(), 0)
 
 
 @case
