@@ -1,5 +1,6 @@
 #include "tests/unit/unit.h"
 
+#include <netinet/tcp.h>
 #include <signal.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -297,12 +298,13 @@ static void a_peer_that_never_reads_is_closed_and_its_queue_was_bounded(void **s
     struct world *w = *state;
     int fd = stranger(w);
     size_t most = 0;
+    /* Otherwise each request waits for a delayed ACK, and CONN_DEAD_MS ends the connection before its queue is full. */
+    assert_int_equal(setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int)), 0);
     say_hello(fd);
     w->answers = true;
     for (uint64_t id = 1; w->closed == 0; id++) {
-        if (w->messages == id - 1)
-            say_something(fd, id);
-        round_of(w, UV_RUN_ONCE);
+        say_something(fd, id);
+        UNTIL(w, w->messages == id || w->closed);
         if (w->closed == 0)
             most = MAX(most, conn_queued(w->newest));
         assert_true(id < 1000);
