@@ -9,6 +9,7 @@
  * The first two are only for readers with pages of their own version. A check that fails drops the pages anyway. */
 #include "fuse/lock/kernel_check.h"
 
+#include "client/cache/caching.h"
 #include "fuse/call/later.h"
 #include "fuse/lock/driver.h"
 #include "fuse/lock/lanes.h"
@@ -283,13 +284,21 @@ static void write_mappings(struct check *c)
 
 /* ---- the beginning ---- */
 
+/* A program may have thousands of open files. A read lease proves that the mount knows such a file's newest version. */
+static bool is_idle_and_leased(const struct handle *h)
+{
+    const struct inode *n = h->node;
+    return !n->locks.has_pages && !n->dirty && !h->fresh.buffered &&
+           client_attr_leased_until_us(net_client_engine(h->m->client), n->ino, n->last.version) > mount_boot_us();
+}
+
 /* Without a lock from the cluster only this mount's changes count, and it knows them. */
 static bool needs_check(const struct handle *h, bool own, bool from_cluster)
 {
     const struct refresh_state *s = &h->m->refresh;
     if (h->fresh.checking_at == s->locks || h->node->orphan || !h->node->ino)
         return false;
-    if (h->fresh.checked_at != s->cluster_locks)
+    if (h->fresh.checked_at != s->cluster_locks && !is_idle_and_leased(h))
         return true;
     return own && (has_own_pages(h) || is_outdated(h, &h->node->last, own, from_cluster));
 }

@@ -75,9 +75,11 @@ static long reader_of_file(struct handle *h)
 
 static void note_reader(struct handle *h, int tid)
 {
-    if (h->fresh.reader != tid)
-        h->fresh.reader_process = 0;
+    if (h->fresh.reader == tid)
+        return;
     h->fresh.reader = tid;
+    h->fresh.reader_process = 0;
+    program_files_set(h, PROGRAM_UNRESOLVED, PROGRAM_UNRESOLVED);
 }
 
 /* True if the handle's last reader must follow a lock after the lock `since`. A descriptor with O_RDWR that another
@@ -226,22 +228,27 @@ static void check_paged(struct kernel_checks **checks, struct mount *m, bool fro
 static bool may_get_pages(struct handle *h)
 {
     bool is_readable = (h->flags & O_ACCMODE) != O_WRONLY && !(h->flags & OPENED_BY_EXECVE);
-    return !h->released && is_readable && (!h->fresh.prev || h->fresh.buffered) && follows_last_lock(h) &&
+    return !h->released && is_readable && (!h->fresh.prev || h->fresh.buffered) && !is_only_mapped(h) &&
            (version_is_shared(h) || !version_has_foreign_pages(h));
 }
 
-/* These files of a program are visited once after each lock from the cluster, whoever took that. */
-static void check_unpaged(struct kernel_checks **checks, struct handle *holder, bool from_cluster)
+static void resolve_programs(struct mount *m)
 {
-    struct refresh_state *s = &holder->m->refresh;
-    bool is_due = lock_takers_catch_up(s->takers, reader_of_file(holder), s->cluster_locks);
-    is_due |= lock_takers_catch_up(s->takers, opener_of(holder), s->cluster_locks);
-    enum fh_kind kind;
-    for (uint64_t fh = 0; is_due && (fh = fh_next(fh, &kind));) {
-        struct handle *h = kind == FH_FILE ? fh_object(fh) : NULL;
-        if (h && may_get_pages(h) && !waits_to_be_mapped(h))
-            kernel_check(checks, h, true, from_cluster);
+    for (struct program_link *link; (link = program_files_of(m->refresh.programs, PROGRAM_UNRESOLVED));) {
+        struct handle *h = link->h;
+        program_files_set(h, opener_of(h), h->fresh.reader ? reader_of_file(h) : opener_of(h));
     }
+}
+
+/* These files of a program are visited once after each lock from the cluster, whoever took that. */
+static void check_unpaged(struct kernel_checks **checks, struct mount *m, long program, bool from_cluster)
+{
+    if (!lock_takers_catch_up(m->refresh.takers, program, m->refresh.cluster_locks))
+        return;
+    resolve_programs(m);
+    for (struct program_link *link = program_files_of(m->refresh.programs, program); link; link = link->next)
+        if (may_get_pages(link->h) && !waits_to_be_mapped(link->h))
+            kernel_check(checks, link->h, true, from_cluster);
 }
 
 struct kernel_checks *refresh_after_lock(struct handle *holder, int tid, bool from_cluster)
@@ -257,7 +264,8 @@ struct kernel_checks *refresh_after_lock(struct handle *holder, int tid, bool fr
     }
     kernel_check(&checks, holder, true, from_cluster);
     check_paged(&checks, m, from_cluster, true);
-    check_unpaged(&checks, holder, from_cluster);
+    check_unpaged(&checks, m, reader_of_file(holder), from_cluster);
+    check_unpaged(&checks, m, opener_of(holder), from_cluster);
     check_paged(&checks, m, from_cluster, false);
     return kernel_checks_end(checks, m);
 }

@@ -29,6 +29,7 @@ struct inotify;
 struct interrupts;
 struct lock_driver;
 struct lock_takers;
+struct program_files;
 struct parked;
 struct replaced;
 struct retained;
@@ -59,6 +60,7 @@ struct refresh_state {
     uint64_t cluster_locks;        /* and of those that came from the cluster. */
     uint64_t checked_at;           /* `cluster_locks` when the last complete check of `paged` began. */
     struct lock_takers *takers;
+    struct program_files *programs;
     struct handle *paged;          /* Open files through which the kernel may have pages; the buffered ones last. */
 };
 

@@ -21,6 +21,7 @@ struct handle *handle_new(struct mount *m, struct inode *n, const struct fuse_fi
     h->fh = fh_new(FH_FILE, h);
     h->users.opener = who->pid;
     h->fresh = freshness_at_open(m, n, who->pid);
+    program_files_set(h, PROGRAM_UNRESOLVED, PROGRAM_UNRESOLVED);
     h->dirty = (struct dirty){.uid = who->uid, .gid = who->gid};
     h->version.pin.may_write = handle_may_write(h);
     if (handle_may_write(h))
@@ -66,6 +67,7 @@ static void handle_free(struct handle *h)
 {
     if (h->fresh.prev)
         forget_paged(h);
+    program_files_remove(h);
     close_notice_send(&h->notice, h->m, h->node);
     if (h->may_be_mapped)
         DL_DELETE2(h->m->mapped, h, mapped_prev, mapped_next);

@@ -12,6 +12,7 @@
 #include "fuse/open/commit.h"
 #include "fuse/open/dirty.h"
 #include "fuse/open/freshness.h"
+#include "fuse/open/program_files.h"
 #include "fuse/open/retain.h"
 #include "fuse/open/version.h"
 
@@ -43,6 +44,8 @@ struct handle {
     struct retained *retained;   /* Its copy, in case it is replaced; NULL if none can be needed. */
     struct ahead ahead;          /* Prefetched blocks. */
     struct uring_file uring;     /* Reads and writes through io_uring. */
+
+    struct program_links programs; /* The programs whose locks it follows. */
 };
 
 struct handle *handle_new(struct mount *m, struct inode *n, const struct fuse_file_info *fi,

@@ -273,6 +273,21 @@ def many_other_programs_do_not_displace_the_holder(a, b):
         if not (pid := os.fork()): posix(other, SH), os._exit(0)
         os.waitpid(pid, 0)
     equal(reader.call(os.read, fd, 1), b"n")
+
+@case
+def a_lock_sends_no_request_for_open_files_that_have_not_changed(a, b):
+    def submitted(): return int(re.search(r"^client_submitted (\d+)", control(b, "mount/stats"), re.M)[1])
+    def lock_is_cheap():
+        other.must(flock, EX, True), other.must(flock, UN)
+        before = submitted()
+        reader.must(flock, EX, True), reader.must(flock, UN)
+        return submitted() - before < 50
+    for n in range(100): put(f"{a}/idle{n}", b"o")
+    reader, other = Program(f"{b}/lock"), Program(f"{a}/lock")
+    fds = [reader.call(os.open, f"{b}/idle{n}", os.O_RDONLY) for n in range(100)]
+    wait_until(30, lock_is_cheap, "a lock with few requests")
+    other.must(flock, EX, True), put(f"{a}/idle7", b"n" * 9000), other.must(flock, UN), reader.must(flock, EX, True)
+    equal(reader.call(by_sendfile, fds[7]), b"n" * 8999)
 PY
 } >"$work/versions.py"
 check "versions" cases "$work/a" "$work/b" <"$work/versions.py"
