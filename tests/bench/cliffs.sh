@@ -36,7 +36,7 @@ cluster_begin() { # SHARDS [OPTION…]
     node_options=("${@:2}")
     node_addr=()
     nodes_start "${nodes:-3}" "" "$1"
-    mount_start a 2>/dev/null || exit 1
+    mount_start a allow_other 2>/dev/null || exit 1
     join_groups 101 101
     mkdir "$m/dir"
 }

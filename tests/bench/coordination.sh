@@ -33,7 +33,7 @@ transactions() {
 
 etcd_begin || skip "etcd is needed"
 nodes_start 3
-mount_start a && mount_start b && join_all 101 || exit 1
+mount_start a allow_other && mount_start b allow_other && join_all 101 || exit 1
 echo "$(date +%F), $(nproc) cores, etcd $(etcd --version | sed -n 's/etcd Version: //p')," \
     "median of $BENCH_ROUNDS rounds of $BENCH_SECONDS s"
 for part in ${ONLY:-watch inotify transactions watchers}; do "$part"; done

@@ -107,7 +107,7 @@ class System:
         os.mkdir(self.top)
 
     def counters(self):
-        """Round trips and FUSE requests so far. Only rgkvfs counts them, and release 0.4.1 only the former."""
+        """Round trips and FUSE requests so far. Only rgkvfs counts them."""
         try:
             stats = dict(line.split() for line in read_file(f"{self.mount}/.ctrl/mount/stats").splitlines())
         except FileNotFoundError:

@@ -1,6 +1,7 @@
 #!/bin/bash
-# Times everyday work in a local directory, on rgkvfs, on its release 0.4.1, on MooseFS and on GlusterFS, and prints a
-# table. Each file system keeps three copies on this machine's disk and has its default options. It needs root.
+# Times everyday work in a local directory, on rgkvfs, on its release 0.8.0, on MooseFS and on GlusterFS, and prints a
+# table. Each file system keeps three copies on this machine's disk and has its default options; rgkvfs is mounted
+# with allow_other, as in the README. It needs root.
 #
 #     everyday.sh [--rounds N] [--scale X] [--rows ROW,ROW…] [SYSTEM…]
 #
@@ -10,7 +11,7 @@
 #     SYSTEM     local, rgkvfs, old, moosefs or gluster. `rgkvfs:OPTIONS` and `old:OPTIONS` are further mounts with
 #                these options. `SYSTEM@ROW,ROW…` runs only these rows.
 #
-# RGKVFS_OLD names an optimised build of release 0.4.1; without it, one is built from the git history. A peer that is
+# RGKVFS_OLD names an optimised build of release 0.8.0; without it, one is built from the git history. A peer that is
 # not installed is left out: apt-get install moosefs-master moosefs-chunkserver moosefs-client glusterfs-server
 . "${top_srcdir:-.}/tests/cluster/own-net.sh"
 . "${top_srcdir:-.}/tests/cluster/lib.sh" || exit 1
@@ -26,7 +27,7 @@ done
 workloads=(python3 -B "$top_srcdir/tests/bench/everyday.py" "${arguments[@]}")
 "${workloads[@]}" || exit 1 # Without systems it only checks the arguments.
 
-declare -A controllers_of programs_of=([rgkvfs]=$builddir [old]=${RGKVFS_OLD:-$builddir/releases/0.4.1-O2})
+declare -A controllers_of programs_of=([rgkvfs]=$builddir [old]=${RGKVFS_OLD:-$builddir/releases/0.8.0-O2})
 
 # use_cluster rgkvfs|old: the helpers of lib.sh address this cluster from now on.
 use_cluster() {
@@ -50,15 +51,15 @@ rgkvfs_start() {
         shards=16
         for node in "${nodes[@]}"; do node_start "$node"; done
     fi
-    mount_start "$2" "timeout=30${3:+,$3}" 2>"$work/$2.log" || { cat "$work/$2.log"; return 1; }
+    mount_start "$2" "allow_other,timeout=30${3:+,$3}" 2>"$work/$2.log" || { cat "$work/$2.log"; return 1; }
     [ ${#nodes[@]} = 0 ] || { echo "101 ${controllers//,/ }" >"$work/$2/.ctrl/join" && settled "$2"; }
 }
 
 old_is_built() {
     [ -x "${programs_of[old]}/rgkvfs" ] && return
     [ -z "${RGKVFS_OLD:-}" ] || die "RGKVFS_OLD: there is no $RGKVFS_OLD/rgkvfs"
-    echo "building release 0.4.1 in ${programs_of[old]}" >&2
-    sh "$top_srcdir/tests/cluster/build-release.sh" 0.4.1 "${programs_of[old]}" -O2
+    echo "building release 0.8.0 in ${programs_of[old]}" >&2
+    sh "$top_srcdir/tests/cluster/build-release.sh" 0.8.0 "${programs_of[old]}" -O2
 }
 
 left_out() { echo "left out: $*" >&2; }
@@ -71,7 +72,7 @@ system_start() {
         title=$(findmnt -n -o FSTYPE -T "$work" | tail -n 1)
         ;;
     rgkvfs | old)
-        [ "$1" = rgkvfs ] || old_is_built || { left_out "release 0.4.1 cannot be built"; return 1; }
+        [ "$1" = rgkvfs ] || old_is_built || { left_out "release 0.8.0 cannot be built"; return 1; }
         rgkvfs_start "$@" || die "$1 does not start"
         title=$("$rgkvfs" --version | awk 'NR == 1 { print $1, $2 }')${3:+ \`$3\`}
         ;;

@@ -1,8 +1,8 @@
-# For benchmarks that compare this build with release 0.4.1 and take the arguments [ROUNDS [SECONDS]] (figures.py).
+# For benchmarks that compare this build with release 0.8.0 and take the arguments [ROUNDS [SECONDS]] (figures.py).
 # RGKVFS_OLD names a build of that release with the same CFLAGS; tests/cluster/build-release.sh makes one. Bash.
 . "${top_srcdir:-.}/tests/cluster/lib.sh" || exit 1
-old=$(realpath -m "${RGKVFS_OLD:-$builddir/releases/0.4.1}")
-[ -x "$old/rgkvd" ] || skip "release 0.4.1 is not built in $old"
+old=$(realpath -m "${RGKVFS_OLD:-$builddir/releases/0.8.0-O2}")
+[ -x "$old/rgkvd" ] || skip "release 0.8.0 is not built in $old"
 export BENCH_ROUNDS=${1:-7} BENCH_SECONDS=${2:-1}
 limit $((300 + BENCH_ROUNDS * (${BENCH_SECONDS%.*} + 1) * 30))
 
@@ -14,9 +14,9 @@ cluster_begin() {
     controllers=127.0.0.1:${ports[0]},127.0.0.1:${ports[1]},127.0.0.1:${ports[2]}
     shards=16
     for i in "${nodes[@]}"; do node_again "$i"; done
-    mount_start "$2" 2>"$work/mount.log" || die "$(cat "$work/mount.log")"
+    mount_start "$2" allow_other 2>"$work/mount.log" || die "$(cat "$work/mount.log")"
     echo "101 ${controllers//,/ }" >"$work/$2/.ctrl/join" && settled "$2" || die "the group does not join"
-    for name in "${@:3}"; do mount_start "$name" || exit 1; done
+    for name in "${@:3}"; do mount_start "$name" allow_other || exit 1; done
 }
 
 # The nodes 4 to 6 and the mount `old`.

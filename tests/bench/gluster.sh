@@ -31,7 +31,7 @@ median() {
 
 ip link set lo up
 nodes_start 3
-mount_start a 2>/dev/null || exit 1
+mount_start a allow_other 2>/dev/null || exit 1
 join_all 101 || exit 1
 gluster_start || die "GlusterFS does not start"
 for ((round = 0; round < rounds; round++)); do

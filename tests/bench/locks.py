@@ -1,6 +1,6 @@
 """The measurements of locks.sh:  locks.py WORK ETCD_PORT…
 
-WORK has the mounts `a` and `b` of this build, and `old` of release 0.4.1. Each line has a figure and its target.
+WORK has the mounts `a` and `b` of this build, and `old` of release 0.8.0. Each line has a figure and its target.
 ONLY=handovers selects one of the parts in the last lines."""
 import contextlib, errno, fcntl, fnmatch, itertools, mmap, multiprocessing, os, signal, sqlite3, statistics, struct
 import sys, time
@@ -40,7 +40,7 @@ def sqlite():
     for mode in "delete", "wal":
         new, old = take_turns(lambda: commit_rate(A, mode), lambda: commit_rate(OLD, mode))
         percent = 100 * median_ratio(new, old)
-        report(f"SQLite, journal_mode={mode}: {statistics.median(new):.0f} commits/s, in 0.4.1 "
+        report(f"SQLite, journal_mode={mode}: {statistics.median(new):.0f} commits/s, in 0.8.0 "
                f"{statistics.median(old):.0f}: {percent:.0f} %", "95 %", percent >= 95)
 
 

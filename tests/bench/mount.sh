@@ -10,7 +10,7 @@ limit $((full ? 400 : 150))
 bench=$builddir/fs-bench
 parts=${*:-small added large}
 cluster_start 3
-mount_start a || exit 1
+mount_start a allow_other || exit 1
 join_all 101 || exit 1
 
 table() { # NAME LINES COMMAND…: prints it, and keeps it for the checks

@@ -1,6 +1,6 @@
 """The measurements of recalls.sh:  recalls.py WORK FUNCTION ARGUMENT…
 
-WORK has the mounts: `a` with the default cache, `none` with cache=none, `old` of release 0.4.1, and the readers."""
+WORK has the mounts: `a` with the default cache, `none` with cache=none, `old` of release 0.8.0, and the readers."""
 import multiprocessing, os, signal, statistics, sys, time
 from figures import ROUNDS, median_ratio, missed, rate, report, stat_of, take_turns
 
@@ -51,7 +51,7 @@ def write_rates():
         ours, *others = take_turns(*(lambda path=path: rate(lambda: write(path, flags)) for path in paths))
         none, old = (100 * median_ratio(ours, other) for other in others)
         report(f"{name} without another lease: {statistics.median(ours):.0f}/s; {none:.0f} % of cache=none, "
-               f"{old:.0f} % of 0.4.1", "95 % of both", min(none, old) >= 95)
+               f"{old:.0f} % of 0.8.0", "95 % of both", min(none, old) >= 95)
 
 
 def first_write(*readers):

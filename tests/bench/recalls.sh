@@ -15,7 +15,7 @@ measure() { python3 -B "$top_srcdir/tests/bench/recalls.py" "$work" "$@" || stat
 readers_are() {
     while [ ${#readers[@]} -lt "$1" ]; do
         readers+=("reader${#readers[@]}")
-        mount_start "${readers[-1]}" "cache=${CACHE:-0}" || exit 1
+        mount_start "${readers[-1]}" "allow_other,cache=${CACHE:-0}" || exit 1
     done
 }
 
@@ -27,7 +27,7 @@ tree() { measure tree "${readers[0]}"; }
 dead_mount() {
     local signal
     for signal in STOP KILL; do
-        mount_start "dead$signal" "cache=${CACHE:-0}" || exit 1
+        mount_start "dead$signal" "allow_other,cache=${CACHE:-0}" || exit 1
         measure dead_mount "dead$signal" "${mount_pids[-1]}" $signal
     done
 }
@@ -56,7 +56,7 @@ many_mounts() {
 
 old_cluster_begin
 cluster_begin 1 a
-mount_start none cache=none || exit 1
+mount_start none allow_other,cache=none || exit 1
 readers_are 1
 for part in ${ONLY:-writes first_write hot_file dead_mount tree failover many_mounts}; do "$part"; done
 exit $status

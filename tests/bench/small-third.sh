@@ -21,7 +21,7 @@ node_again 1
 node_again 2
 node_options=(--avoid-leading --listen "$real" --advertise "${node_addr[3]}")
 faulty_start 3 RGKV_FAULT_DELAY_MS=100 RGKV_FAULT_CALLS=s RGKV_FAULT_WHILE="$work/slow"
-mount_start a || exit 1
+mount_start a allow_other || exit 1
 join_all 101 || exit 1
 
 is_level() {

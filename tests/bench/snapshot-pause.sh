@@ -6,5 +6,5 @@
 . "${top_srcdir:-.}/tests/cluster/lib.sh" || exit 1
 limit 900
 nodes_start 3 3 256
-mount_start a timeout=30 && mount_start b timeout=30 && join_all 101 && join_all 102 || exit 1
+mount_start a allow_other,timeout=30 && mount_start b allow_other,timeout=30 && join_all 101 && join_all 102 || exit 1
 python3 -B "$top_srcdir/tests/bench/snapshot_pause.py" "$work/a" "$work/b" "${1:-100}" "${2:-20000}" "${3:-500}"

@@ -2,11 +2,10 @@
 # What snapshots cost: puts, reads and memory. It takes about five minutes, needs a quiet machine, and is no part of
 # `make check`. Each line has a figure and its target (snapshots.py).
 #
-#     BEFORE=DIR snapshots.sh [ROUNDS [SECONDS]]     default: the median of 7 rounds of 3 s
+#     snapshots.sh [ROUNDS [SECONDS]]     default: the median of 7 rounds of 3 s
 #
-# DIR is a build of release 0.6.0, the last one without snapshots, with the same CFLAGS. ONLY='puts reads memory'
+# Puts are compared with those of release 0.8.0 without snapshots (figures-lib.sh). ONLY='puts reads memory'
 # selects parts, and MANY=N takes N snapshots in place of 1,000.
-RGKVFS_OLD=${BEFORE:?names a build without snapshots}
 set -- "${1:-7}" "${2:-3}"
 . "${top_srcdir:-.}/tests/bench/figures-lib.sh" || exit 1
 
