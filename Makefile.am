@@ -27,7 +27,8 @@ TESTS =
 AM_TESTS_ENVIRONMENT = top_srcdir='$(top_srcdir)'; top_builddir='$(top_builddir)'; \
 	export top_srcdir top_builddir;
 TEST_EXTENSIONS = .sh
-SH_LOG_COMPILER = $(top_srcdir)/tests/isolate.sh
+LOG_COMPILER = $(top_srcdir)/tests/timed.sh
+SH_LOG_COMPILER = $(LOG_COMPILER) $(top_srcdir)/tests/isolate.sh
 
 include src/base/module.am
 include src/raft/module.am

@@ -1,5 +1,6 @@
 #!/bin/sh
-# Prints the logs of the tests that failed below a build directory, and then "N passed, N failed, N skipped".
+# Prints the durations of the tests below a build directory, the longest first, the logs of those that failed, and then
+# "N passed, N failed, N skipped".
 # The exit status is 0 if tests ran and none failed. With CI=true a skipped test counts as failed.
 #
 #   tests/summary.sh BUILD_DIRECTORY STATUS      STATUS is that of make: a failure outside any test counts as one
@@ -16,6 +17,8 @@ passed=$(results 'PASS|XFAIL' | wc -l)
 failed=$(results "$bad" | wc -l)
 [ "$status" = 0 ] || [ "$failed" != 0 ] || failed=1
 
+results '.*' | sed 's/trs$/log/' | xargs -r grep -aH '^duration: ' | # from tests/timed.sh
+    sed 's|^\./\(.*\)\.log:duration: \(.*\)|\2 \1|' | LC_ALL=C sort -rn
 for result in $(results "$bad"); do
     log=${result%.trs}.log
     echo "==== ${result%.trs}"

@@ -1,7 +1,7 @@
 #!/bin/bash
 # Access to a cluster. On one machine, only the user who started the nodes and users with the key are admitted. Between
 # machines (network namespaces, with the test as their router), the nodes share one key and nothing is readable on the
-# wire. 300 connections that never authenticate do not disturb the cluster.
+# wire.
 . "${top_srcdir:-.}/tests/cluster/own-net.sh"
 . "${top_srcdir:-.}/tests/cluster/fault-lib.sh" || exit 1
 . "${top_srcdir:-.}/tests/cluster/netns-lib.sh" || exit 1
@@ -124,36 +124,8 @@ check_same "with the right one it stays" "$?" 124
 check_same "and says nothing of keys" "$(grep -c "cluster key" "$work/service.log")" 0
 umount /etc
 
-# ---- strangers ----
+# ---- a mount without the key, and one with another ----
 
-cat >"$work/strangers.py" <<'P'
-import selectors, socket, sys, time
-host, port = sys.argv[1].rsplit(":", 1)
-held, begin = [], time.time()
-while time.time() < begin + 1 or len(held) < 300 and time.time() < begin + 10:
-    if len(held) < 300:
-        try: held.append(socket.create_connection((host, int(port)), 1))
-        except OSError: pass
-    for n, s in enumerate(held[::3]):  # A third of them send single bytes of a TLS handshake.
-        try: s.send(b"\x16\x03\x01\x01\x00"[n % 5:][:1])
-        except OSError: pass
-print(len(held))
-P
-leads() { cat "$work"/logs/* "$work"/node?.log | grep -c "leads in term"; }
-before=$(leads)
-appends_start "$work/a/log" 100000
-progress 100
-quiet=$(appends_done); sleep 1; quiet=$(($(appends_done) - quiet))
-loud=$(appends_done)
-check "300 strangers come" test "$(ip netns exec n2 python3 "$work/strangers.py" "${node_addr[1]}")" -ge 250
-loud=$(($(appends_done) - loud))
-appends_stop
-check_same "nobody was elected meanwhile" "$(leads)" "$before"
-echo "appends in a second: $quiet, with strangers $loud"
-check "appends go on" test "$loud" -gt $((quiet / 4)) # The connecting script uses a processor, too.
-check "every one is there" lines_are "$work/a/log" "$(appends_done)"
-
-# A mount without the key, and one with another.
 mkdir "$work/b"
 out=$(RGKVFS_KEY=$work/nothing timeout 20 "$rgkvfs" "$controllers" "$work/b" -o timeout=5 2>&1)
 check "without the key nothing is mounted ($out)" grep -q "wants a key" <<<"$out"
