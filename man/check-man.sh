@@ -24,14 +24,16 @@ for source in man/*.md; do
     [ "$name" = rgkv.7 ] || grep -q "^| .*($name.md)" man/rgkv.7.md || complain "man/rgkv.7.md does not list $name"
 done
 
-for option in $(sed -n 's/^ *{ *"\(--\)\{0,1\}\([a-z][a-z-]*\)".*/\2/p' src/rgkvd/options.c | sort -u); do
+node_options=src/rgkvd/options.c mount_options=fuse/mount/options.c commands=fuse/command/table.c
+ls $node_options $mount_options $commands >/dev/null # The loops would pass if a file had moved.
+for option in $(sed -n 's/^ *{ *"\(--\)\{0,1\}\([a-z][a-z-]*\)".*/\2/p' $node_options | sort -u); do
     grep -q -- "--$option" man/rgkvd.8.md || complain "man/rgkvd.8.md does not name --$option"
 done
-for option in $(sed -n '/options_usage/,/;$/p' fuse/options.c | grep -oE -- '-o [a-z_]+' | cut -c 4- | sort -u); do
+for option in $(sed -n '/options_usage/,/;$/p' $mount_options | grep -oE -- '-o [a-z_]+' | cut -c 4- | sort -u); do
     [ "$option" = options ] || grep -q -- "-o $option" man/rgkvfs.8.md ||
         complain "man/rgkvfs.8.md does not name -o $option"
 done
-for command in $(sed -n 's/^ *\.name = "\(.*\)",$/\1/p' fuse/command_table.c); do
+for command in $(sed -n 's/^ *\.name = "\(.*\)",$/\1/p' $commands); do
     grep -q "^| .*\`$command\`.* | " man/rgkvfs.8.md || complain "man/rgkvfs.8.md does not list the command $command"
 done
 
