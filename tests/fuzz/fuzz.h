@@ -11,7 +11,9 @@
  *     fuzz_stream     frames in pieces
  *     fuzz_options    command lines, of rgkvd and (FUZZ_MOUNT) rgkvfs
  *     fuzz_key        key files, and handshakes
- *     fuzz_archive    the state that a mount saves for its next program
+ *     fuzz_watch_line the names of watches, and their lines as text and as JSON
+ *     fuzz_archive    the encoding of saved records
+ *     fuzz_saved_state  all that a mount saves for its next program
  *     fuzz_locks      lock requests and fences, and the machine that applies them
  *
  * Each repairs what would stop nearly every input at the door (checksums, lengths, tpl's preamble), unless the first
@@ -20,10 +22,16 @@
 #ifndef RGKV_TESTS_FUZZ_H
 #define RGKV_TESTS_FUZZ_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdio.h>
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+/* A target may define these for replay_main.c. */
+unsigned fuzz_gaps(FILE *report); /* The kinds that no input has had so far, as gaps_count() in gaps.h. */
+bool fuzz_was_accepted(void);     /* Of the last input. It must be true for a file whose name begins with "valid-". */
 
 #define FUZZ_RAW 0x80u /* of an input's first byte: repair nothing */
 

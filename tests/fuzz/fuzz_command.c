@@ -1,5 +1,6 @@
-/* Input: u8 {family in the low bits, FUZZ_RAW}, then a payload. */
+/* Input: u8 {family minus 1 in the low bits, FUZZ_RAW}, then a payload. */
 #include "tests/fuzz/fuzz.h"
+#include "tests/fuzz/gaps.h"
 #include "tests/unit/wire_frame.h"
 #include "tests/unit/wire_random.h"
 
@@ -16,6 +17,7 @@ static struct blob *model_payload(unsigned family)
     case 1: return kv_command_encode(&clock);
     case 3: return kv_command_encode(&(struct kv_command){.kind = KV_LEASE_HOLDER});
     case 4: return kv_command_encode(&(struct kv_command){.kind = KV_BARRIER});
+    case 5: return kv_command_encode(&(struct kv_command){.kind = KV_SILENCES});
     default: return ctrl_command_encode(&init);
     }
 }
@@ -42,12 +44,18 @@ static void decode_and_compare(struct bytes payload)
     struct arena a = {0};
     struct kv_command kv;
     struct ctrl_command ctrl;
-    if (kv_command_decode(payload, &a, &kv) == RGKV_OK)
+    if (kv_command_decode(payload, &a, &kv) == RGKV_OK) {
+        gaps_note_kv_command(&kv);
         same_and_drop(kv_command_encode(&kv), payload);
-    if (ctrl_command_decode(payload, &a, &ctrl) == RGKV_OK)
+    }
+    if (ctrl_command_decode(payload, &a, &ctrl) == RGKV_OK) {
+        gaps_note_ctrl_command(&ctrl);
         same_and_drop(ctrl_command_encode(&ctrl), payload);
+    }
     arena_release(&a);
 }
+
+unsigned fuzz_gaps(FILE *report) { return gaps_count(CORPUS_COMMAND, report); }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {

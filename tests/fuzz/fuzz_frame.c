@@ -1,6 +1,7 @@
 /* Input: u8 {kind in the low bits, FUZZ_RAW}, then a frame. Repaired are: header, checksum, and the body's preamble and
  * row counts, after the model of a legal message of the kind. */
 #include "tests/fuzz/fuzz.h"
+#include "tests/fuzz/gaps.h"
 #include "tests/unit/wire_frame.h"
 #include "tests/unit/wire_random.h"
 
@@ -42,6 +43,7 @@ static void decode_and_compare(struct bytes frame)
     if (msg_decode(frame, &a, &m) == RGKV_OK) {
         struct buf again = {0};
         size_t bytes = 0;
+        gaps_note_msg(&m);
         msg_encode(&m, &again);
         ASSERT(bytes_eq(buf_bytes(&again), frame));
         ASSERT(frame_size(frame.data, &bytes) == RGKV_OK && bytes == frame.len);
@@ -50,6 +52,8 @@ static void decode_and_compare(struct bytes frame)
     }
     arena_release(&a);
 }
+
+unsigned fuzz_gaps(FILE *report) { return gaps_count(CORPUS_FRAME, report); }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {

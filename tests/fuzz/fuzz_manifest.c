@@ -1,5 +1,6 @@
 /* Input: u8 {FUZZ_RAW}, then a manifest file. */
 #include "tests/fuzz/fuzz.h"
+#include "tests/fuzz/gaps.h"
 #include "tests/unit/wire_frame.h"
 #include "tests/unit/wire_random.h"
 
@@ -30,12 +31,15 @@ static void decode_and_compare(struct bytes file)
     struct manifest *m = mem_alloc(sizeof(*m));
     if (manifest_decode(file, m) == RGKV_OK) {
         struct buf again = {0};
+        gaps_note_manifest(m);
         manifest_encode(m, &again);
         ASSERT(bytes_eq(buf_bytes(&again), file));
         buf_release(&again);
     }
     mem_free(m);
 }
+
+unsigned fuzz_gaps(FILE *report) { return gaps_count(CORPUS_MANIFEST, report); }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {

@@ -3,7 +3,6 @@
 #include "ctrl/status/status_json.h"
 #include "ctrl/text/text.h"
 #include "fuse/command/old_texts.h"
-#include "fuse/watch/line.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/unit/wire_frame.h"
 
@@ -128,22 +127,6 @@ static void as_json(struct bytes text)
     buf_release(&out);
 }
 
-/* Any input as the name of a watch, as its line, and as the paths in a line. */
-static void as_watch(struct bytes text)
-{
-    struct buf line = {0}, out = {0};
-    struct watch_position position;
-    struct bytes name;
-    if (watch_position_split(text, &name, &position))
-        ASSERT(name.len < text.len && text.data[name.len] == '@');
-    ASSERT(watch_line_print_json(text, &out) == (out.len > 0));
-    watch_line_print("rename", 1, text, &text, &line);
-    ASSERT(memchr(line.data, '\n', line.len) == line.data + line.len - 1);
-    ASSERT(watch_line_print_json(bytes_of(line.data, line.len - 1), &out));
-    buf_release(&line);
-    buf_release(&out);
-}
-
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static void (*const parsers[])(struct bytes) = {join, leave, move, query, addrs, abandon, member, leader, typed};
@@ -153,7 +136,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     uint8_t *copy = exact_copy(input);
     parsers[data[0] % ARRAY_LEN(parsers)](bytes_of(copy, input.len));
     as_json(bytes_of(copy, input.len));
-    as_watch(bytes_of(copy, input.len));
     free(copy);
     return 0;
 }

@@ -59,7 +59,7 @@ static void command_seeds(struct prng *p, struct arena *a, const char *dir)
         random_ctrl_command(p, a, &ctrl);
         struct blob *b = is_ctrl ? ctrl_command_encode(&ctrl) : kv_command_encode(&kv);
         if (b->len <= SEED_BYTES_MAX)
-            seed_write(dir, is_ctrl ? "ctrl" : "kv", n++, is_ctrl ? 2 : kv.kind >= KV_BARRIER ? 4 : kv.kind == KV_LEASE_HOLDER ? 3 : kv.kind != KV_REQUEST, blob_bytes(b));
+            seed_write(dir, is_ctrl ? "ctrl" : "kv", n++, command_choice(b), blob_bytes(b));
         blob_unref(b);
     }
 }
@@ -109,6 +109,9 @@ int main(int argc, char **argv)
     frame_seeds(&p, &a, subdir(argv[1], "frame"));
     command_seeds(&p, &a, subdir(argv[1], "command"));
     manifest_seeds(&p, subdir(argv[1], "manifest"));
+    frame_kind_seeds(subdir(argv[1], "frame"));
+    command_kind_seeds(subdir(argv[1], "command"));
+    manifest_kind_seeds(subdir(argv[1], "manifest"));
     const char *image_dir = subdir(argv[1], "image");
     for (unsigned choice = 0; choice < 256; choice += 13)
         image_seed(&p, image_dir, choice);
