@@ -1,6 +1,7 @@
 #!/bin/sh
 # Every page renders without a warning or left-over markup, has a whatis line, is installed and is listed in rgkv(7).
 # Every option and command of a program is in its page, and every link of every Markdown file resolves.
+# The pages name no version but the present one, and the releases from which an upgrade is tested.
 set -eu
 for tool in man lexgrog lowdown python3; do
     command -v $tool >/dev/null || { echo "skipped: $tool is not installed"; exit 77; }
@@ -35,6 +36,11 @@ for option in $(sed -n '/options_usage/,/;$/p' $mount_options | grep -oE -- '-o 
 done
 for command in $(sed -n 's/^ *\.name = "\(.*\)",$/\1/p' $commands); do
     grep -q "^| .*\`$command\`.* | " man/rgkvfs.8.md || complain "man/rgkvfs.8.md does not list the command $command"
+done
+
+for version in $(grep -ohE '[0-9][0-9.]*[0-9]' man/*.md | grep -xE '0\.[0-9]+\.[0-9]+' | sort -u); do
+    grep -qF "AC_INIT([rgkvfs], [$version])" configure.ac || [ -e "tests/cluster/upgrade-$version.sh" ] ||
+        complain "$version is no release, and is named in: $(grep -lwF "$version" man/*.md | xargs)"
 done
 
 find README.md man src fuse tests -name '*.md' -exec python3 man/check_links.py {} + || bad=1
