@@ -285,7 +285,6 @@ static void ended(struct mount *m)
     handover_close(p->handover);
     call_abort_all(m);
     lock_driver_close(m);
-    owner_driver_close(m);
     timeouts_close(m);
     inotify_close(m);
     health_close(m->health);

@@ -9,9 +9,9 @@
 #include "fuse/lock/report.h"
 #include "fuse/lock/takers.h"
 #include "kv/lock/protocol.h"
-#include "loop/clock.h"
+#include "net/net_driver.h"
 
-#define FLUSH_CHECK_US 10000u /* A call may end between the driver's turn and the loop's sleep. */
+#define FLUSH_CHECK_US 10000u /* A flush stops waiting for a group that is down, and only the time tells that. */
 
 struct lock_wait {
     uint64_t id;
@@ -21,43 +21,14 @@ struct lock_wait {
 
 struct lock_driver {
     struct mount *m;
-    uv_prepare_t turn;
-    uv_idle_t awake; /* Active if the loop must take another turn before it sleeps. */
-    struct ticker ticker;
-    uint64_t deadline_us; /* The locker's, for which the ticker is set. */
+    struct net_driver driver;
     struct notifier *notifier;
     struct lock_flush *flushes;
     struct lock_wait *spare; /* The tag of the next call, so that an immediate result allocates nothing. */
     bool old_format_reported, stopped, closed;
 };
 
-struct submission {
-    struct lock_driver *d;
-    uint64_t id;
-};
-
-static void woken(uv_idle_t *idle) { uv_idle_stop(idle); }
-static void wake(struct lock_driver *d) { uv_idle_start(&d->awake, woken); }
-
 /* ---- effects ---- */
-
-static void replied(void *arg, const struct client_effect *e)
-{
-    struct submission s = *(struct submission *)arg;
-    mem_free(arg);
-    if (s.d->closed)
-        return;
-    locker_replied(s.d->m->locker, s.id, e, mount_boot_us());
-    wake(s.d);
-}
-
-static void submit(struct lock_driver *d, const struct locker_effect *e)
-{
-    struct submission *s = mem_alloc(sizeof *s);
-    *s = (struct submission){d, e->id};
-    struct client_request q = {.kind = CLIENT_KV, .kv = e->request};
-    net_client_submit(d->m->client, &q, e->timeout_us, replied, s);
-}
 
 static void wait_end(struct lock_wait *w, struct lock_result r)
 {
@@ -87,7 +58,7 @@ static void carry_out(struct lock_driver *d, const struct locker_effect *e)
         wait_end(e->tag, e->result);
         break;
     case LOCKER_SUBMIT:
-        submit(d, e);
+        net_driver_submit(&d->driver, e->id, e->request, e->timeout_us);
         break;
     case LOCKER_FLUSH:
         lock_flush_begin(d->m, &d->flushes, e);
@@ -101,50 +72,33 @@ static void carry_out(struct lock_driver *d, const struct locker_effect *e)
     }
 }
 
-static void set_ticker(struct lock_driver *d)
-{
-    uint64_t deadline_us = locker_deadline_us(d->m->locker);
-    if (d->flushes)
-        deadline_us = MIN(deadline_us, mount_boot_us() + FLUSH_CHECK_US);
-    if (deadline_us == d->deadline_us)
-        return;
-    d->deadline_us = deadline_us;
-    uint64_t left_us = deadline_us - MIN(deadline_us, mount_boot_us());
-    ticker_set(&d->ticker, deadline_us == UINT64_MAX ? UINT64_MAX : clock_now_us() + left_us);
-}
-
-/* The client may have had its turn already, and needs another one to send the new requests. */
-static void take_turn(uv_prepare_t *turn)
-{
-    struct lock_driver *d = turn->data;
-    uint64_t last_call = d->m->last_call;
-    struct locker_effect e;
-    do {
-        while (locker_next(d->m->locker, &e)) {
-            carry_out(d, &e);
-            wake(d);
-        }
-    } while (lock_flush_advance(&d->flushes));
-    if (d->m->last_call != last_call)
-        wake(d);
-    set_ticker(d);
-}
-
-static void tick(void *arg)
+static bool take_turn(void *arg)
 {
     struct lock_driver *d = arg;
-    d->deadline_us = UINT64_MAX;
-    locker_tick(d->m->locker, mount_boot_us());
+    bool any = false;
+    for (struct locker_effect e; locker_next(d->m->locker, &e); any = true)
+        carry_out(d, &e);
+    return lock_flush_advance(&d->flushes) || any;
 }
 
-static void noticed(void *arg, const struct client_effect *e)
+/* ---- inputs ---- */
+
+static uint64_t deadline_us(void *arg)
 {
-    struct lock_driver *d = arg;
-    if (d->closed)
-        return;
-    locker_notice(d->m->locker, e->statuses, mount_boot_us());
-    wake(d);
+    const struct lock_driver *d = arg;
+    uint64_t at_us = locker_deadline_us(d->m->locker);
+    return d->flushes ? MIN(at_us, mount_boot_us() + FLUSH_CHECK_US) : at_us;
 }
+
+static struct locker *locker_of(const struct lock_driver *d) { return d->m->locker; }
+static void tick(void *arg) { locker_tick(locker_of(arg), mount_boot_us()); }
+
+static void replied(void *arg, uint64_t id, const struct client_effect *e)
+{
+    locker_replied(locker_of(arg), id, e, mount_boot_us());
+}
+
+static void notice(void *arg, struct bytes statuses) { locker_notice(locker_of(arg), statuses, mount_boot_us()); }
 
 /* ---- calls ---- */
 
@@ -200,23 +154,16 @@ void lock_driver_note_local(struct mount *m, const struct inode *n)
 
 void lock_driver_start(struct mount *m)
 {
+    static const struct net_driver_hooks hooks = {take_turn, replied, notice, deadline_us, tick};
     char host[LOCK_HOST_BYTES_MAX + 1] = "";
     (void)gethostname(host, sizeof host - 1);
     struct lock_driver *d = mem_zalloc(sizeof *d);
-    *d = (struct lock_driver){.m = m,
-                              .deadline_us = UINT64_MAX,
-                              .notifier = notifier_new(m),
-                              .spare = mem_zalloc(sizeof *d->spare)};
+    *d = (struct lock_driver){.m = m, .notifier = notifier_new(m), .spare = mem_zalloc(sizeof *d->spare)};
     m->lock_driver = d;
     m->locker = locker_new(&(struct locker_options){.engine = net_client_engine(m->client),
                                                     .host = host,
                                                     .timeout_us = m->options->timeout_us});
-    uv_prepare_init(m->loop, &d->turn);
-    d->turn.data = d;
-    uv_prepare_start(&d->turn, take_turn);
-    uv_idle_init(m->loop, &d->awake);
-    ticker_init(&d->ticker, m->loop, tick, d);
-    net_client_on_notice(m->client, noticed, d);
+    net_client_drive(m->client, &d->driver, &hooks, d);
 }
 
 bool lock_driver_end_helper(struct mount *m) { return notifier_end_helper(m->lock_driver->notifier); }
@@ -242,9 +189,6 @@ void lock_driver_close(struct mount *m)
     d->closed = true;
     notifier_close(d->notifier);
     lock_flush_forget(&d->flushes);
-    uv_close((uv_handle_t *)&d->turn, NULL);
-    uv_close((uv_handle_t *)&d->awake, NULL);
-    ticker_close(&d->ticker, NULL);
 }
 
 void lock_driver_free(struct mount *m)

@@ -11,7 +11,7 @@ void lock_driver_start(struct mount *m);
  * leases to expire. */
 void lock_driver_stop(struct mount *m);
 bool lock_driver_has_stopped(const struct mount *m);
-void lock_driver_close(struct mount *m);               /* After call_abort_all and before net_client_close. */
+void lock_driver_close(struct mount *m);               /* After call_abort_all and just before net_client_close. */
 void lock_driver_free(struct mount *m);                /* After the loop has ended. */
 MUST_USE bool lock_driver_end_helper(struct mount *m); /* notifier_end_helper */
 

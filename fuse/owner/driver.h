@@ -10,8 +10,7 @@ void owner_driver_arm(struct mount *m);   /* owner_arm */
 void owner_driver_note_file(struct mount *m, uint32_t shard, uint64_t version);
 void owner_driver_stop(struct mount *m); /* For the end of the mount, after its commits: its files are removed. */
 bool owner_driver_has_stopped(const struct mount *m);
-void owner_driver_close(struct mount *m); /* Before net_client_close. */
-void owner_driver_free(struct mount *m);  /* After the loop has ended. */
+void owner_driver_free(struct mount *m); /* After the loop has ended. */
 /* A mount that never had such a file saves nothing, so that an older program can take over from it. */
 void owner_driver_archive(struct archive *a, unsigned tag, struct mount *m);
 

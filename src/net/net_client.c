@@ -9,6 +9,7 @@
 #include "net/express.h"
 #include "loop/clock.h"
 #include "net/link.h"
+#include "net/net_driver.h"
 #include "net/net_watches.h"
 
 #define SWEEP_MS 1000u
@@ -43,11 +44,10 @@ struct net_client {
     struct ticker ticker;
     struct pending *pending;      /* given out, not answered yet */
     struct named *names;
-    net_client_done *notice;      /* or NULL */
-    void *notice_arg;
     net_client_done *recall;
     void *recall_arg;
     struct net_watches *watches;  /* or NULL */
+    struct net_driver *drivers;
     bool closing;
     unsigned n_handles;           /* of the three that close before `sweep` */
     void (*closed)(void *arg);
@@ -64,7 +64,15 @@ static void step(struct net_client *c, struct client_input in)
     client_step(c->engine, &in);
 }
 
-static void on_tick(void *arg) { step(arg, (struct client_input){.kind = CLIENT_TICK}); }
+static void on_tick(void *arg)
+{
+    struct net_client *c = arg;
+    step(c, (struct client_input){.kind = CLIENT_TICK});
+    for (struct net_driver *d = c->drivers; d; d = d->next)
+        if (d->hooks->tick)
+            d->hooks->tick(d->arg);
+}
+
 static void on_up(void *arg, const char *addr) { step(arg, (struct client_input){.kind = CLIENT_LINK_UP, .addr = addr}); }
 
 static void on_down(void *arg, const char *addr)
@@ -189,17 +197,38 @@ static void carry_out(struct net_client *c, const struct client_effect *e)
             c->recall(c->recall_arg, e);
         break;
     case CLIENT_NOTICE:
-        if (c->notice)
-            c->notice(c->notice_arg, e);
+        for (struct net_driver *d = c->drivers; d; d = d->next)
+            if (d->hooks->notice)
+                d->hooks->notice(d->arg, e->statuses);
         break;
     }
 }
 
-static void drain(struct net_client *c)
+/* False: there was no effect. */
+static bool drain(struct net_client *c)
 {
-    struct client_effect e;
-    while (client_next(c->engine, &e))
+    bool any = false;
+    for (struct client_effect e; client_next(c->engine, &e); any = true)
         carry_out(c, &e);
+    return any;
+}
+
+/* An effect of the engine or of any driver may be an input for all others. False: there was none. */
+static bool take_turns(struct net_client *c)
+{
+    bool any = false;
+    for (struct net_driver *d = c->drivers; d && d->client; d = d->next)
+        any |= d->hooks->turn(d->arg);
+    return drain(c) || any;
+}
+
+static uint64_t deadline_us(const struct net_client *c)
+{
+    uint64_t at_us = client_deadline_us(c->engine);
+    for (struct net_driver *d = c->drivers; d; d = d->next)
+        if (d->hooks->deadline_us)
+            at_us = MIN(at_us, d->hooks->deadline_us(d->arg));
+    return at_us;
 }
 
 /* The engine runs on clock_boot_us, and timers on clock_now_us. */
@@ -219,10 +248,9 @@ static void round_end(struct net_client *c)
     const struct ctrl_view *view = client_view(c->engine);
     c->key.nodes_give_proof = view && view->format >= FORMAT_RECOVERY;
     client_lock_out(c->engine, net_client_locked_out(c) != NULL);
-    do
-        drain(c);
-    while (c->watches && net_watches_turn(c->watches));
-    ticker_set(&c->ticker, timer_time_us(client_deadline_us(c->engine)));
+    while (take_turns(c))
+        ;
+    ticker_set(&c->ticker, timer_time_us(deadline_us(c)));
     conns_flush(c->conns);
 }
 
@@ -250,10 +278,10 @@ static void on_sweep(uv_timer_t *timer)
 
 /* ---- what the caller calls ---- */
 
-void net_client_on_notice(struct net_client *c, net_client_done *notice, void *arg)
+void net_client_drive(struct net_client *c, struct net_driver *d, const struct net_driver_hooks *hooks, void *arg)
 {
-    c->notice = notice;
-    c->notice_arg = arg;
+    *d = (struct net_driver){.hooks = hooks, .arg = arg, .client = c};
+    LL_APPEND(c->drivers, d);
 }
 
 void net_client_on_recall(struct net_client *c, net_client_done *recall, void *arg)
@@ -446,7 +474,8 @@ void net_client_close(struct net_client *c, void (*closed)(void *arg), void *arg
 {
     c->closed = closed;
     c->closed_arg = arg;
-    net_watches_close(net_client_watches(c));
+    for (; c->drivers; c->drivers = c->drivers->next)
+        c->drivers->client = NULL;
     cancel_all(c);
     c->closing = true;
     conns_flush(c->conns);

@@ -1,6 +1,7 @@
 #include "net/net_watch.h"
 
 #include "base/hash_table.h"
+#include "net/net_driver.h"
 #include "net/net_watches.h"
 
 struct listener {
@@ -10,29 +11,12 @@ struct listener {
     UT_hash_handle hh;
 };
 
-struct submission {
-    uint64_t id, engine_id; /* The request's ids in the watcher and in the client. */
-    struct net_watches *owner;
-    UT_hash_handle hh;
-};
-
 struct net_watches {
-    struct net_client *client;
+    struct net_driver driver;
     struct watcher *watcher;
     struct listener *listeners;
-    struct submission *submissions;
-    bool closed, locked_out;
+    bool locked_out;
 };
-
-struct net_watches *net_watches_new(struct net_client *c)
-{
-    struct net_watches *n = mem_zalloc(sizeof *n);
-    n->client = c;
-    n->watcher = watcher_new(net_client_engine(c));
-    return n;
-}
-
-void net_watches_close(struct net_watches *n) { n->closed = true; }
 
 static void listener_remove(struct net_watches *n, struct listener *l)
 {
@@ -44,7 +28,6 @@ void net_watches_free(struct net_watches *n)
 {
     if (!n)
         return;
-    ASSERT(!n->submissions);
     while (n->listeners)
         listener_remove(n, n->listeners);
     watcher_free(n->watcher);
@@ -102,31 +85,6 @@ void net_watch_pause(struct net_client *c, uint64_t id, bool paused)
 
 /* ---- effects ---- */
 
-static void replied(void *arg, const struct client_effect *e)
-{
-    struct submission *s = arg;
-    HASH_DELETE(hh, s->owner->submissions, s);
-    watcher_replied(s->owner->watcher, s->id, e);
-    mem_free(s);
-}
-
-static void submit(struct net_watches *n, const struct watcher_effect *e)
-{
-    struct submission *s = mem_zalloc(sizeof *s);
-    *s = (struct submission){.id = e->id, .owner = n};
-    HASH_ADD(hh, n->submissions, id, sizeof s->id, s);
-    struct client_request q = {.kind = CLIENT_KV, .kv = e->request};
-    s->engine_id = net_client_submit(n->client, &q, e->timeout_us, replied, s);
-}
-
-static void cancel(struct net_watches *n, uint64_t id)
-{
-    struct submission *s;
-    HASH_FIND(hh, n->submissions, &id, sizeof id, s);
-    if (s)
-        net_client_cancel(n->client, s->engine_id);
-}
-
 /* A watch has no listener if nobody attached one after an upgrade. */
 static void report(struct net_watches *n, const struct watch_report *r)
 {
@@ -142,20 +100,22 @@ static void report(struct net_watches *n, const struct watch_report *r)
     reported(arg, r);
 }
 
-bool net_watches_turn(struct net_watches *n)
+/* A listener may close the client. */
+static bool take_turn(void *arg)
 {
+    struct net_watches *n = arg;
     bool any = false;
-    const char *refusal = net_client_locked_out(n->client);
+    const char *refusal = net_client_locked_out(n->driver.client);
     if (refusal && !n->locked_out)
         watcher_lock_out(n->watcher, refusal);
     n->locked_out = refusal != NULL;
-    for (struct watcher_effect e; !n->closed && watcher_next(n->watcher, &e); any = true) {
+    for (struct watcher_effect e; n->driver.client && watcher_next(n->watcher, &e); any = true) {
         switch (e.kind) {
         case WATCHER_SUBMIT:
-            submit(n, &e);
+            net_driver_submit(&n->driver, e.id, e.request, e.timeout_us);
             break;
         case WATCHER_CANCEL:
-            cancel(n, e.id);
+            net_driver_cancel(&n->driver, e.id);
             break;
         case WATCHER_REPORT:
             report(n, &e.report);
@@ -163,4 +123,19 @@ bool net_watches_turn(struct net_watches *n)
         }
     }
     return any;
+}
+
+static void replied(void *arg, uint64_t id, const struct client_effect *e)
+{
+    struct net_watches *n = arg;
+    watcher_replied(n->watcher, id, e);
+}
+
+struct net_watches *net_watches_new(struct net_client *c)
+{
+    static const struct net_driver_hooks hooks = {.turn = take_turn, .replied = replied};
+    struct net_watches *n = mem_zalloc(sizeof *n);
+    n->watcher = watcher_new(net_client_engine(c));
+    net_client_drive(c, &n->driver, &hooks, n);
+    return n;
 }

@@ -9,9 +9,7 @@ struct net_watches;
 struct net_watches *net_client_watches(struct net_client *c); /* They are made at the first call. */
 
 struct net_watches *net_watches_new(struct net_client *c);
-bool net_watches_turn(struct net_watches *n);  /* Carries out the watcher's effects. False: there were none. */
-void net_watches_close(struct net_watches *n); /* No callback and no request follows. */
-void net_watches_free(struct net_watches *n);  /* When all their requests have ended. NULL is fine. */
+void net_watches_free(struct net_watches *n); /* After the client has closed. NULL is fine. */
 void net_watches_archive(struct archive *a, struct net_watches *n);
 
 #endif
