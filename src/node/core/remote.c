@@ -5,86 +5,106 @@
 #define RETRY_MAX_US 200000u
 #define HINTS_FOLLOWED_AT_ONCE 3u
 
+/* A position, unlike an address, lets the next copy skip a leader that has died, and never names a former member. */
+struct remote_leader {
+    uint64_t gid;
+    unsigned member;
+};
+
+static struct remote_leader *leader_of(struct remote *all, uint64_t gid)
+{
+    for (unsigned i = 0; i < all->n_leaders; i++)
+        if (all->leaders[i].gid == gid)
+            return &all->leaders[i];
+    ARRAY_RESERVE_ONE(all->leaders, all->n_leaders, all->leaders_cap);
+    all->leaders[all->n_leaders] = (struct remote_leader){.gid = gid};
+    return &all->leaders[all->n_leaders++];
+}
+
+void remote_begin(struct node *n, struct replica *r, struct remote_call *c, enum msg_kind reply_kind,
+                  remote_replied *replied)
+{
+    remote_end(c);
+    *c = (struct remote_call){
+        .id = n->next_request++, .reply_kind = reply_kind, .replied = replied, .replica = r, .remote = &n->remote};
+    HASH_ADD(hh, n->remote.calls, id, sizeof c->id, c);
+}
+
+void remote_end(struct remote_call *c)
+{
+    if (c->id)
+        HASH_DELETE(hh, c->remote->calls, c);
+    c->id = 0;
+}
+
+void remote_retry(const struct node *n, struct remote_call *c, const char *hint)
+{
+    if (!c->waiting) /* Another copy was refused already. */
+        return;
+    uint64_t delay_us = MIN(REMOTE_RETRY_MIN_US << MIN(c->failures, 10u), RETRY_MAX_US);
+    bool is_new = hint[0] && strcmp(hint, c->hint) != 0;
+    c->waiting = false;
+    c->failures++;
+    c->due_us = n->now_us + (is_new && c->failures <= HINTS_FOLLOWED_AT_ONCE ? 0 : delay_us);
+    c->member += !is_new;
+    strcpy(c->hint, is_new ? hint : "");
+}
+
+void remote_send(struct node *n, struct remote_call *c, const struct ctrl_group *g, struct msg *m, uint64_t timeout_us)
+{
+    remote_retry(n, c, "");
+    c->due_us = n->now_us + timeout_us;
+    if (!g || !g->n)
+        return;
+    if (c->gid != g->gid)
+        c->member = leader_of(&n->remote, g->gid)->member;
+    const char *addr = c->hint[0] ? c->hint : g->members[c->member % g->n].addr;
+    c->gid = g->gid;
+    c->waiting = true;
+    m->id = c->id;
+    if (addr[0])
+        node_send(n, addr, m);
+}
+
 uint64_t remote_holder(const struct node *n, uint32_t shard)
 {
     return n->view.version && shard < n->view.nshards ? n->view.shards[shard].holder : 0;
 }
 
-void remote_retry(const struct node *n, struct remote_call *c, const char *hint)
+void remote_send_kv(struct node *n, struct remote_call *c, const struct kv_request *q, uint64_t timeout_us)
 {
-    uint64_t delay_us = MIN(REMOTE_RETRY_MIN_US << MIN(c->refusals, 10u), RETRY_MAX_US);
-    bool known = hint[0] && strcmp(hint, c->addr) != 0;
-    c->waiting = false;
-    c->refusals++;
-    c->deadline_us = n->now_us + (known && c->refusals <= HINTS_FOLLOWED_AT_ONCE ? 0 : delay_us);
-    if (known) {
-        memcpy(c->addr, hint, strlen(hint) + 1);
+    struct msg m = {.kind = MSG_KV_REQUEST, .kv_request = {.gid = remote_holder(n, q->shard), .request = *q}};
+    remote_send(n, c, ctrl_view_group(&n->view, m.kv_request.gid), &m, timeout_us);
+}
+
+bool remote_is_transient(enum rgkv_err err)
+{
+    return err == RGKV_NOT_LEADER || err == RGKV_WRONG_GROUP || err == RGKV_MOVING || err == RGKV_BUSY ||
+           err == RGKV_UNKNOWN || err == RGKV_IO || err == RGKV_DAMAGED || err == RGKV_NO_MEMORY;
+}
+
+/* The reply may be that to an earlier copy. A wrong guess costs the next call one copy. */
+static void note_leader(struct node *n, const struct remote_call *c)
+{
+    const struct ctrl_group *g = ctrl_view_group(&n->view, c->gid);
+    for (unsigned i = 0; g && i < g->n; i++)
+        if (c->hint[0] ? !strcmp(c->hint, g->members[i].addr) : i == c->member % g->n)
+            leader_of(&n->remote, c->gid)->member = i;
+}
+
+void remote_receive(struct node *n, const struct msg *reply, enum rgkv_err err)
+{
+    struct remote_call *c;
+    HASH_FIND(hh, n->remote.calls, &reply->id, sizeof reply->id, c);
+    if (!c || c->reply_kind != reply->kind || c->replica->state != REPLICA_RUNNING)
         return;
-    }
-    c->addr[0] = 0;
-    c->member++;
+    if (c->waiting && !remote_is_transient(err))
+        note_leader(n, c);
+    c->replied(n, c->replica, c, reply);
 }
 
-const char *remote_attempt_group(const struct node *n, struct remote_call *c, const struct ctrl_group *g,
-                                 uint64_t timeout_us)
+void remote_release(struct remote *all)
 {
-    if (n->now_us < c->deadline_us)
-        return NULL;
-    if (c->waiting)
-        remote_retry(n, c, "");
-    c->deadline_us = n->now_us + timeout_us;
-    if (!g || !g->n)
-        return NULL;
-    const char *addr = c->addr[0] ? c->addr : g->members[c->member % g->n].addr;
-    c->waiting = addr[0] != 0;
-    return c->waiting ? addr : NULL;
-}
-
-const char *remote_attempt(const struct node *n, struct remote_call *c, uint32_t shard, uint64_t timeout_us,
-                           uint64_t *ret_gid)
-{
-    *ret_gid = remote_holder(n, shard);
-    return remote_attempt_group(n, c, ctrl_view_group(&n->view, *ret_gid), timeout_us);
-}
-
-/* ---- known leaders ---- */
-
-struct remote_leader {
-    uint64_t gid;
-    char addr[ADDR_BYTES_MAX];
-};
-
-static struct remote_leader *leader_of(const struct remote_leaders *all, uint64_t gid)
-{
-    for (unsigned i = 0; i < all->n; i++)
-        if (all->items[i].gid == gid)
-            return &all->items[i];
-    return NULL;
-}
-
-void remote_leaders_note(const struct node *n, struct remote_leaders *all, uint64_t gid, const struct remote_call *c)
-{
-    const struct ctrl_group *g = ctrl_view_group(&n->view, gid);
-    struct remote_leader *leader = leader_of(all, gid);
-    if (!g || !g->n)
-        return;
-    if (!leader) {
-        ARRAY_RESERVE_ONE(all->items, all->n, all->cap);
-        leader = &all->items[all->n++];
-        leader->gid = gid;
-    }
-    memcpy(leader->addr, c->addr[0] ? c->addr : g->members[c->member % g->n].addr, sizeof(leader->addr));
-}
-
-void remote_leaders_suggest(const struct remote_leaders *all, uint64_t gid, struct remote_call *c)
-{
-    const struct remote_leader *leader = leader_of(all, gid);
-    if (leader && !c->refusals && !c->waiting)
-        memcpy(c->addr, leader->addr, sizeof(c->addr));
-}
-
-void remote_leaders_release(struct remote_leaders *all)
-{
-    mem_free(all->items);
-    *all = (struct remote_leaders){0};
+    ASSERT(!all->calls);
+    mem_free(all->leaders);
 }

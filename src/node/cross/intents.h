@@ -5,12 +5,10 @@
 #include "node/node.h"
 
 struct intents {
-    struct cross_rename *renames;
-    unsigned n, cap;
+    struct cross_rename *renames; /* A list. */
 };
 
 void intents_tick(struct node *n, struct replica *r);
-void intents_reply(struct node *n, const struct msg *m);
 uint64_t intents_deadline_us(const struct node *n, const struct replica *r);
 void intents_step_down(struct node *n, struct replica *r);
 

@@ -12,14 +12,15 @@
 #include "kv/txn/steps.h"
 #include "node/internal.h"
 
-#define STEP_TIMEOUT_US 300000u /* Plus a microsecond for each byte. The reply to an earlier copy still counts. */
+#define STEP_TIMEOUT_US 300000u /* Plus a microsecond for each byte. */
 #define STALLED_US 3000000u     /* Longer than an election, or a recall that nobody acknowledges. */
 #define REPLY_HOLD_US 100000u   /* A client suspects a node that is silent for twice as long. */
 
 struct step_call {
     uint32_t shard;
-    uint64_t request_id; /* 0: the shard has replied. */
-    struct remote_call call;
+    uint32_t job_shard; /* These name the job, which does not stay in place. */
+    struct txn_id job_id;
+    struct remote_call call; /* It ends when the shard has voted. */
 };
 
 struct held_reply {
@@ -71,17 +72,33 @@ static const struct pending_kind reply_kind = {sizeof(struct held_reply), try_he
 
 /* ---- jobs ---- */
 
+static remote_replied step_replied;
+
+/* A participant queries its coordinator only after the transaction should have ended. */
+static void begin_call(struct node *n, struct replica *r, const struct txn_job *j, struct step_call *c,
+                       uint64_t from_us)
+{
+    remote_begin(n, r, &c->call, MSG_KV_REPLY, step_replied);
+    c->call.due_us = is_coordinator(j) ? 0 : from_us + TXN_TIMEOUT_US;
+}
+
+static void free_calls(struct txn_job *j)
+{
+    for (unsigned i = 0; i < j->n_calls; i++)
+        remote_end(&j->calls[i].call);
+    mem_free(j->calls);
+}
+
 static void begin_state(struct node *n, struct replica *r, struct txn_job *j, const struct kv_txn *t)
 {
-    mem_free(j->calls);
+    free_calls(j);
     *j = (struct txn_job){.shard = t->shard, .id = t->id, .state = t->state, .began_us = j->began_us};
     j->recall_serial = r->holdback.serial;
     j->n_calls = is_coordinator(j) ? t->n_participants : 1;
     j->calls = mem_zalloc(j->n_calls * sizeof(*j->calls));
     for (unsigned i = 0; i < j->n_calls; i++) {
-        j->calls[i].shard = is_coordinator(j) ? t->participants[i] : t->id.coordinator;
-        j->calls[i].request_id = n->next_request++;
-        j->calls[i].call.deadline_us = is_coordinator(j) ? 0 : timeout_us(j);
+        j->calls[i] = (struct step_call){is_coordinator(j) ? t->participants[i] : t->id.coordinator, j->shard, j->id};
+        begin_call(n, r, j, &j->calls[i], j->began_us);
     }
 }
 
@@ -103,7 +120,7 @@ static struct txn_job *add_job(struct txns *all, uint64_t now_us)
 static void drop_jobs(struct txns *all, unsigned from)
 {
     for (unsigned i = from; i < all->n; i++)
-        mem_free(all->jobs[i].calls);
+        free_calls(&all->jobs[i]);
     all->n = from;
 }
 
@@ -142,35 +159,24 @@ static bool may_send(const struct replica *r, const struct txn_job *j)
 
 static void send_step(struct node *n, struct replica *r, const struct kv_txn *t, struct step_call *c)
 {
-    if (!c->request_id || n->now_us < c->call.deadline_us)
+    if (n->now_us < remote_due_us(&c->call))
         return;
-    struct msg m = {.kind = MSG_KV_REQUEST, .id = c->request_id};
-    struct kv_request *q = &m.kv_request.request;
+    struct kv_request q;
     if (t->state == TXN_PREPARED)
-        *q = txn_step_request(c->shard, &(struct txn_step){.kind = TXN_QUERY, .id = t->id}, &n->scratch);
+        q = txn_step_request(c->shard, &(struct txn_step){.kind = TXN_QUERY, .id = t->id}, &n->scratch);
     else
-        *q = kv_txn_step_for(r->kv, t, c->shard, &n->scratch);
-    remote_leaders_suggest(&r->txns.leaders, remote_holder(n, c->shard), &c->call);
-    const char *addr = remote_attempt(n, &c->call, c->shard, STEP_TIMEOUT_US + q->data.len, &m.kv_request.gid);
-    if (addr)
-        node_send(n, addr, &m);
-}
-
-/* True if the error is about this copy or this node, so that another copy may succeed. */
-static bool is_transient(enum rgkv_err err)
-{
-    return err == RGKV_NOT_LEADER || err == RGKV_WRONG_GROUP || err == RGKV_MOVING || err == RGKV_BUSY ||
-           err == RGKV_UNKNOWN || err == RGKV_IO || err == RGKV_DAMAGED || err == RGKV_NO_MEMORY;
+        q = kv_txn_step_for(r->kv, t, c->shard, &n->scratch);
+    remote_send_kv(n, &c->call, &q, STEP_TIMEOUT_US + q.data.len);
 }
 
 /* The reply to a FINISH counts as a yes. */
 static void take_vote(struct txn_job *j, struct step_call *c, struct txn_result vote)
 {
     bool suffices = txn_vote_suffices(vote) || (MUTANT(txn_noyes) && j->state == TXN_OPEN);
-    c->request_id = 0;
+    remote_end(&c->call);
     j->result = txn_votes_merge(j->result, vote);
     for (unsigned i = 0; i < j->n_calls && !suffices; i++)
-        if (j->calls[i].request_id)
+        if (j->calls[i].call.id)
             return;
     j->logs = true;
 }
@@ -182,45 +188,27 @@ static void take_orphan(struct node *n, struct txn_job *j)
     begin_logging(j, (struct txn_result){.err = RGKV_ABORTED});
 }
 
-static void take_reply(struct node *n, struct txn_job *j, struct step_call *c, const struct kv_reply *a)
+static void step_replied(struct node *n, struct replica *r, struct remote_call *call, const struct msg *m)
 {
+    struct step_call *c = CONTAINER_OF(call, step_call, call);
+    struct txn_job *j = find_job(&r->txns, 0, c->job_shard, c->job_id);
+    const struct kv_reply *a = &m->kv_reply;
+    ASSERT(j); /* Its calls end with it. */
+    if (j->logs)
+        return;
     if (!a->err && is_coordinator(j))
         take_vote(j, c, (struct txn_result){0});
     else if (!a->err)
-        c->call = (struct remote_call){.deadline_us = n->now_us + TXN_TIMEOUT_US};
+        begin_call(n, r, j, c, n->now_us);
     else if (a->err == RGKV_NOT_FOUND && !is_coordinator(j))
         take_orphan(n, j);
     else if (a->err == RGKV_NO_SPACE && j->state == TXN_OPEN) /* A client would take NO_SPACE for a refused copy. */
         take_vote(j, c, (struct txn_result){.err = RGKV_FULL});
-    else if (!is_transient(a->err) && j->state == TXN_OPEN)
+    else if (!remote_is_transient(a->err) && j->state == TXN_OPEN)
         take_vote(j, c, txn_result_of(a));
-    else if (c->call.waiting)
-        remote_retry(n, &c->call, a->err == RGKV_NOT_LEADER ? a->leader_addr : "");
-}
-
-static struct step_call *call_of_request(const struct txn_job *j, uint64_t request_id)
-{
-    for (unsigned i = 0; !j->logs && request_id && i < j->n_calls; i++)
-        if (j->calls[i].request_id == request_id)
-            return &j->calls[i];
-    return NULL;
-}
-
-void txns_reply(struct node *n, const struct msg *m)
-{
-    for (unsigned i = 0; i < n->n_replicas; i++) {
-        struct replica *r = n->replicas[i];
-        for (unsigned k = 0; r->state == REPLICA_RUNNING && k < r->txns.n; k++) {
-            struct step_call *c = call_of_request(&r->txns.jobs[k], m->id);
-            if (!c)
-                continue;
-            if (!m->kv_reply.err)
-                remote_leaders_note(n, &r->txns.leaders, remote_holder(n, c->shard), &c->call);
-            take_reply(n, &r->txns.jobs[k], c, &m->kv_reply);
-            txns_tick(n, r);
-            return;
-        }
-    }
+    else
+        remote_retry(n, call, a->leader_addr);
+    txns_tick(n, r);
 }
 
 /* ---- steps of the own shard ---- */
@@ -256,7 +244,7 @@ struct txn_request txns_applied(struct replica *r, const struct kv_command *c, c
         return (struct txn_request){0};
     if (q->op == KV_TXN && result->err == RGKV_PENDING)
         return (struct txn_request){q->shard, q->client, q->seq};
-    bool decides = q->op == KV_TXN_STEP && r->txns.held_replies.n && !is_transient(result->err) &&
+    bool decides = q->op == KV_TXN_STEP && r->txns.held_replies.n && !remote_is_transient(result->err) &&
                    result->err != RGKV_STALE && txn_step_parse(q->data, &step) && step.kind == TXN_DECIDE;
     for (struct pending *p = r->txns.held_replies.first; decides && p; p = p->next) {
         struct held_reply *held = CONTAINER_OF(p, held_reply, pending);
@@ -313,7 +301,7 @@ bool txns_would_stall(const struct node *n, const struct replica *r, const struc
         const struct txn_job *j = &r->txns.jobs[i];
         bool stalled = is_coordinator(j) && n->now_us >= j->began_us + STALLED_US;
         for (unsigned k = 0; stalled && k < j->n_calls; k++)
-            if (j->calls[k].request_id && j->calls[k].shard != q->shard && has_line_in(q->data, j->calls[k].shard))
+            if (j->calls[k].call.id && j->calls[k].shard != q->shard && has_line_in(q->data, j->calls[k].shard))
                 return !has_begun(r, q);
     }
     return false;
@@ -353,8 +341,7 @@ static uint64_t work_due_us(const struct replica *r, const struct txn_job *j)
         return log_due_us(r, j);
     uint64_t at = j->state == TXN_OPEN ? timeout_us(j) : UINT64_MAX;
     for (unsigned i = 0; may_send(r, j) && i < j->n_calls; i++)
-        if (j->calls[i].request_id)
-            at = MIN(at, j->calls[i].call.deadline_us);
+        at = MIN(at, remote_due_us(&j->calls[i].call));
     return at;
 }
 
@@ -387,6 +374,5 @@ void txns_step_down(struct node *n, struct replica *r)
 {
     drop_jobs(&r->txns, 0);
     mem_free(r->txns.jobs);
-    remote_leaders_release(&r->txns.leaders);
     r->txns = (struct txns){0};
 }

@@ -3,13 +3,11 @@
 #define RGKV_NODE_TXNS_H
 
 #include "node/core/pending.h"
-#include "node/core/remote.h"
 
 struct txns {
     struct txn_job *jobs; /* One for each struct kv_txn of the group. */
     unsigned n, cap;
     struct pending_list held_replies;
-    struct remote_leaders leaders;
     uint64_t commits_held_until_us;
 };
 
@@ -19,7 +17,6 @@ struct txn_request { /* A client's KV_TXN. */
 };
 
 void txns_tick(struct node *n, struct replica *r); /* Also called after each run of entries. */
-void txns_reply(struct node *n, const struct msg *m);
 uint64_t txns_deadline_us(const struct node *n, const struct replica *r);
 
 /* True for a new KV_TXN with a participant that has left an earlier step without a reply for seconds. It is refused

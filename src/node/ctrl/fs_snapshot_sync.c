@@ -8,15 +8,18 @@
 #define HURRIED_GAP_US 200000u
 
 struct sync_group {
-    uint64_t gid, request_id;
+    uint64_t gid;
+    struct remote_call call;         /* Of the last round. */
     struct fs_snapshot_usage *usage; /* From its last reply. */
     unsigned n_usage;
 };
 
 static void free_groups(struct fs_snapshot_sync *s)
 {
-    for (unsigned i = 0; i < s->n_groups; i++)
+    for (unsigned i = 0; i < s->n_groups; i++) {
+        remote_end(&s->groups[i].call);
         mem_free(s->groups[i].usage);
+    }
     mem_free(s->groups);
 }
 
@@ -28,7 +31,8 @@ static void follow_view(struct fs_snapshot_sync *s, const struct ctrl_view *v)
         unsigned at = ARRAY_SEARCH(s->groups, s->n_groups, gid, gid);
         groups[i].gid = gid;
         if (at < s->n_groups && s->groups[at].gid == gid) {
-            groups[i] = s->groups[at];
+            groups[i].usage = s->groups[at].usage;
+            groups[i].n_usage = s->groups[at].n_usage;
             s->groups[at].usage = NULL;
         }
     }
@@ -47,6 +51,19 @@ static unsigned list_kept(const struct fs_snapshots *all, uint64_t ret_ids[stati
     return count;
 }
 
+static void take_usage(struct node *n, struct replica *r, struct remote_call *call, const struct msg *m)
+{
+    struct sync_group *g = CONTAINER_OF(call, sync_group, call);
+    const struct msg_fs_snapshot_reply *a = &m->fs_snapshot_reply;
+    if (a->err)
+        return;
+    mem_free(g->usage);
+    g->usage = array_copy(a->usage, a->n_usage, sizeof(*a->usage));
+    g->n_usage = a->n_usage;
+    if (a->dropping)
+        r->sync.next_us = MIN(r->sync.next_us, n->now_us + HURRIED_GAP_US);
+}
+
 static void send_round(struct node *n, struct replica *r)
 {
     struct fs_snapshot_sync *s = &r->sync;
@@ -63,7 +80,8 @@ static void send_round(struct node *n, struct replica *r)
         char addr[ADDR_BYTES_MAX];
         if (!ctrl_plan_leader(r->plan, v, v->groups[i].gid, n->now_us, addr))
             continue;
-        m.id = s->groups[i].request_id = n->next_request++;
+        remote_begin(n, r, &s->groups[i].call, MSG_FS_SNAPSHOT_REPLY, take_usage);
+        m.id = s->groups[i].call.id;
         m.fs_snapshot.gid = v->groups[i].gid;
         m.fs_snapshot.incarnation = v->groups[i].incarnation;
         node_send(n, addr, &m);
@@ -81,23 +99,6 @@ void fs_snapshot_sync_tick(struct node *n, struct replica *r)
     s->next_us = n->now_us + (ctrl_plan_settled_in(r->plan, n->now_us) ? ROUND_GAP_US : HURRIED_GAP_US);
     s->gone = gone;
     send_round(n, r);
-}
-
-void fs_snapshot_sync_reply(struct node *n, const struct msg *m)
-{
-    struct replica *r = node_group(n, 0);
-    struct fs_snapshot_sync *s = r ? &r->sync : NULL;
-    const struct msg_fs_snapshot_reply *a = &m->fs_snapshot_reply;
-    for (unsigned i = 0; s && i < s->n_groups && m->id && !a->err; i++) {
-        struct sync_group *g = &s->groups[i];
-        if (g->request_id != m->id)
-            continue;
-        mem_free(g->usage);
-        g->usage = array_copy(a->usage, a->n_usage, sizeof(*a->usage));
-        g->n_usage = a->n_usage;
-        if (a->dropping)
-            s->next_us = MIN(s->next_us, n->now_us + HURRIED_GAP_US);
-    }
 }
 
 /* Returns the held bytes of each complete snapshot, in their order. The caller frees the array. */

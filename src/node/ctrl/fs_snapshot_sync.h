@@ -13,7 +13,6 @@ struct fs_snapshot_sync {
 };
 
 void fs_snapshot_sync_tick(struct node *n, struct replica *r); /* Also called after each run of entries. */
-void fs_snapshot_sync_reply(struct node *n, const struct msg *m);
 struct plan_snapshots fs_snapshot_sync_summary(const struct fs_snapshot_sync *s, const struct fs_snapshots *all);
 /* The reply to CTRL_READ_SNAPSHOTS (ctrl/snapshot/list.h). */
 void fs_snapshot_sync_put_list(const struct fs_snapshot_sync *s, const struct fs_snapshots *all, uint64_t only_id,

@@ -24,7 +24,6 @@
 
 #include "base/mutant.h"
 #include "ctrl/snapshot/schedule.h"
-#include "node/core/remote.h"
 #include "node/internal.h"
 
 #define GIVE_UP_US 15000000u       /* Half of a mount's default timeout. */
@@ -40,8 +39,7 @@
 
 struct take_group {
     uint64_t gid, incarnation;
-    struct remote_call call;
-    uint64_t request_id; /* Of this phase. 0: the group has replied. */
+    struct remote_call call; /* Of this phase. It ends when the group has reported. */
     char leader_addr[ADDR_BYTES_MAX];
     uint8_t shards[NSHARDS_MAX / 8];
 };
@@ -65,18 +63,26 @@ static void propose(struct node *n, struct replica *r, struct ctrl_command *c)
 
 /* ---- requests to the groups ---- */
 
-static void send_step(struct node *n, const struct replica *r, const struct take_group *g, const char *addr,
-                      enum fs_snapshot_step step)
+static remote_replied step_replied;
+
+/* Only the probe searches for the leader. The later steps are for the member that has replied to it. */
+static void send_step(struct node *n, struct replica *r, struct take_group *g, enum fs_snapshot_step step)
 {
     const struct fs_snapshot_take *t = &r->take;
-    struct msg m = {.kind = MSG_FS_SNAPSHOT, .id = g->request_id};
+    struct msg m = {.kind = MSG_FS_SNAPSHOT, .id = g->call.id};
     m.fs_snapshot = (struct msg_fs_snapshot){
         .gid = g->gid, .incarnation = g->incarnation, .step = step, .id = t->id, .pause_us = pause_us(t)};
-    node_send(n, addr, &m);
+    g->call.due_us = n->now_us + RESEND_US;
+    if (step == FS_SNAPSHOT_PROBE)
+        remote_send(n, &g->call, ctrl_view_group(ctrl_view(r->ctrl), g->gid), &m, RESEND_US);
+    else
+        node_send(n, g->leader_addr, &m);
 }
 
 static enum fs_snapshot_step step_of(enum take_phase phase)
 {
+    if (phase == TAKE_PROBING)
+        return FS_SNAPSHOT_PROBE;
     if (phase == TAKE_DRAINING)
         return FS_SNAPSHOT_DRAIN;
     return phase == TAKE_PAUSING ? FS_SNAPSHOT_BARRIER : FS_SNAPSHOT_CONFIRM;
@@ -84,17 +90,8 @@ static enum fs_snapshot_step step_of(enum take_phase phase)
 
 static void send_if_due(struct node *n, struct replica *r, struct take_group *g)
 {
-    enum take_phase phase = r->take.phase;
-    if (!g->request_id || n->now_us < g->call.deadline_us)
-        return;
-    if (phase != TAKE_PROBING) {
-        g->call.deadline_us = n->now_us + RESEND_US;
-        send_step(n, r, g, g->leader_addr, step_of(phase));
-        return;
-    }
-    const char *addr = remote_attempt_group(n, &g->call, ctrl_view_group(ctrl_view(r->ctrl), g->gid), RESEND_US);
-    if (addr)
-        send_step(n, r, g, addr, FS_SNAPSHOT_PROBE);
+    if (n->now_us >= remote_due_us(&g->call))
+        send_step(n, r, g, step_of(r->take.phase));
 }
 
 static bool is_asking(const struct fs_snapshot_take *t)
@@ -108,9 +105,11 @@ static void begin_phase(struct node *n, struct replica *r, enum take_phase phase
     t->phase = phase;
     t->phase_end_us = n->now_us + PHASE_US_MIN + 2 * pause_us(t);
     for (unsigned i = 0; i < t->n_groups; i++) {
-        t->groups[i].request_id = n->next_request++;
-        t->groups[i].call.deadline_us = 0;
-        send_if_due(n, r, &t->groups[i]);
+        struct take_group *g = &t->groups[i];
+        remote_begin(n, r, &g->call, MSG_FS_SNAPSHOT_REPLY, step_replied);
+        if (phase == TAKE_PROBING)
+            ctrl_plan_leader(r->plan, ctrl_view(r->ctrl), g->gid, n->now_us, g->call.hint);
+        send_if_due(n, r, g);
     }
 }
 
@@ -122,11 +121,18 @@ static bool holds_shards(const struct ctrl_view *v, uint64_t gid)
     return false;
 }
 
+static void free_groups(struct fs_snapshot_take *t)
+{
+    for (unsigned i = 0; i < t->n_groups; i++)
+        remote_end(&t->groups[i].call);
+    mem_free(t->groups);
+}
+
 static void begin_probe(struct node *n, struct replica *r)
 {
     struct fs_snapshot_take *t = &r->take;
     const struct ctrl_view *v = ctrl_view(r->ctrl);
-    mem_free(t->groups);
+    free_groups(t);
     t->groups = mem_zalloc(v->n_groups * sizeof(*t->groups));
     t->n_groups = 0;
     for (unsigned i = 0; i < v->n_groups; i++) {
@@ -135,7 +141,6 @@ static void begin_probe(struct node *n, struct replica *r)
         struct take_group *g = &t->groups[t->n_groups++];
         g->gid = v->groups[i].gid;
         g->incarnation = v->groups[i].incarnation;
-        ctrl_plan_leader(r->plan, v, g->gid, n->now_us, g->call.addr);
     }
     begin_phase(n, r, TAKE_PROBING);
 }
@@ -175,7 +180,7 @@ static PRINTF(3, 4) void fail_attempt(struct node *n, struct replica *r, const c
     struct fs_snapshot_take *t = &r->take;
     bool paused = t->phase != TAKE_PROBING;
     for (unsigned i = 0; paused && i < t->n_groups; i++)
-        send_step(n, r, &t->groups[i], t->groups[i].leader_addr, FS_SNAPSHOT_CANCEL);
+        send_step(n, r, &t->groups[i], FS_SNAPSHOT_CANCEL);
     if (is_hopeless(n, t)) {
         char why[FS_SNAPSHOT_WHY_BYTES];
         va_list args;
@@ -210,7 +215,7 @@ static uint32_t missing_shard(const struct fs_snapshot_take *t, uint32_t nshards
 static const struct take_group *silent_group(const struct fs_snapshot_take *t)
 {
     for (unsigned i = 0; i < t->n_groups; i++)
-        if (t->groups[i].request_id)
+        if (t->groups[i].call.id)
             return &t->groups[i];
     return NULL;
 }
@@ -238,14 +243,6 @@ static void end_phase(struct node *n, struct replica *r)
 
 /* ---- replies ---- */
 
-static struct take_group *group_by_request(struct fs_snapshot_take *t, uint64_t request_id)
-{
-    for (unsigned i = 0; request_id && is_asking(t) && i < t->n_groups; i++)
-        if (t->groups[i].request_id == request_id)
-            return &t->groups[i];
-    return NULL;
-}
-
 static void take_refusal(struct node *n, struct replica *r, struct take_group *g, const struct msg_fs_snapshot_reply *a)
 {
     char why[FS_SNAPSHOT_WHY_BYTES];
@@ -264,7 +261,7 @@ static void take_refusal(struct node *n, struct replica *r, struct take_group *g
 static void take_report(struct node *n, struct replica *r, struct take_group *g, const struct msg_fs_snapshot_reply *a)
 {
     enum take_phase phase = r->take.phase;
-    g->request_id = 0;
+    remote_end(&g->call);
     if (phase == TAKE_PROBING)
         memcpy(g->leader_addr, a->leader_addr, sizeof(g->leader_addr));
     if (phase == TAKE_DRAINING || phase == TAKE_CONFIRMING)
@@ -273,14 +270,13 @@ static void take_report(struct node *n, struct replica *r, struct take_group *g,
     if (a->shards.len)
         memcpy(g->shards, a->shards.data, MIN(a->shards.len, sizeof(g->shards)));
     if (MUTANT(barrier_early) && phase == TAKE_PAUSING)
-        send_step(n, r, g, g->leader_addr, FS_SNAPSHOT_CONFIRM);
+        send_step(n, r, g, FS_SNAPSHOT_CONFIRM);
 }
 
-void fs_snapshots_reply(struct node *n, const struct msg *m)
+static void step_replied(struct node *n, struct replica *r, struct remote_call *call, const struct msg *m)
 {
-    struct replica *r = node_group(n, 0);
-    struct take_group *g = r ? group_by_request(&r->take, m->id) : NULL;
-    if (!g)
+    struct take_group *g = CONTAINER_OF(call, take_group, call);
+    if (!is_asking(&r->take))
         return;
     if (m->fs_snapshot_reply.err)
         take_refusal(n, r, g, &m->fs_snapshot_reply);
@@ -401,8 +397,7 @@ uint64_t fs_snapshots_deadline_us(const struct node *n, const struct replica *r)
         return ctrl_snapshots(r->ctrl)->schedule.n ? t->schedule_next_us : UINT64_MAX;
     uint64_t at = t->phase_end_us;
     for (unsigned i = 0; is_asking(t) && i < t->n_groups; i++)
-        if (t->groups[i].request_id)
-            at = MIN(at, t->groups[i].call.deadline_us);
+        at = MIN(at, remote_due_us(&t->groups[i].call));
     return at;
 }
 
@@ -414,6 +409,6 @@ bool fs_snapshots_delay(const struct replica *r, const struct ctrl_command *c)
 
 void fs_snapshots_step_down(struct node *n, struct replica *r)
 {
-    mem_free(r->take.groups);
+    free_groups(&r->take);
     r->take = (struct fs_snapshot_take){0};
 }

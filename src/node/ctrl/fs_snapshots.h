@@ -25,7 +25,6 @@ struct fs_snapshot_take {
 
 /* Deals with a CTRL_SNAPSHOT_TAKE that needs no new log entry. False: the caller proposes it. */
 bool fs_snapshots_intercept(struct node *n, struct replica *r, uint64_t conn, const struct msg *m);
-void fs_snapshots_reply(struct node *n, const struct msg *m);
 void fs_snapshots_tick(struct node *n, struct replica *r); /* Also called after each run of entries. */
 /* True if the plan's command must not be proposed now, because it begins a move. */
 bool fs_snapshots_delay(const struct replica *r, const struct ctrl_command *c);

@@ -1,32 +1,26 @@
 #include "node/lock/bars.h"
 
 #include "base/mutant.h"
-#include "node/core/remote.h"
 #include "node/internal.h"
 
 #define WINDOW 256u            /* Requests of one job in flight. */
-#define BAR_TIMEOUT_US 300000u /* A dead member must not cost a second. The reply to an earlier copy still counts. */
-#define ROUTES 64u
+#define BAR_TIMEOUT_US 300000u /* A dead member must not cost a second. */
 
-struct bar_route { /* The member that has last replied for a group. */
-    uint64_t gid;
-    struct remote_call call;
-};
-
-struct bar_slot {   /* Slot i bars the shards i, i + WINDOW and so on. */
-    uint32_t shard; /* It is beyond the last shard when the slot has finished. */
-    struct remote_call call;
+struct bar_slot { /* Slot i bars the shards i, i + WINDOW and so on. */
+    uint32_t shard;
+    struct bar_job *job;
+    struct remote_call call; /* It has ended when the slot has finished. */
 };
 
 struct bar_job {
     struct lock_target target;
     uint32_t nshards, n_unbarred;
-    uint64_t first_request_id; /* All copies of the request to a shard have this id plus the shard's number. */
-    uint64_t deadline_us;      /* The job has no work before this time. */
-    uint64_t last_index;       /* Of the last KV_LOCK_BARRED. 0: they are not all proposed yet. */
+    uint64_t deadline_us; /* The job has no work before this time. */
+    uint64_t last_index;  /* Of the last KV_LOCK_BARRED. 0: they are not all proposed yet. */
     struct bar_slot slots[WINDOW];
-    struct bar_route routes[ROUTES]; /* By group, modulo their number. */
 };
+
+static remote_replied bar_replied;
 
 static bool is_for(const struct bar_job *job, const struct lock_session *s)
 {
@@ -41,17 +35,32 @@ static bool has_job(const struct bars *b, const struct lock_session *s)
     return false;
 }
 
-static struct bar_job *job_new(struct node *n, uint32_t nshards, const struct lock_session *s)
+static void slot_begin(struct node *n, struct replica *r, struct bar_job *job, uint32_t shard)
+{
+    struct bar_slot *slot = &job->slots[shard % WINDOW];
+    slot->shard = shard;
+    slot->job = job;
+    if (shard < job->nshards)
+        remote_begin(n, r, &slot->call, MSG_KV_REPLY, bar_replied);
+    else
+        remote_end(&slot->call);
+}
+
+static struct bar_job *job_new(struct node *n, struct replica *r, const struct lock_session *s)
 {
     struct bar_job *job = mem_zalloc(sizeof(*job));
     job->target = (struct lock_target){.client = s->client, .root_epoch = s->root_epoch};
-    job->nshards = nshards;
-    job->n_unbarred = MUTANT(root_unbarred) ? 0 : nshards;
-    job->first_request_id = n->next_request;
-    n->next_request += nshards;
+    job->n_unbarred = job->nshards = MUTANT(root_unbarred) ? 0 : kv_nshards(r->kv);
     for (uint32_t i = 0; i < WINDOW; i++)
-        job->slots[i].shard = i;
+        slot_begin(n, r, job, i);
     return job;
+}
+
+static void job_free(struct bar_job *job)
+{
+    for (uint32_t i = 0; i < WINDOW; i++)
+        remote_end(&job->slots[i].call);
+    mem_free(job);
 }
 
 static void begin_jobs(struct node *n, struct replica *r)
@@ -61,32 +70,20 @@ static void begin_jobs(struct node *n, struct replica *r)
     b->endings = r->leases.endings;
     for (const struct lock_session *s = NULL; b->n < BAR_JOBS_MAX && (s = leases_next_session(r, s, &position));)
         if (s->ending && !has_job(b, s))
-            b->jobs[b->n++] = job_new(n, kv_nshards(r->kv), s);
+            b->jobs[b->n++] = job_new(n, r, s);
 }
 
 /* ---- barring ---- */
 
-static void send_due(struct node *n, const struct bar_job *job, struct bar_slot *slot)
-{
-    uint64_t gid;
-    const char *addr = remote_attempt(n, &slot->call, slot->shard, BAR_TIMEOUT_US, &gid);
-    if (!addr)
-        return;
-    buf_clear(&n->scratch);
-    lock_target_put(&n->scratch, &job->target);
-    struct kv_request q = {.op = KV_LOCK_BAR, .shard = slot->shard, .data = buf_bytes(&n->scratch)};
-    node_send(n, addr,
-              &(struct msg){.kind = MSG_KV_REQUEST,
-                            .id = job->first_request_id + slot->shard,
-                            .kv_request = {.gid = gid, .request = q}});
-}
-
 static void work_in_slot(struct node *n, struct bar_job *job, struct bar_slot *slot)
 {
-    if (slot->shard >= job->nshards)
-        return;
-    send_due(n, job, slot);
-    job->deadline_us = MIN(job->deadline_us, slot->call.deadline_us);
+    if (n->now_us >= remote_due_us(&slot->call)) {
+        buf_clear(&n->scratch);
+        lock_target_put(&n->scratch, &job->target);
+        struct kv_request q = {.op = KV_LOCK_BAR, .shard = slot->shard, .data = buf_bytes(&n->scratch)};
+        remote_send_kv(n, &slot->call, &q, BAR_TIMEOUT_US);
+    }
+    job->deadline_us = MIN(job->deadline_us, remote_due_us(&slot->call));
 }
 
 /* ---- ending ---- */
@@ -123,7 +120,7 @@ static bool end_jobs(struct replica *r)
     unsigned kept = 0, before = b->n;
     for (unsigned i = 0; i < before; i++) {
         if (b->jobs[i]->last_index && b->jobs[i]->last_index <= r->applied.index)
-            mem_free(b->jobs[i]);
+            job_free(b->jobs[i]);
         else
             b->jobs[kept++] = b->jobs[i];
     }
@@ -143,45 +140,20 @@ void bars_tick(struct node *n, struct replica *r)
 
 /* ---- replies ---- */
 
-/* Each request would otherwise search for its leader anew, and perhaps wait for a dead member. */
-static void advance(const struct node *n, struct bar_job *job, struct bar_slot *slot)
+static void bar_replied(struct node *n, struct replica *r, struct remote_call *call, const struct msg *m)
 {
-    uint64_t gid = remote_holder(n, slot->shard), next_gid = remote_holder(n, slot->shard + WINDOW);
-    struct bar_route *route = &job->routes[gid % ROUTES];
-    *route = (struct bar_route){.gid = gid, .call.member = slot->call.member};
-    memcpy(route->call.addr, slot->call.addr, sizeof(route->call.addr));
-    route = &job->routes[next_gid % ROUTES];
-    slot->shard += WINDOW;
-    slot->call = route->gid == next_gid ? route->call : (struct remote_call){0};
-}
-
-static void take_reply(struct node *n, struct replica *r, struct bar_job *job, uint32_t shard, const struct kv_reply *a)
-{
-    struct bar_slot *slot = &job->slots[shard % WINDOW];
-    if (slot->shard != shard || (a->err && !slot->call.waiting))
-        return;
-    if (a->err) {
-        remote_retry(n, &slot->call, a->err == RGKV_NOT_LEADER ? a->leader_addr : "");
+    struct bar_slot *slot = CONTAINER_OF(call, bar_slot, call);
+    struct bar_job *job = slot->job;
+    if (m->kv_reply.err) {
+        remote_retry(n, call, m->kv_reply.leader_addr);
     } else {
-        advance(n, job, slot);
+        slot_begin(n, r, job, slot->shard + WINDOW);
         job->n_unbarred--;
     }
     if (job->n_unbarred)
         work_in_slot(n, job, slot);
     else
         work_on(n, r, job);
-}
-
-void bars_reply(struct node *n, const struct msg *m)
-{
-    for (unsigned i = 0; i < n->n_replicas; i++) {
-        struct replica *r = n->replicas[i];
-        for (unsigned k = 0; r->state == REPLICA_RUNNING && k < r->bars.n; k++) {
-            struct bar_job *job = r->bars.jobs[k];
-            if (m->id - job->first_request_id < job->nshards)
-                take_reply(n, r, job, (uint32_t)(m->id - job->first_request_id), &m->kv_reply);
-        }
-    }
 }
 
 uint64_t bars_deadline_us(const struct node *n, const struct replica *r)
@@ -195,6 +167,6 @@ uint64_t bars_deadline_us(const struct node *n, const struct replica *r)
 void bars_step_down(struct node *n, struct replica *r)
 {
     for (unsigned i = 0; i < r->bars.n; i++)
-        mem_free(r->bars.jobs[i]);
+        job_free(r->bars.jobs[i]);
     r->bars = (struct bars){0};
 }

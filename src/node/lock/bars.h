@@ -17,7 +17,6 @@ struct bars {
 };
 
 void bars_tick(struct node *n, struct replica *r); /* After leases_update(). */
-void bars_reply(struct node *n, const struct msg *m);
 uint64_t bars_deadline_us(const struct node *n, const struct replica *r);
 void bars_step_down(struct node *n, struct replica *r);
 
