@@ -69,7 +69,7 @@ fuse/mount base kv loop/clock.h ctrl/text client/lock/locker.h net/net_client.h 
 fuse/call base kv fuse/mount fuse/caller fuse/inode fuse/call
 fuse/open base kv fuse/mount fuse/caller fuse/inode fuse/call fuse/open
 fuse/helper base fuse/helper
-fuse/lock base kv kv/lock loop net/net_driver.h fuse/helper fuse/caller fuse/inode fuse/call fuse/open fuse/lock
+fuse/lock base kv kv/lock client/cache/caching.h loop net/net_driver.h fuse/helper fuse/caller fuse/inode fuse/call fuse/open fuse/lock
 fuse/owner base loop net/net_driver.h client/owner fuse/mount fuse/owner kv/lock/protocol.h
 fuse/control base kv kv/lock ctrl ctrl/text ctrl/status auth fuse/mount fuse/caller fuse/inode fuse/call fuse/control ctrl/snapshot ctrl/verify
 fuse/kernel base kv/cache client/cache fuse/call fuse/open fuse/lock fuse/kernel
