@@ -27,7 +27,8 @@ sources_of() {
     case $1 in
     options) echo "$srcdir/tests/fuzz/fuzz_options.c $srcdir/src/rgkvd/options.c" ;;
     mount_options) echo "-DFUZZ_MOUNT $srcdir/tests/fuzz/fuzz_options.c" ;;
-    saved_state) echo "$srcdir/tests/fuzz/fuzz_saved_state.c $srcdir/tests/fuzz/archive_mutator.c" ;;
+    saved_state) echo "$srcdir/tests/fuzz/fuzz_saved_state.c $srcdir/tests/fuzz/archive_mutator.c" \
+        -Wl,--defsym=counters_begin=__start___sancov_cntrs,--defsym=counters_end=__stop___sancov_cntrs ;;
     *) echo "$srcdir/tests/fuzz/fuzz_$1.c" ;;
     esac
 }

@@ -24,8 +24,8 @@ int rgkvfs_main(int argc, char **argv);
 #define GROWTH_KIB_MAX (128 << 10)
 #define DESCRIPTORS 64
 
-/* libFuzzer's coverage of this process. Both are NULL without it. */
-extern uint8_t __start___sancov_cntrs[] __attribute__((weak)), __stop___sancov_cntrs[] __attribute__((weak));
+/* The coverage counters of libFuzzer, or NULL. check-fuzz.sh defines these names, because clang uses the real ones. */
+extern uint8_t counters_begin[] __attribute__((weak)), counters_end[] __attribute__((weak));
 
 /* The result of a child, in shared memory. */
 static struct result {
@@ -37,7 +37,7 @@ static struct result {
 
 static bool accepted;
 
-static size_t coverage_bytes(void) { return (uintptr_t)__stop___sancov_cntrs - (uintptr_t)__start___sancov_cntrs; }
+static size_t coverage_bytes(void) { return (uintptr_t)counters_end - (uintptr_t)counters_begin; }
 
 /* The counters have no red zones, and memcpy would be checked. */
 __attribute__((no_sanitize("address"))) static void copy_coverage(volatile uint8_t *to, const uint8_t *from)
@@ -60,7 +60,7 @@ static long peak_before_kib;
 _Noreturn static void exit_child(void)
 {
     ASSERT(peak_kib() - peak_before_kib <= GROWTH_KIB_MAX);
-    copy_coverage(result->coverage, __start___sancov_cntrs);
+    copy_coverage(result->coverage, counters_begin);
     _exit(0);
 }
 
@@ -125,7 +125,7 @@ static bool load_and_save(struct bytes state, struct buf *saved)
     while (waitpid(child, &status, 0) < 0)
         ASSERT(errno == EINTR);
     ASSERT(WIFEXITED(status) && !WEXITSTATUS(status));
-    copy_coverage(__start___sancov_cntrs, result->coverage);
+    copy_coverage(counters_begin, result->coverage);
     buf_put(saved, bytes_of(result->state, result->state_bytes));
     return result->loaded;
 }
