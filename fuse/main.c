@@ -323,6 +323,7 @@ static void release(struct program *p)
     snapshots_free(p->mount.snapshots);
     dir_offsets_release(&p->mount.dir_offsets);
     replaced_free(p->mount.replaced);
+    callers_release();
     numbers_release(&p->mount.numbers);
     int busy = uv_loop_close(&p->loop);
     ASSERT(!busy);

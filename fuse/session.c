@@ -308,7 +308,8 @@ static void readable(uv_poll_t *poll, int status, int events)
         }
         s->m->stats.kernel_requests++;
         polling_received(s->polling);
-        if (!inotify_takes(s->m, bytes_of(s->request.mem, (size_t)bytes)))
+        struct caller *caller = caller_of((int)((struct fuse_in_header *)s->request.mem)->pid, mount_now_us(s->m));
+        if (!inotify_takes(s->m, caller, bytes_of(s->request.mem, (size_t)bytes)))
             dispatch(s, &s->request);
         if (s->state == SESSION_OPENING) {
             buf_put(&s->init, bytes_of(s->request.mem, (size_t)bytes));

@@ -63,7 +63,7 @@ src/net base client/cache client/watch ctrl wire client tls loop auth net
 src/server base raft kv ctrl wire store node node/request/peek.h client loop auth net server kv/txn
 src/http base ctrl ctrl/status ctrl/text loop net http
 src/rgkvd base http ctrl ctrl/text ctrl/status wire store node node/core/recovery.h tls loop auth net server rgkvd
-fuse/caller base fuse/caller
+fuse/caller base rows/attr.h fuse/caller
 fuse/inode base kv fuse/caller fuse/inode
 fuse/mount base kv loop/clock.h ctrl/text client/lock/locker.h net/net_client.h fuse/caller fuse/inode fuse/mount
 fuse/call base kv fuse/mount fuse/caller fuse/inode fuse/call
@@ -72,7 +72,7 @@ fuse/helper base fuse/helper
 fuse/lock base kv kv/lock client/cache/caching.h loop net/net_driver.h fuse/helper fuse/caller fuse/inode fuse/call fuse/open fuse/lock
 fuse/owner base loop net/net_driver.h client/owner fuse/mount fuse/owner kv/lock/protocol.h
 fuse/control base kv kv/lock ctrl ctrl/text ctrl/status auth fuse/mount fuse/caller fuse/inode fuse/call fuse/control ctrl/snapshot ctrl/verify
-fuse/kernel base kv/cache client/cache fuse/call fuse/open fuse/lock fuse/kernel
+fuse/kernel base kv/cache client/cache fuse/caller fuse/call fuse/open fuse/lock fuse/kernel
 fuse/snapshot base kv ctrl/snapshot fuse/inode fuse/call fuse/open fuse/snapshot
 fuse/watch base kv/watch net/net_watch.h fuse/caller fuse/call fuse/watch
 fuse/txn base kv kv/txn kv/lock/fence.h fuse/mount fuse/caller fuse/inode fuse/call fuse/open fuse/control fuse/kernel fuse/owner fuse/txn

@@ -7,17 +7,15 @@ import re, sys
 # The file that saves; then for each struct its file, its name, and the members that loading rebuilds or drops.
 TABLE = """
 fuse/handover/state.c
-    fuse/mount/mount.h mount loop options session fuse inodes stats opstats health lookup_failures fail_fast started_us uid
+    fuse/mount/mount.h mount loop options session fuse inodes stats opstats health fail_fast started_us uid
         gid request_clears_suid replaced calls control_files last_call interrupts lock_driver timeouts parked dirty
         idle mapped retained retain_timer ahead_bytes orphan_bytes multipart_bytes background control_forgotten
         inotify stopping owner_driver
     fuse/mount/options.h options help version foreground debug fake sloppy remount embedded fsname data_dir snapdir kernel
         read_only allow_other nonempty poll_off inotify_off locks_local control given
-    fuse/inode/moved.h moved
     fuse/inode/numbers.h numbers
     fuse/mount/space.h space
     fuse/mount/mount.h refresh_state cluster_locks checked_at paged
-    fuse/mount/mount.h estale_retry
     fuse/mount/kernel_cache.h kernel_cache ids stale_call
 fuse/handover/nodes.c
     fuse/inode/inode.h inodes by_id by_name by_ino nshards old_at old_until gone
@@ -61,7 +59,6 @@ fuse/handover/watches.c
     fuse/watch/nodes.h watch_nodes dirs files
     fuse/watch/nodes.h watch_node by_path
     fuse/watch/nodes.h watch_target
-    fuse/watch/nodes.h watch_retry
     fuse/watch/line.h watch_position
 fuse/watch/track.c
     fuse/watch/track.h watch_track before
@@ -102,6 +99,9 @@ fuse/txn/text.c
     fuse/txn/text.h txn_text
 fuse/txn/encoding.c
     fuse/txn/encoding.h txn_encoding
+fuse/caller/record.c
+    fuse/caller/record.h caller process used_us probes since_ms tick count has_instance adds_watches prev hh
+    fuse/caller/record.h retry err fetched
 fuse/caller/identity.c
     fuse/caller/identity.h identity
 src/client/handover.c

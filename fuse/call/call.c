@@ -6,6 +6,7 @@
 #include "fuse/call/later.h"
 #include "fuse/caller/proc.h"
 #include "fuse/call/root.h"
+#include "fuse/inode/moved.h"
 
 static void interrupted_callback(fuse_req_t req, void *arg)
 {
@@ -56,7 +57,7 @@ void call_node(struct call *c, struct inode *n)
     c->node = inode_ref(n);
     number_root(c);
     if (c->req)
-        moved_used(c->m->moved, call_thread(c), n);
+        moved_used(call_thread(c), n, c->started_us);
     c->fail_fast = c->req && fail_fast_applies(&c->m->fail_fast, n->id, c->started_us);
     if (c->fail_fast)
         interrupt_watch(c->m->interrupts);

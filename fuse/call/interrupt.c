@@ -2,6 +2,7 @@
 
 #include "fuse/call/call.h"
 #include "fuse/caller/proc.h"
+#include "fuse/caller/record.h"
 
 #define LOOK_MS 10u         /* a call that is answered at once need not be looked at */
 #define LOOK_AGAIN_MS 50u
@@ -42,7 +43,7 @@ static bool signal_ends(struct call *c)
     if (s < PROC_SIGNAL_ENDS)
         c->signalled_us = 0;
     if (s == PROC_SIGNAL_KILLS)
-        c->m->killed = fuse_req_ctx(c->req)->pid;
+        caller_of(call_thread(c), mount_now_us(c->m))->dying_until_us = mount_now_us(c->m) + CALLER_DYING_US;
     return s == PROC_SIGNAL_KILLS || wait_by_design_ends(c) || (s == PROC_SIGNAL_ENDS && hangs_since_signal(c));
 }
 

@@ -9,9 +9,9 @@
 
 #include "fuse/caller/procfs.h"
 #include "fuse/caller/reader.h"
+#include "fuse/caller/record.h"
 
 #define DESCRIPTORS_LOOKED_AT 1024u
-#define PROCESSES_KEPT 64u
 #define RUNNING_TRIES 20u
 
 static uint64_t mask_of(const char *status, const char *field)
@@ -218,8 +218,8 @@ static bool is_thread_of(int process, int tid) { return process > 0 && (tgkill(p
 
 long task_process(int tid)
 {
-    static int guesses[PROCESSES_KEPT];
-    int *process = &guesses[(unsigned)tid % PROCESSES_KEPT];
+    struct caller *c = caller_find(tid);
+    int *process = c ? &c->process : &(int){0};
     if (tid <= 0)
         return 0;
     if (!is_thread_of(*process, tid))

@@ -2,6 +2,7 @@
 
 #include "client/lock/locker_archive.h"
 #include "fuse/call/root.h"
+#include "fuse/caller/record.h"
 #include "fuse/control/control_tree.h"
 #include "fuse/control/events.h"
 #include "fuse/inotify/inotify.h"
@@ -77,30 +78,14 @@ static void numbers_range_archive(struct archive *a, struct numbers_range *r)
     ARCHIVE_NUMBER(a, 2, r->left);
 }
 
-static void estale_retry_archive(struct archive *a, struct estale_retry *r)
-{
-    ARCHIVE_NUMBER(a, 1, r->user);
-    ARCHIVE_NUMBER(a, 2, r->at_us);
-}
-
-static void moved_archive(struct archive *a, struct moved *s)
-{
-    ARCHIVE_NUMBER(a, 1, s->tid);
-    ARCHIVE_NUMBER(a, 2, s->dir);
-    ARCHIVE_NUMBER(a, 3, s->replaces);
-    ARCHIVE_NUMBER(a, 4, s->failed);
-    ARCHIVE_NUMBER(a, 5, s->at_us);
-    ARCHIVE_NUMBER(a, ARCHIVE_OPTIONAL, s->call);
-}
-
 /* The facts about threads that are in the middle of a system call, or have taken a lock. */
 static void threads_archive(struct archive *a, struct mount *m)
 {
-    ARCHIVE_ARRAY(a, 1, estale_retry_archive, m->estale_retry, ESTALE_RETRY_SLOTS);
-    ARCHIVE_ARRAY(a, 2, moved_archive, m->moved, MOVED_SLOTS);
+    retries_archive(a, 1, RETRY_OTHER_VERSION, mount_now_us(m));
+    retries_archive(a, 2, RETRY_DIR_MOVED, mount_now_us(m));
     lock_takers_archive(a, 3, &m->refresh.takers);
     ARCHIVE_NUMBER(a, 4, m->refresh.locks);
-    ARCHIVE_NUMBER(a, 5, m->killed);
+    caller_killed_archive(a, 5, mount_now_us(m));
 }
 
 static void space_archive(struct archive *a, struct space *s)

@@ -30,14 +30,6 @@ static void node_archive(struct archive *a, struct watch_nodes *t, struct watch_
     buf_release(&path);
 }
 
-static void retry_archive(struct archive *a, struct watch_retry *r)
-{
-    ARCHIVE_NUMBER(a, 1, r->tid);
-    archive_buf(a, 2, &r->path);
-    ARCHIVE_NUMBER(a, 3, r->until_us);
-    ARCHIVE_NUMBER(a, 4, r->reached);
-}
-
 void watch_nodes_archive(struct archive *a, struct mount *m)
 {
     struct watch_nodes *t = watch_nodes_of(m);
@@ -46,5 +38,5 @@ void watch_nodes_archive(struct archive *a, struct mount *m)
         ARCHIVE_PART(a, 2, node_archive, t, n);
     while (archive_has(a, 2))
         ARCHIVE_PART(a, 2, node_archive, t, NULL);
-    ARCHIVE_VECTOR(a, 3, retry_archive, t->retries, t->n_retries);
+    retries_archive(a, 3, RETRY_WATCH, mount_now_us(m));
 }

@@ -22,7 +22,7 @@ struct finder {
     uv_timer_t timer;
     struct mount *m;
     struct subscriptions *subscriptions;
-    struct callers callers;
+    struct visits visits;
     struct tid_set watchers; /* Processes. */
     uint64_t due_us[SCAN_KINDS], rested_us[SCAN_KINDS];
     struct scan *scan;      /* Under way; or NULL. */
@@ -108,7 +108,7 @@ void finder_note_outsider(struct finder *f)
  * 0: it has made no request. Two ticks look for the watch of each request, and this scan may be the second one. */
 static int64_t gap_start_ns(const struct finder *f, long process)
 {
-    uint64_t at_ms = callers_first_request_ms(&f->callers, f->kind == SCAN_TICK ? 2 : 1, process, task_process);
+    uint64_t at_ms = visits_first_request_ms(&f->visits, f->kind == SCAN_TICK ? 2 : 1, process, task_process);
     uv_update_time(f->m->loop);
     return at_ms ? mount_wall_ns() - (int64_t)(uv_now(f->m->loop) - at_ms) * 1000000 : 0;
 }
@@ -139,9 +139,11 @@ static void take_marks(struct finder *f, const struct scan_result *result)
         take_watches(f, result->marks + first, end - first);
         tid_set_add(&owners, (int)result->marks[first].process);
     }
-    for (unsigned i = 0; owners.count && i < f->threads.count; i++)
-        if (tid_set_has(&owners, (int)task_process(f->threads.tids[i])))
-            callers_saw_instance(&f->callers, f->threads.tids[i]);
+    for (unsigned i = 0; owners.count && i < f->threads.count; i++) {
+        struct caller *c = caller_find(f->threads.tids[i]);
+        if (c && tid_set_has(&owners, (int)task_process(c->tid)))
+            c->probes.has_instance = true;
+    }
 }
 
 static void scanned(void *arg, const struct scan_result *result)
@@ -179,10 +181,10 @@ static int process_to_scan(int tid)
 static void collect_callers(struct finder *f, struct tid_set *processes)
 {
     if (f->kind == SCAN_SOON)
-        callers_take_soon(&f->callers, &f->threads);
+        visits_take_soon(&f->visits, &f->threads);
     else
-        callers_tick(&f->callers, &f->threads);
-    if (callers_need_tick(&f->callers))
+        visits_tick(&f->visits, &f->threads);
+    if (visits_need_tick(&f->visits))
         request(f, SCAN_TICK, RESCAN_US);
     if (f->threads.overflowed)
         request(f, SCAN_FULL, 0);
@@ -217,22 +219,22 @@ static void begin_scan(uv_timer_t *timer)
         scanned(f, &(struct scan_result){.complete = !needed});
 }
 
-void finder_note_caller(struct finder *f, int tid)
+void finder_note_caller(struct finder *f, struct caller *c)
 {
-    if (!callers_note(&f->callers, tid, uv_now(f->m->loop)))
+    if (!visits_note(&f->visits, c, uv_now(f->m->loop)))
         return;
     f->used_us = mount_now_us(f->m);
     sweep(f);
-    if (f->callers.soon.count)
+    if (f->visits.soon.count)
         request(f, SCAN_SOON, SOON_US);
     request(f, SCAN_TICK, RESCAN_US);
 }
 
-bool finder_probe(struct finder *f, int tid)
+bool finder_probe(struct finder *f, struct caller *c)
 {
-    if (!callers_take_probe(&f->callers, tid, uv_now(f->m->loop)) || !scan_thread_adds_watch(tid))
+    if (!visits_take_probe(&f->visits, c, uv_now(f->m->loop)) || !scan_thread_adds_watch(c->tid))
         return false;
-    callers_saw_watch(&f->callers, tid);
+    visits_saw_watch(&f->visits, c);
     request(f, SCAN_SOON, SOON_US);
     request(f, SCAN_AUDIT, AUDIT_US);
     return true;

@@ -135,7 +135,7 @@ static bool hold_exec(struct mount *m, struct bytes request)
     return true;
 }
 
-bool inotify_takes(struct mount *m, struct bytes request)
+bool inotify_takes(struct mount *m, struct caller *caller, struct bytes request)
 {
     const struct fuse_in_header *head = (const void *)request.data;
     if (replay_takes(replay_of(m), request))
@@ -144,7 +144,7 @@ bool inotify_takes(struct mount *m, struct bytes request)
         finder_note_outsider(m->inotify->finder);
     if (!head->pid || m->options->inotify_off || replay_has_pid(replay_of(m), head->pid))
         return false;
-    finder_note_caller(m->inotify->finder, (int)head->pid);
+    finder_note_caller(m->inotify->finder, caller);
     if (head->opcode == FUSE_OPEN)
         return hold_exec(m, request);
     if (head->opcode != FUSE_LOOKUP && head->opcode != FUSE_GETATTR)
@@ -152,8 +152,8 @@ bool inotify_takes(struct mount *m, struct bytes request)
     struct inode *dir = inode_find(&m->inodes, head->nodeid);
     if (dir && head->opcode == FUSE_LOOKUP)
         replay_note_lookup(replay_of(m), (int)head->pid, dir, name_in(request));
-    return dir && dir->type == KV_DIR && subscriptions_are_possible(m) &&
-           finder_probe(m->inotify->finder, (int)head->pid) && hold(m, dir, request, head->opcode == FUSE_LOOKUP);
+    return dir && dir->type == KV_DIR && subscriptions_are_possible(m) && finder_probe(m->inotify->finder, caller) &&
+           hold(m, dir, request, head->opcode == FUSE_LOOKUP);
 }
 
 /* ---- start and end ---- */

@@ -4,7 +4,7 @@
  * watches the same files in the store, and has a helper process repeat each change through the mount. The mount answers
  * the helper's calls itself, and the kernel reports them like any others.
  *
- *     finder.h          when to read /proc: callers.h chooses the processes, scan.h reads them
+ *     finder.h          when to read /proc: visits.h chooses the processes, scan.h reads them
  *     inotify.c         holds inotify_add_watch(2) until its subscription runs, so that no change is missed
  *     subscriptions.h   the watches in the store
  *     gap.h             whether a directory has changed before its watch was found
@@ -14,7 +14,7 @@
 #ifndef RGKV_FUSE_INOTIFY_INOTIFY_H
 #define RGKV_FUSE_INOTIFY_INOTIFY_H
 
-#include "base/archive.h"
+#include "fuse/caller/record.h"
 #include "fuse/mount/mount.h"
 
 /* Sets m->inotify. `serve` dispatches a request that was held. */
@@ -23,7 +23,7 @@ void inotify_close(struct mount *m); /* After call_abort_all, and before the cli
 void inotify_free(struct mount *m);  /* After the loop has ended. */
 
 /* Sees each request of the kernel first. True: the request must not be dispatched. */
-MUST_USE bool inotify_takes(struct mount *m, struct bytes request);
+MUST_USE bool inotify_takes(struct mount *m, struct caller *caller, struct bytes request);
 
 /* For an upgrade: no replay begins while it is suspended, and the state is saved once none is under way. A successor
  * calls inotify_resume, too. */

@@ -5,6 +5,7 @@
 #include <sys/uio.h>
 
 #include "fuse/caller/proc.h"
+#include "fuse/caller/record.h"
 #include "fuse/helper/helper.h"
 #include "fuse/inotify/entered.h"
 #include "fuse/inotify/script.h"
@@ -112,7 +113,7 @@ static bool answer(struct replay *r, const struct fuse_in_header *head)
     struct fuse_open_out opened = {.fh = HELPER_FH, .open_flags = FOPEN_DIRECT_IO | FOPEN_KEEP_CACHE | FOPEN_NOFLUSH};
     struct fuse_statfs_out space = {.st.files = r->cookie};
     if (request.opcode == FUSE_STATFS) /* It follows each walk, so the next lookup is not the kernel's retry. */
-        moved_call_ended(r->m->moved, (int)head->pid);
+        retry_cancel(RETRY_DIR_MOVED, (int)head->pid);
     switch (reply.verdict) {
     case SCRIPT_PASS:
         return false;

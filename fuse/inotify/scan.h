@@ -4,7 +4,7 @@
 
 #include <uv.h>
 
-#include "fuse/inotify/callers.h"
+#include "fuse/inotify/visits.h"
 
 struct mark {
     uint64_t process;

@@ -4,6 +4,7 @@
  * A name cannot be invalidated, since the removing call holds its directory. So the call fails with ESTALE. The kernel
  * looks the name up again, gets no timeout, and repeats the call. It does so only once. */
 #include "fuse/call/later.h"
+#include "fuse/caller/record.h"
 #include "fuse/kernel/state.h"
 
 struct lapse_wait {
@@ -77,7 +78,7 @@ void timeouts_before_removal(struct call *c, const struct removed_name *names, u
 {
     struct timeouts *t = c->m->timeouts;
     uint64_t now_us = mount_boot_us(), lapse_us = 0;
-    bool may_be_retry = t->moved_us && now_us - t->moved_us <= MOVED_AGAIN_US; /* See inode/moved.h. */
+    bool may_be_retry = t->moved_us && now_us - t->moved_us <= RETRY_SOON_US; /* See inode/moved.h. */
     t->removals++;
     for (unsigned i = 0; t->until_us && i < n; i++) {
         struct grant *g = grant_of_name(t, names[i].dir, names[i].name);

@@ -9,11 +9,9 @@
 #include "client/lock/locker.h"
 #include "fuse/mount/errlog.h"
 #include "fuse/inode/inode.h"
-#include "fuse/inode/moved.h"
 #include "fuse/inode/numbers.h"
 #include "fuse/mount/opstats.h"
 #include "fuse/mount/options.h"
-#include "fuse/inode/lookup_failures.h"
 #include "fuse/mount/fail_fast.h"
 #include "fuse/mount/kernel_cache.h"
 #include "fuse/mount/dir_offsets.h"
@@ -47,13 +45,6 @@ struct mount_stats {
     uint64_t polls, poll_hits;     /* polling.h */
 };
 
-/* Threads whose open was answered ESTALE (open/version.h). */
-#define ESTALE_RETRY_SLOTS 64u
-struct estale_retry {
-    int user;                      /* proc_user */
-    uint64_t at_us;
-};
-
 /* What open files need in order to follow the locks of their programs (lock/refresh.h). */
 struct refresh_state {
     uint64_t locks;                /* The number of locks that were granted, */
@@ -77,10 +68,7 @@ struct mount {
     struct opstats opstats;
     struct events *events;
     struct health *health;
-    struct lookup_failures lookup_failures;
     struct fail_fast fail_fast;
-    struct estale_retry estale_retry[ESTALE_RETRY_SLOTS]; /* A new one replaces the oldest. */
-    struct moved moved[MOVED_SLOTS];
     struct space space;
     struct dir_offsets dir_offsets;
     uint32_t nshards;              /* of the cluster, known before anything is mounted */
@@ -99,7 +87,6 @@ struct mount {
     struct buf invite;             /* the newest one's key file: /.ctrl/invite */
     struct control_file *control_files; /* open ones; a list by control_file.c */
     uint64_t last_call;
-    int killed;                    /* the thread whose call a fatal signal ended last: it does not wait again when its files are closed */
     struct interrupts *interrupts;
     struct locker *locker;         /* flock and fcntl, of all files */
     struct lock_driver *lock_driver;

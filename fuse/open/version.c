@@ -1,11 +1,8 @@
 #include "fuse/open/version.h"
 
+#include "fuse/caller/record.h"
 #include "fuse/open/attr.h"
 #include "fuse/open/handle.h"
-
-/* The most time from an ESTALE to the OPEN of the kernel's retry. The lookups between may wait for the cluster. */
-#define ESTALE_RETRY_US 60000000u
-#define ESTALE_RETRY_UNKNOWN_THREAD_US 1000000u /* No successful open ends this one. */
 
 /* ---- the version that an open file shows ---- */
 
@@ -96,31 +93,14 @@ static const struct handle *own_value(const struct inode *n, int tid)
  *
  * A thread of another pid namespace cannot be recognised, so for a while all such lookups of the file get aliases. */
 
-static int retry_user(const struct call *c, const struct inode *n) { return proc_user(call_thread(c), n->id); }
-
-static struct estale_retry *retry_of(const struct call *c, const struct inode *n)
+static struct attempt attempt_of(const struct call *c, const struct inode *n)
 {
-    int user = retry_user(c, n);
-    for (unsigned i = 0; i < ESTALE_RETRY_SLOTS; i++)
-        if (c->m->estale_retry[i].user == user)
-            return &c->m->estale_retry[i];
-    return NULL;
-}
-
-/* A free slot has the time 0. */
-static struct estale_retry *oldest_retry(struct mount *m)
-{
-    struct estale_retry *oldest = m->estale_retry;
-    for (unsigned i = 1; i < ESTALE_RETRY_SLOTS; i++)
-        if (m->estale_retry[i].at_us < oldest->at_us)
-            oldest = &m->estale_retry[i];
-    return oldest;
+    return (struct attempt){RETRY_OTHER_VERSION, proc_user(call_thread(c), n->id)};
 }
 
 static bool may_be_retry(const struct call *c, const struct inode *n)
 {
-    const struct estale_retry *s = retry_of(c, n);
-    return s && mount_now_us(c->m) - s->at_us < (call_thread(c) ? ESTALE_RETRY_US : ESTALE_RETRY_UNKNOWN_THREAD_US);
+    return retry_of(attempt_of(c, n), mount_now_us(c->m));
 }
 
 static bool is_unused_alias(const struct call *c)
@@ -188,12 +168,10 @@ bool version_fits(const struct call *c, int flags, const struct kv_attr *a)
     bool again = is_retry(c), ok = again || fits(c, flags, a);
     if (again && !(flags & O_TRUNC))
         raise_kernel_size(c, a->size);
-    struct estale_retry *retry = retry_of(c, c->node);
-    if (!ok)
-        *(retry ? retry : oldest_retry(c->m)) =
-            (struct estale_retry){.user = retry_user(c, c->node), .at_us = mount_now_us(c->m)};
-    else if (retry && call_thread(c))
-        *retry = (struct estale_retry){0};
+    if (ok)
+        retry_cancel(RETRY_OTHER_VERSION, call_thread(c));
+    else
+        retry_begin(attempt_of(c, c->node), mount_now_us(c->m));
     return ok;
 }
 

@@ -1,6 +1,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "fuse/inode/moved.h"
 #include "fuse/kernel/timeouts.h"
 #include "fuse/open/attr.h"
 #include "fuse/control/control.h"
@@ -135,7 +136,7 @@ void fs_access(fuse_req_t req, fuse_ino_t ino, int mask)
 {
     const struct inode *n = inode_find(&mount_of(req)->inodes, ino);
     if (n) /* This is the only request of chdir(2) for its directory. */
-        moved_used(mount_of(req)->moved, fuse_req_ctx(req)->pid, n);
+        moved_used(fuse_req_ctx(req)->pid, n, mount_now_us(mount_of(req)));
     if (!n || n->type == KV_DIR || !(mask & X_OK)) {
         fuse_reply_err(req, 0);
         return;

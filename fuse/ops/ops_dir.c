@@ -1,6 +1,7 @@
 #include <stdlib.h>
 
 #include "fuse/control/control.h"
+#include "fuse/inode/moved.h"
 #include "fuse/ops/dirhandle.h"
 #include "fuse/open/handle.h"
 #include "fuse/ops/ops.h"
@@ -21,7 +22,7 @@ void fs_opendir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
     struct inode *n = ops_node(req, ino);
     if (!n)
         return;
-    moved_used(mount_of(req)->moved, fuse_req_ctx(req)->pid, n);
+    moved_used(fuse_req_ctx(req)->pid, n, mount_now_us(mount_of(req)));
     struct dirhandle *d = dirhandle_new(mount_of(req), n);
     fi->fh = d->fh;
     if (fuse_reply_open(req, fi) == -ENOENT)

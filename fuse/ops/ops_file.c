@@ -35,7 +35,7 @@ static struct handle *open_handle(struct open_call *c, struct inode *n, const st
 {
     struct handle *h = handle_new(c->call.m, n, &c->fi, fuse_req_ctx(c->call.req));
     c->fi.fh = h->fh;
-    replaced_retry_end(c->call.m, call_thread(&c->call));
+    retry_cancel(RETRY_FILE_GONE, call_thread(&c->call));
     if (handle_may_write(h))
         timeouts_writer_opened(c->call.m, n);
     c->fi.direct_io = c->call.m->options->cache_s == 0; /* else through the kernel's pages, which shared maps need */
@@ -80,17 +80,21 @@ static void open_judge(struct open_call *c, const struct kv_attr *a, struct byte
 static void open_gone(struct open_call *c)
 {
     struct call *call = &c->call;
-    const struct inode *n = call->node;
-    const struct replaced_retry *retry = replaced_retry_of(call->m, call_thread(call), inode_parent(n), inode_name(n));
-    const struct replaced_version *v = retry ? replaced_retry_find(retry, n->ino) : NULL;
+    const struct inode *n = call->node, *dir = inode_parent(n);
+    const struct retry *retry = replaced_retry(call, dir, inode_name(n));
+    const struct fetched_version *v = retry && n->ino && retry->fetched.attr.ino == n->ino ? &retry->fetched : NULL;
     if (!v && (c->fi.flags & O_ACCMODE) == O_RDONLY)
         v = replaced_find(call->m, n->ino);
     replaced_missed(call->m, n);
     if (v && !(c->fi.flags & O_TRUNC)) {
-        open_judge(c, &v->attr, buf_bytes(&v->head));
+        struct fetched_version own = {.attr = v->attr}; /* The open frees the retry. */
+        buf_put(&own.head, buf_bytes(&v->head));
+        open_judge(c, &own.attr, buf_bytes(&own.head));
+        buf_release(&own.head);
         return;
     }
-    replaced_retry_begin(call->m, call_thread(call), n);
+    if (dir)
+        retry_begin((struct attempt){RETRY_FILE_GONE, call_thread(call), dir->id, inode_name(n)}, mount_now_us(call->m));
     call_reply_errno(call, ESTALE);
 }
 
@@ -347,7 +351,8 @@ static void exit_waits_too_long(struct call *c)
 static void flush_exiting(fuse_req_t req, struct handle *h, uint64_t closer)
 {
     struct exit_call *c = begin_flush(req, "flush", h, closer, sizeof *c);
-    bool killed = h->m->killed == fuse_req_ctx(req)->pid; /* a signal that dumps core is no longer to be seen now */
+    uint64_t now_us = mount_now_us(h->m);
+    bool killed = now_us < caller_of(c->flush.tid, now_us)->dying_until_us; /* a signal that dumps core is no longer to be seen now */
     c->limit = later(&c->flush.call, killed ? 1 : EXIT_WAIT_MS, exit_waits_too_long);
     commit_await(h, &c->flush.call, exit_waited);
 }

@@ -1,6 +1,7 @@
 #include <stdlib.h>
 
 #include "fuse/caller/proc.h"
+#include "fuse/inode/moved.h"
 #include "fuse/kernel/timeouts.h"
 #include "fuse/open/attr.h"
 #include "fuse/open/mode.h"
@@ -76,7 +77,7 @@ static void reply_entry(struct name_call *c, const struct kv_attr *a)
     n->kernel_parent = call->node_id;
     attr_seen(m, n, a);
     attr_seen_by(n, a, call_thread(call), &st);
-    uint64_t id = n->type == KV_DIR ? moved_node_id(m->moved, &m->inodes, call_thread(call), n, elsewhere, replaces, mount_now_us(m))
+    uint64_t id = n->type == KV_DIR ? moved_node_id(&m->inodes, call_thread(call), n, elsewhere, replaces, mount_now_us(m))
                   : crossing        ? own_id(&m->inodes, n)
                                     : version_node_id(call, n, a);
     if (n->type == KV_DIR && elsewhere)
@@ -118,7 +119,7 @@ static void lookup_done(struct call *call, const struct client_effect *e)
         reply_buffered_entry(c);
     else if (e->err) {
         if (asked_again(call, e->err))
-            lookup_failures_add(&call->m->lookup_failures, call_thread(call), call->node->id, c->name, e->err, mount_now_us(call->m));
+            retry_begin((struct attempt){RETRY_LOOKUP_FAILED, call_thread(call), call->node->id, c->name}, mount_now_us(call->m))->err = e->err;
         call_reply_err(call, e->err, e->why);
     } else
         reply_entry(c, &e->reply->attr);
@@ -133,24 +134,17 @@ static void lookup_ask(struct name_call *c, enum kv_op op, call_done *done)
         call_ask(&c->call, &(struct kv_request){.op = op, .key = key_bytes_of(&k), .length = op == KV_GET ? PIN_HEAD_BYTES_MAX : 0}, done);
 }
 
-static struct replaced_retry *retry_of(const struct name_call *c)
-{
-    return replaced_retry_of(c->call.m, call_thread(&c->call), c->call.node, c->name);
-}
-
 static void lookup_closed(struct call *call, enum rgkv_err err, const char *why);
 
 /* The retry of an open needs a fetched version. So a buffered creation is stored first, as the open would do anyway. */
 static void lookup_fetched(struct call *call, const struct client_effect *e)
 {
     struct name_call *c = (struct name_call *)call;
-    struct replaced_retry *retry = retry_of(c);
+    struct retry *retry = replaced_retry(call, call->node, c->name);
     const struct inode *n = inode_child(&call->m->inodes, call->node, c->name);
     struct handle *creator = retry && n && e->err == RGKV_NOT_FOUND ? handle_creating(n) : NULL;
     if (!e->err)
-        replaced_remember(call->m, &e->reply->attr, e->reply->data);
-    if (!e->err && retry)
-        replaced_retry_remember(retry, &e->reply->attr, e->reply->data);
+        replaced_remember(call->m, retry, &e->reply->attr, e->reply->data);
     if (creator)
         commit_await(creator, call, lookup_closed);
     else if (e->err == RGKV_IS_DIR)
@@ -169,7 +163,7 @@ static void lookup_closed(struct call *call, enum rgkv_err err, const char *why)
         call_reply_err(call, err, why);
     else if (h)
         commit_await(h, call, lookup_closed);
-    else if (replaced_expected(call->m, call->node) || retry_of(c))
+    else if (replaced_expected(call->m, call->node) || replaced_retry(call, call->node, c->name))
         lookup_ask(c, KV_GET, lookup_fetched);
     else
         lookup_ask(c, KV_STAT, lookup_done);
@@ -187,8 +181,7 @@ void fs_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
         fs_lookup_handle(req, parent, above);
         return;
     }
-    int tid = fuse_req_ctx(req)->pid;
-    enum rgkv_err again = lookup_failures_take(&m->lookup_failures, tid, parent, name, mount_now_us(m));
+    enum rgkv_err again = retry_take_failure(fuse_req_ctx(req)->pid, parent, name, mount_now_us(m));
     if (again) {
         fuse_reply_err(req, again == RGKV_CANCELLED ? ECANCELED : call_errno(m, rgkv_err_errno(again)));
         return;
@@ -342,7 +335,7 @@ void fs_link(fuse_req_t req, fuse_ino_t ino, fuse_ino_t parent, const char *name
 
 static void readlink_done(struct call *c, const struct client_effect *e)
 {
-    const struct replaced_version *v = NULL;
+    const struct fetched_version *v = NULL;
     if (e->err == RGKV_NOT_FOUND) {
         replaced_missed(c->m, c->node);
         v = replaced_find(c->m, c->node->ino);

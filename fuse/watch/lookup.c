@@ -147,7 +147,7 @@ static struct lookup_call *begin(fuse_req_t req, const char *dir, const char *na
     put_joined(bytes_str(dir), bytes_str(name), &c->typed);
     const char *typed = buf_string(&c->typed);
     c->name = bytes_str(typed + strlen(typed) - strlen(name));
-    c->wants_file = watch_retry_wants_file(watch_nodes_of(m), call_thread(&c->call), typed, c->call.started_us);
+    c->wants_file = watch_retry_wants_file(call_thread(&c->call), typed, c->call.started_us);
     watch_note_path(&c->call, bytes_str(typed));
     return c;
 }
@@ -157,7 +157,7 @@ static void reply(struct lookup_call *c, struct watch_target target, struct watc
 {
     struct mount *m = c->call.m;
     bool is_file = c->wants_file || target.attr.type != KV_DIR || position.from != WATCH_FROM_NOW;
-    struct watch_node *n = watch_node_by_path(m->watch_nodes, (const char *)c->typed.data, is_file);
+    struct watch_node *n = watch_node_by_path(watch_nodes_of(m), (const char *)c->typed.data, is_file);
     if (!n || (!is_file && n->target.attr.ino != target.attr.ino)) /* A held directory must not become another one. */
         n = watch_node_new(m->watch_nodes, 0, (const char *)c->typed.data, is_file);
     watch_target_release(&n->target);
@@ -205,10 +205,9 @@ static void stat_child(struct lookup_call *c, struct bytes name, call_done *done
 /* The kernel repeats the lookup of a name that it knew, and that must not take a second timeout. */
 static void reply_failure(struct lookup_call *c, const struct client_effect *e)
 {
-    struct mount *m = c->call.m;
+    struct attempt a = {RETRY_LOOKUP_FAILED, call_thread(&c->call), c->parent, (const char *)c->name.data};
     if (rgkv_err_errno(e->err) == EHOSTDOWN || rgkv_err_errno(e->err) == ETIMEDOUT)
-        lookup_failures_add(&m->lookup_failures, call_thread(&c->call), c->parent, (const char *)c->name.data, e->err,
-                            mount_now_us(m));
+        retry_begin(a, mount_now_us(c->call.m))->err = e->err;
     call_reply_err(&c->call, e->err, e->why);
 }
 
@@ -250,8 +249,7 @@ void watch_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
     struct lookup_call *c = begin(req, dir->path, name);
     c->dir = watch_target_copy(&dir->target);
     c->parent = parent;
-    enum rgkv_err again =
-        lookup_failures_take(&c->call.m->lookup_failures, call_thread(&c->call), parent, name, c->call.started_us);
+    enum rgkv_err again = retry_take_failure(call_thread(&c->call), parent, name, c->call.started_us);
     if (again)
         call_reply_errno(&c->call, rgkv_err_errno(again));
     else

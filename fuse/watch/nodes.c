@@ -1,14 +1,5 @@
 #include "fuse/watch/nodes.h"
 
-#include "base/array.h"
-
-/* The second walk may wait for the cluster. */
-#define RETRY_WALK_US (600 * 1000000ull)
-/* The kernel repeats the last lookup, more often if other threads interfere. It may then fail the open without a
- * request, as for a trailing slash. The next walk ends such a retry with its first lookup, that of .ctrl/watch. A retry
- * for that very name can only end by time, and so can one of a thread without a number. */
-#define RETRY_REACHED_US 1000000ull
-
 struct watch_target watch_target_copy(const struct watch_target *t)
 {
     struct watch_target copy = {.attr = t->attr, .parent = t->parent};
@@ -92,70 +83,24 @@ void watch_nodes_release(struct watch_nodes *t)
         node_free(n);
         n = next;
     }
-    for (unsigned i = 0; i < t->n_retries; i++)
-        buf_release(&t->retries[i].path);
-    mem_free(t->retries);
 }
 
 /* ---- retries ---- */
 
-static void retry_remove(struct watch_nodes *t, unsigned i)
+/* The kernel repeats the last lookup, more often if other threads interfere. It may then fail the open without a
+ * request, as for a trailing slash. The next walk ends such a retry with its first lookup, that of .ctrl/watch. A retry
+ * for that very name can only end by time, and so can one of a thread without a number. */
+bool watch_retry_wants_file(int tid, const char *path, uint64_t now_us)
 {
-    buf_release(&t->retries[i].path);
-    array_remove(t->retries, &t->n_retries, sizeof *t->retries, i);
-}
-
-static void retries_expire(struct watch_nodes *t, uint64_t now_us)
-{
-    for (unsigned i = t->n_retries; i-- > 0;)
-        if (t->retries[i].until_us < now_us)
-            retry_remove(t, i);
-}
-
-static bool is_for(const struct watch_retry *r, const char *path)
-{
-    return bytes_eq(buf_bytes(&r->path), bytes_str(path));
-}
-
-static struct watch_retry *retry_of(const struct watch_nodes *t, int tid, const char *path)
-{
-    for (unsigned i = 0; i < t->n_retries; i++)
-        if (t->retries[i].tid == tid && (tid || is_for(&t->retries[i], path)))
-            return &t->retries[i];
-    return NULL;
-}
-
-void watch_retry_end(struct watch_nodes *t, int tid, const char *path)
-{
-    const struct watch_retry *r = retry_of(t, tid, path);
-    if (r)
-        retry_remove(t, (unsigned)(r - t->retries));
-}
-
-void watch_retry_begin(struct watch_nodes *t, int tid, const char *path, uint64_t now_us)
-{
-    retries_expire(t, now_us);
-    if (tid)
-        watch_retry_end(t, tid, path);
-    t->retries = array_insert(t->retries, &t->n_retries, sizeof *t->retries, t->n_retries);
-    struct watch_retry *r = &t->retries[t->n_retries - 1];
-    *r = (struct watch_retry){.tid = tid, .until_us = now_us + RETRY_WALK_US};
-    buf_put(&r->path, bytes_str(path));
-}
-
-bool watch_retry_wants_file(struct watch_nodes *t, int tid, const char *path, uint64_t now_us)
-{
-    retries_expire(t, now_us);
-    struct watch_retry *r = retry_of(t, tid, path);
+    struct retry *r = retry_of(watch_attempt(tid, path), now_us);
     if (!r)
         return false;
-    bool same = is_for(r, path);
-    if (r->reached && !same) {
-        watch_retry_end(t, tid, path);
+    if (strcmp(r->first.name, path) != 0) {
+        retry_end(r->reached ? r : NULL, now_us);
         return false;
     }
-    if (same && !r->reached && (!*path || !tid))
-        r->until_us = now_us + RETRY_REACHED_US;
-    r->reached = same;
-    return same;
+    if (!*path || !tid)
+        r->until_us = MIN(r->until_us, now_us + RETRY_SOON_US);
+    r->reached = true;
+    return true;
 }

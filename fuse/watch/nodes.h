@@ -1,10 +1,10 @@
-/* The nodes below .ctrl/watch that the kernel knows. Pure.
+/* The nodes below .ctrl/watch that the kernel knows.
  *
  * The tree mirrors the store, with owners and modes, so the kernel checks the way to a watch like any other path.
  * A directory of the store has two nodes: a directory for paths that lead through it, and a file that is read.
  * A lookup cannot know whether its name is the last of the path, so it takes two walks to open such a file:
  *
- *     lookup a ─▶ directory    opendir without O_DIRECTORY ─▶ ESTALE, and the thread gets a `retry`
+ *     lookup a ─▶ directory    opendir without O_DIRECTORY ─▶ ESTALE, and the thread gets a retry
  *     lookup a ─▶ file         open                           the kernel repeats the walk by itself
  *
  * The kernel keeps no name of this tree, so each thread gets its own answers. All threads outside the mount's pid
@@ -13,7 +13,7 @@
 #ifndef RGKV_FUSE_WATCH_NODES_H
 #define RGKV_FUSE_WATCH_NODES_H
 
-#include "base/hash_table.h"
+#include "fuse/caller/record.h"
 #include "fuse/watch/line.h"
 
 #define WATCH_ID_MIN (5ull << 61) /* Between the store's inode numbers and the ids of snapshots. */
@@ -41,18 +41,9 @@ struct watch_node {
     char path[]; /* Below .ctrl/watch, as it was typed. */
 };
 
-struct watch_retry {
-    int tid;
-    struct buf path;   /* Of the directory that the thread wants as a file. */
-    uint64_t until_us; /* The thread has given up if no open has come by then. */
-    bool reached;      /* The second walk has come to that name. */
-};
-
 struct watch_nodes {
     struct watch_node *by_id, *dirs, *files;
     uint64_t n_made;
-    struct watch_retry *retries;
-    unsigned n_retries;
 };
 
 void watch_nodes_release(struct watch_nodes *t);
@@ -64,9 +55,11 @@ struct watch_node *watch_node_new(struct watch_nodes *t, uint64_t id, const char
 void watch_node_displace(struct watch_nodes *t, struct watch_node *n);
 void watch_node_forget(struct watch_nodes *t, struct watch_node *n, uint64_t lookups);
 
-void watch_retry_begin(struct watch_nodes *t, int tid, const char *path, uint64_t now_us);
+static inline struct attempt watch_attempt(int tid, const char *path)
+{
+    return (struct attempt){RETRY_WATCH, tid, .name = path};
+}
 /* Call it for each lookup. True: the thread wants the file of this path. */
-bool watch_retry_wants_file(struct watch_nodes *t, int tid, const char *path, uint64_t now_us);
-void watch_retry_end(struct watch_nodes *t, int tid, const char *path);
+bool watch_retry_wants_file(int tid, const char *path, uint64_t now_us);
 
 #endif

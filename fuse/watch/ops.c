@@ -24,7 +24,8 @@ static void open_file(fuse_req_t req, fuse_ino_t id, struct fuse_file_info *fi)
     const struct watch_node *n = watch_node_of(req, id);
     if (!n)
         return;
-    watch_retry_end(watch_nodes_of(fuse_req_userdata(req)), fuse_req_ctx(req)->pid, n->path);
+    uint64_t now_us = mount_now_us(fuse_req_userdata(req));
+    retry_end(retry_of(watch_attempt(fuse_req_ctx(req)->pid, n->path), now_us), now_us);
     if ((fi->flags & O_ACCMODE) != O_RDONLY || fi->flags & O_TRUNC)
         fuse_reply_err(req, EPERM);
     else
@@ -60,7 +61,7 @@ static void open_dir(fuse_req_t req, fuse_ino_t id, struct fuse_file_info *fi)
         fuse_reply_open(req, fi);
         return;
     }
-    watch_retry_begin(m->watch_nodes, fuse_req_ctx(req)->pid, n->path, mount_now_us(m));
+    retry_begin(watch_attempt(fuse_req_ctx(req)->pid, n->path), mount_now_us(m));
     fuse_reply_err(req, ESTALE);
 }
 

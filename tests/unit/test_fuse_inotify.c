@@ -270,21 +270,21 @@ static void a_mark_names_its_node_on_this_device_only(void **state)
     assert_int_equal(scan_parse_mark("pos:\t0\n", makedev(0, 0x39)), 0);
 }
 
-static unsigned probes(struct callers *c, int tid, uint64_t now_ms)
+static unsigned probes(struct visits *c, int tid, uint64_t now_ms)
 {
     unsigned count = 0;
-    callers_note(c, tid, now_ms);
-    while (callers_take_probe(c, tid, now_ms))
+    visits_note(c, caller_of(tid, 1), now_ms);
+    while (visits_take_probe(c, caller_of(tid, 1), now_ms))
         count++;
     return count;
 }
 
 static void busy_threads_use_up_the_probes_but_not_those_of_a_watcher(void **state)
 {
-    static struct callers c;
+    static struct visits c;
     unsigned total = probes(&c, 1, 100000);
     assert_int_equal(total, PROBES_PER_THREAD);
-    callers_saw_watch(&c, 1);
+    visits_saw_watch(&c, caller_of(1, 1));
     for (int tid = 2; tid < 100; tid++)
         total += probes(&c, tid, 100000);
     assert_int_equal(total, PROBES_SAVED_MAX);
@@ -294,14 +294,14 @@ static void busy_threads_use_up_the_probes_but_not_those_of_a_watcher(void **sta
 
 static void a_caller_is_scanned_three_times_and_then_no_tick_is_needed(void **state)
 {
-    static struct callers c;
+    static struct visits c;
     static struct tid_set due[4];
-    assert_true(callers_note(&c, 7, 1000));
-    assert_false(callers_note(&c, 7, 1001));
-    callers_take_soon(&c, &due[0]);
+    assert_true(visits_note(&c, caller_of(7, 1), 1000));
+    assert_false(visits_note(&c, caller_of(7, 1), 1001));
+    visits_take_soon(&c, &due[0]);
     for (unsigned i = 1; i < ARRAY_LEN(due); i++) {
-        assert_int_equal(callers_need_tick(&c), i < 3);
-        callers_tick(&c, &due[i]);
+        assert_int_equal(visits_need_tick(&c), i < 3);
+        visits_tick(&c, &due[i]);
     }
     for (unsigned i = 0; i < ARRAY_LEN(due); i++)
         assert_int_equal(due[i].count, i < 3);
@@ -311,17 +311,17 @@ static long tens(int tid) { return tid / 10; }
 
 static void a_gap_begins_at_the_first_request_of_any_thread_since_the_last_ticks(void **state)
 {
-    static struct callers c;
+    static struct visits c;
     static struct tid_set due;
-    callers_note(&c, 20, 900);
-    callers_note(&c, 11, 1000);
-    callers_tick(&c, &due);
-    callers_note(&c, 12, 2000);
-    assert_int_equal(callers_first_request_ms(&c, 1, 1, tens), 1000);
-    callers_tick(&c, &due);
-    assert_int_equal(callers_first_request_ms(&c, 2, 1, tens), 1000);
-    assert_int_equal(callers_first_request_ms(&c, 1, 1, tens), 2000);
-    assert_int_equal(callers_first_request_ms(&c, 1, 2, tens), 0);
+    visits_note(&c, caller_of(20, 1), 900);
+    visits_note(&c, caller_of(11, 1), 1000);
+    visits_tick(&c, &due);
+    visits_note(&c, caller_of(12, 1), 2000);
+    assert_int_equal(visits_first_request_ms(&c, 1, 1, tens), 1000);
+    visits_tick(&c, &due);
+    assert_int_equal(visits_first_request_ms(&c, 2, 1, tens), 1000);
+    assert_int_equal(visits_first_request_ms(&c, 1, 1, tens), 2000);
+    assert_int_equal(visits_first_request_ms(&c, 1, 2, tens), 0);
 }
 
 #define TEST(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)

@@ -1,6 +1,7 @@
 /* Directories that other mounts have moved: which LOOKUP gets an alias node id. */
 #include "fuse/inode/moved.h"
 #include "fuse/caller/proc.h"
+#include "fuse/caller/record.h"
 #include "tests/unit/unit.h"
 
 static bool in_rename; /* what /proc would say of every thread */
@@ -12,14 +13,12 @@ struct task_call task_call(int tid) { return (struct task_call){call_hash, in_re
 #define THREAD 7
 #define STORED(i) (INODE_STORED_MIN + (i))
 static struct inodes t;
-static struct moved moved[MOVED_SLOTS];
 static struct inode *a;
 
 static void begin(void)
 {
     in_rename = false;
     call_hash = 1;
-    memset(moved, 0, sizeof moved);
     inodes_init(&t);
     a = inode_lookup(&t, t.root, "a", STORED(100), KV_DIR);
 }
@@ -28,16 +27,20 @@ static void begin(void)
 static bool gets_alias(int tid, struct inode *n, bool elsewhere, bool replaces, uint64_t now_us)
 {
     n->lookups++;
-    return moved_node_id(moved, &t, tid, n, elsewhere, replaces, now_us) != n->id;
+    return moved_node_id(&t, tid, n, elsewhere, replaces, now_us) != n->id;
 }
 
-static void end(void) { inodes_release(&t); }
+static void end(void)
+{
+    inodes_release(&t);
+    callers_release();
+}
 
 static void the_kernel_moves_its_entry_and_then_all_is_as_before(void **state)
 {
     begin();
     assert_false(gets_alias(THREAD, a, true, false, 1000));
-    moved_used(moved, THREAD, a);
+    moved_used(THREAD, a, 1000);
     for (unsigned i = 0; i < 3; i++)
         assert_false(gets_alias(THREAD, a, false, false, 1001));
     end();
@@ -51,7 +54,7 @@ static void a_second_attempt_gets_an_alias(void **state)
     assert_false(gets_alias(THREAD + 1, a, false, false, 1000)); /* of another thread it is the first */
     assert_true(gets_alias(THREAD, a, false, false, 1001));
     assert_true(gets_alias(THREAD, b, true, false, 1001)); /* there is no third */
-    assert_false(gets_alias(THREAD, a, false, false, 1001 + MOVED_AGAIN_US + 1));
+    assert_false(gets_alias(THREAD, a, false, false, 1001 + RETRY_SOON_US + 1));
     end();
 }
 
@@ -79,12 +82,12 @@ static void a_rename_gets_aliases_until_another_call_looks_the_name_up(void **st
     begin();
     in_rename = true;
     assert_true(gets_alias(THREAD, a, true, false, 1000));
-    assert_true(gets_alias(THREAD, a, false, true, 2 * MOVED_AGAIN_US));
+    assert_true(gets_alias(THREAD, a, false, true, 2 * RETRY_SOON_US));
     in_rename = false;
-    assert_false(gets_alias(THREAD, a, false, true, 4 * MOVED_AGAIN_US));
-    moved_used(moved, THREAD, a);
+    assert_false(gets_alias(THREAD, a, false, true, 4 * RETRY_SOON_US));
+    moved_used(THREAD, a, 4 * RETRY_SOON_US);
     in_rename = true;
-    assert_false(gets_alias(THREAD, a, false, false, 4 * MOVED_AGAIN_US));
+    assert_false(gets_alias(THREAD, a, false, false, 4 * RETRY_SOON_US));
     end();
 }
 
@@ -92,15 +95,15 @@ static void an_alias_is_reused_until_the_directory_moves_again(void **state)
 {
     begin();
     in_rename = true;
-    uint64_t first = moved_node_id(moved, &t, THREAD, a, true, false, 1000);
+    uint64_t first = moved_node_id(&t, THREAD, a, true, false, 1000);
     a->lookups++;
-    assert_true(moved_node_id(moved, &t, THREAD, a, false, false, 1000) == first);
+    assert_true(moved_node_id(&t, THREAD, a, false, false, 1000) == first);
     a->lookups++;
-    uint64_t second = moved_node_id(moved, &t, THREAD, a, true, false, 1000);
+    uint64_t second = moved_node_id(&t, THREAD, a, true, false, 1000);
     assert_true(second != first);
     inode_forget(&t, second, 1); /* it was for the entry that had to go first */
     a->lookups++;
-    assert_true(moved_node_id(moved, &t, THREAD, a, false, false, 1000) != first);
+    assert_true(moved_node_id(&t, THREAD, a, false, false, 1000) != first);
     end();
 }
 
@@ -110,9 +113,9 @@ static void what_was_above_a_directory_is_not_moved_below_it(void **state)
     struct inode *b = inode_lookup(&t, a, "b", STORED(101), KV_DIR);
     assert_ptr_equal(inode_lookup(&t, b, "a", STORED(100), KV_DIR), a);
     assert_true(gets_alias(THREAD, a, true, false, 1000));
-    assert_true(gets_alias(THREAD, a, false, false, 2 * MOVED_AGAIN_US));
+    assert_true(gets_alias(THREAD, a, false, false, 2 * RETRY_SOON_US));
     inode_lookup(&t, t.root, "b", STORED(101), KV_DIR);
-    assert_false(gets_alias(THREAD, a, false, true, 4 * MOVED_AGAIN_US));
+    assert_false(gets_alias(THREAD, a, false, true, 4 * RETRY_SOON_US));
     end();
 }
 

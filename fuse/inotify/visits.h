@@ -4,12 +4,11 @@
  * second, and all threads share a budget. A thread is exempt from that budget if it was seen to add a watch, or if its
  * process has an inotify instance. Scans find the watches that no probe has seen: one scan follows soon after a thread
  * appears, and two more at the next ticks. */
-#ifndef RGKV_FUSE_INOTIFY_CALLERS_H
-#define RGKV_FUSE_INOTIFY_CALLERS_H
+#ifndef RGKV_FUSE_INOTIFY_VISITS_H
+#define RGKV_FUSE_INOTIFY_VISITS_H
 
-#include "base/base.h"
+#include "fuse/caller/record.h"
 
-#define CALLER_SLOTS 256u
 #define TID_SET_MAX 1024u
 #define VISITS_KEPT 1024u
 #define PROBES_PER_THREAD 64u  /* In a second. */
@@ -24,25 +23,15 @@ struct tid_set {
     bool overflowed;
 };
 
-struct caller {
-    int tid;
-    uint64_t since_ms; /* The start of its current second. */
-    uint64_t tick;     /* It is in `recent` if this is the current one. */
-    unsigned probes;   /* Since since_ms, or since its last watch. */
-    bool has_instance;
-    bool adds_watches;
-};
-
 /* The first request of a thread after a tick. */
 struct visit {
     int tid;
     uint64_t tick, at_ms;
 };
 
-struct callers {
-    struct caller slots[CALLER_SLOTS]; /* The last thread with the same slot wins. */
+struct visits {
     struct tid_set soon, recent, earlier;
-    struct visit visits[VISITS_KEPT]; /* A ring. */
+    struct visit ring[VISITS_KEPT];
     unsigned next_visit;
     uint64_t tick;
     uint64_t budget_from_ms; /* The shared budget is what has accrued since. */
@@ -52,17 +41,16 @@ bool tid_set_has(const struct tid_set *set, int tid);
 void tid_set_add(struct tid_set *set, int tid);
 
 /* Records a request. True: a set has a new member. */
-bool callers_note(struct callers *c, int tid, uint64_t now_ms);
-/* After callers_note. True: the thread may be probed, and the probe is counted. */
-bool callers_take_probe(struct callers *c, int tid, uint64_t now_ms);
-void callers_saw_watch(struct callers *c, int tid);
-void callers_saw_instance(struct callers *c, int tid);
+bool visits_note(struct visits *all, struct caller *c, uint64_t now_ms);
+/* After visits_note. True: the thread may be probed, and the probe is counted. */
+bool visits_take_probe(struct visits *all, struct caller *c, uint64_t now_ms);
+void visits_saw_watch(struct visits *all, struct caller *c);
 /* The time of the first request that a process has made since the tick that was `ticks` before the last one; 0: it has
  * made none. */
-uint64_t callers_first_request_ms(const struct callers *c, unsigned ticks, long process, long (*process_of)(int tid));
+uint64_t visits_first_request_ms(const struct visits *all, unsigned ticks, long process, long (*process_of)(int tid));
 /* These add the threads that are due for a scan to `due`. */
-void callers_take_soon(struct callers *c, struct tid_set *due);
-void callers_tick(struct callers *c, struct tid_set *due);
-bool callers_need_tick(const struct callers *c);
+void visits_take_soon(struct visits *all, struct tid_set *due);
+void visits_tick(struct visits *all, struct tid_set *due);
+bool visits_need_tick(const struct visits *all);
 
 #endif
