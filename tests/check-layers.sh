@@ -99,6 +99,15 @@ only 'tpl\.h' "$src/src/wire/*"
 only 'rocksdb/c\.h' "$src/src/store/*"
 only 'openssl/.*\.h' "$src/src/tls/*"
 
+# Only fuse/caller reads /proc about other processes. The guard is no part of the mount, and reads about its children.
+for f in $(grep -lrE '"/proc(/?"|/%|/[0-9])|caller/procfs\.h"|\b(procfs_[a-z_]+|fuse_req_getgroups)\(' "$src/fuse" \
+    --include='*.[ch]'); do
+    case "$f" in
+    "$src"/fuse/caller/* | "$src"/fuse/guard/descendants.c) ;;
+    *) complain "$f reads /proc about another process: ask fuse/caller" ;;
+    esac
+done
+
 for f in $(grep -lrE '# *include *<uv\.h>' "$src/src" --include='*.[ch]'); do
     case "$f" in "$src"/src/loop/*|"$src"/src/net/*|"$src"/src/server/*|"$src"/src/http/*|"$src"/src/rgkvd/*) ;; *) complain "$f includes uv.h: that is not its place" ;; esac
 done

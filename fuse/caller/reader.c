@@ -72,7 +72,7 @@ static int64_t now_ns(void)
 
 /* The thread must not take the signals that an upgrade keeps pending. A heap of its own would take 64 MiB of the
  * mount's address space for good. */
-static bool start(struct reader_thread *r)
+bool reader_start_thread(void *(*run)(void *arg), void *arg)
 {
     sigset_t all, before;
     pthread_attr_t attributes;
@@ -80,13 +80,13 @@ static bool start(struct reader_thread *r)
 #ifdef M_ARENA_MAX
     (void)mallopt(M_ARENA_MAX, 1);
 #endif
-    if (sem_init(&r->go, 0, 0) || sem_init(&r->done, 0, 0) || pthread_attr_init(&attributes))
+    if (pthread_attr_init(&attributes))
         return false;
     (void)pthread_attr_setstacksize(&attributes, STACK_BYTES);
     (void)pthread_attr_setdetachstate(&attributes, PTHREAD_CREATE_DETACHED);
     sigfillset(&all);
     (void)pthread_sigmask(SIG_SETMASK, &all, &before);
-    bool started = !pthread_create(&thread, &attributes, serve, r);
+    bool started = !pthread_create(&thread, &attributes, run, arg);
     (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
     (void)pthread_attr_destroy(&attributes);
     return started;
@@ -119,7 +119,10 @@ static struct reader_thread *idle_reader(void)
     for (unsigned i = 0; i < n_readers; i++)
         if (!is_blocked(&readers[i]))
             return &readers[i];
-    return n_readers < READERS_MAX && start(&readers[n_readers]) ? &readers[n_readers++] : NULL;
+    struct reader_thread *r = &readers[n_readers];
+    if (n_readers == READERS_MAX || sem_init(&r->go, 0, 0) || sem_init(&r->done, 0, 0))
+        return NULL;
+    return reader_start_thread(serve, r) ? &readers[n_readers++] : NULL;
 }
 
 /* Only the reader's sleep counts, so a lack of processor time changes no result. */

@@ -20,4 +20,6 @@ MUST_USE bool reader_run(int process, reader_work *work, struct bytes arg, struc
 /* True while a read that was given up still waits. execve(2) would wait for it. */
 bool readers_are_blocked(void);
 
+MUST_USE bool reader_start_thread(void *(*run)(void *arg), void *arg); /* A detached one, for a longer search. */
+
 #endif

@@ -4,8 +4,7 @@
 #include <stdio.h>
 
 #include "fuse/caller/proc.h"
-#include "fuse/caller/procfs.h"
-#include "fuse/inotify/scan.h"
+#include "fuse/inotify/visits.h"
 
 #define SOON_US 10000u
 #define RESCAN_US 1000000u
@@ -92,7 +91,7 @@ static void warn_once(struct finder *f, const char *cause)
 
 static void warn_of_refusal(struct finder *f)
 {
-    if (!procfs_is_usable())
+    if (!scan_is_possible())
         warn_once(f, "the mount has no /proc of its own pid namespace, so");
     else
         warn_once(f, "the mount may not read the descriptors of a program in /proc (that needs CAP_SYS_PTRACE if the "
@@ -209,7 +208,7 @@ static void begin_scan(uv_timer_t *timer)
         collect_callers(f, &processes);
     bool needed = f->kind == SCAN_FULL || processes.count;
     uv_timer_stop(timer);
-    if (!procfs_is_usable()) {
+    if (!scan_is_possible()) {
         warn_of_refusal(f);
         needed = false;
     }

@@ -4,13 +4,13 @@
  * watches the same files in the store, and has a helper process repeat each change through the mount. The mount answers
  * the helper's calls itself, and the kernel reports them like any others.
  *
- *     finder.h          when to read /proc: visits.h chooses the processes, scan.h reads them
+ *     finder.h          when to read /proc: visits.h chooses the processes, caller/scan.h reads them
  *     inotify.c         holds inotify_add_watch(2) until its subscription runs, so that no change is missed
  *     subscriptions.h   the watches in the store
  *     gap.h             whether a directory has changed before its watch was found
  *     steps.h           an event as system calls
  *     replay.h          runs them: order.h is the helper's side, and script.h decides the replies
- *     entered.h         working directories, which a replay must spare */
+ *     caller/entered.h  working directories, which a replay must spare */
 #ifndef RGKV_FUSE_INOTIFY_INOTIFY_H
 #define RGKV_FUSE_INOTIFY_INOTIFY_H
 

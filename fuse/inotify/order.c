@@ -12,8 +12,8 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
+#include "fuse/caller/entered.h"
 #include "fuse/helper/helper.h"
-#include "fuse/inotify/entered.h"
 
 /* A descriptor of the mount point would make umount(2) fail with EBUSY, but one of a detached copy does not. The helper
  * drops its copy whenever the mount table changes, so that an unmount ends the mount. Only root may make copies. */

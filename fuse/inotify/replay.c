@@ -4,10 +4,10 @@
 #include <sys/syscall.h>
 #include <sys/uio.h>
 
+#include "fuse/caller/entered.h"
 #include "fuse/caller/proc.h"
 #include "fuse/caller/record.h"
 #include "fuse/helper/helper.h"
-#include "fuse/inotify/entered.h"
 #include "fuse/inotify/script.h"
 #include "fuse/open/attr.h"
 #include "fuse/open/version.h"

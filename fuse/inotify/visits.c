@@ -2,24 +2,6 @@
 
 #define SECOND_MS 1000u
 
-bool tid_set_has(const struct tid_set *set, int tid)
-{
-    for (unsigned i = set->count; i--;)
-        if (set->tids[i] == tid)
-            return true;
-    return false;
-}
-
-void tid_set_add(struct tid_set *set, int tid)
-{
-    if (tid_set_has(set, tid))
-        return;
-    if (set->count < TID_SET_MAX)
-        set->tids[set->count++] = tid;
-    else
-        set->overflowed = true;
-}
-
 static void move_all(struct tid_set *from, struct tid_set *to)
 {
     for (unsigned i = 0; i < from->count; i++)

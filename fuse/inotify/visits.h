@@ -8,20 +8,14 @@
 #define RGKV_FUSE_INOTIFY_VISITS_H
 
 #include "fuse/caller/record.h"
+#include "fuse/caller/scan.h"
 
-#define TID_SET_MAX 1024u
 #define VISITS_KEPT 1024u
 #define PROBES_PER_THREAD 64u  /* In a second. */
 #define PROBES_PER_OWNER 1024u /* For a thread whose process has an inotify instance. */
 #define PROBES_PER_WATCHER 4096u
 #define PROBE_INTERVAL_MS 5u /* The shared budget gains one probe in this time. */
 #define PROBES_SAVED_MAX 2000u
-
-struct tid_set {
-    int tids[TID_SET_MAX];
-    unsigned count;
-    bool overflowed;
-};
 
 /* The first request of a thread after a tick. */
 struct visit {
@@ -36,9 +30,6 @@ struct visits {
     uint64_t tick;
     uint64_t budget_from_ms; /* The shared budget is what has accrued since. */
 };
-
-bool tid_set_has(const struct tid_set *set, int tid);
-void tid_set_add(struct tid_set *set, int tid);
 
 /* Records a request. True: a set has a new member. */
 bool visits_note(struct visits *all, struct caller *c, uint64_t now_ms);

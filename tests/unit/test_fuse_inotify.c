@@ -3,7 +3,7 @@
 #include <linux/fuse.h>
 #include <sys/sysmacros.h>
 
-#include "fuse/inotify/scan.h"
+#include "fuse/inotify/visits.h"
 #include "fuse/inotify/script.h"
 #include "tests/unit/unit.h"
 

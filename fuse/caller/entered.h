@@ -1,8 +1,8 @@
 /* What programs have entered or are entering, and a replay must spare. getcwd(3) fails while a working directory lacks
  * its dentry, and execve(2) fails while its file is open for writing. The kernel shows either use only after the call,
  * so the mount records the calls too. */
-#ifndef RGKV_FUSE_INOTIFY_ENTERED_H
-#define RGKV_FUSE_INOTIFY_ENTERED_H
+#ifndef RGKV_FUSE_CALLER_ENTERED_H
+#define RGKV_FUSE_CALLER_ENTERED_H
 
 #include "base/base.h"
 

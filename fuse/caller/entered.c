@@ -1,4 +1,4 @@
-#include "fuse/inotify/entered.h"
+#include "fuse/caller/entered.h"
 
 #include <ctype.h>
 #include <dirent.h>

@@ -1,10 +1,21 @@
 /* Reads from /proc which files of the mount have inotify watches. The kernel does not tell a file system. */
-#ifndef RGKV_FUSE_INOTIFY_SCAN_H
-#define RGKV_FUSE_INOTIFY_SCAN_H
+#ifndef RGKV_FUSE_CALLER_SCAN_H
+#define RGKV_FUSE_CALLER_SCAN_H
 
 #include <uv.h>
 
-#include "fuse/inotify/visits.h"
+#include "base/base.h"
+
+#define TID_SET_MAX 1024u
+
+struct tid_set {
+    int tids[TID_SET_MAX];
+    unsigned count;
+    bool overflowed;
+};
+
+bool tid_set_has(const struct tid_set *set, int tid);
+void tid_set_add(struct tid_set *set, int tid);
 
 struct mark {
     uint64_t process;
@@ -21,6 +32,7 @@ struct scan_result {
 
 struct scan;
 
+bool scan_is_possible(void); /* The mount has a /proc of its own pid namespace. */
 /* Scans the processes, or all if that is NULL. `done` is called once, from the loop. NULL: no scan could be started. */
 struct scan *scan_start(uv_loop_t *loop, dev_t device, const struct tid_set *processes,
                         void (*done)(void *arg, const struct scan_result *result), void *arg);

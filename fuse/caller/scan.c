@@ -1,10 +1,8 @@
 /* A scan runs in a thread, because a process may have very many descriptors, and because /proc can make its reader wait
- * (caller/procfs.h). The thread shares nothing with the loop but a socket, and never calls into the mount. */
-#include "fuse/inotify/scan.h"
+ * (procfs.h). The thread shares nothing with the loop but a socket, and never calls into the mount. */
+#include "fuse/caller/scan.h"
 
 #include <dirent.h>
-#include <malloc.h>
-#include <pthread.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -19,6 +17,26 @@
 
 #define KERNEL_MINOR_BITS 20
 #define PROBED_DESCRIPTORS_MAX 64u
+
+bool tid_set_has(const struct tid_set *set, int tid)
+{
+    for (unsigned i = set->count; i--;)
+        if (set->tids[i] == tid)
+            return true;
+    return false;
+}
+
+void tid_set_add(struct tid_set *set, int tid)
+{
+    if (tid_set_has(set, tid))
+        return;
+    if (set->count < TID_SET_MAX)
+        set->tids[set->count++] = tid;
+    else
+        set->overflowed = true;
+}
+
+bool scan_is_possible(void) { return procfs_is_usable(); }
 
 /* A file handle of FUSE begins with the two halves of the node id, each in the machine's byte order. */
 uint64_t scan_parse_mark(const char *line, dev_t device)
@@ -198,24 +216,6 @@ static void *run(void *arg)
     return NULL;
 }
 
-/* The thread must not take the signals that an upgrade keeps pending. A heap of its own would take 64 MiB of the
- * mount's address space for good. */
-static bool start_thread(struct job *j)
-{
-    sigset_t all, before;
-    pthread_t thread;
-#ifdef M_ARENA_MAX
-    (void)mallopt(M_ARENA_MAX, 1);
-#endif
-    sigfillset(&all);
-    (void)pthread_sigmask(SIG_SETMASK, &all, &before);
-    bool started = !pthread_create(&thread, NULL, run, j);
-    (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
-    if (started)
-        pthread_detach(thread);
-    return started;
-}
-
 /* ---- the loop's side ---- */
 
 struct scan {
@@ -274,7 +274,7 @@ struct scan *scan_start(uv_loop_t *loop, dev_t device, const struct tid_set *pro
     *j = (struct job){.socket = fds[1], .device = device, .all = !processes};
     if (processes)
         j->processes = *processes;
-    if (!start_thread(j)) {
+    if (!reader_start_thread(run, j)) {
         close(fds[0]);
         close(fds[1]);
         mem_free(j);
