@@ -87,20 +87,19 @@ bool poll_quota_allows(const char *root, const char *cgroups)
 }
 
 /* The file can make its reader wait (caller/procfs.h). */
-static bool own_quota_allows(const void *arg, struct buf *out)
+static enum answer own_quota_allows(const void *arg, struct buf *out)
 {
     char cgroups[8192];
     read_text("/proc/self/cgroup", cgroups, sizeof cgroups);
-    return poll_quota_allows("/sys/fs/cgroup", cgroups);
+    return answer_of(poll_quota_allows("/sys/fs/cgroup", cgroups));
 }
 
 static bool has_two_cores(void)
 {
     cpu_set_t cores;
-    struct buf nothing = {0};
     if (!sched_getaffinity(0, sizeof cores, &cores) && CPU_COUNT(&cores) < 2) /* It fails with very many cores. */
         return false;
-    return reader_run(getpid(), own_quota_allows, bytes_str(""), &nothing);
+    return reader_run(getpid(), own_quota_allows, bytes_str(""), NULL) == ANSWER_YES;
 }
 
 /* ---- on the loop ---- */

@@ -23,7 +23,7 @@ unless='"/proc/self(/(exe|fd|fdinfo|mountinfo|oom_score_adj)\b|")'
 only '"/proc/[a-z]' "can this read wait? See caller/procfs.h" caller/procfs.c polling.c
 unless='^$'
 only '\b(fuse_req_getgroups|process_vm_readv|ptrace)\(' "this call can wait for the program" caller/uring.c
-only '\b(procfs_[a-z_]*waiter[a-z_]*|task_signal|task_closing|identity_of_thread)\(' \
+only '\b(procfs_[a-z_]*waiter[a-z_]*|task_status|identity_of_thread)\(' \
     "add the file to this check if the thread surely waits for a reply: see caller/procfs.h" \
     caller/procfs.c caller/proc.c caller/identity.c call/interrupt.c control/control_file.c ops/lifetime.c \
     ops/ops_file.c txn/file.c watch/reader.c

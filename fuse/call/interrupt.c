@@ -39,12 +39,13 @@ static bool wait_by_design_ends(struct call *c)
 
 static bool signal_ends(struct call *c)
 {
-    enum proc_signal s = task_signal(fuse_req_ctx(c->req)->pid);
-    if (s < PROC_SIGNAL_ENDS)
+    struct task_status s = task_status(call_thread(c));
+    bool killed = believe(CALLER_IS_KILLED, s.killed), asked = believe(CALLER_IS_ASKED_TO_END, s.asked_to_end);
+    if (!asked)
         c->signalled_us = 0;
-    if (s == PROC_SIGNAL_KILLS)
+    if (killed)
         caller_of(call_thread(c), mount_now_us(c->m))->dying_until_us = mount_now_us(c->m) + CALLER_DYING_US;
-    return s == PROC_SIGNAL_KILLS || wait_by_design_ends(c) || (s == PROC_SIGNAL_ENDS && hangs_since_signal(c));
+    return killed || wait_by_design_ends(c) || (asked && hangs_since_signal(c));
 }
 
 static bool watched(const struct call *c) { return c->interrupted || c->fail_fast; }

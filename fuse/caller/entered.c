@@ -28,13 +28,13 @@ static bool identify(int dir, const char *path, struct statx *ret_st)
     return !statx(dir, path, AT_EMPTY_PATH | AT_STATX_DONT_SYNC | AT_NO_AUTOMOUNT, STATX_INO, ret_st);
 }
 
-bool directory_is_entered(int fd, uint64_t st_ino)
+enum answer directory_is_entered(int fd, uint64_t st_ino)
 {
     struct statx own, cwd;
     DIR *proc = identify(fd, "", &own) ? opendir("/proc") : NULL;
     bool found = false;
     if (!proc)
-        return false;
+        return ANSWER_UNKNOWN;
     for (const struct dirent *process; !found && (process = readdir(proc));) {
         char path[sizeof process->d_name + sizeof "/cwd"];
         (void)snprintf(path, sizeof path, "%s/cwd", process->d_name);
@@ -42,5 +42,5 @@ bool directory_is_entered(int fd, uint64_t st_ino)
                 cwd.stx_dev_major == own.stx_dev_major && cwd.stx_dev_minor == own.stx_dev_minor;
     }
     closedir(proc);
-    return found;
+    return answer_of(found);
 }

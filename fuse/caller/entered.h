@@ -4,7 +4,7 @@
 #ifndef RGKV_FUSE_CALLER_ENTERED_H
 #define RGKV_FUSE_CALLER_ENTERED_H
 
-#include "base/base.h"
+#include "fuse/caller/answer.h"
 
 #define ENTERING_SLOTS 64u
 
@@ -20,7 +20,7 @@ struct entering {
 void entering_add(struct entering *e, uint64_t id, const char *name, uint64_t until_us);
 bool entering_has(const struct entering *e, uint64_t id, const char *name, uint64_t now_us);
 
-/* For the helper process. True if a process works in the directory `st_ino` of the file system that has `fd`. */
-bool directory_is_entered(int fd, uint64_t st_ino);
+/* For the helper process. Does a process work in the directory `st_ino` of the file system that has `fd`? */
+enum answer directory_is_entered(int fd, uint64_t st_ino);
 
 #endif

@@ -71,5 +71,7 @@ unsigned identity_granted(const struct identity *id, uint32_t mode, uint32_t uid
         return mode >> 6 & 7;
     if (identity_in_group(id, gid))
         return mode >> 3 & 7;
-    return (id->groups_unknown ? mode & mode >> 3 : mode) & 7;
+    if (!id->groups_unknown)
+        return mode & 7;
+    return (believe(CALLER_HAS_GROUP_RIGHT, ANSWER_UNKNOWN) ? mode | mode >> 3 : mode & mode >> 3) & 7;
 }

@@ -3,6 +3,7 @@
 #define RGKV_FUSE_IDENTITY_H
 
 #include "base/archive.h"
+#include "fuse/caller/answer.h"
 
 struct identity {
     uint32_t uid, gid; /* The ids for file access. */
@@ -25,7 +26,8 @@ bool identity_in_group(const struct identity *id, uint32_t gid);
 unsigned identity_granted(const struct identity *id, uint32_t mode, uint32_t uid, uint32_t gid);
 static inline bool identity_can(const struct identity *id, unsigned capability)
 {
-    return id->capabilities >> capability & 1;
+    bool has = id->capabilities >> capability & 1;
+    return believe(CALLER_HAS_CAPABILITY, id->groups_unknown ? ANSWER_UNKNOWN : answer_of(has));
 }
 
 #endif

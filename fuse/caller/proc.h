@@ -6,50 +6,38 @@
 #include <sys/types.h>
 
 #include "base/bytes.h"
+#include "fuse/caller/answer.h"
 
-/* All of /proc/TID/FILE as text with a NUL; false if it cannot be read. The caller releases it in any case. */
-MUST_USE bool proc_read(int tid, const char *file, struct buf *out);
-MUST_USE bool process_mounts(int process, struct buf *out); /* The same for procfs_read_mounts(). */
-/* What the pending signals of a waiting thread come to, the strongest of them. */
-enum proc_signal {
-    PROC_SIGNAL_NONE,              /* none, or such that do nothing (blocked, ignored) or stop it */
-    PROC_SIGNAL_CAUGHT,            /* the program has a handler, and means to go on afterwards: timers, ended children, threads that are woken */
-    PROC_SIGNAL_ENDS,              /* the same, of a signal that asks a program to end: INT, TERM, HUP, QUIT */
-    PROC_SIGNAL_KILLS,
+struct task_status {
+    enum answer killed;       /* A pending signal ends the program. */
+    enum answer asked_to_end; /* A pending INT, TERM, HUP or QUIT has a handler. */
+    enum answer exits;        /* The thread closes all descriptors, at its end. */
+    enum answer executes;     /* The thread is in execve(2), which closes some. */
 };
-/* Pure: of a /proc/TID/status. One that does not tell the signals may have any that are caught: ENDS. */
-enum proc_signal proc_signal(const char *status);
-/* Only for a waiter (procfs.h). A thread that cannot be seen (of another pid namespace): ENDS. */
-enum proc_signal task_signal(int tid);
-/* Why a thread closes descriptors. */
-enum proc_closing {
-    PROC_CLOSES,                   /* by close(2), dup2(2) and the like; or it cannot be seen */
-    PROC_EXECUTES,                 /* in execve(2): what is not for the new program */
-    PROC_EXITS,                    /* all, at its end */
-};
-/* Pure: of a /proc/TID/status. */
-enum proc_closing proc_closing(const char *status);
-/* Only for a waiter (procfs.h). */
-enum proc_closing task_closing(int tid);
-/* The number of the system call in which a thread waits; -1: it cannot be seen. */
-long task_syscall(int tid);
-long proc_syscall(int tid);        /* The same for code that runs in a reader (reader.h). */
-bool syscall_renames(long number);
-bool syscall_copies(long number);  /* sendfile, splice, copy_file_range */
+struct task_status task_status(int tid);            /* Only for a waiter (procfs.h). */
+struct task_status proc_status(const char *status); /* Pure: of a /proc/TID/status. */
+
+/* The system call in which a thread waits. */
 struct task_call {
     uint64_t hash; /* Of the call's number, arguments and place in the program. 0: it cannot be seen. */
-    bool renames;
+    enum answer renames, enters_directory, adds_watch;
+    enum answer copies; /* sendfile, splice, copy_file_range */
 };
 struct task_call task_call(int tid);
+struct task_call task_call_in_reader(int tid);   /* The same for code that runs in a reader (reader.h). */
+struct task_call proc_call(const char *syscall); /* Pure: of a /proc/TID/syscall. */
+
 /* Pure: is a /proc/PID/fdinfo/N of the file with this st_ino, opened to read, write or both (O_ACCMODE)? */
 bool proc_opened(const char *fdinfo, uint64_t st_ino, int access);
 /* Does the process have such a descriptor of a file on `device`? */
-enum proc_open { PROC_OPEN_UNKNOWN, PROC_OPEN_NO, PROC_OPEN_YES };
-enum proc_open process_has_open(long process, dev_t device, uint64_t st_ino, int access);
+enum answer process_has_open(long process, dev_t device, uint64_t st_ino, int access);
+/* Is it a child of `parent` that is neither in execve(2) nor at its end? */
+enum answer process_is_running_child(long process, long parent);
+enum answer process_shares_mounts(int process); /* Does it have this process's mount namespace and root? */
+/* Appends its name, a newline and a NUL. False: it cannot be seen. The caller releases `out` in any case. */
+MUST_USE bool process_name(int process, struct buf *out);
 /* The process of a thread; 0: it cannot be seen (any more). */
 long task_process(int tid);
-/* True for a child of `parent` that is neither in execve(2) nor at its end. */
-bool process_is_running_child(long process, long parent);
 /* Callers of other pid namespaces all have the number 0. Each open file counts as a process of its own then: its users are known by the kernel's
  * number of the file. For others the thread. Never 0, which is nobody. */
 int proc_user(int tid, uint64_t number);

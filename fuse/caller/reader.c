@@ -25,7 +25,7 @@ struct reader_thread {
     reader_work *work;
     _Alignas(max_align_t) uint8_t arg[READER_ARG_BYTES_MAX];
     struct buf out;
-    bool succeeded;
+    enum answer answer;
     bool given_up; /* The loop has yet to take `done`. */
     int avoided_process;
     int64_t avoided_until_ns;
@@ -55,7 +55,7 @@ static void *serve(void *arg)
         if (sem_wait(&r->go))
             continue;
         buf_clear(&r->out);
-        r->succeeded = r->work(r->arg, &r->out);
+        r->answer = r->work(r->arg, &r->out);
         sem_post(&r->done);
     }
     return NULL;
@@ -138,12 +138,12 @@ static bool await_result(struct reader_thread *r)
     return !sem_trywait(&r->done);
 }
 
-bool reader_run(int process, reader_work *work, struct bytes arg, struct buf *out)
+enum answer reader_run(int process, reader_work *work, struct bytes arg, struct buf *out)
 {
     ASSERT(arg.len <= READER_ARG_BYTES_MAX);
     struct reader_thread *r = process > 0 && !is_avoided(process) ? idle_reader() : NULL;
     if (!r)
-        return false;
+        return ANSWER_UNKNOWN;
     r->work = work;
     memcpy(r->arg, arg.data, arg.len);
     sem_post(&r->go);
@@ -151,8 +151,9 @@ bool reader_run(int process, reader_work *work, struct bytes arg, struct buf *ou
         r->given_up = true;
         r->avoided_process = process;
         r->avoided_until_ns = now_ns() + AVOID_NS;
-        return false;
+        return ANSWER_UNKNOWN;
     }
-    buf_put(out, buf_bytes(&r->out));
-    return r->succeeded;
+    if (out)
+        buf_put(out, buf_bytes(&r->out));
+    return r->answer;
 }

@@ -7,15 +7,16 @@
 #define RGKV_FUSE_READER_H
 
 #include "base/bytes.h"
+#include "fuse/caller/answer.h"
 
 #define READER_ARG_BYTES_MAX 64u
 
 /* Runs in a reader, which has none of the mount's descriptors. It may use only `arg`, `out` and procfs.h. */
-typedef bool reader_work(const void *arg, struct buf *out);
+typedef enum answer reader_work(const void *arg, struct buf *out);
 
-/* Runs `work` with a copy of `arg`, and appends its output to `out`. `process` is the one that it reads. False: `work`
- * has failed or was given up, or a read of that process was given up within the last second. */
-MUST_USE bool reader_run(int process, reader_work *work, struct bytes arg, struct buf *out);
+/* Runs `work` with a copy of `arg`, and appends its output to `out`, which may be NULL. `process` is the one that it
+ * reads. The answer is also unknown if this read, or one of that process within the last second, was given up. */
+enum answer reader_run(int process, reader_work *work, struct bytes arg, struct buf *out);
 
 /* True while a read that was given up still waits. execve(2) would wait for it. */
 bool readers_are_blocked(void);

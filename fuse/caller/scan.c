@@ -7,7 +7,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/socket.h>
-#include <sys/syscall.h>
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
@@ -80,25 +79,19 @@ static bool may_have_inotify(int tid)
 }
 
 /* The file says "running" until the thread has gone to sleep, and only a likely watcher is worth waiting for. */
-static bool adds_watch(const void *arg, struct buf *out)
+static enum answer may_add_watch(const void *arg, struct buf *text)
 {
     int tid = *(const int *)arg;
-    struct buf text = {0};
-    bool readable = procfs_read(tid, "syscall", &text), running = readable && text.data[0] == 'r';
-    long number = readable ? strtol((const char *)text.data, NULL, 10) : -1;
-    buf_release(&text);
-    if (!running)
-        return number == SYS_inotify_add_watch;
-    if (!may_have_inotify(tid))
-        return false;
-    number = proc_syscall(tid);
-    return number < 0 || number == SYS_inotify_add_watch;
+    if (!procfs_read(tid, "syscall", text))
+        return ANSWER_UNKNOWN;
+    if (text->data[0] != 'r')
+        return proc_call((const char *)text->data).adds_watch;
+    return answer_of(may_have_inotify(tid) && task_call_in_reader(tid).adds_watch != ANSWER_NO);
 }
 
-bool scan_thread_adds_watch(int tid)
+enum answer scan_thread_may_add_watch(int tid)
 {
-    struct buf nothing = {0};
-    return reader_run((int)task_process(tid), adds_watch, bytes_of(&tid, sizeof tid), &nothing);
+    return reader_run((int)task_process(tid), may_add_watch, bytes_of(&tid, sizeof tid), NULL);
 }
 
 /* ---- the thread ---- */

@@ -4,7 +4,7 @@
 
 #include <uv.h>
 
-#include "base/base.h"
+#include "fuse/caller/answer.h"
 
 #define TID_SET_MAX 1024u
 
@@ -38,8 +38,9 @@ struct scan *scan_start(uv_loop_t *loop, dev_t device, const struct tid_set *pro
                         void (*done)(void *arg, const struct scan_result *result), void *arg);
 void scan_cancel(struct scan *s); /* Before `done`, which is then not called. */
 
-/* True if a thread that waits for a LOOKUP, or for the GETATTR of a directory, is or may be in inotify_add_watch(2). */
-bool scan_thread_adds_watch(int tid);
+/* For a thread that waits for a LOOKUP, or for the GETATTR of a directory. Is it in inotify_add_watch(2), or does it
+ * have an inotify instance and has not gone to sleep yet? */
+enum answer scan_thread_may_add_watch(int tid);
 
 /* Pure: the node id in a line of /proc/PID/fdinfo/N, or 0 if the line is not a watch on that device. */
 uint64_t scan_parse_mark(const char *line, dev_t device);

@@ -124,14 +124,14 @@ struct uring_finding uring_search(int tid, uint64_t st_ino, bool write)
     char line[256];
     FILE *maps = procfs_open(tid, "maps");
     if (!maps)
-        return (struct uring_finding){URING_UNSURE};
+        return (struct uring_finding){ANSWER_UNKNOWN};
     bool has_queue = false;
     while (fgets(line, sizeof line, maps))
         has_queue |= search_mapping(&s, line);
     fclose(maps);
     if (!has_queue || s.unsure)
-        return (struct uring_finding){URING_UNSURE};
-    return (struct uring_finding){s.found ? URING_POSITION : URING_EXPLICIT, s.position};
+        return (struct uring_finding){ANSWER_UNKNOWN};
+    return (struct uring_finding){answer_of(s.found), s.position};
 }
 
 /* ---- the decision ---- */
@@ -144,29 +144,21 @@ void uring_announce(struct uring_stream *s, int tid, struct uring_finding findin
 }
 
 /* A call that the polling thread does not make itself, as most writes, comes from one of these threads. */
-static bool is_worker(int tid)
+static enum answer is_worker(int tid)
 {
     struct buf name = {0};
-    bool is = procfs_read_name(tid, &name) && bytes_starts(buf_bytes(&name), bytes_str("iou-wrk-"));
+    bool seen = procfs_read_name(tid, &name), is = bytes_starts(buf_bytes(&name), bytes_str("iou-wrk-"));
     buf_release(&name);
-    return is;
+    return seen ? answer_of(is) : ANSWER_UNKNOWN;
 }
 
 bool uring_refuses(struct uring_stream *s, int tid, uint64_t offset)
 {
     bool announced = s->announced && s->announcer == tid;
-    bool suspect = false;
-    switch (s->finding.offsets) {
-    case URING_UNSURE:
-        suspect = s->last == offset + 1;
-        break;
-    case URING_POSITION:
-        suspect = s->finding.position == offset;
-        break;
-    case URING_EXPLICIT:
-        break;
-    }
+    enum question q = s->last == offset + 1 ? CALLER_USES_POSITION_AT_SAME_OFFSET : CALLER_USES_POSITION_AT_NEW_OFFSET;
+    enum answer uses = s->finding.uses_position;
+    bool suspect = believe(q, uses == ANSWER_YES ? answer_of(s->finding.position == offset) : uses);
     s->announced = false;
     s->last = offset + 1;
-    return suspect && (announced || is_worker(tid));
+    return suspect && (announced || believe(CALLER_IS_URING_WORKER, is_worker(tid)));
 }

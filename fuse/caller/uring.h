@@ -11,17 +11,12 @@
 #ifndef RGKV_FUSE_URING_H
 #define RGKV_FUSE_URING_H
 
-#include "base/base.h"
-
-enum uring_offsets {
-    URING_EXPLICIT, /* No entry for this file has the offset -1. */
-    URING_UNSURE,   /* The queues cannot be read, or they hold entries of both kinds. */
-    URING_POSITION, /* An entry has the offset -1. */
-};
+#include "fuse/caller/answer.h"
 
 struct uring_finding {
-    enum uring_offsets offsets;
-    uint64_t position; /* The file position, with URING_POSITION. */
+    /* Has an entry for this file the offset -1? Also unknown if the queues hold entries of both kinds. */
+    enum answer uses_position;
+    uint64_t position; /* The file position, if it has. */
 };
 
 /* The state of the reads, or of the writes, of one open file. All zero at first. */
@@ -65,8 +60,7 @@ struct uring_finding uring_search(int tid, uint64_t st_ino, bool write);
 /* Records the result of the search for a poll of that thread. */
 void uring_announce(struct uring_stream *s, int tid, struct uring_finding finding);
 
-/* Must this READ or WRITE fail? Call it once for each, but not for pages or appends. If the search was unsure, a call
- * of io_uring fails when it repeats the offset of the previous call. */
+/* Must this READ or WRITE fail? Call it once for each, but not for pages or appends. */
 bool uring_refuses(struct uring_stream *s, int tid, uint64_t offset);
 
 #endif

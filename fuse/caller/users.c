@@ -7,11 +7,14 @@ void users_set_writer(struct users *u, int tid)
     u->writer = tid;
 }
 
+static bool is_same(long a, long b) { return believe(CALLER_IS_SAME_PROCESS, answer_equal((uint64_t)a, (uint64_t)b)); }
+
 /* dash opens the file of `command >file` itself, and the command inherits it. */
 static bool has_inherited(struct users_file f, long process, long from)
 {
-    return process_is_running_child(process, from) &&
-           process_has_open(process, f.device, f.st_ino, f.access) == PROC_OPEN_YES;
+    enum answer child = process_is_running_child(process, from);
+    return believe(CALLER_INHERITED_FILE,
+                   child == ANSWER_YES ? process_has_open(process, f.device, f.st_ino, f.access) : child);
 }
 
 bool users_is_writer(const struct users *u, struct users_file f, int user)
@@ -19,7 +22,7 @@ bool users_is_writer(const struct users *u, struct users_file f, int user)
     if (user == proc_user(u->writer, f.node_id))
         return true;
     long process = u->writer_process ? task_process(user) : 0;
-    return process && (process == u->writer_process || has_inherited(f, process, u->writer_process));
+    return is_same(process, u->writer_process) || (process && has_inherited(f, process, u->writer_process));
 }
 
 bool users_include(const struct users *u, struct users_file f, int user)
@@ -27,7 +30,7 @@ bool users_include(const struct users *u, struct users_file f, int user)
     if (user == proc_user(u->opener, f.node_id) || users_is_writer(u, f, user))
         return true;
     long process = task_process(user);
-    return process && process == task_process(u->opener);
+    return is_same(process, process ? task_process(u->opener) : 0);
 }
 
 long users_opener_process(struct users *u)
@@ -51,15 +54,14 @@ static bool still_open_without_proc(struct users *u, bool written, uint64_t file
     return true;
 }
 
-bool users_still_open(struct users *u, struct users_file f, bool written, int tid, enum proc_closing why,
+bool users_still_open(struct users *u, struct users_file f, bool written, int tid, struct task_status why,
                       uint64_t files)
 {
     if (!tid)
         return still_open_without_proc(u, written, files);
-    if (why == PROC_EXECUTES || !users_include(u, f, tid))
+    if (believe(CALLER_EXECUTES, why.executes) || !users_include(u, f, tid))
         return true;
-    if (why == PROC_EXITS || written)
+    if (believe(CALLER_EXITS, why.exits) || written)
         return false;
-    /* If /proc cannot be read, the release stores the empty file: late, but never while the command still runs. */
-    return process_has_open(task_process(tid), f.device, f.st_ino, f.access) != PROC_OPEN_NO;
+    return believe(CALLER_KEEPS_FILE_OPEN, process_has_open(task_process(tid), f.device, f.st_ino, f.access));
 }

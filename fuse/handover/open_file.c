@@ -165,7 +165,7 @@ static void users_archive(struct archive *a, struct users *u)
 
 static void uring_stream_archive(struct archive *a, struct uring_stream *s)
 {
-    ARCHIVE_NUMBER(a, 1, s->finding.offsets);
+    ARCHIVE_NUMBER(a, 1, s->finding.uses_position);
     ARCHIVE_NUMBER(a, 2, s->finding.position);
     ARCHIVE_NUMBER(a, 3, s->announced);
     ARCHIVE_NUMBER(a, 4, s->announcer);

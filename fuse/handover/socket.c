@@ -76,16 +76,6 @@ void upgrade_socket_remove(int dir, dev_t device)
         (void)unlink(address_of(dir, device).sun_path);
 }
 
-/* Mount ids differ between namespaces, and a process lists only the mounts below its root. Unlike /proc/PID/ns, this
- * file is readable for an ordinary user when the peer is root. -1: it cannot be read. */
-static long first_mount_id(int pid)
-{
-    struct buf text = {0};
-    long id = process_mounts(pid, &text) && text.len > 1 ? strtol((char *)text.data, NULL, 10) : -1;
-    buf_release(&text);
-    return id;
-}
-
 static struct ucred peer_of(int connection)
 {
     struct ucred peer = {.uid = (uid_t)-1};
@@ -100,8 +90,5 @@ bool upgrade_socket_is_of(int connection, uid_t user) { return peer_of(connectio
 bool upgrade_socket_trusts(int connection)
 {
     struct ucred peer = peer_of(connection);
-    if (peer.uid && peer.uid != getuid())
-        return false;
-    long id = peer.pid ? first_mount_id(peer.pid) : -1;
-    return id >= 0 && id == first_mount_id(getpid());
+    return (!peer.uid || peer.uid == getuid()) && believe(CALLER_SHARES_MOUNTS, process_shares_mounts(peer.pid));
 }

@@ -26,7 +26,7 @@ static bool needs_alias(int tid, struct inode *n, bool elsewhere, bool replaces,
     if (!elsewhere && !n->stale_dentry && !repeated)
         return false;
     struct task_call call = task_call(tid);
-    bool same_call = r && (!call.hash || !r->moved.call || call.hash == r->moved.call);
+    bool same_call = r && believe(CALLER_IS_IN_SAME_CALL, answer_equal(call.hash, r->moved.call));
     repeated &= same_call;
     if (!elsewhere && !n->stale_dentry && !repeated) {
         r->moved.dir = 0;
@@ -34,7 +34,7 @@ static bool needs_alias(int tid, struct inode *n, bool elsewhere, bool replaces,
     }
     bool failed_before = same_call && r->moved.failed, failed = failed_before || (repeated && !r->moved.replaces);
     replaces = (replaces || (n->stale_dentry && !elsewhere)) && !repeated;
-    n->stale_dentry = failed || may_be_cycle(n) || call.renames;
+    n->stale_dentry = failed || may_be_cycle(n) || believe(CALLER_RENAMES_DIRECTORY, call.renames);
     if (!failed_before) /* The second attempt does not extend its own window. */
         r = retry_begin(attempt, now_us);
     r->moved = (struct moved_reply){n->stale_dentry ? 0 : n->id, call.hash, replaces, failed};

@@ -231,7 +231,8 @@ void finder_note_caller(struct finder *f, struct caller *c)
 
 bool finder_probe(struct finder *f, struct caller *c)
 {
-    if (!visits_take_probe(&f->visits, c, uv_now(f->m->loop)) || !scan_thread_adds_watch(c->tid))
+    if (!visits_take_probe(&f->visits, c, uv_now(f->m->loop)) ||
+        !believe(CALLER_ADDS_WATCH, scan_thread_may_add_watch(c->tid)))
         return false;
     visits_saw_watch(&f->visits, c);
     request(f, SCAN_SOON, SOON_US);

@@ -17,7 +17,7 @@ struct finder *finder_new(struct mount *m, struct subscriptions *subscriptions);
 void finder_close(struct finder *f); /* It is freed from the loop. */
 
 void finder_note_caller(struct finder *f, struct caller *c);
-/* After finder_note_caller: scan_thread_adds_watch(), as far as the budget allows. */
+/* After finder_note_caller: scan_thread_may_add_watch(), as far as the budget allows. */
 bool finder_probe(struct finder *f, struct caller *c);
 void finder_note_outsider(struct finder *f); /* A program of another pid namespace has looked a name up. */
 void finder_scan_all(struct finder *f);

@@ -158,7 +158,7 @@ static int change(const struct root *r, const struct order *o, int dir)
 
 static bool is_entered(const struct root *r, const struct order_place *p)
 {
-    return p->displaced && directory_is_entered(r->fd, p->displaced);
+    return p->displaced && believe(CALLER_ENTERS_DIRECTORY, directory_is_entered(r->fd, p->displaced));
 }
 
 static int carry_out(struct root *r, const struct order *o)

@@ -1,7 +1,6 @@
 #include "fuse/inotify/replay.h"
 
 #include <linux/fuse.h>
-#include <sys/syscall.h>
 #include <sys/uio.h>
 
 #include "fuse/caller/entered.h"
@@ -162,7 +161,8 @@ void replay_note_lookup(struct replay *r, int tid, const struct inode *dir, cons
     if (!r->hooks.is_watched(r->hooks.arg, script_stored_number(&r->m->inodes, dir)))
         return;
     const struct inode *n = inode_child(&r->m->inodes, dir, name);
-    if ((n && (n->type != KV_DIR || !(r->step || r->queue->list))) || task_syscall(tid) != SYS_chdir)
+    if ((n && (n->type != KV_DIR || !(r->step || r->queue->list))) ||
+        !believe(CALLER_ENTERS_DIRECTORY, task_call(tid).enters_directory))
         return;
     entering_add(&r->entering, dir->id, name, mount_now_us(r->m) + CHDIR_US);
     script_note_chdir(&r->script, dir->id, name);

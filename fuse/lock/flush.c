@@ -44,7 +44,7 @@ static bool call_is_in_shard(const struct lock_flush *f, struct call *c)
 static bool may_be_of_holder(const struct lock_flush *f, const struct handle *h)
 {
     if (!h->users.opener || (h->users.writer && !h->users.writer_process))
-        return true;
+        return believe(CALLER_HOLDS_LOCK, ANSWER_UNKNOWN);
     return h->guard_ino && (!f->ino || h->guard_ino == f->ino || h->guard_ino == SEVERAL_GUARDS);
 }
 
@@ -83,8 +83,8 @@ static void note_guard(const struct holder *holder, struct handle *h)
     const struct inode *locked = holder->locked->node;
     if (h->node == locked || h->guard_ino == locked->ino || h->guard_ino == SEVERAL_GUARDS)
         return;
-    bool belongs = !holder->process || is_holder(holder, h->users.writer_process) ||
-                   is_holder(holder, users_opener_process(&h->users));
+    bool belongs = (!holder->process && believe(CALLER_HOLDS_LOCK, ANSWER_UNKNOWN)) ||
+                   is_holder(holder, h->users.writer_process) || is_holder(holder, users_opener_process(&h->users));
     if (belongs && shard_of_node(h->m, h->node) != shard_of_node(h->m, locked))
         h->guard_ino = h->guard_ino ? SEVERAL_GUARDS : locked->ino;
 }

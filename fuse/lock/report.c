@@ -46,7 +46,7 @@ static void put_program(struct buf *out, uint32_t pid)
     struct buf comm = {0};
     if (!pid)
         buf_printf(out, "its program");
-    else if (proc_read((int)pid, "comm", &comm))
+    else if (process_name((int)pid, &comm))
         buf_printf(out, "pid %u (%.*s)", pid, (int)strcspn((const char *)comm.data, "\n"), (const char *)comm.data);
     else
         buf_printf(out, "the program that inherited it from pid %u", pid);

@@ -128,7 +128,7 @@ static struct users_file file_of(const struct handle *h)
 bool handle_written_by(const struct handle *h, int user) { return users_is_writer(&h->users, file_of(h), user); }
 bool handle_used_by(const struct handle *h, int user) { return users_include(&h->users, file_of(h), user); }
 
-bool handle_still_open(struct handle *h, int tid, enum proc_closing why, uint64_t files)
+bool handle_still_open(struct handle *h, int tid, struct task_status why, uint64_t files)
 {
     return users_still_open(&h->users, file_of(h), handle_committing(h) || h->pending.buffer.written, tid, why, files);
 }

@@ -73,6 +73,6 @@ bool handles_include_creator(const struct inode *n);   /* The descriptor that cr
 /* users_is_writer, users_include and users_still_open for this file. */
 bool handle_written_by(const struct handle *h, int user);
 bool handle_used_by(const struct handle *h, int user);
-bool handle_still_open(struct handle *h, int tid, enum proc_closing why, uint64_t files);
+bool handle_still_open(struct handle *h, int tid, struct task_status why, uint64_t files);
 
 #endif

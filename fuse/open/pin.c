@@ -87,13 +87,13 @@ void pin_continue(struct pin *p, const struct kv_attr *a, uint64_t offset, struc
     add_to_head(p, offset, data);
 }
 
-void pin_gave(struct pin *p, uint64_t offset, size_t len, enum pin_caller caller)
+void pin_gave(struct pin *p, uint64_t offset, size_t len, enum answer copies)
 {
     if (len || offset != p->next)
         p->end_seen = p->end_maybe_seen = false;
     if (!len) {
-        p->end_seen |= caller == PIN_CALLER_READS || (caller == PIN_CALLER_UNKNOWN && p->end_maybe_seen);
-        p->end_maybe_seen |= caller == PIN_CALLER_UNKNOWN;
+        p->end_seen |= !believe(p->end_maybe_seen ? CALLER_COPIES_AT_LATER_END : CALLER_COPIES_AT_FIRST_END, copies);
+        p->end_maybe_seen |= copies == ANSWER_UNKNOWN;
     }
     p->since_us = 0;
     p->next = offset + len;

@@ -2,14 +2,12 @@
 #ifndef RGKV_FUSE_PIN_H
 #define RGKV_FUSE_PIN_H
 
+#include "fuse/caller/answer.h"
 #include "fuse/open/lineage.h"
 
 #define PIN_HEAD_BYTES_MAX (128u << 10) /* of the value that travels with the open */
 #define PIN_FRESH_US 100000u            /* how long an open's value counts as new for the first read */
 #define PIN_REST_US (PIN_FRESH_US / 2)  /* less: the first read is of the version whose size fstat returned */
-
-/* The system call behind a read. Linux 6.1 and 6.12 send sendfile and splice as ordinary reads, and hide the first end of the file from the program. */
-enum pin_caller { PIN_CALLER_UNKNOWN, PIN_CALLER_READS, PIN_CALLER_COPIES };
 
 struct pin {
     bool set;
@@ -43,7 +41,8 @@ bool pin_cached(const struct pin *p, uint64_t offset, uint32_t size, struct byte
 void pin_take(struct pin *p, const struct kv_attr *a, uint64_t offset, struct bytes data, uint64_t since_us);
 /* The same for a version that continues the pinned one: the reader's progress stays. */
 void pin_continue(struct pin *p, const struct kv_attr *a, uint64_t offset, struct bytes data);
-/* A read at `offset` returned `len` bytes. */
-void pin_gave(struct pin *p, uint64_t offset, size_t len, enum pin_caller caller);
+/* A read at `offset` returned `len` bytes. Linux 6.1 and 6.12 send sendfile and splice as ordinary reads, and hide the
+ * first end of the file from a program that `copies` so. */
+void pin_gave(struct pin *p, uint64_t offset, size_t len, enum answer copies);
 
 #endif

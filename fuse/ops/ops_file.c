@@ -399,14 +399,15 @@ void fs_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
         return;
     }
     int tid = fuse_req_ctx(req)->pid;
-    enum proc_closing why = task_closing(tid);
+    struct task_status why = task_status(tid);
+    bool exits = believe(CALLER_EXITS, why.exits);
     if (h->commit.failed) {
         lock_closed(h, fi->lock_owner, tid);
-        h->commit.reported |= why != PROC_EXITS; /* a child that ends hears nothing: its parent has the file open still */
+        h->commit.reported |= !exits; /* a child that ends hears nothing: its parent has the file open still */
         fuse_reply_err(req, flush_errno(h));
     } else if (handle_still_open(h, tid, why, fi->lock_owner))
         flush_done(req, h, fi);
-    else if (why == PROC_EXITS)
+    else if (exits)
         flush_exiting(req, h, fi->lock_owner);
     else if (!tid)
         flush_unseen(req, h, fi->lock_owner);

@@ -47,8 +47,7 @@ static bool needs_own_id(const struct name_call *c, const struct inode *known, c
     if (tree_key(known, &before) || tree_child_key(c->call.node, c->name, &now) ||
         client_key_shard(client, key_bytes_of(&before)) == client_key_shard(client, key_bytes_of(&now)))
         return false;
-    long syscall = task_syscall(call_thread(&c->call));
-    return syscall < 0 || syscall_renames(syscall);
+    return believe(CALLER_RENAMES_FILE, task_call(call_thread(&c->call)).renames);
 }
 
 static uint64_t own_id(struct inodes *t, struct inode *n)

@@ -38,19 +38,16 @@ static void read_release(struct call *call)
     handle_unref(c->h);
 }
 
-static enum pin_caller caller_of(const struct read_call *c)
+static enum answer copies(const struct read_call *c)
 {
-    if (c->of_page)
-        return PIN_CALLER_COPIES;
-    long syscall = task_syscall(call_thread(&c->call));
-    return syscall < 0 ? PIN_CALLER_UNKNOWN : syscall_copies(syscall) ? PIN_CALLER_COPIES : PIN_CALLER_READS;
+    return c->of_page ? ANSWER_YES : task_call(call_thread(&c->call)).copies;
 }
 
 static void reply(struct read_call *c, struct bytes data)
 {
     struct pin *p = &c->h->version.pin;
     data.len = MIN(data.len, c->size);
-    pin_gave(p, c->offset, data.len, data.len || !c->offset ? PIN_CALLER_UNKNOWN : caller_of(c));
+    pin_gave(p, c->offset, data.len, data.len || !c->offset ? ANSWER_UNKNOWN : copies(c));
     p->used_us = mount_now_us(c->call.m);
     if (c->of_page)
         kept_pages_read(c->h);
@@ -221,7 +218,7 @@ static unsigned facts_of(struct read_call *c)
         facts |= READ_REPLACED_HERE;
     if (c->of_page && !paged && p->version != n->last.version)
         facts |= READ_SHARED_PAGES_OUTDATED;
-    if (facts & READ_END_SEEN && caller_of(c) == PIN_CALLER_COPIES)
+    if (facts & READ_END_SEEN && believe(CALLER_COPIES_AT_LATER_END, copies(c)))
         facts &= ~(unsigned)READ_END_SEEN;
     return facts;
 }

@@ -6,46 +6,17 @@ limit 120
 [ "$(cat /proc/sys/kernel/io_uring_disabled 2>/dev/null)" != 2 ] || skip "io_uring is switched off here"
 python3 -c 'import ctypes, sys; sys.exit(ctypes.CDLL(None).syscall(425, 1, ctypes.create_string_buffer(120)) < 0)' ||
     skip "there is no io_uring here"
+PYTHONPATH=$(realpath "$top_srcdir/tests/fuse")
+export PYTHONPATH PYTHONDONTWRITEBYTECODE=1
 one_group
 mount_start b || exit 1
 mount_start cached cache=5 || exit 1
 
 cat >"$work/uring.py" <<'PY'
-import mmap, signal, struct
-SETUP, ENTER, READ, WRITE, IOSQE_ASYNC, POSITION = 425, 426, 22, 23, 16, -1
-REFUSED, sees_callers = "EOPNOTSUPP", sys.argv[4] == "seen"
+import signal
+from uring_help import *
+sees_callers = sys.argv[4] == "seen"
 position_works = sys.argv[3] == "works"
-
-class Ring:
-    ENTRIES = 8
-
-    def __init__(self):
-        parameters = ctypes.create_string_buffer(120)
-        self.fd = checked(libc.syscall(SETUP, self.ENTRIES, parameters))
-        self.sq, self.cq = struct.unpack_from("7I", parameters, 40), struct.unpack_from("6I", parameters, 80)
-        self.rings, self.entries = mmap.mmap(self.fd, 4096), mmap.mmap(self.fd, 4096, offset=0x10000000)
-        self.count = 0
-
-    def call(self, op, fd, buffer, offset, flags):
-        """Submits one entry and waits for its result: a count, or the name of an errno."""
-        slot = self.count % self.ENTRIES
-        struct.pack_into("BBHiqQI36x", self.entries, 64 * slot, op, flags, 0, fd, offset,
-                         ctypes.addressof(buffer), len(buffer))
-        struct.pack_into("I", self.rings, self.sq[6] + 4 * slot, slot)
-        struct.pack_into("I", self.rings, self.sq[1], self.count + 1)
-        checked(libc.syscall(ENTER, self.fd, 1, 1, 1, None, ctypes.c_size_t(0)))
-        result, = struct.unpack_from("i", self.rings, self.cq[5] + 16 * (self.count % (2 * self.ENTRIES)) + 8)
-        self.count += 1
-        struct.pack_into("I", self.rings, self.cq[0], self.count)
-        return result if result >= 0 else REFUSED if -result == errno.EOPNOTSUPP else errno.errorcode[-result]
-
-    def write(self, fd, data, offset, flags=0):
-        return self.call(WRITE, fd, ctypes.create_string_buffer(data, len(data)), offset, flags)
-
-    def read(self, fd, count, offset, flags=0):
-        buffer = ctypes.create_string_buffer(count)
-        result = self.call(READ, fd, buffer, offset, flags)
-        return result if isinstance(result, str) else buffer.raw[:result]
 
 def opened(a, b, value, flags):
     put(f"{b}/f", value)

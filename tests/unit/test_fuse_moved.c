@@ -8,7 +8,7 @@ static bool in_rename; /* what /proc would say of every thread */
 
 static uint64_t call_hash;
 
-struct task_call task_call(int tid) { return (struct task_call){call_hash, in_rename}; }
+struct task_call task_call(int tid) { return (struct task_call){.hash = call_hash, .renames = answer_of(in_rename)}; }
 
 #define THREAD 7
 #define STORED(i) (INODE_STORED_MIN + (i))

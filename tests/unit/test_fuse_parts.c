@@ -17,6 +17,7 @@
 #include "fuse/caller/proc.h"
 #include "fuse/caller/procfs.h"
 #include "fuse/caller/reader.h"
+#include "fuse/caller/record.h"
 #include "fuse/mount/opstats.h"
 #include "fuse/mount/fail_fast.h"
 #include "fuse/mount/space.h"
@@ -75,61 +76,86 @@ static void the_ring_keeps_the_newest_failures_in_order(void **state)
 
 /* ---- signals ---- */
 
-static enum proc_signal signal_of(uint64_t pending, uint64_t blocked, uint64_t ignored, uint64_t caught)
+/* The strongest effect of the pending signals. */
+enum signals { HARMLESS, ASK_TO_END, KILL };
+
+static enum signals effect_of(const char *status)
+{
+    struct task_status s = proc_status(status);
+    return believe(CALLER_IS_KILLED, s.killed) ? KILL : believe(CALLER_IS_ASKED_TO_END, s.asked_to_end) ? ASK_TO_END : HARMLESS;
+}
+
+static enum signals signal_of(uint64_t pending, uint64_t blocked, uint64_t ignored, uint64_t caught)
 {
     char status[512];
     snprintf(status, sizeof status, "Name:\tx\nTgid:\t1\nSigPnd:\t%016llx\nShdPnd:\t%016llx\nSigBlk:\t%016llx\nSigIgn:\t%016llx\nSigCgt:\t%016llx\n",
              0ull, (unsigned long long)pending, (unsigned long long)blocked, (unsigned long long)ignored, (unsigned long long)caught);
-    return proc_signal(status);
+    return effect_of(status);
 }
 static uint64_t bit(int s) { return 1ull << (s - 1); }
 
 static void a_signal_kills_if_it_has_no_handler_and_means_to(void **state)
 {
-    assert_int_equal(signal_of(bit(SIGKILL), bit(SIGKILL), 0, 0), PROC_SIGNAL_KILLS);
-    assert_int_equal(signal_of(bit(SIGTERM), 0, 0, 0), PROC_SIGNAL_KILLS);
-    assert_int_equal(signal_of(bit(SIGSEGV) | bit(SIGALRM), 0, 0, bit(SIGALRM)), PROC_SIGNAL_KILLS);
-    assert_int_equal(signal_of(bit(SIGCHLD) | bit(SIGWINCH) | bit(SIGCONT) | bit(SIGTSTP), 0, 0, 0), PROC_SIGNAL_NONE);
+    assert_int_equal(signal_of(bit(SIGKILL), bit(SIGKILL), 0, 0), KILL);
+    assert_int_equal(signal_of(bit(SIGTERM), 0, 0, 0), KILL);
+    assert_int_equal(signal_of(bit(SIGSEGV) | bit(SIGALRM), 0, 0, bit(SIGALRM)), KILL);
+    assert_int_equal(signal_of(bit(SIGCHLD) | bit(SIGWINCH) | bit(SIGCONT) | bit(SIGTSTP), 0, 0, 0), HARMLESS);
 }
 
 static void a_caught_signal_asks_a_program_to_end_or_is_its_own_business(void **state)
 {
     int asks[] = {SIGINT, SIGTERM, SIGHUP, SIGQUIT}, own[] = {SIGALRM, SIGCHLD, SIGURG, SIGWINCH, SIGUSR1, SIGPROF, SIGIO, 40};
     for (size_t i = 0; i < ARRAY_LEN(asks); i++)
-        assert_int_equal(signal_of(bit(asks[i]), 0, 0, bit(asks[i])), PROC_SIGNAL_ENDS);
+        assert_int_equal(signal_of(bit(asks[i]), 0, 0, bit(asks[i])), ASK_TO_END);
     for (size_t i = 0; i < ARRAY_LEN(own); i++)
-        assert_int_equal(signal_of(bit(own[i]), 0, 0, bit(own[i])), PROC_SIGNAL_CAUGHT);
+        assert_int_equal(signal_of(bit(own[i]), 0, 0, bit(own[i])), HARMLESS);
 }
 
 static void a_signal_that_is_blocked_or_ignored_does_nothing(void **state)
 {
-    assert_int_equal(signal_of(0, 0, 0, 0), PROC_SIGNAL_NONE);
-    assert_int_equal(signal_of(bit(SIGINT), bit(SIGINT), 0, bit(SIGINT)), PROC_SIGNAL_NONE);
-    assert_int_equal(signal_of(bit(SIGTERM), 0, bit(SIGTERM), 0), PROC_SIGNAL_NONE);
+    assert_int_equal(signal_of(0, 0, 0, 0), HARMLESS);
+    assert_int_equal(signal_of(bit(SIGINT), bit(SIGINT), 0, bit(SIGINT)), HARMLESS);
+    assert_int_equal(signal_of(bit(SIGTERM), 0, bit(SIGTERM), 0), HARMLESS);
 }
 
 static void a_status_without_its_signals_is_believed_to_ask_for_an_end(void **state)
 {
-    assert_int_equal(proc_signal(""), PROC_SIGNAL_ENDS);
-    assert_int_equal(proc_signal("Name:\tx\nTgid:\t1\nGroups:\t1000000000 1000000001 10"), PROC_SIGNAL_ENDS);
-    assert_int_equal(proc_signal("Name:\tx\nSigPnd:\t0000000000000000\nShdPnd:\t0000000000000000\nSigBlk:\t0000000000000000\nSigIgn:\t00000000000"),
-                     PROC_SIGNAL_ENDS);
+    assert_int_equal(effect_of(""), ASK_TO_END);
+    assert_int_equal(effect_of("Name:\tx\nTgid:\t1\nGroups:\t1000000000 1000000001 10"), ASK_TO_END);
+    assert_int_equal(effect_of("Name:\tx\nSigPnd:\t0000000000000000\nShdPnd:\t0000000000000000\nSigBlk:\t0000000000000000\nSigIgn:\t00000000000"),
+                     ASK_TO_END);
 }
 
 static void the_status_tells_why_a_thread_closes_files(void **state)
 {
-    assert_int_equal(proc_closing("Name:\tx\nFDSize:\t256\nVmExe:\t      20 kB\nThreads:\t1\n"), PROC_CLOSES);
-    assert_int_equal(proc_closing("Name:\tx\nFDSize:\t256\nVmExe:\t       0 kB\nThreads:\t1\n"), PROC_EXECUTES);
-    assert_int_equal(proc_closing("Name:\tx\nFDSize:\t0\nThreads:\t1\n"), PROC_EXITS);
-    assert_int_equal(proc_closing(""), PROC_CLOSES);
+    struct task_status closes = proc_status("Name:\tx\nFDSize:\t256\nVmExe:\t      20 kB\nThreads:\t1\n");
+    struct task_status executes = proc_status("Name:\tx\nFDSize:\t256\nVmExe:\t       0 kB\nThreads:\t1\n");
+    struct task_status exits = proc_status("Name:\tx\nFDSize:\t0\nThreads:\t1\n");
+    assert_true(closes.exits == ANSWER_NO && closes.executes == ANSWER_NO);
+    assert_true(executes.exits == ANSWER_NO && executes.executes == ANSWER_YES);
+    assert_true(exits.exits == ANSWER_YES && !believe(CALLER_EXECUTES, exits.executes));
+    assert_true(proc_status("").exits == ANSWER_UNKNOWN && proc_status("").executes == ANSWER_UNKNOWN);
+}
+
+static struct task_call call_of(long number)
+{
+    char line[64];
+    snprintf(line, sizeof line, "%ld 0x3 0x0\n", number);
+    return proc_call(line);
 }
 
 static void renames_and_copies_are_told_from_other_calls(void **state)
 {
-    assert_true(syscall_renames(SYS_renameat2));
-    assert_false(syscall_renames(SYS_linkat) || syscall_renames(-1));
-    assert_true(syscall_copies(SYS_sendfile) && syscall_copies(SYS_splice) && syscall_copies(SYS_copy_file_range));
-    assert_false(syscall_copies(SYS_read) || syscall_copies(-1));
+    assert_int_equal(call_of(SYS_renameat2).renames, ANSWER_YES);
+    assert_int_equal(call_of(SYS_linkat).renames, ANSWER_NO);
+    assert_int_equal(call_of(SYS_sendfile).copies, ANSWER_YES);
+    assert_int_equal(call_of(SYS_splice).copies, ANSWER_YES);
+    assert_int_equal(call_of(SYS_copy_file_range).copies, ANSWER_YES);
+    assert_int_equal(call_of(SYS_read).copies, ANSWER_NO);
+    assert_int_equal(call_of(SYS_chdir).enters_directory, ANSWER_YES);
+    assert_int_equal(call_of(SYS_inotify_add_watch).adds_watch, ANSWER_YES);
+    assert_true(call_of(-1).renames == ANSWER_UNKNOWN && call_of(-1).copies == ANSWER_UNKNOWN);
+    assert_true(proc_call("running\n").enters_directory == ANSWER_UNKNOWN && proc_call("").adds_watch == ANSWER_UNKNOWN);
 }
 
 static void a_descriptor_with_the_same_number_on_another_device_does_not_count(void **state)
@@ -138,9 +164,9 @@ static void a_descriptor_with_the_same_number_on_another_device_does_not_count(v
     struct stat st;
     assert_int_equal(pipe(fds), 0);
     assert_int_equal(fstat(fds[1], &st), 0);
-    assert_int_equal(process_has_open(getpid(), st.st_dev, st.st_ino, O_WRONLY), PROC_OPEN_YES);
-    assert_int_equal(process_has_open(getpid(), st.st_dev + 1, st.st_ino, O_WRONLY), PROC_OPEN_NO);
-    assert_int_equal(process_has_open(0, st.st_dev, st.st_ino, O_WRONLY), PROC_OPEN_UNKNOWN);
+    assert_int_equal(process_has_open(getpid(), st.st_dev, st.st_ino, O_WRONLY), ANSWER_YES);
+    assert_int_equal(process_has_open(getpid(), st.st_dev + 1, st.st_ino, O_WRONLY), ANSWER_NO);
+    assert_int_equal(process_has_open(0, st.st_dev, st.st_ino, O_WRONLY), ANSWER_UNKNOWN);
     close(fds[0]);
     close(fds[1]);
 }
@@ -183,19 +209,19 @@ static void a_proc_of_an_outer_pid_namespace_is_not_local(void **state)
 
 static sem_t woken;
 
-static bool sleep_until_woken(const void *arg, struct buf *out)
+static enum answer sleep_until_woken(const void *arg, struct buf *out)
 {
     buf_put_u8(out, 's');
-    return !sem_wait(&woken);
+    return answer_of(!sem_wait(&woken));
 }
 
-static bool work_for_long(const void *arg, struct buf *out)
+static enum answer work_for_long(const void *arg, struct buf *out)
 {
     struct timespec used = {0};
     while (!used.tv_sec && used.tv_nsec < 50000000)
         clock_gettime(CLOCK_THREAD_CPUTIME_ID, &used);
     buf_put_u8(out, 'w');
-    return true;
+    return ANSWER_YES;
 }
 
 static void a_reader_that_sleeps_is_given_up_and_one_that_works_is_not(void **state)
@@ -203,14 +229,14 @@ static void a_reader_that_sleeps_is_given_up_and_one_that_works_is_not(void **st
     enum { HANGS = 1 << 30, OTHER };
     struct buf out = {0};
     assert_int_equal(sem_init(&woken, 0, 0), 0);
-    assert_false(reader_run(HANGS, sleep_until_woken, bytes_str(""), &out));
+    assert_int_equal(reader_run(HANGS, sleep_until_woken, bytes_str(""), &out), ANSWER_UNKNOWN);
     assert_true(readers_are_blocked());
-    assert_false(reader_run(HANGS, work_for_long, bytes_str(""), &out));
-    assert_true(reader_run(OTHER, work_for_long, bytes_str(""), &out));
+    assert_int_equal(reader_run(HANGS, work_for_long, bytes_str(""), &out), ANSWER_UNKNOWN);
+    assert_int_equal(reader_run(OTHER, work_for_long, bytes_str(""), &out), ANSWER_YES);
     sem_post(&woken);
     while (readers_are_blocked())
         sched_yield();
-    assert_true(reader_run(OTHER, work_for_long, bytes_str(""), &out));
+    assert_int_equal(reader_run(OTHER, work_for_long, bytes_str(""), &out), ANSWER_YES);
     assert_string_equal(buf_string(&out), "ww");
     buf_release(&out);
 }
@@ -221,13 +247,16 @@ static void a_waiting_thread_shows_its_call_and_its_process(void **state)
     pthread_t thread;
     assert_int_equal(mkfifo(o.fifo, 0600), 0);
     assert_int_equal(pthread_create(&thread, NULL, opens_fifo, &o), 0);
-    while (task_syscall(o.tid) != SYS_openat)
+    while (!task_call(o.tid).hash)
         usleep(1000);
+    caller_of(o.tid, 0);
     for (int i = 0; i < 2; i++) /* from /proc, then remembered */
         assert_int_equal(task_process(o.tid), getpid());
     close(open(o.fifo, O_WRONLY | O_CLOEXEC));
     assert_int_equal(pthread_join(thread, NULL), 0);
-    assert_true(task_syscall(0) < 0 && task_syscall(-5) < 0);
+    assert_true(!task_call(0).hash && !task_call(-5).hash);
+    assert_int_equal(caller_find(o.tid)->process, getpid());
+    callers_release();
     unlink(o.fifo);
 }
 

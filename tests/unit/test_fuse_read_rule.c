@@ -67,7 +67,7 @@ static void only_the_first_read_takes_what_came_with_the_open_and_only_soon(void
     assert_int_equal(choice(&p, 0, 1001 + PIN_FRESH_US), READ_NEWEST);
     assert_int_equal(choice(&p, 0, 2000), READ_PINNED);
     assert_cached(&p, 0, 4096, "hello");
-    pin_gave(&p, 0, 5, PIN_CALLER_READS);
+    pin_gave(&p, 0, 5, ANSWER_NO);
     assert_int_equal(choice(&p, 0, 2000), READ_NEWEST);
     pin_release(&p);
 }
@@ -92,30 +92,30 @@ static void a_descriptor_that_may_write_reads_the_newest_wherever_it_does_not_go
     struct pin p = {.may_write = true};
     take(&p, 7, "beginning", 1000000, 1000);
     assert_int_equal(choice(&p, 24, 1001), READ_PINNED);
-    pin_gave(&p, 24, 16, PIN_CALLER_READS);
+    pin_gave(&p, 24, 16, ANSWER_NO);
     assert_int_equal(choice(&p, 40, 1002), READ_PINNED);
     assert_int_equal(choice(&p, 24, 1003), READ_NEWEST);
     pin_release(&p);
 }
 
 /* How many ends the caller gets before a read follows the file; 0: it never does. */
-static unsigned ends_before_following(enum pin_caller caller)
+static unsigned ends_before_following(enum answer copies)
 {
     struct pin p = {0};
     unsigned ends = 0;
     take(&p, 7, "abc", 3, 0);
-    pin_gave(&p, 0, 3, caller);
+    pin_gave(&p, 0, 3, copies);
     for (; ends < 9 && choice(&p, 3, 0) == READ_GROWN; ends++)
-        pin_gave(&p, 3, 0, caller);
+        pin_gave(&p, 3, 0, copies);
     pin_release(&p);
     return ends % 9;
 }
 
 static void a_read_follows_the_file_only_after_the_program_has_surely_seen_the_end(void **state)
 {
-    assert_int_equal(ends_before_following(PIN_CALLER_READS), 1);
-    assert_int_equal(ends_before_following(PIN_CALLER_UNKNOWN), 2);
-    assert_int_equal(ends_before_following(PIN_CALLER_COPIES), 0);
+    assert_int_equal(ends_before_following(ANSWER_NO), 1);
+    assert_int_equal(ends_before_following(ANSWER_UNKNOWN), 2);
+    assert_int_equal(ends_before_following(ANSWER_YES), 0);
 }
 
 static void a_small_value_is_taken_whole_also_after_it_grew(void **state)
