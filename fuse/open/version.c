@@ -151,23 +151,11 @@ static bool fits(const struct call *c, int flags, const struct kv_attr *a)
                                                              (flags & O_ACCMODE) != O_RDONLY || live_handle(c->node));
 }
 
-/* The kernel ends a copy at the size that it has cached. An empty notify_store raises that size, and a short page
- * lowers it. */
-static void raise_kernel_size(const struct call *c, uint64_t size)
-{
-    struct fuse_bufvec nothing = FUSE_BUFVEC_INIT(0);
-    uint64_t *kernel_size = inode_kernel_size(c->node, c->node_id);
-    if (size > *kernel_size && !fuse_lowlevel_notify_store(c->m->fuse, c->node_id, (off_t)size, &nothing, 0))
-        *kernel_size = size;
-}
-
 bool version_fits(const struct call *c, int flags, const struct kv_attr *a)
 {
     if (c->m->options->cache_s > 0 || c->node->orphan)
         return true;
-    bool again = is_retry(c), ok = again || fits(c, flags, a);
-    if (again && !(flags & O_TRUNC))
-        raise_kernel_size(c, a->size);
+    bool ok = is_retry(c) || fits(c, flags, a);
     if (ok)
         retry_cancel(RETRY_OTHER_VERSION, call_thread(c));
     else
