@@ -35,14 +35,15 @@ bool identity_parse(const char *status, struct identity *ret_id)
 }
 
 /* Any user can make a user namespace, and has all capabilities in it. */
-bool identity_of_thread(int tid, struct identity *ret_id)
+struct identity identity_of_thread(int tid, uint32_t uid, uint32_t gid)
 {
+    struct identity id = {.uid = uid, .gid = gid, .umask = 022, .groups_unknown = true};
     struct buf status = {0};
-    bool seen = procfs_read_waiter_status(tid, &status) && identity_parse((const char *)status.data, ret_id);
+    bool seen = procfs_read_waiter_status(tid, &status) && identity_parse((const char *)status.data, &id);
     buf_release(&status);
-    if (seen && ret_id->capabilities && !procfs_waiter_shares_user_namespace(tid))
-        ret_id->capabilities = 0;
-    return seen;
+    if (seen && id.capabilities && !procfs_waiter_shares_user_namespace(tid))
+        id.capabilities = 0;
+    return id;
 }
 
 void identity_release(struct identity *id) { buf_release(&id->groups); }

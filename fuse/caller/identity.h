@@ -15,8 +15,9 @@ struct identity {
 
 /* Reads a /proc/TID/status. Pure. False: a field is missing, and *ret_id is unchanged. */
 MUST_USE bool identity_parse(const char *status, struct identity *ret_id);
-/* Only for a waiter (procfs.h). Capabilities count only in this process's user namespace. False: it cannot be seen. */
-MUST_USE bool identity_of_thread(int tid, struct identity *ret_id);
+/* Only for a waiter (procfs.h). Capabilities count only in this process's user namespace. A thread that cannot be seen
+ * gets `uid`, `gid` and unknown groups. */
+struct identity identity_of_thread(int tid, uint32_t uid, uint32_t gid);
 void identity_release(struct identity *id);
 void identity_archive(struct archive *a, struct identity *id);
 

@@ -143,10 +143,8 @@ static struct identity opener_of(fuse_req_t req)
 {
     const struct mount *m = fuse_req_userdata(req);
     const struct fuse_ctx *who = fuse_req_ctx(req);
-    struct identity id = {.uid = who->uid, .gid = who->gid, .groups_unknown = true};
-    if (who->uid != 0 && who->uid != m->uid)
-        (void)!identity_of_thread(who->pid, &id);
-    return id;
+    bool administers = who->uid == 0 || who->uid == m->uid; /* Its groups do not matter. */
+    return identity_of_thread(administers ? 0 : who->pid, who->uid, who->gid);
 }
 
 void control_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)

@@ -13,12 +13,10 @@ static int refuse(struct call *c, int number, const char *sentence)
 static int add_caller(struct call *c, struct buf *value)
 {
     const struct fuse_ctx *who = fuse_req_ctx(c->req);
-    struct identity user;
     struct key top;
     if (tree_key(c->m->inodes.root, &top))
         return ESTALE;
-    if (!identity_of_thread(call_thread(c), &user))
-        user = (struct identity){.uid = who->uid, .gid = who->gid, .groups_unknown = true};
+    struct identity user = identity_of_thread(who->pid, who->uid, who->gid);
     bool checks = txn_checks_modes(c->m, &user), fits = user.groups.len <= TXN_GROUPS_MAX * sizeof(uint32_t);
     if (checks && fits) {
         buf_put_u8(value, '\0');

@@ -8,7 +8,6 @@
 #include "fuse/txn/commit.h"
 
 #define FILE_PATH CONTROL_DIR "/txn"
-#define UNSEEN_UMASK 022u
 #define TEXTS_BYTES_MAX (128u << 20) /* Of all open files together. */
 #define SMALL_TEXT_BYTES 16384u      /* Such a text is always accepted, so that no user can stop all others. */
 
@@ -77,16 +76,6 @@ static void file_fail(struct mount *m, struct txn_file *f, int number, const cha
 
 /* ---- open, release ---- */
 
-/* A mount that allows idmapping gets no uid from the kernel. */
-static bool identify(fuse_req_t req, struct identity *ret_id)
-{
-    const struct fuse_ctx *who = fuse_req_ctx(req);
-    if (identity_of_thread(who->pid, ret_id))
-        return true;
-    *ret_id = (struct identity){.uid = who->uid, .gid = who->gid, .umask = UNSEEN_UMASK, .groups_unknown = true};
-    return who->uid != (uid_t)-1;
-}
-
 static int refuse_open(struct mount *m, int number, const char *why)
 {
     errlog_record(&m->errors, &(struct errlog_entry){mount_wall_ns(), "txn", "/" FILE_PATH, number, why});
@@ -99,7 +88,9 @@ static int admit_writer(fuse_req_t req, struct txn_file *f)
     struct mount *m = fuse_req_userdata(req);
     if (m->options->control != CONTROL_RW)
         return refuse_open(m, EROFS, "this mount has the option ctrl=ro: use another mount for transactions");
-    if (!identify(req, &f->opener))
+    const struct fuse_ctx *who = fuse_req_ctx(req);
+    f->opener = identity_of_thread(who->pid, who->uid, who->gid);
+    if (f->opener.uid == (uid_t)-1) /* A mount that allows idmapping gets no uid from the kernel. */
         return refuse_open(m, EACCES, "the mount cannot see the caller in /proc, so it cannot check permissions");
     return 0;
 }

@@ -405,12 +405,9 @@ static struct watch_spec spec_of(const struct mount *m, const struct watch_node 
  * has the rights of everybody. */
 static struct identity user_of(const struct call *c)
 {
-    struct identity user;
     if (!c->m->options->allow_other && c->m->uid == 0) /* Nothing checks modes on root's own mount. */
         return (struct identity){.capabilities = 1u << CAP_DAC_READ_SEARCH};
-    return identity_of_thread(call_thread(c), &user)
-               ? user
-               : (struct identity){.uid = NO_ID, .gid = NO_ID, .groups_unknown = true};
+    return identity_of_thread(call_thread(c), NO_ID, NO_ID);
 }
 
 void watch_reader_open(fuse_req_t req, const struct watch_node *n, const struct fuse_file_info *fi)
