@@ -149,7 +149,8 @@ static bool fits_quota(struct admission *p, const struct kv_request *q, char roo
     const struct peek_group *g = &p->target.group;
     if (!p->line->max_bytes || kv_op_is_lock(q->op) || !g->serves || kv_request_check(q, g->nshards))
         return true; /* In the last two cases the node refuses the request. */
-    p->target.dir = p->scope.dir ? access_number_key(p->scope.dir, room) : bytes_str(p->line->path);
+    p->target.path = bytes_str(p->line->path);
+    p->target.dir = p->scope.dir ? access_number_key(p->scope.dir, room) : p->target.path;
     p->target.max_bytes = p->line->max_bytes;
     if (q->op == KV_XATTR_GET && bytes_eq(q->xattr_name, bytes_str(ACCESS_QUOTA)))
         return reply_with_quota(p);

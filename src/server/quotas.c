@@ -68,8 +68,10 @@ static struct directory *directory_of(struct quotas *s, const struct quotas_targ
 
 /* ---- a count lists one directory after the other ---- */
 
+/* After an upgrade the number of an older directory finds nothing until the shard has indexed it. So a directory is
+ * gone only if its path finds nothing, too. */
 struct pending {
-    struct buf key;
+    struct buf key, path;
     struct pending *next;
 };
 
@@ -77,6 +79,7 @@ struct count {
     struct directory *of;
     bool by_number;       /* Directories are listed by number, so their depth does not matter. */
     struct buf listed;    /* Key of the directory that is being listed. */
+    struct buf path;      /* Its other key, if that is still to be tried. */
     struct buf after;     /* Last name of its previous page. */
     struct pending *left; /* Directories that are not listed yet. */
     void *seen;           /* Tree (tsearch) of the numbers of directories, and of files with several names. */
@@ -87,13 +90,23 @@ static bool take_pending(struct count *c)
 {
     struct pending *p = c->left;
     buf_release(&c->listed);
+    buf_release(&c->path);
     buf_release(&c->after);
     if (!p)
         return false;
     c->listed = p->key;
+    c->path = p->path;
     c->left = p->next;
     mem_free(p);
     return true;
+}
+
+static bool take_path(struct count *c)
+{
+    buf_release(&c->listed);
+    c->listed = c->path;
+    c->path = (struct buf){0};
+    return c->listed.len;
 }
 
 static void count_end(struct count *c, bool complete)
@@ -129,13 +142,12 @@ static void add_pending(struct count *c, const struct kv_dirent *d)
 {
     char number[ACCESS_NUMBER_BYTES];
     struct pending *p = mem_zalloc(sizeof(*p));
-    if (c->by_number) {
+    struct buf *path = c->by_number ? &p->path : &p->key;
+    if (c->by_number)
         buf_put(&p->key, access_number_key(d->attr.ino, number));
-    } else {
-        buf_put(&p->key, buf_bytes(&c->listed));
-        buf_put_u8(&p->key, '/');
-        buf_put(&p->key, d->name);
-    }
+    buf_put(path, buf_bytes(&c->listed));
+    buf_put_u8(path, '/');
+    buf_put(path, d->name);
     LL_PREPEND(c->left, p);
 }
 
@@ -165,7 +177,7 @@ static void on_page(void *arg, const struct client_effect *e)
         count_add(c, &d);
     if (e->err && !gone)
         count_end(c, false);
-    else if ((!gone && e->reply->more) || take_pending(c))
+    else if ((gone ? take_path(c) : e->reply->more) || take_pending(c))
         request_page(c);
     else
         count_end(c, true);
@@ -199,6 +211,7 @@ static void count_begin(struct directory *d, const struct quotas_target *p, bool
     c->of = d;
     c->by_number = p->group.format >= FORMAT_DIR_PREFIXES;
     buf_put(&c->listed, p->dir);
+    buf_put(&c->path, p->path);
     quota_begin(&d->quota, urgent, clock_now_us());
     if (p->group.applied < p->group.last_index)
         d->set->send(d->set->arg, &barrier, on_barrier, c);
