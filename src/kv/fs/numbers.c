@@ -72,7 +72,7 @@ static bool is_taken(const struct op *o, uint64_t ino)
 
 #define GRANTS_MAX 256u /* For each directory. The oldest one is dropped. */
 
-static void grants_keep_newest(struct op *o, uint64_t dir, unsigned keep)
+static unsigned grants_count(struct op *o, uint64_t dir)
 {
     struct rowkey from = row_grant(o->q->shard, dir, 0), to = row_grant(o->q->shard, dir, UINT64_MAX);
     struct scan s;
@@ -81,6 +81,14 @@ static void grants_keep_newest(struct op *o, uint64_t dir, unsigned keep)
     while (scan_next(&s))
         n++;
     scan_close(&s);
+    return n;
+}
+
+static void grants_keep_newest(struct op *o, uint64_t dir, unsigned keep)
+{
+    struct rowkey from = row_grant(o->q->shard, dir, 0), to = row_grant(o->q->shard, dir, UINT64_MAX);
+    struct scan s;
+    unsigned n = grants_count(o, dir);
     if (n <= keep)
         return;
     scan_open(&s, o->rows, rowkey_bytes(&from), rowkey_bytes(&to));
@@ -155,6 +163,12 @@ static bool grant_use(struct op *o)
 void numbers_prefetch(struct op *o)
 {
     struct rowkey key;
+    struct meta removed;
+    bool removes = o->k->shards[o->q->shard].totals.has_grants && (o->q->op == KV_RMDIR || o->q->op == KV_RENAME);
+    if (removes && op_find(o, (o->q->op == KV_RMDIR ? o->at : o->at2).key, &removed) && removed.attr.type == KV_DIR)
+        grants_count(o, removed.attr.ino);
+    if (o->q->within && o->q->op == KV_NUMBERS)
+        grants_count(o, o->q->within);
     if (o->q->within && o->q->flags & KV_AS_INO)
         grant_find(o, &key);
     if (o->q->flags & KV_AS_INO)
