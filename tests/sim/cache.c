@@ -9,6 +9,7 @@
 #include "kv/machine.h"
 #include "kv/txn/parts.h"
 #include "tests/sim/caching/caching.h"
+#include "tests/sim/credentials/credentials.h"
 #include "tests/sim/lifetimes/lifetimes.h"
 #include "tests/sim/locks/locks.h"
 #include "tests/sim/snapshots/snapshots.h"
@@ -125,11 +126,14 @@ static bool entry_is_excepted(const struct kv *k, const struct kv_command *c)
     return (q->op == KV_RENAME || q->op == KV_EXCHANGE) && kv_format(k) < FORMAT_DIR_PREFIXES;
 }
 
-/* A directory must not be renamed into itself, so the loop follows the target's ancestors. */
+/* A directory must not be renamed into itself, so the loop follows the target's ancestors. A patch that changes the size
+ * needs the chunk at the old end; only tenants send such patches. */
 static bool row_is_excepted(const struct kv_command *c, struct bytes key)
 {
     bool renames = c && (c->request.op == KV_RENAME || c->request.op == KV_EXCHANGE);
-    return renames && key.len > 2 && (key.data[2] == ROW_PREFIX || key.data[2] == ROW_INDEX);
+    bool resizes = c && c->request.op == KV_PATCH && loop.sim->credentials;
+    uint8_t kind = key.len > 2 ? key.data[2] : 0;
+    return (renames && (kind == ROW_PREFIX || kind == ROW_INDEX)) || (resizes && kind == ROW_DATA);
 }
 
 static void loop_read_disk(struct bytes key)
@@ -339,6 +343,10 @@ enum rgkv_err __wrap_kv_read_now(struct kv *k, const struct kv_request *q, struc
 __typeof__(kv_apply) __real_kv_apply, __wrap_kv_apply;
 enum rgkv_err __wrap_kv_apply(struct kv *k, const struct kv_command *c, struct kv_result *ret_r)
 {
+    bool is_surveyed = c->kind == KV_REQUEST && loop.sim && loop.sim->credentials;
+    loop.excepted = true;
+    if (is_surveyed)
+        credentials_before_apply(loop.sim, k, &c->request);
     loop.command = c;
     loop.excepted = entry_is_excepted(k, c);
     enum rgkv_err err = __real_kv_apply(k, c, ret_r);
@@ -346,6 +354,10 @@ enum rgkv_err __wrap_kv_apply(struct kv *k, const struct kv_command *c, struct k
     if (!err && loop.sim && kv_txn_failures(k)->count)
         sim_fail(loop.sim, "line %u of a transaction has failed after its check", kv_txn_failures(k)->last.result.line);
     loop.excepted = true; /* The readers' history is read from the machine. */
+    if (!err && c->kind == KV_REQUEST && loop.sim)
+        coverage_applied(&loop.sim->counts.coverage, &c->request, ret_r);
+    if (!err && is_surveyed)
+        credentials_after_apply(loop.sim, k, &c->request);
     if (!err && c->kind == KV_REQUEST && loop.sim && loop.sim->readers)
         readers_applied(loop.sim, k, &c->request, ret_r);
     if (!err && c->kind == KV_BARRIER && !ret_r->err && loop.sim && loop.sim->snapshots)

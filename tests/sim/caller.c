@@ -1,5 +1,6 @@
 /* One client engine with a few logical clients, whose work is work.c's; one of the callers is the administrator. */
 #include "tests/sim/caching/caching.h"
+#include "tests/sim/credentials/gates.h"
 #include "tests/sim/files.h"
 #include "tests/sim/lifetimes/lifetimes.h"
 #include "tests/sim/locks/locks.h"
@@ -10,6 +11,8 @@
 
 #include <limits.h>
 #include <stdio.h>
+
+#define HANDSHAKE_STEP_US 5000u
 
 static unsigned entity(const struct sim_caller *c) { return SIM_MACHINES_MAX + c->index; }
 
@@ -81,10 +84,16 @@ static void link_later(struct sim *s, struct sim_caller *c, unsigned machine, ui
 
 static void link_event(struct sim *s, struct sim_caller *c, unsigned machine)
 {
-    const struct sim_machine *m = &s->machines[machine];
+    struct sim_machine *m = &s->machines[machine];
     bool up = m->node && !s->network.cut[entity(c)][machine] && !s->network.cut[machine][entity(c)];
     if (!c->wanted[machine] || c->links[machine])
         return;
+    enum gate_verdict verdict = up && c->key ? gate_connect(s, m, c) : GATE_ADMITTED;
+    if (verdict == GATE_PENDING) {
+        link_later(s, c, machine, HANDSHAKE_STEP_US);
+        return;
+    }
+    up &= verdict == GATE_ADMITTED;
     c->links[machine] = up;
     struct client_input in = {.kind = up ? CLIENT_LINK_UP : CLIENT_LINK_DOWN, .now_us = s->now_us, .addr = m->addr};
     client_step(c->client, &in);
@@ -194,6 +203,8 @@ static void effect(struct sim *s, struct sim_caller *c, const struct client_effe
             lifetimes_sim_effect(c->owner, e);
         else if (c->reader)
             reader_effect(c->reader, e);
+        else if (e->kind == CLIENT_DONE && c->on_done)
+            c->on_done(s, e);
         else if (e->kind == CLIENT_DONE && c->of_watches)
             watches_done(s, e);
         else if (e->kind == CLIENT_DONE)

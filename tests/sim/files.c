@@ -341,15 +341,6 @@ void files_step(struct sim *s, const struct sim_event *e)
 
 /* ---- replies ---- */
 
-bool files_is_unknown(enum rgkv_err err)
-{
-    return err == RGKV_UNKNOWN || err == RGKV_SESSION_EXPIRED || err == RGKV_SESSION_OLD;
-}
-bool files_is_outage(enum rgkv_err err)
-{
-    return err == RGKV_NO_SPACE || err == RGKV_FULL || err == RGKV_NO_GROUP || err == RGKV_UNREACHABLE;
-}
-
 static bool refusal_is_allowed(const struct sim_files *f, enum rgkv_err err)
 {
     if (err == RGKV_NOT_FOUND) /* Confinement refuses what is not indexed yet. */
@@ -373,13 +364,13 @@ static void change_ended(struct sim *s, struct sim_files *f)
 {
     enum rgkv_err err = f->change_err;
     bool outside = change_is_outside(f);
-    if (files_is_unknown(err) || files_is_unknown(f->open.err)) {
+    if (call_is_unknown(err) || call_is_unknown(f->open.err)) {
         model_restart(f);
         return;
     }
     bool expected =
         outside ? err == RGKV_NOT_FOUND || err == RGKV_CROSS_SHARD : err == RGKV_OK || refusal_is_allowed(f, err);
-    if (!expected && !files_is_outage(err))
+    if (!expected && !call_is_outage(err))
         sim_fail(s, "files: change %u of the names %u and %u, confined to %u, was answered %s", f->change, f->first,
                  f->second, f->within, rgkv_err_name(err));
     if (err == RGKV_OK)
@@ -427,7 +418,7 @@ static void read_ended(struct sim *s, struct sim_files *f, const struct client_e
     struct file *file = f->names[name_to_read(f)];
     char path[PATH_BYTES];
     files_path(f, name_to_read(f), path);
-    if (files_is_outage(e->err))
+    if (call_is_outage(e->err))
         return;
     if (e->err != (file ? RGKV_OK : RGKV_NOT_FOUND))
         sim_fail(s, "files: %s %s, and its read was answered %s", path, file ? "exists" : "does not exist",

@@ -2,6 +2,7 @@
 #ifndef RGKV_TESTS_FILES_MODEL_H
 #define RGKV_TESTS_FILES_MODEL_H
 
+#include "tests/sim/calls.h"
 #include "tests/sim/files.h"
 
 #define DIRS 3u
@@ -79,8 +80,6 @@ struct bytes files_path(const struct sim_files *f, unsigned name, char to[PATH_B
 bool files_has_format(const struct sim_files *f, enum format format);
 void files_submit(struct sim *s, struct sim_caller *c, struct sim_op *o, const struct kv_request *q);
 unsigned files_draw_confinement(struct sim *s); /* Returns a directory, or UNCONFINED. */
-bool files_is_unknown(enum rgkv_err err);       /* The change may or may not have been applied. */
-bool files_is_outage(enum rgkv_err err);        /* The change was not applied, because of a fault. */
 /* Fails the run unless the reply of a KV_GET matches the model. */
 void files_compare(struct sim *s, struct sim_files *f, const char *path, struct file *file, const struct kv_reply *r);
 

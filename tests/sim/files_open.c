@@ -66,7 +66,7 @@ static void check_result(struct sim *s, struct sim_files *f, enum rgkv_err err)
     const struct file *file = file_of_number(f, o->ino);
     bool lost_track = file && file->untracked && o->within == UNCONFINED;
     must_reach &= (f->all_have_inodes && !lost_track) || (o->within == UNCONFINED && path_is_current(f));
-    bool allowed = err == RGKV_OK ? may_reach : err == RGKV_NOT_FOUND ? !must_reach : files_is_outage(err);
+    bool allowed = err == RGKV_OK ? may_reach : err == RGKV_NOT_FOUND ? !must_reach : call_is_outage(err);
     if (!allowed)
         sim_fail(s, "files: a request for the number %llx, opened as %s and confined to %u, was answered %s",
                  (unsigned long long)o->ino, o->path, o->within, rgkv_err_name(err));

@@ -1,5 +1,6 @@
 /* One machine: a process that drives the node engine as the daemon does, with a clock of its own. */
-#include "tests/sim/sim.h"
+#include "tests/sim/credentials/credentials.h"
+#include "tests/sim/credentials/gates.h"
 #include "tests/sim/verification.h"
 
 #include <limits.h>
@@ -45,6 +46,8 @@ static void process_ended(struct sim *s, struct sim_machine *m, bool power)
 {
     if (!power)
         machine_seems_ended(s, m);
+    if (s->gates)
+        gate_ended(s, m);
     node_free(m->node);
     m->node = NULL;
     disk_process_ended(s, m, power);
@@ -197,6 +200,8 @@ void machine_pause(struct sim *s, struct sim_machine *m, uint64_t us)
         return;
     sim_trace(s, "%s stands still for %.3f s", m->addr, (double)us / 1e6);
     s->counts.pauses++;
+    if (s->gates)
+        gate_paused(s, m, us);
     m->paused_until_us = MAX(m->paused_until_us, s->now_us + us); /* what waits for its waking waits until then */
 }
 
@@ -404,6 +409,8 @@ void machine_boot(struct sim *s, struct sim_machine *m)
     buf_release(&why);
     m->id = node_id(m->node);
     sim_trace(s, "%s boots", m->addr);
+    if (s->gates)
+        gate_started(s, m);
     drain(s, m);
     collect_later(s, m);
 }
@@ -447,6 +454,13 @@ void machine_frame(struct sim *s, struct sim_machine *m, unsigned from, const st
 {
     if (from < SIM_MACHINES_MAX)
         upgrades_count_frame(s, &s->machines[from], m);
+    struct sim_caller *c = from < SIM_MACHINES_MAX ? NULL : &s->callers[from - SIM_MACHINES_MAX];
+    if (c && c->key && !(msg = gate_admit(s, m, c, msg)))
+        return;
+    if (c && c->key)
+        credentials_admitted(s, m, c);
+    if (m->node && msg->kind == MSG_KV_REQUEST)
+        coverage_received(&s->counts.coverage, &msg->kv_request.request);
     machine_step(s, m, &(struct node_input){.kind = NODE_RECEIVED, .conn = from + 1, .peer = from < SIM_MACHINES_MAX ? s->machines[from].id : 0, .message = msg});
 }
 

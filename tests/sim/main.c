@@ -120,6 +120,9 @@ static const char *print_summary(const struct sim_counts *c, uint64_t seeds, uin
         {"txns_committed", c->txns_committed}, {"txns_refused", c->txns_refused}, {"txns_unknown", c->txns_unknown},
         {"txn_steps", c->txn_steps}, {"bank_reads_cached", c->bank_reads_cached}, {"books_in_snapshots", c->books_in_snapshots},
         {"watch_events", c->watch_events}, {"watch_resumes", c->watch_resumes}, {"watch_upgrades", c->watch_upgrades},
+        {"tenant_changes", c->tenant_changes}, {"tenant_refusals", c->tenant_refusals}, {"quota_refusals", c->quota_refusals},
+        {"tenant_dir_renames", c->tenant_dir_renames}, {"invites_exchanged", c->invites_exchanged}, {"keys_removed", c->keys_removed},
+        {"model_commits", c->model_commits}, {"model_failures", c->model_failures},
         {"frames", c->frames},
     };
     printf("%llu seeds, %llu failed: %.0f simulated seconds", (unsigned long long)seeds, (unsigned long long)failed, (double)c->virtual_us / 1e6);
@@ -132,12 +135,13 @@ static const char *print_summary(const struct sim_counts *c, uint64_t seeds, uin
 }
 
 /* A fault that is never there tries nothing, and nothing fails. */
-static bool idle(const struct options *o, uint64_t seeds, const char *never)
+static bool idle(const struct options *o, uint64_t seeds, const char *never, const struct coverage *coverage)
 {
-    if (!never || seeds < IDLE_SEEDS || o->fault_us < IDLE_FAULT_US)
+    if (seeds < IDLE_SEEDS || o->fault_us < IDLE_FAULT_US)
         return false;
-    printf("idle: in %llu seeds there were no %s\n", (unsigned long long)seeds, never);
-    return true;
+    if (never)
+        printf("idle: in %llu seeds there were no %s\n", (unsigned long long)seeds, never);
+    return !coverage_is_complete(coverage) || never;
 }
 
 static void print_failure(const struct sim *s, const struct options *o)
@@ -215,5 +219,5 @@ int main(int argc, char **argv)
     }
     uint64_t seeds = o.last - o.first + 1;
     const char *never = print_summary(&total, seeds, failed);
-    return failed || idle(&o, seeds, never) ? 1 : 0;
+    return failed || idle(&o, seeds, never, &total.coverage) ? 1 : 0;
 }

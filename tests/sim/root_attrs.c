@@ -80,12 +80,12 @@ void root_attrs_step(struct sim *s, struct root_attrs *r)
 
 static void change_ended(struct sim *s, struct root_attrs *r, enum rgkv_err err)
 {
-    if (err && !files_is_unknown(err) && !files_is_outage(err) && !(err == RGKV_NOT_FOUND && r->change == ROOT_NAME))
+    if (err && !call_is_unknown(err) && !call_is_outage(err) && !(err == RGKV_NOT_FOUND && r->change == ROOT_NAME))
         sim_fail(s, "root: change %u was answered %s", r->change, rgkv_err_name(err));
     r->changed = err == RGKV_OK;
     if (r->change == ROOT_MODE) {
         r->mode_known = r->changed;
-        r->mode_in_doubt |= files_is_unknown(err);
+        r->mode_in_doubt |= call_is_unknown(err);
     }
     kv_root_release(&r->read);
     kv_root_init(&r->read, s->nshards);
@@ -111,7 +111,7 @@ static void round_ended(struct sim *s, struct root_attrs *r)
 
 static void read_ended(struct sim *s, struct root_attrs *r, const struct client_effect *e)
 {
-    if (files_is_outage(e->err))
+    if (call_is_outage(e->err))
         return;
     if (e->err || !kv_root_add(&r->read, e->reply->data))
         sim_fail(s, "root: the read of shard %u is malformed or failed: %s", r->next_shard, rgkv_err_name(e->err));

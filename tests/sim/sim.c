@@ -1,5 +1,7 @@
 /* One run: found a cluster, join a group, let faults and clients loose, heal, and see that all is right and goes on. */
 #include "tests/sim/caching/caching.h"
+#include "tests/sim/credentials/credentials.h"
+#include "tests/sim/credentials/gates.h"
 #include "tests/sim/files.h"
 #include "tests/sim/lifetimes/lifetimes.h"
 #include "tests/sim/locks/locks.h"
@@ -7,6 +9,7 @@
 #include "tests/sim/outages.h"
 #include "tests/sim/snapshots/snapshots.h"
 #include "tests/sim/txns/bank.h"
+#include "tests/sim/txns/verbs.h"
 #include "tests/sim/watches/watches.h"
 
 #include <stdarg.h>
@@ -19,6 +22,7 @@
 #define SNAPSHOTS_ONE_IN 3u
 #define BANK_ONE_IN 4u
 #define WATCHES_ONE_IN 4u
+#define CREDENTIALS_ONE_IN 8u
 
 void sim_fail(struct sim *s, const char *format, ...)
 {
@@ -169,6 +173,9 @@ void sim_free(struct sim *s)
     snapshots_free(s->snapshots);
     bank_free(s->bank);
     watches_free(s->watches);
+    gates_free(s->gates);
+    credentials_free(s->credentials);
+    verbs_free(s->verbs);
     for (unsigned i = 0; i < s->n_callers; i++)
         caller_release(&s->callers[i]);
     ghosts_end(s);
@@ -211,6 +218,9 @@ static void happen(struct sim *s, const struct sim_event *e)
     case SIM_READERS: readers_event(s, e); break;
     case SIM_WATCHES: watches_event(s); break;
     case SIM_BANK: bank_event(s, e); break;
+    case SIM_GATE: gate_event(s, e); break;
+    case SIM_CREDENTIALS: credentials_event(s, e); break;
+    case SIM_VERBS: verbs_event(s); break;
     case SIM_SNAPSHOTS: snapshots_event(s, e); break;
     }
 }
@@ -399,12 +409,18 @@ static bool has_lifetimes(const struct sim *s) { return hash64_seeded(bytes_of(&
 
 static bool has_watches(const struct sim *s) { return hash64_seeded(bytes_of(&s->seed, sizeof(s->seed)), 41) % WATCHES_ONE_IN == 0; }
 
+/* The constant spares the seeds that tests/sim/seeds and tests/sim/mutants named before this workload. */
+static bool has_credentials(const struct sim *s) { return hash64_seeded(bytes_of(&s->seed, sizeof(s->seed)), 96201) % CREDENTIALS_ONE_IN == 0; }
+
 bool sim_run(struct sim *s, uint64_t fault_us)
 {
     if (has_watches(s))
         s->watches = watches_new(s);
     if (sim_found(s)) {
-        if (has_mounts(s))
+        if (has_credentials(s)) {
+            credentials_begin(s);
+            verbs_begin(s, s->seed % 2 ? credentials_key_for_all(s) : NULL);
+        } else if (has_mounts(s))
             mounts_begin(s);
         else if (has_readers(s))
             readers_begin(s);
@@ -433,7 +449,15 @@ bool sim_run(struct sim *s, uint64_t fault_us)
         snapshots_run_calm(s);
     if (s->lifetimes)
         lifetimes_sim_run_calm(s);
+    if (s->credentials) {
+        credentials_run_calm(s);
+        verbs_run_calm(s);
+    }
     last_moves_run(s);
+    if (s->credentials) {
+        verbs_end(s);
+        credentials_end(s);
+    }
     if (s->watches)
         watches_finish(s);
     if (s->lifetimes)

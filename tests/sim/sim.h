@@ -11,7 +11,8 @@
  *   locks/        mounts whose programs lock files (locks.h)
  *   caching/      clients that cache (caching.h)   outages.c   one client is frozen, killed or cut off
  *   snapshots/    snapshots of the file system (snapshots.h)
- *   txns/         transactions between accounts in several shards (bank.h)
+ *   txns/         transactions between accounts in several shards (bank.h), and of all verbs against a model (verbs.h)
+ *   credentials/  mounts with credentials and quotas, behind the daemon's gate (credentials.h)
  *   lifetimes/    mounts whose files expire or end with them (lifetimes.h)
  *   watches/      a mount that watches the changes of all others (watches.h)
  *   promises.c    nothing before it is durable  rot.c       bits that turn over
@@ -25,7 +26,8 @@
  *   watch.c       the steps of a shard's move     moves.c       … and a crash at each of them
  *   scenarios_*.c scenarios by number and name    bed.c         … what their scripts are made of
  *   sim.c         one run: set up, faults, heal, final checks
- *   main.c        seeds, --twice, the summary
+ *   calls.c       a request and its outcome     tree.c        all names of a shard
+ *   main.c        seeds, --twice, the summary   coverage.c    every operation and every verb has run
  */
 #ifndef RGKV_TESTS_SIM_H
 #define RGKV_TESTS_SIM_H
@@ -33,12 +35,13 @@
 #include "base/prng.h"
 #include "client/client.h"
 #include "node/node.h"
+#include "tests/sim/coverage.h"
 #include "tests/sim/history.h"
 #include "tests/sim/vfs_mem.h"
 
 #define SIM_MACHINES_MAX 12u
 #define SIM_MACHINES_DRAWN 9u  /* so many get a share of what a seed draws, there or not: old seeds are to replay */
-#define SIM_CALLERS_MAX 24u
+#define SIM_CALLERS_MAX 30u
 #define SIM_WORKERS_MAX 8u     /* The callers of work.c are among the first so many. */
 #define SIM_STORED_MAX 16u
 #define SIM_RELEASES 3u
@@ -54,7 +57,7 @@ struct sim;
 enum sim_event_kind {
     SIM_TICK, SIM_COLLECT, SIM_DISK, SIM_SAVED, SIM_FLUSHED, SIM_TRIMMED, SIM_WARMED, SIM_CHUNK, SIM_MANIFEST, SIM_END, SIM_FRAME, SIM_LINK, SIM_CALLER_TICK, SIM_CALLER_OP, SIM_FAULT,
     SIM_DIRECTED, SIM_MEMBERS, SIM_CLOSED, SIM_RESTART, SIM_ENDED, SIM_UPGRADE, SIM_LOCKS, SIM_READERS, SIM_SNAPSHOTS, SIM_VERIFY, SIM_DIGESTED, SIM_LIFETIMES,
-    SIM_BANK, SIM_WATCHES,
+    SIM_BANK, SIM_WATCHES, SIM_GATE, SIM_CREDENTIALS, SIM_VERBS,
 };
 struct sim_parcel {            /* a frame on its way, as its receivers will see it */
     unsigned refs;
@@ -317,6 +320,8 @@ struct sim_caller {
     struct sim_mount *mount;   /* It is the engine of this mount; or NULL. */
     struct sim_reader *reader; /* Likewise. */
     struct sim_owner *owner;   /* Likewise. */
+    void (*on_done)(struct sim *s, const struct client_effect *e); /* Gets each CLIENT_DONE; or NULL. */
+    const uint8_t *key;        /* Its credential, borrowed. NULL: it has the cluster secret. */
     struct sim_outage outage;
     unsigned done, element, patches;
     bool patching;             /* its place in the slots is being written, or may still be */
@@ -533,6 +538,9 @@ struct sim_counts {
     uint64_t txns_committed, txns_refused, txns_unknown, txn_steps, bank_reads_cached, books_in_snapshots;
     uint64_t expired_files, ephemeral_files;
     uint64_t watch_events, watch_resumes, watch_upgrades;
+    uint64_t tenant_changes, tenant_refusals, quota_refusals, tenant_dir_renames, invites_exchanged, keys_removed;
+    uint64_t model_commits, model_failures;
+    struct coverage coverage;
     uint64_t virtual_us;
 };
 struct sim {
@@ -564,6 +572,9 @@ struct sim {
     struct sim_bank *bank;     /* NULL: it runs no transactions. */
     struct sim_lifetimes *lifetimes; /* NULL: no file has a lifetime. */
     struct sim_watches *watches; /* NULL: nobody watches. */
+    struct sim_gates *gates;   /* NULL: no caller has a credential. */
+    struct sim_credentials *credentials; /* Likewise. */
+    struct sim_verbs *verbs;   /* NULL: no transaction is compared with the model. */
     bool caches;               /* Its clients may cache, so clocks keep to what read leases assume. */
     struct sim_counts counts;
     uint32_t nshards, chunk_bytes, big_bytes; /* big: of some values of registers; 0: none */

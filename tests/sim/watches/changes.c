@@ -1,68 +1,10 @@
 /* The first replica that reaches a revision shows the shard's files, from the top down. */
-#include "kv/fs/fs.h"
+#include "base/array.h"
+#include "kv/machine.h"
+#include "node/core/list_guard.h"
 #include "tests/sim/watches/model.h"
 
-#include <stdio.h>
 #include <stdlib.h>
-
-struct bytes entry_last_name(const struct name_entry *e)
-{
-    const char *slash = strrchr(e->path, '/');
-    return bytes_str(slash ? slash + 1 : e->path);
-}
-
-const char *entry_path_from(const struct name_entry *e, uint64_t dir)
-{
-    const char *path = e->path;
-    for (unsigned i = 0; i < e->depth; i++, path += strcspn(path, "/") + 1)
-        if (e->dirs[i] == dir)
-            return path;
-    return NULL;
-}
-
-bool entry_is_below(const struct name_entry *e, uint64_t dir) { return entry_path_from(e, dir); }
-
-/* ---- the files of a shard ---- */
-
-struct tree {
-    struct op op;
-    struct name_entry *entries;
-    unsigned n, cap;
-};
-
-static struct name_entry child_of(const struct name_entry *dir, struct bytes name)
-{
-    struct name_entry e = *dir;
-    int len = snprintf(e.path, sizeof e.path, "%s%s%.*s", dir->path, dir->depth ? "/" : "", (int)name.len, name.data);
-    ASSERT(len < (int)sizeof e.path && e.depth < DEPTH_MAX);
-    e.dirs[e.depth++] = dir->attr.ino;
-    return e;
-}
-
-/* NOLINTNEXTLINE(misc-no-recursion): the simulator's trees are shallow. */
-static void tree_add_children(struct tree *t, const struct name_entry *dir, struct bytes prefix)
-{
-    struct rowkey from = row_children(t->op.q->shard, prefix), to = rowkey_end(from);
-    struct buf dentry = {0};
-    uint8_t room[KEY_BYTES_MAX];
-    struct scan s;
-    struct meta m;
-    scan_open(&s, t->op.rows, rowkey_bytes(&from), rowkey_bytes(&to));
-    while (scan_next(&s) && meta_decode(s.value, &m)) {
-        buf_clear(&dentry);
-        if (!row_meta_key(s.key, &dentry) || dentry_is_shared(buf_bytes(&dentry)))
-            continue;
-        struct name_entry e = child_of(dir, bytes_from(s.key, from.len));
-        e.shared = m.attr.alias;
-        e.attr = link_attr(&t->op, &m);
-        ARRAY_RESERVE_ONE(t->entries, t->n, t->cap);
-        t->entries[t->n++] = e;
-        if (m.attr.type == KV_DIR)
-            tree_add_children(t, &e, dir_prefix(&m, buf_bytes(&dentry), room));
-    }
-    scan_close(&s);
-    buf_release(&dentry);
-}
 
 static int entry_cmp(const void *first, const void *second)
 {
@@ -75,6 +17,8 @@ static int entry_cmp(const void *first, const void *second)
 
 static void change_add(struct shard_model *m, enum change_kind kind, const struct name_entry *e, bool required)
 {
+    if (strcmp(e->path, KEY_LIST_FILE) == 0) /* The list of keys is no file of a mount, and must have no event. */
+        return;
     ARRAY_RESERVE_ONE(m->changes, m->n_changes, m->changes_cap);
     m->changes[m->n_changes++] = (struct change){kind, m->since, m->revision, *e, required};
 }
@@ -128,8 +72,7 @@ void watches_applied(struct sim *s, struct kv *k, const struct kv_command *c)
         struct shard_model *m = &s->watches->shards[shard];
         if (k->shards[shard].state != KV_SERVING || k->shards[shard].revision <= m->revision)
             continue;
-        struct tree now = {.op = {.k = k, .rows = &k->rows, .q = &(struct kv_request){.shard = shard}}};
-        tree_add_children(&now, &(struct name_entry){0}, BYTES_EMPTY);
+        struct tree now = tree_read(k, shard);
         if (now.n)
             qsort(now.entries, now.n, sizeof *now.entries, entry_cmp);
         m->since = m->revision;

@@ -3,19 +3,10 @@
 #define RGKV_TESTS_SIM_WATCHES_MODEL_H
 
 #include "client/watch/watcher.h"
+#include "tests/sim/tree.h"
 #include "tests/sim/watches/watches.h"
 
-#define DEPTH_MAX 8u
-#define PATH_BYTES 160u
 #define WATCHES_MAX 6u
-
-struct name_entry { /* One name in a shard. */
-    char path[PATH_BYTES];
-    unsigned depth;           /* The number of its components. */
-    uint64_t dirs[DEPTH_MAX]; /* The directory of each component; the first is the root, 0. */
-    struct kv_attr attr;      /* Of its file. */
-    bool shared;              /* The file has the rows of one with several names. */
-};
 
 enum change_kind { NAME_ADDED, NAME_REMOVED, FILE_CHANGED };
 
@@ -37,9 +28,9 @@ struct shard_model {
 struct watch_model {
     uint64_t id; /* 0: the slot is free. */
     struct watch_spec spec;
-    char path[PATH_BYTES]; /* The spec's key or name is in it. */
-    uint32_t shard;        /* Unless it spans all. */
-    uint64_t root;         /* The directory that it is confined to, by the mount or by the node. */
+    char path[TREE_PATH_BYTES]; /* The spec's key or name is in it. */
+    uint32_t shard;             /* Unless it spans all. */
+    uint64_t root;              /* The directory that it is confined to, by the mount or by the node. */
     bool started, paused, must_resume;
     struct progress_in_shard {
         uint64_t after;    /* It may get no event up to this revision. */
@@ -60,11 +51,6 @@ struct sim_watches {
     uint64_t starting; /* The watch whose first requests are being submitted, or 0. */
     bool finishing;
 };
-
-/* ---- changes.c ---- */
-struct bytes entry_last_name(const struct name_entry *e);
-bool entry_is_below(const struct name_entry *e, uint64_t dir);
-const char *entry_path_from(const struct name_entry *e, uint64_t dir); /* NULL: it is not below that directory. */
 
 /* ---- check.c ---- */
 void check_begun(struct sim *s, struct watch_model *w); /* The watch is about to be started. */

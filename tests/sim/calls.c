@@ -1,0 +1,65 @@
+#include "tests/sim/calls.h"
+
+#define WAIT_US 40000000u
+#define WAIT_STEP_US 2000u
+
+void call_release(struct call *call) { buf_release(&call->data); }
+
+static void call_done(struct sim *s, const struct client_effect *e)
+{
+    struct call *call = e->tag;
+    const struct kv_reply *reply = e->reply ? e->reply : &(struct kv_reply){0};
+    call->busy = false;
+    call->err = e->err;
+    call->attr = reply->attr;
+    call->shard_time_us = reply->shard_time_us;
+    buf_clear(&call->data);
+    buf_put(&call->data, reply->data);
+    if (call->ended)
+        call->ended(s, call, e);
+}
+
+struct sim_caller *call_caller_new(struct sim *s, const uint8_t *key)
+{
+    struct sim_caller *c = caller_add(s);
+    c->on_done = call_done;
+    c->key = key;
+    caller_drain(s, c);
+    return c;
+}
+
+bool call_has_format(const struct sim_caller *c, uint32_t format)
+{
+    const struct ctrl_view *v = client_view(c->client);
+    return format <= (v ? v->format : FORMAT_FIRST);
+}
+
+void call_begin(struct sim *s, struct sim_caller *c, struct call *call, const struct kv_request *q, uint64_t timeout_us)
+{
+    struct client_request r = {.kind = CLIENT_KV, .tag = call, .kv = q};
+    r.deadline_us = timeout_us ? s->now_us + timeout_us : 0;
+    ASSERT(!call->busy);
+    call->busy = true;
+    client_submit(c->client, &r, s->now_us);
+    caller_drain(s, c);
+}
+
+enum rgkv_err call_and_wait(struct sim *s, struct sim_caller *c, struct call *call, const struct kv_request *q)
+{
+    if (s->failed)
+        return RGKV_CANCELLED;
+    call_begin(s, c, call, q, WAIT_US);
+    while (call->busy && !s->failed)
+        sim_until(s, s->now_us + WAIT_STEP_US, NULL);
+    return s->failed ? RGKV_CANCELLED : call->err;
+}
+
+bool call_is_unknown(enum rgkv_err err)
+{
+    return err == RGKV_UNKNOWN || err == RGKV_SESSION_EXPIRED || err == RGKV_SESSION_OLD;
+}
+
+bool call_is_outage(enum rgkv_err err)
+{
+    return err == RGKV_NO_SPACE || err == RGKV_FULL || err == RGKV_NO_GROUP || err == RGKV_UNREACHABLE;
+}

@@ -1,0 +1,125 @@
+/* The manual's promises that need a quiet cluster, one request after the other. */
+#include <stdio.h>
+
+#include "auth/quota.h"
+#include "kv/txn/txn.h"
+#include "tests/sim/credentials/gates.h"
+#include "tests/sim/credentials/model.h"
+
+#define REMOVAL_US 2000000u       /* rgkvfs-ctrl(5), "keys" */
+#define COUNT_CURRENT_US 1100000u /* A count up to a second old may refuse a request. */
+
+static struct bytes inside(const struct sim *s, const char *name, char to[static PATH_BYTES])
+{
+    int len = snprintf(to, PATH_BYTES, "%s/%s", s->credentials->dir.path, name);
+    ASSERT(len < (int)PATH_BYTES);
+    return bytes_str(to);
+}
+
+static void writer_expects(struct sim *s, struct kv_request q, const char *name, enum rgkv_err err, const char *what)
+{
+    char key[PATH_BYTES];
+    q.key = inside(s, name, key);
+    expect(s, s->credentials->tenants[WRITER].caller, &q, err, what);
+}
+
+static void delete_files(struct sim *s)
+{
+    struct sim_credentials *z = s->credentials;
+    char key[PATH_BYTES];
+    for (unsigned i = 0; i < ARRAY_LEN(tenant_files); i++) {
+        struct kv_request q = {.op = KV_DELETE, .key = inside(s, tenant_files[i], key)};
+        enum rgkv_err err = call_and_wait(s, z->tenants[WRITER].caller, &z->call, &q);
+        if (err && err != RGKV_NOT_FOUND)
+            sim_fail(s, "credentials: deleting %s gives %s", key, rgkv_err_name(err));
+    }
+}
+
+static void check_df(struct sim *s)
+{
+    struct sim_credentials *z = s->credentials;
+    struct kv_request q = {.op = KV_XATTR_GET, .xattr_name = bytes_str(ACCESS_QUOTA)};
+    writer_expects(s, q, "a", RGKV_OK, "df");
+    struct reader r = reader_of(buf_bytes(&z->call.data));
+    uint64_t max = read_le64(&r), used = read_le64(&r);
+    if (max != z->max_bytes || used != max)
+        sim_fail(s, "credentials: df shows %lu of %lu bytes in a full directory of %lu", used, max, z->max_bytes);
+}
+
+static void replace_by_txn(struct sim *s, struct bytes value)
+{
+    char from[PATH_BYTES], to[PATH_BYTES];
+    struct buf data = {0};
+    txn_caller_put(&data, &(struct txn_caller){0});
+    txn_line_put(&data, &(struct txn_line){.verb = TXN_PUT, .number = 1, .key = inside(s, "b", to), .data = value});
+    txn_line_put(&data, &(struct txn_line){.verb = TXN_REMOVE, .number = 2, .key = inside(s, "a", from)});
+    writer_expects(s, (struct kv_request){.op = KV_TXN, .data = buf_bytes(&data)}, "a", RGKV_OK,
+                   "a transaction that frees as much as it adds");
+    buf_release(&data);
+}
+
+void calm_check_limit(struct sim *s)
+{
+    struct sim_credentials *z = s->credentials;
+    struct buf value = {0};
+    sim_until(s, s->now_us + COUNT_CURRENT_US, NULL);
+    delete_files(s);
+    uint64_t used = s->failed ? 0 : survey_used_bytes(s);
+    ASSERT(used + QUOTA_NAME_BYTES < z->max_bytes);
+    size_t room = z->max_bytes - used - QUOTA_NAME_BYTES;
+    memset(buf_grow(&value, room + 1), '.', room + 1);
+
+    struct kv_request too_large = {.op = KV_PUT, .data = buf_bytes(&value)};
+    struct kv_request fill = {.op = KV_PUT, .data = bytes_first(too_large.data, room)};
+    struct kv_request append = {.op = KV_APPEND, .data = bytes_str(".")};
+    struct kv_request patch = {.op = KV_PATCH, .data = append.data, .n_ranges = 1, .ranges = &(struct kv_range){0, 1}};
+    writer_expects(s, too_large, "a", RGKV_QUOTA, "a file of one byte too many");
+    writer_expects(s, fill, "a", RGKV_OK, "a file that fills the directory");
+    writer_expects(s, append, "a", RGKV_QUOTA, "one more byte");
+    check_df(s);
+    writer_expects(s, (struct kv_request){.op = KV_MKDIR}, "b", RGKV_QUOTA, "one more name");
+    writer_expects(s, patch, "a", RGKV_OK, "overwriting in place");
+    writer_expects(s, fill, "a", RGKV_OK, "replacing a file by one of its size");
+    bool has_txns = call_has_format(z->tenants[WRITER].caller, FORMAT_WATCHES);
+    if (has_txns)
+        replace_by_txn(s, fill.data);
+    writer_expects(s, (struct kv_request){.op = KV_DELETE}, has_txns ? "b" : "a", RGKV_OK,
+                   "deleting in a full directory");
+    writer_expects(s, fill, "c", RGKV_OK, "using the space of a deleted file");
+    buf_release(&value);
+}
+
+static unsigned connections(const struct sim *s, const struct sim_caller *c)
+{
+    unsigned n = 0;
+    for (unsigned i = 0; i < s->n_machines; i++)
+        n += gate_is_connected(s, &s->machines[i], c);
+    return n;
+}
+
+void calm_check_removal(struct sim *s)
+{
+    struct sim_credentials *z = s->credentials;
+    struct tenant *t = &z->tenants[WRITER];
+    struct buf text = {0};
+    char key[PATH_BYTES];
+    struct kv_request q = access_get();
+    expect(s, z->admin, &q, RGKV_OK, "reading the list");
+    if (s->failed)
+        return;
+    q = list_without(&z->call, "writer", &text);
+    expect(s, z->admin, &q, RGKV_OK, "removing a key");
+    buf_release(&text);
+    t->removed_us = z->tenants[OTHER_WRITER].removed_us = s->now_us;
+    if (!sim_until(s, s->now_us + REMOVAL_US, NULL))
+        return;
+
+    if (connections(s, t->caller))
+        sim_fail(s, "two seconds after its key was removed a tenant has %u connections", connections(s, t->caller));
+    q = (struct kv_request){.op = KV_DELETE, .key = inside(s, "c", key)};
+    call_begin(s, t->caller, &z->call, &q, REMOVAL_US / 4);
+    sim_until(s, s->now_us + REMOVAL_US / 2, NULL);
+    if (z->call.busy || z->call.err != RGKV_UNREACHABLE)
+        sim_fail(s, "a request with a removed key gives %s", z->call.busy ? "nothing" : rgkv_err_name(z->call.err));
+    s->counts.keys_removed++;
+}

@@ -1,0 +1,100 @@
+/* The first replica that applies a tenant's request shows its shard before and after. So these checks do not depend on
+ * replies, and they also hold for requests whose outcome is unknown. */
+#include "auth/quota.h"
+#include "tests/sim/credentials/model.h"
+#include "tests/sim/tree.h"
+
+static uint64_t file_hash(const struct name_entry *e)
+{
+    const struct kv_attr *a = &e->attr;
+    const uint64_t fields[] = {a->ino, a->version, a->size, a->mode, a->uid, a->links};
+    return hash64_seeded(bytes_of(fields, sizeof(fields)), hash64(bytes_str(e->path)));
+}
+
+static bool is_first_name(const struct tree *t, const struct name_entry *e, uint64_t dir)
+{
+    for (const struct name_entry *other = t->entries; other < e; other++)
+        if (other->attr.ino == e->attr.ino && entry_is_below(other, dir))
+            return false;
+    return true;
+}
+
+/* The directory's attributes are the tenant's, but its name is not. */
+static struct survey survey_take(struct kv *k, uint32_t shard, uint64_t dir)
+{
+    struct survey v = {0};
+    struct tree t = tree_read(k, shard);
+    for (unsigned i = 0; i < t.n; i++) {
+        const struct name_entry *e = &t.entries[i];
+        bool below = entry_is_below(e, dir);
+        if (below || e->attr.ino == dir)
+            v.inside += file_hash(e);
+        if (below)
+            v.used_bytes += QUOTA_NAME_BYTES + (e->attr.type != KV_DIR && is_first_name(&t, e, dir) ? e->attr.size : 0);
+        else
+            v.outside += e->attr.ino == dir ? hash64(bytes_str(e->path)) : file_hash(e);
+    }
+    mem_free(t.entries);
+    return v;
+}
+
+static const struct tenant *sender_of(const struct sim_credentials *z, const struct kv_request *q)
+{
+    for (const struct tenant *t = z->tenants; t < z->tenants + ROLES; t++)
+        if (t->caller && client_id(t->caller->client) == q->client)
+            return t;
+    return NULL;
+}
+
+void credentials_before_apply(struct sim *s, struct kv *k, const struct kv_request *q)
+{
+    struct sim_credentials *z = s->credentials;
+    struct kv_shard_status status;
+    kv_shard_status(k, q->shard, &status);
+    bool first = status.state == KV_SERVING && status.revision >= z->revisions[q->shard];
+    z->surveyed = first ? sender_of(z, q) : NULL;
+    if (z->surveyed)
+        z->before = survey_take(k, q->shard, z->dir.ino);
+}
+
+void credentials_after_apply(struct sim *s, struct kv *k, const struct kv_request *q)
+{
+    struct sim_credentials *z = s->credentials;
+    const struct tenant *t = z->surveyed;
+    struct kv_shard_status status;
+    if (!t)
+        return;
+    kv_shard_status(k, q->shard, &status);
+    z->revisions[q->shard] = status.revision;
+    struct survey after = survey_take(k, q->shard, z->dir.ino);
+    const char *wrong = NULL;
+    if (after.outside != z->before.outside)
+        wrong = "has changed something outside its directory";
+    else if (after.inside != z->before.inside && (t->role == READER || t->role == INVITE))
+        wrong = "has changed a file without the right to write";
+    else if (after.used_bytes > MAX(z->max_bytes, z->before.used_bytes))
+        wrong = "has taken its directory beyond the limit";
+    if (wrong)
+        sim_fail(s, "tenant %u %s: operation %u on %.*s; %lu bytes were used, now %lu of %lu", t->role, wrong, q->op,
+                 (int)q->key.len, q->key.len ? (const char *)q->key.data : "", z->before.used_bytes, after.used_bytes,
+                 z->max_bytes);
+    s->counts.tenant_changes += after.inside != z->before.inside;
+}
+
+uint64_t survey_used_bytes(struct sim *s)
+{
+    uint64_t dir = s->credentials->dir.ino;
+    uint32_t shard = kv_ino_shard(dir, s->nshards);
+    struct node_replica_info r;
+    for (const struct sim_machine *m = s->machines; m < s->machines + s->n_machines; m++) {
+        for (unsigned i = 0; m->node && node_replica_info(m->node, i, &r); i++) {
+            struct kv_shard_status status = {0};
+            if (r.kv && machine_leads(m, r.gid))
+                kv_shard_status(r.kv, shard, &status);
+            if (status.state == KV_SERVING)
+                return survey_take(r.kv, shard, dir).used_bytes;
+        }
+    }
+    sim_fail(s, "no leader serves the tenants' directory");
+    return 0;
+}
