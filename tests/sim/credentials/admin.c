@@ -8,6 +8,7 @@
 #include <stdio.h>
 
 #include "auth/key_dir.h"
+#include "kv/lock/protocol.h"
 #include "tests/sim/credentials/model.h"
 
 #define CHORE_GAP_US 100000u
@@ -76,6 +77,19 @@ static void lock_outside(struct sim *s, const struct known_file *f)
     struct buf data = {0};
     request_lock(s, f->ino, LOCK_SHARED, &q, &data);
     expect(s, s->credentials->admin, &q, RGKV_OK, "the administrator's lock");
+    s->credentials->admin_locks = true;
+    buf_release(&data);
+}
+
+void admin_unlock(struct sim *s)
+{
+    struct sim_credentials *z = s->credentials;
+    struct kv_request q = {.op = KV_LOCK_END, .shard = kv_ino_shard(z->dir.ino, s->nshards)};
+    struct buf data = {0};
+    lock_target_put(&data, &(struct lock_target){.client = client_id(z->admin->client)});
+    q.data = buf_bytes(&data);
+    if (z->admin_locks)
+        expect(s, z->admin, &q, RGKV_OK, "ending the administrator's lock session");
     buf_release(&data);
 }
 

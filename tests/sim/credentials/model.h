@@ -80,6 +80,7 @@ struct sim_credentials {
     bool loan_is_out;
 
     struct sim_caller *admin;
+    bool admin_locks; /* It holds a lock on a file outside. */
     struct call call; /* For call_and_wait. */
     struct chore chores[CHORES];
     uint64_t rename_from_us; /* The directory is not renamed earlier. */
@@ -102,6 +103,7 @@ static inline unsigned credentials_draw(struct sim *s, uint64_t below)
 
 void admin_prepare(struct sim *s);
 void admin_step(struct sim *s, struct chore *chore);
+void admin_unlock(struct sim *s);
 bool admin_is_done(struct sim *s);
 /* Fails the run unless the request ends with `expected`. The outcome is in s->credentials->call. */
 void expect(struct sim *s, struct sim_caller *c, const struct kv_request *q, enum rgkv_err expected, const char *what);

@@ -225,6 +225,7 @@ void credentials_end(struct sim *s)
     if (!sim_until(s, s->now_us + END_US, all_are_done))
         sim_fail(s, "credentials: a request or a chore does not end");
     z->tenants[GUEST].caller->outage.dead = z->tenants[INVITE].caller->outage.dead = true;
+    admin_unlock(s);
     calm_check_limit(s);
     calm_check_removal(s);
     for (unsigned role = 0; role < ROLES; role++)
