@@ -313,6 +313,7 @@ static void release(struct program *p)
     kernel_free(p->mount.session);
     handover_free(p->handover);
     errlog_clear(&p->mount.errors);
+    buf_release(&p->mount.invite);
     lock_driver_free(&p->mount);
     owner_driver_free(&p->mount);
     kernel_cache_release(&p->mount.cache);

@@ -104,7 +104,7 @@ static void learn_name(struct net_client *c, const char *addr, const char *own)
         memcpy(n->addr, addr, strlen(addr) + 1);
         LL_PREPEND(c->names, n);
     }
-    memcpy(n->own, own, sizeof(n->own));
+    memcpy(n->own, own, strlen(own) + 1);
 }
 
 const char *net_client_name(struct net_client *c, const char *addr)
