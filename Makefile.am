@@ -28,7 +28,7 @@ AM_TESTS_ENVIRONMENT = top_srcdir='$(top_srcdir)'; top_builddir='$(top_builddir)
 	export top_srcdir top_builddir;
 TEST_EXTENSIONS = .sh
 LOG_COMPILER = $(top_srcdir)/tests/timed.sh
-SH_LOG_COMPILER = $(LOG_COMPILER) $(top_srcdir)/tests/isolate.sh
+SH_LOG_COMPILER = $(LOG_COMPILER) $(sanitizer_runner) $(top_srcdir)/tests/isolate.sh
 
 include src/base/module.am
 include src/raft/module.am
@@ -57,6 +57,7 @@ include tests/cluster/module.am
 include tests/fuse/module.am
 include tests/fuzz/module.am
 include tests/bench/module.am
+include tests/sanitizers/module.am
 
 # They hold the version.
 src/rgkvd/rgkvd-main.$(OBJEXT) fuse/rgkvfs-main.$(OBJEXT) fuse/control/rgkvfs-control_text.$(OBJEXT): $(srcdir)/configure.ac
@@ -80,7 +81,7 @@ help:
 	@echo 'make check-suite                 the same tests, several at a time: about 15 minutes on two cores'
 	@echo 'make check TESTS=test_kv_ops     one of them; its output is in test_kv_ops.log'
 	@echo 'make check-upgrades              rolling upgrades from releases 0.1.0, 0.4.1 and 0.8.0, built from the git history'
-	@echo 'make check-sanitizers            unit tests, simulator seeds and the fuzz corpus with sanitizers'
+	@echo 'make check-sanitizers            unit tests, simulator seeds, the fuzz corpus, nodes and mounts with sanitizers'
 	@echo 'make check-long                  every test in its long form, on Linux 6.1 and 6.12, and on arm64: hours, with a network'
 	@echo 'make check-sim SEEDS=1..9        the simulator with these seeds'
 	@echo 'make check-mutants               does the simulator catch every known bug?'

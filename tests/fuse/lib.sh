@@ -39,10 +39,26 @@ rgkvfs=$(realpath "$rgkvfs")
 work=$(mktemp -d "${TMPDIR:-/tmp}/rgkvfs-test.XXXXXX") || die "no temporary directory"
 export RGKVFS_KEY=$work/key # of this test's clusters: nothing is left in /etc
 
+# terminate PID…: ends them with SIGTERM, and waits. LeakSanitizer checks only a process that exits by itself.
+# It stops the threads for that with SIGSTOP, and waits for ever if a SIGCONT has discarded that signal.
+terminate() {
+    local pid
+    for pid in "$@"; do
+        ! grep -qs '^State:.T' "/proc/$pid/status" || kill -CONT "$pid"
+        kill -TERM "$pid"
+    done 2>/dev/null
+    for pid in "$@"; do
+        wait_until 20 process_gone "$pid" || { echo "FAIL: SIGTERM does not end $(ps -o args= "$pid")"; return 1; }
+    done
+}
+
 cleanup() {
     local status=$? name pid
     trap - EXIT INT TERM
     [ -n "${watchdog:-}" ] && kill "$watchdog" 2>/dev/null
+    if [ -n "${RGKVFS_CHECK_LEAKS:-}" ] && [ "$status" = 0 ]; then
+        terminate "${mount_pids[@]}" && terminate "${node_pid[@]}" || status=1
+    fi
     for name in "${!mounted[@]}"; do umount -l "$work/$name" 2>/dev/null; done
     for pid in "${mount_pids[@]}"; do kill -KILL "$pid" 2>/dev/null; done
     for pid in "${node_pid[@]}"; do kill -CONT "$pid" 2>/dev/null; kill -KILL "$pid" 2>/dev/null; done
@@ -123,7 +139,7 @@ PY
 }
 
 # Was it built with AddressSanitizer, which has a memory of its own?
-sanitized() { grep -qa __asan_init "$rgkvd"; }
+sanitized() { grep -qa __asan_init "$rgkvfs"; }
 
 node_is_ready() { grep -q "ready on" "$work/node$1.log"; }
 
