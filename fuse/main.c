@@ -34,9 +34,7 @@
 #include "fuse/open/replaced.h"
 #include "fuse/remount.h"
 #include "fuse/session.h"
-#include "fuse/snapshot/snapshot.h"
-#include "fuse/watch/watch.h"
-#include "fuse/txn/file.h"
+#include "fuse/ops/virtual_trees.h"
 #include "loop/clock.h"
 
 #define FIRST_WORD_US 5000000u /* a terminal is not silent for longer */
@@ -288,10 +286,8 @@ static void ended(struct mount *m)
     timeouts_close(m);
     inotify_close(m);
     health_close(m->health);
-    watch_release_all(m);
+    virtual_trees_close();
     net_client_close(m->client, client_gone, m->loop);
-    control_release_all(m);
-    txn_files_release();
     events_close(m->events);
     interrupts_close(m->interrupts);
     uv_close((uv_handle_t *)m->idle, NULL);
@@ -321,7 +317,7 @@ static void release(struct program *p)
     inotify_free(&p->mount);
     inodes_release(&p->mount.inodes);
     root_free(p->mount.root);
-    snapshots_free(p->mount.snapshots);
+    virtual_trees_release(&p->mount);
     dir_offsets_release(&p->mount.dir_offsets);
     replaced_free(p->mount.replaced);
     callers_release();

@@ -71,17 +71,17 @@ fuse/open base kv fuse/mount fuse/caller fuse/inode fuse/call fuse/open
 fuse/helper base fuse/helper
 fuse/lock base kv kv/lock client/cache/caching.h loop net/net_driver.h fuse/helper fuse/caller fuse/inode fuse/call fuse/open fuse/lock
 fuse/owner base loop net/net_driver.h client/owner fuse/mount fuse/owner kv/lock/protocol.h
-fuse/control base kv kv/lock ctrl ctrl/text ctrl/status auth fuse/mount fuse/caller fuse/inode fuse/call fuse/control ctrl/snapshot ctrl/verify
+fuse/control base kv kv/lock ctrl ctrl/text ctrl/status auth fuse/mount fuse/caller fuse/inode fuse/call fuse/control ctrl/snapshot ctrl/verify fuse/open/xattr_reply.h fuse/lock
 fuse/kernel base kv/cache client/cache fuse/caller fuse/call fuse/open fuse/lock fuse/kernel
-fuse/snapshot base kv ctrl/snapshot fuse/inode fuse/call fuse/open fuse/snapshot
-fuse/watch base kv/watch net/net_watch.h fuse/caller fuse/call fuse/watch
+fuse/snapshot base kv ctrl/snapshot fuse/inode fuse/call fuse/open fuse/snapshot fuse/control/control_tree.h
+fuse/watch base kv/watch net/net_watch.h fuse/caller fuse/call fuse/watch fuse/control/control_tree.h
 fuse/txn base kv kv/txn kv/lock/fence.h fuse/mount fuse/caller fuse/inode fuse/call fuse/open fuse/control fuse/kernel fuse/owner fuse/txn
-fuse/ops base kv kv/txn/txn.h auth fuse/mount fuse/caller fuse/inode fuse/call fuse/open fuse/lock fuse/control fuse/ops fuse/kernel fuse/snapshot/snapshot.h fuse/watch fuse/owner fuse/txn/file.h fuse/txn/request.h
+fuse/ops base kv kv/txn/txn.h auth fuse/mount fuse/caller fuse/inode fuse/call fuse/open fuse/lock fuse/control fuse/ops fuse/kernel fuse/snapshot/snapshot.h fuse/owner fuse/txn/file.h fuse/txn/request.h fuse/watch/watch.h
 fuse/inotify base kv/root.h client/watch net/net_watch.h fuse/mount fuse/helper fuse/caller fuse/call fuse/inode fuse/open fuse/inotify
-fuse/handover base loop kv/lock/protocol.h client/lock fuse/mount fuse/caller fuse/inode fuse/call fuse/open fuse/lock fuse/control fuse/ops fuse/kernel fuse/snapshot fuse/handover fuse/watch fuse/owner fuse/inotify/inotify.h fuse/txn/file.h
+fuse/handover base loop kv/lock/protocol.h client/lock fuse/mount fuse/caller fuse/inode fuse/call fuse/open fuse/lock fuse/control fuse/ops fuse/kernel fuse/handover fuse/watch fuse/owner fuse/inotify/inotify.h
 fuse/guard base fuse/caller/procfs.h kv/lock fuse/lock/state.h fuse/guard
 fuse/command base kv kv/watch ctrl ctrl/text ctrl/status ctrl/snapshot ctrl/verify fuse/mount fuse/control fuse/txn/text.h fuse/watch fuse/handover/socket.h fuse/guard/lock_command.h fuse/command
-fuse base fuse/command/command.h fuse/mount fuse/handover kv client/lock ctrl/text ctrl/status loop auth net fuse fuse/caller fuse/inode fuse/call fuse/open fuse/lock fuse/control fuse/ops fuse/guard fuse/kernel ctrl/snapshot ctrl/verify fuse/snapshot/snapshot.h kv/txn fuse/watch fuse/owner fuse/inotify/inotify.h fuse/txn/file.h fuse/txn/text.h
+fuse base fuse/command/command.h fuse/mount fuse/handover kv client/lock ctrl/text ctrl/status loop auth net fuse fuse/caller fuse/inode fuse/call fuse/open fuse/lock fuse/control fuse/ops fuse/guard fuse/kernel ctrl/snapshot ctrl/verify kv/txn fuse/owner fuse/inotify/inotify.h fuse/txn/text.h
 TABLE
 
 # Whatever the table allows, the folders of the mount include each other one way, its top folder too: tsort finds a cycle.
@@ -143,7 +143,7 @@ done
 # node/internal.h shows every part to every other, so only the calls can tell whether a folder uses one above it.
 upward=$({
     for folder in node $node_folders; do (cd "$src/src/$folder" && echo folder ./*.c); done
-    calls libnode.a | grep -vx 'expiry.o serve.o'
+    calls libnode.a
 } | awk '$1 == "folder" { for (i = 2; i <= NF; i++) depth[substr($i, 3, length($i) - 3) "o"] = NR; next }
          depth[$1] > depth[$2] { print $1, "calls", $2 }')
 [ -z "$upward" ] || complain "a folder of the node calls one above it: $upward"

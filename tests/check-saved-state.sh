@@ -8,9 +8,9 @@ import re, sys
 TABLE = """
 fuse/handover/state.c
     fuse/mount/mount.h mount loop options session fuse inodes stats opstats health fail_fast started_us uid
-        gid request_clears_suid replaced calls control_files last_call interrupts lock_driver timeouts parked dirty
+        gid request_clears_suid replaced calls last_call interrupts lock_driver timeouts parked dirty
         idle mapped retained retain_timer ahead_bytes orphan_bytes multipart_bytes background control_forgotten
-        inotify stopping owner_driver
+        inotify stopping owner_driver snapshots watch_nodes
     fuse/mount/options.h options help version foreground debug fake sloppy remount embedded fsname data_dir snapdir kernel
         read_only allow_other nonempty poll_off inotify_off locks_local control given
     fuse/inode/numbers.h numbers
@@ -49,13 +49,13 @@ fuse/handover/open_file.c
 fuse/handover/open_files.c
     fuse/ops/dirhandle.h dirhandle m fh released generation n_parts next_part parts in_flight failed why waiter then
     fuse/ops/dirhandle.h dir_entry
-fuse/handover/snapshots.c
-    fuse/snapshot/snapshot.h snapshots list
+fuse/snapshot/archive.c
+    fuse/snapshot/internal.h snapshots list
     fuse/snapshot/nodes.h snap_nodes by_key prefix dir dir_shard
     fuse/snapshot/nodes.h snap_node top children by_key
     fuse/snapshot/nodes.h snap_listing
     fuse/snapshot/nodes.h snap_key
-fuse/handover/watches.c
+fuse/watch/archive.c
     fuse/watch/nodes.h watch_nodes dirs files
     fuse/watch/nodes.h watch_node by_path
     fuse/watch/nodes.h watch_target
@@ -85,7 +85,7 @@ fuse/open/orphan.c
 fuse/call/root.c
     fuse/call/root.c root m sources view_version waiters missing
 fuse/control/control_file.c
-    fuse/control/control_file.c control_file m fh held released prev next
+    fuse/control/control_file.c control_file m fh held released
 fuse/mount/errlog.c
     fuse/mount/errlog.h errlog
     fuse/mount/errlog.h errlog_line

@@ -5,7 +5,7 @@
 
 #include "base/base.h"
 
-/* Each kind has a case in handover/open_files.c. The values are saved, so a new one goes last. */
+/* Each kind after FH_DIR belongs to a virtual tree (virtual_tree.h). The values are saved, so a new one goes last. */
 enum fh_kind { FH_FILE = 1, FH_DIR, FH_CONTROL_FILE, FH_CONTROL_DIR, FH_TXN_FILE, FH_WATCH };
 
 /* Returns a number for the object, never 0. It is used again after fh_free. */

@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-#include "fuse/call/fh.h"
+#include "fuse/open/xattr_reply.h"
 
 #define SIZE_US 200000u
 
@@ -76,7 +76,7 @@ static bool size_is_elsewhere(const struct mount *m, uint64_t id)
     return !here && mode_of(m, r) & 0400 && s.controller_reached;
 }
 
-void control_getattr(fuse_req_t req, fuse_ino_t ino)
+static void control_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
     struct mount *m = fuse_req_userdata(req);
     if (!size_is_elsewhere(m, ino)) {
@@ -89,7 +89,7 @@ void control_getattr(fuse_req_t req, fuse_ino_t ino)
     call_ask_within(&c->call, &q, SIZE_US, size_done);
 }
 
-void control_setattr(fuse_req_t req, fuse_ino_t ino, const struct stat *attr, int to_set)
+static void control_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *attr, int to_set, struct fuse_file_info *fi)
 {
     int refused = FUSE_SET_ATTR_MODE | FUSE_SET_ATTR_UID | FUSE_SET_ATTR_GID | FUSE_SET_ATTR_ATIME | FUSE_SET_ATTR_MTIME;
     struct mount *m = fuse_req_userdata(req);
@@ -162,10 +162,9 @@ static void lookup_numbered(fuse_req_t req, uint64_t id)
     call_ask_any(&c->call, &(struct client_request){.kind = CLIENT_VIEW}, lookup_done);
 }
 
-void control_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
+static void lookup(fuse_req_t req, uint64_t id)
 {
     const struct mount *m = fuse_req_userdata(req);
-    uint64_t id = control_is(parent) ? control_child(parent, name) : control_id(CONTROL_TOP, 0);
     if (!id || m->options->control == CONTROL_NONE) /* open_by_handle_at(2) also begins with a lookup */
         fuse_reply_err(req, ENOENT);
     else if (control_row(id)->name)
@@ -173,6 +172,9 @@ void control_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
     else
         lookup_numbered(req, id);
 }
+
+static void control_lookup_entrance(fuse_req_t req) { lookup(req, CONTROL_TOP_ID); }
+static void control_lookup(fuse_req_t req, fuse_ino_t dir, const char *name) { lookup(req, control_child(dir, name)); }
 
 /* ---- listings ---- */
 
@@ -184,12 +186,13 @@ struct control_dir {
 
 struct opendir_call {
     struct call call;
-    struct control_dir *dir;
+    uint64_t id;
     struct fuse_file_info fi;
 };
 
-static void dir_free(struct control_dir *d)
+static void dir_free(void *dir)
 {
+    struct control_dir *d = dir;
     fh_free(d->fh);
     mem_free(d->children);
     mem_free(d);
@@ -225,31 +228,35 @@ static void dir_add_numbered(struct control_dir *d, const struct ctrl_view *v)
             dir_add(d, control_id(CONTROL_GROUP, v->groups[i].gid));
 }
 
-static void opendir_done(struct call *call, const struct client_effect *e)
+/* `v` is NULL for a directory with fixed names. */
+static void reply_dir(struct opendir_call *c, const struct ctrl_view *v)
 {
-    struct opendir_call *c = (struct opendir_call *)call;
-    struct control_dir *d = c->dir;
-    if (e->err || !e->view) {
-        dir_free(d);
-        call_reply_err(call, e->err ? e->err : RGKV_PROTOCOL, e->why);
-        return;
-    }
-    dir_add_numbered(d, e->view);
-    if (!call_reply_open(call, &c->fi))
+    struct control_dir *d = dir_new(c->id);
+    if (v)
+        dir_add_numbered(d, v);
+    c->fi.fh = d->fh;
+    if (!call_reply_open(&c->call, &c->fi))
         dir_free(d);
 }
 
-void control_opendir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
+static void opendir_done(struct call *call, const struct client_effect *e)
+{
+    if (e->err || !e->view)
+        call_reply_err(call, e->err ? e->err : RGKV_PROTOCOL, e->why);
+    else
+        reply_dir((struct opendir_call *)call, e->view);
+}
+
+static void control_opendir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
     enum control_kind kind = control_row(ino)->kind;
     struct opendir_call *c = call_begin(fuse_req_userdata(req), req, "opendir", sizeof *c);
-    struct control_dir *d = c->dir = dir_new(ino);
+    c->id = ino;
     c->fi = *fi;
-    c->fi.fh = d->fh;
     if (kind == CONTROL_CONFIGS || kind == CONTROL_GROUPS)
         call_ask_any(&c->call, &(struct client_request){.kind = CLIENT_VIEW}, opendir_done);
-    else if (!call_reply_open(&c->call, &c->fi))
-        dir_free(d);
+    else
+        reply_dir(c, NULL);
 }
 
 static size_t put_child(fuse_req_t req, const struct control_dir *d, uint64_t i, char *at, size_t room)
@@ -266,7 +273,7 @@ static size_t put_child(fuse_req_t req, const struct control_dir *d, uint64_t i,
     return fuse_add_direntry(req, at, room, name, &st, (off_t)(i + 1));
 }
 
-void control_readdir(fuse_req_t req, size_t size, off_t off, struct fuse_file_info *fi)
+static void control_readdir(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse_file_info *fi)
 {
     const struct control_dir *d = fh_object(fi->fh);
     char *page = mem_alloc(size);
@@ -281,16 +288,63 @@ void control_readdir(fuse_req_t req, size_t size, off_t off, struct fuse_file_in
     mem_free(page);
 }
 
-void control_releasedir(struct fuse_file_info *fi) { dir_free(fh_object(fi->fh)); }
+static void control_releasedir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
+{
+    fuse_reply_err(req, 0);
+    dir_free(fh_object(fi->fh));
+}
 
 static void child_archive(struct archive *a, uint64_t *id) { ARCHIVE_NUMBER(a, 1, *id); }
 
-void control_dir_archive(struct archive *a, struct control_dir *d)
+static void control_dir_archive(struct archive *a, struct mount *m, void *dir)
 {
-    if (!d) {
-        d = mem_zalloc(sizeof *d);
+    struct control_dir *d = dir ? dir : mem_zalloc(sizeof *d);
+    if (!dir)
         d->fh = fh_new(FH_CONTROL_DIR, d);
-    }
     ARCHIVE_NUMBER(a, 1, d->id);
     ARCHIVE_VECTOR(a, 2, child_archive, d->children, d->n);
 }
+
+/* ---- the tree ---- */
+
+static void forget(struct mount *m, uint64_t id, uint64_t lookups) { m->control_forgotten = true; }
+
+static void list_no_xattrs(fuse_req_t req, fuse_ino_t id, size_t size)
+{
+    if (size)
+        fuse_reply_buf(req, NULL, 0);
+    else
+        fuse_reply_xattr(req, 0);
+}
+
+FIXED_REPLY(refuse_getxattr, xattr_is_of_no_file(name) ? EOPNOTSUPP : ENODATA, const char *name, size_t size)
+FIXED_REPLY(refuse_setxattr, EOPNOTSUPP, const char *name, const char *value, size_t size, int flags)
+FIXED_REPLY(refuse_removexattr, ENODATA, const char *name)
+FIXED_REPLY(refuse_seek, EINVAL, off_t off, int whence, struct fuse_file_info *fi)
+
+const struct virtual_tree control_tree = {
+    .has = control_is,
+    .ops.lookup = control_lookup,
+    .ops.getattr = control_getattr,
+    .ops.setattr = control_setattr,
+    .ops.open = control_open,
+    .ops.read = control_read,
+    .ops.write = control_write,
+    .ops.release = control_release,
+    .ops.opendir = control_opendir,
+    .ops.readdir = control_readdir,
+    .ops.releasedir = control_releasedir,
+    .ops.setxattr = refuse_setxattr,
+    .ops.getxattr = refuse_getxattr,
+    .ops.listxattr = list_no_xattrs,
+    .ops.removexattr = refuse_removexattr,
+    .ops.poll = control_poll,
+    .ops.lseek = refuse_seek,
+    .lock = control_lock,
+    .refusal = EPERM,
+    .entrance = {INODE_ROOT, CONTROL_DIR, control_lookup_entrance},
+    .forget = forget,
+    .repeats_reads = true,
+    .file = {FH_CONTROL_FILE, control_file_archive, control_file_release},
+    .dir = {FH_CONTROL_DIR, control_dir_archive, dir_free},
+};

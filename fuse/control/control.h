@@ -1,4 +1,4 @@
-/* The control tree's side of every operation: what the file system's operations hand over when control_is(node).
+/* The files below /.ctrl, as a virtual tree.
  *
  *   control_tree.c   the table of files            control.c        names, attributes, listings
  *   control_file.c   open, read, write, release    control_text.c   texts that this mount knows by itself
@@ -8,28 +8,21 @@
 #ifndef RGKV_FUSE_CONTROL_H
 #define RGKV_FUSE_CONTROL_H
 
-#include "base/archive.h"
-#include "fuse/call/call.h"
+#include "fuse/call/virtual_tree.h"
 #include "fuse/control/control_tree.h"
 
-/* control.c */
-void control_lookup(fuse_req_t req, fuse_ino_t parent, const char *name); /* parent: in the tree, or the root for `.ctrl` itself */
-void control_getattr(fuse_req_t req, fuse_ino_t ino);
-void control_setattr(fuse_req_t req, fuse_ino_t ino, const struct stat *attr, int to_set);
-void control_opendir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi);
-void control_readdir(fuse_req_t req, size_t size, off_t off, struct fuse_file_info *fi);
-void control_releasedir(struct fuse_file_info *fi);
-struct control_dir;
-void control_dir_archive(struct archive *a, struct control_dir *d); /* NULL for loading */
+extern const struct virtual_tree control_tree;
+static inline struct lock_file control_lock_file(uint64_t id) { return (struct lock_file){.id = id, .local = true}; }
 
 /* control_file.c */
-void control_file_archive(struct archive *a, struct mount *m, struct control_file *f); /* NULL for loading */
 void control_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi);
-void control_read(fuse_req_t req, size_t size, off_t off, struct fuse_file_info *fi);
-void control_write(fuse_req_t req, fuse_ino_t ino, struct bytes text, struct fuse_file_info *fi);
+void control_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse_file_info *fi);
+void control_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t size, off_t off, struct fuse_file_info *fi);
 void control_poll(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, struct fuse_pollhandle *ph);
-void control_release(struct fuse_file_info *fi);
-void control_release_all(struct mount *m); /* at the end: the kernel releases no more; calls were ended before */
+void control_lock(fuse_req_t req, fuse_ino_t ino, struct lock_call q);
+void control_release(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi);
+void control_file_archive(struct archive *a, struct mount *m, void *file);
+void control_file_release(void *file); /* It is freed after its last call. */
 
 /* control_text.c */
 struct client_request control_question(uint64_t id); /* whose answer is the text of a file that is neither local nor only written */

@@ -3,13 +3,13 @@
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <utlist.h>
 
 #include "ctrl/snapshot/schedule.h"
-#include "fuse/call/fh.h"
 #include "fuse/control/control.h"
 #include "fuse/control/events.h"
 #include "fuse/control/join_check.h"
+#include "fuse/lock/driver.h"
+#include "fuse/lock/report.h"
 
 #define SETTLED_LOOK_MS_MAX 100u /* each pause is 1 ms longer than the last: a small shard moves in a few */
 #define NAMES_US 1000000u   /* as long as a command waits for its nodes to say their names */
@@ -30,7 +30,6 @@ struct control_file {
     struct identity opener;        /* of a file that has paths (control_has_paths) */
     unsigned held;
     bool released;
-    struct control_file *prev, *next; /* of the mount's */
 };
 
 struct file_call {
@@ -51,7 +50,6 @@ static struct control_file *file_new(struct mount *m, uint64_t id)
 {
     struct control_file *f = mem_zalloc(sizeof *f);
     *f = (struct control_file){.m = m, .id = id, .fh = fh_new(FH_CONTROL_FILE, f)};
-    DL_APPEND(m->control_files, f);
     return f;
 }
 
@@ -59,7 +57,6 @@ static void file_collect(struct control_file *f)
 {
     if (f->held || !f->released)
         return;
-    DL_DELETE(f->m->control_files, f);
     buf_release(&f->text);
     buf_release(&f->rules);
     identity_release(&f->opener);
@@ -164,32 +161,27 @@ void control_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
         f->events = event_reader_new(m->events);
         fi->nonseekable = 1;
     }
-    if (fuse_reply_open(req, fi) == -ENOENT) {
-        f->released = true;
-        file_collect(f);
-    }
+    if (fuse_reply_open(req, fi) == -ENOENT)
+        control_file_release(f);
 }
 
-void control_release(struct fuse_file_info *fi)
+void control_file_release(void *file)
 {
-    struct control_file *f = file_of(fi);
+    struct control_file *f = file;
     f->released = true;
     file_collect(f);
 }
 
-void control_release_all(struct mount *m)
+void control_release(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
-    struct control_file *f, *next;
-    DL_FOREACH_SAFE(m->control_files, f, next) {
-        f->released = true;
-        file_collect(f);
-    }
+    locker_released(file_of(fi)->m->locker, control_lock_file(ino), fi->fh, mount_boot_us());
+    fuse_reply_err(req, 0);
+    control_file_release(file_of(fi));
 }
 
-void control_file_archive(struct archive *a, struct mount *m, struct control_file *f)
+void control_file_archive(struct archive *a, struct mount *m, void *file)
 {
-    if (!f)
-        f = file_new(m, 0);
+    struct control_file *f = file ? file : file_new(m, 0);
     ARCHIVE_NUMBER(a, 1, f->id);
     ARCHIVE_NUMBER(a, 2, f->ready);
     ARCHIVE_NUMBER(a, 3, f->written);
@@ -202,6 +194,26 @@ void control_file_archive(struct archive *a, struct mount *m, struct control_fil
     if (f->events)
         ARCHIVE_PART(a, 6, event_reader_archive, f->events);
     ARCHIVE_PART(a, ARCHIVE_OPTIONAL, identity_archive, &f->opener);
+}
+
+/* A lock excludes only the programs of this mount. */
+void control_lock(fuse_req_t req, fuse_ino_t ino, struct lock_call q)
+{
+    struct mount *m = fuse_req_userdata(req);
+    struct lock_result result;
+    q.file = control_lock_file(ino);
+    struct lock_wait *w = lock_driver_call(m, &q, &result);
+    const char *op = q.want.range.type == LOCK_NONE ? "unlock" : "lock";
+    if (w) {
+        struct call *c = call_begin(m, req, op, sizeof *c);
+        c->by_design = true;
+        lock_driver_wait(w, c, lock_reply_outcome);
+    } else if (result.err && result.err != EAGAIN)
+        lock_reply_outcome(call_begin(m, req, op, sizeof(struct call)), &result);
+    else if (q.kind == LOCK_CALL_TEST)
+        lock_reply_conflict(req, &result.conflict);
+    else
+        fuse_reply_err(req, result.err);
 }
 
 /* ---- read ---- */
@@ -316,7 +328,7 @@ static bool print_local(struct control_file *f)
     return true;
 }
 
-void control_read(fuse_req_t req, size_t size, off_t off, struct fuse_file_info *fi)
+void control_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse_file_info *fi)
 {
     struct control_file *f = file_of(fi);
     if (kind_of(f) == CONTROL_KEYS || kind_of(f) == CONTROL_INVITE) {
@@ -359,13 +371,10 @@ void control_read(fuse_req_t req, size_t size, off_t off, struct fuse_file_info 
 void control_poll(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, struct fuse_pollhandle *ph)
 {
     struct event_reader *r = file_of(fi)->events;
-    if (!r) {
-        if (ph)
-            fuse_pollhandle_destroy(ph);
-        fuse_reply_poll(req, POLLIN | POLLOUT | POLLRDNORM | POLLWRNORM);
-        return;
-    }
-    fuse_reply_poll(req, event_reader_poll(r, ph) ? POLLIN | POLLRDNORM : 0);
+    if (r)
+        fuse_reply_poll(req, event_reader_poll(r, ph) ? POLLIN | POLLRDNORM : 0);
+    else
+        fixed_poll_reply(req, ph, POLLIN | POLLOUT | POLLRDNORM | POLLWRNORM);
 }
 
 /* ---- write ---- */
@@ -472,8 +481,9 @@ static void obey_written(struct file_call *c, struct bytes text)
     buf_release(&why);
 }
 
-void control_write(fuse_req_t req, fuse_ino_t ino, struct bytes text, struct fuse_file_info *fi)
+void control_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t size, off_t off, struct fuse_file_info *fi)
 {
+    struct bytes text = bytes_of(data, size);
     struct control_file *f = file_of(fi);
     bool ignored = kind_of(f) != CONTROL_ERROR && control_is_filler(text, f->continued);
     f->continued = true;

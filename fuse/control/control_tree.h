@@ -29,6 +29,7 @@ struct control_row {
     bool local;                    /* works with the cluster dead */
 };
 
+#define CONTROL_TOP_ID (INODE_ROOT + CONTROL_TOP)
 #define CONTROL_NUMBER_MAX ((1ull << 48) - 1)
 bool control_is(uint64_t id);
 uint64_t control_id(enum control_kind kind, uint64_t number);

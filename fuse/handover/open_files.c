@@ -1,11 +1,8 @@
 /* All that the kernel has open, in the order of the file handles. */
 #include "fuse/handover/state.h"
 
-#include "fuse/call/fh.h"
-#include "fuse/control/control.h"
 #include "fuse/ops/dirhandle.h"
-#include "fuse/watch/reader.h"
-#include "fuse/txn/file.h"
+#include "fuse/ops/virtual_trees.h"
 
 static void dir_entry_archive(struct archive *a, struct dir_entry *e)
 {
@@ -35,27 +32,12 @@ static void open_dir_archive(struct archive *a, struct mount *m, struct dirhandl
 /* `object` is NULL for loading, which calls fh_new once. */
 static void object_archive(struct archive *a, struct mount *m, enum fh_kind kind, void *object)
 {
-    switch (kind) {
-    case FH_FILE:
+    if (kind == FH_FILE)
         open_file_archive(a, m, object);
-        return;
-    case FH_DIR:
+    else if (kind == FH_DIR)
         open_dir_archive(a, m, object);
-        return;
-    case FH_CONTROL_FILE:
-        control_file_archive(a, m, object);
-        return;
-    case FH_CONTROL_DIR:
-        control_dir_archive(a, object);
-        return;
-    case FH_TXN_FILE:
-        txn_file_archive(a, object);
-        return;
-    case FH_WATCH:
-        watch_reader_archive(a, m, object);
-        return;
-    }
-    archive_check(a, false, "a file of an unknown kind is open");
+    else if (archive_check(a, virtual_handle_of(kind) != NULL, "a file of an unknown kind is open"))
+        virtual_handle_of(kind)->archive(a, m, object);
 }
 
 static void open_archive(struct archive *a, struct mount *m, uint64_t fh, enum fh_kind kind)

@@ -4,12 +4,11 @@
 
 #include "client/lock/locker_archive.h"
 #include "fuse/caller/reader.h"
-#include "fuse/control/control_tree.h"
 #include "fuse/inotify/inotify.h"
 #include "fuse/kernel/timeouts.h"
 #include "fuse/lock/driver.h"
 #include "fuse/open/close_notice.h"
-#include "fuse/watch/nodes.h"
+#include "fuse/ops/virtual_trees.h"
 
 static uint32_t opcode_of(struct bytes request) { return ((const struct fuse_in_header *)request.data)->opcode; }
 
@@ -18,7 +17,8 @@ static bool is_lock(uint32_t opcode) { return opcode == FUSE_SETLKW || opcode ==
 void quiet_note_request(struct mount *m, uint64_t last_call, struct bytes request)
 {
     const struct fuse_in_header *head = (const void *)request.data;
-    if (!is_lock(head->opcode) && !(head->opcode == FUSE_READ && (control_is(head->nodeid) || watch_is(head->nodeid))))
+    const struct virtual_tree *read_tree = head->opcode == FUSE_READ ? virtual_tree_of(head->nodeid) : NULL;
+    if (!is_lock(head->opcode) && !(read_tree && read_tree->repeats_reads))
         return;
     for (struct call *c = m->calls ? m->calls->prev : NULL; c && c->id > last_call; c = c == m->calls ? NULL : c->prev)
         if (c->id == last_call + 1 && c->req)

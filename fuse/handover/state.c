@@ -8,6 +8,7 @@
 #include "fuse/inotify/inotify.h"
 #include "fuse/kernel/timeouts.h"
 #include "fuse/lock/takers.h"
+#include "fuse/ops/virtual_trees.h"
 #include "fuse/owner/driver.h"
 
 /* ---- options ---- */
@@ -112,10 +113,7 @@ void state_parts_archive(struct archive *a, struct mount *m)
     ARCHIVE_PART(a, 10, space_archive, &m->space);
     archive_buf(a, 11, &m->invite);
     ARCHIVE_NUMBER(a, 12, m->cache.has_names);
-    if (m->snapshots || archive_has(a, 13))
-        ARCHIVE_PART(a, 13, snapshots_archive, m);
-    if (m->watch_nodes || archive_has(a, 14))
-        ARCHIVE_PART(a, 14, watch_nodes_archive, m);
+    virtual_trees_archive(a, m); /* The tags 13 and 14. */
     owner_driver_archive(a, 15, m);
     ARCHIVE_PART(a, 16, inotify_archive, m);
     if (!archive_is_loading(a))

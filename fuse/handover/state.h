@@ -23,14 +23,8 @@ void nodes_loaded(struct mount *m);
 /* Saves a node's id, or finds the node. NULL: the pass has failed. */
 struct inode *node_reference_archive(struct archive *a, unsigned tag, struct mount *m, struct inode *n);
 
-/* snapshots.c */
-void snapshots_archive(struct archive *a, struct mount *m);
-
 /* close_notices.c. Loading submits them again, and must precede the mount's other changes. */
 void close_notices_archive(struct archive *a, unsigned tag, struct mount *m);
-
-/* watches.c */
-void watch_nodes_archive(struct archive *a, struct mount *m);
 
 /* open_files.c: all that has a file handle. */
 void open_files_archive(struct archive *a, struct mount *m);

@@ -89,3 +89,41 @@ void lock_report_refused_read(struct call *c)
     call_record(c, ENOLCK, rgkv_err_sentence(RGKV_FENCED));
     call_reply_errno(c, ENOLCK);
 }
+
+void lock_reply_conflict(fuse_req_t req, const struct lock *held)
+{
+    struct flock answer = {.l_type = F_UNLCK, .l_whence = SEEK_SET};
+    if (held->range.type != LOCK_NONE) {
+        answer.l_type = held->range.type == LOCK_EXCLUSIVE ? F_WRLCK : F_RDLCK;
+        answer.l_start = (off_t)held->range.first;
+        answer.l_len = held->range.last >= LOCK_BYTE_LAST ? 0 : (off_t)(held->range.last - held->range.first + 1);
+        answer.l_pid = (pid_t)held->pid;
+    }
+    fuse_reply_lock(req, &answer);
+}
+
+/* NULL: the error is the ordinary result of a conflict or a signal. */
+static const char *sentence_of(int err)
+{
+    switch (err) {
+    case EIO:
+        return rgkv_err_sentence(RGKV_FENCED);
+    case ENOLCK:
+        return "there are too many locks";
+    case EACCES:
+        return "the key of this mount does not allow this lock";
+    case EHOSTDOWN:
+        return "the cluster did not answer in time; no lock was taken";
+    case ESTALE:
+        return "the file was removed or replaced elsewhere, and no mount has a lock on it; open it again";
+    default:
+        return NULL;
+    }
+}
+
+void lock_reply_outcome(struct call *c, const struct lock_result *r)
+{
+    if (sentence_of(r->err))
+        call_record(c, r->err, sentence_of(r->err));
+    call_reply_errno(c, r->err);
+}

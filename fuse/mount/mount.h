@@ -19,7 +19,6 @@
 #include "net/net_client.h"
 
 struct call;
-struct control_file;
 struct events;
 struct handle;
 struct health;
@@ -85,7 +84,6 @@ struct mount {
     struct replaced *replaced;     /* open/replaced.h; NULL until it is needed */
     struct call *calls;            /* under way; a list by call.h */
     struct buf invite;             /* the newest one's key file: /.ctrl/invite */
-    struct control_file *control_files; /* open ones; a list by control_file.c */
     uint64_t last_call;
     struct interrupts *interrupts;
     struct locker *locker;         /* flock and fcntl, of all files */

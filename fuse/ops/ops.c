@@ -1,7 +1,5 @@
 #include "fuse/ops/ops.h"
 
-#include "fuse/control/control.h"
-
 struct inode *ops_node(fuse_req_t req, fuse_ino_t ino)
 {
     struct inode *n = inode_find(&mount_of(req)->inodes, ino);
@@ -13,10 +11,6 @@ struct inode *ops_node(fuse_req_t req, fuse_ino_t ino)
 /* A name that cannot be a key is refused here as the store would; a `.ctrl` at the root is never the store's. */
 void *ops_begin_name(fuse_req_t req, fuse_ino_t parent, const char *name, const char *op, size_t bytes, struct key *ret_k)
 {
-    if (control_is(parent)) {
-        fuse_reply_err(req, EPERM);
-        return NULL;
-    }
     struct inode *dir = ops_node(req, parent);
     if (!dir)
         return NULL;

@@ -1,6 +1,6 @@
 /* The operations of the file system, one adapter each: translate, ask, map the error, reply once.
  *
- *   ops_table.c  the table for libfuse; it sends the calls for snapshots to snapshot/snapshot.h
+ *   ops_table.c  the table for libfuse; it sends the calls for other nodes than the store's to virtual_trees.h
  *   ops_name.c   what happens to names: lookup, mkdir, unlink, rename, symlink …
  *   ops_handle.c files that are opened by their number
  *   ops_attr.c   what is asked about nodes: getattr, access, statfs
@@ -35,8 +35,6 @@ void ops_reply_root(struct call *c); /* with the root's attributes as they are k
 /* ops_name.c */
 void fs_lookup(fuse_req_t req, fuse_ino_t parent, const char *name);
 void fs_lookup_handle(fuse_req_t req, fuse_ino_t ino, bool above); /* ops_handle.c: ".", or with `above` ".." */
-void fs_forget(fuse_req_t req, fuse_ino_t ino, uint64_t nlookup);
-void fs_forget_multi(fuse_req_t req, size_t count, struct fuse_forget_data *forgets);
 void fs_mknod(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode, dev_t rdev);
 void fs_mkdir(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode);
 void fs_symlink(fuse_req_t req, const char *target, fuse_ino_t parent, const char *name);
@@ -77,7 +75,7 @@ void fs_setlk(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, struct 
 void fs_flock(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, int op);
 /* A descriptor was closed: the fcntl locks that its process has on that file end. An open file is gone: all that was taken through it. */
 void lock_closed(struct handle *h, uint64_t owner, int tid);
-void lock_released(struct mount *m, fuse_ino_t ino, const struct fuse_file_info *fi);
+void lock_released(const struct handle *h);
 /* ops_dir.c */
 void fs_opendir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi);
 void fs_readdir(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse_file_info *fi);

@@ -4,7 +4,6 @@
 #include "fuse/inode/moved.h"
 #include "fuse/kernel/timeouts.h"
 #include "fuse/open/attr.h"
-#include "fuse/control/control.h"
 #include "fuse/lock/file.h"
 #include "fuse/lock/refresh.h"
 #include "fuse/lock/report.h"
@@ -93,10 +92,6 @@ static void getattr_closed(struct call *c, enum rgkv_err err, const char *why)
 /* The attributes of the LOOKUP before are never used: nothing proves that both belong to one system call. */
 void fs_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
-    if (control_is(ino)) {
-        control_getattr(req, ino);
-        return;
-    }
     struct call *c = ops_begin_node(req, ino, "getattr", sizeof *c);
     if (!c)
         return;
@@ -255,7 +250,7 @@ static void lseek_settled(struct call *call, enum rgkv_err err, const char *why)
 
 void fs_lseek(fuse_req_t req, fuse_ino_t ino, off_t off, int whence, struct fuse_file_info *fi)
 {
-    if (control_is(ino) || (whence != SEEK_DATA && whence != SEEK_HOLE)) {
+    if (whence != SEEK_DATA && whence != SEEK_HOLE) {
         fuse_reply_err(req, EINVAL);
         return;
     }

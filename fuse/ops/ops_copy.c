@@ -3,10 +3,8 @@
 #include "fuse/open/attr.h"
 #include "fuse/open/handle.h"
 #include "fuse/open/writeback.h"
-#include "fuse/control/control.h"
 #include "fuse/ops/ops.h"
-#include "fuse/snapshot/snapshot.h"
-#include "fuse/watch/nodes.h"
+#include "fuse/ops/virtual_trees.h"
 
 /* copy_file_range(2) of a whole file, as cp calls it: the store makes a copy that shares the rows (KV_CLONE). Any other
  * range, and any refusal of the store, gives EOPNOTSUPP. The kernel then copies through read and write. */
@@ -32,10 +30,9 @@ static bool is_blank(const struct handle *h)
 static bool has_its_name(const struct inode *n) { return !n->orphan && !inode_writeback_blocked(n); }
 
 /* False: this file is not cloned. */
-static bool live_source_of(fuse_req_t req, fuse_ino_t in, struct fuse_file_info *fi, struct clone_source *ret_s)
+static bool live_source_of(fuse_req_t req, struct handle *h, struct clone_source *ret_s)
 {
-    struct handle *h = control_is(in) || watch_is(in) ? NULL : handle_of(fi);
-    if (!h || refresh_facts(h, fuse_req_ctx(req)->pid, false))
+    if (refresh_facts(h, fuse_req_ctx(req)->pid, false))
         return false;
     const struct pin *pin = &h->version.pin;
     *ret_s = (struct clone_source){.clone = {.ino = h->node->ino, .version = pin->version}, .size = pin->size};
@@ -46,9 +43,10 @@ static bool live_source_of(fuse_req_t req, fuse_ino_t in, struct fuse_file_info 
 /* A restored file takes no space if it has rows to share. */
 static bool source_of(fuse_req_t req, fuse_ino_t in, struct fuse_file_info *fi, struct clone_source *ret_s)
 {
-    if (snap_is(in))
-        return snap_source_of(mount_of(req), in, ret_s) && ret_s->size > VALUE_INLINE_BYTES;
-    return live_source_of(req, in, fi, ret_s);
+    const struct virtual_tree *tree = virtual_tree_of(in);
+    if (tree)
+        return tree->clone_source && tree->clone_source(mount_of(req), in, ret_s) && ret_s->size > VALUE_INLINE_BYTES;
+    return live_source_of(req, handle_of(fi), ret_s);
 }
 
 static bool can_clone(const struct clone_source *from, const struct handle *to)
@@ -109,7 +107,7 @@ void fs_copy_file_range(fuse_req_t req, fuse_ino_t in, off_t off_in, struct fuse
                         off_t off_out, struct fuse_file_info *fi_out, size_t len, int flags)
 {
     struct clone_source from;
-    struct handle *to = control_is(out) ? NULL : handle_of(fi_out);
+    struct handle *to = virtual_tree_of(out) ? NULL : handle_of(fi_out);
     if (!source_of(req, in, fi_in, &from) || !to || off_in || off_out || !can_clone(&from, to) || len < from.size) {
         fuse_reply_err(req, EOPNOTSUPP);
         return;

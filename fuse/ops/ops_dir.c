@@ -1,6 +1,5 @@
 #include <stdlib.h>
 
-#include "fuse/control/control.h"
 #include "fuse/inode/moved.h"
 #include "fuse/ops/dirhandle.h"
 #include "fuse/open/handle.h"
@@ -15,10 +14,6 @@ struct readdir_call {
 
 void fs_opendir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
-    if (control_is(ino)) {
-        control_opendir(req, ino, fi);
-        return;
-    }
     struct inode *n = ops_node(req, ino);
     if (!n)
         return;
@@ -100,10 +95,6 @@ static void list(struct call *call, enum rgkv_err err, const char *why)
 
 void fs_readdir(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse_file_info *fi)
 {
-    if (control_is(ino)) {
-        control_readdir(req, size, off, fi);
-        return;
-    }
     if (dirhandle_of(fi)->node->orphan) { /* removed: not even "." and ".." are in it */
         fuse_reply_buf(req, NULL, 0);
         return;
@@ -123,10 +114,7 @@ void fs_readdir(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct f
 void fs_releasedir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
     fuse_reply_err(req, 0);
-    if (control_is(ino))
-        control_releasedir(fi);
-    else
-        dirhandle_released(dirhandle_of(fi));
+    dirhandle_released(dirhandle_of(fi));
 }
 
 /* Commits the buffered creations in the directory. */
@@ -141,10 +129,6 @@ static void dir_synced(struct call *c, enum rgkv_err err, const char *why)
 
 void fs_fsyncdir(fuse_req_t req, fuse_ino_t ino, int datasync, struct fuse_file_info *fi)
 {
-    if (control_is(ino)) {
-        fuse_reply_err(req, 0);
-        return;
-    }
     struct call *c = call_begin(mount_of(req), req, "fsyncdir", sizeof *c);
     call_node(c, dirhandle_of(fi)->node);
     dir_synced(c, RGKV_OK, "");

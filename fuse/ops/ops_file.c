@@ -2,7 +2,6 @@
 
 #include "fuse/kernel/timeouts.h"
 #include "fuse/open/attr.h"
-#include "fuse/control/control.h"
 #include "fuse/lock/refresh.h"
 #include "fuse/open/handle.h"
 #include "fuse/open/kept_pages.h"
@@ -161,10 +160,6 @@ static void open_orphan(struct open_call *c)
 
 void fs_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
-    if (control_is(ino)) {
-        control_open(req, ino, fi);
-        return;
-    }
     struct open_call *c = ops_begin_node(req, ino, "open", sizeof *c);
     if (!c)
         return;
@@ -360,8 +355,7 @@ static void flush_exiting(fuse_req_t req, struct handle *h, uint64_t closer)
 /* There is nothing to send. */
 static void flush_done(fuse_req_t req, struct handle *h, const struct fuse_file_info *fi)
 {
-    if (h)
-        lock_closed(h, fi->lock_owner, fuse_req_ctx(req)->pid);
+    lock_closed(h, fi->lock_owner, fuse_req_ctx(req)->pid);
     fuse_reply_err(req, 0);
 }
 
@@ -391,10 +385,9 @@ static void flush_unseen(fuse_req_t req, struct handle *h, uint64_t closer)
 
 void fs_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
-    struct handle *h = control_is(ino) ? NULL : handle_of(fi);
-    if (h)
-        refresh_note_close(h, fuse_req_ctx(req)->pid);
-    if (!h || (!h->commit.failed && !handle_is_dirty(h))) {
+    struct handle *h = handle_of(fi);
+    refresh_note_close(h, fuse_req_ctx(req)->pid);
+    if (!h->commit.failed && !handle_is_dirty(h)) {
         flush_done(req, h, fi);
         return;
     }
@@ -430,10 +423,8 @@ static void synced(struct call *c, enum rgkv_err err, const char *why)
 
 void fs_fsync(fuse_req_t req, fuse_ino_t ino, int datasync, struct fuse_file_info *fi)
 {
-    struct handle *h = control_is(ino) ? NULL : handle_of(fi);
-    if (!h)
-        fuse_reply_err(req, 0);
-    else if (h->commit.failed && !is_fsync_retry(h)) {
+    struct handle *h = handle_of(fi);
+    if (h->commit.failed && !is_fsync_retry(h)) {
         h->commit.reported = true;
         fuse_reply_err(req, flush_errno(h));
     } else
@@ -442,12 +433,8 @@ void fs_fsync(fuse_req_t req, fuse_ino_t ino, int datasync, struct fuse_file_inf
 
 void fs_release(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
-    lock_released(mount_of(req), ino, fi);
+    lock_released(handle_of(fi));
     fuse_reply_err(req, 0); /* nobody waits for it */
-    if (control_is(ino)) {
-        control_release(fi);
-        return;
-    }
     handle_of(fi)->notice.closed = true;
     commit_and_release(handle_of(fi));
 }

@@ -3,19 +3,19 @@
 #include <sys/file.h>
 
 #include "fuse/call/park.h"
-#include "fuse/control/control.h"
 #include "fuse/lock/driver.h"
 #include "fuse/lock/file.h"
 #include "fuse/lock/flush.h"
 #include "fuse/lock/refresh.h"
+#include "fuse/lock/report.h"
 #include "fuse/open/attr.h"
 #include "fuse/open/siblings.h"
 #include "fuse/ops/ops.h"
+#include "fuse/ops/virtual_trees.h"
 
 struct request {
     fuse_req_t req;
-    fuse_ino_t ino;
-    struct handle *h; /* NULL: a control file. */
+    struct handle *h;
     enum lock_call_kind kind;
     struct lock want;
 };
@@ -36,41 +36,22 @@ static struct call *request_begin(const struct request *r)
 {
     struct request_call *c = call_begin(mount_of(r->req), r->req, unlocks(r) ? "unlock" : "lock", sizeof *c);
     c->r = *r;
-    if (r->h) {
-        handle_ref(r->h);
-        c->call.release = request_release;
-        call_node(&c->call, r->h->node);
-    }
+    handle_ref(r->h);
+    c->call.release = request_release;
+    call_node(&c->call, r->h->node);
     return &c->call;
-}
-
-static struct lock_file file_of(fuse_ino_t ino, const struct handle *h)
-{
-    return h ? lock_file_of(h->node) : (struct lock_file){.id = ino, .local = true};
 }
 
 /* After the request another program may read what this one wrote under its lock. */
 static bool lets_others_in(const struct request *r)
 {
-    if (!r->h || r->kind == LOCK_CALL_TEST)
+    if (r->kind == LOCK_CALL_TEST)
         return false;
     const struct mount *m = r->h->m;
     return unlocks(r) || ((m->dirty || m->mapped) && locker_downgrades(m->locker, lock_file_of(r->h->node), &r->want));
 }
 
 /* ---- replies ---- */
-
-static void reply_conflict(fuse_req_t req, const struct lock *held)
-{
-    struct flock answer = {.l_type = F_UNLCK, .l_whence = SEEK_SET};
-    if (held->range.type != LOCK_NONE) {
-        answer.l_type = held->range.type == LOCK_EXCLUSIVE ? F_WRLCK : F_RDLCK;
-        answer.l_start = (off_t)held->range.first;
-        answer.l_len = held->range.last >= LOCK_BYTE_LAST ? 0 : (off_t)(held->range.last - held->range.first + 1);
-        answer.l_pid = (pid_t)held->pid;
-    }
-    fuse_reply_lock(req, &answer);
-}
 
 /* The program must not work on old data, so it does not keep the lock if the kernel's cache could not be dropped. */
 static void refreshed(struct call *c, enum rgkv_err err, const char *why)
@@ -90,37 +71,18 @@ static void refreshed(struct call *c, enum rgkv_err err, const char *why)
 static void reply_success(const struct request *r, struct call *c, const struct lock_result *result)
 {
     struct kernel_checks *checks = NULL;
-    if (r->h && acquires(r))
+    if (acquires(r))
         checks = refresh_after_lock(r->h, fuse_req_ctx(r->req)->pid, result->from_cluster);
     if (checks) {
         kernel_checks_await(checks, c ? c : request_begin(r), refreshed);
         return;
     }
     if (r->kind == LOCK_CALL_TEST)
-        reply_conflict(r->req, &result->conflict);
+        lock_reply_conflict(r->req, &result->conflict);
     else
         fuse_reply_err(r->req, 0);
     if (c)
         call_end(c);
-}
-
-/* NULL: the error is the ordinary result of a conflict or a signal. */
-static const char *sentence_of(int err)
-{
-    switch (err) {
-    case EIO:
-        return rgkv_err_sentence(RGKV_FENCED);
-    case ENOLCK:
-        return "there are too many locks";
-    case EACCES:
-        return "the key of this mount does not allow this lock";
-    case EHOSTDOWN:
-        return "the cluster did not answer in time; no lock was taken";
-    case ESTALE:
-        return "the file was removed or replaced elsewhere, and no mount has a lock on it; open it again";
-    default:
-        return NULL;
-    }
 }
 
 static void decide(const struct request *r, struct call *c);
@@ -152,21 +114,18 @@ static void decided(struct call *c, const struct lock_result *result)
     const struct request *r = request_of(c);
     if (repeats_after_removal(c, result->err))
         return;
-    if (result->err) {
-        if (sentence_of(result->err))
-            call_record(c, result->err, sentence_of(result->err));
-        call_reply_errno(c, result->err);
-    } else {
+    if (result->err)
+        lock_reply_outcome(c, result);
+    else
         reply_success(r, c, result);
-    }
 }
 
 /* ---- the decision ---- */
 
 static enum rgkv_err address(const struct request *r, struct key *room, struct lock_call *ret_q)
 {
-    *ret_q = (struct lock_call){.kind = r->kind, .file = file_of(r->ino, r->h), .want = r->want};
-    if (!r->h || unlocks(r))
+    *ret_q = (struct lock_call){.kind = r->kind, .file = lock_file_of(r->h->node), .want = r->want};
+    if (unlocks(r))
         return RGKV_OK;
     enum rgkv_err err = lock_file_address(r->h->m, r->h->node, room, ret_q);
     if (ret_q->file.local)
@@ -206,7 +165,7 @@ static void decide(const struct request *r, struct call *c)
 /* Two mounts that create the same file learn only from the store which inode number it has. */
 static bool needs_number(const struct request *r)
 {
-    return r->h && !r->h->node->ino && !unlocks(r) && lock_file_is_shared(r->h->m, r->h->node);
+    return !r->h->node->ino && !unlocks(r) && lock_file_is_shared(r->h->m, r->h->node);
 }
 
 static void number_found(struct call *c, const struct client_effect *e)
@@ -238,13 +197,13 @@ static void stored(struct call *c, enum rgkv_err err, const char *why)
 /* A new value is hidden until it is complete. An unlock or a downgrade completes it. */
 static bool publishes(const struct request *r)
 {
-    return r->h && handle_is_dirty(r->h) && !r->h->commit.failed && !handle_updates(r->h) && lets_others_in(r);
+    return handle_is_dirty(r->h) && !r->h->commit.failed && !handle_updates(r->h) && lets_others_in(r);
 }
 
 /* With -o commit=close the program's short writes are buffered, too, and are due when it gives up a lock. */
 static bool sends_writes(const struct request *r)
 {
-    return r->h && r->h->m->options->commit == COMMIT_CLOSE && r->h->m->dirty && lets_others_in(r);
+    return r->h->m->options->commit == COMMIT_CLOSE && r->h->m->dirty && lets_others_in(r);
 }
 
 /* The writer learns of a failure from its next write, fsync or close. */
@@ -272,43 +231,39 @@ static void serve(const struct request *r)
 
 /* ---- the kernel's requests ---- */
 
-static struct request request_new(fuse_req_t req, fuse_ino_t ino, const struct fuse_file_info *fi,
-                                  enum lock_call_kind kind)
+static void route(fuse_req_t req, fuse_ino_t ino, const struct fuse_file_info *fi, enum lock_call_kind kind,
+                  struct lock_range range, pid_t pid)
 {
-    return (struct request){.req = req,
-                            .ino = ino,
-                            .h = control_is(ino) ? NULL : handle_of(fi),
-                            .kind = kind,
-                            .want = {.owner = fi->lock_owner, .handle = fi->fh}};
+    const struct virtual_tree *tree = virtual_tree_of(ino);
+    const struct lock want = {.owner = fi->lock_owner, .handle = fi->fh, .range = range, .pid = (uint32_t)pid};
+    if (tree)
+        tree->lock(req, ino, (struct lock_call){.kind = kind, .want = want});
+    else
+        serve(&(struct request){.req = req, .h = handle_of(fi), .kind = kind, .want = want});
 }
 
-static void serve_range(struct request r, const struct flock *l)
+static struct lock_range range_of(const struct flock *l)
 {
-    r.want.range.type = l->l_type == F_WRLCK ? LOCK_EXCLUSIVE : l->l_type == F_RDLCK ? LOCK_SHARED : LOCK_NONE;
-    r.want.range.first = (uint64_t)l->l_start;
-    r.want.range.last = l->l_len ? (uint64_t)l->l_start + (uint64_t)l->l_len - 1 : LOCK_BYTE_LAST;
-    r.want.pid = (uint32_t)l->l_pid;
-    serve(&r);
+    enum lock_type type = l->l_type == F_WRLCK ? LOCK_EXCLUSIVE : l->l_type == F_RDLCK ? LOCK_SHARED : LOCK_NONE;
+    uint64_t first = (uint64_t)l->l_start;
+    return (struct lock_range){first, l->l_len ? first + (uint64_t)l->l_len - 1 : LOCK_BYTE_LAST, type};
 }
 
 void fs_setlk(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, struct flock *lock, int sleep)
 {
-    bool waits = sleep && lock->l_type != F_UNLCK;
-    serve_range(request_new(req, ino, fi, waits ? LOCK_CALL_WAIT : LOCK_CALL_TRY), lock);
+    route(req, ino, fi, sleep && lock->l_type != F_UNLCK ? LOCK_CALL_WAIT : LOCK_CALL_TRY, range_of(lock), lock->l_pid);
 }
 
 void fs_getlk(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, struct flock *lock)
 {
-    serve_range(request_new(req, ino, fi, LOCK_CALL_TEST), lock);
+    route(req, ino, fi, LOCK_CALL_TEST, range_of(lock), lock->l_pid);
 }
 
 void fs_flock(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, int op)
 {
     enum lock_type type = op & LOCK_EX ? LOCK_EXCLUSIVE : op & LOCK_SH ? LOCK_SHARED : LOCK_NONE;
-    struct request r = request_new(req, ino, fi, op & LOCK_NB || type == LOCK_NONE ? LOCK_CALL_TRY : LOCK_CALL_WAIT);
-    r.want.range = (struct lock_range){LOCK_FLOCK, LOCK_FLOCK, type};
-    r.want.pid = (uint32_t)fuse_req_ctx(req)->pid;
-    serve(&r);
+    enum lock_call_kind kind = op & LOCK_NB || type == LOCK_NONE ? LOCK_CALL_TRY : LOCK_CALL_WAIT;
+    route(req, ino, fi, kind, (struct lock_range){LOCK_FLOCK, LOCK_FLOCK, type}, fuse_req_ctx(req)->pid);
 }
 
 /* The close may also end a flock or an OFD lock, but the kernel's release of the file names no thread. */
@@ -322,9 +277,8 @@ void lock_closed(struct handle *h, uint64_t owner, int tid)
     locker_closed(h->m->locker, lock_file_of(h->node), owner, mount_boot_us());
 }
 
-void lock_released(struct mount *m, fuse_ino_t ino, const struct fuse_file_info *fi)
+void lock_released(const struct handle *h)
 {
-    const struct handle *h = control_is(ino) ? NULL : handle_of(fi);
-    if (!h || h->node->locks.used)
-        locker_released(m->locker, file_of(ino, h), fi->fh, mount_boot_us());
+    if (h->node->locks.used)
+        locker_released(h->m->locker, lock_file_of(h->node), h->fh, mount_boot_us());
 }

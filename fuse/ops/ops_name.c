@@ -5,13 +5,11 @@
 #include "fuse/kernel/timeouts.h"
 #include "fuse/open/attr.h"
 #include "fuse/open/mode.h"
-#include "fuse/control/control.h"
 #include "fuse/open/handle.h"
 #include "fuse/ops/ops.h"
 #include "fuse/open/replaced.h"
 #include "fuse/open/siblings.h"
 #include "fuse/snapshot/snapshot.h"
-#include "fuse/watch/watch.h"
 
 /* A name in a directory; the call's node is the directory. */
 struct name_call {
@@ -171,10 +169,6 @@ static void lookup_closed(struct call *call, enum rgkv_err err, const char *why)
 void fs_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 {
     struct mount *m = mount_of(req);
-    if (control_is(parent) || (parent == INODE_ROOT && tree_is_ctrl(m->inodes.root, name))) {
-        control_lookup(req, parent, name);
-        return;
-    }
     bool above = !strcmp(name, "..");
     if (above || !strcmp(name, ".")) {
         fs_lookup_handle(req, parent, above);
@@ -189,30 +183,6 @@ void fs_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
     struct name_call *c = begin(req, parent, name, "lookup", &k);
     if (c)
         lookup_closed(&c->call, RGKV_OK, "");
-}
-
-static void forget(struct mount *m, fuse_ino_t ino, uint64_t lookups)
-{
-    m->control_forgotten |= control_is(ino) && !control_is_txn(ino);
-    if (snap_is(ino))
-        snap_forget(m, ino, lookups);
-    else if (watch_is(ino))
-        watch_forget(m, ino, lookups);
-    else
-        inode_forget(&m->inodes, ino, lookups);
-}
-
-void fs_forget(fuse_req_t req, fuse_ino_t ino, uint64_t nlookup)
-{
-    forget(mount_of(req), ino, nlookup);
-    fuse_reply_none(req);
-}
-
-void fs_forget_multi(fuse_req_t req, size_t count, struct fuse_forget_data *forgets)
-{
-    for (size_t i = 0; i < count; i++)
-        forget(mount_of(req), forgets[i].ino, forgets[i].nlookup);
-    fuse_reply_none(req);
 }
 
 /* After a creation: its answer has the attributes, unless it is that of a retried command; then they are asked for. */
@@ -317,7 +287,7 @@ static void link_send(struct call *call, enum rgkv_err err, const char *why)
 void fs_link(fuse_req_t req, fuse_ino_t ino, fuse_ino_t parent, const char *name)
 {
     struct key k;
-    struct inode *n = control_is(ino) ? NULL : inode_find(&mount_of(req)->inodes, ino);
+    struct inode *n = inode_find(&mount_of(req)->inodes, ino);
     struct name_call *c = n ? begin(req, parent, name, "link", &k) : NULL;
     if (!n) {
         fuse_reply_err(req, EPERM);

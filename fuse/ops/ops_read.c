@@ -1,6 +1,5 @@
 /* read: gathers the facts, lets read_rule.h choose the version, and fetches its bytes. */
 #include "fuse/caller/proc.h"
-#include "fuse/control/control.h"
 #include "fuse/lock/driver.h"
 #include "fuse/lock/file.h"
 #include "fuse/lock/lanes.h"
@@ -355,8 +354,5 @@ static void read_in_turn(fuse_req_t req, size_t size, off_t off, struct fuse_fil
 
 void fs_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse_file_info *fi)
 {
-    if (control_is(ino))
-        control_read(req, size, off, fi);
-    else
-        ops_uring_read(req, size, off, fi, read_in_turn);
+    ops_uring_read(req, size, off, fi, read_in_turn);
 }

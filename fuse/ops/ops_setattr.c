@@ -4,7 +4,6 @@
 #include "fuse/call/root.h"
 #include "fuse/open/attr.h"
 #include "fuse/open/mode.h"
-#include "fuse/control/control.h"
 #include "fuse/lock/file.h"
 #include "fuse/lock/refresh.h"
 #include "fuse/open/handle.h"
@@ -402,10 +401,6 @@ static void resize(struct setattr_call *c)
 
 void fs_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *attr, int to_set, struct fuse_file_info *fi)
 {
-    if (control_is(ino)) {
-        control_setattr(req, ino, attr, to_set);
-        return;
-    }
     if (fi && fi->fh && to_set & FUSE_SET_ATTR_SIZE && ops_uring_refuses_truncate(req, attr->st_size, fi))
         return;
     struct setattr_call *c = ops_begin_node(req, ino, "setattr", sizeof *c);

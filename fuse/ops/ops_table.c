@@ -1,12 +1,9 @@
 /* The table that libfuse dispatches by, and the operations that need no file of their own. */
 #include <poll.h>
 
-#include "fuse/control/control.h"
 #include "fuse/ops/ops.h"
 #include "fuse/ops/ops_uring.h"
-#include "fuse/snapshot/snapshot.h"
-#include "fuse/watch/watch.h"
-#include "fuse/txn/file.h"
+#include "fuse/ops/virtual_trees.h"
 
 static void fs_init(void *userdata, struct fuse_conn_info *conn)
 {
@@ -20,165 +17,135 @@ static void fs_init(void *userdata, struct fuse_conn_info *conn)
     conn->time_gran = 1;
 }
 
-static void fs_fallocate(fuse_req_t req, fuse_ino_t ino, int mode, off_t offset, off_t length,
-                         struct fuse_file_info *fi)
-{
-    fuse_reply_err(req, EOPNOTSUPP);
-}
-
-static void fs_ioctl(fuse_req_t req, fuse_ino_t ino, unsigned cmd, void *arg, struct fuse_file_info *fi, unsigned flags,
-                     const void *in, size_t in_bytes, size_t out_bytes)
-{
-    fuse_reply_err(req, ENOTTY);
-}
+FIXED_REPLY(fs_fallocate, EOPNOTSUPP, int mode, off_t offset, off_t length, struct fuse_file_info *fi)
+FIXED_REPLY(fs_bmap, EINVAL, size_t blocksize, uint64_t index)
+FIXED_REPLY(fs_ioctl, ENOTTY, unsigned cmd, void *arg, struct fuse_file_info *fi, unsigned flags, const void *in,
+            size_t in_bytes, size_t out_bytes)
 
 static void fs_poll(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, struct fuse_pollhandle *ph)
 {
-    if (control_is(ino)) {
-        control_poll(req, ino, fi, ph);
-        return;
-    }
-    if (!ph && ops_uring_polls(req, fi))
-        return;
-    if (ph)
-        fuse_pollhandle_destroy(ph);
-    fuse_reply_poll(req, POLLIN | POLLOUT | POLLRDNORM | POLLWRNORM);
+    if (ph || !ops_uring_polls(req, fi))
+        fixed_poll_reply(req, ph, POLLIN | POLLOUT | POLLRDNORM | POLLWRNORM);
 }
 
-static void fs_bmap(fuse_req_t req, fuse_ino_t ino, size_t blocksize, uint64_t index) { fuse_reply_err(req, EINVAL); }
+/* ---- routes: the node of a call selects a virtual tree, or else the store ---- */
 
-/* ---- routes ----
- *
- * Snapshots, watches and the open files of `.ctrl/txn` have operations of their own, which a call's node selects. So
- * the live tree meets none of their nodes and file handles. Snapshots and watches are never open for writing. */
-
-static const struct fuse_lowlevel_ops *own_ops_of(fuse_ino_t id)
-{
-    return snap_is(id) ? &snap_ops : watch_is(id) ? &watch_ops : control_is_txn(id) ? &txn_ops : NULL;
-}
-
-#define UNPACK(...) __VA_ARGS__
-#define ROUTE(op, parameters, arguments)                                                                               \
-    static void route_##op(fuse_req_t req, fuse_ino_t id, UNPACK parameters)                                           \
-    {                                                                                                                  \
-        const struct fuse_lowlevel_ops *own = own_ops_of(id);                                                          \
-        (own && own->op ? own->op : fs_##op)(req, id, UNPACK arguments);                                               \
-    }
-
+/* Name; the reply of a virtual tree that lacks the operation; parameters; arguments. The reply is never ENOSYS, which
+ * would switch the operation off for the whole mount. readdirplus is useless: with timeouts of 0 the kernel repeats
+ * each lookup. */
 // clang-format off
-ROUTE(getattr, (struct fuse_file_info *fi), (fi))
-ROUTE(setattr, (struct stat *attr, int to_set, struct fuse_file_info *fi), (attr, to_set, fi))
-ROUTE(mknod, (const char *name, mode_t mode, dev_t rdev), (name, mode, rdev))
-ROUTE(mkdir, (const char *name, mode_t mode), (name, mode))
-ROUTE(unlink, (const char *name), (name))
-ROUTE(rmdir, (const char *name), (name))
-ROUTE(open, (struct fuse_file_info *fi), (fi))
-ROUTE(read, (size_t size, off_t off, struct fuse_file_info *fi), (size, off, fi))
-ROUTE(write, (const char *data, size_t size, off_t off, struct fuse_file_info *fi), (data, size, off, fi))
-ROUTE(flush, (struct fuse_file_info *fi), (fi))
-ROUTE(release, (struct fuse_file_info *fi), (fi))
-ROUTE(fsync, (int datasync, struct fuse_file_info *fi), (datasync, fi))
-ROUTE(opendir, (struct fuse_file_info *fi), (fi))
-ROUTE(readdir, (size_t size, off_t off, struct fuse_file_info *fi), (size, off, fi))
-ROUTE(releasedir, (struct fuse_file_info *fi), (fi))
-ROUTE(fsyncdir, (int datasync, struct fuse_file_info *fi), (datasync, fi))
-ROUTE(setxattr, (const char *name, const char *value, size_t size, int flags), (name, value, size, flags))
-ROUTE(getxattr, (const char *name, size_t size), (name, size))
-ROUTE(listxattr, (size_t size), (size))
-ROUTE(removexattr, (const char *name), (name))
-ROUTE(access, (int mask), (mask))
-ROUTE(create, (const char *name, mode_t mode, struct fuse_file_info *fi), (name, mode, fi))
-ROUTE(getlk, (struct fuse_file_info *fi, struct flock *lock), (fi, lock))
-ROUTE(setlk, (struct fuse_file_info *fi, struct flock *lock, int sleep), (fi, lock, sleep))
-ROUTE(flock, (struct fuse_file_info *fi, int op), (fi, op))
-ROUTE(poll, (struct fuse_file_info *fi, struct fuse_pollhandle *ph), (fi, ph))
-ROUTE(lseek, (off_t off, int whence, struct fuse_file_info *fi), (off, whence, fi))
+#define NODE_OPS(X) \
+    X(readlink, REFUSED, (fuse_ino_t id), (id)) \
+    X(symlink, REFUSED, (const char *target, fuse_ino_t id, const char *name), (target, id, name)) \
+    X(getattr, REFUSED, (fuse_ino_t id, struct fuse_file_info *fi), (id, fi)) \
+    X(setattr, REFUSED, (fuse_ino_t id, struct stat *attr, int to_set, struct fuse_file_info *fi), \
+      (id, attr, to_set, fi)) \
+    X(mknod, REFUSED, (fuse_ino_t id, const char *name, mode_t mode, dev_t rdev), (id, name, mode, rdev)) \
+    X(mkdir, REFUSED, (fuse_ino_t id, const char *name, mode_t mode), (id, name, mode)) \
+    X(unlink, REFUSED, (fuse_ino_t id, const char *name), (id, name)) \
+    X(rmdir, REFUSED, (fuse_ino_t id, const char *name), (id, name)) \
+    X(open, REFUSED, (fuse_ino_t id, struct fuse_file_info *fi), (id, fi)) \
+    X(read, REFUSED, (fuse_ino_t id, size_t size, off_t off, struct fuse_file_info *fi), (id, size, off, fi)) \
+    X(write, REFUSED, (fuse_ino_t id, const char *data, size_t size, off_t off, struct fuse_file_info *fi), \
+      (id, data, size, off, fi)) \
+    X(flush, 0, (fuse_ino_t id, struct fuse_file_info *fi), (id, fi)) \
+    X(release, 0, (fuse_ino_t id, struct fuse_file_info *fi), (id, fi)) \
+    X(fsync, 0, (fuse_ino_t id, int datasync, struct fuse_file_info *fi), (id, datasync, fi)) \
+    X(opendir, REFUSED, (fuse_ino_t id, struct fuse_file_info *fi), (id, fi)) \
+    X(readdir, REFUSED, (fuse_ino_t id, size_t size, off_t off, struct fuse_file_info *fi), (id, size, off, fi)) \
+    X(releasedir, 0, (fuse_ino_t id, struct fuse_file_info *fi), (id, fi)) \
+    X(fsyncdir, 0, (fuse_ino_t id, int datasync, struct fuse_file_info *fi), (id, datasync, fi)) \
+    X(setxattr, REFUSED, (fuse_ino_t id, const char *name, const char *value, size_t size, int flags), \
+      (id, name, value, size, flags)) \
+    X(getxattr, REFUSED, (fuse_ino_t id, const char *name, size_t size), (id, name, size)) \
+    X(listxattr, REFUSED, (fuse_ino_t id, size_t size), (id, size)) \
+    X(removexattr, REFUSED, (fuse_ino_t id, const char *name), (id, name)) \
+    X(access, 0, (fuse_ino_t id, int mask), (id, mask)) \
+    X(create, REFUSED, (fuse_ino_t id, const char *name, mode_t mode, struct fuse_file_info *fi), \
+      (id, name, mode, fi)) \
+    X(poll, REFUSED, (fuse_ino_t id, struct fuse_file_info *fi, struct fuse_pollhandle *ph), (id, fi, ph)) \
+    X(lseek, REFUSED, (fuse_ino_t id, off_t off, int whence, struct fuse_file_info *fi), (id, off, whence, fi))
 // clang-format on
 
-/* `.ctrl` does not list these two names, so that programs which read all control files stay out of them. */
-static void route_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
+#define UNPACK(...) __VA_ARGS__
+#define REFUSED tree->refusal
+#define ROUTE(op, missing, parameters, arguments)                                                                      \
+    static void route_##op(fuse_req_t req, UNPACK parameters)                                                          \
+    {                                                                                                                  \
+        const struct virtual_tree *tree = virtual_tree_of(id);                                                         \
+        while (tree && !tree->ops.op && tree->base)                                                                    \
+            tree = tree->base;                                                                                         \
+        if (tree && !tree->ops.op)                                                                                     \
+            fuse_reply_err(req, missing);                                                                              \
+        else                                                                                                           \
+            (tree ? tree->ops.op : fs_##op)(req, UNPACK arguments);                                                    \
+    }
+
+NODE_OPS(ROUTE)
+ROUTE(lookup, REFUSED, (fuse_ino_t id, const char *name), (id, name))
+
+static void route_entrance_or_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 {
-    if (parent == control_id(CONTROL_TOP, 0) && !strcmp(name, SNAP_CTRL_NAME))
-        snap_reply_entrance(call_begin(mount_of(req), req, "lookup", sizeof(struct call)), SNAP_IN_CTRL);
-    else if (parent == control_id(CONTROL_TOP, 0) && !strcmp(name, WATCH_CTRL_NAME))
-        watch_lookup_entrance(req);
+    const struct virtual_tree *tree = virtual_tree_at(parent, name);
+    if (tree)
+        tree->entrance.lookup(req);
     else
-        (snap_is(parent) ? snap_ops.lookup : watch_is(parent) ? watch_ops.lookup : fs_lookup)(req, parent, name);
+        route_lookup(req, parent, name);
 }
 
-static void route_readlink(fuse_req_t req, fuse_ino_t id) { (snap_is(id) ? snap_ops.readlink : fs_readlink)(req, id); }
-
-static void route_symlink(fuse_req_t req, const char *target, fuse_ino_t parent, const char *name)
+static void route_forget_multi(fuse_req_t req, size_t count, struct fuse_forget_data *forgets)
 {
-    if (snap_is(parent))
-        fuse_reply_err(req, EROFS);
-    else if (watch_is(parent))
-        fuse_reply_err(req, EPERM);
-    else
-        fs_symlink(req, target, parent, name);
+    for (const struct fuse_forget_data *f = forgets; f < forgets + count; f++) {
+        const struct virtual_tree *tree = virtual_tree_of(f->ino);
+        if (!tree)
+            inode_forget(&mount_of(req)->inodes, f->ino, f->nlookup);
+        else if (tree->forget)
+            tree->forget(mount_of(req), f->ino, f->nlookup);
+    }
+    fuse_reply_none(req);
+}
+
+static void route_forget(fuse_req_t req, fuse_ino_t id, uint64_t lookups)
+{
+    route_forget_multi(req, 1, &(struct fuse_forget_data){.ino = id, .nlookup = lookups});
 }
 
 static void route_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_ino_t new_parent,
                          const char *new_name, unsigned flags)
 {
-    if (snap_is(parent) || snap_is(new_parent))
-        fuse_reply_err(req, EROFS);
-    else if (watch_is(parent) || watch_is(new_parent))
-        fuse_reply_err(req, EPERM);
+    const struct virtual_tree *tree = virtual_tree_of_either(parent, new_parent);
+    if (tree)
+        fuse_reply_err(req, tree->refusal);
     else
         fs_rename(req, parent, name, new_parent, new_name, flags);
 }
 
-/* Programs copy a file that they cannot link because of EXDEV. */
 static void route_link(fuse_req_t req, fuse_ino_t id, fuse_ino_t parent, const char *name)
 {
-    if (snap_is(id) || snap_is(parent))
-        fuse_reply_err(req, snap_is(parent) ? EROFS : EXDEV);
-    else if (watch_is(id) || watch_is(parent))
-        fuse_reply_err(req, EPERM);
+    const struct virtual_tree *tree = virtual_tree_of_either(id, parent);
+    if (tree)
+        fuse_reply_err(req, tree->link_refusal && !tree->has(parent) ? tree->link_refusal : tree->refusal);
     else
         fs_link(req, id, parent, name);
 }
 
+#define ENTRY(op, ...) .op = route_##op,
+// clang-format off
 const struct fuse_lowlevel_ops ops_table = {
     .init = fs_init,
-    .lookup = route_lookup,
-    .forget = fs_forget,
-    .forget_multi = fs_forget_multi,
-    .getattr = route_getattr,
-    .setattr = route_setattr,
-    .readlink = route_readlink,
-    .mknod = route_mknod,
-    .mkdir = route_mkdir,
-    .unlink = route_unlink,
-    .rmdir = route_rmdir,
-    .symlink = route_symlink,
+    .lookup = route_entrance_or_lookup,
+    .forget = route_forget,
+    .forget_multi = route_forget_multi,
     .rename = route_rename,
     .link = route_link,
-    .open = route_open,
-    .read = route_read,
-    .write = route_write,
-    .flush = route_flush,
-    .release = route_release,
-    .fsync = route_fsync,
-    .opendir = route_opendir,
-    .readdir = route_readdir, /* readdirplus is useless: with timeouts of 0 the kernel repeats each lookup */
-    .releasedir = route_releasedir,
-    .fsyncdir = route_fsyncdir,
+    .getlk = fs_getlk, /* Locks and copies find their tree themselves. */
+    .setlk = fs_setlk,
+    .flock = fs_flock,
+    .copy_file_range = fs_copy_file_range,
     .statfs = fs_statfs,
-    .setxattr = route_setxattr,
-    .getxattr = route_getxattr,
-    .listxattr = route_listxattr,
-    .removexattr = route_removexattr,
-    .access = route_access,
-    .create = route_create,
-    .getlk = route_getlk,
-    .setlk = route_setlk,
-    .flock = route_flock,
     .bmap = fs_bmap,
     .ioctl = fs_ioctl,
-    .poll = route_poll,
     .fallocate = fs_fallocate,
-    .copy_file_range = fs_copy_file_range,
-    .lseek = route_lseek,
+    NODE_OPS(ENTRY)
 };
+// clang-format on

@@ -1,7 +1,6 @@
 #include <fcntl.h>
 
 #include "fuse/open/attr.h"
-#include "fuse/control/control.h"
 #include "fuse/lock/file.h"
 #include "fuse/lock/refresh.h"
 #include "fuse/open/handle.h"
@@ -195,10 +194,6 @@ static void write_begin(struct write_call *c)
 
 void fs_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t size, off_t off, struct fuse_file_info *fi)
 {
-    if (control_is(ino)) {
-        control_write(req, ino, bytes_of(buf, size), fi);
-        return;
-    }
     if (ops_uring_refuses_write(req, size, off, fi))
         return;
     struct write_call *c = write_new(req, fi, off);

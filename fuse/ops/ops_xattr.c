@@ -5,7 +5,6 @@
 #include <stdlib.h>
 #include <sys/xattr.h>
 
-#include "fuse/control/control.h"
 #include "fuse/lock/file.h"
 #include "fuse/lock/state.h"
 #include "fuse/open/handle.h"
@@ -142,7 +141,7 @@ static struct xattr_call *begin(fuse_req_t req, fuse_ino_t ino, const char *op, 
     return c;
 }
 
-static bool no_store(fuse_req_t req, fuse_ino_t ino) { return control_is(ino) || (ino == INODE_ROOT && inode_is_top(mount_of(req)->inodes.root)); }
+static bool no_store(fuse_req_t req, fuse_ino_t ino) { return ino == INODE_ROOT && inode_is_top(mount_of(req)->inodes.root); }
 
 static void get_lock_state(fuse_req_t req, fuse_ino_t ino, size_t size)
 {
@@ -156,7 +155,7 @@ static void get_lock_state(fuse_req_t req, fuse_ino_t ino, size_t size)
 
 void fs_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name, size_t size)
 {
-    if (!control_is(ino) && !strcmp(name, LOCK_STATE_XATTR)) {
+    if (!strcmp(name, LOCK_STATE_XATTR)) {
         get_lock_state(req, ino, size);
         return;
     }

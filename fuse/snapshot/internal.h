@@ -5,6 +5,13 @@
 #include "fuse/snapshot/snapshot.h"
 
 /* ---- request.c ---- */
+struct snapshots {
+    struct snap_nodes nodes;
+    struct buf list; /* The controller's last list (ctrl/snapshot/list.h). It only hints at the id of a name. */
+};
+struct snapshots *snapshots_of(struct mount *m); /* The first call makes them. */
+void snapshots_free(struct mount *m);
+
 /* The head of every call of this tree. The kernel does not forget a node during a call on it. */
 struct snap_call {
     struct call call;
@@ -48,5 +55,8 @@ void entrance_lookup(fuse_req_t req, fuse_ino_t id, const char *name);
 void entrance_readdir(fuse_req_t req, fuse_ino_t id, size_t size, off_t off);
 void entrance_mkdir(fuse_req_t req, fuse_ino_t id, const char *name);
 void entrance_rmdir(fuse_req_t req, fuse_ino_t id, const char *name);
+
+/* ---- archive.c ---- */
+void snap_archive(struct archive *a, struct mount *m);
 
 #endif

@@ -2,15 +2,15 @@
  * can map them. */
 #include <fcntl.h>
 #include <poll.h>
-#include <sys/file.h>
 #include <unistd.h>
 
+#include "fuse/control/control_tree.h"
 #include "fuse/open/xattr_reply.h"
 #include "fuse/snapshot/internal.h"
 
 static bool is_entrance(fuse_ino_t id) { return id < SNAP_ID_MIN + SNAP_ENTRANCES; }
 
-void snap_forget(struct mount *m, uint64_t id, uint64_t lookups)
+static void forget(struct mount *m, uint64_t id, uint64_t lookups)
 {
     struct snap_node *n = snap_node_by_id(&m->snapshots->nodes, id);
     if (n)
@@ -110,6 +110,11 @@ static void lookup(fuse_req_t req, fuse_ino_t id, const char *name)
         lookup_reply(&c->scan);
     else if (c)
         snap_ask(&c->scan.call, (struct kv_request){.op = KV_STAT}, looked_up);
+}
+
+static void lookup_in_ctrl(fuse_req_t req)
+{
+    snap_reply_entrance(call_begin(fuse_req_userdata(req), req, "lookup", sizeof(struct call)), SNAP_IN_CTRL);
 }
 
 /* ---- attributes ---- */
@@ -233,7 +238,13 @@ static void seek(fuse_req_t req, fuse_ino_t id, off_t off, int whence, struct fu
         fuse_reply_lseek(req, whence == SEEK_DATA ? off : (off_t)n->attr.size);
 }
 
-bool snap_source_of(const struct mount *m, uint64_t id, struct clone_source *ret_s)
+static void poll_file(fuse_req_t req, fuse_ino_t id, struct fuse_file_info *fi, struct fuse_pollhandle *ph)
+{
+    fixed_poll_reply(req, ph, POLLIN | POLLRDNORM);
+}
+
+/* False: the path is too long for a request, or the node is unknown. */
+static bool clone_source_of(const struct mount *m, uint64_t id, struct clone_source *ret_s)
 {
     const struct snap_node *n = snap_node_by_id(&m->snapshots->nodes, id);
     struct kv_request q = {.op = KV_GET};
@@ -294,71 +305,38 @@ static void remove_dir(fuse_req_t req, fuse_ino_t id, const char *name)
         fuse_reply_err(req, EROFS);
 }
 
-/* ---- locks: nobody writes, so a shared lock is always free. An exclusive one is refused. ---- */
-
-static void get_lock(fuse_req_t req, fuse_ino_t id, struct fuse_file_info *fi, struct flock *lock)
+/* Nobody writes, so a shared lock is always free. An exclusive one is refused. */
+static void lock(fuse_req_t req, fuse_ino_t id, struct lock_call q)
 {
-    lock->l_type = F_UNLCK;
-    fuse_reply_lock(req, lock);
+    if (q.kind == LOCK_CALL_TEST)
+        fuse_reply_lock(req, &(struct flock){.l_type = F_UNLCK});
+    else
+        fuse_reply_err(req, q.want.range.type == LOCK_EXCLUSIVE ? EROFS : 0);
 }
 
-static void set_lock(fuse_req_t req, fuse_ino_t id, struct fuse_file_info *fi, struct flock *lock, int sleep)
-{
-    fuse_reply_err(req, lock->l_type == F_WRLCK ? EROFS : 0);
-}
-
-static void lock_file(fuse_req_t req, fuse_ino_t id, struct fuse_file_info *fi, int op)
-{
-    fuse_reply_err(req, op & LOCK_EX ? EROFS : 0);
-}
-
-/* ---- calls with a fixed reply ---- */
-
-#define REPLIES(name, number, ...)                                                                                     \
-    static void name(fuse_req_t req, fuse_ino_t id, __VA_ARGS__) { fuse_reply_err(req, number); }
-
-REPLIES(close_file, 0, struct fuse_file_info *fi)
-REPLIES(sync_nothing, 0, int datasync, struct fuse_file_info *fi)
-REPLIES(refuse_setattr, EROFS, struct stat *attr, int to_set, struct fuse_file_info *fi)
-REPLIES(refuse_mknod, EROFS, const char *name, mode_t mode, dev_t rdev)
-REPLIES(refuse_create, EROFS, const char *name, mode_t mode, struct fuse_file_info *fi)
-REPLIES(refuse_removal, EROFS, const char *name)
-REPLIES(refuse_setxattr, EROFS, const char *name, const char *value, size_t size, int flags)
-
-static void poll_file(fuse_req_t req, fuse_ino_t id, struct fuse_file_info *fi, struct fuse_pollhandle *ph)
-{
-    if (ph)
-        fuse_pollhandle_destroy(ph);
-    fuse_reply_poll(req, POLLIN | POLLRDNORM);
-}
-
-const struct fuse_lowlevel_ops snap_ops = {
-    .lookup = lookup,
-    .getattr = getattr,
-    .setattr = refuse_setattr,
-    .readlink = read_link,
-    .mknod = refuse_mknod,
-    .mkdir = make_dir,
-    .unlink = refuse_removal,
-    .rmdir = remove_dir,
-    .open = open_file,
-    .read = read_file,
-    .flush = close_file,
-    .release = close_file,
-    .fsync = sync_nothing,
-    .opendir = open_dir,
-    .readdir = read_dir,
-    .releasedir = release_dir,
-    .fsyncdir = sync_nothing,
-    .setxattr = refuse_setxattr,
-    .getxattr = getxattr,
-    .listxattr = listxattr,
-    .removexattr = refuse_removal,
-    .access = check_access,
-    .create = refuse_create,
-    .getlk = get_lock,
-    .setlk = set_lock,
-    .flock = lock_file,
-    .poll = poll_file,
-    .lseek = seek,
+const struct virtual_tree snapshot_tree = {
+    .has = snap_is,
+    .ops.lookup = lookup,
+    .ops.getattr = getattr,
+    .ops.readlink = read_link,
+    .ops.mkdir = make_dir,
+    .ops.rmdir = remove_dir,
+    .ops.open = open_file,
+    .ops.read = read_file,
+    .ops.opendir = open_dir,
+    .ops.readdir = read_dir,
+    .ops.releasedir = release_dir,
+    .ops.getxattr = getxattr,
+    .ops.listxattr = listxattr,
+    .ops.access = check_access,
+    .ops.poll = poll_file,
+    .ops.lseek = seek,
+    .lock = lock,
+    .refusal = EROFS,
+    .link_refusal = EXDEV, /* Programs then copy the file. */
+    .entrance = {CONTROL_TOP_ID, SNAP_CTRL_NAME, lookup_in_ctrl},
+    .forget = forget,
+    .clone_source = clone_source_of,
+    .archive = snap_archive,
+    .release = snapshots_free,
 };

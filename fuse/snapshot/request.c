@@ -25,8 +25,9 @@ struct snapshots *snapshots_of(struct mount *m)
     return s;
 }
 
-void snapshots_free(struct snapshots *s)
+void snapshots_free(struct mount *m)
 {
+    struct snapshots *s = m->snapshots;
     if (!s)
         return;
     snap_nodes_release(&s->nodes);

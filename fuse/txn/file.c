@@ -3,7 +3,6 @@
 #include <fcntl.h>
 #include <poll.h>
 
-#include "fuse/call/fh.h"
 #include "fuse/control/control.h"
 #include "fuse/txn/commit.h"
 
@@ -45,8 +44,13 @@ static struct txn_file *file_new(void)
     return f;
 }
 
-static void file_free(struct txn_file *f)
+/* A write in flight keeps the file until its end. */
+static void file_release(void *file)
 {
+    struct txn_file *f = file;
+    f->released = true;
+    if (f->writing)
+        return;
     identity_release(&f->opener);
     txn_text_release(&f->text);
     buf_release(&f->why);
@@ -104,7 +108,7 @@ static void txn_open(fuse_req_t req, fuse_ino_t id, struct fuse_file_info *fi)
     if (number)
         fuse_reply_err(req, number);
     if (number || fuse_reply_open(req, fi) == -ENOENT)
-        file_free(f);
+        file_release(f);
 }
 
 /* The write could not refuse `put a 42` and `commit`, because the rest of the 42 bytes might have followed. Another
@@ -119,31 +123,19 @@ static void txn_release(fuse_req_t req, fuse_ino_t id, struct fuse_file_info *fi
     struct mount *m = fuse_req_userdata(req);
     struct txn_file *f = file_of(fi);
     struct buf why = {0};
-    locker_released(m->locker, (struct lock_file){.id = id, .local = true}, fi->fh, mount_boot_us());
+    locker_released(m->locker, control_lock_file(id), fi->fh, mount_boot_us());
     fuse_reply_err(req, 0);
-    f->released = true;
-    if (f->writing)
-        return;
-    if (txn_text_is_unfinished(&f->text, &why)) {
+    if (!f->writing && txn_text_is_unfinished(&f->text, &why)) {
         buf_printf(&why, "; nothing was applied");
         record(m, f, 0, buf_string(&why));
     }
     buf_release(&why);
-    file_free(f);
+    file_release(f);
 }
 
-void txn_files_release(void)
+static void file_archive(struct archive *a, struct mount *m, void *file)
 {
-    enum fh_kind kind;
-    for (uint64_t fh = 0; (fh = fh_next(fh, &kind));)
-        if (kind == FH_TXN_FILE)
-            file_free(fh_object(fh));
-}
-
-void txn_file_archive(struct archive *a, struct txn_file *f)
-{
-    if (!f)
-        f = file_new();
+    struct txn_file *f = file ? file : file_new();
     ARCHIVE_PART(a, 1, identity_archive, &f->opener);
     ARCHIVE_PART(a, 2, txn_text_archive, &f->text);
     ARCHIVE_NUMBER(a, 3, f->commits);
@@ -188,9 +180,7 @@ static void txn_read(fuse_req_t req, fuse_ino_t id, size_t size, off_t off, stru
 
 static void txn_poll(fuse_req_t req, fuse_ino_t id, struct fuse_file_info *fi, struct fuse_pollhandle *ph)
 {
-    if (ph)
-        fuse_pollhandle_destroy(ph);
-    fuse_reply_poll(req, POLLIN | POLLOUT | POLLRDNORM | POLLWRNORM);
+    fixed_poll_reply(req, ph, POLLIN | POLLOUT | POLLRDNORM | POLLWRNORM);
 }
 
 /* ---- write ---- */
@@ -208,7 +198,7 @@ static void write_release(struct call *c)
     buf_release(&w->copy);
     w->file->writing = false;
     if (w->file->released)
-        file_free(w->file);
+        file_release(w->file);
 }
 
 /* A write that has committed something must not fail. It is short, and the next one gets the error. */
@@ -318,11 +308,16 @@ static void txn_write(fuse_req_t req, fuse_ino_t id, const char *data, size_t si
     parse_rest(w);
 }
 
-const struct fuse_lowlevel_ops txn_ops = {
-    .open = txn_open,
-    .read = txn_read,
-    .write = txn_write,
-    .poll = txn_poll,
-    .flush = txn_flush,
-    .release = txn_release,
+const struct virtual_tree txn_tree = {
+    .has = control_is_txn,
+    .ops.open = txn_open,
+    .ops.read = txn_read,
+    .ops.write = txn_write,
+    .ops.poll = txn_poll,
+    .ops.flush = txn_flush,
+    .ops.release = txn_release,
+    .lock = control_lock,
+    .refusal = EPERM,
+    .base = &control_tree,
+    .file = {FH_TXN_FILE, file_archive, file_release},
 };

@@ -1,5 +1,4 @@
-/* The file `.ctrl/txn`. ops/ops_table.c sends the calls for its open files here; its name and attributes are in the
- * control tree.
+/* The file `.ctrl/txn`. Its name, attributes and locks are those of the control tree.
  *
  *   line.c      the grammar of a line           request.c   the data of the KV_TXN
  *   text.c      lines from pieces, and limits   commit.c    the steps from `commit` to the reply
@@ -13,14 +12,8 @@
 #ifndef RGKV_FUSE_TXN_FILE_H
 #define RGKV_FUSE_TXN_FILE_H
 
-#include "base/archive.h"
-#include "fuse/mount/mount.h"
+#include "fuse/call/virtual_tree.h"
 
-/* open, read, write, poll and release. */
-extern const struct fuse_lowlevel_ops txn_ops;
-
-struct txn_file;
-void txn_file_archive(struct archive *a, struct txn_file *f); /* NULL for loading. */
-void txn_files_release(void); /* For the end of the mount, after all calls have ended. */
+extern const struct virtual_tree txn_tree;
 
 #endif

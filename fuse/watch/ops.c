@@ -1,20 +1,15 @@
 #include <fcntl.h>
 #include <unistd.h>
 
-#include "fuse/call/fh.h"
+#include "fuse/control/control_tree.h"
 #include "fuse/watch/lookup.h"
 #include "fuse/watch/reader.h"
 
-void watch_release_all(struct mount *m)
+static void release_nodes(struct mount *m)
 {
-    enum fh_kind kind;
-    for (uint64_t fh = 0; (fh = fh_next(fh, &kind));)
-        if (kind == FH_WATCH)
-            watch_reader_free(fh_object(fh));
     if (m->watch_nodes)
         watch_nodes_release(m->watch_nodes);
     mem_free(m->watch_nodes);
-    m->watch_nodes = NULL;
 }
 
 /* ---- files ---- */
@@ -72,52 +67,40 @@ static void read_dir(fuse_req_t req, fuse_ino_t id, size_t size, off_t off, stru
 
 /* ---- calls with a fixed reply ---- */
 
-/* ENOSYS would switch the operation off for the whole mount. */
-#define REPLIES(name, number, ...)                                                                                     \
-    static void name(fuse_req_t req, fuse_ino_t id, __VA_ARGS__) { fuse_reply_err(req, number); }
+static bool unlocks_range(const struct lock_call *q)
+{
+    return q->kind != LOCK_CALL_TEST && q->want.range.type == LOCK_NONE && q->want.range.first != LOCK_FLOCK;
+}
 
-REPLIES(close_nothing, 0, struct fuse_file_info *fi)
-REPLIES(check_access, mask &W_OK ? EACCES : 0, int mask)
-REPLIES(refuse_sync, EINVAL, int datasync, struct fuse_file_info *fi)
-REPLIES(refuse_seek, ESPIPE, off_t off, int whence, struct fuse_file_info *fi)
-REPLIES(refuse_setattr, EPERM, struct stat *attr, int to_set, struct fuse_file_info *fi)
-REPLIES(refuse_mknod, EPERM, const char *name, mode_t mode, dev_t rdev)
-REPLIES(refuse_mkdir, EPERM, const char *name, mode_t mode)
-REPLIES(refuse_create, EPERM, const char *name, mode_t mode, struct fuse_file_info *fi)
-REPLIES(refuse_removal, EPERM, const char *name)
-REPLIES(refuse_setxattr, EPERM, const char *name, const char *value, size_t size, int flags)
-REPLIES(refuse_getxattr, EOPNOTSUPP, const char *name, size_t size)
-REPLIES(refuse_listxattr, EOPNOTSUPP, size_t size)
-REPLIES(refuse_getlk, ENOLCK, struct fuse_file_info *fi, struct flock *lock)
-REPLIES(refuse_setlk, lock->l_type == F_UNLCK ? 0 : ENOLCK, struct fuse_file_info *fi, struct flock *lock, int sleep)
-REPLIES(refuse_flock, ENOLCK, struct fuse_file_info *fi, int op)
+FIXED_REPLY(check_access, mask &W_OK ? EACCES : 0, int mask)
+FIXED_REPLY(refuse_sync, EINVAL, int datasync, struct fuse_file_info *fi)
+FIXED_REPLY(refuse_seek, ESPIPE, off_t off, int whence, struct fuse_file_info *fi)
+FIXED_REPLY(refuse_getxattr, EOPNOTSUPP, const char *name, size_t size)
+FIXED_REPLY(refuse_listxattr, EOPNOTSUPP, size_t size)
+FIXED_REPLY(refuse_lock, unlocks_range(&q) ? 0 : ENOLCK, struct lock_call q)
 
-const struct fuse_lowlevel_ops watch_ops = {
-    .lookup = watch_lookup,
-    .getattr = watch_getattr,
-    .setattr = refuse_setattr,
-    .mknod = refuse_mknod,
-    .mkdir = refuse_mkdir,
-    .unlink = refuse_removal,
-    .rmdir = refuse_removal,
-    .open = open_file,
-    .read = read_file,
-    .flush = close_nothing,
-    .release = release_file,
-    .fsync = refuse_sync,
-    .opendir = open_dir,
-    .readdir = read_dir,
-    .releasedir = close_nothing,
-    .fsyncdir = refuse_sync,
-    .setxattr = refuse_setxattr,
-    .getxattr = refuse_getxattr,
-    .listxattr = refuse_listxattr,
-    .removexattr = refuse_removal,
-    .access = check_access,
-    .create = refuse_create,
-    .getlk = refuse_getlk,
-    .setlk = refuse_setlk,
-    .flock = refuse_flock,
-    .poll = poll_file,
-    .lseek = refuse_seek,
+const struct virtual_tree watch_tree = {
+    .has = watch_is,
+    .ops.lookup = watch_lookup,
+    .ops.getattr = watch_getattr,
+    .ops.open = open_file,
+    .ops.read = read_file,
+    .ops.release = release_file,
+    .ops.fsync = refuse_sync,
+    .ops.opendir = open_dir,
+    .ops.readdir = read_dir,
+    .ops.fsyncdir = refuse_sync,
+    .ops.getxattr = refuse_getxattr,
+    .ops.listxattr = refuse_listxattr,
+    .ops.access = check_access,
+    .ops.poll = poll_file,
+    .ops.lseek = refuse_seek,
+    .lock = refuse_lock,
+    .refusal = EPERM,
+    .entrance = {CONTROL_TOP_ID, WATCH_CTRL_NAME, watch_lookup_entrance},
+    .forget = watch_forget,
+    .repeats_reads = true,
+    .file = {FH_WATCH, watch_reader_archive, watch_reader_free},
+    .archive = watch_archive,
+    .release = release_nodes,
 };

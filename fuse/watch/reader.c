@@ -74,8 +74,9 @@ static struct watch_reader *reader_new(struct mount *m)
     return r;
 }
 
-void watch_reader_free(struct watch_reader *r)
+void watch_reader_free(void *reader)
 {
+    struct watch_reader *r = reader;
     ASSERT(!r->opening && !r->reading);
     net_watch_stop(r->m->client, r->watch);
     if (r->poll)
@@ -433,10 +434,9 @@ void watch_reader_open(fuse_req_t req, const struct watch_node *n, const struct 
 
 /* ---- an upgrade ---- */
 
-void watch_reader_archive(struct archive *a, struct mount *m, struct watch_reader *r)
+void watch_reader_archive(struct archive *a, struct mount *m, void *reader)
 {
-    if (!r)
-        r = reader_new(m);
+    struct watch_reader *r = reader ? reader : reader_new(m);
     archive_check(a, !r->root, "a watch waits for the mode of the root");
     ARCHIVE_NUMBER(a, 1, r->watch);
     ARCHIVE_NUMBER(a, 2, r->error);

@@ -1,6 +1,4 @@
 /* The nodes below .ctrl/watch. An open watch is saved with the other open files. */
-#include "fuse/handover/state.h"
-
 #include "fuse/inode/attr_archive.h"
 #include "fuse/watch/watch.h"
 
@@ -30,7 +28,7 @@ static void node_archive(struct archive *a, struct watch_nodes *t, struct watch_
     buf_release(&path);
 }
 
-void watch_nodes_archive(struct archive *a, struct mount *m)
+static void watch_nodes_archive(struct archive *a, struct mount *m)
 {
     struct watch_nodes *t = watch_nodes_of(m);
     ARCHIVE_NUMBER(a, 1, t->n_made);
@@ -39,4 +37,10 @@ void watch_nodes_archive(struct archive *a, struct mount *m)
     while (archive_has(a, 2))
         ARCHIVE_PART(a, 2, node_archive, t, NULL);
     retries_archive(a, 3, RETRY_WATCH, mount_now_us(m));
+}
+
+void watch_archive(struct archive *a, struct mount *m)
+{
+    if (m->watch_nodes || archive_has(a, 14))
+        ARCHIVE_PART(a, 14, watch_nodes_archive, m);
 }

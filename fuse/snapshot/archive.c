@@ -1,8 +1,6 @@
 /* The nodes of the snapshot tree. Its open files have no state, and its listings are part of the nodes. */
-#include "fuse/handover/state.h"
-
 #include "fuse/inode/attr_archive.h"
-#include "fuse/snapshot/snapshot.h"
+#include "fuse/snapshot/internal.h"
 
 static void entry_archive(struct archive *a, struct snap_entry *e)
 {
@@ -64,7 +62,7 @@ static void node_load(struct archive *a, struct snap_nodes *t)
 }
 
 /* The table is in the order of creation, so a parent precedes its children. */
-void snapshots_archive(struct archive *a, struct mount *m)
+static void snapshots_archive(struct archive *a, struct mount *m)
 {
     struct snap_nodes *t = &snapshots_of(m)->nodes;
     ARCHIVE_NUMBER(a, 1, t->last_id);
@@ -72,4 +70,10 @@ void snapshots_archive(struct archive *a, struct mount *m)
         ARCHIVE_PART(a, 4, node_save, n);
     while (archive_has(a, 4))
         ARCHIVE_PART(a, 4, node_load, t);
+}
+
+void snap_archive(struct archive *a, struct mount *m)
+{
+    if (m->snapshots || archive_has(a, 13))
+        ARCHIVE_PART(a, 13, snapshots_archive, m);
 }
