@@ -15,7 +15,7 @@ fuse/handover/state.c
         read_only allow_other nonempty poll_off inotify_off locks_local control given
     fuse/inode/numbers.h numbers
     fuse/mount/space.h space
-    fuse/mount/mount.h refresh_state cluster_locks checked_at paged
+    fuse/mount/mount.h refresh_state cluster_locks checked_at paged programs
     fuse/mount/kernel_cache.h kernel_cache ids stale_call
 fuse/handover/nodes.c
     fuse/inode/inode.h inodes by_id by_name by_ino nshards old_at old_until gone
@@ -28,7 +28,7 @@ fuse/handover/nodes.c
 fuse/inode/attr_archive.h
     src/rows/attr.h kv_attr xattrs alias
 fuse/handover/open_file.c
-    fuse/open/handle.h handle fh refs node_prev node_next mapped_prev mapped_next ahead
+    fuse/open/handle.h handle fh refs node_prev node_next mapped_prev mapped_next ahead programs
     fuse/open/dirty.h batch marker
     fuse/open/dirty.h dirty listed prev node_prev node_next
     fuse/open/commit.h commit batch waking
