@@ -61,6 +61,10 @@ static void node_load(struct archive *a, struct mount *m)
 {
     struct inode fields = {0};
     fields_archive(a, &fields);
+    const struct inode *same = inode_find(&m->inodes, fields.id);
+    bool is_new = !same || (fields.id == INODE_ROOT && !same->refs); /* A new mount has a root already. */
+    if (!archive_check(a, fields.id && is_new, "a saved node has no id of its own"))
+        return;
     struct inode *n = inode_ref(inode_restore(&m->inodes, &fields));
     while (archive_has(a, 22)) {
         struct alias s = {0};
@@ -122,6 +126,7 @@ void nodes_archive(struct archive *a, struct mount *m)
     }
     while (archive_has(a, 2))
         ARCHIVE_PART(a, 2, node_load, m);
+    archive_check(a, !archive_is_loading(a) || m->inodes.root->refs, "the root is not among the saved nodes");
     while (archive_has(a, 3))
         ARCHIVE_PART(a, 3, name_load, m);
 }

@@ -116,7 +116,7 @@ void state_parts_archive(struct archive *a, struct mount *m)
     virtual_trees_archive(a, m); /* The tags 13 and 14. */
     owner_driver_archive(a, 15, m);
     ARCHIVE_PART(a, 16, inotify_archive, m);
-    if (!archive_is_loading(a))
+    if (!archive_is_loading(a) || archive_has_failed(a))
         return;
     m->cache.overflowed = true; /* The nodes say which of them the kernel has cached. */
     nodes_loaded(m);
