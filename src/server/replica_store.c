@@ -221,6 +221,8 @@ static void tell(struct job *j)
         return;
     if (j->disk_total)
         s->options.step(s->options.arg, &(struct node_input){.kind = NODE_DISK_SPACE, .disk_free = j->disk_free, .disk_total = j->disk_total});
+    if (j->err == RGKV_IO && !j->why.len) /* The table gives only the code. */
+        buf_printf(&j->why, "%s (%s)", rgkv_err_sentence(j->err), strerror(rgkv_err_errno(j->err)));
     buf_put_u8(&j->why, 0);
     struct node_input in = {.kind = j->row->outcome, .replica = j->store->replica, .err = j->err,
                             .why = j->why.len > 1 ? (const char *)j->why.data : rgkv_err_sentence(j->err),

@@ -67,6 +67,9 @@ point RGKV_FAULT_ERROR=28 RGKV_FAULT_CALLS=wct RGKV_FAULT_FROM=1000000000
 total_wct=$(faults_counted 1)
 [ "${total_wct:-0}" -gt 50 ] || die "no calls that need space are counted: $total_wct"
 echo "the run makes $total calls, $total_wct of them need space"
+# Few of the calls are RocksDB's, so the points below may miss them.
+point RGKV_FAULT_ERROR=5 RGKV_FAULT_PATH=.sst
+check "a failure of the table has the system's text" grep -q "rgkvd: .*table.*Input/output error" "$work"/logs/*
 if [ $# -gt 0 ]; then
     first=$1 step=$2 last=$3
 elif [ -n "$full" ]; then
@@ -92,7 +95,7 @@ for kind in ${4:-kill eio enospc}; do
         ! hit "$n" || n_hit=$((n_hit + 1))
         # Without its key a new node has nothing to go on with, and nothing to lose.
         [ ! -e "$work/restarted" ] || { [ "$kind" = enospc ] && grep -q "/key cannot be written" "$work/last-words"; } || n_ended=$((n_ended + 1))
-        [ "$kind" = kill ] || [ ! -e "$work/restarted" ] || tail -n 1 "$work/last-words"
+        [ "$kind" = kill ] || [ ! -e "$work/restarted" ]
         [ "$kind" = kill ] || [ ! -e "$work/restarted" ] || check "it ended with a sentence" grep -qE "rgkvd: .*(Input/output error|No space left on device)" "$work/last-words"
     done
     [ "$kind" != enospc ] || check_same "processes that a full disk ended" "$n_ended" 0
