@@ -78,7 +78,7 @@ help:
 	@echo 'make check-unit                  the unit tests: seconds, no root'
 	@echo 'make lint                        layout, shell scripts, manual pages, protocol rules: seconds'
 	@echo 'make check                       the whole suite, one test after the other; as root also daemons and mounts'
-	@echo 'make check-suite                 the same tests, several at a time: about 15 minutes on two cores'
+	@echo 'make check-suite                 the same tests, several at a time: about 20 minutes on two cores'
 	@echo 'make check TESTS=test_kv_ops     one of them; its output is in test_kv_ops.log'
 	@echo 'make check-upgrades              rolling upgrades from releases 0.1.0, 0.4.1 and 0.8.0, built from the git history'
 	@echo 'make check-sanitizers            unit tests, simulator seeds, the fuzz corpus, nodes and mounts with sanitizers'

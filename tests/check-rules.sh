@@ -1,6 +1,6 @@
 #!/bin/sh
-# src/RULES.md defines every protocol rule (P…) and every class of bugs (B…) that code or tests cite, and each rule names
-# a test. Every file, function and format that the pages for contributors name exists.
+# src/RULES.md defines every protocol rule (P…) and every class of bugs (B…) that code or tests cite, and each rule
+# names a test. Every file, function and format that the pages for contributors name exists.
 set -eu
 src=${top_srcdir:-.}
 rules=$src/src/RULES.md

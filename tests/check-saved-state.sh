@@ -11,8 +11,8 @@ fuse/handover/state.c
         gid request_clears_suid replaced calls last_call interrupts lock_driver timeouts parked dirty
         idle mapped retained retain_timer ahead_bytes orphan_bytes multipart_bytes background control_forgotten
         inotify stopping owner_driver snapshots watch_nodes
-    fuse/mount/options.h options help version foreground debug fake sloppy remount embedded fsname data_dir snapdir kernel
-        read_only allow_other nonempty poll_off inotify_off locks_local control given
+    fuse/mount/options.h options help version foreground debug fake sloppy remount embedded fsname data_dir snapdir
+        kernel read_only allow_other nonempty poll_off inotify_off locks_local control given
     fuse/inode/numbers.h numbers
     fuse/mount/space.h space
     fuse/mount/mount.h refresh_state cluster_locks checked_at paged programs

@@ -126,8 +126,8 @@ static bool entry_is_excepted(const struct kv *k, const struct kv_command *c)
     return (q->op == KV_RENAME || q->op == KV_EXCHANGE) && kv_format(k) < FORMAT_DIR_PREFIXES;
 }
 
-/* A directory must not be renamed into itself, so the loop follows the target's ancestors. A patch that changes the size
- * needs the chunk at the old end; only tenants send such patches. */
+/* A directory must not be renamed into itself, so the loop follows the target's ancestors. A patch that changes the
+ * size needs the chunk at the old end; only tenants send such patches. */
 static bool row_is_excepted(const struct kv_command *c, struct bytes key)
 {
     bool renames = c && (c->request.op == KV_RENAME || c->request.op == KV_EXCHANGE);
