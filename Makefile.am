@@ -76,7 +76,7 @@ distclean-local:
 help:
 	@echo 'make                             rgkvd, rgkvfs and the tools'
 	@echo 'make check-unit                  the unit tests: seconds, no root'
-	@echo 'make lint                        layout, shell scripts, manual pages, protocol rules: seconds'
+	@echo 'make lint                        layout, shell scripts, manual pages, protocol rules: some minutes'
 	@echo 'make check                       the whole suite, one test after the other; as root also daemons and mounts'
 	@echo 'make check-suite                 the same tests, several at a time: about 20 minutes on two cores'
 	@echo 'make check TESTS=test_kv_ops     one of them; its output is in test_kv_ops.log'
