@@ -81,7 +81,7 @@ struct retry *retry_begin(struct attempt a, uint64_t now_us);
 /* Is this a second attempt? Returns its retry, or NULL. */
 struct retry *retry_of(struct attempt a, uint64_t now_us);
 void retry_end(struct retry *r, uint64_t now_us); /* NULL is fine. */
-/* Ends the thread's retry, whatever its name. It does nothing for unnamed threads, which cannot be told apart. */
+/* Ends the thread's retry, whatever its name. It does nothing for unnamed threads, which all have the same id. */
 void retry_cancel(enum retry_cause cause, int tid);
 /* The failure of the first lookup of this name, once. OK: there is none. */
 enum rgkv_err retry_take_failure(int tid, uint64_t dir, const char *name, uint64_t now_us);

@@ -11,7 +11,7 @@
 #include "kv/lock/protocol.h"
 #include "net/net_driver.h"
 
-#define FLUSH_CHECK_US 10000u /* A flush stops waiting for a group that is down, and only the time tells that. */
+#define FLUSH_CHECK_US 10000u /* A flush stops waiting for a group that is down, which only a timer can notice. */
 
 struct lock_wait {
     uint64_t id;

@@ -103,7 +103,7 @@ enum kv_subject {
     KV_ON_TXN, /* The keys are in the lines in `data`. Each line counts as its own operation. */
 };
 
-/* Who may send the request (auth/access.c). An admin credential may send all but the first two, which are "steps". */
+/* The permitted senders (auth/access.c). An admin credential may send all but the first two, which are "steps". */
 enum kv_sender {
     KV_BY_LEADER,   /* Nobody: the group's own leader proposes it. */
     KV_BY_PEER,     /* A node. */
