@@ -3,33 +3,38 @@
 #include <sys/socket.h>
 
 #define LIMIT_MIN (8u << 10)
-#define UNUSED_FACTOR 8u /* A limit so far above the delivered rate is lifted. */
 
 struct pacer {
     uv_timer_t timer;
     int fd;
-    uint64_t limit, acked_bytes;
+    struct pace pace;
+    uint64_t acked_bytes;
     void (*moved)(void *arg);
     void *arg;
 };
 
-/* The window is what the line holds with the allowed queue. A sender beyond it slows down in proportion. */
-uint64_t pacer_next_limit(uint64_t limit, const struct tcp_stats *s)
+/* The window is what the line holds with the allowed queue. A sender beyond it slows down in proportion.
+ * The round trip shows a queue only after that queue has passed, so a limited sender goes by its bytes in flight alone.
+ * A limit grows only while it holds bytes back: otherwise the sender would fill the queue after each pause. */
+struct pace pace_next(struct pace p, const struct tcp_stats *s)
 {
     uint64_t allowed_us = s->rtt_min_us + PACER_QUEUE_US;
     uint64_t window = MAX(s->delivered_bytes_per_s * allowed_us / 1000000, PACER_FLIGHT_BYTES_MIN);
-    if (s->rtt_us > allowed_us && s->flight_bytes > window)
-        return MAX(s->delivered_bytes_per_s * window / s->flight_bytes, LIMIT_MIN);
-    limit += limit / 4;
-    return limit / UNUSED_FACTOR > s->delivered_bytes_per_s ? 0 : limit;
+    if (s->flight_bytes > window && (p.limit || s->rtt_us > allowed_us))
+        return (struct pace){.limit = MAX(s->delivered_bytes_per_s * window / s->flight_bytes, LIMIT_MIN)};
+    if (!p.limit || ++p.calm_samples == PACER_CALM_SAMPLES)
+        return (struct pace){0};
+    if (s->unsent)
+        p.limit = MIN(p.limit + p.limit / 4, UINT32_MAX);
+    return p;
 }
 
-static void set_limit(struct pacer *p, uint64_t limit)
+static void set_pace(struct pacer *p, struct pace pace)
 {
-    uint32_t rate = limit ? (uint32_t)MIN(limit, UINT32_MAX) : UINT32_MAX;
-    if (limit != p->limit)
+    uint32_t rate = pace.limit ? (uint32_t)MIN(pace.limit, UINT32_MAX) : UINT32_MAX;
+    if (pace.limit != p->pace.limit)
         (void)setsockopt(p->fd, SOL_SOCKET, SO_MAX_PACING_RATE, &rate, sizeof(rate));
-    p->limit = limit;
+    p->pace = pace;
 }
 
 static void on_sample(uv_timer_t *timer)
@@ -38,8 +43,8 @@ static void on_sample(uv_timer_t *timer)
     struct tcp_stats stats = tcp_stats_of(p->fd);
     bool moved = stats.acked_bytes > p->acked_bytes;
     p->acked_bytes = stats.acked_bytes;
-    set_limit(p, pacer_next_limit(p->limit, &stats));
-    if (!stats.waiting && !p->limit)
+    set_pace(p, pace_next(p->pace, &stats));
+    if (!stats.waiting && !p->pace.limit)
         uv_timer_stop(timer);
     if (stats.waiting && moved)
         p->moved(p->arg);

@@ -15,9 +15,14 @@
 #define PACER_QUEUE_US 100000u
 /* So much may always be in flight, because the queue may be another sender's. It lasts 0.1 s at 10 Mbit/s. */
 #define PACER_FLIGHT_BYTES_MIN (128u << 10)
+#define PACER_CALM_SAMPLES (5000u / PACER_SAMPLE_MS) /* So many without a long queue lift the limit. */
 
-/* Pure. The limit in bytes per second that follows `limit`; 0 is no limit. */
-uint64_t pacer_next_limit(uint64_t limit, const struct tcp_stats *s);
+struct pace {
+    uint64_t limit; /* Bytes per second; 0 is no limit. */
+    unsigned calm_samples;
+};
+
+struct pace pace_next(struct pace p, const struct tcp_stats *s); /* Pure. */
 
 struct pacer;
 /* `moved` is called when the peer has acknowledged bytes and others still wait; it may close the pacer. `tcp` is

@@ -16,5 +16,6 @@ struct tcp_stats tcp_stats_of(int fd)
                               .flight_bytes = (uint64_t)(info.tcpi_unacked - n_left) * info.tcpi_snd_mss,
                               .delivered_bytes_per_s = info.tcpi_delivery_rate,
                               .acked_bytes = info.tcpi_bytes_acked,
-                              .waiting = info.tcpi_unacked || info.tcpi_notsent_bytes};
+                              .waiting = info.tcpi_unacked || info.tcpi_notsent_bytes,
+                              .unsent = info.tcpi_notsent_bytes};
 }

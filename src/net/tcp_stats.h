@@ -10,6 +10,7 @@ struct tcp_stats {
     uint64_t delivered_bytes_per_s;
     uint64_t acked_bytes; /* Since the connection began. */
     bool waiting;         /* The socket has bytes that the peer has not acknowledged. */
+    bool unsent;          /* Some of them have not left yet. */
 };
 
 struct tcp_stats tcp_stats_of(int fd); /* All zero after a failure. */
