@@ -271,12 +271,20 @@ def run_once(processes, size, order):
     return trace, wanted
 
 
+def idle_lock_explains(size: str, trace: list[tuple[Call, str]]) -> bool:
+    states = [rules.State(size == "small")]
+    for call, result in trace:
+        states = rules.allowed(rules.after_idle_lock(states), call).get(result, [])
+    return bool(states)
+
+
 def run_order(processes, size, order):
-    """The rules have no clock. So a failure is tried again if the machine was slow enough for the mount's timer to send a buffer."""
+    """The rules have no clock. So a failure is tried again if a timer of the mount may have sent a buffer: the order took
+    a second, or the results are those of returning an earlier order's lock, which happens a minute after its use."""
     for _ in range(5):
         start = time.monotonic()
         trace, wanted = run_once(processes, size, order)
-        if not wanted or time.monotonic() - start < WRITE_BACK_S:
+        if not wanted or time.monotonic() - start < WRITE_BACK_S and not idle_lock_explains(size, trace):
             break
     return trace, wanted
 
