@@ -279,8 +279,8 @@ def idle_lock_explains(size: str, trace: list[tuple[Call, str]]) -> bool:
 
 
 def run_order(processes, size, order):
-    """The rules have no clock. So a failure is tried again if a timer of the mount may have sent a buffer: the order took
-    a second, or the results are those of returning an earlier order's lock, which happens a minute after its use."""
+    """The rules have no clock. So a failure is tried again if a timer of the mount may have sent a buffer: the order
+    took a second, or its results are those of returning an earlier order's lock, a minute after its use."""
     for _ in range(5):
         start = time.monotonic()
         trace, wanted = run_once(processes, size, order)
