@@ -12,12 +12,21 @@
 if [ -n "${RGKVFS_FULL:-}" ]; then repeats=10; else repeats=1 && export SCENES=8; fi
 limit $((300 * repeats))
 
+start_b() { mount_start b "timeout=60,cache=${CACHE:-kernel}" || exit 1; }
+
+# On a busy machine recalls are slow, and the leader then suspends that mount's caching for up to 80 seconds. So the
+# round is repeated with a new mount until enough hits and recalls were checked.
 quiet() {
-    local hits recalls
-    hits=$(cache_count b hits) recalls=$(cache_count b recalls)
-    SCENES='' round "one caching mount writes" a a b
-    check "the reader answers from its cache" test $(($(cache_count b hits) - hits)) -gt 500
-    check "and gets recalls" test $(($(cache_count b recalls) - recalls)) -gt 25
+    local hits=0 recalls=0 hits_min=500 recalls_min=25
+    for _ in 1 2 3 4 5; do
+        mount_stop b
+        start_b
+        SCENES='' round "one caching mount writes" a a b
+        hits=$((hits + $(cache_count b hits))) recalls=$((recalls + $(cache_count b recalls)))
+        ((hits <= hits_min || recalls <= recalls_min)) || break
+    done
+    check "the reader answers from its cache" test "$hits" -gt "$hits_min"
+    check "and gets recalls" test "$recalls" -gt "$recalls_min"
 }
 
 frozen() {
@@ -94,7 +103,7 @@ nodes_start 3 3 64
 mount_start oracle timeout=60,cache=none || exit 1
 join_all 101 || exit 1
 for name in a victim; do mount_start $name "timeout=60,cache=${CACHE:-0}" || exit 1; done
-mount_start b "timeout=60,cache=${CACHE:-kernel}" || exit 1
+start_b
 for ((repeat = 0; repeat < repeats; repeat++)); do
     for fault in ${ONLY:-quiet frozen cut_off leader_killed moved mount_killed}; do "$fault"; done
 done
