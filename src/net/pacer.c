@@ -8,7 +8,7 @@ struct pacer {
     uv_timer_t timer;
     int fd;
     struct pace pace;
-    uint64_t acked_bytes;
+    struct tcp_stats sample; /* The previous one. */
     void (*moved)(void *arg);
     void *arg;
 };
@@ -29,6 +29,14 @@ struct pace pace_next(struct pace p, const struct tcp_stats *s)
     return p;
 }
 
+/* Many small requests also leave bytes waiting. They must not count, or the last ones before a peer loses its power
+ * would make it look busy. */
+bool pace_backlog_moved(const struct tcp_stats *before, const struct tcp_stats *now)
+{
+    uint64_t acked_bytes = now->acked_bytes - before->acked_bytes;
+    return acked_bytes && (acked_bytes < before->waiting_bytes || (before->unsent && now->unsent));
+}
+
 static void set_pace(struct pacer *p, struct pace pace)
 {
     uint32_t rate = pace.limit ? (uint32_t)MIN(pace.limit, UINT32_MAX) : UINT32_MAX;
@@ -41,12 +49,12 @@ static void on_sample(uv_timer_t *timer)
 {
     struct pacer *p = timer->data;
     struct tcp_stats stats = tcp_stats_of(p->fd);
-    bool moved = stats.acked_bytes > p->acked_bytes;
-    p->acked_bytes = stats.acked_bytes;
+    bool moved = pace_backlog_moved(&p->sample, &stats);
+    p->sample = stats;
     set_pace(p, pace_next(p->pace, &stats));
-    if (!stats.waiting && !p->pace.limit)
+    if (!stats.waiting_bytes && !p->pace.limit)
         uv_timer_stop(timer);
-    if (stats.waiting && moved)
+    if (moved)
         p->moved(p->arg);
 }
 

@@ -23,10 +23,11 @@ struct pace {
 };
 
 struct pace pace_next(struct pace p, const struct tcp_stats *s); /* Pure. */
+/* True if a backlog has lasted from one sample to the next, and the peer has acknowledged a part of it. Pure. */
+bool pace_backlog_moved(const struct tcp_stats *before, const struct tcp_stats *now);
 
 struct pacer;
-/* `moved` is called when the peer has acknowledged bytes and others still wait; it may close the pacer. `tcp` is
- * borrowed. */
+/* `moved` is called when a backlog has moved; it may close the pacer. `tcp` is borrowed. */
 struct pacer *pacer_new(uv_tcp_t *tcp, void (*moved)(void *arg), void *arg);
 void pacer_wake(struct pacer *p);  /* Bulk data was sent. The pacer samples until the socket is idle and unlimited. */
 void pacer_close(struct pacer *p); /* Before `tcp` closes. The loop frees the memory. NULL is fine. */

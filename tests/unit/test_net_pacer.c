@@ -81,6 +81,24 @@ static void an_unused_limit_is_lifted(void **state)
     assert_int_equal(pace.limit, 0);
 }
 
+static void the_last_requests_before_a_power_cut_are_no_backlog(void **state)
+{
+    struct tcp_stats before = {.acked_bytes = 1000000, .waiting_bytes = 3000};
+    struct tcp_stats now = {.acked_bytes = 1200000, .waiting_bytes = 4000, .unsent = true};
+    assert_false(pace_backlog_moved(&before, &now));
+}
+
+static void a_backlog_counts_while_the_peer_acknowledges_it(void **state)
+{
+    struct tcp_stats before = {.acked_bytes = 1000000, .waiting_bytes = 200000};
+    struct tcp_stats now = {.acked_bytes = 1060000, .waiting_bytes = 140000};
+    assert_true(pace_backlog_moved(&before, &now));
+    assert_false(pace_backlog_moved(&now, &now));
+    now.acked_bytes = 9000000; /* A quick line empties the socket between two samples, and the sender refills it. */
+    before.unsent = now.unsent = true;
+    assert_true(pace_backlog_moved(&before, &now));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -89,6 +107,8 @@ int main(void)
         cmocka_unit_test(a_long_line_without_a_queue_is_not_limited),
         cmocka_unit_test(another_senders_queue_leaves_a_least_window),
         cmocka_unit_test(an_unused_limit_is_lifted),
+        cmocka_unit_test(the_last_requests_before_a_power_cut_are_no_backlog),
+        cmocka_unit_test(a_backlog_counts_while_the_peer_acknowledges_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
