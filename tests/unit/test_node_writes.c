@@ -280,7 +280,7 @@ static void answer_pull(struct outside *w, uint64_t round, bool last)
     struct msg m = {.kind = MSG_PULL_REPLY, .cluster = CLUSTER, .pull_reply = {.epoch = 2, .round = round, .pulled = {.done = true, .last = last}}};
     tick(w, 2000000); /* also after an answer of which nothing came */
     assert_int_equal(w->n->replicas[0]->moves.n_pulls, 1);
-    m.id = w->n->replicas[0]->moves.pulls[0].request_id;
+    m.id = w->n->replicas[0]->moves.pulls[0]->call.id;
     receive(w, &m);
 }
 

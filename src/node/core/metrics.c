@@ -129,8 +129,8 @@ static void put_replica(const struct replica *r, uint32_t scope, struct rows *to
     put(to, scope, CTRL_METRIC_PERSISTED, 0, s.persisted);
     put(to, scope, CTRL_METRIC_ELECTIONS, 0, r->elections);
     for (unsigned i = 0; i < r->moves.n_pulls; i++)
-        if (r->moves.pulls[i].refusal)
-            put(to, scope, CTRL_METRIC_IMPORT_REFUSED, r->moves.pulls[i].shard, r->moves.pulls[i].refusal);
+        if (r->moves.pulls[i]->refusal)
+            put(to, scope, CTRL_METRIC_IMPORT_REFUSED, r->moves.pulls[i]->shard, r->moves.pulls[i]->refusal);
     for (unsigned i = 0; i < r->backlogs.n; i++) {
         const struct backlog *b = &r->backlogs.items[i];
         put(to, scope, CTRL_METRIC_CATCH_UP_DONE, b->member, b->progress.done_bytes);

@@ -5,7 +5,8 @@
  *                       └── the next member ◀──┘
  *
  * The sender's tick builds the request whenever the call is due. All copies have one id, so the reply to an earlier
- * copy still counts. The first copy goes to the member that last replied to this node as the group's leader. */
+ * copy still counts. The first copy goes to the member that last replied to this node as the group's leader.
+ * The pulls of a shard move ask several members at once, so they send their copies without remote_send. */
 #ifndef RGKV_NODE_REMOTE_H
 #define RGKV_NODE_REMOTE_H
 

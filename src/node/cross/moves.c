@@ -27,8 +27,7 @@
 #define REST_FACTOR 2u
 #define REST_US_MAX 500000u
 #define CALM_US 30000u         /* a round of a copy that took no longer says that nothing is held up */
-#define PULLS_PER_NODE_MAX 8u  /* under way at once in all replicas of a node; those whose source is silent do not count … */
-#define PULLS_MAX 64u          /* … but there are never more in one replica */
+#define PULLS_PER_NODE_MAX 8u  /* under way at once in all replicas of a node; those whose source is silent do not count */
 #define SILENCES_MAX 4u
 #define TIME_STANDS_US (SESSION_TTL_US / 4) /* a client uses it as long again before it asks anew: that must not be near the TTL (P5) */
 #define HELD_PULLS_MAX 64u
@@ -165,17 +164,27 @@ static bool react(struct node *n, struct replica *r, uint32_t s)
 
 /* ---- pulling ---- */
 
-static struct pulling *pulling_of(struct replica *r, uint32_t shard)
+static remote_replied pull_replied;
+
+static struct pulling *pulling_of(const struct replica *r, uint32_t shard)
 {
     for (unsigned i = 0; i < r->moves.n_pulls; i++)
-        if (r->moves.pulls[i].shard == shard)
-            return &r->moves.pulls[i];
+        if (r->moves.pulls[i]->shard == shard)
+            return r->moves.pulls[i];
     return NULL;
 }
 
-static void pull_end(struct replica *r, struct pulling *p)
+static void pull_end(struct replica *r, unsigned i)
 {
-    *p = r->moves.pulls[--r->moves.n_pulls];
+    remote_end(&r->moves.pulls[i]->call);
+    mem_free(r->moves.pulls[i]);
+    r->moves.pulls[i] = r->moves.pulls[--r->moves.n_pulls];
+}
+
+static void pulls_end(struct replica *r)
+{
+    while (r->moves.n_pulls)
+        pull_end(r, 0);
 }
 
 static unsigned pulls_of_node(const struct node *n)
@@ -183,7 +192,7 @@ static unsigned pulls_of_node(const struct node *n)
     unsigned count = 0;
     for (unsigned i = 0; i < n->n_replicas; i++)
         for (unsigned k = 0; k < n->replicas[i]->moves.n_pulls; k++)
-            count += n->replicas[i]->moves.pulls[k].large && n->replicas[i]->moves.pulls[k].silences < SILENCES_MAX;
+            count += n->replicas[i]->moves.pulls[k]->large && n->replicas[i]->moves.pulls[k]->silences < SILENCES_MAX;
     return count;
 }
 
@@ -191,9 +200,7 @@ static struct pulling *pull_begin(struct node *n, struct replica *r, uint32_t sh
 {
     if (r->moves.n_pulls == PULLS_MAX || pulls_of_node(n) >= PULLS_PER_NODE_MAX)
         return NULL;
-    if (!r->moves.pulls)
-        r->moves.pulls = mem_alloc(PULLS_MAX * sizeof(*r->moves.pulls));
-    struct pulling *p = &r->moves.pulls[r->moves.n_pulls++];
+    struct pulling *p = r->moves.pulls[r->moves.n_pulls++] = mem_alloc(sizeof(*p));
     *p = (struct pulling){.shard = shard, .epoch = epoch};
     return p;
 }
@@ -212,7 +219,6 @@ static void pull_ask(struct node *n, struct pulling *p, const struct ctrl_group 
 static void pull_send(struct node *n, struct replica *r, struct pulling *p, uint64_t source)
 {
     const struct ctrl_group *g = ctrl_view_group(&n->view, source);
-    p->deadline_us = n->now_us + MIN((uint64_t)PULL_AGAIN_US << MIN(p->silences, 5), PULL_TIMEOUT_US);
     if (!g || g->n == 0)
         return;
     struct kv_shard_status st;
@@ -220,12 +226,12 @@ static void pull_send(struct node *n, struct replica *r, struct pulling *p, uint
     struct msg m = {.kind = MSG_PULL, .pull = {.gid = g->gid, .incarnation = g->incarnation, .shard = p->shard, .epoch = p->epoch,
                                                .round = st.import_round, .after = kv_import_cursor(r->kv, p->shard)}};
     uint64_t position = position_of(st.import_round, m.pull.after);
-    if (!p->request_id || p->position != position) {
-        p->request_id = n->next_request++;
+    if (!p->call.id || p->position != position) {
+        remote_begin(n, r, &p->call, MSG_PULL_REPLY, pull_replied);
         p->position = position;
         p->sent_us = n->now_us;
     }
-    m.id = p->request_id;
+    m.id = p->call.id;
     p->waiting = true;
     pull_ask(n, p, g, &m);
 }
@@ -241,7 +247,7 @@ static void pull_elsewhere(struct node *n, struct pulling *p, const char *hint)
     if (p->all)
         return;
     p->waiting = false;
-    p->deadline_us = n->now_us + PULL_RETRY_US;
+    p->call.due_us = n->now_us + PULL_RETRY_US;
 }
 
 static void pull_silent(struct pulling *p)
@@ -255,17 +261,14 @@ static void pull_silent(struct pulling *p)
 static void pull(struct node *n, struct replica *r, uint32_t s, const struct kv_shard_status *st)
 {
     struct pulling *p = pulling_of(r, s);
-    if (p && p->epoch != st->epoch) {
-        pull_end(r, p);
-        p = NULL;
-    }
     if (!p && !(p = pull_begin(n, r, s, st->epoch)))
         return;
-    if (n->now_us < p->deadline_us)
+    if (n->now_us < p->call.due_us)
         return;
     if (p->waiting)
         pull_silent(p);
     pull_send(n, r, p, st->from);
+    p->call.due_us = n->now_us + MIN((uint64_t)PULL_AGAIN_US << MIN(p->silences, 5), PULL_TIMEOUT_US);
 }
 
 /* Those that are not importing any more need nothing. */
@@ -273,9 +276,9 @@ static void pulls_prune(struct replica *r)
 {
     for (unsigned i = 0; i < r->moves.n_pulls;) {
         struct kv_shard_status st;
-        kv_shard_status(r->kv, r->moves.pulls[i].shard, &st);
-        if (st.state != KV_IMPORTING || st.epoch != r->moves.pulls[i].epoch)
-            pull_end(r, &r->moves.pulls[i]);
+        kv_shard_status(r->kv, r->moves.pulls[i]->shard, &st);
+        if (st.state != KV_IMPORTING || st.epoch != r->moves.pulls[i]->epoch)
+            pull_end(r, i);
         else
             i++;
     }
@@ -339,34 +342,30 @@ static void log_pulled(struct node *n, struct replica *r, struct pulling *p, con
 static void pull_later(struct node *n, struct pulling *p, const struct msg_pull_reply *a)
 {
     p->waiting = false;
-    p->deadline_us = n->now_us + PULL_RETRY_US;
+    p->call.due_us = n->now_us + PULL_RETRY_US;
     p->steps += a->pulled.count != p->source_steps;
     p->source_steps = a->pulled.count;
 }
 
-void moves_pull_reply(struct node *n, const struct msg *m)
+static void pull_replied(struct node *n, struct replica *r, struct remote_call *c, const struct msg *m)
 {
     const struct msg_pull_reply *a = &m->pull_reply;
-    for (unsigned i = 0; i < n->n_replicas; i++) {
-        struct replica *r = n->replicas[i];
-        struct pulling *p = r->state == REPLICA_RUNNING && r->kv ? pulling_of(r, a->shard) : NULL;
-        if (!p || !p->waiting || p->request_id != m->id)
-            continue;
-        p->silences = 0;
-        p->large |= !a->err && !a->pulled.last;
-        if (a->err == RGKV_MOVING) {
-            pull_later(n, p, a);
-        } else if (a->err || a->rows.len > DATA_BYTES_MAX) { /* more than an entry may hold: nobody of ours sends that */
-            pull_elsewhere(n, p, a->leader_addr);
-        } else if (replica_is_leader(r) && p->epoch == a->epoch) {
-            p->waiting = false;
-            p->logged = true;
-            if (a->round == 0 && a->after.len == 0)
-                p->sent_us = n->now_us; /* it waited for the copy to begin, which says nothing of how busy anybody is */
-            p->deadline_us = n->now_us + PULL_TIMEOUT_US; /* sooner if the chunk is applied: see moves_tick */
-            log_pulled(n, r, p, a);
-        }
+    struct pulling *p = CONTAINER_OF(c, pulling, call);
+    if (!p->waiting || a->shard != p->shard)
         return;
+    p->silences = 0;
+    p->large |= !a->err && !a->pulled.last;
+    if (a->err == RGKV_MOVING) {
+        pull_later(n, p, a);
+    } else if (a->err || a->rows.len > DATA_BYTES_MAX) { /* more than an entry may hold: nobody of ours sends that */
+        pull_elsewhere(n, p, a->leader_addr);
+    } else if (replica_is_leader(r) && p->epoch == a->epoch) {
+        p->waiting = false;
+        p->logged = true;
+        if (a->round == 0 && a->after.len == 0)
+            p->sent_us = n->now_us; /* it waited for the copy to begin, which says nothing of how busy anybody is */
+        p->call.due_us = n->now_us + PULL_TIMEOUT_US; /* sooner if the chunk is applied: see moves_tick */
+        log_pulled(n, r, p, a);
     }
 }
 
@@ -494,22 +493,20 @@ static uint64_t rest_us(const struct node *n, const struct pulling *p, const str
 static void cursor_moved(struct node *n, struct replica *r)
 {
     for (unsigned i = 0; i < r->moves.n_pulls; i++) {
-        struct pulling *p = &r->moves.pulls[i];
+        struct pulling *p = r->moves.pulls[i];
         struct kv_shard_status st;
         kv_shard_status(r->kv, p->shard, &st);
         if (!p->logged || p->position == position_of(st.import_round, kv_import_cursor(r->kv, p->shard)))
             continue;
         p->logged = false;
-        p->deadline_us = n->now_us + rest_us(n, p, &st);
+        p->call.due_us = n->now_us + rest_us(n, p, &st);
     }
 }
 
 uint64_t moves_steps(const struct replica *r, uint32_t shard)
 {
-    for (unsigned i = 0; i < r->moves.n_pulls; i++)
-        if (r->moves.pulls[i].shard == shard)
-            return r->moves.pulls[i].steps;
-    return 0;
+    const struct pulling *p = pulling_of(r, shard);
+    return p ? p->steps : 0;
 }
 
 #define CLOCK_LATE_US 250000u /* what is due is collected together with what becomes due soon after: each write in place leaves something */
@@ -569,7 +566,7 @@ void moves_tick(struct node *n, struct replica *r)
 {
     pending_try_all(n, &r->moves.held_pulls);
     if (!replica_is_leader(r) || !view_is_of(n, r) || n->stopping) {
-        r->moves.n_pulls = 0;
+        pulls_end(r);
         r->moves.phase_index = 0;
         r->moves.idle = false;
         return;
@@ -586,12 +583,12 @@ uint64_t moves_deadline_us(const struct node *n, const struct replica *r)
 {
     uint64_t at = UINT64_MAX;
     for (unsigned i = 0; i < r->moves.n_pulls; i++)
-        at = MIN(at, r->moves.pulls[i].deadline_us);
+        at = MIN(at, r->moves.pulls[i]->call.due_us);
     return replica_is_leader(r) ? MIN(at, n->now_us + 200000) : at;
 }
 
 void moves_release(struct replica *r)
 {
     mem_free(r->moves.proposals);
-    mem_free(r->moves.pulls);
+    pulls_end(r);
 }

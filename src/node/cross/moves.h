@@ -3,10 +3,14 @@
 #define RGKV_NODE_MOVES_H
 
 #include "node/core/pending.h"
+#include "node/core/remote.h"
+
+#define PULLS_MAX 64u /* In one replica, including those whose source is silent. */
 
 struct pulling { /* One shard that this group imports. */
+    struct remote_call call; /* One for each piece. A pull chooses the members to ask by itself. */
     uint32_t shard;
-    uint64_t epoch, request_id, sent_us, deadline_us;
+    uint64_t epoch, sent_us;
     uint64_t position;            /* Hash of the import's round and cursor when the request was sent. */
     unsigned silences;            /* Requests in a row without a reply. */
     bool logged;                  /* The last reply is proposed but not applied yet. */
@@ -22,7 +26,7 @@ struct moves {
     bool idle;                        /* No shard needs work until the view or a shard's state changes. */
     uint64_t phase_index;             /* This leader's last entry that may change the state of a shard. */
     struct shard_proposal *proposals; /* One for each shard, or NULL. */
-    struct pulling *pulls;
+    struct pulling *pulls[PULLS_MAX];
     unsigned n_pulls;
     struct pending_list held_pulls;
 };
@@ -30,7 +34,6 @@ struct moves {
 void moves_tick(struct node *n, struct replica *r);
 void moves_wake(struct replica *r); /* The view or the state machine was replaced. */
 void moves_pull_request(struct node *n, uint64_t conn, const struct msg *m);
-void moves_pull_reply(struct node *n, const struct msg *m);
 uint64_t moves_steps(const struct replica *r, uint32_t shard);
 void moves_applied(struct node *n, struct replica *r, const struct kv_command *c, enum rgkv_err result);
 /* True if the logged time is stale. A KV_CLOCK is then in flight, and a client must retry its KV_TIME (P5, P18). */
