@@ -218,8 +218,7 @@ static void track_watched(struct listing *l, struct bytes from, struct bytes to)
 {
     if (!bytes_eq(from, buf_bytes(&l->watched)))
         return;
-    buf_clear(&l->watched);
-    buf_put(&l->watched, to);
+    buf_set(&l->watched, to);
 }
 
 /* A top-level name may pass between shards, whose lines have no order. So its new directory may have come already. */

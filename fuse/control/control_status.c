@@ -159,8 +159,7 @@ static void rows_replied(struct call *call, const struct client_effect *e)
         call_reply_err(call, e->err, e->why);
         return;
     }
-    buf_clear(c->text);
-    buf_put(c->text, e->text);
+    buf_set(c->text, e->text);
     serve(c);
 }
 

@@ -108,8 +108,7 @@ static void answered(void *arg, const struct client_effect *e)
         return;
     compare(l, e->text);
     l->report_us = mount_now_us(l->m);
-    buf_clear(&l->text);
-    buf_put(&l->text, e->text);
+    buf_set(&l->text, e->text);
 }
 
 void losses_poll(struct losses *l)

@@ -34,8 +34,7 @@ static bool page_has_change(struct gap_call *c, const struct kv_reply *page)
     for (struct kv_dirent d; kv_dirent_next(&r, &d);) {
         if (entry_has_changed(&d.attr, c->from_ns))
             return true;
-        buf_clear(&c->after);
-        buf_put(&c->after, d.name);
+        buf_set(&c->after, d.name);
     }
     return false;
 }

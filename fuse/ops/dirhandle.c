@@ -337,8 +337,7 @@ void dirhandle_more(struct dirhandle *d, struct dir_call *c, call_then *then)
     }
     if (d->n) {
         d->after_offset = dirhandle_offset(d, d->n - 1);
-        buf_clear(&d->after);
-        buf_put(&d->after, bytes_str(dirhandle_name(d, d->n - 1)));
+        buf_set(&d->after, bytes_str(dirhandle_name(d, d->n - 1)));
     }
     round_clear(d);
     d->failed = RGKV_OK;

@@ -45,8 +45,7 @@ static void listed(struct call *call, const struct client_effect *e)
             reply(call, inode_lookup(&call->m->inodes, call->m->inodes.root, name, c->ino, d.attr.type), &d.attr);
             return;
         }
-        buf_clear(&c->after);
-        buf_put(&c->after, d.name);
+        buf_set(&c->after, d.name);
     }
     if (e->err)
         call_reply_err(call, e->err, e->why);

@@ -45,8 +45,7 @@ static bool list_find(struct bytes list, const char *name, struct fs_snapshot *r
 
 static void list_remember(struct mount *m, struct bytes list)
 {
-    buf_clear(&m->snapshots->list);
-    buf_put(&m->snapshots->list, list);
+    buf_set(&m->snapshots->list, list);
 }
 
 /* ---- the top of a snapshot ---- */

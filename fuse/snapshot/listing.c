@@ -17,10 +17,8 @@ static bool page_visit(struct snap_scan *s, uint32_t shard, struct bytes names, 
     for (struct kv_dirent d; kv_dirent_next(&page, &d);) {
         if (d.attr.ino)
             s->visit(s, shard, &d);
-        if (after) {
-            buf_clear(after);
-            buf_put(after, d.name);
-        }
+        if (after)
+            buf_set(after, d.name);
     }
     return page.ok;
 }

@@ -158,8 +158,7 @@ void archive_buf(struct archive *a, unsigned tag, struct buf *b)
     struct bytes value = archive_bytes(a, tag, buf_bytes(b));
     if (!archive_is_loading(a))
         return;
-    buf_clear(b);
-    buf_put(b, value);
+    buf_set(b, value);
 }
 
 void archive_text(struct archive *a, unsigned tag, char *text, size_t size)

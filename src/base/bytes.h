@@ -89,6 +89,13 @@ static inline void buf_put(struct buf *b, struct bytes content)
         memcpy(buf_grow(b, content.len), content.data, content.len);
 }
 
+/* Replaces the content. `content` must not lie in the buffer. */
+static inline void buf_set(struct buf *b, struct bytes content)
+{
+    buf_clear(b);
+    buf_put(b, content);
+}
+
 static inline void buf_put_u8(struct buf *b, uint8_t v) { buf_put(b, bytes_of(&v, 1)); }
 static inline void buf_put_le16(struct buf *b, uint16_t v) { buf_put(b, bytes_of(&(uint16_t){htole16(v)}, 2)); }
 static inline void buf_put_le32(struct buf *b, uint32_t v) { buf_put(b, bytes_of(&(uint32_t){htole32(v)}, 4)); }

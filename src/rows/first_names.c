@@ -16,18 +16,12 @@ void first_names_release(struct first_names *f)
     }
 }
 
-static void assign(struct buf *to, struct bytes from)
-{
-    buf_clear(to);
-    buf_put(to, from);
-}
-
 struct dir_note *first_names_of(struct first_names *f, struct bytes dir)
 {
     struct dir_note *d = slot_of(f, dir);
     if (!bytes_eq(buf_bytes(&d->dir), dir)) {
-        assign(&d->dir, dir);
-        assign(&d->rest, dir);
+        buf_set(&d->dir, dir);
+        buf_set(&d->rest, dir);
         d->names.len = d->n = 0;
     }
     return d;
@@ -54,7 +48,7 @@ static void name_remove(struct dir_note *d, size_t at)
 static void end_before_last(struct dir_note *d)
 {
     size_t at = (size_t)((uint8_t *)memrchr(d->names.data, 0, d->names.len - 1) - d->names.data) + 1;
-    assign(&d->rest, buf_bytes(&d->dir));
+    buf_set(&d->rest, buf_bytes(&d->dir));
     buf_put(&d->rest, dir_note_name(d, at));
     name_remove(d, at);
 }
@@ -100,7 +94,7 @@ void first_names_forget(struct first_names *f, struct bytes key)
 
 bool dir_note_extend(struct dir_note *d, struct bytes key, bool is_row)
 {
-    assign(&d->rest, key);
+    buf_set(&d->rest, key);
     if (!is_row || d->n == FIRST_NAMES_MAX)
         return false;
     name_insert(d, d->names.len, bytes_from(key, d->dir.len));

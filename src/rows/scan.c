@@ -34,10 +34,8 @@ void scan_open_for(struct scan *s, struct overlay *o, struct bytes from, struct 
 
 void scan_seek(struct scan *s, struct bytes from, struct bytes to)
 {
-    buf_clear(&s->to);
-    buf_put(&s->to, to);
-    buf_clear(&s->last);
-    buf_put(&s->last, from);
+    buf_set(&s->to, to);
+    buf_set(&s->last, from);
     s->changes = s->overlay->changes;
     scan_position(s, from);
     s->started = false;
@@ -111,8 +109,7 @@ static void scan_stand_on(struct scan *s, struct bytes key, struct bytes value)
 {
     s->started = true;
     s->value = value;
-    buf_clear(&s->last);
-    buf_put(&s->last, key);
+    buf_set(&s->last, key);
     s->key = buf_bytes(&s->last); /* the caller may delete the row */
 }
 
@@ -161,8 +158,7 @@ static bool next_noted(struct listing *l)
     bool found = false;
     while (!found && l->noted < l->note->names.len) {
         l->name = dir_note_name(l->note, l->noted);
-        buf_clear(&l->key);
-        buf_put(&l->key, rowkey_bytes(l->dir));
+        buf_set(&l->key, rowkey_bytes(l->dir));
         buf_put(&l->key, l->name);
         bool wanted = bytes_cmp(buf_bytes(&l->key), l->from) >= 0;
         found = wanted && overlay_get(l->overlay, buf_bytes(&l->key), &l->row);

@@ -155,8 +155,7 @@ static void count_add(struct count *c, const struct kv_dirent *d)
 {
     bool is_dir = d->attr.type == KV_DIR;
     c->bytes += QUOTA_NAME_BYTES;
-    buf_clear(&c->after);
-    buf_put(&c->after, d->name);
+    buf_set(&c->after, d->name);
     if ((is_dir || d->attr.links > 1) && !mark_seen(c, d->attr.ino))
         return;
     if (is_dir)

@@ -61,8 +61,7 @@ static void compact_in_pieces(struct table_rocks *t, struct bytes from, struct b
             continue;
         compact(t, buf_bytes(&first), ends[i].key);
         bytes = 0;
-        buf_clear(&first);
-        buf_put(&first, ends[i].key);
+        buf_set(&first, ends[i].key);
         buf_put_u8(&first, 0);
     }
     compact(t, buf_bytes(&first), to);

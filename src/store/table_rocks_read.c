@@ -216,8 +216,7 @@ bool table_rocks_iter_next(struct table_iter *i)
 
 void table_rocks_iter_seek(struct table_iter *i, struct bytes from)
 {
-    buf_clear(&i->from);
-    buf_put(&i->from, from);
+    buf_set(&i->from, from);
     i->started = false;
 }
 

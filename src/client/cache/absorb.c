@@ -99,10 +99,8 @@ static void take_page(struct intake *in, struct cached_dir *dir, const struct fa
     if (bytes_cmp(after, buf_bytes(&dir->listed_to)) > 0)
         return;
     dir->complete |= f->kind == FACT_LAST_PAGE;
-    if (bytes_cmp(f->name, buf_bytes(&dir->listed_to)) > 0) {
-        buf_clear(&dir->listed_to);
-        buf_put(&dir->listed_to, f->name);
-    }
+    if (bytes_cmp(f->name, buf_bytes(&dir->listed_to)) > 0)
+        buf_set(&dir->listed_to, f->name);
 }
 
 static void take_fact(struct intake *in, const struct fact *f)

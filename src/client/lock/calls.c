@@ -346,7 +346,6 @@ uint64_t lock_call_begin(struct locker *l, struct own_file *f, const struct lock
     if (can_deadlock(c))
         HASH_ADD(by_owner, l->waiters_by_owner, call.want.owner, sizeof(w->call.want.owner), w);
     l->stats.waiting++;
-    buf_clear(&f->route);
-    buf_put(&f->route, c->key);
+    buf_set(&f->route, c->key);
     return w->id;
 }

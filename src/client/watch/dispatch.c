@@ -100,8 +100,7 @@ void dispatch_revision(struct watcher *w, struct stream *s)
         dispatch(&d);
         d.offset = rest.len - r.rest.len;
     }
-    buf_clear(&w->records);
-    buf_put(&w->records, bytes_first(rest, d.offset));
+    buf_set(&w->records, bytes_first(rest, d.offset));
     s->page_read += d.offset;
     s->has_page = s->page_read < s->page.len;
     if (!s->has_page)

@@ -183,8 +183,7 @@ static void page_arrived(struct watcher *w, struct stream *s, struct bytes data)
     else if (page.lost)
         watches_end_behind(w, s, page.position, WATCH_END_LOST, RGKV_STALE, LOST);
     else {
-        buf_clear(&s->page);
-        buf_put(&s->page, records);
+        buf_set(&s->page, records);
         s->has_page = true;
         s->page_read = 0;
         s->page_end = page.position;

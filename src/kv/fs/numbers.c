@@ -135,8 +135,7 @@ static bool grant_find(struct op *o, struct rowkey *ret_key)
     if (found) {
         struct reader key = reader_of(bytes_from(s.key, 3 + 8));
         last = read_be64(&key);
-        buf_clear(unused);
-        buf_put(unused, s.value);
+        buf_set(unused, s.value);
     }
     scan_close(&s);
     uint64_t bit = last - q->new_ino;

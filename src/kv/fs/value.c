@@ -341,8 +341,7 @@ void value_append(struct value *v, struct bytes data)
             memcpy((uint8_t *)data.data, m->tail, data.len);
     } else {
         struct buf *all = &v->k->data;
-        buf_clear(all);
-        buf_put(all, meta_tail(m));
+        buf_set(all, meta_tail(m));
         buf_put(all, data);
         rows_append(v, meta_rows_end(m), buf_bytes(all));
         m->tail_len = 0;

@@ -46,8 +46,7 @@ static bool list_dentries(struct kv *k, uint32_t shard, struct buf *out)
         from.data[from.len++] = 0;
     }
     for (scan_open(&s, &k->rows, rowkey_bytes(&from), rowkey_bytes(&to)); n < ROWS_AT_ONCE && scan_next(&s); n++) {
-        buf_clear(cursor);
-        buf_put(cursor, s.key);
+        buf_set(cursor, s.key);
         buf_clear(&dentry);
         if (!row_meta_key(s.key, &dentry))
             continue;

@@ -198,8 +198,7 @@ static void row_import(struct kv *k, struct shard *s, const struct image_row *ro
     if (!row->gone)
         row_count(s, row->key, row->value, 1);
     row_write(k, row);
-    buf_clear(&s->cursor);
-    buf_put(&s->cursor, row->key);
+    buf_set(&s->cursor, row->key);
 }
 
 static enum rgkv_err shard_chunk(struct kv *k, const struct kv_command *c)

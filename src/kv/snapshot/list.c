@@ -106,8 +106,7 @@ static bool old_had_name(struct merge *m, struct meta *ret_m)
 static bool merge_next(struct merge *m, struct meta *ret_m)
 {
     bool is_live = m->has_live && (!m->has_old || bytes_cmp(m->live.name, old_name(m)) <= 0);
-    buf_clear(&m->name);
-    buf_put(&m->name, is_live ? m->live.name : old_name(m));
+    buf_set(&m->name, is_live ? m->live.name : old_name(m));
     bool found = (is_live && had_begun(m, m->live.value, ret_m)) || old_had_name(m, ret_m);
     if (is_live)
         m->has_live = listing_next(&m->live);

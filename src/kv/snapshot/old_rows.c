@@ -76,8 +76,7 @@ static bool old_find(struct kv *k, const struct rowkey *live, uint64_t revision,
     bool found = scan_next(&s);
     if (found) {
         found = decode(k, old_row_split(s.value, &row) ? row.meta : BYTES_EMPTY, ret_m);
-        buf_clear(&k->catalog->xattr_row);
-        buf_put(&k->catalog->xattr_row, row.xattrs);
+        buf_set(&k->catalog->xattr_row, row.xattrs);
     }
     scan_close(&s);
     return found && ret_m->attr.version <= revision;

@@ -26,12 +26,6 @@ static void add_row(struct digest *d, struct bytes key, struct bytes value)
     d->bytes += key.len + value.len;
 }
 
-static void set_key(struct buf *to, struct bytes key)
-{
-    buf_clear(to);
-    buf_put(to, key);
-}
-
 /* The shard's own row, with its revision and its counts, lies outside its range. */
 static enum rgkv_err finish_shard(struct digest *d)
 {
@@ -54,7 +48,7 @@ static enum rgkv_err read_shard(struct digest *d, uint64_t limit)
     for (; more && d->bytes < limit; more = ops->iter_next(i))
         add_row(d, ops->iter_key(i), ops->iter_value(i));
     enum rgkv_err err = more ? RGKV_OK : ops->iter_error(i);
-    set_key(&d->to, more ? ops->iter_key(i) : rowkey_bytes(&end));
+    buf_set(&d->to, more ? ops->iter_key(i) : rowkey_bytes(&end));
     ops->iter_free(i);
     return more || err ? err : finish_shard(d);
 }
@@ -66,8 +60,8 @@ enum rgkv_err digest_step(struct digest *d)
     enum rgkv_err err = RGKV_OK;
     ASSERT(d->done < d->count && d->count <= VERIFY_SHARDS_MAX && d->step_bytes);
     if (!d->to.len)
-        set_key(&d->to, rowkey_bytes(&start));
-    set_key(&d->from, buf_bytes(&d->to));
+        buf_set(&d->to, rowkey_bytes(&start));
+    buf_set(&d->from, buf_bytes(&d->to));
     while (!err && d->done < d->count && d->bytes < limit)
         err = read_shard(d, limit);
     return err;
