@@ -78,8 +78,7 @@ MUST_USE static enum rgkv_err ask(struct contact *c, const struct client_request
         return RGKV_UNREACHABLE;
     }
     const char *trouble = net_client_trouble(c->client);
-    buf_printf(c->why, "%s", trouble ? trouble : "the cluster did not accept the key");
-    return RGKV_NOT_PERMITTED;
+    return FAILURE(c->why, RGKV_NOT_PERMITTED, "%s", trouble ? trouble : "the cluster did not accept the key");
 }
 
 MUST_USE static enum rgkv_err join_alone(struct contact *c)
@@ -136,8 +135,7 @@ enum rgkv_err contact_directory(uv_loop_t *loop, struct net_client *client, cons
     buf_clear(why);
     if (err)
         return FAILURE(why, err, "the cluster has no such directory: create it with mkdir -p in a mount of the whole cluster, and mount again");
-    buf_printf(why, "it is not a directory");
-    return RGKV_NOT_DIR;
+    return FAILURE(why, RGKV_NOT_DIR, "it is not a directory");
 }
 
 enum rgkv_err contact_exchange(uv_loop_t *loop, struct net_client *client, const uint8_t public_half[ED25519_BYTES], uint64_t timeout_us, struct buf *why)

@@ -114,10 +114,8 @@ MUST_USE static enum rgkv_err choose_address(const char *dir, char addr[ADDR_BYT
     int port = kept_port(file);
     if (!port) {
         port = free_port();
-        if (!port || keep_port(file, port)) {
-            buf_printf(why, "%s cannot be written: %s", file, strerror(errno));
-            return RGKV_IO;
-        }
+        if (!port || keep_port(file, port))
+            return FAILURE(why, RGKV_IO, "%s cannot be written: %s", file, strerror(errno));
     }
     snprintf(addr, ADDR_BYTES_MAX, "127.0.0.1:%d", port);
     return RGKV_OK;
@@ -167,10 +165,8 @@ MUST_USE static enum rgkv_err start_child(struct embedded *e, const char *dir, s
     pid_t parent = getpid(), child = fork();
     if (!child)
         run_child(e, program, node_dir, parent);
-    if (child < 0) {
-        buf_printf(why, "the embedded node cannot be started: %s", strerror(errno));
-        return RGKV_IO;
-    }
+    if (child < 0)
+        return FAILURE(why, RGKV_IO, "the embedded node cannot be started: %s", strerror(errno));
     e->child = child;
     return RGKV_OK;
 }
@@ -180,10 +176,8 @@ enum rgkv_err embedded_start(const struct options *o, struct embedded *ret_e, st
     char dir[PATH_BYTES];
     struct embedded e = {0};
     data_dir(o, dir);
-    if (make_dirs(dir)) {
-        buf_printf(why, "%s cannot be made: %s", dir, strerror(errno));
-        return RGKV_IO;
-    }
+    if (make_dirs(dir))
+        return FAILURE(why, RGKV_IO, "%s cannot be made: %s", dir, strerror(errno));
     enum rgkv_err err = lock_dir(dir, &e.lock, why);
     if (err)
         return err;

@@ -160,10 +160,8 @@ static void leave(struct program *p)
 
 static enum rgkv_err reach_anew(struct program *p, struct buf *why)
 {
-    if (!invited_finish(&p->invited)) {
-        buf_printf(why, "%s cannot be written: %s", p->invited.path, strerror(errno));
-        return RGKV_IO;
-    }
+    if (!invited_finish(&p->invited))
+        return FAILURE(why, RGKV_IO, "%s cannot be written: %s", p->invited.path, strerror(errno));
     leave(p);
     buf_clear(why);
     return reach(p, why);

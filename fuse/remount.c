@@ -94,8 +94,7 @@ static enum rgkv_err set_flags(const struct options *o, unsigned long wanted, st
 {
     if (!mount("none", o->mountpoint, NULL, MS_REMOUNT | wanted, NULL))
         return RGKV_OK;
-    buf_printf(why, "%s cannot be remounted: %s", o->mountpoint, strerror(errno));
-    return RGKV_IO;
+    return FAILURE(why, RGKV_IO, "%s cannot be remounted: %s", o->mountpoint, strerror(errno));
 }
 
 /* A read-only mount also refuses writes to its control tree, so the options are written while it is writable. */
@@ -103,10 +102,8 @@ enum rgkv_err remount(const struct options *o, struct buf *why)
 {
     struct mounted there;
     struct statvfs now;
-    if (!mountpoint_probe(o->mountpoint, &there) || !there.rgkvfs || statvfs(o->mountpoint, &now)) {
-        buf_printf(why, "%s is not an rgkvfs mount, so it cannot be remounted", o->mountpoint);
-        return RGKV_NOT_FOUND;
-    }
+    if (!mountpoint_probe(o->mountpoint, &there) || !there.rgkvfs || statvfs(o->mountpoint, &now))
+        return FAILURE(why, RGKV_NOT_FOUND, "%s is not an rgkvfs mount, so it cannot be remounted", o->mountpoint);
     struct buf changes = {0};
     unsigned long wanted = flags_wanted(o, &now);
     bool read_only = wanted & MS_RDONLY;

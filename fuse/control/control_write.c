@@ -166,10 +166,8 @@ static enum rgkv_err obey_abort(struct mount *m, struct bytes text, struct buf *
     char *end;
     uint64_t id = strtoull(word, &end, 10);
     struct call *c = word[0] >= '0' && word[0] <= '9' && !*end ? call_find(m, id) : NULL;
-    if (!c) {
-        buf_printf(why, "no call %s is waiting: write a number from mount/inflight, or all", word);
-        return RGKV_NOT_FOUND;
-    }
+    if (!c)
+        return FAILURE(why, RGKV_NOT_FOUND, "no call %s is waiting: write a number from mount/inflight, or all", word);
     call_abort(c);
     return RGKV_OK;
 }

@@ -78,10 +78,8 @@ static bool starts(const char *text, const char *prefix)
 
 MUST_USE static enum rgkv_err copy_text(char out[OPTION_BYTES_MAX], const char *text, const char *what, struct buf *why)
 {
-    if (!*text || strlen(text) >= OPTION_BYTES_MAX) {
-        buf_printf(why, "%s is empty or too long", what);
-        return RGKV_INVALID;
-    }
+    if (!*text || strlen(text) >= OPTION_BYTES_MAX)
+        return FAILURE(why, RGKV_INVALID, "%s is empty or too long", what);
     memcpy(out, text, strlen(text) + 1);
     return RGKV_OK;
 }
@@ -130,10 +128,8 @@ MUST_USE static enum rgkv_err parse_timeout(struct options *o, const char *text,
 {
     char *end;
     unsigned long seconds = strtoul(text, &end, 10);
-    if (*text < '0' || *text > '9' || *end || seconds < 1 || seconds > TIMEOUT_S_MAX) {
-        buf_printf(why, "timeout=%s: write a number of seconds from 1 to %u", text, TIMEOUT_S_MAX);
-        return RGKV_INVALID;
-    }
+    if (*text < '0' || *text > '9' || *end || seconds < 1 || seconds > TIMEOUT_S_MAX)
+        return FAILURE(why, RGKV_INVALID, "timeout=%s: write a number of seconds from 1 to %u", text, TIMEOUT_S_MAX);
     o->timeout_us = seconds * 1000000u;
     return RGKV_OK;
 }
@@ -143,10 +139,9 @@ MUST_USE static enum rgkv_err parse_cache(struct options *o, const char *text, s
     char *end;
     bool none = !strcmp(text, "none"), kernel = !strcmp(text, "kernel");
     double seconds = strtod(text, &end);
-    if (!none && !kernel && (*text < '0' || *text > '9' || *end || !(seconds <= TIMEOUT_S_MAX))) {
-        buf_printf(why, "cache=%s: write a number of seconds from 0 to %u, none or kernel", text, TIMEOUT_S_MAX);
-        return RGKV_INVALID;
-    }
+    if (!none && !kernel && (*text < '0' || *text > '9' || *end || !(seconds <= TIMEOUT_S_MAX)))
+        return FAILURE(why, RGKV_INVALID,
+                       "cache=%s: write a number of seconds from 0 to %u, none or kernel", text, TIMEOUT_S_MAX);
     o->cache_s = seconds;
     o->cache_none = none;
     o->cache_kernel = kernel;
@@ -167,8 +162,7 @@ MUST_USE static enum rgkv_err parse_commit(struct options *o, const char *text, 
             o->commit = (enum commit_mode)i;
             return RGKV_OK;
         }
-    buf_printf(why, "commit=%s: it can be write, auto or close", text);
-    return RGKV_INVALID;
+    return FAILURE(why, RGKV_INVALID, "commit=%s: it can be write, auto or close", text);
 }
 
 MUST_USE static enum rgkv_err parse_locks(struct options *o, const char *text, struct buf *why)
@@ -176,8 +170,7 @@ MUST_USE static enum rgkv_err parse_locks(struct options *o, const char *text, s
     o->locks_local = !strcmp(text, "local");
     if (o->locks_local || !strcmp(text, "cluster"))
         return RGKV_OK;
-    buf_printf(why, "locks=%s: it can be cluster or local", text);
-    return RGKV_INVALID;
+    return FAILURE(why, RGKV_INVALID, "locks=%s: it can be cluster or local", text);
 }
 
 MUST_USE static enum rgkv_err parse_poll(struct options *o, const char *text, struct buf *why)
@@ -185,8 +178,7 @@ MUST_USE static enum rgkv_err parse_poll(struct options *o, const char *text, st
     o->poll_off = !strcmp(text, "off");
     if (o->poll_off || !strcmp(text, "auto"))
         return RGKV_OK;
-    buf_printf(why, "poll=%s: it can be auto or off", text);
-    return RGKV_INVALID;
+    return FAILURE(why, RGKV_INVALID, "poll=%s: it can be auto or off", text);
 }
 
 MUST_USE static enum rgkv_err parse_inotify(struct options *o, const char *text, struct buf *why)
@@ -206,16 +198,13 @@ MUST_USE static enum rgkv_err parse_control(struct options *o, const char *text,
             o->control = (enum control_access)i;
             return RGKV_OK;
         }
-    buf_printf(why, "ctrl=%s: it can be rw, ro or none", text);
-    return RGKV_INVALID;
+    return FAILURE(why, RGKV_INVALID, "ctrl=%s: it can be rw, ro or none", text);
 }
 
 MUST_USE static enum rgkv_err parse_snapdir(struct options *o, const char *text, struct buf *why)
 {
-    if (kv_key_check(bytes_str(text)) || strchr(text, '/') || !strcmp(text, ".ctrl")) {
-        buf_printf(why, "snapdir=%s: it can be none, or one name other than .ctrl", text);
-        return RGKV_INVALID;
-    }
+    if (kv_key_check(bytes_str(text)) || strchr(text, '/') || !strcmp(text, ".ctrl"))
+        return FAILURE(why, RGKV_INVALID, "snapdir=%s: it can be none, or one name other than .ctrl", text);
     snprintf(o->snapdir, sizeof o->snapdir, "%.*s", (int)sizeof o->snapdir - 1, strcmp(text, "none") ? text : "");
     return RGKV_OK;
 }
@@ -227,10 +216,8 @@ MUST_USE static enum rgkv_err parse_prefix(struct options *o, const char *text, 
     size_t len = strlen(text);
     while (len && text[len - 1] == '/')
         len--;
-    if (len && kv_key_check(bytes_of(text, len))) {
-        buf_printf(why, "prefix=%s: that cannot be a directory of the cluster", text);
-        return RGKV_INVALID;
-    }
+    if (len && kv_key_check(bytes_of(text, len)))
+        return FAILURE(why, RGKV_INVALID, "prefix=%s: that cannot be a directory of the cluster", text);
     memcpy(o->prefix, text, len);
     o->prefix[len] = 0;
     return RGKV_OK;
@@ -293,10 +280,8 @@ static void suggest_option(const char *word, struct buf *why)
 MUST_USE static enum rgkv_err refuse_option(const char *word, struct buf *why)
 {
     for (size_t i = 0; i < ARRAY_LEN(explained); i++)
-        if (starts(word, explained[i].begins)) {
-            buf_printf(why, "%s is not an option of rgkvfs: %s", word, explained[i].why);
-            return RGKV_INVALID;
-        }
+        if (starts(word, explained[i].begins))
+            return FAILURE(why, RGKV_INVALID, "%s is not an option of rgkvfs: %s", word, explained[i].why);
     buf_printf(why, "unknown option: %s", word);
     suggest_option(word, why);
     return RGKV_INVALID;
@@ -328,10 +313,8 @@ MUST_USE static enum rgkv_err parse_option(struct options *o, const char *word, 
 MUST_USE static enum rgkv_err parse_options(struct options *o, const char *list, struct buf *why)
 {
     size_t before = strlen(o->given);
-    if (before + strlen(list) + 1 >= OPTION_BYTES_MAX) {
-        buf_printf(why, "the options are too long");
-        return RGKV_INVALID;
-    }
+    if (before + strlen(list) + 1 >= OPTION_BYTES_MAX)
+        return FAILURE(why, RGKV_INVALID, "the options are too long");
     char words[OPTION_BYTES_MAX];
     size_t len = 0;
     for (; *list; list++)
@@ -440,10 +423,8 @@ MUST_USE static enum rgkv_err parse_flag(struct options *o, const char *word, st
 
 MUST_USE static enum rgkv_err parse_position(struct words *w, const char *word, struct buf *why)
 {
-    if (w->n == ARRAY_LEN(w->position)) {
-        buf_printf(why, "one word too many: %s", word);
-        return RGKV_INVALID;
-    }
+    if (w->n == ARRAY_LEN(w->position))
+        return FAILURE(why, RGKV_INVALID, "one word too many: %s", word);
     w->position[w->n++] = word;
     return RGKV_OK;
 }
@@ -463,8 +444,7 @@ MUST_USE static enum rgkv_err parse_word(int argc, char *const *argv, int *i, st
         const char *list = option_list(argc, argv, i);
         if (list)
             return parse_options(o, list, why);
-        buf_printf(why, "-o needs a list of options");
-        return RGKV_INVALID;
+        return FAILURE(why, RGKV_INVALID, "-o needs a list of options");
     }
     if (is_helper(argv[0]) && !strcmp(word, "-f")) {
         o->fake = true;
@@ -502,10 +482,8 @@ MUST_USE static enum rgkv_err use_source(struct options *o, const char *source, 
 
 MUST_USE static enum rgkv_err use_positions(struct options *o, const struct words *w, struct buf *why)
 {
-    if (!w->n) {
-        buf_printf(why, "no mount point is given");
-        return RGKV_INVALID;
-    }
+    if (!w->n)
+        return FAILURE(why, RGKV_INVALID, "no mount point is given");
     const char *source = w->n == 2 ? w->position[0] : embedded[1];
     enum rgkv_err err = use_source(o, source, why);
     return err ? err : copy_text(o->mountpoint, w->position[w->n - 1], "the mount point", why);

@@ -102,8 +102,7 @@ static bool read_addrs(struct bytes list, struct key_text *t)
 
 static enum rgkv_err refuse(struct buf *why, const char *sentence)
 {
-    buf_printf(why, "%s", sentence);
-    return RGKV_INVALID;
+    return FAILURE(why, RGKV_INVALID, "%s", sentence);
 }
 
 static bool read_path(struct bytes path, struct key_text *t)
