@@ -196,7 +196,7 @@ static uint64_t asked_group(const struct call *c)
     const struct client *client = net_client_engine(c->m->client);
     const struct ctrl_view *v = client_view(client);
     const char *key = c->path ? c->path + 1 : "";
-    if (!v || !*key || !strncmp(key, CONTROL_DIR "/", strlen(CONTROL_DIR "/")))
+    if (!v || !*key || text_starts(key, CONTROL_DIR "/"))
         return 0;
     const struct ctrl_shard *s = &v->shards[client_key_shard(client, bytes_str(key))];
     return s->target ? 0 : s->holder;

@@ -71,11 +71,6 @@ static bool is_one_of(const char *word, const char *const *list, size_t n)
     return false;
 }
 
-static bool starts(const char *text, const char *prefix)
-{
-    return !strncmp(text, prefix, strlen(prefix));
-}
-
 MUST_USE static enum rgkv_err copy_text(char out[OPTION_BYTES_MAX], const char *text, const char *what, struct buf *why)
 {
     if (!*text || strlen(text) >= OPTION_BYTES_MAX)
@@ -92,7 +87,7 @@ static void add_kernel(struct options *o, const char *word)
 
 static bool is_selinux_label(const char *word)
 {
-    return starts(word, "context=") || starts(word, "fscontext=") || starts(word, "defcontext=") || starts(word, "rootcontext=");
+    return text_starts(word, "context=") || text_starts(word, "fscontext=") || text_starts(word, "defcontext=") || text_starts(word, "rootcontext=");
 }
 
 /* Finds the next word of a list of options. It ends at a comma, unless that is between the quotes of an SELinux label. */
@@ -229,34 +224,34 @@ MUST_USE static enum rgkv_err parse_valued(struct options *o, const char *word, 
     *ret_known = true;
     if (is_selinux_label(word))
         return parse_selinux_label(o, word, why);
-    if (starts(word, "timeout="))
+    if (text_starts(word, "timeout="))
         return parse_timeout(o, word + 8, why);
-    if (starts(word, "cache="))
+    if (text_starts(word, "cache="))
         return parse_cache(o, word + 6, why);
-    if (starts(word, "cache_size="))
+    if (text_starts(word, "cache_size="))
         return parse_cache_size(o, word + 11, why);
-    if (starts(word, "commit="))
+    if (text_starts(word, "commit="))
         return parse_commit(o, word + 7, why);
-    if (starts(word, "locks="))
+    if (text_starts(word, "locks="))
         return parse_locks(o, word + 6, why);
-    if (starts(word, "poll="))
+    if (text_starts(word, "poll="))
         return parse_poll(o, word + 5, why);
-    if (starts(word, "inotify="))
+    if (text_starts(word, "inotify="))
         return parse_inotify(o, word + 8, why);
-    if (starts(word, "ctrl="))
+    if (text_starts(word, "ctrl="))
         return parse_control(o, word + 5, why);
-    if (starts(word, "snapdir="))
+    if (text_starts(word, "snapdir="))
         return parse_snapdir(o, word + 8, why);
-    if (starts(word, "prefix="))
+    if (text_starts(word, "prefix="))
         return parse_prefix(o, word + 7, why);
-    if (starts(word, "fsname="))
+    if (text_starts(word, "fsname="))
         return copy_text(o->fsname, word + 7, "fsname", why);
-    if (starts(word, "data="))
+    if (text_starts(word, "data="))
         return copy_text(o->data_dir, word + 5, "data", why);
-    if (starts(word, "key="))
+    if (text_starts(word, "key="))
         return copy_text(o->key, word + 4, "key", why);
-    *ret_known = starts(word, "x-") || starts(word, "comment=") || starts(word, "subtype=") ||
-                 starts(word, "user_id=") || starts(word, "group_id="); /* mount -o remount repeats what the kernel says of the mount */
+    *ret_known = text_starts(word, "x-") || text_starts(word, "comment=") || text_starts(word, "subtype=") ||
+                 text_starts(word, "user_id=") || text_starts(word, "group_id="); /* mount -o remount repeats what the kernel says of the mount */
     return RGKV_OK;
 }
 
@@ -280,7 +275,7 @@ static void suggest_option(const char *word, struct buf *why)
 MUST_USE static enum rgkv_err refuse_option(const char *word, struct buf *why)
 {
     for (size_t i = 0; i < ARRAY_LEN(explained); i++)
-        if (starts(word, explained[i].begins))
+        if (text_starts(word, explained[i].begins))
             return FAILURE(why, RGKV_INVALID, "%s is not an option of rgkvfs: %s", word, explained[i].why);
     buf_printf(why, "unknown option: %s", word);
     suggest_option(word, why);
@@ -350,7 +345,7 @@ int options_choice(const struct options *o, const char *yes, const char *no)
 
 static bool changeable(const char *at, size_t len)
 {
-    return is_word(at, len, "hard") || starts(at, "timeout=") || starts(at, "cache=") || starts(at, "cache_size=") || starts(at, "commit=");
+    return is_word(at, len, "hard") || text_starts(at, "timeout=") || text_starts(at, "cache=") || text_starts(at, "cache_size=") || text_starts(at, "commit=");
 }
 
 void options_print_changes(const struct options *o, struct buf *out)
@@ -400,7 +395,7 @@ struct words {
 static bool is_helper(const char *program)
 {
     const char *slash = strrchr(program, '/');
-    return starts(slash ? slash + 1 : program, "mount.");
+    return text_starts(slash ? slash + 1 : program, "mount.");
 }
 
 MUST_USE static enum rgkv_err parse_flag(struct options *o, const char *word, struct buf *why)
@@ -440,7 +435,7 @@ static const char *option_list(int argc, char *const *argv, int *i)
 MUST_USE static enum rgkv_err parse_word(int argc, char *const *argv, int *i, struct options *o, struct words *w, struct buf *why)
 {
     const char *word = argv[*i];
-    if (starts(word, "-o")) {
+    if (text_starts(word, "-o")) {
         const char *list = option_list(argc, argv, i);
         if (list)
             return parse_options(o, list, why);

@@ -25,9 +25,7 @@ struct xattr_call {
     uint32_t flags;
 };
 
-static bool starts(const char *name, const char *with) { return !strncmp(name, with, strlen(with)); }
-
-static bool is_read_only(const char *name) { return starts(name, OWN) && !lifetime_is_xattr(bytes_str(name)); }
+static bool is_read_only(const char *name) { return text_starts(name, OWN) && !lifetime_is_xattr(bytes_str(name)); }
 
 static void xattr_release(struct call *c) { buf_release(&((struct xattr_call *)c)->value); }
 
@@ -118,7 +116,7 @@ static void settled(struct call *call, enum rgkv_err err, const char *why)
         call_reply_err(call, err, why);
     else if (is_read_only(c->name))
         get_own(c);
-    else if (starts(c->name, OWN) && call_format(call) < FORMAT_WATCHES)
+    else if (text_starts(c->name, OWN) && call_format(call) < FORMAT_WATCHES)
         call_reply_errno(call, ENODATA);
     else
         ask(c);
@@ -163,7 +161,7 @@ void fs_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name, size_t size)
         fuse_reply_err(req, EOPNOTSUPP);
         return;
     }
-    if (no_store(req, ino) || !starts(name, "user.")) {
+    if (no_store(req, ino) || !text_starts(name, "user.")) {
         fuse_reply_err(req, ENODATA);
         return;
     }
@@ -193,7 +191,7 @@ void fs_listxattr(fuse_req_t req, fuse_ino_t ino, size_t size)
 /* 0: a user may change it. */
 static int may_change(fuse_req_t req, fuse_ino_t ino, const char *name)
 {
-    if (no_store(req, ino) || !starts(name, "user."))
+    if (no_store(req, ino) || !text_starts(name, "user."))
         return EOPNOTSUPP;
     return is_read_only(name) ? EPERM : 0;
 }

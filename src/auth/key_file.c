@@ -49,7 +49,7 @@ void key_file_default(char ret_path[static KEY_PATH_BYTES])
 static mode_t forbidden_mode(const char *path)
 {
     const char *credentials = environment("CREDENTIALS_DIRECTORY");
-    return credentials && strncmp(path, credentials, strlen(credentials)) == 0 ? 0007 : 0077;
+    return credentials && text_starts(path, credentials) ? 0007 : 0077;
 }
 
 static enum rgkv_err check_access(const char *path, int fd, struct buf *why)

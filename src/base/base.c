@@ -65,10 +65,15 @@ char *mem_strdup(const char *text)
     return memcpy(mem_alloc(bytes), text, bytes);
 }
 
+unsigned addr_index(const char addrs[][ADDR_BYTES_MAX], unsigned n, const char *addr)
+{
+    unsigned i = 0;
+    while (i < n && strcmp(addrs[i], addr) != 0)
+        i++;
+    return i;
+}
+
 bool addr_listed(const char addrs[][ADDR_BYTES_MAX], unsigned n, const char *addr)
 {
-    for (unsigned i = 0; i < n; i++)
-        if (strcmp(addrs[i], addr) == 0)
-            return true;
-    return false;
+    return addr_index(addrs, n, addr) < n;
 }

@@ -94,6 +94,7 @@ char *mem_strdup(const char *text) __attribute__((malloc, returns_nonnull));
 void mem_free(void *p);
 void mem_give_back(void); /* what was freed, to the system: after much of it. Takes milliseconds */
 
+unsigned addr_index(const char addrs[][ADDR_BYTES_MAX], unsigned n, const char *addr); /* `n` if it is not listed. */
 bool addr_listed(const char addrs[][ADDR_BYTES_MAX], unsigned n, const char *addr);
 
 /* Grows a heap array of `n` elements so that one more fits. */

@@ -46,6 +46,7 @@ static inline struct bytes bytes_first(struct bytes b, size_t len)
 int bytes_cmp(struct bytes a, struct bytes b); /* memcmp order, a prefix sorts first */
 static inline bool bytes_eq(struct bytes a, struct bytes b) { return a.len == b.len && (a.len == 0 || memcmp(a.data, b.data, a.len) == 0); }
 bool bytes_starts(struct bytes b, struct bytes prefix);
+static inline bool text_starts(const char *text, const char *prefix) { return !strncmp(text, prefix, strlen(prefix)); }
 /* Takes the next word from the front of `rest`. The word is empty at the end of the text. */
 struct bytes bytes_take_word(struct bytes *rest, const char *separators);
 
@@ -127,6 +128,7 @@ struct reader {
 };
 
 static inline struct reader reader_of(struct bytes b) { return (struct reader){b, true}; }
+static inline bool reader_done(const struct reader *r) { return r->ok && r->rest.len == 0; }
 
 static inline struct bytes read_bytes(struct reader *r, size_t len)
 {
@@ -144,6 +146,14 @@ static inline uint64_t read_le(struct reader *r, size_t len)
 {
     struct bytes b = read_bytes(r, len);
     return b.len ? le_read(b.data, (unsigned)len) : 0;
+}
+
+/* The same, but a number above `max` fails the reader. */
+static inline unsigned read_at_most(struct reader *r, size_t len, unsigned max)
+{
+    uint64_t n = read_le(r, len);
+    r->ok &= n <= max;
+    return r->ok ? (unsigned)n : 0;
 }
 
 static inline uint8_t read_u8(struct reader *r) { return (uint8_t)read_le(r, 1); }

@@ -96,8 +96,6 @@ static void read_text(struct reader *r, char *to, size_t size)
         memcpy(to, text.data, text.len);
 }
 
-static bool reader_done(const struct reader *r) { return r->ok && r->rest.len == 0; }
-
 /* ---- configs ---- */
 
 static void encode_config_group(struct buf *b, const struct ctrl_config_group *g)

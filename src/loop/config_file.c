@@ -219,7 +219,7 @@ static enum rgkv_err read_file(struct config *c, const char *path, enum config_v
 static const char *take_path(int argc, char **argv, int *at)
 {
     static const char joined[] = "--config=";
-    if (!strncmp(argv[*at], joined, strlen(joined)))
+    if (text_starts(argv[*at], joined))
         return argv[*at] + strlen(joined);
     if (strcmp(argv[*at], "--config") != 0)
         return NULL;

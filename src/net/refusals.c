@@ -6,18 +6,9 @@ void refusals_release(struct refusals *r)
     *r = (struct refusals){0};
 }
 
-/* Returns r->n if the address is not listed. */
-static unsigned index_of(const struct refusals *r, const char *addr)
-{
-    unsigned i = 0;
-    while (i < r->n && strcmp(r->addrs[i], addr) != 0)
-        i++;
-    return i;
-}
-
 void refusals_add(struct refusals *r, const char *addr)
 {
-    if (index_of(r, addr) < r->n)
+    if (addr_listed(r->addrs, r->n, addr))
         return;
     ASSERT(strlen(addr) < ADDR_BYTES_MAX);
     ARRAY_RESERVE_ONE(r->addrs, r->n, r->cap);
@@ -26,7 +17,7 @@ void refusals_add(struct refusals *r, const char *addr)
 
 void refusals_accepted(struct refusals *r, const char *addr)
 {
-    unsigned i = index_of(r, addr);
+    unsigned i = addr_index(r->addrs, r->n, addr);
     if (i < r->n)
         memmove(r->addrs[i], r->addrs[--r->n], ADDR_BYTES_MAX);
     r->revoked = false;
@@ -36,6 +27,6 @@ bool refusals_lock_out(const struct refusals *r, const struct ctrl_view *v, bool
 {
     unsigned refusing = 0;
     for (unsigned i = 0; i < v->n_controllers; i++)
-        refusing += index_of(r, v->controllers[i].addr) < r->n;
+        refusing += addr_listed(r->addrs, r->n, v->controllers[i].addr);
     return r->revoked || (!controller_reached && (r->unreadable || refusing > v->n_controllers / 2));
 }

@@ -10,20 +10,12 @@
 
 #define TABLE_MEMORY_BYTES (64u << 20)
 
-static unsigned index_of(const struct machines *found, const char *addr)
-{
-    unsigned i = 0;
-    while (i < found->n && strcmp(found->addrs[i], addr) != 0)
-        i++;
-    return i;
-}
-
 static void add(struct machines *found, const struct manifest *m, uint64_t node, const char *addr)
 {
     for (const struct boot_epoch *e = m->epochs; e < m->epochs + m->n_epochs; e++)
         if (e->node == node || strcmp(e->addr, addr) == 0)
             return;
-    if (index_of(found, addr) < found->n)
+    if (addr_listed(found->addrs, found->n, addr))
         return;
     found->addrs = mem_realloc(found->addrs, (found->n + 1) * sizeof(*found->addrs));
     snprintf(found->addrs[found->n++], ADDR_BYTES_MAX, "%s", addr);
@@ -31,7 +23,7 @@ static void add(struct machines *found, const struct manifest *m, uint64_t node,
 
 bool machines_remove(struct machines *found, const char *addr)
 {
-    unsigned at = index_of(found, addr);
+    unsigned at = addr_index(found->addrs, found->n, addr);
     if (at == found->n)
         return false;
     array_remove(found->addrs, &found->n, sizeof(*found->addrs), at);

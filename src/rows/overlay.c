@@ -25,13 +25,7 @@
 #define SWEPT_AT_ONCE 128u         /* buckets */
 #define SORTED_AT_ONCE 2048u       /* rows: a third of a millisecond */
 
-#define PUSH(list, n, room, item) do { \
-    if ((n) == (room)) { \
-        (room) = MAX((room) * 2, 16); \
-        (list) = mem_realloc((list), (room) * sizeof(*(list))); \
-    } \
-    (list)[(n)++] = (item); \
-} while (0)
+#define PUSH(list, n, room, item) (ARRAY_RESERVE_ONE(list, n, room), (list)[(n)++] = (item))
 
 /* ---- ranges that were deleted ---- */
 

@@ -42,17 +42,15 @@
 
 /* ---- errors ---- */
 
-static bool starts(const char *text, const char *words) { return strncmp(text, words, strlen(words)) == 0; }
-
 static enum rgkv_err error_of(const char *text)
 {
     if (strstr(text, "No space left") || strstr(text, "NoSpace") || strstr(text, "Disk quota"))
         return RGKV_NO_SPACE;
-    if (starts(text, "Result incomplete"))
+    if (text_starts(text, "Result incomplete"))
         return RGKV_PENDING;
-    if (starts(text, "Corruption"))
+    if (text_starts(text, "Corruption"))
         return RGKV_DAMAGED;
-    if (starts(text, "IO error: While lock file") || starts(text, "IO error: lock "))
+    if (text_starts(text, "IO error: While lock file") || text_starts(text, "IO error: lock "))
         return RGKV_CONFLICT;
     return RGKV_IO;
 }

@@ -128,5 +128,5 @@ bool guard_image(struct bytes image, const struct shape *s, unsigned ret_rows[SH
     for (unsigned t = 0; t < s->n_tables; t++)
         if (!table_ok(&r, &s->tables[t], &ret_rows[t]))
             return false;
-    return r.ok && r.rest.len == 0;
+    return reader_done(&r);
 }

@@ -138,7 +138,7 @@ static bool manifest_open(struct bytes file, uint32_t *ret_format, struct bytes 
     uint64_t checksum = read_le64(&r);
     *ret_image = read_bytes(&r, image_bytes);
     *ret_bulk = read_bytes(&r, bulk_bytes);
-    return ours && r.ok && r.rest.len == 0 && checksum == manifest_checksum(file);
+    return ours && reader_done(&r) && checksum == manifest_checksum(file);
 }
 
 enum rgkv_err manifest_decode(struct bytes file, struct manifest *ret_m)

@@ -51,7 +51,7 @@ void lease_holders_load(struct kv *k)
     while (!k->rows.err && scan_next(&s)) {
         struct reader key = reader_of(bytes_from(s.key, from.len));
         uint64_t client = read_be64(&key);
-        if (key.ok && !key.rest.len && s.value.len == 1 && s.value.data[0] <= 1)
+        if (reader_done(&key) && s.value.len == 1 && s.value.data[0] <= 1)
             insert(k->lease_holders, (struct lease_holder){client, s.value.data[0]});
         else
             k->rows.err = RGKV_DAMAGED;

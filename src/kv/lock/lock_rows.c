@@ -12,15 +12,6 @@ static_assert(CLAIM_HEAD_BYTES + LOCK_HOLDINGS_MAX * LOCK_RANGE_BYTES + LOCK_WAN
                   2 * VALUE_CHUNK_BYTES,
               "the largest claim fits into a piece of a moving shard");
 
-static bool at_end(const struct reader *r) { return r->ok && r->rest.len == 0; }
-
-static unsigned read_at_most(struct reader *r, size_t bytes, unsigned max)
-{
-    uint64_t n = read_le(r, bytes);
-    r->ok &= n <= max;
-    return r->ok ? (unsigned)n : 0;
-}
-
 static struct buf *value_begin(struct kv *k)
 {
     buf_clear(&k->locks->scratch);
@@ -68,7 +59,7 @@ static bool session_decode(struct bytes key, struct bytes value, struct lock_ses
         r.ok &= ret_s->silence_us > 0;
     }
     ret_s->host = r.rest;
-    return at_end(&name) && ret_s->token && r.ok && r.rest.len <= LOCK_HOST_BYTES_MAX;
+    return reader_done(&name) && ret_s->token && r.ok && r.rest.len <= LOCK_HOST_BYTES_MAX;
 }
 
 /* ---- claims ---- */
@@ -145,7 +136,7 @@ static bool claim_decode(struct bytes value, struct claim *c)
         c->parent = read_le64(&r);
         r.ok &= c->parent != 0;
     }
-    return at_end(&r) && (c->head.holdings.n || c->n_wants);
+    return reader_done(&r) && (c->head.holdings.n || c->n_wants);
 }
 
 static bool claim_key_decode(struct bytes key, uint64_t *ret_token, uint64_t *ret_ino)
@@ -153,7 +144,7 @@ static bool claim_key_decode(struct bytes key, uint64_t *ret_token, uint64_t *re
     struct reader r = reader_of(bytes_from(key, ROW_KIND_BYTES));
     *ret_token = read_be64(&r);
     *ret_ino = read_be64(&r);
-    return at_end(&r) && *ret_token && *ret_ino;
+    return reader_done(&r) && *ret_token && *ret_ino;
 }
 
 /* ---- bars ---- */
@@ -164,7 +155,7 @@ uint64_t bar_read(struct kv *k, uint32_t shard, uint64_t client)
         return 0;
     struct reader r = reader_of(buf_bytes(&k->row));
     uint64_t root_epoch = read_le64(&r);
-    if (!at_end(&r))
+    if (!reader_done(&r))
         k->rows.err = RGKV_DAMAGED;
     return root_epoch;
 }

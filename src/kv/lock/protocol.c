@@ -1,14 +1,5 @@
 #include "kv/lock/protocol.h"
 
-static bool at_end(const struct reader *r) { return r->ok && r->rest.len == 0; }
-
-static unsigned read_at_most(struct reader *r, size_t bytes, unsigned max)
-{
-    uint64_t n = read_le(r, bytes);
-    r->ok &= n <= max;
-    return r->ok ? (unsigned)n : 0;
-}
-
 static bool read_bool(struct reader *r) { return read_at_most(r, 1, 1); }
 
 void lock_update_put(struct buf *out, const struct lock_update *u)
@@ -54,7 +45,7 @@ bool lock_update_parse(struct bytes in, struct lock_update *ret_u)
     ret_u->holdings = (struct range_set){0};
     range_set_read(&r, LOCK_HOLDINGS_MAX, &ret_u->holdings);
     wants_read(&r, ret_u);
-    return at_end(&r);
+    return reader_done(&r);
 }
 
 bool lock_update_has_mapping(struct bytes in)
@@ -161,5 +152,5 @@ bool lock_target_parse(struct bytes in, struct lock_target *ret_t)
     struct reader r = reader_of(in);
     ret_t->client = read_le64(&r);
     ret_t->token = read_le64(&r);
-    return at_end(&r);
+    return reader_done(&r);
 }

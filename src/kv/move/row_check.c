@@ -72,7 +72,7 @@ static bool totals_row_valid(struct bytes value)
     struct reader r = reader_of(value);
     struct shard_totals totals;
     totals_decode(&r, &totals);
-    return r.ok && !r.rest.len;
+    return reader_done(&r);
 }
 
 static bool old_row_valid(uint32_t shard, uint32_t nshards, struct bytes key, struct bytes value, struct meta *scratch)
@@ -92,7 +92,7 @@ static bool old_root_valid(struct bytes value)
     struct reader r = reader_of(value);
     struct kv_root_attrs attrs;
     kv_root_attrs_decode(&r, &attrs);
-    return r.ok && !r.rest.len;
+    return reader_done(&r);
 }
 
 static bool queue_value_valid(uint32_t format, uint8_t kind, struct bytes value)

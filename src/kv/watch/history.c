@@ -44,7 +44,7 @@ static bool head_decode(struct bytes in, struct watch_history *ret_h)
     ret_h->since = read_le64(&r);
     ret_h->newest = read_le64(&r);
     ret_h->count = read_le64(&r);
-    return r.ok && !r.rest.len && ret_h->until_us && ret_h->since <= ret_h->newest;
+    return reader_done(&r) && ret_h->until_us && ret_h->since <= ret_h->newest;
 }
 
 static bool record_decode(struct bytes in, struct watch_record *ret_e)
@@ -59,7 +59,7 @@ bool watch_row_valid(uint32_t format, struct bytes key, struct bytes value)
     struct watch_record e;
     if (!slot.rest.len)
         return head_decode(value, &(struct watch_history){0});
-    return read_be32(&slot) < WATCH_HISTORY_EVENTS && slot.ok && !slot.rest.len && record_decode(value, &e) &&
+    return read_be32(&slot) < WATCH_HISTORY_EVENTS && reader_done(&slot) && record_decode(value, &e) &&
            (format >= FORMAT_RECOVERY || (e.op != WATCH_CLOSE && !e.unclosed));
 }
 
