@@ -7,6 +7,13 @@
 
 static_assert(NSHARDS_MAX < ROWS_OF_GROUP, "no shard's rows mix with the group's");
 
+static void key_append(struct rowkey *k, struct bytes b)
+{
+    if (b.len)
+        memcpy(k->data + k->len, b.data, b.len);
+    k->len += b.len;
+}
+
 static void key8(struct rowkey *k, uint8_t v) { k->data[k->len++] = v; }
 
 static void key16(struct rowkey *k, uint32_t v)
@@ -15,26 +22,14 @@ static void key16(struct rowkey *k, uint32_t v)
     key8(k, (uint8_t)v);
 }
 
-static void key32(struct rowkey *k, uint32_t v)
-{
-    v = htobe32(v);
-    memcpy(k->data + k->len, &v, 4);
-    k->len += 4;
-}
+static void key32(struct rowkey *k, uint32_t v) { key_append(k, bytes_of(&(uint32_t){htobe32(v)}, 4)); }
 
-static void key64(struct rowkey *k, uint64_t v)
-{
-    v = htobe64(v);
-    memcpy(k->data + k->len, &v, 8);
-    k->len += 8;
-}
+static void key64(struct rowkey *k, uint64_t v) { key_append(k, bytes_of(&(uint64_t){htobe64(v)}, 8)); }
 
 static void key_bytes(struct rowkey *k, struct bytes b)
 {
     ASSERT(b.len <= KEY_BYTES_MAX);
-    if (b.len)
-        memcpy(k->data + k->len, b.data, b.len);
-    k->len += b.len;
+    key_append(k, b);
 }
 
 /* Field by field: zeroing a kilobyte for every key would be felt. */
@@ -45,6 +40,13 @@ static void key_start(struct rowkey *k, uint32_t shard, uint8_t kind)
     key8(k, kind);
 }
 
+struct rowkey row_kind(uint32_t shard, uint8_t kind)
+{
+    struct rowkey k;
+    key_start(&k, shard, kind);
+    return k;
+}
+
 static struct rowkey row_number(uint32_t shard, uint8_t kind, uint64_t number)
 {
     struct rowkey k;
@@ -53,12 +55,7 @@ static struct rowkey row_number(uint32_t shard, uint8_t kind, uint64_t number)
     return k;
 }
 
-struct rowkey row_metas(uint32_t shard)
-{
-    struct rowkey k;
-    key_start(&k, shard, ROW_META);
-    return k;
-}
+struct rowkey row_metas(uint32_t shard) { return row_kind(shard, ROW_META); }
 
 struct rowkey row_children(uint32_t shard, struct bytes dir)
 {
@@ -138,37 +135,22 @@ struct rowkey row_grant(uint32_t shard, uint64_t dir, uint64_t last)
     return k;
 }
 
-struct rowkey row_totals(uint32_t shard)
-{
-    struct rowkey k;
-    key_start(&k, shard, ROW_TOTALS);
-    return k;
-}
+struct rowkey row_totals(uint32_t shard) { return row_kind(shard, ROW_TOTALS); }
 
-struct rowkey row_prefix(uint32_t shard, struct bytes home)
+static struct rowkey row_named(uint32_t shard, uint8_t kind, struct bytes name)
 {
     struct rowkey k;
-    key_start(&k, shard, ROW_PREFIX);
-    key_bytes(&k, home);
-    return k;
-}
-
-struct rowkey row_redirect(uint32_t shard, struct bytes name)
-{
-    struct rowkey k;
-    key_start(&k, shard, ROW_REDIRECT);
+    key_start(&k, shard, kind);
     key_bytes(&k, name);
     return k;
 }
 
+struct rowkey row_prefix(uint32_t shard, struct bytes home) { return row_named(shard, ROW_PREFIX, home); }
+struct rowkey row_redirect(uint32_t shard, struct bytes name) { return row_named(shard, ROW_REDIRECT, name); }
+
 struct rowkey row_intent(uint32_t shard, uint64_t number) { return row_number(shard, ROW_INTENT, number); }
 
-struct rowkey row_intents(uint32_t shard)
-{
-    struct rowkey k;
-    key_start(&k, shard, ROW_INTENT);
-    return k;
-}
+struct rowkey row_intents(uint32_t shard) { return row_kind(shard, ROW_INTENT); }
 
 static struct rowkey row_from(uint32_t shard, uint8_t kind, uint32_t source)
 {
@@ -236,16 +218,7 @@ struct rowkey row_hold(uint32_t shard, uint64_t id, struct bytes held)
 {
     struct rowkey k = row_number(shard, ROW_HOLD, id);
     ASSERT(k.len + held.len <= ROW_KEY_BYTES_MAX);
-    if (held.len)
-        memcpy(k.data + k.len, held.data, held.len);
-    k.len += held.len;
-    return k;
-}
-
-struct rowkey row_kind(uint32_t shard, uint8_t kind)
-{
-    struct rowkey k;
-    key_start(&k, shard, kind);
+    key_append(&k, held);
     return k;
 }
 
@@ -257,23 +230,12 @@ struct rowkey row_shard_range(uint32_t shard)
     return k;
 }
 
-struct rowkey row_machine(void)
-{
-    struct rowkey k;
-    key_start(&k, ROWS_OF_GROUP, 'k');
-    return k;
-}
+struct rowkey row_machine(void) { return row_kind(ROWS_OF_GROUP, 'k'); }
 
 struct rowkey row_lease_holder(uint64_t client) { return row_number(ROWS_OF_GROUP, 'h', client); }
 struct rowkey row_lease_holders(void) { return row_kind(ROWS_OF_GROUP, 'h'); }
 
-struct rowkey row_shard(uint32_t shard)
-{
-    struct rowkey k;
-    key_start(&k, ROWS_OF_GROUP, 's');
-    key16(&k, shard);
-    return k;
-}
+struct rowkey row_shard(uint32_t shard) { return row_from(ROWS_OF_GROUP, 's', shard); }
 
 struct rowkey row_changed(uint32_t shard, uint64_t round, struct bytes rowkey)
 {
@@ -284,9 +246,7 @@ struct rowkey row_changed(uint32_t shard, uint64_t round, struct bytes rowkey)
     if (round == 0)
         return k;
     key64(&k, round);
-    if (rowkey.len)
-        memcpy(k.data + k.len, rowkey.data, rowkey.len);
-    k.len += rowkey.len;
+    key_append(&k, rowkey);
     return k;
 }
 
@@ -315,13 +275,7 @@ bool row_meta_key(struct bytes rowkey, struct buf *out)
     return true;
 }
 
-struct rowkey row_queue_at(uint32_t shard, uint64_t due_us)
-{
-    struct rowkey k;
-    key_start(&k, shard, ROW_QUEUE);
-    key64(&k, due_us);
-    return k;
-}
+struct rowkey row_queue_at(uint32_t shard, uint64_t due_us) { return row_number(shard, ROW_QUEUE, due_us); }
 
 #define PUT_CHUNKS_MAX (DATA_BYTES_MAX / VALUE_CHUNK_BYTES)
 static_assert(DATA_BYTES_MAX % VALUE_CHUNK_BYTES == 0, "a Put has whole chunks at most");
