@@ -332,6 +332,17 @@ static void note_timeout(const struct call *c, enum rgkv_err err)
         fail_fast_timed_out(&c->m->fail_fast, c->node->id, mount_now_us(c->m));
 }
 
+void call_refuse_errno(struct call *c, int number, const char *sentence)
+{
+    call_record(c, number, sentence);
+    call_reply_errno(c, number);
+}
+
+void call_refuse(struct call *c, enum rgkv_err err, const char *why)
+{
+    call_refuse_errno(c, rgkv_err_errno(err), why && *why ? why : rgkv_err_sentence(err));
+}
+
 void call_reply_err(struct call *c, enum rgkv_err err, const char *why)
 {
     if (err == RGKV_NOT_FOUND && c->about) { /* if the call came by a path, the kernel looks that up again */

@@ -94,6 +94,8 @@ void call_reply_err(struct call *c, enum rgkv_err err, const char *why); /* OK: 
 /* Returns EKEYREJECTED in place of EHOSTDOWN while the cluster refuses the mount's key, else `number`. */
 int call_errno(const struct mount *m, int number);
 void call_reply_errno(struct call *c, int number);
+void call_refuse_errno(struct call *c, int number, const char *sentence); /* Records the sentence in /.ctrl/error. */
+void call_refuse(struct call *c, enum rgkv_err err, const char *why);     /* The same. `why` may be NULL or "". */
 void call_reply_attr(struct call *c, const struct stat *st);
 void call_reply_write(struct call *c, size_t len);
 void call_reply_data(struct call *c, struct bytes data);

@@ -130,8 +130,7 @@ static bool open_refused(struct mount *m, fuse_req_t req, fuse_ino_t ino, int fl
     struct call *c = call_begin(m, req, "ctrl-open", sizeof *c);
     note_path(c, ino);
     c->path_kind = PATH_PUBLIC;
-    call_record(c, number, why);
-    call_reply_errno(c, number);
+    call_refuse_errno(c, number, why);
     return true;
 }
 
@@ -383,8 +382,7 @@ static void refuse(struct file_call *c, enum rgkv_err err, const struct buf *why
 {
     char sentence[256];
     snprintf(sentence, sizeof sentence, "%.*s", (int)why->len, why->len ? (const char *)why->data : "");
-    call_record(&c->call, rgkv_err_errno(err), sentence[0] ? sentence : rgkv_err_sentence(err));
-    call_reply_errno(&c->call, rgkv_err_errno(err));
+    call_refuse(&c->call, err, sentence);
 }
 
 static void remember_rules(struct control_file *f, const struct fs_schedule *s)
@@ -400,8 +398,7 @@ static void admin_done(struct call *call, const struct client_effect *e)
     enum rgkv_err err = e->err ? e->err : e->result ? e->result->err : RGKV_PROTOCOL;
     const char *why = e->result && e->result->why[0] ? e->result->why : e->why;
     if (err) {
-        call_record(call, rgkv_err_errno(err), why && *why ? why : rgkv_err_sentence(err));
-        call_reply_errno(call, rgkv_err_errno(err));
+        call_refuse(call, err, why);
         return;
     }
     join_warn(call, &c->command->command);

@@ -51,12 +51,6 @@ static struct keys_call *begin(struct mount *m, fuse_req_t req, const char *op, 
     return c;
 }
 
-static void refuse(struct keys_call *c, enum rgkv_err err, const char *why)
-{
-    call_record(&c->call, rgkv_err_errno(err), why && *why ? why : rgkv_err_sentence(err));
-    call_reply_errno(&c->call, rgkv_err_errno(err));
-}
-
 static const char *key_file_of(const struct keys_call *c) { return net_client_key_file(c->call.m->client); }
 
 /* ---- reading ---- */
@@ -93,7 +87,7 @@ static void list_read(struct call *call, const struct client_effect *e)
 {
     struct keys_call *c = (struct keys_call *)call;
     if (e->err && e->err != RGKV_NOT_FOUND)
-        refuse(c, e->err, e->why);
+        call_refuse(&c->call, e->err, e->why);
     else
         serve_list(c, e->err ? BYTES_EMPTY : e->reply->data);
 }
@@ -176,7 +170,7 @@ static void list_written(struct call *call, const struct client_effect *e)
     if (e->err == RGKV_VERSION && c->again++ < AGAIN_MAX)
         touch(c);
     else if (e->err)
-        refuse(c, e->err, e->why);
+        call_refuse(&c->call, e->err, e->why);
     else if (c->what == INVITE)
         invite_written(c);
     else if (c->what == REMOVE)
@@ -230,14 +224,14 @@ static void list_known(struct call *call, const struct client_effect *e)
     struct access_list l = {0};
     struct buf text = {0};
     if (e->err) {
-        refuse(c, e->err, e->why);
+        call_refuse(&c->call, e->err, e->why);
         return;
     }
     uint64_t version = e->reply->attr.version;
     const char *why =
         access_parse(e->reply->data, &l, &text) ? "the list of keys is damaged: the file keys shows it" : change(c, &l);
     if (why) {
-        refuse(c, RGKV_INVALID, why);
+        call_refuse(&c->call, RGKV_INVALID, why);
     } else {
         access_print(&l, &text);
         struct kv_request q = access_put(buf_bytes(&text), version);
@@ -252,7 +246,7 @@ static void touched(struct call *call, const struct client_effect *e)
     struct keys_call *c = (struct keys_call *)call;
     struct kv_request q = access_get();
     if (e->err) {
-        refuse(c, e->err, e->why);
+        call_refuse(&c->call, e->err, e->why);
         return;
     }
     c->now_s = e->reply->shard_time_us / 1000000;
@@ -276,7 +270,7 @@ static void refuse_for_node(struct keys_call *c, const char *addr, const char *t
 {
     char why[ADDR_BYTES_MAX + 160];
     snprintf(why, sizeof why, "%s %s", addr, trouble);
-    refuse(c, RGKV_BUSY, *addr ? why : "no node has reported its key yet: try again");
+    call_refuse(&c->call, RGKV_BUSY, *addr ? why : "no node has reported its key yet: try again");
 }
 
 static void revoked(struct keys_call *c)
@@ -291,7 +285,7 @@ static void revoked(struct keys_call *c)
 
 static void pause_cancelled(struct call *call)
 {
-    refuse((struct keys_call *)call, RGKV_UNKNOWN, "interrupted; nodes may still accept the old key");
+    call_refuse(call, RGKV_UNKNOWN, "interrupted; nodes may still accept the old key");
 }
 
 static void pause_over(uv_timer_t *timer) { await_revocation(timer->data); }
@@ -312,7 +306,7 @@ static void revocation_polled(struct call *call, const struct client_effect *e)
     struct keys_call *c = (struct keys_call *)call;
     char addr[ADDR_BYTES_MAX];
     if (e->err)
-        refuse(c, e->err, e->why);
+        call_refuse(&c->call, e->err, e->why);
     else if (renewal_slowest(e->text, c->renewed, addr) == RENEWAL_NEW_KEY)
         revoked(c);
     else if (c->polls++ < REVOKE_POLLS_MAX)
@@ -329,7 +323,7 @@ static void nodes_known(struct call *call, const struct client_effect *e)
     struct keys_call *c = (struct keys_call *)call;
     char addr[ADDR_BYTES_MAX];
     if (e->err)
-        refuse(c, e->err, e->why);
+        call_refuse(&c->call, e->err, e->why);
     else if (renewal_slowest(e->text, c->renewed, addr) == RENEWAL_OLD_KEY)
         refuse_for_node(
             c, addr,
@@ -364,10 +358,10 @@ static void write_keys(struct keys_call *c, struct bytes text)
     buf_put_u8(&why, 0);
     c->what = word == WORD_REMOVE ? REMOVE : RENEWED;
     if (word == WORD_UNKNOWN)
-        refuse(c, RGKV_INVALID,
-               "write remove NAME, renew, or renew end. To make a key for another machine, write to the file invite");
+        call_refuse(&c->call, RGKV_INVALID,
+                    "write remove NAME, renew, or renew end. To make a key for another machine, write to the file invite");
     else if (err)
-        refuse(c, err, (const char *)why.data);
+        call_refuse(&c->call, err, (const char *)why.data);
     else if (word == WORD_RENEW)
         call_reply_write(&c->call, c->written);
     else if (word == WORD_RENEW_END)
@@ -398,7 +392,7 @@ static void write_invite(struct keys_call *c, struct bytes text)
     enum rgkv_err err = parse_invite(c, text, &why);
     buf_put_u8(&why, 0);
     if (err)
-        refuse(c, err, (const char *)why.data);
+        call_refuse(&c->call, err, (const char *)why.data);
     else
         touch(c);
     buf_release(&why);

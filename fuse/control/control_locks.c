@@ -57,12 +57,6 @@ static struct locks_call *begin(struct mount *m, fuse_req_t req, const char *op)
     return c;
 }
 
-static void refuse(struct locks_call *c, enum rgkv_err err, const char *why)
-{
-    call_record(&c->call, rgkv_err_errno(err), *why ? why : rgkv_err_sentence(err));
-    call_reply_errno(&c->call, rgkv_err_errno(err));
-}
-
 /* ---- groups that do not answer ---- */
 
 static uint64_t holder_of(const struct locks_call *c, uint32_t shard)
@@ -93,7 +87,7 @@ static void refuse_for_silence(struct locks_call *c, enum rgkv_err err, const ch
 {
     struct buf why = {0};
     buf_printf(&why, "group %" PRIu64 " does not answer: %s", c->silent[0], consequence);
-    refuse(c, err, buf_string(&why));
+    call_refuse(&c->call, err, buf_string(&why));
     buf_release(&why);
 }
 
@@ -153,9 +147,9 @@ static void page_replied(struct call *call, const struct client_effect *e)
     if (e->err == RGKV_NO_GROUP)
         finish_scan(c);
     else if (e->err && !note_silent(c, c->scan.next.shard, e->err))
-        refuse(c, e->err, e->why);
+        call_refuse(&c->call, e->err, e->why);
     else if (!e->err && !lock_scan_reply(&c->scan, e->reply->data))
-        refuse(c, RGKV_PROTOCOL, "a node sent a malformed list of locks");
+        call_refuse(&c->call, RGKV_PROTOCOL, "a node sent a malformed list of locks");
     else
         request_page(c);
 }
@@ -233,7 +227,7 @@ static void list_again(struct call *call)
 
 static void give_up(struct call *call)
 {
-    refuse(locks_call_of(call), RGKV_UNKNOWN, "the mount has lost its locks, but some have not passed on yet");
+    call_refuse(call, RGKV_UNKNOWN, "the mount has lost its locks, but some have not passed on yet");
 }
 
 static void check_gone(struct locks_call *c)
@@ -272,7 +266,7 @@ static void end_replied(struct call *call, const struct client_effect *e)
 {
     struct locks_call *c = locks_call_of(call);
     if (e->err && !note_silent(c, c->end.shard, e->err)) {
-        refuse(c, e->err == RGKV_CANCELLED && c->end.shard ? RGKV_UNKNOWN : e->err, e->why);
+        call_refuse(&c->call, e->err == RGKV_CANCELLED && c->end.shard ? RGKV_UNKNOWN : e->err, e->why);
         return;
     }
     c->end.shard++;
@@ -288,7 +282,7 @@ static void find_mount(struct locks_call *c)
     if (c->n_silent && (err || !lock_text_is_id(name, c->end.client)))
         refuse_for_silence(c, RGKV_UNREACHABLE, "only the id of a listed mount is accepted; nothing was ended");
     else if (err)
-        refuse(c, err, buf_string(&why));
+        call_refuse(&c->call, err, buf_string(&why));
     else
         end_next_shard(c);
     buf_release(&why);
@@ -301,9 +295,9 @@ void control_locks_write(struct mount *m, fuse_req_t req, struct bytes text)
     c->end.written = text.len;
     enum rgkv_err err = lock_text_parse_end(text, &c->end.name, &why);
     if (err)
-        refuse(c, err, buf_string(&why));
+        call_refuse(&c->call, err, buf_string(&why));
     else if (call_format(&c->call) < FORMAT_LOCKS)
-        refuse(c, RGKV_NOT_PERMITTED, old_format);
+        call_refuse(&c->call, RGKV_NOT_PERMITTED, old_format);
     else
         start_scan(c, find_mount);
     buf_release(&why);

@@ -285,10 +285,9 @@ static void map_end(struct read_call *c, int err, bool from_cluster)
         return;
     }
     if (err) {
-        call_record(&c->call, ENOLCK,
-                    "a locked file cannot be mapped through a writable descriptor while another mount maps it, or "
-                    "under an exclusive lock while another mount has locks on it");
-        call_reply_errno(&c->call, ENOLCK);
+        call_refuse_errno(&c->call, ENOLCK,
+                          "a locked file cannot be mapped through a writable descriptor while another mount maps it, "
+                          "or under an exclusive lock while another mount has locks on it");
         return;
     }
     struct kernel_checks *checks = from_cluster ? refresh_after_lock(c->h, call_thread(&c->call), true) : NULL;

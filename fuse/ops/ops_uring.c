@@ -64,10 +64,9 @@ static void refuse(fuse_req_t req, struct handle *h, bool write)
 {
     struct call *c = call_begin(h->m, req, write ? "write" : "read", sizeof *c);
     call_node(c, h->node);
-    call_record(
+    call_refuse_errno(
         c, EOPNOTSUPP,
         "io_uring would not advance the file position on this kernel: give explicit offsets, or mount with -o cache");
-    call_reply_errno(c, EOPNOTSUPP);
 }
 
 /* The kernel names a lock owner for each call of a program, and none for a page. */

@@ -117,8 +117,7 @@ static void directory_found(struct call *call, const struct client_effect *e)
         top_request(c, TOP_BY_NUMBER);
     } else {
         /* An empty directory would pass for a complete backup. */
-        call_record(call, ENOENT, "the mount's directory cannot be found in this snapshot");
-        call_reply_errno(call, ENOENT);
+        call_refuse_errno(call, ENOENT, "the mount's directory cannot be found in this snapshot");
     }
 }
 
@@ -252,8 +251,7 @@ static void command_send(fuse_req_t req, fuse_ino_t id, const char *name, enum c
         return;
     struct call *call = &c->head.call;
     if (call->m->options->control != CONTROL_RW) {
-        call_record(call, EROFS, "this mount may not take or drop snapshots, because of its option ctrl=");
-        call_reply_errno(call, EROFS);
+        call_refuse_errno(call, EROFS, "this mount may not take or drop snapshots, because of its option ctrl=");
         return;
     }
     list_find(buf_bytes(&call->m->snapshots->list), name, &c->snapshot); /* The kernel has just looked it up. */
