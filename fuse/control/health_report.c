@@ -43,7 +43,7 @@ static void check_placement(struct report *r)
     struct problems list = {0};
     if (r->view && r->reached)
         problems_add_placement(&list, r->view);
-    for (const struct problem *p = list.all; p < list.all + list.n; p++) {
+    ARRAY_FOR_EACH(const struct problem, p, list.all, list.n) {
         r->serves = false;
         if (p->kind == PROBLEM_NO_GROUP)
             ctrl_print_lines("no group yet: ", buf_bytes(&p->commands), &r->why);

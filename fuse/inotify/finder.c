@@ -116,7 +116,7 @@ static int64_t gap_start_ns(const struct finder *f, long process)
 static void take_watches(struct finder *f, const struct mark *marks, size_t count)
 {
     int64_t from_ns = -1;
-    for (const struct mark *mark = marks; mark < marks + count; mark++) {
+    ARRAY_FOR_EACH(const struct mark, mark, marks, count) {
         const struct inode *n = mark->node_id ? inode_find(&f->m->inodes, mark->node_id) : NULL;
         if (!n)
             continue;

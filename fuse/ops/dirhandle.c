@@ -279,7 +279,7 @@ static int by_name(const void *a, const void *b, void *d)
 static const char *round_limit(const struct dirhandle *d)
 {
     const char *limit = NULL;
-    for (const struct dir_part *p = d->parts; p < d->parts + d->n_parts; p++)
+    ARRAY_FOR_EACH(const struct dir_part, p, d->parts, d->n_parts)
         if (p->more && (!limit || strcmp(name_at(d, p->last_at), limit) < 0))
             limit = name_at(d, p->last_at);
     return limit;
@@ -297,7 +297,7 @@ static void round_end(struct dirhandle *d)
         qsort_r(d->entries, d->n, sizeof *d->entries, by_name, d);
     while (limit && d->n && strcmp(dirhandle_name(d, d->n - 1), limit) > 0)
         d->n--;
-    for (struct dir_part *p = d->parts; p < d->parts + d->n_parts; p++)
+    ARRAY_FOR_EACH(struct dir_part, p, d->parts, d->n_parts)
         p->state =
             p->more || (limit && p->has_names && strcmp(name_at(d, p->last_at), limit) > 0) ? PART_MORE : PART_DONE;
     d->complete = !limit;

@@ -97,6 +97,9 @@ void mem_give_back(void); /* what was freed, to the system: after much of it. Ta
 unsigned addr_index(const char addrs[][ADDR_BYTES_MAX], unsigned n, const char *addr); /* `n` if it is not listed. */
 bool addr_listed(const char addrs[][ADDR_BYTES_MAX], unsigned n, const char *addr);
 
+/* Points `p` to each of `n` elements. An empty array may be NULL, to which C forbids adding even 0. */
+#define ARRAY_FOR_EACH(type, p, array, n) for (type *p = (array); (n) && p < (array) + (n); p++)
+
 /* Grows a heap array of `n` elements so that one more fits. */
 #define ARRAY_RESERVE_ONE(array, n, cap)                                                                               \
     ((n) < (cap) ? (void)0 : (void)((cap) = MAX(16u, (cap)*2), (array) = mem_realloc(array, (cap) * sizeof(*(array)))))

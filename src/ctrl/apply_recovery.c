@@ -125,7 +125,7 @@ bool ctrl_recovery_adopts(const struct ctrl_view *v, const struct ctrl_command *
     const struct ctrl_group *g = ctrl_view_group(v, k->gid);
     if (!v->recovery.running || !k->gid || !k->member)
         return false;
-    for (const struct ctrl_tombstone *t = v->tombstones; t < v->tombstones + v->n_tombstones; t++)
+    ARRAY_FOR_EACH(const struct ctrl_tombstone, t, v->tombstones, v->n_tombstones)
         if (t->gid == k->gid && t->incarnation == k->incarnation && t->member == k->member)
             return false;
     if (!g || g->incarnation != k->incarnation)
@@ -199,7 +199,7 @@ static bool any_in_doubt(const struct ctrl_view *v)
 /* Founders that were removed in the lost part of the log must not found their group a second time (P1). */
 static void forget_founders(struct ctrl *c)
 {
-    for (struct ctrl_group *g = c->view.groups; g < c->view.groups + c->view.n_groups; g++) {
+    ARRAY_FOR_EACH(struct ctrl_group, g, c->view.groups, c->view.n_groups) {
         for (unsigned i = 0; g->founded && i < g->n; i++)
             g->members[i].founding = false;
         ctrl_rows_put_group(c, g);

@@ -6,7 +6,7 @@
 static uint64_t digest_of(const struct ctrl_view *v)
 {
     uint64_t digest = 0;
-    for (const struct ctrl_shard *s = v->shards; s < v->shards + v->nshards; s++) {
+    ARRAY_FOR_EACH(const struct ctrl_shard, s, v->shards, v->nshards) {
         const uint64_t numbers[] = {htole64(s->holder), htole64(s->epoch), htole64(s->target), htole64(s->active),
                                     htole64(s->wanted)};
         digest = hash64_seeded(bytes_of(numbers, sizeof(numbers)), digest);

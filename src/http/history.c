@@ -15,7 +15,7 @@ static void add_kind(const struct history *h, const struct history_counters *nod
                      struct history_point *p)
 {
     struct latency timed = {0};
-    for (const struct history_counters *now = nodes; now < nodes + n; now++) {
+    ARRAY_FOR_EACH(const struct history_counters, now, nodes, n) {
         const struct history_counters *before = earlier(h, now);
         if (!before)
             continue;

@@ -14,12 +14,12 @@ static bool has_line(struct bytes text, const char *start)
 void old_losses_judge(struct status *s, struct bytes text)
 {
     char line[ADDR_BYTES_MAX + 16];
-    for (const struct status_group *g = s->groups; g < s->groups + s->n_groups; g++) {
+    ARRAY_FOR_EACH(const struct status_group, g, s->groups, s->n_groups) {
         snprintf(line, sizeof(line), "survives %" PRIu64 " down", g->group.gid);
         if (g->shards && has_line(text, line))
             problem_add(&s->problems, PROBLEM_GROUP_DOWN, NULL, "group %" PRIu64 " has no leader", g->group.gid);
     }
-    for (const struct status_machine *m = s->machines; m < s->machines + s->n_machines; m++) {
+    ARRAY_FOR_EACH(const struct status_machine, m, s->machines, s->n_machines) {
         snprintf(line, sizeof(line), "lost %s ", m->addr);
         if (has_line(text, line))
             problem_add(&s->problems, PROBLEM_LOST, m->addr, "%s is silent", m->addr);

@@ -51,7 +51,7 @@ static enum rgkv_err add_from_table(struct table *t, const struct manifest *m, s
 
 static void add_from_log(const struct wal_recovered *w, const struct manifest *m, struct machines *found)
 {
-    for (const struct raft_entry *e = w->entries; e < w->entries + w->n_entries; e++) {
+    ARRAY_FOR_EACH(const struct raft_entry, e, w->entries, w->n_entries) {
         struct arena arena = {0};
         struct ctrl_command k;
         if (e->kind == RAFT_COMMAND && !ctrl_command_decode(blob_bytes(e->payload), &arena, &k) && k.op == CTRL_BIND)

@@ -33,7 +33,7 @@ void watch_subscribe(struct watch *t, unsigned n)
 void watch_run(struct watcher *w, struct watch *t)
 {
     t->state = t->pauses ? WATCH_PAUSED : WATCH_RUNNING;
-    for (struct subscription *sub = t->subscriptions; sub < t->subscriptions + t->n_subscriptions; sub++) {
+    ARRAY_FOR_EACH(struct subscription, sub, t->subscriptions, t->n_subscriptions) {
         if (t->pauses)
             stream_leave(w, sub);
         else if (!sub->anchor)

@@ -8,7 +8,7 @@
 
 static struct plan_duplicate *entry_of(struct plan_duplicates *list, uint64_t node, const char *stopped)
 {
-    for (struct plan_duplicate *d = list->all; d < list->all + list->n; d++)
+    ARRAY_FOR_EACH(struct plan_duplicate, d, list->all, list->n)
         if (d->node == node && !strcmp(d->stopped, stopped))
             return d;
     return NULL;
@@ -19,7 +19,7 @@ static struct plan_duplicate *free_entry(struct plan_duplicates *list)
     struct plan_duplicate *oldest = list->all;
     if (list->n < DUPLICATES_MAX)
         return &list->all[list->n++];
-    for (struct plan_duplicate *d = list->all; d < list->all + list->n; d++)
+    ARRAY_FOR_EACH(struct plan_duplicate, d, list->all, list->n)
         if (d->stopped_us < oldest->stopped_us)
             oldest = d;
     return oldest;

@@ -64,7 +64,7 @@ bool plan_answers_probes(const struct ctrl_plan *p, uint64_t node, uint64_t now_
 
 void plan_probe_refused(struct ctrl_plan *p, const char *addr, uint64_t now_us)
 {
-    for (struct plan_probe *probe = p->probes.all; probe < p->probes.all + p->probes.n; probe++)
+    ARRAY_FOR_EACH(struct plan_probe, probe, p->probes.all, p->probes.n)
         if (!strcmp(probe->addr, addr))
             probe->other_secret_us = now_us;
 }

@@ -90,7 +90,7 @@ static void begin_reported(struct plan_round *r)
 static bool adopt_members(struct plan_round *r)
 {
     bool due = false;
-    for (const struct plan_node *n = r->p->nodes; n < r->p->nodes + r->p->n_nodes; n++) {
+    ARRAY_FOR_EACH(const struct plan_node, n, r->p->nodes, r->p->n_nodes) {
         for (unsigned i = 0; plan_fresh(n, r->now_us) && i < n->report.n_replicas; i++) {
             const struct ctrl_report_replica *replica = &n->report.replicas[i];
             struct ctrl_command k = {.op = CTRL_ADOPT,

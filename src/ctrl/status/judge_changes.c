@@ -16,7 +16,7 @@ void judge_releases(struct status *s)
     for (uint32_t f = s->view->format + 1; f <= MIN(newest, FORMAT_NEWEST); f++)
         problem_add(&s->problems, PROBLEM_UPGRADE, NULL,
                     "not available yet: %s (waits until all nodes are upgraded and answer)", news[f]);
-    for (const struct plan_node *n = s->plan->nodes; n < s->plan->nodes + s->plan->n_nodes; n++)
+    ARRAY_FOR_EACH(const struct plan_node, n, s->plan->nodes, s->plan->n_nodes)
         if (plan_fresh(n, s->now_us) && n->format < newest)
             problem_add(&s->problems, PROBLEM_UPGRADE, n->report.addr, "%s runs release %s: upgrade it", n->report.addr,
                         n->report.version);
@@ -45,7 +45,7 @@ const char *secret_word(const struct plan_node *n, uint64_t new_secret)
 
 static void note_renewal(struct status *s, uint64_t new_secret)
 {
-    for (const struct plan_node *n = s->plan->nodes; n < s->plan->nodes + s->plan->n_nodes; n++)
+    ARRAY_FOR_EACH(const struct plan_node, n, s->plan->nodes, s->plan->n_nodes)
         if (plan_fresh(n, s->now_us) && lacks(n, new_secret))
             problem_add(&s->problems, PROBLEM_RENEWAL, n->report.addr,
                         "%s has only the old key of the cluster: copy the new key file there (if rgkvd is a service "
@@ -64,7 +64,7 @@ void judge_secrets(struct status *s)
     uint64_t new_secret = secret_being_introduced(s->plan, s->now_us);
     if (new_secret)
         note_renewal(s, new_secret);
-    for (const struct plan_node *n = s->plan->nodes; n < s->plan->nodes + s->plan->n_nodes; n++) {
+    ARRAY_FOR_EACH(const struct plan_node, n, s->plan->nodes, s->plan->n_nodes) {
         uint64_t age_s = plan_metric(n, CTRL_METRIC_KEYS_AGE);
         if (plan_fresh(n, s->now_us) && age_s > CREDENTIALS_AGE_MAX_S)
             problem_add(&s->problems, PROBLEM_STALE_CREDENTIALS, n->report.addr,

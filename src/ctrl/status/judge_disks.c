@@ -89,7 +89,7 @@ static void judge_writes(struct status *s, const struct status_group *g)
 
 void judge_disks(struct status *s)
 {
-    for (const struct plan_node *n = s->plan->nodes; n < s->plan->nodes + s->plan->n_nodes; n++)
+    ARRAY_FOR_EACH(const struct plan_node, n, s->plan->nodes, s->plan->n_nodes)
         if (plan_fresh(n, s->now_us) && n->report.n_replicas) {
             judge_disk(s, n);
             judge_wait(s, n);

@@ -37,7 +37,7 @@ void problems_add_placement(struct problems *list, const struct ctrl_view *v)
     unsigned in_config = 0, unserved = 0;
     for (unsigned i = 0; i < v->n_groups; i++)
         in_config += v->groups[i].in_config;
-    for (const struct ctrl_shard *s = v->shards; s < v->shards + v->nshards; s++) {
+    ARRAY_FOR_EACH(const struct ctrl_shard, s, v->shards, v->nshards) {
         unserved += !s->holder;
         if (!s->holder && (!wanted || wanted->founded))
             wanted = ctrl_view_group(v, s->wanted);
@@ -102,7 +102,7 @@ static void note_changes(struct status *s, const struct status_group *g)
 void judge_groups(struct status *s)
 {
     problems_add_placement(&s->problems, s->view);
-    for (const struct status_group *g = s->groups; g < s->groups + s->n_groups; g++) {
+    ARRAY_FOR_EACH(const struct status_group, g, s->groups, s->n_groups) {
         if (g->state == GROUP_FORMING && g->group.in_config)
             judge_founding(s, &g->group);
         if (g->state == GROUP_DOWN)

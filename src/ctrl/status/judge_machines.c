@@ -46,7 +46,7 @@ static const struct ctrl_member *controller_leader(const struct status *s)
 
 static bool leads_silently(const struct status *s, const struct status_machine *m)
 {
-    for (const struct status_group *g = s->groups; g < s->groups + s->n_groups; g++) {
+    ARRAY_FOR_EACH(const struct status_group, g, s->groups, s->n_groups) {
         const struct ctrl_member *member = member_at(&g->group, m->node);
         if (member && member->id == g->silent_leader)
             return true;
@@ -92,7 +92,7 @@ static void judge_silent(struct status *s, const struct status_machine *m)
 /* A new leader of the controller cannot tell a lost machine from one that has not found it yet. */
 static void judge_new_leader(struct status *s)
 {
-    for (const struct status_machine *m = s->machines; m < s->machines + s->n_machines; m++)
+    ARRAY_FOR_EACH(const struct status_machine, m, s->machines, s->n_machines)
         if (!m->report && !m->silent_us) {
             struct problem *p =
                 problem_add(&s->problems, PROBLEM_NEW_LEADER, m->addr,
@@ -185,7 +185,7 @@ static void add_lagging(struct status *s, const struct suspect *x)
 /* A machine is in several groups, and one sentence about its pace is enough. */
 static bool pace_is_named(const struct problems *list, const char *addr)
 {
-    for (const struct problem *p = list->all; p < list->all + list->n; p++)
+    ARRAY_FOR_EACH(const struct problem, p, list->all, list->n)
         if ((p->kind == PROBLEM_ONE_WAY || p->kind == PROBLEM_SLOW || p->kind == PROBLEM_LAGGING ||
              p->kind == PROBLEM_DISK_HANGS) &&
             !strcmp(p->machine, addr))
@@ -225,7 +225,7 @@ static void judge_member(struct status *s, const struct status_group *g, const s
 
 static bool is_replaced(const struct status *s, const struct plan_duplicate *d)
 {
-    for (const struct status_machine *m = s->machines; m < s->machines + s->n_machines; m++)
+    ARRAY_FOR_EACH(const struct status_machine, m, s->machines, s->n_machines)
         if (m->report && m->age_us < s->now_us - d->stopped_us && !strcmp(m->addr, d->stopped))
             return true;
     return false;
@@ -250,10 +250,10 @@ void judge_machines(struct status *s)
     judge_new_leader(s);
     for (unsigned i = 0; s->plan->duplicates && i < s->plan->duplicates->n; i++)
         judge_duplicate(s, &s->plan->duplicates->all[i]);
-    for (const struct status_machine *m = s->machines; m < s->machines + s->n_machines; m++)
+    ARRAY_FOR_EACH(const struct status_machine, m, s->machines, s->n_machines)
         if (machine_is_lost(s, m))
             judge_silent(s, m);
-    for (const struct status_group *g = s->groups; g < s->groups + s->n_groups; g++)
+    ARRAY_FOR_EACH(const struct status_group, g, s->groups, s->n_groups)
         for (unsigned i = 0; i < g->group.n; i++)
             judge_member(s, g, &g->group.members[i]);
 }

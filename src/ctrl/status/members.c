@@ -132,7 +132,7 @@ void member_print_replacement(uint64_t gid, uint64_t member, const char *addr, s
 void machine_print_replacements(const struct status *s, const struct status_machine *m, struct buf *out)
 {
     const char *addr = machine_is_reinstalled(s, m) ? m->addr : "HOST:PORT";
-    for (const struct status_group *g = s->groups; g < s->groups + s->n_groups; g++) {
+    ARRAY_FOR_EACH(const struct status_group, g, s->groups, s->n_groups) {
         const struct ctrl_member *member = member_at(&g->group, m->node);
         if (member && g->leader && !ctrl_member_successor(g->group.members, g->group.n, member->id))
             member_print_replacement(g->group.gid, member->id, addr, out);

@@ -34,7 +34,7 @@ static void judge_running(struct status *s)
     struct problem *p = in_doubt ? problem_add(&s->problems, PROBLEM_RECOVERING, NULL,
                                                "%u of %u shards wait for the recovery", in_doubt, s->view->nshards)
                                  : problem_add(&s->problems, PROBLEM_RECOVERY_OPEN, NULL, "the recovery has not ended");
-    for (const struct status_group *g = s->groups; g < s->groups + s->n_groups; g++)
+    ARRAY_FOR_EACH(const struct status_group, g, s->groups, s->n_groups)
         if (is_awaited(s, &g->group))
             buf_printf(&p->advice, "%s %lu", awaited++ ? "," : "It needs a report of group", g->group.gid);
     if (awaited)
@@ -45,7 +45,7 @@ static void judge_running(struct status *s)
 static void print_groups(const struct status *s, struct buf *out)
 {
     const char *separator = " by ";
-    for (const struct status_group *g = s->groups; g < s->groups + s->n_groups; g++) {
+    ARRAY_FOR_EACH(const struct status_group, g, s->groups, s->n_groups) {
         char name[32], date[32] = "";
         struct tm parts;
         if (!is_shown(&g->group))
@@ -112,7 +112,7 @@ json_t *recovery_json(const struct status *s)
     if (!s->plan || !has_news(s))
         return json_null();
     json_t *o = json_object(), *groups = json_array(), *awaited = json_array();
-    for (const struct status_group *g = s->groups; g < s->groups + s->n_groups; g++) {
+    ARRAY_FOR_EACH(const struct status_group, g, s->groups, s->n_groups) {
         if (is_shown(&g->group))
             json_add(groups, json_pack("{s:o, s:o}", "gid", json_count(g->group.gid), "time_s",
                                        json_count(g->group.recovery.id)));

@@ -23,8 +23,8 @@ static uint64_t newest_s(const struct fs_snapshots *all) { return all->n ? all->
 static void advise_on_disks(struct status *s)
 {
     uint64_t held_bytes = s->plan->snapshots.held_bytes;
-    for (struct problem *p = s->problems.all; held_bytes && p < s->problems.all + s->problems.n; p++) {
-        if (p->kind != PROBLEM_DISK_FULL && p->kind != PROBLEM_DISK_LOW)
+    ARRAY_FOR_EACH(struct problem, p, s->problems.all, s->problems.n) {
+        if (!held_bytes || (p->kind != PROBLEM_DISK_FULL && p->kind != PROBLEM_DISK_LOW))
             continue;
         buf_printf(&p->advice, " Snapshots hold %s, which only dropping them frees:", phrase_bytes(held_bytes).text);
         buf_printf(&p->commands, "rgkvfs snapshots\n");

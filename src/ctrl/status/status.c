@@ -46,7 +46,7 @@ static void collect_machines(struct status *s)
         ARRAY_RESERVE_ONE(s->machines, s->n_machines, cap);
         s->machines[s->n_machines++] = machine_of_report(s, &p->nodes[i], new_secret);
     }
-    for (const struct status_group *g = s->groups; g < s->groups + s->n_groups; g++)
+    ARRAY_FOR_EACH(const struct status_group, g, s->groups, s->n_groups)
         for (const struct ctrl_member *m = g->group.members; m < g->group.members + g->group.n; m++) {
             if (!m->node || is_listed(s, m->node))
                 continue;

@@ -110,7 +110,7 @@ static void put_losses(const struct status *s, json_t *o)
 {
     json_t *lost = json_array();
     struct buf commands = {0}, groups = {0};
-    for (const struct status_machine *m = s->machines; m < s->machines + s->n_machines; m++) {
+    ARRAY_FOR_EACH(const struct status_machine, m, s->machines, s->n_machines) {
         if (!machine_is_lost(s, m))
             continue;
         machine_print_groups(s, m, &groups);
@@ -163,7 +163,7 @@ static void put_report(const struct status_machine *m, json_t *o)
 static json_t *nodes_json(const struct status *s, bool with_traffic)
 {
     json_t *all = json_array();
-    for (const struct status_machine *m = s->machines; m < s->machines + s->n_machines; m++) {
+    ARRAY_FOR_EACH(const struct status_machine, m, s->machines, s->n_machines) {
         json_t *o = json_pack("{s:o, s:o, s:s}", "addr", json_text(bytes_str(m->addr)), "node", json_id(m->node),
                               "state", machine_word(m));
         if (m->report)

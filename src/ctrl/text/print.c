@@ -108,7 +108,7 @@ void ctrl_print_nodes(const struct ctrl_view *v, const struct ctrl_plan *p, uint
 {
     struct status s;
     status_init(&s, v, p, now_us);
-    for (const struct status_machine *m = s.machines; m < s.machines + s.n_machines; m++) {
+    ARRAY_FOR_EACH(const struct status_machine, m, s.machines, s.n_machines) {
         buf_printf(out, "%s node=%016lx state=%s", m->addr, m->node, machine_word(m));
         if (m->report)
             print_report(m, out);
@@ -134,7 +134,7 @@ static void print_losses(const struct status *s, struct buf *out)
     struct buf commands = {0};
     for (unsigned i = 0; i < s->n_groups; i++)
         print_survival(&s->groups[i], out);
-    for (const struct status_machine *m = s->machines; m < s->machines + s->n_machines; m++) {
+    ARRAY_FOR_EACH(const struct status_machine, m, s->machines, s->n_machines) {
         if (!machine_is_lost(s, m))
             continue;
         buf_printf(out, "lost %s silent_us=%lu groups=", m->addr, m->silent_us);

@@ -145,7 +145,7 @@ static void print_metric(const struct ctrl_plan *p, enum ctrl_metric id, uint64_
 /* A reinstalled machine has two nodes with one address, and an address has one sample. */
 static bool speaks_for_address(const struct status *s, const struct status_machine *m)
 {
-    for (const struct status_machine *other = s->machines; other < s->machines + s->n_machines; other++)
+    ARRAY_FOR_EACH(const struct status_machine, other, s->machines, s->n_machines)
         if (!strcmp(other->addr, m->addr) && (other->up != m->up ? other->up : other < m))
             return false;
     return true;
@@ -155,7 +155,7 @@ static bool speaks_for_address(const struct status *s, const struct status_machi
 static void print_up(const struct status *s, struct buf *out)
 {
     prometheus_head("rgkv_node_up", "gauge", "1: the node reported within the last 3 s.", out);
-    for (const struct status_machine *m = s->machines; m < s->machines + s->n_machines; m++)
+    ARRAY_FOR_EACH(const struct status_machine, m, s->machines, s->n_machines)
         if ((m->up || machine_is_lost(s, m)) && speaks_for_address(s, m))
             buf_printf(out, "rgkv_node_up{node=\"%s\"} %d\n", m->addr, m->up);
 }

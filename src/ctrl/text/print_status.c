@@ -61,12 +61,11 @@ static unsigned count_release(const struct status_machine *from, const struct st
 
 static void print_releases(const struct status *s, struct buf *out)
 {
-    const struct status_machine *end = s->machines + s->n_machines;
     const char *before = "release ";
-    for (const struct status_machine *m = s->machines; m < end; m++) {
+    ARRAY_FOR_EACH(const struct status_machine, m, s->machines, s->n_machines) {
         if (!m->up || count_release(s->machines, m, m->report->version))
             continue;
-        unsigned n = count_release(m, end, m->report->version);
+        unsigned n = count_release(m, s->machines + s->n_machines, m->report->version);
         buf_printf(out, "%s%s on %u node%s", before, m->report->version, n, n == 1 ? "" : "s");
         before = ", ";
     }
@@ -88,7 +87,7 @@ static const char *member_mark(const struct status *s, const struct status_group
         return "?";
     if (g->leader == m->id)
         return "*";
-    for (const struct problem *p = s->problems.all; p < s->problems.all + s->problems.n; p++)
+    ARRAY_FOR_EACH(const struct problem, p, s->problems.all, s->problems.n)
         if (problem_state(p->kind) != CLUSTER_SOUND && p->kind != PROBLEM_NEW_LEADER && !strcmp(p->machine, m->addr))
             return "!";
     return s->plan && plan_silent_us(s->plan, m->node, s->now_us) ? "!" : "";

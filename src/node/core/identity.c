@@ -54,7 +54,7 @@ static void probe(struct node *n, struct identity_claim *c)
 static struct identity_claim *claim_for(struct node *n, const struct boot_epoch *e, const char *known)
 {
     struct identity *id = &n->identity;
-    for (struct identity_claim *c = id->claims; c < id->claims + id->n_claims; c++)
+    ARRAY_FOR_EACH(struct identity_claim, c, id->claims, id->n_claims)
         if (c->epoch.node == e->node && c->epoch.boot == e->boot)
             return c;
     if (id->n_claims == CLAIMS_MAX)
