@@ -1,8 +1,6 @@
 /* Values of rows as bytes, and back. */
 #include "rows/rows.h"
 
-#include <endian.h>
-
 #define ATTR_HAS_XATTRS 0x80u
 #define ATTR_IS_INDEXED 0x40u
 #define ATTR_IS_ALIAS 0x20u
@@ -26,53 +24,26 @@ static_assert(META_HEAD_BYTES == ATTR_BYTES + 8 + 8 + 4, "generation, base and h
 
 /* ---- writing and reading within a checked size ---- */
 
-static uint8_t *put8(uint8_t *to, uint8_t v)
+static inline uint8_t *put(uint8_t *to, uint64_t v, unsigned bytes)
 {
-    *to = v;
-    return to + 1;
+    le_write(to, v, bytes);
+    return to + bytes;
 }
 
-static uint8_t *put16(uint8_t *to, uint16_t v)
+static inline uint64_t get(const uint8_t **from, unsigned bytes)
 {
-    v = htole16(v);
-    return (uint8_t *)memcpy(to, &v, 2) + 2;
+    uint64_t v = le_read(*from, bytes);
+    *from += bytes;
+    return v;
 }
 
-static uint8_t *put32(uint8_t *to, uint32_t v)
-{
-    v = htole32(v);
-    return (uint8_t *)memcpy(to, &v, 4) + 4;
-}
-
-static uint8_t *put64(uint8_t *to, uint64_t v)
-{
-    v = htole64(v);
-    return (uint8_t *)memcpy(to, &v, 8) + 8;
-}
-
-static uint64_t get64(const uint8_t **from)
-{
-    uint64_t v;
-    memcpy(&v, *from, 8);
-    *from += 8;
-    return le64toh(v);
-}
-
-static uint32_t get32(const uint8_t **from)
-{
-    uint32_t v;
-    memcpy(&v, *from, 4);
-    *from += 4;
-    return le32toh(v);
-}
-
-static uint16_t get16(const uint8_t **from)
-{
-    uint16_t v;
-    memcpy(&v, *from, 2);
-    *from += 2;
-    return le16toh(v);
-}
+static uint8_t *put8(uint8_t *to, uint8_t v) { return put(to, v, 1); }
+static uint8_t *put16(uint8_t *to, uint16_t v) { return put(to, v, 2); }
+static uint8_t *put32(uint8_t *to, uint32_t v) { return put(to, v, 4); }
+static uint8_t *put64(uint8_t *to, uint64_t v) { return put(to, v, 8); }
+static uint16_t get16(const uint8_t **from) { return (uint16_t)get(from, 2); }
+static uint32_t get32(const uint8_t **from) { return (uint32_t)get(from, 4); }
+static uint64_t get64(const uint8_t **from) { return get(from, 8); }
 
 /* ---- attributes and meta rows ---- */
 
