@@ -156,12 +156,8 @@ void events_add(struct events *e, const char *line)
 
 static void keep_lines(struct events *e, struct bytes text)
 {
-    while (text.len) {
-        const uint8_t *end = memchr(text.data, '\n', text.len);
-        size_t len = end ? (size_t)(end - text.data) : text.len;
-        keep(e, bytes_first(text, len));
-        text = bytes_from(text, MIN(len + 1, text.len));
-    }
+    while (text.len)
+        keep(e, bytes_take_field(&text, '\n'));
 }
 
 static void compare(struct events *e, const struct ctrl_view *v)

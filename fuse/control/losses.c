@@ -16,15 +16,6 @@ struct losses {
     struct buf text; /* the last report; empty: none yet */
 };
 
-static struct bytes line_of(struct bytes *text)
-{
-    const uint8_t *end = memchr(text->data, '\n', text->len);
-    size_t len = end ? (size_t)(end - text->data) : text->len;
-    struct bytes line = bytes_first(*text, len);
-    *text = bytes_from(*text, MIN(len + 1, text->len));
-    return line;
-}
-
 static bool begins(struct bytes line, const char *word)
 {
     return line.len >= strlen(word) && memcmp(line.data, word, strlen(word)) == 0;
@@ -41,7 +32,7 @@ static struct bytes head_of(struct bytes line, const char *word)
 static bool has_line(struct bytes text, struct bytes beginning)
 {
     while (text.len) {
-        struct bytes line = line_of(&text);
+        struct bytes line = bytes_take_field(&text, '\n');
         if (line.len >= beginning.len && memcmp(line.data, beginning.data, beginning.len) == 0 &&
             (line.len == beginning.len || line.data[beginning.len] == ' '))
             return true;
@@ -62,7 +53,7 @@ static void publish(struct losses *l, const char *format, struct bytes a, struct
 static void publish_machines(struct losses *l, struct bytes text, struct bytes other, const char *format)
 {
     while (text.len) {
-        struct bytes line = line_of(&text);
+        struct bytes line = bytes_take_field(&text, '\n');
         if (!begins(line, "lost "))
             continue;
         struct bytes head = head_of(line, "lost ");
@@ -74,7 +65,7 @@ static void publish_machines(struct losses *l, struct bytes text, struct bytes o
 static void publish_groups(struct losses *l, struct bytes text, struct bytes before)
 {
     while (text.len) {
-        struct bytes line = line_of(&text);
+        struct bytes line = bytes_take_field(&text, '\n');
         if (!begins(line, "survives ") || has_line(before, line))
             continue;
         struct bytes head = head_of(line, "survives ");
@@ -153,7 +144,7 @@ void losses_print(const struct losses *l, struct buf *out)
     if (!text.len || mount_now_us(l->m) > l->report_us + FRESH_US)
         return;
     while (text.len)
-        put_line(l, line_of(&text), &lines);
+        put_line(l, bytes_take_field(&text, '\n'), &lines);
     control_put_paths(l->m, buf_bytes(&lines), out);
     buf_release(&lines);
 }

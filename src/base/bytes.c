@@ -21,6 +21,14 @@ bool bytes_starts(struct bytes b, struct bytes prefix)
     return b.len >= prefix.len && (prefix.len == 0 || memcmp(b.data, prefix.data, prefix.len) == 0);
 }
 
+struct bytes bytes_take_field(struct bytes *rest, char end)
+{
+    const uint8_t *at = rest->len ? memchr(rest->data, end, rest->len) : NULL;
+    struct bytes field = bytes_first(*rest, at ? (size_t)(at - rest->data) : rest->len);
+    *rest = bytes_from(*rest, field.len + (at != NULL));
+    return field;
+}
+
 struct bytes bytes_take_word(struct bytes *rest, const char *separators)
 {
     size_t n = strlen(separators), len = 0;

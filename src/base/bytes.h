@@ -49,6 +49,8 @@ bool bytes_starts(struct bytes b, struct bytes prefix);
 static inline bool text_starts(const char *text, const char *prefix) { return !strncmp(text, prefix, strlen(prefix)); }
 /* Takes the next word from the front of `rest`. The word is empty at the end of the text. */
 struct bytes bytes_take_word(struct bytes *rest, const char *separators);
+/* Takes what precedes the first `end`, or all of `rest`, and skips the `end`. Unlike a word, a field may be empty. */
+struct bytes bytes_take_field(struct bytes *rest, char end);
 
 struct blob {
     uint32_t refs;

@@ -17,7 +17,7 @@ bool lease_request_parse(struct bytes in, struct lease_request *ret_q)
     *ret_q = (struct lease_request){.stream = read_le64(&r)};
     while (r.ok && r.rest.len && ret_q->n_suspended < SUSPENDED_KEYS_MAX)
         ret_q->suspended[ret_q->n_suspended++] = read_le64(&r);
-    return in.len == 0 || (reader_done(&r));
+    return in.len == 0 || reader_done(&r);
 }
 
 static void name_put(struct buf *out, struct bytes name)

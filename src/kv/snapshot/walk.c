@@ -61,12 +61,8 @@ static enum rgkv_err descend(const struct snapshot_view *v, struct bytes name, s
 static enum rgkv_err descend_path(const struct snapshot_view *v, struct bytes path, struct found *f)
 {
     enum rgkv_err err = RGKV_OK;
-    while (!err && path.len) {
-        const uint8_t *slash = memchr(path.data, '/', path.len);
-        struct bytes name = bytes_first(path, slash ? (size_t)(slash - path.data) : path.len);
-        err = descend(v, name, f);
-        path = bytes_from(path, MIN(name.len + 1, path.len));
-    }
+    while (!err && path.len)
+        err = descend(v, bytes_take_field(&path, '/'), f);
     return err;
 }
 
