@@ -1,5 +1,6 @@
 #include "store/vfs.h"
 
+#include <libgen.h>
 #include <stdio.h>
 
 void vfs_path(char path[static VFS_PATH_BYTES], const char *dir, const char *name)
@@ -15,28 +16,11 @@ enum rgkv_err vfs_explain(struct vfs *v, enum rgkv_err err, struct buf *why)
     return err;
 }
 
-/* As dirname(3): slashes at the end name nothing. */
-static void parent_of(const char *path, struct buf *ret_parent)
-{
-    size_t len = strlen(path);
-    while (len > 1 && path[len - 1] == '/')
-        len--;
-    const char *slash = memrchr(path, '/', len);
-    if (!slash)
-        buf_printf(ret_parent, ".");
-    else if (slash == path)
-        buf_printf(ret_parent, "/");
-    else
-        buf_printf(ret_parent, "%.*s", (int)(slash - path), path);
-    buf_put_u8(ret_parent, 0);
-}
-
 enum rgkv_err vfs_sync_parent(struct vfs *v, const char *path)
 {
-    struct buf parent = {0};
-    parent_of(path, &parent);
-    enum rgkv_err err = v->ops->sync_dir(v, (const char *)parent.data);
-    buf_release(&parent);
+    char *copy = mem_strdup(path);
+    enum rgkv_err err = v->ops->sync_dir(v, dirname(copy));
+    mem_free(copy);
     return err;
 }
 
