@@ -101,21 +101,13 @@ static void say_addresses(const struct client *c, struct buf *b, uint64_t gid)
         buf_printf(b, "%s%s", i ? " " : " at any of ", g->addrs[i]);
 }
 
-static bool holds_a_shard(const struct client *c, uint64_t gid)
-{
-    for (uint32_t shard = 0; shard < c->view.nshards; shard++)
-        if (c->view.shards[shard].holder == gid)
-            return true;
-    return false;
-}
-
 /* The request's own group answers, but waits for another. Its replies do not say for which. */
 static void say_silent_groups(const struct client *c, const struct request *r, struct buf *b)
 {
     char name[32];
     for (unsigned i = 0; i < c->view.n_groups; i++) {
         uint64_t gid = c->view.groups[i].gid;
-        if (gid == meant_gid(c, r) || !holds_a_shard(c, gid) || client_group_heard(c, gid, SILENT_US))
+        if (gid == meant_gid(c, r) || !ctrl_view_is_holder(&c->view, gid) || client_group_heard(c, gid, SILENT_US))
             continue;
         buf_printf(b, "; %s does not answer", ctrl_group_name(gid, name));
         say_addresses(c, b, gid);

@@ -2,13 +2,6 @@
 #include "ctrl/snapshot/schedule.h"
 #include "ctrl/state.h"
 
-bool ctrl_op_admin(enum ctrl_op op)
-{
-    return op == CTRL_JOIN || op == CTRL_LEAVE || op == CTRL_MOVE || op == CTRL_ADD_MEMBER || op == CTRL_REMOVE_MEMBER ||
-           op == CTRL_KEEP_MEMBER || op == CTRL_ABANDON || op == CTRL_VERIFY || op == CTRL_ACKNOWLEDGE ||
-           (op >= CTRL_SNAPSHOT_TAKE && op <= CTRL_SNAPSHOT_SCHEDULE);
-}
-
 #define SAY(why, ...) ((why) ? buf_printf((why), __VA_ARGS__) : (void)0)
 #define INVALID(why, ...) (SAY(why, __VA_ARGS__), RGKV_INVALID)
 

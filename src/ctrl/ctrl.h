@@ -99,6 +99,7 @@ struct ctrl_view {
 void ctrl_view_release(struct ctrl_view *v);
 void ctrl_view_copy(const struct ctrl_view *from, struct ctrl_view *ret_to);
 const struct ctrl_group *ctrl_view_group(const struct ctrl_view *v, uint64_t gid); /* or NULL */
+bool ctrl_view_is_holder(const struct ctrl_view *v, uint64_t gid); /* Of any shard. A target is no holder. */
 /* The controllers as a group (gid 0, founded), for what looks at groups. */
 void ctrl_view_controllers(const struct ctrl_view *v, struct ctrl_group *ret_g);
 /* Copies the group at index `i`, where the controllers come first. False: `i` is past the last group. */
@@ -160,7 +161,14 @@ enum ctrl_op {
 static inline bool ctrl_op_snapshot(enum ctrl_op op) { return op >= CTRL_SNAPSHOT_TAKE && op <= CTRL_SNAPSHOT_END; }
 static inline bool ctrl_op_verify(enum ctrl_op op) { return op == CTRL_VERIFY || op == CTRL_VERIFY_STEP; }
 #define VERIFY_NEEDS_UPGRADE "verification needs release 0.7.0 on every node: .ctrl/status names the nodes to upgrade"
-bool ctrl_op_admin(enum ctrl_op op); /* JOIN, LEAVE, MOVE, ABANDON, those of members and of snapshots: logged, exactly once */
+/* The commands of an administrator that are logged, exactly once. */
+static inline bool ctrl_op_admin(enum ctrl_op op)
+{
+    return op == CTRL_JOIN || op == CTRL_LEAVE || op == CTRL_MOVE || op == CTRL_ADD_MEMBER ||
+           op == CTRL_REMOVE_MEMBER || op == CTRL_KEEP_MEMBER || op == CTRL_ABANDON || op == CTRL_VERIFY ||
+           op == CTRL_ACKNOWLEDGE || (op >= CTRL_SNAPSHOT_TAKE && op <= CTRL_SNAPSHOT_SCHEDULE);
+}
+
 
 struct ctrl_join_group {
     uint64_t gid;

@@ -112,6 +112,14 @@ bool ctrl_group_has_node(const struct ctrl_group *g, uint64_t node)
 }
 
 /* A group may be forgotten only when no shard names it. */
+bool ctrl_view_is_holder(const struct ctrl_view *v, uint64_t gid)
+{
+    for (uint32_t s = 0; s < v->nshards; s++)
+        if (v->shards[s].holder == gid)
+            return true;
+    return false;
+}
+
 bool ctrl_view_group_holds(const struct ctrl_view *v, uint64_t gid)
 {
     for (uint32_t s = 0; s < v->nshards; s++)

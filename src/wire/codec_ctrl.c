@@ -5,12 +5,7 @@
 /* ---- ADMIN_REQUEST ---- */
 
 /* The other commands are the leader's own: nobody may ask for them. */
-static bool op_admin(enum ctrl_op op)
-{
-    return op == CTRL_JOIN || op == CTRL_LEAVE || op == CTRL_MOVE || op == CTRL_ADD_MEMBER || op == CTRL_REMOVE_MEMBER ||
-           op == CTRL_KEEP_MEMBER || op == CTRL_TRANSFER || op == CTRL_ABANDON || op == CTRL_VERIFY || op == CTRL_ACKNOWLEDGE ||
-           (op >= CTRL_SNAPSHOT_TAKE && op <= CTRL_SNAPSHOT_SCHEDULE);
-}
+static bool op_admin(enum ctrl_op op) { return ctrl_op_admin(op) || op == CTRL_TRANSFER; }
 
 static void admin_request_rows(const struct msg *m, unsigned ret_rows[SHAPE_TABLES_MAX])
 {

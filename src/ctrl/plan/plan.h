@@ -52,6 +52,7 @@ struct ctrl_report {
     unsigned n_metrics;            /* at most METRICS_PER_REPORT_MAX */
     const struct ctrl_report_metric *metrics;
 };
+uint64_t ctrl_report_metric(const struct ctrl_report *r, uint32_t scope, enum ctrl_metric id); /* 0 if it has none. */
 
 /* What the status texts show of verification. The node's verifier keeps it current. */
 struct plan_verification {

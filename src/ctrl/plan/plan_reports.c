@@ -60,7 +60,7 @@ static bool report_within_limits(const struct ctrl_report *r)
     return true;
 }
 
-static uint64_t metric_in(const struct ctrl_report *r, uint32_t scope, enum ctrl_metric id)
+uint64_t ctrl_report_metric(const struct ctrl_report *r, uint32_t scope, enum ctrl_metric id)
 {
     for (unsigned i = 0; i < r->n_metrics; i++)
         if (r->metrics[i].id == id && r->metrics[i].scope == scope)
@@ -68,11 +68,11 @@ static uint64_t metric_in(const struct ctrl_report *r, uint32_t scope, enum ctrl
     return 0;
 }
 
-uint64_t plan_metric(const struct plan_node *n, enum ctrl_metric id) { return metric_in(&n->report, 0, id); }
+uint64_t plan_metric(const struct plan_node *n, enum ctrl_metric id) { return ctrl_report_metric(&n->report, 0, id); }
 
 uint64_t plan_replica_metric(const struct plan_node *n, const struct ctrl_report_replica *r, enum ctrl_metric id)
 {
-    return metric_in(&n->report, (uint32_t)(r - n->report.replicas) + 1, id);
+    return ctrl_report_metric(&n->report, (uint32_t)(r - n->report.replicas) + 1, id);
 }
 
 /* Release 0.1.0 does not say it. */

@@ -311,20 +311,13 @@ static bool has_lost_replica(const struct ctrl_report *r)
     return false;
 }
 
-static uint64_t reported_epoch(const struct ctrl_report *r)
-{
-    for (unsigned i = 0; i < r->n_metrics; i++)
-        if (r->metrics[i].id == CTRL_METRIC_START && !r->metrics[i].scope)
-            return r->metrics[i].value;
-    return 0;
-}
-
 /* The controller follows a reported address, and replaces a member that is reported as old. Other reports pass, so that
  * `status` can explain a node that no probe reaches. */
 bool identity_admit_report(struct node *n, uint64_t conn, const struct ctrl_report *r)
 {
     const struct boot_epoch *known = is_enabled(n) && !MUTANT(clone_reports) ? boot_epoch_of(n, r->node) : NULL;
-    if (!known || (strcmp(known->addr, r->addr) == 0 && (reported_epoch(r) == known->number || !has_lost_replica(r))))
+    uint64_t epoch = ctrl_report_metric(r, 0, CTRL_METRIC_START);
+    if (!known || (strcmp(known->addr, r->addr) == 0 && (epoch == known->number || !has_lost_replica(r))))
         return true;
     boot_epoch_announce_on(n, conn); /* The sender replies with its epoch. */
     return false;

@@ -113,14 +113,6 @@ static void begin_phase(struct node *n, struct replica *r, enum take_phase phase
     }
 }
 
-static bool holds_shards(const struct ctrl_view *v, uint64_t gid)
-{
-    for (uint32_t s = 0; s < v->nshards; s++)
-        if (v->shards[s].holder == gid)
-            return true;
-    return false;
-}
-
 static void free_groups(struct fs_snapshot_take *t)
 {
     for (unsigned i = 0; i < t->n_groups; i++)
@@ -136,7 +128,7 @@ static void begin_probe(struct node *n, struct replica *r)
     t->groups = mem_zalloc(v->n_groups * sizeof(*t->groups));
     t->n_groups = 0;
     for (unsigned i = 0; i < v->n_groups; i++) {
-        if (!holds_shards(v, v->groups[i].gid))
+        if (!ctrl_view_is_holder(v, v->groups[i].gid))
             continue;
         struct take_group *g = &t->groups[t->n_groups++];
         g->gid = v->groups[i].gid;
