@@ -1,6 +1,5 @@
 #include "fuse/mount/errlog.h"
 
-#include <stdio.h>
 #include <time.h>
 
 #include "base/quote.h"

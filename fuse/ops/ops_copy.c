@@ -2,7 +2,6 @@
 #include "fuse/lock/refresh.h"
 #include "fuse/open/attr.h"
 #include "fuse/open/handle.h"
-#include "fuse/open/writeback.h"
 #include "fuse/ops/ops.h"
 #include "fuse/ops/virtual_trees.h"
 

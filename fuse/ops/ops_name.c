@@ -1,4 +1,3 @@
-#include <stdlib.h>
 
 #include "fuse/caller/proc.h"
 #include "fuse/inode/moved.h"

@@ -2,7 +2,6 @@
 #include <stdlib.h>
 
 #include "fuse/kernel/timeouts.h"
-#include "fuse/open/attr.h"
 #include "fuse/open/handle.h"
 #include "fuse/open/writeback.h"
 #include "fuse/ops/ops.h"

@@ -1,5 +1,4 @@
 #include <fcntl.h>
-#include <stdlib.h>
 
 #include "fuse/call/root.h"
 #include "fuse/open/attr.h"

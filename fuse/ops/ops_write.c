@@ -4,7 +4,6 @@
 #include "fuse/lock/file.h"
 #include "fuse/lock/refresh.h"
 #include "fuse/open/handle.h"
-#include "fuse/open/writeback.h"
 #include "fuse/ops/ops.h"
 #include "fuse/ops/ops_uring.h"
 #include "fuse/open/orphan.h"
@@ -114,8 +113,6 @@ static void write_append(struct call *call, enum rgkv_err err, const char *why)
     call->appends = true;
     call_ask_node(call, c->h->node, &q, write_append_done);
 }
-
-static void write_to_buffer(struct call *call, enum rgkv_err err, const char *why);
 
 /* Pages of a map come through whichever file the kernel likes: who syncs the map, or reads the file, may have another one. */
 static bool commits_at_once(const struct write_call *c, bool is_short)

@@ -2,12 +2,10 @@
  * They are never listed, so that copying programs do not try to set them.
  * security.* and system.* are asked before every write and by every ls:
  * answered here, without the cluster. */
-#include <stdlib.h>
 #include <sys/xattr.h>
 
 #include "fuse/lock/file.h"
 #include "fuse/lock/state.h"
-#include "fuse/open/handle.h"
 #include "fuse/ops/lifetime.h"
 #include "fuse/ops/ops.h"
 #include "fuse/open/siblings.h"

@@ -2,7 +2,6 @@
 #include "ctrl/snapshot/list.h"
 #include "fuse/call/root.h"
 #include "fuse/snapshot/internal.h"
-#include "kv/root.h"
 
 #define NS_PER_S 1000000000
 

@@ -1,7 +1,6 @@
 #include "rgkvd/lost.h"
 
 #include <dirent.h>
-#include <fcntl.h>
 #include <netdb.h>
 #include <poll.h>
 #include <stdio.h>

@@ -18,7 +18,6 @@
  * over later, it is treated like a disk that was set back (P33). */
 #include <stdio.h>
 
-#include "base/array.h"
 #include "base/mutant.h"
 #include "node/internal.h"
 

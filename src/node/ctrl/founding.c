@@ -6,8 +6,6 @@
  * is made good later. A blank node at an address whose record names another node id has lost its disk: it never votes. */
 #include "node/internal.h"
 
-#include <stdio.h>
-
 #include "ctrl/status/phrase.h"
 
 #define ASK_US 100000u

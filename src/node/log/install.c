@@ -6,7 +6,6 @@
  */
 #include "base/mutant.h"
 #include "node/internal.h"
-#include "node/log/chunk.h"
 
 struct incoming {
     uint64_t id, boot, from;
