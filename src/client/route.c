@@ -235,10 +235,7 @@ void groups_update(struct client *c)
 
 static unsigned group_place(const struct group *g, const struct link *l)
 {
-    for (unsigned i = 0; l && i < g->n; i++)
-        if (!strcmp(g->addrs[i], l->addr))
-            return i;
-    return g->n;
+    return l ? addr_index(g->addrs, g->n, l->addr) : g->n;
 }
 
 static bool is_usable(const struct client *c, const struct link *l) { return l->state != LINK_FAILED && c->now_us >= l->suspect_until_us; }

@@ -3,6 +3,7 @@
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <unistd.h>
+#include <utlist.h>
 
 #include "net/addr.h"
 #include "loop/clock.h"
@@ -105,11 +106,8 @@ static void on_closed(uv_handle_t *handle)
 
 static void undirty(struct conn *c)
 {
-    struct conn **at = &c->set->dirty;
-    while (c->dirty && *at != c)
-        at = &(*at)->next_dirty;
     if (c->dirty)
-        *at = c->next_dirty;
+        LL_DELETE2(c->set->dirty, c, next_dirty);
     c->dirty = false;
 }
 

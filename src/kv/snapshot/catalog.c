@@ -1,6 +1,5 @@
 /* The snapshots of each shard: their rows, their copy in memory, and the commands that add and drop them. */
-#include <stdlib.h>
-
+#include "base/array.h"
 #include "base/mutant.h"
 #include "kv/snapshot/keep.h"
 
@@ -30,30 +29,17 @@ void catalog_forget_shard(struct catalog *c, uint32_t shard)
 
 /* ---- finding ---- */
 
-static int by_id(const void *id, const void *element)
-{
-    uint64_t a = *(const uint64_t *)id, b = *(const uint64_t *)element;
-    return (a > b) - (a < b);
-}
-static_assert(offsetof(struct shard_snapshot, id) == 0 && offsetof(struct kv_fs_snapshot, id) == 0, "for by_id");
-
 struct shard_snapshot *catalog_find(const struct kv *k, uint32_t shard, uint64_t id)
 {
     const struct shard_catalog *c = &k->catalog->shards[shard];
-    return c->n ? bsearch(&id, c->snapshots, c->n, sizeof(*c->snapshots), by_id) : NULL;
+    unsigned at = ARRAY_SEARCH(c->snapshots, c->n, id, id);
+    return at < c->n && c->snapshots[at].id == id ? &c->snapshots[at] : NULL;
 }
 
 struct shard_snapshot *catalog_holder(const struct kv *k, uint32_t shard, uint64_t born, uint64_t died)
 {
     const struct shard_catalog *c = &k->catalog->shards[shard];
-    unsigned before = 0, end = c->n;
-    while (before < end) {
-        unsigned middle = before + (end - before) / 2;
-        if (c->snapshots[middle].revision < died)
-            before = middle + 1;
-        else
-            end = middle;
-    }
+    unsigned before = ARRAY_SEARCH(c->snapshots, c->n, revision, died);
     return before && c->snapshots[before - 1].revision >= born ? &c->snapshots[before - 1] : NULL;
 }
 
@@ -151,9 +137,9 @@ void catalog_charge(struct kv *k, uint32_t shard, struct shard_snapshot *s, uint
     snapshot_write(k, shard, s);
     if (!c->sums_valid || !is_served(k, shard))
         return;
-    struct kv_fs_snapshot *sum = bsearch(&s->id, c->sums, c->n_sums, sizeof(*c->sums), by_id);
-    ASSERT(sum);
-    sum->held_bytes += bytes;
+    unsigned at = ARRAY_SEARCH(c->sums, c->n_sums, id, s->id);
+    ASSERT(at < c->n_sums && c->sums[at].id == s->id);
+    c->sums[at].held_bytes += bytes;
 }
 
 bool kv_fs_snapshot_in_shard(const struct kv *k, uint32_t shard, uint64_t id)

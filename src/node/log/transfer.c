@@ -5,6 +5,8 @@
  * What is read is the table as it was when it began: nothing stops meanwhile. A chunk that is lost is asked for again; a transfer resumes only
  * with the same (snapshot id, boot). Who has lost its beginning refuses the rest, and is sent another one. An acknowledgement that only asks for
  * the first chunk says no such thing: it is what a transfer begins with, and may be late. */
+#include <utlist.h>
+
 #include "base/mutant.h"
 #include "node/internal.h"
 #include "node/log/chunk.h"
@@ -31,10 +33,7 @@ struct outgoing {
 
 static void unlink_and_free(struct replica *r, struct outgoing *o)
 {
-    struct outgoing **at = &r->outgoing;
-    while (*at != o)
-        at = &(*at)->next;
-    *at = o->next;
+    LL_DELETE(r->outgoing, o);
     chunk_source_close(&o->source);
     mem_free(o);
 }
