@@ -7,20 +7,12 @@
 
 /* ---- join ---- */
 
-static bool group_at_addr(const struct ctrl_group *g, const char *addr)
-{
-    for (unsigned i = 0; i < g->n; i++)
-        if (strcmp(g->members[i].addr, addr) == 0)
-            return true;
-    return false;
-}
-
 static bool members_equal(const struct ctrl_group *g, const struct ctrl_join_group *join)
 {
     if (g->n != join->n)
         return false;
     for (unsigned i = 0; i < join->n; i++)
-        if (!group_at_addr(g, join->addrs[i]))
+        if (!ctrl_member_at_addr(g->members, g->n, join->addrs[i]))
             return false;
     return true;
 }
@@ -48,7 +40,7 @@ static unsigned replicas_at(const struct ctrl *c, const struct ctrl_command *k, 
         bool again = false;
         for (unsigned j = 0; j < k->n_groups; j++)
             again |= k->groups[j].gid == g->gid;
-        count += !again && group_at_addr(g, addr);
+        count += !again && ctrl_member_at_addr(g->members, g->n, addr);
     }
     return count;
 }

@@ -74,14 +74,6 @@ struct ctrl_member *ctrl_members_find(const struct ctrl_members *m, uint64_t id)
     return (struct ctrl_member *)ctrl_member_find(m->all, *m->n, id);
 }
 
-static bool members_have_node(const struct ctrl_members *m, uint64_t node)
-{
-    for (unsigned i = 0; i < *m->n; i++)
-        if (m->all[i].node == node)
-            return true;
-    return false;
-}
-
 void ctrl_members_store(struct ctrl *c, const struct ctrl_members *m)
 {
     if (m->group)
@@ -134,7 +126,7 @@ static void bind_check(const struct ctrl *c, const struct ctrl_command *k, const
         ctrl_refuse(r, RGKV_NOT_FOUND, "group %lu has no member %lu", k->gid, k->member);
     else if (m->node && !MUTANT(bound_again))
         ctrl_refuse(r, RGKV_CONFLICT, "member %lu is taken by node %016lx", m->id, m->node);
-    else if (members_have_node(all, k->node) && !takes_its_place(c, all, m, k->node))
+    else if (ctrl_member_on_node(all->all, *all->n, k->node) && !takes_its_place(c, all, m, k->node))
         ctrl_refuse(r, RGKV_CONFLICT, "node %016lx is a member of group %lu already", k->node, k->gid);
     else if (node_to_bury(c, k))
         ctrl_refuse(r, RGKV_BUSY, "node %016lx has not yet deleted its old copy of group %lu", k->node, k->gid);

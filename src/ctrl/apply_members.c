@@ -91,19 +91,11 @@ static void refuse_unknown(struct ctrl *c, const struct ctrl_members *all, uint6
         ctrl_refuse(r, RGKV_NOT_FOUND, "%s has no member %lu", ctrl_group_name(all->gid, name), id);
 }
 
-static const struct ctrl_member *member_at(const struct ctrl_members *all, const char *addr)
-{
-    for (unsigned i = 0; i < *all->n; i++)
-        if (strcmp(all->all[i].addr, addr) == 0)
-            return &all->all[i];
-    return NULL;
-}
-
 /* ---- the administrator's commands ---- */
 
 static void add_check(struct ctrl *c, const struct ctrl_members *all, const struct ctrl_command *k, struct ctrl_result *r)
 {
-    const struct ctrl_member *there = member_at(all, k->addr);
+    const struct ctrl_member *there = ctrl_member_at_addr(all->all, *all->n, k->addr);
     char name[32];
     if (!may_change(all, r))
         return;

@@ -99,12 +99,15 @@ struct ctrl_view {
 void ctrl_view_release(struct ctrl_view *v);
 void ctrl_view_copy(const struct ctrl_view *from, struct ctrl_view *ret_to);
 const struct ctrl_group *ctrl_view_group(const struct ctrl_view *v, uint64_t gid); /* or NULL */
-bool ctrl_view_is_holder(const struct ctrl_view *v, uint64_t gid); /* Of any shard. A target is no holder. */
+bool ctrl_view_is_holder(const struct ctrl_view *v, uint64_t gid);   /* Of any shard. */
+bool ctrl_view_group_holds(const struct ctrl_view *v, uint64_t gid); /* It is the holder or the target of one. */
 /* The controllers as a group (gid 0, founded), for what looks at groups. */
 void ctrl_view_controllers(const struct ctrl_view *v, struct ctrl_group *ret_g);
 /* Copies the group at index `i`, where the controllers come first. False: `i` is past the last group. */
 bool ctrl_view_group_at(const struct ctrl_view *v, unsigned i, struct ctrl_group *ret_g);
 const struct ctrl_member *ctrl_member_find(const struct ctrl_member *members, unsigned n, uint64_t id); /* or NULL */
+const struct ctrl_member *ctrl_member_on_node(const struct ctrl_member *members, unsigned n, uint64_t node);
+const struct ctrl_member *ctrl_member_at_addr(const struct ctrl_member *members, unsigned n, const char *addr);
 /* Returns the member that replaces member `id`, or NULL. */
 const struct ctrl_member *ctrl_member_successor(const struct ctrl_member *members, unsigned n, uint64_t id);
 const char *ctrl_group_name(uint64_t gid, char to[32]); /* "group 101", or "the controller" */

@@ -131,7 +131,6 @@ void ctrl_config_rebalance(struct ctrl_config *c);
 struct ctrl_group *ctrl_view_group_mut(struct ctrl_view *v, uint64_t gid);
 struct ctrl_group *ctrl_view_group_add(struct ctrl_view *v, uint64_t gid);
 void ctrl_view_group_remove(struct ctrl_view *v, uint64_t gid);
-bool ctrl_view_group_holds(const struct ctrl_view *v, uint64_t gid);
 void ctrl_view_tombstone_add(struct ctrl_view *v, const struct ctrl_tombstone *t);
 bool ctrl_view_tombstone_remove(struct ctrl_view *v, const struct ctrl_tombstone *t);
 /* wanted and in_config, anew from the newest config. */

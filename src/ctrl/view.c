@@ -103,13 +103,23 @@ const char *ctrl_group_name(uint64_t gid, char to[32])
     return to;
 }
 
-bool ctrl_group_has_node(const struct ctrl_group *g, uint64_t node)
+const struct ctrl_member *ctrl_member_on_node(const struct ctrl_member *members, unsigned n, uint64_t node)
 {
-    for (unsigned i = 0; i < g->n; i++)
-        if (g->members[i].node == node)
-            return true;
-    return false;
+    for (unsigned i = 0; i < n; i++)
+        if (members[i].node == node)
+            return &members[i];
+    return NULL;
 }
+
+const struct ctrl_member *ctrl_member_at_addr(const struct ctrl_member *members, unsigned n, const char *addr)
+{
+    for (unsigned i = 0; i < n; i++)
+        if (strcmp(members[i].addr, addr) == 0)
+            return &members[i];
+    return NULL;
+}
+
+bool ctrl_group_has_node(const struct ctrl_group *g, uint64_t node) { return ctrl_member_on_node(g->members, g->n, node); }
 
 /* A group may be forgotten only when no shard names it. */
 bool ctrl_view_is_holder(const struct ctrl_view *v, uint64_t gid)

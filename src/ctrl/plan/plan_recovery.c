@@ -32,10 +32,7 @@ static bool is_reliable(const struct plan_leader *l, const struct ctrl_group *g,
 /* An abandoned group is outside the config and holds nothing. */
 static bool may_have_shards(const struct ctrl_view *v, const struct ctrl_group *g)
 {
-    for (uint32_t i = 0; !g->in_config && i < v->nshards; i++)
-        if (v->shards[i].holder == g->gid || v->shards[i].target == g->gid)
-            return true;
-    return g->in_config && g->founded;
+    return g->in_config ? g->founded : ctrl_view_group_holds(v, g->gid);
 }
 
 /* A replica that is not open yet is reported without metrics. */

@@ -75,10 +75,8 @@ static struct identity_claim take_claim(struct identity *id, unsigned at)
 
 static const char *addr_among(const struct ctrl_member *members, unsigned count, uint64_t node)
 {
-    for (unsigned i = 0; i < count; i++)
-        if (members[i].node == node)
-            return members[i].addr;
-    return NULL;
+    const struct ctrl_member *m = ctrl_member_on_node(members, count, node);
+    return m ? m->addr : NULL;
 }
 
 static const char *addr_in_view(const struct ctrl_view *v, uint64_t node)
