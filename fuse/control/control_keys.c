@@ -358,8 +358,9 @@ static void write_keys(struct keys_call *c, struct bytes text)
     buf_put_u8(&why, 0);
     c->what = word == WORD_REMOVE ? REMOVE : RENEWED;
     if (word == WORD_UNKNOWN)
-        call_refuse(&c->call, RGKV_INVALID,
-                    "write remove NAME, renew, or renew end. To make a key for another machine, write to the file invite");
+        call_refuse(
+            &c->call, RGKV_INVALID,
+            "write remove NAME, renew, or renew end. To make a key for another machine, write to the file invite");
     else if (err)
         call_refuse(&c->call, err, (const char *)why.data);
     else if (word == WORD_RENEW)

@@ -87,7 +87,8 @@ static void add_kernel(struct options *o, const char *word)
 
 static bool is_selinux_label(const char *word)
 {
-    return text_starts(word, "context=") || text_starts(word, "fscontext=") || text_starts(word, "defcontext=") || text_starts(word, "rootcontext=");
+    return text_starts(word, "context=") || text_starts(word, "fscontext=") ||
+           text_starts(word, "defcontext=") || text_starts(word, "rootcontext=");
 }
 
 /* Finds the next word of a list of options. It ends at a comma, unless that is between the quotes of an SELinux label. */
@@ -345,7 +346,8 @@ int options_choice(const struct options *o, const char *yes, const char *no)
 
 static bool changeable(const char *at, size_t len)
 {
-    return is_word(at, len, "hard") || text_starts(at, "timeout=") || text_starts(at, "cache=") || text_starts(at, "cache_size=") || text_starts(at, "commit=");
+    return is_word(at, len, "hard") || text_starts(at, "timeout=") || text_starts(at, "cache=") ||
+           text_starts(at, "cache_size=") || text_starts(at, "commit=");
 }
 
 void options_print_changes(const struct options *o, struct buf *out)

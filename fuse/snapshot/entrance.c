@@ -42,10 +42,7 @@ static bool list_find(struct bytes list, const char *name, struct fs_snapshot *r
     return false;
 }
 
-static void list_remember(struct mount *m, struct bytes list)
-{
-    buf_set(&m->snapshots->list, list);
-}
+static void list_remember(struct mount *m, struct bytes list) { buf_set(&m->snapshots->list, list); }
 
 /* ---- the top of a snapshot ---- */
 

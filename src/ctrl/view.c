@@ -119,7 +119,10 @@ const struct ctrl_member *ctrl_member_at_addr(const struct ctrl_member *members,
     return NULL;
 }
 
-bool ctrl_group_has_node(const struct ctrl_group *g, uint64_t node) { return ctrl_member_on_node(g->members, g->n, node); }
+bool ctrl_group_has_node(const struct ctrl_group *g, uint64_t node)
+{
+    return ctrl_member_on_node(g->members, g->n, node) != NULL;
+}
 
 /* A group may be forgotten only when no shard names it. */
 bool ctrl_view_is_holder(const struct ctrl_view *v, uint64_t gid)

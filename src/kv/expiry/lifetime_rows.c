@@ -148,8 +148,7 @@ static bool row_decode(struct bytes key, struct bytes value, uint64_t *ret_ino, 
     ret_life->ttl_s = read_le32(&r);
     ret_life->due_us = read_le64(&r);
     ret_life->owner = read_le64(&r);
-    return reader_done(&name) && *ret_ino && value.len == LIFETIME_ROW_BYTES &&
-           (ret_life->ttl_s || ret_life->owner);
+    return reader_done(&name) && *ret_ino && value.len == LIFETIME_ROW_BYTES && (ret_life->ttl_s || ret_life->owner);
 }
 
 bool lifetime_row_valid(struct bytes key, struct bytes value)

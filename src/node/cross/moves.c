@@ -27,7 +27,7 @@
 #define REST_FACTOR 2u
 #define REST_US_MAX 500000u
 #define CALM_US 30000u         /* a round of a copy that took no longer says that nothing is held up */
-#define PULLS_PER_NODE_MAX 8u  /* under way at once in all replicas of a node; those whose source is silent do not count */
+#define PULLS_PER_NODE_MAX 8u  /* at once in all replicas of a node; those whose source is silent do not count */
 #define SILENCES_MAX 4u
 #define TIME_STANDS_US (SESSION_TTL_US / 4) /* a client uses it as long again before it asks anew: that must not be near the TTL (P5) */
 #define HELD_PULLS_MAX 64u

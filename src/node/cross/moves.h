@@ -7,7 +7,8 @@
 
 #define PULLS_MAX 64u /* In one replica, including those whose source is silent. */
 
-struct pulling { /* One shard that this group imports. */
+/* One shard that this group imports. Each is allocated alone, because its call must stay in place. */
+struct pulling {
     struct remote_call call; /* One for each piece. A pull chooses the members to ask by itself. */
     uint32_t shard;
     uint64_t epoch, sent_us;
