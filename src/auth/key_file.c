@@ -1,6 +1,7 @@
 #include "auth/key_file.h"
 
 #include <fcntl.h>
+#include <libgen.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -125,21 +126,11 @@ static bool write_whole(int fd, const struct key_text *t)
     return whole;
 }
 
-static void parent_of(const char *path, char ret_dir[static KEY_PATH_BYTES])
-{
-    snprintf(ret_dir, KEY_PATH_BYTES, "%s", path);
-    char *slash = strrchr(ret_dir, '/');
-    if (slash)
-        slash[slash == ret_dir] = 0;
-    else
-        snprintf(ret_dir, KEY_PATH_BYTES, ".");
-}
-
 static void sync_parent(const char *path)
 {
     char dir[KEY_PATH_BYTES];
-    parent_of(path, dir);
-    int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    snprintf(dir, sizeof(dir), "%s", path);
+    int fd = open(dirname(dir), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd >= 0) {
         (void)fsync(fd);
         close(fd);
@@ -152,8 +143,8 @@ static bool chown_like_dir(const char *path, int fd)
 {
     char dir[KEY_PATH_BYTES];
     struct stat st;
-    parent_of(path, dir);
-    return geteuid() != 0 || (stat(dir, &st) == 0 && fchown(fd, st.st_uid, st.st_gid) == 0);
+    snprintf(dir, sizeof(dir), "%s", path);
+    return geteuid() != 0 || (stat(dirname(dir), &st) == 0 && fchown(fd, st.st_uid, st.st_gid) == 0);
 }
 
 /* Writes a temporary file named after this process, and calls `publish` (link or rename). Returns 0 or an errno. */
