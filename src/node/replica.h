@@ -138,5 +138,7 @@ enum rgkv_err replica_propose(struct node *n, struct replica *r, struct blob *pa
                               uint64_t request_id);
 /* Proposes a KV_CLOCK or KV_FORMAT, unless the last one is not applied yet. Raft may refuse it. */
 void replica_propose_clock(struct node *n, struct replica *r, const struct kv_command *c);
+/* Sets the command's time and proposes it. Raft may refuse it, so the caller repeats it until it is applied. */
+void replica_propose_ctrl(struct node *n, struct replica *r, struct ctrl_command *c);
 
 #endif

@@ -193,3 +193,9 @@ void replica_propose_clock(struct node *n, struct replica *r, const struct kv_co
     r->clock.index = s.last_index + 1;
     r->clock.term = s.term;
 }
+
+void replica_propose_ctrl(struct node *n, struct replica *r, struct ctrl_command *c)
+{
+    c->time_us = replica_time_us(n, r);
+    (void)!replica_propose(n, r, ctrl_command_encode(c), 0, 0);
+}

@@ -334,13 +334,6 @@ void admin_step_down(struct node *n, struct replica *r)
     r->plan = NULL;
 }
 
-static void propose(struct node *n, struct replica *r, struct ctrl_command *c)
-{
-    c->time_us = replica_time_us(n, r);
-    enum rgkv_err err = replica_propose(n, r, ctrl_command_encode(c), 0, 0);
-    (void)err; /* refused: the plan says it again */
-}
-
 /* The founding controllers are part of it: from then on the wish is in the table (P20). */
 static void initialise(struct node *n, struct replica *r)
 {
@@ -356,8 +349,9 @@ static void initialise(struct node *n, struct replica *r)
         memcpy(g.addrs[i], m->addr, ADDR_BYTES_MAX);
         nodes[i] = m->node;
     }
-    propose(n, r, &(struct ctrl_command){.op = CTRL_INIT, .cluster = n->manifest.cluster, .nshards = r->desc.nshards,
-                                         .n_groups = 1, .groups = &g, .n_gids = g.n, .gids = nodes});
+    struct ctrl_command init = {.op = CTRL_INIT, .cluster = n->manifest.cluster, .nshards = r->desc.nshards,
+                                .n_groups = 1, .groups = &g, .n_gids = g.n, .gids = nodes};
+    replica_propose_ctrl(n, r, &init);
 }
 
 static void run_plan(struct node *n, struct replica *r)
@@ -366,7 +360,7 @@ static void run_plan(struct node *n, struct replica *r)
     unsigned count = ctrl_plan_next(r->plan, r->ctrl, n->now_us, commands, PLAN_COMMANDS_MAX);
     for (unsigned i = 0; i < count; i++)
         if (!fs_snapshots_delay(r, &commands[i]))
-            propose(n, r, &commands[i]);
+            replica_propose_ctrl(n, r, &commands[i]);
     mem_free(commands);
 }
 

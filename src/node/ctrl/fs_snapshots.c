@@ -54,13 +54,6 @@ static uint64_t pause_us(const struct fs_snapshot_take *t)
     return MIN((uint64_t)PAUSE_US_FIRST << 2 * MIN(t->failures, 4u), BARRIER_PAUSE_US_MAX);
 }
 
-static void propose(struct node *n, struct replica *r, struct ctrl_command *c)
-{
-    c->time_us = replica_time_us(n, r);
-    enum rgkv_err err = replica_propose(n, r, ctrl_command_encode(c), 0, 0);
-    (void)err; /* A timer repeats the command. */
-}
-
 /* ---- requests to the groups ---- */
 
 static remote_replied step_replied;
@@ -144,7 +137,7 @@ static void log_outcome(struct node *n, struct replica *r)
     struct fs_snapshot_take *t = &r->take;
     t->phase = TAKE_LOGGING;
     t->phase_end_us = n->now_us + PROPOSE_AGAIN_US;
-    propose(n, r, &t->outcome);
+    replica_propose_ctrl(n, r, &t->outcome);
 }
 
 static void end_snapshot(struct node *n, struct replica *r, enum rgkv_err err, const char *why)
@@ -331,7 +324,7 @@ static void follow_schedule(struct node *n, struct replica *r)
         return;
     }
     t->schedule_next_us = n->now_us + (all->schedule_failure[0] ? SCHEDULE_RETRY_US : SCHEDULE_CHECK_US);
-    propose(n, r, &(struct ctrl_command){.op = CTRL_SNAPSHOT_DUE, .snapshot.time_s = now_s});
+    replica_propose_ctrl(n, r, &(struct ctrl_command){.op = CTRL_SNAPSHOT_DUE, .snapshot.time_s = now_s});
 }
 
 static void follow_pending(struct node *n, struct replica *r, uint64_t id)
