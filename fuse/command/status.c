@@ -1,7 +1,6 @@
 #include "fuse/command/status.h"
 
 #include <stdio.h>
-#include <unistd.h>
 
 #include "ctrl/status/status_json.h"
 #include "ctrl/text/text.h"

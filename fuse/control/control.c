@@ -1,7 +1,5 @@
 #include "fuse/control/control.h"
 
-#include <stdlib.h>
-
 #include "fuse/open/xattr_reply.h"
 
 #define SIZE_US 200000u

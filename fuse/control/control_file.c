@@ -1,7 +1,6 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 #include "ctrl/snapshot/schedule.h"
 #include "fuse/control/control.h"

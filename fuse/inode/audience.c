@@ -1,7 +1,6 @@
 #include "fuse/inode/audience.h"
 
 #include <linux/capability.h>
-#include <unistd.h>
 
 #define OPEN_TO_ALL 0555u
 

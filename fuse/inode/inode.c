@@ -1,6 +1,5 @@
 #include "fuse/inode/inode.h"
 
-#include <stdlib.h>
 #include <utlist.h>
 
 /* ---- the tables. An item has one pointer for each, where uthash would take seven ---- */

@@ -1,6 +1,5 @@
 #include "fuse/inotify/script.h"
 
-#include <errno.h>
 #include <linux/fuse.h>
 #include <stdio.h>
 

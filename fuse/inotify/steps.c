@@ -1,6 +1,5 @@
 #include "fuse/inotify/steps.h"
 
-#include <errno.h>
 #include <utlist.h>
 
 #define MERGE_DISTANCE 64u

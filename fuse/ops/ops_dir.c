@@ -1,4 +1,3 @@
-#include <stdlib.h>
 
 #include "fuse/inode/moved.h"
 #include "fuse/ops/dirhandle.h"

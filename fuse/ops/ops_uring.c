@@ -1,7 +1,6 @@
 /* Connects POLL, READ and WRITE with fuse/caller/uring.h. */
 #include "fuse/ops/ops_uring.h"
 
-#include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
 #include <stdlib.h>
