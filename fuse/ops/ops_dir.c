@@ -1,4 +1,3 @@
-
 #include "fuse/inode/moved.h"
 #include "fuse/ops/dirhandle.h"
 #include "fuse/open/handle.h"

@@ -1,4 +1,3 @@
-
 #include "fuse/caller/proc.h"
 #include "fuse/inode/moved.h"
 #include "fuse/kernel/timeouts.h"

@@ -172,7 +172,6 @@ static inline bool ctrl_op_admin(enum ctrl_op op)
            op == CTRL_ACKNOWLEDGE || (op >= CTRL_SNAPSHOT_TAKE && op <= CTRL_SNAPSHOT_SCHEDULE);
 }
 
-
 struct ctrl_join_group {
     uint64_t gid;
     unsigned n;

@@ -124,7 +124,6 @@ bool ctrl_group_has_node(const struct ctrl_group *g, uint64_t node)
     return ctrl_member_on_node(g->members, g->n, node) != NULL;
 }
 
-/* A group may be forgotten only when no shard names it. */
 bool ctrl_view_is_holder(const struct ctrl_view *v, uint64_t gid)
 {
     for (uint32_t s = 0; s < v->nshards; s++)
@@ -133,6 +132,7 @@ bool ctrl_view_is_holder(const struct ctrl_view *v, uint64_t gid)
     return false;
 }
 
+/* A group may be forgotten only when no shard names it. */
 bool ctrl_view_group_holds(const struct ctrl_view *v, uint64_t gid)
 {
     for (uint32_t s = 0; s < v->nshards; s++)
