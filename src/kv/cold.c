@@ -57,8 +57,9 @@ static void probe_ranges(struct kv *k, const struct kv_request *q, uint64_t size
     }
 }
 
-/* A patch counts the rows of the value's own generation in every chunk that any generation has. */
-static void probe_chunks(struct kv *k, const struct kv_request *q, const struct meta *m)
+/* A patch counts the rows of the value's own generation in every chunk that any generation has.
+ * Returns the number of those chunks. */
+static uint32_t probe_chunks(struct kv *k, const struct kv_request *q, const struct meta *m)
 {
     uint32_t high = m->high;
     for (uint32_t i = 0; i < m->n_shared; i++) {
@@ -66,6 +67,78 @@ static void probe_chunks(struct kv *k, const struct kv_request *q, const struct 
         high = MAX(high, m->shared[i].high);
     }
     probe_ranges(k, q, m->attr.size, m->generation, high);
+    return high;
+}
+
+static void probe_live_rows(struct kv *k, uint32_t shard, uint64_t generation, uint64_t chunk)
+{
+    struct rowkey from = row_data(shard, generation, chunk, UINT64_MAX);
+    struct rowkey to = row_data(shard, generation, chunk + 1, UINT64_MAX);
+    struct scan s;
+    scan_open_for(&s, &k->rows, rowkey_bytes(&from), rowkey_bytes(&to), CHUNK_ROWS_MAX + 1);
+    while (scan_next(&s) && !is_enough(&s, true))
+        ;
+    scan_close(&s);
+}
+
+/* For a chunk that is written anew. Its scan asks the table even if the chunk has no rows there. */
+static void probe_whole_chunk(struct op *o, const struct meta *m, uint64_t chunk)
+{
+    probe_live_rows(o->k, o->q->shard, m->generation, chunk);
+    for (uint32_t i = 0; i < m->n_shared; i++)
+        probe_live_rows(o->k, o->q->shard, m->shared[i].generation, chunk);
+}
+
+/* For a value that is cut at `end`, or gets zeros from there on. */
+static void probe_end_chunk(struct op *o, const struct meta *m, uint64_t end)
+{
+    if (end % VALUE_CHUNK_BYTES)
+        probe_whole_chunk(o, m, end / VALUE_CHUNK_BYTES);
+}
+
+static uint64_t chunks_of(uint64_t bytes) { return (bytes + VALUE_CHUNK_BYTES - 1) / VALUE_CHUNK_BYTES; }
+
+static uint64_t truncated_size(const struct meta *m, const struct kv_request *q)
+{
+    return q->flags & KV_TRUNCATE ? q->new_size : m->attr.size;
+}
+
+/* True if the result is all tail. The patch then reads only the bytes that stay. */
+static bool patch_is_small(const struct meta *m, const struct kv_request *q)
+{
+    for (unsigned i = 0; i < q->n_ranges; i++)
+        if (q->ranges[i].len && q->ranges[i].offset + q->ranges[i].len > VALUE_INLINE_BYTES)
+            return false;
+    return truncated_size(m, q) <= VALUE_INLINE_BYTES;
+}
+
+/* Follows patch_in_place() in fs/value.c. A chunk has one row per revision, so a range rewrites a chunk that the same
+ * request has written before: for the tail, for a new size, or for an earlier range. */
+static void probe_write(struct op *o, const struct meta *m)
+{
+    const struct kv_request *q = o->q;
+    uint64_t size = truncated_size(m, q);
+    uint64_t high = probe_chunks(o->k, q, m), resized_from = UINT64_MAX, ranges_end = 0;
+    if (size != m->attr.size)
+        probe_end_chunk(o, m, MIN(size, m->attr.size));
+    if (size != m->attr.size || m->tail_len)
+        resized_from = MIN(size, meta_rows_end(m)) / VALUE_CHUNK_BYTES;
+    if (m->tail_len)
+        high = MAX(high, chunks_of(m->attr.size));
+    for (unsigned i = 0; i < q->n_ranges; i++) {
+        uint64_t offset = q->ranges[i].offset, end = offset + q->ranges[i].len;
+        if (offset == end)
+            continue;
+        if (offset > size) {
+            probe_end_chunk(o, m, size);
+            resized_from = MIN(resized_from, size / VALUE_CHUNK_BYTES);
+        }
+        for (uint64_t chunk = offset / VALUE_CHUNK_BYTES; chunk < chunks_of(end); chunk++)
+            if (chunk < ranges_end || (chunk >= resized_from && chunk < high))
+                probe_whole_chunk(o, m, chunk);
+        ranges_end = MAX(ranges_end, chunks_of(end));
+        size = MAX(size, end);
+    }
 }
 
 static void probe_second_key(struct op *o, struct meta *m)
@@ -158,16 +231,23 @@ static void probe_upload(struct op *o)
     const struct kv_request *q = o->q;
     struct upload_row s;
     bool found = (q->op != KV_PUT || q->flags & KV_UPLOADED) && row_get(o->k, row_upload(q->shard, q->upload.id));
-    if (found && q->op == KV_UPLOAD_WRITE && upload_row_decode(buf_bytes(&o->k->row), &s))
-        probe_chunks(o->k, q, &s.meta);
+    found = found && upload_row_decode(buf_bytes(&o->k->row), &s);
+    if (found && q->op == KV_UPLOAD_WRITE)
+        probe_write(o, &s.meta);
+    else if (found && q->op == KV_PUT && q->upload.length > s.meta.attr.size)
+        probe_end_chunk(o, &s.meta, s.meta.attr.size);
     probe_file(o);
 }
 
 static void probe_patch(struct op *o)
 {
     const struct meta *m = probe_file(o);
-    if (m)
-        probe_chunks(o->k, o->q, m);
+    if (!m)
+        return;
+    if (!patch_is_small(m, o->q))
+        probe_write(o, m);
+    else if (meta_rows_end(m) && truncated_size(m, o->q))
+        probe_whole_chunk(o, m, 0);
 }
 
 static void probe_rmdir(struct op *o)

@@ -126,14 +126,12 @@ static bool entry_is_excepted(const struct kv *k, const struct kv_command *c)
     return (q->op == KV_RENAME || q->op == KV_EXCHANGE) && kv_format(k) < FORMAT_DIR_PREFIXES;
 }
 
-/* A directory must not be renamed into itself, so the loop follows the target's ancestors. A patch that changes the
- * size needs the chunk at the old end; only tenants send such patches. */
+/* A directory must not be renamed into itself, so the loop follows the target's ancestors. */
 static bool row_is_excepted(const struct kv_command *c, struct bytes key)
 {
     bool renames = c && (c->request.op == KV_RENAME || c->request.op == KV_EXCHANGE);
-    bool resizes = c && c->request.op == KV_PATCH && loop.sim->credentials;
     uint8_t kind = key.len > 2 ? key.data[2] : 0;
-    return (renames && (kind == ROW_PREFIX || kind == ROW_INDEX)) || (resizes && kind == ROW_DATA);
+    return renames && (kind == ROW_PREFIX || kind == ROW_INDEX);
 }
 
 static void loop_read_disk(struct bytes key)

@@ -2,6 +2,7 @@
 #include "tests/unit/kv_help.h"
 
 #include "kv/fs/fs.h"
+#include "rows/cold.h"
 
 static struct table_ops ops;
 static const struct table_ops *plain_ops;
@@ -139,6 +140,113 @@ static void a_write_in_place_does_not_read_the_old_versions_of_its_chunk(void **
     rig_free(r);
 }
 
+static struct buf probed; /* A miss list with the ranges that the probe has scanned. */
+static bool probing;
+static unsigned scans_checked;
+
+static struct table_iter *iter_noted(struct table *t, struct bytes from, struct bytes to)
+{
+    cold_add(&probed, &(struct cold_range){from, to, 1});
+    return plain_ops->iter(t, NULL, from, to);
+}
+
+static struct table_iter *iter_checked(struct table *t, const struct table_snapshot *s, struct bytes from,
+                                       struct bytes to)
+{
+    struct reader r = reader_of(buf_bytes(&probed));
+    bool is_data = probing && from.len > 2 && from.data[2] == ROW_DATA, was_probed = false;
+    for (struct cold_range c; cold_next(&r, &c);)
+        was_probed |= bytes_cmp(c.from, from) <= 0 && bytes_cmp(to, c.to) <= 0;
+    assert_true(!is_data || was_probed);
+    scans_checked += is_data;
+    return plain_ops->iter(t, s, from, to);
+}
+
+static void probe_and_apply(struct rig *r, struct kv_request q)
+{
+    struct buf cold = {0};
+    q.client = r->client;
+    assert_true(kv_is_cached(r->kv, &(struct kv_command){.kind = KV_REQUEST, .request = q}, 0, &cold));
+    probing = true;
+    assert_int_equal(rig_do(r, q), RGKV_OK);
+    probing = false;
+    buf_release(&probed);
+}
+
+static uint64_t draw_place(struct prng *p)
+{
+    static const uint32_t places[] = {0, 0, 100, 3000, 5000, VALUE_CHUNK_BYTES - 100};
+    return prng_below(p, 3) * VALUE_CHUNK_BYTES + places[prng_below(p, ARRAY_LEN(places))];
+}
+
+static const uint8_t zeros[4 * VALUE_CHUNK_BYTES];
+
+static void draw_ranges(struct prng *p, struct kv_request *q, struct kv_range ranges[static 3])
+{
+    q->ranges = ranges;
+    q->n_ranges = (unsigned)prng_below(p, 4);
+    q->data = bytes_of(zeros, 0);
+    for (unsigned i = 0; i < q->n_ranges; i++) {
+        ranges[i] = (struct kv_range){draw_place(p), (uint32_t)prng_below(p, 5000)};
+        q->data.len += ranges[i].len;
+    }
+}
+
+static void upload_with_holes(struct rig *r, struct prng *p)
+{
+    struct kv_range ranges[3];
+    struct kv_request piece = ask(KV_UPLOAD_WRITE, "0000"), commit = ask(KV_PUT, "0000");
+    assert_int_equal(on(r, KV_UPLOAD_OPEN, "0000"), RGKV_OK);
+    piece.upload.id = commit.upload.id = r->last.reply.attr.version;
+    for (; commit.upload.pieces < 2; commit.upload.pieces++) {
+        draw_ranges(p, &piece, ranges);
+        probe_and_apply(r, piece);
+        commit.upload.hash += kv_piece_hash(&piece);
+    }
+    commit.flags = KV_UPLOADED;
+    commit.upload.length = r->last.reply.attr.size + draw_place(p);
+    probe_and_apply(r, commit);
+}
+
+static void clone_in_place(struct rig *r)
+{
+    struct kv_request clone = ask(KV_PUT, "0000");
+    assert_int_equal(rename_to(r, KV_RENAME, "0000", "source", 0), RGKV_OK);
+    assert_int_equal(stat_of(r, "source"), RGKV_OK);
+    clone.flags = KV_CLONE;
+    clone.key2 = bytes_str("source");
+    clone.clone = (struct kv_clone){r->reply.attr.ino, r->reply.attr.version};
+    assert_int_equal(rig_do(r, clone), RGKV_OK);
+}
+
+/* The values have tails, holes and shared rows. The writes cut them, extend them, and meet a chunk twice. */
+static void a_write_scans_only_chunks_that_its_probe_has_scanned(void **state)
+{
+    struct rig *r = with_names(1);
+    struct prng p;
+    prng_init(&p, 1);
+    ops.iter_now = iter_noted;
+    ops.iter = iter_checked;
+    for (unsigned i = 0; i < 2000; i++) {
+        struct kv_range ranges[3];
+        struct kv_request q = ask(KV_PATCH, "0000");
+        if (i % 8 == 0)
+            upload_with_holes(r, &p);
+        else if (i % 4 == 0)
+            assert_int_equal(put(r, "0000", ""), RGKV_OK);
+        if (prng_chance(&p, 1, 3))
+            assert_int_equal(append(r, "0000", bytes_of(zeros, 1 + prng_below(&p, 5000))), RGKV_OK);
+        if (prng_chance(&p, 1, 8))
+            clone_in_place(r);
+        draw_ranges(&p, &q, ranges);
+        q.flags = prng_chance(&p, 1, 2) ? KV_TRUNCATE : 0;
+        q.new_size = q.flags ? draw_place(&p) : 0;
+        probe_and_apply(r, q);
+    }
+    assert_true(scans_checked > 1000);
+    rig_free(r);
+}
+
 static unsigned prefix_misses;
 static enum rgkv_err get_all_but_one_prefix(struct table *t, struct bytes key, struct buf *out)
 {
@@ -183,6 +291,7 @@ int main(void)
         cmocka_unit_test(a_name_in_memory_does_not_hide_missed_names_before_it),
         cmocka_unit_test(the_second_run_of_a_listing_does_not_wait_for_a_row),
         cmocka_unit_test(a_write_in_place_does_not_read_the_old_versions_of_its_chunk),
+        cmocka_unit_test(a_write_scans_only_chunks_that_its_probe_has_scanned),
         cmocka_unit_test(a_walk_up_from_swapped_directories_ends_at_a_missed_row),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

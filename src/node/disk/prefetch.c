@@ -17,8 +17,7 @@
  *       - rows of the steps of a cross-shard rename, including the file that is sent
  *       - rows below a directory that the same transaction makes
  *       - rows of the garbage collection that its probe leaves out
- *       - the ancestors of a renamed directory's target; before FORMAT_DIR_PREFIXES, everything below the directory
- *       - the chunk at the old end of a value that a patch truncates or extends */
+ *       - the ancestors of a renamed directory's target; before FORMAT_DIR_PREFIXES, everything below the directory */
 #include "base/secret_hash.h"
 #include "node/internal.h"
 
