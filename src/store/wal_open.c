@@ -13,6 +13,8 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "base/mutant.h"
+
 #define WAY_OUT "do not repair it, the other members have the data: see FAILURES in rgkvd(8)"
 
 struct recovery {
@@ -152,7 +154,7 @@ static enum rgkv_err choose_segments(struct recovery *r)
 
 static uint64_t given_after(const struct recovery *r)
 {
-    return MAX(r->wanted_after, wal_terms_base(&r->w->terms));
+    return MAX(MUTANT(replayed_from_log) ? 0 : r->wanted_after, wal_terms_base(&r->w->terms));
 }
 
 static void truncate_entries(struct recovery *r, uint64_t last_index)

@@ -167,6 +167,17 @@ static bool follower_gets_nothing(struct sim *s, unsigned from, unsigned to, str
     return to != s->bed->late.follower;
 }
 
+/* The follower misses entries that the leader compacts. Returns as soon as its snapshot has `reached` a step. */
+static void follower_needs_snapshot(struct sim *s, bool (*reached)(struct sim *s))
+{
+    s->bed->late.passes = follower_gets_nothing;
+    for (unsigned i = 0; i < 200; i++)
+        key_put(s, 0, 1000);
+    s->bed->late.passes = NULL;
+    for (uint64_t end_us = s->now_us + BED_WAIT_US; !s->failed && s->now_us < end_us && !reached(s);)
+        sim_until(s, s->now_us + 50, NULL); /* Each job of a disk takes longer. */
+}
+
 static bool snapshot_is_installed(struct sim *s) { return log_of(s, s->bed->late.follower)->n == 0; }
 
 /* The follower ends right after it has reset its log for a snapshot. The invariant durable_check_recovered sees a
@@ -179,15 +190,46 @@ static void snapshot_and_restart(struct sim *s)
     if (!log_of(s, late->follower)->vote)
         late->follower = 3 + (late->leader + 2) % 3;
     check(s, log_of(s, late->follower)->vote, "the follower has voted");
-    late->passes = follower_gets_nothing;
-    for (unsigned i = 0; i < 200; i++)
-        key_put(s, 0, 1000);
-    late->passes = NULL;
-    for (uint64_t end_us = s->now_us + BED_WAIT_US; !s->failed && s->now_us < end_us && !snapshot_is_installed(s);)
-        sim_until(s, s->now_us + 50, NULL); /* The next write to the log takes longer. */
+    follower_needs_snapshot(s, snapshot_is_installed);
     check(s, snapshot_is_installed(s), "the follower has installed a snapshot");
     machine_down(s, late->follower);
     machine_up(s, late->follower);
+    pass(s, 100);
+}
+
+/* The bytes of a failed sync can still be read, but no later sync makes them durable. */
+static void failed_sync(struct sim *s)
+{
+    if (!idle_group(s))
+        return;
+    struct sim_machine *m = &s->machines[s->bed->late.follower];
+    unsigned boot = m->boot;
+    m->hurt = true;
+    vfs_mem_fail(m->disk, VFS_MEM_SYNC, 1, RGKV_IO);
+    keys_put(s, 10);
+    pass(s, 3000);
+    check(s, m->boot > boot, "a node ends when a sync of its log fails");
+    machine_crash(s, m);
+    machine_up(s, m->index);
+    pass(s, 100);
+}
+
+static bool snapshot_is_read(struct sim *s) { return s->machines[s->bed->late.leader].reads; }
+
+/* The read of a chunk ends just after its leader has learned the next term. The invariant durable_check_leads sees a
+ * chunk in that term. */
+static void late_chunk(struct sim *s)
+{
+    struct bed_late *late = &s->bed->late;
+    if (!idle_group(s))
+        return;
+    follower_needs_snapshot(s, snapshot_is_read);
+    check(s, snapshot_is_read(s), "the leader reads a chunk");
+    if (s->failed)
+        return;
+    s->faults_on = true; /* Only then disk.c holds a read until its leader steps down. */
+    s->machines[late->leader].reads->held_until_us = UINT64_MAX;
+    check(s, !transfer(s, GROUP, replica_of(s, 3 + (late->leader + 2) % 3).member), "another member leads");
     pass(s, 100);
 }
 
@@ -247,6 +289,57 @@ static void old_view_and_new_shard(struct sim *s)
     pass(s, 500);
     check(s, leader_has(s, 9, KV_SERVING), "a leader that does not know of the move keeps the shard");
     s->bed->late.passes = NULL;
+}
+
+/* ---- members ---- */
+
+#define LEARNER 6u /* Its machine. */
+
+static bool only_learner_gets_entries(struct sim *s, unsigned from, unsigned to, struct sim_parcel *p)
+{
+    bool is_append = is_of_group(p) && p->msg.raft.message.kind == RAFT_APPEND;
+    return is_append ? to == LEARNER : followers_get_no_views(s, from, to, p);
+}
+
+static bool leader_is_cut_off(struct sim *s, unsigned from, unsigned to, struct sim_parcel *p)
+{
+    unsigned leader = s->bed->late.leader;
+    return is_of_group(p) ? from != leader && to != leader : followers_get_no_views(s, from, to, p);
+}
+
+static bool learner_has_caught_up(struct sim *s)
+{
+    return replica_of(s, LEARNER).raft && last_index(s, LEARNER) == last_index(s, s->bed->late.leader);
+}
+
+static bool has_other_leader(struct sim *s) { return has_leader(s) && leader_machine(s, GROUP) != s->bed->late.leader; }
+
+static const struct raft_config *old_leaders_config(struct sim *s)
+{
+    return raft_config(replica_of(s, s->bed->late.leader).raft);
+}
+
+/* The entry that adds a learner reaches only the learner. The next leader has not heard of the change, so no new
+ * configuration follows the truncation. */
+static void uncommitted_config(struct sim *s)
+{
+    struct bed_late *late = &s->bed->late;
+    struct ctrl_command add = {.op = CTRL_ADD_MEMBER, .gid = GROUP};
+    if (!idle_group(s))
+        return;
+    late->passes = only_learner_gets_entries;
+    memcpy(add.addr, s->machines[LEARNER].addr, sizeof(add.addr));
+    check(s, !bed_command(s, &add), "a member is added");
+    within(s, 20000, learner_has_caught_up, "the learner has the leader's log");
+    pass(s, 200);
+    check(s, old_leaders_config(s)->n == 4 && raft_config_voters(old_leaders_config(s)) == 3,
+          "a learner does not vote before its entry is committed");
+    late->passes = leader_is_cut_off;
+    within(s, 20000, has_other_leader, "another leader is elected");
+    late->passes = followers_get_no_views;
+    pass(s, 1000);
+    check(s, old_leaders_config(s)->n == 3, "a truncated configuration does not count");
+    late->passes = NULL;
 }
 
 /* ---- reads ---- */
@@ -397,5 +490,8 @@ const struct scenario scenarios_late[] = {
     {"L7", "A vote survives a snapshot and a restart", 6, 1000, snapshot_and_restart, true},
     {"L8", "A leader with an old view thaws no shard", 9, -1, old_view_and_frozen_shard, true},
     {"L9", "A leader with an old view drops no shard", 9, -1, old_view_and_new_shard, true},
+    {"L10", "An uncommitted configuration is not followed, and is undone", 9, -1, uncommitted_config, true},
+    {"L11", "A chunk that is read late is not sent in the next term", 6, 1000, late_chunk, true},
+    {"L12", "A failed sync of the log ends the node", 6, -1, failed_sync, true},
     {0},
 };
