@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/mutant.h"
 #include "base/quote.h"
 #include "base/size.h"
 #include "client/no_change.h"
@@ -378,7 +379,7 @@ static bool writes_everywhere(const struct access_line *l) { return l->right == 
 
 static bool allows_kv(const struct access_line *l, const struct access_scope *s, const struct kv_request *q)
 {
-    bool own = q->client == s->client, writes = own && l->right == ACCESS_WRITE;
+    bool own = q->client == s->client, writes = own && (l->right == ACCESS_WRITE || MUTANT(reader_writes));
     if ((q->lease.len && !own) || (kv_has_key2(q) && !within(l, q->key2)))
         return false;
     if (names_list(s, q) || (access_by_number(q) && !s->numbers))
@@ -534,7 +535,7 @@ void access_narrow(const struct access_line *l, const struct access_scope *s, st
         q->flags |= KV_SHARED_ONLY;
     if (!s->dir && q->fs_snapshot && q->op != KV_PUT)
         return; /* The mount of a prefix may confine itself. */
-    q->within = access_names_sessions(q) ? 0 : s->dir;
+    q->within = access_names_sessions(q) || MUTANT(gate_unconfined) ? 0 : s->dir;
     if (q->op == KV_LOCK_LIST)
         narrow_listing(l, q, &room[0]);
     if (q->op == KV_TXN && q->within)

@@ -1,5 +1,6 @@
 #include "auth/quota.h"
 
+#include "base/mutant.h"
 #include "kv/txn/txn.h"
 
 #define STALE_US 10000000u  /* Other mounts may have changed the directory after this time. */
@@ -50,13 +51,13 @@ void quota_counted(struct quota *q, uint64_t bytes, uint64_t now_us)
     q->known = true;
     q->freed |= q->count.disturbed;
     q->used = bytes;
-    q->added = q->count.added;
+    q->added = MUTANT(count_loses_writes) ? 0 : q->count.added;
 }
 
 void quota_forget(struct quota *q)
 {
     ASSERT(!q->count.runs);
-    q->known = false;
+    q->known = MUTANT(account_kept) && q->known;
     q->unsettled_index = q->took_us = 0;
 }
 
@@ -357,7 +358,7 @@ enum quota_verdict quota_charge(struct quota *q, uint64_t max, const struct kv_r
     if (waits_for_count(q, &c))
         return QUOTA_WAIT;
     uint64_t bytes = cost_now(q, &c, r, w);
-    if (!bytes || quota_used(q) + bytes <= max)
+    if (!bytes || quota_used(q) + bytes <= max || MUTANT(quota_unenforced))
         return admit(q, r, &c, bytes, w);
     if (!c.least || quota_used(q) + c.least <= max)
         return QUOTA_WAIT; /* The request fits when the log is applied. */

@@ -198,6 +198,17 @@
     X(lost_placement_believed, "a recovered controller believes its old placement")                              \
     X(lost_members_unadopted, "a recovered controller ignores the groups that it has missed")                    \
     X(lost_snapshot_ids,     "a recovered controller gives out the ids of lost snapshots again")                 \
+    X(gate_unconfined,       "the gate does not confine a credential's request to its directory")                \
+    X(target_unconfined,     "the second key of a confined request may be outside its directory")                \
+    X(line_unconfined,       "the lines of a confined transaction are not confined")                             \
+    X(reader_writes,         "a credential for reading may write")                                               \
+    X(removed_key_kept,      "a node keeps a key that the list has lost")                                        \
+    X(keys_unpolled,         "a node reads the list of keys only when a mount connects")                         \
+    X(quota_unenforced,      "a request beyond the limit is admitted")                                           \
+    X(count_loses_writes,    "a count of a directory forgets what was admitted while it ran")                    \
+    X(account_kept,          "a member that leads again uses its old account of a directory")                    \
+    X(txn_value_prefix,      "a condition on a value holds for a longer value, too")                             \
+    X(txn_append_puts,       "an append in a transaction replaces the value")                                    \
     X(retry_renumbered,      "B11: a retry goes out under a new sequence number")                                \
     X(refusal_is_final,      "B6: one refused copy means not done, whatever other copies are out")               \
     X(silence_is_not_done,   "B13: no answer in time means not done")

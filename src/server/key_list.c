@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "auth/access.h"
+#include "base/mutant.h"
 #include "loop/clock.h"
 #include "auth/key_dir.h"
 #include "server/key_gate.h"
@@ -125,6 +126,8 @@ static void on_list(void *arg, const struct client_effect *e)
     if (k->closing)
         return;
     if (known && !access_parse(text, &list, &why)) {
+        if (MUTANT(removed_key_kept) && list.n < k->list.n)
+            access_add(&list, &k->list.lines[0]);
         access_release(&k->list);
         k->list = list;
         note_version(k, e->err ? &(struct kv_attr){0} : &e->reply->attr);
@@ -150,7 +153,7 @@ static void read_list(struct key_list *k)
 static void on_poll(uv_timer_t *timer)
 {
     struct key_list *k = timer->data;
-    if (!k->reading)
+    if (!k->reading && !MUTANT(keys_unpolled))
         read_list(k);
 }
 

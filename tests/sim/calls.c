@@ -34,9 +34,9 @@ bool call_has_format(const struct sim_caller *c, uint32_t format)
     return format <= (v ? v->format : FORMAT_FIRST);
 }
 
-void call_begin(struct sim *s, struct sim_caller *c, struct call *call, const struct kv_request *q, uint64_t timeout_us)
+static void submit(struct sim *s, struct sim_caller *c, struct call *call, struct client_request r, uint64_t timeout_us)
 {
-    struct client_request r = {.kind = CLIENT_KV, .tag = call, .kv = q};
+    r.tag = call;
     r.deadline_us = timeout_us ? s->now_us + timeout_us : 0;
     ASSERT(!call->busy);
     call->busy = true;
@@ -44,14 +44,29 @@ void call_begin(struct sim *s, struct sim_caller *c, struct call *call, const st
     caller_drain(s, c);
 }
 
-enum rgkv_err call_and_wait(struct sim *s, struct sim_caller *c, struct call *call, const struct kv_request *q)
+static enum rgkv_err submit_and_wait(struct sim *s, struct sim_caller *c, struct call *call, struct client_request r)
 {
     if (s->failed)
         return RGKV_CANCELLED;
-    call_begin(s, c, call, q, WAIT_US);
+    submit(s, c, call, r, WAIT_US);
     while (call->busy && !s->failed)
         sim_until(s, s->now_us + WAIT_STEP_US, NULL);
     return s->failed ? RGKV_CANCELLED : call->err;
+}
+
+void call_begin(struct sim *s, struct sim_caller *c, struct call *call, const struct kv_request *q, uint64_t timeout_us)
+{
+    submit(s, c, call, (struct client_request){.kind = CLIENT_KV, .kv = q}, timeout_us);
+}
+
+enum rgkv_err call_and_wait(struct sim *s, struct sim_caller *c, struct call *call, const struct kv_request *q)
+{
+    return submit_and_wait(s, c, call, (struct client_request){.kind = CLIENT_KV, .kv = q});
+}
+
+enum rgkv_err call_admin_and_wait(struct sim *s, struct sim_caller *c, struct call *call, const struct ctrl_command *k)
+{
+    return submit_and_wait(s, c, call, (struct client_request){.kind = CLIENT_ADMIN, .admin = k});
 }
 
 bool call_is_unknown(enum rgkv_err err)

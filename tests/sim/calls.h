@@ -16,12 +16,13 @@ struct call {
 void call_release(struct call *call);
 
 struct sim_caller *call_caller_new(struct sim *s, const uint8_t *key); /* `key` is borrowed; NULL: the cluster's. */
-bool call_has_format(const struct sim_caller *c, uint32_t format); /* By its view. */
+bool call_has_format(const struct sim_caller *c, uint32_t format);     /* By its view. */
 /* A timeout of 0 is none. The call may end before this returns. */
 void call_begin(struct sim *s, struct sim_caller *c, struct call *call, const struct kv_request *q,
                 uint64_t timeout_us);
 /* Runs the simulation until the call has ended, so events must not use it. A failed run gives CANCELLED. */
 enum rgkv_err call_and_wait(struct sim *s, struct sim_caller *c, struct call *call, const struct kv_request *q);
+enum rgkv_err call_admin_and_wait(struct sim *s, struct sim_caller *c, struct call *call, const struct ctrl_command *k);
 
 bool call_is_unknown(enum rgkv_err err); /* The change may or may not be applied. */
 bool call_is_outage(enum rgkv_err err);  /* Nothing was applied, because of a fault. */

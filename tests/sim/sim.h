@@ -539,6 +539,7 @@ struct sim_counts {
     uint64_t expired_files, ephemeral_files;
     uint64_t watch_events, watch_resumes, watch_upgrades;
     uint64_t tenant_changes, tenant_refusals, quota_refusals, tenant_dir_renames, invites_exchanged, keys_removed;
+    uint64_t quota_leaders_back; /* A leader came back after another one had filled the directory. */
     uint64_t model_commits, model_failures;
     struct coverage coverage;
     uint64_t virtual_us;

@@ -31,7 +31,7 @@ bool confine_allows_number(struct op *o, uint64_t ino)
 /* A failed lookup reports its reason only if it failed inside. */
 void confine_dentry(struct op *o, struct dentry *p)
 {
-    if (!confine_allows(o, p->err ? p->parent : p->key))
+    if (!confine_allows(o, p->err ? p->parent : p->key) && !(MUTANT(target_unconfined) && p == &o->at2))
         *p = (struct dentry){.err = RGKV_NOT_FOUND};
 }
 

@@ -6,6 +6,7 @@
  * lines before it are undone. */
 #include "kv/txn/lines.h"
 
+#include "base/mutant.h"
 #include "kv/cross/cross.h"
 #include "kv/expiry/lifetimes.h"
 #include "kv/guard.h"
@@ -117,7 +118,7 @@ static bool meets_open_rename(struct kv *k, uint32_t shard, const struct reserva
 
 static bool has_value(struct op *o, const struct meta *m, struct bytes value)
 {
-    if (m->attr.type != KV_FILE || m->attr.size != value.len)
+    if (m->attr.type != KV_FILE || (m->attr.size != value.len && !MUTANT(txn_value_prefix)))
         return false;
     buf_clear(&o->k->data);
     value_read(o->rows, o->q->shard, m, m->attr.version, 0, value.len, &o->k->data);

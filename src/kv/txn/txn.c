@@ -13,6 +13,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/mutant.h"
+
 #define MODE_BITS 07777u
 #define NAMES_DIR 0x80u
 
@@ -173,13 +175,13 @@ struct kv_request txn_line_request(const struct kv_request *txn, const struct tx
     return (struct kv_request){.client = txn->client,
                                .seq = txn->seq,
                                .shard = l->shard,
-                               .op = ops[l->verb],
+                               .op = MUTANT(txn_append_puts) && l->verb == TXN_APPEND ? KV_PUT : ops[l->verb],
                                .flags = KV_FOLLOWS_REDIRECTS | KV_NAME_REDIRECTED,
                                .key = l->key,
                                .key2 = l->key2,
                                .data = txn_verb_changes(l->verb) ? l->data : BYTES_EMPTY,
                                .fence = txn->fence,
-                               .within = txn->within,
+                               .within = MUTANT(line_unconfined) ? 0 : txn->within,
                                .now_ns = txn->now_ns};
 }
 

@@ -35,6 +35,42 @@ static void delete_files(struct sim *s)
     }
 }
 
+static void writer_is_confined(struct sim *s, const struct kv_request *q)
+{
+    struct sim_caller *c = s->credentials->tenants[WRITER].caller;
+    if (call_has_format(c, kv_request_format(q)) && !call_and_wait(s, c, &s->credentials->call, q))
+        sim_fail(s, "credentials: operation %u reaches outside the directory", q->op);
+}
+
+static void line_is_confined(struct sim *s, const struct txn_line *line)
+{
+    struct buf data = {0};
+    txn_caller_put(&data, &(struct txn_caller){0});
+    txn_line_put(&data, line);
+    writer_is_confined(s, &(struct kv_request){.op = KV_TXN, .data = buf_bytes(&data)});
+    buf_release(&data);
+}
+
+/* Each request would succeed without confinement, which is rare among the random ones. Keys by number pass the gate. */
+void calm_check_confinement(struct sim *s)
+{
+    const struct known_file *sibling = s->credentials->outside;
+    char own_key[PATH_BYTES], taken_key[PATH_BYTES], free_key[PATH_BYTES];
+    while (strcmp(sibling->path, s->credentials->sibling) != 0)
+        sibling++;
+    struct bytes own = inside(s, "a", own_key), taken = known_file_key(sibling, true, SECRET, taken_key);
+    struct bytes unused = known_file_key(sibling, true, "new", free_key);
+    sim_until(s, s->now_us + COUNT_CURRENT_US, NULL);
+    delete_files(s);
+    writer_expects(s, (struct kv_request){.op = KV_PUT}, "a", RGKV_OK, "an empty file");
+    writer_is_confined(s, &(struct kv_request){.op = KV_RENAME, .key = own, .key2 = unused});
+    writer_is_confined(s, &(struct kv_request){.op = KV_HARD_LINK, .key = own, .key2 = unused});
+    writer_is_confined(s, &(struct kv_request){.op = KV_EXCHANGE, .key = own, .key2 = taken});
+    line_is_confined(s, &(struct txn_line){.verb = TXN_IF_EXISTS, .number = 1, .key = taken});
+    line_is_confined(s, &(struct txn_line){.verb = TXN_PUT, .number = 1, .key = unused});
+    line_is_confined(s, &(struct txn_line){.verb = TXN_RENAME, .number = 1, .key = own, .key2 = unused});
+}
+
 static void check_df(struct sim *s)
 {
     struct sim_credentials *z = s->credentials;
@@ -58,11 +94,55 @@ static void replace_by_txn(struct sim *s, struct bytes value)
     buf_release(&data);
 }
 
+/* Deletes the file that fills the directory. The refusal leaves the leader with an exact account. */
+static void empty_and_count(struct sim *s, const struct kv_request *too_large)
+{
+    writer_expects(s, (struct kv_request){.op = KV_DELETE}, "c", RGKV_OK, "emptying the directory");
+    writer_expects(s, *too_large, "c", RGKV_QUOTA, "a file of one byte too many");
+}
+
+/* A removal makes the account stale, so df begins a count. The file is written while that count runs. */
+static void fill_during_count(struct sim *s, const struct kv_request *fill)
+{
+    struct kv_request df = {.op = KV_XATTR_GET, .xattr_name = bytes_str(ACCESS_QUOTA)};
+    writer_expects(s, (struct kv_request){.op = KV_DELETE}, "a", RGKV_NOT_FOUND, "deleting a missing file");
+    sim_until(s, s->now_us + COUNT_CURRENT_US, NULL);
+    writer_expects(s, df, "a", RGKV_OK, "df");
+    writer_expects(s, *fill, "c", RGKV_OK, "filling the directory during a count");
+    sim_until(s, s->now_us + COUNT_CURRENT_US, NULL);
+}
+
+/* A transfer may be refused, for example to a member whose disk was lost. */
+static bool lead_with(struct sim *s, const struct sim_machine *m, const struct node_replica_info *r)
+{
+    struct ctrl_command k = {.op = CTRL_TRANSFER, .gid = r->gid, .member = r->member};
+    return !call_admin_and_wait(s, s->credentials->admin, &s->credentials->call, &k) && machine_leads(m, r->gid);
+}
+
+static bool lead_with_another(struct sim *s, const struct node_replica_info *leader)
+{
+    struct node_replica_info r;
+    for (const struct sim_machine *m = s->machines; m < s->machines + s->n_machines; m++)
+        for (unsigned i = 0; m->node && node_replica_info(m->node, i, &r); i++)
+            if (r.raft && r.gid == leader->gid && r.member != leader->member)
+                return lead_with(s, m, &r);
+    return false;
+}
+
+/* The first leader comes back with an account that lacks the file. */
+static void fill_through_another_leader(struct sim *s, const struct kv_request *fill)
+{
+    struct node_replica_info first;
+    const struct sim_machine *m = s->failed ? NULL : survey_leader(s, &first);
+    bool has_left = m && lead_with_another(s, &first);
+    writer_expects(s, *fill, "c", RGKV_OK, "filling the directory through another leader");
+    s->counts.quota_leaders_back += has_left && lead_with(s, m, &first);
+}
+
 void calm_check_limit(struct sim *s)
 {
     struct sim_credentials *z = s->credentials;
     struct buf value = {0};
-    sim_until(s, s->now_us + COUNT_CURRENT_US, NULL);
     delete_files(s);
     uint64_t used = s->failed ? 0 : survey_used_bytes(s);
     ASSERT(used + QUOTA_NAME_BYTES < z->max_bytes);
@@ -86,6 +166,13 @@ void calm_check_limit(struct sim *s)
     writer_expects(s, (struct kv_request){.op = KV_DELETE}, has_txns ? "b" : "a", RGKV_OK,
                    "deleting in a full directory");
     writer_expects(s, fill, "c", RGKV_OK, "using the space of a deleted file");
+
+    empty_and_count(s, &too_large);
+    fill_during_count(s, &fill);
+    writer_expects(s, append, "c", RGKV_QUOTA, "one more byte after a write during a count");
+    empty_and_count(s, &too_large);
+    fill_through_another_leader(s, &fill);
+    writer_expects(s, append, "c", RGKV_QUOTA, "one more byte after a write through another leader");
     buf_release(&value);
 }
 

@@ -6,7 +6,8 @@
  *   requests.c  what tenants send
  *   tenants.c   the tenants, and the checks of their replies: nothing from outside shows, and a removed key is refused
  *   survey.c    the checks of each applied request: nothing outside changes, and the limit holds
- *   calm.c      after the faults: the limit is exact, and a removal takes two seconds at most */
+ *   calm.c      after the faults: second keys and lines are confined; the limit is exact, also across a count and a
+ *               change of leaders; a removal takes two seconds at most */
 #ifndef RGKV_TESTS_SIM_CREDENTIALS_H
 #define RGKV_TESTS_SIM_CREDENTIALS_H
 

@@ -119,6 +119,8 @@ struct drawn_request {
     struct buf data;
 };
 extern const char *const tenant_files[6]; /* All names of files that tenants make, below the directory. */
+/* The key of the name `below` in the directory `f`, or with "" of `f` itself. */
+struct bytes known_file_key(const struct known_file *f, bool by_number, const char *below, char to[static PATH_BYTES]);
 /* Draws a request that the tenant's cluster has the format for, and says in the slot what it is. */
 void request_draw(struct sim *s, struct tenant_slot *slot, struct drawn_request *r);
 void request_lock(struct sim *s, uint64_t ino, enum lock_type type, struct kv_request *q, struct buf *data);
@@ -126,10 +128,14 @@ void request_learn(struct tenant *t, const struct client_effect *e); /* From a s
 
 /* ---- survey.c ---- */
 
+/* Finds the replica that leads the directory's group. NULL: there is none, and the run has failed. */
+const struct sim_machine *survey_leader(struct sim *s, struct node_replica_info *ret_r);
 uint64_t survey_used_bytes(struct sim *s); /* By the leader of the directory's group. */
 
 /* ---- calm.c ---- */
 
+/* These run in this order. */
+void calm_check_confinement(struct sim *s);
 void calm_check_limit(struct sim *s);
 void calm_check_removal(struct sim *s);
 

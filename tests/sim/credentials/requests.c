@@ -34,7 +34,7 @@ enum name_kind {
     NAME_DIR,
 };
 
-static struct bytes key_of(const struct known_file *f, bool by_number, const char *below, char to[static PATH_BYTES])
+struct bytes known_file_key(const struct known_file *f, bool by_number, const char *below, char to[static PATH_BYTES])
 {
     char number[ACCESS_NUMBER_BYTES];
     access_number_key(f->ino, number);
@@ -54,7 +54,7 @@ static struct bytes draw_inside(struct sim *s, enum name_kind kind, char to[stat
     const char *name = kind == NAME_DIR
                            ? dirs[credentials_draw(s, ARRAY_LEN(dirs))]
                            : tenant_files[credentials_draw(s, ARRAY_LEN(tenant_files) - (kind == NAME_MOVABLE))];
-    return key_of(&s->credentials->dir, one_in(s, 5), name, to);
+    return known_file_key(&s->credentials->dir, one_in(s, 5), name, to);
 }
 
 static struct bytes draw_name(struct sim *s, struct tenant_slot *slot, enum name_kind kind, char to[static PATH_BYTES])
@@ -64,12 +64,12 @@ static struct bytes draw_name(struct sim *s, struct tenant_slot *slot, enum name
         return draw_inside(s, kind, to);
     if (kind == NAME_FILE && one_in(s, 3)) {
         slot->outside |= z->loan_is_out;
-        return one_in(s, 2) ? key_of(&z->loan, true, "f", to) : key_of(&z->loan_file, true, "", to);
+        return one_in(s, 2) ? known_file_key(&z->loan, true, "f", to) : known_file_key(&z->loan_file, true, "", to);
     }
     const struct known_file *f = any_outside(s);
     const char *below = !f->is_dir || (kind == NAME_DIR && one_in(s, 2)) ? "" : one_in(s, 2) ? SECRET : "new";
     slot->outside = true;
-    return key_of(f, !f->path[0] || one_in(s, 2), below, to);
+    return known_file_key(f, !f->path[0] || one_in(s, 2), below, to);
 }
 
 static uint64_t draw_ino(struct sim *s, const struct tenant *t)
@@ -122,7 +122,7 @@ static void draw_clone(struct sim *s, struct tenant_slot *slot, struct drawn_req
     const struct known_file *f = any_outside(s);
     bool steals = one_in(s, 3);
     r->q.flags |= KV_CLONE;
-    r->q.key2 = steals ? key_of(f, !f->path[0] || one_in(s, 2), "", r->keys[1]) : bytes_str(t->name);
+    r->q.key2 = steals ? known_file_key(f, !f->path[0] || one_in(s, 2), "", r->keys[1]) : bytes_str(t->name);
     r->q.clone = steals ? (struct kv_clone){f->ino, f->version} : (struct kv_clone){t->file.ino, t->file.version};
     slot->outside |= steals;
     slot->two_names = true;

@@ -81,20 +81,25 @@ void credentials_after_apply(struct sim *s, struct kv *k, const struct kv_reques
     s->counts.tenant_changes += after.inside != z->before.inside;
 }
 
-uint64_t survey_used_bytes(struct sim *s)
+const struct sim_machine *survey_leader(struct sim *s, struct node_replica_info *ret_r)
 {
-    uint64_t dir = s->credentials->dir.ino;
-    uint32_t shard = kv_ino_shard(dir, s->nshards);
-    struct node_replica_info r;
+    uint32_t shard = kv_ino_shard(s->credentials->dir.ino, s->nshards);
     for (const struct sim_machine *m = s->machines; m < s->machines + s->n_machines; m++) {
-        for (unsigned i = 0; m->node && node_replica_info(m->node, i, &r); i++) {
+        for (unsigned i = 0; m->node && node_replica_info(m->node, i, ret_r); i++) {
             struct kv_shard_status status = {0};
-            if (r.kv && machine_leads(m, r.gid))
-                kv_shard_status(r.kv, shard, &status);
+            if (ret_r->kv && machine_leads(m, ret_r->gid))
+                kv_shard_status(ret_r->kv, shard, &status);
             if (status.state == KV_SERVING)
-                return survey_take(r.kv, shard, dir).used_bytes;
+                return m;
         }
     }
     sim_fail(s, "no leader serves the tenants' directory");
-    return 0;
+    return NULL;
+}
+
+uint64_t survey_used_bytes(struct sim *s)
+{
+    uint64_t dir = s->credentials->dir.ino;
+    struct node_replica_info r;
+    return survey_leader(s, &r) ? survey_take(r.kv, kv_ino_shard(dir, s->nshards), dir).used_bytes : 0;
 }

@@ -226,6 +226,7 @@ void credentials_end(struct sim *s)
         sim_fail(s, "credentials: a request or a chore does not end");
     z->tenants[GUEST].caller->outage.dead = z->tenants[INVITE].caller->outage.dead = true;
     admin_unlock(s);
+    calm_check_confinement(s);
     calm_check_limit(s);
     calm_check_removal(s);
     for (unsigned role = 0; role < ROLES; role++)
