@@ -264,6 +264,9 @@ def wrong_uses_fail_at_once(a, b):
     equal(outcome(watch, f"{b}/none"), "ENOENT")
     equal(outcome(watch, f"{b}/"), "ENOTDIR")
     watch(f"{b}/f")  # The failed open has left nothing behind.
+    for below in "/f/", "/f/x", "/f/x/y", "/f/.", "/f/@", "/f/x@1", "/f@/x", "/f@1/x", "@/f":
+        for call in os.stat, open: equal((below, outcome(call, watch_path(b + below))), (below, "ENOTDIR"))
+    assert "Not a directory" in refusal(f"{b}/f/x")[1], refusal(f"{b}/f/x")
     for path in b, f"{b}/f": assert outcome(os.open, watch_path(path), os.O_WRONLY) in ("EISDIR", "EPERM")
     equal(outcome(os.mkdir, watch_path(f"{b}/new")), "EPERM")
     equal(outcome(os.rename, f"{b}/f", watch_path(f"{b}/g")), "EPERM")
