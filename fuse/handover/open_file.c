@@ -129,7 +129,8 @@ static void version_archive(struct archive *a, struct handle *h)
         ARCHIVE_PART(a, 4, retain_archive, h->m, h->node, &h->version, &h->retained);
 }
 
-/* Releases up to 0.8.0 save none of this. The next lock then takes the kernel's pages for outdated. */
+/* Releases up to 0.8.0 save none of this. The next lock then takes the kernel's pages for outdated, also those of a
+ * mapping whose descriptor is closed. */
 static void freshness_archive(struct archive *a, struct handle *h)
 {
     struct freshness *f = &h->fresh;
@@ -144,6 +145,7 @@ static void freshness_archive(struct archive *a, struct handle *h)
     bool paged = archive_number(a, 9, f->prev != NULL);
     if (!archive_number(a, 10, true)) {
         f->pages_at = f->read_at;
+        f->has_descriptor = true;
         f->buffered = h->m->options->cache_s > 0;
         paged = f->buffered || h->may_be_mapped || h->version.paged;
     }

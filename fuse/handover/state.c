@@ -118,6 +118,7 @@ void state_parts_archive(struct archive *a, struct mount *m)
     ARCHIVE_PART(a, 16, inotify_archive, m);
     if (!archive_is_loading(a) || archive_has_failed(a))
         return;
+    m->refresh.cluster_locks++; /* The state does not say which files were checked after the last such lock. */
     m->cache.overflowed = true; /* The nodes say which of them the kernel has cached. */
     nodes_loaded(m);
 }

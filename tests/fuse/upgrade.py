@@ -214,6 +214,42 @@ def awaited_locks_are_granted_later(a, b):
         equal(status(), 0)
 
 
+def sent(fd):
+    with open(os.memfd_create("copy"), "rb", 0) as out:
+        while os.sendfile(out.fileno(), fd, out.tell(), MIB): pass
+        return os.pread(out.fileno(), MIB, 0)
+
+
+@case
+def open_files_follow_later_locks(a, b):
+    upgrade, names = upgrader(), ("lock", "read", "sent", "mapped", "unused")
+    for name in names: put(f"{b}/{name}", b"old")
+    lock, was_read, was_sent, mapped, unused = (os.open(f"{a}/{name}", os.O_RDONLY) for name in names)
+    pages = mmap.mmap(mapped, 0, mmap.MAP_PRIVATE, mmap.PROT_READ)
+    equal((os.read(was_read, 1), sent(was_sent), pages[:]), (b"o", b"old", b"old"))
+    upgrade()
+    with open(f"{b}/lock") as other:
+        fcntl.flock(other, fcntl.LOCK_EX)
+        for name in names: put(f"{b}/{name}", b"newer")
+    fcntl.flock(lock, fcntl.LOCK_SH)
+    equal((os.read(was_read, 9), sent(was_sent), pages[:], sent(unused)), (b"ewer", b"newer", b"new", b"newer"))
+
+
+@case
+def open_files_follow_a_lock_that_the_mount_had_before(a, b):
+    upgrade = upgrader()
+    put(f"{b}/lock"), put(f"{b}/f", b"old")
+    def other_holder():
+        os.setsid()
+        yield
+        fcntl.flock(os.open(f"{a}/lock", os.O_RDONLY), fcntl.LOCK_SH)
+        yield
+    other, fd = Process(other_holder), os.open(f"{a}/f", os.O_RDONLY)
+    put(f"{b}/f", b"newer"), other.step(), upgrade()
+    fcntl.flock(os.open(f"{a}/lock", os.O_RDONLY), fcntl.LOCK_SH)
+    equal(sent(fd), b"newer")
+
+
 @case
 def a_waiting_call_can_be_stopped_and_killed(a, b):
     upgrade = upgrader()
