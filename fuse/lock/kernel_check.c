@@ -32,7 +32,8 @@ struct check {
     struct call call; /* node: the file */
     struct kernel_checks *checks;
     struct handle *h;
-    bool own, from_cluster;
+    enum file_tie tie;
+    bool from_cluster;
     uint64_t offset; /* Of the fetched bytes. */
     struct later *limit;
 };
@@ -82,22 +83,22 @@ static bool misses_writes(const struct handle *h)
 }
 
 /* A lineage also has the appends of other mounts, so it does not count for the program that got a lock from there. */
-static bool is_outdated(const struct handle *h, const struct kv_attr *a, bool own, bool from_cluster)
+static bool is_outdated(const struct handle *h, const struct kv_attr *a, enum file_tie tie, bool from_cluster)
 {
     const struct file_state *seen = &h->fresh.seen;
     if (a->version < seen->version)
         return false;
     if (a->version == seen->version)
-        return (h->fresh.buffered && a->ctime_ns != seen->ctime_ns) || (own && a->size > seen->size);
+        return (h->fresh.buffered && a->ctime_ns != seen->ctime_ns) || (tie != TIE_NONE && a->size > seen->size);
     if (!version_is_shared(h) || !changed_only_here(&h->node->lineage, seen->version, a->version))
         return true;
-    return own && (from_cluster || misses_writes(h));
+    return tie == TIE_OWN && (from_cluster || misses_writes(h));
 }
 
 static bool any_is_outdated(const struct check *c, const struct kv_attr *a)
 {
     for (const struct handle *h = c->call.node->handles; h; h = h->node_next)
-        if (has_same_id(h, c->h) && (h == c->h || h->fresh.prev) && is_outdated(h, a, c->own, c->from_cluster))
+        if (has_same_id(h, c->h) && (h == c->h || h->fresh.prev) && is_outdated(h, a, c->tie, c->from_cluster))
             return true;
     return false;
 }
@@ -163,7 +164,7 @@ static bool must_raise_size(const struct check *c, const struct kv_attr *a)
 {
     const struct handle *h = c->h;
     bool writes_here = h->node->dirty || changed_only_here(&h->node->lineage, h->fresh.seen.version, a->version);
-    return c->own && (h->flags & O_ACCMODE) != O_WRONLY && !(writes_here && version_is_shared(h)) &&
+    return c->tie != TIE_NONE && (h->flags & O_ACCMODE) != O_WRONLY && !(writes_here && version_is_shared(h)) &&
            a->size > MIN(h->fresh.seen.size, *inode_kernel_size(h->node, h->node_id));
 }
 
@@ -174,6 +175,7 @@ static void bring_up_to_date(struct check *c, const struct kv_attr *a, struct by
     if (has_own_pages(h))
         (void)version_move_pages(h, a, c->offset ? BYTES_EMPTY : data);
     if (must_raise_size(c, a) && data.len && c->offset + data.len == a->size) {
+        drop_pages(h); /* A reader would otherwise get the zeros behind the old end, in the last page. */
         notifier_store_last_byte(lane_notifier(h->m, h->node), h->node_id, a->size, data.data[data.len - 1]);
         drop_pages(h);
         *inode_kernel_size(h->node, h->node_id) = a->size;
@@ -181,7 +183,7 @@ static void bring_up_to_date(struct check *c, const struct kv_attr *a, struct by
         invalidate(h);
     }
     struct file_state seen = file_state_of(a);
-    if (!c->own) /* The size is raised at a lock of the file's own program. */
+    if (c->tie == TIE_NONE) /* The size is raised at a lock of the file's own program. */
         seen.size = MIN(seen.size, h->fresh.seen.size);
     for (struct handle *other = h->node->handles; other; other = other->node_next)
         if (has_same_id(other, h))
@@ -274,7 +276,7 @@ static void write_mappings(struct check *c)
 {
     struct needed_lanes needed = {0};
     bool any = has_own_pages(c->h) && kernel_write_other_pages(c->call.node, c->h->node_id);
-    if (any && c->own)
+    if (any && c->tie == TIE_OWN)
         lanes_need(&needed, shard_of_node(c->call.m, c->call.node));
     if (any)
         lanes_send(c->call.m, &needed, &c->call, mappings_written);
@@ -293,14 +295,16 @@ static bool is_idle_and_leased(const struct handle *h)
 }
 
 /* Without a lock from the cluster only this mount's changes count, and it knows them. */
-static bool needs_check(const struct handle *h, bool own, bool from_cluster)
+bool kernel_check_is_due(const struct handle *h, enum file_tie tie, bool from_cluster)
 {
     const struct refresh_state *s = &h->m->refresh;
     if (h->fresh.checking_at == s->locks || h->node->orphan || !h->node->ino)
         return false;
     if (h->fresh.checked_at != s->cluster_locks && !is_idle_and_leased(h))
         return true;
-    return own && (has_own_pages(h) || is_outdated(h, &h->node->last, own, from_cluster));
+    bool may_await_writes = tie == TIE_OWN || handle_may_write(h->node->handles);
+    return tie != TIE_NONE &&
+           ((may_await_writes && has_own_pages(h)) || is_outdated(h, &h->node->last, tie, from_cluster));
 }
 
 /* The checks count as one more until kernel_checks_await. */
@@ -311,10 +315,10 @@ static struct kernel_checks *checks_new(struct mount *m)
     return checks;
 }
 
-void kernel_check(struct kernel_checks **checks, struct handle *h, bool own, bool from_cluster)
+void kernel_check(struct kernel_checks **checks, struct handle *h, enum file_tie tie, bool from_cluster)
 {
     struct mount *m = h->m;
-    bool is_due = needs_check(h, own, from_cluster);
+    bool own = tie == TIE_OWN, is_due = kernel_check_is_due(h, tie, from_cluster);
     if (!is_due && !(own && notifier_is_busy(lock_driver_notifier(m))))
         return;
     *checks = *checks ? *checks : checks_new(m);
@@ -332,7 +336,7 @@ void kernel_check(struct kernel_checks **checks, struct handle *h, bool own, boo
     struct check *c = call_begin(m, NULL, "refresh", sizeof *c);
     c->checks = *checks;
     c->h = handle_ref(h);
-    c->own = own;
+    c->tie = tie;
     c->from_cluster = from_cluster;
     call_node(&c->call, h->node);
     write_mappings(c);

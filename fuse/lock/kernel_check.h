@@ -20,9 +20,17 @@ MUST_USE bool kernel_write_other_pages(const struct inode *n, uint64_t id);
 
 struct kernel_checks; /* Those of one lock; NULL at first. */
 
-/* Begins a check of the handle's node id for the mount's last lock, unless none is needed. `own`: the file belongs to
- * the program that has got the lock. Of two calls for one id, the first counts. */
-void kernel_check(struct kernel_checks **checks, struct handle *h, bool own, bool from_cluster);
+/* What a file is to the program that has got the lock. */
+enum file_tie {
+    TIE_NONE,      /* Its pages are checked only after a lock from the cluster. Its size stays. */
+    TIE_INHERITED, /* The program may have it. It also follows this mount's changes, and gets its new size. */
+    TIE_OWN,       /* The lock also waits for its lane if its group is down. */
+};
+
+/* Begins a check of the handle's node id for the mount's last lock, if one is due. Of two calls for one id, the first
+ * counts. */
+void kernel_check(struct kernel_checks **checks, struct handle *h, enum file_tie tie, bool from_cluster);
+bool kernel_check_is_due(const struct handle *h, enum file_tie tie, bool from_cluster);
 /* All files that the lock concerns were given to kernel_check. NULL: the kernel is up to date. Otherwise
  * kernel_checks_await must follow at once. */
 MUST_USE struct kernel_checks *kernel_checks_end(struct kernel_checks *checks, struct mount *m);

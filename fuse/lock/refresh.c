@@ -1,5 +1,7 @@
 #include "fuse/lock/refresh.h"
 
+#include <unistd.h>
+
 #include "fuse/lock/driver.h"
 #include "fuse/lock/file.h"
 #include "fuse/lock/lanes.h"
@@ -114,7 +116,7 @@ struct kernel_checks *refresh_before_read(struct handle *h, int tid)
 {
     struct kernel_checks *checks = NULL;
     if (h->version.paged && refresh_facts(h, tid, false) == READ_LOCKED && lock_driver_notifier(h->m))
-        kernel_check(&checks, h, true, false);
+        kernel_check(&checks, h, TIE_OWN, false);
     return checks;
 }
 
@@ -208,6 +210,20 @@ static bool follows_last_lock(struct handle *h)
                                   (h->fresh.reader && lock_takers_last(s->takers, reader_of_file(h)) == s->locks));
 }
 
+/* The kernel reports neither a fork nor a passed descriptor, and serves its pages without a request. So the users of
+ * the pages are unknown: they count as the opener's whole session, or as all programs once the opener has ended. As
+ * with a stat, a program that has opened this version itself has not inherited it. */
+static bool may_have_inherited(struct handle *h, int tid)
+{
+    if (!tid || !opener_of(h) || is_only_mapped(h))
+        return false;
+    pid_t session = getsid((pid_t)opener_of(h)); /* 0 if its leader is in an outer pid namespace. */
+    bool may = session < 0 || session == getsid(tid);
+    for (struct handle *other = h->node->handles; other && may; other = other->node_next)
+        may = other->released || other->node_id != h->node_id || !follows_last_lock(other);
+    return may;
+}
+
 /* Such a file has no pages yet, and a read that waits for the other mount may keep one locked. */
 static bool waits_to_be_mapped(const struct handle *h)
 {
@@ -215,12 +231,16 @@ static bool waits_to_be_mapped(const struct handle *h)
 }
 
 /* Buffered files are last in the list. The kernel keeps their pages in step with this mount's own changes. */
-static void check_paged(struct kernel_checks **checks, struct mount *m, bool from_cluster, bool own)
+static void check_paged(struct kernel_checks **checks, struct mount *m, int tid, bool from_cluster, enum file_tie tie)
 {
     bool all = m->refresh.checked_at != m->refresh.cluster_locks;
-    for (struct handle *h = m->refresh.paged; h && (all || !h->fresh.buffered); h = h->fresh.next)
-        if (!h->released && (own ? follows_last_lock(h) : version_is_shared(h)) && !waits_to_be_mapped(h))
-            kernel_check(checks, h, own, from_cluster);
+    for (struct handle *h = m->refresh.paged; h && (all || !h->fresh.buffered); h = h->fresh.next) {
+        bool is_tied = tie == TIE_OWN    ? follows_last_lock(h)
+                       : tie == TIE_NONE ? version_is_shared(h)
+                                         : kernel_check_is_due(h, tie, from_cluster) && may_have_inherited(h, tid);
+        if (!h->released && is_tied && !waits_to_be_mapped(h))
+            kernel_check(checks, h, tie, from_cluster);
+    }
 }
 
 /* The mount learns of a mapping or a sendfile only by its first page, and the kernel ends both at the size that it has.
@@ -248,7 +268,7 @@ static void check_unpaged(struct kernel_checks **checks, struct mount *m, long p
     resolve_programs(m);
     for (struct program_link *link = program_files_of(m->refresh.programs, program); link; link = link->next)
         if (may_get_pages(link->h) && !waits_to_be_mapped(link->h))
-            kernel_check(checks, link->h, true, from_cluster);
+            kernel_check(checks, link->h, TIE_OWN, from_cluster);
 }
 
 struct kernel_checks *refresh_after_lock(struct handle *holder, int tid, bool from_cluster)
@@ -262,10 +282,11 @@ struct kernel_checks *refresh_after_lock(struct handle *holder, int tid, bool fr
         m->cache.stale_call = m->last_call;
         kernel_cache_take(&m->cache, &m->inodes, drop_cached, m);
     }
-    kernel_check(&checks, holder, true, from_cluster);
-    check_paged(&checks, m, from_cluster, true);
+    kernel_check(&checks, holder, TIE_OWN, from_cluster);
+    check_paged(&checks, m, tid, from_cluster, TIE_OWN);
     check_unpaged(&checks, m, reader_of_file(holder), from_cluster);
     check_unpaged(&checks, m, opener_of(holder), from_cluster);
-    check_paged(&checks, m, from_cluster, false);
+    check_paged(&checks, m, tid, from_cluster, TIE_INHERITED);
+    check_paged(&checks, m, tid, from_cluster, TIE_NONE);
     return kernel_checks_end(checks, m);
 }

@@ -4,8 +4,9 @@
  *     requests of the kernel   use the newest version if the program has taken a lock since the file last moved on
  *                              (READ_LOCKED in open/read_rule.h). The lock itself does nothing for that
  *     pages and sizes          which the kernel uses without a request are checked before the lock call returns
- *                              (kernel_check.h): those of the program's files, and after a lock from the cluster also
- *                              those whose users the mount cannot see: mappings through O_RDWR, and all with -o cache=S
+ *                              (kernel_check.h): those of the program's files, the pages that it may have inherited,
+ *                              and after a lock from the cluster also those whose users the mount cannot see: mappings
+ *                              through O_RDWR, and all with -o cache=S
  *     names and attributes     of -o cache=S are dropped after a lock from the cluster
  *
  * The readers of other programs keep their versions. So does a mapping without a descriptor, such as a library. */

@@ -11,7 +11,8 @@ join_all 101 || exit 1
 
 cat >"$work/common.py" <<'PY'
 from lock_help import *
-import ctypes, mmap, sqlite3
+import ctypes, mmap, socket, sqlite3, subprocess, threading
+from concurrent.futures import ThreadPoolExecutor
 
 def by_read(fd): return os.pread(fd, 1 << 20, 1)
 def by_lseek(fd): return os.lseek(fd, 0, os.SEEK_END)
@@ -79,6 +80,67 @@ def sizes(fd): return by_lseek(fd), by_fstat(fd), len(by_sendfile(fd)) + 1
 
 @case
 def the_size_follows(a, b): follows(a, b, None, through(sizes), lambda value: (len(value),) * 3)
+
+def heir_follows(a, b, heir_of):
+    """This process opens two files and brings their pages. heir_of(fd) gives another one, and its descriptor."""
+    for flags in os.O_RDONLY, os.O_RDWR:
+        put(f"{a}/lock"), put(f"{a}/mapped", b"0" * 5000), write_under_lock(a, "lock", b"0" * 5000)
+        fd, mapped = os.open(f"{b}/data", flags), os.open(f"{b}/mapped", flags)
+        address = map_once(mapped)
+        equal((by_sendfile(fd), at(address, 5000)), (b"0" * 4999, b"0" * 5000))
+        for writer, value in (a, b"1" * 5000), (a, b"2" * 200000), (b, b"3" * 300000), (a, b"4" * 100):
+            heir, heirs_fd = heir_of(fd)
+            put(f"{writer}/mapped", value), write_under_lock(writer, "lock", value)
+            heir.must(flock, SH, True)
+            seen = heir.call(by_sendfile, heirs_fd), heir.call(at, address, len(value))
+            equal((flags, [(len(s), set(s)) for s in seen]), (flags, [(len(value) - n, set(value)) for n in (1, 0)]))
+            heir.must(flock, UN)
+        os.unlink(f"{b}/data"), os.unlink(f"{b}/mapped")
+
+@case
+def a_child_follows_through_inherited_pages(a, b): heir_follows(a, b, lambda fd: (Program(f"{b}/lock"), fd))
+
+def become_child():
+    if os.fork(): os.wait(), os._exit(0)
+    libc.prctl(PR_SET_PDEATHSIG, signal.SIGKILL), os.setpgid(0, 0)
+
+@case
+def a_grandchild_follows_through_inherited_pages(a, b):
+    def grandchild(fd):
+        heir = Program(f"{b}/lock")
+        heir.call(become_child)
+        heir.fd = heir.call(os.open, f"{b}/lock", os.O_RDONLY)
+        return heir, fd
+    heir_follows(a, b, grandchild)
+
+def receive(channel): return socket.recv_fds(socket.socket(fileno=channel), 1, 1)[1][0]
+
+@case
+def a_descriptor_from_a_socket_follows(a, b):
+    def receiver(fd):
+        ours, theirs = socket.socketpair()
+        heir = Program(f"{b}/lock")
+        heir.call(os.close, fd), socket.send_fds(ours, [b"."], [fd])
+        return heir, heir.call(receive, theirs.fileno())
+    heir_follows(a, b, receiver)
+
+@case
+def the_pages_of_a_parent_follow_the_lock_of_its_shell(a, b):
+    put(f"{a}/lock"), put(f"{a}/data", b"old")
+    fd = os.open(f"{b}/data", os.O_RDONLY)
+    for script, value in ('exec 9<"$0"; flock 9', b"longer"), ('flock "$0" true', b"yet longer"), ("flock 0", b"last"):
+        by_sendfile(fd), write_under_lock(a, "data" if script == "flock 0" else "lock", value)
+        subprocess.run(["sh", "-c", script, f"{b}/lock"], stdin=fd, check=True)
+        equal(by_sendfile(fd), value[1:])
+
+@case
+def the_pages_of_an_ended_thread_follow(a, b):
+    put(f"{a}/lock"), put(f"{a}/data", b"old")
+    def open_and_send(): return (fd := os.open(f"{b}/data", os.O_RDONLY)), by_sendfile(fd), threading.get_native_id()
+    with ThreadPoolExecutor() as pool: fd, _, tid = pool.submit(open_and_send).result()
+    wait_until(20, lambda: not os.path.exists(f"/proc/self/task/{tid}"), "the thread ends")
+    write_under_lock(a, "lock", b"longer"), flock(os.open(f"{b}/lock", os.O_RDONLY), SH, True)
+    equal(by_sendfile(fd), b"onger")
 
 @case
 def a_holder_on_the_same_mount_leaves_a_value_that_is_still_open(a, b):
@@ -203,6 +265,39 @@ def a_read_follows_beside_the_mapping_of_another_program(a, b):
     equal(reader.call(by_new_mapping, fd), b"n" * 8999)
 
 @case
+def the_pages_of_another_session_follow_only_after_a_request(a, b):
+    for ask in by_fstat, by_read:
+        put(f"{a}/lock"), put(f"{a}/data", b"o" * 8192)
+        fd = os.open(f"{b}/data", os.O_RDONLY)
+        other = Program(f"{b}/lock")
+        other.call(os.setsid), by_sendfile(fd), write_under_lock(a, "lock", b"n" * 9000), other.must(flock, SH, True)
+        equal(by_sendfile(fd), b"o" * 8191)
+        other.call(ask, fd)
+        equal(other.call(by_sendfile, fd), b"n" * 8999)
+        other.kill(), os.close(fd)
+
+@case
+def fstat_updates_an_inherited_file_that_its_opener_has_closed(a, b):
+    for use in by_sendfile, by_fstat:
+        put(f"{a}/lock"), put(f"{a}/data", b"o" * 8192)
+        use(fd := os.open(f"{b}/data", os.O_RDONLY))
+        child = Program(f"{b}/lock")
+        os.close(fd), write_under_lock(a, "lock", b"n" * 9000), child.must(flock, SH, True)
+        equal((child.call(by_fstat, fd), child.call(by_sendfile, fd)), (9000, b"n" * 8999))
+        child.kill()
+
+def submitted(): return int(re.search(r"^client_submitted (\d+)", control(top_b, "mount/stats"), re.M)[1])
+
+@case
+def a_lock_sends_no_request_for_the_pages_of_another_session(a, b):
+    for n in range(100): put(f"{a}/sent{n}", b"oo"), by_sendfile(os.open(f"{b}/sent{n}", os.O_RDONLY))
+    other = Program(f"{b}/lock")
+    other.call(os.setsid)
+    before = submitted()
+    other.must(flock, EX, True)
+    assert submitted() - before < 50
+
+@case
 def a_mapping_without_a_descriptor_keeps_its_version(a, b):
     put(f"{a}/library", b"o" * (1 << 20))
     program = Program(f"{b}/lock")
@@ -276,7 +371,6 @@ def many_other_programs_do_not_displace_the_holder(a, b):
 
 @case
 def a_lock_sends_no_request_for_open_files_that_have_not_changed(a, b):
-    def submitted(): return int(re.search(r"^client_submitted (\d+)", control(b, "mount/stats"), re.M)[1])
     def lock_is_cheap():
         other.must(flock, EX, True), other.must(flock, UN)
         before = submitted()
