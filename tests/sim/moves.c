@@ -11,7 +11,8 @@
 #define WORK_US 700000u        /* clients write for so long before the move */
 #define MOVE_US 60000000u
 #define SPACE_OF_NAME 256u
-#define SPACE_BYTES 24576u
+#define SPACE_BYTES 4096u
+#define COLLECTED_US (OLD_VERSION_TTL_US + 10000000u)
 #define MISSED_PERCENT_MAX 10u
 
 static const char *const victim_names[VICTIMS] = {"source's leader", "source's follower", "destination's leader",
@@ -63,8 +64,8 @@ static uint64_t rows_held(const struct node_replica_info *i, struct table *t)
     return rows_of_shard(t, 0, &bytes);
 }
 
-/* In a member of the destination the shard takes no more than its live values and SPACE_BYTES of it: sessions, intents, old versions that
- * somebody may still read; and SPACE_OF_NAME for each name: its row, and what is told of it. No received table is left lying about. */
+/* In a member of the destination the shard takes no more than its live values and SPACE_BYTES of it: sessions, intents, open
+ * uploads; and SPACE_OF_NAME for each name: its row, and what is told of it. No received table is left lying about. */
 static void check_space(struct sim *s, struct sim_machine *m, const struct node_replica_info *i)
 {
     struct kv_shard_status now;
@@ -121,7 +122,7 @@ static void one_move(struct sim *s)
     s->watch.on = false;
     if (sim_end(s) && sim_until(s, s->now_us + MOVE_US, moved) && source_holds(s, rows_held))
         sim_fail(s, "the source still has %llu rows of the shard", (unsigned long long)source_holds(s, rows_held));
-    if (!s->failed)
+    if (sim_until(s, s->now_us + COLLECTED_US, NULL)) /* Until then old versions take more, the longer the clients wrote. */
         check_destination(s);
 }
 
