@@ -46,6 +46,6 @@ names=${*:-$("$sim" --mutants | cut -f 1)}
 [ -n "$names" ] || { echo "$sim knows no mutants"; exit 2; }
 echo "$names" | xargs -n 1 -P "${MUTANT_JOBS:-$(nproc)}" sh "$0" --one | tee "$out"
 all=$(echo "$names" | wc -w)
-caught=$(grep -c '^[a-z_]* caught by ' "$out" || true)
+caught=$(grep -c '^[a-z0-9_]* caught by ' "$out" || true)
 echo "$caught of $all mutants caught"
 [ "$caught" = "$all" ]

@@ -370,6 +370,13 @@ static void P33(struct sim *s)
     machine_up(s, a);
 }
 
+/* The id of the machine's first member, or 0. */
+static uint64_t member_id(const struct sim_machine *m)
+{
+    struct node_replica_info i;
+    return m->node && node_replica_info(m->node, 0, &i) ? i.member : 0;
+}
+
 /* Two of three controllers and two of three members are lost for ever, an administrator says. Those that are left go on alone; who comes back after
  * all has nothing to say, and is a new member. */
 static void P34(struct sim *s)
@@ -380,8 +387,11 @@ static void P34(struct sim *s)
     keys_choose(s, 1);
     keys_put(s, KEY_BYTES);
     pass(s, 1000 + draw(s, 1000));
-    for (unsigned i = 0; i < 6; i++)
+    uint64_t ids[6];
+    for (unsigned i = 0; i < 6; i++) {
+        ids[i] = member_id(&s->machines[i]);
         machine_down(s, i);
+    }
     if (s->failed)
         return;
     machine_give_up(s, &s->machines[controller], 0, 3, controller);
@@ -392,7 +402,11 @@ static void P34(struct sim *s)
     for (unsigned i = 0; i < 6; i++)
         machine_up(s, i);
     keys_check_append(s);
-    within(s, 30000, all_are_whole, "who came back is a new member");
+    within(s, 30000, all_are_whole, "all are members again");
+    for (unsigned i = 0; i < 6; i++) {
+        bool has_survived = i == controller || i == member;
+        check(s, (member_id(&s->machines[i]) == ids[i]) == has_survived, "only the survivors keep their ids");
+    }
     machine_down(s, member);
     machine_down(s, controller);
     keys_check_append(s);
