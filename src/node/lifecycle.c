@@ -24,16 +24,26 @@ static void refuse_replica(struct node *n, struct replica *r, const char *why)
 
 /* A member whose log is gone may have voted or acknowledged entries, so it never votes again. It stays silent until the
  * controller has it deleted (P1). A blank member has done neither yet. */
-static bool refuse_if_log_lost(struct node *n, struct replica *r, const struct wal_recovered *w)
+static bool refuse_if_log_lost(struct replica *r, const struct wal_recovered *w)
 {
     if (!w->created || r->desc.blank)
         return false;
     r->state = REPLICA_REFUSED;
-    node_event(n,
-               "group %llu: the log of member %llu is missing: it will not vote again. Replace it: see \"A machine "
-               "died\" in rgkv-recovery(7)",
-               (unsigned long long)r->desc.gid, (unsigned long long)r->desc.member);
+    r->loss_unlogged = true;
     return true;
+}
+
+/* A crash during a deletion leaves a member without a log, too. The view then has its tombstone. */
+void lifecycle_log_loss(struct node *n, struct replica *r)
+{
+    if (!r->loss_unlogged || r->state != REPLICA_REFUSED)
+        return;
+    r->loss_unlogged = false;
+    node_event(n,
+               "group %llu: the log of member %llu is missing: it will not vote again. Replace it%s: see \"A machine "
+               "died\" in rgkv-recovery(7)",
+               (unsigned long long)r->desc.gid, (unsigned long long)r->desc.member,
+               n->poll.logged_silence ? " if it is still a member" : "");
 }
 
 static bool log_fits_table(const struct replica *r, const struct wal_recovered *w)
@@ -214,7 +224,7 @@ void lifecycle_opened(struct node *n, struct replica *r, const struct node_input
     const struct wal_recovered *w = i->recovered;
     r->table = i->table;
     r->disk_bytes = i->disk_bytes;
-    if (refuse_if_log_lost(n, r, w)) {
+    if (refuse_if_log_lost(r, w)) {
         kv_free(i->kv);
         return;
     }
@@ -324,6 +334,8 @@ static void finish_retiring(struct node *n, struct replica *r)
 /* A failed deletion is repeated: while the files exist, this node can hold no new member of the group. */
 void lifecycle_tick(struct node *n, struct replica *r)
 {
+    if (n->poll.logged_silence)
+        lifecycle_log_loss(n, r);
     if (r->state == REPLICA_RUNNING && lifecycle_is_retiring(r))
         finish_retiring(n, r);
     if (r->state != REPLICA_DELETING || !r->delete_retry_us || n->now_us < r->delete_retry_us)

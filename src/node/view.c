@@ -168,6 +168,8 @@ void view_receive(struct node *n, const struct msg *m)
         take_view(n, m);
     create_replicas(n);
     delete_replicas(n);
+    for (unsigned i = 0; n->view.version && i < n->n_replicas; i++)
+        lifecycle_log_loss(n, n->replicas[i]);
     poll_again(n);
 }
 

@@ -143,6 +143,7 @@ static void carry_out(struct outside *w, struct node_effect *e)
         if (!w->reads_hang)
             step(w, (struct node_input){.kind = NODE_PREFETCHED, .replica = e->replica, .number = e->number});
         break;
+    case NODE_EVENT: w->told_to_replace += strstr(e->why, "Replace it") != NULL; break;
     case NODE_FAILED: w->failed = true; break;
     default: break;
     }

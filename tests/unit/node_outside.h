@@ -31,6 +31,7 @@ struct outside {
     uint64_t now_us;
     unsigned asked[NODE_STOPPED + 1];
     bool failed;
+    unsigned told_to_replace; /* Lines of its log that say "Replace it". */
     enum rgkv_err answers[8];  /* by request id: of replies */
     unsigned n_answers[8];
     bool reasoned;             /* the last one to an administrator had a sentence */
