@@ -167,7 +167,9 @@ static void list_written(struct call *call, const struct client_effect *e)
 {
     struct keys_call *c = (struct keys_call *)call;
     struct kv_request forget_dir = key_dir_forget(c->removed);
-    if (e->err == RGKV_VERSION && c->again++ < AGAIN_MAX)
+    /* A full disk refuses a text that is longer than the list, which another mount may have shortened meanwhile. */
+    bool outdated = e->err == RGKV_VERSION || (e->err == RGKV_NO_SPACE && c->what != INVITE);
+    if (outdated && c->again++ < AGAIN_MAX)
         touch(c);
     else if (e->err)
         call_refuse(&c->call, e->err, e->why);

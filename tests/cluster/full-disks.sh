@@ -1,6 +1,7 @@
 #!/bin/bash
-# Full disks (P29). If one of three is full, another member leads and no write fails. If all are full, reads and
-# deletions work and writes fail with ENOSPC. When space returns, the same processes take writes again.
+# Full disks (P29). If one of three is full, another member leads and no write fails. If all are full, reads,
+# deletions, truncations and revocations work, and writes fail with ENOSPC. When space returns, the same processes take
+# writes again.
 . "${top_srcdir:-.}/tests/cluster/lib.sh" || exit 1
 limit 120
 for i in 1 2 3; do
@@ -44,6 +45,19 @@ rm "$work/node$first/filler"
 
 # ---- all ----
 
+mkdir "$m/box" "$work/box"
+echo "box write box max=1M" >"$m/.ctrl/invite"
+(umask 77; cat "$m/.ctrl/invite" >"$work/box.key")
+RGKVFS_KEY=$work/box.key mount_start box || exit 1
+cuts="box:box" # Mounts, each with the directory that it sees as a's.
+for commit in write close; do
+    mount_start $commit "commit=$commit" || exit 1
+    mkdir "$m/$commit"
+    cuts+=" $commit/$commit:$commit"
+done
+for cut in $cuts; do # The credential ends above its quota.
+    for name in open fd path; do head -c 400K /dev/urandom >"$m/${cut#*:}/$name"; done
+done
 for i in 1 2 3; do fill $i 30000 || fail "no filler"; done
 refused() { ! timeout 10 bash -c "echo more >'$m/more'" 2>"$work/why" && grep -q "No space left" "$work/why"; }
 # Each member checks its disk once a second. Until then it may become the leader and take a write.
@@ -55,6 +69,30 @@ mount_start hard hard || exit 1
 m=$work/hard check "and without retries" refused
 check_same "reads go on" "$(timeout 5 cat "$m/d/7")" 7
 check "deletions work" timeout 10 rm -r "$m/d"
+by_path() { python3 -c 'import os, sys; os.truncate(sys.argv[2], int(sys.argv[1]))' "$@"; }
+sizes() { (cd "$m/$1" && stat -c %s open fd path | xargs); }
+for cut in $cuts; do
+    dir=$work/${cut%:*}
+    : >"$dir/open"
+    truncate -s 100000 "$dir/fd"
+    by_path 100 "$dir/path"
+    check_fails "$cut: no file grows" truncate -s 100001 "$dir/fd"
+    check_same "$cut: files shrink" "$(sizes "${cut#*:}")" "0 100000 100"
+    truncate -s 0 "$dir/fd"
+    by_path 0 "$dir/path"
+    check_same "$cut: files are emptied" "$(sizes "${cut#*:}")" "0 0 0"
+    : >"$dir/new"
+    check_fails "$cut: no empty file is created" test -e "$m/${cut#*:}/new"
+done
+tell() { echo "$2" >"$work/$1"; }
+check_fails "the list of keys takes no invite" tell a/.ctrl/invite "x read"
+check "for lack of space" grep -q "disk of the group is full" "$m/.ctrl/error"
+check_fails "a credential cannot change the list" tell box/.ctrl/keys "remove box"
+check "a credential is revoked" tell a/.ctrl/keys "remove box"
+is_locked_out() { ! cat "$work/box/open" 2>/dev/null; }
+check "and stops working" wait_until 30 is_locked_out
+check "a renewal begins" tell a/.ctrl/keys renew
+check "and ends" wait_until 20 tell a/.ctrl/keys "renew end"
 first=$(leader_of 101)
 sleep 2 # Two checks of the disks.
 check_same "leadership does not circulate among full members" "$(leader_of 101)" "$first"

@@ -8,6 +8,7 @@
 #include "node/internal.h"
 #include "node/lock/lock_list.h"
 #include "node/lock/renew.h"
+#include "node/request/space.h"
 
 #define READS_MAX 65536u
 #define READS_OF_ONE_MAX 8192u    /* connection */
@@ -22,17 +23,6 @@ struct queued_read {
 
 static enum rgkv_err queue_read(struct node *n, struct replica *r, uint64_t conn, const struct msg *m);
 
-static bool grows(const struct kv_request *q)
-{
-    enum kv_op op = q->op;
-    struct txn_step step;
-    if (op == KV_TXN)
-        return txn_grows(q->data);
-    if (op == KV_TXN_STEP) /* Only a PREPARE has lines, so a full disk never stops a FINISH. */
-        return txn_step_parse(q->data, &step) && txn_grows(step.txn);
-    return kv_op_info(op)->disk && (op != KV_RENAME_TARGET || q->n_ranges);
-}
-
 static enum rgkv_err propose(struct node *n, struct replica *r, uint64_t conn, const struct msg *m)
 {
     const struct kv_request *q = &m->kv_request.request;
@@ -41,7 +31,7 @@ static enum rgkv_err propose(struct node *n, struct replica *r, uint64_t conn, c
         return err;
     if (txns_would_stall(n, r, q))
         return RGKV_BUSY;
-    if (grows(q) && (err = pipeline_room(n, r)))
+    if ((err = space_check(n, r, q)))
         return err;
     struct kv_command c = {.kind = KV_REQUEST, .time_us = replica_time_us(n, r), .request = *q};
     if (kv_format(r->kv) < FORMAT_DIR_PREFIXES)

@@ -1,0 +1,11 @@
+/* Decides which changes a full disk refuses (P29). The `disk` column of kv/ops.h gives the rule. The exceptions are
+ * changes that empty or shrink a file, and those that revoke a credential or the cluster's old key. */
+#ifndef RGKV_NODE_SPACE_H
+#define RGKV_NODE_SPACE_H
+
+#include "node/node.h"
+
+/* OK if the leader may log the request, which has passed kv_may_propose(). Other results: see pipeline_room(). */
+MUST_USE enum rgkv_err space_check(struct node *n, struct replica *r, const struct kv_request *q);
+
+#endif
