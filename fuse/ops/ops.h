@@ -8,6 +8,7 @@
  *   ops_file.c   open, create, flush, fsync, release
  *   ops_read.c   read
  *   ops_write.c  write
+ *   ops_fallocate.c  fallocate
  *   ops_copy.c   copies of whole files
  *   ops_lock.c   fcntl and flock locks
  *   ops_dir.c    directories (dirhandle.h)
@@ -66,6 +67,8 @@ void fs_release(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi);
 /* ops_read.c, ops_write.c */
 void fs_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse_file_info *fi);
 void fs_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t size, off_t off, struct fuse_file_info *fi);
+/* ops_fallocate.c */
+void fs_fallocate(fuse_req_t req, fuse_ino_t ino, int mode, off_t offset, off_t length, struct fuse_file_info *fi);
 /* ops_copy.c */
 void fs_copy_file_range(fuse_req_t req, fuse_ino_t in, off_t off_in, struct fuse_file_info *fi_in, fuse_ino_t out, off_t off_out,
                         struct fuse_file_info *fi_out, size_t len, int flags);

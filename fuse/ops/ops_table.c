@@ -17,7 +17,6 @@ static void fs_init(void *userdata, struct fuse_conn_info *conn)
     conn->time_gran = 1;
 }
 
-FIXED_REPLY(fs_fallocate, EOPNOTSUPP, int mode, off_t offset, off_t length, struct fuse_file_info *fi)
 FIXED_REPLY(fs_bmap, EINVAL, size_t blocksize, uint64_t index)
 FIXED_REPLY(fs_ioctl, ENOTTY, unsigned cmd, void *arg, struct fuse_file_info *fi, unsigned flags, const void *in,
             size_t in_bytes, size_t out_bytes)
@@ -48,6 +47,8 @@ static void fs_poll(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, s
     X(read, REFUSED, (fuse_ino_t id, size_t size, off_t off, struct fuse_file_info *fi), (id, size, off, fi)) \
     X(write, REFUSED, (fuse_ino_t id, const char *data, size_t size, off_t off, struct fuse_file_info *fi), \
       (id, data, size, off, fi)) \
+    X(fallocate, EOPNOTSUPP, (fuse_ino_t id, int mode, off_t off, off_t len, struct fuse_file_info *fi), \
+      (id, mode, off, len, fi)) \
     X(flush, 0, (fuse_ino_t id, struct fuse_file_info *fi), (id, fi)) \
     X(release, 0, (fuse_ino_t id, struct fuse_file_info *fi), (id, fi)) \
     X(fsync, 0, (fuse_ino_t id, int datasync, struct fuse_file_info *fi), (id, datasync, fi)) \
@@ -145,7 +146,6 @@ const struct fuse_lowlevel_ops ops_table = {
     .statfs = fs_statfs,
     .bmap = fs_bmap,
     .ioctl = fs_ioctl,
-    .fallocate = fs_fallocate,
     NODE_OPS(ENTRY)
 };
 // clang-format on

@@ -111,7 +111,7 @@ def e(f, *want):
     else: assert 0 in want, "succeeded"
 open("py", "w").write("text")
 fd = os.open("py", os.O_RDWR)
-e(lambda: os.posix_fallocate(fd, 0, 10), errno.EOPNOTSUPP, 0)
+e(lambda: os.posix_fallocate(fd, 0, 10), 0)
 e(lambda: os.setxattr("py", "trusted.a", b"b"), errno.EOPNOTSUPP)
 e(lambda: os.getxattr("py", "security.capability"), errno.ENODATA)
 assert os.listxattr("py") == []

@@ -200,7 +200,7 @@ open(d + "/f", "w").write("content of it\n")
 fd = os.open(d + "/f", os.O_RDWR)
 other = os.open(d + "/g", os.O_RDWR | os.O_CREAT)
 for round in range(2):  # ENOSYS would be remembered by the kernel
-    assert call("fallocate", fd, 0, ctypes.c_long(0), ctypes.c_long(100)) == errno.EOPNOTSUPP
+    assert call("fallocate", fd, 0, ctypes.c_long(0), ctypes.c_long(100)) == 0
     assert call("posix_fallocate", fd, ctypes.c_long(0), ctypes.c_long(10)) == 0
     call("copy_file_range", fd, None, other, None, ctypes.c_size_t(5), 0)
     assert tried(os.lseek, fd, 0, os.SEEK_DATA) == 0 and tried(os.lseek, fd, 0, os.SEEK_HOLE) == 0

@@ -129,6 +129,7 @@ def check_directory(holder, d, same, far):
     wait_until(20, lambda: holder.do(state) == "lost", "the loss is known")
     equal([holder.do(os.pread, 1, 0), holder.do(os.pwrite, LATE, 0), holder.do(os.ftruncate, 0)],
           ["ENOLCK", "EIO", "EIO"])
+    equal(holder.do(os.posix_fallocate, 0, 99), "EIO")
     equal([holder.do(os.fsync), holder.call(os.fsync, holder.value)], ["EIO"] * 2)
     line = next(line for line in control(d, "error").splitlines() if " is lost; " in line)
     top = os.path.basename(d)

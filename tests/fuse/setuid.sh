@@ -40,10 +40,6 @@ def copy(fd, size):
 def mapped(fd):
     with mmap.mmap(fd, 2) as m: m[:1] = b"m"
 
-def allocated(fd):
-    try: os.posix_fallocate(fd, 0, 4)
-    except OSError: pass
-
 W = os.O_WRONLY
 BY_ALL = {
     "write": through(W, lambda fd: os.write(fd, b"w")),
@@ -58,7 +54,7 @@ BY_ALL = {
     "O_TRUNC and write": through(W | os.O_TRUNC, lambda fd: os.write(fd, b"w")),
     "copy_file_range": through(W, lambda fd: copy(fd, 10)),
     "copy_file_range of a large file": through(W | os.O_TRUNC, lambda fd: copy(fd, 1 << 20)),
-    "fallocate": through(W, allocated),
+    "fallocate": through(W, lambda fd: os.posix_fallocate(fd, 0, 4)),
     "mmap": through(os.O_RDWR, mapped),
     "open": through(W, lambda fd: None),
 }
