@@ -13,6 +13,8 @@
 
 #define WRITE_BYTES_MAX (1u << 30) /* of one system call; Linux itself stops at 2 GiB */
 #define CACHED_BYTES (1u << 20)    /* of the end of a log */
+#define LARGE_WRITE_BYTES (256u << 10) /* The journal adds little to the sync of such a write. */
+#define BULK_SYNCS 4u                  /* A large write is expected within so many syncs after the last one. */
 
 struct vfs_posix {
     struct vfs vfs;
@@ -23,6 +25,8 @@ struct vfs_posix {
 struct vfs_file {
     int fd;
     uint64_t size;
+    uint64_t written;    /* The bytes from here to `size` are reserved, and were never written. */
+    unsigned bulk_syncs; /* The number of further syncs that leave them so. */
     char *path;
 };
 
@@ -70,6 +74,7 @@ static enum rgkv_err posix_open(struct vfs *v, const char *path, bool create, st
     }
     struct vfs_file *f = mem_alloc(sizeof(*f));
     *f = (struct vfs_file){.fd = fd, .size = (uint64_t)st.st_size, .path = mem_strdup(path)};
+    f->written = f->size;
     *ret_f = f;
     return RGKV_OK;
 }
@@ -114,7 +119,10 @@ static enum rgkv_err posix_write_at(struct vfs_file *f, uint64_t offset, struct 
             return failed("write to", f->path);
         done += (size_t)n;
         f->size = MAX(f->size, offset + done);
+        f->written = MAX(f->written, offset + done);
     }
+    if (data.len >= LARGE_WRITE_BYTES)
+        f->bulk_syncs = BULK_SYNCS;
     return RGKV_OK;
 }
 
@@ -128,24 +136,33 @@ static enum rgkv_err posix_truncate(struct vfs_file *f, uint64_t len)
     while (rc != 0 && errno == EINTR);
     if (rc != 0)
         return failed("truncate", f->path);
-    f->size = len;
+    f->size = f->written = len;
     return RGKV_OK;
+}
+
+/* A block's first write, and with it the next sync, waits for the file system's journal: so all reserved blocks are
+ * written together. Large writes would overwrite the zeros at once, and each byte would go to the disk twice.
+ * The blocks read as zeros anyway, so a full disk is no error. */
+static enum rgkv_err write_reserved(struct vfs_file *f)
+{
+    static uint8_t zeros[64 << 10];
+    enum rgkv_err err = RGKV_OK;
+    if (f->bulk_syncs) {
+        f->bulk_syncs--;
+        return RGKV_OK;
+    }
+    while (!err && f->written < f->size)
+        err = posix_write_at(f, f->written, bytes_of(zeros, MIN(f->size - f->written, sizeof(zeros))));
+    return err == RGKV_NO_SPACE ? RGKV_OK : err;
 }
 
 /* No retry on EINTR either: fdatasync has no such error on Linux, and after any other the pages may be clean. */
 static enum rgkv_err posix_sync(struct vfs_file *f)
 {
+    enum rgkv_err err = write_reserved(f);
+    if (err)
+        return err;
     return fdatasync(f->fd) == 0 ? RGKV_OK : failed("sync", f->path);
-}
-
-/* A block's first write, and with it the next sync, waits for the file system's journal: so all of them are written here, together. */
-static enum rgkv_err write_zeros(struct vfs_file *f, uint64_t from, uint64_t to)
-{
-    static uint8_t zeros[64 << 10];
-    enum rgkv_err err = RGKV_OK;
-    for (; !err && from < to; from += MIN(to - from, sizeof(zeros)))
-        err = posix_write_at(f, from, bytes_of(zeros, MIN(to - from, sizeof(zeros))));
-    return err;
 }
 
 /* Only logs grow this way, and they are rarely read. Their next bytes reuse the pages: a virtual machine is slow to touch new ones. */
@@ -171,7 +188,8 @@ static enum rgkv_err posix_preallocate(struct vfs_file *f, uint64_t len)
         return ftruncate(f->fd, (off_t)f->size) == 0 ? err : failed("truncate", f->path);
     }
     uncache_old(f);
-    return write_zeros(f, f->size, len);
+    f->size = len;
+    return RGKV_OK;
 }
 
 static uint64_t posix_size(struct vfs_file *f) { return f->size; }

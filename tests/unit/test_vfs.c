@@ -131,6 +131,51 @@ static void reserved_space_reads_as_zeros_if_at_all(void **state)
     buf_release(&b);
 }
 
+static uint64_t process_written_bytes(void)
+{
+    unsigned long long bytes;
+    FILE *io = fopen("/proc/self/io", "re");
+    if (!io)
+        skip();
+    assert_int_equal(fscanf(io, "rchar: %*u wchar: %llu", &bytes), 1);
+    fclose(io);
+    return bytes;
+}
+
+/* The bytes that this process writes for a write of `len` bytes and its sync. */
+static uint64_t cost_of_write(struct vfs *v, struct vfs_file *f, uint64_t offset, size_t len)
+{
+    static uint8_t data[1 << 20] = {1};
+    uint64_t before = process_written_bytes();
+    must(v->ops->write_at(f, offset, bytes_of(data, len)));
+    must(v->ops->sync(f));
+    return process_written_bytes() - before;
+}
+
+static void reserved_space_is_filled_for_small_writes_and_not_for_large_ones(void **state)
+{
+    const uint64_t mib = 1 << 20;
+    struct vfs *v = *state;
+    struct vfs_file *f;
+    struct buf b = {0};
+    must(v->ops->open(v, in_store_dir("filled"), true, &f));
+    uint64_t before = process_written_bytes(), cost = 0;
+    must(v->ops->preallocate(f, 3 * mib));
+    assert_int_equal(process_written_bytes(), before);
+    assert_int_equal(cost_of_write(v, f, 0, mib), mib);
+    assert_int_equal(cost_of_write(v, f, mib, 100), 100);
+    assert_int_equal(cost_of_write(v, f, mib + 100, mib - 100), mib - 100);
+    for (unsigned i = 0; i < 8; i++)
+        cost += cost_of_write(v, f, 2 * mib + i, 1);
+    assert_in_range(cost, mib, mib + 8);
+    must(v->ops->read(f, 2 * mib, 9, &b));
+    assert_true(bytes_eq(buf_bytes(&b), bytes_of("\1\1\1\1\1\1\1\1", 9)));
+    must(v->ops->preallocate(f, 4 * mib));
+    assert_int_equal(cost_of_write(v, f, 3 * mib, 100), mib);
+    v->ops->close(f);
+    buf_release(&b);
+}
+
 static void a_rename_replaces_its_target(void **state)
 {
     struct vfs *v = *state;
@@ -416,6 +461,7 @@ int main(void)
         BOTH(a_lock_is_held_until_the_process_ends),
         BOTH(a_file_is_not_a_directory),
         DISK(a_lock_of_another_process_is_a_conflict),
+        DISK(reserved_space_is_filled_for_small_writes_and_not_for_large_ones),
         DISK(free_space_is_not_more_than_all),
         DISK(a_write_that_fails_half_way_says_so),
         MEMORY(synced_bytes_of_a_synced_name_survive_every_crash),
