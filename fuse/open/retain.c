@@ -101,6 +101,7 @@ static void next_piece(struct retain_call *c)
                            .version = r->version,
                            .offset = r->copied,
                            .length = MIN(r->size - r->copied, DATA_BYTES_MAX)};
+    c->call.since_us = mount_now_us(r->m); /* Each piece has a timeout of its own. */
     call_ask_node(&c->call, r->node, &q, piece_done);
 }
 

@@ -331,6 +331,18 @@ time.sleep(100)
 while piece := os.read(fd, 1 << 20): read += piece
 assert read == m[:] == b"1" * size
 PY
+    check "the copy of a replaced version may take longer than the time-out" run <<'PY'
+import os, sys, time
+a, b = sys.argv[1:]
+def set_timeout(seconds):
+    with open(a + "/.ctrl/mount/options", "w") as f: f.write(f"timeout={seconds}")
+with open(b + "/huge", "wb") as f: f.seek(1 << 30), f.write(b"last")
+fd = os.open(a + "/huge", os.O_RDONLY)
+os.read(fd, 1)
+with open(b + "/huge", "wb") as f: f.write(b"new")
+set_timeout(1), time.sleep(70), set_timeout(10)
+assert os.pread(fd, 4, 1 << 30) == b"last"
+PY
 fi
 
 done_testing
