@@ -56,6 +56,7 @@ struct root {
     struct waiter *waiters;
     bool was_read; /* a call has waited for the attributes before */
     bool missing;  /* the last read of a prefix found no directory */
+    bool in_kernel; /* the kernel may have a timeout for the attributes of the cluster's root */
     struct kv_attr defaults;
     struct kv_root stored;
     struct own_changes own;
@@ -83,6 +84,9 @@ static void show_top(struct root *r)
     expected.changes = MAX(expected.changes, r->own.total);
     expected.changed_ns = MAX(expected.changed_ns, r->own.newest_ns);
     r->m->inodes.root->last = kv_root_attr(&expected, &r->defaults);
+    if (r->in_kernel && r->m->fuse)
+        (void)fuse_lowlevel_notify_inval_inode(r->m->fuse, INODE_ROOT, -1, 0); /* this form never blocks */
+    r->in_kernel = false;
 }
 
 static void show_prefix(struct root *r, const struct kv_attr *a)
@@ -349,6 +353,17 @@ bool root_is_current(struct root *r)
     return may_go_on(r, ago(r, AGE_MAX_US));
 }
 
+/* The timeout ends when a use would start the next read, so a busy mount still never waits for one. */
+uint64_t root_give_timeout_us(struct root *r)
+{
+    uint64_t now_us = mount_now_us(r->m), until_us = now_us + REFRESH_AGE_US;
+    for (const struct source *s = r->sources; s; s = s->next)
+        if (s->wanted)
+            until_us = MIN(until_us, s->read_us ? s->read_us + REFRESH_AGE_US : 0);
+    r->in_kernel |= until_us > now_us;
+    return until_us - MIN(until_us, now_us);
+}
+
 void root_refresh(struct call *c, void (*then)(struct call *c))
 {
     struct root *r = c->m->root;
@@ -479,4 +494,5 @@ void root_archive(struct archive *a, struct root *r)
     ARCHIVE_NUMBER(a, 6, r->was_read);
     if (archive_is_loading(a) && is_top(r))
         show_top(r);
+    ARCHIVE_NUMBER(a, ARCHIVE_OPTIONAL, r->in_kernel); /* last, since loading must not notify the kernel */
 }

@@ -1,4 +1,5 @@
 #include "client/cache/caching.h"
+#include "fuse/call/root.h"
 #include "fuse/kernel/state.h"
 #include "fuse/open/handle.h"
 
@@ -86,4 +87,20 @@ void timeouts_for_getattr(struct call *c, const struct kv_attr *a)
     uint64_t now_us = mount_boot_us();
     if (may_give(t, now_us) && is_same_for_all(c->node, c->node_id, a))
         c->timeouts.attr_s = give_attributes(t, c->node, a, 0, now_us);
+}
+
+/* The kernel checks the root's mode on each walk of an absolute path. No lease covers the cluster's root, whose
+ * attributes may be a second old anyway. A lease of a prefix's directory does not prove that its path leads there. */
+void timeouts_for_root(struct call *c)
+{
+    struct timeouts *t = c->m->timeouts;
+    uint64_t now_us = mount_boot_us();
+    if (!inode_is_top(c->node)) {
+        if (c->node->numbered)
+            timeouts_for_getattr(c, &c->node->last);
+    } else if (c->m->options->cache_kernel && c->is_getattr && may_give(t, now_us)) {
+        uint64_t timeout_us = root_give_timeout_us(c->m->root);
+        t->until_us = MAX(t->until_us, now_us + timeout_us + TWO_TICKS_US);
+        c->timeouts.attr_s = (double)timeout_us / 1e6;
+    }
 }

@@ -21,6 +21,7 @@ void timeouts_free(struct mount *m);  /* After the loop has ended. */
  * does not check those against invalidations. */
 void timeouts_for_lookup(struct call *c, const char *name, const struct inode *n, uint64_t id, const struct kv_attr *a);
 void timeouts_for_getattr(struct call *c, const struct kv_attr *a);
+void timeouts_for_root(struct call *c); /* For the attributes that call/root.h has now. */
 /* A lookup has found a directory under a new name. */
 void timeouts_directory_moved(struct mount *m);
 

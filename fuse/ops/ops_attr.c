@@ -63,6 +63,7 @@ void ops_reply_root(struct call *c)
 {
     struct stat st;
     attr_stat(&c->node->last, c->node, &st);
+    timeouts_for_root(c);
     call_reply_attr(c, &st);
 }
 
