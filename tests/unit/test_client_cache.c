@@ -1,7 +1,10 @@
 /* The cache against a scripted leader. The simulator compares its answers with those of real groups. */
+#include <stdio.h>
+
 #include "tests/unit/client_fake.h"
 
-#include "client/cache/cache.h"
+#include "base/prng.h"
+#include "client/cache/cache_internal.h"
 
 #define GID 101u
 #define DIR (1ull << 51 | 1)
@@ -285,6 +288,61 @@ static void a_listing_is_complete_after_its_last_page_and_follows_own_changes(vo
     assert_int_equal(answer(r, list), MISS);
 }
 
+enum { NAMES = 3000 };
+
+static struct bytes name_of(unsigned i)
+{
+    static char text[16];
+    snprintf(text, sizeof text, "%04u", i);
+    return bytes_str(text);
+}
+
+static void assert_page_after(struct rig *r, const bool *present, unsigned after)
+{
+    struct kv_request list = named(KV_LIST, DIR_KEY);
+    list.list.names_max = 5;
+    list.list_after = name_of(after);
+    assert_int_equal(answer(r, list), RGKV_OK);
+    struct reader page = reader_of(r->reply.data);
+    struct kv_dirent d;
+    unsigned found = 0;
+    for (unsigned i = after + 1; i < NAMES; i++)
+        if (present[i] && ++found <= list.list.names_max)
+            assert_true(kv_dirent_next(&page, &d) && bytes_eq(d.name, name_of(i)));
+    assert_true(!page.rest.len && r->reply.more == (found > list.list.names_max));
+}
+
+static unsigned height(const struct cached_name *n)
+{
+    unsigned lower = n ? height(n->lower) : 0, higher = n ? height(n->higher) : 0;
+    return n ? 1 + MAX(lower, higher) : 0;
+}
+
+/* The names come in order, which is the worst for a search tree. Every third one is known to be absent. */
+static void a_page_begins_anywhere_after_a_short_search_while_names_come_and_go(void **state)
+{
+    struct rig *r = *state;
+    bool present[NAMES];
+    struct prng prng;
+    prng_init(&prng, 1);
+    struct flight f = begin(r, named(KV_LIST, DIR_KEY));
+    attr_fact(r, (struct kv_attr){.type = KV_DIR, .ino = DIR, .version = 1, .indexed = true});
+    attr_fact(r, file_attr(5, 0));
+    for (unsigned i = 0; i < NAMES; i++) {
+        present[i] = i % 3;
+        name_fact(r, (const char *)name_of(i).data, present[i] ? FILE_INO : 0);
+    }
+    fact(r, (struct fact){.kind = FACT_LAST_PAGE, .key = DIR});
+    finish(r, &f, (struct kv_attr){0}, BYTES_EMPTY);
+    for (unsigned step = 0; step < 2 * NAMES; step++) {
+        unsigned i = (unsigned)prng_below(&prng, NAMES);
+        present[i] = prng_below(&prng, 2);
+        entry_set_name(r->k, entry_find(r->k, DIR), name_of(i), present[i] ? FILE_INO : 0);
+        assert_page_after(r, present, (unsigned)prng_below(&prng, NAMES));
+    }
+    assert_in_range(height(entry_find(r->k, DIR)->dir.order), 10, 60);
+}
+
 static void memory_is_bounded_and_what_is_used_stays(void **state)
 {
     struct rig *r = *state;
@@ -360,6 +418,7 @@ int main(void)
         TEST(own_changes_that_overlap_or_bring_no_facts_drop_the_lease),
         TEST(a_change_without_an_outcome_ends_the_stream),
         TEST(a_listing_is_complete_after_its_last_page_and_follows_own_changes),
+        TEST(a_page_begins_anywhere_after_a_short_search_while_names_come_and_go),
         TEST(memory_is_bounded_and_what_is_used_stays),
         TEST(a_kernel_delays_the_acknowledgement),
         TEST(an_unused_cache_ends_its_stream_and_frees_its_memory),

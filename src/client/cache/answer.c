@@ -38,29 +38,39 @@ static bool answer_get(const struct cache_entry *e, const struct kv_request *q, 
     return entry_read(e, offset, len, data);
 }
 
-static bool answer_list(struct cache *k, struct cache_entry *e, const struct kv_request *q, uint64_t now_us,
+struct list_page {
+    struct cache *k;
+    uint64_t now_us, names_left;
+    struct buf *data;
+    bool more;
+};
+
+static bool list_name(const struct cached_name *n, void *arg)
+{
+    struct list_page *p = arg;
+    p->more = p->names_left-- == 0;
+    const struct cache_entry *child = p->more ? NULL : usable(p->k, n->ino, p->now_us);
+    if (!child)
+        return false;
+    struct kv_dirent d = {.name = cached_name_text(n), .attr = child->attr};
+    size_t before = p->data->len;
+    d.attr.indexed = false;
+    kv_dirent_append(p->data, &d);
+    p->more = p->data->len > LIST_BYTES_MAX;
+    p->data->len = p->more ? before : p->data->len;
+    return !p->more;
+}
+
+static bool answer_list(struct cache *k, const struct cache_entry *e, const struct kv_request *q, uint64_t now_us,
                         struct buf *data, struct kv_reply *r)
 {
-    uint64_t left = q->list.names_max ? MIN(q->list.names_max, LIST_ENTRIES_MAX) : LIST_ENTRIES_MAX;
+    uint64_t names_max = q->list.names_max ? MIN(q->list.names_max, LIST_ENTRIES_MAX) : LIST_ENTRIES_MAX;
+    struct list_page page = {.k = k, .now_us = now_us, .names_left = names_max, .data = data};
     if (!e->dir.complete)
         return false;
-    for (const struct cached_name *n = entry_names_after(e, q->list_after); n && !r->more; n = n->hh.next) {
-        if (!n->ino)
-            continue;
-        r->more = left-- == 0;
-        if (r->more)
-            break;
-        const struct cache_entry *child = usable(k, n->ino, now_us);
-        if (!child)
-            return false;
-        struct kv_dirent d = {.name = cached_name_text(n), .attr = child->attr};
-        size_t before = data->len;
-        d.attr.indexed = false;
-        kv_dirent_append(data, &d);
-        r->more = data->len > LIST_BYTES_MAX;
-        data->len = r->more ? before : data->len;
-    }
-    return true;
+    bool ended = name_order_each(e->dir.order, q->list_after, list_name, &page);
+    r->more = page.more;
+    return ended || page.more;
 }
 
 static bool answer_xattr(const struct cache_entry *e, const struct kv_request *q, struct buf *data, struct kv_reply *r)

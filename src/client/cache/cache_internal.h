@@ -34,6 +34,7 @@ struct cache_stream {
 struct cached_name {
     UT_hash_handle hh;
     uint64_t ino; /* 0: the name is absent. */
+    struct cached_name *lower, *higher; /* In cached_dir.order. */
     uint8_t text[];
 };
 
@@ -51,7 +52,7 @@ struct cached_xattr { /* The reply to KV_XATTR_GET, or to KV_XATTR_LIST if the n
 
 struct cached_dir {
     struct cached_name *names;
-    bool sorted;
+    struct cached_name *order; /* The root of a search tree of the names that are not absent. */
     bool complete;        /* A name that is not in `names` is absent. */
     struct buf listed_to; /* The same holds up to this name. */
 };
@@ -96,6 +97,13 @@ struct cache {
 static inline size_t suspension_slot(uint64_t key) { return (key * 0x9e3779b97f4a7c15ull >> 32) % SUSPENSION_SLOTS; }
 static inline struct bytes cached_name_text(const struct cached_name *n) { return bytes_of(n->text, n->hh.keylen); }
 
+/* ---- name_order.c: the expected cost for each name is logarithmic ---- */
+void name_order_insert(struct cached_name **root, struct cached_name *n); /* It must be in cached_dir.names. */
+void name_order_remove(struct cached_name **root, const struct cached_name *n);
+typedef bool name_visitor(const struct cached_name *n, void *arg);
+/* Visits the names above `after` in byte order. False: a visit has returned false, and was the last one. */
+bool name_order_each(const struct cached_name *root, struct bytes after, name_visitor *visit, void *arg);
+
 /* ---- entries.c ---- */
 struct cache_entry *entry_find(const struct cache *k, uint64_t key);
 bool entry_is_leased(const struct cache_entry *e); /* NULL is not. */
@@ -108,8 +116,7 @@ void entries_evict(struct cache *k); /* Down to the limit. */
 
 void entry_set_attr(struct cache *k, struct cache_entry *e, const struct kv_attr *a);
 void entry_set_name(struct cache *k, struct cache_entry *e, struct bytes name, uint64_t ino);
-bool entry_name(const struct cache_entry *e, struct bytes name, uint64_t *ret_ino);     /* False: not known. */
-const struct cached_name *entry_names_after(struct cache_entry *e, struct bytes after); /* In order, by hh.next. */
+bool entry_name(const struct cache_entry *e, struct bytes name, uint64_t *ret_ino); /* False: not known. */
 const struct cached_xattr *entry_xattr(const struct cache_entry *e, struct bytes name);
 void entry_set_xattr(struct cache *k, struct cache_entry *e, struct bytes name, enum rgkv_err err, struct bytes value);
 

@@ -172,24 +172,31 @@ static bool is_listed(const struct cache_entry *e, struct bytes name)
     return e->dir.complete || bytes_cmp(name, buf_bytes(&e->dir.listed_to)) <= 0;
 }
 
+static struct cached_name *name_add(struct cache *k, struct cache_entry *e, struct bytes name)
+{
+    k->stats.bytes += e->dir.names ? 0 : NAME_TABLE_BYTES;
+    struct cached_name *n = take(k, sizeof(*n) + name.len);
+    n->ino = 0;
+    memcpy(n->text, name.data, name.len);
+    HASH_ADD_KEYPTR(hh, e->dir.names, n->text, name.len, n);
+    return n;
+}
+
 void entry_set_name(struct cache *k, struct cache_entry *e, struct bytes name, uint64_t ino)
 {
     struct cached_name *n = name_find(e, name);
+    if (n && n->ino && !ino)
+        name_order_remove(&e->dir.order, n);
     if (!ino && is_listed(e, name)) {
         if (n)
             name_drop(k, e, n);
         return;
     }
-    if (n) {
-        n->ino = ino;
-        return;
-    }
-    k->stats.bytes += e->dir.names ? 0 : NAME_TABLE_BYTES;
-    n = take(k, sizeof(*n) + name.len);
+    if (!n)
+        n = name_add(k, e, name);
+    if (!n->ino && ino)
+        name_order_insert(&e->dir.order, n);
     n->ino = ino;
-    memcpy(n->text, name.data, name.len);
-    HASH_ADD_KEYPTR(hh, e->dir.names, n->text, name.len, n);
-    e->dir.sorted = false;
 }
 
 bool entry_name(const struct cache_entry *e, struct bytes name, uint64_t *ret_ino)
@@ -197,22 +204,6 @@ bool entry_name(const struct cache_entry *e, struct bytes name, uint64_t *ret_in
     const struct cached_name *n = name_find(e, name);
     *ret_ino = n ? n->ino : 0;
     return n || is_listed(e, name);
-}
-
-static int name_order(const struct cached_name *a, const struct cached_name *b)
-{
-    return bytes_cmp(cached_name_text(a), cached_name_text(b));
-}
-
-const struct cached_name *entry_names_after(struct cache_entry *e, struct bytes after)
-{
-    if (!e->dir.sorted)
-        HASH_SORT(e->dir.names, name_order);
-    e->dir.sorted = true;
-    const struct cached_name *n = after.len ? name_find(e, after) : NULL;
-    for (n = n ? n : e->dir.names; n && bytes_cmp(cached_name_text(n), after) <= 0;)
-        n = n->hh.next;
-    return n;
 }
 
 /* ---- entries ---- */
