@@ -17,8 +17,21 @@ struct own_file *own_file_new(struct locker *l, struct lock_file file)
     return f;
 }
 
+void own_file_set_unused(struct locker *l, struct own_file *f, bool unused)
+{
+    if (unused && !f->prev_unused) {
+        DL_APPEND2(l->unused, f, prev_unused, next_unused);
+        l->n_unused++;
+    } else if (!unused && f->prev_unused) {
+        DL_DELETE2(l->unused, f, prev_unused, next_unused);
+        f->prev_unused = NULL;
+        l->n_unused--;
+    }
+}
+
 void own_file_free(struct locker *l, struct own_file *f)
 {
+    own_file_set_unused(l, f, false);
     HASH_DELETE(hh, l->files, f);
     timer_clear(&l->timers, &f->timer);
     lock_table_free(f->table);

@@ -129,7 +129,8 @@ struct own_file {
     struct timer timer;
     bool woken;
     struct own_file *next_woken;
-    struct own_file *prev, *next; /* In claim.session->files. */
+    struct own_file *prev, *next;               /* In claim.session->files. */
+    struct own_file *prev_unused, *next_unused; /* In locker.unused. `prev_unused` is NULL outside. */
 };
 
 enum request_kind { REQUEST_UPDATE, REQUEST_RENEW, REQUEST_CLOSE, REQUEST_SETTLE };
@@ -159,6 +160,8 @@ struct locker {
     struct own_file *files, *woken;
     struct timers timers; /* Of files. */
     struct waiter *waiters, *waiters_by_owner;
+    struct own_file *unused; /* The files without locks and waiters, the longest unused first. */
+    unsigned n_unused;
     uint64_t sweep_us; /* When idle files are looked for next. */
 
     struct own_session *sessions;
@@ -196,6 +199,7 @@ struct own_file *own_file_find(const struct locker *l, struct lock_file file);
 struct own_file *own_file_new(struct locker *l, struct lock_file file);
 void own_file_free(struct locker *l, struct own_file *f);
 void own_file_wake(struct locker *l, struct own_file *f);
+void own_file_set_unused(struct locker *l, struct own_file *f, bool unused); /* Keeps locker.unused. */
 /* Must follow each change of the table. `released`: a lock may have been released or weakened. */
 void own_file_count(struct locker *l, struct own_file *f, unsigned count_before, bool released);
 

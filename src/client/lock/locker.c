@@ -59,6 +59,7 @@ static void advance_file(struct locker *l, struct own_file *f)
     if (f->woken)
         return;
     uint64_t claim_us = claim_advance(l, f);
+    own_file_set_unused(l, f, is_unused(f));
     if (!f->woken && may_forget(l, f))
         own_file_free(l, f);
     else
@@ -79,15 +80,10 @@ static void advance(struct locker *l)
         l->sweep_us = l->now_us + LEASE_RENEW_US;
 }
 
-/* The table has the oldest files first. */
 static void evict_files(struct locker *l)
 {
-    unsigned n_idle = 0;
-    for (const struct own_file *f = l->files; f; f = f->hh.next)
-        n_idle += is_unused(f);
-    for (struct own_file *f = l->files; f; f = f->hh.next) {
-        if (!is_unused(f))
-            continue;
+    unsigned n_idle = l->n_unused;
+    for (struct own_file *f = l->unused; f; f = f->next_unused) {
         f->evicted |= n_idle-- > IDLE_FILES_MAX || l->now_us - f->used_us >= LOCK_IDLE_US;
         if (f->evicted || !f->claim.session)
             own_file_wake(l, f);
