@@ -125,7 +125,7 @@ src/client/owner/owner.c
 src/client/lock/locker_archive.c
     src/client/lock/internal.h locker engine host timeout_us stopping woken timers waiters waiters_by_owner sweep_us
         fence barriers requests effects unused n_unused
-    src/client/lock/internal.h own_session renewing awaited renew_us prev
+    src/client/lock/internal.h own_session renewing awaited renew_us reported prev
     src/client/lock/internal.h own_file waiters reservation timer woken next_woken prev prev_unused next_unused
     src/client/lock/internal.h claim
     src/client/lock/internal.h unsettled prev

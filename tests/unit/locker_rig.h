@@ -24,11 +24,14 @@ struct mount {
     unsigned n_held_back, n_flushes, n_lost, n_closes;
     struct locker_effect held_back[HELD_BACK_MAX];
     struct flush_scope scope; /* Of the last flush. */
+    uint64_t reports_version; /* Of the reports that the leader has. */
+    size_t n_reports;         /* In all renewals. */
 };
 
 struct world {
     struct rig *rig;
     uint64_t now_us;
+    bool old_leader; /* It gives reports no version. */
     struct mount mounts[MOUNTS];
 };
 
@@ -91,13 +94,15 @@ static inline enum rgkv_err mount_apply(struct mount *m, struct kv_request q)
     return err;
 }
 
-static inline void renew(const struct kv *k, struct bytes data, struct buf *out)
+static inline void renew(struct mount *m, struct bytes data, struct buf *out)
 {
+    const struct kv *k = m->w->rig->kv;
     struct buf statuses = {0};
     for (struct reader r = reader_of(data); r.rest.len;) {
         struct lock_renewal renewal;
         lock_renewal_read(&r, &renewal);
         assert_true(r.ok);
+        m->n_reports += renewal.reports.len / LOCK_REPORT_BYTES;
         const struct lock_session *s = kv_lock_session(k, renewal.shard, renewal.token);
         bool live = s && !s->ending && !s->barred;
         buf_put_u8(out, live ? SESSION_CONFIRMED : SESSION_LOST);
@@ -108,13 +113,20 @@ static inline void renew(const struct kv *k, struct bytes data, struct buf *out)
     buf_release(&statuses);
 }
 
+static inline uint64_t reports_version(struct mount *m, const struct kv_request *q)
+{
+    if (!q->version)
+        m->reports_version = m->w->now_us;
+    return m->w->old_leader || (q->version && q->version != m->reports_version) ? 0 : m->reports_version;
+}
+
 static inline void submit(struct mount *m, const struct locker_effect *e)
 {
     const struct kv_request *q = e->request;
     struct buf data = {0};
-    struct kv_reply reply = {0};
+    struct kv_reply reply = {.attr.version = q->op == KV_LOCK_RENEW ? reports_version(m, q) : 0};
     if (q->op == KV_LOCK_RENEW)
-        renew(m->w->rig->kv, q->data, &data);
+        renew(m, q->data, &data);
     else if (q->shard == 0) /* The rig has no other shard, and lets the requests for one succeed. */
         reply.err = mount_apply(m, *q);
     if (q->op == KV_LOCK)

@@ -487,6 +487,48 @@ static void an_idle_mount_gives_all_back_and_sleeps(void **state)
     assert_int_equal(locker_deadline_us(a->locker), UINT64_MAX);
 }
 
+static size_t reports_in_rounds(struct mount *m, unsigned rounds)
+{
+    m->n_reports = 0;
+    pass(m->w, (uint64_t)rounds * LEASE_RENEW_US);
+    return m->n_reports;
+}
+
+static void locks_are_reported_again_only_after_a_change_or_to_another_leader(void **state)
+{
+    struct mount *a = mount_at(state, 0), *b = mount_at(state, 1);
+    struct outcome o;
+    assert_int_equal(try_lock(a, "d/f", 1, FLOCK_EX), 0);
+    assert_int_equal(try_lock(a, "e/f", 1, FLOCK_EX), 0);
+    assert_int_equal(try_lock(b, "d/g", 1, FLOCK_EX), 0);
+    pass(a->w, SECOND);
+    assert_int_equal(reports_in_rounds(a, 10), 0);
+    wait_for(a, "d/f", 2, FLOCK_EX, &o);
+    assert_int_equal(reports_in_rounds(a, 10), 3);
+    assert_true(locker_cancel(a->locker, o.id, a->w->now_us));
+    assert_int_equal(reports_in_rounds(a, 10), 2);
+    wait_for(a, "d/g", 2, FLOCK_EX, &o); /* Its claim is new. */
+    assert_int_equal(reports_in_rounds(a, 10), 3);
+    release(a, "e/f", 1);
+    assert_int_equal(reports_in_rounds(a, 10), 2);
+    a->reports_version = 0;
+    assert_int_equal(reports_in_rounds(a, 1), 2);
+    a->w->old_leader = true;
+    assert_int_equal(reports_in_rounds(a, 10), 20);
+}
+
+static void a_change_during_a_renewal_is_in_the_next_one(void **state)
+{
+    struct mount *a = mount_at(state, 0);
+    assert_int_equal(try_lock(a, "d/f", 1, FLOCK_EX), 0);
+    assert_int_equal(try_lock(a, "d/g", 1, FLOCK_EX), 0);
+    a->cut_off = true;
+    pass(a->w, LEASE_RENEW_US);
+    release(a, "d/g", 1);
+    resume(a);
+    assert_int_equal(reports_in_rounds(a, 10), 1);
+}
+
 static void an_unmount_passes_its_locks_on_at_once(void **state)
 {
     struct mount *a = mount_at(state, 0);
@@ -536,6 +578,8 @@ int main(void)
         TEST(a_lost_lock_in_the_root_fails_the_whole_mount),
         TEST(an_epoch_that_was_barred_unnoticed_is_replaced),
         TEST(an_idle_mount_gives_all_back_and_sleeps),
+        TEST(locks_are_reported_again_only_after_a_change_or_to_another_leader),
+        TEST(a_change_during_a_renewal_is_in_the_next_one),
         TEST(an_unmount_passes_its_locks_on_at_once),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

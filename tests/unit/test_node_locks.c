@@ -506,6 +506,37 @@ static void a_listing_has_the_last_reports_or_else_the_holdings(void **state)
     assert_true(site_metric(s, CTRL_METRIC_LOCKS_HELD) == 0 && site_metric(s, CTRL_METRIC_LOCKS_WAITING) == 0);
 }
 
+/* Returns the version in the reply. */
+static uint64_t renew_without_reports(struct site *s, uint64_t version)
+{
+    const struct lock_status *status = &s->mounts[ALICE].status;
+    struct buf data = {0};
+    lock_renewal_put(&data, &(struct lock_renewal){.shard = status->shard, .token = status->token, .n_locks = 1});
+    struct kv_request q = {.op = KV_LOCK_RENEW, .shard = status->shard, .version = version, .data = buf_bytes(&data)};
+    assert_int_equal(mount_request(s, ALICE, q), RGKV_OK);
+    assert_int_equal(s->mounts[ALICE].data.data[0], SESSION_CONFIRMED);
+    buf_release(&data);
+    return s->mounts[ALICE].attr.version;
+}
+
+static void reports_stay_listed_while_renewals_name_their_version(void **state)
+{
+    struct site *s = *state;
+    struct test_file f = contend_for(s, file_in_dir(s));
+    assert_int_equal(renew_without_reports(s, 7), 0);
+    assert_listing(s, unlimited, 0, "1 holdings d/f; ");
+    mount_send_renewal(s, ALICE, 1, 1, report_of(f, false));
+    uint64_t version = s->mounts[ALICE].attr.version;
+    assert_int_not_equal(version, 0);
+    for (unsigned i = 0; i < 6; i++) {
+        site_wait(s, 2 * SECOND);
+        assert_int_equal(renew_without_reports(s, version), version);
+    }
+    assert_listing(s, unlimited, 0, "1 held d/f pid 42, 13 s; ");
+    mount_send_renewal(s, ALICE, 1, 1, report_of(f, true));
+    assert_int_equal(renew_without_reports(s, version), 0);
+}
+
 static void a_report_about_a_file_without_a_claim_reveals_no_path(void **state)
 {
     struct site *s = *state;
@@ -600,6 +631,7 @@ int main(void)
         TEST(a_new_leader_bars_the_epochs_of_ending_sessions),
         TEST(sessions_of_one_epoch_share_their_bars),
         TEST(a_listing_has_the_last_reports_or_else_the_holdings),
+        TEST(reports_stay_listed_while_renewals_name_their_version),
         TEST(a_report_about_a_file_without_a_claim_reveals_no_path),
         TEST(a_confined_listing_has_only_its_directory_and_the_own_client_id),
         TEST(a_file_with_the_name_of_the_key_list_is_listed_by_that_name),

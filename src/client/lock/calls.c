@@ -218,6 +218,7 @@ struct waiter *lock_call_find(const struct locker *l, uint64_t id)
 void lock_call_forget(struct locker *l, struct waiter *w)
 {
     DL_DELETE(w->file->waiters, w);
+    file_outdate_reports(w->file);
     HASH_DELETE(hh, l->waiters, w);
     if (can_deadlock(&w->call))
         HASH_DELETE(by_owner, l->waiters_by_owner, w);
@@ -342,6 +343,7 @@ uint64_t lock_call_begin(struct locker *l, struct own_file *f, const struct lock
     *w = call;
     w->id = ++l->last_id;
     DL_APPEND(f->waiters, w);
+    file_outdate_reports(f);
     HASH_ADD(hh, l->waiters, id, sizeof(w->id), w);
     if (can_deadlock(c))
         HASH_ADD(by_owner, l->waiters_by_owner, call.want.owner, sizeof(w->call.want.owner), w);

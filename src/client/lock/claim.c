@@ -261,6 +261,7 @@ static void opened(struct locker *l, const struct lock_request *r, const struct 
     f->claim.session = s;
     f->used_us = l->now_us;
     DL_APPEND(s->files, f);
+    file_outdate_reports(f);
     take_status(l, f, status);
 }
 

@@ -81,6 +81,7 @@ void own_file_count(struct locker *l, struct own_file *f, unsigned count_before,
     l->stats.held += (uint64_t)count - count_before;
     f->used_us = l->now_us;
     f->evicted = false;
+    file_outdate_reports(f);
     if (count_before == 0 && !f->claim.unflushed && f->claim.barrier.state == BARRIER_NONE)
         f->claim.locked_stamp = ++l->stamp;
     f->claim.unflushed |= released;

@@ -46,6 +46,10 @@ enum close_state { CLOSE_NONE, CLOSE_FLUSHING, CLOSE_SENT, CLOSE_DONE };
 struct session_key {
     uint64_t shard, token;
 };
+struct reported {
+    uint64_t version; /* Of the reports that the leader has kept (kv/lock/protocol.h); 0: none. */
+    bool outdated;    /* Locks or waiters have changed since the last renewal was sent. */
+};
 struct own_session {
     struct session_key key;
     UT_hash_handle hh;
@@ -56,6 +60,7 @@ struct own_session {
 
     bool confirmed, renewing, awaited; /* Awaited: a call waits for the next confirmation. */
     uint64_t confirmed_us, renew_us;   /* When the last confirmed renewal was sent; when the next one is due. */
+    struct reported reported;
 
     bool lost;
     enum close_state close;
@@ -183,6 +188,11 @@ struct locker {
 static inline bool file_is_local(const struct own_file *f) { return f->key.local || f->gone; }
 static inline bool file_is_lost(const struct own_file *f) { return f->claim.session && f->claim.session->lost; }
 static inline bool file_has_locks(const struct own_file *f) { return lock_table_count(f->table) > 0; }
+static inline void file_outdate_reports(const struct own_file *f)
+{
+    if (f->claim.session)
+        f->claim.session->reported.outdated = true;
+}
 
 /* ---- effects.c ---- */
 void effect_push(struct locker *l, const struct locker_effect *e);

@@ -47,16 +47,31 @@ static void put_renewal(struct buf *out, const struct own_session *s, struct rep
                                                  buf_bytes(&reports->bytes)});
 }
 
+static bool is_renewed_with(const struct locker *l, const struct own_session *s, const struct own_session *due)
+{
+    return is_renewable(s) && holder_of(l, s) == holder_of(l, due);
+}
+
+/* 0: the reports have to be sent. */
+static uint64_t unchanged_version(const struct locker *l, const struct own_session *due)
+{
+    for (const struct own_session *s = l->sessions; s; s = s->hh.next)
+        if (is_renewed_with(l, s, due) && (s->reported.outdated || s->reported.version != due->reported.version))
+            return 0;
+    return due->reported.version;
+}
+
 static void renew_group(struct locker *l, const struct own_session *due)
 {
     struct lock_request *r = lock_request_new(l, REQUEST_RENEW, KV_LOCK_RENEW, (uint32_t)due->key.shard);
-    struct reports reports = {.left = LOCK_REPORTS_MAX, .now_us = l->now_us};
-    uint64_t gid = holder_of(l, due);
+    r->kv.version = unchanged_version(l, due);
+    struct reports reports = {.left = r->kv.version ? 0 : LOCK_REPORTS_MAX, .now_us = l->now_us};
     for (struct own_session *s = l->sessions; s; s = s->hh.next) {
-        if (!is_renewable(s) || holder_of(l, s) != gid)
+        if (!is_renewed_with(l, s, due))
             continue;
         s->renewing = true;
         s->renew_us = l->now_us + LEASE_RENEW_US;
+        s->reported = (struct reported){0};
         put_renewal(&r->data, s, &reports);
     }
     buf_release(&reports.bytes);
@@ -74,6 +89,14 @@ static void confirm(struct locker *l, struct own_session *s, uint64_t sent_us)
     s->awaited = false;
 }
 
+/* A new leader lacks the reports that the renewal has left out, and gets them at once. */
+static void note_reports(struct locker *l, struct own_session *s, const struct lock_request *r, uint64_t version)
+{
+    s->reported.version = version;
+    if (r->kv.version && !version)
+        s->renew_us = l->now_us;
+}
+
 struct bytes lease_renewed(struct locker *l, const struct lock_request *r, const struct client_effect *done)
 {
     struct reader asked = reader_of(buf_bytes(&r->data));
@@ -84,12 +107,14 @@ struct bytes lease_renewed(struct locker *l, const struct lock_request *r, const
         struct own_session *s = own_session_find(l, renewal.shard, renewal.token);
         uint8_t verdict = read_u8(&reply);
         s->renewing = false;
-        if (reply.ok && verdict == SESSION_CONFIRMED)
+        if (reply.ok && verdict == SESSION_CONFIRMED) {
             confirm(l, s, r->sent_us);
-        else if (reply.ok && verdict == SESSION_LOST)
+            note_reports(l, s, r, done->reply->attr.version);
+        } else if (reply.ok && verdict == SESSION_LOST) {
             own_session_lose(l, s);
-        else if (reply.ok && s->awaited)
+        } else if (reply.ok && s->awaited) {
             s->renew_us = MIN(s->renew_us, l->now_us + RENEW_AGAIN_US);
+        }
     }
     l->leases_us = 0;
     return reply.rest;

@@ -289,8 +289,11 @@ void leases_update(struct node *n, struct replica *r)
 
 /* ---- renewals ---- */
 
-static void keep_report(struct leases *l, struct lease *lease, const struct lock_renewal *renewal, uint64_t now_us)
+void leases_keep_report(struct leases *l, const struct lock_renewal *renewal, uint64_t version, uint64_t now_us)
 {
+    struct lease *lease = find(l, renewal->shard, renewal->token);
+    if (!lease)
+        return;
     struct lease_report *report = &lease->report;
     uint32_t n_reported = 0, n_waiting = 0;
     for (struct reader in = reader_of(renewal->reports); in.rest.len;) {
@@ -301,7 +304,7 @@ static void keep_report(struct leases *l, struct lease *lease, const struct lock
         n_reported += !lock.waiting;
     }
     forget_report(l, lease);
-    *report = (struct lease_report){.known = true, .received_us = now_us, .n_waiting = n_waiting};
+    *report = (struct lease_report){.known = true, .version = version, .received_us = now_us, .n_waiting = n_waiting};
     report->n_held = report->n_omitted = MAX(renewal->n_locks, n_reported);
     l->n_held += report->n_held;
     l->n_waiting += n_waiting;
@@ -322,7 +325,6 @@ void leases_confirm(struct node *n, struct replica *r, const struct lock_renewal
     lease->gaps_us[1] = now_us - lease->renewed_us;
     lease->heard_us = lease->renewed_us = now_us;
     r->leases.silences_due_us = MIN(r->leases.silences_due_us, now_us + lease_interval_us(lease));
-    keep_report(&r->leases, lease, renewal, n->now_us);
 }
 
 void leases_end_silence(struct node *n, struct replica *r, const struct lock_session *s)
