@@ -570,6 +570,29 @@ static void a_thousand_watches_share_one_poll_which_brings_only_their_events(voi
 }
 
 /* Returns how many of the polls have asked for a batch. */
+/* The length of a poll shows when its filter was made anew. */
+static void a_new_watch_gets_its_events_and_seldom_needs_a_new_filter(void **state)
+{
+    struct world *w = *state;
+    const struct buf *poll = &w->polls[kv_key_shard(bytes_str("d"), FAKE_SHARDS)].data;
+    unsigned n_filters = 0;
+    for (unsigned i = 0; i < 500; i++) {
+        char dir[32], below[48];
+        size_t len = poll->len;
+        snprintf(dir, sizeof dir, "d/%u", i);
+        snprintf(below, sizeof below, "%s/sub", dir);
+        does(w, KV_MKDIR, dir, "");
+        does(w, KV_MKDIR, below, "");
+        struct seen *s = watch(w, i % 2 ? WATCH_TREE : WATCH_CHILDREN, dir);
+        n_filters += poll->len != len;
+        snprintf(below, sizeof below, i % 2 ? "%s/sub/new" : "%s/new", dir);
+        does(w, KV_MKDIR, below, "");
+        run(w);
+        assert_int_equal(s->n_events, 1);
+    }
+    assert_in_range(n_filters, 5, 25);
+}
+
 static unsigned write_for_prompt_pages(struct world *w, unsigned pages, unsigned writes_in_batch)
 {
     uint32_t shard = kv_key_shard(bytes_str("d"), FAKE_SHARDS);
@@ -646,6 +669,7 @@ int main(void)
         TEST(a_history_exists_only_while_it_is_renewed),
         TEST(an_upgrade_keeps_each_position),
         TEST(a_thousand_watches_share_one_poll_which_brings_only_their_events),
+        TEST(a_new_watch_gets_its_events_and_seldom_needs_a_new_filter),
         TEST(steady_writes_come_in_batches_unless_the_writer_waits_for_its_events),
         TEST(a_malformed_page_ends_the_watch),
         TEST(a_page_that_was_too_long_loses_the_watch),

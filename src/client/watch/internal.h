@@ -67,8 +67,9 @@ struct stream {
     uint32_t shard;
     uint64_t position; /* The events up to this revision were dispatched. */
     struct anchor *anchors;
-    struct buf filter; /* Of the last poll. */
-    bool changed;      /* Subscriptions have come or gone since the filter was made. */
+    struct buf filter; /* Of the poll in flight, or else of the next one. */
+    unsigned n_joined; /* Subscriptions since the filter was made. */
+    bool changed;      /* The filter is to be made anew: subscriptions have gone, or many have come. */
     bool renews;       /* A KV_WATCH is to be submitted. */
     struct pending poll, renewal;
     struct pace pace;

@@ -74,7 +74,15 @@ static bool filter_covers(struct bytes filter, const struct watch_spec *spec)
                                         (spec->scope != WATCH_TREE || watch_filter_has(filter, spec->ino, WATCH_DEEP)));
 }
 
-/* The poll in flight is good for the new subscription only if it asks for all of its events. */
+static void filter_add(struct buf *filter, const struct watch_spec *spec)
+{
+    watch_filter_add(filter, spec->ino, WATCH_NEAR);
+    if (spec->scope == WATCH_TREE)
+        watch_filter_add(filter, spec->ino, WATCH_DEEP);
+}
+
+/* The poll in flight is good for the new subscription only if it asks for all of its events. A new filter costs a walk
+ * over all subscriptions, so the old one takes new keys until they are a quarter of all. */
 void stream_join(struct watcher *w, struct subscription *sub)
 {
     const struct watch_spec *spec = &sub->watch->spec;
@@ -91,7 +99,9 @@ void stream_join(struct watcher *w, struct subscription *sub)
         HASH_ADD(hh, s->anchors, ino, sizeof spec->ino, sub->anchor);
     }
     DL_APPEND(sub->anchor->subscriptions, sub);
-    s->changed = true;
+    s->changed |= 4 * ++s->n_joined > HASH_COUNT(s->anchors);
+    if (!s->changed)
+        filter_add(&s->filter, spec);
 }
 
 uint64_t subscription_position(const struct watcher *w, const struct subscription *sub)
@@ -124,17 +134,13 @@ static void stream_refresh(struct stream *s)
 {
     uint64_t lowest = UINT64_MAX;
     watch_filter_init(&s->filter, 2 * (size_t)HASH_COUNT(s->anchors));
-    for (const struct anchor *a = s->anchors; a; a = a->hh.next) {
-        bool deep = false;
+    for (const struct anchor *a = s->anchors; a; a = a->hh.next)
         for (const struct subscription *sub = a->subscriptions; sub; sub = sub->next) {
             lowest = MIN(lowest, sub->after);
-            deep |= sub->watch->spec.scope == WATCH_TREE;
+            filter_add(&s->filter, &sub->watch->spec);
         }
-        watch_filter_add(&s->filter, a->ino, WATCH_NEAR);
-        if (deep)
-            watch_filter_add(&s->filter, a->ino, WATCH_DEEP);
-    }
     s->position = MAX(s->position, lowest);
+    s->n_joined = 0;
     s->changed = false;
 }
 
