@@ -26,6 +26,7 @@ struct mount {
     struct flush_scope scope; /* Of the last flush. */
     uint64_t reports_version; /* Of the reports that the leader has. */
     size_t n_reports;         /* In all renewals. */
+    size_t status_bytes;      /* In the reply to the last renewal. */
 };
 
 struct world {
@@ -109,6 +110,7 @@ static inline void renew(struct mount *m, struct bytes data, struct buf *out)
         if (live)
             kv_lock_contended_statuses(k, s, &statuses);
     }
+    m->status_bytes = statuses.len;
     buf_put(out, buf_bytes(&statuses));
     buf_release(&statuses);
 }

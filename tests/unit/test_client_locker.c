@@ -529,6 +529,21 @@ static void a_change_during_a_renewal_is_in_the_next_one(void **state)
     assert_int_equal(reports_in_rounds(a, 10), 1);
 }
 
+static void the_renewals_of_idle_locks_soon_bring_no_statuses(void **state)
+{
+    struct mount *a = mount_at(state, 0), *b = mount_at(state, 1);
+    assert_int_equal(try_lock(a, "d/f", 1, FLOCK_EX), 0);
+    assert_int_equal(try_lock(a, "d/g", 1, FLOCK_EX), 0);
+    release(a, "d/g", 1);
+    pass(a->w, 2 * SECOND);
+    assert_true(a->status_bytes > 0 && stats_of(a).updates == 2);
+    pass(a->w, 20 * SECOND);
+    assert_int_equal(a->status_bytes, 0);
+    assert_int_equal(try_lock(a, "d/g", 1, FLOCK_EX), 0);
+    assert_true(stats_of(a).updates == 4 && a->n_flushes == 0);
+    assert_int_equal(try_lock(b, "d/f", 1, FLOCK_EX), EAGAIN);
+}
+
 static void an_unmount_passes_its_locks_on_at_once(void **state)
 {
     struct mount *a = mount_at(state, 0);
@@ -580,6 +595,7 @@ int main(void)
         TEST(an_idle_mount_gives_all_back_and_sleeps),
         TEST(locks_are_reported_again_only_after_a_change_or_to_another_leader),
         TEST(a_change_during_a_renewal_is_in_the_next_one),
+        TEST(the_renewals_of_idle_locks_soon_bring_no_statuses),
         TEST(an_unmount_passes_its_locks_on_at_once),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

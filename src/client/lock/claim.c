@@ -7,6 +7,9 @@
 #include "base/mutant.h"
 #include "client/lock/internal.h"
 
+#define SPENT_WANTS_US 5000000u /* About so long their statuses cost less than an update. */
+#define SPENT_WANTS_REQUESTS_MAX 1024u
+
 static bool has_want(const struct waiter *w) { return w->waits_for == WAITS_FOR_HOLDINGS && !w->err; }
 
 static void refuse_wants(struct locker *l, struct own_file *f, int err)
@@ -32,6 +35,14 @@ static bool wants_differ(const struct own_file *f)
         n_open += !w->answered || w->status.state != WANT_GRANTED;
     }
     return n_open < f->claim.n_open_wants;
+}
+
+/* A granted want stays in the shard until the next update. Until then the reply to each renewal has the claim's
+ * status, which wakes the file. */
+static bool must_drop_spent_wants(const struct locker *l, const struct own_file *f)
+{
+    return f->claim.has_wants && !f->waiters && !f->evicted && l->now_us - f->used_us >= SPENT_WANTS_US &&
+           HASH_COUNT(l->requests) < SPENT_WANTS_REQUESTS_MAX;
 }
 
 static void list_wants(struct own_file *f, struct lock_update *u)
@@ -74,6 +85,7 @@ static uint64_t submit_update(struct locker *l, struct own_file *f, struct range
     r->keeps_holdings = keep.n > 0;
     r->repeats = c->due;
     c->n_open_wants = u.n_wants;
+    c->has_wants = false;
     c->in_flight = true;
     l->stats.updates++;
     lock_request_submit(l, r, 0);
@@ -143,6 +155,8 @@ static uint64_t plan_update(struct locker *l, struct own_file *f)
     } else if (wants_differ(f)) {
         range_set_copy(&keep, &c->holdings);
         recall_compact(f, &keep);
+    } else if (must_drop_spent_wants(l, f)) {
+        range_set_copy(&keep, &c->holdings);
     } else if (!f->evicted || f->waiters || file_has_locks(f)) {
         return recall_us;
     }
@@ -181,6 +195,7 @@ uint64_t claim_advance(struct locker *l, struct own_file *f)
 static void take_want_statuses(struct locker *l, struct own_file *f, const struct lock_status *status)
 {
     f->claim.n_open_wants = 0;
+    f->claim.has_wants = status->n_wants > 0;
     for (unsigned i = 0; i < status->n_wants; i++) {
         const struct want_status *want = &status->wants[i];
         struct waiter *w;

@@ -99,6 +99,7 @@ struct claim {
     unsigned n_recalls;
     struct lock_range *recalls;
     unsigned n_open_wants; /* The wants in the shard that are not known to be granted. */
+    bool has_wants;        /* A status since the last update lists any, even granted ones. */
 
     bool in_flight;
     bool due;          /* An update must follow the barrier, or repeat one that failed. */
