@@ -57,13 +57,15 @@ def exchange(a, b):
 BUFFERED = append, patch, patch_far, overwrite, create, truncate
 
 # A scene is: the files that exist, the names that are read besides, and its changes. "d/" is a directory, "f=g" a hard
-# link and "s@" a symlink; a file named "large" is large. Top-level names get a prefix; most are in different shards.
+# link and "s@" a symlink; a file named "large" is large, and "huge" exceeds a quarter of the cache. Top-level names get
+# a prefix; most are in different shards.
 SCENES = [
     ("t/f", "", (overwrite, "t/f"), (append, "t/f")),
     ("t/f", "", (append, "t/f"), (patch, "t/f")),
     ("t/f", "", (patch, "t/f"), (truncate, "t/f")),
     ("t/large", "", (patch_far, "t/large"), (append, "t/large")),
     ("t/large", "", (truncate, "t/large")),
+    ("t/huge", "", (patch_far, "t/huge"), (truncate, "t/huge")),
     ("t/f", "", (chmod, "t/f"), (utime, "t/f")),
     ("t/f", "", (chown, "t/f")),
     ("t/d/", "", (utime, "t/d"), (chmod, "t")),
@@ -154,7 +156,8 @@ class Scene:
             if original: os.link(self.path(mount, original), path)
             elif name.endswith("@"): os.symlink("target", path)
             elif not name.endswith("/"):
-                put(path, LARGE if name.endswith("large") else name.encode() + b" at first")
+                put(path, LARGE if name.endswith(("large", "huge")) else name.encode() + b" at first")
+                if name.endswith("huge"): os.truncate(path, 40 << 20)
                 os.setxattr(path, "user.x", name.encode())
         for path in (self.path(mount, name) for name in self.names):
             if os.path.lexists(path): os.utime(path, (LONG_AGO, LONG_AGO), follow_symlinks=False)

@@ -155,6 +155,31 @@ def the_cache_stays_within_its_size(work):
 
 
 @case
+def the_blocks_of_a_large_file_are_cached_and_a_pass_over_it_leaves_small_files(work):
+    mount, data = f"{work}/small", os.urandom(8 * MIB)
+    set_options(mount, "cache_size=1M")
+    os.mkdir(f"{work}/none/large")
+    write(f"{work}/none/large/file", data)
+    write(f"{work}/none/large/small", b"small")
+    fd = os.open(f"{mount}/large/file", os.O_RDONLY)
+
+    def read_here_and_there():
+        for offset in range(7 * MIB, 0, -MIB // 4):
+            assert os.pread(fd, 4096, offset) == data[offset:offset + 4096]
+
+    def hot_work():
+        read_here_and_there()
+        assert read(f"{mount}/large/small") == b"small"
+
+    def survives_a_pass():
+        warm_up(mount, hot_work)
+        assert read(f"{mount}/large/file") == data and counter(mount, "cache_bytes") <= MIB
+        return round_trips(mount, lambda: read(f"{mount}/large/small")) == 0
+
+    until("the pass evicts the small file", survives_a_pass)
+
+
+@case
 def cache_none_asks_every_time(work):
     os.mkdir(f"{work}/none/asked")
     write(f"{work}/none/asked/file", b"x")

@@ -130,9 +130,9 @@ static void take_contents(struct intake *in)
     if (!e || e->attr.version != r->attr.version)
         return;
     if (q->op == KV_GET)
-        entry_store(in->k, e, q->offset, r->data);
+        pages_store(in->k, e, q->offset, r->data, false);
     else if (q->op == KV_PUT || q->op == KV_SYMLINK)
-        entry_store(in->k, e, 0, q->data);
+        pages_store(in->k, e, 0, q->data, false);
 }
 
 static void take_xattr(struct intake *in)

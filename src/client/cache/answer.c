@@ -24,7 +24,8 @@ static bool has_version(const struct kv_attr *a, const struct kv_request *q)
     return q->flags & KV_IF_INO ? a->base <= q->version && q->version <= a->version : q->version == a->version;
 }
 
-static bool answer_get(const struct cache_entry *e, const struct kv_request *q, struct buf *data, struct kv_reply *r)
+static bool answer_get(struct cache *k, const struct cache_entry *e, const struct kv_request *q, struct buf *data,
+                       struct kv_reply *r)
 {
     uint64_t offset = MIN(q->offset, e->attr.size), len = MIN(MIN(q->length, DATA_BYTES_MAX), e->attr.size - offset);
     if (q->flags & KV_IF_VERSION && !has_version(&e->attr, q))
@@ -35,7 +36,7 @@ static bool answer_get(const struct cache_entry *e, const struct kv_request *q, 
     }
     reply_attr(e, r);
     r->more = offset + len < e->attr.size;
-    return entry_read(e, offset, len, data);
+    return pages_read(k, e, offset, len, data);
 }
 
 struct list_page {
@@ -99,7 +100,7 @@ static bool answer(struct cache *k, const struct kv_request *q, uint64_t now_us,
         return false;
     e->stream->used_us = now_us;
     if (q->op == KV_GET)
-        return answer_get(e, q, data, r);
+        return answer_get(k, e, q, data, r);
     if (q->op == KV_LIST)
         return answer_list(k, e, q, now_us, data, r);
     if (q->op != KV_STAT)

@@ -4,7 +4,8 @@
  *     absorb.c    suspends leases for own changes, and takes the facts of replies
  *     streams.c   renewals and recalls
  *     resolve.c   finds the entries that a key leads through
- *     entries.c   names, attributes and pages in bounded memory */
+ *     entries.c   names and attributes in bounded memory
+ *     pages.c     the contents of files */
 #ifndef RGKV_CLIENT_CACHE_CACHE_H
 #define RGKV_CLIENT_CACHE_CACHE_H
 

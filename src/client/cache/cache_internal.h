@@ -6,8 +6,10 @@
 
 #include "base/hash_table.h"
 #include "client/cache/cache.h"
+#include "client/cache/pages.h"
 
 #define CACHE_PAGE_BYTES 4096u
+#define BLOCK_OVERHEAD_BYTES 24u /* What the allocator adds. */
 #define SUSPENSION_SLOTS 2048u
 
 enum stream_state {
@@ -38,11 +40,6 @@ struct cached_name {
     uint8_t text[];
 };
 
-struct cached_page { /* The first `len` bytes of a page of the file. */
-    uint32_t len;
-    uint8_t data[];
-};
-
 struct cached_xattr { /* The reply to KV_XATTR_GET, or to KV_XATTR_LIST if the name is empty. */
     struct cached_xattr *next;
     enum rgkv_err err;
@@ -67,8 +64,7 @@ struct cache_entry {
     struct kv_attr attr; /* Type 0: not known. */
     struct cached_dir dir;
     struct cached_xattr *xattrs;
-    struct cached_page **pages; /* NULL where a page is missing. */
-    size_t n_pages;
+    struct cached_block *blocks; /* pages.h */
     uint64_t pages_version;
     struct cache_entry *prev, *next;
 };
@@ -84,6 +80,7 @@ struct cache {
     struct cache_stats stats;
     struct cache_entry *entries;
     struct cache_entry *lru; /* The least recently used first. */
+    struct page_cache pages;
     struct cache_stream *streams;
 
     uint64_t time; /* Logical. */
@@ -120,10 +117,7 @@ bool entry_name(const struct cache_entry *e, struct bytes name, uint64_t *ret_in
 const struct cached_xattr *entry_xattr(const struct cache_entry *e, struct bytes name);
 void entry_set_xattr(struct cache *k, struct cache_entry *e, struct bytes name, enum rgkv_err err, struct bytes value);
 
-/* These are about the version in e->attr. */
-void entry_store(struct cache *k, struct cache_entry *e, uint64_t offset, struct bytes data);
-bool entry_read(const struct cache_entry *e, uint64_t offset, uint64_t len, struct buf *out); /* False: a miss. */
-/* Applies a KV_PATCH of that version, whose result has the attributes `a`. */
+/* Applies a KV_PATCH of the version in e->attr, whose result has the attributes `a`. */
 void entry_patch(struct cache *k, struct cache_entry *e, const struct kv_request *q, const struct kv_attr *a);
 
 /* ---- resolve.c ---- */

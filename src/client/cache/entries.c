@@ -1,9 +1,7 @@
 #include "client/cache/cache_internal.h"
 
 /* The accounts include what the allocator and the hash tables add. */
-#define BLOCK_OVERHEAD_BYTES 24u
 #define NAME_TABLE_BYTES 640u
-#define FILE_SHARE 4u /* A file that is larger than this part of the cache would only displace all else. */
 
 static void *take(struct cache *k, size_t bytes)
 {
@@ -19,91 +17,15 @@ static void give(struct cache *k, void *block, size_t bytes)
 
 /* ---- pages ---- */
 
-static void page_drop(struct cache *k, struct cache_entry *e, size_t i)
-{
-    if (i >= e->n_pages || !e->pages[i])
-        return;
-    give(k, e->pages[i], sizeof(struct cached_page) + e->pages[i]->len);
-    e->pages[i] = NULL;
-}
-
-static void pages_drop_from(struct cache *k, struct cache_entry *e, size_t first)
-{
-    for (size_t i = first; i < e->n_pages; i++)
-        page_drop(k, e, i);
-    if (first > 0)
-        return;
-    k->stats.bytes -= e->n_pages * sizeof(void *);
-    mem_free(e->pages);
-    e->pages = NULL;
-    e->n_pages = 0;
-}
-
-static void page_set(struct cache *k, struct cache_entry *e, size_t i, struct bytes data)
-{
-    if (i >= e->n_pages) {
-        size_t n = MAX(i + 1, 2 * e->n_pages);
-        e->pages = mem_realloc(e->pages, n * sizeof(void *));
-        memset(e->pages + e->n_pages, 0, (n - e->n_pages) * sizeof(void *));
-        k->stats.bytes += (n - e->n_pages) * sizeof(void *);
-        e->n_pages = n;
-    }
-    page_drop(k, e, i);
-    e->pages[i] = take(k, sizeof(struct cached_page) + data.len);
-    e->pages[i]->len = (uint32_t)data.len;
-    memcpy(e->pages[i]->data, data.data, data.len);
-}
-
-static size_t page_len(const struct cache_entry *e, size_t i)
-{
-    return i < e->n_pages && e->pages[i] ? e->pages[i]->len : 0;
-}
-
-/* A page holds a prefix, so it takes bytes that lie within that prefix, or that begin a longer one. */
-static void store(struct cache *k, struct cache_entry *e, uint64_t offset, struct bytes data, bool overwrites)
-{
-    bool may_grow = e->attr.size <= k->options.bytes_max / FILE_SHARE;
-    while (data.len) {
-        size_t i = offset / CACHE_PAGE_BYTES, at = offset % CACHE_PAGE_BYTES, have = page_len(e, i);
-        struct bytes part = bytes_first(data, MIN(data.len, CACHE_PAGE_BYTES - at));
-        if (at == 0 && part.len > have && may_grow)
-            page_set(k, e, i, part);
-        else if (overwrites && at < have)
-            memcpy(e->pages[i]->data + at, part.data, MIN(part.len, have - at));
-        offset += part.len;
-        data = bytes_from(data, part.len);
-    }
-}
-
-void entry_store(struct cache *k, struct cache_entry *e, uint64_t offset, struct bytes data)
-{
-    store(k, e, offset, data, false);
-}
-
-bool entry_read(const struct cache_entry *e, uint64_t offset, uint64_t len, struct buf *out)
-{
-    uint64_t end = offset + len;
-    for (uint64_t at = offset - offset % CACHE_PAGE_BYTES; len && at < end; at += CACHE_PAGE_BYTES)
-        if (page_len(e, at / CACHE_PAGE_BYTES) < MIN(end - at, CACHE_PAGE_BYTES))
-            return false;
-    for (uint8_t *to = buf_grow(out, len); offset < end;) {
-        size_t at = offset % CACHE_PAGE_BYTES, n = MIN(end - offset, CACHE_PAGE_BYTES - at);
-        memcpy(to, e->pages[offset / CACHE_PAGE_BYTES]->data + at, n);
-        to += n;
-        offset += n;
-    }
-    return true;
-}
-
 void entry_patch(struct cache *k, struct cache_entry *e, const struct kv_request *q, const struct kv_attr *a)
 {
     struct bytes data = q->data;
     if (q->flags & KV_TRUNCATE)
-        pages_drop_from(k, e, q->new_size / CACHE_PAGE_BYTES);
+        pages_drop_from(k, e, q->new_size);
     e->pages_version = a->version;
     entry_set_attr(k, e, a);
     for (unsigned i = 0; i < q->n_ranges; i++) {
-        store(k, e, q->ranges[i].offset, bytes_first(data, q->ranges[i].len), true);
+        pages_store(k, e, q->ranges[i].offset, bytes_first(data, q->ranges[i].len), true);
         data = bytes_from(data, q->ranges[i].len);
     }
 }
@@ -249,7 +171,7 @@ struct cache_entry *entry_lease(struct cache *k, uint64_t key, struct cache_stre
 
 void entry_unlease(struct cache *k, struct cache_entry *e)
 {
-    if (e && e->pages)
+    if (e && e->blocks)
         forget_leased(k, e);
     else if (e)
         entry_free(k, e);
@@ -276,7 +198,8 @@ void entry_touch(struct cache *k, struct cache_entry *e)
 void entries_evict(struct cache *k)
 {
     while (k->stats.bytes > k->options.bytes_max) {
-        entry_free(k, k->lru);
+        if (!pages_evict(k))
+            entry_free(k, k->lru);
         k->stats.evictions++;
     }
 }

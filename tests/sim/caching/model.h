@@ -55,6 +55,7 @@ struct edit {
     enum path path, to; /* `to`: of a rename, an exchange or a link. */
     uint64_t ino;       /* As in a query. */
     uint64_t timeout_us;
+    uint64_t offset; /* Of a patch. */
 };
 
 /* A read or a change. */

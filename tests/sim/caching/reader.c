@@ -173,7 +173,7 @@ struct access *reader_change(struct sim_reader *r, struct tree *t, struct edit e
     change->tree = t;
     all->changes = mem_realloc(all->changes, (all->n_changes + 1) * sizeof(struct access *));
     all->changes[all->n_changes++] = change;
-    struct kv_range range = {0, (uint32_t)snprintf(data, sizeof(data), "%u,", (unsigned)all->n_changes)};
+    struct kv_range range = {edit.offset, (uint32_t)snprintf(data, sizeof(data), "%u,", (unsigned)all->n_changes)};
     struct kv_request q = {.op = edit.op,
                            .key = bytes_str(t->paths[edit.path]),
                            .flags = edit.ino ? KV_IF_INO | (edit.op == KV_APPEND ? KV_MUST_EXIST : 0) : 0,

@@ -306,6 +306,27 @@ static void own_change_through_link(struct sim *s)
     end(&c);
 }
 
+/* The file is larger than a quarter of the cache, and has two blocks. Both the reader and the writer change it. */
+static void large_file(struct sim *s)
+{
+    const uint64_t size = 70000;
+    struct cast c = begin_cold(s, false);
+    client_cache_set(c.reader->caller->client, &(struct cache_options){.bytes_max = 2 * size}, s->now_us);
+    change(&c, c.writer, (struct edit){KV_PATCH, PATH_AX, .offset = size}, PROMPT_MS);
+    poll_begin(c.reader, c.get);
+    poll_begin(c.witness, c.stat);
+    pass(s, 500);
+    for (unsigned i = 0; i < 6; i++) {
+        check_warm(&c);
+        change(&c, c.reader, (struct edit){KV_PATCH, PATH_AX, .offset = draw(s, size + 9000)}, PROMPT_MS);
+        pass(s, 20);
+    }
+    if (draw(s, 2))
+        cut_off(&c);
+    change(&c, c.writer, (struct edit){KV_PATCH, PATH_AX, .offset = draw(s, size)}, SILENT_READER_MS);
+    end(&c);
+}
+
 const struct scenario scenarios_caching[] = {
     {"D1", "A healthy reader delays neither a writer nor, once it is gone, a new leader", 9, -1, healthy_reader, true,
      true},
@@ -322,5 +343,6 @@ const struct scenario scenarios_caching[] = {
     {"D11", "A client does not use the leases that its open change suspends", 9, -1, own_change_unanswered, true, true},
     {"D12", "A client's own change recalls the leases that it has not suspended", 9, -1, own_change_through_link, true,
      true},
+    {"D13", "The cached blocks of a large file follow each change", 9, -1, large_file, true, true},
     {0},
 };
