@@ -27,8 +27,9 @@
 
 #define WRITE_BUFFERS_WAITING 3   /* to be flushed: then no write is taken. More than three, and RocksDB slows writers down before */
 #define FIRST_FILES_TOGETHER 12   /* so many are compacted at once, or fewer if they have LEVEL_BYTES */
-#define LEVEL_BYTES (256u << 20)  /* of level 1; each further one is ten times as large … */
-#define FILE_BYTES (16u << 20)    /* … and has files of twice the size */
+#define LEVEL_BYTES (256u << 20)  /* of level 1; each further one is ten times as large */
+#define FILE_BYTES (30u << 20)    /* on each level; RocksDB may make a file twice as large */
+#define COMPACTION_BYTES (400u << 20)
 #define SMALL_DISK_BYTES (1ull << 30)
 #define SMALL_LEVEL_BYTES (8u << 20)
 #define SMALL_FILE_BYTES (2u << 20)
@@ -91,9 +92,7 @@ static void set_levels(rocksdb_options_t *o, const char *dir)
     mem_free(parent);
     rocksdb_options_set_max_bytes_for_level_base(o, small ? SMALL_LEVEL_BYTES : LEVEL_BYTES);
     rocksdb_options_set_target_file_size_base(o, small ? SMALL_FILE_BYTES : FILE_BYTES);
-    rocksdb_options_set_target_file_size_multiplier(o, small ? 1 : 2);
-    if (small)
-        rocksdb_options_set_max_compaction_bytes(o, SMALL_COMPACTION_BYTES);
+    rocksdb_options_set_max_compaction_bytes(o, small ? SMALL_COMPACTION_BYTES : COMPACTION_BYTES);
 }
 
 static rocksdb_options_t *options_new(const struct table_rocks_shared *s, const char *dir)
