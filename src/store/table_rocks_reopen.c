@@ -18,7 +18,8 @@
 #include <time.h>
 #include <unistd.h>
 
-#define OPEN_BYTES (2u << 20)       /* A new MANIFEST and the small files. */
+#define OPEN_BYTES (2u << 20)       /* The small files. */
+#define MANIFEST_FILE_BYTES 128u    /* What a MANIFEST says of a table file, without the keys. */
 #define FLUSH_BYTES_MAX (32u << 20) /* Larger buffers may compress to less, so their flush is tried. */
 #define READERS_WAIT_S 1
 #define OPEN_TRIES 150 /* Another writer may take the reserved space just before the open. */
@@ -102,12 +103,28 @@ enum rgkv_err table_rocks_open_database(struct table_rocks *t, const char *setti
 
 /* ---- opening again ---- */
 
+/* Opening writes a new MANIFEST, which lists all table files. */
+static uint64_t manifest_bytes(struct table_rocks *t)
+{
+    const rocksdb_livefiles_t *files = rocksdb_livefiles(t->db);
+    uint64_t bytes = 0;
+    for (int i = 0; i < rocksdb_livefiles_count(files); i++) {
+        size_t first, last;
+        rocksdb_livefiles_smallestkey(files, i, &first);
+        rocksdb_livefiles_largestkey(files, i, &last);
+        bytes += MANIFEST_FILE_BYTES + first + last;
+    }
+    rocksdb_livefiles_destroy(files);
+    return bytes;
+}
+
 /* Only an allocation detects a quota. An allocation that cannot succeed is skipped, because it would briefly take the
  * last free space from the log. */
 static enum rgkv_err reserve(struct table_rocks *t)
 {
     struct statvfs s;
-    uint64_t bytes = OPEN_BYTES + MIN(table_rocks_property(t, "rocksdb.cur-size-all-mem-tables"), FLUSH_BYTES_MAX);
+    uint64_t buffers = MIN(table_rocks_property(t, "rocksdb.cur-size-all-mem-tables"), FLUSH_BYTES_MAX);
+    uint64_t bytes = OPEN_BYTES + manifest_bytes(t) + buffers;
     if (statvfs(t->dir, &s) == 0 && s.f_blocks && (uint64_t)s.f_bavail * s.f_frsize < bytes)
         return RGKV_NO_SPACE;
     return table_rocks_file_make(t, TABLE_ROCKS_RESERVE, bytes);

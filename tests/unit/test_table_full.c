@@ -3,7 +3,10 @@
 #include "tests/unit/unit.h"
 
 #include <errno.h>
+#include <fcntl.h>
+#include <glob.h>
 #include <pthread.h>
+#include <sys/stat.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
@@ -42,6 +45,14 @@ EXPORT int fdatasync(int fildes)
         return (int)syscall(SYS_fdatasync, fildes);
     errno = error;
     return -1;
+}
+
+static off_t reserved_bytes; /* By the last call. */
+
+int posix_fallocate(int fd, off_t offset, off_t len)
+{
+    reserved_bytes = len;
+    return 0;
 }
 
 static int group_setup(void **state)
@@ -285,6 +296,28 @@ static void readers_on_other_threads_miss_no_row(void **state)
     table_free(r.table);
 }
 
+/* A few files with long keys stand for the thousands of a large table. */
+static void the_reserve_has_room_for_a_large_manifest(void **state)
+{
+    static char key[300000];
+    struct table *t = table_at("manifest");
+    glob_t found;
+    struct stat manifest;
+    for (int i = 0; i < 10; i++) {
+        memset(key, 'a' + i, sizeof(key) - 1);
+        change(t, TABLE_PUT, key, "");
+        flush_at_last(t);
+    }
+    change(t, TABLE_PUT, "z", "");
+    flush_fails(t, ENOSPC);
+    flush_at_last(t);
+    table_free(t);
+    assert_int_equal(glob(in_store_dir("manifest/MANIFEST-*"), 0, NULL, &found), 0);
+    assert_int_equal(stat(found.gl_pathv[0], &manifest), 0);
+    globfree(&found);
+    assert_in_range(manifest.st_size, 10 * sizeof(key), reserved_bytes);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -297,6 +330,7 @@ int main(void)
         cmocka_unit_test(reads_go_on_while_no_database_could_be_opened),
         cmocka_unit_test(an_older_snapshot_fails_and_keeps_its_current_row),
         cmocka_unit_test(readers_on_other_threads_miss_no_row),
+        cmocka_unit_test(the_reserve_has_room_for_a_large_manifest),
     };
     return cmocka_run_group_tests_name("table full", tests, group_setup, group_teardown);
 }
