@@ -91,7 +91,6 @@ static void collect_range(struct collector *c, const struct queue_item *i)
 {
     struct rowkey from = row_generation(c->shard, i->generation), to = rowkey_end(from);
     overlay_delete_range(&c->k->rows, rowkey_bytes(&from), rowkey_bytes(&to));
-    trim_note(c->k, c->shard, GENERATION_ROWS_SINGLY * VALUE_CHUNK_BYTES);
 }
 
 /* A generation is begun with what is left and then ended: it has few rows, or goes as a range. */
@@ -142,11 +141,9 @@ static void collect_shared(struct collector *c, const struct queue_item *i, stru
 
 static void collect_released(struct collector *c, const struct queue_item *i)
 {
-    uint64_t freed = hold_release(c->k, c->shard, i, &c->budget);
-    if (!freed)
+    if (!hold_release(c->k, c->shard, i, &c->budget))
         return;
     value_notes_forget(c->k); /* a truncated chunk may have lost its rows */
-    trim_note(c->k, c->shard, freed);
     c->k->replaced_us = c->k->time_us; /* so that full disks get their space back at once */
 }
 
@@ -294,6 +291,7 @@ static void collect_shard(struct collector *c, uint64_t early_us)
             memcpy(room, s.value.data, value.len);
         overlay_delete(&c->k->rows, s.key); /* before collect(), which may queue the same again */
         collect(c, &i, value);
+        c->k->collected = true;
     }
     find_due_from(c->k, c->shard, from_us, &s);
     scan_close(&s);

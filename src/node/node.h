@@ -67,7 +67,7 @@ enum node_input_kind {
                                  outside keeps it and tries again by itself (told once for each such batch) */
     NODE_SAVED,               /* replica, err: NO_SPACE and PENDING say that the table has not taken it */
     NODE_FLUSHED,             /* replica, err */
-    NODE_TRIMMED,             /* replica, err, took_more: it was more than `number` */
+    NODE_TRIMMED,             /* replica, err, took_more: it was more than `number`, or garbage was compacted */
     NODE_PREFETCHED,              /* replica, number */
     NODE_COMPACTED,           /* replica, err, disk_bytes */
     NODE_LOG_READ,            /* replica, err, why, fetch, range (borrowed) */
@@ -119,7 +119,8 @@ enum node_effect_kind {
     NODE_SAVE,                /* replica, saving: kv_saving_write it. What it borrows is there until NODE_SAVED */
     NODE_FLUSH,               /* replica: make the table durable */
     NODE_TRIM,                /* replica, from, to (taken), number: give the space of rows back that are gone from this range of the table, if it
-                                 takes more than so many bytes */
+                                 takes more than so many bytes. Without a range: table_rocks_trim_garbage, and `number`
+                                 says whether space is short */
     NODE_PREFETCH,            /* replica, number, from (taken): kv_prefetch of this list. That it takes long holds up only who waits for it */
     NODE_COMPACT,             /* replica, index: wal_compact */
     NODE_READ_LOG,            /* replica, fetch: wal_read */

@@ -53,6 +53,7 @@ struct table_ops {
     enum rgkv_err (*get_now)(struct table *t, struct bytes key, struct buf *out);
     struct table_iter *(*iter_now)(struct table *t, struct bytes from, struct bytes to);
     uint64_t (*range_bytes)(struct table *t, struct bytes from, struct bytes to); /* about what [from, to) takes on disk, gone rows too */
+    bool (*has_garbage)(struct table *t); /* Deleted rows may take space that a trim would free. Never waits. */
 };
 
 struct table {

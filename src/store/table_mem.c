@@ -29,6 +29,7 @@ struct table_mem {
     struct node *root, *flushed;
     uint64_t bytes, flushed_bytes;
     bool refuse, hold;
+    bool has_garbage; /* From a range deletion to the next flush, so that the simulator sees such trims. */
     unsigned cold, asked_now; /* every so many of these has to wait; 0: none */
 };
 
@@ -245,8 +246,10 @@ static enum rgkv_err mem_write(struct table *t, const struct table_change *chang
         return RGKV_NO_SPACE;
     if (of(t)->hold)
         return RGKV_PENDING;
-    for (size_t i = 0; i < n; i++)
+    for (size_t i = 0; i < n; i++) {
         change(of(t), &changes[i]);
+        of(t)->has_garbage |= changes[i].kind == TABLE_DELETE_RANGE;
+    }
     return RGKV_OK;
 }
 
@@ -343,6 +346,7 @@ static struct table_iter *mem_iter_now(struct table *t, struct bytes from, struc
 
 /* A bound is enough; so the simulator sees trims that help nothing, too. */
 static uint64_t mem_range_bytes(struct table *t, struct bytes from, struct bytes to) { return of(t)->bytes; }
+static bool mem_has_garbage(struct table *t) { return of(t)->has_garbage; }
 
 static const struct table_ops mem_ops = {
     .free = mem_table_free,
@@ -360,6 +364,7 @@ static const struct table_ops mem_ops = {
     .get_now = mem_get_now,
     .iter_now = mem_iter_now,
     .range_bytes = mem_range_bytes,
+    .has_garbage = mem_has_garbage,
 };
 
 struct table *table_mem_new(void)
@@ -382,6 +387,7 @@ struct table *table_mem_copy(const struct table *t)
 
 void table_mem_flush(struct table *t)
 {
+    of(t)->has_garbage = false;
     struct table_mem *m = of(t);
     node_unref(m->flushed);
     m->flushed = node_ref(m->root);

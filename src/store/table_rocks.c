@@ -15,6 +15,7 @@
  *                            (sessions, new files)
  *   deletions go soon        a scan walks over each of them: the empty directory of a queue would take as long as all names that it ever had. A
  *                            write buffer with many is flushed, a file with many is compacted, however small they are
+ *   whole keys in indexes    a range of one key then has the size of the block that ends with it (store/garbage.h)
  *   it logs no errors        on a full disk the second line that could not be written ended the process (7.8 has an assertion there). What went wrong
  *                            its calls return
  *   XXH3 for blocks          Debian's build computes CRC32C without the processor's help: a tenth of the speed
@@ -95,6 +96,17 @@ static void set_levels(rocksdb_options_t *o, const char *dir)
     rocksdb_options_set_max_compaction_bytes(o, small ? SMALL_COMPACTION_BYTES : COMPACTION_BYTES);
 }
 
+/* Takes `base`. The C API has no setter for this. */
+static rocksdb_options_t *with_whole_index_keys(rocksdb_options_t *base)
+{
+    char *text = NULL;
+    rocksdb_options_t *o = rocksdb_options_create();
+    rocksdb_get_options_from_string(base, "block_based_table_factory={index_shortening=kNoShortening}", o, &text);
+    ASSERT(!text);
+    rocksdb_options_destroy(base);
+    return o;
+}
+
 static rocksdb_options_t *options_new(const struct table_rocks_shared *s, const char *dir)
 {
     rocksdb_options_t *o = rocksdb_options_create();
@@ -122,7 +134,7 @@ static rocksdb_options_t *options_new(const struct table_rocks_shared *s, const 
     rocksdb_options_set_skip_stats_update_on_db_open(o, 1);
     rocksdb_options_set_max_open_files(o, 512);
     set_blocks(o, s);
-    return o;
+    return with_whole_index_keys(o);
 }
 
 static rocksdb_writeoptions_t *write_options_new(void)
@@ -224,6 +236,8 @@ static enum rgkv_err rocks_write(struct table *table, const struct table_change 
     if (!err)
         err = table_rocks_note(t, write_batch(t, changes, n));
     pthread_mutex_unlock(&t->writing);
+    if (!err)
+        table_rocks_garbage_note(t, changes, n);
     return err;
 }
 
@@ -232,6 +246,7 @@ static enum rgkv_err rocks_write(struct table *table, const struct table_change 
 static void rocks_free(struct table *table)
 {
     struct table_rocks *t = table_rocks_of(table);
+    table_rocks_garbage_close(t);
     if (t->db && t->full)
         (void)!table_rocks_recover(t); /* Only a working database flushes when it is closed. */
     if (t->db) {
@@ -267,6 +282,7 @@ static const struct table_ops rocks_ops = {
     .get_now = table_rocks_get_now,
     .iter_now = table_rocks_iter_now,
     .range_bytes = table_rocks_range_bytes,
+    .has_garbage = table_rocks_has_garbage,
 };
 
 enum rgkv_err table_rocks_open(const char *dir, struct table_rocks_shared *shared, struct table **ret_t, struct buf *why)
@@ -295,6 +311,7 @@ enum rgkv_err table_rocks_open(const char *dir, struct table_rocks_shared *share
         rocks_free(&t->table);
         return err;
     }
+    table_rocks_garbage_open(t);
     table_rocks_shared_add(t);
     *ret_t = &t->table;
     return RGKV_OK;

@@ -24,6 +24,9 @@ MUST_USE enum rgkv_err table_rocks_flush(struct table *t);
 /* Flushes, and writes what lives in [from, to) once more, so that the disk has back what does not. Blocks for as long as reading the
  * range takes; may run on a pool thread as a flush may. */
 MUST_USE enum rgkv_err table_rocks_trim(struct table *t, struct bytes from, struct bytes to);
+/* Trims one piece of the ranges in which deleted rows are worth it (store/garbage.h). If *ret_compacted, the next call
+ * may follow at once; otherwise some seconds later. One call at a time for each table. */
+MUST_USE enum rgkv_err table_rocks_trim_garbage(struct table *t, bool space_is_short, bool *ret_compacted);
 /* Reads the files' blocks of [from, to), and of the machine's own rows, from the disk itself, and verifies their checksums. DAMAGED:
  * one is wrong, or the disk cannot read it. Other errors say nothing about the files. Blocks; any thread. */
 MUST_USE enum rgkv_err table_rocks_scrub(struct table *t, struct bytes from, struct bytes to, struct buf *why);

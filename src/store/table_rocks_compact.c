@@ -47,6 +47,20 @@ static struct file_end *list_ends(const rocksdb_livefiles_t *files, struct bytes
     return ends;
 }
 
+void table_rocks_piece_end(struct table_rocks *t, struct bytes from, struct bytes to, uint64_t bytes, struct buf *end)
+{
+    const rocksdb_livefiles_t *files = rocksdb_livefiles(t->db);
+    size_t n, i = 0;
+    struct file_end *ends = list_ends(files, from, to, &n);
+    for (; i < n && ends[i].bytes < bytes; i++)
+        bytes -= ends[i].bytes;
+    buf_set(end, i < n ? ends[i].key : to);
+    if (i < n)
+        buf_put_u8(end, 0);
+    mem_free(ends);
+    rocksdb_livefiles_destroy(files);
+}
+
 static void compact_in_pieces(struct table_rocks *t, struct bytes from, struct bytes to)
 {
     const rocksdb_livefiles_t *files = rocksdb_livefiles(t->db);

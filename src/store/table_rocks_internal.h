@@ -41,6 +41,7 @@ struct table_rocks {
     bool full;                   /* The database has met a full disk and must be opened again. */
     uint64_t reopens;
     struct unflushed unflushed;
+    struct table_rocks_garbage *garbage;
     char *dir;
     rocksdb_options_t *options;
     rocksdb_readoptions_t *read, *read_now;
@@ -111,6 +112,15 @@ void table_rocks_iter_free(struct table_iter *i);
 /* ---- table_rocks_compact.c: the caller holds `in_use`, and then looks for errors with table_rocks_check ---- */
 
 void table_rocks_compact(struct table_rocks *t, struct bytes from, struct bytes to);
+/* Sets `end` to where the first piece of [from, to) ends: behind a file, after about so many bytes, or at `to`. */
+void table_rocks_piece_end(struct table_rocks *t, struct bytes from, struct bytes to, uint64_t bytes, struct buf *end);
+
+/* ---- table_rocks_garbage.c: the caller holds no lock ---- */
+
+void table_rocks_garbage_open(struct table_rocks *t);
+void table_rocks_garbage_close(struct table_rocks *t);
+void table_rocks_garbage_note(struct table_rocks *t, const struct table_change *changes, size_t n); /* Once written. */
+bool table_rocks_has_garbage(struct table *t);
 
 /* ---- table_rocks_files.c ---- */
 

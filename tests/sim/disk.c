@@ -273,7 +273,7 @@ static void trim(struct sim *s, struct sim_machine *m, const struct node_effect 
 {
     struct buf from = e->from, to = e->to;
     struct table *t = disk_stored(m, e->replica)->table;
-    bool took_more = !e->number || t->ops->range_bytes(t, buf_bytes(&from), buf_bytes(&to)) > e->number;
+    bool took_more = to.len && (!e->number || t->ops->range_bytes(t, buf_bytes(&from), buf_bytes(&to)) > e->number);
     buf_release(&from);
     buf_release(&to);
     sim_at(s, disk_time(s, m), (struct sim_event){.kind = SIM_TRIMMED, .who = m->index, .boot = m->boot, .replica = e->replica, .up = took_more});

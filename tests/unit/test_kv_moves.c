@@ -436,6 +436,22 @@ static void neighbouring_shards_that_are_not_held_are_trimmed_as_one_range(void 
     rig_free(r);
 }
 
+static void collected_rows_ask_for_a_save_and_no_shard_is_trimmed(void **state)
+{
+    static uint8_t big[100000];
+    struct rig *r = rig_new(1);
+    struct kv_trim t;
+    append(r, "f", bytes_of(big, sizeof(big)));
+    put(r, "f", "new");
+    while (kv_trim_begin(r->kv))
+        ;
+    clock_to(r, r->time_us + OLD_VERSION_TTL_US);
+    assert_true(kv_trim_begin(r->kv));
+    assert_false(kv_trim_next(r->kv, &t));
+    assert_false(kv_trim_begin(r->kv));
+    rig_free(r);
+}
+
 static void a_group_tells_the_times_of_the_shards_that_it_serves(void **state)
 {
     struct rig *r = rig_new_blank(4);
@@ -479,6 +495,7 @@ int main(void)
         cmocka_unit_test(P19_a_retry_from_before_a_shard_was_given_up_is_not_executed_again),
         cmocka_unit_test(pinned_readers_go_on_at_the_new_group),
         cmocka_unit_test(neighbouring_shards_that_are_not_held_are_trimmed_as_one_range),
+        cmocka_unit_test(collected_rows_ask_for_a_save_and_no_shard_is_trimmed),
         cmocka_unit_test(a_group_tells_the_times_of_the_shards_that_it_serves),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

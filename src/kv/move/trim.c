@@ -1,6 +1,6 @@
-/* Rows that went as a range are out of reach at once, but the disk has them back only when it is told to look: a shard that
- * was dropped, or a large value. Which shards that may be is only remembered until the next start; then all that
- * hold nothing are looked at once.
+/* Which whole shards are compacted: one that was dropped, and on a full disk one that takes more than its rows need.
+ * The table finds other garbage by itself (store/garbage.h), but not that of older releases or of overwritten rows.
+ * The shards are only remembered until the next start; then all that hold nothing are looked at once.
  *
  * The table's files of such a range are compacted and not simply deleted: one of them may hold what hides older rows in other files. */
 #include "kv/move/move.h"
@@ -19,7 +19,8 @@ static bool may_be_trimmed(const struct shard *s) { return s->state != KV_IMPORT
 /* What goes from here on belongs to the next round: it is not gone from the table when this one looks there. */
 bool kv_trim_begin(struct kv *k)
 {
-    bool any = false;
+    bool any = k->collected; /* The table learns of those rows by the save. */
+    k->collected = false;
     k->trim_at = 0;
     for (uint32_t i = 0; i < k->nshards; i++) {
         struct shard *s = &k->shards[i];

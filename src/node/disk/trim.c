@@ -1,8 +1,10 @@
-/* Disk space of rows that went as a range: one range of one replica at a time is given back (kv/move/trim.c says which). */
+/* Gives back the disk space of deleted rows, one range of a replica at a time. A round takes the shards that
+ * kv/move/trim.c names, and then the pieces that the table chooses (store/garbage.h). */
 #include "node/internal.h"
 
 #define LONG_JOBS_WITH_A_TRIM_MAX 2u /* of these and flushes; those may be more, for the logs wait for them */
 #define TRIM_ROUND_US 3000000u       /* between two looks at all shards of a replica */
+#define TRIM_ROOM_BYTES (4ull << 30) /* Space is short below this, if that is also below a tenth of the disk. */
 
 static bool may_begin(const struct node *n, const struct replica *r)
 {
@@ -12,18 +14,16 @@ static bool may_begin(const struct node *n, const struct replica *r)
 
 static void next_round(const struct node *n, struct replica *r)
 {
-    r->trim.in_round = false;
+    r->trim.phase = TRIM_WAITING;
     r->trim.next_us = n->now_us + TRIM_ROUND_US;
 }
 
-/* Range deletions must reach the table first, or the compaction would rewrite the deleted rows. */
-static bool round_begins(struct node *n, struct replica *r)
+/* Deletions must reach the table first, or the compaction would rewrite the deleted rows. */
+static enum trim_phase first_phase(struct node *n, struct replica *r)
 {
-    if (!r->trim.save_target && !kv_trim_begin(r->kv)) {
-        next_round(n, r);
-        return false;
-    }
-    return save_reaches(n, r, &r->trim.save_target);
+    if (!r->trim.save_target && !kv_trim_begin(r->kv))
+        return TRIM_GARBAGE;
+    return save_reaches(n, r, &r->trim.save_target) ? TRIM_SHARDS : TRIM_WAITING;
 }
 
 /* Logs and compactions take space and give it back, so a filled disk is below the low-water mark only now and then. */
@@ -45,22 +45,42 @@ void trim_reclaim(struct node *n, struct replica *r)
     replica_propose_clock(n, r, &c);
 }
 
-void trim_tick(struct node *n, struct replica *r)
+/* A compaction needs room for its output, so garbage goes well before the disk is full. */
+static bool garbage_presses(const struct node *n, const struct replica *r)
+{
+    return space_is_short(n, r) || replica_disk_full(n, r) || n->disk_free < MIN(n->disk_total / 10, TRIM_ROOM_BYTES);
+}
+
+/* Returns false at the end of the round. */
+static bool next_trim(const struct node *n, struct replica *r, struct node_effect *e)
 {
     struct kv_trim t;
+    if (r->trim.phase == TRIM_SHARDS && kv_trim_next(r->kv, &t)) {
+        r->trim.shard = t.shard;
+        *e = (struct node_effect){.kind = NODE_TRIM, .replica = r->id, .from = t.from, .to = t.to};
+        e->number = t.more_than;
+        return true;
+    }
+    r->trim.phase = TRIM_GARBAGE;
+    *e = (struct node_effect){.kind = NODE_TRIM, .replica = r->id, .number = garbage_presses(n, r)};
+    return r->table->ops->has_garbage(r->table);
+}
+
+void trim_tick(struct node *n, struct replica *r)
+{
+    struct node_effect e;
     trim_reclaim(n, r);
     if (!may_begin(n, r))
         return;
-    r->trim.in_round = r->trim.in_round || round_begins(n, r);
-    if (!r->trim.in_round)
+    if (r->trim.phase == TRIM_WAITING)
+        r->trim.phase = first_phase(n, r);
+    if (r->trim.phase == TRIM_WAITING)
         return;
-    r->trim.running = kv_trim_next(r->kv, &t);
-    if (!r->trim.running) {
+    r->trim.running = next_trim(n, r, &e);
+    if (r->trim.running)
+        out_effect(&n->out, &e);
+    else
         next_round(n, r);
-        return;
-    }
-    r->trim.shard = t.shard;
-    out_effect(&n->out, &(struct node_effect){.kind = NODE_TRIM, .replica = r->id, .from = t.from, .to = t.to, .number = t.more_than});
 }
 
 /* What could not be done (a full disk, somebody reads an old state) is seen again in the next round. */
@@ -69,7 +89,9 @@ void trim_done(struct node *n, struct replica *r, const struct node_input *i)
     r->trim.running = false;
     if (i->err)
         node_event(n, "group %llu: disk space could not be given back: %s", (unsigned long long)r->desc.gid, i->why ? i->why : rgkv_err_sentence(i->err));
-    if (r->kv)
+    if (r->trim.phase == TRIM_GARBAGE && !i->took_more)
+        next_round(n, r);
+    else if (r->trim.phase != TRIM_GARBAGE && r->kv)
         kv_trimmed(r->kv, r->trim.shard, i->took_more, !i->err);
     trim_tick(n, r);
 }

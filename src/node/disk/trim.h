@@ -1,13 +1,15 @@
-/* Frees the disk space of deleted row ranges and of old versions. */
+/* Frees the disk space of deleted rows and of old versions. */
 #ifndef RGKV_NODE_TRIM_H
 #define RGKV_NODE_TRIM_H
 
 #include "node/node.h"
 
+enum trim_phase { TRIM_WAITING, TRIM_SHARDS, TRIM_GARBAGE }; /* Of a round. It waits for its time and for a save. */
+
 struct trim {
-    bool running; /* A NODE_TRIM of `shard` is in flight. */
-    uint32_t shard;
-    bool in_round;             /* A round over all shards has begun, and the table has its range deletions. */
+    bool running; /* A NODE_TRIM is in flight. */
+    uint32_t shard; /* Of that NODE_TRIM, during TRIM_SHARDS. */
+    enum trim_phase phase;
     uint64_t next_us;          /* Earliest time for the next round. */
     uint64_t save_target;      /* For save_reaches(). */
     uint64_t reclaim_until_us; /* The leader has old versions collected early until this time. */

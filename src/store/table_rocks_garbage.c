@@ -1,0 +1,126 @@
+/* The notes of store/garbage.h for a RocksDB table: their lock, their file, and the compactions that they ask for.
+ *
+ * The file is written right after the batch with the deletions. A crash before that nearly always loses the batch, too,
+ * and the log brings it again. Other releases ignore the file; notes that they have outdated are measured again. */
+#include "store/table_rocks_internal.h"
+
+#include <stdatomic.h>
+
+#include "store/garbage.h"
+#include "store/smallfile.h"
+
+#define UNSAVED_BYTES_MIN (4u << 20) /* A crash may forget so much garbage, … */
+#define UNSAVED_BYTES_PER_NOTE 4096u /* … or this for each note, so that writing the file costs little beside it. */
+#define PIECE_FILES 4u               /* One call compacts about so many table files. */
+
+struct table_rocks_garbage {
+    pthread_mutex_t lock; /* Taken before `in_use`, and never together with `writing`. */
+    struct garbage notes;
+    uint64_t unsaved_bytes; /* Of garbage that came or went since the file was written. */
+    atomic_bool any;        /* The loop reads this without the lock. */
+    struct vfs *vfs;
+    struct buf path;
+};
+
+/* A failure costs no row. The next change tries again. */
+static void save(struct table_rocks_garbage *g)
+{
+    struct buf content = {0};
+    garbage_encode(&g->notes, &content);
+    if (!small_file_write(g->vfs, (const char *)g->path.data, buf_bytes(&content), NULL))
+        g->unsaved_bytes = 0;
+    buf_release(&content);
+}
+
+static void changed(struct table_rocks_garbage *g, uint64_t bytes)
+{
+    g->any = garbage_bytes(&g->notes) >= GARBAGE_BYTES_MIN;
+    g->unsaved_bytes += bytes;
+    if (bytes && g->unsaved_bytes >= MAX(UNSAVED_BYTES_MIN, g->notes.n * UNSAVED_BYTES_PER_NOTE))
+        save(g);
+}
+
+void table_rocks_garbage_open(struct table_rocks *t)
+{
+    struct table_rocks_garbage *g = t->garbage = mem_zalloc(sizeof(*g));
+    struct buf content = {0};
+    pthread_mutex_init(&g->lock, NULL);
+    g->notes = (struct garbage){.table = &t->table,
+                                .file_bytes = rocksdb_options_get_target_file_size_base(t->options),
+                                .upper_bytes = 2 * rocksdb_options_get_max_bytes_for_level_base(t->options)};
+    prng_init(&g->notes.prng, 0);
+    g->vfs = vfs_posix_new();
+    buf_printf(&g->path, "%s/garbage", t->dir);
+    if (!small_file_read(g->vfs, buf_string(&g->path), &content, NULL))
+        garbage_decode(&g->notes, buf_bytes(&content));
+    buf_release(&content);
+    changed(g, 0);
+}
+
+void table_rocks_garbage_close(struct table_rocks *t)
+{
+    struct table_rocks_garbage *g = t->garbage;
+    if (!g)
+        return;
+    if (g->unsaved_bytes >= GARBAGE_BYTES_MIN)
+        save(g);
+    garbage_release(&g->notes);
+    vfs_posix_free(g->vfs);
+    buf_release(&g->path);
+    pthread_mutex_destroy(&g->lock);
+    mem_free(g);
+}
+
+void table_rocks_garbage_note(struct table_rocks *t, const struct table_change *changes, size_t n)
+{
+    struct table_rocks_garbage *g = t->garbage;
+    pthread_mutex_lock(&g->lock);
+    changed(g, garbage_add_batch(&g->notes, changes, n));
+    pthread_mutex_unlock(&g->lock);
+}
+
+bool table_rocks_has_garbage(struct table *t) { return table_rocks_of(t)->garbage->any; }
+
+/* Sets g->notes.taken, or returns false. A compaction keeps the rows that a snapshot of the table can see. */
+static bool take_piece(struct table_rocks *t, bool space_is_short)
+{
+    struct garbage *notes = &t->garbage->notes;
+    struct buf end = {0};
+    pthread_rwlock_rdlock(&t->in_use);
+    bool may = t->db && (space_is_short || !table_rocks_property(t, "rocksdb.num-snapshots"));
+    const struct garbage_note *note = may ? garbage_choose(notes, space_is_short) : NULL;
+    if (note) {
+        table_rocks_piece_end(t, buf_bytes(&note->from), buf_bytes(&note->to), PIECE_FILES * notes->file_bytes, &end);
+        garbage_take(notes, note, buf_bytes(&end));
+    }
+    pthread_rwlock_unlock(&t->in_use);
+    buf_release(&end);
+    return note;
+}
+
+static bool trims_have_ended(struct table_rocks_shared *s)
+{
+    pthread_mutex_lock(&s->lock);
+    bool ended = s->trims_end;
+    pthread_mutex_unlock(&s->lock);
+    return ended;
+}
+
+enum rgkv_err table_rocks_trim_garbage(struct table *table, bool space_is_short, bool *ret_compacted)
+{
+    struct table_rocks *t = table_rocks_of(table);
+    struct table_rocks_garbage *g = t->garbage;
+    const struct garbage_note *piece = &g->notes.taken;
+    pthread_mutex_lock(&g->lock);
+    bool taken = take_piece(t, space_is_short);
+    pthread_mutex_unlock(&g->lock);
+    enum rgkv_err err = taken ? table_rocks_trim(table, buf_bytes(&piece->from), buf_bytes(&piece->to)) : RGKV_OK;
+    *ret_compacted = taken && !err && !trims_have_ended(t->shared);
+    pthread_mutex_lock(&g->lock);
+    uint64_t gone = *ret_compacted ? piece->dead_bytes : 0;
+    if (taken)
+        garbage_taken_ends(&g->notes, *ret_compacted);
+    changed(g, gone);
+    pthread_mutex_unlock(&g->lock);
+    return err;
+}

@@ -1,0 +1,187 @@
+/* Which garbage is chosen. The table is a row of cells of 1 MiB, each with a key of two bytes. */
+#include "tests/unit/unit.h"
+
+#include "store/garbage.h"
+
+#define MIB (1ull << 20)
+#define CELLS_MAX 60000u
+
+static uint8_t cell_mib[CELLS_MAX];
+static struct garbage g;
+
+static unsigned cell_of(struct bytes key)
+{
+    return key.len < 2 ? 0 : MIN(key.data[0] << 8 | key.data[1], (int)CELLS_MAX);
+}
+
+static uint64_t range_bytes(struct table *t, struct bytes from, struct bytes to)
+{
+    uint64_t mib = 0;
+    for (unsigned i = cell_of(from), end = cell_of(to); i < end; i++)
+        mib += cell_mib[i];
+    return mib * MIB;
+}
+
+static struct table table = {&(const struct table_ops){.range_bytes = range_bytes}};
+
+static void notes_begin(void)
+{
+    g = (struct garbage){.table = &table, .file_bytes = 30 * MIB, .upper_bytes = 512 * MIB};
+}
+
+static void table_of(unsigned mib)
+{
+    memset(cell_mib, 0, sizeof(cell_mib));
+    memset(cell_mib, 1, mib);
+    notes_begin();
+}
+
+static int teardown(void **state)
+{
+    garbage_release(&g);
+    return 0;
+}
+
+static void delete (unsigned first, unsigned n)
+{
+    uint16_t from = htobe16((uint16_t)first), to = htobe16((uint16_t)(first + n));
+    garbage_add_batch(&g, &(struct table_change){TABLE_DELETE_RANGE, bytes_of(&from, 2), .end = bytes_of(&to, 2)}, 1);
+}
+
+static void delete_one_in(unsigned step, unsigned first, unsigned end)
+{
+    for (unsigned i = first; i < end; i += step)
+        delete (i, 1);
+}
+
+/* Looks so many times, and takes all that is chosen. Returns the MiB of the ranges. */
+static uint64_t compacted(unsigned looks, bool space_is_short)
+{
+    uint64_t bytes = 0;
+    for (const struct garbage_note *note; looks--;)
+        while ((note = garbage_choose(&g, space_is_short))) {
+            garbage_take(&g, note, buf_bytes(&note->to));
+            bytes += g.taken.bytes;
+            garbage_taken_ends(&g, true);
+        }
+    return bytes / MIB;
+}
+
+static void a_tenth_that_lies_together_goes_at_any_size_and_in_any_order(void **state)
+{
+    for (unsigned mib = 20; mib <= 20000; mib *= 10) {
+        table_of(mib);
+        for (unsigned i = 0; i < mib / 10; i++)
+            delete (mib / 3 + i * 7919 % (mib / 10), 1);
+        assert_int_equal(compacted(GARBAGE_SETTLED_LOOKS, false), mib / 10);
+        garbage_release(&g);
+    }
+    notes_begin();
+}
+
+static void scattered_garbage_goes_at_three_tenths(void **state)
+{
+    table_of(3000);
+    for (unsigned i = 0; i < 3; i++)
+        delete_one_in(10, 3 * i, 3000);
+    compacted(1, false);
+    assert_in_range(garbage_bytes(&g), 0, 30 * MIB);
+}
+
+static void less_goes_only_when_space_is_short(void **state)
+{
+    table_of(3000);
+    delete_one_in(10, 0, 3000);
+    assert_in_range(g.n, 50, 200);
+    assert_int_equal(compacted(10, false), 0);
+    compacted(1, true);
+    assert_in_range(garbage_bytes(&g), 0, 3 * MIB);
+}
+
+static void a_little_garbage_does_not_rewrite_the_upper_levels(void **state)
+{
+    table_of(3000);
+    delete (100, 20);
+    assert_int_equal(compacted(10, false), 0);
+    delete (2000, 20);
+    assert_int_equal(compacted(10, false), 40);
+}
+
+static void growing_garbage_waits_until_it_is_worth_more(void **state)
+{
+    table_of(3000);
+    for (unsigned i = 0; i < 12; i++) {
+        delete (10 * i, 10);
+        assert_int_equal(compacted(1, false), 0);
+    }
+    delete (120, 10);
+    assert_int_equal(compacted(1, false), 130);
+}
+
+static void a_trickle_beside_it_does_not_hold_garbage_back(void **state)
+{
+    uint64_t mib = 0;
+    table_of(1000);
+    delete (0, 100);
+    for (unsigned i = 0; i < GARBAGE_SETTLED_LOOKS; i++) {
+        delete (100 + i, 1);
+        mib += compacted(1, false);
+    }
+    assert_int_equal(mib, 100 + GARBAGE_SETTLED_LOOKS);
+}
+
+static void garbage_that_other_compactions_took_is_forgotten(void **state)
+{
+    table_of(3000);
+    delete_one_in(2, 0, 1000);
+    for (unsigned i = 0; i < 1000; i += 2)
+        cell_mib[i] = 0;
+    assert_int_equal(compacted(10, true), 0);
+    assert_int_equal(g.n, 0);
+}
+
+static void a_note_whose_range_has_grown_swallows_no_garbage(void **state)
+{
+    table_of(3000);
+    memset(cell_mib + 1, 0, 1998);
+    delete_one_in(1999, 0, 2000);
+    assert_int_equal(g.n, 1);
+    memset(cell_mib + 1, 1, 1998);
+    delete (500, 300);
+    assert_int_equal(compacted(1, false), 300);
+}
+
+static void a_piece_stays_noted_until_it_is_compacted(void **state)
+{
+    struct buf saved = {0};
+    uint16_t end = htobe16(200);
+    table_of(3000);
+    delete (100, 500);
+    garbage_take(&g, garbage_choose(&g, false), bytes_of(&end, 2));
+    garbage_encode(&g, &saved);
+    garbage_taken_ends(&g, false);
+    assert_int_equal(compacted(1, false), 500);
+    for (size_t len = 0; len <= saved.len; len++) {
+        garbage_release(&g);
+        notes_begin();
+        garbage_decode(&g, bytes_first(buf_bytes(&saved), len));
+        assert_int_equal(compacted(1, false), len == saved.len ? 500 : len >= saved.len / 2 ? 400 : 0);
+    }
+    buf_release(&saved);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_teardown(a_tenth_that_lies_together_goes_at_any_size_and_in_any_order, teardown),
+        cmocka_unit_test_teardown(scattered_garbage_goes_at_three_tenths, teardown),
+        cmocka_unit_test_teardown(less_goes_only_when_space_is_short, teardown),
+        cmocka_unit_test_teardown(a_little_garbage_does_not_rewrite_the_upper_levels, teardown),
+        cmocka_unit_test_teardown(growing_garbage_waits_until_it_is_worth_more, teardown),
+        cmocka_unit_test_teardown(a_trickle_beside_it_does_not_hold_garbage_back, teardown),
+        cmocka_unit_test_teardown(garbage_that_other_compactions_took_is_forgotten, teardown),
+        cmocka_unit_test_teardown(a_note_whose_range_has_grown_swallows_no_garbage, teardown),
+        cmocka_unit_test_teardown(a_piece_stays_noted_until_it_is_compacted, teardown),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
