@@ -18,7 +18,7 @@ fill() { mkdir -p "$1" && head -c "$tenth" /dev/urandom | split -a 6 -b "$file_b
 
 for i in 0 1 2 3 4 5 6 7 8 9; do fill "$work/a/top/$i" || die "filling"; done
 sums=$(cat "$work"/a/top/[24]/* | cksum)
-kill "${node_pid[1]}" && wait "${node_pid[1]}" # A node that ends flushes its write buffers.
+node_kill 1 TERM # A node that ends flushes its write buffers.
 node_again 1
 check "a tenth is removed" rm -r "$work/a/top/3"
 before=$(table_bytes) written_before=$(written) from=$SECONDS
