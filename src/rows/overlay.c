@@ -268,7 +268,7 @@ void overlay_release(struct overlay *o)
     layer_release(&o->under);
     ranges_clear(&o->past);
     mem_free(o->past.ranges);
-    first_names_release(&o->first_names);
+    gaps_clear(&o->gaps);
     memory_leave(o);
     *o = (struct overlay){0};
 }
@@ -488,8 +488,7 @@ static void row_touched(struct overlay *o, struct overlay_row *r, size_t bytes_b
 uint8_t *overlay_put(struct overlay *o, struct bytes key, size_t len)
 {
     ASSERT(len <= UINT32_MAX);
-    if (is_name(key))
-        first_names_change(&o->first_names, key, true);
+    gaps_split(&o->gaps, key);
     struct overlay_row *r = row_of(o, key, MAX(len, 1));
     size_t before = row_bytes(r);
     if (!r->value || r->room < len) {
@@ -523,8 +522,6 @@ static void row_unlist(struct overlay *o, struct overlay_row *r)
 
 void overlay_delete(struct overlay *o, struct bytes key)
 {
-    if (is_name(key))
-        first_names_change(&o->first_names, key, false);
     struct overlay_row *r = row_of(o, key, 0);
     size_t before = row_bytes(r);
     if (value_is_apart(r))
@@ -577,8 +574,7 @@ static void row_withdraw(struct overlay *o, struct bytes key, const struct old_s
         row_unlist(o, *at);
     if (*at)
         row_drop(o, at);
-    if (is_name(key))
-        first_names_forget(&o->first_names, key);
+    gaps_split(&o->gaps, key);
     if (old->place != WAS_SAVING)
         return;
     old->saving->replaced = false;
@@ -591,6 +587,8 @@ void overlay_journal_rollback(struct overlay *o)
 {
     struct overlay_journal *j = o->journal;
     o->journal = NULL;
+    if (o->top.gone.n > j->n_ranges)
+        gaps_clear(&o->gaps);
     while (o->top.gone.n > j->n_ranges)
         range_release(&o->top.gone.ranges[--o->top.gone.n]);
     while (j->changes.len) {

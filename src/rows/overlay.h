@@ -16,7 +16,7 @@
 #define RGKV_ROWS_OVERLAY_H
 
 #include "rows/cold.h"
-#include "rows/first_names.h"
+#include "rows/gaps.h"
 #include "rows/row_memory.h"
 #include "rows/table.h"
 
@@ -82,7 +82,7 @@ struct overlay {
     struct overlay_ranges past; /* in the table, but older rows may be in memory: from bucket `swept` on */
     unsigned swept;
     uint64_t changes;          /* how often a row came or went: tells a scan that its place may have moved */
-    struct first_names first_names;
+    struct gaps gaps;
     struct overlay_journal *journal; /* or NULL */
 };
 

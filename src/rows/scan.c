@@ -15,12 +15,14 @@ static void scan_step(struct scan *s)
 {
     const struct table_ops *ops = s->overlay->table->ops;
     s->iter_has = ops->iter_next(s->iter);
+    s->steps += s->steps_ahead + 1;
+    s->steps_ahead = table_iter_skips(s->iter)->count;
     if (!s->iter_has)
         overlay_read_ended(s->overlay, ops->iter_error(s->iter),
                            &(struct cold_range){buf_bytes(&s->last), buf_bytes(&s->to), s->wanted});
 }
 
-void scan_open_for(struct scan *s, struct overlay *o, struct bytes from, struct bytes to, unsigned wanted)
+static void scan_init(struct scan *s, struct overlay *o, struct bytes from, struct bytes to, unsigned wanted)
 {
     *s = (struct scan){.overlay = o, .changes = o->changes, .wanted = wanted};
     scan_position(s, from);
@@ -29,18 +31,29 @@ void scan_open_for(struct scan *s, struct overlay *o, struct bytes from, struct 
     o->scanned = true;
     s->iter = o->cold && !o->scans_cached ? o->table->ops->iter_now(o->table, from, to)
                                           : table_iter(o->table, NULL, from, to);
+}
+
+void scan_open_for(struct scan *s, struct overlay *o, struct bytes from, struct bytes to, unsigned wanted)
+{
+    scan_init(s, o, from, to, wanted);
+    scan_step(s);
+}
+
+static void scan_move(struct scan *s, struct bytes from)
+{
+    buf_set(&s->last, from);
+    s->changes = s->overlay->changes;
+    scan_position(s, from);
+    s->started = false;
+    s->steps_ahead = 0;
+    s->overlay->table->ops->iter_seek(s->iter, from);
     scan_step(s);
 }
 
 void scan_seek(struct scan *s, struct bytes from, struct bytes to)
 {
     buf_set(&s->to, to);
-    buf_set(&s->last, from);
-    s->changes = s->overlay->changes;
-    scan_position(s, from);
-    s->started = false;
-    s->overlay->table->ops->iter_seek(s->iter, from);
-    scan_step(s);
+    scan_move(s, from);
 }
 
 /* Rows were added or removed, so the position after the last row must be found again. */
@@ -129,6 +142,7 @@ bool scan_next(struct scan *s)
         scan_stand_on(s, overlay_row_key(r), bytes_of(r->value, r->len));
         if (overlay_has(s->overlay, r))
             return true;
+        s->steps++;
     }
 }
 
@@ -141,71 +155,110 @@ void scan_close(struct scan *s)
 
 /* ---- a directory ---- */
 
+/* A listing is one scan for each stretch between two gaps. One scan with seeks would not do: only its bound keeps an
+ * iterator from running into a gap when the row before the gap is deleted. */
+
 void listing_open(struct listing *l, struct overlay *o, const struct rowkey *dir, struct bytes from, unsigned wanted)
 {
-    *l = (struct listing){.overlay = o,
-                          .dir = dir,
-                          .from = from,
-                          .wanted = wanted,
-                          .note = first_names_of(&o->first_names, rowkey_bytes(dir))};
+    struct rowkey end = rowkey_end(*dir);
+    *l = (struct listing){.overlay = o, .dir_len = dir->len, .wanted = wanted};
+    buf_put(&l->from, from);
+    buf_put(&l->to, rowkey_bytes(&end));
 }
 
-static bool reads_were_sure(const struct overlay *o) { return !o->err && !(o->cold && o->missed); }
-
-/* A name that a range deletion removed leaves the note here, so that a new name has room. */
-static bool next_noted(struct listing *l)
+/* Opens the scan at `from`, or behind the gap that has this key. False: the listing ends before. */
+static bool stretch_open(struct listing *l, struct bytes from, bool *jumped)
 {
-    bool found = false;
-    while (!found && l->noted < l->note->names.len) {
-        l->name = dir_note_name(l->note, l->noted);
-        buf_set(&l->key, rowkey_bytes(l->dir));
-        buf_put(&l->key, l->name);
-        bool wanted = bytes_cmp(buf_bytes(&l->key), l->from) >= 0;
-        found = wanted && overlay_get(l->overlay, buf_bytes(&l->key), &l->row);
-        if (wanted && !found && reads_were_sure(l->overlay))
-            first_names_change(&l->overlay->first_names, buf_bytes(&l->key), false);
-        else
-            l->noted += l->name.len + 1;
+    struct bytes to = buf_bytes(&l->to);
+    const struct gap *gap = gaps_find(&l->overlay->gaps, from);
+    if (gap && bytes_cmp(gap->from, from) <= 0 && bytes_cmp(from, to) < 0) {
+        *jumped = true;
+        from = gap->to;
+        gap = gaps_find(&l->overlay->gaps, from);
     }
-    l->value = buf_bytes(&l->row);
-    return found;
-}
-
-/* False: the note has the whole directory. */
-static bool scan_rest(struct listing *l)
-{
-    struct rowkey end = rowkey_end(*l->dir);
-    struct bytes rest = buf_bytes(&l->note->rest);
-    if (bytes_eq(rest, rowkey_bytes(&end)))
+    if (bytes_cmp(from, to) >= 0)
         return false;
-    l->extends = bytes_cmp(l->from, rest) <= 0;
-    scan_open_for(&l->scan, l->overlay, l->extends ? rest : l->from, rowkey_bytes(&end), l->wanted);
+    scan_init(&l->scan, l->overlay, from, gap && bytes_cmp(gap->from, to) < 0 ? gap->from : to, l->wanted);
+    table_iter_skips(l->scan.iter)->wanted = true;
+    scan_step(&l->scan);
     return true;
 }
 
-/* After an error of the table a scan gives only the rows in memory: that must not get into the note. */
-static bool next_scanned(struct listing *l)
+static void stretch_close(struct listing *l)
 {
-    struct scan *s = &l->scan;
-    bool some = scan_next(s);
-    l->extends = l->extends && !l->overlay->table->ops->iter_error(s->iter) &&
-                 dir_note_extend(l->note, some ? s->key : buf_bytes(&s->to), some);
-    l->name = some ? bytes_from(s->key, l->dir->len) : BYTES_EMPTY;
-    l->value = s->value;
-    return some;
+    if (l->scan.iter)
+        scan_close(&l->scan);
+    l->scan.iter = NULL;
+}
+
+static bool stretch_open_next(struct listing *l, bool *jumped)
+{
+    struct buf end = l->scan.to;
+    l->scan.to = (struct buf){0};
+    stretch_close(l);
+    bool opened = stretch_open(l, buf_bytes(&end), jumped);
+    buf_release(&end);
+    return opened;
+}
+
+/* Returns the steps that may have led to the scan's row. The iterator runs ahead of rows that are only in memory. Its
+ * steps may lie before or behind such a row, so they count on both sides, as in a split gap. */
+static uint64_t steps_take(struct scan *s)
+{
+    uint64_t steps = s->steps + s->steps_ahead;
+    s->steps = 0;
+    if (s->steps_ahead && s->iter_has && was_given(s, s->overlay->table->ops->iter_key(s->iter)))
+        s->steps_ahead = 0;
+    s->steps_ahead -= MIN(s->steps_ahead, GAP_STEPS);
+    return steps;
+}
+
+/* After a miss or an error a scan gives only the rows in memory. A dry run spends no credit, because the exact run
+ * after it must find the same gaps, or it would wait for the disk. */
+static void gap_record(struct listing *l, struct bytes to, uint64_t steps, bool jumped)
+{
+    struct overlay *o = l->overlay;
+    bool is_dry = o->cold && !o->scans_cached;
+    if ((jumped || steps >= 2 * GAP_STEPS) && !o->err && !(o->cold && o->missed))
+        gaps_add(&o->gaps, buf_bytes(&l->from), to, (int64_t)steps - (jumped && !is_dry ? GAP_STEPS : 0));
 }
 
 bool listing_next(struct listing *l)
 {
-    if (l->scan.iter)
-        return next_scanned(l);
-    return next_noted(l) || (scan_rest(l) && next_scanned(l));
+    struct scan *s = &l->scan;
+    uint64_t steps = 0;
+    bool some = false, jumped = false;
+    for (bool open = s->iter || stretch_open(l, buf_bytes(&l->from), &jumped); open;) {
+        some = scan_next(s);
+        steps += steps_take(s);
+        open = !some && stretch_open_next(l, &jumped);
+    }
+    l->key = some ? s->key : buf_bytes(&l->to);
+    l->name = some ? bytes_from(s->key, l->dir_len) : BYTES_EMPTY;
+    l->value = s->value;
+    gap_record(l, l->key, steps, jumped);
+    buf_set(&l->from, l->key);
+    buf_put_u8(&l->from, 0);
+    return some;
 }
 
+void listing_seek(struct listing *l, struct bytes from)
+{
+    buf_set(&l->from, from);
+    if (l->scan.iter && bytes_cmp(from, buf_bytes(&l->scan.to)) < 0)
+        scan_move(&l->scan, from);
+    else
+        stretch_close(l);
+}
+
+/* The iterator may have crossed a gap behind the last row that was wanted. The rows in memory lead there. */
 void listing_close(struct listing *l)
 {
     if (l->scan.iter)
-        scan_close(&l->scan);
-    buf_release(&l->key);
-    buf_release(&l->row);
+        buf_set(&l->to, buf_bytes(&l->scan.to));
+    while (l->scan.iter && l->scan.steps_ahead)
+        listing_next(l);
+    stretch_close(l);
+    buf_release(&l->from);
+    buf_release(&l->to);
 }

@@ -15,6 +15,7 @@ struct scan {
     unsigned next, next_under; /* Positions in the two layers. */
     unsigned wanted;
     uint64_t changes;
+    uint64_t steps, steps_ahead; /* For a listing: over deleted rows so far; of the iterator's last move alone. */
     struct buf to, last;     /* End of the range; key of the last row. */
     struct bytes key, value; /* The current row, valid until the next call. */
 };
@@ -29,22 +30,19 @@ void scan_seek(struct scan *s, struct bytes from, struct bytes to);
 bool scan_next(struct scan *s);
 void scan_close(struct scan *s);
 
-/* The names of a directory, quick also after many deletions (first_names.h). Only one listing may be open, and no row
- * may change meanwhile. */
+/* A scan of the rows whose keys begin with `dir`, which is quick also after many deletions (gaps.h). No row may change
+ * meanwhile. */
 struct listing {
     struct overlay *overlay;
-    const struct rowkey *dir;
-    struct bytes from;
+    size_t dir_len;
     unsigned wanted;
-    struct dir_note *note;
-    size_t noted; /* Offset of the next name in the note. */
-    struct buf key, row;
-    struct scan scan;         /* For the names after the note. */
-    bool extends;             /* The names of the scan are added to the note. */
-    struct bytes name, value; /* The name and its meta row, valid until the next call. */
+    struct buf from, to;           /* The keys that are still to come. */
+    struct scan scan;              /* Up to the next gap. It is open if it has an iterator. */
+    struct bytes key, name, value; /* The current row, valid until the next call. `name` is the key without `dir`. */
 };
-/* Borrows both keys. dir: of row_children(); wanted: see scan_open_for. */
+/* wanted: see scan_open_for. */
 void listing_open(struct listing *l, struct overlay *o, const struct rowkey *dir, struct bytes from, unsigned wanted);
+void listing_seek(struct listing *l, struct bytes from); /* `from` lies behind the current row, if any. */
 bool listing_next(struct listing *l);
 void listing_close(struct listing *l);
 

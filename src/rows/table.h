@@ -22,7 +22,13 @@
 
 struct table;
 struct table_snapshot; /* the table at one moment: stays readable while the table goes on */
-struct table_iter;
+struct table_iter;     /* begins with a struct table_skips */
+
+struct table_skips {
+    bool wanted;    /* Set by the iterator's user, since counting takes time. */
+    uint64_t count; /* If wanted, and without a snapshot: the deleted rows that the last iter_next stepped over. */
+};
+static inline struct table_skips *table_iter_skips(struct table_iter *i) { return (struct table_skips *)i; }
 
 /* One change of a batch. */
 struct table_change {

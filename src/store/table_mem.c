@@ -6,6 +6,8 @@
  * equal trees, and a run with the same seed is the same run. */
 #include "store/table_mem.h"
 
+#define SKIPS_PRETENDED 200u
+
 struct row { /* key, then value; shared by all copies of a node */
     uint32_t refs;
     uint32_t key_len;
@@ -34,6 +36,7 @@ struct table_mem {
 };
 
 struct table_iter {
+    struct table_skips skips;
     struct node *root;
     const struct node **path; /* whose left parts are done and which are still to come, the next one last */
     size_t n, cap;
@@ -315,6 +318,8 @@ static bool mem_iter_next(struct table_iter *i)
         i->at = NULL;
         i->n = 0;
     }
+    /* This table keeps no deletions. It reports some, so that the simulator's listings make gaps (rows/gaps.h). */
+    i->skips.count = !i->at || i->at->row->value_len % 2 ? SKIPS_PRETENDED : 0;
     return i->at != NULL;
 }
 

@@ -9,6 +9,7 @@
 #define READ_ONCE_BYTES (1u << 20)
 
 struct table_iter {
+    struct table_skips skips;
     struct table_rocks *table;
     struct table_snapshot *snapshot; /* or NULL */
     struct table_iter *prev, *next;  /* Iterators of the same snapshot. */
@@ -191,6 +192,19 @@ static bool step(struct table_iter *i)
     return rocksdb_iter_valid(i->iter);
 }
 
+/* RocksDB counts for each thread. */
+static bool step_counted(struct table_iter *i)
+{
+    rocksdb_perfcontext_t *counters = rocksdb_perfcontext_create();
+    uint64_t before = rocksdb_perfcontext_metric(counters, rocksdb_internal_delete_skipped_count);
+    rocksdb_set_perf_level(rocksdb_enable_count);
+    bool found = step(i);
+    table_rocks_count_nothing();
+    i->skips.count = rocksdb_perfcontext_metric(counters, rocksdb_internal_delete_skipped_count) - before;
+    rocksdb_perfcontext_destroy(counters);
+    return found;
+}
+
 static struct bytes field(const struct table_iter *i, const char *(*of)(const rocksdb_iterator_t *, size_t *))
 {
     size_t len;
@@ -201,7 +215,7 @@ static struct bytes field(const struct table_iter *i, const char *(*of)(const ro
 bool table_rocks_iter_next(struct table_iter *i)
 {
     if (!i->snapshot)
-        return step(i);
+        return i->skips.wanted ? step_counted(i) : step(i);
     buf_clear(&i->key);
     buf_clear(&i->value);
     pthread_rwlock_rdlock(&i->table->in_use);

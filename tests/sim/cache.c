@@ -25,6 +25,7 @@ struct cache {
     size_t n, room;
 };
 struct cache_iter {
+    struct table_skips skips;
     struct cache *cache;
     struct table_iter *inner;
     struct buf next, to; /* Bounds of the keys that it has not passed yet. */
@@ -210,6 +211,7 @@ static bool iter_next(struct table_iter *outer)
     const struct table_ops *inner = i->cache->inner;
     struct buf end = {0};
     bool some = inner->iter_next(i->inner);
+    i->skips.count = table_iter_skips(i->inner)->count;
     if (some)
         key_after(inner->iter_key(i->inner), &end);
     else

@@ -50,7 +50,7 @@ static void a_listing_has_no_name_that_a_range_deletion_took(void **state)
     rig_reopen(r);
     before_deletion = snapshot;
     ops.iter_now = iter_with_deleted_rows;
-    for (unsigned i = 0; i < 2; i++) { /* the second one comes from the directory's note */
+    for (unsigned i = 0; i < 2; i++) { /* the second one may use gaps of the first */
         struct kv_dirent d;
         assert_int_equal(list_now(r, 0, &cold), RGKV_OK);
         struct reader names = reader_of(r->reply.data);
@@ -97,21 +97,6 @@ static void a_name_in_memory_does_not_hide_missed_names_before_it(void **state)
     table_mem_cold(r->table, 1);
     assert_int_equal(list_now(r, 0, &cold), RGKV_PENDING);
     assert_int_equal(rows_warmed(r, &cold), 3);
-    rig_free(r);
-}
-
-static enum rgkv_err get_nothing(struct table *t, struct bytes key, struct buf *out) { return RGKV_PENDING; }
-
-/* The first run scans and notes the names. The second looks each one up, and that needs other blocks of the table. */
-static void the_second_run_of_a_listing_does_not_wait_for_a_row(void **state)
-{
-    struct rig *r = with_names(3);
-    struct buf cold = {0};
-    rig_reopen(r);
-    ops.get_now = get_nothing;
-    assert_int_equal(list_now(r, 0, &cold), RGKV_PENDING);
-    assert_true(cold.len > 0 && r->out.len == 0);
-    buf_release(&cold);
     rig_free(r);
 }
 
@@ -289,7 +274,6 @@ int main(void)
         cmocka_unit_test(a_listing_has_no_name_that_a_range_deletion_took),
         cmocka_unit_test(a_few_names_of_a_large_directory_read_a_few_rows),
         cmocka_unit_test(a_name_in_memory_does_not_hide_missed_names_before_it),
-        cmocka_unit_test(the_second_run_of_a_listing_does_not_wait_for_a_row),
         cmocka_unit_test(a_write_in_place_does_not_read_the_old_versions_of_its_chunk),
         cmocka_unit_test(a_write_scans_only_chunks_that_its_probe_has_scanned),
         cmocka_unit_test(a_walk_up_from_swapped_directories_ends_at_a_missed_row),

@@ -269,51 +269,32 @@ static void a_row_that_came_and_went_between_two_saves_leaves_nothing_to_save(vo
     }
 }
 
-static void a_queue_is_listed_without_a_scan_also_between_names_that_stay(void **state)
+static void a_rollback_brings_names_back_into_a_gap(void **state)
 {
-    struct model m;
-    begin(&m, 1, 1 << 20);
-    put(&m, DATA, 10);
-    put(&m, KEYS - 1, 10);
-    assert_true(listing_waits(&m, 1));
-    check_names(&m, DATA, KEYS);
-    for (unsigned i = 0; i < 100; i++) {
-        unsigned job = DATA + 1 + i * 7 % (KEYS - DATA - 2);
-        put(&m, job, 10);
+    for (int as_range = 0; as_range <= 1; as_range++) {
+        struct model m;
+        struct overlay_journal journal;
+        begin(&m, 1, 1 << 20);
+        for (unsigned i = DATA; i < KEYS; i++)
+            put(&m, i, 10);
         assert_int_equal(write_all(&m.overlay), RGKV_OK);
-        assert_false(listing_waits(&m, 1));
-        check_names(&m, DATA, KEYS);
-        erase(&m, job);
-    }
-    end(&m);
-}
-
-static void a_directory_that_outgrows_its_note_is_listed_whole(void **state)
-{
-    struct model m;
-    static_assert(KEYS - DATA > FIRST_NAMES_MAX, "it must outgrow it");
-    begin(&m, 1, 1 << 20);
-    for (unsigned i = 0; i < 2 * (KEYS - DATA); i++) {
-        if (i < KEYS - DATA)
-            put(&m, DATA + i * 7 % (KEYS - DATA), 10);
+        overlay_release(&m.overlay); /* only the table knows the rows */
+        overlay_init(&m.overlay, m.table);
+        int before[KEYS];
+        memcpy(before, m.rows, sizeof(before));
+        overlay_journal_begin(&m.overlay, &journal);
+        if (as_range)
+            delete_range(&m, KEYS - 2, KEYS);
         else
-            erase(&m, DATA + i * 5 % (KEYS - DATA));
+            erase(&m, KEYS - 1);
         check_names(&m, DATA, KEYS);
+        assert_int_equal(m.overlay.gaps.n, 1);
+        overlay_journal_rollback(&m.overlay);
+        overlay_journal_end(&m.overlay);
+        memcpy(m.rows, before, sizeof(before));
+        check_names(&m, DATA, KEYS);
+        end(&m);
     }
-    end(&m);
-}
-
-static void names_of_a_deleted_range_leave_the_note(void **state)
-{
-    struct model m;
-    begin(&m, 1, 1 << 20);
-    for (unsigned i = DATA; i < KEYS; i++)
-        put(&m, i, 10);
-    check_names(&m, DATA, KEYS);
-    delete_range(&m, DATA, KEYS - 1);
-    check_names(&m, DATA, KEYS);
-    assert_false(listing_waits(&m, 1));
-    end(&m);
 }
 
 int main(void)
@@ -323,9 +304,7 @@ int main(void)
         cmocka_unit_test(a_write_without_space_changes_nothing),
         cmocka_unit_test(unused_rows_go_first_whoever_has_them),
         cmocka_unit_test(a_row_that_came_and_went_between_two_saves_leaves_nothing_to_save),
-        cmocka_unit_test(a_queue_is_listed_without_a_scan_also_between_names_that_stay),
-        cmocka_unit_test(a_directory_that_outgrows_its_note_is_listed_whole),
-        cmocka_unit_test(names_of_a_deleted_range_leave_the_note),
+        cmocka_unit_test(a_rollback_brings_names_back_into_a_gap),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

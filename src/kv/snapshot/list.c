@@ -13,10 +13,8 @@
 
 struct merge {
     const struct snapshot_view *view;
-    struct rowkey dir, from; /* Of live rows. */
-    struct listing live;
-    struct scan old;
-    struct rowkey old_end;
+    struct rowkey dir; /* Of live rows. */
+    struct listing live, old;
     bool has_live, has_old, scans_old;
     struct buf name; /* The current one. */
 };
@@ -34,7 +32,7 @@ static struct rowkey name_key(const struct merge *m, struct bytes name)
 
 static struct bytes old_name(const struct merge *m)
 {
-    struct bytes rest = bytes_from(m->old.key, m->dir.len);
+    struct bytes rest = m->old.name;
     return bytes_first(rest, rest.len - MIN(rest.len, OLD_SUFFIX_BYTES));
 }
 
@@ -46,14 +44,14 @@ static void old_advance(struct merge *m, uint64_t ended)
     for (unsigned steps = 0; m->has_old && steps < STEPS_MAX; steps++) {
         if (bytes_cmp(m->old.key, rowkey_bytes(&target)) >= 0)
             return;
-        m->has_old = scan_next(&m->old);
+        m->has_old = listing_next(&m->old);
     }
     /* After a miss the scan has ended early. The seek then puts this name on the miss list too. */
     bool missed = m->scans_old && rows->cold && rows->missed && ended != UINT64_MAX;
     if (m->has_old ? bytes_cmp(m->old.key, rowkey_bytes(&target)) >= 0 : !missed)
         return;
-    scan_seek(&m->old, rowkey_bytes(&target), rowkey_bytes(&m->old_end));
-    m->has_old = scan_next(&m->old);
+    listing_seek(&m->old, rowkey_bytes(&target));
+    m->has_old = listing_next(&m->old);
 }
 
 /* ---- the merge ---- */
@@ -62,27 +60,24 @@ static void merge_open(struct merge *m, const struct snapshot_view *v, struct by
 {
     struct overlay *rows = &v->k->rows;
     *m = (struct merge){.view = v, .dir = row_children(v->shard, prefix)};
-    m->from = name_key(m, after);
-    struct rowkey old_from = row_old(m->from, UINT64_MAX);
+    struct rowkey from = name_key(m, after), old_from = row_old(from, UINT64_MAX), old_dir = m->dir;
     if (after.len)
-        m->from.data[m->from.len++] = 0;
-    listing_open(&m->live, rows, &m->dir, rowkey_bytes(&m->from), PAGE_NAMES + 2);
+        from.data[from.len++] = 0;
+    listing_open(&m->live, rows, &m->dir, rowkey_bytes(&from), PAGE_NAMES + 2);
     m->has_live = listing_next(&m->live);
     m->scans_old = view_has_old_rows(v);
     if (!m->scans_old)
         return;
-    m->old_end = m->dir;
-    m->old_end.data[2] = ROW_OLD;
-    m->old_end = rowkey_end(m->old_end);
-    scan_open_for(&m->old, rows, rowkey_bytes(&old_from), rowkey_bytes(&m->old_end), OLD_ROWS_WANTED);
-    m->has_old = scan_next(&m->old);
+    old_dir.data[2] = ROW_OLD;
+    listing_open(&m->old, rows, &old_dir, rowkey_bytes(&old_from), OLD_ROWS_WANTED);
+    m->has_old = listing_next(&m->old);
 }
 
 static void merge_close(struct merge *m)
 {
     listing_close(&m->live);
     if (m->scans_old)
-        scan_close(&m->old);
+        listing_close(&m->old);
     buf_release(&m->name);
 }
 
