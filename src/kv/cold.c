@@ -14,7 +14,8 @@ static void probe_request(struct kv *k, const struct kv_request *q);
 
 static bool may_replace_chunk(const struct kv_range *r, uint64_t size)
 {
-    return r->len >= VALUE_CHUNK_BYTES || (r->offset % VALUE_CHUNK_BYTES == 0 && r->offset + r->len >= size);
+    uint64_t end = r->offset + r->len;
+    return r->len >= VALUE_CHUNK_BYTES || (end >= size && end - end % VALUE_CHUNK_BYTES >= r->offset);
 }
 
 /* A patch reads on only for a chunk that it writes anew. */
@@ -37,36 +38,50 @@ static bool probe_behind(uint32_t shard, uint64_t generation, struct scan *s, st
     return true;
 }
 
-/* A range is written into chunks that may have rows already. */
-static void probe_ranges(struct kv *k, const struct kv_request *q, uint64_t size, uint64_t generation, uint32_t high)
+/* A range is written into chunks that may have rows already. True: they have some. */
+static bool probe_range(struct op *o, const struct kv_range *r, bool replaces, uint64_t generation, uint32_t high)
 {
-    for (unsigned i = 0; i < q->n_ranges; i++) {
-        uint64_t chunk = q->ranges[i].offset / VALUE_CHUNK_BYTES, end = (q->ranges[i].offset + MAX(q->ranges[i].len, 1) - 1) / VALUE_CHUNK_BYTES + 1;
-        struct rowkey from = row_data(q->shard, generation, chunk, UINT64_MAX);
-        struct rowkey to = row_data(q->shard, generation, MIN(end, (uint64_t)high), UINT64_MAX);
-        struct scan s;
-        bool replaces = may_replace_chunk(&q->ranges[i], size);
-        uint32_t noted = end == chunk + 1 && !replaces ? value_rows_noted(k, q->shard, generation, (uint32_t)chunk) : 0;
-        if (chunk >= high || k->rows.missed || (noted && noted < CHUNK_ROWS_MAX))
-            continue;
-        /* The range of a chunk also has its old versions, and a patch needs none of them. */
-        scan_open_for(&s, &k->rows, rowkey_bytes(&from), rowkey_bytes(&to), end == chunk + 1 ? CHUNK_ROWS_MAX + 1 : COLD_ROWS_MAX);
-        while (scan_next(&s) && (!is_enough(&s, replaces) || probe_behind(q->shard, generation, &s, rowkey_bytes(&to))))
-            ;
-        scan_close(&s);
-    }
+    uint64_t chunk = r->offset / VALUE_CHUNK_BYTES, end = (r->offset + MAX(r->len, 1) - 1) / VALUE_CHUNK_BYTES + 1;
+    if (chunk >= high || o->rows->missed)
+        return false;
+    struct rowkey from = row_data(o->q->shard, generation, chunk, UINT64_MAX);
+    struct rowkey to = row_data(o->q->shard, generation, MIN(end, (uint64_t)high), UINT64_MAX);
+    struct scan s;
+    /* The range of a chunk also has its old versions, and a patch needs none of them. */
+    unsigned wanted = end == chunk + 1 ? CHUNK_ROWS_MAX + 1 : COLD_ROWS_MAX;
+    scan_open_for(&s, o->rows, rowkey_bytes(&from), rowkey_bytes(&to), wanted);
+    bool some = scan_next(&s), more = some;
+    while (more && (!is_enough(&s, replaces) || probe_behind(o->q->shard, generation, &s, rowkey_bytes(&to))))
+        more = scan_next(&s);
+    scan_close(&s);
+    return some;
 }
 
-/* A patch counts the rows of the value's own generation in every chunk that any generation has.
- * Returns the number of those chunks. */
-static uint32_t probe_chunks(struct kv *k, const struct kv_request *q, const struct meta *m)
+/* True if a range that replaces no chunk only adds a row to its one or two chunks, whose counts are cached.
+ * A chunk from `high` on has no rows, but another part of the request may raise `high` before. */
+static bool reads_nothing(struct op *o, const struct meta *m, const struct kv_range *r)
+{
+    uint32_t first = (uint32_t)(r->offset / VALUE_CHUNK_BYTES);
+    uint32_t last = (uint32_t)((r->offset + MAX(r->len, 1) - 1) / VALUE_CHUNK_BYTES);
+    return last < m->high && chunk_count(o->rows, o->q->shard, m, first) < CHUNK_ROWS_MAX &&
+           (last == first || chunk_count(o->rows, o->q->shard, m, last) < CHUNK_ROWS_MAX);
+}
+
+/* A patch counts the rows of the value's own generation in every chunk that any generation has. It reads
+ * shared rows only if those are too many. Returns the number of those chunks. */
+static uint32_t probe_chunks(struct op *o, const struct meta *m)
 {
     uint32_t high = m->high;
-    for (uint32_t i = 0; i < m->n_shared; i++) {
-        probe_ranges(k, q, m->attr.size, m->shared[i].generation, m->shared[i].high);
+    for (uint32_t i = 0; i < m->n_shared; i++)
         high = MAX(high, m->shared[i].high);
+    for (unsigned n = 0; n < o->q->n_ranges; n++) {
+        const struct kv_range *r = &o->q->ranges[n];
+        bool replaces = may_replace_chunk(r, m->attr.size);
+        if ((!replaces && reads_nothing(o, m, r)) || !probe_range(o, r, replaces, m->generation, high))
+            continue;
+        for (uint32_t i = 0; i < m->n_shared; i++)
+            probe_range(o, r, replaces, m->shared[i].generation, m->shared[i].high);
     }
-    probe_ranges(k, q, m->attr.size, m->generation, high);
     return high;
 }
 
@@ -112,13 +127,22 @@ static bool patch_is_small(const struct meta *m, const struct kv_request *q)
     return truncated_size(m, q) <= VALUE_INLINE_BYTES;
 }
 
+static bool ranges_touch(const struct kv_range *ranges, unsigned n, uint64_t chunk)
+{
+    for (const struct kv_range *r = ranges; r < ranges + n; r++)
+        if (r->offset / VALUE_CHUNK_BYTES <= chunk && chunk < chunks_of(r->offset + r->len))
+            return true;
+    return false;
+}
+
 /* Follows patch_in_place() in fs/value.c. A chunk has one row per revision, so a range rewrites a chunk that the same
- * request has written before: for the tail, for a new size, or for an earlier range. */
+ * request has written before: for the tail, for a new size, or for an earlier range. An earlier range beyond all
+ * rows also makes the patch count the rows of the chunks in between. */
 static void probe_write(struct op *o, const struct meta *m)
 {
     const struct kv_request *q = o->q;
     uint64_t size = truncated_size(m, q);
-    uint64_t high = probe_chunks(o->k, q, m), resized_from = UINT64_MAX, ranges_end = 0;
+    uint64_t probed = probe_chunks(o, m), high = probed, resized_from = UINT64_MAX, ranges_end = 0;
     if (size != m->attr.size)
         probe_end_chunk(o, m, MIN(size, m->attr.size));
     if (size != m->attr.size || m->tail_len)
@@ -134,7 +158,8 @@ static void probe_write(struct op *o, const struct meta *m)
             resized_from = MIN(resized_from, size / VALUE_CHUNK_BYTES);
         }
         for (uint64_t chunk = offset / VALUE_CHUNK_BYTES; chunk < chunks_of(end); chunk++)
-            if (chunk < ranges_end || (chunk >= resized_from && chunk < high))
+            if ((chunk < ranges_end && (chunk >= probed || ranges_touch(q->ranges, i, chunk))) ||
+                (chunk >= resized_from && chunk < high))
                 probe_whole_chunk(o, m, chunk);
         ranges_end = MAX(ranges_end, chunks_of(end));
         size = MAX(size, end);

@@ -366,6 +366,29 @@ bool overlay_below(struct overlay *o, struct bytes key, struct buf *out)
     return !table_row(o, key, out);
 }
 
+/* ---- memos ---- */
+
+uint8_t *overlay_memo(struct overlay *o, struct bytes key, size_t len, bool make)
+{
+    uint64_t hash = secret_hash(key);
+    struct overlay_row *r = *row_at(o, key, hash);
+    if (!r && !make)
+        return NULL;
+    if (!r) {
+        make_room(o->memory);
+        r = row_add(o, key, hash, len);
+    }
+    ASSERT(r->room == len);
+    if (r->number <= o->memos_gone) {
+        memset(r->value, 0, len);
+        r->number = ++o->last_number;
+    }
+    r->used = true;
+    return r->value;
+}
+
+void overlay_memos_forget(struct overlay *o) { o->memos_gone = o->last_number; }
+
 /* ---- in order ---- */
 
 static int by_key(const void *a, const void *b)

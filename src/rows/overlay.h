@@ -83,6 +83,7 @@ struct overlay {
     unsigned swept;
     uint64_t changes;          /* how often a row came or went: tells a scan that its place may have moved */
     struct gaps gaps;
+    uint64_t memos_gone;       /* memos up to this number are forgotten */
     struct overlay_journal *journal; /* or NULL */
 };
 
@@ -101,6 +102,12 @@ bool overlay_below(struct overlay *o, struct bytes key, struct buf *out);
 uint8_t *overlay_put(struct overlay *o, struct bytes key, size_t len);
 void overlay_delete(struct overlay *o, struct bytes key);
 void overlay_delete_range(struct overlay *o, struct bytes from, struct bytes to);
+
+/* A memo has `len` bytes that its user derives from rows. It is cached and evicted like a row, but never saved, and no
+ * row may have its key. A new one is all zeros. Returns the bytes, valid until the next call, or NULL if there is no
+ * such memo and `make` is false. */
+uint8_t *overlay_memo(struct overlay *o, struct bytes key, size_t len, bool make);
+void overlay_memos_forget(struct overlay *o);
 
 /* A journal lasts for a part of one command, so nothing is frozen or written meanwhile. It reads no row from the table. */
 void overlay_journal_begin(struct overlay *o, struct overlay_journal *j); /* `j` is borrowed until the end */

@@ -3,6 +3,7 @@
 #ifndef RGKV_KV_FS_FS_H
 #define RGKV_KV_FS_FS_H
 
+#include "kv/fs/chunk_counts.h"
 #include "kv/cache/recorder.h"
 #include "kv/machine.h"
 #include "kv/snapshot/keep.h"
@@ -56,11 +57,7 @@ struct value {
     uint64_t revision; /* Of the command. */
     struct meta *meta;
 };
-#define CHUNK_ROWS_MAX 32u /* A chunk with more rows is rewritten as one. */
-/* The cached number of a chunk's live rows; 0 if it is unknown. */
-uint32_t value_rows_noted(const struct kv *k, uint32_t shard, uint64_t generation, uint32_t chunk);
-void value_notes_forget(struct kv *k);                                          /* Empties that cache. */
-void value_notes_forget_after(struct kv *k, uint32_t shard, uint64_t revision); /* Later rows were taken back. */
+void value_notes_forget(struct kv *k);                                          /* Empties chunk_counts.h. */
 void value_put(struct value *v, struct bytes data);                             /* Begins a new generation. */
 void value_append(struct value *v, struct bytes data);
 void value_patch(struct value *v, struct bytes key, const struct kv_request *q);

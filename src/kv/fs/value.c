@@ -230,69 +230,20 @@ void value_read(struct overlay *o, uint32_t shard, const struct meta *m, uint64_
     }
 }
 
-/* ---- how many rows a chunk has ---- */
-
-/* A program that writes at random places of a large file asks that of each chunk again and again, and the table takes long to find its newest row. A note says
- * what a look would say, or nothing: so a member that has just started decides as all others. */
-
-static struct chunk_note *note_place(const struct kv *k, uint64_t generation, uint32_t chunk)
-{
-    return &k->notes[(generation * 0x9e3779b97f4a7c15u + chunk) % CHUNK_NOTES];
-}
-
-static struct chunk_note *note_of(const struct kv *k, uint32_t shard, uint64_t generation, uint32_t chunk)
-{
-    struct chunk_note *n = k->notes ? note_place(k, generation, chunk) : NULL;
-    return n && n->rows && n->generation == generation && n->chunk == chunk && n->shard == shard ? n : NULL;
-}
-
-static void note(struct kv *k, const struct chunk_note *n)
-{
-    if (!k->notes)
-        k->notes = mem_zalloc(CHUNK_NOTES * sizeof(*k->notes));
-    *note_place(k, n->generation, n->chunk) = *n;
-}
-
-uint32_t value_rows_noted(const struct kv *k, uint32_t shard, uint64_t generation, uint32_t chunk)
-{
-    const struct chunk_note *n = note_of(k, shard, generation, chunk);
-    return n ? n->rows : 0;
-}
-
-void value_notes_forget(struct kv *k)
-{
-    if (k->notes)
-        memset(k->notes, 0, CHUNK_NOTES * sizeof(*k->notes));
-}
-
-void value_notes_forget_after(struct kv *k, uint32_t shard, uint64_t revision)
-{
-    for (unsigned i = 0; k->notes && i < CHUNK_NOTES; i++)
-        if (k->notes[i].shard == shard && k->notes[i].revision > revision)
-            k->notes[i].rows = 0;
-}
-
-static void note_row(struct value *v, uint32_t chunk, bool whole)
-{
-    struct chunk_note *n = note_of(v->k, v->shard, v->meta->generation, chunk);
-    if (!n)
-        return;
-    n->rows = whole ? 1 : MIN(n->rows + 1, CHUNK_ROWS_MAX);
-    n->revision = v->revision;
-}
-
 /* ---- writing ---- */
+
+void value_notes_forget(struct kv *k) { overlay_memos_forget(&k->rows); }
 
 static void data_put(struct value *v, uint32_t chunk, uint32_t head, struct bytes bytes)
 {
     struct rowkey key = row_data(v->shard, v->meta->generation, chunk, v->revision);
+    chunk_count_add_row(&v->k->rows, v->shard, v->meta, chunk, data_is_whole(head));
     uint8_t *to = overlay_put(&v->k->rows, rowkey_bytes(&key), DATA_HEAD_BYTES + bytes.len);
     uint32_t le = htole32(head);
     memcpy(to, &le, DATA_HEAD_BYTES);
     if (bytes.len)
         memcpy(to + DATA_HEAD_BYTES, bytes.data, bytes.len);
     v->meta->high = MAX(v->meta->high, chunk + 1);
-    note_row(v, chunk, data_is_whole(head));
 }
 
 /* New bytes at the end of the rows. */
@@ -371,33 +322,40 @@ static void chunk_rewrite(struct value *v, uint32_t chunk, uint32_t from, struct
     gc_queue_chunk(v->k, v->shard, v->meta->generation, chunk, v->revision);
 }
 
-/* How many rows of the chunk count, at most CHUNK_ROWS_MAX: then it is time to write it as one. Also if this command wrote one already: there is
- * one row per chunk and revision. */
-static uint32_t chunk_rows(struct value *v, uint32_t chunk)
+static uint32_t chunk_rows_read(struct value *v, uint32_t chunk)
 {
-    const struct chunk_note *noted = note_of(v->k, v->shard, v->meta->generation, chunk);
-    if (noted)
-        return noted->revision == v->revision ? CHUNK_ROWS_MAX : noted->rows;
     struct rowkey from = row_data(v->shard, v->meta->generation, chunk, UINT64_MAX);
     struct rowkey to = row_data(v->shard, v->meta->generation, (uint64_t)chunk + 1, UINT64_MAX);
     struct scan s;
     struct data_id id = {0};
     uint32_t n = 0, behind = 0;
-    bool whole = false, ours = false;
+    bool whole = false;
     scan_open(&s, &v->k->rows, rowkey_bytes(&from), rowkey_bytes(&to));
     while (!whole && !behind && n < CHUNK_ROWS_MAX && scan_next(&s) && row_data_id(s.key, &id)) {
         struct reader in = reader_of(s.value);
         uint32_t head = read_le32(&in);
         whole = data_is_whole(head);
         behind = data_behind(head);
-        ours = ours || id.revision == v->revision;
         n++;
     }
     scan_close(&s);
-    n = MIN(n + behind, CHUNK_ROWS_MAX);
-    if (n && !ours)
-        note(v->k, &(struct chunk_note){.generation = v->meta->generation, .shard = v->shard, .chunk = chunk, .rows = n});
-    return ours ? CHUNK_ROWS_MAX : n;
+    return MIN(n + behind, CHUNK_ROWS_MAX);
+}
+
+/* How many rows of the chunk count, at most CHUNK_ROWS_MAX: then it is time to write it as one. Also if this command
+ * wrote one already, which is in memory: there is one row per chunk and revision. */
+static uint32_t chunk_rows(struct value *v, uint32_t chunk)
+{
+    struct overlay *o = &v->k->rows;
+    struct rowkey ours = row_data(v->shard, v->meta->generation, chunk, v->revision);
+    if (overlay_peek(o, rowkey_bytes(&ours)).len)
+        return CHUNK_ROWS_MAX;
+    uint32_t rows = chunk_count(o, v->shard, v->meta, chunk);
+    if (rows == CHUNK_ROWS_UNKNOWN) {
+        rows = chunk_rows_read(v, chunk);
+        chunk_count_set(o, v->shard, v->meta->generation, chunk, rows);
+    }
+    return rows;
 }
 
 /* Bytes inside one chunk that begin no later than the value ends. */

@@ -66,7 +66,6 @@ void txn_undo_rollback(struct txn_undo *u, struct kv *k)
     *watch_history_of(k, u->shard_number) = u->history;
     u->shard.dirty = s->dirty; /* The list of dirty shards may have it now. */
     *s = u->shard;
-    value_notes_forget_after(k, u->shard_number, s->revision);
     overlay_journal_rollback(&k->rows);
     txn_undo_release(u, k);
 }
