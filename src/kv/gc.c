@@ -143,7 +143,7 @@ static void collect_released(struct collector *c, const struct queue_item *i)
 {
     if (!hold_release(c->k, c->shard, i, &c->budget))
         return;
-    value_notes_forget(c->k); /* a truncated chunk may have lost its rows */
+    chunk_counts_forget(&c->k->rows); /* a truncated chunk may have lost its rows */
     c->k->replaced_us = c->k->time_us; /* so that full disks get their space back at once */
 }
 
@@ -176,7 +176,7 @@ static void collect_rows(struct collector *c, struct queue_item i, struct bytes 
     bool guarded = catalog_holder(c->k, c->shard, i.generation, i.revision);
     uint32_t chunk;
     if (i.kind == QUEUE_CUT) /* what goes may be all that a chunk has */
-        value_notes_forget(c->k);
+        chunk_counts_forget(&c->k->rows);
     if (i.chunk >= end || (guarded ? collect_guarded : collect_older)(c, &i, end, &chunk))
         return;
     i.chunk = chunk;

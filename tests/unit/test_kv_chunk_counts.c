@@ -144,7 +144,7 @@ static void replicas_with_and_without_counts_store_the_same_rows(void **state)
             prng_init(&h.prng, seed);
             for (unsigned i = 1; i <= 400; i++) {
                 if (!cached)
-                    value_notes_forget(r->kv);
+                    chunk_counts_forget(&r->kv->rows);
                 if (i == 250)
                     clone_to(r, "f", "copy");
                 change_at_random(r, &h);

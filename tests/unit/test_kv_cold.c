@@ -114,7 +114,7 @@ static void a_write_in_place_does_not_read_the_old_versions_of_its_chunk(void **
     for (unsigned i = 0; i < 5 * CHUNK_ROWS_MAX; i++)
         assert_int_equal(patch(r, "0000", i, bytes_str("x")), RGKV_OK);
     rig_save(r);
-    value_notes_forget(r->kv);
+    chunk_counts_forget(&r->kv->rows);
     table_mem_cold(r->table, 1);
     ops.get_now = get_from_disk; /* only the scan misses rows */
     struct kv_command c = {.kind = KV_REQUEST, .request = ask(KV_PATCH, "0000")};

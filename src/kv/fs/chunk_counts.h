@@ -18,5 +18,7 @@ uint32_t chunk_count(struct overlay *o, uint32_t shard, const struct meta *m, ui
 void chunk_count_set(struct overlay *o, uint32_t shard, uint64_t generation, uint32_t chunk, uint32_t rows);
 /* Must precede each new row of the chunk, and the change of `m->high`. whole: the row hides all older ones. */
 void chunk_count_add_row(struct overlay *o, uint32_t shard, const struct meta *m, uint32_t chunk, bool whole);
+/* Must follow the removal of rows that may still count. */
+static inline void chunk_counts_forget(struct overlay *o) { overlay_memos_forget(o); }
 
 #endif

@@ -57,7 +57,6 @@ struct value {
     uint64_t revision; /* Of the command. */
     struct meta *meta;
 };
-void value_notes_forget(struct kv *k);                                          /* Empties chunk_counts.h. */
 void value_put(struct value *v, struct bytes data);                             /* Begins a new generation. */
 void value_append(struct value *v, struct bytes data);
 void value_patch(struct value *v, struct bytes key, const struct kv_request *q);

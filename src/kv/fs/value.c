@@ -232,8 +232,6 @@ void value_read(struct overlay *o, uint32_t shard, const struct meta *m, uint64_
 
 /* ---- writing ---- */
 
-void value_notes_forget(struct kv *k) { overlay_memos_forget(&k->rows); }
-
 static void data_put(struct value *v, uint32_t chunk, uint32_t head, struct bytes bytes)
 {
     struct rowkey key = row_data(v->shard, v->meta->generation, chunk, v->revision);

@@ -45,7 +45,7 @@ static void shard_reload(struct kv *k, uint32_t shard)
     scan_open(&s, &k->rows, rowkey_bytes(&from), rowkey_bytes(&to));
     shard_load(k, shard, &s);
     scan_close(&s);
-    value_notes_forget(k);
+    chunk_counts_forget(&k->rows);
 }
 
 const char *kv_shard_state_name(enum kv_shard_state s)
