@@ -4,7 +4,7 @@
  * written after the previous one's sync has returned (P22). It is filled and released on the loop, and only has references to the
  * payloads; wal_commit encodes, writes and syncs it, and may run on a pool thread, one at a time, which only reads it.
  *
- * Recovery (wal_open) reads all segments: hard state, and the entries that are wanted, in memory as blobs. wal_read reads older ones.
+ * Recovery (wal_open) gives the hard state, and the entries that are wanted, in memory as blobs. wal_read reads older ones.
  * A torn last batch is cut off; any other damage: DAMAGED with a sentence (file, offset, what to do) in `ret_why`.
  * All that is recovered is durable when wal_open returns. The log may begin before the point it was last compacted to.
  * P7: each segment begins with the hard state and the term of (first index - 1).
@@ -36,7 +36,7 @@ struct wal_recovered {
 struct wal_options {
     uint64_t segment_bytes;        /* start a new segment beyond this; default 16 MiB if 0 */
     bool must_exist;               /* there was a log here: none is founded in its place */
-    uint64_t wanted_after;         /* entries up to here are checked, and not given: a table has them */
+    uint64_t wanted_after;         /* entries up to here are not given, and need not be read: a table has them */
 };
 
 /* `dir` exists or is created. An empty directory is a new log; NOT_FOUND if it must exist. */

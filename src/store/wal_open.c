@@ -3,7 +3,8 @@
  *   1. The newest segment's header says which segments are needed; older ones are leftovers of a deletion, and go once its name is durable.
  *   2. Each needed segment must be there, be ours, and continue the one before: its base is an entry that the log has,
  *      its first batch has the next sequence number.
- *   3. Batches are applied in order. Only the newest segment may end in a torn batch; that is cut off.
+ *   3. Batches are applied in order. Only the newest segment may end in a torn batch; that is cut off. A segment that
+ *      is kept only for other members is not read, if the headers give its term. wal_read checks what it reads of it.
  *   4. The recorded commit must not be beyond the last entry.
  *   5. The last batch is written again and synced. It may be in the page cache only: its process was killed before the sync,
  *      or the sync failed and the kernel marked the pages clean, so that a sync alone would do nothing. The same holds
@@ -26,7 +27,7 @@ struct recovery {
     const char *path;           /* its path, in path_text */
     struct buf path_text;
     struct raft_entry *entries; /* from the base, or wanted_after, + 1 */
-    uint64_t wanted_after;      /* those up to here are only checked */
+    uint64_t wanted_after;      /* those up to here are at most checked */
     size_t n_entries, cap_entries;
     struct wal_place last_batch; /* of the newest segment; offset 0: none in it */
     uint64_t torn_bytes;
@@ -136,26 +137,33 @@ static enum rgkv_err check_none_missing(struct recovery *r, uint64_t oldest)
     return RGKV_OK;
 }
 
-static enum rgkv_err choose_segments(struct recovery *r)
+static enum rgkv_err read_header(struct recovery *r, uint64_t number, struct wal_segment_header *ret_h,
+                                 uint64_t *ret_file_bytes)
 {
     struct vfs_file *f;
-    struct wal_segment_header h;
-    uint64_t seed, newest = r->numbers[r->n_numbers - 1];
-    enum rgkv_err err = read_segment(r, newest, WAL_SEGMENT_HEADER_BYTES, &f);
+    uint64_t seed;
+    enum rgkv_err err = read_segment(r, number, WAL_SEGMENT_HEADER_BYTES, &f);
     if (err)
         return err;
+    *ret_file_bytes = r->w->vfs->ops->size(f);
     r->w->vfs->ops->close(f);
-    err = header_of(r, newest, &h, &seed);
+    return header_of(r, number, ret_h, &seed);
+}
+
+static enum rgkv_err choose_segments(struct recovery *r)
+{
+    struct wal_segment_header h;
+    uint64_t bytes;
+    enum rgkv_err err = read_header(r, r->numbers[r->n_numbers - 1], &h, &bytes);
     if (err)
         return err;
     err = delete_before(r, h.oldest_needed);
     return err ? err : check_none_missing(r, h.oldest_needed);
 }
 
-static uint64_t given_after(const struct recovery *r)
-{
-    return MAX(MUTANT(replayed_from_log) ? 0 : r->wanted_after, wal_terms_base(&r->w->terms));
-}
+static uint64_t wanted_after(const struct recovery *r) { return MUTANT(replayed_from_log) ? 0 : r->wanted_after; }
+
+static uint64_t given_after(const struct recovery *r) { return MAX(wanted_after(r), wal_terms_base(&r->w->terms)); }
 
 static void truncate_entries(struct recovery *r, uint64_t last_index)
 {
@@ -269,6 +277,33 @@ static enum rgkv_err recover_segment(struct recovery *r, uint64_t number, bool n
     return err;
 }
 
+/* Terms never fall along a log, so all entries between two bases of one term have that term. */
+static bool can_skip(const struct recovery *r, const struct wal_segment_header *h,
+                     const struct wal_segment_header *next)
+{
+    return h->base_index < next->base_index && next->base_index <= wanted_after(r) && h->base_term == next->base_term;
+}
+
+static enum rgkv_err recover_older_segment(struct recovery *r, uint64_t number)
+{
+    struct wal_segment_header h, next;
+    uint64_t bytes, next_bytes;
+    enum rgkv_err err = read_header(r, number + 1, &next, &next_bytes);
+    if (!err)
+        err = read_header(r, number, &h, &bytes);
+    if (err)
+        return err;
+    if (!can_skip(r, &h, &next))
+        return recover_segment(r, number, false);
+    err = begin_segment(r, &h);
+    if (err)
+        return err;
+    wal_terms_extend(&r->w->terms, next.base_index);
+    r->w->next_sequence = next.first_sequence;
+    wal_segments_push(r->w, &(struct wal_segment){.number = number, .base_index = h.base_index, .bytes = bytes});
+    return RGKV_OK;
+}
+
 static enum rgkv_err check_commit(struct recovery *r)
 {
     const struct wal *w = r->w;
@@ -301,8 +336,10 @@ static enum rgkv_err make_durable(struct recovery *r)
 static enum rgkv_err recover(struct recovery *r)
 {
     enum rgkv_err err = choose_segments(r);
-    for (size_t i = 0; !err && i < r->n_numbers; i++)
-        err = recover_segment(r, r->numbers[i], i + 1 == r->n_numbers);
+    for (size_t i = 0; !err && i + 1 < r->n_numbers; i++)
+        err = recover_older_segment(r, r->numbers[i]);
+    if (!err)
+        err = recover_segment(r, r->numbers[r->n_numbers - 1], true);
     if (!err)
         err = check_commit(r);
     return err ? err : make_durable(r);

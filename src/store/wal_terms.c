@@ -57,6 +57,12 @@ void wal_terms_put(struct wal_terms *t, uint64_t index, uint64_t term)
     t->last_index = index;
 }
 
+void wal_terms_extend(struct wal_terms *t, uint64_t last_index)
+{
+    ASSERT(last_index >= t->last_index);
+    t->last_index = last_index;
+}
+
 void wal_terms_forget_before(struct wal_terms *t, uint64_t new_base)
 {
     ASSERT(wal_terms_has(t, new_base));

@@ -22,6 +22,7 @@ bool wal_terms_has(const struct wal_terms *t, uint64_t index);    /* base … la
 uint64_t wal_terms_at(const struct wal_terms *t, uint64_t index); /* index must be there */
 /* Replaces the entry at `index` and all after it. base < index <= last + 1. */
 void wal_terms_put(struct wal_terms *t, uint64_t index, uint64_t term);
+void wal_terms_extend(struct wal_terms *t, uint64_t last_index); /* Adds entries of the last entry's term. */
 void wal_terms_truncate(struct wal_terms *t, uint64_t last_index);
 void wal_terms_forget_before(struct wal_terms *t, uint64_t new_base);
 

@@ -101,7 +101,7 @@ static bool read_kept(const struct sim_stored *st, struct wal_recovered *whole)
     return true;
 }
 
-void durable_check_recovered(struct sim *s, const struct sim_machine *m, struct sim_stored *st, const struct wal_recovered *w)
+void durable_check_recovered(struct sim *s, struct sim_machine *m, struct sim_stored *st, const struct wal_recovered *w)
 {
     struct wal_recovered whole = *w;
     if (!w->n_kept) {
@@ -110,7 +110,7 @@ void durable_check_recovered(struct sim *s, const struct sim_machine *m, struct 
     }
     whole.entries = mem_alloc((w->n_kept + w->n_entries) * sizeof(*whole.entries));
     whole.n_entries = 0;
-    if (!read_kept(st, &whole)) {
+    if (!read_kept(st, &whole) && !(rot_read_failed(s, m, wal_error(st->wal)) && read_kept(st, &whole))) {
         sim_fail(s, "%s, group %" PRIu64 ": entry %" PRIu64 " cannot be read from its log: %s", m->addr, st->gid,
                  w->compacted_index - w->n_kept + whole.n_entries + 1, wal_error(st->wal));
     } else {

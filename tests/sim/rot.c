@@ -102,6 +102,17 @@ void rot_begin(struct sim *s, struct sim_machine *m)
     buf_release(&names);
 }
 
+/* A start skips segments that the table holds. The read of such a segment must find the bit. */
+bool rot_read_failed(struct sim *s, struct sim_machine *m, const char *why)
+{
+    if (!m->rot.there || !strstr(why, m->rot.path))
+        return false;
+    s->counts.rots_found++;
+    (void)vfs_mem_corrupt(m->disk, m->rot.path, m->rot.offset, m->rot.bit);
+    m->rot.there = false;
+    return true;
+}
+
 /* What is not looked at any more may be left over: then nothing has changed (promises.c compares what came back). */
 void rot_opened(struct sim *s, struct sim_machine *m, const char *dir, enum rgkv_err err)
 {

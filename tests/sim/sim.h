@@ -222,6 +222,7 @@ void cache_loop_end(void);
 /* ---- rot.c ---- */
 
 void rot_begin(struct sim *s, struct sim_machine *m);   /* it is down */
+bool rot_read_failed(struct sim *s, struct sim_machine *m, const char *why); /* True: the bit was why, and is back. */
 void rot_opened(struct sim *s, struct sim_machine *m, const char *dir, enum rgkv_err err);
 
 /* ---- promises.c ---- */
@@ -231,7 +232,7 @@ struct sim_durable durable_copy(const struct sim_durable *d);
 void durable_batch(struct sim_durable *d, const struct wal_batch *b);
 uint64_t durable_lowest(const struct wal_batch *b); /* index; UINT64_MAX: no entries */
 void durable_reset(struct sim_durable *d, uint64_t index);
-void durable_check_recovered(struct sim *s, const struct sim_machine *m, struct sim_stored *st, const struct wal_recovered *w);
+void durable_check_recovered(struct sim *s, struct sim_machine *m, struct sim_stored *st, const struct wal_recovered *w);
 void durable_check_leads(struct sim *s, const struct sim_machine *m, const struct msg_envelope *e, const struct raft_message *r);
 void durable_check_promise(struct sim *s, const struct sim_machine *m, const struct msg *msg);
 void durable_check_handover(struct sim *s, const struct sim_machine *m, const struct msg *msg);

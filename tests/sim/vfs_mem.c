@@ -49,7 +49,7 @@ struct vfs_mem {
     struct fault faults[VFS_MEM_CALLS];
     char **locks;
     size_t n_locks;
-    uint64_t capacity, epoch, halt_in, syncs;
+    uint64_t capacity, epoch, halt_in, syncs, bytes_read;
     bool halting, grows;
     char error[256];
 };
@@ -399,8 +399,10 @@ static enum rgkv_err mem_read(struct vfs_file *f, uint64_t offset, size_t len, s
     if (err)
         return err;
     struct bytes all = buf_bytes(&f->inode->data);
+    size_t before = out->len;
     if (offset < all.len)
         buf_put(out, bytes_of(all.data + offset, MIN(len, all.len - offset)));
+    f->disk->bytes_read += out->len - before;
     return RGKV_OK;
 }
 
@@ -751,6 +753,7 @@ void vfs_mem_halt_after(struct vfs *v, uint64_t n)
 bool vfs_mem_halted(const struct vfs *v) { return mem(v)->halting && mem(v)->halt_in == 0; }
 void vfs_mem_set_capacity(struct vfs *v, uint64_t bytes) { mem(v)->capacity = bytes; }
 void vfs_mem_preallocate_grows(struct vfs *v, bool grows) { mem(v)->grows = grows; }
+uint64_t vfs_mem_bytes_read(const struct vfs *v) { return mem(v)->bytes_read; }
 uint64_t vfs_mem_syncs(const struct vfs *v) { return mem(v)->syncs; }
 
 bool vfs_mem_corrupt(struct vfs *v, const char *path, uint64_t offset, unsigned bit)

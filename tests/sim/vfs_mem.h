@@ -39,6 +39,7 @@ uint64_t vfs_mem_used(const struct vfs *v);
 void vfs_mem_preallocate_grows(struct vfs *v, bool grows);
 /* Flips one bit on the disk. false: no such file or byte. */
 bool vfs_mem_corrupt(struct vfs *v, const char *path, uint64_t offset, unsigned bit);
+uint64_t vfs_mem_bytes_read(const struct vfs *v);
 uint64_t vfs_mem_syncs(const struct vfs *v); /* of files, so far */
 
 #endif

@@ -174,6 +174,42 @@ static void damage_is_told_and_harms_nobody_else(void **state)
     assert_int_equal(read_right(w, 5, 20, 1000000, 1000), 16);
 }
 
+static void a_start_reads_little_of_a_long_log_that_the_table_has(void **state)
+{
+    struct world *w = *state;
+    w->options.segment_bytes = 32768;
+    reopen(w);
+    for (unsigned i = 0; i < 2000; i++)
+        append(w, last(w) + 1, 20, 1 + i / 700);
+    uint64_t log_bytes = wal_bytes(w->wal), before = vfs_mem_bytes_read(w->vfs);
+    w->options.wanted_after = last(w) - 10;
+    reopen(w);
+    assert_in_range(vfs_mem_bytes_read(w->vfs) - before, 1, log_bytes / 10);
+    assert_int_equal(wal_bytes(w->wal), log_bytes);
+    assert_int_equal(w->recovered.n_entries, 10);
+    assert_true(wal_model_matches(&w->model, &w->recovered));
+    for (uint64_t at = 1; at <= last(w);)
+        at += read_right(w, at, last(w), 100000, 1000);
+}
+
+static void damage_in_a_segment_that_a_start_skips_is_found_by_the_read(void **state)
+{
+    struct world *w = *state;
+    struct wal_range range;
+    w->options.segment_bytes = 2048;
+    reopen(w);
+    for (unsigned i = 0; i < 100; i++)
+        append(w, last(w) + 1, 2, 1);
+    uint64_t offset = WAL_SEGMENT_HEADER_BYTES + WAL_BATCH_HEADER_BYTES;
+    assert_true(vfs_mem_corrupt(w->vfs, DIR "/0000000000000002.wal", offset, 0));
+    assert_int_equal(open_log(w), RGKV_DAMAGED);
+    w->options.wanted_after = last(w);
+    reopen(w);
+    uint64_t first = 1 + read_right(w, 1, last(w), 1000000, 1000);
+    struct raft_fetch what = {.first = first, .last = last(w), .bytes_max = 1000000, .entries_max = 1000};
+    assert_int_equal(wal_read(w->wal, &what, &range), RGKV_DAMAGED);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -184,6 +220,8 @@ int main(void)
         TEST(only_what_is_wanted_is_given_at_a_start_and_the_rest_can_be_read),
         TEST(what_a_batch_has_beyond_the_end_of_the_log_is_passed_by),
         TEST(damage_is_told_and_harms_nobody_else),
+        TEST(a_start_reads_little_of_a_long_log_that_the_table_has),
+        TEST(damage_in_a_segment_that_a_start_skips_is_found_by_the_read),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
