@@ -207,6 +207,8 @@
     X(quota_unenforced,      "a request beyond the limit is admitted")                                           \
     X(count_loses_writes,    "a count of a directory forgets what was admitted while it ran")                    \
     X(account_kept,          "a member that leads again uses its old account of a directory")                    \
+    X(positions_unshared,    "P61: a follower keeps no log for an absent voter")                                 \
+    X(kept_log_fills_disk,   "P61: the log for an absent voter is kept whatever space is left")                  \
     X(txn_value_prefix,      "a condition on a value holds for a longer value, too")                             \
     X(txn_append_puts,       "an append in a transaction replaces the value")                                    \
     X(retry_renumbered,      "B11: a retry goes out under a new sequence number")                                \

@@ -99,6 +99,7 @@ void raft_receive_heartbeat(struct raft *r, const struct raft_message *m)
         raft_commit_to(r, m->commit);
     else if (MUTANT(heartbeat_unverified))
         raft_commit_to(r, MIN(m->commit, raft_log_last(&r->log)));
+    raft_position_take(r, m);
     struct raft_message reply = raft_message_new(r, RAFT_HEARTBEAT_REPLY, m->from);
     reply.round = m->round;
     reply.log_index = r->sure;

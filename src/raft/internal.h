@@ -6,6 +6,7 @@
  *     follower.c    entries, heartbeats and snapshots from the leader
  *     replication.c the leader: appends, acknowledgements, commit, heartbeats
  *     fetch.c       the leader: entries that left the memory and a peer needs
+ *     positions.c   every role: how much of the log each member holds
  *     transfer.c    handing leadership over
  *     read.c        linearizable reads
  *     members.c     changes of the log, the configuration in force, the peers it gives, quorums
@@ -71,6 +72,11 @@ struct raft_inflight {           /* A message that is not acknowledged. */
     uint64_t round;              /* The newest round when it was sent. */
 };
 
+struct raft_position {           /* It outlasts terms and roles. */
+    uint64_t index;              /* The member durably holds the committed entries up to here. */
+    bool known;                  /* False: `index` is a guess. */
+};
+
 struct raft_peer {
     uint64_t id;
     bool voter;
@@ -90,6 +96,8 @@ struct raft_peer {
     uint64_t ack_us;             /* The longest wait for one of its last acknowledgements. */
     uint64_t round;              /* newest round it has answered */
     bool quick;                  /* it is asked for read rounds: read.c */
+    struct raft_position position;
+    unsigned positions_sent;     /* Count of heartbeats to it. It selects the member that the next one names. */
     unsigned inflight_head, inflight_n;
     struct raft_inflight inflight[INFLIGHT_MESSAGES_MAX];
 };
@@ -241,6 +249,11 @@ const struct raft_fetched *raft_fetched_for(const struct raft *r, const struct r
 void raft_fetch_answered(struct raft *r, const struct raft_input *input);
 void raft_fetch_done(struct raft *r, struct raft_peer *p); /* what it needs now is in memory */
 void raft_fetch_forget(struct raft *r); /* all that is here, and what was asked for */
+
+/* positions.c */
+void raft_positions_update(struct raft *r); /* Leader: from the acknowledgements. */
+void raft_position_put(const struct raft *r, struct raft_peer *to, struct raft_message *heartbeat);
+void raft_position_take(struct raft *r, const struct raft_message *heartbeat);
 
 /* transfer.c */
 enum rgkv_err raft_transfer(struct raft *r, uint64_t peer);

@@ -44,12 +44,12 @@ void raft_peer_init(struct raft *r, struct raft_peer *p)
     uint64_t id = p->id, last = raft_log_last(&r->log);
     bool voter = p->voter;
     *p = (struct raft_peer){.id = id, .voter = voter, .state = PEER_PROBE, .next = last + 1,
-                            .contact_us = r->now_us, .progress_us = r->now_us};
+                            .contact_us = r->now_us, .progress_us = r->now_us, .position = p->position};
 }
 
 static struct raft_peer peer_of(struct raft *r, const struct raft_member *m)
 {
-    struct raft_peer p = {.id = m->id};
+    struct raft_peer p = {.id = m->id, .position.index = r->kept_index};
     const struct raft_peer *known = raft_peer(r, m->id);
     if (known)
         p = *known;

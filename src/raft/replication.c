@@ -202,13 +202,14 @@ static void appends_send(struct raft *r, struct raft_peer *p)
         log_send(r, p);
 }
 
-static void heartbeat_send(struct raft *r, const struct raft_peer *p)
+static void heartbeat_send(struct raft *r, struct raft_peer *p)
 {
     struct raft_message m = raft_message_new(r, RAFT_HEARTBEAT, p->id);
     m.commit = MUTANT(heartbeat_unverified) ? r->hard.commit : MIN(p->match, r->hard.commit);
     m.log_index = m.commit;
     m.log_term = raft_term_at(r, m.commit);
     m.round = r->reads.round;
+    raft_position_put(r, p, &m);
     raft_send(r, &m);
 }
 
@@ -221,6 +222,7 @@ void raft_lead_collect(struct raft *r)
         raft_reads_choose(r);
     }
     r->heartbeat_due = false;
+    raft_positions_update(r);
     for (unsigned i = 0; i < r->n_peers; i++) {
         struct raft_peer *p = &r->peers[i];
         if (p->id == r->options.id)
@@ -291,13 +293,15 @@ static void peer_acknowledged(struct raft *r, struct raft_peer *p, const struct 
 }
 
 /* Where it agrees, as far as can be told. Of the part that is not in memory the terms are not known here: what the peer said it has is
- * tried as it is, and if that was refused, what it has committed. (One entry back at a time might be a million readings.) */
+ * tried as it is, and if that was refused, what it has committed. (One entry back at a time might be a million readings.)
+ * A restart may lower its commit index, so the start of the kept log is tried before a snapshot. */
 static uint64_t agreed_until(const struct raft *r, const struct raft_message *m)
 {
     uint64_t base = r->log.base_index, found = raft_log_find(&r->log, MIN(m->hint_index, m->log_index), m->hint_term);
     if (found >= base)
         return found;
-    return MIN(m->hint_index, m->log_index < base ? m->commit : found);
+    uint64_t committed = m->log_index > r->kept_index ? MAX(m->commit, r->kept_index) : m->commit;
+    return MIN(m->hint_index, m->log_index < base ? committed : found);
 }
 
 /* Old refusals come late and twice: only the answer to the probe that is out, or to something in the

@@ -26,6 +26,7 @@ away=$(leader_of 101) || exit 1
 node_kill "$away"
 write_round 2
 write_round 3
+check "the others drop the log that it needs" outgrow_log "$away"
 check "what was written without it" equal
 
 # It comes back and gets a snapshot of the group that holds the keys.

@@ -26,6 +26,7 @@ print(f"wrote {done * len(data) / (time.monotonic() - begin) / 1e6:.1f} MB/s")
 P
 head -c 1000000 /dev/urandom >"$work/blob"
 node_kill 3
+check "the others drop the log that it needs" outgrow_log 3
 for i in $(seq $mb); do cp "$work/blob" "$work/a/file$i" || fail "put $i"; done
 python3 "$work/write.py" "$work/a" "$work/stop" 6000000 >"$work/write.out" 2>&1 &
 writer=$!

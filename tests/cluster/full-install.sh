@@ -6,11 +6,13 @@ limit 180
 mkdir "$work/node3"
 mount -t tmpfs -o size=200m tmpfs "$work/node3" || skip "no tmpfs"
 mounted[node3]=1
-node_options=(--snapshot-bytes 1000000)
+node_options=(--snapshot-bytes 100000)
 nodes_start 3
 mount_start a || exit 1
 join_all 101 || exit 1
 node_kill 3
+check "the others drop the log that it needs" outgrow_log 3
+node_options=(--snapshot-bytes 1000000)
 head -c 900000 /dev/urandom >"$work/blob"
 # Less than the table gathers in memory before it writes a file: all of it arrives, and is written at the end.
 for i in $(seq 14); do cp "$work/blob" "$work/a/blob$i" || fail "blob$i"; done

@@ -70,14 +70,18 @@ sampler_stop
 report "filled with $mib MiB"
 sanitized || check "memory is bounded" test "$(($(most rss_kib) * 1024))" -lt $((memory * 5 / 2))
 
-# One is away while everything is written once more: the log does not grow with that.
+# One is away while everything is written again and again: the log grows only to its bound, and the memory not at all.
 away() {
     node_kill 3
     sampler_start away
-    bench --op put --clients 16 --seconds "$((mib >= 1024 ? 30 : 3))" --warmup 0 || fail "writing while one is away"
+    outgrow_log 3 bench --op put --clients 16 --seconds "$((mib >= 1024 ? 30 : 1))" --warmup 0 ||
+        fail "writing while one is away"
     sampler_stop
     report "one away"
-    check "the log is bounded" test "$(most log_kib)" -lt $((memory * 3 / 4 / 1024))
+    local data=$((keys * (value + 192))) bound=$((16 * memory / 8))
+    [ "$bound" -gt "$data" ] || bound=$data
+    check "the log is bounded" test "$(most log_kib)" -lt $(((bound + memory * 3 / 4) / 1024))
+    sanitized || check "memory is bounded meanwhile" test "$(($(most rss_kib) * 1024))" -lt $((memory * 5 / 2))
 }
 
 # It comes back: a snapshot, while there is load.

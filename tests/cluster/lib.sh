@@ -58,6 +58,20 @@ leader_of() {
 # said I TEXT: node I has written a line with these words since it was started last.
 said() { grep -qF -- "$2" "$work/node$1.log"; }
 
+# outgrow_log I [COMMAND…]: overwrites data of group 101, by default in mount a, until no other node has the log
+# that the absent node I needs (P61). That takes 16 times --snapshot-bytes, or the size of the group's data.
+overwrite_filler() { head -c 100000 /dev/urandom >"$work/a/filler"; }
+outgrow_log() {
+    local i segments=() write=("${@:2}")
+    [ $# -gt 1 ] || write=(overwrite_filler)
+    segments_are_gone() { "${write[@]}" && [ -z "$(ls "${segments[@]}" 2>/dev/null)" ]; }
+    "${write[@]}" || return 1
+    for i in "${!node_addr[@]}"; do
+        [ "$i" = "$1" ] || segments+=("$(find "$work/node$i" -path '*/101-*/wal/*.wal' | sort | tail -n 1)")
+    done
+    wait_until 120 segments_are_gone && rm -f "$work/a/filler"
+}
+
 # every I… is up: applied as far as the others, as the group's members file says.
 all_up() { [ "$(grep -c 'state=up' "$work/a/.ctrl/nodes")" = "$1" ]; }
 

@@ -391,7 +391,7 @@ away() {
         if [ "$1" = crash ]; then node_kill "$victim"; else isolate "$victim"; fi
         put "r$round" "$round" || fail "round $round"
         written 150
-        sleep 3 # for a member that was heard of lately the others keep the entries that it lacks
+        check "round $round: the others drop the log that it needs" outgrow_log "$victim"
         if [ "$1" = crash ]; then node_again "$victim"; else connect "$victim"; fi
         agree_all "round $round: node $victim is back"
         check "round $round: with a snapshot" wait_until 5 installed "$victim"

@@ -192,7 +192,7 @@ static void A5(struct sim *s)
     small_third(s);
     machine_down(s, SMALL);
     pass(s, 1000);
-    for (unsigned i = 0; i < 20; i++)
+    for (unsigned i = 0; i < 50; i++) /* The log passes its bound. */
         write_and_read(s, i, VALUE_BYTES);
     pass(s, 70000);
     uint64_t installs = s->counts.installs;

@@ -1,6 +1,7 @@
 /* Compaction: a flush makes the applied rows durable, then the log forgets the entries behind them: the memory at once, the
  * disk when no member needs them any more. A member that gets a table would else need the next one when it has it, and never
- * end, if others write much meanwhile (B42); what they write during the copy is read from the log's files and sent. */
+ * end, if others write much meanwhile (B42); what they write during the copy is read from the log's files and sent.
+ * Every member also keeps the files for an absent voter, within a bound and while the disk has ample room (P61). */
 #include "base/mutant.h"
 #include "kv/snapshot/fs_snapshot.h"
 #include "node/internal.h"
@@ -8,6 +9,8 @@
 #define FLUSH_RETRY_US 1000000u
 #define LOGS_ON_FULL_DISK_BYTES (4u << 20)
 #define COMPACT_GAP_US 1000000u
+#define RESERVE_BYTES_MIN (2 * DISK_LOW_WATER_BYTES)
+#define RESERVE_BYTES_MAX (4ull << 30)
 #define LONG_JOBS_WITH_A_FLUSH_MAX 4u /* at once in a node: each takes a thread of the outside's, and the logs' syncs need some */
 
 /* The rows of a log need space in the table before the log can give its own back. So logs get shorter as the disk fills up. */
@@ -91,22 +94,47 @@ uint64_t compact_table_bytes(const struct replica *r)
     return bytes;
 }
 
-/* Sending entries is cheaper than sending the table as long as they are fewer bytes; and the disk is for the data. But a member that got the
- * table needs all that was written meanwhile, however much that is. It gets as much time again to catch up. */
-static bool log_is_too_long(const struct node *n, const struct replica *r)
+/* Sending entries is cheaper than sending the table as long as they are fewer bytes. */
+static bool log_exceeds_bound(const struct node *n, const struct replica *r)
 {
-    uint64_t bytes = r->disk_bytes;
-    if (r->pipeline.disk_full || (n->disk_total && n->disk_free < bytes))
-        return true;
-    return bytes > 16 * (uint64_t)n->options.snapshot_bytes && bytes > 2 * r->compact.transfer_log_bytes && bytes > compact_table_bytes(r);
+    return r->disk_bytes > 16 * (uint64_t)n->options.snapshot_bytes && r->disk_bytes > compact_table_bytes(r);
 }
 
-/* Up to where the disk may forget: at most `evicted`. */
-static uint64_t compaction_index(const struct node *n, const struct replica *r, const struct raft_status *s, uint64_t evicted)
+/* For a live member. The disk is for the data. But a member that got the table needs all that was written meanwhile,
+ * however much that is. It gets as much time again to catch up. */
+static bool log_is_too_long(const struct node *n, const struct replica *r)
 {
-    if (s->role != RAFT_LEADER || log_is_too_long(n, r))
+    if (n->disk_total && n->disk_free < r->disk_bytes)
+        return true;
+    return r->disk_bytes > 2 * r->compact.transfer_log_bytes && log_exceeds_bound(n, r);
+}
+
+/* For an absent voter. As much as all logs take must stay free, beyond a reserve in which `status` would warn.
+ * Longer logs count only with the size of this one: they go first, and that may be enough. */
+static bool log_lacks_room(const struct node *n, const struct replica *r)
+{
+    uint64_t wanted = MAX(RESERVE_BYTES_MIN, MIN(n->disk_total / 10, RESERVE_BYTES_MAX));
+    for (unsigned i = 0; i < n->n_replicas; i++)
+        wanted += MIN(n->replicas[i]->disk_bytes, r->disk_bytes);
+    return n->disk_total && n->disk_free < wanted && !MUTANT(kept_log_fills_disk);
+}
+
+/* Up to where the disk may forget: at most `evicted`. A voter before kept_index needs a snapshot anyway. */
+static uint64_t compaction_index(struct node *n, const struct replica *r, const struct raft_status *s, uint64_t evicted)
+{
+    if (r->pipeline.disk_full)
         return evicted;
-    return MIN(needed_after(r, s, evicted), transfer_index(r));
+    uint64_t live = s->role == RAFT_LEADER ? MIN(needed_after(r, s, evicted), transfer_index(r)) : evicted;
+    uint64_t absent = raft_lowest_position(r->raft, s->kept_index, live);
+    if (absent == live)
+        return log_is_too_long(n, r) ? evicted : live;
+    bool too_long = log_exceeds_bound(n, r);
+    if (!too_long && !log_lacks_room(n, r))
+        return absent;
+    if (s->role == RAFT_LEADER)
+        node_event(n, "group %llu: the log is no longer kept for an absent member, which will get a snapshot: %s",
+                   (unsigned long long)r->desc.gid, too_long ? "it is at its bound" : "the disk is short of room");
+    return raft_lowest_position(r->raft, absent + 1, live); /* A voter that left later may still fit. */
 }
 
 static void evict(struct node *n, struct replica *r)
