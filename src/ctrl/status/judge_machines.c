@@ -126,6 +126,20 @@ static void add_old_copy(struct status *s, const struct suspect *x)
         buf_printf(&p->text, ", and member %lu takes its place", next->id);
 }
 
+static uint64_t room_missing_bytes(const struct suspect *x)
+{
+    const struct ctrl_report *r = &x->node->report;
+    return x->replica ? ctrl_report_metric(r, (uint32_t)(x->replica - r->replicas) + 1, CTRL_METRIC_ROOM_MISSING) : 0;
+}
+
+static void add_no_room(struct status *s, const struct suspect *x)
+{
+    struct problem *p = problem_add(&s->problems, PROBLEM_NO_ROOM, x->member->addr,
+                                    "%s cannot catch up with %s: its disk lacks up to %s for a copy of the data",
+                                    x->member->addr, x->group_name, phrase_bytes(room_missing_bytes(x)).text);
+    buf_printf(&p->advice, "Make room there, or delete files. It then goes on by itself.");
+}
+
 static void add_lost_replica(struct status *s, const struct suspect *x)
 {
     const struct ctrl_member *m = x->member;
@@ -217,6 +231,8 @@ static void judge_member(struct status *s, const struct status_group *g, const s
         add_old_copy(s, &x);
     else if (x.replica ? x.replica->lost : x.pace.cut_off_us != 0)
         add_lost_replica(s, &x);
+    else if (room_missing_bytes(&x))
+        add_no_room(s, &x);
     else if (x.replica && x.leader.replica && !pace_is_named(&s->problems, m->addr))
         judge_pace(s, &x);
 }

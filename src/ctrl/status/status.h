@@ -45,6 +45,7 @@ const char *cluster_state_word(enum cluster_state state);
     X(DISK_FULL, "disk_full", DEGRADED)                                                                                \
     X(REPLICA_FAULTY, "replica_faulty", DEGRADED)                                                                      \
     X(OLD_COPY, "replica_old", DEGRADED)                                                                               \
+    X(NO_ROOM, "replica_without_room", DEGRADED)                                                                       \
     X(REPLICA_LOST, "replica_lost", DEGRADED)                                                                          \
     X(SLOW, "machine_slow", DEGRADED)                                                                                  \
     X(LAGGING, "machine_lagging", DEGRADED)                                                                            \

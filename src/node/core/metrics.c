@@ -128,6 +128,8 @@ static void put_replica(const struct replica *r, uint32_t scope, struct rows *to
     put(to, scope, CTRL_METRIC_SNAPSHOT, 0, s.first_index ? s.first_index - 1 : 0);
     put(to, scope, CTRL_METRIC_PERSISTED, 0, s.persisted);
     put(to, scope, CTRL_METRIC_ELECTIONS, 0, r->elections);
+    if (r->install.room.missing_bytes)
+        put(to, scope, CTRL_METRIC_ROOM_MISSING, 0, r->install.room.missing_bytes);
     for (unsigned i = 0; i < r->moves.n_pulls; i++)
         if (r->moves.pulls[i]->refusal)
             put(to, scope, CTRL_METRIC_IMPORT_REFUSED, r->moves.pulls[i]->shard, r->moves.pulls[i]->refusal);

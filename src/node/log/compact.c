@@ -3,7 +3,6 @@
  * end, if others write much meanwhile (B42); what they write during the copy is read from the log's files and sent.
  * Every member also keeps the files for an absent voter, within a bound and while the disk has ample room (P61). */
 #include "base/mutant.h"
-#include "kv/snapshot/fs_snapshot.h"
 #include "node/internal.h"
 
 #define FLUSH_RETRY_US 1000000u
@@ -80,24 +79,10 @@ static uint64_t eviction_index(const struct node *n, const struct replica *r, co
     return needed_after(r, s, index);
 }
 
-uint64_t compact_table_bytes(const struct replica *r)
-{
-    struct kv_shard_status st;
-    uint64_t bytes = 0;
-    for (uint32_t i = 0; r->kv && i < r->desc.nshards; i++) {
-        kv_shard_status(r->kv, i, &st);
-        bytes += ctrl_row_bytes(st.keys, st.bytes);
-    }
-    const struct kv_fs_snapshot *s;
-    for (unsigned i = 0; r->kv && (s = kv_fs_snapshot_at(r->kv, i)); i++)
-        bytes += s->held_bytes;
-    return bytes;
-}
-
 /* Sending entries is cheaper than sending the table as long as they are fewer bytes. */
 static bool log_exceeds_bound(const struct node *n, const struct replica *r)
 {
-    return r->disk_bytes > 16 * (uint64_t)n->options.snapshot_bytes && r->disk_bytes > compact_table_bytes(r);
+    return r->disk_bytes > 16 * (uint64_t)n->options.snapshot_bytes && r->disk_bytes > transfer_table_bytes(r);
 }
 
 /* For a live member. The disk is for the data. But a member that got the table needs all that was written meanwhile,

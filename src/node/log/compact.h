@@ -18,8 +18,7 @@ struct compact {
     uint64_t transfer_log_bytes;
 };
 
-uint64_t compact_table_bytes(const struct replica *r); /* An estimate of the size of a snapshot. */
-void compact_tick(struct node *n, struct replica *r);  /* Starts a flush when the log has grown enough. */
+void compact_tick(struct node *n, struct replica *r); /* Starts a flush when the log has grown enough. */
 void compact_count(struct node *n, struct replica *r, uint64_t log_bytes); /* Records the log's size in memory. */
 void compact_flushed(struct node *n, struct replica *r, enum rgkv_err err);
 void compact_reset_log(struct node *n, struct replica *r); /* The log restarts after the applied entry (P23). */

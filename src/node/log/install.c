@@ -5,6 +5,7 @@
  *                                                                                      NODE_SNAPSHOT_INSTALL ◀─ nothing is under way ◀─┘
  */
 #include "base/mutant.h"
+#include "base/size.h"
 #include "node/internal.h"
 
 struct incoming {
@@ -20,6 +21,7 @@ struct incoming {
     uint64_t index, term;
     uint64_t heard_us;                 /* when the last chunk came, or the table was there */
     struct raft_config config;
+    struct room_attempt attempt;
 };
 
 static void ack(struct node *n, struct replica *r, const struct incoming *in, bool installed, bool refused)
@@ -58,7 +60,8 @@ static void begin(struct node *n, struct replica *r, const struct msg_snapshot_c
     struct incoming *in = r->install.incoming;
     buf_release(&in->refused);
     *in = (struct incoming){.id = c->snapshot_id, .boot = c->boot, .from = c->envelope.from,
-                            .index = c->header.log_index, .term = c->header.log_term};
+                            .index = c->header.log_index, .term = c->header.log_term,
+                            .attempt = {.free_bytes = n->disk_free, .table_bytes = c->header.hint_index}};
     r->install.opens++;
     out_effect(&n->out, &(struct node_effect){.kind = NODE_SNAPSHOT_OPEN, .replica = r->id});
 }
@@ -96,6 +99,7 @@ static void write_chunk(struct node *n, struct replica *r, const struct msg_snap
     struct buf rows = {0};
     in->heard_us = n->now_us;
     in->last = c->done;
+    in->attempt.received_bytes += c->rows.len;
     in->rows_total = c->rows_total;
     in->hash_total = c->hash;
     if (!lost)
@@ -129,6 +133,17 @@ static enum rgkv_err check_complete(struct node *n, struct incoming *in)
     return err;
 }
 
+static void filled_disk(struct node *n, struct replica *r, const struct room_attempt *attempt)
+{
+    struct buf sizes = {0};
+    size_print(&sizes, room_failed(&r->install.room, attempt, n->now_us));
+    buf_printf(&sizes, ", and ");
+    size_print(&sizes, attempt->free_bytes);
+    node_event(n, "group %llu: no room for a snapshot beside the old table: it needs up to %s were free",
+               (unsigned long long)r->desc.gid, buf_string(&sizes));
+    buf_release(&sizes);
+}
+
 void install_written(struct node *n, struct replica *r, const struct node_input *i)
 {
     struct incoming *in = r->install.incoming;
@@ -145,6 +160,8 @@ void install_written(struct node *n, struct replica *r, const struct node_input 
     in->hash = i->sink->hash;
     in->number++;
     enum rgkv_err err = i->err || !in->last ? i->err : check_complete(n, in);
+    if (err == RGKV_NO_SPACE && n->disk_total)
+        filled_disk(n, r, &in->attempt);
     if (err) {
         refuse(n, r, "refused a snapshot", err);
         return;
@@ -156,7 +173,7 @@ void install_written(struct node *n, struct replica *r, const struct node_input 
         ack(n, r, in, false, false);
 }
 
-/* This node was started again in the middle of it, or it is one that was dropped. */
+/* This node was started again in the middle of it, it is one that was dropped, or it has no room. */
 static void refuse_rest(struct node *n, struct replica *r, const struct msg_snapshot_chunk *c)
 {
     struct incoming lost = {.id = c->snapshot_id, .from = c->envelope.from, .index = c->header.log_index};
@@ -167,7 +184,7 @@ void install_chunk(struct node *n, struct replica *r, const struct msg_snapshot_
 {
     struct incoming *in = r->install.incoming;
     bool known = in && in->id == c->snapshot_id && in->boot == c->boot;
-    if (!known && c->number)
+    if (!known && (c->number || !room_admits(&r->install.room, n->disk_free, c->header.hint_index, n->now_us)))
         refuse_rest(n, r, c);
     else if (!known)
         begin(n, r, c);
@@ -240,6 +257,7 @@ static bool is_abandoned(const struct node *n, const struct incoming *in)
 
 void install_tick(struct node *n, struct replica *r)
 {
+    room_tick(&r->install.room, n->now_us);
     if (!r->install.incoming)
         return;
     if (is_abandoned(n, r->install.incoming))

@@ -2,11 +2,13 @@
 #ifndef RGKV_NODE_INSTALL_H
 #define RGKV_NODE_INSTALL_H
 
+#include "node/log/room.h"
 #include "node/node.h"
 
 struct install {
     struct incoming *incoming; /* NULL: no snapshot is arriving. */
     unsigned opens;            /* NODE_SNAPSHOT_OPEN effects in flight. */
+    struct room room;
 };
 
 void install_chunk(struct node *n, struct replica *r, const struct msg_snapshot_chunk *c); /* Raft has accepted it. */

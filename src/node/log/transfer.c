@@ -8,6 +8,7 @@
 #include <utlist.h>
 
 #include "base/mutant.h"
+#include "kv/snapshot/fs_snapshot.h"
 #include "node/internal.h"
 #include "node/log/chunk.h"
 
@@ -25,6 +26,7 @@ struct outgoing {
     bool begun, broken;                 /* broken: our table cannot be read; nothing is sent until it is given up */
     uint64_t index, term;              /* until the first chunk is here, index: the table has at least that */
     uint64_t number;                   /* of the chunk under way */
+    uint64_t table_bytes;              /* An estimate of the size of all chunks. */
     uint64_t sent_bytes;               /* Size of the chunks before it. */
     uint64_t sent_us, progress_us;
     uint64_t sent_round;               /* The newest round of heartbeats when the chunk was sent. */
@@ -78,6 +80,20 @@ uint64_t transfer_index(const struct replica *r)
     return index;
 }
 
+uint64_t transfer_table_bytes(const struct replica *r)
+{
+    struct kv_shard_status st;
+    uint64_t bytes = 0;
+    for (uint32_t i = 0; r->kv && i < r->desc.nshards; i++) {
+        kv_shard_status(r->kv, i, &st);
+        bytes += ctrl_row_bytes(st.keys, st.bytes);
+    }
+    const struct kv_fs_snapshot *s;
+    for (unsigned i = 0; r->kv && (s = kv_fs_snapshot_at(r->kv, i)); i++)
+        bytes += s->held_bytes;
+    return bytes;
+}
+
 /* ---- chunks ---- */
 
 static void read_next(struct node *n, struct replica *r, struct outgoing *o)
@@ -99,7 +115,7 @@ static void send(struct node *n, struct replica *r, struct outgoing *o)
     struct msg m = {.kind = MSG_SNAPSHOT_CHUNK, .snapshot_chunk = {
         .envelope = {r->desc.gid, r->desc.incarnation, r->desc.member, o->peer},
         .header = {.kind = RAFT_SNAPSHOT, .from = r->desc.member, .to = o->peer, .term = s.term,
-                   .log_index = o->index, .log_term = o->term},
+                   .log_index = o->index, .log_term = o->term, .hint_index = o->table_bytes},
         .snapshot_id = o->id, .boot = n->options.boot, .number = o->number, .done = o->source.done,
         .rows_total = o->source.n_rows, .hash = o->source.hash, .rows = buf_bytes(&o->source.rows)}};
     node_send(n, addr, &m);
@@ -176,6 +192,7 @@ void transfer_start(struct node *n, struct replica *r, uint64_t peer)
     o->peer = peer;
     o->id = prng_next(&n->prng) | 1;
     o->index = save_index(r);
+    o->table_bytes = transfer_table_bytes(r);
     o->progress_us = n->now_us;
     chunk_source_open(&o->source, r->table, r->desc.gid, n->options.chunk_bytes ? n->options.chunk_bytes : SNAPSHOT_CHUNK_BYTES);
     read_next(n, r, o);
