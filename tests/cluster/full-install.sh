@@ -14,15 +14,16 @@ node_kill 3
 check "the others drop the log that it needs" outgrow_log 3
 node_options=(--snapshot-bytes 1000000)
 head -c 900000 /dev/urandom >"$work/blob"
-# Less than the table gathers in memory before it writes a file: all of it arrives, and is written at the end.
-for i in $(seq 14); do cp "$work/blob" "$work/a/blob$i" || fail "blob$i"; done
+# With the old versions of outgrow_log, this is less than the 15 MB that a table gathers in memory before it writes a
+# file: all of it arrives, and is written at the end.
+for i in $(seq 11); do cp "$work/blob" "$work/a/blob$i" || fail "blob$i"; done
 
-# Room for its log, and not for 13 MB.
+# Room for its log, and not for 10 MB.
 free_kib() { df --output=avail -k "$work/node3" | tail -n 1; }
 fallocate -l $(($(free_kib) - 9000))K "$work/node3/filler" || fail "no filler"
 node_again 3
 check "it waits for space" wait_until 30 said 3 "putting a snapshot in place waits for space on the disk"
-check "the others go on" cp "$work/blob" "$work/a/blob15"
+check "the others go on" bash -c "echo new >'$work/a/small'"
 pid=${node_pid[3]}
 rm "$work/node3/filler"
 check "it goes on by itself" wait_until 30 said 3 "group 101: installed a snapshot at"
@@ -30,9 +31,10 @@ check "in the same process" kill -0 "$pid"
 
 # One of the others goes: every commit needs this one.
 node_kill 2
-blobs_are_right() { local i; for i in $(seq 15); do cmp "$work/blob" "$work/a/blob$i" || return 1; done; }
+blobs_are_right() { local i; for i in $(seq 11); do cmp "$work/blob" "$work/a/blob$i" || return 1; done; }
 check "all values are right with it in the majority" blobs_are_right
-check "and it takes new ones" cp "$work/blob" "$work/a/blob16"
+check_same "also the one that came meanwhile" "$(cat "$work/a/small")" new
+check "and it takes new ones" bash -c "echo newer >'$work/a/small'"
 
 node_again 2
 members=$work/a/.ctrl/groups/101/members
@@ -44,7 +46,6 @@ member_3() { awk -v a="addr=${node_addr[3]}" '$2 == a { print $1 }' "$members"; 
 no_files() { [ -z "$(find "$work/node3" -name '101-*')" ]; }
 check "it is taken out" bash -c "echo remove $(member_3) >'$members'"
 check "its files go" wait_until 30 no_files
-rm "$work"/a/blob1[3-6]
 fallocate -l $(($(free_kib) - 9000))K "$work/node3/filler" || fail "no filler"
 before=$(grep -c "putting a snapshot in place waits" "$work/node3.log")
 waits_again() { [ "$(grep -c "putting a snapshot in place waits" "$work/node3.log")" -gt "$before" ]; }

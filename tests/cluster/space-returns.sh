@@ -1,8 +1,8 @@
 #!/bin/bash
 # Two minutes after `rm -r` of a tenth of a top-level directory, most of its space is free, and little else was written.
-# Old versions stay for a minute, so there is only a long form. FILE_BYTES and DATA_BYTES choose the sizes.
+# Old versions stay for a minute, so this is a long test, and test_table_garbage is its short form.
+# FILE_BYTES and DATA_BYTES choose the sizes.
 . "${top_srcdir:-.}/tests/cluster/lib.sh" || exit 1
-[ -n "${RGKVFS_FULL:-}" ] || skip "only with RGKVFS_FULL=1"
 limit 900
 file_bytes=${FILE_BYTES:-3000000}
 files=$((${DATA_BYTES:-900000000} / 10 / file_bytes))

@@ -135,13 +135,11 @@ static enum rgkv_err check_complete(struct node *n, struct incoming *in)
 
 static void filled_disk(struct node *n, struct replica *r, const struct room_attempt *attempt)
 {
-    struct buf sizes = {0};
-    size_print(&sizes, room_failed(&r->install.room, attempt, n->now_us));
-    buf_printf(&sizes, ", and ");
-    size_print(&sizes, attempt->free_bytes);
-    node_event(n, "group %llu: no room for a snapshot beside the old table: it needs up to %s were free",
-               (unsigned long long)r->desc.gid, buf_string(&sizes));
-    buf_release(&sizes);
+    struct buf size = {0};
+    size_print(&size, room_failed(&r->install.room, attempt, n->now_us));
+    node_event(n, "group %llu: no room for a snapshot beside the old table: it needs up to %s",
+               (unsigned long long)r->desc.gid, buf_string(&size));
+    buf_release(&size);
 }
 
 void install_written(struct node *n, struct replica *r, const struct node_input *i)
