@@ -156,7 +156,9 @@ bool pages_read(struct cache *k, const struct cache_entry *e, uint64_t offset, u
     for (uint8_t *to = buf_grow(out, len); offset < end;) {
         struct cached_block *b = block_find(k, e, offset);
         size_t at = offset % CACHE_PAGE_BYTES, n = MIN(end - offset, CACHE_PAGE_BYTES - at);
-        memcpy(to, page_at(b, offset)->data + at, n);
+        const struct cached_page *p = page_at(b, offset);
+        ASSERT(p);
+        memcpy(to, p->data + at, n);
         if (b->queue)
             block_requeue(b, &k->pages.protected);
         to += n;
