@@ -157,7 +157,7 @@ void garbage_release(struct garbage *g)
 /* ---- what deletions hide ---- */
 
 /* A block counts for the range that has its key in the file's index. That is the key of its last row; in files of
- * releases up to 0.9.0 it may be the next prefix. So a range ends just behind that prefix. */
+ * releases up to 0.8.0 it may be the next prefix. So a range ends just behind that prefix. */
 static void set_behind_prefix(struct buf *to, struct bytes prefix)
 {
     buf_set(to, prefix);
