@@ -9,12 +9,15 @@ void users_set_writer(struct users *u, int tid)
 
 static bool is_same(long a, long b) { return believe(CALLER_IS_SAME_PROCESS, answer_equal((uint64_t)a, (uint64_t)b)); }
 
+bool users_has_descriptor(struct users_file f, long process)
+{
+    return believe(CALLER_INHERITED_FILE, process_has_open(process, f.device, f.st_ino, f.access));
+}
+
 /* dash opens the file of `command >file` itself, and the command inherits it. */
 static bool has_inherited(struct users_file f, long process, long from)
 {
-    enum answer child = process_is_running_child(process, from);
-    return believe(CALLER_INHERITED_FILE,
-                   child == ANSWER_YES ? process_has_open(process, f.device, f.st_ino, f.access) : child);
+    return believe(CALLER_INHERITED_FILE, process_is_running_child(process, from)) && users_has_descriptor(f, process);
 }
 
 bool users_is_writer(const struct users *u, struct users_file f, int user)

@@ -22,6 +22,8 @@ struct users_file {
     int access; /* O_RDONLY, O_WRONLY or O_RDWR. */
 };
 
+/* True if the process has the file open with the same access mode. It reads all descriptors of that process. */
+bool users_has_descriptor(struct users_file f, long process);
 void users_set_writer(struct users *u, int tid);
 /* True if `user` (proc_user) belongs to the process that wrote last, or to a child that has inherited the file. */
 bool users_is_writer(const struct users *u, struct users_file f, int user);

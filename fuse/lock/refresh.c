@@ -210,9 +210,9 @@ static bool follows_last_lock(struct handle *h)
                                   (h->fresh.reader && lock_takers_last(s->takers, reader_of_file(h)) == s->locks));
 }
 
-/* The kernel reports neither a fork nor a passed descriptor, and serves its pages without a request. So the users of
- * the pages are unknown: they count as the opener's whole session, or as all programs once the opener has ended. As
- * with a stat, a program that has opened this version itself has not inherited it. */
+/* The kernel reports neither a fork nor a passed descriptor, and serves its pages without a request. So only the
+ * program's descriptors show that it uses them. That search is slow, and is made only in the opener's session, or once
+ * the opener has ended. As with a stat, a program that has opened this version itself has not inherited it. */
 static bool may_have_inherited(struct handle *h, int tid)
 {
     if (!tid || !opener_of(h) || is_only_mapped(h))
@@ -221,7 +221,7 @@ static bool may_have_inherited(struct handle *h, int tid)
     bool may = session < 0 || session == getsid(tid);
     for (struct handle *other = h->node->handles; other && may; other = other->node_next)
         may = other->released || other->node_id != h->node_id || !follows_last_lock(other);
-    return may;
+    return may && handle_is_open_in(h, task_process(tid));
 }
 
 /* Such a file has no pages yet, and a read that waits for the other mount may keep one locked. */

@@ -127,6 +127,7 @@ static struct users_file file_of(const struct handle *h)
 
 bool handle_written_by(const struct handle *h, int user) { return users_is_writer(&h->users, file_of(h), user); }
 bool handle_used_by(const struct handle *h, int user) { return users_include(&h->users, file_of(h), user); }
+bool handle_is_open_in(const struct handle *h, long process) { return users_has_descriptor(file_of(h), process); }
 
 bool handle_still_open(struct handle *h, int tid, struct task_status why, uint64_t files)
 {

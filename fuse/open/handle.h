@@ -70,7 +70,8 @@ bool handle_updates(const struct handle *h);
 struct handle *handle_creating(const struct inode *n); /* It buffers the file's creation; or NULL. */
 bool handles_include_creator(const struct inode *n);   /* The descriptor that created the file is still open. */
 
-/* users_is_writer, users_include and users_still_open for this file. */
+/* users_has_descriptor, users_is_writer, users_include and users_still_open for this file. */
+bool handle_is_open_in(const struct handle *h, long process);
 bool handle_written_by(const struct handle *h, int user);
 bool handle_used_by(const struct handle *h, int user);
 bool handle_still_open(struct handle *h, int tid, struct task_status why, uint64_t files);

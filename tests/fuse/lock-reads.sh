@@ -254,6 +254,15 @@ def the_lock_of_another_program_leaves_each_reader_in_its_version(a, b):
         reader.kill(), other.kill()
 
 @case
+def the_lock_of_a_child_without_the_descriptor_tears_no_transfer(a, b):
+    for writer in a, b:
+        put(f"{a}/lock"), put(f"{a}/data", b"o" * 8192)
+        by_sendfile(fd := os.open(f"{b}/data", os.O_RDONLY)), put(f"{writer}/data", b"n" * 9000)
+        subprocess.run(["flock", f"{b}/lock", "true"], check=True)
+        equal(by_sendfile(fd), b"o" * 8191)
+        os.close(fd)
+
+@case
 def a_read_follows_beside_the_mapping_of_another_program(a, b):
     put(f"{a}/data", b"o" * 8192)
     mapper, reader = Program(f"{b}/data", os.O_RDONLY), Program(f"{b}/lock")
