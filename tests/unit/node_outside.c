@@ -149,6 +149,8 @@ static void carry_out(struct outside *w, struct node_effect *e)
     }
 }
 
+static bool borrows(const struct node_effect *e) { return e->frames.len || e->kind == NODE_EVENT; }
+
 void collect(struct outside *w)
 {
     struct node_effect effects[64];
@@ -158,12 +160,12 @@ void collect(struct outside *w)
         w->turn_bytes = 0;
         for (n = 0; n < ARRAY_LEN(effects) && node_next(w->n, &effects[n]);)
             n++;
-        /* Frames are valid only until the next step, which the other effects cause. */
+        /* Frames and texts are valid only until the next step, which the other effects cause. */
         for (unsigned i = 0; i < n; i++)
-            if (effects[i].frames.len)
+            if (borrows(&effects[i]))
                 carry_out(w, &effects[i]);
         for (unsigned i = 0; i < n; i++)
-            if (!effects[i].frames.len)
+            if (!borrows(&effects[i]))
                 carry_out(w, &effects[i]);
     }
 }
