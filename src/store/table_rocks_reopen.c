@@ -103,7 +103,7 @@ enum rgkv_err table_rocks_open_database(struct table_rocks *t, const char *setti
 
 /* ---- opening again ---- */
 
-/* Opening writes a new MANIFEST, which lists all table files. */
+/* Opening writes a new MANIFEST, which lists all table files. With RocksDB 9 it has twice the size of that list. */
 static uint64_t manifest_bytes(struct table_rocks *t)
 {
     const rocksdb_livefiles_t *files = rocksdb_livefiles(t->db);
@@ -115,7 +115,7 @@ static uint64_t manifest_bytes(struct table_rocks *t)
         bytes += MANIFEST_FILE_BYTES + first + last;
     }
     rocksdb_livefiles_destroy(files);
-    return bytes;
+    return 2 * bytes;
 }
 
 /* Only an allocation detects a quota. An allocation that cannot succeed is skipped, because it would briefly take the
