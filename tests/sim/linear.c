@@ -47,6 +47,8 @@ struct search {
     uint64_t set[2], steps;
     struct text value;
     unsigned stuck;
+    struct text *prefixes; /* Sorted: of all values that were read or expected. NULL in the first search. */
+    size_t n_prefixes;
 };
 
 /* ---- values ---- */
@@ -85,6 +87,36 @@ static bool text_step(struct text *value, const struct op *o)
         return true;
     }
     return false;
+}
+
+/* ---- values that nobody reads ---- */
+
+static int by_text(const void *a, const void *b) { return memcmp(a, b, sizeof(struct text)); }
+
+static void add_prefixes(struct search *s, const char *value)
+{
+    struct text t = {0};
+    s->prefixes = mem_realloc(s->prefixes, (s->n_prefixes + strlen(value) + 1) * sizeof(t));
+    s->prefixes[s->n_prefixes++] = t;
+    for (; *value; value++) {
+        t = (struct text){(times(t.hash, BASE) + (uint8_t)*value + 1) % PRIME, t.bytes + 1};
+        s->prefixes[s->n_prefixes++] = t;
+    }
+}
+
+static void collect_prefixes(struct search *s)
+{
+    for (const struct op *o = s->ops; o < s->ops + s->n; o++)
+        add_prefixes(s, o->from->kind == HISTORY_GET ? o->from->value : o->from->expect);
+    qsort(s->prefixes, s->n_prefixes, sizeof(*s->prefixes), by_text);
+}
+
+/* No append makes such a value equal to one that was read or expected. So they all count as one, and the orders of
+ * appends that have waited together are not tried one by one. */
+static struct text merge_unread(const struct search *s, struct text value)
+{
+    bool is_read = !s->prefixes || bsearch(&value, s->prefixes, s->n_prefixes, sizeof(value), by_text);
+    return is_read ? value : (struct text){.bytes = UINT64_MAX / 2};
 }
 
 /* ---- the list ---- */
@@ -186,7 +218,9 @@ static enum linear_verdict search(struct search *s)
             const struct op *o = &s->ops[at->op];
             if (++s->steps > LINEAR_STEPS_MAX)
                 return LINEAR_UNDECIDED;
-            if (text_step(&after, o) && !tried(s, o, after)) {
+            bool fits = text_step(&after, o);
+            after = fits ? merge_unread(s, after) : after;
+            if (fits && !tried(s, o, after)) {
                 take(s, at, after);
                 at = s->head.after;
             } else {
@@ -200,6 +234,17 @@ static enum linear_verdict search(struct search *s)
         }
     }
     return LINEAR_FINE;
+}
+
+/* The prefixes cost as much as all values, so only a history that needs them gets them. */
+static enum linear_verdict search_again(struct search *s)
+{
+    while (s->depth)
+        put_back(s);
+    memset(s->memo, 0, s->memo_slots * sizeof(*s->memo));
+    s->memo_used = s->steps = 0;
+    collect_prefixes(s);
+    return search(s);
 }
 
 /* ---- building it ---- */
@@ -269,7 +314,10 @@ enum linear_verdict linear_check(const struct history_op *const *ops, unsigned n
             add_op(&s, ops[i], &prng);
     link_in_order_of_time(&s);
     enum linear_verdict verdict = search(&s);
+    if (verdict == LINEAR_UNDECIDED)
+        verdict = search_again(&s);
     *ret_stuck = s.n ? s.ops[s.stuck].from : NULL;
+    mem_free(s.prefixes);
     mem_free(s.memo);
     mem_free(s.stack);
     mem_free(s.entries);

@@ -242,6 +242,24 @@ static void what_cannot_be_decided_in_bounds_fails(void **state)
     history_release(&h);
 }
 
+/* Thirteen appends wait for a shard that moves, and end in the opposite order. */
+static void appends_that_waited_together_are_decided(void **state)
+{
+    const char *reads[] = {"xmlkjihgfedcba", "xmlkjihgfedcb"}; /* The second has lost an append. */
+    for (unsigned lost = 0; lost < 2; lost++) {
+        struct history h = {0};
+        struct buf why = {0};
+        add(&h, HISTORY_PUT, HISTORY_DONE, "r", "x", 1, 2);
+        for (unsigned i = 0; i < 13; i++)
+            add(&h, HISTORY_APPEND, HISTORY_DONE, "r", (char[]){(char)('a' + i), 0}, 10 + i, 100);
+        GET(&h, reads[lost], 101, 102);
+        assert_int_equal(history_check(&h, &why), !lost);
+        assert_int_equal(bytes_starts(buf_bytes(&why), bytes_str("r: no order")), lost);
+        buf_release(&why);
+        history_release(&h);
+    }
+}
+
 /* ---- sets, slots, renames ---- */
 
 #define ADD(h, v, b, e) add(h, HISTORY_ADD, HISTORY_DONE, "d", v, b, e)
@@ -401,6 +419,7 @@ static void places_that_come_while_a_read_runs_may_be_in_it_or_not(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(appends_that_waited_together_are_decided),
         cmocka_unit_test(appends_in_order_are_linearizable),
         cmocka_unit_test(overlapping_appends_may_take_either_order),
         cmocka_unit_test(an_append_that_is_there_twice_is_refused),
