@@ -98,17 +98,17 @@ check "the list has the space that a snapshot holds" wait_until 20 list_has 'all
 check "the table too" grep -qE '^holder +20[0-9-]+ [0-9:]+ +40(\.[0-9])? MiB$' <("$rgkvfs" snapshots "$m")
 check "and the metrics" grep -qE '^rgkv_fs_snapshot_held_bytes 4[0-9]{7}$' "$m/.ctrl/metrics"
 used_mb() { df -m --output=used "$work/node$1" | tail -n 1; }
-# The file is in each table, and the logs have no more space to give back.
+# The file is in each table once, and the logs have no more space to give back. A compaction has it twice for a moment.
 is_stored() {
     local i mb
     for i in 1 2 3; do
         mb=$(du -cm --exclude=wal "$work/node$i/replicas" | tail -n 1 | cut -f 1)
-        [ "$mb" -ge 40 ] && [ "$(used_mb $i)" -lt $((mb + 15)) ] || return 1
+        [ "$mb" -ge 40 ] && [ "$mb" -lt 60 ] && [ "$(used_mb $i)" -lt $((mb + 15)) ] || return 1
     done
 }
 check "the file reaches the table" wait_until 60 is_stored
 touch "$work/b/ephemeral" && setfattr -n user.rgkv.owner -v mount "$work/b/ephemeral"
-for i in 1 2 3; do mount -o "remount,size=$(($(used_mb $i) + 40))m" "$work/node$i"; done
+for i in 1 2 3; do mount -o remount,size=100m "$work/node$i"; done
 check "the disks are full" wait_until 20 status_says "refuses writes"
 check_errno ENOSPC "a new snapshot is refused" mkdir "$snapshots/more"
 check "with the cause" error_says "nearly full"
