@@ -51,6 +51,7 @@ cluster_end() {
 part_queue() {
     local before names
     cluster_begin 16 --memory-bytes $((128 << 20))
+    echo cache=none >"$m/.ctrl/mount/options" || fail "cache=none" # Otherwise the first listings would reach no node.
     touch "$m/dir/.lock" "$m/dir/state" # the names of the queue sort between these
     before=$(load list "$m/dir")
     for names in 8000 ${full:+100000 1000000}; do
