@@ -48,6 +48,13 @@ def set_attribute(path):
 
 def exchange(one, other): checked(libc.renameat2(-100, one.encode(), -100, other.encode(), 2))
 
+def watcher_after_close(written, watched, name, data):
+    """A close is reported in the background, so a watch that begins after `put` may still get its event."""
+    w = Watcher().watch(watched)
+    put(f"{written}/{name}", data)
+    w.until(f"CLOSE_WRITE {name}"), w.so_far(written)
+    return w
+
 CHANGES = {
     "create": lambda: put("new", b"x"),
     "append": lambda: append("new"),
@@ -81,8 +88,9 @@ CHANGES = {
 
 def events_of_changes(written, watched):
     os.chdir(written)
-    os.mkdir("sub"), os.mkdir("unwatched"), put("file", b"x")
-    w = Watcher().watch(watched).watch(f"{watched}/sub", "sub:").watch(f"{watched}/file", "file:")
+    os.mkdir("sub"), os.mkdir("unwatched")
+    w = watcher_after_close(written, watched, "file", b"x")
+    w.watch(f"{watched}/sub", "sub:").watch(f"{watched}/file", "file:").so_far(written)
     return {name: (change(), w.so_far(written))[1] for name, change in CHANGES.items()}
 
 @case
@@ -172,8 +180,8 @@ def a_script_can_be_executed_during_the_replay_of_its_changes(a, b):
 @case
 def what_the_kernel_refuses_gets_a_plainer_event(a, b):
     import fcntl, signal
-    put(f"{a}/leased"), os.mkdir(f"{a}/covered")
-    w = Watcher().watch(b)
+    os.mkdir(f"{a}/covered")
+    w = watcher_after_close(a, b, "leased", b"")
     signal.signal(signal.SIGIO, signal.SIG_IGN)
     fcntl.fcntl(os.open(f"{b}/leased", os.O_RDONLY), fcntl.F_SETLEASE, fcntl.F_RDLCK)
     append(f"{a}/leased")
