@@ -47,7 +47,8 @@
     X(REPORTS, "progress of moves; naming machines that are slow or behind a firewall")                                \
     X(SNAPSHOTS, "snapshots; verifying the replicas")                                                                  \
     X(WATCHES, "watches; files that expire or end with their mount; transactions")                                     \
-    X(RECOVERY, "complete recovery after a lost majority; recognising cloned machines; events for closed files")
+    X(RECOVERY, "complete recovery after a lost majority; recognising cloned machines; events for closed files")       \
+    X(LARGE, "files of up to 16 TiB with holes; usage counters; open files kept in the store; recovery range by range")
 
 enum format {
     FORMAT_NONE, /* not known yet */

@@ -219,6 +219,8 @@ struct meta {
     uint8_t tail[VALUE_INLINE_BYTES];
 };
 static inline struct bytes meta_tail(const struct meta *m) { return bytes_of(m->tail, m->tail_len); }
+/* The bytes of the value that are not holes. */
+static inline uint64_t meta_allocated(const struct meta *m) { return m->attr.size; }
 static inline uint64_t meta_rows_end(const struct meta *m) { return m->attr.size - m->tail_len; }
 /* No change followed the put that wrote the value, so each chunk has one row, of that revision. */
 static inline bool value_is_one_put(const struct meta *m)
