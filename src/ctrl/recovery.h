@@ -19,7 +19,7 @@
 
 #include "base/bytes.h"
 
-#define RECOVERY_NEEDS_UPGRADE "recoveries are recorded only when every node runs release 0.9.0"
+#define RECOVERY_NEEDS_UPGRADE "recoveries are recorded only when every node runs release 0.10.0"
 
 /* The last recovery of a group, or of the controller. Nodes are sent only `id` and `running`. */
 struct ctrl_recovery {

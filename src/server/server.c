@@ -524,7 +524,7 @@ static bool stays_on_loopback(const struct server *s, const struct server_option
     return addr_is_loopback((struct sockaddr *)&sa) && (!o->advertise || addr_names_loopback(o->advertise));
 }
 
-/* Mounts before 0.9.0 cannot use a local socket, so a node on loopback does without one. */
+/* Mounts before 0.10.0 cannot use a local socket, so a node on loopback does without one. */
 static enum rgkv_err start_local(struct server *s, const struct server_options *o, struct buf *why)
 {
     if (!s->identity || s->both || (!o->tcp_needs_key && stays_on_loopback(s, o)))
