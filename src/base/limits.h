@@ -6,6 +6,7 @@
 #define RGKV_BASE_LIMITS_H
 
 #include <assert.h>
+#include <stdint.h>
 
 #define KEY_BYTES_MAX 1024u        /* a whole key: a path below the mount point */
 #define KEY_COMPONENT_BYTES_MAX 255u
@@ -15,7 +16,9 @@
 
 #define VALUE_CHUNK_BYTES 65536u   /* a value is stored in rows of this size */
 #define VALUE_INLINE_BYTES 4096u   /* up to here a value lives in its meta row */
-#define VALUE_BYTES_MAX (4ull << 30) /* a whole value */
+#define VALUE_BYTES_MAX (16ull << 40) /* a whole value */
+#define OLD_VALUE_BYTES_MAX (4ull << 30) /* the same before FORMAT_LARGE */
+#define VALUE_CHUNKS_MAX ((uint32_t)(VALUE_BYTES_MAX / VALUE_CHUNK_BYTES))
 #define DATA_BYTES_MAX (1u << 20)  /* bytes one command may carry: a Put, Append, Patch, piece of a staged value, or read */
 #define PATCH_RANGES_MAX 256u
 

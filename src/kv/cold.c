@@ -111,8 +111,6 @@ static void probe_end_chunk(struct op *o, const struct meta *m, uint64_t end)
         probe_whole_chunk(o, m, end / VALUE_CHUNK_BYTES);
 }
 
-static uint64_t chunks_of(uint64_t bytes) { return (bytes + VALUE_CHUNK_BYTES - 1) / VALUE_CHUNK_BYTES; }
-
 static uint64_t truncated_size(const struct meta *m, const struct kv_request *q)
 {
     return q->flags & KV_TRUNCATE ? q->new_size : m->attr.size;
@@ -135,10 +133,81 @@ static bool ranges_touch(const struct kv_range *ranges, unsigned n, uint64_t chu
     return false;
 }
 
-/* Follows patch_in_place() in fs/value.c. A chunk has one row per revision, so a range rewrites a chunk that the same
+/* Since FORMAT_LARGE a new row needs only the chunk's tally and its path in the hole map. The chunk's rows are read if
+ * they are too many, or if they are `replaced`. */
+static void probe_new_row(struct op *o, const struct meta *m, uint64_t chunk, bool replaced)
+{
+    uint32_t rows = tally_rows(o->k, o->q->shard, m->generation, (uint32_t)chunk);
+    bool is_hole = chunk_is_hole(o->rows, o->q->shard, m, (uint32_t)chunk);
+    if (replaced || (rows >= CHUNK_ROWS_MAX && !is_hole))
+        probe_whole_chunk(o, m, chunk);
+}
+
+/* For a value that ends at `size` before or after the change. Its tail may become rows. */
+static void probe_resize(struct op *o, const struct meta *m, uint64_t size, bool rewrites)
+{
+    if (m->tail_len)
+        probe_new_row(o, m, meta_rows_end(m) / VALUE_CHUNK_BYTES, false);
+    if (size)
+        probe_new_row(o, m, (size - 1) / VALUE_CHUNK_BYTES, rewrites && size % VALUE_CHUNK_BYTES);
+    probe_new_row(o, m, size / VALUE_CHUNK_BYTES, false);
+}
+
+/* Follows patch_in_place() in fs/value.c. A chunk has one row per revision, so a second change rewrites it. */
+static void probe_large_write(struct op *o, const struct meta *m)
+{
+    const struct kv_request *q = o->q;
+    uint64_t size = truncated_size(m, q), kept = MIN(size, m->attr.size), high = m->high, ranges_end = 0;
+    uint64_t changed_from = size != m->attr.size || m->tail_len ? MIN(size, meta_rows_end(m)) : UINT64_MAX;
+    for (uint32_t i = 0; i < m->n_shared; i++)
+        high = MAX(high, m->shared[i].high);
+    if (changed_from != UINT64_MAX)
+        probe_resize(o, m, kept, q->n_ranges);
+    for (unsigned i = 0; i < q->n_ranges; i++) {
+        uint64_t offset = q->ranges[i].offset, end = offset + q->ranges[i].len;
+        if (offset == end)
+            continue;
+        if (offset > size) {
+            probe_resize(o, m, size, ranges_end || offset / VALUE_CHUNK_BYTES == size / VALUE_CHUNK_BYTES);
+            changed_from = MIN(changed_from, size);
+        }
+        for (uint64_t chunk = offset / VALUE_CHUNK_BYTES; chunk < chunks_of(end); chunk++) {
+            uint64_t start = chunk * VALUE_CHUNK_BYTES;
+            bool whole = offset <= start && end >= MIN(start + VALUE_CHUNK_BYTES, size);
+            bool again = (start < ranges_end && ranges_touch(q->ranges, i, chunk)) ||
+                         (chunk >= changed_from / VALUE_CHUNK_BYTES && start < kept);
+            bool has_rows = chunk < high && (start >= kept || !chunk_is_hole(o->rows, q->shard, m, (uint32_t)chunk));
+            probe_new_row(o, m, chunk, again || (whole && has_rows));
+        }
+        ranges_end = MAX(ranges_end, end);
+        size = MAX(size, end);
+    }
+}
+
+/* Follows value_allocate() in fs/sparse.c. */
+static void probe_allocate(struct op *o, const struct meta *m)
+{
+    uint64_t from = o->q->span.from, to = MIN(o->q->span.to, m->attr.size);
+    bool punches = o->q->flags & KV_PUNCH && from < to;
+    if (m->attr.size <= VALUE_INLINE_BYTES && meta_rows_end(m))
+        probe_new_row(o, m, 0, true);
+    probe_resize(o, m, m->attr.size, false);
+    if (!punches)
+        return;
+    uint64_t first = from / VALUE_CHUNK_BYTES, last = (to - 1) / VALUE_CHUNK_BYTES;
+    bool cuts_last = to % VALUE_CHUNK_BYTES && to < m->attr.size;
+    probe_new_row(o, m, first, from % VALUE_CHUNK_BYTES || (first == last && cuts_last));
+    probe_new_row(o, m, last, cuts_last);
+    if (first < last) { /* The hole may begin or end a chunk further in. */
+        chunk_is_hole(o->rows, o->q->shard, m, (uint32_t)first + 1);
+        chunk_is_hole(o->rows, o->q->shard, m, (uint32_t)last - 1);
+    }
+}
+
+/* Before FORMAT_LARGE. Follows patch_in_place() in fs/value.c. A chunk has one row per revision, so a range rewrites a chunk that the same
  * request has written before: for the tail, for a new size, or for an earlier range. An earlier range beyond all
  * rows also makes the patch count the rows of the chunks in between. */
-static void probe_write(struct op *o, const struct meta *m)
+static void probe_old_write(struct op *o, const struct meta *m)
 {
     const struct kv_request *q = o->q;
     uint64_t size = truncated_size(m, q);
@@ -165,6 +234,10 @@ static void probe_write(struct op *o, const struct meta *m)
         size = MAX(size, end);
     }
 }
+
+static bool is_large(const struct op *o) { return o->k->format >= FORMAT_LARGE; }
+
+static void probe_write(struct op *o, const struct meta *m) { (is_large(o) ? probe_large_write : probe_old_write)(o, m); }
 
 static void probe_second_key(struct op *o, struct meta *m)
 {
@@ -259,6 +332,8 @@ static void probe_upload(struct op *o)
     found = found && upload_row_decode(buf_bytes(&o->k->row), &s);
     if (found && q->op == KV_UPLOAD_WRITE)
         probe_write(o, &s.meta);
+    else if (found && q->op == KV_PUT && q->upload.length > s.meta.attr.size && is_large(o))
+        probe_resize(o, &s.meta, s.meta.attr.size, false);
     else if (found && q->op == KV_PUT && q->upload.length > s.meta.attr.size)
         probe_end_chunk(o, &s.meta, s.meta.attr.size);
     probe_file(o);
@@ -269,10 +344,27 @@ static void probe_patch(struct op *o)
     const struct meta *m = probe_file(o);
     if (!m)
         return;
-    if (!patch_is_small(m, o->q))
+    if (kv_allocates(o->q)) {
+        probe_allocate(o, m);
+    } else if (!patch_is_small(m, o->q)) {
         probe_write(o, m);
-    else if (meta_rows_end(m) && truncated_size(m, o->q))
-        probe_whole_chunk(o, m, 0);
+    } else if (meta_rows_end(m) && truncated_size(m, o->q)) {
+        if (!chunk_is_hole(o->rows, o->q->shard, m, 0))
+            probe_whole_chunk(o, m, 0);
+    }
+}
+
+static void probe_append(struct op *o)
+{
+    const struct meta *m = probe_file(o);
+    if (!m || !is_large(o) || (m->tail_len + o->q->data.len <= VALUE_INLINE_BYTES && !meta_ends_in_hole(m)))
+        return;
+    uint32_t first = (uint32_t)(meta_rows_end(m) / VALUE_CHUNK_BYTES);
+    uint32_t end = MIN(chunks_of(m->attr.size + o->q->data.len), m->high);
+    if (meta_ends_in_hole(m))
+        chunk_is_hole(o->rows, o->q->shard, m, first);
+    for (uint32_t chunk = first; chunk < end; chunk++)
+        tally_rows(o->k, o->q->shard, m->generation, chunk);
 }
 
 static void probe_rmdir(struct op *o)

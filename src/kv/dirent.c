@@ -7,7 +7,7 @@ void kv_dirent_append(struct buf *out, const struct kv_dirent *d)
 {
     ASSERT(d->name.len <= KEY_COMPONENT_BYTES_MAX);
     buf_put_le16(out, (uint16_t)d->name.len);
-    attr_encode(&d->attr, buf_grow(out, ATTR_BYTES));
+    attr_encode(&d->attr, buf_grow(out, attr_size(&d->attr)));
     buf_put(out, d->name);
 }
 
@@ -17,9 +17,10 @@ bool kv_dirent_next(struct reader *r, struct kv_dirent *ret_d)
     if (!r->ok || r->rest.len == 0)
         return false;
     uint16_t len = read_le16(r);
-    struct bytes attr = read_bytes(r, ATTR_BYTES);
+    bool has_attr = attr_decode(r->rest, &d.attr);
+    read_bytes(r, attr_size(&d.attr));
     d.name = read_bytes(r, len);
-    if (!r->ok || len > KEY_COMPONENT_BYTES_MAX || !attr_decode(attr, &d.attr)) {
+    if (!r->ok || len > KEY_COMPONENT_BYTES_MAX || !has_attr) {
         r->ok = false;
         return false;
     }

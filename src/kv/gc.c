@@ -2,6 +2,7 @@
  * nobody used. What is due is collected by KV_CLOCK, a bounded amount per command; a queue row stays until its work
  * is done, so nothing is forgotten by a crash or a move. Rows that a snapshot needs go to its hold list (snapshot/keep.h). */
 #include "rows/cold.h"
+#include "kv/gc_range.h"
 #include "kv/move/move.h"
 
 #define BUDGET 256u                /* of one command, some milliseconds if its rows come from a disk; what is left is the next one's */
@@ -177,9 +178,18 @@ static void collect_rows(struct collector *c, struct queue_item i, struct bytes 
     uint32_t chunk;
     if (i.kind == QUEUE_CUT) /* what goes may be all that a chunk has */
         chunk_counts_forget(&c->k->rows);
-    if (i.chunk >= end || (guarded ? collect_guarded : collect_older)(c, &i, end, &chunk))
+    uint64_t step_end = end;
+    if (value.len == QUEUE_RANGE_BYTES && !guarded && i.chunk < end) {
+        struct range_step step = range_step_plan(c->k, c->shard, &i, (uint32_t)end, BUDGET);
+        range_step_delete(c->k, c->shard, &i, &step);
+        c->budget -= MIN(c->budget, step.tallies);
+        i.chunk = step.unread_end;
+        step_end = step.read_end;
+    }
+    bool done = i.chunk >= step_end || (guarded ? collect_guarded : collect_older)(c, &i, step_end, &chunk);
+    if (done && step_end == end)
         return;
-    i.chunk = chunk;
+    i.chunk = done ? (uint32_t)step_end : chunk;
     gc_queue_row(c->k, c->shard, &i, value);
 }
 
@@ -319,8 +329,26 @@ static void probe_listed(struct kv *k, uint32_t shard, const struct queue_item *
         hold_data_probe(k, shard, &(struct data_id){.generation = i->generation, .chunk = i->chunk, .revision = read_le64(&r)}, i->revision);
 }
 
+/* Of a range only the chunks are named that go row by row. */
+static void probe_range(struct kv *k, uint32_t shard, const struct queue_item *i, uint32_t end, bool values)
+{
+    struct range_step step = {.unread_end = i->chunk, .read_end = end};
+    if (i->chunk < end && !catalog_holder(k, shard, i->generation, i->revision))
+        step = range_step_plan(k, shard, i, end, BUDGET);
+    struct rowkey from = row_data(shard, i->generation, step.unread_end, i->revision - 1);
+    struct rowkey to = row_data(shard, i->generation, step.read_end, UINT64_MAX);
+    if (!values || step.unread_end >= step.read_end)
+        return;
+    k->rows.missed = true;
+    cold_add(k->rows.cold, &(struct cold_range){rowkey_bytes(&from), rowkey_bytes(&to), BUDGET});
+}
+
 static void probe_item(struct kv *k, uint32_t shard, const struct queue_item *i, struct bytes value, bool values)
 {
+    if (i->kind == QUEUE_CUT && value.len == QUEUE_RANGE_BYTES) {
+        probe_range(k, shard, i, (uint32_t)le_read(value.data, sizeof(uint32_t)), values);
+        return;
+    }
     if (i->kind == QUEUE_CHUNK && value.len) {
         probe_listed(k, shard, i, value);
         return;

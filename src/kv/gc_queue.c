@@ -102,6 +102,29 @@ void gc_queue_cut(struct kv *k, uint32_t shard, uint64_t generation, uint32_t ch
                  bytes_of(&end, end_chunk ? sizeof(end) : 0));
 }
 
+void gc_queue_range(struct kv *k, uint32_t shard, const struct meta *m, uint32_t from, uint32_t to, uint64_t revision)
+{
+    uint8_t value[QUEUE_RANGE_BYTES] = {[sizeof(uint32_t)] = 1};
+    struct queue_item i = {.kind = QUEUE_CUT, .generation = m->generation, .chunk = from, .revision = revision};
+    if (from >= MIN(to, m->high)) /* Tallies record only the rows below `high`. */
+        return;
+    i.due_us = gc_old_version_due(k, shard);
+    le_write(value, MIN(to, m->high), sizeof(uint32_t));
+    gc_queue_row(k, shard, &i, bytes_of(value, sizeof(value)));
+}
+
+void gc_queue_replaced(struct kv *k, uint32_t shard, const struct data_id *row, uint64_t revision)
+{
+    uint64_t list = htole64(row->revision);
+    gc_queue_row(k, shard,
+                 &(struct queue_item){.due_us = gc_old_version_due(k, shard),
+                                      .kind = QUEUE_CHUNK,
+                                      .generation = row->generation,
+                                      .chunk = row->chunk,
+                                      .revision = revision},
+                 bytes_of(&list, sizeof(list)));
+}
+
 void gc_queue_upload(struct kv *k, uint32_t shard, uint64_t due_us, uint64_t generation)
 {
     gc_queue(k, shard, &(struct queue_item){.due_us = due_us, .kind = QUEUE_UPLOAD, .generation = generation});

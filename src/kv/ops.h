@@ -205,7 +205,7 @@ enum { KV_OP_NO, KV_OP_YES };
 /*    op            check              work         probe */
 #define KV_CHANGE_FUNCTIONS(X)                                    \
     X(PUT,          put_check,         op_write,    probe_upload) \
-    X(APPEND,       no_check,          op_write,    probe_file)   \
+    X(APPEND,       no_check,          op_write,    probe_append) \
     X(PATCH,        ranges_check,      op_write,    probe_patch)  \
     X(DELETE,       no_check,          op_delete,   probe_file)   \
     X(SETATTR,      no_check,          op_setattr,  probe_file)   \

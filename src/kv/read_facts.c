@@ -20,8 +20,9 @@ static void visit_inode(struct fact_walk *w)
 {
     w->inside |= w->meta.attr.ino == w->op->q->within;
     w->spoiled |= intent_locks(w->op->k, w->op->q->shard, w->dentry);
+    const struct kv_attr attr = kv_attr_for(w->op->q, w->meta.attr);
     if (w->inside)
-        attr_fact_put(w->out, &w->meta.attr);
+        attr_fact_put(w->out, &attr);
 }
 
 static bool visit_number(struct fact_walk *w, uint64_t ino)

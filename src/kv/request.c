@@ -54,21 +54,29 @@ static bool snapshot_fields_fit(const struct kv_request *q)
         return !(q->flags & KV_ONLY_NAME) && (!q->fs_snapshot || q->flags & KV_CLONE);
     if (q->lease.len || (q->data.len && !q->key.len))
         return false;
-    uint32_t flags = q->flags & ~routing;
+    uint32_t flags = q->flags & ~(routing | KV_EXTENT);
     return !flags || (q->op == KV_LIST && (flags & ~(uint32_t)KV_ONLY_NAME) == KV_ALL_SHARDS);
 }
 
 static uint32_t flags_allowed(enum kv_op op)
 {
     static const uint32_t own[KV_OP_END] = {
-        [KV_PUT] = KV_BASE_BEFORE | KV_UNCLOSED | KV_AS_INO | KV_UPLOADED | KV_CLONE | KV_IF_EMPTY,
-        [KV_APPEND] = KV_BASE_BEFORE | KV_UNCLOSED | KV_AS_INO, [KV_PATCH] = KV_BASE_BEFORE | KV_UNCLOSED,
+        [KV_PUT] = KV_BASE_BEFORE | KV_UNCLOSED | KV_AS_INO | KV_UPLOADED | KV_CLONE | KV_IF_EMPTY | KV_PUNCH,
+        [KV_APPEND] = KV_BASE_BEFORE | KV_UNCLOSED | KV_AS_INO, [KV_GET] = KV_EXTENT,
+        [KV_PATCH] = KV_BASE_BEFORE | KV_UNCLOSED | KV_PUNCH | KV_GROW,
         [KV_SETATTR] = KV_CHOWN | KV_CLOSED, [KV_RENAME_TARGET] = KV_LIFETIMES, [KV_LOCK] = KV_SHARED_ONLY,
         [KV_STAT] = KV_ALL_SHARDS | KV_PARENT, [KV_LIST] = KV_ALL_SHARDS | KV_PATH_LOOKUP | KV_ONLY_NAME,
         [KV_TIME] = KV_ALL_SHARDS, [KV_LOCK_LIST] = KV_LIFETIMES, [KV_WATCH_POLL] = KV_MAY_WAIT};
     return own[op] | KV_CREATE_ONLY | KV_IF_VERSION | KV_MUST_EXIST | KV_TRUNCATE | KV_CLEAR_SUID | KV_IF_INO | KV_HERE |
            KV_FOLLOWS_REDIRECTS | KV_NAME_REDIRECTED | KV_NUMBER_REDIRECTED;
 }
+
+static bool large_fields_fit(const struct kv_request *q)
+{
+    return q->large || !(q->flags & (KV_PUNCH | KV_GROW | KV_EXTENT) || q->target.skipped);
+}
+
+static uint64_t size_max(const struct kv_request *q) { return q->large ? VALUE_BYTES_MAX : OLD_VALUE_BYTES_MAX; }
 
 static enum rgkv_err shape_check(const struct kv_request *q, uint32_t nshards)
 {
@@ -78,7 +86,7 @@ static enum rgkv_err shape_check(const struct kv_request *q, uint32_t nshards)
         return RGKV_INVALID;
     if (q->flags & KV_CLOSED && (!q->key.len || q->set || q->flags & KV_CHOWN))
         return RGKV_INVALID;
-    if (q->flags & KV_IF_INO && !may_name_ino(q))
+    if ((q->flags & KV_IF_INO && !may_name_ino(q)) || !large_fields_fit(q))
         return RGKV_INVALID;
     bool number_fits = kv_ino_shard(q->new_ino, nshards) == q->shard || q->flags & KV_FOLLOWS_REDIRECTS; /* it was sent on since it got the number */
     if (q->flags & KV_AS_INO && !number_fits)
@@ -121,17 +129,26 @@ static enum rgkv_err key2_check(const struct kv_request *q, uint32_t nshards)
     return kv_key_shard(q->key2, nshards) == q->shard || may_be_here(KV_FOLLOWS_REDIRECTS, q, q->key2) ? RGKV_OK : RGKV_CROSS_SHARD;
 }
 
+static enum rgkv_err span_check(const struct kv_request *q)
+{
+    if (q->n_ranges || q->data.len || q->flags & KV_TRUNCATE || q->span.from > q->span.to)
+        return RGKV_INVALID;
+    return q->span.to > VALUE_BYTES_MAX ? RGKV_TOO_LARGE : RGKV_OK;
+}
+
 static enum rgkv_err ranges_check(const struct kv_request *q, uint32_t nshards)
 {
     uint64_t sum = 0;
+    if (kv_allocates(q))
+        return span_check(q);
     if (q->n_ranges > PATCH_RANGES_MAX)
         return RGKV_INVALID;
     for (unsigned i = 0; i < q->n_ranges; i++) {
-        if (q->ranges[i].offset > VALUE_BYTES_MAX || q->ranges[i].len > VALUE_BYTES_MAX - q->ranges[i].offset)
+        if (q->ranges[i].offset > size_max(q) || q->ranges[i].len > size_max(q) - q->ranges[i].offset)
             return RGKV_TOO_LARGE;
         sum += q->ranges[i].len;
     }
-    if (q->flags & KV_TRUNCATE && q->new_size > VALUE_BYTES_MAX)
+    if (q->flags & KV_TRUNCATE && q->new_size > size_max(q))
         return RGKV_TOO_LARGE;
     return sum == q->data.len ? RGKV_OK : RGKV_INVALID;
 }
@@ -151,7 +168,7 @@ static enum rgkv_err put_check(const struct kv_request *q, uint32_t nshards)
         return RGKV_INVALID;
     if (q->flags & KV_CLONE)
         return key2_check(q, nshards);
-    return q->upload.length > VALUE_BYTES_MAX ? RGKV_TOO_LARGE : RGKV_OK;
+    return q->upload.length > size_max(q) ? RGKV_TOO_LARGE : RGKV_OK;
 }
 
 /* The name of an extended attribute: as setxattr(2) takes it. */
@@ -175,9 +192,16 @@ static enum rgkv_err list_check(const struct kv_request *q, uint32_t nshards)
     return q->flags & KV_PATH_LOOKUP && !key_last(q->key, q->list.path_dirs, &dirs) ? RGKV_INVALID : after_check(q->key, q->list_after);
 }
 
+/* A hole consists of chunks. */
+static bool is_hole_before(const struct kv_request *q, uint64_t end)
+{
+    return q->target.type == KV_FILE && q->target.skipped <= end && (end - q->target.skipped) % VALUE_CHUNK_BYTES == 0 &&
+           (end % VALUE_CHUNK_BYTES == 0 || end == q->target.size);
+}
+
 static enum rgkv_err rename_target_check(const struct kv_request *q, uint32_t nshards)
 {
-    if (q->intent.source >= nshards || q->n_ranges > 1 || q->target.size > VALUE_BYTES_MAX)
+    if (q->intent.source >= nshards || q->n_ranges > 1 || q->target.size > size_max(q))
         return RGKV_INVALID;
     if (q->n_ranges == 0)
         return RGKV_OK;
@@ -186,6 +210,8 @@ static enum rgkv_err rename_target_check(const struct kv_request *q, uint32_t ns
     if (q->target.type == KV_DIR && (q->target.size || memchr(q->key.data, '/', q->key.len)))
         return RGKV_INVALID;
     uint64_t offset = q->ranges[0].offset, len = q->ranges[0].len;
+    if (q->target.skipped && !is_hole_before(q, offset))
+        return RGKV_INVALID;
     return offset > q->target.size || len > q->target.size - offset || (len == 0 && offset < q->target.size) ? RGKV_INVALID : RGKV_OK;
 }
 
@@ -242,6 +268,8 @@ enum rgkv_err kv_request_check(const struct kv_request *q, uint32_t nshards)
 
 static uint32_t format_of_fields(const struct kv_request *q)
 {
+    if (q->large)
+        return FORMAT_LARGE;
     if (q->op == KV_LOCK && lock_update_has_mapping(q->data))
         return FORMAT_RECOVERY;
     if (q->flags & (KV_UNCLOSED | KV_CLOSED))

@@ -47,6 +47,12 @@ enum kv_flag {
     /* For watchers (watch/protocol.h; FORMAT_RECOVERY). */
     KV_UNCLOSED = 1 << 23, /* PUT, APPEND, PATCH: no close of the file comes with this write. */
     KV_CLOSED = 1 << 24,   /* SETATTR without `set`: a writer has closed the file, which does not change. */
+    /* For holes; all need `large`. With one of the first two a PATCH has no ranges and no KV_TRUNCATE. */
+    KV_PUNCH = 1 << 25, /* PATCH: `span` becomes zeros, as far as the file goes. PUT: chunks of zeros become holes. */
+    KV_GROW = 1 << 26,  /* PATCH: a shorter file gets the size `span.to`. */
+    /* GET: the reply has no bytes of the file, but le64 from, to: its first run of data from `offset` on. Both are the
+     * size if only a hole follows. */
+    KV_EXTENT = 1 << 27,
 };
 enum { KV_SET_MODE = 1, KV_SET_UID = 2, KV_SET_GID = 4, KV_SET_ATIME = 8, KV_SET_MTIME = 16, KV_SET_ALL = 31 };
 
@@ -55,6 +61,10 @@ enum { KV_SET_MODE = 1, KV_SET_UID = 2, KV_SET_GID = 4, KV_SET_ATIME = 8, KV_SET
 struct kv_range {
     uint64_t offset;
     uint32_t len;
+};
+
+struct kv_span {
+    uint64_t from, to; /* Offsets; `to` is the first byte behind it. */
 };
 
 /* A commit that does not match what was uploaded is STALE and changes nothing. */
@@ -89,6 +99,7 @@ struct kv_target {
     uint64_t ino, size;
     uint64_t version, base; /* In the old shard. 0 before FORMAT_INODES. */
     uint64_t client;        /* It has asked for the rename. 0 before FORMAT_WATCHES. */
+    uint64_t skipped;       /* The bytes of a hole right before the range. It needs `large`. */
 };
 
 /* Bytes and ranges are borrowed. Numbers come from outside: only kv_request_check makes them trustworthy. */
@@ -99,6 +110,7 @@ struct kv_request {
     uint32_t shard;
     enum kv_op op;
     uint32_t flags, set;
+    bool large; /* The sender knows holes, and sizes beyond OLD_VALUE_BYTES_MAX (FORMAT_LARGE). */
     struct bytes key;
     union { /* The operation selects one. */
         struct bytes key2, xattr_name, list_after;
@@ -126,6 +138,7 @@ struct kv_request {
     } list;
     unsigned n_ranges; /* PATCH, UPLOAD_WRITE, RENAME_TARGET */
     const struct kv_range *ranges;
+    struct kv_span span;            /* PATCH with KV_PUNCH or KV_GROW */
     struct kv_upload upload;        /* KV_UPLOADED; UPLOAD_WRITE and UPLOAD_DROP have only the id. */
     struct kv_clone clone;          /* KV_CLONE */
     struct kv_shard_hint key2_hint; /* RENAME, and SETTLE with ELSEWHERE: for the top-level name of the target. */
@@ -136,6 +149,16 @@ struct kv_request {
 static inline bool kv_has_key2(const struct kv_request *q)
 {
     return kv_op_info(q->op)->keys == KV_KEYS_TWO || q->flags & KV_CLONE;
+}
+static inline bool kv_allocates(const struct kv_request *q)
+{
+    return q->op == KV_PATCH && q->flags & (KV_PUNCH | KV_GROW);
+}
+/* The attributes as the sender of `q` can decode them. */
+static inline struct kv_attr kv_attr_for(const struct kv_request *q, struct kv_attr a)
+{
+    a.hole_bytes = q->large ? a.hole_bytes : 0;
+    return a;
 }
 const char *kv_op_name(uint32_t op); /* "put". NULL for an operation that clients do not send. */
 

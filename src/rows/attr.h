@@ -11,7 +11,8 @@ struct kv_attr {
     enum kv_type type;
     uint32_t mode, uid, gid;
     uint64_t size;
-    uint64_t version; /* Revision of the last change. It always grows, also when the shard moves. */
+    uint64_t hole_bytes; /* The part of `size` that takes no space. Sent only in reply to a request with `large`. */
+    uint64_t version;    /* Revision of the last change. It always grows, also when the shard moves. */
     /* The value has only grown since this version, so bytes that were read from any later version are still valid.
      * A listing has 0 here. */
     uint64_t base;
@@ -22,6 +23,9 @@ struct kv_attr {
     bool indexed;   /* The inode index has the file, so its number finds it. Not sent in a listing. */
     bool alias;     /* The row is one of several names of the file `ino` (kv/fs/links.c). Not sent to clients. */
 };
+
+/* A recorded result updates the size of known attributes, but not their holes. */
+static inline uint64_t kv_attr_allocated(const struct kv_attr *a) { return a->size - MIN(a->hole_bytes, a->size); }
 
 /* The attributes that KV_SETATTR stored for the root (kv/root.h). */
 struct kv_root_attrs {

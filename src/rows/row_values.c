@@ -4,11 +4,14 @@
 #define ATTR_HAS_XATTRS 0x80u
 #define ATTR_IS_INDEXED 0x40u
 #define ATTR_IS_ALIAS 0x20u
-#define ATTR_FLAGS (ATTR_HAS_XATTRS | ATTR_IS_INDEXED | ATTR_IS_ALIAS)
+#define ATTR_HAS_HOLES 0x10u
+#define ATTR_FLAGS (ATTR_HAS_XATTRS | ATTR_IS_INDEXED | ATTR_IS_ALIAS | ATTR_HAS_HOLES)
 #define MODE_HAS_LINKS 0x1000u /* above the permissions */
 #define LINKS_BYTES 4u
 #define HIGH_SHARED_SHIFT 24u
 #define HIGH_MAX ((1u << HIGH_SHARED_SHIFT) - 1)
+#define HIGH_IS_LONG 0x80000000u /* of the value's own: it follows, with the revision of the hole map */
+#define LONG_HIGH_BYTES 12u
 #define HIGH_IS_ONE_PUT 0x80000000u
 #define SHARED_BYTES 12u
 #define SESSION_HEAD_BYTES 24u
@@ -19,7 +22,7 @@ static_assert(SESSION_HEAD_BYTES + SESSION_WINDOW * (SESSION_RESULT_BYTES + 8) <
               "a session row is no larger than a chunk");
 static_assert(RGKV_ERR_COUNT <= RESULT_HAS_BASE, "an error leaves a bit of its byte free");
 static_assert(SYMLINK_BYTES_MAX <= VALUE_INLINE_BYTES, "a link's target lives in its meta row");
-static_assert(VALUE_BYTES_MAX / VALUE_CHUNK_BYTES <= HIGH_MAX, "a chunk's number leaves the upper bits of `high` free");
+static_assert(VALUE_CHUNKS_MAX < HIGH_IS_ONE_PUT, "a chunk's number leaves the upper bit of a shared `high` free");
 static_assert(META_HEAD_BYTES == ATTR_BYTES + 8 + 8 + 4, "generation, base and high follow the attributes");
 
 /* ---- writing and reading within a checked size ---- */
@@ -50,7 +53,7 @@ static uint64_t get64(const uint8_t **from) { return get(from, 8); }
 void attr_encode(const struct kv_attr *a, uint8_t *to)
 {
     to = put8(to, (uint8_t)(a->type | (a->xattrs ? ATTR_HAS_XATTRS : 0) | (a->indexed ? ATTR_IS_INDEXED : 0) |
-                            (a->alias ? ATTR_IS_ALIAS : 0)));
+                            (a->alias ? ATTR_IS_ALIAS : 0) | (a->hole_bytes ? ATTR_HAS_HOLES : 0)));
     to = put16(to, (uint16_t)(a->mode | (a->links > 1 ? MODE_HAS_LINKS : 0)));
     to = put32(to, a->uid);
     to = put32(to, a->gid);
@@ -59,7 +62,9 @@ void attr_encode(const struct kv_attr *a, uint8_t *to)
     to = put64(to, a->ino);
     to = put64(to, (uint64_t)a->atime_ns);
     to = put64(to, (uint64_t)a->mtime_ns);
-    put64(to, (uint64_t)a->ctime_ns);
+    to = put64(to, (uint64_t)a->ctime_ns);
+    if (a->hole_bytes)
+        put64(to, a->hole_bytes);
 }
 
 bool attr_decode(struct bytes in, struct kv_attr *ret_a)
@@ -67,7 +72,8 @@ bool attr_decode(struct bytes in, struct kv_attr *ret_a)
     if (in.len < ATTR_BYTES)
         return false;
     uint8_t type = in.data[0] & ~ATTR_FLAGS;
-    if (type < KV_FILE || type > KV_LINK)
+    bool has_holes = in.data[0] & ATTR_HAS_HOLES;
+    if (type < KV_FILE || type > KV_LINK || (has_holes && in.len < ATTR_BYTES_MAX))
         return false;
     const uint8_t *from = in.data + 1;
     ret_a->type = type;
@@ -85,21 +91,29 @@ bool attr_decode(struct bytes in, struct kv_attr *ret_a)
     ret_a->atime_ns = (int64_t)get64(&from);
     ret_a->mtime_ns = (int64_t)get64(&from);
     ret_a->ctime_ns = (int64_t)get64(&from);
-    return true;
+    ret_a->hole_bytes = has_holes ? get64(&from) : 0;
+    return !has_holes || (ret_a->hole_bytes && ret_a->hole_bytes <= ret_a->size);
 }
+
+static bool has_long_high(const struct meta *m) { return m->attr.hole_bytes || m->high > HIGH_MAX; }
+
+bool meta_is_large(const struct meta *m) { return has_long_high(m) || m->attr.size > OLD_VALUE_BYTES_MAX; }
 
 static size_t head_bytes(const struct meta *m)
 {
-    return META_HEAD_BYTES + m->n_shared * SHARED_BYTES + (m->attr.links > 1 ? LINKS_BYTES : 0);
+    size_t large = attr_size(&m->attr) - ATTR_BYTES + (has_long_high(m) ? LONG_HIGH_BYTES : 0);
+    return META_HEAD_BYTES + large + m->n_shared * SHARED_BYTES + (m->attr.links > 1 ? LINKS_BYTES : 0);
 }
 size_t meta_size(const struct meta *m) { return head_bytes(m) + m->tail_len; }
 
 void meta_encode(const struct meta *m, uint8_t *to)
 {
     attr_encode(&m->attr, to);
-    to = put64(to + ATTR_BYTES, m->generation);
+    to = put64(to + attr_size(&m->attr), m->generation);
     to = put64(to, m->attr.base);
-    to = put32(to, m->high | m->n_shared << HIGH_SHARED_SHIFT);
+    to = put32(to, (has_long_high(m) ? HIGH_IS_LONG : m->high) | m->n_shared << HIGH_SHARED_SHIFT);
+    if (has_long_high(m))
+        to = put64(put32(to, m->high), m->attr.hole_bytes ? m->map_revision : 0);
     for (uint32_t i = 0; i < m->n_shared; i++)
         to =
             put32(put64(to, m->shared[i].generation), m->shared[i].high | (m->shared[i].one_put ? HIGH_IS_ONE_PUT : 0));
@@ -109,11 +123,21 @@ void meta_encode(const struct meta *m, uint8_t *to)
         memcpy(to, m->tail, m->tail_len);
 }
 
-/* False if the bytes are missing or malformed. */
+/* These two return false if the bytes are missing or malformed. */
+static bool high_decode(const uint8_t **from, const uint8_t *end, struct meta *m)
+{
+    uint32_t word = get32(from);
+    bool is_long = word & HIGH_IS_LONG;
+    if (is_long && (size_t)(end - *from) < LONG_HIGH_BYTES)
+        return false;
+    m->n_shared = (word & ~HIGH_IS_LONG) >> HIGH_SHARED_SHIFT;
+    m->high = is_long ? get32(from) : word & HIGH_MAX;
+    m->map_revision = is_long ? get64(from) : 0;
+    return is_long == has_long_high(m) && m->high <= VALUE_CHUNKS_MAX;
+}
+
 static bool shared_decode(const uint8_t **from, const uint8_t *end, struct meta *m)
 {
-    m->n_shared = m->high >> HIGH_SHARED_SHIFT;
-    m->high &= HIGH_MAX;
     if (m->n_shared > SHARED_MAX || (size_t)(end - *from) < (size_t)m->n_shared * SHARED_BYTES)
         return false;
     for (uint32_t i = 0; i < m->n_shared; i++) {
@@ -126,13 +150,12 @@ static bool shared_decode(const uint8_t **from, const uint8_t *end, struct meta 
 
 bool meta_decode(struct bytes in, struct meta *ret_m)
 {
-    if (in.len < META_HEAD_BYTES || !attr_decode(in, &ret_m->attr))
+    if (!attr_decode(in, &ret_m->attr) || in.len < attr_size(&ret_m->attr) + META_HEAD_BYTES - ATTR_BYTES)
         return false;
-    const uint8_t *from = in.data + ATTR_BYTES;
+    const uint8_t *from = in.data + attr_size(&ret_m->attr), *end = in.data + in.len;
     ret_m->generation = get64(&from);
     ret_m->attr.base = get64(&from);
-    ret_m->high = get32(&from);
-    if (!shared_decode(&from, in.data + in.len, ret_m) || in.len < head_bytes(ret_m) ||
+    if (!high_decode(&from, end, ret_m) || !shared_decode(&from, end, ret_m) || in.len < head_bytes(ret_m) ||
         in.len - head_bytes(ret_m) > VALUE_INLINE_BYTES)
         return false;
     ret_m->tail_len = (uint32_t)(in.len - head_bytes(ret_m));
@@ -165,7 +188,9 @@ void upload_row_encode(const struct upload_row *s, uint8_t *to)
 
 bool upload_row_decode(struct bytes in, struct upload_row *ret_s)
 {
-    if (in.len != UPLOAD_ROW_BYTES || !meta_decode(bytes_from(in, 32), &ret_s->meta))
+    const struct meta *m = &ret_s->meta;
+    if (in.len < UPLOAD_HEAD_BYTES || !meta_decode(bytes_from(in, UPLOAD_HEAD_BYTES), &ret_s->meta) || m->tail_len ||
+        m->n_shared || m->attr.links)
         return false;
     const uint8_t *from = in.data;
     ret_s->client = get64(&from);

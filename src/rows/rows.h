@@ -15,6 +15,8 @@
  *   be16 shard 'b' prefix                                 prefix: the number of the directory that has it, which was renamed (dentry.c). Without a prefix: all
  *                                                       that was made before FORMAT_DIR_PREFIXES gets index rows, or has them
  *   be16 shard 'd' be64 generation be32 chunk be64 ~rev data: bytes of one chunk as changed by revision rev
+ *                                                       From CHUNK_MAP on: a node of the hole map (kv/fs/holes.c); from CHUNK_TALLIES
+ *                                                       on: a tally (kv/fs/tally.h). Both need FORMAT_LARGE
  *   be16 shard 'e' be64 client                          bar: the root epochs of that client that are refused (kv/lock/fence.h)
  *   be16 shard 'f' be64 snapshot rowkey                 hold: that row (without its shard; `u`, `d` or `w`) stays for the snapshot (kv/snapshot/keep.h)
  *   be16 shard 'g' be64 directory be64 last             grant: inode numbers for clients that are confined to the directory (numbers.c)
@@ -40,7 +42,8 @@
  *        't' be64 generation                              an upload, if nobody added to it since; else queued again
  *        'v' be64 generation be32 high                    all rows of a generation that one Put made, and nothing else: one a chunk
  *        'x' be64 generation be32 chunk be64 rev          rows older than rev of this chunk and all after it. If the shard has snapshots,
- *                                                         the value is le32: the first chunk that the file did not have
+ *                                                         the value is le32: the first chunk that the file did not have. Since
+ *                                                         FORMAT_LARGE the end of the range, then u8 1 if tallies cover it
  *        'w' be64 generation be32 high be64 own           the value of the generation `own` shares that one no more; its rows if it was the last.
  *                                                         If the shard has snapshots, the value is le64 revision of that end, le64 bytes
  *   be16 shard 'r' be64 snapshot                        snapshot of the file system. Id 0: the shard was abandoned
@@ -63,6 +66,8 @@
  *                  le16 mode (| 0x1000: the head ends with le32 links), le32 uid, le32 gid, le64 size, version, ino, atime, mtime, ctime, generation, base, le32 high (bits 24 to 31: how many generations
  *                  of shared rows follow; of each le64 generation, le32 high | HIGH_IS_ONE_PUT),
  *                  then the tail: the last bytes of the value (all of it if it is small), at most VALUE_INLINE_BYTES
+ *                  Since FORMAT_LARGE: with type | 0x10, le64 hole bytes follow the ctime. With holes or a `high`
+ *                  beyond 24 bits, that field has only bit 31 and the count; le32 high, le64 revision of the map follow
  *                  Of a directory `high` is 1 if its prefix is its number, and the tail is its prefix if that is another dentry key than its own
  *                  Since FORMAT_INODES a history row may begin with a zero and le64: the number of the directory that the file was in
  *   grant          bit n (of byte n / 8): the number `last` - n is unused
@@ -70,6 +75,9 @@
  *   data           le32 from, then bytes: the chunk now is its content before [0, from), then these bytes, then zeros.
  *                  With DATA_KEEPS_REST set in `from`: what was behind these bytes stays. Since FORMAT_CLONES bits 16 to 23 of `from` may
  *                  tell how many older rows of the chunk still count; 0: not told
+ *                  With DATA_FILLS_HOLE (FORMAT_LARGE): the chunk is zeros but for these bytes
+ *   map node       le32 0, then runs of equal children: u8 count, le32 holes of each; le64 revision if it has a node
+ *   tally          le32 0, le64 revision, then u8 rows of each chunk
  *   upload          le64 client, last used, pieces, sum of their hashes, then as meta
  *   shared         le32 count. If snapshots need the rows, then le64 latest revision at which a sharer ended, le64 base and size of the value that wrote them
  *   snapshot       le64 revision, le64 bytes on its hold list. For id 0: le64 lowest id that was not lost, le64 0
@@ -117,11 +125,17 @@ enum { QUEUE_CHUNK = 'c', QUEUE_GENERATION = 'g', QUEUE_HISTORY = 'a', QUEUE_SES
 #define SHARED_ROW_LONG_BYTES 28u
 #define QUEUE_SHARER_BYTES 16u     /* value of a QUEUE_SHARED row, if it has one */
 #define INDEX_MOVED_BYTES 5u
+#define QUEUE_RANGE_BYTES 5u       /* value of a QUEUE_CUT row that tallies cover */
+#define CHUNK_MAP VALUE_CHUNKS_MAX
+#define CHUNK_TALLIES (2 * VALUE_CHUNKS_MAX)
+static inline uint32_t chunks_of(uint64_t bytes) { return (uint32_t)((bytes + VALUE_CHUNK_BYTES - 1) / VALUE_CHUNK_BYTES); }
 #define DATA_KEEPS_REST 0x80000000u
+#define DATA_FILLS_HOLE 0x40000000u
 #define DATA_FROM 0xffffu          /* the place in the chunk */
 #define DATA_BEHIND_SHIFT 16u
 static inline uint32_t data_behind(uint32_t head) { return head >> DATA_BEHIND_SHIFT & 0xff; }
-static inline bool data_is_whole(uint32_t head) { return !(head & (DATA_KEEPS_REST | DATA_FROM)); } /* the chunk is this row alone */
+/* The chunk is this row alone. */
+static inline bool data_is_whole(uint32_t head) { return head & DATA_FILLS_HOLE || !(head & (DATA_KEEPS_REST | DATA_FROM)); }
 #define DATA_HEAD_BYTES 4u
 #define ROW_GONE UINT32_MAX /* in a piece of a shard on its way: this row was deleted */
 
@@ -213,6 +227,7 @@ struct meta {
     struct kv_attr attr;
     uint64_t generation;       /* `base` is among the attributes */
     uint32_t high;
+    uint64_t map_revision;     /* of the root of the hole map; only with attr.hole_bytes */
     uint32_t n_shared;
     struct shared shared[SHARED_MAX]; /* the newest first */
     uint32_t tail_len;
@@ -220,12 +235,13 @@ struct meta {
 };
 static inline struct bytes meta_tail(const struct meta *m) { return bytes_of(m->tail, m->tail_len); }
 /* The bytes of the value that are not holes. */
-static inline uint64_t meta_allocated(const struct meta *m) { return m->attr.size; }
+static inline uint64_t meta_allocated(const struct meta *m) { return kv_attr_allocated(&m->attr); }
+bool meta_is_large(const struct meta *m); /* It needs FORMAT_LARGE. */
 static inline uint64_t meta_rows_end(const struct meta *m) { return m->attr.size - m->tail_len; }
 /* No change followed the put that wrote the value, so each chunk has one row, of that revision. */
 static inline bool value_is_one_put(const struct meta *m)
 {
-    return m->attr.version == m->generation && m->attr.base == m->generation && !m->n_shared;
+    return m->attr.version == m->generation && m->attr.base == m->generation && !m->n_shared && !m->attr.hole_bytes;
 }
 
 #define META_HEAD_BYTES 79u
@@ -249,7 +265,9 @@ void totals_encode(const struct shard_totals *t, struct buf *out);
 void totals_decode(struct reader *r, struct shard_totals *ret_t); /* r->ok is false if bytes are missing */
 
 #define ATTR_BYTES 59u
-void attr_encode(const struct kv_attr *a, uint8_t *to);
+#define ATTR_BYTES_MAX (ATTR_BYTES + 8u)
+static inline size_t attr_size(const struct kv_attr *a) { return a->hole_bytes ? ATTR_BYTES_MAX : ATTR_BYTES; }
+void attr_encode(const struct kv_attr *a, uint8_t *to);          /* attr_size bytes */
 bool attr_decode(struct bytes in, struct kv_attr *ret_a);
 
 struct upload_row {
@@ -257,8 +275,9 @@ struct upload_row {
     uint64_t pieces, hash;
     struct meta meta;                                            /* of the value so far; never a tail */
 };
-#define UPLOAD_ROW_BYTES (32u + META_HEAD_BYTES)
-void upload_row_encode(const struct upload_row *s, uint8_t *to);   /* UPLOAD_ROW_BYTES */
+#define UPLOAD_HEAD_BYTES 32u
+static inline size_t upload_row_size(const struct upload_row *s) { return UPLOAD_HEAD_BYTES + meta_size(&s->meta); }
+void upload_row_encode(const struct upload_row *s, uint8_t *to);   /* upload_row_size bytes */
 bool upload_row_decode(struct bytes in, struct upload_row *ret_s); /* false: malformed */
 
 struct xattr {

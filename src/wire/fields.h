@@ -24,6 +24,7 @@ static_assert(KV_REQUEST_BULK_MAX + PATCH_RANGES_MAX * 16 + 1024 <= ENTRY_BYTES_
 #define HAS_FENCE 0x40000000u /* In the operation: le32 length and the fence follow the tail. */
 #define HAS_LEASE 0x20000000u /* The same for a request's lease, behind the fence, and for a reply's facts. */
 #define HAS_SNAPSHOT 0x10000000u /* le64 id of a snapshot follows the lease. */
+#define IS_LARGE 0x08000000u /* A request has `large`. In a reply le64 hole bytes follow the tail. */
 void put_trailer(struct body_out *o, struct bytes trailer); /* nothing if it is empty */
 struct bytes take_trailer(struct body_in *in, bool announced, uint32_t bytes_max);
 #define KV_RANGES_TABLE {.columns = 2, .rows_max = PATCH_RANGES_MAX}

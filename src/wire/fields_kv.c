@@ -35,7 +35,7 @@ void take_tail(struct body_in *in, bool announced, uint64_t *ret_numbers, unsign
 /* The image has fewer numbers than a request has fields, so the operation and its flags select the fields. A number that an operation does not use still
  * has a field, so that a request is encoded again exactly as it came. */
 struct slots {
-    uint64_t *client, *seq, *floor, *born, *version, *offset, *length, *atime;
+    uint64_t *client, *seq, *floor, *born, *version, *offset, *length, *atime, *last;
 };
 
 static bool has_hint(enum kv_op op) { return op == KV_RENAME || op == KV_SETTLE; }
@@ -46,9 +46,12 @@ static bool ino_is_in_length(const struct kv_request *q) { return q->flags & KV_
 
 static struct slots slots_of(struct kv_request *q)
 {
-    struct slots s = {&q->client, &q->seq, &q->floor, &q->born_us, &q->version, &q->offset, &q->length, (uint64_t *)&q->atime_ns};
+    struct slots s = {&q->client, &q->seq, &q->floor, &q->born_us, &q->version, &q->offset, &q->length, (uint64_t *)&q->atime_ns,
+                      q->op == KV_RENAME_TARGET && q->large ? &q->target.skipped : &q->root_changes};
     if (q->flags & KV_AS_INO)
         s.length = &q->new_ino;
+    else if (kv_allocates(q))
+        s.length = &q->span.to;
     else if (q->op == KV_PATCH || q->op == KV_UPLOAD_WRITE)
         s.length = &q->new_size;
     if (q->flags & KV_IF_INO)
@@ -60,6 +63,8 @@ static struct slots slots_of(struct kv_request *q)
     }
     if (has_source(q->op))
         s.client = &q->intent.source;
+    if (kv_allocates(q))
+        s.offset = &q->span.from;
     if (has_hint(q->op))
         s.offset = &q->key2_hint.shard;
     if (q->op == KV_UPLOAD_WRITE || q->op == KV_UPLOAD_DROP) {
@@ -116,7 +121,10 @@ static void data_decode(struct body_in *in, struct kv_request *q)
 
 /* ---- the request ---- */
 
-static bool has_tail(const struct kv_request *q) { return q->within || q->target.version || q->target.base || q->root_changes; }
+static bool has_tail(const struct kv_request *q)
+{
+    return q->within || q->target.version || q->target.base || *slots_of((struct kv_request *)q).last;
+}
 
 size_t kv_request_bulk_bytes(const struct kv_request *q)
 {
@@ -160,7 +168,7 @@ void put_kv_request(struct body_out *o, const struct kv_request *q, unsigned tab
     put_number(o, *s.floor);
     put_number(o, *s.born);
     put_pair(o, q->shard, q->op | (has_tail(q) ? HAS_TAIL : 0) | (q->fence.len ? HAS_FENCE : 0) | (q->lease.len ? HAS_LEASE : 0) |
-                              (q->fs_snapshot ? HAS_SNAPSHOT : 0));
+                              (q->fs_snapshot ? HAS_SNAPSHOT : 0) | (q->large ? IS_LARGE : 0));
     put_pair(o, q->flags, q->set);
     put_pair(o, (uint32_t)q->key.len, (uint32_t)q->key2.len);
     put_pair(o, (uint32_t)data.len, q->mode);
@@ -174,7 +182,7 @@ void put_kv_request(struct body_out *o, const struct kv_request *q, unsigned tab
     put_bulk(o, q->key);
     put_bulk(o, q->key2);
     put_bulk(o, data);
-    put_tail(o, (uint64_t[]){q->within, q->target.version, q->target.base, q->root_changes}, KV_REQUEST_TAIL_BYTES / 8);
+    put_tail(o, (uint64_t[]){q->within, q->target.version, q->target.base, *s.last}, KV_REQUEST_TAIL_BYTES / 8);
     ASSERT(q->fence.len <= FENCE_BYTES_MAX && q->lease.len <= LEASE_REQUEST_BYTES_MAX);
     put_trailer(o, q->fence);
     put_trailer(o, q->lease);
@@ -207,7 +215,8 @@ void take_kv_request(struct body_in *in, struct kv_request *q, unsigned table)
     uint64_t client = take_number(in), seq = take_number(in), floor = take_number(in), born = take_number(in);
     *q = (struct kv_request){0};
     take_pair(in, &q->shard, &op);
-    q->op = in_op(in, op & ~(HAS_TAIL | HAS_FENCE | HAS_LEASE | HAS_SNAPSHOT));
+    q->op = in_op(in, op & ~(HAS_TAIL | HAS_FENCE | HAS_LEASE | HAS_SNAPSHOT | IS_LARGE));
+    q->large = op & IS_LARGE;
     take_pair(in, &q->flags, &q->set);
     take_pair(in, &key_len, &key2_len);
     take_pair(in, &data_len, &q->mode);
@@ -223,7 +232,6 @@ void take_kv_request(struct body_in *in, struct kv_request *q, unsigned table)
     q->within = tail[0];
     q->target.version = tail[1];
     q->target.base = tail[2];
-    q->root_changes = tail[3];
     q->fence = take_trailer(in, op & HAS_FENCE, FENCE_BYTES_MAX);
     q->lease = take_trailer(in, op & HAS_LEASE, LEASE_REQUEST_BYTES_MAX);
     take_tail(in, op & HAS_SNAPSHOT, &q->fs_snapshot, 1);
@@ -240,6 +248,7 @@ void take_kv_request(struct body_in *in, struct kv_request *q, unsigned table)
     *s.offset = offset - q->key2_hint.known;
     *s.length = length;
     *s.atime = atime;
+    *s.last = tail[3];
     if (ino_is_in_length(q) && q->flags & KV_AS_INO)
         q->new_ino = q->ino;
 }

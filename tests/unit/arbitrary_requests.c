@@ -33,7 +33,8 @@ void arbitrary_release(struct arbitrary *a)
 
 static uint64_t any_number(struct arbitrary *a)
 {
-    static const uint64_t edges[] = {VALUE_INLINE_BYTES, VALUE_CHUNK_BYTES, VALUE_BYTES_MAX, 1ull << 40, 1ull << 51, 0};
+    static const uint64_t edges[] = {
+        VALUE_INLINE_BYTES, VALUE_CHUNK_BYTES, OLD_VALUE_BYTES_MAX, VALUE_BYTES_MAX, 1ull << 40, 1ull << 51, 0};
     const struct kv_attr *known = &ANY(a, a->files).attr;
     const uint64_t numbers[] = {0,          below(a, 4),    below(a, 200000),
                                 known->ino, known->version, ANY(a, edges) + below(a, 3) - 1};
@@ -293,6 +294,8 @@ static void fill_numbers(struct arbitrary *a, const struct known_file *f, struct
     if (!q->new_ino && !a->forges)
         q->flags &= ~(uint32_t)KV_AS_INO;
     q->new_size = any_number(a);
+    q->large = !one_in(a, 3);
+    q->span = (struct kv_span){mostly(a, 0), any_number(a)};
     q->n_numbers = mostly(a, 1);
     q->offset = mostly(a, 0);
     q->length = any_number(a);

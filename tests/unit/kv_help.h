@@ -181,6 +181,15 @@ static inline struct rig *rig_new(uint32_t nshards)
     return r;
 }
 
+/* The same in the last format without holes. */
+static inline struct rig *rig_new_before_large(uint32_t nshards)
+{
+    struct rig *r = rig_new_first(nshards);
+    assert_int_equal(rig_apply(r, &(struct kv_command){.kind = KV_FORMAT, .epoch = FORMAT_LARGE - 1}), RGKV_OK);
+    rig_serve_all(r);
+    return r;
+}
+
 static inline void rig_reopen(struct rig *r)
 {
     rig_save(r);

@@ -5,8 +5,7 @@
 
 #include "tests/unit/kv_follow_help.h"
 
-#include "kv/snapshot/fs_snapshot.h"
-#include "rows/rows.h"
+#include "kv/fs/fs.h"
 
 static inline enum rgkv_err take(struct rig *r, uint64_t id)
 {
@@ -166,6 +165,48 @@ static inline enum rgkv_err restore(struct rig *r, uint64_t id, const struct tre
     q.key2 = bytes_str(from->path);
     q.clone = (struct kv_clone){.ino = from->attr.ino, .version = from->attr.version};
     return follow(r, q);
+}
+
+/* ---- garbage ---- */
+
+static inline bool own_chunk_is_live(struct rig *r, uint32_t shard, const struct meta *m, uint32_t chunk)
+{
+    if (chunk >= CHUNK_MAP)
+        return chunk >= CHUNK_TALLIES || m->attr.hole_bytes;
+    return chunk < chunks_of(m->attr.size) && !chunk_is_hole(&r->kv->rows, shard, m, chunk);
+}
+
+/* True if a live value reads that chunk. A shared generation keeps all its chunks. */
+static inline bool chunk_is_live(struct rig *r, uint32_t shard, const struct data_id *id)
+{
+    struct rowkey from = row_metas(shard), to = rowkey_end(from);
+    struct table_iter *i = table_iter(r->table, NULL, rowkey_bytes(&from), rowkey_bytes(&to));
+    struct meta m;
+    bool live = false;
+    while (!live && r->table->ops->iter_next(i)) {
+        assert_true(meta_decode(r->table->ops->iter_value(i), &m));
+        live = m.generation == id->generation && own_chunk_is_live(r, shard, &m, id->chunk);
+        for (uint32_t s = 0; s < m.n_shared; s++)
+            live |= m.shared[s].generation == id->generation;
+    }
+    r->table->ops->iter_free(i);
+    return live;
+}
+
+static inline void assert_data_rows_live(struct rig *r, uint32_t shard)
+{
+    struct rowkey from = row_kind(shard, ROW_DATA), to = rowkey_end(from);
+    struct table_iter *i = table_iter(r->table, NULL, rowkey_bytes(&from), rowkey_bytes(&to));
+    struct data_id id, newer = {0};
+    bool hides = false;
+    while (r->table->ops->iter_next(i)) {
+        struct reader value = reader_of(r->table->ops->iter_value(i));
+        assert_true(row_data_id(r->table->ops->iter_key(i), &id) && chunk_is_live(r, shard, &id));
+        assert_false(hides && id.generation == newer.generation && id.chunk == newer.chunk);
+        hides = data_is_whole(read_le32(&value));
+        newer = id;
+    }
+    r->table->ops->iter_free(i);
 }
 
 #endif

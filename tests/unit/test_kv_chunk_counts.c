@@ -1,4 +1,4 @@
-/* The cached number of a chunk's rows spares small writes all reading, and changes no stored row. */
+/* Before FORMAT_LARGE the cached number of a chunk's rows spares small writes all reading. It changes no stored row. */
 #include "tests/unit/kv_snapshot_help.h"
 
 #include "base/prng.h"
@@ -26,7 +26,7 @@ static struct table_iter *counting_iter_now(struct table *t, struct bytes from, 
 /* The file "f" has one byte in each chunk, and ends a chunk later. */
 static struct rig *with_file(unsigned chunks)
 {
-    struct rig *r = rig_new(1);
+    struct rig *r = rig_new_before_large(1);
     assert_int_equal(put(r, "f", ""), RGKV_OK);
     assert_int_equal(truncate_to(r, "f", (chunks + 1ull) * CHUNK), RGKV_OK);
     for (uint64_t i = 0; i < chunks; i++)

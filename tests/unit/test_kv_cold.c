@@ -8,9 +8,8 @@ static struct table_ops ops;
 static const struct table_ops *plain_ops;
 
 /* The test may replace functions of its table in `ops`. */
-static struct rig *with_names(unsigned n)
+static struct rig *add_names(struct rig *r, unsigned n)
 {
-    struct rig *r = rig_new(1);
     for (unsigned i = 0; i < n; i++) {
         char name[16];
         snprintf(name, sizeof name, "%04u", i);
@@ -22,6 +21,8 @@ static struct rig *with_names(unsigned n)
     r->table->ops = &ops;
     return r;
 }
+
+static struct rig *with_names(unsigned n) { return add_names(rig_new(1), n); }
 
 /* Lists the root into r->reply. */
 static enum rgkv_err list_now(struct rig *r, unsigned most, struct buf *cold)
@@ -108,7 +109,7 @@ static enum rgkv_err get_from_disk(struct table *t, struct bytes key, struct buf
 static void a_write_in_place_does_not_read_the_old_versions_of_its_chunk(void **state)
 {
     static const uint8_t chunk[VALUE_CHUNK_BYTES];
-    struct rig *r = with_names(1);
+    struct rig *r = add_names(rig_new_before_large(1), 1);
     struct buf cold = {0};
     assert_int_equal(append(r, "0000", bytes_of(chunk, sizeof chunk)), RGKV_OK);
     for (unsigned i = 0; i < 5 * CHUNK_ROWS_MAX; i++)
@@ -205,10 +206,10 @@ static void clone_in_place(struct rig *r)
 }
 
 /* The values have tails, holes and shared rows. The writes cut them, extend them, and meet a chunk twice. */
-static void a_write_scans_only_chunks_that_its_probe_has_scanned(void **state)
+static void probe_random_writes(struct rig *r)
 {
-    struct rig *r = with_names(1);
     struct prng p;
+    scans_checked = 0;
     prng_init(&p, 1);
     ops.iter_now = iter_noted;
     ops.iter = iter_checked;
@@ -230,6 +231,12 @@ static void a_write_scans_only_chunks_that_its_probe_has_scanned(void **state)
     }
     assert_true(scans_checked > 1000);
     rig_free(r);
+}
+
+static void a_write_scans_only_chunks_that_its_probe_has_scanned(void **state)
+{
+    probe_random_writes(add_names(rig_new_before_large(1), 1));
+    probe_random_writes(with_names(1));
 }
 
 static unsigned prefix_misses;

@@ -396,8 +396,12 @@ static void check_counts(struct model *m)
     struct kv_shard_status s;
     uint64_t bytes = 0;
     kv_shard_status(m->rig->kv, 0, &s);
-    for (unsigned i = 0; i < m->n; i++)
-        bytes += m->nodes[i].content.len;
+    for (unsigned i = 0; i < m->n; i++) {
+        struct kv_request stat = ask(KV_STAT, m->nodes[i].key);
+        stat.large = kv_format(m->rig->kv) >= FORMAT_LARGE;
+        assert_int_equal(rig_read(m->rig, stat), RGKV_OK);
+        bytes += m->nodes[i].content.len - m->rig->reply.attr.hole_bytes;
+    }
     assert_true(s.keys == m->n);
     assert_true(s.bytes == bytes);
 }

@@ -442,7 +442,7 @@ static void malformed_requests_are_refused_without_state(void **state)
     q.op = KV_PUT;
     q.data = (struct bytes){(const uint8_t *)"x", DATA_BYTES_MAX + 1};
     assert_int_equal(kv_request_check(&q, 1), RGKV_TOO_LARGE);
-    struct kv_range range = {VALUE_BYTES_MAX - 1, 2};
+    struct kv_range range = {OLD_VALUE_BYTES_MAX - 1, 2};
     q.op = KV_PATCH;
     q.data = bytes_str("xy");
     q.n_ranges = 1;

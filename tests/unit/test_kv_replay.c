@@ -263,19 +263,20 @@ static void small_appends_to_a_huge_value_write_little(void **state)
 
 static void a_value_ends_at_the_limit(void **state)
 {
-    struct rig *r = rig_new(1);
+    struct rig *r = rig_new_first(1);
+    rig_serve_all(r);
     put(r, "f", "x");
-    assert_int_equal(truncate_to(r, "f", VALUE_BYTES_MAX), RGKV_OK); /* a hole takes no room */
+    assert_int_equal(truncate_to(r, "f", OLD_VALUE_BYTES_MAX), RGKV_OK); /* a hole takes no room */
     assert_true(rows_of_table(r, "\0\0d", 3) <= 2);
     assert_int_equal(append(r, "f", bytes_str("y")), RGKV_TOO_LARGE);
-    assert_int_equal(truncate_to(r, "f", VALUE_BYTES_MAX + 1), RGKV_TOO_LARGE);
-    assert_int_equal(patch(r, "f", VALUE_BYTES_MAX - 1, bytes_str("z")), RGKV_OK);
-    assert_int_equal(get_at(r, "f", version_of(r, "f"), VALUE_BYTES_MAX - 2, 10), RGKV_OK);
+    assert_int_equal(truncate_to(r, "f", OLD_VALUE_BYTES_MAX + 1), RGKV_TOO_LARGE);
+    assert_int_equal(patch(r, "f", OLD_VALUE_BYTES_MAX - 1, bytes_str("z")), RGKV_OK);
+    assert_int_equal(get_at(r, "f", version_of(r, "f"), OLD_VALUE_BYTES_MAX - 2, 10), RGKV_OK);
     assert_int_equal(r->reply.data.len, 2);
     assert_memory_equal(r->reply.data.data, "\0z", 2);
     assert_int_equal(truncate_to(r, "f", 100), RGKV_OK);
-    assert_int_equal(truncate_to(r, "f", VALUE_BYTES_MAX), RGKV_OK);
-    assert_int_equal(get_at(r, "f", version_of(r, "f"), VALUE_BYTES_MAX - 1, 1), RGKV_OK);
+    assert_int_equal(truncate_to(r, "f", OLD_VALUE_BYTES_MAX), RGKV_OK);
+    assert_int_equal(get_at(r, "f", version_of(r, "f"), OLD_VALUE_BYTES_MAX - 1, 1), RGKV_OK);
     assert_memory_equal(r->reply.data.data, "\0", 1);
     rig_free(r);
 }

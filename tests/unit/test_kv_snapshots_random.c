@@ -175,7 +175,7 @@ static void do_two_names(struct run *u)
     counts.crossed += follow(u->rig, q) == RGKV_PENDING;
 }
 
-/* One piece of the file, or the end of the rename. */
+/* Sends the file, and mostly ends the rename. */
 static void do_step(struct run *u)
 {
     struct rig *r = u->rig;
@@ -188,9 +188,14 @@ static void do_step(struct run *u)
     if (!n_open)
         return;
     const struct kv_intent *open = kv_intent_at(r->kv, (unsigned)below(u, n_open));
-    assert_int_equal(kv_rename_target_request(r->kv, open, 0, DATA_BYTES_MAX / 2, &out, &range, &q), RGKV_OK);
-    enum rgkv_err err = between(r, q);
     const struct kv_reply *said = &r->last.reply;
+    uint64_t offset = 0;
+    enum rgkv_err err;
+    do { /* A hole ends a piece. */
+        assert_int_equal(kv_rename_target_request(r->kv, open, offset, DATA_BYTES_MAX / 2, &out, &range, &q), RGKV_OK);
+        err = between(r, q);
+        offset = said->attr.size;
+    } while (!err && said->more);
     if (err != RGKV_MOVING && below(u, 3))
         between(r, (struct kv_request){.op = KV_SETTLE,
                                        .shard = open->shard,
@@ -321,39 +326,6 @@ static void step_once(struct run *u)
 }
 
 /* ---- the end ---- */
-
-/* True if a live value reads that chunk. A shared generation keeps all its chunks. */
-static bool chunk_is_live(struct rig *r, uint32_t shard, const struct data_id *id)
-{
-    struct rowkey from = row_metas(shard), to = rowkey_end(from);
-    struct table_iter *i = table_iter(r->table, NULL, rowkey_bytes(&from), rowkey_bytes(&to));
-    struct meta m;
-    bool live = false;
-    while (!live && r->table->ops->iter_next(i)) {
-        assert_true(meta_decode(r->table->ops->iter_value(i), &m));
-        live = m.generation == id->generation && (uint64_t)id->chunk * VALUE_CHUNK_BYTES < m.attr.size;
-        for (uint32_t s = 0; s < m.n_shared; s++)
-            live |= m.shared[s].generation == id->generation;
-    }
-    r->table->ops->iter_free(i);
-    return live;
-}
-
-static void assert_data_rows_live(struct rig *r, uint32_t shard)
-{
-    struct rowkey from = row_kind(shard, ROW_DATA), to = rowkey_end(from);
-    struct table_iter *i = table_iter(r->table, NULL, rowkey_bytes(&from), rowkey_bytes(&to));
-    struct data_id id, newer = {0};
-    bool hides = false;
-    while (r->table->ops->iter_next(i)) {
-        struct reader value = reader_of(r->table->ops->iter_value(i));
-        assert_true(row_data_id(r->table->ops->iter_key(i), &id) && chunk_is_live(r, shard, &id));
-        assert_false(hides && id.generation == newer.generation && id.chunk == newer.chunk);
-        hides = data_is_whole(read_le32(&value));
-        newer = id;
-    }
-    r->table->ops->iter_free(i);
-}
 
 static void remove_everything(struct run *u)
 {

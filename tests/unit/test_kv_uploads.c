@@ -249,11 +249,11 @@ static void a_staged_value_may_be_cut_and_made_longer(void **state)
 static void a_value_that_is_all_hole_has_its_length(void **state)
 {
     struct rig *r = rig_new(1);
-    struct kv_upload s = {.id = stage_begin(r), .length = VALUE_BYTES_MAX};
+    struct kv_upload s = {.id = stage_begin(r), .length = OLD_VALUE_BYTES_MAX};
     assert_int_equal(commit(r, "f", &s, 0), RGKV_OK);
     stat_of(r, "f");
-    assert_true(r->reply.attr.size == VALUE_BYTES_MAX);
-    s = (struct kv_upload){.id = stage_begin(r), .length = VALUE_BYTES_MAX + 1};
+    assert_true(r->reply.attr.size == OLD_VALUE_BYTES_MAX);
+    s = (struct kv_upload){.id = stage_begin(r), .length = OLD_VALUE_BYTES_MAX + 1};
     assert_int_equal(commit(r, "f", &s, 0), RGKV_TOO_LARGE);
     rig_free(r);
 }

@@ -320,11 +320,11 @@ static void overwritten_rows_are_collected_unread(void **state)
     put_chunk(r, "f");
     for (unsigned i = 0; i < 64; i++)
         assert_int_equal(patch(r, "f", 100 + i, bytes_str("x")), RGKV_OK);
-    assert_int_equal(rows_of_table(r, "\0\0d", 3), 65);
+    assert_int_equal(rows_of_table(r, "\0\0d", 3), 65 + 1); /* and a tally */
     r->time_us += OLD_VERSION_TTL_US + SECOND;
     assert_true(clock_is_cached(r, 0, &cold));
     clock_to(r, r->time_us);
-    assert_int_equal(rows_of_table(r, "\0\0d", 3), 1);
+    assert_int_equal(rows_of_table(r, "\0\0d", 3), 1 + 1);
     rig_free(r);
 }
 
@@ -349,7 +349,7 @@ static uint64_t rows_left_by_random_changes(struct rig *r, uint64_t seed)
 static void lists_of_overwritten_rows_leave_as_many_as_scans_do(void **state)
 {
     for (uint64_t seed = 1; seed <= 40; seed++)
-        assert_int_equal(rows_left_by_random_changes(rig_new(1), seed), rows_left_by_random_changes(rig_that_scans(), seed));
+        assert_int_equal(rows_left_by_random_changes(rig_new_before_large(1), seed), rows_left_by_random_changes(rig_that_scans(), seed));
 }
 
 int main(void)

@@ -152,6 +152,11 @@ static void random_op_fields(struct prng *p, struct kv_request *q)
     if (q->op == KV_PUT || q->op == KV_SETATTR || !(q->flags & KV_IF_INO))
         q->atime_ns = random_i64(p);
     q->new_size = q->op == KV_PATCH || q->op == KV_UPLOAD_WRITE ? random_number(p) : 0;
+    if (kv_allocates(q)) {
+        q->span = (struct kv_span){q->offset, q->new_size};
+        q->offset = q->new_size = 0;
+    }
+    q->large = random_bool(p);
     q->n_numbers = q->op == KV_NUMBERS ? random_number(p) : 0;
     q->length = q->op == KV_GET ? random_number(p) : 0;
     q->list.names_max = q->op == KV_LIST ? random_number(p) : 0;
@@ -188,7 +193,7 @@ static struct kv_request random_kv_request(struct prng *p, struct arena *a, bool
         q.within = random_number(p);
         q.target.version = random_number(p);
         q.target.base = random_number(p);
-        q.root_changes = random_number(p);
+        *(q.op == KV_RENAME_TARGET && q.large ? &q.target.skipped : &q.root_changes) = random_number(p);
     }
     q.fs_snapshot = q.flags & 2 ? random_number(p) : 0;
     return q;
@@ -212,6 +217,7 @@ static void random_kv_reply(struct prng *p, struct arena *a, struct kv_reply *r)
     if (!r->err) {
         r->attr.links = random_u32(p);
         r->attr.indexed = random_bool(p);
+        r->attr.hole_bytes = random_number(p);
         r->leader_member = 0;
     }
     RANDOM_TEXT(p, r->leader_addr);

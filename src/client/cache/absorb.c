@@ -129,7 +129,7 @@ static void take_contents(struct intake *in)
     struct cache_entry *e = r->err || !r->has_attr ? NULL : entry_find(in->k, r->attr.ino);
     if (!e || e->attr.version != r->attr.version)
         return;
-    if (q->op == KV_GET)
+    if (q->op == KV_GET && !(q->flags & KV_EXTENT))
         pages_store(in->k, e, q->offset, r->data, false);
     else if (q->op == KV_PUT || q->op == KV_SYMLINK)
         pages_store(in->k, e, 0, q->data, false);

@@ -76,10 +76,12 @@ void recorder_name(struct recorder *r, uint64_t dir, struct bytes name, uint64_t
         name_fact_put(&r->names, dir, name, ino);
 }
 
-void recorder_end_command(struct recorder *r)
+void recorder_end_command(struct recorder *r, const struct kv_request *q)
 {
-    for (unsigned i = 0; i < r->n_inodes; i++)
+    for (unsigned i = 0; i < r->n_inodes; i++) {
+        r->inodes[i].attr = kv_attr_for(q, r->inodes[i].attr);
         fact_put(&r->change, &r->inodes[i]);
+    }
     buf_put(&r->change, buf_bytes(&r->names));
 }
 

@@ -27,7 +27,7 @@ void recorder_attr(struct recorder *r, const struct kv_attr *attr);
 void recorder_created(struct recorder *r, const struct kv_attr *attr);
 void recorder_gone(struct recorder *r, uint64_t ino);
 void recorder_name(struct recorder *r, uint64_t dir, struct bytes name, uint64_t ino); /* `dir` is 0 for the root. */
-void recorder_end_command(struct recorder *r);
+void recorder_end_command(struct recorder *r, const struct kv_request *q); /* The facts are for the sender of `q`. */
 
 void recorder_child(struct recorder *r, struct bytes name, const struct kv_attr *attr); /* While `notes_children`. */
 

@@ -212,7 +212,11 @@ enum rgkv_err kv_rename_target_request(struct kv *k, const struct kv_intent *i, 
     }
     describe_file(&m.attr, &q);
     q.target.client = k->format >= FORMAT_WATCHES ? i->client : 0;
-    *ret_range = (struct kv_range){offset, (uint32_t)MIN(m.attr.size - MIN(offset, m.attr.size), bytes_max)};
+    struct kv_span data = value_extent(&k->rows, i->shard, &m, offset, bytes_max);
+    q.large = meta_is_large(&m);
+    q.target.skipped = data.from - MIN(offset, data.from);
+    offset = data.from;
+    *ret_range = (struct kv_range){offset, (uint32_t)(data.to - offset)};
     if (m.attr.type == KV_DIR) { /* Its contents stay here. */
         *ret_q = q;
         return RGKV_OK;

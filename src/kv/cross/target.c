@@ -1,6 +1,6 @@
 /* Renaming a file to another shard (P6): the target's side.
  *
- * A file lands under (source shard, number of the intent there), piece after piece; the last one replaces the target, or finds why not.
+ * A file lands under (source shard, number of the intent there), piece after piece and without its holes; the last one replaces the target, or finds why not.
  * Either is written down as the outcome, and told to everyone who asks again, until the source says (`floor`) that it knows. So whoever
  * carries the rename out may be anybody, several at once, or begin again: it is done once. What comes late for a number below the floor is
  * refused. These rows never expire; there are no more of them than open intents, and the last ones of each pair of shards.
@@ -121,6 +121,8 @@ static struct bytes piece_xattrs(const struct kv_request *q)
 static void incoming_add(struct incoming *l)
 {
     struct value v = op_value(&l->op, &l->file);
+    if (l->op.q->target.skipped)
+        value_lengthen(&v, l->op.q->ranges[0].offset);
     value_append(&v, piece_data(l->op.q));
 }
 
@@ -159,6 +161,7 @@ static void take_attrs(struct op *o, struct meta *m, uint64_t ino)
     const struct kv_request *q = o->q;
     m->attr = (struct kv_attr){
         .type = (enum kv_type)q->target.type, .mode = q->mode, .uid = q->uid, .gid = q->gid, .size = m->attr.size,
+        .hole_bytes = m->attr.hole_bytes,
         .version = o->revision, .base = keeps_versions(o) ? q->target.base : o->revision, .ino = ino,
         .atime_ns = q->atime_ns, .mtime_ns = q->mtime_ns, .ctime_ns = q->now_ns,
     };
@@ -177,7 +180,7 @@ static void replace(struct incoming *l, struct meta *old, bool found)
     op_store(o, o->at.key, &l->file);
     op_touch_parent(o, &o->at);
     o->shard->keys++;
-    o->shard->bytes += l->file.attr.size;
+    o->shard->bytes += meta_allocated(&l->file);
     o->attr = l->file.attr;
 }
 
@@ -228,7 +231,7 @@ static enum rgkv_err take_piece(struct incoming *l, enum rgkv_err err, struct kv
         take_name(&l->op, &old, found);
         return finish(l, RGKV_OK);
     }
-    if (q->ranges[0].offset != l->file.attr.size)
+    if (q->ranges[0].offset - q->target.skipped != l->file.attr.size)
         return reply_progress(l, r);
     incoming_add(l);
     if (l->file.attr.size < q->target.size) {

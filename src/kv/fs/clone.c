@@ -44,9 +44,7 @@ void clone_become(struct op *o, struct meta *source, struct meta *m)
 {
     m->generation = m->attr.base = o->revision;
     m->high = 0;
-    m->attr.size = source->attr.size;
-    m->tail_len = source->tail_len;
-    memcpy(m->tail, source->tail, source->tail_len);
+    value_take(m, source);
     if (source->high)
         freeze(o, source);
     m->n_shared = source->n_shared;

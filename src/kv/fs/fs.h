@@ -4,6 +4,8 @@
 #define RGKV_KV_FS_FS_H
 
 #include "kv/fs/chunk_counts.h"
+#include "kv/fs/holes.h"
+#include "kv/fs/tally.h"
 #include "kv/cache/recorder.h"
 #include "kv/machine.h"
 #include "kv/snapshot/keep.h"
@@ -57,16 +59,25 @@ struct value {
     uint64_t revision; /* Of the command. */
     struct meta *meta;
 };
-void value_put(struct value *v, struct bytes data);                             /* Begins a new generation. */
+void value_put(struct value *v, struct bytes data); /* Begins a new generation. */
 void value_append(struct value *v, struct bytes data);
 void value_patch(struct value *v, struct bytes key, const struct kv_request *q);
-void value_write_ranges(struct value *v, const struct kv_request *q); /* Patches a value that has no readers yet. */
-void value_lengthen(struct value *v, uint64_t size);                  /* Adds zeros. */
+void value_write_ranges(struct value *v, const struct kv_request *q);  /* Patches a value that has no readers yet. */
+void value_lengthen(struct value *v, uint64_t size);                   /* Adds zeros; since FORMAT_LARGE a hole. */
+void value_write(struct value *v, uint64_t offset, struct bytes data); /* The bytes must not reach into the tail. */
+void value_tail_to_rows(struct value *v); /* Must precede the command's other rows in the chunks of the tail. */
+void value_take(struct meta *m, const struct meta *from); /* `m` gets the size, the holes and the tail. */
 /* Keeps the current version readable for a while. If the value is `gone`, its rows are collected after that. */
 void value_keep_old(struct value *v, struct bytes key, bool gone);
 /* Appends up to `len` bytes from `offset` to `out`, as they were at revision `at`. */
 void value_read(struct overlay *o, uint32_t shard, const struct meta *m, uint64_t at, uint64_t offset, uint64_t len,
                 struct buf *out);
+
+/* ---- sparse.c: holes (FORMAT_LARGE) ---- */
+void value_put_sparse(struct value *v, struct bytes data); /* Like value_put, but chunks of zeros become holes. */
+void value_allocate(struct value *v, struct bytes key, const struct kv_request *q); /* KV_PUNCH, KV_GROW */
+/* The first run of data from `offset` on, up to `len_max` bytes of it. It is empty and at the end if there is none. */
+struct kv_span value_extent(struct overlay *o, uint32_t shard, const struct meta *m, uint64_t offset, uint64_t len_max);
 
 /* ---- totals.c: the root's attributes ---- */
 void root_name_changed(struct op *o);
@@ -187,8 +198,7 @@ void op_move(struct op *o, struct meta *m); /* From `at` to `at2`, which must be
 enum rgkv_err op_execute(struct op *o);
 enum rgkv_err read_execute(struct op *o, struct buf *out, struct kv_reply *r);
 enum rgkv_err read_value(struct op *o, const struct meta *m, struct buf *out, struct kv_reply *r); /* KV_GET of `m`. */
-#define DIRENT_HEAD_BYTES (2u + ATTR_BYTES)                                                        /* dirent.c */
-#define DIRENT_BYTES_MAX (DIRENT_HEAD_BYTES + KEY_COMPONENT_BYTES_MAX)
+#define DIRENT_BYTES_MAX (2u + ATTR_BYTES_MAX + KEY_COMPONENT_BYTES_MAX)                           /* dirent.c */
 /* KV_LIST with KV_ALL_SHARDS. `page` appends names of the root in its request's shard, and tells if there are more. */
 void list_parts(const struct op *o, bool (*page)(struct op *part, struct buf *out), struct buf *out);
 

@@ -97,7 +97,7 @@ static void file_drop(struct op *o, struct bytes dentry, struct meta *m)
     lifetime_drop(o->k, o->q->shard, m->attr.ino);
     recorder_gone(o->k->recorder, m->attr.ino);
     o->shard->keys--;
-    o->shard->bytes -= m->attr.size;
+    o->shard->bytes -= meta_allocated(m);
 }
 
 void op_drop(struct op *o, struct bytes name, struct meta *m)

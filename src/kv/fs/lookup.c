@@ -9,7 +9,7 @@ static bool is_reported(const struct op *o, struct bytes name)
 void op_report_dir(struct op *o, struct bytes name, const struct kv_attr *dir)
 {
     if (is_reported(o, name))
-        kv_dirent_append(o->path_reply, &(struct kv_dirent){.name = name, .attr = *dir});
+        kv_dirent_append(o->path_reply, &(struct kv_dirent){.name = name, .attr = kv_attr_for(o->q, *dir)});
 }
 
 struct walk {

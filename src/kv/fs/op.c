@@ -64,7 +64,7 @@ static void op_created(struct op *o, struct meta *m)
     watch_note(o, m->attr.type == KV_DIR ? WATCH_MKDIR : WATCH_CREATE, o->at.key, &m->attr);
     op_touch_parent(o, &o->at);
     o->shard->keys++;
-    count(o, 0, m->attr.size);
+    count(o, 0, meta_allocated(m));
     o->attr = m->attr;
 }
 
@@ -107,7 +107,7 @@ static void file_written(struct op *o, struct meta *m, uint64_t size_before)
     written(o, &m->attr);
     op_store(o, o->at.key, m);
     watch_note(o, WATCH_WRITE, o->at.key, &m->attr);
-    count(o, size_before, m->attr.size);
+    count(o, size_before, meta_allocated(m));
     o->attr = m->attr;
 }
 
@@ -120,7 +120,7 @@ static void value_change(struct op *o, struct meta *m, bool found, const struct 
         value_append(&v, o->q->data);
         break;
     case KV_PATCH:
-        value_patch(&v, o->at.key, o->q);
+        (kv_allocates(o->q) ? value_allocate : value_patch)(&v, o->at.key, o->q);
         break;
     default:
         if (found)
@@ -130,7 +130,7 @@ static void value_change(struct op *o, struct meta *m, bool found, const struct 
         else if (source)
             clone_become(o, source, m);
         else
-            value_put(&v, o->q->data);
+            (o->q->flags & KV_PUNCH ? value_put_sparse : value_put)(&v, o->q->data);
         break;
     }
 }
@@ -142,7 +142,8 @@ static enum rgkv_err op_write(struct op *o)
     enum rgkv_err err = file_for_write(o, &m, &found);
     if (err)
         return err;
-    if (o->q->op == KV_APPEND && m.attr.size + o->q->data.len > VALUE_BYTES_MAX)
+    uint64_t size_max = o->k->format >= FORMAT_LARGE ? VALUE_BYTES_MAX : OLD_VALUE_BYTES_MAX;
+    if (o->q->op == KV_APPEND && m.attr.size + o->q->data.len > size_max)
         return RGKV_TOO_LARGE;
     struct upload_row upload;
     struct meta source;
@@ -153,7 +154,7 @@ static enum rgkv_err op_write(struct op *o)
         err = (o->q->fs_snapshot ? restore_find : clone_find)(o, found ? &m : NULL, &source);
     if (err || o->phase == OP_CHECK)
         return err;
-    uint64_t size_before = m.attr.size;
+    uint64_t size_before = meta_allocated(&m);
     if (found && o->q->flags & KV_BASE_BEFORE)
         o->base_before = m.attr.base;
     value_change(o, &m, found, in_pieces ? &upload : NULL, cloned ? &source : NULL);

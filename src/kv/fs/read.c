@@ -60,7 +60,7 @@ static void child_note(struct op *o, const struct listing *l)
         o->rows->err = RGKV_DAMAGED;
         return;
     }
-    struct kv_attr attr = link_attr(o, &m);
+    struct kv_attr attr = kv_attr_for(o->q, link_attr(o, &m));
     recorder_child(o->k->recorder, l->name, &attr);
 }
 
@@ -68,12 +68,13 @@ static void child_note(struct op *o, const struct listing *l)
 static bool list_add(struct op *o, const struct listing *l, struct buf *out)
 {
     struct kv_dirent d = {.name = l->name};
-    if (out->len + DIRENT_HEAD_BYTES + d.name.len > LIST_BYTES_MAX)
-        return false;
     if (!attr_decode(l->value, &d.attr))
         o->rows->err = RGKV_DAMAGED;
     if (d.attr.alias)
         attr_of_alias(o, &d.attr);
+    d.attr = kv_attr_for(o->q, d.attr);
+    if (out->len + sizeof(uint16_t) + attr_size(&d.attr) + d.name.len > LIST_BYTES_MAX)
+        return false;
     if (!(o->q->flags & KV_PATH_LOOKUP))
         d.attr.indexed = false; /* clients of release 0.1.0 would not know such an entry */
     if (!o->rows->err)
@@ -206,11 +207,17 @@ enum rgkv_err read_value(struct op *o, const struct meta *m, struct buf *out, st
 {
     if (m->attr.type == KV_DIR)
         return RGKV_IS_DIR;
+    r->attr = m->attr;
+    r->has_attr = true;
+    if (o->q->flags & KV_EXTENT) {
+        struct kv_span data = value_extent(o->rows, o->q->shard, m, o->q->offset, UINT64_MAX);
+        buf_put_le64(out, data.from);
+        buf_put_le64(out, data.to);
+        return RGKV_OK;
+    }
     uint64_t offset = MIN(o->q->offset, m->attr.size), len = MIN(o->q->length, DATA_BYTES_MAX);
     len = MIN(len, m->attr.size - offset);
     value_read(o->rows, o->q->shard, m, m->attr.version, offset, len, out);
-    r->attr = m->attr;
-    r->has_attr = true;
     r->more = offset + len < m->attr.size;
     return RGKV_OK;
 }

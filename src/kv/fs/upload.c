@@ -32,7 +32,7 @@ static bool upload_of_client(struct op *o, uint64_t id, struct upload_row *ret_s
 
 static void upload_store(struct op *o, uint64_t id, const struct upload_row *s)
 {
-    upload_row_encode(s, row_put(o->k, row_upload(o->q->shard, id), UPLOAD_ROW_BYTES));
+    upload_row_encode(s, row_put(o->k, row_upload(o->q->shard, id), upload_row_size(s)));
 }
 
 static void upload_close(struct op *o, uint64_t id)
@@ -108,9 +108,8 @@ void upload_commit(struct op *o, const struct upload_row *s, struct meta *m)
     m->generation = s->meta.generation;
     m->high = s->meta.high;
     m->n_shared = 0;
-    m->tail_len = 0;
     m->attr.base = o->revision;
-    m->attr.size = s->meta.attr.size;
+    value_take(m, &s->meta);
     struct value v = op_value(o, m);
     if (want.length > m->attr.size)
         value_lengthen(&v, want.length);

@@ -14,14 +14,17 @@
  *
  * Bytes of rows behind the value's end may linger after it was cut. They are never seen: whatever makes the value
  * longer writes rows that hide them (append: from its place on; a hole: the cut chunk as a whole and empty rows for every chunk below
- * `high`). */
+ * `high`).
+ *
+ * Since FORMAT_LARGE the hole map hides them instead (holes.h), and the first row in a hole hides all older ones. */
 #include "base/mutant.h"
 #include "kv/fs/fs.h"
 
 #include <endian.h>
 
 #define CHUNK VALUE_CHUNK_BYTES
-#define PIECES_MAX (2 * CHUNK_ROWS_MAX)
+/* Each generation adds its own. A tally does not know the rows from before FORMAT_LARGE. */
+#define PIECES_MAX ((SHARED_MAX + 1) * 2 * (CHUNK_ROWS_MAX + 1))
 
 static_assert(VALUE_BYTES_MAX / VALUE_CHUNK_BYTES <= UINT32_MAX, "chunks are numbered in 32 bits");
 static_assert(VALUE_CHUNK_BYTES - 1 <= DATA_FROM, "a place in a chunk leaves the upper bits free");
@@ -96,7 +99,7 @@ static bool painter_row(struct painter *p, uint32_t head, struct bytes bytes)
     paint_gaps(p, from, bytes);
     if (head & DATA_KEEPS_REST)
         return bytes.len == 0 || painter_add_piece(p, from, from + (uint32_t)bytes.len);
-    p->limit = MIN(p->limit, from);
+    p->limit = head & DATA_FILLS_HOLE ? 0 : MIN(p->limit, from);
     return true;
 }
 
@@ -216,14 +219,28 @@ static void value_read_rows(struct overlay *o, uint32_t shard, const struct meta
         rows_read(o, shard, shared->generation, UINT64_MAX, offset, len, out);
 }
 
+static void extents_read(struct overlay *o, uint32_t shard, const struct meta *m, uint64_t at, uint64_t offset,
+                         uint64_t end, uint8_t *out)
+{
+    for (bool hole = false; offset < end; hole = !hole) {
+        uint32_t next = holes_find(o, shard, m, (uint32_t)(offset / CHUNK), chunks_of(end), !hole);
+        uint64_t len = MIN(MAX((uint64_t)next * CHUNK, offset), end) - offset;
+        if (hole)
+            memset(out, 0, len);
+        else if (len)
+            value_read_rows(o, shard, m, at, offset, len, out);
+        offset += len;
+        out += len;
+    }
+}
+
 void value_read(struct overlay *o, uint32_t shard, const struct meta *m, uint64_t at, uint64_t offset, uint64_t len, struct buf *out)
 {
     offset = MIN(offset, m->attr.size);
     len = MIN(len, m->attr.size - offset);
     uint64_t rows_end = meta_rows_end(m), end = offset + len;
     uint8_t *to = buf_grow(out, len);
-    if (offset < MIN(end, rows_end))
-        value_read_rows(o, shard, m, at, offset, MIN(end, rows_end) - offset, to);
+    extents_read(o, shard, m, at, offset, MIN(end, rows_end), to);
     if (end > rows_end && len) {
         uint64_t first = MAX(offset, rows_end);
         memcpy(to + (first - offset), m->tail + (first - rows_end), end - first);
@@ -232,16 +249,28 @@ void value_read(struct overlay *o, uint32_t shard, const struct meta *m, uint64_
 
 /* ---- writing ---- */
 
+static bool is_large(const struct value *v) { return v->k->format >= FORMAT_LARGE; }
+
 static void data_put(struct value *v, uint32_t chunk, uint32_t head, struct bytes bytes)
 {
     struct rowkey key = row_data(v->shard, v->meta->generation, chunk, v->revision);
-    chunk_count_add_row(&v->k->rows, v->shard, v->meta, chunk, data_is_whole(head));
+    if (!is_large(v))
+        chunk_count_add_row(&v->k->rows, v->shard, v->meta, chunk, data_is_whole(head));
+    else if (chunk < v->meta->high)
+        tally_add(v->k, v->shard, &(struct data_id){v->meta->generation, v->revision, chunk}, data_is_whole(head));
     uint8_t *to = overlay_put(&v->k->rows, rowkey_bytes(&key), DATA_HEAD_BYTES + bytes.len);
     uint32_t le = htole32(head);
     memcpy(to, &le, DATA_HEAD_BYTES);
     if (bytes.len)
         memcpy(to + DATA_HEAD_BYTES, bytes.data, bytes.len);
     v->meta->high = MAX(v->meta->high, chunk + 1);
+}
+
+/* The rows from before the hole are queued for collection already, or shared. */
+static void hole_fill(struct value *v, uint32_t chunk, uint32_t from, struct bytes bytes)
+{
+    data_put(v, chunk, from | (MUTANT(hole_shows_old_rows) ? DATA_KEEPS_REST : DATA_FILLS_HOLE), bytes);
+    holes_set(v, chunk, chunk + 1, false);
 }
 
 /* New bytes at the end of the rows. */
@@ -263,7 +292,7 @@ static void tail_add(struct meta *m, struct bytes data)
     m->tail_len += (uint32_t)data.len;
 }
 
-static void tail_to_rows(struct value *v)
+void value_tail_to_rows(struct value *v)
 {
     rows_append(v, meta_rows_end(v->meta), meta_tail(v->meta));
     v->meta->tail_len = 0;
@@ -275,15 +304,32 @@ void value_put(struct value *v, struct bytes data)
     m->generation = m->attr.base = v->revision;
     m->high = m->n_shared = m->tail_len = 0;
     m->attr.size = data.len;
+    m->attr.hole_bytes = 0;
     if (data.len <= VALUE_INLINE_BYTES)
         tail_add(m, data);
     else
         rows_append(v, 0, data);
 }
 
+void value_take(struct meta *m, const struct meta *from)
+{
+    m->attr.size = from->attr.size;
+    m->attr.hole_bytes = from->attr.hole_bytes;
+    m->map_revision = from->map_revision;
+    m->tail_len = from->tail_len;
+    memcpy(m->tail, from->tail, from->tail_len);
+}
+
 void value_append(struct value *v, struct bytes data)
 {
     struct meta *m = v->meta;
+    if (data.len && meta_ends_in_hole(m)) {
+        uint32_t from = (uint32_t)(m->attr.size % CHUNK);
+        size_t n = MIN(data.len, CHUNK - from);
+        hole_fill(v, (uint32_t)(m->attr.size / CHUNK), from, bytes_first(data, n));
+        m->attr.size += n;
+        data = bytes_from(data, n);
+    }
     if (m->tail_len + data.len <= VALUE_INLINE_BYTES) {
         tail_add(m, data);
         if (MUTANT(applied_aliases) && data.len)
@@ -348,6 +394,8 @@ static uint32_t chunk_rows(struct value *v, uint32_t chunk)
     struct rowkey ours = row_data(v->shard, v->meta->generation, chunk, v->revision);
     if (overlay_peek(o, rowkey_bytes(&ours)).len)
         return CHUNK_ROWS_MAX;
+    if (is_large(v))
+        return MIN(tally_rows(v->k, v->shard, v->meta->generation, chunk), CHUNK_ROWS_MAX);
     uint32_t rows = chunk_count(o, v->shard, v->meta, chunk);
     if (rows == CHUNK_ROWS_UNKNOWN) {
         rows = chunk_rows_read(v, chunk);
@@ -359,6 +407,10 @@ static uint32_t chunk_rows(struct value *v, uint32_t chunk)
 /* Bytes inside one chunk that begin no later than the value ends. */
 static void chunk_patch(struct value *v, uint32_t chunk, uint32_t from, struct bytes bytes)
 {
+    if (chunk_is_hole(&v->k->rows, v->shard, v->meta, chunk)) {
+        hole_fill(v, chunk, from, bytes);
+        return;
+    }
     uint32_t have = chunk_bytes(v, chunk);
     bool to_end = from + bytes.len >= have, has_rows = chunk < rows_high(v->meta);
     uint32_t behind = has_rows ? chunk_rows(v, chunk) : 0;
@@ -366,7 +418,8 @@ static void chunk_patch(struct value *v, uint32_t chunk, uint32_t from, struct b
         chunk_rewrite(v, chunk, from, bytes);
         return;
     }
-    uint32_t told = v->k->format >= FORMAT_CLONES && !(to_end && from == 0) ? behind << DATA_BEHIND_SHIFT : 0;
+    bool has_count = v->k->format >= FORMAT_CLONES && !is_large(v) && !(to_end && from == 0);
+    uint32_t told = has_count ? behind << DATA_BEHIND_SHIFT : 0;
     data_put(v, chunk, (to_end ? from : from | DATA_KEEPS_REST) | told, bytes);
     if (to_end && from == 0 && has_rows)
         gc_queue_chunk(v->k, v->shard, v->meta->generation, chunk, v->revision);
@@ -377,6 +430,14 @@ void value_lengthen(struct value *v, uint64_t size)
 {
     struct meta *m = v->meta;
     uint64_t old = m->attr.size;
+    bool ends_in_tail = m->tail_len; /* Its new row ends with zeros. */
+    value_tail_to_rows(v);
+    if (is_large(v)) {
+        if (old % CHUNK && old / CHUNK < rows_high(m) && !ends_in_tail && !meta_ends_in_hole(m))
+            chunk_patch(v, (uint32_t)(old / CHUNK), (uint32_t)(old % CHUNK), BYTES_EMPTY);
+        holes_resize(v, size);
+        return;
+    }
     uint64_t end = MIN((size + CHUNK - 1) / CHUNK, rows_high(m));
     if (old % CHUNK && old / CHUNK < end)
         chunk_rewrite(v, (uint32_t)(old / CHUNK), 0, BYTES_EMPTY);
@@ -390,16 +451,20 @@ static void value_shrink(struct value *v, uint64_t size)
     struct meta *m = v->meta;
     uint64_t rows_end = meta_rows_end(m);
     m->tail_len = size > rows_end ? (uint32_t)(size - rows_end) : 0;
-    m->attr.size = size;
+    holes_resize(v, size);
     if (size >= rows_end)
         return;
-    uint32_t end_chunk = shard_has_snapshots(v->k, v->shard) ? (uint32_t)((rows_end + CHUNK - 1) / CHUNK) : 0;
-    gc_queue_cut(v->k, v->shard, m->generation, (uint32_t)((size + CHUNK - 1) / CHUNK), end_chunk, v->revision);
-    if (size % CHUNK && chunk_rows(v, (uint32_t)(size / CHUNK)) == CHUNK_ROWS_MAX) /* an append and a cut, again and again, leave a row each time */
+    uint32_t end_chunk = shard_has_snapshots(v->k, v->shard) ? chunks_of(rows_end) : 0;
+    if (is_large(v))
+        gc_queue_range(v->k, v->shard, m, chunks_of(size), chunks_of(rows_end), v->revision);
+    else
+        gc_queue_cut(v->k, v->shard, m->generation, chunks_of(size), end_chunk, v->revision);
+    /* An append and a cut, again and again, leave a row each time. */
+    if (size % CHUNK && !meta_ends_in_hole(m) && chunk_rows(v, (uint32_t)(size / CHUNK)) == CHUNK_ROWS_MAX)
         chunk_rewrite(v, (uint32_t)(size / CHUNK), 0, BYTES_EMPTY);
 }
 
-static void range_write(struct value *v, uint64_t offset, struct bytes data)
+void value_write(struct value *v, uint64_t offset, struct bytes data)
 {
     if (data.len && offset > v->meta->attr.size)
         value_lengthen(v, offset);
@@ -447,12 +512,12 @@ static void patch_in_place(struct value *v, const struct kv_request *q, uint64_t
     if (truncated < m->attr.size)
         value_shrink(v, truncated);
     /* Before any other row of this revision: a chunk has one row per revision, and later ones see this. */
-    if (end > meta_rows_end(m) || truncated > m->attr.size)
-        tail_to_rows(v);
+    if (end > meta_rows_end(m))
+        value_tail_to_rows(v);
     if (truncated > m->attr.size)
         value_lengthen(v, truncated);
     for (unsigned i = 0; i < q->n_ranges; i++) {
-        range_write(v, q->ranges[i].offset, bytes_first(data, q->ranges[i].len));
+        value_write(v, q->ranges[i].offset, bytes_first(data, q->ranges[i].len));
         data = bytes_from(data, q->ranges[i].len);
     }
     m->attr.base = v->revision;

@@ -32,7 +32,10 @@ static bool dentry_of_shard(uint32_t format, uint32_t shard, uint32_t nshards, s
            names_file_by_number(format, dentry);
 }
 
-static bool shared_fits(uint32_t format, const struct meta *m) { return format >= FORMAT_CLONES || !m->n_shared; }
+static bool meta_fits(uint32_t format, const struct meta *m)
+{
+    return (format >= FORMAT_CLONES || !m->n_shared) && (format >= FORMAT_LARGE || !meta_is_large(m));
+}
 
 static bool meta_row_valid(uint32_t format, uint32_t shard, uint32_t nshards, struct bytes key, struct bytes value,
                            struct meta *scratch)
@@ -41,18 +44,21 @@ static bool meta_row_valid(uint32_t format, uint32_t shard, uint32_t nshards, st
     bool valid = row_meta_key(key, &path) && dentry_of_shard(format, shard, nshards, buf_bytes(&path)) &&
                  meta_decode(value, scratch) &&
                  (format >= FORMAT_DIR_PREFIXES || (!scratch->attr.alias && scratch->attr.links < 2)) &&
-                 shared_fits(format, scratch);
+                 meta_fits(format, scratch);
     buf_release(&path);
     return valid;
 }
 
-static bool data_row_valid(struct bytes key, struct bytes value)
+static bool data_row_valid(uint32_t format, struct bytes key, struct bytes value)
 {
     struct data_id id;
     if (!row_data_id(key, &id) || value.len < DATA_HEAD_BYTES || value.len > DATA_HEAD_BYTES + VALUE_CHUNK_BYTES)
         return false;
     struct reader r = reader_of(value);
-    return (read_le32(&r) & DATA_FROM) + (value.len - DATA_HEAD_BYTES) <= VALUE_CHUNK_BYTES;
+    uint32_t head = read_le32(&r);
+    if (format < FORMAT_LARGE && (head & DATA_FILLS_HOLE || id.chunk >= chunks_of(OLD_VALUE_BYTES_MAX)))
+        return false;
+    return (head & DATA_FROM) + (value.len - DATA_HEAD_BYTES) <= VALUE_CHUNK_BYTES;
 }
 
 static bool history_row_valid(uint32_t format, uint32_t shard, uint32_t nshards, struct bytes key, struct bytes value,
@@ -64,7 +70,13 @@ static bool history_row_valid(uint32_t format, uint32_t shard, uint32_t nshards,
     uint64_t dir;
     bool decoded = format >= FORMAT_INODES ? history_decode(value, scratch, &dir) : meta_decode(value, scratch);
     return key.data[3 + path.len] == 0 && history_key_valid(format, shard, nshards, path) && decoded &&
-           shared_fits(format, scratch);
+           meta_fits(format, scratch);
+}
+
+static bool upload_row_valid(uint32_t format, struct bytes value)
+{
+    struct upload_row s;
+    return upload_row_decode(value, &s) && meta_fits(format, &s.meta);
 }
 
 static bool totals_row_valid(struct bytes value)
@@ -75,7 +87,8 @@ static bool totals_row_valid(struct bytes value)
     return reader_done(&r);
 }
 
-static bool old_row_valid(uint32_t shard, uint32_t nshards, struct bytes key, struct bytes value, struct meta *scratch)
+static bool old_row_valid(uint32_t format, uint32_t shard, uint32_t nshards, struct bytes key, struct bytes value,
+                          struct meta *scratch)
 {
     struct rowkey live = {.len = key.len - MIN(key.len, 1 + sizeof(uint64_t))};
     struct old_row row;
@@ -83,7 +96,7 @@ static bool old_row_valid(uint32_t shard, uint32_t nshards, struct bytes key, st
         return false;
     memcpy(live.data, key.data, live.len);
     live.data[2] = ROW_META;
-    return meta_row_valid(FORMAT_SNAPSHOTS, shard, nshards, rowkey_bytes(&live), row.meta, scratch) &&
+    return meta_row_valid(format, shard, nshards, rowkey_bytes(&live), row.meta, scratch) &&
            (!row.xattrs.len || xattr_row_shaped(row.xattrs));
 }
 
@@ -99,6 +112,8 @@ static bool queue_value_valid(uint32_t format, uint8_t kind, struct bytes value)
 {
     if (kind == QUEUE_CHUNK)
         return format >= FORMAT_UNREAD && value.len % 8 == 0 && value.len <= QUEUE_LIST_BYTES_MAX;
+    if (kind == QUEUE_CUT && value.len == QUEUE_RANGE_BYTES)
+        return format >= FORMAT_LARGE && le_read(value.data, sizeof(uint32_t)) <= VALUE_CHUNKS_MAX;
     return format >= FORMAT_SNAPSHOTS && (kind == QUEUE_CUT ? value.len == sizeof(uint32_t)
                                                             : kind == QUEUE_SHARED && value.len == QUEUE_SHARER_BYTES);
 }
@@ -131,7 +146,7 @@ bool row_valid(uint32_t format, uint32_t shard, uint32_t nshards, struct bytes k
     case ROW_META:
         return meta_row_valid(format, shard, nshards, key, value, scratch);
     case ROW_DATA:
-        return data_row_valid(key, value);
+        return data_row_valid(format, key, value);
     case ROW_HISTORY:
         return history_row_valid(format, shard, nshards, key, value, scratch);
     case ROW_QUEUE:
@@ -139,14 +154,13 @@ bool row_valid(uint32_t format, uint32_t shard, uint32_t nshards, struct bytes k
     case ROW_SESSION:
         return key.len == 3 + 8 && session_row_shaped(format, value);
     case ROW_UPLOAD:
-        return key.len == 3 + 8 && value.len == UPLOAD_ROW_BYTES && meta_decode(bytes_from(value, 32), scratch) &&
-               !scratch->n_shared;
+        return key.len == 3 + 8 && upload_row_valid(format, value);
     case ROW_INTENT:
         return key.len == 3 + 8 && intent_row_shaped(format, shard, nshards, value);
     case ROW_REDIRECT:
         return format >= FORMAT_REDIRECTS && is_top(bytes_from(key, 3)) && value.len == REDIRECT_BYTES;
     case ROW_INCOMING:
-        return key.len == 3 + 10 && meta_decode(value, scratch) && !scratch->n_shared;
+        return key.len == 3 + 10 && meta_decode(value, scratch) && !scratch->n_shared && meta_fits(format, scratch);
     case ROW_OUTCOME:
         return (key.len == 3 + 10 && value.len == 1 && value.data[0] < RGKV_ERR_COUNT) ||
                (key.len == 3 + 2 && value.len == 8);
@@ -156,7 +170,7 @@ bool row_valid(uint32_t format, uint32_t shard, uint32_t nshards, struct bytes k
     case ROW_FS_SNAPSHOT:
         return format >= FORMAT_SNAPSHOTS && key.len == 3 + 8 && value.len == FS_SNAPSHOT_BYTES;
     case ROW_OLD:
-        return format >= FORMAT_SNAPSHOTS && old_row_valid(shard, nshards, key, value, scratch);
+        return format >= FORMAT_SNAPSHOTS && old_row_valid(format, shard, nshards, key, value, scratch);
     case ROW_OLD_ROOT:
         return format >= FORMAT_SNAPSHOTS && key.len == 3 + 8 && old_root_valid(value);
     case ROW_HOLD:

@@ -170,7 +170,7 @@ static void row_count(struct shard *s, struct bytes key, struct bytes value, uin
     if (key.data[2] != ROW_META || !attr_decode(value, &a))
         return;
     s->keys += a.alias ? 0 : n;
-    s->bytes += n * a.size;
+    s->bytes += n * kv_attr_allocated(&a);
 }
 
 static void row_write(struct kv *k, const struct image_row *row)

@@ -97,7 +97,7 @@ static struct hold sharer_of(const struct meta *m, uint64_t generation, uint32_t
 {
     return (struct hold){.born = generation,
                          .died = died,
-                         .bytes = MIN(m->attr.size, (uint64_t)high * VALUE_CHUNK_BYTES),
+                         .bytes = MIN(meta_allocated(m), (uint64_t)high * VALUE_CHUNK_BYTES),
                          .sharer = {.due_us = due_us,
                                     .kind = QUEUE_SHARED,
                                     .generation = generation,

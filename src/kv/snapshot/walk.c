@@ -22,7 +22,7 @@ struct bytes snapshot_follow_link(const struct snapshot_view *v, struct meta *m,
 
 struct kv_attr snapshot_attr(const struct op *o, const struct meta *m)
 {
-    struct kv_attr a = m->attr;
+    struct kv_attr a = kv_attr_for(o->q, m->attr);
     a.indexed = a.type == KV_DIR && dir_prefix_is_number(m) && !o->q->within;
     return a;
 }

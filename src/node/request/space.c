@@ -42,6 +42,8 @@ static bool may_use_reserve(struct replica *r, const struct kv_request *q)
 {
     if (list_guard_is_for_list(q))
         return q->op != KV_PUT || !is_shorter(r, q, q->data.len - MIN(q->data.len, KEY_LIST_RENEWAL_BYTES));
+    if (kv_allocates(q)) /* A hole frees space. */
+        return !(q->flags & KV_GROW) || !is_shorter(r, q, q->span.to);
     return q->op == KV_PATCH && q->flags & KV_TRUNCATE && !q->data.len && !is_shorter(r, q, q->new_size);
 }
 
