@@ -9,6 +9,8 @@
  *   nothing is deleted here  by whoever closes an iterator, which may be the last to hold a gigabyte of files
  *   many files, small ones   every flush has keys from one end to the other, so the first compaction rewrites level 1: that is to be
  *                            small, and rare. What is below it is sorted by file and offset and mostly moves down as it is
+ *   levels of fixed sizes    RocksDB 9 would compact level 0 into the lowest level, and so rewrite the ingested files
+ *   partitioned indexes      and filters, all in the cache: their memory is bounded, and a miss reads 4 KiB of them
  *   compactions yield        to the loop (`compaction_nice`); flushes do not, for writers would wait for them. But not to everybody, as with the lowest
  *                            priority: beside others' work they got nothing, and at last writers waited for them for ever
  *   bloom filters            in files and in write buffers: most reads are of one key, many of keys that are not there
@@ -77,6 +79,9 @@ static void set_blocks(rocksdb_options_t *o, const struct table_rocks_shared *s)
     rocksdb_block_based_options_set_block_size(b, BLOCK_BYTES);
     rocksdb_block_based_options_set_cache_index_and_filter_blocks(b, 1);
     rocksdb_block_based_options_set_pin_l0_filter_and_index_blocks_in_cache(b, 1);
+    rocksdb_block_based_options_set_index_type(b, rocksdb_block_based_table_index_type_two_level_index_search);
+    rocksdb_block_based_options_set_partition_filters(b, 1);
+    rocksdb_block_based_options_set_pin_top_level_index_and_filter(b, 0);
     rocksdb_block_based_options_set_format_version(b, 5);
     rocksdb_block_based_options_set_checksum(b, CHECKSUM_XXH3);
     rocksdb_block_based_options_set_filter_policy(b, rocksdb_filterpolicy_create_bloom_full(BLOOM_BITS_PER_KEY));
@@ -91,6 +96,7 @@ static void set_levels(rocksdb_options_t *o, const char *dir)
     char *parent = mem_strdup(dir);
     bool small = statvfs(dirname(parent), &s) == 0 && s.f_blocks && (uint64_t)s.f_blocks * s.f_frsize < SMALL_DISK_BYTES;
     mem_free(parent);
+    rocksdb_options_set_level_compaction_dynamic_level_bytes(o, 0);
     rocksdb_options_set_max_bytes_for_level_base(o, small ? SMALL_LEVEL_BYTES : LEVEL_BYTES);
     rocksdb_options_set_target_file_size_base(o, small ? SMALL_FILE_BYTES : FILE_BYTES);
     rocksdb_options_set_max_compaction_bytes(o, small ? SMALL_COMPACTION_BYTES : COMPACTION_BYTES);
@@ -227,12 +233,26 @@ static enum rgkv_err write_batch(struct table_rocks *t, const struct table_chang
     return err;
 }
 
+/* A shard begins with the deletion of its range. No file that is ingested there could pass that deletion on its way to
+ * a low level, so compactions would rewrite them all. */
+static bool deletes_nothing(struct table_rocks *t, const struct table_change *c)
+{
+    if (c->kind != TABLE_DELETE_RANGE)
+        return false;
+    struct buf key = {0};
+    bool nothing = is_empty_range(c) || table_rocks_first_key(t, c->key, c->end, &key) == RGKV_NOT_FOUND;
+    buf_release(&key);
+    return nothing;
+}
+
 static enum rgkv_err rocks_write(struct table *table, const struct table_change *changes, size_t n)
 {
     struct table_rocks *t = table_rocks_of(table);
     table_rocks_count_nothing();
     pthread_mutex_lock(&t->writing);
     enum rgkv_err err = table_rocks_recover(t);
+    for (; !err && n && deletes_nothing(t, changes); n--)
+        changes++;
     if (!err)
         err = table_rocks_note(t, write_batch(t, changes, n));
     pthread_mutex_unlock(&t->writing);

@@ -3,7 +3,7 @@
  * Through the write buffers its bytes would be written two or three times: by the flush, and by the compactions of the
  * first levels, because every flush spans the whole key range. The rows of a large value are adjacent, and no older
  * file has keys between them. So they get a file of their own, which RocksDB puts on a level where nothing rewrites it.
- * For each gigabyte stored, a node then writes 2.4 GB to its disk instead of 4, the log included.
+ * A node then writes each byte twice: to the log, and to that file.
  *
  *     the batch, by key     few bytes │ a large value │ few bytes
  *     files                 level 0   │ lowest level  │ level 0
@@ -21,7 +21,10 @@
 /* Least bytes in the large rows of a batch. Below that, two more syncs and a level-0 file cost more than they save. */
 #define LARGE_BYTES (8u << 20)
 #define SMALL_ROWS_BETWEEN 8u /* so many small rows (ends of values) between large ones stay in the same file */
-#define FILES_MAX 8u          /* a file on level 0 makes reading slower, however small it is */
+#define FILES_MAX 16u         /* a file on level 0 makes reading slower, however small it is */
+/* Fewer bytes in adjacent large rows get no file of their own, since it would stay for good. */
+#define RUN_BYTES_MIN (1u << 20)
+#define SEEKS_MAX 16u /* For each batch. A value that is written in place has older keys everywhere. */
 #define FILE_NAME_BYTES 32u
 /* This empty file marks an ingestion until it has succeeded. RocksDB syncs the directory before its MANIFEST. */
 #define INGESTING "ingesting"
@@ -44,26 +47,53 @@ static bool may_be_files(const struct table_change *changes, size_t n)
     return large >= LARGE_BYTES;
 }
 
-static size_t part_end(const struct table_change *changes, size_t n, size_t first)
+/* The end of the large rows that begin at `first`. */
+static size_t run_end(const struct table_change *changes, size_t n, size_t first)
 {
     size_t end = first + 1;
-    if (is_large(&changes[first])) {
-        for (size_t i = end; i < n && i - end <= SMALL_ROWS_BETWEEN; i++)
-            end = is_large(&changes[i]) ? i + 1 : end;
-    } else
-        while (end < n && !is_large(&changes[end]))
-            end++;
+    for (size_t i = end; i < n && i - end <= SMALL_ROWS_BETWEEN; i++)
+        end = is_large(&changes[i]) ? i + 1 : end;
     return end;
 }
 
-/* Returns the number of parts. 0: there are more than FILES_MAX. */
-static size_t parts_of(const struct table_change *changes, size_t n, struct part parts[FILES_MAX])
+/* Shortens a run so that the table has no key between its rows. Such keys are of another value that grows at the same
+ * time, or of a chunk that two batches share. The file would have to lie above theirs, and the next one above this. */
+static size_t end_before_older_key(struct table_rocks *t, const struct table_change *changes, size_t first, size_t end)
 {
-    size_t n_parts = 0;
-    for (size_t at = 0; at < n; at += parts[n_parts++].n) {
-        if (n_parts == FILES_MAX)
-            return 0;
-        parts[n_parts] = (struct part){.first = at, .n = part_end(changes, n, at) - at};
+    struct buf older = {0};
+    if (end - first > 1 && !table_rocks_first_key(t, changes[first].key, changes[end - 1].key, &older))
+        while (end - first > 1 && bytes_cmp(changes[end - 1].key, buf_bytes(&older)) >= 0)
+            end--;
+    buf_release(&older);
+    return end;
+}
+
+static bool deserves_a_file(const struct table_change *changes, size_t first, size_t end)
+{
+    uint64_t bytes = 0;
+    for (size_t i = first; i < end; i++)
+        bytes += changes[i].value.len;
+    return bytes >= RUN_BYTES_MIN;
+}
+
+/* Each long run is a part, and so is all between two runs. Returns their number. 0: there are more than FILES_MAX. */
+static size_t parts_of(struct table_rocks *t, const struct table_change *changes, size_t n,
+                       struct part parts[FILES_MAX])
+{
+    size_t n_parts = 0, seeks = 0;
+    bool after_run = true;
+    for (size_t at = 0, end; at < n; at = end) {
+        end = is_large(&changes[at]) ? run_end(changes, n, at) : at + 1;
+        if (deserves_a_file(changes, at, end) && seeks++ < SEEKS_MAX)
+            end = end_before_older_key(t, changes, at, end);
+        bool is_run = deserves_a_file(changes, at, end);
+        if (is_run || after_run) {
+            if (n_parts == FILES_MAX)
+                return 0;
+            parts[n_parts++] = (struct part){.first = at};
+        }
+        parts[n_parts - 1].n += end - at;
+        after_run = is_run;
     }
     return n_parts;
 }
@@ -164,7 +194,7 @@ bool table_rocks_write_files(struct table_rocks *t, const struct table_change *c
     struct part parts[FILES_MAX];
     char *paths[FILES_MAX], *text = NULL;
     uint64_t stopped = 0;
-    size_t n_parts = may_be_files(changes, n) ? parts_of(changes, n, parts) : 0;
+    size_t n_parts = may_be_files(changes, n) ? parts_of(t, changes, n, parts) : 0;
     if (!n_parts || rocksdb_property_int(t->db, "rocksdb.is-write-stopped", &stopped) || stopped)
         return false;
     for (size_t i = 0; i < n_parts; i++) {

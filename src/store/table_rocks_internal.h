@@ -97,6 +97,8 @@ MUST_USE enum rgkv_err table_rocks_recover(struct table_rocks *t);        /* Ope
 struct table_snapshot *table_rocks_snapshot(struct table *t);
 void table_rocks_snapshot_free(struct table *t, struct table_snapshot *s);
 void table_rocks_snapshots_end(struct table_rocks *t); /* Before the database is closed; the caller holds `in_use` alone. */
+/* Sets `key` to the first one in [from, to). NOT_FOUND. PENDING: many deleted rows come first, so it is not known. */
+enum rgkv_err table_rocks_first_key(struct table_rocks *t, struct bytes from, struct bytes to, struct buf *key);
 uint64_t table_rocks_range_bytes(struct table *t, struct bytes from, struct bytes to);
 enum rgkv_err table_rocks_get(struct table *t, const struct table_snapshot *s, struct bytes key, struct buf *out);
 enum rgkv_err table_rocks_get_now(struct table *t, struct bytes key, struct buf *out);

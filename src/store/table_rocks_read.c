@@ -7,6 +7,7 @@
 #include <utlist.h>
 
 #define READ_ONCE_BYTES (1u << 20)
+#define FIRST_KEY_SKIPS_MAX 64u
 
 struct table_iter {
     struct table_skips skips;
@@ -268,4 +269,18 @@ void table_rocks_iter_free(struct table_iter *i)
     buf_release(&i->key);
     buf_release(&i->value);
     mem_free(i);
+}
+
+enum rgkv_err table_rocks_first_key(struct table_rocks *t, struct bytes from, struct bytes to, struct buf *key)
+{
+    rocksdb_readoptions_t *read = rocksdb_readoptions_create();
+    rocksdb_readoptions_set_fill_cache(read, 0);
+    rocksdb_readoptions_set_max_skippable_internal_keys(read, FIRST_KEY_SKIPS_MAX);
+    struct table_iter *i = iter_new(&t->table, NULL, read, from, to);
+    bool found = step(i);
+    enum rgkv_err err = table_rocks_iter_error(i);
+    if (found)
+        buf_set(key, field(i, rocksdb_iter_key));
+    table_rocks_iter_free(i);
+    return err || found ? err : RGKV_NOT_FOUND;
 }

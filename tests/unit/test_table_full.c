@@ -174,9 +174,11 @@ static void a_later_flush_does_not_succeed_without_writing(void **state)
 static void a_large_batch_is_taken_after_a_full_disk(void **state)
 {
     struct table *t = table_at("large");
+    change(t, TABLE_PUT, "l1", "gone"); /* A deletion of nothing would not be written. */
     change(t, TABLE_DELETE_RANGE, "l", "m");
     flush_fails(t, ENOSPC);
     flush_at_last(t);
+    change(t, TABLE_PUT, "l1", "gone");
     change(t, TABLE_DELETE_RANGE, "l", "m");
     assert_int_equal(write_large(t), RGKV_OK);
     change(t, TABLE_PUT, "a", "1");
