@@ -28,6 +28,7 @@
 #include "node/member/avoid_leading.h"
 #include "node/member/members.h"
 #include "node/request/apply.h"
+#include "node/request/bulk.h"
 #include "node/request/fs_barrier.h"
 #include "node/request/serve.h"
 #include "node/verify/reading.h"
@@ -98,6 +99,7 @@ struct replica {
     struct streams streams;
     struct grants grants;
     struct holdback holdback;
+    struct bulk bulk;
     struct watch_polls watch_polls;
     struct fs_barrier fs_barrier;
     struct install install;

@@ -79,6 +79,7 @@ enum rgkv_err apply_open_machine(struct node *n, struct replica *r, struct kv *o
 /* ---- entries ---- */
 
 struct answer {                /* An entry's outcome. The reply goes out when the run has finished. */
+    uint64_t due_us; /* Of the reply; see bulk.h. */
     uint64_t conn, request_id;
     bool lost;
     uint32_t shard;
@@ -108,7 +109,8 @@ static void reply_kv(struct node *n, struct replica *r, const struct answer *a)
     m.kv_reply.facts = grants_facts(&r->grants, a->facts);
     if (a->claim.ino && !a->kv.err)
         notices_fill_reply(n, r, &a->claim, &m.kv_reply);
-    holdback_send(n, r, a->shard, HELD_CHANGE, a->conn, a->request_id, &m);
+    if (!bulk_hold_reply(n, r, a->due_us, a->conn, a->request_id, &m.kv_reply))
+        holdback_send(n, r, a->shard, HELD_CHANGE, a->conn, a->request_id, &m);
 }
 
 static void reply(struct node *n, struct replica *r, const struct answer *a)
@@ -140,6 +142,7 @@ static void follow_command(struct node *n, struct replica *r, const struct kv_co
     a->claim = notices_applied(r, c);
     a->facts = grants_applied(n, r, c, &a->kv);
     a->pending_txn = txns_applied(r, c, &a->kv);
+    a->due_us = bulk_applied(n, r, c);
     leases_applied(n, r, c);
     if (c->kind == KV_BARRIER)
         fs_barrier_applied(n, r, a->kv.err);
