@@ -422,7 +422,7 @@ static void neighbouring_shards_that_are_not_held_are_trimmed_as_one_range(void 
     rig_serve(r, 10);
     for (int took_more = 1; took_more >= 0; took_more--) {
         assert_true(kv_trim_begin(r->kv));
-        for (unsigned i = 0; i < 3; i++) {
+        for (unsigned i = 0; i < 3; i += 2) { /* The served shard is new, so an upload there is not rewritten. */
             assert_true(kv_trim_next(r->kv, &t));
             assert_true(bytes_eq(buf_bytes(&t.from), bytes_of((uint8_t[]){0, bounds[i]}, 2)));
             assert_true(bytes_eq(buf_bytes(&t.to), bytes_of((uint8_t[]){0, bounds[i + 1]}, 2)));

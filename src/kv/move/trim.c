@@ -16,6 +16,13 @@ void trim_note(struct kv *k, uint32_t shard, uint64_t bytes)
 
 static bool may_be_trimmed(const struct shard *s) { return s->state != KV_IMPORTING && s->state != KV_PREPARED; }
 
+/* A shard that was empty when it came hides no rows. It may still take far more than its files need, during an upload.
+ * The trim of one that hid rows, or of a full disk, is repeated once. */
+static bool has_litter(const struct shard *s)
+{
+    return s->littered && (s->state == KV_NONE || s->litter_bytes || s->trim_bytes || s->trims_tightly);
+}
+
 /* What goes from here on belongs to the next round: it is not gone from the table when this one looks there. */
 bool kv_trim_begin(struct kv *k)
 {
@@ -24,7 +31,7 @@ bool kv_trim_begin(struct kv *k)
     k->trim_at = 0;
     for (uint32_t i = 0; i < k->nshards; i++) {
         struct shard *s = &k->shards[i];
-        s->trims = (s->littered || s->reclaimed) && may_be_trimmed(s);
+        s->trims = (has_litter(s) || s->reclaimed) && may_be_trimmed(s);
         if (!s->trims)
             continue;
         s->trim_bytes = s->litter_bytes;
