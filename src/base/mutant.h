@@ -162,6 +162,7 @@
     X(leak,                  "the hold list of a dropped snapshot stays")                                        \
     X(cut_takes_newer,       "the range of a truncation or a hole is deleted with rows that were written later") \
     X(hole_shows_old_rows,   "a write into a hole brings back the bytes that were there before")                 \
+    X(cells_stay,            "the cell rows of a deleted old row stay")                                          \
     X(chunkall,              "overwritten chunks are deleted although a snapshot needs them")                    \
     X(sharedearly,           "shared rows go when the last sharer to be collected needs no hold")                \
     X(restoreany,            "a file is cloned from a snapshot although its rows changed since")                 \

@@ -50,6 +50,7 @@
  *   be16 shard 's' be64 client                          session
  *   be16 shard 't' be64 generation                      upload: a value that is being put piece by piece (upload.c)
  *   be16 shard 'u' directory 00 name 00 be64 rev        old: the meta row that revision rev replaced or removed
+ *   be16 shard 'L' directory 00 u8 level be64 rev name  cell: snapshots of the 2^level revisions from rev on need an old row of that name (kv/snapshot/cells.h)
  *   be16 shard 'v' be64 snapshot                        old root: the root's attributes in that snapshot, as in root.h
  *   be16 shard 'w' be64 generation                      shared: how many values share the rows of that generation (clone.c)
  *   be16 shard 'x' be64 ino                             extended attributes of a file (xattr.c); only if its meta row says so
@@ -80,9 +81,11 @@
  *   tally          le32 0, le64 revision, then u8 rows of each chunk
  *   upload          le64 client, last used, pieces, sum of their hashes, then as meta
  *   shared         le32 count. If snapshots need the rows, then le64 latest revision at which a sharer ended, le64 base and size of the value that wrote them
- *   snapshot       le64 revision, le64 bytes on its hold list. For id 0: le64 lowest id that was not lost, le64 0
+ *   snapshot       le64 revision, le64 bytes on its hold list; if it was taken with FORMAT_LARGE, then u8 1. For id 0: le64 lowest id that was not lost, le64 0
+ *   cell           le64 rev of the old row's key
  *   old            le32 length, the meta row, then the file's xattr row if it had one
  *   hold           le64 revision that made the row, revision that ended it, bytes. For `w` then le64 due, le32 high, le64 own, as in the queue
+ *                  For `u` with cell rows then two le64: bit n says that the n-th cell of its life has one
  *   xattr          per attribute, by name: u8 name length, le32 value length, name, value
  *   intent         le64 client, seq, floor, now, le32 target shard, flags, le16 key length, key, key2
  *                  If the flags have bit 30, then le32 length and the request's fence come before the key length
@@ -114,13 +117,14 @@
 enum { ROW_DATA = 'd', ROW_HISTORY = 'h', ROW_META = 'm', ROW_QUEUE = 'q', ROW_SESSION = 's', ROW_UPLOAD = 't', ROW_XATTR = 'x',
        ROW_INTENT = 'i', ROW_INCOMING = 'l', ROW_OUTCOME = 'o', ROW_INDEX = 'n', ROW_PREFIX = 'b', ROW_CHANGED = 'c', ROW_REDIRECT = 'p', ROW_SHARED = 'w' };
 enum { ROW_ALIAS = 'a', ROW_GRANT = 'g', ROW_TOTALS = 'z' };
-enum { ROW_HOLD = 'f', ROW_FS_SNAPSHOT = 'r', ROW_OLD = 'u', ROW_OLD_ROOT = 'v' };
+enum { ROW_HOLD = 'f', ROW_FS_SNAPSHOT = 'r', ROW_OLD = 'u', ROW_OLD_ROOT = 'v', ROW_CELL = 'L' };
 enum { ROW_TXN = 'T', ROW_TXN_OUTCOME = 'U', ROW_WATCH = 'W' };
 enum { ROW_LIFETIME = 'E' };
 enum { ROW_BAR = 'e', ROW_LOCK_SESSION = 'j', ROW_CLAIM = 'k' };
 enum { QUEUE_CHUNK = 'c', QUEUE_GENERATION = 'g', QUEUE_HISTORY = 'a', QUEUE_SESSION = 's', QUEUE_UPLOAD = 't', QUEUE_VALUE = 'v', QUEUE_CUT = 'x',
        QUEUE_BACKFILL = 'p', QUEUE_MOVED = 'm', QUEUE_SHARED = 'w', QUEUE_RELEASE = 'r' };
 #define FS_SNAPSHOT_BYTES 16u
+#define FS_SNAPSHOT_INDEXED_BYTES 17u
 #define SHARED_ROW_BYTES 4u
 #define SHARED_ROW_LONG_BYTES 28u
 #define QUEUE_SHARER_BYTES 16u     /* value of a QUEUE_SHARED row, if it has one */

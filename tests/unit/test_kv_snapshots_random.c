@@ -350,7 +350,8 @@ static void finish(struct run *u)
     }
     clock_to(r, r->time_us + UPLOAD_TTL_US);
     collect_all(r);
-    for (const char *kind = (const char[]){ROW_HOLD, ROW_FS_SNAPSHOT, ROW_OLD, ROW_OLD_ROOT, 0}; *kind; kind++)
+    for (const char *kind = (const char[]){ROW_HOLD, ROW_FS_SNAPSHOT, ROW_OLD, ROW_OLD_ROOT, ROW_CELL, 0}; *kind;
+         kind++)
         assert_int_equal(rows_of_kind(r, *kind), 0);
     for (uint32_t shard = 0; shard < SHARDS; shard++)
         assert_data_rows_live(r, shard);

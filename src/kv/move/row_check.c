@@ -2,6 +2,7 @@
 #include "base/mutant.h"
 #include "kv/expiry/lifetimes.h"
 #include "kv/move/move.h"
+#include "kv/snapshot/cells.h"
 #include "kv/txn/parts.h"
 #include "kv/watch/history.h"
 
@@ -168,13 +169,16 @@ bool row_valid(uint32_t format, uint32_t shard, uint32_t nshards, struct bytes k
         return format >= FORMAT_CLONES && key.len == 3 + 8 &&
                (value.len == SHARED_ROW_BYTES || (format >= FORMAT_SNAPSHOTS && value.len == SHARED_ROW_LONG_BYTES));
     case ROW_FS_SNAPSHOT:
-        return format >= FORMAT_SNAPSHOTS && key.len == 3 + 8 && value.len == FS_SNAPSHOT_BYTES;
+        return format >= FORMAT_SNAPSHOTS && key.len == 3 + 8 &&
+               (value.len == FS_SNAPSHOT_BYTES || (format >= FORMAT_LARGE && value.len == FS_SNAPSHOT_INDEXED_BYTES));
+    case ROW_CELL:
+        return format >= FORMAT_LARGE && cell_row_valid(key, value);
     case ROW_OLD:
         return format >= FORMAT_SNAPSHOTS && old_row_valid(format, shard, nshards, key, value, scratch);
     case ROW_OLD_ROOT:
         return format >= FORMAT_SNAPSHOTS && key.len == 3 + 8 && old_root_valid(value);
     case ROW_HOLD:
-        return format >= FORMAT_SNAPSHOTS && hold_row_valid(key, value);
+        return format >= FORMAT_SNAPSHOTS && hold_row_valid(format, key, value);
     case ROW_XATTR:
         return key.len == 3 + 8 && xattr_row_shaped(value);
     case ROW_INDEX:

@@ -47,9 +47,12 @@ struct shard_snapshot *catalog_holder(const struct kv *k, uint32_t shard, uint64
 
 static void snapshot_write(struct kv *k, uint32_t shard, const struct shard_snapshot *s)
 {
-    struct buf row = {.data = row_put(k, row_fs_snapshot(shard, s->id), FS_SNAPSHOT_BYTES), .cap = FS_SNAPSHOT_BYTES};
+    size_t len = s->indexed ? FS_SNAPSHOT_INDEXED_BYTES : FS_SNAPSHOT_BYTES;
+    struct buf row = {.data = row_put(k, row_fs_snapshot(shard, s->id), len), .cap = len};
     buf_put_le64(&row, s->revision);
     buf_put_le64(&row, s->held_bytes);
+    if (s->indexed)
+        buf_put_u8(&row, 1);
 }
 
 static void snapshot_append(struct shard_catalog *c, const struct shard_snapshot *s)
@@ -86,12 +89,14 @@ void catalog_load(struct kv *k, uint32_t shard, struct scan *s)
     while (scan_next(s)) {
         struct reader key = reader_of(bytes_from(s->key, from.len)), value = reader_of(s->value);
         uint64_t id = read_be64(&key), first = read_le64(&value), second = read_le64(&value);
+        bool indexed = s->value.len == FS_SNAPSHOT_INDEXED_BYTES;
         if (!key.ok || !value.ok)
             k->rows.err = RGKV_DAMAGED;
         else if (id == LOSS_ID)
             c->lost_below = first;
         else
-            snapshot_append(c, &(struct shard_snapshot){.id = id, .revision = first, .held_bytes = second});
+            snapshot_append(
+                c, &(struct shard_snapshot){.id = id, .revision = first, .held_bytes = second, .indexed = indexed});
     }
 }
 
@@ -164,7 +169,8 @@ static void root_attrs_write(struct kv *k, uint64_t id)
 static void shard_take(struct kv *k, uint32_t shard, uint64_t id)
 {
     struct shard_catalog *c = &k->catalog->shards[shard];
-    const struct shard_snapshot s = {.id = id, .revision = k->shards[shard].revision};
+    bool indexed = k->format >= FORMAT_LARGE;
+    const struct shard_snapshot s = {.id = id, .revision = k->shards[shard].revision, .indexed = indexed};
     snapshot_append(c, &s);
     snapshot_write(k, shard, &s);
     if (c->lost_below == UINT64_MAX)

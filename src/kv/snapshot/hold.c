@@ -1,19 +1,27 @@
 /* Hold lists: the rows that are dead and stay for a snapshot. An item is named by its snapshot and by the held row. */
 #include "base/mutant.h"
 #include "kv/fs/fs.h"
+#include "kv/snapshot/cells.h"
 
 #define HOLD_BYTES 24u
 #define HOLD_SHARED_BYTES (HOLD_BYTES + 20u)
+#define HOLD_CELLS_BYTES (HOLD_BYTES + 16u)
 #define SHARD_BYTES 2u /* At the start of each key. */
 
 /* ---- rows ---- */
 
 static bool is_shared(struct bytes held) { return held.data[0] == ROW_SHARED; }
-static size_t hold_size(struct bytes held) { return is_shared(held) ? HOLD_SHARED_BYTES : HOLD_BYTES; }
+static bool has_cells(const struct hold *h) { return h->cells[0] || h->cells[1]; }
+
+static size_t hold_size(struct bytes held, const struct hold *h)
+{
+    return is_shared(held) ? HOLD_SHARED_BYTES : has_cells(h) ? HOLD_CELLS_BYTES : HOLD_BYTES;
+}
 
 static void hold_write(struct kv *k, uint32_t shard, struct shard_snapshot *s, struct bytes held, const struct hold *h)
 {
-    struct buf row = {.data = row_put(k, row_hold(shard, s->id, held), hold_size(held)), .cap = hold_size(held)};
+    size_t len = hold_size(held, h);
+    struct buf row = {.data = row_put(k, row_hold(shard, s->id, held), len), .cap = len};
     buf_put_le64(&row, h->born);
     buf_put_le64(&row, h->died);
     buf_put_le64(&row, h->bytes);
@@ -21,6 +29,9 @@ static void hold_write(struct kv *k, uint32_t shard, struct shard_snapshot *s, s
         buf_put_le64(&row, h->sharer.due_us);
         buf_put_le32(&row, h->sharer.chunk);
         buf_put_le64(&row, h->sharer.revision);
+    } else if (has_cells(h)) {
+        buf_put_le64(&row, h->cells[0]);
+        buf_put_le64(&row, h->cells[1]);
     }
     catalog_charge(k, shard, s, held.len + h->bytes); /* Never 0, so a snapshot without bytes has no list. */
 }
@@ -30,13 +41,19 @@ static bool hold_decode(struct bytes key, struct bytes value, struct bytes *ret_
 {
     struct reader k = reader_of(key), v = reader_of(value);
     read_bytes(&k, SHARD_BYTES + 1 + sizeof(uint64_t));
-    if (!k.ok || !k.rest.len || value.len != hold_size(k.rest))
+    if (!k.ok || !k.rest.len)
         return false;
     *ret_held = k.rest;
     *ret_h = (struct hold){0};
     ret_h->born = read_le64(&v);
     ret_h->died = read_le64(&v);
     ret_h->bytes = read_le64(&v);
+    if (k.rest.data[0] == ROW_OLD && v.rest.len) {
+        ret_h->cells[0] = read_le64(&v);
+        ret_h->cells[1] = read_le64(&v);
+    }
+    if (value.len != hold_size(k.rest, ret_h))
+        return false;
     if (!is_shared(k.rest))
         return k.rest.data[0] == ROW_OLD || k.rest.data[0] == ROW_DATA;
     ret_h->sharer = (struct queue_item){.kind = QUEUE_SHARED, .generation = ret_h->born};
@@ -46,11 +63,11 @@ static bool hold_decode(struct bytes key, struct bytes value, struct bytes *ret_
     return true;
 }
 
-bool hold_row_valid(struct bytes key, struct bytes value)
+bool hold_row_valid(uint32_t format, struct bytes key, struct bytes value)
 {
     struct bytes held;
     struct hold h;
-    return hold_decode(key, value, &held, &h);
+    return hold_decode(key, value, &held, &h) && (format >= FORMAT_LARGE || !has_cells(&h));
 }
 
 bool hold_add(struct kv *k, uint32_t shard, struct bytes rowkey, const struct hold *h)
@@ -169,6 +186,8 @@ static void item_free(struct kv *k, uint32_t shard, struct bytes held, const str
     memcpy(key.data + key.len, held.data, held.len);
     key.len += held.len;
     row_delete(k, key);
+    if (has_cells(h))
+        cells_delete(k, rowkey_bytes(&key), h);
 }
 
 /* Returns the bytes that were freed. */

@@ -21,6 +21,7 @@
 /* ---- catalog.c: the snapshots of each shard ---- */
 struct shard_snapshot {
     uint64_t id, revision, held_bytes;
+    bool indexed; /* It was taken with FORMAT_LARGE, so its old rows have cell rows (cells.h). */
 };
 struct shard_catalog {
     struct shard_snapshot *snapshots; /* By rising id, so revisions never fall. */
@@ -58,6 +59,7 @@ static inline bool snapshots_need(const struct kv *k, uint32_t shard, uint64_t b
 struct hold {
     uint64_t born, died, bytes;
     struct queue_item sharer; /* Only for a shared generation: the item that drops its reference. */
+    uint64_t cells[2];        /* Only for an old row: bit n says that the n-th cell of its life has a row (cells.h). */
 };
 /* Puts a dead row on the list of its guard. False: no snapshot needs the row. */
 bool hold_add(struct kv *k, uint32_t shard, struct bytes rowkey, const struct hold *h);
@@ -71,19 +73,21 @@ bool hold_sharer_leaves(struct kv *k, uint32_t shard, const struct queue_item *i
  * bytes that no snapshot holds any more. */
 uint64_t hold_release(struct kv *k, uint32_t shard, const struct queue_item *i, unsigned *budget);
 void hold_release_probe(struct kv *k, uint32_t shard, const struct queue_item *i, unsigned budget);
-bool hold_row_valid(struct bytes key, struct bytes value);
+bool hold_row_valid(uint32_t format, struct bytes key, struct bytes value);
 
 /* ---- old_rows.c: meta rows ---- */
 struct snapshot_view {
     struct kv *k;
     uint32_t shard;
     uint64_t revision;
+    bool indexed;
 };
 /* False if the shard has not changed since the snapshot. */
 static inline bool view_has_old_rows(const struct snapshot_view *v)
 {
     return v->revision && v->revision < v->k->shards[v->shard].revision;
 }
+#define OLD_SUFFIX_BYTES 9u /* In a key, behind the name. */
 struct old_row {
     struct bytes meta, xattrs;
 };
@@ -92,6 +96,8 @@ bool old_row_split(struct bytes value, struct old_row *ret_row); /* False: it is
  * that keeps its version keeps its meaning, and is not copied. */
 void old_row_save(struct kv *k, uint32_t shard, struct bytes dentry, uint64_t revision, uint64_t next_version);
 void old_row_probe(struct kv *k, uint32_t shard, struct bytes dentry); /* Reads the rows that old_row_save reads. */
+/* The old row that the revision `died` made of this live row. It must exist. False: it could not be read. */
+bool old_row_get(struct kv *k, const struct rowkey *live, uint64_t died, struct meta *ret_m);
 /* The meta row of the snapshot, live or old. *ret_xattrs is valid until the next call; the pointer may be NULL. */
 bool old_row_find(const struct snapshot_view *v, struct bytes dentry, struct meta *ret_m, struct bytes *ret_xattrs);
 

@@ -1,7 +1,9 @@
 /* A directory in a snapshot: the merge of its live rows and its old rows.
  *
- * A name may have an old row for every snapshot, so the scan of the old rows jumps to the one that matters. Many names
- * may belong only to other snapshots, so these count against the page as well. */
+ * The cells of an indexed snapshot name its old rows. A snapshot from before FORMAT_LARGE scans those of all snapshots,
+ * and jumps to the row of each name that matters. Many names may be newer than the snapshot or belong only to others,
+ * so these count against the page as well. */
+#include "kv/snapshot/cells.h"
 #include "kv/snapshot/read.h"
 
 #define PAGE_NAMES 1024u
@@ -9,13 +11,15 @@
 #define MARKS_MAX 4u
 #define STEPS_MAX 3u /* A seek costs as much as some rows. */
 #define OLD_ROWS_WANTED 256u
-#define OLD_SUFFIX_BYTES 9u
 
 struct merge {
     const struct snapshot_view *view;
     struct rowkey dir; /* Of live rows. */
-    struct listing live, old;
-    bool has_live, has_old, scans_old;
+    struct listing live;
+    struct cell_scan cells; /* Only if `scans_cells` is set. */
+    struct listing old;     /* Only if `scans_old` is set. */
+    bool scans_cells, scans_old;
+    bool has_live, has_old; /* `has_old` is for either scan. */
     struct buf name; /* The current one. */
 };
 
@@ -32,6 +36,8 @@ static struct rowkey name_key(const struct merge *m, struct bytes name)
 
 static struct bytes old_name(const struct merge *m)
 {
+    if (m->scans_cells)
+        return m->cells.name;
     struct bytes rest = m->old.name;
     return bytes_first(rest, rest.len - MIN(rest.len, OLD_SUFFIX_BYTES));
 }
@@ -65,7 +71,12 @@ static void merge_open(struct merge *m, const struct snapshot_view *v, struct by
         from.data[from.len++] = 0;
     listing_open(&m->live, rows, &m->dir, rowkey_bytes(&from), PAGE_NAMES + 2);
     m->has_live = listing_next(&m->live);
-    m->scans_old = view_has_old_rows(v);
+    m->scans_cells = view_has_old_rows(v) && v->indexed;
+    m->scans_old = view_has_old_rows(v) && !v->indexed;
+    if (m->scans_cells) {
+        cell_scan_open(&m->cells, v, &m->dir, after);
+        m->has_old = m->cells.name.len > 0;
+    }
     if (!m->scans_old)
         return;
     old_dir.data[2] = ROW_OLD;
@@ -76,6 +87,8 @@ static void merge_open(struct merge *m, const struct snapshot_view *v, struct by
 static void merge_close(struct merge *m)
 {
     listing_close(&m->live);
+    if (m->scans_cells)
+        cell_scan_close(&m->cells);
     if (m->scans_old)
         listing_close(&m->old);
     buf_release(&m->name);
@@ -89,12 +102,27 @@ static bool had_begun(const struct merge *m, struct bytes row, struct meta *ret_
     return false;
 }
 
+static bool old_is_at_name(const struct merge *m) { return m->has_old && bytes_eq(old_name(m), buf_bytes(&m->name)); }
+
 static bool old_had_name(struct merge *m, struct meta *ret_m)
 {
     struct old_row row;
+    if (m->scans_cells) {
+        struct rowkey live = name_key(m, buf_bytes(&m->name));
+        return old_is_at_name(m) && old_row_get(m->view->k, &live, m->cells.died, ret_m);
+    }
     old_advance(m, m->view->revision + 1);
-    return m->has_old && bytes_eq(old_name(m), buf_bytes(&m->name)) &&
-           had_begun(m, old_row_split(m->old.value, &row) ? row.meta : BYTES_EMPTY, ret_m);
+    return old_is_at_name(m) && had_begun(m, old_row_split(m->old.value, &row) ? row.meta : BYTES_EMPTY, ret_m);
+}
+
+static void old_leave_name(struct merge *m)
+{
+    if (!m->scans_cells) {
+        old_advance(m, UINT64_MAX);
+    } else if (old_is_at_name(m)) {
+        cell_scan_next(&m->cells);
+        m->has_old = m->cells.name.len > 0;
+    }
 }
 
 /* Takes the next name of either kind of row. True if the snapshot has that name. */
@@ -105,7 +133,7 @@ static bool merge_next(struct merge *m, struct meta *ret_m)
     bool found = (is_live && had_begun(m, m->live.value, ret_m)) || old_had_name(m, ret_m);
     if (is_live)
         m->has_live = listing_next(&m->live);
-    old_advance(m, UINT64_MAX);
+    old_leave_name(m);
     return found;
 }
 

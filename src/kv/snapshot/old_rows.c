@@ -4,6 +4,7 @@
  * after r, if that had begun by then. So a row that is stored under a new key must get a new version. */
 #include "base/mutant.h"
 #include "kv/fs/fs.h"
+#include "kv/snapshot/cells.h"
 
 bool old_row_split(struct bytes value, struct old_row *ret_row)
 {
@@ -46,7 +47,9 @@ void old_row_save(struct kv *k, uint32_t shard, struct bytes dentry, uint64_t re
     buf_put_le32(&row, (uint32_t)meta.len);
     buf_put(&row, meta);
     buf_put(&row, xattrs);
-    hold_add(k, shard, rowkey_bytes(&key), &(struct hold){.born = a.version, .died = revision, .bytes = len});
+    struct hold h = {.born = a.version, .died = revision, .bytes = len};
+    cells_add(k, shard, rowkey_bytes(&key), &h);
+    hold_add(k, shard, rowkey_bytes(&key), &h);
 }
 
 void old_row_probe(struct kv *k, uint32_t shard, struct bytes dentry)
@@ -65,6 +68,17 @@ static bool decode(struct kv *k, struct bytes row, struct meta *ret_m)
     if (!sound)
         k->rows.err = RGKV_DAMAGED;
     return sound;
+}
+
+bool old_row_get(struct kv *k, const struct rowkey *live, uint64_t died, struct meta *ret_m)
+{
+    struct rowkey key = row_old(*live, died);
+    struct buf *value = &k->catalog->meta_row;
+    struct old_row row;
+    bool found = overlay_get(&k->rows, rowkey_bytes(&key), value);
+    if (!found && (k->rows.err || (k->rows.cold && k->rows.missed)))
+        return false;
+    return decode(k, found && old_row_split(buf_bytes(value), &row) ? row.meta : BYTES_EMPTY, ret_m);
 }
 
 static bool old_find(struct kv *k, const struct rowkey *live, uint64_t revision, struct meta *ret_m)

@@ -7,6 +7,7 @@ enum rgkv_err snapshot_view_open(const struct op *o, struct snapshot_view *ret_v
     const struct kv_request *q = o->q;
     const struct shard_snapshot *s = catalog_find(o->k, q->shard, q->fs_snapshot);
     *ret_v = (struct snapshot_view){.k = o->k, .shard = q->shard, .revision = s ? s->revision : 0};
+    ret_v->indexed = s && s->indexed;
     return s || kv_fs_snapshot_lost(o->k, q->shard, q->fs_snapshot) || MUTANT(nooldest) ? RGKV_OK : RGKV_STALE;
 }
 

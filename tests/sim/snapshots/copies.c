@@ -228,7 +228,7 @@ static bool is_dead(struct bytes key, const struct buf *generations)
         return !has_generation(generations, read_be64(&number));
     if (kind == ROW_FS_SNAPSHOT)
         return read_be64(&number) != 0; /* Id 0 marks an abandoned shard. */
-    return kind == ROW_HOLD || kind == ROW_OLD || kind == ROW_OLD_ROOT;
+    return kind == ROW_HOLD || kind == ROW_OLD || kind == ROW_OLD_ROOT || kind == ROW_CELL;
 }
 
 /* Returns the kind of a row that nothing needs, or 0. */
