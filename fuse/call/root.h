@@ -21,8 +21,8 @@ void root_archive(struct archive *a, struct root *r);
 void root_refresh(struct call *c, void (*then)(struct call *c));
 /* True: root_refresh would not wait for the cluster's root. It may start a background read. */
 bool root_is_current(struct root *r);
-/* For the cluster's root: how long the kernel may keep the attributes; 0: not at all. The kernel is told to drop them
- * as soon as this mount learns of a change. */
+/* For the cluster's root: how long the kernel may keep the attributes; 0: not at all. The mount invalidates them as
+ * soon as it learns of a change. */
 uint64_t root_give_timeout_us(struct root *r);
 /* Stores the attributes that `setattr` sets for the cluster's root; `then` may be called at once. Before FORMAT_INODES
  * only this mount sees them. */

@@ -131,6 +131,7 @@ struct kv_request {
     uint64_t new_ino;        /* KV_AS_INO */
     uint64_t new_size;       /* KV_TRUNCATE */
     uint64_t n_numbers;      /* NUMBERS */
+    uint64_t reports_hash;   /* LOCK_RENEW: see lock/protocol.h. */
     uint64_t offset, length; /* GET */
     struct {
         uint64_t names_max; /* 0: a full page. */

@@ -69,6 +69,8 @@ static struct slots slots_of(struct kv_request *q)
         s.offset = &q->key2_hint.shard;
     if (q->op == KV_UPLOAD_WRITE || q->op == KV_UPLOAD_DROP) {
         s.version = &q->upload.id;
+    } else if (q->op == KV_LOCK_RENEW) {
+        s.version = &q->reports_hash;
     } else if (q->op == KV_NUMBERS) {
         s.length = &q->n_numbers;
     } else if (q->op == KV_LIST) {

@@ -117,9 +117,10 @@ static inline void renew(struct mount *m, struct bytes data, struct buf *out)
 
 static inline uint64_t reports_version(struct mount *m, const struct kv_request *q)
 {
-    if (!q->version)
+    if (!q->reports_hash)
         m->reports_version = m->w->now_us;
-    return m->w->old_leader || (q->version && q->version != m->reports_version) ? 0 : m->reports_version;
+    bool lacks = m->w->old_leader || (q->reports_hash && q->reports_hash != m->reports_version);
+    return lacks ? 0 : m->reports_version;
 }
 
 static inline void submit(struct mount *m, const struct locker_effect *e)

@@ -512,7 +512,10 @@ static uint64_t renew_without_reports(struct site *s, uint64_t version)
     const struct lock_status *status = &s->mounts[ALICE].status;
     struct buf data = {0};
     lock_renewal_put(&data, &(struct lock_renewal){.shard = status->shard, .token = status->token, .n_locks = 1});
-    struct kv_request q = {.op = KV_LOCK_RENEW, .shard = status->shard, .version = version, .data = buf_bytes(&data)};
+    struct kv_request q = {.op = KV_LOCK_RENEW,
+                           .shard = status->shard,
+                           .reports_hash = version,
+                           .data = buf_bytes(&data)};
     assert_int_equal(mount_request(s, ALICE, q), RGKV_OK);
     assert_int_equal(s->mounts[ALICE].data.data[0], SESSION_CONFIRMED);
     buf_release(&data);

@@ -135,7 +135,7 @@ static void random_op_fields(struct prng *p, struct kv_request *q)
         q->client = q->seq = q->floor = 0;
         *(q->op == KV_RELEASE ? &q->intent.redirect : target && q->n_ranges ? &q->target.ino : &q->intent.outcome) = random_number(p);
     } else {
-        *(upload ? &q->upload.id : &q->version) = random_number(p);
+        *(upload ? &q->upload.id : q->op == KV_LOCK_RENEW ? &q->reports_hash : &q->version) = random_number(p);
     }
     if (q->op == KV_RENAME || q->op == KV_SETTLE) {
         if (random_bool(p))

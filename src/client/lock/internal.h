@@ -47,8 +47,8 @@ struct session_key {
     uint64_t shard, token;
 };
 struct reported {
-    uint64_t version; /* Of the reports that the leader has kept (kv/lock/protocol.h); 0: none. */
-    bool outdated;    /* Locks or waiters have changed since the last renewal was sent. */
+    uint64_t hash; /* Of the reports that the leader has kept (kv/lock/protocol.h); 0: none. */
+    bool outdated; /* Locks or waiters have changed since the last renewal was sent. */
 };
 struct own_session {
     struct session_key key;

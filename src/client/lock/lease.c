@@ -53,19 +53,19 @@ static bool is_renewed_with(const struct locker *l, const struct own_session *s,
 }
 
 /* 0: the reports have to be sent. */
-static uint64_t unchanged_version(const struct locker *l, const struct own_session *due)
+static uint64_t unchanged_hash(const struct locker *l, const struct own_session *due)
 {
     for (const struct own_session *s = l->sessions; s; s = s->hh.next)
-        if (is_renewed_with(l, s, due) && (s->reported.outdated || s->reported.version != due->reported.version))
+        if (is_renewed_with(l, s, due) && (s->reported.outdated || s->reported.hash != due->reported.hash))
             return 0;
-    return due->reported.version;
+    return due->reported.hash;
 }
 
 static void renew_group(struct locker *l, const struct own_session *due)
 {
     struct lock_request *r = lock_request_new(l, REQUEST_RENEW, KV_LOCK_RENEW, (uint32_t)due->key.shard);
-    r->kv.version = unchanged_version(l, due);
-    struct reports reports = {.left = r->kv.version ? 0 : LOCK_REPORTS_MAX, .now_us = l->now_us};
+    r->kv.reports_hash = unchanged_hash(l, due);
+    struct reports reports = {.left = r->kv.reports_hash ? 0 : LOCK_REPORTS_MAX, .now_us = l->now_us};
     for (struct own_session *s = l->sessions; s; s = s->hh.next) {
         if (!is_renewed_with(l, s, due))
             continue;
@@ -90,10 +90,10 @@ static void confirm(struct locker *l, struct own_session *s, uint64_t sent_us)
 }
 
 /* A new leader lacks the reports that the renewal has left out, and gets them at once. */
-static void note_reports(struct locker *l, struct own_session *s, const struct lock_request *r, uint64_t version)
+static void note_reports(struct locker *l, struct own_session *s, const struct lock_request *r, uint64_t hash)
 {
-    s->reported.version = version;
-    if (r->kv.version && !version)
+    s->reported.hash = hash;
+    if (r->kv.reports_hash && !hash)
         s->renew_us = l->now_us;
 }
 

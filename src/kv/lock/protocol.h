@@ -123,8 +123,8 @@ void lock_status_read(struct reader *r, struct lock_status *ret_s);
 /* A lock that a program holds or waits for. The leader keeps the newest reports in memory, for KV_LOCK_LIST.
  *
  * The reply's attr.version names the reports that the leader has for the confirmed sessions. While those are true, the
- * mount sends that number as the request's `version`, and no reports. A leader that lacks them replies 0. So does one
- * of an older release, which therefore gets all reports each time. */
+ * mount sends that number as the request's `reports_hash`, and no reports. A leader that lacks them replies 0. So does
+ * one of an older release, which therefore gets all reports each time. */
 struct lock_report {
     uint64_t ino;
     struct lock_range range;

@@ -289,7 +289,7 @@ void leases_update(struct node *n, struct replica *r)
 
 /* ---- renewals ---- */
 
-void leases_keep_report(struct leases *l, const struct lock_renewal *renewal, uint64_t version, uint64_t now_us)
+void leases_keep_report(struct leases *l, const struct lock_renewal *renewal, uint64_t hash, uint64_t now_us)
 {
     struct lease *lease = find(l, renewal->shard, renewal->token);
     if (!lease)
@@ -304,7 +304,7 @@ void leases_keep_report(struct leases *l, const struct lock_renewal *renewal, ui
         n_reported += !lock.waiting;
     }
     forget_report(l, lease);
-    *report = (struct lease_report){.known = true, .version = version, .received_us = now_us, .n_waiting = n_waiting};
+    *report = (struct lease_report){.known = true, .hash = hash, .received_us = now_us, .n_waiting = n_waiting};
     report->n_held = report->n_omitted = MAX(renewal->n_locks, n_reported);
     l->n_held += report->n_held;
     l->n_waiting += n_waiting;

@@ -15,7 +15,7 @@
 
 struct lease_report { /* From the last confirmed renewal that did not leave its reports out. */
     bool known;       /* False: this leader has confirmed none. */
-    uint64_t version; /* As in the reply to that renewal. */
+    uint64_t hash;    /* As in the reply to that renewal. */
     uint64_t received_us;
     uint32_t n_held, n_waiting;
     uint32_t n_omitted; /* Held locks that are not in `locks`. */
@@ -72,7 +72,7 @@ uint64_t leases_deadline_us(const struct node *n, const struct replica *r); /* T
 /* Ends the silence of a live session. */
 void leases_confirm(struct node *n, struct replica *r, const struct lock_renewal *renewal);
 /* The reports must be valid. Nothing happens if the session has no lease yet. */
-void leases_keep_report(struct leases *l, const struct lock_renewal *renewal, uint64_t version, uint64_t now_us);
+void leases_keep_report(struct leases *l, const struct lock_renewal *renewal, uint64_t hash, uint64_t now_us);
 
 void leases_end_silence(struct node *n, struct replica *r, const struct lock_session *s); /* Without a confirmation. */
 uint64_t lease_interval_us(const struct lease *lease); /* At which its renewals are expected. */

@@ -66,10 +66,10 @@ static bool is_admitted(struct node *n, struct replica *r, const struct kv_reque
     return admitted;
 }
 
-static bool has_report(const struct replica *r, const struct lock_renewal *renewal, uint64_t version)
+static bool has_report(const struct replica *r, const struct lock_renewal *renewal, uint64_t hash)
 {
     const struct lease *lease = leases_find(&r->leases, renewal->shard, renewal->token);
-    return lease && lease->report.version == version;
+    return lease && lease->report.hash == hash;
 }
 
 bool renew_serve(struct node *n, struct replica *r, const struct kv_request *q, struct kv_reply *ret_reply)
@@ -83,7 +83,7 @@ bool renew_serve(struct node *n, struct replica *r, const struct kv_request *q, 
     if (!is_admitted(n, r, q))
         return false;
     /* A hash cannot mean other reports to another leader, as a counter could. */
-    uint64_t version = q->version ? q->version : hash64(q->data) | 1;
+    uint64_t hash = q->reports_hash ? q->reports_hash : hash64(q->data) | 1;
     bool has_reports = true;
     buf_clear(out);
     for (struct reader in = reader_of(q->data); in.rest.len;) {
@@ -94,9 +94,9 @@ bool renew_serve(struct node *n, struct replica *r, const struct kv_request *q, 
         if (verdict != SESSION_CONFIRMED)
             continue;
         leases_confirm(n, r, &renewal);
-        if (!q->version)
-            leases_keep_report(&r->leases, &renewal, version, n->now_us);
-        has_reports &= has_report(r, &renewal, version);
+        if (!q->reports_hash)
+            leases_keep_report(&r->leases, &renewal, hash, n->now_us);
+        has_reports &= has_report(r, &renewal, hash);
         const struct lock_session *s = kv_lock_session(r->kv, renewal.shard, renewal.token);
         /* A status may grant a lock, so it waits in a notice while the shard is closed. */
         if (s && statuses.len < DATA_BYTES_MAX && !holdback_is_closed(&r->holdback, s->shard))
@@ -104,6 +104,6 @@ bool renew_serve(struct node *n, struct replica *r, const struct kv_request *q, 
     }
     buf_put(out, bytes_of(statuses.data, fitting_bytes(buf_bytes(&statuses), DATA_BYTES_MAX - out->len)));
     buf_release(&statuses);
-    *ret_reply = (struct kv_reply){.data = buf_bytes(out), .attr.version = has_reports ? version : 0};
+    *ret_reply = (struct kv_reply){.data = buf_bytes(out), .attr.version = has_reports ? hash : 0};
     return true;
 }
