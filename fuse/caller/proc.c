@@ -12,7 +12,7 @@
 #include "fuse/caller/reader.h"
 #include "fuse/caller/record.h"
 
-#define DESCRIPTORS_LOOKED_AT 1024u
+#define DESCRIPTORS_PER_STEP 1024u /* The loop waits for a step. */
 #define RUNNING_TRIES 20u
 
 static uint64_t mask_of(const char *status, const char *field)
@@ -114,50 +114,68 @@ struct open_query {
     int process, access;
     dev_t device;
     uint64_t st_ino;
+    long position;
 };
 
 /* Small inode numbers occur on other file systems, too. */
-static enum answer is_on_device(const struct open_query *q, const char *name)
+static enum answer is_same_file(const struct open_query *q, DIR *fds, const char *name)
 {
-    dev_t device;
-    if (!q->device || !procfs_descriptor_device(q->process, name, &device))
+    struct procfs_file f;
+    if (!q->device || !fds || !procfs_descriptor_file(fds, name, &f))
         return ANSWER_UNKNOWN;
-    return answer_of(device == q->device);
+    return answer_of(f.device == q->device && (!f.st_ino || f.st_ino == q->st_ino));
 }
 
-static enum answer is_descriptor_of(const struct open_query *q, const char *name)
+/* One system call rules out most descriptors. Reading `fdinfo` takes five. */
+static enum answer is_descriptor_of(const struct open_query *q, DIR *fds, const char *name)
 {
     char file[32];
     struct buf text = {0};
-    enum answer is = ANSWER_NO;
+    enum answer is = is_same_file(q, fds, name);
+    if (is == ANSWER_NO)
+        return is;
     snprintf(file, sizeof file, "fdinfo/%.20s", name);
     if (!procfs_read(q->process, file, &text))
         is = errno == ENOENT ? ANSWER_NO : ANSWER_UNKNOWN; /* ENOENT: another thread has closed it */
-    else if (proc_opened((const char *)text.data, q->st_ino, q->access))
-        is = is_on_device(q, name);
+    else if (!proc_opened((const char *)text.data, q->st_ino, q->access))
+        is = ANSWER_NO;
     buf_release(&text);
     return is;
 }
 
+/* `out` gets the position of the next step, if there is one. A position stands for a descriptor's number, so it is
+ * valid in any stream. `fd` may be unreadable although `fdinfo` is not. */
 static enum answer search_descriptors(const void *arg, struct buf *out)
 {
     const struct open_query *q = arg;
-    DIR *all = procfs_open_dir(q->process, "fdinfo");
+    DIR *fds = procfs_open_dir(q->process, "fd"), *all = fds ? fds : procfs_open_dir(q->process, "fdinfo");
     if (!all)
         return ANSWER_UNKNOWN;
-    const struct dirent *d;
     enum answer found = ANSWER_NO;
-    for (unsigned n = 0; found == ANSWER_NO && (d = readdir(all)); n++)
+    const struct dirent *d;
+    unsigned n = 0;
+    seekdir(all, q->position);
+    for (; n < DESCRIPTORS_PER_STEP && found == ANSWER_NO && (d = readdir(all)); n++)
         if (d->d_name[0] != '.')
-            found = n < DESCRIPTORS_LOOKED_AT ? is_descriptor_of(q, d->d_name) : ANSWER_UNKNOWN;
+            found = is_descriptor_of(q, fds, d->d_name);
+    if (found == ANSWER_NO && n == DESCRIPTORS_PER_STEP) {
+        found = ANSWER_UNKNOWN;
+        buf_put_le64(out, (uint64_t)telldir(all));
+    }
     closedir(all);
     return found;
 }
 
-enum answer process_has_open(long process, dev_t device, uint64_t st_ino, int access)
+enum answer process_has_open(long process, dev_t device, uint64_t st_ino, int access, long *position)
 {
-    struct open_query q = {.process = (int)process, .access = access, .device = device, .st_ino = st_ino};
-    return reader_run(q.process, search_descriptors, bytes_of(&q, sizeof q), NULL);
+    struct open_query q = {
+        .process = (int)process, .access = access, .device = device, .st_ino = st_ino, .position = *position};
+    struct buf next = {0};
+    enum answer found = reader_run(q.process, search_descriptors, bytes_of(&q, sizeof q), &next);
+    struct reader r = reader_of(buf_bytes(&next));
+    *position = (long)read_le64(&r);
+    buf_release(&next);
+    return found;
 }
 
 /* Signal 0 sends nothing. It is one system call, and reading /proc takes four. */

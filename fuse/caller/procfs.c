@@ -125,15 +125,14 @@ bool procfs_read_mounts(int process, struct buf *out)
     return read_file(path, out);
 }
 
-bool procfs_descriptor_device(int process, const char *number, dev_t *ret_device)
+bool procfs_descriptor_file(DIR *fds, const char *number, struct procfs_file *ret_f)
 {
-    char file[32], path[PATH_BYTES];
     struct statx st;
     assert_off_the_loop();
-    (void)snprintf(file, sizeof file, "fd/%.20s", number);
-    if (!make_path(path, process, file) || statx(AT_FDCWD, path, AT_STATX_DONT_SYNC, 0, &st))
+    if (statx(dirfd(fds), number, AT_STATX_DONT_SYNC, 0, &st))
         return false;
-    *ret_device = makedev(st.stx_dev_major, st.stx_dev_minor);
+    ret_f->device = makedev(st.stx_dev_major, st.stx_dev_minor);
+    ret_f->st_ino = st.stx_mask & STATX_INO ? st.stx_ino : 0;
     return true;
 }
 

@@ -35,8 +35,12 @@ DIR *procfs_open_processes(void);
 MUST_USE bool procfs_read(int tid, const char *file, struct buf *out);
 /* As procfs_read() of `mountinfo`. This works in the /proc of an outer pid namespace, too. */
 MUST_USE bool procfs_read_mounts(int process, struct buf *out);
-/* The device of the file that a descriptor has open. No file system gets a request. */
-MUST_USE bool procfs_descriptor_device(int process, const char *number, dev_t *ret_device);
+struct procfs_file {
+    dev_t device;
+    uint64_t st_ino; /* 0: unknown. */
+};
+/* The file that a descriptor has open. `fds` is the process's directory `fd`. No file system gets a request. */
+MUST_USE bool procfs_descriptor_file(DIR *fds, const char *number, struct procfs_file *ret_f);
 
 /* ---- on any thread ---- */
 

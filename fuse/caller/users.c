@@ -11,7 +11,7 @@ static bool is_same(long a, long b) { return believe(CALLER_IS_SAME_PROCESS, ans
 
 bool users_has_descriptor(struct users_file f, long process)
 {
-    return believe(CALLER_INHERITED_FILE, process_has_open(process, f.device, f.st_ino, f.access));
+    return believe(CALLER_INHERITED_FILE, process_has_open(process, f.device, f.st_ino, f.access, &(long){0}));
 }
 
 /* dash opens the file of `command >file` itself, and the command inherits it. */
@@ -57,14 +57,20 @@ static bool still_open_without_proc(struct users *u, bool written, uint64_t file
     return true;
 }
 
+/* The kernel reports no dup(2), and releases a file only after the reply to its last close. So nothing but a search of
+ * all descriptors proves that a close is the last one. */
 bool users_still_open(struct users *u, struct users_file f, bool written, int tid, struct task_status why,
-                      uint64_t files)
+                      uint64_t files, long *position)
 {
+    long next = *position;
+    *position = 0;
     if (!tid)
         return still_open_without_proc(u, written, files);
     if (believe(CALLER_EXECUTES, why.executes) || !users_include(u, f, tid))
         return true;
     if (believe(CALLER_EXITS, why.exits) || written)
         return false;
-    return believe(CALLER_KEEPS_FILE_OPEN, process_has_open(task_process(tid), f.device, f.st_ino, f.access));
+    enum answer has_open = process_has_open(task_process(tid), f.device, f.st_ino, f.access, &next);
+    *position = next;
+    return believe(CALLER_KEEPS_FILE_OPEN, has_open);
 }

@@ -22,7 +22,7 @@ struct users_file {
     int access; /* O_RDONLY, O_WRONLY or O_RDWR. */
 };
 
-/* True if the process has the file open with the same access mode. It reads all descriptors of that process. */
+/* True if the process has the file open with the same access mode. It reads the first 1,024 descriptors. */
 bool users_has_descriptor(struct users_file f, long process);
 void users_set_writer(struct users *u, int tid);
 /* True if `user` (proc_user) belongs to the process that wrote last, or to a child that has inherited the file. */
@@ -33,8 +33,8 @@ bool users_include(const struct users *u, struct users_file f, int user);
 long users_opener_process(struct users *u);
 /* Call it when the thread `tid` closes a descriptor of the table `files`. True if the writer may still have the file
  * open: a shell closes a descriptor before it writes, and a child closes inherited ones. `written`: data is buffered or
- * in flight. */
+ * in flight. *position is 0 at first. If it is not 0 afterwards, the search is unfinished: call again with it. */
 bool users_still_open(struct users *u, struct users_file f, bool written, int tid, struct task_status why,
-                      uint64_t files);
+                      uint64_t files, long *position);
 
 #endif

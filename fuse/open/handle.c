@@ -129,7 +129,8 @@ bool handle_written_by(const struct handle *h, int user) { return users_is_write
 bool handle_used_by(const struct handle *h, int user) { return users_include(&h->users, file_of(h), user); }
 bool handle_is_open_in(const struct handle *h, long process) { return users_has_descriptor(file_of(h), process); }
 
-bool handle_still_open(struct handle *h, int tid, struct task_status why, uint64_t files)
+bool handle_still_open(struct handle *h, int tid, struct task_status why, uint64_t files, long *position)
 {
-    return users_still_open(&h->users, file_of(h), handle_committing(h) || h->pending.buffer.written, tid, why, files);
+    bool written = handle_committing(h) || h->pending.buffer.written;
+    return users_still_open(&h->users, file_of(h), written, tid, why, files, position);
 }

@@ -74,6 +74,6 @@ bool handles_include_creator(const struct inode *n);   /* The descriptor that cr
 bool handle_is_open_in(const struct handle *h, long process);
 bool handle_written_by(const struct handle *h, int user);
 bool handle_used_by(const struct handle *h, int user);
-bool handle_still_open(struct handle *h, int tid, struct task_status why, uint64_t files);
+bool handle_still_open(struct handle *h, int tid, struct task_status why, uint64_t files, long *position);
 
 #endif

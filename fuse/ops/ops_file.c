@@ -383,6 +383,40 @@ static void flush_unseen(fuse_req_t req, struct handle *h, uint64_t closer)
     commit_own(h, &c->flush.call, unseen_flushed);
 }
 
+/* The closer has so many descriptors that the search for another one of this file takes steps. The loop serves other
+ * calls between them. */
+struct search_call {
+    struct flush_call flush;
+    struct task_status why;
+    long position;
+};
+
+static void search_step(struct call *call)
+{
+    struct search_call *c = (struct search_call *)call;
+    struct handle *h = c->flush.h;
+    if (h->commit.failed) {
+        h->commit.reported = true;
+        call_reply_errno(call, flush_errno(h));
+    } else if (!handle_is_dirty(h)) {
+        call_reply_errno(call, 0);
+    } else if (!handle_still_open(h, c->flush.tid, c->why, c->flush.closer, &c->position)) {
+        commit_own(h, call, flushed);
+    } else if (c->position) {
+        later(call, 1, search_step);
+    } else {
+        call_reply_errno(call, 0);
+    }
+}
+
+static void flush_searching(fuse_req_t req, struct handle *h, uint64_t closer, struct task_status why, long position)
+{
+    struct search_call *c = begin_flush(req, "flush", h, closer, sizeof *c);
+    c->why = why;
+    c->position = position;
+    later(&c->flush.call, 1, search_step);
+}
+
 void fs_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
     struct handle *h = handle_of(fi);
@@ -394,12 +428,15 @@ void fs_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
     int tid = fuse_req_ctx(req)->pid;
     struct task_status why = task_status(tid);
     bool exits = believe(CALLER_EXITS, why.exits);
+    long position = 0;
     if (h->commit.failed) {
         lock_closed(h, fi->lock_owner, tid);
         h->commit.reported |= !exits; /* a child that ends hears nothing: its parent has the file open still */
         fuse_reply_err(req, flush_errno(h));
-    } else if (handle_still_open(h, tid, why, fi->lock_owner))
+    } else if (handle_still_open(h, tid, why, fi->lock_owner, &position) && !position)
         flush_done(req, h, fi);
+    else if (position)
+        flush_searching(req, h, fi->lock_owner, why, position);
     else if (exits)
         flush_exiting(req, h, fi->lock_owner);
     else if (!tid)

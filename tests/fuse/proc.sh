@@ -13,7 +13,7 @@ mkdir -m 777 "$m/public"
 
 # ---- reads that wait ----
 
-cat >"$work/waits.py" <<'PY'
+cat >"$work/waiting.py" <<'PY'
 import contextlib, mmap, random, select, signal, subprocess, threading
 
 mount_pid, other_pid = map(int, sys.argv[3:5])
@@ -42,6 +42,17 @@ def all_end(*threads):
     for thread in threads:
         thread.join(20 * TIME_FACTOR)
         if thread.is_alive(): abort("the mount hangs")
+PY
+
+cat "$work/waiting.py" - >"$work/epoll.py" <<'PY'
+@contextlib.contextmanager
+def as_another_user():
+    """The mount may not read this program's `fd` then, so it reads the `fdinfo` of all descriptors.
+    os.seteuid would wait for the threads that hang."""
+    setresuid = {"x86_64": 117, "aarch64": 147}[os.uname().machine]
+    libc.syscall(setresuid, -1, 1234, -1), libc.prctl(4, 1)  # PR_SET_DUMPABLE
+    try: yield
+    finally: libc.syscall(setresuid, -1, 0, -1)
 
 def emptied_twice(path):
     """At the close of the result the mount searches the program's descriptors for the other one."""
@@ -53,8 +64,9 @@ def a_program_that_adds_a_file_to_epoll_while_it_closes_another(a, b):
     epoll = select.epoll()
     put(f"{a}/polled")
     polled, fd = os.open(f"{a}/polled", os.O_RDONLY), emptied_twice(f"{a}/f")
-    with stopped(mount_pid): calls = waiting(os.close, fd), waiting(epoll.register, polled)
-    all_end(*calls)
+    with as_another_user():
+        with stopped(mount_pid): calls = waiting(os.close, fd), waiting(epoll.register, polled)
+        all_end(*calls)
     equal(read(f"{b}/f"), b"old")
 
 @case
@@ -68,7 +80,7 @@ def a_program_that_waits_for_another_file_system_delays_only_an_upgrade(a, b):
     polled, fd = os.open(f"{b}/polled", os.O_RDONLY), emptied_twice(f"{a}/f")
     with stopped(other_pid):
         poll = waiting(epoll.register, polled)
-        all_end(waiting(os.close, fd))
+        with as_another_user(): all_end(waiting(os.close, fd))
         holders = [t for t in os.listdir(f"/proc/{mount_pid}/task") if b"show_fdinfo" in
                    read(f"/proc/{mount_pid}/task/{t}/stack")]
         equal([[link for link in os.listdir(f"/proc/{mount_pid}/task/{t}/fd")
@@ -78,7 +90,12 @@ def a_program_that_waits_for_another_file_system_delays_only_an_upgrade(a, b):
         put(f"{a}/g", b"x")
     all_end(poll)
     equal(upgrade().returncode, 0)
+PY
+mount_by searching timeout=10,allow_other setpriv --bounding-set -dac_override,-dac_read_search
+check "searches of descriptors that wait" cases "$work/searching" "$m" "$(mount_pid searching)" "$(mount_pid a)" \
+    <"$work/epoll.py"
 
+cat "$work/waiting.py" - >"$work/waits.py" <<'PY'
 # This can fail only under Yama with ptrace_scope=1.
 @case
 def a_program_that_maps_a_file_while_it_reads_a_mapping(a, b):

@@ -9,7 +9,7 @@ join_all 101 || exit 1
 a=$work/a b=$work/b
 
 check "staging" env PYTHONPATH="${top_srcdir:-.}/tests/fuse" PYTHONDONTWRITEBYTECODE=1 python3 - "$a" "$b" <<'PY'
-import os, sys, time
+import ctypes, os, resource, sys, tempfile, time
 from quickly import quickly
 a, b = sys.argv[1], sys.argv[2]
 def there(name): return open(b + "/" + name, "rb").read()
@@ -38,6 +38,26 @@ assert there("f") == b"new\n", "a short write is sent in the write"
 os.write(fd, b"more\n")
 assert there("f") == b"new\nmore\n"
 os.close(fd)
+
+# The same holds beside many descriptors, and the last close stores the empty file.
+resource.setrlimit(resource.RLIMIT_NOFILE, (4096, 4096))
+others = [os.open("/dev/null", os.O_RDONLY) for _ in range(3000)]
+def flushed_beside_many():
+    fd, _ = begun_anew(b"old\n")
+    os.close(os.dup(fd))
+    seen = there("f")
+    os.close(fd)
+    return -1, seen, there("f")
+assert quickly(flushed_beside_many)[1:] == (b"old\n", b""), "the wrong close has stored the file"
+def closed_without_directory():
+    """Only a close that stores the file can report that its directory is gone."""
+    gone = tempfile.mkdtemp(dir=a)
+    fd = os.open(gone + "/new", os.O_WRONLY | os.O_CREAT)
+    try: os.rmdir(b + "/" + os.path.basename(gone))
+    except OSError: pass # A second has passed, and `quickly` tries again.
+    return -1, ctypes.CDLL(None).close(fd)
+assert quickly(closed_without_directory)[1] == -1, "the close has left the file to the release"
+for fd in others: os.close(fd)
 
 # blocks are staged until the close
 fd, seen = quickly(begun_anew, b"new\nmore\n", b"x" * 8192)
