@@ -23,6 +23,7 @@ static void print_stats(const struct mount *m, struct buf *out)
     put_count(out, "kernel_requests", m->stats.kernel_requests);
     put_count(out, "polls", m->stats.polls);
     put_count(out, "poll_hits", m->stats.poll_hits);
+    put_count(out, "lock_visits", m->stats.lock_visits);
     put_count(out, "failures_recorded", m->errors.total);
     put_count(out, "uptime_us", mount_now_us(m) - m->started_us);
     put_count(out, "health_probes", health_probes(m->health));

@@ -307,6 +307,14 @@ bool kernel_check_is_due(const struct handle *h, enum file_tie tie, bool from_cl
            ((may_await_writes && has_own_pages(h)) || is_outdated(h, &h->node->last, tie, from_cluster));
 }
 
+/* A busy notifier may still have an invalidation of this file. Of two nodes with one inode number, inode_of_file finds
+ * the one with that id. */
+bool kernel_check_is_settled(const struct handle *h)
+{
+    return h->node->id == h->node->ino && is_idle_and_leased(h) && !has_own_pages(h) &&
+           !is_outdated(h, &h->node->last, TIE_OWN, true) && !notifier_is_busy(lock_driver_notifier(h->m));
+}
+
 /* The checks count as one more until kernel_checks_await. */
 static struct kernel_checks *checks_new(struct mount *m)
 {

@@ -31,6 +31,8 @@ enum file_tie {
  * counts. */
 void kernel_check(struct kernel_checks **checks, struct handle *h, enum file_tie tie, bool from_cluster);
 bool kernel_check_is_due(const struct handle *h, enum file_tie tie, bool from_cluster);
+/* True if locks need nothing of the file until it gets pages, or client_take_lease_losses names it. */
+bool kernel_check_is_settled(const struct handle *h);
 /* All files that the lock concerns were given to kernel_check. NULL: the kernel is up to date. Otherwise
  * kernel_checks_await must follow at once. */
 MUST_USE struct kernel_checks *kernel_checks_end(struct kernel_checks *checks, struct mount *m);

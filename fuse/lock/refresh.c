@@ -20,6 +20,13 @@ void refresh_pages(struct notifier *notifier, const struct inode *n)
         }
 }
 
+/* The next lock of their programs visits the open files of this node again. NULL is fine. */
+static void unsettle(const struct inode *n)
+{
+    for (struct handle *h = n ? n->handles : NULL; h; h = h->node_next)
+        program_files_set(h, PROGRAM_UNRESOLVED, PROGRAM_UNRESOLVED);
+}
+
 static void note_pages(struct handle *h)
 {
     h->fresh.pages_dropped = false;
@@ -29,6 +36,8 @@ static void note_pages(struct handle *h)
 /* A mapping through O_RDWR changes the pages that any descriptor has brought, without a request. */
 void refresh_note_pages(struct handle *h)
 {
+    if (!h->node->locks.has_pages)
+        unsettle(h->node);
     h->node->locks.has_pages = true;
     note_pages(h);
     for (struct handle *other = h->node->handles; other && handle_may_write(other); other = other->node_next)
@@ -243,13 +252,30 @@ static void check_paged(struct kernel_checks **checks, struct mount *m, int tid,
     }
 }
 
+static bool is_readable(const struct handle *h)
+{
+    return (h->flags & O_ACCMODE) != O_WRONLY && !(h->flags & OPENED_BY_EXECVE);
+}
+
 /* The mount learns of a mapping or a sendfile only by its first page, and the kernel ends both at the size that it has.
  * The pages of other programs stay in their version until this one reads. */
 static bool may_get_pages(struct handle *h)
 {
-    bool is_readable = (h->flags & O_ACCMODE) != O_WRONLY && !(h->flags & OPENED_BY_EXECVE);
-    return !h->released && is_readable && (!h->fresh.prev || h->fresh.buffered) && !is_only_mapped(h) &&
+    return !h->released && is_readable(h) && (!h->fresh.prev || h->fresh.buffered) && !is_only_mapped(h) &&
            (version_is_shared(h) || !version_has_foreign_pages(h));
+}
+
+static void unsettle_unleased(struct mount *m)
+{
+    const uint64_t *inos;
+    unsigned n;
+    if (net_client_take_lease_losses(m->client, &inos, &n)) {
+        for (unsigned i = 0; i < n; i++)
+            unsettle(inode_of_file(&m->inodes, inos[i]));
+        return;
+    }
+    for (struct program_link *link; (link = program_files_of(m->refresh.programs, PROGRAM_SETTLED));)
+        program_files_set(link->h, PROGRAM_UNRESOLVED, PROGRAM_UNRESOLVED);
 }
 
 static void resolve_programs(struct mount *m)
@@ -260,15 +286,23 @@ static void resolve_programs(struct mount *m)
     }
 }
 
-/* These files of a program are visited once after each lock from the cluster, whoever took that. */
+/* These files of a program are visited once after each lock from the cluster, whoever took that. The settled
+ * ones are left out from then on, so a lock costs as much as the files that have changed. */
 static void check_unpaged(struct kernel_checks **checks, struct mount *m, long program, bool from_cluster)
 {
     if (!lock_takers_catch_up(m->refresh.takers, program, m->refresh.cluster_locks))
         return;
+    unsettle_unleased(m);
     resolve_programs(m);
-    for (struct program_link *link = program_files_of(m->refresh.programs, program); link; link = link->next)
-        if (may_get_pages(link->h) && !waits_to_be_mapped(link->h))
-            kernel_check(checks, link->h, TIE_OWN, from_cluster);
+    for (struct program_link *link = program_files_of(m->refresh.programs, program), *next; link; link = next) {
+        struct handle *h = link->h;
+        next = link->next;
+        m->stats.lock_visits++;
+        if (!is_readable(h) || kernel_check_is_settled(h))
+            program_files_set(h, PROGRAM_SETTLED, PROGRAM_SETTLED);
+        else if (may_get_pages(h) && !waits_to_be_mapped(h))
+            kernel_check(checks, h, TIE_OWN, from_cluster);
+    }
 }
 
 struct kernel_checks *refresh_after_lock(struct handle *holder, int tid, bool from_cluster)

@@ -42,6 +42,7 @@ struct mount_stats {
     uint64_t reads, read_bytes, writes, write_bytes, commits, commit_failures;
     uint64_t kernel_requests;      /* all that was read from /dev/fuse */
     uint64_t polls, poll_hits;     /* polling.h */
+    uint64_t lock_visits;          /* Open files without pages that locks have visited (lock/refresh.c). */
 };
 
 /* What open files need in order to follow the locks of their programs (lock/refresh.h). */

@@ -302,6 +302,12 @@ uint64_t client_name_leased_until_us(const struct client *c, uint64_t dir, struc
     return c->cache ? cache_name_until_us(c->cache, dir, name, ino) : 0;
 }
 
+bool client_take_lease_losses(struct client *c, uint64_t now_us, const uint64_t **ret_inos, unsigned *ret_n)
+{
+    *ret_n = 0;
+    return !c->cache || cache_take_losses(c->cache, now_us, ret_inos, ret_n);
+}
+
 /* ---- what is known ---- */
 
 uint64_t client_id(const struct client *c) { return c->client; }

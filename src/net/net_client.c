@@ -302,6 +302,11 @@ void net_client_cache_recalled(struct net_client *c, uint64_t id)
         client_cache_recalled(c->engine, id, clock_boot_us());
 }
 
+bool net_client_take_lease_losses(struct net_client *c, const uint64_t **ret_inos, unsigned *ret_n)
+{
+    return client_take_lease_losses(c->engine, clock_boot_us(), ret_inos, ret_n);
+}
+
 enum rgkv_err net_client_new(uv_loop_t *loop, const struct net_client_options *o, struct net_client **ret_c)
 {
     struct client_options options = {.client = clock_random(), .seed = clock_random(), .now_us = clock_boot_us(),

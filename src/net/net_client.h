@@ -43,6 +43,7 @@ void net_client_cache_set(struct net_client *c, const struct cache_options *o);
 /* `recall` gets each CLIENT_RECALL from now on, and answers by net_client_cache_recalled (client/cache/caching.h). */
 void net_client_on_recall(struct net_client *c, net_client_done *recall, void *arg);
 void net_client_cache_recalled(struct net_client *c, uint64_t id);
+MUST_USE bool net_client_take_lease_losses(struct net_client *c, const uint64_t **ret_inos, unsigned *ret_n);
 /* What is wrong with a key, ours or a node's: a sentence, until a node was reached that has the right one. NULL: nothing. */
 const char *net_client_trouble(const struct net_client *c);
 /* The same sentence while the whole cluster refuses our key (refusals.h), else NULL. The cache answers nothing then, and requests with a

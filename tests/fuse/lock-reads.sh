@@ -391,6 +391,28 @@ def a_lock_sends_no_request_for_open_files_that_have_not_changed(a, b):
     wait_until(30, lock_is_cheap, "a lock with few requests")
     other.must(flock, EX, True), put(f"{a}/idle7", b"n" * 9000), other.must(flock, UN), reader.must(flock, EX, True)
     equal(reader.call(by_sendfile, fds[7]), b"n" * 8999)
+
+def visits(): return int(re.search(r"^lock_visits (\d+)", control(top_b, "mount/stats"), re.M)[1])
+
+def hold_new_file(path, flags):
+    fd = os.open(path, flags | os.O_CREAT)
+    flock(fd, EX)
+    if flags == os.O_RDWR: os.write(fd, b"o")
+    return fd
+
+@case
+def a_lock_visits_only_the_open_files_that_have_changed(a, b):
+    def locks_are_cheap():
+        before = visits()
+        for flags in all_flags * 5: hold(flags)
+        return visits() - before < 100
+    def hold(flags): fds.append(holder.call(hold_new_file, f"{b}/held{len(fds)}", flags))
+    holder, fds, all_flags = Program(f"{b}/lock"), [], [os.O_RDONLY, os.O_WRONLY, os.O_RDWR]
+    for flags in all_flags * 100: hold(flags)
+    wait_until(10, lambda: locks_are_cheap() or time.sleep(.5), "locks with few visits")
+    for writer, n in (a, 0), (b, 3), (a, 5):
+        put(f"{writer}/held{n}", b"n" * 9000), hold(os.O_RDONLY)
+        equal(holder.call(by_sendfile, fds[n]), b"n" * 8999)
 PY
 } >"$work/versions.py"
 check "versions" cases "$work/a" "$work/b" <"$work/versions.py"

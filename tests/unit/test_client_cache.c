@@ -188,6 +188,45 @@ static void a_recall_is_acknowledged_at_once_and_outdates_older_facts(void **sta
     assert_int_equal(r->renewal.acked, 1);
 }
 
+/* The number of losses, or -1 for all. */
+static int take_losses(struct rig *r)
+{
+    const uint64_t *inos;
+    unsigned n;
+    if (!cache_take_losses(r->k, r->now_us, &inos, &n))
+        return -1;
+    assert_true(!n || inos[0] == FILE_INO);
+    return (int)n;
+}
+
+static void each_way_to_lose_a_lease_is_reported(void **state)
+{
+    struct rig *r = *state;
+    take_losses(r);
+    read_file(r, file_attr(5, 0), BYTES_EMPTY);
+    assert_int_equal(take_losses(r), 0);
+    recall_file(r);
+    assert_int_equal(take_losses(r), 1);
+    read_file(r, file_attr(6, 0), BYTES_EMPTY);
+    struct flight change = begin(r, of_file(KV_PATCH, 0, 0));
+    assert_int_equal(take_losses(r), 1);
+    attr_fact(r, file_attr(7, 0));
+    finish(r, &change, file_attr(7, 0), BYTES_EMPTY);
+    assert_int_equal(take_losses(r), 1);
+    for (unsigned i = 0; i < 2000; i++) {
+        recall_file(r);
+        read_file(r, file_attr(7, 0), BYTES_EMPTY);
+    }
+    assert_int_equal(take_losses(r), -1);
+    assert_int_equal(take_losses(r), 0);
+    r->now_us += READ_LEASE_US;
+    assert_int_equal(take_losses(r), -1);
+    assert_true(renew(r, STREAM_CONFIRMED));
+    assert_int_equal(take_losses(r), 0);
+    cache_streams_abandon(r->k);
+    assert_int_equal(take_losses(r), -1);
+}
+
 static void a_new_stream_keeps_only_the_pages(void **state)
 {
     struct rig *r = *state;
@@ -413,6 +452,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(a_lease_counts_from_the_renewal_and_resumes_after_a_lapse),
         TEST(a_recall_is_acknowledged_at_once_and_outdates_older_facts),
+        TEST(each_way_to_lose_a_lease_is_reported),
         TEST(a_new_stream_keeps_only_the_pages),
         TEST(an_own_patch_suspends_the_file_and_then_updates_its_pages),
         TEST(own_changes_that_overlap_or_bring_no_facts_drop_the_lease),

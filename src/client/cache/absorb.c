@@ -28,6 +28,7 @@ static void suspend(struct cache *k, struct cache_ticket *t, uint64_t key)
     t->lease.suspended[t->lease.n_suspended++] = key;
     s->n_in_flight++;
     s->changed = t->began;
+    losses_add(k, entry_find(k, key));
     if (k->options.kernel)
         read_recall_put(&k->suspended, &(struct read_recall){.kind = RECALL_KEY, .key = key});
 }

@@ -5,6 +5,7 @@
  *     streams.c   renewals and recalls
  *     resolve.c   finds the entries that a key leads through
  *     entries.c   names and attributes in bounded memory
+ *     losses.c    the files whose attributes were lost
  *     pages.c     the contents of files */
 #ifndef RGKV_CLIENT_CACHE_CACHE_H
 #define RGKV_CLIENT_CACHE_CACHE_H
@@ -44,6 +45,7 @@ void cache_finish(struct cache *k, const struct cache_ticket *t, const struct kv
 
 uint64_t cache_attr_until_us(const struct cache *k, uint64_t ino, uint64_t version);
 uint64_t cache_name_until_us(const struct cache *k, uint64_t dir, struct bytes name, uint64_t ino);
+bool cache_take_losses(struct cache *k, uint64_t now_us, const uint64_t **ret_inos, unsigned *ret_n);
 
 /* ---- streams ---- */
 

@@ -11,6 +11,7 @@
 #define CACHE_PAGE_BYTES 4096u
 #define BLOCK_OVERHEAD_BYTES 24u /* What the allocator adds. */
 #define SUSPENSION_SLOTS 2048u
+#define LOSSES_MAX 1024u
 
 enum stream_state {
     STREAM_IS_IDLE,
@@ -75,6 +76,12 @@ struct suspension {
     uint64_t changed; /* The logical time at which one last began or ended. */
 };
 
+struct losses { /* For client_take_lease_losses. */
+    uint64_t inos[LOSSES_MAX];
+    unsigned n;
+    bool all; /* A stream has lost its leases, or `inos` was full. */
+};
+
 struct cache {
     struct cache_options options;
     struct cache_stats stats;
@@ -82,6 +89,7 @@ struct cache {
     struct cache_entry *lru; /* The least recently used first. */
     struct page_cache pages;
     struct cache_stream *streams;
+    struct losses losses;
 
     uint64_t time; /* Logical. */
     struct suspension suspensions[SUSPENSION_SLOTS];
@@ -92,6 +100,10 @@ struct cache {
 };
 
 static inline size_t suspension_slot(uint64_t key) { return (key * 0x9e3779b97f4a7c15ull >> 32) % SUSPENSION_SLOTS; }
+static inline bool entry_is_leased(const struct cache_entry *e) /* NULL is not. */
+{
+    return e && e->stream && e->generation == e->stream->generation;
+}
 static inline struct bytes cached_name_text(const struct cached_name *n) { return bytes_of(n->text, n->hh.keylen); }
 
 /* ---- name_order.c: the expected cost for each name is logarithmic ---- */
@@ -101,9 +113,11 @@ typedef bool name_visitor(const struct cached_name *n, void *arg);
 /* Visits the names above `after` in byte order. False: a visit has returned false, and was the last one. */
 bool name_order_each(const struct cached_name *root, struct bytes after, name_visitor *visit, void *arg);
 
+/* ---- losses.c ---- */
+void losses_add(struct cache *k, const struct cache_entry *e); /* Before its attributes go or change. NULL is fine. */
+
 /* ---- entries.c ---- */
 struct cache_entry *entry_find(const struct cache *k, uint64_t key);
-bool entry_is_leased(const struct cache_entry *e); /* NULL is not. */
 /* Finds or makes the entry. It forgets what the stream's lease does not cover. */
 struct cache_entry *entry_lease(struct cache *k, uint64_t key, struct cache_stream *s, uint32_t shard);
 void entry_unlease(struct cache *k, struct cache_entry *e); /* It frees an entry without pages. NULL is fine. */

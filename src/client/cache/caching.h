@@ -25,6 +25,9 @@ void client_cache_recalled(struct client *c, uint64_t id, uint64_t now_us);
  * or a change by this client comes first. 0: no lease proves it. `dir` is 0 for the cluster's root. */
 uint64_t client_attr_leased_until_us(const struct client *c, uint64_t ino, uint64_t version);
 uint64_t client_name_leased_until_us(const struct client *c, uint64_t dir, struct bytes name, uint64_t ino);
+/* The regular files whose version a lease proved at some time since the last call, and may prove no longer. The list is
+ * valid until the next input. False: that may be true of any file. */
+MUST_USE bool client_take_lease_losses(struct client *c, uint64_t now_us, const uint64_t **ret_inos, unsigned *ret_n);
 
 struct cache_stats {
     uint64_t bytes, entries;                             /* Now. */

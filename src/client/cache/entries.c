@@ -64,8 +64,10 @@ void entry_set_xattr(struct cache *k, struct cache_entry *e, struct bytes name, 
 /* From `base` on the value has only grown, so the pages of such a version are still right. */
 void entry_set_attr(struct cache *k, struct cache_entry *e, const struct kv_attr *a)
 {
-    if (a->version != e->attr.version)
+    if (a->version != e->attr.version) {
         xattrs_forget(k, e);
+        losses_add(k, e);
+    }
     if (e->pages_version < a->base || e->pages_version > a->version)
         pages_drop_from(k, e, 0);
     e->pages_version = a->version;
@@ -137,10 +139,9 @@ struct cache_entry *entry_find(const struct cache *k, uint64_t key)
     return e;
 }
 
-bool entry_is_leased(const struct cache_entry *e) { return e && e->stream && e->generation == e->stream->generation; }
-
 static void forget_leased(struct cache *k, struct cache_entry *e)
 {
+    losses_add(k, e);
     while (e->dir.names)
         name_drop(k, e, e->dir.names);
     buf_release(&e->dir.listed_to);

@@ -89,6 +89,7 @@ static void drop_leases(struct cache *k, struct cache_stream *s)
         s->awaited_recall = u->id;
     }
     s->generation++;
+    k->losses.all = true;
     s->until_us = 0;
 }
 
@@ -145,6 +146,7 @@ static void carry_out(struct cache *k, struct cache_stream *s, const struct read
         break;
     case RECALL_ALL:
         s->generation++;
+        k->losses.all = true;
         break;
     }
 }
