@@ -30,6 +30,7 @@
 #include "fuse/mount/mountpoint.h"
 #include "fuse/call/root.h"
 #include "fuse/open/retain.h"
+#include "fuse/open/held.h"
 #include "fuse/open/orphan.h"
 #include "fuse/open/replaced.h"
 #include "fuse/remount.h"
@@ -261,6 +262,7 @@ static void start_parts(struct mount *m)
     m->inodes.nshards = m->nshards;
     lock_driver_start(m);
     owner_driver_start(m);
+    held_start(m);
     timeouts_start(m);
     inotify_start(m, kernel_repeat);
     mount_configure_cache(m);
@@ -310,6 +312,7 @@ static void release(struct program *p)
     buf_release(&p->mount.invite);
     lock_driver_free(&p->mount);
     owner_driver_free(&p->mount);
+    held_free(&p->mount);
     kernel_cache_release(&p->mount.cache);
     timeouts_free(&p->mount);
     inotify_free(&p->mount);

@@ -194,7 +194,8 @@ static bool drained(const struct session *s)
 /* Others need not wait for the mount's locks, ephemeral files or read leases. */
 static bool holds_nothing(struct mount *m)
 {
-    return lock_driver_has_stopped(m) && owner_driver_has_stopped(m) && client_cache_is_idle(net_client_engine(m->client));
+    return lock_driver_has_stopped(m) && owner_driver_has_stopped(m) && held_has_stopped(m) &&
+           client_cache_is_idle(net_client_engine(m->client));
 }
 
 static void drain_look(uv_timer_t *timer)
@@ -204,6 +205,7 @@ static void drain_look(uv_timer_t *timer)
         s->unlock_until_us = mount_now_us(s->m) + UNLOCK_WAIT_US;
         lock_driver_stop(s->m);
         owner_driver_stop(s->m);
+        held_stop(s->m);
     }
     if (s->unlock_until_us && (s->hurry || holds_nothing(s->m) || mount_now_us(s->m) >= s->unlock_until_us))
         finish(s);
@@ -285,9 +287,14 @@ static bool clears_suid(const struct fuse_buf *request)
     return head->opcode == FUSE_SETATTR && ((const struct fuse_setattr_in *)body)->valid & FATTR_KILL_SUIDGID;
 }
 
+#define OPCODE_TMPFILE 51u /* The headers of Linux have it since 6.1. */
+
 static void dispatch(struct session *s, const struct fuse_buf *request)
 {
     uint64_t last_call = s->m->last_call;
+    struct fuse_in_header *header = request->mem;
+    if (header->opcode == OPCODE_TMPFILE) /* libfuse before 3.17 refuses it. Its flags tell it apart. */
+        header->opcode = FUSE_CREATE;
     s->m->request_clears_suid = clears_suid(request);
     fuse_session_process_buf(s->fuse, request);
     quiet_note_request(s->m, last_call, bytes_of(request->mem, request->size));

@@ -24,13 +24,14 @@ src/rows base rows
 src/kv/cache base rows kv/kv.h kv/machine.h kv/cache
 src/kv/lock base rows kv/kv.h kv/fs kv/lock kv/expiry
 src/kv/watch base rows kv/kv.h kv/machine.h kv/fs kv/watch
-src/kv/fs base kv/txn/reserve.h kv/cache kv/watch rows kv/machine.h kv/snapshot kv/fs kv/expiry
+src/kv/pin base kv/fs kv/lock/tree.h kv/watch kv/pin
+src/kv/fs base kv/pin kv/txn/reserve.h kv/cache kv/watch rows kv/machine.h kv/snapshot kv/fs kv/expiry
 src/kv/snapshot base rows kv/kv.h kv/machine.h kv/fs kv/snapshot
 src/kv/txn base rows kv/kv.h kv/machine.h kv/cache kv/fs kv/lock kv/cross kv/expiry kv/watch kv/txn kv/lifetime.h kv/guard.h
 src/kv/expiry base kv/lifetime.h kv/fs kv/lock kv/cross kv/guard.h kv/txn/modes.h kv/expiry
-src/kv/cross base kv/watch kv/cache rows kv/fs kv/lock kv/cross kv/guard.h kv/expiry
-src/kv/move base kv/watch kv/cache rows kv/lock kv/cross kv/snapshot kv/move kv/txn kv/expiry
-src/kv base kv/fs/fs.h kv/watch kv/cache rows kv kv/lock kv/cross kv/snapshot kv/move kv/txn kv/expiry
+src/kv/cross base kv/pin kv/watch kv/cache rows kv/fs kv/lock kv/cross kv/guard.h kv/expiry
+src/kv/move base kv/pin kv/watch kv/cache rows kv/lock kv/cross kv/snapshot kv/move kv/txn kv/expiry
+src/kv base kv/pin kv/fs/fs.h kv/watch kv/cache rows kv kv/lock kv/cross kv/snapshot kv/move kv/txn kv/expiry
 src/ctrl base rows/table.h kv/request.h ctrl ctrl/snapshot ctrl/verify
 src/ctrl/snapshot base ctrl ctrl/snapshot
 src/ctrl/verify base ctrl ctrl/plan ctrl/verify
@@ -56,6 +57,7 @@ src/client/cache base rows kv kv/cache ctrl client/cache
 src/client/lock base kv kv/lock kv/txn/txn.h client/client.h client/lock
 src/client/watch base rows kv kv/watch client/client.h client/watch
 src/client/owner base kv kv/lock client/client.h client/owner
+src/client/pin base kv/pin/protocol.h client/client.h client/pin
 src/tls base tls
 src/loop base loop
 src/auth base kv/cache kv kv/lock ctrl wire node/core/list_guard.h client/no_change.h tls auth kv/txn
@@ -67,7 +69,7 @@ fuse/caller base rows/attr.h fuse/caller
 fuse/inode base kv fuse/caller fuse/inode
 fuse/mount base kv loop/clock.h ctrl/text client/lock/locker.h net/net_client.h fuse/caller fuse/inode fuse/mount
 fuse/call base kv fuse/mount fuse/caller fuse/inode fuse/call
-fuse/open base kv fuse/mount fuse/caller fuse/inode fuse/call fuse/open
+fuse/open base kv client/pin net/net_driver.h fuse/mount fuse/caller fuse/inode fuse/call fuse/open
 fuse/helper base fuse/helper
 fuse/lock base kv kv/lock client/cache/caching.h loop net/net_driver.h fuse/helper fuse/caller fuse/inode fuse/call fuse/open fuse/lock
 fuse/owner base loop net/net_driver.h client/owner fuse/mount fuse/owner kv/lock/protocol.h

@@ -10,7 +10,7 @@ fuse/handover/state.c
     fuse/mount/mount.h mount loop options session fuse inodes stats opstats health fail_fast started_us uid
         gid request_clears_suid replaced calls last_call interrupts lock_driver timeouts parked dirty
         idle mapped retained retain_timer ahead_bytes orphan_bytes multipart_bytes background control_forgotten
-        inotify stopping owner_driver snapshots watch_nodes
+        inotify stopping owner_driver held_files snapshots watch_nodes
     fuse/mount/options.h options help version foreground debug fake sloppy remount embedded fsname data_dir snapdir
         kernel read_only allow_other nonempty poll_off inotify_off locks_local control given
     fuse/inode/numbers.h numbers
@@ -28,7 +28,7 @@ fuse/handover/nodes.c
 fuse/inode/attr_archive.h
     src/rows/attr.h kv_attr xattrs alias
 fuse/handover/open_file.c
-    fuse/open/handle.h handle fh refs node_prev node_next mapped_prev mapped_next ahead programs
+    fuse/open/handle.h handle fh refs node_prev node_next mapped_prev mapped_next ahead programs held
     fuse/open/dirty.h batch marker
     fuse/open/dirty.h dirty listed prev node_prev node_next
     fuse/open/commit.h commit batch waking
@@ -119,6 +119,13 @@ src/client/watch/watcher_archive.c
         serial room request number data path guards at to event why
     src/client/watch/internal.h watch present state must_log prev end err why
     src/client/watch/internal.h subscription watch start anchor prev visited
+src/client/pin/pinner.c
+    src/client/pin/pinner.c pinner engine polls stopping round_us renew_us last_id ready failed calls n_calls
+        calls_room n_changes groups n_groups groups_room data
+    src/client/pin/pinner.c wanted_pin state busy prev
+fuse/open/held.c
+    fuse/open/held.c held_files m driver watched due n_checks checking
+    fuse/open/held.h held checked prev next due_prev due_next check
 src/client/owner/owner.c
     src/client/owner/owner.c owner engine stopping round_us last_id calls n_calls calls_room data
     src/client/owner/owner.c owned_shard last_id closed

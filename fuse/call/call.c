@@ -172,7 +172,10 @@ void call_ask_node(struct call *c, const struct inode *n, const struct kv_reques
 {
     struct kv_request copy = *q;
     struct key room;
-    if (tree_address(n, call_numbers(c) ? call_format(c) : FORMAT_FIRST, &room, &copy)) {
+    enum rgkv_err err = tree_address(n, call_numbers(c) ? call_format(c) : FORMAT_FIRST, &room, &copy);
+    c->asked_nameless = n->nameless && !c->needs_name && kv_by_number(&copy);
+    copy.flags |= c->asked_nameless ? KV_NAMELESS : 0;
+    if (err) {
         c->done = done;
         later(c, 0, not_addressed);
     } else

@@ -39,6 +39,8 @@ struct call {
     bool (*has_shard)(struct call *c, uint32_t shard); /* may it change that shard? NULL: only that of `node` */
     bool renames;                  /* it may rename a file, and then waits for the claims on that file */
     bool is_getattr;               /* the kernel's GETATTR, whose reply may carry a timeout */
+    bool needs_name;               /* call_ask_node must not reach a nameless file (open/held.h) */
+    bool asked_nameless;           /* its last request could */
     bool droppable;                /* a background read that an upgrade need not wait for (handover/quiet.h) */
     uint64_t stamp;                /* locker_stamp() when its change was accepted */
     bool fenced;                   /* the request in flight has a fence */

@@ -38,6 +38,8 @@ static void fields_archive(struct archive *a, struct inode *n)
     ARCHIVE_NUMBER(a, 19, n->lineage.replaced);
     ARCHIVE_NUMBER(a, 20, n->kept_pages.version);
     ARCHIVE_NUMBER(a, 21, n->kept_pages.dropped_older);
+    ARCHIVE_NUMBER(a, 30, n->nameless);
+    ARCHIVE_NUMBER(a, 31, n->removed_here);
 }
 
 static void alias_archive(struct archive *a, struct alias *s)

@@ -214,8 +214,11 @@ void open_file_archive(struct archive *a, struct mount *m, struct handle *h)
     ARCHIVE_PART(a, 13, uring_archive, &h->uring);
     if (h->notice.due || archive_has(a, 14))
         ARCHIVE_PART(a, 14, close_notice_archive, &h->notice);
+    held_archive(a, 20, h); /* The tags 20 and 21. */
     ARCHIVE_NUMBER(a, ARCHIVE_OPTIONAL, h->guard_ino);
     ARCHIVE_PART(a, ARCHIVE_OPTIONAL + 1, freshness_archive, h);
-    if (archive_is_loading(a))
-        commit_when_idle(h);
+    if (!archive_is_loading(a))
+        return;
+    commit_when_idle(h);
+    held_update(h);
 }

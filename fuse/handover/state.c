@@ -8,6 +8,7 @@
 #include "fuse/inotify/inotify.h"
 #include "fuse/kernel/timeouts.h"
 #include "fuse/lock/takers.h"
+#include "fuse/open/held.h"
 #include "fuse/ops/virtual_trees.h"
 #include "fuse/owner/driver.h"
 
@@ -108,6 +109,7 @@ void state_parts_archive(struct archive *a, struct mount *m)
     ARCHIVE_PART(a, 5, dir_offsets_archive, &m->dir_offsets);
     ARCHIVE_PART(a, 6, threads_archive, m);
     ARCHIVE_PART(a, 7, events_archive, m->events);
+    held_files_archive(a, 20, m); /* Before the open files, which may release pins. */
     ARCHIVE_PART(a, 8, open_files_archive, m);
     ARCHIVE_PART(a, 9, errlog_archive, &m->errors);
     ARCHIVE_PART(a, 10, space_archive, &m->space);

@@ -73,6 +73,8 @@ struct inode {                 /* small: the kernel may know millions */
     bool parent_unknown;       /* a directory: a former ancestor was found below it, so its place is not known */
     bool stale_dentry;         /* a directory: the kernel may have the entry of `id` elsewhere, and an alias here (moved.h) */
     bool numbered;             /* the store finds it by `ino` alone */
+    bool nameless : 1;         /* the file is open, and has no name left in the store (open/held.h) */
+    bool removed_here : 1;     /* the same, by a call of this mount: the kernel has no name for it either */
     struct inode_locks locks;
     uint32_t refs;
     unsigned writeback_blocks; /* removals and renames of its names under way (open/writeback.h) */
@@ -138,6 +140,7 @@ void inode_name_remove(struct inodes *t, const struct inode *parent, const char 
 /* Both are of the name seen last, which may be stale. */
 struct inode *inode_parent(const struct inode *n);                    /* NULL: no name is known */
 const char *inode_name(const struct inode *n);                        /* "": none is known; of the root: its prefix */
+static inline bool inode_removed_here(const struct inode *n) { return n->orphan || n->removed_here; }
 bool inode_is_top(const struct inode *n);                             /* the root of the whole cluster, which is in all shards */
 bool inode_below(const struct inode *n, const struct inode *top);     /* n is top, or was last seen below it */
 bool inode_writeback_blocked(const struct inode *n);                  /* for n or a directory above it (open/writeback.h) */

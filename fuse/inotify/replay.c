@@ -70,7 +70,7 @@ static struct fuse_attr attr_of(const struct mount *m, const struct script_reply
     if (n) {
         uint64_t *kernel_size = inode_kernel_size(n, reply->id);
         attr_stat(&n->last, n, &st);
-        if (n->dirty || n->orphan || version_has_old_readers(n, &n->last))
+        if (n->dirty || n->orphan || n->nameless || version_has_old_readers(n, &n->last))
             st.st_size = (off_t)*kernel_size;
         *kernel_size = (uint64_t)st.st_size;
     }

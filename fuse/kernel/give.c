@@ -15,7 +15,7 @@ static bool may_give(struct timeouts *t, uint64_t now_us)
 /* Otherwise the node id or the attributes depend on the calling process (open/version.h). */
 static bool is_same_for_all(const struct inode *n, uint64_t id, const struct kv_attr *a)
 {
-    if (id != n->id || n->ino != a->ino || n->orphan || n->dirty || n->stale_dentry)
+    if (id != n->id || n->ino != a->ino || n->orphan || n->nameless || n->dirty || n->stale_dentry)
         return false;
     return !(n->handles && handle_may_write(n->handles)) && !version_has_old_readers(n, a);
 }

@@ -68,7 +68,7 @@ enum rgkv_err lock_file_address(struct mount *m, struct inode *n, struct key *ro
     struct kv_request q = {.op = KV_LOCK};
     enum rgkv_err err = tree_address(n, FORMAT_LOCKS, room, &q);
     ret_c->key = q.key;
-    ret_c->removed_here = n->orphan != NULL;
+    ret_c->removed_here = inode_removed_here(n);
     ret_c->mapped = is_shared_memory(n) || lock_file_is_mapped(n);
     return err;
 }

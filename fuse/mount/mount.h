@@ -90,6 +90,7 @@ struct mount {
     struct locker *locker;         /* flock and fcntl, of all files */
     struct lock_driver *lock_driver;
     struct owner_driver *owner_driver; /* owner/driver.h */
+    struct held_files *held_files; /* open/held.h */
     struct kernel_cache cache;
     struct timeouts *timeouts;     /* -o cache=kernel (kernel/timeouts.h) */
     struct inotify *inotify;       /* inotify/inotify.h */

@@ -21,7 +21,12 @@ int64_t ns_of_timespec(struct timespec t)
     return ns;
 }
 
-void attr_stat(const struct kv_attr *a, const struct inode *n, struct stat *ret_st) { attr_stat_as(a, n->st_ino, ret_st); }
+void attr_stat(const struct kv_attr *a, const struct inode *n, struct stat *ret_st)
+{
+    attr_stat_as(a, n->st_ino, ret_st);
+    if (n->nameless && !a->indexed)
+        ret_st->st_nlink = 0;
+}
 
 void attr_stat_as(const struct kv_attr *a, uint64_t st_ino, struct stat *ret_st)
 {

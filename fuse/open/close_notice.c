@@ -45,7 +45,7 @@ struct close_notice_call *close_notice_submit(struct mount *m, struct inode *fil
 {
     struct kv_request q = {.op = KV_SETATTR, .flags = KV_CLOSED};
     struct key room;
-    if (file->orphan || tree_address(file, FORMAT_RECOVERY, &room, &q))
+    if (file->orphan || file->nameless || tree_address(file, FORMAT_RECOVERY, &room, &q))
         return NULL;
     struct close_notice_call *c = call_begin(m, NULL, "release", sizeof *c);
     c->watched = watched;

@@ -239,6 +239,10 @@ static void reconcile_done(struct call *c, const struct client_effect *e)
 {
     struct handle *h = ((struct commit_call *)c)->h;
     bool done = false;
+    if (held_retries(c, h->node, e)) {
+        send_request(c, RGKV_OK, "");
+        return;
+    }
     if (e->err == RGKV_NOT_FOUND && !h->node->ino) { /* Another mount has created and removed it. */
         h->commit.batch.buffer.truncated.expected = 0;
         send_request(c, RGKV_OK, "");
@@ -272,6 +276,10 @@ static void reconcile(struct call *c)
 static void commit_done(struct call *c, const struct client_effect *e)
 {
     struct handle *h = ((struct commit_call *)c)->h;
+    if (held_retries(c, h->node, e)) {
+        send_request(c, RGKV_OK, "");
+        return;
+    }
     if (e->err == RGKV_VERSION && !h->commit.batch.buffer.fresh && !h->commit.batch.upload) {
         reconcile(c);
         return;

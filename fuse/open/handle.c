@@ -80,6 +80,7 @@ static void handle_free(struct handle *h)
     pin_release(&h->version.pin);
     pin_release(&h->version.opened);
     retain_release(h->retained);
+    held_release(h);
     ahead_release(&h->ahead);
     inode_unref(&h->m->inodes, h->node);
     fh_free(h->fh);

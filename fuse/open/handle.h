@@ -12,6 +12,7 @@
 #include "fuse/open/commit.h"
 #include "fuse/open/dirty.h"
 #include "fuse/open/freshness.h"
+#include "fuse/open/held.h"
 #include "fuse/open/program_files.h"
 #include "fuse/open/retain.h"
 #include "fuse/open/version.h"
@@ -42,6 +43,7 @@ struct handle {
     struct read_version version; /* The version being read. */
     struct freshness fresh;      /* The locks that it has followed. */
     struct retained *retained;   /* Its copy, in case it is replaced; NULL if none can be needed. */
+    struct held held;            /* Its pins in the store. */
     struct ahead ahead;          /* Prefetched blocks. */
     struct uring_file uring;     /* Reads and writes through io_uring. */
 

@@ -3,6 +3,8 @@
 #include <stdio.h>
 #include <utlist.h>
 
+#include "fuse/open/held.h"
+
 /* A piece is first in `queue` with its bytes, then in `in_flight`, where the client has a copy. Two requests in flight
  * may be applied in any order, so a piece waits if it overlaps one in flight or changes the size. */
 struct piece {
@@ -196,6 +198,7 @@ static struct piece *piece_new(struct multipart *u, struct write_buffer *pending
     struct piece *p = call_begin(u->m, NULL, "piece", sizeof *p);
     p->u = u;
     p->call.release = piece_release;
+    p->call.needs_name = true; /* A piece does not touch the file. */
     call_node(&p->call, u->node);
     write_buffer_take(pending, &p->q, &p->ranges, &p->data);
     p->q.op = KV_UPLOAD_WRITE;
@@ -239,6 +242,10 @@ enum rgkv_err multipart_failed(const struct multipart *u) { return u->err; }
 static void opened(struct call *c, const struct client_effect *e)
 {
     struct multipart *u = ((struct piece *)c)->u;
+    if (held_retries(c, u->node, e)) {
+        call_ask_node(c, u->node, &(struct kv_request){.op = KV_UPLOAD_OPEN}, opened);
+        return;
+    }
     if (e->err)
         fail(u, e->err, e->why);
     else
@@ -291,6 +298,7 @@ static void drop(struct multipart *u)
 {
     struct piece *c = call_begin(u->m, NULL, "piece", sizeof *c);
     c->u = u;
+    c->call.needs_name = true; /* The file may be closed by now, and must not be pinned again. */
     call_node(&c->call, u->node);
     u->refs++;
     call_ask_node(&c->call, u->node, &(struct kv_request){.op = KV_UPLOAD_DROP, .upload.id = u->upload.id}, drop_done);

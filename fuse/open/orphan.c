@@ -1,6 +1,7 @@
 #include "fuse/open/orphan.h"
 
 #include "fuse/inode/attr_archive.h"
+#include "fuse/open/held.h"
 #include "fuse/open/write_buffer.h"
 
 struct orphan {
@@ -71,10 +72,23 @@ static void next_piece(struct orphan_call *c)
     call_ask_node(&c->call, c->fetch.node, &q, piece_done);
 }
 
+static void format_awaited(struct call *call, const struct client_effect *e)
+{
+    if (e->err == RGKV_CANCELLED)
+        call_reply_err(call, e->err, e->why);
+    else
+        ((struct orphan_call *)call)->fetch.then(call);
+}
+
 void orphan_fetch(struct orphan_call *c, struct inode *n, orphan_then *then)
 {
     c->fetch.then = then;
     c->fetch.node = n;
+    if (n && n->type == KV_FILE && n->handles && n->ino && held_by_store(c->call.m)) {
+        /* The file's group may not have the format yet. This request waits for that. */
+        call_ask_node(&c->call, n, &(struct kv_request){.op = KV_STAT, .flags = KV_NAMELESS}, format_awaited);
+        return;
+    }
     if (n && (n->type == KV_DIR || (n->type == KV_FILE && n->handles))) {
         c->fetch.orphan = mem_zalloc(sizeof *c->fetch.orphan);
         c->fetch.orphan->m = c->call.m;
@@ -94,6 +108,14 @@ bool orphan_begin(struct orphan_call *c)
     n->orphan->attr = c->fetch.attr;
     c->fetch.orphan = NULL;
     return true;
+}
+
+bool orphan_begin_stored(struct orphan_call *c)
+{
+    if (orphan_begin(c))
+        return true;
+    c->fetch.node->removed_here = held_nameless(c->call.m, c->fetch.node);
+    return false;
 }
 
 void orphan_fetch_release(struct orphan_call *c)

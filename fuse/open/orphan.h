@@ -1,5 +1,6 @@
 /* Files that were unlinked (or replaced by a rename) on this mount while they are open here: their content moves into
  * memory, and reads and writes of the open files go there. Bounded: beyond it only what is cached can be read (ESTALE).
+ * Since FORMAT_LARGE the store keeps such a file (held.h), unless its creation has failed.
  * A directory that was removed on this mount is one, too, and empty: a program may have it open, or work in it. */
 #ifndef RGKV_FUSE_ORPHAN_H
 #define RGKV_FUSE_ORPHAN_H
@@ -29,6 +30,8 @@ struct orphan_call {
 void orphan_fetch(struct orphan_call *c, struct inode *n, orphan_then *then);
 /* The name is gone. True if the node has become an orphan with the fetched content; commit_to_orphan must follow. */
 bool orphan_begin(struct orphan_call *c);
+/* The same for a file that the store no longer finds by its number. If the store keeps it, it becomes nameless. */
+bool orphan_begin_stored(struct orphan_call *c);
 void orphan_fetch_release(struct orphan_call *c);
 
 /* TOO_LARGE, NO_SPACE (all together): nothing was done. */

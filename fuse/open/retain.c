@@ -5,6 +5,7 @@
 #include <unistd.h>
 #include <utlist.h>
 
+#include "fuse/open/held.h"
 #include "fuse/open/orphan.h"
 
 #define CHECK_MS 15000u
@@ -134,7 +135,7 @@ static void check_all(uv_timer_t *timer)
         uv_timer_stop(timer);
     for (struct retained *r = m->retained; r && !m->stopping; r = r->next) {
         bool resumes = r->fd >= 0 && r->copied < r->size; /* After an upgrade. */
-        if ((r->replaced && !resumes) || r->busy)
+        if ((!resumes && (r->replaced || held_by_store(m))) || r->busy)
             continue;
         struct retain_call *c = call_begin(m, NULL, "keep", sizeof *c);
         c->call.droppable = true; /* The copy continues from the saved state. */
@@ -160,7 +161,7 @@ static struct retained *watch(struct mount *m, struct inode *n, const struct rea
 
 struct retained *retain_new(struct mount *m, struct inode *n, const struct read_version *v)
 {
-    if (v->pin.may_write || v->pin.size <= PIN_HEAD_BYTES_MAX || m->options->cache_s > 0)
+    if (v->pin.may_write || v->pin.size <= PIN_HEAD_BYTES_MAX || m->options->cache_s > 0 || held_by_store(m))
         return NULL;
     return watch(m, n, v, CHECK_MS);
 }

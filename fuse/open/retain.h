@@ -1,4 +1,6 @@
-/* Retains old versions that are still being read. A program may have a replaced file open or mapped for hours (it may
+/* Only for clusters before FORMAT_LARGE; held.h serves the others.
+ *
+ * Retains old versions that are still being read. A program may have a replaced file open or mapped for hours (it may
  * be running it), but the store keeps an old version only for a minute (OLD_VERSION_TTL_US). So the mount checks
  * periodically whether the files that it reads were replaced. It copies such a version into an unnamed file in $TMPDIR,
  * which serves the further reads. Each open file has its own copy.

@@ -136,7 +136,8 @@ static uint64_t choose(struct call *c, struct inode *n, const struct kv_attr *a)
 
 uint64_t version_node_id(struct call *c, struct inode *n, const struct kv_attr *a)
 {
-    bool one = c->m->options->cache_s > 0 || n->type != KV_FILE || n->orphan || (!n->handles && !may_be_retry(c, n));
+    bool one = c->m->options->cache_s > 0 || n->type != KV_FILE || inode_removed_here(n) ||
+               (!n->handles && !may_be_retry(c, n));
     uint64_t id = one ? n->id : choose(c, n, a);
     if (id != n->id)
         inode_alias_lookup(&c->m->inodes, n, id);
@@ -153,7 +154,7 @@ static bool fits(const struct call *c, int flags, const struct kv_attr *a)
 
 bool version_fits(const struct call *c, int flags, const struct kv_attr *a)
 {
-    if (c->m->options->cache_s > 0 || c->node->orphan)
+    if (c->m->options->cache_s > 0 || inode_removed_here(c->node))
         return true;
     bool ok = is_retry(c) || fits(c, flags, a);
     if (ok)

@@ -26,7 +26,7 @@ static bool is_blank(const struct handle *h)
            (s->whole || (h->dirty.empty && write_buffer_empty(s)));
 }
 
-static bool has_its_name(const struct inode *n) { return !n->orphan && !inode_writeback_blocked(n); }
+static bool has_its_name(const struct inode *n) { return !n->orphan && !n->nameless && !inode_writeback_blocked(n); }
 
 /* False: this file is not cloned. */
 static bool live_source_of(fuse_req_t req, struct handle *h, struct clone_source *ret_s)

@@ -67,7 +67,7 @@ static void patched(struct call *call, const struct client_effect *e)
     struct fallocate_call *c = (struct fallocate_call *)call;
     struct mount *m = call->m;
     call->appends = false;
-    if (e->err == RGKV_VERSION && call_has_time(call)) {
+    if ((e->err == RGKV_VERSION && call_has_time(call)) || held_retries(call, call->node, e)) {
         step(call, RGKV_OK, "");
     } else if (e->err == RGKV_VERSION) {
         call_refuse_errno(call, ETIMEDOUT, "other mounts have changed the file without a pause");
@@ -104,7 +104,7 @@ static void patch(struct fallocate_call *c, const struct kv_attr *a, uint32_t n_
 static void fetched(struct call *call, const struct client_effect *e)
 {
     struct fallocate_call *c = (struct fallocate_call *)call;
-    if (call->node->orphan || inode_writeback_blocked(call->node)) {
+    if (call->node->orphan || inode_writeback_blocked(call->node) || held_retries(call, call->node, e)) {
         step(call, RGKV_OK, "");
         return;
     }

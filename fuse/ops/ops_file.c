@@ -57,6 +57,7 @@ static void open_reply(struct open_call *c, const struct kv_attr *a, struct byte
     h->node_id = c->call.node_id;
     if (opens_for_content(c->fi.flags))
         version_opened(h, a, head);
+    held_update(h);
     h->dirty.empty = a->size == 0;
     if (c->fi.flags & O_TRUNC) { /* Linux truncates with O_RDONLY, too */
         dirty_truncate(h, a);
@@ -164,6 +165,7 @@ void fs_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
     if (!c)
         return;
     c->fi = *fi;
+    c->call.needs_name = !c->call.node->removed_here; /* ESTALE corrects an outdated name */
     if (c->call.node->orphan)
         open_orphan(c);
     else if (fi->flags & O_TRUNC)
@@ -191,18 +193,15 @@ static struct handle *create_handle(struct open_call *c, struct inode *n)
 {
     struct handle *h = open_handle(c, n, NULL);
     h->is_creator = true;
+    held_update(h);
     h->dirty.mode = c->mode & 07777;
     h->dirty.gid = attr_new_gid(c->call.node, fuse_req_ctx(c->call.req));
     return h;
 }
 
-static void create_excl_done(struct call *call, const struct client_effect *e)
+static struct kv_attr created_attr(const struct open_call *c, const struct client_effect *e)
 {
-    struct open_call *c = (struct open_call *)call;
-    if (e->err) {
-        call_reply_err(call, e->err, e->why);
-        return;
-    }
+    const struct call *call = &c->call;
     const struct fuse_ctx *who = fuse_req_ctx(call->req);
     struct kv_attr a = e->reply->attr;
     if (!attr_whole(&a)) { /* the answer to a retry: the rest is known, we made it */
@@ -212,6 +211,17 @@ static void create_excl_done(struct call *call, const struct client_effect *e)
         a.gid = attr_new_gid(call->node, who);
         a.atime_ns = a.mtime_ns = a.ctime_ns = mount_wall_ns();
     }
+    return a;
+}
+
+static void create_excl_done(struct call *call, const struct client_effect *e)
+{
+    struct open_call *c = (struct open_call *)call;
+    if (e->err) {
+        call_reply_err(call, e->err, e->why);
+        return;
+    }
+    struct kv_attr a = created_attr(c, e);
     struct inode *n = inode_lookup(&call->m->inodes, call->node, c->name, a.ino, KV_FILE);
     attr_seen(call->m, n, &a);
     struct handle *h = create_handle(c, n);
@@ -272,6 +282,46 @@ void fs_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode,
                  create_excl_done);
     else
         create_numbered(c, &k);
+}
+
+/* ---- O_TMPFILE ---- */
+
+static void tmpfile_done(struct call *call, const struct client_effect *e)
+{
+    struct open_call *c = (struct open_call *)call;
+    if (e->err) {
+        call_reply_err(call, e->err, e->why);
+        return;
+    }
+    struct kv_attr a = created_attr(c, e);
+    struct inode *n = inode_by_number(&call->m->inodes, a.ino, KV_FILE);
+    attr_seen(call->m, n, &a);
+    struct handle *h = create_handle(c, n);
+    struct stat st;
+    h->dirty.empty = true;
+    attr_stat(&a, n, &st); /* with one link, which the kernel takes away */
+    n->removed_here = held_nameless(call->m, n);
+    if (!call_reply_create(call, n, &st, &c->fi))
+        forget_handle(h);
+}
+
+/* A file in the root belongs to the shard of its name, which is not known yet. After EOPNOTSUPP programs use a name. */
+void fs_tmpfile(fuse_req_t req, fuse_ino_t parent, mode_t mode, struct fuse_file_info *fi)
+{
+    struct key k;
+    struct open_call *c = ops_begin_name(req, parent, "tmpfile", "create", sizeof *c, &k);
+    if (!c)
+        return;
+    const struct fuse_ctx *who = fuse_req_ctx(req);
+    struct kv_request q = {.op = KV_TMPFILE, .key = key_bytes_of(&k), .mode = mode & 07777, .uid = who->uid};
+    q.gid = attr_new_gid(c->call.node, who);
+    c->fi = *fi;
+    c->call.changes = true;
+    c->mode = mode;
+    if (!held_by_store(c->call.m) || inode_is_top(c->call.node))
+        call_reply_errno(&c->call, EOPNOTSUPP);
+    else
+        call_ask(&c->call, &q, tmpfile_done);
 }
 
 /* ---- flush, fsync, release ---- */

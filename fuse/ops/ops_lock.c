@@ -101,7 +101,7 @@ static void removal_ended(struct call *c, enum rgkv_err err, const char *why)
 static bool repeats_after_removal(struct call *c, int err)
 {
     struct request_call *rc = (struct request_call *)c;
-    if (err != ESTALE || rc->repeated || (!c->node->orphan && !c->node->writeback_blocks))
+    if (err != ESTALE || rc->repeated || (!inode_removed_here(c->node) && !c->node->writeback_blocks))
         return false;
     rc->repeated = true;
     park(c, c->node, no_removal_runs, removal_ended);

@@ -264,6 +264,8 @@ void fs_symlink(fuse_req_t req, const char *target, fuse_ino_t parent, const cha
 /* link(2) says ENOENT both for a file without a name and for a missing directory. */
 static void linked(struct call *call, const struct client_effect *e)
 {
+    if (!e->err)
+        held_named(call->m, call->node2);
     if (e->err == RGKV_NOT_FOUND)
         call_reply_errno(call, ENOENT);
     else
@@ -294,6 +296,7 @@ void fs_link(fuse_req_t req, fuse_ino_t ino, fuse_ino_t parent, const char *name
     if (!c)
         return;
     call_node2(&c->call, n);
+    c->call.needs_name = !n->removed_here; /* only a file of O_TMPFILE gets this far without a name */
     if (call_format(&c->call) >= FORMAT_DIR_PREFIXES)
         handles_settle(n, &c->call, link_send);
     else

@@ -32,6 +32,7 @@ static void read_release(struct call *call)
 {
     struct read_call *c = (struct read_call *)call;
     buf_release(&c->retained);
+    held_update(c->h);
     if (!c->of_page)
         ops_uring_read_ended(c->h);
     handle_unref(c->h);
@@ -67,6 +68,7 @@ static void reply_error(struct call *c, enum rgkv_err err, const char *why)
 /* ---- the pinned version ---- */
 
 static void read_newest(struct read_call *c);
+static void fetch_pinned(struct read_call *c);
 
 static void pinned_done(struct call *call, const struct client_effect *e)
 {
@@ -74,6 +76,8 @@ static void pinned_done(struct call *call, const struct client_effect *e)
     struct pin *p = &c->h->version.pin;
     if (!e->err) {
         reply(c, e->reply->data);
+    } else if (held_retries(call, c->h->node, e)) {
+        fetch_pinned(c);
     } else if (e->err == RGKV_STALE && !p->served) { /* the version expired before the first read */
         pin_drop(p);
         c->choice = READ_NEWEST;
@@ -158,7 +162,9 @@ static void use_newest(struct read_call *c, const struct kv_attr *a, uint64_t fr
 static void newest_done(struct call *call, const struct client_effect *e)
 {
     struct read_call *c = (struct read_call *)call;
-    if (e->err == RGKV_NOT_FOUND && c->h->version.pin.set) { /* the file is gone: its reader keeps its version */
+    if (held_retries(call, c->h->node, e)) {
+        read_newest(c);
+    } else if (e->err == RGKV_NOT_FOUND && c->h->version.pin.set) { /* the file is gone: its reader keeps its version */
         read_pinned(c);
     } else if (e->err) {
         reply_error(call, e->err, e->why);

@@ -11,7 +11,7 @@
 
 #define AGAIN_MIN_MS 5u /* after a conflict of two renames, doubled at most */
 
-/* Names that go: unlink, rmdir, rename. What is open under a name that goes lives on in memory (orphan.h), and whatever is on its way
+/* Names that go: unlink, rmdir, rename. What is open under a name that goes lives on (held.h, orphan.h), and whatever is on its way
  * to that name arrives first, and nothing is sent there until the outcome is known: a late Put would bring the name back. */
 
 struct remove_call {
@@ -27,7 +27,7 @@ struct remove_call {
 static void victim_checked(struct call *call, const struct client_effect *e)
 {
     struct orphan_call *c = (struct orphan_call *)call;
-    if (e->err == RGKV_NOT_FOUND && orphan_begin(c))
+    if (e->err == RGKV_NOT_FOUND && orphan_begin_stored(c))
         commit_to_orphan(c->fetch.node);
     call_reply_errno(call, 0);
 }
@@ -35,13 +35,19 @@ static void victim_checked(struct call *call, const struct client_effect *e)
 static void reply_removed(struct orphan_call *c)
 {
     struct inode *n = c->fetch.node;
-    if (c->fetch.orphan && n->ino) {
+    if (n && n->ino && (c->fetch.orphan || n->handles)) {
         call_ask_node(&c->call, n, &(struct kv_request){.op = KV_STAT}, victim_checked);
         return;
     }
     if (orphan_begin(c))
         commit_to_orphan(n);
     call_reply_errno(&c->call, 0);
+}
+
+/* The open file whose commit must precede the removal of its name, or NULL. The store keeps only what it has. */
+static struct handle *handle_to_store(const struct mount *m, const struct inode *n)
+{
+    return handle_uploading(n) ? handle_uploading(n) : held_by_store(m) ? handle_creating(n) : NULL;
 }
 
 /* ---- unlink, rmdir ---- */
@@ -96,8 +102,8 @@ static void remove_begin(struct call *call, enum rgkv_err err, const char *why)
     struct inode *n = c->file;
     if (err == RGKV_CANCELLED)
         call_reply_err(call, err, why);
-    else if (n && handle_uploading(n))
-        commit_await(handle_uploading(n), call, remove_begin);
+    else if (n && handle_to_store(call->m, n))
+        commit_await(handle_to_store(call->m, n), call, remove_begin);
     else if (n && c->op == KV_RMDIR && handle_created_below(call->m, n))
         commit_await(handle_created_below(call->m, n), call, remove_begin); /* then the directory is not empty */
     else {
@@ -267,8 +273,8 @@ static void source_settled(struct call *call, enum rgkv_err err, const char *why
         commit_await(of_shard, call, source_settled);
         return;
     }
-    if (c->target && handle_uploading(c->target)) {
-        commit_await(handle_uploading(c->target), call, source_settled);
+    if (c->target && handle_to_store(call->m, c->target)) {
+        commit_await(handle_to_store(call->m, c->target), call, source_settled);
         return;
     }
     if (c->target && c->target->type == KV_DIR && handle_created_below(call->m, c->target)) {

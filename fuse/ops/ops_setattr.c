@@ -65,12 +65,15 @@ static void understand(struct setattr_call *c, const struct stat *attr, int to_s
 /* ---- the last step: mode, owner, times ---- */
 
 static void set_detached(struct setattr_call *c);
+static void set_ask(struct setattr_call *c);
 
 static void set_done(struct call *c, const struct client_effect *e)
 {
     struct stat st;
     if (e->err == RGKV_NOT_FOUND && c->node->type == KV_LINK && mode_is_special(&c->node->last))
         set_detached((struct setattr_call *)c); /* the kernel sets the times of a pipe that is used, also after its removal */
+    else if (held_retries_attr(c, e))
+        set_ask((struct setattr_call *)c);
     else if (e->err)
         call_reply_err(c, e->err, e->why);
     else if (e->reply->has_attr && attr_whole(&e->reply->attr)) {

@@ -1,4 +1,5 @@
 /* The table that libfuse dispatches by, and the operations that need no file of their own. */
+#include <fcntl.h>
 #include <poll.h>
 
 #include "fuse/ops/ops.h"
@@ -62,8 +63,6 @@ static void fs_poll(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, s
     X(listxattr, REFUSED, (fuse_ino_t id, size_t size), (id, size)) \
     X(removexattr, REFUSED, (fuse_ino_t id, const char *name), (id, name)) \
     X(access, 0, (fuse_ino_t id, int mask), (id, mask)) \
-    X(create, REFUSED, (fuse_ino_t id, const char *name, mode_t mode, struct fuse_file_info *fi), \
-      (id, name, mode, fi)) \
     X(poll, REFUSED, (fuse_ino_t id, struct fuse_file_info *fi, struct fuse_pollhandle *ph), (id, fi, ph)) \
     X(lseek, REFUSED, (fuse_ino_t id, off_t off, int whence, struct fuse_file_info *fi), (id, off, whence, fi))
 // clang-format on
@@ -84,6 +83,18 @@ static void fs_poll(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, s
 
 NODE_OPS(ROUTE)
 ROUTE(lookup, REFUSED, (fuse_ino_t id, const char *name), (id, name))
+ROUTE(create, REFUSED, (fuse_ino_t id, const char *name, mode_t mode, struct fuse_file_info *fi), (id, name, mode, fi))
+
+static void route_tmpfile_or_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode,
+                                    struct fuse_file_info *fi)
+{
+    if ((fi->flags & O_TMPFILE) != O_TMPFILE)
+        route_create(req, parent, name, mode, fi);
+    else if (virtual_tree_of(parent))
+        fuse_reply_err(req, EOPNOTSUPP);
+    else
+        fs_tmpfile(req, parent, mode, fi);
+}
 
 static void route_entrance_or_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 {
@@ -135,6 +146,7 @@ static void route_link(fuse_req_t req, fuse_ino_t id, fuse_ino_t parent, const c
 const struct fuse_lowlevel_ops ops_table = {
     .init = fs_init,
     .lookup = route_entrance_or_lookup,
+    .create = route_tmpfile_or_create,
     .forget = route_forget,
     .forget_multi = route_forget_multi,
     .rename = route_rename,

@@ -75,12 +75,17 @@ static void append_answer(struct write_call *c, const struct client_effect *e)
     write_reply(c);
 }
 
+static void write_append(struct call *call, enum rgkv_err err, const char *why);
+
 static void write_append_done(struct call *call, const struct client_effect *e)
 {
     struct write_call *c = (struct write_call *)call;
     struct mount *m = call->m;
     call->appends = false;
-    append_answer(c, e);
+    if (held_retries(call, c->h->node, e))
+        write_append(call, RGKV_OK, "");
+    else
+        append_answer(c, e);
     park_check(m); /* a removal may wait for it */
 }
 

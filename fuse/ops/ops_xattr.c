@@ -8,6 +8,7 @@
 #include "fuse/lock/state.h"
 #include "fuse/ops/lifetime.h"
 #include "fuse/ops/ops.h"
+#include "fuse/open/held.h"
 #include "fuse/open/siblings.h"
 #include "fuse/open/xattr_reply.h"
 #include "kv/txn/txn.h"
@@ -86,9 +87,15 @@ static void reply_none(struct xattr_call *c)
         call_reply_errno(&c->call, ENODATA);
 }
 
+static void ask(struct xattr_call *c);
+
 static void asked(struct call *call, const struct client_effect *e)
 {
     struct xattr_call *c = (struct xattr_call *)call;
+    if (held_retries_attr(call, e)) {
+        ask(c);
+        return;
+    }
     if (c->op == KV_XATTR_SET && lifetime_is_xattr(bytes_str(c->name)))
         lifetime_set_replied(call, c->name, e);
     if (e->err == RGKV_NOT_FOUND && kv_op_reads(c->op)) /* the attributes went with the file */

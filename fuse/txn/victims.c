@@ -64,7 +64,7 @@ static void checked(struct call *c, const struct client_effect *e)
 {
     struct victims *v = (struct victims *)c;
     take_up(v, v->next++);
-    if (e->err == RGKV_NOT_FOUND && orphan_begin(&v->orphan))
+    if (e->err == RGKV_NOT_FOUND && orphan_begin_stored(&v->orphan))
         commit_to_orphan(v->orphan.fetch.node);
     orphan_fetch_release(&v->orphan);
     if (e->err && e->err != RGKV_NOT_FOUND)

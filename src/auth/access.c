@@ -330,13 +330,14 @@ bool access_by_number(const struct kv_request *q)
     if (q->op == KV_TIME)
         return false;
     return is_number(q->key) || (kv_has_key2(q) && is_number(q->key2)) || q->op == KV_NUMBERS ||
-           kv_op_is_watch(q->op) || (q->op == KV_LOCK && q->key.len) ||
+           kv_op_is_watch(q->op) || (q->op == KV_LOCK && q->key.len) || q->op == KV_TMPFILE || q->flags & KV_NAMELESS ||
            q->flags & (KV_AS_INO | KV_PARENT | KV_CLONE | KV_PATH_LOOKUP);
 }
 
 bool access_names_sessions(const struct kv_request *q)
 {
-    return (kv_op_does(q->op, KV_DOES_RENEW) || (kv_op_is_lock(q->op) && !kv_op_reads(q->op))) && !q->key.len;
+    bool changes_locks = kv_op_is_lock(q->op) && !kv_op_reads(q->op);
+    return (kv_op_does(q->op, KV_DOES_RENEW) || changes_locks || kv_op_is_pin(q->op)) && !q->key.len;
 }
 
 static bool names_list(const struct access_scope *s, const struct kv_request *q)
@@ -403,7 +404,7 @@ static bool allows_kv(const struct access_line *l, const struct access_scope *s,
     case KV_BY_HOLDER: /* A KV_LOCK without a key changes a claim that has passed this check. */
         if (q->op == KV_LOCK_CLOSE)
             return own && closes_own_session(s, q);
-        return own && (!q->key.len || (q->op == KV_LOCK && within(l, q->key)));
+        return own && (!q->key.len || ((q->op == KV_LOCK || q->op == KV_PIN) && within(l, q->key)));
     case KV_BY_OBSERVER:
         return own && (!l->path[0] || s->dir) &&
                (q->op == KV_LOCK_LIST ? is_valid_listing(q) : !q->key.len || within(l, q->key));

@@ -164,6 +164,7 @@ static bool stat_key(const struct quota_leader *w, const struct kv_request *r, s
                            .shard = r->shard,
                            .key = key,
                            .flags = r->flags & (KV_IF_INO | KV_HERE | KV_FOLLOWS_REDIRECTS | KV_NAME_REDIRECTED)};
+    q.flags |= r->flags & KV_NAMELESS ? KV_NAMELESS | KV_MUST_EXIST : 0;
     q.within = r->within;
     q.fs_snapshot = fs_snapshot;
     q.ino = r->flags & KV_IF_INO ? r->ino : 0;

@@ -191,6 +191,10 @@
     X(lifetimes_unloaded,    "a restart or a move forgets the lifetimes of files")                               \
     X(lifetime_left_behind,  "a rename to another shard drops the lifetime")                                     \
     X(orphans_stay,          "ephemeral files stay after their owner session has ended")                         \
+    X(pins_unrenewed,        "a mount does not renew its pin sessions")                                          \
+    X(pins_unloaded,         "a restart or a move forgets the pins")                                             \
+    X(pin_keeps_no_chunks,   "a change in place frees the rows of a pinned version")                             \
+    X(revived_collected,     "the rows of a removed file go although it was pinned")                             \
     X(owner_unheard,         "a renewal does not extend an owner session")                                       \
     X(lost_revisions_reused, "a revived shard gives out the revisions of its lost changes again")                \
     X(lost_sessions_stay,    "a revived shard executes a request whose result it has lost")                      \

@@ -82,7 +82,7 @@ void names_learn(struct client *c, struct kv_request *q, uint32_t shard)
 bool names_search(const struct client *c, struct request *r, enum rgkv_err err, uint32_t *ret_shard)
 {
     const struct kv_request *q = &r->kv;
-    bool old_version = q->op == KV_GET && q->flags & KV_IF_VERSION;
+    bool old_version = (q->op == KV_GET || q->op == KV_PIN) && q->flags & KV_IF_VERSION;
     if (c->view.format < FORMAT_INODES || !kv_by_number(q) ||
         (err != RGKV_NOT_FOUND && !(err == RGKV_STALE && old_version)))
         return false;

@@ -6,6 +6,7 @@
 #include "kv/cross/cross.h"
 #include "kv/expiry/lifetimes.h"
 #include "kv/guard.h"
+#include "kv/pin/pins.h"
 #include "kv/snapshot/read.h"
 #include "kv/txn/commit.h"
 #include "kv/watch/record.h"
@@ -288,6 +289,7 @@ static void probe_expiring_name(struct op *o, struct reader *names)
     guard_probe(o);
     redirect_shard(o, o->at.key);
     op_find(o, o->at.parent, m);
+    removed_keep_probe(o, o->at.key);
     probe_old_rows(o, &o->at);
 }
 
@@ -304,6 +306,8 @@ static void probe_keys(struct op *o)
     probe_old_rows(o, &o->at2);
     watch_probe_request(o);
     numbers_prefetch(o);
+    if (q->op == KV_DELETE || q->op == KV_RENAME)
+        removed_keep_probe(o, q->op == KV_DELETE ? o->at.key : o->at2.key);
     guard_probe(o);
     if (q->fs_snapshot)
         probe_restore(o, &o->k->import_scratch);
@@ -447,6 +451,8 @@ static void probe_request(struct kv *k, const struct kv_request *q)
         return;
     if (!kv_op_is_step(q->op) && !kv_op_is_on(q->op, KV_ON_TXN))
         probe_keys(&o);
+    if (q->flags & KV_NAMELESS && q->op != KV_PIN)
+        probe_pin(&o);
 #define X(op, check, work, probe) case KV_##op: probe(&o); break;
     switch (q->op) {
         KV_CHANGE_FUNCTIONS(X) KV_STEP_FUNCTIONS(X)

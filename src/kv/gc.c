@@ -4,6 +4,7 @@
 #include "rows/cold.h"
 #include "kv/gc_range.h"
 #include "kv/move/move.h"
+#include "kv/pin/pins.h"
 
 #define BUDGET 256u                /* of one command, some milliseconds if its rows come from a disk; what is left is the next one's */
 #define BUDGET_BYTES 1024u         /* of a row cost as much as another row */
@@ -217,6 +218,13 @@ static void backfill_indexes(struct collector *c, const struct queue_item *i)
     buf_release(&dentry);
 }
 
+static struct bytes copy_value(struct bytes value, uint8_t room[QUEUE_LIST_BYTES_MAX])
+{
+    if (value.len)
+        memcpy(room, value.data, value.len);
+    return bytes_of(room, value.len);
+}
+
 static void collect(struct collector *c, const struct queue_item *i, struct bytes value)
 {
     switch (i->kind) {
@@ -256,7 +264,41 @@ static void collect(struct collector *c, const struct queue_item *i, struct byte
     case QUEUE_MOVED:
         index_remove_moved(c->k, c->shard, i->generation);
         break;
+    case QUEUE_REMOVED:
+        removed_forget(c->k, c->shard, i->generation);
+        break;
+    case QUEUE_PIN_SESSION:
+        pin_session_check(c->k, c->shard, i->generation, &c->budget);
+        break;
     }
+}
+
+/* Collects the parked rows of a generation that no pin needs any more. */
+static void collect_parked(struct collector *c, const struct queue_item *unpark)
+{
+    struct rowkey from, to;
+    struct queue_item i;
+    struct scan s;
+    size_t head;
+    bool more;
+    parked_range(c->shard, unpark, &from, &to, &head);
+    scan_open(&s, &c->k->rows, rowkey_bytes(&from), rowkey_bytes(&to));
+    while ((more = scan_next(&s)) && spend(c, s.value)) {
+        if (!row_queue_item(bytes_from(s.key, head), &i) || s.value.len > QUEUE_LIST_BYTES_MAX) {
+            c->k->rows.err = RGKV_DAMAGED;
+            break;
+        }
+        if (pins_need(c->k, c->shard, &i, s.value))
+            continue;
+        uint8_t room[QUEUE_LIST_BYTES_MAX];
+        struct bytes value = copy_value(s.value, room);
+        overlay_delete(&c->k->rows, s.key);
+        i.due_us = unpark->due_us; /* for what it queues again */
+        collect(c, &i, value);
+    }
+    if (more)
+        gc_queue_unpark(c->k, c->shard, unpark->generation, bytes_from(s.key, head));
+    scan_close(&s);
 }
 
 /* Nothing is due before from_us. */
@@ -272,8 +314,7 @@ static void find_due_from(struct kv *k, uint32_t shard, uint64_t from_us, struct
 
 static bool is_old_version(const struct queue_item *i)
 {
-    return i->kind == QUEUE_HISTORY || i->kind == QUEUE_CHUNK || i->kind == QUEUE_CUT || i->kind == QUEUE_GENERATION || i->kind == QUEUE_VALUE ||
-           i->kind == QUEUE_SHARED;
+    return i->kind == QUEUE_REMOVED || i->kind == QUEUE_HISTORY || queue_deletes_data(i->kind);
 }
 
 /* Old versions go `early_us` before they are due. They keep their order, so a version leaves the history before its rows go. */
@@ -296,11 +337,14 @@ static void collect_shard(struct collector *c, uint64_t early_us)
             continue;
         spend(c, s.value);
         uint8_t room[QUEUE_LIST_BYTES_MAX];
-        struct bytes value = bytes_of(room, s.value.len);
-        if (value.len)
-            memcpy(room, s.value.data, value.len);
+        struct bytes value = copy_value(s.value, room);
         overlay_delete(&c->k->rows, s.key); /* before collect(), which may queue the same again */
-        collect(c, &i, value);
+        if (i.kind == QUEUE_UNPARK)
+            collect_parked(c, &i);
+        else if (pins_need(c->k, c->shard, &i, value))
+            pins_park(c->k, c->shard, &i, value);
+        else
+            collect(c, &i, value);
         c->k->collected = true;
     }
     find_due_from(c->k, c->shard, from_us, &s);
@@ -376,8 +420,11 @@ static void probe_item(struct kv *k, uint32_t shard, const struct queue_item *i,
         break;
     case QUEUE_HISTORY:
     case QUEUE_VALUE:
+    case QUEUE_REMOVED:
     case QUEUE_MOVED:
         break; /* they go unread, or are small */
+    case QUEUE_PIN_SESSION:
+    case QUEUE_UNPARK:
     case QUEUE_BACKFILL:
         break; /* read one after the other */
     }

@@ -31,27 +31,60 @@ void gc_queue_session(struct kv *k, uint32_t shard, uint64_t due_us, uint64_t cl
     gc_queue(k, shard, &(struct queue_item){.due_us = due_us, .kind = QUEUE_SESSION, .generation = client});
 }
 
+static struct queue_item own_item(const struct meta *m, uint64_t due_us)
+{
+    uint8_t kind = value_is_one_put(m) ? QUEUE_VALUE : QUEUE_GENERATION;
+    return (struct queue_item){.due_us = due_us, .kind = kind, .generation = m->generation, .chunk = m->high};
+}
+
+static struct queue_item shared_item(const struct meta *m, const struct shared *s, uint64_t due_us)
+{
+    return (struct queue_item){.due_us = due_us,
+                               .kind = QUEUE_SHARED,
+                               .generation = s->generation,
+                               .chunk = s->high,
+                               .revision = m->generation};
+}
+
 void gc_queue_own_rows(struct kv *k, uint32_t shard, const struct meta *m)
 {
-    if (m->high)
-        gc_queue(k, shard,
-                 &(struct queue_item){.due_us = gc_old_version_due(k, shard),
-                                      .kind = value_is_one_put(m) ? QUEUE_VALUE : QUEUE_GENERATION,
-                                      .generation = m->generation,
-                                      .chunk = m->high});
+    if (!m->high)
+        return;
+    struct queue_item i = own_item(m, gc_old_version_due(k, shard));
+    gc_queue(k, shard, &i);
 }
 
 void gc_queue_value(struct kv *k, uint32_t shard, const struct meta *m)
 {
     uint64_t due_us = gc_old_version_due(k, shard);
-    for (const struct shared *s = m->shared; s < m->shared + m->n_shared; s++)
-        gc_queue(k, shard,
-                 &(struct queue_item){.due_us = due_us,
-                                      .kind = QUEUE_SHARED,
-                                      .generation = s->generation,
-                                      .chunk = s->high,
-                                      .revision = m->generation});
+    for (const struct shared *s = m->shared; s < m->shared + m->n_shared; s++) {
+        struct queue_item i = shared_item(m, s, due_us);
+        gc_queue(k, shard, &i);
+    }
     gc_queue_own_rows(k, shard, m);
+}
+
+uint64_t gc_queue_removed(struct kv *k, uint32_t shard, uint64_t ino)
+{
+    struct queue_item i = {.due_us = gc_old_version_due(k, shard), .kind = QUEUE_REMOVED, .generation = ino};
+    gc_queue(k, shard, &i);
+    return i.due_us;
+}
+
+static void gc_unqueue(struct kv *k, uint32_t shard, struct queue_item i) { row_delete(k, row_queue(shard, &i)); }
+
+void gc_unqueue_removed(struct kv *k, uint32_t shard, const struct meta *m, uint64_t due_us)
+{
+    gc_unqueue(k, shard, (struct queue_item){.due_us = due_us, .kind = QUEUE_REMOVED, .generation = m->attr.ino});
+    for (const struct shared *s = m->shared; s < m->shared + m->n_shared; s++)
+        gc_unqueue(k, shard, shared_item(m, s, due_us));
+    if (m->high)
+        gc_unqueue(k, shard, own_item(m, due_us));
+}
+
+void gc_queue_pin_session(struct kv *k, uint32_t shard, uint64_t due_us, uint64_t client)
+{
+    gc_queue(k, shard, &(struct queue_item){.due_us = due_us, .kind = QUEUE_PIN_SESSION, .generation = client});
 }
 
 /* Lists the revisions of the rows that a whole row replaces. They are mostly still in memory now; when they are due,
@@ -155,6 +188,12 @@ void gc_queue_with(struct kv *k, uint32_t shard, struct queue_item i, struct byt
 {
     i.due_us = MAX(i.due_us, kv_shard_time(k, &k->shards[shard]));
     gc_queue_row(k, shard, &i, value);
+}
+
+void gc_queue_unpark(struct kv *k, uint32_t shard, uint64_t generation, struct bytes from)
+{
+    gc_queue_with(k, shard, (struct queue_item){.kind = QUEUE_UNPARK, .generation = generation, .key = from},
+                  BYTES_EMPTY);
 }
 
 void gc_queue_release(struct kv *k, uint32_t shard, uint64_t id, struct bytes from)

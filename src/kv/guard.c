@@ -27,7 +27,7 @@ enum rgkv_err guard_change(struct op *o, enum change_origin from)
     enum kv_op op = o->q->op;
     if (!kv_op_is_on(op, KV_ON_UPLOAD) && (rename_blocks(o, from) || (from != CHANGE_LINE && txn_blocks_change(o))))
         return RGKV_MOVING;
-    bool names_no_file = !o->q->key.len && (kv_op_is_lock(op) || kv_op_is_watch(op));
+    bool names_no_file = !o->q->key.len && (kv_op_is_lock(op) || kv_op_is_watch(op) || kv_op_is_pin(op));
     enum rgkv_err err = names_no_file ? RGKV_OK : file_check(o, from);
     o->guarded = !err;
     return err;

@@ -78,6 +78,15 @@ enum kv_op {
     KV_WATCH_POLL,  /* The next events of that history. It has no key. */
     KV_WATCH_JOIN,  /* As KV_WATCH, for a shard that has a history. NO_DATA: it has none. */
 
+    /* Pins (pin/protocol.h; FORMAT_LARGE). */
+    /* Needs KV_NAMELESS. Pins the file `ino`, or with KV_IF_VERSION that version; the size in the reply is the shard.
+     * EXISTS: the file has a name, or that is its version. NOT_FOUND, STALE: it is too late. FULL. */
+    KV_PIN,
+    KV_UNPIN,     /* Ends the client's pin that `data` names, if it exists. */
+    KV_PIN_RENEW, /* NOT_FOUND: the client has no pin session in the shard. */
+    KV_PIN_POLL,  /* A read for the whole group of `shard`. */
+    KV_TMPFILE,   /* Makes an empty, removed file. `key` is any name in its directory, which is not the root. */
+
     KV_OP_END, /* The numbers are sent and logged, so a new operation of any kind comes right before this. */
 };
 
@@ -100,6 +109,7 @@ enum kv_subject {
     KV_ON_CROSS,  /* A cross-shard rename. The request is numbered by its `intent`. */
     KV_ON_LOCK,   /* Lock sessions and owner sessions. */
     KV_ON_WATCH,
+    KV_ON_PIN,
     KV_ON_TXN, /* The keys are in the lines in `data`. Each line counts as its own operation. */
 };
 
@@ -185,6 +195,11 @@ enum { KV_OP_NO, KV_OP_YES };
     X(TXN,           "txn",          WATCHES,      EDIT,   TXN,    LINES,    NONE, NO,   NONE,  YES, YES,  NO,    YES) \
     X(TXN_STEP,      NULL,           WATCHES,      EDIT,   TXN,    PEER,     NONE, NO,   NONE,  YES, NO,   NO,    NO)  \
     X(WATCH,         "watch",        WATCHES,      EDIT,   WATCH,  OBSERVER, MAY,  ONLY, NONE,  NO,  YES,  NO,    NO)  \
+    X(PIN,           "pin",          LARGE,        EDIT,   PIN,    HOLDER,   ONE,  ONLY, NONE,  NO,  NO,   NO,    YES) \
+    X(UNPIN,         "unpin",        LARGE,        EDIT,   PIN,    HOLDER,   NONE, NO,   NONE,  NO,  NO,   NO,    YES) \
+    X(PIN_RENEW,     "pin_renew",    LARGE,        EDIT,   PIN,    HOLDER,   NONE, NO,   NONE,  NO,  NO,   NO,    NO)  \
+    X(PIN_POLL,      "pin_poll",     LARGE,        READ,   PIN,    HOLDER,   NONE, NO,   NONE,  NO,  NO,   NO,    NO)  \
+    X(TMPFILE,       "tmpfile",      LARGE,        EDIT,   UPLOAD, PARENT,   ONE,  NO,   ADDS,  YES, YES,  NO,    YES) \
     X(STAT,          "stat",         FIRST,        READ,   FILE,   READER,   ONE,  HINT, NONE,  NO,  NO,   NO,    YES) \
     X(GET,           "get",          FIRST,        READ,   FILE,   READER,   ONE,  ANY,  NONE,  NO,  YES,  NO,    YES) \
     X(LIST,          "list",         FIRST,        READ,   FILE,   READER,   MAY,  NO,   NONE,  NO,  NO,   NO,    YES) \
@@ -221,6 +236,10 @@ enum { KV_OP_NO, KV_OP_YES };
     X(XATTR_REMOVE, xattr_check,       op_xattr,    probe_xattr)  \
     X(HARD_LINK,    no_check,          op_link,     probe_link)   \
     X(NUMBERS,      no_check,          op_numbers,  probe_file)   \
+    X(PIN,          pin_check,         done_above,  probe_pin)    \
+    X(UNPIN,        pin_check,         done_above,  probe_pin)    \
+    X(PIN_RENEW,    pin_check,         done_above,  no_probe)     \
+    X(TMPFILE,      no_check,          done_above,  probe_pin)    \
     X(LOCK,         lock_check,        done_above,  probe_lock)   \
     X(LOCK_CLOSE,   session_check,     done_above,  probe_file)   \
     X(LOCK_END,     session_check,     done_above,  probe_file)   \
@@ -252,6 +271,7 @@ enum { KV_OP_NO, KV_OP_YES };
     X(LOCK_LIST,   session_check,       done_above)      \
     X(CACHE_RENEW, cache_renewal_check, done_above)      \
     X(OWNER_RENEW, session_check,       done_above)      \
+    X(PIN_POLL,    pin_check,           read_pin_poll)   \
     X(WATCH_POLL,  poll_check,          done_above)      \
     X(WATCH_JOIN,  watch_check,         read_watch_join)
 
@@ -275,6 +295,7 @@ static inline bool kv_op_renames(enum kv_op op) { return kv_op_does(op, KV_DOES_
 static inline bool kv_op_is_step(enum kv_op op) { return kv_op_known(op) && kv_op_info(op)->sender <= KV_BY_PEER; }
 static inline bool kv_op_between_shards(enum kv_op op) { return kv_op_is_on(op, KV_ON_CROSS); }
 static inline bool kv_op_is_lock(enum kv_op op) { return kv_op_is_on(op, KV_ON_LOCK); }
+static inline bool kv_op_is_pin(enum kv_op op) { return kv_op_is_on(op, KV_ON_PIN); }
 static inline bool kv_op_is_watch(enum kv_op op) { return kv_op_is_on(op, KV_ON_WATCH); }
 
 #endif

@@ -2,6 +2,7 @@
 
 #include "kv/cache/read_lease.h"
 #include "kv/lock/fence.h"
+#include "kv/pin/protocol.h"
 #include "kv/root.h"
 #include "kv/txn/steps.h"
 #include "kv/watch/protocol.h"
@@ -67,8 +68,9 @@ static uint32_t flags_allowed(enum kv_op op)
         [KV_SETATTR] = KV_CHOWN | KV_CLOSED, [KV_RENAME_TARGET] = KV_LIFETIMES, [KV_LOCK] = KV_SHARED_ONLY,
         [KV_STAT] = KV_ALL_SHARDS | KV_PARENT, [KV_LIST] = KV_ALL_SHARDS | KV_PATH_LOOKUP | KV_ONLY_NAME,
         [KV_TIME] = KV_ALL_SHARDS, [KV_LOCK_LIST] = KV_LIFETIMES, [KV_WATCH_POLL] = KV_MAY_WAIT};
-    return own[op] | KV_CREATE_ONLY | KV_IF_VERSION | KV_MUST_EXIST | KV_TRUNCATE | KV_CLEAR_SUID | KV_IF_INO | KV_HERE |
-           KV_FOLLOWS_REDIRECTS | KV_NAME_REDIRECTED | KV_NUMBER_REDIRECTED;
+    bool on_open_file = kv_op_is_on(op, KV_ON_FILE) || kv_op_is_on(op, KV_ON_UPLOAD) || op == KV_PIN;
+    return own[op] | (on_open_file ? KV_NAMELESS : 0) | KV_CREATE_ONLY | KV_IF_VERSION | KV_MUST_EXIST | KV_TRUNCATE |
+           KV_CLEAR_SUID | KV_IF_INO | KV_HERE | KV_FOLLOWS_REDIRECTS | KV_NAME_REDIRECTED | KV_NUMBER_REDIRECTED;
 }
 
 static bool large_fields_fit(const struct kv_request *q)
@@ -87,6 +89,8 @@ static enum rgkv_err shape_check(const struct kv_request *q, uint32_t nshards)
     if (q->flags & KV_CLOSED && (!q->key.len || q->set || q->flags & KV_CHOWN))
         return RGKV_INVALID;
     if ((q->flags & KV_IF_INO && !may_name_ino(q)) || !large_fields_fit(q))
+        return RGKV_INVALID;
+    if (q->flags & KV_NAMELESS && !kv_by_number(q))
         return RGKV_INVALID;
     bool number_fits = kv_ino_shard(q->new_ino, nshards) == q->shard || q->flags & KV_FOLLOWS_REDIRECTS; /* it was sent on since it got the number */
     if (q->flags & KV_AS_INO && !number_fits)
@@ -234,6 +238,14 @@ static enum rgkv_err session_check(const struct kv_request *q, uint32_t nshards)
     return valid_if(!q->key.len && (kv_op_reads(q->op) || lock_target_parse(q->data, &(struct lock_target){0})));
 }
 
+static enum rgkv_err pin_check(const struct kv_request *q, uint32_t nshards)
+{
+    if (q->op == KV_PIN)
+        return valid_if(q->flags & KV_NAMELESS && (q->version || !(q->flags & KV_IF_VERSION)));
+    size_t len = q->op == KV_UNPIN ? PIN_TARGET_BYTES : q->op == KV_PIN_POLL ? sizeof(uint64_t) : 0;
+    return valid_if(!q->key.len && !q->within && q->data.len == len);
+}
+
 static enum rgkv_err expire_check(const struct kv_request *q, uint32_t nshards)
 {
     return valid_if(q->flags == KV_IF_INO && !q->key.len && !q->within);
@@ -268,7 +280,7 @@ enum rgkv_err kv_request_check(const struct kv_request *q, uint32_t nshards)
 
 static uint32_t format_of_fields(const struct kv_request *q)
 {
-    if (q->large)
+    if (q->large || q->flags & KV_NAMELESS)
         return FORMAT_LARGE;
     if (q->op == KV_LOCK && lock_update_has_mapping(q->data))
         return FORMAT_RECOVERY;

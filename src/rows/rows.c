@@ -193,8 +193,18 @@ struct rowkey row_txn_outcome(uint32_t shard, uint32_t coordinator, uint64_t num
 }
 
 struct rowkey row_lifetime(uint32_t shard, uint64_t ino) { return row_number(shard, ROW_LIFETIME, ino); }
+struct rowkey row_removed(uint32_t shard, uint64_t ino) { return row_number(shard, ROW_REMOVED, ino); }
 struct rowkey row_bar(uint32_t shard, uint64_t client) { return row_number(shard, ROW_BAR, client); }
 struct rowkey row_lock_session(uint32_t shard, uint64_t token) { return row_number(shard, ROW_LOCK_SESSION, token); }
+
+struct rowkey row_pin(uint32_t shard, uint8_t kind, uint64_t number, struct bytes rest)
+{
+    struct rowkey k = row_kind(shard, ROW_PIN);
+    key8(&k, kind);
+    key64(&k, number);
+    key_bytes(&k, rest);
+    return k;
+}
 
 struct rowkey row_claim(uint32_t shard, uint64_t token, uint64_t ino)
 {
@@ -283,10 +293,17 @@ static_assert(DATA_BYTES_MAX % VALUE_CHUNK_BYTES == 0, "a Put has whole chunks a
 static bool queue_kind_has_revision(uint8_t kind) { return kind == QUEUE_CHUNK || kind == QUEUE_CUT || kind == QUEUE_SHARED; }
 static bool queue_kind_has_chunk(uint8_t kind) { return queue_kind_has_revision(kind) || kind == QUEUE_GENERATION || kind == QUEUE_VALUE; }
 
-static bool queue_kind_has_key(uint8_t kind) { return kind == QUEUE_HISTORY || kind == QUEUE_BACKFILL || kind == QUEUE_RELEASE; }
+bool queue_deletes_data(uint8_t kind) { return queue_kind_has_chunk(kind); }
+
+static bool queue_kind_has_key(uint8_t kind)
+{
+    return kind == QUEUE_HISTORY || kind == QUEUE_BACKFILL || kind == QUEUE_RELEASE || kind == QUEUE_UNPARK;
+}
 
 static bool queue_kind_known(uint8_t kind)
 {
+    if (kind == QUEUE_REMOVED || kind == QUEUE_PIN_SESSION)
+        return true;
     return queue_kind_has_chunk(kind) || queue_kind_has_key(kind) || kind == QUEUE_SESSION || kind == QUEUE_UPLOAD || kind == QUEUE_MOVED;
 }
 

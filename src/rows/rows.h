@@ -3,6 +3,8 @@
  * Key format. Integers in keys are big-endian, so that rows sort by number; `~r` is the complement of r, so that the
  * newest comes first. Every row of a shard begins with the shard's number, so that a shard is one range (P10).
  *
+ *   be16 shard 'O' be64 ino                             removed: a file without a name, which mounts may have open (kv/pin/pins.h has the values)
+ *   be16 shard 'P' kind be64 number …                   pins, their sessions, and the queue rows that wait for them (kv/pin/pins.h)
  *   be16 shard 'T' be16 coordinator be64 number         transaction: this shard's part in it (kv/txn/parts.c has the value)
  *   be16 shard 'U' be16 coordinator [be64 number]       outcome: it has finished here; no value. Without a number: le64 floor
  *   be16 shard 'W' [be32 slot]                          watch: the history of events (kv/watch/history.h has the values)
@@ -31,6 +33,9 @@
  *   be16 shard 'p' name                                 redirect: that top-level name and its directory are in different shards (redirect.c)
  *   be16 shard 'q' be64 due kind …                      queue: what to collect when the shard's time reaches `due`, in this
  *                                                       order: a history row goes before the data it speaks of
+ *        'O' be64 ino                                     a removed row
+ *        'P' be64 client                                  a pin session, if it was not renewed since; else queued again
+ *        'U' be64 generation key                          the parked rows of that generation that no pin needs, from that queue key on
  *        'a' be64 version key                             a history row
  *        'c' be64 generation be32 chunk be64 rev          rows of this chunk that are older than rev. Since FORMAT_UNREAD the value may name
  *                                                         them: le64 rev of each
@@ -120,6 +125,8 @@ enum { ROW_ALIAS = 'a', ROW_GRANT = 'g', ROW_TOTALS = 'z' };
 enum { ROW_HOLD = 'f', ROW_FS_SNAPSHOT = 'r', ROW_OLD = 'u', ROW_OLD_ROOT = 'v', ROW_CELL = 'L' };
 enum { ROW_TXN = 'T', ROW_TXN_OUTCOME = 'U', ROW_WATCH = 'W' };
 enum { ROW_LIFETIME = 'E' };
+enum { ROW_REMOVED = 'O', ROW_PIN = 'P' };
+enum { QUEUE_REMOVED = 'O', QUEUE_PIN_SESSION = 'P', QUEUE_UNPARK = 'U' };
 enum { ROW_BAR = 'e', ROW_LOCK_SESSION = 'j', ROW_CLAIM = 'k' };
 enum { QUEUE_CHUNK = 'c', QUEUE_GENERATION = 'g', QUEUE_HISTORY = 'a', QUEUE_SESSION = 's', QUEUE_UPLOAD = 't', QUEUE_VALUE = 'v', QUEUE_CUT = 'x',
        QUEUE_BACKFILL = 'p', QUEUE_MOVED = 'm', QUEUE_SHARED = 'w', QUEUE_RELEASE = 'r' };
@@ -179,6 +186,8 @@ struct rowkey row_txn(uint32_t shard, uint32_t coordinator, uint64_t number);
 struct rowkey row_txn_outcome(uint32_t shard, uint32_t coordinator, uint64_t number);
 struct rowkey row_txn_floor(uint32_t shard, uint32_t coordinator);
 struct rowkey row_lifetime(uint32_t shard, uint64_t ino);
+struct rowkey row_removed(uint32_t shard, uint64_t ino);
+struct rowkey row_pin(uint32_t shard, uint8_t kind, uint64_t number, struct bytes rest);
 struct rowkey row_bar(uint32_t shard, uint64_t client);
 struct rowkey row_lock_session(uint32_t shard, uint64_t token);
 struct rowkey row_claim(uint32_t shard, uint64_t token, uint64_t ino);
@@ -208,6 +217,7 @@ struct queue_item {
     uint64_t revision;
     struct bytes key;
 };
+bool queue_deletes_data(uint8_t kind);                           /* Its items delete rows of their generation. */
 struct rowkey row_queue(uint32_t shard, const struct queue_item *i);
 struct rowkey row_queue_at(uint32_t shard, uint64_t due_us);     /* before all that is due then */
 bool row_queue_item(struct bytes rowkey, struct queue_item *ret_i);

@@ -147,7 +147,8 @@ static bool reply_with_quota(const struct admission *p)
 static bool fits_quota(struct admission *p, const struct kv_request *q, char room[static ACCESS_NUMBER_BYTES])
 {
     const struct peek_group *g = &p->target.group;
-    if (!p->line->max_bytes || kv_op_is_lock(q->op) || !g->serves || kv_request_check(q, g->nshards))
+    if (!p->line->max_bytes || kv_op_is_lock(q->op) || kv_op_is_pin(q->op) || !g->serves ||
+        kv_request_check(q, g->nshards))
         return true; /* In the last two cases the node refuses the request. */
     p->target.path = bytes_str(p->line->path);
     p->target.dir = p->scope.dir ? access_number_key(p->scope.dir, room) : p->target.path;

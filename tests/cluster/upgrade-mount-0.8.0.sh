@@ -29,7 +29,29 @@ run_cases() {
 
 nodes=old
 rgkvd=$old/rgkvd one_group
+
+# An old cluster keeps no open files, so a new mount makes copies. It may take 15 s to notice the replacement.
+mkdir -p "$m/tmp"
+mount_by own timeout=10 env "TMPDIR=$work/own/tmp"
+head -c 1000000 /dev/urandom >"$work/before"
+cp "$work/before" "$m/large"
+mkfifo "$work/read-on"
+{ head -c 10 && read -r <"$work/read-on" && cat; } <"$work/own/large" >"$work/got" &
+reader=$!
+mount_pids+=("$reader")
+wait_until 10 test -s "$work/got" || die "the reader does not begin"
+echo new >"$m/large"
+
 run_cases commit=auto 'unsent_|_locks_|a_watch_'
+
+has_a_copy() { find "/proc/$(mount_pid own)/fd" -lname '*(deleted)' | grep -q .; }
+if ! wait_until 25 has_a_copy; then
+    fail "with TMPDIR on the mount, the mount keeps no replaced version: it may wait for itself"
+    abort_mounts
+fi
+echo >"$work/read-on"
+wait $reader
+check "with TMPDIR on the mount, a reader gets all of a replaced version" cmp "$work/before" "$work/got"
 
 nodes=new
 node_kill 1 TERM

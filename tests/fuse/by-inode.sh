@@ -113,11 +113,11 @@ def a_follower_gets_the_last_line_of_a_renamed_log(a, b):
     equal(os.read(fd, 99) + os.read(fd, 99), b"two\n")
 
 @case
-def an_append_to_a_replaced_file_is_stale(a, b):
+def an_append_to_a_replaced_file_stays_in_that_file(a, b):
     put(f"{a}/log", b"old")
     fd = os.open(f"{a}/log", os.O_WRONLY | os.O_APPEND)
     replace(f"{b}/log", b"stranger")
-    equal((outcome(os.write, fd, b"line"), read(f"{b}/log")), ("ESTALE", b"stranger"))
+    equal((outcome(os.write, fd, b"line"), read(f"{b}/log")), (4, b"stranger"))
 
 @case
 def a_rename_to_the_old_name_of_an_open_directory_leaves_that_directory_alone(a, b):

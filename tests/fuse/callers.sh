@@ -9,19 +9,6 @@ one_group
 mount_start b || exit 1
 mount_start shared allow_other || exit 1
 
-# ---- TMPDIR on the mount: this begins first, because the mount may take 15 s to notice the replacement ----
-
-mkdir -p "$m/tmp"
-mount_by own timeout=10 env "TMPDIR=$work/own/tmp"
-head -c 1000000 /dev/urandom >"$work/old"
-cp "$work/old" "$m/large"
-mkfifo "$work/read-on"
-{ head -c 10 && read -r <"$work/read-on" && cat; } <"$work/own/large" >"$work/got" &
-reader=$!
-mount_pids+=("$reader")
-wait_until 10 test -s "$work/got" || die "the reader does not begin"
-echo new >"$m/large"
-
 # ---- calls that look alike ----
 
 cat >"$work/alike.py" <<'PY'
@@ -74,15 +61,4 @@ wait $!
 check_same "… and the new one after it" "$(cat "$work/b/public/f")" new
 as 1234 bash -c ': >"$0"' "$work/blind/public/f"
 check "… and an emptied file is stored" wait_until 5 test ! -s "$work/b/public/f"
-
-# ---- the end of the case of TMPDIR ----
-
-has_a_copy() { find "/proc/$(mount_pid own)/fd" -lname '*(deleted)' | grep -q .; }
-if ! wait_until 25 has_a_copy; then
-    fail "with TMPDIR on the mount, the mount keeps no replaced version: it may wait for itself"
-    abort_mounts
-fi
-echo >"$work/read-on"
-wait $reader
-check "with TMPDIR on the mount, a reader gets all of a replaced version" cmp "$work/old" "$work/got"
 done_testing

@@ -271,12 +271,14 @@ def a_later_chmod_through_an_open_descriptor_wins(here, there):
 
 @file_case
 def close_and_fsync_report_the_failure(here, there):
-    fd = begin(here)
-    os.unlink(there)
-    equal(outcome(os.close, fd), "ESTALE")
-    fd = begin(here)
-    os.unlink(there)
-    equal(outcome(os.fsync, fd), "ESTALE")
+    def without_directory():
+        os.mkdir(here)
+        fd = begin(f"{here}/f", NEW)
+        equal(outcome(os.rmdir, there), None)
+        return fd
+    equal(outcome(os.close, without_directory()), "ENOENT")
+    fd = without_directory()
+    equal(outcome(os.fsync, fd), "ENOENT")
     outcome(os.close, fd)
     equal(os.path.exists(there), False)
 

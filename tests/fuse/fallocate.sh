@@ -147,7 +147,8 @@ def a_file_that_another_mount_has_removed_does_not_come_back(a, b):
     put(f"{a}/f", b"x")
     fd = os.open(f"{a}/f", os.O_WRONLY)
     os.unlink(f"{b}/f")
-    equal((outcome(fallocate, fd, GROW, 0, 9), os.listdir(b)), ("ESTALE", []))
+    fallocate(fd, GROW, 0, 9)
+    equal((os.fstat(fd).st_size, os.listdir(b)), (9, []))
 
 @case
 def a_control_file_refuses(a, b):

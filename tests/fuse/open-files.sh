@@ -156,25 +156,6 @@ print("the writer's status", writer.returncode, "log:", log)
 sys.exit(" /last ETIMEDOUT" not in log)
 PY
 
-check "so is that of a release whose file lost its name elsewhere" python3 - "$a" "$b" <<'PY'
-import os, subprocess, sys, time
-a, b = sys.argv[1:]
-open(a + "/taken", "wb").write(b"." * 8192)
-writer = subprocess.Popen([sys.executable, "-c", "import os, sys; f = os.open(sys.argv[1], os.O_WRONLY | os.O_TRUNC); print(flush=True); input(); os.write(f, b'x' * 4096)",
-                           a + "/taken"], stdin=subprocess.PIPE, stdout=subprocess.PIPE)
-writer.stdout.readline()
-open(b + "/taken.new", "w").write("new")
-os.rename(b + "/taken.new", b + "/taken")
-os.stat(a + "/taken")
-open(a + "/.ctrl/error", "w").write("\n")
-writer.communicate(b"\n")
-os.stat(a + "/taken")
-log, end = "", time.monotonic() + 5
-while not log and time.monotonic() < end: log = open(a + "/.ctrl/error").read()
-print("log:", log, "the file:", open(b + "/taken").read())
-sys.exit(" ESTALE " not in log)
-PY
-
 head -c 12m /dev/zero | tr '\0' z >"$a/ahead"
 check "who reads on after a readahead was aborted reads" held <<'PY'
 from held import *
@@ -277,11 +258,7 @@ got = os.read(fd, n // 2)
 open(b + "/f", "wb").write(b"2" * n)     # a whole Put of another mount: must never be seen by fd
 if how.endswith("unlink"): os.unlink(a + "/f")
 else: os.rename(a + "/other", a + "/f")
-try:
-    got += os.read(fd, n)
-except OSError as e:
-    print(how, "error", e)
-    sys.exit(e.errno != errno.ESTALE)  # the version is gone
+got += os.read(fd, n)
 print(how, "read", len(got), "bytes, of versions", bytes(sorted(set(got))))
 sys.exit(got != b"1" * n)
 PY
@@ -432,7 +409,7 @@ for looks in (False, True):
         except OSError as e: r = e.strerror
         got = open(b + "/swap/f").read()
         print(how, "looked" if looks else "not looked", "write:", r, "the new file:", got)
-        bad += got != "NEW " * 10 or r != "Stale file handle"
+        bad += got != "NEW " * 10 or r != "ok"
         try: os.close(fd)
         except OSError: pass
 sys.exit(bad > 0)
@@ -452,6 +429,7 @@ def seen():
     return oct(st.st_mode), st.st_uid, st.st_mtime == 2, os.getxattr(b + "/attr", "user.x")
 for what, change in changes.items():
     open(a + "/attr", "w").write("old")
+    os.setxattr(a + "/attr", "user.x", b"old")
     fd = os.open(a + "/attr", os.O_RDONLY)
     open(b + "/attr.new", "w").write("new")
     os.chmod(b + "/attr.new", 0o600)
@@ -460,9 +438,8 @@ for what, change in changes.items():
     before = seen()
     r = said(change, fd)
     print(what, r, seen())
-    bad += seen() != before or r != "Stale file handle"
+    bad += seen() != before or r != "ok"
     os.unlink(b + "/attr")
-    bad += said(change, fd) != "Stale file handle"    # removed there
     os.close(fd)
 # renamed here, into another shard too, it is the same file
 for name in ("/attr.1", "/attr.2", "/attr.3", "/attr.4"):

@@ -22,14 +22,9 @@ def overlay(data, offset, new):
 class File:
     def __init__(self, data):
         self.values = (Value(data, None, False),)
-        self.removed_by = None  # The mount that removed the last name.
-        self.last_stored = None  # Index of the last value before that. Later ones are in that mount's memory.
 
-    def is_stale(self, mount):
-        return self.removed_by not in (None, mount)
-
-    def newest(self, mount):
-        return self.last_stored if self.is_stale(mount) else len(self.values) - 1
+    def newest(self):
+        return len(self.values) - 1
 
     def change(self, data, mount, in_place):
         self.values += (Value(data, mount, in_place),)
@@ -41,14 +36,14 @@ class File:
         """The values that a reader of value `index` may show. It may see growth. It must see its own mount's changes in place,
         unless the file got a new version since."""
         first = last = index
-        while last < self.newest(mount):
+        while last < self.newest():
             value = self.values[last + 1]
             if value.in_place and value.mount == mount:
                 first = last + 1
             elif not self.grew(last + 1):
                 break
             last += 1
-        superseded = last < self.newest(mount)
+        superseded = last < self.newest()
         return range(index if superseded else first, last + 1)
 
 
@@ -64,7 +59,6 @@ class Descriptor:
         self.truncated = index if mode in TRUNCATING else None  # The value that an unsent O_TRUNC removes.
         self.buffer = ()  # Unsent writes: (offset, data).
         self.hidden_name = None  # The name of a new file that is not stored yet.
-        self.at_close = ("ok",)  # The results that close may give.
 
     def has_unsent(self):
         return self.truncated is not None or bool(self.buffer)
@@ -91,12 +85,6 @@ class State:
     def links(self, number):
         return list(self.names.values()).count(number)
 
-    def drop_name(self, name, mount):
-        number = self.names.pop(name)
-        if not self.links(number):
-            file = self.files[number]
-            file.removed_by, file.last_stored = mount, len(file.values) - 1
-
 
 # ---- sending what a descriptor has buffered ----
 
@@ -112,8 +100,6 @@ def publish(state, process):
         return [state]
     joins, loses = state, state.clone()
     fd.file, fd.truncated = joins.names[name], 0
-    loses.files[loses.open[process].file].removed_by = "another"
-    loses.files[loses.open[process].file].last_stored = 0
     return [joins, loses]
 
 
@@ -142,26 +128,18 @@ def send(state, process):
     for named in publish(state, process):
         fd = named.open[process]
         file = named.files[fd.file]
-        stale = file.is_stale(fd.mount)
-        for data in [None] if stale else contents_after(file, fd):
+        for data in contents_after(file, fd):
             new = named.clone()
             sent = new.open[process]
-            if not stale:
-                new.files[fd.file].change(data, fd.mount, fd.truncated is None)
+            new.files[fd.file].change(data, fd.mount, fd.truncated is None)
             sent.truncated, sent.buffer = None, ()
-            outcomes.append(("ESTALE" if stale else "ok", new))
-            if stale and not fd.buffer:
-                outcomes.append(("ok", new.clone()))  # No data is lost.
+            outcomes.append(("ok", new))
     return outcomes
 
 
 def send_early(state, process):
-    """The states after another process's call made the mount send. An error is kept for close."""
-    outcomes = send(state, process)
-    for result, new in outcomes:
-        if result != "ok":
-            new.open[process].at_close = (result,)
-    return [new for _, new in outcomes]
+    """The states after another process's call made the mount send."""
+    return [new for _, new in send(state, process)]
 
 
 def before_lock(state: State, call: Call) -> list[State]:
@@ -207,7 +185,7 @@ def before(state, call):
 def do_open(state, call, name, mode):
     if name in state.names:
         number = state.names[name]
-        state.open[call.process] = Descriptor(call.mount, mode, number, state.files[number].newest(call.mount))
+        state.open[call.process] = Descriptor(call.mount, mode, number, state.files[number].newest())
     elif mode == "create":
         state.files.append(File(""))
         state.open[call.process] = Descriptor(call.mount, mode, len(state.files) - 1, 0)
@@ -231,22 +209,13 @@ def do_read(state, call, amount):
     for sent in send_early(state, call.process):
         fd = sent.open[call.process]
         file = sent.files[fd.file]
-        newest = file.newest(fd.mount)
+        newest = file.newest()
         indexes = file.same_version(fd.index, fd.mount)
         replaced_here = [i for i in range(fd.index + 1, newest + 1) if file.values[i].mount == fd.mount and not file.values[i].in_place]
         if fd.mode == "update" and replaced_here:
             indexes = range(replaced_here[-1], newest + 1)
         moves = fd.wants_newest or fd.has_read and (amount == "again" or fd.offset == 0)
-        if file.is_stale(fd.mount):
-            # The version that is being read stays. A read that needs the cluster's newest one may fail.
-            if moves or not fd.has_read or fd.offset >= len(file.values[fd.index].data):
-                failed = sent.clone()
-                if amount == "again":
-                    failed.open[call.process].offset = 0
-                outcomes.append(("ESTALE", failed))
-            if moves or not fd.has_read:
-                indexes = range(indexes[0], newest + 1)
-        elif moves:
+        if moves:
             indexes = [*indexes, newest] if fd.is_mapped else [newest]
         elif not fd.has_read:
             indexes = range(indexes[0], newest + 1)
@@ -258,7 +227,7 @@ def do_lock(state: State, call: Call, name: str) -> list[tuple[str, State]]:
     """The process's own descriptor shows nothing older from now on. All others stay as they are."""
     fd = state.open.get(call.process)
     if fd:
-        fd.index, fd.has_read, fd.wants_newest = state.files[fd.file].newest(fd.mount), False, False
+        fd.index, fd.has_read, fd.wants_newest = state.files[fd.file].newest(), False, False
     return [("ok", state)]
 
 
@@ -272,7 +241,7 @@ def shown_without_read(state: State, fd: Descriptor) -> range:
     """The values that a mapping or a size may be of. The pages of a file with O_RDWR have no version of their own."""
     file = state.files[fd.file]
     same = file.same_version(fd.index, fd.mount)
-    return same if fd.has_read and fd.mode == "read" else range(same[0], file.newest(fd.mount) + 1)
+    return same if fd.has_read and fd.mode == "read" else range(same[0], file.newest() + 1)
 
 
 def do_mmap(state: State, call: Call) -> list[tuple[str, State]]:
@@ -298,31 +267,23 @@ def do_write(state, call):
     file = state.files[fd.file]
     data = str(call.process) * WRITE_UNITS[fd.mode]
     if fd.mode == "append":
-        if file.is_stale(fd.mount):
-            fd.at_close = ("ok", "ESTALE")
-            return [("ESTALE", state)]
         file.change(file.values[-1].data + data, fd.mount, True)
         return [("ok", state)]
     fd.buffer += ((fd.offset, data),)
     fd.offset += len(data)
     fd.wants_newest = True
     outcomes = send(state, call.process)
-    for result, new in outcomes:
-        if result != "ok":
-            new.open[call.process].offset -= len(data)
-            new.open[call.process].at_close = ("ok", "ESTALE")
     shared = any(other is not fd and (other.mount, other.file) == (fd.mount, fd.file) and other.mode != "read"
                  for other in state.open.values())
-    if state.short_writes or shared or file.removed_by == fd.mount and fd.truncated is None:
+    if state.short_writes or shared:
         return outcomes
-    return [("ok", state)] + (outcomes if file.removed_by else [])
+    return [("ok", state)]
 
 
 def do_close(state, call):
-    outcomes = []
-    for result, new in send(state, call.process):
-        fd = new.open.pop(call.process)
-        outcomes += [(allowed, new) for allowed in (fd.at_close if result == "ok" else [result])]
+    outcomes = send(state, call.process)
+    for _, new in outcomes:
+        del new.open[call.process]
     return outcomes
 
 
@@ -343,7 +304,7 @@ def do_cat(state, call, name):
 def do_unlink(state, call, name):
     if name not in state.names:
         return [("ENOENT", state)]
-    state.drop_name(name, call.mount)
+    del state.names[name]
     return [("ok", state)]
 
 
@@ -366,8 +327,6 @@ def do_rename(state, call, name, new_name):
         return [("ok", state)]
     if FAR_NAME in (name, new_name) and state.links(number) > 1:
         return [("EXDEV", state)]
-    if new_name in state.names:
-        state.drop_name(new_name, call.mount)
     state.names[new_name] = state.names.pop(name)
     return [("ok", state)]
 

@@ -119,20 +119,25 @@ def a_reader_stays_in_its_version(a, b):
 
 
 @case
-def a_local_copy_of_a_replaced_version_stays(a, b):
+def a_replaced_version_stays_by_a_pin_or_a_local_copy(a, b):
     if KEEPS_PAGES: return
     upgrade = upgrader()
     def copies():
         fds = f"/proc/{os.environ['MOUNT_PID']}/fd"
         return sum(outcome(lambda: os.stat(f"{fds}/{n}").st_size) == 2 * MIB + 7 for n in os.listdir(fds))
+    def pins():
+        lines = read(f"{top_b}/.ctrl/metrics").splitlines()
+        return sum(int(line.split()[-1]) for line in lines if line.startswith(b"rgkv_node_requests") and b'"pin"' in line)
+    before = pins()
     put(f"{b}/f", b"o" * (2 * MIB + 7))
     old = open(f"{a}/f", "rb", 0)
     old.read(7)
     replace(f"{b}/f", b"new")
     upgrade()
-    wait_until(30, copies, "the version is copied")
+    wait_until(30, lambda: copies() or pins() > before, "the version is pinned or copied")
+    copied = copies()
     upgrade()
-    equal(copies(), 1)
+    equal(copies(), copied)
     assert old.readall() == b"o" * 2 * MIB
     old.close()
     wait_until(20, lambda: not copies(), "the copy is closed")

@@ -103,8 +103,9 @@ check "an old release" refused "$work/old" "cannot take a mount over"
 check "a program that lacks a section" refused "$work/required" "unknown field 40"
 cp /bin/true "$m/program"
 check "a program on the mount itself" refused "$m/program" "on this very mount"
-exec 9>"$m/removed" && rm "$m/removed"
-head -c 20M /dev/zero >&9
+head -c 128K /dev/zero >"$m/small"
+copies=() # Each open file has the value in memory: 20 MiB together.
+for _ in {1..160}; do exec {fd}<"$m/small" && copies+=("$fd"); done
 prlimit --pid "$pid" --fsize=1000000:
 check "a state above the limit of file size" refused "$rgkvfs" "cannot be saved: File too large"
 prlimit --pid "$pid" --fsize=unlimited:
@@ -113,7 +114,7 @@ if ! sanitized; then
     check "a state above the limit of memory" refused "$rgkvfs" "out of memory"
     prlimit --pid "$pid" --as=unlimited:
 fi
-exec 9>&-
+for fd in "${copies[@]}"; do exec {fd}<&-; done
 check "the old program goes on" runs "$pid" "$work/newer"
 check "an optional section is passed over" upgrades --program "$work/optional" "$m"
 check_fails "the lock is still held" flock -n "$work/b/lock" true

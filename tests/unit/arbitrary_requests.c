@@ -4,6 +4,7 @@
 #include "kv/lifetime.h"
 #include "kv/lock/fence.h"
 #include "kv/lock/state.h"
+#include "kv/pin/protocol.h"
 #include "kv/txn/steps.h"
 #include "kv/watch/protocol.h"
 #include "tests/unit/colliding_names.h"
@@ -237,6 +238,19 @@ static void fill_rename_step(struct arbitrary *a, struct kv_request *q)
     put_filler(a, one_in(a, 4) ? below(a, 200) : 0, &a->data);
 }
 
+static void fill_pin(struct arbitrary *a, struct kv_request *q)
+{
+    if (q->op == KV_PIN) {
+        q->flags |= KV_IF_INO | KV_NAMELESS | (one_in(a, 2) ? KV_IF_VERSION : 0);
+        return;
+    }
+    q->key = BYTES_EMPTY;
+    if (q->op != KV_PIN_RENEW)
+        buf_put_le64(&a->data, q->ino);
+    if (q->op == KV_UNPIN)
+        buf_put_le64(&a->data, one_in(a, 2) ? q->version : 0);
+}
+
 static void fill_data(struct arbitrary *a, const struct kv *k, struct kv_request *q)
 {
     enum kv_op op = q->op;
@@ -248,6 +262,8 @@ static void fill_data(struct arbitrary *a, const struct kv *k, struct kv_request
         fill_lock(a, k, q);
     } else if (kv_op_is_lock(op)) {
         lock_target_put(&a->data, &(struct lock_target){mostly(a, q->client), {any_token(a, k, q)}});
+    } else if (kv_op_is_pin(op)) {
+        fill_pin(a, q);
     } else if (op == KV_PATCH || op == KV_UPLOAD_WRITE) {
         fill_ranges(a, q, (unsigned)below(a, ARRAY_LEN(a->ranges) + 1));
     } else if (kv_op_between_shards(op)) {
@@ -281,6 +297,8 @@ static enum kv_op any_op(struct arbitrary *a, uint32_t format)
 static uint32_t any_flags(struct arbitrary *a)
 {
     uint32_t flags = one_in(a, 8) ? 0 : KV_FOLLOWS_REDIRECTS | KV_NAME_REDIRECTED;
+    if (one_in(a, 12))
+        flags |= KV_IF_INO | KV_MUST_EXIST | KV_NAMELESS;
     while (one_in(a, 2))
         flags |= one_in(a, 4) ? KV_IF_INO : 1u << below(a, 32);
     return flags;

@@ -36,7 +36,8 @@ static const struct row {
     {KV_LOCK_END, "......"},    {KV_LOCK_EXPIRE, "......"},   {KV_LOCK_BARRED, "......"},  {KV_LOCK_BAR, "......"},
     {KV_LOCK_RENEW, "......"},  {KV_CACHE_RENEW, "......"},   {KV_LOCK_LIST, "......"},    {KV_EXPIRE, "......"},
     {KV_OWNER_RENEW, "......"}, {KV_TXN, "......"},           {KV_TXN_STEP, "......"},     {KV_WATCH, "......"},
-    {KV_WATCH_POLL, "......"},  {KV_WATCH_JOIN, "......"},
+    {KV_PIN, "rr...."},         {KV_UNPIN, "......"},         {KV_PIN_RENEW, "......"},    {KV_PIN_POLL, "......"},
+    {KV_TMPFILE, "......"},     {KV_WATCH_POLL, "......"},    {KV_WATCH_JOIN, "......"},
 };
 
 static struct access_line line_of(const char *text)

@@ -127,8 +127,8 @@ static void send_request(struct world *w)
     print_request(&q);
     read_at(w, w->restarted, &q);
     read_at(w, w->steady, &q);
-    /* These reads may fail in two ways, by whether the shard knows that it has no redirects. */
-    if (q.op != KV_TIME && (!(q.flags & KV_IF_INO) || kv_by_number(&q)))
+    /* These reads may fail in two ways, by whether the shard knows that it has no redirects. A poll has hints. */
+    if (q.op != KV_TIME && q.op != KV_PIN_POLL && (!(q.flags & KV_IF_INO) || kv_by_number(&q)))
         assert_same_reply(&w->steady->reply, &w->restarted->reply);
     learn(w, &q, &w->steady->reply);
 }

@@ -20,6 +20,7 @@
 #include "kv/cross/cross.h"
 #include "kv/expiry/lifetimes.h"
 #include "kv/guard.h"
+#include "kv/pin/pins.h"
 #include "kv/watch/record.h"
 
 #define INTENTS_PER_SHARD_MAX 64u
@@ -87,6 +88,7 @@ static void source_goes(struct op *o, const struct kv_intent *i, struct meta *m)
         uint64_t ino = m->attr.ino;
         watch_note_crossing(o, WATCH_MOVED_OUT, &m->attr, NULL);
         op_drop(o, i->key, m);
+        removed_forget(o->k, o->q->shard, ino);
         index_put_moved(o, ino, i->target);
     }
     op_touch_parent(o, &o->at);

@@ -33,6 +33,7 @@ struct op {
     const struct kv_request *q;
     enum op_phase phase;
     bool guarded;           /* It has passed guard_change (kv/guard.h), so it may store and remove meta rows. */
+    bool nameless;          /* op_find_file has found a removed or nameless file (kv/pin/protocol.h). */
     struct dentry at, at2;  /* Of key and key2. */
     uint64_t revision;      /* The shard's next revision, if the request changes anything. */
     struct kv_attr attr;    /* For the reply; type 0 if there are none. */
@@ -197,6 +198,8 @@ void op_move(struct op *o, struct meta *m); /* From `at` to `at2`, which must be
 /* ---- op.c, read.c: the dispatchers ---- */
 enum rgkv_err op_execute(struct op *o);
 enum rgkv_err read_execute(struct op *o, struct buf *out, struct kv_reply *r);
+/* The version that a KV_GET reads. *ret_old: it is not the value that the file has. */
+enum rgkv_err read_find_version(struct op *o, struct meta *ret_m, bool *ret_old);
 enum rgkv_err read_value(struct op *o, const struct meta *m, struct buf *out, struct kv_reply *r); /* KV_GET of `m`. */
 #define DIRENT_BYTES_MAX (2u + ATTR_BYTES_MAX + KEY_COMPONENT_BYTES_MAX)                           /* dirent.c */
 /* KV_LIST with KV_ALL_SHARDS. `page` appends names of the root in its request's shard, and tells if there are more. */

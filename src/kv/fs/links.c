@@ -1,6 +1,7 @@
 /* Adds a name to a file, and removes names. alias.c describes the rows of a file with several names. */
 #include "kv/expiry/lifetimes.h"
 #include "kv/fs/fs.h"
+#include "kv/pin/pins.h"
 #include "kv/watch/record.h"
 
 static void alias_store(struct op *o, struct bytes dentry, const struct kv_attr *file)
@@ -89,6 +90,7 @@ static void file_drop(struct op *o, struct bytes dentry, struct meta *m)
 {
     struct value v = op_value(o, m);
     value_keep_old(&v, dentry, true);
+    removed_keep(o, dentry, m);
     if (m->attr.type == KV_DIR)
         numbers_forget_grants(o, m->attr.ino);
     index_remove(o, dentry, m);

@@ -1,5 +1,6 @@
 /* Path lookup: finds the dentry key of a path or an inode number. */
 #include "kv/fs/fs.h"
+#include "kv/pin/pins.h"
 
 static bool is_reported(const struct op *o, struct bytes name)
 {
@@ -126,6 +127,8 @@ bool op_find_file(struct op *o, struct meta *ret_m)
         return found;
     if (ino_lookup(o, o->q->ino, &o->k->rooms[0], &o->at))
         return op_find(o, o->at.key, ret_m);
+    if (o->q->flags & KV_NAMELESS && !o->moved.known && removed_find(o, ret_m))
+        return true;
     if (!o->moved.known && !op_by_number(o))
         return found;
     o->at.err = RGKV_NOT_FOUND; /* op_redirect_if_moved may know better. */

@@ -10,6 +10,7 @@
  * out 2^32 / nshards numbers. A later life has its own range above 2^50, with room for 2^39 / nshards numbers of each
  * shard. Beyond its range a file shows its stored number. */
 #include "kv/fs/fs.h"
+#include "kv/pin/pins.h"
 
 #define INO_MARKER (1ull << (LIFE_SHIFT - 1))
 #define INO_SERIAL (INO_MARKER - 1)
@@ -62,7 +63,8 @@ bool number_was_never_given(const struct op *o)
 static bool is_taken(const struct op *o, uint64_t ino)
 {
     struct op copy = *o; /* The lookup may set `moved`. */
-    return o->k->format >= FORMAT_RECOVERY && (!ino || index_has(&copy, ino));
+    return o->k->format >= FORMAT_RECOVERY &&
+           (!ino || index_has(&copy, ino) || file_is_nameless(o->k, o->q->shard, ino));
 }
 
 /* ---- grants: the numbers that confined clients may still use ----

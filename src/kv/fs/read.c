@@ -1,5 +1,6 @@
 /* Reads: between runs of commands, in one go, so that what is seen together was true together (P24). */
 #include "kv/fs/fs.h"
+#include "kv/pin/pins.h"
 #include "kv/txn/reserve.h"
 #include "kv/watch/record.h"
 
@@ -186,19 +187,24 @@ static bool find_old(struct op *o, bool found, struct meta *ret_m)
         return false;
     bool reached = found && ino == ret_m->attr.ino;
     uint64_t dir;
-    if (o->k->format >= FORMAT_DIR_PREFIXES && ino && find_in_history(o, key_for_ino(ino, number), ret_m, &dir))
-        return reached || confine_allows_number(o, dir);
+    if (o->k->format >= FORMAT_DIR_PREFIXES && ino && find_in_history(o, key_for_ino(ino, number), ret_m, &dir) &&
+        (reached || confine_allows_number(o, dir)))
+        return true;
+    if (by_ino && pinned_version_find(o, reached, ret_m))
+        return true;
     return !o->q->within && find_in_history(o, o->q->key, ret_m, &dir);
 }
 
-static enum rgkv_err find_version(struct op *o, struct meta *ret_m)
+enum rgkv_err read_find_version(struct op *o, struct meta *ret_m, bool *ret_old)
 {
     bool found = op_find_file(o, ret_m);
+    *ret_old = false;
     if (!(o->q->flags & KV_IF_VERSION))
         return found ? RGKV_OK : op_missing(&o->at);
     if (found && is_version(ret_m, o->q))
         return RGKV_OK;
-    if (find_old(o, found, ret_m))
+    *ret_old = find_old(o, found, ret_m);
+    if (*ret_old)
         return RGKV_OK;
     return found ? RGKV_STALE : op_missing(&o->at);
 }
@@ -225,7 +231,8 @@ enum rgkv_err read_value(struct op *o, const struct meta *m, struct buf *out, st
 static enum rgkv_err read_get(struct op *o, struct buf *out, struct kv_reply *r)
 {
     struct meta m;
-    enum rgkv_err err = find_version(o, &m);
+    bool old;
+    enum rgkv_err err = read_find_version(o, &m, &old);
     return err ? err : read_value(o, &m, out, r);
 }
 

@@ -19,6 +19,7 @@
  * Since FORMAT_LARGE the hole map hides them instead (holes.h), and the first row in a hole hides all older ones. */
 #include "base/mutant.h"
 #include "kv/fs/fs.h"
+#include "kv/pin/pins.h"
 
 #include <endian.h>
 
@@ -571,4 +572,5 @@ void value_keep_old(struct value *v, struct bytes key, bool gone)
     }
     meta_encode(m, head.data + head_bytes);
     gc_queue_history(v->k, v->shard, key, m->attr.version);
+    pin_changes_note(v->k, m->attr.ino);
 }

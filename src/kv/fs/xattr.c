@@ -4,6 +4,7 @@
  * setxattr(2) has it. */
 #include "kv/expiry/lifetimes.h"
 #include "kv/fs/fs.h"
+#include "kv/pin/pins.h"
 #include "kv/watch/record.h"
 
 static enum rgkv_err xattrs_file(struct op *o, struct meta *ret_m)
@@ -16,7 +17,12 @@ static enum rgkv_err xattrs_file(struct op *o, struct meta *ret_m)
 static bool xattrs_read(struct op *o, const struct meta *m, struct buf *out)
 {
     struct rowkey key = row_xattr(o->q->shard, m->attr.ino);
+    struct removed r;
     buf_clear(out);
+    if (o->nameless && removed_read(o->k, o->q->shard, m->attr.ino, &r) && r.due_us) {
+        buf_put(out, r.row.xattrs);
+        return m->attr.xattrs;
+    }
     return m->attr.xattrs && overlay_get(o->rows, rowkey_bytes(&key), out);
 }
 
@@ -94,7 +100,7 @@ enum rgkv_err xattr_check_after(struct op *o, const struct meta *m, size_t pendi
 
 static enum rgkv_err lifetime_check(struct op *o, const struct meta *m)
 {
-    enum rgkv_err err = lifetime_request_check(o, &m->attr);
+    enum rgkv_err err = o->nameless ? RGKV_NOT_PERMITTED : lifetime_request_check(o, &m->attr);
     return err ? err : lifetime_xattr_check(o, m);
 }
 

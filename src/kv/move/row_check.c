@@ -2,6 +2,7 @@
 #include "base/mutant.h"
 #include "kv/expiry/lifetimes.h"
 #include "kv/move/move.h"
+#include "kv/pin/pins.h"
 #include "kv/snapshot/cells.h"
 #include "kv/txn/parts.h"
 #include "kv/watch/history.h"
@@ -126,6 +127,8 @@ static bool queue_row_valid(uint32_t format, uint32_t shard, uint32_t nshards, s
         return false;
     if (value.len)
         return queue_value_valid(format, i.kind, value);
+    if (i.kind == QUEUE_REMOVED || i.kind == QUEUE_PIN_SESSION || i.kind == QUEUE_UNPARK)
+        return format >= FORMAT_LARGE;
     if (i.kind == QUEUE_RELEASE)
         return format >= FORMAT_SNAPSHOTS;
     if (i.kind == QUEUE_SHARED)
@@ -201,6 +204,10 @@ bool row_valid(uint32_t format, uint32_t shard, uint32_t nshards, struct bytes k
         return format >= FORMAT_WATCHES && watch_row_valid(format, key, value);
     case ROW_LIFETIME:
         return format >= FORMAT_WATCHES && lifetime_row_valid(key, value);
+    case ROW_REMOVED:
+        return format >= FORMAT_LARGE && removed_row_valid(key, value, scratch);
+    case ROW_PIN:
+        return format >= FORMAT_LARGE && pin_row_valid(key, value, scratch);
     case ROW_TOTALS:
         return format >= FORMAT_INODES && key.len == 3 && totals_row_valid(value);
     case ROW_PREFIX:

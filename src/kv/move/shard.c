@@ -22,6 +22,7 @@
 #include "base/mutant.h"
 #include "kv/expiry/lifetimes.h"
 #include "kv/move/move.h"
+#include "kv/pin/pins.h"
 #include "kv/snapshot/keep.h"
 #include "kv/txn/parts.h"
 #include "kv/watch/history.h"
@@ -34,6 +35,8 @@ void shard_load(struct kv *k, uint32_t shard, struct scan *s)
     redirects_find(k, shard, s);
     locks_load(k, shard, s);
     lifetimes_load(k, shard, s);
+    pins_load(k, shard, s);
+    pin_changes_note_all(k);
     catalog_load(k, shard, s);
     watch_history_load(k, shard, s);
 }
@@ -73,6 +76,7 @@ static void shard_unload(struct kv *k, uint32_t shard)
     txn_parts_forget_shard(k->txns, shard);
     locks_forget_shard(k->locks, shard);
     lifetimes_forget_shard(k->lifetimes, shard);
+    pins_forget_shard(k->pins, shard);
     catalog_forget_shard(k->catalog, shard);
     watch_history_forget(k, shard);
     k->shards[shard].has_redirects = false;

@@ -19,14 +19,15 @@ static bool may_have_ttl(const struct replica *r)
     return kv_has_ttl(r->kv) || (kv_format(r->kv) >= FORMAT_WATCHES && raft.last_index > r->applied.index);
 }
 
-/* No time may have passed, and if it has, nobody could renew a file meanwhile. */
+/* No time may have passed, and if it has, nobody could renew or pin a file meanwhile. */
 void reaper_clock_stepped(struct node *n, uint64_t step_us)
 {
     if (step_us <= CLOCK_STEP_US || MUTANT(jump_counts))
         return;
     for (unsigned i = 0; i < n->n_replicas; i++) {
         struct replica *r = n->replicas[i];
-        if (r->state == REPLICA_RUNNING && r->kv && replica_is_leader(r) && may_have_ttl(r))
+        if (r->state == REPLICA_RUNNING && r->kv && replica_is_leader(r) &&
+            (may_have_ttl(r) || kv_keeps_old_versions(r->kv)))
             r->clock.time_base_us -= step_us;
     }
 }

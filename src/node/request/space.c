@@ -29,7 +29,7 @@ static bool is_shorter(struct replica *r, const struct kv_request *q, uint64_t s
     struct kv_request stat = {.op = KV_STAT, .shard = q->shard, .key = q->key, .ino = q->ino, .within = q->within};
     struct buf unused = {0}, misses = {0};
     struct kv_reply reply;
-    stat.flags = (q->flags & address) | KV_MUST_EXIST;
+    stat.flags = (q->flags & (address | KV_NAMELESS)) | KV_MUST_EXIST;
     enum rgkv_err err = kv_read_now(r->kv, &stat, &unused, &reply, &misses);
     buf_release(&unused);
     buf_release(&misses);

@@ -21,7 +21,8 @@ static const enum kv_op ops[] = {
     KV_TXN,          KV_UPLOAD_OPEN, KV_UPLOAD_DROP, KV_UPLOAD_WRITE, KV_UPLOAD_WRITE, KV_XATTR_SET, KV_XATTR_SET,
     KV_XATTR_REMOVE, KV_XATTR_GET,   KV_XATTR_LIST,  KV_STAT,         KV_STAT,         KV_GET,       KV_GET,
     KV_LIST,         KV_LIST,        KV_LOCK,        KV_LOCK_CLOSE,   KV_LOCK_LIST,    KV_WATCH,     KV_WATCH_JOIN,
-    KV_WATCH_POLL,   KV_LOCK_END,    KV_EXPIRE,
+    KV_WATCH_POLL,   KV_LOCK_END,    KV_EXPIRE,      KV_TMPFILE,      KV_PIN,          KV_PIN,       KV_UNPIN,
+    KV_PIN_RENEW,    KV_PIN_POLL,
 };
 
 static bool one_in(struct sim *s, unsigned n) { return credentials_draw(s, n) == 0; }
@@ -86,7 +87,21 @@ static void draw_file(struct sim *s, struct tenant_slot *slot, struct drawn_requ
     }
     r->q.key = draw_inside(s, NAME_FILE, r->keys[0]);
     r->q.flags |= KV_IF_INO | (one_in(s, 2) ? KV_MUST_EXIST : 0);
+    r->q.flags |= kv_by_number(&r->q) && one_in(s, 2) ? KV_NAMELESS : 0;
     r->q.ino = draw_ino(s, slot->tenant);
+}
+
+static void draw_pin(struct sim *s, struct tenant_slot *slot, struct drawn_request *r)
+{
+    slot->changes = false;
+    if (r->q.op == KV_PIN) {
+        r->q.key = draw_inside(s, NAME_FILE, r->keys[0]);
+        r->q.flags = KV_IF_INO | KV_NAMELESS;
+        r->q.ino = draw_ino(s, slot->tenant);
+    } else if (r->q.op == KV_UNPIN) {
+        buf_put_le64(&r->data, slot->tenant->file.ino);
+        buf_put_le64(&r->data, 0);
+    }
 }
 
 static void draw_two_names(struct sim *s, struct tenant_slot *slot, enum name_kind kind, struct drawn_request *r)
@@ -251,6 +266,12 @@ static void draw_change(struct sim *s, struct tenant_slot *slot, struct drawn_re
         q->shard = KV_ROOT_SHARD;
         q->set = KV_SET_MODE;
         break;
+    case KV_PIN:
+    case KV_UNPIN:
+    case KV_PIN_RENEW:
+        draw_pin(s, slot, r);
+        break;
+    case KV_TMPFILE:
     case KV_DELETE:
     case KV_SYMLINK:
         q->key = draw_name(s, slot, NAME_FILE, r->keys[0]);
@@ -331,6 +352,9 @@ static void draw_read(struct sim *s, struct tenant_slot *slot, struct drawn_requ
         return;
     case KV_WATCH_JOIN:
         q->key = draw_name(s, slot, NAME_DIR, r->keys[0]);
+        return;
+    case KV_PIN_POLL:
+        buf_put_le64(&r->data, 0);
         return;
     case KV_WATCH_POLL:
         watch_poll_put(&r->data, &(struct watch_poll){.after = slot->tenant->revision});

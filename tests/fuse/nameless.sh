@@ -1,0 +1,110 @@
+#!/bin/bash
+# A file without a name stays in the cluster while it is open, and works like any other. RGKVFS_FULL=1 also waits until
+# the grace period is over.
+. "${top_srcdir:-.}/tests/cluster/own-net.sh"
+. "${top_srcdir:-.}/tests/fuse/cases-lib.sh" || exit 1
+limit 400
+ip link set lo up
+nodes_as_another_user
+one_group
+mount_start b || exit 1
+mkdir -p "$m/whole" "$m/top/invited"
+invite guest top/invited
+mount_start invited "key=$work/keys/guest" || exit 1
+echo "reader read top/invited" >"$m/.ctrl/invite" && (umask 077 && cat "$m/.ctrl/invite" >"$work/keys/reader")
+mount_start reader "key=$work/keys/reader,ro" || exit 1
+
+cat >"$work/both.py" <<'PY'
+import mmap
+
+def removed(path, remover):
+    fd = os.open(path, os.O_RDWR | os.O_CREAT | os.O_EXCL, 0o600)
+    os.unlink(remover)
+    return fd
+
+@case
+def a_removed_file_is_written_cut_and_mapped(a, b):
+    for remover in a, b:
+        fd = removed(f"{a}/f", f"{remover}/f")
+        os.write(fd, b"x" * 300000), os.ftruncate(fd, 200000), os.posix_fallocate(fd, 0, 250000)
+        os.fchmod(fd, 0o640), os.setxattr(fd, "user.a", b"value")
+        with mmap.mmap(fd, 250000) as pages:
+            pages[:3] = b"map"
+            pages.flush()
+        st = os.fstat(fd)
+        equal((st.st_size, st.st_nlink, st.st_mode & 0o777, os.getxattr(fd, "user.a")), (250000, 0, 0o640, b"value"))
+        assert os.pread(fd, 300000, 0) == b"map" + b"x" * 199997 + bytes(50000)
+        os.close(fd)
+        equal(os.listdir(b), [])
+
+@case
+def two_mounts_share_a_file_that_a_rename_has_replaced(a, b):
+    put(f"{a}/f", b"old")
+    here, there = os.open(f"{a}/f", os.O_RDWR | os.O_APPEND), os.open(f"{b}/f", os.O_RDWR | os.O_APPEND)
+    replace(f"{b}/f", b"new")
+    os.write(here, b" here"), os.write(there, b" there")
+    equal(os.pread(here, 99, 0), b"old here there")
+    os.close(here)
+    equal((read(f"/proc/self/fd/{there}"), read(f"{a}/f")), (b"old here there", b"new"))
+    os.close(there)
+
+@case
+def a_removed_file_outlives_its_directory(a, b):
+    os.mkdir(f"{a}/d")
+    fd = os.open(f"{a}/d/f", os.O_RDWR | os.O_CREAT)
+    os.write(fd, b"one"), os.unlink(f"{a}/d/f"), os.rmdir(f"{a}/d"), os.write(fd, b" two")
+    equal(os.pread(fd, 99, 0), b"one two")
+    os.close(fd)
+
+@case
+def a_temporary_file_gets_a_name(a, b):
+    fd = outcome(os.open, a, os.O_RDWR | os.O_TMPFILE, 0o640)
+    if fd == "EOPNOTSUPP" and tuple(map(int, os.uname().release.split(".")[:2])) < (6, 1):
+        return
+    os.write(fd, b"x" * 3000000)
+    equal((os.fstat(fd).st_nlink, os.listdir(b)), (0, []))
+    os.link(f"/proc/self/fd/{fd}", f"{a}/named", src_dir_fd=fd, follow_symlinks=True)
+    os.write(fd, b"y"), os.fsync(fd)
+    equal((os.fstat(fd).st_nlink, os.stat(f"{b}/named").st_ino), (1, os.fstat(fd).st_ino))
+    os.close(fd)
+    assert read(f"{b}/named") == b"x" * 3000000 + b"y"
+PY
+cases "$m/whole" "$work/b/whole" <"$work/both.py" || fail "the cases on mounts of the whole cluster"
+cases "$work/invited" "$work/b/top/invited" <"$work/both.py" || fail "the cases with an invited key"
+
+check "a removed file takes an upload of 70 MiB, as nginx buffers it" python3 - "$m/whole" <<'PY'
+import os, sys
+fd = os.open(sys.argv[1] + "/body", os.O_RDWR | os.O_CREAT | os.O_EXCL)
+os.unlink(sys.argv[1] + "/body")
+for i in range(70): os.write(fd, bytes([i]) * (1 << 20))
+sys.exit(any(os.pread(fd, 1 << 20, i << 20) != bytes([i]) * (1 << 20) for i in range(70)))
+PY
+
+# The programs do nothing meanwhile, so only the mounts' own checks can keep their files.
+check "idle programs keep their files, also with a key for reading and over an upgrade" \
+    python3 - "$m" "$work/b" "$work/reader" "$rgkvfs" <<'PY'
+import mmap, os, re, subprocess, sys, time
+a, b, reader, rgkvfs = sys.argv[1:]
+old = os.urandom(500000)
+def pins():
+    found = re.findall(r'^rgkv_\w*requests\w*\{.*op="pin".*\} (\d+)', open(f"{a}/.ctrl/metrics").read(), re.M)
+    return sum(map(int, found))
+def path(mount, name): return f"{mount}/{name}" if mount == reader else f"{mount}/top/invited/{name}"
+for name in "removed", "replaced", "patched", "written":
+    with open(path(a, name), "wb") as f: f.write(old)
+names = "removed", "replaced", "patched"
+readers = [os.open(path(mount, name), os.O_RDONLY) for mount in (b, reader) for name in names]
+pages = [mmap.mmap(fd, 0, mmap.MAP_PRIVATE, mmap.PROT_READ) for fd in readers]
+assert all(p[0] == old[0] for p in pages)
+writer = os.open(path(b, "written"), os.O_RDWR)
+before = pins()
+os.unlink(path(a, "removed")), os.unlink(path(a, "written"))
+with open(path(a, "replaced"), "wb") as f: f.write(b"new")
+with open(path(a, "patched"), "r+b") as f: f.write(bytes(500000))
+while pins() < before + 7: time.sleep(.2)
+subprocess.run([rgkvfs, "upgrade", b], check=True)
+time.sleep(70 if os.environ.get("RGKVFS_FULL") else 0)
+os.pwrite(writer, b"end", len(old))
+sys.exit(any(p[:] != old for p in pages) or os.pread(writer, 600000, 0) != old + b"end")
+PY
+done_testing
