@@ -28,7 +28,7 @@ fuse/handover/nodes.c
 fuse/inode/attr_archive.h
     src/rows/attr.h kv_attr xattrs alias
 fuse/handover/open_file.c
-    fuse/open/handle.h handle fh refs node_prev node_next mapped_prev mapped_next ahead programs held
+    fuse/open/handle.h handle fh refs node_prev node_next mapped_prev mapped_next ahead cloned programs held
     fuse/open/dirty.h batch marker
     fuse/open/dirty.h dirty listed prev node_prev node_next
     fuse/open/commit.h commit batch waking

@@ -74,6 +74,11 @@ void call_ask(struct call *c, const struct kv_request *q, call_done *done);
 /* The same for the file or directory `n` itself, wherever it is now (tree_address). NOT_FOUND: it is gone, and call_reply_err answers that as ESTALE. */
 void call_ask_node(struct call *c, const struct inode *n, const struct kv_request *q, call_done *done);
 uint32_t call_format(const struct call *c);        /* of the cluster (base/format.h) */
+static inline bool call_has_holes(const struct call *c) { return call_format(c) >= FORMAT_LARGE; }
+static inline uint64_t call_size_max(const struct call *c) /* of a file */
+{
+    return call_has_holes(c) ? VALUE_BYTES_MAX : OLD_VALUE_BYTES_MAX;
+}
 bool call_numbers(const struct call *c);           /* may this mount address files by their numbers? */
 /* The same, but given up after so long, if that is before the timeout of the mount. */
 void call_ask_within(struct call *c, const struct client_request *q, uint64_t within_us, call_done *done);

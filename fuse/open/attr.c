@@ -39,7 +39,7 @@ void attr_stat_as(const struct kv_attr *a, uint64_t st_ino, struct stat *ret_st)
         .st_gid = a->gid,
         .st_size = (off_t)size,
         .st_blksize = BLOCK_BYTES,
-        .st_blocks = (blkcnt_t)((size + 511) / 512),
+        .st_blocks = (blkcnt_t)((MIN(size, kv_attr_allocated(a)) + 511) / 512),
         .st_atim = timespec_of_ns(a->atime_ns),
         .st_mtim = timespec_of_ns(a->mtime_ns),
         .st_ctim = timespec_of_ns(a->ctime_ns),
@@ -57,6 +57,7 @@ void attr_seen(struct mount *m, struct inode *n, const struct kv_attr *a)
     } else if (a->version) {
         n->last.version = n->last.base = a->version;
         n->last.size = a->size;
+        n->last.hole_bytes = 0; /* A recorded result does not tell. */
     }
     inode_is(&m->inodes, n, a->ino);
 }
@@ -103,13 +104,18 @@ bool attr_seen_by(struct inode *n, const struct kv_attr *a, int tid, struct stat
     if (!a && !h)
         return false;
     struct kv_attr shown = a ? *a : created_attr(h);
+    uint64_t allocated = a ? kv_attr_allocated(a) : 0;
+    if (!allocated && shown.size && handles_may_be_mapped(n))
+        allocated = 1; /* tar(1) does not read a file without blocks. */
     if (h) {
+        allocated = dirty_allocated(h, allocated) + (a ? write_buffer_appended(dirty_oldest_buffer(h), a) : 0);
         shown.size = MAX(dirty_size(h, shown.size), a ? write_buffer_appended(dirty_oldest_buffer(h), a) : 0);
         shown.mtime_ns = shown.ctime_ns = MAX(h->dirty.mtime_ns, shown.mtime_ns);
         if (a && h->dirty.clear_suid)
             shown.mode = kv_mode_cleared(shown.mode);
         dirty_apply_attrs(h, &shown);
     }
+    shown.hole_bytes = shown.size - MIN(shown.size, allocated);
     attr_stat(&shown, n, ret_st);
     return true;
 }
@@ -123,8 +129,10 @@ bool attr_detached(const struct inode *n, struct stat *ret_st)
     if (!n->last.type)
         return false;
     struct kv_attr shown = n->last;
-    if (n->orphan)
+    if (n->orphan) {
         shown.size = orphan_size(n);
+        shown.hole_bytes = 0;
+    }
     attr_stat(&shown, n, ret_st);
     ret_st->st_nlink = 0;
     return true;

@@ -99,6 +99,8 @@ static void commit_request(struct handle *h, struct kv_request *ret_q)
         write_buffer_condition(&h->commit.batch.buffer, ret_q);
     } else
         write_buffer_request(&h->commit.batch.buffer, ret_q);
+    if (write_buffer_has_gaps(&h->commit.batch.buffer) && call_has_holes(h->commit.call))
+        ret_q->flags |= KV_PUNCH;
     deferred_request(&h->commit.batch.deferred, ret_q);
     ret_q->flags |= close_notice_commit_flag(&h->notice, h->commit.call, !handle_has_pending(h));
 }

@@ -124,6 +124,20 @@ uint64_t dirty_size(const struct handle *h, uint64_t base)
     return batch_size(&h->pending, handle_committing(h) ? batch_size(&h->commit.batch, base) : base);
 }
 
+static uint64_t batch_allocated(const struct batch *b, uint64_t base)
+{
+    if (b->upload)
+        base = multipart_size(b->upload) - multipart_gaps(b->upload);
+    else if (b->buffer.whole && !b->buffer.fresh)
+        base = 0;
+    return base + b->buffer.data.len;
+}
+
+uint64_t dirty_allocated(const struct handle *h, uint64_t base)
+{
+    return batch_allocated(&h->pending, handle_committing(h) ? batch_allocated(&h->commit.batch, base) : base);
+}
+
 uint32_t dirty_mode(const struct handle *h, const struct call *c)
 {
     return c->clears_suid ? kv_mode_cleared(h->dirty.mode) : h->dirty.mode;

@@ -46,6 +46,8 @@ void dirty_release(struct handle *h);
 
 /* The size of the file once all is committed, if the stored value has `base` bytes. */
 uint64_t dirty_size(const struct handle *h, uint64_t base);
+/* An estimate of the bytes that are no holes then, if the stored value has `base` of them. It may exceed the size. */
+uint64_t dirty_allocated(const struct handle *h, uint64_t base);
 /* The mode of the file if a write of this call creates it. The write may clear setuid and setgid. */
 uint32_t dirty_mode(const struct handle *h, const struct call *c);
 /* The buffer in flight, or else the pending one. */

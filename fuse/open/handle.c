@@ -38,6 +38,14 @@ void handle_note_mapped(struct handle *h)
     h->may_be_mapped = true;
 }
 
+bool handles_may_be_mapped(const struct inode *n)
+{
+    const struct handle *h = n->handles;
+    while (h && !h->may_be_mapped)
+        h = h->node_next;
+    return h != NULL;
+}
+
 void handle_note_paged(struct handle *h)
 {
     if (h->fresh.prev)

@@ -17,6 +17,12 @@
 #include "fuse/open/retain.h"
 #include "fuse/open/version.h"
 
+/* The version `version` of a file is the first `size` bytes of `source`. */
+struct cloned_prefix {
+    struct kv_clone source;
+    uint64_t version, size;
+};
+
 struct handle {
     struct mount *m;
     struct inode *node;                   /* A reference. */
@@ -45,6 +51,7 @@ struct handle {
     struct retained *retained;   /* Its copy, in case it is replaced; NULL if none can be needed. */
     struct held held;            /* Its pins in the store. */
     struct ahead ahead;          /* Prefetched blocks. */
+    struct cloned_prefix cloned; /* What copy_file_range has cloned into it so far. */
     struct uring_file uring;     /* Reads and writes through io_uring. */
 
     struct program_links programs; /* The programs whose locks it follows. */
@@ -71,6 +78,7 @@ bool handle_updates(const struct handle *h);
 
 struct handle *handle_creating(const struct inode *n); /* It buffers the file's creation; or NULL. */
 bool handles_include_creator(const struct inode *n);   /* The descriptor that created the file is still open. */
+bool handles_may_be_mapped(const struct inode *n);     /* The kernel may have changed pages that the mount lacks. */
 
 /* users_has_descriptor, users_is_writer, users_include and users_still_open for this file. */
 bool handle_is_open_in(const struct handle *h, long process);

@@ -30,7 +30,7 @@ struct multipart {
     struct mount *m;
     struct inode *node;      /* A reference. */
     struct kv_upload upload; /* The id is 0 until the upload is open. */
-    uint64_t size;
+    uint64_t size, gaps;
     struct piece *queue, *in_flight;
     unsigned n;    /* Pieces in both lists. */
     unsigned refs; /* Requests in flight, and a running wake_waiters. */
@@ -216,9 +216,11 @@ void multipart_add(struct multipart *u, struct write_buffer *pending)
     }
     u->upload.pieces++;
     u->upload.hash += kv_piece_hash(&p->q);
+    uint64_t written = u->size - u->gaps + p->bytes;
     if (p->q.flags & KV_TRUNCATE)
         u->size = p->q.new_size;
     u->size = MAX(u->size, p->to);
+    u->gaps = u->size - MIN(u->size, written);
     u->n++;
     u->m->multipart_bytes += p->bytes;
     u->m->background++;
@@ -235,6 +237,7 @@ bool multipart_has_room(const struct multipart *u)
 
 bool multipart_busy(const struct multipart *u) { return u->n && !u->err; }
 uint64_t multipart_size(const struct multipart *u) { return u->size; }
+uint64_t multipart_gaps(const struct multipart *u) { return u->gaps; }
 enum rgkv_err multipart_failed(const struct multipart *u) { return u->err; }
 
 /* ---- begin and end ---- */
@@ -333,4 +336,5 @@ void multipart_archive(struct archive *a, struct mount *m, struct inode *n, stru
     ARCHIVE_NUMBER(a, 4, (*u)->size);
     ARCHIVE_NUMBER(a, 5, (*u)->err);
     archive_text(a, 6, (*u)->why, sizeof(*u)->why);
+    ARCHIVE_NUMBER(a, ARCHIVE_OPTIONAL, (*u)->gaps);
 }

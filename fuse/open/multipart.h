@@ -24,6 +24,7 @@ struct multipart *multipart_new(struct mount *m, struct inode *n);
 void multipart_add(struct multipart *u, struct write_buffer *pending);
 bool multipart_has_room(const struct multipart *u);
 bool multipart_busy(const struct multipart *u);     /* A piece is not acknowledged yet. */
+uint64_t multipart_gaps(const struct multipart *u); /* At least so many bytes of its size were never written. */
 uint64_t multipart_size(const struct multipart *u); /* The size of the value so far. */
 enum rgkv_err multipart_failed(const struct multipart *u);
 /* Waits for room, or with `all` until every piece is acknowledged. `then` may be called at once. A signal ends the wait

@@ -57,6 +57,7 @@ static void describe(struct pin *p, const struct kv_attr *a)
     p->version = a->version;
     p->base = a->base;
     p->size = a->size;
+    p->hole_bytes = a->hole_bytes;
     p->mtime_ns = a->mtime_ns;
     p->ctime_ns = a->ctime_ns;
 }

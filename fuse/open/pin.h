@@ -12,6 +12,7 @@
 struct pin {
     bool set;
     uint64_t version, size, base;  /* as in kv_attr, and so are the times */
+    uint64_t hole_bytes;
     int64_t mtime_ns, ctime_ns;
     uint64_t since_us;             /* when the open's value came; 0: a read took it */
     bool may_write;                /* set once, by the owner: the handle may write as well */

@@ -262,7 +262,7 @@ void version_shown(const struct call *c, const struct kv_attr *a, struct stat *s
     if (!h)
         return;
     st->st_size = (off_t)being_read(h)->size;
-    st->st_blocks = (blkcnt_t)((being_read(h)->size + 511) / 512);
+    st->st_blocks = (blkcnt_t)((being_read(h)->size - being_read(h)->hole_bytes + 511) / 512);
     st->st_mtim = timespec_of_ns(being_read(h)->mtime_ns);
     st->st_ctim = timespec_of_ns(being_read(h)->ctime_ns);
 }

@@ -270,9 +270,10 @@ void write_buffer_lost_race(struct write_buffer *b)
 
 void write_buffer_take(struct write_buffer *b, struct kv_request *q, struct kv_range **ret_ranges, struct buf *ret_data)
 {
-    if (b->whole && !dense(b))
+    bool keeps_gaps = write_buffer_has_gaps(b) && b->n <= PATCH_RANGES_MAX;
+    if (b->whole && !dense(b) && !keeps_gaps)
         pack(b);
-    if (b->resized) {
+    if (b->resized || (keeps_gaps && b->length > log_end(b))) {
         q->flags |= KV_TRUNCATE;
         q->new_size = b->length;
     }

@@ -46,6 +46,8 @@ static inline bool write_buffer_empty(const struct write_buffer *b)
     return !b->whole && !b->multipart && !b->resized && !b->n;
 }
 static inline bool write_buffer_is_value(const struct write_buffer *b) { return b->whole || b->multipart; }
+/* True if a whole value surely has bytes that were never written. */
+static inline bool write_buffer_has_gaps(const struct write_buffer *b) { return b->whole && b->data.len < b->length; }
 void write_buffer_release(struct write_buffer *b); /* Leaves it empty. */
 
 /* True if the write is short, and so is committed at once: shells ignore the errors of close. */

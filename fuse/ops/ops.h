@@ -6,7 +6,7 @@
  *   ops_attr.c   what is asked about nodes: getattr, access, statfs
  *   ops_xattr.c  extended attributes
  *   ops_file.c   open, create, flush, fsync, release
- *   ops_read.c   read
+ *   ops_read.c   read, lseek
  *   ops_write.c  write
  *   ops_fallocate.c  fallocate
  *   ops_copy.c   copies of whole files
@@ -54,8 +54,6 @@ void fs_setxattr(fuse_req_t req, fuse_ino_t ino, const char *name, const char *v
 void fs_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name, size_t size);
 void fs_listxattr(fuse_req_t req, fuse_ino_t ino, size_t size);
 void fs_removexattr(fuse_req_t req, fuse_ino_t ino, const char *name);
-/* ops_attr.c */
-void fs_lseek(fuse_req_t req, fuse_ino_t ino, off_t off, int whence, struct fuse_file_info *fi);
 /* ops_setattr.c */
 void fs_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *attr, int to_set, struct fuse_file_info *fi);
 /* ops_file.c */
@@ -66,6 +64,7 @@ void fs_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi);
 void fs_fsync(fuse_req_t req, fuse_ino_t ino, int datasync, struct fuse_file_info *fi);
 void fs_release(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi);
 /* ops_read.c, ops_write.c */
+void fs_lseek(fuse_req_t req, fuse_ino_t ino, off_t off, int whence, struct fuse_file_info *fi);
 void fs_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse_file_info *fi);
 void fs_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t size, off_t off, struct fuse_file_info *fi);
 /* ops_fallocate.c */

@@ -6,14 +6,20 @@
 #include "fuse/ops/virtual_trees.h"
 
 /* copy_file_range(2) of a whole file, as cp calls it: the store makes a copy that shares the rows (KV_CLONE). Any other
- * range, and any refusal of the store, gives EOPNOTSUPP. The kernel then copies through read and write. */
+ * range, and any refusal of the store, gives EOPNOTSUPP. The kernel then copies through read and write.
+ *
+ * One call copies less than 4 GiB, so a larger file takes several. Each replaces the copy by a longer prefix of the
+ * source, if neither has changed since the call before. */
 
 #define CLONE_BYTES_MIN VALUE_CHUNK_BYTES /* a smaller file is copied as fast as it is cloned */
+#define PREFIX_BYTES_MIN (1u << 30)       /* a shorter prefix would keep too many rows of its source */
+#define CALL_BYTES_MAX 0xffff0000u        /* the reply has 32 bits */
 
 struct copy_call {
     struct call call; /* node: the copy */
     struct handle *to;
-    uint64_t size;
+    struct cloned_prefix result;
+    uint64_t offset;
 };
 
 static void copy_release(struct call *call) { handle_unref(((struct copy_call *)call)->to); }
@@ -52,7 +58,17 @@ static bool can_clone(const struct clone_source *from, const struct handle *to)
 {
     const struct ctrl_view *v = client_view(net_client_engine(to->m->client));
     bool itself = !from->snapshot && from->clone.ino == to->node->ino;
-    return v && v->format >= FORMAT_CLONES && !itself && has_its_name(to->node) && is_blank(to);
+    return v && v->format >= FORMAT_CLONES && !itself && has_its_name(to->node);
+}
+
+/* True if the call may make the copy the source's bytes up to `end`. */
+static bool is_next_prefix(const struct copy_call *c, const struct clone_source *from, uint64_t end)
+{
+    const struct cloned_prefix *last = &c->to->cloned;
+    if (!c->offset)
+        return is_blank(c->to) && (end == from->size || (end >= PREFIX_BYTES_MIN && call_has_holes(&c->call)));
+    return c->offset == last->size && c->offset < end && !c->to->node->dirty && call_has_holes(&c->call) &&
+           last->source.ino == from->clone.ino && last->source.version == from->clone.version;
 }
 
 /* Each of these errors means that nothing was changed. */
@@ -75,7 +91,9 @@ static void copied(struct call *call, const struct client_effect *e)
         commit_cloned(c->to);
         close_notice_stored(&c->to->notice, call, c->to->node, e->reply);
         attr_changed(m, c->to->node, e->reply, ATTR_REPLACED);
-        call_reply_write(call, c->size);
+        c->to->cloned = c->result;
+        c->to->cloned.version = e->reply->attr.version;
+        call_reply_write(call, c->result.size - c->offset);
     }
     park_check(m); /* a removal may wait for it */
 }
@@ -91,13 +109,20 @@ static void copy_send(struct copy_call *c, const struct clone_source *from)
                            .uid = to->dirty.uid,
                            .gid = to->dirty.gid,
                            .flags = KV_CLONE | close_notice_flag(&c->call)};
-    if (to->pending.buffer.fresh || !to->pending.buffer.whole)
+    if (c->result.size < from->size) {
+        q.flags |= KV_TRUNCATE;
+        q.new_size = c->result.size;
+    }
+    if (c->offset) {
+        q.flags |= KV_IF_VERSION;
+        q.version = to->cloned.version;
+    } else if (to->pending.buffer.fresh || !to->pending.buffer.whole) {
         q.flags |= KV_IF_EMPTY;
+    }
     if (c->call.clears_suid)
         q.flags |= KV_CLEAR_SUID;
     if (handle_has_pending(to)) /* The clone carries the buffered truncation or creation. */
         c->call.stamp = MIN(c->call.stamp, to->pending.stamp);
-    c->size = from->size;
     c->call.appends = true;
     call_ask_node(&c->call, to->node, &q, copied);
 }
@@ -107,7 +132,7 @@ void fs_copy_file_range(fuse_req_t req, fuse_ino_t in, off_t off_in, struct fuse
 {
     struct clone_source from;
     struct handle *to = virtual_tree_of(out) ? NULL : handle_of(fi_out);
-    if (!source_of(req, in, fi_in, &from) || !to || off_in || off_out || !can_clone(&from, to) || len < from.size) {
+    if (!source_of(req, in, fi_in, &from) || !to || off_in != off_out || !can_clone(&from, to)) {
         fuse_reply_err(req, EOPNOTSUPP);
         return;
     }
@@ -116,5 +141,11 @@ void fs_copy_file_range(fuse_req_t req, fuse_ino_t in, off_t off_in, struct fuse
     c->call.release = copy_release;
     c->call.changes = true;
     call_node(&c->call, to->node);
-    copy_send(c, &from);
+    c->offset = (uint64_t)off_in;
+    c->result =
+        (struct cloned_prefix){.source = from.clone, .size = MIN(c->offset + MIN(len, CALL_BYTES_MAX), from.size)};
+    if (is_next_prefix(c, &from, c->result.size))
+        copy_send(c, &from);
+    else
+        call_reply_errno(&c->call, EOPNOTSUPP);
 }

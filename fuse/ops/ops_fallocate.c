@@ -1,8 +1,8 @@
 /* fallocate(2). The store reserves no space, so the call only makes a file longer, or a range of it zeros.
  *
- * No request says "at least this long", or "these bytes, but only inside the file". So each step reads the file, and
- * then sends a Patch that needs the version which it has read. A step that another mount overtakes is repeated.
- * A step zeroes at most one message of bytes, and a step that reads only zeros writes nothing. */
+ * A step reads the file first, and sends no Patch that would change nothing. Since FORMAT_LARGE one Patch does it all.
+ * Before, no request says "at least this long", or "these bytes, but only inside the file". So a step then zeroes at
+ * most one message of bytes, with a Patch that needs the version which it has read. It is repeated if that fails. */
 #include <fcntl.h>
 
 #include "fuse/call/park.h"
@@ -19,6 +19,7 @@ struct fallocate_call {
     uint64_t size_min;
     uint64_t from, to; /* The range that is still to be zeroed. */
     uint64_t step_to;  /* The value of `from` after the Patch in flight. */
+    bool has_holes;    /* The cluster had FORMAT_LARGE when the call began. */
     bool left_unsent;  /* The handle's new value was not committed, since it ends before the range. */
 };
 
@@ -91,7 +92,11 @@ static void patch(struct fallocate_call *c, const struct kv_attr *a, uint32_t n_
                            .n_ranges = n_zeros > 0,
                            .ranges = &(struct kv_range){c->from, n_zeros},
                            .data = zeros(n_zeros)};
-    if (a->size < c->size_min) {
+    if (c->has_holes) {
+        q.flags = (q.flags & ~(uint32_t)KV_IF_VERSION) | (c->from < c->to ? KV_PUNCH : 0) | (c->size_min ? KV_GROW : 0);
+        q.span = (struct kv_span){c->from, MAX(c->to, c->size_min)};
+        c->step_to = c->to;
+    } else if (a->size < c->size_min) {
         q.flags |= KV_TRUNCATE;
         q.new_size = c->size_min;
     }
@@ -114,11 +119,13 @@ static void fetched(struct call *call, const struct client_effect *e)
         return;
     }
     const struct kv_attr *a = &e->reply->attr;
-    struct bytes data = e->reply->data;
+    struct bytes data = c->has_holes ? BYTES_EMPTY : e->reply->data;
+    struct reader extent = reader_of(e->reply->data);
+    bool has_data = c->has_holes && read_le64(&extent) < MIN(c->to, a->size);
     uint32_t n_zeros = bytes_eq(data, zeros(data.len)) ? 0 : (uint32_t)data.len;
     c->step_to = data.len ? c->from + data.len : c->to;
     attr_seen(call->m, call->node, a);
-    if (!n_zeros && a->size >= c->size_min)
+    if (!n_zeros && !has_data && a->size >= c->size_min)
         step_done(c, a->size);
     else if (c->left_unsent)
         commit_own(c->h, call, step);
@@ -156,6 +163,7 @@ static void step(struct call *call, enum rgkv_err err, const char *why)
         change_orphan(c);
     } else {
         struct kv_request q = {.op = KV_GET, .offset = c->from, .length = MIN(c->to - c->from, DATA_BYTES_MAX)};
+        q.flags = c->has_holes && c->from < c->to ? KV_EXTENT : 0;
         call_ask_node(call, call->node, &q, fetched);
     }
 }
@@ -186,20 +194,21 @@ void fs_fallocate(fuse_req_t req, fuse_ino_t ino, int mode, off_t offset, off_t 
         fuse_reply_err(req, EOPNOTSUPP);
         return;
     }
-    if (end > VALUE_BYTES_MAX && !(mode & FALLOC_FL_PUNCH_HOLE)) {
-        fuse_reply_err(req, EFBIG);
-        return;
-    }
     struct fallocate_call *c = ops_begin_node(req, ino, "fallocate", sizeof *c);
     if (!c)
         return;
+    if (end > call_size_max(&c->call) && !(mode & FALLOC_FL_PUNCH_HOLE)) {
+        call_reply_errno(&c->call, EFBIG);
+        return;
+    }
+    c->has_holes = call_has_holes(&c->call);
     c->h = handle_ref(handle_of(fi));
     c->call.release = fallocate_release;
     c->call.changes = true;
     c->size_min = mode & FALLOC_FL_KEEP_SIZE ? 0 : end;
     if (mode & zeroing) {
         c->from = (uint64_t)offset;
-        c->to = MAX(c->from, MIN(end, VALUE_BYTES_MAX));
+        c->to = MAX(c->from, MIN(end, call_size_max(&c->call)));
     }
     fallocate_begin(c);
 }

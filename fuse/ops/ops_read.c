@@ -1,4 +1,5 @@
-/* read: gathers the facts, lets read_rule.h choose the version, and fetches its bytes. */
+/* read: gathers the facts, lets read_rule.h choose the version, and fetches its bytes. lseek finds its version as a
+ * read of no bytes, so that a program gets the holes of the version that it reads. */
 #include "fuse/caller/proc.h"
 #include "fuse/lock/driver.h"
 #include "fuse/lock/file.h"
@@ -10,6 +11,7 @@
 #include "fuse/open/lineage.h"
 #include "fuse/open/orphan.h"
 #include "fuse/open/read_rule.h"
+#include "fuse/open/seek.h"
 #include "fuse/open/siblings.h"
 #include "fuse/ops/ops.h"
 #include "fuse/ops/ops_uring.h"
@@ -26,6 +28,7 @@ struct read_call {
     enum read_choice choice;
     uint64_t last_lock;  /* the mount's, if the read follows a lock; else 0 */
     struct buf retained; /* bytes from retain.h */
+    struct seek seek;    /* `whence` is 0 unless the call is an lseek */
 };
 
 static void read_release(struct call *call)
@@ -33,7 +36,7 @@ static void read_release(struct call *call)
     struct read_call *c = (struct read_call *)call;
     buf_release(&c->retained);
     held_update(c->h);
-    if (!c->of_page)
+    if (!c->of_page && !c->seek.whence)
         ops_uring_read_ended(c->h);
     handle_unref(c->h);
 }
@@ -43,9 +46,15 @@ static enum answer copies(const struct read_call *c)
     return c->of_page ? ANSWER_YES : task_call(call_thread(&c->call)).copies;
 }
 
+static void seek_in_version(struct read_call *c);
+
 static void reply(struct read_call *c, struct bytes data)
 {
     struct pin *p = &c->h->version.pin;
+    if (c->seek.whence) {
+        seek_in_version(c);
+        return;
+    }
     data.len = MIN(data.len, c->size);
     pin_gave(p, c->offset, data.len, data.len || !c->offset ? ANSWER_UNKNOWN : copies(c));
     p->used_us = mount_now_us(c->call.m);
@@ -241,7 +250,7 @@ static void read_settled(struct call *call, enum rgkv_err err, const char *why)
         return;
     }
     c->choice = read_rule(facts_of(c));
-    c->sequential = ahead_serves(&c->h->ahead, call->m, &c->h->version.pin, c->offset, c->size);
+    c->sequential = !c->seek.whence && ahead_serves(&c->h->ahead, call->m, &c->h->version.pin, c->offset, c->size);
     if (c->choice == READ_PINNED && !c->h->node->orphan)
         read_pinned(c);
     else
@@ -259,6 +268,58 @@ static void read_begin(struct call *call, enum rgkv_err err, const char *why)
         commit_await(other, call, read_begin);
     else
         commit_own(c->h, call, read_settled);
+}
+
+/* ---- lseek: only SEEK_DATA and SEEK_HOLE come here ---- */
+
+/* A version that the store no longer has is read from a copy, without holes. */
+static void extent_done(struct call *call, const struct client_effect *e)
+{
+    struct read_call *c = (struct read_call *)call;
+    const struct seek *s = &c->seek;
+    if (held_retries(call, c->h->node, e))
+        read_begin(call, RGKV_OK, "");
+    else if (e->err == RGKV_STALE || e->err == RGKV_NOT_FOUND)
+        seek_reply_dense(call, s);
+    else if (e->err)
+        reply_error(call, e->err, e->why);
+    else
+        seek_reply_extent(call, s, e->reply->data);
+}
+
+/* The kernel does not send the changed pages of a mapping before it seeks, and they may lie in a hole. */
+static void seek_in_version(struct read_call *c)
+{
+    struct inode *n = c->h->node;
+    struct pin *p = &c->h->version.pin;
+    struct kv_request q = {.op = KV_GET,
+                           .flags = KV_IF_VERSION | KV_EXTENT,
+                           .version = p->version,
+                           .offset = c->offset};
+    c->seek.size = p->set ? p->size : orphan_size(n);
+    bool has_holes = p->set && p->hole_bytes && c->offset < p->size && !handles_may_be_mapped(n);
+    if ((c->h->flags & O_ACCMODE) == O_WRONLY)
+        pin_drop(p);
+    if (has_holes)
+        call_ask_node(&c->call, n, &q, extent_done);
+    else
+        seek_reply_dense(&c->call, &c->seek);
+}
+
+void fs_lseek(fuse_req_t req, fuse_ino_t ino, off_t off, int whence, struct fuse_file_info *fi)
+{
+    if (off < 0 || (whence != SEEK_DATA && whence != SEEK_HOLE)) {
+        fuse_reply_err(req, off < 0 ? ENXIO : EINVAL);
+        return;
+    }
+    struct read_call *c = ops_begin_node(req, ino, "lseek", sizeof *c);
+    if (!c)
+        return;
+    c->h = handle_ref(handle_of(fi));
+    c->call.release = read_release;
+    c->offset = (uint64_t)off;
+    c->seek = (struct seek){.whence = whence, .offset = c->offset};
+    read_begin(&c->call, RGKV_OK, "");
 }
 
 /* ---- mappings ---- */

@@ -387,7 +387,7 @@ static void resize_path(struct call *call, enum rgkv_err err, const char *why)
 static void resize(struct setattr_call *c)
 {
     struct inode *n = c->call.node;
-    if (c->size > VALUE_BYTES_MAX)
+    if (c->size > call_size_max(&c->call))
         call_reply_err(&c->call, RGKV_TOO_LARGE, NULL);
     else if (lock_file_health(c->call.m, n) == LOCK_LOST || (c->h && c->h->commit.value_discarded))
         call_reply_err(&c->call, RGKV_FENCED, NULL);

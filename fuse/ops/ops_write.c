@@ -155,12 +155,13 @@ static void write_to_buffer(struct call *call, enum rgkv_err err, const char *wh
     }
     dirty_begin_value(h);
     uint64_t offset = write_offset(c);
-    err = dirty_write(h, call, offset, data_of(c));
+    err = offset + c->data.len > call_size_max(call) ? RGKV_TOO_LARGE : dirty_write(h, call, offset, data_of(c));
     if (err == RGKV_BUSY)
         commit_make_room(h, call, write_to_buffer);
     else if (err) {
         commit_set_failure(h, handle_has_pending(h) ? err : RGKV_OK); /* a value that is not whole must not be published by the close */
-        call_reply_err(call, err, "a file holds at most 4 GiB");
+        call_reply_err(call, err, call_has_holes(call) ? "a file holds at most 16 TiB"
+                                                       : "a file holds at most 4 GiB until all nodes are upgraded");
     } else
         write_buffered(c, offset);
 }

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "fuse/control/control_tree.h"
+#include "fuse/open/seek.h"
 #include "fuse/open/xattr_reply.h"
 #include "fuse/snapshot/internal.h"
 
@@ -228,14 +229,29 @@ static void read_file(fuse_req_t req, fuse_ino_t id, size_t size, off_t off, str
         snap_ask(c, (struct kv_request){.op = KV_GET, .offset = (uint64_t)off, .length = size}, read_replied);
 }
 
-/* A value has no holes. */
+struct seek_call {
+    struct snap_call head;
+    struct seek seek;
+};
+
+static void seek_replied(struct call *call, const struct client_effect *e)
+{
+    if (!snap_failed((struct snap_call *)call, e))
+        seek_reply_extent(call, &((struct seek_call *)call)->seek, e->reply->data);
+}
+
 static void seek(fuse_req_t req, fuse_ino_t id, off_t off, int whence, struct fuse_file_info *fi)
 {
-    const struct snap_node *n = snap_node_of(req, id);
-    if (n && (off < 0 || (uint64_t)off >= n->attr.size))
-        fuse_reply_err(req, ENXIO);
-    else if (n)
-        fuse_reply_lseek(req, whence == SEEK_DATA ? off : (off_t)n->attr.size);
+    struct seek_call *c = snap_begin(req, id, NULL, "lseek", sizeof(*c));
+    if (!c)
+        return;
+    const struct kv_attr *a = &c->head.node->attr;
+    c->seek = (struct seek){.whence = whence, .offset = (uint64_t)off, .size = a->size};
+    if (a->hole_bytes)
+        snap_ask(&c->head, (struct kv_request){.op = KV_GET, .flags = KV_EXTENT, .offset = (uint64_t)off},
+                 seek_replied);
+    else
+        seek_reply_dense(&c->head.call, &c->seek);
 }
 
 static void poll_file(fuse_req_t req, fuse_ino_t id, struct fuse_file_info *fi, struct fuse_pollhandle *ph)

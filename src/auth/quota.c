@@ -111,7 +111,7 @@ static uint64_t uploads_expire(struct quota *q, uint64_t now_us)
 
 static uint64_t ranges_end(const struct kv_request *r)
 {
-    uint64_t last = r->flags & KV_TRUNCATE ? r->new_size : 0;
+    uint64_t last = r->flags & KV_TRUNCATE ? r->new_size : r->flags & KV_GROW ? r->span.to : 0;
     for (unsigned i = 0; i < r->n_ranges; i++)
         last = MAX(last, r->ranges[i].offset + r->ranges[i].len);
     return last;
@@ -179,7 +179,7 @@ static bool clone_size(const struct quota_leader *w, const struct kv_request *r,
     struct kv_attr a;
     if (!stat_key(w, &by_name, r->key2, r->fs_snapshot, &a) || a.ino != r->clone.ino || a.version != r->clone.version)
         return false;
-    *ret_bytes = a.size;
+    *ret_bytes = kv_clones_prefix(r) ? MIN(a.size, r->new_size) : a.size;
     return true;
 }
 

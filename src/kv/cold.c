@@ -240,6 +240,13 @@ static bool is_large(const struct op *o) { return o->k->format >= FORMAT_LARGE; 
 
 static void probe_write(struct op *o, const struct meta *m) { (is_large(o) ? probe_large_write : probe_old_write)(o, m); }
 
+static void probe_prefix(const struct op *o, const struct meta *source)
+{
+    uint32_t end = chunks_of(MIN(o->q->new_size, source->attr.size));
+    for (uint32_t chunk = end ? end - 1 : 0; chunk <= end && kv_clones_prefix(o->q); chunk++)
+        chunk_is_hole(o->rows, o->q->shard, source, chunk);
+}
+
 static void probe_second_key(struct op *o, struct meta *m)
 {
     const struct kv_request *q = o->q;
@@ -254,6 +261,7 @@ static void probe_second_key(struct op *o, struct meta *m)
         op_dir_empty(o, dentry, m);
     for (uint32_t i = 0; q->flags & KV_CLONE && i < m->n_shared; i++)
         row_get(o->k, row_shared(q->shard, m->shared[i].generation));
+    probe_prefix(o, m);
 }
 
 /* The rows that a change of the name copies for a snapshot. */
@@ -277,6 +285,7 @@ static void probe_restore(const struct op *o, struct meta *source)
         return;
     for (uint32_t i = 0; i < source->n_shared; i++)
         row_get(o->k, row_shared(o->q->shard, source->shared[i].generation));
+    probe_prefix(o, source);
 }
 
 static void probe_expiring_name(struct op *o, struct reader *names)

@@ -30,7 +30,7 @@ enum kv_flag {
     KV_FOLLOWS_REDIRECTS = 1 << 12, /* The client understands ELSEWHERE (FORMAT_REDIRECTS). */
     KV_NAME_REDIRECTED = 1 << 13,   /* The client has followed one, so this may not be the shard of the key. */
     /* PUT: the value shares the rows of the file `key2`, and `data` is empty. STALE: that file does not match `clone`,
-     * or cannot be cloned; CROSS_SHARD. The client then copies the bytes. */
+     * or cannot be cloned; CROSS_SHARD. The client then copies the bytes. See also kv_clones_prefix. */
     KV_CLONE = 1 << 14,
     /* LIST: the reply begins with the key's last `list.path_dirs` directories, the listed one included. It also lists
      * `list_after` itself, and reports `indexed` for directories. */
@@ -157,6 +157,11 @@ static inline bool kv_has_key2(const struct kv_request *q)
 static inline bool kv_allocates(const struct kv_request *q)
 {
     return q->op == KV_PATCH && q->flags & (KV_PUNCH | KV_GROW);
+}
+/* Such a clone has only the first `new_size` bytes of its source. STALE: the source is shorter. */
+static inline bool kv_clones_prefix(const struct kv_request *q)
+{
+    return q->op == KV_PUT && q->large && q->flags & KV_CLONE && q->flags & KV_TRUNCATE;
 }
 /* The attributes as the sender of `q` can decode them. */
 static inline struct kv_attr kv_attr_for(const struct kv_request *q, struct kv_attr a)

@@ -24,7 +24,6 @@ struct kv_attr {
     bool alias;     /* The row is one of several names of the file `ino` (kv/fs/links.c). Not sent to clients. */
 };
 
-/* A recorded result updates the size of known attributes, but not their holes. */
 static inline uint64_t kv_attr_allocated(const struct kv_attr *a) { return a->size - MIN(a->hole_bytes, a->size); }
 
 /* The attributes that KV_SETATTR stored for the root (kv/root.h). */

@@ -65,6 +65,8 @@ static struct slots slots_of(struct kv_request *q)
         s.client = &q->intent.source;
     if (kv_allocates(q))
         s.offset = &q->span.from;
+    if (kv_clones_prefix(q))
+        s.offset = &q->new_size;
     if (has_hint(q->op))
         s.offset = &q->key2_hint.shard;
     if (q->op == KV_UPLOAD_WRITE || q->op == KV_UPLOAD_DROP) {

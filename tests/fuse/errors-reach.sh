@@ -174,7 +174,7 @@ for tool in $tools; do one_tool again "$tool"; done
 check_same "with space again none fails" "$(cat "$work"/again.*.result | grep -vc '^0 ')" 0
 
 # ---- too large ----
-big=5368709120
+big=$((17 << 40))
 check_errno EFBIG "dd beyond the limit" dd if="$work/small" of="$a/big" bs=1000 seek=$big oflag=seek_bytes conv=notrunc
 check_errno EFBIG "truncate beyond the limit" bash -c "echo x > '$a/big' && truncate -s $big '$a/big'"
 check_errno EFBIG "python beyond the limit" python3 -c 'import sys; f = open(sys.argv[1], "r+"); f.truncate(int(sys.argv[2]))' "$a/big" $big

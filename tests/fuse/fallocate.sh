@@ -109,17 +109,17 @@ def two_mounts_allocate_a_new_file_and_write_their_halves(a, b):
 
 @case
 def calls_without_an_effect_change_nothing(a, b):
-    put(f"{a}/f", b"x" + bytes(3 * MIB))
+    put(f"{a}/f", b"x" * 65536), os.truncate(f"{a}/f", 3 * MIB)
     fd, before = os.open(f"{a}/f", os.O_WRONLY), version(f"{b}/f")
-    fallocate(fd, GROW, 0, 100), fallocate(fd, KEEP_SIZE, 0, 9 * MIB), fallocate(fd, PUNCH, 1, 1 << 40)
-    equal([outcome(fallocate, fd, mode, 4 << 30, 1) for mode in (GROW, KEEP_SIZE, ZERO)], ["EFBIG"] * 3)
+    fallocate(fd, GROW, 0, 100), fallocate(fd, KEEP_SIZE, 0, 9 * MIB), fallocate(fd, PUNCH, 65536, 1 << 50)
+    equal([outcome(fallocate, fd, mode, 16 << 40, 1) for mode in (GROW, KEEP_SIZE, ZERO)], ["EFBIG"] * 3)
     equal(outcome(fallocate, fd, COLLAPSE, 0, 4096), "ENOTSUP")
     equal(version(f"{b}/f"), before)
 
 @case
 def a_file_grows_to_the_limit(a, b):
-    fallocate(os.open(f"{a}/f", os.O_WRONLY | os.O_CREAT), GROW, 1, (4 << 30) - 1)
-    equal(os.stat(f"{b}/f").st_size, 4 << 30)
+    fallocate(os.open(f"{a}/f", os.O_WRONLY | os.O_CREAT), GROW, 1, (16 << 40) - 1)
+    equal(os.stat(f"{b}/f").st_size, 16 << 40)
     os.unlink(f"{a}/f")
 
 @case

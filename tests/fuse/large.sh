@@ -106,7 +106,7 @@ assert os.stat(b + "/new").st_size == 5 * MB
 # beyond the limit: EFBIG, and nothing changes
 import errno
 fd = os.open(a + "/f", os.O_WRONLY)
-for f in (lambda: os.pwrite(fd, b"x", 4 << 30), lambda: os.ftruncate(fd, (4 << 30) + 1)):
+for f in (lambda: os.pwrite(fd, b"x", 16 << 40), lambda: os.ftruncate(fd, (16 << 40) + 1)):
     try: f(); assert False
     except OSError as e: assert e.errno == errno.EFBIG, e
 os.close(fd)

@@ -5,7 +5,7 @@ buffered until a short write, a read, fsync or close; until then only the size t
 A handle reads one version. Where the manual leaves room, the model keeps every version that the handle may be reading."""
 import os, stat, time
 
-COMPONENT_MAX, VALUE_MAX = 255, 4 << 30
+COMPONENT_MAX, VALUE_MAX = 255, 16 << 40
 NOREPLACE, EXCHANGE = 1, 2
 # Kinds of changes. The manual does not say whether truncate(2) to zero is a change in place.
 APPEND, IN_PLACE, REPLACE, EMPTY = "append", "in place", "replace", "empty"

@@ -163,7 +163,7 @@ assert os.stat(a + "/suid").st_mode & 0o7777 == 0o4755
 # a value has a limit: beyond it EFBIG, and the old value stays
 def too_large():
     fd, _ = begun_anew(b"t" * 4096, b"1" * 4096)
-    try: os.pwrite(fd, b"2" * 4096, 4 << 30); raise SystemExit("over the limit")
+    try: os.pwrite(fd, b"2" * 4096, 16 << 40); raise SystemExit("over the limit")
     except OSError as e: assert e.errno == 27, e
     try: os.close(fd)
     except OSError as e: assert e.errno == 27, e

@@ -390,6 +390,21 @@ static void step_upload(struct world *w, const char *key, struct model *m)
     change(w->rig, commit);
 }
 
+static void step_clone(struct world *w, unsigned i)
+{
+    struct kv_attr source = attr_of(w->rig, w->keys[!i]);
+    struct kv_request q = large(KV_PUT, w->keys[i]);
+    q.flags = KV_CLONE | (draw(w, 2) ? KV_TRUNCATE : 0);
+    q.key2 = bytes_str(w->keys[!i]);
+    q.clone = (struct kv_clone){source.ino, source.version};
+    q.new_size = q.flags & KV_TRUNCATE ? draw_offset(w) : source.size;
+    if (try(w->rig, q))
+        return;
+    assert_true(q.new_size <= source.size);
+    w->files[i] = w->files[!i];
+    model_resize(&w->files[i], q.new_size);
+}
+
 static void step_snapshot(struct world *w)
 {
     struct kv_request get = large(KV_GET, w->keys[0]);
@@ -437,8 +452,8 @@ static void random_step(struct world *w)
         (draw(w, 2) ? step_put : step_upload)(w, key, m);
     } else if (choice < 36) {
         step_snapshot(w);
-    } else if (choice == 36 && !clone_of(w->rig, 0, w->keys[!i], attr_of(w->rig, w->keys[!i]), key)) {
-        *m = w->files[!i];
+    } else if (choice == 36) {
+        step_clone(w, i);
     } else if (choice == 37) {
         cross(w->rig, key, B, 30000);
         cross(w->rig, B, key, DATA_BYTES_MAX);

@@ -157,6 +157,10 @@ static void random_op_fields(struct prng *p, struct kv_request *q)
         q->offset = q->new_size = 0;
     }
     q->large = random_bool(p);
+    if (kv_clones_prefix(q)) {
+        q->new_size = q->offset;
+        q->offset = 0;
+    }
     q->n_numbers = q->op == KV_NUMBERS ? random_number(p) : 0;
     q->length = q->op == KV_GET ? random_number(p) : 0;
     q->list.names_max = q->op == KV_LIST ? random_number(p) : 0;

@@ -22,6 +22,8 @@ void entry_patch(struct cache *k, struct cache_entry *e, const struct kv_request
     struct bytes data = q->data;
     if (q->flags & KV_TRUNCATE)
         pages_drop_from(k, e, q->new_size);
+    if (q->flags & KV_PUNCH)
+        pages_drop_from(k, e, q->span.from);
     e->pages_version = a->version;
     entry_set_attr(k, e, a);
     for (unsigned i = 0; i < q->n_ranges; i++) {

@@ -42,6 +42,7 @@ static void freeze(struct op *o, struct meta *source)
 
 void clone_become(struct op *o, struct meta *source, struct meta *m)
 {
+    struct value v = op_value(o, m);
     m->generation = m->attr.base = o->revision;
     m->high = 0;
     value_take(m, source);
@@ -54,4 +55,6 @@ void clone_become(struct op *o, struct meta *source, struct meta *m)
         s.count++;
         sharers_store(o->k, o->q->shard, m->shared[i].generation, &s);
     }
+    if (kv_clones_prefix(o->q) && o->q->new_size < m->attr.size)
+        value_shrink(&v, o->q->new_size);
 }

@@ -63,8 +63,9 @@ struct value {
 void value_put(struct value *v, struct bytes data); /* Begins a new generation. */
 void value_append(struct value *v, struct bytes data);
 void value_patch(struct value *v, struct bytes key, const struct kv_request *q);
-void value_write_ranges(struct value *v, const struct kv_request *q);  /* Patches a value that has no readers yet. */
-void value_lengthen(struct value *v, uint64_t size);                   /* Adds zeros; since FORMAT_LARGE a hole. */
+void value_write_ranges(struct value *v, const struct kv_request *q); /* Patches a value that has no readers yet. */
+void value_lengthen(struct value *v, uint64_t size);                  /* Adds zeros; since FORMAT_LARGE a hole. */
+void value_shrink(struct value *v, uint64_t size);
 void value_write(struct value *v, uint64_t offset, struct bytes data); /* The bytes must not reach into the tail. */
 void value_tail_to_rows(struct value *v); /* Must precede the command's other rows in the chunks of the tail. */
 void value_take(struct meta *m, const struct meta *from); /* `m` gets the size, the holes and the tail. */

@@ -152,6 +152,8 @@ static enum rgkv_err op_write(struct op *o)
         err = upload_find(o, &upload);
     else if (cloned)
         err = (o->q->fs_snapshot ? restore_find : clone_find)(o, found ? &m : NULL, &source);
+    if (!err && kv_clones_prefix(o->q) && o->q->new_size > source.attr.size)
+        return RGKV_STALE;
     if (err || o->phase == OP_CHECK)
         return err;
     uint64_t size_before = meta_allocated(&m);

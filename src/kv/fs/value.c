@@ -395,6 +395,8 @@ static uint32_t chunk_rows(struct value *v, uint32_t chunk)
     struct rowkey ours = row_data(v->shard, v->meta->generation, chunk, v->revision);
     if (overlay_peek(o, rowkey_bytes(&ours)).len)
         return CHUNK_ROWS_MAX;
+    if (is_large(v) && chunk >= v->meta->high)
+        return 0;
     if (is_large(v))
         return MIN(tally_rows(v->k, v->shard, v->meta->generation, chunk), CHUNK_ROWS_MAX);
     uint32_t rows = chunk_count(o, v->shard, v->meta, chunk);
@@ -447,7 +449,7 @@ void value_lengthen(struct value *v, uint64_t size)
     m->attr.size = size;
 }
 
-static void value_shrink(struct value *v, uint64_t size)
+void value_shrink(struct value *v, uint64_t size)
 {
     struct meta *m = v->meta;
     uint64_t rows_end = meta_rows_end(m);
