@@ -124,7 +124,7 @@ src/client/pin/pinner.c
         calls_room n_changes groups n_groups groups_room data
     src/client/pin/pinner.c wanted_pin state busy prev
 fuse/open/held.c
-    fuse/open/held.c held_files m driver watched due n_checks checking
+    fuse/open/held.c held_files m driver check_driver watched due checks checking
     fuse/open/held.h held checked prev next due_prev due_next check
 src/client/owner/owner.c
     src/client/owner/owner.c owner engine stopping round_us last_id calls n_calls calls_room data

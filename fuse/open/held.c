@@ -8,18 +8,19 @@
 
 #define CHECKS_MAX 256u /* In flight. */
 
+struct check {
+    bool in_flight;
+    bool nameless;    /* Its request has KV_NAMELESS. */
+    struct handle *h; /* NULL once the file is closed. */
+};
+
 struct held_files {
     struct mount *m;
     struct pinner *pinner;
-    struct net_driver driver;
+    struct net_driver driver, check_driver; /* The ids of the second are indexes of `checks`. */
     struct handle *watched, *due;
-    unsigned n_checks;
+    struct check checks[CHECKS_MAX];
     bool checking; /* The last poll has let the due checks begin. Later ones wait, so a short open costs nothing. */
-};
-
-struct check_call {
-    struct call call;
-    struct handle *h; /* NULL once the file is closed. */
 };
 
 bool held_by_store(const struct mount *m)
@@ -123,47 +124,50 @@ static void make_undue(struct handle *h)
     h->held.due_prev = NULL;
 }
 
-static void checked(struct call *call, const struct client_effect *e)
+static void check_send(struct held_files *f, struct check *c)
 {
-    struct handle *h = ((struct check_call *)call)->h;
-    if (h && held_retries(call, h->node, e)) {
-        call_ask_node(call, h->node, &(struct kv_request){.op = KV_STAT}, checked);
+    const struct inode *n = c->h->node;
+    struct kv_request q = {.op = KV_STAT, .flags = n->nameless ? KV_NAMELESS : 0};
+    struct key room;
+    c->nameless = n->nameless;
+    c->in_flight = n->ino && !n->orphan && !tree_address(n, FORMAT_LARGE, &room, &q);
+    c->h->held.check = c->in_flight ? c : NULL;
+    if (c->in_flight)
+        net_driver_submit(&f->check_driver, (uint64_t)(c - f->checks), &q, PINNER_TIMEOUT_US);
+}
+
+static void checked(void *arg, uint64_t id, const struct client_effect *e)
+{
+    struct held_files *f = arg;
+    struct check *c = &f->checks[id];
+    c->in_flight = false;
+    if (!c->h)
         return;
+    c->h->held.check = NULL;
+    if (e->err == RGKV_NOT_FOUND && !c->nameless && held_nameless(f->m, c->h->node)) {
+        make_due(c->h);
+        f->checking = true;
+    } else if (!e->err || e->err == RGKV_NOT_FOUND) {
+        pin_replaced_versions(c->h, e->err ? NULL : &e->reply->attr);
+    } else {
+        make_due(c->h);
+        f->checking = false;
     }
-    if (h && (!e->err || e->err == RGKV_NOT_FOUND))
-        pin_replaced_versions(h, e->err ? NULL : &e->reply->attr);
-    else if (h)
-        make_due(h);
-    if (h)
-        h->held.check = NULL;
-    call->m->held_files->checking &= !e->err || e->err == RGKV_NOT_FOUND;
-    call->m->held_files->n_checks--;
-    call_end(call);
 }
 
 /* A check in flight may be older than the change that has made the file due again, so it is replaced. */
-static void check_begin(struct handle *h)
+static bool checks_begin(void *arg)
 {
-    struct check_call *c = call_begin(h->m, NULL, "keep", sizeof *c);
-    if (h->held.check)
-        h->held.check->h = NULL;
-    h->held.check = c;
-    c->h = h;
-    c->call.droppable = true; /* The next program checks all files. */
-    c->call.patience_us = PINNER_TIMEOUT_US;
-    h->m->held_files->n_checks++;
-    call_node(&c->call, h->node);
-    call_ask_node(&c->call, h->node, &(struct kv_request){.op = KV_STAT}, checked);
-}
-
-static bool checks_begin(struct held_files *f)
-{
+    struct held_files *f = arg;
     bool any = false;
-    while (f->checking && f->due && f->n_checks < CHECKS_MAX && !f->m->stopping) {
-        struct handle *h = f->due;
-        make_undue(h);
-        if (h->node->ino && !h->node->orphan)
-            check_begin(h);
+    for (struct check *c = f->checks; f->checking && f->due && c < f->checks + CHECKS_MAX; c++) {
+        if (c->in_flight)
+            continue;
+        c->h = f->due;
+        make_undue(c->h);
+        if (c->h->held.check)
+            c->h->held.check->h = NULL;
+        check_send(f, c);
         any = true;
     }
     f->checking &= f->due != NULL;
@@ -233,7 +237,7 @@ static void replied(void *arg, uint64_t id, const struct client_effect *e)
 static bool take_turn(void *arg)
 {
     struct held_files *f = arg;
-    bool any = checks_begin(f);
+    bool any = false;
     for (struct pinner_request r; pinner_next(f->pinner, mount_boot_us(), &r); any = true)
         net_driver_submit(&f->driver, r.id, &r.kv, PINNER_TIMEOUT_US);
     return any;
@@ -244,10 +248,12 @@ static uint64_t deadline_us(void *arg) { return pinner_deadline_us(((struct held
 void held_start(struct mount *m)
 {
     static const struct net_driver_hooks hooks = {.turn = take_turn, .replied = replied, .deadline_us = deadline_us};
+    static const struct net_driver_hooks check_hooks = {.turn = checks_begin, .replied = checked};
     struct held_files *f = m->held_files = mem_zalloc(sizeof *f);
     f->m = m;
     f->pinner = pinner_new(net_client_engine(m->client));
     net_client_drive(m->client, &f->driver, &hooks, f);
+    net_client_drive(m->client, &f->check_driver, &check_hooks, f);
 }
 
 void held_stop(struct mount *m) { pinner_stop(m->held_files->pinner); }

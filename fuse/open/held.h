@@ -17,7 +17,7 @@ struct held {
     uint64_t checked[HELD_VERSIONS];    /* The versions that it had at the last check. */
     struct handle *prev, *next;         /* Among the watched files; `prev` is NULL if it is not watched. */
     struct handle *due_prev, *due_next; /* The same for those that need a check. */
-    struct check_call *check;           /* In flight, or NULL. */
+    struct check *check;                /* In flight, or NULL. */
 };
 
 void held_start(struct mount *m); /* Sets m->held_files. The client must exist. */

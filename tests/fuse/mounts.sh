@@ -99,13 +99,12 @@ os.write(t, b"scratch"); assert os.pread(t, 100, 0) == b"scratch"; os.close(t)
 t = os.open(a + "/tmp2", os.O_RDWR | os.O_CREAT); os.unlink(a + "/tmp2")
 os.write(t, b"scratch"); assert os.pread(t, 100, 0) == b"scratch"; os.close(t)
 assert not os.path.exists(a + "/tmp2") and not os.path.exists(b + "/tmp2")
-# staged far behind the end: the bound of what is kept in memory holds for it, too
+# a buffered write far behind the end stays, too
 open(a + "/far", "w").write("near\n")
 t = os.open(a + "/far", os.O_RDWR); os.pwrite(t, b"x" * 4096, 1 << 30); os.unlink(a + "/far")
-assert os.pread(t, 100, 0) == b"near\n"
-for end in (lambda: os.pwrite(t, b"n", 0), lambda: os.close(t)):
-    try: end(); assert False, "nobody was told that a write was lost"
-    except OSError as e: assert e.errno == errno.EFBIG, e
+assert os.pread(t, 100, 0) == b"near\n" + bytes(95)
+assert os.pread(t, 5000, 1 << 30) == b"x" * 4096
+os.close(t)
 # replaced by a rename
 open(a + "/old", "w").write("old" * 5000); open(a + "/new", "w").write("new")
 f = open(a + "/old", "rb", buffering=0)
