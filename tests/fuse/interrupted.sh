@@ -97,7 +97,7 @@ check "who waits for events is woken by any signal" waits_by_design events
 
 # ---- a cluster that hangs ----
 
-head -c 40m /dev/zero | tr '\0' z >"$m/large"
+head -c 1m /dev/zero | tr '\0' z >"$m/large"
 echo old >"$m/synced"
 cat >"$work/lib.py" <<'PY'
 import ctypes, errno, os, signal, sys, threading, time
@@ -191,11 +191,14 @@ assert call("close", fd) == 0
 assert os.stat(mount + "/behind").st_size == 8192
 PY
 for name in "${!hung_pid[@]}"; do wait_until 20 test -e "$work/$name.ready" || fail "${hung_what[$name]}: it does not begin"; done
-hung unlink "an unlink that was interrupted while the open file's content was saved has not been done" <<'PY'
+hung unlink "an unlink that was interrupted before it was sent has not been done" <<'PY'
 fd = os.open(mount + "/large", os.O_RDWR)
-threading.Thread(target=lambda: (under_way("op=unlink"), hang(), step("hangs"))).start()
+os.stat(mount + "/large") # The cache answers the kernel's lookup.
+hang()
+until("the node stops", lambda: open(f"/proc/{node}/stat").read().split()[2] == "T")
+step("hangs")
 interrupted("op=unlink", errno.EINTR, "unlink", (mount + "/large").encode())
-assert os.stat(mount + "/large").st_size == 40 << 20
+assert os.stat(mount + "/large").st_size == 1 << 20
 os.pwrite(fd, b"y", 0)
 os.fsync(fd)
 assert open(mount + "/large", "rb").read(2) == b"yz"
