@@ -50,7 +50,7 @@ src/node/member $node node/member
 src/node/verify $node rows ctrl/verify node/verify
 src/node/ctrl $node ctrl/plan ctrl/snapshot ctrl/status ctrl/text ctrl/verify node/ctrl
 src/node/request $node kv/snapshot/fs_snapshot.h kv/txn node/cache node/lock node/request
-src/node/log $node rows kv kv/snapshot/fs_snapshot.h ctrl wire node/log
+src/node/log $node tls/digest.h rows kv kv/snapshot/fs_snapshot.h ctrl wire node/log
 src/node base wire store node $node_folders
 src/client base kv/watch client/cache kv/cache kv kv/lock ctrl wire client kv/txn
 src/client/cache base rows kv kv/cache ctrl client/cache

@@ -216,6 +216,11 @@
     X(account_kept,          "a member that leads again uses its old account of a directory")                    \
     X(positions_unshared,    "P61: a follower keeps no log for an absent voter")                                 \
     X(kept_log_fills_disk,   "P61: the log for an absent voter is kept whatever space is left")                  \
+    X(rebuild_unmarked,      "P63: ranges are replaced in a table that has no mark")                             \
+    X(cursor_of_any_pass,    "P64: a new pass continues from the cursor of an older one")                        \
+    X(marked_leads,          "P65: a member campaigns while its table is being replaced")                        \
+    X(mark_uncommitted,      "P65: a new leader does not learn from a mark that its entry is committed")         \
+    X(emptied_counts,        "P67: a range that was emptied for lack of room counts as replaced")                \
     X(txn_value_prefix,      "a condition on a value holds for a longer value, too")                             \
     X(txn_append_puts,       "an append in a transaction replaces the value")                                    \
     X(retry_renumbered,      "B11: a retry goes out under a new sequence number")                                \

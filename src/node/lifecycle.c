@@ -2,6 +2,7 @@
  *
  *     NEW ──▶ OPENING ──▶ (SAVING) ──▶ RUNNING ◀──▶ INSTALLING
  *                └──▶ REFUSED ◀── retired ──┘
+ *     RUNNING, or OPENING with a marked table ──▶ REBUILDING ──▶ INSTALLING
  *     any of these but NEW ──▶ DELETING ──▶ DELETED
  */
 #include "node/lifecycle.h"
@@ -29,7 +30,7 @@ static bool refuse_if_log_lost(struct replica *r, const struct wal_recovered *w)
     if (!w->created || r->desc.blank)
         return false;
     r->state = REPLICA_REFUSED;
-    r->loss_unlogged = true;
+    r->loss_unlogged = !r->desc.old;
     return true;
 }
 
@@ -74,6 +75,8 @@ static void start_raft(struct node *n, struct replica *r, const struct wal_recov
         .n_kept = w->n_kept,
         .config = r->applied.config,
         .applied = MUTANT(replayed_from_log) ? MIN(r->applied.index, w->compacted_index) : r->applied.index,
+        .mark_index = r->rebuild.mark.index,
+        .mark_term = r->rebuild.mark.term,
         .n_entries = w->n_entries,
         .entries = w->entries,
     };
@@ -98,7 +101,7 @@ static void start_raft(struct node *n, struct replica *r, const struct wal_recov
         .campaigns_last = n->options.avoid_leading,
     };
     r->raft = raft_new(&options, &restored);
-    r->state = REPLICA_RUNNING;
+    r->state = r->rebuild.phase == REBUILD_NONE ? REPLICA_RUNNING : REPLICA_REBUILDING;
     r->dirty = true;
 }
 
@@ -128,7 +131,7 @@ static bool refuse_if_old(struct node *n, struct replica *r, const struct wal_re
 {
     struct raft_config c;
     latest_config(r, w, &c);
-    if (!r->desc.old || (r->desc.alone && surviving_voters(n, r, &c) == 0))
+    if (!r->desc.old || (r->desc.alone && surviving_voters(n, r, &c) == 0 && r->rebuild.phase == REBUILD_NONE))
         return false;
     replica_close_machine(r);
     r->state = REPLICA_REFUSED;
@@ -139,26 +142,13 @@ static bool refuse_if_old(struct node *n, struct replica *r, const struct wal_re
     return true;
 }
 
-static void save_flags(struct node *n, const struct replica *r)
-{
-    for (unsigned k = 0; k < n->manifest.n_replicas; k++) {
-        struct manifest_replica *m = &n->manifest.replicas[k];
-        if (m->member != r->desc.member || m->gid != r->desc.gid)
-            continue;
-        m->blank = r->desc.blank;
-        m->old = r->desc.old;
-        m->alone = r->desc.alone;
-    }
-    node_save_manifest(n);
-}
-
 void lifecycle_end_recovery(struct node *n, struct replica *r)
 {
     if (!r->desc.alone)
         return;
     r->desc.alone = false;
     r->desc.old &= r->state == REPLICA_REFUSED;
-    save_flags(n, r);
+    replica_save_flags(n, r);
 }
 
 /* Such a member may have committed entries that this one lacks, and would later join the group with them. */
@@ -176,6 +166,14 @@ static bool refuse_if_others_survive(struct node *n, const struct replica *r, co
     return false;
 }
 
+static bool refuse_if_rebuilding(struct node *n, const struct replica *r)
+{
+    if (r->state == REPLICA_REBUILDING)
+        node_event(n, "group %llu does not continue, because member %llu was catching up and has no whole copy",
+                   (unsigned long long)r->desc.gid, (unsigned long long)r->desc.member);
+    return r->state == REPLICA_REBUILDING;
+}
+
 static void recover_alone(struct node *n, struct replica *r)
 {
     const struct raft_config *c = raft_config(r->raft);
@@ -185,7 +183,7 @@ static void recover_alone(struct node *n, struct replica *r)
         lifecycle_end_recovery(n, r);
         return;
     }
-    if (refuse_if_others_survive(n, r, c)) {
+    if (refuse_if_rebuilding(n, r) || refuse_if_others_survive(n, r, c)) {
         lifecycle_end_recovery(n, r);
         return;
     }
@@ -211,6 +209,16 @@ static bool log_is_empty(const struct wal_recovered *w)
     return w->n_entries == 0 && w->compacted_index == 0 && w->hard_state.term == 0;
 }
 
+/* Takes `opened`. */
+static enum rgkv_err open_table(struct node *n, struct replica *r, struct kv *opened)
+{
+    enum rgkv_err err = rebuild_load(n, r);
+    if (err == RGKV_NOT_FOUND)
+        return apply_open_machine(n, r, opened);
+    kv_free(opened);
+    return err ? err : apply_read_position(r);
+}
+
 void lifecycle_opened(struct node *n, struct replica *r, const struct node_input *i)
 {
     if (r->state == REPLICA_DELETING) { /* The replica was deleted while this job waited for space. */
@@ -228,7 +236,7 @@ void lifecycle_opened(struct node *n, struct replica *r, const struct node_input
         kv_free(i->kv);
         return;
     }
-    enum rgkv_err err = apply_open_machine(n, r, i->kv);
+    enum rgkv_err err = open_table(n, r, i->kv);
     if (err) {
         refuse_replica(n, r, "its table cannot be read, it is damaged: see FAILURES in rgkvd(8)");
         return;
@@ -247,7 +255,7 @@ void lifecycle_opened(struct node *n, struct replica *r, const struct node_input
                    (unsigned long long)r->desc.gid, (unsigned long long)w->torn_bytes);
     if (r->desc.blank) { /* From here on a missing log means a lost disk, never a new member (P1). */
         r->desc.blank = false;
-        save_flags(n, r);
+        replica_save_flags(n, r);
     }
     /* A new member must not vote before the manifest's `blank` is durably cleared. */
     if (n->manifest_saving && log_is_empty(w)) {
@@ -281,16 +289,19 @@ void lifecycle_start_saved(struct node *n)
 /* No disk job may be in flight, except one that waits for space: the deletion may be what frees that space (P29). */
 static bool may_be_deleted(const struct replica *r)
 {
-    if (r->state != REPLICA_RUNNING)
+    if (r->files == FILES_DISCARDING)
+        return false;
+    if (!replica_votes(r))
         return r->state != REPLICA_NEW && r->state != REPLICA_DELETING && r->state != REPLICA_DELETED;
     return !r->save.running && !r->compact.flushing && !transfer_reads(r) && !r->reading.stepping &&
-           (pipeline_is_idle(r) || r->pipeline.disk_full || r->compact.resetting);
+           !r->rebuild.job_number && (pipeline_is_idle(r) || r->pipeline.disk_full || r->compact.resetting);
 }
 
 static void end_work(struct node *n, struct replica *r)
 {
     parts_step_down(n, r);
     transfer_free(r);
+    pass_free(r);
     install_free(r);
     reading_release(r);
 }
@@ -304,20 +315,34 @@ void lifecycle_delete(struct node *n, struct replica *r)
     end_work(n, r);
     replica_close_machine(r);
     r->state = REPLICA_DELETING;
-    out_effect(&n->out, &(struct node_effect){.kind = NODE_DELETE_REPLICA, .replica = r->id});
+    if (r->files == FILES_DISCARDED)
+        lifecycle_deleted(n, r, RGKV_OK);
+    else
+        out_effect(&n->out, &(struct node_effect){.kind = NODE_DELETE_REPLICA, .replica = r->id});
 }
 
 bool lifecycle_is_retiring(const struct replica *r) { return r->desc.old && !r->desc.alone; }
 
-/* The member hears nothing from its group any more, so its disk jobs come to an end. */
+/* The successor then needs no room beside the faulty copy (P68). The order proves that a sound majority is up. */
+static void discard_files(struct node *n, struct replica *r)
+{
+    if (r->files != FILES_KEPT || n->manifest.format < FORMAT_LARGE || n->manifest_saving || r->trim.running)
+        return;
+    r->files = FILES_DISCARDING;
+    out_effect(&n->out, &(struct node_effect){.kind = NODE_DELETE_REPLICA, .replica = r->id});
+}
+
+/* The member hears nothing from its group any more, so its disk jobs come to an end. The order is repeated. */
 void lifecycle_retire(struct node *n, struct replica *r)
 {
-    if (replica_is_leader(r) || r->desc.alone)
+    if (r->state == REPLICA_REFUSED && lifecycle_is_retiring(r))
+        discard_files(n, r);
+    if (!replica_votes(r) || replica_is_leader(r) || r->desc.alone || r->desc.old)
         return;
     node_event(n, "group %llu: member %llu has failed verification: a new member replaces it",
                (unsigned long long)r->desc.gid, (unsigned long long)r->desc.member);
     r->desc.old = true;
-    save_flags(n, r);
+    replica_save_flags(n, r);
 }
 
 /* The report then calls the member old, and the controller replaces it. */
@@ -336,7 +361,7 @@ void lifecycle_tick(struct node *n, struct replica *r)
 {
     if (n->poll.logged_silence)
         lifecycle_log_loss(n, r);
-    if (r->state == REPLICA_RUNNING && lifecycle_is_retiring(r))
+    if (replica_votes(r) && lifecycle_is_retiring(r))
         finish_retiring(n, r);
     if (r->state != REPLICA_DELETING || !r->delete_retry_us || n->now_us < r->delete_retry_us)
         return;
@@ -359,6 +384,10 @@ static void forget_in_manifest(struct node *n, const struct manifest_replica *de
 
 void lifecycle_deleted(struct node *n, struct replica *r, enum rgkv_err err)
 {
+    if (r->files == FILES_DISCARDING) {
+        r->files = err ? FILES_KEPT : FILES_DISCARDED;
+        return;
+    }
     if (err) {
         node_event(n, "group %llu: the files of a removed member could not be deleted: %s",
                    (unsigned long long)r->desc.gid, rgkv_err_sentence(err));

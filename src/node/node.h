@@ -8,7 +8,8 @@
  * The node decides; the outside owns files, tables, sockets and time. For each replica (a small number, never used twice
  * in one run) the outside keeps a write-ahead log and a table; the node works on the table directly (it is memory or a local
  * database) and says by effects when log and table must be written, flushed, replaced. Disk effects of one replica are done in the
- * order they were given, except NODE_SAVE, NODE_FLUSH, NODE_TRIM, NODE_PREFETCH, NODE_DIGEST and NODE_SNAPSHOT_READ, which may run beside the others.
+ * order they were given, except NODE_SAVE, NODE_FLUSH, NODE_TRIM, NODE_PREFETCH, NODE_DIGEST, NODE_SNAPSHOT_READ and NODE_RANGE,
+ * which may run beside the others.
  *
  * Frames: NODE_SEND and NODE_REPLY carry whole encoded frames, one after the other. Sending is best effort: a frame to an
  * address that cannot be reached is dropped by the outside (which reconnects with back-off). Replies to NODE_SEND's
@@ -19,6 +20,7 @@
 #define RGKV_NODE_NODE_H
 
 #include "node/log/chunk.h"
+#include "node/log/range.h"
 #include "node/verify/digest.h"
 #include "store/wal.h"
 #include "wire/msg.h"
@@ -75,6 +77,7 @@ enum node_input_kind {
     NODE_SNAPSHOT_OPENED,     /* replica, err, table: a blank one beside the real one */
     NODE_SNAPSHOT_WRITTEN,    /* replica, err, number, sink (borrowed; PENDING: its rows are taken) */
     NODE_SNAPSHOT_INSTALLED,  /* replica, err, table: now the replica's, log reset after it; kv */
+    NODE_RANGE_DONE,          /* replica, number, err, why */
     NODE_DIGESTED,            /* replica, err, why. DAMAGED: the files are */
     NODE_REPLICA_DELETED,     /* replica, err */
     NODE_DISK_SPACE,          /* disk_free, disk_total: now and then */
@@ -128,8 +131,10 @@ enum node_effect_kind {
     NODE_SNAPSHOT_READ,       /* replica, number, source: chunk_read it. It is there until NODE_SNAPSHOT_READ_DONE */
     NODE_SNAPSHOT_OPEN,       /* replica: make a blank table in a temporary place (discarding an older such) */
     NODE_SNAPSHOT_WRITE,      /* replica, number, sink (taken): chunk_write it */
-    NODE_SNAPSHOT_INSTALL,    /* replica, index, term: flush that table, put it in place of the real one, wal_reset (P23) */
+    NODE_SNAPSHOT_INSTALL,    /* replica, index, term: flush that table, put it in place of the real one, wal_reset (P23).
+                                 Without such a table the real one was rebuilt, and is flushed */
     NODE_SNAPSHOT_DISCARD,    /* replica */
+    NODE_RANGE,               /* replica, number, range_job: range_job_run it; after a RANGE_MARK, flush the table */
     NODE_DIGEST,              /* replica, digest: digest_step, then verify the checksums of its range on the disk */
     NODE_DELETE_REPLICA,      /* replica: table, log, directory; durably gone */
     NODE_EVENT,               /* why: a line for the log of the program */
@@ -153,9 +158,10 @@ struct node_effect {
     struct kv_saving saving;
     struct chunk_source *source;
     struct chunk_sink sink;
+    struct range_job *range_job; /* until NODE_RANGE_DONE */
     struct digest *digest;    /* until NODE_DIGESTED */
     uint64_t index, term;
-    uint64_t number;          /* PREFETCH, SNAPSHOT_READ, SNAPSHOT_WRITE: comes back. TRIM */
+    uint64_t number;          /* PREFETCH, SNAPSHOT_READ, SNAPSHOT_WRITE, RANGE: comes back. TRIM */
     struct buf from, to;      /* TRIM, PREFETCH: the outside's from here on */
     const char *why;
     bool is_copy;             /* DUPLICATE: the data directory came from another address. Later starts from it must be refused */
@@ -183,7 +189,7 @@ struct node_replica_info {
     uint32_t replica;
     uint64_t gid, incarnation, member;
     const struct raft *raft;  /* NULL: not open yet */
-    struct kv *kv;            /* of a shard group */
+    struct kv *kv;            /* of a shard group, unless its table is being rebuilt */
     struct ctrl *ctrl;        /* of group 0 */
 };
 bool node_replica_info(const struct node *n, unsigned i, struct node_replica_info *ret_i); /* false: no more */

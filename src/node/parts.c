@@ -35,6 +35,8 @@ struct part {
 /* Parts propose entries in this order. A row that relies on an earlier one says so. */
 static const struct part shard_group_parts[] = {
     PEER_PARTS,
+    PART(NULL, pass_tick, NULL, pass_deadline_us, NULL, NULL, pass_free),
+    PART(NULL, NULL, NULL, NULL, NULL, NULL, rebuild_release), /* node.c ticks it, since it outlasts the machine. */
     PART(NULL, NULL, trim_reclaim, NULL, NULL, NULL, NULL), /* Before moves, whose KV_CLOCK would block this one's. */
     PART(NULL, moves_tick, moves_tick, moves_deadline_us, NULL, NULL, moves_release),
     PART(NULL, intents_tick, intents_tick, intents_deadline_us, NULL, intents_step_down, NULL),

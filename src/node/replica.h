@@ -24,6 +24,8 @@
 #include "node/log/backlog.h"
 #include "node/log/compact.h"
 #include "node/log/install.h"
+#include "node/log/pass.h"
+#include "node/log/rebuild.h"
 #include "node/log/transfer.h"
 #include "node/member/avoid_leading.h"
 #include "node/member/members.h"
@@ -40,11 +42,14 @@ enum replica_state {
     REPLICA_OPENING,
     REPLICA_SAVING, /* It is open, and waits until the manifest no longer calls it blank. */
     REPLICA_RUNNING,
+    REPLICA_REBUILDING, /* Its table is being replaced in place. It has no state machine, and only votes (P63). */
     REPLICA_INSTALLING,
     REPLICA_DELETING,
     REPLICA_DELETED, /* Its files are gone. The durable manifest may still name it. */
     REPLICA_REFUSED, /* Its data is lost, damaged or old. It takes no part in its group. */
 };
+
+enum replica_files_state { FILES_KEPT, FILES_DISCARDING, FILES_DISCARDED }; /* Of a retired member. */
 
 struct leader_clock {                    /* The source of the time in new entries (P18). */
     uint64_t time_base_us, mono_base_us; /* Logged and monotonic time at the election. */
@@ -59,6 +64,7 @@ struct waiter { /* A request that waits for the outcome of a proposed entry, als
 struct replica {
     uint32_t id;
     enum replica_state state;
+    enum replica_files_state files;
     struct manifest_replica desc;
     struct raft *raft;
     struct table *table;
@@ -103,6 +109,8 @@ struct replica {
     struct watch_polls watch_polls;
     struct fs_barrier fs_barrier;
     struct install install;
+    struct rebuild rebuild;
+    struct pass *passes; /* pass.c */
     struct reading reading;
     struct outgoing *outgoing; /* transfer.c */
     struct admin admin;
@@ -115,6 +123,8 @@ struct replica {
 
 struct replica *replica_create(struct node *n, const struct manifest_replica *desc);
 void replica_close_machine(struct replica *r);
+void replica_save_flags(struct node *n, const struct replica *r); /* From r->desc into the manifest. */
+struct replica *node_member(struct node *n, uint64_t gid, uint64_t incarnation, uint64_t member); /* In any state. */
 struct replica *node_group(struct node *n, uint64_t gid); /* The running replica of the newest incarnation, or NULL. */
 struct replica *node_kv_leader(struct node *n, uint64_t gid); /* The same, if it serves requests for keys. */
 unsigned node_long_jobs(const struct node *n);                /* Flushes and trims in flight. */
@@ -126,6 +136,10 @@ struct buf *replica_out_to(struct node *n, const struct replica *r, uint64_t mem
 /* Replies to a request for keys. NOT_LEADER comes with a hint, unless `r` is NULL. */
 void replica_refuse(struct node *n, struct replica *r, uint64_t conn, uint64_t request_id, enum rgkv_err err);
 
+static inline bool replica_votes(const struct replica *r) /* True if its raft takes inputs. */
+{
+    return r->state == REPLICA_RUNNING || r->state == REPLICA_REBUILDING;
+}
 bool replica_is_leader(const struct replica *r);
 bool replica_leads(const struct node *n, const struct replica *r);  /* It leads, and has heard from a quorum lately. */
 bool replica_serves(const struct node *n, const struct replica *r); /* It leads, and is not handing over to stop. */

@@ -27,25 +27,15 @@ static void learn_controllers(struct node *n)
 }
 
 /* Once the manifest has the format, an older release refuses the data directory. */
-static void learn_format(struct node *n)
+void view_learn_format(struct node *n, uint32_t format)
 {
-    if (n->manifest.format >= n->view.format)
+    if (n->manifest.format >= format)
         return;
-    n->manifest.format = n->view.format;
+    n->manifest.format = format;
     if (!n->manifest.n_epochs)
         boot_epoch_begin(n);
-    if (n->view.format > FORMAT_FIRST)
+    if (format > FORMAT_FIRST)
         node_save_manifest(n);
-}
-
-static struct replica *replica_of(struct node *n, uint64_t gid, uint64_t incarnation, uint64_t member)
-{
-    for (unsigned i = 0; i < n->n_replicas; i++) {
-        const struct manifest_replica *d = &n->replicas[i]->desc;
-        if (d->gid == gid && d->incarnation == incarnation && d->member == member)
-            return n->replicas[i];
-    }
-    return NULL;
 }
 
 static void create_replica(struct node *n, const struct ctrl_group *g, const struct ctrl_member *me)
@@ -79,7 +69,7 @@ static void create_in_group(struct node *n, const struct ctrl_group *g)
     for (unsigned i = 0; g->founded && i < g->n; i++) {
         const struct ctrl_member *m = &g->members[i];
         bool ours = m->node == n->manifest.node && m->state != CTRL_MEMBER_LEAVING;
-        if (ours && !replica_of(n, g->gid, g->incarnation, m->id))
+        if (ours && !node_member(n, g->gid, g->incarnation, m->id))
             create_replica(n, g, m);
     }
 }
@@ -117,7 +107,7 @@ static void delete_replicas(struct node *n)
         const struct ctrl_tombstone *t = &n->view.tombstones[i];
         if (t->node != n->manifest.node)
             continue;
-        struct replica *r = replica_of(n, t->gid, t->incarnation, t->member);
+        struct replica *r = node_member(n, t->gid, t->incarnation, t->member);
         if (r)
             lifecycle_delete(n, r);
         else
@@ -147,7 +137,7 @@ static void take_view(struct node *n, const struct msg *m)
     if (!fits)
         return;
     learn_controllers(n);
-    learn_format(n);
+    view_learn_format(n, n->view.format);
     create_replicas(n);
     for (unsigned i = 0; i < n->n_replicas; i++) {
         struct replica *r = n->replicas[i];

@@ -75,6 +75,8 @@ static bool base_matches(const struct raft *r, const struct raft_message *m)
 void raft_receive_append(struct raft *r, const struct raft_message *m)
 {
     raft_follow(r, m->from);
+    if (raft_mark_refuses(r, m))
+        return;
     if (!base_matches(r, m)) {
         r->ignored++;
         return;
@@ -112,6 +114,8 @@ void raft_receive_heartbeat(struct raft *r, const struct raft_message *m)
 void raft_receive_snapshot(struct raft *r, const struct raft_message *m)
 {
     raft_follow(r, m->from);
+    if (raft_mark_refuses(r, m))
+        return;
     r->snapshot_accepted = raft_wants_snapshot(r, m->log_index, m->log_term);
     if (r->snapshot_accepted)
         return;
@@ -149,6 +153,7 @@ static void installed_over(struct raft *r, const struct raft_input *input)
 void raft_snapshot_installed(struct raft *r, const struct raft_input *input)
 {
     uint64_t index = input->log_index;
+    r->mark_index = r->mark_term = 0;
     if (index <= r->log.base_index)
         return;
     if (raft_log_term(&r->log, index) == input->log_term)

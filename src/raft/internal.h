@@ -7,6 +7,7 @@
  *     replication.c the leader: appends, acknowledgements, commit, heartbeats
  *     fetch.c       the leader: entries that left the memory and a peer needs
  *     positions.c   every role: how much of the log each member holds
+ *     rebuild.c     a member whose table is being replaced in place
  *     transfer.c    handing leadership over
  *     read.c        linearizable reads
  *     members.c     changes of the log, the configuration in force, the peers it gives, quorums
@@ -89,6 +90,7 @@ struct raft_peer {
     bool probe_sent;             /* wait for an answer, or for a sign of life */
     uint64_t probe_round;        /* The newest round when the probe was sent. */
     bool snapshot_named;
+    uint64_t mark_index;         /* From its RAFT_SNAPSHOT_WANTED. */
     bool fetches;                /* entries were asked for from the outside, or are here */
     uint64_t contact_us;         /* last word from it in this term, or when this leader began */
     bool heard;                  /* there was one */
@@ -146,6 +148,7 @@ struct raft {
     uint64_t append_from;        /* first index not yet handed out to be written */
     uint64_t handed;             /* last committed index handed out */
     uint64_t persisted, applied;
+    uint64_t mark_index, mark_term; /* See RAFT_MARKED. 0: the table is whole. */
 
     enum raft_role role, role_given;
     uint64_t leader, leader_given;
@@ -240,6 +243,7 @@ uint64_t raft_peer_inflight_bytes(const struct raft *r, const struct raft_peer *
 void raft_commit_count(struct raft *r);
 void raft_receive_append_reply(struct raft *r, const struct raft_message *m);
 void raft_receive_heartbeat_reply(struct raft *r, const struct raft_message *m);
+void raft_receive_snapshot_wanted(struct raft *r, const struct raft_message *m);
 void raft_snapshot_sent(struct raft *r, uint64_t peer, uint64_t index);
 void raft_snapshot_failed(struct raft *r, uint64_t peer);
 
@@ -254,6 +258,10 @@ void raft_fetch_forget(struct raft *r); /* all that is here, and what was asked 
 void raft_positions_update(struct raft *r); /* Leader: from the acknowledgements. */
 void raft_position_put(const struct raft *r, struct raft_peer *to, struct raft_message *heartbeat);
 void raft_position_take(struct raft *r, const struct raft_message *heartbeat);
+
+/* rebuild.c */
+bool raft_mark_refuses(struct raft *r, const struct raft_message *m); /* If true, it has replied. */
+void raft_mark_learn(struct raft *r, struct raft_peer *p, const struct raft_message *m);
 
 /* transfer.c */
 enum rgkv_err raft_transfer(struct raft *r, uint64_t peer);

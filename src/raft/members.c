@@ -160,6 +160,8 @@ static bool was_voter_before_newest(const struct raft *r)
  * knows more than they do. Its own vote does not count. */
 bool raft_may_campaign(const struct raft *r)
 {
+    if (r->mark_index && !MUTANT(marked_leads))
+        return false;
     return raft_is_voter(r, r->options.id) || (r->config_index > r->hard.commit && was_voter_before_newest(r));
 }
 

@@ -22,18 +22,18 @@ void raft_positions_update(struct raft *r)
 void raft_position_put(const struct raft *r, struct raft_peer *to, struct raft_message *heartbeat)
 {
     const struct raft_peer *p = &r->peers[to->positions_sent++ % r->n_peers];
-    heartbeat->hint_term = name_of(p);
-    heartbeat->hint_index = p->position.known ? p->position.index + 1 : 0;
+    heartbeat->position.member = name_of(p);
+    heartbeat->position.next = p->position.known ? p->position.index + 1 : 0;
 }
 
 /* Leaders of older releases send zeros. All members then count as up to date, or a sound group would keep its log. */
 void raft_position_take(struct raft *r, const struct raft_message *heartbeat)
 {
     ARRAY_FOR_EACH(struct raft_peer, p, r->peers, r->n_peers) {
-        if (heartbeat->hint_term == 0 || MUTANT(positions_unshared))
+        if (heartbeat->position.member == 0 || MUTANT(positions_unshared))
             p->position = (struct raft_position){r->hard.commit, false};
-        else if (heartbeat->hint_term == name_of(p) && heartbeat->hint_index)
-            p->position = (struct raft_position){heartbeat->hint_index - 1, true};
+        else if (heartbeat->position.member == name_of(p) && heartbeat->position.next)
+            p->position = (struct raft_position){heartbeat->position.next - 1, true};
     }
 }
 

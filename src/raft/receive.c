@@ -5,8 +5,8 @@
 
 static bool numbers_sane(const struct raft *r, const struct raft_message *m)
 {
-    const uint64_t numbers[] = {m->term, m->log_index, m->log_term, m->commit,
-                                m->round, m->hint_index, m->hint_term};
+    const uint64_t numbers[] = {m->term, m->log_index, m->log_term, m->commit, m->round, m->hint_index,
+                                m->hint_term, m->position.member, m->position.next, m->snapshot_bytes};
     for (size_t i = 0; i < ARRAY_LEN(numbers); i++)
         if (numbers[i] > NUMBER_MAX)
             return false;
@@ -51,11 +51,11 @@ static bool entries_sane(const struct raft_message *m)
 
 static bool message_sane(const struct raft *r, const struct raft_message *m)
 {
-    if (m->kind < RAFT_PRE_VOTE || m->kind > RAFT_TIMEOUT_NOW || !numbers_sane(r, m))
+    if (m->kind < RAFT_PRE_VOTE || m->kind > RAFT_SNAPSHOT_WANTED || !numbers_sane(r, m))
         return false;
     if (m->to != r->options.id || m->from == 0 || m->from == r->options.id)
         return false;
-    if (m->kind == RAFT_SNAPSHOT && (m->log_index == 0 || m->log_term == 0))
+    if ((m->kind == RAFT_SNAPSHOT || m->kind == RAFT_SNAPSHOT_WANTED) && (m->log_index == 0 || m->log_term == 0))
         return false;
     return m->kind == RAFT_APPEND ? entries_sane(m) : m->n_entries == 0;
 }
@@ -130,6 +130,9 @@ static void receive_current(struct raft *r, const struct raft_message *m)
         break;
     case RAFT_TIMEOUT_NOW:
         raft_receive_timeout_now(r, m);
+        break;
+    case RAFT_SNAPSHOT_WANTED:
+        raft_receive_snapshot_wanted(r, m);
         break;
     }
 }

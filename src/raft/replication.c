@@ -359,6 +359,17 @@ void raft_receive_heartbeat_reply(struct raft *r, const struct raft_message *m)
         peer_acknowledged(r, p, m);
 }
 
+/* A member that has acknowledged the entry of its mark has finished since. */
+void raft_receive_snapshot_wanted(struct raft *r, const struct raft_message *m)
+{
+    struct raft_peer *p = peer_heard(r, m->from);
+    if (!p || p->match >= m->log_index)
+        return;
+    raft_mark_learn(r, p, m);
+    if (p->state != PEER_SNAPSHOT)
+        snapshot_want(r, p);
+}
+
 void raft_snapshot_sent(struct raft *r, uint64_t peer, uint64_t index)
 {
     struct raft_peer *p = r->role == RAFT_LEADER ? raft_peer(r, peer) : NULL;

@@ -82,7 +82,10 @@ static void print_replica(const char *data, const struct manifest_replica *r, st
     struct tm parts;
     if (at && localtime_r(&at, &parts))
         strftime(text, sizeof(text), "%Y-%m-%d %H:%M:%S", &parts);
-    if (r->gid)
+    if (r->rebuilding)
+        buf_printf(out, "  group %-10lu was catching up: this node has NO WHOLE COPY, and cannot continue it\n",
+                   r->gid);
+    else if (r->gid)
         buf_printf(out, "  group %-10lu last written %s%s\n", r->gid, text, r->old ? " (an older copy)" : "");
     else
         buf_printf(out, "  the controller   last written %s%s\n", text, r->old ? " (an older copy)" : "");

@@ -257,8 +257,7 @@ static enum rgkv_err begin_log(struct replica_files *f, uint64_t index, uint64_t
 
 enum rgkv_err replica_files_install(struct replica_files *f, uint64_t index, uint64_t term, struct buf *why)
 {
-    ASSERT(f->incoming || f->switched);
-    enum rgkv_err err = f->incoming ? switch_tables(f, why) : RGKV_OK;
+    enum rgkv_err err = f->incoming ? switch_tables(f, why) : f->switched ? RGKV_OK : table_rocks_flush(f->table);
     return err ? err : begin_log(f, index, term, why);
 }
 

@@ -48,6 +48,7 @@ MUST_USE enum rgkv_err replica_files_incoming(struct replica_files *f, struct bu
 MUST_USE enum rgkv_err replica_files_discard(struct replica_files *f, struct buf *why);
 /* The incoming table is the table now. Nobody uses the old one meanwhile. It stays open, for whoever has yet to hear of the new one, until
  * replica_files_retire; but where the log finds no space it is retired here, for the space that it holds.
+ * Without an incoming table, the real one has been rebuilt in place: it is flushed, and the log is reset.
  * After an error: if f->switched, the new table is in place and only the log failed. After NO_SPACE it may be called again, and goes on. */
 MUST_USE enum rgkv_err replica_files_install(struct replica_files *f, uint64_t index, uint64_t term, struct buf *why);
 /* Closes and removes the old table; OK if there is none. */

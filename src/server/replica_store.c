@@ -46,6 +46,7 @@ struct job {
     struct kv_saving saving;
     struct chunk_source *source;
     struct chunk_sink sink;
+    struct range_job *range_job;
     struct digest *digest;
     bool took_more;
     struct buf names;             /* of files that are not needed any more */
@@ -62,12 +63,12 @@ struct job {
 /* ---- the work, on a pool thread ---- */
 
 /* It reads a row or two of each of maybe thousands of shards: not on the loop. An error is the node's to find, and to tell. A replica
- * whose log is gone has no table open. */
+ * whose log is gone has no table open, and a marked table holds no machine (P63). */
 static void open_machine(struct job *j)
 {
     const struct store *s = j->store;
     j->table = s->files.table;
-    if (!j->table || s->files.identity.group == 0)
+    if (!j->table || s->files.identity.group == 0 || mark_read(j->table, NULL) != RGKV_NOT_FOUND)
         return;
     enum rgkv_err err = kv_open(j->table, s->files.identity.group, s->nshards, &j->kv);
     (void)err;
@@ -90,18 +91,23 @@ static enum rgkv_err logged(struct job *j, enum rgkv_err err)
     return err;
 }
 
+static void measure_space(struct job *j)
+{
+    struct vfs *v = j->store->files.vfs;
+    if (v->ops->free_space(v, j->store->files.dir, &j->disk_free, &j->disk_total))
+        j->disk_total = 0;
+}
+
 static enum rgkv_err commit_work(struct job *j)
 {
     struct store *s = j->store;
-    struct vfs *v = s->files.vfs;
     uint64_t before = wal_bytes(s->files.wal);
     enum rgkv_err err = logged(j, wal_commit(s->files.wal, &j->batch));
     s->unchecked_bytes += j->disk_bytes - MIN(j->disk_bytes, before);
     if (err || s->unchecked_bytes < SPACE_CHECK_BYTES)
         return err;
     s->unchecked_bytes = 0;
-    if (v->ops->free_space(v, s->files.dir, &j->disk_free, &j->disk_total))
-        j->disk_total = 0;
+    measure_space(j);
     return RGKV_OK;
 }
 static enum rgkv_err compact_work(struct job *j)
@@ -136,6 +142,15 @@ static enum rgkv_err chunk_read_work(struct job *j)
     return RGKV_OK;
 }
 static enum rgkv_err chunk_write_work(struct job *j) { return chunk_write(&j->sink); }
+
+static enum rgkv_err range_work(struct job *j)
+{
+    enum rgkv_err err = range_job_run(j->range_job);
+    if (!err && j->range_job->work == RANGE_MARK)
+        err = flush_work(j);
+    measure_space(j);
+    return err;
+}
 
 static enum rgkv_err digest_work(struct job *j)
 {
@@ -196,6 +211,7 @@ static const struct row {
     {NODE_SNAPSHOT_WRITE, DISK_ORDERED, NODE_SNAPSHOT_WRITTEN, chunk_write_work},
     {NODE_SNAPSHOT_INSTALL, DISK_ALONE, NODE_SNAPSHOT_INSTALLED, install_work},
     {NODE_SNAPSHOT_DISCARD, DISK_ORDERED, 0, discard_work},
+    {NODE_RANGE, DISK_BESIDE, NODE_RANGE_DONE, range_work},
     {NODE_DIGEST, DISK_BESIDE, NODE_DIGESTED, digest_work},
     {NODE_DELETE_REPLICA, DISK_ALONE, NODE_REPLICA_DELETED, delete_work},
 };
@@ -381,7 +397,8 @@ bool replica_stores_effect(struct replica_stores *s, struct node_effect *e)
     struct store *t = e->kind == NODE_OPEN_REPLICA ? store_new(s, e) : find(s, e->replica);
     ASSERT(t && !t->deleted);
     struct job job = {.row = row, .index = e->index, .term = e->term, .number = e->number, .fetch = e->fetch, .from = e->from, .to = e->to,
-                      .saving = e->saving, .source = e->source, .sink = e->sink, .digest = e->digest};
+                      .saving = e->saving, .source = e->source, .sink = e->sink, .digest = e->digest,
+                      .range_job = e->range_job};
     if (e->kind == NODE_COMMIT)
         job.batch = e->batch;
     t->dying |= e->kind == NODE_DELETE_REPLICA;

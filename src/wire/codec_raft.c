@@ -43,15 +43,16 @@ static void put_raft_message(struct body_out *o, const struct raft_message *m, s
     put_number(o, m->log_term);
     put_number(o, m->commit);
     put_number(o, m->round);
-    put_number(o, m->hint_index);
-    put_number(o, m->hint_term);
+    bool heartbeat = m->kind == RAFT_HEARTBEAT; /* The meaning of the last two numbers depends on the kind. */
+    put_number(o, heartbeat ? m->position.next : m->kind == RAFT_SNAPSHOT ? m->snapshot_bytes : m->hint_index);
+    put_number(o, heartbeat ? m->position.member : m->hint_term);
 }
 
 static struct sender take_raft_message(struct body_in *in, struct raft_message *m)
 {
     uint32_t kind, flags;
     take_pair(in, &kind, &flags);
-    m->kind = in_range(in, kind & ~KIND_AVOIDS_LEADING, RAFT_PRE_VOTE, RAFT_TIMEOUT_NOW);
+    m->kind = in_range(in, kind & ~KIND_AVOIDS_LEADING, RAFT_PRE_VOTE, RAFT_SNAPSHOT_WANTED);
     m->rejected = flags & FLAG_REJECTED;
     m->transfer = flags & FLAG_TRANSFER;
     m->from = take_number(in);
@@ -61,8 +62,9 @@ static struct sender take_raft_message(struct body_in *in, struct raft_message *
     m->log_term = take_number(in);
     m->commit = take_number(in);
     m->round = take_number(in);
-    m->hint_index = take_number(in);
-    m->hint_term = take_number(in);
+    bool heartbeat = m->kind == RAFT_HEARTBEAT;
+    *(heartbeat ? &m->position.next : m->kind == RAFT_SNAPSHOT ? &m->snapshot_bytes : &m->hint_index) = take_number(in);
+    *(heartbeat ? &m->position.member : &m->hint_term) = take_number(in);
     return (struct sender){flags >> FLAG_BITS, kind & KIND_AVOIDS_LEADING};
 }
 
@@ -221,4 +223,86 @@ const struct codec codec_snapshot_ack = {
     .shape = {.numbers = ENVELOPE_NUMBERS + 6},
     .encode = snapshot_ack_encode,
     .decode = snapshot_ack_decode,
+};
+
+/* ---- RANGE ---- */
+
+static void range_encode(const struct msg *m, struct body_out *o)
+{
+    const struct msg_range *g = &m->range;
+    ASSERT(g->header.kind == RAFT_SNAPSHOT && g->header.n_entries == 0);
+    put_envelope(o, &g->envelope);
+    put_raft_message(o, &g->header, (struct sender){0});
+    put_number(o, g->pass);
+    put_number(o, g->step);
+    put_number(o, g->number);
+    put_number(o, g->bytes);
+    put_bytes(o, g->from);
+    put_bytes(o, g->to);
+    put_bytes(o, g->data);
+}
+
+static void range_decode(struct body_in *in, struct msg *m)
+{
+    struct msg_range *g = &m->range;
+    take_envelope(in, &g->envelope);
+    struct sender sender = take_raft_message(in, &g->header);
+    in_refuse(in, sender.above_flags || sender.avoids_leading || g->header.kind != RAFT_SNAPSHOT);
+    g->pass = take_number(in);
+    g->step = in_range(in, take_number(in), RANGE_STEP_PROBE, RANGE_STEP_ROWS);
+    g->number = take_number(in);
+    g->bytes = in_range(in, take_number(in), 0, FRAME_BULK_BYTES_MAX);
+    g->from = take_bytes(in, RANGE_KEY_BYTES_MAX);
+    g->to = take_bytes(in, RANGE_KEY_BYTES_MAX);
+    g->data = take_bytes(in, FRAME_BULK_BYTES_MAX);
+}
+
+const struct codec codec_range = {
+    .name = "RANGE",
+    .struct_bytes = sizeof(struct msg_range),
+    .shape = {.numbers = ENVELOPE_NUMBERS + RAFT_MESSAGE_NUMBERS + 7},
+    .bulk_max = FRAME_BULK_BYTES_MAX,
+    .encode = range_encode,
+    .decode = range_decode,
+};
+
+/* ---- RANGE_REPLY ---- */
+
+static void range_reply_encode(const struct msg *m, struct body_out *o)
+{
+    const struct msg_range_reply *g = &m->range_reply;
+    put_envelope(o, &g->envelope);
+    put_number(o, g->pass);
+    put_number(o, g->state);
+    put_number(o, g->attempt);
+    put_number(o, g->probe);
+    put_number(o, g->next);
+    put_number(o, g->received);
+    put_number(o, g->wanted);
+    put_number(o, g->empty);
+    put_bytes(o, g->cursor);
+}
+
+static void range_reply_decode(struct body_in *in, struct msg *m)
+{
+    struct msg_range_reply *g = &m->range_reply;
+    take_envelope(in, &g->envelope);
+    g->pass = take_number(in);
+    g->state = in_range(in, take_number(in), PASS_RUNS, PASS_INSTALLED);
+    g->attempt = take_number(in);
+    g->probe = take_number(in);
+    g->next = take_number(in);
+    g->received = take_number(in);
+    g->wanted = take_number(in);
+    g->empty = in_bool(in, take_number(in));
+    g->cursor = take_bytes(in, RANGE_KEY_BYTES_MAX);
+}
+
+const struct codec codec_range_reply = {
+    .name = "RANGE_REPLY",
+    .struct_bytes = sizeof(struct msg_range_reply),
+    .shape = {.numbers = ENVELOPE_NUMBERS + 9},
+    .bulk_max = RANGE_KEY_BYTES_MAX,
+    .encode = range_reply_encode,
+    .decode = range_reply_decode,
 };

@@ -31,6 +31,8 @@ static const struct codec *const codecs[MSG_KIND_COUNT] = {
     [MSG_VERIFY_REPLY] = &codec_verify_reply,
     [MSG_RETIRE] = &codec_retire,
     [MSG_IDENTITY] = &codec_identity,
+    [MSG_RANGE] = &codec_range,
+    [MSG_RANGE_REPLY] = &codec_range_reply,
 };
 
 static const struct codec *codec_of(unsigned kind) { return kind < MSG_KIND_COUNT ? codecs[kind] : NULL; }

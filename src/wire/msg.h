@@ -63,6 +63,8 @@ enum msg_kind {
     MSG_VERIFY_REPLY,   /* also when the reading ends */
     MSG_RETIRE,         /* controller's leader -> member that is to be repaired; no reply, the next report shows it */
     MSG_IDENTITY,       /* node -> node, since FORMAT_RECOVERY: which of two processes keeps a node id (node/core/identity.c) */
+    MSG_RANGE,          /* leader's replica -> follower's, since FORMAT_LARGE (node/log/pass.c) */
+    MSG_RANGE_REPLY,
     MSG_KIND_COUNT
 };
 
@@ -102,6 +104,36 @@ struct msg_snapshot_ack {
     uint64_t next;                /* the chunk that is wanted */
     bool installed, refused;      /* refused: start over or give up; at once if `next` is less than what was asked for before */
     uint64_t log_index;           /* the snapshot's; of another one, or of another term, it is nobody's */
+};
+
+#define RANGES_IN_FLIGHT 16u
+#define RANGE_KEY_BYTES_MAX 65536u /* The longest key of snapshot_rows.h, and a zero. */
+enum range_step {
+    RANGE_STEP_PROBE = 1, /* It begins a pass, and is repeated. `number` counts the probes; `data` is the row `applied`. */
+    RANGE_STEP_DIGEST,    /* `data` is the SHA-256 of the range's rows. */
+    RANGE_STEP_ROWS,      /* `data` is the rows. */
+};
+struct msg_range {
+    struct msg_envelope envelope;
+    struct raft_message header;   /* As in a chunk. */
+    uint64_t pass;                /* Random and not 0. */
+    enum range_step step;
+    uint64_t number;              /* Of the range, from 0. */
+    uint64_t bytes;               /* Size of its rows. */
+    struct bytes from, to;        /* Its keys. The first range has no `from`, and the last one no `to`. */
+    struct bytes data;
+};
+enum pass_state { PASS_RUNS = 1, PASS_REFUSED, PASS_INSTALLED };
+struct msg_range_reply {          /* The member's whole state, so any reply replaces a lost one. */
+    struct msg_envelope envelope;
+    uint64_t pass;
+    enum pass_state state;
+    uint64_t attempt;             /* Random and not 0. It changes when the member continues after a restart. */
+    uint64_t probe;               /* The highest one that has arrived. */
+    uint64_t next;                /* The first range that is not finished, … */
+    struct bytes cursor;          /* … and its first key. */
+    uint64_t received, wanted;    /* Bit i is range `next` + i: its digest or rows are here; its rows are needed. */
+    bool empty;                   /* The member has no rows to compare, so it needs no digests. */
 };
 
 struct msg_kv_request {
@@ -288,6 +320,8 @@ struct msg {
         struct msg_verify_reply verify_reply;
         struct msg_retire retire;
         struct msg_identity identity;
+        struct msg_range range;
+        struct msg_range_reply range_reply;
     };
 };
 const char *msg_kind_name(enum msg_kind kind);
@@ -333,6 +367,7 @@ struct manifest_replica {
     bool blank;                   /* created, its first sync not yet done: may be made anew */
     bool old;                     /* since FORMAT_BOOT_EPOCHS: its data is an older copy, or has failed verification: it takes no part any more */
     bool alone;                   /* since FORMAT_BOOT_EPOCHS: at the next start it goes on without the members that are lost for ever */
+    bool rebuilding;              /* since FORMAT_LARGE: its table may be marked (P63). `rgkvd --lost` opens no table */
     struct raft_config founding;  /* n = 0: an empty learner */
 };
 struct manifest {

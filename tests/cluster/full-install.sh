@@ -1,28 +1,18 @@
 #!/bin/bash
 # A member that was away needs a snapshot, and its disk has no room for one: it waits, says so, and harms nobody; with room it goes on by
 # itself, in the same process, and is then as good as the others. Taken out of the group on a full disk, it gives its space back.
-. "${top_srcdir:-.}/tests/cluster/lib.sh" || exit 1
+. "${top_srcdir:-.}/tests/cluster/small-disk-lib.sh" || exit 1
 limit 180
-mkdir "$work/node3"
-mount -t tmpfs -o size=200m tmpfs "$work/node3" || skip "no tmpfs"
-mounted[node3]=1
-node_options=(--snapshot-bytes 100000)
-nodes_start 3
-mount_start a || exit 1
-join_all 101 || exit 1
-node_kill 3
-check "the others drop the log that it needs" outgrow_log 3
+small_disk_start 200m || exit 1
+fall_behind
 node_options=(--snapshot-bytes 1000000)
 head -c 900000 /dev/urandom >"$work/blob"
-# With the old versions of outgrow_log, this is less than the 15 MB that a table gathers in memory before it writes a
-# file: all of it arrives, and is written at the end.
 for i in $(seq 11); do cp "$work/blob" "$work/a/blob$i" || fail "blob$i"; done
 
 # Room for its log, and not for 10 MB.
-free_kib() { df --output=avail -k "$work/node3" | tail -n 1; }
 fallocate -l $(($(free_kib) - 9000))K "$work/node3/filler" || fail "no filler"
 node_again 3
-check "it waits for space" wait_until 30 said 3 "putting a snapshot in place waits for space on the disk"
+check "it waits for space" wait_until 30 said 3 "no room for"
 check "the others go on" bash -c "echo new >'$work/a/small'"
 pid=${node_pid[3]}
 rm "$work/node3/filler"
@@ -38,17 +28,16 @@ check "and it takes new ones" bash -c "echo newer >'$work/a/small'"
 
 node_again 2
 members=$work/a/.ctrl/groups/101/members
-all_near() { [ "$(grep -c "behind=[0-9] *$\|behind=[0-9] " "$members")" = 3 ]; }
 check "the other one comes back" wait_until 30 all_near
 
-# A new member on that disk: its snapshot waits again, and now it is taken out of the group. Its two tables go, and it gives their space (P29).
+# A new member on that disk: its snapshot waits again, and now it is taken out of the group. Its files go, and it gives their space (P29).
 member_3() { awk -v a="addr=${node_addr[3]}" '$2 == a { print $1 }' "$members"; }
 no_files() { [ -z "$(find "$work/node3" -name '101-*')" ]; }
 check "it is taken out" bash -c "echo remove $(member_3) >'$members'"
 check "its files go" wait_until 30 no_files
 fallocate -l $(($(free_kib) - 9000))K "$work/node3/filler" || fail "no filler"
-before=$(grep -c "putting a snapshot in place waits" "$work/node3.log")
-waits_again() { [ "$(grep -c "putting a snapshot in place waits" "$work/node3.log")" -gt "$before" ]; }
+before=$(grep -c "no room for" "$work/node3.log")
+waits_again() { [ "$(grep -c "no room for" "$work/node3.log")" -gt "$before" ]; }
 check "it may come back" wait_until 30 bash -c "echo add ${node_addr[3]} >'$members'"
 check "its snapshot waits for space" wait_until 30 waits_again
 check "it is taken out again" bash -c "echo remove $(member_3) >'$members'"

@@ -496,7 +496,7 @@ unsigned scenarios_run(const char *which, uint64_t first, uint64_t last, bool ve
     const struct scenario *tables[] = {scenarios_ctrl, scenarios_shard, scenarios_rule, scenarios_time, scenarios_refusal, scenarios_late, scenarios_locks,
                                        scenarios_pins,
                                        scenarios_third, scenarios_lifetimes, scenarios_caching, scenarios_snapshots, scenarios_verify, scenarios_txns,
-                                       scenarios_recovery, scenarios_absent,
+                                       scenarios_recovery, scenarios_absent, scenarios_rebuild,
                                        scenarios_clone};
     unsigned failed = 0, found = 0;
     for (unsigned t = 0; t < ARRAY_LEN(tables); t++)

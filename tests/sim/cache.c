@@ -386,6 +386,7 @@ enum rgkv_err __wrap_kv_apply(struct kv *k, const struct kv_command *c, struct k
 /* The daemon opens a state machine outside the loop (server/replica_store.c); the simulator leaves that to the node. */
 EXCEPTED(enum rgkv_err, kv_open, (struct table * t, uint64_t gid, uint32_t nshards, struct kv **ret_kv),
          (t, gid, nshards, ret_kv))
+EXCEPTED(enum rgkv_err, mark_read, (struct table * t, struct mark *m), (t, m)) /* It has read the mark there, too. */
 
 /* The source of a moving shard reads the pieces, and the old values of rows that change meanwhile. */
 EXCEPTED(enum rgkv_err, kv_pull, (struct kv * k, const struct kv_pull *q, struct buf *out, struct kv_pulled *ret_p),

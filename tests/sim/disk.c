@@ -298,15 +298,34 @@ static uint64_t held_until_us(const struct sim *s, const struct sim_machine *m, 
     return s->faults_on && hash64_seeded(bytes_of(of, sizeof(of)), 2) % READS_OF_ONE_HELD == 0 ? s->now_us + READ_HELD_US : 0;
 }
 
+static void range_work(struct sim *s, const struct sim_machine *m, struct sim_read *r)
+{
+    struct range_job *j = r->range_job;
+    if (r->range_is_done)
+        return;
+    r->range_is_done = true;
+    r->range_err = range_job_run(j);
+    if (!r->range_err && j->work == RANGE_MARK && m->tables_full)
+        r->range_err = RGKV_NO_SPACE;
+    else if (!r->range_err && j->work == RANGE_MARK)
+        table_mem_flush(j->table);
+    s->counts.ranges_read += j->work == RANGE_READ;
+    s->counts.ranges_skipped += !r->range_err && j->work == RANGE_COMPARE && j->agrees;
+    s->counts.ranges_replaced += !r->range_err && j->work == RANGE_REPLACE && j->range->rows.len;
+    s->counts.ranges_emptied += !r->range_err && j->work == RANGE_REPLACE && !j->range->rows.len && j->range->bytes;
+}
+
 /* What is read is the table as it was when the node opened it: whenever that is. */
 static void read_begin(struct sim *s, struct sim_machine *m, const struct node_effect *e)
 {
     struct sim_read *r = mem_zalloc(sizeof(*r));
     bool at_once = prng_chance(&s->prng, 1, 2);
-    *r = (struct sim_read){.number = e->number, .source = at_once ? NULL : e->source,
+    *r = (struct sim_read){.number = e->number, .source = at_once ? NULL : e->source, .range_job = e->range_job,
                            .held_until_us = held_until_us(s, m, e->number), .next = m->reads};
     m->reads = r;
-    if (at_once)
+    if (at_once && r->range_job)
+        range_work(s, m, r);
+    else if (at_once)
         chunk_read(e->source);
     s->counts.chunks++;
     sim_at(s, beside_time(s, m), (struct sim_event){.kind = SIM_CHUNK, .who = m->index, .boot = m->boot, .replica = e->replica,
@@ -326,7 +345,10 @@ static void read_ends(struct sim *s, struct sim_machine *m, const struct sim_eve
     *at = r->next;
     if (r->source)
         chunk_read(r->source);
-    machine_step(s, m, &(struct node_input){.kind = NODE_SNAPSHOT_READ_DONE, .replica = e->replica, .number = e->from});
+    if (r->range_job)
+        range_work(s, m, r);
+    machine_step(s, m, &(struct node_input){.kind = r->range_job ? NODE_RANGE_DONE : NODE_SNAPSHOT_READ_DONE,
+                                            .replica = e->replica, .number = e->from, .err = r->range_err});
     mem_free(r);
 }
 
@@ -348,14 +370,14 @@ bool disk_effect(struct sim *s, struct sim_machine *m, const struct node_effect 
     case NODE_TRIM: trim(s, m, e); return true;
     case NODE_PREFETCH: warm(s, m, e); return true;
     case NODE_DIGEST: verification_digest(s, m, e, beside_time(s, m)); return true;
-    case NODE_SNAPSHOT_READ: read_begin(s, m, e); return true;
+    case NODE_SNAPSHOT_READ: case NODE_RANGE: read_begin(s, m, e); return true;
     case NODE_RESET_LOG: /* the table went ahead of its log: what it holds is durable without the log */
         durable_reset(&disk_stored(m, e->replica)->durable, e->index);
         job_add(s, m, disk_stored(m, e->replica), e);
         return true;
     case NODE_SNAPSHOT_INSTALL: s->counts.installs++; /* fall through */
     case NODE_COMMIT: case NODE_COMPACT: case NODE_READ_LOG: case NODE_SNAPSHOT_OPEN: case NODE_SNAPSHOT_WRITE: case NODE_SNAPSHOT_DISCARD: case NODE_DELETE_REPLICA:
-        if (e->kind == NODE_DELETE_REPLICA)
+        if (e->kind == NODE_DELETE_REPLICA && disk_stored(m, e->replica)->member != s->damaged_member) /* P68 */
             members_check_delete(s, disk_stored(m, e->replica)->gid, disk_stored(m, e->replica)->incarnation,
                                  disk_stored(m, e->replica)->member);
         job_add(s, m, disk_stored(m, e->replica), e);
@@ -487,6 +509,8 @@ static bool job_do(struct sim *s, struct sim_machine *m, struct sim_stored *st, 
         in->err = m->tables_full ? RGKV_NO_SPACE : RGKV_OK;
         if (!in->err && st->table_new)
             table_replace(st);
+        else if (!in->err)
+            table_mem_flush(st->table);
         if (!in->err)
             in->err = reset_log(st, e);
         in->table = st->table;

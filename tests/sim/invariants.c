@@ -143,6 +143,9 @@ static void check_leader(struct sim *s, struct sim_machine *m, const struct node
     struct term_truth *term;
     if (st->role != RAFT_LEADER)
         return;
+    if (!i->kv && !i->ctrl)
+        sim_fail(s, "group %llu: member %llu leads with a marked table", (unsigned long long)i->gid,
+                 (unsigned long long)st->id);
     HASH_FIND(hh, t->terms, &key, sizeof(key), term);
     if (!term) {
         term = mem_zalloc(sizeof(*term));
@@ -180,14 +183,26 @@ static void check_entry(struct sim *s, const struct node_replica_info *i, const 
                  (unsigned long long)i->gid, (unsigned long long)e->index, (unsigned long long)known->term, (unsigned long long)e->term);
 }
 
-/* Only an entry of the own term may be committed by counting; what was committed as a follower is another matter. */
+static bool is_marked_by_peer(const struct raft *r, uint64_t index)
+{
+    const struct raft_config *c = raft_config(r);
+    struct raft_peer_status peer;
+    for (unsigned k = 0; k < c->n; k++)
+        if (raft_peer_status(r, c->members[k].id, &peer) && peer.mark_index == index)
+            return true;
+    return false;
+}
+
+/* Only an entry of the own term may be committed by counting; what was committed as a follower is another matter,
+ * and so is what an earlier leader has committed and a member's mark names (P65). */
 static void check_leader_commit(struct sim *s, struct sim_stored *stored, const struct node_replica_info *i, const struct raft_status *st)
 {
     if (st->role != RAFT_LEADER)
         return;
     if (st->commit > stored->commit_seen) {
         durable_check_commit(s, i, st->commit);
-        if (stored->led_term == st->term && raft_term_at(i->raft, st->commit) != st->term)
+        if (stored->led_term == st->term && raft_term_at(i->raft, st->commit) != st->term &&
+            !(is_marked_by_peer(i->raft, st->commit) && st->commit <= group_of(s->truth, i)->committed))
             sim_fail(s, "group %llu: the leader of term %llu committed entry %llu of term %llu by counting", (unsigned long long)i->gid,
                      (unsigned long long)st->term, (unsigned long long)st->commit, (unsigned long long)raft_term_at(i->raft, st->commit));
     }
@@ -234,6 +249,8 @@ static void check_state(struct sim *s, const struct sim_stored *stored, const st
     struct state_truth *known;
     struct kv_checksum sum;
     enum rgkv_err err = RGKV_OK;
+    if (!i->kv && !i->ctrl) /* Its table is being rebuilt. */
+        return;
     if (i->kv)
         err = kv_checksum(i->kv, &sum);
     else

@@ -107,6 +107,9 @@ struct sim_job {
 struct sim_read {              /* a chunk of a snapshot */
     uint64_t number;
     struct chunk_source *source; /* NULL: it is read, which is not told yet */
+    struct range_job *range_job; /* Instead of a source. */
+    bool range_is_done;
+    enum rgkv_err range_err;
     uint64_t held_until_us;    /* at most; 0: not at all */
     struct sim_read *next;
 };
@@ -527,6 +530,7 @@ void upgrades_count_frame(struct sim *s, const struct sim_machine *from, const s
 /* ---- sim.c ---- */
 
 struct sim_counts {
+    uint64_t ranges_read, ranges_skipped, ranges_replaced, ranges_emptied;
     uint64_t elections, crashes, kills, stops, pauses, partitions, stalls, directed, ghosts, shortened, lies, disk_faults, rots, rots_found, jumps, resets, saves, flushes, warmed, chunks, digests, installs, log_reads, moves, frames, ops, unknown, refused, renames, staged, clones, member_changes, wipes;
     uint64_t top_dir_renames;
     uint64_t rows_checked, last_moves, file_changes, by_number, confined, root_changes;

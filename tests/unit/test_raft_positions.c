@@ -22,19 +22,19 @@ static struct one restarted(unsigned voters, unsigned learners)
 /* Member 2 leads, and reports the position of `member`. */
 static void hear_position(struct one *o, uint64_t member, uint64_t index)
 {
-    one_hear(o, (struct raft_message){
-                    .kind = RAFT_HEARTBEAT, .from = 2, .term = 1, .hint_term = member + 1, .hint_index = index + 1});
+    one_hear(o,
+             (struct raft_message){.kind = RAFT_HEARTBEAT, .from = 2, .term = 1, .position = {member + 1, index + 1}});
 }
 
-/* Returns the hint_index that the leader's heartbeats to member 2 carry for `member`. */
+/* Returns the position.next that the leader's heartbeats to member 2 carry for `member`. */
 static uint64_t reported(struct one *o, uint64_t member)
 {
     for (unsigned i = 0; i < 3; i++) {
         one_hear(o, (struct raft_message){.kind = RAFT_HEARTBEAT_REPLY, .from = 2, .term = 2});
         one_tick(o, HEARTBEAT_US);
         const struct raft_message *m = one_said(o, RAFT_HEARTBEAT, 2);
-        if (m->hint_term == member + 1)
-            return m->hint_index;
+        if (m->position.member == member + 1)
+            return m->position.next;
     }
     fail_msg("no heartbeat names the member");
     return 0;

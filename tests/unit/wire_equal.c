@@ -19,7 +19,8 @@ static bool entry_eq(const struct raft_entry *a, const struct raft_entry *b)
 static bool raft_message_eq(const struct raft_message *a, const struct raft_message *b)
 {
     bool eq = EQ(kind) && EQ(from) && EQ(to) && EQ(term) && EQ(log_index) && EQ(log_term) && EQ(commit) && EQ(round) &&
-              EQ(hint_index) && EQ(hint_term) && EQ(rejected) && EQ(transfer) && EQ(n_entries);
+              EQ(hint_index) && EQ(hint_term) && EQ(rejected) && EQ(transfer) && EQ(n_entries) &&
+              EQ(position.member) && EQ(position.next) && EQ(snapshot_bytes);
     for (unsigned i = 0; eq && i < a->n_entries; i++)
         eq = entry_eq(&a->entries[i], &b->entries[i]);
     return eq;
@@ -40,6 +41,18 @@ static bool snapshot_ack_eq(const struct msg_snapshot_ack *a, const struct msg_s
 {
     return envelope_eq(&a->envelope, &b->envelope) && EQ(term) && EQ(snapshot_id) && EQ(next) && EQ(installed) &&
            EQ(refused) && EQ(log_index);
+}
+
+static bool range_eq(const struct msg_range *a, const struct msg_range *b)
+{
+    return envelope_eq(&a->envelope, &b->envelope) && raft_message_eq(&a->header, &b->header) && EQ(pass) && EQ(step) &&
+           EQ(number) && EQ(bytes) && EQ_BYTES(from) && EQ_BYTES(to) && EQ_BYTES(data);
+}
+
+static bool range_reply_eq(const struct msg_range_reply *a, const struct msg_range_reply *b)
+{
+    return envelope_eq(&a->envelope, &b->envelope) && EQ(pass) && EQ(state) && EQ(attempt) && EQ(probe) && EQ(next) &&
+           EQ_BYTES(cursor) && EQ(received) && EQ(wanted) && EQ(empty);
 }
 
 static bool request_eq(const struct kv_request *a, const struct kv_request *b)
@@ -255,6 +268,7 @@ bool manifest_eq(const struct manifest *a, const struct manifest *b)
     for (unsigned i = 0; eq && i < a->n_replicas; i++)
         eq = EQ(replicas[i].gid) && EQ(replicas[i].incarnation) && EQ(replicas[i].member) && EQ(replicas[i].nshards) &&
              EQ(replicas[i].blank) && EQ(replicas[i].old) && EQ(replicas[i].alone) && EQ(replicas[i].founding.n) &&
+             EQ(replicas[i].rebuilding) &&
              raft_members_eq(a->replicas[i].founding.members, b->replicas[i].founding.members, a->replicas[i].founding.n);
     return eq && EQ(n_epochs) && starts_eq(a->epochs, b->epochs, a->n_epochs);
 }
@@ -267,6 +281,8 @@ bool msg_eq(const struct msg *a, const struct msg *b)
     case MSG_HELLO: return EQ(hello.node) && EQ(hello.client) && EQ_TEXT(hello.addr) && EQ_TEXT(hello.version);
     case MSG_RAFT: return raft_eq(&a->raft, &b->raft);
     case MSG_SNAPSHOT_CHUNK: return snapshot_chunk_eq(&a->snapshot_chunk, &b->snapshot_chunk);
+    case MSG_RANGE: return range_eq(&a->range, &b->range);
+    case MSG_RANGE_REPLY: return range_reply_eq(&a->range_reply, &b->range_reply);
     case MSG_SNAPSHOT_ACK: return snapshot_ack_eq(&a->snapshot_ack, &b->snapshot_ack);
     case MSG_KV_REQUEST: return EQ(kv_request.gid) && request_eq(&a->kv_request.request, &b->kv_request.request);
     case MSG_KV_REPLY: return kv_reply_eq(&a->kv_reply, &b->kv_reply);

@@ -59,7 +59,7 @@ static struct raft_entry random_entry(struct prng *p, struct arena *a, uint64_t 
 static struct raft_message random_raft_message(struct prng *p)
 {
     return (struct raft_message){
-        .kind = prng_between(p, RAFT_PRE_VOTE, RAFT_TIMEOUT_NOW),
+        .kind = prng_between(p, RAFT_PRE_VOTE, RAFT_SNAPSHOT_WANTED),
         .from = random_number(p), .to = random_number(p), .term = random_number(p),
         .log_index = random_number(p), .log_term = random_number(p),
         .commit = random_number(p), .round = random_number(p),
@@ -68,14 +68,27 @@ static struct raft_message random_raft_message(struct prng *p)
     };
 }
 
+/* Heartbeats and snapshots have other fields in the place of the hint. */
+static void set_kind(struct raft_message *m, enum raft_message_kind kind)
+{
+    m->kind = kind;
+    if (kind == RAFT_HEARTBEAT) {
+        m->position.member = m->hint_term;
+        m->position.next = m->hint_index;
+        m->hint_index = m->hint_term = 0;
+    } else if (kind == RAFT_SNAPSHOT) {
+        m->snapshot_bytes = m->hint_index;
+        m->hint_index = 0;
+    }
+}
+
 static void random_raft(struct prng *p, struct arena *a, struct msg_raft *r)
 {
     r->envelope = random_envelope(p);
     r->epoch_tag = (uint32_t)prng_below(p, EPOCH_TAG_MAX + 1u);
     r->full = random_bool(p);
     r->message = random_raft_message(p);
-    if (random_bool(p))
-        r->message.kind = RAFT_APPEND;
+    set_kind(&r->message, random_bool(p) ? RAFT_APPEND : r->message.kind);
     unsigned n = r->message.kind == RAFT_APPEND ? random_count(p, APPEND_ENTRIES_MAX) : 0;
     if (n == 0)
         return;
@@ -95,7 +108,28 @@ static void random_snapshot_chunk(struct prng *p, struct arena *a, struct msg_sn
         .done = random_bool(p), .rows_total = random_number(p), .hash = random_number(p),
         .rows = random_bytes(p, a, SNAPSHOT_CHUNK_BYTES),
     };
-    c->header.kind = RAFT_SNAPSHOT;
+    set_kind(&c->header, RAFT_SNAPSHOT);
+}
+
+static void random_range(struct prng *p, struct arena *a, struct msg_range *g)
+{
+    *g = (struct msg_range){
+        .envelope = random_envelope(p), .header = random_raft_message(p), .pass = random_number(p),
+        .step = prng_between(p, RANGE_STEP_PROBE, RANGE_STEP_ROWS), .number = random_number(p),
+        .bytes = prng_below(p, FRAME_BULK_BYTES_MAX + 1), .from = random_bytes(p, a, KEY_BYTES_MAX),
+        .to = random_bytes(p, a, KEY_BYTES_MAX), .data = random_bytes(p, a, SNAPSHOT_CHUNK_BYTES),
+    };
+    set_kind(&g->header, RAFT_SNAPSHOT);
+}
+
+static void random_range_reply(struct prng *p, struct arena *a, struct msg_range_reply *g)
+{
+    *g = (struct msg_range_reply){
+        .envelope = random_envelope(p), .pass = random_number(p), .state = prng_between(p, PASS_RUNS, PASS_INSTALLED),
+        .attempt = random_number(p), .probe = random_number(p), .next = random_number(p),
+        .cursor = random_bytes(p, a, KEY_BYTES_MAX), .received = random_number(p), .wanted = random_number(p),
+        .empty = random_bool(p),
+    };
 }
 
 static void random_snapshot_ack(struct prng *p, struct msg_snapshot_ack *k)
@@ -602,6 +636,7 @@ void random_manifest(struct prng *p, struct manifest *ret_m)
         random_raft_members(p, r->founding.n, r->founding.members);
         r->old = ret_m->format >= FORMAT_BOOT_EPOCHS && random_bool(p);
         r->alone = ret_m->format >= FORMAT_BOOT_EPOCHS && random_bool(p);
+        r->rebuilding = ret_m->format >= FORMAT_LARGE && random_bool(p);
     }
     ret_m->n_epochs = ret_m->format >= FORMAT_BOOT_EPOCHS ? random_count(p, BOOT_EPOCHS_MAX) : 0;
     random_starts(p, ret_m->n_epochs, ret_m->epochs);
@@ -618,6 +653,8 @@ void random_msg(struct prng *p, enum msg_kind kind, struct arena *a, struct msg 
     case MSG_HELLO: random_hello(p, &m->hello); break;
     case MSG_RAFT: random_raft(p, a, &m->raft); break;
     case MSG_SNAPSHOT_CHUNK: random_snapshot_chunk(p, a, &m->snapshot_chunk); break;
+    case MSG_RANGE: random_range(p, a, &m->range); break;
+    case MSG_RANGE_REPLY: random_range_reply(p, a, &m->range_reply); break;
     case MSG_SNAPSHOT_ACK: random_snapshot_ack(p, &m->snapshot_ack); break;
     case MSG_KV_REQUEST:
         m->kv_request.gid = random_number(p);

@@ -123,7 +123,7 @@ static void announce_to_all(struct node *n)
         if (n->epochs.peers[i].acked != n->manifest.epochs[0].number)
             announce_to(n, n->manifest.epochs[i].addr);
     for (unsigned i = 0; i < n->n_replicas; i++)
-        if (n->replicas[i]->state == REPLICA_RUNNING)
+        if (replica_votes(n->replicas[i]))
             announce_to_unknown(n, raft_config(n->replicas[i]->raft));
     for (unsigned i = 0; n->manifest.format >= FORMAT_RECOVERY && i < n->view.n_controllers; i++)
         if (n->view.controllers[i].node && !boot_epoch_of(n, n->view.controllers[i].node))

@@ -128,8 +128,9 @@ static void put_replica(const struct replica *r, uint32_t scope, struct rows *to
     put(to, scope, CTRL_METRIC_SNAPSHOT, 0, s.first_index ? s.first_index - 1 : 0);
     put(to, scope, CTRL_METRIC_PERSISTED, 0, s.persisted);
     put(to, scope, CTRL_METRIC_ELECTIONS, 0, r->elections);
-    if (r->install.room.missing_bytes)
-        put(to, scope, CTRL_METRIC_ROOM_MISSING, 0, r->install.room.missing_bytes);
+    uint64_t missing_bytes = MAX(r->install.room.missing_bytes, r->rebuild.room.missing_bytes);
+    if (missing_bytes)
+        put(to, scope, CTRL_METRIC_ROOM_MISSING, 0, missing_bytes);
     for (unsigned i = 0; i < r->moves.n_pulls; i++)
         if (r->moves.pulls[i]->refusal)
             put(to, scope, CTRL_METRIC_IMPORT_REFUSED, r->moves.pulls[i]->shard, r->moves.pulls[i]->refusal);
@@ -183,7 +184,7 @@ void metrics_report(const struct node *n, bool disk_full, struct arena *a, struc
     for (uint32_t i = 0; i < n->n_replicas; i++)
         if (n->replicas[i]->desc.old && n->replicas[i]->state == REPLICA_REFUSED)
             put(&rows, i + 1, CTRL_METRIC_OLD, 0, 1);
-        else if (n->replicas[i]->state == REPLICA_RUNNING)
+        else if (replica_votes(n->replicas[i]))
             put_replica(n->replicas[i], i + 1, &rows);
     put_node(n, &rows);
     to->metrics = rows.rows;

@@ -18,6 +18,30 @@ void replica_close_machine(struct replica *r)
     r->ctrl = NULL;
 }
 
+void replica_save_flags(struct node *n, const struct replica *r)
+{
+    for (unsigned k = 0; k < n->manifest.n_replicas; k++) {
+        struct manifest_replica *m = &n->manifest.replicas[k];
+        if (m->member != r->desc.member || m->gid != r->desc.gid)
+            continue;
+        m->blank = r->desc.blank;
+        m->old = r->desc.old;
+        m->alone = r->desc.alone;
+        m->rebuilding = r->desc.rebuilding;
+    }
+    node_save_manifest(n);
+}
+
+struct replica *node_member(struct node *n, uint64_t gid, uint64_t incarnation, uint64_t member)
+{
+    for (unsigned i = 0; i < n->n_replicas; i++) {
+        const struct manifest_replica *d = &n->replicas[i]->desc;
+        if (d->gid == gid && d->incarnation == incarnation && d->member == member)
+            return n->replicas[i];
+    }
+    return NULL;
+}
+
 struct replica *node_group(struct node *n, uint64_t gid)
 {
     struct replica *found = NULL;

@@ -93,6 +93,8 @@ void save_due(struct node *n, struct replica *r)
         begin(n, r);
 }
 
+void save_forget(struct replica *r) { r->save = (struct save){0}; }
+
 uint64_t save_deadline_us(const struct node *n, const struct replica *r) { return r->save.retry_us ? r->save.retry_us : UINT64_MAX; }
 
 void save_ended(struct node *n, struct replica *r, enum rgkv_err err)

@@ -22,6 +22,7 @@ bool save_must_precede(struct replica *r, const struct kv_command *c); /* If tru
 void save_due(struct node *n, struct replica *r);
 void save_ended(struct node *n, struct replica *r, enum rgkv_err err);
 void save_failed(struct node *n, struct replica *r, enum rgkv_err err); /* Schedules a retry, or fails the node. */
+void save_forget(struct replica *r); /* The machine is closed with its unsaved rows. No save may be running. */
 uint64_t save_deadline_us(const struct node *n, const struct replica *r);
 
 #endif

@@ -8,7 +8,9 @@
 
 static bool may_begin(const struct node *n, const struct replica *r)
 {
-    return r->state == REPLICA_RUNNING && r->kv && !r->trim.running && !r->install.incoming && !r->save.table_full && !n->stopping && n->now_us >= r->trim.next_us &&
+    bool runs = r->kv && !r->install.incoming && r->rebuild.phase == REBUILD_NONE && !r->save.table_full;
+    bool rebuilds = r->rebuild.phase == REBUILD_WAITING || r->rebuild.phase == REBUILD_REPLACING;
+    return replica_votes(r) && (runs || rebuilds) && !r->trim.running && !n->stopping && n->now_us >= r->trim.next_us &&
            node_long_jobs(n) < LONG_JOBS_WITH_A_TRIM_MAX;
 }
 
@@ -21,7 +23,7 @@ static void next_round(const struct node *n, struct replica *r)
 /* Deletions must reach the table first, or the compaction would rewrite the deleted rows. */
 static enum trim_phase first_phase(struct node *n, struct replica *r)
 {
-    if (!r->trim.save_target && !kv_trim_begin(r->kv))
+    if (!r->kv || (!r->trim.save_target && !kv_trim_begin(r->kv)))
         return TRIM_GARBAGE;
     return save_reaches(n, r, &r->trim.save_target) ? TRIM_SHARDS : TRIM_WAITING;
 }
@@ -55,7 +57,7 @@ static bool garbage_presses(const struct node *n, const struct replica *r)
 static bool next_trim(const struct node *n, struct replica *r, struct node_effect *e)
 {
     struct kv_trim t;
-    if (r->trim.phase == TRIM_SHARDS && kv_trim_next(r->kv, &t)) {
+    if (r->trim.phase == TRIM_SHARDS && r->kv && kv_trim_next(r->kv, &t)) {
         r->trim.shard = t.shard;
         *e = (struct node_effect){.kind = NODE_TRIM, .replica = r->id, .from = t.from, .to = t.to};
         e->number = t.more_than;

@@ -55,7 +55,7 @@ static bool flush_would_free(const struct replica *r, const struct raft_status *
 {
     if (s->role != RAFT_LEADER || s->log_bytes > r->compact.log_bytes_left + bound / 4)
         return true;
-    if (!r->outgoing && needed_after(r, s, s->last_index) == s->last_index)
+    if (!r->outgoing && !r->passes && needed_after(r, s, s->last_index) == s->last_index)
         return true; /* The entries that are left came during the last flush. */
     return s->first_index <= r->compact.flush_index && needed_after(r, s, r->compact.flush_index) == r->compact.flush_index;
 }

@@ -45,6 +45,12 @@ static void drop(struct node *n, struct replica *r)
     out_effect(&n->out, &(struct node_effect){.kind = NODE_SNAPSHOT_DISCARD, .replica = r->id});
 }
 
+void install_cancel(struct node *n, struct replica *r)
+{
+    if (r->install.incoming)
+        drop(n, r);
+}
+
 static void refuse(struct node *n, struct replica *r, const char *what, enum rgkv_err err)
 {
     node_event(n, "group %llu: %s from member %llu: %s", (unsigned long long)r->desc.gid, what, (unsigned long long)r->install.incoming->from,
@@ -61,7 +67,7 @@ static void begin(struct node *n, struct replica *r, const struct msg_snapshot_c
     buf_release(&in->refused);
     *in = (struct incoming){.id = c->snapshot_id, .boot = c->boot, .from = c->envelope.from,
                             .index = c->header.log_index, .term = c->header.log_term,
-                            .attempt = {.free_bytes = n->disk_free, .table_bytes = c->header.hint_index}};
+                            .attempt = {.free_bytes = n->disk_free, .table_bytes = c->header.snapshot_bytes}};
     r->install.opens++;
     out_effect(&n->out, &(struct node_effect){.kind = NODE_SNAPSHOT_OPEN, .replica = r->id});
 }
@@ -182,7 +188,7 @@ void install_chunk(struct node *n, struct replica *r, const struct msg_snapshot_
 {
     struct incoming *in = r->install.incoming;
     bool known = in && in->id == c->snapshot_id && in->boot == c->boot;
-    if (!known && (c->number || !room_admits(&r->install.room, n->disk_free, c->header.hint_index, n->now_us)))
+    if (!known && (c->number || !room_admits(&r->install.room, n->disk_free, c->header.snapshot_bytes, n->now_us)))
         refuse_rest(n, r, c);
     else if (!known)
         begin(n, r, c);
@@ -198,51 +204,65 @@ void install_chunk(struct node *n, struct replica *r, const struct msg_snapshot_
 
 /* Nothing of before may be written after the log was reset. And a replica that is INSTALLING hears nobody, so it is not to wait for the disk
  * then. */
-static bool is_idle(const struct replica *r)
+bool install_is_idle(const struct replica *r)
 {
     return !r->save.running && !r->compact.flushing && !r->trim.running && !r->pipeline.committing && !transfer_reads(r) &&
            !r->reading.stepping && (!r->to_apply.n || MUTANT(install_under_queue));
 }
 
+void install_close_machine(struct node *n, struct replica *r)
+{
+    transfer_free(r); /* they read the table that goes away */
+    pass_free(r);
+    reading_release(r);
+    pending_drop(n, r); /* without an answer: their writes may be in the snapshot, and that they are refused would say that they never are */
+    replica_close_machine(r);
+    save_forget(r);
+}
+
 void install_try(struct node *n, struct replica *r)
 {
     struct incoming *in = r->install.incoming;
-    if (!in || !in->complete || in->installing || !is_idle(r))
+    if (!in || !in->complete || in->installing || !install_is_idle(r))
         return;
     if (!raft_wants_snapshot(r->raft, in->index, in->term)) {
         ack(n, r, in, true, false); /* the log overtook it */
         drop(n, r);
         return;
     }
-    transfer_free(r); /* they read the table that goes away */
-    reading_release(r);
     r->state = REPLICA_INSTALLING;
     in->installing = true;
-    pending_drop(n, r); /* without an answer: their writes may be in the snapshot, and that they are refused would say that they never are */
-    replica_close_machine(r);
+    install_close_machine(n, r);
     out_effect(&n->out, &(struct node_effect){.kind = NODE_SNAPSHOT_INSTALL, .replica = r->id, .index = in->index, .term = in->term});
+}
+
+bool install_open_machine(struct node *n, struct replica *r, const struct node_input *i)
+{
+    if (r->state == REPLICA_DELETING) { /* it waited for space */
+        kv_free(i->kv);
+        return false;
+    }
+    ASSERT(r->state == REPLICA_INSTALLING);
+    r->table = i->table;
+    if (i->err || apply_open_machine(n, r, i->kv)) {
+        node_fail(n, "group %llu: a received snapshot could not be put in place: %s", (unsigned long long)r->desc.gid,
+                  i->why ? i->why : rgkv_err_sentence(i->err));
+        return false;
+    }
+    r->state = REPLICA_RUNNING;
+    node_report_soon(n);
+    return true;
 }
 
 void install_done(struct node *n, struct replica *r, const struct node_input *i)
 {
     struct incoming *in = r->install.incoming;
-    if (r->state == REPLICA_DELETING) { /* it waited for space */
-        kv_free(i->kv);
+    if (!install_open_machine(n, r, i))
         return;
-    }
-    ASSERT(in && in->installing);
-    r->table = i->table;
-    if (i->err || apply_open_machine(n, r, i->kv)) {
-        node_fail(n, "group %llu: a received snapshot could not be put in place: %s", (unsigned long long)r->desc.gid,
-                  i->why ? i->why : rgkv_err_sentence(i->err));
-        return;
-    }
-    r->state = REPLICA_RUNNING;
     replica_step(n, r, &(struct raft_input){.kind = RAFT_SNAPSHOT_INSTALLED, .log_index = in->index, .log_term = in->term, .config = &in->config});
     node_event(n, "group %llu: installed a snapshot at %llu", (unsigned long long)r->desc.gid, (unsigned long long)in->index);
     ack(n, r, in, true, false);
     install_free(r);
-    node_report_soon(n);
 }
 
 /* ---- its end ---- */

@@ -20,4 +20,11 @@ void install_tick(struct node *n, struct replica *r);
 uint64_t install_deadline_us(const struct node *n, const struct replica *r);
 void install_free(struct replica *r);
 
+/* A rebuild uses these, too. */
+void install_cancel(struct node *n, struct replica *r); /* Discards the table that is arriving. */
+bool install_is_idle(const struct replica *r);          /* True if no disk job runs, and no entry waits. */
+void install_close_machine(struct node *n, struct replica *r); /* Requires install_is_idle(). */
+/* Handles NODE_SNAPSHOT_INSTALLED. Returns true if the replica runs again. */
+bool install_open_machine(struct node *n, struct replica *r, const struct node_input *i);
+
 #endif

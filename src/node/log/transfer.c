@@ -1,4 +1,5 @@
 /* Raft snapshots, the leader's side: the whole table of a replica, chunk by chunk, one chunk under way at a time (install.c is who gets it).
+ * Since FORMAT_LARGE only the controller does that. A shard group leaves the work to pass.c.
  *
  *     asked for ─▶ NODE_SNAPSHOT_READ ─▶ NODE_SNAPSHOT_READ_DONE: the chunk goes out ─▶ the next one is asked for ─▶ NODE_SNAPSHOT_READ …
  *
@@ -52,7 +53,7 @@ bool transfer_reads(const struct replica *r)
     const struct outgoing *o = r->outgoing;
     while (o && !o->reading)
         o = o->next;
-    return o != NULL;
+    return o || pass_reads(r);
 }
 
 static struct outgoing *outgoing_to(const struct replica *r, uint64_t peer)
@@ -68,12 +69,12 @@ bool transfer_status(const struct replica *r, uint64_t peer, struct transfer_sta
     const struct outgoing *o = outgoing_to(r, peer);
     if (o)
         *ret_s = (struct transfer_status){o->index, o->sent_bytes};
-    return o != NULL;
+    return o || pass_status(r, peer, &ret_s->index, &ret_s->sent_bytes);
 }
 
 uint64_t transfer_index(const struct replica *r)
 {
-    uint64_t index = UINT64_MAX;
+    uint64_t index = pass_index(r);
     for (const struct outgoing *o = r->outgoing; o; o = o->next)
         if (!o->dropped)
             index = MIN(index, o->index);
@@ -115,7 +116,7 @@ static void send(struct node *n, struct replica *r, struct outgoing *o)
     struct msg m = {.kind = MSG_SNAPSHOT_CHUNK, .snapshot_chunk = {
         .envelope = {r->desc.gid, r->desc.incarnation, r->desc.member, o->peer},
         .header = {.kind = RAFT_SNAPSHOT, .from = r->desc.member, .to = o->peer, .term = s.term,
-                   .log_index = o->index, .log_term = o->term, .hint_index = o->table_bytes},
+                   .log_index = o->index, .log_term = o->term, .snapshot_bytes = o->table_bytes},
         .snapshot_id = o->id, .boot = n->options.boot, .number = o->number, .done = o->source.done,
         .rows_total = o->source.n_rows, .hash = o->source.hash, .rows = buf_bytes(&o->source.rows)}};
     node_send(n, addr, &m);
@@ -181,11 +182,23 @@ static void give_up(struct node *n, struct replica *r, struct outgoing *o)
     drop(r, o);
 }
 
+/* A member's mark proves the format, too. */
+static bool sends_ranges(const struct node *n, const struct replica *r, uint64_t peer)
+{
+    struct raft_peer_status p;
+    bool marked = raft_peer_status(r->raft, peer, &p) && p.mark_index;
+    return r->kv && (n->manifest.format >= FORMAT_LARGE || marked);
+}
+
 void transfer_start(struct node *n, struct replica *r, uint64_t peer)
 {
     struct outgoing *o = outgoing_to(r, peer);
     if (o)
         drop(r, o);
+    if (sends_ranges(n, r, peer)) {
+        pass_start(n, r, peer, transfer_table_bytes(r));
+        return;
+    }
     o = mem_zalloc(sizeof(*o));
     o->next = r->outgoing;
     r->outgoing = o;

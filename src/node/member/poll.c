@@ -62,7 +62,7 @@ static void report_replica(const struct node *n, const struct replica *r, struct
 static bool is_disk_full(const struct node *n)
 {
     for (unsigned i = 0; i < n->n_replicas; i++)
-        if (n->replicas[i]->state == REPLICA_RUNNING && replica_disk_full(n, n->replicas[i]))
+        if (replica_votes(n->replicas[i]) && replica_disk_full(n, n->replicas[i]))
             return true;
     return false;
 }
@@ -77,7 +77,7 @@ static void make_report(struct node *n, struct arena *a, struct ctrl_report *to)
     struct ctrl_report_replica *replicas = arena_alloc(a, (n->n_replicas + 1) * sizeof(*replicas));
     for (unsigned i = 0; i < n->n_replicas; i++) {
         struct replica *r = n->replicas[i];
-        if (r->state == REPLICA_RUNNING)
+        if (replica_votes(r))
             report_replica(n, r, a, &replicas[to->n_replicas++]);
         else
             replicas[to->n_replicas++] = (struct ctrl_report_replica){

@@ -51,10 +51,8 @@ uint64_t node_applied_in(struct table *t)
     return err ? 0 : index;
 }
 
-enum rgkv_err apply_open_machine(struct node *n, struct replica *r, struct kv *opened)
+enum rgkv_err apply_read_position(struct replica *r)
 {
-    r->kv = opened;
-    moves_wake(r);
     buf_clear(&r->applied.row);
     enum rgkv_err err = kv_applied_row(r->table, &r->applied.row);
     if (err == RGKV_NOT_FOUND) {
@@ -64,7 +62,16 @@ enum rgkv_err apply_open_machine(struct node *n, struct replica *r, struct kv *o
     } else if (err || (err = applied_row_decode(buf_bytes(&r->applied.row), &r->applied.index, &r->applied.term, &r->applied.config))) {
         return err;
     }
-    err = RGKV_OK;
+    return RGKV_OK;
+}
+
+enum rgkv_err apply_open_machine(struct node *n, struct replica *r, struct kv *opened)
+{
+    r->kv = opened;
+    moves_wake(r);
+    enum rgkv_err err = apply_read_position(r);
+    if (err)
+        return err;
     if (r->desc.gid == 0)
         err = ctrl_open(r->table, &r->ctrl);
     else if (!opened)

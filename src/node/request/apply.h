@@ -15,6 +15,7 @@ struct apply_queue { /* Committed entries that are not applied yet. The queue ho
     uint64_t bytes; /* Size of the payloads. */
 };
 
+enum rgkv_err apply_read_position(struct replica *r); /* Reads the row `applied`. */
 /* Reads the row `applied` and opens the state machine over r->table. Takes `opened`, which may be NULL. */
 enum rgkv_err apply_open_machine(struct node *n, struct replica *r, struct kv *opened);
 void apply_enqueue(struct replica *r, const struct raft_ready *ready);

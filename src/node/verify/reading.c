@@ -125,7 +125,7 @@ void reading_tick(struct node *n, struct replica *r)
     struct reading *g = &r->reading;
     if (g->phase == PHASE_IDLE || r->state != REPLICA_RUNNING)
         return;
-    if (n->now_us >= g->expires_us || r->install.incoming || n->stopping)
+    if (n->now_us >= g->expires_us || r->install.incoming || r->rebuild.phase != REBUILD_NONE || n->stopping)
         end(g, READING_INTERRUPTED);
     take_snapshot(n, r);
     if (wants_step(g) && n->now_us >= g->next_step_us)

@@ -1,0 +1,397 @@
+/* The member's side of a pass (pass.c). One job runs at a time.
+ *
+ *     NONE ──probe──▶ CLOSING ──▶ MARKING ──▶ REPLACING ──▶ UNMARKING ──▶ INSTALLING ──▶ NONE
+ *                                    ▲          │   │ refused
+ *                                    ├─new pass─┘   ▼
+ *                                    └──probe─── WAITING ◀── a start with a marked table
+ *
+ * Ranges are disjoint, so they may finish in any order. A crash loses the table's last batches, never earlier ones. So
+ * a cursor that is written after its rows is never ahead of them. */
+#include "base/mutant.h"
+#include "base/size.h"
+#include "node/internal.h"
+
+#define CURSOR_GAP_RANGES 256u /* A restart compares at most so many ranges again. */
+#define FULL_AGAIN_US 500000u
+
+static struct rebuild_slot *slot_of(struct rebuild *b, uint64_t number) { return &b->slots[number % RANGES_IN_FLIGHT]; }
+
+static void free_slot(struct rebuild_slot *s)
+{
+    range_release(&s->range);
+    s->state = SLOT_FREE;
+}
+
+static void free_slots(struct rebuild *b)
+{
+    for (unsigned i = 0; i < RANGES_IN_FLIGHT; i++)
+        free_slot(&b->slots[i]);
+}
+
+void rebuild_release(struct replica *r)
+{
+    free_slots(&r->rebuild);
+    buf_release(&r->rebuild.mark.cursor);
+    buf_release(&r->rebuild.applied);
+    buf_release(&r->rebuild.cursor);
+    r->rebuild = (struct rebuild){0};
+}
+
+static void set_flag(struct node *n, struct replica *r, bool rebuilding)
+{
+    if (r->desc.rebuilding == rebuilding)
+        return;
+    r->desc.rebuilding = rebuilding;
+    replica_save_flags(n, r);
+}
+
+enum rgkv_err rebuild_load(struct node *n, struct replica *r)
+{
+    enum rgkv_err err = r->desc.gid ? mark_read(r->table, &r->rebuild.mark) : RGKV_NOT_FOUND;
+    if (!err)
+        r->rebuild.phase = REBUILD_WAITING;
+    else if (err == RGKV_NOT_FOUND)
+        set_flag(n, r, false);
+    return err;
+}
+
+/* ---- replies ---- */
+
+static void send_reply(struct node *n, struct replica *r, uint64_t leader, struct msg_range_reply reply)
+{
+    struct buf *to = replica_out_to(n, r, leader);
+    reply.envelope = (struct msg_envelope){r->desc.gid, r->desc.incarnation, r->desc.member, leader};
+    if (to)
+        msg_encode(&(struct msg){.kind = MSG_RANGE_REPLY, .cluster = n->manifest.cluster, .range_reply = reply}, to);
+}
+
+static void reply(struct node *n, struct replica *r, enum pass_state state)
+{
+    struct rebuild *b = &r->rebuild;
+    struct msg_range_reply m = {.pass = b->mark.pass,
+                                .state = state,
+                                .attempt = b->attempt,
+                                .probe = b->probe,
+                                .next = b->next,
+                                .cursor = buf_bytes(&b->cursor),
+                                .empty = b->empty};
+    for (unsigned i = 0; i < RANGES_IN_FLIGHT; i++) {
+        enum slot_state slot = slot_of(b, b->next + i)->state;
+        m.received |= (uint64_t)(slot != SLOT_FREE) << i;
+        m.wanted |= (uint64_t)(slot == SLOT_DIFFERS) << i;
+    }
+    send_reply(n, r, b->leader, m);
+}
+
+static void refuse(struct node *n, struct replica *r, const char *why)
+{
+    node_event(n, "group %llu: refused a snapshot from member %llu: %s", (unsigned long long)r->desc.gid,
+               (unsigned long long)r->rebuild.leader, why);
+    r->rebuild.phase = REBUILD_WAITING;
+    free_slots(&r->rebuild);
+    reply(n, r, PASS_REFUSED);
+}
+
+/* ---- jobs ---- */
+
+static void run(struct node *n, struct replica *r, enum range_work work, struct range *range)
+{
+    struct rebuild *b = &r->rebuild;
+    b->job = (struct range_job){.work = work,
+                                .table = r->table,
+                                .range = range,
+                                .applied = &b->applied,
+                                .mark = &b->mark,
+                                .group = r->desc.gid,
+                                .nshards = r->desc.nshards};
+    b->job_number = ++n->next_job;
+    out_effect(&n->out, &(struct node_effect){
+                            .kind = NODE_RANGE, .replica = r->id, .number = b->job_number, .range_job = &b->job});
+}
+
+/* The cursor must not pass a range that was emptied. */
+static void write_cursor(struct node *n, struct replica *r)
+{
+    struct rebuild *b = &r->rebuild;
+    if (!b->room.emptied_bytes) {
+        b->mark.next = b->next;
+        buf_set(&b->mark.cursor, buf_bytes(&b->cursor));
+    }
+    run(n, r, RANGE_MARK, NULL);
+}
+
+/* A new member gets its rows in order, so RocksDB never rewrites them, unless a cursor makes its files overlap. After
+ * a restart that member compares what it has. */
+static bool cursor_is_due(const struct rebuild *b)
+{
+    return b->next >= b->mark.next + CURSOR_GAP_RANGES && !b->empty && !b->room.emptied_bytes;
+}
+
+/* Returns false if a flush or a compaction must first show how much room there is. */
+static bool check_room(struct node *n, struct replica *r, struct rebuild_slot *s)
+{
+    struct rebuild *b = &r->rebuild;
+    if (rebuild_room_fits(n, &b->room, s->range.bytes))
+        return true;
+    if (b->room.unflushed_bytes)
+        write_cursor(n, r);
+    if (b->job_number || r->trim.running)
+        return false;
+    b->room.emptied_bytes += s->range.bytes;
+    b->empty = false; /* Digests are enough to count what is missing. */
+    buf_release(&s->range.rows);
+    s->state = SLOT_TO_EMPTY;
+    return true;
+}
+
+static void work_on_ranges(struct node *n, struct replica *r)
+{
+    struct rebuild *b = &r->rebuild;
+    if (cursor_is_due(b))
+        write_cursor(n, r);
+    for (unsigned i = 0; i < RANGES_IN_FLIGHT && !b->job_number; i++) {
+        struct rebuild_slot *s = slot_of(b, b->next + i);
+        if ((s->state == SLOT_DIFFERS || s->state == SLOT_HAS_ROWS) && !check_room(n, r, s))
+            return;
+        if (s->state == SLOT_HAS_DIGEST)
+            run(n, r, RANGE_COMPARE, &s->range);
+        else if (s->state == SLOT_HAS_ROWS || s->state == SLOT_TO_EMPTY)
+            run(n, r, RANGE_REPLACE, &s->range);
+    }
+}
+
+/* The manifest must have the format and the flag before the table has the mark. */
+static void close_machine(struct node *n, struct replica *r)
+{
+    if (!install_is_idle(r) || n->manifest_saving)
+        return;
+    install_close_machine(n, r);
+    r->state = REPLICA_REBUILDING;
+    r->rebuild.phase = REBUILD_MARKING;
+}
+
+static void reset_log(struct node *n, struct replica *r)
+{
+    const struct mark *m = &r->rebuild.mark;
+    if (!install_is_idle(r) || r->compact.resetting)
+        return;
+    r->state = REPLICA_INSTALLING;
+    out_effect(&n->out, &(struct node_effect){
+                            .kind = NODE_SNAPSHOT_INSTALL, .replica = r->id, .index = m->index, .term = m->term});
+}
+
+static void work(struct node *n, struct replica *r)
+{
+    struct rebuild *b = &r->rebuild;
+    if (!replica_votes(r) || b->job_number || n->now_us < b->again_us)
+        return;
+    if (b->phase == REBUILD_CLOSING)
+        close_machine(n, r);
+    switch (b->phase) {
+    case REBUILD_NONE:
+    case REBUILD_CLOSING:
+    case REBUILD_WAITING:
+        break;
+    case REBUILD_MARKING:
+        run(n, r, RANGE_MARK, NULL);
+        break;
+    case REBUILD_REPLACING:
+        work_on_ranges(n, r);
+        break;
+    case REBUILD_UNMARKING:
+        run(n, r, RANGE_UNMARK, NULL);
+        break;
+    case REBUILD_INSTALLING:
+        reset_log(n, r);
+        break;
+    }
+}
+
+static void end_pass(struct node *n, struct replica *r)
+{
+    struct rebuild *b = &r->rebuild;
+    if (!b->room.emptied_bytes || MUTANT(emptied_counts)) {
+        b->phase = REBUILD_UNMARKING;
+        return;
+    }
+    struct buf why = {0};
+    buf_printf(&why, "no room for ");
+    size_print(&why, b->room.emptied_bytes);
+    buf_printf(&why, " of it yet");
+    rebuild_room_failed(n, &b->room);
+    refuse(n, r, buf_string(&why));
+    buf_release(&why);
+}
+
+static void advance_cursor(struct node *n, struct replica *r)
+{
+    struct rebuild *b = &r->rebuild;
+    for (struct rebuild_slot *s; b->phase == REBUILD_REPLACING && (s = slot_of(b, b->next))->state == SLOT_FINISHED;) {
+        if (!bytes_eq(buf_bytes(&s->range.from), buf_bytes(&b->cursor))) {
+            refuse(n, r, "its ranges leave a gap");
+            return;
+        }
+        buf_set(&b->cursor, buf_bytes(&s->range.to));
+        free_slot(s);
+        b->next++;
+        if (!b->cursor.len)
+            end_pass(n, r);
+    }
+}
+
+static void job_succeeded(struct rebuild *b)
+{
+    struct rebuild_slot *s = b->job.range ? CONTAINER_OF(b->job.range, rebuild_slot, range) : NULL;
+    if (s) {
+        s->state = b->job.work == RANGE_COMPARE && !b->job.agrees ? SLOT_DIFFERS : SLOT_FINISHED;
+        b->room.unflushed_bytes += s->range.rows.len;
+    } else if (b->phase == REBUILD_UNMARKING) {
+        b->phase = REBUILD_INSTALLING;
+    } else {
+        b->empty |= b->phase == REBUILD_MARKING && b->job.empty;
+        b->room.tight |= b->empty;
+        b->room.unflushed_bytes = 0;
+        b->phase = REBUILD_REPLACING;
+    }
+}
+
+void rebuild_job_done(struct node *n, struct replica *r, const struct node_input *i)
+{
+    struct rebuild *b = &r->rebuild;
+    b->job_number = 0;
+    b->room.refuses = i->err == RGKV_NO_SPACE;
+    if (i->err == RGKV_PENDING || i->err == RGKV_NO_SPACE)
+        b->again_us = n->now_us + (b->room.refuses ? FULL_AGAIN_US : TABLE_AGAIN_US);
+    else if (i->err == RGKV_PROTOCOL)
+        refuse(n, r, "its rows are invalid");
+    else if (i->err)
+        node_fail(n, "group %llu: its table cannot be brought up to date: %s: see FAILURES in rgkvd(8)",
+                  (unsigned long long)r->desc.gid, i->why ? i->why : rgkv_err_sentence(i->err));
+    else
+        job_succeeded(b);
+    if (i->err)
+        return;
+    advance_cursor(n, r);
+    work(n, r);
+    if (b->phase == REBUILD_REPLACING)
+        reply(n, r, PASS_RUNS);
+}
+
+void rebuild_installed(struct node *n, struct replica *r, const struct node_input *i)
+{
+    struct rebuild *b = &r->rebuild;
+    struct buf size = {0};
+    if (!install_open_machine(n, r, i))
+        return;
+    replica_step(n, r,
+                 &(struct raft_input){.kind = RAFT_SNAPSHOT_INSTALLED,
+                                      .log_index = b->mark.index,
+                                      .log_term = b->mark.term,
+                                      .config = &r->applied.config});
+    size_print(&size, b->received_bytes);
+    node_event(n, "group %llu: installed a snapshot at %llu, of which %s differed", (unsigned long long)r->desc.gid,
+               (unsigned long long)b->mark.index, buf_string(&size));
+    buf_release(&size);
+    reply(n, r, PASS_INSTALLED);
+    rebuild_release(r);
+    set_flag(n, r, false);
+}
+
+/* ---- messages ---- */
+
+static bool applied_fits(const struct msg_range *m)
+{
+    struct raft_config config;
+    uint64_t index, term;
+    return !applied_row_decode(m->data, &index, &term, &config) && index == m->header.log_index &&
+           term == m->header.log_term && raft_config_voters(&config);
+}
+
+static void begin_pass(struct node *n, struct replica *r, const struct msg_range *m)
+{
+    struct rebuild *b = &r->rebuild;
+    struct mark *mark = &b->mark;
+    if ((mark->pass != m->pass || mark->index != m->header.log_index) && !MUTANT(cursor_of_any_pass)) {
+        mark->next = 0;
+        buf_clear(&mark->cursor);
+    }
+    mark->pass = m->pass;
+    mark->index = m->header.log_index;
+    mark->term = m->header.log_term;
+    replica_step(n, r, &(struct raft_input){.kind = RAFT_MARKED, .log_index = mark->index, .log_term = mark->term});
+    set_flag(n, r, true);
+    install_cancel(n, r);
+    free_slots(b);
+    rebuild_room_begin(n, &b->room);
+    b->phase = r->state == REPLICA_RUNNING ? REBUILD_CLOSING : REBUILD_MARKING;
+    b->leader = m->envelope.from;
+    b->attempt = prng_next(&n->prng) | 1;
+    b->probe = m->number;
+    b->next = mark->next;
+    b->empty = false;
+    buf_set(&b->cursor, buf_bytes(&mark->cursor));
+    buf_set(&b->applied, m->data);
+}
+
+/* The probe is repeated, so it need not be kept while a job runs. */
+static void consider_pass(struct node *n, struct replica *r, const struct msg_range *m)
+{
+    struct rebuild *b = &r->rebuild;
+    if (m->step != RANGE_STEP_PROBE || b->job_number || b->phase >= REBUILD_UNMARKING)
+        return;
+    if (b->room.retry_us && r->trim.running)
+        return;
+    if (applied_fits(m) && rebuild_room_admits(n, &b->room))
+        begin_pass(n, r, m);
+    else
+        send_reply(n, r, m->envelope.from, (struct msg_range_reply){.pass = m->pass, .state = PASS_REFUSED});
+}
+
+static void take_range(struct rebuild *b, const struct msg_range *m)
+{
+    struct rebuild_slot *s = slot_of(b, m->number);
+    bool rows = m->step == RANGE_STEP_ROWS;
+    if (m->number - b->next >= RANGES_IN_FLIGHT || (s->state != SLOT_FREE && !(rows && s->state == SLOT_DIFFERS)))
+        return;
+    buf_set(&s->range.from, m->from);
+    buf_set(&s->range.to, m->to);
+    buf_set(rows ? &s->range.rows : &s->range.digest, m->data);
+    s->range.bytes = rows ? m->data.len : m->bytes;
+    s->state = rows ? SLOT_HAS_ROWS : SLOT_HAS_DIGEST;
+    b->received_bytes += s->range.rows.len;
+}
+
+void rebuild_receive(struct node *n, struct replica *r, const struct msg_range *m)
+{
+    struct rebuild *b = &r->rebuild;
+    bool current = b->phase != REBUILD_NONE && b->phase != REBUILD_WAITING && m->pass == b->mark.pass &&
+                   m->envelope.from == b->leader;
+    if (!current)
+        consider_pass(n, r, m);
+    else if (m->step == RANGE_STEP_PROBE)
+        b->probe = MAX(b->probe, m->number);
+    else if (b->phase == REBUILD_REPLACING)
+        take_range(b, m);
+    work(n, r);
+    if (current && m->step == RANGE_STEP_PROBE && b->phase == REBUILD_REPLACING)
+        reply(n, r, PASS_RUNS);
+}
+
+/* ---- time ---- */
+
+void rebuild_tick(struct node *n, struct replica *r)
+{
+    work(n, r);
+    if (r->state != REPLICA_REBUILDING)
+        return;
+    trim_tick(n, r);
+    rebuild_room_measure(n, &r->rebuild.room);
+}
+
+uint64_t rebuild_deadline_us(const struct node *n, const struct replica *r)
+{
+    const struct rebuild *b = &r->rebuild;
+    if (b->phase == REBUILD_NONE || !replica_votes(r))
+        return UINT64_MAX;
+    return b->again_us > n->now_us ? b->again_us : n->now_us + TICK_US;
+}

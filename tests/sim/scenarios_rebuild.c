@@ -1,0 +1,216 @@
+/* Recovery range by range (P63 to P67). Group 100 has the machines 3, 4 and 5, and 5 is the one that rebuilds. Each
+ * file is about one range. The end of every scenario compares the replicas row by row. */
+#include <limits.h>
+#include <stdio.h>
+
+#include "tests/sim/bed.h"
+#include "tests/sim/vfs_mem.h"
+
+#define GROUP 100u
+#define OTHER_GROUP 101u
+#define MEMBER 5u
+#define SNAPSHOT_BYTES 20000u
+#define FILES 400u
+#define FILE_BYTES 700u
+#define FILLER_BYTES 10000u
+
+static struct {
+    uint64_t end;    /* Ranges from this number on are lost. 0: probes are lost, too. */
+    bool reached;    /* One was. */
+    uint64_t lowest; /* The lowest number of a range that was sent. */
+    unsigned deaf;   /* This machine hears of no commit beyond `commit`. 0: none. */
+    uint64_t commit;
+} gate;
+
+static bool passes(struct sim *s, unsigned from, unsigned to, struct sim_parcel *p)
+{
+    const struct msg *m = &p->msg;
+    if (m->kind == MSG_RAFT && gate.deaf && to == gate.deaf)
+        return m->raft.message.commit <= gate.commit;
+    if (m->kind != MSG_RANGE)
+        return true;
+    if (m->range.step == RANGE_STEP_PROBE)
+        return gate.end != 0;
+    gate.reached |= m->range.number >= gate.end;
+    gate.lowest = MIN(gate.lowest, m->range.number);
+    return m->range.number < gate.end;
+}
+
+static void set_gate(uint64_t end)
+{
+    gate.end = end;
+    gate.reached = false;
+    gate.lowest = UINT64_MAX;
+}
+
+static struct node_replica_info replica_on(const struct sim *s, unsigned machine)
+{
+    struct node_replica_info i = {0};
+    if (machine != UINT_MAX && s->machines[machine].node)
+        node_replica_info(s->machines[machine].node, 0, &i);
+    return i;
+}
+
+static bool is_marked(struct sim *s) { return replica_on(s, MEMBER).raft && !replica_on(s, MEMBER).kv; }
+static bool is_at_gate(struct sim *s) { return gate.reached; }
+static bool is_back(struct sim *s) { return replica_on(s, MEMBER).kv && truth_caught_up(s); }
+static bool has_leader(struct sim *s) { return leader_machine(s, GROUP) != UINT_MAX; }
+static unsigned follower(const struct sim *s) { return leader_machine(s, GROUP) == 3 ? 4 : 3; }
+
+static void put_files(struct sim *s, unsigned step, uint8_t content)
+{
+    char name[16];
+    uint8_t data[FILE_BYTES];
+    memset(data, content, sizeof(data));
+    for (unsigned i = 0; i < FILES && !s->failed; i += step) {
+        snprintf(name, sizeof(name), "file%u", i);
+        struct kv_request q = {.op = KV_PUT, .key = bytes_str(name), .data = bytes_of(data, sizeof(data))};
+        check(s, bed_request(s, 0, &q) == RGKV_OK, "a file is stored");
+    }
+}
+
+/* The member misses a change of one file in `step`, and more log than the others keep. */
+static void fall_behind(struct sim *s, const uint64_t *gids, unsigned step)
+{
+    gate.deaf = 0;
+    set_gate(UINT64_MAX);
+    s->bed->late.passes = passes;
+    s->chunk_bytes = FILE_BYTES;
+    group_crash(s, GIDS(GROUP));
+    group_start(s, GIDS(GROUP));
+    join(s, gids);
+    settled(s);
+    keys_choose(s, 1);
+    keys_put(s, 100);
+    put_files(s, 1, 'a');
+    pass(s, 500);
+    machine_down(s, MEMBER);
+    put_files(s, step, 'b');
+    for (unsigned i = 0; i < 5 * FILES * FILE_BYTES / FILLER_BYTES; i++)
+        key_put(s, i % s->bed->n_keys, FILLER_BYTES);
+    keys_put(s, 100);
+    pass(s, OLD_VERSION_TTL_US / 1000 + 5000);
+}
+
+static void run_until(struct sim *s, uint64_t range)
+{
+    set_gate(range);
+    if (!s->machines[MEMBER].node)
+        machine_up(s, MEMBER);
+    within(s, 30000, is_at_gate, "the pass reaches the gate");
+    pass(s, 500);
+    check(s, s->failed || is_marked(s), "the member has no state machine");
+}
+
+static void finish(struct sim *s)
+{
+    set_gate(UINT64_MAX);
+    within(s, 60000, is_back, "the member catches up");
+}
+
+static void continues(struct sim *s)
+{
+    fall_behind(s, GIDS(GROUP), 10);
+    run_until(s, 300);
+    machine_down(s, MEMBER);
+    pass(s, 1000);
+    run_until(s, 350);
+    check(s, gate.lowest >= 256, "a restarted member continues from its cursor");
+    check(s, s->counts.ranges_skipped > s->counts.ranges_replaced, "most ranges cost only their digest");
+    put_files(s, 40, 'c');
+    check(s, transfer(s, GROUP, replica_on(s, follower(s)).member) == RGKV_OK, "leadership is transferred");
+    uint64_t replaced = s->counts.ranges_replaced;
+    run_until(s, 350);
+    check(s, s->counts.ranges_replaced - replaced < replaced, "a new leader sends only what has changed since");
+    finish(s);
+}
+
+static void survives_faults(struct sim *s)
+{
+    fall_behind(s, GIDS(GROUP, OTHER_GROUP), 3);
+    appenders_start(s, 20000);
+    for (uint32_t round = 0; round < 6 && !s->failed; round++) {
+        run_until(s, 10 + 10 * round);
+        move(s, round, round % 2 ? GROUP : OTHER_GROUP);
+        unsigned victim = round % 3 || !has_leader(s) ? MEMBER : leader_machine(s, GROUP);
+        disk_flush_by_itself(s, &s->machines[MEMBER]);
+        machine_down(s, victim);
+        pass(s, draw(s, 1000));
+        set_gate(0);
+        machine_up(s, victim);
+        pass(s, 500);
+        check(s, s->failed || is_marked(s), "the mark outlasts a restart");
+    }
+    unreliable(s);
+    finish(s);
+    reliable(s);
+    appenders_stop(s);
+}
+
+/* The survivor has the mark's entry, but does not know that it is committed, and cannot commit anything alone. */
+static void votes(struct sim *s)
+{
+    struct raft_status status = {0};
+    fall_behind(s, GIDS(GROUP), 10);
+    unsigned leader = leader_machine(s, GROUP);
+    if (s->failed)
+        return;
+    raft_status(replica_on(s, leader).raft, &status);
+    gate.deaf = follower(s);
+    gate.commit = status.last_index;
+    key_put(s, 0, 2 * SNAPSHOT_BYTES); /* The leader saves its table after this entry. */
+    pass(s, 50);
+    run_until(s, 20);
+    machine_down(s, leader);
+    gate.deaf = 0;
+    finish(s);
+    keys_check_append(s);
+    machine_up(s, leader);
+}
+
+static void never_leads(struct sim *s)
+{
+    fall_behind(s, GIDS(GROUP), 10);
+    run_until(s, 20);
+    machine_down(s, 3);
+    machine_down(s, 4);
+    for (unsigned i = 0; i < 100 && !s->failed; i++) {
+        struct raft_status status;
+        pass(s, 20);
+        raft_status(replica_on(s, MEMBER).raft, &status);
+        check(s, status.role == RAFT_FOLLOWER, "the member does not campaign");
+    }
+    machine_up(s, 3);
+    finish(s);
+    machine_up(s, 4);
+}
+
+static void lacks_room(struct sim *s)
+{
+    struct vfs *disk = s->machines[MEMBER].disk;
+    fall_behind(s, GIDS(GROUP), 4);
+    run_until(s, 100);
+    vfs_mem_set_capacity(disk, vfs_mem_used(disk) + 100);
+    pass(s, 2000);
+    set_gate(UINT64_MAX);
+    pass(s, 2500);
+    check(s, s->counts.ranges_emptied && is_marked(s), "the member empties ranges, and stays marked");
+    check(s, text_has(s, CTRL_READ_STATUS, "cannot catch up"), "status says that room is missing");
+    uint64_t read = s->counts.ranges_read;
+    pass(s, 2000);
+    check(s, s->counts.ranges_read == read, "the next pass waits");
+    vfs_mem_set_capacity(disk, UINT64_MAX);
+    disk_tables_refuse(&s->machines[MEMBER], true);
+    finish(s);
+}
+
+const struct scenario scenarios_rebuild[] = {
+    {"P63", "a rebuild survives kills, moves and lost messages under writes", 9, SNAPSHOT_BYTES, survives_faults,
+     .extra_s = 200},
+    {"P64", "a rebuild skips equal ranges, also after a restart or a new leader", 6, SNAPSHOT_BYTES, continues,
+     .extra_s = 200},
+    {"P65", "a marked member elects a leader, which needs no third member", 6, SNAPSHOT_BYTES, votes, .extra_s = 200},
+    {"P65-alone", "a marked member does not campaign", 6, SNAPSHOT_BYTES, never_leads, .extra_s = 200},
+    {"P67", "a member without room waits, says so, and continues", 6, SNAPSHOT_BYTES, lacks_room, .extra_s = 200},
+    {0},
+};
