@@ -1,0 +1,202 @@
+"""The loads, the meter and the bounds of terabytes.sh. Each command is a function of COMMANDS."""
+import concurrent.futures
+import json
+import os
+import random
+import statistics
+import sys
+import time
+
+MIB = 1 << 20
+NODES = 3
+LARGE_FILE_MIB = 1024
+SMALL_FILE_BYTES = 200
+WRITERS = 16
+PROGRAM_MIB = 40  # What a node with two busy groups needs beyond --memory-bytes.
+TOLERANCE = 3  # With ten times the data, a constant cost may be so many times as high, and a linear one ten times that.
+GROWTH = {"restart": 1, "catch up from the log": 1, "mixed work": None}  # All other steps are linear.
+
+
+# ---- loads ----
+
+
+def write_file(path, pieces):
+    with open(path, "wb") as file:
+        file.writelines(pieces)
+
+
+def large(directory, mib):
+    """Writes so many MiB that cannot be compressed."""
+    os.mkdir(directory)
+    piece, mib = os.urandom(MIB), int(mib)
+    for first in range(0, mib, LARGE_FILE_MIB):
+        write_file(f"{directory}/{first}", [piece] * min(LARGE_FILE_MIB, mib - first))
+
+
+def small(directory, files):
+    """Writes so many small files, at most 1,000 in each subdirectory."""
+    def fill(first):
+        os.mkdir(f"{directory}/{first}")
+        for i in range(first, min(first + step, files)):
+            write_file(f"{directory}/{first}/{i}", [os.urandom(SMALL_FILE_BYTES)])
+
+    os.mkdir(directory)
+    files = int(files)
+    step = min(1000, files // WRITERS + 1)
+    with concurrent.futures.ThreadPoolExecutor(WRITERS) as pool:
+        list(pool.map(fill, range(0, files, step)))
+
+
+def beside(data, mib):
+    """Prints the median microseconds of a small write: alone, and beside a copy. The writes come every 20 ms."""
+    def write_us():
+        time.sleep(0.02 - time.monotonic() % 0.02)
+        begun = time.monotonic_ns()
+        write_file(f"{data}/note", [b"x" * 100])
+        return (time.monotonic_ns() - begun) // 1000
+
+    alone = [write_us() for _ in range(int(mib) // 4)]
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        copy = pool.submit(large, f"{data}/copy", mib)
+        times = [write_us()]
+        while not copy.done():
+            times.append(write_us())
+        copy.result()
+    print(statistics.median_low(alone), statistics.median_low(times))
+
+
+def mixed_round(data, number, directories, large_files):
+    directory = random.choice(directories)
+    path = f"{directory}/{random.choice(os.listdir(directory))}"
+    with open(path, "rb") as file:
+        assert len(file.read()) == SMALL_FILE_BYTES
+    write_file(f"{directory}/new", [os.urandom(SMALL_FILE_BYTES)])
+    os.rename(f"{directory}/new", path)
+    with open(random.choice(large_files), "r+b", buffering=0) as file:
+        blocks = os.fstat(file.fileno()).st_size // 4096
+        os.pread(file.fileno(), 65536, 4096 * random.randrange(blocks))
+        os.pwrite(file.fileno(), os.urandom(4096), 4096 * random.randrange(blocks))
+    if number % 100 == 0:
+        write_file(f"{data}/photo{random.randrange(10)}", [os.urandom(4 * MIB)])
+
+
+def mixed(data, milliseconds, memory_path, *pids):
+    """Lists, reads, replaces and patches random files. Stores the largest node's memory in each quarter of the time."""
+    directories, large_files = ([e.path for e in os.scandir(f"{data}/{name}")] for name in ("small", "large"))
+    begun, seconds, number, quarters = time.monotonic(), int(milliseconds) / 1000, 0, []
+    for quarter in range(1, 5):
+        peak = 0
+        while not peak or time.monotonic() < begun + seconds * quarter / 4:
+            mixed_round(data, number, directories, large_files)
+            number += 1
+            peak = max(peak, *(proc_number(pid, "status", "VmRSS") >> 10 for pid in pids))
+        quarters.append(peak)
+    with open(memory_path, "w") as file:
+        json.dump({"rounds": number, "quarters": quarters}, file)
+
+
+def attribute(name, path):
+    print(int(os.getxattr(path, f"user.rgkv.{name}")))
+
+
+def two_directories(mount, group):
+    """Prints new directories in two shards of the group."""
+    found = {}
+    for path in (f"{mount}/{i}" for i in range(1000) if len(found) < 2):
+        os.mkdir(path)
+        if int(os.getxattr(path, "user.rgkv.group")) == int(group):
+            found[os.getxattr(path, "user.rgkv.shard")] = path
+    print(*found.values())
+
+
+# ---- the meter ----
+
+
+def proc_number(pid, name, field):
+    with open(f"/proc/{pid}/{name}") as file:
+        return next(int(line.split()[1]) for line in file if line.startswith(f"{field}:"))
+
+
+def node_counters(pid):
+    with open(f"/proc/{pid}/stat") as file:
+        ticks = sum(map(int, file.read().rpartition(")")[2].split()[11:13]))
+    return {"written": proc_number(pid, "io", "write_bytes") / MIB, "read": proc_number(pid, "io", "rchar") / MIB,
+            "cpu": ticks / os.sysconf("SC_CLK_TCK")}
+
+
+def shared_counters():
+    with open("/proc/net/dev") as file:
+        sent = next(int(line.split()[1]) for line in file if line.split()[0] == "lo:")
+    return {"sent": sent / MIB, "seconds": time.monotonic()}
+
+
+def counters(*pids):
+    """Prints the counters of the nodes that run, and resets their peaks of memory."""
+    pids = [pid for pid in pids if os.path.exists(f"/proc/{pid}")]
+    for pid in pids:
+        write_file(f"/proc/{pid}/clear_refs", [b"5"])
+    print(json.dumps({"shared": shared_counters(), **{pid: node_counters(pid) for pid in pids}}))
+
+
+def cost(step, before_path, *pids):
+    """Prints what all nodes have spent since `counters`, and the peak memory of the largest."""
+    with open(before_path) as file:
+        before = json.load(file)
+    spent = {"step": step, "memory": max(proc_number(pid, "status", "VmHWM") >> 10 for pid in pids)}
+    for source, now in ("shared", shared_counters()), *((pid, node_counters(pid)) for pid in pids):
+        for name, value in now.items():
+            spent[name] = spent.get(name, 0) + value - before.get(source, {}).get(name, 0)
+    print(json.dumps(spent))
+
+
+# ---- the bounds ----
+
+
+def print_table(pairs):
+    columns = {"written": "MiB written", "read": "MiB read", "sent": "MiB sent", "cpu": "processor s",
+               "memory": "MiB of memory", "seconds": "seconds"}
+    print(f"{'N and 10 N':24}" + "".join(f"{title:>18}" for title in columns.values()))
+    for pair in pairs:
+        cells = (f"{c[name]:9.{int(c[name] < 100 and name != 'memory')}f}" for name in columns for c in pair)
+        print(f"{pair[0]['step']:24}" + "".join(cells))
+
+
+def growth_bounds(tenth, whole, memory_mib, judged):
+    """The noise is what a step may meet by chance: logs and buffers that are due, entries sent again, heartbeats."""
+    growth = GROWTH.get(whole["step"], 10)
+    noise = {"sent": 8 + whole["seconds"] / 10}
+    if "long" in judged:  # In the short form, one compaction rewrites all data.
+        noise.update(written=memory_mib, read=memory_mib, cpu=1 + whole["seconds"] / 20)
+    for name in noise if growth else ():
+        yield f"{whole['step']}: {name}", whole[name], TOLERANCE * growth * tenth[name] + noise[name]
+
+
+def bounds(pairs, quarters, mib, missed_mib, memory_mib, judged):
+    """Yields the name, the value and the bound of each figure."""
+    whole = {cost["step"]: cost for _, cost in pairs}
+    for pair in pairs:
+        yield from growth_bounds(*pair, memory_mib, judged)
+        if "memory" in judged:
+            yield f"{pair[1]['step']}: memory", pair[1]["memory"], memory_mib + PROGRAM_MIB
+    if "long" in judged:
+        yield "bytes written for a byte", whole["fill with large files"]["written"] / NODES / mib, 2.05 + 1 / mib
+        yield "MiB sent to catch up from the log", whole["catch up from the log"]["sent"], 1.5 * missed_mib + 1
+    if "memory" in judged:
+        yield "memory in the last quarter of the mixed work", quarters[3], 1.1 * quarters[2]
+
+
+def judge(tenth_run, whole_run, mib, missed_mib, memory_mib, *judged):
+    """Prints the table, and fails for figures beyond their bounds. `judged` may have "long" and "memory"."""
+    with open(f"{tenth_run}.costs") as tenth, open(f"{whole_run}.costs") as whole:
+        pairs = list(zip(map(json.loads, tenth), map(json.loads, whole)))
+    with open(f"{whole_run}.memory") as memory:
+        work = json.load(memory)
+    print_table(pairs)
+    print(f"mixed work at 10 N: {work['rounds']} rounds; MiB of memory in each quarter:", *work["quarters"])
+    figures = bounds(pairs, work["quarters"], int(mib), int(missed_mib), int(memory_mib), judged)
+    missed = [f"{name}: {value:.2f}, and the bound is {bound:.2f}" for name, value, bound in figures if value > bound]
+    sys.exit("\n".join(missed) or 0)
+
+
+COMMANDS = large, small, beside, mixed, attribute, two_directories, counters, cost, judge
+{command.__name__: command for command in COMMANDS}[sys.argv[1]](*sys.argv[2:])
