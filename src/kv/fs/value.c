@@ -223,12 +223,13 @@ static void value_read_rows(struct overlay *o, uint32_t shard, const struct meta
 static void extents_read(struct overlay *o, uint32_t shard, const struct meta *m, uint64_t at, uint64_t offset,
                          uint64_t end, uint8_t *out)
 {
-    for (bool hole = false; offset < end; hole = !hole) {
-        uint32_t next = holes_find(o, shard, m, (uint32_t)(offset / CHUNK), chunks_of(end), !hole);
-        uint64_t len = MIN(MAX((uint64_t)next * CHUNK, offset), end) - offset;
+    while (offset < end) { /* Each turn takes a chunk at least, also if a node of the map is not cached. */
+        uint32_t first = (uint32_t)(offset / CHUNK);
+        bool hole = chunk_is_hole(o, shard, m, first);
+        uint64_t len = MIN((uint64_t)holes_find(o, shard, m, first + 1, chunks_of(end), !hole) * CHUNK, end) - offset;
         if (hole)
             memset(out, 0, len);
-        else if (len)
+        else
             value_read_rows(o, shard, m, at, offset, len, out);
         offset += len;
         out += len;
