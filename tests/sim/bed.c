@@ -16,6 +16,7 @@ void bed_free(struct bed *b)
     bed_keys_free(b);
     sim_parcel_unref(b->late.parcel);
     buf_release(&b->text);
+    buf_release(&b->request_data);
     mem_free(b);
 }
 
@@ -41,6 +42,13 @@ void bed_await(struct sim *s, const struct sim_op *o, const char *what)
 {
     s->bed->awaited = o;
     within(s, BED_WAIT_US / 1000, awaited_done, what);
+}
+
+static void request_done(struct bed *b, const struct client_effect *e)
+{
+    b->request_err = e->err;
+    b->request_attr = e->err ? (struct kv_attr){0} : e->reply->attr;
+    buf_set(&b->request_data, e->err ? BYTES_EMPTY : e->reply->data);
 }
 
 enum rgkv_err bed_request(struct sim *s, unsigned caller, const struct kv_request *q)
@@ -347,7 +355,7 @@ void bed_done(struct sim *s, struct sim_op *o, const struct client_effect *e)
     if (o == &s->bed->text_op)
         text_done(s, e);
     else if (o == &s->bed->request_op)
-        s->bed->request_err = e->err;
+        request_done(s->bed, e);
     else if (o->admin)
         admin_done(s, o, e);
     else
@@ -497,7 +505,7 @@ unsigned scenarios_run(const char *which, uint64_t first, uint64_t last, bool ve
                                        scenarios_pins,
                                        scenarios_third, scenarios_lifetimes, scenarios_caching, scenarios_snapshots, scenarios_verify, scenarios_txns,
                                        scenarios_recovery, scenarios_absent, scenarios_rebuild,
-                                       scenarios_clone};
+                                       scenarios_holes, scenarios_clone};
     unsigned failed = 0, found = 0;
     for (unsigned t = 0; t < ARRAY_LEN(tables); t++)
         for (const struct scenario *one = tables[t]; one->number && !(failed && only_first); one++)

@@ -35,6 +35,8 @@ struct bed {
     struct buf text;
     struct sim_op request_op;
     enum rgkv_err request_err;
+    struct kv_attr request_attr;   /* of its reply, and so is the data */
+    struct buf request_data;
     struct bed_late late;
     const struct sim_op *awaited;
     enum bed_lie lies[SIM_MACHINES_MAX + SIM_CALLERS_MAX];
