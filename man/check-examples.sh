@@ -69,6 +69,10 @@ check_same "rgkv(7) did what it says" "$(cat /mnt/kv/greeting /mnt/kv/log /mnt/k
 check "rgkv-txn.7 has EXAMPLES" blocks rgkv-txn.7
 for block in "$work"/blocks/rgkv-txn.7.?; do check "rgkv-txn(7): ${block##*.}" run_block "$block"; done
 check_same "rgkv-txn(7) did what it says" "$(cd /mnt/kv/shop && cat log config orders owner | tr '\n' ' ')" "order 1 blue 1 1me"
+check "rgkv-quota.7 has an example" blocks rgkv-quota.7
+check "rgkv-quota(7): a limit" run_block "$work/blocks/rgkv-quota.7.1"
+check "rgkv-quota(7) has read the usage" grep -qx 'user.rgkv.bytes="0"' "$work/blocks/rgkv-quota.7.1.out"
+
 check "rgkv-expiry.7 has EXAMPLES" blocks rgkv-expiry.7
 check "rgkv-expiry(7): a TTL" run_block "$work/blocks/rgkv-expiry.7.1"
 check "rgkv-expiry(7) has read it" grep -qx 'user.rgkv.ttl="30"' "$work/blocks/rgkv-expiry.7.1.out"

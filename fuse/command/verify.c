@@ -45,6 +45,8 @@ static void print_hopeless(const char *state)
 {
     if (strstr(state, " repair=impossible"))
         puts("A group without a majority of sound members cannot be repaired: see rgkv-verify(7).");
+    if (strstr(state, " repair=recount"))
+        puts("A shard with wrong usage counters must be counted anew: see rgkv-verify(7).");
 }
 
 /* ---- verify ---- */

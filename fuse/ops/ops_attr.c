@@ -185,26 +185,30 @@ static void quota_done(struct call *c, const struct client_effect *e)
     reply_space(c);
 }
 
-/* A mount with a key for one directory may have a size limit there. */
-static void space_done(struct call *c, const struct client_effect *e)
+/* A mount of one directory may have a size limit there. */
+static void read_quota(struct call *c)
 {
     struct key dir;
-    if (!e->err && space_parse(e->text, copies_of(c->m), &c->m->space))
-        c->m->space.heard_us = mount_now_us(c->m);
     if (!tree_key(c->m->inodes.root, &dir) && dir.len)
-        call_ask(c, &(struct kv_request){.op = KV_XATTR_GET, .key = key_bytes_of(&dir), .xattr_name = bytes_str(ACCESS_QUOTA)}, quota_done);
+        call_ask(c, &(struct kv_request){.op = KV_XATTR_GET, .key = key_bytes_of(&dir), .xattr_name = bytes_str(USAGE_SPACE_XATTR)}, quota_done);
     else
         reply_space(c);
+}
+
+static void space_done(struct call *c, const struct client_effect *e)
+{
+    if (!e->err && space_parse(e->text, copies_of(c->m), &c->m->space))
+        c->m->space.heard_us = mount_now_us(c->m);
+    read_quota(c);
 }
 
 void fs_statfs(fuse_req_t req, fuse_ino_t ino)
 {
     struct mount *m = mount_of(req);
     struct call *c = call_begin(m, req, "statfs", sizeof *c);
-    if (m->space.total && mount_now_us(m) - m->space.heard_us < SPACE_FRESH_US) {
-        reply_space(c);
-        return;
-    }
     c->patience_us = STATFS_PATIENCE_US;
-    call_ask_any(c, &(struct client_request){.kind = CLIENT_READ, .read = CTRL_READ_NODES}, space_done);
+    if (m->space.total && mount_now_us(m) - m->space.heard_us < SPACE_FRESH_US)
+        read_quota(c);
+    else
+        call_ask_any(c, &(struct client_request){.kind = CLIENT_READ, .read = CTRL_READ_NODES}, space_done);
 }

@@ -1,9 +1,11 @@
-/* Extended attributes: user.* are the store's (kv/fs/xattr.c); user.rgkv.* are what the cluster knows of a file, and its lifetime (lifetime.h).
+/* Extended attributes: user.* are the store's (kv/fs/xattr.c);
+ * user.rgkv.* are what the cluster knows of a file, its lifetime (lifetime.h), and the usage of a directory (kv/usage/names.h).
  * They are never listed, so that copying programs do not try to set them.
  * security.* and system.* are asked before every write and by every ls:
  * answered here, without the cluster. */
 #include <sys/xattr.h>
 
+#include "fuse/caller/identity.h"
 #include "fuse/lock/file.h"
 #include "fuse/lock/state.h"
 #include "fuse/ops/lifetime.h"
@@ -12,6 +14,7 @@
 #include "fuse/open/siblings.h"
 #include "fuse/open/xattr_reply.h"
 #include "kv/txn/txn.h"
+#include "kv/usage/names.h"
 
 #define OWN "user.rgkv."
 
@@ -24,7 +27,10 @@ struct xattr_call {
     uint32_t flags;
 };
 
-static bool is_read_only(const char *name) { return text_starts(name, OWN) && !lifetime_is_xattr(bytes_str(name)); }
+static bool mount_answers(const char *name)
+{
+    return text_starts(name, OWN) && !lifetime_is_xattr(bytes_str(name)) && !usage_is_xattr(bytes_str(name));
+}
 
 static void xattr_release(struct call *c) { buf_release(&((struct xattr_call *)c)->value); }
 
@@ -119,8 +125,10 @@ static void settled(struct call *call, enum rgkv_err err, const char *why)
     bool matters = err == RGKV_CANCELLED || !call->node->ino; /* else it is the writer's own trouble */
     if (err && matters)
         call_reply_err(call, err, why);
-    else if (is_read_only(c->name))
+    else if (mount_answers(c->name))
         get_own(c);
+    else if (usage_is_xattr(bytes_str(c->name)) && call_format(call) < FORMAT_LARGE)
+        call_reply_errno(call, c->op == KV_XATTR_SET ? EOPNOTSUPP : ENODATA);
     else if (text_starts(c->name, OWN) && call_format(call) < FORMAT_WATCHES)
         call_reply_errno(call, ENODATA);
     else
@@ -193,12 +201,24 @@ void fs_listxattr(fuse_req_t req, fuse_ino_t ino, size_t size)
     handles_settle(c->call.node, &c->call, settled);
 }
 
+/* A mount that allows idmapping gets no uid from the kernel. */
+static bool caller_is_root(fuse_req_t req)
+{
+    const struct fuse_ctx *who = fuse_req_ctx(req);
+    struct identity user = identity_of_thread(who->uid == UID_UNKNOWN ? who->pid : 0, who->uid, who->gid);
+    bool root = user.uid == 0;
+    identity_release(&user);
+    return root;
+}
+
 /* 0: a user may change it. */
 static int may_change(fuse_req_t req, fuse_ino_t ino, const char *name)
 {
     if (no_store(req, ino) || !text_starts(name, "user."))
         return EOPNOTSUPP;
-    return is_read_only(name) ? EPERM : 0;
+    if (usage_is_xattr(bytes_str(name)))
+        return usage_is_setting(bytes_str(name)) && caller_is_root(req) ? 0 : EPERM;
+    return mount_answers(name) ? EPERM : 0;
 }
 
 void fs_setxattr(fuse_req_t req, fuse_ino_t ino, const char *name, const char *value, size_t size, int flags)

@@ -52,7 +52,7 @@ static const char *sentence_of(enum rgkv_err err, uint32_t line)
     if (err == RGKV_FULL && line)
         return "the extended attributes of a file may have 64 KiB";
     if (err == RGKV_FULL)
-        return "the disk of a group with one of the files is full; .ctrl/status names it";
+        return "a directory has reached its size limit, or the disk of a group is full: see .ctrl/status";
     if (err == RGKV_NOT_FOUND)
         return "no such file or directory";
     if (err == RGKV_NOT_DIR)

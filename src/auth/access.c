@@ -376,6 +376,12 @@ static bool is_valid_listing(const struct kv_request *q)
     return lock_list_request_parse(q->shard, q->data, &listing);
 }
 
+/* Only the cluster secret may do that. A shard refuses such a line of a transaction itself. */
+static bool changes_usage_setting(const struct kv_request *q)
+{
+    return (q->op == KV_XATTR_SET || q->op == KV_XATTR_REMOVE) && usage_is_setting(q->xattr_name);
+}
+
 static bool writes_everywhere(const struct access_line *l) { return l->right == ACCESS_WRITE && !l->path[0]; }
 
 static bool allows_kv(const struct access_line *l, const struct access_scope *s, const struct kv_request *q)
@@ -459,6 +465,8 @@ bool access_allows(const struct access_line *l, const struct access_scope *s, co
     case MSG_CTRL_READ:
         return admin || allows_read(l, m->ctrl_read.what);
     case MSG_KV_REQUEST:
+        if (changes_usage_setting(&m->kv_request.request))
+            return false;
         return admin ? !kv_op_is_step(m->kv_request.request.op) : allows_request(l, s, &m->kv_request.request);
     case MSG_ADMIN_REQUEST:
         return admin;

@@ -14,6 +14,7 @@
 #ifndef RGKV_AUTH_ACCESS_H
 #define RGKV_AUTH_ACCESS_H
 
+#include "kv/usage/names.h"
 #include "node/core/list_guard.h"
 #include "tls/key.h"
 #include "wire/msg.h"
@@ -24,8 +25,6 @@
 #define ACCESS_INVITE_S 3600u
 /* The extended attribute of ACCESS_FILE that an invite may set. Its value is the new public key. */
 #define ACCESS_REDEEM "rgkvfs.redeem"
-/* The extended attribute from which a mount reads its size limit: le64 max, le64 used. NO_DATA: it has no limit. */
-#define ACCESS_QUOTA "rgkvfs.quota"
 
 enum access_right { ACCESS_READ = 1, ACCESS_WRITE, ACCESS_ADMIN };
 struct access_line {

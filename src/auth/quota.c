@@ -6,6 +6,7 @@
 #define STALE_US 10000000u  /* Other mounts may have changed the directory after this time. */
 #define CURRENT_US 1000000u /* A count up to this age may refuse a request without a new count. */
 #define PAUSE_FACTOR 4u     /* Pause after each count, in multiples of its duration. */
+#define SERIES_US 1000000u  /* A series of requests that need a count ends with a gap of this length. */
 #define UPLOADS_MAX 4096u
 
 void quota_release(struct quota *q)
@@ -22,8 +23,8 @@ void quota_begin(struct quota *q, bool urgent, uint64_t now_us)
 {
     q->count.runs = true;
     q->count.urgent = urgent;
-    q->count.disturbed = false;
-    q->count.added = 0;
+    q->count.disturbed = q->count.obsolete = false;
+    q->count.added = q->count.credit = 0;
     q->freed = false;
     q->began_us = now_us;
 }
@@ -32,7 +33,7 @@ static void end(struct quota *q, uint64_t now_us)
 {
     q->count.runs = false;
     q->counted_us = now_us;
-    q->took_us = now_us - q->began_us;
+    q->took_us = q->count.obsolete ? 0 : now_us - q->began_us;
 }
 
 void quota_failed(struct quota *q, uint64_t now_us)
@@ -43,7 +44,7 @@ void quota_failed(struct quota *q, uint64_t now_us)
 
 void quota_counted(struct quota *q, uint64_t bytes, uint64_t now_us)
 {
-    if (q->count.disturbed && bytes + q->count.added < quota_used(q)) {
+    if (q->count.obsolete || (q->count.disturbed && bytes + q->count.added < quota_used(q))) {
         quota_failed(q, now_us);
         return;
     }
@@ -52,13 +53,16 @@ void quota_counted(struct quota *q, uint64_t bytes, uint64_t now_us)
     q->freed |= q->count.disturbed;
     q->used = bytes;
     q->added = MUTANT(count_loses_writes) ? 0 : q->count.added;
+    q->credit = q->count.credit;
 }
 
 void quota_forget(struct quota *q)
 {
-    ASSERT(!q->count.runs);
+    q->count.obsolete = q->count.runs;
     q->known = MUTANT(account_kept) && q->known;
-    q->unsettled_index = q->took_us = 0;
+    if (!q->known)
+        q->used = q->added = q->credit = 0;
+    q->unsettled_index = q->took_us = q->last_need_us = 0;
 }
 
 static bool pauses(const struct quota *q, uint64_t now_us)
@@ -74,6 +78,25 @@ bool quota_stale(const struct quota *q, uint64_t now_us)
 static bool may_refuse(const struct quota *q, uint64_t now_us)
 {
     return !q->count.runs && !q->freed && now_us - q->counted_us <= MAX(CURRENT_US, (PAUSE_FACTOR + 1) * q->took_us);
+}
+
+static bool series_lasts(const struct quota *q, uint64_t now_us)
+{
+    return q->last_need_us && now_us - q->last_need_us < SERIES_US;
+}
+
+bool quota_is_overdue(const struct quota *q, uint64_t now_us)
+{
+    return series_lasts(q, now_us) && now_us - q->first_need_us >= USAGE_WAIT_US;
+}
+
+/* The request needs a count. False: it must do without. */
+static bool may_wait(struct quota *q, uint64_t now_us)
+{
+    if (!series_lasts(q, now_us))
+        q->first_need_us = now_us;
+    q->last_need_us = now_us;
+    return !quota_is_overdue(q, now_us);
 }
 
 static enum quota_verdict count_soon(const struct quota *q, uint64_t now_us)
@@ -152,6 +175,7 @@ static void uploads_record(struct quota *q, const struct kv_request *r, uint64_t
 struct cost {
     uint64_t most;  /* Growth if the file is missing when the request is applied. */
     uint64_t least; /* Growth if the file is as it is now. */
+    uint64_t freed; /* Space that the request frees if its files are as they are now. */
     bool frees;     /* The request may shrink a file or take its name away. */
     bool moves;     /* The request may give a file another name. */
     bool by_number; /* The request can only change the file that was found, whatever happens to its name. */
@@ -166,6 +190,7 @@ static bool stat_key(const struct quota_leader *w, const struct kv_request *r, s
                            .flags = r->flags & (KV_IF_INO | KV_HERE | KV_FOLLOWS_REDIRECTS | KV_NAME_REDIRECTED)};
     q.flags |= r->flags & KV_NAMELESS ? KV_NAMELESS | KV_MUST_EXIST : 0;
     q.within = r->within;
+    q.large = r->large;
     q.fs_snapshot = fs_snapshot;
     q.ino = r->flags & KV_IF_INO ? r->ino : 0;
     return w->stat(w->arg, &q, ret_a) && ret_a->type == KV_FILE && (!q.ino || q.ino == ret_a->ino);
@@ -175,6 +200,7 @@ static bool clone_size(const struct quota_leader *w, const struct kv_request *r,
 {
     const struct kv_request by_name = {.shard = r->shard,
                                        .within = r->within,
+                                       .large = r->large,
                                        .flags = r->flags & (KV_FOLLOWS_REDIRECTS | KV_NAME_REDIRECTED)};
     struct kv_attr a;
     if (!stat_key(w, &by_name, r->key2, r->fs_snapshot, &a) || a.ino != r->clone.ino || a.version != r->clone.version)
@@ -189,7 +215,10 @@ static bool length_of(const struct quota *q, const struct kv_request *r, const s
 {
     if (r->flags & KV_CLONE)
         return clone_size(w, r, ret_bytes);
-    if (kv_op_info(r->op)->quota == KV_QUOTA_PATCH)
+    struct kv_attr a;
+    if (r->op == KV_HARD_LINK && r->flags & KV_NAMELESS) /* No count has seen that file. */
+        *ret_bytes = stat_key(w, r, r->key, 0, &a) ? a.size : 0;
+    else if (kv_op_info(r->op)->quota == KV_QUOTA_PATCH)
         *ret_bytes = r->op == KV_UPLOAD_WRITE ? upload_size(q, r) : ranges_end(r);
     else
         *ret_bytes = r->flags & KV_UPLOADED ? r->upload.length : r->data.len;
@@ -201,7 +230,7 @@ static struct cost cost_at_most(const struct kv_request *r, uint64_t length)
     enum kv_quota rule = kv_op_info(r->op)->quota;
     struct cost c = {.moves = kv_op_info(r->op)->keys == KV_KEYS_TWO};
     if (rule == KV_QUOTA_ADDS || rule == KV_QUOTA_PUTS)
-        c.most = length + QUOTA_NAME_BYTES;
+        c.most = length + USAGE_NAME_BYTES;
     else if (rule == KV_QUOTA_PATCH)
         c.most = length;
     c.least = c.most;
@@ -209,14 +238,21 @@ static struct cost cost_at_most(const struct kv_request *r, uint64_t length)
     return c;
 }
 
+static uint64_t removal_frees(const struct kv_attr *a) { return USAGE_NAME_BYTES + (a->links > 1 ? 0 : a->size); }
+
 static void cost_refine(struct cost *c, const struct kv_request *r, uint64_t length, const struct quota_leader *w)
 {
     struct kv_attr a;
+    if (r->op == KV_RMDIR)
+        c->freed = USAGE_NAME_BYTES;
+    if ((r->op == KV_DELETE || r->op == KV_RENAME) && stat_key(w, r, r->op == KV_DELETE ? r->key : r->key2, 0, &a))
+        c->freed = removal_frees(&a);
     if (r->op != KV_PUT && r->op != KV_APPEND && r->op != KV_PATCH && r->op != KV_UPLOAD_WRITE)
         return;
     if (!stat_key(w, r, r->key, 0, &a))
         return;
     c->least = r->op == KV_APPEND ? length : length - MIN(length, a.size);
+    c->freed = c->frees ? a.size - MIN(length, a.size) : 0;
     c->by_number = r->op != KV_APPEND && r->flags & KV_IF_INO;
 }
 
@@ -252,7 +288,7 @@ static int64_t line_growth(struct met_files *met, const struct quota_leader *w, 
         return (int64_t)cost_at_most(r, r->data.len).most;
     if (writes)
         return (int64_t)r->data.len - (int64_t)(r->op == KV_PUT ? a.size : 0);
-    return -(int64_t)(QUOTA_NAME_BYTES + (a.links > 1 ? 0 : a.size));
+    return -(int64_t)removal_frees(&a);
 }
 
 struct txn_growth {
@@ -298,6 +334,7 @@ static void txn_cost_refine(struct cost *c, const struct kv_request *r, const st
 {
     struct txn_growth g = txn_growth(r, w, UINT64_MAX);
     c->least = g.added - MIN(g.added, g.freed);
+    c->freed = g.freed - MIN(g.added, g.freed);
     c->moves |= g.added && g.freed;
 }
 
@@ -319,24 +356,44 @@ static uint64_t cost_now(const struct quota *q, const struct cost *c, const stru
     return settled || r->op == KV_UPLOAD_WRITE || (c->by_number && !q->count.runs) ? c->least : c->most;
 }
 
-static bool waits_for_count(const struct quota *q, const struct cost *c)
+static bool waits_for_count(struct quota *q, const struct cost *c, uint64_t now_us)
 {
-    return c->moves && q->count.runs && q->count.urgent;
+    return c->moves && q->count.runs && q->count.urgent && may_wait(q, now_us);
 }
 
-static enum quota_verdict admit(struct quota *q, const struct kv_request *r, const struct cost *c, uint64_t bytes,
-                                const struct quota_leader *w)
+static void admit(struct quota *q, const struct kv_request *r, const struct cost *c, uint64_t bytes,
+                  const struct quota_leader *w)
 {
+    uint64_t credit = bytes - c->least + c->freed;
     uploads_record(q, r, w->now_us);
     if (r->op == KV_UPLOAD_WRITE)
-        return QUOTA_FITS;
+        return;
     q->added += bytes;
+    q->credit += credit;
     q->count.added += bytes;
+    q->count.credit += credit;
     q->count.disturbed |= c->moves;
     q->freed |= c->frees;
     if (c->frees || c->moves)
         q->unsettled_index = w->last_index + 1;
-    return QUOTA_FITS;
+}
+
+static uint64_t estimate(const struct quota *q, uint64_t max)
+{
+    return quota_used(q) - (q->used > max ? 0 : MIN(q->credit, quota_used(q)));
+}
+
+static enum quota_verdict decide(struct quota *q, uint64_t max, const struct cost *c, uint64_t bytes, uint64_t now_us)
+{
+    if (q->known && (!bytes || quota_used(q) + bytes <= max || MUTANT(quota_unenforced)))
+        return QUOTA_FITS;
+    if (q->known && (!c->least || quota_used(q) + c->least <= max))
+        return QUOTA_WAIT; /* The request fits when the log is applied. */
+    if (q->known && may_refuse(q, now_us) && q->used + c->least > max)
+        return QUOTA_OVER;
+    if (may_wait(q, now_us))
+        return count_soon(q, now_us);
+    return !c->least || estimate(q, max) + c->least <= max ? QUOTA_SEEMS_TO_FIT : QUOTA_OVER;
 }
 
 enum quota_verdict quota_charge(struct quota *q, uint64_t max, const struct kv_request *r, const struct quota_leader *w)
@@ -344,24 +401,18 @@ enum quota_verdict quota_charge(struct quota *q, uint64_t max, const struct kv_r
     uint64_t length;
     if (!length_of(q, r, w, &length))
         return QUOTA_STALE;
-    struct cost c = r->op == KV_TXN ? txn_cost_at_most(r) : cost_at_most(r, length);
-    if (waits_for_count(q, &c))
-        return QUOTA_WAIT;
-    if (c.most && !q->known)
-        return count_soon(q, w->now_us);
     if (r->op == KV_UPLOAD_WRITE && !uploads_fit(q, max, r, w->now_us))
         return QUOTA_OVER;
-    bool near_limit = quota_used(q) + c.most > max / 2; /* Else a rough bound saves the lookup. */
-    if (r->op == KV_TXN && near_limit)
+    struct cost c = r->op == KV_TXN ? txn_cost_at_most(r) : cost_at_most(r, length);
+    if (r->op == KV_TXN)
         txn_cost_refine(&c, r, w);
-    else if (r->op == KV_PATCH || near_limit)
+    else
         cost_refine(&c, r, length, w);
-    if (waits_for_count(q, &c))
+    if (waits_for_count(q, &c, w->now_us))
         return QUOTA_WAIT;
     uint64_t bytes = cost_now(q, &c, r, w);
-    if (!bytes || quota_used(q) + bytes <= max || MUTANT(quota_unenforced))
-        return admit(q, r, &c, bytes, w);
-    if (!c.least || quota_used(q) + c.least <= max)
-        return QUOTA_WAIT; /* The request fits when the log is applied. */
-    return may_refuse(q, w->now_us) && q->used + c.least > max ? QUOTA_OVER : count_soon(q, w->now_us);
+    enum quota_verdict verdict = c.most ? decide(q, max, &c, bytes, w->now_us) : QUOTA_FITS;
+    if (verdict == QUOTA_FITS || verdict == QUOTA_SEEMS_TO_FIT)
+        admit(q, r, &c, bytes, w);
+    return verdict;
 }

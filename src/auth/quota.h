@@ -1,19 +1,22 @@
 /* The account of a directory in which a key may store a limited number of bytes (access.h: max=). Pure.
+ * It is for directories without a usage counter (kv/usage/usage.h): deeper ones, and all before FORMAT_LARGE.
  *
  * The leader of the directory's group keeps the account in memory: the result of the last count, plus an upper bound of
  * the growth of every request that was admitted since. Nothing is ever subtracted. When the sum reaches the limit, the
  * directory is counted again while the mount retries. So a key that is far from its limit costs nothing, and the
  * account holds no names that a rename could invalidate.
  *
- * A file counts once with its size, holes included, and each name counts QUOTA_NAME_BYTES. Extended attributes do not
+ * Requests wait for counts for USAGE_WAIT_US at most. After that an estimate decides: the sum, less what the admitted
+ * requests have probably freed. It gives no such credit once a count has found the directory beyond its limit.
+ *
+ * A file counts once with its size, holes included, and each name counts USAGE_NAME_BYTES. Extended attributes do not
  * count. An upload is charged when it is committed. Until then it must fit in place of the file that it names, and all
  * uploads together must fit the limit. A transaction is charged what its lines add, less what they free. */
 #ifndef RGKV_AUTH_QUOTA_H
 #define RGKV_AUTH_QUOTA_H
 
 #include "kv/kv.h"
-
-#define QUOTA_NAME_BYTES 1024u
+#include "kv/usage/names.h"
 
 struct quota_upload {
     uint64_t client, id;
@@ -23,13 +26,16 @@ struct quota {
     bool known; /* A count has ended. */
     bool freed; /* A request may have freed space since the last count began. */
     uint64_t used, added;
+    uint64_t credit;          /* The part of `used` and `added` that is probably free. */
     uint64_t unsettled_index; /* Log index of the last request that may shrink a file or change its names. */
     uint64_t began_us, counted_us, took_us;
+    uint64_t first_need_us, last_need_us; /* Of a series of requests that needed a count. 0: there was none. */
     struct {
         bool runs;
-        bool urgent;    /* A request waits for the result, so renames wait, too. */
-        bool disturbed; /* A rename may have hidden files from it. */
-        uint64_t added; /* Growth admitted since it began. */
+        bool urgent;            /* A request waits for the result, so renames wait, too. */
+        bool disturbed;         /* A rename may have hidden files from it. */
+        bool obsolete;          /* quota_forget was called meanwhile. */
+        uint64_t added, credit; /* Of the requests that were admitted since it began. */
     } count;
     struct quota_upload *uploads;
     unsigned n_uploads;
@@ -46,7 +52,8 @@ struct quota_leader {
 };
 
 enum quota_verdict {
-    QUOTA_FITS, /* The request is charged. The caller proposes it at once. */
+    QUOTA_FITS,         /* The request is charged. The caller proposes it at once. */
+    QUOTA_SEEMS_TO_FIT, /* The same, by the estimate. */
     QUOTA_OVER,
     QUOTA_STALE, /* The source of a clone is not as the request says, so its size is unknown. */
     QUOTA_WAIT,  /* The client should retry. */
@@ -62,10 +69,12 @@ uint32_t quota_refused_line(const struct quota *q, uint64_t max, const struct kv
 void quota_begin(struct quota *q, bool urgent, uint64_t now_us);
 void quota_counted(struct quota *q, uint64_t bytes, uint64_t now_us);
 void quota_failed(struct quota *q, uint64_t now_us);
-/* Requests may have gone through another leader, so the account needs a new count. No count may be running. */
+/* Requests may have gone through another leader, so the account needs a new count. */
 void quota_forget(struct quota *q);
 /* True if a count could give a new result, and the pause after the last one is over. */
 bool quota_stale(const struct quota *q, uint64_t now_us);
+/* True if requests wait no longer. They then begin no count either, so the caller does that if the account is stale. */
+bool quota_is_overdue(const struct quota *q, uint64_t now_us);
 uint64_t quota_used(const struct quota *q);
 
 #endif

@@ -9,6 +9,7 @@
 #include "kv/pin/pins.h"
 #include "kv/snapshot/read.h"
 #include "kv/txn/commit.h"
+#include "kv/usage/usage.h"
 #include "kv/watch/record.h"
 
 static void probe_request(struct kv *k, const struct kv_request *q);
@@ -300,6 +301,7 @@ static void probe_expiring_name(struct op *o, struct reader *names)
     op_find(o, o->at.parent, m);
     removed_keep_probe(o, o->at.key);
     probe_old_rows(o, &o->at);
+    usage_probe(o, o->at.key);
 }
 
 /* The rows that each change of a client reads before its own work. */
@@ -313,6 +315,8 @@ static void probe_keys(struct op *o)
     op_lookup(o);
     probe_old_rows(o, &o->at);
     probe_old_rows(o, &o->at2);
+    usage_probe(o, o->at.key);
+    usage_probe(o, o->at2.key);
     watch_probe_request(o);
     numbers_prefetch(o);
     if (q->op == KV_DELETE || q->op == KV_RENAME)
@@ -330,7 +334,10 @@ static void probe_keys(struct op *o)
 static struct meta *probe_file(struct op *o)
 {
     struct meta *m = &o->k->import_scratch;
-    if (!op_find_file(o, m))
+    bool found = op_find_file(o, m);
+    if (o->q->flags & KV_IF_INO)
+        usage_probe(o, o->at.key);
+    if (!found)
         return NULL;
     if (o->q->flags & KV_IF_INO)
         probe_old_rows(o, &o->at);
@@ -343,6 +350,8 @@ static void probe_upload(struct op *o)
     struct upload_row s;
     bool found = (q->op != KV_PUT || q->flags & KV_UPLOADED) && row_get(o->k, row_upload(q->shard, q->upload.id));
     found = found && upload_row_decode(buf_bytes(&o->k->row), &s);
+    if (found)
+        usage_upload_probe(o);
     if (found && q->op == KV_UPLOAD_WRITE)
         probe_write(o, &s.meta);
     else if (found && q->op == KV_PUT && q->upload.length > s.meta.attr.size && is_large(o))

@@ -5,6 +5,7 @@
 #include "kv/gc_range.h"
 #include "kv/move/move.h"
 #include "kv/pin/pins.h"
+#include "kv/usage/usage.h"
 
 #define BUDGET 256u                /* of one command, some milliseconds if its rows come from a disk; what is left is the next one's */
 #define BUDGET_BYTES 1024u         /* of a row cost as much as another row */
@@ -261,6 +262,9 @@ static void collect(struct collector *c, const struct queue_item *i, struct byte
     case QUEUE_BACKFILL:
         backfill_indexes(c, i);
         break;
+    case QUEUE_USAGE:
+        usage_count_some(c->k, c->shard, i->key, &c->budget);
+        break;
     case QUEUE_MOVED:
         index_remove_moved(c->k, c->shard, i->generation);
         break;
@@ -425,6 +429,7 @@ static void probe_item(struct kv *k, uint32_t shard, const struct queue_item *i,
         break; /* they go unread, or are small */
     case QUEUE_PIN_SESSION:
     case QUEUE_UNPARK:
+    case QUEUE_USAGE:
     case QUEUE_BACKFILL:
         break; /* read one after the other */
     }

@@ -280,7 +280,7 @@ enum rgkv_err kv_request_check(const struct kv_request *q, uint32_t nshards)
 
 static uint32_t format_of_fields(const struct kv_request *q)
 {
-    if (q->large || q->flags & KV_NAMELESS)
+    if (q->large || q->max_bytes || q->flags & KV_NAMELESS)
         return FORMAT_LARGE;
     if (q->op == KV_LOCK && lock_update_has_mapping(q->data))
         return FORMAT_RECOVERY;

@@ -297,7 +297,8 @@ bool queue_deletes_data(uint8_t kind) { return queue_kind_has_chunk(kind); }
 
 static bool queue_kind_has_key(uint8_t kind)
 {
-    return kind == QUEUE_HISTORY || kind == QUEUE_BACKFILL || kind == QUEUE_RELEASE || kind == QUEUE_UNPARK;
+    return kind == QUEUE_HISTORY || kind == QUEUE_BACKFILL || kind == QUEUE_RELEASE || kind == QUEUE_UNPARK ||
+           kind == QUEUE_USAGE;
 }
 
 static bool queue_kind_known(uint8_t kind)

@@ -5,6 +5,7 @@
  *
  *   be16 shard 'O' be64 ino                             removed: a file without a name, which mounts may have open (kv/pin/pins.h has the values)
  *   be16 shard 'P' kind be64 number …                   pins, their sessions, and the queue rows that wait for them (kv/pin/pins.h)
+ *   be16 shard 'Q' kind …                               usage: counters and limits of top-level directories (kv/usage/usage_rows.h)
  *   be16 shard 'T' be16 coordinator be64 number         transaction: this shard's part in it (kv/txn/parts.c has the value)
  *   be16 shard 'U' be16 coordinator [be64 number]       outcome: it has finished here; no value. Without a number: le64 floor
  *   be16 shard 'W' [be32 slot]                          watch: the history of events (kv/watch/history.h has the values)
@@ -45,6 +46,7 @@
  *        'r' be64 snapshot rowkey                         the hold list of a dropped snapshot, from that row on
  *        's' be64 client                                  a session, if it was not used since; else queued again
  *        't' be64 generation                              an upload, if nobody added to it since; else queued again
+ *        'u' 0 prefix                                     nothing: the usage pass of that directory goes on (kv/usage/usage.h)
  *        'v' be64 generation be32 high                    all rows of a generation that one Put made, and nothing else: one a chunk
  *        'x' be64 generation be32 chunk be64 rev          rows older than rev of this chunk and all after it. If the shard has snapshots,
  *                                                         the value is le32: the first chunk that the file did not have. Since
@@ -128,6 +130,7 @@ enum { ROW_TXN = 'T', ROW_TXN_OUTCOME = 'U', ROW_WATCH = 'W' };
 enum { ROW_LIFETIME = 'E' };
 enum { ROW_REMOVED = 'O', ROW_PIN = 'P' };
 enum { QUEUE_REMOVED = 'O', QUEUE_PIN_SESSION = 'P', QUEUE_UNPARK = 'U' };
+enum { ROW_USAGE = 'Q', QUEUE_USAGE = 'u' };
 enum { ROW_BAR = 'e', ROW_LOCK_SESSION = 'j', ROW_CLAIM = 'k' };
 enum { QUEUE_CHUNK = 'c', QUEUE_GENERATION = 'g', QUEUE_HISTORY = 'a', QUEUE_SESSION = 's', QUEUE_UPLOAD = 't', QUEUE_VALUE = 'v', QUEUE_CUT = 'x',
        QUEUE_BACKFILL = 'p', QUEUE_MOVED = 'm', QUEUE_SHARED = 'w', QUEUE_RELEASE = 'r' };

@@ -63,6 +63,9 @@ static bool refuse(const struct admission *p, enum rgkv_err err, uint32_t txn_li
         snprintf(no.refused.why + at, sizeof(no.refused.why) - at,
                  "the key %s may fill /%.40s up to %llu bytes, and that is full", l->name, l->path,
                  (unsigned long long)l->max_bytes);
+    else if (err == RGKV_NOT_PERMITTED && l->right == ACCESS_ADMIN)
+        snprintf(no.refused.why + at, sizeof(no.refused.why) - at,
+                 "the key %s may not do that: it needs the cluster secret", l->name);
     else if (err == RGKV_NOT_PERMITTED)
         snprintf(no.refused.why + at, sizeof(no.refused.why) - at,
                  "the key %s may not do that: its right is %s, below /%.40s", l->name,
@@ -144,7 +147,13 @@ static bool reply_with_quota(const struct admission *p)
     return false;
 }
 
-static bool fits_quota(struct admission *p, const struct kv_request *q, char room[static ACCESS_NUMBER_BYTES])
+/* True for a top-level directory whose counter exists, or is being filled. */
+static bool has_counter(const struct admission *p)
+{
+    return p->scope.dir && peek_has_counter(p->target.node, p->target.gid, p->scope.dir);
+}
+
+static bool fits_quota(struct admission *p, struct kv_request *q, char room[static ACCESS_NUMBER_BYTES])
 {
     const struct peek_group *g = &p->target.group;
     if (!p->line->max_bytes || kv_op_is_lock(q->op) || kv_op_is_pin(q->op) || !g->serves ||
@@ -153,10 +162,18 @@ static bool fits_quota(struct admission *p, const struct kv_request *q, char roo
     p->target.path = bytes_str(p->line->path);
     p->target.dir = p->scope.dir ? access_number_key(p->scope.dir, room) : p->target.path;
     p->target.max_bytes = p->line->max_bytes;
-    if (q->op == KV_XATTR_GET && bytes_eq(q->xattr_name, bytes_str(ACCESS_QUOTA)))
+    bool for_statfs = q->op == KV_XATTR_GET && bytes_eq(q->xattr_name, bytes_str(USAGE_SPACE_XATTR));
+    if (kv_op_reads(q->op) && !for_statfs)
+        return true;
+    if (q->within && has_counter(p)) {
+        q->max_bytes = p->line->max_bytes;
+        quotas_bypass(p->gate->quotas, p->target.dir);
+        return true;
+    }
+    if (for_statfs)
         return reply_with_quota(p);
     uint32_t txn_line = 0;
-    enum rgkv_err err = kv_op_reads(q->op) ? RGKV_OK : quotas_charge(p->gate->quotas, &p->target, q, &txn_line);
+    enum rgkv_err err = quotas_charge(p->gate->quotas, &p->target, q, &txn_line);
     return !err || (err == RGKV_BUSY ? retry_later(p, err) : refuse(p, err, txn_line));
 }
 
@@ -167,8 +184,8 @@ static bool is_allowed(const struct admission *p)
     const struct msg *m = p->message;
     if (access_allows(p->line, &p->scope, m))
         return true;
-    bool unknown_number =
-        m->kind == MSG_KV_REQUEST && !p->scope.numbers && bytes_starts(m->kv_request.request.key, bytes_str("/"));
+    bool unknown_number = m->kind == MSG_KV_REQUEST && !p->scope.numbers && p->line->right != ACCESS_ADMIN &&
+                          bytes_starts(m->kv_request.request.key, bytes_str("/"));
     return refuse(p, unknown_number ? RGKV_NOT_FOUND : RGKV_NOT_PERMITTED, forbidden_line(p));
 }
 

@@ -43,12 +43,24 @@ void quotas_free(struct quotas *s)
     mem_free(s);
 }
 
-/* NULL: a count of an earlier leadership has not ended yet. */
-static struct directory *directory_of(struct quotas *s, const struct quotas_target *p)
+static struct directory *directory_find(const struct quotas *s, struct bytes key)
 {
     struct directory *d = s->directories;
-    while (d && !bytes_eq(buf_bytes(&d->key), p->dir))
+    while (d && !bytes_eq(buf_bytes(&d->key), key))
         d = d->next;
+    return d;
+}
+
+void quotas_bypass(struct quotas *s, struct bytes dir)
+{
+    struct directory *d = directory_find(s, dir);
+    if (d)
+        d->term = 0;
+}
+
+static struct directory *directory_of(struct quotas *s, const struct quotas_target *p)
+{
+    struct directory *d = directory_find(s, p->dir);
     if (!d) {
         d = mem_zalloc(sizeof(*d));
         d->set = s;
@@ -57,8 +69,6 @@ static struct directory *directory_of(struct quotas *s, const struct quotas_targ
     }
     if (d->gid == p->gid && d->term == p->group.term && d->epoch == p->group.epoch)
         return d;
-    if (d->quota.count.runs)
-        return NULL;
     quota_forget(&d->quota);
     d->gid = p->gid;
     d->term = p->group.term;
@@ -154,7 +164,7 @@ static void add_pending(struct count *c, const struct kv_dirent *d)
 static void count_add(struct count *c, const struct kv_dirent *d)
 {
     bool is_dir = d->attr.type == KV_DIR;
-    c->bytes += QUOTA_NAME_BYTES;
+    c->bytes += USAGE_NAME_BYTES;
     buf_set(&c->after, d->name);
     if ((is_dir || d->attr.links > 1) && !mark_seen(c, d->attr.ino))
         return;
@@ -236,8 +246,11 @@ enum rgkv_err quotas_charge(struct quotas *s, const struct quotas_target *p, con
                              .applied = p->group.applied,
                              .stat = stat_applied,
                              .arg = &target};
-    switch (d ? quota_charge(&d->quota, p->max_bytes, r, &w) : QUOTA_WAIT) {
+    if (quota_is_overdue(&d->quota, w.now_us) && quota_stale(&d->quota, w.now_us))
+        count_begin(d, p, false);
+    switch (quota_charge(&d->quota, p->max_bytes, r, &w)) {
     case QUOTA_FITS:
+    case QUOTA_SEEMS_TO_FIT:
         return RGKV_OK;
     case QUOTA_OVER:
         if (r->op == KV_TXN)
@@ -257,9 +270,9 @@ enum rgkv_err quotas_charge(struct quotas *s, const struct quotas_target *p, con
 enum rgkv_err quotas_used(struct quotas *s, const struct quotas_target *p, uint64_t *ret_bytes)
 {
     struct directory *d = directory_of(s, p);
-    if (d && quota_stale(&d->quota, clock_now_us()))
+    if (quota_stale(&d->quota, clock_now_us()))
         count_begin(d, p, !d->quota.known);
-    if (!d || !d->quota.known)
+    if (!d->quota.known)
         return RGKV_BUSY;
     *ret_bytes = quota_used(&d->quota);
     return RGKV_OK;

@@ -1,4 +1,4 @@
-/* The accounts (quota.h) of all directories whose keys have a size limit, and the counts that they need. */
+/* The accounts (quota.h) of the limited directories that have no usage counter, and the counts that they need. */
 #ifndef RGKV_SERVER_QUOTAS_H
 #define RGKV_SERVER_QUOTAS_H
 
@@ -23,6 +23,7 @@ struct quotas_target {
  * The request has passed kv_request_check. */
 MUST_USE enum rgkv_err quotas_charge(struct quotas *s, const struct quotas_target *p, const struct kv_request *r,
                                      uint32_t *ret_line);
+void quotas_bypass(struct quotas *s, struct bytes dir); /* A request is not charged, so the account is out of date. */
 /* BUSY: not known yet. */
 MUST_USE enum rgkv_err quotas_used(struct quotas *s, const struct quotas_target *p, uint64_t *ret_bytes);
 

@@ -32,7 +32,11 @@ const struct codec codec_verify = {
     .decode = verify_decode,
 };
 
-static void reply_rows(const struct msg *m, unsigned ret_rows[SHAPE_TABLES_MAX]) { ret_rows[0] = VERIFY_SHARDS_MAX; }
+/* `miscounted` follows the digests, unless it is 0. */
+static void reply_rows(const struct msg *m, unsigned ret_rows[SHAPE_TABLES_MAX])
+{
+    ret_rows[0] = VERIFY_SHARDS_MAX + (m->verify_reply.reading.miscounted != 0);
+}
 
 static void reply_encode(const struct msg *m, struct body_out *o)
 {
@@ -44,6 +48,8 @@ static void reply_encode(const struct msg *m, struct body_out *o)
     put_number(o, reading->bytes);
     for (unsigned i = 0; i < VERIFY_SHARDS_MAX; i++)
         put_row(o, 0, &reading->digests[i]);
+    if (reading->miscounted)
+        put_row(o, 0, &reading->miscounted);
 }
 
 static void reply_decode(struct body_in *in, struct msg *m)
@@ -56,12 +62,15 @@ static void reply_decode(struct body_in *in, struct msg *m)
     reading->bytes = take_number(in);
     for (unsigned i = 0; i < VERIFY_SHARDS_MAX && in->ok; i++)
         reading->digests[i] = take_row(in, 0)[0];
+    bool has_miscounted = in->ok && in->rows[0] > VERIFY_SHARDS_MAX;
+    reading->miscounted = has_miscounted ? take_row(in, 0)[0] : 0;
+    in_refuse(in, has_miscounted && !reading->miscounted);
 }
 
 const struct codec codec_verify_reply = {
     .name = "VERIFY_REPLY",
     .struct_bytes = sizeof(struct msg_verify_reply),
-    .shape = {.numbers = 5, .n_tables = 1, .tables = {{.columns = 1, .rows_max = VERIFY_SHARDS_MAX}}},
+    .shape = {.numbers = 5, .n_tables = 1, .tables = {{.columns = 1, .rows_max = VERIFY_SHARDS_MAX + 1}}},
     .rows = reply_rows,
     .encode = reply_encode,
     .decode = reply_decode,

@@ -17,7 +17,7 @@ static inline enum rgkv_err take_err(struct body_in *in)
 /* ---- struct kv_request ---- */
 #define KV_REQUEST_NUMBERS 15
 #define KV_REQUEST_TAIL_BYTES 32u
-#define KV_REQUEST_BULK_MAX (2 * KEY_BYTES_MAX + DATA_BYTES_MAX + KV_REQUEST_TAIL_BYTES + 16 + FENCE_BYTES_MAX + LEASE_REQUEST_BYTES_MAX)
+#define KV_REQUEST_BULK_MAX (2 * KEY_BYTES_MAX + DATA_BYTES_MAX + KV_REQUEST_TAIL_BYTES + 24 + FENCE_BYTES_MAX + LEASE_REQUEST_BYTES_MAX)
 /* A range takes 16 bytes. The numbers and headers take less than 1 KiB. */
 static_assert(KV_REQUEST_BULK_MAX + PATCH_RANGES_MAX * 16 + 1024 <= ENTRY_BYTES_MAX,
               "the largest request with the largest fence fits into one entry, and so into one frame");
@@ -25,6 +25,7 @@ static_assert(KV_REQUEST_BULK_MAX + PATCH_RANGES_MAX * 16 + 1024 <= ENTRY_BYTES_
 #define HAS_LEASE 0x20000000u /* The same for a request's lease, behind the fence, and for a reply's facts. */
 #define HAS_SNAPSHOT 0x10000000u /* le64 id of a snapshot follows the lease. */
 #define IS_LARGE 0x08000000u /* A request has `large`. In a reply le64 hole bytes follow the tail. */
+#define HAS_LIMIT 0x01000000u    /* le64 max_bytes follows that id. */
 void put_trailer(struct body_out *o, struct bytes trailer); /* nothing if it is empty */
 struct bytes take_trailer(struct body_in *in, bool announced, uint32_t bytes_max);
 #define KV_RANGES_TABLE {.columns = 2, .rows_max = PATCH_RANGES_MAX}

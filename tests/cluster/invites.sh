@@ -58,7 +58,7 @@ check_same "df shows the quota" "$(df -k --output=size "$work/q" | tail -n 1 | t
 cat "$work/large" "$work/large" "$work/large" >"$work/larger"
 out=$(cp "$work/larger" "$work/q/two" 2>&1)
 check "what does not is refused ($out)" grep -q "quota exceeded" <<<"$out"
-check "a sentence says why" grep -q "box may fill /box up to 8388608 bytes" "$work/q/.ctrl/error"
+check "a sentence says why" grep -q "the directory has reached its size limit" "$work/q/.ctrl/error"
 check "what is full can be written in place" dd if=/dev/urandom of="$work/q/one" bs=1M count=2 conv=notrunc status=none
 rm -f "$work/q/one" "$work/q/two"
 check "and there is room after a deletion" cp "$work/large" "$work/q/three"

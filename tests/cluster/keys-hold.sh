@@ -105,7 +105,7 @@ check "a file with three names counts once" wait_until 20 fill "$q/other" 190000
 check_fails "a copy counts" cp "$q/other" "$q/copy"
 rm -f "$q/copy"
 check "a smaller file replaces a larger one near the limit" wait_until 20 fill "$q/other" 1800000
-check_fails "a hole counts" truncate -s 3M "$q/other"
+check "a hole does not count" truncate -s 1G "$q/other"
 rm -r "${q:?}"/*
 
 long=$(printf '%0250d' 0)

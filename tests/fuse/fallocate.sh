@@ -155,10 +155,10 @@ def a_control_file_refuses(a, b):
     equal(outcome(fallocate, os.open(f"{top_a}/.ctrl/mount/options", os.O_WRONLY), GROW, 0, 1), "ENOTSUP")
 PY
 
-mkdir "$m/box"
-invite box "box max=4M"
+mkdir -p "$m/deep/box" # The quota of a deeper directory counts holes.
+invite box "deep/box max=4M"
 mount_start box "key=$work/keys/box" || exit 1
-check "with a quota" with_common "$work/box" "$m/box" <<'PY'
+check "with a quota" with_common "$work/box" "$m/deep/box" <<'PY'
 @case
 def growth_beyond_the_quota_fails_at_once(a, b):
     fd = os.open(f"{a}/f", os.O_WRONLY | os.O_CREAT)

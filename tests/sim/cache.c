@@ -13,6 +13,7 @@
 #include "tests/sim/lifetimes/lifetimes.h"
 #include "tests/sim/locks/locks.h"
 #include "tests/sim/snapshots/snapshots.h"
+#include "tests/sim/usage.h"
 #include "tests/sim/watches/watches.h"
 
 struct span { /* The keys from `from` on and before `to`. */
@@ -366,6 +367,8 @@ enum rgkv_err __wrap_kv_apply(struct kv *k, const struct kv_command *c, struct k
         lifetimes_sim_removed(loop.sim, c->request.ino);
     if (!err && loop.sim && loop.sim->watches)
         watches_applied(loop.sim, k, c);
+    if (!err && loop.sim)
+        usage_applied(loop.sim, k, c);
     loop.excepted = loop.prefetch_failed = false;
     if (!err && c->kind == KV_REQUEST && loop.sim && loop.sim->locks)
         mounts_applied(loop.sim, k, &c->request, ret_r);

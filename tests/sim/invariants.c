@@ -13,6 +13,7 @@
 #include <uthash.h>
 
 #include "tests/sim/sim.h"
+#include "tests/sim/usage.h"
 
 #define LEADS_ALONE_US 1000000u
 #define AWAKE_US 200000u
@@ -256,6 +257,8 @@ static void check_state(struct sim *s, const struct sim_stored *stored, const st
     else
         ctrl_state(stored->table, &key.index, &sum);
     ASSERT(err == RGKV_OK);
+    for (uint32_t shard = 0; i->kv && shard < s->nshards; shard++)
+        usage_check(s, i->kv, shard);
     HASH_FIND(hh, s->truth->states, &key, sizeof(key), known);
     if (!known) {
         known = mem_zalloc(sizeof(*known));

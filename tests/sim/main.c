@@ -123,6 +123,7 @@ static const char *print_summary(const struct sim_counts *c, uint64_t seeds, uin
         {"watch_events", c->watch_events}, {"watch_resumes", c->watch_resumes}, {"watch_upgrades", c->watch_upgrades},
         {"tenant_changes", c->tenant_changes}, {"tenant_refusals", c->tenant_refusals}, {"quota_refusals", c->quota_refusals},
         {"tenant_dir_renames", c->tenant_dir_renames}, {"invites_exchanged", c->invites_exchanged}, {"keys_removed", c->keys_removed},
+        {"usage_recounts", c->usage_recounts}, {"usage_renames", c->usage_renames}, {"limit_refusals", c->limit_refusals},
         {"quota_leaders_back", c->quota_leaders_back},
         {"model_commits", c->model_commits}, {"model_failures", c->model_failures},
         {"frames", c->frames},

@@ -5,6 +5,7 @@
 #include "tests/sim/files.h"
 #include "tests/sim/lifetimes/lifetimes.h"
 #include "tests/sim/locks/locks.h"
+#include "tests/sim/usage.h"
 #include "tests/sim/verification.h"
 #include "tests/sim/outages.h"
 #include "tests/sim/snapshots/snapshots.h"
@@ -176,6 +177,7 @@ void sim_free(struct sim *s)
     gates_free(s->gates);
     credentials_free(s->credentials);
     verbs_free(s->verbs);
+    mover_free(s->mover);
     for (unsigned i = 0; i < s->n_callers; i++)
         caller_release(&s->callers[i]);
     ghosts_end(s);
@@ -220,6 +222,7 @@ static void happen(struct sim *s, const struct sim_event *e)
     case SIM_BANK: bank_event(s, e); break;
     case SIM_GATE: gate_event(s, e); break;
     case SIM_CREDENTIALS: credentials_event(s, e); break;
+    case SIM_MOVER: mover_event(s); break;
     case SIM_VERBS: verbs_event(s); break;
     case SIM_SNAPSHOTS: snapshots_event(s, e); break;
     }
@@ -426,6 +429,8 @@ bool sim_run(struct sim *s, uint64_t fault_us)
             readers_begin(s);
         else if (has_lifetimes(s))
             lifetimes_sim_begin(s);
+        else
+            mover_begin(s);
         if (has_snapshots(s))
             snapshots_begin(s);
         if (has_bank(s))
@@ -453,6 +458,8 @@ bool sim_run(struct sim *s, uint64_t fault_us)
         credentials_run_calm(s);
         verbs_run_calm(s);
     }
+    if (s->mover)
+        mover_end(s);
     last_moves_run(s);
     if (s->credentials) {
         verbs_end(s);

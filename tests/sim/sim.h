@@ -57,7 +57,7 @@ struct sim;
 enum sim_event_kind {
     SIM_TICK, SIM_COLLECT, SIM_DISK, SIM_SAVED, SIM_FLUSHED, SIM_TRIMMED, SIM_WARMED, SIM_CHUNK, SIM_MANIFEST, SIM_END, SIM_FRAME, SIM_LINK, SIM_CALLER_TICK, SIM_CALLER_OP, SIM_FAULT,
     SIM_DIRECTED, SIM_MEMBERS, SIM_CLOSED, SIM_RESTART, SIM_ENDED, SIM_UPGRADE, SIM_LOCKS, SIM_READERS, SIM_SNAPSHOTS, SIM_VERIFY, SIM_DIGESTED, SIM_LIFETIMES,
-    SIM_BANK, SIM_WATCHES, SIM_GATE, SIM_CREDENTIALS, SIM_VERBS,
+    SIM_BANK, SIM_WATCHES, SIM_GATE, SIM_CREDENTIALS, SIM_VERBS, SIM_MOVER,
 };
 struct sim_parcel {            /* a frame on its way, as its receivers will see it */
     unsigned refs;
@@ -543,6 +543,7 @@ struct sim_counts {
     uint64_t txns_committed, txns_refused, txns_unknown, txn_steps, bank_reads_cached, books_in_snapshots;
     uint64_t expired_files, ephemeral_files;
     uint64_t watch_events, watch_resumes, watch_upgrades;
+    uint64_t usage_recounts, usage_renames, limit_refusals;
     uint64_t tenant_changes, tenant_refusals, quota_refusals, tenant_dir_renames, invites_exchanged, keys_removed;
     uint64_t quota_leaders_back; /* A leader came back after another one had filled the directory. */
     uint64_t model_commits, model_failures;
@@ -580,6 +581,7 @@ struct sim {
     struct sim_watches *watches; /* NULL: nobody watches. */
     struct sim_gates *gates;   /* NULL: no caller has a credential. */
     struct sim_credentials *credentials; /* Likewise. */
+    struct sim_mover *mover;   /* NULL: nobody renames trees for the usage counters. */
     struct sim_verbs *verbs;   /* NULL: no transaction is compared with the model. */
     bool caches;               /* Its clients may cache, so clocks keep to what read leases assume. */
     struct sim_counts counts;

@@ -6,6 +6,7 @@
 #include "kv/lock/state.h"
 #include "kv/pin/protocol.h"
 #include "kv/txn/steps.h"
+#include "kv/usage/names.h"
 #include "kv/watch/protocol.h"
 #include "tests/unit/colliding_names.h"
 
@@ -96,9 +97,12 @@ static struct txn_caller any_caller(struct arbitrary *a)
 /* Returns the name of an extended attribute, and appends its value. */
 static struct bytes any_xattr(struct arbitrary *a, struct buf *value)
 {
-    static const char *const names[] = {"user.a", "user.b", "user.c", LIFETIME_TTL_XATTR, LIFETIME_OWNER_XATTR};
+    static const char *const names[] = {
+        "user.a", "user.b", "user.c", LIFETIME_TTL_XATTR, LIFETIME_OWNER_XATTR, USAGE_MAX_XATTR, USAGE_COUNTING_XATTR};
     struct bytes name = bytes_str(ANY(a, names));
-    if (!lifetime_is_xattr(name) || one_in(a, 8))
+    if (usage_is_setting(name))
+        buf_put(value, bytes_str(one_in(a, 2) ? "1" : "70K"));
+    else if (!lifetime_is_xattr(name) || one_in(a, 8))
         put_filler(a, any_length(a), value);
     else
         buf_put(value, bytes_str(lifetime_is_owner_xattr(name) ? LIFETIME_OWNER_VALUE : "20"));
@@ -324,6 +328,7 @@ static void fill_numbers(struct arbitrary *a, const struct known_file *f, struct
     q->key2_hint = (struct kv_shard_hint){one_in(a, 4), below(a, ARBITRARY_SHARDS + 1)};
     const struct kv_attr *top = &ANY(a, a->files).attr;
     q->within = one_in(a, 5) && (top->type == KV_DIR || a->forges) ? top->ino : 0;
+    q->max_bytes = one_in(a, q->within ? 2 : 100) ? 70000 : 0;
     q->fs_snapshot = one_in(a, 8) ? a->snapshot - below(a, 2) : 0;
     q->set = one_in(a, 4) ? (uint32_t)below(a, KV_SET_ALL + 1) : 0;
     q->mode = one_in(a, 4) ? (uint32_t)below(a, 010000) : 0777;

@@ -50,7 +50,7 @@ static uint8_t zeros[2 * LIMIT];
 static enum quota_verdict send(struct world *w, const struct kv_request *q)
 {
     enum quota_verdict verdict = quota_charge(&w->quota, LIMIT, q, &w->leader);
-    w->leader.last_index += verdict == QUOTA_FITS;
+    w->leader.last_index += verdict == QUOTA_FITS || verdict == QUOTA_SEEMS_TO_FIT;
     return verdict;
 }
 
@@ -103,15 +103,15 @@ static void a_new_leader_counts_before_anything_grows(void **state)
 
 static void the_last_byte_fits_and_the_next_does_not(void **state)
 {
-    assert_int_equal(send_op(*state, KV_PUT, "new", 100001 - QUOTA_NAME_BYTES), QUOTA_OVER);
-    assert_int_equal(send_op(*state, KV_PUT, "new", 100000 - QUOTA_NAME_BYTES), QUOTA_FITS);
+    assert_int_equal(send_op(*state, KV_PUT, "new", 100001 - USAGE_NAME_BYTES), QUOTA_OVER);
+    assert_int_equal(send_op(*state, KV_PUT, "new", 100000 - USAGE_NAME_BYTES), QUOTA_FITS);
     assert_int_equal(send_op(*state, KV_APPEND, "old", 1), QUOTA_COUNT);
 }
 
 static void every_new_name_is_charged(void **state)
 {
     static const enum kv_op ops[] = {KV_PUT, KV_APPEND, KV_MKDIR, KV_SYMLINK, KV_HARD_LINK};
-    count(*state, LIMIT - QUOTA_NAME_BYTES + 1);
+    count(*state, LIMIT - USAGE_NAME_BYTES + 1);
     for (unsigned i = 0; i < ARRAY_LEN(ops); i++)
         assert_int_equal(send_op(*state, ops[i], "new", 0), QUOTA_OVER);
 }
@@ -181,7 +181,7 @@ static void a_clone_costs_the_size_of_its_source(void **state)
     count(w, 0);
     assert_int_equal(clone_old(w, 4), QUOTA_STALE);
     assert_int_equal(clone_old(w, 3), QUOTA_FITS);
-    assert_int_equal(quota_used(&w->quota), 600000 + QUOTA_NAME_BYTES);
+    assert_int_equal(quota_used(&w->quota), 600000 + USAGE_NAME_BYTES);
 }
 
 static void writes_during_a_count_are_added_to_its_result(void **state)
@@ -217,6 +217,65 @@ static void a_slow_count_is_followed_by_a_pause(void **state)
     assert_int_equal(send_op(w, KV_PUT, "new", 200000), QUOTA_COUNT);
 }
 
+static void growing_a_file_costs_its_new_size(void **state)
+{
+    struct kv_request q = {.op = KV_PATCH, .flags = KV_GROW, .key = bytes_str("old"), .large = true, .span.to = 700001};
+    assert_int_equal(send(*state, &q), QUOTA_OVER);
+    q.span.to--;
+    assert_int_equal(send(*state, &q), QUOTA_FITS);
+}
+
+static void linking_a_nameless_file_costs_its_size(void **state)
+{
+    struct kv_request q = {.op = KV_HARD_LINK, .flags = KV_IF_INO | KV_NAMELESS, .key = bytes_str("old"), .ino = 7};
+    assert_int_equal(send(*state, &q), QUOTA_OVER);
+}
+
+static void wait_in_vain(struct world *w)
+{
+    quota_begin(&w->quota, true, w->leader.now_us);
+    assert_int_equal(send_op(w, KV_PUT, "new", LIMIT), QUOTA_WAIT);
+    w->leader.now_us += USAGE_WAIT_US;
+}
+
+static void after_a_long_wait_the_estimate_decides(void **state)
+{
+    struct world *w = *state;
+    wait_in_vain(w);
+    assert_int_equal(send_op(w, KV_PUT, "new", 200000), QUOTA_OVER);
+    assert_int_equal(send_op(w, KV_DELETE, "old", 0), QUOTA_FITS);
+    assert_int_equal(send_op(w, KV_PUT, "new", 700001), QUOTA_OVER);
+    assert_int_equal(send_op(w, KV_PUT, "new", 700000), QUOTA_SEEMS_TO_FIT);
+    assert_int_equal(send_op(w, KV_RENAME, "new", 0), QUOTA_FITS);
+}
+
+static void a_directory_beyond_its_limit_gets_no_credit(void **state)
+{
+    struct world *w = *state;
+    count(w, LIMIT + 1);
+    wait_in_vain(w);
+    assert_int_equal(send_op(w, KV_DELETE, "old", 0), QUOTA_FITS);
+    assert_int_equal(send_op(w, KV_PUT, "new", 1), QUOTA_OVER);
+}
+
+static void a_new_leader_with_a_slow_count_admits_the_limit_once(void **state)
+{
+    struct world *w = *state;
+    quota_forget(&w->quota);
+    wait_in_vain(w);
+    assert_int_equal(send_op(w, KV_PUT, "new", 600000), QUOTA_SEEMS_TO_FIT);
+    assert_int_equal(send_op(w, KV_PUT, "next", 600000), QUOTA_OVER);
+}
+
+static void a_count_from_before_a_change_of_leaders_is_dropped(void **state)
+{
+    struct world *w = *state;
+    quota_begin(&w->quota, true, w->leader.now_us);
+    quota_forget(&w->quota);
+    quota_counted(&w->quota, 0, w->leader.now_us);
+    assert_int_equal(send_op(w, KV_PUT, "new", 1), QUOTA_COUNT);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -235,6 +294,12 @@ int main(void)
         TEST(writes_during_a_count_are_added_to_its_result),
         TEST(a_rename_cannot_hide_files_from_a_count),
         TEST(a_slow_count_is_followed_by_a_pause),
+        TEST(growing_a_file_costs_its_new_size),
+        TEST(linking_a_nameless_file_costs_its_size),
+        TEST(after_a_long_wait_the_estimate_decides),
+        TEST(a_directory_beyond_its_limit_gets_no_credit),
+        TEST(a_new_leader_with_a_slow_count_admits_the_limit_once),
+        TEST(a_count_from_before_a_change_of_leaders_is_dropped),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -173,7 +173,7 @@ static enum quota_verdict charge(struct kv_request q, bool counting)
 
 static void the_lines_must_fit_together(void **state)
 {
-    size_t half = FREE_BYTES / 2 - QUOTA_NAME_BYTES;
+    size_t half = FREE_BYTES / 2 - USAGE_NAME_BYTES;
     assert_int_equal(charge(TXN(WRITE(PUT, "a", half), WRITE(APPEND, "b", half)), false), QUOTA_FITS);
     assert_int_equal(charge(TXN(WRITE(PUT, "a", half), WRITE(APPEND, "b", half + 1)), false), QUOTA_OVER);
     assert_int_equal(charge(TXN(WRITE(IF_VALUE, "old", OLD_BYTES), LINE(REMOVE, "old")), false), QUOTA_FITS);

@@ -98,6 +98,17 @@ static void the_member_against_the_majority_is_named_with_its_shards(void **stat
     assert_true(verify_find(&f->record, B, FAULT_DIFFERS)->repair);
 }
 
+static void wrong_counters_are_reported_and_replace_no_member(void **state)
+{
+    struct fixture *f = *state;
+    for (unsigned i = 0; i < f->readings.n; i++)
+        f->readings.of[i].miscounted = 2;
+    assert_int_equal(run(f), RESULT_DIFFER);
+    assert_int_equal(verify_find(&f->record, A, FAULT_MISCOUNTED)->shards[0], 1);
+    assert_true(verify_is_sound(&f->record, A));
+    assert_int_equal(apply(f, VERIFY_REPAIR, NOW_S), RGKV_NOT_FOUND);
+}
+
 static void two_equal_members_of_five_outvote_nobody(void **state)
 {
     struct fixture *f = *state;
@@ -225,6 +236,7 @@ int main(void)
         TEST(equal_digests_agree),
         TEST(the_member_against_the_majority_is_named_with_its_shards),
         TEST(two_equal_members_of_five_outvote_nobody),
+        TEST(wrong_counters_are_reported_and_replace_no_member),
         TEST(two_faulty_members_of_three_are_not_repaired),
         TEST(an_unchecked_member_is_no_source_for_a_repair),
         TEST(digests_of_different_entries_prove_nothing),

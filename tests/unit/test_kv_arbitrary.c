@@ -12,6 +12,7 @@
 #include "kv/txn/steps.h"
 #include "tests/unit/arbitrary_requests.h"
 #include "tests/unit/kv_help.h"
+#include "tests/unit/usage_recount.h"
 #include "wire/msg.h"
 
 #define SEEDS 30u
@@ -220,6 +221,8 @@ static void assert_replicas_equal(struct world *w)
     rig_reopen(use(w, w->restarted));
     uint64_t restarted = checksum(w->restarted);
     assert_int_equal(checksum(use(w, w->steady)), restarted);
+    for (uint32_t shard = 0; shard < ARBITRARY_SHARDS && !w->requests.forges; shard++)
+        assert_int_not_equal(usage_recount(w->steady->kv, shard), RECOUNT_DIFFERS);
 }
 
 /* The receiver checks each row. */

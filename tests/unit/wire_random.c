@@ -229,6 +229,7 @@ static struct kv_request random_kv_request(struct prng *p, struct arena *a, bool
         q.lease = random_bytes(p, a, LEASE_REQUEST_BYTES_MAX);
     if (q.flags & 1) {
         q.within = random_number(p);
+        q.max_bytes = random_number(p);
         q.target.version = random_number(p);
         q.target.base = random_number(p);
         *(q.op == KV_RENAME_TARGET && q.large ? &q.target.skipped : &q.root_changes) = random_number(p);
@@ -380,7 +381,8 @@ static void random_verify(struct prng *p, struct msg_verify *q)
 static void random_verify_reply(struct prng *p, struct msg_verify_reply *r)
 {
     *r = (struct msg_verify_reply){random_number(p), random_number(p),
-                                   {prng_between(p, READING_ABSENT, READING_INTERRUPTED), random_number(p), random_number(p)}};
+                                   {prng_between(p, READING_ABSENT, READING_INTERRUPTED), random_number(p), random_number(p),
+                                    .miscounted = random_number(p)}};
     for (unsigned i = 0; i < VERIFY_SHARDS_MAX; i++)
         r->reading.digests[i] = random_number(p);
 }

@@ -18,7 +18,9 @@ static void add_finding(struct status *s, const struct verify_record *r, const s
     verify_print_finding(f, s->view, &p->text);
     if (f->repair)
         return;
-    if (verify_is_faulty(r, f->member) && verify_can_repair(r, ctrl_view_group(s->view, f->gid)))
+    if (f->fault == FAULT_MISCOUNTED)
+        buf_printf(&p->advice, "Count the shard anew: see rgkv-verify(7).");
+    else if (verify_is_faulty(r, f->member) && verify_can_repair(r, ctrl_view_group(s->view, f->gid)))
         buf_printf(&p->commands, "rgkvfs repair\n");
     else
         buf_printf(&p->advice, "The group has no majority of sound members to repair from: see rgkv-verify(7).");

@@ -36,7 +36,7 @@ static enum verify_fault judge(const struct verify_readings *all, unsigned one, 
         largest = MAX(largest, count_equal(all, i, shard));
     }
     if (equal == compared || 2 * equal > all->n)
-        return FAULT_COUNT;
+        return all->of[one].miscounted >> shard & 1 ? FAULT_MISCOUNTED : FAULT_COUNT;
     return 2 * largest > all->n ? FAULT_DIFFERS : FAULT_DISPUTED;
 }
 

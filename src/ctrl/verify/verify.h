@@ -37,22 +37,24 @@ struct verify_reading { /* One member's part of a check. */
     uint64_t index; /* Log index of the check's entry. */
     uint64_t bytes; /* Read so far. */
     uint64_t digests[VERIFY_SHARDS_MAX];
+    uint64_t miscounted; /* Bit i: the usage counters of shard `first` + i do not match its files (FORMAT_LARGE). */
 };
 
 /* ---- in the controller's log ---- */
 
 enum verify_fault {
-    FAULT_DIFFERS,   /* The member's rows differ from those of a majority. */
-    FAULT_DAMAGED,   /* See READING_DAMAGED. */
-    FAULT_DISPUTED,  /* The members differ, and no majority agrees. */
-    FAULT_UNCHECKED, /* The member did not finish a check. */
+    FAULT_DIFFERS,    /* The member's rows differ from those of a majority. */
+    FAULT_DAMAGED,    /* See READING_DAMAGED. */
+    FAULT_DISPUTED,   /* The members differ, and no majority agrees. */
+    FAULT_UNCHECKED,  /* The member did not finish a check. */
+    FAULT_MISCOUNTED, /* The member agrees with the others, but its usage counters are wrong. */
     FAULT_COUNT
 };
 
 struct verify_verdict {
     uint64_t member;
     enum verify_fault fault;
-    uint64_t shards; /* FAULT_DIFFERS, FAULT_DISPUTED: bit i stands for shard `first` + i. */
+    uint64_t shards; /* Unless damaged or unchecked: bit i stands for shard `first` + i. */
 };
 
 enum verify_action {
@@ -66,7 +68,7 @@ enum verify_action {
 };
 static inline bool verify_action_is_admin(enum verify_action a) { return a >= VERIFY_START && a <= VERIFY_REPAIR; }
 
-#define VERIFY_VERDICTS_MAX (2 * MEMBERS_MAX) /* A member may differ in one shard and be disputed in another. */
+#define VERIFY_VERDICTS_MAX (3 * MEMBERS_MAX) /* A member may differ, be disputed and miscount in different shards. */
 
 struct verify_command {
     enum verify_action action;

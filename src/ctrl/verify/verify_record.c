@@ -210,7 +210,7 @@ static enum rgkv_err repair(struct verify_record *r, const struct ctrl_view *v, 
         struct verify_finding *f = &r->findings[i];
         if (is_repairable(r, v, f))
             f->repair = ordered = true;
-        else if (f->fault != FAULT_UNCHECKED && verify_finding_member(v, f))
+        else if (f->fault != FAULT_UNCHECKED && f->fault != FAULT_MISCOUNTED && verify_finding_member(v, f))
             hopeless = f->gid;
     }
     if (ordered)

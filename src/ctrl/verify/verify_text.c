@@ -45,7 +45,7 @@ const char *verify_result_word(enum verify_result result)
 
 const char *verify_fault_word(enum verify_fault fault)
 {
-    static const char *const words[FAULT_COUNT] = {"differs", "damaged", "disputed", "unchecked"};
+    static const char *const words[FAULT_COUNT] = {"differs", "damaged", "disputed", "unchecked", "miscounted"};
     return words[fault];
 }
 
@@ -81,6 +81,7 @@ void verify_print_finding(const struct verify_finding *f, const struct ctrl_view
         [FAULT_DAMAGED] = "has damaged files on its disk",
         [FAULT_DISPUTED] = "differs from other members, and no majority agrees,",
         [FAULT_UNCHECKED] = "could not be checked: it did not answer, lags or has a full disk",
+        [FAULT_MISCOUNTED] = "has usage counters that do not match the files",
     };
     buf_printf(out, "member %" PRIu64 " of group %" PRIu64 " on %s %s", f->member, f->gid,
                verify_finding_member(v, f)->addr, says[f->fault]);
@@ -103,7 +104,9 @@ static void print_finding_line(const struct verify_record *r, const struct ctrl_
         buf_printf(out, " count=%" PRIu32 " shards=", f->n_shards);
         print_shard_numbers(f, ",", out);
     }
-    if (f->fault != FAULT_UNCHECKED)
+    if (f->fault == FAULT_MISCOUNTED)
+        buf_printf(out, " repair=recount");
+    else if (f->fault != FAULT_UNCHECKED)
         buf_printf(out, " repair=%s", f->repair ? "running" : possible ? "possible" : "impossible");
     buf_printf(out, " why=\"");
     verify_print_finding(f, v, out);

@@ -4,6 +4,7 @@
 
 #include "kv/fs/fs.h"
 #include "kv/lock/locks.h"
+#include "kv/usage/limits.h"
 
 /* ---- intent.c: the open renames ---- */
 bool intent_row_shaped(uint32_t format, uint32_t shard, uint32_t nshards, struct bytes in);
@@ -31,16 +32,17 @@ enum rgkv_err redirect_check(struct op *o, struct bytes key);
 uint32_t redirect_shard(struct op *o, struct bytes key); /* The shard of a second key, as far as this one knows. */
 enum rgkv_err redirect_may_replace(struct op *o, const struct meta *old); /* OK, NOT_DIR, NOT_EMPTY */
 void redirects_announce(struct kv *k, uint32_t shard); /* Of a served shard. Nothing happens before a KV_ANNOUNCE. */
-enum rgkv_err redirects_announce_all(struct kv *k, uint64_t id); /* KV_ANNOUNCE */
-void redirect_make(struct op *o);                                         /* In the shard of the name. */
-void redirect_arrive(struct op *o, struct bytes name, uint64_t number);   /* In the shard of the directory. */
+enum rgkv_err redirects_announce_all(struct kv *k, uint64_t id);        /* KV_ANNOUNCE */
+void redirect_make(struct op *o);                                       /* In the shard of the name. */
+void redirect_arrive(struct op *o, struct bytes name, uint64_t number); /* In the shard of the directory. */
 void redirect_name_removed(struct op *o,
                            struct bytes dentry); /* After a name is removed: begins to release its redirect. */
 void redirect_sent(struct op *o);                /* After ELSEWHERE: begins to release a dangling redirect. */
 enum rgkv_err redirect_release(struct kv *k, const struct kv_request *q, struct kv_reply *r); /* KV_RELEASE */
 
 /* ---- source.c, target.c ---- */
-enum rgkv_err intent_rename(struct op *o); /* Any KV_RENAME. PENDING: it goes to another shard, and has begun. */
+/* Any KV_RENAME. PENDING: it goes to another shard, and has begun. */
+enum rgkv_err intent_rename(struct op *o, enum limit_reply reply);
 enum rgkv_err intent_settle(struct kv *k, const struct kv_request *settle, struct kv_reply *r); /* KV_SETTLE */
 enum rgkv_err rename_target(struct kv *k, const struct kv_request *q, struct kv_reply *r);      /* KV_RENAME_TARGET */
 

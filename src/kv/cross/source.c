@@ -63,13 +63,13 @@ static enum rgkv_err intent_open(struct op *o, uint32_t target)
     return RGKV_PENDING;
 }
 
-enum rgkv_err intent_rename(struct op *o)
+enum rgkv_err intent_rename(struct op *o, enum limit_reply reply)
 {
     uint32_t target = redirect_shard(o, o->q->key2);
     if (target != o->q->shard)
         return intent_open(o, target);
     enum rgkv_err err = lock_before_local_rename(o);
-    return err ? err : op_rename(o);
+    return err ? err : limit_execute(o, op_rename, reply);
 }
 
 /* ---- settle ---- */
@@ -101,7 +101,7 @@ static enum rgkv_err rename_anew(struct op *o)
     path_lookup(o, o->q->key2, &o->k->rooms[1], &o->at2);
     enum rgkv_err err = guard_change(o, CHANGE_OWN);
     if (!err)
-        err = intent_rename(o);
+        err = intent_rename(o, LIMIT_LATE_REPLY);
     if (!err)
         redirect_name_removed(o, o->at.key);
     return err == RGKV_BUSY || err == RGKV_MOVING ? RGKV_CONFLICT : err;

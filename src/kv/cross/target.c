@@ -234,6 +234,8 @@ static enum rgkv_err take_piece(struct incoming *l, enum rgkv_err err, struct kv
     if (q->ranges[0].offset - q->target.skipped != l->file.attr.size)
         return reply_progress(l, r);
     incoming_add(l);
+    if (!limit_admits_arrival(&l->op, &l->file, found ? &old : NULL))
+        return finish(l, RGKV_FULL);
     if (l->file.attr.size < q->target.size) {
         incoming_store(l);
         return reply_progress(l, r);

@@ -2,6 +2,7 @@
 #include "kv/expiry/lifetimes.h"
 #include "kv/fs/fs.h"
 #include "kv/pin/pins.h"
+#include "kv/usage/usage.h"
 #include "kv/watch/record.h"
 
 static void alias_store(struct op *o, struct bytes dentry, const struct kv_attr *file)
@@ -91,8 +92,10 @@ static void file_drop(struct op *o, struct bytes dentry, struct meta *m)
     struct value v = op_value(o, m);
     value_keep_old(&v, dentry, true);
     removed_keep(o, dentry, m);
-    if (m->attr.type == KV_DIR)
+    if (m->attr.type == KV_DIR) {
         numbers_forget_grants(o, m->attr.ino);
+        usage_forget_dir(o, dentry, m);
+    }
     index_remove(o, dentry, m);
     op_remove(o, dentry);
     xattrs_drop(o, m);

@@ -1,6 +1,7 @@
 /* Meta rows, and the conditions that a request sets on them: the base of all operations. */
 #include "kv/expiry/lifetimes.h"
 #include "kv/fs/fs.h"
+#include "kv/usage/usage.h"
 
 struct op op_begin(struct kv *k, const struct kv_request *q)
 {
@@ -35,6 +36,7 @@ void op_store(struct op *o, struct bytes dentry, const struct meta *m)
     ASSERT(o->guarded);
     if (shard_has_snapshots(o->k, o->q->shard))
         old_row_save(o->k, o->q->shard, dentry, o->revision, m->attr.version);
+    usage_note(o, dentry, m);
     meta_encode(m, row_put(o->k, row_meta(o->q->shard, dentry), meta_size(m)));
     recorder_attr(o->k->recorder, &m->attr);
     if (m->attr.version == o->revision)
@@ -46,6 +48,7 @@ void op_remove(struct op *o, struct bytes dentry)
     ASSERT(o->guarded);
     if (shard_has_snapshots(o->k, o->q->shard))
         old_row_save(o->k, o->q->shard, dentry, o->revision, 0);
+    usage_note(o, dentry, NULL);
     row_delete(o->k, row_meta(o->q->shard, dentry));
 }
 

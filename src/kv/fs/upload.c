@@ -12,6 +12,7 @@
  * Upload row: le64 client, last used (shard's time), pieces, sum of hashes, then a meta row's format without a tail. */
 #include "base/mutant.h"
 #include "kv/fs/fs.h"
+#include "kv/usage/usage.h"
 
 /* ---- the row ---- */
 
@@ -38,6 +39,7 @@ static void upload_store(struct op *o, uint64_t id, const struct upload_row *s)
 static void upload_close(struct op *o, uint64_t id)
 {
     row_delete(o->k, row_upload(o->q->shard, id));
+    usage_upload_ended(o->k, o->q->shard, id);
 }
 
 /* ---- requests ---- */
@@ -65,6 +67,7 @@ static enum rgkv_err upload_write(struct op *o)
     s.pieces++;
     s.hash += kv_piece_hash(o->q);
     upload_store(o, o->q->upload.id, &s);
+    usage_upload_grew(o, &s.meta);
     o->attr = s.meta.attr;
     return RGKV_OK;
 }
@@ -132,5 +135,6 @@ bool upload_expired(struct kv *k, uint32_t shard, uint64_t id, uint64_t *ret_due
         return false;
     }
     overlay_delete(&k->rows, rowkey_bytes(&key));
+    usage_upload_ended(k, shard, id);
     return true;
 }

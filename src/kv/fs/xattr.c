@@ -5,6 +5,7 @@
 #include "kv/expiry/lifetimes.h"
 #include "kv/fs/fs.h"
 #include "kv/pin/pins.h"
+#include "kv/usage/usage.h"
 #include "kv/watch/record.h"
 
 static enum rgkv_err xattrs_file(struct op *o, struct meta *ret_m)
@@ -95,6 +96,8 @@ static enum rgkv_err xattrs_change(struct op *o, const struct meta *m, size_t pe
 
 enum rgkv_err xattr_check_after(struct op *o, const struct meta *m, size_t pending_bytes)
 {
+    if (op_is_about_usage(o))
+        return RGKV_NOT_PERMITTED;
     return op_is_about_lifetime(o) ? lifetime_xattr_check(o, m) : xattrs_change(o, m, pending_bytes);
 }
 
@@ -120,6 +123,8 @@ enum rgkv_err op_xattr(struct op *o)
     enum rgkv_err err = xattrs_file(o, &m);
     if (!err && op_is_about_lifetime(o))
         return lifetime_xattr(o, &m);
+    if (!err && op_is_about_usage(o))
+        return usage_xattr_change(o, &m);
     if (!err)
         err = xattrs_change(o, &m, 0);
     if (!err)
@@ -167,6 +172,8 @@ enum rgkv_err read_xattr(struct op *o, struct buf *out, struct kv_reply *r)
         return err;
     if (op_is_about_lifetime(o))
         return lifetime_xattr_read(o, &m, out);
+    if (op_is_about_usage(o))
+        return usage_xattr_read(o, &m, out);
     xattrs_read(o, &m, &o->k->data);
     return xattrs_reply(o->q, buf_bytes(&o->k->data), out);
 }

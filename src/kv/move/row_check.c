@@ -5,6 +5,7 @@
 #include "kv/pin/pins.h"
 #include "kv/snapshot/cells.h"
 #include "kv/txn/parts.h"
+#include "kv/usage/usage_rows.h"
 #include "kv/watch/history.h"
 
 static bool key_of_shard(uint32_t shard, uint32_t nshards, struct bytes key)
@@ -131,6 +132,8 @@ static bool queue_row_valid(uint32_t format, uint32_t shard, uint32_t nshards, s
         return format >= FORMAT_LARGE;
     if (i.kind == QUEUE_RELEASE)
         return format >= FORMAT_SNAPSHOTS;
+    if (i.kind == QUEUE_USAGE)
+        return format >= FORMAT_LARGE;
     if (i.kind == QUEUE_SHARED)
         return format >= FORMAT_CLONES;
     if (i.kind == QUEUE_MOVED)
@@ -208,6 +211,8 @@ bool row_valid(uint32_t format, uint32_t shard, uint32_t nshards, struct bytes k
         return format >= FORMAT_LARGE && removed_row_valid(key, value, scratch);
     case ROW_PIN:
         return format >= FORMAT_LARGE && pin_row_valid(key, value, scratch);
+    case ROW_USAGE:
+        return format >= FORMAT_LARGE && usage_row_valid(key, value);
     case ROW_TOTALS:
         return format >= FORMAT_INODES && key.len == 3 && totals_row_valid(value);
     case ROW_PREFIX:

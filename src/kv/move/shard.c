@@ -25,6 +25,7 @@
 #include "kv/pin/pins.h"
 #include "kv/snapshot/keep.h"
 #include "kv/txn/parts.h"
+#include "kv/usage/usage.h"
 #include "kv/watch/history.h"
 
 void shard_load(struct kv *k, uint32_t shard, struct scan *s)
@@ -33,6 +34,7 @@ void shard_load(struct kv *k, uint32_t shard, struct scan *s)
     intents_find(k, shard, s);
     txn_parts_load(k, shard, s);
     redirects_find(k, shard, s);
+    usage_load(k, shard, s);
     locks_load(k, shard, s);
     lifetimes_load(k, shard, s);
     pins_load(k, shard, s);
@@ -285,6 +287,7 @@ static enum rgkv_err shard_activate(struct kv *k, const struct kv_command *c)
     shard_reload(k, c->shard);
     shard_enter(k, c->shard, KV_SERVING, c->epoch);
     index_backfill_begin(k, c->shard, false);
+    usage_count_begin(k, c->shard);
     redirects_announce(k, c->shard);
     return RGKV_OK;
 }
@@ -300,6 +303,7 @@ static enum rgkv_err shard_thaw(struct kv *k, const struct kv_command *c)
         copy_end(k, c->shard);
     shard_enter(k, c->shard, KV_SERVING, c->epoch);
     index_backfill_begin(k, c->shard, false);
+    usage_count_begin(k, c->shard);
     redirects_announce(k, c->shard);
     return RGKV_OK;
 }

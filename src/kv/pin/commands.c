@@ -1,6 +1,7 @@
 /* Pins begin and end. A file is nameless exactly while it has a pin (P73). */
 #include "base/mutant.h"
 #include "kv/pin/pins.h"
+#include "kv/usage/limits.h"
 #include "kv/watch/record.h"
 
 #define FILE_DROP_COST 16u /* Of the collector's budget. */
@@ -46,6 +47,7 @@ static enum rgkv_err revive(struct op *o, struct meta *m)
     m->attr.version = o->revision;
     m->attr.indexed = false;
     m->attr.links = 0;
+    usage_adopt(o, m->attr.ino, r.origin.top);
     op_store(o, o->at.key, m);
     o->shard->keys++;
     o->shard->bytes += meta_allocated(m);
@@ -159,6 +161,9 @@ static enum rgkv_err nameless_link(struct op *o, struct meta *m)
         return RGKV_EXISTS;
     if (!removed_read(k, shard, m->attr.ino, &r) || r.origin.top != origin_of(o, o->at2.key).top)
         return RGKV_CROSS_SHARD;
+    enum rgkv_err err = limit_check_name(o, o->at2.key);
+    if (err)
+        return err;
     op_remove(o, o->at.key);
     for (const struct pin_record *p; (p = pin_of_nameless(k, shard, m->attr.ino));)
         pin_remove(k, shard, p);
@@ -177,11 +182,11 @@ static enum rgkv_err nameless_change(struct op *o)
 {
     struct meta m;
     if (!op_find_file(o, &m) || !o->nameless)
-        return op_execute(o);
+        return limit_execute(o, op_execute, LIMIT_FIRST_REPLY);
     enum rgkv_err err = pin_file(o, &m);
     if (err)
         return err;
-    return o->q->op == KV_HARD_LINK ? nameless_link(o, &m) : op_execute(o);
+    return o->q->op == KV_HARD_LINK ? nameless_link(o, &m) : limit_execute(o, op_execute, LIMIT_FIRST_REPLY);
 }
 
 static enum rgkv_err dispatch(struct op *o)
@@ -239,7 +244,9 @@ static void probe_nameless(struct op *o, uint64_t ino)
     struct bytes dentry = shared_dentry(ino, room);
     struct removed r;
     struct meta m;
-    removed_read(o->k, o->q->shard, ino, &r);
+    if (removed_read(o->k, o->q->shard, ino, &r))
+        usage_probe_top(ledger_of(o), r.origin.top);
+    usage_probe(o, dentry);
     if (op_find(o, dentry, &m) && m.attr.xattrs)
         row_get(o->k, row_xattr(o->q->shard, ino));
     watch_probe(o, dentry);

@@ -80,7 +80,9 @@ enum rgkv_err txn_begin(struct kv *k, const struct kv_request *q, struct kv_repl
     if (result.err == RGKV_PENDING)
         return RGKV_PENDING;
     if (!result.err)
-        result = txn_execute(k, q);
+        result = txn_execute(k, q, LIMIT_FIRST_REPLY);
+    if (result.err == RGKV_MOVING)
+        return RGKV_MOVING;
     txn_result_reply(&result, r);
     dedup_record(k, q, result.err, &r->attr, 0);
     return result.err;
@@ -97,7 +99,7 @@ static enum rgkv_err decide(struct kv *k, struct txn_part *p, struct txn_result 
     if (!result.err)
         result = txn_check_fence(k, &txn);
     if (!result.err)
-        result = txn_execute(k, &txn);
+        result = txn_execute(k, &txn, LIMIT_LATE_REPLY);
     txn_result_reply(&result, r);
     if (dedup_floor(k, &txn) <= txn.seq) /* Else the client has given it up. */
         dedup_record(k, &txn, result.err, &r->attr, 0);

@@ -452,27 +452,34 @@ static enum rgkv_err line_execute(struct kv *k, const struct kv_request *q, cons
 }
 
 /* Returns the first failure. With `undo` that ends the execution; without, the line is left out. */
-static struct txn_result lines_execute(struct kv *k, const struct kv_request *q, struct txn_undo *undo)
+static struct txn_result lines_execute(struct kv *k, const struct kv_request *q, struct txn_undo *undo,
+                                       enum limit_reply reply)
 {
     struct txn t = txn_of(q->data);
-    struct txn_result first = {0};
+    struct txn_result first = {0}, over = {0}; /* A later line may free the space that an earlier one takes. */
+    struct limit_check limits;
+    limit_check_begin(&limits, k, q, reply);
     for (struct txn_line l; !k->rows.err && !(first.err && undo) && own_line_next(&t, q->shard, &l);) {
         enum rgkv_err err = txn_verb_changes(l.verb) ? line_execute(k, q, &t.caller, &l, undo) : RGKV_OK;
         if (err && !first.err)
             first = (struct txn_result){.err = err, .line = l.number};
+        err = undo ? limit_check_result(&limits) : RGKV_OK;
+        if (err != over.err)
+            over = (struct txn_result){.err = err, .line = err == RGKV_QUOTA ? l.number : 0};
     }
+    limit_check_end(&limits);
     if (first.err) {
         k->txns->failures.count++;
         k->txns->failures.last = (struct txn_failure){q->shard, first, .left_out = !undo};
     }
-    return first;
+    return first.err ? first : over;
 }
 
-struct txn_result txn_execute(struct kv *k, const struct kv_request *q)
+struct txn_result txn_execute(struct kv *k, const struct kv_request *q, enum limit_reply reply)
 {
     struct txn_undo undo;
     txn_undo_begin(&undo, k, q);
-    struct txn_result result = lines_execute(k, q, &undo);
+    struct txn_result result = lines_execute(k, q, &undo, reply);
     if (!result.err) {
         txn_undo_release(&undo, k);
         return result;
@@ -488,10 +495,10 @@ struct txn_result txn_rehearse(struct kv *k, const struct kv_request *q)
     bool reports_changes = k->recorder->reports_changes;
     kv_report_changes(k, false);
     txn_undo_begin(&undo, k, q);
-    struct txn_result result = lines_execute(k, q, &undo);
+    struct txn_result result = lines_execute(k, q, &undo, LIMIT_LATE_REPLY);
     txn_undo_rollback(&undo, k);
     kv_report_changes(k, reports_changes);
     return result;
 }
 
-void txn_execute_committed(struct kv *k, const struct kv_request *q) { lines_execute(k, q, NULL); }
+void txn_execute_committed(struct kv *k, const struct kv_request *q) { lines_execute(k, q, NULL, LIMIT_LATE_REPLY); }

@@ -3,6 +3,7 @@
 #define RGKV_KV_TXN_LINES_H
 
 #include "kv/txn/reserve.h"
+#include "kv/usage/limits.h"
 
 enum txn_role {
     TXN_ALONE,       /* The lines are executed in the same command. */
@@ -18,7 +19,8 @@ struct txn_result txn_check(struct kv *k, const struct kv_request *q, enum txn_r
 struct txn_result txn_check_fence(struct kv *k, const struct kv_request *q); /* OK or FENCED. */
 
 /* These follow a check that has passed. A line that fails is noted for kv_txn_failures(). */
-MUST_USE struct txn_result txn_execute(struct kv *k, const struct kv_request *q);  /* An error changes nothing. */
+MUST_USE struct txn_result txn_execute(struct kv *k, const struct kv_request *q,
+                                       enum limit_reply reply);                    /* An error changes nothing. */
 MUST_USE struct txn_result txn_rehearse(struct kv *k, const struct kv_request *q); /* It executes and undoes them. */
 /* Other shards have executed their lines, so nothing can be undone. A line that fails is left out. */
 void txn_execute_committed(struct kv *k, const struct kv_request *q);

@@ -38,6 +38,12 @@ enum rgkv_err peek_stat(struct node *n, uint64_t gid, const struct kv_request *q
     return RGKV_OK;
 }
 
+bool peek_has_counter(struct node *n, uint64_t gid, uint64_t dir)
+{
+    const struct replica *r = node_kv_leader(n, gid);
+    return r && kv_has_usage_counter(r->kv, dir);
+}
+
 uint64_t peek_key_list(struct node *n, uint32_t format)
 {
     struct kv_request q = {.op = KV_STAT, .key = bytes_str(KEY_LIST_FILE)};

@@ -1,5 +1,6 @@
 #include "node/verify/digest.h"
 
+#include "kv/kv.h"
 #include "rows/rows.h"
 
 struct digest *digest_new(struct table *t)
@@ -7,6 +8,7 @@ struct digest *digest_new(struct table *t)
     struct digest *d = mem_zalloc(sizeof(*d));
     d->table = t;
     d->snapshot = table_snapshot(t);
+    d->audit = (struct usage_audit){.table = t, .snapshot = d->snapshot};
     return d;
 }
 
@@ -33,6 +35,9 @@ static enum rgkv_err finish_shard(struct digest *d)
     struct buf value = {0};
     enum rgkv_err err = table_get(d->table, d->snapshot, rowkey_bytes(&key), &value);
     add_row(d, rowkey_bytes(&key), buf_bytes(&value));
+    if (kv_shard_row_is_whole(buf_bytes(&value)) && !usage_audit_passed(&d->audit))
+        d->miscounted |= UINT64_C(1) << d->done;
+    d->audit = (struct usage_audit){.table = d->table, .snapshot = d->snapshot};
     buf_release(&value);
     d->done++;
     return err == RGKV_NOT_FOUND ? RGKV_OK : err;
@@ -45,9 +50,13 @@ static enum rgkv_err read_shard(struct digest *d, uint64_t limit)
     struct rowkey end = rowkey_end(row_shard_range(d->first + d->done));
     struct table_iter *i = table_iter(d->table, d->snapshot, buf_bytes(&d->to), rowkey_bytes(&end));
     bool more = ops->iter_next(i);
-    for (; more && d->bytes < limit; more = ops->iter_next(i))
+    enum rgkv_err err = RGKV_OK;
+    for (; more && !err && d->bytes < limit; more = ops->iter_next(i)) {
         add_row(d, ops->iter_key(i), ops->iter_value(i));
-    enum rgkv_err err = more ? RGKV_OK : ops->iter_error(i);
+        err = usage_audit_row(&d->audit, d->first + d->done, ops->iter_key(i), ops->iter_value(i));
+    }
+    if (!more && !err)
+        err = ops->iter_error(i);
     buf_set(&d->to, more ? ops->iter_key(i) : rowkey_bytes(&end));
     ops->iter_free(i);
     return more || err ? err : finish_shard(d);

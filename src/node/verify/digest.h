@@ -4,6 +4,7 @@
 #define RGKV_NODE_DIGEST_H
 
 #include "ctrl/verify/verify.h"
+#include "kv/usage/audit.h"
 #include "rows/table.h"
 
 struct digest {
@@ -12,9 +13,11 @@ struct digest {
     uint32_t first, count; /* The shards. */
     uint32_t done;         /* Shards whose digest is complete. */
     uint64_t digests[VERIFY_SHARDS_MAX];
-    uint64_t step_bytes; /* A step ends after about so many bytes of rows. */
-    uint64_t bytes;      /* Of all steps. */
-    struct buf from, to; /* The keys [from, to) of the last step. The outside checks them on disk. */
+    uint64_t miscounted;      /* As in struct verify_reading. */
+    struct usage_audit audit; /* Of the current shard. */
+    uint64_t step_bytes;      /* A step ends after about so many bytes of rows. */
+    uint64_t bytes;           /* Of all steps. */
+    struct buf from, to;      /* The keys [from, to) of the last step. The outside checks them on disk. */
 };
 
 struct digest *digest_new(struct table *t); /* Takes the snapshot. The caller then sets the shards and `step_bytes`. */

@@ -140,6 +140,7 @@ static void account(struct node *n, struct replica *r, const struct node_input *
         g->next_step_us += (d->bytes - g->result.bytes) * 1000000u / g->request.rate;
     g->result.bytes = d->bytes;
     memcpy(g->result.digests, d->digests, sizeof(d->digests));
+    g->result.miscounted = d->miscounted;
     if (i->err)
         node_event(n, "group %" PRIu64 ": verification of member %" PRIu64 " %s: %s", r->desc.gid, r->desc.member,
                    i->err == RGKV_DAMAGED ? "found damage" : "was interrupted", i->why);

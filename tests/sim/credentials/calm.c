@@ -71,11 +71,18 @@ void calm_check_confinement(struct sim *s)
     line_is_confined(s, &(struct txn_line){.verb = TXN_RENAME, .number = 1, .key = own, .key2 = unused});
 }
 
+static void run_df(struct sim *s)
+{
+    struct sim_credentials *z = s->credentials;
+    struct kv_request q = {.op = KV_XATTR_GET, .key = bytes_str(z->dir.path)};
+    q.xattr_name = bytes_str(USAGE_SPACE_XATTR);
+    expect(s, z->tenants[WRITER].caller, &q, RGKV_OK, "df");
+}
+
 static void check_df(struct sim *s)
 {
     struct sim_credentials *z = s->credentials;
-    struct kv_request q = {.op = KV_XATTR_GET, .xattr_name = bytes_str(ACCESS_QUOTA)};
-    writer_expects(s, q, "a", RGKV_OK, "df");
+    run_df(s);
     struct reader r = reader_of(buf_bytes(&z->call.data));
     uint64_t max = read_le64(&r), used = read_le64(&r);
     if (max != z->max_bytes || used != max)
@@ -104,10 +111,9 @@ static void empty_and_count(struct sim *s, const struct kv_request *too_large)
 /* A removal makes the account stale, so df begins a count. The file is written while that count runs. */
 static void fill_during_count(struct sim *s, const struct kv_request *fill)
 {
-    struct kv_request df = {.op = KV_XATTR_GET, .xattr_name = bytes_str(ACCESS_QUOTA)};
     writer_expects(s, (struct kv_request){.op = KV_DELETE}, "a", RGKV_NOT_FOUND, "deleting a missing file");
     sim_until(s, s->now_us + COUNT_CURRENT_US, NULL);
-    writer_expects(s, df, "a", RGKV_OK, "df");
+    run_df(s);
     writer_expects(s, *fill, "c", RGKV_OK, "filling the directory during a count");
     sim_until(s, s->now_us + COUNT_CURRENT_US, NULL);
 }
@@ -145,8 +151,8 @@ void calm_check_limit(struct sim *s)
     struct buf value = {0};
     delete_files(s);
     uint64_t used = s->failed ? 0 : survey_used_bytes(s);
-    ASSERT(used + QUOTA_NAME_BYTES < z->max_bytes);
-    size_t room = z->max_bytes - used - QUOTA_NAME_BYTES;
+    ASSERT(used + USAGE_NAME_BYTES < z->max_bytes);
+    size_t room = z->max_bytes - used - USAGE_NAME_BYTES;
     memset(buf_grow(&value, room + 1), '.', room + 1);
 
     struct kv_request too_large = {.op = KV_PUT, .data = buf_bytes(&value)};

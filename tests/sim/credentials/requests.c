@@ -236,7 +236,7 @@ static void draw_xattr(struct sim *s, struct tenant_slot *slot, struct drawn_req
 {
     if (r->q.op == KV_XATTR_GET && one_in(s, 3)) { /* df(1) */
         r->q.key = bytes_str(s->credentials->dir.path);
-        r->q.xattr_name = bytes_str(ACCESS_QUOTA);
+        r->q.xattr_name = bytes_str(USAGE_SPACE_XATTR);
         return;
     }
     draw_file(s, slot, r);

@@ -1,8 +1,10 @@
 /* The first replica that applies a tenant's request shows its shard before and after. So these checks do not depend on
  * replies, and they also hold for requests whose outcome is unknown. */
 #include "auth/quota.h"
+#include "kv/usage/usage.h"
 #include "tests/sim/credentials/model.h"
 #include "tests/sim/tree.h"
+#include "tests/unit/usage_recount.h"
 
 static uint64_t file_hash(const struct name_entry *e)
 {
@@ -30,12 +32,36 @@ static struct survey survey_take(struct kv *k, uint32_t shard, uint64_t dir)
         if (below || e->attr.ino == dir)
             v.inside += file_hash(e);
         if (below)
-            v.used_bytes += QUOTA_NAME_BYTES + (e->attr.type != KV_DIR && is_first_name(&t, e, dir) ? e->attr.size : 0);
+            v.used_bytes += USAGE_NAME_BYTES +
+                            (e->attr.type != KV_DIR && is_first_name(&t, e, dir) ? kv_attr_allocated(&e->attr) : 0);
         else
             v.outside += e->attr.ino == dir ? hash64(bytes_str(e->path)) : file_hash(e);
     }
     mem_free(t.entries);
     return v;
+}
+
+/* A write that has waited for a count in vain is judged by an estimate, and may exceed the limit by its own size. */
+static uint64_t estimated_bytes;
+
+__typeof__(quota_charge) __real_quota_charge, __wrap_quota_charge;
+enum quota_verdict __wrap_quota_charge(struct quota *q, uint64_t max, const struct kv_request *r,
+                                       const struct quota_leader *w)
+{
+    uint64_t before = q->added;
+    enum quota_verdict verdict = __real_quota_charge(q, max, r, w);
+    estimated_bytes += verdict == QUOTA_SEEMS_TO_FIT ? q->added - before : 0;
+    return verdict;
+}
+
+void survey_begin(void) { estimated_bytes = 0; }
+
+/* A counter is exact, unless it is still being counted. */
+static uint64_t bytes_allowed(const struct sim_credentials *z, struct kv *k, const struct kv_request *q)
+{
+    if (!q->max_bytes)
+        return z->max_bytes + estimated_bytes;
+    return counter_read((struct ledger){k, q->shard}, z->dir.ino).passes ? UINT64_MAX : z->max_bytes;
 }
 
 static const struct tenant *sender_of(const struct sim_credentials *z, const struct kv_request *q)
@@ -72,7 +98,7 @@ void credentials_after_apply(struct sim *s, struct kv *k, const struct kv_reques
         wrong = "has changed something outside its directory";
     else if (after.inside != z->before.inside && (t->role == READER || t->role == INVITE))
         wrong = "has changed a file without the right to write";
-    else if (after.used_bytes > MAX(z->max_bytes, z->before.used_bytes))
+    else if (after.used_bytes > MAX(bytes_allowed(z, k, q), z->before.used_bytes))
         wrong = "has taken its directory beyond the limit";
     if (wrong)
         sim_fail(s, "tenant %u %s: operation %u on %.*s; %lu bytes were used, now %lu of %lu", t->role, wrong, q->op,
@@ -101,5 +127,6 @@ uint64_t survey_used_bytes(struct sim *s)
 {
     uint64_t dir = s->credentials->dir.ino;
     struct node_replica_info r;
-    return survey_leader(s, &r) ? survey_take(r.kv, kv_ino_shard(dir, s->nshards), dir).used_bytes : 0;
+    uint32_t shard = kv_ino_shard(dir, s->nshards);
+    return survey_leader(s, &r) ? survey_take(r.kv, shard, dir).used_bytes + usage_nameless_bytes(r.kv, shard, dir) : 0;
 }

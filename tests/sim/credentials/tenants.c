@@ -175,6 +175,7 @@ void credentials_begin(struct sim *s)
 {
     struct sim_credentials *z = s->credentials = mem_zalloc(sizeof(*z));
     prng_init(&z->prng, s->seed ^ UINT64_C(0x6b657973));
+    survey_begin();
     z->max_bytes = prng_between(&z->prng, 6000, 14000);
     z->requests_left = REQUESTS_IN_FAULTS;
     key_draw(s, z->key_for_all);

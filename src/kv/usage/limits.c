@@ -1,0 +1,113 @@
+#include "kv/usage/limits.h"
+
+#include "base/mutant.h"
+#include "kv/txn/undo.h"
+
+static bool has_limits(const struct kv *k, const struct kv_request *q)
+{
+    return q->max_bytes || k->shards[q->shard].has_limits;
+}
+
+void limit_check_begin(struct limit_check *c, struct kv *k, const struct kv_request *q, enum limit_reply reply)
+{
+    *c = (struct limit_check){.k = k, .q = q, .reply = reply};
+    k->usage_growth = has_limits(k, q) ? &c->growth : NULL;
+}
+
+void limit_check_end(struct limit_check *c)
+{
+    c->k->usage_growth = NULL;
+    buf_release(&c->growth);
+}
+
+static enum rgkv_err refusal(const struct limit_check *c)
+{
+    bool knows_quota = c->q->flags & KV_FOLLOWS_REDIRECTS || c->q->max_bytes || c->q->op == KV_TXN;
+    return c->reply == LIMIT_FIRST_REPLY && knows_quota ? RGKV_QUOTA : RGKV_FULL;
+}
+
+/* `elsewhere` is growth that the directory's counter does not have yet. */
+static enum rgkv_err judge(const struct limit_check *c, const struct growth *g, uint64_t limit, int64_t elsewhere)
+{
+    const struct ledger l = {c->k, c->q->shard};
+    if (!limit || (g->charge <= 0 && !g->uploaded) || MUTANT(limit_unenforced))
+        return RGKV_OK;
+    struct usage_counter now = counter_read(l, g->top);
+    uint64_t time_us = kv_shard_time(l.k, &l.k->shards[l.shard]);
+    if (c->reply == LIMIT_FIRST_REPLY && now.passes && !g->began_count && time_us - now.since_us < USAGE_WAIT_US)
+        return RGKV_MOVING;
+    uint64_t used = amount_charge(now.amount) + (uint64_t)MAX(elsewhere, 0) + g->upload_excess;
+    bool files_fit = used <= limit || (g->charge <= 0 && !g->upload_excess);
+    return files_fit && (!g->uploaded || now.uploading <= limit) ? RGKV_OK : refusal(c);
+}
+
+/* All changes of a confined request are in its directory, also those whose owner a pass has yet to change. */
+enum rgkv_err limit_check_result(struct limit_check *c)
+{
+    const struct growth *all = (const void *)c->growth.data;
+    struct growth own = {.top = c->q->within};
+    int64_t elsewhere = 0;
+    for (size_t i = 0; i < c->growth.len / sizeof(*all); i++) {
+        const struct growth *g = &all[i];
+        enum rgkv_err err = judge(c, g, limit_read((struct ledger){c->k, c->q->shard}, g->top), 0);
+        if (err)
+            return err;
+        if (g->top == own.top)
+            own = *g;
+        else
+            elsewhere += g->charge;
+    }
+    own.charge += elsewhere;
+    return judge(c, &own, c->q->max_bytes, elsewhere);
+}
+
+static bool may_grow(enum kv_op op)
+{
+    enum kv_quota rule = kv_op_info(op)->quota;
+    return (rule != KV_QUOTA_NONE && rule != KV_QUOTA_FREES) || kv_op_renames(op);
+}
+
+enum rgkv_err limit_execute(struct op *o, enum rgkv_err (*work)(struct op *), enum limit_reply reply)
+{
+    struct txn_undo undo;
+    struct limit_check check;
+    if (!has_limits(o->k, o->q) || !may_grow(o->q->op))
+        return work(o);
+    txn_undo_begin(&undo, o->k, o->q);
+    txn_undo_note_line(&undo, o);
+    limit_check_begin(&check, o->k, o->q, reply);
+    enum rgkv_err err = work(o), refused = err ? RGKV_OK : limit_check_result(&check);
+    limit_check_end(&check);
+    if (!refused) {
+        txn_undo_release(&undo, o->k);
+        return err;
+    }
+    txn_undo_rollback(&undo, o->k);
+    recorder_begin_command(o->k->recorder);
+    o->attr = (struct kv_attr){0};
+    o->base_before = 0;
+    return refused;
+}
+
+enum rgkv_err limit_check_name(struct op *o, struct bytes dentry)
+{
+    uint64_t owner = owner_of(ledger_of(o), dentry);
+    struct limit_check check;
+    limit_check_begin(&check, o->k, o->q, LIMIT_FIRST_REPLY);
+    counter_add(ledger_of(o), owner, (struct amount){.files = 1});
+    enum rgkv_err err = limit_check_result(&check);
+    counter_add(ledger_of(o), owner, (struct amount){.files = UINT64_MAX});
+    limit_check_end(&check);
+    return err;
+}
+
+bool limit_admits_arrival(struct op *o, const struct meta *file, const struct meta *replaced)
+{
+    const struct ledger l = ledger_of(o);
+    if (!o->shard->has_limits)
+        return true;
+    uint64_t top = owner_of(l, o->at.key), limit = limit_read(l, top);
+    uint64_t adds = amount_charge(amount_of(o->at.key, file));
+    uint64_t frees = replaced ? amount_charge(amount_of(o->at.key, replaced)) : 0;
+    return !limit || adds <= frees || amount_charge(counter_read(l, top).amount) + adds - frees <= limit;
+}

@@ -1,0 +1,119 @@
+#include "kv/usage/usage_rows.h"
+
+#include <endian.h>
+
+enum { TAG_RUNNING = 1, TAG_SPREAD = 2 };
+
+struct amount amount_of(struct bytes dentry, const struct meta *m)
+{
+    bool has_value = m->attr.type != KV_DIR && !m->attr.alias;
+    return (struct amount){.files = !dentry_is_shared(dentry), .bytes = has_value ? meta_allocated(m) : 0};
+}
+
+bool usage_tag_has_passed(const struct usage_tag *t, struct bytes dentry)
+{
+    size_t prefix = key_parent(dentry).len;
+    struct bytes name = bytes_from(dentry, prefix ? prefix + 1 : 0);
+    return !t->running || bytes_cmp(name, bytes_of(t->cursor, t->cursor_len)) <= 0;
+}
+
+uint64_t usage_tag_owner(const struct usage_tag *t, struct bytes dentry)
+{
+    return usage_tag_has_passed(t, dentry) ? t->next : t->owner;
+}
+
+/* ---- keys ---- */
+
+static struct rowkey key_of(uint32_t shard, enum usage_kind kind, struct bytes rest)
+{
+    struct rowkey key = row_kind(shard, ROW_USAGE);
+    ASSERT(rest.len <= KEY_BYTES_MAX);
+    key.data[key.len++] = kind;
+    if (rest.len)
+        memcpy(key.data + key.len, rest.data, rest.len);
+    key.len += rest.len;
+    return key;
+}
+
+struct rowkey row_usage_kind(uint32_t shard, enum usage_kind kind) { return key_of(shard, kind, BYTES_EMPTY); }
+struct rowkey row_usage_tag(uint32_t shard, struct bytes prefix) { return key_of(shard, USAGE_TAG, prefix); }
+
+struct rowkey row_usage(uint32_t shard, enum usage_kind kind, uint64_t number)
+{
+    return key_of(shard, kind, bytes_of(&(uint64_t){htobe64(number)}, sizeof(number)));
+}
+
+/* ---- values ---- */
+
+void usage_counter_encode(const struct usage_counter *c, struct buf *out)
+{
+    const uint64_t numbers[] = {c->amount.files, c->amount.bytes, c->uploading, c->passes, c->since_us};
+    for (size_t i = 0; i < ARRAY_LEN(numbers); i++)
+        buf_put_le64(out, numbers[i]);
+}
+
+bool usage_counter_decode(struct bytes in, struct usage_counter *ret_c)
+{
+    uint64_t *numbers[] = {&ret_c->amount.files, &ret_c->amount.bytes, &ret_c->uploading, &ret_c->passes,
+                           &ret_c->since_us};
+    struct reader r = reader_of(in);
+    for (size_t i = 0; i < ARRAY_LEN(numbers); i++)
+        *numbers[i] = read_le64(&r);
+    return reader_done(&r);
+}
+
+void usage_tag_encode(const struct usage_tag *t, struct buf *out)
+{
+    buf_put_le64(out, t->owner);
+    buf_put_le64(out, t->next);
+    buf_put_le64(out, t->wanted);
+    buf_put_u8(out, (t->running ? TAG_RUNNING : 0) | (t->spread ? TAG_SPREAD : 0));
+    buf_put(out, bytes_of(t->cursor, t->cursor_len));
+}
+
+bool usage_tag_decode(struct bytes in, struct usage_tag *ret_t)
+{
+    struct reader r = reader_of(in);
+    ret_t->owner = read_le64(&r);
+    ret_t->next = read_le64(&r);
+    ret_t->wanted = read_le64(&r);
+    uint8_t flags = read_u8(&r);
+    ret_t->running = flags & TAG_RUNNING;
+    ret_t->spread = flags & TAG_SPREAD;
+    ret_t->cursor_len = MIN(r.rest.len, sizeof(ret_t->cursor));
+    if (ret_t->cursor_len)
+        memcpy(ret_t->cursor, r.rest.data, ret_t->cursor_len);
+    return r.ok && r.rest.len == ret_t->cursor_len && flags <= (TAG_RUNNING | TAG_SPREAD);
+}
+
+void usage_upload_encode(const struct usage_upload *u, struct buf *out)
+{
+    buf_put_le64(out, u->owner);
+    buf_put_le64(out, u->bytes);
+}
+
+bool usage_upload_decode(struct bytes in, struct usage_upload *ret_u)
+{
+    struct reader r = reader_of(in);
+    ret_u->owner = read_le64(&r);
+    ret_u->bytes = read_le64(&r);
+    return reader_done(&r);
+}
+
+bool usage_row_valid(struct bytes key, struct bytes value)
+{
+    if (key.len < USAGE_KEY_HEAD_BYTES)
+        return false;
+    size_t rest = key.len - USAGE_KEY_HEAD_BYTES;
+    switch (key.data[USAGE_KEY_HEAD_BYTES - 1]) {
+    case USAGE_COUNTER:
+        return rest == sizeof(uint64_t) && usage_counter_decode(value, &(struct usage_counter){0});
+    case USAGE_TAG:
+        return rest <= KEY_BYTES_MAX && usage_tag_decode(value, &(struct usage_tag){0});
+    case USAGE_LIMIT:
+        return rest == sizeof(uint64_t) && value.len == sizeof(uint64_t);
+    case USAGE_UPLOAD:
+        return rest == sizeof(uint64_t) && usage_upload_decode(value, &(struct usage_upload){0});
+    }
+    return false;
+}
