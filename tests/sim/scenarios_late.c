@@ -480,6 +480,33 @@ static void old_rename_target(struct sim *s)
     expect(s, 3, KV_STAT, target, "", RGKV_NOT_FOUND);
 }
 
+/* ---- recovery range by range ---- */
+
+static bool records_probe(struct sim *s, unsigned from, unsigned to, struct sim_parcel *p)
+{
+    if (p->msg.kind == MSG_RANGE)
+        record(s, from, to, p);
+    return true;
+}
+
+static void late_probe(struct sim *s)
+{
+    struct bed_late *late = &s->bed->late;
+    if (!idle_group(s))
+        return;
+    machine_down(s, late->follower);
+    for (unsigned i = 0; i < 20; i++)
+        keys_put(s, 1000);
+    pass(s, 2000);
+    late->passes = records_probe;
+    machine_up(s, late->follower);
+    pass(s, 3000);
+    late->passes = NULL;
+    keys_check_append(s);
+    deliver_again(s);
+    check(s, s->failed || replica_of(s, late->follower).kv, "the member keeps its table");
+}
+
 const struct scenario scenarios_late[] = {
     {"L1", "An acknowledgement of an older term commits nothing", 6, -1, old_acknowledgement, true},
     {"L2", "A late release leaves a newer redirect alone", 6, -1, old_release, true},
@@ -493,5 +520,6 @@ const struct scenario scenarios_late[] = {
     {"L10", "An uncommitted configuration is not followed, and is undone", 9, -1, uncommitted_config, true},
     {"L11", "A chunk that is read late is not sent in the next term", 6, 1000, late_chunk, true},
     {"L12", "A failed sync of the log ends the node", 6, -1, failed_sync, true},
+    {"P63-late", "A late probe marks no table that has caught up", 6, 1000, late_probe, true},
     {0},
 };

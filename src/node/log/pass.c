@@ -12,6 +12,7 @@
  * go on meanwhile: the log is kept from the snapshot's entry on (compact.c). */
 #include <utlist.h>
 
+#include "base/mutant.h"
 #include "node/internal.h"
 
 #define PROBE_GAP_US 100000u
@@ -92,7 +93,7 @@ static void send(struct node *n, struct replica *r, const struct pass *p, struct
     struct raft_status s;
     const char *addr = replica_member_addr(n, r, p->peer);
     raft_status(r->raft, &s);
-    if (!addr || s.role != RAFT_LEADER)
+    if (!addr || (s.role != RAFT_LEADER && !MUTANT(snapshot_in_next_term)))
         return;
     g.envelope = (struct msg_envelope){r->desc.gid, r->desc.incarnation, r->desc.member, p->peer};
     g.header = (struct raft_message){.kind = RAFT_SNAPSHOT,

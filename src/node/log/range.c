@@ -24,6 +24,8 @@ void range_release(struct range *g)
 
 static bool is_local(struct bytes key)
 {
+    if (MUTANT(snapshot_no_sessions) && key.len > 2 && key.data[0] != 0xff && key.data[2] == 's')
+        return true;
     return bytes_eq(key, bytes_str(TABLE_APPLIED_KEY)) || bytes_eq(key, bytes_str(MARK_KEY));
 }
 
