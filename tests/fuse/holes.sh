@@ -95,6 +95,30 @@ def copy_file_range_clones_more_than_one_call_can_copy(a, b):
     equal(contents(f"{b}/copy"), contents(f"{b}/f"))
 
 @case
+def a_limit_counts_no_holes_and_a_punch_makes_room(a, b):
+    os.mkdir(top := f"{top_a}/limited"), os.setxattr(top, "user.rgkv.max", b"1M")
+    make_sparse(f"{top}/f")
+    fd = os.open(f"{top}/f", os.O_WRONLY | os.O_SYNC)
+    equal(int(os.getxattr(top, "user.rgkv.bytes")), 4 * CHUNK)
+    os.pwrite(fd, b"x" * 11 * CHUNK, GIB)
+    equal(outcome(os.pwrite, fd, b"x", TIB), "EDQUOT")
+    punch(fd, GIB, CHUNK), os.pwrite(fd, b"x", TIB)
+
+@case
+def a_removed_file_keeps_its_holes(a, b):
+    make_sparse(f"{a}/f")
+    fd = os.open(f"{a}/f", os.O_RDWR)
+    os.unlink(f"{a}/f"), punch(fd, 0, TIB), os.pwrite(fd, b"x" * CHUNK, 9 * TIB)
+    equal((extents(fd), used(fd)), ([(3 * TIB, 3 * TIB + CHUNK), (9 * TIB, 9 * TIB + CHUNK)], 2 * CHUNK))
+
+@case
+def a_mapping_reaches_beyond_4_gib(a, b):
+    make_sparse(f"{a}/f")
+    with open(f"{b}/f", "rb") as f:
+        mapping = mmap.mmap(f.fileno(), 2 * CHUNK, mmap.MAP_PRIVATE, mmap.PROT_READ, offset=4 * GIB - CHUNK)
+    equal(mapping[CHUNK - 1 : CHUNK + 1], b"\2\3")
+
+@case
 def the_changed_pages_of_a_mapping_are_no_hole(a, b):
     fd = os.open(f"{a}/f", os.O_RDWR | os.O_CREAT)
     os.ftruncate(fd, 8 * MIB)

@@ -100,5 +100,6 @@ struct kv_span value_extent(struct overlay *o, uint32_t shard, const struct meta
         return (struct kv_span){size, size};
     uint32_t first = holes_find(o, shard, m, (uint32_t)(offset / CHUNK), end, false);
     uint64_t from = MIN(MAX(chunk_start(first), offset), size), to = from + MIN(size - from, len_max);
-    return (struct kv_span){from, MIN(chunk_start(holes_find(o, shard, m, first, chunks_of(to), true)), to)};
+    uint32_t hole = holes_find(o, shard, m, first, chunks_of(to), true);
+    return (struct kv_span){from, MIN(MAX(chunk_start(hole), from), to)};
 }

@@ -226,7 +226,8 @@ static void extents_read(struct overlay *o, uint32_t shard, const struct meta *m
     while (offset < end) { /* Each turn takes a chunk at least, also if a node of the map is not cached. */
         uint32_t first = (uint32_t)(offset / CHUNK);
         bool hole = chunk_is_hole(o, shard, m, first);
-        uint64_t len = MIN((uint64_t)holes_find(o, shard, m, first + 1, chunks_of(end), !hole) * CHUNK, end) - offset;
+        uint64_t next = holes_find(o, shard, m, first + 1, chunks_of(end), !hole);
+        uint64_t len = MIN(next * CHUNK, end) - offset;
         if (hole)
             memset(out, 0, len);
         else
@@ -396,10 +397,10 @@ static uint32_t chunk_rows(struct value *v, uint32_t chunk)
     struct rowkey ours = row_data(v->shard, v->meta->generation, chunk, v->revision);
     if (overlay_peek(o, rowkey_bytes(&ours)).len)
         return CHUNK_ROWS_MAX;
-    if (is_large(v) && chunk >= v->meta->high)
-        return 0;
-    if (is_large(v))
-        return MIN(tally_rows(v->k, v->shard, v->meta->generation, chunk), CHUNK_ROWS_MAX);
+    if (is_large(v)) {
+        uint32_t rows = chunk < v->meta->high ? tally_rows(v->k, v->shard, v->meta->generation, chunk) : 0;
+        return MIN(rows, CHUNK_ROWS_MAX);
+    }
     uint32_t rows = chunk_count(o, v->shard, v->meta, chunk);
     if (rows == CHUNK_ROWS_UNKNOWN) {
         rows = chunk_rows_read(v, chunk);
