@@ -156,6 +156,8 @@ static bool has_counter(const struct admission *p)
 static bool fits_quota(struct admission *p, struct kv_request *q, char room[static ACCESS_NUMBER_BYTES])
 {
     const struct peek_group *g = &p->target.group;
+    if (q->op == KV_PIN && q->within)
+        q->max_bytes = p->line->max_bytes;
     if (!p->line->max_bytes || kv_op_is_lock(q->op) || kv_op_is_pin(q->op) || !g->serves ||
         kv_request_check(q, g->nshards))
         return true; /* In the last two cases the node refuses the request. */

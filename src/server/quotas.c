@@ -87,6 +87,7 @@ struct pending {
 
 struct count {
     struct directory *of;
+    struct node *node;
     bool by_number;       /* Directories are listed by number, so their depth does not matter. */
     struct buf listed;    /* Key of the directory that is being listed. */
     struct buf path;      /* Its other key, if that is still to be tried. */
@@ -119,12 +120,22 @@ static bool take_path(struct count *c)
     return c->listed.len;
 }
 
+/* No listing has the removed files that the credential's mounts have open. */
+static uint64_t nameless_bytes(const struct count *c)
+{
+    uint64_t dir;
+    struct bytes below;
+    return key_number(buf_bytes(&c->of->key), &dir, &below) ? peek_nameless_bytes(c->node, c->of->gid, dir) : 0;
+}
+
 static void count_end(struct count *c, bool complete)
 {
+    uint64_t nameless = complete ? nameless_bytes(c) : 0;
     if (complete)
-        quota_counted(&c->of->quota, c->bytes, clock_now_us());
+        quota_counted(&c->of->quota, c->bytes + nameless, clock_now_us());
     else
         quota_failed(&c->of->quota, clock_now_us());
+    c->of->quota.freed |= nameless != 0; /* The account does not see the end of a pin. */
     while (take_pending(c))
         continue;
     tdestroy(c->seen, mem_free);
@@ -218,6 +229,7 @@ static void count_begin(struct directory *d, const struct quotas_target *p, bool
     struct count *c = mem_zalloc(sizeof(*c));
     struct kv_request barrier = client_no_change(p->dir);
     c->of = d;
+    c->node = p->node;
     c->by_number = p->group.format >= FORMAT_DIR_PREFIXES;
     buf_put(&c->listed, p->dir);
     buf_put(&c->path, p->path);

@@ -80,6 +80,30 @@ for i in range(70): os.write(fd, bytes([i]) * (1 << 20))
 sys.exit(any(os.pread(fd, 1 << 20, i << 20) != bytes([i]) * (1 << 20) for i in range(70)))
 PY
 
+for dir in limited top/limited; do
+    mkdir "$m/$dir"
+    invite "${dir/\//-}" "$dir max=8M"
+    mount_start "${dir/\//-}" "key=$work/keys/${dir/\//-}" || exit 1
+    check "removed files count for the limit of $dir until they are closed" python3 - "$work/${dir/\//-}" <<'PY'
+import errno, os, sys, time
+def fill():
+    """Returns a removed file of 3 MiB, or None if that is too much."""
+    fd = -1
+    try:
+        fd = os.open(sys.argv[1] + "/f", os.O_RDWR | os.O_CREAT | os.O_EXCL)
+        os.unlink(sys.argv[1] + "/f")
+        for _ in range(3): os.write(fd, b"x" * (1 << 20)), os.fsync(fd)
+        return fd
+    except OSError as e: assert e.errno == errno.EDQUOT, e
+    try: os.close(fd)
+    except OSError: pass
+first, second = fill(), fill()
+assert first and second and not fill(), "the limit does not hold"
+os.close(first), os.close(second)
+while not fill(): time.sleep(.2)
+PY
+done
+
 # The programs do nothing meanwhile, so only the mounts' own checks can keep their files.
 check "idle programs keep their files, also with a key for reading and over an upgrade" \
     python3 - "$m" "$work/b" "$work/reader" "$rgkvfs" <<'PY'

@@ -246,6 +246,27 @@ static void a_confined_client_reaches_only_what_was_inside(void **state)
     rig_free(r);
 }
 
+static void a_credential_with_a_limit_cannot_hoard_old_versions(void **state)
+{
+    struct kv_attr f, versions[4];
+    struct rig *r = rig_with_file(BYTES, &f);
+    uint64_t dir = (stat_of(r, "d"), r->reply.attr.ino);
+    for (unsigned i = 0; i < ARRAY_LEN(versions); i++) {
+        put_noise(r, "d/f", i, BYTES);
+        versions[i] = r->last.reply.attr;
+    }
+    struct kv_request q = of_version(KV_PIN, f.ino, f.version);
+    q.within = dir;
+    q.max_bytes = BYTES + 1;
+    for (unsigned i = 0; i < 3; i++) {
+        q.version = versions[i].version;
+        assert_int_equal(rig_do(r, q), i < 2 ? RGKV_OK : RGKV_FULL);
+    }
+    unpin(r, ALICE, f.ino, versions[0].version);
+    assert_int_equal(rig_do(r, q), RGKV_OK);
+    rig_free(r);
+}
+
 static bool poll_names(struct rig *r, uint64_t *stamp, uint64_t ino)
 {
     uint8_t data[8];
@@ -440,6 +461,7 @@ int main(void)
         cmocka_unit_test(a_session_has_a_bounded_number_of_pins),
         cmocka_unit_test(a_temporary_file_gets_a_name_in_its_top_level_directory),
         cmocka_unit_test(a_confined_client_reaches_only_what_was_inside),
+        cmocka_unit_test(a_credential_with_a_limit_cannot_hoard_old_versions),
         cmocka_unit_test(a_poll_names_each_loss_once),
         cmocka_unit_test(pinned_bytes_stay_and_all_others_go),
     };

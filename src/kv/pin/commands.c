@@ -91,6 +91,13 @@ static enum rgkv_err pin_file(struct op *o, struct meta *m)
     return RGKV_OK;
 }
 
+/* Old versions are in no usage counter, so a credential with a limit gets that much again for them. The last one may
+ * exceed it, so that two mounts can read one version of a file that fills the directory. */
+static bool version_fits_limit(const struct op *o)
+{
+    return !o->q->max_bytes || pinned_version_bytes(o->k, o->q->shard, o->q->within) < o->q->max_bytes;
+}
+
 static enum rgkv_err pin_version(struct op *o)
 {
     const struct pin_record p = record_of(o, o->q->version);
@@ -101,7 +108,7 @@ static enum rgkv_err pin_version(struct op *o)
     enum rgkv_err err = read_find_version(o, &m, &old);
     if (err || !old)
         return err ? err : RGKV_EXISTS;
-    if (!pin_fits(o->k, o->q->shard, p.client))
+    if (!pin_fits(o->k, o->q->shard, p.client) || !version_fits_limit(o))
         return RGKV_FULL;
     pin_add(o->k, o->q->shard, &p, &m);
     return RGKV_OK;
@@ -212,6 +219,19 @@ enum rgkv_err pin_execute(struct op *o)
     if (o->nameless && file_is_nameless(o->k, o->q->shard, o->q->ino))
         recorder_gone(o->k->recorder, o->q->ino);
     return err;
+}
+
+uint64_t kv_nameless_bytes(struct kv *k, uint64_t within)
+{
+    const struct kv_request q = {.op = KV_STAT, .shard = kv_ino_shard(within, k->nshards)};
+    struct op o = {.k = k, .rows = &k->rows, .q = &q};
+    uint8_t room[KEY_NUMBER_BYTES + 1];
+    uint64_t bytes = 0;
+    struct meta m;
+    for (const struct pin_record *p = NULL; (p = pin_within(k, q.shard, within, p));)
+        if (!p->target.version && op_find(&o, shared_dentry(p->target.ino, room), &m))
+            bytes += m.attr.size;
+    return kv_take_read_error(k) ? 0 : bytes;
 }
 
 /* ---- sessions expire ---- */

@@ -16,6 +16,8 @@ struct entry {
     struct pin_record record;
     struct tree_node by_file;   /* (ino, id) */
     struct tree_node by_client; /* (client, id) */
+    struct tree_node by_within; /* (within, id) */
+    uint64_t version_bytes;     /* Allocated by a pinned version. */
     unsigned n_layers;
     struct layer layers[];
 };
@@ -27,7 +29,7 @@ struct pin_session {
 };
 
 struct shard_pins {
-    struct tree_node *by_file, *by_client, *layers, *sessions;
+    struct tree_node *by_file, *by_client, *by_within, *layers, *sessions;
     uint32_t n; /* Pins and sessions. */
 };
 
@@ -75,6 +77,8 @@ static void entry_add(struct pins *pins, uint32_t shard, const struct pin_record
     e->record = *p;
     tree_insert(&s->by_file, &e->by_file, (struct tree_key){p->target.ino, p->id});
     tree_insert(&s->by_client, &e->by_client, (struct tree_key){p->client, p->id});
+    tree_insert(&s->by_within, &e->by_within, (struct tree_key){p->within, p->id});
+    e->version_bytes = version ? meta_allocated(version) : 0;
     for (unsigned i = 0; i < n_layers; i++) {
         struct tree_key key = {i ? version->shared[i - 1].generation : version->generation, p->id};
         if (tree_find(s->layers, key)) /* Only in a forged row. */
@@ -92,6 +96,7 @@ static void entry_free(struct pins *pins, uint32_t shard, struct entry *e)
     struct shard_pins *s = &pins->shards[shard];
     tree_remove(&s->by_file, &e->by_file);
     tree_remove(&s->by_client, &e->by_client);
+    tree_remove(&s->by_within, &e->by_within);
     for (unsigned i = 0; i < e->n_layers; i++)
         tree_remove(&s->layers, &e->layers[i].node);
     session_find(s, e->record.client)->n_pins--;
@@ -252,6 +257,20 @@ bool pin_fits(const struct kv *k, uint32_t shard, uint64_t client)
     const struct shard_pins *s = &k->pins->shards[shard];
     const struct pin_session *session = session_find(s, client);
     return s->n < SHARD_PINS_MAX && (!session || session->n_pins < SESSION_PINS_MAX);
+}
+
+const struct pin_record *pin_within(const struct kv *k, uint32_t shard, uint64_t within, const struct pin_record *after)
+{
+    struct tree_node *node = next_of(k->pins->shards[shard].by_within, within, after ? after->id : 0);
+    return node ? &CONTAINER_OF(node, entry, by_within)->record : NULL;
+}
+
+uint64_t pinned_version_bytes(const struct kv *k, uint32_t shard, uint64_t within)
+{
+    uint64_t bytes = 0;
+    for (const struct pin_record *p = NULL; (p = pin_within(k, shard, within, p));)
+        bytes += CONTAINER_OF((struct pin_record *)p, entry, record)->version_bytes;
+    return bytes;
 }
 
 void pin_add(struct kv *k, uint32_t shard, const struct pin_record *p, const struct meta *version)

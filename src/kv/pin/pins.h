@@ -31,7 +31,10 @@ bool pin_row_valid(struct bytes key, struct bytes value, struct meta *scratch);
 const struct pin_record *pin_find(const struct kv *k, uint32_t shard, uint64_t client, struct pin_target t);
 const struct pin_record *pin_of_session(const struct kv *k, uint32_t shard, uint64_t client); /* The oldest. */
 const struct pin_record *pin_of_nameless(const struct kv *k, uint32_t shard, uint64_t ino);   /* The oldest. */
-bool file_is_nameless(const struct kv *k, uint32_t shard, uint64_t ino); /* True while it has such a pin. */
+const struct pin_record *pin_within(const struct kv *k, uint32_t shard, uint64_t within,
+                                    const struct pin_record *after);                /* `after` is NULL for the first. */
+uint64_t pinned_version_bytes(const struct kv *k, uint32_t shard, uint64_t within); /* Each pin counts. */
+bool file_is_nameless(const struct kv *k, uint32_t shard, uint64_t ino);            /* True while it has such a pin. */
 bool pin_fits(const struct kv *k, uint32_t shard, uint64_t client);
 /* Opens or renews the session, too. `version` is the meta row of a pinned version, else NULL. */
 void pin_add(struct kv *k, uint32_t shard, const struct pin_record *p, const struct meta *version);

@@ -44,6 +44,12 @@ bool peek_has_counter(struct node *n, uint64_t gid, uint64_t dir)
     return r && kv_has_usage_counter(r->kv, dir);
 }
 
+uint64_t peek_nameless_bytes(struct node *n, uint64_t gid, uint64_t dir)
+{
+    const struct replica *r = node_kv_leader(n, gid);
+    return r ? kv_nameless_bytes(r->kv, dir) : 0;
+}
+
 uint64_t peek_key_list(struct node *n, uint32_t format)
 {
     struct kv_request q = {.op = KV_STAT, .key = bytes_str(KEY_LIST_FILE)};
