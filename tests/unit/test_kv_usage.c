@@ -162,7 +162,7 @@ static void nothing_stays_of_a_removed_directory(void **state)
     on(r, KV_RMDIR, "b/d");
     on(r, KV_RMDIR, "b");
     clock_to(r, r->time_us);
-    assert_int_equal(rows_of_kind(r, ROW_USAGE), 0);
+    assert_int_equal(rows_of_kind(r, ROW_USAGE), 1); /* The root's tag. */
 }
 
 static void a_file_with_several_names_counts_once_and_for_one_of_them(void **state)

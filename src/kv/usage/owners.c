@@ -203,11 +203,12 @@ void usage_count_begin(struct kv *k, uint32_t shard)
 {
     const struct ledger l = {k, shard};
     struct usage_tag root;
-    if (k->format < FORMAT_LARGE || !k->shards[shard].keys || tag_read(l, BYTES_EMPTY, &root))
+    if (k->format < FORMAT_LARGE || tag_read(l, BYTES_EMPTY, &root))
         return;
-    root.running = true;
+    root.running = k->shards[shard].keys != 0;
     tag_store(l, BYTES_EMPTY, &root);
-    pass_queue(l, BYTES_EMPTY);
+    if (root.running)
+        pass_queue(l, BYTES_EMPTY);
 }
 
 void usage_count_anew(struct kv *k, uint32_t shard)
