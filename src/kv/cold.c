@@ -289,6 +289,13 @@ static void probe_restore(const struct op *o, struct meta *source)
     probe_prefix(o, source);
 }
 
+static void probe_usage(struct op *o, struct bytes dentry)
+{
+    bool xattr = o->q->op == KV_XATTR_SET || o->q->op == KV_XATTR_REMOVE;
+    if (xattr ? op_is_about_usage(o) : kv_op_info(o->q->op)->quota != KV_QUOTA_NONE)
+        usage_probe(o, dentry);
+}
+
 static void probe_expiring_name(struct op *o, struct reader *names)
 {
     struct meta *m = &o->k->import_scratch;
@@ -315,8 +322,8 @@ static void probe_keys(struct op *o)
     op_lookup(o);
     probe_old_rows(o, &o->at);
     probe_old_rows(o, &o->at2);
-    usage_probe(o, o->at.key);
-    usage_probe(o, o->at2.key);
+    probe_usage(o, o->at.key);
+    probe_usage(o, o->at2.key);
     watch_probe_request(o);
     numbers_prefetch(o);
     if (q->op == KV_DELETE || q->op == KV_RENAME)
@@ -336,7 +343,7 @@ static struct meta *probe_file(struct op *o)
     struct meta *m = &o->k->import_scratch;
     bool found = op_find_file(o, m);
     if (o->q->flags & KV_IF_INO)
-        usage_probe(o, o->at.key);
+        probe_usage(o, o->at.key);
     if (!found)
         return NULL;
     if (o->q->flags & KV_IF_INO)

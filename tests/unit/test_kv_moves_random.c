@@ -231,8 +231,8 @@ static unsigned world_run(uint64_t seed, unsigned steps)
 static void P17_never_two_serve_and_nothing_is_lost_doubled_or_brought_back(void **state)
 {
     unsigned moves = 0;
-    for (uint64_t seed = 1; seed <= 100; seed++)
-        moves += world_run(seed, 3000);
+    for (uint64_t seed = 1; seed <= 150; seed++)
+        moves += world_run(seed, 4000);
     assert_true(moves > 300);
 }
 
