@@ -6,6 +6,8 @@
 
 void call_ask_node(struct call *c, const struct inode *n, const struct kv_request *q, call_done *done) { fail_msg("the store is asked"); }
 void call_reply_err(struct call *c, enum rgkv_err err, const char *why) { fail_msg("the call is answered"); }
+bool held_by_store(const struct mount *m) { return false; } /* The cluster has an older format. */
+bool held_nameless(struct mount *m, struct inode *n) { return false; }
 
 #define FILES 4
 
