@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "auth/quota.h"
+#include "kv/pin/pins.h"
 #include "kv/txn/txn.h"
 #include "tests/sim/credentials/gates.h"
 #include "tests/sim/credentials/model.h"
@@ -32,6 +33,21 @@ static void delete_files(struct sim *s)
         enum rgkv_err err = call_and_wait(s, z->tenants[WRITER].caller, &z->call, &q);
         if (err && err != RGKV_NOT_FOUND)
             sim_fail(s, "credentials: deleting %s gives %s", key, rgkv_err_name(err));
+    }
+}
+
+/* Nameless files count for the limit, too. */
+static void end_pins(struct sim *s, const struct tenant *t)
+{
+    uint32_t shard = kv_ino_shard(s->credentials->dir.ino, s->nshards);
+    struct node_replica_info r;
+    const struct pin_record *p;
+    while (!s->failed && survey_leader(s, &r) && (p = pin_of_session(r.kv, shard, client_id(t->caller->client)))) {
+        uint8_t data[PIN_TARGET_BYTES];
+        le_write(data, p->target.ino, 8);
+        le_write(data + 8, p->target.version, 8);
+        struct kv_request q = {.op = KV_UNPIN, .shard = shard, .data = bytes_of(data, sizeof(data))};
+        expect(s, t->caller, &q, RGKV_OK, "ending a pin");
     }
 }
 
@@ -149,6 +165,8 @@ void calm_check_limit(struct sim *s)
 {
     struct sim_credentials *z = s->credentials;
     struct buf value = {0};
+    for (enum role role = WRITER; role < GUEST; role++)
+        end_pins(s, &z->tenants[role]);
     delete_files(s);
     uint64_t used = s->failed ? 0 : survey_used_bytes(s);
     ASSERT(used + USAGE_NAME_BYTES < z->max_bytes);

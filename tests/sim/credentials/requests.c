@@ -78,6 +78,9 @@ static uint64_t draw_ino(struct sim *s, const struct tenant *t)
     return one_in(s, 2) ? t->file.ino : one_in(s, 2) ? s->credentials->loan_file.ino : any_outside(s)->ino;
 }
 
+/* A guest may lose its credential, and could not end its pins then. */
+static bool may_pin(const struct tenant *t) { return t->role < GUEST; }
+
 /* The key is inside, and only a hint. Some operations fall back to it, so the request may succeed. */
 static void draw_file(struct sim *s, struct tenant_slot *slot, struct drawn_request *r)
 {
@@ -87,7 +90,7 @@ static void draw_file(struct sim *s, struct tenant_slot *slot, struct drawn_requ
     }
     r->q.key = draw_inside(s, NAME_FILE, r->keys[0]);
     r->q.flags |= KV_IF_INO | (one_in(s, 2) ? KV_MUST_EXIST : 0);
-    r->q.flags |= kv_by_number(&r->q) && one_in(s, 2) ? KV_NAMELESS : 0;
+    r->q.flags |= kv_by_number(&r->q) && may_pin(slot->tenant) && one_in(s, 2) ? KV_NAMELESS : 0;
     r->q.ino = draw_ino(s, slot->tenant);
 }
 
@@ -97,7 +100,7 @@ static void draw_pin(struct sim *s, struct tenant_slot *slot, struct drawn_reque
     if (r->q.op == KV_PIN) {
         r->q.key = draw_inside(s, NAME_FILE, r->keys[0]);
         r->q.flags = KV_IF_INO | KV_NAMELESS;
-        r->q.ino = draw_ino(s, slot->tenant);
+        r->q.ino = may_pin(slot->tenant) ? draw_ino(s, slot->tenant) : any_outside(s)->ino;
     } else if (r->q.op == KV_UNPIN) {
         buf_put_le64(&r->data, slot->tenant->file.ino);
         buf_put_le64(&r->data, 0);
