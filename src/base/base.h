@@ -66,7 +66,7 @@ extern void (*base_fail_hook)(void);
     X(NO_DATA,            ENODATA,      "there is no such extended attribute")                           \
     X(PENDING,            ETIMEDOUT,    "the change is under way; its outcome is not known yet")         \
     X(FULL,               ENOSPC,       "extended attributes over 64 KiB, or the target's disk is full") \
-    X(QUOTA,              EDQUOT,       "the directory has reached its size limit")                      \
+    X(QUOTA,              EDQUOT,       "the directory has reached its size limit, or that of the key")  \
     X(ELSEWHERE,          EHOSTDOWN,    "that top-level name is in another shard")                       \
     X(FENCED,             EIO,          "a lock was lost; the programs that hold it must release it")    \
     X(NO_LOCKS,           ENOLCK,       "too many files are locked")                                     \
