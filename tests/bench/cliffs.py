@@ -1,6 +1,6 @@
 """The loads of cliffs.sh.
 
-cliffs.py create|list DIR     prints the median time of one call, in microseconds
+cliffs.py create|list DIR     prints the time of one call, in microseconds
 cliffs.py fill FILE           writes 1 GiB that cannot be compressed; prints the milliseconds
 cliffs.py patch DIR MINUTES   writes 4 KiB at random places of a large file, each with fsync; prints how many in each minute,
                               and how much processor time the host of a virtual machine took away
@@ -15,13 +15,15 @@ BLOCK = 4096
 BLOCKS = 16384
 
 
-def median_us(call):
+def call_us(call):
+    """The median in the long form. The short form runs beside other tests, which disturb the quickest call least."""
+    typical = statistics.median if os.environ.get("RGKVFS_FULL") else min
     times = []
     for _ in range(200):
         begun = time.monotonic_ns()
         call()
         times.append(time.monotonic_ns() - begun)
-    return round(statistics.median(times) / 1000)
+    return round(typical(times) / 1000)
 
 
 def fill(path):
@@ -51,9 +53,9 @@ def patch(directory, minutes):
 
 def main(load, path, *rest):
     if load == "create":
-        print(median_us(lambda: open(f"{path}/{time.monotonic_ns()}", "x").close()))
+        print(call_us(lambda: open(f"{path}/{time.monotonic_ns()}", "x").close()))
     elif load == "list":
-        print(median_us(lambda: os.listdir(path)))
+        print(call_us(lambda: os.listdir(path)))
     elif load == "fill":
         print(fill(path))
     else:

@@ -85,7 +85,7 @@ away() {
 }
 
 # It comes back: a snapshot, while there is load.
-receiving() { [ -n "$(ls -d "$work"/node3/replicas/101-*/table.2 2>/dev/null)" ]; }
+receiving() { grep -q 'group 101: sending member' "$work"/node[12].log; }
 comes_back() {
     local began
     began=$(date +%s%N)
