@@ -101,6 +101,20 @@ struct handle *handle_unpublished(const struct inode *n, const struct call *c)
     return h;
 }
 
+static bool goes_with_name(const struct handle *h, const struct call *c)
+{
+    bool written = h->pending.buffer.written || h->pending.upload;
+    return unsettled(h) || (written && !h->commit.failed && (h->is_creator || own(h, c)));
+}
+
+struct handle *handle_before_naming(const struct inode *n, const struct call *c)
+{
+    struct handle *h;
+    for (h = n->dirty; h && !(older(h, c) && goes_with_name(h, c)); h = h->dirty.node_next)
+        ;
+    return h;
+}
+
 struct handle *handle_emptied(const struct inode *n, const struct call *c)
 {
     struct handle *h;

@@ -31,6 +31,9 @@ struct handle *handle_shared(const struct handle *self, const struct call *c);
 struct handle *handle_unsynced(const struct inode *n, const struct call *c);
 /* For an open, and for a truncation by path: that, or one whose file is not in the store yet, or what the caller's process buffered. */
 struct handle *handle_unpublished(const struct inode *n, const struct call *c);
+/* For a rename or a link: one that is unsettled, or has writes of the caller or of the file's creator. A program gives
+ * a file its name to publish it, and may close it only later. */
+struct handle *handle_before_naming(const struct inode *n, const struct call *c);
 /* For an open to change the file in place, too: one that was emptied by ftruncate. Else that would come last, and wipe what is written meanwhile. */
 struct handle *handle_emptied(const struct inode *n, const struct call *c);
 /* For a listing of that directory: a closed handle of a file there, or one that has made its file and written nothing yet. */

@@ -278,8 +278,11 @@ static void link_send(struct call *call, enum rgkv_err err, const char *why)
     struct key to;
     if (!err)
         err = tree_child_key(call->node, c->name, &to);
+    struct handle *h = err ? NULL : handle_before_naming(call->node2, call);
     if (err)
         call_reply_err(call, err, why);
+    else if (h)
+        commit_await(h, call, link_send);
     else
         call_ask_node(call, call->node2, &(struct kv_request){.op = KV_HARD_LINK, .key2 = key_bytes_of(&to)}, linked);
 }
@@ -298,7 +301,7 @@ void fs_link(fuse_req_t req, fuse_ino_t ino, fuse_ino_t parent, const char *name
     call_node2(&c->call, n);
     c->call.needs_name = !n->removed_here; /* only a file of O_TMPFILE gets this far without a name */
     if (call_format(&c->call) >= FORMAT_DIR_PREFIXES)
-        handles_settle(n, &c->call, link_send);
+        link_send(&c->call, RGKV_OK, "");
     else
         call_reply_errno(&c->call, EPERM);
 }

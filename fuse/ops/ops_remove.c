@@ -300,24 +300,20 @@ static enum rgkv_err rename_check(const struct mount *m, const struct key *from,
     return flags & RENAME_EXCHANGE && crosses(m, from, to) ? RGKV_INVALID : RGKV_OK;
 }
 
-static void target_settled(struct call *call, enum rgkv_err err, const char *why)
+/* An exchange moves its target too, so the store must have that file. */
+static void store_moved_files(struct call *call, enum rgkv_err err, const char *why)
 {
     struct rename_call *c = (struct rename_call *)call;
-    if (c->source && !err)
-        handles_settle(c->source, call, source_settled);
+    struct handle *h = c->source && !err ? handle_before_naming(c->source, call) : NULL;
+    if (!h && !err && c->target && c->flags & RENAME_EXCHANGE)
+        h = handle_before_naming(c->target, call);
+    if (h)
+        commit_await(h, call, store_moved_files);
     else
         source_settled(call, err, why);
 }
 
-/* An exchange moves its target too, so the store must have that file. */
-static void rename_uncached(struct call *call)
-{
-    struct rename_call *c = (struct rename_call *)call;
-    if (c->target && c->flags & RENAME_EXCHANGE)
-        handles_settle(c->target, call, target_settled);
-    else
-        target_settled(call, RGKV_OK, "");
-}
+static void rename_uncached(struct call *call) { store_moved_files(call, RGKV_OK, ""); }
 
 static void rename_begin(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_ino_t newparent, const char *newname, unsigned flags, bool across)
 {
