@@ -22,7 +22,7 @@ src/base base
 src/raft base raft
 src/rows base rows
 src/kv/cache base rows kv/kv.h kv/machine.h kv/cache
-src/kv/lock base rows kv/kv.h kv/fs kv/lock kv/expiry
+src/kv/lock base rows kv/kv.h kv/fs kv/lock kv/expiry kv/pin/pins.h
 src/kv/watch base rows kv/kv.h kv/machine.h kv/fs kv/watch
 src/kv/pin base kv/fs kv/lock/tree.h kv/watch kv/pin kv/usage
 src/kv/fs base kv/pin kv/txn/reserve.h kv/cache kv/watch rows kv/machine.h kv/snapshot kv/fs kv/expiry kv/usage

@@ -69,6 +69,7 @@ enum rgkv_err lock_file_address(struct mount *m, struct inode *n, struct key *ro
     enum rgkv_err err = tree_address(n, FORMAT_LOCKS, room, &q);
     ret_c->key = q.key;
     ret_c->removed_here = inode_removed_here(n);
+    ret_c->temporary = n->removed_here && !n->names;
     ret_c->mapped = is_shared_memory(n) || lock_file_is_mapped(n);
     return err;
 }

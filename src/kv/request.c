@@ -68,7 +68,7 @@ static uint32_t flags_allowed(enum kv_op op)
         [KV_SETATTR] = KV_CHOWN | KV_CLOSED, [KV_RENAME_TARGET] = KV_LIFETIMES, [KV_LOCK] = KV_SHARED_ONLY,
         [KV_STAT] = KV_ALL_SHARDS | KV_PARENT, [KV_LIST] = KV_ALL_SHARDS | KV_PATH_LOOKUP | KV_ONLY_NAME,
         [KV_TIME] = KV_ALL_SHARDS, [KV_LOCK_LIST] = KV_LIFETIMES, [KV_WATCH_POLL] = KV_MAY_WAIT};
-    bool on_open_file = kv_op_is_on(op, KV_ON_FILE) || kv_op_is_on(op, KV_ON_UPLOAD) || op == KV_PIN;
+    bool on_open_file = kv_op_is_on(op, KV_ON_FILE) || kv_op_is_on(op, KV_ON_UPLOAD) || op == KV_PIN || op == KV_LOCK;
     return own[op] | (on_open_file ? KV_NAMELESS : 0) | KV_CREATE_ONLY | KV_IF_VERSION | KV_MUST_EXIST | KV_TRUNCATE |
            KV_CLEAR_SUID | KV_IF_INO | KV_HERE | KV_FOLLOWS_REDIRECTS | KV_NAME_REDIRECTED | KV_NUMBER_REDIRECTED;
 }

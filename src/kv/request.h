@@ -54,7 +54,7 @@ enum kv_flag {
      * size if only a hole follows. */
     KV_EXTENT = 1 << 27,
     /* With kv_by_number: the file may also be removed or nameless (pin/protocol.h; FORMAT_LARGE). A change pins it, and
-     * has the errors of KV_PIN. */
+     * has the errors of KV_PIN. KV_LOCK does not. */
     KV_NAMELESS = 1 << 29,
 };
 enum { KV_SET_MODE = 1, KV_SET_UID = 2, KV_SET_GID = 4, KV_SET_ATIME = 8, KV_SET_MTIME = 16, KV_SET_ALL = 31 };

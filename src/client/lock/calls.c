@@ -349,5 +349,6 @@ uint64_t lock_call_begin(struct locker *l, struct own_file *f, const struct lock
         HASH_ADD(by_owner, l->waiters_by_owner, call.want.owner, sizeof(w->call.want.owner), w);
     l->stats.waiting++;
     buf_set(&f->route, c->key);
+    f->temporary = c->temporary;
     return w->id;
 }

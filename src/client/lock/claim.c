@@ -76,7 +76,7 @@ static uint64_t submit_update(struct locker *l, struct own_file *f, struct range
     list_wants(f, &u);
     lock_update_put(&r->data, &u);
     if (!c->session) {
-        r->kv.flags = KV_IF_INO;
+        r->kv.flags = KV_IF_INO | (f->temporary ? KV_NAMELESS : 0);
         r->kv.ino = u.ino;
         buf_put(&r->key, buf_bytes(&f->route));
         buf_put(&r->fence, fence);

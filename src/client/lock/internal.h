@@ -119,6 +119,7 @@ struct own_file {
     struct file_key key;
     UT_hash_handle hh;
     struct buf route; /* lock_call.key */
+    bool temporary;   /* lock_call.temporary */
     struct lock_table *table;
     struct waiter *waiters;     /* The oldest first. */
     struct waiter *reservation; /* One of them whose call was refused, and is expected again; or NULL. */

@@ -56,6 +56,7 @@ struct lock_call {
     /* This mount has removed the file. Once a removed file has no claims, the shard opens no further one. From then on
      * only this mount grants locks on it, and the calls of all others fail. */
     bool removed_here;
+    bool temporary;  /* The file is of O_TMPFILE and may yet get a name, so it is locked in the cluster. */
     uint32_t format; /* LOCK_CALL_MAP_BESIDE: the cluster's. */
 };
 

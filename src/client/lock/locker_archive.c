@@ -140,6 +140,7 @@ static void file_archive(struct archive *a, struct own_file *f)
     ARCHIVE_PART(a, 17, claim_archive, &f->claim);
     ARCHIVE_NUMBER(a, 18, f->maps_alone);
     ARCHIVE_NUMBER(a, 19, f->bars_writers);
+    ARCHIVE_NUMBER(a, 20, f->temporary);
 }
 
 static void file_save(struct archive *a, struct own_file *f)

@@ -126,7 +126,7 @@ static enum rgkv_err claim_create(struct op *o, const struct locked_file *f, con
     struct holder *h = holder_open(o, u, dir);
     if (!h || h->session.n_claims >= SESSION_CLAIMS_MAX)
         return RGKV_NO_LOCKS;
-    if (found)
+    if (found && !o->nameless)
         location_index(o, &m);
     struct claim *c = claim_add(l, h, u->ino);
     c->parent = parent;

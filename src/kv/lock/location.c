@@ -1,5 +1,6 @@
 /* Where a locked file is: its top-level directory and its path. */
 #include "kv/lock/locks.h"
+#include "kv/pin/pins.h"
 
 struct bytes location_first_name(struct op *o, uint64_t ino, uint8_t room[KEY_BYTES_MAX])
 {
@@ -28,15 +29,28 @@ static struct bytes top_find(struct op *o, const struct meta *file, uint8_t room
     return op_find(o, top, ret_top) && ret_top->attr.type == KV_DIR ? top : BYTES_EMPTY;
 }
 
+/* A nameless file can get a name only in the top-level directory of its origin, so its claims stay valid then. */
+static struct origin nameless_origin(struct op *o, const struct meta *file)
+{
+    struct removed r;
+    return removed_read(o->k, o->q->shard, file->attr.ino, &r) ? r.origin : (struct origin){0};
+}
+
 uint64_t location_top(struct op *o, const struct meta *file)
 {
     uint8_t room[KEY_BYTES_MAX];
     struct meta top;
+    if (o->nameless) {
+        uint64_t ino = nameless_origin(o, file).top;
+        return ino ? ino : LOCK_ROOT;
+    }
     return top_find(o, file, room, &top).len ? top.attr.ino : LOCK_ROOT;
 }
 
 uint64_t location_parent(struct op *o, const struct meta *file)
 {
+    if (o->nameless)
+        return nameless_origin(o, file).dir;
     uint8_t room[KEY_BYTES_MAX];
     struct bytes below, name = dentry_is_shared(o->at.key) ? location_first_name(o, file->attr.ino, room) : o->at.key;
     uint64_t dir;
