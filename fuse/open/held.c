@@ -65,11 +65,11 @@ void held_named(struct mount *m, struct inode *n)
     n->nameless = n->removed_here = false;
 }
 
-/* NULL: the open file needs no such version from the store. A writer follows the newest one. */
+/* NULL: the open file needs no such version from the store. A writer can take the newest one until it has read. */
 static const struct pin *version_needed(const struct handle *h, unsigned i)
 {
     const struct pin *p = i ? &h->version.opened : &h->version.pin;
-    return !handle_may_write(h) && p->set && p->size > p->head.len ? p : NULL;
+    return (!handle_may_write(h) || p->served) && p->set && p->size > p->head.len ? p : NULL;
 }
 
 static void unpin_version(struct handle *h, unsigned i)
