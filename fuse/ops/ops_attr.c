@@ -38,11 +38,14 @@ static void show_version(const struct call *c, const struct kv_attr *a, struct s
     version_shown(c, a, st);
 }
 
+/* A file that is open for writing goes on changing after its removal, so its last attributes do not suffice. */
 static void reply_attributes(struct call *c, const struct client_effect *e, bool newest)
 {
     struct inode *n = c->node;
     struct stat st;
-    if (e->err == RGKV_NOT_FOUND || e->err == RGKV_NOT_DIR)
+    if (n->handles && handle_may_write(n->handles) && held_retries(c, n, e))
+        call_ask_node(c, n, &(struct kv_request){.op = KV_STAT}, c->done);
+    else if (e->err == RGKV_NOT_FOUND || e->err == RGKV_NOT_DIR)
         reply_absent(c);
     else if (e->err)
         call_reply_err(c, e->err, e->why);

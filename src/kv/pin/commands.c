@@ -45,8 +45,6 @@ static enum rgkv_err revive(struct op *o, struct meta *m)
     removed_write(o->k, shard, m->attr.ino, &(struct removed){.origin = r.origin});
     rows_take_back(o, m, r.due_us);
     m->attr.version = o->revision;
-    m->attr.indexed = false;
-    m->attr.links = 0;
     usage_adopt(o, m->attr.ino, r.origin.top);
     op_store(o, o->at.key, m);
     o->shard->keys++;

@@ -113,6 +113,8 @@ bool removed_find(struct op *o, struct meta *ret_m)
         o->rows->err = RGKV_DAMAGED;
     if (o->rows->err || !is_inside(o, &r.origin))
         return false;
+    ret_m->attr.indexed = false; /* The row of a removed file is from before it lost its name. */
+    ret_m->attr.links = 0;
     o->at = (struct dentry){.key = shared_dentry(q->ino, o->k->rooms[0].key)};
     o->nameless = r.due_us || op_find(o, o->at.key, ret_m);
     return o->nameless;
