@@ -15,7 +15,7 @@ echo "reader read top/invited" >"$m/.ctrl/invite" && (umask 077 && cat "$m/.ctrl
 mount_start reader "key=$work/keys/reader,ro" || exit 1
 
 cat >"$work/both.py" <<'PY'
-import mmap
+import fcntl, mmap
 
 def removed(path, remover):
     fd = os.open(path, os.O_RDWR | os.O_CREAT | os.O_EXCL, 0o600)
@@ -57,13 +57,52 @@ def a_removed_file_outlives_its_directory(a, b):
     os.close(fd)
 
 @case
-def a_temporary_file_gets_a_name(a, b):
-    fd = outcome(os.open, a, os.O_RDWR | os.O_TMPFILE, 0o640)
+def fstat_of_a_removed_file_shows_buffered_writes_and_no_link(a, b):
+    for remover in a, b:
+        fd = removed(f"{a}/f", f"{remover}/f")
+        os.write(fd, b"x" * 8192)
+        st = os.fstat(fd)
+        equal((st.st_size, st.st_nlink, os.lseek(fd, 0, os.SEEK_END)), (8192, 0, 8192))
+        os.close(fd)
+
+def temporary(directory):
+    """Ends the case if the kernel has no O_TMPFILE for FUSE."""
+    fd = outcome(os.open, directory, os.O_RDWR | os.O_TMPFILE, 0o640)
     if fd == "EOPNOTSUPP" and tuple(map(int, os.uname().release.split(".")[:2])) < (6, 1):
-        return
+        os._exit(0)
+    return fd
+
+def give_name(fd, path): os.link(f"/proc/self/fd/{fd}", path, src_dir_fd=fd, follow_symlinks=True)
+
+@case
+def a_new_name_shows_all_that_was_written_to_the_open_file(a, b):
+    for size in 8192, 3 << 20:
+        for flags in os.O_RDWR | os.O_EXCL, os.O_WRONLY | os.O_TRUNC:
+            put(f"{a}/f", b"old")
+            if flags & os.O_TRUNC: put(f"{a}/f.new", b"left over")
+            fd = os.open(f"{a}/f.new", os.O_CREAT | flags)
+            os.write(fd, b"x" * size), os.rename(f"{a}/f.new", f"{a}/f")
+            equal(len(read(f"{b}/f")), size)
+            os.close(fd)
+    fd = temporary(a)
+    os.write(fd, b"x" * 8192), give_name(fd, f"{a}/named")
+    equal(len(read(f"{b}/named")), 8192)
+
+@case
+def a_lock_on_a_temporary_file_holds_when_it_has_a_name(a, b):
+    fd = temporary(a)
+    fcntl.flock(fd, fcntl.LOCK_EX), os.write(fd, b"mine"), give_name(fd, f"{a}/lock")
+    others = [os.open(f"{mount}/lock", os.O_RDWR) for mount in (a, b)]
+    equal([outcome(fcntl.flock, other, fcntl.LOCK_EX | fcntl.LOCK_NB) for other in others], ["EAGAIN"] * 2)
+    os.close(fd)
+    for other in others: fcntl.flock(other, fcntl.LOCK_EX), os.close(other)
+
+@case
+def a_temporary_file_gets_a_name(a, b):
+    fd = temporary(a)
     os.write(fd, b"x" * 3000000)
     equal((os.fstat(fd).st_nlink, os.listdir(b)), (0, []))
-    os.link(f"/proc/self/fd/{fd}", f"{a}/named", src_dir_fd=fd, follow_symlinks=True)
+    give_name(fd, f"{a}/named")
     os.write(fd, b"y"), os.fsync(fd)
     equal((os.fstat(fd).st_nlink, os.stat(f"{b}/named").st_ino), (1, os.fstat(fd).st_ino))
     os.close(fd)
@@ -114,13 +153,18 @@ def pins():
     found = re.findall(r'^rgkv_\w*requests\w*\{.*op="pin".*\} (\d+)', open(f"{a}/.ctrl/metrics").read(), re.M)
     return sum(map(int, found))
 def path(mount, name): return f"{mount}/{name}" if mount == reader else f"{mount}/top/invited/{name}"
-for name in "removed", "replaced", "patched", "written":
+for name in "removed", "replaced", "patched", "written", "begun":
     with open(path(a, name), "wb") as f: f.write(old)
 names = "removed", "replaced", "patched"
 readers = [os.open(path(mount, name), os.O_RDONLY) for mount in (b, reader) for name in names]
 pages = [mmap.mmap(fd, 0, mmap.MAP_PRIVATE, mmap.PROT_READ) for fd in readers]
 assert all(p[0] == old[0] for p in pages)
 writer = os.open(path(b, "written"), os.O_RDWR)
+begun = os.open(path(b, "begun"), os.O_RDWR)
+assert os.read(begun, 1) == old[:1]
+before = pins()
+with open(path(a, "begun"), "wb") as f: f.write(b"new")
+while pins() == before: time.sleep(.2)
 before = pins()
 os.unlink(path(a, "removed")), os.unlink(path(a, "written"))
 with open(path(a, "replaced"), "wb") as f: f.write(b"new")
@@ -128,6 +172,7 @@ with open(path(a, "patched"), "r+b") as f: f.write(bytes(500000))
 while pins() < before + 7: time.sleep(.2)
 subprocess.run([rgkvfs, "upgrade", b], check=True)
 time.sleep(70 if os.environ.get("RGKVFS_FULL") else 0)
+assert os.read(begun, 600000) == old[1:]
 os.pwrite(writer, b"end", len(old))
 sys.exit(any(p[:] != old for p in pages) or os.pread(writer, 600000, 0) != old + b"end")
 PY
