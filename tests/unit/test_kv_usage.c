@@ -357,6 +357,22 @@ static void a_hole_costs_nothing_until_it_is_filled(void **state)
     assert_int_equal(rig_do(r, write), RGKV_OK);
 }
 
+static void a_hole_can_be_shortened_in_a_full_directory(void **state)
+{
+    struct kv_request q = ask(KV_PATCH, "a/f");
+    limit("a", NAME);
+    write_bytes("a/f", 0);
+    q.large = true;
+    q.flags = KV_FOLLOWS_REDIRECTS | KV_TRUNCATE;
+    q.new_size = UINT64_C(1) << 30;
+    assert_int_equal(rig_do(r, q), RGKV_OK);
+    q.new_size = 4000;
+    assert_int_equal(rig_do(r, q), RGKV_OK);
+    assert_usage("a", 1, 4000);
+    q.new_size = 4001;
+    assert_int_equal(rig_do(r, q), RGKV_QUOTA);
+}
+
 static enum rgkv_err change_nameless(enum kv_op op, uint64_t ino, size_t bytes)
 {
     struct kv_request q = ask(op, "a/f");
@@ -523,6 +539,7 @@ int main(void)
         TEST(a_limit_is_a_size_of_a_top_level_directory),
         TEST(a_full_directory_takes_only_what_adds_nothing),
         TEST(a_hole_costs_nothing_until_it_is_filled),
+        TEST(a_hole_can_be_shortened_in_a_full_directory),
         TEST(a_nameless_file_counts_for_its_former_directory_until_it_goes),
         TEST(a_credential_has_the_lower_of_the_two_limits),
         TEST(a_write_waits_for_a_count_but_not_for_long),

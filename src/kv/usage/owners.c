@@ -113,6 +113,12 @@ static void name_came(struct op *o, struct bytes dentry, const struct meta *m, u
     contents_follow(ledger_of(o), dentry, m, owner);
 }
 
+/* A short value has no holes, so such a cut may allocate bytes. No limit refuses it all the same. */
+static bool is_cut_to_inline(const struct meta *old, const struct meta *m)
+{
+    return old->attr.size > VALUE_INLINE_BYTES && m->attr.size <= VALUE_INLINE_BYTES;
+}
+
 void usage_note(struct op *o, struct bytes dentry, const struct meta *m)
 {
     const struct ledger l = ledger_of(o);
@@ -132,6 +138,8 @@ void usage_note(struct op *o, struct bytes dentry, const struct meta *m)
 
     uint64_t owner = owner_of(l, dentry);
     counter_add(l, owner, change);
+    if (same && is_cut_to_inline(&old, m) && growth_of(l.k, owner))
+        growth_of(l.k, owner)->charge -= MAX((int64_t)change.bytes, 0);
     if (existed && !same && old.attr.alias && other_name_find(l, old.attr.ino, dentry, &other))
         file_follow(l, old.attr.ino, other);
     if (m && !same)
