@@ -23,7 +23,10 @@ def waiting(call, *args, where=("request", "fuse")):
     thread = threading.Thread(target=call, args=args, daemon=True)
     thread.start()
     wchan = f"/proc/self/task/{thread.native_id}/wchan"
-    wait_until(20, lambda: not thread.is_alive() or any(w.encode() in read(wchan) for w in where), "the call waits")
+    def sleeps():
+        try: return any(w.encode() in read(wchan) for w in where)
+        except (FileNotFoundError, ProcessLookupError): return False  # The thread has just ended.
+    wait_until(20, lambda: not thread.is_alive() or sleeps(), "the call waits")
     return thread
 
 @contextlib.contextmanager
