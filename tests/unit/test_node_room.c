@@ -1,7 +1,7 @@
-/* When a raft snapshot is tried again after one has filled the disk (P62). */
+/* When a raft snapshot is tried again after one has filled the disk (P62, P67). */
 #include "tests/unit/unit.h"
 
-#include "node/log/room.h"
+#include "node/internal.h"
 
 #define HOUR_US 3600000000ull
 
@@ -50,6 +50,22 @@ static void missing_room_is_shown_only_while_snapshots_are_offered(void **state)
     assert_int_equal(room.missing_bytes, 0);
 }
 
+/* The missing rows fit, but only into the room that compactions need. */
+static void a_rebuild_that_pauses_names_the_room_that_ends_the_pause(void **state)
+{
+    static struct node n = {.now_us = HOUR_US, .disk_total = 600 << 20, .disk_free = 140 << 20};
+    struct rebuild_room room = {.emptied_bytes = 10 << 20};
+    rebuild_room_failed(&n, &room);
+    rebuild_room_measure(&n, &room);
+    assert_true(room.missing_bytes);
+    n.disk_free += room.missing_bytes - 1;
+    assert_false(rebuild_room_admits(&n, &room));
+    n.disk_free++;
+    assert_true(rebuild_room_admits(&n, &room));
+    rebuild_room_measure(&n, &room);
+    assert_int_equal(room.missing_bytes, 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -58,6 +74,7 @@ int main(void)
         cmocka_unit_test(twice_the_room_is_tried_since_data_may_compress),
         cmocka_unit_test(a_table_with_garbage_is_tried_again_later),
         cmocka_unit_test(missing_room_is_shown_only_while_snapshots_are_offered),
+        cmocka_unit_test(a_rebuild_that_pauses_names_the_room_that_ends_the_pause),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

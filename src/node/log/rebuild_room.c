@@ -23,10 +23,15 @@ bool rebuild_room_fits(const struct node *n, const struct rebuild_room *room, ui
     return bytes <= spare_bytes(n, room, room->tight);
 }
 
-bool rebuild_room_admits(const struct node *n, const struct rebuild_room *room)
+static uint64_t worth_bytes(const struct rebuild_room *room)
 {
     uint64_t worth = MAX(room->emptied_bytes / WORTH_PARTS, SNAPSHOT_CHUNK_BYTES + VALUE_CHUNK_BYTES);
-    return n->now_us >= room->retry_us || spare_bytes(n, room, false) >= MIN(worth, room->emptied_bytes);
+    return MIN(worth, room->emptied_bytes);
+}
+
+bool rebuild_room_admits(const struct node *n, const struct rebuild_room *room)
+{
+    return n->now_us >= room->retry_us || spare_bytes(n, room, false) >= worth_bytes(room);
 }
 
 /* Compactions have had their time during a whole pause. They keep their room unless it is enough to finish. */
@@ -47,6 +52,8 @@ void rebuild_room_measure(const struct node *n, struct rebuild_room *room)
 {
     uint64_t spare = spare_bytes(n, room, true);
     uint64_t missing = room->emptied_bytes - MIN(room->emptied_bytes, spare);
+    if (!rebuild_room_admits(n, room))
+        missing = MAX(missing, ample_reserve(n) + room->unflushed_bytes + worth_bytes(room) - n->disk_free);
     if (!room->retry_us && !rebuild_room_fits(n, room, SNAPSHOT_CHUNK_BYTES))
         missing = MAX(missing, room->missing_bytes);
     room->missing_bytes = room->refuses ? MAX(missing, DISK_LOW_WATER_BYTES) : missing;
