@@ -3,7 +3,9 @@
 #include <limits.h>
 #include <stdio.h>
 
+#include "ctrl/verify/record.h"
 #include "tests/sim/bed.h"
+#include "tests/sim/verification.h"
 #include "tests/sim/vfs_mem.h"
 
 #define GROUP 100u
@@ -69,8 +71,7 @@ static void put_files(struct sim *s, unsigned step, uint8_t content)
     }
 }
 
-/* The member misses a change of one file in `step`, and more log than the others keep. */
-static void fall_behind(struct sim *s, const uint64_t *gids, unsigned step)
+static void fill(struct sim *s, const uint64_t *gids)
 {
     gate.deaf = 0;
     set_gate(UINT64_MAX);
@@ -84,12 +85,23 @@ static void fall_behind(struct sim *s, const uint64_t *gids, unsigned step)
     keys_put(s, 100);
     put_files(s, 1, 'a');
     pass(s, 500);
+}
+
+/* The member misses a change of one file in `step`, and more log than the others keep. */
+static void miss(struct sim *s, unsigned step)
+{
     machine_down(s, MEMBER);
     put_files(s, step, 'b');
     for (unsigned i = 0; i < 5 * FILES * FILE_BYTES / FILLER_BYTES; i++)
         key_put(s, i % s->bed->n_keys, FILLER_BYTES);
     keys_put(s, 100);
     pass(s, OLD_VERSION_TTL_US / 1000 + 5000);
+}
+
+static void fall_behind(struct sim *s, const uint64_t *gids, unsigned step)
+{
+    fill(s, gids);
+    miss(s, step);
 }
 
 static void run_until(struct sim *s, uint64_t range)
@@ -185,6 +197,57 @@ static void never_leads(struct sim *s)
     machine_up(s, 4);
 }
 
+static void has_no_spare(struct sim *s)
+{
+    fall_behind(s, GIDS(GROUP), 10);
+    run_until(s, 20);
+    pass(s, 3000);
+    check(s, text_has(s, CTRL_READ_LOSSES, "survives 100 0"), "the group can lose no member");
+    finish(s);
+    pass(s, 3000);
+    check(s, text_has(s, CTRL_READ_LOSSES, "survives 100 1"), "the group can lose a member again");
+}
+
+static uint64_t needed_member; /* The follower without which nothing is committed during the rebuild. */
+
+static bool is_verified(struct sim *s) { return verification_record(s) && !verification_record(s)->running; }
+
+static bool has_left(struct sim *s)
+{
+    const struct ctrl_group *g = ctrl_view_group(caller_newest_view(s), GROUP);
+    return !ctrl_member_find(g->members, g->n, needed_member);
+}
+
+static void leaves_afterwards(struct sim *s, const struct ctrl_command *order)
+{
+    run_until(s, 20);
+    pass(s, 3000);
+    check(s, bed_command(s, order) == RGKV_OK, "the order is accepted");
+    pass(s, 3000);
+    keys_check_append(s);
+    finish(s);
+    within(s, 60000, has_left, "the follower leaves after the rebuild");
+}
+
+static void removal_waits(struct sim *s)
+{
+    fall_behind(s, GIDS(GROUP), 10);
+    needed_member = replica_on(s, follower(s)).member;
+    struct ctrl_command remove = {.op = CTRL_REMOVE_MEMBER, .gid = GROUP, .member = needed_member};
+    leaves_afterwards(s, &remove);
+}
+
+static void repair_waits(struct sim *s)
+{
+    fill(s, GIDS(GROUP));
+    needed_member = s->damaged_member = replica_on(s, follower(s)).member;
+    check(s, bed_command(s, &(struct ctrl_command){.op = CTRL_VERIFY, .verify.action = VERIFY_START}) == RGKV_OK,
+          "verification starts");
+    within(s, 120000, is_verified, "verification ends");
+    miss(s, 10);
+    leaves_afterwards(s, &(struct ctrl_command){.op = CTRL_VERIFY, .verify.action = VERIFY_REPAIR});
+}
+
 static void lacks_room(struct sim *s)
 {
     struct vfs *disk = s->machines[MEMBER].disk;
@@ -211,6 +274,9 @@ const struct scenario scenarios_rebuild[] = {
      .extra_s = 200},
     {"P65", "a marked member elects a leader, which needs no third member", 6, SNAPSHOT_BYTES, votes, .extra_s = 200},
     {"P65-alone", "a marked member does not campaign", 6, SNAPSHOT_BYTES, never_leads, .extra_s = 200},
+    {"P65-spare", "a marked member is no spare member", 6, SNAPSHOT_BYTES, has_no_spare, .extra_s = 200},
+    {"P65-remove", "a removal does not rely on a marked member", 6, SNAPSHOT_BYTES, removal_waits, .extra_s = 200},
+    {"P65-repair", "a repair does not rely on a marked member", 6, SNAPSHOT_BYTES, repair_waits, .extra_s = 300},
     {"P67", "a member without room waits, says so, and continues", 6, SNAPSHOT_BYTES, lacks_room, .extra_s = 200},
     {0},
 };

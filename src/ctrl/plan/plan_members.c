@@ -150,6 +150,13 @@ uint64_t ctrl_plan_leader(const struct ctrl_plan *p, const struct ctrl_view *v, 
     return l.replica->member;
 }
 
+bool ctrl_plan_member_commits(const struct ctrl_plan *p, const struct ctrl_view *v, uint64_t gid, uint64_t member,
+                              uint64_t now_us)
+{
+    struct plan_leader l = leader_of(p, v, gid, now_us);
+    return plan_member_commits(&l, member);
+}
+
 bool ctrl_plan_member(const struct ctrl_plan *p, const struct ctrl_view *v, uint64_t gid, uint64_t member, uint64_t now_us,
                       struct ctrl_report_member *ret_m)
 {

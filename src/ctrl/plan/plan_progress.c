@@ -120,6 +120,12 @@ static uint64_t member_metric(const struct plan_leader *l, enum ctrl_metric id, 
     return 0;
 }
 
+bool plan_member_commits(const struct plan_leader *l, uint64_t member)
+{
+    const struct ctrl_report_member *m = plan_member(l, member);
+    return m && m->voter && m->recent && !member_metric(l, CTRL_METRIC_NEEDS_SNAPSHOT, member);
+}
+
 bool plan_progress_of_member(const struct plan_leader *l, uint64_t member, struct progress *ret_p)
 {
     uint64_t total = l->replica ? member_metric(l, CTRL_METRIC_CATCH_UP_TOTAL, member) : 0;

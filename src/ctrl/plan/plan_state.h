@@ -165,9 +165,11 @@ uint32_t plan_newest_format(const struct ctrl_plan *p, const struct ctrl_view *v
 
 void plan_unreachable(struct plan_round *r);
 uint64_t plan_silent_us(const struct ctrl_plan *p, uint64_t node, uint64_t now_us); /* 0: it reports, or nobody can know yet */
+/* True for a voter that the leader hears, and that takes entries. */
+bool plan_member_commits(const struct plan_leader *l, uint64_t member);
 struct plan_strength {
     bool led;
-    unsigned voters, up;           /* up: those that the leader hears */
+    unsigned voters, up;           /* up: those that help to commit */
     unsigned spare;                /* so many more may fail, and the group goes on */
 };
 struct plan_strength plan_strength(const struct plan_leader *l);

@@ -67,7 +67,7 @@ struct plan_strength plan_strength(const struct plan_leader *l)
     struct plan_strength s = {.led = l->replica != NULL};
     for (unsigned i = 0; s.led && i < l->replica->n_members; i++) {
         s.voters += l->replica->members[i].voter;
-        s.up += l->replica->members[i].voter && l->replica->members[i].recent;
+        s.up += plan_member_commits(l, l->replica->members[i].id);
     }
     unsigned needed = s.voters / 2 + 1;
     s.spare = s.up > needed ? s.up - needed : 0;

@@ -140,6 +140,11 @@ static void put_replica(const struct replica *r, uint32_t scope, struct rows *to
         put(to, scope, CTRL_METRIC_CATCH_UP_TOTAL, b->member, b->progress.total_bytes);
         put(to, scope, CTRL_METRIC_CATCH_UP_RATE, b->member, b->progress.bytes_per_second);
     }
+    const struct raft_config *c = raft_config(r->raft);
+    struct raft_peer_status peer;
+    for (unsigned i = 0; i < c->n; i++)
+        if (raft_peer_status(r->raft, c->members[i].id, &peer) && peer.needs_snapshot)
+            put(to, scope, CTRL_METRIC_NEEDS_SNAPSHOT, c->members[i].id, 1);
 }
 
 /* Mounts trust the leases of a lost leader for so long, and the survivor may not know those mounts. */

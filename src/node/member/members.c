@@ -111,15 +111,15 @@ static bool let_in(const struct node *n, struct replica *r, const struct wish *w
 static bool can_do_without(const struct replica *r, uint64_t id)
 {
     const struct raft_config *c = raft_config(r->raft);
-    unsigned voters = 0, recent = 0;
+    unsigned voters = 0, able = 0;
     for (unsigned i = 0; i < c->n; i++) {
         struct raft_peer_status p;
         if (!c->members[i].voter || c->members[i].id == id)
             continue;
         voters++;
-        recent += raft_peer_status(r->raft, c->members[i].id, &p) && p.answers;
+        able += raft_peer_status(r->raft, c->members[i].id, &p) && p.answers && !p.needs_snapshot;
     }
-    return recent * 2 > voters;
+    return able * 2 > voters;
 }
 
 static void member_out(struct raft_config *c, unsigned at)

@@ -174,11 +174,10 @@ static void measure(struct node *n, struct replica *r)
 
 static bool is_up(const struct node *n, const struct replica *r, uint64_t gid, uint64_t member)
 {
-    struct ctrl_report_member m;
-    return ctrl_plan_member(r->plan, ctrl_view(r->ctrl), gid, member, n->now_us, &m) && m.voter && m.recent;
+    return ctrl_plan_member_commits(r->plan, ctrl_view(r->ctrl), gid, member, n->now_us);
 }
 
-/* Lists the sound members that the group's leader hears from. Returns their number. */
+/* Lists the sound members that help to commit. Returns their number. */
 static unsigned list_sound(const struct node *n, const struct replica *r, const struct ctrl_group *g,
                            uint64_t ret_members[MEMBERS_MAX])
 {
