@@ -85,6 +85,12 @@ const struct ctrl_report_member *plan_member(const struct plan_leader *l, uint64
     return NULL;
 }
 
+bool plan_member_commits(const struct plan_leader *l, uint64_t member)
+{
+    const struct ctrl_report_member *m = plan_member(l, member);
+    return m && m->voter && m->recent && !plan_member_metric(l, CTRL_METRIC_NEEDS_SNAPSHOT, member);
+}
+
 static bool done(const struct plan_leader *l, const struct ctrl_member *m)
 {
     const struct ctrl_report_member *told = plan_member(l, m->id);

@@ -110,28 +110,12 @@ bool plan_progress_of_shard(const struct ctrl_plan *p, const struct ctrl_view *v
     return true;
 }
 
-static uint64_t member_metric(const struct plan_leader *l, enum ctrl_metric id, uint64_t member)
-{
-    const struct ctrl_report *r = &l->node->report;
-    uint32_t scope = (uint32_t)(l->replica - r->replicas) + 1;
-    for (unsigned i = 0; i < r->n_metrics; i++)
-        if (r->metrics[i].id == id && r->metrics[i].scope == scope && r->metrics[i].label == member)
-            return r->metrics[i].value;
-    return 0;
-}
-
-bool plan_member_commits(const struct plan_leader *l, uint64_t member)
-{
-    const struct ctrl_report_member *m = plan_member(l, member);
-    return m && m->voter && m->recent && !member_metric(l, CTRL_METRIC_NEEDS_SNAPSHOT, member);
-}
-
 bool plan_progress_of_member(const struct plan_leader *l, uint64_t member, struct progress *ret_p)
 {
-    uint64_t total = l->replica ? member_metric(l, CTRL_METRIC_CATCH_UP_TOTAL, member) : 0;
+    uint64_t total = l->replica ? plan_member_metric(l, CTRL_METRIC_CATCH_UP_TOTAL, member) : 0;
     if (!total)
         return false;
-    *ret_p = progress_of(member_metric(l, CTRL_METRIC_CATCH_UP_DONE, member), total,
-                         member_metric(l, CTRL_METRIC_CATCH_UP_RATE, member));
+    *ret_p = progress_of(plan_member_metric(l, CTRL_METRIC_CATCH_UP_DONE, member), total,
+                         plan_member_metric(l, CTRL_METRIC_CATCH_UP_RATE, member));
     return true;
 }

@@ -75,6 +75,16 @@ uint64_t plan_replica_metric(const struct plan_node *n, const struct ctrl_report
     return ctrl_report_metric(&n->report, (uint32_t)(r - n->report.replicas) + 1, id);
 }
 
+uint64_t plan_member_metric(const struct plan_leader *l, enum ctrl_metric id, uint64_t member)
+{
+    const struct ctrl_report *r = &l->node->report;
+    uint32_t scope = (uint32_t)(l->replica - r->replicas) + 1;
+    for (unsigned i = 0; i < r->n_metrics; i++)
+        if (r->metrics[i].id == id && r->metrics[i].scope == scope && r->metrics[i].label == member)
+            return r->metrics[i].value;
+    return 0;
+}
+
 /* Release 0.1.0 does not say it. */
 static uint32_t format_told(const struct plan_node *n)
 {

@@ -115,6 +115,7 @@ bool plan_fresh(const struct plan_node *n, uint64_t now_us);
 uint64_t plan_metric(const struct plan_node *n, enum ctrl_metric id);                    /* of the node itself; 0: it did not tell it */
 const struct ctrl_report_replica *plan_replica(const struct plan_node *n, uint64_t gid, uint64_t incarnation, uint64_t member);
 uint64_t plan_replica_metric(const struct plan_node *n, const struct ctrl_report_replica *r, enum ctrl_metric id); /* `r` is of `n` */
+uint64_t plan_member_metric(const struct plan_leader *l, enum ctrl_metric id, uint64_t member); /* `l` is known */
 /* Does it say that this member has an older copy of its data? NULL: nobody says so. */
 bool plan_is_old(const struct plan_node *n, const struct ctrl_group *g, uint64_t member);
 struct plan_leader plan_leader(const struct ctrl_plan *p, const struct ctrl_group *g, uint64_t now_us);
