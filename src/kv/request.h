@@ -122,7 +122,7 @@ struct kv_request {
     struct bytes lease;   /* The client caches (cache/read_lease.h). Empty: it does not. */
     struct bytes fence;   /* The locks under which it was made (lock/fence.h). Empty: none. */
     uint64_t within;      /* Inode number of a directory; all outside it is NOT_FOUND (FORMAT_INODES). 0: no limit. */
-    uint64_t max_bytes;   /* The credential's limit for `within`: a top-level directory (usage/limits.h), or any for KV_PIN. */
+    uint64_t max_bytes;   /* The credential's limit for `within` (usage/limits.h). 0: none. */
     uint64_t fs_snapshot; /* Id of the snapshot that is read or cloned from (snapshot/fs_snapshot.h). 0: none. */
     int64_t now_ns;       /* The client's wall clock: the ctime, and the mtime of a write. */
 

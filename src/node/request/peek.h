@@ -20,8 +20,8 @@ bool peek_group(struct node *n, uint64_t gid, uint32_t shard, struct peek_group 
 MUST_USE enum rgkv_err peek_stat(struct node *n, uint64_t gid, const struct kv_request *q, struct kv_attr *ret_a);
 
 /* True if the number is that of a top-level directory with a usage counter. It may wait for the disk. */
-uint64_t peek_nameless_bytes(struct node *n, uint64_t gid, uint64_t dir); /* kv_nameless_bytes, or 0. */
 bool peek_has_counter(struct node *n, uint64_t gid, uint64_t dir);
+uint64_t peek_nameless_bytes(struct node *n, uint64_t gid, uint64_t dir); /* kv_nameless_bytes, or 0. */
 
 /* Returns the version of the list of keys. Returns 0 if there is no list, if this node does not lead the list's group,
  * or if that group's format is older than `format`. */
