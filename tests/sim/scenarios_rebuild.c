@@ -267,6 +267,28 @@ static void lacks_room(struct sim *s)
     finish(s);
 }
 
+static bool is_short_of_room(struct sim *s) { return text_has(s, CTRL_READ_STATUS, "cannot catch up"); }
+
+/* Between two passes the leader sends no snapshot, and it may not know of the mark. */
+static void removal_waits_for_room(struct sim *s)
+{
+    struct vfs *disk = s->machines[MEMBER].disk;
+    fall_behind(s, GIDS(GROUP), 4);
+    run_until(s, 100);
+    vfs_mem_set_capacity(disk, vfs_mem_used(disk) + 100);
+    pass(s, 2000);
+    set_gate(UINT64_MAX);
+    within(s, 30000, is_short_of_room, "status says that room is missing");
+    needed_member = replica_on(s, follower(s)).member;
+    struct ctrl_command remove = {.op = CTRL_REMOVE_MEMBER, .gid = GROUP, .member = needed_member};
+    check(s, bed_command(s, &remove) == RGKV_OK, "the order is accepted");
+    pass(s, 20000);
+    keys_check_append(s);
+    vfs_mem_set_capacity(disk, UINT64_MAX);
+    finish(s);
+    within(s, 60000, has_left, "the follower leaves after the rebuild");
+}
+
 const struct scenario scenarios_rebuild[] = {
     {"P63", "a rebuild survives kills, moves and lost messages under writes", 9, SNAPSHOT_BYTES, survives_faults,
      .extra_s = 200},
@@ -278,5 +300,7 @@ const struct scenario scenarios_rebuild[] = {
     {"P65-remove", "a removal does not rely on a marked member", 6, SNAPSHOT_BYTES, removal_waits, .extra_s = 200},
     {"P65-repair", "a repair does not rely on a marked member", 6, SNAPSHOT_BYTES, repair_waits, .extra_s = 300},
     {"P67", "a member without room waits, says so, and continues", 6, SNAPSHOT_BYTES, lacks_room, .extra_s = 200},
+    {"P67-remove", "a removal does not rely on a member without room", 6, SNAPSHOT_BYTES, removal_waits_for_room,
+     .extra_s = 200},
     {0},
 };
