@@ -115,6 +115,14 @@ struct handle *handle_before_naming(const struct inode *n, const struct call *c)
     return h;
 }
 
+enum rgkv_err handles_naming_error(const struct inode *n, const struct call *c)
+{
+    for (const struct handle *h = n->dirty; h; h = h->dirty.node_next)
+        if (h->commit.failed && !h->released && handle_has_pending(h) && handle_written_by(h, call_thread(c)))
+            return h->commit.failed;
+    return RGKV_OK;
+}
+
 struct handle *handle_emptied(const struct inode *n, const struct call *c)
 {
     struct handle *h;

@@ -34,6 +34,8 @@ struct handle *handle_unpublished(const struct inode *n, const struct call *c);
 /* For a rename or a link: one that is unsettled, or has writes of the caller or of the file's creator. A program gives
  * a file its name to publish it, and may close it only later. */
 struct handle *handle_before_naming(const struct inode *n, const struct call *c);
+/* Returns the error that keeps writes of the caller out of the store. The new name would show the file without them. */
+enum rgkv_err handles_naming_error(const struct inode *n, const struct call *c);
 /* For an open to change the file in place, too: one that was emptied by ftruncate. Else that would come last, and wipe what is written meanwhile. */
 struct handle *handle_emptied(const struct inode *n, const struct call *c);
 /* For a listing of that directory: a closed handle of a file there, or one that has made its file and written nothing yet. */

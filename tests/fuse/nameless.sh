@@ -143,6 +143,21 @@ while not fill(): time.sleep(.2)
 PY
 done
 
+mkdir "$m/limited-names"
+check "a file whose writes were refused replaces nothing" python3 - "$m/limited-names" <<'PY'
+import errno, os, sys
+os.chdir(sys.argv[1])
+os.setxattr(".", "user.rgkv.max", b"64K")
+with open("f", "wb") as f: f.write(b"old")
+fd = os.open("f.new", os.O_WRONLY | os.O_CREAT | os.O_EXCL)
+os.write(fd, b"x" * 131072)
+for call, name in (os.rename, "f"), (os.rename, "f"), (os.link, "g"):
+    try: call("f.new", name), sys.exit(f"{call.__name__} has succeeded")
+    except OSError as e: assert e.errno == errno.EDQUOT, e
+assert open("f", "rb").read() == b"old"
+os.unlink("f.new")
+PY
+
 # The programs do nothing meanwhile, so only the mounts' own checks can keep their files.
 check "idle programs keep their files, also with a key for reading and over an upgrade" \
     python3 - "$m" "$work/b" "$work/reader" "$rgkvfs" <<'PY'
