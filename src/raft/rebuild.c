@@ -2,7 +2,7 @@
  *
  * It takes no entries, because it could not lead with them: if it had the only copy of a committed entry, nobody could
  * be elected. So a leader may be unable to commit anything until this member has a table again, and a restarted leader
- * may not know that the mark's entry is committed. The member tells it. */
+ * may not know that the mark's entry is committed. The member reports that. */
 #include "base/mutant.h"
 #include "raft/internal.h"
 

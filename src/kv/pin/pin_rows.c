@@ -320,7 +320,7 @@ bool pinned_version_find(struct op *o, bool reached, struct meta *ret_m)
 
 /* ---- the collector ---- */
 
-/* The rows that an item deletes were alive until its revision. If it lists them, it also tells when each began. */
+/* The rows that an item deletes were alive until its revision. A list of them also has the start of each. */
 static bool layer_needs(const struct layer *l, const struct queue_item *i, struct bytes value)
 {
     if (i->kind == QUEUE_GENERATION || i->kind == QUEUE_VALUE || i->kind == QUEUE_SHARED)

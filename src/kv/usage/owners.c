@@ -71,7 +71,7 @@ static uint64_t owner_wanted(struct bytes dentry, const struct meta *dir, uint64
     return key_parent(dentry).len ? owner : dir->attr.ino;
 }
 
-/* A running pass ends first, because its cursor tells only two owners apart. */
+/* A running pass ends first, because its cursor separates only two owners. */
 static void dir_follow(struct ledger l, struct bytes dentry, const struct meta *dir, uint64_t owner)
 {
     uint8_t room[KEY_BYTES_MAX];
