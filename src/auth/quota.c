@@ -6,12 +6,14 @@
 #define STALE_US 10000000u  /* Other mounts may have changed the directory after this time. */
 #define CURRENT_US 1000000u /* A count up to this age may refuse a request without a new count. */
 #define PAUSE_FACTOR 4u     /* Pause after each count, in multiples of its duration. */
-#define SERIES_US 1000000u  /* A series of requests that need a count ends with a gap of this length. */
+#define WAITER_US 5000000u  /* A waiting request has been repeated, or given up, after this time. */
+#define WAITERS_MAX 1024u   /* Further requests do not wait. */
 #define UPLOADS_MAX 4096u
 
 void quota_release(struct quota *q)
 {
     mem_free(q->uploads);
+    mem_free(q->waiters);
     *q = (struct quota){0};
 }
 
@@ -62,7 +64,7 @@ void quota_forget(struct quota *q)
     q->known = MUTANT(account_kept) && q->known;
     if (!q->known)
         q->used = q->added = q->credit = 0;
-    q->unsettled_index = q->took_us = q->last_need_us = 0;
+    q->unsettled_index = q->took_us = 0;
 }
 
 static bool pauses(const struct quota *q, uint64_t now_us)
@@ -80,23 +82,28 @@ static bool may_refuse(const struct quota *q, uint64_t now_us)
     return !q->count.runs && !q->freed && now_us - q->counted_us <= MAX(CURRENT_US, (PAUSE_FACTOR + 1) * q->took_us);
 }
 
-static bool series_lasts(const struct quota *q, uint64_t now_us)
+/* Returns the time at which the request first needed a count, or 0 if too many others wait. */
+static uint64_t waiting_since(struct quota *q, const struct kv_request *r, uint64_t now_us)
 {
-    return q->last_need_us && now_us - q->last_need_us < SERIES_US;
+    for (unsigned i = q->n_waiters; i-- > 0;) {
+        const struct quota_waiter *w = &q->waiters[i];
+        if (now_us - w->since_us > WAITER_US)
+            q->waiters[i] = q->waiters[--q->n_waiters];
+        else if (w->client == r->client && w->seq == r->seq)
+            return w->since_us;
+    }
+    if (q->n_waiters == WAITERS_MAX)
+        return 0;
+    ARRAY_RESERVE_ONE(q->waiters, q->n_waiters, q->waiters_room);
+    q->waiters[q->n_waiters++] = (struct quota_waiter){r->client, r->seq, now_us};
+    return now_us;
 }
 
-bool quota_is_overdue(const struct quota *q, uint64_t now_us)
+/* The request needs a count. False: it must do without, since it has waited enough or no result is near. */
+static bool may_wait(struct quota *q, const struct kv_request *r, uint64_t now_us)
 {
-    return series_lasts(q, now_us) && now_us - q->first_need_us >= USAGE_WAIT_US;
-}
-
-/* The request needs a count. False: it must do without. */
-static bool may_wait(struct quota *q, uint64_t now_us)
-{
-    if (!series_lasts(q, now_us))
-        q->first_need_us = now_us;
-    q->last_need_us = now_us;
-    return !quota_is_overdue(q, now_us);
+    bool slow = q->count.runs ? now_us - q->began_us >= USAGE_WAIT_US : pauses(q, now_us + USAGE_WAIT_US);
+    return !slow && now_us - waiting_since(q, r, now_us) < USAGE_WAIT_US;
 }
 
 static enum quota_verdict count_soon(const struct quota *q, uint64_t now_us)
@@ -356,9 +363,9 @@ static uint64_t cost_now(const struct quota *q, const struct cost *c, const stru
     return settled || r->op == KV_UPLOAD_WRITE || (c->by_number && !q->count.runs) ? c->least : c->most;
 }
 
-static bool waits_for_count(struct quota *q, const struct cost *c, uint64_t now_us)
+static bool waits_for_count(struct quota *q, const struct kv_request *r, const struct cost *c, uint64_t now_us)
 {
-    return c->moves && q->count.runs && q->count.urgent && may_wait(q, now_us);
+    return c->moves && q->count.runs && q->count.urgent && may_wait(q, r, now_us);
 }
 
 static void admit(struct quota *q, const struct kv_request *r, const struct cost *c, uint64_t bytes,
@@ -383,7 +390,8 @@ static uint64_t estimate(const struct quota *q, uint64_t max)
     return quota_used(q) - (q->used > max ? 0 : MIN(q->credit, quota_used(q)));
 }
 
-static enum quota_verdict decide(struct quota *q, uint64_t max, const struct cost *c, uint64_t bytes, uint64_t now_us)
+static enum quota_verdict decide(struct quota *q, uint64_t max, const struct kv_request *r, const struct cost *c,
+                                 uint64_t bytes, uint64_t now_us)
 {
     if (q->known && (!bytes || quota_used(q) + bytes <= max || MUTANT(quota_unenforced)))
         return QUOTA_FITS;
@@ -391,7 +399,7 @@ static enum quota_verdict decide(struct quota *q, uint64_t max, const struct cos
         return QUOTA_WAIT; /* The request fits when the log is applied. */
     if (q->known && may_refuse(q, now_us) && q->used + c->least > max)
         return QUOTA_OVER;
-    if (may_wait(q, now_us))
+    if (may_wait(q, r, now_us))
         return count_soon(q, now_us);
     return !c->least || estimate(q, max) + c->least <= max ? QUOTA_SEEMS_TO_FIT : QUOTA_OVER;
 }
@@ -408,10 +416,10 @@ enum quota_verdict quota_charge(struct quota *q, uint64_t max, const struct kv_r
         txn_cost_refine(&c, r, w);
     else
         cost_refine(&c, r, length, w);
-    if (waits_for_count(q, &c, w->now_us))
+    if (waits_for_count(q, r, &c, w->now_us))
         return QUOTA_WAIT;
     uint64_t bytes = cost_now(q, &c, r, w);
-    enum quota_verdict verdict = c.most ? decide(q, max, &c, bytes, w->now_us) : QUOTA_FITS;
+    enum quota_verdict verdict = c.most ? decide(q, max, r, &c, bytes, w->now_us) : QUOTA_FITS;
     if (verdict == QUOTA_FITS || verdict == QUOTA_SEEMS_TO_FIT)
         admit(q, r, &c, bytes, w);
     return verdict;

@@ -6,7 +6,7 @@
  * directory is counted again while the mount retries. So a key that is far from its limit costs nothing, and the
  * account holds no names that a rename could invalidate.
  *
- * Requests wait for counts for USAGE_WAIT_US at most. After that an estimate decides: the sum, less what the admitted
+ * A request waits for counts for USAGE_WAIT_US at most. After that an estimate decides: the sum, less what the admitted
  * requests have probably freed. It gives no such credit once a count has found the directory beyond its limit.
  *
  * A file counts once with its size, holes included, and each name counts USAGE_NAME_BYTES. Extended attributes do not
@@ -22,6 +22,9 @@ struct quota_upload {
     uint64_t client, id;
     uint64_t bytes, at_us; /* End of the furthest piece, and time of the last one. */
 };
+struct quota_waiter { /* A request that has needed a count. */
+    uint64_t client, seq, since_us;
+};
 struct quota {
     bool known; /* A count has ended. */
     bool freed; /* A request may have freed space since the last count began. */
@@ -29,7 +32,6 @@ struct quota {
     uint64_t credit;          /* The part of `used` and `added` that is probably free. */
     uint64_t unsettled_index; /* Log index of the last request that may shrink a file or change its names. */
     uint64_t began_us, counted_us, took_us;
-    uint64_t first_need_us, last_need_us; /* Of a series of requests that needed a count. 0: there was none. */
     struct {
         bool runs;
         bool urgent;            /* A request waits for the result, so renames wait, too. */
@@ -39,6 +41,8 @@ struct quota {
     } count;
     struct quota_upload *uploads;
     unsigned n_uploads;
+    struct quota_waiter *waiters;
+    unsigned n_waiters, waiters_room;
 };
 void quota_release(struct quota *q);
 
@@ -73,8 +77,6 @@ void quota_failed(struct quota *q, uint64_t now_us);
 void quota_forget(struct quota *q);
 /* True if a count could give a new result, and the pause after the last one is over. */
 bool quota_stale(const struct quota *q, uint64_t now_us);
-/* True if requests wait no longer. They then begin no count either, so the caller does that if the account is stale. */
-bool quota_is_overdue(const struct quota *q, uint64_t now_us);
 uint64_t quota_used(const struct quota *q);
 
 #endif

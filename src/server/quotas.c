@@ -258,8 +258,6 @@ enum rgkv_err quotas_charge(struct quotas *s, const struct quotas_target *p, con
                              .applied = p->group.applied,
                              .stat = stat_applied,
                              .arg = &target};
-    if (quota_is_overdue(&d->quota, w.now_us) && quota_stale(&d->quota, w.now_us))
-        count_begin(d, p, false);
     switch (quota_charge(&d->quota, p->max_bytes, r, &w)) {
     case QUOTA_FITS:
     case QUOTA_SEEMS_TO_FIT:

@@ -211,8 +211,10 @@ static void a_slow_count_is_followed_by_a_pause(void **state)
     w->leader.now_us += SECOND;
     quota_failed(&w->quota, w->leader.now_us);
     assert_false(quota_stale(&w->quota, w->leader.now_us));
+    assert_int_equal(send_op(w, KV_PUT, "new", 200000), QUOTA_OVER); /* No count would end in time. */
+    w->leader.now_us += 4 * SECOND - USAGE_WAIT_US / 2;
     assert_int_equal(send_op(w, KV_PUT, "new", 200000), QUOTA_WAIT);
-    w->leader.now_us += 4 * SECOND;
+    w->leader.now_us += USAGE_WAIT_US / 2;
     assert_true(quota_stale(&w->quota, w->leader.now_us));
     assert_int_equal(send_op(w, KV_PUT, "new", 200000), QUOTA_COUNT);
 }
@@ -247,6 +249,19 @@ static void after_a_long_wait_the_estimate_decides(void **state)
     assert_int_equal(send_op(w, KV_PUT, "new", 700001), QUOTA_OVER);
     assert_int_equal(send_op(w, KV_PUT, "new", 700000), QUOTA_SEEMS_TO_FIT);
     assert_int_equal(send_op(w, KV_RENAME, "new", 0), QUOTA_FITS);
+}
+
+static void only_the_request_that_has_waited_gets_the_estimate(void **state)
+{
+    struct world *w = *state;
+    struct kv_request q = {.op = KV_APPEND, .key = bytes_str("old"), .data = bytes_of(zeros, 200000)};
+    for (q.seq = 1; q.seq <= 9; q.seq++, w->leader.now_us += USAGE_WAIT_US / 4) {
+        count(w, 900000);
+        assert_int_equal(send_op(w, KV_DELETE, "old", 0), QUOTA_FITS);
+        assert_int_equal(send(w, &q), QUOTA_COUNT);
+    }
+    q.seq = 1;
+    assert_int_equal(send(w, &q), QUOTA_SEEMS_TO_FIT);
 }
 
 static void a_directory_beyond_its_limit_gets_no_credit(void **state)
@@ -297,6 +312,7 @@ int main(void)
         TEST(growing_a_file_costs_its_new_size),
         TEST(linking_a_nameless_file_costs_its_size),
         TEST(after_a_long_wait_the_estimate_decides),
+        TEST(only_the_request_that_has_waited_gets_the_estimate),
         TEST(a_directory_beyond_its_limit_gets_no_credit),
         TEST(a_new_leader_with_a_slow_count_admits_the_limit_once),
         TEST(a_count_from_before_a_change_of_leaders_is_dropped),
