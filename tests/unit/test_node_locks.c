@@ -278,6 +278,22 @@ static void a_renewal_is_not_confirmed_while_its_silence_is_only_proposed(void *
     assert_int_equal(s->mounts[ALICE].err, RGKV_OK);
 }
 
+static void a_renewal_after_a_silence_waits_while_the_log_takes_no_entry(void **state)
+{
+    struct site *s = *state;
+    contend_for(s, file_in_dir(s));
+    bob_waits(s, 7 * SECOND);
+    s->holds_entries = true;
+    while (!replica_propose(s->w.n, site_replica(s), kv_command_encode(&(struct kv_command){.kind = KV_CLOCK}), 0, 0))
+        continue;
+    mount_send_renewal(s, ALICE, 0, 0, (struct lock_report){0});
+    assert_int_equal(s->mounts[ALICE].err, NO_REPLY);
+    s->holds_entries = false;
+    site_settle(s);
+    site_wait(s, PROMPTLY_US);
+    assert_true(s->mounts[ALICE].err == RGKV_OK && s->mounts[ALICE].data.data[0] == SESSION_CONFIRMED);
+}
+
 static void a_new_leader_takes_over_the_end_of_a_silence_from_the_log(void **state)
 {
     struct site *s = *state;
@@ -621,6 +637,7 @@ int main(void)
         TEST(a_new_leader_ends_a_long_silent_session_at_its_first_recall),
         TEST(a_renewal_after_a_silence_is_confirmed_when_the_log_says_so),
         TEST(a_renewal_is_not_confirmed_while_its_silence_is_only_proposed),
+        TEST(a_renewal_after_a_silence_waits_while_the_log_takes_no_entry),
         TEST(a_new_leader_takes_over_the_end_of_a_silence_from_the_log),
         TEST(regular_renewals_log_nothing_even_over_a_slow_link),
         TEST(the_silence_of_an_owner_goes_on_after_an_election),

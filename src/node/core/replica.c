@@ -200,7 +200,10 @@ enum rgkv_err replica_propose(struct node *n, struct replica *r, struct blob *pa
     struct raft_status s;
     raft_status(r->raft, &s);
     struct raft_input in = {.kind = RAFT_PROPOSED, .n_payloads = 1, .payloads = &payload};
+    bool was_dirty = r->dirty;
     enum rgkv_err err = replica_try_step(n, r, &in);
+    if (err)
+        r->dirty = was_dirty; /* Else a waiting request that proposes would be tried again in this turn, for ever. */
     if (!err && conn)
         add_waiter(n, r, &s, conn, request_id);
     blob_unref(payload);
