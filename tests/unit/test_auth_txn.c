@@ -168,7 +168,9 @@ static enum quota_verdict charge(struct kv_request q, bool counting)
     quota_counted(&quota, LIMIT - FREE_BYTES, 0);
     if (counting)
         quota_begin(&quota, true, 0);
-    return quota_charge(&quota, LIMIT, &q, &(struct quota_leader){.stat = stat_old});
+    enum quota_verdict verdict = quota_charge(&quota, LIMIT, &q, &(struct quota_leader){.stat = stat_old});
+    quota_release(&quota);
+    return verdict;
 }
 
 static void the_lines_must_fit_together(void **state)
