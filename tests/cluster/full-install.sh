@@ -50,9 +50,10 @@ check "all that in one process" kill -0 "$pid"
 # Its disk is full again, and a commit waits. Again it is taken out, and its end gives the space that the commit waits for (P29).
 # A leader with a full disk refuses what grows until another one leads: that is not what is tried here.
 [ "$(leader_of 101)" != 3 ] || awk -v a="addr=${node_addr[1]}" '$2 == a { print $1 }' "$members" >"$work/a/.ctrl/groups/101/leader" || fail "node 1 does not lead"
-no_space() { grep -cE "disk is full|disk of the group is full" "$work/node3.log"; }
+no_space() { grep -cE "disk is full|disk of the group is full|no room for" "$work/node3.log"; }
 before=$(no_space)
-fallocate -l "$(free_kib)K" "$work/node3/filler" || fail "no filler"
+# The node writes meanwhile, so the free space is not known beforehand.
+check_errno ENOSPC "the filler takes the rest" dd if=/dev/zero of="$work/node3/filler" bs=1M
 for i in $(seq 17 60); do cp "$work/blob" "$work/a/blob$i" || fail "blob$i"; done
 # Its log as a rule; on a busy machine it may have been so far behind that it was sent a snapshot.
 finds_no_space() { [ "$(no_space)" -gt "$before" ]; }
