@@ -25,18 +25,8 @@
  * RocksDB reports errors as text: the first words are its status code. */
 #include "store/table_rocks_internal.h"
 
-#include <libgen.h>
-#include <sys/statvfs.h>
-
 #define WRITE_BUFFERS_WAITING 3   /* to be flushed: then no write is taken. More than three, and RocksDB slows writers down before */
-#define FIRST_FILES_TOGETHER 12   /* so many are compacted at once, or fewer if they have LEVEL_BYTES */
-#define LEVEL_BYTES (256u << 20)  /* of level 1; each further one is ten times as large */
-#define FILE_BYTES (30u << 20)    /* on each level; RocksDB may make a file twice as large */
-#define COMPACTION_BYTES (400u << 20)
-#define SMALL_DISK_BYTES (1ull << 30)
-#define SMALL_LEVEL_BYTES (8u << 20)
-#define SMALL_FILE_BYTES (2u << 20)
-#define SMALL_COMPACTION_BYTES (24u << 20)
+#define FIRST_FILES_TOGETHER 12   /* so many are compacted at once, or fewer if they are as large as level 1 */
 #define WRITE_BUFFER_BLOOM 0.05 /* of the buffer's size */
 #define BLOOM_BITS_PER_KEY 10
 #define BLOCK_BYTES 8192u
@@ -89,19 +79,6 @@ static void set_blocks(rocksdb_options_t *o, const struct table_rocks_shared *s)
     rocksdb_block_based_options_destroy(b);
 }
 
-/* A compaction writes its output before it deletes its input, and that must fit into what a full disk has left. So small disks get small levels. */
-static void set_levels(rocksdb_options_t *o, const char *dir)
-{
-    struct statvfs s;
-    char *parent = mem_strdup(dir);
-    bool small = statvfs(dirname(parent), &s) == 0 && s.f_blocks && (uint64_t)s.f_blocks * s.f_frsize < SMALL_DISK_BYTES;
-    mem_free(parent);
-    rocksdb_options_set_level_compaction_dynamic_level_bytes(o, 0);
-    rocksdb_options_set_max_bytes_for_level_base(o, small ? SMALL_LEVEL_BYTES : LEVEL_BYTES);
-    rocksdb_options_set_target_file_size_base(o, small ? SMALL_FILE_BYTES : FILE_BYTES);
-    rocksdb_options_set_max_compaction_bytes(o, small ? SMALL_COMPACTION_BYTES : COMPACTION_BYTES);
-}
-
 /* Takes `base`. The C API has no setter for this. */
 static rocksdb_options_t *with_whole_index_keys(rocksdb_options_t *base)
 {
@@ -127,7 +104,7 @@ static rocksdb_options_t *options_new(const struct table_rocks_shared *s, const 
     rocksdb_options_set_level0_file_num_compaction_trigger(o, FIRST_FILES_TOGETHER);
     rocksdb_options_set_soft_pending_compaction_bytes_limit(o, 0);
     rocksdb_options_set_hard_pending_compaction_bytes_limit(o, 0);
-    set_levels(o, dir);
+    table_rocks_levels_configure(o, dir);
     rocksdb_options_add_compact_on_deletion_collector_factory(o, DELETIONS_MAX, DELETIONS_DENSE);
     rocksdb_options_set_avoid_unnecessary_blocking_io(o, 1);
     rocksdb_options_set_max_background_jobs(o, BACKGROUND_JOBS);
@@ -220,6 +197,8 @@ enum rgkv_err table_rocks_write_buffered(struct table_rocks *t, const struct tab
 static enum rgkv_err write_batch(struct table_rocks *t, const struct table_change *changes, size_t n)
 {
     enum rgkv_err err;
+    if (!table_rocks_levels_admit(t))
+        return RGKV_PENDING;
     if (table_rocks_write_files(t, changes, n, &err))
         return err;
     err = table_rocks_write_buffered(t, changes, n);

@@ -28,6 +28,11 @@ struct unflushed {
     size_t pruned_bytes;         /* Length of the records after the last pruning. */
 };
 
+struct table_rocks_levels {
+    unsigned halvings; /* Of the size of level 1 in the table's options, … */
+    uint64_t reopens;  /* … in the database that followed so many reopens. */
+};
+
 /* `db` is replaced under both `writing` and `in_use`, which are taken in this order. A thread that holds either may use it. */
 struct table_rocks {
     struct table table;
@@ -37,10 +42,11 @@ struct table_rocks {
     pthread_rwlock_t in_use;     /* Shared by readers. A thread may take it repeatedly, so a waiting writer must not have priority. */
     pthread_mutex_t snapshots_lock;
     struct table_snapshot *snapshots;
-    pthread_mutex_t writing;     /* Protects `full`, `reopens`, `unflushed`, `batch` and `deletions`. */
+    pthread_mutex_t writing;     /* Protects `full`, `reopens`, `unflushed`, `levels`, `batch` and `deletions`. */
     bool full;                   /* The database has met a full disk and must be opened again. */
     uint64_t reopens;
     struct unflushed unflushed;
+    struct table_rocks_levels levels;
     struct table_rocks_garbage *garbage;
     char *dir;
     rocksdb_options_t *options;
@@ -91,6 +97,12 @@ MUST_USE enum rgkv_err table_rocks_open_database(struct table_rocks *t, const ch
 enum rgkv_err table_rocks_note(struct table_rocks *t, enum rgkv_err err); /* Returns err. NO_SPACE makes the table full. */
 MUST_USE enum rgkv_err table_rocks_check(struct table_rocks *t);          /* Also finds errors of background threads. */
 MUST_USE enum rgkv_err table_rocks_recover(struct table_rocks *t);        /* Opens a full table again; NO_SPACE: not yet. */
+
+/* ---- table_rocks_levels.c ---- */
+
+void table_rocks_levels_configure(rocksdb_options_t *o, const char *dir); /* For the disk that will hold `dir`. */
+/* Adapts the upper levels to the free space. False: a write must wait for a compaction. The caller holds `writing`. */
+MUST_USE bool table_rocks_levels_admit(struct table_rocks *t);
 
 /* ---- table_rocks_read.c: of table_ops ---- */
 

@@ -1,0 +1,101 @@
+/* The sizes of a table's levels, which follow the free space.
+ *
+ * Every deletion passes the compaction of level 0, and that rewrites all of levels 0 and 1. If their rows do not fit
+ * into the free space, a full disk never gets any space back. So these levels shrink while the disk fills, and writes
+ * wait for compactions that lag behind. The lower levels keep their sizes. */
+#include "store/table_rocks_internal.h"
+
+#include <libgen.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/statvfs.h>
+
+#define LEVEL_BYTES (256u << 20) /* Of level 1; each further one is ten times as large. */
+#define FILE_BYTES (30u << 20)   /* On each level; RocksDB may make a file twice as large. */
+#define COMPACTION_BYTES (400u << 20)
+#define SMALL_DISK_BYTES (1ull << 30)
+#define SMALL_LEVEL_BYTES (8u << 20)
+#define FREE_PARTS 8u /* Level 1 takes at most one of so many parts of the free space. */
+
+static uint64_t file_bytes(uint64_t level_bytes) { return MIN(FILE_BYTES, level_bytes / 4); }
+static uint64_t compaction_bytes(uint64_t level_bytes) { return MIN(COMPACTION_BYTES, 3 * level_bytes); }
+
+void table_rocks_levels_configure(rocksdb_options_t *o, const char *dir)
+{
+    struct statvfs s;
+    char *parent = mem_strdup(dir);
+    bool known = statvfs(dirname(parent), &s) == 0 && s.f_blocks;
+    uint64_t bytes = known && (uint64_t)s.f_blocks * s.f_frsize < SMALL_DISK_BYTES ? SMALL_LEVEL_BYTES : LEVEL_BYTES;
+    mem_free(parent);
+    rocksdb_options_set_level_compaction_dynamic_level_bytes(o, 0);
+    rocksdb_options_set_max_bytes_for_level_base(o, bytes);
+    rocksdb_options_set_target_file_size_base(o, file_bytes(bytes));
+    rocksdb_options_set_max_compaction_bytes(o, compaction_bytes(bytes));
+}
+
+static uint64_t level_bytes(const struct table_rocks *t, unsigned halvings)
+{
+    return rocksdb_options_get_max_bytes_for_level_base(t->options) >> halvings;
+}
+
+/* A failure changes nothing, and the next write tries again. */
+static void resize(struct table_rocks *t, unsigned halvings)
+{
+    static const char *const names[] = {"max_bytes_for_level_base", "target_file_size_base", "max_compaction_bytes",
+                                        "max_bytes_for_level_multiplier_additional"};
+    uint64_t bytes = level_bytes(t, halvings);
+    char values[ARRAY_LEN(names)][32], *text = NULL;
+    snprintf(values[0], sizeof(values[0]), "%llu", (unsigned long long)bytes);
+    snprintf(values[1], sizeof(values[1]), "%llu", (unsigned long long)file_bytes(bytes));
+    snprintf(values[2], sizeof(values[2]), "%llu", (unsigned long long)compaction_bytes(bytes));
+    snprintf(values[3], sizeof(values[3]), "1:%u:1:1:1:1:1", 1u << halvings);
+    const char *texts[] = {values[0], values[1], values[2], values[3]};
+    rocksdb_set_options(t->db, ARRAY_LEN(names), names, texts, &text);
+    if (!table_rocks_failed(text, NULL))
+        t->levels.halvings = halvings;
+}
+
+/* Logs and compactions make the free space swing, so the levels grow again only when twice the need is free. */
+static void follow(struct table_rocks *t, uint64_t free_bytes)
+{
+    uint64_t share = free_bytes / FREE_PARTS;
+    unsigned halvings = t->levels.halvings;
+    while (halvings && level_bytes(t, halvings - 1) <= share / 2)
+        halvings--;
+    while (level_bytes(t, halvings) > MAX(share, SMALL_LEVEL_BYTES))
+        halvings++;
+    if (halvings != t->levels.halvings)
+        resize(t, halvings);
+}
+
+/* The property has two lines of headings, and then a line for each level: its number, files and MiB. */
+static uint64_t upper_bytes(struct table_rocks *t)
+{
+    char *text = rocksdb_property_value(t->db, "rocksdb.levelstats");
+    char *next = text ? strrchr(text, '-') : NULL;
+    uint64_t numbers[6] = {0};
+    if (next)
+        next++;
+    for (size_t i = 0; next && i < ARRAY_LEN(numbers); i++)
+        numbers[i] = strtoull(next, &next, 10);
+    rocksdb_free(text);
+    return (numbers[2] + numbers[5]) << 20;
+}
+
+bool table_rocks_levels_admit(struct table_rocks *t)
+{
+    struct statvfs s;
+    bool reopened = t->levels.reopens != t->reopens;
+    if (reopened)
+        t->levels = (struct table_rocks_levels){.reopens = t->reopens};
+    if (statvfs(t->dir, &s) != 0 || !s.f_blocks)
+        return true;
+    uint64_t free_bytes = (uint64_t)s.f_bavail * s.f_frsize;
+    follow(t, free_bytes);
+    /* A compaction that fails again and again must not keep out the deletions that would let it succeed. */
+    if (reopened || free_bytes >= (uint64_t)FREE_PARTS * LEVEL_BYTES)
+        return true;
+    /* Other programs may take the free space, so the size of the level is a bound, too. */
+    uint64_t upper_max = MIN(free_bytes / 2, compaction_bytes(level_bytes(t, t->levels.halvings)));
+    return !table_rocks_property(t, "rocksdb.num-running-compactions") || upper_bytes(t) <= upper_max;
+}
