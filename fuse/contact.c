@@ -142,6 +142,6 @@ enum rgkv_err contact_exchange(uv_loop_t *loop, struct net_client *client, const
 {
     struct embedded none = {0};
     struct contact c = {.loop = loop, .client = client, .embedded = &none, .until_us = now_us() + timeout_us, .why = why};
-    struct kv_request q = {.op = KV_XATTR_SET, .key = bytes_str(ACCESS_FILE), .xattr_name = bytes_str(ACCESS_REDEEM), .data = bytes_of(public_half, ED25519_BYTES)};
+    struct kv_request q = access_redeem(public_half);
     return ask(&c, &(struct client_request){.kind = CLIENT_KV, .kv = &q});
 }

@@ -1,8 +1,11 @@
 #include "fuse/daemon.h"
 
 #include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -51,6 +54,16 @@ void daemon_begin(struct daemon *d, bool foreground)
     d->pipe = fds[1];
 }
 
+void daemon_end_with_parent(const struct daemon *d)
+{
+    if (d->pipe < 0)
+        return;
+    prctl(PR_SET_PDEATHSIG, SIGTERM);
+    bool has_ended_already = poll(&(struct pollfd){.fd = d->pipe}, 1, 0) > 0;
+    if (has_ended_already)
+        (void)raise(SIGTERM);
+}
+
 static void tell(struct daemon *d, unsigned char code)
 {
     if (d->pipe < 0)
@@ -66,6 +79,7 @@ void daemon_ready(struct daemon *d)
     notify_systemd("READY=1");
     if (d->pipe < 0)
         return;
+    prctl(PR_SET_PDEATHSIG, 0);
     leave_terminal();
     int null = open("/dev/null", O_RDWR);
     if (null >= 0) {

@@ -13,6 +13,7 @@ struct daemon {
     int pipe;                      /* to the parent; -1: in the foreground, or told already */
 };
 void daemon_begin(struct daemon *d, bool foreground);
+void daemon_end_with_parent(const struct daemon *d); /* Until daemon_ready, the end of the parent sends SIGTERM. */
 void daemon_ready(struct daemon *d);
 _Noreturn void daemon_fail(struct daemon *d, int code, const char *sentence);
 

@@ -3,15 +3,17 @@
 #include <stdio.h>
 #include <unistd.h>
 
+void invited_set_file(struct invited *v, const char *path)
+{
+    snprintf(v->path, sizeof v->path, "%s", path);
+    snprintf(v->fresh, sizeof v->fresh, "%s.new", v->path);
+}
+
 static void find_file(struct invited *v, const struct options *o, const struct embedded *e)
 {
-    if (o->key[0])
-        snprintf(v->path, sizeof v->path, "%s", o->key);
-    else if (e->key[0] && !access(e->key, F_OK))
-        snprintf(v->path, sizeof v->path, "%s", e->key);
-    else
-        key_file_default(v->path);
-    snprintf(v->fresh, sizeof v->fresh, "%s.new", v->path);
+    char usual[KEY_PATH_BYTES];
+    key_file_default(usual);
+    invited_set_file(v, o->key[0] ? o->key : e->key[0] && !access(e->key, F_OK) ? e->key : usual);
 }
 
 void invited_begin(struct invited *v, struct options *o, const struct embedded *e)

@@ -11,6 +11,7 @@ struct invited {
     bool once;                       /* the file is an invite */
 };
 
+void invited_set_file(struct invited *v, const char *path);
 /* The key's directory becomes the prefix, unless one was given. The first contact reports a missing or invalid file. */
 void invited_begin(struct invited *v, struct options *o, const struct embedded *e);
 /* Writes the new key beside the old one, unless a killed mount has left one there. `why` explains an error. */

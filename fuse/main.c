@@ -1,12 +1,14 @@
 /* rgkvfs: the mount. What the folders are for: README.md. In this one:
  *
  *   config.c     the files in /etc/default              daemon.c     going to the background
- *   embedded.c   the node of a mount without one        contact.c    the first contact; invited.c a key that is exchanged
+ *   embedded.c   the node of a mount without one        contact.c    the first contact
+ *   invited.c    an invite is exchanged at the start    reinvited.c  and later
  *   session.c    the kernel's descriptor on the loop, mounting, unmounting
  *   remount.c    mount -o remount */
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/prctl.h>
 #include <unistd.h>
 
 #include "ctrl/text/text.h"
@@ -21,6 +23,7 @@
 #include "fuse/handover/handover.h"
 #include "fuse/handover/state.h"
 #include "fuse/handover/successor.h"
+#include "fuse/handover/unmount.h"
 #include "fuse/inotify/inotify.h"
 #include "fuse/invited.h"
 #include "fuse/kernel/timeouts.h"
@@ -33,9 +36,11 @@
 #include "fuse/open/held.h"
 #include "fuse/open/orphan.h"
 #include "fuse/open/replaced.h"
+#include "fuse/reinvited.h"
 #include "fuse/remount.h"
 #include "fuse/session.h"
 #include "fuse/ops/virtual_trees.h"
+#include "fuse/volume/driver.h"
 #include "loop/clock.h"
 
 #define FIRST_WORD_US 5000000u /* a terminal is not silent for longer */
@@ -46,7 +51,10 @@ struct program {
     struct daemon daemon;
     struct embedded embedded;
     struct invited invited;
+    struct reinvited reinvited;
     struct handover *handover;
+    struct unmount_listener *unmount; /* Only of a volume. */
+    int exit_status;
     char **argv;                   /* the next program gets it, too */
     bool taking_over;
     uv_loop_t loop;
@@ -58,6 +66,8 @@ struct program {
 _Noreturn static void fail(struct program *p, int code, struct buf *why)
 {
     buf_put_u8(why, 0);
+    if (p->mount.volume)
+        volume_driver_give_back(&p->mount);
     embedded_stop(&p->embedded);
     daemon_fail(&p->daemon, code, (const char *)why->data);
 }
@@ -202,6 +212,17 @@ static void connect_cluster(struct program *p)
     fail(p, EXIT_MOUNT, &sentence);
 }
 
+static void take_volume(struct program *p)
+{
+    struct buf why = {0};
+    if (!p->options.volume[0])
+        return;
+    daemon_end_with_parent(&p->daemon); /* A standby that was cancelled must not take the volume later. */
+    volume_driver_start(&p->mount, p->options.embedded); /* The embedded node has ended with its last mount. */
+    if (!volume_driver_take(&p->mount, &why))
+        fail(p, EXIT_MOUNT, &why);
+}
+
 /* A mount of something that is not there would show an empty directory and take writes to nowhere. */
 static void check_prefix(struct program *p)
 {
@@ -241,10 +262,17 @@ static void print_notes(const struct mount *m)
     buf_release(&whole);
 }
 
+static void listen_for_unmount(struct program *p)
+{
+    if (p->mount.volume && !p->mount.stopping)
+        p->unmount = unmount_listen(&p->mount);
+}
+
 static void tell_ready(struct mount *m)
 {
     print_notes(m);
     handover_listen(program_of(m)->handover);
+    listen_for_unmount(program_of(m));
     daemon_ready(&program_of(m)->daemon);
 }
 static void ready(struct mount *m) { kernel_learn_names(m, tell_ready); }
@@ -269,6 +297,7 @@ static void start_parts(struct mount *m)
     m->root = root_new(m);
     numbers_init(&m->numbers, m->nshards);
     m->events = events_new(m);
+    reinvited_start(&program_of(m)->reinvited, m->loop, m->client);
 }
 
 /* ---- the end: in the order of who needs whom, until the loop has nothing left ---- */
@@ -276,17 +305,32 @@ static void start_parts(struct mount *m)
 /* What may be left on the loop then (timers of files that were open) is closed by release. */
 static void client_gone(void *loop) { uv_stop(loop); }
 
+static void report_end_of_volume(struct program *p)
+{
+    struct buf why = {0};
+    const char *failure = volume_driver_ended_well(&p->mount, &why) ? NULL : buf_string(&why);
+    if (failure) {
+        fprintf(stderr, "rgkvfs: %s\n", failure);
+        p->exit_status = EXIT_MOUNT;
+    }
+    unmount_finish(p->unmount, failure);
+    buf_release(&why);
+}
+
 /* The kernel's side is over: what still waits is answered to nobody. */
 static void ended(struct mount *m)
 {
     struct program *p = program_of(m);
     handover_close(p->handover);
+    if (m->volume)
+        report_end_of_volume(p);
     call_abort_all(m);
     lock_driver_close(m);
     timeouts_close(m);
     inotify_close(m);
     health_close(m->health);
     virtual_trees_close();
+    reinvited_stop(&p->reinvited);
     net_client_close(m->client, client_gone, m->loop);
     events_close(m->events);
     interrupts_close(m->interrupts);
@@ -310,6 +354,8 @@ static void release(struct program *p)
     handover_free(p->handover);
     errlog_clear(&p->mount.errors);
     buf_release(&p->mount.invite);
+    if (p->mount.volume)
+        volume_driver_free(&p->mount);
     lock_driver_free(&p->mount);
     owner_driver_free(&p->mount);
     held_free(&p->mount);
@@ -396,6 +442,8 @@ static bool start(struct program *p, int argc, char **argv)
     check_mountpoint(p);
     if (p->options.fake)
         return false;
+    if (p->options.volume[0] && options_is_helper(argv[0]))
+        prctl(PR_SET_PDEATHSIG, SIGTERM); /* The wait for a volume ends with mount(8). The fork clears this. */
     daemon_begin(&p->daemon, p->options.foreground);
     signal(SIGPIPE, SIG_IGN);
     start_embedded(p);
@@ -403,6 +451,7 @@ static bool start(struct program *p, int argc, char **argv)
     p->mount.retain_dir = retain_open_dir();
     handover_prepare(p->handover);
     connect_cluster(p);
+    take_volume(p);
     check_prefix(p);
     start_parts(&p->mount);
     p->mount.health = health_new(&p->mount, tell_event);
@@ -412,8 +461,9 @@ static bool start(struct program *p, int argc, char **argv)
 
 /* ---- an upgrade in place ---- */
 
-/* The sections of the saved state, in the order in which they are loaded. */
-enum { SECTION_WORDS = 1, SECTION_OPTIONS, SECTION_EMBEDDED, SECTION_BASE, SECTION_PARTS, SECTION_KERNEL, SECTION_HANDOVER };
+/* The sections of the saved state. The numbers are saved, so a new one goes last. */
+enum { SECTION_WORDS = 1, SECTION_OPTIONS, SECTION_EMBEDDED, SECTION_BASE, SECTION_PARTS, SECTION_KERNEL, SECTION_HANDOVER,
+       SECTION_VOLUME };
 
 static void embedded_archive(struct archive *a, struct embedded *e)
 {
@@ -437,6 +487,8 @@ static void save_program(struct archive *a, struct mount *m)
     ARCHIVE_PART(a, SECTION_PARTS, state_parts_archive, m);
     ARCHIVE_PART(a, SECTION_KERNEL, kernel_archive, m, ended);
     ARCHIVE_PART(a, SECTION_HANDOVER, handover_archive, p->handover);
+    if (m->volume)
+        ARCHIVE_PART(a, SECTION_VOLUME, volume_driver_archive, m);
 }
 
 /* A trial has another command line, so the mount's own is part of the state. */
@@ -467,6 +519,10 @@ static void load_program(struct archive *a, struct program *p)
     if (archive_has_failed(a))
         return;
     start_parts(m);
+    if (p->options.volume[0]) {
+        volume_driver_start(m, false);
+        ARCHIVE_PART(a, SECTION_VOLUME, volume_driver_archive, m);
+    }
     ARCHIVE_PART(a, SECTION_PARTS, state_parts_archive, m);
     ARCHIVE_PART(a, SECTION_KERNEL, kernel_archive, m, ended);
     ARCHIVE_PART(a, SECTION_HANDOVER, handover_archive, p->handover);
@@ -490,15 +546,17 @@ static bool take_over(struct program *p, int argc, char **argv)
     p->mount.health = health_new(&p->mount, tell_event);
     p->taking_over = false;
     watch_signals(p);
+    listen_for_unmount(p);
     handover_complete(p->handover);
     return true;
 }
 
-static void serve(struct program *p)
+static int serve(struct program *p)
 {
     uv_run(&p->loop, UV_RUN_DEFAULT);
     release(p);
     embedded_stop(&p->embedded);
+    return p->exit_status;
 }
 
 int main(int argc, char **argv)
@@ -509,11 +567,11 @@ int main(int argc, char **argv)
     p->argv = argv;
     p->daemon.pipe = -1;
     if (take_over(p, argc, argv))
-        serve(p);
+        code = serve(p);
     else if (command_is(argc, argv))
         code = command_run(argc, argv);
     else if (start(p, argc, argv))
-        serve(p);
+        code = serve(p);
     config_release(&p->config);
     mem_free(p);
     return code;

@@ -6,6 +6,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "base/quote.h"
 #include "fuse/mount/mountpoint.h"
 
 static const struct flag {
@@ -51,37 +52,49 @@ static enum rgkv_err write_options(const struct options *o, const struct buf *ch
 /* The options that a remount cannot change. */
 struct fixed_options {
     bool locks_cluster;
+    bool volume, same_volume; /* It mounts a volume; and the one that the remount names. */
     enum control_access control;
 };
 
 /* An older release names neither option: it locks locally, and its control files are writable. */
-static struct fixed_options fixed_options_of(const char *mountpoint)
+static struct fixed_options fixed_options_of(const struct options *o)
 {
     char path[OPTION_BYTES_MAX + 32], line[OPTION_BYTES_MAX + 32];
-    snprintf(path, sizeof path, "%s/.ctrl/mount/options", mountpoint);
+    snprintf(path, sizeof path, "%s/.ctrl/mount/options", o->mountpoint);
     FILE *file = fopen(path, "re");
     struct fixed_options present = {.control = !file && errno == ENOENT ? CONTROL_NONE : CONTROL_RW};
     if (!file)
         return present;
+    struct buf named = {0};
+    buf_printf(&named, "volume ");
+    quote_name(&named, bytes_str(o->volume));
+    buf_put_u8(&named, '\n');
     while (fgets(line, sizeof line, file)) {
+        present.volume |= text_starts(line, "volume ");
+        present.same_volume |= bytes_eq(bytes_str(line), buf_bytes(&named));
         present.locks_cluster |= !strcmp(line, "locks cluster\n");
         if (!strcmp(line, "ctrl ro\n"))
             present.control = CONTROL_RO;
     }
     (void)fclose(file);
+    buf_release(&named);
     return present;
 }
 
 /* mount(8) repeats the options of /etc/fstab, so the present choice is accepted. */
-static enum rgkv_err check_changes(const struct options *o, const struct buf *changes, struct buf *why)
+static enum rgkv_err check_changes(const struct options *o, struct fixed_options present, const struct buf *changes,
+                                   struct buf *why)
 {
-    struct fixed_options present = fixed_options_of(o->mountpoint);
     int locks = options_choice(o, "locks=cluster", "locks=local");
     if (strstr(o->given, ",ctrl=") && o->control != present.control)
         buf_printf(why, "a remount cannot change the option ctrl: unmount %s first", o->mountpoint);
     else if (present.control != CONTROL_RW && (changes->len || (locks && present.control == CONTROL_NONE)))
         buf_printf(why, "%s has the option ctrl=%s, so a remount can change only ro, rw and the flags of mount(8)",
                    o->mountpoint, options_control_name(present.control));
+    else if (o->volume[0] && !present.same_volume && present.control != CONTROL_NONE)
+        buf_printf(why, "a remount cannot change the option volume: unmount %s first", o->mountpoint);
+    else if (locks && present.volume)
+        buf_printf(why, "%s mounts a volume, which has no option locks", o->mountpoint);
     else if (locks && (locks > 0) != present.locks_cluster)
         buf_printf(why, "a remount cannot change the option locks, since programs may hold locks: unmount %s first",
                    o->mountpoint);
@@ -108,7 +121,10 @@ enum rgkv_err remount(const struct options *o, struct buf *why)
     unsigned long wanted = flags_wanted(o, &now);
     bool read_only = wanted & MS_RDONLY;
     options_print_changes(o, &changes);
-    enum rgkv_err err = check_changes(o, &changes, why);
+    struct fixed_options present = fixed_options_of(o);
+    if (present.volume && wanted & MS_SYNCHRONOUS && !(now.f_flag & ST_SYNCHRONOUS))
+        buf_printf(&changes, "%scommit=write", changes.len ? "," : ""); /* The kernel itself syncs only writes. */
+    enum rgkv_err err = check_changes(o, present, &changes, why);
     if (!err && changes.len && read_only)
         err = write_options(o, &changes, why);
     if (!err)

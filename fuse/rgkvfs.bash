@@ -14,6 +14,8 @@ _rgkvfs_options() {
         mapfile -t COMPREPLY < <(compgen -W "auto off" -- "${last#*=}")
     elif [[ $last == inotify=* ]]; then
         mapfile -t COMPREPLY < <(compgen -W "on off" -- "${last#*=}")
+    elif [[ $last == wait=* ]]; then
+        mapfile -t COMPREPLY < <(compgen -W "forever" -- "${last#*=}")
     elif [[ $last == data=* || $last == key=* ]]; then
         mapfile -t COMPREPLY < <(compgen -f -- "${last#*=}")
     elif [[ $last != *=* ]]; then
@@ -32,6 +34,10 @@ _rgkvfs() {
         mapfile -t COMPREPLY < <(compgen -f -- "$cur")
     elif [ "${COMP_WORDS[1]}" = watch ] && [ "$COMP_CWORD" -gt 1 ]; then
         mapfile -t COMPREPLY < <(compgen -f -W "${cur:+--json --ready --list --after}" -- "$cur")
+    elif [ "${COMP_WORDS[1]}" = evict ] && [ "$COMP_CWORD" = 2 ] && [[ $cur != -* ]]; then
+        # Only plain names are offered, because compgen expands its words.
+        verbs=$(timeout 1 "${COMP_WORDS[0]}" volumes 2>/dev/null | sed -n '/ owner=- /!s/^\([[:alnum:]._-]*\) owner=.*/\1/p')
+        mapfile -t COMPREPLY < <(compgen -W "$verbs" -- "$cur")
     elif [[ ${before% *} == *" -o" ]]; then
         _rgkvfs_options "$cur" "${before##* }"
     elif [[ $cur == -* ]]; then

@@ -17,8 +17,10 @@
 #include "fuse/owner/driver.h"
 #include "fuse/open/handle.h"
 #include "fuse/mount/mountpoint.h"
+#include "fuse/mount/notify.h"
 #include "fuse/ops/ops.h"
 #include "fuse/polling.h"
+#include "fuse/volume/driver.h"
 
 #define REQUESTS_AT_ONCE 64u /* then the network has its turn */
 #define DRAIN_LOOK_MS 10u
@@ -40,6 +42,7 @@ struct session {
     enum session_state state;
     uint64_t drain_until_us;
     uint64_t unlock_until_us;      /* 0: the commits are still being waited for */
+    bool signalled;                /* kernel_stop was called */
     bool hurry;
     uint64_t forget_next;          /* the number of the node at which it is asked again to forget others */
     bool keeps_all;                /* the kernel cannot be asked to forget names */
@@ -185,9 +188,18 @@ static void finish(struct session *s)
     uv_close((uv_handle_t *)&s->names, handle_closed);
 }
 
+/* The changes in a volume's queue are acknowledged to their programs, so only timeout= gives them up. */
+static bool volume_drained(const struct session *s)
+{
+    const struct mount *m = s->m;
+    return volume_driver_has_stopped(m) || (m->options->timeout_us && mount_now_us(m) >= s->drain_until_us);
+}
+
 static bool drained(const struct session *s)
 {
     const struct mount *m = s->m;
+    if (m->volume && !s->hurry && !volume_drained(s))
+        return false;
     return s->hurry || !m->background || mount_now_us(m) >= s->drain_until_us;
 }
 
@@ -235,42 +247,34 @@ static void drain(struct session *s)
     polling_close(s->polling);
     s->polling = NULL;
     commit_everything(m);
+    if (m->volume)
+        volume_driver_stop(m);
     s->drain_until_us = mount_now_us(m) + patience;
     uv_timer_start(&s->drain, drain_look, 0, DRAIN_LOOK_MS);
 }
 
 void kernel_stop(struct session *s)
 {
+    bool first = !s->signalled;
+    s->signalled = true;
     if (s->state == SESSION_DRAINING) {
-        s->hurry = true;
+        s->hurry = !first || !s->m->volume; /* A shutdown unmounts, and then signals all processes. */
         return;
     }
     detach_own(s); /* nobody finds the way in any more; who is inside gets ENOTCONN when we are gone */
     drain(s);
 }
 
-/* ---- what the kernel is to forget ----
- *
- * Kernels since 6.18 take a list of nodes whose names nobody uses; older ones refuse it, and libfuse 3.14 does not know it. */
-
-#define NOTIFY_PRUNE 9
-#define FORGET_AT_ONCE 64u /* it takes the kernel some time for each, and the loop waits */
+/* ---- what the kernel is to forget ---- */
 
 static void forget_old(struct session *s)
 {
-    struct {
-        struct fuse_out_header head;
-        uint32_t count, padding;
-        uint64_t spare, ids[FORGET_AT_ONCE];
-    } ask = {.head.error = NOTIFY_PRUNE};
+    uint64_t ids[PRUNE_IDS_MAX];
     if (s->keeps_all || s->m->inodes.made < s->forget_next)
         return;
-    s->forget_next = s->m->inodes.made + FORGET_AT_ONCE / 2; /* it tells later what it forgot: not at every request */
-    ask.count = inodes_old(&s->m->inodes, ask.ids, FORGET_AT_ONCE);
-    if (!ask.count)
-        return;
-    ask.head.len = (uint32_t)(offsetof(typeof(ask), ids) + ask.count * sizeof *ask.ids);
-    s->keeps_all = write(fuse_session_fd(s->fuse), &ask, ask.head.len) < 0 && errno == EINVAL;
+    s->forget_next = s->m->inodes.made + PRUNE_IDS_MAX / 2; /* The kernel's FORGET requests come later. */
+    unsigned n = inodes_old(&s->m->inodes, ids, PRUNE_IDS_MAX);
+    s->keeps_all = n && !notify_prune(s->m, ids, n);
 }
 
 /* ---- requests ---- */
@@ -364,7 +368,7 @@ static void init_says_more(const struct mount *m, struct fuse_init_out *o, size_
     if (bytes < offsetof(struct fuse_init_out, unused))
         return;
     o->flags |= INIT_EXT;
-    o->flags2 |= INIT2_DIRECT_IO_ALLOW_MMAP | (m->options->allow_other ? INIT2_ALLOW_IDMAP : 0);
+    o->flags2 |= INIT2_DIRECT_IO_ALLOW_MMAP | (m->options->idmap ? INIT2_ALLOW_IDMAP : 0);
 }
 
 static ssize_t kernel_writev(int fd, struct iovec *iov, int count, void *userdata)
@@ -406,7 +410,7 @@ static struct fuse_session *fuse_new(struct mount *m)
     struct fuse_args args = FUSE_ARGS_INIT(0, NULL);
     struct fuse_session *fuse = NULL;
     if (!fuse_opt_add_arg(&args, "rgkvfs") && !fuse_opt_add_arg(&args, "-o") && !fuse_opt_add_arg(&args, (char *)list.data))
-        fuse = fuse_session_new(&args, &ops_table, sizeof ops_table, m);
+        fuse = fuse_session_new(&args, m->volume ? &volume_ops_table : &ops_table, sizeof ops_table, m);
     fuse_opt_free_args(&args);
     buf_release(&list);
     return fuse;

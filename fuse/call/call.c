@@ -4,6 +4,7 @@
 
 #include "fuse/call/interrupt.h"
 #include "fuse/call/later.h"
+#include "fuse/call/owned.h"
 #include "fuse/caller/proc.h"
 #include "fuse/call/root.h"
 #include "fuse/inode/moved.h"
@@ -98,7 +99,10 @@ static void answered(void *arg, const struct client_effect *e)
     c->root_changed_ns = 0;
     if (e->err == RGKV_NOT_FOUND && c->node == c->m->inodes.root && c->node->numbered)
         root_name_missed(c->m->root);
-    c->done(c, found_another(c, e) ? &file_gone : e);
+    if (e->err == RGKV_OWNED && e->op != KV_TXN && !kv_op_is_volume(e->op))
+        owned_explain_request(c, e->request);
+    else
+        c->done(c, found_another(c, e) ? &file_gone : e);
 }
 
 static uint64_t time_left_us(const struct call *c)
@@ -316,7 +320,7 @@ static bool cluster_failure(enum rgkv_err err)
 {
     switch (rgkv_err_errno(err)) {
     case EHOSTDOWN: case ETIMEDOUT: case EIO: case ENOSPC: case EPROTO: case ENOMEM: case ESHUTDOWN: case EBUSY: case EFBIG: case ESTALE:
-    case EDQUOT:
+    case EDQUOT: case EROFS:
         return true;
     }
     return false;

@@ -48,6 +48,7 @@ struct call {
         double name_s, attr_s;
     } timeouts;                    /* for the kernel, in the reply (kernel/timeouts.h) */
     call_done *done;
+    struct owned_search *owned_search; /* while it waits for the name of a volume's owner (owned.h) */
     uint64_t ticket;               /* of net_client; 0: nothing is asked */
     void (*cancel)(struct call *c); /* ends a wait that is not a ticket, by answering EINTR; or NULL */
     void (*release)(struct call *c); /* or NULL */
@@ -57,6 +58,7 @@ struct call {
     bool aborted;                  /* by mount/abort: ECANCELED, for EINTR without a signal makes programs ask again */
     bool interrupted;              /* the kernel asked; interrupt.c watches it */
     bool by_design;                /* it waits for what people or programs do, not for the cluster: any caught signal ends it */
+    bool ignores_handlers;         /* as on a disk, a signal that the caller is known to catch does not end it */
     bool fail_fast;                /* a call before it has just timed out (fail_fast.h); interrupt.c checks it */
     bool given_up;                 /* for that reason: EHOSTDOWN, or ETIMEDOUT if a change may be applied */
     uint64_t signalled_us;         /* since when a signal that asks to end is pending; 0: none is */

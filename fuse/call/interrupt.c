@@ -41,6 +41,7 @@ static bool signal_ends(struct call *c)
 {
     struct task_status s = task_status(call_thread(c));
     bool killed = believe(CALLER_IS_KILLED, s.killed), asked = believe(CALLER_IS_ASKED_TO_END, s.asked_to_end);
+    asked &= !c->ignores_handlers || s.asked_to_end == ANSWER_UNKNOWN;
     if (!asked)
         c->signalled_us = 0;
     if (killed)

@@ -3,6 +3,7 @@
  *     it kills            at once
  *     caught INT, TERM,   after 3 s, if the cluster has not answered by then: a user who presses Ctrl-C does not wait for a
  *     HUP, QUIT           cluster that hangs, and no program expects that reading a file fails because of a signal
+ *                         The calls of a volume go on waiting (call.h: `ignores_handlers`)
  *     any other caught    never: a timer, a child that ended, a thread that is woken
  *
  * The kernel sends one interrupt per request, ever, and does so for anything that wakes the caller; so the caller's

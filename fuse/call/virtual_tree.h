@@ -50,6 +50,16 @@ struct virtual_tree {
 #define FIXED_REPLY(name, number, ...)                                                                                 \
     static void name(fuse_req_t req, fuse_ino_t id, __VA_ARGS__) { fuse_reply_err(req, number); }
 
+/* fuse_add_direntry in the format that the kernel has asked for. The kernel caches no name from it. */
+static inline size_t virtual_add_direntry(fuse_req_t req, char *at, size_t room, const char *name,
+                                          const struct stat *st, off_t next)
+{
+    const struct mount *m = fuse_req_userdata(req);
+    if (m->lists_attributes)
+        return fuse_add_direntry_plus(req, at, room, name, &(struct fuse_entry_param){.attr = *st}, next);
+    return fuse_add_direntry(req, at, room, name, st, next);
+}
+
 /* For a file whose `events` never change. Takes `ph`, which may be NULL. */
 static inline void fixed_poll_reply(fuse_req_t req, struct fuse_pollhandle *ph, unsigned events)
 {

@@ -10,6 +10,7 @@
 #include "fuse/command/find_mount.h"
 #include "fuse/command/table.h"
 #include "fuse/control/control_tree.h"
+#include "fuse/mount/mountpoint.h"
 #include "fuse/mount/options.h"
 
 static const struct command *command_named(const char *word)
@@ -103,9 +104,7 @@ void command_meant(int argc, char *const *argv, struct buf *out)
 bool command_is(int argc, char *const *argv)
 {
     struct stat st;
-    const char *slash = strrchr(argv[0], '/');
-    bool helper = !strncmp(slash ? slash + 1 : argv[0], "mount.", 6);
-    if (helper || argc < 2)
+    if (options_is_helper(argv[0]) || argc < 2)
         return false;
     if (!command_named(argv[1]))
         return is_misspelt(argc, argv);
@@ -128,13 +127,15 @@ static bool refuse_option(const struct command *c, const char *word, struct buf 
 static bool take_options(const struct command *c, char *const *args, char **words, struct invocation *in,
                          struct buf *why)
 {
-    for (; *args; args++)
-        if (c->json && !strcmp(*args, "--json"))
-            in->json = true;
-        else if ((*args)[0] == '-')
-            return refuse_option(c, *args, why);
-        else
+    for (bool options_ended = false; *args; args++)
+        if (options_ended || (*args)[0] != '-')
             words[in->n_words++] = *args;
+        else if (!strcmp(*args, "--"))
+            options_ended = true;
+        else if (c->json && !strcmp(*args, "--json"))
+            in->json = true;
+        else
+            return refuse_option(c, *args, why);
     in->words = words;
     return true;
 }
@@ -163,10 +164,13 @@ static bool take_mount(const struct command *c, struct invocation *in, struct bu
     const char *last = in->n_words ? in->words[in->n_words - 1] : NULL;
     if (!last || (c->operands && !is_path(last) && !names_mount(c, last)))
         return true;
-    int number = command_mount_check(last, why);
     in->mount = last;
     in->n_words--;
-    return !number || (number == ENOTCONN && c->dead_mount) || (number == ENOTSUP && c->without_ctrl);
+    struct mounted there;
+    if (c->without_ctrl && mountpoint_probe(last, &there) && there.rgkvfs) /* A call may wait, or fail. */
+        return true;
+    int number = command_mount_check(last, why);
+    return !number || (number == ENOTCONN && c->dead_mount);
 }
 
 static bool check_words(const struct command *c, const struct invocation *in, struct buf *why)

@@ -119,6 +119,19 @@ int command_write(const struct invocation *in)
     return command_write_file(in->mount, in->name, in->words, in->n_words);
 }
 
+int command_evict(const struct invocation *in)
+{
+    if (in->n_words != 1) {
+        fprintf(stderr, "rgkvfs: evict takes one volume; a mount point after it needs a slash, as in ./kv\n");
+        return COMMAND_WRONG;
+    }
+    struct buf name = {0};
+    quote_name(&name, bytes_str(in->words[0]));
+    int code = command_write_file(in->mount, "volumes", (char *[]){"end", buf_string(&name)}, 2);
+    buf_release(&name);
+    return code;
+}
+
 int command_show(const struct invocation *in)
 {
     struct buf text = {0};

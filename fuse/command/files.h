@@ -8,6 +8,7 @@
 int command_show(const struct invocation *in);
 /* Writes the words to the control file that is named like the command. Returns the exit code. */
 int command_write(const struct invocation *in);
+int command_evict(const struct invocation *in); /* Writes `end VOLUME` to `volumes`. Returns the exit code. */
 
 /* Appends the content of MOUNT/.ctrl/NAME. Returns false on an error. */
 bool command_read_file(const char *mount, const char *name, struct buf *out);

@@ -6,6 +6,7 @@
 #include "ctrl/text/text.h"
 #include "fuse/command/files.h"
 #include "fuse/control/lock_text.h"
+#include "fuse/control/volume_text.h"
 #include "fuse/command/json_layout.h"
 #include "fuse/command/old_texts.h"
 
@@ -209,10 +210,10 @@ int command_status(const struct invocation *in)
     return code;
 }
 
-/* ---- locks ---- */
+/* ---- locks, volumes ---- */
 
 /* The array is the first line of the file. The notes follow it, and go to the standard error. */
-static int print_locks_json(struct bytes text)
+static int print_list_json(struct bytes text)
 {
     int code = COMMAND_OK;
     print_bytes(bytes_take_word(&text, "\n"), stdout);
@@ -228,7 +229,7 @@ static int print_locks_json(struct bytes text)
     return code;
 }
 
-static int print_locks_text(struct bytes text)
+static int print_list_text(struct bytes text)
 {
     print_bytes(text, stdout);
     for (struct bytes line; (line = bytes_take_word(&text, "\n")).len;)
@@ -237,15 +238,20 @@ static int print_locks_text(struct bytes text)
     return COMMAND_OK;
 }
 
-int command_locks(const struct invocation *in)
+int command_list(const struct invocation *in)
 {
-    const char *name = in->json ? "json/locks" : "locks";
+    char name[32];
     struct buf text = {0};
-    int number = command_try_file(in->mount, name, &text), code = number == EACCES ? COMMAND_REFUSED : COMMAND_DOWN;
-    if (number)
+    snprintf(name, sizeof name, "%s%s", in->json ? "json/" : "", in->name);
+    int number = command_try_file(in->mount, name, &text);
+    bool needs_upgrade = number == EPERM && !strcmp(in->name, "volumes");
+    int code = number == EACCES || needs_upgrade ? COMMAND_REFUSED : COMMAND_DOWN;
+    if (needs_upgrade)
+        fprintf(stderr, "rgkvfs: " VOLUMES_NEED_UPGRADE "\n");
+    else if (number)
         command_complain(in->mount, name, number);
     else
-        code = (in->json ? print_locks_json : print_locks_text)(buf_bytes(&text));
+        code = (in->json ? print_list_json : print_list_text)(buf_bytes(&text));
     buf_release(&text);
     return code;
 }

@@ -1,8 +1,5 @@
 #include "fuse/command/table.h"
 
-#include <stdio.h>
-#include <unistd.h>
-
 #include "fuse/command/check.h"
 #include "fuse/command/files.h"
 #include "fuse/command/settled.h"
@@ -11,15 +8,9 @@
 #include "fuse/command/watch.h"
 #include "fuse/command/txn.h"
 #include "fuse/guard/lock_command.h"
+#include "fuse/command/unmount.h"
 #include "fuse/command/upgrade.h"
 #include "fuse/command/verify.h"
-
-static int unmount(const struct invocation *in)
-{
-    execlp("fusermount3", "fusermount3", "-u", "--", in->mount, (char *)NULL);
-    fprintf(stderr, "rgkvfs: fusermount3: %s\n", strerror(errno));
-    return COMMAND_WRONG;
-}
 
 const struct command commands[] = {
     {
@@ -116,10 +107,26 @@ const struct command commands[] = {
         .run = command_snapshots,
     },
     {
+        .name = "volumes",
+        .summary = "list the top-level directories with owner, files, bytes and limit",
+        .details = "A mount with -o volume=NAME owns that directory. See rgkv-volumes(7).\n",
+        .json = true,
+        .run = command_list,
+    },
+    {
+        .name = "evict",
+        .operands = "VOLUME",
+        .summary = "take a volume away from a machine that cannot be reached",
+        .details = "The owner loses the changes that it has not stored, and all its later calls fail.\n"
+                   "A dead owner needs no command: the next mount gets the volume within 10 s.\n\n"
+                   "  rgkvfs evict db\n",
+        .run = command_evict,
+    },
+    {
         .name = "locks",
         .summary = "list the locks of all mounts",
         .json = true,
-        .run = command_locks,
+        .run = command_list,
     },
     {
         .name = "lock",
@@ -161,10 +168,12 @@ const struct command commands[] = {
     },
     {
         .name = "umount",
-        .summary = "unmount",
+        .summary = "unmount, and wait until a volume is stored and released",
+        .details = "umount(8) returns before the mount of a volume has stored its last changes. See rgkv-volumes(7).\n"
+                   "Exit status: 0 success, 1 it is busy, or the volume was not stored and released.\n",
         .dead_mount = true,
         .without_ctrl = true,
-        .run = unmount,
+        .run = command_unmount,
     },
     {
         .name = "help",

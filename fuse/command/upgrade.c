@@ -9,7 +9,6 @@
 #include <stdlib.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
-#include <sys/sysmacros.h>
 #include <unistd.h>
 
 #include "base/quote.h"
@@ -35,14 +34,6 @@ struct target {
 
 /* ---- the mounts ---- */
 
-static bool parse_device(const char *text, dev_t *ret_device)
-{
-    char *end;
-    unsigned long major = strtoul(text, &end, 10);
-    *ret_device = *end == ':' ? makedev(major, strtoul(end + 1, NULL, 10)) : 0;
-    return *end == ':';
-}
-
 static struct target *find(struct target *all, size_t n, dev_t device)
 {
     for (size_t i = 0; i < n; i++)
@@ -58,7 +49,7 @@ static struct target *list_mounts(size_t *ret_n)
     size_t n = 0, cap = 0;
     struct mount_table table = mount_table_open();
     for (struct mount_entry e; mount_table_next(&table, &e);)
-        if (e.rgkvfs && parse_device(e.device, &t.device) && !find(all, n, t.device)) {
+        if (e.rgkvfs && mount_table_parse_device(e.device, &t.device) && !find(all, n, t.device)) {
             t.owner = e.owner;
             memcpy(t.path, e.path, sizeof t.path);
             ARRAY_RESERVE_ONE(all, n, cap);
@@ -90,7 +81,8 @@ static struct target *add_detached(struct target *all, size_t *n)
     if (dir < 0)
         return all;
     for (int i = 0, count = scandirat(dir, ".", &names, NULL, alphasort); i < count; i++) {
-        if (parse_device(names[i]->d_name, &t.device) && !find(all, *n, t.device) && runs_here(dir, t.device)) {
+        if (mount_table_parse_device(names[i]->d_name, &t.device) && !find(all, *n, t.device) &&
+            runs_here(dir, t.device)) {
             (void)snprintf(t.path, sizeof t.path, "detached mount %s", names[i]->d_name);
             ARRAY_RESERVE_ONE(all, *n, cap);
             all[(*n)++] = t;
@@ -105,7 +97,7 @@ static struct target *add_detached(struct target *all, size_t *n)
 static bool device_at(const char *path, dev_t *ret_device)
 {
     struct mounted there;
-    return mountpoint_probe(path, &there) && parse_device(there.device, ret_device);
+    return mountpoint_probe(path, &there) && mount_table_parse_device(there.device, ret_device);
 }
 
 /* ---- one upgrade ---- */

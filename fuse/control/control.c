@@ -69,7 +69,8 @@ static bool size_is_elsewhere(const struct mount *m, uint64_t id)
     struct client_stats s;
     client_stats(net_client_engine(m->client), &s);
     struct buf text = {0};
-    bool here = r->local || r->directory || r->kind == CONTROL_LOCKS || r->parent == CONTROL_JSON || control_local_text(m, r->kind, &text);
+    bool here = r->local || r->directory || r->kind == CONTROL_LOCKS || r->kind == CONTROL_VOLUMES ||
+                r->parent == CONTROL_JSON || control_local_text(m, r->kind, &text);
     buf_release(&text);
     return !here && mode_of(m, r) & 0400 && s.controller_reached;
 }
@@ -268,7 +269,7 @@ static size_t put_child(fuse_req_t req, const struct control_dir *d, uint64_t i,
         control_print_name(id, name);
         st = (struct stat){.st_mode = control_row(id)->directory ? S_IFDIR : S_IFREG, .st_ino = id};
     }
-    return fuse_add_direntry(req, at, room, name, &st, (off_t)(i + 1));
+    return virtual_add_direntry(req, at, room, name, &st, (off_t)(i + 1));
 }
 
 static void control_readdir(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse_file_info *fi)

@@ -4,7 +4,8 @@
  *   control_file.c   open, read, write, release    control_text.c   texts that this mount knows by itself
  *   control_write.c  what is written, understood    control_metrics.c  this mount's part of metrics
  *   control_help.c   what the tree says of itself  control_status.c  the file status, and the directory json
- *   control_keys.c   the files keys and invite       control_locks.c  the file locks */
+ *   control_keys.c   the files keys and invite       control_locks.c  the file locks
+ *   control_volumes.c  the file volumes */
 #ifndef RGKV_FUSE_CONTROL_H
 #define RGKV_FUSE_CONTROL_H
 
@@ -68,5 +69,9 @@ void control_status_read(struct mount *m, fuse_req_t req, uint64_t id, struct bu
 /* control_locks.c. `text` is the open file's copy of the list: a read at offset 0 replaces it. */
 void control_locks_read(struct mount *m, fuse_req_t req, bool json, struct buf *text, size_t size, off_t off);
 void control_locks_write(struct mount *m, fuse_req_t req, struct bytes text);
+
+/* control_volumes.c. `text` is as for control_locks_read(). */
+void control_volumes_read(struct mount *m, fuse_req_t req, bool json, struct buf *text, size_t size, off_t off);
+void control_volumes_write(struct mount *m, fuse_req_t req, struct bytes text);
 
 #endif

@@ -336,6 +336,10 @@ void control_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct
         control_locks_read(f->m, req, kind_of(f) == CONTROL_JSON_LOCKS, &f->text, size, off);
         return;
     }
+    if (kind_of(f) == CONTROL_VOLUMES || kind_of(f) == CONTROL_JSON_VOLUMES) {
+        control_volumes_read(f->m, req, kind_of(f) == CONTROL_JSON_VOLUMES, &f->text, size, off);
+        return;
+    }
     if (kind_of(f) == CONTROL_STATUS || control_row(f->id)->parent == CONTROL_JSON) {
         control_status_read(f->m, req, f->id, &f->text, size, off);
         return;
@@ -492,6 +496,10 @@ void control_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t size
     }
     if (kind_of(f) == CONTROL_LOCKS) {
         control_locks_write(f->m, req, text);
+        return;
+    }
+    if (kind_of(f) == CONTROL_VOLUMES) {
+        control_volumes_write(f->m, req, text);
         return;
     }
     struct file_call *c = begin(req, "ctrl-write", f);

@@ -38,13 +38,15 @@ static const struct help {
     {CONTROL_KEYS, "remove web", "removes the key with that name; `renew` replaces the key of the cluster"},
     {CONTROL_LOCKS, NULL, "the locks of all mounts: path, range, host, pid, age and mount"},
     {CONTROL_LOCKS, "end MOUNT", "takes all locks and ephemeral files away from that mount or host"},
+    {CONTROL_VOLUMES, NULL, "each top-level directory: its owner, since when, files, bytes and limit"},
+    {CONTROL_VOLUMES, "end NAME", "takes that volume away from its owner, which loses what it has not stored"},
     {CONTROL_SCHEDULE, "every 1h keep 24, every 1d keep 30", "takes and drops snapshots by itself; also `off`"},
     {CONTROL_VERIFY, NULL, "progress and findings of the comparison of the replicas"},
     {CONTROL_VERIFY, "start", "compares the replicas and reads their checksums; also `start RATE`, `stop`, `repair`"},
     {CONTROL_TXN, "if app/owner absent\nput app/owner = me\ncommit",
      "changes several files together, if the conditions hold; see rgkv-txn(7)"},
     {CONTROL_EVENTS, NULL, "changes from now on, a line each"},
-    {CONTROL_JSON, NULL, "the state, status, health, nodes, shards, moves, snapshots and locks as JSON"},
+    {CONTROL_JSON, NULL, "the state, status, health, nodes, shards, moves, snapshots, locks and volumes as JSON"},
     {CONTROL_METRICS, NULL, "metrics for Prometheus"},
     {CONTROL_VERSION, NULL, "the release of this mount"},
     {CONTROL_MOUNT_OPTIONS, NULL,
@@ -90,7 +92,7 @@ bool control_print_syntax(const struct mount *m, enum control_kind kind, struct 
 {
     const struct control_row *r = control_row(control_id(kind, 0));
     if (r->parent != CONTROL_TOP || kind == CONTROL_QUERY || kind == CONTROL_LOCKS || kind == CONTROL_VERIFY ||
-        kind == CONTROL_SCHEDULE)
+        kind == CONTROL_SCHEDULE || kind == CONTROL_VOLUMES)
         return false;
     for (size_t i = 0; i < ARRAY_LEN(helps); i++)
         if (helps[i].kind == kind && helps[i].write) {

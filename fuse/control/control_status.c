@@ -1,5 +1,6 @@
-/* /.ctrl/status and the files in /.ctrl/json, except locks. The controller's leader judges the cluster. The mount adds
- * what only it can know: that no controller answers, that it cannot reach a group, or that its prefix is gone. */
+/* /.ctrl/status and the files in /.ctrl/json, except locks and volumes. The controller's leader judges the cluster. The
+ * mount adds what only it can know: that no controller answers, that it cannot reach a group, or that its prefix is
+ * gone. */
 #include "ctrl/snapshot/list_json.h"
 #include "ctrl/status/status_json.h"
 #include "ctrl/text/text.h"

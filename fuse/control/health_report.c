@@ -96,6 +96,14 @@ static void check_directory(struct report *r)
     buf_printf(&r->why, DIRECTORY_MISSING "\n");
 }
 
+static void check_volume(struct report *r)
+{
+    if (!r->m->volume_loss)
+        return;
+    r->serves = false;
+    buf_printf(&r->why, "%s\n", r->m->volume_loss);
+}
+
 static void check_early_locks(struct report *r)
 {
     unsigned n = r->view && r->view->format >= FORMAT_LOCKS ? locker_count_old_format(r->m->locker) : 0;
@@ -116,6 +124,7 @@ static struct report report_of(const struct mount *m, const json_t *state)
         buf_printf(&r.why, "the key of this mount is refused: %s\n", refusal);
         return r;
     }
+    check_volume(&r);
     check_controller(&r);
     check_placement(&r);
     check_directory(&r);
@@ -203,6 +212,8 @@ json_t *health_report_json(const struct mount *m, const json_t *state, uint64_t 
 void health_report_add_own(const struct mount *m, struct problems *list)
 {
     const struct ctrl_view *v = client_view(net_client_engine(m->client));
+    if (m->volume_loss)
+        problem_add(list, PROBLEM_VOLUME_LOST, NULL, "%s", m->volume_loss);
     if (root_is_missing(m->root))
         buf_printf(&problem_add(list, PROBLEM_DIRECTORY_MISSING, NULL, DIRECTORY_MISSING)->advice,
                    "Create it again in a mount of the whole cluster. Its path is the prefix in .ctrl/mount/options");

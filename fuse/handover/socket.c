@@ -35,45 +35,62 @@ int upgrade_socket_dir(uid_t owner, bool create)
 }
 
 /* The path leads through the descriptor, because a mount must not walk a path that may lead into itself. */
-static struct sockaddr_un address_of(int dir, dev_t device)
+static struct sockaddr_un address_of(int dir, const char *prefix, dev_t device)
 {
     struct sockaddr_un a = {.sun_family = AF_UNIX};
-    (void)snprintf(a.sun_path, sizeof a.sun_path, "/proc/self/fd/%d/%u:%u", dir, major(device), minor(device));
+    (void)snprintf(a.sun_path, sizeof a.sun_path, "/proc/self/fd/%d/%s%u:%u", dir, prefix, major(device),
+                   minor(device));
     return a;
 }
+
+static struct sockaddr_un upgrade_address(int dir, dev_t device) { return address_of(dir, "", device); }
+static struct sockaddr_un unmount_address(int dir, dev_t device) { return address_of(dir, "volume-", device); }
 
 static int socket_new(void) { return socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK, 0); }
 
 /* systemd-tmpfiles removes old sockets from /tmp, unless /proc/net/unix lists their paths, which address_of() prevents.
  * It spares files with the sticky bit, as the XDG Base Directory Specification demands. */
-void upgrade_socket_keep(int dir, dev_t device) { (void)chmod(address_of(dir, device).sun_path, S_ISVTX | S_IRWXU); }
+static void keep(struct sockaddr_un a) { (void)chmod(a.sun_path, S_ISVTX | S_IRWXU); }
 
-int upgrade_socket_listen(int dir, dev_t device)
+static int listen_at(struct sockaddr_un a)
 {
-    struct sockaddr_un a = address_of(dir, device);
     int fd = socket_new();
     (void)unlink(a.sun_path);
     if (fd < 0 || bind(fd, (struct sockaddr *)&a, sizeof a) || listen(fd, BACKLOG))
         return close_with(fd, errno);
-    upgrade_socket_keep(dir, device);
+    keep(a);
     return fd;
 }
 
-int upgrade_socket_connect(int dir, dev_t device)
+static int connect_to(struct sockaddr_un a)
 {
-    struct sockaddr_un a = address_of(dir, device);
     int fd = socket_new();
     return fd < 0 || connect(fd, (struct sockaddr *)&a, sizeof a) ? close_with(fd, errno) : fd;
 }
 
-void upgrade_socket_remove(int dir, dev_t device)
+static void remove_if_dead(struct sockaddr_un a)
 {
-    int fd = upgrade_socket_connect(dir, device);
+    int fd = connect_to(a);
     if (fd >= 0)
         close(fd);
     else if (errno == ECONNREFUSED)
-        (void)unlink(address_of(dir, device).sun_path);
+        (void)unlink(a.sun_path);
 }
+
+void upgrade_socket_keep(int dir, dev_t device) { keep(upgrade_address(dir, device)); }
+int upgrade_socket_connect(int dir, dev_t device) { return connect_to(upgrade_address(dir, device)); }
+void upgrade_socket_remove(int dir, dev_t device) { remove_if_dead(upgrade_address(dir, device)); }
+
+/* A killed volume may have had the same device number. Its socket would make this mount look like a volume. */
+int upgrade_socket_listen(int dir, dev_t device)
+{
+    unmount_socket_remove(dir, device);
+    return listen_at(upgrade_address(dir, device));
+}
+
+int unmount_socket_listen(int dir, dev_t device) { return listen_at(unmount_address(dir, device)); }
+int unmount_socket_connect(int dir, dev_t device) { return connect_to(unmount_address(dir, device)); }
+void unmount_socket_remove(int dir, dev_t device) { remove_if_dead(unmount_address(dir, device)); }
 
 static struct ucred peer_of(int connection)
 {

@@ -22,6 +22,10 @@ int upgrade_socket_connect(int dir, dev_t device);
 void upgrade_socket_keep(int dir, dev_t device);
 /* Removes the socket, unless a newer mount listens there. The caller has closed its own. */
 void upgrade_socket_remove(int dir, dev_t device);
+/* The same for the socket volume-DEVICE in that directory, which only the mount of a volume has (unmount.h). */
+int unmount_socket_listen(int dir, dev_t device);
+int unmount_socket_connect(int dir, dev_t device);
+void unmount_socket_remove(int dir, dev_t device);
 bool upgrade_socket_is_of(int connection, uid_t user); /* The peer is that user. */
 /* True if the peer is root or this user, and has this process's mount namespace and root directory. */
 bool upgrade_socket_trusts(int connection);

@@ -6,7 +6,7 @@ void numbers_init(struct numbers *n, uint32_t nshards)
 }
 void numbers_release(struct numbers *n) { mem_free(n->of_shard); }
 
-uint64_t numbers_take(struct numbers *n, uint32_t shard)
+uint64_t numbers_next(struct numbers *n, uint32_t shard)
 {
     ASSERT(shard < n->nshards);
     struct numbers_range *r = &n->of_shard[shard];

@@ -16,7 +16,7 @@ struct numbers {
 };
 void numbers_init(struct numbers *n, uint32_t nshards);
 void numbers_release(struct numbers *n);
-uint64_t numbers_take(struct numbers *n, uint32_t shard);                            /* 0: there is none left */
+uint64_t numbers_next(struct numbers *n, uint32_t shard);                            /* 0: there is none left */
 void numbers_add(struct numbers *n, uint32_t shard, uint64_t first, unsigned count); /* replaces the shard's range */
 
 #endif

@@ -254,15 +254,20 @@ void notifier_confirm(struct notifier *n, struct call *c, call_then *then)
     send_batch(n, (struct batch_wait){.call = c, .then = then, .confirms = true});
 }
 
-static void drop_inode(struct notifier *n, uint64_t id, int64_t offset)
+static void drop_inode(struct notifier *n, uint64_t id, int64_t offset, int64_t length)
 {
-    struct fuse_notify_inval_inode_out body = {.ino = id, .off = offset};
+    struct fuse_notify_inval_inode_out body = {.ino = id, .off = offset, .len = length};
     put_head(n, FUSE_NOTIFY_INVAL_INODE, sizeof body);
     buf_put(&n->collected, bytes_of(&body, sizeof body));
 }
 
-void notifier_drop_attributes(struct notifier *n, uint64_t id) { drop_inode(n, id, -1); }
-void notifier_drop_pages(struct notifier *n, uint64_t id) { drop_inode(n, id, 0); }
+void notifier_drop_attributes(struct notifier *n, uint64_t id) { drop_inode(n, id, -1, 0); }
+void notifier_drop_pages(struct notifier *n, uint64_t id) { drop_inode(n, id, 0, 0); }
+
+void notifier_drop_range(struct notifier *n, uint64_t id, uint64_t offset, uint64_t length)
+{
+    drop_inode(n, id, (int64_t)offset, (int64_t)length);
+}
 
 void notifier_store_last_byte(struct notifier *n, uint64_t id, uint64_t size, uint8_t byte)
 {

@@ -28,6 +28,7 @@ MUST_USE bool notifier_end_helper(struct notifier *n);
 /* These collect notifications for the next notifier_send. `id` and `parent_id` are the kernel's. */
 void notifier_drop_attributes(struct notifier *n, uint64_t id);
 void notifier_drop_pages(struct notifier *n, uint64_t id); /* The kernel writes dirty pages first. */
+void notifier_drop_range(struct notifier *n, uint64_t id, uint64_t offset, uint64_t length); /* In ascending order. */
 /* Raises the kernel's size of a file to `size`, which is not 0. An empty store would not. */
 void notifier_store_last_byte(struct notifier *n, uint64_t id, uint64_t size, uint8_t byte);
 void notifier_drop_name(struct notifier *n, uint64_t parent_id, const char *name);

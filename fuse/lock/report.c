@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "fuse/call/owned.h"
 #include "fuse/caller/proc.h"
 
 static void path_of(const struct inode *n, struct buf *out)
@@ -121,8 +122,21 @@ static const char *sentence_of(int err)
     }
 }
 
+/* The number is for a file that has no name here any more. */
+static void reply_owned(struct call *c)
+{
+    struct key path;
+    uint8_t room[KEY_NUMBER_BYTES];
+    struct bytes number = key_for_ino(c->node->ino, room);
+    owned_explain(c, tree_key(c->node, &path) ? number : key_bytes_of(&path), number, call_reply_err);
+}
+
 void lock_reply_outcome(struct call *c, const struct lock_result *r)
 {
+    if (r->err == EROFS && c->node) {
+        reply_owned(c);
+        return;
+    }
     if (sentence_of(r->err))
         call_record(c, r->err, sentence_of(r->err));
     call_reply_errno(c, r->err);

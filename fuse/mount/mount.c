@@ -22,7 +22,7 @@ int64_t mount_wall_ns(void)
 void mount_configure_cache(struct mount *m)
 {
     const struct options *o = m->options;
-    uint64_t bytes_max = o->cache_none || m->stopping ? 0 : o->cache_bytes;
+    uint64_t bytes_max = o->cache_none || o->volume[0] || m->stopping ? 0 : o->cache_bytes;
     net_client_cache_set(m->client, &(struct cache_options){.bytes_max = bytes_max, .kernel = o->cache_kernel});
 }
 

@@ -34,6 +34,7 @@ struct root;
 struct session;
 struct snapshots;
 struct timeouts;
+struct volume_mount;
 struct watch_nodes;
 
 struct mount_stats {
@@ -94,6 +95,9 @@ struct mount {
     struct kernel_cache cache;
     struct timeouts *timeouts;     /* -o cache=kernel (kernel/timeouts.h) */
     struct inotify *inotify;       /* inotify/inotify.h */
+    struct volume_mount *volume;   /* volume/driver.h; NULL on a shared mount */
+    char *volume_loss;             /* Why the volume was lost, or NULL. */
+    bool lists_attributes;         /* The kernel sends READDIRPLUS in place of READDIR. */
     struct refresh_state refresh;
     struct parked *parked;         /* calls that wait for what others do (park.h) */
     struct handle *dirty;          /* open files with writes that are buffered or in flight (open/dirty.h) */

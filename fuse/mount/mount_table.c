@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/sysmacros.h>
 
 #define OWNER ",user_id="
 
@@ -48,4 +49,12 @@ void mount_table_close(struct mount_table *t)
     if (t->file)
         (void)fclose(t->file);
     free(t->line);
+}
+
+bool mount_table_parse_device(const char *text, dev_t *ret_device)
+{
+    char *end;
+    unsigned long major = strtoul(text, &end, 10);
+    *ret_device = *end == ':' ? makedev(major, strtoul(end + 1, NULL, 10)) : 0;
+    return *end == ':';
 }

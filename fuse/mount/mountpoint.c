@@ -45,6 +45,7 @@ bool mountpoint_probe(const char *path, struct mounted *ret_mounted)
     if (found) {
         memcpy(ret_mounted->device, e.device, sizeof ret_mounted->device);
         ret_mounted->rgkvfs = e.rgkvfs;
+        ret_mounted->owner = e.owner;
     }
     return found;
 }

@@ -18,6 +18,8 @@ const char options_usage[] =
     "`none` in their place, it starts a node of its own, which ends with the mount.\n"
     "\n"
     "  -f   stay in the foreground        -d   print every request (implies -f)\n"
+    "  -o volume=NAME    own the top-level directory NAME: only this mount changes it, as a local disk\n"
+    "  -o wait=S         wait so long for its owner (15)  -o wait=forever   until it is free\n"
     "  -o timeout=S      give up after S seconds (30)     -o hard           wait for ever\n"
     "  -o ro             read only                        -o allow_other    other users too\n"
     "  -o commit=write   send every write at once         -o commit=auto    (default)\n"
@@ -219,6 +221,27 @@ MUST_USE static enum rgkv_err parse_prefix(struct options *o, const char *text, 
     return RGKV_OK;
 }
 
+MUST_USE static enum rgkv_err parse_volume(struct options *o, const char *text, struct buf *why)
+{
+    if (kv_key_check(bytes_str(text)) || strchr(text, '/') || !strcmp(text, ".ctrl"))
+        return FAILURE(why, RGKV_INVALID, "volume=%s: write the name of one top-level directory, without slashes", text);
+    if (!strcmp(text, ".snapshots"))
+        return FAILURE(why, RGKV_INVALID, "volume=%s: such a directory would hide the snapshots", text);
+    snprintf(o->volume, sizeof o->volume, "%.*s", (int)sizeof o->volume - 1, text);
+    return RGKV_OK;
+}
+
+MUST_USE static enum rgkv_err parse_wait(struct options *o, const char *text, struct buf *why)
+{
+    char *end;
+    bool forever = !strcmp(text, "forever");
+    unsigned long seconds = strtoul(text, &end, 10);
+    if (!forever && (*text < '0' || *text > '9' || *end || seconds > TIMEOUT_S_MAX))
+        return FAILURE(why, RGKV_INVALID, "wait=%s: write a number of seconds from 0 to %u, or forever", text, TIMEOUT_S_MAX);
+    o->wait_us = forever ? WAIT_FOREVER : seconds * 1000000u;
+    return RGKV_OK;
+}
+
 /* Options that take a value. *ret_known tells whether the word was one. */
 MUST_USE static enum rgkv_err parse_valued(struct options *o, const char *word, bool *ret_known, struct buf *why)
 {
@@ -245,6 +268,10 @@ MUST_USE static enum rgkv_err parse_valued(struct options *o, const char *word, 
         return parse_snapdir(o, word + 8, why);
     if (text_starts(word, "prefix="))
         return parse_prefix(o, word + 7, why);
+    if (text_starts(word, "volume="))
+        return parse_volume(o, word + 7, why);
+    if (text_starts(word, "wait="))
+        return parse_wait(o, word + 5, why);
     if (text_starts(word, "fsname="))
         return copy_text(o->fsname, word + 7, "fsname", why);
     if (text_starts(word, "data="))
@@ -259,7 +286,7 @@ MUST_USE static enum rgkv_err parse_valued(struct options *o, const char *word, 
 static void suggest_option(const char *word, struct buf *why)
 {
     static const char *const names[] = {"timeout", "cache", "cache_size", "commit", "locks", "poll", "prefix", "fsname", "data", "key", "ctrl", "snapdir",
-                                        "inotify", "hard", "remount", "allow_other", "nonempty", "nofail", "_netdev", "noauto", "defaults"};
+                                        "volume", "wait", "inotify", "hard", "remount", "allow_other", "nonempty", "nofail", "_netdev", "noauto", "defaults"};
     struct suggestion s = suggestion_for(bytes_of(word, strcspn(word, "=")));
     for (size_t i = 0; i < ARRAY_LEN(names); i++)
         suggestion_consider(&s, names[i]);
@@ -299,6 +326,8 @@ MUST_USE static enum rgkv_err parse_option(struct options *o, const char *word, 
         o->allow_other = true;
     else if (!strcmp(word, "nonempty"))
         o->nonempty = true;
+    else if (!strcmp(word, "idmap"))
+        o->idmap = true;
     else if (is_one_of(word, for_kernel, ARRAY_LEN(for_kernel)))
         add_kernel(o, word);
     else if (*word && !is_one_of(word, ignored, ARRAY_LEN(ignored)) && !o->sloppy)
@@ -344,6 +373,36 @@ int options_choice(const struct options *o, const char *yes, const char *no)
     return choice;
 }
 
+/* `start` ends with "=". */
+static bool is_given(const struct options *o, const char *start)
+{
+    size_t len;
+    for (const char *at = o->given; *at; at += len) {
+        at = next_word(at, &len);
+        if (text_starts(at, start))
+            return true;
+    }
+    return false;
+}
+
+MUST_USE static enum rgkv_err check_for_volume(const struct options *o, struct buf *why)
+{
+    static const struct {
+        const char *start, *why;
+    } senseless[] = {
+        {"prefix=", "the volume is the directory that is mounted"},
+        {"cache=", "a volume caches everything, and is never stale; cache_size= bounds its memory"},
+        {"locks=", "the kernel keeps the locks of a volume, and no other mount can lock there"},
+        {"inotify=", "the kernel reports all changes of a volume, since no other mount makes any"},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(senseless); i++)
+        if (is_given(o, senseless[i].start))
+            return FAILURE(why, RGKV_INVALID, "%s does not go with volume=: %s", senseless[i].start, senseless[i].why);
+    if (o->commit == COMMIT_CLOSE)
+        return FAILURE(why, RGKV_INVALID, "commit=close does not go with volume=: a volume queues all changes already");
+    return RGKV_OK;
+}
+
 static bool changeable(const char *at, size_t len)
 {
     return is_word(at, len, "hard") || text_starts(at, "timeout=") || text_starts(at, "cache=") ||
@@ -380,6 +439,8 @@ enum rgkv_err options_change(struct options *o, struct bytes words, struct buf *
     }
     if (!err)
         err = parse_options(&changed, list, why);
+    if (!err && o->volume[0])
+        err = check_for_volume(&changed, why);
     memcpy(changed.given, o->given, sizeof changed.given);
     if (!err)
         *o = changed;
@@ -394,7 +455,7 @@ struct words {
     unsigned n;
 };
 
-static bool is_helper(const char *program)
+bool options_is_helper(const char *program)
 {
     const char *slash = strrchr(program, '/');
     return text_starts(slash ? slash + 1 : program, "mount.");
@@ -443,15 +504,15 @@ MUST_USE static enum rgkv_err parse_word(int argc, char *const *argv, int *i, st
             return parse_options(o, list, why);
         return FAILURE(why, RGKV_INVALID, "-o needs a list of options");
     }
-    if (is_helper(argv[0]) && !strcmp(word, "-f")) {
+    if (options_is_helper(argv[0]) && !strcmp(word, "-f")) {
         o->fake = true;
         return RGKV_OK;
     }
-    if (is_helper(argv[0]) && !strcmp(word, "-s")) {
+    if (options_is_helper(argv[0]) && !strcmp(word, "-s")) {
         o->sloppy = true;
         return RGKV_OK;
     }
-    if (is_helper(argv[0]) && (!strcmp(word, "-t") || !strcmp(word, "-N"))) {
+    if (options_is_helper(argv[0]) && (!strcmp(word, "-t") || !strcmp(word, "-N"))) {
         *i += 1; /* its value says nothing that we do not know */
         return RGKV_OK;
     }
@@ -486,11 +547,43 @@ MUST_USE static enum rgkv_err use_positions(struct options *o, const struct word
     return err ? err : copy_text(o->mountpoint, w->position[w->n - 1], "the mount point", why);
 }
 
+/* A disk has no time-out, and `sync` makes all its changes wait. */
+MUST_USE static enum rgkv_err use_volume(struct options *o, struct buf *why)
+{
+    enum rgkv_err err = check_for_volume(o, why);
+    if (err)
+        return err;
+    if (o->read_only && !o->remount)
+        return FAILURE(why, RGKV_INVALID, "ro does not go with volume=: a reader need not own it, so write prefix=%s,ro", o->volume);
+    memcpy(o->prefix, o->volume, sizeof o->volume);
+    if (!is_given(o, "timeout="))
+        o->timeout_us = 0;
+    if (options_choice(o, "sync", NULL) > 0)
+        o->commit = COMMIT_WRITE;
+    o->dirsync = options_choice(o, "dirsync", NULL) > 0;
+    o->inotify_off = true;
+    return RGKV_OK;
+}
+
+/* These checks need all words. */
+MUST_USE static enum rgkv_err use_kind(struct options *o, struct buf *why)
+{
+    if (o->idmap && !o->allow_other && !o->remount)
+        return FAILURE(why, RGKV_INVALID, "idmap needs allow_other");
+    if (o->volume[0])
+        return use_volume(o, why);
+    if (is_given(o, "wait=") && !o->remount)
+        return FAILURE(why, RGKV_INVALID, "wait= needs volume=: only a volume has an owner to wait for");
+    o->idmap = o->allow_other;
+    return RGKV_OK;
+}
+
 enum rgkv_err options_parse(int argc, char *const *argv, struct options *ret_o, struct buf *why)
 {
     memset(ret_o, 0, sizeof *ret_o);
     ret_o->timeout_us = TIMEOUT_S_DEFAULT * 1000000u;
     ret_o->cache_bytes = CACHE_BYTES_DEFAULT;
+    ret_o->wait_us = WAIT_S_DEFAULT * 1000000u;
     strcpy(ret_o->snapdir, ".snapshots");
     struct words w = {.n = 0};
     enum rgkv_err err = RGKV_OK;
@@ -498,7 +591,8 @@ enum rgkv_err options_parse(int argc, char *const *argv, struct options *ret_o, 
         err = parse_word(argc, argv, &i, ret_o, &w, why);
     if (err || ret_o->help || ret_o->version)
         return err;
-    return use_positions(ret_o, &w, why);
+    err = use_positions(ret_o, &w, why);
+    return err ? err : use_kind(ret_o, why);
 }
 
 static void print_name(struct buf *out, const char *label, const char *name)
@@ -515,19 +609,23 @@ void options_print(const struct options *o, struct buf *out)
     print_name(out, "mountpoint", o->mountpoint);
     print_name(out, "source", o->fsname);
     print_name(out, "prefix", prefix);
+    if (o->volume[0])
+        print_name(out, "volume", o->volume);
     if (o->timeout_us)
         buf_printf(out, "timeout %llu\n", (unsigned long long)(o->timeout_us / 1000000u));
     else
         buf_printf(out, "timeout hard\n");
-    if (o->cache_none || o->cache_kernel)
+    if (o->volume[0])
+        buf_printf(out, "cache volume\n");
+    else if (o->cache_none || o->cache_kernel)
         buf_printf(out, "cache %s\n", o->cache_none ? "none" : "kernel");
     else
         buf_printf(out, "cache %g\n", o->cache_s);
     buf_printf(out, "cache_size %llu\n", (unsigned long long)o->cache_bytes);
     buf_printf(out, "commit %s\nro %d\nallow_other %d\n", commit_names[o->commit], o->read_only, o->allow_other);
-    buf_printf(out, "locks %s\n", o->locks_local ? "local" : "cluster");
+    buf_printf(out, "locks %s\n", o->volume[0] ? "volume" : o->locks_local ? "local" : "cluster");
     buf_printf(out, "poll %s\n", o->poll_off ? "off" : "auto");
-    buf_printf(out, "inotify %s\n", o->inotify_off ? "off" : "on");
+    buf_printf(out, "inotify %s\n", o->volume[0] ? "volume" : o->inotify_off ? "off" : "on");
     buf_printf(out, "ctrl %s\n", control_names[o->control]);
     print_name(out, "snapdir", *o->snapdir ? o->snapdir : "none");
     for (unsigned i = 0; i < o->n_controllers; i++)

@@ -12,6 +12,8 @@
 #define OPTION_BYTES_MAX 4096u
 #define TIMEOUT_S_DEFAULT 30u
 #define TIMEOUT_S_MAX 86400u
+#define WAIT_S_DEFAULT 15u
+#define WAIT_FOREVER UINT64_MAX
 #define CACHE_BYTES_DEFAULT (128u << 20)
 
 /* When writes are sent to the cluster. */
@@ -33,6 +35,8 @@ struct options {
     char data_dir[OPTION_BYTES_MAX]; /* -o data=, "" if not given: of the embedded node */
     char key[OPTION_BYTES_MAX];    /* -o key=: the cluster's key file; "": where key files are */
     char prefix[KEY_BYTES_MAX + 1]; /* the directory of the cluster that is mounted: a key, "": all of it */
+    char volume[KEY_COMPONENT_BYTES_MAX + 1]; /* -o volume=; `prefix` is the same then. "": a shared mount */
+    uint64_t wait_us;              /* -o wait=: for another owner of the volume, or WAIT_FOREVER */
     char snapdir[KEY_COMPONENT_BYTES_MAX + 1]; /* the name of the snapshots in the root; "": none */
     char kernel[OPTION_BYTES_MAX]; /* the options that the kernel and libfuse understand, comma before each */
     uint64_t timeout_us;           /* 0: hard */
@@ -41,6 +45,8 @@ struct options {
     bool cache_none;               /* -o cache=none: the mount takes no read leases */
     uint64_t cache_bytes;          /* -o cache_size=: the limit of the mount's own cache */
     bool read_only, allow_other, nonempty;
+    bool idmap;                    /* The kernel may make idmapped bind mounts. It then names no callers. */
+    bool dirsync;                  /* -o dirsync: in a volume, changes of names wait for the store */
     enum commit_mode commit;
     bool poll_off;                 /* -o poll=off: the mount sleeps at once after a reply */
     bool inotify_off;              /* -o inotify=off: watchers get no events for the changes of other mounts */
@@ -62,5 +68,6 @@ MUST_USE enum rgkv_err options_change(struct options *o, struct bytes words, str
 /* As `/.ctrl/mount/options` shows them: one `KEY VALUE` per line. */
 void options_print(const struct options *o, struct buf *out);
 extern const char options_usage[];
+bool options_is_helper(const char *program); /* True for the names by which mount(8) calls the program. */
 
 #endif

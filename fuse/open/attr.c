@@ -1,7 +1,7 @@
 #include "fuse/open/attr.h"
 
 #include "fuse/open/handle.h"
-#include "fuse/open/mode.h"
+#include "kv/mode.h"
 #include "fuse/open/orphan.h"
 #include "fuse/open/lineage.h"
 

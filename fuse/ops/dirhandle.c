@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "fuse/call/fh.h"
-#include "fuse/open/mode.h"
+#include "kv/mode.h"
 
 #define REQUESTS_MAX 64u          /* at once */
 #define ROOT_ROUND_ENTRIES 65536u /* about what one round over all shards may hold */

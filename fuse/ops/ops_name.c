@@ -2,7 +2,7 @@
 #include "fuse/inode/moved.h"
 #include "fuse/kernel/timeouts.h"
 #include "fuse/open/attr.h"
-#include "fuse/open/mode.h"
+#include "kv/mode.h"
 #include "fuse/open/handle.h"
 #include "fuse/ops/ops.h"
 #include "fuse/open/replaced.h"

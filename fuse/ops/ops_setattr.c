@@ -2,7 +2,7 @@
 
 #include "fuse/call/root.h"
 #include "fuse/open/attr.h"
-#include "fuse/open/mode.h"
+#include "kv/mode.h"
 #include "fuse/lock/file.h"
 #include "fuse/lock/refresh.h"
 #include "fuse/open/handle.h"

@@ -2,6 +2,7 @@
 #include <fcntl.h>
 #include <poll.h>
 
+#include "fuse/ops/node_ops.h"
 #include "fuse/ops/ops.h"
 #include "fuse/ops/ops_uring.h"
 #include "fuse/ops/virtual_trees.h"
@@ -30,44 +31,6 @@ static void fs_poll(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, s
 
 /* ---- routes: the node of a call selects a virtual tree, or else the store ---- */
 
-/* Name; the reply of a virtual tree that lacks the operation; parameters; arguments. The reply is never ENOSYS, which
- * would switch the operation off for the whole mount. readdirplus is useless: with timeouts of 0 the kernel repeats
- * each lookup. */
-// clang-format off
-#define NODE_OPS(X) \
-    X(readlink, REFUSED, (fuse_ino_t id), (id)) \
-    X(symlink, REFUSED, (const char *target, fuse_ino_t id, const char *name), (target, id, name)) \
-    X(getattr, REFUSED, (fuse_ino_t id, struct fuse_file_info *fi), (id, fi)) \
-    X(setattr, REFUSED, (fuse_ino_t id, struct stat *attr, int to_set, struct fuse_file_info *fi), \
-      (id, attr, to_set, fi)) \
-    X(mknod, REFUSED, (fuse_ino_t id, const char *name, mode_t mode, dev_t rdev), (id, name, mode, rdev)) \
-    X(mkdir, REFUSED, (fuse_ino_t id, const char *name, mode_t mode), (id, name, mode)) \
-    X(unlink, REFUSED, (fuse_ino_t id, const char *name), (id, name)) \
-    X(rmdir, REFUSED, (fuse_ino_t id, const char *name), (id, name)) \
-    X(open, REFUSED, (fuse_ino_t id, struct fuse_file_info *fi), (id, fi)) \
-    X(read, REFUSED, (fuse_ino_t id, size_t size, off_t off, struct fuse_file_info *fi), (id, size, off, fi)) \
-    X(write, REFUSED, (fuse_ino_t id, const char *data, size_t size, off_t off, struct fuse_file_info *fi), \
-      (id, data, size, off, fi)) \
-    X(fallocate, EOPNOTSUPP, (fuse_ino_t id, int mode, off_t off, off_t len, struct fuse_file_info *fi), \
-      (id, mode, off, len, fi)) \
-    X(flush, 0, (fuse_ino_t id, struct fuse_file_info *fi), (id, fi)) \
-    X(release, 0, (fuse_ino_t id, struct fuse_file_info *fi), (id, fi)) \
-    X(fsync, 0, (fuse_ino_t id, int datasync, struct fuse_file_info *fi), (id, datasync, fi)) \
-    X(opendir, REFUSED, (fuse_ino_t id, struct fuse_file_info *fi), (id, fi)) \
-    X(readdir, REFUSED, (fuse_ino_t id, size_t size, off_t off, struct fuse_file_info *fi), (id, size, off, fi)) \
-    X(releasedir, 0, (fuse_ino_t id, struct fuse_file_info *fi), (id, fi)) \
-    X(fsyncdir, 0, (fuse_ino_t id, int datasync, struct fuse_file_info *fi), (id, datasync, fi)) \
-    X(setxattr, REFUSED, (fuse_ino_t id, const char *name, const char *value, size_t size, int flags), \
-      (id, name, value, size, flags)) \
-    X(getxattr, REFUSED, (fuse_ino_t id, const char *name, size_t size), (id, name, size)) \
-    X(listxattr, REFUSED, (fuse_ino_t id, size_t size), (id, size)) \
-    X(removexattr, REFUSED, (fuse_ino_t id, const char *name), (id, name)) \
-    X(access, 0, (fuse_ino_t id, int mask), (id, mask)) \
-    X(poll, REFUSED, (fuse_ino_t id, struct fuse_file_info *fi, struct fuse_pollhandle *ph), (id, fi, ph)) \
-    X(lseek, REFUSED, (fuse_ino_t id, off_t off, int whence, struct fuse_file_info *fi), (id, off, whence, fi))
-// clang-format on
-
-#define UNPACK(...) __VA_ARGS__
 #define REFUSED tree->refusal
 #define ROUTE(op, missing, parameters, arguments)                                                                      \
     static void route_##op(fuse_req_t req, UNPACK parameters)                                                          \
@@ -82,6 +45,8 @@ static void fs_poll(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, s
     }
 
 NODE_OPS(ROUTE)
+/* readdirplus is useless: with timeouts of 0 the kernel repeats each lookup. */
+ROUTE(readdir, REFUSED, (fuse_ino_t id, size_t size, off_t off, struct fuse_file_info *fi), (id, size, off, fi))
 ROUTE(lookup, REFUSED, (fuse_ino_t id, const char *name), (id, name))
 ROUTE(create, REFUSED, (fuse_ino_t id, const char *name, mode_t mode, struct fuse_file_info *fi), (id, name, mode, fi))
 
@@ -141,12 +106,12 @@ static void route_link(fuse_req_t req, fuse_ino_t id, fuse_ino_t parent, const c
         fs_link(req, id, parent, name);
 }
 
-#define ENTRY(op, ...) .op = route_##op,
 // clang-format off
 const struct fuse_lowlevel_ops ops_table = {
     .init = fs_init,
     .lookup = route_entrance_or_lookup,
     .create = route_tmpfile_or_create,
+    .readdir = route_readdir,
     .forget = route_forget,
     .forget_multi = route_forget_multi,
     .rename = route_rename,

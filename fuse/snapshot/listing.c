@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "base/array.h"
-#include "fuse/open/mode.h"
+#include "kv/mode.h"
 #include "fuse/snapshot/internal.h"
 
 /* ---- scans ---- */
@@ -116,7 +116,7 @@ static bool put_entry(fuse_req_t req, struct buf *page, const char *name, const 
 {
     const struct stat st = {.st_mode = e->mode, .st_ino = e->st_ino};
     size_t room = page->cap - page->len;
-    size_t bytes = fuse_add_direntry(req, (char *)page->data + page->len, room, name, &st, (off_t)e->offset);
+    size_t bytes = virtual_add_direntry(req, (char *)page->data + page->len, room, name, &st, (off_t)e->offset);
     page->len += bytes <= room ? bytes : 0;
     return bytes <= room;
 }

@@ -1,5 +1,6 @@
 #include "fuse/txn/commit.h"
 
+#include "fuse/call/owned.h"
 #include "fuse/call/root.h"
 #include "fuse/kernel/outdated.h"
 #include "fuse/open/siblings.h"
@@ -128,11 +129,37 @@ static void forget_changed(struct txn_commit *c)
     }
 }
 
+static void owner_is_known(struct call *call, enum rgkv_err err, const char *why)
+{
+    struct txn_commit *c = (struct txn_commit *)call;
+    fail(c, err, c->refused_line, why);
+}
+
+/* Returns false if the owner cannot be looked up. */
+static bool explain_owned(struct txn_commit *c, uint32_t line)
+{
+    struct bytes rest = lines_of(c);
+    struct txn_line l = {0};
+    struct key top;
+    while (txn_next(&rest, &l) && l.number != line)
+        continue;
+    if (l.number != line || tree_key(call_of(c)->node, &top))
+        return false;
+    struct buf room = {0}, room2 = {0};
+    struct bytes key2 = l.verb == TXN_RENAME ? txn_key_in(key_bytes_of(&top), l.key2, &room2) : BYTES_EMPTY;
+    c->refused_line = line;
+    owned_explain(call_of(c), txn_key_in(key_bytes_of(&top), l.key, &room), key2, owner_is_known);
+    buf_release(&room);
+    buf_release(&room2);
+    return true;
+}
+
 static void refused(struct txn_commit *c, const struct client_effect *e)
 {
     const char *why = e->why;
     uint32_t line = e->reply ? txn_result_of(e->reply).line : txn_refusal_take_line(&why);
-    fail(c, e->err, line, why);
+    if (e->err != RGKV_OWNED || !explain_owned(c, line))
+        fail(c, e->err, line, why);
 }
 
 static void replied(struct call *call, const struct client_effect *e)

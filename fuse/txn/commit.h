@@ -23,6 +23,7 @@ struct txn_commit {
     const struct identity *caller;
     txn_commit_then *then;
     int64_t now_ns;
+    uint32_t refused_line; /* While the owner of its volume is looked up. */
 };
 
 /* `text` has at least one line. It and `caller` must last until `then`, which may be called at once. An interrupt may

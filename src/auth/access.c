@@ -11,6 +11,7 @@
 #include "kv/lifetime.h"
 #include "kv/lock/listing.h"
 #include "kv/txn/map_keys.h"
+#include "kv/volume/batch.h"
 
 #define NEW_INVITE "an administrator gives a new one, through the file invite of a mount of the whole cluster"
 
@@ -287,6 +288,14 @@ static struct kv_request request_of(enum kv_op op)
 }
 struct kv_request access_touch(void) { return request_of(KV_APPEND); }
 
+struct kv_request access_redeem(const uint8_t successor[ED25519_BYTES])
+{
+    return (struct kv_request){.op = KV_XATTR_SET,
+                               .key = bytes_str(ACCESS_FILE),
+                               .xattr_name = bytes_str(ACCESS_REDEEM),
+                               .data = bytes_of(successor, ED25519_BYTES)};
+}
+
 struct kv_request access_get(void)
 {
     struct kv_request q = request_of(KV_GET);
@@ -379,10 +388,19 @@ static bool is_valid_listing(const struct kv_request *q)
 /* Only the cluster secret may do that. A shard refuses such a line of a transaction itself. */
 static bool changes_usage_setting(const struct kv_request *q)
 {
+    if (q->op == KV_VOLUME_BATCH)
+        return batch_changes_setting(q->data);
     return (q->op == KV_XATTR_SET || q->op == KV_XATTR_REMOVE) && usage_is_setting(q->xattr_name);
 }
 
 static bool writes_everywhere(const struct access_line *l) { return l->right == ACCESS_WRITE && !l->path[0]; }
+
+/* The mount of a volume creates its directory. */
+static bool creates_own_volume(const struct access_line *l, const struct access_scope *s, const struct kv_request *q)
+{
+    return q->op == KV_MKDIR && q->flags & KV_KNOWS_VOLUMES && !s->dir && !strchr(l->path, '/') &&
+           bytes_eq(q->key, bytes_str(l->path));
+}
 
 static bool allows_kv(const struct access_line *l, const struct access_scope *s, const struct kv_request *q)
 {
@@ -406,6 +424,8 @@ static bool allows_kv(const struct access_line *l, const struct access_scope *s,
             return writes && below(l, s, q->key);
         return writes && within(l, q->key);
     case KV_BY_PARENT:
+        if (creates_own_volume(l, s, q))
+            return writes;
         return writes && below(l, s, q->key) && (!kv_has_key2(q) || below(l, s, q->key2));
     case KV_BY_HOLDER: /* A KV_LOCK without a key changes a claim that has passed this check. */
         if (q->op == KV_LOCK_CLOSE)

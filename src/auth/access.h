@@ -61,6 +61,7 @@ void access_remove(struct access_list *l, struct access_line *line);
 struct kv_request access_touch(void);
 struct kv_request access_get(void);
 struct kv_request access_put(struct bytes text, uint64_t version);
+struct kv_request access_redeem(const uint8_t successor[ED25519_BYTES]); /* An invite's request. It borrows the key. */
 
 /* Replaces the key of an invite by its successor. Returns NULL, or the sentence that says why not. */
 const char *access_exchange(struct access_list *l, const uint8_t invite[ED25519_BYTES],

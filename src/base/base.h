@@ -73,7 +73,9 @@ extern void (*base_fail_hook)(void);
     X(CONDITION,          ECANCELED,    "the condition does not hold")                                   \
     X(DENIED,             EACCES,       "the mode of the file or of a directory forbids it")             \
     X(REPEATED,           EINVAL,       "an earlier line changes the same file")                         \
-    X(ABORTED,            EAGAIN,       "another change was in the way, or a shard did not reply")
+    X(ABORTED,            EAGAIN,       "another change was in the way, or a shard did not reply")       \
+    X(OWNED,              EROFS,        "it is in a volume that another mount owns")                     \
+    X(DISOWNED,           EIO,          "this mount has lost its volume")
 
 enum rgkv_err {
 #define X(name, number, sentence) RGKV_##name,

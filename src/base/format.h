@@ -48,7 +48,8 @@
     X(SNAPSHOTS, "snapshots; verifying the replicas")                                                                  \
     X(WATCHES, "watches; files that expire or end with their mount; transactions")                                     \
     X(RECOVERY, "complete recovery after a lost majority; recognising cloned machines; events for closed files")       \
-    X(LARGE, "files of 16 TiB with holes; usage counters; keeping open files; recovery range by range")
+    X(LARGE, "files of 16 TiB with holes; usage counters; keeping open files; recovery range by range")                \
+    X(VOLUMES, "volumes: directories that one mount owns")
 
 enum format {
     FORMAT_NONE, /* not known yet */

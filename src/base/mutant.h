@@ -225,6 +225,24 @@
     X(emptied_counts,        "P67: a range that was emptied for lack of room counts as replaced")                \
     X(txn_value_prefix,      "a condition on a value holds for a longer value, too")                             \
     X(txn_append_puts,       "an append in a transaction replaces the value")                                    \
+    X(batch_reordered,       "V6: a batch is executed although an earlier one is missing")                       \
+    X(batch_repeated,        "V6: a batch that comes again as a new request is executed again")                  \
+    X(batch_dropped,         "V8: a batch that finds no space counts as stored")                                 \
+    X(batch_unsaved,         "V7: an upgrade in place forgets the open batch")                                   \
+    X(batch_unfenced,        "V6: the batch of a former owner is executed")                                      \
+    X(batch_delayed,         "V6: each change postpones the open batch")                                         \
+    X(room_unchecked,        "V8: a change is queued beyond the room that was promised")                         \
+    X(sync_early,            "V7: the sync of a file does not wait for the store")                               \
+    X(dir_sync_partial,      "V7: the sync of a directory waits only for its own changes")                       \
+    X(durable_early,         "V7: a change with O_SYNC does not wait for the store")                             \
+    X(release_early,         "V7: an unmount releases the volume before its queue is stored")                    \
+    X(settled_early,         "V5: memory forgets changes that the store lacks")                                  \
+    X(unconfirmed_serves,    "V9: calls are served while the lease is not confirmed")                            \
+    X(volume_unwanted,       "V2: a silent owner loses a volume that nobody wants")                              \
+    X(foreign_by_name,       "V3: another client changes a name in a volume")                                    \
+    X(foreign_by_number,     "V3: another client changes a file in a volume by its number")                      \
+    X(foreign_line,          "V3: a transaction changes a volume")                                               \
+    X(take_early,            "V3: a volume is taken while a transaction or a rename in it is open")              \
     X(retry_renumbered,      "B11: a retry goes out under a new sequence number")                                \
     X(refusal_is_final,      "B6: one refused copy means not done, whatever other copies are out")               \
     X(silence_is_not_done,   "B13: no answer in time means not done")

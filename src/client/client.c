@@ -94,6 +94,8 @@ static bool shorten_deadline(struct client *c, struct request *r, uint64_t wake_
     return true;
 }
 
+bool client_is_locked_out(const struct client *c) { return c->locked_out; }
+
 void client_lock_out(struct client *c, bool locked_out)
 {
     bool begins = locked_out && !c->locked_out;

@@ -51,6 +51,7 @@ void client_cancel(struct client *c, uint64_t id, uint64_t now_us);
 /* Tells the engine whether the cluster refuses this client's key. While it does, the cache has no leases, and each request with a
  * deadline ends within moments, as if that deadline had passed. New ones are not sent. Requests without a deadline keep trying. */
 void client_lock_out(struct client *c, bool locked_out);
+bool client_is_locked_out(const struct client *c);
 
 enum client_input_kind { CLIENT_TICK = 1, CLIENT_LINK_UP, CLIENT_LINK_DOWN, CLIENT_RECEIVED };
 struct client_input {

@@ -82,6 +82,8 @@ void view_start_kv(struct client *c, struct request *r)
     if (r->kv.op == KV_RENAME)
         r->kv.key2_hint = names_hint(c, r->kv.key2);
     r->kv.large = c->view.format >= FORMAT_LARGE;
+    if (c->view.format >= FORMAT_VOLUMES && request_mutates(r))
+        r->kv.flags |= KV_KNOWS_VOLUMES;
     r->kv.client = c->client;
     r->kv.seq = r->kv.floor = request_mutates(r) ? 1 : 0;
     enum rgkv_err err = r->kv.shard < c->view.nshards ? kv_request_check(&r->kv, c->view.nshards) : RGKV_INVALID;

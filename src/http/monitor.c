@@ -8,6 +8,7 @@
 
 #include "ctrl/status/status_json.h"
 #include "http/old_losses.h"
+#include "http/volumes.h"
 #include "loop/clock.h"
 
 #define PAUSE_MS 2000u
@@ -21,6 +22,7 @@ struct monitor {
     uv_timer_t pause;
     json_t *status; /* Of the current round. */
     struct documents documents;
+    struct volumes *volumes;
     uint64_t published_us; /* 0: never. */
     bool closing;
 };
@@ -137,6 +139,7 @@ struct monitor *monitor_new(uv_loop_t *loop, const struct net_client_options *o)
     struct monitor *m = mem_zalloc(sizeof(*m));
     enum rgkv_err err = net_client_new(loop, o, &m->client);
     ASSERT(!err);
+    m->volumes = volumes_new(m->client);
     m->n_controllers = o->n_controllers;
     memcpy(m->controllers, o->controllers, sizeof(m->controllers));
     uv_timer_init(loop, &m->pause);
@@ -150,6 +153,8 @@ const struct documents *monitor_documents(const struct monitor *m)
     return m->published_us && clock_now_us() - m->published_us < STALE_US ? &m->documents : NULL;
 }
 
+struct blob *monitor_volumes(struct monitor *m) { return volumes_document(m->volumes); }
+
 static void on_closed(uv_handle_t *pause)
 {
     struct monitor *m = pause->data;
@@ -161,6 +166,7 @@ static void on_closed(uv_handle_t *pause)
 void monitor_close(struct monitor *m)
 {
     m->closing = true;
+    volumes_free(m->volumes);
     net_client_close(m->client, NULL, NULL);
     uv_close((uv_handle_t *)&m->pause, on_closed);
 }

@@ -12,6 +12,7 @@ struct monitor;
 struct monitor *monitor_new(uv_loop_t *loop, const struct net_client_options *o); /* `o` names a controller. */
 /* NULL: the first fetch has not ended, or the loop has stood still for long. Valid until the loop runs again. */
 const struct documents *monitor_documents(const struct monitor *m);
+struct blob *monitor_volumes(struct monitor *m); /* As volumes_document() in volumes.h. */
 void monitor_close(struct monitor *m); /* The loop frees `m`. */
 
 #endif

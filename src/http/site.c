@@ -12,7 +12,7 @@ enum { HTTP_OK = 200, HTTP_UNAVAILABLE = 503 };
 struct site {
     struct httpd *httpd;
     struct monitor *monitor;
-    struct blob *not_known;
+    struct blob *not_known, *not_listed;
     struct blob *assets[]; /* In the order of assets.h. */
 };
 
@@ -34,6 +34,14 @@ static struct httpd_reply document_reply(const struct site *s, enum document whi
     return (struct httpd_reply){fails ? HTTP_UNAVAILABLE : HTTP_OK, routes[which].content_type, d->bodies[which]};
 }
 
+static struct httpd_reply volumes_reply(const struct site *s)
+{
+    struct blob *body = monitor_volumes(s->monitor);
+    if (!body)
+        return (struct httpd_reply){HTTP_UNAVAILABLE, PLAIN_TEXT, s->not_listed};
+    return (struct httpd_reply){HTTP_OK, "application/json", body};
+}
+
 static const char *content_type_of(const char *name)
 {
     const char *suffix = strrchr(name, '.');
@@ -52,6 +60,10 @@ static bool get(void *arg, const char *path, struct httpd_reply *ret_reply)
             *ret_reply = document_reply(s, i);
             return true;
         }
+    if (strcmp(path, "/volumes.json") == 0) {
+        *ret_reply = volumes_reply(s);
+        return true;
+    }
     const char *name = path[1] ? path + 1 : "index.html";
     for (unsigned i = 0; i < n_assets; i++)
         if (strcmp(name, assets[i].name) == 0) {
@@ -78,6 +90,7 @@ enum rgkv_err site_new(const struct site_options *o, struct site **ret_s, struct
     }
     s->monitor = monitor_new(o->loop, &o->client);
     s->not_known = blob_new(bytes_str("unknown: this node is waiting for the controller's reply\n"));
+    s->not_listed = blob_new(bytes_str("unknown: this node has begun to list the directories; try again\n"));
     for (unsigned i = 0; i < n_assets; i++)
         s->assets[i] = blob_new(assets[i].content);
     *ret_s = s;
@@ -93,6 +106,7 @@ void site_close(struct site *s)
     httpd_close(s->httpd);
     monitor_close(s->monitor);
     blob_unref(s->not_known);
+    blob_unref(s->not_listed);
     for (unsigned i = 0; i < n_assets; i++)
         blob_unref(s->assets[i]);
     mem_free(s);

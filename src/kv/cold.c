@@ -10,6 +10,7 @@
 #include "kv/snapshot/read.h"
 #include "kv/txn/commit.h"
 #include "kv/usage/usage.h"
+#include "kv/volume/batch_apply.h"
 #include "kv/watch/record.h"
 
 static void probe_request(struct kv *k, const struct kv_request *q);
@@ -424,10 +425,12 @@ static void probe_lock(struct op *o)
     if (o->q->key.len)
         bar_read(o->k, o->q->shard, o->q->client);
     const struct meta *m = probe_file(o);
-    if (m)
-        location_top(o, m);
-    else
+    if (!m) {
         lock_probe_removed(o);
+        return;
+    }
+    location_top(o, m);
+    location_parent(o, m);
 }
 
 static void probe_txn(struct op *o)
@@ -442,6 +445,8 @@ static void probe_txn(struct op *o)
             probe_request(o->k, &line);
     }
 }
+
+static void probe_batch(struct op *o) { batch_probe(o, probe_request); }
 
 static void probe_rename_target(struct op *o)
 {

@@ -184,6 +184,20 @@ void gc_queue_backfill(struct kv *k, uint32_t shard, struct bytes after)
              &(struct queue_item){.due_us = kv_shard_time(k, &k->shards[shard]), .kind = QUEUE_BACKFILL, .key = after});
 }
 
+bool gc_has_backfill(struct kv *k, uint32_t shard)
+{
+    const struct shard *s = &k->shards[shard];
+    uint64_t now_us = kv_shard_time(k, s);
+    struct rowkey from = row_queue_at(shard, MIN(s->due_us, now_us)), to = row_queue_at(shard, now_us + 1);
+    struct queue_item i;
+    struct scan due;
+    bool found = false;
+    for (scan_open(&due, &k->rows, rowkey_bytes(&from), rowkey_bytes(&to)); !found && scan_next(&due);)
+        found = row_queue_item(due.key, &i) && i.kind == QUEUE_BACKFILL;
+    scan_close(&due);
+    return found;
+}
+
 void gc_queue_with(struct kv *k, uint32_t shard, struct queue_item i, struct bytes value)
 {
     i.due_us = MAX(i.due_us, kv_shard_time(k, &k->shards[shard]));

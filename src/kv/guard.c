@@ -17,15 +17,20 @@ static enum rgkv_err file_check(struct op *o, enum change_origin from)
     enum rgkv_err err = from == CHANGE_REQUEST || from == CHANGE_ARRIVAL ? redirect_check(o, o->q->key) : RGKV_OK;
     if (!err)
         err = confine_check(o);
+    if (!err)
+        err = volume_guard(o, from == CHANGE_LINE);
     if (err || (from == CHANGE_ARRIVAL && MUTANT(target_unfenced)))
         return err;
     return from == CHANGE_REQUEST ? fencing_check(o) : fencing_check_names(o);
 }
 
+/* A mount that takes a volume bars new transactions before it waits for the open ones (volume/take.c). */
+static bool may_wait(enum kv_op op) { return !kv_op_is_on(op, KV_ON_UPLOAD) && !kv_op_is_volume(op); }
+
 enum rgkv_err guard_change(struct op *o, enum change_origin from)
 {
     enum kv_op op = o->q->op;
-    if (!kv_op_is_on(op, KV_ON_UPLOAD) && (rename_blocks(o, from) || (from != CHANGE_LINE && txn_blocks_change(o))))
+    if (may_wait(op) && (rename_blocks(o, from) || (from != CHANGE_LINE && txn_blocks_change(o))))
         return RGKV_MOVING;
     bool names_no_file = !o->q->key.len && (kv_op_is_lock(op) || kv_op_is_watch(op) || kv_op_is_pin(op));
     enum rgkv_err err = names_no_file ? RGKV_OK : file_check(o, from);
@@ -35,10 +40,14 @@ enum rgkv_err guard_change(struct op *o, enum change_origin from)
 
 void guard_probe(struct op *o)
 {
-    if (!kv_op_is_on(o->q->op, KV_ON_UPLOAD)) {
+    if (may_wait(o->q->op)) {
         intent_locks_out(o);
         txn_blocks_change(o);
     }
     struct op copy = *o; /* The check may note that the file has moved, which must not steer the rest of the probe. */
     fencing_check(&copy);
+    enum rgkv_err refusal = volume_guard(o, false);
+    (void)refusal;
+    if (o->q->op == KV_VOLUME_BATCH)
+        volume_batch_waits(&copy);
 }

@@ -3,6 +3,7 @@
 #define RGKV_KV_GUARD_H
 
 #include "kv/fs/fs.h"
+#include "kv/volume/owners.h"
 
 enum change_origin {
     CHANGE_REQUEST, /* A client's request. */
@@ -12,7 +13,8 @@ enum change_origin {
 };
 
 /* Follows op_lookup. OK sets o->guarded, without which op_store and op_remove fail an ASSERT. MOVING: a rename under
- * way or a transaction holds a name. Other errors are those of redirect_check, confine_check and fencing_check. */
+ * way or a transaction holds a name. Other errors are those of redirect_check, confine_check, volume_guard and
+ * fencing_check. The changes in a batch need no guard: the token of their volume excludes all of this. */
 MUST_USE enum rgkv_err guard_change(struct op *o, enum change_origin from);
 void guard_probe(struct op *o); /* Only reads the rows for that (cold.c). */
 

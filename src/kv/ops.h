@@ -87,6 +87,15 @@ enum kv_op {
     KV_PIN_POLL,  /* A read for the whole group of `shard`. */
     KV_TMPFILE,   /* Makes an empty, removed file. `key` is any name in its directory, which is not the root. */
 
+    /* Volumes (FORMAT_VOLUMES). volume/protocol.h has their fields and errors. */
+    KV_VOLUME_TAKE,
+    KV_VOLUME_RELEASE,
+    KV_VOLUME_END,
+    KV_VOLUME_BATCH, /* The owner's changes, in `data` (volume/batch.h). */
+    KV_VOLUME_RENEW,
+    KV_VOLUME_STAT,
+    KV_VOLUME_LIST,
+
     KV_OP_END, /* The numbers are sent and logged, so a new operation of any kind comes right before this. */
 };
 
@@ -111,6 +120,7 @@ enum kv_subject {
     KV_ON_WATCH,
     KV_ON_PIN,
     KV_ON_TXN, /* The keys are in the lines in `data`. Each line counts as its own operation. */
+    KV_ON_VOLUME,
 };
 
 /* The permitted senders (auth/access.c). An admin credential may send all but the first two, which are "steps". */
@@ -211,7 +221,14 @@ enum { KV_OP_NO, KV_OP_YES };
     X(CACHE_RENEW,   "cache_renew",  READ_LEASES,  RENEW,  GROUP,  HOLDER,   NONE, NO,   NONE,  NO,  NO,   YES,   NO)  \
     X(OWNER_RENEW,   "owner_renew",  WATCHES,      RENEW,  LOCK,   HOLDER,   NONE, NO,   NONE,  NO,  NO,   YES,   NO)  \
     X(WATCH_POLL,    "watch_poll",   WATCHES,      READ,   WATCH,  OBSERVER, NONE, NO,   NONE,  NO,  NO,   NO,    NO)  \
-    X(WATCH_JOIN,    "watch_join",   WATCHES,      READ,   WATCH,  OBSERVER, MAY,  ONLY, NONE,  NO,  NO,   NO,    NO)
+    X(WATCH_JOIN,    "watch_join",   WATCHES,      READ,   WATCH,  OBSERVER, MAY,  ONLY, NONE,  NO,  NO,   NO,    NO)  \
+    X(VOLUME_TAKE,    "volume_take",    VOLUMES,   EDIT,   VOLUME, WRITER,   ONE,  NO,   NONE,  NO,  NO,   NO,    YES) \
+    X(VOLUME_RELEASE, "volume_release", VOLUMES,   EDIT,   VOLUME, WRITER,   ONE,  NO,   NONE,  NO,  NO,   NO,    YES) \
+    X(VOLUME_END,     "volume_end",     VOLUMES,   EDIT,   VOLUME, OPERATOR, ONE,  NO,   NONE,  NO,  NO,   NO,    YES) \
+    X(VOLUME_BATCH,   "volume_batch",   VOLUMES,   EDIT,   VOLUME, WRITER,   ONE,  NO,   NONE,  YES, NO,   NO,    YES) \
+    X(VOLUME_RENEW,   "volume_renew",   VOLUMES,   RENEW,  VOLUME, HOLDER,   NONE, NO,   NONE,  NO,  NO,   YES,   NO)  \
+    X(VOLUME_STAT,    "volume_stat",    VOLUMES,   READ,   VOLUME, READER,   ONE,  NO,   NONE,  NO,  NO,   NO,    YES) \
+    X(VOLUME_LIST,    "volume_list",    VOLUMES,   READ,   VOLUME, READER,   NONE, NO,   NONE,  NO,  NO,   NO,    YES)
 
 /* Each operation is in one of the next three lists. The check (request.c) needs no state. The probe (cold.c) reads the
  * rows that the work will need. `done_above`: kv.c or the node does the work, which needs more than fs/ knows.
@@ -244,7 +261,11 @@ enum { KV_OP_NO, KV_OP_YES };
     X(LOCK_CLOSE,   session_check,     done_above,  probe_file)   \
     X(LOCK_END,     session_check,     done_above,  probe_file)   \
     X(TXN,          txn_request_check, done_above,  probe_txn)    \
-    X(WATCH,        watch_check,       op_watch,    probe_file)
+    X(WATCH,        watch_check,       op_watch,    probe_file)   \
+    X(VOLUME_TAKE,    volume_take_check, done_above, probe_volume_take) \
+    X(VOLUME_RELEASE, no_check,          done_above, probe_file)  \
+    X(VOLUME_END,     no_check,          done_above, probe_file)  \
+    X(VOLUME_BATCH,   batch_check,       done_above, probe_batch)
 
 /* A step is applied by kv.c, and may be repeated. If it changes a file, it calls guard_change. */
 /*    op             check                work              probe */
@@ -273,7 +294,10 @@ enum { KV_OP_NO, KV_OP_YES };
     X(OWNER_RENEW, session_check,       done_above)      \
     X(PIN_POLL,    pin_check,           read_pin_poll)   \
     X(WATCH_POLL,  poll_check,          done_above)      \
-    X(WATCH_JOIN,  watch_check,         read_watch_join)
+    X(WATCH_JOIN,  watch_check,         read_watch_join) \
+    X(VOLUME_RENEW, session_check,      done_above)      \
+    X(VOLUME_STAT, no_check,            done_above)      \
+    X(VOLUME_LIST, volume_list_check,   done_above)
 
 /* An unknown operation has a row of zeros, which nobody may send. */
 static inline const struct kv_op_info *kv_op_info(enum kv_op op)
@@ -296,6 +320,7 @@ static inline bool kv_op_is_step(enum kv_op op) { return kv_op_known(op) && kv_o
 static inline bool kv_op_between_shards(enum kv_op op) { return kv_op_is_on(op, KV_ON_CROSS); }
 static inline bool kv_op_is_lock(enum kv_op op) { return kv_op_is_on(op, KV_ON_LOCK); }
 static inline bool kv_op_is_pin(enum kv_op op) { return kv_op_is_on(op, KV_ON_PIN); }
+static inline bool kv_op_is_volume(enum kv_op op) { return kv_op_is_on(op, KV_ON_VOLUME); }
 static inline bool kv_op_is_watch(enum kv_op op) { return kv_op_is_on(op, KV_ON_WATCH); }
 
 #endif

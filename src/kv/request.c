@@ -5,6 +5,7 @@
 #include "kv/pin/protocol.h"
 #include "kv/root.h"
 #include "kv/txn/steps.h"
+#include "kv/volume/batch.h"
 #include "kv/watch/protocol.h"
 
 /* Each operation is in the list of functions that its row asks for. */
@@ -70,7 +71,8 @@ static uint32_t flags_allowed(enum kv_op op)
         [KV_TIME] = KV_ALL_SHARDS, [KV_LOCK_LIST] = KV_LIFETIMES, [KV_WATCH_POLL] = KV_MAY_WAIT};
     bool on_open_file = kv_op_is_on(op, KV_ON_FILE) || kv_op_is_on(op, KV_ON_UPLOAD) || op == KV_PIN || op == KV_LOCK;
     return own[op] | (on_open_file ? KV_NAMELESS : 0) | KV_CREATE_ONLY | KV_IF_VERSION | KV_MUST_EXIST | KV_TRUNCATE |
-           KV_CLEAR_SUID | KV_IF_INO | KV_HERE | KV_FOLLOWS_REDIRECTS | KV_NAME_REDIRECTED | KV_NUMBER_REDIRECTED;
+           KV_CLEAR_SUID | KV_IF_INO | KV_HERE | KV_FOLLOWS_REDIRECTS | KV_NAME_REDIRECTED | KV_NUMBER_REDIRECTED |
+           KV_KNOWS_VOLUMES;
 }
 
 static bool large_fields_fit(const struct kv_request *q)
@@ -222,6 +224,7 @@ static enum rgkv_err rename_target_check(const struct kv_request *q, uint32_t ns
 static enum rgkv_err valid_if(bool valid) { return valid ? RGKV_OK : RGKV_INVALID; }
 static enum rgkv_err no_check(const struct kv_request *q, uint32_t nshards) { return RGKV_OK; }
 static enum rgkv_err txn_request_check(const struct kv_request *q, uint32_t nshards) { return valid_if(txn_request_valid(q, nshards)); }
+static enum rgkv_err batch_check(const struct kv_request *q, uint32_t nshards) { return valid_if(batch_request_valid(q)); }
 static enum rgkv_err watch_check(const struct kv_request *q, uint32_t nshards) { return valid_if(!q->data.len || q->data.len == sizeof(uint64_t)); }
 
 static enum rgkv_err lock_check(const struct kv_request *q, uint32_t nshards)
@@ -261,6 +264,16 @@ static enum rgkv_err cache_renewal_check(const struct kv_request *q, uint32_t ns
     return valid_if(!q->key.len && stream_renewal_parse(q->data, &(struct stream_renewal){0}));
 }
 
+static enum rgkv_err volume_take_check(const struct kv_request *q, uint32_t nshards)
+{
+    return valid_if(q->data.len <= LOCK_HOST_BYTES_MAX);
+}
+
+static enum rgkv_err volume_list_check(const struct kv_request *q, uint32_t nshards)
+{
+    return q->key.len ? RGKV_INVALID : after_check(q->key, q->list_after);
+}
+
 enum rgkv_err kv_request_check(const struct kv_request *q, uint32_t nshards)
 {
     enum rgkv_err err = shape_check(q, nshards);
@@ -280,6 +293,8 @@ enum rgkv_err kv_request_check(const struct kv_request *q, uint32_t nshards)
 
 static uint32_t format_of_fields(const struct kv_request *q)
 {
+    if (q->flags & KV_KNOWS_VOLUMES)
+        return FORMAT_VOLUMES;
     if (q->large || q->max_bytes || q->flags & KV_NAMELESS)
         return FORMAT_LARGE;
     if (q->op == KV_LOCK && lock_update_has_mapping(q->data))

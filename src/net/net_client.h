@@ -54,6 +54,7 @@ const char *net_client_key_file(const struct net_client *c);
 /* The public half of the cluster's key, as our key file has it; else a sentence. */
 MUST_USE enum rgkv_err net_client_pin(const struct net_client *c, uint8_t ret_pin[ED25519_BYTES], struct buf *why);
 bool net_client_has_own_key(const struct net_client *n); /* not that of the cluster: it may not do everything */
+bool net_client_has_invite(const struct net_client *n);  /* The key file had one at its last read. */
 const struct client *net_client_engine(const struct net_client *c);
 /* What the node at an address calls itself: by that name the cluster knows it. NULL: it has not said so yet. It is asked, so ask again. */
 const char *net_client_name(struct net_client *c, const char *addr);

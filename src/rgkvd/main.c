@@ -243,7 +243,8 @@ static struct server_options server_options(struct daemon *d)
     const struct options *o = &d->options;
     struct server_options s = {
         .loop = &d->loop, .vfs = d->vfs, .data_dir = o->data, .listen = o->listen, .advertise = o->advertise[0] ? o->advertise : NULL,
-        .beyond_loopback = o->insecure, .table_budget_bytes = o->memory_bytes / 2, .compaction_nice = compaction_nice(o), .conns_max = conns_max(o),
+        .beyond_loopback = o->insecure, .memory_bytes = o->memory_bytes, .table_budget_bytes = o->memory_bytes / 2,
+        .compaction_nice = compaction_nice(o), .conns_max = conns_max(o),
         .conns_bytes = o->memory_bytes / 4, /* of each direction; both are full at once only when somebody means it */
         .events = {on_line, on_stopped, on_failed, on_trouble, on_renewed, on_again, on_greeted, on_duplicate}, .arg = d,
         .node = {.n_controllers = o->n_controllers, .nshards = o->nshards, .snapshot_bytes = snapshot_bytes(o),

@@ -19,7 +19,7 @@ struct kv_attr {
     uint64_t ino; /* Unique in the cluster (kv/fs/numbers.c). Puts and renames keep it. */
     int64_t atime_ns, mtime_ns, ctime_ns;
     uint32_t links; /* Number of names; 0 means one. A listing has KV_LINKS_SOME for more than one. */
-    bool xattrs;    /* The file has extended attributes. Not sent to clients. */
+    bool xattrs;    /* The file has extended attributes. Clients get it only in listings and facts. */
     bool indexed;   /* The inode index has the file, so its number finds it. Not sent in a listing. */
     bool alias;     /* The row is one of several names of the file `ino` (kv/fs/links.c). Not sent to clients. */
 };

@@ -188,6 +188,8 @@ static bool is_allowed(const struct admission *p)
         return true;
     bool unknown_number = m->kind == MSG_KV_REQUEST && !p->scope.numbers && p->line->right != ACCESS_ADMIN &&
                           bytes_starts(m->kv_request.request.key, bytes_str("/"));
+    if (unknown_number && p->line->once) /* A running mount is about to exchange its invite. The file may well exist. */
+        return retry_later(p, RGKV_BUSY);
     return refuse(p, unknown_number ? RGKV_NOT_FOUND : RGKV_NOT_PERMITTED, forbidden_line(p));
 }
 

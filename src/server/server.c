@@ -5,6 +5,7 @@
 #include "loop/clock.h"
 #include "server/disk.h"
 #include "server/key_list.h"
+#include "server/memory_limit.h"
 #include "loop/lag.h"
 #include "loop/line_limit.h"
 #include "net/addr.h"
@@ -53,6 +54,7 @@ struct server {
     struct ticker ticker;
     struct lag lag;
     struct line_limit stalls;
+    struct memory_limit memory_limit;
 
     /* the data directory's own jobs: the manifest (one at a time, the node sees to that) and what is left of the disk, used of memory */
     struct disk_lane lane;
@@ -469,6 +471,7 @@ static void on_sweep(uv_timer_t *timer)
     look(s);
     if (s->save_waits && !s->save_runs)
         save_run(s);
+    memory_limit_check(&s->memory_limit, now);
     tell_vitals(s);
     step(s, &(struct node_input){.kind = NODE_WALL_CLOCK, .wall_us = clock_wall_us()});
 }
@@ -563,6 +566,7 @@ static void start_loop(struct server *s, const struct server_options *o)
     uv_timer_start(&s->sweep, on_sweep, SWEEP_MS, SWEEP_MS);
     lag_init(&s->lag, s->loop);
     s->stalls = (struct line_limit){.line = s->events.line, .arg = s->arg};
+    s->memory_limit = (struct memory_limit){.pool = s->pool, .budget_bytes = o->memory_bytes};
     ticker_init(&s->ticker, s->loop, on_tick, s);
     disk_lane_init(&s->lane, s->pool);
     s->save = (struct disk_job){.kind = DISK_ORDERED, .work = save_work, .done = save_done};

@@ -40,6 +40,7 @@ struct server_options {
     struct tls_identity *identity; /* NULL: an open node, in clear text. Taken, also when it fails */
     bool both;                    /* clear text is taken beside it, as long as the cluster gets its keys */
     bool tcp_needs_key;           /* also if it listens on and advertises a loopback address (net/local.h) */
+    uint64_t memory_bytes;        /* The budget of the whole process (memory_limit.h). 0: none. */
     uint64_t table_budget_bytes;
     int compaction_nice;          /* store/table_rocks.h */
     unsigned conns_max;           /* 0: CONNS_MAX */

@@ -46,8 +46,9 @@ struct list_page {
     bool more;
 };
 
-static bool list_name(const struct cached_name *n, void *arg)
+static bool list_name(struct name_node *node, void *arg)
 {
+    const struct cached_name *n = CONTAINER_OF(node, cached_name, in_order);
     struct list_page *p = arg;
     p->more = p->names_left-- == 0;
     const struct cache_entry *child = p->more ? NULL : usable(p->k, n->ino, p->now_us);
@@ -69,7 +70,7 @@ static bool answer_list(struct cache *k, const struct cache_entry *e, const stru
     struct list_page page = {.k = k, .now_us = now_us, .names_left = names_max, .data = data};
     if (!e->dir.complete)
         return false;
-    bool ended = name_order_each(e->dir.order, q->list_after, list_name, &page);
+    bool ended = name_tree_each(e->dir.order, q->list_after, list_name, &page);
     r->more = page.more;
     return ended || page.more;
 }

@@ -5,6 +5,7 @@
 #include <utlist.h>
 
 #include "base/hash_table.h"
+#include "base/name_tree.h"
 #include "client/cache/cache.h"
 #include "client/cache/pages.h"
 
@@ -36,8 +37,8 @@ struct cache_stream {
 
 struct cached_name {
     UT_hash_handle hh;
-    uint64_t ino; /* 0: the name is absent. */
-    struct cached_name *lower, *higher; /* In cached_dir.order. */
+    uint64_t ino;              /* 0: the name is absent. */
+    struct name_node in_order; /* Unless it is absent. */
     uint8_t text[];
 };
 
@@ -50,9 +51,9 @@ struct cached_xattr { /* The reply to KV_XATTR_GET, or to KV_XATTR_LIST if the n
 
 struct cached_dir {
     struct cached_name *names;
-    struct cached_name *order; /* The root of a search tree of the names that are not absent. */
-    bool complete;        /* A name that is not in `names` is absent. */
-    struct buf listed_to; /* The same holds up to this name. */
+    struct name_node *order; /* The names that are not absent. */
+    bool complete;           /* A name that is not in `names` is absent. */
+    struct buf listed_to;    /* The same holds up to this name. */
 };
 
 /* All that is known under one lease key. Only the pages outlive the lease, because a version never changes. */
@@ -105,13 +106,6 @@ static inline bool entry_is_leased(const struct cache_entry *e) /* NULL is not. 
     return e && e->stream && e->generation == e->stream->generation;
 }
 static inline struct bytes cached_name_text(const struct cached_name *n) { return bytes_of(n->text, n->hh.keylen); }
-
-/* ---- name_order.c: the expected cost for each name is logarithmic ---- */
-void name_order_insert(struct cached_name **root, struct cached_name *n); /* It must be in cached_dir.names. */
-void name_order_remove(struct cached_name **root, const struct cached_name *n);
-typedef bool name_visitor(const struct cached_name *n, void *arg);
-/* Visits the names above `after` in byte order. False: a visit has returned false, and was the last one. */
-bool name_order_each(const struct cached_name *root, struct bytes after, name_visitor *visit, void *arg);
 
 /* ---- losses.c ---- */
 void losses_add(struct cache *k, const struct cache_entry *e); /* Before its attributes go or change. NULL is fine. */

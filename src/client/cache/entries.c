@@ -112,7 +112,7 @@ void entry_set_name(struct cache *k, struct cache_entry *e, struct bytes name, u
 {
     struct cached_name *n = name_find(e, name);
     if (n && n->ino && !ino)
-        name_order_remove(&e->dir.order, n);
+        name_tree_remove(&e->dir.order, &n->in_order);
     if (!ino && is_listed(e, name)) {
         if (n)
             name_drop(k, e, n);
@@ -121,7 +121,7 @@ void entry_set_name(struct cache *k, struct cache_entry *e, struct bytes name, u
     if (!n)
         n = name_add(k, e, name);
     if (!n->ino && ino)
-        name_order_insert(&e->dir.order, n);
+        name_tree_insert(&e->dir.order, &n->in_order, cached_name_text(n));
     n->ino = ino;
 }
 

@@ -280,6 +280,13 @@ static void opened(struct locker *l, const struct lock_request *r, const struct 
     take_status(l, f, status);
 }
 
+static int refusal_errno(enum rgkv_err err)
+{
+    if (err == RGKV_FENCED || err == RGKV_OWNED)
+        return rgkv_err_errno(err);
+    return err == RGKV_NOT_PERMITTED ? EACCES : ENOLCK;
+}
+
 static void open_failed(struct locker *l, const struct lock_request *r, enum rgkv_err err)
 {
     struct own_file *f = r->file;
@@ -292,9 +299,9 @@ static void open_failed(struct locker *l, const struct lock_request *r, enum rgk
             own_session_lose_root(l);
         open_again(f);
     } else if (!unknown) {
-        refuse_wants(l, f, err == RGKV_FENCED ? EIO : err == RGKV_NOT_PERMITTED ? EACCES : ENOLCK);
+        refuse_wants(l, f, refusal_errno(err));
     }
-    if (unknown || (r->repeats && !f->gone && err != RGKV_NOT_PERMITTED))
+    if (unknown || (r->repeats && !f->gone && err != RGKV_NOT_PERMITTED && err != RGKV_OWNED))
         retry_later(l, &f->claim);
 }
 

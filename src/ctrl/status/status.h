@@ -34,6 +34,7 @@ const char *cluster_state_word(enum cluster_state state);
     X(RECOVERING, "recovering", DOWN)                                                                                  \
     X(UNSERVED, "unserved_shards", DOWN)                                                                               \
     X(DIRECTORY_MISSING, "directory_missing", DOWN)                                                                    \
+    X(VOLUME_LOST, "volume_lost", DOWN)                                                                                \
     X(OTHER_OUTAGE, "other_outage", DOWN)                                                                              \
     X(WRITES_REFUSED, "writes_refused", DEGRADED)                                                                      \
     X(REINSTALLED, "machine_reinstalled", DEGRADED)                                                                    \

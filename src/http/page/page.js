@@ -1,8 +1,9 @@
-// Fetches status.json and history.json from the node every two seconds, and shows them.
+// Fetches status.json, history.json and volumes.json from the node every two seconds, and shows them.
 
 import * as cluster from "./cluster.js";
 import { html, show, svg } from "./dom.js";
 import { showPlots } from "./plot.js";
+import { volumes } from "./volumes.js";
 
 const PAUSE_MS = 2000;
 const TIMEOUT_MS = 5000;
@@ -48,7 +49,11 @@ function showFailure(error) {
     showState("unknown", cause + since);
 }
 
+// The node lists the directories only on demand, so the first request fails.
+const refreshVolumes = async () => show("volumes", volumes(await get("volumes.json").catch(() => null)));
+
 async function refresh() {
+    refreshVolumes();
     try {
         const [status, history] = await Promise.all([get("status.json"), get("history.json")]);
         lastReply = { status, history, time: new Date() };

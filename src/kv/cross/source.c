@@ -177,7 +177,7 @@ static struct kv_request release_request(const struct kv_intent *i)
 
 static void describe_file(const struct kv_attr *a, struct kv_request *q)
 {
-    q->mode = a->mode;
+    q->mode = a->mode & 07777; /* A pipe from a volume loses its own setuid and setgid. */
     q->uid = a->uid;
     q->gid = a->gid;
     q->atime_ns = a->atime_ns;

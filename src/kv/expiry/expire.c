@@ -34,15 +34,15 @@ bool expire_next_name(struct op *o, struct reader *names, struct meta *ret_name)
     return true;
 }
 
-/* A rename to another shard or a transaction may have reserved a name. */
-static bool names_are_free(struct op *o, struct reader names)
+/* A rename to another shard or a transaction may have reserved a name, and a mount may own its volume. */
+static enum rgkv_err names_check(struct op *o, struct reader names)
 {
     struct meta name;
-    do {
-        if (!expire_next_name(o, &names, &name) || guard_change(o, CHANGE_OWN))
-            return false;
-    } while (names.rest.len);
-    return true;
+    enum rgkv_err err;
+    do
+        err = expire_next_name(o, &names, &name) ? guard_change(o, CHANGE_OWN) : RGKV_NOT_FOUND;
+    while (!err && names.rest.len);
+    return err;
 }
 
 /* False: it has stayed. */
@@ -70,11 +70,14 @@ enum rgkv_err expire_apply(struct kv *k, const struct kv_request *q, struct kv_r
         return RGKV_STALE;
     expire_list_names(&o, &list);
     struct reader names = reader_of(buf_bytes(&list));
-    bool removes = names_are_free(&o, names);
+    enum rgkv_err err = names_check(&o, names);
+    bool removes = !err;
     while (removes && names.rest.len)
         removes = name_remove(&o, &names);
     buf_release(&list);
-    if (!removes)
+    if (err == RGKV_OWNED)
+        lifetime_suspend(k, q->shard, q->ino);
+    else if (!removes)
         lifetime_postpone(k, q->shard, q->ino);
     return removes ? RGKV_OK : RGKV_BUSY;
 }

@@ -6,6 +6,7 @@
 
 #define LIFETIME_ROW_BYTES 20u
 #define POSTPONE_US 100000u
+#define SUSPENDED_US (UINT64_MAX - 1)
 
 struct entry {
     struct lifetime life;
@@ -229,7 +230,20 @@ void lifetime_postpone(struct kv *k, uint32_t shard, uint64_t ino)
     entry_schedule(k, shard, entry_find(k, shard, ino), now_us(k, shard) + POSTPONE_US);
 }
 
+void lifetime_suspend(struct kv *k, uint32_t shard, uint64_t ino)
+{
+    entry_schedule(k, shard, entry_find(k, shard, ino), SUSPENDED_US);
+}
+
 /* ---- many files ---- */
+
+void lifetimes_resume(struct kv *k, uint32_t shard)
+{
+    const struct shard_lifetimes *s = &k->lifetimes->shards[shard];
+    const struct tree_key before = {.major = SUSPENDED_US};
+    for (struct tree_node *n; (n = tree_after(s->by_time, before)) && n->key.major == SUSPENDED_US;)
+        entry_schedule(k, shard, CONTAINER_OF(n, entry, by_time), 0);
+}
 
 static struct tree_node *owned_after(const struct kv *k, uint32_t shard, uint64_t token, uint64_t ino)
 {

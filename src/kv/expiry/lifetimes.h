@@ -29,6 +29,8 @@ void lifetime_renew(struct kv *k, uint32_t shard, uint64_t ino); /* The file has
 void lifetime_drop(struct kv *k, uint32_t shard, uint64_t ino);
 /* The file is due, but cannot be removed now. This only delays the leader's next attempt, and is not stored. */
 void lifetime_postpone(struct kv *k, uint32_t shard, uint64_t ino);
+void lifetime_suspend(struct kv *k, uint32_t shard, uint64_t ino); /* The same for a file in a volume, until … */
+void lifetimes_resume(struct kv *k, uint32_t shard);               /* … a volume of the shard loses its owner. */
 
 bool owner_session_fits(const struct kv *k, uint32_t shard, uint64_t client);  /* It exists, or there is room for it. */
 uint64_t owner_session_open(struct op *o, uint64_t client, struct bytes host); /* If needed. Returns its token. */

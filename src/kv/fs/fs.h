@@ -34,6 +34,9 @@ struct op {
     enum op_phase phase;
     bool guarded;           /* It has passed guard_change (kv/guard.h), so it may store and remove meta rows. */
     bool nameless;          /* op_find_file has found a removed or nameless file (kv/pin/protocol.h). */
+    bool batched;           /* It is a change of a batch (kv/volume/batch.h), which has checked its number and pins. */
+    bool prepaid;           /* The batch's credit covers it, so no limit refuses it. */
+    uint64_t holds;         /* If this file loses its last name, it becomes nameless with a pin of the client. */
     struct dentry at, at2;  /* Of key and key2. */
     uint64_t revision;      /* The shard's next revision, if the request changes anything. */
     struct kv_attr attr;    /* For the reply; type 0 if there are none. */
@@ -92,6 +95,8 @@ bool number_was_never_given(const struct op *o); /* KV_AS_INO names a number tha
 /* For the file that a KV_RENAME_TARGET brings. It keeps its number, unless another file here has it or will get it.
  * `replaced` is the file at its new name, or NULL. */
 uint64_t number_take_arriving(struct op *o, const struct meta *replaced);
+bool number_is_taken(const struct op *o, uint64_t ino);
+uint64_t numbers_take(struct op *o, uint64_t count); /* Reserves so many, and returns the first. */
 enum rgkv_err op_numbers(struct op *o);
 void numbers_forget_grants(struct op *o, uint64_t dir); /* For a directory that is removed. */
 void numbers_prefetch(struct op *o);

@@ -90,7 +90,12 @@ enum rgkv_err op_link(struct op *o)
 static void file_drop(struct op *o, struct bytes dentry, struct meta *m)
 {
     struct value v = op_value(o, m);
-    value_keep_old(&v, dentry, true);
+    bool held = o->holds && o->holds == m->attr.ino && m->attr.type == KV_FILE;
+    value_keep_old(&v, dentry, !held);
+    if (held) {
+        removed_hold(o, dentry, m);
+        return;
+    }
     removed_keep(o, dentry, m);
     if (m->attr.type == KV_DIR) {
         numbers_forget_grants(o, m->attr.ino);

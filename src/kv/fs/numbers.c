@@ -60,7 +60,7 @@ bool number_was_never_given(const struct op *o)
 }
 
 /* The inode index and the rows of hard links are named by number, so two files with one number would damage them. */
-static bool is_taken(const struct op *o, uint64_t ino)
+bool number_is_taken(const struct op *o, uint64_t ino)
 {
     struct op copy = *o; /* The lookup may set `moved`. */
     return o->k->format >= FORMAT_RECOVERY &&
@@ -170,15 +170,15 @@ void numbers_prefetch(struct op *o)
         grants_count(o, removed.attr.ino);
     if (o->q->within && o->q->op == KV_NUMBERS)
         grants_count(o, o->q->within);
-    if (o->q->within && o->q->flags & KV_AS_INO)
+    if (o->q->within && o->q->flags & KV_AS_INO && o->q->seq) /* The change of a batch has no sequence, and no grant. */
         grant_find(o, &key);
     if (o->q->flags & KV_AS_INO)
-        is_taken(o, o->q->new_ino);
+        number_is_taken(o, o->q->new_ino);
 }
 
 /* ---- requests ---- */
 
-static uint64_t numbers_take(struct op *o, uint64_t count)
+uint64_t numbers_take(struct op *o, uint64_t count)
 {
     uint64_t first = next_number(o);
     if (o->k->format >= FORMAT_INODES)
@@ -192,8 +192,10 @@ static uint64_t numbers_take(struct op *o, uint64_t count)
  * refusal would lose its data. */
 uint64_t number_take(struct op *o)
 {
+    if (o->batched)
+        return o->q->new_ino;
     bool granted = o->q->flags & KV_AS_INO && (!o->q->within || grant_use(o));
-    return granted && !is_taken(o, o->q->new_ino) ? o->q->new_ino : numbers_take(o, 1);
+    return granted && !number_is_taken(o, o->q->new_ino) ? o->q->new_ino : numbers_take(o, 1);
 }
 
 uint64_t number_take_arriving(struct op *o, const struct meta *replaced)
@@ -202,7 +204,7 @@ uint64_t number_take_arriving(struct op *o, const struct meta *replaced)
     bool gets_free = replaced && replaced->attr.ino == ino && !replaced->attr.alias && replaced->attr.indexed;
     if (o->k->format < FORMAT_RECOVERY || gets_free)
         return ino;
-    return is_taken(o, ino) || is_yet_to_come(o, ino) ? numbers_take(o, 1) : ino;
+    return number_is_taken(o, ino) || is_yet_to_come(o, ino) ? numbers_take(o, 1) : ino;
 }
 
 enum rgkv_err op_numbers(struct op *o)

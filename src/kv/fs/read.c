@@ -2,6 +2,7 @@
 #include "kv/fs/fs.h"
 #include "kv/pin/pins.h"
 #include "kv/txn/reserve.h"
+#include "kv/volume/owners.h"
 #include "kv/watch/record.h"
 
 #include <endian.h>
@@ -30,6 +31,12 @@ static enum rgkv_err list_prefix(struct op *o, struct bytes *ret_prefix)
     return m.attr.type == KV_DIR ? RGKV_OK : RGKV_NOT_DIR;
 }
 
+/* A prefix that is a path can leave less room than a name may have. */
+static size_t prefix_name_bytes_max(struct bytes prefix)
+{
+    return MIN(KEY_BYTES_MAX - MIN(prefix.len + 1, KEY_BYTES_MAX), KEY_COMPONENT_BYTES_MAX);
+}
+
 /* The first key behind the name: names hold no NUL. With KV_PATH_LOOKUP the name itself. */
 static struct rowkey list_start(const struct op *o, struct bytes prefix)
 {
@@ -37,9 +44,10 @@ static struct rowkey list_start(const struct op *o, struct bytes prefix)
     struct bytes after = o->q->list_after;
     if (after.len == 0)
         return from;
+    after = bytes_first(after, MIN(after.len, prefix_name_bytes_max(prefix))); /* No name lies between the two. */
     memcpy(from.data + from.len, after.data, after.len);
     from.len += after.len;
-    if (!(o->q->flags & KV_PATH_LOOKUP))
+    if (!(o->q->flags & KV_PATH_LOOKUP) || after.len < o->q->list_after.len)
         from.data[from.len++] = 0;
     return from;
 }
@@ -132,6 +140,16 @@ void list_parts(const struct op *o, bool (*page)(struct op *part, struct buf *ou
             room = list_part(o, s, page, out);
 }
 
+/* The owner of a volume answers a creation before the store sees it (kv/volume/protocol.h). */
+static void tell_name_bytes_max(struct op *o, struct bytes prefix, struct kv_reply *r)
+{
+    size_t bytes = prefix_name_bytes_max(prefix);
+    if (bytes == KEY_COMPONENT_BYTES_MAX || !volume_is_of_sender(o))
+        return;
+    r->attr.size = bytes;
+    r->has_attr = true;
+}
+
 static enum rgkv_err read_list(struct op *o, struct buf *out, struct kv_reply *r)
 {
     struct bytes prefix;
@@ -142,6 +160,7 @@ static enum rgkv_err read_list(struct op *o, struct buf *out, struct kv_reply *r
         list_parts(o, root_page, out);
     else
         r->more = list_page(o, prefix, out);
+    tell_name_bytes_max(o, prefix, r);
     return RGKV_OK;
 }
 

@@ -1,6 +1,7 @@
 /* The logged operations on sessions and claims. Each changes some claims, and then settles their files. */
 #include "kv/expiry/lifetimes.h"
 #include "kv/lock/locks.h"
+#include "kv/pin/pins.h"
 
 /* ---- after a change ---- */
 
@@ -186,11 +187,15 @@ enum rgkv_err lock_update_execute(struct op *o)
 
 /* ---- the end of a session ---- */
 
-static void holder_delete(struct op *o, struct holder *h)
+void holder_delete(struct op *o, struct holder *h)
 {
     while (h->claims)
         claim_drop(o, CONTAINER_OF(h->claims, claim, in_claims));
     owner_session_ended(o->k, o->q->shard, h->session.token);
+    if (session_owns_volume(&h->session)) {
+        lifetimes_resume(o->k, o->q->shard);
+        pins_end_session(o->k, o->q->shard, h->session.client);
+    }
     row_delete(o->k, row_lock_session(o->q->shard, h->session.token));
     holder_remove(o->k->locks, h);
 }

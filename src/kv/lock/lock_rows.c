@@ -25,6 +25,25 @@ static void value_store(struct kv *k, struct rowkey key, const struct buf *value
 
 /* ---- sessions ---- */
 
+static void volume_put(struct buf *out, const struct session_volume *v)
+{
+    buf_put_le64(out, v->dir);
+    buf_put_u8(out, v->taking);
+    buf_put_le64(out, (uint64_t)v->since_ns);
+    buf_put(out, bytes_of(v->batches, sizeof(v->batches)));
+}
+
+static void volume_decode(struct reader *r, struct session_volume *ret_v)
+{
+    ret_v->dir = read_le64(r);
+    ret_v->taking = read_at_most(r, 1, 1);
+    ret_v->since_ns = (int64_t)read_le64(r);
+    struct bytes batches = read_bytes(r, sizeof(ret_v->batches));
+    if (r->ok)
+        memcpy(ret_v->batches, batches.data, sizeof(ret_v->batches));
+    r->ok &= ret_v->dir != 0;
+}
+
 void holder_store(struct kv *k, const struct holder *h)
 {
     const struct lock_session *s = &h->session;
@@ -36,6 +55,8 @@ void holder_store(struct kv *k, const struct holder *h)
     buf_put_u8(out, (s->barred ? SESSION_BARRED : 0) | (s->silence_us ? SESSION_HAS_SILENCE : 0));
     if (s->silence_us)
         buf_put_le32(out, s->silence_us);
+    if (s->dir == LOCK_VOLUME)
+        volume_put(out, &s->volume);
     buf_put(out, s->host);
     value_store(k, row_lock_session(s->shard, s->token), out);
 }
@@ -58,6 +79,8 @@ static bool session_decode(struct bytes key, struct bytes value, struct lock_ses
         ret_s->silence_us = read_at_most(&r, 4, LEASE_EXPIRY_US);
         r.ok &= ret_s->silence_us > 0;
     }
+    if (ret_s->dir == LOCK_VOLUME)
+        volume_decode(&r, &ret_s->volume);
     ret_s->host = r.rest;
     return reader_done(&name) && ret_s->token && r.ok && r.rest.len <= LOCK_HOST_BYTES_MAX;
 }
@@ -191,7 +214,8 @@ bool lock_row_valid(uint32_t format, struct bytes key, struct bytes value)
     if (key.data[2] == ROW_BAR)
         return key.len == ROW_KIND_BYTES + sizeof(uint64_t) && value.len == sizeof(uint64_t);
     if (key.data[2] == ROW_LOCK_SESSION)
-        return session_decode(key, value, &session) && (format >= FORMAT_RECOVERY || !session.silence_us);
+        return session_decode(key, value, &session) && (format >= FORMAT_RECOVERY || !session.silence_us) &&
+               (format >= FORMAT_VOLUMES || session.dir != LOCK_VOLUME);
     bool valid = claim_key_decode(key, &token, &ino) && claim_decode(value, &c) &&
                  (format >= FORMAT_RECOVERY || (!claim_has_mapping(&c) && !c.parent));
     claim_release(&c);

@@ -24,6 +24,7 @@
 struct holder {
     struct lock_session session;
     struct tree_node by_token, by_client;
+    struct tree_node by_volume;           /* Only with LOCK_VOLUME: (directory, token). */
     struct tree_node *claims, *contended; /* By inode number. The contended ones have wants or recalls. */
     uint8_t host[];
 };
@@ -73,7 +74,7 @@ struct locked_file {
 };
 
 struct shard_locks {
-    struct tree_node *by_token, *by_client, *files;
+    struct tree_node *by_token, *by_client, *by_volume, *files;
     uint32_t n_sessions, n_claims;
     bool has_bars; /* The shard may have bar rows. */
 };
@@ -162,8 +163,9 @@ void locked_file_publish(struct op *o, struct locked_file *f, const struct claim
  * location_witness. */
 enum rgkv_err lock_update_execute(struct op *o);
 void lock_probe_removed(struct op *o); /* Only reads the rows for that, if op_find_file has found nothing. */
-enum rgkv_err lock_close(struct op *o); /* KV_LOCK_CLOSE. NOT_PERMITTED: it names another client. */
-void lock_end_client(struct op *o);     /* KV_LOCK_END */
+void holder_delete(struct op *o, struct holder *h); /* Ends the session, and frees it. */
+enum rgkv_err lock_close(struct op *o);             /* KV_LOCK_CLOSE. NOT_PERMITTED: it names another client. */
+void lock_end_client(struct op *o);                 /* KV_LOCK_END */
 /* KV_LOCK_EXPIRE, KV_LOCK_BARRED, KV_LOCK_BAR. It always succeeds, and `r` may be NULL. */
 enum rgkv_err lock_end_lease(struct kv *k, const struct kv_request *q, struct kv_reply *r);
 

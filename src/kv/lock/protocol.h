@@ -36,8 +36,9 @@ static_assert(2 * LEASE_TRUST_US < LEASE_EXPIRY_US, "a holder has time to stop b
 #define LOCK_REPORTS_MAX 4096u  /* Reported locks in one renewal. */
 #define LOCK_SESSIONS_MAX 1024u /* Sessions of one mount in directories. */
 #define LOCK_HOST_BYTES_MAX 255u
-#define LOCK_ROOT 0u          /* In place of a directory's inode number. */
-#define LOCK_OWNER UINT64_MAX /* The same for an owner session, which has no claims (kv/lifetime.h). */
+#define LOCK_ROOT 0u                 /* In place of a directory's inode number. */
+#define LOCK_OWNER UINT64_MAX        /* The same for an owner session, which has no claims (kv/lifetime.h). */
+#define LOCK_VOLUME (UINT64_MAX - 1) /* The same for the owner of a volume (kv/volume/protocol.h). */
 
 /* ---- KV_LOCK ---- */
 

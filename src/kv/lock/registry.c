@@ -20,6 +20,8 @@ struct holder *holder_add(struct locks *l, const struct lock_session *session)
         memcpy(h->host, session->host.data, session->host.len);
     tree_insert(&s->by_token, &h->by_token, (struct tree_key){.major = session->token});
     tree_insert(&s->by_client, &h->by_client, (struct tree_key){session->client, session->token});
+    if (session->dir == LOCK_VOLUME)
+        tree_insert(&s->by_volume, &h->by_volume, (struct tree_key){session->volume.dir, session->token});
     l->counts.sessions++;
     if (s->n_sessions++ == 0) {
         ARRAY_RESERVE_ONE(l->used, l->n_used, l->used_room);
@@ -42,6 +44,8 @@ void holder_remove(struct locks *l, struct holder *h)
     ASSERT(!h->claims);
     tree_remove(&s->by_token, &h->by_token);
     tree_remove(&s->by_client, &h->by_client);
+    if (h->session.dir == LOCK_VOLUME)
+        tree_remove(&s->by_volume, &h->by_volume);
     l->counts.sessions--;
     if (--s->n_sessions == 0)
         shard_set_unused(l, h->session.shard);

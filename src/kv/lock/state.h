@@ -19,10 +19,19 @@ struct lock_change {
  * ending sessions are left out, and so is the claim that a KV_LOCK updated, because the reply has its status. */
 const struct lock_change *kv_lock_change_at(const struct kv *k, size_t i);
 
+/* The part of a session with LOCK_VOLUME (kv/volume/protocol.h). */
+struct session_volume {
+    uint64_t dir;
+    bool taking;         /* It does not own the directory yet. */
+    int64_t since_ns;    /* The mount's wall clock when the session began. */
+    uint8_t batches[48]; /* An encoded struct batch_state (kv/volume/batch.h). */
+    uint64_t n_wanted;   /* Grows with each KV_VOLUME_TAKE of another mount. It is a hint, and not in the row. */
+};
+
 struct lock_session {
     uint32_t shard;
     uint64_t client, token;
-    uint64_t dir;        /* A top-level directory, LOCK_ROOT or LOCK_OWNER. */
+    uint64_t dir;        /* A top-level directory, LOCK_ROOT, LOCK_OWNER or LOCK_VOLUME. */
     uint64_t root_epoch; /* LOCK_ROOT */
     struct bytes host;
     bool ending;         /* It is in the root and lost, and waits for KV_LOCK_BARRED. */
@@ -30,7 +39,13 @@ struct lock_session {
     uint32_t silence_us; /* No renewal was confirmed for at least so long (silence.h). At most LEASE_EXPIRY_US. */
     uint32_t n_claims;
     uint32_t n_recalled; /* Its claims that conflict with a waiting want, or that a rename has recalled. */
+    struct session_volume volume;
 };
+static inline bool session_owns_volume(const struct lock_session *s)
+{
+    return s->dir == LOCK_VOLUME && !s->volume.taking;
+}
+uint64_t kv_volume_stored_batch(const struct lock_session *s); /* The number of its last one, or 0. */
 const struct lock_session *kv_lock_session(const struct kv *k, uint32_t shard, uint64_t token); /* Or NULL. */
 /* The shard's session with the lowest token above `token`, or NULL. 0 gives the first. */
 const struct lock_session *kv_lock_session_after(const struct kv *k, uint32_t shard, uint64_t token);

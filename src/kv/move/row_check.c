@@ -212,7 +212,7 @@ bool row_valid(uint32_t format, uint32_t shard, uint32_t nshards, struct bytes k
     case ROW_PIN:
         return format >= FORMAT_LARGE && pin_row_valid(key, value, scratch);
     case ROW_USAGE:
-        return format >= FORMAT_LARGE && usage_row_valid(key, value);
+        return format >= usage_row_format(key, value) && usage_row_valid(key, value);
     case ROW_TOTALS:
         return format >= FORMAT_INODES && key.len == 3 && totals_row_valid(value);
     case ROW_PREFIX:

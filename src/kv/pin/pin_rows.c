@@ -197,14 +197,33 @@ void pins_load(struct kv *k, uint32_t shard, struct scan *s)
 
 /* ---- sessions ---- */
 
-bool pin_session_renew(struct kv *k, uint32_t shard, uint64_t client)
+static bool session_set_renewed(struct kv *k, uint32_t shard, uint64_t client, uint64_t renewed_us)
 {
     struct pin_session *session = session_find(&k->pins->shards[shard], client);
     if (!session)
         return false;
-    session->renewed_us = kv_shard_time(k, &k->shards[shard]);
+    session->renewed_us = renewed_us;
     le_write(row_put(k, row_pin(shard, SESSION, client, BYTES_EMPTY), 8), session->renewed_us, 8);
     return true;
+}
+
+bool pin_session_renew(struct kv *k, uint32_t shard, uint64_t client)
+{
+    return session_set_renewed(k, shard, client, kv_shard_time(k, &k->shards[shard]));
+}
+
+/* The collector ends the pins, because there may be too many for one command. The difference is modulo 2^64. */
+void pins_end_session(struct kv *k, uint32_t shard, uint64_t client)
+{
+    uint64_t due_us = kv_shard_time(k, &k->shards[shard]) + 1;
+    if (session_set_renewed(k, shard, client, due_us - PIN_EXPIRY_US))
+        gc_queue_pin_session(k, shard, due_us, client);
+}
+
+uint32_t pin_session_count(const struct kv *k, uint32_t shard, uint64_t client)
+{
+    const struct pin_session *session = session_find(&k->pins->shards[shard], client);
+    return session ? session->n_pins : 0;
 }
 
 uint64_t pin_session_expiry_us(const struct kv *k, uint32_t shard, uint64_t client)

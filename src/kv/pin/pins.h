@@ -41,6 +41,8 @@ void pin_add(struct kv *k, uint32_t shard, const struct pin_record *p, const str
 void pin_remove(struct kv *k, uint32_t shard, const struct pin_record *p);           /* Its parked rows become due. */
 bool pin_session_renew(struct kv *k, uint32_t shard, uint64_t client);               /* False: there is none. */
 uint64_t pin_session_expiry_us(const struct kv *k, uint32_t shard, uint64_t client); /* 0: there is none. */
+uint32_t pin_session_count(const struct kv *k, uint32_t shard, uint64_t client);     /* Its pins. */
+void pins_end_session(struct kv *k, uint32_t shard, uint64_t client);                /* It expires now, if it exists. */
 void pin_session_remove(struct kv *k, uint32_t shard, uint64_t client);              /* It must have no pins. */
 /* Finds the pinned version that a request with KV_IF_VERSION names. `reached`: the request may see the file itself. */
 bool pinned_version_find(struct op *o, bool reached, struct meta *ret_m);
@@ -78,10 +80,12 @@ struct origin origin_of(struct op *o, struct bytes dentry);
 /* For a file that loses its last name or pin, while its xattr row still exists. */
 void removed_keep(struct op *o, struct bytes dentry, const struct meta *m);
 void removed_keep_probe(struct op *o, struct bytes dentry); /* Reads the rows for that. */
+/* The same file becomes nameless at once, with a pin of the request's client. Its rows stay as they are. */
+void removed_hold(struct op *o, struct bytes dentry, struct meta *m);
 /* Finds the file of a request with KV_NAMELESS, and sets `at` and `nameless`. */
 bool removed_find(struct op *o, struct meta *ret_m);
 
-/* ---- commands.c: above fs/ ---- */
+/* ---- pin_commands.c: above fs/ ---- */
 /* Executes KV_PIN, KV_UNPIN, KV_PIN_RENEW, KV_TMPFILE, or a change with KV_NAMELESS. */
 enum rgkv_err pin_execute(struct op *o);
 void probe_pin(struct op *o); /* Reads the rows that pin_execute reads beyond those of op_execute. */

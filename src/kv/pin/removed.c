@@ -1,6 +1,8 @@
 /* A removed file is dropped as in older formats, and leaves one more row for the grace period. That row goes before the
- * file's data, so while it exists a pin can take the drop back (commands.c). */
+ * file's data, so while it exists a pin can take the drop back (pin_commands.c). */
+#include "kv/expiry/lifetimes.h"
 #include "kv/pin/pins.h"
+#include "kv/usage/usage.h"
 
 #define REMOVED_HEAD_BYTES 32u
 
@@ -83,6 +85,27 @@ void removed_keep(struct op *o, struct bytes dentry, const struct meta *m)
     r.row.xattrs = m->attr.xattrs && row_get(k, row_xattr(shard, m->attr.ino)) ? buf_bytes(&k->row) : BYTES_EMPTY;
     removed_write(k, shard, m->attr.ino, &r);
     pin_changes_note(k, m->attr.ino);
+}
+
+void removed_hold(struct op *o, struct bytes dentry, struct meta *m)
+{
+    uint8_t room[KEY_NUMBER_BYTES + 1];
+    uint32_t shard = o->q->shard;
+    uint64_t ino = m->attr.ino;
+    const struct removed r = {.origin = origin_of(o, dentry)};
+    index_remove(o, dentry, m);
+    op_remove(o, dentry);
+    lifetime_drop(o->k, shard, ino);
+    removed_write(o->k, shard, ino, &r);
+    m->attr.indexed = false;
+    m->attr.links = 0;
+    m->attr.version = o->revision;
+    m->attr.ctime_ns = o->q->now_ns;
+    usage_adopt(o, ino, r.origin.top);
+    op_store(o, shared_dentry(ino, room), m);
+    pin_add(o->k, shard, &(struct pin_record){o->revision, o->q->client, {.ino = ino}, o->q->within}, NULL);
+    recorder_gone(o->k->recorder, ino);
+    pin_changes_note(o->k, ino);
 }
 
 void removed_keep_probe(struct op *o, struct bytes dentry)

@@ -179,3 +179,10 @@ void usage_load(struct kv *k, uint32_t shard, struct scan *s)
     scan_seek(s, rowkey_bytes(&from), rowkey_bytes(&to));
     k->shards[shard].has_limits = scan_next(s);
 }
+
+bool usage_is_counting(struct ledger l, struct bytes dentry, const struct meta *top)
+{
+    uint8_t room[KEY_BYTES_MAX];
+    struct usage_tag tag;
+    return !tag_read(l, dir_prefix(top, dentry, room), &tag) || counter_read(l, top->attr.ino).passes;
+}

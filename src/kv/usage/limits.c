@@ -71,7 +71,7 @@ enum rgkv_err limit_execute(struct op *o, enum rgkv_err (*work)(struct op *), en
 {
     struct txn_undo undo;
     struct limit_check check;
-    if (!has_limits(o->k, o->q) || !may_grow(o->q->op))
+    if (o->prepaid || !has_limits(o->k, o->q) || !may_grow(o->q->op))
         return work(o);
     txn_undo_begin(&undo, o->k, o->q);
     txn_undo_note_line(&undo, o);
@@ -83,7 +83,8 @@ enum rgkv_err limit_execute(struct op *o, enum rgkv_err (*work)(struct op *), en
         return err;
     }
     txn_undo_rollback(&undo, o->k);
-    recorder_begin_command(o->k->recorder);
+    if (!o->batched) /* The earlier changes of a batch keep their facts. */
+        recorder_begin_command(o->k->recorder);
     o->attr = (struct kv_attr){0};
     o->base_before = 0;
     return refused;
@@ -91,6 +92,8 @@ enum rgkv_err limit_execute(struct op *o, enum rgkv_err (*work)(struct op *), en
 
 enum rgkv_err limit_check_name(struct op *o, struct bytes dentry)
 {
+    if (o->prepaid)
+        return RGKV_OK;
     uint64_t owner = owner_of(ledger_of(o), dentry);
     struct limit_check check;
     limit_check_begin(&check, o->k, o->q, LIMIT_FIRST_REPLY);

@@ -36,6 +36,10 @@ static void file_follow(struct ledger l, uint64_t ino, uint64_t owner)
     if (meta_read(l, row_children(l.shard, prefix), &file))
         amount_move(l, old.owner, owner, (struct amount){.bytes = meta_allocated(&file)});
     tag_store(l, prefix, &t);
+    if (t.spread) {
+        spread_note(l, old.owner);
+        spread_note(l, owner);
+    }
 }
 
 /* Finds another name than `dentry`, if the file must follow one when that name goes. */
@@ -155,6 +159,8 @@ void usage_forget_dir(struct op *o, struct bytes dentry, const struct meta *dir)
         return;
     tag_delete(ledger_of(o), dir_prefix(dir, dentry, room));
     limit_store(ledger_of(o), dir->attr.ino, 0);
+    if (!key_parent(dentry).len)
+        spread_forget(ledger_of(o), dir->attr.ino);
 }
 
 void usage_adopt(struct op *o, uint64_t ino, uint64_t top)
@@ -214,6 +220,7 @@ void usage_count_begin(struct kv *k, uint32_t shard)
     if (k->format < FORMAT_LARGE || tag_read(l, BYTES_EMPTY, &root))
         return;
     root.running = k->shards[shard].keys != 0;
+    root.searched = !root.running && k->format >= FORMAT_VOLUMES;
     tag_store(l, BYTES_EMPTY, &root);
     if (root.running)
         pass_queue(l, BYTES_EMPTY);
@@ -221,7 +228,7 @@ void usage_count_begin(struct kv *k, uint32_t shard)
 
 void usage_count_anew(struct kv *k, uint32_t shard)
 {
-    const enum usage_kind kinds[] = {USAGE_COUNTER, USAGE_TAG, USAGE_UPLOAD};
+    const enum usage_kind kinds[] = {USAGE_COUNTER, USAGE_TAG, USAGE_SUSPECT, USAGE_UPLOAD};
     for (size_t i = 0; i < ARRAY_LEN(kinds); i++) {
         struct rowkey from = row_usage_kind(shard, kinds[i]), to = rowkey_end(from);
         overlay_delete_range(&k->rows, rowkey_bytes(&from), rowkey_bytes(&to));

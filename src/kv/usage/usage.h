@@ -51,6 +51,16 @@ void upload_charge_store(struct ledger l, uint64_t id, const struct usage_upload
 uint64_t limit_read(struct ledger l, uint64_t top); /* 0: none. */
 void limit_store(struct ledger l, uint64_t top, uint64_t bytes);
 void usage_load(struct kv *k, uint32_t shard, struct scan *s);
+bool usage_is_counting(struct ledger l, struct bytes dentry,
+                       const struct meta *top); /* Its counter is not exact yet. */
+
+/* ---- spread.c: files with names in several top-level directories. Nothing happens before FORMAT_VOLUMES. ---- */
+void spread_note(struct ledger l, uint64_t top); /* The directory may have such a file from now on. */
+void spread_forget(struct ledger l, uint64_t top);
+/* For a top-level directory. CROSS_SHARD: it has such a file. MOVING: a count, the indexing of files from older formats
+ * or the search has not ended. */
+MUST_USE enum rgkv_err spread_check(struct op *o, struct bytes dentry, const struct meta *dir);
+void spread_probe(struct op *o, struct bytes dentry, const struct meta *dir); /* Only reads the rows for that. */
 
 /* ---- owners.c: the hooks of fs/, and the passes ---- */
 /* Must precede each change of the meta row. `m` is NULL for a removal. */

@@ -2,7 +2,7 @@
 
 #include <endian.h>
 
-enum { TAG_RUNNING = 1, TAG_SPREAD = 2 };
+enum { TAG_RUNNING = 1, TAG_SPREAD = 2, TAG_SEARCHED = 4 };
 
 struct amount amount_of(struct bytes dentry, const struct meta *m)
 {
@@ -67,7 +67,7 @@ void usage_tag_encode(const struct usage_tag *t, struct buf *out)
     buf_put_le64(out, t->owner);
     buf_put_le64(out, t->next);
     buf_put_le64(out, t->wanted);
-    buf_put_u8(out, (t->running ? TAG_RUNNING : 0) | (t->spread ? TAG_SPREAD : 0));
+    buf_put_u8(out, (t->running ? TAG_RUNNING : 0) | (t->spread ? TAG_SPREAD : 0) | (t->searched ? TAG_SEARCHED : 0));
     buf_put(out, bytes_of(t->cursor, t->cursor_len));
 }
 
@@ -80,10 +80,11 @@ bool usage_tag_decode(struct bytes in, struct usage_tag *ret_t)
     uint8_t flags = read_u8(&r);
     ret_t->running = flags & TAG_RUNNING;
     ret_t->spread = flags & TAG_SPREAD;
+    ret_t->searched = flags & TAG_SEARCHED;
     ret_t->cursor_len = MIN(r.rest.len, sizeof(ret_t->cursor));
     if (ret_t->cursor_len)
         memcpy(ret_t->cursor, r.rest.data, ret_t->cursor_len);
-    return r.ok && r.rest.len == ret_t->cursor_len && flags <= (TAG_RUNNING | TAG_SPREAD);
+    return r.ok && r.rest.len == ret_t->cursor_len && flags <= (TAG_RUNNING | TAG_SPREAD | TAG_SEARCHED);
 }
 
 void usage_upload_encode(const struct usage_upload *u, struct buf *out)
@@ -112,8 +113,18 @@ bool usage_row_valid(struct bytes key, struct bytes value)
         return rest <= KEY_BYTES_MAX && usage_tag_decode(value, &(struct usage_tag){0});
     case USAGE_LIMIT:
         return rest == sizeof(uint64_t) && value.len == sizeof(uint64_t);
+    case USAGE_SUSPECT:
+        return rest == sizeof(uint64_t) && value.len <= KEY_BYTES_MAX;
     case USAGE_UPLOAD:
         return rest == sizeof(uint64_t) && usage_upload_decode(value, &(struct usage_upload){0});
     }
     return false;
+}
+
+enum format usage_row_format(struct bytes key, struct bytes value)
+{
+    uint8_t kind = key.len >= USAGE_KEY_HEAD_BYTES ? key.data[USAGE_KEY_HEAD_BYTES - 1] : 0;
+    struct usage_tag t;
+    bool is_new = kind == USAGE_SUSPECT || (kind == USAGE_TAG && usage_tag_decode(value, &t) && t.searched);
+    return is_new ? FORMAT_VOLUMES : FORMAT_LARGE;
 }

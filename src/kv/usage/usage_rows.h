@@ -1,8 +1,10 @@
 /* The rows of the usage counters (usage.h), as bytes and back. Their keys begin with be16 shard 'Q'.
  *
  *   'c' be64 top      counter: le64 files, bytes, uploading, passes, since. A counter of zeros has no row
- *   'd' prefix        tag: le64 owner, next, wanted, u8 flags (1: running, 2: spread), then the cursor
+ *   'd' prefix        tag: le64 owner, next, wanted, u8 flags (1: running, 2: spread, 4: searched), then
+ *                     the cursor
  *   'm' be64 top      limit: le64 bytes
+ *   's' be64 top      suspect (FORMAT_VOLUMES): the cursor of a search (spread.c)
  *   'u' be64 upload   le64 owner, bytes
  *
  * `top` and all owners are inode numbers of top-level directories. */
@@ -12,7 +14,7 @@
 #include "kv/usage/names.h"
 #include "rows/rows.h"
 
-enum usage_kind { USAGE_COUNTER = 'c', USAGE_TAG = 'd', USAGE_LIMIT = 'm', USAGE_UPLOAD = 'u' };
+enum usage_kind { USAGE_COUNTER = 'c', USAGE_TAG = 'd', USAGE_LIMIT = 'm', USAGE_SUSPECT = 's', USAGE_UPLOAD = 'u' };
 #define USAGE_KEY_HEAD_BYTES 4u
 
 /* Differences are amounts, too: all arithmetic is modulo 2^64. */
@@ -39,7 +41,8 @@ struct usage_tag {
     uint64_t next;   /* Of the names up to the cursor. */
     uint64_t wanted; /* Of all names in the end. The three are equal unless a pass is running. */
     bool running;
-    bool spread; /* The tag is that of a file whose names may have different owners. */
+    bool spread;   /* The tag is that of a file whose names may have different owners. */
+    bool searched; /* Only for the root, since FORMAT_VOLUMES: all suspects have their rows (spread.c). */
     size_t cursor_len;
     uint8_t cursor[KEY_COMPONENT_BYTES_MAX];
 };
@@ -63,5 +66,6 @@ bool usage_tag_decode(struct bytes in, struct usage_tag *ret_t);
 void usage_upload_encode(const struct usage_upload *u, struct buf *out);
 bool usage_upload_decode(struct bytes in, struct usage_upload *ret_u);
 bool usage_row_valid(struct bytes key, struct bytes value);
+enum format usage_row_format(struct bytes key, struct bytes value); /* The oldest format that has such a row. */
 
 #endif

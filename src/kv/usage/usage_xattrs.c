@@ -4,6 +4,7 @@
 
 #include "base/size.h"
 #include "kv/usage/usage.h"
+#include "kv/volume/owners.h"
 
 static bool is_named(const struct op *o, const char *name) { return bytes_eq(o->q->xattr_name, bytes_str(name)); }
 
@@ -32,6 +33,7 @@ static enum rgkv_err limit_change(struct op *o, uint64_t top)
     if (o->q->op == KV_XATTR_SET && (size_parse(o->q->data, &bytes) || !bytes))
         return RGKV_INVALID;
     limit_store(ledger_of(o), top, bytes);
+    volume_note_new_limit(o, top);
     return RGKV_OK;
 }
 
@@ -85,8 +87,6 @@ static enum rgkv_err space_read(struct op *o, const struct meta *m, struct buf *
 enum rgkv_err usage_xattr_read(struct op *o, const struct meta *m, struct buf *out)
 {
     const struct ledger l = ledger_of(o);
-    uint8_t room[KEY_BYTES_MAX];
-    struct usage_tag tag;
     if (is_named(o, USAGE_SPACE_XATTR))
         return space_read(o, m, out);
     if (!is_top(o, m))
@@ -94,7 +94,7 @@ enum rgkv_err usage_xattr_read(struct op *o, const struct meta *m, struct buf *o
     struct usage_counter c = counter_read(l, m->attr.ino);
     uint64_t number = is_named(o, USAGE_FILES_XATTR) ? c.amount.files : c.amount.bytes;
     if (is_named(o, USAGE_COUNTING_XATTR))
-        number = !tag_read(l, dir_prefix(m, o->at.key, room), &tag) || c.passes;
+        number = usage_is_counting(l, o->at.key, m);
     if (is_named(o, USAGE_MAX_XATTR) && !(number = limit_read(l, m->attr.ino)))
         return RGKV_NO_DATA;
     buf_printf(out, "%" PRIu64, number);

@@ -19,7 +19,7 @@
  * version of the substitute. The list never has that version. */
 static inline bool list_guard_is_for_list(const struct kv_request *q)
 {
-    uint32_t flags = q->flags & ~(uint32_t)(KV_FOLLOWS_REDIRECTS | KV_NAME_REDIRECTED);
+    uint32_t flags = q->flags & ~(uint32_t)(KV_FOLLOWS_REDIRECTS | KV_NAME_REDIRECTED | KV_KNOWS_VOLUMES);
     if (q->mode != KEY_LIST_MODE || !bytes_eq(q->key, bytes_str(KEY_LIST_FILE)))
         return false;
     if (q->op == KV_PUT)

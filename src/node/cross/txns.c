@@ -58,7 +58,8 @@ static bool try_held_reply(struct node *n, struct replica *r, struct pending *p)
     if (!decided && replica_is_leader(r) && n->now_us < p->deadline_us)
         return false;
     struct msg m = {.kind = MSG_KV_REPLY, .kv_reply.err = RGKV_PENDING};
-    if (decided && replica_is_leader(r)) {
+    /* The retry gets OWNED from the machine, in a form that its sender knows. */
+    if (decided && replica_is_leader(r) && held->result.err != RGKV_OWNED) {
         txn_result_reply(&held->result, &m.kv_reply);
         m.kv_reply.shard_time_us = held->shard_time_us;
         holdback_send(n, r, held->shard, HELD_CHANGE, p->conn, p->request_id, &m);

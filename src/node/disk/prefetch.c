@@ -16,6 +16,7 @@
  *       - rows of a moving shard, and the old values of those that change during the move
  *       - rows of the steps of a cross-shard rename, including the file that is sent
  *       - rows below a directory that the same transaction makes
+ *       - rows to which only the earlier changes of the same batch of a volume lead
  *       - rows of the garbage collection that its probe leaves out
  *       - the ancestors of a renamed directory's target; before FORMAT_DIR_PREFIXES, everything below the directory */
 #include "base/secret_hash.h"

@@ -5,6 +5,13 @@
 #include "node/internal.h"
 #include "node/lock/silences.h"
 
+static const char *loss_of(const struct lock_session *s)
+{
+    if (s->dir == LOCK_VOLUME)
+        return s->volume.taking ? "attempts to take a volume" : "rights to a volume";
+    return s->dir == LOCK_OWNER ? "ephemeral files" : "locks";
+}
+
 /* The host comes from a mount, and must not break the line. */
 static void log_expiry(struct node *n, const struct replica *r, const struct lock_session *s)
 {
@@ -14,7 +21,7 @@ static void log_expiry(struct node *n, const struct replica *r, const struct loc
     uint64_t silence_us = r->leases.clock_us - leases_find(&r->leases, s->shard, s->token)->heard_us;
     node_event(n, "group %llu: mount %016llx on %s was silent for %llu s: its %s in shard %u expire",
                (unsigned long long)r->desc.gid, (unsigned long long)s->client, host,
-               (unsigned long long)silence_us / 1000000u, s->dir == LOCK_OWNER ? "ephemeral files" : "locks", s->shard);
+               (unsigned long long)silence_us / 1000000u, loss_of(s), s->shard);
 }
 
 /* A session whose entry is refused stays due, so the steps begin again. */

@@ -109,7 +109,12 @@ static uint64_t expiry_us(const struct replica *r, const struct lock_session *s,
     uint64_t recalled_us = MUTANT(margin) ? LEASE_TRUST_US / 4 : LEASE_EXPIRY_US;
     if (!lease || s->ending || leases_is_expiring(r, s))
         return UINT64_MAX;
-    return lease->heard_us + (s->n_recalled || lease->owns_files ? recalled_us : LEASE_ABANDONED_US);
+    if (session_owns_volume(s) && MUTANT(volume_unwanted))
+        return lease->heard_us + recalled_us;
+    if (session_owns_volume(s)) /* V2 */
+        return lease->wanted_us >= lease->heard_us + recalled_us ? lease->wanted_us : UINT64_MAX;
+    bool delays_others = s->n_recalled || lease->owns_files || s->volume.taking;
+    return lease->heard_us + (delays_others ? recalled_us : LEASE_ABANDONED_US);
 }
 
 uint64_t leases_expiry_us(const struct replica *r, const struct lock_session *s)
@@ -155,6 +160,7 @@ static void update_shard(struct node *n, struct replica *r, uint32_t shard, uint
                                                  .heard_us = now_us - MAX(silence_us, s->silence_us),
                                                  .renewed_us = now_us,
                                                  .silence_index = l->silences_index,
+                                                 .n_wanted = s->volume.n_wanted,
                                                  .owns_files = s->dir == LOCK_OWNER};
             l->n_leases++;
             l->silences_due_us = MIN(l->silences_due_us, now_us + LEASE_RENEW_US);
@@ -163,6 +169,9 @@ static void update_shard(struct node *n, struct replica *r, uint32_t shard, uint
         ASSERT(lease->token == s->token);
         l->endings += s->ending && !lease->ending;
         lease->ending = s->ending;
+        if (lease->n_wanted != s->volume.n_wanted)
+            lease->wanted_us = now_us;
+        lease->n_wanted = s->volume.n_wanted;
         l->due_us = MIN(l->due_us, expiry_us(r, s, lease));
     }
 }
@@ -265,7 +274,7 @@ void leases_applied(struct node *n, struct replica *r, const struct kv_command *
     }
     if (c->request.op == KV_LOCK_EXPIRE || c->request.op == KV_LOCK_END)
         count_losses(n, r, &c->request);
-    if (kv_op_is_lock(c->request.op) && c->request.op != KV_LOCK_BAR)
+    if ((kv_op_is_lock(c->request.op) && c->request.op != KV_LOCK_BAR) || kv_op_is_volume(c->request.op))
         mark_stale(n, r, c->request.shard);
 }
 

@@ -28,6 +28,8 @@ struct lease {
     uint64_t renewed_us;    /* The last confirmation, or the start of the lease. */
     uint64_t gaps_us[2];    /* Between the last three of those times. */
     uint64_t silence_index; /* Of the last KV_SILENCES that may name the session. */
+    uint64_t n_wanted;      /* As the session of a volume had it at the last update, … */
+    uint64_t wanted_us;     /* … and when that last grew, or 0. */
     bool owns_files;        /* It is of an owner session (kv/lifetime.h). */
     bool ending;            /* The session was ending at the last update. */
     struct lease_report report;

@@ -30,7 +30,7 @@ static enum session_verdict verdict_of(const struct replica *r, uint64_t client,
     if (!replica_serves_shard(r, renewal->shard))
         return MUTANT(frozenrenew) ? SESSION_CONFIRMED : SESSION_UNCONFIRMED;
     const struct lock_session *s = kv_lock_session(r->kv, renewal->shard, renewal->token);
-    if (!s || s->client != client || s->ending || s->barred)
+    if (!s || s->client != client || s->ending || s->barred || s->dir == LOCK_VOLUME)
         return SESSION_LOST;
     return leases_is_expiring(r, s) ? SESSION_UNCONFIRMED : SESSION_CONFIRMED;
 }

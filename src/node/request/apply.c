@@ -7,6 +7,7 @@
 #include "kv/txn/steps.h"
 #include "node/cache/lease_holders.h"
 #include "node/internal.h"
+#include "node/request/space.h"
 
 /* ---- the row `applied` ---- */
 
@@ -89,6 +90,8 @@ struct answer {                /* An entry's outcome. The reply goes out when th
     uint64_t due_us; /* Of the reply; see bulk.h. */
     uint64_t conn, request_id;
     bool lost;
+    bool tells_space; /* KV_VOLUME_BATCH: the reply says how much disk is left. */
+    bool takes;       /* KV_VOLUME_TAKE */
     uint32_t shard;
     struct facts_range facts;
     struct txn_request pending_txn;
@@ -98,6 +101,13 @@ struct answer {                /* An entry's outcome. The reply goes out when th
         struct ctrl_result ctrl;
     };
 };
+
+/* No read lease covers an ownership, so a silent reader does not delay a takeover (P44). */
+static bool tells_only_ownership(const struct answer *a)
+{
+    enum rgkv_err err = a->kv.err;
+    return a->takes && (!err || err == RGKV_OWNED || err == RGKV_MOVING);
+}
 
 static void reply_kv(struct node *n, struct replica *r, const struct answer *a)
 {
@@ -114,9 +124,16 @@ static void reply_kv(struct node *n, struct replica *r, const struct answer *a)
     m.kv_reply.err = a->kv.err;
     m.kv_reply.data = BYTES_EMPTY;
     m.kv_reply.facts = grants_facts(&r->grants, a->facts);
+    uint8_t space[sizeof(uint64_t)];
+    if (a->tells_space && m.kv_reply.has_attr) {
+        le_write(space, space_left_bytes(n, r), sizeof space);
+        m.kv_reply.data = bytes_of(space, sizeof space);
+    }
     if (a->claim.ino && !a->kv.err)
         notices_fill_reply(n, r, &a->claim, &m.kv_reply);
-    if (!bulk_hold_reply(n, r, a->due_us, a->conn, a->request_id, &m.kv_reply))
+    if (tells_only_ownership(a))
+        node_reply(n, a->conn, a->request_id, &m);
+    else if (!bulk_hold_reply(n, r, a->due_us, a->conn, a->request_id, &m.kv_reply))
         holdback_send(n, r, a->shard, HELD_CHANGE, a->conn, a->request_id, &m);
 }
 
@@ -146,6 +163,8 @@ static bool format_known(struct node *n, const struct replica *r, uint64_t forma
 static void follow_command(struct node *n, struct replica *r, const struct kv_command *c, struct answer *a)
 {
     a->shard = c->kind == KV_REQUEST ? c->request.shard : EVERY_SHARD;
+    a->tells_space = c->kind == KV_REQUEST && c->request.op == KV_VOLUME_BATCH;
+    a->takes = c->kind == KV_REQUEST && c->request.op == KV_VOLUME_TAKE;
     a->claim = notices_applied(r, c);
     a->facts = grants_applied(n, r, c, &a->kv);
     a->pending_txn = txns_applied(r, c, &a->kv);

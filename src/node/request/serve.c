@@ -8,6 +8,7 @@
 #include "node/internal.h"
 #include "node/lock/lock_list.h"
 #include "node/lock/renew.h"
+#include "node/lock/volume_renew.h"
 #include "node/request/space.h"
 
 #define READS_MAX 65536u
@@ -195,15 +196,19 @@ static bool serve_renewal(struct node *n, struct replica *r, const struct queued
 {
     const struct kv_request *q = &w->request->kv_request.request;
     struct kv_reply reply;
-    bool served = q->op == KV_LOCK_RENEW    ? renew_serve(n, r, q, &reply)
-                  : q->op == KV_OWNER_RENEW ? reaper_renew_owner(n, r, q->client, &reply)
-                                            : cache_renew_serve(n, r, q, w->arrived_us, &reply);
+    bool served = q->op == KV_LOCK_RENEW     ? renew_serve(n, r, q, &reply)
+                  : q->op == KV_OWNER_RENEW  ? reaper_renew_owner(n, r, q->client, &reply)
+                  : q->op == KV_VOLUME_RENEW ? volume_renew_serve(n, r, q, &reply)
+                                             : cache_renew_serve(n, r, q, w->arrived_us, &reply);
     if (served)
         serve_kv_reply(n, w->wait.pending.conn, w->wait.pending.request_id, &reply);
     return served;
 }
 
-static uint32_t shard_read_by(const struct kv_request *q) { return q->flags & KV_ALL_SHARDS || q->op == KV_LOCK_LIST ? EVERY_SHARD : q->shard; }
+static uint32_t shard_read_by(const struct kv_request *q)
+{
+    return q->flags & KV_ALL_SHARDS || q->op == KV_LOCK_LIST || q->op == KV_VOLUME_LIST ? EVERY_SHARD : q->shard;
+}
 
 /* False: not yet. */
 static bool serve_one(struct node *n, struct replica *r, struct pending *p)

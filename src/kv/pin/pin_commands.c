@@ -2,6 +2,7 @@
 #include "base/mutant.h"
 #include "kv/pin/pins.h"
 #include "kv/usage/limits.h"
+#include "kv/volume/owners.h"
 #include "kv/watch/record.h"
 
 #define FILE_DROP_COST 16u /* Of the collector's budget. */
@@ -78,7 +79,7 @@ static enum rgkv_err pin_file(struct op *o, struct meta *m)
     uint32_t shard = o->q->shard;
     if (pin_find(o->k, shard, p.client, p.target))
         return RGKV_OK;
-    if (!pin_fits(o->k, shard, p.client))
+    if (!o->batched && !pin_fits(o->k, shard, p.client))
         return RGKV_FULL;
     enum rgkv_err err = file_is_nameless(o->k, shard, p.target.ino) ? RGKV_OK : revive(o, m);
     if (err)
@@ -234,8 +235,18 @@ uint64_t kv_nameless_bytes(struct kv *k, uint64_t within)
 
 /* ---- sessions expire ---- */
 
+/* The files that a volume's owner holds stay as long as the ownership, however long the owner is silent. */
+static bool holds_for_volume(const struct kv *k, uint32_t shard, uint64_t client)
+{
+    const struct pin_record *p = pin_of_session(k, shard, client);
+    const struct lock_session *owner = p && p->within ? volume_session(k, shard, p->within) : NULL;
+    return owner && owner->client == client;
+}
+
 void pin_session_check(struct kv *k, uint32_t shard, uint64_t client, unsigned *budget)
 {
+    if (holds_for_volume(k, shard, client))
+        pin_session_renew(k, shard, client);
     const struct kv_request q = {.op = KV_UNPIN, .shard = shard};
     uint64_t expiry_us = pin_session_expiry_us(k, shard, client), now_us = kv_shard_time(k, &k->shards[shard]);
     const struct pin_record *p;

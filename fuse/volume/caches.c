@@ -1,0 +1,137 @@
+#include "fuse/volume/caches.h"
+
+#include <stdio.h>
+
+#include "fuse/call/later.h"
+#include "fuse/lock/driver.h"
+#include "fuse/lock/notifier.h"
+
+/* A volume takes no locks in the cluster, so their notifier is free. NULL: the kernel is not there, or no longer. */
+static struct notifier *notifier_of(const struct volume_mount *vm)
+{
+    return vm->m->fuse && !vm->m->stopping ? lock_driver_notifier(vm->m) : NULL;
+}
+
+void caches_send(struct volume_mount *vm)
+{
+    if (notifier_of(vm))
+        notifier_send(notifier_of(vm), NULL, NULL);
+}
+
+void caches_drop_attributes(struct volume_mount *vm, uint64_t ino)
+{
+    (void)fuse_lowlevel_notify_inval_inode(vm->m->fuse, id_of_ino(vm, ino), -1, 0);
+}
+
+static void drop_file(struct volume_mount *vm, uint64_t ino)
+{
+    caches_drop_attributes(vm, ino);
+    notifier_drop_pages(notifier_of(vm), id_of_ino(vm, ino));
+}
+
+/* ---- the pages of a failed write ---- */
+
+/* The kernel keeps the last page of a write locked until the reply, if it lacks the rest of that page. Nobody reads
+ * such a page, but the notification waits for it. So the reply waits only briefly for the notification. */
+#define DROP_WAIT_MS 50u
+
+struct range_drop {
+    struct call call;
+    struct call *write; /* NULL once it has gone on. */
+    void (*then)(struct call *);
+    struct later *timeout;
+};
+
+static void let_write_go(struct range_drop *d)
+{
+    struct call *write = d->write;
+    d->write = NULL;
+    if (write)
+        d->then(write);
+}
+
+static void drop_is_late(struct call *call)
+{
+    struct range_drop *d = (struct range_drop *)call;
+    d->timeout = NULL;
+    let_write_go(d);
+}
+
+static void range_dropped(struct call *call, enum rgkv_err err, const char *why)
+{
+    struct range_drop *d = (struct range_drop *)call;
+    if (d->timeout)
+        later_forget(d->timeout);
+    let_write_go(d);
+    call_end(call);
+}
+
+void caches_drop_range(struct call *write, uint64_t ino, uint64_t offset, uint64_t length, void (*then)(struct call *))
+{
+    struct notifier *notifier = notifier_of(write->m->volume);
+    if (!notifier) {
+        then(write);
+        return;
+    }
+    struct range_drop *d = call_begin(write->m, NULL, "invalidate", sizeof *d);
+    d->write = write;
+    d->then = then;
+    d->timeout = later(&d->call, DROP_WAIT_MS, drop_is_late);
+    notifier_drop_range(notifier, ino, offset, length);
+    notifier_send(notifier, &d->call, range_dropped);
+}
+
+/* ---- other causes ---- */
+
+static void drop_name(struct volume_mount *vm, uint64_t dir, struct bytes name)
+{
+    char text[KEY_COMPONENT_BYTES_MAX + 1];
+    if (!name.len)
+        return;
+    (void)snprintf(text, sizeof text, "%.*s", (int)name.len, (const char *)name.data);
+    notifier_drop_name(notifier_of(vm), id_of_ino(vm, dir), text);
+}
+
+void caches_drop_changed(struct volume_mount *vm, const struct volume_call *c)
+{
+    if (!notifier_of(vm))
+        return;
+    drop_name(vm, c->ino, c->name); /* The kernel ignores the name of an extended attribute. */
+    drop_name(vm, c->dir2, c->name2);
+    drop_file(vm, c->ino);
+    if (c->dir2)
+        drop_file(vm, c->dir2);
+    caches_send(vm);
+}
+
+static void drop_held(void *vm, const struct volume_stat *file) { drop_file(vm, file->ino); }
+
+/* An older kernel keeps its names. They lead to files whose calls fail. */
+void caches_drop_all(struct volume_mount *vm)
+{
+    if (!notifier_of(vm))
+        return;
+    (void)notify_expire_all_names(vm->m);
+    volume_each_held(vm->volume, drop_held, vm);
+    caches_send(vm);
+}
+
+/* Pruning spares the names that are in use, such as mount points. The kernel reports what it has forgotten, so a full
+ * list saves requests. An older kernel can only remove a name, which for a directory would cut off all below it. */
+void caches_evict(struct volume_mount *vm, const struct volume_effect *e)
+{
+    struct eviction *ev = &vm->eviction;
+    struct volume_stat file;
+    if (!notifier_of(vm))
+        return;
+    if (ev->method == EVICTION_UNKNOWN)
+        ev->method = notify_prune(vm->m, &e->ino, 1) ? EVICTION_PRUNE : EVICTION_REMOVE_NAME;
+    if (ev->method == EVICTION_PRUNE)
+        ev->ids[ev->n_ids++] = e->ino;
+    else if (volume_peek(vm->volume, e->ino, &file) && !S_ISDIR(file.mode))
+        notifier_remove_name(notifier_of(vm), id_of_ino(vm, e->dir), (const char *)e->name.data);
+    if (ev->n_ids < PRUNE_IDS_MAX)
+        return;
+    (void)notify_prune(vm->m, ev->ids, ev->n_ids);
+    ev->n_ids = 0;
+}

@@ -1,0 +1,35 @@
+/* The mount of a volume (V5 to V9). client/volume/volume.h decides; this folder translates for the kernel.
+ *
+ *   driver.c    runs the volume on the loop: taking, effects, loss, end, upgrade
+ *   table.c     the table for libfuse, and the reply to INIT
+ *   request.c   one call of the kernel: waiting, time-outs, signals, errors
+ *   names.c, attr.c, files.c, listing.c, xattr.c   the operations
+ *   dir_streams.c   the positions of open directories
+ *   setid.c     when setuid and setgid are cleared
+ *   caches.c    makes the kernel drop what it keeps */
+#ifndef RGKV_FUSE_VOLUME_DRIVER_H
+#define RGKV_FUSE_VOLUME_DRIVER_H
+
+#include "base/archive.h"
+#include "fuse/mount/mount.h"
+
+extern const struct fuse_lowlevel_ops volume_ops_table;
+
+/* Sets m->volume, which begins to take the volume of m->options. `evict`: an earlier owner is surely dead. */
+void volume_driver_start(struct mount *m, bool evict);
+/* Runs the loop until the volume is taken. False: it is refused, and `why` has a sentence. */
+MUST_USE bool volume_driver_take(struct mount *m, struct buf *why);
+/* Releases it again after a failure to mount, and runs the loop until that is done. */
+void volume_driver_give_back(struct mount *m);
+/* Drains the queue, and then releases the volume. */
+void volume_driver_stop(struct mount *m);
+bool volume_driver_has_stopped(const struct mount *m);
+bool volume_driver_has_queue(const struct mount *m); /* The store lacks a change. */
+/* For the end of the mount. False: changes may be lost, and `why` has a sentence. */
+MUST_USE bool volume_driver_ended_well(const struct mount *m, struct buf *why);
+void volume_driver_free(struct mount *m); /* After the loop has ended. */
+
+/* Loading needs a volume that has just been started. */
+void volume_driver_archive(struct archive *a, struct mount *m);
+
+#endif

@@ -1,0 +1,380 @@
+/* One request is in flight at a time, and `step` says which is next.
+ *
+ * A mount that waits only reads the owner's entry, so it adds next to nothing to the log. A silent reader can hold each
+ * reply to a read for two seconds (P44), but not the reply to a take. So the mount polls with KV_VOLUME_TAKE while the
+ * lease of a silent owner runs out. It also sends one now and then, because a full disk logs no silence. */
+#include "client/volume/lease.h"
+
+#include <stdio.h>
+
+#include "base/quote.h"
+
+#define POLL_US 100000u
+#define TAKE_AGAIN_US 3000000u
+#define EXPIRY_SLACK_US 500000u /* Clocks differ, and the leader has to log the silence. */
+#define ATTEMPT_US 15000000u /* A take waits for recalls, whose mounts may be dead. */
+#define RENEWAL_TIMEOUT_US 2000000u
+#define FORMAT_WAIT_US 5000000u /* A new cluster gets its format within moments. */
+static_assert(ATTEMPT_US > LEASE_EXPIRY_US, "the locks of a dead mount do not make a take fail");
+
+enum step { STEP_CONTACT, STEP_LOOK, STEP_MKDIR, STEP_EVICT, STEP_TAKE, STEP_RENEW, STEP_RELEASE, STEP_NONE };
+
+struct call {
+    uint64_t id; /* 0: none is in flight. */
+    enum step step;
+    uint64_t sent_us;
+    uint64_t stored_batch; /* When it was sent. */
+};
+
+struct volume_lease {
+    const struct client *engine;
+    struct volume_lease_options options; /* Its bytes are in the next two. */
+    struct buf name, host;
+
+    enum volume_lease_state state;
+    char why[512];
+    struct volume_grant grant;
+    uint64_t stored_batch;
+    uint64_t trusted_until_us;
+    uint64_t locked_out_until_us; /* The volume is lost if the key is still refused then. 0: it is accepted. */
+
+    enum step step;
+    uint64_t due_us; /* Of the step. */
+    struct call call;
+    uint64_t last_id;
+
+    bool has_begun;
+    uint64_t began_us, take_again_us;
+    uint64_t answered_us;   /* The time of the store's newest reply. */
+    uint64_t expiry_us;     /* The owner's lease has run out by then, if it stays silent. */
+    uint64_t hold_until_us; /* No take before this time. */
+    bool take_refused;      /* The newest take was OWNED. */
+    bool may_own;           /* A take has no known outcome. */
+};
+
+struct volume_lease *volume_lease_new(const struct client *engine, const struct volume_lease_options *o)
+{
+    struct volume_lease *l = mem_zalloc(sizeof(*l));
+    l->engine = engine;
+    l->options = *o;
+    buf_set(&l->name, o->name);
+    buf_set(&l->host, bytes_first(o->host, MIN(o->host.len, LOCK_HOST_BYTES_MAX)));
+    l->options.name = buf_bytes(&l->name);
+    l->options.host = buf_bytes(&l->host);
+    return l;
+}
+
+void volume_lease_free(struct volume_lease *l)
+{
+    buf_release(&l->name);
+    buf_release(&l->host);
+    mem_free(l);
+}
+
+enum volume_lease_state volume_lease_state(const struct volume_lease *l) { return l->state; }
+const char *volume_lease_why(const struct volume_lease *l) { return l->why; }
+struct volume_grant volume_lease_grant(const struct volume_lease *l) { return l->grant; }
+
+bool volume_lease_is_confirmed(const struct volume_lease *l, uint64_t now_us)
+{
+    return l->state == VOLUME_LEASE_OWNED && now_us < l->trusted_until_us;
+}
+
+uint64_t volume_lease_confirmed_us(const struct volume_lease *l)
+{
+    return l->trusted_until_us - MIN(l->trusted_until_us, LEASE_TRUST_US);
+}
+
+void volume_lease_note_stored(struct volume_lease *l, uint64_t batch) { l->stored_batch = MAX(l->stored_batch, batch); }
+
+void volume_lease_hurry(struct volume_lease *l)
+{
+    if (l->step == STEP_RENEW)
+        l->due_us = MIN(l->due_us, l->call.sent_us + POLL_US);
+}
+
+/* ---- changes of state ---- */
+
+static void say(struct volume_lease *l, const char *sentence, struct bytes detail)
+{
+    struct buf text = {0};
+    quote_text(&text, bytes_str(sentence));
+    quote_text(&text, detail);
+    snprintf(l->why, sizeof(l->why), "%.*s", (int)text.len, text.len ? (const char *)text.data : "");
+    buf_release(&text);
+}
+
+static void say_failure(struct volume_lease *l, const char *sentence, const struct client_effect *done)
+{
+    say(l, sentence, bytes_str(done->why[0] ? done->why : rgkv_err_sentence(done->err)));
+}
+
+static void schedule(struct volume_lease *l, enum step step, uint64_t due_us)
+{
+    l->step = step;
+    l->due_us = due_us;
+}
+
+/* The reply to a request in flight is ignored. */
+static void enter(struct volume_lease *l, enum volume_lease_state state, enum step step)
+{
+    l->state = state;
+    l->call.id = 0;
+    schedule(l, step, 0);
+}
+
+void volume_lease_lose(struct volume_lease *l, const char *why)
+{
+    if (l->state != VOLUME_LEASE_OWNED && l->state != VOLUME_LEASE_RELEASING)
+        return;
+    say(l, why, BYTES_EMPTY);
+    enter(l, VOLUME_LEASE_LOST, STEP_NONE);
+}
+
+void volume_lease_release(struct volume_lease *l)
+{
+    uint64_t take_id = l->call.step == STEP_TAKE ? l->call.id : 0;
+    bool may_own = l->state == VOLUME_LEASE_OWNED || l->may_own || take_id;
+    if (l->state != VOLUME_LEASE_TAKING && l->state != VOLUME_LEASE_OWNED)
+        return;
+    l->why[0] = '\0';
+    enter(l, may_own ? VOLUME_LEASE_RELEASING : VOLUME_LEASE_RELEASED, may_own ? STEP_RELEASE : STEP_NONE);
+    l->call.id = take_id; /* The release must not overtake it. */
+}
+
+/* Otherwise a late take would leave the directory read-only for all other mounts. */
+static void give_up(struct volume_lease *l)
+{
+    enter(l, l->may_own ? VOLUME_LEASE_TAKING : VOLUME_LEASE_REFUSED, l->may_own ? STEP_RELEASE : STEP_NONE);
+}
+
+static void try_again(struct volume_lease *l, enum step step, uint64_t wait_us, uint64_t now_us)
+{
+    if (now_us - l->began_us >= wait_us)
+        give_up(l);
+    else
+        schedule(l, step, now_us + POLL_US);
+}
+
+/* ---- requests ---- */
+
+static struct kv_request request_of(const struct volume_lease *l, int64_t now_ns)
+{
+    static const enum kv_op ops[] = {
+        [STEP_CONTACT] = KV_STAT,          [STEP_LOOK] = KV_VOLUME_STAT, [STEP_MKDIR] = KV_MKDIR,
+        [STEP_EVICT] = KV_VOLUME_END,      [STEP_TAKE] = KV_VOLUME_TAKE, [STEP_RENEW] = KV_VOLUME_RENEW,
+        [STEP_RELEASE] = KV_VOLUME_RELEASE};
+    const struct volume_lease_options *o = &l->options;
+    if (l->step == STEP_RENEW)
+        return (struct kv_request){.op = KV_VOLUME_RENEW, .shard = l->grant.shard, .version = l->grant.token};
+    struct kv_request q = {.op = ops[l->step], .key = o->name, .now_ns = now_ns};
+    if (l->step == STEP_TAKE)
+        q.data = o->host;
+    if (l->step == STEP_MKDIR) {
+        q.mode = o->mode;
+        q.uid = o->uid;
+        q.gid = o->gid;
+    }
+    return q;
+}
+
+static uint64_t timeout_us(enum step step)
+{
+    return step == STEP_RENEW ? RENEWAL_TIMEOUT_US : step == STEP_RELEASE ? LEASE_EXPIRY_US : ATTEMPT_US;
+}
+
+uint64_t volume_lease_deadline_us(const struct volume_lease *l)
+{
+    return l->call.id || l->step == STEP_NONE ? UINT64_MAX : l->due_us;
+}
+
+bool volume_lease_next(struct volume_lease *l, uint64_t now_us, int64_t now_ns, struct volume_lease_request *ret_r)
+{
+    if (now_us < volume_lease_deadline_us(l))
+        return false;
+    if (!l->has_begun)
+        l->began_us = now_us;
+    l->has_begun = true;
+    l->call = (struct call){++l->last_id, l->step, now_us, l->stored_batch};
+    *ret_r = (struct volume_lease_request){l->call.id, timeout_us(l->step), request_of(l, now_ns)};
+    return true;
+}
+
+/* ---- replies while taking ---- */
+
+static bool is_unanswered(enum rgkv_err err)
+{
+    return rgkv_err_errno(err) == ETIMEDOUT || rgkv_err_errno(err) == EHOSTDOWN || err == RGKV_CANCELLED;
+}
+
+static void failed(struct volume_lease *l, const char *sentence, const struct client_effect *done, uint64_t now_us)
+{
+    if (done->err == RGKV_NOT_DIR)
+        say(l, "a file has that name", BYTES_EMPTY);
+    else
+        say_failure(l, sentence, done);
+    bool may_pass = is_unanswered(done->err) && !client_is_locked_out(l->engine);
+    try_again(l, l->call.step == STEP_CONTACT ? STEP_CONTACT : STEP_LOOK, may_pass ? l->options.wait_us : 0, now_us);
+}
+
+/* Nodes of older releases cannot decode the other requests. */
+static void contacted(struct volume_lease *l, const struct client_effect *done, uint64_t now_us)
+{
+    const struct ctrl_view *view = client_view(l->engine);
+    if (done->err && done->err != RGKV_NOT_FOUND) {
+        failed(l, "", done, now_us);
+    } else if (view && view->format >= FORMAT_VOLUMES) {
+        schedule(l, done->err ? STEP_MKDIR : l->options.evict ? STEP_EVICT : STEP_TAKE, now_us);
+    } else {
+        say(l, "volumes need release 0.11.0 on all nodes; rgkvfs status names the others", BYTES_EMPTY);
+        try_again(l, STEP_CONTACT, MAX(l->options.wait_us, FORMAT_WAIT_US), now_us);
+    }
+}
+
+static void looked(struct volume_lease *l, const struct client_effect *done, uint64_t now_us)
+{
+    struct reader r = reader_of(done->err ? BYTES_EMPTY : done->reply->data);
+    struct volume_entry e = {0};
+    if (done->err && done->err != RGKV_NOT_FOUND) {
+        failed(l, "", done, now_us);
+        return;
+    }
+    if (!volume_entry_next(&r, &e) || !e.token || e.client == client_id(l->engine)) {
+        schedule(l, STEP_TAKE, now_us);
+        return;
+    }
+    say(l, "it is owned by a mount on ", e.host);
+    if (now_us - l->answered_us >= LEASE_TRUST_US) /* The outage may have cut off the owner, too (V2). */
+        l->hold_until_us = now_us + LEASE_TRUST_US;
+    bool is_silent = e.silence_us >= LEASE_TRUST_US;
+    l->expiry_us = is_silent ? now_us + LEASE_EXPIRY_US - MIN(e.silence_us, LEASE_EXPIRY_US) + EXPIRY_SLACK_US : 0;
+    bool may_pass = is_silent || now_us >= l->take_again_us;
+    if (may_pass && !l->take_refused && now_us >= l->hold_until_us)
+        schedule(l, STEP_TAKE, now_us);
+    else
+        try_again(l, STEP_LOOK, l->options.wait_us, now_us);
+    l->take_refused = false;
+}
+
+static void take_replied(struct volume_lease *l, const struct client_effect *done, uint64_t now_us)
+{
+    l->take_again_us = now_us + TAKE_AGAIN_US;
+    l->take_refused = done->err == RGKV_OWNED;
+    l->may_own = done->reply ? false : l->may_own || done->err == RGKV_UNKNOWN;
+    if (!done->err) {
+        l->grant = (struct volume_grant){done->shard, done->reply->attr.ino, done->reply->attr.version};
+        l->why[0] = '\0';
+        enter(l, VOLUME_LEASE_OWNED, STEP_RENEW);
+    } else if (done->err == RGKV_OWNED && now_us < l->expiry_us) {
+        try_again(l, STEP_TAKE, l->options.wait_us, now_us);
+    } else if (done->err == RGKV_OWNED || done->err == RGKV_NOT_FOUND) {
+        schedule(l, done->err == RGKV_OWNED ? STEP_LOOK : STEP_MKDIR, now_us);
+    } else if (done->err == RGKV_CONFLICT) {
+        say(l, "another mount holds a lock in it; .ctrl/locks names that mount", BYTES_EMPTY);
+        try_again(l, STEP_TAKE, l->options.wait_us, now_us);
+        l->due_us += l->step == STEP_TAKE ? LEASE_RENEW_US : 0; /* Each take recalls the claims again. */
+    } else if (done->err == RGKV_CROSS_SHARD) {
+        say(l, "a file in it has a hard link outside it; `find -links +1` lists the candidates", BYTES_EMPTY);
+        give_up(l);
+    } else {
+        failed(l, "", done, now_us);
+    }
+}
+
+/* ---- replies of an owner ---- */
+
+static bool stays_locked_out(struct volume_lease *l, uint64_t now_us)
+{
+    if (!client_is_locked_out(l->engine))
+        l->locked_out_until_us = 0;
+    else if (!l->locked_out_until_us)
+        l->locked_out_until_us = now_us + LEASE_EXPIRY_US;
+    return l->locked_out_until_us && now_us >= l->locked_out_until_us;
+}
+
+/* The store still has the token, which would keep the directory read-only for all other mounts. */
+static void lose_to_set_back(struct volume_lease *l)
+{
+    volume_lease_lose(l, "the store was set back, and lacks changes that it had confirmed");
+    schedule(l, STEP_RELEASE, 0);
+}
+
+static void renewed(struct volume_lease *l, const struct client_effect *done, uint64_t now_us)
+{
+    schedule(l, STEP_RENEW, l->call.sent_us + (done->err ? POLL_US : LEASE_RENEW_US));
+    if (done->err == RGKV_DISOWNED)
+        volume_lease_lose(l, "another mount or an operator has taken it, or the store was set back");
+    else if (stays_locked_out(l, now_us))
+        volume_lease_lose(l, "the cluster refuses the key of this mount");
+    else if (!done->err && done->reply->attr.size < l->call.stored_batch)
+        lose_to_set_back(l);
+    else if (!done->err)
+        l->trusted_until_us = l->call.sent_us + LEASE_TRUST_US;
+}
+
+static void released(struct volume_lease *l, const struct client_effect *done)
+{
+    if (l->state != VOLUME_LEASE_RELEASING) {
+        enter(l, l->state == VOLUME_LEASE_TAKING ? VOLUME_LEASE_REFUSED : l->state, STEP_NONE);
+        return;
+    }
+    if (done->err && done->err != RGKV_NOT_FOUND)
+        say_failure(l, "the release is not confirmed: ", done);
+    enter(l, VOLUME_LEASE_RELEASED, STEP_NONE);
+}
+
+void volume_lease_replied(struct volume_lease *l, uint64_t id, const struct client_effect *done, uint64_t now_us)
+{
+    enum rgkv_err err = done->err;
+    if (id != l->call.id)
+        return;
+    l->call.id = 0;
+    switch (l->call.step) {
+    case STEP_CONTACT:
+        contacted(l, done, now_us);
+        break;
+    case STEP_LOOK:
+        looked(l, done, now_us);
+        break;
+    case STEP_MKDIR: /* Another mount may have been quicker. */
+        if (!err || err == RGKV_EXISTS || err == RGKV_OWNED)
+            schedule(l, STEP_TAKE, now_us);
+        else
+            failed(l, "its directory cannot be created: ", done, now_us);
+        break;
+    case STEP_EVICT: /* The take finds out about any failure. */
+        schedule(l, STEP_TAKE, now_us);
+        break;
+    case STEP_TAKE:
+        if (l->state == VOLUME_LEASE_TAKING)
+            take_replied(l, done, now_us);
+        break;
+    case STEP_RENEW:
+        renewed(l, done, now_us);
+        break;
+    case STEP_RELEASE:
+        released(l, done);
+        break;
+    case STEP_NONE:
+        break;
+    }
+    if (done->reply)
+        l->answered_us = now_us;
+}
+
+/* ---- upgrades in place ---- */
+
+void volume_lease_archive(struct archive *a, struct volume_lease *l)
+{
+    ARCHIVE_NUMBER(a, 1, l->state);
+    archive_text(a, 2, l->why, sizeof(l->why));
+    ARCHIVE_NUMBER(a, 3, l->grant.shard);
+    ARCHIVE_NUMBER(a, 4, l->grant.dir);
+    ARCHIVE_NUMBER(a, 5, l->grant.token);
+    ARCHIVE_NUMBER(a, 6, l->stored_batch);
+    ARCHIVE_NUMBER(a, 7, l->trusted_until_us);
+    bool owns = l->state == VOLUME_LEASE_OWNED;
+    archive_check(a, owns || l->state == VOLUME_LEASE_LOST, "the volume is being taken or released");
+    if (archive_is_loading(a))
+        enter(l, owns ? VOLUME_LEASE_OWNED : VOLUME_LEASE_LOST, owns ? STEP_RENEW : STEP_NONE);
+}

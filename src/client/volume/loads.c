@@ -1,0 +1,366 @@
+/* Reads from the store. All address their file by its number, so no queued rename can mislead them. */
+#include <utlist.h>
+
+#include "client/volume/calls.h"
+#include "rows/rows.h"
+
+#define BLOCK_BYTES_MAX (512u << 10)
+#define LOOKUP_PAGE_NAMES 256u
+#define NAMES_PER_HIT 4u
+
+enum load_kind { LOAD_ATTRS, LOAD_TARGET, LOAD_XATTR_NAMES, LOAD_XATTR, LOAD_PAGE, LOAD_BLOCK, LOAD_ANSWER };
+
+struct load {
+    uint64_t id;
+    enum load_kind kind;
+    struct file *file;
+    uint64_t stored; /* The reply has at least the changes up to this serial. */
+    struct kv_request request;
+    struct block *block;
+    size_t name_len; /* A page's first name, or that of an attribute. */
+    uint8_t name[KEY_COMPONENT_BYTES_MAX], after[KEY_COMPONENT_BYTES_MAX], key[KEY_NUMBER_BYTES];
+    struct load *prev, *next;
+};
+
+static struct bytes load_name(const struct load *l) { return bytes_of(l->name, l->name_len); }
+
+/* The last possible name before `name`, because a listing begins after a name. */
+static struct bytes name_before(struct bytes name, uint8_t to[static KEY_COMPONENT_BYTES_MAX])
+{
+    if (!name.len)
+        return BYTES_EMPTY;
+    memset(to, UINT8_MAX, KEY_COMPONENT_BYTES_MAX);
+    memcpy(to, name.data, name.len);
+    to[name.len - 1]--;
+    return bytes_of(to, KEY_COMPONENT_BYTES_MAX);
+}
+
+/* A file may have come from another shard, so the volume's own number leads the request. */
+static void address(const struct volume *v, struct load *l)
+{
+    struct kv_request *q = &l->request;
+    if (l->kind == LOAD_PAGE) {
+        q->key = key_for_ino(l->file->stat.ino, l->key);
+        q->list_after = name_before(load_name(l), l->after);
+        return;
+    }
+    q->key = key_for_ino(v->memory.root->stat.ino, l->key);
+    q->flags |= KV_IF_INO | KV_MUST_EXIST | KV_NAMELESS;
+    q->ino = l->file->stat.ino;
+    q->xattr_name = load_name(l);
+}
+
+/* `q->xattr_name` is the load's name, also for a page. */
+static struct load *load_new(struct volume *v, enum load_kind kind, struct file *f, const struct kv_request *q)
+{
+    struct load *l = mem_alloc(sizeof *l);
+    *l = (struct load){.id = ++v->last_load, .kind = kind, .file = f, .stored = queue_stored(v->queue), .request = *q};
+    l->name_len = q->xattr_name.len;
+    if (l->name_len)
+        memcpy(l->name, q->xattr_name.data, l->name_len);
+    l->request.large = true;
+    address(v, l);
+    f->loads++;
+    DL_APPEND(v->loads, l);
+    v->unsent = v->unsent ? v->unsent : l;
+    return l;
+}
+
+static enum rgkv_err wait_for(struct call *c, uint64_t id)
+{
+    c->load = id;
+    return RGKV_PENDING;
+}
+
+/* Calls that need the same share one load. */
+static enum rgkv_err need(struct volume *v, struct call *c, enum load_kind kind, struct file *f,
+                          const struct kv_request *q)
+{
+    if (c->load_err)
+        return c->load_err;
+    for (const struct load *l = f->loads ? v->loads : NULL; l; l = l->next)
+        if (l->file == f && l->kind == kind && bytes_eq(load_name(l), q->xattr_name))
+            return wait_for(c, l->id);
+    return wait_for(c, load_new(v, kind, f, q)->id);
+}
+
+enum rgkv_err need_attrs(struct volume *v, struct call *c, struct file *f)
+{
+    return f->attrs_known ? RGKV_OK : need(v, c, LOAD_ATTRS, f, &(struct kv_request){.op = KV_STAT});
+}
+
+enum rgkv_err need_page(struct volume *v, struct call *c, struct file *dir, struct bytes from, uint64_t names_max)
+{
+    names_max = MIN(names_max ? names_max : LIST_ENTRIES_MAX, memory_page_names_max(&v->memory));
+    return need(v, c, LOAD_PAGE, dir, &(struct kv_request){.op = KV_LIST, .list_after = from, .list = {names_max}});
+}
+
+/* In a full memory each name of a page evicts another. So the page is as large as the use of the last one has earned:
+ * it grows for lookups in order, and stays small for random ones. */
+enum rgkv_err need_name(struct volume *v, struct call *c, struct file *dir, struct bytes text)
+{
+    if (!dir->children.probed)
+        return need_page(v, c, dir, BYTES_EMPTY, 0);
+    uint64_t names = (uint64_t)MAX(dir->children.n_hits, 1) * NAMES_PER_HIT;
+    if (memory_has_room(&v->memory, LOOKUP_PAGE_NAMES))
+        names = MAX(names, LOOKUP_PAGE_NAMES);
+    dir->children.n_hits = 0;
+    return need_page(v, c, dir, text, names);
+}
+
+/* A lookup in the directory usually follows, so its first page is seldom wasted. */
+enum rgkv_err need_stat(struct volume *v, struct call *c, struct file *f)
+{
+    enum rgkv_err err = need_attrs(v, c, f);
+    return err || file_has_stat(f) ? err : need_page(v, c, f, BYTES_EMPTY, 0);
+}
+
+enum rgkv_err need_allocation(struct volume *v, struct call *c, struct file *f)
+{
+    if (!f->contents.holes_guessed || f->unsettled || file_is_removed(f))
+        return RGKV_OK;
+    return need(v, c, LOAD_ATTRS, f, &(struct kv_request){.op = KV_STAT});
+}
+
+enum rgkv_err need_target(struct volume *v, struct call *c, struct file *f)
+{
+    return f->target ? RGKV_OK
+                     : need(v, c, LOAD_TARGET, f, &(struct kv_request){.op = KV_GET, .length = SYMLINK_BYTES_MAX});
+}
+
+static struct bytes next_missing_xattr(const struct file *f)
+{
+    struct bytes missing = f->xattrs ? buf_bytes(&f->xattrs->missing) : BYTES_EMPTY;
+    return missing.len ? bytes_str((const char *)missing.data) : BYTES_EMPTY;
+}
+
+enum rgkv_err need_xattrs(struct volume *v, struct call *c, struct file *f)
+{
+    struct bytes name = next_missing_xattr(f);
+    if (f->xattrs_listed && !name.len)
+        return RGKV_OK;
+    if (file_is_removed(f) && !file_is_regular(f)) { /* The store has dropped them. */
+        file_set_xattrs(&v->memory, f, BYTES_EMPTY, BYTES_EMPTY);
+        return RGKV_OK;
+    }
+    const struct kv_request q = {.op = name.len ? KV_XATTR_GET : KV_XATTR_LIST, .xattr_name = name};
+    return need(v, c, name.len ? LOAD_XATTR : LOAD_XATTR_NAMES, f, &q);
+}
+
+/* The block that has the first byte of `span`. A new one ends where the next one begins. */
+static struct block *block_for(struct volume *v, struct file *f, struct kv_span span)
+{
+    struct block *b = block_from(f, span.from);
+    if (b && b->span.from <= span.from)
+        return b;
+    span.to = MIN(MIN(span.to, span.from + BLOCK_BYTES_MAX), b ? b->span.from : UINT64_MAX);
+    const struct kv_request q = {.op = KV_GET, .offset = span.from, .length = span.to - span.from};
+    struct load *l = load_new(v, LOAD_BLOCK, f, &q);
+    l->block = block_new(&v->memory, f, span);
+    l->block->load = l->id;
+    return l->block;
+}
+
+enum rgkv_err need_blocks(struct volume *v, struct call *c, struct file *f, struct kv_span span)
+{
+    enum rgkv_err err = RGKV_OK;
+    if (c->load_err)
+        return c->load_err;
+    while (span.from < span.to) {
+        struct block *b = block_for(v, f, span);
+        block_touch(&v->memory, b);
+        if (b->load && !err)
+            err = wait_for(c, b->load);
+        span.from = b->span.to;
+    }
+    return err;
+}
+
+void prefetch_blocks(struct volume *v, struct file *f, struct kv_span span)
+{
+    while (span.from < span.to)
+        span.from = block_for(v, f, span)->span.to;
+}
+
+enum rgkv_err need_stored(struct volume *v, struct call *c, uint64_t serial)
+{
+    if (!c->has_serial)
+        c->serial = serial;
+    c->has_serial = true;
+    if (c->serial <= queue_stored(v->queue))
+        return RGKV_OK;
+    queue_flush(v->queue, c->serial);
+    return RGKV_PENDING;
+}
+
+enum rgkv_err need_answer(struct volume *v, struct call *c, uint64_t serial, const struct kv_request *q)
+{
+    if (c->answered)
+        return c->answer_err;
+    if (c->load || need_stored(v, c, serial))
+        return RGKV_PENDING;
+    return wait_for(c, load_new(v, LOAD_ANSWER, c->file, q)->id);
+}
+
+/* ---- replies ---- */
+
+/* A file's links do not change until they are known. Its other attributes in memory may be newer than the reply. */
+static bool absorb_attrs(struct memory *m, struct file *f, const struct kv_reply *r)
+{
+    if (!r->has_attr || r->attr.ino != f->stat.ino)
+        return false;
+    struct volume_stat s = stat_of_attr(&r->attr);
+    if (!f->attrs_known && f == m->root)
+        f->stat = s;
+    else if (!f->attrs_known)
+        f->stat.links = s.links;
+    f->attrs_known = true;
+    if (f->contents.holes_guessed && !f->unsettled) {
+        f->stat.allocated_bytes = s.allocated_bytes;
+        f->contents.holes_guessed = false;
+    }
+    return true;
+}
+
+static bool absorb_xattr_names(struct memory *m, struct file *f, struct bytes names)
+{
+    if (names.len && names.data[names.len - 1])
+        return false;
+    for (struct bytes rest = names; rest.len;) {
+        size_t len = bytes_take_field(&rest, 0).len;
+        if (!len || len > KEY_COMPONENT_BYTES_MAX)
+            return false;
+    }
+    if (!f->xattrs_listed)
+        file_set_xattrs(m, f, BYTES_EMPTY, names);
+    return true;
+}
+
+static bool absorb_xattr(struct memory *m, struct file *f, struct bytes name, struct bytes value)
+{
+    struct buf rows = {0};
+    if (!f->xattrs || !bytes_eq(name, next_missing_xattr(f)))
+        return true;
+    buf_make_room(&rows, f->xattrs->rows.len + XATTR_HEAD_BYTES + name.len + value.len);
+    buf_put(&rows, buf_bytes(&f->xattrs->rows));
+    xattr_append(&rows, &(struct xattr){name, value});
+    file_set_xattrs(m, f, buf_bytes(&rows), bytes_from(buf_bytes(&f->xattrs->missing), name.len + 1));
+    buf_release(&rows);
+    return true;
+}
+
+static bool absorb_target(struct memory *m, struct file *f, struct bytes target)
+{
+    file_set_target(m, f, target);
+    return f->target != NULL;
+}
+
+/* The reply is short if an unsettled change has truncated the file. */
+static bool absorb_block(struct block *b, struct bytes data)
+{
+    uint64_t len = b->span.to - b->span.from;
+    if (data.len > len)
+        return false;
+    if (data.len)
+        memcpy(b->data, data.data, data.len);
+    memset(b->data + data.len, 0, len - data.len);
+    b->load = 0;
+    return true;
+}
+
+static bool absorb_page(struct memory *m, const struct load *l, const struct kv_reply *r)
+{
+    if (r->has_attr && r->attr.size < KEY_COMPONENT_BYTES_MAX)
+        l->file->children.name_bytes_lost = (uint8_t)(KEY_COMPONENT_BYTES_MAX - r->attr.size);
+    return dir_absorb(m, l->file, load_name(l), r->data, r->more);
+}
+
+static bool absorb(struct memory *m, const struct load *l, const struct kv_reply *r)
+{
+    switch (l->kind) {
+    case LOAD_ATTRS:
+        return absorb_attrs(m, l->file, r);
+    case LOAD_TARGET:
+        return absorb_target(m, l->file, r->data);
+    case LOAD_XATTR_NAMES:
+        return absorb_xattr_names(m, l->file, r->data);
+    case LOAD_XATTR:
+        return r->data.len <= XATTR_BYTES_MAX && absorb_xattr(m, l->file, load_name(l), r->data);
+    case LOAD_PAGE:
+        return absorb_page(m, l, r);
+    case LOAD_BLOCK:
+        return absorb_block(l->block, r->data);
+    case LOAD_ANSWER:
+        break;
+    }
+    return true;
+}
+
+static void inform(struct call *c, const struct load *l, enum rgkv_err err, const struct kv_reply *r)
+{
+    c->load = 0;
+    if (l->kind != LOAD_ANSWER) {
+        c->load_err = err;
+        return;
+    }
+    c->answered = true;
+    c->answer_err = err;
+    if (err)
+        return;
+    c->answer_attr = r->attr;
+    buf_set(&c->answer, r->data);
+}
+
+static void load_free(struct volume *v, struct load *l)
+{
+    struct file *f = l->file;
+    v->unsent = v->unsent == l ? l->next : v->unsent;
+    DL_DELETE(v->loads, l);
+    mem_free(l);
+    f->loads--;
+    file_review(&v->memory, f);
+}
+
+static enum rgkv_err outcome_of(struct memory *m, const struct load *l, const struct client_effect *done)
+{
+    if (done->err == RGKV_NOT_FOUND) /* The file is removed, and the store does not keep it. */
+        return RGKV_STALE;
+    if (done->err)
+        return done->err == RGKV_PENDING ? RGKV_UNKNOWN : done->err;
+    return done->reply && absorb(m, l, done->reply) ? RGKV_OK : RGKV_PROTOCOL;
+}
+
+void loads_replied(struct volume *v, uint64_t id, const struct client_effect *done)
+{
+    struct load *l;
+    DL_SEARCH_SCALAR(v->loads, l, id, id);
+    if (!l)
+        return;
+    enum rgkv_err err = outcome_of(&v->memory, l, done);
+    if (err && l->block)
+        block_free(&v->memory, l->block);
+    for (struct call *c = v->calls; c; c = c->next)
+        if (c->load == id)
+            inform(c, l, err, done->reply);
+    load_free(v, l);
+}
+
+bool loads_next(struct volume *v, uint64_t *ret_id, struct kv_request *ret_q)
+{
+    const struct load *l = v->unsent;
+    if (!l)
+        return false;
+    v->unsent = l->next;
+    *ret_id = l->id;
+    *ret_q = l->request;
+    return true;
+}
+
+uint64_t loads_settled_serial(const struct volume *v) { return v->loads ? v->loads->stored : queue_stored(v->queue); }
+
+void loads_release(struct volume *v)
+{
+    for (struct load *l; (l = v->loads); load_free(v, l))
+        if (l->block)
+            block_free(&v->memory, l->block);
+}
