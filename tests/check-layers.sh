@@ -24,15 +24,16 @@ src/rows base rows
 src/kv/cache base rows kv/kv.h kv/machine.h kv/cache
 src/kv/lock base rows kv/kv.h kv/fs kv/lock kv/expiry kv/pin/pins.h
 src/kv/watch base rows kv/kv.h kv/machine.h kv/fs kv/watch
-src/kv/pin base kv/fs kv/lock/tree.h kv/watch kv/pin kv/usage
-src/kv/fs base kv/pin kv/txn/reserve.h kv/cache kv/watch rows kv/machine.h kv/snapshot kv/fs kv/expiry kv/usage
-src/kv/usage base rows kv/fs kv/txn/undo.h kv/usage
+src/kv/pin base kv/fs kv/lock/tree.h kv/watch kv/pin kv/usage kv/expiry/lifetimes.h kv/volume/owners.h
+src/kv/fs base kv/pin kv/txn/reserve.h kv/cache kv/watch rows kv/machine.h kv/snapshot kv/fs kv/expiry kv/usage kv/volume/owners.h
+src/kv/usage base rows kv/fs kv/txn/undo.h kv/usage kv/volume/owners.h
 src/kv/snapshot base rows kv/kv.h kv/machine.h kv/fs kv/snapshot
 src/kv/txn base rows kv/kv.h kv/machine.h kv/cache kv/fs kv/lock kv/cross kv/expiry kv/watch kv/txn kv/lifetime.h kv/guard.h kv/usage
 src/kv/expiry base kv/lifetime.h kv/fs kv/lock kv/cross kv/guard.h kv/txn/modes.h kv/expiry
 src/kv/cross base kv/pin kv/watch kv/cache rows kv/fs kv/lock kv/cross kv/guard.h kv/expiry kv/usage
+src/kv/volume base rows kv/kv.h kv/fs kv/lock kv/pin kv/txn kv/cross kv/usage kv/volume kv/lifetime.h kv/watch/history.h
 src/kv/move base kv/pin kv/watch kv/cache rows kv/lock kv/cross kv/snapshot kv/move kv/txn kv/expiry kv/usage
-src/kv base kv/pin kv/fs/fs.h kv/watch kv/cache rows kv kv/lock kv/cross kv/snapshot kv/move kv/txn kv/expiry kv/usage
+src/kv base kv/pin kv/fs/fs.h kv/watch kv/cache rows kv kv/lock kv/cross kv/snapshot kv/move kv/txn kv/expiry kv/usage kv/volume
 src/ctrl base rows/table.h kv/request.h ctrl ctrl/snapshot ctrl/verify
 src/ctrl/snapshot base ctrl ctrl/snapshot
 src/ctrl/verify base ctrl ctrl/plan ctrl/verify
@@ -44,13 +45,13 @@ src/store base raft rows store
 src/node/core $node ctrl ctrl/plan kv kv/lock kv/txn
 src/node/disk $node node/disk
 src/node/cache $node kv/cache node/cache
-src/node/lock $node kv kv/expiry/state.h kv/lock node/lock
+src/node/lock $node kv kv/expiry/state.h kv/lock kv/volume/batch.h node/lock
 src/node/watch $node kv/watch node/watch
 src/node/cross $node kv/txn node/cross
 src/node/member $node node/member
 src/node/verify $node rows kv/kv.h kv/usage/audit.h ctrl/verify node/verify
 src/node/ctrl $node ctrl/plan ctrl/snapshot ctrl/status ctrl/text ctrl/verify node/ctrl
-src/node/request $node kv/snapshot/fs_snapshot.h kv/txn node/cache node/lock node/request
+src/node/request $node kv/snapshot/fs_snapshot.h kv/txn node/cache node/lock node/request kv/volume/batch.h
 src/node/log $node tls/digest.h rows kv kv/snapshot/fs_snapshot.h ctrl wire node/log
 src/node base wire store node $node_folders
 src/client base kv/watch client/cache kv/cache kv kv/lock ctrl wire client kv/txn
@@ -58,33 +59,36 @@ src/client/cache base rows kv kv/cache ctrl client/cache kv/usage/names.h
 src/client/lock base kv kv/lock kv/txn/txn.h client/client.h client/lock
 src/client/watch base rows kv kv/watch client/client.h client/watch
 src/client/owner base kv kv/lock client/client.h client/owner
+src/client/volume_list base kv/request.h kv/volume/protocol.h ctrl/ctrl.h ctrl/verify/verify_text.h client/volume_list
 src/client/pin base kv/pin/protocol.h client/client.h client/pin
+src/client/volume base rows/rows.h kv kv/volume kv/txn/txn.h kv/usage/names.h client/client.h client/volume
 src/tls base tls
 src/loop base loop
-src/auth base kv/cache kv kv/lock ctrl wire node/core/list_guard.h client/no_change.h tls auth kv/txn kv/usage/names.h
+src/auth base kv/cache kv kv/lock ctrl wire node/core/list_guard.h client/no_change.h tls auth kv/txn kv/usage/names.h kv/volume/batch.h
 src/net base client/cache client/watch ctrl wire client tls loop auth net
 src/server base raft kv ctrl wire store node node/request/peek.h client loop auth net server kv/txn
-src/http base ctrl ctrl/status ctrl/text loop net http
+src/http base client/volume_list ctrl ctrl/status ctrl/text loop net http
 src/rgkvd base http ctrl ctrl/text ctrl/status wire store node node/core/recovery.h tls loop auth net server rgkvd
 fuse/caller base rows/attr.h fuse/caller
 fuse/inode base kv fuse/caller fuse/inode
 fuse/mount base kv loop/clock.h ctrl/text client/lock/locker.h net/net_client.h fuse/caller fuse/inode fuse/mount
-fuse/call base kv fuse/mount fuse/caller fuse/inode fuse/call
+fuse/call base kv kv/volume/protocol.h fuse/mount fuse/caller fuse/inode fuse/call
 fuse/open base kv client/pin net/net_driver.h fuse/mount fuse/caller fuse/inode fuse/call fuse/open
 fuse/helper base fuse/helper
 fuse/lock base kv kv/lock client/cache/caching.h loop net/net_driver.h fuse/helper fuse/caller fuse/inode fuse/call fuse/open fuse/lock
 fuse/owner base loop net/net_driver.h client/owner fuse/mount fuse/owner kv/lock/protocol.h
-fuse/control base kv kv/lock ctrl ctrl/text ctrl/status auth fuse/mount fuse/caller fuse/inode fuse/call fuse/control ctrl/snapshot ctrl/verify fuse/open/xattr_reply.h fuse/lock
+fuse/control base client/volume_list kv kv/lock ctrl ctrl/text ctrl/status auth fuse/mount fuse/caller fuse/inode fuse/call fuse/control ctrl/snapshot ctrl/verify fuse/open/xattr_reply.h fuse/lock
 fuse/kernel base kv/cache client/cache fuse/caller fuse/call fuse/open fuse/lock fuse/kernel
 fuse/snapshot base kv ctrl/snapshot fuse/inode fuse/call fuse/open fuse/snapshot fuse/control/control_tree.h
 fuse/watch base fuse/inode/attr_archive.h kv/watch net/net_watch.h fuse/caller fuse/call fuse/watch fuse/control/control_tree.h
 fuse/txn base kv kv/txn kv/lock/fence.h fuse/mount fuse/caller fuse/inode fuse/call fuse/open fuse/control fuse/kernel fuse/owner fuse/txn
 fuse/ops base kv kv/usage/names.h kv/txn/txn.h auth fuse/mount fuse/caller fuse/inode fuse/call fuse/open fuse/lock fuse/control fuse/ops fuse/kernel fuse/snapshot/snapshot.h fuse/owner fuse/txn/file.h fuse/txn/request.h fuse/watch/watch.h
+fuse/volume base kv/lock/protocol.h client/volume/volume.h net/net_driver.h fuse/mount fuse/call fuse/open/attr.h fuse/open/xattr_reply.h fuse/lock fuse/control/events.h fuse/snapshot/snapshot.h fuse/ops fuse/volume
 fuse/inotify base kv/root.h client/watch net/net_watch.h fuse/mount fuse/helper fuse/caller fuse/call fuse/inode fuse/open fuse/inotify
 fuse/handover base loop kv/lock/protocol.h client/lock fuse/mount fuse/caller fuse/inode fuse/call fuse/open fuse/lock fuse/control fuse/ops fuse/kernel fuse/handover fuse/watch fuse/owner fuse/inotify/inotify.h
 fuse/guard base fuse/caller/procfs.h kv/lock fuse/lock/state.h fuse/guard
-fuse/command base kv kv/watch ctrl ctrl/text ctrl/status ctrl/snapshot ctrl/verify fuse/mount fuse/control fuse/txn/text.h fuse/watch fuse/handover/socket.h fuse/guard/lock_command.h fuse/command
-fuse base fuse/command/command.h fuse/mount fuse/handover kv client/lock ctrl/text ctrl/status loop auth net fuse fuse/caller fuse/inode fuse/call fuse/open fuse/lock fuse/control fuse/ops fuse/guard fuse/kernel ctrl/snapshot ctrl/verify kv/txn fuse/owner fuse/inotify/inotify.h fuse/txn/text.h
+fuse/command base kv kv/watch ctrl ctrl/text ctrl/status ctrl/snapshot ctrl/verify fuse/mount fuse/control fuse/txn/text.h fuse/watch fuse/handover/socket.h fuse/handover/unmount.h fuse/guard/lock_command.h fuse/command
+fuse base fuse/volume/driver.h fuse/command/command.h fuse/mount fuse/handover kv client/lock ctrl/text ctrl/status loop auth net fuse fuse/caller fuse/inode fuse/call fuse/open fuse/lock fuse/control fuse/ops fuse/guard fuse/kernel ctrl/snapshot ctrl/verify kv/txn fuse/owner fuse/inotify/inotify.h fuse/txn/text.h
 TABLE
 
 # Whatever the table allows, the folders of the mount include each other one way, its top folder too: tsort finds a cycle.

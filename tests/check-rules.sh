@@ -1,5 +1,5 @@
 #!/bin/sh
-# src/RULES.md defines every protocol rule (P…) and every class of bugs (B…) that code or tests cite, and each rule
+# src/RULES.md defines every protocol rule (P…, V…) and every class of bugs (B…) that code or tests cite, and each rule
 # names a test. Every file, function and format that the pages for contributors name exists.
 set -eu
 src=${top_srcdir:-.}
@@ -9,11 +9,11 @@ complain() { echo "$*"; bad=1; }
 search() { grep -rE --include='*.[ch]' --include='*.sh' --include='*.py' "$@" "$src/src" "$src/fuse" "$src/tests"; }
 
 # "B1–B7" defines all from B1 to B7.
-defined=" $(grep -oE '^\* \*\*P[0-9]+|^\| B[0-9]+–B[0-9]+' "$rules" | tr -d '*|–' | sed 's/B/ B/g' |
+defined=" $(grep -oE '^\* \*\*[PV][0-9]+|^\| B[0-9]+–B[0-9]+' "$rules" | tr -d '*|–' | sed 's/B/ B/g' |
     awk 'NF == 2 { for (i = substr($1, 2) + 0; i <= substr($2, 2) + 0; i++) print "B" i; next } { print $1 }' |
     tr '\n' ' ')"
 # Names of tests begin with a number, too: P17_never_two_serve.
-cited=$(search -ho '(^|[^A-Za-z0-9_%.-])[PB][1-9][0-9]?([^A-Za-z0-9]|$)' | grep -oE '[PB][0-9]+' | sort -u)
+cited=$(search -ho '(^|[^A-Za-z0-9_%.-])[PBV][1-9][0-9]?([^A-Za-z0-9]|$)' | grep -oE '[PBV][0-9]+' | sort -u)
 [ "$(echo "$cited" | wc -l)" -ge 40 ] || complain "only these rules are cited, so the search is wrong: $cited"
 for rule in $cited; do
     case "$defined" in *" $rule "*) ;; *)
@@ -22,7 +22,7 @@ for rule in $cited; do
     esac
 done
 
-for rule in $(awk '/^\* \*\*P/ { rule = substr($2, 3); untested[rule] } /`tests\// { delete untested[rule] }
+for rule in $(awk '/^\* \*\*[PV]/ { rule = substr($2, 3); untested[rule] } /`tests\// { delete untested[rule] }
     END { for (rule in untested) print rule }' "$rules"); do
     complain "$rule names no test in src/RULES.md"
 done

@@ -10,9 +10,10 @@ fuse/handover/state.c
     fuse/mount/mount.h mount loop options session fuse inodes stats opstats health fail_fast started_us uid
         gid request_clears_suid replaced calls last_call interrupts lock_driver timeouts parked dirty
         idle mapped retained retain_timer ahead_bytes orphan_bytes multipart_bytes background control_forgotten
-        inotify stopping owner_driver held_files snapshots watch_nodes
+        inotify stopping owner_driver held_files snapshots watch_nodes volume volume_loss lists_attributes
     fuse/mount/options.h options help version foreground debug fake sloppy remount embedded fsname data_dir snapdir
         kernel read_only allow_other nonempty poll_off inotify_off locks_local control given
+        volume wait_us idmap dirsync
     fuse/inode/numbers.h numbers
     fuse/mount/space.h space
     fuse/mount/mount.h refresh_state cluster_locks checked_at paged programs
@@ -73,6 +74,13 @@ fuse/inotify/steps.c
     fuse/inotify/steps.h step_place
 fuse/kernel/handover.c
     fuse/kernel/state.h timeouts m notifier batches recalls removals suspended closed
+fuse/volume/driver.c
+    fuse/volume/state.h volume_mount m driver wakeup cache_bytes eviction
+fuse/volume/dir_streams.c
+    fuse/volume/dir_streams.h dir_streams
+    fuse/volume/dir_streams.c dir_stream
+fuse/volume/setid.c
+    fuse/volume/setid.c writers
 fuse/lock/takers.c
     fuse/lock/takers.c lock_takers survivors
     fuse/lock/takers.c lock_taker cluster_locks
@@ -126,6 +134,19 @@ src/client/pin/pinner.c
 fuse/open/held.c
     fuse/open/held.c held_files m driver check_driver watched due checks checking
     fuse/open/held.h held checked prev next due_prev due_next check
+src/client/volume/volume.c
+    src/client/volume/calls.h volume engine now_us clock_offset_ns commit_each reported cursor checked handed n_calls
+        woken evicts_first loads unsent last_load out
+src/client/volume/memory_archive.c
+    src/client/volume/volume.h volume_stat
+    src/client/volume/memory.h memory unsettled_files unsettled_names cached_names blocks chores limit_bytes bytes
+        block_bytes n_cached n_asked pass
+    src/client/volume/memory.h file serial calls loads n_parked names prev_chore next_chore
+    src/client/volume/memory.h children names n_present n_dirs n_hits
+    src/client/volume/memory.h contents blocks read_end run_bytes
+    src/client/volume/memory.h xattrs
+    src/client/volume/memory.h name node prev_of_file next_of_file serial pass text
+    src/client/volume/memory.h edit prev_of_file next_of_file serial
 src/client/owner/owner.c
     src/client/owner/owner.c owner engine stopping round_us last_id calls n_calls calls_room data
     src/client/owner/owner.c owned_shard last_id closed

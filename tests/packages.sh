@@ -10,7 +10,7 @@ packages="gcc make autoconf automake pkg-config libc6-dev libfuse3-dev fuse3 lib
 basic_packages="libcmocka-dev python3 procps iproute2"
 test_packages="man-db xz-utils debootstrap git rsync vim sqlite3 patch perl nftables systemd e2fsprogs
  restic strace subversion python3-certbot python3-lmdb clang-format clang-tidy shellcheck curl chromium
- inotify-tools attr"
+ inotify-tools attr postgresql mariadb-server redis-server"
 case ${1:-} in
 --build-only) want=$packages ;;
 --basic) want="$packages $basic_packages" ;;
@@ -37,6 +37,14 @@ if [ "$(id -u)" != 0 ]; then
     exit 1
 fi
 export DEBIAN_FRONTEND=noninteractive
+# The tests start their own database servers, so the installation must start none.
+policy=/usr/sbin/policy-rc.d
+if [ ! -e $policy ]; then
+    trap 'rm -f $policy' EXIT
+    trap 'exit 130' INT TERM
+    printf '#!/bin/sh\nexit 101\n' >$policy
+    chmod 755 $policy
+fi
 apt-get update -q >/dev/null
 # shellcheck disable=SC2086
 apt-get install -q -y --no-install-recommends $missing >/dev/null

@@ -64,10 +64,11 @@ unpack() {
     mkdir -p "$tree/out/modules"
     (cd "$tree" && apt-get download -qq -o APT::Sandbox::User="$(id -un)" "$1") || return 1
     dpkg-deb --fsys-tarfile "$tree"/*.deb | tar -x -C "$tree" --wildcards './boot/vmlinuz*' '*/modules.*' \
-        '*/kernel/fs/*' '*/kernel/net/*' '*/kernel/lib/*' '*/kernel/crypto/*' '*/kernel/drivers/virtio/*' || return 1
+        '*/kernel/fs/*' '*/kernel/net/*' '*/kernel/lib/*' '*/kernel/crypto/*' '*/kernel/drivers/virtio/*' \
+        '*/kernel/drivers/block/loop.*' '*/kernel/arch/*/crypto/*' || return 1
     [ -d "$tree/lib" ] || ln -s usr/lib "$tree/lib"
     depmod -b "$tree" "$version" || return 1
-    for module in virtio_pci 9pnet_virtio 9p fuse overlay nf_tables; do
+    for module in virtio_pci 9pnet_virtio 9p fuse overlay nf_tables tcp_diag loop crc32c_generic ext4; do
         modprobe -d "$tree" -S "$version" --show-depends $module || return 1
     done >"$tree/depends"
     while read -r file; do

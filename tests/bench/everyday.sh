@@ -1,29 +1,37 @@
 #!/bin/bash
-# Times everyday work in a local directory, on rgkvfs, on its release 0.8.0, on MooseFS and on GlusterFS, and prints a
-# table. Each file system keeps three copies on this machine's disk and has its default options; rgkvfs is mounted
-# with allow_other, as in the README. It needs root.
+# Times everyday work in a local directory, on a volume and a shared mount of rgkvfs, on its release 0.8.0, on MooseFS
+# and on GlusterFS, and prints a table. Each file system keeps three copies on this machine's disk and has its default
+# options; rgkvfs is mounted with allow_other, as in the README. A volume's clock stops when the store has all its
+# changes. The script needs root, and prints its progress on the standard error.
 #
-#     everyday.sh [--rounds N] [--scale X] [--rows ROW,ROW…] [SYSTEM…]
+#     everyday.sh [--rounds N] [--scale X] [--rows ROW,ROW…] [--commit-delay MS] [SYSTEM…]
 #
-#     --rounds   The systems take turns N times, and a figure is the median. Default 3.
-#     --scale    Multiplies the numbers of files, calls and bytes. Default 1.
-#     --rows     Of: git, ls, grep, import, stat, open, sqlite, tar, rm, writes, random, write, read. Default: all.
-#     SYSTEM     local, rgkvfs, old, moosefs or gluster. `rgkvfs:OPTIONS` and `old:OPTIONS` are further mounts with
-#                these options. `SYSTEM@ROW,ROW…` runs only these rows.
+#     --rounds        The systems take turns N times, and a figure is the median. Default 3.
+#     --scale         Multiplies the numbers of files, calls and bytes. Default 1.
+#     --rows          Of: git, ls, grep, import, stat, open, sqlite, tar, rm, writes, random, write, read, clone, rsync,
+#                     npm, wal, pgbench. Default: all.
+#     --commit-delay  Each sync of the disk takes so much longer, in all servers and programs (slow_sync.c). Cheap SSDs
+#                     need about 3 ms.
+#     SYSTEM          local, volume, rgkvfs, old, moosefs or gluster. `volume:OPTIONS`, `rgkvfs:OPTIONS` and
+#                     `old:OPTIONS` are further mounts with these options. `SYSTEM@ROW,ROW…` runs only these rows.
 #
 # RGKVFS_OLD names an optimised build of release 0.8.0; without it, one is built from the git history. A peer that is
 # not installed is left out: apt-get install moosefs-master moosefs-chunkserver moosefs-client glusterfs-server
+# So is a row whose program is missing: apt-get install rsync npm postgresql
 . "${top_srcdir:-.}/tests/cluster/own-net.sh"
 . "${top_srcdir:-.}/tests/cluster/lib.sh" || exit 1
 . "$top_srcdir/tests/bench/everyday-peers.sh" || exit 1
 
 arguments=()
+commit_delay_ms=0
 while [[ ${1:-} == --* ]]; do
     [ $# -ge 2 ] || die "$1 needs a value; the head of $0 has the usage"
+    [[ $1 != *=* ]] || die "$1: the value of an option is a word of its own"
+    [ "$1" != --commit-delay ] || commit_delay_ms=$2
     arguments+=("$1" "$2")
     shift 2
 done
-[ $# != 0 ] || set -- local rgkvfs rgkvfs:commit=close@tar,writes rgkvfs:cache=1@random old moosefs gluster
+[ $# != 0 ] || set -- local volume rgkvfs rgkvfs:commit=close@tar,writes rgkvfs:cache=1@random old moosefs gluster
 workloads=(python3 -B "$top_srcdir/tests/bench/everyday.py" "${arguments[@]}")
 "${workloads[@]}" || exit 1 # Without systems it only checks the arguments.
 
@@ -37,22 +45,34 @@ use_cluster() {
     RGKVFS_KEY=$work/key-$1
 }
 
+# quiet_mount NAME OPTIONS: shows what the mount says only if it fails.
+quiet_mount() { mount_start "$@" 2>"$work/$1.log" || { cat "$work/$1.log"; return 1; }; }
+
 # rgkvfs_start rgkvfs|old NAME OPTIONS: mounts the cluster, and starts it if this is its first mount.
 rgkvfs_start() {
-    local port node nodes=()
+    local port
     use_cluster "$1"
     if [ -z "$controllers" ]; then
+        local first=$((n_nodes + 1)) node
         for port in $(free_ports 3); do
-            nodes+=($((++n_nodes)))
-            node_addr[$n_nodes]=127.0.0.1:$port
+            node_addr[$((++n_nodes))]=127.0.0.1:$port
             controllers=$controllers${controllers:+,}127.0.0.1:$port
         done
         controllers_of[$1]=$controllers
         shards=16
-        for node in "${nodes[@]}"; do node_start "$node"; done
+        for ((node = first; node <= n_nodes; node++)); do node_start "$node"; done
+        quiet_mount admin timeout=30 && echo "101 ${controllers//,/ }" >"$work/admin/.ctrl/join" && settled admin &&
+            mount_stop admin || return 1
     fi
-    mount_start "$2" "allow_other,timeout=30${3:+,$3}" 2>"$work/$2.log" || { cat "$work/$2.log"; return 1; }
-    [ ${#nodes[@]} = 0 ] || { echo "101 ${controllers//,/ }" >"$work/$2/.ctrl/join" && settled "$2"; }
+    quiet_mount "$2" "allow_other,timeout=30${3:+,$3}"
+}
+
+# Every process that starts from now on waits after each sync of the disk that holds $work.
+slow_down_syncs() {
+    ${CC:-cc} -std=gnu17 -D_GNU_SOURCE -O2 -shared -fPIC -o "$work/slow_sync.so" \
+        "$top_srcdir/tests/bench/slow_sync.c" -ldl || die "slow_sync.c does not compile"
+    SLOW_SYNC_DEVICE=$(stat -c %d "$work")
+    export SLOW_SYNC_DEVICE SLOW_SYNC_MS=$commit_delay_ms LD_PRELOAD=$work/slow_sync.so
 }
 
 old_is_built() {
@@ -71,6 +91,10 @@ system_start() {
         mkdir "$work/$2"
         title=$(findmnt -n -o FSTYPE -T "$work" | tail -n 1)
         ;;
+    volume)
+        rgkvfs_start rgkvfs "$2" "volume=volume-$2${3:+,$3}" || die "the volume does not start"
+        title=volume${3:+ \`$3\`}
+        ;;
     rgkvfs | old)
         [ "$1" = rgkvfs ] || old_is_built || { left_out "release 0.8.0 cannot be built"; return 1; }
         rgkvfs_start "$@" || die "$1 does not start"
@@ -82,16 +106,20 @@ system_start() {
         "$1_start" "$2" || { tail -n 5 "$work/$1"/*.log; die "$1 does not start"; }
         title=$("$1_title")
         ;;
-    *) die "$1 is not a system: local, rgkvfs, old, moosefs or gluster" ;;
+    *) die "$1 is not a system: local, volume, rgkvfs, old, moosefs or gluster" ;;
     esac
 }
 
 ip link set lo up
+chmod 755 "$work" # PostgreSQL runs as another user.
+for directory in /usr/lib/postgresql/*/bin; do PATH=$directory:$PATH; done
+[ "$commit_delay_ms" = 0 ] || slow_down_syncs
 systems=()
 for system; do
     [[ $system =~ ^([a-z]+)(:([^@]+))?(@(.+))?$ ]] || die "$system is not KIND[:OPTIONS][@ROWS]"
     kind=${BASH_REMATCH[1]} options=${BASH_REMATCH[3]} rows=${BASH_REMATCH[5]} name=mount${#systems[@]}
-    system_start "$kind" "$name" "$options" && systems+=(--system "$title" "$work/$name" "$rows")
+    echo "starting $system" >&2
+    system_start "$kind" "$name" "$options" && systems+=(--system "$kind" "$title" "$work/$name" "$rows")
 done
 [ ${#systems[@]} != 0 ] || skip "no system is left"
 "${workloads[@]}" --work "$work" "${systems[@]}"

@@ -15,7 +15,7 @@ TAMPER = """
     window.realFetch = fetch;
     window.fetch = async (path, options) => {
         const text = await (await realFetch(path, options)).text();
-        const hostile = (key, value) => (/^(addr|text|advice|version|id)$/.test(key) && value?.at ? value + %s : value);
+        const hostile = (key, value) => (/^(addr|text|advice|version|id|name|owner)$/.test(key) && value?.at ? value + %s : value);
         const reply = JSON.parse(text, hostile);
         if (path === "status.json") {
             reply.shards.holders = Array(4096).fill(101);
@@ -59,6 +59,12 @@ def a_sound_cluster_is_shown_whole(browser):
     check_layout(browser, "sound")
 
 
+def a_volume_is_shown_with_its_owner(browser):
+    browser.wait_until(f"{text('#volumes tbody th')} === 'db' && {text('#volumes tbody td')} === 'bravo'")
+    browser.wait_until(f"{text('#volumes tbody tr + tr')}.search(/^photos.*shared.*1 MiB$/) === 0")
+    check_layout(browser, "volumes")
+
+
 def a_dead_machine_is_named_with_a_command(browser):
     os.kill(int(pid3), signal.SIGKILL)
     browser.wait_until(f"{text('h1')} === 'degraded' && {text('.problem h3')}.includes('{addr3}')")
@@ -69,6 +75,7 @@ def a_dead_machine_is_named_with_a_command(browser):
 def hostile_text_stays_text(browser):
     browser.evaluate(TAMPER)
     browser.wait_until(f"{text('#machines .address')}.endsWith({json.dumps(HOSTILE)})")
+    browser.wait_until(f"{text('#volumes tbody td .address')}.endsWith({json.dumps(HOSTILE)})")
     assert browser.evaluate(count("body img, body script")) == 0
     assert browser.evaluate(count(".map i")) == 4096
     assert browser.evaluate("[...document.querySelectorAll('#work progress')].some(bar => bar.position === 0.25)")
@@ -99,6 +106,7 @@ def the_page_says_when_it_loses_its_node(browser):
 with Browser(f"{work}/chromium") as tab:
     tab.call("Page.navigate", url=url)
     a_sound_cluster_is_shown_whole(tab)
+    a_volume_is_shown_with_its_owner(tab)
     a_dead_machine_is_named_with_a_command(tab)
     hostile_text_stays_text(tab)
     without_a_majority_no_old_figure_is_shown(tab)

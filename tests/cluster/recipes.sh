@@ -1,7 +1,7 @@
 #!/bin/bash
 # Types recipes of rgkv-setup(7) and rgkv-containers(7) on three systems with systemd: from one machine to three, data
-# on another disk, and a volume that survives a crash of its mount. recipes-programs.sh has those that need podman,
-# Caddy or cryptsetup.
+# on another disk, and a volume that survives a crash of its mount; and the unit of rgkv-volumes(7). recipes-programs.sh
+# has those that need podman, Caddy or cryptsetup.
 set -euo pipefail
 build=$(realpath "${top_builddir:-.build/dev}")
 . "$(dirname "$0")/machines-lib.sh"
@@ -73,4 +73,18 @@ mount_pid=$(on 2 systemctl show -P MainPID rgkvfs@mnt-web-data)
 on 2 sh -c "kill -KILL $mount_pid; while kill -0 $mount_pid; do sleep 0.1; done" 2>/dev/null
 step "after a crash of the mount it writes again" wait_until 60 inside 'echo two >>/vol/data/log'
 step "another machine reads both lines" test "$(on 1 cat /mnt/kv/web/log | xargs)" = "one two"
+
+# ---- a volume by its unit, and by fstab ----
+
+step "the unit mounts a volume" types_block 1 man/rgkv-volumes.7.md#systemd 1
+step "a program writes there" on 1 sh -c 'echo one >/srv/db/log'
+typed man/rgkv-volumes.7.md#systemd '/srv/db rgkvfs' | sed 's/volume=db/&,wait=0/' >>"$work/2/root/etc/fstab"
+on 2 sh -ec 'mkdir -p /srv/db; systemctl daemon-reload'
+is_refused() { ! on 2 systemctl start srv-db.mount 2>/dev/null; }
+step "a second machine does not get it" is_refused
+step "its journal names the owner" \
+    wait_until 20 on 2 sh -c 'journalctl -u srv-db.mount | grep "owned by a mount on kv1"'
+step "the unit stops" on 1 sh -ec 'echo two >>/srv/db/log; systemctl stop rgkvfs@srv-db'
+step "the second machine then mounts it at once" on 2 systemctl start srv-db.mount
+step "and has all changes" test "$(on 2 cat /srv/db/log | xargs)" = "one two"
 echo "recipes: all done"

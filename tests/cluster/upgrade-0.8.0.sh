@@ -7,6 +7,7 @@
 . "${top_srcdir:-.}/tests/cluster/lib.sh" || exit 1
 . "$top_srcdir/tests/cluster/history-lib.sh" || exit 1
 . "$top_srcdir/tests/cluster/upgrade-locks-lib.sh" || exit 1
+. "$top_srcdir/tests/cluster/volume-lib.sh" || exit 1
 old=$(realpath -m "${RGKVFS_OLD:-$builddir/releases/0.8.0}")
 [ -x "$old/rgkvd" ] || skip "release 0.8.0 is not built in $old"
 limit 300
@@ -94,6 +95,7 @@ replace_node 1 new one-new-again
 replace_node 2 new two-new
 check "old and new replicas agree" "$rgkvfs" verify "$work/b"
 for i in 1 2; do check_fails "node $i can still be rolled back" has_new_format "$i"; done
+check "volumes wait for the last node" exits 1 "all nodes are upgraded" "$rgkvfs" volumes "$work/b"
 replace_node 3 new all-new
 for i in 1 2 3; do check "node $i has the new format" wait_until 20 has_new_format "$i"; done
 check_service new-format
@@ -114,6 +116,19 @@ history_stop
 appends_stop
 check_linearizable
 appends_check "$work/b/log" "$(appends_done)"
+
+volume_on bravo v db
+echo mine >"$work/v/f" && sync "$work/v"
+check_same "the old mount reads a volume" "$(cat "$work/a/db/f")" mine
+check_errno EPERM "but does not write there" bash -c "echo x >>'$work/a/db/f'"
+check_errno EPERM "nor remove" rm "$work/a/db/f"
+check_errno EPERM "nor rename the volume" mv "$work/a/db" "$work/a/other"
+check_errno EPERM "nor run a transaction" bash -c "printf 'put db/t = 1\ncommit\n' >'$work/a/.ctrl/txn'"
+check_errno ENOLCK "nor lock" flock -n "$work/a/db/f" true
+check_errno EROFS "the mount that was upgraded in place knows volumes" rm "$work/u/db/f"
+check "the volume is released" "$rgkvfs" umount "$work/v"
+check "the old mount then changes it" rm "$work/a/db/f"
+
 check "the old snapshot is whole" cmp "$work/b/.snapshots/old/d/numbers" <(seq 50000)
 check "the replicas agree" "$rgkvfs" verify "$work/b"
 done_testing

@@ -38,7 +38,7 @@ check_same "no mode promises a write" "$(find "$ro/.ctrl" -perm /222)" ""
 check_errno EROFS "a reader cannot truncate the log" \
     python3 -Sc 'import os, sys; os.open(sys.argv[1], os.O_RDONLY | os.O_TRUNC)' "$ro/.ctrl/error"
 check "the log says why" grep -q "ctrl=ro" "$ro/.ctrl/error"
-for file in invite keys locks; do check_errno EACCES "reading $file" cat "$ro/.ctrl/$file"; done
+for file in invite keys locks volumes; do check_errno EACCES "reading $file" cat "$ro/.ctrl/$file"; done
 check_errno EPERM "chmod" chmod 600 "$ro/.ctrl/invite"
 check_errno EROFS "a handle is no way around" by_handle "$ro/.ctrl/invite" "$ro"
 check "the same handle opens on an ordinary mount" by_handle "$m/.ctrl/invite" "$m"

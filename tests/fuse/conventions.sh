@@ -79,6 +79,14 @@ if [ -n "$layered" ] && [ "$(readlink -f /sbin)" = /usr/sbin ]; then
     pid=$(pid_of "$work/m")
     check "umount" umount "$work/m"
     check "its process ends, too" ends "$pid"
+    echo "$controllers $work/m rgkvfs volume=db,wait=0,_netdev,nofail 0 0" >"$work/fstab"
+    check "a volume by fstab" mount -T "$work/fstab" "$work/m"
+    mount -t rgkvfs "$controllers" "$work/unwritable" -o volume=db,wait=0 >"$work/out" 2>&1
+    check_same "has one owner" "$?" 32
+    check "and can be remounted" mount -T "$work/fstab" -o remount,ro "$work/m"
+    check_errno EROFS "read only" touch "$work/m/g"
+    check "rgkvfs umount" "$rgkvfs" umount "$work/m"
+    check "leaves an ordinary directory" rmdir "$work/a/db"
     check "mount -f" mount -f -t rgkvfs "$controllers" "$work/m"
     check_fails "mounts nothing" mountpoint -q "$work/m"
     mount -t rgkvfs "$controllers" "$work/m" -o nonsense >"$work/out" 2>&1

@@ -22,11 +22,22 @@ def write(path, text, mode="w"):
         f.write(text)
 
 
-def wait_until(condition):
-    end = time.monotonic() + 20
+def wait_until(condition, seconds=20):
+    end = time.monotonic() + seconds
     while not condition():
         assert time.monotonic() < end, "the condition does not come true"
         time.sleep(0.002)
+
+
+class Missed(Exception):
+    """A busy machine has kept a scene from the moment that it examines. The scene begins again."""
+
+
+def arrange(condition):
+    try:
+        wait_until(condition, 3)
+    except AssertionError as e:
+        raise Missed from e
 
 
 def look(path):
@@ -213,16 +224,18 @@ def no_recall_so_far_has_ended_by_time(k, a):
 
 
 def kernel_is_cleared_first(k, a, observe, operation, function, *arguments):
-    """The mount is frozen between sending its change and getting the reply."""
+    """The mount is frozen between sending its change and getting the reply.
+
+    The mount sends nothing if its lease ends meanwhile, or if it is frozen while it still clears the kernel."""
     warm(f"{k}/f")
     old = observe(f"{k}/f")
     with contextlib.ExitStack() as frozen:
         with stopped(NODE):
             call = Background(function, f"{k}/f", *arguments)
-            wait_until(lambda: f"op={operation} " in read(f"{K}/.ctrl/mount/inflight"))
-            requests()  # The loop has had another turn, so the request is sent.
+            arrange(lambda: f"op={operation} " in read(f"{K}/.ctrl/mount/inflight"))
+            requests()  # The loop has another turn, in which it sends the request.
             frozen.enter_context(stopped(MOUNT))
-        wait_until(lambda: observe(f"{a}/f") != old)
+        arrange(lambda: observe(f"{a}/f") != old)
         observer = Background(observe, f"{k}/f")
         wait_until(observer.waits_or_ended)
     assert call.result() is None and observer.result() != old
@@ -286,15 +299,25 @@ def the_barrier_waits_for_the_directory_and_ends_with_the_mount(k, a):
     assert look(f"{k}/d") in ("ENOTCONN", "ECONNABORTED")
 
 
+def play(function):
+    for attempts_left in reversed(range(5)):
+        name = f"{function.__name__}.{attempts_left}"
+        os.makedirs(f"{A}/{name}/d")
+        write(f"{A}/{name}/f", "old")
+        try:
+            return function(f"{K}/{name}", f"{A}/{name}")
+        except Missed:
+            if not attempts_left:
+                raise
+
+
 failed = 0
 for function in scenes:
     name = function.__name__
     if sys.argv[5:] and name not in sys.argv[5:]:
         continue
-    os.makedirs(f"{A}/{name}/d")
-    write(f"{A}/{name}/f", "old")
     try:
-        function(f"{K}/{name}", f"{A}/{name}")
+        play(function)
     except Exception:
         failed += 1
         print(f"FAIL: {name}: {traceback.format_exc()}", flush=True)

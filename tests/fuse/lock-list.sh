@@ -59,7 +59,7 @@ check_same "the list" "$(sed 's/ *age_s=[0-9]* *mount=[0-9a-f]\{16\} ino=[0-9]*$
 /other/f range=flock type=exclusive state=held host=bravo pid=$holder
 /other/f range=flock type=exclusive state=waiting host=$host pid=$waiter
 /top range=flock type=exclusive state=held host=bravo pid=$top"
-check_same "it has columns" "$(awk '{ print index($0, " mount=") }' "$locks" | sort -u | wc -l)" 1
+check_same "it has columns" "$(LC_ALL=C awk '{ print index($0, " mount=") }' "$locks" | sort -u | wc -l)" 1
 check_same "small reads get all of it" "$(dd if="$locks" bs=7 status=none | wc -l)" 6
 check "JSON has the real names" python3 -c '
 import json, os, sys

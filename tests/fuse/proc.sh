@@ -84,8 +84,10 @@ def a_program_that_waits_for_another_file_system_delays_only_an_upgrade(a, b):
     with stopped(other_pid):
         poll = waiting(epoll.register, polled)
         with as_another_user(): all_end(waiting(os.close, fd))
-        holders = [t for t in os.listdir(f"/proc/{mount_pid}/task") if b"show_fdinfo" in
-                   read(f"/proc/{mount_pid}/task/{t}/stack")]
+        holders = []
+        for t in os.listdir(f"/proc/{mount_pid}/task"):
+            with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # A short-lived thread has ended.
+                if b"show_fdinfo" in read(f"/proc/{mount_pid}/task/{t}/stack"): holders.append(t)
         equal([[link for link in os.listdir(f"/proc/{mount_pid}/task/{t}/fd")
                 if os.readlink(f"/proc/{mount_pid}/task/{t}/fd/{link}") == "/dev/fuse"] for t in holders], [[]])
         os.write(start, b".")

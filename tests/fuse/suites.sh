@@ -6,11 +6,13 @@
 #     DIR/pjdfstest   its sources, built (the shell version)
 #     DIR/ltp         what its `make install` lays, whole or in parts, with metadata/ltp.json
 #     DIR/fsx         the program of xfstests
+#     DIR/fsstress    likewise
 #     DIR/sqlite      testfixture, and the folder test of the sources
 #     DIR/python      a prefix whose bin/python3 has its test package (Debian: libpython3.*-testsuite)
 #
 # A suite prints a line for each case that did not pass: the case, how it ended, what it said, separated by tabs.
 # suites.known names the cases that are known to differ, each with its reason. Another one fails the test.
+# VOLUME=1 tests a volume: suites-volume.known applies, and a shared mount must then show what the suite has left.
 # PART=REGEX runs only the files whose name it matches. OUT=DIR keeps the output and the duration of each file.
 # JOBS=N runs N files of SQLite's and Python's tests at once (default 4, because they mostly wait on a mount).
 # LIMIT=SECONDS limits the whole run, and EACH=SECONDS one file.
@@ -123,8 +125,27 @@ run_fsx() {
 -N 2000 -S 3 -r 4096 -w 4096 -t 4096
 -N 3000 -S 4 -W -R
 -N 3000 -S 5 -c 50
+-N 500 -S 6 -l 20000000 -o 1500000
+-N 3000 -S 7 -Z -r 4096 -w 4096
 OPTIONS
     echo "$n runs"
+}
+
+# One process makes the same calls everywhere, so its log is compared. That run leaves out what the manual lists as
+# missing; the operations getattr, setattr and setxattr are ioctls. Several processes race, so their calls may fail, but
+# not as on a broken disk (EIO, ENOTCONN, ESTALE).
+run_fsstress() {
+    local op everywhere=() portable=()
+    for op in sync bulkstat bulkstat1; do everywhere+=(-f "$op=0"); done # These work on the whole machine or disk.
+    for op in mknod rwhiteout collapse insert fiemap getattr setattr setxattr resvsp unresvsp; do
+        portable+=(-f "$op=0")
+    done
+    timeout "$each" "$suite" -d one -s 1 -n 5000 -v -V "${everywhere[@]}" "${portable[@]}" >"$log/one" 2>&1 ||
+        bad "one process" "status $?" "$(tail -n 1 "$log/one")"
+    timeout "$each" "$suite" -d many -s 2 -n 2000 -p 8 -v "${everywhere[@]}" >"$log/many" 2>&1 ||
+        bad "many processes" "status $?" "$(tail -n 1 "$log/many")"
+    grep -aE ' (5|107|116)$' "$log/many" | while read -r op; do bad "many processes" failed "$op"; done
+    echo "2 runs"
 }
 
 # SQLite's tests of files: journals, write-ahead logs, locks, crashes. Its tests of memory are left out. So are, unless
@@ -192,14 +213,21 @@ suites_dir=${RGKVFS_SUITES:-}
 [ -d "$suites_dir" ] || { echo "SKIP: RGKVFS_SUITES names no folder with suites"; exit 77; }
 suites_dir=$(realpath "$suites_dir")
 self=$(realpath "$0")
-known=$(dirname "$self")/suites.known
+known=$(dirname "$self")/suites${VOLUME:+-volume}.known
 . "${top_srcdir:-.}/tests/fuse/lib.sh" || exit 1
 limit "${LIMIT:-7200}"
 jobs=${JOBS:-4}
 each=${EACH:-1800}
 cluster_start "${NODES:-1}"
-mount_start mount "allow_other${OPTIONS:+,$OPTIONS}" || exit 1
-join_all 101 || exit 1
+if [ -n "${VOLUME:-}" ]; then
+    mount_start shared allow_other,timeout=120 || exit 1
+    join_all 101 || exit 1
+    mount_start mount "volume=suites,allow_other,timeout=$each${OPTIONS:+,$OPTIONS}" || exit 1
+else
+    mount_start mount "allow_other${OPTIONS:+,$OPTIONS}" || exit 1
+    join_all 101 || exit 1
+fi
+logs=${OUT:-$work/logs}
 chmod 755 "$work" # some tests are other users
 mkdir "$work/local"
 mknod "$work/mount/device" c 1 3 2>/dev/null && rm "$work/mount/device" || export NO_DEVICES=1
@@ -207,7 +235,7 @@ mknod "$work/mount/device" c 1 3 2>/dev/null && rm "$work/mount/device" || expor
 # run SUITE WHERE: its bad cases go to $work/SUITE.WHERE, one line each.
 run() (
     suite=$suites_dir/$1
-    log=${OUT:-$work/logs}/$1.$2
+    log=$logs/$1.$2
     mkdir -p "$log" "$work/$2/$1" && cd "$work/$2/$1" || exit 1
     begin=$SECONDS
     "run_$1" >"$work/$1.$2"
@@ -246,7 +274,19 @@ compare() {
         awk -F '\t' -v suite="$1" '{ print "only locally: " suite " " $1 ": " $2 ": " $3 }'
 }
 
-[ $# != 0 ] || set -- pjdfstest ltp fsx sqlite python
+# tree DIRECTORY: names, attributes and contents.
+tree() (
+    cd "$1" || exit 1
+    find . -printf '%p %y %m %U %G %T@ %C@\n' ! -type d -printf '%p %n %s %l\n' | sort
+    find . -type f -exec md5sum {} + | sort
+)
+
+is_stored() { sync "$work/mount" && diff <(tree "$work/mount/$1") <(tree "$work/shared/suites/$1"); }
+
+# calls_in LOG: a log of fsstress without the counts of blocks.
+calls_in() { sed -E 's/(\[-1 [0-9]+ [0-9]+ [0-9]+) [0-9]+/\1/g' "$1"; }
+
+[ $# != 0 ] || set -- pjdfstest ltp fsx fsstress sqlite python
 for name in "$@"; do
     [ -e "$suites_dir/$name" ] || { not_tried "$name: it is not in $suites_dir"; continue; }
     run "$name" local &
@@ -257,6 +297,9 @@ for name in "$@"; do
     check_same "all of it ends on a local directory" "$(grep 'did not finish$' "$work/$name.local")" ""
     : >"$work/reasons"
     compare "$name"
+    [ "$name" != fsstress ] || check_same "one process of fsstress gets the same results" \
+        "$(diff <(calls_in "$logs/$name.local/one") <(calls_in "$logs/$name.mount/one") | head)" ""
+    [ -z "${VOLUME:-}" ] || check "the store has what $name has left" is_stored "$name"
     sort "$work/reasons" | uniq -c | sort -rn | sed 's/^ *\([0-9]*\)/known: \1 cases:/'
 done
 [ "$checks" != 0 ] || skip "none of the suites is in $suites_dir"

@@ -105,6 +105,9 @@ _Noreturn static void run_child(struct bytes state)
     if (archive_has_failed(&a))
         exit_refused(pass.failure);
     result->loaded = true;
+    char *volume_argv[] = {"rgkvfs", "127.0.0.1:7400", "/mnt/kv", "-o", "volume=v", NULL};
+    if (p->options.volume[0]) /* The saved command line decides whether the state may have a volume. */
+        p->argv = volume_argv;
     if (quiet_is_reached(&p->mount, NULL)) /* A locker with files is quiet only after the loop has run. */
         save(p);
     exit_child();

@@ -81,4 +81,15 @@ for attempt in range(1000):
     os.mkdir(f"{other}/d/{attempt}")
     if select.select([events], [], [], 1)[0]: break
 PY
+save volume volume=v <<'PY'
+os.close(create("d/stored", b"stored"))
+os.setxattr("d/stored", "user.a", b"b")
+os.link("d/stored", "d/link")
+os.symlink("stored", "d/symlink")
+removed = create("d/removed", b"gone")
+os.unlink("d/removed")
+fcntl.flock(create("d/open", b"new"), fcntl.LOCK_EX)
+listing = os.scandir("d")
+next(listing)
+PY
 done_testing

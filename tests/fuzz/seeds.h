@@ -13,6 +13,7 @@ void manifest_kind_seeds(const char *dir);
 void store_seeds(const char *wal_dir, const char *rows_dir);
 void lock_seeds(const char *dir);
 void txn_step_seeds(const char *dir);
+void volume_seeds(const char *dir);
 void watch_seeds(const char *dir);
 
 #endif

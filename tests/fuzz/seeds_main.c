@@ -120,6 +120,7 @@ int main(int argc, char **argv)
     store_seeds(wal_dir, subdir(argv[1], "rows"));
     lock_seeds(subdir(argv[1], "locks"));
     txn_step_seeds(subdir(argv[1], "txn_steps"));
+    volume_seeds(subdir(argv[1], "volumes"));
     watch_seeds(subdir(argv[1], "watch"));
     arena_release(&a);
     return 0;

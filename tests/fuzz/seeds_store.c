@@ -5,6 +5,7 @@
 #include "kv/kv.h"
 #include "kv/lock/fence.h"
 #include "kv/txn/steps.h"
+#include "kv/volume/batch.h"
 #include "rows/rows.h"
 #include "store/table_mem.h"
 #include "store/wal_format.h"
@@ -236,6 +237,29 @@ static void write_txns(struct kv *k)
     buf_release(&step);
 }
 
+static struct kv_attr batch(struct kv *k, struct kv_attr grant, uint64_t number, const struct change *c)
+{
+    uint8_t room[KEY_BYTES_MAX];
+    struct buf data = {0};
+    batch_head_put(&data, &(struct batch_head){.token = grant.version, .number = number});
+    if (c)
+        change_put(&data, c);
+    struct kv_attr a = request(k, (struct kv_request){.op = KV_VOLUME_BATCH, .key = key_for_ino(grant.ino, room), .data = buf_bytes(&data), .large = true});
+    buf_release(&data);
+    return a;
+}
+
+/* An owner, who holds a file without a name. */
+static void write_volume(struct kv *k)
+{
+    REQUEST(k, KV_MKDIR, TOP);
+    while (kv_clock_due(k, 4000000, 0)) /* A take waits until the older directories are counted. */
+        kv_command(k, (struct kv_command){.kind = KV_CLOCK});
+    struct kv_attr grant = REQUEST(k, KV_VOLUME_TAKE, TOP, .data = bytes_str("host"));
+    uint64_t ino = batch_reply_of(&(struct kv_reply){.attr = batch(k, grant, 1, NULL)}).numbers_from;
+    batch(k, grant, 2, &(struct change){CHANGE_TMPFILE, .dir = grant.ino, .ino = ino});
+}
+
 /* DIR is older than the format. The rows are written as a snapshot has them, and as a move sends them. */
 static void newest_seeds(const char *dir, const char *name, void (*write)(struct kv *k))
 {
@@ -314,6 +338,7 @@ void store_seeds(const char *wal_dir, const char *rows_dir)
     newest_seeds(rows_dir, "locks", write_locks);
     newest_seeds(rows_dir, "watch", write_history);
     newest_seeds(rows_dir, "txns", write_txns);
+    newest_seeds(rows_dir, "volume", write_volume);
     ctrl_seeds(rows_dir);
     config_seeds(rows_dir);
 }

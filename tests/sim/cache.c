@@ -8,12 +8,15 @@
  * the wrappers at the end of this file (--wrap, in module.am). */
 #include "kv/machine.h"
 #include "kv/txn/parts.h"
+#include "kv/volume/batch.h"
+#include "kv/volume/batch_apply.h"
 #include "tests/sim/caching/caching.h"
 #include "tests/sim/credentials/credentials.h"
 #include "tests/sim/lifetimes/lifetimes.h"
 #include "tests/sim/locks/locks.h"
 #include "tests/sim/snapshots/snapshots.h"
 #include "tests/sim/usage.h"
+#include "tests/sim/volumes/volumes.h"
 #include "tests/sim/watches/watches.h"
 
 struct span { /* The keys from `from` on and before `to`. */
@@ -39,6 +42,9 @@ static struct {
     const struct kv_command *command; /* NULL: no entry is being applied. */
     bool prefetch_failed;             /* The last probe missed only what had been prefetched already. */
     bool excepted;                    /* The running function may read from disk. */
+    bool change_renames;              /* The running change of a batch does. */
+    unsigned n_touched;
+    uint64_t touched[3 * BATCH_CHANGES_MAX]; /* The files and the hashed names of the running batch so far. */
 } loop;
 
 /* ---- cached keys ---- */
@@ -131,7 +137,7 @@ static bool entry_is_excepted(const struct kv *k, const struct kv_command *c)
 /* A directory must not be renamed into itself, so the loop follows the target's ancestors. */
 static bool row_is_excepted(const struct kv_command *c, struct bytes key)
 {
-    bool renames = c && (c->request.op == KV_RENAME || c->request.op == KV_EXCHANGE);
+    bool renames = c && (c->request.op == KV_RENAME || c->request.op == KV_EXCHANGE || loop.change_renames);
     uint8_t kind = key.len > 2 ? key.data[2] : 0;
     return renames && (kind == ROW_PREFIX || kind == ROW_INDEX);
 }
@@ -349,6 +355,7 @@ enum rgkv_err __wrap_kv_apply(struct kv *k, const struct kv_command *c, struct k
     if (is_surveyed)
         credentials_before_apply(loop.sim, k, &c->request);
     loop.command = c;
+    loop.n_touched = 0;
     loop.excepted = entry_is_excepted(k, c);
     enum rgkv_err err = __real_kv_apply(k, c, ret_r);
     loop.command = NULL;
@@ -367,11 +374,56 @@ enum rgkv_err __wrap_kv_apply(struct kv *k, const struct kv_command *c, struct k
         lifetimes_sim_removed(loop.sim, c->request.ino);
     if (!err && loop.sim && loop.sim->watches)
         watches_applied(loop.sim, k, c);
+    if (!err && loop.sim && loop.sim->volumes)
+        volumes_applied(loop.sim, k, c);
     if (!err && loop.sim)
         usage_applied(loop.sim, k, c);
     loop.excepted = loop.prefetch_failed = false;
     if (!err && c->kind == KV_REQUEST && loop.sim && loop.sim->locks)
         mounts_applied(loop.sim, k, &c->request, ret_r);
+    return err;
+}
+
+static bool was_touched(uint64_t what)
+{
+    for (unsigned i = 0; i < loop.n_touched; i++)
+        if (loop.touched[i] == what)
+            return true;
+    return false;
+}
+
+static void touch(uint64_t what)
+{
+    if (what && !was_touched(what))
+        loop.touched[loop.n_touched++] = what;
+}
+
+static uint64_t name_hash(uint64_t dir, struct bytes name) { return dir ? hash64_seeded(name, dir) : 0; }
+
+/* True if an earlier change of the batch has made or changed a file or a name that this one uses. */
+static bool follows_earlier_change(const struct change *c)
+{
+    return was_touched(c->ino) || was_touched(name_hash(c->dir, c->name)) ||
+           was_touched(name_hash(c->to_dir, c->to_name));
+}
+
+/* The probe of a batch cannot foresee the rows to which only its earlier changes lead. The model of watches compares
+ * the files after each change, because a batch has an event for each. */
+__typeof__(change_execute) __real_change_execute, __wrap_change_execute;
+enum rgkv_err __wrap_change_execute(const struct op *batch, uint64_t volume, const struct change *c,
+                                    uint64_t *credit_bytes)
+{
+    const struct kv_command single = {KV_REQUEST, .request.op = c->kind == CHANGE_EXCHANGE ? KV_EXCHANGE : KV_RENAME};
+    loop.excepted = follows_earlier_change(c);
+    loop.change_renames = c->to_dir;
+    enum rgkv_err err = __real_change_execute(batch, volume, c, credit_bytes);
+    touch(c->ino);
+    touch(name_hash(c->dir, c->name));
+    touch(name_hash(c->to_dir, c->to_name));
+    loop.excepted = true;
+    if (loop.sim && loop.sim->watches)
+        watches_applied(loop.sim, batch->k, &single);
+    loop.excepted = loop.change_renames = false;
     return err;
 }
 

@@ -59,6 +59,11 @@ void call_begin(struct sim *s, struct sim_caller *c, struct call *call, const st
     submit(s, c, call, (struct client_request){.kind = CLIENT_KV, .kv = q}, timeout_us);
 }
 
+void call_admin_begin(struct sim *s, struct sim_caller *c, struct call *call, const struct ctrl_command *k)
+{
+    submit(s, c, call, (struct client_request){.kind = CLIENT_ADMIN, .admin = k}, WAIT_US);
+}
+
 enum rgkv_err call_and_wait(struct sim *s, struct sim_caller *c, struct call *call, const struct kv_request *q)
 {
     return submit_and_wait(s, c, call, (struct client_request){.kind = CLIENT_KV, .kv = q});

@@ -20,6 +20,7 @@ bool call_has_format(const struct sim_caller *c, uint32_t format);     /* By its
 /* A timeout of 0 is none. The call may end before this returns. */
 void call_begin(struct sim *s, struct sim_caller *c, struct call *call, const struct kv_request *q,
                 uint64_t timeout_us);
+void call_admin_begin(struct sim *s, struct sim_caller *c, struct call *call, const struct ctrl_command *k);
 /* Runs the simulation until the call has ended, so events must not use it. A failed run gives CANCELLED. */
 enum rgkv_err call_and_wait(struct sim *s, struct sim_caller *c, struct call *call, const struct kv_request *q);
 enum rgkv_err call_admin_and_wait(struct sim *s, struct sim_caller *c, struct call *call, const struct ctrl_command *k);

@@ -126,6 +126,10 @@ static const char *print_summary(const struct sim_counts *c, uint64_t seeds, uin
         {"usage_recounts", c->usage_recounts}, {"usage_renames", c->usage_renames}, {"limit_refusals", c->limit_refusals},
         {"quota_leaders_back", c->quota_leaders_back},
         {"model_commits", c->model_commits}, {"model_failures", c->model_failures},
+        {"volume_changes", c->volume_changes}, {"volume_batches", c->volume_batches}, {"volume_syncs", c->volume_syncs},
+        {"volume_takeovers", c->volume_takeovers}, {"volume_losses", c->volume_losses}, {"volume_upgrades", c->volume_upgrades},
+        {"volume_refusals", c->volume_refusals}, {"volume_timed_changes", c->volume_timed_changes},
+        {"foreign_refusals", c->foreign_refusals}, {"foreign_reads", c->foreign_reads},
         {"frames", c->frames},
     };
     printf("%llu seeds, %llu failed: %.0f simulated seconds", (unsigned long long)seeds, (unsigned long long)failed, (double)c->virtual_us / 1e6);

@@ -1,5 +1,6 @@
 /* Frames between machines and callers: each frame is delayed, lost, doubled and so reordered on its own. */
 #include "tests/sim/txns/bank.h"
+#include "tests/sim/volumes/volumes.h"
 
 #include <limits.h>
 #include <stdio.h>
@@ -20,6 +21,14 @@ static uint64_t delay(struct sim *s)
     if (prng_chance(&s->prng, n->spike_percent, 100))
         us += prng_below(&s->prng, n->spike_us + 1);
     return us;
+}
+
+/* A sound connection keeps the order of its frames. A group that misses a member needs 100 ms to mend a reordering. */
+static uint64_t keep_order(struct sim *s, unsigned from, unsigned to, uint64_t us)
+{
+    uint64_t *last_us = &s->network.last_due_us[from][to];
+    *last_us = MAX(s->now_us + us, volumes_are_timed(s) ? *last_us : 0);
+    return *last_us - s->now_us;
 }
 
 /* ---- parcels ---- */
@@ -150,7 +159,7 @@ static void send_one(struct sim *s, unsigned from, unsigned to, struct bytes fra
         if (s->now_us + us < stalled_us)
             us = stalled_us - s->now_us + prng_below(&s->prng, 50);
         if (from != to)
-            us = link_delay(s, to, frame.len, us);
+            us = keep_order(s, from, to, link_delay(s, to, frame.len, us));
         p->refs++;
         sim_at(s, us, (struct sim_event){.kind = SIM_FRAME, .who = to, .from = from, .parcel = p});
     }

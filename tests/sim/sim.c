@@ -11,6 +11,7 @@
 #include "tests/sim/snapshots/snapshots.h"
 #include "tests/sim/txns/bank.h"
 #include "tests/sim/txns/verbs.h"
+#include "tests/sim/volumes/volumes.h"
 #include "tests/sim/watches/watches.h"
 
 #include <stdarg.h>
@@ -24,6 +25,7 @@
 #define BANK_ONE_IN 4u
 #define WATCHES_ONE_IN 4u
 #define CREDENTIALS_ONE_IN 8u
+#define VOLUMES_ONE_IN 6u
 
 void sim_fail(struct sim *s, const char *format, ...)
 {
@@ -178,6 +180,7 @@ void sim_free(struct sim *s)
     credentials_free(s->credentials);
     verbs_free(s->verbs);
     mover_free(s->mover);
+    volumes_free(s->volumes);
     for (unsigned i = 0; i < s->n_callers; i++)
         caller_release(&s->callers[i]);
     ghosts_end(s);
@@ -223,6 +226,7 @@ static void happen(struct sim *s, const struct sim_event *e)
     case SIM_GATE: gate_event(s, e); break;
     case SIM_CREDENTIALS: credentials_event(s, e); break;
     case SIM_MOVER: mover_event(s); break;
+    case SIM_VOLUMES: volumes_event(s, e); break;
     case SIM_VERBS: verbs_event(s); break;
     case SIM_SNAPSHOTS: snapshots_event(s, e); break;
     }
@@ -415,6 +419,9 @@ static bool has_watches(const struct sim *s) { return hash64_seeded(bytes_of(&s-
 /* The constant spares the seeds that tests/sim/seeds and tests/sim/mutants named before this workload. */
 static bool has_credentials(const struct sim *s) { return hash64_seeded(bytes_of(&s->seed, sizeof(s->seed)), 96201) % CREDENTIALS_ONE_IN == 0; }
 
+/* Likewise. */
+static bool has_volumes(const struct sim *s) { return hash64_seeded(bytes_of(&s->seed, sizeof(s->seed)), 14040886) % VOLUMES_ONE_IN == 0; }
+
 bool sim_run(struct sim *s, uint64_t fault_us)
 {
     if (has_watches(s))
@@ -437,13 +444,19 @@ bool sim_run(struct sim *s, uint64_t fault_us)
             bank_begin(s);
         if (s->watches)
             watches_begin(s);
+        if (has_volumes(s))
+            volumes_begin(s);
         faults_begin(s);
         sim_until(s, s->now_us + fault_us, NULL);
     }
     if (s->locks)
         mounts_run_faults(s);
+    if (s->volumes)
+        volumes_run_faults(s);
     if (s->failed || !calm_down(s) || !upgrade_ends(s))
         return sim_end(s);
+    if (s->volumes)
+        volumes_run_calm(s);
     if (s->locks)
         mounts_run_calm(s);
     if (s->readers)
@@ -461,6 +474,8 @@ bool sim_run(struct sim *s, uint64_t fault_us)
     if (s->mover)
         mover_end(s);
     last_moves_run(s);
+    if (s->volumes)
+        volumes_end(s);
     if (s->credentials) {
         verbs_end(s);
         credentials_end(s);

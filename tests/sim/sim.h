@@ -15,6 +15,7 @@
  *   credentials/  mounts with credentials and quotas, behind the daemon's gate (credentials.h)
  *   lifetimes/    mounts whose files expire or end with them (lifetimes.h)
  *   watches/      a mount that watches the changes of all others (watches.h)
+ *   volumes/      mounts that own a volume (volumes.h)
  *   promises.c    nothing before it is durable  rot.c       bits that turn over
  *   imports.c     a shard's copy is whole       row_check.c every row could be moved; last_moves.c every shard is moved
  *   invariants.c  raft's, at every step         history.c   what clients saw: linearizability
@@ -41,7 +42,7 @@
 
 #define SIM_MACHINES_MAX 12u
 #define SIM_MACHINES_DRAWN 9u  /* so many get a share of what a seed draws, there or not: old seeds are to replay */
-#define SIM_CALLERS_MAX 30u
+#define SIM_CALLERS_MAX 44u
 #define SIM_WORKERS_MAX 8u     /* The callers of work.c are among the first so many. */
 #define SIM_STORED_MAX 16u
 #define SIM_RELEASES 3u
@@ -57,7 +58,7 @@ struct sim;
 enum sim_event_kind {
     SIM_TICK, SIM_COLLECT, SIM_DISK, SIM_SAVED, SIM_FLUSHED, SIM_TRIMMED, SIM_WARMED, SIM_CHUNK, SIM_MANIFEST, SIM_END, SIM_FRAME, SIM_LINK, SIM_CALLER_TICK, SIM_CALLER_OP, SIM_FAULT,
     SIM_DIRECTED, SIM_MEMBERS, SIM_CLOSED, SIM_RESTART, SIM_ENDED, SIM_UPGRADE, SIM_LOCKS, SIM_READERS, SIM_SNAPSHOTS, SIM_VERIFY, SIM_DIGESTED, SIM_LIFETIMES,
-    SIM_BANK, SIM_WATCHES, SIM_GATE, SIM_CREDENTIALS, SIM_VERBS, SIM_MOVER,
+    SIM_BANK, SIM_WATCHES, SIM_GATE, SIM_CREDENTIALS, SIM_VERBS, SIM_MOVER, SIM_VOLUMES,
 };
 struct sim_parcel {            /* a frame on its way, as its receivers will see it */
     unsigned refs;
@@ -251,6 +252,7 @@ struct sim_network {
     bool cut[SIM_MACHINES_MAX + SIM_CALLERS_MAX][SIM_MACHINES_MAX + SIM_CALLERS_MAX]; /* [from][to] */
     uint64_t slow_us[SIM_MACHINES_MAX + SIM_CALLERS_MAX][SIM_MACHINES_MAX + SIM_CALLERS_MAX]; /* each of its frames takes that much longer */
     uint64_t stalled_until_us[SIM_MACHINES_MAX + SIM_CALLERS_MAX][SIM_MACHINES_MAX + SIM_CALLERS_MAX]; /* then all at once */
+    uint64_t last_due_us[SIM_MACHINES_MAX + SIM_CALLERS_MAX][SIM_MACHINES_MAX + SIM_CALLERS_MAX]; /* See keep_order. */
 };
 void network_send(struct sim *s, unsigned from, unsigned to, struct bytes frames); /* several frames, each on its own */
 void network_forge(struct sim *s, unsigned from, unsigned to, const struct msg *m); /* arrives at once, as if the machine had sent it */
@@ -547,6 +549,9 @@ struct sim_counts {
     uint64_t tenant_changes, tenant_refusals, quota_refusals, tenant_dir_renames, invites_exchanged, keys_removed;
     uint64_t quota_leaders_back; /* A leader came back after another one had filled the directory. */
     uint64_t model_commits, model_failures;
+    uint64_t volume_changes, volume_batches, volume_syncs, volume_takeovers, volume_losses, volume_upgrades;
+    uint64_t volume_refusals, volume_timed_changes; /* For lack of room; and those that were held to 100 ms. */
+    uint64_t foreign_refusals, foreign_reads;       /* Of other clients, in a volume. */
     struct coverage coverage;
     uint64_t virtual_us;
 };
@@ -583,6 +588,7 @@ struct sim {
     struct sim_credentials *credentials; /* Likewise. */
     struct sim_mover *mover;   /* NULL: nobody renames trees for the usage counters. */
     struct sim_verbs *verbs;   /* NULL: no transaction is compared with the model. */
+    struct sim_volumes *volumes; /* NULL: no mount owns a volume. */
     bool caches;               /* Its clients may cache, so clocks keep to what read leases assume. */
     struct sim_counts counts;
     uint32_t nshards, chunk_bytes, big_bytes; /* big: of some values of registers; 0: none */

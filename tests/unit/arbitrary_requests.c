@@ -7,6 +7,7 @@
 #include "kv/pin/protocol.h"
 #include "kv/txn/steps.h"
 #include "kv/usage/names.h"
+#include "kv/volume/owner_batches.h"
 #include "kv/watch/protocol.h"
 #include "tests/unit/colliding_names.h"
 
@@ -220,6 +221,74 @@ static struct bytes any_fence(struct arbitrary *a, const struct kv *k, const str
     return buf_bytes(&a->fence);
 }
 
+/* ---- volumes ---- */
+
+static const struct lock_session *any_owner(struct arbitrary *a, const struct kv *k)
+{
+    for (uint32_t i = 0, first = (uint32_t)below(a, ARBITRARY_SHARDS); i < ARBITRARY_SHARDS; i++) {
+        uint32_t shard = (first + i) % ARBITRARY_SHARDS;
+        for (const struct lock_session *s = NULL; (s = kv_lock_session_after(k, shard, s ? s->token : 0));)
+            if (session_owns_volume(s))
+                return s;
+    }
+    return NULL;
+}
+
+/* The newest files of the volume, or any file. */
+static uint64_t any_ino(struct arbitrary *a, const struct batch_numbers *numbers)
+{
+    return one_in(a, 4) ? mostly(a, ANY(a, a->files).attr.ino) : numbers->next - 1 - below(a, 3);
+}
+
+static void put_change(struct arbitrary *a, uint64_t volume, struct batch_numbers *numbers)
+{
+    struct buf name = {0}, to_name = {0}, data = {0};
+    struct change c = {.kind = (enum change_kind)prng_between(&a->prng, CHANGE_CREATE, CHANGE_KIND_END - 1)};
+    c.flags = one_in(a, 2) ? 1u << below(a, 5) : 0;
+    c.ino = change_creates(&c) ? mostly(a, batch_numbers_next(numbers)) : any_ino(a, numbers);
+    c.dir = one_in(a, 4) ? any_ino(a, numbers) : volume;
+    c.to_dir = one_in(a, 4) ? any_ino(a, numbers) : volume;
+    c.offset = any_number(a);
+    c.length = any_number(a);
+    c.set = (uint32_t)below(a, KV_SET_ALL + 1);
+    c.mode = (uint32_t)below(a, one_in(a, 8) ? UINT16_MAX : 010000);
+    put_name(a, &name);
+    put_name(a, &to_name);
+    bool is_xattr = c.kind == CHANGE_XATTR_SET || c.kind == CHANGE_XATTR_REMOVE;
+    c.name = is_xattr ? any_xattr(a, &data) : buf_bytes(&name);
+    c.to_name = buf_bytes(&to_name);
+    put_filler(a, is_xattr ? 0 : any_length(a), &data);
+    c.data = buf_bytes(&data);
+    c.flags = change_valid(&c) ? c.flags : 0;
+    numbers->next = change_creates(&c) ? c.ino + 1 : numbers->next;
+    change_put(&a->data, &c);
+    buf_release(&name);
+    buf_release(&to_name);
+    buf_release(&data);
+}
+
+/* Most batches are checked, because an error in another one ends the ownership. */
+static void fill_batch(struct arbitrary *a, const struct kv *k, struct kv_request *q)
+{
+    const struct lock_session *s = any_owner(a, k);
+    struct batch_state state = s ? volume_batches(s) : (struct batch_state){0};
+    uint64_t volume = s ? s->volume.dir : 0;
+    struct batch_head head = {mostly(a, s ? s->token : 0), mostly(a, state.number + 1), !one_in(a, 12)};
+    head.withdraws = !head.checked && one_in(a, 4);
+    batch_head_put(&a->data, &head);
+    for (uint64_t n = head.checked ? 1 : head.withdraws ? 0 : below(a, 5); n; n--)
+        put_change(a, volume, &state.numbers);
+    if (one_in(a, 10))
+        a->data.data[below(a, a->data.len)] ^= (uint8_t)(1u << below(a, 8));
+    if (!s)
+        return;
+    buf_clear(&a->key);
+    q->key = key_for_ino(volume, buf_grow(&a->key, KEY_NUMBER_BYTES));
+    q->shard = s->shard;
+    q->client = mostly(a, s->client);
+    q->within = q->within ? mostly(a, volume) : 0;
+}
+
 /* ---- requests ---- */
 
 static void fill_ranges(struct arbitrary *a, struct kv_request *q, unsigned n)
@@ -262,6 +331,8 @@ static void fill_data(struct arbitrary *a, const struct kv *k, struct kv_request
         q->shard = put_txn(a, &a->data);
     } else if (op == KV_TXN_STEP) {
         fill_step(a, q);
+    } else if (op == KV_VOLUME_BATCH) {
+        fill_batch(a, k, q);
     } else if (op == KV_LOCK) {
         fill_lock(a, k, q);
     } else if (kv_op_is_lock(op)) {
@@ -369,7 +440,8 @@ static bool renames_onto_number(const struct kv_request *q)
 /* The operation stays for a while, or those with many rules would be rare. */
 struct kv_request arbitrary_request(struct arbitrary *a, const struct kv *k)
 {
-    for (enum kv_op op = any_op(a, kv_format(k));; op = one_in(a, 200) ? any_op(a, kv_format(k)) : op) {
+    enum kv_op first = one_in(a, 4) && any_owner(a, k) ? KV_VOLUME_BATCH : any_op(a, kv_format(k));
+    for (enum kv_op op = first;; op = one_in(a, 200) ? any_op(a, kv_format(k)) : op) {
         struct kv_request q = any_request(a, k, op);
         bool fits_wire = q.key.len <= KEY_BYTES_MAX && q.key2.len <= KEY_BYTES_MAX;
         if (kv_format(k) < FORMAT_RECOVERY && renames_onto_number(&q))
@@ -390,7 +462,7 @@ void arbitrary_learn(struct arbitrary *a, const struct kv_request *q, const stru
     if (q->op == KV_UPLOAD_WRITE)
         a->upload =
             (struct kv_upload){q->upload.id, a->upload.pieces + 1, r->attr.size, a->upload.hash + kv_piece_hash(q)};
-    if (!r->has_attr || !r->attr.ino || q->op == KV_NUMBERS)
+    if (!r->has_attr || !r->attr.ino || q->op == KV_NUMBERS || q->op == KV_VOLUME_BATCH)
         return;
     struct known_file *f = &ANY(a, a->files);
     f->attr = r->attr;

@@ -5,6 +5,8 @@
 #include "client/no_change.h"
 #include "auth/access.h"
 #include "kv/lock/listing.h"
+#include "kv/usage/names.h"
+#include "kv/volume/batch.h"
 
 #define CLIENT 7u
 #define DIR "/0008000000000001"
@@ -26,18 +28,60 @@ static const struct row {
     enum kv_op op;
     const char *allowed;
 } rows[] = {
-    {KV_PUT, "ww...."},         {KV_APPEND, "ww...."},        {KV_PATCH, "ww...."},        {KV_DELETE, "w....."},
-    {KV_SETATTR, "ww...."},     {KV_MKDIR, "w....."},         {KV_RMDIR, "w....."},        {KV_SYMLINK, "w....."},
-    {KV_RENAME, "w....."},      {KV_EXCHANGE, "w....."},      {KV_UPLOAD_OPEN, "ww...."},  {KV_UPLOAD_WRITE, "ww...."},
-    {KV_UPLOAD_DROP, "ww...."}, {KV_XATTR_SET, "ww...."},     {KV_XATTR_REMOVE, "ww...."}, {KV_HARD_LINK, "w....."},
-    {KV_NUMBERS, "......"},     {KV_RENAME_TARGET, "......"}, {KV_SETTLE, "......"},       {KV_RELEASE, "......"},
-    {KV_STAT, "rr...."},        {KV_GET, "rr...."},           {KV_LIST, "rr...."},         {KV_TIME, "rrrrrr"},
-    {KV_XATTR_GET, "rr...."},   {KV_XATTR_LIST, "rr...."},    {KV_LOCK, "......"},         {KV_LOCK_CLOSE, "......"},
-    {KV_LOCK_END, "......"},    {KV_LOCK_EXPIRE, "......"},   {KV_LOCK_BARRED, "......"},  {KV_LOCK_BAR, "......"},
-    {KV_LOCK_RENEW, "......"},  {KV_CACHE_RENEW, "......"},   {KV_LOCK_LIST, "......"},    {KV_EXPIRE, "......"},
-    {KV_OWNER_RENEW, "......"}, {KV_TXN, "......"},           {KV_TXN_STEP, "......"},     {KV_WATCH, "......"},
-    {KV_PIN, "rr...."},         {KV_UNPIN, "......"},         {KV_PIN_RENEW, "......"},    {KV_PIN_POLL, "......"},
-    {KV_TMPFILE, "......"},     {KV_WATCH_POLL, "......"},    {KV_WATCH_JOIN, "......"},
+    {KV_PUT, "ww...."},
+    {KV_APPEND, "ww...."},
+    {KV_PATCH, "ww...."},
+    {KV_DELETE, "w....."},
+    {KV_SETATTR, "ww...."},
+    {KV_MKDIR, "w....."},
+    {KV_RMDIR, "w....."},
+    {KV_SYMLINK, "w....."},
+    {KV_RENAME, "w....."},
+    {KV_EXCHANGE, "w....."},
+    {KV_UPLOAD_OPEN, "ww...."},
+    {KV_UPLOAD_WRITE, "ww...."},
+    {KV_UPLOAD_DROP, "ww...."},
+    {KV_XATTR_SET, "ww...."},
+    {KV_XATTR_REMOVE, "ww...."},
+    {KV_HARD_LINK, "w....."},
+    {KV_NUMBERS, "......"},
+    {KV_RENAME_TARGET, "......"},
+    {KV_SETTLE, "......"},
+    {KV_RELEASE, "......"},
+    {KV_STAT, "rr...."},
+    {KV_GET, "rr...."},
+    {KV_LIST, "rr...."},
+    {KV_TIME, "rrrrrr"},
+    {KV_XATTR_GET, "rr...."},
+    {KV_XATTR_LIST, "rr...."},
+    {KV_LOCK, "......"},
+    {KV_LOCK_CLOSE, "......"},
+    {KV_LOCK_END, "......"},
+    {KV_LOCK_EXPIRE, "......"},
+    {KV_LOCK_BARRED, "......"},
+    {KV_LOCK_BAR, "......"},
+    {KV_LOCK_RENEW, "......"},
+    {KV_CACHE_RENEW, "......"},
+    {KV_LOCK_LIST, "......"},
+    {KV_EXPIRE, "......"},
+    {KV_OWNER_RENEW, "......"},
+    {KV_TXN, "......"},
+    {KV_TXN_STEP, "......"},
+    {KV_WATCH, "......"},
+    {KV_PIN, "rr...."},
+    {KV_UNPIN, "......"},
+    {KV_PIN_RENEW, "......"},
+    {KV_PIN_POLL, "......"},
+    {KV_TMPFILE, "......"},
+    {KV_WATCH_POLL, "......"},
+    {KV_WATCH_JOIN, "......"},
+    {KV_VOLUME_TAKE, "ww...."},
+    {KV_VOLUME_RELEASE, "ww...."},
+    {KV_VOLUME_END, "......"},
+    {KV_VOLUME_BATCH, "ww...."},
+    {KV_VOLUME_RENEW, "......"},
+    {KV_VOLUME_STAT, "rr...."},
+    {KV_VOLUME_LIST, "rr...."},
 };
 
 static struct access_line line_of(const char *text)
@@ -81,6 +125,40 @@ static bool passes(const char *line, const struct access_scope *s, struct kv_req
     struct access_line l = line_of(line);
     q.client = CLIENT;
     return access_allows(&l, s, &(struct msg){.kind = MSG_KV_REQUEST, .kv_request.request = q});
+}
+
+static bool batch_passes(const char *line, const struct access_scope *s, const char *xattr)
+{
+    struct buf data = {0};
+    batch_head_put(&data, &(struct batch_head){.token = 1, .number = 1});
+    change_put(&data, &(struct change){.kind = CHANGE_XATTR_REMOVE, .ino = 1, .name = bytes_str(xattr)});
+    bool passed =
+        passes(line, s, (struct kv_request){.op = KV_VOLUME_BATCH, .key = bytes_str(DIR), .data = buf_bytes(&data)});
+    buf_release(&data);
+    return passed;
+}
+
+static void a_directorys_key_can_own_its_volume_and_nothing_more(void **state)
+{
+    const struct kv_request take = {.op = KV_VOLUME_TAKE, .key = bytes_str("web")};
+    const struct kv_request end = {.op = KV_VOLUME_END, .key = bytes_str("web")}, list = {.op = KV_VOLUME_LIST};
+    assert_true(passes("web write web", &by_number, take));
+    assert_true(passes("web write web", &by_number, (struct kv_request){.op = KV_VOLUME_RENEW}));
+    assert_true(batch_passes("web write web", &by_number, "user.a"));
+    assert_false(passes("web read web", &by_number, take) || passes("web write web/part", &by_number, take));
+    assert_false(passes("web write web", &by_number, end) || passes("web write web", &by_number, list));
+    assert_true(passes("all write", &whole, end) && passes("all read", &whole, list));
+    assert_false(batch_passes("all write", &whole, USAGE_MAX_XATTR));
+}
+
+static void a_key_can_create_its_missing_top_level_directory(void **state)
+{
+    struct kv_request q = {.op = KV_MKDIR, .flags = KV_KNOWS_VOLUMES, .key = bytes_str("web")};
+    assert_true(passes("web write web", &by_path, q));
+    assert_false(passes("web read web", &by_path, q) || passes("web write mail", &by_path, q));
+    assert_false(passes("web write web", &by_number, q)); /* Its directory has another name now. */
+    q.key = bytes_str("projects/web");
+    assert_false(passes("web write projects/web", &by_path, q));
 }
 
 static void numbers_need_a_state_machine_that_confines_them(void **state)
@@ -420,6 +498,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_operation_is_allowed_where_the_table_says),
+        cmocka_unit_test(a_directorys_key_can_own_its_volume_and_nothing_more),
+        cmocka_unit_test(a_key_can_create_its_missing_top_level_directory),
         cmocka_unit_test(numbers_need_a_state_machine_that_confines_them),
         cmocka_unit_test(the_gate_decides_the_confinement),
         cmocka_unit_test(a_second_key_outside_is_refused_for_every_operation),

@@ -351,7 +351,7 @@ static void assert_page_after(struct rig *r, const bool *present, unsigned after
     assert_true(!page.rest.len && r->reply.more == (found > list.list.names_max));
 }
 
-static unsigned height(const struct cached_name *n)
+static unsigned height(const struct name_node *n)
 {
     unsigned lower = n ? height(n->lower) : 0, higher = n ? height(n->higher) : 0;
     return n ? 1 + MAX(lower, higher) : 0;

@@ -222,6 +222,42 @@ static void what_makes_no_sense_is_refused_with_a_sentence_that_names_it(void **
     assert_refused("rgkvfs a:1,b/c /mnt", "");
 }
 
+static void a_volume_is_a_prefix_without_a_timeout(void **state)
+{
+    struct options o;
+    struct buf why = {0};
+    assert_int_equal(parse(&o, &why, "rgkvfs /mnt -o volume=db,allow_other"), RGKV_OK);
+    assert_string_equal(o.volume, "db");
+    assert_string_equal(o.prefix, "db");
+    assert_true(!o.timeout_us && o.wait_us == 15000000 && o.commit == COMMIT_AUTO && !o.idmap);
+    assert_int_equal(parse(&o, &why, "rgkvfs /mnt -o timeout=7,wait=0,sync,volume=db,allow_other,idmap"), RGKV_OK);
+    assert_true(o.timeout_us == 7000000 && !o.wait_us && o.commit == COMMIT_WRITE && o.idmap);
+    assert_int_equal(parse(&o, &why, "rgkvfs /mnt -o volume=db,wait=forever,remount,ro"), RGKV_OK);
+    assert_true(o.wait_us == WAIT_FOREVER);
+    assert_int_equal(options_change(&o, bytes_str("cache_size=1M,commit=write"), &why), RGKV_OK);
+    assert_int_equal(options_change(&o, bytes_str("cache=5"), &why), RGKV_INVALID);
+    assert_int_equal(options_change(&o, bytes_str("commit=close"), &why), RGKV_INVALID);
+    assert_true(o.cache_bytes == 1 << 20 && o.commit == COMMIT_WRITE);
+    buf_release(&why);
+}
+
+static void options_without_a_meaning_for_a_volume_are_refused(void **state)
+{
+    assert_refused("rgkvfs /mnt -o volume=", "top-level directory");
+    assert_refused("rgkvfs /mnt -o volume=a/b", "top-level directory");
+    assert_refused("rgkvfs /mnt -o volume=..", "top-level directory");
+    assert_refused("rgkvfs /mnt -o volume=.ctrl", "top-level directory");
+    assert_refused("rgkvfs /mnt -o volume=db,wait=-1", "or forever");
+    assert_refused("rgkvfs /mnt -o wait=5", "wait= needs volume=");
+    assert_refused("rgkvfs /mnt -o prefix=db,volume=db", "prefix= does not go");
+    assert_refused("rgkvfs /mnt -o volume=db,cache=0", "cache= does not go");
+    assert_refused("rgkvfs /mnt -o volume=db,locks=cluster", "locks= does not go");
+    assert_refused("rgkvfs /mnt -o volume=db,inotify=on", "inotify= does not go");
+    assert_refused("rgkvfs /mnt -o volume=db,commit=close", "commit=close does not go");
+    assert_refused("rgkvfs /mnt -o volume=db,ro", "prefix=db,ro");
+    assert_refused("rgkvfs /mnt -o volume=db,idmap", "needs allow_other");
+}
+
 static void help_and_version_need_no_mount_point(void **state)
 {
     struct options o;
@@ -258,6 +294,8 @@ int main(void)
         cmocka_unit_test(a_remount_changes_what_is_named_and_nothing_else),
         cmocka_unit_test(the_last_cache_option_wins_and_the_size_has_units),
         cmocka_unit_test(what_makes_no_sense_is_refused_with_a_sentence_that_names_it),
+        cmocka_unit_test(a_volume_is_a_prefix_without_a_timeout),
+        cmocka_unit_test(options_without_a_meaning_for_a_volume_are_refused),
         cmocka_unit_test(help_and_version_need_no_mount_point),
         cmocka_unit_test(what_the_kernel_says_of_a_mount_can_be_said_again),
     };

@@ -51,6 +51,13 @@ static void end_pins(struct sim *s, const struct tenant *t)
     }
 }
 
+static void free_room(struct sim *s)
+{
+    for (enum role role = WRITER; role < GUEST; role++)
+        end_pins(s, &s->credentials->tenants[role]);
+    delete_files(s);
+}
+
 static void writer_is_confined(struct sim *s, const struct kv_request *q)
 {
     struct sim_caller *c = s->credentials->tenants[WRITER].caller;
@@ -77,7 +84,7 @@ void calm_check_confinement(struct sim *s)
     struct bytes own = inside(s, "a", own_key), taken = known_file_key(sibling, true, SECRET, taken_key);
     struct bytes unused = known_file_key(sibling, true, "new", free_key);
     sim_until(s, s->now_us + COUNT_CURRENT_US, NULL);
-    delete_files(s);
+    free_room(s);
     writer_expects(s, (struct kv_request){.op = KV_PUT}, "a", RGKV_OK, "an empty file");
     writer_is_confined(s, &(struct kv_request){.op = KV_RENAME, .key = own, .key2 = unused});
     writer_is_confined(s, &(struct kv_request){.op = KV_HARD_LINK, .key = own, .key2 = unused});
@@ -165,9 +172,7 @@ void calm_check_limit(struct sim *s)
 {
     struct sim_credentials *z = s->credentials;
     struct buf value = {0};
-    for (enum role role = WRITER; role < GUEST; role++)
-        end_pins(s, &z->tenants[role]);
-    delete_files(s);
+    free_room(s);
     uint64_t used = s->failed ? 0 : survey_used_bytes(s);
     ASSERT(used + USAGE_NAME_BYTES < z->max_bytes);
     size_t room = z->max_bytes - used - USAGE_NAME_BYTES;

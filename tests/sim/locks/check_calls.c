@@ -36,7 +36,7 @@ static void note_wanted(struct program *p, struct span span)
         p->file->wanted_us[i][span.type] = p->mount->sim->now_us;
 }
 
-void calls_release(struct program *p, struct span span)
+void calls_unlock(struct program *p, struct span span)
 {
     for (unsigned i = span.first; i <= span.last; i++) {
         struct hold *h = &p->holds[i];
@@ -236,7 +236,7 @@ void calls_ended(struct program *p, const struct lock_result *r)
     } else if (r) {
         if (raises(p))
             granted(p);
-        calls_release(p, c->span);
+        calls_unlock(p, c->span);
     }
     note_wanted(p, wanted);
 }

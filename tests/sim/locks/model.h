@@ -292,7 +292,7 @@ void sessions_watch_clocks(struct sim *s);
 /* ---- check_calls.c ---- */
 
 void calls_ended(struct program *p, const struct lock_result *r); /* Updates the program's holds. NULL: interrupted. */
-void calls_release(struct program *p, struct span span);          /* Lowers the holds to the span's type. */
+void calls_unlock(struct program *p, struct span span);           /* Lowers the holds to the span's type. */
 void calls_check_waits(struct sim *s);
 
 /* ---- check_writes.c ---- */

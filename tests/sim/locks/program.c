@@ -148,7 +148,7 @@ void program_call(struct program *p, enum lock_call_kind kind, struct span span)
         .active = true, .kind = kind, .span = span, .began_us = m->sim->now_us, .n_renames = p->file->n_renames};
     /* flock(2) releases a lock of another type first. */
     if (span.first == POSITION_FLOCK && kind != LOCK_CALL_TEST && p->holds[POSITION_FLOCK].type != span.type)
-        calls_release(p, (struct span){POSITION_FLOCK, POSITION_FLOCK, LOCK_NONE});
+        calls_unlock(p, (struct span){POSITION_FLOCK, POSITION_FLOCK, LOCK_NONE});
     program_submit_call(p);
 }
 
@@ -190,7 +190,7 @@ void program_exit(struct program *p)
     p->request = NULL;
     if (p->file) {
         TRACE(p, "%s", "exits");
-        calls_release(p, (struct span){0, POSITIONS - 1, LOCK_NONE});
+        calls_unlock(p, (struct span){0, POSITIONS - 1, LOCK_NONE});
         locker_closed(m->locker, file_id(p), p->owner, mount_clock_us(m));
         locker_released(m->locker, file_id(p), p->owner, mount_clock_us(m));
     }

@@ -1,4 +1,5 @@
 #include "base/array.h"
+#include "tests/sim/volumes/volumes.h"
 #include "tests/sim/watches/model.h"
 
 static bool spans_shards(const struct watch_model *w) { return !w->spec.ino && w->spec.scope != WATCH_NAME; }
@@ -74,7 +75,7 @@ static bool kind_fits(const struct watch_event *e, bool is_target, enum change_k
     case WATCH_RMDIR:
     case WATCH_MOVED_OUT:
         return kind == NAME_REMOVED;
-    case WATCH_CLOSE: /* The workload closes no file. */
+    case WATCH_CLOSE: /* Only the programs in volumes close files. */
         return false;
     case WATCH_RENAME:
     case WATCH_EXCHANGE:
@@ -133,7 +134,7 @@ static void check_event(struct sim *s, struct watch_model *w, const struct watch
         sim_fail(s, "watch %lu has missed the change of %s at revision %lu of shard %u", w->id, missing->entry.path,
                  missing->revision, e->shard);
     p->revision = e->revision;
-    if (!is_modelled(e))
+    if (!is_modelled(e) || (e->op == WATCH_CLOSE && volumes_have_closed(s, e->file.ino)))
         return;
     check_place(s, w, e, &e->at);
     if (e->to.path.len)

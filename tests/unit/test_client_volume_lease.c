@@ -1,0 +1,313 @@
+/* A mount's lease machine. The test plays the store, and the engine only lends its view. */
+#include "client/volume/lease.h"
+#include "tests/unit/client_fake.h"
+
+#define SECOND 1000000ull
+#define TOKEN 77u
+
+struct fixture {
+    struct fake *fake;
+    struct volume_lease *lease;
+    uint64_t now_us;
+    struct volume_lease_request request; /* The newest. */
+};
+
+static void set_format(struct fixture *f, uint32_t format)
+{
+    f->fake->view.format = format;
+    fake_view_newer(f->fake);
+}
+
+static struct fixture *begin(void **state, uint64_t wait_us, bool evict)
+{
+    struct fixture *f = *state = mem_zalloc(sizeof(*f));
+    struct volume_lease_options o = {bytes_str("db"), bytes_str("beta"), wait_us, evict, 0755};
+    f->fake = fake_connected();
+    set_format(f, FORMAT_VOLUMES);
+    f->lease = volume_lease_new(f->fake->c, &o);
+    f->now_us = SECOND;
+    return f;
+}
+
+static int teardown(void **state)
+{
+    struct fixture *f = *state;
+    volume_lease_free(f->lease);
+    fake_free(f->fake);
+    mem_free(f);
+    return 0;
+}
+
+/* Time passes until the next request is due. */
+static enum kv_op next(struct fixture *f)
+{
+    assert_int_not_equal(volume_lease_deadline_us(f->lease), UINT64_MAX);
+    f->now_us = MAX(f->now_us, volume_lease_deadline_us(f->lease));
+    assert_true(volume_lease_next(f->lease, f->now_us, 1, &f->request));
+    return f->request.kv.op;
+}
+
+static void reply(struct fixture *f, struct kv_reply r)
+{
+    bool answered = r.err != RGKV_UNKNOWN && r.err != RGKV_UNREACHABLE;
+    struct client_effect done = {.err = r.err, .why = "", .reply = answered ? &r : NULL, .shard = 3};
+    volume_lease_replied(f->lease, f->request.id, &done, f->now_us);
+}
+
+static void serve(struct fixture *f, enum kv_op op, enum rgkv_err err)
+{
+    assert_int_equal(next(f), op);
+    reply(f, (struct kv_reply){.err = err, .attr = {.version = TOKEN, .ino = 9}});
+}
+
+/* Replies as a store whose volume has another owner. */
+static void reply_owned(struct fixture *f, uint32_t silence_us)
+{
+    struct buf data = {0};
+    struct volume_entry e = {.token = 5, .client = 1, .silence_us = silence_us, .host = bytes_str("al\npha")};
+    volume_entry_put(&data, &e);
+    reply(f, (struct kv_reply){.err = f->request.kv.op == KV_VOLUME_TAKE ? RGKV_OWNED : RGKV_OK,
+                               .data = buf_bytes(&data)});
+    buf_release(&data);
+}
+
+static struct fixture *begin_owned(void **state)
+{
+    struct fixture *f = begin(state, 0, false);
+    serve(f, KV_STAT, RGKV_OK);
+    serve(f, KV_VOLUME_TAKE, RGKV_OK);
+    serve(f, KV_VOLUME_RENEW, RGKV_OK);
+    return f;
+}
+
+static void assert_ended(struct fixture *f, enum volume_lease_state state, const char *words)
+{
+    assert_int_equal(volume_lease_state(f->lease), state);
+    assert_non_null(strstr(volume_lease_why(f->lease), words));
+    assert_int_equal(volume_lease_deadline_us(f->lease), UINT64_MAX);
+    assert_false(volume_lease_is_confirmed(f->lease, f->now_us));
+}
+
+/* ---- taking ---- */
+
+static void a_missing_directory_is_created_and_a_renewal_confirms_the_take(void **state)
+{
+    struct fixture *f = begin(state, 0, false);
+    serve(f, KV_STAT, RGKV_NOT_FOUND);
+    serve(f, KV_MKDIR, RGKV_EXISTS);
+    serve(f, KV_VOLUME_TAKE, RGKV_OK);
+    struct volume_grant grant = volume_lease_grant(f->lease);
+    assert_true(grant.shard == 3 && grant.dir == 9 && grant.token == TOKEN);
+    assert_false(volume_lease_is_confirmed(f->lease, f->now_us));
+    serve(f, KV_VOLUME_RENEW, RGKV_OK);
+    assert_true(f->request.kv.shard == 3 && f->request.kv.version == TOKEN);
+    assert_true(volume_lease_is_confirmed(f->lease, f->now_us));
+}
+
+static void a_second_mount_waits_with_few_entries_and_then_names_the_owner(void **state)
+{
+    struct fixture *f = begin(state, VOLUME_WAIT_DEFAULT_US, false);
+    unsigned takes = 0;
+    serve(f, KV_STAT, RGKV_OK);
+    while (volume_lease_state(f->lease) == VOLUME_LEASE_TAKING) {
+        takes += next(f) == KV_VOLUME_TAKE;
+        reply_owned(f, 0);
+    }
+    assert_ended(f, VOLUME_LEASE_REFUSED, "on al\\npha");
+    assert_in_range(f->now_us - SECOND, VOLUME_WAIT_DEFAULT_US, VOLUME_WAIT_DEFAULT_US + SECOND / 5);
+    assert_in_range(takes, 2, 6);
+}
+
+static void a_waiting_mount_takes_as_soon_as_the_owner_has_been_silent(void **state)
+{
+    struct fixture *f = begin(state, VOLUME_WAIT_FOREVER, false);
+    serve(f, KV_STAT, RGKV_OK);
+    serve(f, KV_VOLUME_TAKE, RGKV_OWNED);
+    serve(f, KV_VOLUME_STAT, RGKV_UNREACHABLE);
+    assert_int_equal(next(f), KV_VOLUME_STAT);
+    reply_owned(f, LEASE_TRUST_US - 1);
+    assert_int_equal(next(f), KV_VOLUME_STAT);
+    reply_owned(f, LEASE_TRUST_US);
+    for (uint64_t expiry_us = f->now_us + LEASE_EXPIRY_US - LEASE_TRUST_US; f->now_us < expiry_us;)
+        serve(f, KV_VOLUME_TAKE, RGKV_OWNED);
+    serve(f, KV_VOLUME_TAKE, RGKV_OK);
+    assert_int_equal(volume_lease_state(f->lease), VOLUME_LEASE_OWNED);
+}
+
+static void a_waiting_mount_only_reads_again_if_the_owner_has_come_back(void **state)
+{
+    struct fixture *f = begin(state, VOLUME_WAIT_FOREVER, false);
+    serve(f, KV_STAT, RGKV_OK);
+    serve(f, KV_VOLUME_TAKE, RGKV_OWNED);
+    serve(f, KV_VOLUME_STAT, RGKV_UNREACHABLE);
+    assert_int_equal(next(f), KV_VOLUME_STAT);
+    reply_owned(f, LEASE_EXPIRY_US - SECOND);
+    for (uint64_t until_us = f->now_us + 2 * SECOND; next(f) == KV_VOLUME_TAKE; reply_owned(f, 0))
+        assert_true(f->now_us < until_us);
+    reply_owned(f, 0);
+    assert_int_equal(next(f), KV_VOLUME_STAT);
+}
+
+static void after_an_outage_a_waiting_mount_lets_the_owner_renew_first(void **state)
+{
+    struct fixture *f = begin(state, VOLUME_WAIT_FOREVER, false);
+    serve(f, KV_STAT, RGKV_OK);
+    serve(f, KV_VOLUME_TAKE, RGKV_OWNED);
+    while (f->now_us < 30 * SECOND)
+        serve(f, KV_VOLUME_STAT, RGKV_UNREACHABLE);
+    while (next(f) == KV_VOLUME_STAT)
+        reply_owned(f, LEASE_EXPIRY_US);
+    assert_in_range(f->now_us - 30 * SECOND, LEASE_TRUST_US, LEASE_TRUST_US + SECOND);
+}
+
+static void the_embedded_store_evicts_its_dead_owner(void **state)
+{
+    struct fixture *f = begin(state, 0, true);
+    serve(f, KV_STAT, RGKV_OK);
+    serve(f, KV_VOLUME_END, RGKV_OK);
+    serve(f, KV_VOLUME_TAKE, RGKV_OK);
+    assert_int_equal(f->now_us, SECOND);
+}
+
+static void a_cluster_without_the_format_gets_no_new_operation(void **state)
+{
+    struct fixture *f = begin(state, 0, false);
+    set_format(f, FORMAT_VOLUMES - 1);
+    while (volume_lease_state(f->lease) == VOLUME_LEASE_TAKING)
+        serve(f, KV_STAT, RGKV_OK);
+    assert_ended(f, VOLUME_LEASE_REFUSED, "0.11.0");
+}
+
+static void a_lock_is_waited_for_and_a_name_outside_is_not(void **state)
+{
+    struct fixture *f = begin(state, VOLUME_WAIT_FOREVER, false);
+    serve(f, KV_STAT, RGKV_OK);
+    serve(f, KV_VOLUME_TAKE, RGKV_CONFLICT);
+    assert_non_null(strstr(volume_lease_why(f->lease), "lock"));
+    serve(f, KV_VOLUME_TAKE, RGKV_CROSS_SHARD);
+    assert_ended(f, VOLUME_LEASE_REFUSED, "hard link");
+}
+
+static void a_take_without_an_outcome_is_released_before_the_mount_fails(void **state)
+{
+    struct fixture *f = begin(state, 0, false);
+    serve(f, KV_STAT, RGKV_OK);
+    serve(f, KV_VOLUME_TAKE, RGKV_UNKNOWN);
+    serve(f, KV_VOLUME_RELEASE, RGKV_OK);
+    assert_ended(f, VOLUME_LEASE_REFUSED, "no answer");
+}
+
+static void a_release_follows_a_take_in_flight(void **state)
+{
+    struct fixture *f = begin(state, 0, false);
+    serve(f, KV_STAT, RGKV_OK);
+    assert_int_equal(next(f), KV_VOLUME_TAKE);
+    volume_lease_release(f->lease);
+    assert_int_equal(volume_lease_deadline_us(f->lease), UINT64_MAX); /* The release could be executed first. */
+    reply(f, (struct kv_reply){.attr.version = TOKEN});
+    serve(f, KV_VOLUME_RELEASE, RGKV_OK);
+    assert_ended(f, VOLUME_LEASE_RELEASED, "");
+}
+
+/* ---- owning ---- */
+
+static void trust_counts_from_the_sending_and_an_outage_loses_nothing(void **state)
+{
+    struct fixture *f = begin_owned(state);
+    assert_int_equal(next(f), KV_VOLUME_RENEW);
+    uint64_t sent_us = f->now_us;
+    f->now_us += SECOND;
+    reply(f, (struct kv_reply){0});
+    assert_true(volume_lease_is_confirmed(f->lease, sent_us + LEASE_TRUST_US - 1));
+    assert_false(volume_lease_is_confirmed(f->lease, sent_us + LEASE_TRUST_US));
+    while (f->now_us < 100 * SECOND)
+        serve(f, KV_VOLUME_RENEW, RGKV_UNREACHABLE);
+    serve(f, KV_VOLUME_RENEW, RGKV_OK);
+    assert_true(volume_lease_is_confirmed(f->lease, f->now_us));
+}
+
+static void a_lost_volume_is_never_taken_again(void **state)
+{
+    struct fixture *f = begin_owned(state);
+    serve(f, KV_VOLUME_RENEW, RGKV_DISOWNED);
+    volume_lease_lose(f->lease, "a later reason");
+    volume_lease_release(f->lease);
+    assert_ended(f, VOLUME_LEASE_LOST, "has taken it");
+}
+
+static void a_store_that_lacks_a_confirmed_batch_was_set_back(void **state)
+{
+    struct fixture *f = begin_owned(state);
+    assert_int_equal(next(f), KV_VOLUME_RENEW);
+    volume_lease_note_stored(f->lease, 1); /* The renewal is older than that. */
+    reply(f, (struct kv_reply){0});
+    assert_int_equal(volume_lease_state(f->lease), VOLUME_LEASE_OWNED);
+    serve(f, KV_VOLUME_RENEW, RGKV_OK);
+    assert_int_equal(volume_lease_state(f->lease), VOLUME_LEASE_LOST);
+    serve(f, KV_VOLUME_RELEASE, RGKV_OK);
+    assert_ended(f, VOLUME_LEASE_LOST, "lacks changes");
+}
+
+static void a_key_that_stays_refused_loses_the_volume(void **state)
+{
+    struct fixture *f = begin_owned(state);
+    client_lock_out(f->fake->c, true);
+    while (volume_lease_state(f->lease) == VOLUME_LEASE_OWNED)
+        serve(f, KV_VOLUME_RENEW, RGKV_UNREACHABLE);
+    assert_ended(f, VOLUME_LEASE_LOST, "key");
+    assert_true(f->now_us > LEASE_EXPIRY_US);
+}
+
+static void a_release_without_a_reply_says_so(void **state)
+{
+    struct fixture *f = begin_owned(state);
+    volume_lease_release(f->lease);
+    serve(f, KV_VOLUME_RELEASE, RGKV_UNREACHABLE);
+    assert_ended(f, VOLUME_LEASE_RELEASED, "not confirmed");
+}
+
+static void an_upgrade_keeps_the_token_and_the_trust(void **state)
+{
+    struct fixture *f = begin_owned(state);
+    struct archive_pass saved, loaded;
+    struct archive a;
+    archive_save(&saved, &a);
+    volume_lease_archive(&a, f->lease);
+    archive_leave(&a);
+    volume_lease_free(f->lease);
+    f->lease = volume_lease_new(f->fake->c, &(struct volume_lease_options){.name = bytes_str("db")});
+    archive_load(&loaded, buf_bytes(&saved.out), &a);
+    volume_lease_archive(&a, f->lease);
+    archive_leave(&a);
+    assert_false(archive_has_failed(&a));
+    assert_true(volume_lease_is_confirmed(f->lease, f->now_us));
+    serve(f, KV_VOLUME_RENEW, RGKV_OK);
+    assert_true(f->request.kv.shard == 3 && f->request.kv.version == TOKEN);
+    archive_pass_release(&loaded);
+    archive_pass_release(&saved);
+}
+
+#define TEST(test) cmocka_unit_test_teardown(test, teardown)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(a_missing_directory_is_created_and_a_renewal_confirms_the_take),
+        TEST(a_second_mount_waits_with_few_entries_and_then_names_the_owner),
+        TEST(a_waiting_mount_takes_as_soon_as_the_owner_has_been_silent),
+        TEST(a_waiting_mount_only_reads_again_if_the_owner_has_come_back),
+        TEST(after_an_outage_a_waiting_mount_lets_the_owner_renew_first),
+        TEST(the_embedded_store_evicts_its_dead_owner),
+        TEST(a_cluster_without_the_format_gets_no_new_operation),
+        TEST(a_lock_is_waited_for_and_a_name_outside_is_not),
+        TEST(a_take_without_an_outcome_is_released_before_the_mount_fails),
+        TEST(a_release_follows_a_take_in_flight),
+        TEST(trust_counts_from_the_sending_and_an_outage_loses_nothing),
+        TEST(a_lost_volume_is_never_taken_again),
+        TEST(a_store_that_lacks_a_confirmed_batch_was_set_back),
+        TEST(a_key_that_stays_refused_loses_the_volume),
+        TEST(a_release_without_a_reply_says_so),
+        TEST(an_upgrade_keeps_the_token_and_the_trust),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,120 @@
+/* What a leader tells a volume's owner about its disk, and which batches a full disk admits. */
+#include "kv/volume/batch.h"
+#include "tests/unit/node_outside.h"
+
+#define MIB (1ull << 20)
+
+static struct outside node;
+static struct kv_reply reply;
+static struct batch_reply room;
+static uint64_t seq, dir, file, token, number;
+
+static void note_reply(struct outside *w, uint64_t conn, const struct msg *m)
+{
+    if (m->kind != MSG_KV_REPLY)
+        return;
+    reply = m->kv_reply;
+    room = batch_reply_of(&reply);
+}
+
+static enum rgkv_err request(struct kv_request q)
+{
+    q.client = 2;
+    q.seq = q.floor = ++seq;
+    q.shard = kv_key_shard(q.key, 4);
+    receive(&node, &(struct msg){.kind = MSG_KV_REQUEST, .cluster = CLUSTER, .kv_request = {.gid = 3, .request = q}});
+    return reply.err;
+}
+
+static enum rgkv_err send_batch(const struct change *c, bool checked)
+{
+    uint8_t key[KEY_NUMBER_BYTES];
+    struct buf data = {0};
+    batch_head_put(&data, &(struct batch_head){token, number + 1, checked});
+    if (c)
+        change_put(&data, c);
+    request((struct kv_request){.op = KV_VOLUME_BATCH, .key = key_for_ino(dir, key), .data = buf_bytes(&data)});
+    buf_release(&data);
+    number += batch_was_executed(&reply);
+    return reply.err;
+}
+
+static enum rgkv_err send_write(bool checked)
+{
+    static const uint8_t data[CHANGE_DATA_BYTES_MAX];
+    return send_batch(&(struct change){.kind = CHANGE_WRITE, .ino = file, .data = bytes_of(data, sizeof data)},
+                      checked);
+}
+
+static void disk_has(uint64_t free_bytes)
+{
+    step(&node, (struct node_input){.kind = NODE_DISK_SPACE, .disk_free = free_bytes, .disk_total = 1024 * MIB});
+    collect(&node);
+}
+
+static int setup(void **state)
+{
+    node = with_large_value();
+    node.watch = note_reply;
+    struct blob *format = kv_command_encode(&(struct kv_command){.kind = KV_FORMAT, .epoch = FORMAT_NEWEST});
+    assert_int_equal(replica_propose(node.n, node.n->replicas[0], format, 0, 0), RGKV_OK);
+    ticks_for(&node, 1000000);
+    assert_int_equal(request((struct kv_request){.op = KV_MKDIR, .key = bytes_str("v")}), RGKV_OK);
+    assert_int_equal(request((struct kv_request){.op = KV_VOLUME_TAKE, .key = bytes_str("v"), .data = bytes_str("h")}),
+                     RGKV_OK);
+    dir = reply.attr.ino;
+    token = reply.attr.version;
+    number = 0;
+    assert_int_equal(send_batch(NULL, false), RGKV_OK);
+    file = room.numbers_from;
+    const struct change create = {.kind = CHANGE_CREATE, .dir = dir, .name = bytes_str("f"), .ino = file};
+    assert_int_equal(send_batch(&create, false), RGKV_OK);
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    stop(&node);
+    return 0;
+}
+
+static void a_reply_promises_less_than_the_disk_has_above_its_reserve(void **state)
+{
+    disk_has(DISK_LOW_WATER_BYTES + 10 * MIB);
+    assert_int_equal(send_write(true), RGKV_OK);
+    assert_in_range(room.disk_bytes, MIB, 10 * MIB);
+}
+
+static void a_full_disk_refuses_a_checked_write_and_admits_a_removal(void **state)
+{
+    disk_has(DISK_LOW_WATER_BYTES - 1);
+    assert_int_equal(send_write(true), RGKV_NO_SPACE);
+    assert_int_equal(send_batch(&(struct change){.kind = CHANGE_UNLINK, .dir = dir, .name = bytes_str("f")}, true),
+                     RGKV_OK);
+    assert_int_equal(room.disk_bytes, 0);
+}
+
+static void a_full_disk_admits_a_whole_queue_but_not_its_whole_reserve(void **state)
+{
+    for (unsigned round = 0; round < 2; round++) {
+        uint64_t bytes = 0;
+        disk_has(DISK_LOW_WATER_BYTES - 1);
+        while (bytes < DISK_LOW_WATER_BYTES && !send_write(false))
+            bytes += CHANGE_DATA_BYTES_MAX;
+        assert_int_equal(reply.err, RGKV_NO_SPACE);
+        assert_in_range(bytes, 8 * MIB, DISK_LOW_WATER_BYTES / 2);
+        disk_has(2 * DISK_LOW_WATER_BYTES);
+        assert_int_equal(send_write(false), RGKV_OK);
+    }
+}
+
+int main(void)
+{
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+    const struct CMUnitTest tests[] = {
+        TEST(a_reply_promises_less_than_the_disk_has_above_its_reserve),
+        TEST(a_full_disk_refuses_a_checked_write_and_admits_a_removal),
+        TEST(a_full_disk_admits_a_whole_queue_but_not_its_whole_reserve),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

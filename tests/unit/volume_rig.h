@@ -1,0 +1,61 @@
+/* The owner of the volume "v" on a real state machine. The test decides when a request is executed, and when its reply
+ * comes. The rig answers renewals itself, as a leader would. */
+#ifndef RGKV_TESTS_VOLUME_RIG_H
+#define RGKV_TESTS_VOLUME_RIG_H
+
+#include "client/volume/volume.h"
+#include "tests/unit/client_fake.h"
+#include "tests/unit/kv_help.h"
+
+enum { FLIGHTS_MAX = 256, LARGE_CACHE = 64 << 20 };
+
+struct flight {
+    uint64_t id;
+    struct kv_request request;
+    struct buf key, name, data, out;
+    bool executed;
+    struct kv_reply reply;
+};
+
+struct outcome { /* The tag of a call. */
+    bool done;
+    struct volume_result result;
+};
+
+struct world {
+    struct rig *rig;
+    struct fake *cluster;
+    struct volume *volume;
+    struct volume_options options;
+    uint64_t now_us, root;
+    int64_t now_ns;
+    struct flight *flights[FLIGHTS_MAX];
+    unsigned n_flights;
+    unsigned n_sent[KV_OP_END], n_evicts, n_applied;
+    uint64_t n_listed_bytes; /* In the replies to KV_LIST. */
+    enum rgkv_err renewals_fail;
+    void (*ended)(struct world *w, struct outcome *o); /* It may be NULL. The result is still valid then. */
+    void (*evicted)(struct world *w, uint64_t ino);    /* NULL: the rig forgets the file. */
+    struct buf copy;                                   /* Of the last result's data, or its names with slashes. */
+};
+
+struct world *world_new(void);                           /* The store has the empty directory "v". */
+void world_free(struct world *w);                        /* The volume may be NULL. */
+void world_mount(struct world *w, uint64_t cache_bytes); /* Takes the volume. */
+void world_unmount(struct world *w);
+void world_upgrade(struct world *w); /* Requests in flight are lost. */
+
+void world_take_effects(struct world *w);
+void flight_execute(struct world *w, unsigned i);         /* At most once. */
+void flight_deliver(struct world *w, unsigned i);         /* Executes it if necessary. Later flights move up. */
+unsigned flight_of(const struct world *w, enum kv_op op); /* The oldest; it must exist. */
+void world_step(struct world *w);                         /* Delivers the oldest flight, or lets time pass. */
+void world_pass(struct world *w, uint64_t us);
+void world_drain(struct world *w); /* Until the store has all changes. */
+struct volume_status world_status(const struct world *w);
+
+void world_begin(struct world *w, struct volume_call c, struct outcome *o);
+struct volume_result world_finish(struct world *w, struct outcome *o); /* Its data is in w->copy. */
+struct volume_result world_call(struct world *w, struct volume_call c);
+
+#endif
