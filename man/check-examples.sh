@@ -73,6 +73,11 @@ check "rgkv-quota.7 has an example" blocks rgkv-quota.7
 check "rgkv-quota(7): a limit" run_block "$work/blocks/rgkv-quota.7.1"
 check "rgkv-quota(7) has read the usage" grep -qx 'user.rgkv.bytes="0"' "$work/blocks/rgkv-quota.7.1.out"
 
+check "rgkv-volumes.7 has EXAMPLES" blocks rgkv-volumes.7
+check "rgkv-volumes(7): a volume" run_block "$work/blocks/rgkv-volumes.7.1"
+check "rgkv-volumes(7) has listed its owner" grep -q "^db owner=$(uname -n) " "$work/blocks/rgkv-volumes.7.1.out"
+check_same "rgkv-volumes(7) has stored the file" "$(cat /mnt/kv/db/greeting)" hello
+
 check "rgkv-expiry.7 has EXAMPLES" blocks rgkv-expiry.7
 check "rgkv-expiry(7): a TTL" run_block "$work/blocks/rgkv-expiry.7.1"
 check "rgkv-expiry(7) has read it" grep -qx 'user.rgkv.ttl="30"' "$work/blocks/rgkv-expiry.7.1.out"
