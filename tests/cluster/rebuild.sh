@@ -14,6 +14,7 @@ kv=$work/a
 store() { mkdir -p "$kv/$1" && head -c $(($2 * mib << 20)) /dev/urandom >"$kv/$1/file" || fail "the file in $1"; }
 shard_of() { "$builddir/key_shard" "$shards" "$1" | cut -d ' ' -f 1; }
 used_kib() { df --output=used -k "$work/node$1" | tail -n 1; }
+log_is_short() { [ "$(du -sk "$work/node$1"/replicas/101-*/wal | cut -f 1)" -lt 4096 ]; }
 
 # The new rows come before the removed ones in the table.
 new=one old=two
@@ -22,6 +23,8 @@ store kept 6
 store $old 4
 echo "the canary sings" >"$kv/kept/canary"
 check "all have the files" wait_until 60 all_near
+# A node shortens its log while its disk fills. This disk shrinks while the node is off, and a long log would stay.
+check "node 3 has the files in its table" wait_until 60 log_is_short 3
 node_kill 3 TERM # It writes all rows into files.
 node_again 3
 check "node 3 is back" wait_until 60 all_near
@@ -33,6 +36,7 @@ rm -r "${kv:?}/$old"
 is_freed() { [ "$(used_kib "$1")" -lt $((full_kib - mib * 3072)) ]; }
 for i in 1 2; do check "node $i deletes the rows" wait_until 120 is_freed $i; done
 store $new 4
+for i in 1 2; do check "node $i has the new file in its table" wait_until 60 log_is_short $i; done
 
 node_again 3
 check "it catches up" wait_until 120 said 3 "group 101: installed a snapshot at"
