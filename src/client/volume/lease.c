@@ -12,7 +12,7 @@
 #define POLL_US 100000u
 #define TAKE_AGAIN_US 3000000u
 #define EXPIRY_SLACK_US 500000u /* Clocks differ, and the leader has to log the silence. */
-#define ATTEMPT_US 15000000u /* A take waits for recalls, whose mounts may be dead. */
+#define ATTEMPT_US 15000000u    /* A take waits for recalls, whose mounts may be dead. */
 #define RENEWAL_TIMEOUT_US 2000000u
 #define FORMAT_WAIT_US 5000000u /* A new cluster gets its format within moments. */
 static_assert(ATTEMPT_US > LEASE_EXPIRY_US, "the locks of a dead mount do not make a take fail");
@@ -48,6 +48,7 @@ struct volume_lease {
     uint64_t answered_us;   /* The time of the store's newest reply. */
     uint64_t expiry_us;     /* The owner's lease has run out by then, if it stays silent. */
     uint64_t hold_until_us; /* No take before this time. */
+    enum rgkv_err obstacle; /* The newest reason why the volume was not taken. */
     bool take_refused;      /* The newest take was OWNED. */
     bool may_own;           /* A take has no known outcome. */
 };
@@ -73,6 +74,7 @@ void volume_lease_free(struct volume_lease *l)
 
 enum volume_lease_state volume_lease_state(const struct volume_lease *l) { return l->state; }
 const char *volume_lease_why(const struct volume_lease *l) { return l->why; }
+enum rgkv_err volume_lease_obstacle(const struct volume_lease *l) { return l->obstacle; }
 struct volume_grant volume_lease_grant(const struct volume_lease *l) { return l->grant; }
 
 bool volume_lease_is_confirmed(const struct volume_lease *l, uint64_t now_us)
@@ -213,6 +215,7 @@ static void failed(struct volume_lease *l, const char *sentence, const struct cl
         say(l, "a file has that name", BYTES_EMPTY);
     else
         say_failure(l, sentence, done);
+    l->obstacle = done->err;
     bool may_pass = is_unanswered(done->err) && !client_is_locked_out(l->engine);
     try_again(l, l->call.step == STEP_CONTACT ? STEP_CONTACT : STEP_LOOK, may_pass ? l->options.wait_us : 0, now_us);
 }
@@ -226,6 +229,7 @@ static void contacted(struct volume_lease *l, const struct client_effect *done, 
     } else if (view && view->format >= FORMAT_VOLUMES) {
         schedule(l, done->err ? STEP_MKDIR : l->options.evict ? STEP_EVICT : STEP_TAKE, now_us);
     } else {
+        l->obstacle = RGKV_NOT_PERMITTED;
         say(l, "volumes need release 0.11.0 on all nodes; rgkvfs status names the others", BYTES_EMPTY);
         try_again(l, STEP_CONTACT, MAX(l->options.wait_us, FORMAT_WAIT_US), now_us);
     }
@@ -243,6 +247,7 @@ static void looked(struct volume_lease *l, const struct client_effect *done, uin
         schedule(l, STEP_TAKE, now_us);
         return;
     }
+    l->obstacle = RGKV_OWNED;
     say(l, "it is owned by a mount on ", e.host);
     if (now_us - l->answered_us >= LEASE_TRUST_US) /* The outage may have cut off the owner, too (V2). */
         l->hold_until_us = now_us + LEASE_TRUST_US;
@@ -259,6 +264,7 @@ static void looked(struct volume_lease *l, const struct client_effect *done, uin
 static void take_replied(struct volume_lease *l, const struct client_effect *done, uint64_t now_us)
 {
     l->take_again_us = now_us + TAKE_AGAIN_US;
+    l->obstacle = done->err;
     l->take_refused = done->err == RGKV_OWNED;
     l->may_own = done->reply ? false : l->may_own || done->err == RGKV_UNKNOWN;
     if (!done->err) {

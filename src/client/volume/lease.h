@@ -44,6 +44,7 @@ uint64_t volume_lease_confirmed_us(const struct volume_lease *l); /* When the ne
 /* A sentence that is safe to print, without the volume's name. TAKING: what it waits for, or "". REFUSED, LOST: the
  * reason. RELEASED: "", or why the store has not confirmed the release. */
 const char *volume_lease_why(const struct volume_lease *l);
+enum rgkv_err volume_lease_obstacle(const struct volume_lease *l); /* REFUSED: the cause. */
 
 struct volume_grant {
     uint32_t shard; /* Of the directory's contents. */

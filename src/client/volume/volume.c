@@ -46,7 +46,7 @@ struct volume_status volume_status(const struct volume *v, uint64_t now_us)
     enum volume_state state = volume_state_at(v, now_us);
     return (struct volume_status){.state = state,
                                   .err = state == VOLUME_LOST      ? RGKV_DISOWNED
-                                         : state == VOLUME_REFUSED ? RGKV_OWNED
+                                         : state == VOLUME_REFUSED ? volume_lease_obstacle(v->lease)
                                                                    : RGKV_OK,
                                   .why = volume_lease_why(v->lease),
                                   .root = volume_root(v),
