@@ -49,6 +49,11 @@ include src/http/module.am
 include src/rgkvd/module.am
 include fuse/module.am
 include fuse/handover/module.am
+include src/ctrl/machines/module.am
+include src/ctrl/inventory/module.am
+include fuse/setup/module.am
+include fuse/direct/module.am
+include tests/machines/module.am
 include man/module.am
 include .package/module.am
 include tests/module.am

@@ -49,7 +49,8 @@
     X(WATCHES, "watches; files that expire or end with their mount; transactions")                                     \
     X(RECOVERY, "complete recovery after a lost majority; recognising cloned machines; events for closed files")       \
     X(LARGE, "files of 16 TiB with holes; usage counters; keeping open files; recovery range by range")                \
-    X(VOLUMES, "volumes: directories that one mount owns")
+    X(VOLUMES, "volumes: directories that one mount owns")                                                             \
+    X(MACHINES, "tokens for new machines; spares and healing; host names, mounts and events in the status")
 
 enum format {
     FORMAT_NONE, /* not known yet */
