@@ -1,0 +1,56 @@
+/* Whole machines, above the members of single groups (since FORMAT_MACHINES). The controller stores a policy and a
+ * record for each machine. Its leader turns them into changes of members, one step at a time:
+ *
+ *                 silent for the healing time,          its successor
+ *                 or reinstalled                        votes in a group
+ *        ACTIVE ─────────────────────────────▶ HEALING ─────────────────▶ REPLACED
+ *        │  ▲ ▲─────────── it returns ────────────┘                           │
+ *        │  ├───────────────────── it is in no group: a spare ────────────────┘
+ *        │  └── keep ─────────┐
+ *        └─ remove, replace ─▶ LEAVING ── it is in no group ──▶ REMOVED
+ *
+ *     machines_record.c  the stored state                machines_watch.c   silences and probes, in the leader's memory
+ *     machines_apply.c   commands and steps change it    machines_choice.c  the machine that takes a place
+ *     machines_admin.c   names and refusals              machines_groups.c  the next step of a group
+ *     machines_text.c    .ctrl/machines                  machines_plan.c    the next step of a machine, and the round
+ *     machines_roles.c   the queries of roles.h */
+#ifndef RGKV_CTRL_MACHINES_MACHINES_H
+#define RGKV_CTRL_MACHINES_MACHINES_H
+
+#include "ctrl/ctrl.h"
+
+struct machines_policy {
+    uint32_t copies; /* The members that each group shall have: 3 or 5. 0: only administrators add members. */
+    uint32_t heal_s; /* A member is replaced after so much silence. 0: never. */
+};
+
+enum machine_phase { MACHINE_ACTIVE, MACHINE_HEALING, MACHINE_REPLACED, MACHINE_LEAVING, MACHINE_REMOVED };
+
+struct machine_record {
+    uint64_t node;
+    char addr[ADDR_BYTES_MAX];
+    enum machine_phase phase;
+    uint64_t successor;   /* The node that takes its places, or 0. */
+    bool successor_named; /* An administrator chose the successor. */
+    uint32_t silent_s;    /* Its present silence, without the time in which a majority was missing. */
+};
+
+/* True if the machine is on its way out of all its groups. NULL is an active machine. */
+static inline bool machine_departs(const struct machine_record *m)
+{
+    return m && m->phase != MACHINE_ACTIVE && m->phase != MACHINE_REMOVED;
+}
+
+struct machines {
+    struct machines_policy policy;
+    struct machine_record *records; /* Sorted by node. Without a policy, only commands create them. */
+    unsigned n_records;
+    uint64_t *manual; /* The groups whose size an administrator has set. They heal, but neither grow nor shrink. */
+    unsigned n_manual;
+};
+
+const struct machines *ctrl_machines(const struct ctrl *c); /* The pointer lives as long as `c`. */
+const struct machine_record *machines_find(const struct machines *all, uint64_t node); /* Or NULL. */
+bool machines_is_manual(const struct machines *all, uint64_t gid);
+
+#endif

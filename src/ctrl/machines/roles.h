@@ -1,0 +1,54 @@
+/* What the controller's leader knows about each machine, for texts and the status. All queries are pure. */
+#ifndef RGKV_CTRL_MACHINES_ROLES_H
+#define RGKV_CTRL_MACHINES_ROLES_H
+
+#include "ctrl/machines/machines.h"
+#include "ctrl/plan/plan.h"
+
+/* The cluster at one moment. It borrows all, until the next command or report. */
+struct fleet {
+    const struct ctrl_view *view;
+    const struct ctrl_plan *plan;
+    const struct machines *stored; /* It has the policy. */
+    uint64_t now_us;
+};
+struct fleet fleet_of(const struct ctrl_view *v, const struct ctrl_plan *p, uint64_t now_us); /* `p` is not NULL. */
+/* Iterates over members, recorded machines and nodes that have reported. It begins after 0, and ends with 0. */
+uint64_t fleet_next(const struct fleet *f, uint64_t after_node);
+const char *fleet_addr(const struct fleet *f, uint64_t node); /* "" for an unknown node. */
+
+enum machine_role {
+    ROLE_VOTER,
+    ROLE_COPYING,   /* It catches up in some group. */
+    ROLE_NON_VOTER, /* It gets its vote together with one more machine. See also ctrl_member.non_voter. */
+    ROLE_SPARE,     /* It is in no group. It may be silent. */
+    ROLE_LEAVING,
+    ROLE_REMOVED, /* It may still run. */
+};
+enum machine_role fleet_role(const struct fleet *f, uint64_t node);
+const char *machine_role_word(enum machine_role role);
+/* True for a silent node without members, at whose address another node runs. Lists leave it out. */
+bool fleet_is_superseded(const struct fleet *f, uint64_t node);
+/* True if a node that could join a group reports, but does not reply to the probes of the controller's leader. */
+bool fleet_port_is_closed(const struct fleet *f, uint64_t node);
+/* True for a spare that runs, has an open port, and is not promised to another machine. */
+bool fleet_is_free_spare(const struct fleet *f, uint64_t node);
+
+/* The outlook of a member that is silent. */
+struct healing {
+    enum healing_state {
+        HEALING_OFF,
+        HEALING_NOT_NEEDED,  /* The controller's leader or a group's leader hears it, or it is in no group. */
+        HEALING_NO_MAJORITY, /* One of its groups has no leader, so the time stands still. */
+        HEALING_NO_SPARE,
+        HEALING_NO_ROOM,     /* `spare` has less than `needed_bytes` free. */
+        HEALING_PORT_CLOSED, /* The port of `spare` is closed. */
+        HEALING_DUE,         /* `spare` replaces it in `left_us`. */
+        HEALING_RUNS,        /* `spare` is replacing it, perhaps on a command. It is 0 after a forced removal. */
+    } state;
+    uint64_t spare; /* A node id. With HEALING_OFF it is a machine that `replace` would accept, or 0. */
+    uint64_t left_us, needed_bytes;
+};
+struct healing fleet_healing(const struct fleet *f, uint64_t node);
+
+#endif
