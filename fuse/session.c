@@ -20,6 +20,7 @@
 #include "fuse/mount/notify.h"
 #include "fuse/ops/ops.h"
 #include "fuse/polling.h"
+#include "fuse/presence.h"
 #include "fuse/volume/driver.h"
 
 #define REQUESTS_AT_ONCE 64u /* then the network has its turn */
@@ -242,6 +243,7 @@ static void drain(struct session *s)
         return;
     s->state = SESSION_DRAINING;
     m->stopping = true;
+    presence_announce(m); /* Before a volume is released, so that its next owner takes it from nobody. */
     uv_poll_stop(&s->poll);
     mount_configure_cache(m);
     polling_close(s->polling);
@@ -433,6 +435,7 @@ static void watch(struct session *s)
     s->poll.data = s->drain.data = s->names.data = s;
     s->handles = 3;
     s->polling = polling_new(m);
+    presence_announce(m);
 }
 
 enum rgkv_err kernel_mount(struct mount *m, void (*ready)(struct mount *), void (*ended)(struct mount *), struct session **ret_s,

@@ -34,13 +34,14 @@ src/kv/cross base kv/pin kv/watch kv/cache rows kv/fs kv/lock kv/cross kv/guard.
 src/kv/volume base rows kv/kv.h kv/fs kv/lock kv/pin kv/txn kv/cross kv/usage kv/volume kv/lifetime.h kv/watch/history.h
 src/kv/move base kv/pin kv/watch kv/cache rows kv/lock kv/cross kv/snapshot kv/move kv/txn kv/expiry kv/usage
 src/kv base kv/pin kv/fs/fs.h kv/watch kv/cache rows kv kv/lock kv/cross kv/snapshot kv/move kv/txn kv/expiry kv/usage kv/volume
-src/ctrl base rows/table.h kv/request.h ctrl ctrl/snapshot ctrl/verify
+src/ctrl/inventory base ctrl ctrl/plan ctrl/inventory ctrl/machines
+src/ctrl base ctrl/inventory rows/table.h kv/request.h ctrl ctrl/snapshot ctrl/verify
 src/ctrl/snapshot base ctrl ctrl/snapshot
 src/ctrl/verify base ctrl ctrl/plan ctrl/verify
 src/ctrl/plan base kv/kv.h ctrl ctrl/plan
-src/ctrl/status base ctrl ctrl/plan ctrl/verify ctrl/status ctrl/snapshot
+src/ctrl/status base ctrl/inventory ctrl ctrl/plan ctrl/verify ctrl/status ctrl/snapshot
 src/ctrl/text base ctrl ctrl/plan ctrl/text ctrl/status ctrl/snapshot
-src/wire base kv/cache raft kv kv/lock ctrl ctrl/plan wire
+src/wire base ctrl/inventory/presence.h kv/cache raft kv kv/lock ctrl ctrl/plan wire
 src/store base raft rows store
 src/node/core $node ctrl ctrl/plan kv kv/lock kv/txn
 src/node/disk $node node/disk
@@ -50,7 +51,7 @@ src/node/watch $node kv/watch node/watch
 src/node/cross $node kv/txn node/cross
 src/node/member $node node/member
 src/node/verify $node rows kv/kv.h kv/usage/audit.h ctrl/verify node/verify
-src/node/ctrl $node ctrl/plan ctrl/snapshot ctrl/status ctrl/text ctrl/verify node/ctrl
+src/node/ctrl $node ctrl/inventory ctrl/plan ctrl/snapshot ctrl/status ctrl/text ctrl/verify node/ctrl
 src/node/request $node kv/snapshot/fs_snapshot.h kv/txn node/cache node/lock node/request kv/volume/batch.h
 src/node/log $node tls/digest.h rows kv kv/snapshot/fs_snapshot.h ctrl wire node/log
 src/node base wire store node $node_folders

@@ -18,6 +18,8 @@ static struct volume_status status_of(const struct mount *m)
     return volume_status(m->volume->volume, mount_boot_us());
 }
 
+uint64_t volume_driver_token(const struct mount *m) { return status_of(m).token; }
+
 static void put_name(const struct mount *m, struct buf *out)
 {
     buf_printf(out, "volume ");

@@ -24,6 +24,7 @@ void volume_driver_give_back(struct mount *m);
 /* Drains the queue, and then releases the volume. */
 void volume_driver_stop(struct mount *m);
 bool volume_driver_has_stopped(const struct mount *m);
+uint64_t volume_driver_token(const struct mount *m); /* It stays after a loss. 0: the volume is not taken yet. */
 bool volume_driver_has_queue(const struct mount *m); /* The store lacks a change. */
 /* For the end of the mount. False: changes may be lost, and `why` has a sentence. */
 MUST_USE bool volume_driver_ended_well(const struct mount *m, struct buf *why);

@@ -465,6 +465,13 @@ static bool allows_request(const struct access_line *l, const struct access_scop
     return q->client == s->client && txn_parse(q->data, &t) && !access_refused_line(l, s, q);
 }
 
+/* A false claim to a volume would show its real owner as replaced. */
+static bool allows_presence(const struct access_line *l, const struct presence *p)
+{
+    bool may_own = l->right != ACCESS_READ && (!l->path[0] || !strcmp(l->path, p->mount.directory));
+    return !p->node && (!p->mount.volume_token || may_own);
+}
+
 static bool allows_read(const struct access_line *l, enum ctrl_read what)
 {
     return !l->path[0] || what == CTRL_READ_NODES /* for df */ || what == CTRL_READ_STATE /* for health */ ||
@@ -482,6 +489,8 @@ bool access_allows(const struct access_line *l, const struct access_scope *s, co
         return m->hello.node == 0;
     case MSG_POLL:
         return !m->poll.has_report;
+    case MSG_PRESENCE:
+        return allows_presence(l, &m->presence);
     case MSG_CTRL_READ:
         return admin || allows_read(l, m->ctrl_read.what);
     case MSG_KV_REQUEST:

@@ -124,6 +124,13 @@ static bool needs_snapshots(const struct request *r)
 void view_start(struct client *c, struct request *r)
 {
     bool acknowledges = r->kind == CLIENT_ADMIN && r->admin.op == CTRL_ACKNOWLEDGE;
+    if (r->kind == CLIENT_READ && ctrl_read_shows_directories(r->read, r->number) && c->view.format < FORMAT_MACHINES) {
+        if (!c->has_view) {
+            view_wait(c, r, UINT64_MAX);
+            return;
+        }
+        r->number &= ~CTRL_READ_DIRECTORIES;
+    }
     if ((r->kind == CLIENT_KV || needs_snapshots(r) || acknowledges) && !c->has_view) {
         view_wait(c, r, UINT64_MAX);
         return;

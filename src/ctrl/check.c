@@ -145,6 +145,7 @@ static enum rgkv_err check_op(const struct ctrl_command *c, struct buf *why)
     case CTRL_RETIRE:
     case CTRL_BURIED:
     case CTRL_FORMAT:
+    case CTRL_INVENTORY:
     case CTRL_RECOVER:
     case CTRL_KEEP_SHARD:
     case CTRL_REVIVE_SHARD:

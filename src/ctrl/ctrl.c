@@ -1,3 +1,4 @@
+#include "ctrl/inventory/records.h"
 #include "ctrl/snapshot/machine.h"
 #include "ctrl/state.h"
 #include "ctrl/verify/verify_apply.h"
@@ -24,6 +25,7 @@ void ctrl_free(struct ctrl *c)
     ctrl_config_release(&c->config);
     ctrl_view_release(&c->view);
     mem_free(c->drops);
+    inventory_release(&c->inventory);
     mem_free(c->unreachable);
     mem_free(c->snapshots.complete);
     verify_record_release(&c->verification);
@@ -103,6 +105,7 @@ static void apply_known(struct ctrl *c, const struct ctrl_command *k, struct ctr
     case CTRL_RETIRE: ctrl_apply_retire(c, k, r); break;
     case CTRL_BURIED: ctrl_apply_buried(c, k, r); break;
     case CTRL_FORMAT: apply_format(c, k, r); break;
+    case CTRL_INVENTORY: ctrl_apply_inventory(c, k, r); break;
     case CTRL_RENEW: ctrl_apply_renew(c, k, r); break;
     case CTRL_UNREACHABLE: ctrl_apply_unreachable(c, k, r); break;
     case CTRL_SNAPSHOT_DUE:

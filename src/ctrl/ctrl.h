@@ -159,7 +159,9 @@ enum ctrl_op {
     CTRL_REVIVE_SHARD, /* shard, epoch, next_epoch, gid: the group with the newest copy; 0: there is none */
     CTRL_RECOVERED,    /* gid, incarnation, recovery_id */
     CTRL_ACKNOWLEDGE,  /* admin: `status` no longer shows the losses of recoveries */
-    CTRL_OP_LAST = CTRL_ACKNOWLEDGE
+    /* Since FORMAT_MACHINES: */
+    CTRL_INVENTORY, /* inventory */
+    CTRL_OP_LAST = CTRL_INVENTORY
 };
 static inline bool ctrl_op_snapshot(enum ctrl_op op) { return op >= CTRL_SNAPSHOT_TAKE && op <= CTRL_SNAPSHOT_END; }
 static inline bool ctrl_op_verify(enum ctrl_op op) { return op == CTRL_VERIFY || op == CTRL_VERIFY_STEP; }
@@ -171,6 +173,8 @@ static inline bool ctrl_op_admin(enum ctrl_op op)
            op == CTRL_REMOVE_MEMBER || op == CTRL_KEEP_MEMBER || op == CTRL_ABANDON || op == CTRL_VERIFY ||
            op == CTRL_ACKNOWLEDGE || (op >= CTRL_SNAPSHOT_TAKE && op <= CTRL_SNAPSHOT_SCHEDULE);
 }
+
+#define INVENTORY_CHANGES_BYTES_MAX 32768u
 
 struct ctrl_join_group {
     uint64_t gid;
@@ -194,6 +198,7 @@ struct ctrl_command {
     };
     uint32_t shard, nshards;
     char addr[ADDR_BYTES_MAX];
+    struct bytes inventory;        /* The changes (inventory/records.h). */
     struct fs_snapshot_command snapshot;
     struct verify_command verify;
 };

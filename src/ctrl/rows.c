@@ -6,6 +6,7 @@
  *   "d" gid shard                      pending drop: epoch
  *   "g" gid                            group (0: the controller): incarnation, founded, members {id, node, flags, the
  *                                      member that it replaces if flagged so, address}…; after a recovery its id, version, running, acknowledged
+ *   "i" kind id                        inventory: inventory/records.h
  *   "m"                                format (base/format.h), cluster, nshards, time, next member id, placement version, newest config's
  *                                      number, results first, next, evicted time
  *   "n", "p"                           snapshots: snapshot/snapshot_rows.c
@@ -18,6 +19,7 @@
  * Numbers in keys are big-endian, so rows sort as the arrays in memory do. Addresses and sentences are a length byte and
  * bytes. A row that does not decode exactly, or speaks of what is not there, is DAMAGED. */
 #include "base/array.h"
+#include "ctrl/inventory/records.h"
 #include "ctrl/state.h"
 #include "ctrl/verify/verify_apply.h"
 
@@ -538,6 +540,8 @@ enum rgkv_err ctrl_rows_load(struct ctrl *c)
         err = load_kind(c, 't', 8 + 8 + 8, load_tombstone);
     if (!err)
         err = load_kind(c, 'a', 8, load_unreachable);
+    if (!err)
+        err = load_kind(c, ROW_INVENTORY, INVENTORY_KEY_BYTES, ctrl_rows_load_inventory);
     if (!err)
         err = load_kind(c, 'r', 8, load_result);
     if (!err)

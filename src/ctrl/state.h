@@ -8,6 +8,7 @@
  *   apply_group.c   lists of members, slots, addresses, retired groups
  *   apply_members.c members of a group, or of the controller, come and go
  *   apply_shard.c   the phases of a shard's move
+ *   inventory/      host names, mounts and events
  *   snapshot/       snapshots of the file system, and their schedule
  *   verify/         runs and findings of verification
  *   results.c       exactly once: what admin commands were answered
@@ -22,6 +23,7 @@
 #define RGKV_CTRL_STATE_H
 
 #include "ctrl/ctrl.h"
+#include "ctrl/inventory/inventory.h"
 #include "ctrl/verify/record.h"
 
 #define RESULTS_MAX 4096u  /* admin results kept, in log order */
@@ -58,6 +60,7 @@ struct ctrl {
     unsigned n_drops;
     struct ctrl_unreachable *unreachable;
     unsigned n_unreachable;
+    struct inventory inventory;
     struct fs_snapshots snapshots;
     struct verify_record verification;
     struct results results;

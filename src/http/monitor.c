@@ -90,8 +90,8 @@ static void on_status(void *arg, const struct client_effect *e)
 
 static void fetch_status(struct monitor *m)
 {
-    submit(m, (struct client_request){.kind = CLIENT_READ, .read = CTRL_READ_JSON, .number = STATUS_JSON_ALL},
-           on_status);
+    uint64_t part = STATUS_JSON_ALL | CTRL_READ_DIRECTORIES;
+    submit(m, (struct client_request){.kind = CLIENT_READ, .read = CTRL_READ_JSON, .number = part}, on_status);
 }
 
 static void judge_old_cluster(struct monitor *m, struct bytes losses)

@@ -29,6 +29,12 @@ struct named {
     struct named *next;
 };
 
+struct announcer {
+    net_client_describer *describe; /* NULL: the client is no mount. */
+    void *arg;
+    char polled[ADDR_BYTES_MAX]; /* The controller that got the last poll. */
+};
+
 struct net_client {
     struct client *engine;
     uint64_t id;
@@ -48,6 +54,7 @@ struct net_client {
     void *recall_arg;
     struct net_watches *watches;  /* or NULL */
     struct net_driver *drivers;
+    struct announcer announcer;
     bool closing;
     unsigned n_handles;           /* of the three that close before `sweep` */
     void (*closed)(void *arg);
@@ -172,11 +179,28 @@ static void finish(struct net_client *c, const struct client_effect *answer)
     done(arg, e);
 }
 
+/* It never takes the express connection, so that an unmount is the last word. */
+static void send_presence(struct net_client *c)
+{
+    const struct announcer *a = &c->announcer;
+    const struct ctrl_view *view = client_view(c->engine);
+    struct conn *conn = a->describe && a->polled[0] ? links_conn(c->links, a->polled) : NULL;
+    if (!conn || !view || view->format < FORMAT_MACHINES)
+        return;
+    struct msg m = {.kind = MSG_PRESENCE, .cluster = view->cluster, .presence = {0}};
+    a->describe(a->arg, &m.presence);
+    conn_send_msg(conn, &m);
+}
+
 static void send_to(struct net_client *c, const struct client_effect *e)
 {
     struct conn *conn = links_conn(c->links, e->addr);
+    if (e->message->kind == MSG_POLL)
+        snprintf(c->announcer.polled, sizeof(c->announcer.polled), "%s", e->addr);
     if (conn)
         conn_send_msg(express_choose(&c->express, e->addr, conn, e->message), e->message);
+    if (conn && e->message->kind == MSG_POLL && e->message->poll.hold_us)
+        send_presence(c);
 }
 
 static void disconnect(struct net_client *c, const char *addr)
@@ -282,6 +306,13 @@ void net_client_drive(struct net_client *c, struct net_driver *d, const struct n
 {
     *d = (struct net_driver){.hooks = hooks, .arg = arg, .client = c};
     LL_APPEND(c->drivers, d);
+}
+
+void net_client_announce(struct net_client *c, net_client_describer *describe, void *arg)
+{
+    c->announcer.describe = describe;
+    c->announcer.arg = arg;
+    send_presence(c);
 }
 
 void net_client_on_recall(struct net_client *c, net_client_done *recall, void *arg)

@@ -38,6 +38,9 @@ typedef void net_client_sender(void *arg, const struct kv_request *q, net_client
 /* timeout_us 0: wait for ever. q->tag and q->deadline_us are ignored. Copies what it keeps. Returns an id for cancel. */
 uint64_t net_client_submit(struct net_client *c, const struct client_request *q, uint64_t timeout_us, net_client_done *done, void *arg);
 void net_client_cancel(struct net_client *c, uint64_t id);
+/* A mount's presence goes to the controller's leader now, and then with each poll. `describe` gets zeroed memory. */
+typedef void net_client_describer(void *arg, struct presence *ret_p);
+void net_client_announce(struct net_client *c, net_client_describer *describe, void *arg);
 /* The cache is off at first. The engine's times, such as the ends of leases, are those of clock_boot_us. */
 void net_client_cache_set(struct net_client *c, const struct cache_options *o);
 /* `recall` gets each CLIENT_RECALL from now on, and answers by net_client_cache_recalled (client/cache/caching.h). */

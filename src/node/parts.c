@@ -61,7 +61,9 @@ static const struct part shard_group_parts[] = {
 
 static const struct part controller_parts[] = {
     PEER_PARTS,
+    PART(NULL, NULL, NULL, NULL, NULL, census_step_down, NULL), /* Before admin, which frees the plan. */
     PART(admin_elected, admin_tick, admin_view_changed, admin_deadline_us, NULL, admin_step_down, admin_release),
+    PART(census_elected, census_tick, census_applied, NULL, NULL, NULL, NULL), /* After admin. */
     PART(NULL, fs_snapshots_tick, fs_snapshots_tick, fs_snapshots_deadline_us, NULL, fs_snapshots_step_down, NULL),
     PART(NULL, fs_snapshot_sync_tick, fs_snapshot_sync_tick, fs_snapshot_sync_deadline_us, NULL,
          fs_snapshot_sync_step_down, NULL),

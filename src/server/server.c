@@ -483,6 +483,7 @@ static enum rgkv_err start_node(struct server *s, const struct server_options *o
     struct node_options n = o->node;
     memcpy(n.addr, s->advertise, sizeof(n.addr));
     memcpy(s->version, n.version, sizeof(s->version));
+    (void)gethostname(n.host, sizeof(n.host));
     n.seed = clock_random();
     n.boot = clock_random();
     n.now_us = clock_now_us();

@@ -1,4 +1,4 @@
-/* HELLO, REFUSED, TRANSFER, STARTS and IDENTITY. */
+/* HELLO, REFUSED, TRANSFER, STARTS, IDENTITY and PRESENCE. */
 #include "wire/codec.h"
 #include "wire/fields.h"
 
@@ -129,4 +129,39 @@ const struct codec codec_identity = {
     .rows = identity_rows,
     .encode = identity_encode,
     .decode = identity_decode,
+};
+
+static void presence_encode(const struct msg *m, struct body_out *o)
+{
+    const struct presence *p = &m->presence;
+    put_number(o, p->node);
+    put_text(o, p->host);
+    put_number(o, p->mount.mountpoint_hash);
+    put_text(o, p->mount.options);
+    put_text(o, p->mount.directory);
+    put_number(o, p->mount.volume_token);
+    put_number(o, p->mount.volume_lost);
+    put_number(o, p->unmounted);
+}
+
+static void presence_decode(struct body_in *in, struct msg *m)
+{
+    struct presence *p = &m->presence;
+    p->node = take_number(in);
+    take_text(in, p->host, sizeof(p->host));
+    p->mount.mountpoint_hash = take_number(in);
+    take_text(in, p->mount.options, sizeof(p->mount.options));
+    take_text(in, p->mount.directory, sizeof(p->mount.directory));
+    p->mount.volume_token = take_number(in);
+    p->mount.volume_lost = in_bool(in, take_number(in));
+    p->unmounted = in_bool(in, take_number(in));
+}
+
+const struct codec codec_presence = {
+    .name = "PRESENCE",
+    .struct_bytes = sizeof(struct presence),
+    .shape = {.numbers = 8},
+    .bulk_max = HOST_BYTES_MAX + MOUNT_OPTIONS_BYTES_MAX + KEY_COMPONENT_BYTES_MAX,
+    .encode = presence_encode,
+    .decode = presence_decode,
 };

@@ -68,7 +68,7 @@ size_t ctrl_command_bulk_bytes(const struct ctrl_command *c)
     for (unsigned i = 0; i < c->n_groups; i++)
         for (unsigned j = 0; j < c->groups[i].n; j++)
             bytes += strlen(c->groups[i].addrs[j]);
-    return bytes;
+    return bytes + (c->op == CTRL_INVENTORY ? sizeof(uint32_t) + c->inventory.len : 0);
 }
 
 void ctrl_command_rows(const struct ctrl_command *c, unsigned ret_rows[SHAPE_TABLES_MAX])
@@ -101,6 +101,10 @@ void put_ctrl_command(struct body_out *o, const struct ctrl_command *c)
     put_number(o, c->cluster);
     put_pair(o, c->shard, c->nshards);
     put_text(o, c->addr);
+    if (c->op == CTRL_INVENTORY) {
+        put_le(o, c->inventory.len, sizeof(uint32_t));
+        put_bulk(o, c->inventory);
+    }
     for (unsigned i = 0; i < c->n_groups; i++)
         put_join_group(o, &c->groups[i]);
     if (ctrl_op_verify(c->op))
@@ -160,6 +164,8 @@ void take_ctrl_command(struct body_in *in, struct ctrl_command *c)
     c->cluster = take_number(in);
     take_pair(in, &c->shard, &c->nshards);
     take_text(in, c->addr, sizeof(c->addr));
+    if (c->op == CTRL_INVENTORY)
+        c->inventory = take_bulk(in, read_le32(&in->bulk), INVENTORY_CHANGES_BYTES_MAX);
     take_groups(in, c);
     if (ctrl_op_verify(c->op))
         take_verify_command(in, TABLE_GIDS, &c->verify);

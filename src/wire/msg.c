@@ -33,6 +33,7 @@ static const struct codec *const codecs[MSG_KIND_COUNT] = {
     [MSG_IDENTITY] = &codec_identity,
     [MSG_RANGE] = &codec_range,
     [MSG_RANGE_REPLY] = &codec_range_reply,
+    [MSG_PRESENCE] = &codec_presence,
 };
 
 static const struct codec *codec_of(unsigned kind) { return kind < MSG_KIND_COUNT ? codecs[kind] : NULL; }

@@ -18,6 +18,7 @@
 #ifndef RGKV_WIRE_MSG_H
 #define RGKV_WIRE_MSG_H
 
+#include "ctrl/inventory/presence.h"
 #include "ctrl/plan/plan.h"
 #include "ctrl/view_changes.h"
 #include "kv/kv.h"
@@ -65,6 +66,7 @@ enum msg_kind {
     MSG_IDENTITY,       /* node -> node, since FORMAT_RECOVERY: which of two processes keeps a node id (node/core/identity.c) */
     MSG_RANGE,          /* leader's replica -> follower's, since FORMAT_LARGE (node/log/pass.c) */
     MSG_RANGE_REPLY,
+    MSG_PRESENCE,       /* node or mount -> controller's leader, since FORMAT_MACHINES; no reply */
     MSG_KIND_COUNT
 };
 
@@ -177,6 +179,12 @@ struct msg_ctrl_read {
     enum ctrl_read what;
     uint64_t number;
 };
+/* A flag in the `number` of STATUS and JSON, since FORMAT_MACHINES: the reader may see top-level directories. */
+#define CTRL_READ_DIRECTORIES (UINT64_C(1) << 32)
+static inline bool ctrl_read_shows_directories(enum ctrl_read what, uint64_t number)
+{
+    return (what == CTRL_READ_STATUS || what == CTRL_READ_JSON) && number & CTRL_READ_DIRECTORIES;
+}
 struct msg_ctrl_text {
     enum rgkv_err err;            /* NOT_FOUND; MOVING for SETTLED that is not; NOT_LEADER */
     char leader_addr[ADDR_BYTES_MAX];
@@ -322,6 +330,7 @@ struct msg {
         struct msg_identity identity;
         struct msg_range range;
         struct msg_range_reply range_reply;
+        struct presence presence;
     };
 };
 const char *msg_kind_name(enum msg_kind kind);

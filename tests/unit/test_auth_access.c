@@ -387,7 +387,7 @@ static void messages_of_nodes_are_for_nodes(void **state)
         [MSG_FOUND_ACK] = '.',   [MSG_REFUSED] = '.',        [MSG_TRANSFER] = '.',     [MSG_BOOT_EPOCHS] = '.',
         [MSG_NOTICE] = '.',      [MSG_RECALL] = '.',         [MSG_FS_SNAPSHOT] = '.',  [MSG_FS_SNAPSHOT_REPLY] = '.',
         [MSG_VERIFY] = '.',      [MSG_VERIFY_REPLY] = '.',   [MSG_RETIRE] = '.',       [MSG_IDENTITY] = '.',
-        [MSG_RANGE] = '.',       [MSG_RANGE_REPLY] = '.',
+        [MSG_RANGE] = '.',       [MSG_RANGE_REPLY] = '.',    [MSG_PRESENCE] = 'r',
     };
     struct access_line part = line_of("web write projects"), all = line_of("backup write /"),
                        admin = line_of("ann admin");
@@ -402,6 +402,11 @@ static void messages_of_nodes_are_for_nodes(void **state)
     }
     assert_false(access_allows(&admin, &by_path, &(struct msg){.kind = MSG_HELLO, .hello.node = 5}));
     assert_false(access_allows(&admin, &by_path, &(struct msg){.kind = MSG_POLL, .poll.has_report = true}));
+    assert_false(access_allows(&admin, &by_path, &(struct msg){.kind = MSG_PRESENCE, .presence.node = 5}));
+    struct msg owner = {.kind = MSG_PRESENCE, .presence.mount = {.directory = "projects", .volume_token = 1}};
+    assert_true(access_allows(&part, &by_path, &owner));
+    owner.presence.mount.directory[0] = 'x';
+    assert_false(access_allows(&part, &by_path, &owner));
 }
 
 static void an_invite_can_only_be_exchanged(void **state)

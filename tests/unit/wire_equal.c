@@ -10,6 +10,12 @@ static bool envelope_eq(const struct msg_envelope *a, const struct msg_envelope 
     return EQ(gid) && EQ(incarnation) && EQ(from) && EQ(to);
 }
 
+static bool presence_eq(const struct presence *a, const struct presence *b)
+{
+    return EQ(node) && EQ_TEXT(host) && EQ(mount.mountpoint_hash) && EQ_TEXT(mount.options) &&
+           EQ_TEXT(mount.directory) && EQ(mount.volume_token) && EQ(mount.volume_lost) && EQ(unmounted);
+}
+
 static bool entry_eq(const struct raft_entry *a, const struct raft_entry *b)
 {
     return EQ(index) && EQ(term) && EQ(kind) && !a->payload == !b->payload &&
@@ -141,7 +147,7 @@ bool ctrl_command_eq(const struct ctrl_command *a, const struct ctrl_command *b)
         eq = join_group_eq(&a->groups[i], &b->groups[i]);
     for (unsigned i = 0; eq && i < a->n_gids; i++)
         eq = EQ(gids[i]);
-    return eq;
+    return eq && EQ_BYTES(inventory);
 }
 
 static bool fs_snapshot_eq(const struct msg_fs_snapshot *a, const struct msg_fs_snapshot *b)
@@ -281,6 +287,7 @@ bool msg_eq(const struct msg *a, const struct msg *b)
     case MSG_HELLO: return EQ(hello.node) && EQ(hello.client) && EQ_TEXT(hello.addr) && EQ_TEXT(hello.version);
     case MSG_RAFT: return raft_eq(&a->raft, &b->raft);
     case MSG_SNAPSHOT_CHUNK: return snapshot_chunk_eq(&a->snapshot_chunk, &b->snapshot_chunk);
+    case MSG_PRESENCE: return presence_eq(&a->presence, &b->presence);
     case MSG_RANGE: return range_eq(&a->range, &b->range);
     case MSG_RANGE_REPLY: return range_reply_eq(&a->range_reply, &b->range_reply);
     case MSG_SNAPSHOT_ACK: return snapshot_ack_eq(&a->snapshot_ack, &b->snapshot_ack);

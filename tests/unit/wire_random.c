@@ -420,12 +420,15 @@ void random_ctrl_command(struct prng *p, struct arena *a, struct ctrl_command *r
     RANDOM_TEXT(p, c.addr);
     random_snapshot_command(p, &c);
     random_verify_command(p, &c);
+    if (c.op == CTRL_INVENTORY)
+        c.inventory = random_bytes(p, a, INVENTORY_CHANGES_BYTES_MAX);
     *ret_c = c;
 }
 
 static void random_admin_request(struct prng *p, struct arena *a, struct msg_admin_request *q)
 {
     random_ctrl_command(p, a, &q->command);
+    q->command.inventory = BYTES_EMPTY;
     q->command.op = random_bool(p) ? prng_between(p, CTRL_JOIN, CTRL_MOVE) : prng_between(p, CTRL_TRANSFER, CTRL_ABANDON);
     if (prng_below(p, 3) == 0)
         q->command.op = prng_between(p, CTRL_SNAPSHOT_TAKE, CTRL_SNAPSHOT_SCHEDULE);
@@ -455,6 +458,17 @@ static void random_ctrl_text(struct prng *p, struct arena *a, struct msg_ctrl_te
 }
 
 /* ---- poll ---- */
+
+static void random_presence(struct prng *p, struct presence *to)
+{
+    *to = (struct presence){.node = random_number(p), .unmounted = random_bool(p)};
+    to->mount.mountpoint_hash = random_number(p);
+    to->mount.volume_token = random_number(p);
+    to->mount.volume_lost = random_bool(p);
+    RANDOM_TEXT(p, to->host);
+    RANDOM_TEXT(p, to->mount.options);
+    RANDOM_TEXT(p, to->mount.directory);
+}
 
 static struct ctrl_report_shard *random_report_shards(struct prng *p, struct arena *a, unsigned n)
 {
@@ -655,6 +669,7 @@ void random_msg(struct prng *p, enum msg_kind kind, struct arena *a, struct msg 
     case MSG_HELLO: random_hello(p, &m->hello); break;
     case MSG_RAFT: random_raft(p, a, &m->raft); break;
     case MSG_SNAPSHOT_CHUNK: random_snapshot_chunk(p, a, &m->snapshot_chunk); break;
+    case MSG_PRESENCE: random_presence(p, &m->presence); break;
     case MSG_RANGE: random_range(p, a, &m->range); break;
     case MSG_RANGE_REPLY: random_range_reply(p, a, &m->range_reply); break;
     case MSG_SNAPSHOT_ACK: random_snapshot_ack(p, &m->snapshot_ack); break;

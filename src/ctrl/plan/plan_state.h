@@ -82,6 +82,14 @@ struct plan_since {                   /* a drop or a tombstone, since when it is
     UT_hash_handle hh;
 };
 
+/* What the status texts show of the inventory. The pointers are borrowed from the node, or NULL. */
+struct plan_inventory {
+    const struct inventory *stored;
+    const struct sightings *sightings;
+    uint64_t wall_s;                  /* The time of the current read. */
+    bool shows_directories;           /* Its reader may see the names of top-level directories. */
+};
+
 struct ctrl_plan {
     struct plan_node *nodes;          /* sorted by id */
     unsigned n_nodes;
@@ -95,6 +103,7 @@ struct ctrl_plan {
     uint64_t time_ahead_us;           /* logged time is so much ahead of this leader's clock, modulo 2^64 */
     struct ctrl_unreachable *unreachable;           /* as ctrl_unreachable has them */
     unsigned n_unreachable;
+    struct plan_inventory inventory;
     struct plan_paces paces;
     struct plan_probes probes;
     struct plan_verification verification;

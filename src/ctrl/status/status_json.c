@@ -4,6 +4,7 @@
 #include "ctrl/status/members.h"
 #include "ctrl/status/moves.h"
 #include "ctrl/status/recovery.h"
+#include "ctrl/status/roster.h"
 #include "ctrl/status/snapshots.h"
 #include "ctrl/status/verification.h"
 #include "ctrl/traffic.h"
@@ -166,6 +167,7 @@ static json_t *nodes_json(const struct status *s, bool with_traffic)
     ARRAY_FOR_EACH(const struct status_machine, m, s->machines, s->n_machines) {
         json_t *o = json_pack("{s:o, s:o, s:s}", "addr", json_text(bytes_str(m->addr)), "node", json_id(m->node),
                               "state", machine_word(m));
+        roster_put_node(s, m->node, o);
         if (m->report)
             put_report(m, o);
         if (m->report && with_traffic)
@@ -300,6 +302,7 @@ static json_t *all_json(const struct status *s, unsigned waiting_max)
     json_t *o = state_json(s);
     put_placement(s, o);
     put_verification(s, o);
+    roster_put(s, o);
     json_put(o, "recovery", recovery_json(s));
     json_put(o, "snapshots", snapshots_json(s));
     json_put(o, "nodes", nodes_json(s, true));

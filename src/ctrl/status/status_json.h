@@ -16,6 +16,7 @@
  *                                       "why": what a change waits for, or null, "progress"}]}],
  *      "nodes": STATUS_JSON_NODES with "traffic": {"read" | "write": {"requests", "sum_us", "buckets": [number]}},
  *      "moves": STATUS_JSON_MOVES, "progress": of all moves,
+ *      "mounts", "mounts_omitted", "events", and each node's "host" and "role": roster.h,
  *      "snapshots": null or {"count", "incomplete", "held_bytes", "newest_s": since 1970, or null, "schedule": text},
  *      "verify": null or {"running": boolean, "run", "result": as in the file `verify`, "progress",
  *                         "ended_s", "next_s": seconds since 1970, or null}

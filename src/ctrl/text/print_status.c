@@ -4,6 +4,7 @@
 #include "ctrl/status/phrase.h"
 #include "ctrl/plan/plan_progress.h"
 #include "ctrl/status/members.h"
+#include "ctrl/status/roster.h"
 #include "ctrl/status/snapshots.h"
 #include "ctrl/status/verification.h"
 #include "ctrl/text/text.h"
@@ -130,5 +131,6 @@ void ctrl_print_status(const struct ctrl_view *v, const struct ctrl_plan *p, uin
     snapshots_print_line(&s, out);
     verification_print_line(&s, out);
     print_groups(&s, out);
+    roster_print(&s, out);
     status_release(&s);
 }

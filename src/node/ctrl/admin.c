@@ -311,7 +311,8 @@ void admin_serve_read(struct node *n, struct replica *r, uint64_t conn, const st
     }
     struct msg m = {.kind = MSG_CTRL_TEXT};
     buf_clear(&n->scratch);
-    m.ctrl_text.err = r->plan ? print(n, r, &request->ctrl_read, &n->scratch) : RGKV_NOT_LEADER;
+    struct msg_ctrl_read q = census_prepare_read(n, r, request->ctrl_read);
+    m.ctrl_text.err = r->plan ? print(n, r, &q, &n->scratch) : RGKV_NOT_LEADER;
     m.ctrl_text.text = buf_bytes(&n->scratch);
     m.ctrl_text.text = whole_lines(m.ctrl_text.text, DATA_BYTES_MAX);
     node_reply(n, conn, request->id, &m);

@@ -12,6 +12,7 @@
 #define HEARD_TIMES 3u         /* … of the time that it usually takes */
 #define SILENCES_MAX 3u        /* then another controller is asked */
 #define POLL_RETRY_US 50000u
+#define PRESENCE_GAP_US 3000000u
 #define LOG_SILENCE_US 5000000u
 #define REPORT_GAP_US 5000u    /* changes within this travel in one report … */
 #define REPORT_SHARD_US 5u     /* … which takes time for each shard */
@@ -101,6 +102,17 @@ const char *poll_controller(const struct node *n)
 /* Release 0.1.0 says nothing until it answers. */
 static bool controller_acks_polls(const struct node *n) { return n->view.format >= FORMAT_GATE; }
 
+/* It is repeated, because any frame may be lost and a new leader may not have the name. */
+static void send_presence(struct node *n)
+{
+    if (n->view.format < FORMAT_MACHINES || !n->options.host[0] || n->now_us < n->poll.presence_next_us)
+        return;
+    struct msg m = {.kind = MSG_PRESENCE, .presence.node = n->manifest.node};
+    memcpy(m.presence.host, n->options.host, sizeof(m.presence.host));
+    n->poll.presence_next_us = n->now_us + PRESENCE_GAP_US;
+    node_send(n, poll_controller(n), &m);
+}
+
 static void poll_send(struct node *n)
 {
     struct msg m = {.kind = MSG_POLL, .id = n->poll.silences ? n->poll.id : n->next_request++,
@@ -116,6 +128,7 @@ static void poll_send(struct node *n)
         n->poll.report_next_us = n->now_us + REPORT_GAP_US + REPORT_SHARD_US * n->view.nshards;
     n->report_due = false;
     node_send(n, poll_controller(n), &m);
+    send_presence(n);
 }
 
 static void poll_elsewhere(struct node *n, const char *hint)

@@ -14,6 +14,7 @@ struct poll {
     unsigned silences;         /* Retransmissions of the request. */
     uint64_t round_trip_us;    /* Average time until that acknowledgement. */
     uint64_t replied_us;       /* Time of the last reply from the controller's leader. */
+    uint64_t presence_next_us; /* Earliest time for the next MSG_PRESENCE. */
     bool logged_silence;       /* The log says that no controller leads. */
 };
 

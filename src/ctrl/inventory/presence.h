@@ -1,0 +1,26 @@
+/* What nodes and mounts say about themselves, beside their polls of the controller (MSG_PRESENCE). */
+#ifndef RGKV_CTRL_INVENTORY_PRESENCE_H
+#define RGKV_CTRL_INVENTORY_PRESENCE_H
+
+#include "base/bytes.h"
+
+#define HOST_BYTES_MAX 65u           /* With its NUL. Linux allows no longer name. */
+#define MOUNT_OPTIONS_BYTES_MAX 192u /* With its NUL. */
+
+/* The status page has no password, so this names no path but a top-level directory. */
+struct mount_description {
+    uint64_t mountpoint_hash;                    /* It tells a repeated mount from a further one, and is never shown. */
+    char options[MOUNT_OPTIONS_BYTES_MAX];       /* As after -o. */
+    char directory[KEY_COMPONENT_BYTES_MAX + 1]; /* The volume, or the first name of the prefix. "": all files. */
+    uint64_t volume_token;                       /* 0: the mount is no volume. */
+    bool volume_lost;
+};
+
+struct presence {
+    uint64_t node; /* 0: the sender is a mount. Only then do the last two members count. */
+    char host[HOST_BYTES_MAX];
+    struct mount_description mount;
+    bool unmounted;
+};
+
+#endif

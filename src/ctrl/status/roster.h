@@ -1,0 +1,18 @@
+/* The inventory in `status` and its JSON: host names, roles, mounts and events. rgkv-monitoring(7) has the fields. */
+#ifndef RGKV_CTRL_STATUS_ROSTER_H
+#define RGKV_CTRL_STATUS_ROSTER_H
+
+#include "base/json.h"
+#include "ctrl/status/status.h"
+
+#define ROSTER_TEXT_MOUNTS_MAX 20u
+#define ROSTER_TEXT_EVENTS_MAX 8u
+#define ROSTER_JSON_MOUNTS_MAX 256u
+
+const char *roster_host(const struct status *s, uint64_t node); /* "": not known. */
+
+void roster_print(const struct status *s, struct buf *out); /* Appends the sections that are not empty. */
+void roster_put_node(const struct status *s, uint64_t node, json_t *object); /* Sets "host" and "role". */
+void roster_put(const struct status *s, json_t *object); /* Sets "mounts", "mounts_omitted" and "events". */
+
+#endif

@@ -1,0 +1,163 @@
+#include <stdio.h>
+
+#include "base/hash_table.h"
+#include "ctrl/inventory/survey.h"
+#include "ctrl/plan/plan_state.h"
+#include "node/internal.h"
+
+#define SURVEY_GAP_US 1000000u
+#define FIRST_RELEASE_WITH_PRESENCE "0.11.0"
+
+struct greeting {
+    uint64_t conn, client;
+    char addr[ADDR_BYTES_MAX], release[RELEASE_BYTES_MAX];
+    bool has_credential, locks_local;
+    UT_hash_handle hh;
+};
+
+static bool keeps_inventory(const struct replica *r)
+{
+    return r && r->plan && ctrl_view(r->ctrl)->format >= FORMAT_MACHINES;
+}
+
+/* ---- connections ---- */
+
+static struct greeting *greeting_of(const struct census *c, uint64_t conn)
+{
+    struct greeting *g;
+    HASH_FIND(hh, c->greetings, &conn, sizeof(conn), g);
+    return g;
+}
+
+void census_greeted(struct node *n, const struct node_input *hello)
+{
+    const struct msg_hello *h = &hello->message->hello;
+    if (h->node || !hello->addr || greeting_of(&n->census, hello->conn))
+        return;
+    const char *addr = text_starts(hello->addr, "localhost:") ? n->manifest.addr : hello->addr;
+    const char *port = strrchr(addr, ':');
+    struct greeting *g = mem_alloc(sizeof(*g));
+    *g = (struct greeting){.conn = hello->conn,
+                           .client = h->client,
+                           .has_credential = hello->key_name != NULL,
+                           .locks_local = !h->version[0] || strstr(h->version, HELLO_LOCKS_LOCAL)};
+    memcpy(g->addr, addr, MIN(port ? (size_t)(port - addr) : strlen(addr), sizeof(g->addr) - 1));
+    memcpy(g->release, h->version, strcspn(h->version, " "));
+    HASH_ADD(hh, n->census.greetings, conn, sizeof(g->conn), g);
+}
+
+void census_conn_closed(struct census *c, uint64_t conn)
+{
+    struct greeting *g = greeting_of(c, conn);
+    if (g)
+        HASH_DEL(c->greetings, g);
+    mem_free(g);
+}
+
+void census_release(struct census *c)
+{
+    while (c->greetings)
+        census_conn_closed(c, c->greetings->conn);
+    sightings_release(&c->sightings);
+}
+
+/* ---- surveys ---- */
+
+void census_tick(struct node *n, struct replica *r)
+{
+    struct census *c = &n->census;
+    struct raft_status log;
+    if (!keeps_inventory(r)) {
+        c->sightings.began_us = n->now_us;
+        return;
+    }
+    raft_status(r->raft, &log);
+    if (n->now_us < c->survey_us || r->applied.index != log.last_index || !replica_leads(n, r) || n->stopping ||
+        replica_disk_full(n, r))
+        return;
+    struct buf changes = {0};
+    c->survey_us = n->now_us + SURVEY_GAP_US;
+    survey_run(&(struct survey){r->ctrl, r->plan, &c->sightings, n->now_us, node_wall_us(n) / 1000000}, &changes);
+    if (changes.len)
+        replica_propose_ctrl(n, r, &(struct ctrl_command){.op = CTRL_INVENTORY, .inventory = buf_bytes(&changes)});
+    else
+        sightings_prune(&c->sightings, r->plan, n->now_us);
+    buf_release(&changes);
+}
+
+static void survey_soon(struct node *n, struct replica *r)
+{
+    n->census.survey_us = 0;
+    census_tick(n, r);
+}
+
+void census_elected(struct node *n, struct replica *r)
+{
+    n->census.sightings.began_us = n->now_us;
+    r->plan->inventory = (struct plan_inventory){.stored = ctrl_inventory(r->ctrl), .sightings = &n->census.sightings};
+}
+
+void census_applied(struct node *n, struct replica *r)
+{
+    if (keeps_inventory(r))
+        sightings_note_view(&n->census.sightings, ctrl_view(r->ctrl));
+    census_tick(n, r);
+}
+
+void census_step_down(struct node *n, struct replica *r)
+{
+    if (r->plan) /* A former replica of the controller may be closed beside the leading one. */
+        sightings_release(&n->census.sightings);
+}
+
+struct msg_ctrl_read census_prepare_read(struct node *n, struct replica *r, struct msg_ctrl_read q)
+{
+    if (!r->plan)
+        return q;
+    r->plan->inventory.wall_s = node_wall_us(n) / 1000000;
+    r->plan->inventory.shows_directories = ctrl_read_shows_directories(q.what, q.number);
+    if (r->plan->inventory.shows_directories)
+        q.number &= ~CTRL_READ_DIRECTORIES;
+    return q;
+}
+
+/* ---- sightings ---- */
+
+/* `p` is NULL for a mount of an older release. */
+static void note_mount(struct node *n, struct replica *r, const struct greeting *g, const struct presence *p)
+{
+    struct mount_sighting heard = {.heard_us = n->now_us, .unmounted = p && p->unmounted};
+    struct inventory_mount *m = &heard.mount;
+    *m = (struct inventory_mount){.client = g->client, .has_credential = g->has_credential, .is_described = p != NULL};
+    memcpy(m->name.addr, g->addr, sizeof(m->name.addr));
+    memcpy(m->release, g->release, sizeof(m->release));
+    if (p) {
+        memcpy(m->name.host, p->host, sizeof(m->name.host));
+        m->description = p->mount;
+    } else if (g->locks_local) {
+        snprintf(m->description.options, sizeof(m->description.options), "locks=local");
+    }
+    if (sightings_note_mount(&n->census.sightings, &heard))
+        survey_soon(n, r);
+}
+
+/* All nodes have a newer release, so an older client is a mount. A newer one may be a command, or a part of a node. */
+void census_polled(struct node *n, uint64_t conn)
+{
+    const struct greeting *g = greeting_of(&n->census, conn);
+    if (g && strverscmp(g->release, FIRST_RELEASE_WITH_PRESENCE) < 0 && keeps_inventory(node_group(n, 0)))
+        note_mount(n, node_group(n, 0), g, NULL);
+}
+
+void census_receive(struct node *n, const struct node_input *presence)
+{
+    const struct presence *p = &presence->message->presence;
+    const struct greeting *g = greeting_of(&n->census, presence->conn);
+    struct replica *r = node_group(n, 0);
+    if (!keeps_inventory(r) || (presence->peer && p->node && presence->peer != p->node))
+        return;
+    if (!p->node && g)
+        note_mount(n, r, g, p);
+    else if (p->node && sightings_note_host(&n->census.sightings, p->node, p->host))
+        survey_soon(n, r);
+}
