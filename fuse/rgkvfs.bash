@@ -41,7 +41,7 @@ _rgkvfs() {
     elif [[ ${before% *} == *" -o" ]]; then
         _rgkvfs_options "$cur" "${before##* }"
     elif [[ $cur == -* ]]; then
-        mapfile -t COMPREPLY < <(compgen -W "-o -f -d --help --version --json --config" -- "$cur")
+        mapfile -t COMPREPLY < <(compgen -W "-o -f -d --help --version --json --cluster --config" -- "$cur")
     elif [ "$COMP_CWORD" = 1 ]; then
         verbs=$("${COMP_WORDS[0]}" --help 2>/dev/null | sed -n 's/^  rgkvfs \([a-z]*\) .*/\1/p')
         mapfile -t COMPREPLY < <(compgen -W "$verbs" -- "$cur"; compgen -d -- "$cur")

@@ -52,7 +52,7 @@ src/node/cross $node kv/txn node/cross
 src/node/member $node node/member
 src/node/verify $node rows kv/kv.h kv/usage/audit.h ctrl/verify node/verify
 src/node/ctrl $node ctrl/inventory ctrl/plan ctrl/snapshot ctrl/status ctrl/text ctrl/verify node/ctrl
-src/node/request $node kv/snapshot/fs_snapshot.h kv/txn node/cache node/lock node/request kv/volume/batch.h
+src/node/request $node node/ctrl/account.h kv/snapshot/fs_snapshot.h kv/txn node/cache node/lock node/request kv/volume/batch.h
 src/node/log $node tls/digest.h rows kv kv/snapshot/fs_snapshot.h ctrl wire node/log
 src/node base wire store node $node_folders
 src/client base kv/watch client/cache kv/cache kv kv/lock ctrl wire client kv/txn
@@ -66,7 +66,7 @@ src/client/volume base rows/rows.h kv kv/volume kv/txn/txn.h kv/usage/names.h cl
 src/tls base tls
 src/loop base loop
 src/auth base kv/cache kv kv/lock ctrl wire node/core/list_guard.h client/no_change.h tls auth kv/txn kv/usage/names.h kv/volume/batch.h
-src/net base client/cache client/watch ctrl wire client tls loop auth net
+src/net ctrl/status/roll_call.h base client/cache client/watch ctrl wire client tls loop auth net
 src/server base raft kv ctrl wire store node node/request/peek.h client loop auth net server kv/txn
 src/http base client/volume_list ctrl ctrl/status ctrl/text loop net http
 src/rgkvd base http ctrl ctrl/text ctrl/status wire store node node/core/recovery.h tls loop auth net server rgkvd
@@ -78,7 +78,8 @@ fuse/open base kv client/pin net/net_driver.h fuse/mount fuse/caller fuse/inode 
 fuse/helper base fuse/helper
 fuse/lock base kv kv/lock client/cache/caching.h loop net/net_driver.h fuse/helper fuse/caller fuse/inode fuse/call fuse/open fuse/lock
 fuse/owner base loop net/net_driver.h client/owner fuse/mount fuse/owner kv/lock/protocol.h
-fuse/control base client/volume_list kv kv/lock ctrl ctrl/text ctrl/status auth fuse/mount fuse/caller fuse/inode fuse/call fuse/control ctrl/snapshot ctrl/verify fuse/open/xattr_reply.h fuse/lock
+fuse/direct base ctrl/status ctrl/text loop auth net fuse/mount/options.h fuse/direct
+fuse/control net/roll_caller.h base client/volume_list kv kv/lock ctrl ctrl/text ctrl/status auth fuse/mount fuse/caller fuse/inode fuse/call fuse/control ctrl/snapshot ctrl/verify fuse/open/xattr_reply.h fuse/lock
 fuse/kernel base kv/cache client/cache fuse/caller fuse/call fuse/open fuse/lock fuse/kernel
 fuse/snapshot base kv ctrl/snapshot fuse/inode fuse/call fuse/open fuse/snapshot fuse/control/control_tree.h
 fuse/watch base fuse/inode/attr_archive.h kv/watch net/net_watch.h fuse/caller fuse/call fuse/watch fuse/control/control_tree.h
@@ -88,7 +89,7 @@ fuse/volume base kv/lock/protocol.h client/volume/volume.h net/net_driver.h fuse
 fuse/inotify base kv/root.h client/watch net/net_watch.h fuse/mount fuse/helper fuse/caller fuse/call fuse/inode fuse/open fuse/inotify
 fuse/handover base loop kv/lock/protocol.h client/lock fuse/mount fuse/caller fuse/inode fuse/call fuse/open fuse/lock fuse/control fuse/ops fuse/kernel fuse/handover fuse/watch fuse/owner fuse/inotify/inotify.h
 fuse/guard base fuse/caller/procfs.h kv/lock fuse/lock/state.h fuse/guard
-fuse/command base kv kv/watch ctrl ctrl/text ctrl/status ctrl/snapshot ctrl/verify fuse/mount fuse/control fuse/txn/text.h fuse/watch fuse/handover/socket.h fuse/handover/unmount.h fuse/guard/lock_command.h fuse/command
+fuse/command fuse/direct base kv kv/watch ctrl ctrl/text ctrl/status ctrl/snapshot ctrl/verify fuse/mount fuse/control fuse/txn/text.h fuse/watch fuse/handover/socket.h fuse/handover/unmount.h fuse/guard/lock_command.h fuse/command
 fuse base fuse/volume/driver.h fuse/command/command.h fuse/mount fuse/handover kv client/lock ctrl/text ctrl/status loop auth net fuse fuse/caller fuse/inode fuse/call fuse/open fuse/lock fuse/control fuse/ops fuse/guard fuse/kernel ctrl/snapshot ctrl/verify kv/txn fuse/owner fuse/inotify/inotify.h fuse/txn/text.h
 TABLE
 

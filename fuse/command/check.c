@@ -29,8 +29,7 @@ static json_t *state_json(enum cluster_state state, const char *why)
     return o;
 }
 
-/* Takes the state. */
-static int report(json_t *state, bool json)
+int command_check_report(json_t *state, bool json)
 {
     struct buf line = {0};
     int code = CLUSTER_SOUND;
@@ -100,7 +99,7 @@ static json_t *read_state(const char *mount)
     return state;
 }
 
-int command_check(const struct invocation *in) { return report(read_state(in->mount), in->json); }
+int command_check(const struct invocation *in) { return command_check_report(read_state(in->mount), in->json); }
 
 /* ---- the deadline ---- */
 
@@ -142,6 +141,7 @@ void command_check_supervise(char *const *args)
     if (relay(fds[0]))
         exit(waitpid(child, &status, 0) == child && WIFEXITED(status) ? WEXITSTATUS(status) : COMMAND_WRONG);
     kill(child, SIGKILL);
-    exit(report(state_json(CLUSTER_DOWN, "the process of the mount does not answer: it is stopped or hangs"),
-                has_json_option(args)));
+    exit(command_check_report(state_json(CLUSTER_DOWN,
+                                         "the process of the mount does not answer: it is stopped or hangs"),
+                              has_json_option(args)));
 }

@@ -7,9 +7,11 @@
 #include "base/quote.h"
 #include "base/size.h"
 #include "base/suggest.h"
+#include "ctrl/text/text.h"
 #include "fuse/command/find_mount.h"
 #include "fuse/command/table.h"
 #include "fuse/control/control_tree.h"
+#include "fuse/direct/target.h"
 #include "fuse/mount/mountpoint.h"
 #include "fuse/mount/options.h"
 
@@ -36,11 +38,15 @@ static int print_help(const struct command *c)
 {
     if (c->main && !c->details)
         return c->main(2, (char *[]){(char *)c->name, "--help", NULL});
-    printf("usage: rgkvfs %s%s%s%s%s\n\n", c->name, c->json ? " [--json]" : "", c->operands ? " " : "",
-           c->operands ? c->operands : "", c->run ? " [MOUNTPOINT]" : "");
+    printf("usage: rgkvfs %s%s%s%s%s%s\n\n", c->name, c->json ? " [--json]" : "",
+           c->unmounted ? " [--cluster[=HOST,...]]" : "", c->operands ? " " : "", c->operands ? c->operands : "",
+           c->run ? " [MOUNTPOINT]" : "");
     printf("%c%s.\n", c->summary[0] - 'a' + 'A', c->summary + 1);
     if (c->details)
         printf("\n%s", c->details);
+    if (c->unmounted)
+        printf("\nWithout a mount it asks the cluster that /etc/default names, prints the state and exits with 3.\n"
+               "With --cluster it needs no mount, and has its usual exit status.\n");
     if (c->run)
         printf("\nMOUNTPOINT can be left out inside a mount, or if there is only one. More: man rgkvfs\n");
     return COMMAND_OK;
@@ -115,10 +121,10 @@ bool command_is(int argc, char *const *argv)
 
 static bool refuse_option(const struct command *c, const char *word, struct buf *why)
 {
-    static const char *const known[] = {"--help", "--json"};
+    static const char *const known[] = {"--help", "--json", "--cluster"};
     buf_printf(why, "%s has no option ", c->name);
     quote_name(why, bytes_str(word));
-    if (!suggest(bytes_str(word), known, c->json ? 2 : 1, why))
+    if (!suggest(bytes_str(word), known, c->unmounted ? 3 : c->json ? 2 : 1, why))
         buf_printf(why, "; see rgkvfs %s --help", c->name);
     return false;
 }
@@ -134,6 +140,10 @@ static bool take_options(const struct command *c, char *const *args, char **word
             options_ended = true;
         else if (c->json && !strcmp(*args, "--json"))
             in->json = true;
+        else if (c->unmounted && !strcmp(*args, "--cluster"))
+            in->cluster = "";
+        else if (c->unmounted && text_starts(*args, "--cluster="))
+            in->cluster = strchr(*args, '=') + 1;
         else
             return refuse_option(c, *args, why);
     in->words = words;
@@ -198,12 +208,55 @@ static int help_without_mount(const struct invocation *in, struct buf *why)
     return COMMAND_OK;
 }
 
+/* ---- without a mount ---- */
+
+/* Returns false if --cluster finds no cluster, so that a mount must tell the state. */
+static bool run_on_cluster(const struct command *c, const struct invocation *in, int *ret_code, struct buf *why)
+{
+    struct target t;
+    target_find(&t);
+    if (in->cluster[0] && ctrl_parse_addrs(bytes_str(in->cluster), t.addrs, MEMBERS_MAX, &t.n, why))
+        *ret_code = COMMAND_WRONG;
+    else if (t.n)
+        *ret_code = c->unmounted(&t, in->json, why);
+    else
+        return false;
+    return true;
+}
+
+/* `why` says that the mount is missing. Monitors must notice that, whatever the state of the cluster is. */
+static int run_without_mount(const struct command *c, const struct invocation *in, struct buf *why)
+{
+    struct target t;
+    if (!c->unmounted || in->n_words || command_mount_exists(in->mount))
+        return COMMAND_WRONG;
+    target_find(&t);
+    if (!t.n) {
+        buf_printf(why, "; to ask a cluster without a mount, add --cluster=HOST");
+        return COMMAND_WRONG;
+    }
+    int code = c->unmounted(&t, in->json, why);
+    fflush(stdout);
+    if (code != COMMAND_WRONG && in->json) /* `check` has only one stream, which must stay JSON. */
+        buf_clear(why);
+    return in->cluster ? code : COMMAND_WRONG;
+}
+
+/* ---- running ---- */
+
 /* The caller prints `why` if the result is COMMAND_WRONG. */
 static int parse_and_run(const struct command *c, char *const *args, char **words, struct buf *why)
 {
     char found[PATH_MAX];
     struct invocation in = {.name = c->name};
-    if (!take_options(c, args, words, &in, why) || !take_mount(c, &in, why) || !check_words(c, &in, why))
+    int code;
+    if (!take_options(c, args, words, &in, why))
+        return COMMAND_WRONG;
+    if (in.cluster && (in.cluster[0] || !in.n_words) && run_on_cluster(c, &in, &code, why))
+        return code;
+    if (!take_mount(c, &in, why))
+        return run_without_mount(c, &in, why);
+    if (!check_words(c, &in, why))
         return COMMAND_WRONG;
     if (!in.mount && command_mount_find(found, !c->without_ctrl, why))
         in.mount = found;
@@ -212,7 +265,7 @@ static int parse_and_run(const struct command *c, char *const *args, char **word
     if (!in.mount && in.n_words)
         buf_printf(why, "; after other arguments a mount point needs a slash, as in ./kv");
     if (!in.mount)
-        return COMMAND_WRONG;
+        return run_without_mount(c, &in, why);
     buf_clear(why);
     return c->run(&in);
 }

@@ -13,7 +13,8 @@ struct invocation {
     const char *name;
     const char *mount; /* The mount point that was given or found. */
     bool json;
-    char *const *words; /* The arguments without --json and the mount point. */
+    const char *cluster; /* The addresses of --cluster=HOST,…; "" for --cluster alone; NULL without the option. */
+    char *const *words;  /* The arguments without --json and the mount point. */
     int n_words;
 };
 

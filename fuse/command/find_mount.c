@@ -69,6 +69,17 @@ bool command_mount_find(char ret_path[PATH_MAX], bool needs_ctrl, struct buf *wh
     return found;
 }
 
+bool command_mount_exists(const char *path)
+{
+    char unused[PATH_MAX];
+    struct found_mounts usable = {0};
+    if (path)
+        return probe_control_files(path) != ENOENT;
+    scan_mounts(true, unused, &usable);
+    buf_release(&usable.names);
+    return usable.n > 0;
+}
+
 int command_mount_check(const char *path, struct buf *why)
 {
     struct mounted there;

@@ -9,6 +9,8 @@
 /* Finds the mount of the working directory, or else the only mount. Returns false and a sentence otherwise.
  * With `needs_ctrl`, mounts without control files do not count: volumes with -o ctrl=none, and bound directories. */
 bool command_mount_find(char ret_path[PATH_MAX], bool needs_ctrl, struct buf *why);
+/* True if `path` is a mount with control files, even a dead one. NULL stands for any mount of this machine. */
+bool command_mount_exists(const char *path);
 /* Returns 0 if `path` has control files. Otherwise the function returns an errno, and `why` gets the cause.
  * ENOTSUP: the path is on an rgkvfs mount, but has no control files. */
 int command_mount_check(const char *path, struct buf *why);

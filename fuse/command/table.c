@@ -9,6 +9,7 @@
 #include "fuse/command/txn.h"
 #include "fuse/guard/lock_command.h"
 #include "fuse/command/unmount.h"
+#include "fuse/command/unmounted.h"
 #include "fuse/command/upgrade.h"
 #include "fuse/command/verify.h"
 
@@ -17,6 +18,7 @@ const struct command commands[] = {
         .name = "status",
         .summary = "show the state of the cluster, and what to do",
         .json = true,
+        .unmounted = command_status_unmounted,
         .run = command_status,
     },
     {
@@ -27,6 +29,7 @@ const struct command commands[] = {
         .json = true,
         .dead_mount = true,
         .prepare = command_check_supervise,
+        .unmounted = command_check_unmounted,
         .run = command_check,
     },
     {

@@ -4,6 +4,8 @@
 
 #include "fuse/command/command.h"
 
+struct target;
+
 struct command {
     const char *name;
     const char *operands; /* The words before MOUNTPOINT. NULL: there are none. They are optional if "[" comes first. */
@@ -14,6 +16,8 @@ struct command {
     bool without_ctrl;    /* The command also works on a mount with -o ctrl=none. */
 
     void (*prepare)(char *const *args); /* It runs before anything touches the mount. It may be NULL. */
+    /* The command without a mount (unmounted.h), or NULL. Such a command accepts --cluster. */
+    int (*unmounted)(const struct target *t, bool json, struct buf *why);
 
     /* Exactly one of these is set; both return the exit code. `main` parses its own arguments: argv[0] is the name of
      * the command, and `operands` is the whole synopsis. Without `details`, it also handles --help. */

@@ -55,10 +55,10 @@ static void put_cache(const struct cache_stats *s, struct buf *out)
 /* These metrics usually come from the controller. */
 static void put_down(const struct mount *m, struct buf *out)
 {
-    struct problems list = {0};
-    problems_add_no_controller(&list, NULL, m->options->controllers, m->options->n_controllers);
-    ctrl_print_state_metrics(&list, out);
-    problems_release(&list);
+    struct status s;
+    health_judge_unreached(m->health, &s);
+    ctrl_print_state_metrics(&s.problems, out);
+    status_release(&s);
 }
 
 void control_print_metrics(const struct mount *m, bool reached, struct buf *out)

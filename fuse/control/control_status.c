@@ -35,20 +35,14 @@ static bool is_unanswered(const struct call *call, enum rgkv_err err)
     return (number == EHOSTDOWN || number == ETIMEDOUT) && !call->aborted && !call->interrupted;
 }
 
-static void judge_unreached(const struct mount *m, struct status *ret_s)
-{
-    status_init_unreached(ret_s, client_view(net_client_engine(m->client)), m->options->controllers,
-                          m->options->n_controllers);
-    problems_explain_no_controller(&ret_s->problems, client_unreached_leader(net_client_engine(m->client)),
-                                   net_client_refusing_controller(m->client));
-}
-
 /* ---- text ---- */
 
 static void print_unreached(const struct mount *m, struct buf *out)
 {
     struct status s;
-    judge_unreached(m, &s);
+    health_judge_unreached(m->health, &s);
+    if (problems_state(&s.problems) != CLUSTER_DOWN)
+        health_report_add_own(m, &s.problems);
     ctrl_print_problems(&s.problems, out);
     status_release(&s);
 }
@@ -127,7 +121,7 @@ static void add_own_problems(const struct mount *m, json_t *state)
 static json_t *unreached_json(const struct mount *m, enum status_json_part part)
 {
     struct status s;
-    judge_unreached(m, &s);
+    health_judge_unreached(m->health, &s);
     json_t *state = status_json(&s, part);
     status_release(&s);
     return state;

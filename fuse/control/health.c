@@ -4,6 +4,7 @@
 
 #include "fuse/control/losses.h"
 #include "fuse/control/verdict.h"
+#include "net/roll_caller.h"
 
 #define LOOK_MS 500u
 #define SILENT_US 1000000u     /* a group that has answered anybody since then is not asked … */
@@ -26,6 +27,7 @@ struct health {
     unsigned n, asked;
     struct losses *losses;
     struct verdict *verdict;
+    struct roll_caller *roll_caller;
     bool reached, closing, closed;
     uint64_t probes;
 };
@@ -69,6 +71,25 @@ enum group_health health_of_group(const struct health *h, uint64_t gid) { return
 const json_t *health_verdict(const struct health *h, uint64_t *ret_age_us) { return verdict_get(h->verdict, ret_age_us); }
 void health_print_losses(const struct health *h, struct buf *out) { losses_print(h->losses, out); }
 uint64_t health_probes(const struct health *h) { return h->probes; }
+
+/* This mount's own probes decide whether it can use the files. A shard whose move has begun may be frozen. */
+static bool all_is_served(const struct health *h, const struct unreached *u)
+{
+    if (!u->view)
+        return false;
+    ARRAY_FOR_EACH(const struct ctrl_shard, s, u->view->shards, u->view->nshards)
+        if (!s->holder || client_group_health(engine(h), s->holder) != CLIENT_GROUP_OK ||
+            ((s->target || !s->active) && !u->serves))
+            return false;
+    return true;
+}
+
+void health_judge_unreached(const struct health *h, struct status *ret_s)
+{
+    struct unreached u = roll_caller_findings(h->roll_caller);
+    u.serves = all_is_served(h, &u);
+    status_init_roll_call(ret_s, &u);
+}
 
 /* ---- asking ---- */
 
@@ -200,6 +221,7 @@ struct health *health_new(struct mount *m, void (*changed)(struct mount *m, cons
     h->reached = true;
     h->losses = losses_new(m, changed);
     h->verdict = verdict_new(m);
+    h->roll_caller = roll_caller_new(m->loop, m->client, m->options->controllers, m->options->n_controllers);
     uv_timer_init(m->loop, &h->timer);
     h->timer.data = h;
     first_look(h);
@@ -219,5 +241,6 @@ void health_close(struct health *h)
     h->closing = true;
     losses_close(h->losses);
     verdict_close(h->verdict);
+    roll_caller_close(h->roll_caller);
     uv_close((uv_handle_t *)&h->timer, on_closed);
 }

@@ -4,6 +4,7 @@
 #define RGKV_FUSE_HEALTH_H
 
 #include "base/json.h"
+#include "ctrl/status/status.h"
 #include "fuse/mount/mount.h"
 
 struct health;
@@ -16,6 +17,8 @@ bool health_reaches_controller(const struct health *h);
 enum group_health { HEALTH_UNKNOWN, HEALTH_OK, HEALTH_DOWN, HEALTH_EMPTY /* It holds no shard. */ };
 enum group_health health_of_group(const struct health *h, uint64_t gid); /* The mount must have a view. */
 const json_t *health_verdict(const struct health *h, uint64_t *ret_age_us); /* See verdict_get(). */
+/* The judgement while no controller answers. The caller releases it before the loop runs. */
+void health_judge_unreached(const struct health *h, struct status *ret_s);
 void health_print_losses(const struct health *h, struct buf *out);
 uint64_t health_probes(const struct health *h); /* asked so far: requests of the client that are not the user's */
 /* No more is asked. The memory is freed from the loop; probes that are under way must end before (net_client_close ends them). */

@@ -7,6 +7,7 @@
 #include "fuse/control/health.h"
 
 #define DIRECTORY_MISSING "the directory of this mount has been removed"
+#define HOLDS_LOST_LOCK "writes fail on this mount, because a program still holds a lock that it has lost"
 
 static const char *const group_words[] = {
     [HEALTH_UNKNOWN] = "unknown", [HEALTH_OK] = "ok", [HEALTH_DOWN] = "down", [HEALTH_EMPTY] = "empty"};
@@ -27,15 +28,12 @@ static void add_why(struct report *r, const struct problem *p)
 
 static void check_controller(struct report *r)
 {
-    const struct options *o = r->m->options;
-    struct problems list = {0};
+    struct status s;
     if (r->reached)
         return;
-    problems_add_no_controller(&list, r->view, o->controllers, o->n_controllers);
-    problems_explain_no_controller(&list, client_unreached_leader(net_client_engine(r->m->client)),
-                                   net_client_refusing_controller(r->m->client));
-    add_why(r, &list.all[0]);
-    problems_release(&list);
+    health_judge_unreached(r->m->health, &s);
+    add_why(r, &s.problems.all[0]);
+    status_release(&s);
 }
 
 static void check_placement(struct report *r)
@@ -104,6 +102,21 @@ static void check_volume(struct report *r)
     buf_printf(&r->why, "%s\n", r->m->volume_loss);
 }
 
+static bool holds_lost_lock(const struct mount *m)
+{
+    struct locker_stats stats;
+    locker_stats(m->locker, &stats);
+    return stats.lost > 0;
+}
+
+static void check_lost_locks(struct report *r)
+{
+    if (!holds_lost_lock(r->m))
+        return;
+    r->serves = false;
+    buf_printf(&r->why, HOLDS_LOST_LOCK ": cat .ctrl/error\n");
+}
+
 static void check_early_locks(struct report *r)
 {
     unsigned n = r->view && r->view->format >= FORMAT_LOCKS ? locker_count_old_format(r->m->locker) : 0;
@@ -126,6 +139,7 @@ static struct report report_of(const struct mount *m, const json_t *state)
     }
     check_volume(&r);
     check_controller(&r);
+    check_lost_locks(&r);
     check_placement(&r);
     check_directory(&r);
     for (unsigned i = 0; i < r.n_groups; i++)
@@ -214,6 +228,11 @@ void health_report_add_own(const struct mount *m, struct problems *list)
     const struct ctrl_view *v = client_view(net_client_engine(m->client));
     if (m->volume_loss)
         problem_add(list, PROBLEM_VOLUME_LOST, NULL, "%s", m->volume_loss);
+    if (holds_lost_lock(m)) {
+        struct problem *p = problem_add(list, PROBLEM_LOCK_LOST, NULL, HOLDS_LOST_LOCK);
+        buf_printf(&p->advice, "End or restart that program. This names it, and the directory in which writes fail:");
+        buf_printf(&p->commands, "grep 'is lost' .ctrl/error\n");
+    }
     if (root_is_missing(m->root))
         buf_printf(&problem_add(list, PROBLEM_DIRECTORY_MISSING, NULL, DIRECTORY_MISSING)->advice,
                    "Create it again in a mount of the whole cluster. Its path is the prefix in .ctrl/mount/options");

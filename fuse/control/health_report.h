@@ -12,7 +12,7 @@ void health_report_print(const struct mount *m, struct buf *out);
  * `state`, a STATUS_JSON_STATE of this age, which may be NULL. Paths of control files are left relative. */
 json_t *health_report_json(const struct mount *m, const json_t *state, uint64_t age_us);
 
-/* Adds a problem for each group that holds shards and does not answer this mount, and one for a missing prefix. */
+/* Adds the problems of this mount alone: groups that do not answer it, a missing prefix, a lost volume or lock. */
 void health_report_add_own(const struct mount *m, struct problems *list);
 
 #endif

@@ -1,5 +1,7 @@
 #include "fuse/control/join_check.h"
 
+#include "ctrl/status/copies.h"
+
 static bool answers(const struct mount *m, const char *addr) { return net_client_name(m->client, addr) != NULL; }
 
 static bool is_loopback(const char *addr)
@@ -53,8 +55,19 @@ static void warn_if_even(struct call *c, const struct ctrl_join_group *g)
     warn(c, &sentence);
 }
 
+static void warn_if_fewer_copies(struct call *c, const struct ctrl_command *command)
+{
+    const struct ctrl_view *v = client_view(net_client_engine(c->m->client));
+    struct buf sentence = {0};
+    if (v)
+        copies_print_warning(v, command, &sentence);
+    if (sentence.len)
+        warn(c, &sentence);
+}
+
 void join_warn(struct call *c, const struct ctrl_command *command)
 {
+    warn_if_fewer_copies(c, command);
     if (command->op == CTRL_ADD_MEMBER)
         warn_if_silent(c, command->addr);
     for (unsigned i = 0; i < command->n_groups; i++) {

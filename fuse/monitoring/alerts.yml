@@ -70,6 +70,14 @@ groups:
         annotations:
           summary: Group {{ $labels.group }} stops when one more machine fails
           description: Replace the member that is lost. `cat .ctrl/status` on a mount has the command.
+      - alert: RgkvfsFewerCopies
+        expr: max without (instance, job) (rgkv_shards_with_fewer_copies) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: Some files have fewer copies than the cluster was built for
+          description: A group has too few members. `rgkvfs status` names it, and says what to do.
       - alert: RgkvfsMachineLost
         expr: max without (instance, job) (rgkv_node_up) == 0
         for: 2m

@@ -16,6 +16,7 @@ enum ctrl_metric_label {
     CTRL_LABEL_SHARD,              /* a shard's number */
     CTRL_LABEL_PEER,               /* the id of another member */
     CTRL_LABEL_BUCKET,             /* of a histogram: traffic.c */
+    CTRL_LABEL_NODE,               /* the id of another node */
 };
 
 /*    id               type     of a     name, help */
@@ -60,7 +61,8 @@ enum ctrl_metric_label {
     X(RECOVERED,       gauge,   NONE,    "rgkv_replica_recovered_timestamp_seconds", "Time of the group's last recovery by rgkvd --lost, as its leader knows it.") \
     X(SHARDS_EXACT,    gauge,   NONE,    "rgkv_replica_shards_exact", "1: the member leads, and a recovery can rely on its report of the shards.") \
     X(ROOM_MISSING,    gauge,   NONE,    "rgkv_replica_room_missing_bytes", "Disk space that the member lacks for a raft snapshot.") \
-    X(NEEDS_SNAPSHOT,  gauge,   PEER,    "rgkv_member_needs_snapshot", "1: it counts for no write.")
+    X(NEEDS_SNAPSHOT,  gauge,   PEER,    "rgkv_member_needs_snapshot", "1: it counts for no write.") \
+    X(UNREACHED,       gauge,   NODE,    "rgkv_node_peer_unreached", "1: that node does not reply to its probes.")
 
 enum ctrl_metric {
     CTRL_METRIC_NONE,

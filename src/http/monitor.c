@@ -10,6 +10,7 @@
 #include "http/old_losses.h"
 #include "http/volumes.h"
 #include "loop/clock.h"
+#include "net/roll_caller.h"
 
 #define PAUSE_MS 2000u
 #define TIMEOUT_US 3000000u /* Of each step. An election takes less. */
@@ -17,8 +18,7 @@
 
 struct monitor {
     struct net_client *client;
-    unsigned n_controllers;
-    char controllers[MEMBERS_MAX][ADDR_BYTES_MAX];
+    struct roll_caller *roll_caller;
     uv_timer_t pause;
     json_t *status; /* Of the current round. */
     struct documents documents;
@@ -57,9 +57,8 @@ static void publish_unreached(struct monitor *m)
     struct status s;
     if (m->closing)
         return;
-    status_init_unreached(&s, view_of(m), m->controllers, m->n_controllers);
-    problems_explain_no_controller(&s.problems, client_unreached_leader(net_client_engine(m->client)),
-                                   net_client_refusing_controller(m->client));
+    struct unreached u = roll_caller_findings(m->roll_caller);
+    status_init_roll_call(&s, &u);
     take_judgement(m, &s);
     publish(m, BYTES_EMPTY);
 }
@@ -140,8 +139,7 @@ struct monitor *monitor_new(uv_loop_t *loop, const struct net_client_options *o)
     enum rgkv_err err = net_client_new(loop, o, &m->client);
     ASSERT(!err);
     m->volumes = volumes_new(m->client);
-    m->n_controllers = o->n_controllers;
-    memcpy(m->controllers, o->controllers, sizeof(m->controllers));
+    m->roll_caller = roll_caller_new(loop, m->client, o->controllers, o->n_controllers);
     uv_timer_init(loop, &m->pause);
     m->pause.data = m;
     uv_timer_start(&m->pause, begin_round, 0, 0);
@@ -167,6 +165,7 @@ void monitor_close(struct monitor *m)
 {
     m->closing = true;
     volumes_free(m->volumes);
+    roll_caller_close(m->roll_caller);
     net_client_close(m->client, NULL, NULL);
     uv_close((uv_handle_t *)&m->pause, on_closed);
 }

@@ -43,7 +43,9 @@ struct net_client {
     struct links *links;
     struct express_conns express;
     struct client_key key;
-    struct links *asked;          /* for names only: what the engine has not asked for it must not hear of */
+    struct links *asked;          /* For names and roll calls. The engine must not hear of these links. */
+    net_client_node_reply *node_reply;
+    void *node_reply_arg;
     uv_prepare_t prepare;
     uv_check_t check;
     uv_timer_t sweep;
@@ -128,6 +130,28 @@ static void on_name(void *arg, const char *addr, struct conn *conn, const struct
         learn_name(arg, addr, m->hello.node ? m->hello.addr : "");
 }
 
+void net_client_on_node_reply(struct net_client *c, net_client_node_reply *listener, void *arg)
+{
+    c->node_reply = listener;
+    c->node_reply_arg = arg;
+}
+
+void net_client_ask_node(struct net_client *c, const char *addr, const struct msg *m)
+{
+    struct buf frame = {0};
+    msg_encode(m, &frame);
+    links_send(c->asked, addr, buf_bytes(&frame));
+    buf_release(&frame);
+}
+
+static void on_asked(void *arg, const char *addr, struct conn *conn, const struct msg *m)
+{
+    struct net_client *c = arg;
+    on_name(arg, addr, conn, m);
+    if (c->node_reply)
+        c->node_reply(c->node_reply_arg, addr, m);
+}
+
 static void on_message(void *arg, const char *addr, struct conn *conn, const struct msg *m)
 {
     struct net_client *c = arg;
@@ -161,7 +185,7 @@ static bool on_trouble(void *arg, const char *addr, enum conn_trouble what)
 static const struct links_events links_events = {
     .hello = fill_hello, .up = on_up, .down = on_down, .message = on_message, .trouble = on_trouble, .busy = on_busy,
     .undecodable_reply = on_undecodable_reply};
-static const struct links_events asked_events = {.hello = fill_hello, .message = on_name, .trouble = on_trouble};
+static const struct links_events asked_events = {.hello = fill_hello, .message = on_asked, .trouble = on_trouble};
 
 /* ---- effects ---- */
 

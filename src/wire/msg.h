@@ -175,6 +175,9 @@ enum ctrl_read {
     CTRL_READ_JSON,               /* number = an enum status_json_part. Since FORMAT_REPORTS */
     CTRL_READ_COUNT
 };
+/* The number of a CTRL_READ_NODES that any node answers with its account (ctrl/status/roll_call.h). Older releases ignore
+ * the number and reply as usual, so a client can send this without knowing the cluster's format. */
+#define CTRL_READ_OWN_ACCOUNT 0x6f776eu
 struct msg_ctrl_read {
     enum ctrl_read what;
     uint64_t number;

@@ -42,7 +42,7 @@ void problems_add_placement(struct problems *list, const struct ctrl_view *v)
         if (!s->holder && (!wanted || wanted->founded))
             wanted = ctrl_view_group(v, s->wanted);
     }
-    if (!in_config)
+    if (!in_config && unserved)
         print_first_join(v, &problem_add(list, PROBLEM_NO_GROUP, NULL, "no group stores files yet")->commands);
     else if (wanted)
         add_unserved(list, v, unserved, wanted);
@@ -99,8 +99,23 @@ static void note_changes(struct status *s, const struct status_group *g)
     }
 }
 
+static void note_last_group(struct status *s)
+{
+    for (unsigned i = 0; i < s->view->n_groups; i++)
+        if (s->view->groups[i].in_config)
+            return;
+    ARRAY_FOR_EACH(const struct status_group, g, s->groups, s->n_groups) {
+        if (!g->shards)
+            continue;
+        struct problem *p = problem_add(&s->problems, PROBLEM_LAST_GROUP_LEFT, NULL,
+                                        "group %lu has left, but no other group can take its files", g->group.gid);
+        buf_printf(&p->advice, "It serves them until a group with another number joins, so keep its machines running.");
+    }
+}
+
 void judge_groups(struct status *s)
 {
+    note_last_group(s);
     problems_add_placement(&s->problems, s->view);
     ARRAY_FOR_EACH(const struct status_group, g, s->groups, s->n_groups) {
         if (g->state == GROUP_FORMING && g->group.in_config)

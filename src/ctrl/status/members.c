@@ -85,6 +85,14 @@ void machine_print_replicas(const struct status_machine *m, struct buf *out)
         buf_printf(out, "-");
 }
 
+const struct status_machine *status_machine(const struct status *s, uint64_t node)
+{
+    ARRAY_FOR_EACH(const struct status_machine, m, s->machines, s->n_machines)
+        if (m->node == node)
+            return m;
+    return NULL;
+}
+
 struct plan_leader status_leader(const struct status *s, const struct status_group *g)
 {
     return s->plan ? plan_leader(s->plan, &g->group, s->now_us) : (struct plan_leader){0};

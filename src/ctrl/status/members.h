@@ -20,6 +20,7 @@ const char *machine_word(const struct status_machine *m); /* "up", "silent" or "
 /* Appends the groups of the replicas in its report: "0,101", or "-". */
 void machine_print_replicas(const struct status_machine *m, struct buf *out);
 
+const struct status_machine *status_machine(const struct status *s, uint64_t node); /* NULL: it is unknown. */
 struct plan_leader status_leader(const struct status *s, const struct status_group *g);
 /* False while the controller's leader is too new to tell who is silent. */
 bool status_knows_losses(const struct status *s);

@@ -1,5 +1,6 @@
 #include <stdio.h>
 
+#include "ctrl/status/copies.h"
 #include "ctrl/status/judge.h"
 #include "ctrl/status/members.h"
 #include "ctrl/status/moves.h"
@@ -179,6 +180,7 @@ void status_init(struct status *s, const struct ctrl_view *v, const struct ctrl_
 {
     collect(s, v, p, now_us);
     judge_groups(s);
+    judge_copies(s);
     if (!p) {
         if (v->format < FORMAT_REPORTS)
             problem_add(&s->problems, PROBLEM_UPGRADE, NULL,
@@ -187,6 +189,7 @@ void status_init(struct status *s, const struct ctrl_view *v, const struct ctrl_
     }
     judge_disks(s); /* A hanging disk explains a machine's pace. */
     judge_machines(s);
+    judge_ports(s);
     judge_moves(s);
     judge_releases(s);
     judge_secrets(s);

@@ -35,7 +35,9 @@ const char *cluster_state_word(enum cluster_state state);
     X(UNSERVED, "unserved_shards", DOWN)                                                                               \
     X(DIRECTORY_MISSING, "directory_missing", DOWN)                                                                    \
     X(VOLUME_LOST, "volume_lost", DOWN)                                                                                \
+    X(LOCK_LOST, "lock_lost", DOWN)                                                                                    \
     X(OTHER_OUTAGE, "other_outage", DOWN)                                                                              \
+    X(CONTROLLER_UNREACHED, "controller_unreached", DEGRADED)                                                          \
     X(WRITES_REFUSED, "writes_refused", DEGRADED)                                                                      \
     X(REINSTALLED, "machine_reinstalled", DEGRADED)                                                                    \
     X(OTHER_SECRET, "machine_other_secret", DEGRADED)                                                                  \
@@ -50,6 +52,7 @@ const char *cluster_state_word(enum cluster_state state);
     X(REPLICA_LOST, "replica_lost", DEGRADED)                                                                          \
     X(SLOW, "machine_slow", DEGRADED)                                                                                  \
     X(LAGGING, "machine_lagging", DEGRADED)                                                                            \
+    X(PORT_CLOSED, "port_closed", DEGRADED)                                                                            \
     X(DISK_LOW, "disk_nearly_full", DEGRADED)                                                                          \
     X(NODE_MISSING, "node_missing", DEGRADED)                                                                          \
     X(GROUP_IDLE, "group_without_leader", DEGRADED)                                                                    \
@@ -57,7 +60,10 @@ const char *cluster_state_word(enum cluster_state state);
     X(MOVE_STUCK, "move_stuck", DEGRADED)                                                                              \
     X(SNAPSHOT_FAILED, "snapshot_failed", DEGRADED)                                                                    \
     X(NEW_LEADER, "new_leader", DEGRADED)                                                                              \
+    X(FEWER_COPIES, "fewer_copies", DEGRADED)                                                                          \
     X(OTHER_FAULT, "other_fault", DEGRADED)                                                                            \
+    X(SMALL_GROUP, "small_group", SOUND)                                                                               \
+    X(LAST_GROUP_LEFT, "last_group_left", SOUND)                                                                       \
     X(CLONED, "machine_cloned", SOUND)                                                                                 \
     X(RECOVERED, "recovered", SOUND)                                                                                   \
     X(MEMBER_CHANGE, "member_change", SOUND)                                                                           \
@@ -109,6 +115,8 @@ bool problems_allow_service(const struct problems *list); /* True if all files c
 void problems_print_summary(const struct problems *list, struct buf *out);
 void problems_release(struct problems *list);
 
+enum attendance { ATTENDANCE_UNKNOWN, ATTENDANCE_ANSWERING, ATTENDANCE_SILENT }; /* See roll_call.h. */
+
 /* A node that has reported to the controller's leader, or that is a member of a group. */
 struct status_machine {
     uint64_t node;
@@ -118,6 +126,7 @@ struct status_machine {
     uint64_t age_us;                  /* Age of the report. */
     uint64_t silent_us;               /* Length of the outage. 0: it is up, or the leader is too new to know. */
     uint64_t disk_used;               /* Bytes of its replicas. */
+    enum attendance attendance;
     bool avoids_leading;
     const char *secret; /* "old" or "new" while the cluster secret is renewed, else NULL. */
 };

@@ -167,11 +167,13 @@ static json_t *nodes_json(const struct status *s, bool with_traffic)
     ARRAY_FOR_EACH(const struct status_machine, m, s->machines, s->n_machines) {
         json_t *o = json_pack("{s:o, s:o, s:s}", "addr", json_text(bytes_str(m->addr)), "node", json_id(m->node),
                               "state", machine_word(m));
-        roster_put_node(s, m->node, o);
+        if (m->attendance)
+            json_put(o, "answers", json_boolean(m->attendance == ATTENDANCE_ANSWERING));
         if (m->report)
             put_report(m, o);
         if (m->report && with_traffic)
             json_put(o, "traffic", traffic_json(m->report));
+        roster_put_node(s, m->node, o);
         json_add(all, o);
     }
     return all;

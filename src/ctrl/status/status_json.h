@@ -26,7 +26,8 @@
  * STATUS_JSON_NODES, STATUS_JSON_SHARDS and STATUS_JSON_MOVES are arrays, with an object for each line of the control
  * file of that name:
  *     {"addr", "node", "state": "up" | "silent" | "unheard", and unless unheard: "version", "uptime_us", "groups",
- *      "disk_used", "disk_free", "disk_total", "memory", "stall_us", "age_us", "avoids_leading": boolean}
+ *      "disk_used", "disk_free", "disk_total", "memory", "stall_us", "age_us", "avoids_leading": boolean;
+ *      "answers": boolean, while no leader of the controller is reached}
  *     {"shard", "group", "state", "epoch"}
  *     {"shard", "from", "to", "state", "bytes", "age_us", "why", and after an abort: "aborts", "reason";
  *      "progress" if it is known} */

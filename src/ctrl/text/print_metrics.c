@@ -2,6 +2,7 @@
  * A silent node's samples are left out: an old number would pass for a new one. */
 #include "base/prometheus.h"
 #include "ctrl/plan/plan_state.h"
+#include "ctrl/status/copies.h"
 #include "ctrl/status/members.h"
 #include "ctrl/status/snapshots.h"
 #include "ctrl/status/verification.h"
@@ -67,6 +68,7 @@ static bool label_text(enum ctrl_metric_label of, uint64_t label, char text[LABE
     case CTRL_LABEL_MEMORY: return one_of("use", memories, CTRL_MEMORY_COUNT, label, text);
     case CTRL_LABEL_SHARD: return snprintf(text, LABEL_BYTES, ",shard=\"%lu\"", label) > 0;
     case CTRL_LABEL_PEER: return snprintf(text, LABEL_BYTES, ",peer=\"%lu\"", label) > 0;
+    case CTRL_LABEL_NODE: return snprintf(text, LABEL_BYTES, ",peer=\"%016lx\"", label) > 0;
     case CTRL_LABEL_BUCKET: return false; /* print_latency prints whole histograms */
     }
     return false;
@@ -295,6 +297,7 @@ void ctrl_print_metrics(const struct ctrl_view *v, const struct ctrl_plan *p, ui
     verification_print_metrics(&s, out);
     ctrl_print_state_metrics(&s.problems, out);
     print_placement(&s, out);
+    copies_print_metrics(&s, out);
     if (p) {
         print_up(&s, out);
         print_groups(&s, out);

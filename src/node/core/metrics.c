@@ -107,6 +107,9 @@ static void put_node(const struct node *n, struct rows *to)
     put(to, 0, CTRL_METRIC_START, 0, n->epochs.tag ? n->manifest.epochs[0].number : 0);
     for (unsigned i = 0; i < m->n_outside; i++)
         put(to, 0, m->outside[i].id, m->outside[i].label, m->outside[i].value);
+    ARRAY_FOR_EACH(const struct reach_peer, p, n->reach.peers, n->reach.n)
+        if (p->node && p->misses == REACH_MISSES_REPORTED)
+            put(to, 0, CTRL_METRIC_UNREACHED, p->node, 1);
     put_locks(n, to);
     put_read_leases(n, to);
     put_txns(n, to);

@@ -5,6 +5,7 @@
 #include "kv/txn/steps.h"
 #include "node/cache/cache_renew.h"
 #include "node/core/list_guard.h"
+#include "node/ctrl/account.h"
 #include "node/internal.h"
 #include "node/lock/lock_list.h"
 #include "node/lock/renew.h"
@@ -173,6 +174,8 @@ static struct msg *copy_request(const struct msg *m)
 void serve_ctrl_read(struct node *n, uint64_t conn, const struct msg *m)
 {
     struct replica *r = node_group(n, 0);
+    if (account_serve(n, conn, m))
+        return;
     if (!r || !replica_serves(n, r) || queue_read(n, r, conn, m))
         admin_redirect(n, r, conn, m->id, m->kind);
 }

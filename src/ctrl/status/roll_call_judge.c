@@ -1,0 +1,202 @@
+/* What a roll call shows: the silent machines, those that must start, and whether the files are still served. */
+#include "ctrl/status/phrase.h"
+#include "ctrl/status/roll_call.h"
+
+#define LISTED_MAX 16u /* Addresses in one list of a sentence. */
+
+static bool answers(const struct roll_call_machine *m, uint64_t now_us) { return now_us < m->fresh_until_us; }
+static bool is_founded(const struct roll_call *s) { return s->groups[0].rank >= ROLL_CALL_RANK_VIEW; }
+
+static bool is_member(const struct roll_call *s, const struct roll_call_machine *m)
+{
+    ARRAY_FOR_EACH(const struct roll_call_group, g, s->groups, s->n_groups)
+        if (addr_listed(g->addrs, g->n, m->addr))
+            return true;
+    return false;
+}
+
+/* A reinstalled machine answers, but has no vote. */
+static bool lacks_replica(const struct roll_call_machine *m, uint64_t gid)
+{
+    const json_t *gids = json_object_get(m->account, "replicas");
+    for (size_t i = 0; i < json_array_size(gids); i++)
+        if ((uint64_t)json_integer_value(json_array_get(gids, i)) == gid)
+            return false;
+    return gids != NULL;
+}
+
+bool roll_call_has_replies(const struct roll_call *s)
+{
+    ARRAY_FOR_EACH(const struct roll_call_machine, m, s->machines, s->n_machines)
+        if (m->fresh_until_us)
+            return true;
+    return false;
+}
+
+bool roll_call_finds_all_served(const struct roll_call *s, uint64_t now_us)
+{
+    bool served[NSHARDS_MAX] = {false};
+    uint64_t nshards = 0;
+    ARRAY_FOR_EACH(const struct roll_call_machine, m, s->machines, s->n_machines) {
+        const json_t *shards = answers(m, now_us) ? json_object_get(m->account, "serves") : NULL;
+        nshards = MAX(nshards, json_get_count(m->account, "shards"));
+        for (size_t i = 0; i < json_array_size(shards); i++) {
+            uint64_t shard = (uint64_t)json_integer_value(json_array_get(shards, i));
+            if (shard < NSHARDS_MAX)
+                served[shard] = true;
+        }
+    }
+    return nshards && nshards <= NSHARDS_MAX && !memchr(served, false, nshards);
+}
+
+/* ---- the sentence ---- */
+
+static void print_machines(const struct roll_call *s, bool answering, uint64_t now_us, struct buf *out)
+{
+    unsigned n = 0;
+    ARRAY_FOR_EACH(const struct roll_call_machine, m, s->machines, s->n_machines) {
+        if (answers(m, now_us) != answering || !is_member(s, m) || ++n > LISTED_MAX)
+            continue;
+        const json_t *replicas = json_object_get(m->account, "replicas");
+        bool is_empty = answering && is_founded(s) && replicas && !json_array_size(replicas);
+        buf_printf(out, " %s%s", m->addr, is_empty ? " (without data)" : "");
+    }
+    if (n > LISTED_MAX)
+        buf_printf(out, " and %u more", n - LISTED_MAX);
+    buf_printf(out, n ? "" : " none");
+}
+
+struct shortage {
+    unsigned missing; /* Votes that the group lacks for a majority. */
+    unsigned n_silent;
+    const char *silent[MEMBERS_MAX]; /* Its silent voters. */
+};
+
+static struct shortage shortage_of(const struct roll_call *s, const struct roll_call_group *g, uint64_t now_us)
+{
+    struct shortage x = {0};
+    unsigned voters = 0, up = 0;
+    for (unsigned i = 0; i < g->n; i++)
+        voters += g->votes[i];
+    ARRAY_FOR_EACH(const struct roll_call_machine, m, s->machines, s->n_machines) {
+        unsigned at = addr_index(g->addrs, g->n, m->addr);
+        if (at == g->n || !g->votes[at])
+            continue;
+        if (answers(m, now_us))
+            up += !is_founded(s) || !lacks_replica(m, g->gid);
+        else
+            x.silent[x.n_silent++] = m->addr;
+    }
+    unsigned needed = is_founded(s) ? voters / 2 + 1 : voters;
+    x.missing = needed - MIN(needed, up);
+    return x;
+}
+
+/* Groups on the same machines need one mention. */
+static bool is_mentioned(const struct roll_call *s, unsigned before, const struct shortage *x, uint64_t now_us)
+{
+    for (unsigned i = 0; i < before; i++) {
+        struct shortage other = shortage_of(s, &s->groups[i], now_us);
+        if (other.missing >= x->missing && !memcmp(other.silent, x->silent, sizeof(x->silent)))
+            return true;
+    }
+    return false;
+}
+
+static void print_starts(const struct roll_call *s, uint64_t now_us, struct buf *out)
+{
+    for (unsigned i = 0, listed = 0; i < s->n_groups && listed < LISTED_MAX; i++) {
+        struct shortage x = shortage_of(s, &s->groups[i], now_us);
+        if (!x.missing || !x.n_silent || is_mentioned(s, i, &x, now_us))
+            continue;
+        buf_printf(out, listed ? ", and on" : "; start rgkvd on");
+        if (x.missing < x.n_silent)
+            buf_printf(out, " %u of", x.missing);
+        for (unsigned k = 0; k < x.n_silent; k++)
+            buf_printf(out, " %s", x.silent[k]);
+        listed += x.n_silent;
+    }
+}
+
+void roll_call_print(const struct roll_call *s, uint64_t now_us, struct buf *out)
+{
+    buf_printf(out, "answering:");
+    print_machines(s, true, now_us, out);
+    buf_printf(out, "; silent:");
+    print_machines(s, false, now_us, out);
+    print_starts(s, now_us, out);
+}
+
+/* ---- the judgement ---- */
+
+static void advise(const struct unreached *u, struct problem *p)
+{
+    const struct roll_call_group *controller = &u->roll_call->groups[0];
+    struct shortage x = shortage_of(u->roll_call, controller, u->now_us);
+    buf_printf(&p->text, "; ");
+    roll_call_print(u->roll_call, u->now_us, &p->text);
+    if (x.missing && x.missing <= x.n_silent)
+        return;
+    buf_clear(&p->advice);
+    buf_clear(&p->commands);
+    if (x.missing)
+        buf_printf(&p->advice, "Too few machines have their data. Start rgkvd with the old data directories. If those "
+                               "are lost for ever, see rgkv-recovery(7).");
+    else
+        buf_printf(&p->advice,
+                   "Enough machines run, but have elected no leader. Open TCP port %s between them. If it is open, "
+                   "their logs say what they wait for.",
+                   addr_port(controller->addrs[0]));
+}
+
+static void add_machine(struct status *s, const struct roll_call_machine *from, uint64_t now_us)
+{
+    unsigned at = 0;
+    while (at < s->n_machines && strcmp(s->machines[at].addr, from->addr) != 0)
+        at++;
+    if (at == s->n_machines) {
+        s->machines = mem_realloc(s->machines, ++s->n_machines * sizeof(*s->machines));
+        s->machines[at] = (struct status_machine){0};
+        memcpy(s->machines[at].addr, from->addr, ADDR_BYTES_MAX);
+    }
+    s->machines[at].attendance = answers(from, now_us) ? ATTENDANCE_ANSWERING : ATTENDANCE_SILENT;
+}
+
+/* The voters that the nodes name are newer than a view, and a process that has just started has no view at all. */
+static void name_voters(struct problems *list, const struct roll_call_group *controller)
+{
+    struct ctrl_view v = {0};
+    for (unsigned i = 0; i < controller->n; i++)
+        if (controller->votes[i])
+            memcpy(v.controllers[v.n_controllers++].addr, controller->addrs[i], ADDR_BYTES_MAX);
+    problems_release(list);
+    problems_add_no_controller(list, &v, controller->addrs, controller->n);
+}
+
+static void note_service(struct status *s, const struct unreached *u)
+{
+    struct problem *p = &s->problems.all[0];
+    p->kind = PROBLEM_CONTROLLER_UNREACHED;
+    buf_printf(&p->text, "; all files are served, but new mounts and changes of the cluster wait");
+    s->shards_served = s->view->nshards;
+    ARRAY_FOR_EACH(const struct roll_call_machine, m, u->roll_call->machines, u->roll_call->n_machines)
+        if (answers(m, u->now_us) && is_member(u->roll_call, m) && json_is_true(json_object_get(m->account, "full")))
+            problem_add(&s->problems, PROBLEM_WRITES_REFUSED, m->addr, "%s refuses writes (ENOSPC): its disk is full",
+                        m->addr);
+}
+
+void status_init_roll_call(struct status *s, const struct unreached *u)
+{
+    const struct roll_call_group *controller = &u->roll_call->groups[0];
+    status_init_unreached(s, u->view, controller->addrs, controller->n);
+    if (is_founded(u->roll_call))
+        name_voters(&s->problems, controller);
+    problems_explain_no_controller(&s->problems, u->leader, u->refusing);
+    if (u->is_complete && !u->leader && !u->refusing)
+        advise(u, &s->problems.all[0]);
+    ARRAY_FOR_EACH(const struct roll_call_machine, m, u->roll_call->machines, u->roll_call->n_machines)
+        if (u->is_complete && is_member(u->roll_call, m))
+            add_machine(s, m, u->now_us);
+    if (u->serves)
+        note_service(s, u);
+}

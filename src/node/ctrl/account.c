@@ -1,0 +1,70 @@
+#include "node/ctrl/account.h"
+
+#include "node/internal.h"
+
+/* A node that has started without a majority has no view, but its logs name the members. */
+static void add_replica(const struct node *n, const struct replica *r, struct roll_call *s)
+{
+    const struct raft_config *c = raft_config(r->raft);
+    struct roll_call_group g = {.gid = r->desc.gid, .rank = ROLL_CALL_RANK_RAFT + raft_config_index(r->raft)};
+    for (const struct raft_member *m = c->members; m < c->members + c->n; m++)
+        roll_call_group_add(&g, m->id == r->desc.member ? n->manifest.addr : replica_member_addr(n, r, m->id),
+                            m->voter);
+    roll_call_add_group(s, &g);
+}
+
+void account_begin_roll_call(const struct node *n, struct roll_call *ret_s)
+{
+    roll_call_init(ret_s, ROLL_CALL_RANK_MANIFEST, n->manifest.controllers, n->manifest.n_controllers);
+    roll_call_add_view(ret_s, &n->view);
+    for (unsigned i = 0; i < n->n_replicas; i++)
+        if (replica_votes(n->replicas[i]))
+            add_replica(n, n->replicas[i], ret_s);
+}
+
+/* Returns false if the replica serves no shard. */
+static bool add_served(const struct node *n, const struct replica *r, json_t *shards)
+{
+    size_t before = json_array_size(shards);
+    if (r->state != REPLICA_RUNNING || !r->kv || !replica_leads(n, r))
+        return false;
+    for (uint32_t shard = 0; shard < r->desc.nshards; shard++)
+        if (replica_serves_shard(r, shard))
+            json_add(shards, json_count(shard));
+    return json_array_size(shards) > before;
+}
+
+static json_t *account_json(const struct node *n)
+{
+    json_t *served = json_array(), *replicas = json_array();
+    uint32_t nshards = 0;
+    bool full = false;
+    for (unsigned i = 0; i < n->n_replicas; i++) {
+        const struct replica *r = n->replicas[i];
+        nshards = r->desc.nshards;
+        if (r->state != REPLICA_REFUSED)
+            json_add(replicas, json_count(r->desc.gid));
+        if (add_served(n, r, served))
+            full |= replica_disk_full(n, r);
+    }
+    struct roll_call s;
+    account_begin_roll_call(n, &s);
+    json_t *account = json_pack("{s:o, s:o, s:b, s:o, s:o}", "shards", json_count(nshards), "serves", served, "full",
+                                full, "replicas", replicas, "groups", roll_call_groups_json(&s));
+    roll_call_release(&s);
+    return account;
+}
+
+bool account_serve(struct node *n, uint64_t conn, const struct msg *m)
+{
+    if (m->kind != MSG_CTRL_READ || m->ctrl_read.what != CTRL_READ_NODES ||
+        m->ctrl_read.number != CTRL_READ_OWN_ACCOUNT)
+        return false;
+    if (out_must_wait(&n->out, conn)) /* A roll call repeats its request. */
+        return true;
+    buf_clear(&n->scratch);
+    json_print(account_json(n), &n->scratch);
+    struct bytes text = n->scratch.len <= DATA_BYTES_MAX ? buf_bytes(&n->scratch) : BYTES_EMPTY;
+    node_reply(n, conn, m->id, &(struct msg){.kind = MSG_CTRL_TEXT, .ctrl_text.text = text});
+    return true;
+}

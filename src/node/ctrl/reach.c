@@ -1,0 +1,140 @@
+#include <stdio.h>
+
+#include "ctrl/plan/plan_state.h"
+#include "node/ctrl/account.h"
+#include "node/internal.h"
+
+#define PROBE_GAP_US 2000000u
+#define MISSES_LOGGED 2u
+
+/* ---- the peers ---- */
+
+static const struct reach_peer *peer_at(const struct reach *r, const char *addr)
+{
+    ARRAY_FOR_EACH(const struct reach_peer, p, r->peers, r->n)
+        if (!strcmp(p->addr, addr))
+            return p;
+    return NULL;
+}
+
+static void add_peer(const struct node *n, struct reach *to, uint64_t node, const char *addr)
+{
+    if (to->n == REACH_PEERS_MAX || !addr[0] || node == n->manifest.node || !strcmp(addr, n->manifest.addr) ||
+        peer_at(to, addr))
+        return;
+    const struct reach_peer *known = peer_at(&n->reach, addr);
+    struct reach_peer *p = &to->peers[to->n++];
+    *p = known && known->node == node ? *known : (struct reach_peer){.node = node};
+    snprintf(p->addr, sizeof(p->addr), "%s", addr);
+}
+
+static void add_members(const struct node *n, struct reach *to)
+{
+    struct ctrl_group g;
+    for (unsigned i = 0; ctrl_view_group_at(&n->view, i, &g); i++) {
+        if (n->n_replicas && !ctrl_group_has_node(&g, n->manifest.node))
+            continue;
+        for (const struct ctrl_member *m = g.members; m < g.members + g.n; m++)
+            if (m->node && m->state != CTRL_MEMBER_LEAVING)
+                add_peer(n, to, m->node, m->addr);
+    }
+}
+
+static void add_spares(struct node *n, struct reach *to)
+{
+    const struct replica *controller = node_group(n, 0);
+    if (!controller || !controller->plan)
+        return;
+    ARRAY_FOR_EACH(const struct plan_node, other, controller->plan->nodes, controller->plan->n_nodes)
+        if (plan_fresh(other, n->now_us) && !other->report.n_replicas)
+            add_peer(n, to, other->report.node, other->report.addr);
+}
+
+/* ---- the log ---- */
+
+/* Returns false while a probe of a new peer may still be on its way. */
+static bool add_replies(const struct node *n, struct roll_call *s)
+{
+    roll_call_add_reply(s, n->manifest.addr, BYTES_EMPTY, n->now_us);
+    ARRAY_FOR_EACH(const struct reach_peer, p, n->reach.peers, n->reach.n) {
+        if (p->misses >= MISSES_LOGGED)
+            continue;
+        if (!p->replied)
+            return false;
+        roll_call_add_reply(s, p->addr, BYTES_EMPTY, n->now_us);
+    }
+    return true;
+}
+
+static void log_machines(struct node *n, struct roll_call *s)
+{
+    struct buf line = {0};
+    if (!add_replies(n, s))
+        return;
+    roll_call_print(s, n->now_us, &line);
+    uint64_t hash = hash64(buf_bytes(&line));
+    if (hash != n->reach.logged_hash)
+        node_event(n, "machines %s", buf_string(&line));
+    n->reach.logged_hash = hash;
+    buf_release(&line);
+}
+
+/* In a cluster with more machines than peers, the list is limited to the controllers. */
+static void follow_outage(struct node *n, struct reach *next)
+{
+    struct roll_call s;
+    account_begin_roll_call(n, &s);
+    if (s.n_machines > REACH_PEERS_MAX)
+        s.n_groups = 1;
+    for (unsigned i = 0; i < s.n_machines; i++)
+        add_peer(n, next, 0, s.machines[i].addr);
+    next->logged_hash = n->reach.logged_hash;
+    n->reach = *next;
+    log_machines(n, &s);
+    roll_call_release(&s);
+}
+
+/* ---- probes ---- */
+
+/* Nodes of all releases reply to this request on its own connection. */
+static void probe(struct node *n, struct reach_peer *p)
+{
+    struct msg m = {.kind = MSG_FOUND_ASK, .id = n->next_request++, .found_ask = {.node = n->manifest.node}};
+    memcpy(m.found_ask.addr, n->manifest.addr, ADDR_BYTES_MAX);
+    node_send(n, p->addr, &m);
+    p->misses = MIN(p->misses + 1, REACH_MISSES_REPORTED);
+}
+
+uint64_t reach_deadline_us(const struct node *n)
+{
+    bool probes = n->manifest.cluster && (n->view.format >= FORMAT_MACHINES || n->poll.logged_silence);
+    return probes ? MAX(n->reach.next_us, n->now_us) : UINT64_MAX;
+}
+
+void reach_tick(struct node *n)
+{
+    if (n->now_us < reach_deadline_us(n))
+        return;
+    struct reach next = {.next_us = n->now_us + PROBE_GAP_US};
+    if (n->poll.logged_silence) {
+        follow_outage(n, &next);
+    } else {
+        add_members(n, &next);
+        add_spares(n, &next);
+        n->reach = next;
+    }
+    for (unsigned i = 0; i < n->reach.n; i++)
+        probe(n, &n->reach.peers[i]);
+}
+
+void reach_replied(struct node *n, const struct msg_found_state *reply)
+{
+    ARRAY_FOR_EACH(struct reach_peer, p, n->reach.peers, n->reach.n) {
+        if (p->node ? p->node != reply->node : strcmp(p->addr, reply->addr) != 0)
+            continue;
+        if (p->misses == REACH_MISSES_REPORTED)
+            node_report_soon(n);
+        p->misses = 0;
+        p->replied = true;
+    }
+}
