@@ -61,8 +61,8 @@ static enum rgkv_err ask_leader(struct direct *d, enum direct_form form)
     if (form != DIRECT_PAGE && !has_json)
         return FAILURE(&d->text, RGKV_INVALID, "without a mount this needs release 0.7.0 on every node");
     if (form != DIRECT_STATE) {
-        err = form == DIRECT_PAGE ? ask(d, CLIENT_READ, CTRL_READ_STATUS, 0)
-                                  : ask(d, CLIENT_READ, CTRL_READ_JSON, STATUS_JSON_ALL_MOVES);
+        err = form == DIRECT_PAGE ? ask(d, CLIENT_READ, CTRL_READ_STATUS, CTRL_READ_DIRECTORIES)
+                                  : ask(d, CLIENT_READ, CTRL_READ_JSON, STATUS_JSON_ALL_MOVES | CTRL_READ_DIRECTORIES);
         if (!has_json || (err != RGKV_NOT_PERMITTED && err != RGKV_TOO_LARGE))
             return err;
     }

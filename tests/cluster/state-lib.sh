@@ -10,9 +10,11 @@ prints() {
     [ "$code" = "$1" ] && [[ $output =~ $2 ]]
 }
 
-prints_soon() { wait_until 60 prints "$@" || { cat "$work/printed"; return 1; }; }
 # soon WHAT CODE PATTERN COMMAND…
-soon() { check "$1" prints_soon "${@:2}"; }
+soon() {
+    checks=$((checks + 1))
+    wait_until 60 prints "${@:2}" || fail "$1: $(cat "$work/printed")"
+}
 
 # unmounted COMMAND…: runs the command in a mount namespace that has no rgkvfs mount.
 unmounted() {

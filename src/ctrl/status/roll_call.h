@@ -4,6 +4,7 @@
  * An account is JSON, and keys are only ever added:
  *     {"shards": their number in the cluster, or 0, "serves": [the shards that the node serves as a leader],
  *      "full": true if it refuses writes to some of them, "replicas": [the gids of its working replicas],
+ *      "follows": true if it is a controller and knows their leader,
  *      "groups": [{"gid", "rank", "voters": [address], "others": [address]}]} */
 #ifndef RGKV_CTRL_STATUS_ROLL_CALL_H
 #define RGKV_CTRL_STATUS_ROLL_CALL_H

@@ -185,14 +185,24 @@ static void note_service(struct status *s, const struct unreached *u)
                         m->addr);
 }
 
+/* A node that is no controller refers clients to the one that it tries, even if that is dead. */
+static const char *confirmed_leader(const struct unreached *u)
+{
+    ARRAY_FOR_EACH(const struct roll_call_machine, m, u->roll_call->machines, u->roll_call->n_machines)
+        if (answers(m, u->now_us) && !json_is_false(json_object_get(m->account, "follows")))
+            return u->leader;
+    return u->is_complete ? NULL : u->leader;
+}
+
 void status_init_roll_call(struct status *s, const struct unreached *u)
 {
     const struct roll_call_group *controller = &u->roll_call->groups[0];
     status_init_unreached(s, u->view, controller->addrs, controller->n);
     if (is_founded(u->roll_call))
         name_voters(&s->problems, controller);
-    problems_explain_no_controller(&s->problems, u->leader, u->refusing);
-    if (u->is_complete && !u->leader && !u->refusing)
+    const char *leader = confirmed_leader(u);
+    problems_explain_no_controller(&s->problems, leader, u->refusing);
+    if (u->is_complete && !leader && !u->refusing)
         advise(u, &s->problems.all[0]);
     ARRAY_FOR_EACH(const struct roll_call_machine, m, u->roll_call->machines, u->roll_call->n_machines)
         if (u->is_complete && is_member(u->roll_call, m))

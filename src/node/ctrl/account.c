@@ -38,12 +38,14 @@ static json_t *account_json(const struct node *n)
 {
     json_t *served = json_array(), *replicas = json_array();
     uint32_t nshards = 0;
-    bool full = false;
+    bool full = false, follows = false;
     for (unsigned i = 0; i < n->n_replicas; i++) {
         const struct replica *r = n->replicas[i];
         nshards = r->desc.nshards;
         if (r->state != REPLICA_REFUSED)
             json_add(replicas, json_count(r->desc.gid));
+        if (!r->desc.gid && r->state == REPLICA_RUNNING)
+            follows = replica_leader_addr(n, r, NULL)[0];
         if (add_served(n, r, served))
             full |= replica_disk_full(n, r);
     }
@@ -51,6 +53,7 @@ static json_t *account_json(const struct node *n)
     account_begin_roll_call(n, &s);
     json_t *account = json_pack("{s:o, s:o, s:b, s:o, s:o}", "shards", json_count(nshards), "serves", served, "full",
                                 full, "replicas", replicas, "groups", roll_call_groups_json(&s));
+    json_put(account, "follows", json_boolean(follows));
     roll_call_release(&s);
     return account;
 }
