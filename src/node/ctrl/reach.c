@@ -5,6 +5,8 @@
 #include "node/internal.h"
 
 #define PROBE_GAP_US 2000000u
+#define OUTAGE_US 2000000u    /* The controller answers a poll sooner. */
+#define OUTAGE_GAP_US 500000u /* The list of machines is then ready when the log reports the outage. */
 #define MISSES_LOGGED 2u
 
 /* ---- the peers ---- */
@@ -50,6 +52,15 @@ static void add_spares(struct node *n, struct reach *to)
             add_peer(n, to, other->report.node, other->report.addr);
 }
 
+static void add_all_known(const struct node *n, struct reach *to)
+{
+    struct roll_call s;
+    account_begin_roll_call(n, &s);
+    for (unsigned i = 0; i < s.n_machines; i++)
+        add_peer(n, to, 0, s.machines[i].addr);
+    roll_call_release(&s);
+}
+
 /* ---- the log ---- */
 
 /* Returns false while a probe of a new peer may still be on its way. */
@@ -66,32 +77,22 @@ static bool add_replies(const struct node *n, struct roll_call *s)
     return true;
 }
 
-static void log_machines(struct node *n, struct roll_call *s)
+static void log_machines(struct node *n)
 {
     struct buf line = {0};
-    if (!add_replies(n, s))
-        return;
-    roll_call_print(s, n->now_us, &line);
-    uint64_t hash = hash64(buf_bytes(&line));
-    if (hash != n->reach.logged_hash)
-        node_event(n, "machines %s", buf_string(&line));
-    n->reach.logged_hash = hash;
-    buf_release(&line);
-}
-
-/* In a cluster with more machines than peers, the list is limited to the controllers. */
-static void follow_outage(struct node *n, struct reach *next)
-{
     struct roll_call s;
     account_begin_roll_call(n, &s);
-    if (s.n_machines > REACH_PEERS_MAX)
+    if (s.n_machines > REACH_PEERS_MAX) /* Only the controllers have surely been probed. */
         s.n_groups = 1;
-    for (unsigned i = 0; i < s.n_machines; i++)
-        add_peer(n, next, 0, s.machines[i].addr);
-    next->logged_hash = n->reach.logged_hash;
-    n->reach = *next;
-    log_machines(n, &s);
+    if (add_replies(n, &s)) {
+        roll_call_print(&s, n->now_us, &line);
+        uint64_t hash = hash64(buf_bytes(&line));
+        if (hash != n->reach.logged_hash)
+            node_event(n, "machines %s", buf_string(&line));
+        n->reach.logged_hash = hash;
+    }
     roll_call_release(&s);
+    buf_release(&line);
 }
 
 /* ---- probes ---- */
@@ -105,25 +106,37 @@ static void probe(struct node *n, struct reach_peer *p)
     p->misses = MIN(p->misses + 1, REACH_MISSES_REPORTED);
 }
 
+static bool in_outage(const struct node *n) { return n->now_us >= n->poll.replied_us + OUTAGE_US; }
+
 uint64_t reach_deadline_us(const struct node *n)
 {
-    bool probes = n->manifest.cluster && (n->view.format >= FORMAT_MACHINES || n->poll.logged_silence);
+    bool probes = n->manifest.cluster && (n->view.format >= FORMAT_MACHINES || in_outage(n));
     return probes ? MAX(n->reach.next_us, n->now_us) : UINT64_MAX;
+}
+
+static void begin_round(struct node *n)
+{
+    struct reach next = {.next_us = n->now_us + (in_outage(n) ? OUTAGE_GAP_US : PROBE_GAP_US)};
+    if (in_outage(n)) {
+        next.logged_hash = n->reach.logged_hash;
+        add_all_known(n, &next);
+    } else {
+        add_members(n, &next);
+        add_spares(n, &next);
+    }
+    n->reach = next;
 }
 
 void reach_tick(struct node *n)
 {
-    if (n->now_us < reach_deadline_us(n))
-        return;
-    struct reach next = {.next_us = n->now_us + PROBE_GAP_US};
-    if (n->poll.logged_silence) {
-        follow_outage(n, &next);
-    } else {
-        add_members(n, &next);
-        add_spares(n, &next);
-        n->reach = next;
-    }
-    for (unsigned i = 0; i < n->reach.n; i++)
+    bool due = n->now_us >= reach_deadline_us(n);
+    if (due)
+        begin_round(n);
+    if (!n->poll.logged_silence)
+        n->reach.logged_hash = 0;
+    else if (n->manifest.cluster && (due || !n->reach.logged_hash))
+        log_machines(n);
+    for (unsigned i = 0; due && i < n->reach.n; i++)
         probe(n, &n->reach.peers[i]);
 }
 
