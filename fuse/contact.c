@@ -116,7 +116,7 @@ enum rgkv_err contact(uv_loop_t *loop, struct net_client *client, struct embedde
     enum rgkv_err err = ask(&c, &(struct client_request){.kind = CLIENT_VIEW});
     if (!err && e->child && !c.config_num)
         err = join_alone(&c);
-    if (!err && e->child)
+    if (!err && e->child && c.config_num <= 1) /* A later config may wait for ever, for nodes that never come. */
         err = wait_settled(&c);
     if (!err)
         *ret_nshards = c.nshards;

@@ -42,6 +42,7 @@
 #include "fuse/ops/virtual_trees.h"
 #include "fuse/volume/driver.h"
 #include "loop/clock.h"
+#include "net/remembered.h"
 
 #define FIRST_WORD_US 5000000u /* a terminal is not silent for longer */
 
@@ -52,6 +53,7 @@ struct program {
     struct embedded embedded;
     struct invited invited;
     struct reinvited reinvited;
+    struct remembered *remembered; /* It lives as long as the mount's client. */
     struct handover *handover;
     struct unmount_listener *unmount; /* Only of a volume. */
     int exit_status;
@@ -150,7 +152,10 @@ static enum rgkv_err new_client(struct program *p)
     struct net_client_options o = {.n_controllers = p->options.n_controllers, .key = named ? p->invited.path : NULL};
     o.locks_local = p->options.locks_local;
     memcpy(o.controllers, p->options.controllers, sizeof o.controllers);
-    return net_client_new(&p->loop, &o, &p->mount.client);
+    enum rgkv_err err = net_client_new(&p->loop, &o, &p->mount.client);
+    if (!err)
+        p->remembered = remembered_start(&p->loop, p->mount.client, &o);
+    return err;
 }
 
 static enum rgkv_err reach(struct program *p, struct buf *why)
@@ -164,6 +169,7 @@ static void note_left(void *left) { *(bool *)left = true; }
 static void leave(struct program *p)
 {
     bool left = false;
+    remembered_stop(p->remembered);
     net_client_close(p->mount.client, note_left, &left);
     while (!left)
         uv_run(&p->loop, UV_RUN_ONCE);
@@ -331,6 +337,7 @@ static void ended(struct mount *m)
     health_close(m->health);
     virtual_trees_close();
     reinvited_stop(&p->reinvited);
+    remembered_stop(p->remembered);
     net_client_close(m->client, client_gone, m->loop);
     events_close(m->events);
     interrupts_close(m->interrupts);

@@ -66,7 +66,7 @@ src/client/volume base rows/rows.h kv kv/volume kv/txn/txn.h kv/usage/names.h cl
 src/tls base tls
 src/loop base loop
 src/auth base kv/cache kv kv/lock ctrl wire node/core/list_guard.h client/no_change.h tls auth kv/txn kv/usage/names.h kv/volume/batch.h
-src/net ctrl/status/roll_call.h base client/cache client/watch ctrl wire client tls loop auth net
+src/net ctrl/text/text.h ctrl/status/roll_call.h base client/cache client/watch ctrl wire client tls loop auth net
 src/server base raft kv ctrl wire store node node/request/peek.h client loop auth net server kv/txn
 src/http base client/volume_list ctrl ctrl/status ctrl/text loop net http
 src/rgkvd base http ctrl ctrl/text ctrl/status wire store node node/core/recovery.h tls loop auth net server rgkvd

@@ -11,15 +11,22 @@ static bool is_loopback(const char *addr)
            bytes_starts(a, bytes_str("localhost:"));
 }
 
+/* A host name may stand for a node on the loopback address. */
+static bool is_remote(const struct mount *m, const char *addr)
+{
+    const char *name = is_loopback(addr) ? addr : net_client_name(m->client, addr);
+    return !name || !is_loopback(name);
+}
+
 /* An embedded controller listens only on the loopback address. */
 enum rgkv_err join_check(const struct mount *m, const struct ctrl_command *command, struct buf *why)
 {
     const char *remote = command->op == CTRL_ADD_MEMBER ? command->addr : NULL;
     for (unsigned i = 0; i < command->n_groups; i++)
         for (unsigned k = 0; k < command->groups[i].n; k++)
-            if (!is_loopback(command->groups[i].addrs[k]) && !answers(m, command->groups[i].addrs[k]))
+            if (is_remote(m, command->groups[i].addrs[k]))
                 remote = command->groups[i].addrs[k];
-    if (!m->options->embedded || !remote || is_loopback(remote) || answers(m, remote))
+    if (!m->options->embedded || !remote || !is_remote(m, remote))
         return RGKV_OK;
     return FAILURE(why, RGKV_INVALID,
                    "this mount is a private store with an embedded node, which %s cannot join: mount the cluster "

@@ -276,6 +276,15 @@ bool client_next(struct client *c, struct client_effect *ret_e)
 
 /* ---- the cache (cache/caching.h) ---- */
 
+void client_set_hints(struct client *c, const char addrs[][ADDR_BYTES_MAX], unsigned n, uint64_t now_us)
+{
+    ASSERT(n <= MEMBERS_MAX);
+    client_advance(c, now_us);
+    c->n_hints = n;
+    memcpy(c->hints, addrs, n * sizeof(*addrs));
+    groups_update(c);
+}
+
 void client_cache_set(struct client *c, const struct cache_options *o, uint64_t now_us)
 {
     client_advance(c, now_us);

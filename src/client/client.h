@@ -88,6 +88,8 @@ bool client_next(struct client *c, struct client_effect *ret_e);
 uint64_t client_id(const struct client *c);
 /* The placement as cached (may be stale), NULL before the first contact. */
 const struct ctrl_view *client_view(const struct client *c);
+/* Replaces the controllers of the options: the addresses that are tried besides those of the view. */
+void client_set_hints(struct client *c, const char addrs[][ADDR_BYTES_MAX], unsigned n, uint64_t now_us);
 /* The shard that is asked about this key: that of its top-level directory, as far as is known. After the first contact. */
 uint32_t client_key_shard(const struct client *c, struct bytes key);
 /* Counters and health for people and metrics. */

@@ -62,6 +62,7 @@ enum ctrl_metric_label {
     X(SHARDS_EXACT,    gauge,   NONE,    "rgkv_replica_shards_exact", "1: the member leads, and a recovery can rely on its report of the shards.") \
     X(ROOM_MISSING,    gauge,   NONE,    "rgkv_replica_room_missing_bytes", "Disk space that the member lacks for a raft snapshot.") \
     X(NEEDS_SNAPSHOT,  gauge,   PEER,    "rgkv_member_needs_snapshot", "1: it counts for no write.") \
+    X(ADDRESS_GONE,    gauge,   NONE,    "rgkv_node_address_gone", "1: the machine no longer has the node's address.") \
     X(UNREACHED,       gauge,   NODE,    "rgkv_node_peer_unreached", "1: that node does not reply to its probes.")
 
 enum ctrl_metric {

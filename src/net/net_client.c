@@ -345,6 +345,12 @@ void net_client_on_recall(struct net_client *c, net_client_done *recall, void *a
     c->recall_arg = arg;
 }
 
+void net_client_set_hints(struct net_client *c, const char addrs[][ADDR_BYTES_MAX], unsigned n)
+{
+    if (!c->closing)
+        client_set_hints(c->engine, addrs, n, clock_boot_us());
+}
+
 void net_client_cache_set(struct net_client *c, const struct cache_options *o)
 {
     if (!c->closing)

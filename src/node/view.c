@@ -1,13 +1,16 @@
 #include "node/internal.h"
 #include "node/lifecycle.h"
 
-/* An address from which no node has reported may be a typing error, so it is left out. */
-static unsigned bound_controllers(const struct ctrl_view *v, char addrs[MEMBERS_MAX][ADDR_BYTES_MAX])
+/* An address from which no node has reported may be a typing error, so it is left out. The view may still have this
+ * node's old address, and a single controller must reach itself to change that. */
+static unsigned bound_controllers(const struct node *n, char addrs[MEMBERS_MAX][ADDR_BYTES_MAX])
 {
     unsigned count = 0;
-    for (unsigned i = 0; i < v->n_controllers; i++)
-        if (v->controllers[i].node)
-            memcpy(addrs[count++], v->controllers[i].addr, ADDR_BYTES_MAX);
+    for (unsigned i = 0; i < n->view.n_controllers; i++) {
+        const struct ctrl_member *m = &n->view.controllers[i];
+        if (m->node)
+            memcpy(addrs[count++], m->node == n->manifest.node ? n->manifest.addr : m->addr, ADDR_BYTES_MAX);
+    }
     return count;
 }
 
@@ -15,7 +18,7 @@ static void learn_controllers(struct node *n)
 {
     struct manifest *m = &n->manifest;
     char addrs[MEMBERS_MAX][ADDR_BYTES_MAX];
-    unsigned count = bound_controllers(&n->view, addrs);
+    unsigned count = bound_controllers(n, addrs);
     bool same = m->n_controllers == count;
     for (unsigned i = 0; same && i < count; i++)
         same = strcmp(m->controllers[i], addrs[i]) == 0;

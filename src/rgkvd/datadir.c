@@ -40,7 +40,7 @@ static bool harmless(const char *name)
     for (unsigned i = 0; i < ARRAY_LEN(names); i++)
         if (strcmp(name, names[i]) == 0)
             return true;
-    return strncmp(name, "key", 3) == 0; /* and what was to become it */
+    return strncmp(name, "key", 3) == 0 /* and its temporary files */ || strncmp(name, "former-", 7) == 0;
 }
 
 static enum rgkv_err check_names(struct vfs *v, const char *dir, bool (*allowed)(const char *name), const char *sentence, struct buf *why)
@@ -102,8 +102,8 @@ bool datadir_is_cloned(const char *dir, struct buf *why)
         return false;
     buf_printf(why,
                "%s is a copy of another node's data directory, and the cluster has refused it. To use this machine as "
-               "a new node, start it with an empty data directory. If the other node is gone for ever, remove %s: see "
-               "\"A machine was cloned\" in rgkv-recovery(7)",
+               "a new node, start it with an empty data directory: rgkvfs connect --fresh TOKEN MOUNTPOINT. If the "
+               "other node is gone for ever, remove %s: see \"A machine was cloned\" in rgkv-recovery(7)",
                dir, path);
     return true;
 }

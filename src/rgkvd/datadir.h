@@ -4,6 +4,7 @@
  *     manifest    who this node is and which replicas it has (a small file)
  *     cloned      the cluster has refused this directory as a copy: no node starts while this file exists
  *     replicas/   one directory each (server/replica_files.h)
+ *     former-N/   the data of an earlier identity, which `rgkvfs connect --fresh` has put aside
  *     key         its keys; none: the node is open (rgkvd/keys.h)
  *
  * It is made if missing (mode 0700), never adopted: a directory that holds something else, or replicas without their manifest, is refused. */

@@ -3,7 +3,7 @@
  *     main.c      puts the parts together and ends the process (this file decides nothing)
  *     options.c   the command line; config.c adds the options in /etc/default/rgkvd
  *     process.c   what it asks of the system
- *     self.c      which of the controllers' addresses is this machine's
+ *     self.c      the node's address; address_watch.c notices when it changes
  *     datadir.c   the data directory: lock, manifest, whose it is
  *     keys.c      its key and its cluster's; dissent.c finds the machine that has the wrong one
  *     lost.c      it is told, while it is down, that others are lost for ever
@@ -22,7 +22,9 @@
 #include "http/site.h"
 #include "loop/clock.h"
 #include "loop/notify.h"
+#include "net/own_addr.h"
 #include "server/server.h"
+#include "rgkvd/address_watch.h"
 #include "rgkvd/config.h"
 #include "rgkvd/datadir.h"
 #include "rgkvd/keys.h"
@@ -44,6 +46,7 @@ struct daemon {
     struct manifest manifest;
     struct keys keys;
     struct dissent dissent;
+    struct address_watch address;
     struct vfs *vfs;
     struct log *log;
     uv_loop_t loop;
@@ -74,6 +77,7 @@ static void sentence(struct buf *why)
 
 static void close_everything(struct daemon *d)
 {
+    address_watch_close(&d->address);
     site_close(d->site);
     server_close(d->server);
     uv_close((uv_handle_t *)&d->on_term, NULL);
@@ -133,10 +137,27 @@ static void on_duplicate(void *arg, const char *why, bool is_copy)
     quit(d, EXIT_DUPLICATE);
 }
 
+static void on_address(void *arg, enum address_state state)
+{
+    struct daemon *d = arg;
+    struct buf line = {0};
+    const char *addr = self_addr(&d->options);
+    server_set_address_gone(d->server, state == ADDRESS_GONE);
+    if (state == ADDRESS_PRESENT)
+        buf_printf(&line, "this machine has the address %s again", addr);
+    else if (state == ADDRESS_CHANGED)
+        buf_printf(&line, "the address of this machine has changed: the node leaves %s, and starts again", addr);
+    else
+        self_print_gone(&d->address.given, addr, &line);
+    tell(d, &line);
+    if (state == ADDRESS_CHANGED && !d->stopping)
+        on_again(d);
+}
+
 static void reset_dissent(struct daemon *d)
 {
     const struct options *o = &d->options;
-    dissent_init(&d->dissent, o->controllers, o->n_controllers, o->advertise[0] ? o->advertise : o->listen);
+    dissent_init(&d->dissent, o->controllers, o->n_controllers, self_addr(o));
 }
 
 static void on_greeted(void *arg, const char *addr) { dissent_agreed(&((struct daemon *)arg)->dissent, addr); }
@@ -264,29 +285,24 @@ static void look_at_controllers(struct daemon *d)
         log_line(d->log, "an even number of controllers adds no fault tolerance: name 1, 3 or 5 in --controllers");
 }
 
-/* A node that has a name among the controllers, or had this one before, keeps it. */
-static enum rgkv_err find_self(struct daemon *d, struct buf *why)
+static void advise_on_address(const struct daemon *d, struct buf *why)
 {
-    struct options *o = &d->options;
-    enum rgkv_err err = o->listen[0] ? RGKV_OK : self_listen(o, why);
-    if (!err && strcmp(d->manifest.addr, o->listen) != 0)
-        self_advertise(o);
-    return err;
+    const char *addr = d->options.listen;
+    if (strcmp(d->manifest.addr, addr) != 0 || own_addr_is_local(addr))
+        return;
+    buf_printf(why, "; ");
+    self_print_gone(&d->address.given, addr, why);
 }
 
 /* The site is a client of the cluster, with the node's key file and the controllers that the node knows. */
 static enum rgkv_err start_site(struct daemon *d, struct buf *why)
 {
     const struct options *o = &d->options;
-    const struct manifest *m = &d->manifest;
     struct site_options s = {.loop = &d->loop, .addr = o->http, .descriptors = site_descriptors(conns_budget())};
     struct buf text = {0};
-    bool moved = strcmp(m->addr, o->advertise[0] ? o->advertise : server_addr(d->server)) != 0;
-    bool remembers = !o->n_controllers || (m->cluster && m->n_controllers && !moved);
     s.client.key = d->keys.own;
     s.client.key_optional = !d->keyed || o->insecure;
-    s.client.n_controllers = remembers ? m->n_controllers : o->n_controllers;
-    memcpy(s.client.controllers, remembers ? m->controllers : o->controllers, sizeof(s.client.controllers));
+    s.client.n_controllers = server_controllers(d->server, s.client.controllers);
     enum rgkv_err err = site_new(&s, &d->site, &text);
     if (err) {
         buf_printf(why, "--http: %s", buf_string(&text));
@@ -302,8 +318,9 @@ static enum rgkv_err daemon_start(struct daemon *d, struct buf *why)
 {
     struct tls_identity *identity = NULL;
     enum rgkv_err err = datadir_open(d->vfs, d->options.data, &d->manifest, why);
+    d->address = (struct address_watch){.given = d->options, .vfs = d->vfs, .changed = on_address, .arg = d};
     if (!err)
-        err = find_self(d, why);
+        err = self_find(&d->options, &d->manifest, why);
     if (!err)
         err = keys_open(&d->keys, &d->options, &d->manifest, &identity, why);
     if (err)
@@ -316,6 +333,8 @@ static enum rgkv_err daemon_start(struct daemon *d, struct buf *why)
     s.both = identity && d->options.insecure;
     d->keyed = identity != NULL;
     err = server_new(&s, &d->server, why);
+    if (err)
+        advise_on_address(d, why);
     return err || !d->options.http[0] ? err : start_site(d, why);
 }
 
@@ -394,6 +413,7 @@ static int daemon_run(struct daemon *d)
     }
     buf_release(&why);
     watch_signals(d);
+    address_watch_start(&d->address, &d->loop, &d->options);
     if (d->keyed)
         uv_timer_start(&d->key_look, on_key_look, KEY_LOOK_MS, KEY_LOOK_MS);
     set_priority(d);

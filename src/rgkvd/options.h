@@ -8,7 +8,7 @@ enum options_action { OPTIONS_RUN, OPTIONS_MAKE_KEY, OPTIONS_LOST, OPTIONS_VERSI
 
 struct options {
     enum options_action action;
-    char listen[ADDR_BYTES_MAX];    /* "": the one of the controllers' that is this machine's */
+    char listen[ADDR_BYTES_MAX];    /* "" or "auto:PORT": self.h chooses it */
     char advertise[ADDR_BYTES_MAX]; /* "": as it listens */
     char http[ADDR_BYTES_MAX];      /* "": no HTTP server */
     const char *data;           /* these two point into argv */

@@ -1,98 +1,107 @@
 #include "rgkvd/self.h"
 
-#include <ifaddrs.h>
-#include <netdb.h>
-#include <netinet/in.h>
 #include <stdio.h>
 
-#include "net/addr.h"
+#include "base/addr_list.h"
+#include "ctrl/status/judge_addresses.h"
+#include "net/own_addr.h"
 
-static bool same_host(const struct sockaddr *a, const struct sockaddr *b)
-{
-    if (a->sa_family != b->sa_family)
-        return false;
-    if (a->sa_family == AF_INET)
-        return ((const struct sockaddr_in *)a)->sin_addr.s_addr == ((const struct sockaddr_in *)b)->sin_addr.s_addr;
-    return a->sa_family == AF_INET6 && !memcmp(&((const struct sockaddr_in6 *)a)->sin6_addr,
-                                               &((const struct sockaddr_in6 *)b)->sin6_addr, sizeof(struct in6_addr));
-}
+static const char *port_of(const char *addr) { return strrchr(addr, ':'); }
+static bool is_auto(const struct options *o) { return bytes_starts(bytes_str(o->listen), bytes_str("auto:")); }
+static bool is_pinned(const struct options *o) { return o->listen[0] && !is_auto(o); }
+const char *self_addr(const struct options *o) { return o->advertise[0] ? o->advertise : o->listen; }
 
-/* Returns the name's first address, which the listener uses too. False: the name has no address. */
-static bool resolve(const char *addr, struct sockaddr_storage *ret_sa)
+static bool is_name(const char *addr)
 {
     struct addr_parts parts;
-    struct addrinfo hints = {.ai_socktype = SOCK_STREAM}, *list = NULL;
-    if (addr_split(addr, &parts))
-        return false;
-    if (addr_numeric(&parts, ret_sa) == RGKV_OK)
-        return true;
-    if (getaddrinfo(parts.host, parts.port, &hints, &list) || !list)
-        return false;
-    memcpy(ret_sa, list->ai_addr, list->ai_addrlen);
-    freeaddrinfo(list);
-    return true;
+    return !addr_split(addr, &parts) && addr_numeric(&parts, &(struct sockaddr_storage){0});
 }
 
-static bool is_local(const struct sockaddr *sa, const struct ifaddrs *interfaces)
+static bool is_candidate(const struct options *o, const char *addr)
 {
-    if (addr_is_loopback(sa))
-        return true;
-    for (const struct ifaddrs *i = interfaces; i; i = i->ifa_next)
-        if (i->ifa_addr && same_host(sa, i->ifa_addr))
-            return true;
-    return false;
+    return addr[0] && (!is_auto(o) || !strcmp(port_of(addr), port_of(o->listen))) && own_addr_is_local(addr);
 }
 
-static unsigned find_local(const struct options *o, const char **ret_addr, struct sockaddr_storage *ret_sa)
+static void listen_at(struct options *o, const char addr[ADDR_BYTES_MAX])
 {
-    struct ifaddrs *interfaces = NULL;
-    unsigned found = 0;
-    (void)!getifaddrs(&interfaces);
-    for (unsigned i = 0; i < o->n_controllers; i++) {
-        struct sockaddr_storage sa;
-        if (!resolve(o->controllers[i], &sa) || !is_local((struct sockaddr *)&sa, interfaces))
-            continue;
-        found++;
-        *ret_addr = o->controllers[i];
-        *ret_sa = sa;
-    }
-    if (interfaces)
-        freeifaddrs(interfaces);
-    return found;
-}
-
-enum rgkv_err self_listen(struct options *o, struct buf *why)
-{
-    const char *addr = "";
     struct sockaddr_storage sa;
-    unsigned found = find_local(o, &addr, &sa);
-    if (found != 1)
-        return FAILURE(why, RGKV_INVALID,
-                       "%s of the addresses in --controllers belong%s to this machine: give --listen HOST:PORT",
-                       found ? "several" : "none", found ? "" : "s");
-    struct addr_parts parts;
-    bool name = !addr_split(addr, &parts) && addr_numeric(&parts, &(struct sockaddr_storage){0});
     memcpy(o->listen, addr, sizeof(o->listen));
-    if (!name || !addr_is_loopback((struct sockaddr *)&sa) || o->n_controllers == 1)
-        return RGKV_OK;
+    if (!is_name(addr) || o->n_controllers == 1 || !own_addr_resolve(addr, &sa) ||
+        !addr_is_loopback((struct sockaddr *)&sa))
+        return;
     /* Debian's /etc/hosts maps the host name to 127.0.1.1, which other machines cannot reach. */
     if (!o->advertise[0])
         memcpy(o->advertise, addr, sizeof(o->advertise));
-    snprintf(o->listen, sizeof(o->listen), "0.0.0.0:%s", parts.port);
+    (void)snprintf(o->listen, sizeof(o->listen), "0.0.0.0%s", port_of(addr));
+}
+
+/* The old address counts as a peer, because DHCP gives out the next one in the same subnet. */
+static enum rgkv_err listen_toward_controllers(struct options *o, const struct manifest *m, struct buf *why)
+{
+    struct addr_list peers = {0};
+    char addr[ADDR_BYTES_MAX];
+    if (m->cluster)
+        addr_list_add(&peers, m->addr);
+    addr_list_add_all(&peers, m->controllers, m->cluster ? m->n_controllers : 0);
+    bool alone = peers.n == 1;
+    addr_list_add_all(&peers, o->controllers, o->n_controllers);
+    if (!own_addr_toward(peers.addrs, peers.n, is_auto(o) ? o->listen : m->addr, addr) &&
+        !(alone && own_addr_successor(m->addr, addr)))
+        return FAILURE(why, RGKV_INVALID,
+                       "no address of this machine leads to a controller: check the network, or give --listen "
+                       "HOST:PORT");
+    listen_at(o, addr);
     return RGKV_OK;
 }
 
-static const char *port_of(const char *addr) { return strrchr(addr, ':'); }
+/* A node that is known by a name keeps it, and waits until the name leads here again. */
+static enum rgkv_err choose(struct options *o, const struct manifest *m, struct buf *why)
+{
+    struct addr_list local = {0};
+    for (unsigned i = 0; i < o->n_controllers; i++)
+        if (is_candidate(o, o->controllers[i]))
+            addr_list_add(&local, o->controllers[i]);
+    if (local.n == 1)
+        listen_at(o, local.addrs[0]);
+    else if (m->cluster && is_candidate(o, m->addr))
+        listen_at(o, m->addr);
+    else if (!local.n && (is_auto(o) || (m->cluster && !is_name(m->addr))))
+        return listen_toward_controllers(o, m, why);
+    else
+        return FAILURE(why, RGKV_INVALID,
+                       "%s of the addresses in --controllers belong%s to this machine: give --listen HOST:PORT",
+                       local.n ? "several" : "none", local.n ? "" : "s");
+    return RGKV_OK;
+}
 
-void self_advertise(struct options *o)
+/* Nodes compare addresses as text, so a node takes the spelling that --controllers has for its address. */
+static void advertise_as_listed(struct options *o)
 {
     struct sockaddr_storage own, other;
-    if (o->advertise[0] || addr_listed(o->controllers, o->n_controllers, o->listen) || !resolve(o->listen, &own))
+    if (o->advertise[0] || addr_listed(o->controllers, o->n_controllers, o->listen) ||
+        !own_addr_resolve(o->listen, &own))
         return;
     for (unsigned i = 0; i < o->n_controllers; i++)
-        if (strcmp(port_of(o->controllers[i]), port_of(o->listen)) == 0 && resolve(o->controllers[i], &other) &&
-            same_host((struct sockaddr *)&own, (struct sockaddr *)&other)) {
+        if (strcmp(port_of(o->controllers[i]), port_of(o->listen)) == 0 &&
+            own_addr_resolve(o->controllers[i], &other) && own_addr_same_host(&own, &other)) {
             memcpy(o->advertise, o->controllers[i], sizeof(o->advertise));
             return;
         }
+}
+
+enum rgkv_err self_find(struct options *o, const struct manifest *m, struct buf *why)
+{
+    enum rgkv_err err = is_pinned(o) ? RGKV_OK : choose(o, m, why);
+    if (!err && strcmp(m->addr, o->listen) != 0)
+        advertise_as_listed(o);
+    return err;
+}
+
+void self_print_gone(const struct options *given, const char *addr, struct buf *why)
+{
+    buf_printf(why, "this machine no longer has the address %s", addr);
+    if (!is_pinned(given) && !given->advertise[0])
+        return;
+    buf_printf(why, ". If its address has changed, type: ");
+    address_print_command(addr, why);
 }

@@ -1,14 +1,20 @@
-/* Finds this machine among the controllers' addresses. Uses the system's interfaces and its resolver. */
+/* Chooses the node's address. Uses the system's interfaces and its resolver, and may block. */
 #ifndef RGKV_RGKVD_SELF_H
 #define RGKV_RGKVD_SELF_H
 
 #include "rgkvd/options.h"
+#include "wire/msg.h"
 
-/* Sets a missing --listen to the one local address in --controllers. INVALID with a sentence: there is none, or there
- * are several. */
-MUST_USE enum rgkv_err self_listen(struct options *o, struct buf *why);
-/* If --controllers spells a new node's address differently from --listen, the node advertises that spelling, because
- * nodes compare addresses as text. */
-void self_advertise(struct options *o);
+/* Completes o->listen and o->advertise. Unless --listen names an address, the first of these counts:
+ *
+ *     the one local address in --controllers
+ *     the address that the node had last, if the machine still has it
+ *     the address that leads to the controllers; a new node needs `--listen auto` for this
+ *
+ * INVALID with a sentence: there is none, or there are several. */
+MUST_USE enum rgkv_err self_find(struct options *o, const struct manifest *m, struct buf *why);
+const char *self_addr(const struct options *o); /* The address by which the others know the node. */
+/* Appends the sentence for a node whose machine has lost `addr`. `given` are the options before self_find(). */
+void self_print_gone(const struct options *given, const char *addr, struct buf *why);
 
 #endif

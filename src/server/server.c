@@ -37,6 +37,7 @@ struct server {
     struct node *node;
     bool dirty;                   /* inputs since the last collect */
     bool closing, failed;
+    bool address_gone;
 
     uv_tcp_t listener;
     uv_pipe_t local;              /* listens only if handshake.local_addr is set */
@@ -447,6 +448,7 @@ static void tell_metrics(struct server *s)
         {0, CTRL_METRIC_MEMORY, CTRL_MEMORY_CACHE, s->memory.cache},
         {0, CTRL_METRIC_MEMORY, CTRL_MEMORY_INDEXES, s->memory.indexes},
         {0, CTRL_METRIC_LOOP_WORK, 0, lag_longest(&s->lag).worked_us},
+        {0, CTRL_METRIC_ADDRESS_GONE, 0, s->address_gone},
         {0, CTRL_METRIC_KEY, 0, cluster_key_id(s)},
         {0, CTRL_METRIC_KEYS_AGE, 0, s->keys ? key_list_age_us(s->keys) / 1000000 : 0},
     };
@@ -537,20 +539,14 @@ static enum rgkv_err start_local(struct server *s, const struct server_options *
     return local_listen(&s->local, on_connection, s->local_addr, why);
 }
 
-/* The controllers that the node knows, or was told. */
-static void start_keys(struct server *s, const struct server_options *o)
+static void start_keys(struct server *s)
 {
     char key[VFS_PATH_BYTES];
-    const struct manifest *m = o->node.manifest;
-    struct key_list_options k = {.loop = s->loop, .conns = s->conns, .client = {.key = key, .n_controllers = o->node.n_controllers},
+    struct key_list_options k = {.loop = s->loop, .conns = s->conns, .client = {.key = key},
                                  .renewed = on_renewed, .arg = s};
     k.client.distrusts_forwarders = needs_proof(s, NULL);
     vfs_path(key, s->data_dir, "key");
-    memcpy(k.client.controllers, o->node.controllers, sizeof(k.client.controllers));
-    if (m->n_controllers) {
-        k.client.n_controllers = m->n_controllers;
-        memcpy(k.client.controllers, m->controllers, sizeof(k.client.controllers));
-    }
+    k.client.n_controllers = node_controllers(s->node, k.client.controllers);
     s->keys = key_list_new(&k);
     key_list_renews(s->keys, tls_identity_renews(s->identity));
 }
@@ -602,11 +598,13 @@ static enum rgkv_err start(struct server *s, const struct server_options *o, str
     enum rgkv_err err = start_listener(s, o, why);
     if (!err)
         err = start_local(s, o, why);
-    if (!err && s->identity)
-        start_keys(s, o);
     if (!err)
         err = start_stores(s, o, why);
-    return err ? err : start_node(s, o, why);
+    if (!err)
+        err = start_node(s, o, why);
+    if (!err && s->identity)
+        start_keys(s);
+    return err;
 }
 
 enum rgkv_err server_new(const struct server_options *o, struct server **ret_s, struct buf *why)
@@ -635,6 +633,12 @@ enum rgkv_err server_new(const struct server_options *o, struct server **ret_s, 
 const char *server_addr(const struct server *s) { return s->addr; }
 const struct conn_counters *server_counters(const struct server *s) { return conns_counters(s->conns); }
 void server_stop(struct server *s) { step(s, &(struct node_input){.kind = NODE_STOP}); }
+void server_set_address_gone(struct server *s, bool gone) { s->address_gone = gone; }
+
+unsigned server_controllers(const struct server *s, char ret_addrs[MEMBERS_MAX][ADDR_BYTES_MAX])
+{
+    return node_controllers(s->node, ret_addrs);
+}
 
 static void close_handle(void *handle)
 {

@@ -52,6 +52,8 @@ struct server_options {
 /* Errors of pool_new, listener_bind, node_new, replica_stores_new; each with a sentence. What was opened is closed again. */
 MUST_USE enum rgkv_err server_new(const struct server_options *o, struct server **ret_s, struct buf *why);
 const char *server_addr(const struct server *s);
+void server_set_address_gone(struct server *s, bool gone); /* The reports say that the machine has lost it. */
+unsigned server_controllers(const struct server *s, char ret_addrs[MEMBERS_MAX][ADDR_BYTES_MAX]); /* node_controllers */
 /* The node has another key of its cluster now; taken. Connections with peers that it does not know any more begin anew. */
 void server_rekey(struct server *s, struct tls_identity *identity);
 bool server_blank(const struct server *s);        /* it belongs to no cluster yet */

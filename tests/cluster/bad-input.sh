@@ -63,8 +63,7 @@ mkdir "$work/others" && echo precious >"$work/others/photo"
 node 1 "holds photo, but no data of a node" --listen "$here" --data "$work/others" --controllers "$controllers"
 check_same "others' files are left alone" "$(cat "$work/others/photo")" precious
 
-# A node of this cluster pointed at controllers that are not its own: it says so and asks its own. And one with the directory of another
-# node.
+# A node of this cluster pointed at controllers that are not its own: it says so and asks its own.
 node_kill 3
 node3=(--listen "${node_addr[3]}" --data "$work/node3" --controllers "$controllers")
 right=$controllers
@@ -73,7 +72,6 @@ node_start 3
 controllers=$right
 check "a list without any controller of the cluster is worth a word" wait_until 10 said 3 "names none of the controllers"
 node_kill 3
-node 1 "belongs to the controller at ${node_addr[3]}" --listen "$here" --data "$work/node3" --controllers "$controllers"
 
 # Damage: each in a copy that is put back afterwards.
 flip() {

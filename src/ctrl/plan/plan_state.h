@@ -109,6 +109,7 @@ struct ctrl_plan {
     struct plan_verification verification;
     struct plan_snapshots snapshots;
     const struct plan_duplicates *duplicates; /* Borrowed from the node, or NULL. */
+    const struct plan_addresses *addresses;   /* The same. */
 };
 
 /* A group's leader as reported: NULL replica if none is known to answer. */

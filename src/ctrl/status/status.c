@@ -2,6 +2,7 @@
 
 #include "ctrl/status/copies.h"
 #include "ctrl/status/judge.h"
+#include "ctrl/status/judge_addresses.h"
 #include "ctrl/status/members.h"
 #include "ctrl/status/moves.h"
 #include "ctrl/status/recovery.h"
@@ -191,6 +192,7 @@ void status_init(struct status *s, const struct ctrl_view *v, const struct ctrl_
     judge_machines(s);
     judge_ports(s);
     judge_moves(s);
+    judge_addresses(s);
     judge_releases(s);
     judge_secrets(s);
     judge_verification(s);

@@ -40,6 +40,7 @@ const char *cluster_state_word(enum cluster_state state);
     X(CONTROLLER_UNREACHED, "controller_unreached", DEGRADED)                                                          \
     X(WRITES_REFUSED, "writes_refused", DEGRADED)                                                                      \
     X(REINSTALLED, "machine_reinstalled", DEGRADED)                                                                    \
+    X(NEW_ADDRESS, "machine_new_address", DEGRADED)                                                                    \
     X(OTHER_SECRET, "machine_other_secret", DEGRADED)                                                                  \
     X(LOST, "machine_lost", DEGRADED)                                                                                  \
     X(CUT_OFF, "machine_cut_off", DEGRADED)                                                                            \
@@ -65,6 +66,7 @@ const char *cluster_state_word(enum cluster_state state);
     X(SMALL_GROUP, "small_group", SOUND)                                                                               \
     X(LAST_GROUP_LEFT, "last_group_left", SOUND)                                                                       \
     X(CLONED, "machine_cloned", SOUND)                                                                                 \
+    X(MOVED, "machine_moved", SOUND)                                                                                   \
     X(RECOVERED, "recovered", SOUND)                                                                                   \
     X(MEMBER_CHANGE, "member_change", SOUND)                                                                           \
     X(STALE_CREDENTIALS, "stale_credentials", SOUND)                                                                   \

@@ -167,7 +167,7 @@ void boot_epoch_manifest_saved(struct node *n)
 
 void boot_epoch_tick(struct node *n)
 {
-    if (!own_epoch(n) || n->identity.misplaced || n->identity.holder[0])
+    if (!own_epoch(n) || n->identity.holder[0])
         return;
     if (n->epochs.set_back && !n->epochs.saving && n->now_us >= n->epochs.restart_us) {
         restart(n);

@@ -18,13 +18,13 @@
  * over later, it is treated like a disk that was set back (P33). */
 #include <stdio.h>
 
+#include "base/addr_list.h"
 #include "base/mutant.h"
 #include "node/internal.h"
 
 #define PROBE_GAP_US 50000u
 #define PROBES_PER_CLAIM 100u /* A count and not a time: this process may stand still meanwhile. */
 #define PROBES_IF_ALL_MOVED 20u
-#define PROBES_IF_MISPLACED 40u
 #define CLAIMS_MAX BOOT_EPOCHS_MAX
 
 static struct boot_epoch this_process(const struct node *n)
@@ -35,7 +35,7 @@ static struct boot_epoch this_process(const struct node *n)
 }
 
 static bool is_enabled(const struct node *n) { return n->manifest.format >= FORMAT_RECOVERY; }
-static bool is_ending(const struct node *n) { return n->identity.misplaced || n->identity.holder[0]; }
+static bool is_ending(const struct node *n) { return n->identity.holder[0]; }
 
 bool identity_stands_by(const struct node *n) { return is_ending(n) || n->epochs.set_back; }
 
@@ -109,6 +109,8 @@ static void open_claim(struct node *n, const struct node_input *i, const struct 
         return;
     if (n->identity.moved && !n->view.version) /* No controller serves this node, and the cluster may be down. */
         c->probes_left = PROBES_IF_ALL_MOVED;
+    if (strcmp(known, e->addr) != 0)
+        plan_addresses_add(&n->identity.addresses, e->node, known, e->addr, n->now_us);
     const char *port = i->addr ? strrchr(i->addr, ':') : NULL;
     if (port && strcmp(known, e->addr) == 0) /* A copy with the name of its original is known by its connection. */
         (void)snprintf(c->from, sizeof(c->from), "%.*s", (int)(port - i->addr), i->addr);
@@ -141,14 +143,8 @@ static void accept_claim(struct node *n, const struct identity_claim *c)
 
 static void claim_unanswered(struct node *n, const struct identity_claim *c)
 {
-    struct buf why = {0};
     if (c->conn && strcmp(c->known, c->epoch.addr) != 0)
         accept_claim(n, c);
-    if (!n->identity.misplaced || n->identity.holder[0])
-        return;
-    identity_print_misplaced(n, &why);
-    node_fail(n, "%s", buf_string(&why));
-    buf_release(&why);
 }
 
 void identity_tick(struct node *n)
@@ -177,28 +173,64 @@ uint64_t identity_deadline_us(const struct node *n)
 /* ---- this process as a claimant ---- */
 
 /* A copy of a node that has never met another one is a cluster of its own, unless its options name the original. */
-void identity_moved(struct node *n, const char *old_addr, bool misplaced)
+static void probe_old_address(struct node *n)
 {
     const struct node_options *o = &n->options;
     const struct boot_epoch self = this_process(n);
-    n->identity.moved = true;
-    n->identity.misplaced = misplaced;
-    if (!misplaced && (!is_enabled(n) || MUTANT(clone_accepted)))
+    if (!is_enabled(n) || MUTANT(clone_accepted))
         return;
-    if (!misplaced && n->manifest.n_epochs <= 1 && !addr_listed(o->controllers, o->n_controllers, old_addr))
-        return;
-    struct identity_claim *c = claim_for(n, &self, old_addr);
-    ASSERT(c); /* It is the first claim. */
-    c->probes_left = misplaced ? PROBES_IF_MISPLACED : PROBES_PER_CLAIM;
+    if (n->manifest.n_epochs > 1 || addr_listed(o->controllers, o->n_controllers, n->manifest.addr))
+        claim_for(n, &self, n->manifest.addr);
 }
 
-void identity_print_misplaced(const struct node *n, struct buf *why)
+/* In an older format only the command line can say that a founder has moved. Without boot epochs the other controllers
+ * would not find it. */
+static bool may_move(const struct node *n)
 {
-    buf_printf(why,
-               "this data directory belongs to the controller at %s, not %s. If that controller has moved here, put "
-               "the new address into --controllers, too. If this machine is a copy, see \"A machine was cloned\" in "
-               "rgkv-recovery(7)",
-               n->manifest.addr, n->options.addr);
+    const struct node_options *o = &n->options;
+    if (is_enabled(n) || !n->manifest.founding.cluster)
+        return true;
+    return n->manifest.n_epochs && (!addr_listed(o->controllers, o->n_controllers, n->manifest.addr) ||
+                                    addr_listed(o->controllers, o->n_controllers, o->addr));
+}
+
+/* A whole list with the new address was written for this move, and other controllers may have moved, too. Any other
+ * list may be older than the manifest's. */
+static void move_among_controllers(struct manifest *m, const struct node_options *o)
+{
+    struct addr_list list = {0};
+    if (o->n_controllers >= m->n_controllers && addr_listed(o->controllers, o->n_controllers, o->addr))
+        addr_list_add_all(&list, o->controllers, o->n_controllers);
+    else
+        for (unsigned i = 0; i < m->n_controllers; i++)
+            addr_list_add(&list, strcmp(m->controllers[i], m->addr) != 0 ? m->controllers[i] : o->addr);
+    m->n_controllers = addr_list_copy(&list, m->controllers);
+}
+
+enum rgkv_err identity_move(struct node *n, struct buf *why)
+{
+    struct manifest *m = &n->manifest;
+    if (!may_move(n))
+        return FAILURE(why, RGKV_CONFLICT,
+                       "this data directory belongs to the controller at %s, not %s. If that controller has moved "
+                       "here, put the new address into --controllers, too. If this machine is a copy, see \"A machine "
+                       "was cloned\" in rgkv-recovery(7)",
+                       m->addr, n->options.addr);
+    n->identity.moved = true;
+    node_event(n, "this node was last at %s, and is at %s now", m->addr, n->options.addr);
+    plan_addresses_add(&n->identity.addresses, m->node, m->addr, n->options.addr, n->now_us);
+    probe_old_address(n);
+    move_among_controllers(m, &n->options);
+    return RGKV_OK;
+}
+
+unsigned node_controllers(const struct node *n, char ret_addrs[MEMBERS_MAX][ADDR_BYTES_MAX])
+{
+    struct addr_list list = {0};
+    addr_list_add_all(&list, n->manifest.controllers, n->manifest.n_controllers);
+    if (n->identity.moved && !addr_listed(list.addrs, list.n, n->manifest.addr)) /* They may have moved, too. */
+        addr_list_add_all(&list, n->options.controllers, n->options.n_controllers);
+    return addr_list_copy(&list, ret_addrs);
 }
 
 /* A peer that has missed a move still knows the old address, where somebody may have started the old machine. So an
@@ -229,11 +261,12 @@ void identity_manifest_saved(struct node *n)
     struct buf why = {0};
     if (!n->identity.holder[0])
         return;
-    buf_printf(&why,
-               "the node at %s has the same identity, and was accepted first: one data directory is a copy of the "
-               "other. This node stops, and has deleted nothing. To use this machine as a new node, start it with an "
-               "empty data directory: see \"A machine was cloned\" in rgkv-recovery(7)",
-               n->identity.holder);
+    buf_printf(
+        &why,
+        "the node at %s has the same identity, and was accepted first: one data directory is a copy of the "
+        "other. This node stops, and has deleted nothing. To use this machine as a new node, start it with an "
+        "empty data directory, as `rgkvfs connect --fresh` does: see \"A machine was cloned\" in rgkv-recovery(7)",
+        n->identity.holder);
     out_effect(&n->out,
                &(struct node_effect){.kind = NODE_DUPLICATE, .why = buf_string(&why), .is_copy = n->identity.moved});
     n->failed = true;
@@ -260,8 +293,6 @@ static void probe_answered(struct node *n, uint64_t conn, const struct msg *m)
         node_reply(n, c.conn, 0, &refusal);
     else if (holder->boot != c.epoch.boot)
         refused(n, conn, &refusal.identity);
-    else
-        claim_unanswered(n, &c); /* The old address leads to this process, too. */
 }
 
 /* The announcement behind a refusal may be a late one of a process that has ended. Only its reply proves a copy. */

@@ -2,6 +2,7 @@
 #ifndef RGKV_NODE_IDENTITY_H
 #define RGKV_NODE_IDENTITY_H
 
+#include "ctrl/plan/plan_addresses.h"
 #include "ctrl/plan/plan_duplicates.h"
 #include "node/node.h"
 
@@ -18,15 +19,15 @@ struct identity_claim {         /* A process that claims a node id, and is neith
 struct identity {
     struct identity_claim *claims;
     unsigned n_claims, claims_cap;
-    bool moved;                  /* The data directory was last used at another address. */
-    bool misplaced;              /* The options contradict the data directory. The process only looks for the holder. */
-    char holder[ADDR_BYTES_MAX]; /* The address of the process that this one yields to, or "". */
+    bool moved;                        /* The data directory was last used at another address. */
+    char holder[ADDR_BYTES_MAX];       /* The address of the process that this one yields to, or "". */
     struct plan_duplicates duplicates; /* The refused processes that this node has heard of, for `status`. */
+    struct plan_addresses addresses;   /* The same for new addresses. */
 };
 
-/* The data directory was last used at `old_addr`. If `misplaced`, the process ends whatever it finds there. */
-void identity_moved(struct node *n, const char *old_addr, bool misplaced);
-void identity_print_misplaced(const struct node *n, struct buf *why); /* Appends the sentence of that end. */
+/* Prepares the start of a data directory that was last used at another address, and updates the manifest's
+ * controllers. CONFLICT with a sentence: the cluster's format cannot tell this process from a copy. */
+MUST_USE enum rgkv_err identity_move(struct node *n, struct buf *why);
 /* True if the process is about to end or restart. It then takes only MSG_IDENTITY and MSG_BOOT_EPOCHS. */
 bool identity_stands_by(const struct node *n);
 void identity_receive(struct node *n, uint64_t conn, const struct msg *m);

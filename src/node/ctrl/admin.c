@@ -326,6 +326,7 @@ void admin_elected(struct node *n, struct replica *r)
     ctrl_plan_time(r->plan, replica_time_us(n, r), n->now_us);
     ctrl_plan_verification(r->plan)->record = ctrl_verification(r->ctrl);
     ctrl_plan_borrow_duplicates(r->plan, &n->identity.duplicates);
+    ctrl_plan_borrow_addresses(r->plan, &n->identity.addresses);
 }
 
 void admin_step_down(struct node *n, struct replica *r)
