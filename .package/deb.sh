@@ -1,9 +1,10 @@
 #!/bin/bash
 # Builds the Debian packages rgkvd and rgkvfs with dpkg-dev alone, without a network. `make deb` calls it:
 #
-#   deb.sh SOURCE VERSION OUTPUT        OUTPUT: where the .deb files go; a build directory of its own is made there
+#   deb.sh SOURCE VERSION OUTPUT        in a build directory; the .deb files go to OUTPUT
 #
-# Both are compiled anew with Debian's flags and paths. What is installed where is what `make install` does.
+# The programs are those of the build directory, so nothing is compiled again. A second configuration below OUTPUT
+# installs them, and makes the units and manual pages for Debian's paths.
 set -euo pipefail
 
 # The packages need the libraries of the system that built them, so the version names it: 0.7.0+deb12, +ubuntu24.04.
@@ -22,18 +23,16 @@ architecture=$(dpkg --print-architecture)
 maintainer="${DEBFULLNAME:-rgkvfs} <${DEBEMAIL:-$(id -un)@$(hostname -f 2>/dev/null || hostname)}>"
 export SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git -C "$source" log -1 --format=%ct 2>/dev/null || stat -c %Y "$source/configure.ac")}
 
-# ---- compiled and installed below $all, then shared out ----
+# ---- installed below $all, then shared out ----
 
-export DEB_BUILD_MAINT_OPTIONS=hardening=+all
 mkdir -p "$build"
+cp rgkvd rgkvfs "$build"
 cd "$build"
 "$source/configure" -q --prefix=/usr --sysconfdir=/etc --localstatedir=/var --with-systemdsystemunitdir=/usr/lib/systemd/system \
-    --with-mounthelperdir=/usr/sbin CC="${CC:-gcc}" CFLAGS="$(dpkg-buildflags --get CFLAGS) -ffile-prefix-map=$source=." \
-    CPPFLAGS="$(dpkg-buildflags --get CPPFLAGS)" LDFLAGS="$(dpkg-buildflags --get LDFLAGS)"
-make -s -j"$(nproc)" rgkvd rgkvfs
+    --with-mounthelperdir=/usr/sbin
 all=$build/all
 rm -rf "$all" "$build/rgkvd.pkg" "$build/rgkvfs.pkg"
-make -s install-deb DESTDIR="$all" >/dev/null
+make -s --assume-old=rgkvd --assume-old=rgkvfs install-deb DESTDIR="$all" >/dev/null
 
 # take PACKAGE PATH…: from what was installed into a package
 take() {
@@ -110,7 +109,7 @@ Suggests: rgkvfs' <<'TEXT'
 Description: node of a replicated key/value store that is mounted as files
  A node holds replicas of raft groups; three of them make a cluster that goes
  on when one machine dies. What is acknowledged is on the disks of a majority.
- Installing it starts nothing: /etc/default/rgkvd names the controllers first.
+ Installing it starts nothing: "rgkvfs init" or "rgkvfs connect" does that.
 TEXT
 pack rgkvfs ', fuse3
 Recommends: rgkvd

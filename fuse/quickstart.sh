@@ -13,11 +13,17 @@ source=$(cd "$(dirname "$0")/.." && pwd)
 build=${RGKVFS_BUILD:-$source/.build/quickstart}
 say() { echo "quickstart: $*"; }
 
+# `make deb` packs these programs, so they are hardened like Debian's own.
+configure() {
+    "$source/configure" CFLAGS="${CFLAGS:--g -O2 -fstack-protector-strong}" \
+        CPPFLAGS="${CPPFLAGS:--U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2}" LDFLAGS="${LDFLAGS:--Wl,-z,relro,-z,now}"
+}
+
 install_and_build() {
     sh "$source/tests/packages.sh" --build-only &&
         { [ -x "$source/configure" ] || (cd "$source" && autoreconf -fi); } &&
         cd "$build" &&
-        { [ -f Makefile ] || "$source/configure"; } &&
+        { [ -f Makefile ] || configure; } &&
         make -j"$(nproc)" rgkvd rgkvfs
 }
 
