@@ -84,6 +84,7 @@ static void control_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_inf
     }
     struct size_call *c = call_begin(m, req, "ctrl-getattr", sizeof *c);
     struct client_request q = control_question(ino);
+    control_allow_directories(m, m->uid, &q); /* The size is that of the longest text. */
     c->id = ino;
     call_ask_within(&c->call, &q, SIZE_US, size_done);
 }

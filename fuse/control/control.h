@@ -27,6 +27,8 @@ void control_file_release(void *file); /* It is freed after its last call. */
 
 /* control_text.c */
 struct client_request control_question(uint64_t id); /* whose answer is the text of a file that is neither local nor only written */
+/* Adds CTRL_READ_DIRECTORIES to a read of the status, if that user may read `volumes`. */
+void control_allow_directories(const struct mount *m, uint32_t uid, struct client_request *q);
 /* False if the file is not local. */
 bool control_local_text(const struct mount *m, enum control_kind kind, struct buf *out);
 /* Some of those texts name users' files. `reader` gets only the names that modes do not hide; NULL gets all. */
@@ -64,7 +66,8 @@ void control_keys_read(struct mount *m, fuse_req_t req, uint64_t id, size_t size
 void control_keys_write(struct mount *m, fuse_req_t req, uint64_t id, struct bytes text);
 
 /* control_status.c. `text` is as for control_locks_read(). */
-void control_status_read(struct mount *m, fuse_req_t req, uint64_t id, struct buf *text, size_t size, off_t off);
+void control_status_read(struct mount *m, fuse_req_t req, uint64_t id, uint32_t opener_uid, struct buf *text,
+                         size_t size, off_t off);
 
 /* control_locks.c. `text` is the open file's copy of the list: a read at offset 0 replaces it. */
 void control_locks_read(struct mount *m, fuse_req_t req, bool json, struct buf *text, size_t size, off_t off);

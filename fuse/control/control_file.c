@@ -25,7 +25,7 @@ struct control_file {
     struct buf text;
     struct buf rules;              /* What this descriptor has set in `schedule`. Its next write adds to it. */
     struct event_reader *events;   /* of the file `events` */
-    struct identity opener;        /* of a file that has paths (control_has_paths) */
+    struct identity opener;        /* of the status, or of a file that has paths (control_has_paths) */
     unsigned held;
     bool released;
 };
@@ -152,7 +152,7 @@ void control_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
     fi->fh = f->fh;
     fi->noflush = 1;
     fi->direct_io = 1; /* so that st_size does not matter */
-    if (control_has_paths(kind_of(f)))
+    if (control_has_paths(kind_of(f)) || kind_of(f) == CONTROL_STATUS || kind_of(f) == CONTROL_JSON_STATUS)
         f->opener = opener_of(req);
     if (kind_of(f) == CONTROL_EVENTS) {
         f->events = event_reader_new(m->events);
@@ -341,7 +341,7 @@ void control_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct
         return;
     }
     if (kind_of(f) == CONTROL_STATUS || control_row(f->id)->parent == CONTROL_JSON) {
-        control_status_read(f->m, req, f->id, &f->text, size, off);
+        control_status_read(f->m, req, f->id, f->opener.uid, &f->text, size, off);
         return;
     }
     struct file_call *c = begin(req, "ctrl-read", f);

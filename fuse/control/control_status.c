@@ -15,6 +15,7 @@ struct status_call {
     struct call call;
     enum control_kind kind;
     uint64_t id;
+    uint32_t opener_uid;
     struct buf *text; /* The open file's. */
     size_t size;
     uint64_t offset;
@@ -179,6 +180,7 @@ static void ask_state(struct call *call)
         q = control_question(c->id);
     else if (c->kind == CONTROL_JSON_STATUS)
         q = (struct client_request){.kind = CLIENT_READ, .read = CTRL_READ_JSON, .number = STATUS_JSON_ALL_MOVES};
+    control_allow_directories(call->m, c->opener_uid, &q);
     call_ask_within(call, &q, DOWN_AFTER_US, c->kind == CONTROL_STATUS ? page_replied : state_replied);
 }
 
@@ -208,7 +210,8 @@ static void read_json(struct status_call *c)
     }
 }
 
-void control_status_read(struct mount *m, fuse_req_t req, uint64_t id, struct buf *text, size_t size, off_t off)
+void control_status_read(struct mount *m, fuse_req_t req, uint64_t id, uint32_t opener_uid, struct buf *text,
+                         size_t size, off_t off)
 {
     struct status_call *c = call_begin(m, req, "ctrl-read", sizeof *c);
     char path[CONTROL_PATH_BYTES_MAX];
@@ -217,6 +220,7 @@ void control_status_read(struct mount *m, fuse_req_t req, uint64_t id, struct bu
     c->call.path_kind = PATH_PUBLIC;
     c->kind = control_row(id)->kind;
     c->id = id;
+    c->opener_uid = opener_uid;
     c->text = text;
     c->size = size;
     c->offset = (uint64_t)off;

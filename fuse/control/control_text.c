@@ -64,6 +64,13 @@ static enum ctrl_read what_to_read(enum control_kind kind)
     return 0;
 }
 
+void control_allow_directories(const struct mount *m, uint32_t uid, struct client_request *q)
+{
+    bool administers = m->options->control == CONTROL_RW && (uid == 0 || uid == m->uid);
+    if (administers && (q->read == CTRL_READ_STATUS || q->read == CTRL_READ_JSON))
+        q->number = (uint32_t)q->number | CTRL_READ_DIRECTORIES;
+}
+
 struct client_request control_question(uint64_t id)
 {
     const struct control_row *r = control_row(id);

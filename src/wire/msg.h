@@ -182,11 +182,12 @@ struct msg_ctrl_read {
     enum ctrl_read what;
     uint64_t number;
 };
-/* A flag in the `number` of STATUS and JSON, since FORMAT_MACHINES: the reader may see top-level directories. */
+/* The upper half of `number` in STATUS and JSON, since FORMAT_MACHINES: the reader may see the names of top-level
+ * directories. It is no single bit, because other readers of STATUS send UINT64_MAX. */
 #define CTRL_READ_DIRECTORIES (UINT64_C(1) << 32)
 static inline bool ctrl_read_shows_directories(enum ctrl_read what, uint64_t number)
 {
-    return (what == CTRL_READ_STATUS || what == CTRL_READ_JSON) && number & CTRL_READ_DIRECTORIES;
+    return (what == CTRL_READ_STATUS || what == CTRL_READ_JSON) && number >> 32 == CTRL_READ_DIRECTORIES >> 32;
 }
 struct msg_ctrl_text {
     enum rgkv_err err;            /* NOT_FOUND; MOVING for SETTLED that is not; NOT_LEADER */

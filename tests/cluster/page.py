@@ -1,5 +1,5 @@
 """page.py URL WORK PID1 PID2 PID3 ADDR3: watches the page of node 1, while nodes 3, 2 and 1 are killed in turn.
-The cluster is mounted at WORK/a."""
+Node 4 is a spare. The cluster is mounted at WORK/a."""
 import json
 import os
 import signal
@@ -15,7 +15,8 @@ TAMPER = """
     window.realFetch = fetch;
     window.fetch = async (path, options) => {
         const text = await (await realFetch(path, options)).text();
-        const hostile = (key, value) => (/^(addr|text|advice|version|id|name|owner)$/.test(key) && value?.at ? value + %s : value);
+        const texts = /^(addr|text|advice|version|id|name|owner|host|options|directory)$/;
+        const hostile = (key, value) => (texts.test(key) && value?.at ? value + %s : value);
         const reply = JSON.parse(text, hostile);
         if (path === "status.json") {
             reply.shards.holders = Array(4096).fill(101);
@@ -52,7 +53,8 @@ def check_layout(browser, name):
 
 def a_sound_cluster_is_shown_whole(browser):
     browser.wait_until(f"{text('h1')} === 'sound'")
-    assert browser.evaluate(count("#machines tbody tr")) == 3
+    browser.wait_until(f"{count('#machines .host')} === 4")
+    assert browser.evaluate(count("#machines tbody tr")) == 4
     assert browser.evaluate(count("#groups article")) == 2
     assert browser.evaluate(count(".map .group-0")) == int(os.environ.get("SHARDS", 256))
     browser.wait_until(f"{count('#rates .write polyline')} && {count('#latency .write polyline')}", write)
@@ -65,10 +67,17 @@ def a_volume_is_shown_with_its_owner(browser):
     check_layout(browser, "volumes")
 
 
+def hosts_spares_and_mounts_are_shown(browser):
+    browser.wait_until(f"/delta [0-9.:]*upspare/.test({text('#machines')}) && {text('#figures')}.includes('Spares1')")
+    browser.wait_until(f"{count('#mounts tbody tr')} === 2 && /bravo [0-9.]*upvolume db/.test({text('#mounts')})")
+    browser.wait_until(f"{text('#mounts')}.includes('timeout=10') && {text('#groups')}.includes('charlie {addr3}')")
+
+
 def a_dead_machine_is_named_with_a_command(browser):
     os.kill(int(pid3), signal.SIGKILL)
     browser.wait_until(f"{text('h1')} === 'degraded' && {text('.problem h3')}.includes('{addr3}')")
     browser.wait_until(f"{text('.problem code')}.includes('replace') && {count('#machines .badge.down')} === 1")
+    browser.wait_until(f"{text('#events')}.includes('charlie ({addr3}) was lost')")
     check_layout(browser, "degraded")
 
 
@@ -76,6 +85,7 @@ def hostile_text_stays_text(browser):
     browser.evaluate(TAMPER)
     browser.wait_until(f"{text('#machines .address')}.endsWith({json.dumps(HOSTILE)})")
     browser.wait_until(f"{text('#volumes tbody td .address')}.endsWith({json.dumps(HOSTILE)})")
+    browser.wait_until(f"{text('#mounts .host')}.endsWith({json.dumps(HOSTILE)})")
     assert browser.evaluate(count("body img, body script")) == 0
     assert browser.evaluate(count(".map i")) == 4096
     assert browser.evaluate("[...document.querySelectorAll('#work progress')].some(bar => bar.position === 0.25)")
@@ -87,7 +97,10 @@ def hostile_text_stays_text(browser):
 def without_a_majority_no_old_figure_is_shown(browser):
     os.kill(int(pid2), signal.SIGKILL)
     browser.wait_until(f"{text('h1')} === 'down' && {text('.problem h3')}.includes('No controller answers')")
-    assert browser.evaluate(count("#figures .card, #machines tr, #groups article, .map")) == 0
+    assert browser.evaluate(count("#figures .card, #mounts tr, #groups article, .map")) == 0
+    browser.wait_until(f"{count('#machines .badge.down')} === 2 && /alpha [0-9.:]*answering/.test({text('#machines')})")
+    assert f"charlie {addr3}silent" in browser.evaluate(text("#machines"))
+    check_layout(browser, "down")
 
 
 def nothing_failed_and_nothing_came_from_elsewhere(browser):
@@ -107,6 +120,7 @@ with Browser(f"{work}/chromium") as tab:
     tab.call("Page.navigate", url=url)
     a_sound_cluster_is_shown_whole(tab)
     a_volume_is_shown_with_its_owner(tab)
+    hosts_spares_and_mounts_are_shown(tab)
     a_dead_machine_is_named_with_a_command(tab)
     hostile_text_stays_text(tab)
     without_a_majority_no_old_figure_is_shown(tab)

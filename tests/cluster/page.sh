@@ -2,13 +2,15 @@
 # The page of rgkvd --http in headless Chromium: see page.py. SCREENSHOTS=DIR keeps a picture of each step.
 . "${top_srcdir:-.}/tests/cluster/http-lib.sh" || exit 1
 . "$top_srcdir/tests/cluster/volume-lib.sh" || exit 1
+. "$top_srcdir/tests/cluster/hosts-lib.sh" || exit 1
 has chromium "the page" || exit 77
 limit 200
 
-nodes_start 3 3 "${SHARDS:-256}"
+name_nodes alpha bravo charlie delta
+nodes_start 4 3 "${SHARDS:-256}"
 serves_http 1
 mount_start a || exit 1
-join_all 101 || exit 1
+join_group 101 1 2 3 || exit 1
 mkdir "$work/a/photos" && setfattr -n user.rgkv.max -v 1M "$work/a/photos"
 volume_on bravo v db
 check "the page shows the cluster" python3 -B "$top_srcdir/tests/cluster/page.py" "$(url_of 1)" "$work" \

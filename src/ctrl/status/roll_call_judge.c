@@ -1,6 +1,7 @@
 /* What a roll call shows: the silent machines, those that must start, and whether the files are still served. */
 #include "ctrl/status/phrase.h"
 #include "ctrl/status/roll_call.h"
+#include "ctrl/status/roster.h"
 
 #define LISTED_MAX 16u /* Addresses in one list of a sentence. */
 
@@ -207,6 +208,7 @@ void status_init_roll_call(struct status *s, const struct unreached *u)
     ARRAY_FOR_EACH(const struct roll_call_machine, m, u->roll_call->machines, u->roll_call->n_machines)
         if (u->is_complete && is_member(u->roll_call, m))
             add_machine(s, m, u->now_us);
+    roster_name_machines(s, u->roll_call);
     if (u->serves)
         note_service(s, u);
 }

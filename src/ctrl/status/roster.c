@@ -1,5 +1,6 @@
 #include "ctrl/status/roster.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/array.h"
@@ -58,10 +59,10 @@ static void print_table(struct buf *table, struct buf *out)
 
 static const char *role_of(const struct status *s, uint64_t node) { return ""; }
 
-void roster_put_node(const struct status *s, uint64_t node, json_t *object)
+void roster_put_node(const struct status *s, const struct status_machine *m, json_t *object)
 {
-    json_put(object, "host", text_or_null(roster_host(s, node)));
-    json_put(object, "role", text_or_null(role_of(s, node)));
+    json_put(object, "host", text_or_null(s->plan ? roster_host(s, m->node) : m->called_host));
+    json_put(object, "role", text_or_null(role_of(s, m->node)));
 }
 
 static int compare_machines(const void *a, const void *b)
@@ -198,7 +199,7 @@ static void print_event(const struct status *s, const struct inventory_event *e,
         [INVENTORY_ADDED] = "was added",
         [INVENTORY_LOST] = "was lost",
         [INVENTORY_BACK] = "came back",
-        [INVENTORY_MOVED] = "became",
+        [INVENTORY_MOVED] = "got this address",
         [INVENTORY_REPLACED] = "was replaced by",
         [INVENTORY_REMOVED] = "was removed",
         [INVENTORY_TAKEOVER] = "was taken over by",
@@ -209,9 +210,10 @@ static void print_event(const struct status *s, const struct inventory_event *e,
     } else if (e->kind == INVENTORY_TAKEOVER) {
         buf_printf(out, "a volume");
     }
-    print_name(e->kind == INVENTORY_TAKEOVER ? " of " : "", &e->machine, out);
+    bool moved = e->kind == INVENTORY_MOVED;
+    print_name(e->kind == INVENTORY_TAKEOVER ? " of " : "", moved ? &e->successor : &e->machine, out);
     buf_printf(out, " %s", predicates[e->kind]);
-    if (e->successor.addr[0])
+    if (e->successor.addr[0] && !moved)
         print_name(" ", &e->successor, out);
 }
 
@@ -253,6 +255,43 @@ static json_t *events_json(const struct status *s, const struct inventory *inv)
     for (unsigned i = inv->n_events; i--;)
         json_add(list, event_json(s, &inv->events[i]));
     return list;
+}
+
+/* ---- without a leader ---- */
+
+json_t *roster_hosts_json(const struct inventory *inv)
+{
+    json_t *hosts = json_object();
+    ARRAY_FOR_EACH(const struct inventory_machine, m, inv->machines, inv->n_machines) {
+        bool has_the_address = m->standing == STANDING_MEMBER || !json_object_get(hosts, m->name.addr);
+        if (has_the_address && quote_is_safe(bytes_str(m->name.addr)))
+            json_put(hosts, m->name.addr, text_or_null(m->name.host));
+    }
+    return hosts;
+}
+
+static const char *called_host(const struct roll_call *call, const char *addr)
+{
+    ARRAY_FOR_EACH(const struct roll_call_machine, m, call->machines, call->n_machines) {
+        const char *host = json_string_value(json_object_get(json_object_get(m->account, "hosts"), addr));
+        if (host && quote_is_safe(bytes_str(host)))
+            return host;
+    }
+    return "";
+}
+
+void roster_name_machines(struct status *s, const struct roll_call *call)
+{
+    struct buf *advice = &s->problems.all[0].advice, names = {0};
+    ARRAY_FOR_EACH(struct status_machine, m, s->machines, s->n_machines) {
+        snprintf(m->called_host, sizeof(m->called_host), "%s", called_host(call, m->addr));
+        if (m->called_host[0] && m->attendance == ATTENDANCE_SILENT && names.len < PROBLEM_TEXT_BYTES_MAX)
+            buf_printf(&names, "%s%s (%s)", names.len ? ", " : "No answer comes from ", m->called_host, m->addr);
+    }
+    buf_printf(&names, names.len ? ". " : "");
+    buf_put(&names, buf_bytes(advice));
+    buf_release(advice);
+    *advice = names;
 }
 
 /* ---- the whole ---- */

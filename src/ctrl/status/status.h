@@ -10,6 +10,7 @@
 #ifndef RGKV_CTRL_STATUS_H
 #define RGKV_CTRL_STATUS_H
 
+#include "ctrl/inventory/presence.h"
 #include "ctrl/plan/plan.h"
 
 /* The values are the exit status of `rgkvfs check`, and the metric rgkv_cluster_state. */
@@ -129,6 +130,7 @@ struct status_machine {
     uint64_t silent_us;               /* Length of the outage. 0: it is up, or the leader is too new to know. */
     uint64_t disk_used;               /* Bytes of its replicas. */
     enum attendance attendance;
+    char called_host[HOST_BYTES_MAX]; /* Its name from a roll call, or "". A leader has roster_host(). */
     bool avoids_leading;
     const char *secret; /* "old" or "new" while the cluster secret is renewed, else NULL. */
 };

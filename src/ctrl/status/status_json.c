@@ -173,7 +173,7 @@ static json_t *nodes_json(const struct status *s, bool with_traffic)
             put_report(m, o);
         if (m->report && with_traffic)
             json_put(o, "traffic", traffic_json(m->report));
-        roster_put_node(s, m->node, o);
+        roster_put_node(s, m, o);
         json_add(all, o);
     }
     return all;

@@ -1,6 +1,6 @@
 // The parts of the page that come from status.json (ctrl/status/status_json.h). Each function returns elements.
 
-import { html } from "./dom.js";
+import { badge, cell, html, machineName, table } from "./dom.js";
 import * as format from "./format.js";
 
 const MOVES_SHOWN = 6;
@@ -12,14 +12,19 @@ const sentence = text => text.replace(/^[a-z](?=[a-z]* )/, letter => letter.toUp
 const groupName = gid => (gid ? `Group ${gid}` : "Controller");
 const sum = (items, key) => items.reduce((total, item) => total + item[key], 0);
 const known = (value, print) => (value == null ? UNKNOWN : print(value));
-const badge = (tone, text) => html("span", { class: `badge ${tone}` }, text);
-const address = addr => html("bdi", { class: "address" }, addr);
 const bar = (value, max, label) => html("progress", { value, max: max || 1, "aria-label": label });
 
 const dataGroups = status => (status.replica_groups ?? []).filter(group => group.gid);
+const hasProblem = (status, kind) => status.problems.some(problem => problem.kind === kind);
 // Without a controller the node only has the placement that it saw last.
-const isCurrent = status => !status.problems.some(problem => problem.kind === "no_controller");
+const isCurrent = status => !hasProblem(status, "no_controller") && !hasProblem(status, "controller_unreached");
 const hasReports = status => status.nodes.some(node => node.state === "up");
+
+// After a reinstallation two nodes have one address. A name is only shown if it is that of both.
+function nameAt(status, addr) {
+    const hosts = new Set(status.nodes.filter(node => node.addr === addr).map(node => node.host));
+    return machineName({ host: hosts.size === 1 && [...hosts][0], addr });
+}
 
 function colourOf(status, gid) {
     const index = dataGroups(status).findIndex(group => group.gid === gid);
@@ -67,11 +72,14 @@ export function figures(status) {
     if (!hasReports(status))
         return [];
     const total = key => (dataGroups(status).some(group => group[key] == null) ? null : sum(dataGroups(status), key));
-    const spares = status.replica_groups.filter(group => group.state !== "forming").map(group => group.can_lose);
-    const up = status.nodes.filter(node => node.state === "up").length;
+    const margins = status.replica_groups.filter(group => group.state !== "forming").map(group => group.can_lose);
+    const nodes = status.nodes.filter(node => node.role !== "removed");
+    const up = nodes.filter(node => node.state === "up");
+    const spares = up.filter(node => node.role === "spare").length;
     return [
-        figure("Machines up", up, `of ${status.nodes.length}`),
-        figure("Failures it survives", spares.includes(null) ? UNKNOWN : Math.min(...spares)),
+        figure("Machines up", up.length, `of ${nodes.length}`),
+        figure("Failures it survives", margins.includes(null) ? UNKNOWN : Math.min(...margins)),
+        spares > 0 && figure("Spares", spares),
         figure("Shards served", format.count(status.shards.served), `of ${format.count(status.shards.total)}`),
         figure("Files", known(total("files"), format.count)),
         figure("Data", known(total("bytes"), format.bytes)),
@@ -98,12 +106,12 @@ function task(title, { progress, why }) {
         measured && bar(progress.done_bytes, progress.total_bytes, "progress"));
 }
 
-function memberTasks(group) {
+function memberTasks(status, group) {
     const verb = member => ({ joining: "joins", leaving: "leaves" }[member.change] ?? "catches up with");
     const name = group.gid ? `group ${group.gid}` : "the controller";
     return group.members
         .filter(member => member.change || (member.progress && member.state === "follower"))
-        .map(member => task([address(member.addr), ` ${verb(member)} ${name}`], member));
+        .map(member => task([nameAt(status, member.addr), ` ${verb(member)} ${name}`], member));
 }
 
 function moveTasks(status) {
@@ -120,7 +128,7 @@ function moveTasks(status) {
 export function work(status) {
     if (!isCurrent(status))
         return [];
-    const tasks = [...status.replica_groups.flatMap(memberTasks), ...moveTasks(status)];
+    const tasks = [...status.replica_groups.flatMap(g => memberTasks(status, g)), ...moveTasks(status)];
     if (status.verify?.running)
         tasks.push(task("Verifying the replicas", status.verify));
     return tasks.length > 0 && [html("h2", {}, "Work in progress"), html("ul", { class: "card tasks" }, tasks)];
@@ -130,42 +138,53 @@ export function work(status) {
 
 function machineBadge(status, node) {
     if (node.state !== "up")
-        return badge("down", node.state);
+        return badge(node.role === "removed" ? "" : "down", node.state);
     const fault = status.problems.find(problem => problem.machine === node.addr && problem.state !== "sound");
     return fault ? badge("degraded", fault.kind.replace("machine_", "").replaceAll("_", " ")) : badge("sound", "up");
 }
 
+function groupsOf(status, node) {
+    const groups = status.replica_groups.filter(group => group.members.some(member => member.addr === node.addr));
+    return groups.map(group => group.gid || "ctl").join(", ");
+}
+
 function machine(status, node) {
     const up = node.state === "up";
-    const cell = (label, ...content) => html("td", { "data-label": label }, content);
-    const groups = status.replica_groups.filter(group => group.members.some(member => member.addr === node.addr));
     const disk = () => [`${format.bytes(node.disk_free)} free`,
                         bar(node.disk_total - node.disk_free, node.disk_total, "share of the disk in use")];
     return html("tr", {},
-        html("th", { scope: "row" }, address(node.addr)),
+        html("th", { scope: "row" }, machineName(node)),
         html("td", {}, machineBadge(status, node)),
-        cell("Groups", groups.map(group => group.gid || "ctl").join(", ") || "none"),
+        cell("Role", node.role ?? UNKNOWN),
+        cell("Groups", groupsOf(status, node) || "none"),
         cell("Disk", up && node.disk_total ? disk() : UNKNOWN),
         cell("Memory", up ? format.bytes(node.memory) : UNKNOWN),
         cell("Uptime", up ? format.duration(node.uptime_us) : UNKNOWN),
         cell("Version", node.version || UNKNOWN));
 }
 
+// Without a controller there are no reports, but the node has probed each machine.
+const probedMachine = (status, node) => html("tr", {},
+    html("th", { scope: "row" }, machineName(node)),
+    html("td", {}, node.answers ? badge("sound", "answering") : badge("down", "silent")),
+    cell("Groups", groupsOf(status, node) || UNKNOWN));
+
 export function machines(status) {
-    if (!hasReports(status))
-        return [];
     const nodes = [...status.nodes].sort((a, b) => a.addr.localeCompare(b.addr, "en", { numeric: true }));
-    const heads = ["Address", "State", "Groups", "Disk", "Memory", "Uptime", "Version"];
-    return [html("h2", {}, "Machines"), html("div", { class: "card" }, html("table", {},
-        html("thead", {}, html("tr", {}, heads.map(head => html("th", { scope: "col" }, head)))),
-        html("tbody", {}, nodes.map(node => machine(status, node)))))];
+    const probed = nodes.filter(node => node.answers != null);
+    if (probed.length > 0)
+        return [html("h2", {}, "Machines ", html("small", {}, "as this node reaches them")),
+            table(["Machine", "State", "Groups"], probed.map(node => probedMachine(status, node)))];
+    const heads = ["Machine", "State", "Role", "Groups", "Disk", "Memory", "Uptime", "Version"];
+    return hasReports(status) && [html("h2", {}, "Machines"), table(heads, nodes.map(node => machine(status, node)))];
 }
 
-function member({ addr, leader, state, behind, change }) {
+function member(status, { addr, leader, state, behind, change }) {
     const healthy = leader || state === "follower";
     const words = [state, change, behind > 100 && `${format.count(behind)} entries behind`].filter(Boolean);
     const tone = healthy ? "sound" : change ? "degraded" : "down";
-    return html("li", { class: leader ? `${tone} leader` : tone }, address(addr), html("small", {}, words.join(", ")));
+    return html("li", { class: leader ? `${tone} leader` : tone },
+        nameAt(status, addr), html("small", {}, words.join(", ")));
 }
 
 function group(status, g) {
@@ -179,7 +198,7 @@ function group(status, g) {
         html("h3", {}, g.gid > 0 && html("i", { class: `swatch ${colourOf(status, g.gid)}` }), groupName(g.gid),
             badge(tone, g.state === "up" && g.can_lose != null ? `can lose ${g.can_lose}` : g.state)),
         html("p", {}, facts.filter(Boolean).join(" · ")),
-        html("ul", { class: "members" }, g.members.map(member)));
+        html("ul", { class: "members" }, g.members.map(m => member(status, m))));
 }
 
 export const groups = status => hasReports(status) &&
@@ -194,7 +213,7 @@ export function shards(status) {
     const targets = new Map(status.moves.filter(move => move.state !== "waiting").map(move => [move.shard, move.to]));
     const looks = new Map(dataGroups(status).map(g =>
         [g.gid, g.state === "down" ? "unserved" : colourOf(status, g.gid)]));
-    const cell = (gid, shard) => html("i", {
+    const square = (gid, shard) => html("i", {
         class: `${looks.get(gid) ?? "unassigned"}${targets.has(shard) ? " moving" : ""}`,
         title: `Shard ${shard}: ${gid ? `group ${gid}` : "no group"}` +
                (targets.has(shard) ? `, moving to group ${targets.get(shard)}` : ""),
@@ -207,5 +226,5 @@ export function shards(status) {
             holders.includes(0) && key("unassigned", "No group"),
             targets.size > 0 && key("unassigned moving", "Moving")),
         html("div", { class: `map ${size}`, role: "img", "aria-label": "The group of each shard" },
-            holders.map(cell)))];
+            holders.map(square)))];
 }

@@ -16,6 +16,18 @@ export const html = (tag, attributes, ...children) => fill(document.createElemen
 export const svg = (tag, attributes, ...children) =>
     fill(document.createElementNS("http://www.w3.org/2000/svg", tag), attributes, children);
 
+export const badge = (tone, text) => html("span", { class: `badge ${tone}` }, text);
+export const address = addr => html("bdi", { class: "address" }, addr);
+// A host name, if it is known, and its address.
+export const machineName = ({ host, addr }) =>
+    html("span", { class: "name" }, host && [html("bdi", { class: "host" }, host), " "], address(addr));
+
+// On a narrow screen the label replaces the head of the column.
+export const cell = (label, ...content) => html("td", { "data-label": label }, content);
+export const table = (heads, rows) => html("div", { class: "card table" }, html("table", {},
+    html("thead", {}, html("tr", {}, heads.map(head => html("th", { scope: "col" }, head)))),
+    html("tbody", {}, rows)));
+
 const sameTag = (a, b) => a.cloneNode().isEqualNode(b.cloneNode());
 
 function patch(parent, fresh) {

@@ -2,6 +2,7 @@
 
 import * as cluster from "./cluster.js";
 import { html, show, svg } from "./dom.js";
+import { events, mounts } from "./inventory.js";
 import { showPlots } from "./plot.js";
 import { volumes } from "./volumes.js";
 
@@ -38,6 +39,8 @@ function showCluster({ status, history }) {
     show("identity", status.cluster?.id && `cluster ${status.cluster.id}`);
     for (const part of ["problems", "figures", "work", "machines", "groups", "shards"])
         show(part, cluster[part](status));
+    show("mounts", mounts(status));
+    show("events", events(status));
     showPlots(history);
 }
 

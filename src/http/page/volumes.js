@@ -1,6 +1,6 @@
 // The part of the page that comes from volumes.json: the top-level directories, and the owners of volumes.
 
-import { html } from "./dom.js";
+import { cell, html, table } from "./dom.js";
 import * as format from "./format.js";
 
 const NONE = "–";
@@ -15,7 +15,6 @@ function owner(volume) {
 }
 
 function row(volume) {
-    const cell = (label, ...content) => html("td", { "data-label": label }, content);
     return html("tr", {},
         html("th", { scope: "row" }, html("bdi", { class: "address" }, volume.name)),
         cell("Owner", owner(volume)),
@@ -34,7 +33,5 @@ export function volumes(list) {
     const notes = [!list.complete && "those of groups that answer",
                    list.omitted > 0 && `rgkvfs volumes lists ${format.count(list.omitted)} more`];
     return [html("h2", {}, "Volumes and directories ", html("small", {}, notes.filter(Boolean).join("; "))),
-        html("div", { class: "card" }, html("table", {},
-            html("thead", {}, html("tr", {}, heads.map(head => html("th", { scope: "col" }, head)))),
-            html("tbody", {}, sorted.map(row))))];
+        table(heads, sorted.map(row))];
 }

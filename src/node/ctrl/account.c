@@ -1,5 +1,6 @@
 #include "node/ctrl/account.h"
 
+#include "ctrl/status/roster.h"
 #include "node/internal.h"
 
 /* A node that has started without a majority has no view, but its logs name the members. */
@@ -54,6 +55,9 @@ static json_t *account_json(const struct node *n)
     json_t *account = json_pack("{s:o, s:o, s:b, s:o, s:o}", "shards", json_count(nshards), "serves", served, "full",
                                 full, "replicas", replicas, "groups", roll_call_groups_json(&s));
     json_put(account, "follows", json_boolean(follows));
+    for (unsigned i = 0; i < n->n_replicas; i++)
+        if (n->replicas[i]->state == REPLICA_RUNNING && n->replicas[i]->ctrl)
+            json_put(account, "hosts", roster_hosts_json(ctrl_inventory(n->replicas[i]->ctrl)));
     roll_call_release(&s);
     return account;
 }
