@@ -38,7 +38,7 @@ static int print_help(const struct command *c)
 {
     if (c->main && !c->details)
         return c->main(2, (char *[]){(char *)c->name, "--help", NULL});
-    printf("usage: rgkvfs %s%s%s%s%s%s\n\n", c->name, c->json ? " [--json]" : "",
+    printf("usage: rgkvfs %s%s%s%s%s%s%s\n\n", c->name, c->json ? " [--json]" : "", c->force ? " [--force]" : "",
            c->unmounted ? " [--cluster[=HOST,...]]" : "", c->operands ? " " : "", c->operands ? c->operands : "",
            c->run ? " [MOUNTPOINT]" : "");
     printf("%c%s.\n", c->summary[0] - 'a' + 'A', c->summary + 1);
@@ -140,6 +140,8 @@ static bool take_options(const struct command *c, char *const *args, char **word
             options_ended = true;
         else if (c->json && !strcmp(*args, "--json"))
             in->json = true;
+        else if (c->force && !strcmp(*args, "--force"))
+            in->force = true;
         else if (c->unmounted && !strcmp(*args, "--cluster"))
             in->cluster = "";
         else if (c->unmounted && text_starts(*args, "--cluster="))

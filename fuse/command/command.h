@@ -12,7 +12,7 @@ enum { COMMAND_OK, COMMAND_REFUSED, COMMAND_DOWN, COMMAND_WRONG };
 struct invocation {
     const char *name;
     const char *mount; /* The mount point that was given or found. */
-    bool json;
+    bool json, force;
     const char *cluster; /* The addresses of --cluster=HOST,…; "" for --cluster alone; NULL without the option. */
     char *const *words;  /* The arguments without --json and the mount point. */
     int n_words;

@@ -2,6 +2,7 @@
 
 #include "fuse/command/check.h"
 #include "fuse/command/files.h"
+#include "fuse/command/machines.h"
 #include "fuse/command/settled.h"
 #include "fuse/command/snapshots.h"
 #include "fuse/command/status.h"
@@ -38,6 +39,43 @@ const struct command commands[] = {
         .details = "Exit status: 0 ok, 1 degraded, 2 down.\n",
         .json = true,
         .run = command_health,
+    },
+    {
+        .name = "machines",
+        .summary = "list the machines with their roles, and say how many may fail",
+        .run = command_show,
+    },
+    {
+        .name = "remove",
+        .operands = "HOST",
+        .summary = "take a machine out of the cluster; a spare takes its place",
+        .details = "HOST is a host name or an address. Only --force accepts fewer copies.\n"
+                   "The cluster goes on if the command is interrupted; repeat it to see the progress.\n",
+        .force = true,
+        .run = command_remove,
+    },
+    {
+        .name = "replace",
+        .operands = "OLD NEW",
+        .summary = "move the copies of a machine to another, and remove it",
+        .details = "OLD may be dead. NEW must run already: see rgkvfs connect. Only --force accepts fewer copies.\n"
+                   "The cluster goes on if the command is interrupted; repeat it to see the progress.\n",
+        .force = true,
+        .run = command_replace,
+    },
+    {
+        .name = "heal",
+        .operands = "[TIME|on|off]",
+        .summary = "show or set how soon a spare replaces a silent machine",
+        .details = "TIME is like 90s, 30m or 2h; on means 30m. Use off during maintenance.\n",
+        .run = command_heal,
+    },
+    {
+        .name = "copies",
+        .operands = "[3|5|off]",
+        .summary = "show or set how many machines hold each file",
+        .details = "Further machines are spares. With off, the cluster adds no machine to a group.\n",
+        .run = command_copies,
     },
     {
         .name = "nodes",

@@ -12,6 +12,7 @@ struct command {
     const char *summary;  /* One short line for rgkvfs --help. */
     const char *details;  /* Further lines for rgkvfs NAME --help, or NULL. */
     bool json;            /* The command accepts --json. */
+    bool force;           /* The command accepts --force. */
     bool dead_mount;      /* The command also works on a mount whose process has ended. */
     bool without_ctrl;    /* The command also works on a mount with -o ctrl=none. */
 

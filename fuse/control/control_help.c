@@ -13,6 +13,8 @@ static const struct help {
     {CONTROL_STATUS, NULL, "the cluster, for people, and what needs to be done"},
     {CONTROL_HEALTH, NULL, "ok, degraded or down, and why. Answers at once"},
     {CONTROL_ERROR, NULL, "why the last commands failed, the newest last"},
+    {CONTROL_MACHINES, NULL, "each machine with its role, and how many may fail"},
+    {CONTROL_MACHINES, "replace OLD NEW", "replaces a machine; also `remove HOST`, `keep HOST`, `copies 3`, `heal 30m`"},
     {CONTROL_JOINS, "101 HOST:PORT HOST:PORT HOST:PORT",
      "adds a group of nodes, with a number of your choice: it takes its share of the data"},
     {CONTROL_LEAVES, "101", "removes a group: its data moves to the others"},
@@ -92,7 +94,7 @@ bool control_print_syntax(const struct mount *m, enum control_kind kind, struct 
 {
     const struct control_row *r = control_row(control_id(kind, 0));
     if (r->parent != CONTROL_TOP || kind == CONTROL_QUERY || kind == CONTROL_LOCKS || kind == CONTROL_VERIFY ||
-        kind == CONTROL_SCHEDULE || kind == CONTROL_VOLUMES)
+        kind == CONTROL_SCHEDULE || kind == CONTROL_VOLUMES || kind == CONTROL_MACHINES)
         return false;
     for (size_t i = 0; i < ARRAY_LEN(helps); i++)
         if (helps[i].kind == kind && helps[i].write) {

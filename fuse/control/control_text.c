@@ -52,6 +52,7 @@ static enum ctrl_read what_to_read(enum control_kind kind)
     case CONTROL_SETTLED: return CTRL_READ_SETTLED;
     case CONTROL_STATUS: return CTRL_READ_STATUS;
     case CONTROL_NODES: return CTRL_READ_NODES;
+    case CONTROL_MACHINES: return CTRL_READ_MACHINES;
     case CONTROL_METRICS: return CTRL_READ_METRICS;
     case CONTROL_SCHEDULE: return CTRL_READ_SCHEDULE;
     case CONTROL_VERIFY: return CTRL_READ_VERIFY;

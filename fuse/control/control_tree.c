@@ -33,6 +33,7 @@ static const struct control_row rows[] = {
     {CONTROL_GROUP_SHARDS,   CONTROL_GROUP,   "shards",   false, 0444, false},
     {CONTROL_GROUP_KEYS,     CONTROL_GROUP,   "keys",     false, 0444, false},
     {CONTROL_GROUP_BYTES,    CONTROL_GROUP,   "bytes",    false, 0444, false},
+    {CONTROL_MACHINES,       CONTROL_TOP,     "machines", false, 0644, false},
     {CONTROL_NODES,          CONTROL_TOP,     "nodes",    false, 0444, false},
     {CONTROL_METRICS,        CONTROL_TOP,     "metrics",  false, 0444, false},
     {CONTROL_KEYS,           CONTROL_TOP,     "keys",     false, 0600, false},

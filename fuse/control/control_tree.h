@@ -20,6 +20,7 @@ enum control_kind {
     CONTROL_TXN,
     CONTROL_ACKNOWLEDGE,
     CONTROL_VOLUMES, CONTROL_JSON_VOLUMES,
+    CONTROL_MACHINES,
     CONTROL_KIND_COUNT
 };
 struct control_row {

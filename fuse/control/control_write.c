@@ -1,6 +1,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "ctrl/machines/admin.h"
 #include "ctrl/snapshot/schedule.h"
 #include "ctrl/text/text.h"
 #include "ctrl/verify/verify_text.h"
@@ -90,6 +91,8 @@ static enum rgkv_err understand(uint64_t id, struct bytes text, struct control_w
         return understand_verify(text, ret_w, why);
     if (kind == CONTROL_SCHEDULE)
         return understand_schedule(text, ret_w, why);
+    if (kind == CONTROL_MACHINES)
+        return machines_parse(text, &ret_w->command, why);
     if (kind == CONTROL_QUERY)
         return ctrl_parse_query(text, &ret_w->query, why);
     return RGKV_NOT_PERMITTED;

@@ -243,6 +243,14 @@
     X(foreign_by_number,     "V3: another client changes a file in a volume by its number")                      \
     X(foreign_line,          "V3: a transaction changes a volume")                                               \
     X(take_early,            "V3: a volume is taken while a transaction or a rename in it is open")              \
+    X(second_machine_votes,  "P80: a member gets its vote alone, and makes the number even")                     \
+    X(two_voters_rest,       "P80: an even number of voters stays")                                              \
+    X(heals_heard_member,    "P81: a member that its group hears is replaced")                                   \
+    X(outage_counted,        "P81: silence counts while a group has no majority")                                \
+    X(silence_forgotten,     "P81: a new leader counts silence from zero")                                       \
+    X(healing_not_cancelled, "P81: a member that returns in time is replaced")                                   \
+    X(removed_admitted,      "P80: a removed machine becomes a member again")                                    \
+    X(manual_edit_undone,    "P80: the planner undoes a command for one member")                                 \
     X(retry_renumbered,      "B11: a retry goes out under a new sequence number")                                \
     X(refusal_is_final,      "B6: one refused copy means not done, whatever other copies are out")               \
     X(silence_is_not_done,   "B13: no answer in time means not done")

@@ -121,6 +121,11 @@ static bool needs_snapshots(const struct request *r)
     return r->kind == CLIENT_ADMIN && ctrl_op_snapshot(r->admin.op);
 }
 
+static bool is_for_machines(const struct request *r)
+{
+    return r->kind == CLIENT_READ ? r->read == CTRL_READ_MACHINES : r->kind == CLIENT_ADMIN && r->admin.op == CTRL_MACHINES;
+}
+
 void view_start(struct client *c, struct request *r)
 {
     bool acknowledges = r->kind == CLIENT_ADMIN && r->admin.op == CTRL_ACKNOWLEDGE;
@@ -131,7 +136,7 @@ void view_start(struct client *c, struct request *r)
         }
         r->number &= ~CTRL_READ_DIRECTORIES;
     }
-    if ((r->kind == CLIENT_KV || needs_snapshots(r) || acknowledges) && !c->has_view) {
+    if ((r->kind == CLIENT_KV || needs_snapshots(r) || acknowledges || is_for_machines(r)) && !c->has_view) {
         view_wait(c, r, UINT64_MAX);
         return;
     }
@@ -142,6 +147,8 @@ void view_start(struct client *c, struct request *r)
         outcome_finish(c, r, RGKV_NOT_PERMITTED, mem_strdup(is_verify(r) ? VERIFY_NEEDS_UPGRADE : SNAPSHOTS_NEED_UPGRADE));
     else if (acknowledges && c->view.format < FORMAT_RECOVERY)
         outcome_finish(c, r, RGKV_NOT_PERMITTED, mem_strdup(RECOVERY_NEEDS_UPGRADE));
+    else if (is_for_machines(r) && c->view.format < FORMAT_MACHINES)
+        outcome_finish(c, r, RGKV_NOT_PERMITTED, mem_strdup(MACHINES_NEED_UPGRADE));
     else if (r->kind == CLIENT_ADMIN)
         start_admin(c, r);
     else if (r->kind == CLIENT_READ && (r->read < 1 || r->read >= CTRL_READ_COUNT))

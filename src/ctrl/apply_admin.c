@@ -1,6 +1,7 @@
 /* Admin commands. JOIN, LEAVE, MOVE: each that succeeds makes exactly one new config, each that fails changes nothing but its recorded
  * result. None of them needs a group to be reachable: what is (placement) follows what is wanted later. */
 #include "base/mutant.h"
+#include "ctrl/machines/record.h"
 #include "ctrl/snapshot/machine.h"
 #include "ctrl/state.h"
 #include "ctrl/verify/verify_apply.h"
@@ -65,6 +66,7 @@ static uint64_t join_group(struct ctrl *c, const struct ctrl_join_group *join, u
         ctrl_group_retire(c, join->gid);
     uint64_t incarnation = config_num + c->view.recovery.version;
     ctrl_group_found(c, join, incarnation);
+    machines_group_edited(c, join->gid);
     return incarnation;
 }
 
@@ -140,6 +142,8 @@ static void admin_execute(struct ctrl *c, const struct ctrl_command *k, struct c
         ctrl_apply_snapshot(c, k, r);
     else if (k->op == CTRL_VERIFY)
         ctrl_apply_verify(c, k, r);
+    else if (k->op == CTRL_MACHINES)
+        ctrl_apply_machines(c, k, r);
     else if (k->op == CTRL_JOIN)
         apply_join(c, k, r);
     else if (k->op == CTRL_LEAVE)

@@ -1,6 +1,7 @@
 /* Groups from founding to burial: slots are bound to nodes once (P1), a group that left is retired when it holds nothing
  * (P3), its replicas are deleted by tombstones only (P4). */
 #include "base/mutant.h"
+#include "ctrl/machines/record.h"
 #include "ctrl/state.h"
 
 bool ctrl_group_idle(const struct ctrl *c, uint64_t gid)
@@ -37,6 +38,7 @@ void ctrl_group_retire(struct ctrl *c, uint64_t gid)
             ctrl_bury_later(c, &(struct ctrl_tombstone){g->gid, g->incarnation, g->members[i].id, g->members[i].node});
     ctrl_rows_delete_group(c, gid);
     ctrl_view_group_remove(&c->view, gid);
+    machines_group_changed(c, gid);
     c->view_changed = true;
 }
 
@@ -80,6 +82,7 @@ void ctrl_members_store(struct ctrl *c, const struct ctrl_members *m)
         ctrl_rows_put_group(c, m->group);
     else
         ctrl_rows_put_controllers(c);
+    machines_group_changed(c, m->gid);
     c->view_changed = true;
 }
 
@@ -148,6 +151,7 @@ void ctrl_apply_bind(struct ctrl *c, const struct ctrl_command *k, struct ctrl_r
     if (r->err)
         return;
     m->node = k->node;
+    machines_node_bound(c, k->node);
     if (all.group)
         all.group->founded = group_all_bound(all.group);
     ctrl_members_store(c, &all);

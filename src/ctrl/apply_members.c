@@ -7,6 +7,7 @@
  * kept: it may turn out that the group cannot do without it. */
 #include "base/array.h"
 #include "base/mutant.h"
+#include "ctrl/machines/record.h"
 #include "ctrl/state.h"
 
 
@@ -44,7 +45,7 @@ static void wish_recorded(struct ctrl *c, const struct ctrl_members *all, struct
 static const struct ctrl_member *under_way(const struct ctrl_members *all)
 {
     for (unsigned i = 0; i < *all->n; i++)
-        if (all->all[i].state != CTRL_MEMBER_IN)
+        if (all->all[i].state != CTRL_MEMBER_IN && !all->all[i].non_voter)
             return &all->all[i];
     return NULL;
 }
@@ -93,16 +94,16 @@ static void refuse_unknown(struct ctrl *c, const struct ctrl_members *all, uint6
 
 /* ---- the administrator's commands ---- */
 
-static void add_check(struct ctrl *c, const struct ctrl_members *all, const struct ctrl_command *k, struct ctrl_result *r)
+static void add_check(struct ctrl *c, const struct ctrl_members *all, const char *addr, uint64_t replaces, struct ctrl_result *r)
 {
-    const struct ctrl_member *there = ctrl_member_at_addr(all->all, *all->n, k->addr);
+    const struct ctrl_member *there = ctrl_member_at_addr(all->all, *all->n, addr);
     char name[32];
     if (!may_change(all, r))
         return;
-    if (k->member && !ctrl_members_find(all, k->member))
-        refuse_unknown(c, all, k->member, r);
-    else if (there && there->id != k->member)
-        ctrl_refuse(r, RGKV_EXISTS, "%s is member %lu of %s already", k->addr, there->id, ctrl_group_name(all->gid, name));
+    if (replaces && !ctrl_members_find(all, replaces))
+        refuse_unknown(c, all, replaces, r);
+    else if (there && there->id != replaces)
+        ctrl_refuse(r, RGKV_EXISTS, "%s is member %lu of %s already", addr, there->id, ctrl_group_name(all->gid, name));
     else if (*all->n == MEMBERS_MAX)
         ctrl_refuse(r, RGKV_RANGE, "%s has %u members, which is the limit: remove one first", ctrl_group_name(all->gid, name), MEMBERS_MAX);
 }
@@ -114,6 +115,16 @@ static void slot_add(struct ctrl *c, const struct ctrl_members *all, const char 
     addr_copy(m->addr, addr);
 }
 
+struct ctrl_member *ctrl_members_add(struct ctrl *c, const struct ctrl_members *all, const char *addr, uint64_t replaces, struct ctrl_result *r)
+{
+    add_check(c, all, addr, replaces, r);
+    if (r->err)
+        return NULL;
+    slot_add(c, all, addr, replaces);
+    wish_recorded(c, all, r);
+    return &all->all[*all->n - 1];
+}
+
 void ctrl_apply_add_member(struct ctrl *c, const struct ctrl_command *k, struct ctrl_result *r)
 {
     struct ctrl_members all;
@@ -121,17 +132,29 @@ void ctrl_apply_add_member(struct ctrl *c, const struct ctrl_command *k, struct 
         ctrl_refuse(r, RGKV_NOT_FOUND, "group %lu is not known", k->gid);
         return;
     }
-    add_check(c, &all, k, r);
-    if (r->err)
-        return;
-    slot_add(c, &all, k->addr, k->member);
-    wish_recorded(c, &all, r);
+    if (ctrl_members_add(c, &all, k->addr, k->member, r) && !k->member)
+        machines_group_edited(c, k->gid);
 }
 
 static void member_drop(const struct ctrl_members *all, struct ctrl_member *m)
 {
     array_remove(all->all, all->n, sizeof(*all->all), (unsigned)(m - all->all));
     memset(&all->all[*all->n], 0, sizeof(*all->all));
+}
+
+static void member_leaves(struct ctrl_member *m)
+{
+    m->state = CTRL_MEMBER_LEAVING;
+    m->replaces = 0;
+    m->non_voter = false;
+}
+
+static unsigned count_voters(const struct ctrl_members *all)
+{
+    unsigned voters = 0;
+    for (unsigned i = 0; i < *all->n; i++)
+        voters += !all->all[i].non_voter;
+    return voters;
 }
 
 static void remove_check(struct ctrl *c, const struct ctrl_members *all, const struct ctrl_member *m, uint64_t id, struct ctrl_result *r)
@@ -146,6 +169,22 @@ static void remove_check(struct ctrl *c, const struct ctrl_members *all, const s
     else if (*all->n == 1)
         ctrl_refuse(r, RGKV_INVALID, all->gid ? "member %lu is the last one of %s: let the group leave instead" :
                     "member %lu is the last one of %s: without it there is no cluster", id, ctrl_group_name(all->gid, name));
+    else if (count_voters(all) == 1)
+        ctrl_refuse(r, RGKV_INVALID, "member %lu is the only voter of %s: use rgkvfs remove --force", id, ctrl_group_name(all->gid, name));
+}
+
+void ctrl_members_remove(struct ctrl *c, const struct ctrl_members *all, uint64_t id, struct ctrl_result *r)
+{
+    struct ctrl_member *m = ctrl_members_find(all, id);
+    remove_check(c, all, m, id, r);
+    if (r->err)
+        return;
+    member_leaves(m);
+    if (m->node == 0)
+        member_drop(all, m); /* no node was ever told of it */
+    else if (MUTANT(buried_early))
+        ctrl_bury_later(c, &(struct ctrl_tombstone){all->gid, all->incarnation, m->id, m->node});
+    wish_recorded(c, all, r);
 }
 
 void ctrl_apply_remove_member(struct ctrl *c, const struct ctrl_command *k, struct ctrl_result *r)
@@ -155,17 +194,15 @@ void ctrl_apply_remove_member(struct ctrl *c, const struct ctrl_command *k, stru
         ctrl_refuse(r, RGKV_NOT_FOUND, "group %lu is not known", k->gid);
         return;
     }
-    struct ctrl_member *m = ctrl_members_find(&all, k->member);
-    remove_check(c, &all, m, k->member, r);
+    const struct ctrl_member *m = ctrl_members_find(&all, k->member), *old = m ? ctrl_members_find(&all, m->replaces) : NULL;
+    uint64_t replaced_node = old ? old->node : 0;
+    ctrl_members_remove(c, &all, k->member, r);
     if (r->err)
         return;
-    m->replaces = 0;
-    m->state = CTRL_MEMBER_LEAVING;
-    if (m->node == 0)
-        member_drop(&all, m); /* no node was ever told of it */
-    else if (MUTANT(buried_early))
-        ctrl_bury_later(c, &(struct ctrl_tombstone){all.gid, all.incarnation, m->id, m->node});
-    wish_recorded(c, &all, r);
+    if (replaced_node)
+        machines_reactivate(c, replaced_node);
+    else
+        machines_group_edited(c, k->gid);
 }
 
 /* Perhaps the group has done without it already: then it comes back as it is, for nothing of it was deleted yet. */
@@ -185,6 +222,8 @@ void ctrl_apply_keep_member(struct ctrl *c, const struct ctrl_command *k, struct
     if (r->err)
         return;
     m->state = CTRL_MEMBER_JOINING;
+    machines_reactivate(c, m->node);
+    machines_group_edited(c, k->gid);
     wish_recorded(c, &all, r);
 }
 
@@ -196,13 +235,15 @@ void ctrl_apply_promoted(struct ctrl *c, const struct ctrl_command *k, struct ct
     if (!ctrl_members_named(c, k, &all, r))
         return;
     struct ctrl_member *m = ctrl_members_find(&all, k->member);
-    if (!m || m->state != CTRL_MEMBER_JOINING) {
+    if (!m || m->state != CTRL_MEMBER_JOINING || m->non_voter) {
         ctrl_refuse(r, RGKV_STALE, "member %lu of group %lu is not joining", k->member, k->gid);
         return;
     }
     struct ctrl_member *old = m->replaces ? ctrl_members_find(&all, m->replaces) : NULL;
-    if (old)
-        old->state = CTRL_MEMBER_LEAVING;
+    if (old) {
+        member_leaves(old);
+        machines_member_replaced(c, old->node);
+    }
     m->state = CTRL_MEMBER_IN;
     m->replaces = 0;
     ctrl_members_store(c, &all);
@@ -252,11 +293,9 @@ void ctrl_apply_renew(struct ctrl *c, const struct ctrl_command *k, struct ctrl_
         ctrl_refuse(r, RGKV_RANGE, "group %lu has %u members: remove member %lu", k->gid, MEMBERS_MAX, k->member);
     if (r->err)
         return;
-    if (joining) {
-        m->state = CTRL_MEMBER_LEAVING;
-        m->replaces = 0;
-    } else {
+    if (joining)
+        member_leaves(m);
+    else
         slot_add(c, &all, m->addr, m->id);
-    }
     ctrl_members_store(c, &all);
 }

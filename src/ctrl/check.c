@@ -1,4 +1,5 @@
 /* What can be said of a command without state. */
+#include "ctrl/machines/record.h"
 #include "ctrl/snapshot/schedule.h"
 #include "ctrl/state.h"
 
@@ -112,6 +113,14 @@ static enum rgkv_err check_snapshot(const struct ctrl_command *c, struct buf *wh
     return err;
 }
 
+static enum rgkv_err check_machines(const struct ctrl_command *c, struct buf *why)
+{
+    struct buf unread = {0};
+    enum rgkv_err err = machines_command_check(c, why ? why : &unread);
+    buf_release(&unread);
+    return err || c->machines.action != MACHINES_ADD_MEMBER ? err : check_node(c, why);
+}
+
 static enum rgkv_err check_op(const struct ctrl_command *c, struct buf *why)
 {
     switch (c->op) {
@@ -125,6 +134,8 @@ static enum rgkv_err check_op(const struct ctrl_command *c, struct buf *why)
     case CTRL_SNAPSHOT_TAKE:
     case CTRL_SNAPSHOT_DROP:
     case CTRL_SNAPSHOT_SCHEDULE: return check_snapshot(c, why);
+    case CTRL_MACHINES:
+    case CTRL_MACHINES_STEP: return check_machines(c, why);
     case CTRL_SNAPSHOT_DUE:
     case CTRL_SNAPSHOT_RETRY:
     case CTRL_SNAPSHOT_END:

@@ -1,4 +1,5 @@
 #include "ctrl/inventory/records.h"
+#include "ctrl/machines/record.h"
 #include "ctrl/snapshot/machine.h"
 #include "ctrl/state.h"
 #include "ctrl/verify/verify_apply.h"
@@ -26,6 +27,7 @@ void ctrl_free(struct ctrl *c)
     ctrl_view_release(&c->view);
     mem_free(c->drops);
     inventory_release(&c->inventory);
+    ctrl_machines_release(&c->machines);
     mem_free(c->unreachable);
     mem_free(c->snapshots.complete);
     verify_record_release(&c->verification);
@@ -91,6 +93,7 @@ static void apply_known(struct ctrl *c, const struct ctrl_command *k, struct ctr
     case CTRL_SNAPSHOT_SCHEDULE:
     case CTRL_VERIFY:
     case CTRL_ACKNOWLEDGE:
+    case CTRL_MACHINES:
     case CTRL_ABANDON: ctrl_apply_admin(c, k, r); break;
     case CTRL_BIND: ctrl_apply_bind(c, k, r); break;
     case CTRL_ADDR: ctrl_apply_addr(c, k, r); break;
@@ -106,6 +109,7 @@ static void apply_known(struct ctrl *c, const struct ctrl_command *k, struct ctr
     case CTRL_BURIED: ctrl_apply_buried(c, k, r); break;
     case CTRL_FORMAT: apply_format(c, k, r); break;
     case CTRL_INVENTORY: ctrl_apply_inventory(c, k, r); break;
+    case CTRL_MACHINES_STEP: ctrl_apply_machines(c, k, r); break;
     case CTRL_RENEW: ctrl_apply_renew(c, k, r); break;
     case CTRL_UNREACHABLE: ctrl_apply_unreachable(c, k, r); break;
     case CTRL_SNAPSHOT_DUE:

@@ -21,6 +21,7 @@
 
 #include "base/bytes.h"
 #include "base/format.h"
+#include "ctrl/machines/command.h"
 #include "ctrl/recovery.h"
 #include "ctrl/snapshot/snapshot.h"
 #include "ctrl/verify/verify.h"
@@ -59,6 +60,7 @@ struct ctrl_member {
     enum ctrl_member_state state;
     uint64_t replaces;             /* JOINING: the member that leaves once this one votes; 0: none. Not told to nodes */
     char addr[ADDR_BYTES_MAX];
+    bool non_voter;                /* JOINING: it copies, and has no vote until this is cleared (P80). Since FORMAT_MACHINES */
 };
 struct ctrl_group {
     uint64_t gid, incarnation;
@@ -161,17 +163,20 @@ enum ctrl_op {
     CTRL_ACKNOWLEDGE,  /* admin: `status` no longer shows the losses of recoveries */
     /* Since FORMAT_MACHINES: */
     CTRL_INVENTORY, /* inventory */
-    CTRL_OP_LAST = CTRL_INVENTORY
+    CTRL_MACHINES,      /* admin: machines (machines/command.h) */
+    CTRL_MACHINES_STEP, /* of the controller's leader: machines */
+    CTRL_OP_LAST = CTRL_MACHINES_STEP
 };
 static inline bool ctrl_op_snapshot(enum ctrl_op op) { return op >= CTRL_SNAPSHOT_TAKE && op <= CTRL_SNAPSHOT_END; }
 static inline bool ctrl_op_verify(enum ctrl_op op) { return op == CTRL_VERIFY || op == CTRL_VERIFY_STEP; }
+static inline bool ctrl_op_machines(enum ctrl_op op) { return op == CTRL_MACHINES || op == CTRL_MACHINES_STEP; }
 #define VERIFY_NEEDS_UPGRADE "verification needs release 0.7.0 on every node: .ctrl/status names the nodes to upgrade"
 /* The commands of an administrator that are logged, exactly once. */
 static inline bool ctrl_op_admin(enum ctrl_op op)
 {
     return op == CTRL_JOIN || op == CTRL_LEAVE || op == CTRL_MOVE || op == CTRL_ADD_MEMBER ||
            op == CTRL_REMOVE_MEMBER || op == CTRL_KEEP_MEMBER || op == CTRL_ABANDON || op == CTRL_VERIFY ||
-           op == CTRL_ACKNOWLEDGE || (op >= CTRL_SNAPSHOT_TAKE && op <= CTRL_SNAPSHOT_SCHEDULE);
+           op == CTRL_ACKNOWLEDGE || op == CTRL_MACHINES || (op >= CTRL_SNAPSHOT_TAKE && op <= CTRL_SNAPSHOT_SCHEDULE);
 }
 
 #define INVENTORY_CHANGES_BYTES_MAX 32768u
@@ -201,6 +206,7 @@ struct ctrl_command {
     struct bytes inventory;        /* The changes (inventory/records.h). */
     struct fs_snapshot_command snapshot;
     struct verify_command verify;
+    struct machines_command machines;
 };
 /* What can be said without state. INVALID, RANGE; the sentence goes into `why` (may be NULL). */
 MUST_USE enum rgkv_err ctrl_command_check(const struct ctrl_command *c, struct buf *why);

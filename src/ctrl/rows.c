@@ -6,6 +6,7 @@
  *   "d" gid shard                      pending drop: epoch
  *   "g" gid                            group (0: the controller): incarnation, founded, members {id, node, flags, the
  *                                      member that it replaces if flagged so, address}…; after a recovery its id, version, running, acknowledged
+ *   "h" node, "k"                      machines and their policy: machines/record.h
  *   "i" kind id                        inventory: inventory/records.h
  *   "m"                                format (base/format.h), cluster, nshards, time, next member id, placement version, newest config's
  *                                      number, results first, next, evicted time
@@ -20,6 +21,7 @@
  * bytes. A row that does not decode exactly, or speaks of what is not there, is DAMAGED. */
 #include "base/array.h"
 #include "ctrl/inventory/records.h"
+#include "ctrl/machines/record.h"
 #include "ctrl/state.h"
 #include "ctrl/verify/verify_apply.h"
 
@@ -228,12 +230,13 @@ static void load_shard(struct ctrl *c, struct reader *key, struct reader *value)
 
 /* ---- groups ---- */
 
-enum { FLAG_FOUNDING = 1, FLAG_JOINING = 2, FLAG_LEAVING = 4, FLAG_REPLACES = 8, FLAGS_ALL = 15 };
+enum { FLAG_FOUNDING = 1, FLAG_JOINING = 2, FLAG_LEAVING = 4, FLAG_REPLACES = 8, FLAG_NON_VOTER = 16, FLAGS_ALL = 31 };
 
 static uint8_t member_flags(const struct ctrl_member *m)
 {
     return (uint8_t)((m->founding ? FLAG_FOUNDING : 0) | (m->state == CTRL_MEMBER_JOINING ? FLAG_JOINING : 0) |
-                     (m->state == CTRL_MEMBER_LEAVING ? FLAG_LEAVING : 0) | (m->replaces ? FLAG_REPLACES : 0));
+                     (m->state == CTRL_MEMBER_LEAVING ? FLAG_LEAVING : 0) | (m->replaces ? FLAG_REPLACES : 0) |
+                     (m->non_voter ? FLAG_NON_VOTER : 0));
 }
 
 static void encode_member(struct buf *b, const struct ctrl_member *m)
@@ -280,6 +283,7 @@ static void decode_member(struct reader *r, struct ctrl_member *m)
     if (flags > FLAGS_ALL)
         r->ok = false;
     m->founding = flags & FLAG_FOUNDING;
+    m->non_voter = flags & FLAG_NON_VOTER;
     m->state = flags & FLAG_JOINING ? CTRL_MEMBER_JOINING : flags & FLAG_LEAVING ? CTRL_MEMBER_LEAVING : CTRL_MEMBER_IN;
     m->replaces = flags & FLAG_REPLACES ? read_le64(r) : 0;
     read_text(r, m->addr, sizeof(m->addr));
@@ -542,6 +546,10 @@ enum rgkv_err ctrl_rows_load(struct ctrl *c)
         err = load_kind(c, 'a', 8, load_unreachable);
     if (!err)
         err = load_kind(c, ROW_INVENTORY, INVENTORY_KEY_BYTES, ctrl_rows_load_inventory);
+    if (!err)
+        err = load_kind(c, ROW_MACHINE, 8, machines_load_record);
+    if (!err)
+        err = load_kind(c, ROW_POLICY, 0, machines_load_policy);
     if (!err)
         err = load_kind(c, 'r', 8, load_result);
     if (!err)

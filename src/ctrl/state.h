@@ -9,6 +9,7 @@
  *   apply_members.c members of a group, or of the controller, come and go
  *   apply_shard.c   the phases of a shard's move
  *   inventory/      host names, mounts and events
+ *   machines/       copies, spares and healing
  *   snapshot/       snapshots of the file system, and their schedule
  *   verify/         runs and findings of verification
  *   results.c       exactly once: what admin commands were answered
@@ -24,6 +25,7 @@
 
 #include "ctrl/ctrl.h"
 #include "ctrl/inventory/inventory.h"
+#include "ctrl/machines/machines.h"
 #include "ctrl/verify/record.h"
 
 #define RESULTS_MAX 4096u  /* admin results kept, in log order */
@@ -61,6 +63,7 @@ struct ctrl {
     struct ctrl_unreachable *unreachable;
     unsigned n_unreachable;
     struct inventory inventory;
+    struct machines machines;
     struct fs_snapshots snapshots;
     struct verify_record verification;
     struct results results;
@@ -103,6 +106,9 @@ bool ctrl_members_of(struct ctrl *c, uint64_t gid, struct ctrl_members *ret_m); 
 bool ctrl_members_named(struct ctrl *c, const struct ctrl_command *k, struct ctrl_members *ret_m, struct ctrl_result *r);
 struct ctrl_member *ctrl_members_find(const struct ctrl_members *m, uint64_t id); /* or NULL */
 void ctrl_members_store(struct ctrl *c, const struct ctrl_members *m); /* their row; the view has changed */
+/* A new member that joins, perhaps in the place of another; or NULL and a refusal. */
+struct ctrl_member *ctrl_members_add(struct ctrl *c, const struct ctrl_members *all, const char *addr, uint64_t replaces, struct ctrl_result *r);
+void ctrl_members_remove(struct ctrl *c, const struct ctrl_members *all, uint64_t id, struct ctrl_result *r); /* it leaves; or refuses */
 void ctrl_bury_later(struct ctrl *c, const struct ctrl_tombstone *t);
 
 /* A new config after the newest, and it in force: one for each admin command that changes what is wanted. */

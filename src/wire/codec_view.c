@@ -213,8 +213,31 @@ static unsigned recoveries_sent(const struct ctrl_view *v)
     return n;
 }
 
+/* So do the non-voters of a group, after the recoveries: the group, this mark, and a bit for each place in its list of members. */
+#define MARK_NON_VOTERS 0x6e6f6e766f746572ull
+
+static struct ctrl_tombstone non_voters_at(const struct ctrl_view *v, unsigned at)
+{
+    const struct ctrl_member *members = at ? v->groups[at - 1].members : v->controllers;
+    struct ctrl_tombstone t = {.gid = at ? v->groups[at - 1].gid : 0, .incarnation = MARK_NON_VOTERS};
+    for (unsigned i = 0; i < (at ? v->groups[at - 1].n : v->n_controllers); i++)
+        t.member |= (uint64_t)members[i].non_voter << i;
+    return t;
+}
+
+/* A member whose mark has no room gets a vote, which is safe. */
+static unsigned non_voters_sent(const struct ctrl_view *v)
+{
+    unsigned n = 0;
+    for (unsigned at = 0; at <= v->n_groups; at++)
+        n += non_voters_at(v, at).member != 0;
+    return MIN(n, VIEW_TOMBSTONES_MAX - recoveries_sent(v));
+}
+
+static unsigned marks_sent(const struct ctrl_view *v) { return recoveries_sent(v) + non_voters_sent(v); }
+
 /* Tombstones over the limit wait until earlier ones were buried: nothing relies on seeing all. */
-static unsigned tombstones_sent(const struct ctrl_view *v) { return MIN(v->n_tombstones, VIEW_TOMBSTONES_MAX - recoveries_sent(v)); }
+static unsigned tombstones_sent(const struct ctrl_view *v) { return MIN(v->n_tombstones, VIEW_TOMBSTONES_MAX - marks_sent(v)); }
 
 /* The format travels before them as the tombstone of member 0, which nobody is: clients of release 0.1.0 want a view to have the shape that
  * they know, and ignore tombstones. */
@@ -232,7 +255,7 @@ static void view_rows(const struct msg *m, unsigned ret_rows[SHAPE_TABLES_MAX])
     ret_rows[TABLE_MEMBERS] = v->n_controllers;
     for (unsigned i = 0; i < v->n_groups; i++)
         ret_rows[TABLE_MEMBERS] += v->groups[i].n;
-    ret_rows[TABLE_TOMBSTONES] = tombstones_sent(v) + format_sent(v) + recoveries_sent(v);
+    ret_rows[TABLE_TOMBSTONES] = tombstones_sent(v) + format_sent(v) + marks_sent(v);
 }
 
 static void put_member(struct body_out *o, const struct ctrl_member *m)
@@ -265,6 +288,16 @@ static void put_recovery(struct body_out *o, uint64_t gid, const struct ctrl_rec
         put_row(o, TABLE_TOMBSTONES, (uint64_t[]){gid, r->running ? MARK_RECOVERY_RUNS : MARK_RECOVERY_ENDED, r->id, 0});
 }
 
+static void put_non_voters(struct body_out *o, const struct ctrl_view *v)
+{
+    for (unsigned at = 0, left = non_voters_sent(v); left; at++) {
+        struct ctrl_tombstone t = non_voters_at(v, at);
+        if (t.member)
+            put_tombstone(o, &t);
+        left -= t.member != 0;
+    }
+}
+
 static void put_view(struct body_out *o, const struct ctrl_view *v, const struct view_changes *changes)
 {
     put_number(o, v->cluster);
@@ -282,6 +315,7 @@ static void put_view(struct body_out *o, const struct ctrl_view *v, const struct
     put_recovery(o, 0, &v->recovery);
     for (unsigned i = 0; i < v->n_groups; i++)
         put_recovery(o, v->groups[i].gid, &v->groups[i].recovery);
+    put_non_voters(o, v);
     for (unsigned i = 0, n = tombstones_sent(v); i < n; i++)
         put_tombstone(o, &v->tombstones[i]);
 }
@@ -373,6 +407,21 @@ static bool take_recovery(struct body_in *in, struct ctrl_view *v, const struct 
     return true;
 }
 
+/* False: it is a real tombstone. */
+static bool take_non_voters(struct body_in *in, struct ctrl_view *v, const struct ctrl_tombstone *t)
+{
+    struct ctrl_group *g = NULL;
+    if (t->node || t->incarnation != MARK_NON_VOTERS)
+        return false;
+    for (unsigned i = 0; t->gid && !g && i < v->n_groups; i++)
+        g = v->groups[i].gid == t->gid ? &v->groups[i] : NULL;
+    unsigned n = g ? g->n : t->gid ? 0 : v->n_controllers;
+    in_refuse(in, !t->member || t->member >> n);
+    for (unsigned i = 0; i < n; i++)
+        (g ? g->members : v->controllers)[i].non_voter = t->member >> i & 1;
+    return true;
+}
+
 static void take_tombstones(struct body_in *in, struct ctrl_view *v)
 {
     unsigned n = in->rows[TABLE_TOMBSTONES];
@@ -386,7 +435,7 @@ static void take_tombstones(struct body_in *in, struct ctrl_view *v)
     do {
         v->tombstones++;
         v->n_tombstones--;
-    } while (v->n_tombstones && take_recovery(in, v, &v->tombstones[0]));
+    } while (v->n_tombstones && (take_recovery(in, v, &v->tombstones[0]) || take_non_voters(in, v, &v->tombstones[0])));
 }
 
 static void take_view(struct body_in *in, struct ctrl_view *v, struct view_changes *changes)

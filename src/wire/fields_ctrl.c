@@ -1,5 +1,5 @@
 /* struct ctrl_command, as it travels and as it is logged: groups are rows {gid, number of addresses}, all their addresses
- * one table of lengths. A command of snapshots ends the bulk with its own fields; one of verification has its
+ * one table of lengths. A command of snapshots or machines ends the bulk with its own fields; one of verification has its
  * own in place of the gids. And members, wherever they are named. */
 #include "wire/fields.h"
 
@@ -60,6 +60,41 @@ static void take_snapshot(struct body_in *in, struct ctrl_command *c)
     in_refuse(in, !in->bulk.ok);
 }
 
+/* ---- the fields of machines: the numbers in their order, then two names with a length byte each ---- */
+
+#define MACHINES_FIXED_BYTES (2 + 3 * 4 + 3 * 8 + 2)
+
+static void put_machines(struct body_out *o, const struct machines_command *m)
+{
+    put_le(o, m->action, 1);
+    put_le(o, m->force, 1);
+    put_le(o, m->copies, 4);
+    put_le(o, m->heal_s, 4);
+    put_le(o, m->silent_s, 4);
+    put_le(o, m->successor, 8);
+    put_le(o, m->second_member, 8);
+    put_le(o, m->view_version, 8);
+    put_le(o, strlen(m->name), 1);
+    put_row_text(o, m->name);
+    put_le(o, strlen(m->successor_name), 1);
+    put_row_text(o, m->successor_name);
+}
+
+static void take_machines(struct body_in *in, struct machines_command *m)
+{
+    m->action = in_range(in, read_u8(&in->bulk), 0, MACHINES_ACTION_LAST);
+    m->force = in_bool(in, read_u8(&in->bulk));
+    m->copies = read_le32(&in->bulk);
+    m->heal_s = read_le32(&in->bulk);
+    m->silent_s = read_le32(&in->bulk);
+    m->successor = read_le64(&in->bulk);
+    m->second_member = read_le64(&in->bulk);
+    m->view_version = read_le64(&in->bulk);
+    take_row_text(in, read_u8(&in->bulk), m->name, sizeof(m->name));
+    take_row_text(in, read_u8(&in->bulk), m->successor_name, sizeof(m->successor_name));
+    in_refuse(in, !in->bulk.ok);
+}
+
 /* ---- commands ---- */
 
 size_t ctrl_command_bulk_bytes(const struct ctrl_command *c)
@@ -68,6 +103,8 @@ size_t ctrl_command_bulk_bytes(const struct ctrl_command *c)
     for (unsigned i = 0; i < c->n_groups; i++)
         for (unsigned j = 0; j < c->groups[i].n; j++)
             bytes += strlen(c->groups[i].addrs[j]);
+    if (ctrl_op_machines(c->op))
+        bytes += MACHINES_FIXED_BYTES + strlen(c->machines.name) + strlen(c->machines.successor_name);
     return bytes + (c->op == CTRL_INVENTORY ? sizeof(uint32_t) + c->inventory.len : 0);
 }
 
@@ -114,6 +151,8 @@ void put_ctrl_command(struct body_out *o, const struct ctrl_command *c)
             put_row(o, TABLE_GIDS, &c->gids[i]);
     if (ctrl_op_snapshot(c->op))
         put_snapshot(o, c);
+    if (ctrl_op_machines(c->op))
+        put_machines(o, &c->machines);
 }
 
 static void take_join_group(struct body_in *in, struct ctrl_join_group *g)
@@ -173,6 +212,8 @@ void take_ctrl_command(struct body_in *in, struct ctrl_command *c)
         take_gids(in, c);
     if (ctrl_op_snapshot(c->op))
         take_snapshot(in, c);
+    if (ctrl_op_machines(c->op))
+        take_machines(in, &c->machines);
 }
 
 /* ---- members ---- */

@@ -467,9 +467,10 @@ void scenarios_bug_found(void)
 
 static bool run(const struct scenario *what, uint64_t seed, bool verbose, uint64_t *us)
 {
-    struct sim *s = sim_new_for_a_scenario(seed, what->machines, what->snapshot_bytes, mem_zalloc(sizeof(struct bed)), verbose);
+    struct sim *s = sim_new_for_a_scenario(seed, what->machines, what->one_founder ? 1 : 3, what->snapshot_bytes, mem_zalloc(sizeof(struct bed)), verbose);
     s->as_daemons = what->as_daemons;
     s->caches = what->caches;
+    s->host_names = what->host_names;
     if (what->as_daemons)
         s->chunk_bytes = 0;
     running.number = what->number;
@@ -505,7 +506,7 @@ unsigned scenarios_run(const char *which, uint64_t first, uint64_t last, bool ve
                                        scenarios_pins, scenarios_volumes,
                                        scenarios_third, scenarios_lifetimes, scenarios_caching, scenarios_snapshots, scenarios_verify, scenarios_txns,
                                        scenarios_recovery, scenarios_absent, scenarios_rebuild,
-                                       scenarios_holes, scenarios_clone};
+                                       scenarios_holes, scenarios_clone, scenarios_machines};
     unsigned failed = 0, found = 0;
     for (unsigned t = 0; t < ARRAY_LEN(tables); t++)
         for (const struct scenario *one = tables[t]; one->number && !(failed && only_first); one++)

@@ -397,6 +397,8 @@ void machine_boot(struct sim *s, struct sim_machine *m)
                              .chunk_bytes = s->chunk_bytes, .save_bytes = save_bytes(s, m), .append_entries_max = s->append_entries_max, .manifest = &manifest};
     o.wall_us = SIM_WALL_START_US + s->now_us;
     memcpy(o.addr, m->addr, sizeof(o.addr));
+    if (s->host_names)
+        snprintf(o.host, sizeof(o.host), "host%u", m->index);
     o.avoid_leading = m->avoids_leading && format >= FORMAT_REPORTS;
     for (unsigned i = 0; i < s->n_controllers; i++)
         memcpy(o.controllers[i], s->machines[i].addr, ADDR_BYTES_MAX);

@@ -24,11 +24,13 @@ struct scenario {
     bool as_daemons;           /* they save and send as much at once as daemons do */
     bool caches;               /* As in struct sim. */
     unsigned extra_s;          /* It may take so much longer than others. */
+    bool one_founder;          /* Machine 0 alone founds the controller. */
+    bool host_names;           /* The machines are host0, host1, …, so the inventory runs. */
 };
 extern const struct scenario scenarios_ctrl[], scenarios_shard[], scenarios_rule[], scenarios_time[], scenarios_refusal[], scenarios_late[], scenarios_locks[], scenarios_caching[], scenarios_snapshots[], scenarios_verify[]; /* ended by a row without number */
 extern const struct scenario scenarios_third[], scenarios_lifetimes[], scenarios_recovery[], scenarios_txns[], scenarios_clone[];
 extern const struct scenario scenarios_absent[], scenarios_rebuild[], scenarios_holes[];
-extern const struct scenario scenarios_pins[], scenarios_volumes[];
+extern const struct scenario scenarios_pins[], scenarios_volumes[], scenarios_machines[];
 
 /* ---- the administrator ---- */
 

@@ -150,11 +150,11 @@ struct sim *sim_new_for_a_move(uint64_t seed, bool verbose)
 }
 
 /* Three controllers, and groups of three beside them; ten shards. All callers are told what to do, request by request. */
-struct sim *sim_new_for_a_scenario(uint64_t seed, unsigned machines, int64_t snapshot_bytes, struct bed *b, bool verbose)
+struct sim *sim_new_for_a_scenario(uint64_t seed, unsigned machines, unsigned controllers, int64_t snapshot_bytes, struct bed *b, bool verbose)
 {
     struct sim *s = sim_blank(seed, verbose);
     s->bed = b;
-    s->n_controllers = 3;
+    s->n_controllers = controllers;
     s->n_machines = machines;
     s->n_callers = 6;
     s->nshards = 10;

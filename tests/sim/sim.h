@@ -595,7 +595,7 @@ struct sim {
     unsigned append_entries_max;
     int64_t snapshot_bytes;
     bool faults_on, disk_faults, jumps, verbose;
-    bool as_daemons;           /* scenario.h */
+    bool as_daemons, host_names;           /* scenario.h */
     bool pieces_damaged;       /* A scenario damages the pieces of moving shards, so their imports must fail. */
     uint64_t damaged_member;   /* Verification finds wrong checksums on its disk. 0: there is none. */
     uint64_t hash;             /* of everything that happened */
@@ -611,7 +611,7 @@ void sim_at(struct sim *s, uint64_t delay_us, struct sim_event e);
 struct sim *sim_new(uint64_t seed, bool verbose);
 void sim_free(struct sim *s);
 struct sim *sim_new_for_a_move(uint64_t seed, bool verbose); /* a set-up of its own: see moves.c */
-struct sim *sim_new_for_a_scenario(uint64_t seed, unsigned machines, int64_t snapshot_bytes, struct bed *b, bool verbose); /* takes b */
+struct sim *sim_new_for_a_scenario(uint64_t seed, unsigned machines, unsigned controllers, int64_t snapshot_bytes, struct bed *b, bool verbose); /* takes b */
 /* One whole run. false: s->failure says what. It is: the founding and the first join, whatever the run is about, the end. */
 bool sim_run(struct sim *s, uint64_t fault_us);
 bool sim_found(struct sim *s);

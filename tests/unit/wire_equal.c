@@ -139,6 +139,9 @@ bool ctrl_command_eq(const struct ctrl_command *a, const struct ctrl_command *b)
     bool eq = EQ(op) && EQ(time_us) && EQ(client) && EQ(seq) && EQ(born_us) && EQ(n_groups) && EQ(n_gids) && EQ(gid) &&
               EQ(incarnation) && EQ(member) && EQ(node) && EQ(epoch) && EQ(cluster) && EQ(shard) && EQ(nshards) &&
               EQ_TEXT(addr) && EQ(snapshot.id) && EQ(snapshot.time_s) && EQ(snapshot.err) && verify_command_eq(&a->verify, &b->verify);
+    eq = eq && EQ(machines.action) && EQ(machines.force) && EQ(machines.copies) && EQ(machines.heal_s) && EQ(machines.silent_s) &&
+         EQ(machines.successor) && EQ(machines.second_member) && EQ(machines.view_version) && EQ_TEXT(machines.name) &&
+         EQ_TEXT(machines.successor_name);
     if (a->op == CTRL_SNAPSHOT_SCHEDULE)
         eq = eq && memcmp(&a->snapshot.schedule, &b->snapshot.schedule, sizeof(a->snapshot.schedule)) == 0;
     else

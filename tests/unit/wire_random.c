@@ -406,6 +406,19 @@ static void random_fs_snapshot_reply(struct prng *p, struct arena *a, struct msg
     RANDOM_TEXT(p, r->leader_addr);
 }
 
+static void random_machines_command(struct prng *p, struct ctrl_command *c)
+{
+    c->machines = (struct machines_command){0};
+    if (!ctrl_op_machines(c->op))
+        return;
+    c->machines = (struct machines_command){.action = prng_between(p, 0, MACHINES_ACTION_LAST), .force = random_bool(p),
+                                            .copies = random_u32(p), .heal_s = random_u32(p), .silent_s = random_u32(p),
+                                            .successor = random_number(p), .second_member = random_number(p),
+                                            .view_version = random_number(p)};
+    RANDOM_TEXT(p, c->machines.name);
+    RANDOM_TEXT(p, c->machines.successor_name);
+}
+
 void random_ctrl_command(struct prng *p, struct arena *a, struct ctrl_command *ret_c)
 {
     struct ctrl_command c = {
@@ -420,6 +433,7 @@ void random_ctrl_command(struct prng *p, struct arena *a, struct ctrl_command *r
     RANDOM_TEXT(p, c.addr);
     random_snapshot_command(p, &c);
     random_verify_command(p, &c);
+    random_machines_command(p, &c);
     if (c.op == CTRL_INVENTORY)
         c.inventory = random_bytes(p, a, INVENTORY_CHANGES_BYTES_MAX);
     *ret_c = c;
@@ -433,9 +447,10 @@ static void random_admin_request(struct prng *p, struct arena *a, struct msg_adm
     if (prng_below(p, 3) == 0)
         q->command.op = prng_between(p, CTRL_SNAPSHOT_TAKE, CTRL_SNAPSHOT_SCHEDULE);
     else if (prng_below(p, 4) == 0)
-        q->command.op = CTRL_VERIFY;
+        q->command.op = random_bool(p) ? CTRL_VERIFY : CTRL_MACHINES;
     random_snapshot_command(p, &q->command);
     random_verify_command(p, &q->command);
+    random_machines_command(p, &q->command);
 }
 
 static void random_admin_reply(struct prng *p, struct msg_admin_reply *r)

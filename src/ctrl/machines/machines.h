@@ -9,11 +9,7 @@
  *        │  └── keep ─────────┐
  *        └─ remove, replace ─▶ LEAVING ── it is in no group ──▶ REMOVED
  *
- *     machines_record.c  the stored state                machines_watch.c   silences and probes, in the leader's memory
- *     machines_apply.c   commands and steps change it    machines_choice.c  the machine that takes a place
- *     machines_admin.c   names and refusals              machines_groups.c  the next step of a group
- *     machines_text.c    .ctrl/machines                  machines_plan.c    the next step of a machine, and the round
- *     machines_roles.c   the queries of roles.h */
+ * record.h changes the stored state, admin.h has the commands, roles.h the queries, and internal.h the planner. */
 #ifndef RGKV_CTRL_MACHINES_MACHINES_H
 #define RGKV_CTRL_MACHINES_MACHINES_H
 
@@ -50,7 +46,7 @@ struct machines {
 };
 
 const struct machines *ctrl_machines(const struct ctrl *c); /* The pointer lives as long as `c`. */
-const struct machine_record *machines_find(const struct machines *all, uint64_t node); /* Or NULL. */
+const struct machine_record *machines_record(const struct machines *all, uint64_t node); /* Or NULL. */
 bool machines_is_manual(const struct machines *all, uint64_t gid);
 
 #endif

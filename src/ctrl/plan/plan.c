@@ -85,6 +85,8 @@ unsigned ctrl_plan_next(struct ctrl_plan *p, const struct ctrl *c, uint64_t now_
     r.drops = ctrl_drops(c, &r.n_drops);
     unreachable_copy(p, c);
     round_begin(&r);
+    machines_watch_borrow(p, ctrl_machines(c));
+    machines_plan(&r); /* First, because any other command would make its step stale. */
     plan_format(&r);
     plan_recovery(&r);
     plan_slots(&r);
@@ -119,6 +121,7 @@ void ctrl_plan_free(struct ctrl_plan *p)
         plan_report_release(&p->nodes[i].report);
     mem_free(p->nodes);
     mem_free(p->tracks);
+    mem_free(p->machines.all);
     plan_progress_release(&p->progress);
     mem_free(p->unreachable);
     plan_paces_release(&p->paces);

@@ -120,7 +120,7 @@ static void renew_group(struct plan_round *r, const struct ctrl_group *g, const 
 static void settle_group(struct plan_round *r, const struct ctrl_group *g, const struct plan_leader *l)
 {
     for (unsigned i = 0; i < g->n; i++)
-        if (g->members[i].state != CTRL_MEMBER_IN && g->members[i].node)
+        if (g->members[i].state != CTRL_MEMBER_IN && g->members[i].node && !g->members[i].non_voter)
             settle(r, g, &g->members[i], l);
     renew_group(r, g, l);
 }

@@ -14,6 +14,7 @@
 #define RGKV_CTRL_PLAN_STATE_H
 
 #include "base/hash_table.h"
+#include "ctrl/machines/watch.h"
 #include "ctrl/plan/plan.h"
 #include "ctrl/plan/plan_duplicates.h"
 #include "ctrl/plan/plan_progress.h"
@@ -69,7 +70,7 @@ struct plan_track {
 };
 
 struct plan_key {                     /* all 64 bits: compared as bytes */
-    uint64_t op, gid, incarnation, member, node, shard, epoch, addr_hash;
+    uint64_t op, gid, incarnation, member, node, shard, epoch, addr_hash, view_version;
 };
 struct plan_asked {
     struct plan_key key;
@@ -104,6 +105,7 @@ struct ctrl_plan {
     struct ctrl_unreachable *unreachable;           /* as ctrl_unreachable has them */
     unsigned n_unreachable;
     struct plan_inventory inventory;
+    struct machine_watches machines;
     struct plan_paces paces;
     struct plan_probes probes;
     struct plan_verification verification;

@@ -40,7 +40,7 @@ static bool take_digits(struct bytes *word, uint32_t *ret_n)
     return len > 0;
 }
 
-static bool parse_period(struct bytes word, uint32_t *ret_s)
+bool fs_period_parse(struct bytes word, uint32_t *ret_s)
 {
     uint32_t count;
     if (!take_digits(&word, &count) || word.len != 1)
@@ -61,7 +61,7 @@ static enum rgkv_err parse_rule(struct bytes text, struct fs_schedule_rule *rule
     if (!bytes_eq(word, bytes_str("every")))
         return unexpected(word, "\"every\"", why);
     word = bytes_take_word(&text, BLANKS);
-    if (!parse_period(word, &rule->period_s))
+    if (!fs_period_parse(word, &rule->period_s))
         return unexpected(word, "a period (a number with s, m, h, d or w)", why);
     word = bytes_take_word(&text, BLANKS);
     if (!bytes_eq(word, bytes_str("keep")))
@@ -103,7 +103,7 @@ enum rgkv_err fs_schedule_parse(struct bytes text, struct fs_schedule *ret_s, st
     return err;
 }
 
-static void print_period(uint32_t period_s, struct buf *out)
+void fs_period_print(uint32_t period_s, struct buf *out)
 {
     unsigned i = 0;
     while (period_s % units[i].seconds)
@@ -115,7 +115,7 @@ void fs_schedule_print(const struct fs_schedule *s, struct buf *out)
 {
     for (unsigned i = 0; i < s->n; i++) {
         buf_printf(out, "%severy ", i ? ", " : "");
-        print_period(s->rules[i].period_s, out);
+        fs_period_print(s->rules[i].period_s, out);
         buf_printf(out, " keep %u", s->rules[i].keep);
     }
     buf_printf(out, "%s\n", s->n ? "" : "off");
@@ -131,7 +131,7 @@ static enum rgkv_err check_rule(const struct fs_schedule *s, unsigned at, struct
     for (unsigned i = 0; i < at; i++)
         if (s->rules[i].period_s == rule->period_s) {
             buf_printf(why, "two rules have the period ");
-            print_period(rule->period_s, why);
+            fs_period_print(rule->period_s, why);
             return RGKV_INVALID;
         }
     return RGKV_OK;

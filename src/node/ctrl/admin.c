@@ -5,6 +5,8 @@
 
 #include <stdio.h>
 
+#include "ctrl/machines/admin.h"
+#include "ctrl/machines/watch.h"
 #include "ctrl/snapshot/schedule.h"
 #include "ctrl/plan/plan_probe.h"
 #include "ctrl/status/status_json.h"
@@ -59,7 +61,7 @@ static enum rgkv_err check(const struct ctrl_command *c, uint32_t format, struct
     /* Older members cannot read the entry. A client waits for the format, so this leader lags. */
     if ((ctrl_op_snapshot(c->op) || ctrl_op_verify(c->op)) && format < FORMAT_SNAPSHOTS)
         err = RGKV_NOT_LEADER;
-    if (c->op == CTRL_ACKNOWLEDGE && format < FORMAT_RECOVERY)
+    if ((c->op == CTRL_ACKNOWLEDGE && format < FORMAT_RECOVERY) || (c->op == CTRL_MACHINES && format < FORMAT_MACHINES))
         err = RGKV_NOT_LEADER;
     if (err)
         snprintf(result->why, sizeof(result->why), "%.*s", (int)why.len, why.len ? (const char *)why.data : "");
@@ -74,18 +76,38 @@ static bool all_is_applied(const struct replica *r)
     return r->applied.index == s.last_index;
 }
 
+static bool can_judge(const struct node *n, const struct replica *r)
+{
+    return r->plan && ctrl_plan_settled_in(r->plan, n->now_us) && all_is_applied(r);
+}
+
 /* Who answers is not gone for ever. But a sentence ends the request (P28), and an earlier copy of it may be in the log: then what becomes
  * of that is the answer. So there is none before all of the log is applied and everybody was heard of: it is asked again. */
 static enum rgkv_err check_gone(const struct node *n, const struct replica *r, const struct ctrl_command *c, struct ctrl_result *result)
 {
     if (c->op != CTRL_ABANDON || ctrl_has_result(r->ctrl, c))
         return RGKV_OK;
-    if (!r->plan || !ctrl_plan_settled_in(r->plan, n->now_us) || !all_is_applied(r))
+    if (!can_judge(n, r))
         return RGKV_BUSY;
     if (!ctrl_plan_led(r->plan, r->ctrl, c->gid, n->now_us))
         return RGKV_OK;
     snprintf(result->why, sizeof(result->why), "group %llu answers: let it leave instead", (unsigned long long)c->gid);
     return RGKV_BUSY;
+}
+
+/* As in check_gone(), a refusal needs all of the log. So two removals cannot each count on the other's machine. */
+static enum rgkv_err resolve_machines(const struct node *n, const struct replica *r, struct ctrl_command *c, struct ctrl_result *result)
+{
+    if (!machines_names_machine(c) || ctrl_has_result(r->ctrl, c))
+        return RGKV_OK;
+    if (!can_judge(n, r))
+        return RGKV_BUSY;
+    struct fleet f = fleet_of(ctrl_view(r->ctrl), r->plan, n->now_us);
+    struct buf why = {0};
+    enum rgkv_err err = machines_resolve(&f, ctrl_inventory(r->ctrl), c, &why);
+    snprintf(result->why, sizeof(result->why), "%s", buf_string(&why));
+    buf_release(&why);
+    return err;
 }
 
 void admin_request(struct node *n, uint64_t conn, const struct msg *m)
@@ -102,6 +124,8 @@ void admin_request(struct node *n, uint64_t conn, const struct msg *m)
         result.err = check(&c, ctrl_view(r->ctrl)->format, &result);
         if (!result.err)
             result.err = check_gone(n, r, &c, &result);
+        if (!result.err)
+            result.err = resolve_machines(n, r, &c, &result);
         if (!result.err)
             result.err = replica_propose(n, r, ctrl_command_encode(&c), conn, m->id);
     }
@@ -266,6 +290,7 @@ static enum rgkv_err print_group(struct node *n, struct replica *r, const struct
 static enum rgkv_err print(struct node *n, struct replica *r, const struct msg_ctrl_read *q, struct buf *out)
 {
     const struct ctrl_view *v = ctrl_view(r->ctrl);
+    struct fleet fleet = fleet_of(v, r->plan, n->now_us);
     if (q->what != CTRL_READ_SNAPSHOTS) /* Mounts send that one for each path into a snapshot. */
         *ctrl_plan_snapshots(r->plan) = fs_snapshot_sync_summary(&r->sync, ctrl_snapshots(r->ctrl));
     switch (q->what) {
@@ -288,6 +313,7 @@ static enum rgkv_err print(struct node *n, struct replica *r, const struct msg_c
     case CTRL_READ_SNAPSHOTS: fs_snapshot_sync_put_list(&r->sync, ctrl_snapshots(r->ctrl), q->number, out); break;
     case CTRL_READ_SCHEDULE: fs_schedule_print(&ctrl_snapshots(r->ctrl)->schedule, out); break;
     case CTRL_READ_VERIFY: verify_print(ctrl_verification(r->ctrl), v, &ctrl_plan_verification(r->plan)->progress, out); break;
+    case CTRL_READ_MACHINES: machines_print(&fleet, ctrl_inventory(r->ctrl), out); break;
     case CTRL_READ_COUNT: return RGKV_INVALID;
     }
     return RGKV_OK;
@@ -325,6 +351,7 @@ void admin_elected(struct node *n, struct replica *r)
     r->plan = ctrl_plan_new(n->now_us);
     ctrl_plan_time(r->plan, replica_time_us(n, r), n->now_us);
     ctrl_plan_verification(r->plan)->record = ctrl_verification(r->ctrl);
+    machines_watch_borrow(r->plan, ctrl_machines(r->ctrl));
     ctrl_plan_borrow_duplicates(r->plan, &n->identity.duplicates);
     ctrl_plan_borrow_addresses(r->plan, &n->identity.addresses);
 }
@@ -367,21 +394,36 @@ static void run_plan(struct node *n, struct replica *r)
 }
 
 /* Nodes of all releases reply to this request on its own connection, with their id. */
+static void probe(struct node *n, const char *addr)
+{
+    struct msg m = {.kind = MSG_FOUND_ASK, .id = n->next_request++, .found_ask = {.node = n->manifest.node}};
+    memcpy(m.found_ask.addr, n->manifest.addr, ADDR_BYTES_MAX);
+    node_send(n, addr, &m);
+}
+
+static void probe_candidates(struct node *n, struct replica *r)
+{
+    const struct machine_watches *watches = machines_probes_due(r->plan, n->now_us);
+    struct fleet f = fleet_of(ctrl_view(r->ctrl), r->plan, n->now_us);
+    for (unsigned i = 0; watches && i < watches->n; i++)
+        if (watches->all[i].probed_since_us && fleet_addr(&f, watches->all[i].node)[0])
+            probe(n, fleet_addr(&f, watches->all[i].node));
+}
+
 static void probe_silent_nodes(struct node *n, struct replica *r)
 {
     const struct plan_probes *probes = plan_probes_due(r->plan, ctrl_view(r->ctrl), n->now_us);
-    for (unsigned i = 0; probes && i < probes->n; i++) {
-        struct msg m = {.kind = MSG_FOUND_ASK, .id = n->next_request++, .found_ask = {.node = n->manifest.node}};
-        memcpy(m.found_ask.addr, n->manifest.addr, ADDR_BYTES_MAX);
-        node_send(n, probes->all[i].addr, &m);
-    }
+    for (unsigned i = 0; probes && i < probes->n; i++)
+        probe(n, probes->all[i].addr);
 }
 
 void admin_probe_replied(struct node *n, uint64_t node)
 {
     struct replica *r = node_group(n, 0);
-    if (r && r->plan)
-        plan_probe_replied(r->plan, node, n->now_us);
+    if (!r || !r->plan)
+        return;
+    plan_probe_replied(r->plan, node, n->now_us);
+    machines_probe_replied(r->plan, node, n->now_us);
 }
 
 void admin_probe_refused(struct node *n, const char *addr)
@@ -403,6 +445,7 @@ void admin_tick(struct node *n, struct replica *r)
         return;
     }
     probe_silent_nodes(n, r);
+    probe_candidates(n, r);
     run_plan(n, r);
 }
 

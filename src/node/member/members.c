@@ -8,6 +8,7 @@
  *   joining          learner                a voter, once it has caught up (4.2.1)
  *   in               no                     the same as joining: a leader that had not heard that it is to be kept took it out, when
  *                                           the one before had told the controller that it is in
+ *   non-voter        voter                  a learner, if a majority of the others was heard of just now
  *   leaving          yes                    without it, if a majority of the others was heard of just now
  *   no               yes                    the same: the controller knows that it never was to be one
  *
@@ -100,7 +101,7 @@ static bool let_in(const struct node *n, struct replica *r, const struct wish *w
             continue;
         if (!raft_config_member(c, m->id))
             return member_in(c, m);
-        if (!is_silent(r, m->id))
+        if (!m->non_voter && !is_silent(r, m->id))
             return promote(n, r, c, m->id);
     }
     return false;
@@ -145,6 +146,18 @@ static bool let_go(const struct replica *r, const struct wish *w, struct raft_co
     return false;
 }
 
+static bool demote(const struct replica *r, const struct wish *w, struct raft_config *c)
+{
+    for (unsigned i = 0; i < c->n; i++) {
+        const struct ctrl_member *m = ctrl_member_find(w->members, w->n, c->members[i].id);
+        if (!m || !m->non_voter || !c->members[i].voter || !can_do_without(r, m->id))
+            continue;
+        c->members[i].voter = false;
+        return true;
+    }
+    return false;
+}
+
 /* ---- when ---- */
 
 static bool fulfilled(const struct wish *w, const struct raft_config *c)
@@ -152,9 +165,11 @@ static bool fulfilled(const struct wish *w, const struct raft_config *c)
     for (unsigned i = 0; i < c->n; i++)
         if (goes(w, c->members[i].id))
             return false;
-    for (unsigned i = 0; i < w->n; i++)
-        if (wanted(&w->members[i]) && !raft_config_has_voter(c, w->members[i].id))
+    for (unsigned i = 0; i < w->n; i++) {
+        const struct raft_member *m = raft_config_member(c, w->members[i].id);
+        if (wanted(&w->members[i]) && (!m || m->voter == w->members[i].non_voter))
             return false;
+    }
     return true;
 }
 
@@ -170,7 +185,7 @@ void members_tick(struct node *n, struct replica *r)
     r->members.next_us = n->now_us + CHECK_GAP_US;
     struct raft_config next = *now;
     next.wish = w.version;
-    if (!let_in(n, r, &w, &next) && !let_go(r, &w, &next))
+    if (!let_in(n, r, &w, &next) && !let_go(r, &w, &next) && !demote(r, &w, &next))
         return;
     replica_try_step(n, r, &(struct raft_input){.kind = RAFT_CONFIG_PROPOSED, .config = &next}); /* one is under way, or nothing of this term is committed yet: again at the next look */
 }

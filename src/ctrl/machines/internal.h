@@ -1,0 +1,79 @@
+/* The inside of the planner for machines. Each section calls only those above it. */
+#ifndef RGKV_CTRL_MACHINES_INTERNAL_H
+#define RGKV_CTRL_MACHINES_INTERNAL_H
+
+#include "ctrl/machines/watch.h"
+#include "ctrl/plan/plan_state.h"
+
+#define US_PER_S UINT64_C(1000000)
+#define STALLED_US (10 * US_PER_S) /* No decision waits for a copy that has stood still for so long. */
+
+/* ---- machines_fleet.c: facts of this moment ---- */
+
+/* One membership of a node. Iteration begins with {0}. */
+struct seat {
+    unsigned next;
+    struct ctrl_group group;
+    const struct ctrl_member *member; /* It points into `group`. */
+    struct plan_leader leader;
+};
+bool fleet_next_seat(const struct fleet *f, uint64_t node, struct seat *s);
+
+struct seat_counts {
+    unsigned all;
+    unsigned data;  /* Those outside the controller that are not leaving. */
+    unsigned votes; /* Those in the state CTRL_MEMBER_IN. */
+};
+struct seat_counts fleet_seats(const struct fleet *f, uint64_t node);
+
+const struct plan_node *fleet_report(const struct fleet *f, uint64_t node); /* NULL: the node is silent. */
+enum machine_phase fleet_phase(const struct fleet *f, uint64_t node);
+bool fleet_departs(const struct fleet *f, uint64_t node);
+bool fleet_hears(const struct fleet *f, uint64_t node);           /* The controller's leader does, or a group's. */
+bool fleet_has_majorities(const struct fleet *f, uint64_t node);  /* Each of its groups has a leader. */
+uint64_t fleet_predecessor(const struct fleet *f, uint64_t node); /* The node whose successor it is, or 0. */
+/* For a silent node: the node that runs at its address now. Else 0. */
+uint64_t fleet_reinstalled_as(const struct fleet *f, uint64_t node);
+bool fleet_takes_address(const struct fleet *f, uint64_t node); /* A member on another node has this node's address. */
+/* True while the node has to delete an earlier replica of the group. */
+bool fleet_must_delete(const struct fleet *f, uint64_t node, const struct ctrl_group *g);
+bool fleet_sizes(const struct fleet *f, const struct ctrl_group *g); /* The policy decides the group's size. */
+bool fleet_member_caught_up(const struct plan_leader *l, uint64_t member);
+bool fleet_member_votes(const struct plan_leader *l, uint64_t member);
+
+/* ---- machines_watch.c ---- */
+
+bool machines_watch_sample(struct ctrl_plan *p, const struct fleet *f); /* False: no planning is due. */
+struct machine_watch fleet_watch(const struct fleet *f, uint64_t node); /* {0} if it is not watched. */
+bool fleet_port_is_unknown(const struct fleet *f, uint64_t node);       /* The probes will tell soon. */
+bool fleet_is_overdue(const struct fleet *f, uint64_t node);            /* Its healing time has passed. */
+
+/* ---- machines_choice.c ---- */
+
+struct candidate {
+    enum fitness { /* From worst to best. */
+                   FIT_NEVER,
+                   FIT_NO_ROOM,
+                   FIT_PORT_CLOSED,
+                   FIT_SOON, /* It is being probed, or deletes an earlier replica. */
+                   FIT_NOW,
+    } fitness;
+    uint64_t node; /* 0 with FIT_NEVER. */
+    uint64_t needed_bytes;
+};
+/* Judges `node` as a further member of the group, or as the successor of `old` in the groups that it is not in. */
+struct candidate fleet_judge_member(const struct fleet *f, const struct ctrl_group *g, uint64_t node);
+struct candidate fleet_judge_successor(const struct fleet *f, uint64_t old, uint64_t node);
+struct candidate fleet_best_member(const struct fleet *f, const struct ctrl_group *g);
+struct candidate fleet_best_successor(const struct fleet *f, uint64_t old); /* Never its present successor. */
+
+/* ---- machines_groups.c ---- */
+
+/* Steps are commands; one with op 0 is no step. */
+struct ctrl_command fleet_step(const struct fleet *f, enum machines_action action, uint64_t node);
+struct ctrl_command fleet_group_step(const struct fleet *f, const struct ctrl_group *g);
+/* True while the group's log has yet to give or take a vote, or to remove a member. */
+bool fleet_group_is_busy(const struct ctrl_group *g, const struct plan_leader *l);
+bool fleet_majority_remains(const struct plan_leader *l, uint64_t without_member);
+
+#endif

@@ -1,0 +1,175 @@
+#include "base/array.h"
+#include "base/mutant.h"
+#include "ctrl/machines/internal.h"
+
+#define CAUGHT_UP_BYTES (2 * INFLIGHT_BYTES_MAX) /* A follower of a busy group always lacks less than this. */
+
+struct fleet fleet_of(const struct ctrl_view *v, const struct ctrl_plan *p, uint64_t now_us)
+{
+    static const struct machines none;
+    return (struct fleet){v, p, p->machines.stored ? p->machines.stored : &none, now_us};
+}
+
+static void take_if_next(uint64_t node, uint64_t after, uint64_t *next)
+{
+    if (node > after && (!*next || node < *next))
+        *next = node;
+}
+
+uint64_t fleet_next(const struct fleet *f, uint64_t after_node)
+{
+    uint64_t next = 0;
+    for (unsigned i = 0; i < f->plan->n_nodes; i++)
+        take_if_next(f->plan->nodes[i].report.node, after_node, &next);
+    for (unsigned i = 0; i < f->stored->n_records; i++)
+        take_if_next(f->stored->records[i].node, after_node, &next);
+    for (unsigned i = 0; i < f->view->n_controllers; i++)
+        take_if_next(f->view->controllers[i].node, after_node, &next);
+    ARRAY_FOR_EACH(const struct ctrl_group, g, f->view->groups, f->view->n_groups)
+        for (unsigned i = 0; i < g->n; i++)
+            take_if_next(g->members[i].node, after_node, &next);
+    return next;
+}
+
+/* `at` counts as in ctrl_view_group_at(). */
+static const struct ctrl_member *member_on(const struct ctrl_view *v, unsigned at, uint64_t node)
+{
+    if (!node)
+        return NULL;
+    return at ? ctrl_member_on_node(v->groups[at - 1].members, v->groups[at - 1].n, node)
+              : ctrl_member_on_node(v->controllers, v->n_controllers, node);
+}
+
+const struct plan_node *fleet_report(const struct fleet *f, uint64_t node)
+{
+    return plan_node_fresh(f->plan, node, f->now_us);
+}
+
+const char *fleet_addr(const struct fleet *f, uint64_t node)
+{
+    const struct plan_node *n = plan_node(f->plan, node);
+    const struct machine_record *record = machines_record(f->stored, node);
+    if (n)
+        return n->report.addr;
+    for (unsigned i = 0; i <= f->view->n_groups; i++) {
+        const struct ctrl_member *m = member_on(f->view, i, node);
+        if (m)
+            return m->addr;
+    }
+    return record ? record->addr : "";
+}
+
+bool fleet_next_seat(const struct fleet *f, uint64_t node, struct seat *s)
+{
+    while (s->next <= f->view->n_groups && !member_on(f->view, s->next, node))
+        s->next++;
+    if (!ctrl_view_group_at(f->view, s->next++, &s->group))
+        return false;
+    s->member = ctrl_member_on_node(s->group.members, s->group.n, node);
+    s->leader = plan_leader(f->plan, &s->group, f->now_us);
+    return true;
+}
+
+struct seat_counts fleet_seats(const struct fleet *f, uint64_t node)
+{
+    struct seat_counts counts = {0};
+    for (unsigned i = 0; i <= f->view->n_groups; i++) {
+        const struct ctrl_member *m = member_on(f->view, i, node);
+        counts.all += m != NULL;
+        counts.data += m && i && m->state != CTRL_MEMBER_LEAVING;
+        counts.votes += m && m->state == CTRL_MEMBER_IN;
+    }
+    return counts;
+}
+
+enum machine_phase fleet_phase(const struct fleet *f, uint64_t node)
+{
+    const struct machine_record *m = machines_record(f->stored, node);
+    return m ? m->phase : MACHINE_ACTIVE;
+}
+
+bool fleet_departs(const struct fleet *f, uint64_t node) { return machine_departs(machines_record(f->stored, node)); }
+
+bool fleet_hears(const struct fleet *f, uint64_t node)
+{
+    if (fleet_report(f, node))
+        return true;
+    for (struct seat s = {0}; fleet_next_seat(f, node, &s);) {
+        const struct ctrl_report_member *reported = plan_member(&s.leader, s.member->id);
+        if (reported && reported->recent && !MUTANT(heals_heard_member))
+            return true;
+    }
+    return false;
+}
+
+bool fleet_has_majorities(const struct fleet *f, uint64_t node)
+{
+    for (struct seat s = {0}; fleet_next_seat(f, node, &s);)
+        if (!s.leader.replica)
+            return false;
+    return true;
+}
+
+uint64_t fleet_predecessor(const struct fleet *f, uint64_t node)
+{
+    ARRAY_FOR_EACH(const struct machine_record, m, f->stored->records, f->stored->n_records)
+        if (m->successor == node)
+            return m->node;
+    return 0;
+}
+
+uint64_t fleet_reinstalled_as(const struct fleet *f, uint64_t node)
+{
+    if (!plan_silent_us(f->plan, node, f->now_us))
+        return 0;
+    const char *addr = fleet_addr(f, node);
+    ARRAY_FOR_EACH(const struct plan_node, n, f->plan->nodes, f->plan->n_nodes)
+        if (plan_fresh(n, f->now_us) && !strcmp(n->report.addr, addr))
+            return n->report.node;
+    return 0;
+}
+
+bool fleet_is_superseded(const struct fleet *f, uint64_t node)
+{
+    return fleet_reinstalled_as(f, node) && !fleet_seats(f, node).all;
+}
+
+bool fleet_takes_address(const struct fleet *f, uint64_t node)
+{
+    const char *addr = fleet_addr(f, node);
+    struct ctrl_group g;
+    for (unsigned i = 0; ctrl_view_group_at(f->view, i, &g); i++) {
+        const struct ctrl_member *m = ctrl_member_at_addr(g.members, g.n, addr);
+        if (m && m->node != node)
+            return true;
+    }
+    return false;
+}
+
+bool fleet_must_delete(const struct fleet *f, uint64_t node, const struct ctrl_group *g)
+{
+    ARRAY_FOR_EACH(const struct ctrl_tombstone, t, f->view->tombstones, f->view->n_tombstones)
+        if (t->node == node && t->gid == g->gid)
+            return true;
+    return false;
+}
+
+bool fleet_sizes(const struct fleet *f, const struct ctrl_group *g)
+{
+    return f->stored->policy.copies && (g->in_config || !g->gid) && !machines_is_manual(f->stored, g->gid);
+}
+
+bool fleet_member_caught_up(const struct plan_leader *l, uint64_t member)
+{
+    const struct ctrl_report_member *m = plan_member(l, member);
+    struct progress p;
+    if (!m || !m->recent || plan_member_metric(l, CTRL_METRIC_NEEDS_SNAPSHOT, member))
+        return false;
+    return !m->behind || (plan_progress_of_member(l, member, &p) && p.total_bytes - p.done_bytes < CAUGHT_UP_BYTES);
+}
+
+bool fleet_member_votes(const struct plan_leader *l, uint64_t member)
+{
+    const struct ctrl_report_member *m = plan_member(l, member);
+    return m && m->voter;
+}

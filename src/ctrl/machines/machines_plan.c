@@ -1,0 +1,115 @@
+/* One round for machines. It proposes at most one decision, because each is planned for the present view. */
+#include "base/mutant.h"
+#include "ctrl/machines/internal.h"
+#include "ctrl/machines/record.h"
+
+#define RECORDS_PER_SILENCE 60u               /* A change of the leader loses at most one such part. */
+#define SUCCESSOR_TIMEOUT_US (300 * US_PER_S) /* A copy that has taken hours should outlive a reboot. */
+
+static const struct ctrl_command no_step;
+
+/* ---- records ---- */
+
+static bool silence_is_due(const struct fleet *f, uint32_t recorded_s, uint32_t silent_s)
+{
+    uint32_t heal_s = f->stored->policy.heal_s;
+    return silent_s < recorded_s ||
+           (recorded_s < heal_s && silent_s >= recorded_s + MAX(heal_s / RECORDS_PER_SILENCE, 1));
+}
+
+static void update_record(struct plan_round *r, const struct fleet *f, const struct machine_watch *w)
+{
+    const struct machine_record *m = machines_record(f->stored, w->node);
+    struct ctrl_command k = fleet_step(f, MACHINES_RECORD, w->node);
+    k.machines.silent_s = (uint32_t)(w->silent_us / US_PER_S);
+    bool has_policy = f->stored->policy.copies || f->stored->policy.heal_s;
+    bool due = m ? strcmp(m->addr, k.addr) != 0 || silence_is_due(f, m->silent_s, k.machines.silent_s)
+                 : has_policy && (fleet_report(f, w->node) || fleet_seats(f, w->node).all);
+    if (due && machines_can_store(f->stored, w->node))
+        plan_ask(r, &k);
+}
+
+/* ---- decisions ---- */
+
+static struct ctrl_command assign(const struct fleet *f, uint64_t node, struct candidate c)
+{
+    struct ctrl_command k = fleet_step(f, MACHINES_ASSIGN, node);
+    k.machines.successor = c.node;
+    return c.fitness == FIT_NOW ? k : no_step;
+}
+
+static bool is_replaced_by_hand(const struct fleet *f, uint64_t node)
+{
+    for (struct seat s = {0}; fleet_next_seat(f, node, &s);)
+        if (ctrl_member_successor(s.group.members, s.group.n, s.member->id))
+            return true;
+    return false;
+}
+
+static struct ctrl_command begin_healing(const struct fleet *f, uint64_t node)
+{
+    bool overdue = fleet_is_overdue(f, node);
+    uint64_t reinstalled = f->stored->policy.copies || f->stored->policy.heal_s ? fleet_reinstalled_as(f, node) : 0;
+    if ((!overdue && !reinstalled) || fleet_hears(f, node) || !fleet_has_majorities(f, node) ||
+        fleet_predecessor(f, node) || is_replaced_by_hand(f, node))
+        return no_step;
+    struct candidate c = fleet_best_successor(f, node);
+    return overdue || c.node == reinstalled ? assign(f, node, c) : no_step;
+}
+
+static bool successor_has_failed(const struct fleet *f, const struct machine_record *m)
+{
+    uint64_t heal_us = f->stored->policy.heal_s * US_PER_S, stalled_us = fleet_watch(f, m->successor).stalled_us;
+    if (stalled_us < STALLED_US)
+        return false;
+    if (m->successor_named)
+        return heal_us && stalled_us >= heal_us;
+    return (heal_us && stalled_us >= heal_us) || stalled_us >= SUCCESSOR_TIMEOUT_US ||
+           fleet_reinstalled_as(f, m->successor);
+}
+
+static struct ctrl_command follow_departure(const struct fleet *f, const struct machine_record *m)
+{
+    bool failed = successor_has_failed(f, m);
+    bool revocable = m->phase == MACHINE_HEALING || (m->phase == MACHINE_REPLACED && failed);
+    if (revocable && fleet_hears(f, m->node) && !MUTANT(healing_not_cancelled))
+        return fleet_step(f, MACHINES_CANCEL, m->node);
+    return failed ? assign(f, m->node, fleet_best_successor(f, m->node)) : no_step;
+}
+
+static struct ctrl_command machine_step(const struct fleet *f, const struct machine_record *m)
+{
+    if (fleet_seats(f, m->node).all && m->phase != MACHINE_REMOVED)
+        return machine_departs(m) ? follow_departure(f, m) : begin_healing(f, m->node);
+    if (machine_departs(m))
+        return fleet_step(f, MACHINES_FINISH, m->node);
+    if (m->phase == MACHINE_ACTIVE && fleet_is_superseded(f, m->node))
+        return fleet_step(f, MACHINES_FORGET, m->node);
+    return no_step;
+}
+
+/* The controller is the last group, so that it follows the choices of the others. */
+static struct ctrl_command next_step(const struct fleet *f)
+{
+    struct ctrl_command k = no_step;
+    struct ctrl_group g;
+    bool knows_silences = ctrl_plan_settled_in(f->plan, f->now_us) && !ctrl_recovery_runs(f->view);
+    for (unsigned i = 0; knows_silences && !k.op && i < f->stored->n_records; i++)
+        k = machine_step(f, &f->stored->records[i]);
+    for (unsigned i = f->view->n_groups + 1; !k.op && i-- > 0;)
+        if (ctrl_view_group_at(f->view, i, &g))
+            k = fleet_group_step(f, &g);
+    return k;
+}
+
+void machines_plan(struct plan_round *r)
+{
+    struct fleet f = fleet_of(r->v, r->p, r->now_us);
+    if (r->v->format < FORMAT_MACHINES || !machines_watch_sample(r->p, &f))
+        return;
+    struct ctrl_command k = next_step(&f);
+    if (k.op)
+        plan_ask(r, &k);
+    for (unsigned i = 0; !k.op && i < r->p->machines.n; i++)
+        update_record(r, &f, &r->p->machines.all[i]);
+}

@@ -1,0 +1,210 @@
+/* Commands wait until a machine's line has no `why`. So that field covers each moment between two steps, too. */
+#include "base/size.h"
+#include "ctrl/machines/admin.h"
+#include "ctrl/machines/internal.h"
+#include "ctrl/snapshot/schedule.h"
+
+/* At most one of these has a sentence, without its subject. */
+struct outlook {
+    struct buf why;     /* The machine's role is about to change. */
+    struct buf blocked; /* It should change, but that needs an administrator. */
+};
+
+static bool is_said(const struct outlook *o) { return o->why.len || o->blocked.len; }
+
+static void say_unfit(struct candidate c, struct outlook *o)
+{
+    if (c.fitness >= FIT_SOON) {
+        buf_printf(&o->why, "is about to become a member");
+    } else if (c.fitness == FIT_NO_ROOM) {
+        buf_printf(&o->blocked, "has too little room: a copy needs about ");
+        size_print(&o->blocked, c.needed_bytes);
+    }
+}
+
+static bool expects_voter(const struct fleet *f, const struct ctrl_group *g)
+{
+    ARRAY_FOR_EACH(const struct ctrl_member, m, g->members, g->n)
+        if (m->state == CTRL_MEMBER_JOINING && fleet_report(f, m->node))
+            return true;
+    return false;
+}
+
+static void say_departure(const struct fleet *f, const struct machine_record *m, struct outlook *o)
+{
+    char name[32];
+    for (struct seat s = {0}; !is_said(o) && fleet_next_seat(f, m->node, &s);) {
+        const struct ctrl_member *unbound = ctrl_member_on_node(s.group.members, s.group.n, 0);
+        if (unbound)
+            buf_printf(&o->blocked, "cannot leave while member %lu of %s waits for a node at %s", unbound->id,
+                       ctrl_group_name(s.group.gid, name), unbound->addr);
+        else if (plan_stays_leaderless(f->plan, s.group.gid))
+            buf_printf(&o->blocked, "cannot leave while %s has no majority", ctrl_group_name(s.group.gid, name));
+        else if (!m->successor && s.leader.replica && !expects_voter(f, &s.group) &&
+                 !fleet_majority_remains(&s.leader, s.member->id))
+            buf_printf(&o->blocked, "cannot leave while %s needs it for a majority",
+                       ctrl_group_name(s.group.gid, name));
+    }
+    if (!is_said(o) && m->successor)
+        buf_printf(&o->why, "is being replaced by %s", fleet_addr(f, m->successor));
+    else if (!is_said(o))
+        buf_printf(&o->why, "leaves its groups");
+}
+
+static void say_seat(const struct fleet *f, const struct seat *s, struct outlook *o)
+{
+    bool joining = s->member->state == CTRL_MEMBER_JOINING;
+    char name[32];
+    ctrl_group_name(s->group.gid, name);
+    if (s->member->state == CTRL_MEMBER_IN)
+        return;
+    if (plan_stays_leaderless(f->plan, s->group.gid))
+        buf_printf(&o->blocked, "waits for a majority of %s", name);
+    else if (!joining)
+        buf_printf(&o->why, "leaves %s", name);
+    else if (!fleet_member_caught_up(&s->leader, s->member->id))
+        buf_printf(&o->why, "copies %s", name);
+    else if (!s->member->non_voter)
+        buf_printf(&o->why, "gets its vote in %s", name);
+}
+
+static void say_admission(const struct fleet *f, uint64_t node, struct outlook *o)
+{
+    struct ctrl_group g;
+    for (unsigned i = 0; !is_said(o) && ctrl_view_group_at(f->view, i, &g); i++)
+        if (fleet_sizes(f, &g) && g.n < f->stored->policy.copies)
+            say_unfit(fleet_judge_member(f, &g, node), o);
+    if (fleet_seats(f, node).all || (!f->stored->policy.copies && !f->stored->policy.heal_s))
+        return;
+    for (uint64_t old = fleet_next(f, 0); old && !is_said(o); old = fleet_next(f, old)) {
+        bool same_addr = !strcmp(fleet_addr(f, old), fleet_addr(f, node));
+        if ((!same_addr && !fleet_is_overdue(f, old)) || fleet_departs(f, old) || !fleet_seats(f, old).all)
+            continue;
+        if (fleet_has_majorities(f, old))
+            say_unfit(fleet_judge_successor(f, old, node), o);
+        else
+            buf_printf(&o->blocked, "cannot take the place of %s without a majority", fleet_addr(f, old));
+    }
+    if (!is_said(o) && fleet_port_is_unknown(f, node))
+        buf_printf(&o->why, "waits for the test of its port");
+}
+
+static void say(const struct fleet *f, uint64_t node, struct outlook *o)
+{
+    uint64_t predecessor = fleet_predecessor(f, node);
+    if (fleet_departs(f, node))
+        say_departure(f, machines_record(f->stored, node), o);
+    else if (fleet_port_is_closed(f, node))
+        buf_printf(&o->blocked, "runs, but its port is closed: open it in the firewall");
+    else if (fleet_watch(f, node).stalled_us >= STALLED_US)
+        buf_printf(&o->blocked, "cannot copy: %s",
+                   fleet_report(f, node) ? "its disk is full, or a group's leader does not reach it" : "it is silent");
+    for (struct seat s = {0}; !is_said(o) && fleet_next_seat(f, node, &s);)
+        say_seat(f, &s, o);
+    if (!is_said(o) && predecessor)
+        buf_printf(&o->why, "takes the place of %s", fleet_addr(f, predecessor));
+    if (!is_said(o))
+        say_admission(f, node, o);
+}
+
+static void print_gid(uint64_t gid, const char *before, struct buf *out)
+{
+    if (gid)
+        buf_printf(out, "%s%lu", before, gid);
+    else
+        buf_printf(out, "%sctl", before);
+}
+
+static void print_seats(const struct fleet *f, uint64_t node, struct buf *out)
+{
+    struct progress sum = {0}, p;
+    unsigned n = 0;
+    for (struct seat s = {0}; fleet_next_seat(f, node, &s);) {
+        print_gid(s.group.gid, n++ ? "," : " groups=", out);
+        if (!fleet_member_caught_up(&s.leader, s.member->id) && plan_progress_of_member(&s.leader, s.member->id, &p))
+            sum = progress_of(sum.done_bytes + p.done_bytes, sum.total_bytes + p.total_bytes,
+                              sum.bytes_per_second + p.bytes_per_second);
+    }
+    if (!n)
+        buf_printf(out, " groups=-");
+    if (sum.total_bytes)
+        progress_print_fields(&sum, out);
+}
+
+static void print_machine(const struct fleet *f, uint64_t node, const char *host, struct buf *out)
+{
+    const struct machine_record *m = machines_record(f->stored, node);
+    struct healing healing = fleet_report(f, node) ? (struct healing){0} : fleet_healing(f, node);
+    struct outlook o = {0};
+    buf_printf(out, "machine %s host=%s role=%s state=%s", fleet_addr(f, node), host[0] ? host : "-",
+               machine_role_word(fleet_role(f, node)), fleet_report(f, node) ? "up" : "silent");
+    print_seats(f, node, out);
+    buf_printf(out, " node=%016lx", node);
+    if (m && m->successor)
+        buf_printf(out, " successor=%016lx", m->successor);
+    if (healing.state == HEALING_DUE)
+        buf_printf(out, " heals_in_us=%lu", healing.left_us);
+    say(f, node, &o);
+    if (is_said(&o))
+        buf_printf(out, " %s=\"%s\"", o.why.len ? "why" : "blocked", buf_string(o.why.len ? &o.why : &o.blocked));
+    buf_printf(out, "\n");
+    buf_release(&o.why);
+    buf_release(&o.blocked);
+}
+
+static void print_policy(const struct machines *stored, struct buf *out)
+{
+    if (stored->policy.copies)
+        buf_printf(out, "copies %u\nheal ", stored->policy.copies);
+    else
+        buf_printf(out, "copies off\nheal ");
+    if (stored->policy.heal_s)
+        fs_period_print(stored->policy.heal_s, out);
+    else
+        buf_printf(out, "off");
+    for (unsigned i = 0; i < stored->n_manual; i++)
+        print_gid(stored->manual[i], i ? "," : "\nmanual ", out);
+    buf_printf(out, "\n");
+}
+
+/* True if the voters change within moments. A copy that takes long does not count. */
+static bool is_in_flux(const struct fleet *f, const struct ctrl_group *g, const struct plan_leader *l)
+{
+    if (!l->replica)
+        return g->founded && !plan_stays_leaderless(f->plan, g->gid);
+    ARRAY_FOR_EACH(const struct ctrl_member, m, g->members, g->n) {
+        bool goes = m->state == CTRL_MEMBER_LEAVING || (m->non_voter && fleet_member_votes(l, m->id));
+        bool comes = m->state == CTRL_MEMBER_JOINING && !m->non_voter && fleet_member_caught_up(l, m->id);
+        if (comes || (goes && fleet_majority_remains(l, m->id)))
+            return true;
+    }
+    return fleet_group_step(f, g).op != 0;
+}
+
+static void print_strength(const struct fleet *f, struct buf *out)
+{
+    bool known = ctrl_plan_settled_in(f->plan, f->now_us);
+    unsigned may_fail = MEMBERS_MAX;
+    struct ctrl_group g;
+    for (unsigned i = 0; known && ctrl_view_group_at(f->view, i, &g); i++) {
+        struct plan_leader l = plan_leader(f->plan, &g, f->now_us);
+        known = !is_in_flux(f, &g, &l);
+        if (g.founded)
+            may_fail = MIN(may_fail, plan_strength(&l).spare);
+    }
+    if (known)
+        buf_printf(out, "may_fail %u\n", may_fail);
+    else
+        buf_printf(out, "may_fail unknown\n");
+}
+
+void machines_print(const struct fleet *f, const struct inventory *names, struct buf *out)
+{
+    print_policy(f->stored, out);
+    for (uint64_t node = fleet_next(f, 0); node; node = fleet_next(f, node)) {
+        bool gone = fleet_phase(f, node) == MACHINE_REMOVED ? !fleet_report(f, node) : fleet_is_superseded(f, node);
+        if (!gone)
+            print_machine(f, node, inventory_host(names, node), out);
+    }
+    print_strength(f, out);
+}

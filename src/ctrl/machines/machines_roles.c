@@ -1,0 +1,64 @@
+#include "ctrl/machines/internal.h"
+
+const char *machine_role_word(enum machine_role role)
+{
+    static const char *const words[] = {
+        [ROLE_VOTER] = "voter", [ROLE_COPYING] = "copying", [ROLE_NON_VOTER] = "non-voter",
+        [ROLE_SPARE] = "spare", [ROLE_LEAVING] = "leaving", [ROLE_REMOVED] = "removed",
+    };
+    return words[role];
+}
+
+static bool is_copying(const struct fleet *f, const struct seat *s)
+{
+    if (!s->member->non_voter)
+        return s->member->state == CTRL_MEMBER_JOINING;
+    return s->leader.replica && fleet_report(f, s->member->node) && !fleet_member_caught_up(&s->leader, s->member->id);
+}
+
+enum machine_role fleet_role(const struct fleet *f, uint64_t node)
+{
+    struct seat_counts seats = fleet_seats(f, node);
+    bool non_voter = false;
+    if (fleet_phase(f, node) != MACHINE_ACTIVE)
+        return fleet_departs(f, node) ? ROLE_LEAVING : ROLE_REMOVED;
+    for (struct seat s = {0}; fleet_next_seat(f, node, &s);) {
+        if (is_copying(f, &s))
+            return ROLE_COPYING;
+        non_voter |= s.member->non_voter;
+    }
+    if (non_voter)
+        return ROLE_NON_VOTER;
+    return seats.votes ? ROLE_VOTER : seats.all ? ROLE_LEAVING : ROLE_SPARE;
+}
+
+bool fleet_is_free_spare(const struct fleet *f, uint64_t node)
+{
+    return fleet_role(f, node) == ROLE_SPARE && fleet_report(f, node) && !fleet_port_is_closed(f, node) &&
+           !fleet_predecessor(f, node) && !fleet_takes_address(f, node);
+}
+
+struct healing fleet_healing(const struct fleet *f, uint64_t node)
+{
+    static const enum healing_state by_fitness[] = {
+        [FIT_NEVER] = HEALING_NO_SPARE, [FIT_NO_ROOM] = HEALING_NO_ROOM, [FIT_PORT_CLOSED] = HEALING_PORT_CLOSED,
+        [FIT_SOON] = HEALING_DUE,       [FIT_NOW] = HEALING_DUE,
+    };
+    const struct machine_record *m = machines_record(f->stored, node);
+    uint64_t heal_us = f->stored->policy.heal_s * US_PER_S;
+    if (machine_departs(m))
+        return (struct healing){.state = fleet_port_is_closed(f, m->successor) ? HEALING_PORT_CLOSED : HEALING_RUNS,
+                                .spare = m->successor};
+    struct candidate c = fleet_best_successor(f, node);
+    bool at_once = c.fitness >= FIT_SOON && c.node == fleet_reinstalled_as(f, node);
+    if (!heal_us && !(at_once && f->stored->policy.copies))
+        return (struct healing){.state = HEALING_OFF, .spare = c.fitness >= FIT_SOON ? c.node : 0};
+    if (fleet_hears(f, node) || !fleet_seats(f, node).all)
+        return (struct healing){.state = HEALING_NOT_NEEDED};
+    return (struct healing){
+        .state = fleet_has_majorities(f, node) ? by_fitness[c.fitness] : HEALING_NO_MAJORITY,
+        .spare = c.node,
+        .left_us = at_once ? 0 : heal_us - MIN(heal_us, fleet_watch(f, node).silent_us),
+        .needed_bytes = c.needed_bytes,
+    };
+}
