@@ -66,7 +66,7 @@ src/client/pin base kv/pin/protocol.h client/client.h client/pin
 src/client/volume base rows/rows.h kv kv/volume kv/txn/txn.h kv/usage/names.h client/client.h client/volume
 src/tls base tls
 src/loop base loop
-src/auth base kv/cache kv kv/lock ctrl wire node/core/list_guard.h client/no_change.h tls auth kv/txn kv/usage/names.h kv/volume/batch.h
+src/auth base ctrl/text/text.h kv/cache kv kv/lock ctrl wire node/core/list_guard.h client/no_change.h tls auth kv/txn kv/usage/names.h kv/volume/batch.h
 src/net ctrl/text/text.h ctrl/status/roll_call.h base client/cache client/watch ctrl wire client tls loop auth net
 src/server base raft kv ctrl wire store node node/request/peek.h client loop auth net server kv/txn
 src/http base client/volume_list ctrl ctrl/status ctrl/text loop net http
@@ -77,6 +77,7 @@ fuse/mount base kv loop/clock.h ctrl/text client/lock/locker.h net/net_client.h 
 fuse/call base kv kv/volume/protocol.h fuse/mount fuse/caller fuse/inode fuse/call
 fuse/open base kv client/pin net/net_driver.h fuse/mount fuse/caller fuse/inode fuse/call fuse/open
 fuse/helper base fuse/helper
+fuse/setup base ctrl/text/text.h wire store/smallfile.h tls loop auth net fuse/mount fuse/setup
 fuse/lock base kv kv/lock client/cache/caching.h loop net/net_driver.h fuse/helper fuse/caller fuse/inode fuse/call fuse/open fuse/lock
 fuse/owner base loop net/net_driver.h client/owner fuse/mount fuse/owner kv/lock/protocol.h
 fuse/direct base ctrl/status ctrl/text loop auth net fuse/mount/options.h fuse/direct
@@ -90,7 +91,7 @@ fuse/volume base kv/lock/protocol.h client/volume/volume.h net/net_driver.h fuse
 fuse/inotify base kv/root.h client/watch net/net_watch.h fuse/mount fuse/helper fuse/caller fuse/call fuse/inode fuse/open fuse/inotify
 fuse/handover base loop kv/lock/protocol.h client/lock fuse/mount fuse/caller fuse/inode fuse/call fuse/open fuse/lock fuse/control fuse/ops fuse/kernel fuse/handover fuse/watch fuse/owner fuse/inotify/inotify.h
 fuse/guard base fuse/caller/procfs.h kv/lock fuse/lock/state.h fuse/guard
-fuse/command fuse/direct base loop/clock.h ctrl/machines/admin.h kv kv/watch ctrl ctrl/text ctrl/status ctrl/snapshot ctrl/verify fuse/mount fuse/control fuse/txn/text.h fuse/watch fuse/handover/socket.h fuse/handover/unmount.h fuse/guard/lock_command.h fuse/command
+fuse/command fuse/direct base fuse/setup loop/clock.h ctrl/machines/admin.h kv kv/watch ctrl ctrl/text ctrl/status ctrl/snapshot ctrl/verify fuse/mount fuse/control fuse/txn/text.h fuse/watch fuse/handover/socket.h fuse/handover/unmount.h fuse/guard/lock_command.h fuse/command
 fuse base fuse/volume/driver.h fuse/command/command.h fuse/mount fuse/handover kv client/lock ctrl/text ctrl/status loop auth net fuse fuse/caller fuse/inode fuse/call fuse/open fuse/lock fuse/control fuse/ops fuse/guard fuse/kernel ctrl/snapshot ctrl/verify kv/txn fuse/owner fuse/inotify/inotify.h fuse/txn/text.h
 TABLE
 

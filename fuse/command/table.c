@@ -4,6 +4,7 @@
 #include "fuse/command/files.h"
 #include "fuse/command/machines.h"
 #include "fuse/command/settled.h"
+#include "fuse/command/setup.h"
 #include "fuse/command/snapshots.h"
 #include "fuse/command/status.h"
 #include "fuse/command/watch.h"
@@ -15,6 +16,35 @@
 #include "fuse/command/verify.h"
 
 const struct command commands[] = {
+    {
+        .name = "init",
+        .operands = "[--address HOST[:PORT]] [--take-over[=DIR]] MOUNTPOINT",
+        .summary = "begin a cluster on this machine, and mount it",
+        .details = "It needs root, can be repeated, and prints the command for the other machines.\n\n"
+                   "  --address HOST[:PORT]   the address at which the others reach this machine\n"
+                   "  --take-over[=DIR]       copy the files of a private store, such as the quick start's\n\n"
+                   "  rgkvfs init /mnt/kv\n",
+        .main = command_init,
+    },
+    {
+        .name = "connect",
+        .operands = "[--client] [--fresh] [--address HOST[:PORT]] TOKEN MOUNTPOINT",
+        .summary = "add this machine to a cluster, and mount it",
+        .details = "It needs root, and can be repeated. With - as TOKEN it reads the standard input.\n\n"
+                   "  --client                only mount, with a credential instead of the cluster secret\n"
+                   "  --fresh                 give a cloned or removed machine a new identity; its data is set aside\n"
+                   "  --address HOST[:PORT]   the address at which the others reach this machine\n",
+        .main = command_connect,
+    },
+    {
+        .name = "token",
+        .operands = "[--client] [--ttl SECONDS] | list | revoke ID|TOKEN|all",
+        .summary = "print a new token for connect, or list or revoke tokens",
+        .details = "It needs the cluster secret. A token serves any number of machines. See rgkv-security(7).\n\n"
+                   "  --client        the token works only with connect --client\n"
+                   "  --ttl SECONDS   the token ends after this time, and not after an hour\n",
+        .main = command_token,
+    },
     {
         .name = "status",
         .summary = "show the state of the cluster, and what to do",

@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "fuse/control/control.h"
+#include "auth/addr_text.h"
 #include "auth/key_dir.h"
 #include "auth/renewal.h"
 #include "base/quote.h"
@@ -112,8 +113,11 @@ static void touch(struct keys_call *c);
 static bool make_file(struct keys_call *c, struct key_text *t, struct buf *why)
 {
     const struct options *o = c->call.m->options;
-    *t = (struct key_text){.has_pin = true, .has_own = true, .once = true, .own = c->secret, .n_at = o->n_controllers};
-    memcpy(t->at, o->controllers, sizeof t->at);
+    struct addr_list present = addr_list_of_view(client_view(net_client_engine(c->call.m->client))), at = {0};
+    addr_list_add_all(&at, o->controllers, o->n_controllers);
+    addr_list_add_all(&at, present.addrs, present.n);
+    *t = (struct key_text){.has_pin = true, .has_own = true, .once = true, .own = c->secret};
+    t->n_at = addr_list_copy(&at, t->at);
     memcpy(t->path, c->invited.path, sizeof t->path);
     return net_client_pin(c->call.m->client, t->pin, why) == RGKV_OK;
 }

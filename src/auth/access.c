@@ -39,6 +39,13 @@ struct access_line *access_by_name(const struct access_list *l, const char *name
     return NULL;
 }
 
+static bool is_token_name(const char *name)
+{
+    return text_starts(name, ACCESS_NODE_TOKEN) || text_starts(name, ACCESS_CLIENT_TOKEN);
+}
+
+bool access_is_token(const struct access_line *l) { return l->once && is_token_name(l->name); }
+
 void access_add(struct access_list *l, const struct access_line *line)
 {
     l->lines = mem_realloc(l->lines, (l->n + 1) * sizeof(*l->lines));
@@ -180,6 +187,8 @@ static enum rgkv_err parse_invite(struct bytes text, struct access_line *ret_l, 
         err = refuse(why, "the end is not understood: write NAME read|write|admin [PATH] [max=10G]");
     if (!err && !quote_is_safe(bytes_str(l.path)))
         err = refuse(why, "the path has a control character, an invisible one, or bytes that are not UTF-8");
+    if (!err && is_token_name(l.name))
+        err = refuse(why, "such names are for the tokens that rgkvfs token makes: choose another");
     if (!err && l.right == ACCESS_ADMIN && l.path[0])
         err = refuse(why, "admin is for the whole cluster: leave the path out");
     if (!err)
@@ -481,6 +490,8 @@ static bool allows_read(const struct access_line *l, enum ctrl_read what)
 bool access_allows(const struct access_line *l, const struct access_scope *s, const struct msg *m)
 {
     bool admin = l->right == ACCESS_ADMIN;
+    if (access_is_token(l))
+        return m->kind == MSG_HELLO && m->hello.node == 0;
     if (l->once) /* an invite may send only what prepares its exchange */
         return (m->kind == MSG_HELLO && m->hello.node == 0) || (m->kind == MSG_POLL && !m->poll.has_report) ||
                (m->kind == MSG_KV_REQUEST && m->kv_request.request.op == KV_TIME);
@@ -595,4 +606,7 @@ bool access_is_exchange(const struct msg *m)
            bytes_eq(q->xattr_name, bytes_str(ACCESS_REDEEM)) && q->data.len == ED25519_BYTES;
 }
 
-bool access_redeems(const struct access_line *l, const struct msg *m) { return l->once && access_is_exchange(m); }
+bool access_redeems(const struct access_line *l, const struct msg *m)
+{
+    return l->once && !access_is_token(l) && access_is_exchange(m);
+}

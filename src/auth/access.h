@@ -25,6 +25,9 @@
 #define ACCESS_INVITE_S 3600u
 /* The extended attribute of ACCESS_FILE that an invite may set. Its value is the new public key. */
 #define ACCESS_REDEEM "rgkvfs.redeem"
+/* The names of tokens begin with one of these (token_list.h). */
+#define ACCESS_NODE_TOKEN "token:node:"
+#define ACCESS_CLIENT_TOKEN "token:client:"
 
 enum access_right { ACCESS_READ = 1, ACCESS_WRITE, ACCESS_ADMIN };
 struct access_line {
@@ -52,6 +55,7 @@ void access_print(const struct access_list *l, struct buf *out);
 struct access_line *access_by_key(const struct access_list *l,
                                   const uint8_t key[ED25519_BYTES]); /* NULL: it is not there */
 struct access_line *access_by_name(const struct access_list *l, const char *name);
+bool access_is_token(const struct access_line *l);
 void access_add(struct access_list *l, const struct access_line *line);
 void access_remove(struct access_list *l, struct access_line *line);
 

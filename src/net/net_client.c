@@ -116,6 +116,8 @@ static void learn_name(struct net_client *c, const char *addr, const char *own)
     memcpy(n->own, own, strlen(own) + 1);
 }
 
+void net_client_knock(struct net_client *c, const char *addr) { links_send(c->asked, addr, BYTES_EMPTY); }
+
 const char *net_client_name(struct net_client *c, const char *addr)
 {
     const struct named *n = name_of(c, addr);

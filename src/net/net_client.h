@@ -66,6 +66,8 @@ const char *net_client_name(struct net_client *c, const char *addr);
 typedef void net_client_node_reply(void *arg, const char *addr, const struct msg *m);
 void net_client_on_node_reply(struct net_client *c, net_client_node_reply *listener, void *arg);
 void net_client_ask_node(struct net_client *c, const char *addr, const struct msg *m);
+/* Tries for some seconds to connect to an address, so that its listener sees whether its port is open. */
+void net_client_knock(struct net_client *c, const char *addr);
 /* client_archive (client/handover.h), before the loop has run. Loading fails if a key file that was in use is gone. */
 void net_client_archive(struct archive *a, struct net_client *c);
 /* client_change_was_sent and client_change_archive (client/handover.h), for an id of net_client_submit. */

@@ -76,6 +76,16 @@ void key_list_free(struct key_list *k)
     mem_free(k);
 }
 
+void key_list_follow(struct key_list *k, const struct manifest *m)
+{
+    if (!m->n_controllers)
+        return;
+    k->options.client.n_controllers = m->n_controllers;
+    memcpy(k->options.client.controllers, m->controllers, sizeof(m->controllers));
+    if (k->client)
+        net_client_set_hints(k->client, m->controllers, m->n_controllers);
+}
+
 /* ---- reading ---- */
 
 static void admit_or_close(void *arg, struct conn *c)
@@ -319,6 +329,8 @@ const struct msg *key_list_admits(struct key_list *k, struct conn *c, const stru
         refuse_exchange(c, m, node_cluster(n));
     else if (!l || (m->kind == MSG_HELLO && !access_allows(l, &(struct access_scope){0}, m)))
         conn_close(c, "its key was removed");
+    else if (access_is_token(l) && m->kind == MSG_KV_REQUEST && k->options.serve_token)
+        k->options.serve_token(k->client, k->options.conns, c, m);
     else if (access_redeems(l, m))
         redeem(k, c, m, node_cluster(n));
     else

@@ -20,12 +20,17 @@ struct key_list_options {
     struct net_client_options client; /* the client that reads the list, with the node's key file */
     void (*renewed)(void *arg);       /* the renewal is over: see key_list_renews */
     void *arg;
+    /* Answers a request of a peer that has shown a token (key_token.h). NULL: such requests are refused. */
+    void (*serve_token)(struct net_client *client, struct conns *conns, struct conn *c, const struct msg *m);
 };
 struct key_list *key_list_new(const struct key_list_options *o);
 /* Call this after the connections are closed. The remaining handles close while the loop runs. */
 void key_list_close(struct key_list *k);
 void key_list_free(struct key_list *k); /* after uv_run has returned */
 
+/* Passes on the controllers that the node knows. The list's own client learns nothing while it is idle, and all the
+ * controllers that it knows may be replaced meanwhile. */
+void key_list_follow(struct key_list *k, const struct manifest *m);
 void key_list_authorize(struct key_list *k, struct conn *c); /* conns_handshake.authorize */
 /* Returns the message for the node, perhaps confined to the key's directory; it is valid until the next call. NULL: the
  * message was handled here. */

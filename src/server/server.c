@@ -5,6 +5,7 @@
 #include "loop/clock.h"
 #include "server/disk.h"
 #include "server/key_list.h"
+#include "server/key_token.h"
 #include "server/memory_limit.h"
 #include "loop/lag.h"
 #include "loop/line_limit.h"
@@ -279,6 +280,8 @@ static void save_run(struct server *s)
 static void save_manifest(struct server *s, const struct manifest *m)
 {
     note_format(s, m);
+    if (s->keys)
+        key_list_follow(s->keys, m);
     buf_clear(&s->manifest);
     manifest_encode(m, &s->manifest);
     save_run(s);
@@ -543,7 +546,7 @@ static void start_keys(struct server *s)
 {
     char key[VFS_PATH_BYTES];
     struct key_list_options k = {.loop = s->loop, .conns = s->conns, .client = {.key = key},
-                                 .renewed = on_renewed, .arg = s};
+                                 .renewed = on_renewed, .arg = s, .serve_token = key_token_serve};
     k.client.distrusts_forwarders = needs_proof(s, NULL);
     vfs_path(key, s->data_dir, "key");
     k.client.n_controllers = node_controllers(s->node, k.client.controllers);

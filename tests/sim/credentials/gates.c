@@ -144,6 +144,11 @@ enum rgkv_err net_client_new(uv_loop_t *loop, const struct net_client_options *o
 
 const struct client *net_client_engine(const struct net_client *c) { return c->caller->client; }
 
+void net_client_set_hints(struct net_client *c, const char addrs[][ADDR_BYTES_MAX], unsigned n)
+{
+    client_set_hints(c->caller->client, addrs, n, running->sim->now_us);
+}
+
 uint64_t net_client_submit(struct net_client *c, const struct client_request *q, uint64_t timeout_us,
                            net_client_done *done, void *arg)
 {

@@ -1,0 +1,26 @@
+/* A client of the cluster whose calls block, for commands that work without a mount. */
+#ifndef RGKV_FUSE_SETUP_CLUSTER_H
+#define RGKV_FUSE_SETUP_CLUSTER_H
+
+#include "auth/addr_text.h"
+#include "net/net_client.h"
+
+struct cluster {
+    uv_loop_t loop;
+    struct net_client *client;
+    struct ctrl_view view; /* From the last CLIENT_VIEW. */
+    struct {
+        struct buf data;
+        uint64_t version, shard_time_s;
+    } reply; /* To the last CLIENT_KV. */
+};
+
+/* Fetches the view. The list must not be empty. The caller closes `c` in each case. */
+MUST_USE enum rgkv_err cluster_open(struct cluster *c, const struct addr_list *controllers, const char *key_file,
+                                    struct buf *why);
+void cluster_close(struct cluster *c); /* A zeroed struct is fine. */
+/* Waits for at most 30 s. The sentence replaces the content of `why`. */
+MUST_USE enum rgkv_err cluster_ask(struct cluster *c, const struct client_request *q, struct buf *why);
+MUST_USE enum rgkv_err cluster_ask_kv(struct cluster *c, struct kv_request q, struct buf *why);
+
+#endif

@@ -1,0 +1,42 @@
+#include "fuse/setup/program.h"
+
+#include <fcntl.h>
+#include <libgen.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+_Noreturn static void run_child(enum program_output output, const char *const *argv, pid_t parent)
+{
+    int null = open("/dev/null", O_RDWR | O_CLOEXEC);
+    if (null < 0 || prctl(PR_SET_PDEATHSIG, SIGKILL) || getppid() != parent)
+        _exit(127);
+    dup2(null, STDIN_FILENO);
+    if (output == PROGRAM_QUIET) {
+        dup2(null, STDOUT_FILENO);
+        dup2(null, STDERR_FILENO);
+    }
+    execvp(argv[0], (char *const *)argv);
+    dprintf(STDERR_FILENO, "rgkvfs: %s cannot be run: %s\n", argv[0], strerror(errno));
+    _exit(127);
+}
+
+bool program_run(enum program_output output, const char *const *argv)
+{
+    int status = 0;
+    pid_t parent = getpid(), child = fork();
+    if (!child)
+        run_child(output, argv, parent);
+    return child > 0 && TEMP_FAILURE_RETRY(waitpid(child, &status, 0)) == child && status == 0;
+}
+
+void program_find(const char *name, char ret_path[static PATH_MAX])
+{
+    char self[PATH_MAX];
+    if (!realpath("/proc/self/exe", self) || snprintf(ret_path, PATH_MAX, "%s/%s", dirname(self), name) >= PATH_MAX ||
+        access(ret_path, X_OK))
+        snprintf(ret_path, PATH_MAX, "%s", name);
+}

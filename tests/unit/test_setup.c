@@ -1,0 +1,83 @@
+#include "tests/unit/unit.h"
+
+#include "fuse/setup/args.h"
+#include "fuse/setup/defaults.h"
+
+static struct buf out;
+
+static int release(void **state)
+{
+    buf_release(&out);
+    return 0;
+}
+
+static const char *with(const char *file, const char *value)
+{
+    buf_clear(&out);
+    defaults_set(bytes_str(file), "A", bytes_str(value), &out);
+    return buf_string(&out);
+}
+
+static void setting_a_variable_keeps_all_other_lines(void **state)
+{
+    assert_string_equal(with("", "x,y"), "A=x,y\n");
+    assert_string_equal(with("# A=1\nAB=2", "x y"), "# A=1\nAB=2\nA=\"x y\"\n");
+    assert_string_equal(with("A=1\nB=2\n export A=\"3\n4\"\nC=5\n", "6"), "B=2\nC=5\nA=6\n");
+    assert_string_equal(with("B=2\nA=1", ""), "B=2\n");
+}
+
+static void any_value_is_read_as_it_was_set(void **state)
+{
+    const char *odd = "a \"b\" \\ $c `d` 'e' #f [::1]";
+    char *value = defaults_get(bytes_str(with("A=1\n", odd)), "A");
+    assert_string_equal(value, odd);
+    mem_free(value);
+}
+
+static void a_node_keeps_the_options_that_name_no_address(void **state)
+{
+    const char *before = "--listen=a:1 --memory-bytes 64M --controllers a,b --avoid-leading --advertise c";
+    defaults_place_node(before, "auto", &(struct addr_list){2, {"d:1", "e:1"}}, &out);
+    assert_string_equal(buf_string(&out), "--listen auto --controllers d:1,e:1 --memory-bytes 64M --avoid-leading");
+    assert_true(defaults_has_option(before, "--listen"));
+    assert_false(defaults_has_option(before, "--memory"));
+    assert_false(defaults_has_option("--listen", "--listen"));
+}
+
+static void options_may_stand_anywhere(void **state)
+{
+    struct setup_args a;
+    char *argv[] = {"connect", "-", "--address", "10.0.0.2", "--fresh", "--", "-kv", NULL};
+    assert_int_equal(setup_args_parse(argv, SETUP_ADDRESS | SETUP_FRESH, &a, &out), RGKV_OK);
+    assert_int_equal(a.given, SETUP_ADDRESS | SETUP_FRESH);
+    assert_string_equal(a.address, "10.0.0.2:7400");
+    assert_string_equal(a.words[0], "-");
+    assert_string_equal(a.words[1], "-kv");
+}
+
+static void a_wrong_option_is_explained(void **state)
+{
+    static char *const cases[][2] = {{"--clinet", "--client"},    {"--fresh", "no option"}, {"--ttl", "needs a value"},
+                                     {"--client=no", "no value"}, {"--ttl=1h", "seconds"},  {"--ttl=0", "seconds"}};
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        struct setup_args a;
+        char *argv[] = {"token", cases[i][0], NULL};
+        buf_clear(&out);
+        assert_int_equal(setup_args_parse(argv, SETUP_CLIENT | SETUP_TTL, &a, &out), RGKV_INVALID);
+        assert_non_null(strstr(buf_string(&out), cases[i][1]));
+    }
+}
+
+#define TEST(name) cmocka_unit_test_teardown(name, release)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(setting_a_variable_keeps_all_other_lines),
+        TEST(any_value_is_read_as_it_was_set),
+        TEST(a_node_keeps_the_options_that_name_no_address),
+        TEST(options_may_stand_anywhere),
+        TEST(a_wrong_option_is_explained),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
