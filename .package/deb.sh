@@ -32,7 +32,7 @@ cd "$build"
     --with-mounthelperdir=/usr/sbin
 all=$build/all
 rm -rf "$all" "$build/rgkvd.pkg" "$build/rgkvfs.pkg"
-make -s --assume-old=rgkvd --assume-old=rgkvfs install-deb DESTDIR="$all" >/dev/null
+env -u MAKEFLAGS make -s --assume-old=rgkvd --assume-old=rgkvfs install-deb DESTDIR="$all" >/dev/null
 
 # take PACKAGE PATH…: from what was installed into a package
 take() {

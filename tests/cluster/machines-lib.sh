@@ -1,12 +1,19 @@
-# Three systems with systemd and their own network, for tests of units, packages and recipes. Each is an overlay on this
+# Systems with systemd and their own network, for tests of units, packages and recipes. Each is an overlay on this
 # system. Bash, as root.
 #
 #     . "$(dirname "$0")/machines-lib.sh"       # restarts the script in namespaces that end with it
-#     machines_start                            # 10.0.0.1 to 10.0.0.3, without rgkvfs
+#     machines_start [N]                        # kv1 at 10.0.0.1, kv2 …, without rgkvfs; three by default
+#     install_build DIRECTORY                   # `make install` on all of them
 #     on 2 systemctl is-system-running          # a command on the second machine
 #     step "what is done" COMMAND…              # prints how long it took; ends the test if it fails
-#     types 2 README.md /etc/default/rgkvd      # runs the line of that page that contains the text, on machine 2
+#     types 2 PAGE /etc/default/rgkvd           # runs the line of that page that contains the text, on machine 2
 #     types_block 2 "PAGE#SECTION" 1            # runs the first code block of that section
+#     halt 2; power_on 2                        # a power cut, and a boot
+#     reinstall 2                               # it boots with a new system, and with the programs of install_build
+#     clone 1 2                                 # switches both off, and gives 2 a copy of the disk of 1
+#     set_address 2 10.0.0.22                   # as DHCP would
+#
+# tests/machines/lab.sh offers the same by hand.
 
 skip() { echo "SKIP: $*"; exit 77; }
 [ "$(id -u)" = 0 ] || skip "wants root"
@@ -17,22 +24,25 @@ if [ -z "${RGKVFS_INSIDE:-}" ]; then
 fi
 
 work=/run/rgkvfs-machines
-mkdir -p $work
-mount -t tmpfs tmpfs $work
-mount -t tmpfs tmpfs /run/netns 2>/dev/null || { mkdir -p /run/netns && mount -t tmpfs tmpfs /run/netns; }
-source=$(cd "$(dirname "$0")/../.." && pwd)
+source=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 declare -A pid
+n_machines=3
 
-# Each system gets a cgroup of its own: systemd ends a service by its cgroup, whose name is the same on all three.
-mkdir $work/cgroups
-mount -t cgroup2 none $work/cgroups
-cgroups=$(mktemp -d $work/cgroups/rgkvfs-machines.XXXXXX)
 remove_cgroups() { find "$1" -depth -type d -delete; }
 machines_end() {
     kill -KILL "${pid[@]}" 2>/dev/null || true
     wait_until 20 remove_cgroups "$cgroups" || echo "the cgroup ${cgroups##*/} is left"
 }
-trap machines_end EXIT
+if [ -z "${RGKVFS_ATTACHED:-}" ]; then
+    mkdir -p $work /run/netns
+    mount -t tmpfs tmpfs $work
+    mount -t tmpfs tmpfs /run/netns
+    # Each system gets a cgroup of its own: systemd ends a service by its cgroup, whose name is the same on all.
+    mkdir $work/cgroups
+    mount -t cgroup2 none $work/cgroups
+    cgroups=$(mktemp -d $work/cgroups/rgkvfs-machines.XXXXXX)
+    trap machines_end EXIT
+fi
 
 step() {
     local what=$1 from=${EPOCHREALTIME/./} status=0
@@ -57,7 +67,7 @@ wait_until() {
 network() {
     ip link add br0 type bridge
     ip link set br0 up
-    for i in 1 2 3; do
+    for ((i = 1; i <= n_machines; i++)); do
         ip netns add m$i
         ip link add v$i type veth peer name eth0 netns m$i
         ip link set v$i master br0 up
@@ -67,11 +77,15 @@ network() {
     done
 }
 
+overlay() {
+    mkdir -p "$work/$1"/{upper,work,root}
+    mount -t overlay overlay -o "lowerdir=/,upperdir=$work/$1/upper,workdir=$work/$1/work" "$work/$1/root"
+}
+
 # An overlay on this system's root, without the services that are enabled here.
 disk() {
     local root=$work/$1/root
-    mkdir -p "$work/$1"/{upper,work,root}
-    mount -t overlay overlay -o "lowerdir=/,upperdir=$work/$1/upper,workdir=$work/$1/work" "$root"
+    overlay "$1" || return 1
     rm -rf "$root"/etc/systemd/system/*.wants "$root/etc/rgkvfs" "$root/etc/default"/rgkv* \
         "$root/var/lib/rgkv" "$root/var/lib/private/rgkv"
     # Container images use these files to change what packages do.
@@ -119,8 +133,19 @@ on() {
         PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin LANG=C.UTF-8 HOME=/root "$@"
 }
 is_up() { on "$1" systemctl is-active multi-user.target; }
-all() { local i; for i in 1 2 3; do "$@" $i || return 1; done; }
-halt() { kill -KILL "${pid[$1]}"; wait_until 10 bash -c "! kill -0 ${pid[$1]}"; } # as a power cut
+all() { local i; for ((i = 1; i <= n_machines; i++)); do "$@" $i || return 1; done; }
+# A power cut. The machine may be off already.
+halt() {
+    [ -n "${pid[$1]:-}" ] || return 0
+    kill -KILL "${pid[$1]}"
+    wait_until 30 bash -c "! kill -0 ${pid[$1]}" && unset "pid[$1]"
+}
+has_systemd() { on "$1" systemctl is-active basic.target; }
+power_on() { boot "$1" && wait_until 60 has_systemd "$1"; }
+set_address() { ip -n "m$1" addr flush dev eth0 && ip -n "m$1" addr add "$2/24" dev eth0; }
+erase() { halt "$1" && umount "$work/$1/root" && rm -rf "${work:?}/$1"; }
+reinstall() { erase "$1" && disk "$1" && power_on "$1" && install_on "$1"; }
+clone() { halt "$1" && erase "$2" && mkdir "$work/$2" && cp -a "$work/$1/upper" "$work/$2/" && overlay "$2"; }
 
 # typed PAGE[#SECTION] TEXT: prints the first command that contains TEXT in a Markdown file.
 typed() {
@@ -150,21 +175,19 @@ types_block() {
     local commands
     commands=$(block "$2" "$3") && on "$1" bash -ec "$commands"
 }
-# Installs the programs of a build directory on all machines.
-install_build() {
-    local i
-    env -u MAKEFLAGS make -s -C "$1" install DESTDIR="$work/installed" >/dev/null || return 1
-    for i in 1 2 3; do
-        tar -C "$work/installed" -c . | tar -C "$work/$i/root" -x --keep-directory-symlink --no-overwrite-dir &&
-            on $i systemctl daemon-reload || return 1
-    done
+install_on() {
+    tar -C "$work/installed" -c . | tar -C "$work/$1/root" -x --keep-directory-symlink --no-overwrite-dir &&
+        on "$1" systemctl daemon-reload
 }
+# Installs the programs of a build directory on all machines.
+install_build() { env -u MAKEFLAGS make -s -C "$1" install DESTDIR="$work/installed" >/dev/null && all install_on; }
 # The others get what `scp -pr /etc/rgkvfs HOST:/etc/` would bring them.
 copy_key() { cp -a "$work/1/root/etc/rgkvfs" "$work/$1/root/etc/"; }
 
 machines_start() {
+    n_machines=${1:-3}
     step "network" network
     all disk
     all boot
-    step "three systems start" all wait_until 60 is_up
+    step "$n_machines systems start" all wait_until 60 is_up
 }

@@ -1,5 +1,5 @@
 #!/bin/bash
-# Runs the README's commands for three machines on three systems with systemd. It installs the packages, starts the
+# Runs the long way of rgkv-setup(7) on three systems with systemd. It installs the packages, starts the
 # nodes, copies the key, mounts by unit and by fstab, and joins. Then all three restart in another order, and the mounts
 # must return.
 #
@@ -11,6 +11,7 @@ packages=$(realpath "${1:?the directory of the packages is missing: make deb}")
 . "$(dirname "$0")/machines-lib.sh"
 for file in "$packages"/rgkvd_*.deb "$packages"/rgkvfs_*.deb; do [ -e "$file" ] || skip "there is no $file"; done
 machines_start
+by_hand='man/rgkv-setup.7.md#Three machines, and a mount that survives reboots'
 
 install() {
     on "$1" sh -c "dpkg -i $packages/*.deb" >"$work/$1/dpkg" 2>&1 || { cat "$work/$1/dpkg"; return 1; }
@@ -18,18 +19,19 @@ install() {
 step "dpkg -i on each" all install
 nothing_runs() { ! on "$1" systemctl is-active rgkvd >/dev/null; }
 step "nothing was started" all nothing_runs
-says_how() { grep -qF "$(typed README.md '> /etc/default/rgkvd')" "$work/$1/dpkg"; }
+says_how() { grep -qF "$(typed "$by_hand" '> /etc/default/rgkvd')" "$work/$1/dpkg"; }
 step "the package says what to write" all says_how
-configure() { types "$1" README.md '> /etc/default/rgkvd'; }
+step "and names init" grep -q "rgkvfs init" "$work/1/dpkg"
+configure() { types "$1" "$by_hand" '> /etc/default/rgkvd'; }
 step "one line in /etc/default/rgkvd" all configure
-step "the first node starts" types 1 README.md 'systemctl enable --now rgkvd'
+step "the first node starts" types 1 "$by_hand" 'systemctl enable --now rgkvd'
 step "the key goes to the second" copy_key 2
 step "and to the third" copy_key 3
-step "the second node starts" types 2 README.md 'systemctl enable --now rgkvd'
-step "and the third" types 3 README.md 'systemctl enable --now rgkvd'
+step "the second node starts" types 2 "$by_hand" 'systemctl enable --now rgkvd'
+step "and the third" types 3 "$by_hand" 'systemctl enable --now rgkvd'
 by_unit() {
-    types "$1" README.md '> /etc/default/rgkvfs' && types "$1" README.md 'mkdir -p /mnt/kv' &&
-        types "$1" README.md 'rgkvfs@mnt-kv'
+    types "$1" "$by_hand" '> /etc/default/rgkvfs' && types "$1" "$by_hand" 'mkdir -p /mnt/kv' &&
+        types "$1" "$by_hand" 'rgkvfs@mnt-kv'
 }
 step "the first mounts" by_unit 1
 step "and the second" by_unit 2
@@ -39,8 +41,8 @@ by_fstab() {
     on "$1" sh -c 'mkdir -p /mnt/kv && systemctl daemon-reload && mount /mnt/kv'
 }
 step "the third by a line in fstab" by_fstab 3
-step "one echo into join" types 1 README.md '> /mnt/kv/.ctrl/join'
-step "settled" types 1 README.md '/mnt/kv/.ctrl/settled'
+step "one echo into join" types 1 "$by_hand" '> /mnt/kv/.ctrl/join'
+step "settled" types 1 "$by_hand" '/mnt/kv/.ctrl/settled'
 step "a file is written on one" on 1 sh -c 'echo hello >/mnt/kv/greeting'
 reads_it() { [ "$(on "$1" cat /mnt/kv/greeting)" = hello ]; }
 step "and read on all" all reads_it

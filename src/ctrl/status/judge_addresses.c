@@ -16,7 +16,8 @@ void address_print_command(const char *addr, struct buf *out)
 
 static bool is_symptom(enum problem_kind kind)
 {
-    return kind == PROBLEM_LOST || kind == PROBLEM_CUT_OFF || kind == PROBLEM_ONE_WAY || kind == PROBLEM_SLOW;
+    return kind == PROBLEM_LOST || kind == PROBLEM_CUT_OFF || kind == PROBLEM_ONE_WAY || kind == PROBLEM_SLOW ||
+           kind == PROBLEM_PORT_CLOSED;
 }
 
 /* Returns the number of problems that were removed. */
