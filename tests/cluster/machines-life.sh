@@ -69,7 +69,7 @@ step "none of three can be removed" refuses 1 remove kv3
 admin=2
 step "the first machine gets another address" set_address 1 10.0.0.11
 voters 2 3 11
-step "status calls it a changed address" eventually status_says "address of 10.0.0.1:7400 .*changed"
+step "status calls it a changed address" eventually status_says "changed its address to 10.0.0.11"
 halt 3 && set_address 3 10.0.0.13
 step "the third boots with another address" power_on 3
 voters 2 11 13

@@ -48,7 +48,7 @@ check "the mount notes that the controller is local" wait_until 30 remembers "lo
 address 1 10.78.0.11
 check "a single node and its mount follow the address" wait_until 60 is_member 1
 check "the mount notes the new one" wait_until 30 remembers "local ${node_addr[1]}"
-check "status has a notice" wait_until 30 status_says "address of 10.78.0.1:7400 changed to 10.78.0.11:7400"
+check "status has a notice" wait_until 30 status_says "changed its address to 10.78.0.11:7400"
 mount_stop a && node_kill 1
 address 1 10.78.0.21
 start 1 && mount_first
@@ -74,7 +74,7 @@ node_kill 2
 address 2 10.78.1.2
 start 2
 check "a node starts in another subnet, although its --controllers are gone" wait_until 60 is_member 2
-check "status calls it a changed address" wait_until 30 status_says "address of 10.78.0.2:7400 .*changed to 10.78.1.2"
+check "status calls it a changed address" wait_until 30 status_says "changed its address to 10.78.1.2:7400"
 progress 20
 appends_stop
 appends_check "$m/log" "$(appends_done)"

@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "ctrl/plan/plan_addresses.h"
 #include "ctrl/plan/plan_state.h"
 #include "ctrl/status/status_json.h"
 #include "ctrl/text/text.h"
@@ -189,6 +190,31 @@ static void a_reinstalled_machine_is_replaced_at_its_own_address(void **state)
     assert_says(c, "degraded: c:7402 runs with a new data directory");
     assert_non_null(strstr(printed(c, ctrl_print_status), "echo \"replace 1002 c:7402\" > .ctrl/groups/101/members\n"));
     assert_null(strstr(printed(c, ctrl_print_metrics), "rgkv_node_up{node=\"c:7402\"} 0"));
+}
+
+static void a_machine_that_announces_a_new_address_is_lost_only_if_it_never_arrives(void **state)
+{
+    struct cluster *c = *state;
+    struct plan_addresses changes = {0};
+    ctrl_plan_borrow_addresses(c->plan, &changes);
+    c->machines[2].silent = true;
+    run(c, 5);
+    plan_addresses_add(&changes, FIRST_NODE + 2, "c:7402", "d:7402", c->now_us);
+    assert_stays(c, 10, "degraded: the address of c:7402 has changed to d:7402");
+    run(c, 10);
+    assert_says(c, "degraded: c:7402 has been silent");
+}
+
+static void the_address_of_a_clone_does_not_explain_the_death_of_its_original(void **state)
+{
+    struct cluster *c = *state;
+    struct plan_addresses changes = {0};
+    ctrl_plan_borrow_addresses(c->plan, &changes);
+    plan_addresses_add(&changes, FIRST_NODE + 2, "c:7402", "d:7402", c->now_us);
+    assert_stays(c, 2, "sound");
+    c->machines[2].silent = true;
+    run(c, 5);
+    assert_says(c, "degraded: c:7402 has been silent");
 }
 
 static void a_replica_without_its_data_is_named(void **state)
@@ -420,6 +446,8 @@ int main(void)
         ON_SOUND(a_second_group_that_never_starts_stops_nothing),
         ON_SOUND(a_dead_machine_is_lost_and_never_blamed_on_a_firewall),
         ON_SOUND(a_reinstalled_machine_is_replaced_at_its_own_address),
+        ON_SOUND(a_machine_that_announces_a_new_address_is_lost_only_if_it_never_arrives),
+        ON_SOUND(the_address_of_a_clone_does_not_explain_the_death_of_its_original),
         ON_SOUND(a_replica_without_its_data_is_named),
         ON_SOUND(a_firewall_is_named_with_the_port_to_open),
         ON_SOUND(a_silent_node_that_replies_to_probes_is_behind_a_firewall),

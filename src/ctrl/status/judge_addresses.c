@@ -60,7 +60,7 @@ static void judge_change(struct status *s, const struct status_machine *m, const
                                         "the address of %s has changed to %s", c->from, c->to);
         buf_printf(&p->advice, "The other nodes follow it within seconds.");
     } else if (arrived && age_us < SHOWN_US) {
-        problem_add(&s->problems, PROBLEM_MOVED, m->addr, "the address of %s changed to %s %s ago", c->from, c->to,
+        problem_add(&s->problems, PROBLEM_MOVED, m->addr, "a machine changed its address to %s %s ago", c->to,
                     phrase_duration(age_us).text);
     }
 }
