@@ -179,7 +179,8 @@ static void recover_alone(struct node *n, struct replica *r)
     const struct raft_config *c = raft_config(r->raft);
     if (!r->desc.alone)
         return;
-    if ((surviving_voters(n, r, c) + 1) * 2 > raft_config_voters(c) || !raft_config_member(c, r->desc.member)) {
+    unsigned votes = surviving_voters(n, r, c) + raft_config_has_voter(c, r->desc.member);
+    if (votes * 2 > raft_config_voters(c) || !raft_config_member(c, r->desc.member)) {
         lifecycle_end_recovery(n, r);
         return;
     }
