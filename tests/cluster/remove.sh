@@ -6,6 +6,9 @@ nodes_start 5 3
 mount_start a hard || exit 1
 join_group 101 1 2 3 && join_group 102 2 3 4 || exit 1
 writer_start
+is_missed() {
+    lists "^machine ${node_addr[$1]} .* state=silent" && ! grep -qx none "$m"/.ctrl/groups/*/leader
+}
 eventually "an idle node is listed" role_is 5 spare
 
 ends 1 "no machine is called nosuch" replace nosuch "${node_addr[1]}"
@@ -15,6 +18,7 @@ ends 1 "the controller would" replace "${node_addr[3]}" "${node_addr[2]}"
 ends 3 "write rgkvfs replace OLD NEW" replace "${node_addr[3]}"
 
 node_kill 3
+eventually "the groups go on without it" is_missed 3
 for pause in "0.0$((RANDOM % 9 + 1))" "0.$((RANDOM % 9 + 1))"; do
     timeout "$pause" "$rgkvfs" replace "${node_addr[3]}" "${node_addr[5]}" "$m"
 done
@@ -28,6 +32,7 @@ eventually "the old machine is known as removed" role_is 3 removed
 ends 1 "connect --fresh" replace "${node_addr[4]}" "${node_addr[3]}"
 
 reinstall 4
+eventually "the groups go on without the old identity" is_missed 4
 eventually "a reinstalled machine reports" role_is 4 spare
 ends 0 "is removed" replace "${node_addr[4]}" "${node_addr[4]}"
 eventually "it has replaced its old identity" role_is 4 voter

@@ -79,4 +79,12 @@ check "the old mount writes below it" sh -c "echo old >'$work/a/e/below/last'"
 check_same "and the new one reads it" "$(cat "$work/b/e/below/last")" old
 mv "$work/b/e" "$work/b/d"
 check_errno EPERM "a top-level directory that the new mount renamed is not for the old one" ls "$work/a/d/below"
+
+node_addr[4]=127.0.0.1:$(free_ports 1)
+node_again 4
+echo "copies 5" >"$work/b/.ctrl/machines"
+check "a fourth machine becomes a non-voter" wait_until 60 grep -q role=non-voter "$work/b/.ctrl/machines"
+rgkvfs=$old/rgkvfs
+mount_start c || exit 1
+check_same "an old mount understands a view with a non-voter" "$(cat "$work/c/cached")" second
 done_testing

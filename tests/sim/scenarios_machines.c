@@ -36,6 +36,12 @@ static unsigned voters_of(const struct sim *s, uint64_t gid) { return members_of
 static unsigned learners_of(const struct sim *s, uint64_t gid) { return members_of(s, gid, false); }
 static unsigned count(unsigned set) { return (unsigned)__builtin_popcount(set); }
 static bool has_learner(struct sim *s) { return learners_of(s, GROUP); }
+static bool knows_format(struct sim *s)
+{
+    const struct ctrl_view *v = client_view(s->callers[0].client);
+    return v && v->format >= FORMAT_MACHINES;
+}
+
 static bool says(struct sim *s, const char *words) { return text_has(s, CTRL_READ_MACHINES, words); }
 
 static bool both_have(const struct sim *s, unsigned voters, unsigned learners)
@@ -98,6 +104,7 @@ static void join_on(struct sim *s, uint64_t gid, unsigned set)
             memcpy(g->addrs[g->n++], s->machines[i].addr, ADDR_BYTES_MAX);
     check(s, !bed_command(s, &(struct ctrl_command){.op = CTRL_JOIN, .n_groups = 1, .groups = g}), "a group joins");
     settled(s);
+    within(s, WAIT_MS, knows_format, "the administrator learns the format");
 }
 
 static void start_writers(struct sim *s)
@@ -280,6 +287,17 @@ static void silence_that_does_not_count(struct sim *s)
     expect(s, count(voters_of(s, GROUP)) == 3 && !(voters_of(s, GROUP) & ON(5)), "then the group heals");
 }
 
+static void votes_are_swapped(struct sim *s)
+{
+    begin(s, 4);
+    order(s, "copies 5");
+    order(s, "heal 5s");
+    becomes(s, FIRST(3), ON(3), "the fourth of five has no vote");
+    machine_down(s, 1);
+    becomes(s, FIRST(4) & ~ON(1), ON(1), "without a spare, the non-voter gets the vote of a lost machine");
+    end(s);
+}
+
 static void returns_first(struct sim *s)
 {
     begin(s, 4);
@@ -452,5 +470,6 @@ const struct scenario scenarios_machines[] = {
     {"F9", "a machine leaves several unmanaged groups", 6, 20000, unmanaged_groups, NAMED},
     {"F10", "the non-voter survives alone", 2, 20000, non_voter_survives, NAMED, .one_founder = true},
     {"F11", "commands and healings meet faults", 6, 20000, random_changes, NAMED, .one_founder = true},
+    {"F12", "a lost voter and a non-voter swap", 4, 20000, votes_are_swapped, NAMED, .one_founder = true},
     {0},
 };

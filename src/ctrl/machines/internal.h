@@ -38,6 +38,8 @@ bool fleet_takes_address(const struct fleet *f, uint64_t node); /* A member on a
 /* True while the node has to delete an earlier replica of the group. */
 bool fleet_must_delete(const struct fleet *f, uint64_t node, const struct ctrl_group *g);
 bool fleet_sizes(const struct fleet *f, const struct ctrl_group *g); /* The policy decides the group's size. */
+/* True if its node is silent, or its leader has missed it for seconds. One late heartbeat does not count. */
+bool fleet_member_is_down(const struct fleet *f, const struct ctrl_group *g, const struct ctrl_member *m);
 bool fleet_member_caught_up(const struct plan_leader *l, uint64_t member);
 bool fleet_member_votes(const struct plan_leader *l, uint64_t member);
 

@@ -115,7 +115,7 @@ static struct remainder remainder_of(const struct fleet *f, const struct seat *s
             continue;
         rest.copies++;
         rest.voters += fleet_member_votes(&s->leader, m->id);
-        rest.up += plan_member_commits(&s->leader, m->id);
+        rest.up += fleet_member_votes(&s->leader, m->id) && !fleet_member_is_down(f, &s->group, m);
     }
     return rest;
 }

@@ -159,6 +159,11 @@ bool fleet_sizes(const struct fleet *f, const struct ctrl_group *g)
     return f->stored->policy.copies && (g->in_config || !g->gid) && !machines_is_manual(f->stored, g->gid);
 }
 
+bool fleet_member_is_down(const struct fleet *f, const struct ctrl_group *g, const struct ctrl_member *m)
+{
+    return !fleet_hears(f, m->node) || plan_member_pace(f->plan, g->gid, m->id).cut_off_us;
+}
+
 bool fleet_member_caught_up(const struct plan_leader *l, uint64_t member)
 {
     const struct ctrl_report_member *m = plan_member(l, member);

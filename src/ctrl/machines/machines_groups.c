@@ -123,7 +123,7 @@ static struct ctrl_command next_departure(const struct survey *s)
 static unsigned worth(const struct survey *s, const struct ctrl_member *m)
 {
     const struct plan_node *n = fleet_report(s->f, m->node);
-    if (!n || !(m->non_voter || plan_member_commits(&s->leader, m->id)))
+    if (!n || fleet_member_is_down(s->f, s->g, m))
         return 0;
     return m->non_voter ? 1 : 2 * fleet_seats(s->f, m->node).votes + !plan_metric(n, CTRL_METRIC_AVOIDS_LEADING);
 }
@@ -135,12 +135,11 @@ static struct ctrl_command reduce(const struct survey *s, enum machines_action a
     if (!ctrl_plan_settled_in(s->f->plan, s->f->now_us))
         return no_step;
     ARRAY_FOR_EACH(const struct ctrl_member, m, s->g->members, s->g->n) {
-        bool possible =
-            m->non_voter ? action == MACHINES_DROP_MEMBER : s->voters > 1 && fleet_majority_remains(&s->leader, m->id);
-        if (possible && (!least || worth(s, m) <= worth(s, least)))
+        bool eligible = m->non_voter ? action == MACHINES_DROP_MEMBER : s->voters > 1;
+        if (eligible && (!least || worth(s, m) <= worth(s, least)))
             least = m;
     }
-    return least ? step(s, action, least->id, 0) : no_step;
+    return least && fleet_majority_remains(&s->leader, least->id) ? step(s, action, least->id, 0) : no_step;
 }
 
 /* With an overdue voter one vote is given alone, and that voter then loses its own. */

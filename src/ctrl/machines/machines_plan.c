@@ -22,6 +22,8 @@ static void update_record(struct plan_round *r, const struct fleet *f, const str
     const struct machine_record *m = machines_record(f->stored, w->node);
     struct ctrl_command k = fleet_step(f, MACHINES_RECORD, w->node);
     k.machines.silent_s = (uint32_t)(w->silent_us / US_PER_S);
+    if (m && k.machines.silent_s < m->silent_s) /* Only a 0 tells the next leader that the count has restarted. */
+        k.machines.silent_s = 0;
     bool has_policy = f->stored->policy.copies || f->stored->policy.heal_s;
     bool due = m ? strcmp(m->addr, k.addr) != 0 || silence_is_due(f, m->silent_s, k.machines.silent_s)
                  : has_policy && (fleet_report(f, w->node) || fleet_seats(f, w->node).all);

@@ -63,7 +63,7 @@ static void say_seat(const struct fleet *f, const struct seat *s, struct outlook
     else if (!joining)
         buf_printf(&o->why, "leaves %s", name);
     else if (!fleet_member_caught_up(&s->leader, s->member->id))
-        buf_printf(&o->why, "copies %s", name);
+        buf_printf(&o->why, "copies the data");
     else if (!s->member->non_voter)
         buf_printf(&o->why, "gets its vote in %s", name);
 }
@@ -131,13 +131,18 @@ static void print_seats(const struct fleet *f, uint64_t node, struct buf *out)
         progress_print_fields(&sum, out);
 }
 
+static const char *state_word(const struct fleet *f, uint64_t node)
+{
+    return fleet_report(f, node) ? "up" : ctrl_plan_settled_in(f->plan, f->now_us) ? "silent" : "unheard";
+}
+
 static void print_machine(const struct fleet *f, uint64_t node, const char *host, struct buf *out)
 {
     const struct machine_record *m = machines_record(f->stored, node);
     struct healing healing = fleet_report(f, node) ? (struct healing){0} : fleet_healing(f, node);
     struct outlook o = {0};
     buf_printf(out, "machine %s host=%s role=%s state=%s", fleet_addr(f, node), host[0] ? host : "-",
-               machine_role_word(fleet_role(f, node)), fleet_report(f, node) ? "up" : "silent");
+               machine_role_word(fleet_role(f, node)), state_word(f, node));
     print_seats(f, node, out);
     buf_printf(out, " node=%016lx", node);
     if (m && m->successor)

@@ -79,8 +79,9 @@ static void sample_silence(const struct fleet *f, struct machine_watch *w, uint6
 {
     const struct machine_record *m = machines_record(f->stored, w->node);
     uint32_t recorded_s = m ? m->silent_s : 0;
-    if (recorded_s < w->recorded_s) /* A command has restarted the count. */
-        w->silent_us = 0;
+    /* A command may have restarted the count, and a new leader may still be applying its predecessor's entries. */
+    if (recorded_s != w->recorded_s && !MUTANT(silence_forgotten))
+        w->silent_us = recorded_s ? MAX(w->silent_us, recorded_s * US_PER_S) : 0;
     w->recorded_s = recorded_s;
     if (!f->stored->policy.heal_s || fleet_hears(f, w->node) || !fleet_seats(f, w->node).all)
         w->silent_us = 0;
@@ -109,10 +110,7 @@ static bool is_stalled(const struct fleet *f, uint64_t node)
 
 static struct machine_watch sample(const struct fleet *f, uint64_t node, uint64_t passed_us)
 {
-    const struct machine_record *m = machines_record(f->stored, node);
     struct machine_watch w = fleet_watch(f, node);
-    if (!w.node && m && !MUTANT(silence_forgotten))
-        w.silent_us = m->silent_s * US_PER_S;
     w.node = node;
     sample_silence(f, &w, passed_us);
     w.stalled_us = is_stalled(f, node) ? w.stalled_us + passed_us : 0;
