@@ -24,12 +24,23 @@ _Noreturn static void run_child(enum program_output output, const char *const *a
     _exit(127);
 }
 
-bool program_run(enum program_output output, const char *const *argv)
+pid_t program_start(enum program_output output, const char *const *argv)
 {
-    int status = 0;
     pid_t parent = getpid(), child = fork();
     if (!child)
         run_child(output, argv, parent);
+    return child;
+}
+
+bool program_has_ended(pid_t child)
+{
+    siginfo_t info = {0};
+    return child <= 0 || waitid(P_PID, (id_t)child, &info, WEXITED | WNOHANG | WNOWAIT) || info.si_pid;
+}
+
+bool program_wait(pid_t child)
+{
+    int status = 0;
     return child > 0 && TEMP_FAILURE_RETRY(waitpid(child, &status, 0)) == child && status == 0;
 }
 

@@ -1,13 +1,16 @@
 #include "fuse/setup/take_over.h"
 
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/mount.h>
 #include <unistd.h>
 
+#include "fuse/mount/mountpoint.h"
 #include "fuse/setup/files.h"
 #include "fuse/setup/program.h"
 
+#define POLL_US 20000u
 #define WORK_DIR "/run/rgkvfs-init"
 #define OLD_MOUNT WORK_DIR "/old"
 #define NEW_MOUNT WORK_DIR "/new"
@@ -57,25 +60,38 @@ static void clean_up(void)
     rmdir(WORK_DIR);
 }
 
-static enum rgkv_err mount_both(const char *store, const char *controller, struct buf *why)
+/* The mount stays in the foreground, to end with an interrupted command. `store` is an address or an option. */
+static bool start_mount(const char *store, const char *mountpoint, pid_t *ret_process)
 {
-    const char *old_mount = OLD_MOUNT, *new_mount = NEW_MOUNT, *options = "ro,data=" STORE_LINK;
     char rgkvfs[PATH_MAX];
+    struct mounted there;
     program_find("rgkvfs", rgkvfs);
-    if (file_make_dirs(old_mount, 0700, why) || file_make_dirs(new_mount, 0700, why))
+    *ret_process = program_start(PROGRAM_LOUD, (const char *const[]){rgkvfs, store, mountpoint, "-f", NULL});
+    for (; !program_has_ended(*ret_process); usleep(POLL_US))
+        if (mountpoint_probe(mountpoint, &there) && there.rgkvfs)
+            return true;
+    return false;
+}
+
+static enum rgkv_err copy(const char *store, const char *controller, pid_t ret_mounts[static 2], struct buf *why)
+{
+    const char *from = OLD_MOUNT, *to = NEW_MOUNT;
+    if (file_make_dirs(from, 0700, why) || file_make_dirs(to, 0700, why))
         return RGKV_IO;
     if (symlink(store, STORE_LINK))
         return file_failure(STORE_LINK, "made", why);
-    if (!PROGRAM_RUN(PROGRAM_LOUD, rgkvfs, old_mount, "-o", options))
+    if (!start_mount("-oro,data=" STORE_LINK, from, &ret_mounts[0]))
         return FAILURE(why, RGKV_BUSY, "the store %s cannot be opened: unmount it, and repeat the command", store);
-    if (!PROGRAM_RUN(PROGRAM_LOUD, rgkvfs, controller, new_mount))
+    if (!start_mount(controller, to, &ret_mounts[1]))
         return FAILURE(why, RGKV_IO, "the new cluster cannot be mounted");
+    if (!PROGRAM_RUN(PROGRAM_LOUD, "cp", "-aT", "--remove-destination", from, to))
+        return FAILURE(why, RGKV_IO, "some files were not copied: remove the cause above, and repeat the command");
     return RGKV_OK;
 }
 
 enum rgkv_err take_over_copy(const char *store, const struct services *s, const char *controller, struct buf *why)
 {
-    const char *from = OLD_MOUNT, *to = NEW_MOUNT;
+    pid_t mounts[2] = {0};
     if (!file_exists(store, "node/manifest"))
         return FAILURE(why, RGKV_NOT_FOUND, "the store %s is gone before its files were copied: put it back", store);
     enum rgkv_err err = services_stop_mount(s, why);
@@ -83,9 +99,10 @@ enum rgkv_err take_over_copy(const char *store, const struct services *s, const 
         return err;
     printf("Copying the files of the private store %s.\n", store);
     clean_up(); /* After an interruption. */
-    err = mount_both(store, controller, why);
-    if (!err && !PROGRAM_RUN(PROGRAM_LOUD, "cp", "-aT", "--remove-destination", from, to))
-        err = FAILURE(why, RGKV_IO, "some files were not copied: remove the cause above, and repeat the command");
+    err = copy(store, controller, mounts, why);
+    for (size_t i = 0; i < ARRAY_LEN(mounts); i++)
+        if (mounts[i] > 0 && !kill(mounts[i], SIGTERM))
+            (void)program_wait(mounts[i]);
     clean_up();
     if (!err)
         printf("The files are copied. %s keeps them and their snapshots until you remove it.\n", store);

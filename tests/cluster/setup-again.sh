@@ -38,14 +38,19 @@ run 1 /mnt/kv || die "no private store"
 on 1 sh -ec 'cd /mnt/kv; mkdir -m 750 d; seq 300000 >d/large; ln d/large d/hard; ln -s d/large link; echo x >".a b"
     chown 12:34 d/large; setfattr -n user.colour -v red d/large' || die "no files"
 describe() {
-    on "$1" sh -c 'cd /mnt/kv; find . -mindepth 1 -printf "%p %M %n %U:%G %T@ %l\n" | sort; cksum link; getfattr -d link'
+    on "$1" sh -c 'cd /mnt/kv; find . -mindepth 1 -printf "%p %M %n %U:%G %T@ %l\n" | sort
+        cksum link; getfattr -d link'
 }
+only_the_node_runs() { [ "$(processes 1 'rgkvd|rgkvfs' | wc -l)" = 1 ]; }
 files=$(describe 1)
 survives_each_sync has_node 1 init /mnt/kv
 start_printed 1
 on 1 env -C /mnt/kv "$rgkvfs" init /mnt/kv >"$work/out" 2>&1
 check "a store that is in use stays mounted" printed "end the programs that use it"
-for n in 1 2 3; do check "init is killed beside its child $n" killed_at wait4 $n 1 init /mnt/kv; done
+check "init is killed while it opens the store" killed_at waitid 1 1 init /mnt/kv
+check "its mounts end with it" wait_until 60 only_the_node_runs
+check "init is killed while it copies" killed_at wait4 1 1 init /mnt/kv
+check "its mounts end with it" wait_until 60 only_the_node_runs
 check "init is killed after the copy" killed_at fsync 1 1 init /mnt/kv
 init_first
 check_same "the cluster has the files of the store" "$(describe 1)" "$files"

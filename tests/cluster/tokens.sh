@@ -51,6 +51,9 @@ check_fails "a client has no node" test -e "$work/4/lib/rgkv"
 check_fails "a client makes no invite" put 4 .ctrl/invite "friend admin"
 says 1 "needs the cluster secret" 4 token --client
 says 1 "is a client of the cluster already" 4 connect "$for_all" /mnt/kv
+set_up 1 init /mnt/kv
+take_token
+check "a token is revoked by its text" run 2 token revoke - <<<"$token"
 check "the credential has the host's name" put 2 .ctrl/keys "remove kv4"
 says 1 "--fresh gets a new one" 4 connect --client "$for_clients" /mnt/kv
 says 0 "former key file" 4 connect --client --fresh "$for_all" /mnt/kv
@@ -62,9 +65,16 @@ check "all tokens can be revoked" run 2 token revoke all
 check_same "none is left" "$(count_tokens 3)" 0
 check "the client stays" put 4 b again
 
-# ---- another cluster at the token's address ----
+# ---- a renewed secret, and another cluster at the token's address ----
 
 set_up 5 init /mnt/kv
+take_token
+put 5 .ctrl/keys renew
+says 1 "being renewed" 5 token
+check "the renewal ends" wait_until 60 put 5 .ctrl/keys "renew end"
+check_same "it has ended the token" "$(count_tokens 5)" 0
+says 1 "fingerprint" 4 connect --fresh "$token" /mnt/kv
+says 0 rgkv1- 5 token
 take_token
 end 5 rgkvfs
 end 5 rgkvd
