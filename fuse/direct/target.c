@@ -10,6 +10,7 @@
 #include "fuse/mount/options.h"
 #include "loop/config_file.h"
 #include "loop/config_text.h"
+#include "net/remembered.h"
 
 #define NODE_FILE "/etc/default/rgkvd"
 #define MOUNT_FILE "/etc/default/rgkvfs"
@@ -41,6 +42,19 @@ static bool read_file(struct config *c, char *path, enum config_variable require
     return !err;
 }
 
+static void add_controllers(struct target *t, const struct options *o)
+{
+    struct net_client_options client = {.n_controllers = o->n_controllers};
+    char key[KEY_PATH_BYTES], remembered[MEMBERS_MAX][ADDR_BYTES_MAX];
+    memcpy(client.controllers, o->controllers, sizeof(client.controllers));
+    key_file_default(key);
+    unsigned n = remembered_load(t->key[0] ? t->key : key, &client, remembered);
+    for (unsigned i = 0; i < n; i++)
+        add_addrs(t, remembered[i]);
+    for (unsigned i = 0; i < o->n_controllers; i++)
+        add_addrs(t, o->controllers[i]);
+}
+
 static void add_mount(struct target *t, char *path)
 {
     struct config c;
@@ -48,11 +62,10 @@ static void add_mount(struct target *t, char *path)
     struct buf unused = {0};
     if (read_file(&c, path, CONFIG_CONTROLLERS)) {
         char *source = c.values[CONFIG_CONTROLLERS].text, *options = c.values[CONFIG_MOUNT_OPTIONS].text;
-        if (source && !options_parse(3, (char *[]){"rgkvfs", source, "/"}, &o, &unused))
-            for (unsigned i = 0; i < o.n_controllers; i++)
-                add_addrs(t, o.controllers[i]);
         if (options && !options_parse(4, (char *[]){"rgkvfs", "/", "-o", options}, &o, &unused))
             add_key(t, o.key);
+        if (source && !options_parse(3, (char *[]){"rgkvfs", source, "/"}, &o, &unused))
+            add_controllers(t, &o);
     }
     buf_release(&unused);
     config_release(&c);

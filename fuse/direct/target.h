@@ -10,7 +10,7 @@ struct target {
     char key[KEY_PATH_BYTES]; /* "": the default file. */
 };
 
-/* Collects the configured controllers and the local node. Files that cannot be understood count as empty. */
+/* Collects the configured and remembered controllers, and the local node. A faulty file counts as empty. */
 void target_find(struct target *ret_t);
 
 #endif

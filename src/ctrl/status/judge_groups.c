@@ -1,4 +1,5 @@
 /* Groups that are missing, have not started or have no leader, and the shards that wait for them. */
+#include "ctrl/machines/roles.h"
 #include "ctrl/plan/plan_recovery.h"
 #include "ctrl/status/judge.h"
 #include "ctrl/status/members.h"
@@ -89,12 +90,16 @@ static void judge_leaderless(struct status *s, const struct status_group *g)
 static void note_changes(struct status *s, const struct status_group *g)
 {
     struct plan_leader l = status_leader(s, g);
+    struct fleet f = fleet_of(s->view, s->plan, s->now_us);
     char name[32];
     for (const struct ctrl_member *m = g->group.members; m < g->group.members + g->group.n; m++) {
-        if (m->state == CTRL_MEMBER_IN)
+        const char *change = member_change_word(m);
+        if (!change && m->non_voter && g->group.gid && fleet_role(&f, m->node) == ROLE_COPYING)
+            change = "copying";
+        if (!change)
             continue;
         struct problem *p = problem_add(&s->problems, PROBLEM_MEMBER_CHANGE, m->addr, "%s: member %lu at %s is %s: it ",
-                                        ctrl_group_name(g->group.gid, name), m->id, m->addr, member_change_word(m));
+                                        ctrl_group_name(g->group.gid, name), m->id, m->addr, change);
         member_print_wait(m, &l, &p->text);
     }
 }

@@ -1,6 +1,7 @@
 /* Machines that are lost, cut off, slow, behind or cloned, and replicas that take no part. */
 #include "ctrl/status/phrase.h"
 #include "ctrl/plan/plan_progress.h"
+#include "ctrl/status/fleet_advice.h"
 #include "ctrl/status/judge.h"
 #include "ctrl/status/members.h"
 #include "ctrl/status/verification.h"
@@ -13,21 +14,17 @@ static void add_reinstalled(struct status *s, const struct status_machine *m)
 {
     struct problem *p = problem_add(&s->problems, PROBLEM_REINSTALLED, m->addr,
                                     "%s runs with a new data directory, and has none of its old data", m->addr);
-    machine_print_replacements(s, m, &p->commands);
-    if (p->commands.len)
-        buf_printf(&p->advice, "If the old directory still exists, start rgkvd with it. Else copy the data there:");
+    buf_printf(&p->advice, "If the old directory still exists, start rgkvd with it.");
+    advise_replacement(s, m, p);
 }
 
 static void add_lost(struct status *s, const struct status_machine *m)
 {
     struct problem *p = problem_add(&s->problems, PROBLEM_LOST, m->addr, "%s has been silent for %s", m->addr,
                                     phrase_duration(m->silent_us).text);
-    machine_print_replacements(s, m, &p->commands);
     buf_printf(&p->advice, "See whether rgkvd runs there and can be reached: TCP port %s must be open both ways.",
                addr_port(m->addr));
-    if (p->commands.len)
-        buf_printf(&p->advice,
-                   " If that machine is lost for ever, start rgkvd on another one, and type, with its HOST:PORT:");
+    advise_replacement(s, m, p);
 }
 
 static void add_other_secret(struct status *s, const struct status_machine *m)

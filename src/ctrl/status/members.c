@@ -20,7 +20,9 @@ const char *member_word(const struct ctrl_group *g, const struct ctrl_member *m,
 
 const char *member_change_word(const struct ctrl_member *m)
 {
-    return m->state == CTRL_MEMBER_IN ? NULL : m->state == CTRL_MEMBER_JOINING ? "joining" : "leaving";
+    if (m->state == CTRL_MEMBER_LEAVING)
+        return "leaving";
+    return m->state == CTRL_MEMBER_JOINING && !m->non_voter ? "joining" : NULL;
 }
 
 static void print_catching_up(const struct plan_leader *l, const struct ctrl_report_member *m, struct buf *out)
@@ -62,7 +64,7 @@ void member_print_wait(const struct ctrl_member *m, const struct plan_leader *l,
 const struct ctrl_member *member_at(const struct ctrl_group *g, uint64_t node)
 {
     for (unsigned i = 0; i < g->n; i++)
-        if (g->members[i].node == node && g->members[i].state == CTRL_MEMBER_IN)
+        if (g->members[i].node == node && !member_change_word(&g->members[i]))
             return &g->members[i];
     return NULL;
 }
@@ -142,7 +144,8 @@ void machine_print_replacements(const struct status *s, const struct status_mach
     const char *addr = machine_is_reinstalled(s, m) ? m->addr : "HOST:PORT";
     ARRAY_FOR_EACH(const struct status_group, g, s->groups, s->n_groups) {
         const struct ctrl_member *member = member_at(&g->group, m->node);
-        if (member && g->leader && !ctrl_member_successor(g->group.members, g->group.n, member->id))
+        if (member && !member->non_voter && g->leader &&
+            !ctrl_member_successor(g->group.members, g->group.n, member->id))
             member_print_replacement(g->group.gid, member->id, addr, out);
     }
 }

@@ -8,11 +8,11 @@
 /* "unbound", "unheard", "silent", "absent", "leader" or "follower". The plan may be NULL. */
 const char *member_word(const struct ctrl_group *g, const struct ctrl_member *m, const struct ctrl_plan *p,
                         uint64_t now_us);
-const char *member_change_word(const struct ctrl_member *m); /* "joining", "leaving" or NULL. */
+const char *member_change_word(const struct ctrl_member *m); /* "joining", "leaving", or NULL if it stays as it is. */
 /* Appends what a joining or leaving member waits for. The sentence lacks its subject and its full stop. */
 void member_print_wait(const struct ctrl_member *m, const struct plan_leader *l, struct buf *out);
 
-/* The member at this node that neither joins nor leaves, or NULL. */
+/* The member at this node that neither joins nor leaves, or NULL. It may be a non-voter. */
 const struct ctrl_member *member_at(const struct ctrl_group *g, uint64_t node);
 void group_print_id(uint64_t gid, struct buf *out); /* As in paths: the number, or "ctl". */
 

@@ -1,6 +1,8 @@
 #include <stdio.h>
 
+#include "ctrl/machines/roles.h"
 #include "ctrl/status/copies.h"
+#include "ctrl/status/fleet_advice.h"
 #include "ctrl/status/judge.h"
 #include "ctrl/status/judge_addresses.h"
 #include "ctrl/status/members.h"
@@ -29,34 +31,46 @@ static struct status_machine machine_of_report(const struct status *s, const str
     return m;
 }
 
-static bool is_listed(const struct status *s, uint64_t node)
+/* True for a silent node that was removed, or whose machine runs with a new identity. */
+static bool is_past(const struct fleet *f, uint64_t node)
 {
-    if (s->plan && plan_node(s->plan, node))
-        return true;
-    for (unsigned i = s->plan ? s->plan->n_nodes : 0; i < s->n_machines; i++)
-        if (s->machines[i].node == node)
-            return true;
-    return false;
+    return !plan_node_fresh(f->plan, node, f->now_us) &&
+           (fleet_role(f, node) == ROLE_REMOVED || fleet_is_superseded(f, node));
+}
+
+static void add_unheard(struct status *s, unsigned *cap, uint64_t node, const char *addr)
+{
+    if (!node || (s->plan && plan_node(s->plan, node)) || status_machine(s, node))
+        return;
+    ARRAY_RESERVE_ONE(s->machines, s->n_machines, *cap);
+    struct status_machine *to = &s->machines[s->n_machines++];
+    *to = (struct status_machine){.node = node, .silent_us = s->plan ? plan_silent_us(s->plan, node, s->now_us) : 0};
+    snprintf(to->addr, sizeof(to->addr), "%s", addr);
+}
+
+static void collect_fleet(struct status *s, unsigned *cap)
+{
+    struct fleet f = fleet_of(s->view, s->plan, s->now_us);
+    uint64_t new_secret = secret_being_introduced(s->plan, s->now_us);
+    ARRAY_FOR_EACH(const struct plan_node, n, s->plan->nodes, s->plan->n_nodes) {
+        if (is_past(&f, n->report.node))
+            continue;
+        ARRAY_RESERVE_ONE(s->machines, s->n_machines, *cap);
+        s->machines[s->n_machines++] = machine_of_report(s, n, new_secret);
+    }
+    ARRAY_FOR_EACH(const struct machine_record, m, f.stored->records, f.stored->n_records)
+        if (!is_past(&f, m->node))
+            add_unheard(s, cap, m->node, fleet_addr(&f, m->node));
 }
 
 static void collect_machines(struct status *s)
 {
-    const struct ctrl_plan *p = s->plan;
-    uint64_t new_secret = p ? secret_being_introduced(p, s->now_us) : 0;
     unsigned cap = 0;
-    for (unsigned i = 0; p && i < p->n_nodes; i++) {
-        ARRAY_RESERVE_ONE(s->machines, s->n_machines, cap);
-        s->machines[s->n_machines++] = machine_of_report(s, &p->nodes[i], new_secret);
-    }
+    if (s->plan)
+        collect_fleet(s, &cap);
     ARRAY_FOR_EACH(const struct status_group, g, s->groups, s->n_groups)
-        for (const struct ctrl_member *m = g->group.members; m < g->group.members + g->group.n; m++) {
-            if (!m->node || is_listed(s, m->node))
-                continue;
-            ARRAY_RESERVE_ONE(s->machines, s->n_machines, cap);
-            struct status_machine *to = &s->machines[s->n_machines++];
-            *to = (struct status_machine){.node = m->node, .silent_us = p ? plan_silent_us(p, m->node, s->now_us) : 0};
-            memcpy(to->addr, m->addr, sizeof(to->addr));
-        }
+        for (const struct ctrl_member *m = g->group.members; m < g->group.members + g->group.n; m++)
+            add_unheard(s, &cap, m->node, m->addr);
 }
 
 /* ---- groups and shards ---- */
@@ -190,9 +204,10 @@ void status_init(struct status *s, const struct ctrl_view *v, const struct ctrl_
     }
     judge_disks(s); /* A hanging disk explains a machine's pace. */
     judge_machines(s);
-    judge_ports(s);
     judge_moves(s);
     judge_addresses(s);
+    judge_ports(s);
+    judge_fleet(s);
     judge_releases(s);
     judge_secrets(s);
     judge_verification(s);

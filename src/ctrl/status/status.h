@@ -64,6 +64,9 @@ const char *cluster_state_word(enum cluster_state state);
     X(NEW_LEADER, "new_leader", DEGRADED)                                                                              \
     X(FEWER_COPIES, "fewer_copies", DEGRADED)                                                                          \
     X(OTHER_FAULT, "other_fault", DEGRADED)                                                                            \
+    X(ONE_DISK, "one_disk", SOUND)                                                                                     \
+    X(MACHINES_WANTED, "machines_wanted", SOUND)                                                                       \
+    X(SPARE_LOST, "spare_lost", SOUND)                                                                                 \
     X(SMALL_GROUP, "small_group", SOUND)                                                                               \
     X(LAST_GROUP_LEFT, "last_group_left", SOUND)                                                                       \
     X(CLONED, "machine_cloned", SOUND)                                                                                 \
@@ -74,6 +77,7 @@ const char *cluster_state_word(enum cluster_state state);
     X(SNAPSHOT_INCOMPLETE, "snapshot_incomplete", SOUND)                                                               \
     X(UPGRADE, "upgrade", SOUND)                                                                                       \
     X(RENEWAL, "secret_renewal", SOUND)                                                                                \
+    X(SPARES_IDLE, "spares_idle", SOUND)                                                                               \
     X(OTHER_NOTICE, "other_notice", SOUND)
 
 enum problem_kind {

@@ -188,7 +188,7 @@ static json_t *member_json(const struct status *s, const struct status_group *g,
     struct progress progress = {0};
     struct buf why = {0};
     json_t *o = json_object();
-    if (m->state != CTRL_MEMBER_IN)
+    if (member_change_word(m))
         member_print_wait(m, &l, &why);
     json_put(o, "id", json_count(m->id));
     json_put(o, "addr", json_text(bytes_str(m->addr)));

@@ -72,7 +72,7 @@ static void print_member(const struct ctrl_group *g, const struct ctrl_member *m
         buf_printf(out, " role=%s behind=%lu", told->voter ? "voter" : "learner", told->behind);
     if (m->replaces)
         buf_printf(out, " replaces=%lu", m->replaces);
-    if (m->state != CTRL_MEMBER_IN) {
+    if (member_change_word(m)) {
         buf_printf(out, " change=%s why=\"", member_change_word(m));
         member_print_wait(m, l, out);
         buf_printf(out, "\"");

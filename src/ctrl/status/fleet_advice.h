@@ -1,0 +1,12 @@
+/* Problems and advice in terms of whole machines: votes, spares and healing (ctrl/machines/roles.h). The functions need
+ * the plan. */
+#ifndef RGKV_CTRL_STATUS_FLEET_ADVICE_H
+#define RGKV_CTRL_STATUS_FLEET_ADVICE_H
+
+#include "ctrl/status/status.h"
+
+void judge_fleet(struct status *s);
+/* Appends to the advice and the commands how the silent machine is replaced. */
+void advise_replacement(const struct status *s, const struct status_machine *m, struct problem *p);
+
+#endif
