@@ -76,6 +76,7 @@ soon "the machine comes back" says "Z  $name came back$"
 
 check "it is replaced by its host name" "$rgkvfs" replace "${node_hosts[dead]}" "${node_addr[4]}" "$m"
 soon "which is an event" says "Z  $name was replaced by odd___name_ "
+soon "and so is its removal" says "Z  $name was removed$"
 
 for i in 1 2 3 4; do node_kill "$i"; done
 for i in 1 2 3 4; do node_again "$i"; done

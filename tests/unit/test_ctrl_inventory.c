@@ -161,9 +161,10 @@ static void a_replacement_keeps_its_successor_through_an_election(void **state)
     run(1);
     elect();
     change_member(CTRL_REMOVED, 1);
+    run(1);
+    assert_last_event(2, INVENTORY_REPLACED, "two", "four");
     f.addrs[2] = NULL;
     run(SILENCE_S);
-    assert_last_event(2, INVENTORY_REPLACED, "two", "four");
     f.now_us += SILENT_MACHINE_KEPT_S * SECOND_US;
     run(1);
     assert_null(inventory_machine(stored(), 2));
@@ -180,7 +181,7 @@ static void a_removal_after_a_cancelled_replacement_has_no_successor(void **stat
     change_member(CTRL_REMOVE_MEMBER, 1);
     change_member(CTRL_REMOVED, 1);
     run(1);
-    assert_last_event(2, INVENTORY_REMOVED, "two", "");
+    assert_last_event(2, INVENTORY_RELEASED, "two", "");
 }
 
 static void only_the_latest_events_are_kept(void **state)

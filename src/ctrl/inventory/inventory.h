@@ -20,7 +20,7 @@ struct machine_name {
 };
 
 /* The numbers of this file's enums are stored. */
-enum inventory_standing { STANDING_IDLE, STANDING_MEMBER, STANDING_GONE /* Removed or replaced. */, STANDING_COUNT };
+enum inventory_standing { STANDING_SPARE, STANDING_MEMBER, STANDING_REMOVED, STANDING_COUNT };
 
 struct inventory_machine {
     uint64_t node;
@@ -48,6 +48,7 @@ struct inventory_mount {
     X(BACK, "machine_back")                                                                                            \
     X(MOVED, "machine_moved")                                                                                          \
     X(REPLACED, "machine_replaced")                                                                                    \
+    X(RELEASED, "machine_released") \
     X(REMOVED, "machine_removed")                                                                                      \
     X(TAKEOVER, "volume_taken_over")
 

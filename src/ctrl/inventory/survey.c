@@ -1,6 +1,7 @@
 #include "ctrl/inventory/survey.h"
 
 #include "ctrl/inventory/records.h"
+#include "ctrl/machines/machines.h"
 #include "ctrl/plan/plan_state.h"
 
 #define STEP_BYTES_MAX 4096u /* More than the changes and events of one machine or mount. */
@@ -66,34 +67,44 @@ static void follow_silence(struct round *r, struct inventory_machine *m)
         add_event(r, (struct inventory_event){.kind = INVENTORY_BACK, .machine = m->name});
     } else if (!m->silent_since_s && silent_us >= UNREACHABLE_US) {
         m->silent_since_s = time_before_s(r, silent_us);
-        if (m->standing != STANDING_GONE)
+        if (m->standing != STANDING_REMOVED)
             add_event(r, (struct inventory_event){.kind = INVENTORY_LOST, .machine = m->name});
     }
 }
 
-static void depart(struct round *r, struct inventory_machine *m)
+static void leave_last_group(struct round *r, struct inventory_machine *m, bool is_removed)
 {
     const struct inventory_machine *successor = inventory_machine(r->inv, m->successor);
-    struct inventory_event e = {.kind = successor ? INVENTORY_REPLACED : INVENTORY_REMOVED, .machine = m->name};
+    struct inventory_event e = {.kind = successor ? INVENTORY_REPLACED : INVENTORY_RELEASED, .machine = m->name};
     if (successor)
         e.successor = successor->name;
-    add_event(r, e);
-    m->standing = STANDING_GONE;
+    if (successor || !is_removed)
+        add_event(r, e);
+    m->standing = STANDING_SPARE;
     m->successor = 0;
 }
 
 static void follow_standing(struct round *r, struct inventory_machine *m)
 {
     const struct machine_sighting *seen = sightings_machine(r->s->sightings, m->node);
+    const struct machine_record *record = machines_record(ctrl_machines(r->s->ctrl), m->node);
+    bool is_removed = record && (record->phase == MACHINE_LEAVING || record->phase == MACHINE_REMOVED);
     enum membership membership = view_membership(ctrl_view(r->s->ctrl), m->node);
+    if (m->standing == STANDING_REMOVED && !is_removed && !m->silent_since_s) {
+        m->standing = STANDING_SPARE;
+        add_event(r, (struct inventory_event){.kind = INVENTORY_ADDED, .machine = m->name});
+    }
     if (membership == MEMBERSHIP_STAYS) {
         m->standing = STANDING_MEMBER;
-        m->successor = 0;
-    } else if (m->standing == STANDING_MEMBER) {
-        if (seen && seen->successor)
-            m->successor = seen->successor;
-        if (membership == MEMBERSHIP_NONE)
-            depart(r, m);
+        m->successor = record ? record->successor : 0;
+    } else if (m->standing == STANDING_MEMBER && seen && seen->successor) {
+        m->successor = seen->successor;
+    }
+    if (membership == MEMBERSHIP_NONE && m->standing == STANDING_MEMBER)
+        leave_last_group(r, m, is_removed);
+    if (membership == MEMBERSHIP_NONE && m->standing == STANDING_SPARE && is_removed) {
+        m->standing = STANDING_REMOVED;
+        add_event(r, (struct inventory_event){.kind = INVENTORY_REMOVED, .machine = m->name});
     }
 }
 

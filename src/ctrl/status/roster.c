@@ -6,6 +6,7 @@
 #include "base/array.h"
 #include "base/quote.h"
 #include "ctrl/inventory/sightings.h"
+#include "ctrl/machines/roles.h"
 #include "ctrl/status/members.h"
 #include "ctrl/status/phrase.h"
 #include "ctrl/verify/verify_text.h"
@@ -57,7 +58,13 @@ static void print_table(struct buf *table, struct buf *out)
 
 /* ---- machines ---- */
 
-static const char *role_of(const struct status *s, uint64_t node) { return ""; }
+static const char *role_of(const struct status *s, uint64_t node) 
+{
+    if (!inventory_of(s))
+        return "";
+    struct fleet f = fleet_of(s->view, s->plan, s->now_us);
+    return machine_role_word(fleet_role(&f, node));
+}
 
 void roster_put_node(const struct status *s, const struct status_machine *m, json_t *object)
 {
@@ -201,7 +208,8 @@ static void print_event(const struct status *s, const struct inventory_event *e,
         [INVENTORY_BACK] = "came back",
         [INVENTORY_MOVED] = "got this address",
         [INVENTORY_REPLACED] = "was replaced by",
-        [INVENTORY_REMOVED] = "was removed",
+        [INVENTORY_RELEASED] = "became a spare",
+[INVENTORY_REMOVED] = "was removed",
         [INVENTORY_TAKEOVER] = "was taken over by",
     };
     if (*shown_directory(s, e->volume)) {
