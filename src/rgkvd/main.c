@@ -281,7 +281,8 @@ static struct server_options server_options(struct daemon *d)
 /* A cluster is found by all of them, and then goes on without a minority. */
 static void look_at_controllers(struct daemon *d)
 {
-    if (!d->manifest.cluster && d->options.n_controllers && d->options.n_controllers % 2 == 0)
+    const struct options *o = &d->options;
+    if (!d->manifest.cluster && o->n_controllers % 2 == 0 && addr_listed(o->controllers, o->n_controllers, self_addr(o)))
         log_line(d->log, "an even number of controllers adds no fault tolerance: name 1, 3 or 5 in --controllers");
 }
 

@@ -45,6 +45,10 @@ static enum rgkv_err listen_toward_controllers(struct options *o, const struct m
     addr_list_add_all(&peers, m->controllers, m->cluster ? m->n_controllers : 0);
     bool alone = peers.n == 1;
     addr_list_add_all(&peers, o->controllers, o->n_controllers);
+    if (!peers.n)
+        return FAILURE(why, RGKV_INVALID,
+                       "the data directory belongs to no cluster: type rgkvfs connect TOKEN MOUNTPOINT, or give "
+                       "--controllers");
     if (!own_addr_toward(peers.addrs, peers.n, is_auto(o) ? o->listen : m->addr, addr) &&
         !(alone && own_addr_successor(m->addr, addr)))
         return FAILURE(why, RGKV_INVALID,

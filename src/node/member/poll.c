@@ -193,8 +193,8 @@ void poll_start(struct node *n)
     n->poll.replied_us = n->now_us;
     if (!n->manifest.cluster && !poll_lists(n, n->manifest.addr))
         node_event(n,
-                   "%s is not among --controllers, so this node is not a controller: it waits until .ctrl/join or "
-                   ".ctrl/groups/GID/members names it",
+                   "%s is not among --controllers, so this node founds no cluster: it waits until the controller, "
+                   ".ctrl/join or .ctrl/groups/GID/members makes it a member",
                    n->manifest.addr);
 }
 
