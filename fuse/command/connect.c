@@ -305,7 +305,7 @@ static enum rgkv_err check_credential(const struct connect *c, struct buf *why)
 {
     struct cluster cluster;
     enum rgkv_err err = cluster_open(&cluster, &c->token.nodes, SETUP_KEY_FILE, why);
-    if (err && cluster.client && net_client_trouble(cluster.client)) {
+    if (err == RGKV_NOT_PERMITTED) {
         buf_clear(why);
         err = FAILURE(why, RGKV_NOT_PERMITTED, "the credential of this machine was removed: --fresh gets a new one");
     }

@@ -2,7 +2,10 @@
 
 #include <signal.h>
 
+#include "loop/clock.h"
+
 #define TIMEOUT_US 30000000u
+#define REFUSED_US 4000000u /* Another controller may accept the key meanwhile. */
 
 struct question {
     struct cluster *cluster;
@@ -30,13 +33,26 @@ static void on_answer(void *arg, const struct client_effect *e)
     }
 }
 
+/* The client itself notices a refused key only once it has a view. */
+static bool is_refused(const struct cluster *c, uint64_t since_us)
+{
+    return !c->view.cluster && net_client_trouble(c->client) && clock_now_us() > since_us + REFUSED_US;
+}
+
 enum rgkv_err cluster_ask(struct cluster *c, const struct client_request *q, struct buf *why)
 {
     struct question question = {.cluster = c, .why = why};
     buf_clear(why);
-    net_client_submit(c->client, q, TIMEOUT_US, on_answer, &question);
-    while (!question.answered)
+    uint64_t since_us = clock_now_us(), id = net_client_submit(c->client, q, TIMEOUT_US, on_answer, &question);
+    while (!question.answered) {
+        if (is_refused(c, since_us))
+            net_client_cancel(c->client, id);
         uv_run(&c->loop, UV_RUN_ONCE);
+    }
+    if (question.err && is_refused(c, since_us)) {
+        buf_set(why, bytes_str(net_client_trouble(c->client)));
+        return RGKV_NOT_PERMITTED;
+    }
     return rgkv_err_errno(question.err) == ETIMEDOUT ? RGKV_UNREACHABLE : question.err;
 }
 

@@ -15,7 +15,8 @@ struct cluster {
     } reply; /* To the last CLIENT_KV. */
 };
 
-/* Fetches the view. The list must not be empty. The caller closes `c` in each case. */
+/* Fetches the view. The list must not be empty. NOT_PERMITTED: the key is refused.
+ * The caller closes `c` in each case. */
 MUST_USE enum rgkv_err cluster_open(struct cluster *c, const struct addr_list *controllers, const char *key_file,
                                     struct buf *why);
 void cluster_close(struct cluster *c); /* A zeroed struct is fine. */
