@@ -458,6 +458,7 @@ static bool start(struct program *p, int argc, char **argv)
     p->mount.retain_dir = retain_open_dir();
     handover_prepare(p->handover);
     connect_cluster(p);
+    remembered_flush(p->remembered);
     take_volume(p);
     check_prefix(p);
     start_parts(&p->mount);

@@ -192,6 +192,19 @@ struct remembered *remembered_start(uv_loop_t *loop, struct net_client *client, 
     return r;
 }
 
+static void await_job(struct remembered *r)
+{
+    while (r->job_runs)
+        uv_run(r->timer.loop, UV_RUN_ONCE);
+}
+
+void remembered_flush(struct remembered *r)
+{
+    await_job(r);
+    on_timer(&r->timer);
+    await_job(r);
+}
+
 static void on_closed(uv_handle_t *timer)
 {
     struct remembered *r = timer->data;

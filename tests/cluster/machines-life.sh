@@ -125,4 +125,12 @@ all halt
 for i in 6 5 3 4; do step "machine $i boots" power_on $i; done
 for i in 3 4 5 6; do step "machine $i has all $lines lines, once and in order" eventually has_files $i; done
 step "the cluster is sound" eventually is_sound_with 4 5 13
+
+# ---- the whole network gets other addresses ----
+
+recipe='man/rgkv-recovery.7.md#Addresses changed'
+for i in 3 4 5 6; do set_address $i 10.1.0.$((i - 2)); done
+for i in 3 4 5 6; do step "machine $i is reconfigured" types_block $i "$recipe" 2; done
+for i in 3 4 5 6; do step "machine $i mounts again" types $i "$recipe" rgkvfs@mnt-kv; done
+for i in 3 4 5 6; do step "machine $i has the files" eventually has_files $i; done
 echo "machines: all done"

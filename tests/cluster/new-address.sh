@@ -42,9 +42,9 @@ remembers() { grep -qF "$1" "$RGKVFS_KEY".controllers-????????????????; }
 
 configure 1 "" && start 1
 mount_first
+check "a mount that is ready has noted that the controller is local" remembers "local ${node_addr[1]}"
 join_group 101 1 || exit 1
 echo kept >"$m/file"
-check "the mount notes that the controller is local" wait_until 30 remembers "local ${node_addr[1]}"
 address 1 10.78.0.11
 check "a single node and its mount follow the address" wait_until 60 is_member 1
 check "the mount notes the new one" wait_until 30 remembers "local ${node_addr[1]}"

@@ -4,7 +4,7 @@
 
 #include "ctrl/status/status.h"
 
-/* Runs after the other judges. To them such a machine looks lost or firewalled, and this one replaces those problems. */
+/* Replaces the problems of the judges before it, to which such a machine looks lost or firewalled. */
 void judge_addresses(struct status *s);
 /* Appends the command, without a newline, after which the service of the node at `addr` finds its address itself. */
 void address_print_command(const char *addr, struct buf *out);
