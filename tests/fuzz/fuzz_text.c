@@ -1,5 +1,7 @@
 /* Input: u8 {which parser}, then what somebody wrote to a control file or gave as --controllers. What is let in is within its
  * bounds, and whoever is refused hears why. */
+#include "ctrl/machines/admin.h"
+#include "ctrl/status/roll_call.h"
 #include "ctrl/status/status_json.h"
 #include "ctrl/text/text.h"
 #include "fuse/command/old_texts.h"
@@ -127,6 +129,31 @@ static void as_json(struct bytes text)
     buf_release(&out);
 }
 
+static void as_machines_command(struct bytes text)
+{
+    struct ctrl_command c = {0};
+    struct buf why = {0};
+    enum rgkv_err err = machines_parse(text, &c, &why);
+    ASSERT(err || (c.op == CTRL_MACHINES && machines_action_is_admin(c.machines.action)));
+    told(err, &why);
+}
+
+/* Any input as a node's reply to a roll call. */
+static void as_account(struct bytes text)
+{
+    static const char controllers[][ADDR_BYTES_MAX] = {"a:1", "b:1", "c:1"};
+    struct roll_call call;
+    struct status s;
+    roll_call_init(&call, ROLL_CALL_RANK_OPTIONS, controllers, ARRAY_LEN(controllers));
+    roll_call_add_reply(&call, "a:1", text, 0);
+    struct unreached u = {.roll_call = &call, .is_complete = true, .serves = roll_call_finds_all_served(&call, 0)};
+    status_init_roll_call(&s, &u);
+    ASSERT(problems_state(&s.problems) != CLUSTER_SOUND && s.n_machines <= ROLL_CALL_MACHINES_MAX);
+    json_decref(status_json(&s, STATUS_JSON_ALL));
+    status_release(&s);
+    roll_call_release(&call);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static void (*const parsers[])(struct bytes) = {join, leave, move, query, addrs, abandon, member, leader, typed};
@@ -136,6 +163,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     uint8_t *copy = exact_copy(input);
     parsers[data[0] % ARRAY_LEN(parsers)](bytes_of(copy, input.len));
     as_json(bytes_of(copy, input.len));
+    as_machines_command(bytes_of(copy, input.len));
+    as_account(bytes_of(copy, input.len));
     free(copy);
     return 0;
 }

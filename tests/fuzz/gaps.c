@@ -48,6 +48,7 @@ static bool has_request(unsigned format, bool logged)
 /* ---- the values that exist ---- */
 
 static bool is_msg_kind(unsigned v) { return v >= MSG_HELLO && v < MSG_KIND_COUNT; }
+static bool is_bool(unsigned v) { return v <= 1; }
 static bool is_op(unsigned v) { return kv_op_known(v); }
 static bool is_logged_op(unsigned v) { return kv_op_known(v) && !kv_op_reads(v); }
 static bool is_format(unsigned v) { return v >= FORMAT_FIRST && v <= FORMAT_NEWEST; }
@@ -55,6 +56,7 @@ static bool is_request_format(unsigned v) { return has_request(v, false); }
 static bool is_logged_format(unsigned v) { return has_request(v, true); }
 static bool is_ctrl_read(unsigned v) { return v >= CTRL_READ_CONFIG && v < CTRL_READ_COUNT; }
 static bool is_ctrl_op(unsigned v) { return v >= CTRL_INIT && v <= CTRL_OP_LAST; }
+static bool is_machines_action(unsigned v) { return v <= MACHINES_ACTION_LAST; }
 bool is_admin_request(enum ctrl_op op) { return ctrl_op_admin(op) || op == CTRL_TRANSFER; }
 static bool is_admin_op(unsigned v) { return is_ctrl_op(v) && is_admin_request(v); }
 
@@ -96,11 +98,13 @@ static bool is_kv_command(unsigned v)
     X(ADMIN_REQUEST, CORPUS_FRAME, is_admin_op, "a request of enum ctrl_op")                                           \
     X(CTRL_READ, CORPUS_FRAME, is_ctrl_read, "a read of enum ctrl_read")                                               \
     X(VIEW_FORMAT, CORPUS_FRAME, is_format, "a view of format")                                                        \
+    X(VIEW_VOTE, CORPUS_FRAME, is_bool, "a view of a controller whose non_voter is")                                   \
     X(KV_COMMAND, CORPUS_COMMAND, is_kv_command, "an entry of enum kv_command_kind")                                   \
     X(LOGGED_REQUEST, CORPUS_COMMAND, is_logged_op, "an entry of enum kv_op")                                          \
     X(LOGGED_FORMAT, CORPUS_COMMAND, is_logged_format, "a logged request that needs format")                           \
     X(GROUP_SWITCH, CORPUS_COMMAND, is_format, "a group's switch to format")                                           \
     X(CTRL_COMMAND, CORPUS_COMMAND, is_ctrl_op, "an entry of enum ctrl_op")                                            \
+    X(MACHINES_ACTION, CORPUS_COMMAND, is_machines_action, "an entry of enum machines_action")                         \
     X(CTRL_SWITCH, CORPUS_COMMAND, is_format, "the controller's switch to format")                                     \
     X(MANIFEST_FORMAT, CORPUS_MANIFEST, is_format, "a manifest of format")
 
@@ -159,6 +163,8 @@ void gaps_note_msg(const struct msg *m)
         note(TOPIC_CTRL_READ, m->ctrl_read.what);
     } else if (m->kind == MSG_VIEW && m->view.changed) {
         note(TOPIC_VIEW_FORMAT, m->view.view.format);
+        for (unsigned i = 0; i < m->view.view.n_controllers; i++)
+            note(TOPIC_VIEW_VOTE, m->view.view.controllers[i].non_voter);
     }
 }
 
@@ -176,6 +182,8 @@ void gaps_note_kv_command(const struct kv_command *c)
 void gaps_note_ctrl_command(const struct ctrl_command *c)
 {
     note(TOPIC_CTRL_COMMAND, c->op);
+    if (c->op == CTRL_MACHINES || c->op == CTRL_MACHINES_STEP)
+        note(TOPIC_MACHINES_ACTION, c->machines.action);
     if (c->op == CTRL_FORMAT)
         note(TOPIC_CTRL_SWITCH, c->epoch);
 }

@@ -61,6 +61,10 @@ void frame_kind_seeds(const char *dir)
     struct msg m = {.kind = MSG_KV_REQUEST};
     for (unsigned i = 0; sample_request(i, &m.kv_request.request); i++)
         offer_msg(&w, &m);
+    m = (struct msg){.kind = MSG_VIEW,
+                     .view = {.changed = true, .view = {.format = FORMAT_MACHINES, .n_controllers = 2}}};
+    m.view.view.controllers[1].non_voter = true;
+    offer_msg(&w, &m);
     while (draw(&w)) {
         random_msg(&w.prng, 1 + w.draws % (MSG_KIND_COUNT - 1), &w.arena, &m);
         offer_msg(&w, &m);

@@ -2,6 +2,8 @@
 #include <stdio.h>
 
 #include "ctrl/ctrl.h"
+#include "ctrl/inventory/records.h"
+#include "ctrl/machines/machines.h"
 #include "kv/kv.h"
 #include "kv/lock/fence.h"
 #include "kv/txn/steps.h"
@@ -295,6 +297,22 @@ static void ctrl_command(struct ctrl *c, struct ctrl_command command)
     must(ctrl_finish(c, bytes_str("applied")));
 }
 
+static void write_machines(struct ctrl *c)
+{
+    struct machine_name name = {"host", "h:1"};
+    struct buf changes = {0};
+    inventory_put_machine(&changes, &(struct inventory_machine){.node = 7, .name = name});
+    inventory_put_mount(&changes, &(struct inventory_mount){.client = 8, .name = name, .description.directory = "d"});
+    inventory_put_event(&changes, &(struct inventory_event){.number = 1, .machine = name});
+    ctrl_command(c, (struct ctrl_command){.op = CTRL_INVENTORY, .inventory = buf_bytes(&changes)});
+    ctrl_command(c, (struct ctrl_command){.op = CTRL_MACHINES, .client = 1, .seq = 2, .born_us = 1,
+                                          .machines = {.action = MACHINES_SET_COPIES, .copies = 3}});
+    ctrl_command(c, (struct ctrl_command){.op = CTRL_MACHINES_STEP, .node = 7, .addr = "h:1",
+                                          .machines.action = MACHINES_RECORD});
+    ASSERT(ctrl_inventory(c)->n_events && ctrl_machines(c)->policy.copies && ctrl_machines(c)->n_records);
+    buf_release(&changes);
+}
+
 static void ctrl_seeds(const char *dir)
 {
     struct table *t = table_mem_new();
@@ -311,6 +329,10 @@ static void ctrl_seeds(const char *dir)
     buf_clear(&rows);
     rows_dump(t, &rows);
     seed_write(dir, "ctrl", 1, 1, buf_bytes(&rows));
+    write_machines(c);
+    buf_clear(&rows);
+    rows_dump(t, &rows);
+    seed_write(dir, "machines", 0, 1, buf_bytes(&rows));
     ctrl_free(c);
     t->ops->free(t);
     buf_release(&rows);
