@@ -61,7 +61,8 @@ mount_start a "timeout=4" || exit 1
 check "the cluster is there at its new addresses" wait_until 20 can_write moved
 check_same "with its files" "$(cat "$m/acknowledged")" acknowledged
 check "all are members as before" wait_until 20 all_whole
-check_fails "no old address is left" status_says "${old%%,*}"
+check_fails "no old address is left, except in past events" \
+    grep -qF "${old%%,*}" <(sed '/^latest events$/,/^$/d' "$m/.ctrl/status")
 
 # ---- two of three are lost ----
 

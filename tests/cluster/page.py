@@ -1,4 +1,4 @@
-"""page.py URL WORK PID1 PID2 PID3 ADDR3: watches the page of node 1, while nodes 3, 2 and 1 are killed in turn.
+"""page.py URL WORK PID1 PID2 PID3 ADDR3 ADDR4: watches the page of node 1, while nodes 3, 2 and 1 are killed in turn.
 Node 4 is a spare. The cluster is mounted at WORK/a."""
 import json
 import os
@@ -7,7 +7,7 @@ import sys
 
 from browser import Browser
 
-url, work, pid1, pid2, pid3, addr3 = sys.argv[1:]
+url, work, pid1, pid2, pid3, addr3, addr4 = sys.argv[1:]
 
 # The cluster accepts no such address, so the reply is changed on its way. It also gets 4,096 shards and a move.
 HOSTILE = '"><img src=x onerror=alert(1)><script>alert(1)</script>\u202e' + "W" * 100
@@ -73,9 +73,23 @@ def hosts_spares_and_mounts_are_shown(browser):
     browser.wait_until(f"{text('#mounts')}.includes('timeout=10') && {text('#groups')}.includes('charlie {addr3}')")
 
 
+def command(name, line):
+    with open(f"{work}/a/.ctrl/{name}", "w") as f:
+        f.write(f"{line}\n")
+
+
+def fewer_copies_are_shown_while_they_last(browser):
+    command("join", f"102 {addr4}")
+    browser.wait_until(f"{text('h1')} === 'degraded' && {text('#problems')}.includes('102')")
+    browser.wait_until(f"{text('#groups article:last-child:has(.badge.degraded)')}.includes('1 copy')")
+    check_layout(browser, "fewer-copies")
+    command("leave", "102")
+    browser.wait_until(f"{text('h1')} === 'sound' && {count('#groups article')} === 2")
+
+
 def a_dead_machine_is_named_with_a_command(browser):
     os.kill(int(pid3), signal.SIGKILL)
-    browser.wait_until(f"{text('h1')} === 'degraded' && {text('.problem h3')}.includes('{addr3}')")
+    browser.wait_until(f"{text('h1')} === 'degraded' && {text('.problem h3')}.includes('charlie: {addr3}')")
     browser.wait_until(f"{text('.problem code')}.includes('replace') && {count('#machines .badge.down')} === 1")
     browser.wait_until(f"{text('#events')}.includes('charlie ({addr3}) was lost')")
     check_layout(browser, "degraded")
@@ -121,6 +135,7 @@ with Browser(f"{work}/chromium") as tab:
     a_sound_cluster_is_shown_whole(tab)
     a_volume_is_shown_with_its_owner(tab)
     hosts_spares_and_mounts_are_shown(tab)
+    fewer_copies_are_shown_while_they_last(tab)
     a_dead_machine_is_named_with_a_command(tab)
     hostile_text_stays_text(tab)
     without_a_majority_no_old_figure_is_shown(tab)

@@ -4,7 +4,7 @@
 . "$top_srcdir/tests/cluster/volume-lib.sh" || exit 1
 . "$top_srcdir/tests/cluster/hosts-lib.sh" || exit 1
 has chromium "the page" || exit 77
-limit 200
+limit 400
 
 name_nodes alpha bravo charlie delta
 nodes_start 4 3 "${SHARDS:-256}"
@@ -14,5 +14,5 @@ join_group 101 1 2 3 || exit 1
 mkdir "$work/a/photos" && setfattr -n user.rgkv.max -v 1M "$work/a/photos"
 volume_on bravo v db
 check "the page shows the cluster" python3 -B "$top_srcdir/tests/cluster/page.py" "$(url_of 1)" "$work" \
-    "${node_pid[1]}" "${node_pid[2]}" "${node_pid[3]}" "${node_addr[3]}"
+    "${node_pid[1]}" "${node_pid[2]}" "${node_pid[3]}" "${node_addr[3]}" "${node_addr[4]}"
 done_testing

@@ -48,7 +48,7 @@ struct inventory_mount {
     X(BACK, "machine_back")                                                                                            \
     X(MOVED, "machine_moved")                                                                                          \
     X(REPLACED, "machine_replaced")                                                                                    \
-    X(RELEASED, "machine_released") \
+    X(RELEASED, "machine_released")                                                                                    \
     X(REMOVED, "machine_removed")                                                                                      \
     X(TAKEOVER, "volume_taken_over")
 

@@ -58,7 +58,7 @@ static void print_table(struct buf *table, struct buf *out)
 
 /* ---- machines ---- */
 
-static const char *role_of(const struct status *s, uint64_t node) 
+static const char *role_of(const struct status *s, uint64_t node)
 {
     if (!inventory_of(s))
         return "";
@@ -70,6 +70,13 @@ void roster_put_node(const struct status *s, const struct status_machine *m, jso
 {
     json_put(object, "host", text_or_null(s->plan ? roster_host(s, m->node) : m->called_host));
     json_put(object, "role", text_or_null(role_of(s, m->node)));
+}
+
+/* The plan knows a spare's silence only since the election. */
+static uint64_t machine_silent_us(const struct status *s, const struct status_machine *m)
+{
+    const struct inventory_machine *stored = inventory_machine(inventory_of(s), m->node);
+    return MAX(m->silent_us, stored && stored->silent_since_s ? age_us(s, stored->silent_since_s) : 0);
 }
 
 static int compare_machines(const void *a, const void *b)
@@ -88,7 +95,7 @@ static void print_machines(const struct status *s, struct buf *out)
     ARRAY_FOR_EACH(const struct status_machine, m, all, s->n_machines) {
         buf_printf(&table, "  %s\t%s\t%s\t", or_dash(roster_host(s, m->node)), m->addr, or_dash(role_of(s, m->node)));
         if (m->silent_us)
-            buf_printf(&table, "%s ago\n", phrase_duration(m->silent_us).text);
+            buf_printf(&table, "%s ago\n", phrase_duration(machine_silent_us(s, m)).text);
         else
             buf_printf(&table, "%s\n", m->up ? "now" : "-");
     }
@@ -203,14 +210,10 @@ static void print_name(const char *before, const struct machine_name *name, stru
 static void print_event(const struct status *s, const struct inventory_event *e, struct buf *out)
 {
     static const char *const predicates[INVENTORY_EVENT_KIND_COUNT] = {
-        [INVENTORY_ADDED] = "was added",
-        [INVENTORY_LOST] = "was lost",
-        [INVENTORY_BACK] = "came back",
-        [INVENTORY_MOVED] = "got this address",
-        [INVENTORY_REPLACED] = "was replaced by",
-        [INVENTORY_RELEASED] = "became a spare",
-[INVENTORY_REMOVED] = "was removed",
-        [INVENTORY_TAKEOVER] = "was taken over by",
+        [INVENTORY_ADDED] = "was added",          [INVENTORY_LOST] = "was lost",
+        [INVENTORY_BACK] = "came back",           [INVENTORY_MOVED] = "got this address",
+        [INVENTORY_REPLACED] = "was replaced by", [INVENTORY_RELEASED] = "became a spare",
+        [INVENTORY_REMOVED] = "was removed",      [INVENTORY_TAKEOVER] = "was taken over by",
     };
     if (*shown_directory(s, e->volume)) {
         buf_printf(out, "volume ");
@@ -293,8 +296,8 @@ void roster_name_machines(struct status *s, const struct roll_call *call)
     struct buf *advice = &s->problems.all[0].advice, names = {0};
     ARRAY_FOR_EACH(struct status_machine, m, s->machines, s->n_machines) {
         snprintf(m->called_host, sizeof(m->called_host), "%s", called_host(call, m->addr));
-        if (m->called_host[0] && m->attendance == ATTENDANCE_SILENT && names.len < PROBLEM_TEXT_BYTES_MAX)
-            buf_printf(&names, "%s%s (%s)", names.len ? ", " : "No answer comes from ", m->called_host, m->addr);
+        if (m->called_host[0] && addr_listed(call->groups[0].addrs, call->groups[0].n, m->addr))
+            buf_printf(&names, "%s%s (%s)", names.len ? ", " : "The controllers are ", m->called_host, m->addr);
     }
     buf_printf(&names, names.len ? ". " : "");
     buf_put(&names, buf_bytes(advice));

@@ -13,13 +13,14 @@
 const char *roster_host(const struct status *s, uint64_t node); /* "": not known. */
 
 void roster_print(const struct status *s, struct buf *out); /* Appends the sections that are not empty. */
-void roster_put_node(const struct status *s, const struct status_machine *m, json_t *object); /* Sets "host" and "role". */
+void roster_put_node(const struct status *s, const struct status_machine *m,
+                     json_t *object);                    /* Sets "host" and "role". */
 void roster_put(const struct status *s, json_t *object); /* Sets "mounts", "mounts_omitted" and "events". */
 
 /* ---- without a leader (roll_call.h) ---- */
 
 json_t *roster_hosts_json(const struct inventory *inv); /* The "hosts" of an account: {address: host name}. */
-/* Gives the machines their names from the accounts, and names the silent ones in the first problem's advice. */
+/* Gives the machines their names from the accounts, and names the controllers in the first problem's advice. */
 void roster_name_machines(struct status *s, const struct roll_call *call);
 
 #endif

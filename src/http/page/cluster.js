@@ -21,10 +21,11 @@ const isCurrent = status => !hasProblem(status, "no_controller") && !hasProblem(
 const hasReports = status => status.nodes.some(node => node.state === "up");
 
 // After a reinstallation two nodes have one address. A name is only shown if it is that of both.
-function nameAt(status, addr) {
+function hostAt(status, addr) {
     const hosts = new Set(status.nodes.filter(node => node.addr === addr).map(node => node.host));
-    return machineName({ host: hosts.size === 1 && [...hosts][0], addr });
+    return hosts.size === 1 && [...hosts][0];
 }
+const nameAt = (status, addr) => machineName({ host: hostAt(status, addr), addr });
 
 function colourOf(status, gid) {
     const index = dataGroups(status).findIndex(group => group.gid === gid);
@@ -45,16 +46,19 @@ export function headline(status) {
                          : "All files can be read, but writes fail.";
 }
 
-function problem({ state, text, advice, commands }) {
+const withCode = text => text.split(/`([^`]*)`/).map((part, i) => (i % 2 ? html("kbd", {}, part) : part));
+
+function problem(status, { state, machine, text, advice, commands }) {
+    const host = hostAt(status, machine);
     return html("article", { class: `card problem ${state}` },
-        html("h3", {}, sentence(text)),
-        advice && html("p", {}, advice),
+        html("h3", {}, host && [html("bdi", {}, host), ": "], sentence(text)),
+        advice && html("p", {}, withCode(advice)),
         commands.length > 0 && html("div", { class: "commands" }, commands.map(line => html("code", {}, line))),
         commands.some(line => line.includes(".ctrl/")) &&
             html("small", {}, ".ctrl is in the top directory of any mount."));
 }
 
-export const problems = status => status.problems.map(problem);
+export const problems = status => status.problems.map(p => problem(status, p));
 
 const figure = (name, value, note) =>
     html("div", { class: "card" }, html("dt", {}, name), html("dd", {}, value, note && html("small", {}, ` ${note}`)));
@@ -188,10 +192,13 @@ function member(status, { addr, leader, state, behind, change }) {
 }
 
 function group(status, g) {
-    const isAtRisk = g.state === "up" && g.can_lose === 0 && g.members.length > 1;
+    const copies = g.members.filter(m => m.change !== "joining").length;
+    const wantsMore = g.members.length > 1 || hasProblem(status, "fewer_copies");
+    const isAtRisk = g.state === "up" && g.can_lose === 0 && wantsMore;
     const tone = isAtRisk ? "degraded" : { up: "sound", down: "down" }[g.state] ?? "";
     const facts = [
         g.gid ? format.plural(g.shards, "shard") : "Keeps the configuration",
+        g.gid && (copies === 1 ? "1 copy" : `${copies} copies`),
         g.gid && g.files != null && `${format.plural(g.files, "file")} · ${format.bytes(g.bytes)}`,
     ];
     return html("article", { class: "card" },
