@@ -68,7 +68,8 @@ soon "the dead machine keeps its name" says "^  ${node_hosts[dead]} +${node_addr
 soon "its loss is an event" says "Z  $name was lost$"
 soon "so is the takeover" says "Z  volume ledger of bravo .* was taken over by charlie "
 soon "which hides its volume from other users" lacks ledger as_nobody cat "$c/status" "$c/json/status"
-soon "the silent mount stays listed" json_holds '[m["host"] for m in j["mounts"] if m["state"] == "silent"] == ["bravo"]'
+soon "the silent mount stays listed" json_holds \
+    '[m["host"] for m in j["mounts"] if m["state"] == "silent"] == ["bravo"]'
 kill -CONT "$frozen"
 soon "and returns without its volume" says "^  bravo .* now .* volume ledger \\(lost\\)$"
 node_again "$dead"
