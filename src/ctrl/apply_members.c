@@ -132,7 +132,11 @@ void ctrl_apply_add_member(struct ctrl *c, const struct ctrl_command *k, struct 
         ctrl_refuse(r, RGKV_NOT_FOUND, "group %lu is not known", k->gid);
         return;
     }
-    if (ctrl_members_add(c, &all, k->addr, k->member, r) && !k->member)
+    if (!ctrl_members_add(c, &all, k->addr, k->member, r))
+        return;
+    if (k->member)
+        machines_placed_by_hand(c);
+    else
         machines_group_edited(c, k->gid);
 }
 

@@ -284,7 +284,7 @@ static void silence_that_does_not_count(struct sim *s)
     pass(s, 15000);
     expect(s, voters_of(s, GROUP) == members, "maintenance does not count");
     pass(s, 15000);
-    expect(s, count(voters_of(s, GROUP)) == 3 && !(voters_of(s, GROUP) & ON(5)), "then the group heals");
+    expect(s, voters_of(s, GROUP) == (ON(3) | ON(4) | ON(6)), "then the spare comes, and no controller");
 }
 
 static void votes_are_swapped(struct sim *s)
@@ -364,6 +364,13 @@ static void by_hand(struct sim *s)
     edit(s, CTRL_REMOVE_MEMBER, 3, ON(1) | ON(2));
     order(s, "copies 3");
     becomes(s, FIRST(3), 0, "the policy takes the group back");
+    struct ctrl_command k = {.op = CTRL_ADD_MEMBER, .member = member_on(s, 0, 2)};
+    memcpy(k.addr, s->machines[3].addr, ADDR_BYTES_MAX);
+    expect(s, !bed_command(s, &k), "a controller is replaced by hand");
+    pass(s, 10000);
+    expect(s, voters_of(s, 0) == (FIRST(2) | ON(3)), "the planner leaves that too");
+    order(s, "copies 3");
+    becomes(s, FIRST(3), 0, "the controller returns to the machines of the files");
     end(s);
 }
 

@@ -43,6 +43,7 @@ struct machines {
     unsigned n_records;
     uint64_t *manual; /* The groups whose size an administrator has set. They heal, but neither grow nor shrink. */
     unsigned n_manual;
+    bool placed_by_hand; /* An administrator has changed single members since the number of copies was set. */
 };
 
 const struct machines *ctrl_machines(const struct ctrl *c); /* The pointer lives as long as `c`. */

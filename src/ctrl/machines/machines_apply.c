@@ -72,6 +72,7 @@ static void set_policy(struct ctrl *c, const struct machines_command *k)
     } else {
         c->machines.policy.copies = k->copies;
         c->machines.n_manual = 0;
+        c->machines.placed_by_hand = false;
     }
     machines_store_policy(c);
 }

@@ -1,5 +1,5 @@
 /* Chooses the machine that takes a place. The controller and the groups prefer each other's machines, so that the rest
- * are whole spares. */
+ * are whole spares. Controllers that have machines of their own keep them to themselves. */
 #include "base/mutant.h"
 #include "ctrl/machines/internal.h"
 
@@ -15,6 +15,19 @@ static uint64_t copy_bytes(const struct plan_leader *l)
         bytes += ctrl_row_bytes(s->keys, s->bytes);
     const struct ctrl_report *r = &l->node->report;
     return r->disk_total ? MIN(bytes, r->disk_total - MIN(r->disk_total, r->disk_free)) : bytes;
+}
+
+static bool controllers_are_dedicated(const struct fleet *f)
+{
+    ARRAY_FOR_EACH(const struct ctrl_member, m, f->view->controllers, f->view->n_controllers)
+        if (fleet_seats(f, m->node).all > 1)
+            return false;
+    return true;
+}
+
+static bool is_dedicated_controller(const struct fleet *f, uint64_t node)
+{
+    return ctrl_member_on_node(f->view->controllers, f->view->n_controllers, node) && controllers_are_dedicated(f);
 }
 
 static struct candidate judge(const struct fleet *f, uint64_t node, uint64_t bytes, unsigned seats, bool must_wait)
@@ -37,9 +50,10 @@ static struct candidate judge(const struct fleet *f, uint64_t node, uint64_t byt
 struct candidate fleet_judge_member(const struct fleet *f, const struct ctrl_group *g, uint64_t node)
 {
     struct plan_leader l = plan_leader(f->plan, g, f->now_us);
-    if (ctrl_group_has_node(g, node) || fleet_predecessor(f, node) || fleet_takes_address(f, node))
+    if (ctrl_group_has_node(g, node) || fleet_predecessor(f, node) || fleet_takes_address(f, node) ||
+        is_dedicated_controller(f, node))
         return (struct candidate){0};
-    if (!g->gid && f->view->n_groups && !fleet_seats(f, node).data) /* The controller follows the files. */
+    if (!g->gid && !controllers_are_dedicated(f) && !fleet_seats(f, node).data) /* It follows the files. */
         return (struct candidate){0};
     return judge(f, node, copy_bytes(&l), 1, fleet_must_delete(f, node, g));
 }
@@ -70,7 +84,7 @@ static bool is_better(const struct fleet *f, struct candidate a, struct candidat
     if (for_data && x.data != y.data)
         return x.data < y.data;
     if (x.all != y.all)
-        return x.all > y.all;
+        return controllers_are_dedicated(f) ? x.all < y.all : x.all > y.all;
     return fleet_report(f, a.node)->report.disk_free > fleet_report(f, b.node)->report.disk_free;
 }
 
@@ -91,7 +105,7 @@ static bool is_free_for(const struct fleet *f, uint64_t old, uint64_t node)
     for (struct seat s = {0}; fleet_next_seat(f, old, &s);)
         if (ctrl_group_has_node(&s.group, node) || (s.group.gid && fleet_seats(f, node).data))
             return false;
-    return !fleet_predecessor(f, node);
+    return !fleet_predecessor(f, node) && !is_dedicated_controller(f, node);
 }
 
 struct candidate fleet_best_successor(const struct fleet *f, uint64_t old)

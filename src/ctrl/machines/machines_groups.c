@@ -83,7 +83,7 @@ static struct ctrl_command unblock(const struct survey *s, const struct ctrl_mem
 
 /* ---- machines that depart ---- */
 
-/* The controller comes last. Its copy takes only a moment, and would make a healing final before the files have moved. */
+/* The controller comes last. Its quick copy would make a healing final before the files have moved. */
 static struct ctrl_command replace(const struct survey *s, const struct ctrl_member *m, uint64_t successor)
 {
     const struct ctrl_member *there = ctrl_member_at_addr(s->g->members, s->g->n, fleet_addr(s->f, successor));
@@ -153,6 +153,23 @@ static struct ctrl_command give_votes(const struct survey *s)
     return k;
 }
 
+/* A failure during a change can leave the controller and the only group on different machines, which costs a spare. */
+static struct ctrl_command follow_files(const struct survey *s)
+{
+    const struct ctrl_view *v = s->f->view;
+    const struct ctrl_member *apart = NULL;
+    bool overlaps = false;
+    if (s->g->gid || v->n_groups != 1 || v->groups[0].n != s->voters || s->f->stored->placed_by_hand)
+        return no_step;
+    ARRAY_FOR_EACH(const struct ctrl_member, m, s->g->members, s->g->n)
+        if (ctrl_group_has_node(&v->groups[0], m->node))
+            overlaps = true;
+        else if (!m->non_voter && !fleet_predecessor(s->f, m->node))
+            apart = m;
+    struct candidate c = apart && overlaps ? fleet_best_member(s->f, s->g) : (struct candidate){0};
+    return c.fitness == FIT_NOW ? step(s, MACHINES_ADD_MEMBER, apart->id, c.node) : no_step;
+}
+
 static struct ctrl_command resize(const struct survey *s)
 {
     unsigned copies = s->f->stored->policy.copies;
@@ -164,7 +181,9 @@ static struct ctrl_command resize(const struct survey *s)
     struct candidate c = s->g->n < copies ? fleet_best_member(s->f, s->g) : (struct candidate){0};
     if (c.fitness == FIT_NOW)
         return step(s, MACHINES_ADD_MEMBER, 0, c.node);
-    if (s->voters % 2 || s->copying || c.fitness == FIT_SOON || MUTANT(two_voters_rest))
+    if (s->voters % 2)
+        return follow_files(s);
+    if (s->copying || c.fitness == FIT_SOON || MUTANT(two_voters_rest))
         return no_step;
     return reduce(s, MACHINES_TAKE_VOTE);
 }

@@ -32,6 +32,7 @@ void machines_store_policy(struct ctrl *c)
     struct buf row = {0};
     buf_put_le32(&row, c->machines.policy.copies);
     buf_put_le32(&row, c->machines.policy.heal_s);
+    buf_put_u8(&row, c->machines.placed_by_hand);
     for (unsigned i = 0; i < c->machines.n_manual; i++)
         buf_put_le64(&row, c->machines.manual[i]);
     ctrl_batch_put(&c->batch, bytes_of(&(uint8_t){ROW_POLICY}, 1), buf_bytes(&row));
@@ -63,6 +64,7 @@ void machines_load_policy(struct ctrl *c, struct reader *key, struct reader *val
     struct machines *all = &c->machines;
     all->policy.copies = read_le32(value);
     all->policy.heal_s = read_le32(value);
+    all->placed_by_hand = read_u8(value) != 0;
     value->ok &= copies_valid(all->policy.copies) && heal_valid(all->policy.heal_s);
     while (value->ok && value->rest.len && all->n_manual <= GROUPS_MAX)
         add_manual(all, read_le64(value));
@@ -182,12 +184,20 @@ void machines_group_changed(struct ctrl *c, uint64_t gid)
     machines_store_policy(c);
 }
 
+void machines_placed_by_hand(struct ctrl *c)
+{
+    if (!c->machines.policy.copies)
+        return;
+    c->machines.placed_by_hand = true;
+    machines_store_policy(c);
+}
+
 void machines_group_edited(struct ctrl *c, uint64_t gid)
 {
     if (!c->machines.policy.copies || !deviates(c, gid) || MUTANT(manual_edit_undone))
         return;
     add_manual(&c->machines, gid);
-    machines_store_policy(c);
+    machines_placed_by_hand(c);
 }
 
 void machines_member_replaced(struct ctrl *c, uint64_t node)

@@ -1,6 +1,6 @@
 /* Changes of the stored state (machines.h), for the controller's machine. Each writes its row.
  *
- *     ROW_POLICY          le32 copies, le32 healing time, and a le64 for each manual group
+ *     ROW_POLICY          le32 copies, le32 healing time, u8 placed_by_hand, and a le64 for each manual group
  *     ROW_MACHINE node    u8 phase, u8 successor_named, le64 successor, le32 silence, and the address */
 #ifndef RGKV_CTRL_MACHINES_RECORD_H
 #define RGKV_CTRL_MACHINES_RECORD_H
@@ -25,6 +25,7 @@ void machines_reactivate(struct ctrl *c, uint64_t node);
 /* The commands for single members call these, so that the planner does not undo them. */
 void machines_group_edited(struct ctrl *c, uint64_t gid);  /* An administrator has changed the number of members. */
 void machines_group_changed(struct ctrl *c, uint64_t gid); /* It may be gone, or have the policy's size again. */
+void machines_placed_by_hand(struct ctrl *c);
 void machines_member_replaced(struct ctrl *c, uint64_t node);
 void machines_node_bound(struct ctrl *c, uint64_t node);
 
