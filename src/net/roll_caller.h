@@ -1,5 +1,5 @@
-/* Runs a roll call (ctrl/status/roll_call.h) over a client's connections while the controller does not answer that client.
- * It sends nothing otherwise. The mount, the status page and `rgkvfs status` without a mount each have one. */
+/* Runs a roll call (ctrl/status/roll_call.h) over a client's connections while the controller does not answer. It sends
+ * nothing otherwise. The mount, the status page and `rgkvfs status` without a mount each have one. */
 #ifndef RGKV_NET_ROLL_CALLER_H
 #define RGKV_NET_ROLL_CALLER_H
 

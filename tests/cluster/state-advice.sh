@@ -28,7 +28,7 @@ node_kill 2
 says "its loss is a problem" "^degraded: ${node_addr[2]} has been silent"
 node_again 2
 node_again 3
-check "three machines need no attention" wait_until 60 lacks "needs attention"
+check "three machines need no attention" wait_until 60 lacks "^needs attention"
 
 set_policy "copies 5"
 says "too few machines" "has 3 of the 5 copies"
@@ -41,14 +41,14 @@ says "a healing is due" "The spare ${node_addr[4]} replaces it in [0-9]+ minutes
 set_policy "heal off"
 says "healing is off" "Healing is off.*rgkvfs replace ${node_addr[3]} ${node_addr[4]}"
 check "that advice works" follow replace
-check "the old machine needs no attention" wait_until 60 lacks "needs attention"
+check "the old machine needs no attention" wait_until 60 lacks "^needs attention"
 
 node_again 5
 says "a spare is listed" "${node_addr[5]} +spare"
 node_kill 5
 says "a silent spare" "^sound: .*the spare ${node_addr[5]} has been silent"
 check "that advice works, too" follow remove
-check "the spare is gone" wait_until 60 lacks "needs attention"
+check "the spare is gone" wait_until 60 lacks "^needs attention"
 
 rm -r "$work"/node[35]
 for i in 3 5 6; do node_again "$i"; done

@@ -72,7 +72,10 @@ static void advise_healing(const struct fleet *f, const struct status_machine *m
                    phrase_duration(h.left_us).text);
         break;
     }
-    buf_printf(&p->commands, "rgkvfs replace %s %s\n", m->addr, spare);
+    if (fleet_role(f, m->node) != ROLE_COPYING)
+        buf_printf(&p->commands, "rgkvfs replace %s %s\n", m->addr, spare);
+    else /* A joining member cannot be replaced. The spare fills the gap by itself. */
+        buf_printf(&p->commands, "rgkvfs remove --force %s\n", m->addr);
 }
 
 void advise_replacement(const struct status *s, const struct status_machine *m, struct problem *p)
@@ -111,9 +114,12 @@ static void judge_size(struct status *s, const struct ctrl_group *g, unsigned co
             voter = m;
             voters++;
         }
-    if (voters == 1)
+    if (voters == 1 && g->gid)
         note_one_disk(s, g, voter);
-    else if (g->n < copies)
+    else if (voters == 1)
+        problem_add(&s->problems, PROBLEM_ONE_DISK, voter->addr, "the controller rests on one disk, that of %s",
+                    voter->addr);
+    else if (g->gid && g->n < copies)
         advise_token(problem_add(&s->problems, PROBLEM_MACHINES_WANTED, NULL,
                                  "group %lu has %u of the %u copies that were asked for", g->gid, g->n, copies),
                      "Connect another machine.");
@@ -164,6 +170,8 @@ void judge_fleet(struct status *s)
     ARRAY_FOR_EACH(const struct status_group, g, s->groups, s->n_groups)
         if (g->shards && f.stored->policy.copies && !machines_is_manual(f.stored, g->group.gid))
             judge_size(s, &g->group, f.stored->policy.copies);
+    if (f.stored->policy.copies && !problem_find(&s->problems, PROBLEM_ONE_DISK))
+        judge_size(s, &s->groups[0].group, f.stored->policy.copies);
     ARRAY_FOR_EACH(const struct status_machine, m, s->machines, s->n_machines)
         if (m->silent_us && fleet_role(&f, m->node) == ROLE_SPARE)
             note_silent_spare(s, m);
