@@ -184,6 +184,16 @@ static void a_removal_after_a_cancelled_replacement_has_no_successor(void **stat
     assert_last_event(2, INVENTORY_RELEASED, "two", "");
 }
 
+static void a_silent_member_without_a_vote_keeps_its_name(void **state)
+{
+    change_member(CTRL_ADD_MEMBER, 1);
+    change_member(CTRL_BIND, 3);
+    f.addrs[4] = NULL;
+    f.now_us += SILENT_MACHINE_KEPT_S * SECOND_US;
+    run(SILENCE_S);
+    assert_string_equal(inventory_host(stored(), 4), "four");
+}
+
 static void only_the_latest_events_are_kept(void **state)
 {
     for (unsigned i = 0; i < 2 * INVENTORY_EVENTS_MAX; i++) {
@@ -263,6 +273,7 @@ int main(void)
         CASE(a_restart_is_no_event_but_a_new_address_is),
         CASE(a_replacement_keeps_its_successor_through_an_election),
         CASE(a_removal_after_a_cancelled_replacement_has_no_successor),
+        CASE(a_silent_member_without_a_vote_keeps_its_name),
         CASE(only_the_latest_events_are_kept),
         CASE(an_owner_that_returns_does_not_take_its_volume_back),
         CASE(a_silent_mount_stays_for_a_day_or_until_it_is_mounted_again),

@@ -115,7 +115,8 @@ static void survey_machine(struct round *r, const struct inventory_machine *stor
     follow_name(r, &m);
     follow_silence(r, &m);
     follow_standing(r, &m);
-    if (m.standing != STANDING_MEMBER && is_older(r, m.silent_since_s, SILENT_MACHINE_KEPT_S))
+    if (is_older(r, m.silent_since_s, SILENT_MACHINE_KEPT_S) &&
+        view_membership(ctrl_view(r->s->ctrl), m.node) == MEMBERSHIP_NONE)
         inventory_put_deletion(&after, INVENTORY_MACHINE, m.node);
     else
         inventory_put_machine(&after, &m);
