@@ -435,7 +435,11 @@ static void take_tombstones(struct body_in *in, struct ctrl_view *v)
     do {
         v->tombstones++;
         v->n_tombstones--;
-    } while (v->n_tombstones && (take_recovery(in, v, &v->tombstones[0]) || take_non_voters(in, v, &v->tombstones[0])));
+    } while (v->n_tombstones && take_recovery(in, v, &v->tombstones[0]));
+    for (const struct ctrl_tombstone *last = NULL; v->n_tombstones && take_non_voters(in, v, v->tombstones); v->n_tombstones--) {
+        in_refuse(in, last && last->gid >= v->tombstones->gid);
+        last = v->tombstones++;
+    }
 }
 
 static void take_view(struct body_in *in, struct ctrl_view *v, struct view_changes *changes)

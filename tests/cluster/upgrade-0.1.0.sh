@@ -85,6 +85,6 @@ node_again 4
 echo "copies 5" >"$work/b/.ctrl/machines"
 check "a fourth machine becomes a non-voter" wait_until 60 grep -q role=non-voter "$work/b/.ctrl/machines"
 rgkvfs=$old/rgkvfs
-mount_start c || exit 1
-check_same "an old mount understands a view with a non-voter" "$(cat "$work/c/cached")" second
+mount_start late || exit 1
+check_same "an old mount understands a view with a non-voter" "$(cat "$work/late/cached")" second
 done_testing

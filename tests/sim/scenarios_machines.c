@@ -195,7 +195,12 @@ static void grows_and_shrinks(struct sim *s)
     s->bed->late = (struct bed_late){.passes = passes_stall, .to = 2};
     machine_up(s, 2);
     becomes(s, ON(0), ON(1) | ON(2), "no vote comes before the third has caught up");
+    expect(s, says(s, "gets its vote when"), "the second says that it waits for the third");
     s->bed->late.passes = NULL;
+    for (unsigned i = 0; i < 10000 && !says(s, "may_fail 1") && !s->failed; i++) {
+        const char *text = buf_string(&s->bed->text);
+        expect(s, strstr(text, "why=") || strstr(text, "unknown"), "no moment between two steps looks like the end");
+    }
     becomes(s, FIRST(3), 0, "three machines vote");
     machine_up(s, 3);
     stays(s, 5000, FIRST(3), 0, "the fourth is a spare");

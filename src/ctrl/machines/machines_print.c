@@ -51,6 +51,22 @@ static void say_departure(const struct fleet *f, const struct machine_record *m,
         buf_printf(&o->why, "leaves its groups");
 }
 
+/* True for a further member that is able to copy. */
+static bool is_arriving(const struct fleet *f, const struct ctrl_member *m)
+{
+    return m->state == CTRL_MEMBER_JOINING && !m->replaces && fleet_report(f, m->node) &&
+           fleet_watch(f, m->node).stalled_us < STALLED_US;
+}
+
+/* Returns the non-voter together with which this one gets its vote, or NULL. */
+static const struct ctrl_member *partner_of(const struct fleet *f, const struct seat *s)
+{
+    ARRAY_FOR_EACH(const struct ctrl_member, m, s->group.members, s->group.n)
+        if (m != s->member && m->non_voter && is_arriving(f, m))
+            return m;
+    return NULL;
+}
+
 static void say_seat(const struct fleet *f, const struct seat *s, struct outlook *o)
 {
     bool joining = s->member->state == CTRL_MEMBER_JOINING;
@@ -66,6 +82,8 @@ static void say_seat(const struct fleet *f, const struct seat *s, struct outlook
         buf_printf(&o->why, "copies the data");
     else if (!s->member->non_voter)
         buf_printf(&o->why, "gets its vote in %s", name);
+    else if (partner_of(f, s))
+        buf_printf(&o->why, "gets its vote when %s has caught up", partner_of(f, s)->addr);
 }
 
 static void say_admission(const struct fleet *f, uint64_t node, struct outlook *o)
@@ -172,15 +190,17 @@ static void print_policy(const struct machines *stored, struct buf *out)
     buf_printf(out, "\n");
 }
 
-/* True if the voters change within moments. A copy that takes long does not count. */
+/* True if the voters that answer change within moments. A copy that takes long does not count. */
 static bool is_in_flux(const struct fleet *f, const struct ctrl_group *g, const struct plan_leader *l)
 {
     if (!l->replica)
         return g->founded && !plan_stays_leaderless(f->plan, g->gid);
     ARRAY_FOR_EACH(const struct ctrl_member, m, g->members, g->n) {
         bool goes = m->state == CTRL_MEMBER_LEAVING || (m->non_voter && fleet_member_votes(l, m->id));
-        bool comes = m->state == CTRL_MEMBER_JOINING && !m->non_voter && fleet_member_caught_up(l, m->id);
-        if (comes || (goes && fleet_majority_remains(l, m->id)))
+        bool comes = !m->non_voter && is_arriving(f, m) && fleet_sizes(f, g);
+        const struct ctrl_report_member *reported = m->state == CTRL_MEMBER_IN ? plan_member(l, m->id) : NULL;
+        bool late = reported && !reported->recent && fleet_report(f, m->node) && !fleet_member_is_down(f, g, m);
+        if (comes || late || (goes && fleet_majority_remains(l, m->id)))
             return true;
     }
     return fleet_group_step(f, g).op != 0;
