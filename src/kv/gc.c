@@ -209,9 +209,10 @@ static void backfill_indexes(struct collector *c, const struct queue_item *i)
     bool more;
     while ((more = scan_next(&s)) && spend(c, s.value)) {
         buf_clear(&dentry);
-        bool is_dentry = row_meta_key(s.key, &dentry);
-        ASSERT(is_dentry); /* the range holds nothing else */
-        index_backfill_row(c->k, c->shard, buf_bytes(&dentry), s.value);
+        if (row_meta_key(s.key, &dentry))
+            index_backfill_row(c->k, c->shard, buf_bytes(&dentry), s.value);
+        else
+            c->k->rows.err = RGKV_DAMAGED; /* A sound table has only dentries in this range. */
     }
     scan_close(&s);
     if (more)
