@@ -93,8 +93,8 @@ static enum direct_outcome read_state(struct direct *d, enum direct_form form, s
         return DIRECT_NO_LEADER;
     }
     buf_put(out, buf_bytes(&d->text));
-    if (locked_out && geteuid())
-        buf_printf(out, "; or run the command with sudo");
+    if (locked_out)
+        buf_printf(out, ". For this command, %sname the file in RGKVFS_KEY", geteuid() ? "use sudo or " : "");
     return err ? DIRECT_FAILED : DIRECT_JUDGED;
 }
 
