@@ -28,7 +28,7 @@ int command_try_file(const char *mount, const char *name, struct buf *out)
 static const char *advice_for(int number)
 {
     if (number == ENOENT)
-        return ". The running mount is of an older release: restart it";
+        return ". The running mount is of an older release: restart it, or run rgkvfs upgrade";
     if (number == EHOSTDOWN || number == EKEYREJECTED)
         return ". This says why: rgkvfs health";
     return number == EACCES && geteuid() ? ". Run the command as the user who mounted, or with sudo" : "";

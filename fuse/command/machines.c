@@ -250,16 +250,36 @@ static int depart(const struct invocation *in, int n, const char *operands)
 int command_remove(const struct invocation *in) { return depart(in, 1, "HOST"); }
 int command_replace(const struct invocation *in) { return depart(in, 2, "OLD NEW"); }
 
-/* ---- the policy ---- */
+/* ---- the list and the policy ---- */
+
+static int read_machines(const char *mount, struct buf *text)
+{
+    int number = command_try_file(mount, "machines", text);
+    if (number == EPERM)
+        fprintf(stderr,
+                "rgkvfs: this needs release 0.11.0 on every node, and a key for all files: see rgkvfs status\n");
+    else if (number)
+        command_complain(mount, "machines", number);
+    return !number ? COMMAND_OK : number == EPERM ? COMMAND_REFUSED : COMMAND_DOWN;
+}
+
+int command_machines(const struct invocation *in)
+{
+    struct buf text = {0};
+    int code = read_machines(in->mount, &text);
+    fputs(buf_string(&text), stdout);
+    buf_release(&text);
+    return code;
+}
 
 static int print_setting(const struct invocation *in, const char *key)
 {
     struct buf text = {0};
-    bool ok = command_read_file(in->mount, "machines", &text);
-    if (ok)
+    int code = read_machines(in->mount, &text);
+    if (!code)
         printf("%s\n", field_of(buf_bytes(&text), key).text);
     buf_release(&text);
-    return ok ? COMMAND_OK : COMMAND_DOWN;
+    return code;
 }
 
 static enum verdict judge_copies(struct wait *w, struct bytes text)

@@ -5,6 +5,7 @@
 
 #include "fuse/command/command.h"
 
+int command_machines(const struct invocation *in);
 int command_remove(const struct invocation *in);
 int command_replace(const struct invocation *in);
 int command_copies(const struct invocation *in);

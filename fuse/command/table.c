@@ -73,7 +73,7 @@ const struct command commands[] = {
     {
         .name = "machines",
         .summary = "list the machines with their roles, and say how many may fail",
-        .run = command_show,
+        .run = command_machines,
     },
     {
         .name = "remove",

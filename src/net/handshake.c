@@ -391,8 +391,8 @@ static struct refusal refusal_of(const struct conn *c)
 {
     if (conn_key(c))
         return (
-            struct refusal){"this cluster does not know the key: it was removed or renewed, or is a used invite. An "
-                            "administrator gives a new one, through the file invite of another mount",
+            struct refusal){"this cluster does not know the key: it was removed or renewed, or is a used invite. A new "
+                            "one comes from the file invite, or rgkvfs connect --client --fresh",
                             "its key was removed or renewed, or is a used invite"};
     if (is_privileged(c->peer_user))
         return (struct refusal){

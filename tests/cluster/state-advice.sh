@@ -24,10 +24,14 @@ node_again 2
 says "two machines" "^sound: .*writes rest on one disk.*${node_addr[2]} copies them without a vote"
 check "the second one is no change in progress" wait_until 60 lacks " is (joining|copying)"
 check_fails "nor in the JSON" grep '"change": *"' "$a/.ctrl/json/status"
+mkdir "$work/node3" && mount -t tmpfs -o size=40m tmpfs "$work/node3" || skip "no tmpfs"
+mounted[node3]=1
+node_again 3
+says "a third machine is too small" "The spare ${node_addr[3]} gets a copy when it has .* free"
 node_kill 2
 says "its loss is a problem" "^degraded: ${node_addr[2]} has been silent"
 node_again 2
-node_again 3
+mount -o remount,size=2g "$work/node3"
 check "three machines need no attention" wait_until 60 lacks "^needs attention"
 
 set_policy "copies 5"
@@ -47,10 +51,15 @@ node_again 5
 says "a spare is listed" "${node_addr[5]} +spare"
 node_kill 5
 says "a silent spare" "^sound: .*the spare ${node_addr[5]} has been silent"
+says "its loss is stored" "${node_addr[5]}\) was lost"
+for i in 1 2 4; do node_kill "$i"; done
+for i in 1 2 4; do node_again "$i"; done
+says "a new leader knows the spare" "the spare ${node_addr[5]} has been silent"
+check_fails "and does not count its silence anew" grep "the spare .* silent for [0-9] s" "$work/printed"
 check "that advice works, too" follow remove
 check "the spare is gone" wait_until 60 lacks "^needs attention"
 
-rm -r "$work"/node[35]
+rm -r "$work"/node[35]/*
 for i in 3 5 6; do node_again "$i"; done
 says "three spares" "3 spares hold no files.*rgkvfs join 102 "
 check "they form a group" follow join

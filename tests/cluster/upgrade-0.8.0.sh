@@ -95,6 +95,7 @@ replace_node 1 new one-new-again
 replace_node 2 new two-new
 check "old and new replicas agree" "$rgkvfs" verify "$work/b"
 for i in 1 2; do check_fails "node $i can still be rolled back" has_new_format "$i"; done
+check "the list of machines waits for the last node" exits 1 "0.11.0 on every node" "$rgkvfs" machines "$work/b"
 check "volumes wait for the last node" exits 1 "all nodes are upgraded" "$rgkvfs" volumes "$work/b"
 replace_node 3 new all-new
 for i in 1 2 3; do check "node $i has the new format" wait_until 20 has_new_format "$i"; done

@@ -124,12 +124,6 @@ static void the_members_of_an_upgraded_cluster_are_not_new(void **state)
     assert_last_event(1, INVENTORY_ADDED, "four", "");
 }
 
-static void a_host_is_found_by_its_name_or_first_label(void **state)
-{
-    assert_true(inventory_is_named(stored(), 1, "ONE") && inventory_is_named(stored(), 1, "one.example.org"));
-    assert_false(inventory_is_named(stored(), 1, "on") || inventory_is_named(stored(), 9, ""));
-}
-
 static void neither_time_nor_a_new_leader_logs_anything(void **state)
 {
     f.mounts[0] = owner(1, "one");
@@ -168,6 +162,18 @@ static void a_replacement_keeps_its_successor_through_an_election(void **state)
     f.now_us += SILENT_MACHINE_KEPT_S * SECOND_US;
     run(1);
     assert_null(inventory_machine(stored(), 2));
+}
+
+static void a_quick_replacement_comes_after_the_loss(void **state)
+{
+    f.addrs[2] = NULL;
+    run(5);
+    change_member(CTRL_ADD_MEMBER, 1);
+    change_member(CTRL_BIND, 3);
+    change_member(CTRL_PROMOTED, 3);
+    change_member(CTRL_REMOVED, 1);
+    run(SILENCE_S);
+    assert_last_event(3, INVENTORY_REPLACED, "two", "four");
 }
 
 static void a_removal_after_a_cancelled_replacement_has_no_successor(void **state)
@@ -268,10 +274,10 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         CASE(the_members_of_an_upgraded_cluster_are_not_new),
-        CASE(a_host_is_found_by_its_name_or_first_label),
         CASE(neither_time_nor_a_new_leader_logs_anything),
         CASE(a_restart_is_no_event_but_a_new_address_is),
         CASE(a_replacement_keeps_its_successor_through_an_election),
+        CASE(a_quick_replacement_comes_after_the_loss),
         CASE(a_removal_after_a_cancelled_replacement_has_no_successor),
         CASE(a_silent_member_without_a_vote_keeps_its_name),
         CASE(only_the_latest_events_are_kept),

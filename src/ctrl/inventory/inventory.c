@@ -1,7 +1,5 @@
 #include "ctrl/inventory/inventory.h"
 
-#include <strings.h>
-
 #include "base/array.h"
 
 void inventory_release(struct inventory *inv)
@@ -32,11 +30,4 @@ const char *inventory_host(const struct inventory *inv, uint64_t node)
 {
     const struct inventory_machine *m = inventory_machine(inv, node);
     return m ? m->name.host : "";
-}
-
-bool inventory_is_named(const struct inventory *inv, uint64_t node, const char *name)
-{
-    const char *host = inventory_host(inv, node);
-    size_t len = strlen(name);
-    return len && (len == strlen(host) || len == strcspn(host, ".")) && !strncasecmp(host, name, len);
 }

@@ -84,7 +84,5 @@ const struct inventory *ctrl_inventory(const struct ctrl *c); /* It lives as lon
 const struct inventory_machine *inventory_machine(const struct inventory *inv, uint64_t node); /* Or NULL. */
 const struct inventory_mount *inventory_mount(const struct inventory *inv, uint64_t client);   /* Or NULL. */
 const char *inventory_host(const struct inventory *inv, uint64_t node);                        /* "": not known. */
-/* True if `name` is the node's host name or its first label, in any case. Several nodes may have one name. */
-bool inventory_is_named(const struct inventory *inv, uint64_t node, const char *name);
 
 #endif

@@ -59,13 +59,20 @@ static void follow_name(struct round *r, struct inventory_machine *m)
         add_event(r, (struct inventory_event){.kind = INVENTORY_MOVED, .machine = old, .successor = m->name});
 }
 
+/* A replacement can be quicker than UNREACHABLE_US, and the loss must not follow it in the events. */
+static bool counts_as_lost(const struct round *r, const struct inventory_machine *m, uint64_t silent_us)
+{
+    return silent_us >= UNREACHABLE_US || (silent_us && m->standing == STANDING_MEMBER &&
+                                           view_membership(ctrl_view(r->s->ctrl), m->node) != MEMBERSHIP_STAYS);
+}
+
 static void follow_silence(struct round *r, struct inventory_machine *m)
 {
     uint64_t silent_us = plan_silent_us(r->s->plan, m->node, r->s->now_us);
     if (m->silent_since_s && plan_node_fresh(r->s->plan, m->node, r->s->now_us)) {
         m->silent_since_s = 0;
         add_event(r, (struct inventory_event){.kind = INVENTORY_BACK, .machine = m->name});
-    } else if (!m->silent_since_s && silent_us >= UNREACHABLE_US) {
+    } else if (!m->silent_since_s && counts_as_lost(r, m, silent_us)) {
         m->silent_since_s = time_before_s(r, silent_us);
         if (m->standing != STANDING_REMOVED)
             add_event(r, (struct inventory_event){.kind = INVENTORY_LOST, .machine = m->name});

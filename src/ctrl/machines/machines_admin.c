@@ -68,18 +68,20 @@ static enum rgkv_err find(const struct fleet *f, const struct inventory *names, 
 
 /* ---- the successor ---- */
 
-static enum rgkv_err check_fitness(const struct fleet *f, struct candidate c, bool force, struct buf *why)
+static enum rgkv_err check_fitness(const struct fleet *f, struct candidate c, const struct machines_command *k,
+                                   struct buf *why)
 {
     if (c.fitness == FIT_SOON)
         return RGKV_BUSY;
-    if (c.fitness == FIT_NOW || force)
+    if (c.fitness == FIT_NOW || k->force)
         return RGKV_OK;
     if (c.fitness == FIT_PORT_CLOSED)
         return FAILURE(why, RGKV_INVALID, "%s runs, but its port is closed: open it in the firewall",
                        fleet_addr(f, c.node));
     buf_printf(why, "%s has too little room: the copy needs about ", fleet_addr(f, c.node));
     size_print(why, c.needed_bytes);
-    return FAILURE(why, RGKV_INVALID, ". Free some space, or use force");
+    return FAILURE(why, RGKV_INVALID, ". Free some space, or use force to %s",
+                   k->action == MACHINES_REPLACE ? "try anyway" : "go on with fewer copies");
 }
 
 static enum rgkv_err check_successor(const struct fleet *f, const struct ctrl_command *k, struct buf *why)
@@ -95,7 +97,7 @@ static enum rgkv_err check_successor(const struct fleet *f, const struct ctrl_co
         return FAILURE(why, RGKV_INVALID, "%s is %s", addr, fleet_report(f, node) ? "leaving" : "silent: start it");
     if (!c.node)
         return FAILURE(why, RGKV_INVALID, "%s has an older release, or would be in too many groups", addr);
-    return check_fitness(f, c, k->machines.force, why);
+    return check_fitness(f, c, &k->machines, why);
 }
 
 /* ---- what a group keeps ---- */
@@ -196,7 +198,7 @@ static enum rgkv_err choose_successor(const struct fleet *f, struct ctrl_command
         return RGKV_OK;
     struct candidate c = fleet_best_successor(f, k->node);
     k->machines.successor = c.fitness == FIT_NOW ? c.node : 0;
-    return c.node ? check_fitness(f, c, k->machines.force, why) : RGKV_OK;
+    return c.node ? check_fitness(f, c, &k->machines, why) : RGKV_OK;
 }
 
 static enum rgkv_err check_departure(const struct fleet *f, struct ctrl_command *k, struct buf *why)

@@ -38,6 +38,13 @@ bool fleet_is_free_spare(const struct fleet *f, uint64_t node)
            !fleet_predecessor(f, node) && !fleet_takes_address(f, node);
 }
 
+uint64_t fleet_spare_without_room(const struct fleet *f, const struct ctrl_group *g, uint64_t *ret_needed_bytes)
+{
+    struct candidate c = fleet_best_member(f, g);
+    *ret_needed_bytes = c.needed_bytes;
+    return c.fitness == FIT_NO_ROOM ? c.node : 0;
+}
+
 struct healing fleet_healing(const struct fleet *f, uint64_t node)
 {
     static const enum healing_state by_fitness[] = {

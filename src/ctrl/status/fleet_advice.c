@@ -3,6 +3,7 @@
 #include "ctrl/machines/roles.h"
 #include "ctrl/status/members.h"
 #include "ctrl/status/phrase.h"
+#include "ctrl/status/roster.h"
 
 #define GROUP_SIZE_DEFAULT 3u
 
@@ -90,16 +91,28 @@ void advise_replacement(const struct status *s, const struct status_machine *m, 
 
 /* ---- groups below the policy ---- */
 
+static void advise_growth(const struct status *s, const struct ctrl_group *g, struct problem *p, const char *sentence)
+{
+    struct fleet f = fleet_of(s->view, s->plan, s->now_us);
+    uint64_t needed_bytes, spare = fleet_spare_without_room(&f, g, &needed_bytes);
+    if (p->advice.len)
+        buf_put_u8(&p->advice, ' ');
+    if (spare)
+        buf_printf(&p->advice, "The spare %s gets a copy when it has %s free. ", fleet_addr(&f, spare),
+                   phrase_bytes(needed_bytes).text);
+    advise_token(p, spare ? "Make room, or connect another machine." : sentence);
+}
+
 static void note_one_disk(struct status *s, const struct ctrl_group *g, const struct ctrl_member *voter)
 {
     struct problem *p =
         problem_add(&s->problems, PROBLEM_ONE_DISK, voter->addr, "writes rest on one disk, that of %s", voter->addr);
     if (g->n == 1) {
-        advise_token(p, "Connect two more machines.");
+        advise_growth(s, g, p, "Connect two more machines.");
     } else if (g->n == 2) {
         buf_printf(&p->advice, "%s copies them without a vote, because two voters would stop if either failed.",
                    g->members[voter == g->members].addr);
-        advise_token(p, " Connect a third machine.");
+        advise_growth(s, g, p, "Connect a third machine.");
     } else {
         buf_printf(&p->advice, "That ends when two other machines have caught up.");
     }
@@ -120,9 +133,10 @@ static void judge_size(struct status *s, const struct ctrl_group *g, unsigned co
         problem_add(&s->problems, PROBLEM_ONE_DISK, voter->addr, "the controller rests on one disk, that of %s",
                     voter->addr);
     else if (g->gid && g->n < copies)
-        advise_token(problem_add(&s->problems, PROBLEM_MACHINES_WANTED, NULL,
-                                 "group %lu has %u of the %u copies that were asked for", g->gid, g->n, copies),
-                     "Connect another machine.");
+        advise_growth(s, g,
+                      problem_add(&s->problems, PROBLEM_MACHINES_WANTED, NULL,
+                                  "group %lu has %u of the %u copies that were asked for", g->gid, g->n, copies),
+                      "Connect another machine.");
 }
 
 /* ---- spares ---- */
@@ -130,7 +144,7 @@ static void judge_size(struct status *s, const struct ctrl_group *g, unsigned co
 static void note_silent_spare(struct status *s, const struct status_machine *m)
 {
     struct problem *p = problem_add(&s->problems, PROBLEM_SPARE_LOST, m->addr, "the spare %s has been silent for %s",
-                                    m->addr, phrase_duration(m->silent_us).text);
+                                    m->addr, phrase_duration(roster_silent_us(s, m)).text);
     buf_printf(&p->advice, "It can replace no machine until rgkvd runs there. If it is gone for ever, type:");
     buf_printf(&p->commands, "rgkvfs remove %s\n", m->addr);
 }

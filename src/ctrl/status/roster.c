@@ -73,7 +73,7 @@ void roster_put_node(const struct status *s, const struct status_machine *m, jso
 }
 
 /* The plan knows a spare's silence only since the election. */
-static uint64_t machine_silent_us(const struct status *s, const struct status_machine *m)
+uint64_t roster_silent_us(const struct status *s, const struct status_machine *m)
 {
     const struct inventory_machine *stored = inventory_machine(inventory_of(s), m->node);
     return MAX(m->silent_us, stored && stored->silent_since_s ? age_us(s, stored->silent_since_s) : 0);
@@ -95,7 +95,7 @@ static void print_machines(const struct status *s, struct buf *out)
     ARRAY_FOR_EACH(const struct status_machine, m, all, s->n_machines) {
         buf_printf(&table, "  %s\t%s\t%s\t", or_dash(roster_host(s, m->node)), m->addr, or_dash(role_of(s, m->node)));
         if (m->silent_us)
-            buf_printf(&table, "%s ago\n", phrase_duration(machine_silent_us(s, m)).text);
+            buf_printf(&table, "%s ago\n", phrase_duration(roster_silent_us(s, m)).text);
         else
             buf_printf(&table, "%s\n", m->up ? "now" : "-");
     }

@@ -11,6 +11,8 @@
 #define ROSTER_JSON_MOUNTS_MAX 256u
 
 const char *roster_host(const struct status *s, uint64_t node); /* "": not known. */
+/* The silence of a machine. Unlike m->silent_us, it outlasts a leader also for a spare. */
+uint64_t roster_silent_us(const struct status *s, const struct status_machine *m);
 
 void roster_print(const struct status *s, struct buf *out); /* Appends the sections that are not empty. */
 void roster_put_node(const struct status *s, const struct status_machine *m,
