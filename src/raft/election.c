@@ -219,6 +219,8 @@ void raft_vote_persisted(struct raft *r, uint64_t term)
 
 void raft_election_tick(struct raft *r)
 {
+    if (r->now_us >= r->election_deadline_us) /* Also a member that never campaigns must not name a dead leader. */
+        r->leader = 0;
     if (r->now_us < r->election_deadline_us || !raft_may_campaign(r)) {
         ask_again(r);
         return;

@@ -24,6 +24,9 @@ node_again 2
 says "two machines" "^sound: .*writes rest on one disk.*${node_addr[2]} copies them without a vote"
 check "the second one is no change in progress" wait_until 60 lacks " is (joining|copying)"
 check_fails "nor in the JSON" grep '"change": *"' "$a/.ctrl/json/status"
+node_kill 1
+soon "the non-voter does not take the dead voter for a leader" 2 "start rgkvd on ${node_addr[1]}$" "$rgkvfs" check "$a"
+node_again 1
 mkdir "$work/node3" && mount -t tmpfs -o size=40m tmpfs "$work/node3" || skip "no tmpfs"
 mounted[node3]=1
 node_again 3
