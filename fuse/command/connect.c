@@ -187,13 +187,14 @@ static enum rgkv_err spare_a_member(struct connect *c, struct buf *why)
     return check_nothing_is_replaced(c, why);
 }
 
-/* A mount that has the right key keeps running. Any other ends before its node, to store its changes. */
+/* A mount with the right cluster and role keeps running, and reads a new credential by itself. Any other ends before
+ * its node, to store its changes. */
 static enum rgkv_err retire(struct connect *c, struct buf *why)
 {
     if (!c->fresh)
         return RGKV_OK;
-    bool new_key = c->client || has_other_cluster(c) || has_other_role(c);
-    enum rgkv_err err = new_key ? services_stop_mount(&c->services, why) : RGKV_OK;
+    bool new_mount = has_other_cluster(c) || has_other_role(c), new_key = new_mount || c->client;
+    enum rgkv_err err = new_mount ? services_stop_mount(&c->services, why) : RGKV_OK;
     if (!err)
         err = fresh_retire_node(&c->host, &c->services, why);
     if (!err && new_key)

@@ -13,7 +13,7 @@ bool fresh_is_unfinished(void) { return file_exists(host_data_dir(), PARTIAL); }
 /* Renames a file to the first free name BASE SEPARATOR former-N. */
 static enum rgkv_err rename_to_former(const char *from, const char *base, char separator, struct buf *why)
 {
-    char to[PATH_MAX];
+    char to[PATH_MAX + sizeof "." FORMER "4294967295"];
     unsigned number = 0;
     do
         snprintf(to, sizeof to, "%s%c" FORMER "%u", base, separator, ++number);
@@ -86,5 +86,6 @@ void fresh_print_leftovers(void)
     snprintf(pattern, sizeof pattern, "%s/" FORMER "*", host_data_dir());
     print_matches(pattern, "the data of this machine's former node. Remove it to free its space, unless it is the last "
                            "copy of files that you need");
-    print_matches(SETUP_KEY_FILE "." FORMER "*", "a former key file");
+    print_matches(SETUP_KEY_FILE "." FORMER "*",
+                  "a former key file. If this machine had a node, that file and the former data hold a cluster secret");
 }

@@ -125,6 +125,13 @@ static void on_moved(void *owner, struct conn *c, struct conn *local)
     say_hello(l);
 }
 
+static void on_ready(void *owner, struct conn *c)
+{
+    struct link *l = owner;
+    if (l->set->events->proven && conn_node(c))
+        l->set->events->proven(l->set->arg, l->addr);
+}
+
 static void on_busy(void *owner, struct conn *c)
 {
     struct link *l = owner;
@@ -141,7 +148,7 @@ static void on_undecodable_reply(void *owner, struct conn *c, uint64_t request_i
 
 static const struct conn_events conn_events = {
     .hello = on_hello, .message = on_message, .closed = on_conn_closed, .trouble = on_trouble,
-    .moved = on_moved, .busy = on_busy, .undecodable_reply = on_undecodable_reply};
+    .ready = on_ready, .moved = on_moved, .busy = on_busy, .undecodable_reply = on_undecodable_reply};
 
 /* ---- an attempt ---- */
 

@@ -37,6 +37,7 @@ struct links_events {
     void (*ended)(void *arg, const char *addr);         /* may be NULL: the peer was there, and now nobody listens */
     /* May be NULL; `down` follows. Not of CONN_WANTS_KEY, which the link knows how to mend. True: it may be spoken with in clear text, next time. */
     bool (*trouble)(void *arg, const char *addr, enum conn_trouble what);
+    void (*proven)(void *arg, const char *addr);        /* may be NULL: a node has proven its key, and said no HELLO yet */
     void (*busy)(void *arg, const char *addr);          /* may be NULL: see conn_events */
     void (*undecodable_reply)(void *arg, const char *addr, uint64_t request_id, uint64_t cluster); /* the same */
 };

@@ -154,6 +154,13 @@ static void on_asked(void *arg, const char *addr, struct conn *conn, const struc
         c->node_reply(c->node_reply_arg, addr, m);
 }
 
+static void on_asked_proven(void *arg, const char *addr)
+{
+    struct net_client *c = arg;
+    if (c->node_reply)
+        c->node_reply(c->node_reply_arg, addr, NULL);
+}
+
 static void on_message(void *arg, const char *addr, struct conn *conn, const struct msg *m)
 {
     struct net_client *c = arg;
@@ -187,7 +194,7 @@ static bool on_trouble(void *arg, const char *addr, enum conn_trouble what)
 static const struct links_events links_events = {
     .hello = fill_hello, .up = on_up, .down = on_down, .message = on_message, .trouble = on_trouble, .busy = on_busy,
     .undecodable_reply = on_undecodable_reply};
-static const struct links_events asked_events = {.hello = fill_hello, .message = on_asked, .trouble = on_trouble};
+static const struct links_events asked_events = {.hello = fill_hello, .message = on_asked, .proven = on_asked_proven, .trouble = on_trouble};
 
 /* ---- effects ---- */
 

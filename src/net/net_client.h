@@ -62,7 +62,8 @@ bool net_client_has_invite(const struct net_client *n);  /* The key file had one
 const struct client *net_client_engine(const struct net_client *c);
 /* What the node at an address calls itself: by that name the cluster knows it. NULL: it has not said so yet. It is asked, so ask again. */
 const char *net_client_name(struct net_client *c, const char *addr);
-/* Sends a request to one node, past the engine; it may be lost. The one listener gets all replies. NULL removes it. */
+/* Sends a request to one node, past the engine; it may be lost. The one listener gets all replies. NULL removes it.
+ * It also gets the end of each TLS handshake, with `m` NULL. */
 typedef void net_client_node_reply(void *arg, const char *addr, const struct msg *m);
 void net_client_on_node_reply(struct net_client *c, net_client_node_reply *listener, void *arg);
 void net_client_ask_node(struct net_client *c, const char *addr, const struct msg *m);

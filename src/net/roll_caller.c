@@ -1,10 +1,12 @@
 #include "net/roll_caller.h"
 
 #include "loop/clock.h"
+#include "net/link.h"
 
 #define ROUND_MS 250u
-#define QUIET_US 2200000u /* The controller answers a client's poll more often. */
-#define ROUNDS_MIN 3u     /* Before so many, silence proves nothing. */
+#define QUIET_US 2200000u                            /* The controller answers a client's poll more often. */
+#define ROUNDS_MIN 3u                                /* Before so many, silence proves nothing. */
+#define HANDSHAKE_FRESH_US (LINK_CONNECT_US * 3 / 2) /* A link without a HELLO connects again before that. */
 
 struct roll_caller {
     struct net_client *client;
@@ -21,7 +23,9 @@ static const struct ctrl_view *view_of(const struct roll_caller *s)
 static void on_reply(void *arg, const char *addr, const struct msg *m)
 {
     struct roll_caller *s = arg;
-    if (s->rounds && m->kind == MSG_CTRL_TEXT)
+    if (s->rounds && !m)
+        roll_call_add_handshake(&s->roll_call, addr, clock_now_us() + HANDSHAKE_FRESH_US);
+    else if (s->rounds && m->kind == MSG_CTRL_TEXT)
         roll_call_add_reply(&s->roll_call, addr, m->ctrl_text.text, clock_now_us());
 }
 

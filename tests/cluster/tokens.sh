@@ -56,9 +56,11 @@ take_token
 check "a token is revoked by its text" run 2 token revoke - <<<"$token"
 check "the credential has the host's name" put 2 .ctrl/keys "remove kv4"
 says 1 "--fresh gets a new one" 4 connect --client "$for_clients" /mnt/kv
+get 4 a >"$work/waited" &
+reader=$!
 says 0 "former key file" 4 connect --client --fresh "$for_all" /mnt/kv
-start_printed 4
-check_same "the new credential works" "$(get 4 a)" first
+wait "$reader"
+check_same "a waiting program continues with the new credential" "$(cat "$work/waited")" first
 
 check_same "two tokens are valid" "$(count_tokens 3)" 2
 check "all tokens can be revoked" run 2 token revoke all
@@ -82,4 +84,12 @@ rm -r "$work/5"/{etc/rgkvfs,etc/default/*,lib/rgkv}
 set_up 5 init /mnt/kv
 says 1 "fingerprint" 4 connect --fresh "$token" /mnt/kv
 check_same "the client is untouched" "$(get 4 b)" again
+
+# ---- without a majority no node can check the client's credential ----
+
+end 1 rgkvd
+end 2 rgkvd
+client_lists() { on 4 "$rgkvfs" check "$1" | grep -E "answering: [0-9.]*3:7400; silent: .*start rgkvd on 1 of"; }
+check "the client's mount knows which machine runs" wait_until 60 client_lists /mnt/kv
+check "so does its command without the mount" wait_until 60 client_lists --cluster
 done_testing

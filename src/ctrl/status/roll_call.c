@@ -100,11 +100,22 @@ static void add_members(struct roll_call_group *g, const json_t *addrs, bool vot
         roll_call_group_add(g, json_string_value(json_array_get(addrs, i)), voters);
 }
 
+void roll_call_add_handshake(struct roll_call *s, const char *addr, uint64_t valid_until_us)
+{
+    struct roll_call_machine *m = find_or_add_machine(s, addr);
+    if (!m)
+        return;
+    m->proven_until_us = valid_until_us;
+    json_decref(m->account);
+    m->account = NULL;
+}
+
 void roll_call_add_reply(struct roll_call *s, const char *addr, struct bytes account, uint64_t now_us)
 {
     struct roll_call_machine *m = find_or_add_machine(s, addr);
     if (!m)
         return;
+    m->proven_until_us = 0;
     m->fresh_until_us = now_us + ROLL_CALL_FRESH_US;
     json_decref(m->account);
     m->account = account.len ? json_parse(account) : NULL;

@@ -33,8 +33,9 @@ struct roll_call_group {
 
 struct roll_call_machine {
     char addr[ADDR_BYTES_MAX];
-    uint64_t fresh_until_us; /* 0: it has never replied. */
-    json_t *account;         /* NULL: there is none, as from a node of an older release. */
+    uint64_t fresh_until_us;  /* 0: it has never replied. */
+    json_t *account;          /* NULL: there is none, as from a node of an older release. */
+    uint64_t proven_until_us; /* It has ended a handshake, and not replied since. */
 };
 
 struct roll_call {
@@ -53,6 +54,8 @@ void roll_call_add_group(struct roll_call *s, const struct roll_call_group *g);
 void roll_call_add_view(struct roll_call *s, const struct ctrl_view *v);
 /* Records a reply. `account` may be any text. */
 void roll_call_add_reply(struct roll_call *s, const char *addr, struct bytes account, uint64_t now_us);
+/* Without a majority a node cannot check a credential, and sends no reply. Its handshake shows that it runs. */
+void roll_call_add_handshake(struct roll_call *s, const char *addr, uint64_t valid_until_us);
 json_t *roll_call_groups_json(const struct roll_call *s); /* The value of "groups". */
 
 /* ---- conclusions (roll_call_judge.c) ---- */

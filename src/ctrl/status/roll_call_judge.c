@@ -5,8 +5,19 @@
 
 #define LISTED_MAX 16u /* Addresses in one list of a sentence. */
 
-static bool answers(const struct roll_call_machine *m, uint64_t now_us) { return now_us < m->fresh_until_us; }
-static bool is_founded(const struct roll_call *s) { return s->groups[0].rank >= ROLL_CALL_RANK_VIEW; }
+static bool answers(const struct roll_call_machine *m, uint64_t now_us)
+{
+    return now_us < MAX(m->fresh_until_us, m->proven_until_us);
+}
+
+/* A node withholds its reply only from a credential, and a new cluster has none. */
+static bool is_founded(const struct roll_call *s)
+{
+    ARRAY_FOR_EACH(const struct roll_call_machine, m, s->machines, s->n_machines)
+        if (m->proven_until_us)
+            return true;
+    return s->groups[0].rank >= ROLL_CALL_RANK_VIEW;
+}
 
 static bool is_member(const struct roll_call *s, const struct roll_call_machine *m)
 {
