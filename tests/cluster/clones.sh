@@ -52,6 +52,7 @@ for list in "$controllers" "$moved"; do
 done
 both="${node_addr[4]} had the same identity as the node at ${node_addr[3]}"
 check "status names both" wait_until 10 status_says "$both"
+check "and the command for the clone" json_says "rgkvfs connect --fresh"
 check "so does the JSON" json_says "$both"
 check "with its own kind of problem" json_says machine_cloned
 check "the state is sound" wait_until 30 is_sound

@@ -40,5 +40,14 @@ eventually "it has replaced its old identity" role_is 4 voter
 ends 0 "No machine may fail" remove --force "${node_addr[2]}"
 eventually "a forced removal leaves fewer members" voters_are 1 5
 eventually "so it does in group 102" members_are 102 4 5
+
+# The node cannot even store that it has become a member.
+mkdir "$work/node6" && mount -t tmpfs -o size=8m tmpfs "$work/node6" || skip "no tmpfs"
+mounted[node6]=1
+node_addr[6]=127.0.0.6:${node_addr[1]#*:}
+node_again 6
+eventually "a small machine reports" role_is 6 spare
+cat /dev/zero >"$work/node6/filler" 2>/dev/null
+ends 1 "its disk is full" replace --force "${node_addr[4]}" "${node_addr[6]}"
 writer_check
 done_testing

@@ -4,6 +4,8 @@
 
 #include "ctrl/machines/admin.h"
 #include "ctrl/machines/watch.h"
+#include "ctrl/text/text.h"
+#include "ctrl/status/status.h"
 #include "tests/unit/ctrl_world.h"
 #include "tests/unit/unit.h"
 
@@ -155,6 +157,47 @@ static void a_resting_cluster_logs_nothing_even_if_it_cannot_heal(void **state)
     assert_int_equal(fleet_healing(fleet(), 3).state, HEALING_NO_SPARE);
 }
 
+static void assert_advice(const char *words)
+{
+    struct status s;
+    status_init(&s, ctrl_view(t.w.c), t.plan, t.now_us);
+    buf_clear(&t.why);
+    ctrl_print_problems(&s.problems, &t.why);
+    status_release(&s);
+    if (!strstr(buf_string(&t.why), words))
+        fail_msg("\"%s\" lacks \"%s\"", buf_string(&t.why), words);
+}
+
+static void each_lost_machine_is_offered_its_own_spare(void **state)
+{
+    begin(5, 7);
+    t.nodes[4].up = t.nodes[5].up = false;
+    pass(20);
+    assert_advice("rgkvfs replace h4:1 h6:1");
+    assert_advice("rgkvfs replace h5:1 h7:1");
+}
+
+static void the_advice_names_a_silent_successor_and_another_spare(void **state)
+{
+    begin(3, 5);
+    assert_int_equal(command("replace h3 h4"), RGKV_OK);
+    t.nodes[3].up = t.nodes[4].up = false;
+    pass(20);
+    assert_advice("But h4:1 cannot copy: it is silent");
+    assert_advice("rgkvfs replace h3:1 h5:1");
+}
+
+static void the_advice_names_a_mistyped_member_that_blocks_healing(void **state)
+{
+    begin(3, 4);
+    assert_int_equal(world_do(&t.w, (struct ctrl_command){.op = CTRL_ADD_MEMBER, .gid = 101, .addr = "h9:1"}).err,
+                     RGKV_OK);
+    t.nodes[3].up = false;
+    pass(1900);
+    assert_advice("But h3:1 cannot leave while member 1003 of group 101 waits for a node at h9:1");
+    assert_advice("echo \"remove 1003\" > .ctrl/groups/101/members");
+}
+
 static void a_spare_needs_room_and_an_open_port(void **state)
 {
     begin(3, 4);
@@ -280,6 +323,9 @@ int main(void)
         TEST(thirty_minutes_are_counted_over_restarts_of_the_controller),
         TEST(a_short_return_restarts_the_count_for_the_next_leader_too),
         TEST(a_resting_cluster_logs_nothing_even_if_it_cannot_heal),
+        TEST(each_lost_machine_is_offered_its_own_spare),
+        TEST(the_advice_names_a_silent_successor_and_another_spare),
+        TEST(the_advice_names_a_mistyped_member_that_blocks_healing),
         TEST(a_spare_needs_room_and_an_open_port),
         TEST(holes_in_files_need_no_room),
         TEST(two_lost_members_get_two_spares_one_at_a_time),

@@ -105,6 +105,9 @@ static bool is_free_for(const struct fleet *f, uint64_t old, uint64_t node)
     for (struct seat s = {0}; fleet_next_seat(f, old, &s);)
         if (ctrl_group_has_node(&s.group, node) || (s.group.gid && fleet_seats(f, node).data))
             return false;
+    for (unsigned i = 0; i < f->offered.n; i++)
+        if (f->offered.nodes[i] == node)
+            return false;
     return !fleet_predecessor(f, node) && !is_dedicated_controller(f, node);
 }
 

@@ -133,6 +133,42 @@ static void print_gid(uint64_t gid, const char *before, struct buf *out)
         buf_printf(out, "%sctl", before);
 }
 
+static void print_removals_of_unbound(const struct fleet *f, uint64_t node, struct buf *commands)
+{
+    for (struct seat s = {0}; fleet_next_seat(f, node, &s);) {
+        const struct ctrl_member *unbound = ctrl_member_on_node(s.group.members, s.group.n, 0);
+        if (!unbound)
+            continue;
+        buf_printf(commands, "echo \"remove %lu\" >", unbound->id);
+        print_gid(s.group.gid, " .ctrl/groups/", commands);
+        buf_printf(commands, "/members\n");
+    }
+}
+
+static bool print_if_blocked(const struct fleet *f, uint64_t node, struct buf *sentence)
+{
+    struct outlook o = {0};
+    say(f, node, &o);
+    bool blocked = o.blocked.len > 0;
+    if (blocked)
+        buf_printf(sentence, " But %s %s.", fleet_addr(f, node), buf_string(&o.blocked));
+    buf_release(&o.why);
+    buf_release(&o.blocked);
+    return blocked;
+}
+
+void fleet_print_obstacle(const struct fleet *f, uint64_t node, struct buf *sentence, struct buf *commands)
+{
+    uint64_t successor = machines_record(f->stored, node)->successor;
+    if (print_if_blocked(f, node, sentence)) {
+        print_removals_of_unbound(f, node, commands);
+    } else if (successor && print_if_blocked(f, successor, sentence)) {
+        struct candidate other = fleet_best_successor(f, node);
+        if (other.fitness == FIT_NOW)
+            buf_printf(commands, "rgkvfs replace %s %s\n", fleet_addr(f, node), fleet_addr(f, other.node));
+    }
+}
+
 static void print_seats(const struct fleet *f, uint64_t node, struct buf *out)
 {
     struct progress sum = {0}, p;

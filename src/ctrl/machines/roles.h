@@ -5,12 +5,19 @@
 #include "ctrl/machines/machines.h"
 #include "ctrl/plan/plan.h"
 
+/* The spares that the advice for other machines has named. */
+struct offered_spares {
+    uint64_t *nodes;
+    unsigned n;
+};
+
 /* The cluster at one moment. It borrows all, until the next command or report. */
 struct fleet {
     const struct ctrl_view *view;
     const struct ctrl_plan *plan;
     const struct machines *stored; /* It has the policy. */
     uint64_t now_us;
+    struct offered_spares offered; /* They count as taken. */
 };
 struct fleet fleet_of(const struct ctrl_view *v, const struct ctrl_plan *p, uint64_t now_us); /* `p` is not NULL. */
 /* Iterates over members, recorded machines and nodes that have reported. It begins after 0, and ends with 0. */
@@ -52,5 +59,7 @@ struct healing {
     uint64_t left_us, needed_bytes;
 };
 struct healing fleet_healing(const struct fleet *f, uint64_t node);
+/* If the departure of `node` waits for an administrator, this appends why, and the commands that would help. */
+void fleet_print_obstacle(const struct fleet *f, uint64_t node, struct buf *sentence, struct buf *commands);
 
 #endif

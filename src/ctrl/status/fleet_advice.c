@@ -1,5 +1,6 @@
 #include "ctrl/status/fleet_advice.h"
 
+#include "base/array.h"
 #include "ctrl/machines/roles.h"
 #include "ctrl/status/members.h"
 #include "ctrl/status/phrase.h"
@@ -64,6 +65,7 @@ static void advise_healing(const struct fleet *f, const struct status_machine *m
         return;
     case HEALING_RUNS:
         buf_printf(&p->advice, " It is being %s%s.", h.spare ? "replaced by " : "removed", spare);
+        fleet_print_obstacle(f, m->node, &p->advice, &p->commands);
         return;
     case HEALING_OFF:
         buf_printf(&p->advice, " Healing is off. If its data is lost for ever, type:");
@@ -79,14 +81,19 @@ static void advise_healing(const struct fleet *f, const struct status_machine *m
         buf_printf(&p->commands, "rgkvfs remove --force %s\n", m->addr);
 }
 
-void advise_replacement(const struct status *s, const struct status_machine *m, struct problem *p)
+void advise_replacement(struct status *s, const struct status_machine *m, struct problem *p)
 {
     struct fleet f = fleet_of(s->view, s->plan, s->now_us);
+    f.offered = s->offered;
     struct healing h = fleet_healing(&f, m->node);
     if (has_policy(&f) || h.state == HEALING_RUNS)
         advise_healing(&f, m, h, p);
     else
         advise_members(s, m, fleet_addr(&f, h.spare), p);
+    if (h.spare && (h.state == HEALING_DUE || h.state == HEALING_OFF)) {
+        s->offered.nodes = array_insert(s->offered.nodes, &s->offered.n, sizeof(*s->offered.nodes), 0);
+        s->offered.nodes[0] = h.spare;
+    }
 }
 
 /* ---- groups below the policy ---- */

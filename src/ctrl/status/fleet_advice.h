@@ -7,6 +7,6 @@
 
 void judge_fleet(struct status *s);
 /* Appends to the advice and the commands how the silent machine is replaced. */
-void advise_replacement(const struct status *s, const struct status_machine *m, struct problem *p);
+void advise_replacement(struct status *s, const struct status_machine *m, struct problem *p);
 
 #endif

@@ -254,7 +254,7 @@ static void judge_duplicate(struct status *s, const struct plan_duplicate *d)
                                     d->holder, phrase_duration(s->now_us - d->stopped_us).text);
     buf_printf(&p->advice,
                "One data directory is a copy of the other. To use %s as a new node, start rgkvd there with an empty "
-               "data directory.",
+               "data directory, as `rgkvfs connect --fresh` does.",
                d->stopped);
 }
 

@@ -234,7 +234,8 @@ void problems_add_no_controller(struct problems *list, const struct ctrl_view *v
     }
     buf_printf(&p->advice,
                "Start rgkvd on at least %u of these machines, and let them and this machine reach each other on TCP "
-               "port %s. If a majority is lost for ever, see rgkv-recovery(7). To see whether a node runs, type there:",
+               "port %s. If a majority is lost for ever or has new addresses, see rgkv-recovery(7). To see whether a "
+               "node runs, type there:",
                n / 2 + 1, addr_port(addr));
     buf_printf(&p->commands, "systemctl status rgkvd\n");
     buf_release(&all);
@@ -279,4 +280,5 @@ void status_release(struct status *s)
     problems_release(&s->problems);
     mem_free(s->machines);
     mem_free(s->groups);
+    mem_free(s->offered.nodes);
 }

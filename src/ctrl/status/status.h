@@ -11,6 +11,7 @@
 #define RGKV_CTRL_STATUS_H
 
 #include "ctrl/inventory/presence.h"
+#include "ctrl/machines/roles.h"
 #include "ctrl/plan/plan.h"
 
 /* The values are the exit status of `rgkvfs check`, and the metric rgkv_cluster_state. */
@@ -164,6 +165,7 @@ struct status {
     unsigned n_machines;
     struct status_group *groups; /* The controller, then the view's groups. */
     unsigned n_groups;
+    struct offered_spares offered;
 };
 
 /* Judges the cluster. Only the controller's leader has a plan; without one the judgement rests on the view alone. */

@@ -271,7 +271,8 @@ void founding_manifest_saved(struct node *n)
 static void answer_ask(struct node *n, uint64_t conn, const struct msg *m)
 {
     note_request(n, m->found_ask.addr);
-    if (n->manifest_saving)
+    bool is_probe = !m->found_ask.list_hash && n->view.version; /* A full disk must not look like a closed port. */
+    if (n->manifest_saving && !is_probe)
         return; /* what it would say is not durable yet; it is asked again */
     /* Our list's hash is made here and not kept: a founded node answers for ever. */
     struct founder *f = n->founder ? n->founder : founder_new(n);
