@@ -453,6 +453,26 @@ static void a_late_reply_does_not_bring_the_room_of_an_old_limit_back(void **sta
     assert_int_equal(world_call(w, write_of(ino, 0, filled('x', 200000))).err, RGKV_QUOTA);
 }
 
+static void a_read_shows_no_part_of_a_write_that_is_being_checked(void **state)
+{
+    struct world *w = *state;
+    struct outcome written, read;
+    set_limit(w, "100K");
+    world_mount(w, LARGE_CACHE);
+    uint64_t ino = new_file(w);
+    ok(w, write_of(ino, 0, bytes_str("old")));
+    remount(w, LARGE_CACHE);
+    lookup(w, w->root, bytes_str("f"));
+    world_drain(w);
+    set_limit(w, "1M"); /* The owner does not know that yet. */
+    world_begin(w, write_of(ino, 0, filled('y', 200 * KIB)), &written);
+    flight_execute(w, flight_of(w, KV_VOLUME_BATCH));
+    world_begin(w, read_of(ino, 0, 5), &read);
+    flight_deliver(w, flight_of(w, KV_GET));
+    assert_text(world_finish(w, &read), "yyyyy");
+    assert_true(written.done);
+}
+
 static void a_cancelled_check_is_still_applied(void **state)
 {
     struct world *w = *state;
@@ -623,6 +643,7 @@ int main(void)
         TEST(the_write_beyond_the_limit_fails_and_leaves_nothing),
         TEST(an_idle_owner_learns_a_new_limit_from_a_renewal),
         TEST(a_late_reply_does_not_bring_the_room_of_an_old_limit_back),
+        TEST(a_read_shows_no_part_of_a_write_that_is_being_checked),
         TEST(a_cancelled_check_is_still_applied),
         TEST(holes_are_found_and_counted),
         TEST(what_the_store_would_refuse_fails_in_its_call),

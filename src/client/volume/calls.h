@@ -92,6 +92,12 @@ void call_stamp(struct volume *v, const struct call *c, struct file *f); /* The 
 void call_give_stat(struct call *c, const struct file *f);
 void chores_run(struct volume *v);
 
+/* True if the store may have a change of the file that the memory still lacks. A load may then show that change. */
+static inline bool is_being_checked(const struct volume *v, const struct file *f)
+{
+    return v->checked && v->checked->file == f;
+}
+
 /* ---- the operations: name_calls.c, data_calls.c, xattr_calls.c ---- */
 
 typedef enum rgkv_err call_function(struct volume *v, struct call *c);

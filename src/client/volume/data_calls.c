@@ -78,6 +78,8 @@ enum rgkv_err call_read(struct volume *v, struct call *c)
     }
     if (err)
         return err;
+    if (is_being_checked(v, f))
+        return RGKV_PENDING;
     buf_clear(&v->out);
     contents_read(&v->memory, f, span, buf_grow(&v->out, span.to - span.from));
     c->result.data = buf_bytes(&v->out);

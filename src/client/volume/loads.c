@@ -117,7 +117,7 @@ enum rgkv_err need_stat(struct volume *v, struct call *c, struct file *f)
 
 enum rgkv_err need_allocation(struct volume *v, struct call *c, struct file *f)
 {
-    if (!f->contents.holes_guessed || f->unsettled || file_is_removed(f))
+    if (!f->contents.holes_guessed || f->unsettled || is_being_checked(v, f) || file_is_removed(f))
         return RGKV_OK;
     return need(v, c, LOAD_ATTRS, f, &(struct kv_request){.op = KV_STAT});
 }
@@ -205,17 +205,17 @@ enum rgkv_err need_answer(struct volume *v, struct call *c, uint64_t serial, con
 /* ---- replies ---- */
 
 /* A file's links do not change until they are known. Its other attributes in memory may be newer than the reply. */
-static bool absorb_attrs(struct memory *m, struct file *f, const struct kv_reply *r)
+static bool absorb_attrs(const struct volume *v, struct file *f, const struct kv_reply *r)
 {
     if (!r->has_attr || r->attr.ino != f->stat.ino)
         return false;
     struct volume_stat s = stat_of_attr(&r->attr);
-    if (!f->attrs_known && f == m->root)
+    if (!f->attrs_known && f == v->memory.root)
         f->stat = s;
     else if (!f->attrs_known)
         f->stat.links = s.links;
     f->attrs_known = true;
-    if (f->contents.holes_guessed && !f->unsettled) {
+    if (f->contents.holes_guessed && !f->unsettled && !is_being_checked(v, f)) {
         f->stat.allocated_bytes = s.allocated_bytes;
         f->contents.holes_guessed = false;
     }
@@ -275,11 +275,12 @@ static bool absorb_page(struct memory *m, const struct load *l, const struct kv_
     return dir_absorb(m, l->file, load_name(l), r->data, r->more);
 }
 
-static bool absorb(struct memory *m, const struct load *l, const struct kv_reply *r)
+static bool absorb(struct volume *v, const struct load *l, const struct kv_reply *r)
 {
+    struct memory *m = &v->memory;
     switch (l->kind) {
     case LOAD_ATTRS:
-        return absorb_attrs(m, l->file, r);
+        return absorb_attrs(v, l->file, r);
     case LOAD_TARGET:
         return absorb_target(m, l->file, r->data);
     case LOAD_XATTR_NAMES:
@@ -321,13 +322,13 @@ static void load_free(struct volume *v, struct load *l)
     file_review(&v->memory, f);
 }
 
-static enum rgkv_err outcome_of(struct memory *m, const struct load *l, const struct client_effect *done)
+static enum rgkv_err outcome_of(struct volume *v, const struct load *l, const struct client_effect *done)
 {
     if (done->err == RGKV_NOT_FOUND) /* The file is removed, and the store does not keep it. */
         return RGKV_STALE;
     if (done->err)
         return done->err == RGKV_PENDING ? RGKV_UNKNOWN : done->err;
-    return done->reply && absorb(m, l, done->reply) ? RGKV_OK : RGKV_PROTOCOL;
+    return done->reply && absorb(v, l, done->reply) ? RGKV_OK : RGKV_PROTOCOL;
 }
 
 void loads_replied(struct volume *v, uint64_t id, const struct client_effect *done)
@@ -336,7 +337,7 @@ void loads_replied(struct volume *v, uint64_t id, const struct client_effect *do
     DL_SEARCH_SCALAR(v->loads, l, id, id);
     if (!l)
         return;
-    enum rgkv_err err = outcome_of(&v->memory, l, done);
+    enum rgkv_err err = outcome_of(v, l, done);
     if (err && l->block)
         block_free(&v->memory, l->block);
     for (struct call *c = v->calls; c; c = c->next)
