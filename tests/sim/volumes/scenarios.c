@@ -304,7 +304,8 @@ static void limit_is_reached(struct sim *s)
     check(s, !request(s, KV_MKDIR, VOLUME_NAME, "", ""), "the directory is made");
     check(s, !request(s, KV_XATTR_SET, VOLUME_NAME, USAGE_MAX_XATTR, "24K"), "it gets a limit");
     struct volume_mount *m = s->volumes->keeper = owner_start(s);
-    sweep_one_owner(m, mount_upgrade_in_place, 300);
+    for (unsigned sweeps = 0; sweeps < 5 && !s->counts.volume_refusals; sweeps++)
+        sweep_one_owner(m, mount_upgrade_in_place, 300);
     check(s, s->counts.volume_refusals, "the limit has refused a call");
     volumes_end(s);
 }
