@@ -1,5 +1,5 @@
 /* The first replica that reaches a revision shows the volume's files and its owner. The files are read as a client
- * would read them, so the checks know nothing of batches. */
+ * would read them, so their checks know nothing of batches. */
 #include <stdio.h>
 
 #include "kv/machine.h"
