@@ -4,9 +4,10 @@
 export PYTHONDONTWRITEBYTECODE=1
 limit 240
 cluster_start 4 1
-mount_start a && mount_start b && mount_start cached cache=600 && mount_start local locks=local || exit 1
+mount_start a && mount_start b && mount_start cached cache=600 || exit 1
 mount_start late commit=close || exit 1
 join_group 101 1 2 3 && join_group 102 4 || exit 1
+mount_start local locks=local || exit 1 # Its error log must not have the warning of that join.
 
 check "exclusion" cases "$work/a" "$work/b" <<'PY'
 from lock_help import *
