@@ -92,6 +92,12 @@ check_same "and its file" "$(cat "$work/a/d/open")" "before after"
 replace_node 1 new one-new
 replace_node 1 old rolled-back
 replace_node 1 new one-new-again
+node_kill 1 TERM
+check "before the switch a controller refuses another address" exits 1 "belongs to the controller at ${node_addr[1]}" \
+    timeout 20 "${node_program[new]}" --listen "127.0.0.1:$(free_ports 1)" --data "$work/node1" \
+    --controllers "$controllers"
+rgkvd=${node_program[new]} node_again 1
+check "and continues at its own" wait_until 30 caught_up
 replace_node 2 new two-new
 check "old and new replicas agree" "$rgkvfs" verify "$work/b"
 for i in 1 2; do check_fails "node $i can still be rolled back" has_new_format "$i"; done
