@@ -3,9 +3,11 @@
 #include <stdio.h>
 
 #include "auth/access.h"
+#include "base/format.h"
 
 #define LOOK_MS 50u
 #define KEY_WAIT_US 1000000u /* another controller may be reached meanwhile */
+#define FORMAT_WAIT_US 3000000u
 
 struct contact {
     uv_loop_t *loop;
@@ -100,6 +102,21 @@ static void pause_look(struct contact *c)
     uv_run(c->loop, UV_RUN_NOWAIT);
 }
 
+static bool is_just_founded(const struct contact *c)
+{
+    const struct ctrl_view *v = client_view(net_client_engine(c->client));
+    return v && v->format == FORMAT_FIRST && !v->config_num;
+}
+
+/* A cluster is founded in the first format, and switches when its nodes have reported. Until then the mount would
+ * refuse all later features, and ask for an upgrade. The wait has an end, because release 0.1.0 never switches. */
+static void wait_for_format(struct contact *c)
+{
+    uint64_t until_us = now_us() + FORMAT_WAIT_US;
+    while (is_just_founded(c) && now_us() < until_us)
+        pause_look(c);
+}
+
 /* Until the shards are where they belong: the first command on a new mount should not have to wait for it. */
 MUST_USE static enum rgkv_err wait_settled(struct contact *c)
 {
@@ -114,6 +131,8 @@ enum rgkv_err contact(uv_loop_t *loop, struct net_client *client, struct embedde
 {
     struct contact c = {.loop = loop, .client = client, .embedded = e, .until_us = now_us() + timeout_us, .why = why};
     enum rgkv_err err = ask(&c, &(struct client_request){.kind = CLIENT_VIEW});
+    if (!err)
+        wait_for_format(&c);
     if (!err && e->child && !c.config_num)
         err = join_alone(&c);
     if (!err && e->child && c.config_num <= 1) /* A later config may wait for ever, for nodes that never come. */

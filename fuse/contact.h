@@ -6,6 +6,7 @@
 #include "net/net_client.h"
 
 /* How many shards the cluster has. The embedded node (child 0: none) also joins as the only group, if none ever did.
+ * A cluster that was just founded gets up to 3 seconds to switch to the format of its nodes.
  * Anything else than OK comes with a sentence. */
 MUST_USE enum rgkv_err contact(uv_loop_t *loop, struct net_client *client, struct embedded *e, uint64_t timeout_us, uint32_t *ret_nshards,
                                struct buf *why);
