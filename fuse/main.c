@@ -83,6 +83,7 @@ static void parse(struct program *p, int argc, char **argv)
             buf_printf(&why, "; see rgkvfs --help");
         fail(p, EXIT_USAGE, &why);
     }
+    buf_release(&why);
     p->argv = p->config.argv; /* An upgrade in place keeps the options, even if the files have changed. */
     if (p->options.help)
         command_print_usage();
