@@ -26,9 +26,10 @@ for result in $(results "$bad"); do
     echo "----"
     tail -n 60 "$log"
 done
-# A reader of only the end still sees which checks failed.
+# A reader of only the end still sees which checks failed, and with which values.
 for result in $(results "$bad"); do
-    grep -aE -m 4 '^(FAIL|FATAL)|FAILED|Error' "${result%.trs}.log" | cut -c -300 | sed "s|^|${result%.trs}: |"
+    grep -aE -m 8 '^(FAIL|FATAL|  is: |  wanted: )|FAILED|Error' "${result%.trs}.log" | cut -c -300 |
+        sed "s|^|${result%.trs}: |"
 done
 echo "$passed passed, $failed failed, $skipped skipped"
 [ "$failed" = 0 ] && [ "$passed" != 0 ]
