@@ -215,11 +215,11 @@ check_same "the refused mount goes on" "$(cat "$work/none/app/f")" inside
 check_same "the node goes on" "$(children_of "$embedded_pid") $(cat "$work/embedded/f")" "$node kept"
 check_fails "its directory stays locked" flock -n "$work/data" true
 socket=$(socket_of "$work/embedded")
-socket_inode=$(stat -c %i "$socket")
+check "the upgraded mount has a socket" test -S "$socket"
 kill "$embedded_pid"
 check "a signal still ends the mount" wait "$embedded_pid"
 check "with its node" process_gone $node
-check "and its socket" [ "$(stat -c %i "$socket" 2>/dev/null)" != "$socket_inode" ]
+check "and its socket" test ! -e "$socket"
 check_fails "it is unmounted" mountpoint -q "$work/embedded"
 
 # ---- a cluster that is down ----
