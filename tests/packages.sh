@@ -10,7 +10,7 @@ packages="gcc make autoconf automake pkg-config libc6-dev libfuse3-dev fuse3 lib
 basic_packages="libcmocka-dev python3 procps iproute2"
 test_packages="man-db xz-utils debootstrap git rsync vim sqlite3 patch perl nftables systemd e2fsprogs
  restic strace subversion python3-certbot python3-lmdb clang-format clang-tidy shellcheck curl chromium
- inotify-tools attr postgresql mariadb-server redis-server"
+ inotify-tools attr acl libcap2-bin postgresql mariadb-server redis-server podman crun busybox-static"
 case ${1:-} in
 --build-only) want=$packages ;;
 --basic) want="$packages $basic_packages" ;;

@@ -50,7 +50,8 @@
     X(RECOVERY, "complete recovery after a lost majority; recognising cloned machines; events for closed files")       \
     X(LARGE, "files of 16 TiB with holes; usage counters; keeping open files; recovery range by range")                \
     X(VOLUMES, "volumes: directories that one mount owns")                                                             \
-    X(MACHINES, "tokens for new machines; spares and healing; host names, mounts and events in the status")
+    X(MACHINES, "tokens for new machines; spares and healing; host names, mounts and events in the status")            \
+    X(APPLICATIONS, "access control lists and file capabilities; the age of the last backup")
 
 enum format {
     FORMAT_NONE, /* not known yet */
