@@ -53,6 +53,7 @@ include src/ctrl/machines/module.am
 include src/ctrl/inventory/module.am
 include fuse/setup/module.am
 include fuse/direct/module.am
+include fuse/plugin/module.am
 include tests/machines/module.am
 include man/module.am
 include .package/module.am

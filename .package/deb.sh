@@ -47,6 +47,7 @@ take rgkvd usr/sbin/rgkvd usr/lib/systemd/system/rgkvd.service usr/share/man/man
 take rgkvfs usr/sbin/{rgkvfs,mount.rgkvfs,mount.fuse.rgkvfs} usr/lib/systemd/system/rgkvfs@.service usr/share/man/man8/{rgkvfs,mount.rgkvfs,mount.fuse.rgkvfs}.8 \
     usr/share/man/man5/rgkvfs-ctrl.5 usr/share/bash-completion/completions/rgkvfs \
     usr/share/rgkvfs/alerts.yml usr/share/rgkvfs/dashboard.json
+take rgkvfs usr/lib/systemd/system/{rgkvfs-plugin.service,rgkvfs-plugin.socket,rgkvfs-volume@.service}
 take rgkvfs usr/bin/rgkvfs usr/share/man/man7
 ln -sfn rgkvfs "$build/rgkvfs.pkg/usr/sbin/mount.rgkvfs"
 ln -sfn rgkvfs "$build/rgkvfs.pkg/usr/sbin/mount.fuse.rgkvfs"

@@ -96,6 +96,7 @@ void daemon_fail(struct daemon *d, int code, const char *sentence)
     struct buf safe = {0};
     quote_text(&safe, bytes_str(sentence));
     fprintf(stderr, "rgkvfs: %s\n", buf_string(&safe));
+    notify_systemd_failure(EIO, (const char *)safe.data);
     buf_release(&safe);
     tell(d, (unsigned char)code);
     exit(code);

@@ -87,11 +87,12 @@ fuse/snapshot base kv ctrl/snapshot fuse/inode fuse/call fuse/open fuse/snapshot
 fuse/watch base fuse/inode/attr_archive.h kv/watch net/net_watch.h fuse/caller fuse/call fuse/watch fuse/control/control_tree.h
 fuse/txn base kv kv/txn kv/lock/fence.h fuse/mount fuse/caller fuse/inode fuse/call fuse/open fuse/control fuse/kernel fuse/owner fuse/txn
 fuse/ops base kv kv/usage/names.h kv/txn/txn.h auth fuse/mount fuse/caller fuse/inode fuse/call fuse/open fuse/lock fuse/control fuse/ops fuse/kernel fuse/snapshot/snapshot.h fuse/owner fuse/txn/file.h fuse/txn/request.h fuse/watch/watch.h
-fuse/volume base kv/lock/protocol.h client/volume/volume.h net/net_driver.h fuse/mount fuse/call fuse/open/attr.h fuse/open/xattr_reply.h fuse/lock fuse/control/events.h fuse/snapshot/snapshot.h fuse/ops fuse/volume
+fuse/volume base loop/notify.h kv/lock/protocol.h client/volume/volume.h net/net_driver.h fuse/mount fuse/call fuse/open/attr.h fuse/open/xattr_reply.h fuse/lock fuse/control/events.h fuse/snapshot/snapshot.h fuse/ops fuse/volume
 fuse/inotify base kv/root.h client/watch net/net_watch.h fuse/mount fuse/helper fuse/caller fuse/call fuse/inode fuse/open fuse/inotify
 fuse/handover base loop kv/lock/protocol.h client/lock fuse/mount fuse/caller fuse/inode fuse/call fuse/open fuse/lock fuse/control fuse/ops fuse/kernel fuse/handover fuse/watch fuse/owner fuse/inotify/inotify.h
+fuse/plugin base kv/txn/txn.h kv/usage/names.h kv/volume/protocol.h loop/clock.h loop/notify.h fuse/caller/procfs.h fuse/mount fuse/direct/target.h fuse/setup fuse/plugin
 fuse/guard base fuse/caller/procfs.h kv/lock fuse/lock/state.h fuse/guard
-fuse/command fuse/direct base fuse/setup loop/clock.h ctrl/machines/admin.h kv kv/watch ctrl ctrl/text ctrl/status ctrl/snapshot ctrl/verify fuse/mount fuse/control fuse/txn/text.h fuse/watch fuse/handover/socket.h fuse/handover/unmount.h fuse/guard/lock_command.h fuse/command
+fuse/command fuse/plugin fuse/direct base fuse/setup loop/clock.h ctrl/machines/admin.h kv kv/watch ctrl ctrl/text ctrl/status ctrl/snapshot ctrl/verify fuse/mount fuse/control fuse/txn/text.h fuse/watch fuse/handover/socket.h fuse/handover/unmount.h fuse/guard/lock_command.h fuse/command
 fuse base fuse/volume/driver.h fuse/command/command.h fuse/mount fuse/handover kv client/lock ctrl/text ctrl/status loop auth net fuse fuse/caller fuse/inode fuse/call fuse/open fuse/lock fuse/control fuse/ops fuse/guard fuse/kernel ctrl/snapshot ctrl/verify kv/txn fuse/owner fuse/inotify/inotify.h fuse/txn/text.h
 TABLE
 
@@ -99,22 +100,22 @@ TABLE
 cycle=$(cd "$src" && grep -rE '^ *# *include *"fuse/' fuse --include='*.[ch]' |
     sed 's,/[^/:]*:[^"]*"\([^"]*\)/[^/"]*".*, \1,' | tsort 2>&1 >/dev/null) || complain "folders of fuse include each other: $cycle"
 
-only() { # header, folders
+only() { # header, one or two patterns of files
     for f in $(grep -lrE "# *include *[<\"]$1[>\"]" "$src/src" "$src/fuse" --include='*.[ch]' || true); do
-        case "$f" in $2) ;; *) complain "$f includes $1: that is not its place" ;; esac
+        case "$f" in $2 | ${3:-$2}) ;; *) complain "$f includes $1: that is not its place" ;; esac
     done
 }
-only 'microhttpd\.h' "$src/src/http/*"
+only 'microhttpd\.h' "$src/src/http/*" "$src/fuse/plugin/http.c"
 only 'uthash\.h' "$src/src/base/hash_table.h"
 only 'tpl\.h' "$src/src/wire/*"
 only 'rocksdb/c\.h' "$src/src/store/*"
 only 'openssl/.*\.h' "$src/src/tls/*"
 
-# Only fuse/caller reads /proc about other processes. The guard is no part of the mount, and reads about its children.
+# Only fuse/caller reads /proc about other processes. The guard and the plug-in are no part of the mount.
 for f in $(grep -lrE '"/proc(/?"|/%|/[0-9])|caller/procfs\.h"|\b(procfs_[a-z_]+|fuse_req_getgroups)\(' "$src/fuse" \
     --include='*.[ch]'); do
     case "$f" in
-    "$src"/fuse/caller/* | "$src"/fuse/guard/descendants.c) ;;
+    "$src"/fuse/caller/* | "$src"/fuse/guard/descendants.c | "$src"/fuse/plugin/containers.c) ;;
     *) complain "$f reads /proc about another process: ask fuse/caller" ;;
     esac
 done

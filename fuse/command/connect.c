@@ -348,8 +348,10 @@ int command_connect(int argc, char *const *argv)
     if (err == RGKV_PENDING)
         services_print_commands(&c.services, !c.client, true, c.client ? "health" : "machines");
     int code = command_setup_end(err == RGKV_PENDING ? RGKV_OK : err, &why);
-    if (!err)
+    if (!err) {
+        services_offer_plugin();
         code = print_outcome(&c);
+    }
     key_forget(&c.reply.secret);
     host_release(&c.host);
     return code;

@@ -6,6 +6,7 @@
 #include "base/quote.h"
 #include "fuse/mount/mount_table.h"
 #include "fuse/mount/mountpoint.h"
+#include "fuse/plugin/binds.h"
 
 static bool below(const char *path, const char *mountpoint)
 {
@@ -29,7 +30,8 @@ struct found_mounts {
     struct buf names; /* Their quoted paths, with commas. */
 };
 
-/* Leaves the last mount in `ret_path`. With `needs_ctrl` the function asks each mount, which may hang. */
+/* Leaves the last mount in `ret_path`. With `needs_ctrl` the function asks each mount, which may hang. The
+ * plug-in's mounts never have control files, and only root could ask them. */
 static void scan_mounts(bool needs_ctrl, char ret_path[PATH_MAX], struct found_mounts *found)
 {
     char here[PATH_MAX];
@@ -37,7 +39,7 @@ static void scan_mounts(bool needs_ctrl, char ret_path[PATH_MAX], struct found_m
     if (!getcwd(here, sizeof here))
         here[0] = '\0';
     for (struct mount_entry e; !found->inside && mount_table_next(&table, &e);) {
-        if (!e.rgkvfs || (needs_ctrl && probe_control_files(e.path) == ENOENT))
+        if (!e.rgkvfs || binds_is_of_plugin(&e) || (needs_ctrl && probe_control_files(e.path) == ENOENT))
             continue;
         buf_printf(&found->names, "%s", found->n++ ? ", " : "");
         quote_name(&found->names, bytes_str(e.path));

@@ -234,6 +234,8 @@ static enum rgkv_err print_next_line(struct init *in, struct buf *why)
                in->cluster.view.n_controllers < COPIES ? " They rest on one disk until the cluster has three machines."
                                                        : "",
                buf_string(&line));
+    if (!err)
+        services_offer_plugin();
     buf_release(&line);
     return err;
 }

@@ -3,6 +3,7 @@
 #include "fuse/command/check.h"
 #include "fuse/command/files.h"
 #include "fuse/command/machines.h"
+#include "fuse/command/plugin.h"
 #include "fuse/command/settled.h"
 #include "fuse/command/setup.h"
 #include "fuse/command/snapshots.h"
@@ -192,6 +193,20 @@ const struct command commands[] = {
                    "A dead owner needs no command: the next mount gets the volume within 10 s.\n\n"
                    "  rgkvfs evict db\n",
         .run = command_evict,
+    },
+    {
+        .name = "plugin",
+        .operands = "[CONTROLLER,...] [-o OPTIONS] | ACTION [ARGUMENT...]",
+        .summary = "give Docker, Podman, k3s and Nomad volumes that exist on all machines",
+        .details = "Without an action it serves the engines on /run/docker/plugins/rgkvfs.sock, and gives each mount\n"
+                   "the OPTIONS. It needs root. See rgkv-containers(7) and rgkv-plugin(7). The actions are:\n\n"
+                   "  enable                          start it as a service, now and at each boot, and set Podman up\n"
+                   "  list                            list the volumes, and the removed ones\n"
+                   "  create NAME [OPTION=VALUE...]   make a volume, with size=, shared=, uid= and gid=\n"
+                   "  remove [--force] NAME           move a volume aside for seven days\n"
+                   "  restore NAME [NEW_NAME]         bring a removed volume back\n"
+                   "  flexvolume CALL...              be the driver that the kubelet calls\n",
+        .main = command_plugin,
     },
     {
         .name = "locks",

@@ -5,6 +5,7 @@
 #include <sys/sysmacros.h>
 
 #define OWNER ",user_id="
+#define TYPE " - fuse.rgkvfs "
 
 /* Decodes the octal escapes of blanks and backslashes. */
 static void unescape(char *path)
@@ -29,7 +30,9 @@ static bool parse(const char *line, struct mount_entry *ret_e)
         return false;
     const char *options = strrchr(line, ' '), *owner = options ? strstr(options, OWNER) : NULL;
     ret_e->owner = owner ? (uid_t)strtoul(owner + strlen(OWNER), NULL, 10) : 0;
-    ret_e->rgkvfs = strstr(line, " - fuse.rgkvfs ") != NULL;
+    const char *type = strstr(line, TYPE), *source = type ? type + strlen(TYPE) : "";
+    ret_e->rgkvfs = type != NULL;
+    (void)snprintf(ret_e->source, sizeof ret_e->source, "%.*s", (int)strcspn(source, " "), source);
     unescape(ret_e->path);
     return true;
 }

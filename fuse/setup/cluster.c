@@ -21,6 +21,8 @@ static void on_answer(void *arg, const struct client_effect *e)
     q->answered = true;
     q->err = e->err ? e->err : e->result ? e->result->err : RGKV_OK;
     uv_stop(&c->loop);
+    if (e->reply)
+        c->reply.shard_time_s = e->reply->shard_time_us / 1000000;
     if (q->err) {
         buf_printf(q->why, "%s", *e->why ? e->why : rgkv_err_sentence(q->err));
     } else if (e->view) {
@@ -29,7 +31,7 @@ static void on_answer(void *arg, const struct client_effect *e)
     } else if (e->reply) {
         buf_set(&c->reply.data, e->reply->data);
         c->reply.version = e->reply->attr.version;
-        c->reply.shard_time_s = e->reply->shard_time_us / 1000000;
+        c->reply.more = e->reply->more;
     }
 }
 
@@ -43,7 +45,7 @@ enum rgkv_err cluster_ask(struct cluster *c, const struct client_request *q, str
 {
     struct question question = {.cluster = c, .why = why};
     buf_clear(why);
-    uint64_t since_us = clock_now_us(), id = net_client_submit(c->client, q, TIMEOUT_US, on_answer, &question);
+    uint64_t since_us = clock_now_us(), id = net_client_submit(c->client, q, c->timeout_us, on_answer, &question);
     while (!question.answered) {
         if (is_refused(c, since_us))
             net_client_cancel(c->client, id);
@@ -64,9 +66,15 @@ enum rgkv_err cluster_ask_kv(struct cluster *c, struct kv_request q, struct buf 
 enum rgkv_err cluster_open(struct cluster *c, const struct addr_list *controllers, const char *key_file,
                            struct buf *why)
 {
+    return cluster_open_within(c, controllers, key_file, TIMEOUT_US, why);
+}
+
+enum rgkv_err cluster_open_within(struct cluster *c, const struct addr_list *controllers, const char *key_file,
+                                  uint64_t timeout_us, struct buf *why)
+{
     struct net_client_options o = {.key = key_file, .distrusts_forwarders = true};
     o.n_controllers = addr_list_copy(controllers, o.controllers);
-    *c = (struct cluster){0};
+    *c = (struct cluster){.timeout_us = timeout_us};
     signal(SIGPIPE, SIG_IGN);
     int rc = uv_loop_init(&c->loop);
     if (rc)

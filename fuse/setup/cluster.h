@@ -8,10 +8,12 @@
 struct cluster {
     uv_loop_t loop;
     struct net_client *client;
+    uint64_t timeout_us;   /* Of each request. */
     struct ctrl_view view; /* From the last CLIENT_VIEW. */
     struct {
         struct buf data;
-        uint64_t version, shard_time_s;
+        uint64_t version, shard_time_s; /* An error has the time, too. */
+        bool more;
     } reply; /* To the last CLIENT_KV. */
 };
 
@@ -19,8 +21,11 @@ struct cluster {
  * The caller closes `c` in each case. */
 MUST_USE enum rgkv_err cluster_open(struct cluster *c, const struct addr_list *controllers, const char *key_file,
                                     struct buf *why);
+/* The same with another timeout than 30 s. */
+MUST_USE enum rgkv_err cluster_open_within(struct cluster *c, const struct addr_list *controllers, const char *key_file,
+                                           uint64_t timeout_us, struct buf *why);
 void cluster_close(struct cluster *c); /* A zeroed struct is fine. */
-/* Waits for at most 30 s. The sentence replaces the content of `why`. */
+/* UNREACHABLE after the timeout. The sentence replaces the content of `why`. */
 MUST_USE enum rgkv_err cluster_ask(struct cluster *c, const struct client_request *q, struct buf *why);
 MUST_USE enum rgkv_err cluster_ask_kv(struct cluster *c, struct kv_request q, struct buf *why);
 

@@ -14,6 +14,8 @@
 #define SETUP_KEY_FILE SETUP_KEY_DIR "/key"
 #define SETUP_PENDING_KEY_FILE SETUP_KEY_FILE ".pending" /* A credential that the cluster may not know yet. */
 #define SETUP_JOURNAL_FILE SETUP_KEY_DIR "/init"         /* How far init has come. */
+#define SETUP_PLUGIN_SOCKET_DIR "/run/docker/plugins"
+#define SETUP_PLUGIN_SOCKET SETUP_PLUGIN_SOCKET_DIR "/rgkvfs.sock"
 
 /* Returns IO, with the sentence "PATH cannot be VERB: " and the text of errno. */
 MUST_USE enum rgkv_err file_failure(const char *path, const char *verb, struct buf *why);

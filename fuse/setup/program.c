@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/prctl.h>
+#include <sys/signalfd.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -50,4 +51,25 @@ void program_find(const char *name, char ret_path[static PATH_MAX])
     if (!realpath("/proc/self/exe", self) || snprintf(ret_path, PATH_MAX, "%s/%s", dirname(self), name) >= PATH_MAX ||
         access(ret_path, X_OK))
         snprintf(ret_path, PATH_MAX, "%s", name);
+}
+
+bool program_has_systemd(void) { return !access("/run/systemd/system", F_OK); } /* sd_booted(3) */
+
+int program_watch_signals(void)
+{
+    static const int numbers[] = {SIGTERM, SIGINT, SIGHUP, SIGCHLD};
+    sigset_t set;
+    sigemptyset(&set);
+    for (size_t i = 0; i < ARRAY_LEN(numbers); i++)
+        sigaddset(&set, numbers[i]);
+    (void)signal(SIGCHLD, SIG_DFL);
+    sigprocmask(SIG_SETMASK, &set, NULL);
+    return signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
+}
+
+void program_unblock_signals(void)
+{
+    sigset_t none;
+    sigemptyset(&none);
+    sigprocmask(SIG_SETMASK, &none, NULL);
 }

@@ -17,5 +17,10 @@ bool program_wait(pid_t child);
 
 /* Finds rgkvd or rgkvfs beside this program. Otherwise the path is the bare name. */
 void program_find(const char *name, char ret_path[static PATH_MAX]);
+bool program_has_systemd(void);
+
+/* Blocks SIGCHLD and the signals that ask for an end. Returns a non-blocking signalfd(2) for them, or -1 with errno. */
+int program_watch_signals(void);
+void program_unblock_signals(void); /* For a child. */
 
 #endif

@@ -14,6 +14,8 @@
 #include "fuse/setup/program.h"
 
 #define NODE_UNIT "rgkvd.service"
+#define PLUGIN_UNIT "rgkvfs-plugin.service"
+#define PODMAN_DIR "/etc/containers/containers.conf.d"
 #define UNITS_DIR "/etc/systemd/system"
 
 /* ---- checks ---- */
@@ -84,7 +86,7 @@ static enum rgkv_err check_installed(const char *unit, const char *package, stru
 
 enum rgkv_err services_init(struct services *s, const char *mountpoint, bool with_node, struct buf *why)
 {
-    *s = (struct services){.has_systemd = !access("/run/systemd/system", F_OK)}; /* sd_booted(3) */
+    *s = (struct services){.has_systemd = program_has_systemd()};
     enum rgkv_err err = find_mountpoint(s, mountpoint, why);
     if (err || !s->has_systemd)
         return err;
@@ -179,6 +181,33 @@ enum rgkv_err services_stop_mount(const struct services *s, struct buf *why)
                        s->mountpoint, strerror(errno));
     stop(s, s->mount_unit);
     return RGKV_OK;
+}
+
+/* ---- the volume plug-in ---- */
+
+/* Podman does not search for plug-ins, and by default gives up before a dead owner has lost its volume. */
+static enum rgkv_err configure_podman(struct buf *why)
+{
+    static const char text[] = "# Written by rgkvfs plugin enable. See rgkv-plugin(7).\n"
+                               "[engine]\nvolume_plugin_timeout = 120\n\n"
+                               "[engine.volume_plugins]\nrgkvfs = \"" SETUP_PLUGIN_SOCKET "\"\n";
+    enum rgkv_err err = file_make_dirs(PODMAN_DIR, 0755, why);
+    return err ? err : file_replace(PODMAN_DIR "/rgkvfs.conf", bytes_str(text), why);
+}
+
+enum rgkv_err services_start_plugin(struct buf *why)
+{
+    enum rgkv_err err = configure_podman(why);
+    if (err || !program_has_systemd())
+        return err ? err : RGKV_PENDING;
+    err = check_installed(PLUGIN_UNIT, "rgkvfs", why);
+    return err ? err : start(PLUGIN_UNIT, false, why);
+}
+
+void services_offer_plugin(void)
+{
+    if (!file_exists(PODMAN_DIR, "rgkvfs.conf"))
+        puts("For volumes in Docker, Podman, k3s or Nomad on this machine, type: rgkvfs plugin enable");
 }
 
 /* ---- without systemd ---- */

@@ -1,4 +1,4 @@
-/* Starts and stops the node and the mount. Without systemd the user does that. */
+/* Starts and stops the node, the mount and the volume plug-in. Without systemd the user does that. */
 #ifndef RGKV_FUSE_SETUP_SERVICES_H
 #define RGKV_FUSE_SETUP_SERVICES_H
 
@@ -24,6 +24,10 @@ MUST_USE enum rgkv_err services_start_mount(const struct services *s, struct buf
 /* Both also disable the service, so that a reboot does not start a half-made set-up. */
 MUST_USE enum rgkv_err services_stop_node(const struct services *s, struct buf *why);
 MUST_USE enum rgkv_err services_stop_mount(const struct services *s, struct buf *why);
+
+/* Sets Podman up, also before it is installed, and enables and starts the plug-in. PENDING: there is no systemd. */
+MUST_USE enum rgkv_err services_start_plugin(struct buf *why);
+void services_offer_plugin(void); /* Prints the command for that, unless it has run. */
 
 /* Prints the commands for those of the two that do not run, and then that of `rgkvfs NEXT MOUNTPOINT`. */
 void services_print_commands(const struct services *s, bool node, bool mount, const char *next);

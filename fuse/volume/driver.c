@@ -9,6 +9,7 @@
 #include "fuse/volume/request.h"
 #include "fuse/volume/setid.h"
 #include "kv/lock/protocol.h"
+#include "loop/notify.h"
 
 #define DIRECTORY_MODE 0755u
 #define WAKEUP_MS 10u
@@ -42,6 +43,7 @@ static void report_loss(struct volume_mount *vm, const char *why)
                                                      .number = EIO,
                                                      .sentence = m->volume_loss});
     (void)fprintf(stderr, "rgkvfs: %s\n", m->volume_loss);
+    notify_systemd_failure(EIO, m->volume_loss);
     if (m->events)
         events_add(m->events, m->volume_loss);
     caches_drop_all(vm);

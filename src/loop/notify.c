@@ -1,6 +1,7 @@
 #include "loop/notify.h"
 
 #include <stddef.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -23,4 +24,13 @@ void notify_systemd(const char *lines)
     socklen_t to_len = (socklen_t)(offsetof(struct sockaddr_un, sun_path) + len);
     (void)!sendto(fd, lines, strlen(lines), MSG_NOSIGNAL, (struct sockaddr *)&to, to_len);
     close(fd);
+}
+
+void notify_systemd_failure(int number, const char *sentence)
+{
+    char lines[2048];
+    (void)snprintf(lines, sizeof(lines), "ERRNO=%d\nSTATUS=%s", number, sentence);
+    for (char *end = strstr(lines, "STATUS="); end && (end = strchr(end, '\n'));)
+        *end = ' ';
+    notify_systemd(lines);
 }

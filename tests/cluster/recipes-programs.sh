@@ -1,6 +1,6 @@
 #!/bin/bash
-# Types the recipes of rgkv-setup(7) and rgkv-containers(7) that need other programs, on three systems with systemd.
-# It installs podman, Caddy and cryptsetup there. Debian has no Nomad: NOMAD=FILE names that program.
+# Types the recipes of rgkv-setup(7) and rgkv-services(7) that need other programs, on three systems with systemd.
+# It installs Caddy and cryptsetup there.
 set -euo pipefail
 build=$(realpath "${top_builddir:-.build/dev}")
 if [ -z "${RGKVFS_DEBS:-}" ] && [ "$(id -u)" = 0 ]; then # The machines cannot download.
@@ -8,12 +8,13 @@ if [ -z "${RGKVFS_DEBS:-}" ] && [ "$(id -u)" = 0 ]; then # The machines cannot d
     export RGKVFS_DEBS
     trap 'rm -rf "$RGKVFS_DEBS"' EXIT
     apt-get install -qq -y --download-only --no-install-recommends -o Debug::NoLocking=1 -o APT::Sandbox::User=root \
-        -o "Dir::Cache::archives=$RGKVFS_DEBS" podman crun caddy cryptsetup-bin busybox-static openssl
+        -o "Dir::Cache::archives=$RGKVFS_DEBS" caddy cryptsetup-bin openssl
     bash "$0"
     exit
 fi
 . "$(dirname "$0")/machines-lib.sh"
-setup=man/rgkv-setup.7.md containers=man/rgkv-containers.7.md
+. "$(dirname "$0")/podman-lib.sh"
+setup=man/rgkv-setup.7.md services=man/rgkv-services.7.md
 machines_start
 step "make install" install_build "$build"
 install_packages() {
@@ -49,24 +50,11 @@ step "the first machine is back" wait_until 90 on 1 test -e /mnt/kv/large
 
 # ---- podman ----
 
-# The machines have no registry, no network for containers, and no cgroup controllers. Their root is an overlay, which
-# needs the storage driver vfs. Its directory becomes a mount, as that of the driver overlay is.
-prepare_podman() {
-    local etc=$work/$1/root/etc
-    printf '%s\n' '[containers]' 'cgroups="disabled"' 'netns="host"' 'default_ulimits=[]' \
-        '[engine]' 'cgroup_manager="cgroupfs"' >"$etc/containers/containers.conf"
-    printf '%s\n' '[storage]' 'driver="vfs"' 'runroot="/run/containers"' 'graphroot="/var/lib/containers"' \
-        >"$etc/containers/storage.conf"
-    echo '/var/lib/containers /var/lib/containers none bind 0 0' >>"$etc/fstab"
-    on "$1" sh -ec 'mkdir -p /var/lib/containers && systemctl daemon-reload && mount /var/lib/containers
-        mkdir -p /tmp/image/bin && cp /bin/busybox /tmp/image/bin && chroot /tmp/image /bin/busybox --install -s /bin
-        tar -C /tmp/image -c . | podman import -q - docker.io/library/busybox' >/dev/null
-}
-after_mount="$containers#Start after the mount"
+after_mount="$services#Start after the mount"
 for i in 1 2; do
-    step "podman has an image on $i" prepare_podman $i
+    step "podman has an image on $i" podman_prepare $i
     step "podman starts after the mount on $i" types_block $i "$after_mount" 1
-    step "a volume on $i" types_block $i "$containers#A volume for podman or Docker" 1
+    step "a volume on $i" types_block $i "$services#Bind a directory into a container" 1
 done
 has_lines() { [ "$(on "$1" podman exec "$2" cat "$3" | xargs)" = "$4" ]; }
 step "both containers have written to it" has_lines 1 app /data/log "hello hello"
@@ -74,7 +62,7 @@ step "it has no .ctrl" on 1 podman exec app test ! -e /data/.ctrl -a ! -e /data/
 
 crash() { on "$1" systemctl kill --signal KILL --kill-whom main "$2"; }
 dead() { [[ $(on 2 podman exec app cat /data/log 2>&1) == *"not connected"* ]]; }
-step "a volume with its own mount" types_block 2 "$containers#A volume that survives a crash of the mount" 1
+step "a volume with its own mount" types_block 2 "$services#A bind that survives a crash of the mount" 1
 step "it has no .ctrl either" on 2 podman exec web sh -c 'echo one >/vol/data/log && test ! -e /vol/data/.ctrl'
 crash 2 rgkvfs@mnt-web-data
 crash 2 rgkvfs@mnt-kv
@@ -95,7 +83,7 @@ site() { printf '%s {\n\ttls internal\n\trespond hello\n}\n' "$2" >>"$work/$1/ro
 for i in 1 2; do
     site $i one.test
     step "Caddy starts after the mount on $i" on $i bash -ec "$caddy_after_mount"
-    step "and stores on it" types_block $i "$containers#Certificates of Caddy on several hosts" 1
+    step "and stores on it" types_block $i "$services#Certificates of Caddy on several hosts" 1
 done
 step "both serve the same certificate" wait_until 30 same_certificate one.test
 for i in 1 2; do site $i two.test; done
@@ -113,51 +101,6 @@ step "alone, a machine fails to mount" wait_until 120 has_retried
 boot 2 && boot 3
 step "with the others, its container gets the volume" wait_until 120 has_lines 1 app /data/log "hello hello"
 step "and Caddy its certificates" wait_until 120 same_certificate one.test
-
-# ---- Nomad ----
-
-# No task can run: the drivers that mount volumes need cgroup controllers.
-nomad_has_the_volume() {
-    local nomad="$containers#A shared volume for Nomad" root=$work/3/root
-    install -D "$NOMAD" "$root/usr/local/bin/nomad"
-    mkdir -p "$root/etc/nomad.d"
-    cat >"$root/etc/nomad.d/nomad.hcl" <<'END'
-data_dir = "/var/lib/nomad"
-disable_update_check = true
-server {
-  enabled = true
-  bootstrap_expect = 1
-}
-client {
-  enabled = true
-  network_interface = "eth0"
-  cpu_total_compute = 1000
-  options = { "fingerprint.denylist" = "env_aws,env_gce,env_azure,env_digitalocean,consul,vault" }
-}
-END
-    printf '[Service]\nExecStart=nomad agent -config /etc/nomad.d\n' >"$root/etc/systemd/system/nomad.service"
-    cat >"$root/root/job.hcl" <<END
-job "write" {
-  type = "batch"
-  group "write" {
-    $(block "$nomad" 2)
-    task "write" {
-      driver = "exec"
-      $(block "$nomad" 3)
-      config { command = "true" }
-    }
-  }
-}
-END
-    wait_until 90 on 3 test -e /mnt/kv/large && on 3 systemctl daemon-reload && types_block 3 "$nomad" 1 &&
-        wait_until 90 on 3 sh -c 'nomad node status -self -verbose | grep -E "^shared +false +/mnt/kv/shared"' &&
-        on 3 nomad job validate /root/job.hcl
-}
-if [ -n "${NOMAD:-}" ]; then
-    step "Nomad offers the volume, and accepts the job" nomad_has_the_volume
-else
-    echo "not tried: Nomad"
-fi
 
 # ---- LUKS, as far as it goes without device-mapper ----
 

@@ -1,11 +1,11 @@
 #!/bin/bash
-# Types recipes of rgkv-setup(7) and rgkv-containers(7) on three systems with systemd: from one machine to three, data
+# Types recipes of rgkv-setup(7) and rgkv-services(7) on three systems with systemd: from one machine to three, data
 # on another disk, and a volume that survives a crash of its mount; and the unit of rgkv-volumes(7). recipes-programs.sh
 # has those that need podman, Caddy or cryptsetup.
 set -euo pipefail
 build=$(realpath "${top_builddir:-.build/dev}")
 . "$(dirname "$0")/machines-lib.sh"
-setup=man/rgkv-setup.7.md containers=man/rgkv-containers.7.md
+setup=man/rgkv-setup.7.md services=man/rgkv-services.7.md
 
 short_recipes() {
     awk '!fenced && /^## / { heading = $0; lines = 0 }
@@ -56,10 +56,10 @@ refuses() { ! on 3 systemctl start rgkvd 2>/dev/null && [ -z "$(on 3 ls /var/lib
 on 3 sh -ec 'systemctl stop rgkvd srv.mount; sed -i "s/tmpfs/nosuchfs/" /etc/fstab; systemctl daemon-reload'
 step "without the disk it does not start" refuses
 
-# ---- a volume that survives a crash of the mount ----
+# ---- a bind that survives a crash of the mount ----
 
 # A mount namespace with the bind mount that podman would make stands in for the container.
-volume="$containers#A volume that survives a crash of the mount"
+volume="$services#A bind that survives a crash of the mount"
 step "the volume is mounted" on 2 bash -ec "$(block "$volume" 1 | grep -v ^podman)"
 bind=$(typed "$volume" podman | grep -oP -- '-v \K[^ ]*')
 IFS=: read -r outer inner propagation <<<"$bind"

@@ -1,0 +1,113 @@
+#include "fuse/plugin/actions.h"
+
+#include <inttypes.h>
+#include <time.h>
+
+#include "base/quote.h"
+#include "fuse/plugin/attach.h"
+#include "fuse/plugin/known.h"
+#include "fuse/plugin/removal.h"
+#include "fuse/plugin/settings.h"
+
+#define LAST_TIME_S 253402300799u /* The end of the year 9999. */
+
+json_t *json_time(uint64_t seconds)
+{
+    char text[32];
+    (void)strftime(text, sizeof text, "%FT%TZ", gmtime(&(time_t){(time_t)MIN(seconds, LAST_TIME_S)}));
+    return json_string(text);
+}
+
+enum rgkv_err action_create(const char *name, json_t *options, struct buf *why)
+{
+    struct cluster c = {0};
+    struct spec spec;
+    enum rgkv_err err = spec_parse(options, &spec, why);
+    if (!err)
+        err = settings_connect(&c, ACTION_REQUEST_US, why);
+    if (!err)
+        err = registry_create(&c, name, &spec, why);
+    if (!err)
+        known_note(name, true);
+    cluster_close(&c);
+    return err;
+}
+
+enum rgkv_err action_remove(const char *name, bool force, struct buf *why)
+{
+    struct cluster c;
+    attach_settle(name);
+    enum rgkv_err err = settings_connect(&c, ACTION_REQUEST_US, why);
+    if (!err)
+        err = removal_remove(&c, name, force, why);
+    if (!err)
+        known_note(name, false);
+    cluster_close(&c);
+    return err;
+}
+
+enum rgkv_err action_restore(const char *removed, const char *name, struct buf *why)
+{
+    struct cluster c;
+    enum rgkv_err err = settings_connect(&c, ACTION_REQUEST_US, why);
+    if (!err)
+        err = removal_restore(&c, removed, name, why);
+    cluster_close(&c);
+    return err;
+}
+
+static void print_volume(const char *name, const struct registry_entry *e, struct buf *out)
+{
+    buf_printf(out, "%s shared=%s owner=", name, e->shared ? "true" : "false");
+    quote_name(out, bytes_str(e->dir.owner.token ? e->dir.owner.host : "-"));
+    buf_printf(out, " bytes=%" PRIu64, e->dir.bytes);
+    if (e->dir.max_bytes)
+        buf_printf(out, " limit=%" PRIu64 "\n", e->dir.max_bytes);
+    else
+        buf_printf(out, " limit=-\n");
+}
+
+static enum rgkv_err list_volumes(struct cluster *c, struct buf *out, struct buf *why)
+{
+    json_t *names = NULL;
+    enum rgkv_err err = records_list(c, "", &names, why);
+    for (size_t i = 0; i < json_array_size(names) && !err; i++) {
+        const char *name = json_string_value(json_array_get(names, i));
+        struct registry_entry e;
+        err = spec_name_is_valid(name) ? known_find(c, name, &e, why) : RGKV_NOT_FOUND;
+        if (!err)
+            print_volume(name, &e, out);
+        err = registry_is_absent(err) ? RGKV_OK : err;
+    }
+    json_decref(names);
+    return err;
+}
+
+static enum rgkv_err list_removed(struct cluster *c, struct buf *out, struct buf *why)
+{
+    json_t *records = NULL, *record;
+    size_t i;
+    enum rgkv_err err = removal_list(c, &records, why);
+    json_array_foreach(records, i, record) {
+        json_t *expires = json_time(json_get_count(record, "expires_s"));
+        quote_name(out, json_get_text(record, "directory"));
+        buf_printf(out, " was=");
+        quote_name(out, json_get_text(record, "name"));
+        buf_printf(out, " kept_until=%s\n", json_string_value(expires));
+        json_decref(expires);
+    }
+    json_decref(records);
+    return err;
+}
+
+enum rgkv_err action_list(struct buf *out, struct buf *why)
+{
+    struct cluster c;
+    enum rgkv_err err = settings_connect(&c, ACTION_REQUEST_US, why);
+    if (!err)
+        err = list_volumes(&c, out, why);
+    if (!err)
+        err = list_removed(&c, out, why);
+    cluster_close(&c);
+    return err;
+}

@@ -1,0 +1,19 @@
+/* What the engines, the kubelet and the command line have in common. Each call has its own connection to the cluster,
+ * and returns within a minute. Names must be valid. */
+#ifndef RGKV_FUSE_PLUGIN_ACTIONS_H
+#define RGKV_FUSE_PLUGIN_ACTIONS_H
+
+#include "base/json.h"
+
+#define ACTION_REQUEST_US 15000000u /* For each request to the cluster. */
+
+MUST_USE enum rgkv_err action_create(const char *name, json_t *options, struct buf *why); /* See spec_parse(). */
+MUST_USE enum rgkv_err action_remove(const char *name, bool force, struct buf *why);      /* See removal_remove(). */
+/* See removal_restore(). These two names need not be valid. */
+MUST_USE enum rgkv_err action_restore(const char *removed, const char *name, struct buf *why);
+/* Appends a line for each volume, and then for each removed one. */
+MUST_USE enum rgkv_err action_list(struct buf *out, struct buf *why);
+
+json_t *json_time(uint64_t seconds); /* As 2027-01-31T14:00:00Z. */
+
+#endif

@@ -1,0 +1,69 @@
+#include "fuse/plugin/binds.h"
+
+#include "fuse/plugin/local.h"
+
+bool binds_is_of_plugin(const struct mount_entry *e)
+{
+    const char *at = strchr(e->source, '@');
+    return e->rgkvfs && !e->owner && at && strlen(at + 1) == 8 && strspn(at + 1, "0123456789abcdef") == 8;
+}
+
+void binds_read(struct binds *b, struct mount_table table)
+{
+    for (struct mount_entry e; mount_table_next(&table, &e);) {
+        if (!binds_is_of_plugin(&e))
+            continue;
+        ARRAY_RESERVE_ONE(b->all, b->n, b->cap);
+        b->all[b->n++] = (struct bind){.id = e.id, .path = mem_strdup(e.path), .source = mem_strdup(e.source)};
+    }
+    mount_table_close(&table);
+}
+
+void binds_release(struct binds *b)
+{
+    ARRAY_FOR_EACH(struct bind, each, b->all, b->n) {
+        mem_free(each->path);
+        mem_free(each->source);
+    }
+    mem_free(b->all);
+    *b = (struct binds){0};
+}
+
+const char *binds_source_at(const struct binds *b, const char *path)
+{
+    for (size_t i = b->n; i--;)
+        if (!strcmp(b->all[i].path, path))
+            return b->all[i].source;
+    return NULL;
+}
+
+/* The last two names, with their slashes. */
+static const char *tail_of(const char *path)
+{
+    const char *last = strrchr(path, '/'), *before = last ? memrchr(path, '/', (size_t)(last - path)) : NULL;
+    return before ? before : path;
+}
+
+/* This needs no table of the host, which may have unmounted the volume already. */
+static bool is_mount_point(const struct bind *b)
+{
+    const char *tail = tail_of(b->path), *dir = strrchr(LOCAL_MOUNTS_DIR, '/');
+    return text_starts(tail, dir) && tail[strlen(dir)] == '/';
+}
+
+bool binds_has_further(const struct binds *host, const char *source)
+{
+    ARRAY_FOR_EACH(const struct bind, b, host->all, host->n)
+        if (!strcmp(b->source, source) && !is_mount_point(b))
+            return true;
+    return false;
+}
+
+/* A process in a chroot sees the host's own mounts, under other paths. */
+bool binds_is_use(const struct binds *host, const struct bind *seen)
+{
+    ARRAY_FOR_EACH(const struct bind, b, host->all, host->n)
+        if (!strcmp(b->source, seen->source) && (b->id == seen->id || !strcmp(tail_of(b->path), tail_of(seen->path))))
+            return false;
+    return !is_mount_point(seen);
+}

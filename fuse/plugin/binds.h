@@ -1,0 +1,33 @@
+/* Decides which entries of a mount table show that its namespace uses a volume. Pure.
+ *
+ * A volume's mount appears in many namespaces that do not use it: systemd copies the host's mounts for each sandboxed
+ * service, and an engine for each container that binds / or /run. Such a copy keeps the end of its path. An engine puts
+ * a volume at a path of the container's choice. */
+#ifndef RGKV_FUSE_PLUGIN_BINDS_H
+#define RGKV_FUSE_PLUGIN_BINDS_H
+
+#include "base/bytes.h"
+#include "fuse/mount/mount_table.h"
+
+struct bind {
+    int id;
+    char *path, *source;
+};
+
+struct binds { /* {0} is empty. */
+    struct bind *all;
+    size_t n, cap;
+};
+
+bool binds_is_of_plugin(const struct mount_entry *e); /* The source of such a mount is NAME@RANDOM. */
+/* Adds the table's mounts of the plug-in, and closes the table. */
+void binds_read(struct binds *b, struct mount_table table);
+void binds_release(struct binds *b);
+/* Returns the source of the topmost of these mounts at a path, borrowed; or NULL. */
+const char *binds_source_at(const struct binds *b, const char *path);
+/* True if the host has bound the volume somewhere besides its mount point. */
+bool binds_has_further(const struct binds *host, const char *source);
+/* True if `seen`, from the table of any process, is neither one of the host's mounts nor a copy of one. */
+bool binds_is_use(const struct binds *host, const struct bind *seen);
+
+#endif

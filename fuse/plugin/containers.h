@@ -1,0 +1,17 @@
+/* Finds the processes of the containers that use volumes, in their mount tables (binds.h). No engine is asked, and no
+ * file system gets a request. A volume is named by the source of its mount, which no other mount has. */
+#ifndef RGKV_FUSE_PLUGIN_CONTAINERS_H
+#define RGKV_FUSE_PLUGIN_CONTAINERS_H
+
+#include <sys/types.h>
+
+#include "base/json.h"
+
+/* Returns an object with a key for each source that a container uses. NULL: /proc cannot tell. */
+json_t *containers_sources(void);
+bool containers_use(const char *source); /* True also if /proc cannot tell. */
+/* Kills all processes of the containers that use the source, and waits some seconds for their end. Returns how many
+ * there were. */
+unsigned containers_kill(const char *source);
+
+#endif

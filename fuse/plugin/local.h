@@ -1,0 +1,33 @@
+/* The plug-in's files on this machine, and helpers for them. Only root can enter these directories. */
+#ifndef RGKV_FUSE_PLUGIN_LOCAL_H
+#define RGKV_FUSE_PLUGIN_LOCAL_H
+
+#include <limits.h>
+
+#include "base/json.h"
+
+#define LOCAL_MOUNTS_DIR "/run/rgkvfs-volumes"     /* Each mount point exists only while it is mounted. */
+#define LOCAL_RUN_DIR "/run/rgkvfs-plugin"         /* settings.h, and the server's lock. */
+#define LOCAL_SLOTS_DIR LOCAL_RUN_DIR "/slots"     /* slot.h */
+#define LOCAL_PODS_DIR LOCAL_RUN_DIR "/pods"       /* flexvolume.h */
+#define LOCAL_STATE_DIR "/var/lib/rgkvfs-plugin"   /* It survives a reboot. */
+#define LOCAL_KNOWN_DIR LOCAL_STATE_DIR "/known"   /* known.h */
+#define LOCAL_SHARES_DIR LOCAL_STATE_DIR "/shares" /* shares.h */
+
+struct local_path {
+    char text[PATH_MAX];
+};
+struct local_path local_path(const char *dir, const char *name);
+
+/* Checks for root, and makes the directories. NOT_PERMITTED, IO. */
+MUST_USE enum rgkv_err local_prepare(struct buf *why);
+json_t *local_list(const char *dir);                   /* A sorted array of the names that have no leading dot. */
+json_t *local_read(const char *dir, const char *name); /* NULL: the file is missing, or has no JSON. */
+/* Replaces the file durably, and takes the value. Only one process may write a name at a time. IO. */
+MUST_USE enum rgkv_err local_write(const char *dir, const char *name, json_t *value, struct buf *why);
+
+/* The string under `key`, borrowed. It is "" if there is none. */
+const char *json_get_string(const json_t *object, const char *key);
+void plugin_log(const char *format, ...) PRINTF(1, 2); /* A line on the standard error. Unsafe text is escaped. */
+
+#endif

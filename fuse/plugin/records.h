@@ -1,0 +1,36 @@
+/* The plug-in's records: ordinary files with a line of JSON, in the top-level directory .volumes. They are outside of
+ * the volumes, so that neither a container nor a copy of its files can change them.
+ *
+ *     NAME                 The top-level directory NAME is a volume, if it exists (registry.h).
+ *     NAME@HOST@RANDOM     That machine has mounted the shared volume (shares.h).
+ *     .removed-NAME-TIME   The top-level directory of the same name was the volume NAME (removal.h).
+ *
+ * The plug-ins of all releases share these files, so a field keeps its meaning. */
+#ifndef RGKV_FUSE_PLUGIN_RECORDS_H
+#define RGKV_FUSE_PLUGIN_RECORDS_H
+
+#include "base/json.h"
+#include "fuse/setup/cluster.h"
+
+#define RECORDS_DIR ".volumes"
+
+/* Makes the directory if needed. It also gives the logged time of its shard, which no wall clock can advance. */
+MUST_USE enum rgkv_err records_prepare(struct cluster *c, uint64_t *ret_logged_s, struct buf *why);
+/* Gives a sorted array of the names that begin with `prefix`. */
+MUST_USE enum rgkv_err records_list(struct cluster *c, const char *prefix, json_t **ret_names, struct buf *why);
+/* NOT_FOUND; DAMAGED: the file has no JSON. */
+MUST_USE enum rgkv_err records_get(struct cluster *c, const char *name, json_t **ret_record, struct buf *why);
+MUST_USE enum rgkv_err records_put(struct cluster *c, const char *name, json_t *record, struct buf *why);
+MUST_USE enum rgkv_err records_add(struct cluster *c, const char *name, json_t *record, struct buf *why); /* EXISTS */
+MUST_USE enum rgkv_err records_delete(struct cluster *c, const char *name, struct buf *why); /* It may be missing. */
+
+/* Each of these is one step, and is EXISTS if the root has the name. */
+MUST_USE enum rgkv_err records_put_with_directory(struct cluster *c, const char *name, json_t *record, uint32_t uid,
+                                                  uint32_t gid, struct buf *why);
+MUST_USE enum rgkv_err records_put_if_free(struct cluster *c, const char *name, json_t *record, struct buf *why);
+MUST_USE enum rgkv_err records_delete_if_free(struct cluster *c, const char *name, struct buf *why);
+
+/* As cluster_ask_kv(), with the present time, and with OWNED for a change in a volume. */
+MUST_USE enum rgkv_err store_change(struct cluster *c, struct kv_request q, struct buf *why);
+
+#endif

@@ -1,0 +1,111 @@
+#include "fuse/plugin/registry.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "kv/usage/names.h"
+#include "loop/clock.h"
+
+json_t *registry_record(const struct registry_entry *e)
+{
+    return json_pack("{sb sb so}", "shared", e->shared, "adopted", e->adopted, "created_s", json_count(e->created_s));
+}
+
+void registry_parse_record(const json_t *record, struct registry_entry *e)
+{
+    e->shared = json_is_true(json_object_get(record, "shared"));
+    e->adopted = !json_is_false(json_object_get(record, "adopted"));
+    e->created_s = json_get_count(record, "created_s");
+}
+
+enum rgkv_err registry_stat(struct cluster *c, const char *name, struct top_dir *ret_d, struct buf *why)
+{
+    struct volume_entry e;
+    enum rgkv_err err = cluster_ask_kv(c, (struct kv_request){.op = KV_VOLUME_STAT, .key = bytes_str(name)}, why);
+    if (err == RGKV_NOT_FOUND) {
+        buf_clear(why);
+        buf_printf(why, "no such volume: %s", name);
+    }
+    if (err)
+        return err;
+    struct reader r = reader_of(buf_bytes(&c->reply.data));
+    if (!volume_entry_next(&r, &e))
+        return FAILURE(why, RGKV_PROTOCOL, "a node sent a malformed description of %s", name);
+    *ret_d = (struct top_dir){.ino = e.ino,
+                              .bytes = e.bytes,
+                              .max_bytes = e.max_bytes,
+                              .owner = {.token = e.token, .expired = e.silence_us >= LEASE_EXPIRY_US}};
+    if (e.host.len)
+        memcpy(ret_d->owner.host, e.host.data, MIN(e.host.len, LOCK_HOST_BYTES_MAX));
+    return RGKV_OK;
+}
+
+enum rgkv_err registry_find(struct cluster *c, const char *name, struct registry_entry *ret_e, struct buf *why)
+{
+    json_t *record;
+    enum rgkv_err err = registry_stat(c, name, &ret_e->dir, why);
+    if (err)
+        return err;
+    err = records_get(c, name, &record, why);
+    if (err == RGKV_NOT_FOUND) {
+        buf_clear(why);
+        return FAILURE(why, RGKV_NO_DATA, "no such volume: the plug-in did not make the directory %s", name);
+    }
+    if (err)
+        return err;
+    registry_parse_record(record, ret_e);
+    json_decref(record);
+    return RGKV_OK;
+}
+
+static enum rgkv_err set_limit(struct cluster *c, const char *name, uint64_t max_bytes, struct buf *why)
+{
+    char value[24];
+    (void)snprintf(value, sizeof value, "%" PRIu64, max_bytes);
+    const struct kv_request q = {.op = KV_XATTR_SET,
+                                 .key = bytes_str(name),
+                                 .xattr_name = bytes_str(USAGE_MAX_XATTR),
+                                 .data = bytes_str(value)};
+    return max_bytes ? store_change(c, q, why) : RGKV_OK;
+}
+
+/* An existing record stays: another machine may just have made the volume. */
+static enum rgkv_err adopt(struct cluster *c, const char *name, struct registry_entry *e, struct buf *why)
+{
+    enum rgkv_err err = registry_stat(c, name, &e->dir, why);
+    if (err == RGKV_NOT_FOUND) {
+        buf_clear(why);
+        return FAILURE(why, RGKV_EXISTS, "%s is a file in the cluster's root, and no directory", name);
+    }
+    if (err)
+        return err;
+    e->adopted = true;
+    json_t *record = registry_record(e);
+    err = records_add(c, name, record, why);
+    json_decref(record);
+    return err == RGKV_EXISTS ? registry_find(c, name, e, why) : err;
+}
+
+enum rgkv_err registry_create(struct cluster *c, const char *name, const struct spec *s, struct buf *why)
+{
+    struct registry_entry e = {.shared = s->sharing == SPEC_SHARED, .created_s = clock_wall_us() / 1000000};
+    if (s->max_bytes && net_client_has_own_key(c->client))
+        return FAILURE(why, RGKV_NOT_PERMITTED, "size= needs the cluster secret: create the volume on a node");
+    enum rgkv_err err = records_prepare(c, NULL, why);
+    if (err)
+        return err;
+    json_t *record = registry_record(&e);
+    err = records_put_with_directory(c, name, record, s->uid, s->gid, why);
+    json_decref(record);
+    if (err == RGKV_EXISTS)
+        err = adopt(c, name, &e, why);
+    if (err)
+        return err;
+    if (s->sharing != SPEC_DEFAULT && e.shared != (s->sharing == SPEC_SHARED))
+        return FAILURE(why, RGKV_EXISTS, "the volume %s exists with shared=%s", name, e.shared ? "true" : "false");
+    err = set_limit(c, name, s->max_bytes, why);
+    if (err)
+        buf_printf(why, "; the volume exists, but may lack its limit: rgkvfs plugin create %s size=%" PRIu64 " sets it",
+                   name, s->max_bytes);
+    return err;
+}

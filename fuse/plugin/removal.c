@@ -1,0 +1,231 @@
+#include "fuse/plugin/removal.h"
+
+#include <stdio.h>
+#include <time.h>
+
+#include "base/quote.h"
+#include "fuse/plugin/erase.h"
+#include "fuse/plugin/local.h"
+#include "fuse/plugin/shares.h"
+#include "loop/clock.h"
+
+static enum rgkv_err rename_directory(struct cluster *c, const char *from, const char *to, struct buf *why)
+{
+    return store_change(
+        c, (struct kv_request){.op = KV_RENAME, .key = bytes_str(from), .key2 = bytes_str(to), .flags = KV_CREATE_ONLY},
+        why);
+}
+
+/* A record without its directory means nothing, so a failure does no harm. */
+static void drop_record(struct cluster *c, const char *name)
+{
+    struct buf unused = {0};
+    (void)!records_delete_if_free(c, name, &unused);
+    buf_release(&unused);
+}
+
+/* ---- remove ---- */
+
+/* An owner that has died stays the owner until somebody else wants the volume. */
+static enum rgkv_err check_no_owner(struct cluster *c, const char *name, const struct top_dir *d, struct buf *why)
+{
+    const struct kv_request end = {.op = KV_VOLUME_END,
+                                   .key = bytes_str(name),
+                                   .flags = KV_IF_VERSION,
+                                   .version = d->owner.token};
+    if (!d->owner.token)
+        return RGKV_OK;
+    if (d->owner.expired)
+        return store_change(c, end, why);
+    return FAILURE(why, RGKV_BUSY, "the volume %s is in use on %s", name, d->owner.host);
+}
+
+static enum rgkv_err check_removable(struct cluster *c, const char *name, const struct registry_entry *e,
+                                     struct buf *why)
+{
+    enum rgkv_err err = shares_check_none(c, name, why);
+    if (!err && e->adopted)
+        return FAILURE(why, RGKV_NOT_PERMITTED,
+                       "the plug-in did not make the directory %s, and does not remove it. It is no volume any more "
+                       "once you have removed the cluster's file " RECORDS_DIR "/%s",
+                       name, name);
+    return err ? err : check_no_owner(c, name, &e->dir, why);
+}
+
+/* The microseconds keep two removals of one name apart. */
+static enum rgkv_err record_removal(struct cluster *c, const char *name, const struct registry_entry *e,
+                                    char ret_removed[static NAME_MAX + 1], struct buf *why)
+{
+    char date[32];
+    uint64_t logged_s, now_us = clock_wall_us();
+    enum rgkv_err err = records_prepare(c, &logged_s, why);
+    if (err)
+        return err;
+    (void)strftime(date, sizeof date, "%Y%m%dT%H%M%S", gmtime(&(time_t){(time_t)(now_us / 1000000)}));
+    (void)snprintf(ret_removed, NAME_MAX + 1, REMOVED_PREFIX "%s-%s.%06u", name, date, (unsigned)(now_us % 1000000));
+    json_t *record = registry_record(e);
+    json_put(record, "name", json_string(name));
+    json_put(record, "expires_s", json_count(now_us / 1000000 + REMOVED_KEPT_S));
+    json_put(record, "expires_logged_s", json_count(logged_s + REMOVED_KEPT_S));
+    err = records_add(c, ret_removed, record, why);
+    json_decref(record);
+    return err;
+}
+
+static enum rgkv_err move_aside(struct cluster *c, const char *name, const char *removed, struct buf *why)
+{
+    struct buf unused = {0};
+    enum rgkv_err err = rename_directory(c, name, removed, why);
+    if (!err && (err = shares_check_none(c, name, why)) && rename_directory(c, removed, name, &unused))
+        buf_printf(why, "; it was moved aside, and rgkvfs plugin restore %s brings it back", name);
+    buf_release(&unused);
+    return err;
+}
+
+enum rgkv_err removal_remove(struct cluster *c, const char *name, bool force, struct buf *why)
+{
+    struct registry_entry e;
+    char removed[NAME_MAX + 1];
+    enum rgkv_err err = registry_find(c, name, &e, why);
+    if (!err && force && !e.adopted)
+        err = shares_delete_all(c, name, why);
+    if (!err)
+        err = check_removable(c, name, &e, why);
+    if (!err)
+        err = record_removal(c, name, &e, removed, why);
+    if (!err)
+        err = move_aside(c, name, removed, why);
+    if (!err)
+        drop_record(c, name);
+    return err;
+}
+
+/* ---- list and restore ---- */
+
+static enum rgkv_err add_record(struct cluster *c, const char *removed, json_t *records, struct buf *why)
+{
+    json_t *record;
+    enum rgkv_err err = records_get(c, removed, &record, why);
+    if (err)
+        return err == RGKV_NOT_FOUND || err == RGKV_DAMAGED ? RGKV_OK : err;
+    json_put(record, "directory", json_string(removed));
+    json_add(records, record);
+    return RGKV_OK;
+}
+
+/* Some of these records have no directory. */
+static enum rgkv_err list_records(struct cluster *c, json_t *records, struct buf *why)
+{
+    json_t *names = NULL;
+    enum rgkv_err err = records_list(c, REMOVED_PREFIX, &names, why);
+    for (size_t i = 0; i < json_array_size(names) && !err; i++)
+        err = add_record(c, json_string_value(json_array_get(names, i)), records, why);
+    json_decref(names);
+    return err;
+}
+
+enum rgkv_err removal_list(struct cluster *c, json_t **ret_records, struct buf *why)
+{
+    json_t *records = json_array();
+    enum rgkv_err err = list_records(c, records, why);
+    for (size_t i = json_array_size(records); i-- && !err;) {
+        struct top_dir unused;
+        err = registry_stat(c, json_get_string(json_array_get(records, i), "directory"), &unused, why);
+        if (err == RGKV_NOT_FOUND && !json_array_remove(records, i))
+            err = RGKV_OK;
+    }
+    if (err) {
+        json_decref(records);
+        return err;
+    }
+    buf_clear(why);
+    *ret_records = records;
+    return RGKV_OK;
+}
+
+static json_t *last_removal(const json_t *records, const char *removed)
+{
+    json_t *last = NULL, *record;
+    size_t i;
+    json_array_foreach(records, i, record)
+        if (!strcmp(json_get_string(record, *removed == '.' ? "directory" : "name"), removed) &&
+            json_get_count(record, "expires_logged_s") >= json_get_count(last, "expires_logged_s"))
+            last = record;
+    return last;
+}
+
+static enum rgkv_err move_back(struct cluster *c, const json_t *removal, const char *name, struct buf *why)
+{
+    const char *removed = json_get_string(removal, "directory");
+    struct registry_entry e;
+    registry_parse_record(removal, &e);
+    json_t *record = registry_record(&e);
+    enum rgkv_err err = records_put_if_free(c, name, record, why);
+    json_decref(record);
+    if (!err)
+        err = rename_directory(c, removed, name, why);
+    if (!err)
+        drop_record(c, removed);
+    if (err == RGKV_EXISTS)
+        buf_printf(why, ": remove that first, or add a new name to: rgkvfs plugin restore %s", removed);
+    return err;
+}
+
+enum rgkv_err removal_restore(struct cluster *c, const char *removed, const char *name, struct buf *why)
+{
+    json_t *records;
+    enum rgkv_err err = removal_list(c, &records, why);
+    if (err)
+        return err;
+    const json_t *removal = last_removal(records, removed);
+    if (!name)
+        name = json_get_string(removal, "name");
+    if (!removal) {
+        quote_name(why, bytes_str(removed));
+        err = FAILURE(why, RGKV_NOT_FOUND, " is not among the removed volumes of rgkvfs plugin list");
+    } else if (!(err = spec_check_name(name, why))) {
+        err = move_back(c, removal, name, why);
+    }
+    json_decref(records);
+    return err;
+}
+
+/* ---- purge ---- */
+
+static enum rgkv_err delete_removed(struct cluster *c, const char *removed, struct buf *why)
+{
+    char deleting[2 * NAME_MAX];
+    (void)snprintf(deleting, sizeof deleting, "%s.deleting", removed);
+    enum rgkv_err err = rename_directory(c, removed, deleting, why);
+    if (!err)
+        plugin_log("%s was removed seven days ago, and is being deleted", removed);
+    if (!err || err == RGKV_NOT_FOUND)
+        err = erase_directory(c, deleting, why);
+    return err ? err : records_delete(c, removed, why);
+}
+
+/* The logged time decides, so a machine with a wrong clock deletes nothing early. The wall clock only saves the write
+ * that the logged time costs. */
+static enum rgkv_err purge_if_due(struct cluster *c, const json_t *record, struct buf *why)
+{
+    uint64_t logged_s;
+    if (!json_is_integer(json_object_get(record, "expires_logged_s")) ||
+        clock_wall_us() / 1000000 < json_get_count(record, "expires_s"))
+        return RGKV_OK;
+    enum rgkv_err err = records_prepare(c, &logged_s, why);
+    if (err || logged_s < json_get_count(record, "expires_logged_s"))
+        return err;
+    return delete_removed(c, json_get_string(record, "directory"), why);
+}
+
+enum rgkv_err removal_purge(struct cluster *c, struct buf *why)
+{
+    json_t *records = json_array(), *record;
+    size_t i;
+    enum rgkv_err err = list_records(c, records, why);
+    json_array_foreach(records, i, record)
+        if (!err && purge_if_due(c, record, why))
+            plugin_log("%s cannot be deleted yet: %s", json_get_string(record, "directory"), buf_string(why));
+    json_decref(records);
+    return err;
+}

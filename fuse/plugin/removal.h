@@ -1,0 +1,26 @@
+/* Removes volumes in two steps, because `volume prune` on one machine means all machines.
+ *
+ *     NAME ──remove──▶ .removed-NAME-TIME ──seven days──▶ .removed-NAME-TIME.deleting ──▶ nothing
+ *          ◀─restore──
+ *
+ * Each arrow but the last is one rename of the top-level directory, so concurrent machines agree. The record of the
+ * new name is written before the rename, and that of the old name is deleted after it. */
+#ifndef RGKV_FUSE_PLUGIN_REMOVAL_H
+#define RGKV_FUSE_PLUGIN_REMOVAL_H
+
+#include "fuse/plugin/registry.h"
+
+#define REMOVED_PREFIX ".removed-"
+#define REMOVED_KEPT_S (7u * 24u * 3600u)
+
+/* BUSY: a machine uses the volume; `force` ignores shares, but no owner. NOT_PERMITTED: the directory was adopted. */
+MUST_USE enum rgkv_err removal_remove(struct cluster *c, const char *name, bool force, struct buf *why);
+/* `removed` is a volume's name, which means its last removal, or the name of the removed directory. `name` NULL: the
+ * volume gets its former name. NOT_FOUND, EXISTS, INVALID. */
+MUST_USE enum rgkv_err removal_restore(struct cluster *c, const char *removed, const char *name, struct buf *why);
+/* Gives the records of all volumes that can be restored, each with the further field "directory". */
+MUST_USE enum rgkv_err removal_list(struct cluster *c, json_t **ret_records, struct buf *why);
+/* Deletes the removed volumes whose time is over. That can take hours, and may be interrupted at any time. */
+MUST_USE enum rgkv_err removal_purge(struct cluster *c, struct buf *why);
+
+#endif

@@ -1,0 +1,16 @@
+/* `rgkvfs plugin`: the volume plug-in of Docker and Podman. The server keeps no state. It forks a process for each
+ * request and each chore, which may block; so a restart or an upgrade of the server disturbs no mount.
+ *
+ *     server.c ──▶ http.c ──▶ protocol.c ─┬─▶ actions.c ──▶ registry.c, removal.c ──▶ records.c    in the cluster
+ *     the kubelet ──────▶ flexvolume.c ───┴─▶ attach.c ──▶ supervisor.c ──▶ the mount             on this machine
+ */
+#ifndef RGKV_FUSE_PLUGIN_SERVER_H
+#define RGKV_FUSE_PLUGIN_SERVER_H
+
+#include "base/bytes.h"
+
+/* Serves until SIGTERM or SIGINT, and then lets its requests end. It takes a socket from systemd, or makes its own.
+ * The arguments are those of settings_store(). BUSY: another server runs. */
+MUST_USE enum rgkv_err server_run(const char *controllers, const char *options, struct buf *why);
+
+#endif

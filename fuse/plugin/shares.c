@@ -1,0 +1,78 @@
+#include "fuse/plugin/shares.h"
+
+#include <ctype.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "fuse/plugin/local.h"
+#include "fuse/setup/files.h"
+
+bool shares_is_noted(const char *name) { return file_exists(LOCAL_SHARES_DIR, name); }
+
+static json_t *new_note(const char *name)
+{
+    char host[HOST_NAME_MAX + 1] = "";
+    (void)gethostname(host, sizeof host - 1);
+    for (char *at = host; *at; at++)
+        *at = isalnum((uint8_t)*at) || *at == '.' || *at == '-' ? *at : '_';
+    return json_pack("{so}", "record", json_sprintf("%s@%s@%08x", name, host, arc4random()));
+}
+
+enum rgkv_err shares_add(struct cluster *c, const char *name, struct buf *why)
+{
+    json_t *note = local_read(LOCAL_SHARES_DIR, name), *record = json_object();
+    enum rgkv_err err = RGKV_OK;
+    if (!note)
+        err = local_write(LOCAL_SHARES_DIR, name, json_incref(note = new_note(name)), why);
+    if (!err)
+        err = records_put(c, json_get_string(note, "record"), record, why);
+    json_decref(note);
+    json_decref(record);
+    return err;
+}
+
+enum rgkv_err shares_withdraw(struct cluster *c, const char *name, struct buf *why)
+{
+    json_t *note = local_read(LOCAL_SHARES_DIR, name);
+    enum rgkv_err err = note ? records_delete(c, json_get_string(note, "record"), why) : RGKV_OK;
+    if (!err)
+        (void)unlink(local_path(LOCAL_SHARES_DIR, name).text);
+    json_decref(note);
+    return err;
+}
+
+static enum rgkv_err list(struct cluster *c, const char *name, json_t **ret_shares, struct buf *why)
+{
+    char prefix[NAME_MAX + 1];
+    (void)snprintf(prefix, sizeof prefix, "%s@", name);
+    return records_list(c, prefix, ret_shares, why);
+}
+
+enum rgkv_err shares_check_none(struct cluster *c, const char *name, struct buf *why)
+{
+    json_t *shares;
+    enum rgkv_err err = list(c, name, &shares, why);
+    if (err)
+        return err;
+    for (size_t i = 0; i < json_array_size(shares); i++) {
+        const char *host = json_string_value(json_array_get(shares, i)) + strlen(name) + 1;
+        if (!i)
+            err = FAILURE(why, RGKV_BUSY, "the volume %s is in use on", name);
+        buf_printf(why, "%s %.*s", i ? "," : "", (int)strcspn(host, "@"), host);
+    }
+    if (err)
+        buf_printf(why, "; if such a machine is gone for ever, type: rgkvfs plugin remove --force %s", name);
+    json_decref(shares);
+    return err;
+}
+
+enum rgkv_err shares_delete_all(struct cluster *c, const char *name, struct buf *why)
+{
+    json_t *shares = NULL;
+    enum rgkv_err err = list(c, name, &shares, why);
+    for (size_t i = 0; i < json_array_size(shares) && !err; i++)
+        err = records_delete(c, json_string_value(json_array_get(shares, i)), why);
+    json_decref(shares);
+    return err;
+}

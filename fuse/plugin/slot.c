@@ -1,0 +1,109 @@
+#include "fuse/plugin/slot.h"
+
+#include <fcntl.h>
+#include <stdio.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "fuse/plugin/binds.h"
+#include "fuse/setup/files.h"
+#include "loop/clock.h"
+
+#define LOCK_AGAIN_US 10000u
+
+void slot_init(struct slot *s, const char *name)
+{
+    s->name = name;
+    s->dir = local_path(LOCAL_SLOTS_DIR, name);
+    s->mountpoint = local_path(LOCAL_MOUNTS_DIR, name);
+    s->lock = -1;
+}
+
+static int open_file(const struct slot *s, const char *name, int flags)
+{
+    return open(local_path(s->dir.text, name).text, O_RDWR | O_CLOEXEC | flags, 0600);
+}
+
+/* The last holder may discard the slot at any moment before the lock is ours. */
+static enum rgkv_err try_lock(struct slot *s)
+{
+    struct stat st;
+    if (mkdir(s->dir.text, 0700) && errno != EEXIST)
+        return RGKV_IO;
+    s->lock = open_file(s, "lock", O_CREAT);
+    if (s->lock < 0)
+        return errno == ENOENT ? RGKV_BUSY : RGKV_IO;
+    if (!flock(s->lock, LOCK_EX | LOCK_NB) && !fstat(s->lock, &st) && st.st_nlink)
+        return RGKV_OK;
+    slot_unlock(s);
+    return RGKV_BUSY;
+}
+
+enum rgkv_err slot_lock(struct slot *s, uint64_t until_us, struct buf *why)
+{
+    enum rgkv_err err;
+    while ((err = try_lock(s)) == RGKV_BUSY && clock_now_us() < until_us)
+        (void)usleep(LOCK_AGAIN_US);
+    if (err == RGKV_BUSY)
+        return FAILURE(why, err, "an earlier request for the volume %s still waits for the cluster", s->name);
+    return err ? file_failure(s->dir.text, "locked", why) : RGKV_OK;
+}
+
+void slot_unlock(struct slot *s)
+{
+    if (s->lock >= 0)
+        close(s->lock);
+    s->lock = -1;
+}
+
+/* The lock goes last, because the next request may enter the directory from then on. */
+void slot_discard(struct slot *s)
+{
+    static const char *const files[] = {"order", "users", "running", "mount", "failure", "log", "lock"};
+    for (size_t i = 0; i < ARRAY_LEN(files); i++)
+        (void)unlink(local_path(s->dir.text, files[i]).text);
+    (void)rmdir(s->dir.text);
+}
+
+/* Unlike flock(2), a lock of fcntl(2) names its process, and is not inherited by the mount. */
+int slot_lock_running(const struct slot *s, bool wait)
+{
+    int fd = open_file(s, "running", O_CREAT);
+    if (fd < 0 || !fcntl(fd, wait ? F_SETLKW : F_SETLK, &(struct flock){.l_type = F_WRLCK}))
+        return fd;
+    close(fd);
+    return -1;
+}
+
+pid_t slot_supervisor(const struct slot *s)
+{
+    struct flock holder = {.l_type = F_WRLCK};
+    int fd = open_file(s, "running", 0);
+    if (fd < 0)
+        return 0;
+    bool held = !fcntl(fd, F_GETLK, &holder) && holder.l_type != F_UNLCK;
+    close(fd);
+    return held ? MAX(holder.l_pid, 0) : 0;
+}
+
+bool slot_source(const struct slot *s, char ret_source[static NAME_MAX + 1])
+{
+    json_t *mount = local_read(s->dir.text, "mount");
+    (void)snprintf(ret_source, NAME_MAX + 1, "%s", json_get_string(mount, "source"));
+    json_decref(mount);
+    return ret_source[0];
+}
+
+bool slot_is_mounted(const struct slot *s)
+{
+    char source[NAME_MAX + 1];
+    struct binds host = {0};
+    if (!slot_source(s, source))
+        return false;
+    binds_read(&host, mount_table_open());
+    const char *there = binds_source_at(&host, s->mountpoint.text);
+    bool mounted = there && !strcmp(there, source);
+    binds_release(&host);
+    return mounted;
+}

@@ -1,0 +1,38 @@
+/* What the plug-in's processes share about one volume on this machine: a directory in /run with these files.
+ *
+ *     lock       Its holder handles a request for the volume. Only it writes `order` and `users`.
+ *     order      The controllers, the key file and the options for the next supervisor.
+ *     users      The IDs of the Mount requests, with their counts (attach.c).
+ *     running    The supervisor locks it for its life. Only its holder writes the next two.
+ *     mount      The source of the mount.
+ *     failure    Why the mount has failed.
+ *     log        The supervisor's standard error, without systemd.
+ *
+ * A supervisor outlives upgrades of the plug-in, so all releases must understand each other here. */
+#ifndef RGKV_FUSE_PLUGIN_SLOT_H
+#define RGKV_FUSE_PLUGIN_SLOT_H
+
+#include <sys/types.h>
+
+#include "fuse/plugin/local.h"
+
+struct slot {
+    const char *name; /* Valid (spec.h), and borrowed. */
+    struct local_path dir, mountpoint;
+    int lock; /* -1: it is not held. */
+};
+
+void slot_init(struct slot *s, const char *name);
+/* Makes the directory, and waits for the lock until that time of clock_now_us(). BUSY, IO. */
+MUST_USE enum rgkv_err slot_lock(struct slot *s, uint64_t until_us, struct buf *why);
+void slot_unlock(struct slot *s);  /* It need not be locked. */
+void slot_discard(struct slot *s); /* Removes the directory of a locked slot without a supervisor. */
+
+/* Takes the lock of `running`, and returns the descriptor whose close ends it; or -1 with errno. */
+int slot_lock_running(const struct slot *s, bool wait);
+pid_t slot_supervisor(const struct slot *s); /* 0: there is none. The holder of that lock must not call this. */
+/* The source that the mount has or last had. False: there is none. */
+bool slot_source(const struct slot *s, char ret_source[static NAME_MAX + 1]);
+bool slot_is_mounted(const struct slot *s); /* That source is at the mount point. */
+
+#endif

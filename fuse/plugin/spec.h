@@ -1,0 +1,23 @@
+/* The names and options of volumes, as users type them. Pure.
+ *
+ * Every function of this folder that returns an error also leaves a sentence in `why`. */
+#ifndef RGKV_FUSE_PLUGIN_SPEC_H
+#define RGKV_FUSE_PLUGIN_SPEC_H
+
+#include "base/json.h"
+
+#define SPEC_NAME_MAX 180u /* A name is a part of the names of a unit and of records. */
+
+struct spec {
+    enum { SPEC_DEFAULT, SPEC_OWNED, SPEC_SHARED } sharing;
+    uint64_t max_bytes; /* 0: none is given. */
+    uint32_t uid, gid;
+};
+
+/* A valid name is safe as one part of a path, a mount option or a unit's name. It has no "@" and no leading dot. */
+bool spec_name_is_valid(const char *name);
+MUST_USE enum rgkv_err spec_check_name(const char *name, struct buf *why); /* INVALID */
+/* `options` is an object of strings, JSON's null or NULL. INVALID. */
+MUST_USE enum rgkv_err spec_parse(json_t *options, struct spec *ret_s, struct buf *why);
+
+#endif

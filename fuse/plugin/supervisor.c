@@ -1,0 +1,262 @@
+#include "fuse/plugin/supervisor.h"
+
+#include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/mount.h>
+#include <sys/prctl.h>
+#include <sys/signalfd.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/un.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "fuse/plugin/containers.h"
+#include "fuse/setup/files.h"
+#include "fuse/setup/program.h"
+#include "loop/clock.h"
+#include "loop/notify.h"
+
+#define CONTAINERS_STOP_US 60000000u
+#define OWN_END_US 3000000u
+#define STOP_POLL_MS 100
+#define STACKED_MOUNTS_MAX 16u
+
+/* ---- clearing up ---- */
+
+/* The mount point goes first. Podman restarts a container without a Mount request, and the container must not get an
+ * empty directory then. rmdir(2) also detaches the copies of the mount in other namespaces. */
+static void clear_up(const struct slot *s)
+{
+    char source[NAME_MAX + 1];
+    for (unsigned i = 0; i < STACKED_MOUNTS_MAX && !umount2(s->mountpoint.text, MNT_DETACH | UMOUNT_NOFOLLOW); i++)
+        continue;
+    (void)rmdir(s->mountpoint.text);
+    unsigned n = slot_source(s, source) ? containers_kill(source) : 0;
+    if (n)
+        plugin_log("the mount of the volume %s has ended, so the %u processes of its containers were killed", s->name,
+                   n);
+    (void)unlink(local_path(s->dir.text, "mount").text);
+}
+
+void supervisor_clear_up_after(const struct slot *s)
+{
+    int running = slot_lock_running(s, false);
+    if (running < 0)
+        return;
+    clear_up(s);
+    close(running);
+}
+
+/* ---- the process ---- */
+
+struct supervisor {
+    struct slot slot;
+    char source[NAME_MAX + 1];
+    struct sockaddr_un address; /* Of `reports`. */
+    int reports, signals;
+    pid_t mount; /* 0: it has ended. */
+    bool has_served;
+    uint64_t stop_by_us; /* 0: no signal has come. */
+    struct buf failure;  /* The first cause. */
+};
+
+static enum rgkv_err open_descriptors(struct supervisor *sv, struct buf *why)
+{
+    sv->signals = program_watch_signals();
+    sv->address.sun_family = AF_UNIX; /* The path of the slot may be too long for a socket. */
+    (void)snprintf(sv->address.sun_path, sizeof sv->address.sun_path, LOCAL_RUN_DIR "/notify-%d", getpid());
+    (void)unlink(sv->address.sun_path);
+    sv->reports = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+    if (sv->signals < 0 || sv->reports < 0 || bind(sv->reports, (struct sockaddr *)&sv->address, sizeof sv->address))
+        return file_failure(sv->address.sun_path, "made", why);
+    return RGKV_OK;
+}
+
+/* A mount without its supervisor could lose its volume unnoticed, so it dies with it. */
+_Noreturn static void exec_mount(const struct supervisor *sv, const json_t *order, pid_t parent)
+{
+    char program[PATH_MAX], fsname[sizeof sv->source + 8];
+    program_unblock_signals();
+    program_find("rgkvfs", program);
+    (void)snprintf(fsname, sizeof fsname, "fsname=%s", sv->source);
+    if (*json_get_string(order, "key"))
+        setenv("RGKVFS_KEY", json_get_string(order, "key"), 1);
+    setenv("NOTIFY_SOCKET", sv->address.sun_path, 1);
+    if (!prctl(PR_SET_PDEATHSIG, SIGKILL) && getppid() == parent)
+        execlp(program, program, json_get_string(order, "controllers"), sv->slot.mountpoint.text, "-f", "-o",
+               json_get_string(order, "options"), "-o", fsname, (char *)NULL);
+    plugin_log("%s cannot be run: %s", program, strerror(errno));
+    _exit(127);
+}
+
+/* An order is used once, so that only a Mount request takes the volume. */
+static enum rgkv_err start_mount(struct supervisor *sv, struct buf *why)
+{
+    const struct slot *s = &sv->slot;
+    json_t *order = local_read(s->dir.text, "order");
+    if (!order)
+        return FAILURE(why, RGKV_IO, "no container has asked for the volume %s", s->name);
+    (void)unlink(local_path(s->dir.text, "order").text);
+    (void)snprintf(sv->source, sizeof sv->source, "%s@%08x", s->name, arc4random());
+    enum rgkv_err err = local_write(s->dir.text, "mount", json_pack("{ss}", "source", sv->source), why);
+    if (!err && mkdir(s->mountpoint.text, 0700))
+        err = file_failure(s->mountpoint.text, "made", why);
+    pid_t parent = getpid(), child = err ? -1 : fork();
+    if (!child)
+        exec_mount(sv, order, parent);
+    json_decref(order);
+    sv->mount = MAX(child, 0);
+    return err || child > 0 ? err : file_failure("the mount", "started", why);
+}
+
+static void take_reports(struct supervisor *sv)
+{
+    static const char field[] = "\nSTATUS=";
+    char lines[4096];
+    for (ssize_t n; (n = recv(sv->reports, lines, sizeof lines - 1, 0)) > 0;) {
+        lines[n] = '\0';
+        sv->has_served |= text_starts(lines, "READY=1");
+        const char *status = text_starts(lines, "ERRNO=") ? strstr(lines, field) : NULL;
+        if (status && !sv->failure.len)
+            buf_printf(&sv->failure, "%s", status + strlen(field));
+    }
+}
+
+static void reap(struct supervisor *sv, int flags)
+{
+    int status = 0;
+    if (!sv->mount || !waitpid(sv->mount, &status, flags))
+        return;
+    sv->mount = 0;
+    take_reports(sv);
+    if (status && !sv->failure.len)
+        buf_printf(&sv->failure, "the mount of the volume %s has ended %s %d", sv->slot.name,
+                   WIFSIGNALED(status) ? "by the signal" : "with the status",
+                   WIFSIGNALED(status) ? WTERMSIG(status) : WEXITSTATUS(status));
+}
+
+/* At a shutdown the containers are stopped at the same time, and a database must still be able to write. */
+static bool has_to_stop(const struct supervisor *sv)
+{
+    return sv->stop_by_us && (clock_now_us() >= sv->stop_by_us || !containers_use(sv->source));
+}
+
+static void take_events(struct supervisor *sv, int timeout_ms)
+{
+    struct pollfd both[] = {{.fd = sv->reports, .events = POLLIN}, {.fd = sv->signals, .events = POLLIN}};
+    (void)poll(both, ARRAY_LEN(both), timeout_ms);
+    for (struct signalfd_siginfo info; read(sv->signals, &info, sizeof info) > 0;)
+        if (info.ssi_signo != SIGCHLD && !sv->stop_by_us)
+            sv->stop_by_us = clock_now_us() + CONTAINERS_STOP_US;
+    take_reports(sv);
+    reap(sv, WNOHANG);
+}
+
+static void watch(struct supervisor *sv)
+{
+    while (sv->mount && !sv->failure.len && !has_to_stop(sv))
+        take_events(sv, sv->stop_by_us ? STOP_POLL_MS : -1);
+}
+
+/* A mount that has served ends by itself once it is unmounted, unless a program of the host has a file open. A signal
+ * would cut the return of its locks short. */
+static void end_mount(struct supervisor *sv)
+{
+    for (uint64_t until_us = clock_now_us() + OWN_END_US; sv->mount && sv->has_served && clock_now_us() < until_us;)
+        take_events(sv, STOP_POLL_MS);
+    if (sv->mount)
+        (void)kill(sv->mount, SIGTERM);
+    reap(sv, 0);
+}
+
+/* The unit sets this, too. Without the capability it fails, and the default stays. */
+static void avoid_oom_killer(void)
+{
+    int fd = open("/proc/self/oom_score_adj", O_WRONLY | O_CLOEXEC);
+    if (fd < 0)
+        return;
+    (void)!write(fd, "-999", 4);
+    close(fd);
+}
+
+static void supervise(struct supervisor *sv)
+{
+    struct buf unused = {0};
+    clear_up(&sv->slot);
+    enum rgkv_err err = open_descriptors(sv, &sv->failure);
+    notify_systemd("READY=1");
+    dup2(STDERR_FILENO, STDOUT_FILENO); /* That is the same word for start_detached(). */
+    if (!err && !start_mount(sv, &sv->failure))
+        watch(sv);
+    clear_up(&sv->slot);
+    end_mount(sv);
+    (void)unlink(sv->address.sun_path);
+    if (sv->failure.len)
+        (void)!local_write(sv->slot.dir.text, "failure", json_pack("{so}", "why", json_text(buf_bytes(&sv->failure))),
+                           &unused);
+    buf_release(&unused);
+}
+
+enum rgkv_err supervisor_run(const char *name, struct buf *why)
+{
+    struct supervisor sv = {0};
+    slot_init(&sv.slot, name);
+    int running = slot_lock_running(&sv.slot, true);
+    if (running < 0)
+        return FAILURE(why, RGKV_IO, "no container has asked for the volume %s", name);
+    avoid_oom_killer();
+    supervise(&sv);
+    close(running);
+    buf_put(why, buf_bytes(&sv.failure));
+    buf_release(&sv.failure);
+    return why->len ? RGKV_IO : RGKV_OK;
+}
+
+/* ---- its start ---- */
+
+_Noreturn static void exec_detached(const struct slot *s, int ready)
+{
+    char program[PATH_MAX];
+    program_find("rgkvfs", program);
+    if (setsid() < 0 || fork() || chdir("/") || !freopen("/dev/null", "r", stdin) ||
+        !freopen(local_path(s->dir.text, "log").text, "w", stderr))
+        _exit(0);
+    dup2(ready, STDOUT_FILENO);
+    closefrom(STDERR_FILENO + 1);
+    unsetenv("NOTIFY_SOCKET");
+    execlp(program, program, "plugin", "supervise", s->name, (char *)NULL);
+    _exit(127);
+}
+
+static enum rgkv_err start_detached(const struct slot *s, struct buf *why)
+{
+    int ready[2];
+    char unused;
+    if (pipe2(ready, O_CLOEXEC))
+        return file_failure("the mount", "started", why);
+    pid_t child = fork();
+    if (!child)
+        exec_detached(s, ready[1]);
+    enum rgkv_err err = program_wait(child) ? RGKV_OK : file_failure("the mount", "started", why);
+    close(ready[1]);
+    (void)!TEMP_FAILURE_RETRY(read(ready[0], &unused, 1));
+    close(ready[0]);
+    return err;
+}
+
+/* systemctl would do nothing for a unit whose supervisor has ended a moment ago, so the unit is restarted. */
+enum rgkv_err supervisor_start(const struct slot *s, struct buf *why)
+{
+    char unit[NAME_MAX + 1];
+    (void)unlink(local_path(s->dir.text, "failure").text);
+    if (!program_has_systemd())
+        return start_detached(s, why);
+    (void)snprintf(unit, sizeof unit, "rgkvfs-volume@%s.service", s->name);
+    if (PROGRAM_RUN(PROGRAM_QUIET, "systemctl", "--job-mode=ignore-dependencies", "restart", unit))
+        return RGKV_OK;
+    return FAILURE(why, RGKV_IO, "systemd does not start %s: see journalctl -u %s", unit, unit);
+}
