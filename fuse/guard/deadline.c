@@ -35,7 +35,7 @@ void deadlines_tick(struct deadlines *d, uint64_t now_us)
 void deadlines_lease(struct deadlines *d, struct lease lease, uint64_t now_us)
 {
     if (lease.state == LEASE_HELD) {
-        struct deadlines renewed = deadlines_of(lease.confirmed_us);
+        struct deadlines renewed = deadlines_of(lease.confirmed_us + lease.extra_us);
         if (!d->cause && !d->command_exited && renewed.term_us > d->term_us)
             *d = renewed;
     } else if (lease.state == LEASE_NO_MOUNT) { /* Its lease still has to expire. */

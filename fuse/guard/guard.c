@@ -146,7 +146,7 @@ void guard_run(const struct guard_options *o)
         .inputs[INPUT_PARENT] = {.fd = o->parent, .events = POLLIN},
         .inputs[INPUT_CHILDREN] = {.fd = signalfd(-1, &sigchld, SFD_CLOEXEC), .events = POLLIN},
         .inputs[INPUT_TIMER] = {.fd = timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC), .events = POLLIN},
-        .deadlines = deadlines_of(o->confirmed_us),
+        .deadlines = deadlines_of(o->lease.confirmed_us + o->lease.extra_us),
     };
     g.report.finished = !start_command(&g, o);
     while (!g.report.finished) {
@@ -159,6 +159,10 @@ void guard_run(const struct guard_options *o)
     _exit(0);
 }
 
+static const char *program_name = "rgkvfs";
+
+void guard_set_name(const char *name) { program_name = name; }
+
 void guard_complain(const char *format, ...)
 {
     char text[2 * PATH_MAX];
@@ -168,6 +172,6 @@ void guard_complain(const char *format, ...)
     vsnprintf(text, sizeof text, format, args);
     va_end(args);
     quote_text(&safe, bytes_str(text));
-    fprintf(stderr, "rgkvfs lock: %s\n", buf_string(&safe));
+    fprintf(stderr, "%s: %s\n", program_name, buf_string(&safe));
     buf_release(&safe);
 }

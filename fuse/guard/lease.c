@@ -30,7 +30,7 @@ static struct lease parse(const char *text, uint64_t started_us)
     };
     if (!strncmp(text, leased, strlen(leased))) {
         uint64_t age_ms = strtoull(text + strlen(leased), NULL, 10);
-        return (struct lease){LEASE_HELD, started_us - MIN(age_ms, started_us / 1000) * 1000};
+        return (struct lease){.state = LEASE_HELD, .confirmed_us = started_us - MIN(age_ms, started_us / 1000) * 1000};
     }
     for (enum lease_state state = LEASE_UNLOCKED; state < ARRAY_LEN(names); state++)
         if (!strcmp(text, names[state]))
@@ -49,26 +49,35 @@ struct lease lease_query(int fd)
     return (struct lease){.state = errno == ENOTCONN || errno == ECONNABORTED ? LEASE_NO_MOUNT : LEASE_UNKNOWN};
 }
 
+static struct lease query_lock(const struct lease_source *source) { return lease_query(source->fd); }
+
+struct lease_source lease_source_of_lock(int fd)
+{
+    return (struct lease_source){.query = query_lock, .fd = fd, .interval_us = POLL_US};
+}
+
 /* Its own session keeps it running after Ctrl-Z. It closes the standard streams because it may outlive its parent in a
  * frozen mount, and their reader would wait for it. */
-_Noreturn static void poll_forever(int fd, int out, pid_t parent)
+_Noreturn static void poll_forever(const struct lease_source *source, int out, pid_t parent)
 {
     prctl(PR_SET_NAME, "rgkvfs-poller");
     prctl(PR_SET_PDEATHSIG, SIGKILL);
     setsid();
     for (int stream = STDIN_FILENO; stream <= STDERR_FILENO; stream++)
-        if (stream != fd && stream != out)
+        if (stream != source->fd && stream != out)
             close(stream);
     while (getppid() == parent) {
-        struct lease lease = lease_query(fd);
+        uint64_t next_us = lease_clock_us() + source->interval_us;
+        struct lease lease = source->query(source);
         if (write(out, &lease, sizeof lease) < 0)
             break;
-        usleep(POLL_US);
+        uint64_t now_us = lease_clock_us();
+        usleep((useconds_t)(next_us - MIN(next_us, now_us)));
     }
     _exit(0);
 }
 
-pid_t lease_start_poller(int fd, int *ret_pipe)
+pid_t lease_start_poller(const struct lease_source *source, int *ret_pipe)
 {
     int ends[2];
     if (pipe2(ends, O_CLOEXEC))
@@ -76,7 +85,7 @@ pid_t lease_start_poller(int fd, int *ret_pipe)
     pid_t parent = getpid(), poller = fork();
     if (!poller) {
         close(ends[0]);
-        poll_forever(fd, ends[1], parent);
+        poll_forever(source, ends[1], parent);
     }
     close(ends[1]);
     if (poller < 0)

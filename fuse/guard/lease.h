@@ -1,4 +1,4 @@
-/* Queries the mount for the lease behind the lock on an open file. */
+/* The lease under which a command runs, and the process that polls it. */
 #ifndef RGKV_FUSE_GUARD_LEASE_H
 #define RGKV_FUSE_GUARD_LEASE_H
 
@@ -21,12 +21,23 @@ enum lease_state {
 struct lease {
     enum lease_state state;
     uint64_t confirmed_us; /* LEASE_HELD: the mount sent a confirmed renewal at this lease_clock_us(), or later. */
+    uint64_t extra_us;     /* LEASE_HELD: the lease lasts so much longer than that of a lock. */
 };
 
-uint64_t lease_clock_us(void);    /* CLOCK_BOOTTIME */
-struct lease lease_query(int fd); /* It blocks while the mount is frozen, and even SIGKILL may not end that. */
-/* Starts a child that writes a struct lease to a pipe ten times a second, until it is killed or the caller exits.
+struct lease_source {
+    struct lease (*query)(const struct lease_source *source);
+    const void *context;  /* For `query`. */
+    int fd;               /* The locked file, or -1 if the lease is not that of a lock. */
+    uint64_t interval_us; /* From the start of one query to that of the next. */
+};
+
+uint64_t lease_clock_us(void); /* CLOCK_BOOTTIME */
+/* Queries the mount for the lease behind the lock on an open file. It blocks while the mount is frozen, and even
+ * SIGKILL may not end that. */
+struct lease lease_query(int fd);
+struct lease_source lease_source_of_lock(int fd);
+/* Starts a child that writes a struct lease to a pipe after each query, until it is killed or the caller exits.
  * Returns its pid and the end to read; or -1 and errno. */
-pid_t lease_start_poller(int fd, int *ret_pipe);
+pid_t lease_start_poller(const struct lease_source *source, int *ret_pipe);
 
 #endif

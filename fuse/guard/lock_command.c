@@ -143,11 +143,19 @@ static int acquire(const struct lock_args *a, struct lease *ret_lease)
     return fd;
 }
 
+static const char *explain(enum stop_cause cause)
+{
+    if (cause == STOP_UNCONFIRMED)
+        return "the cluster has not confirmed the lock for 4 seconds: ending the command";
+    return cause == STOP_NO_MOUNT ? "the mount has ended: ending the command" : "the lock is lost: killing the command";
+}
+
 int lock_command_run(int argc, char *const *argv)
 {
     struct lock_args a;
     struct lease lease;
     struct buf why = {0};
+    guard_set_name("rgkvfs lock");
     if (lock_args_parse(argc, argv, &a, &why)) {
         guard_complain("%s; see rgkvfs lock --help", buf_string(&why));
         buf_release(&why);
@@ -161,5 +169,6 @@ int lock_command_run(int argc, char *const *argv)
         fail(&a, EX_OSERR, "cannot guard", "/proc of this pid namespace is not mounted");
     refuse_other_file_system(&a);
     int fd = acquire(&a, &lease);
-    return supervise(a.path, fd, lease.confirmed_us, a.command);
+    struct supervised job = {a.path, a.command, lease_source_of_lock(fd), lease, explain};
+    return supervise_exit(supervise(&job));
 }

@@ -15,17 +15,17 @@
 #define POLLER_EXIT_US 1000000u
 
 struct supervisor {
-    const char *path;
+    const struct supervised *job;
     pid_t poller, guard;
     int signals, guard_socket;
     sigset_t received;
     struct guard_report report; /* The newest. */
 };
 
-static int cannot_start(int error)
+static struct supervised_end cannot_start(int error)
 {
     guard_complain("cannot start the command: %s", strerror(error));
-    return EX_OSERR;
+    return (struct supervised_end){.status = EX_OSERR};
 }
 
 /* Replaces `fd` with a socket in whose queue it stays unread. The socket keeps the file open and locked, and children
@@ -57,15 +57,16 @@ static bool wrap_in_socket(int fd)
 }
 
 /* All signals stay blocked in the children. This process takes those of job control, and stops with its job. */
-static bool start_children(struct supervisor *s, int fd, struct guard_options *o)
+static bool start_children(struct supervisor *s, struct guard_options *o)
 {
+    const struct lease_source *source = &s->job->source;
     int ends[2];
     sigset_t all, job_control;
     sigfillset(&all);
     sigprocmask(SIG_SETMASK, &all, &o->command_mask);
     sigaction(SIGCHLD, &(struct sigaction){.sa_handler = SIG_DFL}, &o->command_sigchld);
-    if (prctl(PR_SET_CHILD_SUBREAPER, 1) || (s->poller = lease_start_poller(fd, &o->leases)) < 0 ||
-        !wrap_in_socket(fd) || socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends))
+    if (prctl(PR_SET_CHILD_SUBREAPER, 1) || (s->poller = lease_start_poller(source, &o->leases)) < 0 ||
+        (source->fd >= 0 && !wrap_in_socket(source->fd)) || socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends))
         return false;
     s->guard_socket = ends[0];
     o->parent = ends[1];
@@ -105,13 +106,6 @@ static void forward_signals(struct supervisor *s)
     }
 }
 
-static const char *explain(enum stop_cause cause)
-{
-    if (cause == STOP_UNCONFIRMED)
-        return "the cluster has not confirmed the lock for 4 seconds: ending the command";
-    return cause == STOP_NO_MOUNT ? "the mount has ended: ending the command" : "the lock is lost: killing the command";
-}
-
 /* False: no further report will come. */
 static bool read_report(struct supervisor *s)
 {
@@ -120,7 +114,7 @@ static bool read_report(struct supervisor *s)
     if (len != sizeof report)
         return len < 0 && errno == ECONNRESET; /* The guard has left a signal unread. Its report follows. */
     if (report.cause && !s->report.cause)
-        guard_complain("%s: %s", s->path, explain(report.cause));
+        guard_complain("%s: %s", s->job->path, s->job->explain(report.cause));
     s->report = report;
     return !report.finished;
 }
@@ -171,33 +165,39 @@ static void die_of(int number)
     raise(number);
 }
 
-static int exit_status(const struct supervisor *s)
+int supervise_exit(struct supervised_end end)
+{
+    if (end.signal)
+        die_of(end.signal);
+    return end.status;
+}
+
+static struct supervised_end end_of(const struct supervisor *s)
 {
     int status = s->report.wait_status;
     if (s->report.error)
         return cannot_start(s->report.error);
     if (s->report.cause)
-        return EX_TEMPFAIL;
+        return (struct supervised_end){.status = EX_TEMPFAIL};
     if (WIFEXITED(status))
-        return WEXITSTATUS(status);
-    if (sigismember(&s->received, WTERMSIG(status)))
-        die_of(WTERMSIG(status));
-    return 128 + WTERMSIG(status);
+        return (struct supervised_end){.status = WEXITSTATUS(status)};
+    int number = WTERMSIG(status);
+    return (struct supervised_end){.status = 128 + number, .signal = sigismember(&s->received, number) ? number : 0};
 }
 
-int supervise(const char *path, int fd, uint64_t confirmed_us, char *const *command)
+struct supervised_end supervise(const struct supervised *job)
 {
-    struct supervisor s = {.path = path};
-    struct guard_options o = {.command = command, .confirmed_us = confirmed_us};
+    struct supervisor s = {.job = job};
+    struct guard_options o = {.command = job->command, .lease = job->lease};
     sigemptyset(&s.received);
-    if (!start_children(&s, fd, &o))
+    if (!start_children(&s, &o))
         return cannot_start(errno);
     follow_guard(&s);
     if (!s.report.finished) {
         kill_orphans();
-        guard_complain("%s: the process rgkvfs-guard was killed, so the command was killed", path);
-        return EX_TEMPFAIL;
+        guard_complain("%s: the process rgkvfs-guard was killed, so the command was killed", job->path);
+        return (struct supervised_end){.status = EX_TEMPFAIL};
     }
     reap_helpers(&s);
-    return exit_status(&s);
+    return end_of(&s);
 }

@@ -12,7 +12,10 @@
 
 #define S UINT64_C(1000000)
 
-static struct lease held(uint64_t confirmed_us) { return (struct lease){LEASE_HELD, confirmed_us}; }
+static struct lease held(uint64_t confirmed_us)
+{
+    return (struct lease){.state = LEASE_HELD, .confirmed_us = confirmed_us};
+}
 
 static void deadlines_count_from_the_confirmation_and_not_from_its_report(void **state)
 {
