@@ -44,6 +44,8 @@ static const struct help {
     {CONTROL_VOLUMES, NULL, "each top-level directory: its owner, since when, files, bytes and limit"},
     {CONTROL_VOLUMES, "end NAME", "takes that volume away from its owner, which loses what it has not stored"},
     {CONTROL_SCHEDULE, "every 1h keep 24, every 1d keep 30", "takes and drops snapshots by itself; also `off`"},
+    {CONTROL_BACKUP, NULL, "the last success and failure of `rgkvfs backup`, and where it runs"},
+    {CONTROL_BACKUP, "off", "says that you have stopped making backups, so that status no longer asks for them"},
     {CONTROL_VERIFY, NULL, "progress and findings of the comparison of the replicas"},
     {CONTROL_VERIFY, "start", "compares the replicas and reads their checksums; also `start RATE`, `stop`, `repair`"},
     {CONTROL_TXN, "if app/owner absent\nput app/owner = me\ncommit",
@@ -95,7 +97,7 @@ bool control_print_syntax(const struct mount *m, enum control_kind kind, struct 
 {
     const struct control_row *r = control_row(control_id(kind, 0));
     if (r->parent != CONTROL_TOP || kind == CONTROL_QUERY || kind == CONTROL_LOCKS || kind == CONTROL_VERIFY ||
-        kind == CONTROL_SCHEDULE || kind == CONTROL_VOLUMES || kind == CONTROL_MACHINES)
+        kind == CONTROL_SCHEDULE || kind == CONTROL_VOLUMES || kind == CONTROL_MACHINES || kind == CONTROL_BACKUP)
         return false;
     for (size_t i = 0; i < ARRAY_LEN(helps); i++)
         if (helps[i].kind == kind && helps[i].write) {

@@ -55,6 +55,7 @@ static enum ctrl_read what_to_read(enum control_kind kind)
     case CONTROL_MACHINES: return CTRL_READ_MACHINES;
     case CONTROL_METRICS: return CTRL_READ_METRICS;
     case CONTROL_SCHEDULE: return CTRL_READ_SCHEDULE;
+    case CONTROL_BACKUP: return CTRL_READ_BACKUP;
     case CONTROL_VERIFY: return CTRL_READ_VERIFY;
     case CONTROL_GROUP_MEMBERS: return CTRL_READ_MEMBERS;
     case CONTROL_GROUP_LEADER: return CTRL_READ_LEADER;

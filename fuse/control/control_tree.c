@@ -41,6 +41,7 @@ static const struct control_row rows[] = {
     {CONTROL_LOCKS,          CONTROL_TOP,     "locks",    false, 0600, false},
     {CONTROL_VOLUMES,        CONTROL_TOP,     "volumes",  false, 0600, false},
     {CONTROL_SCHEDULE,       CONTROL_TOP,     "schedule", false, 0644, false},
+    {CONTROL_BACKUP,         CONTROL_TOP,     "backup",   false, 0644, false},
     {CONTROL_VERIFY,         CONTROL_TOP,     "verify",   false, 0644, false},
     {CONTROL_TXN,            CONTROL_TOP,     "txn",      false, 0666, false},
     {CONTROL_JSON,           CONTROL_TOP,     "json",     true,  0555, true},

@@ -21,6 +21,7 @@ enum control_kind {
     CONTROL_ACKNOWLEDGE,
     CONTROL_VOLUMES, CONTROL_JSON_VOLUMES,
     CONTROL_MACHINES,
+    CONTROL_BACKUP,
     CONTROL_KIND_COUNT
 };
 struct control_row {

@@ -1,6 +1,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "ctrl/backup/backup_text.h"
 #include "ctrl/machines/admin.h"
 #include "ctrl/snapshot/schedule.h"
 #include "ctrl/text/text.h"
@@ -70,6 +71,12 @@ static enum rgkv_err understand_schedule(struct bytes text, struct control_writt
     return fs_schedule_parse(text, &w->command.snapshot.schedule, why);
 }
 
+static enum rgkv_err understand_backup(struct bytes text, struct control_written *w, struct buf *why)
+{
+    w->command.op = CTRL_BACKUP;
+    return backup_parse(text, &w->command.backup, why);
+}
+
 static enum rgkv_err understand(uint64_t id, struct bytes text, struct control_written *ret_w, struct buf *why)
 {
     enum control_kind kind = control_row(id)->kind;
@@ -91,6 +98,8 @@ static enum rgkv_err understand(uint64_t id, struct bytes text, struct control_w
         return understand_verify(text, ret_w, why);
     if (kind == CONTROL_SCHEDULE)
         return understand_schedule(text, ret_w, why);
+    if (kind == CONTROL_BACKUP)
+        return understand_backup(text, ret_w, why);
     if (kind == CONTROL_MACHINES)
         return machines_parse(text, &ret_w->command, why);
     if (kind == CONTROL_QUERY)

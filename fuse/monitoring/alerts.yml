@@ -102,6 +102,22 @@ groups:
         annotations:
           summary: The disk of {{ $labels.node }} was set back to an older copy
           description: A new member should have taken the place of its member of group {{ $labels.group }} by now. `cat .ctrl/status` says what it waits for.
+      - alert: RgkvfsBackupOverdue
+        expr: max without (instance, job) (rgkv_backup_age_seconds) > 0 and max without (instance, job) (rgkv_backup_overdue) == 1
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: No backup has succeeded for {{ $value | humanizeDuration }}
+          description: See whether rgkvfs-backup.timer runs. If you have stopped making backups, type `echo off > .ctrl/backup` on a mount.
+      - alert: RgkvfsBackupFailed
+        expr: max without (instance, job) (rgkv_backup_failed) == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: The last backup has failed
+          description: The output of `rgkvfs status` names the machine, and `journalctl -u rgkvfs-backup` there has the cause.
       - alert: RgkvfsLockLost
         expr: rgkv_mount_locks_lost > 0
         for: 1m

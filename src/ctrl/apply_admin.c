@@ -1,6 +1,7 @@
 /* Admin commands. JOIN, LEAVE, MOVE: each that succeeds makes exactly one new config, each that fails changes nothing but its recorded
  * result. None of them needs a group to be reachable: what is (placement) follows what is wanted later. */
 #include "base/mutant.h"
+#include "ctrl/backup/backup_apply.h"
 #include "ctrl/machines/record.h"
 #include "ctrl/snapshot/machine.h"
 #include "ctrl/state.h"
@@ -144,6 +145,8 @@ static void admin_execute(struct ctrl *c, const struct ctrl_command *k, struct c
         ctrl_apply_verify(c, k, r);
     else if (k->op == CTRL_MACHINES)
         ctrl_apply_machines(c, k, r);
+    else if (k->op == CTRL_BACKUP)
+        ctrl_apply_backup(c, k, r);
     else if (k->op == CTRL_JOIN)
         apply_join(c, k, r);
     else if (k->op == CTRL_LEAVE)

@@ -121,6 +121,14 @@ static enum rgkv_err check_machines(const struct ctrl_command *c, struct buf *wh
     return err || c->machines.action != MACHINES_ADD_MEMBER ? err : check_node(c, why);
 }
 
+static enum rgkv_err check_backup(const struct ctrl_command *c, struct buf *why)
+{
+    struct buf unread = {0};
+    enum rgkv_err err = backup_command_check(&c->backup, why ? why : &unread);
+    buf_release(&unread);
+    return err;
+}
+
 static enum rgkv_err check_op(const struct ctrl_command *c, struct buf *why)
 {
     switch (c->op) {
@@ -136,6 +144,8 @@ static enum rgkv_err check_op(const struct ctrl_command *c, struct buf *why)
     case CTRL_SNAPSHOT_SCHEDULE: return check_snapshot(c, why);
     case CTRL_MACHINES:
     case CTRL_MACHINES_STEP: return check_machines(c, why);
+    case CTRL_BACKUP: return check_backup(c, why);
+    case CTRL_BACKUP_EXPIRE:
     case CTRL_SNAPSHOT_DUE:
     case CTRL_SNAPSHOT_RETRY:
     case CTRL_SNAPSHOT_END:

@@ -21,6 +21,7 @@
 
 #include "base/bytes.h"
 #include "base/format.h"
+#include "ctrl/backup/backup.h"
 #include "ctrl/machines/command.h"
 #include "ctrl/recovery.h"
 #include "ctrl/snapshot/snapshot.h"
@@ -165,7 +166,10 @@ enum ctrl_op {
     CTRL_INVENTORY, /* inventory */
     CTRL_MACHINES,      /* admin: machines (machines/command.h) */
     CTRL_MACHINES_STEP, /* of the controller's leader: machines */
-    CTRL_OP_LAST = CTRL_MACHINES_STEP
+    /* Since FORMAT_APPLICATIONS (backup/backup.h): */
+    CTRL_BACKUP,        /* admin: backup */
+    CTRL_BACKUP_EXPIRE, /* of the controller's leader: it ends a run whose lease has expired */
+    CTRL_OP_LAST = CTRL_BACKUP_EXPIRE
 };
 static inline bool ctrl_op_snapshot(enum ctrl_op op) { return op >= CTRL_SNAPSHOT_TAKE && op <= CTRL_SNAPSHOT_END; }
 static inline bool ctrl_op_verify(enum ctrl_op op) { return op == CTRL_VERIFY || op == CTRL_VERIFY_STEP; }
@@ -176,7 +180,8 @@ static inline bool ctrl_op_admin(enum ctrl_op op)
 {
     return op == CTRL_JOIN || op == CTRL_LEAVE || op == CTRL_MOVE || op == CTRL_ADD_MEMBER ||
            op == CTRL_REMOVE_MEMBER || op == CTRL_KEEP_MEMBER || op == CTRL_ABANDON || op == CTRL_VERIFY ||
-           op == CTRL_ACKNOWLEDGE || op == CTRL_MACHINES || (op >= CTRL_SNAPSHOT_TAKE && op <= CTRL_SNAPSHOT_SCHEDULE);
+           op == CTRL_ACKNOWLEDGE || op == CTRL_MACHINES || op == CTRL_BACKUP ||
+           (op >= CTRL_SNAPSHOT_TAKE && op <= CTRL_SNAPSHOT_SCHEDULE);
 }
 
 #define INVENTORY_CHANGES_BYTES_MAX 32768u
@@ -207,6 +212,7 @@ struct ctrl_command {
     struct fs_snapshot_command snapshot;
     struct verify_command verify;
     struct machines_command machines;
+    struct backup_command backup;
 };
 /* What can be said without state. INVALID, RANGE; the sentence goes into `why` (may be NULL). */
 MUST_USE enum rgkv_err ctrl_command_check(const struct ctrl_command *c, struct buf *why);
@@ -249,6 +255,7 @@ struct ctrl_unreachable {
 const struct ctrl_unreachable *ctrl_unreachable(const struct ctrl *c, unsigned *ret_n);
 const struct ctrl_drop *ctrl_drops(const struct ctrl *c, unsigned *ret_n);
 const struct verify_record *ctrl_verification(const struct ctrl *c); /* verify/record.h. As long as the machine. */
+const struct backup_record *ctrl_backup(const struct ctrl *c); /* As long as the machine. */
 const struct fs_snapshots *ctrl_snapshots(const struct ctrl *c); /* Borrowed until the next apply. */
 
 #endif

@@ -2,6 +2,7 @@
  *
  *   key                                value (integers little-endian)
  *   "a" node                           it is silent: since when
+ *   "b"                                backups: backup/backup.c
  *   "c" num                            config: num, shards: n, gid…; groups: n, {gid, incarnation, addresses}…
  *   "d" gid shard                      pending drop: epoch
  *   "g" gid                            group (0: the controller): incarnation, founded, members {id, node, flags, the
@@ -20,6 +21,7 @@
  * Numbers in keys are big-endian, so rows sort as the arrays in memory do. Addresses and sentences are a length byte and
  * bytes. A row that does not decode exactly, or speaks of what is not there, is DAMAGED. */
 #include "base/array.h"
+#include "ctrl/backup/backup_rows.h"
 #include "ctrl/inventory/records.h"
 #include "ctrl/machines/record.h"
 #include "ctrl/state.h"
@@ -558,6 +560,8 @@ enum rgkv_err ctrl_rows_load(struct ctrl *c)
         err = load_kind(c, ROW_SNAPSHOT, 8, ctrl_rows_load_snapshot);
     if (!err)
         err = load_kind(c, ROW_VERIFY, 0, load_verification);
+    if (!err)
+        err = load_kind(c, ROW_BACKUP, 0, ctrl_rows_load_backup);
     if (err)
         return err;
     if (!config_groups_known(c))

@@ -8,6 +8,7 @@
  *   apply_group.c   lists of members, slots, addresses, retired groups
  *   apply_members.c members of a group, or of the controller, come and go
  *   apply_shard.c   the phases of a shard's move
+ *   backup/         the run and the outcome of backups
  *   inventory/      host names, mounts and events
  *   machines/       copies, spares and healing
  *   snapshot/       snapshots of the file system, and their schedule
@@ -66,6 +67,7 @@ struct ctrl {
     struct machines machines;
     struct fs_snapshots snapshots;
     struct verify_record verification;
+    struct backup_record backup;
     struct results results;
     struct batch batch;
     bool view_changed;         /* by the command that is being applied */

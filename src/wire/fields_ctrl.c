@@ -1,6 +1,6 @@
 /* struct ctrl_command, as it travels and as it is logged: groups are rows {gid, number of addresses}, all their addresses
- * one table of lengths. A command of snapshots or machines ends the bulk with its own fields; one of verification has its
- * own in place of the gids. And members, wherever they are named. */
+ * one table of lengths. A command of snapshots, machines or backups ends the bulk with its own fields; one of
+ * verification has its own in place of the gids. And members, wherever they are named. */
 #include "wire/fields.h"
 
 enum { TABLE_GROUPS, TABLE_ADDRS, TABLE_GIDS };
@@ -95,6 +95,34 @@ static void take_machines(struct body_in *in, struct machines_command *m)
     in_refuse(in, !in->bulk.ok);
 }
 
+/* ---- the fields of backups: the numbers in their order, then the host with a length byte ---- */
+
+#define BACKUP_FIXED_BYTES (1 + 8 + 8 + 4 + 1 + 1)
+
+static void put_backup(struct body_out *o, const struct backup_command *b)
+{
+    put_le(o, b->action, 1);
+    put_le(o, b->run, 8);
+    put_le(o, b->wall_s, 8);
+    put_le(o, b->period_s, 4);
+    put_le(o, b->exit_status, 1);
+    put_le(o, strlen(b->host), 1);
+    put_row_text(o, b->host);
+}
+
+static void take_backup(struct body_in *in, struct backup_command *b)
+{
+    b->action = in_range(in, read_u8(&in->bulk), 0, BACKUP_ACTION_COUNT - 1);
+    b->run = read_le64(&in->bulk);
+    b->wall_s = read_le64(&in->bulk);
+    b->period_s = read_le32(&in->bulk);
+    b->exit_status = read_u8(&in->bulk);
+    take_row_text(in, read_u8(&in->bulk), b->host, sizeof(b->host));
+    in_refuse(in, !in->bulk.ok);
+}
+
+static_assert(BACKUP_FIXED_BYTES + HOST_BYTES_MAX <= sizeof(struct machines_command), "CTRL_COMMAND_BULK_MAX has room");
+
 /* ---- commands ---- */
 
 size_t ctrl_command_bulk_bytes(const struct ctrl_command *c)
@@ -105,6 +133,8 @@ size_t ctrl_command_bulk_bytes(const struct ctrl_command *c)
             bytes += strlen(c->groups[i].addrs[j]);
     if (ctrl_op_machines(c->op))
         bytes += MACHINES_FIXED_BYTES + strlen(c->machines.name) + strlen(c->machines.successor_name);
+    if (c->op == CTRL_BACKUP)
+        bytes += BACKUP_FIXED_BYTES + strlen(c->backup.host);
     return bytes + (c->op == CTRL_INVENTORY ? sizeof(uint32_t) + c->inventory.len : 0);
 }
 
@@ -153,6 +183,8 @@ void put_ctrl_command(struct body_out *o, const struct ctrl_command *c)
         put_snapshot(o, c);
     if (ctrl_op_machines(c->op))
         put_machines(o, &c->machines);
+    if (c->op == CTRL_BACKUP)
+        put_backup(o, &c->backup);
 }
 
 static void take_join_group(struct body_in *in, struct ctrl_join_group *g)
@@ -214,6 +246,8 @@ void take_ctrl_command(struct body_in *in, struct ctrl_command *c)
         take_snapshot(in, c);
     if (ctrl_op_machines(c->op))
         take_machines(in, &c->machines);
+    if (c->op == CTRL_BACKUP)
+        take_backup(in, &c->backup);
 }
 
 /* ---- members ---- */

@@ -174,6 +174,7 @@ enum ctrl_read {
     CTRL_READ_STATE,              /* STATUS_JSON_STATE (ctrl/status/status_json.h). Since FORMAT_REPORTS */
     CTRL_READ_JSON,               /* number = an enum status_json_part. Since FORMAT_REPORTS */
     CTRL_READ_MACHINES,           /* Since FORMAT_MACHINES */
+    CTRL_READ_BACKUP,             /* Since FORMAT_APPLICATIONS */
     CTRL_READ_COUNT
 };
 /* The number of a CTRL_READ_NODES that any node answers with its account (ctrl/status/roll_call.h). Older releases ignore

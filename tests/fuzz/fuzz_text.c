@@ -1,5 +1,6 @@
 /* Input: u8 {which parser}, then what somebody wrote to a control file or gave as --controllers. What is let in is within its
  * bounds, and whoever is refused hears why. */
+#include "ctrl/backup/backup_text.h"
 #include "ctrl/machines/admin.h"
 #include "ctrl/status/roll_call.h"
 #include "ctrl/status/status_json.h"
@@ -138,6 +139,19 @@ static void as_machines_command(struct bytes text)
     told(err, &why);
 }
 
+static void as_backup_command(struct bytes text)
+{
+    struct backup_command k, again;
+    struct buf why = {0}, line = {0};
+    enum rgkv_err err = backup_parse(text, &k, &why);
+    if (!err) {
+        backup_print_command(&k, &line);
+        ASSERT(!backup_parse(buf_bytes(&line), &again, &why) && again.run == k.run && again.period_s == k.period_s);
+    }
+    buf_release(&line);
+    told(err, &why);
+}
+
 /* Any input as a node's reply to a roll call. */
 static void as_account(struct bytes text)
 {
@@ -164,6 +178,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     parsers[data[0] % ARRAY_LEN(parsers)](bytes_of(copy, input.len));
     as_json(bytes_of(copy, input.len));
     as_machines_command(bytes_of(copy, input.len));
+    as_backup_command(bytes_of(copy, input.len));
     as_account(bytes_of(copy, input.len));
     free(copy);
     return 0;

@@ -333,6 +333,12 @@ static void ctrl_seeds(const char *dir)
     buf_clear(&rows);
     rows_dump(t, &rows);
     seed_write(dir, "machines", 0, 1, buf_bytes(&rows));
+    ctrl_command(c, (struct ctrl_command){.op = CTRL_BACKUP, .client = 1, .seq = 3, .born_us = 1,
+                                          .backup = {.action = BACKUP_BEGIN, .run = 1, .period_s = 60, .host = "h"}});
+    ASSERT(ctrl_backup(c)->run.id);
+    buf_clear(&rows);
+    rows_dump(t, &rows);
+    seed_write(dir, "backup", 0, 1, buf_bytes(&rows));
     ctrl_free(c);
     t->ops->free(t);
     buf_release(&rows);

@@ -424,6 +424,9 @@ static struct ctrl_command any_command(struct prng *p, const struct ctrl_view *v
         k.snapshot.name[0] = (char)prng_between(p, '.', '2');
     k.verify = (struct verify_command){.wall_s = k.snapshot.time_s, .rate = prng_next(p)};
     k.verify.action = (enum verify_action)prng_between(p, VERIFY_START, VERIFY_DUE);
+    k.backup = (struct backup_command){.wall_s = k.snapshot.time_s, .period_s = rule.period_s, .host = "h"};
+    k.backup.action = (enum backup_action)prng_between(p, 0, BACKUP_ACTION_COUNT);
+    k.backup.run = prng_between(p, 0, 2);
     return k;
 }
 

@@ -142,6 +142,8 @@ bool ctrl_command_eq(const struct ctrl_command *a, const struct ctrl_command *b)
     eq = eq && EQ(machines.action) && EQ(machines.force) && EQ(machines.copies) && EQ(machines.heal_s) && EQ(machines.silent_s) &&
          EQ(machines.successor) && EQ(machines.second_member) && EQ(machines.view_version) && EQ_TEXT(machines.name) &&
          EQ_TEXT(machines.successor_name);
+    eq = eq && EQ(backup.action) && EQ(backup.run) && EQ(backup.wall_s) && EQ(backup.period_s) &&
+         EQ(backup.exit_status) && EQ_TEXT(backup.host);
     if (a->op == CTRL_SNAPSHOT_SCHEDULE)
         eq = eq && memcmp(&a->snapshot.schedule, &b->snapshot.schedule, sizeof(a->snapshot.schedule)) == 0;
     else

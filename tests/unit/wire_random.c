@@ -419,6 +419,17 @@ static void random_machines_command(struct prng *p, struct ctrl_command *c)
     RANDOM_TEXT(p, c->machines.successor_name);
 }
 
+static void random_backup_command(struct prng *p, struct ctrl_command *c)
+{
+    c->backup = (struct backup_command){0};
+    if (c->op != CTRL_BACKUP)
+        return;
+    c->backup = (struct backup_command){.action = prng_below(p, BACKUP_ACTION_COUNT), .run = random_number(p),
+                                        .wall_s = random_number(p), .period_s = random_u32(p),
+                                        .exit_status = (uint8_t)random_u32(p)};
+    RANDOM_TEXT(p, c->backup.host);
+}
+
 void random_ctrl_command(struct prng *p, struct arena *a, struct ctrl_command *ret_c)
 {
     struct ctrl_command c = {
@@ -434,6 +445,7 @@ void random_ctrl_command(struct prng *p, struct arena *a, struct ctrl_command *r
     random_snapshot_command(p, &c);
     random_verify_command(p, &c);
     random_machines_command(p, &c);
+    random_backup_command(p, &c);
     if (c.op == CTRL_INVENTORY)
         c.inventory = random_bytes(p, a, INVENTORY_CHANGES_BYTES_MAX);
     *ret_c = c;
@@ -448,9 +460,12 @@ static void random_admin_request(struct prng *p, struct arena *a, struct msg_adm
         q->command.op = prng_between(p, CTRL_SNAPSHOT_TAKE, CTRL_SNAPSHOT_SCHEDULE);
     else if (prng_below(p, 4) == 0)
         q->command.op = random_bool(p) ? CTRL_VERIFY : CTRL_MACHINES;
+    else if (prng_below(p, 6) == 0)
+        q->command.op = CTRL_BACKUP;
     random_snapshot_command(p, &q->command);
     random_verify_command(p, &q->command);
     random_machines_command(p, &q->command);
+    random_backup_command(p, &q->command);
 }
 
 static void random_admin_reply(struct prng *p, struct msg_admin_reply *r)

@@ -112,6 +112,7 @@ struct ctrl_plan *ctrl_plan_new(uint64_t now_us)
 
 struct plan_verification *ctrl_plan_verification(struct ctrl_plan *p) { return &p->verification; }
 struct plan_snapshots *ctrl_plan_snapshots(struct ctrl_plan *p) { return &p->snapshots; }
+struct plan_backup *ctrl_plan_backup(struct ctrl_plan *p) { return &p->backup; }
 
 void ctrl_plan_free(struct ctrl_plan *p)
 {

@@ -66,11 +66,18 @@ struct plan_snapshots {
     uint64_t held_bytes;
 };
 
+/* What the status texts show of backups. */
+struct plan_backup {
+    const struct backup_record *record; /* Borrowed from the controller's machine. NULL: not known. */
+    uint64_t wall_s;                    /* The leader's clock, in seconds since 1970. */
+};
+
 struct ctrl_plan;
 struct ctrl_plan *ctrl_plan_new(uint64_t now_us);
 void ctrl_plan_free(struct ctrl_plan *p);
 struct plan_verification *ctrl_plan_verification(struct ctrl_plan *p);
 struct plan_snapshots *ctrl_plan_snapshots(struct ctrl_plan *p);
+struct plan_backup *ctrl_plan_backup(struct ctrl_plan *p);
 /* Copies what it keeps. A newer report of a node replaces the older. One without node id or beyond the limits is ignored. */
 void ctrl_plan_report(struct ctrl_plan *p, const struct ctrl_report *r, uint64_t now_us);
 /* The commands that are due now, at most `max`; none is repeated within 1 s unless the state changed. Called after reports, after applies

@@ -110,6 +110,7 @@ struct ctrl_plan {
     struct plan_probes probes;
     struct plan_verification verification;
     struct plan_snapshots snapshots;
+    struct plan_backup backup;
     const struct plan_duplicates *duplicates; /* Borrowed from the node, or NULL. */
     const struct plan_addresses *addresses;   /* The same. */
 };

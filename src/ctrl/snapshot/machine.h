@@ -10,6 +10,8 @@
  * begun, or must wait for another one. The result of a TAKE is recorded when its snapshot ends. */
 void ctrl_apply_snapshot(struct ctrl *c, const struct ctrl_command *k, struct ctrl_result *r);
 void ctrl_snapshots_lose_shards(struct ctrl *c); /* Marks all snapshots as incomplete. */
+/* Drops the complete snapshot of that name. Returns false if there is none. */
+bool ctrl_snapshots_drop(struct ctrl *c, const char *name);
 
 /* ---- snapshot_rows.c ---- */
 

@@ -121,12 +121,17 @@ static void apply_to_pending(struct ctrl *c, const struct ctrl_command *k, struc
 
 /* ---- the others ---- */
 
-static void apply_drop(struct ctrl *c, const struct ctrl_command *k, struct ctrl_result *r)
+bool ctrl_snapshots_drop(struct ctrl *c, const char *name)
 {
-    const struct fs_snapshot *s = fs_snapshot_by_name(&c->snapshots, k->snapshot.name);
+    const struct fs_snapshot *s = fs_snapshot_by_name(&c->snapshots, name);
     if (s)
         drop_at(c, (unsigned)(s - c->snapshots.complete));
-    else
+    return s != NULL;
+}
+
+static void apply_drop(struct ctrl *c, const struct ctrl_command *k, struct ctrl_result *r)
+{
+    if (!ctrl_snapshots_drop(c, k->snapshot.name))
         ctrl_refuse(r, RGKV_NOT_FOUND, "there is no snapshot named %.100s", k->snapshot.name);
 }
 

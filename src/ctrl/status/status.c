@@ -1,6 +1,7 @@
 #include <stdio.h>
 
 #include "ctrl/machines/roles.h"
+#include "ctrl/status/backups.h"
 #include "ctrl/status/copies.h"
 #include "ctrl/status/fleet_advice.h"
 #include "ctrl/status/judge.h"
@@ -213,6 +214,7 @@ void status_init(struct status *s, const struct ctrl_view *v, const struct ctrl_
     judge_verification(s);
     judge_recovery(s);
     judge_snapshots(s);
+    judge_backups(s);
 }
 
 void problems_add_no_controller(struct problems *list, const struct ctrl_view *v,

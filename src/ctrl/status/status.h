@@ -64,6 +64,8 @@ const char *cluster_state_word(enum cluster_state state);
     X(SNAPSHOT_FAILED, "snapshot_failed", DEGRADED)                                                                    \
     X(NEW_LEADER, "new_leader", DEGRADED)                                                                              \
     X(FEWER_COPIES, "fewer_copies", DEGRADED)                                                                          \
+    X(BACKUP_FAILED, "backup_failed", DEGRADED)                                                                        \
+    X(BACKUP_OVERDUE, "backup_overdue", DEGRADED)                                                                      \
     X(OTHER_FAULT, "other_fault", DEGRADED)                                                                            \
     X(ONE_DISK, "one_disk", SOUND)                                                                                     \
     X(MACHINES_WANTED, "machines_wanted", SOUND)                                                                       \

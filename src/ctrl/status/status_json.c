@@ -1,6 +1,7 @@
 #include "ctrl/status/status_json.h"
 
 #include "ctrl/plan/plan_progress.h"
+#include "ctrl/status/backups.h"
 #include "ctrl/status/members.h"
 #include "ctrl/status/moves.h"
 #include "ctrl/status/recovery.h"
@@ -307,6 +308,7 @@ static json_t *all_json(const struct status *s, unsigned waiting_max)
     roster_put(s, o);
     json_put(o, "recovery", recovery_json(s));
     json_put(o, "snapshots", snapshots_json(s));
+    json_put(o, "backup", backups_json(s));
     json_put(o, "nodes", nodes_json(s, true));
     json_put(o, "moves", moves_json(s, waiting_max));
     json_put(o, "progress", progress_json(plan_progress_of_moves(s->plan, &progress), &progress));

@@ -18,6 +18,8 @@
  *      "moves": STATUS_JSON_MOVES, "progress": of all moves,
  *      "mounts", "mounts_omitted", "events", and each node's "host" and "role": roster.h,
  *      "snapshots": null or {"count", "incomplete", "held_bytes", "newest_s": since 1970, or null, "schedule": text},
+ *      "backup": null or {"age_s", "period_s": number or null, "overdue": boolean, and "success", "failure", "running":
+ *                         null or {"host", "time_s"}; a failure also has "cause" and "exit_status"},
  *      "verify": null or {"running": boolean, "run", "result": as in the file `verify`, "progress",
  *                         "ended_s", "next_s": seconds since 1970, or null}
  *

@@ -2,6 +2,7 @@
  * A silent node's samples are left out: an old number would pass for a new one. */
 #include "base/prometheus.h"
 #include "ctrl/plan/plan_state.h"
+#include "ctrl/status/backups.h"
 #include "ctrl/status/copies.h"
 #include "ctrl/status/members.h"
 #include "ctrl/status/snapshots.h"
@@ -294,6 +295,7 @@ void ctrl_print_metrics(const struct ctrl_view *v, const struct ctrl_plan *p, ui
     struct status s;
     status_init(&s, v, p, now_us);
     snapshots_print_metrics(&s, out);
+    backups_print_metrics(&s, out);
     verification_print_metrics(&s, out);
     ctrl_print_state_metrics(&s.problems, out);
     print_placement(&s, out);

@@ -3,6 +3,7 @@
 
 #include "ctrl/status/phrase.h"
 #include "ctrl/plan/plan_progress.h"
+#include "ctrl/status/backups.h"
 #include "ctrl/status/members.h"
 #include "ctrl/status/roster.h"
 #include "ctrl/status/snapshots.h"
@@ -129,6 +130,7 @@ void ctrl_print_status(const struct ctrl_view *v, const struct ctrl_plan *p, uin
     print_releases(&s, out);
     print_roles(&s, out);
     snapshots_print_line(&s, out);
+    backups_print_line(&s, out);
     verification_print_line(&s, out);
     print_groups(&s, out);
     roster_print(&s, out);

@@ -72,6 +72,11 @@ function verifyFigure({ result, ended_s }) {
 const snapshotsFigure = ({ count, held_bytes }) =>
     figure("Snapshots", format.count(count), count > 0 && `hold ${format.bytes(held_bytes)}`);
 
+function backupFigure({ age_s, overdue, failure, running }) {
+    const notes = [age_s != null && "old", overdue && "overdue", failure && "last run failed", running && "running"];
+    return figure("Backup", age_s == null ? "none" : format.duration(age_s * 1e6), notes.filter(Boolean).join(", "));
+}
+
 export function figures(status) {
     if (!hasReports(status))
         return [];
@@ -88,6 +93,7 @@ export function figures(status) {
         figure("Files", known(total("files"), format.count)),
         figure("Data", known(total("bytes"), format.bytes)),
         status.snapshots && snapshotsFigure(status.snapshots),
+        status.backup && backupFigure(status.backup),
         status.verify && verifyFigure(status.verify),
     ];
 }

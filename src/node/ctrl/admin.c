@@ -5,6 +5,7 @@
 
 #include <stdio.h>
 
+#include "ctrl/backup/backup_text.h"
 #include "ctrl/machines/admin.h"
 #include "ctrl/machines/watch.h"
 #include "ctrl/snapshot/schedule.h"
@@ -63,6 +64,8 @@ static enum rgkv_err check(const struct ctrl_command *c, uint32_t format, struct
         err = RGKV_NOT_LEADER;
     if ((c->op == CTRL_ACKNOWLEDGE && format < FORMAT_RECOVERY) || (c->op == CTRL_MACHINES && format < FORMAT_MACHINES))
         err = RGKV_NOT_LEADER;
+    if (c->op == CTRL_BACKUP && format < FORMAT_APPLICATIONS)
+        err = RGKV_NOT_LEADER;
     if (err)
         snprintf(result->why, sizeof(result->why), "%.*s", (int)why.len, why.len ? (const char *)why.data : "");
     buf_release(&why);
@@ -119,6 +122,7 @@ void admin_request(struct node *n, uint64_t conn, const struct msg *m)
         c.time_us = replica_time_us(n, r);
         c.verify.wall_s = node_wall_us(n) / 1000000u;
         c.snapshot.time_s = node_wall_us(n) / 1000000;
+        c.backup.wall_s = node_wall_us(n) / 1000000;
         if (c.op == CTRL_SNAPSHOT_TAKE && fs_snapshots_intercept(n, r, conn, m))
             return;
         result.err = check(&c, ctrl_view(r->ctrl)->format, &result);
@@ -293,6 +297,7 @@ static enum rgkv_err print(struct node *n, struct replica *r, const struct msg_c
     struct fleet fleet = fleet_of(v, r->plan, n->now_us);
     if (q->what != CTRL_READ_SNAPSHOTS) /* Mounts send that one for each path into a snapshot. */
         *ctrl_plan_snapshots(r->plan) = fs_snapshot_sync_summary(&r->sync, ctrl_snapshots(r->ctrl));
+    *ctrl_plan_backup(r->plan) = (struct plan_backup){ctrl_backup(r->ctrl), node_wall_us(n) / 1000000};
     switch (q->what) {
     case CTRL_READ_CONFIG: return print_config(r, q->number, out);
     case CTRL_READ_SHARDS: ctrl_print_shards(v, out); break;
@@ -314,6 +319,7 @@ static enum rgkv_err print(struct node *n, struct replica *r, const struct msg_c
     case CTRL_READ_SCHEDULE: fs_schedule_print(&ctrl_snapshots(r->ctrl)->schedule, out); break;
     case CTRL_READ_VERIFY: verify_print(ctrl_verification(r->ctrl), v, &ctrl_plan_verification(r->plan)->progress, out); break;
     case CTRL_READ_MACHINES: machines_print(&fleet, ctrl_inventory(r->ctrl), out); break;
+    case CTRL_READ_BACKUP: backup_print(ctrl_backup(r->ctrl), node_wall_us(n) / 1000000, out); break;
     case CTRL_READ_COUNT: return RGKV_INVALID;
     }
     return RGKV_OK;
@@ -433,6 +439,13 @@ void admin_probe_refused(struct node *n, const char *addr)
         plan_probe_refused(r->plan, addr, n->now_us);
 }
 
+/* An entry that is not applied yet may be a renewal, or this same command. */
+static void expire_backup(struct node *n, struct replica *r)
+{
+    if (backup_lease_has_expired(ctrl_backup(r->ctrl), replica_time_us(n, r)) && all_is_applied(r))
+        replica_propose_ctrl(n, r, &(struct ctrl_command){.op = CTRL_BACKUP_EXPIRE});
+}
+
 void admin_tick(struct node *n, struct replica *r)
 {
     if (!replica_leads(n, r))
@@ -447,6 +460,7 @@ void admin_tick(struct node *n, struct replica *r)
     probe_silent_nodes(n, r);
     probe_candidates(n, r);
     run_plan(n, r);
+    expire_backup(n, r);
 }
 
 void admin_view_changed(struct node *n, struct replica *r)
