@@ -12,6 +12,7 @@ describe() {
 }
 is_restored() { describe /mnt/kv | diff "$work/original" -; }
 printed() { grep -qE -- "$1" "$work/typed"; }
+with_settings() (set -a && . /etc/default/rgkvfs-backup && "$@")
 has_scheduled() { ls -d /mnt/kv/.snapshots/@GMT-*; }
 
 new_cluster
@@ -38,18 +39,28 @@ check "a deleted directory is copied back" types "I deleted something" 1
 check "as it was last" is_restored
 
 check "tar makes a backup" types "With tar" 1
+if has borg "the recipe for borg"; then
+    echo secret >/etc/rgkvfs/borg-password
+    check "borg gets its settings" types "With borg" 1
+    check "and makes a repository" with_settings borg init -e repokey 2>"$work/borg-init"
+    check "and a backup" backs_up alpha
+    check_same "which has the files" "$(with_settings borg extract --stdout \
+        "::$(with_settings borg list --short)" app/conf/settings)" new
+fi
 if has restic "the recipe for restic"; then
-    check "restic makes a repository" types "With restic" 1
-    eval "$(block "With restic" 1 | grep ^export)"
-    check "and a backup" types "With restic" 2
-    mkdir /mnt/kv/.snapshots/backup
-    check "and another after an interrupted one" types "With restic" 2
+    check "restic gets its settings" types "With restic" 1
+    check "and makes a repository" types "With restic" 2
+    check "and a backup" backs_up alpha
+    mkdir /mnt/kv/.snapshots/rgkvfs-backup
+    mount_start b && mount --bind "$work/b" /mnt/kv
+    check "and another one on another machine, although a snapshot has the name" backs_up bravo
+    umount /mnt/kv && mount_stop b
     check "in which no file is new or changed" printed '^Files: +0 new, +0 changed, +[1-9][0-9]* unmodified'
     new_cluster
-    check "restic restores into a new cluster" types "With restic" 3
+    check "restic restores into a new cluster" types "Restore all files" 1
     check "all that was there" is_restored
 fi
 new_cluster
-check "tar restores into a new cluster" types "With tar" 2
+check "tar restores into a new cluster" types "Restore all files" 2
 check "all that was there" is_restored
 done_testing

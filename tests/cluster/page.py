@@ -67,6 +67,10 @@ def a_volume_is_shown_with_its_owner(browser):
     check_layout(browser, "volumes")
 
 
+def the_age_of_the_backup_is_shown(browser):
+    browser.wait_until(f"/Backup[0-9]+ [a-z]+ old/.test({text('#figures')})")
+
+
 def hosts_spares_and_mounts_are_shown(browser):
     browser.wait_until(f"/delta [0-9.:]*upspare/.test({text('#machines')}) && {text('#figures')}.includes('Spares1')")
     browser.wait_until(f"{count('#mounts tbody tr')} === 2 && /bravo [0-9.]*upvolume db/.test({text('#mounts')})")
@@ -134,6 +138,7 @@ with Browser(f"{work}/chromium") as tab:
     tab.call("Page.navigate", url=url)
     a_sound_cluster_is_shown_whole(tab)
     a_volume_is_shown_with_its_owner(tab)
+    the_age_of_the_backup_is_shown(tab)
     hosts_spares_and_mounts_are_shown(tab)
     fewer_copies_are_shown_while_they_last(tab)
     a_dead_machine_is_named_with_a_command(tab)
