@@ -81,8 +81,10 @@ restores() {
 
 new_cluster
 mkdir /mnt/kv/docs && echo old >/mnt/kv/docs/note
+# A renamed directory is stored in another way, and must keep its attributes in the backup, too.
+install -d -o 7 -g 8 -m 751 /mnt/kv/aside && setfattr -n user.made_by -v test /mnt/kv/aside
+mv /mnt/kv/aside /mnt/kv/db
 volume_start
-chown 7:8 "$work/db" && chmod 751 "$work/db" && setfattr -n user.made_by -v test "$work/db"
 setfattr -n user.rgkv.max -v 20G /mnt/kv/db
 install -d -o nobody -m 700 "$data" && setfattr -n user.note -v kept "$data"
 as_nobody initdb --data-checksums --wal-segsize=1 --no-locale -A trust -U test "$data" >/dev/null || die "initdb fails"
