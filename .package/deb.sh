@@ -49,6 +49,7 @@ take rgkvfs usr/sbin/{rgkvfs,mount.rgkvfs,mount.fuse.rgkvfs} usr/lib/systemd/sys
     usr/share/rgkvfs/alerts.yml usr/share/rgkvfs/dashboard.json
 take rgkvfs usr/lib/systemd/system/{rgkvfs-plugin.service,rgkvfs-plugin.socket,rgkvfs-volume@.service}
 take rgkvfs usr/bin/rgkvfs usr/share/man/man7
+take rgkvfs usr/lib/systemd/system/rgkvfs-backup.{service,timer}
 ln -sfn rgkvfs "$build/rgkvfs.pkg/usr/sbin/mount.rgkvfs"
 ln -sfn rgkvfs "$build/rgkvfs.pkg/usr/sbin/mount.fuse.rgkvfs"
 left=$(find "$all" ! -type d)

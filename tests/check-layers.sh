@@ -36,11 +36,12 @@ src/kv/move base kv/pin kv/watch kv/cache rows kv/lock kv/cross kv/snapshot kv/m
 src/kv base kv/pin kv/fs/fs.h kv/watch kv/cache rows kv kv/lock kv/cross kv/snapshot kv/move kv/txn kv/expiry kv/usage kv/volume
 src/ctrl/inventory base ctrl ctrl/plan ctrl/inventory ctrl/machines
 src/ctrl/machines base ctrl ctrl/plan ctrl/inventory ctrl/snapshot/schedule.h ctrl/machines
-src/ctrl base ctrl/inventory ctrl/machines rows/table.h kv/request.h ctrl ctrl/snapshot ctrl/verify
+src/ctrl base ctrl/inventory ctrl/machines rows/table.h kv/request.h ctrl ctrl/snapshot ctrl/verify ctrl/backup
 src/ctrl/snapshot base ctrl ctrl/snapshot
+src/ctrl/backup base ctrl ctrl/inventory/presence.h ctrl/snapshot ctrl/backup
 src/ctrl/verify base ctrl ctrl/plan ctrl/verify
 src/ctrl/plan base kv/kv.h ctrl/machines/watch.h ctrl ctrl/plan
-src/ctrl/status ctrl/machines/roles.h base ctrl/inventory ctrl ctrl/plan ctrl/verify ctrl/status ctrl/snapshot
+src/ctrl/status ctrl/machines/roles.h base ctrl/inventory ctrl ctrl/plan ctrl/verify ctrl/status ctrl/snapshot ctrl/backup
 src/ctrl/text base ctrl ctrl/plan ctrl/text ctrl/status ctrl/snapshot
 src/wire base ctrl/inventory/presence.h kv/cache raft kv kv/lock ctrl ctrl/plan wire
 src/store base raft rows store
@@ -52,7 +53,7 @@ src/node/watch $node kv/watch node/watch
 src/node/cross $node kv/txn node/cross
 src/node/member $node node/member
 src/node/verify $node rows kv/kv.h kv/usage/audit.h ctrl/verify node/verify
-src/node/ctrl $node ctrl/machines ctrl/inventory ctrl/plan ctrl/snapshot ctrl/status ctrl/text ctrl/verify node/ctrl
+src/node/ctrl $node ctrl/machines ctrl/inventory ctrl/plan ctrl/snapshot ctrl/status ctrl/text ctrl/verify node/ctrl ctrl/backup
 src/node/request $node node/ctrl/account.h kv/snapshot/fs_snapshot.h kv/txn node/cache node/lock node/request kv/volume/batch.h
 src/node/log $node tls/digest.h rows kv kv/snapshot/fs_snapshot.h ctrl wire node/log
 src/node base wire store node $node_folders
@@ -81,7 +82,7 @@ fuse/setup base ctrl/text/text.h wire store/smallfile.h tls loop auth net fuse/m
 fuse/lock base kv kv/lock client/cache/caching.h loop net/net_driver.h fuse/helper fuse/caller fuse/inode fuse/call fuse/open fuse/lock
 fuse/owner base loop net/net_driver.h client/owner fuse/mount fuse/owner kv/lock/protocol.h
 fuse/direct base ctrl/status ctrl/text loop auth net fuse/mount/options.h fuse/direct
-fuse/control net/roll_caller.h ctrl/machines/admin.h base client/volume_list kv kv/lock ctrl ctrl/text ctrl/status auth fuse/mount fuse/caller fuse/inode fuse/call fuse/control ctrl/snapshot ctrl/verify fuse/open/xattr_reply.h fuse/lock
+fuse/control net/roll_caller.h ctrl/machines/admin.h base client/volume_list kv kv/lock ctrl ctrl/text ctrl/status auth fuse/mount fuse/caller fuse/inode fuse/call fuse/control ctrl/snapshot ctrl/verify fuse/open/xattr_reply.h fuse/lock ctrl/backup
 fuse/kernel base kv/cache client/cache fuse/caller fuse/call fuse/open fuse/lock fuse/kernel
 fuse/snapshot base kv ctrl/snapshot fuse/inode fuse/call fuse/open fuse/snapshot fuse/control/control_tree.h
 fuse/watch base fuse/inode/attr_archive.h kv/watch net/net_watch.h fuse/caller fuse/call fuse/watch fuse/control/control_tree.h
@@ -92,7 +93,8 @@ fuse/inotify base kv/root.h client/watch net/net_watch.h fuse/mount fuse/helper 
 fuse/handover base loop kv/lock/protocol.h client/lock fuse/mount fuse/caller fuse/inode fuse/call fuse/open fuse/lock fuse/control fuse/ops fuse/kernel fuse/handover fuse/watch fuse/owner fuse/inotify/inotify.h
 fuse/plugin base kv/txn/txn.h kv/usage/names.h kv/volume/protocol.h loop/clock.h loop/notify.h fuse/caller/procfs.h fuse/mount fuse/direct/target.h fuse/setup fuse/plugin
 fuse/guard base fuse/caller/procfs.h kv/lock fuse/lock/state.h fuse/guard
-fuse/command fuse/plugin fuse/direct base fuse/setup loop/clock.h ctrl/machines/admin.h kv kv/watch ctrl ctrl/text ctrl/status ctrl/snapshot ctrl/verify fuse/mount fuse/control fuse/txn/text.h fuse/watch fuse/handover/socket.h fuse/handover/unmount.h fuse/guard/lock_command.h fuse/command
+fuse/backup base loop/clock.h kv/lock/protocol.h ctrl/backup fuse/guard fuse/backup
+fuse/command fuse/plugin fuse/direct base fuse/setup loop/clock.h ctrl/machines/admin.h kv kv/watch ctrl ctrl/text ctrl/status ctrl/snapshot ctrl/verify fuse/mount fuse/control fuse/txn/text.h fuse/watch fuse/handover/socket.h fuse/handover/unmount.h fuse/guard/lock_command.h fuse/command fuse/backup/backup_command.h
 fuse base fuse/volume/driver.h fuse/command/command.h fuse/mount fuse/handover kv client/lock ctrl/text ctrl/status loop auth net fuse fuse/caller fuse/inode fuse/call fuse/open fuse/lock fuse/control fuse/ops fuse/guard fuse/kernel ctrl/snapshot ctrl/verify kv/txn fuse/owner fuse/inotify/inotify.h fuse/txn/text.h
 TABLE
 

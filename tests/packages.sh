@@ -9,7 +9,7 @@ packages="gcc make autoconf automake pkg-config libc6-dev libfuse3-dev fuse3 lib
  uthash-dev libxxhash-dev libssl-dev libjansson-dev libmicrohttpd-dev lowdown"
 basic_packages="libcmocka-dev python3 procps iproute2"
 test_packages="man-db xz-utils debootstrap git rsync vim sqlite3 patch perl nftables systemd e2fsprogs
- restic strace subversion python3-certbot python3-lmdb clang-format clang-tidy shellcheck curl chromium
+ restic borgbackup strace subversion python3-certbot python3-lmdb clang-format clang-tidy shellcheck curl chromium
  inotify-tools attr acl libcap2-bin postgresql mariadb-server redis-server podman crun busybox-static"
 case ${1:-} in
 --build-only) want=$packages ;;

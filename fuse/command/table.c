@@ -1,5 +1,6 @@
 #include "fuse/command/table.h"
 
+#include "fuse/backup/backup_command.h"
 #include "fuse/command/check.h"
 #include "fuse/command/files.h"
 #include "fuse/command/machines.h"
@@ -177,6 +178,17 @@ const struct command commands[] = {
                    "  mkdir /mnt/kv/.snapshots/before-upgrade\n",
         .json = true,
         .run = command_snapshots,
+    },
+    {
+        .name = "backup",
+        .operands = "[--every PERIOD] MOUNTPOINT -- COMMAND...",
+        .summary = "run a command in a new snapshot, on one machine at a time",
+        .details = "status shows the age of the last success. rgkvfs-backup.timer runs this. See rgkv-backup(7).\n\n"
+                   "  --every PERIOD   do nothing if this period, such as 1d, has its backup, or one is running\n\n"
+                   "  rgkvfs backup /mnt/kv -- rsync -aAXH --delete . far:/backups/kv\n\n"
+                   "Exit status: that of COMMAND; 64 wrong usage; 69 COMMAND cannot be run; 75 another backup is\n"
+                   "running, or the cluster has failed this one; 77 not permitted; 78 no mount of all files.\n",
+        .main = backup_command_run,
     },
     {
         .name = "volumes",

@@ -126,6 +126,11 @@ static bool is_for_machines(const struct request *r)
     return r->kind == CLIENT_READ ? r->read == CTRL_READ_MACHINES : r->kind == CLIENT_ADMIN && r->admin.op == CTRL_MACHINES;
 }
 
+static bool is_for_backups(const struct request *r)
+{
+    return r->kind == CLIENT_READ ? r->read == CTRL_READ_BACKUP : r->kind == CLIENT_ADMIN && r->admin.op == CTRL_BACKUP;
+}
+
 void view_start(struct client *c, struct request *r)
 {
     bool acknowledges = r->kind == CLIENT_ADMIN && r->admin.op == CTRL_ACKNOWLEDGE;
@@ -136,7 +141,8 @@ void view_start(struct client *c, struct request *r)
         }
         r->number &= ~CTRL_READ_DIRECTORIES;
     }
-    if ((r->kind == CLIENT_KV || needs_snapshots(r) || acknowledges || is_for_machines(r)) && !c->has_view) {
+    if ((r->kind == CLIENT_KV || needs_snapshots(r) || acknowledges || is_for_machines(r) || is_for_backups(r)) &&
+        !c->has_view) {
         view_wait(c, r, UINT64_MAX);
         return;
     }
@@ -149,6 +155,8 @@ void view_start(struct client *c, struct request *r)
         outcome_finish(c, r, RGKV_NOT_PERMITTED, mem_strdup(RECOVERY_NEEDS_UPGRADE));
     else if (is_for_machines(r) && c->view.format < FORMAT_MACHINES)
         outcome_finish(c, r, RGKV_NOT_PERMITTED, mem_strdup(MACHINES_NEED_UPGRADE));
+    else if (is_for_backups(r) && c->view.format < FORMAT_APPLICATIONS)
+        outcome_finish(c, r, RGKV_NOT_PERMITTED, mem_strdup(BACKUPS_NEED_UPGRADE));
     else if (r->kind == CLIENT_ADMIN)
         start_admin(c, r);
     else if (r->kind == CLIENT_READ && (r->read < 1 || r->read >= CTRL_READ_COUNT))

@@ -103,6 +103,7 @@ check "old and new replicas agree" "$rgkvfs" verify "$work/b"
 for i in 1 2; do check_fails "node $i can still be rolled back" has_new_format "$i"; done
 check "the list of machines waits for the last node" exits 1 "0.11.0 on every node" "$rgkvfs" machines "$work/b"
 check "volumes wait for the last node" exits 1 "all nodes are upgraded" "$rgkvfs" volumes "$work/b"
+check "so do backups" exits 77 "0.12.0 on every node" "$rgkvfs" backup "$work/b" -- true
 replace_node 3 new all-new
 for i in 1 2 3; do check "node $i has the new format" wait_until 20 has_new_format "$i"; done
 check_service new-format
@@ -123,6 +124,11 @@ history_stop
 appends_stop
 check_linearizable
 appends_check "$work/b/log" "$(appends_done)"
+
+check "an old mount makes no backup" exits 78 "older release" "$rgkvfs" backup "$work/a" -- true
+check "a new one does" exits 3 "failed with status 3" "$rgkvfs" backup "$work/b" -- sh -c 'exit 3'
+check "and the old mount shows the outcome" grep -q "^degraded: the last backup failed" "$work/a/.ctrl/status"
+check "the mount that was upgraded in place makes one" "$rgkvfs" backup "$work/u" -- test -e log
 
 volume_on bravo v db
 echo mine >"$work/v/f" && sync "$work/v"
