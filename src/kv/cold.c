@@ -5,6 +5,7 @@
 #include "base/mutant.h"
 #include "kv/cross/cross.h"
 #include "kv/expiry/lifetimes.h"
+#include "kv/fs/file_rights.h"
 #include "kv/guard.h"
 #include "kv/pin/pins.h"
 #include "kv/snapshot/read.h"
@@ -329,6 +330,8 @@ static void probe_keys(struct op *o)
     numbers_prefetch(o);
     if (q->op == KV_DELETE || q->op == KV_RENAME)
         removed_keep_probe(o, q->op == KV_DELETE ? o->at.key : o->at2.key);
+    if (q->op == KV_TMPFILE)
+        file_rights_probe(o, NULL);
     guard_probe(o);
     if (q->fs_snapshot)
         probe_restore(o, &o->k->import_scratch);
@@ -345,6 +348,8 @@ static struct meta *probe_file(struct op *o)
     bool found = op_find_file(o, m);
     if (o->q->flags & KV_IF_INO)
         probe_usage(o, o->at.key);
+    if (found || kv_op_does(o->q->op, KV_DOES_WRITE) || kv_op_does(o->q->op, KV_DOES_CREATE))
+        file_rights_probe(o, found ? &m->attr : NULL);
     if (!found)
         return NULL;
     if (o->q->flags & KV_IF_INO)

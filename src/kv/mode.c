@@ -40,3 +40,8 @@ uint32_t mode_in_batch(mode_t mode)
     return mode_of_special(mode) | (mode & S_ISUID ? CHANGE_MODE_SPECIAL_SETUID : 0) |
            (mode & S_ISGID ? CHANGE_MODE_SPECIAL_SETGID : 0);
 }
+
+uint32_t mode_without_setgid(const struct kv_attr *a)
+{
+    return a->mode & ~(a->type == KV_LINK ? CHANGE_MODE_SPECIAL_SETGID : S_ISGID);
+}

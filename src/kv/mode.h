@@ -15,5 +15,6 @@ bool mode_is_special(const struct kv_attr *a);               /* a pipe or a sock
 uint32_t mode_of_special(mode_t mode);                       /* the stored mode for mknod(2) of one */
 uint32_t mode_changed(const struct kv_attr *a, mode_t mode); /* the stored mode for chmod(2) of any file */
 uint32_t mode_in_batch(mode_t mode);                         /* the stored mode for any st_mode in a volume */
+uint32_t mode_without_setgid(const struct kv_attr *a);       /* the stored mode after KV_CLEAR_SGID */
 
 #endif

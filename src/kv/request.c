@@ -68,7 +68,8 @@ static uint32_t flags_allowed(enum kv_op op)
         [KV_PATCH] = KV_BASE_BEFORE | KV_UNCLOSED | KV_PUNCH | KV_GROW,
         [KV_SETATTR] = KV_CHOWN | KV_CLOSED, [KV_RENAME_TARGET] = KV_LIFETIMES, [KV_LOCK] = KV_SHARED_ONLY,
         [KV_STAT] = KV_ALL_SHARDS | KV_PARENT, [KV_LIST] = KV_ALL_SHARDS | KV_PATH_LOOKUP | KV_ONLY_NAME,
-        [KV_TIME] = KV_ALL_SHARDS, [KV_LOCK_LIST] = KV_LIFETIMES, [KV_WATCH_POLL] = KV_MAY_WAIT};
+        [KV_TIME] = KV_ALL_SHARDS, [KV_LOCK_LIST] = KV_LIFETIMES, [KV_WATCH_POLL] = KV_MAY_WAIT,
+        [KV_XATTR_SET] = KV_CLEAR_SGID};
     bool on_open_file = kv_op_is_on(op, KV_ON_FILE) || kv_op_is_on(op, KV_ON_UPLOAD) || op == KV_PIN || op == KV_LOCK;
     return own[op] | (on_open_file ? KV_NAMELESS : 0) | KV_CREATE_ONLY | KV_IF_VERSION | KV_MUST_EXIST | KV_TRUNCATE |
            KV_CLEAR_SUID | KV_IF_INO | KV_HERE | KV_FOLLOWS_REDIRECTS | KV_NAME_REDIRECTED | KV_NUMBER_REDIRECTED |
@@ -78,6 +79,11 @@ static uint32_t flags_allowed(enum kv_op op)
 static bool large_fields_fit(const struct kv_request *q)
 {
     return q->large || !(q->flags & (KV_PUNCH | KV_GROW | KV_EXTENT) || q->target.skipped);
+}
+
+static bool acl_fields_fit(const struct kv_request *q)
+{
+    return q->acls ? q->umask <= 0777 : !q->umask && !(q->flags & KV_CLEAR_SGID);
 }
 
 static uint64_t size_max(const struct kv_request *q) { return q->large ? VALUE_BYTES_MAX : OLD_VALUE_BYTES_MAX; }
@@ -90,7 +96,7 @@ static enum rgkv_err shape_check(const struct kv_request *q, uint32_t nshards)
         return RGKV_INVALID;
     if (q->flags & KV_CLOSED && (!q->key.len || q->set || q->flags & KV_CHOWN))
         return RGKV_INVALID;
-    if ((q->flags & KV_IF_INO && !may_name_ino(q)) || !large_fields_fit(q))
+    if ((q->flags & KV_IF_INO && !may_name_ino(q)) || !large_fields_fit(q) || !acl_fields_fit(q))
         return RGKV_INVALID;
     if (q->flags & KV_NAMELESS && !kv_by_number(q))
         return RGKV_INVALID;
@@ -293,6 +299,8 @@ enum rgkv_err kv_request_check(const struct kv_request *q, uint32_t nshards)
 
 static uint32_t format_of_fields(const struct kv_request *q)
 {
+    if (q->acls)
+        return FORMAT_APPLICATIONS;
     if (q->flags & KV_KNOWS_VOLUMES)
         return FORMAT_VOLUMES;
     if (q->large || q->max_bytes || q->flags & KV_NAMELESS)

@@ -57,6 +57,7 @@ enum kv_flag {
     /* With kv_by_number: the file may also be removed or nameless (pin/protocol.h; FORMAT_LARGE). A change pins it, and
      * has the errors of KV_PIN. KV_LOCK does not. */
     KV_NAMELESS = 1 << 29,
+    KV_CLEAR_SGID = 1 << 30, /* XATTR_SET: the caller is not in the file's group, so setgid goes. It needs `acls`. */
 };
 enum { KV_SET_MODE = 1, KV_SET_UID = 2, KV_SET_GID = 4, KV_SET_ATIME = 8, KV_SET_MTIME = 16, KV_SET_ALL = 31 };
 
@@ -115,6 +116,7 @@ struct kv_request {
     enum kv_op op;
     uint32_t flags, set;
     bool large; /* The sender knows holes, and sizes beyond OLD_VALUE_BYTES_MAX (FORMAT_LARGE). */
+    bool acls;  /* The sender knows `security` in attributes (rights.h; FORMAT_APPLICATIONS). */
     struct bytes key;
     union { /* The operation selects one. */
         struct bytes key2, xattr_name, list_after;
@@ -128,6 +130,7 @@ struct kv_request {
     int64_t now_ns;       /* The client's wall clock: the ctime, and the mtime of a write. */
 
     uint32_t mode, uid, gid; /* The mode has permission bits only (07777). */
+    uint32_t umask;          /* For a new file whose directory has no default list. It needs `acls`. */
     int64_t atime_ns, mtime_ns;
     uint64_t root_changes; /* SETATTR of the root's mtime: see kv_root_setattr. */
 
@@ -169,6 +172,7 @@ static inline bool kv_clones_prefix(const struct kv_request *q)
 static inline struct kv_attr kv_attr_for(const struct kv_request *q, struct kv_attr a)
 {
     a.hole_bytes = q->large ? a.hole_bytes : 0;
+    a.security = q->acls ? a.security : 0;
     return a;
 }
 const char *kv_op_name(uint32_t op); /* "put". NULL for an operation that clients do not send. */
@@ -186,5 +190,10 @@ MUST_USE enum rgkv_err kv_request_check(const struct kv_request *q, uint32_t nsh
 uint32_t kv_request_format(const struct kv_request *q); /* The oldest format that has all that the request uses. */
 uint64_t kv_piece_hash(const struct kv_request *piece);
 uint32_t kv_mode_cleared(uint32_t mode); /* The mode after KV_CLEAR_SUID. */
+/* The same for a stored file. With an access control list, its mask counts as the group's bits. */
+static inline uint32_t kv_attr_mode_cleared(const struct kv_attr *a)
+{
+    return a->mode & kv_mode_cleared(security_mode(a->mode, a->security));
+}
 
 #endif

@@ -6,10 +6,26 @@
 
 enum kv_type { KV_FILE = 1, KV_DIR, KV_LINK };
 
+/* What a file's extended attributes mean for its rights (kv/rights.h; FORMAT_APPLICATIONS). */
+enum {
+    SECURITY_WITHHELD = 077, /* The bits of the mode that are not in the safe mode. */
+    SECURITY_ACCESS_ACL = 1 << 6,
+    SECURITY_DEFAULT_ACL = 1 << 7,
+    SECURITY_CAPABILITY = 1 << 8,
+    SECURITY_ACLS = SECURITY_ACCESS_ACL | SECURITY_DEFAULT_ACL,
+    SECURITY_ALL = SECURITY_WITHHELD | SECURITY_ACLS | SECURITY_CAPABILITY,
+};
+/* The mode that goes with the file's list. Only a reader that enforces the list may use it. */
+static inline uint32_t security_mode(uint32_t safe_mode, uint16_t security)
+{
+    return safe_mode | (security & SECURITY_WITHHELD);
+}
+
 #define KV_LINKS_SOME 2u
 struct kv_attr {
     enum kv_type type;
-    uint32_t mode, uid, gid;
+    uint32_t mode, uid, gid; /* With an access control list, the mode is its safe mode. */
+    uint16_t security;       /* SECURITY_…. Sent only in reply to a request with `acls`. */
     uint64_t size;
     uint64_t hole_bytes; /* The part of `size` that takes no space. Sent only in reply to a request with `large`. */
     uint64_t version;    /* Revision of the last change. It always grows, also when the shard moves. */

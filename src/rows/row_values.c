@@ -7,6 +7,7 @@
 #define ATTR_HAS_HOLES 0x10u
 #define ATTR_FLAGS (ATTR_HAS_XATTRS | ATTR_IS_INDEXED | ATTR_IS_ALIAS | ATTR_HAS_HOLES)
 #define MODE_HAS_LINKS 0x1000u /* above the permissions */
+#define MODE_HAS_SECURITY 0x8000u
 #define LINKS_BYTES 4u
 #define HIGH_SHARED_SHIFT 24u
 #define HIGH_MAX ((1u << HIGH_SHARED_SHIFT) - 1)
@@ -54,7 +55,7 @@ void attr_encode(const struct kv_attr *a, uint8_t *to)
 {
     to = put8(to, (uint8_t)(a->type | (a->xattrs ? ATTR_HAS_XATTRS : 0) | (a->indexed ? ATTR_IS_INDEXED : 0) |
                             (a->alias ? ATTR_IS_ALIAS : 0) | (a->hole_bytes ? ATTR_HAS_HOLES : 0)));
-    to = put16(to, (uint16_t)(a->mode | (a->links > 1 ? MODE_HAS_LINKS : 0)));
+    to = put16(to, (uint16_t)(a->mode | (a->links > 1 ? MODE_HAS_LINKS : 0) | (a->security ? MODE_HAS_SECURITY : 0)));
     to = put32(to, a->uid);
     to = put32(to, a->gid);
     to = put64(to, a->size);
@@ -64,7 +65,9 @@ void attr_encode(const struct kv_attr *a, uint8_t *to)
     to = put64(to, (uint64_t)a->mtime_ns);
     to = put64(to, (uint64_t)a->ctime_ns);
     if (a->hole_bytes)
-        put64(to, a->hole_bytes);
+        to = put64(to, a->hole_bytes);
+    if (a->security)
+        put16(to, a->security);
 }
 
 bool attr_decode(struct bytes in, struct kv_attr *ret_a)
@@ -73,7 +76,9 @@ bool attr_decode(struct bytes in, struct kv_attr *ret_a)
         return false;
     uint8_t type = in.data[0] & ~ATTR_FLAGS;
     bool has_holes = in.data[0] & ATTR_HAS_HOLES;
-    if (type < KV_FILE || type > KV_LINK || (has_holes && in.len < ATTR_BYTES_MAX))
+    bool has_security = le_read(in.data + 1, 2) & MODE_HAS_SECURITY;
+    size_t size = attr_size(&(struct kv_attr){.hole_bytes = has_holes, .security = has_security});
+    if (type < KV_FILE || type > KV_LINK || in.len < size)
         return false;
     const uint8_t *from = in.data + 1;
     ret_a->type = type;
@@ -82,7 +87,7 @@ bool attr_decode(struct bytes in, struct kv_attr *ret_a)
     ret_a->alias = in.data[0] & ATTR_IS_ALIAS;
     ret_a->mode = get16(&from);
     ret_a->links = ret_a->mode & MODE_HAS_LINKS ? KV_LINKS_SOME : 0;
-    ret_a->mode &= ~MODE_HAS_LINKS;
+    ret_a->mode &= ~(MODE_HAS_LINKS | MODE_HAS_SECURITY);
     ret_a->uid = get32(&from);
     ret_a->gid = get32(&from);
     ret_a->size = get64(&from);
@@ -92,6 +97,9 @@ bool attr_decode(struct bytes in, struct kv_attr *ret_a)
     ret_a->mtime_ns = (int64_t)get64(&from);
     ret_a->ctime_ns = (int64_t)get64(&from);
     ret_a->hole_bytes = has_holes ? get64(&from) : 0;
+    ret_a->security = has_security ? get16(&from) : 0;
+    if (has_security && (!ret_a->security || ret_a->security > SECURITY_ALL))
+        return false;
     return !has_holes || (ret_a->hole_bytes && ret_a->hole_bytes <= ret_a->size);
 }
 
@@ -302,6 +310,30 @@ void xattr_append(struct buf *out, const struct xattr *x)
     buf_put_le32(out, (uint32_t)x->value.len);
     buf_put(out, x->name);
     buf_put(out, x->value);
+}
+
+bool xattr_find(struct bytes row, struct bytes name, struct xattr *ret_x)
+{
+    for (struct reader r = reader_of(row); xattr_next(&r, ret_x);)
+        if (bytes_eq(ret_x->name, name))
+            return true;
+    return false;
+}
+
+void xattr_row_with(struct bytes row, struct bytes name, const struct bytes *value, struct buf *out)
+{
+    struct xattr x;
+    for (struct reader r = reader_of(row); xattr_next(&r, &x);) {
+        int order = bytes_cmp(name, x.name);
+        if (value && order <= 0) {
+            xattr_append(out, &(struct xattr){name, *value});
+            value = NULL;
+        }
+        if (order)
+            xattr_append(out, &x);
+    }
+    if (value)
+        xattr_append(out, &(struct xattr){name, *value});
 }
 
 bool xattr_row_shaped(struct bytes in)

@@ -77,6 +77,7 @@
  *                  then the tail: the last bytes of the value (all of it if it is small), at most VALUE_INLINE_BYTES
  *                  Since FORMAT_LARGE: with type | 0x10, le64 hole bytes follow the ctime. With holes or a `high`
  *                  beyond 24 bits, that field has only bit 31 and the count; le32 high, le64 revision of the map follow
+ *                  Since FORMAT_APPLICATIONS: with mode | 0x8000, le16 security follows the ctime and the hole bytes
  *                  Of a directory `high` is 1 if its prefix is its number, and the tail is its prefix if that is another dentry key than its own
  *                  Since FORMAT_INODES a history row may begin with a zero and le64: the number of the directory that the file was in
  *   grant          bit n (of byte n / 8): the number `last` - n is unused
@@ -284,8 +285,8 @@ void totals_encode(const struct shard_totals *t, struct buf *out);
 void totals_decode(struct reader *r, struct shard_totals *ret_t); /* r->ok is false if bytes are missing */
 
 #define ATTR_BYTES 59u
-#define ATTR_BYTES_MAX (ATTR_BYTES + 8u)
-static inline size_t attr_size(const struct kv_attr *a) { return a->hole_bytes ? ATTR_BYTES_MAX : ATTR_BYTES; }
+#define ATTR_BYTES_MAX (ATTR_BYTES + 8u + 2u)
+static inline size_t attr_size(const struct kv_attr *a) { return ATTR_BYTES + (a->hole_bytes ? 8u : 0) + (a->security ? 2u : 0); }
 void attr_encode(const struct kv_attr *a, uint8_t *to);          /* attr_size bytes */
 bool attr_decode(struct bytes in, struct kv_attr *ret_a);
 
@@ -307,6 +308,9 @@ struct xattr {
 #define XATTR_ROW_BYTES_MAX XATTR_BYTES_MAX
 bool xattr_next(struct reader *r, struct xattr *ret_x);          /* false: at the end, or r->ok is false */
 void xattr_append(struct buf *out, const struct xattr *x);
+bool xattr_find(struct bytes row, struct bytes name, struct xattr *ret_x);
+/* Appends the row without `name`, or with its new value if that is not NULL. */
+void xattr_row_with(struct bytes row, struct bytes name, const struct bytes *value, struct buf *out);
 bool xattr_row_shaped(struct bytes in);
 
 struct session_result {

@@ -37,7 +37,7 @@ const struct codec codec_kv_request = {
 
 static void put_attr(struct body_out *o, const struct kv_attr *a)
 {
-    put_pair(o, a->type, a->mode);
+    put_pair(o, a->type, a->mode | (uint32_t)a->security << ABOVE_MODE_SHIFT);
     put_pair(o, a->uid, a->gid);
     put_number(o, a->size);
     put_number(o, a->version);
@@ -52,6 +52,8 @@ static void take_attr(struct body_in *in, struct kv_attr *a)
 {
     uint32_t type;
     take_pair(in, &type, &a->mode);
+    a->security = (uint16_t)(a->mode >> ABOVE_MODE_SHIFT);
+    a->mode = (uint16_t)a->mode;
     a->type = in_range(in, type, 0, KV_LINK); /* 0: none */
     take_pair(in, &a->uid, &a->gid);
     a->size = take_number(in);

@@ -25,6 +25,8 @@ static_assert(KV_REQUEST_BULK_MAX + PATCH_RANGES_MAX * 16 + 1024 <= ENTRY_BYTES_
 #define HAS_LEASE 0x20000000u /* The same for a request's lease, behind the fence, and for a reply's facts. */
 #define HAS_SNAPSHOT 0x10000000u /* le64 id of a snapshot follows the lease. */
 #define IS_LARGE 0x08000000u /* A request has `large`. In a reply le64 hole bytes follow the tail. */
+#define KNOWS_ACLS 0x04000000u /* A request has `acls`. */
+#define ABOVE_MODE_SHIFT 16u   /* A request's umask and a reply's `security` share a number with the mode. */
 #define HAS_LIMIT 0x01000000u    /* le64 max_bytes follows that id. */
 void put_trailer(struct body_out *o, struct bytes trailer); /* nothing if it is empty */
 struct bytes take_trailer(struct body_in *in, bool announced, uint32_t bytes_max);

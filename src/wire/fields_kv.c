@@ -172,10 +172,11 @@ void put_kv_request(struct body_out *o, const struct kv_request *q, unsigned tab
     put_number(o, *s.floor);
     put_number(o, *s.born);
     put_pair(o, q->shard, q->op | (has_tail(q) ? HAS_TAIL : 0) | (q->fence.len ? HAS_FENCE : 0) | (q->lease.len ? HAS_LEASE : 0) |
-                              (q->fs_snapshot ? HAS_SNAPSHOT : 0) | (q->large ? IS_LARGE : 0) | (q->max_bytes ? HAS_LIMIT : 0));
+                              (q->fs_snapshot ? HAS_SNAPSHOT : 0) | (q->large ? IS_LARGE : 0) | (q->max_bytes ? HAS_LIMIT : 0) |
+                              (q->acls ? KNOWS_ACLS : 0));
     put_pair(o, q->flags, q->set);
     put_pair(o, (uint32_t)q->key.len, (uint32_t)q->key2.len);
-    put_pair(o, (uint32_t)data.len, q->mode);
+    put_pair(o, (uint32_t)data.len, q->mode | q->umask << ABOVE_MODE_SHIFT);
     put_pair(o, q->uid, q->gid);
     put_number(o, *s.version);
     put_number(o, *s.offset + (has_hint(q->op) && q->key2_hint.known));
@@ -220,11 +221,14 @@ void take_kv_request(struct body_in *in, struct kv_request *q, unsigned table)
     uint64_t client = take_number(in), seq = take_number(in), floor = take_number(in), born = take_number(in);
     *q = (struct kv_request){0};
     take_pair(in, &q->shard, &op);
-    q->op = in_op(in, op & ~(HAS_TAIL | HAS_FENCE | HAS_LEASE | HAS_SNAPSHOT | IS_LARGE | HAS_LIMIT));
+    q->op = in_op(in, op & ~(HAS_TAIL | HAS_FENCE | HAS_LEASE | HAS_SNAPSHOT | IS_LARGE | HAS_LIMIT | KNOWS_ACLS));
     q->large = op & IS_LARGE;
+    q->acls = op & KNOWS_ACLS;
     take_pair(in, &q->flags, &q->set);
     take_pair(in, &key_len, &key2_len);
     take_pair(in, &data_len, &q->mode);
+    q->umask = q->acls ? q->mode >> ABOVE_MODE_SHIFT : 0;
+    q->mode -= q->umask << ABOVE_MODE_SHIFT;
     take_pair(in, &q->uid, &q->gid);
     uint64_t version = take_number(in), offset = take_number(in), length = take_number(in), atime = take_number(in);
     q->mtime_ns = (int64_t)take_number(in);

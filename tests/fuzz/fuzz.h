@@ -15,6 +15,7 @@
  *     fuzz_archive    the encoding of saved records
  *     fuzz_saved_state  all that a mount saves for its next program
  *     fuzz_locks      lock requests and fences, and the machine that applies them
+ *     fuzz_acl        access control lists, and the changes of a file that has one
  *     fuzz_volumes    the batches of volumes, and the requests for their owners
  *
  * Each repairs what would stop nearly every input at the door (checksums, lengths, tpl's preamble), unless the first

@@ -5,11 +5,13 @@
 #include "kv/lock/fence.h"
 #include "kv/lock/state.h"
 #include "kv/pin/protocol.h"
+#include "kv/rights.h"
 #include "kv/txn/steps.h"
 #include "kv/usage/names.h"
 #include "kv/volume/owner_batches.h"
 #include "kv/watch/protocol.h"
 #include "tests/unit/colliding_names.h"
+#include "tests/unit/acl_help.h"
 
 #define CLIENTS 3u
 #define ANY(a, array) ((array)[below(a, ARRAY_LEN(array))])
@@ -95,9 +97,20 @@ static struct txn_caller any_caller(struct arbitrary *a)
                                .root_mode = 01777};
 }
 
+static struct bytes any_rights_xattr(struct arbitrary *a, struct buf *value)
+{
+    static const char *const names[] = {ACL_ACCESS_XATTR, ACL_DEFAULT_XATTR, ACL_DEFAULT_XATTR, CAPABILITY_XATTR};
+    acl_put_random(value, &a->prng);
+    if (one_in(a, 8))
+        value->data[below(a, value->len)] ^= (uint8_t)(1u << below(a, 8));
+    return bytes_str(ANY(a, names));
+}
+
 /* Returns the name of an extended attribute, and appends its value. */
 static struct bytes any_xattr(struct arbitrary *a, struct buf *value)
 {
+    if (one_in(a, 3))
+        return any_rights_xattr(a, value);
     static const char *const names[] = {
         "user.a", "user.b", "user.c", LIFETIME_TTL_XATTR, LIFETIME_OWNER_XATTR, USAGE_MAX_XATTR, USAGE_COUNTING_XATTR};
     struct bytes name = bytes_str(ANY(a, names));
@@ -244,7 +257,7 @@ static void put_change(struct arbitrary *a, uint64_t volume, struct batch_number
 {
     struct buf name = {0}, to_name = {0}, data = {0};
     struct change c = {.kind = (enum change_kind)prng_between(&a->prng, CHANGE_CREATE, CHANGE_KIND_END - 1)};
-    c.flags = one_in(a, 2) ? 1u << below(a, 5) : 0;
+    c.flags = one_in(a, 2) ? 1u << below(a, 6) : 0;
     c.ino = change_creates(&c) ? mostly(a, batch_numbers_next(numbers)) : any_ino(a, numbers);
     c.dir = one_in(a, 4) ? any_ino(a, numbers) : volume;
     c.to_dir = one_in(a, 4) ? any_ino(a, numbers) : volume;
@@ -379,7 +392,7 @@ static uint32_t any_flags(struct arbitrary *a)
     return flags;
 }
 
-static void fill_numbers(struct arbitrary *a, const struct known_file *f, struct kv_request *q)
+static void fill_numbers(struct arbitrary *a, uint32_t format, const struct known_file *f, struct kv_request *q)
 {
     q->ino = mostly(a, f->attr.ino);
     q->version = mostly(a, f->attr.version);
@@ -388,6 +401,8 @@ static void fill_numbers(struct arbitrary *a, const struct known_file *f, struct
         q->flags &= ~(uint32_t)KV_AS_INO;
     q->new_size = any_number(a);
     q->large = !one_in(a, 3);
+    q->acls = format >= FORMAT_APPLICATIONS ? !one_in(a, 3) : one_in(a, 50);
+    q->umask = q->acls && one_in(a, 4) ? (uint32_t)below(a, 01000) : 0;
     q->span = (struct kv_span){mostly(a, 0), any_number(a)};
     q->n_numbers = mostly(a, 1);
     q->offset = mostly(a, 0);
@@ -417,7 +432,7 @@ static struct kv_request any_request(struct arbitrary *a, const struct kv *k, en
     q.key2 = op == KV_LIST && one_in(a, 2) ? BYTES_EMPTY : key_near(a, second, &a->key2);
     q.clone = (struct kv_clone){second->attr.ino, second->attr.version};
     q.shard = shard_for(a, q.key);
-    fill_numbers(a, f, &q);
+    fill_numbers(a, kv_format(k), f, &q);
     buf_clear(&a->data);
     fill_data(a, k, &q);
     if (op == KV_TXN || op == KV_TXN_STEP)

@@ -191,6 +191,11 @@ static void random_op_fields(struct prng *p, struct kv_request *q)
         q->offset = q->new_size = 0;
     }
     q->large = random_bool(p);
+    q->acls = random_bool(p);
+    if (q->acls) {
+        q->mode = (uint16_t)q->mode;
+        q->umask = (uint16_t)random_u32(p);
+    }
     if (kv_clones_prefix(q)) {
         q->new_size = q->offset;
         q->offset = 0;
@@ -241,7 +246,8 @@ static struct kv_request random_kv_request(struct prng *p, struct arena *a, bool
 static struct kv_attr random_attr(struct prng *p)
 {
     return (struct kv_attr){
-        .type = prng_below(p, KV_LINK + 1), .mode = random_u32(p), .uid = random_u32(p), .gid = random_u32(p),
+        .type = prng_below(p, KV_LINK + 1), .mode = (uint16_t)random_u32(p), .security = (uint16_t)random_u32(p),
+        .uid = random_u32(p), .gid = random_u32(p),
         .size = random_number(p), .version = random_number(p), .base = random_number(p), .ino = random_number(p),
         .atime_ns = random_i64(p), .mtime_ns = random_i64(p), .ctime_ns = random_i64(p),
     };

@@ -9,6 +9,7 @@
 #include "client/volume/lease.h"
 #include "client/volume/memory.h"
 #include "client/volume/queue.h"
+#include "kv/rights.h"
 
 enum call_stage {
     CALL_OPEN,     /* Nothing has changed. */
@@ -97,6 +98,16 @@ static inline bool is_being_checked(const struct volume *v, const struct file *f
 {
     return v->checked && v->checked->file == f;
 }
+
+/* ---- rights_calls.c: access control lists and capabilities ---- */
+
+struct rights rights_of_file(const struct file *f);                        /* After need_xattrs. */
+void file_take_rights(struct memory *m, struct file *f, struct rights *r); /* Releases `r`. */
+/* For a change of the data or the attributes of the call's file: before it is committed, and once `stat` has it. */
+enum rgkv_err need_rights(struct volume *v, struct call *c, const struct change *change);
+void rights_follow(struct memory *m, struct file *f, const struct change *change);
+/* A new file inherits the default list of `dir`. After need_xattrs of that. */
+void rights_follow_creation(struct memory *m, struct file *f, const struct file *dir);
 
 /* ---- the operations: name_calls.c, data_calls.c, xattr_calls.c ---- */
 

@@ -120,7 +120,8 @@ enum rgkv_err call_seek(struct volume *v, struct call *c)
 
 static uint32_t mode_after(const struct call *c, uint32_t set)
 {
-    uint32_t mode = c->file->stat.mode & ~(c->args.clear_mode & (S_ISUID | S_ISGID));
+    const struct volume_stat *s = &c->file->stat;
+    uint32_t mode = security_mode(s->mode, s->security) & ~(c->args.clear_mode & (S_ISUID | S_ISGID));
     return set & KV_SET_MODE ? (mode & S_IFMT) | (c->args.mode & ALLPERMS) : mode;
 }
 
@@ -131,16 +132,17 @@ static enum rgkv_err commit_with_attrs(struct volume *v, struct call *c, struct 
     struct volume_stat *s = &c->file->stat;
     uint32_t mode = mode_after(c, set);
     change.ino = s->ino;
-    change.set = set | (mode != s->mode ? KV_SET_MODE : 0);
+    change.set = set | (mode != security_mode(s->mode, s->security) ? KV_SET_MODE : 0);
     change.mode = change.set & KV_SET_MODE ? mode_in_batch(mode) : 0;
     change.uid = args->uid;
     change.gid = args->gid;
     change.atime_ns = args->atime_ns;
     change.mtime_ns = args->mtime_ns;
-    enum rgkv_err err = call_commit(v, c, &change);
-    if (err)
+    enum rgkv_err err = need_rights(v, c, &change);
+    if (err || (err = call_commit(v, c, &change)))
         return err;
-    s->mode = mode;
+    s->mode = change.set & KV_SET_MODE ? mode : s->mode;
+    rights_follow(&v->memory, c->file, &change);
     s->uid = set & KV_SET_UID ? args->uid : s->uid;
     s->gid = set & KV_SET_GID ? args->gid : s->gid;
     s->atime_ns = set & KV_SET_ATIME ? args->atime_ns : s->atime_ns;

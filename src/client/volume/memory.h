@@ -122,6 +122,10 @@ static inline bool file_has_stat(const struct file *f)
 {
     return f->attrs_known && (!file_is_dir(f) || f->children.probed || file_is_removed(f));
 }
+static inline struct bytes file_xattr_rows(const struct file *f)
+{
+    return f->xattrs ? buf_bytes(&f->xattrs->rows) : BYTES_EMPTY;
+}
 static inline struct bytes name_text(const struct name *n) { return name_node_text(&n->node); }
 /* NULL for the root and for a removed directory. */
 static inline struct file *dir_parent(const struct file *dir) { return dir->names ? dir->names->dir : NULL; }

@@ -15,6 +15,7 @@ static void stat_archive(struct archive *a, struct volume_stat *s)
     ARCHIVE_NUMBER(a, 8, s->atime_ns);
     ARCHIVE_NUMBER(a, 9, s->mtime_ns);
     ARCHIVE_NUMBER(a, 10, s->ctime_ns);
+    ARCHIVE_NUMBER(a, 11, s->security);
 }
 
 static void parts_archive(struct archive *a, struct memory *m, struct file *f, uint64_t serial)

@@ -203,14 +203,18 @@ static struct change creation(const struct call *c, const struct volume_stat *s)
 
 static enum rgkv_err make_file(struct volume *v, struct call *c, struct volume_stat s, struct file **ret_f)
 {
+    bool inherits = c->file->stat.security & SECURITY_DEFAULT_ACL && !S_ISLNK(s.mode);
+    s.mode &= inherits || S_ISLNK(s.mode) ? ~0u : ~(c->args.umask & ACCESSPERMS);
     const struct change change = creation(c, &s);
-    enum rgkv_err err = call_commit(v, c, &change);
-    if (err)
+    enum rgkv_err err = inherits ? need_xattrs(v, c, c->file) : RGKV_OK;
+    if (err || (err = call_commit(v, c, &change)))
         return err;
     s.ino = c->change.ino;
     struct file *f = *ret_f = file_new(&v->memory, &s);
     f->attrs_known = f->xattrs_listed = f->children.probed = true;
     dir_know_gap(f, NULL);
+    if (inherits)
+        rights_follow_creation(&v->memory, f, c->file);
     if (S_ISLNK(s.mode))
         file_set_target(&v->memory, f, c->args.data);
     call_stamp(v, c, f);

@@ -1,6 +1,7 @@
 /* Joins the lease, the queue, memory and the calls. */
 #include "base/mutant.h"
 #include "client/volume/calls.h"
+#include "rows/rows.h"
 
 /* A request's id modulo SENDERS says whose it is. */
 enum sender { SENT_BY_LEASE, SENT_BY_QUEUE, SENT_BY_LOADS, SENDERS };
@@ -136,6 +137,16 @@ bool volume_peek(const struct volume *v, uint64_t ino, struct volume_stat *ret_s
     if (!f || !file_has_stat(f))
         return false;
     *ret_s = f->stat;
+    return true;
+}
+
+bool volume_peek_xattr(const struct volume *v, uint64_t ino, struct bytes name, struct bytes *ret_value)
+{
+    const struct file *f = file_find(&v->memory, ino);
+    struct xattr x;
+    if (!f || !xattr_find(file_xattr_rows(f), name, &x))
+        return false;
+    *ret_value = x.value;
     return true;
 }
 

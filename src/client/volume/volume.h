@@ -69,8 +69,9 @@ void volume_stop(struct volume *v);
 /* ---- calls ---- */
 
 struct volume_stat {
-    uint64_t ino;  /* As stored; kv_ino_shown() has the number for programs. */
-    uint32_t mode; /* With the type, as st_mode. */
+    uint64_t ino;      /* As stored; kv_ino_shown() has the number for programs. */
+    uint32_t mode;     /* With the type, as st_mode. With an access control list it is the safe mode (kv/rights.h). */
+    uint16_t security; /* SECURITY_… */
     uint32_t uid, gid;
     uint32_t links; /* 0: removed. A large directory has 1 until all its names were in memory. */
     uint64_t size, allocated_bytes;
@@ -83,10 +84,10 @@ enum volume_op {
     VOLUME_LOOKUP = 1, /* name, which may be "." or "..". → a held file. */
     VOLUME_GETATTR,    /* → file. */
     VOLUME_SETATTR,    /* set and its fields, clear_mode. → file. A size alone sets the mtime, too. */
-    /* name, mode with its type, uid, gid; `data` is a link's target. → a held file. A directory with setgid passes on
-     * its group, and to directories that bit. NOT_PERMITTED: a device. */
+    /* name, mode with its type, umask, uid, gid; `data` is a link's target. → a held file. A directory with setgid
+     * passes on its group, and to directories that bit. A default list replaces the umask. NOT_PERMITTED: a device. */
     VOLUME_CREATE,
-    VOLUME_TMPFILE,  /* mode, uid, gid; `ino` is the directory. → a held file without a name. */
+    VOLUME_TMPFILE,  /* mode, umask, uid, gid; `ino` is the directory. → a held file without a name. */
     VOLUME_LINK,     /* `ino` gets the name `name2` in `dir2`. → a held file. */
     VOLUME_UNLINK,   /* name. */
     VOLUME_RMDIR,    /* name. */
@@ -102,7 +103,7 @@ enum volume_op {
     VOLUME_SEEK_HOLE,   /* The same. */
     VOLUME_GETXATTR,    /* name. → data. The caller decides which namespaces exist. user.rgkv.* are read-only. */
     VOLUME_LISTXATTR,   /* → data: the names, each with its NUL. */
-    VOLUME_SETXATTR,    /* name, data, VOLUME_NOREPLACE or VOLUME_REPLACE. */
+    VOLUME_SETXATTR,    /* name, data, VOLUME_NOREPLACE or VOLUME_REPLACE, clear_mode (only S_ISGID). */
     VOLUME_REMOVEXATTR, /* name. */
     VOLUME_SYNC,        /* Waits until the store has the last change of `ino`; of a directory, all changes so far. */
 };
@@ -124,7 +125,7 @@ struct volume_call {
     uint64_t ino, dir2;
     struct bytes name, name2, data; /* Copied if the call has to wait. */
     uint64_t offset, length;
-    uint32_t set, mode, uid, gid;
+    uint32_t set, mode, umask, uid, gid;
     uint32_t clear_mode; /* S_ISUID and S_ISGID, if the change clears them. A mode in `set` is applied after that. */
     uint64_t size;
     int64_t atime_ns, mtime_ns;
@@ -170,6 +171,8 @@ void volume_close(struct volume *v, uint64_t ino);
 void volume_writer_closed(struct volume *v, uint64_t ino); /* For the watchers of other mounts. */
 /* Answers in every state. False: a VOLUME_GETATTR would have to load something. */
 bool volume_peek(const struct volume *v, uint64_t ino, struct volume_stat *ret_s);
+/* The same for an extended attribute. False: it is absent or not in memory. The value borrows as a result does. */
+bool volume_peek_xattr(const struct volume *v, uint64_t ino, struct bytes name, struct bytes *ret_value);
 /* Calls `visit` for each held file and the root, to drop the kernel's caches after a loss. It must not change `v`. */
 void volume_each_held(const struct volume *v, void (*visit)(void *arg, const struct volume_stat *file), void *arg);
 

@@ -12,7 +12,6 @@
 
 static bool is_named(const struct call *c, const char *name) { return bytes_eq(c->args.name, bytes_str(name)); }
 static bool is_own(const struct call *c) { return bytes_starts(c->args.name, bytes_str(OWN)); }
-static struct bytes rows_of(const struct file *f) { return f->xattrs ? buf_bytes(&f->xattrs->rows) : BYTES_EMPTY; }
 
 static enum rgkv_err name_check(const struct call *c)
 {
@@ -20,14 +19,6 @@ static enum rgkv_err name_check(const struct call *c)
     if (!name.len || name.len > KEY_COMPONENT_BYTES_MAX)
         return RGKV_RANGE;
     return is_named(c, "user.") || memchr(name.data, 0, name.len) ? RGKV_INVALID : RGKV_OK;
-}
-
-static bool find(const struct file *f, struct bytes name, struct xattr *ret_x)
-{
-    for (struct reader r = reader_of(rows_of(f)); xattr_next(&r, ret_x);)
-        if (bytes_eq(ret_x->name, name))
-            return true;
-    return false;
 }
 
 /* ---- reads: each leaves its value in v->out ---- */
@@ -75,7 +66,7 @@ static enum rgkv_err get_stored(struct volume *v, struct call *c)
     enum rgkv_err err = need_xattrs(v, c, c->file);
     if (err)
         return err;
-    if (!find(c->file, c->args.name, &x))
+    if (!xattr_find(file_xattr_rows(c->file), c->args.name, &x))
         return RGKV_NO_DATA;
     buf_put(&v->out, x.value);
     return RGKV_OK;
@@ -98,7 +89,7 @@ enum rgkv_err call_listxattr(struct volume *v, struct call *c)
     if (err)
         return err;
     buf_clear(&v->out);
-    for (struct reader r = reader_of(rows_of(c->file)); xattr_next(&r, &x);) {
+    for (struct reader r = reader_of(file_xattr_rows(c->file)); xattr_next(&r, &x);) {
         buf_put(&v->out, x.name);
         buf_put_u8(&v->out, 0);
     }
@@ -108,48 +99,46 @@ enum rgkv_err call_listxattr(struct volume *v, struct call *c)
 
 /* ---- changes ---- */
 
-/* Leaves the file's rows after the change in `out`, in the store's order. */
-static enum rgkv_err rows_after(const struct call *c, struct buf *out)
+static enum rgkv_err presence_check(const struct call *c)
 {
-    const struct xattr set = {c->args.name, c->args.data};
-    bool sets = c->args.op == VOLUME_SETXATTR, due = sets;
+    bool sets = c->args.op == VOLUME_SETXATTR;
     struct xattr x;
-    bool found = find(c->file, set.name, &x);
-    if (found ? sets && c->args.flags & VOLUME_NOREPLACE : !sets || c->args.flags & VOLUME_REPLACE)
-        return found ? RGKV_EXISTS : RGKV_NO_DATA;
-    if (sets && set.value.len > XATTR_BYTES_MAX)
-        return RGKV_FULL;
-    buf_clear(out);
-    for (struct reader r = reader_of(rows_of(c->file)); xattr_next(&r, &x);) {
-        int order = bytes_cmp(set.name, x.name);
-        if (due && order <= 0)
-            xattr_append(out, &set);
-        due &= order > 0;
-        if (order)
-            xattr_append(out, &x);
-    }
-    if (due)
-        xattr_append(out, &set);
-    return out->len > XATTR_ROW_BYTES_MAX ? RGKV_FULL : RGKV_OK;
+    if (xattr_find(file_xattr_rows(c->file), c->args.name, &x))
+        return sets && c->args.flags & VOLUME_NOREPLACE ? RGKV_EXISTS : RGKV_OK;
+    return !sets || c->args.flags & VOLUME_REPLACE ? RGKV_NO_DATA : RGKV_OK;
+}
+
+/* `after` begins as the file's rights. */
+static enum rgkv_err commit_xattr(struct volume *v, struct call *c, struct rights *after)
+{
+    const struct file *f = c->file;
+    bool sets = c->args.op == VOLUME_SETXATTR, clears = sets && c->args.clear_mode & f->stat.mode & S_ISGID;
+    const struct change change = {.kind = sets ? CHANGE_XATTR_SET : CHANGE_XATTR_REMOVE,
+                                  .flags = clears ? CHANGE_CLEARS_SGID : 0,
+                                  .ino = c->args.ino,
+                                  .name = c->args.name,
+                                  .data = sets ? c->args.data : BYTES_EMPTY};
+    enum rgkv_err err = rights_set_xattr(after, change.name, sets ? &change.data : NULL);
+    after->mode &= clears ? ~(uint32_t)S_ISGID : ~0u;
+    bool same = after->mode == f->stat.mode && bytes_eq(buf_bytes(&after->xattrs), file_xattr_rows(f));
+    if (err || same || (err = call_commit(v, c, &change))) /* The same value leaves the ctime, as on ext4. */
+        return err;
+    file_take_rights(&v->memory, c->file, after);
+    call_stamp(v, c, c->file);
+    return RGKV_OK;
 }
 
 enum rgkv_err call_change_xattr(struct volume *v, struct call *c)
 {
-    bool sets = c->args.op == VOLUME_SETXATTR;
-    const struct change change = {.kind = sets ? CHANGE_XATTR_SET : CHANGE_XATTR_REMOVE,
-                                  .ino = c->args.ino,
-                                  .name = c->args.name,
-                                  .data = sets ? c->args.data : BYTES_EMPTY};
     enum rgkv_err err = name_check(c);
     if (!err)
-        err = is_own(c) ? RGKV_NOT_PERMITTED : need_xattrs(v, c, c->file);
+        err = is_own(c) ? RGKV_NOT_PERMITTED : need_attrs(v, c, c->file);
     if (!err)
-        err = rows_after(c, &v->out);
-    if (err || bytes_eq(buf_bytes(&v->out), rows_of(c->file))) /* The same value leaves the ctime, as on ext4. */
+        err = need_xattrs(v, c, c->file);
+    if (err || (err = presence_check(c)))
         return err;
-    if ((err = call_commit(v, c, &change)))
-        return err;
-    file_set_xattrs(&v->memory, c->file, buf_bytes(&v->out), BYTES_EMPTY);
-    call_stamp(v, c, c->file);
-    return RGKV_OK;
+    struct rights after = rights_of_file(c->file);
+    err = commit_xattr(v, c, &after);
+    buf_release(&after.xattrs);
+    return err;
 }

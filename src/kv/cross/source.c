@@ -216,6 +216,7 @@ enum rgkv_err kv_rename_target_request(struct kv *k, const struct kv_intent *i, 
     q.target.client = k->format >= FORMAT_WATCHES ? i->client : 0;
     struct kv_span data = value_extent(&k->rows, i->shard, &m, offset, bytes_max);
     q.large = meta_is_large(&m);
+    q.acls = m.attr.security != 0; /* The target must have the format. */
     q.target.skipped = data.from - MIN(offset, data.from);
     offset = data.from;
     *ret_range = (struct kv_range){offset, (uint32_t)(data.to - offset)};

@@ -14,6 +14,7 @@
 #include "kv/cross/cross.h"
 #include "kv/expiry/lifetimes.h"
 #include "kv/guard.h"
+#include "kv/rights.h"
 #include "kv/watch/record.h"
 
 struct incoming {
@@ -148,6 +149,7 @@ static void take_xattrs(struct op *o, struct meta *m)
 {
     struct bytes all = piece_xattrs(o->q);
     m->attr.xattrs = all.len && xattr_row_shaped(all);
+    m->attr.security = m->attr.xattrs && o->q->acls ? rights_security_of(all) : 0;
     if (m->attr.xattrs)
         memcpy(row_put(o->k, row_xattr(o->q->shard, m->attr.ino), all.len), all.data, all.len);
 }

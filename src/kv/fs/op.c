@@ -1,5 +1,5 @@
 /* One request is executed. Whatever can refuse it is asked before anything is changed: an error leaves all as it was. */
-#include "kv/fs/fs.h"
+#include "kv/fs/file_rights.h"
 #include "kv/snapshot/read.h"
 #include "kv/watch/record.h"
 
@@ -7,10 +7,8 @@
 
 /* ---- what several have in common ---- */
 
-static void set_attrs(const struct kv_request *q, struct kv_attr *a)
+static void set_owner_and_times(const struct kv_request *q, struct kv_attr *a)
 {
-    if (q->set & KV_SET_MODE)
-        a->mode = q->mode;
     if (q->set & KV_SET_UID)
         a->uid = q->uid;
     if (q->set & KV_SET_GID)
@@ -21,13 +19,21 @@ static void set_attrs(const struct kv_request *q, struct kv_attr *a)
         a->mtime_ns = q->mtime_ns;
 }
 
-static void written(struct op *o, struct kv_attr *a)
+static void set_attrs(struct op *o, struct file_rights *rights, struct kv_attr *a)
+{
+    if (o->q->set & KV_SET_MODE)
+        file_rights_chmod(o, rights, a, o->q->mode);
+    set_owner_and_times(o->q, a);
+}
+
+static void written(struct op *o, struct file_rights *rights, struct kv_attr *a)
 {
     a->mtime_ns = a->ctime_ns = o->q->now_ns;
     a->version = o->revision;
     if (o->q->flags & KV_CLEAR_SUID)
-        a->mode = kv_mode_cleared(a->mode);
-    set_attrs(o->q, a);
+        a->mode = kv_attr_mode_cleared(a);
+    file_rights_drop_capability(o, rights, a);
+    set_attrs(o, rights, a);
 }
 
 static void attr_new(struct op *o, enum kv_type type, struct kv_attr *ret_a)
@@ -44,7 +50,7 @@ static void meta_new(struct op *o, enum kv_type type, struct meta *ret_m)
     ret_m->generation = o->revision;
     ret_m->high = ret_m->n_shared = ret_m->tail_len = 0;
     attr_new(o, type, &ret_m->attr);
-    set_attrs(o->q, &ret_m->attr);
+    set_owner_and_times(o->q, &ret_m->attr);
 }
 
 static void count(struct op *o, uint64_t size_before, uint64_t size_after)
@@ -55,11 +61,17 @@ static void count(struct op *o, uint64_t size_before, uint64_t size_after)
 /* A file at the root has no index row until it is renamed: most keys of a plain store never are. */
 static void op_created(struct op *o, struct meta *m)
 {
+    struct file_rights rights = {0};
+    if (m->attr.type != KV_LINK) {
+        file_rights_inherit(o, &rights, &m->attr);
+        set_attrs(o, &rights, &m->attr);
+    }
     m->attr.ino = number_take(o);
     o->shard->totals.names_indexed = o->k->format >= FORMAT_INODES; /* index_backfill_begin passes over an empty shard */
     if (o->at.parent.len || m->attr.type == KV_DIR)
         index_put(o, o->at.key, m);
     op_store(o, o->at.key, m);
+    file_rights_store(o, &rights, m->attr.ino);
     recorder_created(o->k->recorder, &m->attr);
     watch_note(o, m->attr.type == KV_DIR ? WATCH_MKDIR : WATCH_CREATE, o->at.key, &m->attr);
     op_touch_parent(o, &o->at);
@@ -104,8 +116,10 @@ static enum rgkv_err file_for_write(struct op *o, struct meta *ret_m, bool *ret_
 
 static void file_written(struct op *o, struct meta *m, uint64_t size_before)
 {
-    written(o, &m->attr);
+    struct file_rights rights = {0};
+    written(o, &rights, &m->attr);
     op_store(o, o->at.key, m);
+    file_rights_store(o, &rights, m->attr.ino);
     watch_note(o, WATCH_WRITE, o->at.key, &m->attr);
     count(o, size_before, meta_allocated(m));
     o->attr = m->attr;
@@ -177,11 +191,18 @@ static enum rgkv_err op_setattr_file(struct op *o)
     if (!found)
         return op_missing(&o->at);
     if (o->q->flags & KV_CHOWN && m.attr.type == KV_FILE)
-        m.attr.mode = kv_mode_cleared(m.attr.mode);
-    set_attrs(o->q, &m.attr);
+        m.attr.mode = kv_attr_mode_cleared(&m.attr);
+    struct file_rights rights = {0};
+    bool is_new = file_becomes_special(o->q, &m.attr);
+    if (o->q->flags & KV_CHOWN || o->q->set & (KV_SET_UID | KV_SET_GID))
+        file_rights_drop_capability(o, &rights, &m.attr);
+    set_attrs(o, &rights, &m.attr);
+    if (is_new)
+        file_rights_inherit(o, &rights, &m.attr);
     m.attr.ctime_ns = o->q->now_ns;
     m.attr.version = o->revision;
     op_store(o, o->at.key, &m);
+    file_rights_store(o, &rights, m.attr.ino);
     watch_note(o, WATCH_ATTR, o->at.key, &m.attr);
     o->attr = m.attr;
     return RGKV_OK;

@@ -1,10 +1,12 @@
 /* Extended attributes: all of a file in one row, named by its inode number, so that they follow it through Put, rename and exchange.
- * The file's meta row says whether there is such a row; without it nothing is looked for. Names are the user's (the mount lets only
- * user.* through); sorted, so that equal attributes are equal bytes. Together at most XATTR_ROW_BYTES_MAX: FULL beyond, as
+ * The file's meta row says whether there is such a row; without it nothing is looked for. The mount chooses the namespaces, and kv/rights.h
+ * knows three names. They are sorted, so that equal attributes are equal bytes. Together at most XATTR_ROW_BYTES_MAX: FULL beyond, as
  * setxattr(2) has it. */
 #include "kv/expiry/lifetimes.h"
 #include "kv/fs/fs.h"
+#include "kv/mode.h"
 #include "kv/pin/pins.h"
+#include "kv/rights.h"
 #include "kv/usage/usage.h"
 #include "kv/watch/record.h"
 
@@ -25,34 +27,6 @@ static bool xattrs_read(struct op *o, const struct meta *m, struct buf *out)
         return m->attr.xattrs;
     }
     return m->attr.xattrs && overlay_get(o->rows, rowkey_bytes(&key), out);
-}
-
-static bool xattrs_find(struct bytes all, struct bytes name, struct xattr *ret_x)
-{
-    struct reader r = reader_of(all);
-    while (xattr_next(&r, ret_x))
-        if (bytes_eq(ret_x->name, name))
-            return true;
-    return false;
-}
-
-/* All but `name`, and `name` with the new value if there is one, in order. */
-static void xattrs_with(struct bytes all, struct bytes name, const struct bytes *value, struct buf *out)
-{
-    struct reader r = reader_of(all);
-    struct xattr x;
-    bool put = value == NULL;
-    while (xattr_next(&r, &x)) {
-        int order = bytes_cmp(name, x.name);
-        if (!put && order <= 0) {
-            xattr_append(out, &(struct xattr){name, *value});
-            put = true;
-        }
-        if (order != 0)
-            xattr_append(out, &x);
-    }
-    if (!put)
-        xattr_append(out, &(struct xattr){name, *value});
 }
 
 static void xattrs_store(struct op *o, struct meta *m, struct bytes all)
@@ -77,28 +51,47 @@ static enum rgkv_err xattr_may(const struct op *o, bool found)
     return o->q->op == KV_XATTR_REMOVE || o->q->flags & KV_MUST_EXIST ? RGKV_NO_DATA : RGKV_OK;
 }
 
-/* Leaves the new row in k->chunk. */
-static enum rgkv_err xattrs_change(struct op *o, const struct meta *m, size_t pending_bytes)
+static enum rgkv_err rights_change(struct op *o, struct kv_attr *a, struct bytes all, const struct bytes *value)
+{
+    struct rights f = {.mode = a->mode, .security = a->security, .is_dir = a->type == KV_DIR};
+    buf_set(&f.xattrs, all);
+    enum rgkv_err err = rights_set_xattr(&f, o->q->xattr_name, value);
+    buf_set(&o->k->chunk, buf_bytes(&f.xattrs));
+    buf_release(&f.xattrs);
+    a->mode = f.mode;
+    a->security = f.security;
+    return err;
+}
+
+/* Leaves the new row in k->chunk, and the new mode in `a`. */
+static enum rgkv_err xattrs_change(struct op *o, const struct meta *m, size_t pending_bytes, struct kv_attr *a)
 {
     const struct kv_request *q = o->q;
     struct buf *all = &o->k->data, *changed = &o->k->chunk;
     struct xattr x;
     xattrs_read(o, m, all);
-    enum rgkv_err err = xattr_may(o, xattrs_find(buf_bytes(all), q->xattr_name, &x));
+    enum rgkv_err err = xattr_may(o, xattr_find(buf_bytes(all), q->xattr_name, &x));
     if (err)
         return err;
     if (q->data.len > XATTR_BYTES_MAX)
         return RGKV_FULL;
     buf_clear(changed);
-    xattrs_with(buf_bytes(all), q->xattr_name, q->op == KV_XATTR_SET ? &q->data : NULL, changed);
-    return changed->len + pending_bytes > XATTR_ROW_BYTES_MAX ? RGKV_FULL : RGKV_OK;
+    const struct bytes *value = q->op == KV_XATTR_SET ? &q->data : NULL;
+    if (o->k->format >= FORMAT_APPLICATIONS && rights_flag_of(q->xattr_name))
+        err = rights_change(o, a, buf_bytes(all), value);
+    else
+        xattr_row_with(buf_bytes(all), q->xattr_name, value, changed);
+    if (q->flags & KV_CLEAR_SGID)
+        a->mode = mode_without_setgid(a);
+    return !err && changed->len + pending_bytes > XATTR_ROW_BYTES_MAX ? RGKV_FULL : err;
 }
 
 enum rgkv_err xattr_check_after(struct op *o, const struct meta *m, size_t pending_bytes)
 {
     if (op_is_about_usage(o))
         return RGKV_NOT_PERMITTED;
-    return op_is_about_lifetime(o) ? lifetime_xattr_check(o, m) : xattrs_change(o, m, pending_bytes);
+    struct kv_attr after = m->attr;
+    return op_is_about_lifetime(o) ? lifetime_xattr_check(o, m) : xattrs_change(o, m, pending_bytes, &after);
 }
 
 static enum rgkv_err lifetime_check(struct op *o, const struct meta *m)
@@ -126,7 +119,7 @@ enum rgkv_err op_xattr(struct op *o)
     if (!err && op_is_about_usage(o))
         return usage_xattr_change(o, &m);
     if (!err)
-        err = xattrs_change(o, &m, 0);
+        err = xattrs_change(o, &m, 0, &m.attr);
     if (!err)
         xattrs_store(o, &m, buf_bytes(&o->k->chunk));
     return err;
@@ -141,11 +134,14 @@ void xattrs_drop(struct op *o, struct meta *m)
 
 /* ---- reads ---- */
 
-static void list_names(struct bytes all, struct buf *out)
+/* An older mount would list names that it cannot read, and copying programs would fail at them. */
+static void list_names(const struct kv_request *q, struct bytes all, struct buf *out)
 {
     struct reader r = reader_of(all);
     struct xattr x;
     while (xattr_next(&r, &x)) {
+        if (!q->acls && rights_is_xattr(x.name))
+            continue;
         buf_put(out, x.name);
         buf_put_u8(out, 0);
     }
@@ -155,10 +151,10 @@ enum rgkv_err xattrs_reply(const struct kv_request *q, struct bytes all, struct 
 {
     struct xattr x;
     if (q->op == KV_XATTR_LIST) {
-        list_names(all, out);
+        list_names(q, all, out);
         return RGKV_OK;
     }
-    if (!xattrs_find(all, q->xattr_name, &x))
+    if (!xattr_find(all, q->xattr_name, &x))
         return RGKV_NO_DATA;
     buf_put(out, x.value);
     return RGKV_OK;

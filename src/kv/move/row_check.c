@@ -37,7 +37,8 @@ static bool dentry_of_shard(uint32_t format, uint32_t shard, uint32_t nshards, s
 
 static bool meta_fits(uint32_t format, const struct meta *m)
 {
-    return (format >= FORMAT_CLONES || !m->n_shared) && (format >= FORMAT_LARGE || !meta_is_large(m));
+    return (format >= FORMAT_CLONES || !m->n_shared) && (format >= FORMAT_LARGE || !meta_is_large(m)) &&
+           (format >= FORMAT_APPLICATIONS || !m->attr.security);
 }
 
 static bool meta_row_valid(uint32_t format, uint32_t shard, uint32_t nshards, struct bytes key, struct bytes value,
@@ -143,6 +144,14 @@ static bool queue_row_valid(uint32_t format, uint32_t shard, uint32_t nshards, s
     return i.kind != QUEUE_HISTORY || history_key_valid(format, shard, nshards, i.key);
 }
 
+/* Some of these rows hold a meta row, which `shaped` leaves in `scratch`. */
+static bool pinned_row_valid(uint32_t format, bool (*shaped)(struct bytes, struct bytes, struct meta *),
+                             struct bytes key, struct bytes value, struct meta *scratch)
+{
+    scratch->attr.security = 0;
+    return shaped(key, value, scratch) && (format >= FORMAT_APPLICATIONS || !scratch->attr.security);
+}
+
 bool row_valid(uint32_t format, uint32_t shard, uint32_t nshards, struct bytes key, struct bytes value,
                struct meta *scratch)
 {
@@ -208,9 +217,9 @@ bool row_valid(uint32_t format, uint32_t shard, uint32_t nshards, struct bytes k
     case ROW_LIFETIME:
         return format >= FORMAT_WATCHES && lifetime_row_valid(key, value);
     case ROW_REMOVED:
-        return format >= FORMAT_LARGE && removed_row_valid(key, value, scratch);
+        return format >= FORMAT_LARGE && pinned_row_valid(format, removed_row_valid, key, value, scratch);
     case ROW_PIN:
-        return format >= FORMAT_LARGE && pin_row_valid(key, value, scratch);
+        return format >= FORMAT_LARGE && pinned_row_valid(format, pin_row_valid, key, value, scratch);
     case ROW_USAGE:
         return format >= usage_row_format(key, value) && usage_row_valid(key, value);
     case ROW_TOTALS:

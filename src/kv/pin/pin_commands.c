@@ -1,5 +1,6 @@
 /* Pins begin and end. A file is nameless exactly while it has a pin (P73). */
 #include "base/mutant.h"
+#include "kv/fs/file_rights.h"
 #include "kv/pin/pins.h"
 #include "kv/usage/limits.h"
 #include "kv/volume/owners.h"
@@ -149,8 +150,12 @@ static enum rgkv_err op_tmpfile(struct op *o)
                       .attr = {.type = KV_FILE, .mode = q->mode, .uid = q->uid, .gid = q->gid, .ino = number_take(o)}};
     m.attr.version = m.attr.base = o->revision;
     m.attr.atime_ns = m.attr.mtime_ns = m.attr.ctime_ns = q->now_ns;
-    removed_keep(o, o->at.key, &m);
+    struct file_rights rights = {0};
+    file_rights_inherit(o, &rights, &m.attr);
+    file_rights_store(o, &rights, m.attr.ino);
+    removed_keep(o, o->at.key, &m); /* It takes the attributes into its own row. */
     o->attr = m.attr;
+    xattrs_drop(o, &m);
     return RGKV_OK;
 }
 

@@ -9,6 +9,7 @@
 #include "base/mutant.h"
 #include "kv/cross/cross.h"
 #include "kv/expiry/lifetimes.h"
+#include "kv/fs/file_rights.h"
 #include "kv/guard.h"
 #include "kv/txn/modes.h"
 #include "kv/txn/undo.h"
@@ -279,6 +280,8 @@ static enum rgkv_err xattr_line_check(struct check *c, struct op *o, struct name
         err = RGKV_NOT_FOUND;
     if (!err && n->stored && lifetime_is_xattr(o->q->xattr_name))
         err = lifetime_line_check(c, o, n);
+    if (!err && !n->stored)
+        n->xattr_bytes += file_rights_inherited_bytes(o, n->file.attr.type);
     return err ? err : xattr_check_after(o, &n->file, n->xattr_bytes);
 }
 

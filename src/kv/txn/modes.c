@@ -100,7 +100,8 @@ struct kv_attr modes_parent(struct op *o, const struct txn_caller *c, const stru
 void modes_for_request(const struct txn_caller *c, const struct kv_attr *dir, struct kv_request *q)
 {
     bool inherits = dir->mode & MODE_SETGID;
-    q->mode = (q->op == KV_MKDIR ? 0777u : 0666u) & ~c->umask;
+    q->mode = q->op == KV_MKDIR ? 0777u : 0666u;
+    q->umask = c->umask & 0777u;
     if (q->op == KV_MKDIR && inherits)
         q->mode |= MODE_SETGID;
     q->uid = c->uid;

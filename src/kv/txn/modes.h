@@ -1,4 +1,5 @@
-/* The permission checks that the kernel makes for an ordinary call. It never sees the paths of a transaction. */
+/* The permission checks that the kernel makes for an ordinary call. It never sees the paths of a transaction.
+ * For a file with an access control list they go by its safe mode (kv/rights.h). */
 #ifndef RGKV_KV_TXN_MODES_H
 #define RGKV_KV_TXN_MODES_H
 
@@ -16,7 +17,7 @@ enum rgkv_err modes_allow_name(const struct txn_caller *c, const struct kv_attr 
 enum rgkv_err modes_allow_xattr(const struct txn_caller *c, const struct kv_attr *a);
 
 struct kv_attr modes_parent(struct op *o, const struct txn_caller *c, const struct dentry *p); /* Also of the root. */
-/* Sets the mode and owner that a new file in `dir` gets, and KV_CLEAR_SUID. */
+/* Sets the mode, umask and owner that a new file in `dir` gets, and KV_CLEAR_SUID. */
 void modes_for_request(const struct txn_caller *c, const struct kv_attr *dir, struct kv_request *q);
 
 #endif

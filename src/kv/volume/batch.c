@@ -44,7 +44,8 @@ static const struct kind_info kinds[CHANGE_KIND_END] = {
     [CHANGE_TRUNCATE] = {NOW | INO | OFFSET | ATTRS},
     [CHANGE_ALLOCATE] = {NOW | INO | OFFSET | LENGTH | ATTRS, CHANGE_PUNCHES | CHANGE_GROWS},
     [CHANGE_SETATTR] = {NOW | INO | ATTRS},
-    [CHANGE_XATTR_SET] = {NOW | INO | NAME | DATA, CHANGE_ONLY_NEW | CHANGE_ONLY_KNOWN, .needs_disk = true},
+    [CHANGE_XATTR_SET] = {NOW | INO | NAME | DATA, CHANGE_ONLY_NEW | CHANGE_ONLY_KNOWN | CHANGE_CLEARS_SGID,
+                          .needs_disk = true},
     [CHANGE_XATTR_REMOVE] = {NOW | INO | NAME},
     [CHANGE_LINK] = {NOW | INO | DIR | NAME},
     [CHANGE_UNLINK] = {NOW | INO | DIR | NAME, CHANGE_HOLDS},
@@ -232,7 +233,7 @@ bool batch_request_valid(const struct kv_request *q)
     if (!batch_open(q->data, &b) || !b.head.number)
         return false;
     for (struct change c; change_next(&b.changes, &c); n++)
-        if (n == BATCH_CHANGES_MAX || !is_well_formed(&c))
+        if (n == BATCH_CHANGES_MAX || !is_well_formed(&c) || (c.flags & CHANGE_CLEARS_SGID && !q->acls))
             return false;
     return b.changes.ok && (!b.head.checked || n == 1) && (!b.head.withdraws || n == 0);
 }

@@ -31,7 +31,8 @@
 #define CHANGE_MODE_SPECIAL_SETUID 040000u
 
 /* Each kind lists its fields. `now_ns` becomes the ctime of what changes, the mtime of written files and of directories
- * whose names change, and all times of a new file. "attrs" are the fields that `set` names; they are applied last. */
+ * whose names change, and all times of a new file. "attrs" are the fields that `set` names; they are applied last.
+ * Access control lists and capabilities follow each change as for ordinary requests (kv/rights.h). */
 enum change_kind {
     CHANGE_CREATE = 1,   /* dir, name, ino, mode, uid, gid: an empty file. */
     CHANGE_MKDIR,        /* The same. */
@@ -57,10 +58,11 @@ enum change_flag {
     /* UNLINK, RENAME: the regular file `ino` loses its last name, and the owner holds it. It can still be changed, and
      * read with KV_NAMELESS, until CHANGE_RELEASE or the end of the ownership. */
     CHANGE_HOLDS = 1 << 0,
-    CHANGE_PUNCHES = 1 << 1,    /* ALLOCATE: as KV_PUNCH. */
-    CHANGE_GROWS = 1 << 2,      /* ALLOCATE: as KV_GROW. */
-    CHANGE_ONLY_NEW = 1 << 3,   /* XATTR_SET: XATTR_CREATE. */
-    CHANGE_ONLY_KNOWN = 1 << 4, /* XATTR_SET: XATTR_REPLACE. */
+    CHANGE_PUNCHES = 1 << 1,     /* ALLOCATE: as KV_PUNCH. */
+    CHANGE_GROWS = 1 << 2,       /* ALLOCATE: as KV_GROW. */
+    CHANGE_ONLY_NEW = 1 << 3,    /* XATTR_SET: XATTR_CREATE. */
+    CHANGE_ONLY_KNOWN = 1 << 4,  /* XATTR_SET: XATTR_REPLACE. */
+    CHANGE_CLEARS_SGID = 1 << 5, /* XATTR_SET: as KV_CLEAR_SGID. The batch needs `acls`. */
 };
 
 /* Bytes are borrowed. A field that the kind does not list is not encoded. */

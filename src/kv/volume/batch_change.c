@@ -59,6 +59,7 @@ static void on_xattr(struct step *s, enum kv_op op, const struct change *c)
 {
     on_file(s, op, c,
             (c->flags & CHANGE_ONLY_NEW ? KV_CREATE_ONLY : 0) | (c->flags & CHANGE_ONLY_KNOWN ? KV_MUST_EXIST : 0));
+    s->q.flags |= c->flags & CHANGE_CLEARS_SGID ? KV_CLEAR_SGID : 0;
     s->q.xattr_name = c->name;
 }
 
