@@ -51,7 +51,7 @@ static enum rgkv_err write_options(const struct options *o, const struct buf *ch
 
 /* The options that a remount cannot change. */
 struct fixed_options {
-    bool locks_cluster;
+    bool locks_cluster, acl;
     bool volume, same_volume; /* It mounts a volume; and the one that the remount names. */
     enum control_access control;
 };
@@ -73,6 +73,7 @@ static struct fixed_options fixed_options_of(const struct options *o)
         present.volume |= text_starts(line, "volume ");
         present.same_volume |= bytes_eq(bytes_str(line), buf_bytes(&named));
         present.locks_cluster |= !strcmp(line, "locks cluster\n");
+        present.acl |= !strcmp(line, "acl 1\n");
         if (!strcmp(line, "ctrl ro\n"))
             present.control = CONTROL_RO;
     }
@@ -93,6 +94,8 @@ static enum rgkv_err check_changes(const struct options *o, struct fixed_options
                    o->mountpoint, options_control_name(present.control));
     else if (o->volume[0] && !present.same_volume && present.control != CONTROL_NONE)
         buf_printf(why, "a remount cannot change the option volume: unmount %s first", o->mountpoint);
+    else if (options_choice(o, "acl", NULL) > 0 && !present.acl && present.control != CONTROL_NONE)
+        buf_printf(why, "a remount cannot add the option acl: unmount %s first", o->mountpoint);
     else if (locks && present.volume)
         buf_printf(why, "%s mounts a volume, which has no option locks", o->mountpoint);
     else if (locks && (locks > 0) != present.locks_cluster)

@@ -12,6 +12,7 @@
 
 #include "fuse/call/call.h"
 #include "fuse/handover/quiet.h"
+#include "fuse/init_acls.h"
 #include "fuse/inotify/inotify.h"
 #include "fuse/lock/driver.h"
 #include "fuse/owner/driver.h"
@@ -322,7 +323,9 @@ static void readable(uv_poll_t *poll, int status, int events)
         s->m->stats.kernel_requests++;
         polling_received(s->polling);
         struct caller *caller = caller_of((int)((struct fuse_in_header *)s->request.mem)->pid, mount_now_us(s->m));
-        if (!inotify_takes(s->m, caller, bytes_of(s->request.mem, (size_t)bytes)))
+        if (s->m->options->acl)
+            init_acls_shorten(buf_bytes(&s->init), &s->request);
+        if (!inotify_takes(s->m, caller, bytes_of(s->request.mem, s->request.size)))
             dispatch(s, &s->request);
         if (s->state == SESSION_OPENING) {
             buf_put(&s->init, bytes_of(s->request.mem, (size_t)bytes));
@@ -367,6 +370,8 @@ static void init_says_more(const struct mount *m, struct fuse_init_out *o, size_
 {
     o->flags |= FUSE_PARALLEL_DIROPS; /* kernels since 4.7 offer it: always */
     o->flags |= FUSE_HANDLE_KILLPRIV_V2;
+    if (m->options->acl)
+        o->flags |= init_acls_flags(kernel_checks_modes(m) || options_choice(m->options, "default_permissions", NULL) > 0);
     if (bytes < offsetof(struct fuse_init_out, unused))
         return;
     o->flags |= INIT_EXT;

@@ -28,6 +28,7 @@ struct virtual_tree {
      * call fails with `refusal`. */
     struct fuse_lowlevel_ops ops;
     void (*lock)(fuse_req_t req, fuse_ino_t id, struct lock_call q); /* fcntl(2) and flock(2). `q` has no file yet. */
+    bool has_acls;    /* Its getxattr answers for access control lists. Other trees have none. */
     int refusal;      /* Also the errno of a rename or a hard link into or out of the tree. */
     int link_refusal; /* Replaces it for a hard link out of the tree. */
     const struct virtual_tree *base;

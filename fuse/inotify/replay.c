@@ -50,6 +50,8 @@ static struct script_request parse(const struct fuse_in_header *head)
     const char *body = (const char *)(head + 1);
     if (r.opcode == FUSE_LOOKUP || r.opcode == FUSE_UNLINK || r.opcode == FUSE_RMDIR)
         r.name = body;
+    if (r.opcode == FUSE_GETXATTR)
+        r.name = body + sizeof(struct fuse_getxattr_in);
     if (r.opcode == FUSE_MKNOD || r.opcode == FUSE_MKDIR)
         r.name = body + (r.opcode == FUSE_MKNOD ? sizeof(struct fuse_mknod_in) : sizeof(struct fuse_mkdir_in));
     if (r.opcode == FUSE_RENAME || r.opcode == FUSE_RENAME2) {
@@ -69,7 +71,7 @@ static struct fuse_attr attr_of(const struct mount *m, const struct script_reply
     st.st_gid = m->gid;
     if (n) {
         uint64_t *kernel_size = inode_kernel_size(n, reply->id);
-        attr_stat(&n->last, n, &st);
+        attr_stat(m, &n->last, n, &st);
         if (n->dirty || n->orphan || n->nameless || version_has_old_readers(n, &n->last))
             st.st_size = (off_t)*kernel_size;
         *kernel_size = (uint64_t)st.st_size;

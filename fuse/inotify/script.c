@@ -3,6 +3,8 @@
 #include <linux/fuse.h>
 #include <stdio.h>
 
+#include "kv/rights.h"
+
 #define GHOST_DIR_NAME_BYTES (KEY_COMPONENT_BYTES_MAX + 1)
 #define KEEP_DENTRY ENOMEM /* After any other error of a lookup, the kernel drops the dentry. */
 
@@ -355,6 +357,13 @@ static struct script_reply pass_if_it_reads(struct script *s, const struct scrip
     return r->opcode == FUSE_LOOKUP || r->opcode == FUSE_GETATTR ? (struct script_reply){SCRIPT_PASS} : error(EPERM);
 }
 
+/* The kernel keeps a list for all programs, so the helper must get the real one. */
+static bool reads_acl(const struct script *s, const struct script_request *r)
+{
+    const struct inode *n = inode_find(s->inodes, r->node_id);
+    return n && n->last.security & SECURITY_ACCESS_ACL && !strcmp(r->name, ACL_ACCESS_XATTR);
+}
+
 struct script_reply script_answer(struct script *s, const struct script_request *r)
 {
     switch (r->opcode) {
@@ -368,7 +377,7 @@ struct script_reply script_answer(struct script *s, const struct script_request 
     case FUSE_STATFS:
         return (struct script_reply){SCRIPT_COOKIE};
     case FUSE_GETXATTR:
-        return error(ENODATA);
+        return reads_acl(s, r) ? (struct script_reply){SCRIPT_PASS} : error(ENODATA);
     }
     if (!s->step || s->step->kind == STEP_LOOKUP)
         return pass_if_it_reads(s, r);

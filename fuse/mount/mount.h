@@ -37,6 +37,8 @@ struct timeouts;
 struct volume_mount;
 struct watch_nodes;
 
+#define XATTR_CLEARS_SETGID (1 << 16) /* Beside XATTR_CREATE and XATTR_REPLACE (init_acls.h). */
+
 struct mount_stats {
     uint64_t requests, replies, errors, interrupted;
     uint64_t round_trips;          /* questions to the cluster on behalf of operations */

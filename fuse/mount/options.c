@@ -35,6 +35,7 @@ const char options_usage[] =
     "  -o ctrl=ro        .ctrl can only be read           -o ctrl=none      no .ctrl: for containers\n"
     "  -o snapdir=NAME   another name for .snapshots      -o snapdir=none   only .ctrl/snapshots\n"
     "  -o context=LABEL  the SELinux label of all files; also fscontext, defcontext, rootcontext\n"
+    "  -o acl            access control lists and file capabilities; volumes always have them\n"
     "  -o nonempty       mount over a directory that is not empty\n"
     "  -o remount        change ro, rw, timeout, hard, cache, cache_size or commit of a mount\n";
 
@@ -328,6 +329,8 @@ MUST_USE static enum rgkv_err parse_option(struct options *o, const char *word, 
         o->nonempty = true;
     else if (!strcmp(word, "idmap"))
         o->idmap = true;
+    else if (!strcmp(word, "acl"))
+        o->acl = true;
     else if (is_one_of(word, for_kernel, ARRAY_LEN(for_kernel)))
         add_kernel(o, word);
     else if (*word && !is_one_of(word, ignored, ARRAY_LEN(ignored)) && !o->sloppy)
@@ -561,7 +564,7 @@ MUST_USE static enum rgkv_err use_volume(struct options *o, struct buf *why)
     if (options_choice(o, "sync", NULL) > 0)
         o->commit = COMMIT_WRITE;
     o->dirsync = options_choice(o, "dirsync", NULL) > 0;
-    o->inotify_off = true;
+    o->inotify_off = o->acl = true;
     return RGKV_OK;
 }
 
@@ -627,6 +630,7 @@ void options_print(const struct options *o, struct buf *out)
     buf_printf(out, "poll %s\n", o->poll_off ? "off" : "auto");
     buf_printf(out, "inotify %s\n", o->volume[0] ? "volume" : o->inotify_off ? "off" : "on");
     buf_printf(out, "ctrl %s\n", control_names[o->control]);
+    buf_printf(out, "acl %d\n", o->acl);
     print_name(out, "snapdir", *o->snapdir ? o->snapdir : "none");
     for (unsigned i = 0; i < o->n_controllers; i++)
         buf_printf(out, "controller %s\n", o->controllers[i]);

@@ -46,6 +46,7 @@ struct options {
     uint64_t cache_bytes;          /* -o cache_size=: the limit of the mount's own cache */
     bool read_only, allow_other, nonempty;
     bool idmap;                    /* The kernel may make idmapped bind mounts. It then names no callers. */
+    bool acl;                      /* -o acl; a new mount of a volume has it, too. INIT fixes it for good. */
     bool dirsync;                  /* -o dirsync: in a volume, changes of names wait for the store */
     enum commit_mode commit;
     bool poll_off;                 /* -o poll=off: the mount sleeps at once after a reply */

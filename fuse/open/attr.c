@@ -21,19 +21,19 @@ int64_t ns_of_timespec(struct timespec t)
     return ns;
 }
 
-void attr_stat(const struct kv_attr *a, const struct inode *n, struct stat *ret_st)
+void attr_stat(const struct mount *m, const struct kv_attr *a, const struct inode *n, struct stat *ret_st)
 {
-    attr_stat_as(a, n->st_ino, ret_st);
+    attr_stat_as(m, a, n->st_ino, ret_st);
     if (n->nameless && !a->indexed)
         ret_st->st_nlink = 0;
 }
 
-void attr_stat_as(const struct kv_attr *a, uint64_t st_ino, struct stat *ret_st)
+void attr_stat_as(const struct mount *m, const struct kv_attr *a, uint64_t st_ino, struct stat *ret_st)
 {
     uint64_t size = mode_is_special(a) ? 0 : a->size;
     *ret_st = (struct stat){
         .st_ino = st_ino,
-        .st_mode = mode_shown(a),
+        .st_mode = attr_mode_here(m, mode_shown(a), a->security),
         .st_nlink = MAX(a->links, 1), /* of a directory 1: "unknown", so that no program counts subdirectories by it */
         .st_uid = a->uid,
         .st_gid = a->gid,
@@ -98,7 +98,7 @@ static struct kv_attr created_attr(const struct handle *h)
     };
 }
 
-bool attr_seen_by(struct inode *n, const struct kv_attr *a, int tid, struct stat *ret_st)
+bool attr_seen_by(const struct mount *m, struct inode *n, const struct kv_attr *a, int tid, struct stat *ret_st)
 {
     const struct handle *h = a ? writer_of(n, tid) : lost_creation(n) ? NULL : handle_creating(n);
     if (!a && !h)
@@ -112,11 +112,13 @@ bool attr_seen_by(struct inode *n, const struct kv_attr *a, int tid, struct stat
         shown.size = MAX(dirty_size(h, shown.size), a ? write_buffer_appended(dirty_oldest_buffer(h), a) : 0);
         shown.mtime_ns = shown.ctime_ns = MAX(h->dirty.mtime_ns, shown.mtime_ns);
         if (a && h->dirty.clear_suid)
-            shown.mode = kv_mode_cleared(shown.mode);
+            shown.mode = kv_attr_mode_cleared(&shown);
         dirty_apply_attrs(h, &shown);
+        if (!a && attr_passes_acl_on(inode_parent(n))) /* Only the store knows what the list will allow. */
+            shown.mode &= ~(uint32_t)(S_IRWXG | S_IRWXO);
     }
     shown.hole_bytes = shown.size - MIN(shown.size, allocated);
-    attr_stat(&shown, n, ret_st);
+    attr_stat(m, &shown, n, ret_st);
     return true;
 }
 
@@ -124,7 +126,16 @@ bool attr_hands_down(const struct inode *dir) { return dir->last.mode & S_ISGID;
 
 uint32_t attr_new_gid(const struct inode *dir, const struct fuse_ctx *who) { return attr_hands_down(dir) ? dir->last.gid : who->gid; }
 
-bool attr_detached(const struct inode *n, struct stat *ret_st)
+bool attr_passes_acl_on(const struct inode *dir) { return dir && dir->last.security & SECURITY_DEFAULT_ACL; }
+
+/* The store applies the umask if the list has gone meanwhile. Older formats know no umask. */
+void attr_new_mode(const struct inode *dir, const struct fuse_ctx *who, struct kv_request *q)
+{
+    q->umask = attr_passes_acl_on(dir) ? who->umask & ACCESSPERMS : 0;
+    q->mode &= attr_passes_acl_on(dir) ? ~0u : ~(who->umask & ACCESSPERMS);
+}
+
+bool attr_detached(const struct mount *m, const struct inode *n, struct stat *ret_st)
 {
     if (!n->last.type)
         return false;
@@ -133,7 +144,7 @@ bool attr_detached(const struct inode *n, struct stat *ret_st)
         shown.size = orphan_size(n);
         shown.hole_bytes = 0;
     }
-    attr_stat(&shown, n, ret_st);
+    attr_stat(m, &shown, n, ret_st);
     ret_st->st_nlink = 0;
     return true;
 }

@@ -29,7 +29,6 @@
     X(fsyncdir, 0, (fuse_ino_t id, int datasync, struct fuse_file_info *fi), (id, datasync, fi)) \
     X(setxattr, REFUSED, (fuse_ino_t id, const char *name, const char *value, size_t size, int flags), \
       (id, name, value, size, flags)) \
-    X(getxattr, REFUSED, (fuse_ino_t id, const char *name, size_t size), (id, name, size)) \
     X(listxattr, REFUSED, (fuse_ino_t id, size_t size), (id, size)) \
     X(removexattr, REFUSED, (fuse_ino_t id, const char *name), (id, name)) \
     X(access, 0, (fuse_ino_t id, int mask), (id, mask)) \

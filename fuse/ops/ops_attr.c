@@ -20,7 +20,7 @@
 static void reply_absent(struct call *c)
 {
     struct stat st;
-    if (attr_seen_by(c->node, NULL, call_user(c), &st) || attr_detached(c->node, &st))
+    if (attr_seen_by(c->m, c->node, NULL, call_user(c), &st) || attr_detached(c->m, c->node, &st))
         call_reply_attr(c, &st);
     else
         call_reply_errno(c, ESTALE);
@@ -51,7 +51,7 @@ static void reply_attributes(struct call *c, const struct client_effect *e, bool
         call_reply_err(c, e->err, e->why);
     else {
         attr_seen(c->m, n, &e->reply->attr);
-        attr_seen_by(n, &e->reply->attr, call_user(c), &st);
+        attr_seen_by(c->m, n, &e->reply->attr, call_user(c), &st);
         if (!newest)
             show_version(c, &e->reply->attr, &st);
         timeouts_for_getattr(c, &e->reply->attr);
@@ -65,7 +65,7 @@ static void writer_getattr_done(struct call *c, const struct client_effect *e) {
 void ops_reply_root(struct call *c)
 {
     struct stat st;
-    attr_stat(&c->node->last, c->node, &st);
+    attr_stat(c->m, &c->node->last, c->node, &st);
     timeouts_for_root(c);
     call_reply_attr(c, &st);
 }
@@ -120,7 +120,7 @@ static void access_done(struct call *c, const struct client_effect *e)
     else if (e->err)
         call_reply_err(c, e->err, e->why);
     else
-        call_reply_errno(c, e->reply->attr.mode & 0111 ? 0 : EACCES);
+        call_reply_errno(c, attr_mode_here(c->m, e->reply->attr.mode, e->reply->attr.security) & 0111 ? 0 : EACCES);
 }
 
 static void access_ask(struct call *c, enum rgkv_err err, const char *why)

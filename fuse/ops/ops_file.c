@@ -179,7 +179,7 @@ void fs_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 static void create_reply(struct open_call *c, struct inode *n, struct handle *h)
 {
     struct stat st;
-    if (!attr_seen_by(n, h->dirty.created ? NULL : &n->last, fuse_req_ctx(c->call.req)->pid, &st)) {
+    if (!attr_seen_by(c->call.m, n, h->dirty.created ? NULL : &n->last, fuse_req_ctx(c->call.req)->pid, &st)) {
         forget_handle(h); /* cannot be: the handle that was just made creates it */
         inode_forget(&c->call.m->inodes, n->id, 1);
         call_reply_errno(&c->call, EIO);
@@ -206,7 +206,7 @@ static struct kv_attr created_attr(const struct open_call *c, const struct clien
     struct kv_attr a = e->reply->attr;
     if (!attr_whole(&a)) { /* the answer to a retry: the rest is known, we made it */
         a.type = KV_FILE;
-        a.mode = c->mode & 07777;
+        a.mode = c->mode & (attr_passes_acl_on(call->node) ? 07700 : 07777);
         a.uid = who->uid;
         a.gid = attr_new_gid(call->node, who);
         a.atime_ns = a.mtime_ns = a.ctime_ns = mount_wall_ns();
@@ -214,9 +214,16 @@ static struct kv_attr created_attr(const struct open_call *c, const struct clien
     return a;
 }
 
+static void create_numbered(struct open_call *c, const struct key *k);
+
 static void create_excl_done(struct call *call, const struct client_effect *e)
 {
     struct open_call *c = (struct open_call *)call;
+    struct key k;
+    if (e->err == RGKV_EXISTS && !(c->fi.flags & O_EXCL) && !tree_child_key(call->node, c->name, &k)) {
+        create_numbered(c, &k); /* Another mount was faster, as it may be with any buffered creation. */
+        return;
+    }
     if (e->err) {
         call_reply_err(call, e->err, e->why);
         return;
@@ -273,13 +280,13 @@ void fs_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode,
     const struct fuse_ctx *who = fuse_req_ctx(req);
     c->fi = *fi;
     c->call.changes = true;
-    c->mode = mode;
+    c->mode = mode & ~who->umask;
     memcpy(c->name, name, strlen(name) + 1);
-    if (fi->flags & O_EXCL)
-        call_ask(&c->call,
-                 &(struct kv_request){.op = KV_PUT, .flags = KV_CREATE_ONLY | close_notice_flag(&c->call), .key = key_bytes_of(&k),
-                                      .mode = mode & 07777, .uid = who->uid, .gid = attr_new_gid(c->call.node, who)},
-                 create_excl_done);
+    struct kv_request q = {.op = KV_PUT, .flags = KV_CREATE_ONLY | close_notice_flag(&c->call), .key = key_bytes_of(&k),
+                           .mode = mode & 07777, .uid = who->uid, .gid = attr_new_gid(c->call.node, who)};
+    attr_new_mode(c->call.node, who, &q);
+    if (fi->flags & O_EXCL || (c->call.m->options->acl && attr_passes_acl_on(c->call.node))) /* Only the store inherits lists. */
+        call_ask(&c->call, &q, create_excl_done);
     else
         create_numbered(c, &k);
 }
@@ -299,7 +306,7 @@ static void tmpfile_done(struct call *call, const struct client_effect *e)
     struct handle *h = create_handle(c, n);
     struct stat st;
     h->dirty.empty = true;
-    attr_stat(&a, n, &st); /* with one link, which the kernel takes away */
+    attr_stat(call->m, &a, n, &st); /* with one link, which the kernel takes away */
     n->removed_here = held_nameless(call->m, n);
     if (!call_reply_create(call, n, &st, &c->fi))
         forget_handle(h);
@@ -317,7 +324,8 @@ void fs_tmpfile(fuse_req_t req, fuse_ino_t parent, mode_t mode, struct fuse_file
     q.gid = attr_new_gid(c->call.node, who);
     c->fi = *fi;
     c->call.changes = true;
-    c->mode = mode;
+    c->mode = mode & ~who->umask;
+    attr_new_mode(c->call.node, who, &q);
     if (!held_by_store(c->call.m) || inode_is_top(c->call.node))
         call_reply_errno(&c->call, EOPNOTSUPP);
     else

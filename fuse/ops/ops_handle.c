@@ -19,7 +19,7 @@ static void reply(struct call *call, struct inode *n, const struct kv_attr *a)
 {
     struct stat st;
     attr_seen(call->m, n, a);
-    attr_stat(a, n, &st);
+    attr_stat(call->m, a, n, &st);
     call_reply_entry(call, n, n->id, &st);
 }
 
@@ -81,7 +81,7 @@ static void above_found(struct call *call, const struct client_effect *e)
     struct inode *root = call->m->inodes.root;
     if (e->err == RGKV_IS_DIR || (!e->err && e->reply->attr.ino == root->ino)) {
         struct stat st;
-        attr_stat(&root->last, root, &st);
+        attr_stat(call->m, &root->last, root, &st);
         root->lookups++;
         call_reply_entry(call, root, INODE_ROOT, &st);
     } else if (e->err)

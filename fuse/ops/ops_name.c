@@ -71,7 +71,7 @@ static void reply_entry(struct name_call *c, const struct kv_attr *a)
     n->numbered = found_by_number(c, a);
     n->kernel_parent = call->node_id;
     attr_seen(m, n, a);
-    attr_seen_by(n, a, call_thread(call), &st);
+    attr_seen_by(c->call.m, n, a, call_thread(call), &st);
     uint64_t id = n->type == KV_DIR ? moved_node_id(&m->inodes, call_thread(call), n, elsewhere, replaces, mount_now_us(m))
                   : crossing        ? own_id(&m->inodes, n)
                                     : version_node_id(call, n, a);
@@ -87,7 +87,7 @@ static void reply_buffered_entry(struct name_call *c)
     struct inodes *t = &c->call.m->inodes;
     struct inode *n = inode_child(t, c->call.node, c->name);
     struct stat st;
-    if (n && attr_seen_by(n, NULL, call_thread(&c->call), &st)) {
+    if (n && attr_seen_by(c->call.m, n, NULL, call_thread(&c->call), &st)) {
         n->lookups++;
         call_reply_entry(&c->call, n, n->id, &st);
         return;
@@ -200,6 +200,8 @@ static void ask_made(struct name_call *c, const struct key *k, struct kv_request
     const struct fuse_ctx *who = fuse_req_ctx(c->call.req);
     q->key = key_bytes_of(k);
     q->mode = (mode & 07777) | (q->op == KV_MKDIR && attr_hands_down(c->call.node) ? S_ISGID : 0);
+    if (q->op != KV_SYMLINK)
+        attr_new_mode(c->call.node, who, q);
     q->uid = who->uid;
     q->gid = attr_new_gid(c->call.node, who);
     call_ask(&c->call, q, done);
@@ -209,16 +211,18 @@ static void ask_made(struct name_call *c, const struct key *k, struct kv_request
 static void special_linked(struct call *call, const struct client_effect *e)
 {
     struct name_call *c = (struct name_call *)call;
+    struct kv_request q = {.op = KV_SETATTR, .flags = KV_IF_INO, .set = KV_SET_MODE, .mode = mode_of_special(c->mode)};
     struct key k;
-    if (e->err)
+    if (e->err) {
         call_reply_err(call, e->err, e->why);
-    else if (tree_child_key(call->node, c->name, &k))
+    } else if (tree_child_key(call->node, c->name, &k)) {
         call_reply_errno(call, ENOENT);
-    else
-        call_ask(call,
-                 &(struct kv_request){.op = KV_SETATTR, .flags = KV_IF_INO, .ino = e->reply->attr.ino, .key = key_bytes_of(&k), .set = KV_SET_MODE,
-                                      .mode = mode_of_special(c->mode)},
-                 made_done);
+    } else {
+        q.ino = e->reply->attr.ino;
+        q.key = key_bytes_of(&k);
+        attr_new_mode(call->node, fuse_req_ctx(call->req), &q);
+        call_ask(call, &q, made_done);
+    }
 }
 
 void fs_mknod(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode, dev_t rdev)

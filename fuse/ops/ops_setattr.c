@@ -78,7 +78,7 @@ static void set_done(struct call *c, const struct client_effect *e)
         call_reply_err(c, e->err, e->why);
     else if (e->reply->has_attr && attr_whole(&e->reply->attr)) {
         attr_seen(c->m, c->node, &e->reply->attr);
-        attr_seen_by(c->node, &e->reply->attr, call_user(c), &st);
+        attr_seen_by(c->m, c->node, &e->reply->attr, call_user(c), &st);
         call_reply_attr(c, &st);
     } else
         ops_reply_getattr(c);
@@ -89,8 +89,10 @@ static void set_detached(struct setattr_call *c)
     struct kv_attr *last = &c->call.node->last;
     if (c->clears)
         last->mode = kv_mode_cleared(last->mode);
-    if (c->set & KV_SET_MODE)
+    if (c->set & KV_SET_MODE) {
         last->mode = c->mode;
+        last->security = 0;
+    }
     if (c->set & KV_SET_UID)
         last->uid = c->uid;
     if (c->set & KV_SET_GID)
@@ -125,7 +127,7 @@ static bool changes_nothing(const struct setattr_call *c, const struct kv_attr *
     int64_t now_ns = mount_wall_ns();
     if (!c->set || c->set & SET_TIMES || !attr_whole(a) || a->ctime_ns > now_ns || a->ctime_ns <= now_ns - CTIME_LAG_NS)
         return false;
-    return !(a->mode & (S_ISUID | S_ISGID)) && (!(c->set & KV_SET_MODE) || c->mode == a->mode) &&
+    return !(a->mode & (S_ISUID | S_ISGID)) && !a->security && (!(c->set & KV_SET_MODE) || c->mode == a->mode) &&
            (!(c->set & KV_SET_UID) || c->uid == a->uid) && (!(c->set & KV_SET_GID) || c->gid == a->gid);
 }
 
@@ -215,7 +217,8 @@ static bool suid_would_go(const struct setattr_call *c, const struct handle *h)
 
 static bool commit_comes_first(const struct setattr_call *c, const struct handle *h)
 {
-    return suid_would_go(c, h) || (!handle_is_private(h, &c->call) && (c->set & SET_TIMES || (h->dirty.created && (c->set || c->clears))));
+    bool inherits = h->dirty.created && (c->set || c->clears) && attr_passes_acl_on(inode_parent(c->call.node));
+    return inherits || suid_would_go(c, h) || (!handle_is_private(h, &c->call) && (c->set & SET_TIMES || (h->dirty.created && (c->set || c->clears))));
 }
 
 static void set_after_buffers(struct call *call, enum rgkv_err err, const char *why)
@@ -230,7 +233,7 @@ static void set_after_buffers(struct call *call, enum rgkv_err err, const char *
         commit_await(deferring, call, set_after_buffers);
         return;
     }
-    if (h && h->dirty.created && !handle_committing(h))
+    if (h && h->dirty.created && !handle_committing(h) && !attr_passes_acl_on(inode_parent(call->node)))
         join_creation(c, h);
     if (h && c->now)
         c->set &= ~(uint32_t)SET_TIMES; /* its Put sets the time */
@@ -248,6 +251,8 @@ static struct handle *deferring_handle(const struct setattr_call *c)
     bool sets_suid = c->set & KV_SET_MODE && c->mode & (S_ISUID | S_ISGID);
     if (call->m->options->commit != COMMIT_CLOSE || c->resize || sets_suid || !h || h->dirty.node_next)
         return NULL;
+    if (call->node->last.security || attr_passes_acl_on(inode_parent(call->node))) /* The mode depends on a list. */
+        return NULL;
     if (call->node->orphan || !dirty_takes_attrs(h) || handle_contends(h) || lock_file_health(call->m, call->node) == LOCK_LOST)
         return NULL;
     return handle_used_by(h, call_user(call)) ? h : NULL;
@@ -262,7 +267,7 @@ static void set_deferred(struct setattr_call *c, struct handle *h)
     struct stat st;
     dirty_defer_attrs(h, call, &attrs);
     bool known = call->m->options->cache_s == 0 && (h->dirty.created || attr_whole(&call->node->last));
-    if (known && attr_seen_by(call->node, h->dirty.created ? NULL : &call->node->last, call_user(call), &st))
+    if (known && attr_seen_by(c->call.m, call->node, h->dirty.created ? NULL : &call->node->last, call_user(call), &st))
         call_reply_attr(call, &st);
     else
         ops_reply_getattr(call);

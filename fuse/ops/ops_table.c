@@ -2,6 +2,7 @@
 #include <fcntl.h>
 #include <poll.h>
 
+#include "fuse/open/security_xattr.h"
 #include "fuse/ops/node_ops.h"
 #include "fuse/ops/ops.h"
 #include "fuse/ops/ops_uring.h"
@@ -48,7 +49,18 @@ NODE_OPS(ROUTE)
 /* readdirplus is useless: with timeouts of 0 the kernel repeats each lookup. */
 ROUTE(readdir, REFUSED, (fuse_ino_t id, size_t size, off_t off, struct fuse_file_info *fi), (id, size, off, fi))
 ROUTE(lookup, REFUSED, (fuse_ino_t id, const char *name), (id, name))
+ROUTE(getxattr, REFUSED, (fuse_ino_t id, const char *name, size_t size), (id, name, size))
 ROUTE(create, REFUSED, (fuse_ino_t id, const char *name, mode_t mode, struct fuse_file_info *fi), (id, name, mode, fi))
+
+/* The kernel asks for a list in each permission check, and fails the check after any other error. */
+static void route_acl_or_getxattr(fuse_req_t req, fuse_ino_t id, const char *name, size_t size)
+{
+    const struct virtual_tree *tree = virtual_tree_of(id);
+    if (tree && !tree->has_acls && mount_of(req)->options->acl && xattr_is_acl(name))
+        fuse_reply_err(req, ENODATA);
+    else
+        route_getxattr(req, id, name, size);
+}
 
 static void route_tmpfile_or_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode,
                                     struct fuse_file_info *fi)
@@ -112,6 +124,7 @@ const struct fuse_lowlevel_ops ops_table = {
     .lookup = route_entrance_or_lookup,
     .create = route_tmpfile_or_create,
     .readdir = route_readdir,
+    .getxattr = route_acl_or_getxattr,
     .forget = route_forget,
     .forget_multi = route_forget_multi,
     .rename = route_rename,

@@ -1,8 +1,7 @@
 /* Extended attributes: user.* are the store's (kv/fs/xattr.c);
  * user.rgkv.* are what the cluster knows of a file, its lifetime (lifetime.h), and the usage of a directory (kv/usage/names.h).
  * They are never listed, so that copying programs do not try to set them.
- * security.* and system.* are asked before every write and by every ls:
- * answered here, without the cluster. */
+ * security.* and system.* are asked before every write and by every ls. Only a mount with -o acl asks the cluster. */
 #include <sys/xattr.h>
 
 #include "fuse/caller/identity.h"
@@ -10,13 +9,16 @@
 #include "fuse/lock/state.h"
 #include "fuse/ops/lifetime.h"
 #include "fuse/ops/ops.h"
+#include "fuse/open/attr.h"
 #include "fuse/open/held.h"
+#include "fuse/open/security_xattr.h"
 #include "fuse/open/siblings.h"
 #include "fuse/open/xattr_reply.h"
 #include "kv/txn/txn.h"
 #include "kv/usage/names.h"
 
 #define OWN "user.rgkv."
+#define ROOT_LIST_TIMEOUT_US 1000000u
 
 struct xattr_call {
     struct call call;
@@ -93,6 +95,16 @@ static void reply_none(struct xattr_call *c)
         call_reply_errno(&c->call, ENODATA);
 }
 
+/* The kernel may still have the mode from before the list or the file went. Without a list it would give the mask's rights
+ * to the whole group. */
+static bool needs_safe_list(const struct xattr_call *c, enum rgkv_err err)
+{
+    const struct inode *n = c->call.node;
+    bool lacks_list = err == RGKV_NOT_FOUND || err == RGKV_NO_DATA || (err && n->id == INODE_ROOT);
+    return c->op == KV_XATTR_GET && lacks_list && c->call.m->options->allow_other && n->last.security & SECURITY_ACCESS_ACL &&
+           !strcmp(c->name, ACL_ACCESS_XATTR);
+}
+
 static void ask(struct xattr_call *c);
 
 static void asked(struct call *call, const struct client_effect *e)
@@ -104,10 +116,18 @@ static void asked(struct call *call, const struct client_effect *e)
     }
     if (c->op == KV_XATTR_SET && lifetime_is_xattr(bytes_str(c->name)))
         lifetime_set_replied(call, c->name, e);
-    if (e->err == RGKV_NOT_FOUND && kv_op_reads(c->op)) /* the attributes went with the file */
+    if (!e->err && !kv_op_reads(c->op) && rights_flag_of(bytes_str(c->name)))
+        attr_seen(call->m, call->node, &e->reply->attr);
+    if (needs_safe_list(c, e->err))
+        xattr_reply_safe_list(call, c->size, call->node->last.mode);
+    else if (e->err == RGKV_NO_DATA && c->op == KV_XATTR_REMOVE && xattr_is_acl(c->name)) /* as on ext4 */
+        call_reply_errno(call, 0);
+    else if (e->err == RGKV_NOT_FOUND && kv_op_reads(c->op)) /* the attributes went with the file */
         reply_none(c);
     else if (e->err || !kv_op_reads(c->op))
         call_reply_err(call, e->err, e->why);
+    else if (c->op == KV_XATTR_LIST)
+        xattr_reply_names(call, c->size, e->reply->data);
     else
         reply_value(c, e->reply->data);
 }
@@ -164,17 +184,35 @@ static void get_lock_state(fuse_req_t req, fuse_ino_t ino, size_t size)
     reply_value(c, buf_bytes(&c->value));
 }
 
+/* The kernel asks for these by itself, in permission checks and before writes. So a buffered file stays buffered, unless
+ * its writes are about to clear its capabilities. The way to .ctrl leads through the root, which therefore does not wait
+ * for a cluster that is down. */
+static void get_rights(struct xattr_call *c, uint16_t flag)
+{
+    struct inode *n = c->call.node;
+    bool seen = n->last.security & flag;
+    if (n->id == INODE_ROOT)
+        c->call.patience_us = ROOT_LIST_TIMEOUT_US;
+    if (!seen && (n->id == INODE_ROOT || handle_creating(n) || call_format(&c->call) < FORMAT_APPLICATIONS))
+        call_reply_errno(&c->call, ENODATA);
+    else if (seen && flag == SECURITY_CAPABILITY)
+        handles_settle(n, &c->call, settled);
+    else
+        ask(c);
+}
+
 void fs_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name, size_t size)
 {
     if (!strcmp(name, LOCK_STATE_XATTR)) {
         get_lock_state(req, ino, size);
         return;
     }
-    if (xattr_is_of_no_file(name)) {
+    bool stored = xattr_is_stored(mount_of(req), name);
+    if (!stored && xattr_is_of_no_file(name)) {
         fuse_reply_err(req, EOPNOTSUPP);
         return;
     }
-    if (no_store(req, ino) || !text_starts(name, "user.")) {
+    if (no_store(req, ino) || !stored) {
         fuse_reply_err(req, ENODATA);
         return;
     }
@@ -182,7 +220,10 @@ void fs_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name, size_t size)
     if (!c)
         return;
     c->size = size;
-    handles_settle(c->call.node, &c->call, settled);
+    if (rights_flag_of(bytes_str(name)))
+        get_rights(c, rights_flag_of(bytes_str(name)));
+    else
+        handles_settle(c->call.node, &c->call, settled);
 }
 
 void fs_listxattr(fuse_req_t req, fuse_ino_t ino, size_t size)
@@ -214,7 +255,7 @@ static bool caller_is_root(fuse_req_t req)
 /* 0: a user may change it. */
 static int may_change(fuse_req_t req, fuse_ino_t ino, const char *name)
 {
-    if (no_store(req, ino) || !text_starts(name, "user."))
+    if (no_store(req, ino) || !xattr_is_stored(mount_of(req), name))
         return EOPNOTSUPP;
     if (usage_is_xattr(bytes_str(name)))
         return usage_is_setting(bytes_str(name)) && caller_is_root(req) ? 0 : EPERM;
@@ -224,15 +265,21 @@ static int may_change(fuse_req_t req, fuse_ino_t ino, const char *name)
 void fs_setxattr(fuse_req_t req, fuse_ino_t ino, const char *name, const char *value, size_t size, int flags)
 {
     int no = may_change(req, ino, name);
+    if (mount_of(req)->options->acl && xattr_is_empty_acl(name, size)) {
+        fs_removexattr(req, ino, name);
+        return;
+    }
     if (no) {
         fuse_reply_err(req, no);
         return;
     }
     struct xattr_call *c = begin(req, ino, "setxattr", KV_XATTR_SET, name);
-    if (!c)
+    if (!c || xattr_refused_by_format(&c->call, name))
         return;
     buf_put(&c->value, bytes_of(value, size));
     c->flags = (flags & XATTR_CREATE ? KV_CREATE_ONLY : 0) | (flags & XATTR_REPLACE ? KV_MUST_EXIST : 0);
+    if (xattr_is_acl(name)) /* Linux ignores the other flags for lists. */
+        c->flags = flags & XATTR_CLEARS_SETGID && !strcmp(name, ACL_ACCESS_XATTR) ? KV_CLEAR_SGID : 0;
     no = lifetime_is_xattr(bytes_str(name)) ? lifetime_prepare_set(&c->call, name, &c->value) : 0;
     if (no)
         call_reply_errno(&c->call, no);
@@ -244,7 +291,7 @@ void fs_removexattr(fuse_req_t req, fuse_ino_t ino, const char *name)
 {
     int no = may_change(req, ino, name);
     if (no) {
-        fuse_reply_err(req, no == EOPNOTSUPP ? ENODATA : no);
+        fuse_reply_err(req, no != EOPNOTSUPP ? no : mount_of(req)->options->acl && xattr_is_acl(name) ? 0 : ENODATA);
         return;
     }
     struct xattr_call *c = begin(req, ino, "removexattr", KV_XATTR_REMOVE, name);

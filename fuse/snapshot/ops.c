@@ -6,6 +6,7 @@
 
 #include "fuse/control/control_tree.h"
 #include "fuse/open/seek.h"
+#include "fuse/open/security_xattr.h"
 #include "fuse/open/xattr_reply.h"
 #include "fuse/snapshot/internal.h"
 
@@ -143,12 +144,23 @@ static void check_access(fuse_req_t req, fuse_ino_t id, int mask)
 struct xattr_call {
     struct snap_call head;
     size_t size;
+    bool reads_list; /* The access list, which the node's attributes announce. */
 };
 
+/* The top of a snapshot may show the present attributes of a directory that was renamed, and has no list then. */
 static void xattr_replied(struct call *call, const struct client_effect *e)
 {
+    struct xattr_call *c = (struct xattr_call *)call;
+    if (c->reads_list && (e->err == RGKV_NO_DATA || e->err == RGKV_NOT_FOUND))
+        xattr_reply_safe_list(call, c->size, c->head.node->attr.mode);
+    else if (!snap_failed(&c->head, e))
+        xattr_reply(call, c->size, e->reply->data);
+}
+
+static void names_replied(struct call *call, const struct client_effect *e)
+{
     if (!snap_failed((struct snap_call *)call, e))
-        xattr_reply(call, ((struct xattr_call *)call)->size, e->reply->data);
+        xattr_reply_names(call, ((struct xattr_call *)call)->size, e->reply->data);
 }
 
 static void xattr_read(fuse_req_t req, fuse_ino_t id, const char *name, size_t size)
@@ -158,8 +170,10 @@ static void xattr_read(fuse_req_t req, fuse_ino_t id, const char *name, size_t s
         return;
     const struct snap_node *n = c->head.node;
     bool has_none = snap_is_entrance(n) || snap_is_cluster_root(n);
+    uint16_t flag = name ? rights_flag_of(bytes_str(name)) : 0;
     c->size = size;
-    if (has_none && name)
+    c->reads_list = flag == SECURITY_ACCESS_ACL;
+    if (name && (has_none || (flag && !(n->attr.security & flag))))
         call_reply_errno(&c->head.call, ENODATA);
     else if (has_none)
         xattr_reply(&c->head.call, size, BYTES_EMPTY);
@@ -167,17 +181,15 @@ static void xattr_read(fuse_req_t req, fuse_ino_t id, const char *name, size_t s
         snap_ask(&c->head,
                  (struct kv_request){.op = name ? KV_XATTR_GET : KV_XATTR_LIST,
                                      .xattr_name = name ? bytes_str(name) : BYTES_EMPTY},
-                 xattr_replied);
+                 name ? xattr_replied : names_replied);
 }
 
 static void getxattr(fuse_req_t req, fuse_ino_t id, const char *name, size_t size)
 {
-    if (xattr_is_of_no_file(name))
-        fuse_reply_err(req, EOPNOTSUPP);
-    else if (!bytes_starts(bytes_str(name), bytes_str("user.")))
-        fuse_reply_err(req, ENODATA);
-    else
+    if (xattr_is_stored(fuse_req_userdata(req), name))
         xattr_read(req, id, name, size);
+    else
+        fuse_reply_err(req, xattr_is_of_no_file(name) ? EOPNOTSUPP : ENODATA);
 }
 
 static void listxattr(fuse_req_t req, fuse_ino_t id, size_t size) { xattr_read(req, id, NULL, size); }
@@ -348,6 +360,7 @@ const struct virtual_tree snapshot_tree = {
     .ops.poll = poll_file,
     .ops.lseek = seek,
     .lock = lock,
+    .has_acls = true,
     .refusal = EROFS,
     .link_refusal = EXDEV, /* Programs then copy the file. */
     .entrance = {CONTROL_TOP_ID, SNAP_CTRL_NAME, lookup_in_ctrl},

@@ -130,7 +130,7 @@ static struct kv_attr entrance_attr(const struct mount *m)
 void snap_stat(const struct mount *m, const struct snap_node *n, struct stat *ret_st)
 {
     const struct kv_attr a = snap_is_entrance(n) ? entrance_attr(m) : n->attr;
-    attr_stat_as(&a, snap_node_st_ino(n), ret_st);
+    attr_stat_as(m, &a, snap_node_st_ino(n), ret_st);
 }
 
 double snap_timeout_s(const struct snap_node *n) { return snap_is_entrance(n) ? 0 : KEPT_S; }

@@ -10,7 +10,7 @@ static struct stat stat_of(const struct volume_mount *vm, const struct volume_st
 {
     bool is_root = file->ino == volume_root(vm->volume);
     return (struct stat){.st_ino = is_root ? vm->m->inodes.root->st_ino : kv_ino_shown(file->ino, vm->m->nshards),
-                         .st_mode = file->mode,
+                         .st_mode = attr_mode_here(vm->m, file->mode, file->security),
                          .st_nlink = file->links,
                          .st_uid = file->uid,
                          .st_gid = file->gid,
@@ -68,7 +68,8 @@ void vol_getattr(fuse_req_t req, fuse_ino_t id, struct fuse_file_info *fi)
 
 static void reply_executable(struct request *r, const struct volume_result *result)
 {
-    call_reply_errno(&r->call, S_ISDIR(result->file.mode) || result->file.mode & 0111 ? 0 : EACCES);
+    uint32_t mode = attr_mode_here(r->call.m, result->file.mode, result->file.security);
+    call_reply_errno(&r->call, S_ISDIR(mode) || mode & 0111 ? 0 : EACCES);
 }
 
 /* Only root's own mount gets this call (session.c). Root may do all but run a file without an execute bit. */

@@ -47,6 +47,7 @@ static void change_name(struct request *r, fuse_ino_t id, const char *name, stru
     const struct fuse_ctx *who = fuse_req_ctx(r->call.req);
     c.ino = ino_of_id(r->vm, id);
     c.name = bytes_str(name);
+    c.umask = who->umask;
     c.uid = who->uid;
     c.gid = who->gid;
     if (is_control_name(id, name))

@@ -78,7 +78,7 @@ static bool peek_setid(fuse_req_t req, uint64_t ino, struct volume_stat *ret_s)
 
 static uint32_t cleared(const struct volume_stat *s, bool in_group)
 {
-    return s->mode & (s->mode & S_IXGRP || !in_group ? S_ISUID | S_ISGID : S_ISUID);
+    return s->mode & (security_mode(s->mode, s->security) & S_IXGRP || !in_group ? S_ISUID | S_ISGID : S_ISUID);
 }
 
 static bool has_group(fuse_req_t req, const struct volume_stat *s) { return fuse_req_ctx(req)->gid == s->gid; }

@@ -41,6 +41,7 @@ static void vol_poll(fuse_req_t req, fuse_ino_t id, struct fuse_file_info *fi, s
     }
 
 NODE_OPS(ROUTE)
+ROUTE(getxattr, REFUSED, (fuse_ino_t id, const char *name, size_t size), (id, name, size))
 ROUTE(create, REFUSED, (fuse_ino_t id, const char *name, mode_t mode, struct fuse_file_info *fi), (id, name, mode, fi))
 
 static void route_lookup(fuse_req_t req, fuse_ino_t id, const char *name)
@@ -88,6 +89,7 @@ const struct fuse_lowlevel_ops volume_ops_table = {
     .lookup = route_lookup,
     .create = route_create,
     .readdirplus = route_readdirplus,
+    .getxattr = route_getxattr,
     .rename = route_rename,
     .link = route_link,
     .forget = route_forget,

@@ -104,9 +104,18 @@ for i in 1 2; do check_fails "node $i can still be rolled back" has_new_format "
 check "the list of machines waits for the last node" exits 1 "0.11.0 on every node" "$rgkvfs" machines "$work/b"
 check "volumes wait for the last node" exits 1 "all nodes are upgraded" "$rgkvfs" volumes "$work/b"
 check "so do backups" exits 77 "0.12.0 on every node" "$rgkvfs" backup "$work/b" -- true
+mount_start lists acl || exit 1
+check_errno ENOTSUP "access control lists wait, too" setfacl -m u:1:- "$work/lists/d/numbers"
+check "and the error says why" grep -q "lists .* all nodes upgraded" "$work/lists/.ctrl/error"
 replace_node 3 new all-new
 for i in 1 2 3; do check "node $i has the new format" wait_until 20 has_new_format "$i"; done
 check_service new-format
+mkdir "$work/a/d/listed" && chmod 644 "$work/a/d/numbers"
+check "lists can be set" wait_until 20 setfacl -m u:1:- "$work/lists/d/numbers"
+setfacl -m d:u:1:- "$work/lists/d/listed" && (umask 022 && echo text >"$work/a/d/listed/f")
+check_same "the old mount shows safe modes, also of what it has made" \
+    "$(stat -c %a "$work"/{a,lists}/d/{numbers,listed/f} | xargs)" "600 600 644 644"
+mount_stop lists
 attribute() { getfattr --absolute-names --only-values -n "user.rgkv.$1" "$work/b/d"; }
 echo "$(attribute shard) $(($(attribute group) == 101 ? 102 : 101))" >"$work/b/.ctrl/move"
 check "the shard with the old rows moves" settled b

@@ -1,0 +1,47 @@
+#include "fuse/open/security_xattr.h"
+
+#include "fuse/open/xattr_reply.h"
+#include "kv/acl.h"
+
+/* SELinux labels come from the option context=. */
+static bool is_security(const char *name)
+{
+    return rights_is_xattr(bytes_str(name)) && strcmp(name, "security.selinux") != 0;
+}
+
+bool xattr_is_stored(const struct mount *m, const char *name)
+{
+    return text_starts(name, "user.") || (m->options->acl && is_security(name));
+}
+
+void xattr_reply_names(struct call *c, size_t size, struct bytes names)
+{
+    struct buf shown = {0};
+    while (names.len) {
+        struct bytes name = bytes_take_field(&names, 0);
+        if (!c->m->options->acl && rights_is_xattr(name))
+            continue;
+        buf_put(&shown, name);
+        buf_put_u8(&shown, 0);
+    }
+    xattr_reply(c, size, buf_bytes(&shown));
+    buf_release(&shown);
+}
+
+void xattr_reply_safe_list(struct call *c, size_t size, uint32_t safe_mode)
+{
+    struct buf list = {0};
+    acl_put_minimal(&list, safe_mode);
+    xattr_reply(c, size, buf_bytes(&list));
+    buf_release(&list);
+}
+
+bool xattr_refused_by_format(struct call *c, const char *name)
+{
+    if (!is_security(name) || call_format(c) >= FORMAT_APPLICATIONS)
+        return false;
+    call_refuse_errno(c, EOPNOTSUPP,
+                      "access control lists and file capabilities need all nodes upgraded; "
+                      ".ctrl/status names those that are not");
+    return true;
+}
