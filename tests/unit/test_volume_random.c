@@ -92,10 +92,10 @@ static struct node *make_node(const struct slot *s, uint32_t mode)
     mode |= S_ISLNK(mode) ? 0777 : s->call.mode & ALLPERMS;
     mode |= S_ISDIR(mode) ? dir->mode & S_ISGID : 0;
     buf_set(&n->data, S_ISLNK(mode) ? s->call.data : BYTES_EMPTY);
-    n->stat = (struct volume_stat){s->outcome.result.file.ino,
-                                   mode,
-                                   s->call.uid,
-                                   dir->mode & S_ISGID ? dir->gid : s->call.gid,
+    n->stat = (struct volume_stat){.ino = s->outcome.result.file.ino,
+                                   .mode = mode,
+                                   .uid = s->call.uid,
+                                   .gid = dir->mode & S_ISGID ? dir->gid : s->call.gid,
                                    .links = S_ISDIR(mode) ? 2 : 1,
                                    .size = n->data.len,
                                    .atime_ns = now,
@@ -230,6 +230,7 @@ static enum rgkv_err model_xattr(const struct volume_call *c, struct node *n, st
         return RGKV_OK;
     }
     buf_set(value, c->op == VOLUME_SETXATTR ? c->data : BYTES_EMPTY);
+    n->stat.mode &= ~(c->op == VOLUME_SETXATTR ? c->clear_mode & S_ISGID : 0);
     n->stat.ctime_ns = c->now_ns;
     return RGKV_OK;
 }
@@ -314,8 +315,10 @@ static void ended(struct world *w, struct outcome *o)
     struct node *held = NULL;
     struct buf out = {0};
     model.n_refused += r->err == RGKV_QUOTA;
-    if (reads_what_is_dropped(s) && !r->err && s->call.op >= VOLUME_SETXATTR)
+    if (reads_what_is_dropped(s) && !r->err && s->call.op >= VOLUME_SETXATTR) {
         s->node->stat.ctime_ns = s->call.now_ns;
+        s->node->stat.mode &= ~(s->call.op == VOLUME_SETXATTR ? s->call.clear_mode & S_ISGID : 0);
+    }
     if ((r->err == RGKV_QUOTA && model.has_limit) || reads_what_is_dropped(s))
         return;
     assert_string_equal(rgkv_err_name(r->err), rgkv_err_name(model_call(s, &out, &held)));

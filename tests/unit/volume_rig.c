@@ -159,6 +159,7 @@ void flight_execute(struct world *w, unsigned i)
         return;
     f->executed = true;
     w->rig->time_us = w->now_us;
+    f->request.acls = true; /* As the client engine does. */
     if (f->request.op == KV_VOLUME_RENEW) {
         f->reply = renewal_reply(w, &f->request);
     } else if (kv_op_reads(f->request.op)) {
