@@ -84,7 +84,7 @@ fuse/owner base loop net/net_driver.h client/owner fuse/mount fuse/owner kv/lock
 fuse/direct base ctrl/status ctrl/text loop auth net fuse/mount/options.h fuse/direct
 fuse/control net/roll_caller.h ctrl/machines/admin.h base client/volume_list kv kv/lock ctrl ctrl/text ctrl/status auth fuse/mount fuse/caller fuse/inode fuse/call fuse/control ctrl/snapshot ctrl/verify fuse/open/xattr_reply.h fuse/lock ctrl/backup
 fuse/kernel base kv/cache client/cache fuse/caller fuse/call fuse/open fuse/lock fuse/kernel
-fuse/snapshot base kv ctrl/snapshot fuse/inode fuse/call fuse/open fuse/snapshot fuse/control/control_tree.h
+fuse/snapshot base ctrl/backup/backup.h fuse/caller/identity.h kv ctrl/snapshot fuse/inode fuse/call fuse/open fuse/snapshot fuse/control/control_tree.h
 fuse/watch base fuse/inode/attr_archive.h kv/watch net/net_watch.h fuse/caller fuse/call fuse/watch fuse/control/control_tree.h
 fuse/txn base kv kv/txn kv/lock/fence.h fuse/mount fuse/caller fuse/inode fuse/call fuse/open fuse/control fuse/kernel fuse/owner fuse/txn
 fuse/ops base kv kv/usage/names.h kv/txn/txn.h auth fuse/mount fuse/caller fuse/inode fuse/call fuse/open fuse/lock fuse/control fuse/ops fuse/kernel fuse/snapshot/snapshot.h fuse/owner fuse/txn/file.h fuse/txn/request.h fuse/watch/watch.h

@@ -9,17 +9,17 @@ static bool is_security(const char *name)
     return rights_is_xattr(bytes_str(name)) && strcmp(name, "security.selinux") != 0;
 }
 
-bool xattr_is_stored(const struct mount *m, const char *name)
+bool xattr_is_stored(bool with_lists, const char *name)
 {
-    return text_starts(name, "user.") || (m->options->acl && is_security(name));
+    return text_starts(name, "user.") || (with_lists && is_security(name));
 }
 
-void xattr_reply_names(struct call *c, size_t size, struct bytes names)
+void xattr_reply_names(struct call *c, bool with_lists, size_t size, struct bytes names)
 {
     struct buf shown = {0};
     while (names.len) {
         struct bytes name = bytes_take_field(&names, 0);
-        if (!c->m->options->acl && rights_is_xattr(name))
+        if (!with_lists && rights_is_xattr(name))
             continue;
         buf_put(&shown, name);
         buf_put_u8(&shown, 0);

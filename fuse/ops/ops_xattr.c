@@ -127,7 +127,7 @@ static void asked(struct call *call, const struct client_effect *e)
     else if (e->err || !kv_op_reads(c->op))
         call_reply_err(call, e->err, e->why);
     else if (c->op == KV_XATTR_LIST)
-        xattr_reply_names(call, c->size, e->reply->data);
+        xattr_reply_names(call, call->m->options->acl, c->size, e->reply->data);
     else
         reply_value(c, e->reply->data);
 }
@@ -207,7 +207,7 @@ void fs_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name, size_t size)
         get_lock_state(req, ino, size);
         return;
     }
-    bool stored = xattr_is_stored(mount_of(req), name);
+    bool stored = xattr_is_stored(mount_of(req)->options->acl, name);
     if (!stored && xattr_is_of_no_file(name)) {
         fuse_reply_err(req, EOPNOTSUPP);
         return;
@@ -255,7 +255,7 @@ static bool caller_is_root(fuse_req_t req)
 /* 0: a user may change it. */
 static int may_change(fuse_req_t req, fuse_ino_t ino, const char *name)
 {
-    if (no_store(req, ino) || !xattr_is_stored(mount_of(req), name))
+    if (no_store(req, ino) || !xattr_is_stored(mount_of(req)->options->acl, name))
         return EOPNOTSUPP;
     if (usage_is_xattr(bytes_str(name)))
         return usage_is_setting(bytes_str(name)) && caller_is_root(req) ? 0 : EPERM;

@@ -184,7 +184,9 @@ void entrance_lookup(fuse_req_t req, fuse_ino_t id, const char *name)
     struct entrance_call *c = snap_begin(req, id, name, "lookup", sizeof(*c));
     if (!c)
         return;
-    if (list_find(buf_bytes(&c->head.call.m->snapshots->list), name, &c->snapshot))
+    if (!snap_admits(&c->head.call, name))
+        call_reply_errno(&c->head.call, EACCES);
+    else if (list_find(buf_bytes(&c->head.call.m->snapshots->list), name, &c->snapshot))
         list_request(c, c->snapshot.id, lookup_confirmed);
     else
         list_request(c, 0, lookup_listed);

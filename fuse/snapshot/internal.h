@@ -2,6 +2,7 @@
 #ifndef RGKV_FUSE_SNAPSHOT_INTERNAL_H
 #define RGKV_FUSE_SNAPSHOT_INTERNAL_H
 
+#include "fuse/snapshot/lists.h"
 #include "fuse/snapshot/snapshot.h"
 
 /* ---- request.c ---- */

@@ -159,8 +159,9 @@ static void xattr_replied(struct call *call, const struct client_effect *e)
 
 static void names_replied(struct call *call, const struct client_effect *e)
 {
-    if (!snap_failed((struct snap_call *)call, e))
-        xattr_reply_names(call, ((struct xattr_call *)call)->size, e->reply->data);
+    struct xattr_call *c = (struct xattr_call *)call;
+    if (!snap_failed(&c->head, e))
+        xattr_reply_names(call, snap_shows_lists(call->m, c->head.node), c->size, e->reply->data);
 }
 
 static void xattr_read(fuse_req_t req, fuse_ino_t id, const char *name, size_t size)
@@ -186,7 +187,8 @@ static void xattr_read(fuse_req_t req, fuse_ino_t id, const char *name, size_t s
 
 static void getxattr(fuse_req_t req, fuse_ino_t id, const char *name, size_t size)
 {
-    if (xattr_is_stored(fuse_req_userdata(req), name))
+    struct mount *m = fuse_req_userdata(req);
+    if (xattr_is_stored(snap_shows_lists(m, snap_node_by_id(&snapshots_of(m)->nodes, id)), name))
         xattr_read(req, id, name, size);
     else
         fuse_reply_err(req, xattr_is_of_no_file(name) ? EOPNOTSUPP : ENODATA);

@@ -129,7 +129,9 @@ static struct kv_attr entrance_attr(const struct mount *m)
 
 void snap_stat(const struct mount *m, const struct snap_node *n, struct stat *ret_st)
 {
-    const struct kv_attr a = snap_is_entrance(n) ? entrance_attr(m) : n->attr;
+    struct kv_attr a = snap_is_entrance(n) ? entrance_attr(m) : n->attr;
+    if (snap_shows_lists(m, n))
+        a.mode = security_mode(a.mode, a.security);
     attr_stat_as(m, &a, snap_node_st_ino(n), ret_st);
 }
 

@@ -69,7 +69,7 @@ void vol_getxattr(fuse_req_t req, fuse_ino_t id, const char *name, size_t size)
     r->size = size;
     if (!strcmp(name, LOCK_STATE_XATTR))
         reply_lock_state(r);
-    else if (!xattr_is_stored(r->call.m, name) || is_clusters(name))
+    else if (!xattr_is_stored(r->call.m->options->acl, name) || is_clusters(name))
         call_reply_errno(&r->call, absence_of(name));
     else
         get_stored(r, &c);
@@ -77,7 +77,7 @@ void vol_getxattr(fuse_req_t req, fuse_ino_t id, const char *name, size_t size)
 
 static void reply_names(struct request *r, const struct volume_result *result)
 {
-    xattr_reply_names(&r->call, r->size, result->data);
+    xattr_reply_names(&r->call, r->call.m->options->acl, r->size, result->data);
 }
 
 void vol_listxattr(fuse_req_t req, fuse_ino_t id, size_t size)
@@ -109,7 +109,7 @@ static void change(struct request *r, fuse_ino_t id, const char *name, struct vo
     if (is_clusters(name))
         call_refuse_errno(&r->call, EPERM,
                           "the files of a volume have no lifetimes, and its limit is set from a shared mount");
-    else if (!xattr_is_stored(r->call.m, name))
+    else if (!xattr_is_stored(r->call.m->options->acl, name))
         call_reply_errno(&r->call, foreign);
     else if (c.op == VOLUME_REMOVEXATTR || !xattr_refused_by_format(&r->call, name))
         request_run(r, &c, xattr_is_acl(name) ? reply_list_changed : request_reply_ok);

@@ -41,7 +41,9 @@ new_cluster() {
         node_kill 1
         rm -r "$work/node1"
     fi
-    one_group
+    cluster_start 1
+    mount_start a acl && join_all 101 || exit 1
+    m=$work/a
     mount --bind "$m" /mnt/kv
     echo "RGKVFS_CONTROLLERS=$controllers" >/etc/default/rgkvfs
 }

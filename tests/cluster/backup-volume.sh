@@ -38,8 +38,8 @@ balances() {
         select sum(tbalance) from pgbench_tellers union all select sum(bbalance) from pgbench_branches union all
         select sum(delta) from pgbench_history) sums"
 }
-# What the directory itself has, as a volume of the plug-in does.
-own_attributes() { stat -c '%a %u:%g' "$1" && (cd "$1" && getfattr -d . ./data); }
+# What the directory itself has.
+own_attributes() { stat -c '%a %u:%g' "$1" && (cd "$1" && getfattr -d . data && getfacl -n . data/PG_VERSION); }
 
 # restores TOOL BLOCK: BLOCK is that of the tool in "Restore one volume".
 restores() {
@@ -56,6 +56,7 @@ restores() {
     kill "$load" && wait "$load"
     sql "insert into marks values ('after $tool'); create table later_$tool as select 1"
     server_stop
+    setfacl -b "$work/db"
     touch "$data/later" && chmod 700 "$work/db" && setfattr -x user.made_by "$work/db"
     echo "$tool" >/mnt/kv/docs/note
     volume_stop
@@ -88,6 +89,7 @@ volume_start
 setfattr -n user.rgkv.max -v 20G /mnt/kv/db
 install -d -o nobody -m 700 "$data" && setfattr -n user.note -v kept "$data"
 as_nobody initdb --data-checksums --wal-segsize=1 --no-locale -A trust -U test "$data" >/dev/null || die "initdb fails"
+setfacl -m u:9:rx,d:u:9:r "$work/db" && setfacl -m u:9:r "$data/PG_VERSION" || die "no lists"
 server_start
 pgbench -iq 2>/dev/null && sql "create table marks (mark text)" || die "pgbench makes no tables"
 

@@ -7,7 +7,7 @@ limit 180
 # describe DIRECTORY: all that a restore must bring back.
 describe() {
     (cd "$1" && find . -mindepth 1 -printf '%p %y %m %U:%G %Ts %l\n' | sort &&
-        find . -type f | sort | xargs sha256sum &&
+        find . -type f | sort | xargs sha256sum && getfacl -n docs docs/note &&
         python3 -c 'import os; print(os.getxattr("app/conf/settings", "user.note"))')
 }
 is_restored() { describe /mnt/kv | diff "$work/original" -; }
@@ -23,6 +23,7 @@ head -c 3M /dev/urandom >/mnt/kv/app/data
 ln /mnt/kv/app/data /mnt/kv/app/link
 ln -s conf/settings /mnt/kv/app/symlink
 echo text >/mnt/kv/docs/note && chown 7:8 /mnt/kv/docs/note && chmod 640 /mnt/kv/docs/note
+setfacl -m u:9:rw /mnt/kv/docs/note && setfacl -m u:9:rx,d:u:9:r /mnt/kv/docs || die "no lists"
 
 check "a snapshot is taken and dropped" types Snapshots 1
 check "it was listed" printed '^before-upgrade +20[0-9-]+ [0-9:]+ +0 B$'
@@ -52,8 +53,12 @@ if has restic "the recipe for restic"; then
     check "and makes a repository" types "With restic" 2
     check "and a backup" backs_up alpha
     mkdir /mnt/kv/.snapshots/rgkvfs-backup
-    mount_start b && mount --bind "$work/b" /mnt/kv
+    mount_start b allow_other && mount --bind "$work/b" /mnt/kv
     check "and another one on another machine, although a snapshot has the name" backs_up bravo
+    check_same "a mount without -o acl gives the backup all lists" \
+        "$("$rgkvfs" backup /mnt/kv -- getfacl -n docs docs/note)" "$(cd "$work/a" && getfacl -n docs docs/note)"
+    check_errno EACCES "and lets no other user in" "$rgkvfs" backup /mnt/kv -- \
+        setpriv --reuid 7 ls /mnt/kv/.snapshots/rgkvfs-backup
     umount /mnt/kv && mount_stop b
     check "in which no file is new or changed" printed '^Files: +0 new, +0 changed, +[1-9][0-9]* unmodified'
     new_cluster
