@@ -83,6 +83,7 @@ check "two machines mount it" eval 'container_start 1 web web1 && container_star
 inside web1 'echo 1 >>log'
 inside web2 'echo 2 >>log; test ! -e .ctrl'
 check_same "and both write" "$(inside web1 'xargs <log')" "1 2"
+check "it has access control lists" inside web1 'setfacl -m u:9:r log; getfacl -n log | grep -q ^user:9:r'
 check_same "its calls never time out" "$(tr '\0,' '\n' <"/proc/$(mount_of 2 web)/cmdline" | grep -cx hard)" 1
 container_stop web1
 check "it cannot be removed while another machine uses it" refuses "in use on kv2" 1 Remove "$(named web)"
