@@ -20,6 +20,7 @@ const char options_usage[] =
     "  -f   stay in the foreground        -d   print every request (implies -f)\n"
     "  -o volume=NAME    own the top-level directory NAME: only this mount changes it, as a local disk\n"
     "  -o wait=S         wait so long for its owner (15)  -o wait=forever   until it is free\n"
+    "  -o nocreate       fail if the volume's directory is missing\n"
     "  -o timeout=S      give up after S seconds (30)     -o hard           wait for ever\n"
     "  -o ro             read only                        -o allow_other    other users too\n"
     "  -o commit=write   send every write at once         -o commit=auto    (default)\n"
@@ -287,7 +288,7 @@ MUST_USE static enum rgkv_err parse_valued(struct options *o, const char *word, 
 static void suggest_option(const char *word, struct buf *why)
 {
     static const char *const names[] = {"timeout", "cache", "cache_size", "commit", "locks", "poll", "prefix", "fsname", "data", "key", "ctrl", "snapdir",
-                                        "volume", "wait", "inotify", "hard", "remount", "allow_other", "nonempty", "nofail", "_netdev", "noauto", "defaults"};
+                                        "volume", "wait", "inotify", "hard", "remount", "allow_other", "nonempty", "nocreate", "acl", "nofail", "_netdev", "noauto", "defaults"};
     struct suggestion s = suggestion_for(bytes_of(word, strcspn(word, "=")));
     for (size_t i = 0; i < ARRAY_LEN(names); i++)
         suggestion_consider(&s, names[i]);
@@ -329,6 +330,8 @@ MUST_USE static enum rgkv_err parse_option(struct options *o, const char *word, 
         o->nonempty = true;
     else if (!strcmp(word, "idmap"))
         o->idmap = true;
+    else if (!strcmp(word, "nocreate"))
+        return RGKV_OK; /* options_choice() finds it. */
     else if (!strcmp(word, "acl"))
         o->acl = true;
     else if (is_one_of(word, for_kernel, ARRAY_LEN(for_kernel)))

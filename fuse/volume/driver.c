@@ -119,6 +119,7 @@ void volume_driver_start(struct mount *m, bool evict)
                                      .now_ns = mount_wall_ns(),
                                      .wait_us = m->options->wait_us,
                                      .evict = evict,
+                                     .must_exist = options_choice(m->options, "nocreate", NULL) > 0,
                                      .cache_bytes = m->options->cache_bytes};
     struct volume_mount *vm = m->volume = mem_alloc(sizeof *vm);
     *vm = (struct volume_mount){.m = m, .cache_bytes = o.cache_bytes};

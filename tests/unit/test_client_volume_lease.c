@@ -104,6 +104,20 @@ static void a_missing_directory_is_created_and_a_renewal_confirms_the_take(void 
     assert_true(volume_lease_is_confirmed(f->lease, f->now_us));
 }
 
+static void a_directory_that_must_exist_is_never_created(void **state)
+{
+    struct fixture *f = begin(state, VOLUME_WAIT_FOREVER, false);
+    const struct volume_lease_options o = {bytes_str("db"), bytes_str("beta"), VOLUME_WAIT_FOREVER, .must_exist = true};
+    for (int goes_later = 0; goes_later <= 1; goes_later++) {
+        volume_lease_free(f->lease);
+        f->lease = volume_lease_new(f->fake->c, &o);
+        serve(f, KV_STAT, goes_later ? RGKV_OK : RGKV_NOT_FOUND);
+        if (goes_later)
+            serve(f, KV_VOLUME_TAKE, RGKV_NOT_FOUND);
+        assert_ended(f, VOLUME_LEASE_REFUSED, "no such directory");
+    }
+}
+
 static void a_second_mount_waits_with_few_entries_and_then_names_the_owner(void **state)
 {
     struct fixture *f = begin(state, VOLUME_WAIT_DEFAULT_US, false);
@@ -293,6 +307,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(a_missing_directory_is_created_and_a_renewal_confirms_the_take),
+        TEST(a_directory_that_must_exist_is_never_created),
         TEST(a_second_mount_waits_with_few_entries_and_then_names_the_owner),
         TEST(a_waiting_mount_takes_as_soon_as_the_owner_has_been_silent),
         TEST(a_waiting_mount_only_reads_again_if_the_owner_has_come_back),

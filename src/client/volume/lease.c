@@ -220,6 +220,17 @@ static void failed(struct volume_lease *l, const char *sentence, const struct cl
     try_again(l, l->call.step == STEP_CONTACT ? STEP_CONTACT : STEP_LOOK, may_pass ? l->options.wait_us : 0, now_us);
 }
 
+static void directory_is_missing(struct volume_lease *l, uint64_t now_us)
+{
+    if (!l->options.must_exist) {
+        schedule(l, STEP_MKDIR, now_us);
+        return;
+    }
+    l->obstacle = RGKV_NOT_FOUND;
+    say(l, "the cluster has no such directory", BYTES_EMPTY);
+    give_up(l);
+}
+
 /* Nodes of older releases cannot decode the other requests. */
 static void contacted(struct volume_lease *l, const struct client_effect *done, uint64_t now_us)
 {
@@ -227,7 +238,10 @@ static void contacted(struct volume_lease *l, const struct client_effect *done, 
     if (done->err && done->err != RGKV_NOT_FOUND) {
         failed(l, "", done, now_us);
     } else if (view && view->format >= FORMAT_VOLUMES) {
-        schedule(l, done->err ? STEP_MKDIR : l->options.evict ? STEP_EVICT : STEP_TAKE, now_us);
+        if (done->err)
+            directory_is_missing(l, now_us);
+        else
+            schedule(l, l->options.evict ? STEP_EVICT : STEP_TAKE, now_us);
     } else {
         l->obstacle = RGKV_NOT_PERMITTED;
         say(l, "volumes need release 0.11.0 on all nodes; rgkvfs status names the others", BYTES_EMPTY);
@@ -273,8 +287,10 @@ static void take_replied(struct volume_lease *l, const struct client_effect *don
         enter(l, VOLUME_LEASE_OWNED, STEP_RENEW);
     } else if (done->err == RGKV_OWNED && now_us < l->expiry_us) {
         try_again(l, STEP_TAKE, l->options.wait_us, now_us);
-    } else if (done->err == RGKV_OWNED || done->err == RGKV_NOT_FOUND) {
-        schedule(l, done->err == RGKV_OWNED ? STEP_LOOK : STEP_MKDIR, now_us);
+    } else if (done->err == RGKV_OWNED) {
+        schedule(l, STEP_LOOK, now_us);
+    } else if (done->err == RGKV_NOT_FOUND) {
+        directory_is_missing(l, now_us);
     } else if (done->err == RGKV_CONFLICT) {
         say(l, "another mount holds a lock in it; .ctrl/locks names that mount", BYTES_EMPTY);
         try_again(l, STEP_TAKE, l->options.wait_us, now_us);

@@ -24,6 +24,7 @@ struct volume_lease_options { /* Bytes are copied. */
     uint64_t wait_us;        /* For another owner or its locks. 0: one attempt. */
     bool evict;              /* Any earlier owner is surely dead, as on the embedded store. */
     uint32_t mode, uid, gid; /* Of the directory, if it must be created. */
+    bool must_exist;         /* A missing directory is refused, and not created. */
 };
 /* The engine must outlive it. */
 struct volume_lease *volume_lease_new(const struct client *engine, const struct volume_lease_options *o);

@@ -14,7 +14,8 @@ struct volume *volume_new(const struct client *engine, const struct volume_optio
                                                .evict = o->evict,
                                                .mode = o->mode,
                                                .uid = o->uid,
-                                               .gid = o->gid};
+                                               .gid = o->gid,
+                                               .must_exist = o->must_exist};
     struct volume *v = mem_zalloc(sizeof *v);
     v->engine = engine;
     v->lease = volume_lease_new(engine, &lease);

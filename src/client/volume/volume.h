@@ -29,6 +29,7 @@ struct volume_options {
     uint64_t wait_us;        /* How long another owner is waited for. UINT64_MAX: for ever. */
     uint64_t cache_bytes;    /* The bound for names, attributes and prefetched data. */
     bool evict;              /* Any earlier owner is surely dead, as on the embedded store. */
+    bool must_exist;         /* A missing directory is refused, and not created. */
     bool commit_each;        /* Each change waits for the store (`commit=write`, `sync`). */
 };
 
