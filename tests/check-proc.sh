@@ -20,7 +20,7 @@ only '"/proc(/?"|/%|/[0-9])' "another process is read only through caller/procfs
     caller/procfs.c caller/entered.c guard/descendants.c plugin/containers.c
 # Of the mount's own files these take no lock that a program can hold. polling.c reads `cgroup` in a reader.
 unless='"/proc/self(/(exe|fd|fdinfo|mountinfo|oom_score_adj)\b|")'
-only '"/proc/[a-z]' "can this read wait? See caller/procfs.h" caller/procfs.c polling.c
+only '"/proc/[a-z]' "can this read wait? See caller/procfs.h" caller/procfs.c polling.c plugin/containers.c
 unless='^$'
 only '\b(fuse_req_getgroups|process_vm_readv|ptrace)\(' "this call can wait for the program" caller/uring.c
 only '\b(procfs_[a-z_]*waiter[a-z_]*|task_status|identity_of_thread)\(' \

@@ -77,7 +77,9 @@ static enum rgkv_err list_volumes(struct cluster *c, struct buf *out, struct buf
         err = spec_name_is_valid(name) ? known_find(c, name, &e, why) : RGKV_NOT_FOUND;
         if (!err)
             print_volume(name, &e, out);
-        err = registry_is_absent(err) ? RGKV_OK : err;
+        if (err == RGKV_DAMAGED)
+            plugin_log("%s", buf_string(why));
+        err = registry_is_absent(err) || err == RGKV_DAMAGED ? RGKV_OK : err;
     }
     json_decref(names);
     return err;

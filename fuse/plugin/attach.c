@@ -5,6 +5,7 @@
 
 #include <poll.h>
 #include <signal.h>
+#include <stdlib.h>
 #include <sys/mount.h>
 #include <unistd.h>
 
@@ -19,14 +20,14 @@
 #define ATTACH_US 50000000u
 #define REQUEST_US 15000000u /* For each request to the cluster. */
 #define OWNER_WAIT_US (WAIT_S_DEFAULT * 1000000ull)
-#define DETACH_US 3000000u /* With WITHDRAW_US it stays below the 5 s that Podman has by default. */
-#define WITHDRAW_US 1500000u
+#define DETACH_US 3000000u /* With BRIEF_US it stays below the 5 s that Podman has by default. */
+#define BRIEF_US 1500000u  /* For a request that a later chore can repeat. */
 #define IDLE_US 60000000u
 #define POLL_US 10000u
 
 /* ---- users ---- */
 
-/* The file is {"ids": {ID: COUNT}, "used_us": TIME}. */
+/* The file is {"ids": {ID: COUNT}, "used_us": TIME, "ino": that of the mounted directory}. */
 static json_t *users_read(const struct slot *s)
 {
     json_t *users = local_read(s->dir.text, "users");
@@ -99,21 +100,28 @@ static bool release_if_unused(const struct slot *s)
     json_t *used = containers_sources();
     bool released = !is_in_use(s, used) && (!umount2(s->mountpoint.text, UMOUNT_NOFOLLOW) || errno != EBUSY);
     json_decref(used);
-    if (released)
+    if (released) /* The mount may not have begun yet. */
         stop_supervisor(s);
     return released;
 }
 
-/* For a slot without a supervisor. A share that cannot be withdrawn now stays noted. */
-static void finish(struct slot *s)
+/* A share that cannot be withdrawn now stays noted. */
+static void withdraw_share(const struct slot *s)
 {
-    struct cluster c = {0};
+    struct cluster c;
     struct buf why = {0};
-    supervisor_clear_up_after(s);
-    if (shares_is_noted(s->name) && !settings_connect(&c, WITHDRAW_US, &why))
+    if (!settings_connect(&c, BRIEF_US, &why))
         (void)!shares_withdraw(&c, s->name, &why);
     cluster_close(&c);
     buf_release(&why);
+}
+
+/* For a slot without a supervisor. */
+static void finish(struct slot *s)
+{
+    supervisor_clear_up_after(s);
+    if (shares_is_noted(s->name))
+        withdraw_share(s);
     slot_discard(s);
 }
 
@@ -186,6 +194,53 @@ void attach_tidy(void)
     json_decref(used);
 }
 
+/* ---- shared volumes ---- */
+
+/* On full disks a volume must still be mounted, so that its files can be deleted. Nobody can remove it then. */
+static enum rgkv_err add_share(struct cluster *c, const char *name, struct buf *why)
+{
+    enum rgkv_err err = shares_add(c, name, why);
+    return err == RGKV_NO_SPACE ? RGKV_OK : err;
+}
+
+/* The store protects only an owner's directory. A shared one can be removed by force or by hand, and its mount would
+ * follow it or be empty. The supervisor takes the unmount for the end of the mount. Returns false in that case. */
+static bool check_shared(struct cluster *c, const struct slot *s)
+{
+    struct buf why = {0};
+    struct top_dir dir;
+    json_t *users = users_read(s);
+    enum rgkv_err err = registry_stat(c, s->name, &dir, &why);
+    uint64_t ino = strtoull(json_get_string(users, "ino"), NULL, 16);
+    bool is_gone = err == RGKV_NOT_FOUND || (!err && dir.ino != ino);
+    if (is_gone) {
+        plugin_log("the directory of the volume %s was removed or replaced, so its mount ends", s->name);
+        (void)umount2(s->mountpoint.text, MNT_DETACH | UMOUNT_NOFOLLOW);
+    } else if (!err) {
+        (void)add_share(c, s->name, &why);
+    }
+    json_decref(users);
+    buf_release(&why);
+    return !is_gone;
+}
+
+void attach_check_shared(void)
+{
+    struct cluster c = {0};
+    struct buf why = {0};
+    json_t *names = local_list(LOCAL_SHARES_DIR);
+    bool connected = json_array_size(names) && !settings_connect(&c, BRIEF_US, &why);
+    for (size_t i = 0; connected && i < json_array_size(names); i++) {
+        struct slot s;
+        if (lock_quietly(&s, json_string_value(json_array_get(names, i)), 0) && slot_serves(&s))
+            (void)check_shared(&c, &s);
+        slot_unlock(&s);
+    }
+    cluster_close(&c);
+    json_decref(names);
+    buf_release(&why);
+}
+
 /* ---- the start of a mount ---- */
 
 struct attach {
@@ -242,7 +297,7 @@ static enum rgkv_err await_mount(const struct attach *a, struct buf *why)
     return RGKV_OK;
 }
 
-/* The volume may have been removed while the mount waited for it. A mount with volume= then makes a new directory. */
+/* The volume may have been removed or replaced while the mount waited for it. */
 static enum rgkv_err check_same_volume(struct attach *a, struct buf *why)
 {
     struct registry_entry now;
@@ -261,12 +316,15 @@ static enum rgkv_err mount_anew(struct attach *a, struct buf *why)
                        "the last mount of the volume %s has not ended yet: it is still in use, or "
                        "waits for the cluster to store its changes",
                        s->name);
-    (void)unlink(local_path(s->dir.text, "users").text);
+    if (shares_is_noted(s->name)) /* The volume of that name may have one owner by now. */
+        withdraw_share(s);
     enum rgkv_err err = settings_connect(&a->cluster, REQUEST_US, why);
     if (!err)
         err = known_find(&a->cluster, s->name, &a->volume, why);
     if (!err && a->volume.shared)
-        err = shares_add(&a->cluster, s->name, why);
+        err = add_share(&a->cluster, s->name, why);
+    if (!err)
+        err = users_write(s, json_pack("{s{} so}", "ids", "ino", json_id(a->volume.dir.ino)), why);
     if (!err)
         err = write_order(a, why);
     if (!err)
@@ -280,12 +338,24 @@ static enum rgkv_err mount_anew(struct attach *a, struct buf *why)
     return err;
 }
 
+/* During an outage a further container gets the mount that is there. */
+static bool can_share_mount(const struct slot *s)
+{
+    struct cluster c = {0};
+    struct buf unused = {0};
+    bool can =
+        slot_serves(s) && (!shares_is_noted(s->name) || settings_connect(&c, BRIEF_US, &unused) || check_shared(&c, s));
+    cluster_close(&c);
+    buf_release(&unused);
+    return can;
+}
+
 enum rgkv_err attach_volume(const char *name, const struct attach_user *user, struct buf *why)
 {
     struct attach a = {.user = user, .since_us = clock_now_us()};
     slot_init(&a.slot, name);
     enum rgkv_err err = slot_lock(&a.slot, a.since_us + ATTACH_US, why);
-    if (!err && !(slot_supervisor(&a.slot) && slot_is_mounted(&a.slot)))
+    if (!err && !can_share_mount(&a.slot))
         err = mount_anew(&a, why);
     if (!err && !is_cancelled(&a))
         err = users_add(&a.slot, user, why);

@@ -18,5 +18,7 @@ void detach_volume(const char *name, const char *id);
 void attach_settle(const char *name);
 /* For all volumes: clears up after dead supervisors, and releases what no container uses. Call it every few seconds. */
 void attach_tidy(void);
+/* Ends the mounts of shared volumes whose directory is gone, and restores missing shares. */
+void attach_check_shared(void);
 
 #endif

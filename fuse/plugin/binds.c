@@ -14,7 +14,7 @@ void binds_read(struct binds *b, struct mount_table table)
         if (!binds_is_of_plugin(&e))
             continue;
         ARRAY_RESERVE_ONE(b->all, b->n, b->cap);
-        b->all[b->n++] = (struct bind){.id = e.id, .path = mem_strdup(e.path), .source = mem_strdup(e.source)};
+        b->all[b->n++] = (struct bind){.path = mem_strdup(e.path), .source = mem_strdup(e.source)};
     }
     mount_table_close(&table);
 }
@@ -59,11 +59,10 @@ bool binds_has_further(const struct binds *host, const char *source)
     return false;
 }
 
-/* A process in a chroot sees the host's own mounts, under other paths. */
 bool binds_is_use(const struct binds *host, const struct bind *seen)
 {
     ARRAY_FOR_EACH(const struct bind, b, host->all, host->n)
-        if (!strcmp(b->source, seen->source) && (b->id == seen->id || !strcmp(tail_of(b->path), tail_of(seen->path))))
+        if (!strcmp(b->source, seen->source) && !strcmp(tail_of(b->path), tail_of(seen->path)))
             return false;
     return !is_mount_point(seen);
 }

@@ -10,7 +10,6 @@
 #include "fuse/mount/mount_table.h"
 
 struct bind {
-    int id;
     char *path, *source;
 };
 
@@ -27,7 +26,7 @@ void binds_release(struct binds *b);
 const char *binds_source_at(const struct binds *b, const char *path);
 /* True if the host has bound the volume somewhere besides its mount point. */
 bool binds_has_further(const struct binds *host, const char *source);
-/* True if `seen`, from the table of any process, is neither one of the host's mounts nor a copy of one. */
+/* True if `seen`, from the table of another namespace, is no copy of one of the host's mounts. */
 bool binds_is_use(const struct binds *host, const struct bind *seen);
 
 #endif

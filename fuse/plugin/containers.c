@@ -1,10 +1,14 @@
 #include "fuse/plugin/containers.h"
 
 #include <dirent.h>
+#include <fcntl.h>
+#include <pthread.h>
+#include <sched.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/pidfd.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "fuse/caller/procfs.h"
@@ -13,21 +17,41 @@
 #define KILL_ROUNDS_MAX 100u
 #define KILL_PAUSE_US 50000u
 
-static struct mount_table table_of(pid_t pid)
+typedef void visitor(void *arg, pid_t pid, json_t *sources);
+
+/* ---- the table of a namespace ---- */
+
+struct visit {
+    int ns;
+    FILE *table;
+};
+
+/* /proc/PID/mountinfo shows only what is below the root of that process, and a daemon may have called chroot(2). So a
+ * thread enters the namespace, which puts it at the top. The open file keeps that view. */
+static void *open_table(void *arg)
 {
-    char path[48];
-    (void)snprintf(path, sizeof path, "/proc/%d/mountinfo", pid);
-    return (struct mount_table){.file = fopen(path, "re")};
+    struct visit *v = arg;
+    int self = open("/proc/thread-self", O_PATH | O_CLOEXEC);
+    if (self < 0)
+        return NULL;
+    int fd = unshare(CLONE_FS) || setns(v->ns, CLONE_NEWNS) ? -1 : openat(self, "mountinfo", O_RDONLY | O_CLOEXEC);
+    v->table = fd >= 0 ? fdopen(fd, "r") : NULL;
+    close(self);
+    return NULL;
 }
 
 /* The host's table is read before and after the other one, so that a copy of a mount that comes or goes meanwhile is
- * recognised. Otherwise a service of the host could be killed. */
-static json_t *sources_of(pid_t pid)
+ * recognised. Otherwise a service of the host could be killed. NULL: the table cannot be read. */
+static json_t *sources_of(int ns)
 {
     struct binds host = {0}, seen = {0};
+    struct visit v = {.ns = ns};
+    pthread_t thread;
+    if (pthread_create(&thread, NULL, open_table, &v) || pthread_join(thread, NULL) || !v.table)
+        return NULL;
     json_t *sources = json_object();
     binds_read(&host, mount_table_open());
-    binds_read(&seen, table_of(pid));
+    binds_read(&seen, (struct mount_table){.file = v.table});
     if (seen.n)
         binds_read(&host, mount_table_open());
     ARRAY_FOR_EACH(const struct bind, b, seen.all, seen.n)
@@ -38,47 +62,59 @@ static json_t *sources_of(pid_t pid)
     return sources;
 }
 
-/* The first mount of a table has an id that no other namespace has. `tables` keeps the result for each such mount, so
- * that a table is read once for all of its processes. The result is borrowed, and NULL if the process has ended. */
-static json_t *cached_sources_of(pid_t pid, json_t *tables)
+/* ---- processes ---- */
+
+/* Returns -1 if the process has ended, or belongs to the host. */
+static int open_namespace(pid_t pid, ino_t *ret_number)
 {
-    struct mount_table table = table_of(pid);
-    struct mount_entry first;
-    char key[PATH_MAX + 16];
-    bool alive = mount_table_next(&table, &first);
-    mount_table_close(&table);
-    if (!alive)
-        return NULL;
-    (void)snprintf(key, sizeof key, "%d %s", first.id, first.path);
-    json_t *sources = json_object_get(tables, key);
-    if (sources)
-        return sources;
-    sources = sources_of(pid);
-    table = table_of(pid); /* The result counts for the others only if the process has lived until now. */
-    int id = first.id;
-    if (mount_table_next(&table, &first) && first.id == id)
-        json_object_set_nocheck(tables, key, sources);
-    mount_table_close(&table);
-    json_decref(sources);
-    return json_object_get(tables, key);
+    char path[48];
+    struct stat own, other;
+    (void)snprintf(path, sizeof path, "/proc/%d/ns/mnt", pid);
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0)
+        return -1;
+    if (fstat(fd, &other) || stat("/proc/self/ns/mnt", &own) || other.st_ino == own.st_ino) {
+        close(fd);
+        return -1;
+    }
+    *ret_number = other.st_ino;
+    return fd;
 }
 
-/* False: /proc cannot tell. */
-static bool for_each_process(void (*visit)(void *arg, pid_t pid, json_t *sources), void *arg)
+/* `tables` has the sources of each namespace so far, so that a table is read once for all of its processes. False: it
+ * cannot be read. */
+static bool visit_process(pid_t pid, json_t *tables, visitor *visit, void *arg)
+{
+    char key[24];
+    ino_t number;
+    int ns = open_namespace(pid, &number);
+    if (ns < 0)
+        return true;
+    (void)snprintf(key, sizeof key, "%ju", (uintmax_t)number);
+    json_t *sources = json_object_get(tables, key);
+    if (!sources && (sources = sources_of(ns)))
+        json_put(tables, key, sources);
+    close(ns);
+    if (sources)
+        visit(arg, pid, sources);
+    return sources != NULL;
+}
+
+/* False: /proc cannot tell for all processes. */
+static bool for_each_process(visitor *visit, void *arg)
 {
     DIR *all = procfs_is_usable() ? opendir("/proc") : NULL;
     if (!all)
         return false;
     json_t *tables = json_object();
+    bool complete = true;
     for (const struct dirent *d; (d = readdir(all));) {
         pid_t pid = (pid_t)strtol(d->d_name, NULL, 10);
-        json_t *sources = pid > 0 ? cached_sources_of(pid, tables) : NULL;
-        if (sources)
-            visit(arg, pid, sources);
+        complete &= pid <= 0 || visit_process(pid, tables, visit, arg);
     }
     json_decref(tables);
     closedir(all);
-    return true;
+    return complete;
 }
 
 static void collect(void *all, pid_t pid, json_t *sources) { json_object_update(all, sources); }
@@ -105,17 +141,20 @@ struct round {
     unsigned n_killed;
 };
 
-/* The table is read again behind a pidfd, because the number may have passed to another process. */
 static void kill_if_user(void *arg, pid_t pid, json_t *sources)
 {
     struct round *r = arg;
     int process = json_object_get(sources, r->source) ? pidfd_open(pid, 0) : -1;
     if (process < 0)
         return;
-    json_t *again = sources_of(pid);
+    /* The numbers of the process and of its namespace may have passed to others, so the check is repeated. */
+    int ns = open_namespace(pid, &(ino_t){0});
+    json_t *again = ns >= 0 ? sources_of(ns) : NULL;
     if (json_object_get(again, r->source) && !pidfd_send_signal(process, SIGKILL, NULL, 0))
         r->n_killed++;
     json_decref(again);
+    if (ns >= 0)
+        close(ns);
     close(process);
 }
 
@@ -125,7 +164,8 @@ unsigned containers_kill(const char *source)
     unsigned most = 0;
     for (unsigned i = 0; i < KILL_ROUNDS_MAX; i++) {
         struct round r = {.source = source};
-        if (!for_each_process(kill_if_user, &r) || !r.n_killed)
+        (void)for_each_process(kill_if_user, &r);
+        if (!r.n_killed)
             break;
         most = MAX(most, r.n_killed);
         (void)usleep(KILL_PAUSE_US);

@@ -23,7 +23,7 @@ struct local_path local_path(const char *dir, const char *name);
 MUST_USE enum rgkv_err local_prepare(struct buf *why);
 json_t *local_list(const char *dir);                   /* A sorted array of the names that have no leading dot. */
 json_t *local_read(const char *dir, const char *name); /* NULL: the file is missing, or has no JSON. */
-/* Replaces the file durably, and takes the value. Only one process may write a name at a time. IO. */
+/* Replaces the file durably, and takes the value. Two writers at once may leave it without JSON. IO. */
 MUST_USE enum rgkv_err local_write(const char *dir, const char *name, json_t *value, struct buf *why);
 
 /* The string under `key`, borrowed. It is "" if there is none. */

@@ -5,6 +5,7 @@
 #include "fuse/plugin/attach.h"
 #include "fuse/plugin/known.h"
 #include "fuse/plugin/settings.h"
+#include "loop/clock.h"
 
 #define READ_US 3000000u /* It is longer than an election, and shorter than the 5 s that Podman has by default. */
 #define ID_BYTES_MAX 1024u
@@ -64,14 +65,36 @@ static enum rgkv_err call_remove(const struct request *q, json_t *reply, struct 
     return action_remove(q->name, false, why);
 }
 
-static enum rgkv_err call_get(const struct request *q, json_t *reply, struct buf *why)
+/* `podman volume ls` sends a Get for each volume, one after the other. Only the first should wait for a silent cluster. */
+static bool was_just_silent(void)
+{
+    json_t *outage = local_read(LOCAL_RUN_DIR, "outage");
+    bool silent = clock_now_us() < json_get_count(outage, "until_us");
+    json_decref(outage);
+    return silent;
+}
+
+static enum rgkv_err find(const char *name, struct registry_entry *ret_e, struct buf *why)
 {
     struct cluster c;
-    struct registry_entry e;
+    struct buf unused = {0};
+    if (known_has(name) && was_just_silent())
+        return FAILURE(why, RGKV_UNREACHABLE, "the cluster does not answer");
     enum rgkv_err err = settings_connect(&c, READ_US, why);
     if (!err)
-        err = known_find(&c, q->name, &e, why);
+        err = known_find(&c, name, ret_e, why);
     cluster_close(&c);
+    if (err == RGKV_UNREACHABLE)
+        (void)!local_write(LOCAL_RUN_DIR, "outage", json_pack("{so}", "until_us", json_count(clock_now_us() + READ_US)),
+                           &unused);
+    buf_release(&unused);
+    return err;
+}
+
+static enum rgkv_err call_get(const struct request *q, json_t *reply, struct buf *why)
+{
+    struct registry_entry e;
+    enum rgkv_err err = find(q->name, &e, why);
     if (err && (registry_is_absent(err) || !known_has(q->name)))
         return err;
     json_t *volume = describe(q->name);

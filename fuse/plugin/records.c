@@ -11,17 +11,23 @@ enum rgkv_err store_change(struct cluster *c, struct kv_request q, struct buf *w
     return cluster_ask_kv(c, q, why);
 }
 
-/* A read has the time of the last change, which is old in an idle cluster. A refused change has the present one. */
-enum rgkv_err records_prepare(struct cluster *c, uint64_t *ret_logged_s, struct buf *why)
+enum rgkv_err records_prepare(struct cluster *c, struct buf *why)
 {
     const struct kv_request q = {.op = KV_MKDIR, .key = bytes_str(RECORDS_DIR), .mode = 0700};
     enum rgkv_err err = store_change(c, q, why);
-    if (err && err != RGKV_EXISTS)
+    if (err != RGKV_EXISTS)
         return err;
     buf_clear(why);
-    if (ret_logged_s)
-        *ret_logged_s = c->reply.shard_time_s;
     return RGKV_OK;
+}
+
+/* A read has the time of the last change, which is old in an idle cluster. The deletion of a file that never exists
+ * has the present time, and works on full disks. */
+enum rgkv_err records_time(struct cluster *c, uint64_t *ret_logged_s, struct buf *why)
+{
+    enum rgkv_err err = records_delete(c, ".time", why);
+    *ret_logged_s = c->reply.shard_time_s;
+    return err;
 }
 
 /* Returns false if no later page can have such names. */

@@ -14,8 +14,9 @@
 
 #define RECORDS_DIR ".volumes"
 
-/* Makes the directory if needed. It also gives the logged time of its shard, which no wall clock can advance. */
-MUST_USE enum rgkv_err records_prepare(struct cluster *c, uint64_t *ret_logged_s, struct buf *why);
+MUST_USE enum rgkv_err records_prepare(struct cluster *c, struct buf *why); /* Makes the directory if needed. */
+/* Gives the logged time of the directory's shard, which no wall clock can advance. It costs a log entry. */
+MUST_USE enum rgkv_err records_time(struct cluster *c, uint64_t *ret_logged_s, struct buf *why);
 /* Gives a sorted array of the names that begin with `prefix`. */
 MUST_USE enum rgkv_err records_list(struct cluster *c, const char *prefix, json_t **ret_names, struct buf *why);
 /* NOT_FOUND; DAMAGED: the file has no JSON. */

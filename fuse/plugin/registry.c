@@ -2,19 +2,27 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 
+#include "fuse/plugin/local.h"
 #include "kv/usage/names.h"
 #include "loop/clock.h"
 
 json_t *registry_record(const struct registry_entry *e)
 {
-    return json_pack("{sb sb so}", "shared", e->shared, "adopted", e->adopted, "created_s", json_count(e->created_s));
+    json_t *record =
+        json_pack("{sb sb so}", "shared", e->shared, "adopted", e->adopted, "created_s", json_count(e->created_s));
+    if (e->dir.ino)
+        json_put(record, "ino", json_id(e->dir.ino));
+    return record;
 }
 
-void registry_parse_record(const json_t *record, struct registry_entry *e)
+/* A directory that somebody has made in place of the plug-in's counts as adopted. */
+static void parse_record(const json_t *record, struct registry_entry *e)
 {
     e->shared = json_is_true(json_object_get(record, "shared"));
-    e->adopted = !json_is_false(json_object_get(record, "adopted"));
+    const char *ino = json_get_string(record, "ino");
+    e->adopted = !json_is_false(json_object_get(record, "adopted")) || (*ino && strtoull(ino, NULL, 16) != e->dir.ino);
     e->created_s = json_get_count(record, "created_s");
 }
 
@@ -53,7 +61,7 @@ enum rgkv_err registry_find(struct cluster *c, const char *name, struct registry
     }
     if (err)
         return err;
-    registry_parse_record(record, ret_e);
+    parse_record(record, ret_e);
     json_decref(record);
     return RGKV_OK;
 }
@@ -67,6 +75,18 @@ static enum rgkv_err set_limit(struct cluster *c, const char *name, uint64_t max
                                  .xattr_name = bytes_str(USAGE_MAX_XATTR),
                                  .data = bytes_str(value)};
     return max_bytes ? store_change(c, q, why) : RGKV_OK;
+}
+
+/* The transaction cannot know the number of its directory. */
+static enum rgkv_err note_number(struct cluster *c, const char *name, struct registry_entry *e, struct buf *why)
+{
+    enum rgkv_err err = registry_stat(c, name, &e->dir, why);
+    if (err)
+        return err;
+    json_t *record = registry_record(e);
+    err = records_put(c, name, record, why);
+    json_decref(record);
+    return err;
 }
 
 /* An existing record stays: another machine may just have made the volume. */
@@ -91,7 +111,7 @@ enum rgkv_err registry_create(struct cluster *c, const char *name, const struct 
     struct registry_entry e = {.shared = s->sharing == SPEC_SHARED, .created_s = clock_wall_us() / 1000000};
     if (s->max_bytes && net_client_has_own_key(c->client))
         return FAILURE(why, RGKV_NOT_PERMITTED, "size= needs the cluster secret: create the volume on a node");
-    enum rgkv_err err = records_prepare(c, NULL, why);
+    enum rgkv_err err = records_prepare(c, why);
     if (err)
         return err;
     json_t *record = registry_record(&e);
@@ -99,6 +119,8 @@ enum rgkv_err registry_create(struct cluster *c, const char *name, const struct 
     json_decref(record);
     if (err == RGKV_EXISTS)
         err = adopt(c, name, &e, why);
+    else if (!err)
+        err = note_number(c, name, &e, why);
     if (err)
         return err;
     if (s->sharing != SPEC_DEFAULT && e.shared != (s->sharing == SPEC_SHARED))

@@ -32,6 +32,5 @@ static inline bool registry_is_absent(enum rgkv_err err) { return err == RGKV_NO
 MUST_USE enum rgkv_err registry_create(struct cluster *c, const char *name, const struct spec *s, struct buf *why);
 
 json_t *registry_record(const struct registry_entry *e);
-void registry_parse_record(const json_t *record, struct registry_entry *e); /* It leaves e->dir alone. */
 
 #endif

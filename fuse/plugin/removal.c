@@ -9,11 +9,20 @@
 #include "fuse/plugin/shares.h"
 #include "loop/clock.h"
 
+#define KEPT_S (7u * 24u * 3600u)
+#define EXPIRED_S 3600u
+
 static enum rgkv_err rename_directory(struct cluster *c, const char *from, const char *to, struct buf *why)
 {
-    return store_change(
-        c, (struct kv_request){.op = KV_RENAME, .key = bytes_str(from), .key2 = bytes_str(to), .flags = KV_CREATE_ONLY},
-        why);
+    const struct kv_request q = {.op = KV_RENAME,
+                                 .key = bytes_str(from),
+                                 .key2 = bytes_str(to),
+                                 .flags = KV_CREATE_ONLY};
+    enum rgkv_err err = store_change(c, q, why);
+    if (err != RGKV_NOT_FOUND)
+        return err;
+    buf_clear(why);
+    return FAILURE(why, err, "another machine has just removed or restored %s", from);
 }
 
 /* A record without its directory means nothing, so a failure does no harm. */
@@ -58,15 +67,14 @@ static enum rgkv_err record_removal(struct cluster *c, const char *name, const s
 {
     char date[32];
     uint64_t logged_s, now_us = clock_wall_us();
-    enum rgkv_err err = records_prepare(c, &logged_s, why);
+    enum rgkv_err err = records_time(c, &logged_s, why);
     if (err)
         return err;
     (void)strftime(date, sizeof date, "%Y%m%dT%H%M%S", gmtime(&(time_t){(time_t)(now_us / 1000000)}));
     (void)snprintf(ret_removed, NAME_MAX + 1, REMOVED_PREFIX "%s-%s.%06u", name, date, (unsigned)(now_us % 1000000));
-    json_t *record = registry_record(e);
-    json_put(record, "name", json_string(name));
-    json_put(record, "expires_s", json_count(now_us / 1000000 + REMOVED_KEPT_S));
-    json_put(record, "expires_logged_s", json_count(logged_s + REMOVED_KEPT_S));
+    json_t *record = json_pack("{ss so}", "name", name, "volume", registry_record(e));
+    json_put(record, "expires_s", json_count(now_us / 1000000 + KEPT_S));
+    json_put(record, "delete_logged_s", json_count(logged_s + KEPT_S + EXPIRED_S));
     err = records_add(c, ret_removed, record, why);
     json_decref(record);
     return err;
@@ -78,6 +86,8 @@ static enum rgkv_err move_aside(struct cluster *c, const char *name, const char 
     enum rgkv_err err = rename_directory(c, name, removed, why);
     if (!err && (err = shares_check_none(c, name, why)) && rename_directory(c, removed, name, &unused))
         buf_printf(why, "; it was moved aside, and rgkvfs plugin restore %s brings it back", name);
+    if (err && err != RGKV_UNREACHABLE) /* An unanswered rename may still happen. */
+        drop_record(c, removed);
     buf_release(&unused);
     return err;
 }
@@ -97,6 +107,8 @@ enum rgkv_err removal_remove(struct cluster *c, const char *name, bool force, st
         err = move_aside(c, name, removed, why);
     if (!err)
         drop_record(c, name);
+    if (err == RGKV_NO_SPACE)
+        buf_printf(why, "; a removed volume keeps its space, so delete its files, or its directory in a mount");
     return err;
 }
 
@@ -127,10 +139,15 @@ static enum rgkv_err list_records(struct cluster *c, json_t *records, struct buf
 enum rgkv_err removal_list(struct cluster *c, json_t **ret_records, struct buf *why)
 {
     json_t *records = json_array();
+    uint64_t logged_s = 0;
     enum rgkv_err err = list_records(c, records, why);
+    if (!err && json_array_size(records))
+        err = records_time(c, &logged_s, why);
     for (size_t i = json_array_size(records); i-- && !err;) {
+        const json_t *record = json_array_get(records, i);
         struct top_dir unused;
-        err = registry_stat(c, json_get_string(json_array_get(records, i), "directory"), &unused, why);
+        bool expired = logged_s + EXPIRED_S > json_get_count(record, "delete_logged_s");
+        err = expired ? RGKV_NOT_FOUND : registry_stat(c, json_get_string(record, "directory"), &unused, why);
         if (err == RGKV_NOT_FOUND && !json_array_remove(records, i))
             err = RGKV_OK;
     }
@@ -149,7 +166,7 @@ static json_t *last_removal(const json_t *records, const char *removed)
     size_t i;
     json_array_foreach(records, i, record)
         if (!strcmp(json_get_string(record, *removed == '.' ? "directory" : "name"), removed) &&
-            json_get_count(record, "expires_logged_s") >= json_get_count(last, "expires_logged_s"))
+            json_get_count(record, "delete_logged_s") >= json_get_count(last, "delete_logged_s"))
             last = record;
     return last;
 }
@@ -157,11 +174,9 @@ static json_t *last_removal(const json_t *records, const char *removed)
 static enum rgkv_err move_back(struct cluster *c, const json_t *removal, const char *name, struct buf *why)
 {
     const char *removed = json_get_string(removal, "directory");
-    struct registry_entry e;
-    registry_parse_record(removal, &e);
-    json_t *record = registry_record(&e);
-    enum rgkv_err err = records_put_if_free(c, name, record, why);
-    json_decref(record);
+    json_t *record = json_object_get(removal, "volume");
+    enum rgkv_err err = record ? records_put_if_free(c, name, record, why)
+                               : FAILURE(why, RGKV_DAMAGED, "the record of %s is damaged", removed);
     if (!err)
         err = rename_directory(c, removed, name, why);
     if (!err)
@@ -194,13 +209,8 @@ enum rgkv_err removal_restore(struct cluster *c, const char *removed, const char
 
 static enum rgkv_err delete_removed(struct cluster *c, const char *removed, struct buf *why)
 {
-    char deleting[2 * NAME_MAX];
-    (void)snprintf(deleting, sizeof deleting, "%s.deleting", removed);
-    enum rgkv_err err = rename_directory(c, removed, deleting, why);
-    if (!err)
-        plugin_log("%s was removed seven days ago, and is being deleted", removed);
-    if (!err || err == RGKV_NOT_FOUND)
-        err = erase_directory(c, deleting, why);
+    plugin_log("%s was removed seven days ago, and is being deleted", removed);
+    enum rgkv_err err = erase_directory(c, removed, why);
     return err ? err : records_delete(c, removed, why);
 }
 
@@ -209,11 +219,11 @@ static enum rgkv_err delete_removed(struct cluster *c, const char *removed, stru
 static enum rgkv_err purge_if_due(struct cluster *c, const json_t *record, struct buf *why)
 {
     uint64_t logged_s;
-    if (!json_is_integer(json_object_get(record, "expires_logged_s")) ||
+    if (!json_is_integer(json_object_get(record, "delete_logged_s")) ||
         clock_wall_us() / 1000000 < json_get_count(record, "expires_s"))
         return RGKV_OK;
-    enum rgkv_err err = records_prepare(c, &logged_s, why);
-    if (err || logged_s < json_get_count(record, "expires_logged_s"))
+    enum rgkv_err err = records_time(c, &logged_s, why);
+    if (err || logged_s < json_get_count(record, "delete_logged_s"))
         return err;
     return delete_removed(c, json_get_string(record, "directory"), why);
 }

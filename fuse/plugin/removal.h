@@ -1,17 +1,17 @@
 /* Removes volumes in two steps, because `volume prune` on one machine means all machines.
  *
- *     NAME ──remove──▶ .removed-NAME-TIME ──seven days──▶ .removed-NAME-TIME.deleting ──▶ nothing
+ *     NAME ──remove──▶ .removed-NAME-TIME ──seven days──▶ expired ──an hour──▶ deleted
  *          ◀─restore──
  *
- * Each arrow but the last is one rename of the top-level directory, so concurrent machines agree. The record of the
- * new name is written before the rename, and that of the old name is deleted after it. */
+ * Removing and restoring are one rename of the top-level directory, so concurrent machines agree. The record of the new
+ * name is written before the rename, and that of the old name is deleted after it. The hour keeps the deletion away from
+ * a restore that has begun in time. A further rename could not do that on full disks. */
 #ifndef RGKV_FUSE_PLUGIN_REMOVAL_H
 #define RGKV_FUSE_PLUGIN_REMOVAL_H
 
 #include "fuse/plugin/registry.h"
 
 #define REMOVED_PREFIX ".removed-"
-#define REMOVED_KEPT_S (7u * 24u * 3600u)
 
 /* BUSY: a machine uses the volume; `force` ignores shares, but no owner. NOT_PERMITTED: the directory was adopted. */
 MUST_USE enum rgkv_err removal_remove(struct cluster *c, const char *name, bool force, struct buf *why);

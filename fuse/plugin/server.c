@@ -56,7 +56,8 @@ static void purge_volumes(void) { with_cluster(removal_purge); }
 static const struct {
     void (*run)(void);
     unsigned pause_s;
-} chores[] = {{attach_tidy, 5}, {flexvolume_tidy, 5}, {learn_volumes, 30}, {purge_volumes, 600}};
+} chores[] = {
+    {attach_tidy, 5}, {attach_check_shared, 10}, {flexvolume_tidy, 5}, {learn_volumes, 30}, {purge_volumes, 600}};
 
 /* ---- children ---- */
 

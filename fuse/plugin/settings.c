@@ -15,7 +15,7 @@ void settings_print_options(const char *options, const char *name, bool shared, 
     if (shared)
         buf_printf(out, "prefix=%s,acl", name);
     else
-        buf_printf(out, "volume=%s,wait=%u", name, wait_s);
+        buf_printf(out, "volume=%s,nocreate,wait=%u", name, wait_s);
 }
 
 static enum rgkv_err parse(const char *controllers, const char *options, bool shared, struct options *ret_o,

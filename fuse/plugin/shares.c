@@ -21,12 +21,14 @@ static json_t *new_note(const char *name)
 
 enum rgkv_err shares_add(struct cluster *c, const char *name, struct buf *why)
 {
-    json_t *note = local_read(LOCAL_SHARES_DIR, name), *record = json_object();
+    json_t *note = local_read(LOCAL_SHARES_DIR, name), *record = NULL;
     enum rgkv_err err = RGKV_OK;
     if (!note)
         err = local_write(LOCAL_SHARES_DIR, name, json_incref(note = new_note(name)), why);
     if (!err)
-        err = records_put(c, json_get_string(note, "record"), record, why);
+        err = records_get(c, json_get_string(note, "record"), &record, why);
+    if (err == RGKV_NOT_FOUND)
+        err = records_put(c, json_get_string(note, "record"), record = json_object(), why);
     json_decref(note);
     json_decref(record);
     return err;

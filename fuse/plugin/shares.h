@@ -10,7 +10,7 @@
 #include "fuse/plugin/records.h"
 
 bool shares_is_noted(const char *name); /* This machine may have a share. */
-/* The caller of these two holds the volume's slot. */
+/* The caller of these two holds the volume's slot. Adding writes nothing if the cluster has the share. */
 MUST_USE enum rgkv_err shares_add(struct cluster *c, const char *name, struct buf *why);
 MUST_USE enum rgkv_err shares_withdraw(struct cluster *c, const char *name, struct buf *why);
 

@@ -107,3 +107,11 @@ bool slot_is_mounted(const struct slot *s)
     binds_release(&host);
     return mounted;
 }
+
+bool slot_serves(const struct slot *s)
+{
+    json_t *mount = local_read(s->dir.text, "mount");
+    bool serves = !json_is_true(json_object_get(mount, "stopping")) && slot_supervisor(s) && slot_is_mounted(s);
+    json_decref(mount);
+    return serves;
+}

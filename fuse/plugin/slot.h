@@ -4,7 +4,7 @@
  *     order      The controllers, the key file and the options for the next supervisor.
  *     users      The IDs of the Mount requests, with their counts (attach.c).
  *     running    The supervisor locks it for its life. Only its holder writes the next two.
- *     mount      The source of the mount.
+ *     mount      The source of the mount, and whether the supervisor is stopping.
  *     failure    Why the mount has failed.
  *     log        The supervisor's standard error, without systemd.
  *
@@ -34,5 +34,6 @@ pid_t slot_supervisor(const struct slot *s); /* 0: there is none. The holder of 
 /* The source that the mount has or last had. False: there is none. */
 bool slot_source(const struct slot *s, char ret_source[static NAME_MAX + 1]);
 bool slot_is_mounted(const struct slot *s); /* That source is at the mount point. */
+bool slot_serves(const struct slot *s);     /* It is mounted, and has a supervisor that is not stopping. */
 
 #endif

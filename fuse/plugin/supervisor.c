@@ -27,6 +27,15 @@
 
 /* ---- clearing up ---- */
 
+static void move_stray_files(const struct slot *s)
+{
+    char aside[PATH_MAX];
+    (void)snprintf(aside, sizeof aside, LOCAL_RUN_DIR "/stray-%s-%08x", s->name, arc4random());
+    if (!rename(s->mountpoint.text, aside))
+        plugin_log("a program wrote to %s while nothing was mounted there: its files are in %s", s->mountpoint.text,
+                   aside);
+}
+
 /* The mount point goes first. Podman restarts a container without a Mount request, and the container must not get an
  * empty directory then. rmdir(2) also detaches the copies of the mount in other namespaces. */
 static void clear_up(const struct slot *s)
@@ -34,7 +43,8 @@ static void clear_up(const struct slot *s)
     char source[NAME_MAX + 1];
     for (unsigned i = 0; i < STACKED_MOUNTS_MAX && !umount2(s->mountpoint.text, MNT_DETACH | UMOUNT_NOFOLLOW); i++)
         continue;
-    (void)rmdir(s->mountpoint.text);
+    if (rmdir(s->mountpoint.text) && errno == ENOTEMPTY)
+        move_stray_files(s);
     unsigned n = slot_source(s, source) ? containers_kill(source) : 0;
     if (n)
         plugin_log("the mount of the volume %s has ended, so the %u processes of its containers were killed", s->name,
@@ -58,6 +68,7 @@ struct supervisor {
     char source[NAME_MAX + 1];
     struct sockaddr_un address; /* Of `reports`. */
     int reports, signals;
+    int mounts;  /* The host's mount table, which reports each change to poll(2). */
     pid_t mount; /* 0: it has ended. */
     bool has_served;
     uint64_t stop_by_us; /* 0: no signal has come. */
@@ -67,6 +78,7 @@ struct supervisor {
 static enum rgkv_err open_descriptors(struct supervisor *sv, struct buf *why)
 {
     sv->signals = program_watch_signals();
+    sv->mounts = open("/proc/self/mountinfo", O_RDONLY | O_CLOEXEC);
     sv->address.sun_family = AF_UNIX; /* The path of the slot may be too long for a socket. */
     (void)snprintf(sv->address.sun_path, sizeof sv->address.sun_path, LOCAL_RUN_DIR "/notify-%d", getpid());
     (void)unlink(sv->address.sun_path);
@@ -93,6 +105,12 @@ _Noreturn static void exec_mount(const struct supervisor *sv, const json_t *orde
     _exit(127);
 }
 
+static enum rgkv_err write_mount_file(const struct supervisor *sv, struct buf *why)
+{
+    json_t *mount = json_pack("{ss sb}", "source", sv->source, "stopping", sv->stop_by_us != 0);
+    return local_write(sv->slot.dir.text, "mount", mount, why);
+}
+
 /* An order is used once, so that only a Mount request takes the volume. */
 static enum rgkv_err start_mount(struct supervisor *sv, struct buf *why)
 {
@@ -102,7 +120,7 @@ static enum rgkv_err start_mount(struct supervisor *sv, struct buf *why)
         return FAILURE(why, RGKV_IO, "no container has asked for the volume %s", s->name);
     (void)unlink(local_path(s->dir.text, "order").text);
     (void)snprintf(sv->source, sizeof sv->source, "%s@%08x", s->name, arc4random());
-    enum rgkv_err err = local_write(s->dir.text, "mount", json_pack("{ss}", "source", sv->source), why);
+    enum rgkv_err err = write_mount_file(sv, why);
     if (!err && mkdir(s->mountpoint.text, 0700))
         err = file_failure(s->mountpoint.text, "made", why);
     pid_t parent = getpid(), child = err ? -1 : fork();
@@ -139,16 +157,12 @@ static void reap(struct supervisor *sv, int flags)
                    WIFSIGNALED(status) ? WTERMSIG(status) : WEXITSTATUS(status));
 }
 
-/* At a shutdown the containers are stopped at the same time, and a database must still be able to write. */
-static bool has_to_stop(const struct supervisor *sv)
-{
-    return sv->stop_by_us && (clock_now_us() >= sv->stop_by_us || !containers_use(sv->source));
-}
-
 static void take_events(struct supervisor *sv, int timeout_ms)
 {
-    struct pollfd both[] = {{.fd = sv->reports, .events = POLLIN}, {.fd = sv->signals, .events = POLLIN}};
-    (void)poll(both, ARRAY_LEN(both), timeout_ms);
+    struct pollfd inputs[] = {{.fd = sv->reports, .events = POLLIN},
+                              {.fd = sv->signals, .events = POLLIN},
+                              {.fd = sv->mounts, .events = POLLPRI}};
+    (void)poll(inputs, ARRAY_LEN(inputs), timeout_ms);
     for (struct signalfd_siginfo info; read(sv->signals, &info, sizeof info) > 0;)
         if (info.ssi_signo != SIGCHLD && !sv->stop_by_us)
             sv->stop_by_us = clock_now_us() + CONTAINERS_STOP_US;
@@ -156,10 +170,21 @@ static void take_events(struct supervisor *sv, int timeout_ms)
     reap(sv, WNOHANG);
 }
 
+static bool serves(const struct supervisor *sv)
+{
+    return sv->mount && !sv->failure.len && (!sv->has_served || slot_is_mounted(&sv->slot));
+}
+
+/* At a shutdown the containers are stopped at the same time, and a database must still be able to write. */
 static void watch(struct supervisor *sv)
 {
-    while (sv->mount && !sv->failure.len && !has_to_stop(sv))
-        take_events(sv, sv->stop_by_us ? STOP_POLL_MS : -1);
+    struct buf unused = {0};
+    while (serves(sv) && !sv->stop_by_us)
+        take_events(sv, -1);
+    (void)write_mount_file(sv, &unused);
+    while (serves(sv) && clock_now_us() < sv->stop_by_us && containers_use(sv->source))
+        take_events(sv, STOP_POLL_MS);
+    buf_release(&unused);
 }
 
 /* A mount that has served ends by itself once it is unmounted, unless a program of the host has a file open. A signal

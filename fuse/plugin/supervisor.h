@@ -2,7 +2,7 @@
  *
  *     starting ──READY──▶ serving ──SIGTERM──▶ waiting for the containers to end, for a minute at most
  *         │                  │                     │
- *         └──────────────────┴── the mount ends, or reports the loss of its volume ──▶ clearing up
+ *         └──────────────────┴── the mount ends, is unmounted, or loses its volume ──▶ clearing up
  *
  * The mount reports to it as it would to systemd, by sd_notify(3). */
 #ifndef RGKV_FUSE_PLUGIN_SUPERVISOR_H

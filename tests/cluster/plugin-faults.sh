@@ -3,13 +3,22 @@
 # with the calls of the kubelet.
 . "${top_srcdir:-.}/tests/cluster/plugin-lib.sh" || exit 1
 limit 300
-plugins_start 2
-for name in db other forgotten; do succeeds 1 Create "$(with_options $name {})"; done
+machines_make 2
+plugins_start
+for name in db other forgotten jailed; do succeeds 1 Create "$(with_options $name {})"; done
 succeeds 1 Create "$(with_options web '{"shared":"true"}')"
 
 # An engine is killed with its container, and sends no Unmount. The test comes back to that at its end.
 container_start 2 forgotten orphan
 container_start 2 other bystander
+# A daemon may call chroot(2), after which its own mount table is empty.
+jail() {
+    namespace_start 2 "$2" "mkdir -p /mnt/data /mnt/jail; mount --bind $volumes/$1 /mnt/data" \
+        "python3 -c 'import os, time; os.chroot(\"/mnt/jail\"); time.sleep(1000)'"
+    wait_until 20 eval "[ \$(readlink /proc/${container_pid[$2]}/root) = /mnt/jail ]"
+}
+succeeds 2 Mount "$(named jailed id)"
+check "a container is in a jail" jail jailed prisoner
 container_kill orphan
 
 # ---- the mount or its supervisor dies ----
@@ -33,6 +42,13 @@ dies_with_containers db mount_of KILL
 dies_with_containers db supervisor_of KILL
 dies_with_containers web mount_of KILL
 dies_with_containers web mount_of TERM
+container_start 2 db one
+jail db two
+on 2 umount $volumes/db
+check "an unmount ends the containers, also one in a jail" wait_until 30 eval 'has_ended one && has_ended two'
+check "and leaves no directory" is_gone 2 db
+wait_until 20 eval '! supervisor_of 2 db'
+on 2 mkdir -p $volumes/db/stray
 check "a new Mount takes the volume again" container_start 2 db three
 check_same "with all that was synced" "$(inside three 'xargs <log')" "synced synced"
 succeeds 2 Unmount "$(named db one)"
@@ -86,6 +102,7 @@ container_start 1 db stopping
 kill -TERM "$(supervisor_of 1 db)"
 call 1 List
 check "the container can still write" inside stopping 'echo goodbye >log'
+check "a further one does not get that mount" refuses "has not ended yet" 1 Mount "$(named db further)"
 container_kill stopping
 check "the mount ends after it" wait_until 20 eval '! supervisor_of 1 db'
 check_same "and has stored everything" "$(get 1 db/log)" goodbye
@@ -136,5 +153,6 @@ check "the mount ends with the last pod" wait_until 20 is_gone 2 claim
 
 check "a volume without a container is released" wait_until 90 is_gone 2 forgotten
 check "one with a container is not" inside bystander 'echo hello >file'
+check "even if that is in a jail" is_mounted 2 jailed
 container_stop bystander
 done_testing

@@ -1,6 +1,6 @@
 # What the tests of the volume plug-in without systemd share. Bash.
 #
-#     plugins_start 2                           # a node on machine 1, and a plug-in on machines 1 and 2
+#     machines_make 2; plugins_start            # a node on machine 1, and a plug-in on each machine
 #     call 1 Get '{"Name":"db"}'                # a request as Docker sends it; the reply is in $reply
 #     container_start 1 db one                  # Mount, and a process that has the volume at /mnt/data
 #     inside one COMMAND                        # a line of shell in that container
@@ -45,9 +45,8 @@ plugin_stop() {
 # The other machines have the secret, but neither a node nor a mount.
 plugins_start() {
     local i
-    machines_make "$1"
     init_first
-    for ((i = 1; i <= $1; i++)); do
+    for i in "${!holder[@]}"; do
         [ "$i" = 1 ] || cp -a "$work/1/etc/rgkvfs" "$work/$i/etc/"
         [ "$i" = 1 ] || cp "$work/1/etc/default/rgkvfs" "$work/$i/etc/default/"
         plugin_start "$i"
@@ -59,11 +58,11 @@ pid_of() { pgrep --oldest --ns "${holder[$1]}" --nslist uts -f -- "$2"; }
 mount_of() { pid_of "$1" " $volumes/$2 -f"; }
 supervisor_of() { pid_of "$1" "plugin supervise $2\$"; }
 
-# namespace_start MACHINE NAME COMMAND: a process with a mount namespace of its own, in which the command has run.
+# namespace_start MACHINE NAME COMMAND [LAST]: a process with a mount namespace of its own, in which the command has run.
 namespace_start() {
     rm -f "$work/$2.up"
     nsenter --target "${holder[$1]}" --mount --net --uts unshare --mount --propagation private \
-        sh -ec "$3; : >'$work/$2.up'; exec sleep 1000" &
+        sh -ec "$3; : >'$work/$2.up'; exec ${4:-sleep 1000}" &
     container_pid[$2]=$!
     mount_pids+=($!)
     disown

@@ -4,7 +4,9 @@
 . "${top_srcdir:-.}/tests/cluster/plugin-lib.sh" || exit 1
 limit 240
 chmod a+x "$work"
-plugins_start 2
+machines_make 2
+on 1 mount --mkdir -t tmpfs tmpfs /var/lib/rgkv
+plugins_start
 check "init offers the plug-in" printed "rgkvfs plugin enable"
 
 # ---- the handshake ----
@@ -76,6 +78,17 @@ check_same "a waiting machine gets all that was written" "$(on 2 cat $volumes/db
 succeeds 2 Unmount "$(named db two)"
 check "a request that its engine gave up is no user" is_gone 2 db
 
+container_start 1 db one
+post 2 VolumeDriver.Mount "$(named db late)" >"$work/waiter" &
+wait_until 20 mount_of 2 db
+kill -STOP "$(mount_of 2 db)"
+container_stop one
+check "a volume is removed while a standby waits for it" wait_until 20 call 1 Remove "$(named db)"
+kill -CONT "$(mount_of 2 db)"
+wait $!
+check "the standby fails" grep -q "no such directory" "$work/waiter"
+check "and makes no empty one in its place" run 1 plugin restore db
+
 # ---- shared volumes ----
 
 check "a shared volume is made" succeeds 1 Create "$(with_options web '{"shared":"true"}')"
@@ -93,7 +106,11 @@ check "a shared volume is restored" run 2 plugin restore web
 check "a restored volume is still shared" eval 'container_start 1 web web1 && container_start 2 web web2'
 container_stop web1
 check "--force ignores its users" run 1 plugin remove --force web
-container_stop web2
+succeeds 1 Create "$(with_options web '{"shared":"true"}')"
+check "a further container gets the new volume of that name" eval 'container_start 2 web new && inside new "! test -e log"'
+check "and the container of the removed one ends" wait_until 30 has_ended web2
+on 1 rmdir /mnt/kv/web
+check "so does one whose directory is removed by hand" wait_until 60 has_ended new
 
 # ---- directories that the plug-in did not make ----
 
@@ -104,6 +121,13 @@ check "Create adopts it" succeeds 1 Create "$(with_options photos '{"shared":""}
 check "with its files" eval 'container_start 2 photos viewer && inside viewer "test -s 1.jpg" && container_stop viewer'
 check "and it is still not removed" refuses "did not make" 1 Remove "$(named photos)"
 says 1 "did not make" 1 plugin remove --force photos
+succeeds 1 Create "$(with_options replaced {})"
+on 1 sh -c 'rmdir /mnt/kv/replaced && mkdir /mnt/kv/replaced'
+check "nor is one that has replaced the plug-in's" refuses "did not make" 1 Remove "$(named replaced)"
+put 1 .volumes/replaced garbage
+says 0 "photos shared=true" 1 plugin list
+check "a damaged record is named" printed ".volumes/replaced is damaged"
+on 1 rm -r /mnt/kv/replaced /mnt/kv/.volumes/replaced
 check "a file is no volume" refuses "no directory" 1 Create "$(with_options note {})"
 
 # ---- removing and restoring ----
@@ -131,7 +155,7 @@ succeeds 1 Remove "$(named old)"
 succeeds 1 Remove "$(named db)"
 expire db expires_s
 expire old expires_s
-expire old expires_logged_s
+expire old delete_logged_s
 for i in 1 2; do plugin_stop $i; done
 for i in 1 2; do plugin_start $i; done
 check "a removed volume is deleted when its time is over" wait_until 60 eval '! is_kept old'
@@ -154,4 +178,22 @@ check "Get answers for them in an outage, and after a restart" succeeds 2 Get "$
 check_same "so does List" "$(listed 2)" "elsewhere photos"
 check "Get invents no volume" refuses "" 2 Get "$(named unknown)"
 kill -CONT "$node"
+
+# ---- full disks ----
+
+on 1 sh -c 'echo picture >/mnt/kv/elsewhere/2.jpg'
+succeeds 1 Remove "$(named elsewhere)"
+expire elsewhere expires_s
+expire elsewhere delete_logged_s
+says 1 "not among the removed" 1 plugin restore elsewhere
+on 1 sh -c 'mount -o remount,size=$(($(df --output=used /var/lib/rgkv | tail -n 1) + 20000))k /var/lib/rgkv'
+check "the cluster is full" wait_until 60 eval '! put 1 probe more'
+check "a shared volume is still mounted" container_start 2 photos cleaner
+check "so that its files can be deleted" inside cleaner 'rm 1.jpg'
+plugin_stop 1
+plugin_start 1
+check "an expired volume is deleted" wait_until 60 eval '! is_kept elsewhere'
+on 1 mount -o remount,size=50% /var/lib/rgkv
+check "with space, the use is recorded" wait_until 60 refuses "in use on kv2" 1 Remove "$(named photos)"
+container_stop cleaner
 done_testing

@@ -95,7 +95,6 @@ static void a_copy_of_the_hosts_mount_is_none(void **state)
     assert_false(is_use(host, "90 80 0:57 / /run/rgkvfs-volumes/db rw master:9" DB));
     assert_false(is_use(host, "90 80 0:57 / /host" POD " rw" DB));
     assert_false(is_use("\n", "90 80 0:57 / /hostrun/rgkvfs-volumes/db rw" DB));
-    assert_false(is_use(host, "31 20 0:57 / /db rw shared:9" DB)); /* As a chroot shows it. */
 }
 
 static void other_mounts_are_none(void **state)
