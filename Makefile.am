@@ -72,6 +72,7 @@ src/rgkvd/rgkvd-main.$(OBJEXT) fuse/rgkvfs-main.$(OBJEXT) fuse/control/rgkvfs-co
 # These build an older release, install programs for their time, boot other kernels, or build for arm64.
 LONG_TESTS = $(UPGRADE_TESTS) tests/fuse/programs.sh tests/cluster/recipes.sh tests/cluster/recipes-programs.sh \
 	tests/cluster/space-returns.sh tests/cluster/machines-life.sh tests/cluster/backup-timer.sh \
+	tests/cluster/plugin-docker.sh tests/cluster/plugin-kubelet.sh tests/cluster/plugin-nomad.sh \
 	tests/cluster/samba.sh tests/fuse/inotify-programs.sh tests/vm.sh tests/arm64.sh
 EXTRA_DIST += $(LONG_TESTS)
 check-long: $(old_releases)

@@ -6,6 +6,7 @@
 #   tests/isolate.sh TEST [ARGUMENT…]
 case $1 in
 *tests/fuse/programs.sh | *tests/cluster/recipes-programs.sh) exec "$@" ;; # They install packages.
+*tests/cluster/plugin-docker.sh | *tests/cluster/plugin-kubelet.sh | *tests/cluster/plugin-nomad.sh) exec "$@" ;;
 *tests/cluster/*.sh | *tests/fuse/*.sh | *tests/bench/*.sh) ;;
 *) exec "$@" ;;
 esac

@@ -212,7 +212,7 @@ const struct command commands[] = {
         .summary = "give Docker, Podman, k3s and Nomad volumes that exist on all machines",
         .details = "Without an action it serves the engines on /run/docker/plugins/rgkvfs.sock, and gives each mount\n"
                    "the OPTIONS. It needs root. See rgkv-containers(7) and rgkv-plugin(7). The actions are:\n\n"
-                   "  enable                          start it as a service, now and at each boot, and set Podman up\n"
+                   "  enable                          start it as a service, now and at each boot\n"
                    "  list                            list the volumes, and the removed ones\n"
                    "  create NAME [OPTION=VALUE...]   make a volume, with size=, shared=, uid= and gid=\n"
                    "  remove [--force] NAME           move a volume aside for seven days\n"

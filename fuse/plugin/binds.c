@@ -2,6 +2,8 @@
 
 #include "fuse/plugin/local.h"
 
+#define LAYER_ID_DIGITS 64u
+
 bool binds_is_of_plugin(const struct mount_entry *e)
 {
     const char *at = strchr(e->source, '@');
@@ -59,10 +61,27 @@ bool binds_has_further(const struct binds *host, const char *source)
     return false;
 }
 
+/* During `docker cp` the host has a container's volumes below the container's root, whose path has a long ID. */
+static bool is_below_container_root(const char *host_path, const char *seen_path)
+{
+    size_t n_host = strlen(host_path), n_seen = strlen(seen_path);
+    if (n_host <= n_seen || strcmp(host_path + n_host - n_seen, seen_path) != 0)
+        return false;
+    for (size_t i = 0; i < n_host - n_seen; i++)
+        if (host_path[i] == '/' && strspn(host_path + i + 1, "0123456789abcdef") == LAYER_ID_DIGITS)
+            return i + LAYER_ID_DIGITS < n_host - n_seen;
+    return false;
+}
+
+static bool is_copy(const struct bind *host, const struct bind *seen)
+{
+    return !strcmp(tail_of(host->path), tail_of(seen->path)) && !is_below_container_root(host->path, seen->path);
+}
+
 bool binds_is_use(const struct binds *host, const struct bind *seen)
 {
     ARRAY_FOR_EACH(const struct bind, b, host->all, host->n)
-        if (!strcmp(b->source, seen->source) && !strcmp(tail_of(b->path), tail_of(seen->path)))
+        if (!strcmp(b->source, seen->source) && is_copy(b, seen))
             return false;
     return !is_mount_point(seen);
 }

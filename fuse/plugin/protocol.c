@@ -65,7 +65,7 @@ static enum rgkv_err call_remove(const struct request *q, json_t *reply, struct 
     return action_remove(q->name, false, why);
 }
 
-/* `podman volume ls` sends a Get for each volume, one after the other. Only the first should wait for a silent cluster. */
+/* `podman volume ls` sends a Get for one volume after the other. Only the first waits for a silent cluster. */
 static bool was_just_silent(void)
 {
     json_t *outage = local_read(LOCAL_RUN_DIR, "outage");

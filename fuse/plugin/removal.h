@@ -4,8 +4,8 @@
  *          ◀─restore──
  *
  * Removing and restoring are one rename of the top-level directory, so concurrent machines agree. The record of the new
- * name is written before the rename, and that of the old name is deleted after it. The hour keeps the deletion away from
- * a restore that has begun in time. A further rename could not do that on full disks. */
+ * name is written before the rename, and that of the old name is deleted after it. The hour keeps the deletion away
+ * from a restore that has begun in time. A further rename could not do that on full disks. */
 #ifndef RGKV_FUSE_PLUGIN_REMOVAL_H
 #define RGKV_FUSE_PLUGIN_REMOVAL_H
 

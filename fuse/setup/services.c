@@ -17,6 +17,8 @@
 #define PLUGIN_UNIT "rgkvfs-plugin.service"
 #define PODMAN_DIR "/etc/containers/containers.conf.d"
 #define UNITS_DIR "/etc/systemd/system"
+#define DOCKER_DIR UNITS_DIR "/docker.service.d"
+#define DOCKER_HOST "--host=unix:///run/docker.sock"
 
 /* ---- checks ---- */
 
@@ -195,13 +197,29 @@ static enum rgkv_err configure_podman(struct buf *why)
     return err ? err : file_replace(PODMAN_DIR "/rgkvfs.conf", bytes_str(text), why);
 }
 
+/* dockerd loads a plug-in at its first use, and Swarm gives a volume's task to no machine that has not loaded it. So a
+ * standby lists the volumes at each start of dockerd. */
+static enum rgkv_err configure_docker(struct buf *why)
+{
+    static const char text[] = "# Written by rgkvfs plugin enable. See rgkv-plugin(7).\n"
+                               "[Service]\nExecStartPost=-timeout 30 docker " DOCKER_HOST " volume ls --quiet\n";
+    enum rgkv_err err = file_make_dirs(DOCKER_DIR, 0755, why);
+    return err ? err : file_replace(DOCKER_DIR "/rgkvfs.conf", bytes_str(text), why);
+}
+
 enum rgkv_err services_start_plugin(struct buf *why)
 {
     enum rgkv_err err = configure_podman(why);
     if (err || !program_has_systemd())
         return err ? err : RGKV_PENDING;
     err = check_installed(PLUGIN_UNIT, "rgkvfs", why);
-    return err ? err : start(PLUGIN_UNIT, false, why);
+    if (!err)
+        err = configure_docker(why); /* `systemctl enable` then reads the units anew. */
+    if (!err)
+        err = start(PLUGIN_UNIT, false, why);
+    if (!err && PROGRAM_RUN(PROGRAM_QUIET, "systemctl", "is-active", "docker.service"))
+        (void)PROGRAM_RUN(PROGRAM_QUIET, "docker", DOCKER_HOST, "volume", "ls");
+    return err;
 }
 
 void services_offer_plugin(void)

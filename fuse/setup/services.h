@@ -25,7 +25,8 @@ MUST_USE enum rgkv_err services_start_mount(const struct services *s, struct buf
 MUST_USE enum rgkv_err services_stop_node(const struct services *s, struct buf *why);
 MUST_USE enum rgkv_err services_stop_mount(const struct services *s, struct buf *why);
 
-/* Sets Podman up, also before it is installed, and enables and starts the plug-in. PENDING: there is no systemd. */
+/* Sets Podman and Docker up, also before they are installed, and enables and starts the plug-in.
+ * PENDING: there is no systemd. */
 MUST_USE enum rgkv_err services_start_plugin(struct buf *why);
 void services_offer_plugin(void); /* Prints the command for that, unless it has run. */
 

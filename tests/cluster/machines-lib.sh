@@ -94,6 +94,7 @@ disk() {
     ln -sfn /lib/systemd/system/multi-user.target "$root/etc/systemd/system/default.target"
     mkdir -p "$root/etc/systemd/system/multi-user.target.wants"
     ln -s /lib/systemd/system/remote-fs.target "$root/etc/systemd/system/multi-user.target.wants" # As in Debian.
+    ln -sfn /dev/null "$root/etc/systemd/system/systemd-sysctl.service" # It would change this system's kernel.
     echo "kv$1" >"$root/etc/hostname"
     : >"$root/etc/fstab"
     tr -d - </proc/sys/kernel/random/uuid >"$root/etc/machine-id" # without one systemd would enable everything

@@ -58,7 +58,7 @@ pid_of() { pgrep --oldest --ns "${holder[$1]}" --nslist uts -f -- "$2"; }
 mount_of() { pid_of "$1" " $volumes/$2 -f"; }
 supervisor_of() { pid_of "$1" "plugin supervise $2\$"; }
 
-# namespace_start MACHINE NAME COMMAND [LAST]: a process with a mount namespace of its own, in which the command has run.
+# namespace_start MACHINE NAME COMMAND [LAST]: runs both commands in a mount namespace of their own.
 namespace_start() {
     rm -f "$work/$2.up"
     nsenter --target "${holder[$1]}" --mount --net --uts unshare --mount --propagation private \

@@ -2,47 +2,17 @@
 # Types the recipe of rgkv-containers(7) for Podman on three systems with systemd. PostgreSQL must keep each commit
 # through a dead mount, a dead machine, a shutdown and a power cut of all machines.
 set -euo pipefail
-build=$(realpath "${top_builddir:-.build/dev}")
-. "$(dirname "$0")/machines-lib.sh"
+. "$(dirname "$0")/containers-lib.sh"
 . "$(dirname "$0")/podman-lib.sh"
-machines_start
-step "make install" install_build "$build"
+engines_start
+set_up_podman() { podman_prepare "$1" && on "$1" podman load -q <"$work/images/postgres.tar" >/dev/null; }
+for i in 1 2; do step "machine $i has Podman" set_up_podman $i; done
 
-set_up_cluster() {
-    local i token
-    for i in 1 2 3; do echo 'RGKVD_OPTIONS="--memory-bytes 64M"' >"$work/$i/root/etc/default/rgkvd"; done
-    token=$(on 1 rgkvfs init /mnt/kv | grep -o 'rgkv1-[^ ]*') || return 1
-    for i in 2 3; do
-        on $i rgkvfs connect "$token" /mnt/kv | grep "rgkvfs plugin enable" >/dev/null || return 1
-    done
-}
-set_up_podman() { podman_prepare "$1" && postgres_prepare "$1" && on "$1" rgkvfs plugin enable >/dev/null; }
-step "connect offers the plug-in" set_up_cluster
-for i in 1 2; do step "machine $i has Podman and the plug-in" set_up_podman $i; done
-
-sql() { on "$1" psql -h 127.0.0.1 -U postgres -qAtc "$2"; }
-serves() { sql "$1" "select 1" >/dev/null; }
-# Sets $active to the machine whose database serves.
-find_active() {
-    for active in 1 2; do
-        [ -z "${pid[$active]:-}" ] || ! serves $active || return 0
-    done
-    return 1
-}
-n_rows=0
-commit() { sql "$active" "insert into t values ($((n_rows += 1)))"; }
-has_all_rows() { wait_until 180 find_active && [ "$(sql $active "select count(*) from t")" = $n_rows ] && commit; }
-unit_has() { [ "$(on "$1" systemctl show -P "$3" "$2")" = "$4" ]; }
-since=@0
-logged() { on "$1" journalctl -u "$2" --since "$since" | grep -F "$3" >/dev/null; }
-
-step "the recipe starts the database" types_block 1 man/rgkv-containers.7.md#Podman 1
-step "it serves" wait_until 180 find_active
-sql 1 "create table t (n int)"
-commit
+step "the recipe starts the database" types_block 1 $containers#Podman 1
+step "it serves" has_new_table
 step "its files are a top-level directory" wait_until 20 on 3 test -s /mnt/kv/db/PG_VERSION
 step "with the limit" on 3 sh -c 'rgkvfs volumes | grep "^db owner=kv1 .* limit=21474836480 " >/dev/null'
-step "the recipe starts a standby" types_block 2 man/rgkv-containers.7.md#Podman 1
+step "the recipe starts a standby" types_block 2 $containers#Podman 1
 for unit in rgkvd rgkvfs@mnt-kv rgkvfs-volume@db; do
     step "$unit is the last for the out-of-memory killer" unit_has 1 $unit OOMScoreAdjust -999
 done
@@ -52,16 +22,16 @@ done
 started=$(sql 1 "select pg_postmaster_start_time()")
 on 1 sh -ec 'systemctl restart rgkvfs-plugin; systemctl kill -s KILL rgkvfs-plugin; rgkvfs upgrade >/dev/null'
 step "a shared volume works beside it" on 1 sh -ec 'podman volume create --driver rgkvfs -o shared=true web >/dev/null
-    podman run --rm -v web:/data postgres:17 sh -c "echo one >/data/log"'
+    podman run --rm -v web:/data busybox sh -c "echo one >/data/log"'
 step "on both machines" on 2 sh -ec 'podman volume create --driver rgkvfs web >/dev/null
-    [ "$(podman run --rm -v web:/data postgres:17 cat /data/log)" = one ]'
-step "its unit ends with its container" wait_until 30 unit_has 2 rgkvfs-volume@web ActiveState inactive
+    [ "$(podman run --rm -v web:/data busybox cat /data/log)" = one ]'
+step "its unit ends with its container" wait_until 30 is_released 2 web
 step "the database has not noticed" test "$(sql 1 "select pg_postmaster_start_time()")" = "$started"
 step "the standby names the owner" wait_until 60 logged 2 db "owned by a mount on kv1"
 
 # ---- a dead mount ----
 
-on 1 sh -ec 'podman run -d --name plain --restart always -v web:/data postgres:17 sleep 1000 >/dev/null
+on 1 sh -ec 'podman run -d --name plain --restart always -v web:/data busybox sleep 1000 >/dev/null
     systemctl kill -s KILL rgkvfs-volume@web'
 has_stopped() { [ "$(on 1 podman inspect -f '{{.State.Running}}' plain)" = false ]; }
 step "a container does not stay up on a dead mount" wait_until 60 has_stopped
@@ -69,8 +39,7 @@ step "and gets its files at its next start" \
     wait_until 60 on 1 sh -c 'podman start plain; podman exec plain test -s /data/log'
 on 1 podman rm --force --time 0 plain >/dev/null
 
-on 1 pkill -KILL --oldest -f '/run/rgkvfs-volumes/db -f'
-step "the database's processes end with their mount" wait_until 60 logged 1 rgkvfs-volume@db "were killed"
+step "the database's processes end with their mount" kill_database_mount db
 step "it starts anew" has_all_rows
 
 restarted() { ! unit_has 3 "$1" MainPID "$2" && unit_has 3 "$1" ActiveState active; }

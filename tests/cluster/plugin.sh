@@ -107,7 +107,8 @@ check "a restored volume is still shared" eval 'container_start 1 web web1 && co
 container_stop web1
 check "--force ignores its users" run 1 plugin remove --force web
 succeeds 1 Create "$(with_options web '{"shared":"true"}')"
-check "a further container gets the new volume of that name" eval 'container_start 2 web new && inside new "! test -e log"'
+check "a further container gets the new volume of that name" \
+    eval 'container_start 2 web new && inside new "! test -e log"'
 check "and the container of the removed one ends" wait_until 30 has_ended web2
 on 1 rmdir /mnt/kv/web
 check "so does one whose directory is removed by hand" wait_until 60 has_ended new

@@ -97,6 +97,16 @@ static void a_copy_of_the_hosts_mount_is_none(void **state)
     assert_false(is_use("\n", "90 80 0:57 / /hostrun/rgkvfs-volumes/db rw" DB));
 }
 
+#define LAYER "/docker/overlay2/0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef/merged"
+
+static void docker_cp_does_not_hide_its_container(void **state)
+{
+    static const char copying[] = "32 20 0:57 / /var/lib" LAYER "/var/lib/app rw" DB;
+    assert_true(is_use(copying, "90 80 0:57 / /var/lib/app rw" DB));
+    assert_false(is_use(copying, "90 80 0:57 / /var/lib" LAYER "/var/lib/app rw" DB));
+    assert_false(is_use(copying, "90 80 0:57 / " LAYER "/var/lib/app rw" DB));
+}
+
 static void other_mounts_are_none(void **state)
 {
     assert_false(is_use(host, "90 80 0:58 / /data rw - fuse.rgkvfs 10.0.0.1:7400 rw,user_id=0\n"));
@@ -123,6 +133,7 @@ int main(void)
         cmocka_unit_test(a_wrong_option_is_explained),
         cmocka_unit_test(a_bind_at_the_containers_own_path_is_a_use),
         cmocka_unit_test(a_copy_of_the_hosts_mount_is_none),
+        cmocka_unit_test(docker_cp_does_not_hide_its_container),
         cmocka_unit_test(other_mounts_are_none),
         cmocka_unit_test(a_pods_bind_keeps_only_its_own_mount_in_use),
     };
