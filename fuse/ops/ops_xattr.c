@@ -155,6 +155,18 @@ static void settled(struct call *call, enum rgkv_err err, const char *why)
         ask(c);
 }
 
+/* A write clears the capabilities when the store gets it, so earlier writes must arrive first. */
+static void set_after_writes(struct call *call, enum rgkv_err err, const char *why)
+{
+    struct handle *h = err ? NULL : handle_uncommitted(call->node, call);
+    if (err)
+        call_reply_err(call, err, why);
+    else if (h)
+        commit_await(h, call, set_after_writes);
+    else
+        handles_settle(call->node, call, settled);
+}
+
 /* NULL: it was answered. */
 static struct xattr_call *begin(fuse_req_t req, fuse_ino_t ino, const char *op, enum kv_op kv, const char *name)
 {
@@ -283,6 +295,8 @@ void fs_setxattr(fuse_req_t req, fuse_ino_t ino, const char *name, const char *v
     no = lifetime_is_xattr(bytes_str(name)) ? lifetime_prepare_set(&c->call, name, &c->value) : 0;
     if (no)
         call_reply_errno(&c->call, no);
+    else if (!strcmp(name, CAPABILITY_XATTR))
+        set_after_writes(&c->call, RGKV_OK, NULL);
     else
         handles_settle(c->call.node, &c->call, settled);
 }

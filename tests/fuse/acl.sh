@@ -59,6 +59,15 @@ check_same "the mode shows the mask" "$(stat -c %a "$work/keeps/$file")" 660
 setfacl --set u::rw,g::-,o::- "$work/lists/$file"
 check_errno EACCES "which does not become the group's right when the list goes" as 5002 cat "$work/keeps/$file"
 
+# ---- a capability that follows a buffered write ----
+
+head -c 9000 /dev/urandom >"$work/program" && setcap cap_net_raw+p "$work/program"
+echo old >"$work/lists/shared/existing"
+for name in fresh existing; do
+    cp --preserve=xattr "$work/program" "$work/lists/shared/$name"
+    check_same "the $name copy keeps it" "$(getcap "$work/lists/shared/$name" | cut -d' ' -f2)" cap_net_raw=p
+done
+
 # ---- options ----
 
 check_same "the option shows" "$(grep -h '^acl' "$work"/{lists,volume,plain}/.ctrl/mount/options | xargs)" \
