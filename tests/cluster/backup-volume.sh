@@ -39,7 +39,7 @@ balances() {
         select sum(delta) from pgbench_history) sums"
 }
 # What the directory itself has.
-own_attributes() { stat -c '%a %u:%g' "$1" && (cd "$1" && getfattr -d . data && getfacl -n . data/PG_VERSION); }
+own_attributes() { stat -c '%a %u:%g' "$1" && (cd "$1" && getfattr -d . data && getfacl -n . data data/PG_VERSION); }
 
 # restores TOOL BLOCK: BLOCK is that of the tool in "Restore one volume".
 restores() {
@@ -56,7 +56,7 @@ restores() {
     kill "$load" && wait "$load"
     sql "insert into marks values ('after $tool'); create table later_$tool as select 1"
     server_stop
-    setfacl -b "$work/db"
+    setfacl -m u:10:rx,d:u:10:rwx "$work/db"
     touch "$data/later" && chmod 700 "$work/db" && setfattr -x user.made_by "$work/db"
     echo "$tool" >/mnt/kv/docs/note
     volume_stop

@@ -7,7 +7,7 @@ limit 180
 # describe DIRECTORY: all that a restore must bring back.
 describe() {
     (cd "$1" && find . -mindepth 1 -printf '%p %y %m %U:%G %Ts %l\n' | sort &&
-        find . -type f | sort | xargs sha256sum && getfacl -n docs docs/note &&
+        find . -type f | sort | xargs sha256sum && getfacl -n docs docs/note && getcap app/data &&
         python3 -c 'import os; print(os.getxattr("app/conf/settings", "user.note"))')
 }
 is_restored() { describe /mnt/kv | diff "$work/original" -; }
@@ -20,6 +20,7 @@ mkdir -p /mnt/kv/app/conf /mnt/kv/docs
 echo old >/mnt/kv/app/conf/settings
 python3 -c 'import os; os.setxattr("/mnt/kv/app/conf/settings", "user.note", b"kept")'
 head -c 3M /dev/urandom >/mnt/kv/app/data
+setcap cap_net_raw+p /mnt/kv/app/data
 ln /mnt/kv/app/data /mnt/kv/app/link
 ln -s conf/settings /mnt/kv/app/symlink
 echo text >/mnt/kv/docs/note && chown 7:8 /mnt/kv/docs/note && chmod 640 /mnt/kv/docs/note
@@ -62,10 +63,12 @@ if has restic "the recipe for restic"; then
     umount /mnt/kv && mount_stop b
     check "in which no file is new or changed" printed '^Files: +0 new, +0 changed, +[1-9][0-9]* unmodified'
     new_cluster
-    check "restic restores into a new cluster" types "Restore all files" 1
+    check "a mount for the restore" types "Restore all files" 1
+    check "restic restores into a new cluster" types "Restore all files" 2
     check "all that was there" is_restored
 fi
 new_cluster
-check "tar restores into a new cluster" types "Restore all files" 2
+check "a mount for the restore" types "Restore all files" 1
+check "tar restores into a new cluster" types "Restore all files" 3
 check "all that was there" is_restored
 done_testing
