@@ -4,8 +4,9 @@
 #include <time.h>
 
 #include "base/quote.h"
-#include "fuse/plugin/attach.h"
 #include "fuse/plugin/known.h"
+#include "fuse/plugin/local.h"
+#include "fuse/plugin/release.h"
 #include "fuse/plugin/removal.h"
 #include "fuse/plugin/settings.h"
 
@@ -24,7 +25,7 @@ enum rgkv_err action_create(const char *name, json_t *options, struct buf *why)
     struct spec spec;
     enum rgkv_err err = spec_parse(options, &spec, why);
     if (!err)
-        err = settings_connect(&c, ACTION_REQUEST_US, why);
+        err = settings_connect(&c, SETTINGS_REQUEST_US, why);
     if (!err)
         err = registry_create(&c, name, &spec, why);
     if (!err)
@@ -36,8 +37,8 @@ enum rgkv_err action_create(const char *name, json_t *options, struct buf *why)
 enum rgkv_err action_remove(const char *name, bool force, struct buf *why)
 {
     struct cluster c;
-    attach_settle(name);
-    enum rgkv_err err = settings_connect(&c, ACTION_REQUEST_US, why);
+    release_settle(name);
+    enum rgkv_err err = settings_connect(&c, SETTINGS_REQUEST_US, why);
     if (!err)
         err = removal_remove(&c, name, force, why);
     if (!err)
@@ -49,7 +50,7 @@ enum rgkv_err action_remove(const char *name, bool force, struct buf *why)
 enum rgkv_err action_restore(const char *removed, const char *name, struct buf *why)
 {
     struct cluster c;
-    enum rgkv_err err = settings_connect(&c, ACTION_REQUEST_US, why);
+    enum rgkv_err err = settings_connect(&c, SETTINGS_REQUEST_US, why);
     if (!err)
         err = removal_restore(&c, removed, name, why);
     cluster_close(&c);
@@ -105,7 +106,7 @@ static enum rgkv_err list_removed(struct cluster *c, struct buf *out, struct buf
 enum rgkv_err action_list(struct buf *out, struct buf *why)
 {
     struct cluster c;
-    enum rgkv_err err = settings_connect(&c, ACTION_REQUEST_US, why);
+    enum rgkv_err err = settings_connect(&c, SETTINGS_REQUEST_US, why);
     if (!err)
         err = list_volumes(&c, out, why);
     if (!err)

@@ -5,8 +5,6 @@
 
 #include "base/json.h"
 
-#define ACTION_REQUEST_US 15000000u /* For each request to the cluster. */
-
 MUST_USE enum rgkv_err action_create(const char *name, json_t *options, struct buf *why); /* See spec_parse(). */
 MUST_USE enum rgkv_err action_remove(const char *name, bool force, struct buf *why);      /* See removal_remove(). */
 /* See removal_restore(). These two names need not be valid. */

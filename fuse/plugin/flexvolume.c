@@ -8,6 +8,7 @@
 #include "fuse/plugin/actions.h"
 #include "fuse/plugin/attach.h"
 #include "fuse/plugin/binds.h"
+#include "fuse/plugin/release.h"
 #include "fuse/plugin/spec.h"
 #include "fuse/setup/files.h"
 #include "fuse/setup/program.h"
@@ -67,7 +68,7 @@ static enum rgkv_err unmount_volume(const char *dir, struct buf *why)
     if (umount2(dir, MNT_DETACH | UMOUNT_NOFOLLOW) && errno != EINVAL && errno != ENOENT) {
         err = file_failure(dir, "unmounted", why);
     } else {
-        detach_volume(json_get_string(pod, "volume"), dir);
+        release_user(json_get_string(pod, "volume"), dir);
         (void)unlink(local_path(LOCAL_PODS_DIR, pod_file_of(dir).name).text);
     }
     json_decref(pod);

@@ -4,6 +4,7 @@
 #include "fuse/plugin/actions.h"
 #include "fuse/plugin/attach.h"
 #include "fuse/plugin/known.h"
+#include "fuse/plugin/release.h"
 #include "fuse/plugin/settings.h"
 #include "loop/clock.h"
 
@@ -141,7 +142,7 @@ static enum rgkv_err call_mount(const struct request *q, json_t *reply, struct b
 /* After an error Podman would count the container as a user for ever, and never send a Mount again. */
 static enum rgkv_err call_unmount(const struct request *q, json_t *reply, struct buf *why)
 {
-    detach_volume(q->name, q->id);
+    release_user(q->name, q->id);
     return RGKV_OK;
 }
 

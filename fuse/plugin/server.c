@@ -13,13 +13,13 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "fuse/plugin/actions.h"
-#include "fuse/plugin/attach.h"
 #include "fuse/plugin/flexvolume.h"
 #include "fuse/plugin/http.h"
 #include "fuse/plugin/known.h"
+#include "fuse/plugin/release.h"
 #include "fuse/plugin/removal.h"
 #include "fuse/plugin/settings.h"
+#include "fuse/plugin/shared.h"
 #include "fuse/setup/files.h"
 #include "fuse/setup/program.h"
 #include "loop/clock.h"
@@ -36,7 +36,7 @@ static void with_cluster(enum rgkv_err (*chore)(struct cluster *c, struct buf *w
 {
     struct cluster c;
     struct buf why = {0};
-    if (!settings_connect(&c, ACTION_REQUEST_US, &why))
+    if (!settings_connect(&c, SETTINGS_REQUEST_US, &why))
         (void)chore(&c, &why);
     cluster_close(&c);
     buf_release(&why);
@@ -57,7 +57,7 @@ static const struct {
     void (*run)(void);
     unsigned pause_s;
 } chores[] = {
-    {attach_tidy, 5}, {attach_check_shared, 10}, {flexvolume_tidy, 5}, {learn_volumes, 30}, {purge_volumes, 600}};
+    {release_unused, 5}, {shared_check_all, 10}, {flexvolume_tidy, 5}, {learn_volumes, 30}, {purge_volumes, 600}};
 
 /* ---- children ---- */
 

@@ -2,7 +2,7 @@
  * request and each chore, which may block; so a restart or an upgrade of the server disturbs no mount.
  *
  *     server.c ──▶ http.c ──▶ protocol.c ─┬─▶ actions.c ──▶ registry.c, removal.c ──▶ records.c    in the cluster
- *     the kubelet ──────▶ flexvolume.c ───┴─▶ attach.c ──▶ supervisor.c ──▶ the mount             on this machine
+ *     the kubelet ──────▶ flexvolume.c ───┴─▶ attach.c, release.c ──▶ supervisor.c ──▶ the mount  on this machine
  */
 #ifndef RGKV_FUSE_PLUGIN_SERVER_H
 #define RGKV_FUSE_PLUGIN_SERVER_H

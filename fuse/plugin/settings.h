@@ -6,6 +6,8 @@
 #include "fuse/mount/options.h"
 #include "fuse/setup/cluster.h"
 
+#define SETTINGS_REQUEST_US 15000000u /* The usual timeout of a request to the cluster. */
+
 struct settings {
     struct addr_list controllers;
     char key[OPTION_BYTES_MAX];     /* The key file. "": the default one. */

@@ -1,6 +1,7 @@
 #include "fuse/plugin/slot.h"
 
 #include <fcntl.h>
+#include <signal.h>
 #include <stdio.h>
 #include <sys/file.h>
 #include <sys/stat.h>
@@ -9,8 +10,6 @@
 #include "fuse/plugin/binds.h"
 #include "fuse/setup/files.h"
 #include "loop/clock.h"
-
-#define LOCK_AGAIN_US 10000u
 
 void slot_init(struct slot *s, const char *name)
 {
@@ -44,7 +43,7 @@ enum rgkv_err slot_lock(struct slot *s, uint64_t until_us, struct buf *why)
 {
     enum rgkv_err err;
     while ((err = try_lock(s)) == RGKV_BUSY && clock_now_us() < until_us)
-        (void)usleep(LOCK_AGAIN_US);
+        (void)usleep(SLOT_POLL_US);
     if (err == RGKV_BUSY)
         return FAILURE(why, err, "an earlier request for the volume %s still waits for the cluster", s->name);
     return err ? file_failure(s->dir.text, "locked", why) : RGKV_OK;
@@ -114,4 +113,27 @@ bool slot_serves(const struct slot *s)
     bool serves = !json_is_true(json_object_get(mount, "stopping")) && slot_supervisor(s) && slot_is_mounted(s);
     json_decref(mount);
     return serves;
+}
+
+bool slot_await_end(const struct slot *s, uint64_t until_us)
+{
+    while (slot_supervisor(s) && clock_now_us() < until_us)
+        (void)usleep(SLOT_POLL_US);
+    return !slot_supervisor(s);
+}
+
+void slot_stop_supervisor(const struct slot *s)
+{
+    pid_t supervisor = slot_supervisor(s);
+    if (supervisor)
+        (void)kill(supervisor, SIGTERM);
+}
+
+bool slot_try_lock(struct slot *s, const char *name, uint64_t until_us)
+{
+    struct buf unused = {0};
+    slot_init(s, name);
+    bool locked = !slot_lock(s, until_us, &unused);
+    buf_release(&unused);
+    return locked;
 }

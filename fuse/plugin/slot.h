@@ -2,7 +2,7 @@
  *
  *     lock       Its holder handles a request for the volume. Only it writes `order` and `users`.
  *     order      The controllers, the key file and the options for the next supervisor.
- *     users      The IDs of the Mount requests, with their counts (attach.c).
+ *     users      The IDs of the Mount requests, with their counts (users.h).
  *     running    The supervisor locks it for its life. Only its holder writes the next two.
  *     mount      The source of the mount, and whether the supervisor is stopping.
  *     failure    Why the mount has failed.
@@ -16,6 +16,8 @@
 
 #include "fuse/plugin/local.h"
 
+#define SLOT_POLL_US 10000u /* Between two checks of a slot. */
+
 struct slot {
     const char *name; /* Valid (spec.h), and borrowed. */
     struct local_path dir, mountpoint;
@@ -25,12 +27,15 @@ struct slot {
 void slot_init(struct slot *s, const char *name);
 /* Makes the directory, and waits for the lock until that time of clock_now_us(). BUSY, IO. */
 MUST_USE enum rgkv_err slot_lock(struct slot *s, uint64_t until_us, struct buf *why);
-void slot_unlock(struct slot *s);  /* It need not be locked. */
+bool slot_try_lock(struct slot *s, const char *name, uint64_t until_us); /* Both steps, without a sentence. */
+void slot_unlock(struct slot *s);                                        /* It need not be locked. */
 void slot_discard(struct slot *s); /* Removes the directory of a locked slot without a supervisor. */
 
 /* Takes the lock of `running`, and returns the descriptor whose close ends it; or -1 with errno. */
 int slot_lock_running(const struct slot *s, bool wait);
-pid_t slot_supervisor(const struct slot *s); /* 0: there is none. The holder of that lock must not call this. */
+pid_t slot_supervisor(const struct slot *s);     /* 0: there is none. The holder of that lock must not call this. */
+void slot_stop_supervisor(const struct slot *s); /* Sends it SIGTERM. */
+bool slot_await_end(const struct slot *s, uint64_t until_us); /* False: a supervisor is still there. */
 /* The source that the mount has or last had. False: there is none. */
 bool slot_source(const struct slot *s, char ret_source[static NAME_MAX + 1]);
 bool slot_is_mounted(const struct slot *s); /* That source is at the mount point. */

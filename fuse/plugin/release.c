@@ -1,0 +1,103 @@
+#include "fuse/plugin/release.h"
+
+#include <sys/mount.h>
+#include <unistd.h>
+
+#include "fuse/plugin/binds.h"
+#include "fuse/plugin/containers.h"
+#include "fuse/plugin/shared.h"
+#include "fuse/plugin/spec.h"
+#include "fuse/plugin/supervisor.h"
+#include "fuse/plugin/users.h"
+#include "loop/clock.h"
+
+#define DETACH_US 3000000u /* With shared_end() it stays below the 5 s that Podman has by default. */
+#define BUSY_AGAIN_US 100000u
+#define IDLE_US 60000000u
+
+/* `used` is the result of containers_sources(). */
+static bool is_in_use(const struct slot *s, const json_t *used)
+{
+    char source[NAME_MAX + 1];
+    struct binds host = {0};
+    if (!slot_source(s, source))
+        return false;
+    binds_read(&host, mount_table_open());
+    bool in_use = !used || json_object_get(used, source) || binds_has_further(&host, source);
+    binds_release(&host);
+    return in_use;
+}
+
+/* umount(2) fails while a program of the host has a file open, as an engine does while it copies an image's files. */
+static bool release_if_unused(const struct slot *s)
+{
+    json_t *used = containers_sources();
+    bool released = !is_in_use(s, used) && (!umount2(s->mountpoint.text, UMOUNT_NOFOLLOW) || errno != EBUSY);
+    json_decref(used);
+    if (released) /* The mount may not have begun yet. */
+        slot_stop_supervisor(s);
+    return released;
+}
+
+/* For a slot without a supervisor. */
+static void finish(struct slot *s)
+{
+    supervisor_clear_up_after(s);
+    shared_end(s);
+    slot_discard(s);
+}
+
+/* The last process of a container may outlive the engine's request by a moment. */
+void release_user(const char *name, const char *id)
+{
+    struct slot s;
+    uint64_t until_us = clock_now_us() + DETACH_US;
+    if (!slot_try_lock(&s, name, until_us))
+        return;
+    bool unused = users_remove(&s, id);
+    while (unused && !release_if_unused(&s) && clock_now_us() < until_us)
+        (void)usleep(BUSY_AGAIN_US);
+    if (slot_await_end(&s, unused ? until_us : 0))
+        finish(&s);
+    slot_unlock(&s);
+}
+
+void release_settle(const char *name)
+{
+    struct slot s;
+    uint64_t until_us = clock_now_us() + DETACH_US;
+    if (slot_try_lock(&s, name, until_us) && slot_await_end(&s, slot_is_mounted(&s) ? 0 : until_us))
+        finish(&s);
+    slot_unlock(&s);
+}
+
+static void release_if_idle(const struct slot *s, const json_t *used)
+{
+    struct users users = users_of(s);
+    bool is_due = !users.any || clock_now_us() >= users.used_us + IDLE_US, was_mounted = slot_is_mounted(s);
+    if (is_in_use(s, used) || (is_due && !release_if_unused(s)))
+        users_note_use(s);
+    else if (is_due && was_mounted)
+        plugin_log("no container uses the volume %s, so it is released", s->name);
+}
+
+void release_unused(void)
+{
+    json_t *names = local_list(LOCAL_SLOTS_DIR), *shares = local_list(LOCAL_SHARES_DIR), *name;
+    json_t *used = json_array_size(names) ? containers_sources() : NULL;
+    size_t i;
+    json_array_extend(names, shares);
+    json_array_foreach(names, i, name) {
+        struct slot s;
+        if (!spec_name_is_valid(json_string_value(name)) || !slot_try_lock(&s, json_string_value(name), 0))
+            continue;
+        if (slot_supervisor(&s))
+            release_if_idle(&s, used);
+        else
+            finish(&s);
+        slot_unlock(&s);
+    }
+    json_decref(names);
+    json_decref(shares);
+    json_decref(used);
+}
