@@ -26,13 +26,14 @@ static bool parse(const char *line, struct mount_entry *ret_e)
 {
     char *rest;
     ret_e->id = (int)strtol(line, &rest, 10);
-    if (sscanf(rest, "%*s %23s %*[^ ] %4095[^ ]", ret_e->device, ret_e->path) != 2)
+    if (sscanf(rest, "%*s %23s %4095[^ ] %4095[^ ]", ret_e->device, ret_e->root, ret_e->path) != 3)
         return false;
     const char *options = strrchr(line, ' '), *owner = options ? strstr(options, OWNER) : NULL;
     ret_e->owner = owner ? (uid_t)strtoul(owner + strlen(OWNER), NULL, 10) : 0;
     const char *type = strstr(line, TYPE), *source = type ? type + strlen(TYPE) : "";
     ret_e->rgkvfs = type != NULL;
     (void)snprintf(ret_e->source, sizeof ret_e->source, "%.*s", (int)strcspn(source, " "), source);
+    unescape(ret_e->root);
     unescape(ret_e->path);
     return true;
 }

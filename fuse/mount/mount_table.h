@@ -14,6 +14,7 @@ struct mount_entry {
     bool rgkvfs;
     uid_t owner; /* Only of a FUSE mount. */
     char path[PATH_MAX];
+    char root[PATH_MAX]; /* The directory of the file system that is at `path`. */
     char source[NAME_MAX + 1]; /* Its beginning, with the escapes of the table. Only of an rgkvfs mount. */
 };
 

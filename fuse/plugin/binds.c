@@ -10,14 +10,26 @@ bool binds_is_of_plugin(const struct mount_entry *e)
     return e->rgkvfs && !e->owner && at && strlen(at + 1) == 8 && strspn(at + 1, "0123456789abcdef") == 8;
 }
 
+/* True if a container has bound the directory of all mount points to the parent of `path`. */
+static bool is_in_bound_directory(const json_t *bound, const char *path)
+{
+    const char *last = strrchr(path, '/');
+    return last && json_object_getn(bound, path, (size_t)(last - path));
+}
+
 void binds_read(struct binds *b, struct mount_table table)
 {
+    json_t *bound = json_object();
     for (struct mount_entry e; mount_table_next(&table, &e);) {
-        if (!binds_is_of_plugin(&e))
+        const char *root_name = strrchr(e.root, '/');
+        if (root_name && !strcmp(root_name, strrchr(LOCAL_MOUNTS_DIR, '/')) && strcmp(e.path, LOCAL_MOUNTS_DIR) != 0)
+            json_object_set_new_nocheck(bound, e.path, json_true());
+        if (!binds_is_of_plugin(&e) || is_in_bound_directory(bound, e.path))
             continue;
         ARRAY_RESERVE_ONE(b->all, b->n, b->cap);
         b->all[b->n++] = (struct bind){.path = mem_strdup(e.path), .source = mem_strdup(e.source)};
     }
+    json_decref(bound);
     mount_table_close(&table);
 }
 

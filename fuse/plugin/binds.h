@@ -19,7 +19,7 @@ struct binds { /* {0} is empty. */
 };
 
 bool binds_is_of_plugin(const struct mount_entry *e); /* The source of such a mount is NAME@RANDOM. */
-/* Adds the table's mounts of the plug-in, and closes the table. */
+/* Adds the table's mounts of the plug-in, except those in a bind of LOCAL_MOUNTS_DIR, and closes the table. */
 void binds_read(struct binds *b, struct mount_table table);
 void binds_release(struct binds *b);
 /* Returns the source of the topmost of these mounts at a path, borrowed; or NULL. */

@@ -9,6 +9,7 @@
 #include "fuse/plugin/spec.h"
 #include "fuse/plugin/supervisor.h"
 #include "fuse/plugin/users.h"
+#include "fuse/setup/files.h"
 #include "loop/clock.h"
 
 #define DETACH_US 3000000u /* With shared_end() it stays below the 5 s that Podman has by default. */
@@ -81,12 +82,25 @@ static void release_if_idle(const struct slot *s, const json_t *used)
         plugin_log("no container uses the volume %s, so it is released", s->name);
 }
 
+/* Adds the names in `dir` that have no slot. */
+static void add_others(json_t *names, const char *dir)
+{
+    json_t *all = local_list(dir), *name;
+    size_t i;
+    json_array_foreach(all, i, name)
+        if (!file_exists(LOCAL_SLOTS_DIR, json_string_value(name)))
+            json_array_append(names, name);
+    json_decref(all);
+}
+
 void release_unused(void)
 {
-    json_t *names = local_list(LOCAL_SLOTS_DIR), *shares = local_list(LOCAL_SHARES_DIR), *name;
+    json_t *names = local_list(LOCAL_SLOTS_DIR), *name;
     json_t *used = json_array_size(names) ? containers_sources() : NULL;
     size_t i;
-    json_array_extend(names, shares);
+    add_others(names, LOCAL_SHARES_DIR);
+    /* Podman would give a container a directory that a script has made in place of a mount. */
+    add_others(names, LOCAL_MOUNTS_DIR);
     json_array_foreach(names, i, name) {
         struct slot s;
         if (!spec_name_is_valid(json_string_value(name)) || !slot_try_lock(&s, json_string_value(name), 0))
@@ -98,6 +112,5 @@ void release_unused(void)
         slot_unlock(&s);
     }
     json_decref(names);
-    json_decref(shares);
     json_decref(used);
 }

@@ -31,11 +31,11 @@ void shared_end(const struct slot *s)
 static bool check(struct cluster *c, const struct slot *s)
 {
     struct buf why = {0};
-    struct top_dir dir;
-    enum rgkv_err err = registry_stat(c, s->name, &dir, &why);
-    bool is_gone = err == RGKV_NOT_FOUND || (!err && dir.ino != users_of(s).ino);
+    struct registry_entry now;
+    enum rgkv_err err = registry_find(c, s->name, &now, &why);
+    bool is_gone = err == RGKV_NOT_FOUND || (!err && (!now.shared || now.dir.ino != users_of(s).ino));
     if (is_gone) {
-        plugin_log("the directory of the volume %s was removed or replaced, so its mount ends", s->name);
+        plugin_log("the shared volume %s was removed or replaced, so its mount ends", s->name);
         (void)umount2(s->mountpoint.text, MNT_DETACH | UMOUNT_NOFOLLOW);
     } else if (!err) {
         (void)!shared_begin(c, s->name, &why);

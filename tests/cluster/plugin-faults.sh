@@ -48,7 +48,7 @@ on 2 umount $volumes/db
 check "an unmount ends the containers, also one in a jail" wait_until 30 eval 'has_ended one && has_ended two'
 check "and leaves no directory" is_gone 2 db
 wait_until 20 eval '! supervisor_of 2 db'
-on 2 mkdir -p $volumes/db/stray
+on 2 mkdir -p $volumes/db/stray $volumes/unmounted/stray
 check "a new Mount takes the volume again" container_start 2 db three
 check_same "with all that was synced" "$(inside three 'xargs <log')" "synced synced"
 succeeds 2 Unmount "$(named db one)"
@@ -152,7 +152,8 @@ check "the mount ends with the last pod" wait_until 20 is_gone 2 claim
 # ---- what nothing uses ----
 
 check "a volume without a container is released" wait_until 90 is_gone 2 forgotten
-check "one with a container is not" inside bystander 'echo hello >file'
+check "and a stray directory is moved away" is_gone 2 unmounted
+check "a volume with a container is not released" inside bystander 'echo hello >file'
 check "even if that is in a jail" is_mounted 2 jailed
 container_stop bystander
 done_testing

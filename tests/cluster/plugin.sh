@@ -110,8 +110,14 @@ succeeds 1 Create "$(with_options web '{"shared":"true"}')"
 check "a further container gets the new volume of that name" \
     eval 'container_start 2 web new && inside new "! test -e log"'
 check "and the container of the removed one ends" wait_until 30 has_ended web2
+on 1 rm /mnt/kv/.volumes/web
+succeeds 1 Create "$(with_options web {})"
+check "so does one whose volume has got an owner" wait_until 60 has_ended new
+on 1 rm /mnt/kv/.volumes/web
+succeeds 1 Create "$(with_options web '{"shared":"true"}')"
+container_start 2 web new
 on 1 rmdir /mnt/kv/web
-check "so does one whose directory is removed by hand" wait_until 60 has_ended new
+check "and one whose directory is removed by hand" wait_until 60 has_ended new
 
 # ---- directories that the plug-in did not make ----
 

@@ -94,6 +94,7 @@ static void a_copy_of_the_hosts_mount_is_none(void **state)
 {
     assert_false(is_use(host, "90 80 0:57 / /run/rgkvfs-volumes/db rw master:9" DB));
     assert_false(is_use(host, "90 80 0:57 / /host" POD " rw" DB));
+    assert_false(is_use(host, "89 80 0:22 /rgkvfs-volumes /all rw - tmpfs tmpfs rw\n90 89 0:57 / /all/db rw" DB));
     assert_false(is_use("\n", "90 80 0:57 / /hostrun/rgkvfs-volumes/db rw" DB));
 }
 
