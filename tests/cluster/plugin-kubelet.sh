@@ -18,7 +18,7 @@ for i in 1 2; do step "running node $i gets the driver" types_block $i "$contain
 
 # claim NAME MODE SHARED
 claim() {
-    on 3 bash -ec "$(block "$containers#k3s" 2 | sed "1s/.*/name=$1 size=1Gi mode=$2 shared=$3/")" >/dev/null
+    on 3 bash -ec "$(block "$containers#A claim in k3s" 1 | sed "1s/.*/name=$1 size=1Gi mode=$2 shared=$3/")" >/dev/null
 }
 # spec CLAIM IMAGE MOUNT [FIELDS]: prints a pod's specification.
 spec() {
@@ -45,7 +45,7 @@ has_no_binds() { ! on "$1" grep /var/lib/kubelet/pods/.*fuse.rgkvfs /proc/1/moun
 # ---- one owner ----
 
 soon='tolerations: [{key: node.kubernetes.io/unreachable, operator: Exists, effect: NoExecute, tolerationSeconds: 0}]'
-step "the recipe makes a claim" types_block 3 "$containers#k3s" 2
+step "the recipe makes a claim" types_block 3 "$containers#A claim in k3s" 1
 deployment db db postgres:17 "mountPath: /var/lib/postgresql/data" "$soon"
 step "the database serves" has_new_table
 step "from a top-level directory with the limit" on 3 sh -c \

@@ -8,11 +8,16 @@ engines_start
 set_up_podman() { podman_prepare "$1" && on "$1" podman load -q <"$work/images/postgres.tar" >/dev/null; }
 for i in 1 2; do step "machine $i has Podman" set_up_podman $i; done
 
-step "the recipe starts the database" types_block 1 $containers#Podman 1
+follows_recipe() {
+    on "$1" sh -c 'printf "%s\n" "$0" >/etc/systemd/system/db.service' "$(block $containers#Podman 1)" &&
+        on "$1" systemctl enable --now db
+}
+
+step "the recipe starts the database" follows_recipe 1
 step "it serves" has_new_table
 step "its files are a top-level directory" wait_until 20 on 3 test -s /mnt/kv/db/PG_VERSION
 step "with the limit" on 3 sh -c 'rgkvfs volumes | grep "^db owner=kv1 .* limit=21474836480 " >/dev/null'
-step "the recipe starts a standby" types_block 2 $containers#Podman 1
+step "the recipe starts a standby" follows_recipe 2
 for unit in rgkvd rgkvfs@mnt-kv rgkvfs-volume@db; do
     step "$unit is the last for the out-of-memory killer" unit_has 1 $unit OOMScoreAdjust -999
 done

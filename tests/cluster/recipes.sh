@@ -11,7 +11,7 @@ short_recipes() {
     awk '!fenced && /^## / { heading = $0; lines = 0 }
         /^ *```/ { fenced = !fenced; shell = fenced && /```sh/; next }
         shell && ++lines == 11 { print heading; long = 1 }
-        END { exit long }' "$source/$setup" "$source/$containers"
+        END { exit long }' "$source/$setup" "$source/$services" "$source/man/rgkv-containers.7.md"
 }
 step "no recipe has more than ten lines of commands" short_recipes
 machines_start
