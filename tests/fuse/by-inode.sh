@@ -291,7 +291,7 @@ def the_backup_recipe_restores_links_that_a_rename_spread_over_top_level_directo
     equal((read(f"{a}/f"), read(f"{a}.live/f")), (b"text", b"text"))
 PY
 check "the manual's backup recipe has --hard-dereference" \
-    grep -q '^tar .*hard-dereference' "$top_srcdir/man/rgkv-backup.7.md"
+    grep -q '^rgkvfs backup .* -- tar .*hard-dereference' "$top_srcdir/man/rgkv-backup.7.md"
 
 # ---- the directory of a mount is renamed ----
 
