@@ -71,4 +71,5 @@ new_cluster
 check "a mount for the restore" types "Restore all files" 1
 check "tar restores into a new cluster" types "Restore all files" 3
 check "all that was there" is_restored
+umount /mnt/kv # A mount that ends under a bind leaves a string of libfuse to its exit, which counts as a leak.
 done_testing
