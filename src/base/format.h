@@ -55,7 +55,8 @@
     X(APPLICATIONS, "0.12.0", "access control lists and file capabilities; the age of the last backup")                \
     X(RESERVES, "0.13.0", "reserves for volumes that are full; fallocate under a limit; private volumes")              \
     X(PAGES, "0.13.0", "reads of a volume from its owner's machine; overwritten pages that free their space")          \
-    X(ROLLBACK, "0.13.0", "snapshots of one volume; rollbacks and clones; volumes that schedules leave out")
+    X(ROLLBACK, "0.13.0", "snapshots of one volume; rollbacks and clones; volumes that schedules leave out")           \
+    X(HEALTH, "0.14.0", "sick machines that give way; damaged copies that repair themselves; one vote for a machine")
 
 enum format {
     FORMAT_NONE, /* not known yet */
