@@ -70,7 +70,8 @@ enum ctrl_metric_label {
     X(NEAR_LIMIT_NAME, gauge,   PRIVATE, NULL, NULL) \
     X(COPY_TOTAL,      gauge,   SHARD,   "rgkv_shard_copy_total_bytes", "Estimate of the bytes that a moving shard sends in all, with old versions and changes.") \
     X(LOCAL_READS,     counter, NONE,    "rgkv_node_local_reads_total", "Reads that the node has served to owners of volumes on its own machine.") \
-    X(ROLLBACK,        gauge,   PRIVATE, NULL, NULL)
+    X(ROLLBACK,        gauge,   PRIVATE, NULL, NULL) \
+    X(COPY_MUST_GO,    gauge,   NONE,    "rgkv_replica_copy_must_go", "1: the member ran full, and can only come back if its copy is deleted.")
 
 enum ctrl_metric {
     CTRL_METRIC_NONE,
