@@ -33,6 +33,7 @@ struct table_mem {
     bool refuse, hold;
     bool has_garbage; /* From a range deletion to the next flush, so that the simulator sees such trims. */
     unsigned cold, asked_now; /* every so many of these has to wait; 0: none */
+    table_mem_read_hook *before_read;
 };
 
 struct table_iter {
@@ -42,8 +43,9 @@ struct table_iter {
     size_t n, cap;
     const struct node *at;
     struct buf to;
-    struct table_mem *now;    /* it may not wait … */
-    bool cold;                /* … and would have to */
+    struct table_mem *table;
+    bool may_wait;
+    enum rgkv_err err;        /* PENDING: it may not wait, and would have to. */
 };
 
 static struct row *row_new(struct bytes key, struct bytes value)
@@ -234,13 +236,26 @@ static void mem_table_free(struct table *t)
     mem_free(t);
 }
 
-static enum rgkv_err mem_get(struct table *t, const struct table_snapshot *s, struct bytes key, struct buf *out)
+static bool is_cold(struct table_mem *t) { return t->cold && ++t->asked_now % t->cold == 0; }
+
+static enum rgkv_err read_error(struct table_mem *t, struct bytes key, bool may_wait)
 {
-    const struct node *n = find(s ? s->root : of(t)->root, key);
+    return t->before_read ? t->before_read(&t->table, key, may_wait) : RGKV_OK;
+}
+
+static enum rgkv_err row_get(const struct node *root, struct bytes key, struct buf *out)
+{
+    const struct node *n = find(root, key);
     if (!n)
         return RGKV_NOT_FOUND;
     buf_put(out, row_value(n->row));
     return RGKV_OK;
+}
+
+static enum rgkv_err mem_get(struct table *t, const struct table_snapshot *s, struct bytes key, struct buf *out)
+{
+    enum rgkv_err err = read_error(of(t), key, true);
+    return err ? err : row_get(s ? s->root : of(t)->root, key, out);
 }
 
 static enum rgkv_err mem_write(struct table *t, const struct table_change *changes, size_t n)
@@ -301,20 +316,24 @@ static struct table_iter *mem_iter(struct table *t, const struct table_snapshot 
 {
     struct table_iter *i = mem_zalloc(sizeof(*i));
     i->root = node_ref(s ? s->root : of(t)->root);
+    i->table = of(t);
+    i->may_wait = true;
     buf_put(&i->to, to);
     mem_iter_seek(i, from);
     return i;
 }
-
-static bool is_cold(struct table_mem *t) { return t->cold && ++t->asked_now % t->cold == 0; }
 
 static bool mem_iter_next(struct table_iter *i)
 {
     if (i->at)
         iter_push_left(i, i->at->right);
     i->at = i->n ? i->path[--i->n] : NULL;
-    i->cold = i->cold || (i->now && is_cold(i->now));
-    if (i->cold || (i->at && i->to.len && bytes_cmp(row_key(i->at->row), buf_bytes(&i->to)) >= 0)) {
+    bool ended = !i->at || (i->to.len && bytes_cmp(row_key(i->at->row), buf_bytes(&i->to)) >= 0);
+    if (!i->err && !i->may_wait && is_cold(i->table))
+        i->err = RGKV_PENDING;
+    if (!i->err && !ended)
+        i->err = read_error(i->table, row_key(i->at->row), i->may_wait);
+    if (i->err || ended) {
         i->at = NULL;
         i->n = 0;
     }
@@ -325,7 +344,7 @@ static bool mem_iter_next(struct table_iter *i)
 
 static struct bytes mem_iter_key(const struct table_iter *i) { return row_key(i->at->row); }
 static struct bytes mem_iter_value(const struct table_iter *i) { return row_value(i->at->row); }
-static enum rgkv_err mem_iter_error(const struct table_iter *i) { return i->cold ? RGKV_PENDING : RGKV_OK; }
+static enum rgkv_err mem_iter_error(const struct table_iter *i) { return i->err; }
 
 static void mem_iter_free(struct table_iter *i)
 {
@@ -339,13 +358,14 @@ static void mem_iter_free(struct table_iter *i)
 
 static enum rgkv_err mem_get_now(struct table *t, struct bytes key, struct buf *out)
 {
-    return is_cold(of(t)) ? RGKV_PENDING : mem_get(t, NULL, key, out);
+    enum rgkv_err err = is_cold(of(t)) ? RGKV_PENDING : read_error(of(t), key, false);
+    return err ? err : row_get(of(t)->root, key, out);
 }
 
 static struct table_iter *mem_iter_now(struct table *t, struct bytes from, struct bytes to)
 {
     struct table_iter *i = mem_iter(t, NULL, from, to);
-    i->now = of(t);
+    i->may_wait = false;
     return i;
 }
 
@@ -410,3 +430,4 @@ void table_mem_crash(struct table *t)
 void table_mem_refuse(struct table *t, bool refuse) { of(t)->refuse = refuse; }
 void table_mem_hold(struct table *t, bool hold) { of(t)->hold = hold; }
 void table_mem_cold(struct table *t, unsigned every) { of(t)->cold = every; }
+void table_mem_before_read(struct table *t, table_mem_read_hook *hook) { of(t)->before_read = hook; }

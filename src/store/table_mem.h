@@ -12,5 +12,8 @@ void table_mem_crash(struct table *t);   /* back to the last flush; snapshots an
 void table_mem_refuse(struct table *t, bool refuse); /* as on a full disk: a write is NO_SPACE */
 void table_mem_hold(struct table *t, bool hold);     /* as on a slow disk: a write is PENDING */
 void table_mem_cold(struct table *t, unsigned every); /* every so many reads that are not to wait would have to; 0: none */
+/* Called before each row is read. An error ends that read. NULL: no read fails. */
+typedef enum rgkv_err table_mem_read_hook(const struct table *t, struct bytes key, bool may_wait);
+void table_mem_before_read(struct table *t, table_mem_read_hook *hook);
 
 #endif

@@ -1,4 +1,5 @@
 /* The test bed of the scenarios: see scenario.h. Every helper drives the simulation until what it wants has happened. */
+#include "store/table_mem.h"
 #include "tests/sim/bed.h"
 #include "tests/unit/kv_save.h"
 
@@ -332,6 +333,21 @@ uint64_t table_bytes(struct sim *s)
     return n;
 }
 
+void keys_leave_memory(struct sim *s, uint64_t gid)
+{
+    within(s, CATCH_UP_US / 1000, truth_caught_up, "all members catch up");
+    table_bytes(s);
+    for (struct sim_machine *m = s->machines; m < s->machines + s->n_machines; m++)
+        for (struct sim_stored *st = m->stored; m->node && st < m->stored + m->n_stored; st++)
+            if (st->gid == gid) {
+                table_mem_flush(st->table);
+                machine_kill(s, m);
+                machine_boot(s, m);
+            }
+    pass(s, 3000);
+    check(s, leader_machine(s, gid) != UINT_MAX, "the restarted group has a leader");
+}
+
 /* The original's: up to 26 ms, one of ten requests and one of ten answers lost; and now and then something much later. */
 void unreliable(struct sim *s)
 {
@@ -471,6 +487,7 @@ static bool run(const struct scenario *what, uint64_t seed, bool verbose, uint64
     s->as_daemons = what->as_daemons;
     s->caches = what->caches;
     s->host_names = what->host_names;
+    s->few_rows_cached = what->few_rows_cached;
     s->upgrades.on = what->old_release;
     for (unsigned i = 0; what->old_release && i < s->n_machines; i++)
         s->machines[i].installed = SIM_RELEASES - 2;
@@ -510,7 +527,8 @@ unsigned scenarios_run(const char *which, uint64_t first, uint64_t last, bool ve
                                        scenarios_third, scenarios_lifetimes, scenarios_caching, scenarios_snapshots, scenarios_verify, scenarios_txns,
                                        scenarios_recovery, scenarios_absent, scenarios_rebuild,
                                        scenarios_holes, scenarios_pages, scenarios_scopes,
-                                       scenarios_clone, scenarios_machines, scenarios_credentials, scenarios_shutdown};
+                                       scenarios_clone, scenarios_machines, scenarios_credentials, scenarios_shutdown,
+                                       scenarios_sick};
     unsigned failed = 0, found = 0;
     for (unsigned t = 0; t < ARRAY_LEN(tables); t++)
         for (const struct scenario *one = tables[t]; one->number && !(failed && only_first); one++)

@@ -152,6 +152,8 @@ static bool is_behind_removed_child(struct bytes key)
 static void loop_read_disk(struct bytes key)
 {
     const struct kv_command *c = loop.command;
+    if (loop.machine->sickness.ever) /* A prefetch stops at a row that cannot be read. */
+        return;
     if (loop.excepted || loop.prefetch_failed || row_is_excepted(c, key) || is_behind_removed_child(key)) {
         loop.sim->counts.disk_reads_excepted++;
         return;
@@ -200,23 +202,27 @@ static enum rgkv_err get(struct table *t, const struct table_snapshot *s, struct
 
 static enum rgkv_err get_now(struct table *t, struct bytes key, struct buf *out)
 {
-    return key_read(t, key, false) ? cache_of(t)->inner->get(t, NULL, key, out) : RGKV_PENDING;
+    return key_read(t, key, false) ? cache_of(t)->inner->get_now(t, key, out) : RGKV_PENDING;
 }
 
-static struct table_iter *iter(struct table *t, const struct table_snapshot *s, struct bytes from, struct bytes to)
+static struct table_iter *iter_new(struct table *t, struct table_iter *inner, struct bytes from, struct bytes to,
+                                   bool may_wait)
 {
     struct cache_iter *i = mem_alloc(sizeof(*i));
-    *i = (struct cache_iter){.cache = cache_of(t), .inner = cache_of(t)->inner->iter(t, s, from, to), .may_wait = true};
+    *i = (struct cache_iter){.cache = cache_of(t), .inner = inner, .may_wait = may_wait};
     buf_put(&i->next, from);
     buf_put(&i->to, to.len ? to : bytes_str("\xff\xff\xff\xff")); /* No row has such a key. */
     return (struct table_iter *)i;
 }
 
+static struct table_iter *iter(struct table *t, const struct table_snapshot *s, struct bytes from, struct bytes to)
+{
+    return iter_new(t, cache_of(t)->inner->iter(t, s, from, to), from, to, true);
+}
+
 static struct table_iter *iter_now(struct table *t, struct bytes from, struct bytes to)
 {
-    struct table_iter *i = iter(t, NULL, from, to);
-    iter_of(i)->may_wait = false;
-    return i;
+    return iter_new(t, cache_of(t)->inner->iter_now(t, from, to), from, to, false);
 }
 
 static bool iter_next(struct table_iter *outer)
@@ -257,7 +263,8 @@ static struct bytes iter_value(const struct table_iter *outer)
 
 static enum rgkv_err iter_error(const struct table_iter *outer)
 {
-    return iter_of(outer)->missed ? RGKV_PENDING : RGKV_OK;
+    const struct cache_iter *i = iter_of(outer);
+    return i->missed ? RGKV_PENDING : i->cache->inner->iter_error(i->inner);
 }
 
 static void iter_free(struct table_iter *outer)
@@ -358,13 +365,16 @@ __typeof__(kv_apply) __real_kv_apply, __wrap_kv_apply;
 enum rgkv_err __wrap_kv_apply(struct kv *k, const struct kv_command *c, struct kv_result *ret_r)
 {
     bool is_surveyed = c->kind == KV_REQUEST && loop.sim && loop.sim->credentials;
+    struct sickness_scope of_node = sickness_enter((struct sickness_scope){.reader = READER_CHECK});
     loop.excepted = true;
     if (is_surveyed)
         credentials_before_apply(loop.sim, k, &c->request);
     loop.command = c;
     loop.n_touched = 0;
     loop.excepted = entry_is_excepted(k, c);
+    sickness_enter(of_node);
     enum rgkv_err err = __real_kv_apply(k, c, ret_r);
+    sickness_enter((struct sickness_scope){.reader = READER_CHECK});
     loop.command = NULL;
     if (!err && loop.sim && kv_txn_failures(k)->count)
         sim_fail(loop.sim, "line %u of a transaction has failed after its check", kv_txn_failures(k)->last.result.line);
@@ -388,6 +398,7 @@ enum rgkv_err __wrap_kv_apply(struct kv *k, const struct kv_command *c, struct k
     loop.excepted = loop.prefetch_failed = false;
     if (!err && c->kind == KV_REQUEST && loop.sim && loop.sim->locks)
         mounts_applied(loop.sim, k, &c->request, ret_r);
+    sickness_enter(of_node);
     return err;
 }
 

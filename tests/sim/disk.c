@@ -76,6 +76,7 @@ static struct sim_stored *stored_open(const struct sim *s, struct sim_machine *m
     }
     if (!st->table)
         st->table = table_new(s, m);
+    sickness_watch(st->table);
     guard(s, m, st, st->table);
     table_mem_hold(st->table, m->tables_behind);
     st->replica = e->replica;
@@ -371,7 +372,7 @@ bool disk_effect(struct sim *s, struct sim_machine *m, const struct node_effect 
         return true;
     case NODE_SNAPSHOT_INSTALL: s->counts.installs++; /* fall through */
     case NODE_COMMIT: case NODE_COMPACT: case NODE_READ_LOG: case NODE_SNAPSHOT_OPEN: case NODE_SNAPSHOT_WRITE: case NODE_SNAPSHOT_DISCARD: case NODE_DELETE_REPLICA:
-        if (e->kind == NODE_DELETE_REPLICA && disk_stored(m, e->replica)->member != s->damaged_member) /* P68 */
+        if (e->kind == NODE_DELETE_REPLICA && !sickness_has_damaged(s, disk_stored(m, e->replica)->member)) /* P68 */
             members_check_delete(s, disk_stored(m, e->replica)->gid, disk_stored(m, e->replica)->incarnation,
                                  disk_stored(m, e->replica)->member);
         job_add(s, m, disk_stored(m, e->replica), e);
@@ -397,13 +398,17 @@ static bool is_dying(const struct sim_stored *st)
 
 static enum rgkv_err open_replica(struct sim *s, struct sim_machine *m, struct sim_stored *st)
 {
-    struct wal_recovered recovered;
+    struct wal_recovered recovered = {0};
     struct buf why = {0};
     char dir[96];
     disk_dir(st, dir, sizeof(dir));
     struct wal_identity id = {node_cluster(m->node), st->gid, st->incarnation, st->member};
     struct wal_options options = {.segment_bytes = 32768, .must_exist = !st->blank, .wanted_after = node_applied_in(st->table)};
-    enum rgkv_err err = wal_open(m->disk, dir, &id, &options, &st->wal, &recovered, &why);
+    enum rgkv_err err = sickness_open_error(m, st);
+    if (err)
+        buf_printf(&why, "cannot open the table in %s: %s", dir, rgkv_err_sentence(err));
+    else
+        err = wal_open(m->disk, dir, &id, &options, &st->wal, &recovered, &why);
     if (err == RGKV_NOT_FOUND) { /* as replica_files_open */
         recovered = (struct wal_recovered){.created = true};
         err = RGKV_OK;
@@ -434,6 +439,8 @@ static void table_replace(struct sim_stored *st)
     table_free(st->table);
     st->table = st->table_new;
     st->table_new = NULL;
+    sickness_watch(st->table);
+    st->damage.rows = st->damage.table = false;
     st->commit_seen = st->applied_seen = st->state_checked = 0;
     st->seen = (struct sim_seen){0};
 }

@@ -6,6 +6,8 @@
 #include <limits.h>
 #include <stdio.h>
 
+#define HUNG_LOOP_US 1000000u /* A loop that waits for a hanging disk notices the cure within this time. */
+
 void machine_init(struct sim *s, unsigned index, bool controller)
 {
     struct sim_machine *m = &s->machines[index];
@@ -53,7 +55,7 @@ static void process_ended(struct sim *s, struct sim_machine *m, bool power)
     buf_release(&m->manifest_pending);
     m->boot++;
     m->paused_until_us = 0;
-    m->ending = false;
+    m->ending = m->sickness.loop_hangs = false;
     caller_machine_died(s, m->index);
 }
 
@@ -133,6 +135,7 @@ void machine_lose_disk(struct sim_machine *m)
     disk_wipe(m);
     vfs_mem_free(m->disk);
     m->disk = vfs_mem_new();
+    m->sickness = (struct sickness){0};
     buf_release(&m->manifest);
     m->has_manifest = false;
 }
@@ -159,7 +162,7 @@ static void gave_up(struct sim *s, struct sim_machine *m, const char *why)
 {
     sim_trace(s, "%s gave up: %s", m->addr, why);
     m->gave_up = true;
-    if (upgrades_needed(m, why) || m->hurt)
+    if (upgrades_needed(m, why) || m->hurt || m->sickness.ever)
         machine_end_soon(s, m, false);
     else
         sim_fail(s, "%s gave up: %s", m->addr, why);
@@ -228,6 +231,8 @@ bool machine_deferred(struct sim *s, const struct sim_event *e)
     bool of_machine = e->kind != SIM_RESTART && e->kind != SIM_FAULT && e->kind != SIM_DIRECTED && e->kind != SIM_MEMBERS &&
                       e->kind != SIM_UPGRADE && e->who < SIM_MACHINES_MAX;
     struct sim_machine *m = of_machine ? &s->machines[e->who] : NULL;
+    if (m && m->node && m->sickness.loop_hangs && s->now_us >= m->paused_until_us)
+        machine_pause(s, m, HUNG_LOOP_US);
     if (!m || !m->node || s->now_us >= m->paused_until_us)
         return false;
     struct sim_event later = *e;
@@ -264,9 +269,11 @@ void machine_step(struct sim *s, struct sim_machine *m, struct node_input *in)
     if (!m->node)
         return;
     in->now_us = machine_clock_us(s, m);
+    struct sickness_scope before = sickness_enter((struct sickness_scope){s, m, READER_LOOP});
     cache_loop_begin(s, m);
     node_step(m->node, in);
     cache_loop_end();
+    sickness_enter(before);
     drain(s, m);
     collect_later(s, m);
 }
@@ -289,9 +296,10 @@ static void tell_space(struct sim *s, struct sim_machine *m)
     if (s->now_us < m->space_told_us + 1000000)
         return;
     m->space_told_us = s->now_us;
+    sickness_keep_full(m);
     enum rgkv_err err = m->disk->ops->free_space(m->disk, ".", &in.disk_free, &in.disk_total);
     ASSERT(err == RGKV_OK);
-    if (m->tables_full && prng_chance(&s->streams.machine, 1, 4))
+    if (m->tables_full && !m->sickness.full && prng_chance(&s->streams.machine, 1, 4))
         disk_tables_refuse(m, false);
     if (m->slow_disk || m->tables_behind)
         disk_tables_hold(m, m->slow_disk && prng_chance(&s->streams.machine, 1, 2));
@@ -301,9 +309,11 @@ static void tell_space(struct sim *s, struct sim_machine *m)
 static void collect(struct sim *s, struct sim_machine *m)
 {
     m->collect_due = false;
+    struct sickness_scope before = sickness_enter((struct sickness_scope){s, m, READER_LOOP});
     cache_loop_begin(s, m);
     bool more = node_collect(m->node);
     cache_loop_end();
+    sickness_enter(before);
     drain(s, m);
     if (more)
         collect_later(s, m);
@@ -328,7 +338,10 @@ static void save_manifest(struct sim *s, struct sim_machine *m, const struct nod
 static void effect(struct sim *s, struct sim_machine *m, const struct node_effect *e)
 {
     unsigned to;
-    if (disk_effect(s, m, e))
+    struct sickness_scope before = sickness_enter((struct sickness_scope){s, m, READER_POOL});
+    bool of_disk = disk_effect(s, m, e);
+    sickness_enter(before);
+    if (of_disk)
         return;
     switch (e->kind) {
     case NODE_SEND:
@@ -395,6 +408,7 @@ void machine_boot(struct sim *s, struct sim_machine *m)
                              .n_controllers = s->n_controllers, .nshards = s->nshards, .snapshot_bytes = s->snapshot_bytes,
                              .logs_bytes = 2 * (uint64_t)MAX(s->snapshot_bytes, 0),
                              .chunk_bytes = s->chunk_bytes, .save_bytes = save_bytes(s, m), .append_entries_max = s->append_entries_max, .manifest = &manifest};
+    o.rows_bytes = s->few_rows_cached ? 1 : 0;
     o.wall_us = SIM_WALL_START_US + s->now_us;
     memcpy(o.addr, m->addr, sizeof(o.addr));
     if (s->host_names)
@@ -486,6 +500,13 @@ static void ended(struct sim *s, struct sim_machine *m, bool power)
     sim_at(s, prng_between(&s->streams.machine, 1000, 2500000), (struct sim_event){.kind = SIM_RESTART, .who = m->index});
 }
 
+static void pool_event(struct sim *s, struct sim_machine *m, const struct sim_event *e)
+{
+    struct sickness_scope before = sickness_enter((struct sickness_scope){s, m, READER_POOL});
+    disk_event(s, m, e);
+    sickness_enter(before);
+}
+
 void machine_event(struct sim *s, const struct sim_event *e)
 {
     struct sim_machine *m = &s->machines[e->who];
@@ -493,7 +514,7 @@ void machine_event(struct sim *s, const struct sim_event *e)
         machine_boot(s, m);
         return;
     }
-    if (!m->node || e->boot != m->boot)
+    if (!m->node || e->boot != m->boot || sickness_defers(s, m, e))
         return;
     switch (e->kind) {
     case SIM_TICK:
@@ -501,7 +522,7 @@ void machine_event(struct sim *s, const struct sim_event *e)
             machine_step(s, m, &(struct node_input){.kind = NODE_TICK});
         break;
     case SIM_COLLECT: collect(s, m); break;
-    case SIM_DISK: case SIM_SAVED: case SIM_FLUSHED: case SIM_TRIMMED: case SIM_WARMED: case SIM_CHUNK: disk_event(s, m, e); break;
+    case SIM_DISK: case SIM_SAVED: case SIM_FLUSHED: case SIM_TRIMMED: case SIM_WARMED: case SIM_CHUNK: pool_event(s, m, e); break;
     case SIM_DIGESTED: verification_digested(s, m, e); break;
     case SIM_MANIFEST: manifest_saved(s, m); break;
     case SIM_CLOSED: machine_step(s, m, &(struct node_input){.kind = NODE_CONN_CLOSED, .conn = e->from + 1}); break;

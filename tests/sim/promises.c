@@ -111,8 +111,9 @@ void durable_check_recovered(struct sim *s, struct sim_machine *m, struct sim_st
     whole.entries = mem_alloc((w->n_kept + w->n_entries) * sizeof(*whole.entries));
     whole.n_entries = 0;
     if (!read_kept(st, &whole) && !(rot_read_failed(s, m, wal_error(st->wal)) && read_kept(st, &whole))) {
-        sim_fail(s, "%s, group %" PRIu64 ": entry %" PRIu64 " cannot be read from its log: %s", m->addr, st->gid,
-                 w->compacted_index - w->n_kept + whole.n_entries + 1, wal_error(st->wal));
+        if (!st->damage.log)
+            sim_fail(s, "%s, group %" PRIu64 ": entry %" PRIu64 " cannot be read from its log: %s", m->addr, st->gid,
+                     w->compacted_index - w->n_kept + whole.n_entries + 1, wal_error(st->wal));
     } else {
         whole.compacted_index -= w->n_kept;
         for (unsigned i = 0; i < w->n_entries; i++) {

@@ -102,6 +102,22 @@ void rot_begin(struct sim *s, struct sim_machine *m)
     buf_release(&names);
 }
 
+bool rot_newest_segment(struct sim_machine *m, const struct sim_stored *st)
+{
+    struct buf names = {0};
+    char dir[96], path[128];
+    bool flipped = false;
+    disk_dir(st, dir, sizeof(dir));
+    unsigned n = m->disk->ops->list(m->disk, dir, &names) ? 0 : names_count(buf_bytes(&names));
+    while (n-- && !flipped) {
+        snprintf(path, sizeof(path), "%s/%s", dir, name_at(buf_bytes(&names), n));
+        uint64_t settled = strstr(path, ".wal") ? settled_bytes(m->disk, path) : 0;
+        flipped = settled > WAL_SEGMENT_HEADER_BYTES && vfs_mem_corrupt(m->disk, path, WAL_SEGMENT_HEADER_BYTES + 1, 0);
+    }
+    buf_release(&names);
+    return flipped;
+}
+
 /* A start skips segments that the table holds. The read of such a segment must find the bit. */
 bool rot_read_failed(struct sim *s, struct sim_machine *m, const char *why)
 {

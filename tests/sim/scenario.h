@@ -26,12 +26,14 @@ struct scenario {
     unsigned extra_s;          /* It may take so much longer than others. */
     bool one_founder;          /* Machine 0 alone founds the controller. */
     bool host_names;           /* The machines are host0, host1, …, so the inventory runs. */
+    bool few_rows_cached;      /* Nodes keep no saved rows in memory, so reads meet a sick table (sickness.h). */
     bool old_release;          /* The release before this one founds the cluster. */
 };
 extern const struct scenario scenarios_ctrl[], scenarios_shard[], scenarios_rule[], scenarios_time[], scenarios_refusal[], scenarios_late[], scenarios_locks[], scenarios_caching[], scenarios_snapshots[], scenarios_verify[]; /* ended by a row without number */
 extern const struct scenario scenarios_third[], scenarios_lifetimes[], scenarios_recovery[], scenarios_txns[], scenarios_clone[];
 extern const struct scenario scenarios_absent[], scenarios_rebuild[], scenarios_holes[], scenarios_shutdown[];
 extern const struct scenario scenarios_pages[];
+extern const struct scenario scenarios_sick[];
 extern const struct scenario scenarios_pins[], scenarios_volumes[], scenarios_machines[], scenarios_credentials[];
 extern const struct scenario scenarios_local_reads[], scenarios_scopes[], scenarios_marks[];
 
@@ -96,6 +98,8 @@ void key_check(struct sim *s, unsigned key);
 void key_lost(struct sim *s, unsigned key); /* the administrator gave its shard up just now */
 void keys_put(struct sim *s, unsigned bytes);
 void keys_check(struct sim *s);
+/* Saves all rows and restarts the machines of the group, so that the next read of each key reads a table. */
+void keys_leave_memory(struct sim *s, uint64_t gid);
 void keys_check_append(struct sim *s);
 /* Reads of all keys that nobody waits for, by one caller (once); how many were answered since. */
 void keys_ask(struct sim *s, unsigned caller);

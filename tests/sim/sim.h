@@ -20,6 +20,7 @@
  *   imports.c     a shard's copy is whole       row_check.c every row could be moved; last_moves.c every shard is moved
  *   invariants.c  raft's, at every step         history.c   what clients saw: linearizability
  *   members.c     members come and go, machines lose their disks
+ *   sickness.c    disks that stay damaged, slow, failing or full
  *   cache.c       the loop reads no row from disk
  *   upgrades.c    machines run different releases, and are upgraded
  *   faults.c      what goes wrong, when         directed.c  what goes wrong at the worst moment
@@ -38,6 +39,7 @@
 #include "node/node.h"
 #include "tests/sim/coverage.h"
 #include "tests/sim/history.h"
+#include "tests/sim/sickness.h"
 #include "tests/sim/streams.h"
 #include "tests/sim/vfs_mem.h"
 
@@ -81,6 +83,7 @@ struct sim_event {
     unsigned boot;             /* an event of an earlier boot of the machine is void */
     uint32_t replica;
     bool up;
+    bool delayed;              /* A slow disk has delayed it already. */
     struct sim_parcel *parcel;
 };
 struct sim_heap {
@@ -122,6 +125,7 @@ struct sim_stored {            /* the files of one replica on one machine: outli
     uint64_t gid, incarnation, member;
     bool blank;                /* a missing log is a new one */
     struct table *table, *table_new;
+    struct damage damage;
     struct sim_durable durable;
     uint64_t in_flight;        /* lowest index of the batch that was being written when the process ended */
     /* of the running process: */
@@ -173,6 +177,7 @@ struct sim_machine {
     bool tables_full;          /* as RocksDB after it met a full disk, until it finds out that there is space */
     bool hurt;                 /* its disk fails: its process may end with a sentence */
     struct sim_rot rot;
+    struct sickness sickness;
     uint64_t paused_until_us;  /* SIGSTOP */
     uint64_t space_told_us;
     uint64_t clock_zero_us, boot_us; /* its monotonic clock began elsewhere … */
@@ -230,6 +235,7 @@ void cache_loop_end(void);
 
 void rot_begin(struct sim *s, struct sim_machine *m);   /* it is down */
 bool rot_read_failed(struct sim *s, struct sim_machine *m, const char *why); /* True: the bit was why, and is back. */
+bool rot_newest_segment(struct sim_machine *m, const struct sim_stored *st); /* Flips a bit for good. False: there is none. */
 void rot_opened(struct sim *s, struct sim_machine *m, const char *dir, enum rgkv_err err);
 
 /* ---- promises.c ---- */
@@ -610,6 +616,8 @@ struct sim {
     bool compares_all_states;  /* The replicas' rows are compared after every step, and not only now and then. */
     bool pieces_damaged;       /* A scenario damages the pieces of moving shards, so their imports must fail. */
     uint64_t damaged_member;   /* Verification finds wrong checksums on its disk. 0: there is none. */
+    struct damaged_members damaged;
+    bool few_rows_cached;      /* scenario.h */
     uint64_t hash;             /* of everything that happened */
     char ring[SIM_RING][192];  /* the last lines of the trace */
     unsigned ring_at;

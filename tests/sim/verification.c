@@ -34,7 +34,7 @@ void verification_end(struct sim *s)
     const struct verify_record *r = verification_record(s);
     for (unsigned i = 0; r && i < r->n_findings; i++) {
         const struct verify_finding *f = &r->findings[i];
-        if (f->fault != FAULT_UNCHECKED && f->member != s->damaged_member)
+        if (f->fault != FAULT_UNCHECKED && !sickness_has_damaged(s, f->member))
             sim_fail(s, "verification calls the sound member %" PRIu64 " %s", f->member, verify_fault_word(f->fault));
     }
 }
@@ -64,16 +64,16 @@ void verification_event(struct sim *s)
 void verification_digest(struct sim *s, struct sim_machine *m, const struct node_effect *e, uint64_t delay_us)
 {
     e->digest->step_bytes = MIN(e->digest->step_bytes, (uint64_t)SMALL_STEP_BYTES << (3 * (m->index % 4)));
-    bool failed = digest_step(e->digest) != RGKV_OK;
+    enum rgkv_err err = digest_step(e->digest);
     s->counts.digests += e->digest->done == e->digest->count;
-    sim_at(s, delay_us,
-           (struct sim_event){
-               .kind = SIM_DIGESTED, .who = m->index, .boot = m->boot, .replica = e->replica, .up = !failed});
+    sim_at(
+        s, delay_us,
+        (struct sim_event){.kind = SIM_DIGESTED, .who = m->index, .boot = m->boot, .replica = e->replica, .from = err});
 }
 
 void verification_digested(struct sim *s, struct sim_machine *m, const struct sim_event *e)
 {
-    enum rgkv_err err = e->up ? RGKV_OK : RGKV_IO;
+    enum rgkv_err err = (enum rgkv_err)e->from;
     if (disk_stored(m, e->replica)->member == s->damaged_member)
         err = RGKV_DAMAGED;
     machine_step(

@@ -50,7 +50,7 @@ struct vfs_mem {
     char **locks;
     size_t n_locks;
     uint64_t capacity, epoch, halt_in, syncs, bytes_read;
-    bool halting, grows;
+    bool halting, grows, writes_fail;
     char error[256];
 };
 
@@ -329,6 +329,8 @@ static bool changing(enum vfs_mem_call call) { return call != VFS_MEM_OPEN && ca
 static enum rgkv_err due(struct vfs_mem *d, enum vfs_mem_call call)
 {
     if (d->halting && d->halt_in == 0)
+        return RGKV_IO;
+    if (d->writes_fail && (call == VFS_MEM_WRITE || call == VFS_MEM_SYNC))
         return RGKV_IO;
     if (d->halting && changing(call))
         d->halt_in--;
@@ -743,6 +745,8 @@ void vfs_mem_fail(struct vfs *v, enum vfs_mem_call call, unsigned nth, enum rgkv
 {
     mem(v)->faults[call] = (struct fault){nth, err};
 }
+
+void vfs_mem_fail_writes(struct vfs *v, bool fail) { mem(v)->writes_fail = fail; }
 
 void vfs_mem_halt_after(struct vfs *v, uint64_t n)
 {

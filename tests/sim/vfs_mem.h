@@ -29,6 +29,7 @@ enum vfs_mem_call {
 };
 /* The nth call of this kind from now on (1 = the next) fails with `err`, once. A failing write writes its first half. */
 void vfs_mem_fail(struct vfs *v, enum vfs_mem_call call, unsigned nth, enum rgkv_err err);
+void vfs_mem_fail_writes(struct vfs *v, bool fail); /* Every write and sync of a file gives IO, also after a crash. */
 /* After n more changing calls (anything but open, read, list) every call fails with IO, until a crash or the process's end. */
 void vfs_mem_halt_after(struct vfs *v, uint64_t n);
 bool vfs_mem_halted(const struct vfs *v);

@@ -1,0 +1,73 @@
+/* Lasting sicknesses of a machine's disk. A sickness outlives the process, and ends with sickness_cure() or with the
+ * loss of the disk. Damage belongs to one replica's table or log, so it also ends when that is deleted or replaced.
+ *
+ * Only the product meets the sickness of a table: the simulator's checks still read all rows. A node keeps recent rows
+ * in memory and then does not read its table, so a scenario calls keys_leave_memory() first.
+ * The controller keeps its state in memory, so its table never makes a read wait. */
+#ifndef RGKV_TESTS_SIM_SICKNESS_H
+#define RGKV_TESTS_SIM_SICKNESS_H
+
+#include "rows/table.h"
+
+#define SICKNESS_HANGS UINT64_MAX /* As a delay: until the cure. */
+#define SICKNESS_CACHE_SLOTS 1024u
+#define SICKNESS_MEMBERS_MAX 64u
+
+struct sim;
+struct sim_event;
+struct sim_machine;
+struct sim_stored;
+
+/* ---- for scenarios ---- */
+
+/* Each read or write of the disk takes `us` longer. A loop that reads an uncached row stands still for as long. */
+void sickness_delay_reads(struct sim *s, struct sim_machine *m, uint64_t us);
+void sickness_delay_writes(struct sim *s, struct sim_machine *m, uint64_t us);
+void sickness_fail_reads(struct sim *s, struct sim_machine *m);  /* Reading or opening any table gives IO. */
+void sickness_fail_writes(struct sim *s, struct sim_machine *m); /* Writing or syncing any log gives IO. */
+void sickness_fill(struct sim *s, struct sim_machine *m);        /* Others take every byte that becomes free. */
+
+/* These damage the machine's replica of group `gid`, and return false if it has none. */
+/* Reading a row whose key contains `text` gives DAMAGED, whether the row exists or not. "": all rows. */
+bool sickness_damage_rows(struct sim *s, struct sim_machine *m, uint64_t gid, const char *text);
+bool sickness_damage_table(struct sim *s, struct sim_machine *m, uint64_t gid); /* Its next opening gives DAMAGED. */
+/* Flips a bit that the next opening reads. Also false if the log has fewer than two batches. */
+bool sickness_damage_log(struct sim *s, struct sim_machine *m, uint64_t gid);
+
+void sickness_cure(struct sim *s, struct sim_machine *m); /* Of all but a damaged log. */
+bool sickness_is_damaged(const struct sim_machine *m);    /* One of its tables or logs still is. */
+
+/* ---- for the simulator ---- */
+
+struct sickness { /* Of one machine. */
+    uint64_t read_us, write_us;
+    bool reads_fail, writes_fail, full;
+    bool loop_hangs;
+    bool ever;                                 /* The disk has had a sickness, so the process may end with an error. */
+    uint64_t fetched_us[SICKNESS_CACHE_SLOTS]; /* By the hash of a key: when a slow read of it ends. 0: never. */
+};
+struct damage { /* Of one replica. */
+    bool rows, table, log;
+    char text[32];
+};
+struct damaged_members { /* All whose replica has ever been damaged. */
+    unsigned n;
+    uint64_t ids[SICKNESS_MEMBERS_MAX];
+};
+bool sickness_has_damaged(const struct sim *s, uint64_t member);
+
+enum table_reader { READER_CHECK, READER_LOOP, READER_POOL };
+struct sickness_scope {
+    struct sim *sim;
+    struct sim_machine *machine;
+    enum table_reader reader;
+};
+/* Says who reads tables from now on. Returns the scope before, which the caller restores with another call. */
+struct sickness_scope sickness_enter(struct sickness_scope scope);
+void sickness_watch(struct table *t); /* Called for each new table in memory. */
+
+bool sickness_defers(struct sim *s, struct sim_machine *m, const struct sim_event *e); /* True: it comes again later. */
+enum rgkv_err sickness_open_error(const struct sim_machine *m, const struct sim_stored *st);
+void sickness_keep_full(struct sim_machine *m); /* Called before the node learns its free space. */
+
+#endif
