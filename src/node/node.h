@@ -82,6 +82,7 @@ enum node_input_kind {
     NODE_DIGESTED,            /* replica, err, why. DAMAGED: the files are */
     NODE_REPLICA_DELETED,     /* replica, err */
     NODE_DISK_SPACE,          /* disk_free, disk_total: now and then */
+    NODE_SPACE_WAIT,          /* full: the manifest or a job of a replica waits for disk space. Now and then */
     NODE_VITALS,              /* memory_bytes, stall_us: now and then; only told on */
     NODE_WALL_CLOCK,          /* wall_us: as in the options, now and then */
     NODE_METRICS,             /* metrics: what the outside counts (scope 0), for the report; copied. Now and then */

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "server/server.h"
+#include "store/headroom.h"
 #include "store/smallfile.h"
 
 #define CLONED_NAME "cloned"
@@ -36,7 +37,7 @@ static enum rgkv_err make_and_lock(struct vfs *v, const char *dir, struct buf *w
 /* What a daemon may have left that died before its first manifest. */
 static bool harmless(const char *name)
 {
-    static const char *const names[] = {"lock", "manifest.tmp", "replicas", "lost+found"};
+    static const char *const names[] = {"lock", "manifest.tmp", "replicas", "lost+found", HEADROOM_NAME};
     for (unsigned i = 0; i < ARRAY_LEN(names); i++)
         if (strcmp(name, names[i]) == 0)
             return true;

@@ -2,6 +2,7 @@
  *
  *     lock        held as long as a daemon runs
  *     manifest    who this node is and which replicas it has (a small file)
+ *     headroom    space for a start on a full disk (store/headroom.h)
  *     cloned      the cluster has refused this directory as a copy: no node starts while this file exists
  *     replicas/   one directory each (server/replica_files.h)
  *     former-N/   the data of an earlier identity, which `rgkvfs connect --fresh` has put aside

@@ -15,7 +15,7 @@ struct replica_stores {
     char *dir;
     struct table_rocks_shared *shared;
     struct store *by_replica;     /* uthash */
-    unsigned n_jobs;
+    unsigned n_jobs, n_waiting;   /* All jobs, and those that wait for space. */
     bool closing;
     struct disk_lane lane;        /* of what concerns all of them */
     struct disk_job trims_end;
@@ -227,10 +227,31 @@ static const struct row *row_of(enum node_effect_kind kind)
     return NULL;
 }
 
+/* The controller comes first: without it no copy is replaced, and nobody learns that the disk is full. */
+static enum headroom_share share_of(const struct job *j)
+{
+    bool is_controller = j->store->files.identity.group == 0;
+    switch (j->row->effect) {
+    case NODE_DELETE_REPLICA: return HEADROOM_ALL;
+    case NODE_OPEN_REPLICA: case NODE_RESET_LOG: return is_controller ? HEADROOM_ALL : HEADROOM_HALF;
+    case NODE_COMMIT: case NODE_FLUSH: case NODE_COMPACT: case NODE_SNAPSHOT_OPEN: case NODE_SNAPSHOT_INSTALL:
+        return is_controller ? HEADROOM_ALL : HEADROOM_NONE;
+    default: return HEADROOM_NONE;
+    }
+}
+
+static enum rgkv_err attempt(void *arg)
+{
+    struct job *j = arg;
+    buf_clear(&j->why);
+    return j->row->work(j);
+}
+
 static void on_work(struct disk_job *d)
 {
     struct job *j = (struct job *)d;
-    j->err = j->row->lane == DISK_ORDERED && j->store->ended ? RGKV_NO_SPACE : j->row->work(j);
+    bool is_void = j->row->lane == DISK_ORDERED && j->store->ended;
+    j->err = is_void ? RGKV_NO_SPACE : headroom_run(j->store->set->options.headroom, share_of(j), attempt, j);
     if (j->err == RGKV_NO_SPACE)
         ballast_release(j->store->set->options.ballast, clock_now_us());
 }
@@ -255,6 +276,7 @@ static void tell(struct job *j)
 static void job_free(struct job *j)
 {
     j->store->set->n_jobs--;
+    j->store->set->n_waiting -= j->told_full;
     kv_free(j->kv);
     wal_batch_release(&j->batch);
     wal_recovered_release(&j->recovered);
@@ -322,6 +344,7 @@ static bool wait_for_space(struct job *j)
         return false;
     if (!j->told_full)
         tell_full(j);
+    s->set->n_waiting += !j->told_full;
     j->told_full = true;
     buf_clear(&j->why);
     s->retry_us = clock_now_us() + (j->row->effect == NODE_SNAPSHOT_INSTALL ? REPLICA_STORE_TABLE_RETRY_US : REPLICA_STORE_RETRY_US);
@@ -428,6 +451,8 @@ void replica_stores_sweep(struct replica_stores *s, uint64_t now_us)
             store_free(t);
     }
 }
+
+bool replica_stores_wait_for_space(const struct replica_stores *s) { return s->n_waiting; }
 
 void replica_stores_memory(const struct replica_stores *s, struct table_rocks_memory *ret_m) { table_rocks_memory(s->shared, ret_m); }
 

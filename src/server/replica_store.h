@@ -7,6 +7,7 @@
 #include "loop/pool.h"
 #include "node/node.h"
 #include "store/ballast.h"
+#include "store/headroom.h"
 #include "store/table_rocks.h"
 #include "store/vfs.h"
 
@@ -20,6 +21,7 @@ struct replica_stores_options {
     struct pool *pool;
     struct vfs *vfs;
     struct ballast *ballast;
+    struct headroom *headroom;
     const char *dir;                    /* DATA/replicas; copied */
     uint64_t table_budget_bytes;        /* cache and write buffers of all tables */
     int compaction_nice;                /* table_rocks.h */
@@ -33,6 +35,7 @@ MUST_USE enum rgkv_err replica_stores_new(const struct replica_stores_options *o
 /* Is it one of those that this module does? Takes a commit's batch. */
 bool replica_stores_effect(struct replica_stores *s, struct node_effect *e);
 void replica_stores_sweep(struct replica_stores *s, uint64_t now_us); /* now and then: what waits for space, what is gone */
+bool replica_stores_wait_for_space(const struct replica_stores *s); /* True if a job of any replica does. */
 void replica_stores_memory(const struct replica_stores *s, struct table_rocks_memory *ret_m); /* blocks; on any thread */
 /* Nothing is stepped any more; what runs is finished in the background (uv_run waits for it). */
 void replica_stores_close(struct replica_stores *s);

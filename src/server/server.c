@@ -29,6 +29,7 @@ struct server {
     uv_loop_t *loop;
     struct vfs *vfs;
     struct ballast *ballast;
+    struct headroom *headroom;
     struct server_events events;
     void *arg;
     char *data_dir;
@@ -249,13 +250,19 @@ enum rgkv_err server_manifest_load(struct vfs *v, const char *data_dir, struct m
     return err;
 }
 
-static void save_work(struct disk_job *j)
+static enum rgkv_err write_manifest(void *arg)
 {
-    struct server *s = CONTAINER_OF(j, server, save);
+    struct server *s = arg;
     char path[VFS_PATH_BYTES];
     vfs_path(path, s->data_dir, "manifest");
     buf_clear(&s->save_why);
-    s->save_err = small_file_write(s->vfs, path, buf_bytes(&s->manifest), &s->save_why);
+    return small_file_write(s->vfs, path, buf_bytes(&s->manifest), &s->save_why);
+}
+
+static void save_work(struct disk_job *j)
+{
+    struct server *s = CONTAINER_OF(j, server, save);
+    s->save_err = headroom_run(s->headroom, HEADROOM_ALL, write_manifest, s);
     buf_put_u8(&s->save_why, 0);
 }
 
@@ -294,6 +301,7 @@ static void look_work(struct disk_job *j)
 {
     struct server *s = CONTAINER_OF(j, server, look);
     replica_stores_memory(s->stores, &s->memory_seen);
+    headroom_fill(s->headroom);
     s->space_err = ballast_measure(s->ballast, clock_now_us(), &s->space_free, &s->space_total);
 }
 
@@ -435,6 +443,12 @@ static void tell_vitals(struct server *s)
     step(s, &(struct node_input){.kind = NODE_VITALS, .memory_bytes = resident, .stall_us = lag_longest(&s->lag).stood_us});
 }
 
+static void tell_space_wait(struct server *s)
+{
+    bool waits = s->save_waits || replica_stores_wait_for_space(s->stores);
+    step(s, &(struct node_input){.kind = NODE_SPACE_WAIT, .full = waits});
+}
+
 /* ---- what is counted out here ---- */
 
 static void tell_metrics(struct server *s)
@@ -477,6 +491,7 @@ static void on_sweep(uv_timer_t *timer)
     links_sweep(s->links, now);
     replica_stores_sweep(s->stores, now);
     look(s);
+    tell_space_wait(s);
     if (s->save_waits && !s->save_runs)
         save_run(s);
     memory_limit_check(&s->memory_limit, now);
@@ -510,7 +525,7 @@ static enum rgkv_err start_stores(struct server *s, const struct server_options 
     char dir[VFS_PATH_BYTES];
     vfs_path(dir, s->data_dir, "replicas");
     return replica_stores_new(&(struct replica_stores_options){.pool = s->pool, .vfs = s->vfs, .ballast = s->ballast, .dir = dir,
-        .table_budget_bytes = o->table_budget_bytes, .compaction_nice = o->compaction_nice,
+        .headroom = s->headroom, .table_budget_bytes = o->table_budget_bytes, .compaction_nice = o->compaction_nice,
         .segment_bytes = segment_bytes(o->node.snapshot_bytes), .step = on_stored,
         .line = on_store_line, .arg = s}, &s->stores, why);
 }
@@ -624,6 +639,7 @@ enum rgkv_err server_new(const struct server_options *o, struct server **ret_s, 
     }
     s->data_dir = mem_strdup(o->data_dir);
     s->ballast = ballast_new(s->vfs, s->data_dir);
+    s->headroom = headroom_new(s->vfs, s->data_dir);
     start_loop(s, o);
     if ((err = start(s, o, why))) {
         server_close(s);
@@ -690,6 +706,7 @@ void server_free(struct server *s)
     buf_release(&s->manifest);
     buf_release(&s->save_why);
     ballast_free(s->ballast);
+    headroom_free(s->headroom);
     mem_free(s->data_dir);
     mem_free(s);
 }

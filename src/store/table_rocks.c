@@ -33,6 +33,7 @@
 #define WRITE_BUFFER_BLOOM 0.05 /* of the buffer's size */
 #define BLOOM_BITS_PER_KEY 10
 #define BLOCK_BYTES 8192u
+#define MANIFEST_STEP_BYTES (64u << 10) /* RocksDB would allocate 4 MiB, and so take the headroom at a start. */
 #define DELETIONS_MAX 16384u   /* in a write buffer, if they are a third of it */
 #define DELETION_PARTS 8u      /* A deletion that scans seldom meet counts as one of so many parts. */
 #define DELETIONS_DENSE 15360u /* of as many neighbours in a file. Writes in place reach three quarters, and must not rewrite level 1 at each flush */
@@ -121,6 +122,7 @@ static rocksdb_options_t *options_new(const struct table_rocks_shared *s, const 
     rocksdb_options_set_stats_dump_period_sec(o, 0);
     rocksdb_options_set_stats_persist_period_sec(o, 0);
     rocksdb_options_set_skip_stats_update_on_db_open(o, 1);
+    rocksdb_options_set_manifest_preallocation_size(o, MANIFEST_STEP_BYTES);
     rocksdb_options_set_max_open_files(o, 512);
     set_blocks(o, s);
     return with_named_options(o);

@@ -39,7 +39,7 @@ static json_t *account_json(const struct node *n)
 {
     json_t *served = json_array(), *replicas = json_array();
     uint32_t nshards = 0;
-    bool full = false, follows = false;
+    bool full = n->waits_for_space, follows = false;
     for (unsigned i = 0; i < n->n_replicas; i++) {
         const struct replica *r = n->replicas[i];
         nshards = r->desc.nshards;

@@ -13,7 +13,7 @@ small_disk_start $((30 * mib))m || exit 1
 kv=$work/a
 store() { mkdir -p "$kv/$1" && head -c $(($2 * mib << 20)) /dev/urandom >"$kv/$1/file" || fail "the file in $1"; }
 shard_of() { "$builddir/key_shard" "$shards" "$1" | cut -d ' ' -f 1; }
-used_kib() { du -sk "$work/node$1" 2>/dev/null | cut -f 1; } # Without the ballast.
+used_kib() { du -sk --exclude=headroom "$work/node$1" 2>/dev/null | cut -f 1; } # Also without the ballast.
 log_is_short() { [ "$(du -sk "$work/node$1"/replicas/101-*/wal | cut -f 1)" -lt 4096 ]; }
 
 # The new rows come before the removed ones in the table.
