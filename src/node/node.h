@@ -125,7 +125,7 @@ enum node_effect_kind {
     NODE_FLUSH,               /* replica: make the table durable */
     NODE_TRIM,                /* replica, from, to (taken), number: give the space of rows back that are gone from this range of the table, if it
                                  takes more than so many bytes. Without a range: table_rocks_trim_garbage, and `number`
-                                 says whether space is short */
+                                 is its enum table_pressure */
     NODE_PREFETCH,            /* replica, number, from (taken): kv_prefetch of this list. That it takes long holds up only who waits for it */
     NODE_COMPACT,             /* replica, index: wal_compact */
     NODE_READ_LOG,            /* replica, fetch: wal_read */

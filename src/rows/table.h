@@ -38,6 +38,9 @@ struct table_change {
     struct bytes end;     /* TABLE_DELETE_RANGE: [key, end) */
 };
 
+/* How urgently the space of deleted rows is needed. */
+enum table_pressure { TABLE_HAS_ROOM, TABLE_SPACE_SHORT, TABLE_DISK_FULL };
+
 struct table_ops {
     void (*free)(struct table *t);
     /* snapshot NULL = newest. Appends the value to `out` (which is not cleared). NOT_FOUND. */

@@ -18,6 +18,7 @@
 #define WORTH_PARTS 4u          /* One byte of garbage is worth rewriting so many, … */
 #define NEIGHBOUR_PARTS 8u      /* … or so many beside a chosen note, … */
 #define PATIENT_PARTS 16u       /* … or so many, if no more garbage comes or space is short. */
+#define LAST_RESORT_PARTS 128u  /* On a full disk. Overwrites of all its data leave about so much before ENOSPC. */
 #define SAMPLE_ONE_IN 8u        /* Of deleted rows. Measuring each would cost more than deleting it. */
 #define QUIET_BYTES (32u << 10) /* Less new garbage between two looks is none. */
 /* The key of a data row (rows/rows.h) is the generation's prefix, the chunk and the revision. */
@@ -434,6 +435,23 @@ const struct garbage_note *garbage_choose(struct garbage *g, bool space_is_short
         return note;
     choose_ripe(g, space_is_short);
     return next_chosen(g);
+}
+
+const struct garbage_note *garbage_last_resort(struct garbage *g)
+{
+    for (;;) {
+        struct garbage_note *best = NULL;
+        ARRAY_FOR_EACH(struct garbage_note, note, g->notes, g->n)
+            if (dead(note) > MAX(note->bytes, note_bytes(g)) / LAST_RESORT_PARTS &&
+                (!best || density(note) > density(best)))
+                best = note;
+        if (!best)
+            return NULL;
+        uint64_t before = dead(best);
+        note_refresh(g, best);
+        if (dead(best) >= before)
+            return best;
+    }
 }
 
 void garbage_take(struct garbage *g, const struct garbage_note *note, struct bytes end)

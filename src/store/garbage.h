@@ -45,6 +45,8 @@ bool garbage_is_quiet(const struct garbage *g); /* The last looks saw hardly any
 
 /* Returns the note to compact next, or NULL. It is valid until the next call of this module. */
 const struct garbage_note *garbage_choose(struct garbage *g, bool space_is_short);
+/* The same for a full disk, on which garbage_choose() has found nothing: the densest note, even if it is thin. */
+const struct garbage_note *garbage_last_resort(struct garbage *g);
 /* Moves the part of that note before `end` to g->taken. `end` lies behind its start, and at most at its end. */
 void garbage_take(struct garbage *g, const struct garbage_note *note, struct bytes end);
 void garbage_taken_ends(struct garbage *g, bool compacted); /* A piece that was not compacted is noted again. */

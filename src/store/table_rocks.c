@@ -358,8 +358,10 @@ static enum rgkv_err job_begin(struct table_rocks *t, struct long_job *ret_j)
     if (err == RGKV_NO_SPACE)
         err = table_rocks_recover(t);
     *ret_j = (struct long_job){.reopens = t->reopens, .written = t->unflushed.written};
-    if (!err)
+    if (!err) {
+        table_rocks_levels_follow(t);
         pthread_rwlock_rdlock(&t->in_use);
+    }
     pthread_mutex_unlock(&t->writing);
     return err;
 }

@@ -26,7 +26,7 @@ MUST_USE enum rgkv_err table_rocks_flush(struct table *t);
 MUST_USE enum rgkv_err table_rocks_trim(struct table *t, struct bytes from, struct bytes to);
 /* Trims one piece of the ranges in which deleted rows are worth it (store/garbage.h). If *ret_compacted, the next call
  * may follow at once; otherwise some seconds later. One call at a time for each table. */
-MUST_USE enum rgkv_err table_rocks_trim_garbage(struct table *t, bool space_is_short, bool *ret_compacted);
+MUST_USE enum rgkv_err table_rocks_trim_garbage(struct table *t, enum table_pressure pressure, bool *ret_compacted);
 /* Reads the files' blocks of [from, to) from the disk itself, and verifies their checksums. The first call with a
  * snapshot also reads those of the machine's own rows. DAMAGED: one is wrong, or the disk cannot read it. Other errors
  * say nothing about the files. Blocks; any thread, but one at a time for each snapshot. */

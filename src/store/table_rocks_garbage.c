@@ -95,13 +95,16 @@ static void piece_end(struct table_rocks *t, const struct garbage_note *note, bo
 }
 
 /* Sets g->notes.taken, or returns false. A compaction keeps the rows that a snapshot of the table can see. */
-static bool take_piece(struct table_rocks *t, bool space_is_short)
+static bool take_piece(struct table_rocks *t, enum table_pressure pressure)
 {
+    const bool space_is_short = pressure != TABLE_HAS_ROOM;
     struct garbage *notes = &t->garbage->notes;
     struct buf end = {0};
     pthread_rwlock_rdlock(&t->in_use);
     bool may = t->db && (space_is_short || !table_rocks_property(t, "rocksdb.num-snapshots"));
     const struct garbage_note *note = may ? garbage_choose(notes, space_is_short) : NULL;
+    if (may && !note && pressure == TABLE_DISK_FULL)
+        note = garbage_last_resort(notes);
     if (note) {
         piece_end(t, note, space_is_short, &end);
         garbage_take(notes, note, buf_bytes(&end));
@@ -127,15 +130,15 @@ static enum rgkv_err trim_piece(struct table_rocks *t, const struct garbage_note
     return space_is_short ? table_rocks_trim(&t->table, from, to) : table_rocks_rewrite(t, from, to);
 }
 
-enum rgkv_err table_rocks_trim_garbage(struct table *table, bool space_is_short, bool *ret_compacted)
+enum rgkv_err table_rocks_trim_garbage(struct table *table, enum table_pressure pressure, bool *ret_compacted)
 {
     struct table_rocks *t = table_rocks_of(table);
     struct table_rocks_garbage *g = t->garbage;
     const struct garbage_note *piece = &g->notes.taken;
     pthread_mutex_lock(&g->lock);
-    bool taken = take_piece(t, space_is_short);
+    bool taken = take_piece(t, pressure);
     pthread_mutex_unlock(&g->lock);
-    enum rgkv_err err = taken ? trim_piece(t, piece, space_is_short) : RGKV_OK;
+    enum rgkv_err err = taken ? trim_piece(t, piece, pressure != TABLE_HAS_ROOM) : RGKV_OK;
     *ret_compacted = taken && !err && !trims_have_ended(t->shared);
     pthread_mutex_lock(&g->lock);
     uint64_t gone = *ret_compacted ? piece->dead_bytes : 0;

@@ -2,7 +2,10 @@
  *
  * Every deletion passes the compaction of level 0, and that rewrites all of levels 0 and 1. If their rows do not fit
  * into the free space, a full disk never gets any space back. So these levels shrink while the disk fills, and writes
- * wait for compactions that lag behind. The lower levels keep their sizes. */
+ * wait for compactions that lag behind. The lower levels keep their sizes.
+ *
+ * The same bound cuts each new file where it overlaps too much of the level below. A file that was cut for a larger
+ * bound may never fit its compaction. So the sizes are also adapted after each opening, and before each trim. */
 #include "store/table_rocks_internal.h"
 
 #include <libgen.h>
@@ -82,16 +85,21 @@ static uint64_t upper_bytes(struct table_rocks *t)
     return (numbers[2] + numbers[5]) << 20;
 }
 
-bool table_rocks_levels_admit(struct table_rocks *t)
+uint64_t table_rocks_levels_follow(struct table_rocks *t)
 {
     struct statvfs s;
-    bool reopened = t->levels.reopens != t->reopens;
-    if (reopened)
-        t->levels = (struct table_rocks_levels){.reopens = t->reopens};
     if (statvfs(t->dir, &s) != 0 || !s.f_blocks)
-        return true;
+        return UINT64_MAX;
     uint64_t free_bytes = (uint64_t)s.f_bavail * s.f_frsize;
     follow(t, free_bytes);
+    return free_bytes;
+}
+
+bool table_rocks_levels_admit(struct table_rocks *t)
+{
+    bool reopened = t->levels.reopens != t->reopens;
+    t->levels.reopens = t->reopens;
+    uint64_t free_bytes = table_rocks_levels_follow(t);
     /* A compaction that fails again and again must not keep out the deletions that would let it succeed. */
     if (reopened || free_bytes >= (uint64_t)FREE_PARTS * LEVEL_BYTES)
         return true;

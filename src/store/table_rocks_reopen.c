@@ -93,10 +93,13 @@ enum rgkv_err table_rocks_open_database(struct table_rocks *t, const char *setti
             err = open_with(t, settings, &message);
         }
     }
-    if (!err)
+    if (!err) {
         table_rocks_remove_leftovers(t);
-    else if (why)
+        t->levels.halvings = 0;
+        table_rocks_levels_follow(t);
+    } else if (why) {
         buf_put(why, buf_bytes(&message));
+    }
     buf_release(&message);
     return err;
 }

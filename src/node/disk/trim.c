@@ -49,9 +49,11 @@ void trim_reclaim(struct node *n, struct replica *r)
 }
 
 /* A compaction needs room for its output, so garbage goes well before the disk is full. */
-static bool garbage_presses(const struct node *n, const struct replica *r)
+static enum table_pressure garbage_pressure(const struct node *n, const struct replica *r)
 {
-    return space_is_short(n, r) || replica_disk_full(n, r) || n->disk_free < MIN(n->disk_total / 10, TRIM_ROOM_BYTES);
+    if (space_is_short(n, r) || replica_disk_full(n, r))
+        return TABLE_DISK_FULL;
+    return n->disk_free < MIN(n->disk_total / 10, TRIM_ROOM_BYTES) ? TABLE_SPACE_SHORT : TABLE_HAS_ROOM;
 }
 
 /* Returns false at the end of the round. */
@@ -65,7 +67,7 @@ static bool next_trim(const struct node *n, struct replica *r, struct node_effec
         return true;
     }
     r->trim.phase = TRIM_GARBAGE;
-    *e = (struct node_effect){.kind = NODE_TRIM, .replica = r->id, .number = garbage_presses(n, r)};
+    *e = (struct node_effect){.kind = NODE_TRIM, .replica = r->id, .number = garbage_pressure(n, r)};
     return r->table->ops->has_garbage(r->table);
 }
 

@@ -149,7 +149,7 @@ static unsigned look(unsigned times)
 {
     unsigned compactions = 0;
     for (bool compacted; times && t->ops->has_garbage(t); times -= !compacted) {
-        assert_int_equal(table_rocks_trim_garbage(t, false, &compacted), RGKV_OK);
+        assert_int_equal(table_rocks_trim_garbage(t, TABLE_HAS_ROOM, &compacted), RGKV_OK);
         compactions += compacted;
     }
     return compactions;

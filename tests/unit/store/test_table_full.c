@@ -7,6 +7,7 @@
 #include <glob.h>
 #include <pthread.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
@@ -52,6 +53,14 @@ static off_t reserved_bytes; /* By the last call. */
 int posix_fallocate(int fd, off_t offset, off_t len)
 {
     reserved_bytes = len;
+    return 0;
+}
+
+static _Atomic uint64_t free_mib; /* Of a disk of 4 GiB. 0: the size is not known. */
+
+int statvfs(const char *restrict file, struct statvfs *restrict buf)
+{
+    *buf = (struct statvfs){.f_frsize = 1 << 20, .f_blocks = free_mib ? 4096 : 0, .f_bavail = free_mib};
     return 0;
 }
 
@@ -320,6 +329,38 @@ static void the_reserve_has_room_for_a_large_manifest(void **state)
     assert_in_range(manifest.st_size, 10 * sizeof(key), reserved_bytes);
 }
 
+/* RocksDB writes its present options into a new file with each change. */
+static uint64_t largest_compaction_mib(const char *pattern)
+{
+    const char name[] = "  max_compaction_bytes=";
+    char line[4096];
+    uint64_t bytes = 0;
+    glob_t found;
+    assert_int_equal(glob(in_store_dir(pattern), 0, NULL, &found), 0);
+    FILE *f = fopen(found.gl_pathv[found.gl_pathc - 1], "r");
+    assert_non_null(f);
+    while (fgets(line, sizeof(line), f))
+        if (text_starts(line, name))
+            bytes = strtoull(line + strlen(name), NULL, 10);
+    assert_int_equal(fclose(f), 0);
+    globfree(&found);
+    return bytes >> 20;
+}
+
+/* No write need follow, and a trim would then make files whose compaction never fits. */
+static void compactions_fit_the_free_space_after_each_opening(void **state)
+{
+    free_mib = 100;
+    struct table *t = table_at("levels");
+    assert_in_range(largest_compaction_mib("levels/OPTIONS-*"), 1, free_mib / 2);
+    change(t, TABLE_PUT, "a", "");
+    flush_fails(t, ENOSPC);
+    flush_at_last(t);
+    assert_in_range(largest_compaction_mib("levels/OPTIONS-*"), 1, free_mib / 2);
+    table_free(t);
+    free_mib = 0;
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -333,6 +374,7 @@ int main(void)
         cmocka_unit_test(an_older_snapshot_fails_and_keeps_its_current_row),
         cmocka_unit_test(readers_on_other_threads_miss_no_row),
         cmocka_unit_test(the_reserve_has_room_for_a_large_manifest),
+        cmocka_unit_test(compactions_fit_the_free_space_after_each_opening),
     };
     return cmocka_run_group_tests_name("table full", tests, group_setup, group_teardown);
 }

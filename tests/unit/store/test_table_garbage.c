@@ -74,12 +74,12 @@ static void delete_files(unsigned first, unsigned end, unsigned step)
 }
 
 /* Returns the bytes that the table's files lost. */
-static uint64_t trim(bool space_is_short)
+static uint64_t trim(enum table_pressure pressure)
 {
     uint64_t before = on_disk();
     for (unsigned looks = 0; looks < GARBAGE_SETTLED_LOOKS && t->ops->has_garbage(t);) {
         bool compacted;
-        assert_int_equal(table_rocks_trim_garbage(t, space_is_short, &compacted), RGKV_OK);
+        assert_int_equal(table_rocks_trim_garbage(t, pressure, &compacted), RGKV_OK);
         looks += !compacted;
     }
     return before - MIN(before, on_disk());
@@ -91,7 +91,7 @@ static void a_tenth_returns(unsigned bytes)
     fill(bytes);
     unsigned first = n_files / 2, end = first + n_files / 10;
     delete_files(first, end, 1);
-    assert_in_range(trim(false), TABLE_BYTES * 0.07, TABLE_BYTES * 0.11);
+    assert_in_range(trim(TABLE_HAS_ROOM), TABLE_BYTES * 0.07, TABLE_BYTES * 0.11);
     for (unsigned i = first - 1; i <= end; i++) {
         struct rowkey key = key_of(i, 0);
         assert_int_equal(table_get(t, NULL, rowkey_bytes(&key), &row),
@@ -118,15 +118,24 @@ static void a_scattered_tenth_stays_until_space_is_short(void **state)
 {
     fill(10000);
     delete_files(0, n_files, 10);
-    assert_int_equal(trim(false), 0);
-    assert_true(trim(true) > TABLE_BYTES * 0.07);
+    assert_int_equal(trim(TABLE_HAS_ROOM), 0);
+    assert_true(trim(TABLE_SPACE_SHORT) > TABLE_BYTES * 0.07);
+}
+
+/* Overwrites in a large file leave so little in each range. */
+static void thin_garbage_returns_on_a_full_disk(void **state)
+{
+    fill(10000);
+    delete_files(0, n_files, 30);
+    assert_true(trim(TABLE_SPACE_SHORT) < TABLE_BYTES * 0.3 / 30);
+    assert_true(trim(TABLE_DISK_FULL) > TABLE_BYTES * 0.6 / 30);
 }
 
 static void a_scattered_third_returns(void **state)
 {
     fill(10000);
     delete_files(0, n_files, 3);
-    assert_true(trim(false) > TABLE_BYTES * 0.7 / 3);
+    assert_true(trim(TABLE_HAS_ROOM) > TABLE_BYTES * 0.7 / 3);
 }
 
 static void garbage_waits_for_a_snapshot_that_sees_it(void **state)
@@ -134,10 +143,10 @@ static void garbage_waits_for_a_snapshot_that_sees_it(void **state)
     fill(2000000);
     struct table_snapshot *s = table_snapshot(t);
     delete_files(0, 5, 1);
-    assert_int_equal(trim(false), 0);
+    assert_int_equal(trim(TABLE_HAS_ROOM), 0);
     assert_true(t->ops->has_garbage(t));
     table_snapshot_free(t, s);
-    assert_true(trim(false) > 9000000);
+    assert_true(trim(TABLE_HAS_ROOM) > 9000000);
 }
 
 /* A copy of the directory is what a crash leaves. */
@@ -151,7 +160,7 @@ static void a_crash_after_the_deletion_does_not_keep_the_space(void **state)
     assert_int_equal(system(command), 0);
     table_free(t);
     assert_int_equal(table_rocks_open(in_store_dir("crashed"), shared, &t, NULL), RGKV_OK);
-    assert_true(trim(false) > 11000000);
+    assert_true(trim(TABLE_HAS_ROOM) > 11000000);
 }
 
 static void a_trim_that_was_ended_is_done_after_the_restart(void **state)
@@ -159,12 +168,12 @@ static void a_trim_that_was_ended_is_done_after_the_restart(void **state)
     fill(2000000);
     delete_files(0, 6, 1);
     table_rocks_trims_end(shared);
-    assert_int_equal(trim(false), 0);
+    assert_int_equal(trim(TABLE_HAS_ROOM), 0);
     table_free(t);
     table_rocks_shared_free(shared);
     shared = table_rocks_shared_new(512u << 20, 0);
     table_open();
-    assert_true(trim(false) > 11000000);
+    assert_true(trim(TABLE_HAS_ROOM) > 11000000);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -177,6 +186,7 @@ int main(void)
         TEST(a_tenth_of_files_of_2_mb_returns),
         TEST(files_of_older_releases_are_measured_too),
         TEST(a_scattered_tenth_stays_until_space_is_short),
+        TEST(thin_garbage_returns_on_a_full_disk),
         TEST(a_scattered_third_returns),
         TEST(garbage_waits_for_a_snapshot_that_sees_it),
         TEST(a_crash_after_the_deletion_does_not_keep_the_space),
