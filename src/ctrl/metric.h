@@ -17,7 +17,7 @@ enum ctrl_metric_label {
     CTRL_LABEL_PEER,               /* the id of another member */
     CTRL_LABEL_BUCKET,             /* of a histogram: traffic.c */
     CTRL_LABEL_NODE,               /* the id of another node */
-    CTRL_LABEL_PRIVATE,            /* not for Prometheus: near_limit_rows.h */
+    CTRL_LABEL_PRIVATE,            /* not for Prometheus: near_limit_rows.h, base/health.h */
 };
 
 /*    id               type     of a     name, help */
@@ -56,7 +56,7 @@ enum ctrl_metric_label {
     X(CATCH_UP_RATE,   gauge,   PEER,    "rgkv_member_catch_up_bytes_per_second", "How fast a new or lagging member gains on the others.") \
     X(AVOIDS_LEADING,  gauge,   NONE,    "rgkv_node_avoids_leading", "1: the node hands leadership to other members (rgkvd --avoid-leading).") \
     X(DISK_FULL,       gauge,   NONE,    "rgkv_node_disk_full", "1: the node takes no writes that need space.") \
-    X(DISK_WAIT,       gauge,   NONE,    "rgkv_node_disk_wait_seconds", "Age of the oldest write of a log that the disk has not finished, in whole seconds.") \
+    X(DISK_WAIT,       gauge,   NONE,    "rgkv_node_disk_wait_seconds", "Age of the oldest read or write that the disk has not finished, in whole seconds.") \
     X(TXN_PARTS,       gauge,   NONE,    "rgkv_node_txn_open_parts", "Unfinished transactions over several shards, counted once for each of their shards that the node leads.") \
     X(TXN_TIMEOUTS,    counter, NONE,    "rgkv_node_txn_timeouts_total", "Transactions that were aborted because one of their shards did not reply in time.") \
     X(RECOVERED,       gauge,   NONE,    "rgkv_replica_recovered_timestamp_seconds", "Time of the group's last recovery by rgkvd --lost, as its leader knows it.") \
@@ -71,6 +71,10 @@ enum ctrl_metric_label {
     X(COPY_TOTAL,      gauge,   SHARD,   "rgkv_shard_copy_total_bytes", "Estimate of the bytes that a moving shard sends in all, with old versions and changes.") \
     X(LOCAL_READS,     counter, NONE,    "rgkv_node_local_reads_total", "Reads that the node has served to owners of volumes on its own machine.") \
     X(ROLLBACK,        gauge,   PRIVATE, NULL, NULL) \
+    X(DISK_FLAGS,      gauge,   PRIVATE, NULL, NULL) \
+    X(DISK_WAIT_READS, gauge,   PRIVATE, NULL, NULL) \
+    X(DISK_WRITE_MIN,  gauge,   PRIVATE, NULL, NULL) \
+    X(DISK_WRITE_MAX,  gauge,   PRIVATE, NULL, NULL) \
     X(COPY_MUST_GO,    gauge,   NONE,    "rgkv_replica_copy_must_go", "1: the member ran full, and can only come back if its copy is deleted.")
 
 enum ctrl_metric {

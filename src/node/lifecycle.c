@@ -4,6 +4,7 @@
  *                └──▶ REFUSED ◀── retired ──┘
  *     RUNNING, or OPENING with a marked table ──▶ REBUILDING ──▶ INSTALLING
  *     any of these but NEW ──▶ DELETING ──▶ DELETED
+ *     a disk error ──▶ HALTING ──▶ REFUSED, and perhaps OPENING again (health/halt.h)
  */
 #include "node/lifecycle.h"
 
@@ -13,14 +14,15 @@
 #include "node/parts.h"
 
 #define DELETE_RETRY_US 1000000u
+#define REOPEN_US_MIN 1000000u
+#define REOPEN_US_MAX 8000000u
 
 /* ---- opening ---- */
 
-static void refuse_replica(struct node *n, struct replica *r, const char *why)
+static void refuse_replica(struct node *n, struct replica *r, enum rgkv_err err, const char *why)
 {
     r->state = REPLICA_REFUSED;
-    node_fail(n, "group %llu, member %llu: %s", (unsigned long long)r->desc.gid, (unsigned long long)r->desc.member,
-              why);
+    halt_replica(n, r, err, "member %lu cannot start: %s", r->desc.member, why);
 }
 
 /* A member whose log is gone may have voted or acknowledged entries, so it never votes again. It stays silent until the
@@ -227,7 +229,7 @@ void lifecycle_opened(struct node *n, struct replica *r, const struct node_input
         return;
     }
     if (i->err) {
-        refuse_replica(n, r, i->why && i->why[0] ? i->why : rgkv_err_sentence(i->err));
+        refuse_replica(n, r, i->err, i->why && i->why[0] ? i->why : rgkv_err_sentence(i->err));
         return;
     }
     const struct wal_recovered *w = i->recovered;
@@ -239,7 +241,8 @@ void lifecycle_opened(struct node *n, struct replica *r, const struct node_input
     }
     enum rgkv_err err = open_table(n, r, i->kv);
     if (err) {
-        refuse_replica(n, r, "its table cannot be read, it is damaged: see FAILURES in rgkvd(8)");
+        refuse_replica(n, r, err == RGKV_IO ? err : RGKV_DAMAGED,
+                       "its table cannot be read, it is damaged: see FAILURES in rgkvd(8)");
         return;
     }
     if (refuse_if_old(n, r, w)) {
@@ -248,7 +251,8 @@ void lifecycle_opened(struct node *n, struct replica *r, const struct node_input
     }
     if (w->compacted_index > r->applied.index) {
         refuse_replica(
-            n, r, "its table is older than the beginning of its log, so files are missing: see FAILURES in rgkvd(8)");
+            n, r, RGKV_DAMAGED,
+            "its table is older than the beginning of its log, so files are missing: see FAILURES in rgkvd(8)");
         return;
     }
     if (w->torn_bytes)
@@ -266,6 +270,15 @@ void lifecycle_opened(struct node *n, struct replica *r, const struct node_input
     start(n, r, w);
 }
 
+static void open_files(struct node *n, struct replica *r)
+{
+    r->state = REPLICA_OPENING;
+    out_effect(&n->out, &(struct node_effect){.kind = NODE_OPEN_REPLICA,
+                                              .replica = r->id,
+                                              .descriptor = &r->desc,
+                                              .cluster = n->manifest.cluster});
+}
+
 /* A replica is opened only once the manifest that names it is durable, so that no log lacks its entry (P1). */
 void lifecycle_start_saved(struct node *n)
 {
@@ -273,16 +286,54 @@ void lifecycle_start_saved(struct node *n)
     for (unsigned i = 0; !n->failed && i < n->n_replicas; i++)
         if (n->replicas[i]->state == REPLICA_SAVING)
             start(n, n->replicas[i], &empty);
-    for (unsigned i = 0; !n->failed && i < n->n_replicas; i++) {
+    for (unsigned i = 0; !n->failed && i < n->n_replicas; i++)
+        if (n->replicas[i]->state == REPLICA_NEW)
+            open_files(n, n->replicas[i]);
+}
+
+/* ---- halting (P87) ---- */
+
+/* Only what the node knows about the files remains, so a later opening begins like a start of the process. */
+static void finish_halt(struct node *n, struct replica *r)
+{
+    parts_release(n, r);
+    replica_close_machine(r);
+    if (r->raft)
+        raft_free(r->raft);
+    compact_count(n, r, 0);
+    uint64_t pause_us = MIN(MAX(2 * r->halt.pause_us, REOPEN_US_MIN), REOPEN_US_MAX);
+    *r = (struct replica){.id = r->id,
+                          .state = REPLICA_REFUSED,
+                          .desc = r->desc,
+                          .elections = r->elections,
+                          .disk_bytes = r->disk_bytes,
+                          .faults = r->faults,
+                          .halt = {.reopen_us = r->halt.may_pass ? n->now_us + pause_us : 0, .pause_us = pause_us}};
+    node_report_soon(n);
+}
+
+void lifecycle_follow_halts(struct node *n)
+{
+    for (unsigned i = 0; i < n->n_replicas && !n->failed; i++) {
         struct replica *r = n->replicas[i];
-        if (r->state != REPLICA_NEW)
+        if (r->state != REPLICA_HALTING)
             continue;
-        r->state = REPLICA_OPENING;
-        out_effect(&n->out, &(struct node_effect){.kind = NODE_OPEN_REPLICA,
-                                                  .replica = r->id,
-                                                  .descriptor = &r->desc,
-                                                  .cluster = n->manifest.cluster});
+        if (!r->halt.stepped_down)
+            parts_step_down(n, r);
+        r->halt.stepped_down = true;
+        if (!disk_watch_has_jobs(n, r))
+            finish_halt(n, r);
     }
+}
+
+static bool will_reopen(const struct replica *r)
+{
+    return r->state == REPLICA_REFUSED && r->halt.reopen_us && !r->desc.old;
+}
+
+uint64_t lifecycle_deadline_us(const struct node *n, const struct replica *r)
+{
+    return will_reopen(r) ? r->halt.reopen_us : UINT64_MAX;
 }
 
 /* ---- deleting ---- */
@@ -290,7 +341,7 @@ void lifecycle_start_saved(struct node *n)
 /* No disk job may be in flight, except one that waits for space: the deletion may be what frees that space (P29). */
 static bool may_be_deleted(const struct replica *r)
 {
-    if (r->files == FILES_DISCARDING)
+    if (r->files == FILES_DISCARDING || r->state == REPLICA_HALTING)
         return false;
     if (!replica_votes(r))
         return r->state != REPLICA_NEW && r->state != REPLICA_DELETING && r->state != REPLICA_DELETED;
@@ -338,7 +389,8 @@ void lifecycle_retire(struct node *n, struct replica *r)
 {
     if (r->state == REPLICA_REFUSED && lifecycle_is_retiring(r))
         discard_files(n, r);
-    if (!replica_votes(r) || replica_is_leader(r) || r->desc.alone || r->desc.old)
+    bool halted = r->state == REPLICA_REFUSED && r->halt.pause_us;
+    if ((!replica_votes(r) && !halted) || replica_is_leader(r) || r->desc.alone || r->desc.old)
         return;
     node_event(n, "group %llu: member %llu has failed verification: a new member replaces it",
                (unsigned long long)r->desc.gid, (unsigned long long)r->desc.member);
@@ -364,6 +416,10 @@ void lifecycle_tick(struct node *n, struct replica *r)
         lifecycle_log_loss(n, r);
     if (replica_votes(r) && lifecycle_is_retiring(r))
         finish_retiring(n, r);
+    if (n->now_us >= lifecycle_deadline_us(n, r)) {
+        r->halt.reopen_us = 0;
+        open_files(n, r);
+    }
     if (r->state != REPLICA_DELETING || !r->delete_retry_us || n->now_us < r->delete_retry_us)
         return;
     r->delete_retry_us = 0;

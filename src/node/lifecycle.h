@@ -15,6 +15,9 @@ void lifecycle_deleted(struct node *n, struct replica *r, enum rgkv_err err);
 /* A follower leaves its group for good, and keeps its files until the controller has replaced it (P50). */
 void lifecycle_retire(struct node *n, struct replica *r);
 bool lifecycle_is_retiring(const struct replica *r);
+/* Carries out the halts that have begun. The caller must be using no replica. */
+void lifecycle_follow_halts(struct node *n);
+uint64_t lifecycle_deadline_us(const struct node *n, const struct replica *r);
 void lifecycle_tick(struct node *n, struct replica *r);
 void lifecycle_free(struct node *n, struct replica *r);
 

@@ -119,7 +119,8 @@ enum node_effect_kind {
     NODE_SEND = 1,            /* addr, frames */
     NODE_REPLY,               /* conn, frames */
     NODE_SAVE_MANIFEST,       /* manifest: replace it atomically and durably */
-    NODE_OPEN_REPLICA,        /* replica, descriptor, cluster: open or create its log and table */
+    NODE_OPEN_REPLICA,        /* replica, descriptor, cluster: open or create its log and table. After a halt it comes again, and
+                                 what is still open is closed first */
     NODE_COMMIT,              /* replica, batch: taken, wal_batch_release it after wal_commit */
     NODE_SAVE,                /* replica, saving: kv_saving_write it. What it borrows is there until NODE_SAVED */
     NODE_FLUSH,               /* replica: make the table durable */
@@ -140,7 +141,7 @@ enum node_effect_kind {
     NODE_DIGEST,              /* replica, digest: digest_step, then verify the checksums of its range on the disk */
     NODE_DELETE_REPLICA,      /* replica: table, log, directory; durably gone */
     NODE_EVENT,               /* why: a line for the log of the program */
-    NODE_FAILED,              /* why: the process must end with this sentence (a failed sync, damage) */
+    NODE_FAILED,              /* why: the process must end with this sentence (a disk error that no other node can make good) */
     NODE_AGAIN,               /* the process must end now and begin anew: its disk was set back (boot_epoch.c). Nothing is stepped any more */
     NODE_DUPLICATE,           /* why, is_copy: the process must end, and not be restarted: another one has its node id (identity.c) */
     NODE_STOPPED,

@@ -30,6 +30,8 @@ struct part {
 #define DISK_PARTS \
     PART(NULL, apply_tick, NULL, NULL, NULL, NULL, apply_release), \
     PART(NULL, NULL, NULL, NULL, NULL, NULL, pipeline_release), \
+    PART(NULL, disk_watch_table, NULL, NULL, NULL, NULL, NULL), \
+    PART(leadership_elected, leadership_tick, NULL, NULL, NULL, NULL, NULL), \
     PART(NULL, NULL, NULL, save_deadline_us, NULL, NULL, NULL)
 
 /* Parts propose entries in this order. A row that relies on an earlier one says so. */

@@ -18,6 +18,10 @@
 #include "node/disk/prefetch.h"
 #include "node/disk/save.h"
 #include "node/disk/trim.h"
+#include "node/health/disk_watch.h"
+#include "node/health/halt.h"
+#include "node/health/leadership.h"
+#include "node/health/member_health.h"
 #include "node/lock/bars.h"
 #include "node/lock/expiry.h"
 #include "node/lock/leases.h"
@@ -36,6 +40,7 @@
 #include "node/request/fs_barrier.h"
 #include "node/request/volume_space.h"
 #include "node/request/serve.h"
+#include "node/request/trial.h"
 #include "node/verify/reading.h"
 #include "node/verify/verifier.h"
 #include "node/watch/watch_polls.h"
@@ -47,6 +52,7 @@ enum replica_state {
     REPLICA_RUNNING,
     REPLICA_REBUILDING, /* Its table is being replaced in place. It has no state machine, and only votes (P63). */
     REPLICA_INSTALLING,
+    REPLICA_HALTING, /* It has met a disk error, and waits for the end of its disk jobs (P87). */
     REPLICA_DELETING,
     REPLICA_DELETED, /* Its files are gone. The durable manifest may still name it. */
     REPLICA_REFUSED, /* Its data is lost, damaged or old. It takes no part in its group. */
@@ -87,6 +93,11 @@ struct replica {
 
     /* The parts (parts.c). Any file may read a part, but only its own file changes it. */
     struct pipeline pipeline;
+    struct replica_faults faults;
+    struct halt halt;
+    struct member_healths healths;
+    struct leadership leadership;
+    struct trial trial;
     struct member_disks member_disks;
     struct applied applied;
     struct apply_queue to_apply;
@@ -130,11 +141,14 @@ struct replica {
 struct replica *replica_create(struct node *n, const struct manifest_replica *desc);
 void replica_close_machine(struct replica *r);
 void replica_save_flags(struct node *n, const struct replica *r); /* From r->desc into the manifest. */
+struct replica *node_replica(const struct node *n, uint32_t id);  /* By the number that the outside knows, or NULL. */
 struct replica *node_member(struct node *n, uint64_t gid, uint64_t incarnation, uint64_t member); /* In any state. */
 struct replica *node_group(struct node *n, uint64_t gid); /* The running replica of the newest incarnation, or NULL. */
 struct replica *node_kv_leader(struct node *n, uint64_t gid); /* The same, if it serves requests for keys. */
 unsigned node_long_jobs(const struct node *n);                /* Flushes and trims in flight. */
 
+/* As the newest view has the member, or NULL. */
+const struct ctrl_member *replica_member_in_view(const struct node *n, const struct replica *r, uint64_t member);
 uint64_t replica_member_node(const struct node *n, const struct replica *r, uint64_t member);    /* 0: unknown. */
 const char *replica_member_addr(const struct node *n, const struct replica *r, uint64_t member); /* NULL: unknown. */
 const char *replica_leader_addr(const struct node *n, const struct replica *r, uint64_t *ret_member); /* "": unknown. */

@@ -65,6 +65,8 @@ struct table_ops {
     struct table_iter *(*iter_cached)(struct table *t, struct bytes from, struct bytes to);
     uint64_t (*range_bytes)(struct table *t, struct bytes from, struct bytes to); /* about what [from, to) takes on disk, gone rows too */
     bool (*has_garbage)(struct table *t); /* Deleted rows may take space that a trim would free. Never waits. */
+    /* DAMAGED or IO, with a sentence, if the disk has failed any read since the last call. Never waits. May be NULL. */
+    enum rgkv_err (*take_read_error)(struct table *t, struct buf *why);
 };
 
 struct table {

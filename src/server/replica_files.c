@@ -184,6 +184,7 @@ void replica_files_close(struct replica_files *f)
     table_free(f->old);
     f->wal = NULL;
     f->table = f->incoming = f->old = NULL;
+    f->switched = false;
 }
 
 static enum rgkv_err bury(struct replica_files *f, const char *dead)

@@ -76,6 +76,7 @@ static void open_machine(struct job *j)
 
 static enum rgkv_err open_work(struct job *j)
 {
+    replica_files_close(&j->store->files); /* After a halt. */
     enum rgkv_err err = replica_files_open(&j->store->files, &j->recovered, &j->why);
     if (!err)
         open_machine(j);
@@ -198,7 +199,7 @@ static const struct row {
     enum node_input_kind outcome;  /* 0: nobody is told */
     enum rgkv_err (*work)(struct job *j);
 } rows[] = {
-    {NODE_OPEN_REPLICA, DISK_ORDERED, NODE_REPLICA_OPENED, open_work},
+    {NODE_OPEN_REPLICA, DISK_ALONE, NODE_REPLICA_OPENED, open_work},
     {NODE_COMMIT, DISK_ORDERED, NODE_COMMITTED, commit_work},
     {NODE_SAVE, DISK_BESIDE, NODE_SAVED, save_work},
     {NODE_FLUSH, DISK_BESIDE, NODE_FLUSHED, flush_work},
@@ -420,7 +421,11 @@ bool replica_stores_effect(struct replica_stores *s, struct node_effect *e)
     const struct row *row = row_of(e->kind);
     if (!row)
         return false;
-    struct store *t = e->kind == NODE_OPEN_REPLICA ? store_new(s, e) : find(s, e->replica);
+    struct store *t = find(s, e->replica);
+    if (e->kind == NODE_OPEN_REPLICA && t) /* No job of a halted replica reads this. */
+        t->files.blank = e->descriptor->blank;
+    else if (e->kind == NODE_OPEN_REPLICA)
+        t = store_new(s, e);
     ASSERT(t && !t->deleted);
     struct job job = {.row = row, .index = e->index, .term = e->term, .number = e->number, .fetch = e->fetch, .from = e->from, .to = e->to,
                       .saving = e->saving, .source = e->source, .sink = e->sink, .digest = e->digest,

@@ -277,6 +277,7 @@ static void rocks_free(struct table *table)
     rocksdb_readoptions_destroy(t->read_now);
     rocksdb_options_destroy(t->options);
     buf_release(&t->unflushed.records);
+    mem_free(t->read_error);
     pthread_rwlock_destroy(&t->in_use);
     pthread_mutex_destroy(&t->snapshots_lock);
     pthread_mutex_destroy(&t->writing);
@@ -309,6 +310,7 @@ static const struct table_ops rocks_ops = {
     .iter_cached = table_rocks_iter_cached,
     .range_bytes = table_rocks_range_bytes,
     .has_garbage = table_rocks_has_garbage,
+    .take_read_error = table_rocks_take_read_error,
 };
 
 enum rgkv_err table_rocks_open(const char *dir, struct table_rocks_shared *shared, struct table **ret_t, struct buf *why)

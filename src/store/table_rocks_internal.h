@@ -55,6 +55,7 @@ struct table_rocks {
     struct table_rocks_levels levels;
     struct table_rocks_readers readers;
     struct table_rocks_garbage *garbage;
+    struct table_rocks_error *_Atomic read_error; /* Of the first read that has failed since it was taken, or NULL. */
     char *dir;
     rocksdb_options_t *options;
     rocksdb_readoptions_t *read, *read_now;
@@ -135,6 +136,7 @@ struct bytes table_rocks_iter_key(const struct table_iter *i);
 struct bytes table_rocks_iter_value(const struct table_iter *i);
 enum rgkv_err table_rocks_iter_error(const struct table_iter *i);
 void table_rocks_iter_free(struct table_iter *i);
+enum rgkv_err table_rocks_take_read_error(struct table *t, struct buf *why);
 
 /* ---- table_rocks_compact.c: the caller holds `in_use`, and then looks for errors with table_rocks_check ---- */
 

@@ -4,6 +4,8 @@
  * freed. Snapshots may live for hours, so they and their iterators end instead; such an iterator copies its row, which must outlive the database. */
 #include "store/table_rocks_internal.h"
 
+#include <stdatomic.h>
+#include <stdio.h>
 #include <utlist.h>
 
 #define READ_ONCE_BYTES (1u << 20)
@@ -20,6 +22,38 @@ struct table_iter {
     struct buf key, value;     /* The current row, with a snapshot. */
     bool started;
 };
+
+/* ---- errors ---- */
+
+struct table_rocks_error {
+    enum rgkv_err err;
+    char text[320];
+};
+
+/* As table_rocks_failed(). Many readers only give up or try again, so the table remembers the error for the node. */
+static enum rgkv_err read_failed(struct table_rocks *t, char *text)
+{
+    if (!text)
+        return RGKV_OK;
+    struct table_rocks_error *none = NULL, noted;
+    snprintf(noted.text, sizeof(noted.text), "%s", text);
+    noted.err = table_rocks_failed(text, NULL);
+    if (noted.err != RGKV_DAMAGED && noted.err != RGKV_IO)
+        return noted.err;
+    struct table_rocks_error *copy = mem_alloc(sizeof(*copy));
+    *copy = noted;
+    if (!atomic_compare_exchange_strong(&t->read_error, &none, copy))
+        mem_free(copy);
+    return noted.err;
+}
+
+enum rgkv_err table_rocks_take_read_error(struct table *t, struct buf *why)
+{
+    struct table_rocks_error *e = atomic_exchange(&table_rocks_of(t)->read_error, NULL);
+    enum rgkv_err err = e ? FAILURE(why, e->err, "%s", e->text) : RGKV_OK;
+    mem_free(e);
+    return err;
+}
 
 /* ---- snapshots ---- */
 
@@ -90,13 +124,13 @@ uint64_t table_rocks_range_bytes(struct table *table, struct bytes from, struct 
     return table_rocks_failed(text, NULL) ? 0 : bytes;
 }
 
-static enum rgkv_err get_pinned(rocksdb_t *db, const rocksdb_readoptions_t *read, struct bytes key, struct buf *out)
+static enum rgkv_err get_pinned(struct table_rocks *t, const rocksdb_readoptions_t *read, struct bytes key, struct buf *out)
 {
     char *text = NULL;
     table_rocks_count_nothing();
-    rocksdb_pinnableslice_t *slice = rocksdb_get_pinned(db, read, (const char *)key.data, key.len, &text);
+    rocksdb_pinnableslice_t *slice = rocksdb_get_pinned(t->db, read, (const char *)key.data, key.len, &text);
     if (text)
-        return table_rocks_failed(text, NULL);
+        return read_failed(t, text);
     if (!slice)
         return RGKV_NOT_FOUND;
     size_t len;
@@ -110,7 +144,7 @@ static enum rgkv_err get(struct table *table, const struct table_snapshot *s, co
 {
     struct table_rocks *t = table_rocks_of(table);
     pthread_rwlock_rdlock(&t->in_use);
-    enum rgkv_err err = is_readable(t, s) ? get_pinned(t->db, read, key, out) : RGKV_IO;
+    enum rgkv_err err = is_readable(t, s) ? get_pinned(t, read, key, out) : RGKV_IO;
     pthread_rwlock_unlock(&t->in_use);
     return err;
 }
@@ -260,7 +294,7 @@ enum rgkv_err table_rocks_iter_error(const struct table_iter *i)
     if (!ended)
         rocksdb_iter_get_error(i->iter, &text);
     pthread_rwlock_unlock(&i->table->in_use);
-    return ended ? RGKV_IO : table_rocks_failed(text, NULL);
+    return ended ? RGKV_IO : read_failed(i->table, text);
 }
 
 void table_rocks_iter_free(struct table_iter *i)

@@ -1,7 +1,7 @@
 /* Replica to replica: raft's messages with their entries, and the chunks of snapshots.
  *
  * An entry is a row {term, kind and payload length}: its index follows from its place (log_index + 1 + row), so entries
- * are consecutive by construction. Payloads are the bulk, in order, behind the sender's disk if it is reported. */
+ * are consecutive by construction. Payloads are the bulk, in order, behind the sender's disk and its signs if they are reported. */
 #include "wire/codec.h"
 #include "wire/fields.h"
 
@@ -11,10 +11,11 @@ enum { TABLE_ENTRIES };
 enum { FLAG_REJECTED = 1, FLAG_TRANSFER = 2, FLAG_BITS = 2 };
 #define KIND_AVOIDS_LEADING 0x10000u /* The word of flags is full, so this bit shares the word of the kind. */
 #define KIND_HAS_DISK 0x20000u
+#define KIND_HAS_SIGNS 0x40000u
 
 struct sender { /* The state of the sender's node. Release 0.1.0 wants zeros. */
     uint32_t above_flags;
-    bool avoids_leading, has_disk;
+    bool avoids_leading, has_disk, has_signs;
 };
 
 static void put_envelope(struct body_out *o, const struct msg_envelope *e)
@@ -35,7 +36,8 @@ static void take_envelope(struct body_in *in, struct msg_envelope *e)
 
 static void put_raft_message(struct body_out *o, const struct raft_message *m, struct sender sender)
 {
-    put_pair(o, m->kind | (sender.avoids_leading ? KIND_AVOIDS_LEADING : 0) | (sender.has_disk ? KIND_HAS_DISK : 0),
+    put_pair(o, m->kind | (sender.avoids_leading ? KIND_AVOIDS_LEADING : 0) | (sender.has_disk ? KIND_HAS_DISK : 0) |
+                    (sender.has_signs ? KIND_HAS_SIGNS : 0),
              (m->rejected ? FLAG_REJECTED : 0) | (m->transfer ? FLAG_TRANSFER : 0) | sender.above_flags << FLAG_BITS);
     put_number(o, m->from);
     put_number(o, m->to);
@@ -53,7 +55,7 @@ static struct sender take_raft_message(struct body_in *in, struct raft_message *
 {
     uint32_t kind, flags;
     take_pair(in, &kind, &flags);
-    m->kind = in_range(in, kind & ~(KIND_AVOIDS_LEADING | KIND_HAS_DISK), RAFT_PRE_VOTE, RAFT_COMMIT_WANTED);
+    m->kind = in_range(in, kind & ~(KIND_AVOIDS_LEADING | KIND_HAS_DISK | KIND_HAS_SIGNS), RAFT_PRE_VOTE, RAFT_COMMIT_WANTED);
     m->rejected = flags & FLAG_REJECTED;
     m->transfer = flags & FLAG_TRANSFER;
     m->from = take_number(in);
@@ -66,7 +68,7 @@ static struct sender take_raft_message(struct body_in *in, struct raft_message *
     bool heartbeat = m->kind == RAFT_HEARTBEAT;
     *(heartbeat ? &m->position.next : m->kind == RAFT_SNAPSHOT ? &m->snapshot_bytes : &m->hint_index) = take_number(in);
     *(heartbeat ? &m->position.member : &m->hint_term) = take_number(in);
-    return (struct sender){flags >> FLAG_BITS, kind & KIND_AVOIDS_LEADING, kind & KIND_HAS_DISK};
+    return (struct sender){flags >> FLAG_BITS, kind & KIND_AVOIDS_LEADING, kind & KIND_HAS_DISK, kind & KIND_HAS_SIGNS};
 }
 
 /* ---- RAFT ---- */
@@ -91,8 +93,12 @@ static void raft_encode(const struct msg *m, struct body_out *o)
     ASSERT(m->raft.epoch_tag <= EPOCH_TAG_MAX);
     const uint64_t disk[] = {m->raft.disk.free_bytes, m->raft.disk.total_bytes, m->raft.disk.volumes};
     bool has_disk = disk[0] || disk[1] || disk[2];
-    put_raft_message(o, r, (struct sender){m->raft.full | m->raft.epoch_tag << 1, m->raft.avoids_leading, has_disk});
+    const struct disk_signs *s = &m->raft.signs;
+    const uint64_t signs[] = {s->flags, s->wait_us, s->write_min_us, s->write_max_us};
+    bool has_signs = signs[0] || signs[1] || signs[2] || signs[3];
+    put_raft_message(o, r, (struct sender){m->raft.full | m->raft.epoch_tag << 1, m->raft.avoids_leading, has_disk, has_signs});
     put_tail(o, disk, ARRAY_LEN(disk));
+    put_tail(o, signs, ARRAY_LEN(signs));
     for (unsigned i = 0; i < r->n_entries; i++) {
         ASSERT(r->entries[i].index == r->log_index + 1 + i);
         put_entry(o, &r->entries[i]);
@@ -124,6 +130,9 @@ static void raft_decode(struct body_in *in, struct msg *m)
     uint64_t disk[3];
     take_tail(in, sender.has_disk, disk, ARRAY_LEN(disk));
     m->raft.disk = (struct msg_disk){disk[0], disk[1], disk[2]};
+    uint64_t signs[4];
+    take_tail(in, sender.has_signs, signs, ARRAY_LEN(signs));
+    m->raft.signs = (struct disk_signs){signs[0], signs[1], signs[2], signs[3]};
     unsigned n = in->rows[TABLE_ENTRIES];
     in_refuse(in, n != 0 && r->kind != RAFT_APPEND);
     in_refuse(in, r->log_index > UINT64_MAX - n);
@@ -179,7 +188,7 @@ static void snapshot_chunk_decode(struct body_in *in, struct msg *m)
     struct msg_snapshot_chunk *c = &m->snapshot_chunk;
     take_envelope(in, &c->envelope);
     struct sender sender = take_raft_message(in, &c->header);
-    in_refuse(in, sender.above_flags || sender.avoids_leading || sender.has_disk || c->header.kind != RAFT_SNAPSHOT);
+    in_refuse(in, sender.above_flags || sender.avoids_leading || sender.has_disk || sender.has_signs || c->header.kind != RAFT_SNAPSHOT);
     c->snapshot_id = take_number(in);
     c->boot = take_number(in);
     c->number = take_number(in);
@@ -254,7 +263,7 @@ static void range_decode(struct body_in *in, struct msg *m)
     struct msg_range *g = &m->range;
     take_envelope(in, &g->envelope);
     struct sender sender = take_raft_message(in, &g->header);
-    in_refuse(in, sender.above_flags || sender.avoids_leading || sender.has_disk || g->header.kind != RAFT_SNAPSHOT);
+    in_refuse(in, sender.above_flags || sender.avoids_leading || sender.has_disk || sender.has_signs || g->header.kind != RAFT_SNAPSHOT);
     g->pass = take_number(in);
     g->step = in_range(in, take_number(in), RANGE_STEP_PROBE, RANGE_STEP_ROWS);
     g->number = take_number(in);
@@ -312,4 +321,58 @@ const struct codec codec_range_reply = {
     .bulk_max = RANGE_KEY_BYTES_MAX,
     .encode = range_reply_encode,
     .decode = range_reply_decode,
+};
+
+/* ---- TRIAL, TRIAL_REPLY ---- */
+
+static void trial_rows(const struct msg *m, unsigned ret_rows[SHAPE_TABLES_MAX]) { ret_rows[0] = m->trial.request.n_ranges; }
+
+static void trial_encode(const struct msg *m, struct body_out *o)
+{
+    put_envelope(o, &m->trial.envelope);
+    put_number(o, m->trial.id);
+    put_number(o, m->trial.index);
+    put_kv_request(o, &m->trial.request, 0);
+}
+
+static void trial_decode(struct body_in *in, struct msg *m)
+{
+    take_envelope(in, &m->trial.envelope);
+    m->trial.id = take_number(in);
+    m->trial.index = take_number(in);
+    take_kv_request(in, &m->trial.request, 0);
+}
+
+const struct codec codec_trial = {
+    .name = "TRIAL",
+    .struct_bytes = sizeof(struct msg_trial),
+    .shape = {.numbers = ENVELOPE_NUMBERS + 2 + KV_REQUEST_NUMBERS, .n_tables = 1, .tables = {KV_RANGES_TABLE}},
+    .bulk_max = KV_REQUEST_BULK_MAX,
+    .rows = trial_rows,
+    .encode = trial_encode,
+    .decode = trial_decode,
+};
+
+static void trial_reply_encode(const struct msg *m, struct body_out *o)
+{
+    put_envelope(o, &m->trial_reply.envelope);
+    put_number(o, m->trial_reply.id);
+    put_number(o, m->trial_reply.err);
+    put_number(o, m->trial_reply.took_us);
+}
+
+static void trial_reply_decode(struct body_in *in, struct msg *m)
+{
+    take_envelope(in, &m->trial_reply.envelope);
+    m->trial_reply.id = take_number(in);
+    m->trial_reply.err = in_range(in, take_number(in), RGKV_OK, RGKV_ERR_COUNT - 1);
+    m->trial_reply.took_us = take_number(in);
+}
+
+const struct codec codec_trial_reply = {
+    .name = "TRIAL_REPLY",
+    .struct_bytes = sizeof(struct msg_trial_reply),
+    .shape = {.numbers = ENVELOPE_NUMBERS + 3},
+    .encode = trial_reply_encode,
+    .decode = trial_reply_decode,
 };

@@ -18,6 +18,7 @@
 #ifndef RGKV_WIRE_MSG_H
 #define RGKV_WIRE_MSG_H
 
+#include "base/health.h"
 #include "ctrl/inventory/presence.h"
 #include "ctrl/plan/plan.h"
 #include "ctrl/view_changes.h"
@@ -67,6 +68,8 @@ enum msg_kind {
     MSG_RANGE,          /* leader's replica -> follower's, since FORMAT_LARGE (node/log/pass.c) */
     MSG_RANGE_REPLY,
     MSG_PRESENCE,       /* node or mount -> controller's leader, since FORMAT_MACHINES; no reply */
+    MSG_TRIAL,          /* leader's replica -> another voter's, since FORMAT_HEALTH (node/request/trial.h) */
+    MSG_TRIAL_REPLY,
     MSG_KIND_COUNT
 };
 
@@ -93,6 +96,7 @@ struct msg_raft {
     bool full;                    /* the sender's disk: it should not lead. Since FORMAT_BOOT_EPOCHS */
     bool avoids_leading;          /* The sender would hand leadership on, or is stopping. Since FORMAT_REPORTS. */
     struct msg_disk disk;         /* Since FORMAT_RESERVES. */
+    struct disk_signs signs;      /* Since FORMAT_HEALTH. */
     struct raft_message message;
 };
 
@@ -149,6 +153,19 @@ struct msg_kv_request {
     struct kv_request request;
 };
 /* MSG_KV_REPLY is a struct kv_reply. */
+
+struct msg_trial {
+    struct msg_envelope envelope;
+    uint64_t id;
+    uint64_t index;               /* The member must have applied this entry. */
+    struct kv_request request;    /* A read. */
+};
+struct msg_trial_reply {
+    struct msg_envelope envelope;
+    uint64_t id;
+    enum rgkv_err err;            /* OK: the member's disk has given all rows. DAMAGED. IO: any other failure. */
+    uint64_t took_us;
+};
 
 struct msg_notice {
     struct bytes statuses;        /* kv/lock/protocol.h */
@@ -344,6 +361,8 @@ struct msg {
         struct msg_range range;
         struct msg_range_reply range_reply;
         struct presence presence;
+        struct msg_trial trial;
+        struct msg_trial_reply trial_reply;
     };
 };
 const char *msg_kind_name(enum msg_kind kind);

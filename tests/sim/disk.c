@@ -396,6 +396,22 @@ static bool is_dying(const struct sim_stored *st)
     return j != NULL;
 }
 
+static void files_close(struct sim_stored *st)
+{
+    if (st->wal)
+        wal_close(st->wal);
+    if (st->table) {
+        cache_remove(st->table);
+        table_mem_crash(st->table);
+    }
+    table_free(st->table_new);
+    st->wal = NULL;
+    st->table_new = NULL;
+    st->commit_seen = st->applied_seen = st->led_term = 0;
+    st->seen = (struct sim_seen){0};
+    st->state_checked = 0;
+}
+
 static enum rgkv_err open_replica(struct sim *s, struct sim_machine *m, struct sim_stored *st)
 {
     struct wal_recovered recovered = {0};
@@ -468,6 +484,10 @@ static bool job_do(struct sim *s, struct sim_machine *m, struct sim_stored *st, 
 {
     switch (e->kind) {
     case NODE_OPEN_REPLICA:
+        if (st->wal) { /* after a halt */
+            files_close(st);
+            guard(s, m, st, st->table);
+        }
         in->err = open_replica(s, m, st);
         return false;
     case NODE_SNAPSHOT_DISCARD:
@@ -648,21 +668,10 @@ static void stored_closed(struct sim_stored *st)
         effect_release(&j->effect);
         mem_free(j);
     }
-    if (st->wal)
-        wal_close(st->wal);
-    if (st->table) {
-        cache_remove(st->table);
-        table_mem_crash(st->table);
-    }
-    table_free(st->table_new);
-    st->wal = NULL;
-    st->table_new = NULL;
+    files_close(st);
     st->working = st->ended = false;
     st->save.under_way = false;
     st->replica = 0;
-    st->commit_seen = st->applied_seen = st->led_term = 0;
-    st->seen = (struct sim_seen){0};
-    st->state_checked = 0;
 }
 
 void disk_process_ended(struct sim *s, struct sim_machine *m, bool power)

@@ -7,7 +7,7 @@ complain() { echo "$*"; bad=1; }
 
 # The folders of the node, from the top down. All of them know node/internal.h, the state that they share.
 node_folders="node/log node/request node/ctrl node/verify node/member node/cross node/watch node/lock node/cache"
-node_folders="$node_folders node/disk node/core"
+node_folders="$node_folders node/disk node/health node/core"
 node="base node/node.h node/internal.h node/core"
 
 # Folder, then the folders and headers that it may include.
@@ -46,6 +46,7 @@ src/ctrl/text base ctrl ctrl/plan ctrl/text ctrl/status ctrl/snapshot
 src/wire base ctrl/inventory/presence.h kv/cache raft kv kv/lock ctrl ctrl/plan wire ctrl/snapshot/list.h
 src/store base raft rows store
 src/node/core $node ctrl ctrl/plan kv kv/move/size.h kv/lock kv/txn
+src/node/health $node node/health
 src/node/disk $node kv/lock/state.h node/disk
 src/node/cache $node kv/cache node/cache
 src/node/lock $node kv kv/expiry/state.h kv/lock kv/volume/batch.h node/lock

@@ -35,7 +35,8 @@ static bool raft_message_eq(const struct raft_message *a, const struct raft_mess
 static bool raft_eq(const struct msg_raft *a, const struct msg_raft *b)
 {
     return envelope_eq(&a->envelope, &b->envelope) && EQ(epoch_tag) && EQ(full) && EQ(disk.free_bytes) && EQ(disk.total_bytes) &&
-           EQ(disk.volumes) && raft_message_eq(&a->message, &b->message);
+           EQ(disk.volumes) && EQ(signs.flags) && EQ(signs.wait_us) && EQ(signs.write_min_us) && EQ(signs.write_max_us) &&
+           raft_message_eq(&a->message, &b->message);
 }
 
 static bool snapshot_chunk_eq(const struct msg_snapshot_chunk *a, const struct msg_snapshot_chunk *b)
@@ -300,6 +301,10 @@ bool msg_eq(const struct msg *a, const struct msg *b)
     case MSG_RANGE_REPLY: return range_reply_eq(&a->range_reply, &b->range_reply);
     case MSG_SNAPSHOT_ACK: return snapshot_ack_eq(&a->snapshot_ack, &b->snapshot_ack);
     case MSG_KV_REQUEST: return EQ(kv_request.gid) && request_eq(&a->kv_request.request, &b->kv_request.request);
+    case MSG_TRIAL:
+        return envelope_eq(&a->trial.envelope, &b->trial.envelope) && EQ(trial.id) && EQ(trial.index) && request_eq(&a->trial.request, &b->trial.request);
+    case MSG_TRIAL_REPLY:
+        return envelope_eq(&a->trial_reply.envelope, &b->trial_reply.envelope) && EQ(trial_reply.id) && EQ(trial_reply.err) && EQ(trial_reply.took_us);
     case MSG_KV_REPLY: return kv_reply_eq(&a->kv_reply, &b->kv_reply);
     case MSG_ADMIN_REQUEST: return ctrl_command_eq(&a->admin_request.command, &b->admin_request.command);
     case MSG_ADMIN_REPLY: return admin_reply_eq(&a->admin_reply, &b->admin_reply);

@@ -87,6 +87,7 @@ static void random_raft(struct prng *p, struct arena *a, struct msg_raft *r)
     r->envelope = random_envelope(p);
     r->epoch_tag = (uint32_t)prng_below(p, EPOCH_TAG_MAX + 1u);
     r->disk = r->epoch_tag % 2 ? (struct msg_disk){r->epoch_tag / 3, r->epoch_tag, r->epoch_tag % 5} : (struct msg_disk){0};
+    r->signs = r->epoch_tag % 3 ? (struct disk_signs){r->epoch_tag % 16, r->epoch_tag / 5, r->epoch_tag / 7, r->epoch_tag} : (struct disk_signs){0};
     r->full = random_bool(p);
     r->message = random_raft_message(p);
     set_kind(&r->message, random_bool(p) ? RAFT_APPEND : r->message.kind);
@@ -727,6 +728,10 @@ void random_msg(struct prng *p, enum msg_kind kind, struct arena *a, struct msg 
     case MSG_KV_REQUEST:
         m->kv_request.gid = random_number(p);
         m->kv_request.request = random_kv_request(p, a, false);
+        break;
+    case MSG_TRIAL: m->trial = (struct msg_trial){random_envelope(p), random_number(p), random_number(p), random_kv_request(p, a, false)}; break;
+    case MSG_TRIAL_REPLY:
+        m->trial_reply = (struct msg_trial_reply){random_envelope(p), random_number(p), prng_below(p, RGKV_ERR_COUNT), random_number(p)};
         break;
     case MSG_KV_REPLY: random_kv_reply(p, a, &m->kv_reply); break;
     case MSG_ADMIN_REQUEST: random_admin_request(p, a, &m->admin_request); break;

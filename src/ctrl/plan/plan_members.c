@@ -77,20 +77,6 @@ void plan_slots(struct plan_round *r)
 
 /* ---- changes of members ---- */
 
-const struct ctrl_report_member *plan_member(const struct plan_leader *l, uint64_t id)
-{
-    for (unsigned i = 0; l->replica && i < l->replica->n_members; i++)
-        if (l->replica->members[i].id == id)
-            return &l->replica->members[i];
-    return NULL;
-}
-
-bool plan_member_commits(const struct plan_leader *l, uint64_t member)
-{
-    const struct ctrl_report_member *m = plan_member(l, member);
-    return m && m->voter && m->recent && !plan_member_metric(l, CTRL_METRIC_NEEDS_SNAPSHOT, member);
-}
-
 static bool done(const struct plan_leader *l, const struct ctrl_member *m)
 {
     const struct ctrl_report_member *told = plan_member(l, m->id);
@@ -139,17 +125,18 @@ void plan_members(struct plan_round *r)
 
 /* ---- for those who ask ---- */
 
-static struct plan_leader leader_of(const struct ctrl_plan *p, const struct ctrl_view *v, uint64_t gid, uint64_t now_us)
+/* The result may point to `ctl`. */
+static struct plan_leader leader_of(const struct ctrl_plan *p, const struct ctrl_view *v, uint64_t gid, uint64_t now_us, struct ctrl_group *ctl)
 {
-    struct ctrl_group ctl;
-    ctrl_view_controllers(v, &ctl);
-    const struct ctrl_group *g = gid ? ctrl_view_group(v, gid) : &ctl;
+    ctrl_view_controllers(v, ctl);
+    const struct ctrl_group *g = gid ? ctrl_view_group(v, gid) : ctl;
     return g ? plan_leader(p, g, now_us) : (struct plan_leader){0};
 }
 
 uint64_t ctrl_plan_leader(const struct ctrl_plan *p, const struct ctrl_view *v, uint64_t gid, uint64_t now_us, char ret_addr[ADDR_BYTES_MAX])
 {
-    struct plan_leader l = leader_of(p, v, gid, now_us);
+    struct ctrl_group ctl;
+    struct plan_leader l = leader_of(p, v, gid, now_us, &ctl);
     if (!l.replica)
         return 0;
     memcpy(ret_addr, l.node->report.addr, ADDR_BYTES_MAX);
@@ -159,14 +146,16 @@ uint64_t ctrl_plan_leader(const struct ctrl_plan *p, const struct ctrl_view *v, 
 bool ctrl_plan_member_commits(const struct ctrl_plan *p, const struct ctrl_view *v, uint64_t gid, uint64_t member,
                               uint64_t now_us)
 {
-    struct plan_leader l = leader_of(p, v, gid, now_us);
+    struct ctrl_group ctl;
+    struct plan_leader l = leader_of(p, v, gid, now_us, &ctl);
     return plan_member_commits(&l, member);
 }
 
 bool ctrl_plan_member(const struct ctrl_plan *p, const struct ctrl_view *v, uint64_t gid, uint64_t member, uint64_t now_us,
                       struct ctrl_report_member *ret_m)
 {
-    struct plan_leader l = leader_of(p, v, gid, now_us);
+    struct ctrl_group ctl;
+    struct plan_leader l = leader_of(p, v, gid, now_us, &ctl);
     const struct ctrl_report_member *told = plan_member(&l, member);
     if (told)
         *ret_m = *told;

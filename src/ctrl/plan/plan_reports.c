@@ -1,6 +1,5 @@
 /* What the nodes said last, and whom of them to believe. */
 #include "base/array.h"
-#include "base/disk_marks.h"
 #include "ctrl/plan/plan_state.h"
 
 #include <stdlib.h>
@@ -170,20 +169,22 @@ bool plan_is_old(const struct plan_node *n, const struct ctrl_group *g, uint64_t
 /* Of several that say so (one was deposed and does not know yet) the one of the highest term. */
 struct plan_leader plan_leader(const struct ctrl_plan *p, const struct ctrl_group *g, uint64_t now_us)
 {
-    struct plan_leader best = {0};
+    struct plan_leader best = {.plan = p, .group = g, .now_us = now_us};
     for (unsigned i = 0; i < g->n; i++) {
         const struct plan_node *n = plan_node_fresh(p, g->members[i].node, now_us);
         const struct ctrl_report_replica *r = n ? plan_replica(n, g->gid, g->incarnation, g->members[i].id) : NULL;
         if (r && r->leader && (!best.replica || r->term > best.replica->term))
-            best = (struct plan_leader){r, n};
+            best = (struct plan_leader){r, n, p, g, now_us};
     }
     return best;
 }
 
-bool plan_disk_full(const struct plan_leader *l)
+const struct ctrl_report_member *plan_member(const struct plan_leader *l, uint64_t id)
 {
-    const struct ctrl_report *r = l->node ? &l->node->report : NULL;
-    return r && r->disk_total && r->disk_free < disk_low_water_bytes(r->disk_total);
+    for (unsigned i = 0; l->replica && i < l->replica->n_members; i++)
+        if (l->replica->members[i].id == id)
+            return &l->replica->members[i];
+    return NULL;
 }
 
 const struct ctrl_report_shard *plan_shard(const struct plan_leader *l, uint32_t shard)

@@ -6,6 +6,7 @@
  *   plan_members.c   slots, addresses, and members that come and go
  *   plan_format.c    the format that all nodes know
  *   plan_unreachable.c  nodes that are silent, and what their groups can still bear
+ *   plan_health.c    whether each member stores, reads and keeps up
  *   plan_pace.c      how well each member keeps up with its leader
  *   plan_probe.c     silent nodes that still reply
  *   plan_reports.c   what nodes said, and whom to believe
@@ -17,6 +18,7 @@
 #include "ctrl/machines/watch.h"
 #include "ctrl/plan/plan.h"
 #include "ctrl/plan/plan_duplicates.h"
+#include "ctrl/plan/plan_health.h"
 #include "ctrl/plan/plan_progress.h"
 #include "ctrl/plan/plan_pace.h"
 #include "ctrl/plan/plan_probe.h"
@@ -119,6 +121,9 @@ struct ctrl_plan {
 struct plan_leader {
     const struct ctrl_report_replica *replica;
     const struct plan_node *node;
+    const struct ctrl_plan *plan;     /* These three are the arguments of plan_leader(), which borrows the group. */
+    const struct ctrl_group *group;
+    uint64_t now_us;
 };
 
 void plan_report_release(struct ctrl_report *r);
@@ -181,6 +186,7 @@ void plan_unreachable(struct plan_round *r);
 uint64_t plan_silent_us(const struct ctrl_plan *p, uint64_t node, uint64_t now_us); /* 0: it reports, or nobody can know yet */
 /* True for a voter that the leader hears, and that takes entries. */
 bool plan_member_commits(const struct plan_leader *l, uint64_t member);
+bool plan_member_is_dependable(const struct plan_leader *l, uint64_t member); /* It also has room, and a sound copy. */
 struct plan_strength {
     bool led;
     unsigned voters, up;           /* up: those that help to commit */

@@ -65,11 +65,13 @@ void plan_unreachable(struct plan_round *r)
 struct plan_strength plan_strength(const struct plan_leader *l)
 {
     struct plan_strength s = {.led = l->replica != NULL};
+    unsigned dependable = 0;
     for (unsigned i = 0; s.led && i < l->replica->n_members; i++) {
         s.voters += l->replica->members[i].voter;
         s.up += plan_member_commits(l, l->replica->members[i].id);
+        dependable += plan_member_is_dependable(l, l->replica->members[i].id);
     }
     unsigned needed = s.voters / 2 + 1;
-    s.spare = s.up > needed ? s.up - needed : 0;
+    s.spare = dependable > needed ? dependable - needed : 0;
     return s;
 }

@@ -10,12 +10,14 @@ void judge_groups(struct status *s); /* The plan may be NULL; the others need it
 void judge_machines(struct status *s);
 void judge_ports(struct status *s); /* It runs after all that can explain a missed probe. */
 void judge_disks(struct status *s);
+void judge_damage(struct status *s); /* It runs after all that can name a damaged copy better. */
 void judge_limits(struct status *s);
 void judge_moves(struct status *s);
 void judge_releases(struct status *s);
 void judge_secrets(struct status *s);
 
-unsigned count_hanging_disks(const struct status *s, const struct status_group *g); /* Of its members that report. */
+/* Appends a clause for each member that runs but cannot store because of its disk. Returns their number. */
+unsigned print_stopped_members(const struct status *s, const struct status_group *g, struct buf *out);
 
 /* "old" or "new": which cluster secret the node has while that is renewed. NULL: no renewal is in progress. */
 const char *secret_word(const struct plan_node *n, uint64_t new_secret);

@@ -1,4 +1,4 @@
-/* Full and hanging disks, and the groups that take no writes because of them (P29). */
+/* Sick disks, and the groups that take no writes because of them (P29, P84). */
 #include "base/disk_marks.h"
 #include "ctrl/status/phrase.h"
 #include "ctrl/status/judge.h"
@@ -7,14 +7,6 @@
 /* A disk is nearly full below a twentieth of its size, within these bounds. */
 #define NEARLY_FULL_BYTES_MIN (2 * DISK_LOW_WATER_BYTES)
 #define NEARLY_FULL_BYTES_MAX (4ull << 30)
-#define HANGS_US 5000000u
-
-/* A quota or a lack of inodes shows only in the metric, which releases before 0.7.0 do not report. */
-static bool is_full(const struct plan_node *n)
-{
-    return n && (plan_metric(n, CTRL_METRIC_DISK_FULL) ||
-                 (n->report.disk_total && n->report.disk_free < disk_low_water_bytes(n->report.disk_total)));
-}
 
 static bool is_nearly_full(const struct ctrl_report *r)
 {
@@ -24,7 +16,7 @@ static bool is_nearly_full(const struct ctrl_report *r)
 static void judge_disk(struct status *s, const struct plan_node *n)
 {
     const struct ctrl_report *r = &n->report;
-    bool full = is_full(n);
+    bool full = plan_node_signs(n).full;
     if (!full && !is_nearly_full(r))
         return;
     struct problem *p = problem_add(&s->problems, full ? PROBLEM_DISK_FULL : PROBLEM_DISK_LOW, r->addr,
@@ -39,16 +31,23 @@ static void judge_disk(struct status *s, const struct plan_node *n)
                    phrase_bytes(disk_low_water_bytes(r->disk_total)).text);
 }
 
-/* The rule is that of pipeline_room() in the group's leader. */
+static struct member_health health_of(const struct status *s, const struct status_group *g, const struct ctrl_member *m)
+{
+    return plan_member_health(s->plan, &g->group, m->id, s->now_us);
+}
+
+/* The rule is that of leadership_room() in the group's leader. */
 static void judge_room(struct status *s, const struct status_group *g)
 {
     struct plan_leader l = status_leader(s, g);
-    unsigned full = 0;
-    for (const struct ctrl_member *m = g->group.members; m < g->group.members + g->group.n; m++) {
+    unsigned full = 0, with_room = 0;
+    ARRAY_FOR_EACH(const struct ctrl_member, m, g->group.members, g->group.n) {
         const struct ctrl_report_member *reported = plan_member(&l, m->id);
-        full += reported && reported->voter && is_full(plan_node(s->plan, m->node));
+        const struct plan_node *n = plan_node_fresh(s->plan, m->node, s->now_us);
+        full += reported && reported->voter && n && plan_node_signs(n).full;
+        with_room += reported && reported->voter && health_of(s, g, m).has_room;
     }
-    if (!full || !(s->view->format < FORMAT_BOOT_EPOCHS ? is_full(l.node) : 2 * full >= g->voters))
+    if (!(s->view->format < FORMAT_BOOT_EPOCHS ? plan_disk_full(&l) : health_lacks_room(g->voters, with_room, full)))
         return;
     struct problem *p = problem_add(&s->problems, PROBLEM_WRITES_REFUSED, NULL,
                                     "group %lu refuses writes (ENOSPC): the disk is full on %u of its %u machines",
@@ -56,38 +55,109 @@ static void judge_room(struct status *s, const struct status_group *g)
     buf_printf(&p->advice, "Reads and deletions still work.");
 }
 
-/* Returns 0 unless the disk hangs. The time in which the process stood still is not the disk's fault. */
-static uint64_t hanging_us(const struct plan_node *n)
+static bool is_named(const struct status *s, enum problem_kind kind, const char *addr)
 {
-    uint64_t wait_us = n ? MIN(plan_metric(n, CTRL_METRIC_DISK_WAIT), UINT32_MAX) * 1000000 : 0;
-    return wait_us >= HANGS_US && wait_us - HANGS_US >= n->report.stall_us / 1000000 * 1000000 ? wait_us : 0;
+    ARRAY_FOR_EACH(const struct problem, p, s->problems.all, s->problems.n)
+        if (p->kind == kind && !strcmp(p->machine, addr))
+            return true;
+    return false;
 }
 
 static void judge_wait(struct status *s, const struct plan_node *n)
 {
-    if (!hanging_us(n))
+    uint64_t wait_us = plan_node_signs(n).disk.wait_us;
+    if (wait_us < HEALTH_HANG_US)
         return;
     struct problem *p =
-        problem_add(&s->problems, PROBLEM_DISK_HANGS, n->report.addr, "%s: the disk has not finished a write for %s",
-                    n->report.addr, phrase_duration(hanging_us(n)).text);
+        problem_add(&s->problems, PROBLEM_DISK_HANGS, n->report.addr, "%s: the disk has not finished a %s for %s",
+                    n->report.addr, plan_metric(n, CTRL_METRIC_DISK_WAIT_READS) ? "read" : "write",
+                    phrase_duration(wait_us).text);
     buf_printf(&p->advice, "See the kernel's log there: the disk may be failing, frozen, overloaded or cut off.");
 }
 
-unsigned count_hanging_disks(const struct status *s, const struct status_group *g)
+static void add_failing(struct status *s, const char *addr)
 {
-    unsigned hanging = 0;
-    for (const struct ctrl_member *m = g->group.members; m < g->group.members + g->group.n; m++)
-        hanging += m->state != CTRL_MEMBER_JOINING && hanging_us(plan_node_fresh(s->plan, m->node, s->now_us));
-    return hanging;
+    if (is_named(s, PROBLEM_DISK_FAILS, addr))
+        return;
+    struct problem *p =
+        problem_add(&s->problems, PROBLEM_DISK_FAILS, addr, "%s: the disk reports input/output errors", addr);
+    buf_printf(&p->advice, "The logs of rgkvd and of the kernel there have the details. The node keeps trying. If the "
+                           "errors go on, replace the disk: see rgkv-recovery(7).");
+}
+
+static void add_slow(struct status *s, const struct plan_node *n, enum ailment cause)
+{
+    const char *addr = n->report.addr;
+    if (is_named(s, PROBLEM_DISK_SLOW, addr))
+        return;
+    struct problem *p = problem_add(&s->problems, PROBLEM_DISK_SLOW, addr, "%s: the disk is slow: ", addr);
+    if (cause == AILMENT_SLOW_READS)
+        buf_printf(&p->text, "the other machines do the same reads over ten times as fast");
+    else
+        buf_printf(&p->text, "each write takes %lu ms or more, far longer than on the other machines",
+                   plan_node_signs(n).disk.write_min_us / 1000);
+    buf_printf(&p->advice, "Other machines lead meanwhile. See the kernel's log and the disk's load there. If the "
+                           "machine is meant to be slow, give its rgkvd the option --avoid-leading.");
+}
+
+static void judge_members(struct status *s, const struct status_group *g)
+{
+    ARRAY_FOR_EACH(const struct ctrl_member, m, g->group.members, g->group.n) {
+        enum ailment cause = health_of(s, g, m).cause;
+        const struct plan_node *n = plan_node_fresh(s->plan, m->node, s->now_us);
+        if (n && cause == AILMENT_FAILING)
+            add_failing(s, n->report.addr);
+        else if (n && (cause == AILMENT_SLOW_READS || cause == AILMENT_SLOW_WRITES))
+            add_slow(s, n, cause);
+    }
+}
+
+/* The controller logs a damage within moments, but only from FORMAT_HEALTH on. */
+void judge_damage(struct status *s)
+{
+    char name[32];
+    ARRAY_FOR_EACH(const struct status_group, g, s->groups, s->n_groups)
+        ARRAY_FOR_EACH(const struct ctrl_member, m, g->group.members, g->group.n) {
+            if (health_of(s, g, m).cause != AILMENT_DAMAGED || m->state == CTRL_MEMBER_LEAVING ||
+                is_named(s, PROBLEM_REPLICA_FAULTY, m->addr))
+                continue;
+            struct problem *p = problem_add(&s->problems, PROBLEM_REPLICA_FAULTY, m->addr,
+                                            "member %lu of %s on %s has damaged files on its disk", m->id,
+                                            ctrl_group_name(g->group.gid, name), m->addr);
+            buf_printf(&p->advice, "The log of rgkvd there names the file. See rgkv-verify(7).");
+        }
+}
+
+unsigned print_stopped_members(const struct status *s, const struct status_group *g, struct buf *out)
+{
+    unsigned stopped = 0;
+    ARRAY_FOR_EACH(const struct ctrl_member, m, g->group.members, g->group.n) {
+        struct member_health h = health_of(s, g, m);
+        if (h.stores || m->state == CTRL_MEMBER_JOINING || !ailment_phrase(h.cause) ||
+            !plan_node_fresh(s->plan, m->node, s->now_us))
+            continue;
+        buf_printf(out, "; %s cannot store, because %s", m->addr, ailment_phrase(h.cause));
+        stopped++;
+    }
+    return stopped;
 }
 
 static void judge_writes(struct status *s, const struct status_group *g)
 {
-    unsigned hanging = count_hanging_disks(s, g);
-    if (hanging && 2 * (hanging + g->silent) >= (g->voters ? g->voters : g->group.n))
-        problem_add(&s->problems, PROBLEM_WRITES_HANG, NULL,
-                    "the writes of group %lu wait: the disk hangs on %u of its %u machines", g->group.gid, hanging,
-                    g->group.n);
+    unsigned hanging = 0;
+    ARRAY_FOR_EACH(const struct ctrl_member, m, g->group.members, g->group.n)
+        hanging += m->state != CTRL_MEMBER_JOINING && health_of(s, g, m).cause == AILMENT_HANGS;
+    if (!hanging || 2 * (hanging + g->silent) < (g->voters ? g->voters : g->group.n))
+        return;
+    struct problem *p = problem_add(&s->problems, PROBLEM_WRITES_HANG, NULL,
+                                    "the writes of group %lu wait: the disk hangs on %u of its %u machines",
+                                    g->group.gid, hanging, g->group.n);
+    const char *separator = ":";
+    ARRAY_FOR_EACH(const struct ctrl_member, m, g->group.members, g->group.n)
+        if (m->state != CTRL_MEMBER_JOINING && health_of(s, g, m).cause == AILMENT_HANGS) {
+            buf_printf(&p->text, "%s %s", separator, m->addr);
+            separator = "";
+        }
 }
 
 void judge_disks(struct status *s)
@@ -97,6 +167,8 @@ void judge_disks(struct status *s)
             judge_disk(s, n);
             judge_wait(s, n);
         }
+    for (unsigned i = 0; i < s->n_groups; i++)
+        judge_members(s, &s->groups[i]);
     for (unsigned i = 0; i < s->n_groups; i++)
         if (s->groups[i].shards) {
             judge_room(s, &s->groups[i]);

@@ -69,6 +69,7 @@ static void judge_leaderless(struct status *s, const struct status_group *g)
     struct problem *p =
         problem_add(&s->problems, g->shards ? PROBLEM_GROUP_DOWN : PROBLEM_GROUP_IDLE, NULL,
                     "group %lu has no leader: %u of %u members are silent", g->group.gid, g->silent, g->group.n);
+    unsigned stopped = print_stopped_members(s, g, &p->text);
     if (g->shards)
         buf_printf(&p->advice, "The files in its %u shards cannot be used. ", g->shards);
     if (plan_recovery_is_dissolved(s->plan, s->view, &g->group, s->now_us)) {
@@ -79,8 +80,9 @@ static void judge_leaderless(struct status *s, const struct status_group *g)
     }
     if (2 * g->silent >= g->group.n)
         buf_printf(&p->advice, "Bring a majority of its machines back. If it is lost for ever, see rgkv-recovery(7).");
-    else if (count_hanging_disks(s, g))
-        buf_printf(&p->advice, "A member whose disk hangs cannot vote.");
+    else if (stopped)
+        buf_printf(&p->advice,
+                   "A member that cannot store cannot vote. Mend its disk, or bring a silent machine back.");
     else
         buf_printf(&p->advice,
                    "A majority runs, so its members probably cannot reach each other: open TCP port %s between them.",

@@ -198,7 +198,7 @@ static bool pace_is_named(const struct problems *list, const char *addr)
 {
     ARRAY_FOR_EACH(const struct problem, p, list->all, list->n)
         if ((p->kind == PROBLEM_ONE_WAY || p->kind == PROBLEM_SLOW || p->kind == PROBLEM_LAGGING ||
-             p->kind == PROBLEM_DISK_HANGS) &&
+             p->kind == PROBLEM_DISK_HANGS || p->kind == PROBLEM_DISK_FAILS || p->kind == PROBLEM_DISK_SLOW) &&
             !strcmp(p->machine, addr))
             return true;
     return false;
@@ -227,8 +227,11 @@ static void judge_member(struct status *s, const struct status_group *g, const s
     x.leader = status_leader(s, g);
     x.pace = plan_member_pace(s->plan, g->group.gid, m->id);
     ctrl_group_name(g->group.gid, x.group_name);
+    enum ailment cause = plan_member_ailment(s->plan, x.group, m->id, s->now_us);
     if (plan_is_old(x.node, x.group, m->id))
         add_old_copy(s, &x);
+    else if (cause == AILMENT_DAMAGED || cause == AILMENT_FAILING) /* judge_disks.c names these. */
+        return;
     else if (x.replica ? x.replica->lost : x.pace.cut_off_us != 0)
         add_lost_replica(s, &x);
     else if (room_missing_bytes(&x))

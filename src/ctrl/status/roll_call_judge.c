@@ -1,4 +1,5 @@
 /* What a roll call shows: the silent machines, those that must start, and whether the files are still served. */
+#include "base/health.h"
 #include "ctrl/status/phrase.h"
 #include "ctrl/status/roll_call.h"
 #include "ctrl/status/roster.h"
@@ -63,6 +64,16 @@ bool roll_call_finds_all_served(const struct roll_call *s, uint64_t now_us)
 
 /* ---- the sentence ---- */
 
+/* Only a known phrase is printed, because an account may be any text. */
+static const char *sickness_of(const struct roll_call_machine *m)
+{
+    const char *said = json_string_value(json_object_get(m->account, "sick"));
+    for (enum ailment a = AILMENT_DAMAGED; said && a <= AILMENT_FULL; a++)
+        if (!strcmp(said, ailment_phrase(a)))
+            return ailment_phrase(a);
+    return NULL;
+}
+
 static void print_machines(const struct roll_call *s, bool answering, uint64_t now_us, struct buf *out)
 {
     unsigned n = 0;
@@ -71,7 +82,10 @@ static void print_machines(const struct roll_call *s, bool answering, uint64_t n
             continue;
         const json_t *replicas = json_object_get(m->account, "replicas");
         bool is_empty = answering && is_founded(s) && replicas && !json_array_size(replicas);
-        buf_printf(out, " %s%s", m->addr, is_empty ? " (without data)" : "");
+        const char *note = answering && sickness_of(m) ? sickness_of(m) : is_empty ? "without data" : NULL;
+        buf_printf(out, " %s", m->addr);
+        if (note)
+            buf_printf(out, " (%s)", note);
     }
     if (n > LISTED_MAX)
         buf_printf(out, " and %u more", n - LISTED_MAX);
@@ -80,7 +94,7 @@ static void print_machines(const struct roll_call *s, bool answering, uint64_t n
 
 struct shortage {
     unsigned missing; /* Votes that the group lacks for a majority. */
-    unsigned n_silent;
+    unsigned n_sick, n_silent;
     const char *silent[MEMBERS_MAX]; /* Its silent voters. */
 };
 
@@ -94,7 +108,9 @@ static struct shortage shortage_of(const struct roll_call *s, const struct roll_
         unsigned at = addr_index(g->addrs, g->n, m->addr);
         if (at == g->n || !g->votes[at])
             continue;
-        if (answers(m, now_us))
+        if (answers(m, now_us) && sickness_of(m))
+            x.n_sick++;
+        else if (answers(m, now_us))
             up += !is_founded(s) || !lacks_replica(m, g->gid);
         else
             x.silent[x.n_silent++] = m->addr;
@@ -151,7 +167,11 @@ static void advise(const struct unreached *u, struct problem *p)
         return;
     buf_clear(&p->advice);
     buf_clear(&p->commands);
-    if (x.missing)
+    if (x.missing && x.n_sick)
+        buf_printf(&p->advice,
+                   "Too few machines have a disk that works. See the logs of rgkvd and of the kernel on the "
+                   "machines above, and rgkv-recovery(7).");
+    else if (x.missing)
         buf_printf(&p->advice, "Too few machines have their data. Start rgkvd with the old data directories. If those "
                                "are lost for ever, see rgkv-recovery(7).");
     else

@@ -229,6 +229,7 @@ void status_init(struct status *s, const struct ctrl_view *v, const struct ctrl_
     judge_releases(s);
     judge_secrets(s);
     judge_verification(s);
+    judge_damage(s);
     judge_recovery(s);
     judge_snapshots(s);
     judge_backups(s);

@@ -47,12 +47,14 @@ const char *cluster_state_word(enum cluster_state state);
     X(LOST, "machine_lost", DEGRADED)                                                                                  \
     X(CUT_OFF, "machine_cut_off", DEGRADED)                                                                            \
     X(ONE_WAY, "machine_one_way", DEGRADED)                                                                            \
+    X(DISK_FAILS, "disk_fails", DEGRADED)                                                                              \
     X(DISK_HANGS, "disk_hangs", DEGRADED)                                                                              \
     X(DISK_FULL, "disk_full", DEGRADED)                                                                                \
     X(REPLICA_FAULTY, "replica_faulty", DEGRADED)                                                                      \
     X(OLD_COPY, "replica_old", DEGRADED)                                                                               \
     X(NO_ROOM, "replica_without_room", DEGRADED)                                                                       \
     X(REPLICA_LOST, "replica_lost", DEGRADED)                                                                          \
+    X(DISK_SLOW, "disk_slow", DEGRADED)                                                                                \
     X(SLOW, "machine_slow", DEGRADED)                                                                                  \
     X(LAGGING, "machine_lagging", DEGRADED)                                                                            \
     X(PORT_CLOSED, "port_closed", DEGRADED)                                                                            \

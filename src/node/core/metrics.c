@@ -177,18 +177,6 @@ static void put_recovery(const struct node *n, const struct replica *r, uint32_t
         put(to, scope, CTRL_METRIC_SHARDS_EXACT, 0, 1);
 }
 
-/* A write that waits for space is a full disk, and not a hanging one. */
-static uint64_t disk_wait_us(const struct node *n)
-{
-    uint64_t wait_us = 0;
-    for (unsigned i = 0; i < n->n_replicas; i++) {
-        const struct pipeline *p = &n->replicas[i]->pipeline;
-        if (n->replicas[i]->state == REPLICA_RUNNING && p->committing && !p->disk_full)
-            wait_us = MAX(wait_us, n->now_us - p->committing_us);
-    }
-    return wait_us;
-}
-
 static void put_near_limits(const struct near_limits *list, uint32_t scope, struct rows *to)
 {
     const struct unfinished_rollback *rollbacks = list->unfinished.all;
@@ -199,12 +187,25 @@ static void put_near_limits(const struct near_limits *list, uint32_t scope, stru
         to->n += near_limit_to_rows(&list->all[i], scope, &to->rows[to->n], METRICS_PER_REPORT_MAX - to->n);
 }
 
-void metrics_report(const struct node *n, bool disk_full, struct arena *a, struct ctrl_report *to)
+/* A replica that has halted reports, too. */
+static void put_disk_signs(const struct node *n, const struct disk_signs *of_replicas, struct rows *to)
+{
+    const struct disk_signs *s = &n->disk_watch.signs;
+    put(to, 0, CTRL_METRIC_DISK_WAIT, 0, s->wait_us / 1000000);
+    put_counted(to, CTRL_METRIC_DISK_WAIT_READS, 0, n->disk_watch.waits_for_read);
+    put_counted(to, CTRL_METRIC_DISK_WRITE_MIN, 0, s->write_min_us);
+    put_counted(to, CTRL_METRIC_DISK_WRITE_MAX, 0, s->write_max_us);
+    for (uint32_t i = 0; i < n->n_replicas; i++)
+        if (of_replicas[i].flags)
+            put(to, i + 1, CTRL_METRIC_DISK_FLAGS, 0, of_replicas[i].flags);
+}
+
+void metrics_report(const struct node *n, bool disk_full, const struct disk_signs *of_replicas, struct arena *a, struct ctrl_report *to)
 {
     struct rows rows = {.rows = arena_alloc(a, METRICS_PER_REPORT_MAX * sizeof(*rows.rows))};
     put(&rows, 0, CTRL_METRIC_FORMAT, 0, n->options.format); /* first: it must not be among those that do not fit */
     put(&rows, 0, CTRL_METRIC_DISK_FULL, 0, disk_full);
-    put(&rows, 0, CTRL_METRIC_DISK_WAIT, 0, disk_wait_us(n) / 1000000);
+    put_disk_signs(n, of_replicas, &rows);
     for (uint32_t i = 0; i < n->n_replicas; i++)
         if (n->replicas[i]->state == REPLICA_RUNNING)
             put_recovery(n, n->replicas[i], i + 1, &rows);

@@ -75,3 +75,35 @@ void reads_serve(struct node *n, struct replica *r)
     r->reads.deferred = false;
     pending_try_all(n, &r->reads.confirmed);
 }
+
+static struct bytes copy_bytes(uint8_t **to, struct bytes from)
+{
+    struct bytes copy = bytes_of(*to, from.len);
+    if (from.len)
+        memcpy(*to, from.data, from.len);
+    *to += from.len;
+    return copy;
+}
+
+struct msg *reads_copy_request(const struct msg *m)
+{
+    if (m->kind != MSG_KV_REQUEST) {
+        struct msg *c = mem_alloc(sizeof(*c));
+        *c = *m;
+        return c;
+    }
+    const struct kv_request *q = &m->kv_request.request;
+    size_t len = msg_bytes(m);
+    struct msg *c = mem_alloc(len + q->key.len + q->key2.len + q->lease.len + q->data.len + q->fence.len);
+    memcpy(c, m, len);
+    struct kv_request *to = &c->kv_request.request;
+    uint8_t *bytes = (uint8_t *)c + len;
+    to->key = copy_bytes(&bytes, q->key);
+    to->key2 = copy_bytes(&bytes, q->key2);
+    to->data = copy_bytes(&bytes, q->data);
+    to->lease = copy_bytes(&bytes, q->lease);
+    to->fence = copy_bytes(&bytes, q->fence);
+    to->n_ranges = 0;
+    to->ranges = NULL;
+    return c;
+}

@@ -32,5 +32,6 @@ void reads_confirm(struct reads *q, const struct raft_ready *ready);
 /* True if the confirmed read's index is not applied, or if this turn or its connection has no room. */
 bool reads_must_wait(const struct node *n, struct replica *r, const struct read_wait *w);
 void reads_serve(struct node *n, struct replica *r); /* Tries to reply to the confirmed reads. */
+struct msg *reads_copy_request(const struct msg *m); /* With the bytes that a read needs. mem_free() frees it all. */
 
 #endif

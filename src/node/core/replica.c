@@ -33,6 +33,14 @@ void replica_save_flags(struct node *n, const struct replica *r)
     node_save_manifest(n);
 }
 
+struct replica *node_replica(const struct node *n, uint32_t id)
+{
+    for (unsigned i = 0; i < n->n_replicas; i++)
+        if (n->replicas[i]->id == id)
+            return n->replicas[i];
+    return NULL;
+}
+
 struct replica *node_member(struct node *n, uint64_t gid, uint64_t incarnation, uint64_t member)
 {
     for (unsigned i = 0; i < n->n_replicas; i++) {
@@ -71,8 +79,7 @@ unsigned node_long_jobs(const struct node *n)
 
 /* ---- members and roles ---- */
 
-/* As the newest view has it; NULL: it does not. */
-static const struct ctrl_member *member_in_view(const struct node *n, const struct replica *r, uint64_t member)
+const struct ctrl_member *replica_member_in_view(const struct node *n, const struct replica *r, uint64_t member)
 {
     const struct ctrl_group *g = r->desc.gid ? ctrl_view_group(&n->view, r->desc.gid) : NULL;
     if (g && g->incarnation == r->desc.incarnation)
@@ -83,7 +90,7 @@ static const struct ctrl_member *member_in_view(const struct node *n, const stru
 uint64_t replica_member_node(const struct node *n, const struct replica *r, uint64_t member)
 {
     const struct raft_member *m = raft_config_member(raft_config(r->raft), member);
-    const struct ctrl_member *v = m ? NULL : member_in_view(n, r, member);
+    const struct ctrl_member *v = m ? NULL : replica_member_in_view(n, r, member);
     return m ? m->node : v ? v->node : 0;
 }
 
@@ -91,7 +98,7 @@ uint64_t replica_member_node(const struct node *n, const struct replica *r, uint
 const char *replica_member_addr(const struct node *n, const struct replica *r, uint64_t member)
 {
     const struct raft_member *m = raft_config_member(raft_config(r->raft), member);
-    const struct ctrl_member *v = member_in_view(n, r, member);
+    const struct ctrl_member *v = replica_member_in_view(n, r, member);
     const char *announced = boot_epoch_addr(n, m ? m->node : v ? v->node : 0);
     if (announced)
         return announced;

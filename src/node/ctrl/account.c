@@ -35,6 +35,20 @@ static bool add_served(const struct node *n, const struct replica *r, json_t *sh
     return json_array_size(shards) > before;
 }
 
+/* Returns the ailment that keeps a replica of this node from storing, or NULL. */
+static const char *why_stopped(const struct node *n)
+{
+    for (unsigned i = 0; i < n->n_replicas; i++) {
+        const struct replica *r = n->replicas[i];
+        struct member_signs signs = {disk_watch_signs(n, r), .silent = !replica_votes(r),
+                                     .full = replica_disk_full(n, r)};
+        struct member_health h = health_judge(&signs, NULL, 0);
+        if (!h.stores && !r->desc.old && ailment_phrase(h.cause))
+            return ailment_phrase(h.cause);
+    }
+    return NULL;
+}
+
 static json_t *account_json(const struct node *n)
 {
     json_t *served = json_array(), *replicas = json_array();
@@ -55,6 +69,8 @@ static json_t *account_json(const struct node *n)
     json_t *account = json_pack("{s:o, s:o, s:b, s:o, s:o}", "shards", json_count(nshards), "serves", served, "full",
                                 full, "replicas", replicas, "groups", roll_call_groups_json(&s));
     json_put(account, "follows", json_boolean(follows));
+    if (why_stopped(n))
+        json_put(account, "sick", json_string(why_stopped(n)));
     for (unsigned i = 0; i < n->n_replicas; i++)
         if (n->replicas[i]->state == REPLICA_RUNNING && n->replicas[i]->ctrl)
             json_put(account, "hosts", roster_hosts_json(ctrl_inventory(n->replicas[i]->ctrl)));

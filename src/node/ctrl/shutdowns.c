@@ -116,7 +116,7 @@ static bool is_unfit(const struct node *n, const struct replica *r)
            write_waits(n, r, SLOW_WRITE_US) || is_stuck(n, r);
 }
 
-/* These are the facts of plan_member_commits(). They also cover the nodes of older releases. */
+/* The leader also knows the members on nodes of older releases, which give no account. */
 static void add_missed(const struct node *n, const struct replica *r, json_t *missed)
 {
     const struct raft_config *c = raft_config(r->raft);
@@ -124,7 +124,7 @@ static void add_missed(const struct node *n, const struct replica *r, json_t *mi
         struct raft_peer_status peer;
         const char *addr = m->voter && m->id != r->desc.member ? replica_member_addr(n, r, m->id) : NULL;
         if (!addr || !quote_is_safe(bytes_str(addr)) || !raft_peer_status(r->raft, m->id, &peer) ||
-            (peer.recent && !peer.needs_snapshot && !pipeline_member_is_full(r, m->id)))
+            member_health(n, r, m->id).has_room)
             continue;
         if (!json_object_get(missed, addr))
             json_put(missed, addr, json_array());

@@ -1,4 +1,4 @@
-/* A replica's log writes, one batch at a time, and the leader's reaction to full or hanging disks (P29). */
+/* A replica's log writes, one batch at a time. */
 #ifndef RGKV_NODE_PIPELINE_H
 #define RGKV_NODE_PIPELINE_H
 
@@ -16,10 +16,6 @@ struct pipeline {
     bool committing;  /* The other batch is being written, since committing_us. */
     bool disk_full;   /* That write waits for space. */
     uint64_t committing_us;
-    uint64_t yield_next_us;             /* Earliest time for the next leadership transfer. */
-    uint64_t full_members[MEMBERS_MAX]; /* Members whose last message reported a full disk. */
-    unsigned n_full_members;
-    uint64_t full_since_us;             /* Time since which this leader's disk is full. 0: it is not. */
     uint64_t stalled_us, stalled_index; /* Time (0: none) since which the table blocks the entry after this index. */
 };
 
@@ -29,12 +25,6 @@ void pipeline_commit(struct node *n, struct replica *r); /* Writes the filling b
 void pipeline_committed(struct node *n, struct replica *r, const struct node_input *i);
 bool pipeline_is_idle(const struct replica *r); /* True if no write is in flight or due. */
 void pipeline_tick(struct node *n, struct replica *r, bool apply_stalled);
-bool pipeline_member_is_full(const struct replica *r, uint64_t member);
-void pipeline_set_member_full(struct replica *r, uint64_t member, bool full);
-/* Checks a proposal that needs space. NO_SPACE: no majority could store it. BUSY: this disk is full, and another
- * member is about to lead. */
-enum rgkv_err pipeline_room(struct node *n, struct replica *r);
-bool pipeline_majority_is_full(const struct node *n, const struct replica *r); /* As far as the leader knows. */
 void pipeline_release(struct replica *r);
 
 #endif

@@ -111,6 +111,23 @@ bool prefetch_entry(struct node *n, struct replica *r, const struct kv_command *
 
 /* ---- reads ---- */
 
+enum rgkv_err prefetch_read_keys(struct node *n, struct replica *r, const struct kv_request *q,
+                                 struct kv_reply *ret_reply, struct buf *misses)
+{
+    return misses ? kv_read_now(r->kv, q, &n->scratch, ret_reply, misses) : kv_read(r->kv, q, &n->scratch, ret_reply);
+}
+
+/* The table names the file, if it can. A table that a full disk has closed fails without a fault of that disk. */
+static enum rgkv_err noted(struct node *n, struct replica *r, enum rgkv_err err)
+{
+    if (!err)
+        return RGKV_OK;
+    disk_watch_table(n, r);
+    if (err == RGKV_DAMAGED || !replica_disk_full(n, r))
+        disk_watch_error(n, r, err, "a read failed");
+    return err;
+}
+
 enum rgkv_err prefetch_read(struct node *n, struct replica *r, prefetch_reader *reader, const struct kv_request *q,
                             struct prefetch_wait *wait, struct kv_reply *ret_reply)
 {
@@ -123,9 +140,9 @@ enum rgkv_err prefetch_read(struct node *n, struct replica *r, prefetch_reader *
     }
     enum rgkv_err err = reader(n, r, q, ret_reply, &list->rows);
     if (err != RGKV_PENDING)
-        return err;
+        return noted(n, r, err);
     if (!count_attempt(wait, list, before))
-        return reader(n, r, q, ret_reply, NULL);
+        return noted(n, r, reader(n, r, q, ret_reply, NULL));
     wait->job = job_of(n, queue, list);
     return err;
 }

@@ -33,6 +33,7 @@ bool prefetch_entry(struct node *n, struct replica *r, const struct kv_command *
 /* Serves a read into n->scratch: as kv_read_now(), or as kv_read() if `misses` is NULL. */
 typedef enum rgkv_err prefetch_reader(struct node *n, struct replica *r, const struct kv_request *q,
                                       struct kv_reply *ret_reply, struct buf *misses);
+prefetch_reader prefetch_read_keys; /* The reader of ordinary requests. */
 /* Calls `reader`. PENDING: the read must be repeated when prefetch_wake() has cleared wait->job. */
 enum rgkv_err prefetch_read(struct node *n, struct replica *r, prefetch_reader *reader, const struct kv_request *q,
                             struct prefetch_wait *wait, struct kv_reply *ret_reply);

@@ -24,8 +24,7 @@ void save_failed(struct node *n, struct replica *r, enum rgkv_err err)
     if (err == RGKV_NO_SPACE)
         table_is_full(n, r);
     else if (err != RGKV_PENDING)
-        node_fail(n, "group %llu: the table cannot be written: %s (%s)", (unsigned long long)r->desc.gid,
-                  rgkv_err_sentence(err), strerror(rgkv_err_errno(err)));
+        halt_replica(n, r, err, "the table cannot be written: %s (%s)", rgkv_err_sentence(err), strerror(rgkv_err_errno(err)));
 }
 
 static void ended(struct node *n, struct replica *r, enum rgkv_err err)

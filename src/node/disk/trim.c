@@ -32,7 +32,7 @@ static enum trim_phase first_phase(struct node *n, struct replica *r)
 /* Logs and compactions take space and give it back, so a filled disk is below the low-water mark only now and then. */
 static bool space_is_short(const struct node *n, const struct replica *r)
 {
-    return (n->disk_total && n->disk_free < 2 * disk_low_water_bytes(n->disk_total)) || pipeline_majority_is_full(n, r);
+    return (n->disk_total && n->disk_free < 2 * disk_low_water_bytes(n->disk_total)) || leadership_majority_is_full(n, r);
 }
 
 /* The first bit of free space does not end this: files that were deleted meanwhile would keep theirs, and the next write would fill the disks. */

@@ -177,6 +177,7 @@ void compact_log_read(struct node *n, struct replica *r, const struct node_input
     if (i->err)
         node_event(n, "group %llu: older entries of the log cannot be read, member %llu gets a snapshot: %s", (unsigned long long)r->desc.gid,
                    (unsigned long long)i->fetch->peer, i->why ? i->why : rgkv_err_sentence(i->err));
+    disk_watch_error(n, r, i->err, NULL);
     struct raft_input in = {.kind = RAFT_FETCHED, .peer = i->fetch->peer, .log_index = i->fetch->first, .log_term = i->range->before_term,
                             .n_entries = i->err ? 0 : i->range->n, .entries = i->range->entries};
     replica_step(n, r, &in);
@@ -211,8 +212,7 @@ void compact_done(struct node *n, struct replica *r, const struct node_input *i)
         return;
     /* A full disk has deleted nothing: the log is longer than it need be until the next time. But a reset must be done. */
     if (i->err && (i->err != RGKV_NO_SPACE || r->compact.resetting))
-        node_fail(n, "group %llu: its log cannot be compacted: %s", (unsigned long long)r->desc.gid,
-                  i->why ? i->why : rgkv_err_sentence(i->err));
+        halt_replica(n, r, i->err, "its log cannot be compacted: %s", i->why ? i->why : rgkv_err_sentence(i->err));
     r->compact.retry |= i->err == RGKV_NO_SPACE;
     r->compact.resetting = false;
     r->disk_bytes = i->disk_bytes;

@@ -223,7 +223,7 @@ void install_close_machine(struct node *n, struct replica *r)
 void install_try(struct node *n, struct replica *r)
 {
     struct incoming *in = r->install.incoming;
-    if (!in || !in->complete || in->installing || !install_is_idle(r))
+    if (!in || !in->complete || in->installing || r->state == REPLICA_HALTING || !install_is_idle(r))
         return;
     if (!raft_wants_snapshot(r->raft, in->index, in->term)) {
         ack(n, r, in, true, false); /* the log overtook it */
@@ -244,9 +244,9 @@ bool install_open_machine(struct node *n, struct replica *r, const struct node_i
     }
     ASSERT(r->state == REPLICA_INSTALLING);
     r->table = i->table;
-    if (i->err || apply_open_machine(n, r, i->kv)) {
-        node_fail(n, "group %llu: a received snapshot could not be put in place: %s", (unsigned long long)r->desc.gid,
-                  i->why ? i->why : rgkv_err_sentence(i->err));
+    enum rgkv_err err = i->err ? i->err : apply_open_machine(n, r, i->kv);
+    if (err) {
+        halt_replica(n, r, err, "a received snapshot could not be put in place: %s", i->err && i->why ? i->why : rgkv_err_sentence(err));
         return false;
     }
     r->state = REPLICA_RUNNING;

@@ -265,8 +265,8 @@ void rebuild_job_done(struct node *n, struct replica *r, const struct node_input
     else if (i->err == RGKV_PROTOCOL)
         refuse(n, r, "its rows are invalid");
     else if (i->err)
-        node_fail(n, "group %llu: its table cannot be brought up to date: %s: see FAILURES in rgkvd(8)",
-                  (unsigned long long)r->desc.gid, i->why ? i->why : rgkv_err_sentence(i->err));
+        halt_replica(n, r, i->err, "its table cannot be brought up to date: %s: see FAILURES in rgkvd(8)",
+                     i->why ? i->why : rgkv_err_sentence(i->err));
     else
         job_succeeded(b);
     if (i->err)

@@ -10,36 +10,30 @@
 #define BACKOFF_SHIFT_MAX 7u
 #define FORGET_ELECTIONS (2u << BACKOFF_SHIFT_MAX) /* After so long without an attempt, the next one is the first. */
 
-static bool is_unwilling(const struct avoid_leading *a, uint64_t member)
-{
-    for (unsigned i = 0; i < a->n_unwilling; i++)
-        if (a->unwilling[i] == member)
-            return true;
-    return false;
-}
-
 void avoid_leading_heard(struct replica *r, uint64_t member, bool avoids)
 {
     struct avoid_leading *a = &r->avoid_leading;
-    if (avoids == is_unwilling(a, member))
+    if (avoids == avoid_leading_is_unwilling(a, member))
         return;
     const struct raft_config *c = raft_config(r->raft);
     struct avoid_leading before = *a;
     a->n_unwilling = 0;
     for (unsigned i = 0; i < c->n; i++)
-        if (c->members[i].id == member ? avoids : is_unwilling(&before, c->members[i].id))
+        if (c->members[i].id == member ? avoids : avoid_leading_is_unwilling(&before, c->members[i].id))
             a->unwilling[a->n_unwilling++] = c->members[i].id;
 }
 
-/* A member with a full disk would hand leadership back (P29). */
-static uint64_t successor_with(const struct replica *r, uint64_t applied)
+/* A sicker member would hand leadership back (P85). */
+static uint64_t successor_with(const struct node *n, const struct replica *r, uint64_t applied)
 {
+    const unsigned own_rank = health_rank(member_health(n, r, r->desc.member));
     const struct raft_config *c = raft_config(r->raft);
     uint64_t best = 0, best_match = 0;
     for (unsigned i = 0; i < c->n; i++) {
         uint64_t id = c->members[i].id;
         struct raft_peer_status peer;
-        if (is_unwilling(&r->avoid_leading, id) || pipeline_member_is_full(r, id))
+        struct member_health health = member_health(n, r, id);
+        if (avoid_leading_is_unwilling(&r->avoid_leading, id) || !health.has_room || health_rank(health) < own_rank)
             continue;
         if (!raft_peer_status(r->raft, id, &peer) || !peer.could_lead || peer.applied < applied)
             continue;
@@ -51,7 +45,7 @@ static uint64_t successor_with(const struct replica *r, uint64_t applied)
     return best;
 }
 
-uint64_t avoid_leading_successor(const struct replica *r) { return successor_with(r, 0); }
+uint64_t avoid_leading_successor(const struct node *n, const struct replica *r) { return successor_with(n, r, 0); }
 
 static bool backs_off(const struct node *n, struct avoid_leading *a)
 {
@@ -74,7 +68,7 @@ void avoid_leading_tick(struct node *n, struct replica *r)
         a->round_index = s.last_index;
         a->round_us = n->now_us;
     }
-    uint64_t successor = successor_with(r, a->round_index);
+    uint64_t successor = successor_with(n, r, a->round_index);
     if (!successor || replica_try_step(n, r, &(struct raft_input){.kind = RAFT_TRANSFER, .peer = successor}))
         return;
     a->attempts++;

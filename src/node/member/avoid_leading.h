@@ -12,9 +12,17 @@ struct avoid_leading {
     uint64_t attempt_us;            /* Time of the last one. */
 };
 
+static inline bool avoid_leading_is_unwilling(const struct avoid_leading *a, uint64_t member)
+{
+    for (unsigned i = 0; i < a->n_unwilling; i++)
+        if (a->unwilling[i] == member)
+            return true;
+    return false;
+}
+
 void avoid_leading_heard(struct replica *r, uint64_t member, bool avoids);
 /* Returns the willing member that could best take over now, or 0. */
-uint64_t avoid_leading_successor(const struct replica *r);
+uint64_t avoid_leading_successor(const struct node *n, const struct replica *r);
 void avoid_leading_tick(struct node *n, struct replica *r);
 
 #endif

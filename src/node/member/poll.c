@@ -85,7 +85,10 @@ static void make_report(struct node *n, struct arena *a, struct ctrl_report *to)
                 .gid = r->desc.gid, .incarnation = r->desc.incarnation, .member = r->desc.member, .lost = r->state == REPLICA_REFUSED};
     }
     to->replicas = replicas;
-    metrics_report(n, is_disk_full(n), a, to);
+    struct disk_signs *signs = arena_alloc(a, (n->n_replicas + 1) * sizeof(*signs));
+    for (unsigned i = 0; i < n->n_replicas; i++)
+        signs[i] = disk_watch_signs(n, n->replicas[i]);
+    metrics_report(n, is_disk_full(n), signs, a, to);
 }
 
 /* ---- asking ---- */

@@ -292,10 +292,11 @@ static unsigned apply_run(struct node *n, struct replica *r, const struct raft_e
     if (err)
         save_failed(n, r, err);
     streams_send_recalls(n, r);
-    for (unsigned i = 0; i < n_answers && !n->failed; i++)
+    bool runs = !n->failed && r->state == REPLICA_RUNNING;
+    for (unsigned i = 0; i < n_answers && runs; i++)
         reply(n, r, &answers[i]);
     mem_free(answers);
-    if (r->kv && !n->failed) {
+    if (r->kv && runs) {
         notices_send(n, r);
         leases_update(n, r);
     }

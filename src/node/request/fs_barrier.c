@@ -70,7 +70,7 @@ static enum rgkv_err check_ready(struct node *n, struct replica *r, const struct
 {
     if (!replica_leads(n, r) || !has_format(r, q))
         return RGKV_MOVING;
-    enum rgkv_err err = pipeline_room(n, r);
+    enum rgkv_err err = leadership_room(n, r);
     if (err)
         return err == RGKV_NO_SPACE ? err : RGKV_MOVING;
     return n->disk_free < MIN(n->disk_total / 10, RESERVE_BYTES_MAX) ? RGKV_NO_SPACE : RGKV_OK;

@@ -53,25 +53,17 @@ static void refuse(struct node *n, struct replica *r, struct pending *p)
     replica_refuse(n, NULL, p->conn, p->request_id, RGKV_NOT_LEADER);
 }
 
-static enum rgkv_err read_rows(struct node *n, struct replica *r, const struct kv_request *q,
-                               struct kv_reply *ret_reply, struct buf *misses)
-{
-    return misses ? kv_read_now(r->kv, q, &n->scratch, ret_reply, misses) : kv_read(r->kv, q, &n->scratch, ret_reply);
-}
-
 /* False: it waits for the disk. */
 static bool serve(struct node *n, struct replica *r, struct local_read *l)
 {
     struct msg m;
     m.kind = MSG_KV_REPLY;
     buf_clear(&n->scratch);
-    enum rgkv_err err = prefetch_read(n, r, read_rows, &l->request, &l->prefetch, &m.kv_reply);
+    enum rgkv_err err = prefetch_read(n, r, prefetch_read_keys, &l->request, &l->prefetch, &m.kv_reply);
     if (err == RGKV_PENDING)
         return false;
-    if (err) {
-        node_event(n, "group %llu: a read failed: %s", (unsigned long long)r->desc.gid, rgkv_err_sentence(err));
+    if (err)
         m.kv_reply = (struct kv_reply){.err = err};
-    }
     if (!m.kv_reply.err)
         metrics_count_local_read(n);
     node_reply(n, l->wait.pending.conn, l->wait.pending.request_id, &m);

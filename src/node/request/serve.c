@@ -21,6 +21,8 @@ struct queued_read {
     struct read_wait wait;
     struct prefetch_wait prefetch;
     uint64_t arrived_us;
+    uint64_t disk_since_us; /* Start of its wait for the disk. 0: it has not waited. */
+    enum rgkv_err failure;  /* Of the disk. The read then waits for its trial. */
     struct msg *request; /* An owned copy. */
 };
 
@@ -130,15 +132,6 @@ void serve_kv_reply(struct node *n, uint64_t conn, uint64_t request_id, const st
 
 /* ---- linearizable reads (node/core/reads.h) ---- */
 
-static struct bytes copy_bytes(uint8_t **to, struct bytes from)
-{
-    struct bytes copy = bytes_of(*to, from.len);
-    if (from.len)
-        memcpy(*to, from.data, from.len);
-    *to += from.len;
-    return copy;
-}
-
 static size_t data_bytes(const struct msg *m)
 {
     return m->kind == MSG_KV_REQUEST ? m->kv_request.request.data.len + m->kv_request.request.fence.len : 0;
@@ -148,31 +141,9 @@ static struct queued_read *read_of(struct pending *p) { return CONTAINER_OF(p, q
 
 static void release_read(struct replica *r, struct pending *p)
 {
+    trial_read_ended(r, p);
     r->reads.data_bytes -= data_bytes(read_of(p)->request);
     mem_free(read_of(p)->request);
-}
-
-static struct msg *copy_request(const struct msg *m)
-{
-    if (m->kind != MSG_KV_REQUEST) {
-        struct msg *c = mem_alloc(sizeof(*c));
-        *c = *m;
-        return c;
-    }
-    const struct kv_request *q = &m->kv_request.request;
-    size_t len = msg_bytes(m);
-    struct msg *c = mem_alloc(len + q->key.len + q->key2.len + q->lease.len + data_bytes(m));
-    memcpy(c, m, len);
-    struct kv_request *to = &c->kv_request.request;
-    uint8_t *bytes = (uint8_t *)c + len;
-    to->key = copy_bytes(&bytes, q->key);
-    to->key2 = copy_bytes(&bytes, q->key2);
-    to->data = copy_bytes(&bytes, q->data);
-    to->lease = copy_bytes(&bytes, q->lease);
-    to->fence = copy_bytes(&bytes, q->fence);
-    to->n_ranges = 0;
-    to->ranges = NULL;
-    return c;
 }
 
 void serve_ctrl_read(struct node *n, uint64_t conn, const struct msg *m)
@@ -191,11 +162,6 @@ static void release_redirect(struct node *n, struct replica *r, const struct kv_
                            .request = {.op = KV_RELEASE, .intent = {.source = q->shard, .number = 1}, .shard = q->shard, .flags = KV_NAME_REDIRECTED, .key = q->key}};
     enum rgkv_err err = replica_propose(n, r, kv_command_encode(&c), 0, 0);
     (void)err; /* the client asks again */
-}
-
-static enum rgkv_err read_keys(struct node *n, struct replica *r, const struct kv_request *q, struct kv_reply *ret_reply, struct buf *misses)
-{
-    return misses ? kv_read_now(r->kv, q, &n->scratch, ret_reply, misses) : kv_read(r->kv, q, &n->scratch, ret_reply);
 }
 
 /* False: not yet. Renewals reveal no file, and must not wait for the recalls that they end. */
@@ -217,6 +183,25 @@ static uint32_t shard_read_by(const struct kv_request *q)
     return q->flags & KV_ALL_SHARDS || q->op == KV_LOCK_LIST || q->op == KV_VOLUME_LIST ? EVERY_SHARD : q->shard;
 }
 
+/* As prefetch_read(). If the read is slow or fails, the other voters try it too (P86). */
+static enum rgkv_err read_or_try(struct node *n, struct replica *r, struct queued_read *w, struct kv_reply *ret_reply)
+{
+    const struct kv_request *q = &w->request->kv_request.request;
+    enum rgkv_err err = w->failure;
+    if (!err)
+        err = prefetch_read(n, r, q->op == KV_LOCK_LIST ? lock_list_read : prefetch_read_keys, q, &w->prefetch, ret_reply);
+    if (err == RGKV_PENDING && !w->disk_since_us) {
+        w->disk_since_us = n->now_us;
+        pending_set_deadline(n, &w->wait.pending, n->now_us + HEALTH_SLOW_US);
+    }
+    if (!err && w->disk_since_us)
+        trial_read_served(n, r, &w->wait.pending, n->now_us - w->disk_since_us);
+    if (!err || err == RGKV_PENDING)
+        return err;
+    w->failure = err;
+    return trial_read_failed(n, r, &w->wait, q, err);
+}
+
 /* False: not yet. */
 static bool serve_one(struct node *n, struct replica *r, struct pending *p)
 {
@@ -228,6 +213,8 @@ static bool serve_one(struct node *n, struct replica *r, struct pending *p)
             admin_redirect(n, r, p->conn, p->request_id, w->request->kind);
         return true;
     }
+    if (w->prefetch.job && n->now_us >= p->deadline_us)
+        trial_read_is_slow(n, r, &w->wait, &w->request->kv_request.request);
     if (w->prefetch.job || reads_must_wait(n, r, &w->wait))
         return false;
     if (r->ctrl) {
@@ -247,15 +234,13 @@ static bool serve_one(struct node *n, struct replica *r, struct pending *p)
     }
     if (q->op != KV_TIME && holdback_is_full(&r->holdback, shard_read_by(q)))
         return false;
-    enum rgkv_err err = prefetch_read(n, r, q->op == KV_LOCK_LIST ? lock_list_read : read_keys, q, &w->prefetch, &m.kv_reply);
+    enum rgkv_err err = read_or_try(n, r, w, &m.kv_reply);
     if (err == RGKV_PENDING)
         return false;
-    if (err) {
-        node_event(n, "group %llu: a read failed: %s", (unsigned long long)r->desc.gid, rgkv_err_sentence(err));
+    if (err)
         m.kv_reply = (struct kv_reply){.err = err};
-    } else if (q->op != KV_LOCK_LIST) {
+    else if (q->op != KV_LOCK_LIST)
         m.kv_reply.facts = grants_for_read(n, r, q);
-    }
     if (m.kv_reply.err == RGKV_ELSEWHERE && kv_redirect_dangles(r->kv, q))
         release_redirect(n, r, q);
     struct buf names = {0};
@@ -295,7 +280,7 @@ static enum rgkv_err queue_read(struct node *n, struct replica *r, uint64_t conn
     if (err)
         return err;
     read_of(&w->pending)->arrived_us = n->now_us;
-    read_of(&w->pending)->request = copy_request(m);
+    read_of(&w->pending)->request = reads_copy_request(m);
     r->reads.data_bytes += data_bytes(m);
     return RGKV_OK;
 }
@@ -306,6 +291,7 @@ void serve_prefetched(struct replica *r, uint64_t job)
         if (p->kind == &read_kind)
             prefetch_wake(&read_of(p)->prefetch, job);
     local_reads_prefetched(r, job);
+    trial_prefetched(r, job);
     volume_space_prefetched(&r->volume_space, job);
     prefetch_wake(&r->fs_barrier.notes_wait, job);
     reads_resume(&r->reads);

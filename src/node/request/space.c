@@ -53,6 +53,6 @@ enum rgkv_err space_check(struct node *n, struct replica *r, const struct kv_req
         return volume_space_check(n, r, q);
     if (!may_grow(q))
         return RGKV_OK;
-    enum rgkv_err err = pipeline_room(n, r);
+    enum rgkv_err err = leadership_room(n, r);
     return !err || may_use_reserve(r, q) ? RGKV_OK : err;
 }

@@ -96,7 +96,7 @@ enum rgkv_err volume_space_check(struct node *n, struct replica *r, const struct
     a->spent_bytes = room_bytes ? 0 : a->spent_bytes;
     if (!batch_needs_disk(q->data))
         return RGKV_OK;
-    if (pipeline_room(n, r) == RGKV_BUSY)
+    if (leadership_room(n, r) == RGKV_BUSY)
         return RGKV_BUSY;
     if (!checked)
         return member_disks_room(n, r, MARK_ACCEPTED) > ACCEPTED_MARGIN * q->data.len ? RGKV_OK : RGKV_NO_SPACE;

@@ -1,0 +1,78 @@
+/* The health of a raft member (P84). This is the only place that judges it.
+ *
+ *     a member's node measures ──▶ struct disk_signs ──raft messages──▶ the group's leader ──┐
+ *                                                    └──reports───────▶ the controller ──────┴─▶ health_judge()
+ *
+ * Leadership, room and changes of members use the leader's result (node/health/). "Can lose" and the state use the
+ * controller's (ctrl/plan/plan_health.h). */
+#ifndef RGKV_BASE_HEALTH_H
+#define RGKV_BASE_HEALTH_H
+
+#include "base/base.h"
+
+#define HEALTH_STALL_US 2000000u /* A member that waits so long for its disk gives up the lead. */
+#define HEALTH_HANG_US 5000000u  /* After so long the disk hangs. */
+#define HEALTH_SLOW_US 100000u   /* A read or write that takes less is never slow. */
+
+enum disk_flag {                           /* The values are the protocol's. */
+                 DISK_DAMAGED = 1 << 0,    /* The replica has met a wrong checksum, or errors that do not end. */
+                 DISK_FAILS = 1 << 1,      /* The disk has lately reported an input/output error. */
+                 DISK_READS_SLOW = 1 << 2, /* Other members have lately done the same reads far faster. */
+                 DISK_NO_BYTE = 1 << 3,    /* A write of the log waits for space. */
+};
+
+/* What a node has seen of its disk during the work that it did anyway. {0}: nothing. */
+struct disk_signs {
+    uint64_t flags;                      /* Of enum disk_flag. */
+    uint64_t wait_us;                    /* Age of the oldest read or write that the disk has not finished. */
+    uint64_t write_min_us, write_max_us; /* The fastest and the slowest of the last log writes. 0: too few lately. */
+};
+
+/* All that is known of one member. {0} is a sound one. */
+struct member_signs {
+    struct disk_signs disk;
+    bool silent;   /* The group's leader does not hear the member. */
+    bool full;     /* The disk is below its low-water mark, or refuses writes. */
+    bool rebuilds; /* The member takes no entries until it has a raft snapshot. */
+    bool unsound;  /* The controller has marked the member's copy as damaged, different or disputed. */
+};
+
+enum ailment { /* If several apply, the first one is the cause. */
+               AILMENT_NONE,
+               AILMENT_DAMAGED,
+               AILMENT_FAILING,
+               AILMENT_HANGS,
+               AILMENT_FULL,
+               AILMENT_SILENT,
+               AILMENT_REBUILDS,
+               AILMENT_UNSOUND,
+               AILMENT_SLOW_READS,
+               AILMENT_SLOW_WRITES,
+};
+
+struct member_health {
+    bool stores;        /* The member writes log entries, so it helps to commit. */
+    bool has_room;      /* It also takes changes that need space. */
+    bool reads;         /* Its copy is fit to be read. */
+    bool keeps_up;      /* Its disk is not far slower than another member's. */
+    enum ailment cause; /* A stall of less than HEALTH_HANG_US is no ailment yet. */
+};
+
+/* Judges `member` beside the group's `n` voters, which may include the member itself. */
+struct member_health health_judge(const struct member_signs *member, const struct member_signs *voters, unsigned n);
+
+/* True if the group can rely on the member when another one fails. */
+static inline bool health_is_dependable(struct member_health h) { return h.stores && h.has_room && h.reads; }
+/* True if a group refuses growth: the members with room are no majority, but would be one with the full ones. */
+static inline bool health_lacks_room(unsigned voters, unsigned with_room, unsigned full)
+{
+    return 2 * with_room <= voters && 2 * (with_room + full) > voters;
+}
+const char *ailment_phrase(enum ailment a); /* Like "its disk hangs". NULL unless the member's disk is the cause. */
+/* A member with a higher rank is the better leader. */
+#define HEALTH_RANK_BEST 15u
+unsigned health_rank(struct member_health h);
+/* Compares the times that two members took for the same read. The first one did `own_depth` reads at once. */
+bool health_read_is_far_slower(uint64_t own_us, unsigned own_depth, uint64_t other_us);
+
+#endif

@@ -1,0 +1,64 @@
+#include "base/disk_marks.h"
+#include "ctrl/plan/plan_state.h"
+
+#define US_PER_SECOND UINT64_C(1000000)
+
+/* A quota or a lack of inodes shows only in the metric, which releases before 0.7.0 do not report. Releases before
+ * 0.14.0 count the time in which the process stood still against the disk. A node with --avoid-leading is known to be
+ * slow, so the times of its writes are left out. */
+struct member_signs plan_node_signs(const struct plan_node *n)
+{
+    const struct ctrl_report *r = &n->report;
+    uint64_t wait_s = MIN(plan_metric(n, CTRL_METRIC_DISK_WAIT), UINT32_MAX), stall_s = r->stall_us / US_PER_SECOND;
+    bool is_small = plan_metric(n, CTRL_METRIC_AVOIDS_LEADING);
+    return (struct member_signs){
+        .disk.wait_us = wait_s >= stall_s + HEALTH_HANG_US / US_PER_SECOND || !stall_s ? wait_s * US_PER_SECOND : 0,
+        .disk.write_min_us = is_small ? 0 : plan_metric(n, CTRL_METRIC_DISK_WRITE_MIN),
+        .disk.write_max_us = plan_metric(n, CTRL_METRIC_DISK_WRITE_MAX),
+        .full = plan_metric(n, CTRL_METRIC_DISK_FULL) ||
+                (r->disk_total && r->disk_free < disk_low_water_bytes(r->disk_total)),
+    };
+}
+
+static struct member_signs signs_of(const struct ctrl_plan *p, const struct ctrl_group *g, const struct plan_leader *l,
+                                    const struct ctrl_member *m, uint64_t now_us)
+{
+    const struct plan_node *n = plan_node_fresh(p, m->node, now_us);
+    const struct ctrl_report_replica *r = n ? plan_replica(n, g->gid, g->incarnation, m->id) : NULL;
+    const struct ctrl_report_member *heard = plan_member(l, m->id);
+    struct member_signs s = n ? plan_node_signs(n) : (struct member_signs){0};
+    s.disk.flags = r ? plan_replica_metric(n, r, CTRL_METRIC_DISK_FLAGS) : 0;
+    s.silent = (r && r->lost) || (l->replica ? !heard || !heard->recent : !r);
+    s.rebuilds = l->replica && plan_member_metric(l, CTRL_METRIC_NEEDS_SNAPSHOT, m->id);
+    s.unsound = m->unsound;
+    return s;
+}
+
+struct member_health plan_member_health(const struct ctrl_plan *p, const struct ctrl_group *g, uint64_t member,
+                                        uint64_t now_us)
+{
+    const struct plan_leader l = plan_leader(p, g, now_us);
+    struct member_signs judged = {.silent = true}, others[MEMBERS_MAX];
+    unsigned n_others = 0;
+    ARRAY_FOR_EACH(const struct ctrl_member, m, g->members, g->n) {
+        if (m->id == member)
+            judged = signs_of(p, g, &l, m, now_us);
+        else if (m->state != CTRL_MEMBER_JOINING)
+            others[n_others++] = signs_of(p, g, &l, m, now_us);
+    }
+    return health_judge(&judged, others, n_others);
+}
+
+bool plan_member_commits(const struct plan_leader *l, uint64_t member)
+{
+    const struct ctrl_report_member *m = plan_member(l, member);
+    return m && m->voter && plan_member_health(l->plan, l->group, member, l->now_us).stores;
+}
+
+bool plan_member_is_dependable(const struct plan_leader *l, uint64_t member)
+{
+    const struct ctrl_report_member *m = plan_member(l, member);
+    return m && m->voter && health_is_dependable(plan_member_health(l->plan, l->group, member, l->now_us));
+}
+
+bool plan_disk_full(const struct plan_leader *l) { return l->node && plan_node_signs(l->node).full; }

@@ -1,0 +1,195 @@
+#include "base/disk_marks.h"
+#include "node/internal.h"
+
+#define PAUSE_US 1500000u /* The outside steps the node each second, so a longer gap is a pause of the process. */
+#define TABLE_HANGS_US 10000000u    /* Compactions may block the table for some seconds on a sound disk. */
+#define FAILS_AT_MOST_US 120000000u /* Input/output errors that go on for so long count as damage. */
+
+struct disk_job_in_flight {
+    uint32_t replica; /* 0: the job saves the manifest. */
+    enum node_input_kind outcome;
+    uint64_t number, begun_us;
+    bool waits_for_space;
+};
+
+/* ---- jobs ---- */
+
+/* Returns the input that ends the effect, or 0. */
+static enum node_input_kind outcome_of(enum node_effect_kind kind)
+{
+    /* clang-format off */
+    switch (kind) {
+    case NODE_SAVE_MANIFEST: return NODE_MANIFEST_SAVED;
+    case NODE_OPEN_REPLICA: return NODE_REPLICA_OPENED;
+    case NODE_COMMIT: return NODE_COMMITTED;
+    case NODE_SAVE: return NODE_SAVED;
+    case NODE_FLUSH: return NODE_FLUSHED;
+    case NODE_TRIM: return NODE_TRIMMED;
+    case NODE_PREFETCH: return NODE_PREFETCHED;
+    case NODE_COMPACT: case NODE_RESET_LOG: return NODE_COMPACTED;
+    case NODE_READ_LOG: return NODE_LOG_READ;
+    case NODE_SNAPSHOT_READ: return NODE_SNAPSHOT_READ_DONE;
+    case NODE_SNAPSHOT_OPEN: return NODE_SNAPSHOT_OPENED;
+    case NODE_SNAPSHOT_WRITE: return NODE_SNAPSHOT_WRITTEN;
+    case NODE_SNAPSHOT_INSTALL: return NODE_SNAPSHOT_INSTALLED;
+    case NODE_RANGE: return NODE_RANGE_DONE;
+    case NODE_DIGEST: return NODE_DIGESTED;
+    case NODE_DELETE_REPLICA: return NODE_REPLICA_DELETED;
+    case NODE_SNAPSHOT_DISCARD: case NODE_SEND: case NODE_REPLY: case NODE_EVENT: case NODE_FAILED: case NODE_AGAIN:
+    case NODE_DUPLICATE: case NODE_STOPPED: break;
+    }
+    /* clang-format on */
+    return 0;
+}
+
+void disk_watch_begun(struct node *n, const struct node_effect *e)
+{
+    struct disk_watch *w = &n->disk_watch;
+    if (!outcome_of(e->kind))
+        return;
+    ARRAY_RESERVE_ONE(w->jobs, w->n_jobs, w->jobs_cap);
+    w->jobs[w->n_jobs++] = (struct disk_job_in_flight){e->replica, outcome_of(e->kind), e->number, n->now_us};
+}
+
+/* Only prefetches are timed and can overtake each other. */
+static struct disk_job_in_flight *job_of(const struct disk_watch *w, const struct node_input *i)
+{
+    ARRAY_FOR_EACH(struct disk_job_in_flight, j, w->jobs, w->n_jobs)
+        if (j->outcome == i->kind && j->replica == i->replica && (i->kind != NODE_PREFETCHED || j->number == i->number))
+            return j;
+    return NULL;
+}
+
+static void note_write(struct node *n, uint64_t took_us)
+{
+    struct disk_watch *w = &n->disk_watch;
+    if (n->now_us >= w->written_us + DISK_SIGN_LASTS_US)
+        memset(w->write_us, 0, sizeof(w->write_us));
+    memmove(w->write_us + 1, w->write_us, sizeof(w->write_us) - sizeof(w->write_us[0]));
+    w->write_us[0] = MAX(took_us, 1);
+    w->written_us = n->now_us;
+}
+
+void disk_watch_ended(struct node *n, const struct node_input *i)
+{
+    struct disk_watch *w = &n->disk_watch;
+    struct disk_job_in_flight *j = job_of(w, i);
+    if (!j)
+        return;
+    if (i->kind == NODE_COMMITTED && i->err == RGKV_NO_SPACE) {
+        j->waits_for_space = true;
+        return;
+    }
+    if (i->kind == NODE_COMMITTED && !i->err && !j->waits_for_space)
+        note_write(n, n->now_us - j->begun_us);
+    *j = w->jobs[--w->n_jobs];
+}
+
+/* The time in which the process stood still is not the disk's fault. */
+void disk_watch_clock_stepped(struct node *n, uint64_t step_us)
+{
+    for (unsigned i = 0; step_us > PAUSE_US && i < n->disk_watch.n_jobs; i++)
+        n->disk_watch.jobs[i].begun_us += step_us;
+}
+
+bool disk_watch_has_jobs(const struct node *n, const struct replica *r)
+{
+    ARRAY_FOR_EACH(const struct disk_job_in_flight, j, n->disk_watch.jobs, n->disk_watch.n_jobs)
+        if (j->replica == r->id)
+            return true;
+    for (unsigned i = n->out.effects_given; i < n->out.n_effects; i++)
+        if (n->out.effects[i].replica == r->id)
+            return true;
+    return false;
+}
+
+void disk_watch_release(struct disk_watch *w) { mem_free(w->jobs); }
+
+/* ---- times ---- */
+
+/* Other jobs may rightly take minutes. A log write can wait behind such a job unless its replica runs. */
+static bool is_short(const struct node *n, const struct disk_job_in_flight *j)
+{
+    if (j->outcome == NODE_MANIFEST_SAVED) /* The outside does not say that this job waits for space. */
+        return n->disk_total && n->disk_free >= disk_low_water_bytes(n->disk_total);
+    if (j->outcome != NODE_COMMITTED || j->waits_for_space)
+        return j->outcome == NODE_PREFETCHED;
+    const struct replica *r = node_replica(n, j->replica);
+    return r && r->state == REPLICA_RUNNING;
+}
+
+static uint64_t table_wait_us(const struct node *n, const struct replica *r)
+{
+    if (r->state != REPLICA_RUNNING || !r->pipeline.stalled_us || r->save.table_full)
+        return 0;
+    uint64_t wait_us = n->now_us - r->pipeline.stalled_us;
+    return wait_us < TABLE_HANGS_US ? MIN(wait_us, HEALTH_STALL_US) : wait_us;
+}
+
+void disk_watch_update(struct node *n)
+{
+    struct disk_watch *w = &n->disk_watch;
+    struct disk_signs s = {0};
+    w->waits_for_read = false;
+    for (unsigned i = 0; i < n->n_replicas; i++)
+        s.wait_us = MAX(s.wait_us, table_wait_us(n, n->replicas[i]));
+    ARRAY_FOR_EACH(const struct disk_job_in_flight, j, w->jobs, w->n_jobs)
+        if (n->now_us - j->begun_us > s.wait_us && is_short(n, j)) {
+            s.wait_us = n->now_us - j->begun_us;
+            w->waits_for_read = j->outcome == NODE_PREFETCHED;
+        }
+    bool has_writes = w->write_us[DISK_WRITES_KEPT - 1] && n->now_us < w->written_us + DISK_SIGN_LASTS_US;
+    for (unsigned i = 0; has_writes && i < DISK_WRITES_KEPT; i++) {
+        s.write_min_us = i ? MIN(s.write_min_us, w->write_us[i]) : w->write_us[i];
+        s.write_max_us = MAX(s.write_max_us, w->write_us[i]);
+    }
+    w->signs = s;
+}
+
+void disk_watch_reads_slow(struct node *n)
+{
+    if (n->now_us >= n->disk_watch.reads_slow_until_us)
+        node_event(n, "the disk reads far more slowly than those of other members");
+    n->disk_watch.reads_slow_until_us = n->now_us + DISK_SIGN_LASTS_US;
+    node_report_soon(n);
+}
+
+/* ---- errors ---- */
+
+void disk_watch_error(struct node *n, struct replica *r, enum rgkv_err err, const char *why)
+{
+    struct replica_faults *f = &r->faults;
+    if (err != RGKV_DAMAGED && err != RGKV_IO)
+        return;
+    bool begins = n->now_us >= f->fails_until_us, was_damaged = f->damaged;
+    if (begins)
+        f->fails_since_us = n->now_us;
+    f->fails_until_us = n->now_us + DISK_SIGN_LASTS_US;
+    f->damaged |= err == RGKV_DAMAGED || n->now_us >= f->fails_since_us + FAILS_AT_MOST_US;
+    if (was_damaged || (!begins && !f->damaged))
+        return;
+    if (why)
+        node_event(n, "group %lu: %s member %lu: %s", r->desc.gid,
+                   f->damaged ? "damage was found in the copy of" : "the disk reports an error to", r->desc.member,
+                   why);
+    node_report_soon(n);
+}
+
+void disk_watch_table(struct node *n, struct replica *r)
+{
+    struct buf why = {0};
+    enum rgkv_err err = r->table->ops->take_read_error ? r->table->ops->take_read_error(r->table, &why) : RGKV_OK;
+    if (err)
+        disk_watch_error(n, r, err, buf_string(&why));
+    buf_release(&why);
+}
+
+struct disk_signs disk_watch_signs(const struct node *n, const struct replica *r)
+{
+    const struct disk_watch *w = &n->disk_watch;
+    struct disk_signs s = w->signs;
+    s.flags = (r->faults.damaged ? DISK_DAMAGED : 0) | (r->pipeline.disk_full ? DISK_NO_BYTE : 0) |
+              (n->now_us < r->faults.fails_until_us || n->manifest_fails ? DISK_FAILS : 0) |
+              (n->now_us < w->reads_slow_until_us ? DISK_READS_SLOW : 0);
+    return s;
+}

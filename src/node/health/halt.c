@@ -1,0 +1,30 @@
+#include <stdio.h>
+
+#include "node/internal.h"
+
+/* The list of boot epochs has this node, and each node that it has met. */
+bool halt_is_possible(const struct node *n) { return n->manifest.format >= FORMAT_HEALTH && n->manifest.n_epochs > 1; }
+
+void halt_replica(struct node *n, struct replica *r, enum rgkv_err err, const char *format, ...)
+{
+    char why[400];
+    va_list args;
+    va_start(args, format);
+    vsnprintf(why, sizeof(why), format, args);
+    va_end(args);
+    if (!halt_is_possible(n) || r->desc.alone || (err != RGKV_DAMAGED && err != RGKV_IO)) {
+        node_fail(n, "group %lu: %s", r->desc.gid, why);
+        return;
+    }
+    if (n->failed || r->state == REPLICA_HALTING)
+        return;
+    if (n->now_us >= r->faults.fails_until_us)
+        r->halt.pause_us = 0;
+    disk_watch_error(n, r, err, NULL);
+    node_event(n, "group %lu: %s; member %lu halts%s", r->desc.gid, why, r->desc.member,
+               err == RGKV_IO ? ", and will try again" : " until it is repaired");
+    r->state = REPLICA_HALTING;
+    r->halt.may_pass = err == RGKV_IO;
+    r->halt.stepped_down = false;
+    node_report_soon(n);
+}

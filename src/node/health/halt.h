@@ -1,0 +1,23 @@
+/* A replica that cannot go on with its files halts, and the node's other replicas keep working (P87).
+ *
+ *     any state ──an error──▶ HALTING ──its disk jobs have ended──▶ REFUSED ──a pause, after IO only──▶ OPENING
+ *
+ * This file begins a halt. node/lifecycle.c carries it out, as soon as the present call has returned to node.c. */
+#ifndef RGKV_NODE_HALT_H
+#define RGKV_NODE_HALT_H
+
+#include "node/node.h"
+
+struct halt {           /* It outlasts the replica's other state. */
+    bool may_pass;      /* The error was no wrong checksum. */
+    bool stepped_down;  /* In REPLICA_HALTING: the replica's clients have been sent away. */
+    uint64_t reopen_us; /* In REPLICA_REFUSED: the time to open the files again. 0: never. */
+    uint64_t pause_us;  /* The last pause. It doubles while the errors go on. */
+};
+
+/* False if nobody could repair this node's copies, so that a disk error ends the process. */
+bool halt_is_possible(const struct node *n);
+/* Halts the replica after DAMAGED or IO, or else ends the process. The sentence follows "group N: " in the log. */
+void halt_replica(struct node *n, struct replica *r, enum rgkv_err err, const char *format, ...) PRINTF(4, 5);
+
+#endif

@@ -1,0 +1,52 @@
+#include "node/internal.h"
+
+/* A member that has left the configuration is not heard any more, so the oldest entry can be reused. */
+void member_health_heard(const struct node *n, struct replica *r, const struct msg_raft *m)
+{
+    struct member_heard *to = r->healths.of;
+    for (unsigned i = 1; i < MEMBERS_MAX && to->member != m->envelope.from; i++)
+        if (r->healths.of[i].member == m->envelope.from || r->healths.of[i].at_us < to->at_us)
+            to = &r->healths.of[i];
+    *to = (struct member_heard){m->envelope.from, n->now_us, m->signs, m->full};
+}
+
+const struct member_heard *member_last_heard(const struct replica *r, uint64_t member)
+{
+    static const struct member_heard never;
+    for (unsigned i = 0; i < MEMBERS_MAX; i++)
+        if (r->healths.of[i].member == member)
+            return &r->healths.of[i];
+    return &never;
+}
+
+bool member_health_any_full(const struct node *n, const struct replica *r)
+{
+    for (unsigned i = 0; i < MEMBERS_MAX; i++)
+        if (r->healths.of[i].full && raft_config_member(raft_config(r->raft), r->healths.of[i].member))
+            return true;
+    return replica_disk_full(n, r);
+}
+
+static struct member_signs signs_of(const struct node *n, const struct replica *r, uint64_t member)
+{
+    const struct ctrl_member *in_view = replica_member_in_view(n, r, member);
+    const bool unsound = in_view && in_view->unsound;
+    if (member == r->desc.member)
+        return (struct member_signs){disk_watch_signs(n, r), .full = replica_disk_full(n, r), .unsound = unsound};
+    const struct member_heard *heard = member_last_heard(r, member);
+    struct raft_peer_status peer = {.recent = !replica_is_leader(r)};
+    raft_peer_status(r->raft, member, &peer);
+    return (struct member_signs){heard->disk, !peer.recent, heard->full, peer.needs_snapshot, unsound};
+}
+
+struct member_health member_health(const struct node *n, const struct replica *r, uint64_t member)
+{
+    const struct raft_config *c = raft_config(r->raft);
+    const struct member_signs judged = signs_of(n, r, member);
+    struct member_signs voters[MEMBERS_MAX];
+    unsigned n_voters = 0;
+    for (unsigned i = 0; i < c->n; i++)
+        if (c->members[i].voter && c->members[i].id != member)
+            voters[n_voters++] = signs_of(n, r, c->members[i].id);
+    return health_judge(&judged, voters, n_voters);
+}

@@ -1,0 +1,22 @@
+/* The health of a group's members, as a replica knows it from their messages (P84). Only a leader hears all members. */
+#ifndef RGKV_NODE_MEMBER_HEALTH_H
+#define RGKV_NODE_MEMBER_HEALTH_H
+
+#include "node/node.h"
+
+struct member_healths {
+    struct member_heard {
+        uint64_t member, at_us;
+        struct disk_signs disk;
+        bool full;
+    } of[MEMBERS_MAX]; /* The last message of each member. */
+};
+
+void member_health_heard(const struct node *n, struct replica *r, const struct msg_raft *m);
+/* The member may be the replica itself, or a learner. A new leader takes all members for present during its first
+ * election timeout. */
+struct member_health member_health(const struct node *n, const struct replica *r, uint64_t member);
+const struct member_heard *member_last_heard(const struct replica *r, uint64_t member); /* All zeros if it never was. */
+bool member_health_any_full(const struct node *n, const struct replica *r);             /* Quicker than judging all. */
+
+#endif
