@@ -258,18 +258,19 @@ static void snapshot_and_restart(struct sim *s)
     pass(s, 100);
 }
 
+static bool follower_has_halted(struct sim *s) { return !replica_of(s, s->bed->late.follower).raft; }
+
 /* The bytes of a failed sync can still be read, but no later sync makes them durable. */
 static void failed_sync(struct sim *s)
 {
     if (!idle_group(s))
         return;
     struct sim_machine *m = &s->machines[s->bed->late.follower];
-    unsigned boot = m->boot;
-    m->hurt = true;
     vfs_mem_fail(m->disk, VFS_MEM_SYNC, 1, RGKV_IO);
     keys_put(s, 10);
+    within(s, 500, follower_has_halted, "a replica halts when a sync of its log fails");
     pass(s, 3000);
-    check(s, m->boot > boot, "a node ends when a sync of its log fails");
+    check(s, !follower_has_halted(s), "the replica opens its log again");
     machine_crash(s, m);
     machine_up(s, m->index);
     pass(s, 100);
@@ -750,7 +751,7 @@ const struct scenario scenarios_late[] = {
     {"L9", "A leader with an old view drops no shard", 9, -1, old_view_and_new_shard, true},
     {"L10", "An uncommitted configuration is not followed, and is undone", 9, -1, uncommitted_config, true},
     {"L11", "A chunk that is read late is not sent in the next term", 6, 1000, late_chunk, true},
-    {"L12", "A failed sync of the log ends the node", 6, -1, failed_sync, true},
+    {"L12", "A failed sync of the log halts the replica", 6, -1, failed_sync, true},
     {"L13", "An old client's rename into a redirected directory ends", 6, -1, rename_of_old_client, true},
     {"L14", "Entries that a new leader applies late do not stop the time", 6, -1, late_time, true},
     {"L15", "A deposed leader's handover does no harm", 9, -1, handover_of_deposed_leader, true},

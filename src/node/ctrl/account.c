@@ -41,7 +41,7 @@ static const char *why_stopped(const struct node *n)
     for (unsigned i = 0; i < n->n_replicas; i++) {
         const struct replica *r = n->replicas[i];
         struct member_signs signs = {disk_watch_signs(n, r), .silent = !replica_votes(r),
-                                     .full = replica_disk_full(n, r)};
+                                     .full = n->waits_for_space || replica_disk_full(n, r)};
         struct member_health h = health_judge(&signs, NULL, 0);
         if (!h.stores && !r->desc.old && ailment_phrase(h.cause))
             return ailment_phrase(h.cause);

@@ -1,4 +1,3 @@
-#include "base/disk_marks.h"
 #include "node/internal.h"
 
 #define PAUSE_US 1500000u /* The outside steps the node each second, so a longer gap is a pause of the process. */
@@ -110,8 +109,8 @@ void disk_watch_release(struct disk_watch *w) { mem_free(w->jobs); }
 /* Other jobs may rightly take minutes. A log write can wait behind such a job unless its replica runs. */
 static bool is_short(const struct node *n, const struct disk_job_in_flight *j)
 {
-    if (j->outcome == NODE_MANIFEST_SAVED) /* The outside does not say that this job waits for space. */
-        return n->disk_total && n->disk_free >= disk_low_water_bytes(n->disk_total);
+    if (j->outcome == NODE_MANIFEST_SAVED)
+        return !n->waits_for_space;
     if (j->outcome != NODE_COMMITTED || j->waits_for_space)
         return j->outcome == NODE_PREFETCHED;
     const struct replica *r = node_replica(n, j->replica);

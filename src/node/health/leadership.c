@@ -4,7 +4,8 @@
 #include "node/internal.h"
 
 #define URGENT_GAP_US 100000u  /* Between attempts of a leader without room. */
-#define GAP_US 1000000u        /* Between other attempts, and before the first one. Each attempt stops writes. */
+#define FAILED_GAP_US 5000000u /* After an attempt that the heir did not complete. Each attempt stops writes. */
+#define GAP_US 1000000u        /* Between other attempts, and before the first one. */
 #define BLIND_GAP_US 30000000u /* Between attempts in a format whose members do not report full disks. */
 #define LOG_GAP_US 10000000u
 #define HEIR_WAIT_US 2000000u    /* Writes wait so long for a leader with room. Then they are refused. */
@@ -72,9 +73,9 @@ static void transfer(struct node *n, struct replica *r, uint64_t member, uint64_
     struct leadership *l = &r->leadership;
     if (n->now_us < l->next_us)
         return;
-    l->next_us = n->now_us + gap_us;
-    if (replica_try_step(n, r, &(struct raft_input){.kind = RAFT_TRANSFER, .peer = member}) || !member ||
-        (l->logged_us && n->now_us < l->logged_us + LOG_GAP_US))
+    enum rgkv_err err = replica_try_step(n, r, &(struct raft_input){.kind = RAFT_TRANSFER, .peer = member});
+    l->next_us = n->now_us + (err && member ? MIN(gap_us, GAP_US) : gap_us);
+    if (err || !member || (l->logged_us && n->now_us < l->logged_us + LOG_GAP_US))
         return;
     l->logged_us = n->now_us;
     const char *why = ailment_phrase(member_health(n, r, r->desc.member).cause);
@@ -88,7 +89,12 @@ static bool is_new(const struct node *n, const struct replica *r)
     return n->now_us < r->leadership.elected_us + GAP_US;
 }
 
-void leadership_elected(struct node *n, struct replica *r) { r->leadership.elected_us = n->now_us; }
+void leadership_elected(struct node *n, struct replica *r)
+{
+    r->leadership.elected_us = n->now_us;
+    if (members_report_space(n))
+        r->leadership.next_us = 0;
+}
 
 void leadership_tick(struct node *n, struct replica *r)
 {
@@ -106,7 +112,7 @@ void leadership_tick(struct node *n, struct replica *r)
         return;
     struct heir heir = best_heir(n, r);
     if (heir.member && heir.rank > health_rank(own))
-        transfer(n, r, heir.member, full ? URGENT_GAP_US : GAP_US);
+        transfer(n, r, heir.member, full ? URGENT_GAP_US : FAILED_GAP_US);
 }
 
 void leadership_pass_for_read(struct node *n, struct replica *r, uint64_t member)

@@ -90,7 +90,14 @@ damaged() {
     # shellcheck disable=SC2086
     file=$(ls -d $work/node3/$2 | tail -n 1)
     "${@:3}" "$file"
-    refused 1 "$words" "$rgkvd" "${node3[@]}"
+    if [ "$2" = manifest ]; then
+        refused 1 "$words" "$rgkvd" "${node3[@]}"
+    else # Only the damaged replica halts (P87).
+        node_again 3
+        check "a damaged copy is named: $words" wait_until 20 grep -qE "$words.*halts until it is repaired" "$work/node3.log"
+        check_fails "its node keeps running" node_gone 3
+        node_kill 3
+    fi
     [ "$2" = manifest ] || cp -a "$work/node3/manifest" "$work/intact" # its start was counted: else it is a disk that was set back
     rm -rf "$work/node3"
     mv "$work/intact" "$work/node3"

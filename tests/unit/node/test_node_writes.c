@@ -170,17 +170,41 @@ static void hear_for(struct outside *w, uint64_t us)
 {
     for (uint64_t end_us = w->now_us + us; w->now_us < end_us && !hands_over(w);) {
         w->now_us += 50000;
-        other_says(w, (struct raft_message){.kind = RAFT_HEARTBEAT_REPLY, .term = 2});
+        for (uint64_t id = 2; id <= raft_config(w->n->replicas[0]->raft)->n; id++)
+            member_says(w, id, (struct raft_message){.kind = RAFT_HEARTBEAT_REPLY, .term = 2});
         tick(w, 0);
     }
 }
 
-static void B39_a_leader_whose_disk_hangs_hands_over_and_not_all_the_time(void **state)
+static void others_have_the_log(struct outside *w)
+{
+    for (uint64_t id = 2; id <= raft_config(w->n->replicas[0]->raft)->n; id++)
+        member_says(w, id, (struct raft_message){.kind = RAFT_APPEND_REPLY, .term = 2, .log_index = 1, .log_term = 2});
+}
+
+/* The heir would need this member's vote, which the disk cannot write. */
+static void P85_a_leader_whose_disk_hangs_stays_if_the_others_are_no_majority(void **state)
 {
     struct outside w = member();
     start(&w);
     other_says(&w, (struct raft_message){.kind = RAFT_APPEND, .term = 1});
     lead_after(&w, 1);
+    others_have_the_log(&w);
+    w.hangs = true;
+    propose(&w, 1);
+    hear_for(&w, 10000000);
+    assert_false(hands_over(&w));
+    assert_true(replica_is_leader(w.n->replicas[0]));
+    stop(&w);
+}
+
+static void B39_a_leader_whose_disk_hangs_hands_over_and_not_all_the_time(void **state)
+{
+    struct outside w = member_of_three();
+    start(&w);
+    other_says(&w, (struct raft_message){.kind = RAFT_APPEND, .term = 1});
+    lead_after(&w, 1);
+    others_have_the_log(&w);
     hear_for(&w, 4000000);
     assert_false(hands_over(&w)); /* nothing is wrong */
     w.hangs = true;
@@ -425,6 +449,7 @@ int main(void)
         cmocka_unit_test(a_log_is_compacted_though_what_is_applied_is_never_all_on_the_disk),
         cmocka_unit_test(long_jobs_leave_threads_to_the_logs),
         cmocka_unit_test(what_waits_for_a_hung_disk_does_not_grow_for_ever),
+        cmocka_unit_test(P85_a_leader_whose_disk_hangs_stays_if_the_others_are_no_majority),
         cmocka_unit_test(B39_a_leader_whose_disk_hangs_hands_over_and_not_all_the_time),
         cmocka_unit_test(P29_a_leader_whose_disk_is_nearly_full_hands_over),
         cmocka_unit_test(who_is_to_end_serves_on_until_another_member_can_answer),
