@@ -401,7 +401,7 @@ void lifecycle_retire(struct node *n, struct replica *r)
 /* The report then calls the member old, and the controller replaces it. */
 static void finish_retiring(struct node *n, struct replica *r)
 {
-    if (n->manifest_saving || !may_be_deleted(r) || !pipeline_is_idle(r) || r->compact.resetting)
+    if (n->manifest_saving || !may_be_deleted(r) || r->compact.resetting)
         return;
     end_work(n, r);
     replica_close_machine(r);

@@ -37,6 +37,7 @@ struct part {
 /* Parts propose entries in this order. A row that relies on an earlier one says so. */
 static const struct part shard_group_parts[] = {
     PEER_PARTS,
+    PART(NULL, withhold_tick, NULL, NULL, NULL, NULL, NULL),
     PART(NULL, pass_tick, NULL, pass_deadline_us, NULL, NULL, pass_free),
     PART(NULL, NULL, NULL, NULL, NULL, NULL, rebuild_release), /* node.c ticks it, since it outlasts the machine. */
     PART(NULL, NULL, trim_reclaim, NULL, NULL, NULL, NULL), /* Before moves, whose KV_CLOCK would block this one's. */

@@ -32,7 +32,9 @@
 #include "node/log/install.h"
 #include "node/log/pass.h"
 #include "node/log/rebuild.h"
+#include "node/log/shortage.h"
 #include "node/log/transfer.h"
+#include "node/log/withhold.h"
 #include "node/member/avoid_leading.h"
 #include "node/member/members.h"
 #include "node/request/apply.h"
@@ -127,6 +129,8 @@ struct replica {
     struct fs_barrier fs_barrier;
     struct install install;
     struct rebuild rebuild;
+    struct shortage shortage;
+    struct withhold withhold;
     struct pass *passes; /* pass.c */
     struct reading reading;
     struct outgoing *outgoing; /* transfer.c */

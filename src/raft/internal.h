@@ -90,6 +90,7 @@ struct raft_peer {
     bool probe_sent;             /* wait for an answer, or for a sign of life */
     uint64_t probe_round;        /* The newest round when the probe was sent. */
     bool snapshot_named;
+    bool paused;                 /* By RAFT_PAUSE. */
     uint64_t mark_index;         /* From its RAFT_SNAPSHOT_WANTED. */
     uint64_t commit_owed;        /* The commit index at its last RAFT_COMMIT_WANTED. 0: it has been sent. */
     bool fetches;                /* entries were asked for from the outside, or are here */
@@ -247,6 +248,8 @@ void raft_receive_heartbeat_reply(struct raft *r, const struct raft_message *m);
 void raft_receive_snapshot_wanted(struct raft *r, const struct raft_message *m);
 void raft_want_commit(struct raft *r);
 void raft_receive_commit_wanted(struct raft *r, const struct raft_message *m);
+void raft_pause(struct raft *r, uint64_t peer, bool paused);
+void raft_send_snapshot(struct raft *r, uint64_t peer);
 void raft_snapshot_sent(struct raft *r, uint64_t peer, uint64_t index);
 void raft_snapshot_failed(struct raft *r, uint64_t peer);
 

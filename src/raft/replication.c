@@ -191,7 +191,7 @@ static void log_send(struct raft *r, struct raft_peer *p)
 
 static void appends_send(struct raft *r, struct raft_peer *p)
 {
-    bool waits = p->state == PEER_SNAPSHOT || (p->state == PEER_PROBE && p->probe_sent);
+    bool waits = p->paused || p->state == PEER_SNAPSHOT || (p->state == PEER_PROBE && p->probe_sent);
     if (waits)
         return;
     if (p->next <= r->kept_index)
@@ -386,6 +386,20 @@ void raft_receive_commit_wanted(struct raft *r, const struct raft_message *m)
     struct raft_peer *p = r->role == RAFT_LEADER ? raft_peer(r, m->from) : NULL;
     if (p)
         p->commit_owed = r->hard.commit;
+}
+
+void raft_pause(struct raft *r, uint64_t peer, bool paused)
+{
+    struct raft_peer *p = r->role == RAFT_LEADER ? raft_peer(r, peer) : NULL;
+    if (p)
+        p->paused = paused;
+}
+
+void raft_send_snapshot(struct raft *r, uint64_t peer)
+{
+    struct raft_peer *p = r->role == RAFT_LEADER && peer != r->options.id ? raft_peer(r, peer) : NULL;
+    if (p && p->state != PEER_SNAPSHOT)
+        snapshot_want(r, p);
 }
 
 void raft_snapshot_sent(struct raft *r, uint64_t peer, uint64_t index)

@@ -284,6 +284,28 @@ const struct codec codec_range = {
 
 /* ---- RANGE_REPLY ---- */
 
+static void room_encode(const struct msg *m, struct body_out *o)
+{
+    put_envelope(o, &m->room.envelope);
+    put_number(o, m->room.data_bytes);
+    put_number(o, m->room.fits);
+}
+
+static void room_decode(struct body_in *in, struct msg *m)
+{
+    take_envelope(in, &m->room.envelope);
+    m->room.data_bytes = take_number(in);
+    m->room.fits = in_bool(in, take_number(in));
+}
+
+const struct codec codec_room = {
+    .name = "ROOM",
+    .struct_bytes = sizeof(struct msg_room),
+    .shape = {.numbers = ENVELOPE_NUMBERS + 2},
+    .encode = room_encode,
+    .decode = room_decode,
+};
+
 static void range_reply_encode(const struct msg *m, struct body_out *o)
 {
     const struct msg_range_reply *g = &m->range_reply;

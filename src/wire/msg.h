@@ -70,6 +70,7 @@ enum msg_kind {
     MSG_PRESENCE,       /* node or mount -> controller's leader, since FORMAT_MACHINES; no reply */
     MSG_TRIAL,          /* leader's replica -> another voter's, since FORMAT_HEALTH (node/request/trial.h) */
     MSG_TRIAL_REPLY,
+    MSG_ROOM,           /* leader's replica <-> that of a voter with a full disk, since FORMAT_HEALTH (node/log/shortage.h) */
     MSG_KIND_COUNT
 };
 
@@ -146,6 +147,12 @@ struct msg_range_reply {          /* The member's whole state, so any reply repl
     struct bytes cursor;          /* … and its first key. */
     uint64_t received, wanted;    /* Bit i is range `next` + i: its digest or rows are here; its rows are needed. */
     bool empty;                   /* The member has no rows to compare, so it needs no digests. */
+};
+
+struct msg_room {
+    struct msg_envelope envelope;
+    uint64_t data_bytes;          /* From the leader: an estimate of the group's data, before compression. */
+    bool fits;                    /* From the voter: that data would fit on its disk, so it wants a snapshot. */
 };
 
 struct msg_kv_request {
@@ -360,6 +367,7 @@ struct msg {
         struct msg_identity identity;
         struct msg_range range;
         struct msg_range_reply range_reply;
+        struct msg_room room;
         struct presence presence;
         struct msg_trial trial;
         struct msg_trial_reply trial_reply;

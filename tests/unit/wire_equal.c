@@ -63,6 +63,11 @@ static bool range_reply_eq(const struct msg_range_reply *a, const struct msg_ran
            EQ_BYTES(cursor) && EQ(received) && EQ(wanted) && EQ(empty);
 }
 
+static bool room_eq(const struct msg_room *a, const struct msg_room *b)
+{
+    return envelope_eq(&a->envelope, &b->envelope) && EQ(data_bytes) && EQ(fits);
+}
+
 static bool request_eq(const struct kv_request *a, const struct kv_request *b)
 {
     bool eq = EQ(client) && EQ(seq) && EQ(floor) && EQ(born_us) && EQ(shard) && EQ(op) && EQ(flags) && EQ(set) &&
@@ -298,6 +303,7 @@ bool msg_eq(const struct msg *a, const struct msg *b)
     case MSG_SNAPSHOT_CHUNK: return snapshot_chunk_eq(&a->snapshot_chunk, &b->snapshot_chunk);
     case MSG_PRESENCE: return presence_eq(&a->presence, &b->presence);
     case MSG_RANGE: return range_eq(&a->range, &b->range);
+    case MSG_ROOM: return room_eq(&a->room, &b->room);
     case MSG_RANGE_REPLY: return range_reply_eq(&a->range_reply, &b->range_reply);
     case MSG_SNAPSHOT_ACK: return snapshot_ack_eq(&a->snapshot_ack, &b->snapshot_ack);
     case MSG_KV_REQUEST: return EQ(kv_request.gid) && request_eq(&a->kv_request.request, &b->kv_request.request);

@@ -724,6 +724,7 @@ void random_msg(struct prng *p, enum msg_kind kind, struct arena *a, struct msg 
     case MSG_PRESENCE: random_presence(p, &m->presence); break;
     case MSG_RANGE: random_range(p, a, &m->range); break;
     case MSG_RANGE_REPLY: random_range_reply(p, a, &m->range_reply); break;
+    case MSG_ROOM: m->room = (struct msg_room){random_envelope(p), random_number(p), prng_below(p, 2)}; break;
     case MSG_SNAPSHOT_ACK: random_snapshot_ack(p, &m->snapshot_ack); break;
     case MSG_KV_REQUEST:
         m->kv_request.gid = random_number(p);

@@ -25,7 +25,7 @@ static void judge_disk(struct status *s, const struct plan_node *n)
     if (full && r->disk_free >= disk_low_water_bytes(r->disk_total))
         buf_printf(&p->advice, "It refuses writes in spite of that space: check its quota and its inodes.");
     else if (r->disk_free < disk_mark_bytes(r->disk_total, MARK_ACCEPTED))
-        buf_printf(&p->advice, "Delete files, or make room there. Deletions do not reach a machine that lags.");
+        buf_printf(&p->advice, "Delete files, or make room there. A machine that lags catches up once the data fits.");
     else
         buf_printf(&p->advice, "Delete files, or make room there. A node keeps the last %s for deletions.",
                    phrase_bytes(disk_low_water_bytes(r->disk_total)).text);

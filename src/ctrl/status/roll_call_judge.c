@@ -217,6 +217,17 @@ static void note_service(struct status *s, const struct unreached *u)
                         m->addr);
 }
 
+/* Such a node runs, but may be unable to open its replicas. */
+static void note_full_disks(struct status *s, const struct unreached *u)
+{
+    ARRAY_FOR_EACH(const struct roll_call_machine, m, u->roll_call->machines, u->roll_call->n_machines) {
+        if (!answers(m, u->now_us) || !json_is_true(json_object_get(m->account, "full")))
+            continue;
+        struct problem *p = problem_add(&s->problems, PROBLEM_DISK_FULL, m->addr, "%s: the disk is full", m->addr);
+        buf_printf(&p->advice, "Make room there.");
+    }
+}
+
 /* A node that is no controller refers clients to the one that it tries, even if that is dead. */
 static const char *confirmed_leader(const struct unreached *u)
 {
@@ -242,4 +253,6 @@ void status_init_roll_call(struct status *s, const struct unreached *u)
     roster_name_machines(s, u->roll_call);
     if (u->serves)
         note_service(s, u);
+    else
+        note_full_disks(s, u);
 }

@@ -136,6 +136,8 @@ static void put_replica(const struct replica *r, uint32_t scope, struct rows *to
     put(to, scope, CTRL_METRIC_PERSISTED, 0, s.persisted);
     put(to, scope, CTRL_METRIC_ELECTIONS, 0, r->elections);
     uint64_t missing_bytes = MAX(r->install.room.missing_bytes, r->rebuild.room.missing_bytes);
+    if (r->shortage.copy_must_go)
+        put(to, scope, CTRL_METRIC_COPY_MUST_GO, 0, 1);
     if (missing_bytes)
         put(to, scope, CTRL_METRIC_ROOM_MISSING, 0, missing_bytes);
     for (unsigned i = 0; i < r->moves.n_pulls; i++)

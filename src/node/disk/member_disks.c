@@ -34,6 +34,13 @@ void member_disks_heard(struct replica *r, const struct msg_raft *m)
             r->member_disks.at[i] = (struct member_disk){m->envelope.from, m->disk, m->full};
 }
 
+struct msg_disk member_disks_of(const struct replica *r, uint64_t member)
+{
+    const struct raft_member *m = raft_config_member(raft_config(r->raft), member);
+    const struct member_disk *known = m ? &r->member_disks.at[m - raft_config(r->raft)->members] : NULL;
+    return known && known->member == member ? known->disk : (struct msg_disk){0};
+}
+
 /* ---- what a majority has ---- */
 
 typedef uint64_t disk_measure(struct msg_disk d, enum disk_mark mark);
@@ -59,18 +66,22 @@ static struct msg_disk disk_at(const struct replica *r, unsigned place, struct m
     return known->disk.total_bytes ? known->disk : known->full ? without_reserve(own) : own;
 }
 
+/* The members that store now decide, so with one machine dead the smaller disk does. Without a majority of them nothing
+ * is committed, and calls must wait instead of failing: the others then count like the leader's disk. */
 static uint64_t of_majority(const struct node *n, const struct replica *r, disk_measure *measure, enum disk_mark mark)
 {
     const struct raft_config *c = raft_config(r->raft);
     const struct msg_disk own = own_disk(n, r);
     uint64_t values[MEMBERS_MAX], best = 0;
-    unsigned voters = 0;
+    unsigned voters = raft_config_voters(c), storing = 0;
     for (unsigned i = 0; i < c->n; i++)
-        if (c->members[i].voter)
-            values[voters++] = measure(disk_at(r, i, own), mark);
-    for (unsigned i = 0; i < voters; i++) {
+        if (c->members[i].voter && (c->members[i].id == r->desc.member || member_health(n, r, c->members[i].id).stores))
+            values[storing++] = measure(disk_at(r, i, own), mark);
+    if (2 * storing <= voters)
+        return measure(own, mark);
+    for (unsigned i = 0; i < storing; i++) {
         unsigned as_large = 0;
-        for (unsigned j = 0; j < voters; j++)
+        for (unsigned j = 0; j < storing; j++)
             as_large += values[j] >= values[i];
         best = 2 * as_large > voters ? MAX(best, values[i]) : best;
     }

@@ -15,8 +15,10 @@ struct member_disks {
 
 struct msg_disk member_disks_report(const struct node *n, const struct replica *r); /* For a message of `r`. */
 void member_disks_heard(struct replica *r, const struct msg_raft *m);
+struct msg_disk member_disks_of(const struct replica *r, uint64_t member); /* Its last report, or all zeros. */
 
-/* Each result holds for the disks of a majority. Below the low-water mark it also holds for the leader's own: above it,
+/* Only members that store now count.
+ * Each result holds for the disks of a majority. Below the low-water mark it also holds for the leader's own: above it,
  * a full leader would hand over (P29). A disk that is not measured yet has no bound. */
 uint64_t member_disks_room(const struct node *n, const struct replica *r, enum disk_mark mark); /* Bytes above it. */
 uint64_t member_disks_share(const struct node *n, const struct replica *r); /* A volume's room for accepted changes. */

@@ -129,7 +129,7 @@ void pipeline_tick(struct node *n, struct replica *r, bool apply_stalled)
 
 void pipeline_committed(struct node *n, struct replica *r, const struct node_input *i)
 {
-    if (r->state == REPLICA_DELETING) /* it waited for space */
+    if (r->state == REPLICA_DELETING || r->state == REPLICA_REFUSED) /* it waited for space */
         return;
     if (i->err == RGKV_NO_SPACE) {
         if (!r->pipeline.disk_full)

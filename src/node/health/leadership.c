@@ -142,10 +142,12 @@ static struct room_count count_room(const struct node *n, const struct replica *
         struct member_health h = member_health(n, r, m->id);
         bool full = m->id == r->desc.member ? replica_disk_full(n, r) : heard->full;
         bool was_here = n->now_us < MAX(heard->at_us, r->leadership.elected_us) + SILENCE_WAIT_US;
+        struct raft_peer_status peer; /* A new leader has not heard every member yet. */
+        bool unheard = h.has_room && raft_peer_status(r->raft, m->id, &peer) && !peer.answers;
         count.voters++;
-        count.with_room += h.has_room;
+        count.with_room += h.has_room && !unheard;
         count.full += full && (h.stores || was_here || m->id == r->desc.member);
-        count.just_silent += h.cause == AILMENT_SILENT && was_here;
+        count.just_silent += unheard || (h.cause == AILMENT_SILENT && was_here);
     }
     return count;
 }

@@ -28,6 +28,10 @@ waits_are_named() { [ "$(grep -c "state=up" "$work/a/.ctrl/nodes")" = 3 ] && is_
 check "status names the full disk" wait_until 60 waits_are_named
 names_a_port() { status_says "TCP port|one direction"; }
 check_fails "and no closed port" wait_until 15 names_a_port
+node_kill 2
+is_named_in_an_outage() { status_says "no controller|controller (is|could)" && is_reported_full; }
+check "it is also named while no controller leads" wait_until 60 is_named_in_an_outage
+node_again 2
 rm "$work/node3/filler"
 check "with room the node starts" wait_until 60 all_near
 check "and has a headroom again" wait_until 30 test -s "$work/node3/headroom"

@@ -418,7 +418,7 @@ static void the_status_page_names_what_needs_doing(void **state)
     assert_non_null(strstr(page, "101      up              0        4        1,600      4 MiB  a:1* b:1!\n"));
     assert_non_null(strstr(page, "- b:1 has been silent for 3 s. See whether rgkvd runs there and can be reached: TCP port 1 must be open both ways. If that machine is lost for ever, start rgkvd on another one, and type, with its HOST:PORT:\n    echo \"replace "));
     assert_non_null(strstr(page, "- a:1: the disk is full (1 B of 100 B free). "));
-    assert_non_null(strstr(page, "Deletions do not reach a machine that lags."));
+    assert_non_null(strstr(page, "A machine that lags catches up once the data fits."));
     ctrl_plan_free(p);
     world_release(&w);
 }

@@ -1,0 +1,81 @@
+#include "node/internal.h"
+
+#define FRESH_US 5000000u
+#define SHORT_DISK_PARTS 16u /* On a tiny disk these parts of its size replace the marks. */
+#define FITS_DISK_PARTS 8u
+#define ESTIMATE_PARTS 8u /* A table's size may exceed the estimate of its data by one of so many parts. */
+
+static uint64_t kept_bytes(uint64_t total_bytes)
+{
+    return MIN(disk_mark_bytes(total_bytes, MARK_ACCEPTED), total_bytes / SHORT_DISK_PARTS);
+}
+
+bool shortage_on(struct msg_disk disk) { return disk.free_bytes < kept_bytes(disk.total_bytes); }
+
+static bool is_fresh(const struct node *n, const struct replica *r)
+{
+    return replica_votes(r) && r->shortage.heard_us && n->now_us < r->shortage.heard_us + FRESH_US;
+}
+
+/* The leader's data is taken to compress like this copy's. The first figure counts the files that the group has
+ * deleted. The second one also counts old versions and unfinished uploads, which no estimate includes. */
+static int64_t gain_bytes(const struct replica *r, uint64_t leader_bytes)
+{
+    double held =
+        (double)(r->table->ops->range_bytes(r->table, bytes_of("\0", 1), bytes_str("\xff\xff\xff")) + r->disk_bytes);
+    double own = (double)r->shortage.data_bytes, ratio = held < own ? held / own : 1;
+    double needed = (double)MIN(leader_bytes, (uint64_t)INT64_MAX / (4 * REPLICAS_MAX)) * ratio;
+    return (int64_t)MAX(own * ratio - needed, held - needed - needed / ESTIMATE_PARTS);
+}
+
+/* All groups share the disk. Free space beyond the mark does not count: a disk that is short in spite of it has a
+ * quota, and only deletions are evidence that the data fits. */
+static bool data_fits(const struct node *n, const struct replica *r)
+{
+    int64_t room = (int64_t)MIN(n->disk_free, kept_bytes(n->disk_total));
+    for (unsigned i = 0; i < n->n_replicas; i++)
+        room += is_fresh(n, n->replicas[i]) ? n->replicas[i]->shortage.gain_bytes : 0;
+    uint64_t wanted = MIN(disk_low_water_bytes(n->disk_total), n->disk_total / FITS_DISK_PARTS);
+    return n->disk_total && r->shortage.gain_bytes > 0 && room >= (int64_t)wanted;
+}
+
+static bool has_lasted(const struct node *n, uint64_t since_us, uint64_t us)
+{
+    return since_us && n->now_us >= since_us + us;
+}
+
+static void track(const struct node *n, uint64_t *since_us, bool holds)
+{
+    *since_us = !holds ? 0 : *since_us ? *since_us : n->now_us;
+}
+
+/* A rebuild begins only after the log's last write, so a member whose write waits for space wants none. */
+void shortage_receive(struct node *n, struct replica *r, const struct msg_room *m)
+{
+    struct shortage *s = &r->shortage;
+    struct raft_status status;
+    raft_status(r->raft, &status);
+    if (status.leader != m->envelope.from)
+        return;
+    if (!is_fresh(n, r))
+        s->since_us = s->stuck_since_us = 0;
+    s->heard_us = n->now_us;
+    track(n, &s->since_us, r->rebuild.phase == REBUILD_NONE && shortage_on(member_disks_report(n, r)));
+    track(n, &s->stuck_since_us, r->pipeline.disk_full || r->rebuild.room.refuses);
+    if (r->kv)
+        s->data_bytes = transfer_table_bytes(r);
+    s->gain_bytes = gain_bytes(r, m->data_bytes);
+    if (!has_lasted(n, s->since_us, SHORTAGE_WAIT_US) || r->pipeline.disk_full || !data_fits(n, r))
+        return;
+    struct buf *to = replica_out_to(n, r, status.leader);
+    struct msg reply = {.kind = MSG_ROOM, .cluster = n->manifest.cluster};
+    reply.room = (struct msg_room){{r->desc.gid, r->desc.incarnation, r->desc.member, status.leader}, .fits = true};
+    if (to)
+        msg_encode(&reply, to);
+}
+
+void shortage_tick(struct node *n, struct replica *r)
+{
+    struct shortage *s = &r->shortage;
+    s->copy_must_go = is_fresh(n, r) && has_lasted(n, s->stuck_since_us, SHORTAGE_STUCK_US) && data_fits(n, r);
+}

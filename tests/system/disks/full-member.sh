@@ -1,0 +1,33 @@
+#!/bin/bash
+# One of three machines has a small disk. Beside a dead machine that disk decides: programs get ENOSPC, and can delete
+# (V12). Beside two sound machines it runs full and lags, and comes back by itself once files are deleted (P95).
+. "${top_srcdir:-.}/tests/lib/small-disk-lib.sh" || exit 1
+. "$top_srcdir/tests/lib/volume-lib.sh" || exit 1
+limit 400
+small_disk_start 140m || exit 1
+volume_on host v v
+v=$work/v
+head -c 8M /dev/urandom >"$work/data"
+put() { timeout 60 dd if="$work/data" of="$1" bs=1M conv=fsync status=none; }
+put_many() { for i in $(seq "$2"); do put "$1$i" || return 1; done; }
+
+put "$v/kept" || fail "the first file"
+node_kill 2
+check_errno ENOSPC "beside a dead machine a volume is refused" put_many "$v/f" 20
+check_errno ENOSPC "and so is a shared mount" put_many "$work/a/shared" 3
+rm -f "$v"/f* "$work"/a/shared*
+check "deleting works" timeout 60 sync "$v"
+check "and writing goes on" wait_until 90 put "$v/new"
+node_again 2
+check "the third machine catches up" wait_until 60 all_near
+
+check "beside two sound machines nobody notices the full disk" put_many "$v/f" 20
+check "status names it" wait_until 30 status_says "${node_addr[3]}: the disk is full"
+check_fails "its log has not taken the last byte" said 3 "group 101: the disk is full"
+rm "$v"/f*
+sync "$v"
+check "the member is rebuilt once the data fits" wait_until 180 said 3 "group 101: installed a snapshot at"
+check_fails "and its copy has stayed" said 3 "deleting its files"
+check "it is up to date" wait_until 60 all_near
+check "all replicas agree" "$rgkvfs" verify "$work/a"
+done_testing

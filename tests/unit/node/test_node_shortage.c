@@ -1,0 +1,209 @@
+/* A group of three in which one disk is short of room: whose room counts (V12), who gets entries, and how the member
+ * comes back (P95). */
+#include "tests/unit/node_outside.h"
+
+#define MIB (1ull << 20)
+#define DISK_BYTES (1024 * MIB)
+#define AMPLE_BYTES (500 * MIB)
+#define TERM 8u
+#define BEAT_US 50000u
+
+static struct outside node;
+static unsigned appends_to_small, rooms_to_small, wishes, must_go;
+
+static void count(struct outside *w, uint64_t conn, const struct msg *m)
+{
+    appends_to_small += m->kind == MSG_RAFT && m->raft.envelope.to == 2 && m->raft.message.kind == RAFT_APPEND;
+    rooms_to_small += m->kind == MSG_ROOM && m->room.envelope.to == 2 && !m->room.fits;
+    wishes += m->kind == MSG_ROOM && m->room.fits;
+    if (m->kind == MSG_POLL && m->poll.has_report)
+        must_go = ctrl_report_metric(&m->poll.report, 1, CTRL_METRIC_COPY_MUST_GO);
+}
+
+static struct replica *replica(void) { return node.n->replicas[0]; }
+
+static void own_disk_has(uint64_t free_bytes)
+{
+    step(&node, (struct node_input){.kind = NODE_DISK_SPACE, .disk_free = free_bytes, .disk_total = DISK_BYTES});
+}
+
+static int setup(void **state)
+{
+    node = member_of_three();
+    node.manifest.format = FORMAT_NEWEST;
+    node.watch = count;
+    appends_to_small = rooms_to_small = wishes = must_go = 0;
+    start(&node);
+    own_disk_has(AMPLE_BYTES);
+    one_entry_is_committed(&node);
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    stop(&node);
+    return 0;
+}
+
+/* ---- the leader; member 2 has the small disk ---- */
+
+static void reports(uint64_t member, uint64_t free_bytes, uint64_t index)
+{
+    struct msg m = {.kind = MSG_RAFT, .cluster = CLUSTER};
+    m.raft = (struct msg_raft){.envelope = {3, 1, member, 1},
+                               .full = free_bytes < DISK_LOW_WATER_BYTES,
+                               .disk = {free_bytes, DISK_BYTES},
+                               .message = {RAFT_APPEND_REPLY, member, 1, TERM, index, TERM}};
+    receive(&node, &m);
+}
+
+static uint64_t last_index(void)
+{
+    struct raft_status s;
+    raft_status(replica()->raft, &s);
+    return s.last_index;
+}
+
+/* Member 2 has only the leader's first entry. */
+static void beat(uint64_t us, uint64_t small_free_bytes, bool third_lives)
+{
+    for (uint64_t passed = 0; passed < us; passed += BEAT_US) {
+        reports(2, small_free_bytes, 2);
+        if (third_lives)
+            reports(3, AMPLE_BYTES, last_index());
+        tick(&node, BEAT_US);
+    }
+}
+
+static void beside_a_dead_machine_the_smaller_disk_decides(void **state)
+{
+    lead_after(&node, TERM - 1);
+    beat(1000000, DISK_LOW_WATER_BYTES + MIB, true);
+    assert_true(member_disks_room(node.n, replica(), MARK_LOW_WATER) > 400 * MIB);
+    beat(3000000, DISK_LOW_WATER_BYTES + MIB, false);
+    assert_in_range(member_disks_room(node.n, replica(), MARK_LOW_WATER), 1, MIB);
+    assert_in_range(member_disks_promise(node.n, replica()), 1, MIB);
+    beat(BEAT_US, DISK_LOW_WATER_BYTES + MIB, true);
+    assert_true(member_disks_room(node.n, replica(), MARK_LOW_WATER) > 400 * MIB);
+}
+
+static void a_new_leader_neither_refuses_nor_admits_growth_before_it_has_heard_the_third(void **state)
+{
+    lead_after(&node, TERM - 1);
+    reports(2, MIB, 2);
+    assert_int_equal(leadership_room(node.n, replica()), RGKV_BUSY);
+    reports(3, AMPLE_BYTES, 2);
+    assert_int_equal(leadership_room(node.n, replica()), RGKV_OK);
+}
+
+static void a_member_without_room_gets_entries_only_while_it_is_needed(void **state)
+{
+    lead_after(&node, TERM - 1);
+    beat(1500000, MIB, true);
+    appends_to_small = 0;
+    propose(&node, 1);
+    beat(1000000, MIB, true);
+    assert_int_equal(appends_to_small, 0);
+    assert_true(rooms_to_small > 0);
+    beat(3000000, MIB, false);
+    assert_true(appends_to_small > 0);
+}
+
+static void a_member_that_has_room_again_gets_entries(void **state)
+{
+    lead_after(&node, TERM - 1);
+    beat(1000000, MIB, true);
+    propose(&node, 1);
+    appends_to_small = 0;
+    beat(2 * BEAT_US, AMPLE_BYTES, true);
+    assert_true(appends_to_small > 0);
+}
+
+static void a_member_whose_disk_fits_the_data_gets_a_snapshot(void **state)
+{
+    const struct msg fits = {.kind = MSG_ROOM, .cluster = CLUSTER, .room = {{3, 1, 2, 1}, .fits = true}};
+    lead_after(&node, TERM - 1);
+    beat(1000000, MIB, true);
+    propose(&node, 1);
+    beat(BEAT_US, MIB, true);
+    assert_null(replica()->passes);
+    receive(&node, &fits);
+    receive(&node, &fits);
+    assert_non_null(replica()->passes);
+}
+
+/* ---- the follower, whose files take 200 MiB ---- */
+
+static void leader_has(uint64_t data_bytes, uint64_t us)
+{
+    for (uint64_t passed = 0; passed < us; passed += 2 * BEAT_US) {
+        other_says(&node, (struct raft_message){.kind = RAFT_HEARTBEAT, .term = 7});
+        receive(&node, &(struct msg){.kind = MSG_ROOM, .cluster = CLUSTER, .room = {{3, 1, 2, 1}, data_bytes}});
+        tick(&node, 2 * BEAT_US);
+    }
+}
+
+static void fill(bool to_the_last_byte)
+{
+    struct raft_entry e = {.index = 2, .term = 7, .kind = RAFT_NOOP};
+    node.hangs = to_the_last_byte;
+    other_says(&node, (struct raft_message){RAFT_APPEND, .term = 7, 1, 7, .n_entries = 1, .entries = &e});
+    replica()->disk_bytes = 200 * MIB;
+    own_disk_has(to_the_last_byte ? 0 : MIB);
+    if (to_the_last_byte)
+        step(&node, (struct node_input){.kind = NODE_COMMITTED, .replica = 1, .err = RGKV_NO_SPACE});
+}
+
+static void a_follower_wants_a_snapshot_once_the_data_fits(void **state)
+{
+    fill(false);
+    leader_has(190 * MIB, 2 * SHORTAGE_STUCK_US);
+    assert_int_equal(wishes, 0);
+    leader_has(50 * MIB, 5000000);
+    assert_true(wishes > 0);
+    assert_int_equal(must_go, 0);
+}
+
+static void a_copy_without_a_free_byte_must_go_once_the_data_fits(void **state)
+{
+    fill(true);
+    leader_has(190 * MIB, 2 * SHORTAGE_STUCK_US);
+    assert_int_equal(must_go, 0);
+    leader_has(50 * MIB, 5000000);
+    assert_int_equal(must_go, 1);
+    assert_int_equal(wishes, 0);
+}
+
+static void a_copy_is_deleted_although_its_write_waits_for_space(void **state)
+{
+    const struct msg order = {.kind = MSG_RETIRE, .cluster = CLUSTER, .retire = {3, 1, 1}};
+    fill(true);
+    for (unsigned i = 0; i < 3; i++) {
+        receive(&node, &order);
+        ticks_for(&node, 500000);
+    }
+    assert_int_equal(node.asked[NODE_DELETE_REPLICA], 1);
+    unsigned commits = node.asked[NODE_COMMIT];
+    step(&node, (struct node_input){.kind = NODE_COMMITTED, .replica = 1}); /* Its last try has found space. */
+    step(&node, (struct node_input){.kind = NODE_REPLICA_DELETED, .replica = 1});
+    collect(&node);
+    assert_int_equal(node.asked[NODE_COMMIT], commits);
+    assert_false(node.failed);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(beside_a_dead_machine_the_smaller_disk_decides),
+        TEST(a_new_leader_neither_refuses_nor_admits_growth_before_it_has_heard_the_third),
+        TEST(a_member_without_room_gets_entries_only_while_it_is_needed),
+        TEST(a_member_that_has_room_again_gets_entries),
+        TEST(a_member_whose_disk_fits_the_data_gets_a_snapshot),
+        TEST(a_follower_wants_a_snapshot_once_the_data_fits),
+        TEST(a_copy_without_a_free_byte_must_go_once_the_data_fits),
+        TEST(a_copy_is_deleted_although_its_write_waits_for_space),
+    };
+    return cmocka_run_group_tests_name("node shortage", tests, NULL, NULL);
+}
